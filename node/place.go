@@ -129,7 +129,7 @@ func (n *Node) awaitJoining(ctx context.Context) {
 	defer cancel()
 	joining := func(l *ledger.Ledger) bool {
 		return l.Node(n.Cfg.ID) == nil ||
-			slices.ContainsFunc(l.Nodes(), func(m *ledger.Node) bool { return m.Observed.Node == "" && n.Cfg.Peers.Alive(m.Node) })
+			slices.ContainsFunc(l.Nodes(), func(m *ledger.Node) bool { return m.IsJoining() && n.Cfg.Peers.Alive(m.Node) })
 	}
 	for ledger.See(n.Cfg.Log, joining) && clock.Sleep(ctx, joinPatience/100) {
 	}
@@ -276,7 +276,7 @@ func spreadPenalties(l *ledger.Ledger, c *ledger.Reserve) func(node string) int 
 		if !slices.ContainsFunc(used, func(o *ledger.Object) bool { return !l.UsedOn(o, node) }) {
 			return 0
 		}
-		if s := l.Node(node).Survey; s == nil || s.Unable != "" || s.Userspace && !l.Settings().NetworkPlain {
+		if l.Node(node).WhyUnable() != "" || l.TunnelsInAgent(node) {
 			return 2 * spreadPenalty
 		}
 		return spreadPenalty
@@ -295,7 +295,7 @@ func (n *Node) usable(l *ledger.Ledger, c *ledger.Reserve, i images.Located, lea
 			lacks = append(lacks, x.Lack())
 		case !n.Cfg.Peers.Alive(h.ID):
 			lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "unreachable"})
-		case node.Observed.Node == "":
+		case node.IsJoining():
 			lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "just joining: it has not reported its containers yet"})
 		case isOut:
 			lacks = append(lacks, x.Lack())

@@ -278,3 +278,6 @@ func (r *Request) Demand() Demand {
 	}
 	return d
 }
+
+// WantsGPUs reports whether the request asks for any GPU, or a share of one.
+func (r *Request) WantsGPUs() bool { return r.AllGPUs || len(r.GPUs) > 0 }

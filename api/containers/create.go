@@ -341,7 +341,7 @@ func (a *Containers) chooseHosts(c *fleet.Call, rules []wish.Rule, w *wish.Wish,
 	if err := a.ApplyRules(c, rules, o.Reserve.Draft(), r); err != nil {
 		return err
 	}
-	o.refusals.IsUnmet = a.Require(ctx, r, slices.Concat(wish.LimitNeeds(r), w.Needs(r.AllGPUs || len(r.GPUs) > 0)))
+	o.refusals.IsUnmet = a.Require(ctx, r, slices.Concat(wish.LimitNeeds(r), w.Needs(r.WantsGPUs())))
 	a.requireOfCards(ctx, o)
 	a.RequirePaths(ctx, r, w.Devices())
 	a.PreferPlatform(ctx, o)

@@ -107,14 +107,14 @@ func judgeVolume(l *ledger.Ledger, v wish.VolumeWish, r *ledger.Reserve) string 
 		}
 		others = slices.DeleteFunc(l.LastingUsers(o), func(p *ledger.Placement) bool { return p.ID == r.Replaces })
 	}
-	switch {
-	case slices.Contains(r.Caches, v.Name), o != nil && o.Cache:
+	switch backing := ledger.BackingOf(v.Driver, v.Options); {
+	case slices.Contains(r.Caches, v.Name):
 		return ""
-	case v.Driver != "" && v.Driver != "local":
+	case backing == ledger.BackingPlugin:
 		return "belongs to the plugin " + v.Driver + " of one host" + usePlain
-	case wish.Directory(v.Driver, v.Options) != "", v.Options["type"] == "overlay":
+	case backing.IsHostPath():
 		return "is a directory of one host" + usePlain
-	case v.Options["device"] != "": // every host mounts it
+	case backing == ledger.BackingMount:
 		return ""
 	case !isAnonymous && !slices.Contains(r.Volumes, v.Name):
 		return `was created with plain docker, so no backup has it (copy its files into a volume from "ddocker volume create")`

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/objects"
 	"ddocker/api/wire"
@@ -70,7 +69,7 @@ func (a *Containers) tie(ctx context.Context, w *wish.Wish, o *Order) error {
 			a.RequireFor(ctx, &o.Reserve.Request, ledger.Volume, f.Object.Spec)
 		}
 		o.Reserve.Volumes = append(o.Reserve.Volumes, name)
-		if base, _, _ := strings.Cut(name, "--"); slices.Contains(a.caches(), base) {
+		if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsCache(name) }) {
 			o.Reserve.Caches = append(o.Reserve.Caches, name)
 		}
 	}
@@ -102,11 +101,6 @@ func (a *Containers) awaitsVolumes(c *ledger.Reserve) bool {
 	})
 }
 
-// caches returns the names of volumes that may have a separate instance on each host.
-func (a *Containers) caches() []string {
-	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string { return l.Settings().CacheVolumes() })
-}
-
 // hold restricts a container to the host of a network or volume that was made outside the cluster,
 // or of a volume that is a directory of its host.
 func (a *Containers) hold(f objects.Found, what string, o *Order) error {
@@ -130,7 +124,7 @@ func (a *Containers) holdFilled(ctx context.Context, o *Order) error {
 		for _, name := range o.Reserve.Volumes {
 			if v := l.Object(ledger.Volume, name); v != nil && !slices.Contains(o.Reserve.Caches, name) && len(v.On) > 0 && l.Anchor(v) == "" && len(l.Nodes()) > 1 {
 				fresh[v.Home] = append(fresh[v.Home], name)
-				stays[v.Home] = stays[v.Home] || !l.KeepsTransfers() || !fleet.HasOwnFiles(v)
+				stays[v.Home] = stays[v.Home] || !l.KeepsTransfers() || v.Backing() != ledger.BackingDisk
 			}
 		}
 	})

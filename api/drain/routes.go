@@ -123,7 +123,7 @@ func (a *Drains) listRest(ctx context.Context, node string) (volumes, backups []
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		called := l.AdminVolumeNames()
 		for _, o := range l.SoleObjects(node) {
-			hasFiles := o.Kind == ledger.Volume && !o.Cache && !isOnNetwork(o)
+			hasFiles := o.Kind == ledger.Volume && !o.Cache && o.Backing() != ledger.BackingMount
 			if hasFiles && !l.UsedOn(o, node) {
 				volumes = append(volumes, protocol.Belonging{Name: string(called.Of(o.Name)), User: o.Owner})
 			}

@@ -10,19 +10,12 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
 	"ddocker/protocol"
 )
 
 // The containers leave first, with the volumes that only they use. So the other volumes can go where their containers are.
-
-// isOnNetwork reports whether a volume only stands for a directory of a file server.
-func isOnNetwork(o *ledger.Object) bool {
-	s := wish.SpecOf(o.Spec)
-	return s.DriverOpts["device"] != "" && wish.Directory(s.Driver, s.DriverOpts) == ""
-}
 
 // listIdle returns the volumes of a drained node that none of its containers mounts. A container that cannot leave keeps its
 // volumes, because it is to start there again. An old container keeps only those whose names have gone to other volumes.
@@ -38,7 +31,7 @@ func listIdle(l *ledger.Ledger, node string) []*ledger.Object {
 	}
 	return slices.DeleteFunc(l.Objects(ledger.Volume), func(o *ledger.Object) bool {
 		_, isMade := o.Instance(node)
-		hasFiles := o.Home == node && isMade && !o.Cache && !isOnNetwork(o)
+		hasFiles := o.Home == node && isMade && !o.Cache && o.Backing() != ledger.BackingMount
 		isUsed := l.UsedOn(o, node) || o.IsLeft() && l.NameOldUser(node, o.Name) != ""
 		return !hasFiles || o.Transfer != nil || isUsed || leaving[o.Name]
 	})

@@ -14,7 +14,6 @@ import (
 
 	"ddocker/api/local"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/files"
 )
@@ -158,7 +157,7 @@ func judgeByLedger(l *ledger.Ledger, ask VolumeAsk) Verdict {
 		return v.stays(StayMissing, "volume %s is not a volume of the cluster", ask.Name)
 	case o.Cache:
 		return v.stays(StayUnsupported, "%s", l.ExplainPin(o, &ledger.Pin{Kind: ledger.PinCache}))
-	case !HasOwnFiles(o):
+	case o.Backing() != ledger.BackingDisk:
 		return v.stays(StayUnsupported, "volume %s belongs to a plugin or mounts other storage", o.Name)
 	case !l.KeepsTransfers():
 		return v.stays(StayOldHosts, `volume %s can move only when all hosts have this version of ddocker (see "ddocker nodes")`, o.Name)
@@ -171,12 +170,6 @@ func judgeByLedger(l *ledger.Ledger, ask VolumeAsk) Verdict {
 		return v.stays(StayPinned, "%s", l.ExplainPin(o, v.Pin))
 	}
 	return v
-}
-
-// HasOwnFiles reports whether a volume keeps its files on its engine's disk, as far as its description tells.
-func HasOwnFiles(o *ledger.Object) bool {
-	s := wish.SpecOf(o.Spec)
-	return cmp.Or(s.Driver, "local") == "local" && s.DriverOpts["device"] == ""
 }
 
 type dryRunKey struct{}

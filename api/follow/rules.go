@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/api/fleet"
 	"ddocker/api/moves"
 	"ddocker/consensus/ledger"
 	"ddocker/sched"
@@ -37,7 +36,7 @@ func ResumeAt(l *ledger.Ledger, p *ledger.Placement, move *moves.PlannedMove) (t
 func ListVolumes(l *ledger.Ledger, p *ledger.Placement) (list []*ledger.Object) {
 	for _, name := range p.Volumes {
 		o := l.Object(ledger.Volume, name)
-		if o == nil || o.Cache || !fleet.HasOwnFiles(o) {
+		if o == nil || o.Cache || o.Backing() != ledger.BackingDisk {
 			continue
 		}
 		ties := p.Request.Host == "" && (o.Filled || o.Users > 1)

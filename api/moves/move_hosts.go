@@ -145,7 +145,7 @@ func (m *planner) restrictHosts(ctx context.Context) error {
 	if h := &m.wish.HostConfig; h.Runtime == "runc" || engine.ByNVIDIA(h.Runtime) {
 		h.Runtime = "" // each host chooses its own
 	}
-	m.Require(ctx, r, m.wish.Needs(r.AllGPUs || len(r.GPUs) > 0))
+	m.Require(ctx, r, m.wish.Needs(r.WantsGPUs()))
 	m.RequirePaths(ctx, r, m.wish.Devices())
 	for kind, names := range map[ledger.Kind][]string{ledger.Network: m.p.Networks, ledger.Volume: m.p.Volumes} {
 		for _, name := range names {
@@ -191,7 +191,7 @@ func (m *planner) rankHosts(only string, resized bool) (ids []string) {
 			case h.ID == m.p.Node:
 				drained = h.Closed != ""
 			case only != "" && h.ID != only:
-			case !m.Hosts.Answers(h.ID) || l.Node(h.ID).Observed.Node == "":
+			case !m.Hosts.Answers(h.ID) || l.Node(h.ID).IsJoining():
 				m.passed = append(m.passed, h.Name+" does not answer")
 			case !admitted:
 				m.passed = append(m.passed, lack.String())

@@ -240,7 +240,7 @@ func (m *planner) resize() (resized bool, err error) {
 	} else if len(r.GPUs) > 0 && len(w.HostConfig.DeviceRequests) == 0 {
 		now.GPUs = nil // also those of the type
 	}
-	if now.Ports = was.Ports; now.AllGPUs || len(now.GPUs) > 0 {
+	if now.Ports = was.Ports; now.WantsGPUs() {
 		now.Requires = sched.ReadRequirements(m.inspection.Config.Env) // with the image's variables
 	}
 	resized = now.MilliCPU != was.MilliCPU || !now.Cores.Equal(was.Cores) || now.Memory != was.Memory || now.AllGPUs != was.AllGPUs || !slices.Equal(now.GPUs, was.GPUs)

@@ -310,14 +310,15 @@ func (m *planner) examineVolumes(ctx context.Context, neighbours []container.Sum
 			stays = follows && len(sharers) > 0 && l.NameOldUser(m.p.Node, name) == ""
 		})
 		const anew = "copy its files into a plain volume, and recreate the container with that volume"
-		switch device := v.Options["device"]; {
-		case v.Driver != "local":
+		hasSpec := o != nil && len(o.Spec) > 0
+		switch backing := ledger.BackingOf(v.Driver, v.Options); {
+		case backing == ledger.BackingPlugin:
 			m.addTie("volume %s belongs to the plugin %s of that host (%s)", name, v.Driver, anew)
-		case wish.Directory(v.Driver, v.Options) != "" || v.Options["type"] == "overlay":
-			m.addTie("volume %s is %s of that host (%s)", name, device, anew)
-		case device != "" && (o == nil || len(o.Spec) == 0) && !m.wish.Describes(name):
+		case backing.IsHostPath():
+			m.addTie("volume %s is %s of that host (%s)", name, v.Options["device"], anew)
+		case backing == ledger.BackingMount && !hasSpec && !m.wish.Describes(name):
 			m.addTie("volume %s was created on that host with plain docker, so no other host knows its options (recreate the volume and the container with ddocker)", name)
-		case device != "": // the target mounts it, too
+		case backing == ledger.BackingMount: // the target mounts it, too
 		case user >= 0 && follows:
 			m.addTie("%s uses volume %s, too, and is running (stop it first)", m.nameListed(&sharers[user]), name)
 		case user >= 0:

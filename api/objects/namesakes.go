@@ -19,8 +19,7 @@ func (a *Objects) WarnOfNamesake(c *fleet.Call, name ledger.VolumeName, volume s
 	isNew, other := false, ""
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		o := l.VolumeNamed(volume)
-		isCache := slices.Contains(l.Settings().CacheVolumes(), string(name))
-		if isNew = !isCache && (o == nil || l.Anchor(o) == ""); isNew {
+		if isNew = !l.IsCache(volume) && (o == nil || l.Anchor(o) == ""); isNew {
 			other = cmp.Or(describeLastCopy(l, who.Name, name), describeNamesake(l, who, sees, name, volume))
 		}
 	})

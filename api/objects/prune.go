@@ -182,7 +182,8 @@ func (a *Objects) findLabVolumes(c *fleet.Call) map[string]bool {
 	names, volumes := a.Local.OptionVolumes(a.Who(c).Name).Lab, map[string]bool{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, name := range names {
-			volumes[l.FindVolume(l.AdminVolumeNames(), name)] = !slices.Contains(l.Settings().CacheVolumes(), string(name))
+			volume := l.FindVolume(l.AdminVolumeNames(), name)
+			volumes[volume] = !l.IsCache(volume)
 		}
 	})
 	return volumes

@@ -443,7 +443,7 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 		h, closed := new(*host), host.Closed
 		h.Closed = "" // or that is all that it lacks
 		one := protocol.HostReason{Host: h.Name, Free: "-", Lacks: "-", InWay: []protocol.InWay{}}
-		answers, joining := a.Hosts.Answers(h.ID), l.Node(h.ID).Observed.Node == ""
+		answers, joining := a.Hosts.Answers(h.ID), l.Node(h.ID).IsJoining()
 		var whenEmpty sched.Lack
 		if p == nil && len(r.Request.Ports) > 0 {
 			whenEmpty, _ = l.CouldStand(h.ID, r)

@@ -1,13 +1,13 @@
 package wish
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
+	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/settings"
 )
@@ -67,7 +67,7 @@ func (w *Wish) VolumeBackups() (periods map[string]time.Duration, pauses []strin
 	periods = map[string]time.Duration{}
 	for _, m := range w.HostConfig.Mounts {
 		driver, labels := m.VolumeOptions.DriverConfig, m.VolumeOptions.Labels
-		isPlain := m.Source != "" && cmp.Or(driver.Name, "local") == "local" && driver.Options["device"] == ""
+		isPlain := m.Source != "" && ledger.BackingOf(driver.Name, driver.Options) == ledger.BackingDisk
 		every, pause, err := VolumeBackup(labels)
 		switch {
 		case err != nil:

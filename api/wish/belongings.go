@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"ddocker/consensus/ledger"
 )
 
 // Devices returns the device files of the host that the container wants, without those of NVIDIA
@@ -37,12 +39,10 @@ func SpecOf(description []byte) (s spec) {
 // Directory returns the directory of the host behind a volume, or "" if there is none or if all
 // hosts reach it over the network.
 func Directory(driver string, options map[string]string) string {
-	device, kind := options["device"], options["type"]
-	if driver != "" && driver != "local" || !strings.HasPrefix(device, "/") || strings.HasPrefix(device, "//") ||
-		strings.HasPrefix(kind, "nfs") || kind == "cifs" || kind == "smb3" || kind == "ceph" {
+	if ledger.BackingOf(driver, options) != ledger.BackingDirectory {
 		return ""
 	}
-	return device
+	return options["device"]
 }
 
 // Interfaces is the directory in which the kernel lists a machine's network interfaces.

@@ -36,7 +36,7 @@
 //	failover           failover, standby
 //	what is lost       lost, lost_objects, lost_images, remove, inherit, inherit_things
 //	images             images, names, holdings, claims, removals, evictions, find_image, code_images
-//	networks, volumes  objects, span, spread, subnets, endpoints, volume_names, volume_owner
+//	networks, volumes  objects, span, spread, subnets, endpoints, volume_kinds, volume_names, volume_owner
 //	hosts and users    nodes, amend, departing, users, logins, tokens, rotation, chown
 //	reading            see, view, view_line, view_images, view_objects, view_owners
 package ledger

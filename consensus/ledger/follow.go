@@ -198,7 +198,7 @@ func (l *Ledger) listFilled(c *Reserve, names []string) (list []*Object) {
 // isAnchoredFor reports whether the object has an anchor, as far as the ledger and the proposer of a reservation know.
 func (l *Ledger) isAnchoredFor(o *Object, c *Reserve) bool {
 	isFilled := o.Kind == Volume && !o.Cache && slices.Contains(c.Filled, o.Name)
-	return !c.caches(o.key()) && (isFilled || l.anchor(o) != "")
+	return !l.usesAsCache(c, o) && (isFilled || l.anchor(o) != "")
 }
 
 // MovesOnlyWithFiles reports whether the object, which may be nil, is a volume that no other host can create anew for its

@@ -90,7 +90,8 @@ const level23 = 23
 // starts no stale copy, and the ledger records privileges, mounted images and removals by other users.
 const level24 = 24
 
-// level25 is the first level at which the queue and a [Move] avoid the hosts that a create refuses: see [filters].
+// level25 is the first level at which the queue and a [Move] avoid the hosts that a create refuses, and at which a
+// volume that has moved can become a cache.
 const level25 = 25
 
 // KeepsShares reports whether the ledger is at level 23.

@@ -215,3 +215,6 @@ func (l *Ledger) GPUsOfOthers(node, user string) (uuids []string) {
 	}
 	return uuids
 }
+
+// IsJoining reports whether the node has not yet reported its containers. Until then it gets no new ones.
+func (n *Node) IsJoining() bool { return n.Observed.Node == "" }

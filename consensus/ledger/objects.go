@@ -452,7 +452,7 @@ func (l *Ledger) RequiredHome(c *Reserve) (node, why string, refusal *Refusal) {
 	return node, why, nil
 }
 
-// caches reports whether the reservation uses the object as a cache.
+// caches reports whether the reservation asks for the object as a cache.
 func (c *Reserve) caches(key objectKey) bool {
 	return key.kind == Volume && slices.Contains(c.Caches, key.name)
 }
@@ -476,7 +476,10 @@ func (l *Ledger) addUse(key objectKey, node, owner string, cache bool) {
 		}
 	}
 	n := *o
-	if n.Cache = o.Cache || cache && !o.Filled; !n.Cache && l.anchor(o) == "" {
+	if cache && l.mayBecomeCache(o) {
+		n.Cache, n.Filled = true, false
+	}
+	if !n.Cache && l.anchor(o) == "" {
 		n.Home = node
 	}
 	n.Users++

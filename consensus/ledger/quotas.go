@@ -53,7 +53,7 @@ func (p *Placement) AccountName() string {
 func (p *Placement) CountsFor() string { return cmp.Or(p.Account, p.Owner) }
 
 // WantsGPUs reports whether the container asks for GPUs, or for a share of one.
-func (p *Placement) WantsGPUs() bool { return p.Request.AllGPUs || len(p.Request.GPUs) > 0 }
+func (p *Placement) WantsGPUs() bool { return p.Request.WantsGPUs() }
 
 // NoLimit is a quota or hard limit that the settings do not limit.
 const NoLimit sched.GPUCount = math.MaxInt64

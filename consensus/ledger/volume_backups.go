@@ -102,17 +102,13 @@ func (c *Copy) ID() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(c.Sta
 
 // WhyNoBackup says why a volume can have no backup, or returns "".
 func (o *Object) WhyNoBackup() string {
-	var spec struct {
-		Driver     string
-		DriverOpts map[string]string
-	}
-	json.Unmarshal(o.Spec, &spec) // a volume without a specification is a plain one
-	switch {
+	driver, options := o.driver()
+	switch backing := BackingOf(driver, options); {
 	case o.Cache:
 		return "it is a cache, and each host has its own"
-	case spec.Driver != "" && spec.Driver != "local":
-		return "the plugin " + spec.Driver + " has its files"
-	case spec.DriverOpts["device"] != "":
+	case backing == BackingPlugin:
+		return "the plugin " + driver + " has its files"
+	case backing != BackingDisk:
 		return "it is mounted from elsewhere"
 	}
 	return ""

@@ -89,7 +89,7 @@ func (f Facts) canCarry(p *ledger.Placement) bool { return !p.NeedsItsHost() || 
 // and volumes or can fetch them.
 func (f Facts) mayCall(l *ledger.Ledger, p *ledger.Placement, node string) bool {
 	h := l.Node(node)
-	if h == nil || h.Observed.Node == "" || !f.Alive(node) || !f.canCarry(p) {
+	if h == nil || h.IsJoining() || !f.Alive(node) || !f.canCarry(p) {
 		return false
 	}
 	if l.MayResumeOn(p, node) { // the call would end a container that may have run on there
