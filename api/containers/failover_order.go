@@ -22,7 +22,9 @@ const shownObstacles = 4
 type obstacles []string
 
 func (list *obstacles) add(format string, args ...any) {
-	*list = append(*list, fmt.Sprintf(format, args...))
+	if why := fmt.Sprintf(format, args...); !slices.Contains(*list, why) {
+		*list = append(*list, why)
+	}
 }
 
 // checkFailover refuses failover for a container that could not leave its host, or that would start elsewhere without its
@@ -31,20 +33,19 @@ func (a *Containers) checkFailover(ctx context.Context, w *wish.Wish, overlay *o
 	if o.Reserve.Failover == 0 {
 		return nil
 	}
-	found := findTies(w, &o.Reserve.Request)
 	shared, err := wish.FromOptions(overlay)
 	if err != nil {
 		return err
 	}
-	for _, source := range w.DataPaths(a.Cfg.Socket) {
-		reach, err := a.FindReach(ctx, fleet.Bind{Source: source, Host: a.filesHost(o), Owner: o.Reserve.Owner, Everywhere: shared.Sources()})
-		if err != nil {
-			return err
-		}
-		if reach.Tie != fleet.Untied {
-			found.add("it mounts %s, whose files only one host has (put them in the image, on a network file system, or in a volume with a backup)", source)
-		}
-		AddRules(&o.Reserve.Request, reach.Rules)
+	request := &o.Reserve.Request
+	ties, paths, err := a.FindTies(ctx, w, request, fleet.Bind{Host: a.filesHost(o), Owner: o.Reserve.Owner, Everywhere: shared.Sources()})
+	if err != nil {
+		return err
+	}
+	AddRules(request, paths.Rules)
+	var found obstacles
+	for _, tie := range ties {
+		found.addTie(tie, request)
 	}
 	for _, ref := range w.Networks() {
 		switch f, err := a.objects.FindObject(ctx, ledger.Network, ref); {
@@ -75,24 +76,19 @@ func (a *Containers) checkFailover(ctx context.Context, w *wish.Wish, overlay *o
 	return wire.Invalid("the container cannot fail over: %s. Change that, or leave out --failover (the label ddocker.failover)", strings.Join(found, "; "))
 }
 
-// findTies returns what the create itself says that would keep the container on one host. A host that it names is only where
-// the container begins, as for a move.
-func findTies(w *wish.Wish, r *sched.Request) (found obstacles) {
-	if len(w.Companions()) > 0 {
-		found.add("it shares a namespace, volumes or a link with another container (connect the two by a network instead)")
+func (list *obstacles) addTie(tie Tie, r *sched.Request) {
+	switch tie.Kind {
+	case TieCompanion:
+		list.add("it shares a namespace, volumes or a link with another container (connect the two by a network instead)")
+	case TieDevice:
+		list.add("it uses device %s of one host (leave the device out)", tie.Name)
+	case TieGPU:
+		list.add("it asks for a GPU by its UUID (use --gpus %d%s)", len(r.GPUs), wish.SpellShare(r))
+	case TieAddress:
+		list.add("it publishes a port at address %s of one host (leave the address out)", tie.Name)
+	case TiePath:
+		list.add("it mounts %s, whose files only one host has (put them in the image, on a network file system, or in a volume with a backup)", tie.Name)
 	}
-	for _, device := range w.Devices() {
-		if !fleet.IsSameEverywhere(device) {
-			found.add("it uses device %s of one host (leave the device out)", device)
-		}
-	}
-	if slices.ContainsFunc(r.GPUs, func(g sched.GPUWish) bool { return g.UUID != "" }) {
-		found.add("it asks for a GPU by its UUID (use --gpus %d%s)", len(r.GPUs), wish.SpellShare(r))
-	}
-	if at := slices.IndexFunc(r.Ports, wish.IsTiedPort); at >= 0 {
-		found.add("it publishes a port at address %s of one host (leave the address out)", r.Ports[at].IP)
-	}
-	return found
 }
 
 // judgeVolume says why a new container would not have the files of a volume on another host, or returns "".

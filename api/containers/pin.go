@@ -220,7 +220,7 @@ func (a *Containers) pinAddress(o *Order) error {
 // loopback reports whether this host can answer at a port of its loopback for a container on
 // another host. It returns an error if it already does so for another container.
 func (a *Containers) loopback(w *sched.PortWish, replaces string) (carried bool, err error) {
-	if !sched.IsLoopback(w.IP) || w.Proto != "tcp" || w.End != 0 {
+	if !isRelayable(w) {
 		return false, nil
 	}
 	at := sched.Socket{Number: w.Host, Proto: w.Proto, IP: w.IP}

@@ -96,7 +96,7 @@ func (a *Moves) PlanMove(ctx context.Context, placement string, by fleet.Caller,
 		m.To, m.Stays = m.From, true
 		return &m.PlannedMove, nil
 	}
-	if err := m.findTies(ctx, target != m.p.Node); err != nil {
+	if err := m.findObstacles(ctx, target != m.p.Node); err != nil {
 		return nil, err
 	}
 	switch {

@@ -54,9 +54,9 @@ func (m *planner) addBar(format string, args ...any) {
 	m.bars = append(m.bars, fmt.Sprintf(format, args...))
 }
 
-// findTies finds what forbids the move. If the container may leave, it also finds what keeps it on its host, which
+// findObstacles finds what forbids the move. If the container may leave, it also finds what keeps it on its host, which
 // volumes travel, and which hosts have its paths.
-func (m *planner) findTies(ctx context.Context, leaves bool) error {
+func (m *planner) findObstacles(ctx context.Context, leaves bool) error {
 	if m.p.Gang() != nil {
 		m.addBar(`it is a member of job %s, which runs on several hosts at once (fetch its results and remove the job; submit it again if it has not finished)`, m.p.Job.Name)
 		return nil
@@ -75,17 +75,12 @@ func (m *planner) findTies(ctx context.Context, leaves bool) error {
 	if err := m.findBars(ctx, neighbours); err != nil || !leaves {
 		return err
 	}
-	for _, ref := range m.wish.Companions() {
-		name := "another container"
-		if t, refusal := m.Resolve(ctx, ref); refusal == nil {
-			name = m.nameNeighbour(t.Container, t.Name)
-		}
-		m.addTie("it shares a namespace, volumes or a link with %s (recreate both on the other host)", name)
+	if err := m.examineTies(ctx); err != nil {
+		return err
 	}
 	m.examineImages(ctx)
-	m.examineDevices()
 	m.examineNetworks()
-	if err := errors.Join(m.examinePaths(ctx), m.examineVolumes(ctx, neighbours), m.examineRights()); err != nil {
+	if err := errors.Join(m.examineVolumes(ctx, neighbours), m.examineRights()); err != nil {
 		return err
 	}
 	if len(m.bars)+len(m.ties) == 0 {
@@ -229,55 +224,54 @@ func (m *planner) examineImages(ctx context.Context) {
 	}
 }
 
-// examineDevices finds the devices and cards that only the source has.
-func (m *planner) examineDevices() {
-	for _, device := range m.wish.Devices() {
-		if !fleet.IsSameEverywhere(device) {
-			m.addTie("it uses device %s of that host (recreate the container on a host that has the device)", device)
-		}
-	}
-	for _, w := range m.Migrate.Request.GPUs {
-		if w.UUID != "" && len(m.asked.GPUs) == 0 {
-			m.addTie("it asks for GPU %s by its UUID (add --gpus %d%s)", w.UUID, len(m.Migrate.Request.GPUs), wish.SpellShare(&m.Migrate.Request))
-		}
-	}
-}
-
-// examineNetworks finds the networks and addresses that only the source has.
+// examineNetworks finds the networks that only the source has.
 func (m *planner) examineNetworks() {
 	for name := range m.inspection.NetworkSettings.Networks {
 		if name != "default" && !slices.Contains(wire.Predefined, name) && !slices.Contains(m.p.Networks, name) {
 			m.addTie(`network %s was created on that host with plain docker (run "ddocker network disconnect %[1]s %s" first)`, name, m.Name)
 		}
 	}
-	for _, w := range m.p.Request.Ports {
-		if wish.IsTiedPort(w) {
-			m.addTie("it publishes a port at address %s of that host (recreate the container without the address)", w.IP)
-		}
-	}
 }
 
-// examinePaths finds the mounted paths that only the source has, and restricts the move to the hosts that have the others.
-func (m *planner) examinePaths(ctx context.Context) error {
+// examineTies finds the container's ties, and restricts the move to the hosts that have its other paths.
+func (m *planner) examineTies(ctx context.Context) error {
 	shared, err := m.Local.SharedWish(ledger.See(m.Cfg.Log, (*ledger.Ledger).Settings), m.p.Owner)
 	if err != nil {
 		return err
 	}
-	r := &m.Migrate.Request
-	for _, source := range m.wish.DataPaths(m.Cfg.Socket) {
-		reach, err := m.FindReach(ctx, fleet.Bind{Source: source, Host: m.From, Owner: m.p.Owner, Everywhere: shared.Sources()})
-		if err != nil {
-			return err
-		}
-		if reach.Tie != fleet.Untied {
-			m.addTie("it mounts %s, whose files only that host has (put them in a volume or on a network file system, and recreate the container with that mount)", source)
-		}
-		if reach.Tie == fleet.Untied && len(reach.Rules) == 0 { // every host has this path, but perhaps with files of its own
-			m.unshared = append(m.unshared, source)
-		}
-		containers.AddRules(r, reach.Rules)
+	kept := sched.Request{Ports: m.p.Request.Ports}
+	if len(m.asked.GPUs) == 0 {
+		kept.GPUs = m.Migrate.Request.GPUs
+	}
+	ties, paths, err := m.containers.FindTies(ctx, &m.wish, &kept, fleet.Bind{Host: m.From, Owner: m.p.Owner, Everywhere: shared.Sources()})
+	if err != nil {
+		return err
+	}
+	containers.AddRules(&m.Migrate.Request, paths.Rules)
+	m.unshared = paths.Assumed
+	for _, tie := range ties {
+		m.explainTie(ctx, tie)
 	}
 	return nil
+}
+
+func (m *planner) explainTie(ctx context.Context, tie containers.Tie) {
+	switch tie.Kind {
+	case containers.TieCompanion:
+		name := "another container"
+		if t, refusal := m.Resolve(ctx, tie.Name); refusal == nil {
+			name = m.nameNeighbour(t.Container, t.Name)
+		}
+		m.addTie("it shares a namespace, volumes or a link with %s (recreate both on the other host)", name)
+	case containers.TieDevice:
+		m.addTie("it uses device %s of that host (recreate the container on a host that has the device)", tie.Name)
+	case containers.TieGPU:
+		m.addTie("it asks for GPU %s by its UUID (add --gpus %d%s)", tie.Name, len(m.Migrate.Request.GPUs), wish.SpellShare(&m.Migrate.Request))
+	case containers.TieAddress:
+		m.addTie("it publishes a port at address %s of that host (recreate the container without the address)", tie.Name)
+	case containers.TiePath:
+		m.addTie("it mounts %s, whose files only that host has (put them in a volume or on a network file system, and recreate the container with that mount)", tie.Name)
+	}
 }
 
 // examineVolumes finds the volumes that travel, and those that cannot.

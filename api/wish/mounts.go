@@ -167,12 +167,6 @@ func (w *Wish) DataPaths(socket string) []string {
 	return slices.DeleteFunc(w.HostPaths(), func(source string) bool { return source == socket || BelowAny(source, systemPaths) })
 }
 
-// IsTiedPort reports whether only one host can publish the port. A port of the loopback is relayed by the host that was asked for it.
-func IsTiedPort(w sched.PortWish) bool {
-	relayed := sched.IsLoopback(w.IP) && w.Proto == "tcp" && w.End == 0
-	return !sched.IsAllAddresses(w.IP) && !relayed
-}
-
 // RestrictToHost restricts the request to one host. If it is restricted to another host already, the
 // refusal gives the reasons for both.
 func RestrictToHost(r *sched.Request, host, why string) error {
