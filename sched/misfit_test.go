@@ -104,3 +104,13 @@ func TestARefusalSaysWhichCardsAreClosedAndWhy(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherUsersDoNotReadWhyAHostIsRuledOut(t *testing.T) {
+	misfit := (&Misfit{&Request{}, []Lack{RuledOut("gpu1", "volume data is moving")}}).Nameless()
+	if got := misfit.Lacks[0].String(); got != "gpu1 is ruled out: volume data is moving" {
+		t.Errorf("the owner reads %q", got)
+	}
+	if got := misfit.WithoutRules().Lacks[0].String(); got != "gpu1 is ruled out" {
+		t.Errorf("other users read %q", got)
+	}
+}
