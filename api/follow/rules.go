@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/api/fleet"
 	"ddocker/api/moves"
 	"ddocker/consensus/ledger"
 	"ddocker/sched"
@@ -37,7 +36,7 @@ func ResumeAt(l *ledger.Ledger, p *ledger.Placement, move *moves.PlannedMove) (t
 func ListVolumes(l *ledger.Ledger, p *ledger.Placement) (list []*ledger.Object) {
 	for _, name := range p.Volumes {
 		o := l.Object(ledger.Volume, name)
-		if o == nil || o.Cache || !fleet.HasOwnFiles(o) {
+		if o == nil || o.Cache || o.Backing() != ledger.BackingDisk {
 			continue
 		}
 		ties := p.Request.Host == "" && (o.Filled || o.Users > 1)
@@ -106,9 +105,12 @@ func mayLeave(p *ledger.Placement) bool {
 	return !p.WaitsWithFiles() || p.MayRoamUnasked() || p.Turn.Roam != nil
 }
 
-// isOpenFor reports whether the node takes containers, and is large enough for this one.
+// isOpenFor reports whether the node takes containers, and could take this container if its files were there.
 func isOpenFor(l *ledger.Ledger, p *ledger.Placement, node string) bool {
-	return l.Host(node).Closed == "" && l.CouldHold(node, &ledger.Reserve{Request: p.Request})
+	if l.Host(node).Closed != "" || !l.CouldHold(node, &ledger.Reserve{Request: p.Request}) {
+		return false
+	}
+	return l.Eligibility(p, ledger.ForMove).AtLeast(ledger.Lasting).Ignoring(ledger.RuleFiles).Allows(node)
 }
 
 func later(a, b time.Time) time.Time {

@@ -105,7 +105,7 @@ type Deposit struct {
 
 // ofBackups reports whether the command has something of the backups of containers.
 func (c *Command) ofBackups() bool {
-	return c.SetBackup != nil || c.Entrust != nil || c.Deposit != nil || c.Revive != nil || c.Shelve != nil || c.Reserve != nil && c.Reserve.Backup != 0 ||
+	return c.Reserve != nil && c.Reserve.Backup != 0 ||
 		c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return lost.Placement.Backup != nil })
 }
 
@@ -235,14 +235,6 @@ func anywhere(r sched.Request) sched.Request {
 	return r
 }
 
-// CouldRunCopy reports whether the node could run a copy of the placement's container if it held nothing else.
-func (l *Ledger) CouldRunCopy(p *Placement, n *Node) bool {
-	h, r := emptied(n), anywhere(p.Request)
-	h.Closed, r.Only, r.Ports = "", nil, nil
-	_, fits := sched.Fit(h, &r)
-	return fits && !l.hasNamesake(n, &Reserve{Networks: p.Networks, Volumes: p.Volumes})
-}
-
 // withBackup returns a copy of the placement with a copy of its Backup, both to be changed.
 func (p *Placement) withBackup() (*Placement, *Backup) {
 	now, b := *p, Backup{}
@@ -260,7 +252,7 @@ func (l *Ledger) setBackup(c *SetBackup) Result {
 	old := l.placements[c.Placement]
 	switch {
 	case old == nil:
-		return refuse(Unknown, l.say(releasedWords), c.Placement)
+		return refuse(Unknown, releasedWords, c.Placement)
 	case old.IsReviving():
 		return Result{Refusal: l.RefuseMigrating(old)}
 	case old.Gang() != nil:

@@ -14,13 +14,17 @@
 // numbers, no map order and no I/O. It has no locks either: callers that share a Ledger between
 // goroutines must guard it.
 //
+// Replicas of different releases may word a refusal or the reason for an abort differently, so Apply must never decide by
+// such a sentence.
+//
 // The proposer suggests hosts, and the ledger decides: a Reserve names candidates, and Apply takes
 // the first one that fits at that moment, by the rules of package sched.
 //
 // The files by subject:
 //
-//	the machine        ledger, command, level, level16, rights, memory, snapshot, restore, refusal, sentence
+//	the machine        ledger, command, verbs, level, level16, rights, memory, snapshot, restore, refusal, sentence
 //	placements         placements, state, rest, stop, policy, limits, ports, cards, published, mounts
+//	rules for hosts    filters, eligibility, crowd
 //	the queue          line, roam, client_start, jobs, gangs, gang_line, gang_network
 //	quotas             quotas, hard_limit, preempt, earmarks
 //	shares of GPUs     shares
@@ -32,7 +36,7 @@
 //	failover           failover, standby
 //	what is lost       lost, lost_objects, lost_images, remove, inherit, inherit_things
 //	images             images, names, holdings, claims, removals, evictions, find_image, code_images
-//	networks, volumes  objects, span, spread, subnets, endpoints, volume_names, volume_owner
+//	networks, volumes  objects, span, spread, subnets, endpoints, volume_kinds, volume_names, volume_owner
 //	hosts and users    nodes, amend, departing, users, logins, tokens, rotation, chown
 //	reading            see, view, view_line, view_images, view_objects, view_owners
 package ledger

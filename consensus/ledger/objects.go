@@ -135,7 +135,7 @@ func (o *Object) without(node string) *Object {
 	return &n
 }
 
-func (l *Ledger) define(c *Define, at time.Time) Result {
+func (l *Ledger) define(c *Define) Result {
 	if c.Name == "" || (c.Kind != Network && c.Kind != Volume) {
 		return refuse(Invalid, "only a network or a volume with a name can be defined")
 	}
@@ -158,7 +158,7 @@ func (l *Ledger) define(c *Define, at time.Time) Result {
 	if len(l.objects) >= maxObjects {
 		return refuse(Conflict, "the cluster already has %d networks and volumes, which is the maximum: remove some", maxObjects)
 	}
-	o := &Object{Kind: c.Kind, Name: c.Name, Owner: c.Owner, Home: c.Home, Spec: c.Spec, Created: at.UTC(), Index: l.index}
+	o := &Object{Kind: c.Kind, Name: c.Name, Owner: c.Owner, Home: c.Home, Spec: c.Spec, Created: l.at.UTC(), Index: l.index}
 	o.Span, o.Confined = l.defineSpan(c)
 	l.inheritName(o)
 	if l.objects[key] = o; o.Kind == Volume {
@@ -265,7 +265,7 @@ func (l *Ledger) addLeftovers(o *Object, done []string) {
 func (l *Ledger) attach(c *Attach) Result {
 	old := l.placements[c.Placement]
 	if old == nil {
-		return refuse(Unknown, l.say(releasedWords), c.Placement)
+		return refuse(Unknown, releasedWords, c.Placement)
 	}
 	key := objectKey{Network, c.Network}
 	p := *old
@@ -313,7 +313,7 @@ func (l *Ledger) CheckAttach(p *Placement, network string) *Refusal {
 	}
 	why := "a network does not reach from one host to another"
 	if l.KeepsSpans() {
-		why = l.say(o.whyConfined())
+		why = o.WhyConfined()
 	}
 	return refuse(Conflict, "container %s is on host %s, and network %s on host %s: %s", p.Name, l.nodeName(p.Node), network, l.nodeName(at), why).Refusal
 }
@@ -411,9 +411,9 @@ func (l *Ledger) anchor(o *Object) (node string) {
 
 func (o *Object) mayHaveFiles() bool { return o.Kind == Volume && o.Users > 0 || o.Filled }
 
-// requiredHome returns the node to which the reservation is tied by the objects that it uses, and the
+// RequiredHome returns the node to which the reservation is tied by the objects that it uses, and the
 // reason; "" if it may go anywhere. It returns a refusal if the objects are on different nodes.
-func (l *Ledger) requiredHome(c *Reserve) (node, why string, refusal *Refusal) {
+func (l *Ledger) RequiredHome(c *Reserve) (node, why string, refusal *Refusal) {
 	type tie struct{ node, why string }
 	var all []tie
 	for _, key := range objectKeysOf(c.Networks, c.Volumes, c.Project) {
@@ -447,12 +447,12 @@ func (l *Ledger) requiredHome(c *Reserve) (node, why string, refusal *Refusal) {
 	if node != "" && !c.Spread && l.CrowdOf(c.Draft()).Count(node) > 0 { // a container there wants to be away from this one
 		spread := *c
 		spread.Spread = true
-		return l.requiredHome(&spread)
+		return l.RequiredHome(&spread)
 	}
 	return node, why, nil
 }
 
-// caches reports whether the reservation uses the object as a cache.
+// caches reports whether the reservation asks for the object as a cache.
 func (c *Reserve) caches(key objectKey) bool {
 	return key.kind == Volume && slices.Contains(c.Caches, key.name)
 }
@@ -476,7 +476,10 @@ func (l *Ledger) addUse(key objectKey, node, owner string, cache bool) {
 		}
 	}
 	n := *o
-	if n.Cache = o.Cache || cache && !o.Filled; !n.Cache && l.anchor(o) == "" {
+	if cache && l.mayBecomeCache(o) {
+		n.Cache, n.Filled = true, false
+	}
+	if !n.Cache && l.anchor(o) == "" {
 		n.Home = node
 	}
 	n.Users++

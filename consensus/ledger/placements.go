@@ -8,11 +8,11 @@ import (
 	"ddocker/sched"
 )
 
-func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
+func (l *Ledger) reserve(c *Reserve) Result {
 	if c.Placement == "" || c.Name == "" || l.placements[c.Placement] != nil {
 		return refuse(Invalid, "a reservation needs an ID that is not in use, and a name")
 	}
-	p, refusal := l.decide(c, at)
+	p, refusal := l.decide(c, l.at)
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -21,7 +21,7 @@ func (l *Ledger) reserve(c *Reserve, at time.Time) Result {
 		p.Recreates = c.Replaces
 	}
 	if job != nil && turn == nil {
-		p.Turn, p.Woke = &Turn{Since: at.UTC(), Rank: at.UTC()}, at.UTC()
+		p.Turn, p.Woke = &Turn{Since: l.at.UTC(), Rank: l.at.UTC()}, l.at.UTC()
 		l.beginRun(p)
 	} else if job != nil {
 		turn.Rank = l.rankMember(job, turn.Rank)
@@ -75,60 +75,29 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 	if r := l.volumesMissing(c); r != nil {
 		return nil, r
 	}
-	home, why, refusal := l.requiredHome(c)
+	eligible, refusal := l.EligibilityOfNew(c)
 	if refusal != nil {
 		return nil, refusal
 	}
-	crowd, asks := l.CrowdOf(c.Draft()), *c
-	asks.Request = crowd.Restrict(c.Request)
-	misfit := sched.Misfit{Request: &asks.Request}
-	taken, _ := l.PortForwarders(c)
-	var open []*Node
-	for _, id := range c.Candidates {
-		n := l.nodes[id]
-		if n == nil {
-			continue
-		}
-		if home != "" && id != home {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: " + why})
-			continue
-		}
-		if l.hasNamesake(n, c) {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: it has another network or volume of the same name"})
-			continue
-		}
-		if why := l.WhyUnjoinable(c, id); why != "" {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: "ruled out: " + why})
-			continue
-		}
-		if lack, ok := taken[id]; ok {
-			misfit.Lacks = append(misfit.Lacks, lack)
-			continue
-		}
-		open = append(open, n)
+	roomy, open, excluded := l.siftCandidates(c, eligible)
+	misfit := sched.Misfit{Request: new(eligible.Crowd().Restrict(c.Request))}
+	for _, x := range excluded {
+		misfit.Lacks = append(misfit.Lacks, x.Lack())
 	}
-	slices.SortStableFunc(open, func(a, b *Node) int { return l.compareFor(c, crowd, a, b) })
-	roomy := except(open, func(n **Node) bool {
-		why := l.WhyVolumesStay(c, (*n).Node)
-		if why != "" {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: (*n).Name, Kind: sched.Closed, What: "ruled out: " + why})
-		}
-		return why != ""
-	})
 	if job != nil && job.Gang != nil {
 		roomy, open = nil, l.withoutMatesFirst(job, open)
 	} else if l.Gate().Bar(&Placement{Owner: c.Owner, Job: job}) != BarNone || l.hasLineForSlots(job) || c.InUse {
 		roomy = nil
 	}
-	n, replaces, grant, overLimit := l.allocate(&asks, roomy, &misfit, at)
+	n, replaces, grant, overLimit := l.allocate(c, roomy, &misfit, at)
 	var last *sched.Grant
 	var turn *Turn
 	prospect := Later // the proposer has found room on the candidates
 	if grant == nil && c.Wait {
 		if n, last, turn, overLimit = l.stand(c, open, at.UTC()); last != nil {
 			grant = &sched.Grant{Ports: chosenPorts(&c.Request, last, false)}
-		} else if len(open) > 0 {
-			misfit, prospect = *l.tooSmall(c, open), Unfit
+		} else {
+			misfit, prospect = *l.tooSmall(c, open, excluded), Unfit
 		}
 	}
 	if grant == nil && overLimit != nil {
@@ -150,6 +119,29 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 	}, nil
 }
 
+// siftCandidates returns the candidates on which a new container may start now, and those on which it may be queued, best first.
+func (l *Ledger) siftCandidates(c *Reserve, eligible *Eligibility) (startable, queueable []*Node, excluded []Exclusion) {
+	var nodes []*Node
+	for _, id := range c.Candidates {
+		if n := l.nodes[id]; n != nil {
+			nodes = append(nodes, n)
+		}
+	}
+	slices.SortStableFunc(nodes, func(a, b *Node) int { return l.compareFor(c, eligible.Crowd(), a, b) })
+	for _, n := range nodes {
+		x, isOut := eligible.RulesOut(n)
+		if !isOut {
+			startable, queueable = append(startable, n), append(queueable, n)
+			continue
+		}
+		excluded = append(excluded, x)
+		if x.Severity == Queueable {
+			queueable = append(queueable, n)
+		}
+	}
+	return startable, queueable, excluded
+}
+
 // allocate computes the grant of a reservation on the first of the nodes that has room. If one has
 // room without the places that resting placements had, those stay free for them. The grant is nil
 // if there is no room; misfit then gets what the nodes lack, and overLimit is set if a node was passed over for the hard limit.
@@ -162,7 +154,7 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now t
 			if replaces == "" {
 				if kept.For(n.Node, draft, &c.Request, now) != nil {
 					if !sparing {
-						misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: l.say(keptWords)})
+						misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: keptWords})
 					}
 					continue
 				}
@@ -326,9 +318,9 @@ func (l *Ledger) replace(p *Placement) Result {
 	return Result{Placement: p}
 }
 
-func (l *Ledger) confirmAll(all Confirms) (result Result) {
-	for i := range all {
-		result.Refusal = cmp.Or(result.Refusal, l.confirm(&all[i]).Refusal)
+func (l *Ledger) confirmAll(all *Confirms) (result Result) {
+	for _, c := range *all {
+		result.Refusal = cmp.Or(result.Refusal, l.confirm(&c).Refusal)
 	}
 	return result
 }
@@ -336,10 +328,10 @@ func (l *Ledger) confirmAll(all Confirms) (result Result) {
 func (l *Ledger) confirm(c *Confirm) Result {
 	old := l.placements[c.Placement]
 	if old == nil {
-		return refuse(Unknown, l.say(releasedWords), c.Placement)
+		return refuse(Unknown, releasedWords, c.Placement)
 	}
 	if c.Node != "" && c.Node != old.Node {
-		return refuse(Unknown, l.say(movedWords), c.Placement)
+		return refuse(Unknown, "the container has moved to another host (record %s)", c.Placement)
 	}
 	if old.IsFrozen() {
 		return Result{Refusal: l.RefuseMigrating(old)}
@@ -348,7 +340,7 @@ func (l *Ledger) confirm(c *Confirm) Result {
 		return refuse(Unknown, "container %s has moved to another host", old.Name)
 	}
 	if old.IsMigrating() && c.Container != old.Container {
-		l.abort(old, l.say(remadeWords))
+		l.abort(old, "it was recreated with other GPUs in the meantime")
 		old = l.placements[c.Placement]
 	}
 	p := *old
@@ -370,7 +362,7 @@ func (l *Ledger) confirm(c *Confirm) Result {
 func (l *Ledger) rename(c *Rename) Result {
 	old := l.placements[c.Placement]
 	if old == nil {
-		return refuse(Unknown, l.say(releasedWords), c.Placement)
+		return refuse(Unknown, releasedWords, c.Placement)
 	}
 	if c.Name == "" {
 		return refuse(Invalid, "a container needs a name")

@@ -246,10 +246,10 @@ func chosenPorts(r *sched.Request, g *sched.Grant, ranges bool) (ports []sched.B
 	return ports
 }
 
-func (l *Ledger) wake(c *Wake, at time.Time) Result {
+func (l *Ledger) wake(c *Wake) Result {
 	old := l.placements[c.Placement]
 	if old == nil || old.Node != c.Node {
-		return refuse(Unknown, l.say(goneWords), c.Placement)
+		return refuse(Unknown, goneWords, c.Placement)
 	}
 	old, refusal := l.wakeMigrating(old, c)
 	if refusal != nil {
@@ -274,9 +274,9 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 		return l.wakeGang(old, c)
 	}
 	if old.Waits() && !c.Runs {
-		return refuse(Full, l.say(queuedWords), old.Name)
+		return refuse(Full, `container %s is queued, and starts by itself when resources are free: see "ddocker queue"`, old.Name)
 	}
-	grant, lack, ok := l.regain(old, at)
+	grant, lack, ok := l.regain(old, l.at)
 	if c.Runs {
 		grant, lack, ok = l.Regain(old)
 	}
@@ -290,7 +290,7 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 		return Result{Refusal: refusal}
 	}
 	if c.Wait && (c.Roam != nil || l.CouldWake(old) || ok && l.KeepsJobs()) { // also on a drained host: its holder starts it only if it has a turn
-		p.Turn = &Turn{Since: at.UTC(), Rank: at.UTC(), Stays: !c.Fresh, Roam: c.Roam}
+		p.Turn = &Turn{Since: l.at.UTC(), Rank: l.at.UTC(), Stays: !c.Fresh, Roam: c.Roam}
 		return l.replace(&p)
 	}
 	if !ok {
@@ -301,7 +301,7 @@ func (l *Ledger) wake(c *Wake, at time.Time) Result {
 	}
 	p.changeJob(func(job *Job) { job.Body = "" })
 	l.noteRun(&p)
-	p.Woke, p.Turn, p.Start = at.UTC(), nil, ""
+	p.Woke, p.Turn, p.Start = l.at.UTC(), nil, ""
 	p.Waited = 0
 	return l.awake(&p, grant)
 }
@@ -330,7 +330,7 @@ func (l *Ledger) CouldWake(p *Placement) bool {
 func (l *Ledger) regain(p *Placement, now time.Time) (*sched.Grant, sched.Lack, bool) {
 	n := l.nodes[p.Node]
 	if r := p.next(p.Node); l.isKept(p.Node, p, &r, now) {
-		return nil, sched.Lack{Host: n.Name, Kind: sched.Closed, What: l.say(keptWords)}, false
+		return nil, sched.Lack{Host: n.Name, Kind: sched.Closed, What: keptWords}, false
 	}
 	before := l.aheadOf(p.ID, now)[p.Node]
 	grant, lack, ok := l.grantOn(n, p, before)
@@ -362,8 +362,7 @@ func (l *Ledger) Regain(p *Placement) (*sched.Grant, sched.Lack, bool) {
 func (l *Ledger) grantOn(n *Node, p *Placement, before *ahead) (*sched.Grant, sched.Lack, bool) {
 	r := p.requestOn(n.Node)
 	r.Ports = keptPorts(p)
-	taken, _ := l.PortForwarders(&Reserve{Request: r, Owner: p.Owner, Replaces: p.ID})
-	if lack, ok := taken[n.Node]; ok {
+	if lack, ok := l.forwardersOf(p)[n.Node]; ok {
 		return nil, lack, false
 	}
 	host := l.without(n, p.ID)

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -82,10 +83,27 @@ func (l *Ledger) PlanRevival(placement string, copy uint64, live ...string) (*Re
 				`see "ddocker nodes", and upgrade or remove the older ones. The copy stays`, v.Name, p.Name).Refusal
 		}
 	}
-	if refusal := cmp.Or(l.checkCopyOwner(p, plan.Copy), l.checkRestoreApart(p, plan.Copy.Node)); refusal != nil {
+	if refusal := cmp.Or(l.checkCopyOwner(p, plan.Copy), l.checkRestoreHost(p, l.nodes[plan.Copy.Node])); refusal != nil {
 		return nil, refusal
 	}
 	return plan, nil
+}
+
+// checkRestoreHost refuses to restore a placement, which may be lost, on a host that a rule excludes.
+func (l *Ledger) checkRestoreHost(p *Placement, n *Node) *Refusal {
+	restored := *p
+	if twin := l.FindComposeTwin(p); twin != nil { // the restore displaces it
+		restored.Replaces = twin.ID
+	}
+	x, isOut := l.Eligibility(&restored, ForRestore).RulesOut(n)
+	if !isOut {
+		return nil
+	}
+	advice := fmt.Sprintf(`read the files with "ddocker cp --from-backup %s:PATH ."`, l.CopyRef(p))
+	if x.Rule == RuleAntiAffinity {
+		advice = `move the container that matches away with "ddocker move NAME", or ` + advice
+	}
+	return refuse(Conflict, "host %s has the backup of container %s, but %s: %s", n.Name, p.Name, x.Lack().Predicate(), advice).Refusal
 }
 
 // checkCopyOwner refuses to restore a copy that has another user's volume. Leaving that out could destroy its last copy.
@@ -106,7 +124,7 @@ func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(Subjec
 	} else if lost := l.findLost(placement); lost != nil {
 		plan.Before, plan.Lost = *lost, true
 	} else {
-		return nil, refuse(Unknown, l.say(releasedWords), placement).Refusal
+		return nil, refuse(Unknown, releasedWords, placement).Refusal
 	}
 	p := &plan.Before.Placement
 	if plan.Lost {
@@ -131,7 +149,7 @@ func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(Subjec
 	keeper := l.nodes[plan.Copy.Node]
 	place, lack, ok := l.findRevivalPlace(p, keeper, plan.Lost)
 	if !ok {
-		return nil, refuse(Conflict, l.say(cannotRunWords), keeper.Name, p.Name, lack.Nameless()).Refusal
+		return nil, refuse(Conflict, "host %s has the backup of container %s, but cannot run it: %s", keeper.Name, p.Name, lack.Nameless()).Refusal
 	}
 	for _, v := range slices.Concat(plan.Copy.Volumes, plan.Copy.Shared) {
 		if slices.Contains(live, v.Name) && l.mayMountLive(p, plan.Copy, v.Name) {
@@ -160,7 +178,7 @@ func (l *Ledger) checkRevival(p *Placement, plan *RevivalPlan) *Refusal {
 	case p.IsMigrating():
 		return l.RefuseMigrating(p)
 	case plan.Copy == nil || !plan.Lost && plan.Copy.Node == p.Node:
-		return refuse(Conflict, l.say(noBackupWords), p.Name).Refusal
+		return refuse(Conflict, noBackupWords, p.Name).Refusal
 	case !p.IsMade() || l.HasRemnant(p.ID, plan.Copy.Node):
 		return refuse(Conflict, "host %s is still busy with container %s: try again in a moment", l.nodeName(plan.Copy.Node), p.Name).Refusal
 	case plan.Lost && l.NameHeld(plan.Name) && plan.Newer == nil:
@@ -237,7 +255,7 @@ func (l *Ledger) revive(c *Revive) Result {
 		return Result{Refusal: RefuseNewer(old.Name)}
 	}
 	if plan.Copy.Index != c.Copy {
-		return refuse(Conflict, l.say(newerWords), old.Name)
+		return refuse(Conflict, "container %s has a newer backup by now: try again", old.Name)
 	}
 	return l.beginRevival(plan, c)
 }

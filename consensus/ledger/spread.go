@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,26 +19,24 @@ const (
 )
 
 // WhyConfined says why a network stays on one host, and how to get one that spreads. It is empty for other objects.
-func (o *Object) WhyConfined() string { return o.whyConfined().text }
-
-func (o *Object) whyConfined() wording {
+func (o *Object) WhyConfined() string {
 	switch {
 	case o.Kind != Network || o.Span != nil:
-		return wording{}
+		return ""
 	case o.Stays:
-		return plainNetWords
+		return `it was created with plain docker: for a multi-host network, create a new one with "ddocker network create"`
 	}
 	switch o.Confined {
 	case ConfinedLabel:
-		return labelNetWords
+		return "its label ddocker.spread=false limits it to one host"
 	case ConfinedDriver:
-		return driverNetWords
+		return "for a multi-host network, create a new one with the driver bridge and its usual options"
 	case ConfinedAddresses:
-		return addressesNetWords
+		return "for a multi-host network, create a new one without --ip-range and --aux-address, and with at most one subnet of 64 or more addresses for each IP version"
 	case ConfinedPool:
-		return poolNetWords
+		return `no subnet of network_pool was free for it: see "ddocker doctor", then create a new one to get a multi-host network`
 	}
-	return oldNetWords
+	return "it was created before the cluster had multi-host networks: create a new one"
 }
 
 // KeepsSpans reports whether all nodes read what networks need to spread.
@@ -53,7 +50,7 @@ func (l *Ledger) MaySurvey() bool {
 // explainHome says on which host an object is and, for a network that cannot spread, why.
 func (l *Ledger) explainHome(o *Object, node string) string {
 	where := fmt.Sprintf("%s %s is on host %s", o.Kind, o.Name, l.nodeName(node))
-	if why := l.say(o.whyConfined()); why != "" && l.KeepsSpans() {
+	if why := o.WhyConfined(); why != "" && l.KeepsSpans() {
 		return where + " (" + why + ")"
 	}
 	return where
@@ -112,18 +109,8 @@ func (n *Node) WhyUnable() string {
 	return n.Survey.Unable
 }
 
-// WhyUnjoinable says why the reservation's networks, its gang or the volumes that follow it rule out the node. It is empty if they do not.
-func (l *Ledger) WhyUnjoinable(c *Reserve, node string) string {
-	if c.Job != nil {
-		if why := l.WhyUnsuited(c.Job.Gang, l.nodes[node]); why != "" {
-			return why
-		}
-	}
-	return cmp.Or(l.whyUnjoinable(c.Networks, l.nodes[node], nil, c.Apart), l.whyNoVolumes(c, l.nodes[node]))
-}
-
-// whyUnjoinable is WhyUnjoinable for containers that may come from another host, and are counted in leaving.
-// With apart they need not reach the others.
+// whyUnjoinable says why networks cannot be extended to the node, or returns "". Leaving counts the containers that come from
+// another host. With apart they need not reach the others.
 func (l *Ledger) whyUnjoinable(networks []string, n *Node, leaving uses, apart bool) string {
 	for _, name := range networks {
 		o := l.Object(Network, name)
@@ -152,28 +139,8 @@ func (l *Ledger) whyUnjoinable(networks []string, n *Node, leaving uses, apart b
 		}
 		for _, node := range append([]string{n.Node}, others...) {
 			if why := l.nodes[node].WhyUnable(); why != "" && !apart {
-				return fmt.Sprintf(l.say(unjoinableWords), name, l.nodeName(node), why)
+				return fmt.Sprintf("network %s cannot be extended to it, because of host %s: %s", name, l.nodeName(node), why)
 			}
-		}
-	}
-	return ""
-}
-
-// whyImmovable says why the networks of a group rule out its move to the node. It is empty if they do not.
-func (l *Ledger) whyImmovable(group []*Placement, n *Node) string {
-	var leaving uses
-	for _, p := range group {
-		if len(p.Endpoints) == 0 {
-			continue
-		}
-		if leaving == nil {
-			leaving = uses{}
-			for _, q := range group {
-				leaving.add(q, 1)
-			}
-		}
-		if why := l.whyUnjoinable(p.Networks, n, leaving, p.Apart); why != "" {
-			return why
 		}
 	}
 	return ""

@@ -183,7 +183,7 @@ func TestANetworkGivesEachFreeAddressOnceAndThenSaysWhatHelps(t *testing.T) {
 	for i := 0; ; i++ {
 		c := place(fmt.Sprint("p", i), fmt.Sprint("web", i), sched.Request{})
 		c.Reserve.Networks, c.Reserve.Spread, c.Reserve.Candidates = []string{"net"}, true, []string{fmt.Sprint("n", i%2+1)}
-		result := l.reserve(c.Reserve, start())
+		result := l.reserve(c.Reserve)
 		if result.Refusal != nil {
 			if !strings.Contains(result.Refusal.Message, "no available addresses on network net (172.31.255.192/26)") {
 				t.Error(result.Refusal)
@@ -205,7 +205,7 @@ func TestANetworkGivesEachFreeAddressOnceAndThenSaysWhatHelps(t *testing.T) {
 	}{{"a", "n2", false}, {"b", "n1", true}, {"c", "n1", false}} {
 		r := place(c.id, c.id, sched.Request{}).Reserve
 		r.Networks, r.Spread, r.Candidates = []string{"net"}, true, []string{c.node}
-		if p := l.reserve(r, start()).Placement; (p != nil) != c.shares || p != nil && p.Endpoint("net").Addresses[0] != got[2] {
+		if p := l.reserve(r).Placement; (p != nil) != c.shares || p != nil && p.Endpoint("net").Addresses[0] != got[2] {
 			t.Errorf("beside a resting container on n1, %s on %s gets %+v", c.id, c.node, p)
 		}
 	}
@@ -267,7 +267,9 @@ func TestAChosenSubnetStaysOffAHostThatHasGotARouteToIt(t *testing.T) {
 	l := spanned(t, 2, SubnetBits)
 	for route, ruledOut := range map[string]bool{"172.31.0.0/16": true, "172.31.253.0/24": true, "172.31.252.0/22": false, "172.30.0.0/16": false} {
 		l.survey(&Survey{Node: "n2", Taken: []Taken{{Prefix: netip.MustParsePrefix(route)}}})
-		if why := l.WhyUnjoinable(onNet("db", "n2").Reserve, "n2"); strings.Contains(why, "a route to "+route) != ruledOut {
+		eligible, _ := l.EligibilityOfNew(onNet("db", "n2").Reserve)
+		x, _ := eligible.RulesOut(l.Node("n2"))
+		if why := x.Reason(); strings.Contains(why, "a route to "+route) != ruledOut {
 			t.Errorf("with a route to %s: %q", route, why)
 		}
 	}

@@ -131,8 +131,7 @@ func (c *Command) ofTransfers() bool {
 	if c.Wake != nil && c.Wake.Roam != nil {
 		return slices.ContainsFunc(c.Wake.Roam.Volumes, stays)
 	}
-	isStep := c.StartTransfer != nil || c.AdvanceTransfer != nil || c.AbortTransfer != nil
-	return isStep || c.AllowFollow != nil || c.AllowRoam != nil
+	return false
 }
 
 // Turn returns the node that has to do the present stage.
@@ -209,7 +208,7 @@ func (l *Ledger) CheckTransfer(c *StartTransfer) *Refusal {
 		return refuse(Unknown, "node %s is not in the cluster", c.To).Refusal
 	}
 	if c.For != "" && (p == nil || p.Node != c.To) {
-		return refuse(Unknown, l.say(goneWords), c.For).Refusal
+		return refuse(Unknown, goneWords, c.For).Refusal
 	}
 	for _, name := range c.Volumes {
 		o := l.Object(Volume, name)
