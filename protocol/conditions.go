@@ -20,6 +20,7 @@ const (
 	ConditionVolumeAway  ConditionCode = "volume-away"
 	ConditionOldVolume   ConditionCode = "old-volume"
 	ConditionForbidden   ConditionCode = "forbidden" // it needs a right that its owner has lost
+	ConditionNoHost      ConditionCode = "no-host"   // it is queued, and rules exclude every host
 	ConditionOverShare   ConditionCode = "over-share"
 
 	// These say how its last run has ended.

@@ -32,6 +32,7 @@ var rules = []rule{
 	{check: checkLastRun, explain: (*explainer).lastRun, place: before},
 	{check: checkUnreachable, explain: (*explainer).unreachable},
 	{check: checkStartFailed, explain: (*explainer).startFailed, place: before},
+	{check: checkNoHost, explain: (*explainer).noHost},
 	{check: checkOld, explain: (*explainer).old},
 	{check: checkVolumes, explain: (*explainer).volumes},
 	{check: checkOldVolume, explain: (*explainer).oldVolume},
@@ -86,6 +87,24 @@ func checkStartFailed(s *Status, _ *ledger.Ledger) protocol.Condition {
 
 func (e *explainer) startFailed(protocol.Condition) string {
 	return "It left the queue but could not start: " + e.HideNames(e.ledger, e.StartFailure()) + "."
+}
+
+func checkNoHost(s *Status, l *ledger.Ledger) protocol.Condition {
+	own := l.Node(s.Node)
+	if s.Phase != Queued || own == nil {
+		return protocol.Condition{}
+	}
+	// These rules only choose among hosts, or are an ordinary part of a wait.
+	const ordinary = ledger.RuleFiles | ledger.RuleRequest | ledger.RuleAddress | ledger.RuleVolumes | ledger.RuleAntiAffinity
+	x, isOut := l.Eligibility(s.Placement, ledger.ForQueue).Ignoring(ordinary).RulesOut(own)
+	if !isOut || len(l.MayTake(s.Placement)) > 0 {
+		return protocol.Condition{}
+	}
+	return protocol.Condition{Code: protocol.ConditionNoHost, Text: fmt.Sprintf("no host can take it (%s: %s)", s.Host, x.Reason())}
+}
+
+func (e *explainer) noHost(protocol.Condition) string {
+	return "No host can take it now, whatever resources are free."
 }
 
 func checkOld(s *Status, _ *ledger.Ledger) protocol.Condition {

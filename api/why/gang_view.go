@@ -125,25 +125,17 @@ func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, r
 	}
 	var kept []string
 	for _, node := range p.Turn.Kept() {
-		kept = append(kept, nameOf(l, node))
+		kept = append(kept, l.NodeName(node))
 	}
 	if slices.Sort(kept); len(kept) > 0 {
 		row.Why += "; reserved for it" + describeBound(l, p) + ": " + strings.Join(kept, ", ")
 	}
 	for _, m := range l.Mates(p) {
 		if !a.Hosts.Answers(m.Node) && m.NeedsItsHost() {
-			row.Why = "host " + nameOf(l, m.Node) + ", which has one of its members, does not answer"
+			row.Why = "host " + l.NodeName(m.Node) + ", which has one of its members, does not answer"
 		}
 	}
 	return Waiter{row, waitReasons{row.Why, row.Why}}
-}
-
-// nameOf returns the name of a node, or its ID if it has left.
-func nameOf(l *ledger.Ledger, node string) string {
-	if n := l.Node(node); n != nil {
-		return n.Name
-	}
-	return node
 }
 
 // explainGang returns more sentences about the gang of a placement, or "" if it has none.

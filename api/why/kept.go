@@ -28,7 +28,7 @@ func explainKept(l *ledger.Ledger, w *ledger.Placement) (says string) {
 	if w.Turn.Host == "" || w.Gang() != nil {
 		return says
 	}
-	return " Host " + nameOf(l, w.Turn.Host) + " is reserved for it" + describeBound(l, w) + "." + says
+	return " Host " + l.NodeName(w.Turn.Host) + " is reserved for it" + describeBound(l, w) + "." + says
 }
 
 // describeYielding says why p must stay off a host that is reserved for w while other containers may start there, or

@@ -56,85 +56,111 @@ func (a *Explainer) LineFor(c *fleet.Call, line []Waiter) []protocol.Waiting {
 
 // Line returns everybody's containers that wait for room, the next one first.
 func (a *Explainer) Line() []Waiter {
-	rows, now := []Waiter{}, time.Now()
+	rows := []Waiter{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		known := map[string]outlook{} // many ask for the same
-		jobs := sync.OnceValue(func() *jobsView { return a.viewJobs(l, func(string) bool { return true }) })
-		view, gate, kept, line := status.NewStandings(l, nil, now), l.Gate(), l.KeptHosts(), l.Line(now)
-		keepers := slices.DeleteFunc(slices.Clone(line), func(p *ledger.Placement) bool { return p.Turn.Host == "" })
-		for _, p := range line {
-			row := protocol.Waiting{Name: p.Name, ID: p.Container, User: p.Owner, Account: p.Account, Wants: p.Request.String(), Since: p.Turn.Since, Prospect: view.Prospect(p)}
-			row.Size = new(wish.CountRequested(&p.Request))
+		q := queueView{Explainer: a, ledger: l, now: time.Now(), gate: l.Gate(), kept: l.KeptHosts(), outlooks: map[string]outlook{}}
+		q.jobs = sync.OnceValue(func() *jobsView { return a.viewJobs(l, func(string) bool { return true }) })
+		queued, standings := l.Line(q.now), status.NewStandings(l, nil, q.now)
+		q.reserving = slices.DeleteFunc(slices.Clone(queued), func(p *ledger.Placement) bool { return p.Turn.Host == "" })
+		for _, p := range queued {
+			row := q.explain(p, protocol.Waiting{
+				Name: p.Name, ID: p.Container, User: p.Owner, Account: p.Account, Since: p.Turn.Since,
+				Wants: p.Request.String(), Size: new(wish.CountRequested(&p.Request)), Prospect: standings.Prospect(p),
+			})
 			if g := p.Gang(); g != nil {
 				row.Name, row.Nodes, row.Wants = p.Job.Name, g.Size, fmt.Sprintf("%d × (%s)", g.Size, row.Wants)
 			}
-			if p.Job != nil {
-				row.Blocked = jobs().progress.Blocked(p)
-			}
-			if over := gate.CheckHardLimit(p); over != nil && row.Blocked == nil {
-				row.Why = over.Message
-				rows = append(rows, Waiter{row, waitReasons{row.Why, "its owner is at the hard limit for GPUs"}})
-				continue
-			}
-			if p.Job != nil {
-				if row.Why = jobs().explainBar(p); row.Why != "" {
-					rows = append(rows, Waiter{row, waitReasons{row.Why, "it waits for other jobs"}})
-					continue
-				}
-			}
-			if p.Gang() != nil {
-				rows = append(rows, a.describeWaitingGang(l, p, row, now))
-				noteUnaided(l, p, &rows[len(rows)-1], now)
-				continue
-			}
-			moves := describeLeave(l, p, a.Hosts.Answers)
-			if _, isDown := findAwaitedVolume(l, p, a.Hosts.Answers); isDown { // no room would help
-				row.Why = moves
-				rows = append(rows, Waiter{row, waitReasons{moves, moves}})
-				continue
-			}
-			hosts := l.MayTake(p)
-			excluded := listQueueExclusions(l, p, hosts)
-			key := string(wire.Raw(p.Request)) + p.Time.String()
-			if len(hosts) == 1 {
-				key += hosts[0].ID
-			}
-			key += fmt.Sprint(p.Volumes, p.Turn.Follows, excluded)
-			for _, w := range keepers {
-				key += fmt.Sprint(l.Node(w.Turn.Host) != nil && kept.Binds(w, p, w.Turn.Host))
-			}
-			isBarred := len(p.Tried) > 0 || len(p.Avoids) > 0 || len(hosts) == 0 // from some hosts that have room
-			if p.IsEarmarked() || p.Turn.Roam != nil || p.Turn.Host != "" || isBarred {
-				key += p.ID
-			}
-			all, ok := known[key]
-			if !ok {
-				all = a.outlookOf(l, asRoaming(p), hosts, excluded, kept, now)
-				known[key] = all
-			}
-			why := all.why
-			if row.Room, row.Why = all.room, all.whole; p.Turn.Away || p.Turn.Host != "" || len(p.Turn.GPUs) > 0 {
-				row.Why, why = a.whyWaiting(l, p, all.whole), waitReasons{a.whyWaiting(l, p, why.owner), a.whyWaiting(l, p, why.others)}
-			}
-			if moves != "" {
-				moves = "; " + moves
-				row.Why, why = row.Why+moves, waitReasons{why.owner + moves, why.others + moves}
-			}
-			if rows = append(rows, Waiter{row, why}); all.lacks {
-				noteUnaided(l, p, &rows[len(rows)-1], now)
-			}
-		}
-		for i, p := range line {
-			for _, note := range protocol.ListNotes(status.OfPlacement(l, p).Conditions) {
-				rows[i].Why += "; " + note
-				rows[i].why.owner += "; " + note
-			}
+			row.addNotes(status.OfPlacement(l, p).Conditions)
+			row.Room = chooseRoom(row.Room, row.Prospect)
+			rows = append(rows, row)
 		}
 	})
-	for i := range rows {
-		rows[i].Room = chooseRoom(rows[i].Room, rows[i].Prospect)
-	}
 	return rows
+}
+
+// addNotes adds a container's conditions to its reason, for those who see the container.
+func (w *Waiter) addNotes(conditions []protocol.Condition) {
+	isInReason := func(c protocol.Condition) bool { return c.Code == protocol.ConditionNoHost }
+	for _, note := range protocol.ListNotes(slices.DeleteFunc(conditions, isInReason)) {
+		w.Why += "; " + note
+		w.why.owner += "; " + note
+	}
+}
+
+// queueView has what the rows of the queue share. It is valid as long as its ledger does not change.
+type queueView struct {
+	*Explainer
+	ledger    *ledger.Ledger
+	now       time.Time
+	gate      *ledger.Gate
+	kept      *ledger.KeptHosts
+	reserving []*ledger.Placement // those for which a host is reserved
+	jobs      func() *jobsView
+	outlooks  map[string]outlook // many ask for the same
+}
+
+// explain completes a row with the reason why its container waits.
+func (q *queueView) explain(p *ledger.Placement, row protocol.Waiting) Waiter {
+	l := q.ledger
+	if p.Job != nil {
+		row.Blocked, row.Why = q.jobs().progress.Blocked(p), q.jobs().explainBar(p)
+	}
+	if over := q.gate.CheckHardLimit(p); over != nil && row.Blocked == nil {
+		row.Why = over.Message
+		return Waiter{row, waitReasons{row.Why, "its owner is at the hard limit for GPUs"}}
+	}
+	if row.Why != "" {
+		return Waiter{row, waitReasons{row.Why, "it waits for other jobs"}}
+	}
+	if p.Gang() != nil {
+		w := q.describeWaitingGang(l, p, row, q.now)
+		noteUnaided(l, p, &w, q.now)
+		return w
+	}
+	moves := describeLeave(l, p, q.Hosts.Answers)
+	if _, isDown := findAwaitedVolume(l, p, q.Hosts.Answers); isDown { // free resources would not help
+		row.Why = moves
+		return Waiter{row, waitReasons{moves, moves}}
+	}
+	complete := func(why string) string {
+		if p.Turn.Away || p.Turn.Host != "" || len(p.Turn.GPUs) > 0 {
+			why = q.whyWaiting(l, p, why)
+		}
+		if moves != "" {
+			why += "; " + moves
+		}
+		return why
+	}
+	all := q.findOutlook(p)
+	row.Room, row.Why = all.room, complete(all.whole)
+	w := Waiter{row, waitReasons{complete(all.why.owner), complete(all.why.others)}}
+	if all.lacks {
+		noteUnaided(l, p, &w, q.now)
+	}
+	return w
+}
+
+// findOutlook is [Explainer.outlookOf], once for all containers that wait for the same.
+func (q *queueView) findOutlook(p *ledger.Placement) outlook {
+	l := q.ledger
+	hosts := l.MayTake(p)
+	excluded := listQueueExclusions(l, p, hosts)
+	key := string(wire.Raw(p.Request)) + fmt.Sprint(p.Time, p.Volumes, p.Turn.Follows, excluded)
+	if len(hosts) == 1 {
+		key += hosts[0].ID
+	}
+	for _, w := range q.reserving {
+		key += fmt.Sprint(l.Node(w.Turn.Host) != nil && q.kept.Binds(w, p, w.Turn.Host))
+	}
+	skipsFreeHosts := len(p.Tried) > 0 || len(p.Avoids) > 0 || len(hosts) == 0
+	hasOwnHosts := p.IsEarmarked() || p.Turn.Roam != nil || p.Turn.Host != ""
+	if skipsFreeHosts || hasOwnHosts {
+		key += p.ID
+	}
+	if _, isKnown := q.outlooks[key]; !isKnown {
+		q.outlooks[key] = q.outlookOf(l, asRoaming(p), hosts, excluded, q.kept, q.now)
+	}
+	return q.outlooks[key]
 }
 
 // outlook is what can be said about all that wait for the same.
@@ -239,17 +265,17 @@ func findAwaitedVolume(l *ledger.Ledger, p *ledger.Placement, answers func(node 
 func describeLeave(l *ledger.Ledger, p *ledger.Placement, answers func(node string) bool) string {
 	switch o, isDown := findAwaitedVolume(l, p, answers); {
 	case isDown:
-		return "its volume is on host " + nameOf(l, o.Home) + ", which does not answer"
+		return "its volume is on host " + l.NodeName(o.Home) + ", which does not answer"
 	case o != nil && o.Transfer != nil:
-		return "its volume is moving to host " + nameOf(l, o.Transfer.To)
+		return "its volume is moving to host " + l.NodeName(o.Transfer.To)
 	case o != nil && o.WasCancelledFor(p):
-		return "its volume stays on host " + nameOf(l, o.Home) + ", because the move was cancelled"
+		return "its volume stays on host " + l.NodeName(o.Home) + ", because the move was cancelled"
 	case o != nil:
-		return "its volume is on host " + nameOf(l, o.Home)
+		return "its volume is on host " + l.NodeName(o.Home)
 	case p.Turn.Roam != nil:
 		return roamWords
 	case p.Turn.Declined:
-		return "it waits only for host " + nameOf(l, p.Node) + ", because its move was cancelled"
+		return "it waits only for host " + l.NodeName(p.Node) + ", because its move was cancelled"
 	case p.Turn.Follows:
 		return "its volumes follow it to the host that takes it"
 	}

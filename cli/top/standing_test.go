@@ -64,3 +64,16 @@ func TestEveryListShowsWhoMakesWay(t *testing.T) {
 		t.Errorf("bob is warned: %s", got)
 	}
 }
+
+func TestLostContainersAndUnknownConditionsAreListed(t *testing.T) {
+	conditions := []protocol.Condition{{Code: protocol.ConditionLost, Text: "lost with host h2"}, {Code: "hot", Text: "too hot"}}
+	lost := protocol.NowContainer{Name: "web", Owner: "alice", Host: "h2", State: "lost", Status: "Host removed", Conditions: conditions}
+	p := Picture{Now: protocol.Now{Partial: true}}.after(Picture{Now: protocol.Now{Lost: []protocol.NowContainer{lost}}})
+	var cells []string
+	for _, c := range containerRows(&p, nil)[0] {
+		cells = append(cells, c.text)
+	}
+	if got, want := strings.Join(cells, " "), "web alice h2 lost - - - Host removed; too hot"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

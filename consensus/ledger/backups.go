@@ -298,7 +298,7 @@ func (l *Ledger) entrust(c *Entrust) Result {
 		l.urged = l.index
 	}
 	if c.Keeper != "" && (c.Keeper == c.Node || l.nodes[c.Keeper] == nil) {
-		return refuse(Invalid, "node %s cannot keep a copy of %s %s", l.nodeName(c.Keeper), s.Thing().Kind, s.Thing().Name)
+		return refuse(Invalid, "node %s cannot keep a copy of %s %s", l.NodeName(c.Keeper), s.Thing().Kind, s.Thing().Name)
 	}
 	return l.changeBackup(s, func(b *Backup) {
 		switch has := l.CopyOf(s); {

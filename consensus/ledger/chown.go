@@ -105,7 +105,7 @@ func (l *Ledger) selectThings(c *Chown) (things []Belonging, refusal *Refusal) {
 	for _, key := range c.Keys {
 		b, ok := known[key]
 		if at := c.Found[key]; !ok && (c.Kind == Network || c.Kind == Volume) && key != "" && at.ID != "" && l.nodes[at.Node] != nil {
-			b, ok = Belonging{Kind: c.Kind, Key: key, Name: key, Host: l.nodeName(at.Node)}, true
+			b, ok = Belonging{Kind: c.Kind, Key: key, Name: key, Host: l.NodeName(at.Node)}, true
 		}
 		if !ok {
 			return nil, refuse(Unknown, "No such %s: %s", c.Kind, key).Refusal

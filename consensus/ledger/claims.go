@@ -59,7 +59,7 @@ func (l *Ledger) unclaim(c *Unclaim) Result {
 // imageTaken refuses a name that image i has.
 func (l *Ledger) imageTaken(i *Image) *Refusal {
 	if i.ID == "" {
-		return &Refusal{Code: Conflict, Message: fmt.Sprintf("image %s is being made on host %s: choose another name, or wait", i.Name, l.nodeName(i.Node))}
+		return &Refusal{Code: Conflict, Message: fmt.Sprintf("image %s is being made on host %s: choose another name, or wait", i.Name, l.NodeName(i.Node))}
 	}
 	where := "(on no known host)"
 	if on := l.ImageHolders(i.ID); len(on) > 0 {
@@ -78,7 +78,8 @@ func (l *Ledger) NameImageID(i *Image) Phrase {
 	return Phrase{Short(i.ID), AnotherImage, i.Owner}
 }
 
-func (l *Ledger) nodeName(id string) string {
+// NodeName returns the name of a node, also after it has left, or else its ID.
+func (l *Ledger) NodeName(id string) string {
 	if n := l.nodes[id]; n != nil {
 		return n.Name
 	}
@@ -95,7 +96,7 @@ const maxNamed = 5
 func (l *Ledger) nodeNames(ids []string) string {
 	names := make([]string, len(ids))
 	for i, id := range ids {
-		names[i] = l.nodeName(id)
+		names[i] = l.NodeName(id)
 	}
 	return joinNames(names)
 }

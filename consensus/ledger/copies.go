@@ -213,7 +213,7 @@ func (l *Ledger) verify(c *Verify) Result {
 			}
 			return
 		}
-		b.noteFailure(fmt.Sprintf("the copy on host %s is %s", l.nodeName(c.Node), c.Loss), l.at)
+		b.noteFailure(fmt.Sprintf("the copy on host %s is %s", l.NodeName(c.Node), c.Loss), l.at)
 		if b.Asked = l.index; b.Keeper.Node == c.Node { // its disk is suspect, so the holder chooses again
 			b.Keeper = Keeper{}
 		}

@@ -246,7 +246,7 @@ func (c *Crowd) RulesOut(node string) (sched.Lack, bool) {
 	if !is {
 		return sched.Lack{}, false
 	}
-	return sched.Lack{Host: c.l.nodeName(node), Kind: sched.Excluded, What: c.of.Avoids[i].String()}, true
+	return sched.Lack{Host: c.l.NodeName(node), Kind: sched.Excluded, What: c.of.Avoids[i].String()}, true
 }
 
 // Restrict returns the request with a rule for each hard anti-affinity that rules out hosts now.

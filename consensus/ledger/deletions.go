@@ -66,21 +66,21 @@ func (l *Ledger) DescribeDeletion(kind Kind, key string) *Deletion {
 	var backup *Copy
 	if kind == Volume {
 		if o := l.VolumeNamed(key); o != nil {
-			d.Name, d.Owner, d.Host, backup = string(o.Called()), o.Owner, l.nodeName(o.Home), l.CopyOf(o)
+			d.Name, d.Owner, d.Host, backup = string(o.Called()), o.Owner, l.NodeName(o.Home), l.CopyOf(o)
 			d.Index, d.Left = o.Index, o.IsLeft()
 		}
 		if lost := l.LostVolume(key); lost != nil {
 			d.Host = lost.Host
 		}
 	} else if p := cmp.Or(l.placements[key], l.placements[l.containers[key]]); p != nil {
-		d.Name, d.Owner, d.Host, d.Container, backup = p.Name, p.Owner, l.nodeName(p.Node), p.Container, l.CopyOf(p)
+		d.Name, d.Owner, d.Host, d.Container, backup = p.Name, p.Owner, l.NodeName(p.Node), p.Container, l.CopyOf(p)
 	} else if lost := l.findLost(key); lost != nil && !lost.Quiet {
 		p := &lost.Placement
 		d.Name, d.Owner, d.Host, d.Container, backup = p.Name, p.Owner, lost.Host, p.Container, l.CopyOf(p)
 	} else if l.given[key] != "" {
 		for t := range l.outsiders("") {
-			if t.Container == key && l.nodeName(t.Node) > d.Host { // the order is random, and cloned machines share IDs
-				d.Name, d.Owner, d.Host, d.Container = t.Name, t.GivenTo, l.nodeName(t.Node), key
+			if t.Container == key && l.NodeName(t.Node) > d.Host { // the order is random, and cloned machines share IDs
+				d.Name, d.Owner, d.Host, d.Container = t.Name, t.GivenTo, l.NodeName(t.Node), key
 			}
 		}
 	}

@@ -126,7 +126,7 @@ func (l *Ledger) OldVolumes(t Target, mounted []string) map[string]string {
 func (l *Ledger) wentToSuccessor(node, volume string) bool {
 	return slices.ContainsFunc(l.displaced, func(d Displaced) bool {
 		p := l.placements[d.Placement]
-		return p != nil && d.Host == l.nodeName(node) && slices.Contains(d.Volumes, volume) && slices.Contains(p.Volumes, volume)
+		return p != nil && d.Host == l.NodeName(node) && slices.Contains(d.Volumes, volume) && slices.Contains(p.Volumes, volume)
 	})
 }
 
@@ -138,7 +138,7 @@ func (l *Ledger) IsLeftBehind(o *Object, node string) bool {
 	if i, there := o.Instance(node); !there || !i.Found {
 		return false
 	}
-	return slices.ContainsFunc(l.displaced, func(d Displaced) bool { return d.Host == l.nodeName(node) && slices.Contains(d.Volumes, o.Name) })
+	return slices.ContainsFunc(l.displaced, func(d Displaced) bool { return d.Host == l.NodeName(node) && slices.Contains(d.Volumes, o.Name) })
 }
 
 // NameOldUser returns the name of the displaced container on the node that has the namesake of its owner's volume, or "".
@@ -166,7 +166,7 @@ func (l *Ledger) takeFromDisplaced(o *Object) {
 		}
 	}
 	for _, d := range l.displaced {
-		if d.Host == l.nodeName(o.Home) && slices.Contains(d.Volumes, o.Name) {
+		if d.Host == l.NodeName(o.Home) && slices.Contains(d.Volumes, o.Name) {
 			l.changeDisplaced(d.Container, func(d *Displaced) { d.dropVolume(o.Name) })
 		}
 	}
@@ -340,7 +340,7 @@ func (l *Ledger) shelve(c *Shelve) Result {
 	if d.Node, d.Holds, d.Former = "", nil, nil; c.Absent {
 		return Result{}
 	}
-	d.Shelved, d.Host, d.End = l.at.UTC(), l.nodeName(c.Node), c.End
+	d.Shelved, d.Host, d.End = l.at.UTC(), l.NodeName(c.Node), c.End
 	l.disown(d.Container, d.Placement)
 	if p := l.placements[d.Placement]; p != nil {
 		l.give(d.Container, p.Owner)

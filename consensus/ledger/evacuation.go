@@ -223,5 +223,5 @@ func (l *Ledger) noteVolumeEvacuated(o *Object, t *Transfer) {
 
 // RefuseTransferring returns the refusal of a change to a volume that has a transfer.
 func (l *Ledger) RefuseTransferring(o *Object) *Refusal {
-	return refuse(Conflict, `volume %s is moving to host %s: wait for that, or end it with "ddocker volume move --cancel %[1]s"`, o.Name, l.nodeName(o.Transfer.To)).Refusal
+	return refuse(Conflict, `volume %s is moving to host %s: wait for that, or end it with "ddocker volume move --cancel %[1]s"`, o.Name, l.NodeName(o.Transfer.To)).Refusal
 }

@@ -4,7 +4,7 @@ import "slices"
 
 func (l *Ledger) evict(c *Evict) Result {
 	if !l.holders[c.ID][c.Node] {
-		return refuse(Unknown, "No such image on host %s: %s", l.nodeName(c.Node), c.ID)
+		return refuse(Unknown, "No such image on host %s: %s", l.NodeName(c.Node), c.ID)
 	}
 	if least := l.settings.ImageReplicas; len(l.holders[c.ID])-1 < least {
 		return refuse(Conflict, "image %s would be left on fewer than %d hosts", Short(c.ID), least)

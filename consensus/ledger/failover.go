@@ -311,7 +311,7 @@ func (l *Ledger) failOver(c *Revive) Result {
 	case old.Run != c.Run || is.Standby != c.Standby || is.Copy.Index != c.Copy:
 		return refuse(Conflict, "container %s has changed since its failover was proposed", old.Name)
 	}
-	record := Failover{At: l.at.UTC(), From: plan.Before.Host, To: l.nodeName(c.Standby)}
+	record := Failover{At: l.at.UTC(), From: plan.Before.Host, To: l.NodeName(c.Standby)}
 	if old.Backup != nil {
 		record.Copied = is.Copy.At
 	}

@@ -14,7 +14,7 @@ func (l *Ledger) restartInterrupted(old, p *Placement) {
 	if l.GapOfState(old) != GapNone || old.State() != StateHolding || old.IsStopping() || l.at.Before(old.failsOverFrom()) {
 		return
 	}
-	now, host := l.at.UTC(), l.nodeName(p.Node)
+	now, host := l.at.UTC(), l.NodeName(p.Node)
 	p.Turn, p.Woke, p.Waited, p.Start, p.Preemption = &Turn{Since: now, Rank: now, Stays: true}, now, 0, StartArrived, nil
 	p.Failovers = p.withFailover(Failover{At: now, From: host, To: host, Restarted: true})
 }

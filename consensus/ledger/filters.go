@@ -317,5 +317,5 @@ func filterServices(e *Eligibility) check {
 	if len(nodes) == 0 {
 		return nil
 	}
-	return allowOnly(nodes, fmt.Sprintf("another service that mounts its volume is on host %s", e.ledger.nodeName(nodes[0])))
+	return allowOnly(nodes, fmt.Sprintf("another service that mounts its volume is on host %s", e.ledger.NodeName(nodes[0])))
 }

@@ -32,7 +32,7 @@ func (l *Ledger) FindImage(ref string) (FoundImage, *Refusal) {
 	}
 	if i := l.images[name]; i != nil {
 		if i.ID == "" {
-			return FoundImage{}, &Refusal{Code: Unknown, Message: fmt.Sprintf("No such image: %s (it is being made on host %s)", ref, l.nodeName(i.Node))}
+			return FoundImage{}, &Refusal{Code: Unknown, Message: fmt.Sprintf("No such image: %s (it is being made on host %s)", ref, l.NodeName(i.Node))}
 		}
 		return FoundImage{ID: i.ID, Name: name}, nil
 	}

@@ -141,7 +141,7 @@ func (l *Ledger) hasOtherVolume(n *Node, o *Object) bool {
 
 // ExplainPin says in words what a pin means, without the names of containers.
 func (l *Ledger) ExplainPin(o *Object, pin *Pin) string {
-	host := l.nodeName(pin.Node)
+	host := l.NodeName(pin.Node)
 	switch pin.Kind {
 	case PinCache:
 		return fmt.Sprintf("volume %s is a cache, and each host has its own", o.Name)
@@ -167,7 +167,7 @@ func (l *Ledger) RefusePinned(o *Object, pin *Pin) *Refusal {
 func (l *Ledger) findVolumeTie(o *Object, c *Reserve) (node, why string) {
 	switch follows := slices.Contains(c.Follow, o.Name); {
 	case !follows && o.Destination() != o.Home:
-		return o.Destination(), fmt.Sprintf(`volume %s is moving to host %s, unless you run "ddocker volume move --cancel %[1]s"`, o.Name, l.nodeName(o.Destination()))
+		return o.Destination(), fmt.Sprintf(`volume %s is moving to host %s, unless you run "ddocker volume move --cancel %[1]s"`, o.Name, l.NodeName(o.Destination()))
 	case !follows:
 		return o.Home, l.explainHome(o, o.Home)
 	}

@@ -83,7 +83,7 @@ func (l *Ledger) giveUpPlaced(p *Placement, volumes bool) {
 		l.expired = newest(append(l.expired, p.Container))
 		return
 	}
-	l.leaveContainer(LostEntry{Placement: *p, Host: l.nodeName(p.Node)}, volumes)
+	l.leaveContainer(LostEntry{Placement: *p, Host: l.NodeName(p.Node)}, volumes)
 	if !p.Rests() {
 		l.holdPlace(p.Container, p.Node, p.Grant)
 	}

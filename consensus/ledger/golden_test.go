@@ -184,7 +184,7 @@ func goneState(b *strings.Builder, l *Ledger) {
 
 func imageState(b *strings.Builder, l *Ledger) {
 	for _, i := range l.Images() {
-		at := fmt.Sprintf("on %q at %s", l.nodeName(i.Node), i.Created.Format(time.TimeOnly))
+		at := fmt.Sprintf("on %q at %s", l.NodeName(i.Node), i.Created.Format(time.TimeOnly))
 		if i.ID == "" {
 			fmt.Fprintf(b, "image %s is claimed by %s %s", i.Name, i.Claim, at)
 			if i.Commit {

@@ -79,7 +79,7 @@ func (l *Ledger) AllAsLost() Things {
 	for _, i := range l.Images() {
 		for _, node := range l.ImageHolders(i.ID) {
 			if i.Owner != "" {
-				t.Images = append(t.Images, LostImage{Name: i.Name, ID: i.ID, Owner: i.Owner, Registry: i.Registry, Host: l.nodeName(node)})
+				t.Images = append(t.Images, LostImage{Name: i.Name, ID: i.ID, Owner: i.Owner, Registry: i.Registry, Host: l.NodeName(node)})
 			}
 		}
 	}
@@ -150,7 +150,7 @@ func (l *Ledger) inheritObjects(list []LostObject) {
 // HasOn reports whether the network or volume of this name is on the host of this name, or is being made there.
 func (l *Ledger) HasOn(kind Kind, name, host string) bool {
 	o := l.Object(kind, name)
-	return o != nil && (l.nodeName(o.Home) == host || slices.ContainsFunc(o.On, func(i Instance) bool { return l.nodeName(i.Node) == host }))
+	return o != nil && (l.NodeName(o.Home) == host || slices.ContainsFunc(o.On, func(i Instance) bool { return l.NodeName(i.Node) == host }))
 }
 
 // inheritImages gives owners to the names that have none, and remembers the names that are free.

@@ -38,15 +38,15 @@ func consistentObjects(t fataler, l *Ledger) {
 
 func objectState(b *strings.Builder, l *Ledger) {
 	for _, o := range l.allObjects() {
-		fmt.Fprintf(b, "%s %s (%s) at home on %s, %d users so far", o.Kind, o.Name, o.ID, l.nodeName(o.Home), o.Users)
+		fmt.Fprintf(b, "%s %s (%s) at home on %s, %d users so far", o.Kind, o.Name, o.ID, l.NodeName(o.Home), o.Users)
 		for _, i := range o.On {
-			fmt.Fprintf(b, ", %s on %s", i.ID, l.nodeName(i.Node))
+			fmt.Fprintf(b, ", %s on %s", i.ID, l.NodeName(i.Node))
 		}
 		if l.anchor(o) != "" {
 			b.WriteString(", held there")
 		}
 		if t := o.Transfer; t != nil {
-			fmt.Fprintf(b, ", %s from %s to %s", t.Stage, l.nodeName(t.From), l.nodeName(t.To))
+			fmt.Fprintf(b, ", %s from %s to %s", t.Stage, l.NodeName(t.From), l.NodeName(t.To))
 		} else if t := o.Transferred; t != nil && t.Why != "" {
 			fmt.Fprintf(b, ", not moved to %s: %s", t.To, t.Why)
 		}
@@ -54,7 +54,7 @@ func objectState(b *strings.Builder, l *Ledger) {
 	}
 	spanState(b, l)
 	for _, f := range l.leftovers {
-		fmt.Fprintf(b, "leftover %s %s: %s on %s\n", f.Kind, f.Name, f.ID, l.nodeName(f.Node))
+		fmt.Fprintf(b, "leftover %s %s: %s on %s\n", f.Kind, f.Name, f.ID, l.NodeName(f.Node))
 	}
 }
 

@@ -3,6 +3,8 @@ package ledger
 import (
 	"fmt"
 	"slices"
+
+	"ddocker/protocol/advice"
 )
 
 // The copy of a lost container may be all that is left of its files. So it outlives the container's removal, in a [LostEntry]
@@ -57,11 +59,11 @@ func (l *Ledger) AdviseRestore(p *Placement) string {
 	if c == nil {
 		return ""
 	}
-	way := `"ddocker start --from-backup ` + l.CopyRef(p) + `" starts`
+	way := advice.Restore(l.CopyRef(p)).String() + " starts"
 	if p.IsDoneJob() {
-		way = `"ddocker cp --from-backup ` + l.CopyRef(p) + `:PATH ." reads`
+		way = advice.ReadBackup(l.CopyRef(p)).String() + " reads"
 	}
-	return fmt.Sprintf("%s its backup of %s UTC on host %s", way, c.At.Format("2006-01-02 15:04"), l.nodeName(c.Node))
+	return fmt.Sprintf("%s its backup of %s UTC on host %s", way, c.At.Format("2006-01-02 15:04"), l.NodeName(c.Node))
 }
 
 // AdviseVolumeRestore returns the words that name a backup with the files of a volume whose host does not answer, or "".

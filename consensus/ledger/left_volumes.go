@@ -39,7 +39,7 @@ func (o *Object) isPublic(called VolumeName) bool { return o.Public || o.Name ==
 
 // NameOnceLeft returns what a volume, which may be lost, will be called when it has given up the name by which it is called.
 func (l *Ledger) NameOnceLeft(o *Object, called VolumeName) VolumeName {
-	host := l.nodeName(o.Home)
+	host := l.NodeName(o.Home)
 	if lost := l.LostVolume(o.Name); lost != nil {
 		host = lost.Host
 	}

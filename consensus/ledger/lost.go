@@ -57,7 +57,7 @@ func (l *Ledger) releaseReported(c *Release) Result {
 		}
 		p = l.endLost(p, missingWords)
 		l.releaseLost(p)
-		l.addLost(LostEntry{Placement: *p, Host: l.nodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: l.CopyOf(p) == nil})
+		l.addLost(LostEntry{Placement: *p, Host: l.NodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: l.CopyOf(p) == nil})
 		return Result{}
 	case p == nil && !c.Unseen && !c.Expired: // the holder has seen the removal after all
 		l.dropLost(func(p *LostEntry) bool {
@@ -70,7 +70,7 @@ func (l *Ledger) releaseReported(c *Release) Result {
 		})
 	case !p.IsMade() || p.Node != c.Node || c.Expired:
 	case !p.HasReached(MigrationSwitched) && l.outlivesRemoval(p, c):
-		removed := LostEntry{Placement: *p, Host: l.nodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: true}
+		removed := LostEntry{Placement: *p, Host: l.NodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: true}
 		removed.Placement.Turn, removed.Placement.Migration = nil, nil
 		if l.KeepsDeletions() { // a prune takes them next
 			removed.Networks = l.copyNetworks(p)

@@ -22,7 +22,7 @@ func (l *Ledger) LostImages() []LostImage { return l.lostImages }
 
 // HasUnsettledImages reports whether the node has yet to say why images have left its engine.
 func (l *Ledger) HasUnsettledImages(node string) bool {
-	host := l.nodeName(node)
+	host := l.NodeName(node)
 	return slices.ContainsFunc(l.lostImages, func(i LostImage) bool { return i.Unsettled != 0 && i.Host == host })
 }
 
@@ -86,7 +86,7 @@ func (l *Ledger) reclaim(n *Node, i *Image) {
 }
 
 func (l *Ledger) settleLostImages(c *SettleLostImages) Result {
-	host := l.nodeName(c.Node)
+	host := l.NodeName(c.Node)
 	var kept []LostImage
 	for _, i := range l.lostImages {
 		if i.Host == host && i.Unsettled != 0 && i.Unsettled <= c.UpTo {

@@ -165,7 +165,7 @@ func (p *Placement) IsPausedByMove() bool {
 // CheckUnpaused refuses a removal without force between the end of a container's migration and its start.
 func (l *Ledger) CheckUnpaused(container string) error {
 	if t, _ := l.Resolve(container); t.Placement.IsPausedByMove() && !t.Placement.IsFrozen() {
-		return refuse(Conflict, `cannot remove container %s on host %s: it is restarting after a move: first run "ddocker stop %s"`, t.Name, l.nodeName(t.Node), t.Name).Refusal
+		return refuse(Conflict, `cannot remove container %s on host %s: it is restarting after a move: first run "ddocker stop %s"`, t.Name, l.NodeName(t.Node), t.Name).Refusal
 	}
 	return nil
 }
@@ -213,7 +213,7 @@ func (l *Ledger) RefuseMigrating(p *Placement) *Refusal {
 		return nil
 	}
 	return refuse(Conflict, `container %s is moving to host %s: wait for that with "ddocker move %[1]s %[2]s", or end it with "ddocker move --cancel %[1]s"`,
-		p.Name, l.nodeName(p.Target())).Refusal
+		p.Name, l.NodeName(p.Target())).Refusal
 }
 
 // refuseChange refuses the commands that would change a placement, or one of its volumes, behind its migration.
@@ -386,7 +386,7 @@ func (l *Ledger) checkMigrate(p *Placement, c *Migrate) *Refusal {
 	case !p.IsMade() || p.Container != c.Container || p.Called() || p.IsStopping():
 		return refuse(Conflict, "container %s is being made, started or stopped: try again in a moment", p.Name).Refusal
 	case c.Round != 0 && !l.isRound(p.Node, c.Round):
-		return refuse(Conflict, "the drain of host %s has changed", l.nodeName(p.Node)).Refusal
+		return refuse(Conflict, "the drain of host %s has changed", l.NodeName(p.Node)).Refusal
 	case c.Start && p.Rests() && l.refuseBarred(p, nil) != nil:
 		return l.refuseBarred(p, nil)
 	case len(l.migrating) >= maxMigrations:
@@ -396,7 +396,7 @@ func (l *Ledger) checkMigrate(p *Placement, c *Migrate) *Refusal {
 		return refuse(Invalid, "invalid request for container %s: %v", p.Name, err).Refusal
 	}
 	if why := l.WhyTied(p); why != "" && (p.Gang() != nil || !slices.Contains(c.Candidates, p.Node)) {
-		return refuse(Conflict, "container %s cannot move away from host %s: %s", p.Name, l.nodeName(p.Node), why).Refusal
+		return refuse(Conflict, "container %s cannot move away from host %s: %s", p.Name, l.NodeName(p.Node), why).Refusal
 	}
 	return nil
 }

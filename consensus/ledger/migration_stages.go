@@ -58,7 +58,7 @@ func (l *Ledger) proceed(c *Proceed) Result {
 		sender = old.Source()
 	}
 	if c.Node != sender || c.To == MigrationArrived && c.Container == "" {
-		return refuse(Invalid, "node %s cannot take the move of container %s to the stage %s", l.nodeName(c.Node), old.Name, c.To)
+		return refuse(Invalid, "node %s cannot take the move of container %s to the stage %s", l.NodeName(c.Node), old.Name, c.To)
 	}
 	p, m := old.withMigration()
 	if c.To == MigrationStopping && p.Rests() && !p.WillRun() { // it may have ended meanwhile, and then stays as it is
@@ -185,7 +185,7 @@ func (l *Ledger) forgetOldest(p *Placement) {
 func (l *Ledger) abortAsked(c *Abort) Result {
 	p := l.migrationOf(c.Placement, c.Migration)
 	if l.IsCommitted(p) || (c.Cancel && p.HasReached(MigrationArrived)) {
-		return refuse(Conflict, "container %s has arrived on host %s already", p.Name, l.nodeName(p.Node))
+		return refuse(Conflict, "container %s has arrived on host %s already", p.Name, l.NodeName(p.Node))
 	}
 	if now := l.placements[c.Placement]; c.Cancel && now != nil && now.Migrated != nil && now.Migrated.ID == c.Migration && now.Migrated.Why == "" {
 		return refuse(Conflict, "container %s has arrived on host %s already", now.Name, now.Migrated.To)
@@ -235,7 +235,7 @@ func (l *Ledger) abort(old *Placement, why string) {
 // is called if it should run, and rests otherwise.
 func (l *Ledger) endMigration(p *Placement, start bool, why string) {
 	m, frozen, now := p.Migration, p.IsFrozen(), l.at.UTC()
-	p.Migrated = &Migrated{ID: m.ID, From: l.nodeName(p.Source()), To: l.nodeName(p.Target()), By: m.By, At: now, End: p.EndBeforeMove(), Why: why}
+	p.Migrated = &Migrated{ID: m.ID, From: l.NodeName(p.Source()), To: l.NodeName(p.Target()), By: m.By, At: now, End: p.EndBeforeMove(), Why: why}
 	if l.KeepsRuns() {
 		p.Migrated.Started = m.Started
 	}
@@ -283,7 +283,7 @@ func (l *Ledger) fallBack(p *Placement) bool {
 	if !p.HasReached(MigrationSwitched) || !l.mayGoBack(p) {
 		return false
 	}
-	l.abort(p, "the new container on host "+l.nodeName(p.Node)+" was removed, or could not be made")
+	l.abort(p, "the new container on host "+l.NodeName(p.Node)+" was removed, or could not be made")
 	return true
 }
 
@@ -355,7 +355,7 @@ func (l *Ledger) wakeMigrating(old *Placement, c *Wake) (*Placement, *Refusal) {
 	case old.IsFrozen() && !c.Runs, !old.Migration.Other.Holds && !c.Runs && !c.Wait, old.HasReached(MigrationSwitched):
 		return nil, l.RefuseMigrating(old)
 	case c.Runs && old.Rests():
-		l.abort(old, "it was started on host "+l.nodeName(old.Node)+" with plain docker")
+		l.abort(old, "it was started on host "+l.NodeName(old.Node)+" with plain docker")
 		return l.placements[old.ID], nil
 	}
 	p, m := old.withMigration()

@@ -87,12 +87,12 @@ func (l *Ledger) checkMove(group []*Placement, placeholders bool, follow ...stri
 	}
 	for _, p := range group {
 		if p.Written {
-			return &Refusal{Code: Conflict, Message: fmt.Sprintf("container %s cannot move away from host %s: files were copied into it", p.Name, l.nodeName(p.Node))}
+			return &Refusal{Code: Conflict, Message: fmt.Sprintf("container %s cannot move away from host %s: files were copied into it", p.Name, l.NodeName(p.Node))}
 		}
 		for _, key := range p.objectKeys() {
 			o := l.objects[key]
 			if o != nil && o.Stays {
-				return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s %s cannot move away from host %s: it was made there with plain docker", key.kind, key.name, l.nodeName(p.Node))}
+				return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s %s cannot move away from host %s: it was made there with plain docker", key.kind, key.name, l.NodeName(p.Node))}
 			}
 			if o == nil || o.Cache || l.mayLeave(p, o) {
 				continue
@@ -102,12 +102,12 @@ func (l *Ledger) checkMove(group []*Placement, placeholders bool, follow ...stri
 			}
 			wasUsed := o.Filled || o.Kind == Volume && o.Users != users.count(key)
 			if wasUsed || l.uses[key][p.Node] != users.count(key) {
-				return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s %s cannot move away from host %s: other containers use it, or have used it", key.kind, key.name, l.nodeName(p.Node))}
+				return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s %s cannot move away from host %s: other containers use it, or have used it", key.kind, key.name, l.NodeName(p.Node))}
 			}
 		}
 	}
 	if a, shared := l.sharedAddress(group, users); shared {
-		return refuse(Conflict, "address %s cannot move away from host %s: other containers have it, too", a, l.nodeName(group[0].Node)).Refusal
+		return refuse(Conflict, "address %s cannot move away from host %s: other containers have it, too", a, l.NodeName(group[0].Node)).Refusal
 	}
 	return nil
 }

@@ -147,7 +147,7 @@ func (l *Ledger) define(c *Define) Result {
 	}
 	key := objectKey{c.Kind, c.Name}
 	if o := l.objects[key]; o != nil {
-		return refuse(Conflict, "%s with name %s already exists on host %s", c.Kind, c.Name, l.nodeName(o.Home))
+		return refuse(Conflict, "%s with name %s already exists on host %s", c.Kind, c.Name, l.NodeName(o.Home))
 	}
 	if r := l.VolumeMissing(c.Name, c.Owner); r != nil && c.Kind == Volume {
 		return Result{Refusal: r}
@@ -305,7 +305,7 @@ func (l *Ledger) CheckAttach(p *Placement, network string) *Refusal {
 		return refuseJobNetwork(network).Refusal
 	}
 	if why := l.whyUnjoinable([]string{network}, l.nodes[p.Node], nil, p.Apart); why != "" {
-		return refuse(Conflict, "container %s is on host %s: %s", p.Name, l.nodeName(p.Node), why).Refusal
+		return refuse(Conflict, "container %s is on host %s: %s", p.Name, l.NodeName(p.Node), why).Refusal
 	}
 	at := l.anchor(o)
 	if o.Span != nil || p.Apart || at == "" || at == p.Node {
@@ -315,7 +315,7 @@ func (l *Ledger) CheckAttach(p *Placement, network string) *Refusal {
 	if l.KeepsSpans() {
 		why = o.WhyConfined()
 	}
-	return refuse(Conflict, "container %s is on host %s, and network %s on host %s: %s", p.Name, l.nodeName(p.Node), network, l.nodeName(at), why).Refusal
+	return refuse(Conflict, "container %s is on host %s, and network %s on host %s: %s", p.Name, l.NodeName(p.Node), network, l.NodeName(at), why).Refusal
 }
 
 // uses counts the placements that use an object or have an address (see addressKey), by node.
@@ -433,7 +433,7 @@ func (l *Ledger) RequiredHome(c *Reserve) (node, why string, refusal *Refusal) {
 	for _, e := range c.Endpoints {
 		for _, a := range e.Asked {
 			if at := l.findAddressHome(e.Network, a, "", l.findDonor(c)); at != "" {
-				all = append(all, tie{at, fmt.Sprintf("address %s of network %s belongs to a container on host %s", a, e.Network, l.nodeName(at))})
+				all = append(all, tie{at, fmt.Sprintf("address %s of network %s belongs to a container on host %s", a, e.Network, l.NodeName(at))})
 			}
 		}
 	}

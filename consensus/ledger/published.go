@@ -71,7 +71,7 @@ func (l *Ledger) PortForwarders(c *Reserve) (taken map[string]sched.Lack, own ma
 	for node, i := range first {
 		w := &c.Request.Ports[i]
 		what := fmt.Sprintf("port %d/%s: it forwards that port to a container on another host", w.Host, w.Proto)
-		taken[node] = sched.Lack{Host: l.nodeName(node), Kind: sched.NoPort, What: what}
+		taken[node] = sched.Lack{Host: l.NodeName(node), Kind: sched.NoPort, What: what}
 	}
 	return taken, own
 }

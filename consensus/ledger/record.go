@@ -97,7 +97,7 @@ func (t Target) Key() string {
 
 // Record returns the record of a container that is present.
 func (l *Ledger) Record(t Target) Record {
-	r := Record{Target: t, Lifecycle: InService, Host: l.nodeName(t.Node)}
+	r := Record{Target: t, Lifecycle: InService, Host: l.NodeName(t.Node)}
 	if t.Placement == nil {
 		r.Lifecycle = Unmanaged
 	}
@@ -257,6 +257,3 @@ func (l *Ledger) resolveListed(ref string) (Target, *Refusal) {
 	}
 	return t, refusal
 }
-
-// NodeName returns the name of a node, also after it has left, or else its ID.
-func (l *Ledger) NodeName(id string) string { return l.nodeName(id) }

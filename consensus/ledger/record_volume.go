@@ -22,7 +22,7 @@ func (l *Ledger) VolumeRecord(name string) VolumeRecord {
 	if o == nil {
 		return VolumeRecord{}
 	}
-	v := VolumeRecord{Object: o, Lifecycle: InService, Node: o.Home, Host: l.nodeName(o.Home)}
+	v := VolumeRecord{Object: o, Lifecycle: InService, Node: o.Home, Host: l.NodeName(o.Home)}
 	if o.IsLeft() {
 		v.Lifecycle = GivenUp
 	}

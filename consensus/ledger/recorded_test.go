@@ -79,7 +79,7 @@ func replayLog(t *testing.T, recorded string) string {
 		fmt.Fprintf(&out, "%s\t%s %04x", line, code, uint16(crc32.ChecksumIEEE(withoutDisplayText(t, state))))
 		queue, nodes := l.Next(at, func(*Placement, string) bool { return true })
 		for i, p := range queue {
-			fmt.Fprintf(&out, " %s:%s", p.Name, l.nodeName(nodes[i]))
+			fmt.Fprintf(&out, " %s:%s", p.Name, l.NodeName(nodes[i]))
 		}
 		out.WriteString("\n")
 	}

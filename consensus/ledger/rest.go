@@ -309,7 +309,7 @@ func (l *Ledger) wake(c *Wake) Result {
 // cannotWake returns the refusal of a start for which the container's host lacks something.
 func (l *Ledger) cannotWake(p *Placement, lack sched.Lack) *Refusal {
 	r := Refuse(Full, Sentencef("container %s cannot start on host %s, which has its files: it needs %s, and %s",
-		p.Name, l.nodeName(p.Node), &p.Request, NameUnowned(lack.String(), lack.Nameless().String())))
+		p.Name, l.NodeName(p.Node), &p.Request, NameUnowned(lack.String(), lack.Nameless().String())))
 	if lack.Kind == sched.Unsuited {
 		r = r.Between("", "; "+p.Request.WayOut())
 	}

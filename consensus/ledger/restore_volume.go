@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"ddocker/protocol/advice"
 )
 
 // The copy of a volume becomes a new volume on its keeper, by a transfer that begins at the switch. The new volume gets the
@@ -159,5 +161,5 @@ func (l *Ledger) AdviseOwnBackup(o *Object) string {
 	if c == nil || o.IsReviving() {
 		return ""
 	}
-	return fmt.Sprintf(`"ddocker volume restore %s" restores its backup of %s UTC on host %s`, o.Name, c.At.Format("2006-01-02 15:04"), l.nodeName(c.Node))
+	return fmt.Sprintf("%s restores its backup of %s UTC on host %s", advice.RestoreVolume(o.Name), c.At.Format("2006-01-02 15:04"), l.NodeName(c.Node))
 }

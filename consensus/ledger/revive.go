@@ -2,10 +2,10 @@ package ledger
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
 
+	"ddocker/protocol/advice"
 	"ddocker/sched"
 )
 
@@ -99,11 +99,11 @@ func (l *Ledger) checkRestoreHost(p *Placement, n *Node) *Refusal {
 	if !isOut {
 		return nil
 	}
-	advice := fmt.Sprintf(`read the files with "ddocker cp --from-backup %s:PATH ."`, l.CopyRef(p))
+	next := "read the files with " + advice.ReadBackup(l.CopyRef(p)).String()
 	if x.Rule == RuleAntiAffinity {
-		advice = `move the container that matches away with "ddocker move NAME", or ` + advice
+		next = `move the container that matches away with "ddocker move NAME", or ` + next
 	}
-	return refuse(Conflict, "host %s has the backup of container %s, but %s: %s", n.Name, p.Name, x.Lack().Predicate(), advice).Refusal
+	return refuse(Conflict, "host %s has the backup of container %s, but %s: %s", n.Name, p.Name, x.Lack().Predicate(), next).Refusal
 }
 
 // checkCopyOwner refuses to restore a copy that has another user's volume. Leaving that out could destroy its last copy.
@@ -120,7 +120,7 @@ func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(Subjec
 	plan := RevivalPlan{Replaced: map[string]string{}, Beside: map[string]string{}}
 	plan.Renamed, plan.Aliases, plan.Left = map[string]string{}, VolumeNames{}, VolumeNames{}
 	if p := l.placements[placement]; p != nil {
-		plan.Before = LostEntry{Placement: *p, Host: l.nodeName(p.Node)}
+		plan.Before = LostEntry{Placement: *p, Host: l.NodeName(p.Node)}
 	} else if lost := l.findLost(placement); lost != nil {
 		plan.Before, plan.Lost = *lost, true
 	} else {
@@ -180,13 +180,13 @@ func (l *Ledger) checkRevival(p *Placement, plan *RevivalPlan) *Refusal {
 	case plan.Copy == nil || !plan.Lost && plan.Copy.Node == p.Node:
 		return refuse(Conflict, noBackupWords, p.Name).Refusal
 	case !p.IsMade() || l.HasRemnant(p.ID, plan.Copy.Node):
-		return refuse(Conflict, "host %s is still busy with container %s: try again in a moment", l.nodeName(plan.Copy.Node), p.Name).Refusal
+		return refuse(Conflict, "host %s is still busy with container %s: try again in a moment", l.NodeName(plan.Copy.Node), p.Name).Refusal
 	case plan.Lost && l.NameHeld(plan.Name) && plan.Newer == nil:
 		return RefuseNewer(plan.Name)
 	}
 	for _, name := range p.Networks {
 		if o := l.Object(Network, name); o != nil && plan.Lost && o.Index > plan.Copy.Index && o.Owner != p.Owner {
-			return refuse(Conflict, "the name of network %s, which container %s uses, belongs to another user's network by now: repeat the restore when that network is gone, or read the files with \"ddocker cp --from-backup %s:PATH .\"", name, p.Name, l.CopyRef(p)).Refusal
+			return refuse(Conflict, "the name of network %s, which container %s uses, belongs to another user's network by now: repeat the restore when that network is gone, or read the files with %s", name, p.Name, advice.ReadBackup(l.CopyRef(p))).Refusal
 		}
 	}
 	return nil
@@ -366,7 +366,7 @@ func (l *Ledger) abortRevival(now *Placement, why string) {
 	p := &before.Placement
 	p.Owner, p.Account, p.Given, p.Preemption = now.Owner, now.Account, now.Given, nil
 	p.Privileges = now.Privileges
-	p.Migrated = &Migrated{ID: m.ID, From: before.Host, To: l.nodeName(now.Node), By: m.By, At: l.at.UTC(), Why: why}
+	p.Migrated = &Migrated{ID: m.ID, From: before.Host, To: l.NodeName(now.Node), By: m.By, At: l.at.UTC(), Why: why}
 	if m.Revival.Failover {
 		p.changeLastFailover(func(f *Failover) { f.Why = why })
 		p.StopOwed = now.Stopped && !p.Rests() // its signal has not reached the old container

@@ -9,11 +9,11 @@ import "reflect"
 // The leader calls it before it appends the command to the log.
 func (l *Ledger) MayPropose(from string, c *Command) *Refusal {
 	if need := max(c.Version, c.Since()); need > l.level {
-		return &Refusal{Code: Invalid, Message: "node " + l.nodeName(from) + " proposed a command that not all nodes can read"}
+		return &Refusal{Code: Invalid, Message: "node " + l.NodeName(from) + " proposed a command that not all nodes can read"}
 	}
 	actions := c.actions()
 	if len(actions) == 0 {
-		return &Refusal{Code: Invalid, Message: "node " + l.nodeName(from) + " proposed a command that nodes may not propose"}
+		return &Refusal{Code: Invalid, Message: "node " + l.NodeName(from) + " proposed a command that nodes may not propose"}
 	}
 	var nodes []string
 	for _, a := range actions {
@@ -21,7 +21,7 @@ func (l *Ledger) MayPropose(from string, c *Command) *Refusal {
 	}
 	for _, node := range nodes {
 		if node != from {
-			return &Refusal{Code: Invalid, Message: "node " + l.nodeName(from) + " proposed a command that only node " + l.nodeName(node) + " may propose"}
+			return &Refusal{Code: Invalid, Message: "node " + l.NodeName(from) + " proposed a command that only node " + l.NodeName(node) + " may propose"}
 		}
 	}
 	return nil

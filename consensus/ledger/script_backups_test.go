@@ -84,9 +84,9 @@ func backupState(b *strings.Builder, l *Ledger) {
 		if is == nil {
 			continue
 		}
-		fmt.Fprintf(b, "%s is copied every %v to %s", p.Name, is.Every, cmp.Or(l.nodeName(is.Keeper.Node), "no host"))
+		fmt.Fprintf(b, "%s is copied every %v to %s", p.Name, is.Every, cmp.Or(l.NodeName(is.Keeper.Node), "no host"))
 		if c := l.CopyOf(p); c != nil {
-			fmt.Fprintf(b, "; %s has the copy of %s", l.nodeName(c.Node), c.At.Format(time.TimeOnly))
+			fmt.Fprintf(b, "; %s has the copy of %s", l.NodeName(c.Node), c.At.Format(time.TimeOnly))
 		}
 		if f := is.Failure; f != nil {
 			fmt.Fprintf(b, "; it fails since %s: %s; unfit are %v", f.Since.Format(time.TimeOnly), f.Why, is.Unfit)

@@ -82,7 +82,7 @@ func migrationState(b *strings.Builder, l *Ledger) {
 	for _, id := range l.NodeIDs() {
 		for _, p := range l.Placed(id) {
 			if m := p.Migration; m != nil {
-				fmt.Fprintf(b, "%s moves from %s to %s: %s", p.Name, l.nodeName(p.Source()), l.nodeName(p.Target()), m.Stage)
+				fmt.Fprintf(b, "%s moves from %s to %s: %s", p.Name, l.NodeName(p.Source()), l.NodeName(p.Target()), m.Stage)
 				for i, is := range []bool{m.Start, m.Ran, m.Halted} {
 					if is {
 						b.WriteString([]string{", is to start", ", has run", ", was stopped by a user"}[i])
@@ -98,6 +98,6 @@ func migrationState(b *strings.Builder, l *Ledger) {
 		}
 	}
 	for _, r := range l.remnants {
-		fmt.Fprintf(b, "%s must remove %s of %s, with the volumes %v\n", l.nodeName(r.Node), cmp.Or(r.Container, "the new container"), r.Name, r.Volumes)
+		fmt.Fprintf(b, "%s must remove %s of %s, with the volumes %v\n", l.NodeName(r.Node), cmp.Or(r.Container, "the new container"), r.Name, r.Volumes)
 	}
 }

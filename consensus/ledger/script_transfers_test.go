@@ -21,7 +21,7 @@ func (s *script) runTransfer(verb string, a args) string {
 		c.StartTransfer = &StartTransfer{Volumes: a.words, To: a.key("to"), For: a.key("for"), Drain: a.key("by") == "drain"}
 	case "advancetransfer":
 		if t.Stage == TransferSealing {
-			s.sealed[s.ledger.nodeName(t.From)] = t.ID
+			s.sealed[s.ledger.NodeName(t.From)] = t.ID
 		}
 		c.AdvanceTransfer = &AdvanceTransfer{Volume: a.word(0), Transfer: t.ID, Node: cmp.Or(a.key("on"), t.Turn()), To: TransferStage(a.word(1))}
 	default:

@@ -49,7 +49,7 @@ func (l *Ledger) MaySurvey() bool {
 
 // explainHome says on which host an object is and, for a network that cannot spread, why.
 func (l *Ledger) explainHome(o *Object, node string) string {
-	where := fmt.Sprintf("%s %s is on host %s", o.Kind, o.Name, l.nodeName(node))
+	where := fmt.Sprintf("%s %s is on host %s", o.Kind, o.Name, l.NodeName(node))
 	if why := o.WhyConfined(); why != "" && l.KeepsSpans() {
 		return where + " (" + why + ")"
 	}
@@ -70,7 +70,7 @@ func (l *Ledger) HostsOf(o *Object) []string { return slices.Sorted(maps.Keys(l.
 // HostNamesOf returns the names of those nodes, sorted.
 func (l *Ledger) HostNamesOf(o *Object) (names []string) {
 	for node := range l.uses[o.key()] {
-		names = append(names, l.nodeName(node))
+		names = append(names, l.NodeName(node))
 	}
 	slices.Sort(names)
 	return names
@@ -139,7 +139,7 @@ func (l *Ledger) whyUnjoinable(networks []string, n *Node, leaving uses, apart b
 		}
 		for _, node := range append([]string{n.Node}, others...) {
 			if why := l.nodes[node].WhyUnable(); why != "" && !apart {
-				return fmt.Sprintf("network %s cannot be extended to it, because of host %s: %s", name, l.nodeName(node), why)
+				return fmt.Sprintf("network %s cannot be extended to it, because of host %s: %s", name, l.NodeName(node), why)
 			}
 		}
 	}

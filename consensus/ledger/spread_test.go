@@ -58,7 +58,7 @@ func spanState(b *strings.Builder, l *Ledger) {
 		for block, node := range o.Span.Blocks {
 			for i := 0; node != "" && i < len(o.Span.Subnets); i++ {
 				addresses, gateway := o.Span.Subnets[i].Block(block)
-				fmt.Fprintf(b, "network %s on %s: %s, gateway %s, block %s\n", o.Name, l.nodeName(node), o.Span.Subnets[i].Prefix, gateway, addresses)
+				fmt.Fprintf(b, "network %s on %s: %s, gateway %s, block %s\n", o.Name, l.NodeName(node), o.Span.Subnets[i].Prefix, gateway, addresses)
 			}
 		}
 		for _, p := range l.UsersOf(o) {

@@ -77,7 +77,7 @@ func (l *Ledger) sight(c *Sight) Result {
 		p.Bare = &Backup{}
 	}
 	if last := p.LastFailover(); c.Runs && !last.At.IsZero() && last.Started.IsZero() && last.Why == "" {
-		p.changeLastFailover(func(f *Failover) { f.Started, f.To = l.at.UTC(), l.nodeName(p.Node) })
+		p.changeLastFailover(func(f *Failover) { f.Started, f.To = l.at.UTC(), l.NodeName(p.Node) })
 	}
 	l.urged = l.index
 	return l.replace(&p)

@@ -27,7 +27,7 @@ func (l *Ledger) aliasReturned(lost *LostObject, node string) VolumeName {
 	if l.findVolumeCalled(o.Called(), o.Owner, names) == nil {
 		return o.Alias
 	}
-	return l.findAlias(NameWithHost(o.Called(), l.nodeName(node)), names)
+	return l.findAlias(NameWithHost(o.Called(), l.NodeName(node)), names)
 }
 
 // SupersededVolumes returns the volumes that were given up on the node's present data directory, and whose engines' names
@@ -89,7 +89,7 @@ func (l *Ledger) displaceReturned(lost *LostEntry, node string, r Returned) *Pla
 	}
 	l.setBackupAside(lost)
 	p.Displaced, p.Backup = true, nil
-	l.addDisplaced(Displaced{Container: p.Container, Name: p.Name, Host: l.nodeName(node), Volumes: slices.Clone(p.Volumes), Shelved: l.at.UTC()})
+	l.addDisplaced(Displaced{Container: p.Container, Name: p.Name, Host: l.NodeName(node), Volumes: slices.Clone(p.Volumes), Shelved: l.at.UTC()})
 	return &p
 }
 

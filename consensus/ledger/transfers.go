@@ -216,10 +216,10 @@ func (l *Ledger) CheckTransfer(c *StartTransfer) *Refusal {
 			return cmp.Or(l.VolumeMissing(name, c.By), refuse(Unknown, "No such volume: %s", name).Refusal)
 		}
 		if c.Round != 0 && (o.Transfer != nil || !l.isRound(o.Home, c.Round)) {
-			return refuse(Conflict, "the drain of host %s has changed", l.nodeName(o.Home)).Refusal
+			return refuse(Conflict, "the drain of host %s has changed", l.NodeName(o.Home)).Refusal
 		}
 		if p.Called() && o.Home != c.To && o.WasCancelledFor(p) { // its container was still on its way at the cancel
-			return refuse(Conflict, `the move of volume %s was cancelled: "ddocker volume move %[1]s %s" repeats it`, o.Name, l.nodeName(c.To)).Refusal
+			return refuse(Conflict, `the move of volume %s was cancelled: "ddocker volume move %[1]s %s" repeats it`, o.Name, l.NodeName(c.To)).Refusal
 		}
 		if pin := l.FindPin(o, c.To, p); pin != nil {
 			return l.RefusePinned(o, pin)
@@ -249,7 +249,7 @@ func (l *Ledger) bring(old *Object, t Transfer) {
 		return
 	}
 	if old.Transfer != nil {
-		old = l.endTransfer(old, AbortInUse, "it is needed on host "+l.nodeName(t.To))
+		old = l.endTransfer(old, AbortInUse, "it is needed on host "+l.NodeName(t.To))
 	}
 	if old.Home != t.To {
 		t.ID, t.Stage, t.From, t.Began = l.index, TransferSealing, old.Home, l.at.UTC()
@@ -277,7 +277,7 @@ func (l *Ledger) advanceTransfer(c *AdvanceTransfer) Result {
 		return Result{}
 	}
 	if c.Node != old.Transfer.Turn() {
-		return refuse(Invalid, "node %s cannot take the move of volume %s to the stage %s", l.nodeName(c.Node), c.Volume, c.To)
+		return refuse(Invalid, "node %s cannot take the move of volume %s to the stage %s", l.NodeName(c.Node), c.Volume, c.To)
 	}
 	if c.To == TransferDone {
 		l.noteFetched(l.endTransfer(old, "", ""), c.Node)
@@ -294,7 +294,7 @@ func (l *Ledger) advanceTransfer(c *AdvanceTransfer) Result {
 		if _, has := o.Instance(t.From); has { // a placeholder is not found
 			o = o.with(Instance{Node: t.From, ID: o.Name})
 		}
-		o.Home, o.Backup, o.Vacated = t.To, o.Backup.moved(), map[string]uint64{l.nodeName(t.From): t.ID}
+		o.Home, o.Backup, o.Vacated = t.To, o.Backup.moved(), map[string]uint64{l.NodeName(t.From): t.ID}
 		for host, id := range old.Vacated {
 			o.Vacated[host] = cmp.Or(o.Vacated[host], id)
 		}
@@ -309,7 +309,7 @@ func (l *Ledger) abortTransfer(c *AbortTransfer) Result {
 		return Result{}
 	}
 	if o.Transfer.Stage == TransferSwitched && c.Node != o.Transfer.To {
-		return refuse(Conflict, "volume %s has arrived on host %s already", o.Name, l.nodeName(o.Home))
+		return refuse(Conflict, "volume %s has arrived on host %s already", o.Name, l.NodeName(o.Home))
 	}
 	l.endTransfer(o, cmp.Or(c.Reason, AbortFailed), cmp.Or(c.Why, "it was cancelled"))
 	return Result{}
@@ -318,7 +318,7 @@ func (l *Ledger) abortTransfer(c *AbortTransfer) Result {
 // endTransfer ends a volume's transfer, and returns the volume. With a reason, the source is its home again.
 func (l *Ledger) endTransfer(old *Object, reason AbortReason, why string) *Object {
 	t, o := old.Transfer, old.withTransfer(nil)
-	o.Transferred = &Transferred{ID: t.ID, From: l.nodeName(t.From), To: l.nodeName(t.To), At: l.at.UTC(), Why: why, Reason: reason}
+	o.Transferred = &Transferred{ID: t.ID, From: l.NodeName(t.From), To: l.NodeName(t.To), At: l.at.UTC(), Why: why, Reason: reason}
 	if t.Restore != nil && reason == "" { // the copy is used up
 		o = o.with(Instance{Node: t.To, ID: o.Name})
 		o.Backup = o.Backup.withoutCopies(l.at)
@@ -348,7 +348,7 @@ func (l *Ledger) undoSwitch(o *Object, t *Transfer) {
 	if t.Stage != TransferSwitched {
 		return
 	}
-	if target := l.nodeName(t.To); l.nodes[t.From] != nil {
+	if target := l.NodeName(t.To); l.nodes[t.From] != nil {
 		o.Home = t.From
 		o.Stranded = slices.Compact(slices.Sorted(slices.Values(append([]string{target}, o.Stranded...))))
 	}
@@ -361,7 +361,7 @@ func (l *Ledger) undoSwitch(o *Object, t *Transfer) {
 // StrandedVolumes returns the volumes of other nodes of which the node may have a writable copy: see [Object.Stranded].
 func (l *Ledger) StrandedVolumes(node string) (list []*Object) {
 	for _, o := range l.objects {
-		if o.Home != node && slices.Contains(o.Stranded, l.nodeName(node)) && !l.HasRemnantOf(o.Name, node) {
+		if o.Home != node && slices.Contains(o.Stranded, l.NodeName(node)) && !l.HasRemnantOf(o.Name, node) {
 			list = append(list, o)
 		}
 	}

@@ -34,7 +34,7 @@ type Belonging struct {
 func (l *Ledger) things() iter.Seq[Belonging] {
 	return func(yield func(Belonging) bool) {
 		for t := range l.targets("") {
-			b := Belonging{Kind: KindContainer, Key: t.Container, Container: cmp.Or(t.Container, t.Name), Name: t.Name, Owner: t.Owner(), Host: l.nodeName(t.Node), Outside: t.Placement == nil}
+			b := Belonging{Kind: KindContainer, Key: t.Container, Container: cmp.Or(t.Container, t.Name), Name: t.Name, Owner: t.Owner(), Host: l.NodeName(t.Node), Outside: t.Placement == nil}
 			if !b.Outside {
 				b.Key = t.Placement.ID
 			}
@@ -68,7 +68,7 @@ func (l *Ledger) things() iter.Seq[Belonging] {
 }
 
 func (l *Ledger) objectThing(o *Object) Belonging {
-	return Belonging{Kind: o.Kind, Key: o.Name, Name: o.Name, Owner: o.Owner, Host: l.nodeName(o.Home)}
+	return Belonging{Kind: o.Kind, Key: o.Name, Name: o.Name, Owner: o.Owner, Host: l.NodeName(o.Home)}
 }
 
 // sortBelongings sorts a list in the order of [OwnedKinds], then by name, and returns it.

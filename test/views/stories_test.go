@@ -119,6 +119,22 @@ func TestQueueAndPreemption(t *testing.T) {
 	})
 }
 
+func TestQueuedInVain(t *testing.T) {
+	record(t, func(r *recorder) {
+		const port = `"PortBindings":{"80/tcp":[{"HostPort":"8080"}]}`
+		r.Allow("cap-add=SYS_PTRACE")
+		r.SetVisibility("own")
+		r.run(other, "rival", onN2, gpu)
+		r.create(owner, "web", onN2+waits, gpu+`,"CapAdd":["SYS_PTRACE"],`+port)
+		r.As(other.user, other.role)
+		r.n2.Create("proxy", `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{`+port+`}}`)
+		r.step("its host forwards its port to another user")
+		r.Allow()
+		r.SetVisibility("own")
+		r.step("its right is withdrawn")
+	})
+}
+
 func TestShareOfAGPU(t *testing.T) {
 	record(t, func(r *recorder) {
 		r.run(owner, "web", onN2, `"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]],"Options":{"share":"8g"}}]`)

@@ -43,6 +43,13 @@ func TestPsSaysWhatAnOldContainerIs(t *testing.T) {
 	g.Runs(t, "", "ps", "-a", "--format", "{{.Note}}").Wants(t, 0, "given up or replaced, keeps its files\n")
 }
 
+func TestPsPrintsAConditionThatItDoesNotKnow(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("GET /containers/json", http.StatusOK, `[{"Id":"01","Names":["/db"],"Ddocker":{"MovesTo":"h2",
+		"Conditions":[{"Code":"moving","Text":"moving to host h2"},{"Code":"hot","Text":"its host is too hot"}]}}]`)
+	g.Runs(t, "", "ps", "-a", "--format", "{{.Note}}").Wants(t, 0, "moving to h2, its host is too hot\n")
+}
+
 func TestPsShowsWhatTheFormatAsksFor(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("GET /containers/json", http.StatusOK, clitest.ThreeContainers)

@@ -1,0 +1,216 @@
+package why
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"ddocker/api/cards"
+	"ddocker/api/fleet"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+	"ddocker/sched"
+)
+
+// reasons says for each host what it lacks. P is nil for a new container.
+func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, may map[string]bool, now time.Time) []protocol.HostReason {
+	list, asks, kept := []protocol.HostReason{}, cmp.Or(l.EntryOf(p), r.Draft()), l.KeptHosts()
+	ahead := l.Ahead(asks.ID, now)
+	rulesOut, refusal := findExclusions(l, r, p, may)
+	for _, host := range l.Hosts() {
+		h, closed := new(*host), host.Closed
+		h.Closed = "" // or that is all that it lacks
+		one := protocol.HostReason{Host: h.Name, Free: "-", Lacks: "-", InWay: []protocol.InWay{}}
+		answers, joining := a.Hosts.Answers(h.ID), l.Node(h.ID).IsJoining()
+		var whenEmpty sched.Lack
+		if p == nil && len(r.Request.Ports) > 0 {
+			whenEmpty, _ = l.CouldStand(h.ID, r)
+		}
+		unsuited, isUnsuited := h.Unsuited(&r.Request)
+		x, isOut := rulesOut(l.Node(h.ID))
+		mayQualify := !answers && x.Lack().Kind == sched.Excluded // a silent host may meet the constraints when it answers again
+		switch {
+		case refusal != nil:
+			one.Reason, one.Never = refusal.Message, true
+		case p != nil && isConfinement(x, p):
+			one.Reason, one.Never = explainConfinement(l, p), true
+		case x.Severity == ledger.Lasting && !mayQualify:
+			one.Reason, one.Never = explainExclusion(x, &r.Request), true
+		case isUnsuited:
+			one.Free, one.Lacks, one.Never = h.FreeFor(&r.Request), unsuited.Missing(), true
+			one.Reason, one.Unsuited = "it "+unsuited.Predicate(), true
+		case !joining && !l.CouldHold(h.ID, r):
+			one.Free, one.Lacks, one.Never = h.FreeFor(withLeastShare(&r.Request)), missing(h, &r.Request), true
+			one.Reason = "it is too small, even when it is empty"
+		case !answers:
+			one.Reason = "it does not answer"
+		case joining:
+			one.Reason = "it is just joining"
+		case closed != "" && (p == nil || p.Waits()): // a plain start works on a closed host
+			one.Reason = closed
+		case isOut:
+			one.Reason, one.OnlyRoom = x.Reason(), x.Severity == ledger.Queueable
+		case whenEmpty.Kind == sched.NoPort:
+			one.Reason = "it " + whenEmpty.Predicate()
+		default:
+			one.Free, one.Lacks, one.OnlyRoom = h.FreeFor(&r.Request), missing(h, &r.Request), true
+			if one.InWay, one.MoreInWay = obstacles(l, h, &r.Request, sees); one.Lacks == "-" {
+				for _, before := range ahead[h.ID] {
+					one.Reason = "needed by " + shownName(before, sees) + ", which is ahead in the queue"
+				}
+			}
+			if state := lackedCardState(h, &r.Request); len(one.InWay) == 0 && state != "" {
+				one.Reason = "it has a GPU that is " + state + `: see "ddocker nodes"`
+			}
+			if lacksGPUs(h, &r.Request) {
+				one.Reason = cmp.Or(explainReserved(l, h, &r.Request, sees), one.Reason)
+			}
+			if at, known := l.WhenFits(&r.Request, h.ID, now); known {
+				if at.Before(now) {
+					at = now
+				}
+				one.Room = &at
+			}
+			if p.Waits() && one.Lacks == "-" {
+				isCancelled := p.Turn.Declined && p.Turn.Roam == nil && h.ID != p.Node // then no further try comes
+				if retry := l.RetryAt(p, h.ID, now); !retry.IsZero() && !isCancelled {
+					one.Reason, one.Room = "it is "+describeSkip(p), &retry
+				}
+			}
+			if first := kept.For(h.ID, asks, &r.Request, now); first.IsEarmarked() {
+				one.Reason, one.Room = "reserved for "+shownName(first, sees)+", for which containers are being preempted", nil
+			} else if first != nil {
+				one.Reason, one.Room = "reserved for "+shownName(first, sees)+", which is queued"+describeYielding(l, first, asks), nil
+			}
+		}
+		list = append(list, one)
+	}
+	return list
+}
+
+// never reports whether none of the hosts will ever have room.
+func never(hosts []protocol.HostReason) bool {
+	return !slices.ContainsFunc(hosts, func(h protocol.HostReason) bool { return !h.Never })
+}
+
+// lackedCardState returns the state of a closed card that would do for the request, such as "busy", if the host lacks
+// GPUs for it. Otherwise it returns "".
+func lackedCardState(h *sched.Host, r *sched.Request) string {
+	if !lacksGPUs(h, r) {
+		return ""
+	}
+	for i := range h.Cards {
+		if state := h.Cards[i].Closed.State(); state != "" && cards.Matches(r, &h.Cards[i]) {
+			return state
+		}
+	}
+	return ""
+}
+
+// missing lists what the host lacks for the request, or returns "-".
+func missing(h *sched.Host, r *sched.Request) string {
+	var words []string
+	for _, lack := range sched.Lacks(h, r) {
+		if text := lack.Missing(); text != "" {
+			words = append(words, text)
+		}
+	}
+	return cmp.Or(strings.Join(words, ", "), "-")
+}
+
+// shownInWay is the largest number of containers that are named for one host.
+const shownInWay = 3
+
+// obstacles returns the containers on a host that hold most of what the request lacks there, and the number of the others.
+func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owner string) bool) (_ []protocol.InWay, more int) {
+	kinds := map[sched.Kind]bool{}
+	for _, lack := range sched.Lacks(h, r) {
+		kinds[lack.Kind] = true
+	}
+	type holder struct {
+		protocol.InWay
+		weight int64
+	}
+	var list []holder
+	placed := l.Placed(h.ID)
+	for _, o := range l.Node(h.ID).Observed.Containers { // made outside the cluster
+		placed = append(slices.Clip(placed), &ledger.Placement{Name: o.Name, Container: o.ID, Grant: o.Grant})
+	}
+	for _, p := range placed {
+		if p.Rests() {
+			continue
+		}
+		g := &p.Grant
+		weight := int64(0)
+		for i := range h.Cards {
+			if card := &h.Cards[i]; kinds[sched.NoGPU] && slices.Contains(g.GPUs, card.UUID) && cards.Matches(r, card) {
+				weight += int64(min(g.CountGPUs(), sched.OneGPU)) << 30
+			}
+		}
+		if kinds[sched.NoCores] || kinds[sched.NoShared] {
+			weight += int64(g.Cores.Count())*sched.Core + g.MilliCPU
+		}
+		if kinds[sched.NoMemory] {
+			weight += g.Memory >> 20
+		}
+		if kinds[sched.NoPort] && slices.ContainsFunc(r.Ports, func(w sched.PortWish) bool {
+			return slices.ContainsFunc(g.Ports, func(b sched.Binding) bool { return b.Host == w.Host && b.Proto == w.Proto })
+		}) {
+			weight += 1 << 50
+		}
+		if weight == 0 {
+			continue
+		}
+		one := holder{protocol.InWay{Name: p.Name, User: p.CountsFor(), Spare: p.Spare, ID: p.Container}, weight}
+		if !sees(p.Owner) {
+			one.Name, one.User = "", hidden
+		}
+		if end := p.EndsAt(); !end.IsZero() {
+			one.Until = &end
+		}
+		list = append(list, one)
+	}
+	slices.SortStableFunc(list, func(x, y holder) int { return cmp.Compare(y.weight, x.weight) })
+	out := []protocol.InWay{}
+	for _, one := range list[:min(len(list), shownInWay)] {
+		out = append(out, one.InWay)
+	}
+	return out, len(list) - len(out)
+}
+
+// markStopped says which containers are in the way only because stopped containers hold what they had.
+func (a *Explainer) markStopped(c *fleet.Call, x *protocol.Explanation) {
+	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Rests) {
+		return
+	}
+	stopped, rule := a.cards.ListStopped(c.Context()), ""
+	for _, h := range x.Hosts {
+		for i := range h.InWay {
+			if obstacle := &h.InWay[i]; stopped[obstacle.ID] != "" {
+				obstacle.Stopped = true
+				rule = ` Stopped containers keep their resources until they are removed, unless the settings say "stopped": "rest".`
+			}
+		}
+	}
+	x.Says += rule
+}
+
+// nameVolumes gives volumes the names by which the caller knows them.
+func (a *Explainer) nameVolumes(c *fleet.Call, x *protocol.Explanation) {
+	names := a.CallVolumes(c)
+	for i := range x.Hosts {
+		x.Hosts[i].Reason = names.InText(x.Hosts[i].Reason)
+	}
+}
+
+// answering returns those of the nodes that answer, sorted.
+func (a *Explainer) answering(may map[string]bool) (nodes []string) {
+	for id := range may {
+		if a.Hosts.Answers(id) {
+			nodes = append(nodes, id)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
+}
