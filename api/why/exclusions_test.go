@@ -31,11 +31,12 @@ func TestWhyAndTheQueueNameTheRuleThatExcludesAFreeHost(t *testing.T) {
 	})
 }
 
-func TestWhySaysThatAQueuedContainerAsksForItsHost(t *testing.T) {
+func TestWhyNamesTheConstraintOfAQueuedContainer(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.SetLimits(settings.Limit{})
 		w.RunAs("carol", "runs", apitest.BodyWithGPUs(2, "", ""))
-		w.Hosts[0].Create("next", queuedBody(1))
-		w.Hosts[0].Want(http.StatusOK, "it asks for host n1", wire.Get, "/ddocker/why/next", "")
+		w.Hosts[0].Create("next", `{"Image":"busybox","Env":["constraint:node!=n2"],"Labels":{"`+protocol.LabelWait+`":"true"},`+
+			`"HostConfig":{"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]]}]}}`)
+		w.Hosts[0].Want(http.StatusOK, `"Reason":"does not meet constraint:node!=n2"`, wire.Get, "/ddocker/why/next", "")
 	})
 }

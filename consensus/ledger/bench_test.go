@@ -115,15 +115,20 @@ func BenchmarkQueue(b *testing.B) {
 	for _, kind := range []string{"plain", "volume", "pinned"} {
 		b.Run(kind, func(b *testing.B) {
 			l := New()
-			must(b, l, Command{Raise: &Raise{To: Version}})
+			apply := func(c Command) { // without the checks of must, which take long in a large ledger
+				if refusal := l.apply(&c).Refusal; refusal != nil {
+					b.Fatal(refusal)
+				}
+			}
+			apply(Command{Raise: &Raise{To: Version}})
 			reserve := func(name, node string) *Reserve {
 				return &Reserve{Placement: name, Name: name, Request: sched.Request{Memory: 1 << 39}, Candidates: []string{node}, Wait: true}
 			}
 			for i := range hosts {
 				node := fmt.Sprintf("n%03d", i)
-				must(b, l, Command{Register: &Register{Node: node, Name: node, Capacity: Capacity{Cores: sched.CPUs(0, 1, 2, 3), Memory: 3 << 38}}})
+				apply(Command{Register: &Register{Node: node, Name: node, Capacity: Capacity{Cores: sched.CPUs(0, 1, 2, 3), Memory: 3 << 38}}})
 				if i < hosts-free {
-					must(b, l, Command{Reserve: reserve("on-"+node, node)})
+					apply(Command{Reserve: reserve("on-"+node, node)})
 				}
 			}
 			for i := range queued {
@@ -134,7 +139,7 @@ func BenchmarkQueue(b *testing.B) {
 				case "pinned":
 					c.Request.Host = "n000"
 				}
-				must(b, l, Command{Reserve: c})
+				apply(Command{Reserve: c})
 			}
 			b.ReportAllocs()
 			for b.Loop() {

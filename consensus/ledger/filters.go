@@ -267,7 +267,11 @@ func filterVolumes(e *Eligibility) check {
 	case forRegroup:
 		return l.checkPins(l.listFilled(&Reserve{}, e.regroup.Follow), e.group()...)
 	}
-	if len(p.Volumes) == 0 || p.Turn == nil {
+	mayBeAway := func(name string) bool {
+		o := l.Object(Volume, name)
+		return o != nil && o.Filled
+	}
+	if p.Turn == nil || !slices.ContainsFunc(p.Volumes, mayBeAway) {
 		return nil
 	}
 	return func(n *Node) objection {
