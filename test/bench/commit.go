@@ -32,8 +32,7 @@ func (b *bench) commit(ctx context.Context, m *moves) error {
 		plain.add(base.whole())
 		more.values = append(more.values, (took - base.whole()).Seconds())
 	}
-	b.limited("commit of 20 MB and create elsewhere until it runs − plain create", more.median(), "%.2f s", 1.3, fmt.Sprintf("%s − %s", ours, plain))
-	b.onlyGuard()
+	b.report("commit of 20 MB and create elsewhere until it runs − plain create", more.median(), "%.2f s", fmt.Sprintf("%s − %s", ours, plain))
 	return nil
 }
 

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os/exec"
 	"strings"
@@ -20,18 +19,31 @@ func largeSettings(start, format, end string) []byte {
 	return file.Bytes()
 }
 
-// config measures "config apply" with the largest files, and reports the kind of file that takes longest.
+// runConfig runs a subcommand of "ddocker config".
+func (c *cluster) runConfig(ctx context.Context, input []byte, args ...string) ([]byte, error) {
+	command := exec.CommandContext(ctx, c.bin, append([]string{"-H", "unix://" + c.entry().socket, "config"}, args...)...)
+	command.Stdin = bytes.NewReader(input)
+	return command.CombinedOutput()
+}
+
+// config measures "config apply" with the largest files, and then restores the settings.
 func (b *bench) config(ctx context.Context, c *cluster) error {
-	run := func(input []byte, args ...string) ([]byte, error) {
-		command := exec.CommandContext(ctx, b.bin, append([]string{"-H", "unix://" + c.entry().socket, "config"}, args...)...)
-		command.Stdin = bytes.NewReader(input)
-		return command.CombinedOutput()
-	}
-	before, err := run(nil, "show")
+	usual, err := c.runConfig(ctx, nil, "show")
 	if err != nil {
-		return fmt.Errorf("%w: %s", err, before)
+		return fmt.Errorf("%w: %s", err, usual)
 	}
-	var worst sample
+	if err := b.withBefore(ctx, c, b.compareConfig); err != nil {
+		return err
+	}
+	if out, err := c.runConfig(ctx, usual, "apply", "-"); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
+}
+
+// compareConfig reports the kind of file that takes our program longest, and all kinds together.
+func (b *bench) compareConfig(ctx context.Context, sides [2]*cluster) error {
+	var worst, all [2]sample
 	var worstKind string
 	for _, kind := range []struct{ name, start, format, end, refusal string }{
 		{"types", `{"type": {`, `"t%-50d": [1, 1, ""]` + strings.Repeat(" ", 40), `}}`, ""},
@@ -45,26 +57,28 @@ func (b *bench) config(ctx context.Context, c *cluster) error {
 		{"unknown fields", `{`, `"field%d": 1`, `}`, ""},
 	} {
 		file := largeSettings(kind.start, kind.format, kind.end)
-		var took sample
-		for range b.size(3, 1) {
-			err = timed(&took, func() error {
-				out, err := run(file, "apply", "-")
+		var took [2]sample
+		err := alternate(b.n, func(side int) error {
+			return timed(&took[side], func() error {
+				out, err := sides[side].runConfig(ctx, file, "apply", "-")
 				if (err == nil) != (kind.refusal == "") || !strings.Contains(string(out), kind.refusal) {
 					return fmt.Errorf("apply %s: %v: %.300s", kind.name, err, out)
 				}
 				return nil
 			})
-			if err != nil {
-				return err
-			}
+		})
+		if err != nil {
+			return err
 		}
-		if worstKind == "" || took.median() > worst.median() {
+		b.say("%s: %s ÷ %s", kind.name, took[0], took[1])
+		if worstKind == "" || took[0].median() > worst[0].median() {
 			worst, worstKind = took, kind.name
 		}
+		for side := range all {
+			all[side].values = append(all[side].values, took[side].values...)
+		}
 	}
-	b.limited("ddocker config apply, 1 MiB, the slowest of 9 kinds of file", worst.median(), "%.0f ms", 1000, worstKind+": "+worst.String())
-	if out, err := run(before, "apply", "-"); err != nil {
-		return errors.Join(err, errors.New(string(out)))
-	}
+	b.paired("ddocker config apply, 1 MiB, the slowest of 9 kinds of file ("+worstKind+")", worst)
+	b.paired("  all kinds", all)
 	return nil
 }

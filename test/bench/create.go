@@ -101,7 +101,7 @@ func (b *bench) create(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
-	b.ratio("create and start a container on another host ÷ plain engine", d.ours, d.plain, 0)
+	b.ratio("create and start a container on another host ÷ plain engine", d.ours, d.plain, 1.1)
 	b.besideSwarm(jobStart)
 	b.ratio("  the create alone", d.ourCreate, d.plainCreate, 0)
 	return nil

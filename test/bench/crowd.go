@@ -71,12 +71,12 @@ func (b *bench) crowd(ctx context.Context) (err error) {
 		if hosts == 3 {
 			continue // only the yardstick for the CPU
 		}
-		b.limited(fmt.Sprintf("%d agents: CPU of one core at rest, a host", hosts), idle.cpu.median(), "%.2f %%", 0.5, idle.cpu.String())
+		b.report(fmt.Sprintf("%d agents: CPU of one core at rest, a host", hosts), idle.cpu.median(), "%.2f %%", idle.cpu.String())
 		b.ratio("  the same ÷ a host of 3", idle.cpu, cpus[0], 1.2)
-		b.limited("  resident memory", idle.resident.median(), "%.0f MB", 0, idle.resident.String())
-		b.limited("  create", creates.median(), "%.0f ms", 0, creates.String())
-		b.limited("  docker ps -a", lists.median(), "%.0f ms", 120, lists.String())
-		b.limited("  the first docker ps -a of a node", first.median(), "%.0f ms", 0, first.String())
+		b.report("  resident memory", idle.resident.median(), "%.0f MB", idle.resident.String())
+		b.report("  create", creates.median(), "%.0f ms", creates.String())
+		b.report("  docker ps -a", lists.median(), "%.0f ms", lists.String())
+		b.report("  the first docker ps -a of a node", first.median(), "%.0f ms", first.String())
 	}
 	if err := l.separateAgents(); err != nil {
 		return err
@@ -87,8 +87,8 @@ func (b *bench) crowd(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	b.limited("after 40 s of starvation: a leader commits again, the longest", led.quantile(1)/1e3, "%.1f s", 10, led.String())
-	b.limited("  a new create succeeds behind those that still wait", created.quantile(1)/1e3, "%.1f s", 0, created.String())
+	b.report("after 40 s of starvation: a leader commits again, the longest", led.quantile(1)/1e3, "%.1f s", led.String())
+	b.report("  a new create succeeds behind those that still wait", created.quantile(1)/1e3, "%.1f s", created.String())
 	return nil
 }
 

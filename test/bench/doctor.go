@@ -25,6 +25,6 @@ func (b *bench) doctor(ctx context.Context, c *cluster) error {
 			return err
 		}
 	}
-	b.limited("ddocker doctor, 3 hosts, 30 containers", took.median(), "%.0f ms", 2000, took.String())
+	b.report("ddocker doctor, 3 hosts, 30 containers", took.median(), "%.0f ms", took.String())
 	return nil
 }

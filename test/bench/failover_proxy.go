@@ -37,7 +37,7 @@ func (b *bench) throughProxy(ctx context.Context, c *cluster) error {
 			return err
 		}
 	}
-	b.limited("Traefik with three replicas: from a cut until the last request that fails", failing.median()/1000, "%.1f s", 5, failing.String())
+	b.report("Traefik with three replicas: from a cut until the last request that fails", failing.median()/1000, "%.1f s", failing.String())
 	return nil
 }
 

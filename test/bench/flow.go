@@ -67,7 +67,7 @@ func (b *bench) copies(ctx context.Context, c *cluster, far, plain side) error {
 		return err
 	}
 	b.faster("docker cp of 256 MB into a container, through a non-holder ÷ plain engine", copied, ours, theirs, 0)
-	b.limited("  CPU of all agents for 1 GB", (after-before).Seconds()*1e9/float64(copied*int64(b.few())), "%.1f s", 0, fmt.Sprint("mean of ", b.few()))
+	b.report("  CPU of all agents for 1 GB", (after-before).Seconds()*1e9/float64(copied*int64(b.few())), "%.1f s", fmt.Sprint("mean of ", b.few()))
 	if ours, theirs, err = turns(far, plain, b.few(), func(s side) error {
 		return s.copyOut(ctx, back, copied)
 	}); err != nil {

@@ -57,7 +57,7 @@ func (b *bench) forward(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
-	b.limited("forwarded port: first byte through a non-holder, over a direct connection", ours.median()-theirs.median(), "%.2f ms", 5,
+	b.report("forwarded port: first byte through a non-holder, over a direct connection", ours.median()-theirs.median(), "%.2f ms",
 		fmt.Sprintf("%s − %s", ours, theirs))
 
 	pids, err := c.processes()
@@ -74,7 +74,7 @@ func (b *bench) forward(ctx context.Context, c *cluster) error {
 		}
 		growth.values = append(growth.values, float64(peak-before)/1e6)
 	}
-	b.limited("forwarded port: memory that 1 GB adds to client, non-holder or holder, the most", growth.quantile(1), "%.1f MB", 8, growth.String())
+	b.report("forwarded port: memory that 1 GB adds to client, non-holder or holder, the most", growth.quantile(1), "%.1f MB", growth.String())
 
 	if ours, theirs, err = against(b.few(), big, relayed, func() error { return far.docker(ctx, nil, "cp", far.container+":/big", "-") }); err != nil {
 		return err

@@ -29,6 +29,6 @@ func (b *bench) gpu(ctx context.Context) error {
 		}
 		share.values = append(share.values, percent)
 	}
-	b.limited("reading 8 GPUs: CPU of one core, driver's own time aside", share.median(), "%.3f %%", 1, share.String())
+	b.report("reading 8 GPUs: CPU of one core, driver's own time aside", share.median(), "%.3f %%", share.String())
 	return nil
 }

@@ -75,7 +75,7 @@ func (b *bench) hop(ctx context.Context, c *cluster) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", quick.what, err)
 		}
-		b.limited(quick.what+" through a non-holder, over the plain engine", ours.median()-theirs.median(), "%.2f ms", 2,
+		b.report(quick.what+" through a non-holder, over the plain engine", ours.median()-theirs.median(), "%.2f ms",
 			fmt.Sprintf("%s − %s", ours, theirs))
 	}
 	ours, theirs, err := turns(far, plain, 3*b.n, func(s side) error {

@@ -67,9 +67,8 @@ func (b *bench) fromNothing(ctx context.Context, m *moves, base picture) error {
 		}
 	}
 	b.ratio("image of 600 MB to another host ÷ docker save | docker load", ours, plain, 0.5)
-	b.limited("  CPU of the source's engine, the most", cpu.quantile(1), "%.2f s", 0.1, cpu.String())
-	b.limited("  peak memory of the agents, the most", peak.quantile(1), "%.1f MB", 95, peak.String())
-	b.onlyGuard()
+	b.report("  CPU of the source's engine, the most", cpu.quantile(1), "%.2f s", cpu.String())
+	b.report("  peak memory of the agents, the most", peak.quantile(1), "%.1f MB", peak.String())
 	return nil
 }
 

@@ -29,8 +29,8 @@ type desk struct {
 	worker, plain *site // the engine of the second host, and one without an agent
 }
 
-// jobs measures "ddocker submit" and what follows from it.
-func (b *bench) jobs(ctx context.Context, l *lab.Lab) error {
+// onDesk measures "ddocker submit" and what follows from it.
+func (b *bench) onDesk(ctx context.Context, l *lab.Lab) error {
 	c, err := b.newCluster(l)
 	if err == nil {
 		_, err = c.script(ctx, append([]string{"gpus", "2"}, slices.Repeat([]string{"gpu model=NVIDIA TITAN Xp"}, jobCards)...)...)
@@ -45,8 +45,25 @@ func (b *bench) jobs(ctx context.Context, l *lab.Lab) error {
 	if err := errors.Join(os.Mkdir(d.code, 0o777), d.awaitWorker(ctx)); err != nil {
 		return err
 	}
-	for _, measure := range []func(context.Context, *desk) error{b.submitCode, b.handOver, b.sweep, b.submitMany} {
-		if err := errors.Join(measure(ctx, d), empty(ctx, []*site{d.agent})); err != nil {
+	if err := d.writeCode(); err != nil {
+		return err
+	}
+	b.measure(ctx, rowSubmit, func(ctx context.Context) error { return b.submitCode(ctx, d) })
+	b.measure(ctx, rowJobs, func(ctx context.Context) error { return b.jobs(ctx, d) })
+	return nil
+}
+
+// writeCode gives the submitted directory new content.
+func (d *desk) writeCode() error {
+	data := make([]byte, codeSize)
+	rand.Read(data)
+	return os.WriteFile(filepath.Join(d.code, "data"), data, 0o666)
+}
+
+// jobs measures sweeps.
+func (b *bench) jobs(ctx context.Context, d *desk) error {
+	for _, measure := range []func(context.Context, *desk) error{b.handOver, b.sweep, b.submitMany} {
+		if err := errors.Join(empty(ctx, []*site{d.agent}), measure(ctx, d)); err != nil {
 			return err
 		}
 	}
@@ -124,18 +141,16 @@ func (d *desk) launchPlainly(ctx context.Context) (sinceCreate, sinceStart time.
 	return ran.began.Sub(began), ran.began.Sub(created), errors.Join(err, unknown, d.plain.remove(ctx, made.ID))
 }
 
-// over adds a row for the difference of two medians, which should be at most a second.
+// over adds a row for the difference of two medians.
 func (b *bench) over(what string, ours, plain sample) {
-	b.limited(what, ours.median()-plain.median(), "%.0f ms", 1000, fmt.Sprintf("%s − %s", ours, plain))
+	b.report(what, ours.median()-plain.median(), "%.0f ms", fmt.Sprintf("%s − %s", ours, plain))
 }
 
 // submitCode measures how long new code takes until it runs.
 func (b *bench) submitCode(ctx context.Context, d *desk) error {
 	var ours, plain sample
-	data := make([]byte, codeSize)
 	for i := range b.n {
-		rand.Read(data)
-		if err := os.WriteFile(filepath.Join(d.code, "data"), data, 0o666); err != nil {
+		if err := d.writeCode(); err != nil {
 			return err
 		}
 		name, began := fmt.Sprint("code", i), time.Now()
@@ -204,7 +219,7 @@ func (b *bench) submitMany(ctx context.Context, d *desk) error {
 			}
 		}
 	}
-	b.limited(fmt.Sprintf("submitting %d jobs", members[0]), took[0].median()/1000, "%.1f s", 30, took[0].String())
+	b.report(fmt.Sprintf("submitting %d jobs", members[0]), took[0].median()/1000, "%.1f s", took[0].String())
 	b.ratio(fmt.Sprintf("  ÷ submitting %d", members[1]), took[0], took[1], 0)
 	return nil
 }

@@ -47,8 +47,8 @@ func (b *bench) line(ctx context.Context) error {
 		}
 	}
 	of := fmt.Sprintf("%d queued containers, %d hosts", lineWaiting, lineHosts)
-	b.limited("order and estimates, "+of, next.median(), "%.2f ms", 10, next.String())
-	b.limited("  ddocker queue", queue.median(), "%.2f ms", 0, queue.String())
+	b.report("order and estimates, "+of, next.median(), "%.2f ms", next.String())
+	b.report("  ddocker queue", queue.median(), "%.2f ms", queue.String())
 	b.ratio("ddocker why ÷ docker ps -a, "+of, why, ps, 1.5)
 	return nil
 }

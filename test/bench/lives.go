@@ -16,9 +16,6 @@ import (
 // members is the number of hosts in the cluster for the rows that change the membership.
 const members = 5
 
-// oneWait is how long a list waits for a host that does not answer. Only the first list waits.
-const oneWait = 900 * time.Millisecond
-
 // onLives measures the rows that change the membership. The cluster grows to five hosts, loses the
 // leader's network, changes its secrets, and shrinks.
 func (b *bench) onLives(ctx context.Context, l *lab.Lab) error {
@@ -61,7 +58,7 @@ func (b *bench) join(ctx context.Context, c *cluster) error {
 			return err
 		}
 	}
-	b.limited("a host joins: from the token until a container runs there, the longest", took.quantile(1)/1000, "%.2f s", 2, took.String())
+	b.report("a host joins: from the token until a container runs there, the longest", took.quantile(1)/1000, "%.2f s", took.String())
 	b.besideSwarm(jobJoin)
 	return nil
 }
@@ -191,9 +188,9 @@ func (b *bench) cut(ctx context.Context, c *cluster) error {
 			return err
 		}
 	}
-	b.limited("leader's host cut off: until the next container runs", next.median()/1000, "%.2f s", 1.2, next.String())
-	b.limited("  the longest of them", next.quantile(1)/1000, "%.2f s", 2, "")
-	b.limited("  docker ps by a survivor throughout, the longest", lists.quantile(1), "%.0f ms", 2*usual.median()+float64(oneWait.Milliseconds()), lists.String()+"; usually "+usual.String())
+	b.report("leader's host cut off: until the next container runs", next.median()/1000, "%.2f s", next.String())
+	b.report("  the longest of them", next.quantile(1)/1000, "%.2f s", "")
+	b.report("  docker ps by a survivor throughout, the longest", lists.quantile(1), "%.0f ms", lists.String()+"; usually "+usual.String())
 	b.none("  requests that failed", failed)
 	return nil
 }
@@ -253,7 +250,7 @@ func (b *bench) rotate(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
-	b.limited(fmt.Sprintf("CA and gossip key changed on %d hosts", members), took.median()/1000, "%.1f s", 0, took.String())
+	b.report(fmt.Sprintf("CA and gossip key changed on %d hosts", members), took.median()/1000, "%.1f s", took.String())
 	b.none("  requests that failed", failed)
 	return nil
 }
@@ -286,7 +283,7 @@ func (b *bench) leave(ctx context.Context, c *cluster) error {
 			return err
 		}
 	}
-	b.limited("the leader leaves, the longest", took.quantile(1)/1000, "%.2f s", 2, took.String())
+	b.report("the leader leaves, the longest", took.quantile(1)/1000, "%.2f s", took.String())
 	b.none("  requests that failed", failed)
 	return nil
 }

@@ -20,16 +20,17 @@ import (
 
 // bench is one run.
 type bench struct {
-	n      int    // samples for each side
-	bin    string // path of the program
-	dir    string // directory for temporary files
-	hosts  int    // agents of the row crowd
-	moveMB int    // size of the container of the row moves, and of the volume of the row volume
-	peakMB int    // size of the larger volume for whose copies that row measures memory
-	before string // the commit with which that row compares a start
-	want   []string
-	out    io.Writer // for the rows
-	failed []string  // names of the rows that could not be measured
+	n         int    // samples for each side
+	bin       string // path of the program
+	dir       string // directory for temporary files
+	hosts     int    // agents of the row crowd
+	moveMB    int    // size of the container of the row moves, and of the volume of the row volume
+	peakMB    int    // size of the larger volume for whose copies that row measures memory
+	before    string // the earlier commit, for the rows that compare with one
+	beforeBin string // its program, in the directory of its source; see [bench.buildBefore]
+	want      []string
+	out       io.Writer // for the rows
+	failed    []string  // names of the rows that could not be measured
 	table
 }
 
@@ -48,7 +49,7 @@ func main() {
 	flag.IntVar(&b.hosts, "hosts", 100, "run this many `agents` for the row crowd")
 	flag.IntVar(&b.moveMB, "move-mb", 2000, "give the container of the row moves, and the volume of the row volume, this many `MB`; the disk needs seven times as much")
 	flag.IntVar(&b.peakMB, "peak-mb", 2000, "in the row volume, compare the memory for this many `MB` with that for a tenth; the disk needs twice as much")
-	flag.StringVar(&b.before, "before", "f36cac6d", "in the row volume, compare a start with that of this `commit`")
+	flag.StringVar(&b.before, "before", "f36cac6d", "compare the rows rest, config, scale and volume with this `commit`")
 	strict := flag.Bool("strict", false, "exit with an error if a target is missed")
 	flag.Parse()
 	if b.want = everything; rows != "" {
@@ -106,6 +107,7 @@ const (
 	rowGPU      = "gpu"
 	rowGPUPs    = "gpups"
 	rowLine     = "line"
+	rowSubmit   = "submit"
 	rowJobs     = "jobs"
 	rowMoves    = "moves"
 	rowVolume   = "volume"
@@ -119,7 +121,7 @@ var (
 	onThree    = []string{rowRest, rowCreate, rowStop, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
-		[]string{rowScrape, rowJobs, rowMoves, rowVolume, rowFailover, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowLine, rowEnded, rowWeek, rowTurns})
+		[]string{rowScrape, rowSubmit, rowJobs, rowMoves, rowVolume, rowFailover, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowLine, rowEnded, rowWeek, rowTurns})
 )
 
 // size returns the size of a job: the small one if the run only shows that the rows work.
@@ -186,6 +188,8 @@ func (b *bench) measure(ctx context.Context, row string, measure func(context.Co
 func (b *bench) finish(what string, err error) {
 	if err != nil {
 		b.absent(what, err.Error())
+	}
+	if err != nil && !errors.Is(err, lab.ErrNoCommit) { // a shallow clone only misses the target
 		b.failed = append(b.failed, what)
 	}
 	b.print(b.out, what)
@@ -227,7 +231,7 @@ func (b *bench) onLab(ctx context.Context) (err error) {
 		alone(rowFan, 1+b.receivers(), b.fan),
 		{onLives, members, b.onLives},
 		alone(rowScrape, 1, b.scrape),
-		alone(rowJobs, 3, b.jobs),
+		{[]string{rowSubmit, rowJobs}, 3, b.onDesk},
 		alone(rowMoves, 5, b.migrations),
 		alone(rowVolume, 3, b.volumes),
 		alone(rowFailover, 6, b.failover),

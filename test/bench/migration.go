@@ -97,7 +97,7 @@ func (b *bench) moveBytes(ctx context.Context, m *mover) error {
 	}
 	b.ratio(fmt.Sprintf("link of 1 Gbit/s: move of a stopped container with %d MB ÷ tar", mb), stopped, tarred, 1.3)
 	b.ratio(fmt.Sprintf("  of a running one, of which %d MB change", changed), running, tarred, 0)
-	b.limited("  its pause at a published port, the longest", pause.quantile(1)/1000, "%.1f s", 5, pause.String())
+	b.report("  its pause at a published port, the longest", pause.quantile(1)/1000, "%.1f s", pause.String())
 	b.ratio("  that move ÷ commit, save, load and run by hand", running, byHand, 0.4)
 	b.ratio(fmt.Sprintf("peak memory of the agents in a move: %d MB ÷ %d MB", mb, mb/10), whole, tenth, flat)
 	return nil

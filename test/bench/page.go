@@ -56,7 +56,7 @@ func (b *bench) page(ctx context.Context) error {
 			return err
 		}
 	}
-	b.limited(fmt.Sprintf("the page's first data, %d hosts × %d GPUs, %d containers", len(f.hosts), gpusPerHost, perHost), first.median(), "%.0f ms", slowList, first.String())
+	b.report(fmt.Sprintf("the page's first data, %d hosts × %d GPUs, %d containers", len(f.hosts), gpusPerHost, perHost), first.median(), "%.0f ms", first.String())
 
 	people := audience{api: api.New(cfg)}
 	if err := people.look(1); err != nil {
@@ -77,7 +77,7 @@ func (b *bench) page(ctx context.Context) error {
 		}
 		load.values = append(load.values, 100*float64(ownCPU()-used)/float64(time.Since(began)))
 	}
-	b.limited("  of a core, while ten people look", load.median(), "%.2f %%", 1, load.String())
+	b.report("  of a core, while ten people look", load.median(), "%.2f %%", load.String())
 	return nil
 }
 

@@ -19,8 +19,8 @@ func (b *bench) picks() {
 	for range repeats {
 		large.pick()
 	}
-	b.limited("choose among 1,000 hosts", whole.took.median(), "%.2f ms", 1, whole.took.String())
-	b.limited("  among 10,000 hosts", large.took.median(), "%.2f ms", 10, large.took.String())
+	b.report("choose among 1,000 hosts", whole.took.median(), "%.2f ms", whole.took.String())
+	b.report("  among 10,000 hosts", large.took.median(), "%.2f ms", large.took.String())
 	b.ratio("  a share among 1,000 hosts with shares ÷ a whole GPU among 1,000 without", shared.took, whole.took, 1.2)
 }
 

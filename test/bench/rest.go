@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 )
 
@@ -16,16 +17,45 @@ func (b *bench) rest(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
-	b.limited("at rest: memory that a host needs beyond its engine", is.resident.median(), "%.1f MB", 0, is.resident.String())
+	b.report("at rest: memory that a host needs beyond its engine", is.resident.median(), "%.1f MB", is.resident.String())
 	b.besideSwarm(jobResident)
-	b.limited("  without the pages of the program's file", is.anonymous.median(), "%.1f MB", 0, is.anonymous.String())
+	b.report("  without the pages of the program's file", is.anonymous.median(), "%.1f MB", is.anonymous.String())
 	b.besideSwarm(jobAnonymous)
-	b.limited("  CPU of one core, the leader", is.cpu.values[0], "%.2f %%", 0.8, "")
+	b.report("  CPU of one core, the leader", is.cpu.values[0], "%.2f %%", "")
 	b.besideSwarm(jobLeaderCPU)
 	others := sample{is.cpu.values[1:], "%"}
-	b.limited("  CPU of one core, the others", others.median(), "%.2f %%", 0, others.String())
+	b.report("  CPU of one core, the others", others.median(), "%.2f %%", others.String())
 	b.besideSwarm(jobFollowerCPU)
+	return b.withBefore(ctx, c, b.compareRest)
+}
+
+// compareRest watches the agents of both clusters during the same windows of time.
+func (b *bench) compareRest(ctx context.Context, sides [2]*cluster) error {
+	ours, ourErr := sides[0].processes()
+	theirs, theirErr := sides[1].processes()
+	if err := errors.Join(ourErr, theirErr, b.settle(ctx)); err != nil {
+		return err
+	}
+	leader, followers := [2]sample{{unit: "%"}, {unit: "%"}}, [2]sample{{unit: "%"}, {unit: "%"}}
+	for range b.n {
+		is, err := watchIdle(ctx, slices.Concat(ours, theirs), time.Duration(b.size(10_000, 500))*time.Millisecond)
+		if err != nil {
+			return err
+		}
+		for side := range sides {
+			cpu := is.cpu.values[side*len(ours):]
+			leader[side].values = append(leader[side].values, cpu[0])
+			followers[side].values = append(followers[side].values, (cpu[1]+cpu[2])/2)
+		}
+	}
+	b.paired("CPU at rest, the leader", leader)
+	b.paired("  the others", followers)
 	return nil
+}
+
+// settle waits until the work after an agent's start is done.
+func (b *bench) settle(ctx context.Context) error {
+	return pause(ctx, time.Duration(b.size(10, 0))*time.Second)
 }
 
 // idleCost has one value for each process: its resident memory, the part of that which no file
@@ -33,10 +63,14 @@ func (b *bench) rest(ctx context.Context, c *cluster) error {
 type idleCost struct{ resident, anonymous, cpu sample }
 
 // atRest watches the processes for a while.
-func (b *bench) atRest(ctx context.Context, pids []string) (is idleCost, err error) {
-	if err := pause(ctx, time.Duration(b.size(10, 0))*time.Second); err != nil { // until the work after the start is done
-		return is, err
+func (b *bench) atRest(ctx context.Context, pids []string) (idleCost, error) {
+	if err := b.settle(ctx); err != nil {
+		return idleCost{}, err
 	}
+	return watchIdle(ctx, pids, time.Duration(b.size(20_000, 100))*time.Millisecond)
+}
+
+func watchIdle(ctx context.Context, pids []string, window time.Duration) (is idleCost, err error) {
 	is = idleCost{sample{unit: "MB"}, sample{unit: "MB"}, sample{unit: "%"}}
 	before, began := make([]time.Duration, len(pids)), time.Now()
 	for i, pid := range pids {
@@ -44,7 +78,7 @@ func (b *bench) atRest(ctx context.Context, pids []string) (is idleCost, err err
 			return is, err
 		}
 	}
-	if err := pause(ctx, time.Duration(b.size(20_000, 100))*time.Millisecond); err != nil {
+	if err := pause(ctx, window); err != nil {
 		return is, err
 	}
 	for i, pid := range pids {

@@ -10,6 +10,9 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os/exec"
+	"path/filepath"
+	"regexp"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -28,13 +31,10 @@ import (
 	"ddocker/machine/engine/enginetest"
 	"ddocker/node/nodetest"
 	"ddocker/sched"
+	"ddocker/test/lab"
 )
 
-const (
-	perHost = 20
-	// slowList is how long a list over all hosts may take, in ms.
-	slowList = 150
-)
+const perHost = 20
 
 // manyHosts returns the size of a large cluster.
 func (b *bench) manyHosts() int { return b.size(200, 10) }
@@ -191,6 +191,48 @@ func (f *mockedFleet) ps(took *sample) error {
 
 // scale measures lists over many hosts.
 func (b *bench) scale(ctx context.Context) error {
+	if err := b.listFleet(ctx); err != nil {
+		return err
+	}
+	return b.compareScale(ctx)
+}
+
+// benchmarkTime matches the result of a Go benchmark.
+var benchmarkTime = regexp.MustCompile(`(\d+) ns/op`)
+
+// compareScale lets BenchmarkListOverFleet of both commits take turns, because a fleet runs within one process.
+func (b *bench) compareScale(ctx context.Context) error {
+	root, err := lab.Root()
+	if err := errors.Join(err, b.buildBefore()); err != nil {
+		return err
+	}
+	var programs [2]string
+	for side, source := range []string{root, filepath.Dir(b.beforeBin)} {
+		programs[side] = filepath.Join(b.dir, fmt.Sprint("scale", side))
+		if out, err := exec.CommandContext(ctx, "go", "-C", source, "test", "-c", "-vet=off", "-o", programs[side], "./test/bench").CombinedOutput(); err != nil {
+			return fmt.Errorf("build the benchmark in %s: %w: %s", source, err, out)
+		}
+	}
+	var took [2]sample
+	err = alternate(b.n, func(side int) error {
+		out, err := exec.CommandContext(ctx, programs[side], "-test.run=^$", "-test.bench=ListOverFleet", fmt.Sprintf("-test.benchtime=%dx", b.size(10, 1))).CombinedOutput()
+		found := benchmarkTime.FindSubmatch(out)
+		if err != nil || found == nil {
+			return fmt.Errorf("run the benchmark: %v: %s", err, out)
+		}
+		mean, err := time.ParseDuration(string(found[1]) + "ns")
+		took[side].add(mean)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	b.paired("docker ps -a, 200 hosts", took)
+	return nil
+}
+
+// listFleet measures each kind of list, also while a host hangs.
+func (b *bench) listFleet(ctx context.Context) error {
 	f, err := newFleet(ctx, b.manyHosts(), 0)
 	if err != nil {
 		return err
@@ -245,7 +287,7 @@ func (b *bench) listed(what string, list func(*sample) error) (took sample, err 
 			return took, err
 		}
 	}
-	b.limited(what, took.median(), "%.0f ms", slowList, took.String())
+	b.report(what, took.median(), "%.0f ms", took.String())
 	return took, nil
 }
 
@@ -268,8 +310,8 @@ func (b *bench) oneHung(f *mockedFleet, healthy sample) error {
 			return err
 		}
 	}
-	b.limited("  one host hung: the first list, over a healthy one", first.median()-healthy.median(), "%.0f ms", 1000, first.String())
-	b.limited("  one host hung: all further lists, over a healthy one", later.median()-healthy.median(), "%.0f ms", slowList, later.String())
+	b.report("  one host hung: the first list, over a healthy one", first.median()-healthy.median(), "%.0f ms", first.String())
+	b.report("  one host hung: all further lists, over a healthy one", later.median()-healthy.median(), "%.0f ms", later.String())
 	return nil
 }
 

@@ -38,10 +38,9 @@ func (b *bench) scrape(ctx context.Context, l *lab.Lab) error {
 	for _, row := range []struct {
 		what, path, each string
 		times, samples   int
-		most             float64
 	}{
-		{"a scrape over TLS, 8 held GPUs", "/metrics", `ddocker_gpu_held{container="job`, cards, 10 * b.n, 20},
-		{"usage of a year by day and user, one host with 10 users", "/ddocker/usage?since=9000h&by=day,user", `"user9"`, 365, b.n, 1000},
+		{"a scrape over TLS, 8 held GPUs", "/metrics", `ddocker_gpu_held{container="job`, cards, 10 * b.n},
+		{"usage of a year by day and user, one host with 10 users", "/ddocker/usage?since=9000h&by=day,user", `"user9"`, 365, b.n},
 	} {
 		var took sample
 		for range row.samples {
@@ -57,7 +56,7 @@ func (b *bench) scrape(ctx context.Context, l *lab.Lab) error {
 				return errors.Join(err, fmt.Errorf("GET %s: %d rows, not %d: %.200s", row.path, n, row.times, body))
 			}
 		}
-		b.limited(row.what, took.median(), "%.1f ms", row.most, took.String())
+		b.report(row.what, took.median(), "%.1f ms", took.String())
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ func (b *bench) start(ctx context.Context) error {
 		})
 	}
 	if err == nil {
-		b.limited(fmt.Sprintf("a server's start until its ledger of %d hosts (%d MB) is current", hosts, state/1e6), took.median()/1000, "%.2f s", 2, took.String())
+		b.report(fmt.Sprintf("a server's start until its ledger of %d hosts (%d MB) is current", hosts, state/1e6), took.median()/1000, "%.2f s", took.String())
 	}
 	return err
 }

@@ -23,7 +23,7 @@ func (b *bench) stop(ctx context.Context, c *cluster) error {
 			return err
 		}
 	}
-	b.limited("stop a container on another host − plain engine", ours.median()-plain.median(), "%.0f ms", 20, fmt.Sprintf("%s − %s", ours, plain))
+	b.report("stop a container on another host − plain engine", ours.median()-plain.median(), "%.0f ms", fmt.Sprintf("%s − %s", ours, plain))
 	return nil
 }
 

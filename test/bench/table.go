@@ -31,6 +31,11 @@ func (t *table) ratio(what string, a, b sample, most float64) {
 	t.limited(what, a.median()/b.median(), "%.2f×", most, fmt.Sprintf("%s ÷ %s", a, b))
 }
 
+// report adds a row without a target. Times, CPU and memory depend on the machine, so only their ratios are judged.
+func (t *table) report(what string, is float64, format, detail string) {
+	t.limited(what, is, format, 0, detail)
+}
+
 // limited adds a row for a number that should be at most most. 0 means no target.
 func (t *table) limited(what string, is float64, format string, most float64, detail string) {
 	r := row{what: what, measured: fmt.Sprintf(format, is), detail: detail}

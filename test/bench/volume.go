@@ -31,7 +31,7 @@ func (b *bench) volumes(ctx context.Context, l *lab.Lab) error {
 	if err != nil {
 		return err
 	}
-	if err := b.startAtHome(ctx, c); errors.Is(err, lab.ErrNoCommit) {
+	if err := b.withBefore(ctx, c, b.startAtHome); errors.Is(err, lab.ErrNoCommit) {
 		b.absent("create and start on the host of a volume", err.Error())
 	} else if err != nil {
 		return err
@@ -53,25 +53,7 @@ func (b *bench) volumes(ctx context.Context, l *lab.Lab) error {
 }
 
 // startAtHome compares a create and start whose volume stays with those in a cluster of an older program.
-func (b *bench) startAtHome(ctx context.Context, c *cluster) (err error) {
-	dir, err := os.MkdirTemp(b.dir, "before-")
-	if err != nil {
-		return err
-	}
-	old, err := lab.BuildCommit(dir, b.before)
-	if err != nil {
-		return err
-	}
-	l, err := lab.Start(3)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, l.Stop()) }()
-	before, err := b.startThree(ctx, l, old)
-	if err != nil {
-		return err
-	}
-	sides := [2]*cluster{c, before}
+func (b *bench) startAtHome(ctx context.Context, sides [2]*cluster) (err error) {
 	for _, side := range sides {
 		if _, err := side.entry().useHome(ctx, side.far()); err != nil {
 			return err
@@ -89,7 +71,7 @@ func (b *bench) startAtHome(ctx context.Context, c *cluster) (err error) {
 	}
 	b.ratio("create and start with a volume on another host that has room ÷ commit "+b.before, d.ours, d.plain, 1.05)
 	b.ratio("  the create alone", d.ourCreate, d.plainCreate, 0)
-	return c.entry().VolumeRemove(ctx, homeVolume, false)
+	return sides[0].entry().VolumeRemove(ctx, homeVolume, false)
 }
 
 // useHome launches and removes a container with the volume. An empty host means any host.

@@ -64,7 +64,7 @@ func (b *bench) week(ctx context.Context) error {
 		if a, c := with.sample(unit, figure), without.sample(unit, figure); c.median() > 0 {
 			b.ratio(what, a, c, 0)
 		} else {
-			b.limited(what+" (with limits)", a.median(), "%.0f "+unit, 0, fmt.Sprintf("%s; without: %s", a, c))
+			b.report(what+" (with limits)", a.median(), "%.0f "+unit, fmt.Sprintf("%s; without: %s", a, c))
 		}
 	}
 	compare("a model of a lab's week, with ÷ without limits: GPUs at work, less the work lost", "%", func(r *week.Result) float64 { return percent(r, r.Worked-r.Lost) })
@@ -91,15 +91,15 @@ func (b *bench) week(ctx context.Context) error {
 	}
 	for _, reason := range []ledger.Reason{ledger.ReasonSpare, ledger.ReasonQuota, ledger.ReasonAsleep, ledger.ReasonTime} {
 		stops := with.sample("stops", func(r *week.Result) float64 { return float64(r.Stops[reason]) })
-		b.limited("  with limits: stops for the reason "+string(reason), stops.median(), "%.0f", 0, stops.String())
+		b.report("  with limits: stops for the reason "+string(reason), stops.median(), "%.0f", stops.String())
 	}
 	lost := with.sample("h", func(r *week.Result) float64 { return r.Lost.Hours() })
-	b.limited("  GPU time that these lose", lost.median(), "%.1f h", 0, lost.String())
+	b.report("  GPU time that these lose", lost.median(), "%.1f h", lost.String())
 	overdue := with.sample("min", func(r *week.Result) float64 { return r.Overdue.Minutes() })
 	b.limited("  the longest wait within a quota while idle GPUs would do", overdue.quantile(1), "%.0f min", week.Promise.Minutes(), overdue.String())
 	atAll := func(r *week.Result) float64 { return r.OverdueAtAll.Minutes() }
 	overdue = with.sample("min", atAll)
-	b.limited("  … without the three exceptions", overdue.quantile(1), "%.0f min", 0, fmt.Sprintf("%s; without limits: %s", overdue, without.sample("min", atAll)))
+	b.report("  … without the three exceptions", overdue.quantile(1), "%.0f min", fmt.Sprintf("%s; without limits: %s", overdue, without.sample("min", atAll)))
 	b.compareShares("with limits", all[2], with)
 	b.compareShares("without limits", all[3], without)
 	return b.largeJobs(ctx)
@@ -112,7 +112,7 @@ const notebookShare = 8 << 30
 func (b *bench) compareShares(setting string, shared, whole weeks) {
 	compare := func(what, unit string, figure func(*week.Result) float64) {
 		now := shared.sample(unit, figure)
-		b.limited(what, now.median(), "%.0f "+strings.ReplaceAll(unit, "%", "%%"), 0, fmt.Sprintf("%s; on whole GPUs: %s", now, whole.sample(unit, figure)))
+		b.report(what, now.median(), "%.0f "+strings.ReplaceAll(unit, "%", "%%"), fmt.Sprintf("%s; on whole GPUs: %s", now, whole.sample(unit, figure)))
 	}
 	compare("  notebooks on shares, "+setting+": GPUs at work, less the work lost", "%", func(r *week.Result) float64 { return percent(r, r.Worked-r.Lost) })
 	compare("  … work in notebooks", "h", func(r *week.Result) float64 { return r.InNotebooks.Hours() })
@@ -147,7 +147,7 @@ func (b *bench) largeJobs(ctx context.Context) error {
 	}
 	compare := func(what, unit string, figure func(*week.Result) float64) {
 		now, then := all[0].sample(unit, figure), all[1].sample(unit, figure)
-		b.limited(what, now.median(), "%.0f "+strings.ReplaceAll(unit, "%", "%%"), 0, fmt.Sprintf("%s; at level %d: %s", now, before, then))
+		b.report(what, now.median(), "%.0f "+strings.ReplaceAll(unit, "%", "%%"), fmt.Sprintf("%s; at level %d: %s", now, before, then))
 	}
 	compare("  with a quota of 4: the longest that a 4-GPU job waits within it", "min", func(r *week.Result) float64 { return r.FindLongestLargeWait().Minutes() })
 	compare("  … its longest whole wait, if that begins within the quota", "min", findWait(1, func(w week.Wait) bool { return w.Large && w.Within }))
