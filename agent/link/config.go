@@ -94,9 +94,11 @@ func (cfg *Config) Complete(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if cfg.Settings, err = wish.ReadSettings(filepath.Base(cfg.InfoFile), text); err != nil {
+	checked, err := wish.ReadSettings(filepath.Base(cfg.InfoFile), text)
+	if err != nil {
 		return err
 	}
+	cfg.Settings = checked.File
 	for _, warning := range cfg.Settings.Warnings {
 		cfg.Logger.Warn(warning)
 	}

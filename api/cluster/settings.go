@@ -39,7 +39,7 @@ const maxSettings = 1 << 20
 const maxStored = 1<<20 - 128
 
 // readSettings returns the file in the body of a request.
-func readSettings(w http.ResponseWriter, c *fleet.Call) (*settings.File, error) {
+func readSettings(w http.ResponseWriter, c *fleet.Call) (*wish.SettingsFile, error) {
 	text, err := io.ReadAll(http.MaxBytesReader(w, c.Body, maxSettings))
 	if err != nil {
 		return nil, wire.Refusef(http.StatusBadRequest, "read the settings: %s", err)

@@ -13,6 +13,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/status"
 	"ddocker/api/wire"
+	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/settings"
@@ -99,7 +100,7 @@ func play(l *ledger.Ledger, c ledger.Command, at time.Time) error {
 }
 
 // warnOfSettings returns the warnings of a file, and of what does not fit this cluster.
-func (a *Cluster) warnOfSettings(s *settings.File) []string {
+func (a *Cluster) warnOfSettings(s *wish.SettingsFile) []string {
 	warnings := slices.Concat(s.Warnings, absentModels(s.Types, ledger.See(a.Cfg.Log, cardModels)))
 	strangers, accounts := 0, ledger.See(a.Cfg.Log, findAccounts)
 	for _, user := range slices.Sorted(maps.Keys(s.Limits)) {
@@ -121,12 +122,11 @@ func (a *Cluster) warnOfSettings(s *settings.File) []string {
 		warnings = append(warnings, `"volume_backup" is off or missing, so all backups that this setting has made are deleted an hour after it was turned off: `+
 			`to keep them, apply a file with a period, such as "volume_backup": "24h"`)
 	}
-	return append(warnings, a.warnOfUsersVolumes(s.Options)...)
+	return append(warnings, a.warnOfUsersVolumes(s.Shared.Volumes())...)
 }
 
 // warnOfUsersVolumes names the volumes of ordinary users that additional_options give to everybody.
-func (a *Cluster) warnOfUsersVolumes(lines []string) (warnings []string) {
-	names := readSharedWish(lines).Volumes()
+func (a *Cluster) warnOfUsersVolumes(names []string) (warnings []string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, name := range names {
 			if o := l.VolumeNamed(l.FindVolume(l.AdminVolumeNames(), ledger.VolumeName(name))); o != nil && !fleet.Common(l, o.Owner) {

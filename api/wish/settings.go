@@ -8,9 +8,16 @@ import (
 	"ddocker/settings"
 )
 
+// SettingsFile is an info.json that has been checked.
+type SettingsFile struct {
+	*settings.File
+	// Shared is what additional_options give to the containers of all users.
+	Shared *Wish
+}
+
 // ReadSettings parses and checks an info.json, its additional_options included. name is the file's
 // name in error messages.
-func ReadSettings(name string, text []byte) (*settings.File, error) {
+func ReadSettings(name string, text []byte) (*SettingsFile, error) {
 	file, err := settings.Parse(name, text)
 	if err != nil {
 		return nil, err
@@ -23,13 +30,14 @@ func ReadSettings(name string, text []byte) (*settings.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = creatable(overlay); err == nil {
-		return file, nil
+	shared, err := creatable(overlay)
+	if err == nil {
+		return &SettingsFile{file, shared}, nil
 	}
 	from, end := 0, len(file.Options) // the first option that is to blame is among these
 	for end-from > 1 {
 		middle := (from + end) / 2
-		if first := creatable(overlay.Lines(from, middle)); first != nil {
+		if _, first := creatable(overlay.Lines(from, middle)); first != nil {
 			end, err = middle, first
 		} else {
 			from = middle
@@ -38,8 +46,8 @@ func ReadSettings(name string, text []byte) (*settings.File, error) {
 	return nil, file.OptionError(from, fmt.Errorf("with this option every create would fail: %w", err))
 }
 
-// creatable returns an error if no container could be created with the options.
-func creatable(overlay *options.Overlay) error {
+// creatable returns the wish of the options, or an error if no container could be created with them.
+func creatable(overlay *options.Overlay) (*Wish, error) {
 	w, err := FromOptions(overlay)
 	if err == nil {
 		err = w.CheckCards(false)
@@ -47,5 +55,5 @@ func creatable(overlay *options.Overlay) error {
 	if err == nil {
 		_, err = w.Ports()
 	}
-	return err
+	return w, err
 }
