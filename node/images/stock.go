@@ -46,14 +46,14 @@ func (n *Images) TakeNaming(ctx context.Context) (*Stock, error) {
 	return n.takeIdentified(ctx)
 }
 
-// takeIdentified acquires Naming and lists the engine's images. New images are identified while Naming
-// is free: that may take minutes, and others wait for Naming.
+// takeIdentified acquires Naming and lists the engine's images. Identifying a new image through the engine's API
+// may take minutes, so Naming is released for that, at the cost of a second list.
 func (n *Images) takeIdentified(ctx context.Context) (*Stock, error) {
 	for last := false; ; last = true {
 		if err := n.Naming.Acquire(ctx); err != nil {
 			return nil, err
 		}
-		s, err := n.list(ctx, last)
+		s, err := n.list(ctx, last || n.Cfg.Library.IsDirect())
 		if err == nil && len(s.fresh) == 0 {
 			return s, nil
 		}

@@ -226,6 +226,9 @@ func (c *Containerd) EngineID(ctx context.Context, configID string) (string, err
 }
 
 func (c *Containerd) find(ctx context.Context, configID string) (engineID string, found contents, err error) {
+	if !c.has(configID) { // even a partial image has its configuration
+		return "", contents{}, fmt.Errorf("%w: %s", image.ErrNotFound, configID)
+	}
 	c.mu.Lock()
 	last := c.packed[configID]
 	c.mu.Unlock()

@@ -304,6 +304,12 @@ func (l *Library) OwnIDs() bool {
 	return s.api == nil || s.root.Containerd
 }
 
+// IsDirect reports whether images were last read from the engine's store. ConfigID then needs no docker save.
+func (l *Library) IsDirect() bool {
+	s, _ := l.known()
+	return s.direct != nil
+}
+
 // ConfigID returns the digest of an image's configuration, which is the image's ID in the
 // cluster. engineID is the engine's ID of the image. Engines with a storage driver use the same
 // ID.
