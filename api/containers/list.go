@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -269,16 +270,19 @@ func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, positions Positi
 	return a.showMoves(one.ID, rows), nil
 }
 
+// addedBytes is room for what the cluster usually adds to a row.
+const addedBytes = 256
+
 // CompleteRow adds what the cluster knows to one row of a host that answered. held has the grants of
 // containers made outside the cluster, by their IDs.
 func CompleteRow(r []byte, on fleet.Host, known *Holdings, held map[string]*sched.Grant) containerRow {
 	done := containerRow{fromEngine: true}
 	var out wire.Joined
-	out.Grow(len(r) + 128)
+	out.Grow(len(r) + addedBytes)
 	out.WriteByte('{')
 	var labels, ports, image []byte
-	for parts := wire.Members(r); len(parts) > 1; parts = parts[2:] {
-		switch name, value := string(parts[0]), parts[1]; name {
+	for key, value := range wire.Members(r) {
+		switch string(key) {
 		case `"Labels"`:
 			labels = value
 			continue
@@ -286,15 +290,15 @@ func CompleteRow(r []byte, on fleet.Host, known *Holdings, held map[string]*sche
 			image = value
 			continue
 		case `"Id"`:
-			json.Unmarshal(value, &done.id)
+			done.id = string(bytes.Trim(value, `"`)) // IDs and states have no escapes
 		case `"Created"`:
-			json.Unmarshal(value, &done.created)
+			done.created, _ = strconv.ParseInt(string(value), 10, 64)
 		case `"State"`:
-			json.Unmarshal(value, &done.state)
+			done.state = string(bytes.Trim(value, `"`))
 		case `"Ports"`:
 			ports = value
 		}
-		out.Add(parts[0], []byte{':'}, parts[1])
+		out.Add(key, []byte{':'}, value)
 	}
 	var x protocol.ContainerExtra
 	p := known.Placed[done.id]
@@ -334,9 +338,9 @@ func WithHostLabel(labels []byte, on string) []byte {
 	const name = `"` + protocol.LabelNode + `"`
 	var out wire.Joined
 	out.WriteByte('{')
-	for parts := wire.Members(labels); len(parts) > 1; parts = parts[2:] {
-		if string(parts[0]) != name {
-			out.Add(parts[0], []byte{':'}, parts[1])
+	for key, value := range wire.Members(labels) {
+		if string(key) != name {
+			out.Add(key, []byte{':'}, value)
 		}
 	}
 	out.Add([]byte(name+":"), wire.Raw(on))

@@ -26,7 +26,8 @@ import (
 // container, under its own name and with its own past.
 
 // showMoves returns a host's rows without what only belongs to a move, and with the state that the ledger knows better.
-func (a *Containers) showMoves(node string, rows []containerRow) (shown []containerRow) {
+func (a *Containers) showMoves(node string, rows []containerRow) []containerRow {
+	shown := make([]containerRow, 0, len(rows))
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		busy := len(l.Remnants(node)) > 0 || slices.ContainsFunc(l.Migrating(), func(p *ledger.Placement) bool { return p.Target() == node })
 		for _, row := range rows {

@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -205,6 +206,9 @@ const labelImage = "com.docker.compose.image"
 // such an image may only hold the files of a container that was recreated with other GPUs.
 func showComposeImages(l *ledger.Ledger, rows []containerRow) {
 	for i, r := range rows {
+		if !bytes.Contains(r.Data, []byte(labelImage)) {
+			continue
+		}
 		rows[i].Data = wire.EditString(r.Data, "Labels/"+labelImage, func(recorded string) string {
 			var id string
 			if json.Unmarshal(wire.Field(r.Data, "ImageID"), &id) != nil || len(l.ImageNames(id)) == 0 {

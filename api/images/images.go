@@ -57,9 +57,9 @@ func withoutManifests(told []byte) []byte {
 	}
 	var out wire.Joined
 	out.WriteByte('{')
-	for parts := wire.Members(told); len(parts) > 1; parts = parts[2:] {
-		if !isManifestField(strings.Trim(string(parts[0]), `"`)) {
-			out.Add(parts[0], []byte{':'}, parts[1])
+	for key, value := range wire.Members(told) {
+		if !isManifestField(strings.Trim(string(key), `"`)) {
+			out.Add(key, []byte{':'}, value)
 		}
 	}
 	out.WriteString("}\n")

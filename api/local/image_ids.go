@@ -234,9 +234,9 @@ func overwrite(value []byte, path []string, clusterID func(engineID string) stri
 		}
 		return
 	}
-	for parts := wire.Members(value); len(parts) > 1; parts = parts[2:] {
-		if string(parts[0]) == `"`+path[0]+`"` {
-			overwrite(parts[1], path[1:], clusterID)
+	for key, member := range wire.Members(value) {
+		if string(key) == `"`+path[0]+`"` {
+			overwrite(member, path[1:], clusterID)
 		}
 	}
 }

@@ -187,9 +187,9 @@ type member struct {
 // returns the same text: Docker would use only the last one.
 func membersOf(object json.RawMessage, normalize func(string) string) (members []member, err error) {
 	seen := map[string]string{}
-	for parts := Members(object); len(parts) > 1; parts = parts[2:] {
-		m := member{value: parts[1]}
-		if err := json.Unmarshal(parts[0], &m.key); err != nil {
+	for key, value := range Members(object) {
+		m := member{value: value}
+		if err := json.Unmarshal(key, &m.key); err != nil {
 			return nil, err
 		}
 		if other, twice := seen[normalize(m.key)]; twice {

@@ -55,9 +55,9 @@ var errNoObject = errors.New("not an object")
 // Label returns the value of the label with the name, or "" if there is none. labels is a JSON
 // object.
 func Label(labels []byte, name string) (value string) {
-	for parts := Members(labels); len(parts) > 1; parts = parts[2:] {
-		if string(parts[0]) == `"`+name+`"` {
-			json.Unmarshal(parts[1], &value)
+	for key, text := range Members(labels) {
+		if string(key) == `"`+name+`"` {
+			json.Unmarshal(text, &value)
 		}
 	}
 	return value

@@ -3,6 +3,7 @@ package wire
 import (
 	"bytes"
 	"encoding/json"
+	"iter"
 )
 
 // A list of many hosts is long, and decoding each row into a map would cost more than all other
@@ -26,22 +27,24 @@ func Elements(array []byte) (values []json.RawMessage, ok bool) {
 	return values, true
 }
 
-// Members returns the keys of an object, in quotes, and their values, in turn. The text must be
-// valid JSON without leading space. Anything but an object has no members.
-func Members(object []byte) (parts []json.RawMessage) {
-	if len(object) == 0 || object[0] != '{' {
-		return nil
+// Members yields the keys of an object, in quotes, with their values. The text must be valid JSON
+// without leading space. Anything but an object has no members.
+func Members(object []byte) iter.Seq2[json.RawMessage, json.RawMessage] {
+	return func(yield func(key, value json.RawMessage) bool) {
+		if len(object) == 0 || object[0] != '{' {
+			return
+		}
+		for at := SkipSpace(object, 1); object[at] != '}'; {
+			end := past(object, at)
+			key := object[at:end:end]
+			at = SkipSpace(object, SkipSpace(object, end)+1) // over the colon
+			end = past(object, at)
+			if !yield(key, object[at:end:end]) {
+				return
+			}
+			at = after(object, end)
+		}
 	}
-	parts = make([]json.RawMessage, 0, 32)
-	for at := SkipSpace(object, 1); object[at] != '}'; {
-		end := past(object, at)
-		parts = append(parts, object[at:end:end])
-		at = SkipSpace(object, SkipSpace(object, end)+1) // over the colon
-		end = past(object, at)
-		parts = append(parts, object[at:end:end])
-		at = after(object, end)
-	}
-	return parts
 }
 
 // SkipSpace returns the position of the next byte, from at on, that is not white space.

@@ -47,12 +47,12 @@ func FuzzMembersAreThoseOfTheDecoder(f *testing.F) {
 			var want map[string]json.RawMessage
 			json.Unmarshal(v, &want) // what is not an object has no members
 			got := map[string]json.RawMessage{}
-			for parts := wire.Members(v); len(parts) > 1; parts = parts[2:] {
+			for key, value := range wire.Members(v) {
 				var name string
-				if err := json.Unmarshal(parts[0], &name); err != nil {
-					t.Fatalf("%s: %s is no name: %v", v, parts[0], err)
+				if err := json.Unmarshal(key, &name); err != nil {
+					t.Fatalf("%s: %s is no name: %v", v, key, err)
 				}
-				got[name] = parts[1]
+				got[name] = value
 			}
 			if len(got) != len(want) {
 				t.Fatalf("%s: members are %q, not %q", v, got, want)
