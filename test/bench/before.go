@@ -52,11 +52,14 @@ func alternate(n int, measure func(side int) error) error {
 	return nil
 }
 
-// paired adds a row for the median ratio of our values to those that the earlier commit had in the same rounds.
+// paired adds a row for the sum of our values divided by that of the earlier commit. The ratios of the rounds show the spread.
 func (b *bench) paired(what string, sides [2]sample) {
 	ratios := sample{unit: "×"}
+	var ourSum, theirSum float64
 	for i, ours := range sides[0].values {
-		ratios.values = append(ratios.values, ours/sides[1].values[i])
+		theirs := sides[1].values[i]
+		ourSum, theirSum = ourSum+ours, theirSum+theirs
+		ratios.values = append(ratios.values, ours/theirs)
 	}
-	b.limited(what+" ÷ commit "+b.before, ratios.median(), "%.2f×", maxSlowdown, fmt.Sprintf("%s: %s ÷ %s", ratios, sides[0], sides[1]))
+	b.limited(what+" ÷ commit "+b.before, ourSum/theirSum, "%.2f×", maxSlowdown, fmt.Sprintf("%s: %s ÷ %s", ratios, sides[0], sides[1]))
 }

@@ -58,7 +58,7 @@ func (b *bench) compareConfig(ctx context.Context, sides [2]*cluster) error {
 	} {
 		file := largeSettings(kind.start, kind.format, kind.end)
 		var took [2]sample
-		err := alternate(b.n, func(side int) error {
+		err := alternate(b.size(5, 1), func(side int) error {
 			return timed(&took[side], func() error {
 				out, err := sides[side].runConfig(ctx, file, "apply", "-")
 				if (err == nil) != (kind.refusal == "") || !strings.Contains(string(out), kind.refusal) {

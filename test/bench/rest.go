@@ -29,7 +29,8 @@ func (b *bench) rest(ctx context.Context, c *cluster) error {
 	return b.withBefore(ctx, c, b.compareRest)
 }
 
-// compareRest watches the agents of both clusters during the same windows of time.
+// compareRest watches the agents of both clusters during the same windows. These add up to two minutes, so that both
+// sides have the same number of reconciliations and of periodic garbage collections.
 func (b *bench) compareRest(ctx context.Context, sides [2]*cluster) error {
 	ours, ourErr := sides[0].processes()
 	theirs, theirErr := sides[1].processes()
@@ -38,7 +39,7 @@ func (b *bench) compareRest(ctx context.Context, sides [2]*cluster) error {
 	}
 	leader, followers := [2]sample{{unit: "%"}, {unit: "%"}}, [2]sample{{unit: "%"}, {unit: "%"}}
 	for range b.n {
-		is, err := watchIdle(ctx, slices.Concat(ours, theirs), time.Duration(b.size(10_000, 500))*time.Millisecond)
+		is, err := watchIdle(ctx, slices.Concat(ours, theirs), time.Duration(b.size(120, 1))*time.Second/time.Duration(b.n))
 		if err != nil {
 			return err
 		}

@@ -103,10 +103,8 @@ func applyConfig(ctx context.Context, a *command.App, file string, dryRun bool, 
 	if err != nil {
 		return err
 	}
-	if bare, _ := hujson.Minimize(slices.Clone(text)); sharesInSettings.Match(bare) { // the agent names mistakes of syntax
-		if err := apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureShares, "types with a share of a GPU, and quotas with fractions"); err != nil {
-			return err
-		}
+	if err := checkShares(ctx, cluster, text); err != nil {
+		return err
 	}
 	path := protocol.PathSettings
 	if dryRun {
@@ -134,6 +132,17 @@ func applyConfig(ctx context.Context, a *command.App, file string, dryRun bool, 
 	}
 	fmt.Fprintln(a.Stderr, `Applied the settings to the whole cluster. "ddocker config show" prints them.`)
 	return nil
+}
+
+// checkShares refuses settings with shares if the agent is too old for them. Only then does the client parse the file.
+func checkShares(ctx context.Context, cluster *apiclient.Connection, text []byte) error {
+	if has, err := apiclient.HasFeature(ctx, cluster.Creator, protocol.FeatureShares); has || err != nil {
+		return err
+	}
+	if bare, _ := hujson.Minimize(slices.Clone(text)); !sharesInSettings.Match(bare) { // the agent names mistakes of syntax
+		return nil
+	}
+	return apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureShares, "types with a share of a GPU, and quotas with fractions")
 }
 
 // trialAnswer is what settings would do, as --format sees it.
