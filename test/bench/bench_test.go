@@ -194,7 +194,7 @@ func TestARowIsPrintedAtOnceAndItsFailureEndsNothing(t *testing.T) {
 func TestRowsWithoutAgentsCanBeMeasured(t *testing.T) {
 	b := bench{n: 1, dir: t.TempDir()}
 	rows := map[string]func(context.Context) error{
-		rowScale: b.scale, rowSpans: b.spans, rowPage: b.page, rowGPUPs: b.gpuPs, rowLine: b.line, rowEnded: b.ended,
+		rowScale: b.listFleet, rowSpans: b.spans, rowPage: b.page, rowGPUPs: b.gpuPs, rowLine: b.line, rowEnded: b.ended,
 	}
 	for name, measure := range rows {
 		t.Run(name, func(t *testing.T) {

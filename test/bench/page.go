@@ -31,6 +31,8 @@ const (
 // noServers is a raft in which no host has a role.
 type noServers struct{ fleet.Raft }
 
+func (noServers) Status() consensus.Status { return consensus.Status{} }
+
 func (noServers) Servers() []consensus.Server { return nil }
 
 // page measures the data of "ddocker web": the first picture, for which all hosts are asked, and the work of
@@ -48,7 +50,6 @@ func (b *bench) page(ctx context.Context) error {
 		}
 	}
 	cfg := f.api.Cfg
-	cfg.Raft = noServers{}
 	var first sample
 	for range 3 * b.n {
 		fresh := &mockedFleet{api: api.New(cfg)}

@@ -101,7 +101,7 @@ func newFleet(ctx context.Context, hosts, gpus int) (f *mockedFleet, err error) 
 			Self: f.hosts[0].id, Name: f.hosts[0].name, Log: f.log, Engine: f.hosts[0].engine, Logger: quiet,
 			GPUs: f.hosts[0].state(gpus), Usage: f.newMeter(f.hosts[0]),
 		},
-		Version: "bench", Peer: func(id string) http.RoundTripper { return byID[id] }, Alive: func(string) bool { return true },
+		Version: "bench", Raft: noServers{}, Peer: func(id string) http.RoundTripper { return byID[id] }, Alive: func(string) bool { return true },
 		Caller: func(*http.Request) (fleet.Caller, error) { return fleet.Caller{Name: "alice", Role: ledger.Admin}, nil },
 	})
 	f.all.Go(func() { f.api.Run(ctx) })
