@@ -33,9 +33,6 @@ var releasedWords = map[string][]string{
 // releasedNames matches the names of columns and of templates' fields, which help texts explain.
 var releasedNames = regexp.MustCompile(`\bASLEEP\b|\.[A-Z]\w+`)
 
-// storedWords is the file with the forms in which the ledger has stored texts at earlier levels.
-const storedWords = "consensus/ledger/wording.go"
-
 // hasInnerWords reports whether a text is for people, and has an inner word. A single word is a key or a value.
 func hasInnerWords(text string) bool {
 	return strings.Contains(text, " ") && innerWords.MatchString(releasedNames.ReplaceAllString(text, "X"))
@@ -79,7 +76,7 @@ func listScriptTexts(script string) (texts []string) {
 func TestHouseTextsUseTheUsersWords(t *testing.T) {
 	texts := map[string][]string{}
 	for _, s := range sources(t) {
-		if !s.test && !covers(testPackages, s.pkg) && s.path != storedWords {
+		if !s.test && !covers(testPackages, s.pkg) {
 			texts[s.path] = listGoTexts(s.file)
 		}
 	}
