@@ -25,7 +25,7 @@ type Facts struct {
 	Webhooks []string
 
 	AgentDown    string // why the command line got no answer from the agent
-	Outsider     string // with AgentDown: why this machine does not count as a host of a cluster
+	Outsider     string `json:"Outsider"` // with AgentDown: why this machine does not count as a host of a cluster
 	Snap         bool   // the engine is that of Docker's snap
 	EngineSilent bool
 	EngineStalls bool   // it answers pings, but does not describe itself

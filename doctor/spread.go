@@ -25,7 +25,7 @@ type Spread struct {
 	// Networks are all that can spread, Misfits the names of those that its containers use and that its engine does
 	// not have as the other hosts need it.
 	Networks []Network
-	Misfits  []string
+	Misfits  []string `json:"Misfits"`
 
 	Failure   string         // why its devices or names are not as they should be, apart from PortTaken
 	PortTaken bool           // another program listens on the port

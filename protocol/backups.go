@@ -45,7 +45,7 @@ type Backup struct {
 	// Changed names files that changed while they were copied; it is not in lists. Sound is the last copy that was not
 	// inconsistent, if this one is.
 	Changed string `json:",omitempty"`
-	Sound   *Copy  `json:",omitempty"`
+	Sound   *Copy  `json:"Sound,omitempty"`
 	// Omitted is all that the copy lacks; it is not in lists. Lacks has the paths of the shared volumes and of the directories
 	// of the host among that.
 	Omitted []Omission `json:",omitempty"`

@@ -14,7 +14,7 @@ type Now struct {
 	// Partial says that Hosts has only those that changed after "since", and that Line is null unless it
 	// changed. No host has come or gone then.
 	Partial bool
-	Line    []Waiting // the next one first
+	Line    []Waiting `json:"Line"`       // the next one first
 	Hosts   []NowHost `json:",omitempty"` // by name
 	// Lost has the containers in the state lost, oldest first. A partial answer has it only if it changed.
 	Lost []NowContainer `json:",omitzero"`
@@ -33,7 +33,7 @@ type Waiting struct {
 	// Size is Wants in numbers, for each member if there are Nodes. Older agents leave it out.
 	Size *Resources `json:",omitempty"`
 	// Room is when there should be room, if that is known.
-	Room *time.Time `json:",omitempty"`
+	Room *time.Time `json:"Room,omitempty"`
 	Why  string
 	// Blocked is set for a job that cannot start without a user's help, if the caller may see it.
 	Blocked *Blocked `json:",omitempty"`
@@ -60,8 +60,8 @@ type NowHost struct {
 	Role                   string      // leader, voter, nonvoter or reader
 	Cores                  int
 	FreeMilliCPU           int64
-	Memory, FreeMemory     int64 // bytes
-	Cards                  []NowCard
+	Memory, FreeMemory     int64     // bytes
+	Cards                  []NowCard `json:"Cards"`
 	// Containers are sorted by name. Members of jobs are left out while they wait, and when they have ended.
 	Containers []NowContainer
 }

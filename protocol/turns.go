@@ -5,7 +5,7 @@ import "time"
 // Activity is what a host says about a running container of the cluster.
 type Activity struct {
 	// Asleep is for how long it has done no work. It is 0 while it works, and if a reading is missing.
-	Asleep time.Duration `json:",omitempty"`
+	Asleep time.Duration `json:"Asleep,omitempty"`
 	// AutoRemove says that its engine would remove it at its end. It is never preempted.
 	AutoRemove bool `json:",omitempty"`
 }
@@ -25,12 +25,12 @@ const (
 // have those of the job.
 type Standing struct {
 	// AsleepSince is zero while it works, for a pause of less than a minute, and if it is not known.
-	AsleepSince time.Time `json:",omitzero"`
+	AsleepSince time.Time `json:"AsleepSince,omitzero"`
 	// Reasons are those for which it would make way if somebody waited for its place, the one that counts first.
 	Reasons []Reason `json:",omitempty"`
 	// SleepsAt is when its sleep becomes such a reason, and OverAt when its time does. They are zero for never,
 	// and SleepsAt also without AsleepSince.
-	SleepsAt time.Time `json:",omitzero"`
+	SleepsAt time.Time `json:"SleepsAt,omitzero"`
 	OverAt   time.Time `json:",omitzero"`
 	// Kept is how often its owner has kept it in this run, and KeptUntil the time that was given.
 	Kept      int       `json:",omitempty"`
@@ -64,9 +64,10 @@ type Prospect struct {
 	// once that is over.
 	Ends, Latest time.Time `json:",omitzero"`
 	// None makes way for one that would be Beyond its owner's share, or is Spare.
-	Beyond, Spare bool `json:",omitempty"`
+	Beyond bool `json:"Beyond,omitempty"`
+	Spare  bool `json:",omitempty"`
 	// MadeWay is set if it stands in line because it has made way itself.
-	MadeWay *Stop `json:",omitempty"`
+	MadeWay *Stop `json:"MadeWay,omitempty"`
 }
 
 // Leaver is a container, or a job over several hosts, that makes way. If the caller may not see it, its Name is empty

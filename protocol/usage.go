@@ -27,5 +27,5 @@ type UsageRow struct {
 	Waited           float64 // by containers in line, each counted by itself
 	Free             float64
 	// Asleep is the part of Held in which the container slept: see [Activity]. Older hosts count none.
-	Asleep float64
+	Asleep float64 `json:"Asleep"`
 }

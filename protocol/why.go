@@ -43,7 +43,7 @@ type HostReason struct {
 	// MoreInWay is the number of such containers that InWay leaves out.
 	MoreInWay int `json:",omitempty"`
 	// Room is when there should be room; Never says that there never will be.
-	Room  *time.Time `json:",omitempty"`
+	Room  *time.Time `json:"Room,omitempty"`
 	Never bool       `json:",omitempty"`
 	// OnlyRoom says that the host lacks nothing but room.
 	OnlyRoom bool `json:"-"`

@@ -13,12 +13,12 @@ const Core = 1000
 type Host struct {
 	ID, Name string
 	// Closed says why the host takes no new containers, such as "drained"; empty: it does.
-	Closed string
+	Closed string `json:"Closed"`
 	// Cores are all cores that containers on this host may use.
 	Cores CPUSet `json:",omitzero"`
 	// Memory is in bytes.
 	Memory int64
-	Cards  []Card
+	Cards  []Card `json:"Cards"`
 	// Topology says which cores are near each other; zero: unknown.
 	Topology Topology `json:",omitzero"`
 	// Buffer is the part that stays free for the machine itself.

@@ -26,7 +26,7 @@ const (
 
 // Readings is the part of the cluster's picture that only the host knows.
 type Readings struct {
-	Cards []protocol.CardReading
+	Cards []protocol.CardReading `json:"Cards"`
 	// Containers is nil if the engine does not answer. It may lack members of jobs that wait or have ended.
 	Containers []ContainerState
 	// Activities has the running containers of the cluster, by ID. It is empty if the host cannot tell.

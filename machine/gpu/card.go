@@ -133,7 +133,7 @@ const (
 // State is what is known about the cards of this host.
 type State struct {
 	// Cards are sorted by index. They must not be changed.
-	Cards []Card
+	Cards []Card `json:"Cards"`
 	// At is when they were read, on this host.
 	At time.Time `json:"-"`
 	// Driver and CUDA are versions, such as "550.54.15" and "12.4".
