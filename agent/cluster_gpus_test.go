@@ -11,8 +11,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 )
 
-// inCardCluster runs a test in a cluster of n machines with two GPUs each.
-func inCardCluster(t *testing.T, n int, test func(t *testing.T, w *world)) {
+// inGPUCluster runs a test in a cluster of n machines with two GPUs each.
+func inGPUCluster(t *testing.T, n int, test func(t *testing.T, w *world)) {
 	t.Helper()
 	inWorld(t, n, func(t *testing.T, w *world) {
 		for _, h := range w.hosts {
@@ -25,18 +25,18 @@ func inCardCluster(t *testing.T, n int, test func(t *testing.T, w *world)) {
 
 // granted returns the GPUs that the ledger has granted, by the name of the container.
 func (w *world) granted() map[string][]string {
-	cards := map[string][]string{}
+	gpus := map[string][]string{}
 	for _, p := range w.up()[0].placements() {
 		if len(p.Grant.GPUs) > 0 {
-			cards[p.Name] = p.Grant.GPUs
+			gpus[p.Name] = p.Grant.GPUs
 		}
 	}
-	return cards
+	return gpus
 }
 
-// wantOwnCards checks that each running container sees the GPUs of its grant and no others, and
+// wantOwnGPUs checks that each running container sees the GPUs of its grant and no others, and
 // that no GPU is in two containers.
-func (w *world) wantOwnCards(when string) {
+func (w *world) wantOwnGPUs(when string) {
 	w.t.Helper()
 	given, visible := map[string][]string{}, map[string][]string{}
 	for _, p := range w.up()[0].placements() {
@@ -44,24 +44,24 @@ func (w *world) wantOwnCards(when string) {
 	}
 	holder := map[string]string{}
 	for _, h := range w.hosts {
-		for id, cards := range h.twin.Visible() {
-			visible[id] = cards
-			for _, card := range cards {
-				if other := holder[card]; other != "" {
-					w.t.Errorf("%s: %s is in %.12s and in %.12s", when, card, other, id)
+		for id, gpus := range h.twin.Visible() {
+			visible[id] = gpus
+			for _, gpu := range gpus {
+				if other := holder[gpu]; other != "" {
+					w.t.Errorf("%s: %s is in %.12s and in %.12s", when, gpu, other, id)
 				}
-				holder[card] = id
+				holder[gpu] = id
 			}
-			if !slices.Equal(cards, given[id]) {
-				w.t.Errorf("%s: %.12s sees %q, and was granted %q", when, id, cards, given[id])
+			if !slices.Equal(gpus, given[id]) {
+				w.t.Errorf("%s: %.12s sees %q, and was granted %q", when, id, gpus, given[id])
 			}
 		}
 	}
 }
 
 // Four machines have eight GPUs, and 40 clients want one each.
-func TestOfManyClientsEachCardGoesToOne(t *testing.T) {
-	inCardCluster(t, 4, func(t *testing.T, w *world) {
+func TestOfManyClientsEachGPUGoesToOne(t *testing.T) {
+	inGPUCluster(t, 4, func(t *testing.T, w *world) {
 		next := 0
 		for round := range 2 {
 			made, refusals := map[string]string{}, []string{}
@@ -94,15 +94,15 @@ func TestOfManyClientsEachCardGoesToOne(t *testing.T) {
 					t.Errorf("a loser hears %q", said)
 				}
 			}
-			cards := 0
+			gpus := 0
 			for _, h := range w.hosts {
-				cards += len(h.twin.Visible())
+				gpus += len(h.twin.Visible())
 			}
-			if cards != 8 {
-				t.Errorf("in round %d %d containers have a card", round, cards)
+			if gpus != 8 {
+				t.Errorf("in round %d %d containers have a GPU", round, gpus)
 			}
 			w.judge(made)
-			w.wantOwnCards(fmt.Sprint("round ", round))
+			w.wantOwnGPUs(fmt.Sprint("round ", round))
 			for _, id := range made {
 				if err := w.hosts[round].docker().ContainerRemove(w.soon(), id, container.RemoveOptions{Force: true}); err != nil {
 					t.Error(err)
@@ -112,8 +112,8 @@ func TestOfManyClientsEachCardGoesToOne(t *testing.T) {
 	})
 }
 
-func TestImageOfAContainerDoesNotBringItsCardsAlong(t *testing.T) {
-	inCardCluster(t, 3, func(t *testing.T, w *world) {
+func TestImageOfAContainerDoesNotBringItsGPUsAlong(t *testing.T) {
+	inGPUCluster(t, 3, func(t *testing.T, w *world) {
 		h := w.hosts[0]
 		id := h.mustRun(wanted{name: "first", gpus: 2, on: "n1"})
 		if _, err := h.docker().ContainerCommit(w.soon(), id, container.CommitOptions{Reference: "mine:1"}); err != nil {
@@ -121,7 +121,7 @@ func TestImageOfAContainerDoesNotBringItsCardsAlong(t *testing.T) {
 		}
 		h.mustRun(wanted{name: "second", gpus: 1, on: "n2", image: "mine:1"})
 		bare := h.mustRun(wanted{name: "third", on: "n3", image: "mine:1"})
-		w.wantOwnCards("after the commit")
+		w.wantOwnGPUs("after the commit")
 		if got := w.granted()["second"]; len(got) != 1 || !strings.HasPrefix(got[0], "GPU-n2-") {
 			t.Errorf("second was granted %q", got)
 		}
@@ -137,8 +137,8 @@ func TestImageOfAContainerDoesNotBringItsCardsAlong(t *testing.T) {
 	})
 }
 
-func TestContainersKeepTheirCardsWhateverRestarts(t *testing.T) {
-	inCardCluster(t, 3, func(t *testing.T, w *world) {
+func TestContainersKeepTheirGPUsWhateverRestarts(t *testing.T) {
+	inGPUCluster(t, 3, func(t *testing.T, w *world) {
 		for i, h := range w.hosts {
 			h.mustRun(wanted{name: fmt.Sprint("c", i), gpus: 2 - i%2, on: h.name})
 		}
@@ -157,23 +157,23 @@ func TestContainersKeepTheirCardsWhateverRestarts(t *testing.T) {
 			"a new life of an engine": func() { h.twin.Restart(); time.Sleep(15 * time.Second) },
 		} {
 			restart()
-			w.wantOwnCards(what)
+			w.wantOwnGPUs(what)
 			if got := w.granted(); fmt.Sprint(got) != fmt.Sprint(before) {
 				t.Errorf("after %s granted are %v, before %v", what, got, before)
 			}
 		}
 		if _, err := h.create(w.soon(), wanted{name: "more", gpus: 2}); err == nil || !strings.Contains(err.Error(), "no host has 2") {
-			t.Errorf("two cards more: %v", err)
+			t.Errorf("two GPUs more: %v", err)
 		}
 		h.mustRun(wanted{name: "one", gpus: 1})
-		w.wantOwnCards("the last card")
+		w.wantOwnGPUs("the last card")
 	})
 }
 
 // A GPU that is moved to another machine can be used there as soon as its former machine has
 // reported it missing.
-func TestCardMovesToAnotherHost(t *testing.T) {
-	inCardCluster(t, 3, func(t *testing.T, w *world) {
+func TestGPUMovesToAnotherHost(t *testing.T) {
+	inGPUCluster(t, 3, func(t *testing.T, w *world) {
 		from, to := w.hosts[0], w.hosts[1]
 		from.plug("GPU-n1-0")
 		time.Sleep(5 * time.Second)
@@ -182,9 +182,9 @@ func TestCardMovesToAnotherHost(t *testing.T) {
 		for i := range 6 {
 			w.hosts[2].mustRun(wanted{name: fmt.Sprint("c", i), gpus: 1})
 		}
-		w.wantOwnCards("after the move")
+		w.wantOwnGPUs("after the move")
 		if _, err := to.create(w.soon(), wanted{name: "more", gpus: 1}); err == nil {
-			t.Error("a seventh card was found")
+			t.Error("a seventh GPU was found")
 		}
 	})
 }

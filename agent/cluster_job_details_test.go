@@ -27,9 +27,9 @@ func TestAMembersPeakOutlivesItsHostAndItsLastLineComesFromThere(t *testing.T) {
 		other := w.hosts[(slices.Index(w.hosts, holder)+1)%3]
 		id := other.readDetails("fit").Members[0].ID
 		for _, used := range []int64{3 << 30, 1 << 30} {
-			cards := slices.Clone(holder.machine.gpus.State().Cards)
-			cards[0].Used, cards[0].Processes = 9<<30, []gpu.Process{{PID: 7, Container: id, Memory: used}}
-			holder.machine.gpus.Set(cards...)
+			gpus := slices.Clone(holder.machine.gpus.State().GPUs)
+			gpus[0].Used, gpus[0].Processes = 9<<30, []gpu.Process{{PID: 7, Container: id, Memory: used}}
+			holder.machine.gpus.Set(gpus...)
 			time.Sleep(5 * time.Second)
 		}
 		holder.twin.Print("fit", "up\r\n\r 1%\r\x1b[31m 2%\x1b[0m\r\n\r\n")

@@ -132,7 +132,7 @@ func TestOnlySomeMembersRunAtOnceIfTheJobSaysSo(t *testing.T) {
 	})
 }
 
-func TestAJobThatFailsOnABrokenCardSaysSoAndNoOtherGetsTheCard(t *testing.T) {
+func TestAJobThatFailsOnABrokenGPUSaysSoAndNoOtherGetsTheGPU(t *testing.T) {
 	inCluster(t, 1, func(t *testing.T, w *world) {
 		h := w.hosts[0]
 		h.submit("lr", 1)
@@ -141,9 +141,9 @@ func TestAJobThatFailsOnABrokenCardSaysSoAndNoOtherGetsTheCard(t *testing.T) {
 		w.exit("lr-1", 1)
 		time.Sleep(time.Second) // the driver is read every two seconds
 		state := h.machine.gpus.State()
-		state.Cards = slices.Clone(state.Cards)
-		state.Cards[0].Closed, state.Cards[0].Fault = "Xid 79", gpu.FaultNeedsReset
-		h.machine.gpus.Set(state.Cards...)
+		state.GPUs = slices.Clone(state.GPUs)
+		state.GPUs[0].Closed, state.GPUs[0].Fault = "Xid 79", gpu.FaultNeedsReset
+		h.machine.gpus.Set(state.GPUs...)
 		h.wantJob(time.Minute, "lr", "failed: lost its GPU", "waits")
 	})
 }
@@ -174,7 +174,7 @@ func TestAJobWhoseHostIsDownIsCalledElsewhereUnlessItHasASecret(t *testing.T) {
 		down.kill()
 		time.Sleep(time.Minute)
 		h := w.up()[0]
-		for free := "fill-" + h.name; free != ""; { // runs all that can run on one card
+		for free := "fill-" + h.name; free != ""; { // runs all that can run on one GPU
 			w.exit(free, 0)
 			time.Sleep(time.Minute)
 			free = ""

@@ -31,7 +31,7 @@ type wanted struct {
 	cpus  float64
 	gpus  int
 	share int    // GiB of its GPU, or 0 for a whole one
-	card  string // UUID of a certain GPU, or ""
+	gpu   string // UUID of a certain GPU, or ""
 	ports int    // number of ports that the cluster chooses
 	port  string // a certain port, or ""
 	on    string // name of the host, or "" for any
@@ -69,8 +69,8 @@ func (h *member) create(ctx context.Context, want wanted) (string, error) {
 	if want.gpus > 0 {
 		askForGPUs(c, hc, want.gpus, want.share)
 	}
-	if want.card != "" {
-		hc.DeviceRequests = []container.DeviceRequest{{DeviceIDs: []string{want.card}, Capabilities: [][]string{{"gpu"}}}}
+	if want.gpu != "" {
+		hc.DeviceRequests = []container.DeviceRequest{{DeviceIDs: []string{want.gpu}, Capabilities: [][]string{{"gpu"}}}}
 	}
 	if want.ports > 0 {
 		c.Labels["ddocker.ports"] = strconv.Itoa(want.ports)

@@ -211,7 +211,7 @@ func TestADeadHostIsRemovedAndAMachineWithItsNameTakesItsPlace(t *testing.T) {
 		if state, _ := h.row("lost"); state != "" {
 			t.Errorf("after its removal the container is listed as %q", state)
 		}
-		again.plug("GPU-n3") // the ledger still has this card on the removed machine
+		again.plug("GPU-n3") // the ledger still has this GPU on the removed machine
 		w.rejoin(again, h, h.token())
 		w.whole()
 		made["new"] = h.mustRun(wanted{name: "lost", on: "n3", gpus: 1})

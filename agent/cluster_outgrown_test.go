@@ -31,14 +31,14 @@ func inShareCluster(t *testing.T, n int, test func(t *testing.T, w *world, h *me
 
 // useGPU gives the machine's GPU one process for each GiB that a container, named by its ID, uses.
 func (h *member) useGPU(gib map[string]int) {
-	cards := slices.Clone(h.machine.GPUs().Cards)
-	cards[0].Processes = nil
+	gpus := slices.Clone(h.machine.GPUs().GPUs)
+	gpus[0].Processes = nil
 	for id, n := range gib {
 		for range n {
-			cards[0].Processes = append(cards[0].Processes, gpu.Process{PID: 100 + len(cards[0].Processes), Container: id, Memory: 1 << 30})
+			gpus[0].Processes = append(gpus[0].Processes, gpu.Process{PID: 100 + len(gpus[0].Processes), Container: id, Memory: 1 << 30})
 		}
 	}
-	h.machine.gpus.Set(cards...)
+	h.machine.gpus.Set(gpus...)
 }
 
 func (h *member) wantRunningAfter(d time.Duration, names ...string) {
@@ -98,12 +98,12 @@ func TestAContainerAboveItsShareGoesOnUntilANeighbourRuns(t *testing.T) {
 
 		h.useGPU(map[string]int{big: 3})
 		time.Sleep(10 * time.Second)
-		cards := h.machine.GPUs().Cards
+		gpus := h.machine.GPUs().GPUs
 		h.machine.gpus.Lose("the driver is slow")
 		time.Sleep(2 * time.Second)
 		w.must(nil, h.engine().ContainerStart(w.soon(), "late", container.StartOptions{}))
 		h.wantRunningAfter(time.Minute, "big", "late")
-		h.machine.gpus.Set(cards...)
+		h.machine.gpus.Set(gpus...)
 		h.wantRunningAfter(8*time.Second, "late")
 		time.Sleep(time.Minute)
 		w.wantSaid(h.readNotices(), "big was stopped and removed (--rm), because it used 3 GB", `run it again with "--gpus 1,share=4g"`)
@@ -242,9 +242,9 @@ func TestAFatalErrorOfAGPUHitsAllItsShares(t *testing.T) {
 	inShareCluster(t, 1, func(t *testing.T, w *world, h *member) {
 		h.mustRun(wanted{name: "one", gpus: 1, share: 2})
 		h.mustRun(wanted{name: "two", gpus: 1, share: 2})
-		card := h.machine.GPUs().Cards[0]
-		card.Closed, card.Fault = "Xid 79", gpu.FaultNeedsReset
-		h.machine.gpus.Set(card)
+		device := h.machine.GPUs().GPUs[0]
+		device.Closed, device.Fault = "Xid 79", gpu.FaultNeedsReset
+		h.machine.gpus.Set(device)
 		w.exit("one", 1)
 		w.exit("two", 1)
 		time.Sleep(time.Minute)

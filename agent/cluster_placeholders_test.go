@@ -37,7 +37,7 @@ func TestAContainerThatWasLeftBehindIsRecreatedForAnotherGPU(t *testing.T) {
 		old := home.placement("nb")
 		s.must(home.docker().ContainerStop(s.soon(), "nb", container.StopOptions{}))
 		s.moveData("", home, w.hosts[1])
-		home.mustRun(wanted{name: "rival", gpus: 1, card: old.Grant.GPUs[0], on: home.name})
+		home.mustRun(wanted{name: "rival", gpus: 1, gpu: old.Grant.GPUs[0], on: home.name})
 		s.must(home.docker().ContainerStart(s.soon(), "nb", container.StartOptions{}))
 		if s.wantOn(home, "data"); home.placement("nb").Container == old.Container {
 			t.Error("nb has kept its container")

@@ -25,11 +25,11 @@ func (h *member) install(driver, cuda string, brands ...string) {
 		uuids = append(uuids, fmt.Sprintf("GPU-%s-%d", h.name, i))
 	}
 	h.twin.SetGPUs(uuids...)
-	var cards []gpu.Card
+	var gpus []gpu.GPU
 	for i, brand := range brands {
-		cards = append(cards, gpu.Card{UUID: uuids[i], Model: "TITAN Xp", Index: fmt.Sprint(i), Brand: brand, NUMA: gpu.Unread})
+		gpus = append(gpus, gpu.GPU{UUID: uuids[i], Model: "TITAN Xp", Index: fmt.Sprint(i), Brand: brand, NUMA: gpu.Unread})
 	}
-	h.machine.gpus.Set(cards...)
+	h.machine.gpus.Set(gpus...)
 	h.machine.gpus.SetDriver(driver, cuda)
 }
 
@@ -123,7 +123,7 @@ func TestAnImageGoesWhereTheDriverCanRunIt(t *testing.T) {
 	})
 }
 
-func TestAStoppedContainerGetsOnlyCardsThatCanRunItsImage(t *testing.T) {
+func TestAStoppedContainerGetsOnlyGPUsThatCanRunItsImage(t *testing.T) {
 	inWorld(t, 1, func(t *testing.T, w *world) {
 		h := w.hosts[0]
 		h.install("535.183.01", "12.2", "geforce", "tesla", "geforce", "tesla")
@@ -133,13 +133,13 @@ func TestAStoppedContainerGetsOnlyCardsThatCanRunItsImage(t *testing.T) {
 		h.mustRun(wanted{name: "train", gpus: 1, image: cudaImage})
 		w.wantSaid(w.granted()["train"], "GPU-n1-1")
 		h.halt("train")
-		h.mustRun(wanted{name: "one", card: "GPU-n1-1"})
+		h.mustRun(wanted{name: "one", gpu: "GPU-n1-1"})
 		if err := start(); err != nil {
 			t.Fatal(err)
 		}
 		w.wantSaid(w.granted()["train"], "GPU-n1-3")
 		h.halt("train")
-		h.mustRun(wanted{name: "two", card: "GPU-n1-3"})
+		h.mustRun(wanted{name: "two", gpu: "GPU-n1-3"})
 		w.wantSaid(start(), "has 0× GPU free (2 unavailable: not what the image needs)")
 		h.halt("two")
 		h.machine.gpus.SetDriver("545.23.08", "12.3")

@@ -57,7 +57,7 @@ func TestWhateverHappensToAMoveAtWhicheverStepOneWholeContainerIsLeft(t *testing
 		t.Run(name, func(t *testing.T) {
 			defer forgiveRaft()
 			inWorld(t, 0, func(t *testing.T, w *world) {
-				c := newCaravan(newSimulation(w, schedule{Machines: 3, Cards: []int{1, 1, 1}, Net: weather{Delay: time.Millisecond}}))
+				c := newCaravan(newSimulation(w, schedule{Machines: 3, GPUs: []int{1, 1, 1}, Net: weather{Delay: time.Millisecond}}))
 				c.found()
 				u := c.newMover(0)
 				u.addTraveller(kit{Network: true}) // so the network spreads
@@ -90,7 +90,7 @@ func TestWhateverHappensToAMoveAtWhicheverStepOneWholeContainerIsLeft(t *testing
 func TestWhoeverDiesAtWhicheverStepOfABackupNothingIsOverwrittenAndOneCopyRuns(t *testing.T) {
 	defer forgiveRaft()
 	inWorld(t, 0, func(t *testing.T, w *world) {
-		c := newCaravan(newSimulation(w, schedule{Machines: 3, Cards: []int{1, 1, 1}, Net: weather{Delay: time.Millisecond}}))
+		c := newCaravan(newSimulation(w, schedule{Machines: 3, GPUs: []int{1, 1, 1}, Net: weather{Delay: time.Millisecond}}))
 		c.found()
 		u, moves := c.newMover(0), stepsOf("migrate")
 		for _, step := range slices.Concat(stepsOf("backup"), moves[slices.Index(moves, crash.MigrateSwitched):slices.Index(moves, crash.MigrateRemoved)], stepsOf("shelve")) {
@@ -121,7 +121,7 @@ func TestWhoeverDiesAtWhicheverStepOfABackupNothingIsOverwrittenAndOneCopyRuns(t
 
 func TestAStopLastsAtWhicheverStepAMoveOvertakesIt(t *testing.T) {
 	inWorld(t, 0, func(t *testing.T, w *world) {
-		c := newCaravan(newSimulation(w, schedule{Machines: 3, Cards: []int{1, 1, 1}, Net: weather{Delay: time.Millisecond}}))
+		c := newCaravan(newSimulation(w, schedule{Machines: 3, GPUs: []int{1, 1, 1}, Net: weather{Delay: time.Millisecond}}))
 		c.found()
 		u, other := c.newMover(0), c.newMover(0, 100)
 		moved := u.addTraveller(kit{})
@@ -147,7 +147,7 @@ func TestAStopLastsAtWhicheverStepAMoveOvertakesIt(t *testing.T) {
 // "docker rm $(docker ps -aq)" counts on the refusal to remove what runs.
 func TestAContainerThatRanCannotBeRemovedWithoutForceAtWhicheverStepOfItsMove(t *testing.T) {
 	inWorld(t, 0, func(t *testing.T, w *world) {
-		c := newCaravan(newSimulation(w, schedule{Machines: 3, Cards: []int{1, 1, 1}, Net: weather{Delay: time.Millisecond}, Engine: 20 * time.Millisecond}))
+		c := newCaravan(newSimulation(w, schedule{Machines: 3, GPUs: []int{1, 1, 1}, Net: weather{Delay: time.Millisecond}, Engine: 20 * time.Millisecond}))
 		c.onStep = func(_ *member, step crash.Step) {
 			if step == crash.TurnCalled {
 				time.Sleep(time.Second)

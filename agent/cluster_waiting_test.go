@@ -19,7 +19,7 @@ import (
 	"ddocker/node/host"
 )
 
-// withWaiter runs a test on two hosts whose cards are held by fill-n1 and fill-n2. The container job stands in line,
+// withWaiter runs a test on two hosts whose GPUs are held by fill-n1 and fill-n2. The container job stands in line,
 // and prints a line and ends when it runs. Other is the host on which it was not made.
 func withWaiter(t *testing.T, test func(t *testing.T, w *world, h, other *member)) {
 	t.Helper()
@@ -163,7 +163,7 @@ func TestAContainerThatHasJustEndedMakesWayForACreateOrAStart(t *testing.T) {
 		w.exit("train", 0)
 		h.mustPost("/containers/prepare/start")
 		if err := h.post("/containers/train/start", nil); err == nil {
-			t.Error("two containers run on one card")
+			t.Error("two containers run on one GPU")
 		}
 	})
 }

@@ -466,7 +466,7 @@ func (h *member) settled(n int) bool {
 	open := h.agrees(n)
 	if open {
 		h.inside().Log.View(func(l *ledger.Ledger) {
-			open = !slices.ContainsFunc(l.Nodes(), func(m *ledger.Node) bool { return len(m.Observed.Cards) > 0 })
+			open = !slices.ContainsFunc(l.Nodes(), func(m *ledger.Node) bool { return len(m.Observed.GPUs) > 0 })
 		})
 	}
 	return open
@@ -486,8 +486,8 @@ func (h *member) agrees(n int) bool {
 	nodes := 0
 	a.Log.View(func(l *ledger.Ledger) {
 		for _, m := range l.Nodes() {
-			cards := w.cardsOf(m.Name)
-			if len(m.Observed.Images) > 0 && m.Observed.Closed == "" && len(m.Capacity.Cards) == cards {
+			gpus := w.gpusOf(m.Name)
+			if len(m.Observed.Images) > 0 && m.Observed.Closed == "" && len(m.Capacity.GPUs) == gpus {
 				nodes++
 			}
 		}
@@ -495,19 +495,19 @@ func (h *member) agrees(n int) bool {
 	return nodes == n && len(a.Gossip.Members()) == n
 }
 
-// cardsOf returns the number of GPUs in the machine with this name.
-func (w *world) cardsOf(name string) int {
+// gpusOf returns the number of GPUs in the machine with this name.
+func (w *world) gpusOf(name string) int {
 	i := slices.IndexFunc(w.hosts, func(h *member) bool { return h.name == name })
-	return len(w.hosts[i].machine.GPUs().Cards)
+	return len(w.hosts[i].machine.GPUs().GPUs)
 }
 
 // plug replaces the GPUs of the machine with these. Their indexes are in this order.
 func (h *member) plug(uuids ...string) {
-	var cards []gpu.Card
+	var gpus []gpu.GPU
 	for i, uuid := range uuids {
-		cards = append(cards, gpu.Card{UUID: uuid, Model: "TITAN Xp", Index: strconv.Itoa(i), NUMA: gpu.Unread, Memory: gpuMemory})
+		gpus = append(gpus, gpu.GPU{UUID: uuid, Model: "TITAN Xp", Index: strconv.Itoa(i), NUMA: gpu.Unread, Memory: gpuMemory})
 	}
-	h.machine.gpus.Set(cards...)
+	h.machine.gpus.Set(gpus...)
 	h.twin.SetGPUs(uuids...)
 }
 

@@ -34,7 +34,7 @@ func (a *agent) buildCheckup() {
 		m = lookAt(a.engine, a.Cfg.DataDir)
 		m.Address = netip.MustParseAddrPort(a.Cfg.Advertise).Addr()
 	}
-	a.checkup = checkup.New(a.Links, a.node.Cards, a.node.Networks, a.mesh, a.node.StartFault, m)
+	a.checkup = checkup.New(a.Links, a.node.GPUs, a.node.Networks, a.mesh, a.node.StartFault, m)
 	a.checkup.Webhooks = func() []string { return a.api.Notices.WebhookFailures() }
 }
 

@@ -14,7 +14,7 @@ func quickTests() []func(*testing.T) {
 	return []func(*testing.T){
 		TestAnyMachineCreatesAndAnyMachineListsWhatIsThere,
 		TestTheLeaderDiesWhileThirtyCreatesAreInFlight,
-		TestContainersKeepTheirCardsWhateverRestarts,
+		TestContainersKeepTheirGPUsWhateverRestarts,
 		TestContainersInLineRunAsSoonAsThereIsRoom,
 		TestRequestsWorkWhileAContainerWaitsAndIsCarried,
 		TestARestartKeepsItsPlaceAlthoughAnotherContainerWaits,

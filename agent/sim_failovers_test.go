@@ -47,11 +47,11 @@ const (
 func drawFailovers(seed uint64) schedule {
 	rng := rand.New(rand.NewPCG(seed, 13))
 	s := schedule{
-		Seed: seed, Cards: oneOf(rng, []int{1, 1, 1}, []int{1, 1, 1}, []int{1, 1, 0}, []int{2, 1, 1}, []int{1, 1, 1, 0}, []int{1, 1, 1, 0}, []int{1, 0, 1, 1, 0}),
+		Seed: seed, GPUs: oneOf(rng, []int{1, 1, 1}, []int{1, 1, 1}, []int{1, 1, 0}, []int{2, 1, 1}, []int{1, 1, 1, 0}, []int{1, 1, 1, 0}, []int{1, 0, 1, 1, 0}),
 		Net:    weather{200 * time.Microsecond, time.Duration(rng.IntN(4000)) * time.Microsecond, oneOf(rng, 0, 0, 0.02), 0.02},
 		Engine: time.Duration(1+rng.IntN(40)) * time.Millisecond,
 	}
-	s.Machines = len(s.Cards)
+	s.Machines = len(s.GPUs)
 	kinds := []likelihood{
 		{cutOff, 8, 0}, {powerLost, 6, 0}, {shutDown, 3, 0}, {expelled, 2, 0}, {flapping, 2, 0}, {twoCutOff, 2, 0},
 		{deaf, 1, 0}, {mute, 1, 0}, {pairCut, 1, 0}, {scattered, 2, 0}, {crashed, 2, 0}, {stopped, 2, 0},

@@ -84,9 +84,9 @@ func (g *siege) findWard(name string) *ward {
 	return nil
 }
 
-// equip gives a machine its cards, and its containers their programs.
-func (g *siege) equip(m *simHost, gpus int) {
-	m.plug(cards(m.member, gpus)...)
+// equip gives a machine its GPUs, and its containers their programs.
+func (g *siege) equip(m *simHost, devices int) {
+	m.plug(gpus(m.member, devices)...)
 	m.twin.Watch(func(e enginetest.Transition) {
 		g.change(func() {
 			switch w := g.findWard(e.Name); {

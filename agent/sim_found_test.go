@@ -265,7 +265,7 @@ func TestAHostThatStopsUnderACreateDoesNotHaveItRefusedItsOwnName(t *testing.T) 
 // the container from ever moving to that host.
 func TestAFailedCreateLeavesNoVolumeWhenAnotherHostTakesTheContainer(t *testing.T) {
 	inWorld(t, 0, func(t *testing.T, w *world) {
-		c := newCaravan(newSimulation(w, schedule{Machines: 3, Cards: []int{1, 1, 1}, Net: weather{Delay: time.Millisecond}}))
+		c := newCaravan(newSimulation(w, schedule{Machines: 3, GPUs: []int{1, 1, 1}, Net: weather{Delay: time.Millisecond}}))
 		first := make(chan *member, 1)
 		c.onStep = func(h *member, step crash.Step) {
 			if step == crash.CreateMaking && len(first) == 0 {
@@ -282,10 +282,10 @@ func TestAFailedCreateLeavesNoVolumeWhenAnotherHostTakesTheContainer(t *testing.
 	})
 }
 
-// A container that had moved and not run since kept its card for good, after its backup had taken its place.
-func TestAContainerWhoseCopyWasStartedKeepsNoCard(t *testing.T) {
+// A container that had moved and not run since kept its GPU for good, after its backup had taken its place.
+func TestAContainerWhoseCopyWasStartedKeepsNoGPU(t *testing.T) {
 	inWorld(t, 0, func(t *testing.T, w *world) {
-		c := newCaravan(newSimulation(w, schedule{Machines: 3, Cards: []int{1, 1, 1}, Net: weather{Delay: time.Millisecond}}))
+		c := newCaravan(newSimulation(w, schedule{Machines: 3, GPUs: []int{1, 1, 1}, Net: weather{Delay: time.Millisecond}}))
 		c.found()
 		u := c.newMover(0)
 		saved := u.addTraveller(kit{GPU: true, Backup: true, Rests: true})

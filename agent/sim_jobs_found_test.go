@@ -116,7 +116,7 @@ func TestAJobThatIsCalledWhileItsEngineLacksItsDataRunsLater(t *testing.T) {
 	})
 }
 
-func TestAJobKeepsItsResultThatComesBackWhenAnotherHasItsCard(t *testing.T) {
+func TestAJobKeepsItsResultThatComesBackWhenAnotherHasItsGPU(t *testing.T) {
 	inCluster(t, 1, func(t *testing.T, w *world) {
 		h := w.runningJob("first")
 		h.kill()
@@ -237,7 +237,7 @@ func TestAContainerFromTheLineStartsAgainWhileTheLeadersClockIsBehind(t *testing
 	inWorld(t, 0, func(t *testing.T, w *world) {
 		h, disk := w.add(), &consensus.Disk{}
 		h.stores = consensus.NewStoresOn(disk)
-		h.plug(cards(h, 1)...)
+		h.plug(gpus(h, 1)...)
 		h.start()
 		w.whole()
 		runs := func(name string) func() bool {

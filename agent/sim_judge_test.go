@@ -218,7 +218,7 @@ func (s *simulation) halfLeft() (wrong []string) {
 			if n.Drained != "" || n.Vote != "" {
 				wrong = append(wrong, fmt.Sprintf("%s is drained by %q, and its vote is %q", n.Name, n.Drained, n.Vote))
 			}
-			for _, c := range n.Observed.Cards {
+			for _, c := range n.Observed.GPUs {
 				wrong = append(wrong, fmt.Sprintf("on %s card %s is %s", n.Name, c.UUID, c.Why))
 			}
 		}

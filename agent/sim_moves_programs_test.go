@@ -150,9 +150,9 @@ func (t *traveller) dirs() []string {
 	return []string{inLayer, inVolume}
 }
 
-// equip gives a machine its cards, and its containers their programs.
-func (c *caravan) equip(m *simHost, gpus int) {
-	m.plug(cards(m.member, gpus)...)
+// equip gives a machine its GPUs, and its containers their programs.
+func (c *caravan) equip(m *simHost, devices int) {
+	m.plug(gpus(m.member, devices)...)
 	m.twin.Watch(func(e enginetest.Transition) {
 		c.change(func() {
 			switch t := c.find(e.Name); {

@@ -31,11 +31,11 @@ const (
 func drawMoves(seed uint64) schedule {
 	rng := rand.New(rand.NewPCG(seed, 11))
 	s := schedule{
-		Seed: seed, Clients: movers, Cards: [][]int{{2, 1, 1}, {1, 2, 1}, {1, 1, 1}, {2, 1, 1, 1}, {1, 1, 2}}[(seed-1)/journey%5],
+		Seed: seed, Clients: movers, GPUs: [][]int{{2, 1, 1}, {1, 2, 1}, {1, 1, 1}, {2, 1, 1, 1}, {1, 1, 2}}[(seed-1)/journey%5],
 		Net:    weather{200 * time.Microsecond, time.Duration(rng.IntN(4000)) * time.Microsecond, oneOf(rng, 0, 0, 0.05), 0.02},
 		Engine: time.Duration(1+rng.IntN(40)) * time.Millisecond,
 	}
-	s.Machines = len(s.Cards)
+	s.Machines = len(s.GPUs)
 	steps, armed := stepsOf("migrate"), travelFor
 	if rng.IntN(12) == 0 {
 		s.Rescue = &fault{Kind: oneOf(rng, sourceDies, sourceDies, sourceReboots, sourceCut), At: between(rng, 0, 1), Down: between(rng, 2, 6)}

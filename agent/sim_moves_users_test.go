@@ -201,7 +201,7 @@ func (u *mover) addTraveller(k kit) *traveller {
 	by, ctx := oneOf(u.rng, u.machines...), u.soon()
 	made, err := by.dockerOf(u.name).ContainerCreate(ctx, body.Config, body.HostConfig, nil, nil, t.name)
 	copies := u.listCopies(t)
-	if u.note(u.id, "create %s by %s: %v", t.name, by.name, err); err != nil || len(copies) != 1 { // no card is free, or an engine still has a lie
+	if u.note(u.id, "create %s by %s: %v", t.name, by.name, err); err != nil || len(copies) != 1 { // no GPU is free, or an engine still has a lie
 		u.count("creates that failed")
 		u.change(func() { t.removals = append(t.removals, &span{u.now(), never}) })
 		return t

@@ -19,8 +19,8 @@ type schedule struct {
 	Net      weather
 	Engine   time.Duration // how long an engine needs for a change
 	Faults   []fault       // sorted by At
-	// Cards are the GPUs of each machine, unless the schedule is a general one. Rules are the versions of the limits, in one of turns.
-	Cards []int   `json:"Cards,omitempty"`
+	// GPUs are the GPUs of each machine, unless the schedule is a general one. Rules are the versions of the limits, in one of turns.
+	GPUs  []int   `json:"Cards,omitempty"`
 	Rules []rules `json:",omitempty"`
 	// Rescue befalls the host of a container that has a backup, in a schedule of moves, or that of a volume.
 	Rescue *fault `json:",omitempty"`

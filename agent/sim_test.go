@@ -107,13 +107,13 @@ func (s *simulation) more() *simHost {
 	m.stores = consensus.NewStoresOn(m.disk)
 	switch {
 	case s.rivalry != nil:
-		s.rivalry.equip(m, s.plan.Cards[len(s.machines)])
+		s.rivalry.equip(m, s.plan.GPUs[len(s.machines)])
 	case s.depot != nil:
-		s.depot.equip(m, s.plan.Cards[len(s.machines)])
+		s.depot.equip(m, s.plan.GPUs[len(s.machines)])
 	case s.caravan != nil:
-		s.caravan.equip(m, s.plan.Cards[len(s.machines)])
+		s.caravan.equip(m, s.plan.GPUs[len(s.machines)])
 	case s.siege != nil:
-		s.siege.equip(m, s.plan.Cards[len(s.machines)])
+		s.siege.equip(m, s.plan.GPUs[len(s.machines)])
 	default:
 		m.twin.Watch(s.program(m))
 	}

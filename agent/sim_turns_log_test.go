@@ -233,19 +233,19 @@ func (r *rivalry) track(t *tenant, was, now *ledger.Placement) {
 	}
 }
 
-// countRoom returns how many open cards of a node are free, or held by containers that leave.
+// countRoom returns how many open GPUs of a node are free, or held by containers that leave.
 func countRoom(l *ledger.Ledger, node string, leaves func(*ledger.Placement) bool) (n int) {
 	host := l.Host(node)
-	for _, c := range host.Cards {
-		frees := func(p *ledger.Placement) bool { return slices.Contains(p.Grant.GPUs, c.UUID) && leaves(p) }
-		if c.Closed.Why == "" && (!host.Held.HasGPU(c.UUID) || slices.ContainsFunc(l.Placed(node), frees)) {
+	for _, g := range host.GPUs {
+		frees := func(p *ledger.Placement) bool { return slices.Contains(p.Grant.GPUs, g.UUID) && leaves(p) }
+		if g.Closed.Why == "" && (!host.Held.HasGPU(g.UUID) || slices.ContainsFunc(l.Placed(node), frees)) {
 			n++
 		}
 	}
 	return n
 }
 
-// hasRoom reports whether each of the nodes has the cards for a waiter, or for a member of its gang.
+// hasRoom reports whether each of the nodes has the GPUs for a waiter, or for a member of its gang.
 func (r *rivalry) hasRoom(w *tenant, nodes []string, leaves func(*ledger.Placement) bool) bool {
 	return !slices.ContainsFunc(nodes, func(node string) bool { return countRoom(r.log.book, node, leaves) < w.gpus })
 }
@@ -290,7 +290,7 @@ func (r *rivalry) listBarred() map[*tenant]map[string]*tenant {
 	return barred
 }
 
-// isKeptFrom reports whether a waiter must leave the free cards of a node to another one, because its owner holds and
+// isKeptFrom reports whether a waiter must leave the free GPUs of a node to another one, because its owner holds and
 // waits for more than the share.
 func (r *rivalry) isKeptFrom(w *tenant, node string) bool {
 	asked, isKept := 0, false
@@ -402,7 +402,7 @@ func (r *rivalry) whyUnjust(t *tenant, victims []*tenant) string {
 	return ""
 }
 
-// isInTheWay reports whether a container or its gang holds cards of a node that a waiter needs, beside the others for
+// isInTheWay reports whether a container or its gang holds GPUs of a node that a waiter needs, beside the others for
 // which room is being made there, or the host is kept.
 func (r *rivalry) isInTheWay(t, w *tenant, node string) bool {
 	needed := w.gpus
@@ -441,7 +441,7 @@ func (r *rivalry) isInTurns(w *tenant, v *verdict) bool {
 }
 
 // hasSlept reports whether there was a moment in a time at which a container had done no work for the time idle, and
-// its cards were readable.
+// its GPUs were readable.
 func (r *rivalry) hasSlept(t *tenant, idle, from, to time.Duration) bool {
 	awake := slices.Clone(t.work)
 	for _, s := range r.spells {

@@ -30,8 +30,8 @@ type rivalry struct {
 	names   int               // that were given
 	crowd   int               // how many tenants there may be
 	applied []span            // the requests that apply the rules, by version
-	blind   map[*simHost]int  // how many faults hide the utilization of its cards
-	kernels map[string]bool   // by UUID: a kernel runs on the card
+	blind   map[*simHost]int  // how many faults hide the utilization of its GPUs
+	kernels map[string]bool   // by UUID: a kernel runs on the GPU
 	spells  map[*fault]*spell // faults that have begun
 	log     replay
 }
@@ -99,7 +99,7 @@ type stay struct {
 	span
 	host    *simHost
 	id      string
-	cards   []string
+	gpus    []string
 	working bool
 	terms   []term
 	end     ending
@@ -153,16 +153,16 @@ func (t *tenant) running() *stay {
 	return nil
 }
 
-// equip gives a machine its cards, and its containers their programs.
-func (r *rivalry) equip(m *simHost, gpus int) {
-	m.plug(cards(m.member, gpus)...)
+// equip gives a machine its GPUs, and its containers their programs.
+func (r *rivalry) equip(m *simHost, devices int) {
+	m.plug(gpus(m.member, devices)...)
 	m.twin.Watch(func(c enginetest.Transition) {
 		r.change(func() {
 			switch t := r.find(c.Name); {
 			case t == nil:
 			case c.Running:
 				r.note(-3, "%s starts on %s with %v", t.name, m.name, c.GPUs)
-				r.beginRun(t, &stay{span: span{r.now(), never}, host: m, id: c.ID, cards: c.GPUs})
+				r.beginRun(t, &stay{span: span{r.now(), never}, host: m, id: c.ID, gpus: c.GPUs})
 			case t.running() != nil && t.running().id == c.ID:
 				r.note(-3, "%s ends with %d", t.name, c.Code)
 				r.endWork(t, t.running())
@@ -221,7 +221,7 @@ func (r *rivalry) exit(t *tenant, run *stay, how ending) {
 
 // A host learns of a kernel at once. It learns of work on two cores within cpuSeen, because a container may use half a
 // second of CPU time in its sleep, and a reading may be a second old. It may miss the last cpuMissed of that work.
-// Cards are read at least every readEvery.
+// GPUs are read at least every readEvery.
 const (
 	cpuSeen   = 1300 * time.Millisecond
 	cpuMissed = 100 * time.Millisecond
@@ -266,22 +266,22 @@ func (r *rivalry) endWork(t *tenant, run *stay) {
 	}
 }
 
-// runKernels begins or ends the kernels on the last card of a run. The caller must hold the lock.
+// runKernels begins or ends the kernels on the last GPU of a run. The caller must hold the lock.
 func (r *rivalry) runKernels(run *stay, on bool) {
-	if n := len(run.cards); n > 0 {
-		r.kernels[run.cards[n-1]] = on
-		r.showCards(run.host)
+	if n := len(run.gpus); n > 0 {
+		r.kernels[run.gpus[n-1]] = on
+		r.showGPUs(run.host)
 	}
 }
 
-// showCards sets the utilization of a machine's cards. The caller must hold the lock.
-func (r *rivalry) showCards(m *simHost) {
-	for _, c := range m.machine.GPUs().Cards {
-		percent := map[bool]int{true: 90}[r.kernels[c.UUID]]
+// showGPUs sets the utilization of a machine's GPUs. The caller must hold the lock.
+func (r *rivalry) showGPUs(m *simHost) {
+	for _, g := range m.machine.GPUs().GPUs {
+		percent := map[bool]int{true: 90}[r.kernels[g.UUID]]
 		if r.blind[m] > 0 {
 			percent = gpu.Unread
 		}
-		m.machine.gpus.SetUtilization(c.UUID, percent)
+		m.machine.gpus.SetUtilization(g.UUID, percent)
 	}
 }
 
@@ -302,7 +302,7 @@ func (r *rivalry) noteFault(f *fault, ends bool) {
 		}
 		if f.Kind == blind {
 			r.blind[m] += step
-			r.showCards(m)
+			r.showGPUs(m)
 		}
 	})
 }

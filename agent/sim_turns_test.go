@@ -76,11 +76,11 @@ func drawTurns(seed uint64) schedule {
 	rng := rand.New(rand.NewPCG(seed, 9))
 	s := schedule{
 		Seed: seed, Clients: 3 + rng.IntN(2), Rules: []rules{drawRules(rng)},
-		Cards:  [][]int{{2, 2, 1}, {2, 1, 1}, {3, 1, 1}, {1, 2, 1}, {2, 1, 1, 1}, {1, 1, 2}, {1, 2, 2}}[(seed-1)/season%7],
+		GPUs:   [][]int{{2, 2, 1}, {2, 1, 1}, {3, 1, 1}, {1, 2, 1}, {2, 1, 1, 1}, {1, 1, 2}, {1, 2, 2}}[(seed-1)/season%7],
 		Net:    weather{200 * time.Microsecond, time.Duration(rng.IntN(4000)) * time.Microsecond, oneOf(rng, 0, 0, 0.05), 0.02},
 		Engine: time.Duration(1+rng.IntN(40)) * time.Millisecond,
 	}
-	s.Machines, s.Rules[0].None = len(s.Cards), rng.IntN(20) == 0
+	s.Machines, s.Rules[0].None = len(s.GPUs), rng.IntN(20) == 0
 	if rng.IntN(3) == 0 {
 		next := drawRules(rng)
 		next.At, next.None = between(rng, 2, rivalFor.Seconds()), rng.IntN(3) == 0

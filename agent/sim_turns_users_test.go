@@ -17,17 +17,17 @@ import (
 )
 
 // simUsers returns the users of a simulation of turns. The first is a hog, and the last of a schedule comes when all
-// cards are taken.
+// GPUs are taken.
 func simUsers() []string { return []string{"alice", "carol", "bob", "dave"} }
 
 const (
 	// userGrace is the longest grace of a user's stop. Limits give more, which tells their signals apart.
 	userGrace = time.Second
-	// maxWaiters is how many containers are made after all cards are taken.
+	// maxWaiters is how many containers are made after all GPUs are taken.
 	maxWaiters = 3
 )
 
-// rival is a user who competes for the cards.
+// rival is a user who competes for the GPUs.
 type rival struct {
 	*rivalry
 	client *simClient
@@ -45,7 +45,7 @@ func (u *rival) actions() []action {
 	return []action{{3, u.addWaiter}, {3, u.keepOne}, {2, u.stopOne}, {3, u.startOne}, {1, u.removeOne}, {5, func() { time.Sleep(2 * time.Second) }}}
 }
 
-// fill applies the first rules, and takes all cards.
+// fill applies the first rules, and takes all GPUs.
 func (r *rivalry) fill() {
 	r.applyRules(0)
 	var users []*rival
@@ -53,7 +53,7 @@ func (r *rivalry) fill() {
 		users = append(users, r.newUser(id))
 		users[id].rng = rand.New(rand.NewPCG(r.plan.Seed, uint64(30+id)))
 	}
-	rng, free := users[0].rng, slices.Clone(r.plan.Cards)
+	rng, free := users[0].rng, slices.Clone(r.plan.GPUs)
 	if rng.IntN(8) == 0 {
 		free[0]--
 		r.runOutsider(r.machines[0])
@@ -81,17 +81,17 @@ func (r *rivalry) fill() {
 	r.change(func() { r.crowd = len(r.tenants) + maxWaiters })
 }
 
-// runOutsider runs a container that sleeps on the first card of a machine, without its agent.
+// runOutsider runs a container that sleeps on the first GPU of a machine, without its agent.
 func (r *rivalry) runOutsider(m *simHost) {
-	t, card := &tenant{name: "outsider", gpus: 1, exempt: "was made outside", habit: habitSleeps}, cards(m.member, 1)
+	t, gpu := &tenant{name: "outsider", gpus: 1, exempt: "was made outside", habit: habitSleeps}, gpus(m.member, 1)
 	t.gang = []*tenant{t}
 	r.change(func() { r.tenants = append(r.tenants, t) })
 	hc := &container.HostConfig{}
-	hc.DeviceRequests = []container.DeviceRequest{{DeviceIDs: card, Capabilities: [][]string{{"gpu"}}}}
+	hc.DeviceRequests = []container.DeviceRequest{{DeviceIDs: gpu, Capabilities: [][]string{{"gpu"}}}}
 	r.must(m.engine().ContainerCreate(r.soon(), &container.Config{Image: busybox}, hc, nil, nil, t.name))
 	r.must(nil, m.engine().ContainerStart(r.soon(), t.name, container.StartOptions{}))
 	r.eventually("the ledger knows the outsider", func() bool {
-		return ledger.See(m.inside().Log, func(l *ledger.Ledger) bool { return l.Host(m.inside().ID.NodeID()).Held.HasGPU(card[0]) })
+		return ledger.See(m.inside().Log, func(l *ledger.Ledger) bool { return l.Host(m.inside().ID.NodeID()).Held.HasGPU(gpu[0]) })
 	})
 }
 

@@ -295,7 +295,7 @@ func (d *depot) listUnfinished() (wrong []string) {
 	if len(wrong) == 0 {
 		return d.listUnquiet()
 	}
-	free := d.machines[slices.IndexFunc(d.plan.Cards, func(gpus int) bool { return gpus > 0 })]
+	free := d.machines[slices.IndexFunc(d.plan.GPUs, func(gpus int) bool { return gpus > 0 })]
 	for _, c := range d.listContainers("") {
 		var l *lodger
 		d.change(func() { l = d.findLodger(c.Names[0]) })

@@ -141,9 +141,9 @@ func (l *lodger) runs() bool {
 	return slices.ContainsFunc(l.visits, func(r *visit) bool { return r.isOpen() })
 }
 
-// equip gives a machine its cards, and its containers their programs.
-func (d *depot) equip(m *simHost, gpus int) {
-	m.plug(cards(m.member, gpus)...)
+// equip gives a machine its GPUs, and its containers their programs.
+func (d *depot) equip(m *simHost, devices int) {
+	m.plug(gpus(m.member, devices)...)
 	m.twin.Watch(func(e enginetest.Transition) {
 		d.change(func() {
 			switch l := d.findLodger(e.Name); {

@@ -148,8 +148,8 @@ func (u *keeper) createWith(t terms, stashes []*stash, names []string) (*lodger,
 	if t.Size == sizeMemory || t.Size == sizeHost {
 		host.Memory = 10 << 30
 	}
-	hasCard := t.Host == "" || u.cardsOf(t.Host) > 0
-	if t.Size == sizeGPU || t.Size == sizeHost && hasCard {
+	hasGPU := t.Host == "" || u.gpusOf(t.Host) > 0
+	if t.Size == sizeGPU || t.Size == sizeHost && hasGPU {
 		host.DeviceRequests = []container.DeviceRequest{{Count: 1, Capabilities: [][]string{{"gpu"}}}}
 	}
 	if t.Always {
@@ -287,7 +287,7 @@ func (u *keeper) move(l *lodger) {
 	u.request(http.MethodPost, movePath(l.name), protocol.MoveRequest{Host: oneOf(u.rng, "", oneOf(u.rng, u.machines...).name), Start: !l.Job && u.rng.IntN(3) == 0}, nil)
 }
 
-// startOutside starts a container with the engine of its host. It spares those whose card another container may have got, and
+// startOutside starts a container with the engine of its host. It spares those whose GPU another container may have got, and
 // those that are being moved: the manual leaves both to the person who does so.
 func (u *keeper) startOutside(l *lodger) {
 	for _, e := range u.depot.listContainers(l.name) {

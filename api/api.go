@@ -6,13 +6,13 @@ import (
 	"slices"
 	"sync"
 
-	"ddocker/api/cards"
 	"ddocker/api/cluster"
 	"ddocker/api/containers"
 	"ddocker/api/drain"
 	"ddocker/api/figures"
 	"ddocker/api/fleet"
 	"ddocker/api/follow"
+	"ddocker/api/gpus"
 	"ddocker/api/images"
 	"ddocker/api/moves"
 	"ddocker/api/notices"
@@ -29,7 +29,7 @@ import (
 // parts that serve one kind of thing each.
 type API struct {
 	*fleet.Fleet
-	Cards      *cards.Cards
+	GPUs       *gpus.GPUs
 	Streams    *streams.Streams
 	Objects    *objects.Objects
 	Images     *images.Images
@@ -47,16 +47,16 @@ type API struct {
 // New returns an API. Nothing runs in the background before Run.
 func New(cfg fleet.Config) *API {
 	f := fleet.New(cfg)
-	a := &API{Fleet: f, Cards: &cards.Cards{Fleet: f}, Streams: &streams.Streams{Fleet: f}, Objects: &objects.Objects{Fleet: f}}
+	a := &API{Fleet: f, GPUs: &gpus.GPUs{Fleet: f}, Streams: &streams.Streams{Fleet: f}, Objects: &objects.Objects{Fleet: f}}
 	a.Images = images.New(f, a.Objects)
-	a.Containers = containers.New(f, a.Cards, a.Images, a.Objects)
+	a.Containers = containers.New(f, a.GPUs, a.Images, a.Objects)
 	a.Moves = moves.New(f, a.Containers)
 	a.Volumes = &volumes.Volumes{Fleet: f, Objects: a.Objects, Containers: a.Containers}
 	a.Follow = &follow.Guide{Fleet: f, Moves: a.Moves}
-	a.Why = why.New(f, a.Cards, a.Containers, a.Images, a.Follow)
+	a.Why = why.New(f, a.GPUs, a.Containers, a.Images, a.Follow)
 	a.Streams.Prepare = a.Containers.Prepare
 	a.Streams.RecallExecs()
-	a.Cluster = cluster.New(f, a.Cards, a.Containers, a.Images, a.Objects, a.Streams, a.Why)
+	a.Cluster = cluster.New(f, a.GPUs, a.Containers, a.Images, a.Objects, a.Streams, a.Why)
 	a.Drains = &drain.Drains{Fleet: f, Moves: a.Moves, Volumes: a.Volumes}
 	a.Notices = notices.New(f, a.Why)
 	a.Table = a.routes()

@@ -116,11 +116,11 @@ func withGPU(labels string) string {
 	return `{"Image":"busybox","Labels":{"ddocker.node":"n2"` + labels + `},"HostConfig":{"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]]}]}}`
 }
 
-// use lets a process use the GPU of n2, and waits until the card is closed.
+// use lets a process use the GPU of n2, and waits until the GPU is closed.
 func (s *stage) use(p gpu.Process) {
-	card := apitest.Card("GPU-n2", "0", "NVIDIA A100-SXM4-80GB", 80)
-	card.Processes = []gpu.Process{p}
-	s.n2.Machine.Plug(card)
+	device := apitest.GPU("GPU-n2", "0", "NVIDIA A100-SXM4-80GB", 80)
+	device.Processes = []gpu.Process{p}
+	s.n2.Machine.Plug(device)
 	time.Sleep(time.Minute)
 }
 
@@ -194,7 +194,7 @@ var plays = map[string]func(s *stage) refusal{
 		s.as("carol")
 		s.n1.Create("diary", withGPU(""))
 		s.n1.Want(http.StatusNoContent, "", wire.Post, "/containers/diary/start", "")
-		part := apitest.Card("MIG-n2", "0:0", "NVIDIA A100-SXM4-80GB MIG 3g.40gb", 40)
+		part := apitest.GPU("MIG-n2", "0:0", "NVIDIA A100-SXM4-80GB MIG 3g.40gb", 40)
 		part.Of, part.Profile = "GPU-n2", "3g.40gb"
 		s.n2.Machine.Plug(part)
 		time.Sleep(time.Minute)
@@ -221,7 +221,7 @@ var plays = map[string]func(s *stage) refusal{
 	"a granted card is used at the last moment": func(s *stage) refusal {
 		s.PlugGPUs()
 		s.use(carolsProcess)
-		return s.fromHolder(ledger.Refuse(ledger.Busy, s.n2.Node.Cards.Unusable([]string{"GPU-n2"})))
+		return s.fromHolder(ledger.Refuse(ledger.Busy, s.n2.Node.GPUs.Unusable([]string{"GPU-n2"})))
 	},
 	"start on the network of another user": func(s *stage) refusal {
 		s.n1.Create("web", apitest.BodyOn("n2"))
@@ -419,7 +419,7 @@ func TestAHoldersRefusalIsHiddenByItsValueAndKeepsItsKind(t *testing.T) {
 	})
 }
 
-func TestNoListSaysWhoHasAClosedCard(t *testing.T) {
+func TestNoListSaysWhoHasAClosedGPU(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.PlugGPUs()
 		s.use(carolsProcess)

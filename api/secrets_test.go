@@ -73,15 +73,15 @@ func TestASecretStaysWithItsContainerAndReachesNoOtherUser(t *testing.T) {
 			t.Fatal("the container has not moved")
 		}
 
-		// Another one is made anew, because its card is taken.
+		// Another one is made anew, because its GPU is taken.
 		w.PlugGPUs()
-		card := func(which string) string { return `"DeviceRequests":[{` + which + `,"Capabilities":[["gpu"]]}]` }
-		first = h.Create("remade", withTokens(`,"ddocker.node":"n1"`, card(`"Count":1`)))
+		gpu := func(which string) string { return `"DeviceRequests":[{` + which + `,"Capabilities":[["gpu"]]}]` }
+		first = h.Create("remade", withTokens(`,"ddocker.node":"n1"`, gpu(`"Count":1`)))
 		taken := w.Placement("remade").Grant.GPUs[0]
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/remade/start", "")
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/remade/stop", "")
 		time.Sleep(time.Minute)
-		h.Create("taker", `{"Image":"busybox","HostConfig":{`+card(`"DeviceIDs":["`+taken+`"]`)+`}}`)
+		h.Create("taker", `{"Image":"busybox","HostConfig":{`+gpu(`"DeviceIDs":["`+taken+`"]`)+`}}`)
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/taker/start", "")
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/remade/start", "")
 		remade := apitest.Read[struct{ ID, Image string }](w, h.Want(http.StatusOK, "", wire.Get, "/containers/remade/json", ""))

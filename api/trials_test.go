@@ -20,7 +20,7 @@ func TestTrialOfAnEngineIsInNoListAndNoEvent(t *testing.T) {
 		h, other := w.Hosts[0], w.Hosts[1]
 		e := other.Watch("")
 		h.Twin.SetLatency(enginetest.Start, 3*time.Second)
-		h.Machine.Plug(gpu.Card{UUID: "GPU-n1", Model: "TITAN Xp", Index: "0", NUMA: gpu.Unread})
+		h.Machine.Plug(gpu.GPU{UUID: "GPU-n1", Model: "TITAN Xp", Index: "0", NUMA: gpu.Unread})
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
 		if images := len(h.Images("{}")); len(h.Twin.Trials()) != 1 || len(h.ContainerNames()) != 0 || images != 1 {
@@ -45,7 +45,7 @@ func TestLabelOfTrialsHidesNothingElse(t *testing.T) {
 	for _, mark := range []string{"1", "ABCDEFGHIJKLMNOPQRSTUVWXYZ"} { // the second has the form of a trial's own
 		apitest.InWorld(t, 1, func(w *apitest.World) {
 			h := w.Hosts[0]
-			h.Machine.Plug(gpu.Card{UUID: "GPU-n1", Model: "TITAN Xp", Index: "0", NUMA: gpu.Unread})
+			h.Machine.Plug(gpu.GPU{UUID: "GPU-n1", Model: "TITAN Xp", Index: "0", NUMA: gpu.Unread})
 			time.Sleep(20 * time.Second)
 			h.Create("web", `{"Image":"busybox","Labels":{"`+engine.LabelTrial+`":"`+mark+`"}}`)
 			h.Want(http.StatusCreated, "", wire.Post, "/v1.41/commit?container=web&repo=marked", "")
@@ -61,7 +61,7 @@ func TestLabelOfTrialsHidesNothingElse(t *testing.T) {
 					t.Errorf("there are %d images", images)
 				}
 				if made := h.Ask(wire.Post, "/v1.41/containers/create?name=other", body); made.Status == http.StatusCreated {
-					t.Errorf("the card is granted twice: %s", made.Body)
+					t.Errorf("the GPU is granted twice: %s", made.Body)
 				}
 				h.Twin.Restart() // which makes the host try the engine again
 			}

@@ -31,7 +31,7 @@ func wordyCluster(t *testing.T) *clitest.Agent {
 			{Name: "nb", User: "ann", Since: began, Size: size},
 		},
 		protocol.PathNodes: []protocol.Node{{Name: "gpu-server-01", Address: "192.168.100.101:7722", State: "drained", Role: "nonvoter", Cores: 128, FreeMilliCPU: 1500,
-			Memory: 1 << 40, Reason: longWhy, GPUs: []protocol.NodeCard{{Model: "NVIDIA A100-SXM4-80GB", Free: true}, {Model: "NVIDIA GeForce RTX 3090"}}}},
+			Memory: 1 << 40, Reason: longWhy, GPUs: []protocol.NodeGPU{{Model: "NVIDIA A100-SXM4-80GB", Free: true}, {Model: "NVIDIA GeForce RTX 3090"}}}},
 		protocol.PathJobs:           []protocol.Job{job, {Name: "mine", User: "ann", Done: 1}},
 		"/ddocker/jobs/" + job.Name: job,
 		"/ddocker/why/nb": protocol.Explanation{Name: "nb", Verdict: protocol.VerdictLater, Says: longWhy, Change: "It would run now on host gpu-server-02 with fewer GPUs: ddocker move --start --gpus 1 nb gpu-server-02",
@@ -42,7 +42,7 @@ func wordyCluster(t *testing.T) *clitest.Agent {
 	} {
 		g.Answers("GET "+route, http.StatusOK, clitest.AsJSON(answer))
 	}
-	g.Answers("GET "+protocol.PathGPUs, http.StatusOK, clitest.FourCards())
+	g.Answers("GET "+protocol.PathGPUs, http.StatusOK, clitest.FourGPUs())
 	return g
 }
 
@@ -119,7 +119,7 @@ func TestListsShowOneUsersRows(t *testing.T) {
 
 func TestWhoamiShowsQuotaAndUse(t *testing.T) {
 	now := protocol.Now{User: "ann", Line: []protocol.Waiting{{User: "ann", Nodes: 2}, {User: "bob"}}, Hosts: []protocol.NowHost{{
-		Cards: []protocol.NowCard{{Container: "nb", Owner: "ann"}, {Container: "extra", Owner: "ann"}, {Container: "his", Owner: "bob"}},
+		GPUs: []protocol.NowGPU{{Container: "nb", Owner: "ann"}, {Container: "extra", Owner: "ann"}, {Container: "his", Owner: "bob"}},
 		Containers: []protocol.NowContainer{{Name: "nb", Owner: "ann", State: "running"}, {Name: "his", Owner: "bob", State: "running"}, {Name: "old", Owner: "ann", State: "exited"},
 			{Name: "extra", Owner: "ann", State: "running", Standing: &protocol.Standing{Reasons: []protocol.Reason{protocol.ReasonSpare}}}},
 	}}}

@@ -39,12 +39,12 @@ func nfs(path, source string) []Mount {
 
 func TestOneHost(t *testing.T) {
 	now := time.Now()
-	card := gpu.State{Known: true, Cards: []gpu.Card{{UUID: "GPU-a", Index: "0", Bus: "00000000:3B:00.0"}}}
+	device := gpu.State{Known: true, GPUs: []gpu.GPU{{UUID: "GPU-a", Index: "0", Bus: "00000000:3B:00.0"}}}
 	nb := survey.Container{Name: "nb", Owner: "bob", Placed: true, Size: 10, Memory: 1 << 30}
 	runc := func(version, driver string) Facts {
-		return Facts{GPUs: card, Unlinked: []string{"195:0"}, Engine: survey.Info{Runc: version, CgroupDriver: driver}}
+		return Facts{GPUs: device, Unlinked: []string{"195:0"}, Engine: survey.Info{Runc: version, CgroupDriver: driver}}
 	}
-	closed := func(c gpu.Card) Facts { return Facts{GPUs: gpu.State{Known: true, Cards: []gpu.Card{c}}} }
+	closed := func(g gpu.GPU) Facts { return Facts{GPUs: gpu.State{Known: true, GPUs: []gpu.GPU{g}}} }
 	late, good := Path{Timed: true, Ahead: -2 * time.Minute}, Path{Timed: true, Ahead: time.Second}
 	for name, c := range map[string]struct {
 		Facts
@@ -52,16 +52,16 @@ func TestOneHost(t *testing.T) {
 	}{
 		"nothing":                {},
 		"a driver without cards": {Facts{GPUs: gpu.State{Reason: "start NVML: Driver Not Loaded", Fault: gpu.FaultNotLoaded}}, ""},
-		"cards without a driver": {Facts{GPUs: gpu.State{Reason: gpu.NoLibrary, Fault: gpu.FaultNoLibrary}, Bus: []BusCard{{}}}, "driver: * is missing $"},
-		"drained":                {Facts{GPUs: gpu.State{Reason: gpu.LeftAlone, Fault: gpu.FaultLeftAlone}, Bus: []BusCard{{}}}, ""},
-		"only the cause":         {Facts{GPUs: gpu.State{Known: true, Cards: []gpu.Card{{Closed: gpu.Upgraded, Fault: gpu.FaultUpgraded}}}, Toolkit: sched.ParseClosure("withheld: no driver")}, "driver: * $ reboot"},
-		"bus":                    {Facts{GPUs: card, Bus: []BusCard{{"0000:3b:00.0", "nvidia", false}, {"0000:01:00.0", "nouveau", true}, {"0000:5e:00.0", "nvidia", true}}}, "cards: the GPU at 0000:5e:00.0 * $ reboot"},
-		"no module for CUDA":     {closed(gpu.Card{Closed: gpu.NoUVM, Fault: gpu.FaultNoUVM}), "driver: * nvidia-uvm is not loaded $ modprobe nvidia-uvm"},
-		"card gone":              {Facts{GPUs: card, Registered: []sched.Card{{UUID: "MIG-x", Of: "GPU-a"}, {UUID: "GPU-b"}}}, "cards: GPU-b * is lost: *"},
-		"toolkit":                {Facts{GPUs: card, Toolkit: sched.ParseClosure("withheld: no driver"), NoToolkit: true, Engine: survey.Info{System: "Rocky Linux 9"}}, "toolkit: * $ dnf install *"},
-		"card without CDI":       {Facts{GPUs: card, Toolkit: sched.ParseClosure("withheld: unresolvable CDI devices"), Describe: "mend it"}, "toolkit: its GPUs are * $ mend it"},
-		"WSL":                    {Facts{GPUs: card, Unsupported: "WSL", Toolkit: sched.ParseClosure("withheld: x")}, "toolkit: GPUs are not supported on WSL* $"},
-		"CDI":                    {Facts{GPUs: card, CDI: "no such file", Describe: "mend it"}, "toolkit: CDI * $ mend it"},
+		"cards without a driver": {Facts{GPUs: gpu.State{Reason: gpu.NoLibrary, Fault: gpu.FaultNoLibrary}, Bus: []BusGPU{{}}}, "driver: * is missing $"},
+		"drained":                {Facts{GPUs: gpu.State{Reason: gpu.LeftAlone, Fault: gpu.FaultLeftAlone}, Bus: []BusGPU{{}}}, ""},
+		"only the cause":         {Facts{GPUs: gpu.State{Known: true, GPUs: []gpu.GPU{{Closed: gpu.Upgraded, Fault: gpu.FaultUpgraded}}}, Toolkit: sched.ParseClosure("withheld: no driver")}, "driver: * $ reboot"},
+		"bus":                    {Facts{GPUs: device, Bus: []BusGPU{{"0000:3b:00.0", "nvidia", false}, {"0000:01:00.0", "nouveau", true}, {"0000:5e:00.0", "nvidia", true}}}, "cards: the GPU at 0000:5e:00.0 * $ reboot"},
+		"no module for CUDA":     {closed(gpu.GPU{Closed: gpu.NoUVM, Fault: gpu.FaultNoUVM}), "driver: * nvidia-uvm is not loaded $ modprobe nvidia-uvm"},
+		"card gone":              {Facts{GPUs: device, Registered: []sched.GPU{{UUID: "MIG-x", Of: "GPU-a"}, {UUID: "GPU-b"}}}, "cards: GPU-b * is lost: *"},
+		"toolkit":                {Facts{GPUs: device, Toolkit: sched.ParseClosure("withheld: no driver"), NoToolkit: true, Engine: survey.Info{System: "Rocky Linux 9"}}, "toolkit: * $ dnf install *"},
+		"card without CDI":       {Facts{GPUs: device, Toolkit: sched.ParseClosure("withheld: unresolvable CDI devices"), Describe: "mend it"}, "toolkit: its GPUs are * $ mend it"},
+		"WSL":                    {Facts{GPUs: device, Unsupported: "WSL", Toolkit: sched.ParseClosure("withheld: x")}, "toolkit: GPUs are not supported on WSL* $"},
+		"CDI":                    {Facts{GPUs: device, CDI: "no such file", Describe: "mend it"}, "toolkit: CDI * $ mend it"},
 		"runc that needs links":  {runc("1.1.5+ds1", "systemd"), "runc: * lacks 195:0 $ nvidia-ctk *"},
 		"runc without systemd":   {runc("1.1.5", "cgroupfs"), ""},
 		"new runc":               {runc("1.1.15", "systemd"), ""},
@@ -93,25 +93,25 @@ func TestOneHost(t *testing.T) {
 	}
 }
 
-func TestTheAdviceForAClosedCardOpensIt(t *testing.T) {
+func TestTheAdviceForAClosedGPUOpensIt(t *testing.T) {
 	const reset = `; or drain the host, run "nvidia-smi --gpu-reset -i 1" and activate the host`
-	for want, c := range map[string]gpu.Card{
+	for want, g := range map[string]gpu.GPU{
 		"":    {Fault: gpu.FaultNeedsReboot},
 		reset: {Fault: gpu.FaultNeedsReset},
 		reset + `; the agent cannot detect that reset, so afterwards run "rm '/a b/GPU-a.json'"`: {Fault: gpu.FaultNeedsReset, Record: "/a b/GPU-a.json"},
 	} {
-		c.Index, c.Closed = "1:0", "Xid 48"
-		found := JudgeHost(&Facts{GPUs: gpu.State{Known: true, Cards: []gpu.Card{c}}})
+		g.Index, g.Closed = "1:0", "Xid 48"
+		found := JudgeHost(&Facts{GPUs: gpu.State{Known: true, GPUs: []gpu.GPU{g}}})
 		if len(found) != 1 || found[0].Command != "reboot" || found[0].Advice != endsContainers+want {
-			t.Errorf("%s: %+v", c.Fault, found)
+			t.Errorf("%s: %+v", g.Fault, found)
 		}
 	}
 }
 
 func TestARemedyForTheSpecificationSaysWhatToDoIfItDoesNotHelp(t *testing.T) {
-	card := gpu.State{Known: true, Cards: []gpu.Card{{UUID: "GPU-a"}}}
+	device := gpu.State{Known: true, GPUs: []gpu.GPU{{UUID: "GPU-a"}}}
 	for _, f := range []Facts{{CDI: "the hook fails"}, {Toolkit: sched.ParseClosure("withheld: the hook fails")}} {
-		f.GPUs, f.Describe = card, "mend it"
+		f.GPUs, f.Describe = device, "mend it"
 		if found := JudgeHost(&f); len(found) != 1 || !strings.Contains(found[0].Advice, "nvidia-container-toolkit") {
 			t.Errorf("%+v", found)
 		}
@@ -119,7 +119,7 @@ func TestARemedyForTheSpecificationSaysWhatToDoIfItDoesNotHelp(t *testing.T) {
 }
 
 func TestNoRemedyDoesNeedlessHarm(t *testing.T) {
-	card := gpu.State{Known: true, Cards: []gpu.Card{{UUID: "GPU-a", Bus: "00000000:3B:00.0"}}}
+	device := gpu.State{Known: true, GPUs: []gpu.GPU{{UUID: "GPU-a", Bus: "00000000:3B:00.0"}}}
 	fstab, noDriver := nfs("/a", "nas:/a"), gpu.State{Reason: gpu.NoLibrary, Fault: gpu.FaultNoLibrary}
 	broken := func(why string) Traits { return Traits{Mounts: []Mount{{Mount: fstab[0].Mount, Fault: why}}} }
 	for name, c := range map[string]struct {
@@ -132,17 +132,17 @@ func TestNoRemedyDoesNeedlessHarm(t *testing.T) {
 		"slow mount":            {Facts{Fstab: fstab, Traits: broken("no answer in time")}, "mounts: * $"},
 		"stale mount":           {Facts{Fstab: fstab, Traits: broken("Stale file handle")}, "mounts: * $ umount -cl /a && mount /a"},
 		"stale, not in fstab":   {Facts{Traits: broken("Stale file handle")}, "mounts: * $"},
-		"slow driver":           {Facts{GPUs: gpu.State{Reason: "GPU driver is slow: nvmlInit"}, Bus: []BusCard{{}}}, "driver: * $"},
+		"slow driver":           {Facts{GPUs: gpu.State{Reason: "GPU driver is slow: nvmlInit"}, Bus: []BusGPU{{}}}, "driver: * $"},
 		"one bad reading":       {Facts{GPUs: gpu.State{Known: true, Reason: "GPU 0: its model cannot be read"}}, "cards: * $"},
 		"lost card":             {Facts{GPUs: gpu.State{Known: true, Reason: "card 0: GPU is lost", Fault: gpu.FaultNeedsReset}}, "cards: * $ reboot"},
-		"slow trial":            {Facts{GPUs: card, Toolkit: sched.ParseClosure("unknown: context deadline exceeded")}, "toolkit: * $"},
-		"slow toolkit":          {Facts{GPUs: card, Toolkit: sched.ParseClosure("withheld: nvidia-container-cli: driver rpc error: timed out")}, "toolkit: * $"},
+		"slow trial":            {Facts{GPUs: device, Toolkit: sched.ParseClosure("unknown: context deadline exceeded")}, "toolkit: * $"},
+		"slow toolkit":          {Facts{GPUs: device, Toolkit: sched.ParseClosure("withheld: nvidia-container-cli: driver rpc error: timed out")}, "toolkit: * $"},
 		"kill without a limit":  {Facts{Kills: []Kill{{Container: survey.Container{Name: "nb", Running: true}}}}, "memory: a process of nb * $"},
-		"screen of a CPU host":  {Facts{GPUs: noDriver, Bus: []BusCard{{"a", "nouveau", true}}}, ""},
-		"A100 with nouveau":     {Facts{GPUs: noDriver, Bus: []BusCard{{"a", "nouveau", false}}}, "driver: * $"},
-		"nouveau took over":     {Facts{GPUs: noDriver, Bus: []BusCard{{"a", "nouveau", true}}, Registered: []sched.Card{{}}}, "driver: * $"},
-		"old card for a screen": {Facts{GPUs: card, Bus: []BusCard{{"a", "", true}}}, ""},
-		"old computing card":    {Facts{GPUs: card, Bus: []BusCard{{"a", "", false}}}, "cards: * is not bound to the NVIDIA driver $"},
+		"screen of a CPU host":  {Facts{GPUs: noDriver, Bus: []BusGPU{{"a", "nouveau", true}}}, ""},
+		"A100 with nouveau":     {Facts{GPUs: noDriver, Bus: []BusGPU{{"a", "nouveau", false}}}, "driver: * $"},
+		"nouveau took over":     {Facts{GPUs: noDriver, Bus: []BusGPU{{"a", "nouveau", true}}, Registered: []sched.GPU{{}}}, "driver: * $"},
+		"old card for a screen": {Facts{GPUs: device, Bus: []BusGPU{{"a", "", true}}}, ""},
+		"old computing card":    {Facts{GPUs: device, Bus: []BusGPU{{"a", "", false}}}, "cards: * is not bound to the NVIDIA driver $"},
 	} {
 		expect(t, name, JudgeHost(&c.Facts), c.want)
 	}

@@ -36,17 +36,17 @@ type Facts struct {
 	Kills        []Kill
 
 	GPUs         gpu.State
-	Registered   []sched.Card // the cards that the ledger has for this host
-	Bus          []BusCard
+	Registered   []sched.GPU // the GPUs that the ledger has for this host
+	Bus          []BusGPU
 	Unsupported  string             // "WSL" or "Jetson", if the machine is one
-	Toolkit      sched.Closure      // why the engine's trial or the CDI specification closes cards
+	Toolkit      sched.Closure      // why the engine's trial or the CDI specification closes GPUs
 	SomeGiven    bool               // that does not close all
 	NoToolkit    bool               // that is because the toolkit is not installed
-	CDI          string             // why CDI does not work, if the cards are given in another way
+	CDI          string             // why CDI does not work, if the GPUs are given in another way
 	Describe     string             // the command that mends the CDI specification, if that may be the cause
-	Unlinked     []string           // numbers of the cards' devices that /dev/char lacks
-	Denied       []survey.Container // they run, and may not use their cards
-	Outdated     []survey.Container // they run with device rules that their cards have outlived
+	Unlinked     []string           // numbers of the GPUs' devices that /dev/char lacks
+	Denied       []survey.Container // they run, and may not use their GPUs
+	Outdated     []survey.Container // they run with device rules that their GPUs have outlived
 	SelfUpdating []string           // packages of the driver that are upgraded unattended
 
 	Fstab  []Mount             // network directories that are mounted at boot
@@ -101,8 +101,8 @@ type Kill struct {
 	Gone bool // it was removed at its end, as with --rm
 }
 
-// BusCard is an NVIDIA GPU on the PCI bus that is not set aside for virtual machines.
-type BusCard struct {
+// BusGPU is an NVIDIA GPU on the PCI bus that is not set aside for virtual machines.
+type BusGPU struct {
 	Address string // 0000:3b:00.0
 	Driver  string // the kernel's driver that has it; may be empty
 	Display bool   // it can drive a screen

@@ -24,10 +24,10 @@ func readingFault(what, why string, fault gpu.Fault, advice string) []complaint 
 
 func driverFaults(f *Facts) []complaint {
 	why, fault := f.GPUs.Reason, f.GPUs.Fault
-	if len(f.GPUs.Cards) > 0 {
-		why, fault = f.GPUs.Cards[0].Closed, f.GPUs.Cards[0].Fault
+	if len(f.GPUs.GPUs) > 0 {
+		why, fault = f.GPUs.GPUs[0].Closed, f.GPUs.GPUs[0].Fault
 	}
-	wanted := len(f.Registered) > 0 || slices.ContainsFunc(f.Bus, func(c BusCard) bool { return !c.Display || c.Driver != "nouveau" })
+	wanted := len(f.Registered) > 0 || slices.ContainsFunc(f.Bus, func(c BusGPU) bool { return !c.Display || c.Driver != "nouveau" })
 	switch {
 	case fault == gpu.FaultUpgraded:
 		return one(why, "reboot", "running containers keep working until the reboot; new containers get no GPU")
@@ -51,24 +51,24 @@ func driverUpdates(f *Facts) []complaint {
 		"apt-mark hold "+shell(f.SelfUpdating...), "upgrade the driver by hand, when the host can be rebooted")
 }
 
-func cardFaults(f *Facts) (found []complaint) {
+func gpuFaults(f *Facts) (found []complaint) {
 	if !f.GPUs.Known {
 		return nil
 	}
 	const advice = endsContainers + "; if it happens again, check the GPU's power and cooling"
 	shown := map[string]bool{} // UUIDs and addresses
-	for _, c := range f.GPUs.Cards {
-		shown[c.UUID], shown[c.Of], shown[gpu.KernelAddress(c.Bus)] = true, true, true
-		if c.Closed != "" && c.Fault != gpu.FaultUpgraded && c.Fault != gpu.FaultNoUVM {
-			whole, _, _ := strings.Cut(c.Index, ":")
+	for _, g := range f.GPUs.GPUs {
+		shown[g.UUID], shown[g.Of], shown[gpu.KernelAddress(g.Bus)] = true, true, true
+		if g.Closed != "" && g.Fault != gpu.FaultUpgraded && g.Fault != gpu.FaultNoUVM {
+			whole, _, _ := strings.Cut(g.Index, ":")
 			advice := endsContainers
-			if c.Fault == gpu.FaultNeedsReset {
+			if g.Fault == gpu.FaultNeedsReset {
 				advice += `; or drain the host, run "nvidia-smi --gpu-reset -i ` + whole + `" and activate the host`
 			}
-			if c.Fault == gpu.FaultNeedsReset && c.Record != "" {
-				advice += `; the agent cannot detect that reset, so afterwards run "` + shell("rm", c.Record) + `"`
+			if g.Fault == gpu.FaultNeedsReset && g.Record != "" {
+				advice += `; the agent cannot detect that reset, so afterwards run "` + shell("rm", g.Record) + `"`
 			}
-			found = append(found, one("GPU "+whole+" is unavailable: "+c.Closed, "reboot", advice)...)
+			found = append(found, one("GPU "+whole+" is unavailable: "+g.Closed, "reboot", advice)...)
 		}
 	}
 	found = slices.Compact(found) // the MIG devices of one GPU
@@ -78,7 +78,7 @@ func cardFaults(f *Facts) (found []complaint) {
 		return append(found, readingFault("a GPU is lost: ", why, f.GPUs.Fault, advice)...)
 	}
 	var missing []string
-	addressed := !slices.ContainsFunc(f.GPUs.Cards, func(c gpu.Card) bool { return c.Bus == "" })
+	addressed := !slices.ContainsFunc(f.GPUs.GPUs, func(g gpu.GPU) bool { return g.Bus == "" })
 	for _, c := range f.Bus {
 		switch {
 		case !addressed, shown[c.Address]:
@@ -91,9 +91,9 @@ func cardFaults(f *Facts) (found []complaint) {
 		}
 	}
 	if len(missing) == 0 {
-		for _, c := range f.Registered {
-			if !shown[c.UUID] && (c.Of == "" || !shown[c.Of]) {
-				missing = append(missing, c.UUID+" ("+c.Model+") is lost:")
+		for _, g := range f.Registered {
+			if !shown[g.UUID] && (g.Of == "" || !shown[g.Of]) {
+				missing = append(missing, g.UUID+" ("+g.Model+") is lost:")
 			}
 		}
 	}
@@ -113,7 +113,7 @@ func toolkitFaults(f *Facts) []complaint {
 	case f.Unsupported != "":
 		return one("GPUs are not supported on "+f.Unsupported+": NVIDIA's toolkit cannot give single GPUs by their UUIDs there", "",
 			"use this host only for containers without GPUs")
-	case f.EngineSilent || f.StartFault != "" || len(f.GPUs.Cards) == 0 || f.GPUs.Cards[0].Fault == gpu.FaultUpgraded:
+	case f.EngineSilent || f.StartFault != "" || len(f.GPUs.GPUs) == 0 || f.GPUs.GPUs[0].Fault == gpu.FaultUpgraded:
 		return nil // the trial fails for a reason that another check names
 	case f.NoToolkit:
 		return one(closed, f.install("nvidia-container-toolkit")+" && systemctl restart docker",
@@ -146,7 +146,7 @@ var (
 
 func runcFaults(f *Facts) []complaint {
 	switch runc := f.Engine.Runc; {
-	case len(f.GPUs.Cards) == 0:
+	case len(f.GPUs.GPUs) == 0:
 	case runcResets.MatchString(runc):
 		return one("runc "+runc+" may take the GPUs from a container whose limits are changed", "",
 			"upgrade runc to 1.1.7 or later; its package is runc or containerd.io")

@@ -12,13 +12,13 @@ import (
 
 func TestRemediesForTheSnapNameNothingThatItLacks(t *testing.T) {
 	const open = "tcp://0.0.0.0:2375"
-	card := gpu.State{Known: true, Cards: []gpu.Card{{UUID: "GPU-a"}}}
+	device := gpu.State{Known: true, GPUs: []gpu.GPU{{UUID: "GPU-a"}}}
 	foreign := regexp.MustCompile(`systemctl|journalctl|install |nvidia-ctk|nvidia-container-cli|/etc/docker`)
 	for name, f := range map[string]Facts{
 		"silent":   {EngineSilent: true},
 		"stalled":  {EngineStalls: true},
 		"no start": {StartFault: "no bridge"},
-		"toolkit":  {GPUs: card, Toolkit: sched.ParseClosure("withheld: no driver")},
+		"toolkit":  {GPUs: device, Toolkit: sched.ParseClosure("withheld: no driver")},
 		"open":     {Engine: survey.Info{Open: []string{open}}, EngineFiles: map[string]string{open: SnapSettings}},
 		"logs":     {Disks: []Disk{{Used: 95, Free: 5, Engine: true, Containers: []survey.Container{{Name: "job", Logs: 90}}}}},
 	} {

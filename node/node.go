@@ -11,8 +11,8 @@ import (
 	"ddocker/internal/clock"
 	"ddocker/machine/engine"
 	"ddocker/node/backups"
-	"ddocker/node/cards"
 	"ddocker/node/create"
+	"ddocker/node/gpus"
 	"ddocker/node/host"
 	"ddocker/node/images"
 	"ddocker/node/networks"
@@ -33,7 +33,7 @@ type Node struct {
 	*volumes.Volumes
 	*queue.Leader
 	*runner.Runners
-	Cards    *cards.Cards
+	GPUs     *gpus.Inventory
 	Images   *images.Images
 	Networks *networks.Networks
 
@@ -49,10 +49,10 @@ type Node struct {
 // New returns a Node that does nothing in the background until [Node.Run] is called.
 func New(cfg host.Config) *Node {
 	h := host.New(cfg)
-	n := &Node{Host: h, Cards: cards.New(h), Images: images.New(h), Networks: networks.New(h), Ports: ports.New(h), kept: map[string]bool{}}
+	n := &Node{Host: h, GPUs: gpus.New(h), Images: images.New(h), Networks: networks.New(h), Ports: ports.New(h), kept: map[string]bool{}}
 	n.Objects = objects.New(h, n.Networks)
 	n.Volumes = volumes.New(h, n.Objects)
-	n.Creator = create.New(n.Cards, n.Images, n.Objects, n.Ports)
+	n.Creator = create.New(n.GPUs, n.Images, n.Objects, n.Ports)
 	n.Backups = backups.New(h, n.Images, n.Objects)
 	n.Leader = &queue.Leader{Host: h, Images: n.Images}
 	n.Runners = runner.New(n.Creator)
@@ -67,7 +67,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer running.Wait()
 	running.Go(func() { n.watch(ctx) })
 	running.Go(func() { n.reportLoad(ctx) })
-	running.Go(func() { n.Cards.Run(ctx) })
+	running.Go(func() { n.GPUs.Run(ctx) })
 	running.Go(func() { n.Runners.WatchShares(ctx) })
 	running.Go(func() { n.reconcileLoop(ctx) })
 	running.Go(func() { n.Creator.StartsLoop(ctx) })
@@ -77,7 +77,7 @@ func (n *Node) Run(ctx context.Context) error {
 	running.Go(func() { n.Ports.RelayLoop(ctx) })
 	running.Go(func() { n.Networks.Run(ctx) })
 	running.Go(func() { n.Volumes.EndLoans(ctx) })
-	n.Go(n.Cards.SweepTrials) // removes what a trial in an earlier life of the agent has left
+	n.Go(n.GPUs.SweepTrials) // removes what a trial in an earlier life of the agent has left
 	<-ctx.Done()
 	n.Mu.Lock()
 	n.Stop() // under the lock that [host.Host.Go] and [host.Host.Share] take, so that no call starts after this
@@ -125,12 +125,12 @@ func (n *Node) watch(ctx context.Context) {
 		n.WatchID.Store(new(rand.Text()))
 		if ctx.Err() == nil {
 			n.Log.Debug("engine events ended", "err", err)
-			n.Cards.RepeatTrial()
+			n.GPUs.RepeatTrial()
 		}
 		if !clock.Sleep(ctx, host.RetryEvery) {
 			return
 		}
-		n.Cards.RepeatTrial() // the last one may have met the engine as it ended, and a second restart has no event
+		n.GPUs.RepeatTrial() // the last one may have met the engine as it ended, and a second restart has no event
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 )
 
 // Register updates the ledger's entry of this node, if it differs: the node's name, address and
-// version, and the capacity of its machine without the cards. It asks the engine at most once a
+// version, and the capacity of its machine without the GPUs. It asks the engine at most once a
 // minute, or when the ledger does not know the node.
 func (n *Node) Register(ctx context.Context) error {
 	if time.Since(n.registered) < host.ReconcileEvery && !n.unknown() {
@@ -48,7 +48,7 @@ func (n *Node) Register(ctx context.Context) error {
 		now.Engine, now.Capacity, now.About = known.Engine, known.Capacity, known.About
 	}
 	if err == nil {
-		n.Cards.SetNoRuntime(!room.NVIDIA)
+		n.GPUs.SetNoRuntime(!room.NVIDIA)
 		n.Creator.NoteLacks(room.Lacks)
 		n.Networks.NoteEngine(room)
 		now.Engine = room.EngineVersion
@@ -59,7 +59,7 @@ func (n *Node) Register(ctx context.Context) error {
 		}
 	}
 	if known == nil || !host.Equal(known.Register, now) {
-		now.Keep = true // the ledger keeps its cards, which may be newer than those that this replica shows
+		now.Keep = true // the ledger keeps its GPUs, which may be newer than those that this replica shows
 		n.Cfg.Crash.At(crash.JoinKnown)
 		if err := n.ProposeRegister(ctx, now); err != nil {
 			return err
@@ -81,16 +81,16 @@ func (n *Node) unknown() (unknown bool) {
 }
 
 // observe reports to the cluster what differs from the ledger: the machine's state, the containers
-// outside the cluster with the cards that they hold, and the images from which the listed
+// outside the cluster with the GPUs that they hold, and the images from which the listed
 // containers were created. Then it makes the names of images agree.
-func (n *Node) observe(ctx context.Context, list, outsiders []engine.Container, cards []sched.Card) error {
+func (n *Node) observe(ctx context.Context, list, outsiders []engine.Container, gpus []sched.GPU) error {
 	store := n.Cfg.Library.Name() // before Naming is taken, because it may take a while
 	have, listed, err := n.Images.TakeNamingToObserve(ctx)
 	if err != nil {
 		return err
 	}
 	defer n.Images.Naming.Release()
-	if err := n.reportAll(ctx, outsiders, cards, have, store); err != nil {
+	if err := n.reportAll(ctx, outsiders, gpus, have, store); err != nil {
 		return err
 	}
 	if err := n.recordSources(ctx, list, have); err != nil || !listed {
@@ -100,16 +100,16 @@ func (n *Node) observe(ctx context.Context, list, outsiders []engine.Container, 
 }
 
 // reportAll reports to the cluster everything that it should know of this machine.
-func (n *Node) reportAll(ctx context.Context, outsiders []engine.Container, cards []sched.Card, have *images.Stock, store string) error {
-	files := n.Cards.Files()
+func (n *Node) reportAll(ctx context.Context, outsiders []engine.Container, gpus []sched.GPU, have *images.Stock, store string) error {
+	files := n.GPUs.Files()
 	var theirs []ledger.Outsider
 	for i := range outsiders {
 		outsiders[i].GPUs = create.ReplaceGPUFiles(outsiders[i].GPUs, files)
-		o := outsider(&outsiders[i], cards)
+		o := outsider(&outsiders[i], gpus)
 		if outsiders[i].Fresh && outsiders[i].Placement != "" {
 			// The engine finished this create after the host had left the cluster and joined again.
 			o.Grant.GPUs = slices.DeleteFunc(o.Grant.GPUs, n.isGranted)
-			o.Grant.Of = sched.ParentGPUs(cards, o.Grant.GPUs)
+			o.Grant.Of = sched.ParentGPUs(gpus, o.Grant.GPUs)
 		}
 		o.ImageID = have.ID(outsiders[i].ImageID)
 		theirs = append(theirs, o)
@@ -124,15 +124,15 @@ func (n *Node) reportAll(ctx context.Context, outsiders []engine.Container, card
 		return err
 	}
 	defer n.Reporting.Release()
-	now.Cards = n.Cards.Closed()
+	now.GPUs = n.GPUs.Closed()
 	now.Closed = n.Creator.ClosedForStarts()
 	return n.ProposeObservation(ctx, now)
 }
 
-// isGranted reports whether the cluster has granted a card of this host.
-func (n *Node) isGranted(card string) bool {
+// isGranted reports whether the cluster has granted a GPU of this host.
+func (n *Node) isGranted(gpu string) bool {
 	placed := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Placed(n.Cfg.ID) })
-	return slices.ContainsFunc(placed, func(p *ledger.Placement) bool { return slices.Contains(p.Grant.GPUs, card) })
+	return slices.ContainsFunc(placed, func(p *ledger.Placement) bool { return slices.Contains(p.Grant.GPUs, gpu) })
 }
 
 // recordSources records the images from which the engine created the cluster's containers.
@@ -160,13 +160,13 @@ func (n *Node) recordSources(ctx context.Context, list []engine.Container, have 
 
 // outsider returns what a container outside the cluster holds. It does so even while it is stopped,
 // because it may be started again at any time. Only GPUs are free when it ends: users leave many
-// stopped containers behind that had all GPUs of a host. Package cards closes a GPU that is in use
+// stopped containers behind that had all GPUs of a host. Package gpus closes a GPU that is in use
 // again by such a container.
-func outsider(c *engine.Container, cards []sched.Card) ledger.Outsider {
+func outsider(c *engine.Container, gpus []sched.GPU) ledger.Outsider {
 	g := sched.Grant{Cores: sched.CPUs(c.Cores...), Memory: c.Memory}
 	if c.Running || c.Fresh {
-		g.GPUs = create.MatchGPUs(c.GPUs, cards)
-		g.Of = sched.ParentGPUs(cards, g.GPUs)
+		g.GPUs = create.MatchGPUs(c.GPUs, gpus)
+		g.Of = sched.ParentGPUs(gpus, g.GPUs)
 	}
 	if g.IsUnpinned() {
 		g.MilliCPU = c.NanoCPUs / 1e6

@@ -29,10 +29,10 @@ func TestPlaceSpreadsOverTheEmptiestHosts(t *testing.T) {
 func TestAShareStaysOnTheHostOfItsOldContainerRatherThanJoinOthers(t *testing.T) {
 	nodetest.InWorld(t, 2, func(w *nodetest.World) {
 		for _, h := range w.Hosts {
-			card := nodetest.Card("GPU-"+h.ID, 0)
-			card.Memory = 12 << 30
-			h.Twin.SetGPUs(card.UUID)
-			h.Machine.Plug(card)
+			gpu := nodetest.GPU("GPU-"+h.ID, 0)
+			gpu.Memory = 12 << 30
+			h.Twin.SetGPUs(gpu.UUID)
+			h.Machine.Plug(gpu)
 			h.Run()
 		}
 		time.Sleep(time.Minute)
@@ -231,7 +231,7 @@ func TestNothingIsPlacedOnAHostBeforeItHasToldWhatRunsThere(t *testing.T) {
 			t.Fatal(err)
 		}
 		h.ReportPorts()
-		h.Cards.Report(w.Context())
+		h.GPUs.Report(w.Context())
 		if _, err := h.Images.SettleImages(w.Context(), 0); err != nil {
 			t.Error(err)
 		}

@@ -72,8 +72,8 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	storage, lostErr := n.Objects.ReconcileLost(ctx) // if it fails, nothing below loses an owner
 	placed := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Placed(n.Cfg.ID) })
 	arriving := ledger.See(n.Cfg.Log, n.Runners.FindArrivals)
-	registered, _ := n.Cards.Registered()
-	cards := n.Cards.ToRegister(registered)
+	registered, _ := n.GPUs.Registered()
+	gpus := n.GPUs.ToRegister(registered)
 	listCtx, cancel := context.WithTimeout(ctx, host.ObserveEvery+time.Duration(len(placed))*listEach)
 	list, err := n.Cfg.Engine.Containers(listCtx)
 	cancel()
@@ -103,7 +103,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 				return true
 			}
 			if d := l.DisplacedAs(c.ID); d != nil && !d.IsOwn(l.PlacementOf(c.ID)) { // it is no leftover either, and counts as made outside until it is enlisted
-				c.Placement, c.Fresh = "", false // no start awaits it, so it keeps no card
+				c.Placement, c.Fresh = "", false // no start awaits it, so it keeps no GPU
 				if d.Shelved.IsZero() {
 					c.Name = host.SpareName(n.NameWithHost(d.Name), c.ID) // takes neither its old name, which is free, nor its next
 					displaced = append(displaced, *d)
@@ -145,10 +145,10 @@ func (n *Node) Reconcile(ctx context.Context) error {
 		}
 	}
 	outsiders, strayErr := n.Runners.SettleStrays(ctx, outsiders)
-	if err := n.observe(ctx, list, outsiders, cards); err != nil {
+	if err := n.observe(ctx, list, outsiders, gpus); err != nil {
 		return err
 	}
-	if err := n.Cards.Register(ctx, cards); err != nil {
+	if err := n.GPUs.Register(ctx, gpus); err != nil {
 		return err
 	}
 	if err := n.Objects.SettleLostImages(ctx, storage); err != nil {

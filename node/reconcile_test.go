@@ -220,11 +220,11 @@ func TestSettledNodeIsSilent(t *testing.T) {
 	})
 }
 
-func TestNewCardsAreRegistered(t *testing.T) {
+func TestNewGPUsAreRegistered(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
 		h := w.Hosts[0]
 		h.Run()
-		h.Machine.Plug(gpu.Card{UUID: "GPU-a", Model: "TITAN Xp"})
+		h.Machine.Plug(gpu.GPU{UUID: "GPU-a", Model: "TITAN Xp"})
 		w.Within(2*host.ReconcileEvery, "the card is known", func() bool {
 			n := ledger.See(w.Log.Replica(), func(l *ledger.Ledger) int { return l.Host(h.ID).FreeGPUs("TITAN Xp") })
 			return n == 1

@@ -2,17 +2,17 @@ package protocol
 
 import "time"
 
-// States of a card, in [Card] and [NowCard].
+// States of a GPU, in [GPU] and [NowGPU].
 const (
-	CardFree    = "free"
-	CardHeld    = "held"    // granted to a container, whether or not that uses it
-	CardBusy    = "busy"    // used by a process or container that it was not granted to
-	CardUnknown = "unknown" // cannot be determined, or the card is not offered to the cluster
-	CardLost    = "lost"    // its host no longer shows it
+	GPUFree    = "free"
+	GPUHeld    = "held"    // granted to a container, whether or not that uses it
+	GPUBusy    = "busy"    // used by a process or container that it was not granted to
+	GPUUnknown = "unknown" // cannot be determined, or the GPU is not offered to the cluster
+	GPULost    = "lost"    // its host no longer shows it
 )
 
-// Card is one card in the answer of /ddocker/gpus. Values that could not be read are null.
-type Card struct {
+// GPU is one device in the answer of /ddocker/gpus. Values that could not be read are null.
+type GPU struct {
 	Host, Index, UUID, Model string
 	Profile                  string // of a MIG device
 	Memory                   int64  // bytes
@@ -24,13 +24,13 @@ type Card struct {
 	NUMA                     *int
 	Driver, CUDA             string
 	State, Reason            string
-	Container                *CardHolder // the container that was granted the card, or its first share
+	Container                *CardHolder // the container that was granted the GPU, or its first share
 	Idle                     *time.Time  // since when no process has run on it
-	Processes                []CardProcess
+	Processes                []GPUProcess
 	CardShares
 }
 
-// CardHolder is a container that was granted a card.
+// CardHolder is a container that was granted a GPU.
 type CardHolder struct {
 	ID    string // empty until the container is created
 	Name  string
@@ -39,17 +39,17 @@ type CardHolder struct {
 	Account string `json:",omitempty"`
 }
 
-// CardProcess is one process on a card. Container is empty if the process runs outside any
+// GPUProcess is one process on a GPU. Container is empty if the process runs outside any
 // container.
-type CardProcess struct {
+type GPUProcess struct {
 	PID                    int
 	User, Command          string
-	Memory                 *int64 // bytes of the card
+	Memory                 *int64 // bytes of the GPU
 	Container, Name, Owner string
 }
 
-// GrantedCard is a container's card, as shown in a list of containers.
-type GrantedCard struct {
+// GrantedGPU is a container's GPU, as shown in a list of containers.
+type GrantedGPU struct {
 	UUID, Index string
 	Utilization *int // percent; nil if unknown
 }

@@ -26,7 +26,7 @@ type ContainerExtra struct {
 	Node, Type, Owner string
 	Account           string `json:",omitempty"` // see [LabelAccount]
 	Ports             []string
-	GPUs              []GrantedCard `json:",omitempty"`
+	GPUs              []GrantedGPU `json:",omitempty"`
 	// Size is Type in numbers. Older agents leave it out.
 	Size *Resources `json:",omitempty"`
 	// Waits is the container's position in line, if it waits for room. Until is when it ends, as its

@@ -31,7 +31,7 @@ func (r *MoveRequest) Resizes() bool {
 	return r.Type != "" || r.NanoCPUs != nil || r.Memory != nil || len(r.GPUs) > 0
 }
 
-// GPURequest asks for cards like a device request of Docker's. Count is -1 for all cards of a host.
+// GPURequest asks for GPUs like a device request of Docker's. Count is -1 for all GPUs of a host.
 type GPURequest struct {
 	Count   int               `json:"count,omitempty"`
 	Devices []string          `json:"devices,omitempty"`
@@ -105,10 +105,10 @@ type Move struct {
 	Drained bool   `json:"drained,omitempty"`
 	// The others are missing while a move is under way. Waits says that the container stands in line, and Unstarted why its
 	// start after the move has failed.
-	Runs      bool        `json:"runs,omitempty"`
-	Waits     bool        `json:"waits,omitempty"`
-	Unstarted string      `json:"unstarted,omitempty"`
-	GPUs      []NamedCard `json:"gpus,omitempty"`
+	Runs      bool       `json:"runs,omitempty"`
+	Waits     bool       `json:"waits,omitempty"`
+	Unstarted string     `json:"unstarted,omitempty"`
+	GPUs      []NamedGPU `json:"gpus,omitempty"`
 	// Fetches says that a volume of the container is moving to its host, or has just arrived. Its start takes longer then.
 	Fetches bool `json:"fetches,omitempty"`
 	// Succeeded says that Unstarted is only about an early exit with code 0.
@@ -117,8 +117,8 @@ type Move struct {
 	Watched bool `json:"watched,omitempty"`
 }
 
-// NamedCard is a card as people know it.
-type NamedCard struct {
+// NamedGPU is a device as people know it.
+type NamedGPU struct {
 	Index string `json:"index"`
 	Model string `json:"model"`
 	Share int64  `json:"share,omitempty"` // bytes, if the container has only a part

@@ -10,7 +10,7 @@ type Node struct {
 	Cores              int
 	FreeMilliCPU       int64
 	Memory, FreeMemory int64 // bytes
-	GPUs               []NodeCard
+	GPUs               []NodeGPU
 	Containers         int
 	Reason             string // why it takes no new containers, or does not offer its GPUs
 	Store              string // how images are read from its engine
@@ -18,8 +18,8 @@ type Node struct {
 	Order              *DrainOrder `json:",omitempty"` // to move its containers
 }
 
-// NodeCard is one GPU of a node.
-type NodeCard struct {
+// NodeGPU is one device of a node.
+type NodeGPU struct {
 	UUID, Index, Model string
 	Profile            string // of a MIG device
 	Memory             int64  // bytes

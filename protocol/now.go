@@ -48,40 +48,40 @@ type Waiting struct {
 	Place, Count int    `json:",omitempty"`
 }
 
-// NowHost is a host with its cards and containers.
+// NowHost is a host with its GPUs and containers.
 type NowHost struct {
 	Name, Address, Version string
 	State                  string      // alive, drained, unready or down
 	Reason                 string      // why it takes no new containers, or does not offer its GPUs
-	NamelessReason         string      `json:"-"` // Reason without who has closed cards
+	NamelessReason         string      `json:"-"` // Reason without who has closed GPUs
 	Note                   string      // why readings are missing: it does not answer, or is too old
 	Drained                bool        // also while it is unready or down
 	Order                  *DrainOrder `json:",omitempty"`
 	Role                   string      // leader, voter, nonvoter or reader
 	Cores                  int
 	FreeMilliCPU           int64
-	Memory, FreeMemory     int64     // bytes
-	Cards                  []NowCard `json:"Cards"`
+	Memory, FreeMemory     int64    // bytes
+	GPUs                   []NowGPU `json:"Cards"`
 	// Containers are sorted by name. Members of jobs are left out while they wait, and when they have ended.
 	Containers []NowContainer
 }
 
-// NowCard is a GPU or a MIG device. A free one can be had only if its host is alive.
-type NowCard struct {
-	CardReading
+// NowGPU is a device or a MIG device. A free one can be had only if its host is alive.
+type NowGPU struct {
+	GPUReading
 	State  string // free, held, busy, unknown or lost
 	Reason string `json:",omitempty"`
-	// NamelessReason is Reason without who has the card.
+	// NamelessReason is Reason without who has the GPU.
 	NamelessReason string `json:"-"`
-	// Container is the name of its holder. It is empty, like Owner and Until, if the card is shared or the caller may not see that.
+	// Container is the name of its holder. It is empty, like Owner and Until, if the GPU is shared or the caller may not see that.
 	Container string    `json:",omitempty"`
 	Owner     string    `json:",omitempty"`
 	Until     time.Time `json:",omitzero"` // when the holder ends, as its owner says
 	CardShares
 }
 
-// CardReading is what a host says about a card. What could not be read is left out.
-type CardReading struct {
+// GPUReading is what a host says about a GPU. What could not be read is left out.
+type GPUReading struct {
 	UUID, Index, Model string
 	Profile            string    `json:",omitempty"` // of a MIG device
 	Memory             int64     // bytes
@@ -95,7 +95,7 @@ type CardReading struct {
 	Hour []byte `json:",omitempty"`
 }
 
-// NoReading stands in CardReading.Hour for a minute in which the card was not read.
+// NoReading stands in GPUReading.Hour for a minute in which the GPU was not read.
 const NoReading = 255
 
 // NowContainer is a container of a host.

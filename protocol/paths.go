@@ -37,7 +37,7 @@ const (
 	PathNow    = "/ddocker/now"        // [Now]
 	PathChecks = "/ddocker/checks"     // [Checks]
 	PathUsage  = "/ddocker/usage"      // [Usage]
-	PathGPUs   = "/ddocker/gpus"       // a list of [Card]
+	PathGPUs   = "/ddocker/gpus"       // a list of [GPU]
 	PathSMI    = "/ddocker/nvidia-smi" // text
 
 	PathQueue      = "/ddocker/queue" // a list of [Waiting]

@@ -11,8 +11,8 @@ type ServiceType struct {
 	Name   string
 	Cores  int
 	Memory int64    // bytes
-	GPUs   []string // the model of each card
-	Share  int64    `json:",omitempty"` // bytes of its one card, if not all
+	GPUs   []string // the model of each GPU
+	Share  int64    `json:",omitempty"` // bytes of its one GPU, if not all
 }
 
 // Trial says what settings would do if they were applied now.

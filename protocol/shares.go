@@ -50,15 +50,15 @@ func FormatShare(bytes int64) string {
 	return fmt.Sprintf("%dm", bytes/mib)
 }
 
-// CardShare is a container's part of a GPU. Only Bytes is set if the caller may not see the container.
-type CardShare struct {
+// GPUShare is a container's part of a GPU. Only Bytes is set if the caller may not see the container.
+type GPUShare struct {
 	CardHolder
 	Bytes int64
 	Used  *int64 `json:",omitempty"` // bytes; nil if unknown
 }
 
 // String describes the share, such as "nb 5.1 / 8 GiB".
-func (s *CardShare) String() string {
+func (s *GPUShare) String() string {
 	used := "-"
 	if s.Used != nil {
 		used = FormatGiB(*s.Used)
@@ -69,9 +69,9 @@ func (s *CardShare) String() string {
 // FormatGiB writes bytes as a number of GiB with one decimal at most. It rounds down, so that what is shown as free fits.
 func FormatGiB(bytes int64) string { return fmt.Sprint(float64(bytes*10/gib) / 10) }
 
-// CardShares are the shares of a GPU, sorted by name. The state of a GPU that has some is [CardHeld].
+// CardShares are the shares of a GPU, sorted by name. The state of a GPU that has some is [GPUHeld].
 type CardShares struct {
-	Shares []CardShare `json:",omitempty"`
+	Shares []GPUShare `json:",omitempty"`
 	// FreeForShares is the size of the largest share that the GPU has room for, in bytes.
 	FreeForShares int64 `json:",omitempty"`
 }

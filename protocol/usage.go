@@ -11,13 +11,13 @@ type Usage struct {
 type MissingUsage struct{ Host, Why string }
 
 // UsageGroup says what a row is about. Fields by which the query does not group are empty. So is the
-// User of cards that were free.
+// User of GPUs that were free.
 type UsageGroup struct {
 	User, Model, Host string
 	Day               string // 2006-01-02
 }
 
-// UsageRow has the sums of a group, in seconds. Two cards for one second are two seconds.
+// UsageRow has the sums of a group, in seconds. Two GPUs for one second are two seconds.
 type UsageRow struct {
 	UsageGroup
 	Held float64

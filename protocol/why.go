@@ -47,7 +47,7 @@ type HostReason struct {
 	Never bool       `json:",omitempty"`
 	// OnlyRoom says that the host lacks nothing but room.
 	OnlyRoom bool `json:"-"`
-	// Unsuited says that its cards cannot run the image.
+	// Unsuited says that its GPUs cannot run the image.
 	Unsuited bool `json:"-"`
 }
 

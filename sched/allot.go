@@ -8,7 +8,7 @@ const lastPort = 65535
 // Allocate computes the grant for a request on a host:
 //
 //   - whole physical cores, in one NUMA node if possible
-//   - the cards that are closest to each other and to those cores; for a share, the fullest shared GPU
+//   - the GPUs that are closest to each other and to those cores; for a share, the fullest shared GPU
 //   - the ports that the request names; for ports that the cluster chooses, the lowest free
 //     ones from first up
 //
@@ -32,16 +32,16 @@ func Allocate(h *Host, r *Request, first uint16, next func(proto string, from in
 	if g.Cores, g.GPUs = allotDevices(h, r); g.IsUnpinned() {
 		g.MilliCPU = r.MilliCPU
 	}
-	g.Of = ParentGPUs(h.Cards, g.GPUs)
+	g.Of = ParentGPUs(h.GPUs, g.GPUs)
 	if r.Share() > 0 {
-		card := slices.IndexFunc(h.Cards, func(c Card) bool { return c.UUID == g.GPUs[0] })
-		g.Share = Share{Bytes: r.Share(), Total: h.Cards[card].Memory}
+		gpu := slices.IndexFunc(h.GPUs, func(c GPU) bool { return c.UUID == g.GPUs[0] })
+		g.Share = Share{Bytes: r.Share(), Total: h.GPUs[gpu].Memory}
 	}
 	return g, Lack{}, true
 }
 
-// allotDevices chooses cores and cards together. The best set of cards decides in which NUMA node
-// the cores are pinned. If several nodes are equally good for the cards, the order of Host.pins
+// allotDevices chooses cores and GPUs together. The best set of GPUs decides in which NUMA node
+// the cores are pinned. If several nodes are equally good for the GPUs, the order of Host.pins
 // decides.
 func allotDevices(h *Host, r *Request) (cores CPUSet, gpus []string) {
 	ways := []pin{{cores: r.Cores}}
@@ -49,26 +49,26 @@ func allotDevices(h *Host, r *Request) (cores CPUSet, gpus []string) {
 		ways = h.pins(h.Shared(), n)
 	}
 	cores = ways[0].cores
-	var cards []int
+	var devices []int
 	switch least := 0; {
 	case r.AllGPUs:
-		for i := range h.Cards {
-			cards = append(cards, i)
+		for i := range h.GPUs {
+			devices = append(devices, i)
 		}
 	case r.Share() > 0:
-		card := h.closing(h.unsuitedCards(r)).findSpot(&r.GPUs[0], false).card
-		isNear := func(way pin) bool { return way.cores.Intersects(h.Cards[card].Near) }
-		cores, cards = ways[max(0, slices.IndexFunc(ways, isNear))].cores, []int{card}
+		gpu := h.closing(h.unsuitedGPUs(r)).findSpot(&r.GPUs[0], false).gpu
+		isNear := func(way pin) bool { return way.cores.Intersects(h.GPUs[gpu].Near) }
+		cores, devices = ways[max(0, slices.IndexFunc(ways, isNear))].cores, []int{gpu}
 	case len(r.GPUs) > 0:
-		choice := newChoice(h.closing(h.unsuitedCards(r)), r.GPUs)
+		choice := newChoice(h.closing(h.unsuitedGPUs(r)), r.GPUs)
 		for i, way := range ways {
 			if set, cost := choice.beside(way.cores, mostSteps/len(ways)); i == 0 || cost < least {
-				cores, cards, least = way.cores, set, cost
+				cores, devices, least = way.cores, set, cost
 			}
 		}
 	}
-	for _, i := range cards {
-		gpus = append(gpus, h.Cards[i].UUID)
+	for _, i := range devices {
+		gpus = append(gpus, h.GPUs[i].UUID)
 	}
 	return cores, gpus
 }

@@ -36,7 +36,7 @@ func TestAllotGrantsTheLowestOfWhatIsFree(t *testing.T) {
 	}
 }
 
-func TestAllotGrantsAllCardsOfAnIdleHost(t *testing.T) {
+func TestAllotGrantsAllGPUsOfAnIdleHost(t *testing.T) {
 	h := testHost()
 	h.Held = Held{}
 	got, lack, ok := Allocate(h, &Request{AllGPUs: true}, 1, nil)

@@ -7,36 +7,36 @@ import (
 	"strings"
 )
 
-// shownReasons is the largest number of reasons for closed cards in a refusal.
+// shownReasons is the largest number of reasons for closed GPUs in a refusal.
 const shownReasons = 2
 
-// free reports whether the card can be granted: it is neither closed nor held.
-func (h *Host) free(c *Card) bool { return c.Closed.IsZero() && !h.Held.HasGPU(c.UUID) }
+// free reports whether the GPU can be granted: it is neither closed nor held.
+func (h *Host) free(g *GPU) bool { return g.Closed.IsZero() && !h.Held.HasGPU(g.UUID) }
 
 // ParentGPUs returns the UUIDs of the GPUs that MIG devices are cut from. uuids selects the devices
-// among cards.
-func ParentGPUs(cards []Card, uuids []string) (of []string) {
-	for i := range cards {
-		c := &cards[i]
-		if c.Of != "" && slices.Contains(uuids, c.UUID) && !slices.Contains(of, c.Of) {
-			of = append(of, c.Of)
+// among GPUs.
+func ParentGPUs(gpus []GPU, uuids []string) (of []string) {
+	for i := range gpus {
+		g := &gpus[i]
+		if g.Of != "" && slices.Contains(uuids, g.UUID) && !slices.Contains(of, g.Of) {
+			of = append(of, g.Of)
 		}
 	}
 	return of
 }
 
-// FreeGPUs returns the number of free cards of a model; "" counts all models.
+// FreeGPUs returns the number of free GPUs of a model; "" counts all models.
 func (h *Host) FreeGPUs(model string) int {
 	n := 0
-	for i := range h.Cards {
-		if c := &h.Cards[i]; h.free(c) && SameModel(c.Model, model) {
+	for i := range h.GPUs {
+		if g := &h.GPUs[i]; h.free(g) && SameModel(g.Model, model) {
 			n++
 		}
 	}
 	return n
 }
 
-func fitCards(h *Host, r *Request) (Lack, bool) {
+func fitGPUs(h *Host, r *Request) (Lack, bool) {
 	need := len(r.GPUs)
 	switch {
 	case r.AllGPUs:
@@ -46,20 +46,20 @@ func fitCards(h *Host, r *Request) (Lack, bool) {
 	case r.Share() > 0:
 		return fitShare(h, &r.GPUs[0])
 	case need > maxWishes: // Check refuses such requests
-		return Lack{Kind: TooSmall, Need: int64(need), Free: int64(min(len(h.Cards), maxWishes)), What: "GPU", Of: OfGPUs}, false
+		return Lack{Kind: TooSmall, Need: int64(need), Free: int64(min(len(h.GPUs), maxWishes)), What: "GPU", Of: OfGPUs}, false
 	case !slices.ContainsFunc(r.GPUs, func(w GPUWish) bool { return w != r.GPUs[0] }):
 		return fitAlike(h, &r.GPUs[0], need)
-	case need > len(h.Cards):
-		return Lack{Kind: TooSmall, Need: int64(need), Free: int64(len(h.Cards)), What: "GPU", Of: OfGPUs}, false
+	case need > len(h.GPUs):
+		return Lack{Kind: TooSmall, Need: int64(need), Free: int64(len(h.GPUs)), What: "GPU", Of: OfGPUs}, false
 	}
-	var cards [16]int32
+	var gpus [16]int32
 	var takers [16]wishSet
-	m := matching{host: h, wishes: r.GPUs, card: cards[:min(need, len(cards))]}
-	if need > len(cards) {
-		m.card = make([]int32, need)
+	m := matching{host: h, wishes: r.GPUs, gpu: gpus[:min(need, len(gpus))]}
+	if need > len(gpus) {
+		m.gpu = make([]int32, need)
 	}
-	if m.takers = takers[:min(len(h.Cards), len(takers))]; len(h.Cards) > len(takers) {
-		m.takers = make([]wishSet, len(h.Cards))
+	if m.takers = takers[:min(len(h.GPUs), len(takers))]; len(h.GPUs) > len(takers) {
+		m.takers = make([]wishSet, len(h.GPUs))
 	}
 	fillTakers(m.takers, h, r.GPUs)
 	if m.fill(false) {
@@ -69,7 +69,7 @@ func fitCards(h *Host, r *Request) (Lack, bool) {
 }
 
 func fitAllGPUs(h *Host) (Lack, bool) {
-	all, free := len(h.Cards), h.FreeGPUs("")
+	all, free := len(h.GPUs), h.FreeGPUs("")
 	if all == 0 {
 		return Lack{Kind: TooSmall, Need: 1, What: "GPU", Of: OfGPUs}, false
 	}
@@ -84,13 +84,13 @@ func fitAllGPUs(h *Host) (Lack, bool) {
 // fitAlike is the quick way for wishes that are all the same.
 func fitAlike(h *Host, w *GPUWish, need int) (Lack, bool) {
 	all, free := 0, 0
-	for i := range h.Cards {
-		c := &h.Cards[i]
-		if !w.takes(c) {
+	for i := range h.GPUs {
+		g := &h.GPUs[i]
+		if !w.takes(g) {
 			continue
 		}
 		all++
-		if h.free(c) {
+		if h.free(g) {
 			if free++; free == need {
 				return Lack{}, true
 			}
@@ -100,7 +100,7 @@ func fitAlike(h *Host, w *GPUWish, need int) (Lack, bool) {
 	if all < need {
 		lack.Kind, lack.Of, lack.Free = TooSmall, OfGPUs, int64(all)
 	} else {
-		lack.Why, lack.WhyNameless = h.closedReasons(func(i int) bool { return w.takes(&h.Cards[i]) })
+		lack.Why, lack.WhyNameless = h.closedReasons(func(i int) bool { return w.takes(&h.GPUs[i]) })
 	}
 	return lack, false
 }
@@ -121,18 +121,18 @@ func (s *wishSet) next(but *wishSet) int {
 	return -1
 }
 
-// fillTakers sets, for each card of the host, the wishes that the card can satisfy. It compares
-// names only once for neighboring cards of the same model.
+// fillTakers sets, for each GPU of the host, the wishes that the GPU can satisfy. It compares
+// names only once for neighboring GPUs of the same model.
 func fillTakers(list []wishSet, h *Host, wishes []GPUWish) {
 	for w := range wishes {
-		wish, last, matches := &wishes[w], (*Card)(nil), false
-		for i := range h.Cards {
-			c := &h.Cards[i]
-			if !wish.matchesCard(c) {
+		wish, last, matches := &wishes[w], (*GPU)(nil), false
+		for i := range h.GPUs {
+			g := &h.GPUs[i]
+			if !wish.matchesGPU(g) {
 				continue
 			}
-			if last == nil || c.Model != last.Model || c.Profile != last.Profile {
-				last, matches = c, wish.matchesModel(c)
+			if last == nil || g.Model != last.Model || g.Profile != last.Profile {
+				last, matches = g, wish.matchesModel(g)
 			}
 			if matches {
 				list[i].add(w)
@@ -141,54 +141,54 @@ func fillTakers(list []wishSet, h *Host, wishes []GPUWish) {
 	}
 }
 
-// matching assigns cards of a host to wishes, one card to each wish. The sets of cards that can be
+// matching assigns GPUs of a host to wishes, one GPU to each wish. The sets of GPUs that can be
 // assigned together are the independent sets of a matroid. So any order of assignment ends with the
 // largest possible number of satisfied wishes.
 type matching struct {
 	host   *Host
 	wishes []GPUWish
-	takers []wishSet // by card: the wishes that it can satisfy
-	card   []int32   // by wish: the card assigned to it; -1: none
+	takers []wishSet // by GPU: the wishes that it can satisfy
+	gpu    []int32   // by wish: the GPU assigned to it; -1: none
 	seen   wishSet   // the wishes already tried in the current join
 }
 
-// join assigns the card to a wish. For that it may move cards that are already assigned to other
+// join assigns the GPU to a wish. For that it may move GPUs that are already assigned to other
 // wishes. It returns false if that is impossible.
-func (m *matching) join(card int) bool {
+func (m *matching) join(gpu int) bool {
 	m.seen = wishSet{}
-	return m.place(int32(card))
+	return m.place(int32(gpu))
 }
 
-func (m *matching) place(card int32) bool {
-	for w := m.takers[card].next(&m.seen); w >= 0; w = m.takers[card].next(&m.seen) {
+func (m *matching) place(gpu int32) bool {
+	for w := m.takers[gpu].next(&m.seen); w >= 0; w = m.takers[gpu].next(&m.seen) {
 		m.seen.add(w)
-		if m.card[w] < 0 || m.place(m.card[w]) {
-			m.card[w] = card
+		if m.gpu[w] < 0 || m.place(m.gpu[w]) {
+			m.gpu[w] = gpu
 			return true
 		}
 	}
 	return false
 }
 
-// fill starts a new assignment, with the free cards or with all cards. It reports whether every
-// wish got a card.
+// fill starts a new assignment, with the free GPUs or with all GPUs. It reports whether every
+// wish got a GPU.
 func (m *matching) fill(all bool) bool {
-	for w := range m.card {
-		m.card[w] = -1
+	for w := range m.gpu {
+		m.gpu[w] = -1
 	}
 	met := 0
-	for i := range m.host.Cards {
+	for i := range m.host.GPUs {
 		if met == len(m.wishes) {
 			break
 		}
-		if (all || m.host.free(&m.host.Cards[i])) && m.join(i) {
+		if (all || m.host.free(&m.host.GPUs[i])) && m.join(i) {
 			met++
 		}
 	}
 	return met == len(m.wishes)
 }
 
-// lack explains why not all wishes can be satisfied: it finds a group of cards for which too many
+// lack explains why not all wishes can be satisfied: it finds a group of GPUs for which too many
 // wishes compete.
 func (m *matching) lack() Lack {
 	kind := NoGPU
@@ -197,23 +197,23 @@ func (m *matching) lack() Lack {
 	} else {
 		m.fill(false)
 	}
-	// Start with a wish without a card. Add the cards that it accepts, then the wishes that hold
-	// these cards, and so on. The result has at least one wish more than cards.
-	rivals := []int{slices.Index(m.card, -1)}
-	var cards []int32
+	// Start with a wish without a GPU. Add the GPUs that it accepts, then the wishes that hold
+	// these GPUs, and so on. The result has at least one wish more than GPUs.
+	rivals := []int{slices.Index(m.gpu, -1)}
+	var gpus []int32
 	for i := 0; i < len(rivals); i++ {
-		for j := range m.host.Cards {
-			c := &m.host.Cards[j]
-			if !m.takers[j].has(rivals[i]) || slices.Contains(cards, int32(j)) || !(kind == TooSmall || m.host.free(c)) {
+		for j := range m.host.GPUs {
+			g := &m.host.GPUs[j]
+			if !m.takers[j].has(rivals[i]) || slices.Contains(gpus, int32(j)) || !(kind == TooSmall || m.host.free(g)) {
 				continue
 			}
-			cards = append(cards, int32(j))
-			if by := slices.Index(m.card, int32(j)); !slices.Contains(rivals, by) {
+			gpus = append(gpus, int32(j))
+			if by := slices.Index(m.gpu, int32(j)); !slices.Contains(rivals, by) {
 				rivals = append(rivals, by)
 			}
 		}
 	}
-	lack := Lack{Kind: kind, Need: int64(len(rivals)), Free: int64(len(cards)), What: m.rivalry(rivals, cards)}
+	lack := Lack{Kind: kind, Need: int64(len(rivals)), Free: int64(len(gpus)), What: m.rivalry(rivals, gpus)}
 	if kind == NoGPU {
 		lack.Why, lack.WhyNameless = m.host.closedReasons(func(i int) bool { return slices.ContainsFunc(rivals, m.takers[i].has) })
 	} else {
@@ -222,14 +222,14 @@ func (m *matching) lack() Lack {
 	return lack
 }
 
-// rivalry describes the cards that the wishes compete for. If one wish accepts all these cards, and
-// is not for a single card, its description is enough. Otherwise it lists the descriptions of all
+// rivalry describes the GPUs that the wishes compete for. If one wish accepts all these GPUs, and
+// is not for a single GPU, its description is enough. Otherwise it lists the descriptions of all
 // wishes.
-func (m *matching) rivalry(rivals []int, cards []int32) string {
+func (m *matching) rivalry(rivals []int, gpus []int32) string {
 	var words []string
 	for _, i := range rivals {
 		w := &m.wishes[i]
-		if !w.single() && !slices.ContainsFunc(cards, func(c int32) bool { return !m.takers[c].has(i) }) {
+		if !w.single() && !slices.ContainsFunc(gpus, func(c int32) bool { return !m.takers[c].has(i) }) {
 			return w.words()
 		}
 		if said := w.words(); !slices.Contains(words, said) {
@@ -242,19 +242,19 @@ func (m *matching) rivalry(rivals []int, cards []int32) string {
 	return strings.Join(words, " or ")
 }
 
-// closedReasons returns how many cards that would otherwise do are closed, and why: with and without
+// closedReasons returns how many GPUs that would otherwise do are closed, and why: with and without
 // who has them. It returns "" if there are none.
-func (h *Host) closedReasons(wouldDo func(card int) bool) (why, nameless string) {
+func (h *Host) closedReasons(wouldDo func(gpu int) bool) (why, nameless string) {
 	n := 0
 	var closures []Closure
-	for i := range h.Cards {
-		c := &h.Cards[i]
-		isHeldWhole := h.Held.HasGPU(c.UUID) && h.Held.Shared(c.UUID) == 0
-		if c.Closed.IsZero() || isHeldWhole || !wouldDo(i) {
+	for i := range h.GPUs {
+		g := &h.GPUs[i]
+		isHeldWhole := h.Held.HasGPU(g.UUID) && h.Held.Shared(g.UUID) == 0
+		if g.Closed.IsZero() || isHeldWhole || !wouldDo(i) {
 			continue
 		}
-		if n++; !slices.Contains(closures, c.Closed) {
-			closures = append(closures, c.Closed)
+		if n++; !slices.Contains(closures, g.Closed) {
+			closures = append(closures, g.Closed)
 		}
 	}
 	if n == 0 {

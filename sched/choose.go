@@ -6,31 +6,31 @@ import (
 )
 
 const (
-	// farthest is the largest distance between two cards.
+	// farthest is the largest distance between two GPUs.
 	farthest = 6
-	// away is the cost of a card that is not near the pinned cores. It equals the distance to
-	// another card in the same NUMA node.
+	// away is the cost of a GPU that is not near the pinned cores. It equals the distance to
+	// another GPU in the same NUMA node.
 	away = 5
-	// mostSteps bounds the search for the best cards, over all NUMA nodes, so that no request
-	// blocks the log for more than some milliseconds. With up to 12 free cards on 8 nodes, the
-	// result is always the best one. With more cards, the search may end early. The result is then
-	// the best of the sets tried so far, which include some that grow found from single cards.
+	// mostSteps bounds the search for the best GPUs, over all NUMA nodes, so that no request
+	// blocks the log for more than some milliseconds. With up to 12 free GPUs on 8 nodes, the
+	// result is always the best one. With more GPUs, the search may end early. The result is then
+	// the best of the sets tried so far, which include some that grow found from single GPUs.
 	mostSteps = 1 << 18
 )
 
-// choice is a search for the cards that are closest to each other and to the cores. Among equal
-// sets, it prefers cards that are far from the remaining free cards, which keeps groups of close
-// cards whole. Then it prefers the first cards in the host's order.
+// choice is a search for the GPUs that are closest to each other and to the cores. Among equal
+// sets, it prefers GPUs that are far from the remaining free GPUs, which keeps groups of close
+// GPUs whole. Then it prefers the first GPUs in the host's order.
 type choice struct {
 	host   *Host
 	wishes int
-	takers []wishSet // by card of the host: the wishes that it can satisfy
-	free   []int     // the cards to choose from, ascending; the indices below refer to this list
-	loss   []int     // the cost of each card itself, without the cores
-	alone  []int     // the cost of each card itself, with the cores
+	takers []wishSet // by GPU of the host: the wishes that it can satisfy
+	free   []int     // the GPUs to choose from, ascending; the indices below refer to this list
+	loss   []int     // the cost of each GPU itself, without the cores
+	alone  []int     // the cost of each GPU itself, with the cores
 	least  int       // the lowest value in alone
 	weight int       // the cost of one step of distance
-	close  int       // the smallest distance between two of the cards
+	close  int       // the smallest distance between two of the GPUs
 	steps  int       // the remaining steps
 	set    []int     // the best set so far
 	score  int       // the cost of set
@@ -39,17 +39,17 @@ type choice struct {
 
 // newChoice prepares a search for wishes that the host can satisfy.
 func newChoice(h *Host, wishes []GPUWish) *choice {
-	s := &choice{host: h, wishes: len(wishes), takers: make([]wishSet, len(h.Cards)), weight: 1, close: farthest}
+	s := &choice{host: h, wishes: len(wishes), takers: make([]wishSet, len(h.GPUs)), weight: 1, close: farthest}
 	fillTakers(s.takers, h, wishes)
-	for i := range h.Cards {
-		if h.free(&h.Cards[i]) && s.takers[i] != (wishSet{}) {
+	for i := range h.GPUs {
+		if h.free(&h.GPUs[i]) && s.takers[i] != (wishSet{}) {
 			s.free = append(s.free, i)
 		}
 	}
 	for _, c := range s.free {
 		loss := 0
-		for i := range h.Cards {
-			if i != c && h.free(&h.Cards[i]) {
+		for i := range h.GPUs {
+			if i != c && h.free(&h.GPUs[i]) {
 				loss += farthest - h.distance(c, i)
 			}
 		}
@@ -63,8 +63,8 @@ func newChoice(h *Host, wishes []GPUWish) *choice {
 	return s
 }
 
-// beside returns the best cards for a container on these cores, and their cost. It takes at most
-// steps steps, but always completes the first set of cards.
+// beside returns the best GPUs for a container on these cores, and their cost. It takes at most
+// steps steps, but always completes the first set of GPUs.
 func (s *choice) beside(cores CPUSet, steps int) (set []int, score int) {
 	s.weigh(cores)
 	s.set, s.score, s.steps = nil, math.MaxInt, steps
@@ -83,18 +83,18 @@ func (s *choice) beside(cores CPUSet, steps int) (set []int, score int) {
 	return s.set, s.score
 }
 
-// weigh computes the cost of each card itself, with the cores.
+// weigh computes the cost of each GPU itself, with the cores.
 func (s *choice) weigh(cores CPUSet) {
 	s.alone, s.least = slices.Clone(s.loss), math.MaxInt
 	for i, c := range s.free {
-		if near := s.host.Cards[c].Near; cores.Count() > 0 && near.Count() > 0 && !near.Intersects(cores) {
+		if near := s.host.GPUs[c].Near; cores.Count() > 0 && near.Count() > 0 && !near.Intersects(cores) {
 			s.alone[i] += away * s.weight
 		}
 		s.least = min(s.least, s.alone[i])
 	}
 }
 
-// adds returns the cost of adding the i-th free card to a set.
+// adds returns the cost of adding the i-th free GPU to a set.
 func (s *choice) adds(set []int, i int) int {
 	s.steps -= 1 + len(set)
 	cost := s.alone[i]
@@ -104,22 +104,22 @@ func (s *choice) adds(set []int, i int) int {
 	return cost
 }
 
-// unmet returns an assignment in which no wish has a card.
+// unmet returns an assignment in which no wish has a GPU.
 func (s *choice) unmet() []int32 { return slices.Repeat([]int32{-1}, s.wishes) }
 
-// join adds a card to an assignment. It returns false if that is impossible.
-func (s *choice) join(assigned []int32, card int) bool {
+// join adds a GPU to an assignment. It returns false if that is impossible.
+func (s *choice) join(assigned []int32, gpu int) bool {
 	s.steps -= s.wishes
-	m := matching{takers: s.takers, card: assigned}
-	return m.join(card)
+	m := matching{takers: s.takers, gpu: assigned}
+	return m.join(gpu)
 }
 
-// grow starts with one card and repeatedly adds the cheapest card. It keeps the result if it is
+// grow starts with one GPU and repeatedly adds the cheapest GPU. It keeps the result if it is
 // better than the best set so far.
 func (s *choice) grow(seed int) {
 	set, score, assigned := []int(nil), 0, s.unmet()
 	costs := slices.Clone(s.alone)
-	tried := make([]bool, len(s.free)) // a card that cannot be added now cannot be added later either
+	tried := make([]bool, len(s.free)) // a GPU that cannot be added now cannot be added later either
 	for at := seed; at >= 0; {
 		tried[at] = true
 		if s.join(assigned, s.free[at]) {
@@ -145,7 +145,7 @@ func (s *choice) grow(seed int) {
 	}
 }
 
-// search tries all sets of free cards in order, starting at index from. It skips sets that cannot
+// search tries all sets of free GPUs in order, starting at index from. It skips sets that cannot
 // be better than the best one so far.
 func (s *choice) search(from int, set []int, assigned []int32, score int) {
 	left := s.wishes - len(set)
@@ -166,9 +166,9 @@ func (s *choice) search(from int, set []int, assigned []int32, score int) {
 	}
 }
 
-// distance returns the distance between two cards of the host, or 0 if it is unknown.
+// distance returns the distance between two GPUs of the host, or 0 if it is unknown.
 func (h *Host) distance(i, j int) int {
-	if far := h.Cards[min(i, j)].Far; max(i, j) < len(far) {
+	if far := h.GPUs[min(i, j)].Far; max(i, j) < len(far) {
 		return min(max(0, far[max(i, j)]), farthest)
 	}
 	return 0

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// drawMachine draws a host with up to two NUMA nodes and different cards, some of them held or
+// drawMachine draws a host with up to two NUMA nodes and different GPUs, some of them held or
 // closed.
 func drawMachine(t *rapid.T, most int) *Host {
 	h := &Host{Name: "h", Cores: CPUs(upTo(8)...)}
@@ -22,27 +22,27 @@ func drawMachine(t *rapid.T, most int) *Host {
 	}
 	n := rapid.IntRange(0, most).Draw(t, "cards")
 	for i := range n {
-		c := rapid.SampledFrom([]Card{
+		g := rapid.SampledFrom([]GPU{
 			{Model: "NVIDIA TITAN Xp", Memory: 12}, {Model: "NVIDIA A100-SXM4-80GB", Memory: 80},
 			{Model: "NVIDIA A100-SXM4-40GB", Memory: 40}, {Model: "NVIDIA A100-SXM4-80GB MIG 3g.40gb", Profile: "3g.40gb", Memory: 40},
 		}).Draw(t, "card")
-		c.UUID, c.Index = string(rune('a'+i)), string(rune('0'+i))
+		g.UUID, g.Index = string(rune('a'+i)), string(rune('0'+i))
 		if told {
-			c.Near = h.Topology.Nodes[rapid.IntRange(0, 1).Draw(t, "node")]
-			c.Far = make([]int, n)
+			g.Near = h.Topology.Nodes[rapid.IntRange(0, 1).Draw(t, "node")]
+			g.Far = make([]int, n)
 		}
 		if rapid.IntRange(0, 5).Draw(t, "state") == 0 {
-			c.Closed = ParseClosure("lost")
+			g.Closed = ParseClosure("lost")
 		} else if rapid.IntRange(0, 5).Draw(t, "state") == 0 {
-			h.Held.Add(&Grant{GPUs: []string{c.UUID}})
+			h.Held.Add(&Grant{GPUs: []string{g.UUID}})
 		}
-		h.Cards = append(h.Cards, c)
+		h.GPUs = append(h.GPUs, g)
 	}
 	for i := range n {
 		for j := range i {
 			if told {
 				far := rapid.SampledFrom([]int{0, 1, 1, 2, 4, 6, 6, 99}).Draw(t, "far")
-				h.Cards[i].Far[j], h.Cards[j].Far[i] = far, far
+				h.GPUs[i].Far[j], h.GPUs[j].Far[i] = far, far
 			}
 		}
 	}
@@ -60,19 +60,19 @@ func TestFitSaysYesExactlyWhereSomeAssignmentOfAnySortExists(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h, r := drawMachine(t, 6), Request{GPUs: drawWishes(t, 4)}
 		r.AllGPUs = rapid.IntRange(0, 9).Draw(t, "all") == 0
-		want := assign(h, r.GPUs, make([]bool, len(h.Cards)))
+		want := assign(h, r.GPUs, make([]bool, len(h.GPUs)))
 		if r.AllGPUs {
-			want = len(h.Cards) > 0 && h.FreeGPUs("") == len(h.Cards)
+			want = len(h.GPUs) > 0 && h.FreeGPUs("") == len(h.GPUs)
 		}
 		g, lack, ok := Allocate(h, &r, 1, nil)
 		if ok != want {
-			t.Fatalf("%s of %+v: %v (%s), an assignment exists: %v", &r, h.Cards, ok, lack, want)
+			t.Fatalf("%s of %+v: %v (%s), an assignment exists: %v", &r, h.GPUs, ok, lack, want)
 		}
 		switch {
 		case !ok:
 			explained(t, h, &r, lack)
-		case r.AllGPUs && len(g.GPUs) != len(h.Cards), !r.AllGPUs && !covers(h, g.GPUs, r.GPUs):
-			t.Fatalf("%s of %+v got %v", &r, h.Cards, g.GPUs)
+		case r.AllGPUs && len(g.GPUs) != len(h.GPUs), !r.AllGPUs && !covers(h, g.GPUs, r.GPUs):
+			t.Fatalf("%s of %+v got %v", &r, h.GPUs, g.GPUs)
 		}
 	})
 }
@@ -80,30 +80,30 @@ func TestFitSaysYesExactlyWhereSomeAssignmentOfAnySortExists(t *testing.T) {
 // explained checks that a refusal is true.
 func explained(t *rapid.T, h *Host, r *Request, lack Lack) {
 	t.Helper()
-	empty := &Host{Cards: slices.Clone(h.Cards)}
-	for i := range empty.Cards {
-		empty.Cards[i].Closed = Closure{}
+	empty := &Host{GPUs: slices.Clone(h.GPUs)}
+	for i := range empty.GPUs {
+		empty.GPUs[i].Closed = Closure{}
 	}
-	ever := r.AllGPUs && len(h.Cards) > 0 || !r.AllGPUs && assign(empty, r.GPUs, make([]bool, len(h.Cards)))
+	ever := r.AllGPUs && len(h.GPUs) > 0 || !r.AllGPUs && assign(empty, r.GPUs, make([]bool, len(h.GPUs)))
 	if ever != (lack.Kind == NoGPU) || lack.Need <= lack.Free || lack.Free < 0 || lack.Host != "h" {
-		t.Fatalf("%s of %+v, held %v: %+v; on the host if it were empty: %v", r, h.Cards, h.Held.gpus, lack, ever)
+		t.Fatalf("%s of %+v, held %v: %+v; on the host if it were empty: %v", r, h.GPUs, h.Held.gpus, lack, ever)
 	}
-	if lack.Why != "" && !slices.ContainsFunc(h.Cards, func(c Card) bool { return !c.Closed.IsZero() }) {
-		t.Fatalf("no card is closed, but the refusal names one: %+v", lack)
+	if lack.Why != "" && !slices.ContainsFunc(h.GPUs, func(g GPU) bool { return !g.Closed.IsZero() }) {
+		t.Fatalf("no GPU is closed, but the refusal names one: %+v", lack)
 	}
 }
 
-// costOf returns the cost of a set of cards beside pinned cores, computed from the definition.
+// costOf returns the cost of a set of GPUs beside pinned cores, computed from the definition.
 func costOf(h *Host, set []int, cores CPUSet) (cost, loss int) {
 	for i, c := range set {
 		for _, d := range set[:i] {
 			cost += h.distance(c, d)
 		}
-		if near := h.Cards[c].Near; cores.Count() > 0 && near.Count() > 0 && !near.Intersects(cores) {
+		if near := h.GPUs[c].Near; cores.Count() > 0 && near.Count() > 0 && !near.Intersects(cores) {
 			cost += away
 		}
-		for d := range h.Cards {
-			if d != c && h.free(&h.Cards[d]) {
+		for d := range h.GPUs {
+			if d != c && h.free(&h.GPUs[d]) {
 				loss += farthest - h.distance(c, d)
 			}
 		}
@@ -111,15 +111,15 @@ func costOf(h *Host, set []int, cores CPUSet) (cost, loss int) {
 	return cost, loss
 }
 
-// best tries every set of cards with every way to pin the cores.
+// best tries every set of GPUs with every way to pin the cores.
 func best(h *Host, r *Request, ways []pin) (set []int, cost, loss int) {
 	cost = math.MaxInt
-	for mask := range 1 << len(h.Cards) {
+	for mask := range 1 << len(h.GPUs) {
 		var try []int
 		var uuids []string
-		for i := range h.Cards {
+		for i := range h.GPUs {
 			if mask>>i&1 == 1 {
-				try, uuids = append(try, i), append(uuids, h.Cards[i].UUID)
+				try, uuids = append(try, i), append(uuids, h.GPUs[i].UUID)
 			}
 		}
 		if !covers(h, uuids, r.GPUs) {
@@ -135,8 +135,8 @@ func best(h *Host, r *Request, ways []pin) (set []int, cost, loss int) {
 	return set, cost, loss
 }
 
-// The reference for Allot's choice is a search through every set of cards and every NUMA node.
-func TestAllotChoosesTheCardsThatLieClosest(t *testing.T) {
+// The reference for Allot's choice is a search through every set of GPUs and every NUMA node.
+func TestAllotChoosesTheGPUsThatLieClosest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h, r := drawMachine(t, 7), Request{GPUs: drawWishes(t, 4), MilliCPU: rapid.SampledFrom([]int64{0, 500, 1000, 2000, 3000}).Draw(t, "cpu")}
 		if pinned := rapid.IntRange(0, 3).Draw(t, "held cores"); pinned > 0 {
@@ -151,20 +151,20 @@ func TestAllotChoosesTheCardsThatLieClosest(t *testing.T) {
 			return
 		}
 		var set []int
-		for i := range h.Cards {
-			if slices.Contains(g.GPUs, h.Cards[i].UUID) {
+		for i := range h.GPUs {
+			if slices.Contains(g.GPUs, h.GPUs[i].UUID) {
 				set = append(set, i)
 			}
 		}
 		want, wantCost, wantLoss := best(h, &r, ways)
 		if cost, loss := costOf(h, set, g.Cores); cost != wantCost || loss != wantLoss || len(ways) == 1 && !slices.Equal(set, want) {
-			t.Fatalf("%s: %v for %d and %d beside %s; best is %v for %d and %d, of %+v", &r, set, cost, loss, g.Cores, want, wantCost, wantLoss, h.Cards)
+			t.Fatalf("%s: %v for %d and %d beside %s; best is %v for %d and %d, of %+v", &r, set, cost, loss, g.Cores, want, wantCost, wantLoss, h.GPUs)
 		}
 	})
 }
 
-// lowest returns the cards that Allot chose before it knew distances: the most specific wishes
-// choose first, and each takes the first card that is left.
+// lowest returns the GPUs that Allot chose before it knew distances: the most specific wishes
+// choose first, and each takes the first GPU that is left.
 func lowest(h *Host, wishes []GPUWish) (uuids []string) {
 	for _, narrow := range []func(*GPUWish) bool{
 		func(w *GPUWish) bool { return w.UUID != "" },
@@ -172,10 +172,10 @@ func lowest(h *Host, wishes []GPUWish) (uuids []string) {
 		func(w *GPUWish) bool { return w.UUID == "" && w.Model == "" },
 	} {
 		for i := range wishes {
-			for j := range h.Cards {
-				c := &h.Cards[j]
-				if narrow(&wishes[i]) && wishes[i].takes(c) && h.free(c) && !slices.Contains(uuids, c.UUID) {
-					uuids = append(uuids, c.UUID)
+			for j := range h.GPUs {
+				g := &h.GPUs[j]
+				if narrow(&wishes[i]) && wishes[i].takes(g) && h.free(g) && !slices.Contains(uuids, g.UUID) {
+					uuids = append(uuids, g.UUID)
 					break
 				}
 			}
@@ -185,23 +185,23 @@ func lowest(h *Host, wishes []GPUWish) (uuids []string) {
 	return uuids
 }
 
-// An earlier version granted the same cards, perhaps in another order.
-func TestWhereNothingIsToldOfCardsTheLowestAreGranted(t *testing.T) {
+// An earlier version granted the same GPUs, perhaps in another order.
+func TestWhereNothingIsToldOfGPUsTheLowestAreGranted(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h := &Host{Name: "h", Cores: CPUs(0), Cards: drawCards(t)}
-		for _, c := range h.Cards {
+		h := &Host{Name: "h", Cores: CPUs(0), GPUs: drawGPUs(t)}
+		for _, g := range h.GPUs {
 			if rapid.IntRange(0, 3).Draw(t, "held") == 0 {
-				h.Held.Add(&Grant{GPUs: []string{c.UUID}})
+				h.Held.Add(&Grant{GPUs: []string{g.UUID}})
 			}
 		}
 		r := Request{GPUs: rapid.SliceOfN(rapid.SampledFrom(wishing()), 0, 4).Draw(t, "wishes")}
 		if g, _, ok := Allocate(h, &r, 1, nil); ok && !slices.Equal(g.GPUs, lowest(h, r.GPUs)) {
-			t.Fatalf("%s of %+v, held %v: got %v, want %v", &r, h.Cards, h.Held.gpus, g.GPUs, lowest(h, r.GPUs))
+			t.Fatalf("%s of %+v, held %v: got %v, want %v", &r, h.GPUs, h.Held.gpus, g.GPUs, lowest(h, r.GPUs))
 		}
 	})
 }
 
-// far8 returns the distances of eight cards: pairs are connected by NVLink, and two pairs belong to
+// far8 returns the distances of eight GPUs: pairs are connected by NVLink, and two pairs belong to
 // each socket.
 func far8(i int) (far []int) {
 	for j := range 8 {
@@ -220,24 +220,24 @@ func far8(i int) (far []int) {
 }
 
 // dual returns a host with two sockets. Each has four physical cores with two threads each, and
-// four cards.
+// four GPUs.
 func dual() *Host {
 	h := &Host{Name: "h", Cores: CPUs(upTo(16)...)}
 	h.Topology.Nodes = []CPUSet{CPUs(0, 1, 2, 3, 8, 9, 10, 11), CPUs(4, 5, 6, 7, 12, 13, 14, 15)}
 	for i := range 8 {
 		h.Topology.Physical = append(h.Topology.Physical, CPUs(i, i+8))
-		h.Cards = append(h.Cards, Card{UUID: string(rune('a' + i)), Model: "TITAN Xp", Near: h.Topology.Nodes[i/4], Far: far8(i)})
+		h.GPUs = append(h.GPUs, GPU{UUID: string(rune('a' + i)), Model: "TITAN Xp", Near: h.Topology.Nodes[i/4], Far: far8(i)})
 	}
 	return h
 }
 
-func TestCardsAreGrantedNearOneAnotherAndTheCores(t *testing.T) {
+func TestGPUsAreGrantedNearOneAnotherAndTheCores(t *testing.T) {
 	n := func(n int) []GPUWish { return make([]GPUWish, n) }
 	for name, c := range map[string]struct {
-		held  string // cards
+		held  string // GPUs
 		cores CPUSet // pinned
 		r     Request
-		want  string // cards, and cores
+		want  string // GPUs, and cores
 	}{
 		"a pair":                     {"", CPUSet{}, Request{GPUs: n(2)}, "ab "},
 		"a whole pair":               {"a", CPUSet{}, Request{GPUs: n(2)}, "cd "},
@@ -264,24 +264,24 @@ func TestCardsAreGrantedNearOneAnotherAndTheCores(t *testing.T) {
 	}
 }
 
-// Three cards are close together, but each of them is even closer to a card that is far from all
-// others. So growing from any single card does not find the best set.
-func TestTheBestCardsAreFoundWhereEachTemptsToAnother(t *testing.T) {
+// Three GPUs are close together, but each of them is even closer to a GPU that is far from all
+// others. So growing from any single GPU does not find the best set.
+func TestTheBestGPUsAreFoundWhereEachTemptsToAnother(t *testing.T) {
 	h := &Host{Name: "h", Cores: CPUs(0)}
 	for i := range 6 {
-		c := Card{UUID: string(rune('a' + i)), Far: make([]int, 6)}
+		g := GPU{UUID: string(rune('a' + i)), Far: make([]int, 6)}
 		for j := range 6 {
 			switch {
 			case i == j:
 			case i/2 == j/2:
-				c.Far[j] = 1
+				g.Far[j] = 1
 			case i%2+j%2 == 0:
-				c.Far[j] = 2
+				g.Far[j] = 2
 			default:
-				c.Far[j] = 6
+				g.Far[j] = 6
 			}
 		}
-		h.Cards = append(h.Cards, c)
+		h.GPUs = append(h.GPUs, g)
 	}
 	g, _, _ := Allocate(h, &Request{GPUs: make([]GPUWish, 3)}, 1, nil)
 	if g == nil || !slices.Equal(g.GPUs, []string{"a", "c", "e"}) {
@@ -289,15 +289,15 @@ func TestTheBestCardsAreFoundWhereEachTemptsToAnother(t *testing.T) {
 	}
 }
 
-// If there are too many sets to try, the choice is at least as good as growing from the best card.
-func TestTheChoiceAmongVeryManyCardsIsBoundedAndComplete(t *testing.T) {
+// If there are too many sets to try, the choice is at least as good as growing from the best GPU.
+func TestTheChoiceAmongVeryManyGPUsIsBoundedAndComplete(t *testing.T) {
 	h := &Host{Name: "h", Cores: CPUs(0)}
 	for i := range 56 {
-		c := Card{UUID: string(rune('A' + i)), Model: "A100 MIG 1g.10gb", Profile: "1g.10gb"}
+		g := GPU{UUID: string(rune('A' + i)), Model: "A100 MIG 1g.10gb", Profile: "1g.10gb"}
 		for j := range 56 {
-			c.Far = append(c.Far, min(6, (i^j)/7))
+			g.Far = append(g.Far, min(6, (i^j)/7))
 		}
-		h.Cards = append(h.Cards, c)
+		h.GPUs = append(h.GPUs, g)
 	}
 	r := Request{GPUs: slices.Repeat([]GPUWish{{Profile: "1g.10gb"}}, 20)}
 	choice := newChoice(h, r.GPUs)
@@ -309,7 +309,7 @@ func TestTheChoiceAmongVeryManyCardsIsBoundedAndComplete(t *testing.T) {
 		grown.score = math.MaxInt
 		grown.grow(seed)
 		if other, _ := costOf(h, grown.set, CPUSet{}); other < cost || len(set) != 20 {
-			t.Errorf("growing from card %d costs %d; the choice of %d cards costs %d", seed, other, len(set), cost)
+			t.Errorf("growing from GPU %d costs %d; the choice of %d GPUs costs %d", seed, other, len(set), cost)
 		}
 	}
 }

@@ -12,7 +12,7 @@ func TestAClosureComesBackFromItsText(t *testing.T) {
 		if got := ParseClosure(words); got.String() != words || got.IsZero() {
 			t.Fatalf("%q is read as %+v", words, got)
 		}
-		for _, c := range []Closure{BusyWithProcess(words), BusyWithContainer(words + "."), {Fault: CardLost, Why: words}, {Fault: CardUnknown, Why: words}, {Fault: CardWithheld, Why: words}} {
+		for _, c := range []Closure{BusyWithProcess(words), BusyWithContainer(words + "."), {Fault: GPULost, Why: words}, {Fault: GPUUnknown, Why: words}, {Fault: GPUWithheld, Why: words}} {
 			if got := ParseClosure(c.String()); got != c {
 				t.Fatalf("%+v is read as %+v", c, got)
 			}
@@ -20,7 +20,7 @@ func TestAClosureComesBackFromItsText(t *testing.T) {
 	})
 }
 
-func TestAnUnknownReasonForABusyCardIsHiddenWhole(t *testing.T) {
+func TestAnUnknownReasonForABusyGPUIsHiddenWhole(t *testing.T) {
 	if got := ParseClosure("busy: carol has it").Nameless().String(); got != "busy: somebody" {
 		t.Errorf("got %q", got)
 	}

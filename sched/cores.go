@@ -132,8 +132,8 @@ func (h *Host) physical(free CPUSet) (whole, parted []CPUSet) {
 
 // repin returns n cores for a container that already has some. It keeps as many of them as
 // possible, and adds cores near them. If there are none near them, it adds cores near the
-// container's cards.
-func (h *Host) repin(has CPUSet, n int, cards CPUSet) CPUSet {
+// container's GPUs.
+func (h *Host) repin(has CPUSet, n int, gpus CPUSet) CPUSet {
 	if has.Count() >= n {
 		return h.pins(has, n)[0].cores
 	}
@@ -151,17 +151,17 @@ func (h *Host) repin(has CPUSet, n int, cards CPUSet) CPUSet {
 	}
 	if missing := n - got.Count(); missing > 0 {
 		ways := h.pins(free.Minus(got), missing)
-		near := slices.IndexFunc(ways, func(p pin) bool { return p.cores.Intersects(cards) })
+		near := slices.IndexFunc(ways, func(p pin) bool { return p.cores.Intersects(gpus) })
 		got = got.Union(ways[max(0, near)].cores)
 	}
 	return got
 }
 
-// near returns the cores near the cards.
+// near returns the cores near the GPUs.
 func (h *Host) near(uuids []string) (cores CPUSet) {
-	for i := range h.Cards {
-		if slices.Contains(uuids, h.Cards[i].UUID) {
-			cores = cores.Union(h.Cards[i].Near)
+	for i := range h.GPUs {
+		if slices.Contains(uuids, h.GPUs[i].UUID) {
+			cores = cores.Union(h.GPUs[i].Near)
 		}
 	}
 	return cores

@@ -116,7 +116,7 @@ func TestWhoeverHasCoresKeepsThem(t *testing.T) {
 func TestCoresGrowAndShrinkByWholePhysicalOnesNearby(t *testing.T) {
 	for name, c := range map[string]struct {
 		others, has CPUSet
-		cards       []string
+		gpus        []string
 		n           int
 		want        string
 	}{
@@ -131,7 +131,7 @@ func TestCoresGrowAndShrinkByWholePhysicalOnesNearby(t *testing.T) {
 	} {
 		h := dual()
 		h.Held.Add(&Grant{Cores: c.others})
-		held := Grant{Cores: c.has, GPUs: c.cards}
+		held := Grant{Cores: c.has, GPUs: c.gpus}
 		g, lack, ok := Reallocate(h, &held, &Request{MilliCPU: int64(c.n) * Core}, CPUSet{})
 		if !ok || g.Cores.String() != c.want {
 			t.Errorf("%s: got %+v, %s, want %s", name, g, lack, c.want)
@@ -151,7 +151,7 @@ func TestNoTopologyMakesAGrantOfOtherThanFreeCores(t *testing.T) {
 		h.Held.Add(&Grant{Cores: CPUs(rapid.SliceOfN(rapid.IntRange(0, 9), 0, 5).Draw(t, "held")...)})
 		for i := range rapid.IntRange(0, 3).Draw(t, "cards") {
 			far := rapid.SliceOfN(rapid.IntRange(-9, 99), 0, 5).Draw(t, "far")
-			h.Cards = append(h.Cards, Card{UUID: string(rune('a' + i)), Near: CPUs(i), Far: far})
+			h.GPUs = append(h.GPUs, GPU{UUID: string(rune('a' + i)), Near: CPUs(i), Far: far})
 		}
 		r := Request{MilliCPU: int64(rapid.IntRange(1, 8).Draw(t, "cores")) * Core, GPUs: drawWishes(t, 2)}
 		lack, fits := Fit(h, &r)

@@ -11,7 +11,7 @@ func ExampleFit() {
 		Name:   "gpu1",
 		Cores:  sched.CPUs(0, 1, 2, 3),
 		Memory: 16 << 30,
-		Cards:  []sched.Card{{UUID: "GPU-1", Model: "NVIDIA TITAN Xp"}},
+		GPUs:   []sched.GPU{{UUID: "GPU-1", Model: "NVIDIA TITAN Xp"}},
 	}
 	for _, r := range []sched.Request{
 		{MilliCPU: 2 * sched.Core, Memory: 8 << 30},
@@ -30,7 +30,7 @@ func ExampleFit() {
 
 func ExamplePick() {
 	hosts := []*sched.Host{
-		{Name: "gpu1", Cores: sched.CPUs(0, 1, 2, 3), Cards: []sched.Card{{UUID: "GPU-1", Model: "NVIDIA TITAN Xp"}}},
+		{Name: "gpu1", Cores: sched.CPUs(0, 1, 2, 3), GPUs: []sched.GPU{{UUID: "GPU-1", Model: "NVIDIA TITAN Xp"}}},
 		{Name: "cpu1", Cores: sched.CPUs(0, 1, 2, 3)},
 	}
 

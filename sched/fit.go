@@ -5,13 +5,13 @@ type Lack struct {
 	Host string
 	Kind Kind
 	// Need and Free are the requested and the available amount, in the unit of Kind: thousandths of
-	// a core, bytes or cards.
+	// a core, bytes or GPUs.
 	Need, Free int64
-	// What names the model, the card, the port, the rule, or the reason why the host is closed.
+	// What names the model, the GPU, the port, the rule, or the reason why the host is closed.
 	What string
 	// Of is what the host has too little of, where Kind leaves that open: for TooSmall, NoGPU and NoPort.
 	Of Resource
-	// Why says how many suitable cards are closed, and why; empty: none. WhyNameless says it without
+	// Why says how many suitable GPUs are closed, and why; empty: none. WhyNameless says it without
 	// who has them. For Closed, see [RuledOut].
 	Why, WhyNameless string
 }
@@ -43,7 +43,7 @@ const (
 	Excluded              // the host does not meet a rule of the request
 	Closed                // the host takes no new containers
 	TooSmall              // the request would not even fit an empty host
-	Unsuited              // its cards cannot run the image: What is what that needs, Why what the host has
+	Unsuited              // its GPUs cannot run the image: What is what that needs, Why what the host has
 	NoCores
 	NoMemory
 	NoGPU
@@ -54,7 +54,7 @@ const (
 // Fit reports whether the request fits the host beside everything that the host already holds. If
 // it does not, Fit returns the first thing that the host lacks. All code that grants resources or
 // ranks hosts must use this rule. Fit does not allocate memory if the request fits, unless some
-// of the host's cards cannot run its image.
+// of the host's GPUs cannot run its image.
 func Fit(h *Host, r *Request) (Lack, bool) {
 	if lack, ok := r.Admits(h); !ok {
 		return lack, false
@@ -62,7 +62,7 @@ func Fit(h *Host, r *Request) (Lack, bool) {
 	if h.Closed != "" {
 		return Lack{Host: h.Name, Kind: Closed, What: h.Closed}, false
 	}
-	for _, rule := range [...]func(*Host, *Request) (Lack, bool){fitCPU, fitMemory, fitGPUs, fitPorts} {
+	for _, rule := range [...]func(*Host, *Request) (Lack, bool){fitCPU, fitMemory, fitSuitedGPUs, fitPorts} {
 		if lack, ok := rule(h, r); !ok {
 			if lack.Kind > Unsuited && len(r.Requires) > 0 { // what will not pass says more
 				if unsuited, is := h.Unsuited(r); is {

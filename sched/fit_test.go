@@ -6,11 +6,11 @@ import (
 )
 
 // testHost returns a host with 8 cores, 2 of them kept free, 16 GB of memory, 1 of them kept free,
-// and three cards. Core 0, 1 GB, one TITAN and port 80/tcp are held.
+// and three GPUs. Core 0, 1 GB, one TITAN and port 80/tcp are held.
 func testHost() *Host {
 	h := &Host{
 		ID: "id1", Name: "gpu1", Cores: CPUs(upTo(8)...), Memory: 16 << 30,
-		Cards:  []Card{{UUID: "t0", Model: "NVIDIA TITAN Xp"}, {UUID: "t1", Model: "TITAN Xp"}, {UUID: "q0", Model: "Quadro"}},
+		GPUs:   []GPU{{UUID: "t0", Model: "NVIDIA TITAN Xp"}, {UUID: "t1", Model: "TITAN Xp"}, {UUID: "q0", Model: "Quadro"}},
 		Buffer: Buffer{Cores: 2, Memory: 1 << 30},
 	}
 	h.Held.Add(&Grant{Cores: CPUs(0), Memory: 1 << 30, GPUs: []string{"t0"}, Ports: []Binding{{Host: 80, Container: 80, Proto: "tcp"}}})

@@ -18,7 +18,7 @@ type Host struct {
 	Cores CPUSet `json:",omitzero"`
 	// Memory is in bytes.
 	Memory int64
-	Cards  []Card `json:"Cards"`
+	GPUs   []GPU `json:"Cards"`
 	// Topology says which cores are near each other; zero: unknown.
 	Topology Topology `json:",omitzero"`
 	// Buffer is the part that stays free for the machine itself.
@@ -26,12 +26,12 @@ type Host struct {
 	Held   Held
 }
 
-// Card is a device that a container can get: a GPU, or a MIG device of a GPU.
-type Card struct {
+// GPU is a device that a container can get: a physical GPU, or a MIG device of one.
+type GPU struct {
 	UUID string
-	// Index is the card's number on the host: "0", or "0:1" for a MIG device.
+	// Index is the GPU's number on the host: "0", or "0:1" for a MIG device.
 	Index string `json:",omitempty"`
-	// Model is the driver's name for the card, such as "NVIDIA TITAN Xp".
+	// Model is the driver's name for the GPU, such as "NVIDIA TITAN Xp".
 	Model string
 	// Profile is the profile of a MIG device, such as "3g.40gb"; empty: a whole GPU.
 	Profile string `json:",omitempty"`
@@ -40,18 +40,18 @@ type Card struct {
 	Of string `json:",omitempty"`
 	// Memory is in bytes.
 	Memory int64 `json:",omitempty"`
-	// Near are the cores in the card's NUMA node; empty: unknown.
+	// Near are the cores in the GPU's NUMA node; empty: unknown.
 	Near CPUSet `json:",omitzero"`
-	// Far has the distances to all cards of the host, in their order, from 0 (the same GPU) to 6
+	// Far has the distances to all GPUs of the host, in their order, from 0 (the same GPU) to 6
 	// (across NUMA nodes); empty: unknown.
 	Far []int `json:",omitempty"`
-	// Traits decide which images the card can run; zero: unknown.
+	// Traits decide which images the GPU can run; zero: unknown.
 	Traits Traits `json:",omitzero"`
-	// Sharing says whether the card takes shares.
+	// Sharing says whether the GPU takes shares.
 	Sharing Sharing `json:",omitempty"`
-	// Reserved is the smallest share that the card takes while it is reserved for a queued container, in bytes.
+	// Reserved is the smallest share that the GPU takes while it is reserved for a queued container, in bytes.
 	Reserved int64 `json:"-"`
-	// Closed says why the card takes no new containers. It is a temporary state, so it is not part of
+	// Closed says why the GPU takes no new containers. It is a temporary state, so it is not part of
 	// the JSON.
 	Closed Closure `json:"-"`
 }
@@ -120,7 +120,7 @@ type Held struct {
 	Memory     int64
 	// Whole means that a port is always held at all addresses of the host.
 	Whole   bool
-	gpus    map[string]int64 // the bytes that are held of each card, or wholeGPU
+	gpus    map[string]int64 // the bytes that are held of each GPU, or wholeGPU
 	sockets sockets
 }
 
@@ -164,7 +164,7 @@ func (h *Held) Clone() Held {
 	return c
 }
 
-// HasGPU reports whether the card is held, whole or by shares.
+// HasGPU reports whether the GPU is held, whole or by shares.
 func (h *Held) HasGPU(uuid string) bool { return h.gpus[uuid] > 0 }
 
 // Shared returns the cores that are not pinned. Containers without cores of their own run there.

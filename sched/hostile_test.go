@@ -13,14 +13,14 @@ func largest() *Host {
 		h.Topology.Nodes = append(h.Topology.Nodes, CPUs(upTo(64)[8*i:8*i+8]...))
 	}
 	for i := range 112 {
-		c := Card{
+		g := GPU{
 			UUID: fmt.Sprint("MIG-", i), Index: fmt.Sprintf("%d:%d", i/7, i%7), Model: "NVIDIA A100-SXM4-80GB MIG 1g.10gb", Profile: "1g.10gb",
 			Memory: 10 << 30, Near: h.Topology.Nodes[i/14],
 		}
 		for j := range 112 {
-			c.Far = append(c.Far, map[bool]int{true: 0, false: 1 + (i/7*5+j/7*5)%6}[i/7 == j/7])
+			g.Far = append(g.Far, map[bool]int{true: 0, false: 1 + (i/7*5+j/7*5)%6}[i/7 == j/7])
 		}
-		h.Cards = append(h.Cards, c)
+		h.GPUs = append(h.GPUs, g)
 	}
 	return h
 }
@@ -51,7 +51,7 @@ func hostile() map[string]*Request {
 // Every replica computes each grant, and everything else waits meanwhile.
 func TestNoRequestIsSearchedForLongerThanIsAllowed(t *testing.T) {
 	h := largest()
-	once := 0 // the steps for the first set of cards, which is always completed
+	once := 0 // the steps for the first set of GPUs, which is always completed
 	for name, r := range hostile() {
 		if err := r.Check(); err != nil {
 			t.Fatal(err)

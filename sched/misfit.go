@@ -99,7 +99,7 @@ func reason(lacks []Lack) string {
 	return strings.Join(words, ", ")
 }
 
-// Nameless returns the misfit for a reader who may not see who has closed cards.
+// Nameless returns the misfit for a reader who may not see who has closed GPUs.
 func (m *Misfit) Nameless() *Misfit {
 	lacks := slices.Clone(m.Lacks)
 	for i := range lacks {
@@ -126,7 +126,7 @@ func (m *Misfit) WithoutRules() *Misfit {
 	return &Misfit{&r, lacks}
 }
 
-// Nameless returns the lack for a reader who may not see who has closed cards.
+// Nameless returns the lack for a reader who may not see who has closed GPUs.
 func (l Lack) Nameless() Lack {
 	l.Why = l.WhyNameless
 	return l

@@ -68,7 +68,7 @@ func TestALackNamesHostAndResource(t *testing.T) {
 	}
 }
 
-func TestARefusalSaysWhichCardsAreClosedAndWhy(t *testing.T) {
+func TestARefusalSaysWhichGPUsAreClosedAndWhy(t *testing.T) {
 	a100 := GPUWish{Model: "A100"}
 	for _, c := range []struct {
 		wishes []GPUWish
@@ -91,13 +91,13 @@ func TestARefusalSaysWhichCardsAreClosedAndWhy(t *testing.T) {
 	} {
 		h := &Host{Name: "h", Cores: CPUs(0)}
 		for i, model := range []string{"NVIDIA A100-SXM4-80GB", "NVIDIA A100-SXM4-80GB", "A100", "TITAN Xp"} {
-			card := Card{UUID: string(rune('0' + i)), Index: string(rune('0' + i)), Model: model}
+			gpu := GPU{UUID: string(rune('0' + i)), Index: string(rune('0' + i)), Model: model}
 			if i < len(c.closed) {
 				if c.closed[i] != "" {
-					card.Closed = ParseClosure(c.closed[i])
+					gpu.Closed = ParseClosure(c.closed[i])
 				}
 			}
-			h.Cards = append(h.Cards, card)
+			h.GPUs = append(h.GPUs, gpu)
 		}
 		if lack, ok := Fit(h, &Request{GPUs: c.wishes, AllGPUs: c.wishes == nil}); ok || lack.String() != c.want {
 			t.Errorf("got  %q\nwant %q", lack, c.want)

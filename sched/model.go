@@ -5,17 +5,17 @@ import (
 	"strings"
 )
 
-// SameModel reports whether a card of a model satisfies a wish for the model want. It compares word
+// SameModel reports whether a GPU of a model satisfies a wish for the model want. It compares word
 // by word, split at spaces and dashes, and ignores case. The words of the wish must appear in the
-// card's name in the same order. The wish may leave out words that are decoration, such as the
-// vendor, the brand, the form of the card and its memory: "A100" accepts "NVIDIA A100-SXM4-80GB",
+// GPU's name in the same order. The wish may leave out words that are decoration, such as the
+// vendor, the brand, the form of the GPU and its memory: "A100" accepts "NVIDIA A100-SXM4-80GB",
 // but "RTX 3090" does not accept "GeForce RTX 3090 Ti". The word NVIDIA never matters because old
-// drivers say "TITAN Xp" and new ones "NVIDIA TITAN Xp". An empty wish accepts every card.
+// drivers say "TITAN Xp" and new ones "NVIDIA TITAN Xp". An empty wish accepts every GPU.
 func SameModel(model, want string) bool {
 	if want == "" {
 		return true
 	}
-	// Quick check: most wishes are the end of the card's name.
+	// Quick check: most wishes are the end of the GPU's name.
 	if head := len(model) - len(want); head > 0 && divides(model[head-1]) && strings.EqualFold(model[head:], want) {
 		for word, rest := modelWord(model[:head]); ; word, rest = modelWord(rest) {
 			if word == "" {
@@ -68,7 +68,7 @@ func divides(c byte) bool { return c == ' ' || c == '-' }
 func isVendor(word string) bool { return len(word) == 6 && strings.EqualFold(word, "nvidia") }
 
 // decoration reports whether a wish may leave out the word: the vendor, its brand, the form of the
-// card, the kind and the size of its memory.
+// GPU, the kind and the size of its memory.
 func decoration(word string) bool {
 	switch len(word) {
 	case 3:
@@ -128,31 +128,31 @@ func parent(model string) string {
 	return gpu
 }
 
-// takes reports whether the card satisfies the wish.
-func (w *GPUWish) takes(c *Card) bool {
-	return w.matchesCard(c) && (w.Share == 0 || w.Share <= c.Shareable()) && w.matchesModel(c)
+// takes reports whether the GPU satisfies the wish.
+func (w *GPUWish) takes(g *GPU) bool {
+	return w.matchesGPU(g) && (w.Share == 0 || w.Share <= g.Shareable()) && w.matchesModel(g)
 }
 
-// matchesCard reports whether the card has the UUID, the index and the memory that the wish asks
+// matchesGPU reports whether the GPU has the UUID, the index and the memory that the wish asks
 // for.
-func (w *GPUWish) matchesCard(c *Card) bool {
-	return (w.UUID == "" || w.UUID == c.UUID) && (w.Index == "" || w.Index == c.Index) && w.Memory <= c.Memory
+func (w *GPUWish) matchesGPU(g *GPU) bool {
+	return (w.UUID == "" || w.UUID == g.UUID) && (w.Index == "" || w.Index == g.Index) && w.Memory <= g.Memory
 }
 
-// matchesModel reports whether the card has the model and the profile that the wish asks for. A MIG
+// matchesModel reports whether the GPU has the model and the profile that the wish asks for. A MIG
 // device only matches a wish that asks for one: by profile, UUID or index, or by a model that
 // contains the word MIG.
-func (w *GPUWish) matchesModel(c *Card) bool {
+func (w *GPUWish) matchesModel(g *GPU) bool {
 	switch {
 	case w.Profile != "":
-		return strings.EqualFold(w.Profile, c.Profile) && (SameModel(parent(c.Model), w.Model) || SameModel(c.Model, w.Model))
-	case c.Profile != "" && w.UUID == "" && w.Index == "" && !namesMIG(w.Model):
+		return strings.EqualFold(w.Profile, g.Profile) && (SameModel(parent(g.Model), w.Model) || SameModel(g.Model, w.Model))
+	case g.Profile != "" && w.UUID == "" && w.Index == "" && !namesMIG(w.Model):
 		return false
 	}
-	return SameModel(c.Model, w.Model)
+	return SameModel(g.Model, w.Model)
 }
 
-// words describes the cards that the wish is for, such as "TITAN Xp of 12 GB or more".
+// words describes the GPUs that the wish is for, such as "TITAN Xp of 12 GB or more".
 func (w *GPUWish) words() string {
 	if w.UUID != "" && w.Model == "" && w.Memory == 0 && w.Profile == "" && w.Index == "" {
 		return w.UUID
@@ -176,7 +176,7 @@ func (w *GPUWish) words() string {
 	return words
 }
 
-// single reports whether at most one card of a host can satisfy the wish. Such a wish is described
+// single reports whether at most one GPU of a host can satisfy the wish. Such a wish is described
 // without a number.
 func (w *GPUWish) single() bool { return w.UUID != "" || w.Index != "" }
 

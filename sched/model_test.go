@@ -87,8 +87,8 @@ func TestAModelOfNoWordsIsTakenByNoName(t *testing.T) {
 }
 
 func TestAMIGDeviceIsTakenOnlyByWhoAsksForOne(t *testing.T) {
-	gpu := Card{UUID: "GPU-a", Index: "0", Model: "NVIDIA A100-SXM4-80GB", Memory: 80 << 30}
-	mig := Card{UUID: "MIG-a", Index: "1:0", Model: "NVIDIA A100-SXM4-80GB MIG 3g.40gb", Profile: "3g.40gb", Memory: 40 << 30}
+	gpu := GPU{UUID: "GPU-a", Index: "0", Model: "NVIDIA A100-SXM4-80GB", Memory: 80 << 30}
+	mig := GPU{UUID: "MIG-a", Index: "1:0", Model: "NVIDIA A100-SXM4-80GB MIG 3g.40gb", Profile: "3g.40gb", Memory: 40 << 30}
 	for _, c := range []struct {
 		wish     GPUWish
 		gpu, mig bool
@@ -146,16 +146,16 @@ func wordsOf(s string) []string {
 	return strings.FieldsFunc(s, func(r rune) bool { return r == ' ' || r == '-' })
 }
 
-// sameWords tries both possibilities for each word of the card: to leave it out, and to match it.
-func sameWords(card, wish []string) bool {
+// sameWords tries both possibilities for each word of the GPU: to leave it out, and to match it.
+func sameWords(gpu, wish []string) bool {
 	if len(wish) > 0 && strings.EqualFold(wish[0], "nvidia") {
-		return sameWords(card, wish[1:])
+		return sameWords(gpu, wish[1:])
 	}
-	if len(card) == 0 {
+	if len(gpu) == 0 {
 		return len(wish) == 0
 	}
-	return decoration(card[0]) && sameWords(card[1:], wish) ||
-		len(wish) > 0 && strings.EqualFold(card[0], wish[0]) && sameWords(card[1:], wish[1:])
+	return decoration(gpu[0]) && sameWords(gpu[1:], wish) ||
+		len(wish) > 0 && strings.EqualFold(gpu[0], wish[0]) && sameWords(gpu[1:], wish[1:])
 }
 
 func TestNamesOfModelsAreReadAsTheyAreTyped(t *testing.T) {

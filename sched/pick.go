@@ -13,8 +13,8 @@ type Load struct {
 //
 //   - hosts that meet more of the rules that the request prefers
 //   - for a share, hosts on which it joins a fuller shared GPU
-//   - hosts with fewer free cards: idle GPUs stay free for requests that need them, and
-//     large free groups of cards for requests that need many
+//   - hosts with fewer free GPUs: idle GPUs stay free for requests that need them, and
+//     large free groups of GPUs for requests that need many
 //   - emptier hosts, so that containers spread; a second of waiting for the image counts
 //     like one percent of load
 //   - the order in hosts
@@ -65,7 +65,7 @@ type ranked struct {
 	host  *Host
 	unmet int   // preferred rules that the host does not meet
 	slack int64 // see Host.Slack
-	spare int   // free cards, which the request would block or split up
+	spare int   // free GPUs, which the request would block or split up
 	full  int   // percent
 }
 

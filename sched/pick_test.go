@@ -18,10 +18,10 @@ func picked(hosts []*Host, load func(string) Load, r Request, n int) []string {
 	return names
 }
 
-func hostWith(name string, cards int, held ...*Grant) *Host {
+func hostWith(name string, gpus int, held ...*Grant) *Host {
 	h := &Host{ID: "id-" + name, Name: name, Cores: CPUs(upTo(10)...), Memory: 100}
-	for i := range cards {
-		h.Cards = append(h.Cards, Card{UUID: fmt.Sprint(name, i), Model: "TITAN Xp"})
+	for i := range gpus {
+		h.GPUs = append(h.GPUs, GPU{UUID: fmt.Sprint(name, i), Model: "TITAN Xp"})
 	}
 	for _, g := range held {
 		h.Held.Add(g)
@@ -125,14 +125,14 @@ func BenchmarkPick(b *testing.B) {
 	}
 }
 
-// benchHosts returns n hosts with 64 cores and 8 cards each, from empty to full.
+// benchHosts returns n hosts with 64 cores and 8 GPUs each, from empty to full.
 func benchHosts(n int) []*Host {
 	models := []string{"NVIDIA TITAN Xp", "NVIDIA GeForce RTX 3090"}
 	hosts := make([]*Host, n)
 	for i := range hosts {
 		h := &Host{ID: fmt.Sprintf("id%d", i), Name: fmt.Sprintf("gpu%d", i), Cores: CPUs(upTo(64)...), Memory: 256 << 30}
 		for c := range 8 {
-			h.Cards = append(h.Cards, Card{UUID: fmt.Sprintf("GPU-%08d-%d", i, c), Model: models[i%2]})
+			h.GPUs = append(h.GPUs, GPU{UUID: fmt.Sprintf("GPU-%08d-%d", i, c), Model: models[i%2]})
 		}
 		for range i % 8 {
 			r := Request{MilliCPU: 6 * Core, Memory: 16 << 30, GPUs: make([]GPUWish, 1), Ports: []PortWish{{Proto: "tcp"}, {Proto: "tcp"}}}

@@ -3,7 +3,7 @@ package sched
 // Reallocate computes what a running container holds after its CPU and memory change to those of the
 // request. The container's current grant must not be counted in h.Held. It keeps as many of its
 // pinned cores as it may, and gets new ones near them. If cores is not empty, it gets exactly these
-// cores. Cards and ports stay the same. Regrant fails if Fit fails.
+// cores. GPUs and ports stay the same. Regrant fails if Fit fails.
 func Reallocate(h *Host, held *Grant, r *Request, cores CPUSet) (*Grant, Lack, bool) {
 	want := Request{MilliCPU: r.MilliCPU, Cores: r.Cores, Memory: r.Memory}
 	if cores.Count() > 0 {
@@ -26,7 +26,7 @@ func Reallocate(h *Host, held *Grant, r *Request, cores CPUSet) (*Grant, Lack, b
 }
 
 // Union returns the grant that covers g and other. It is for a container that has one of them and
-// may soon have the other. Cards and ports must be the same in both.
+// may soon have the other. GPUs and ports must be the same in both.
 func (g Grant) Union(other *Grant) Grant {
 	g.Cores = g.Cores.Union(other.Cores)
 	g.MilliCPU, g.Memory = max(g.MilliCPU, other.MilliCPU), max(g.Memory, other.Memory)

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// maxWishes is the largest number of cards in one request. No host has more than 16 GPUs, each
+	// maxWishes is the largest number of GPUs in one request. No host has more than 16 GPUs, each
 	// cut into 7 MIG devices.
 	maxWishes = 128
 	// maxWords bounds the model, UUID, index and profile of a wish, in bytes. NVIDIA has no longer
@@ -17,7 +17,7 @@ const (
 	// maxRanges is the largest number of port ranges in one request. Each range may have to be
 	// searched to its end.
 	maxRanges = 100
-	// shownGPUs is the largest number of different cards in a description.
+	// shownGPUs is the largest number of different GPUs in a description.
 	shownGPUs = 8
 )
 
@@ -30,11 +30,11 @@ type Request struct {
 	Cores CPUSet `json:",omitzero"`
 	// Memory is in bytes; 0: no limit, and no memory is held.
 	Memory int64 `json:",omitempty"`
-	// GPUs has one wish per card.
+	// GPUs has one wish per GPU.
 	GPUs []GPUWish `json:",omitempty"`
-	// AllGPUs asks for all cards of a host. The host must have at least one, and all must be free.
+	// AllGPUs asks for all GPUs of a host. The host must have at least one, and all must be free.
 	AllGPUs bool `json:",omitempty"`
-	// Requires is what each card must meet to run the container's image.
+	// Requires is what each GPU must meet to run the container's image.
 	Requires []Requirement `json:",omitempty"`
 	Ports    []PortWish    `json:",omitempty"`
 	// Host is the name or ID of the only host that may take the request; empty: any host.
@@ -73,19 +73,19 @@ func (r Rule) meets(h *Host) bool {
 	return ok
 }
 
-// GPUWish asks for one card that meets all of its conditions. The zero value asks for any whole
+// GPUWish asks for one GPU that meets all of its conditions. The zero value asks for any whole
 // GPU.
 type GPUWish struct {
 	// Model is the wanted model: see SameModel.
 	Model string `json:",omitempty"`
 	UUID  string `json:",omitempty"`
-	// Index is the card's number on its host, "0" or "0:1".
+	// Index is the GPU's number on its host, "0" or "0:1".
 	Index string `json:",omitempty"`
-	// Memory is the least memory of the card, in bytes.
+	// Memory is the least memory of the GPU, in bytes.
 	Memory int64 `json:",omitempty"`
 	// Profile asks for a MIG device of this profile, such as "3g.40gb".
 	Profile string `json:",omitempty"`
-	// Share asks for only this many bytes of the card's memory, beside other containers.
+	// Share asks for only this many bytes of the GPU's memory, beside other containers.
 	Share int64 `json:",omitempty"`
 }
 

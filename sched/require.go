@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Requirement is what one variable of an image or a container requires of each of its cards. See
+// Requirement is what one variable of an image or a container requires of each of its GPUs. See
 // [ReadRequirements].
 type Requirement struct {
 	// Variable is the variable's name, such as NVIDIA_REQUIRE_CUDA.
@@ -38,16 +38,16 @@ func checkRequirements(list []Requirement) error {
 	return nil
 }
 
-// RunsOn reports whether a card with these traits may meet the request's requirements. It is false only
+// RunsOn reports whether a GPU with these traits may meet the request's requirements. It is false only
 // if that is certain.
 func (r *Request) RunsOn(t Traits) bool { return r.unmetOn(t) == nil }
 
-// unmetOn returns the first requirement that a card with these traits certainly does not meet, or nil.
+// unmetOn returns the first requirement that a GPU with these traits certainly does not meet, or nil.
 func (r *Request) unmetOn(t Traits) *Requirement {
 	if t.Unchecked || len(r.Requires) == 0 {
 		return nil
 	}
-	older := t // as older toolkits see the card
+	older := t // as older toolkits see the GPU
 	switch t.Brand {
 	case "", "quadro", "tesla", "nvs", "grid", "geforce", "titan":
 	default:
@@ -131,60 +131,60 @@ func compareVersions(a, b string) int {
 	return 0
 }
 
-// unsuitedCards returns the indices of the host's cards that cannot run the request's image.
-func (h *Host) unsuitedCards(r *Request) (cards []int) {
+// unsuitedGPUs returns the indices of the host's GPUs that cannot run the request's image.
+func (h *Host) unsuitedGPUs(r *Request) (gpus []int) {
 	if len(r.Requires) == 0 {
 		return nil
 	}
 	runs := true
-	for i := range h.Cards {
-		if t := h.Cards[i].Traits; i == 0 || t != h.Cards[i-1].Traits {
+	for i := range h.GPUs {
+		if t := h.GPUs[i].Traits; i == 0 || t != h.GPUs[i-1].Traits {
 			runs = r.RunsOn(t)
 		}
 		if !runs {
-			cards = append(cards, i)
+			gpus = append(gpus, i)
 		}
 	}
-	return cards
+	return gpus
 }
 
-// closing returns the host as if these cards were closed.
-func (h *Host) closing(cards []int) *Host {
-	if len(cards) == 0 {
+// closing returns the host as if these GPUs were closed.
+func (h *Host) closing(gpus []int) *Host {
+	if len(gpus) == 0 {
 		return h
 	}
 	rest := *h
-	rest.Cards = slices.Clone(h.Cards)
-	for _, i := range cards {
-		rest.Cards[i].Closed = Closure{Fault: CardBlocked, Why: unsuitedWords}
+	rest.GPUs = slices.Clone(h.GPUs)
+	for _, i := range gpus {
+		rest.GPUs[i].Closed = Closure{Fault: GPUBlocked, Why: unsuitedWords}
 	}
 	return &rest
 }
 
-// fitGPUs is fitCards with only those cards that can run the request's image.
-func fitGPUs(h *Host, r *Request) (Lack, bool) {
-	unsuited := h.unsuitedCards(r)
-	lack, ok := fitCards(h.closing(unsuited), r)
+// fitSuitedGPUs is fitGPUs with only those GPUs that can run the request's image.
+func fitSuitedGPUs(h *Host, r *Request) (Lack, bool) {
+	unsuited := h.unsuitedGPUs(r)
+	lack, ok := fitGPUs(h.closing(unsuited), r)
 	if ok || len(unsuited) == 0 || lack.Kind == TooSmall {
 		return lack, ok
 	}
-	empty := Host{Cards: slices.Clone(h.Cards)}
-	for i := range empty.Cards {
-		empty.Cards[i].Closed, empty.Cards[i].Reserved = Closure{}, 0
+	empty := Host{GPUs: slices.Clone(h.GPUs)}
+	for i := range empty.GPUs {
+		empty.GPUs[i].Closed, empty.GPUs[i].Reserved = Closure{}, 0
 	}
-	if _, later := fitCards(empty.closing(unsuited), r); later {
+	if _, later := fitGPUs(empty.closing(unsuited), r); later {
 		return lack, false
 	}
 	wanted := slices.IndexFunc(unsuited, func(i int) bool {
-		return slices.ContainsFunc(r.GPUs, func(w GPUWish) bool { return w.takes(&h.Cards[i]) })
+		return slices.ContainsFunc(r.GPUs, func(w GPUWish) bool { return w.takes(&h.GPUs[i]) })
 	})
-	return r.describeUnsuited(h.Cards[unsuited[max(0, wanted)]].Traits, len(unsuited) < len(h.Cards)), false
+	return r.describeUnsuited(h.GPUs[unsuited[max(0, wanted)]].Traits, len(unsuited) < len(h.GPUs)), false
 }
 
-// Unsuited reports whether the host would have the request's cards if it were not for the requirements, and
+// Unsuited reports whether the host would have the request's GPUs if it were not for the requirements, and
 // then returns that lack. Nothing else about the host matters.
 func (h *Host) Unsuited(r *Request) (Lack, bool) {
-	lack, ok := fitGPUs(h, r)
+	lack, ok := fitSuitedGPUs(h, r)
 	lack.Host = h.Name
 	return lack, !ok && lack.Kind == Unsuited
 }

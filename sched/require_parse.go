@@ -31,7 +31,7 @@ var (
 	legacyVersion = regexp.MustCompile(`^v?(\d+(\.\d+)?)(\.\d+([-+].+)?)?$`)
 )
 
-// ReadRequirements returns what an environment requires of cards, as NVIDIA's container toolkit reads it.
+// ReadRequirements returns what an environment requires of GPUs, as NVIDIA's container toolkit reads it.
 // Later variables override earlier ones, and a name without a value unsets its variable. It leaves out
 // what it does not understand and what is beyond the limits, so the result never asks for more than the
 // toolkit.

@@ -20,52 +20,52 @@ func exceptions(brands string, branches ...int) (text string) {
 	return text
 }
 
-// needs returns the request for one card of an image with this environment.
+// needs returns the request for one GPU of an image with this environment.
 func needs(env ...string) *Request {
 	return &Request{GPUs: []GPUWish{{}}, Requires: ReadRequirements(env)}
 }
 
-func TestWhichCardsRunNVIDIAsImages(t *testing.T) {
+func TestWhichGPUsRunNVIDIAsImages(t *testing.T) {
 	const variable = "NVIDIA_REQUIRE_CUDA="
 	cuda101 := variable + "cuda>=10.1" + exceptions("tesla", 384, 396, 410)
 	cuda111 := variable + "cuda>=11.1" + exceptions("tesla", 418, 440) + " driver>=450,driver<451"
 	cuda118 := variable + "cuda>=11.8" + exceptions("tesla", 450, 470) + exceptions("unknown nvidia nvidiartx geforce geforcertx quadro quadrortx titan titanrtx", 470, 510, 515)
 	cuda128 := variable + "cuda>=12.8" + exceptions("unknown grid tesla nvidia quadro quadrortx nvidiartx vapps vpc vcs vws cloudgaming", 470, 535, 550, 560, 565)
-	card := func(driver, cuda, brand string) Traits {
+	gpu := func(driver, cuda, brand string) Traits {
 		return Traits{Driver: driver, CUDA: cuda, Brand: brand, Arch: "8.6"}
 	}
 	for i, c := range []struct {
 		env  []string
-		card Traits
+		gpu  Traits
 		runs bool
 	}{
-		{[]string{cuda101}, card("410.48", "10.0", "tesla"), true},
-		{[]string{cuda101}, card("410.48", "10.0", "geforce"), false},
-		{[]string{cuda101}, card("535.183.01", "12.2", "geforce"), true},
-		{[]string{cuda111}, card("450.80.02", "11.0", "geforce"), true},
-		{[]string{cuda118}, card("470.256.02", "11.4", "geforce"), true},
-		{[]string{cuda118}, card("495.29.05", "11.5", "tesla"), false},
-		{[]string{cuda128}, card("570.86.10", "12.8", "geforce"), true},
-		{[]string{cuda128}, card("575.1", "12.10", "geforce"), true},
-		{[]string{cuda128}, card("550.54.15", "12.4", "geforce"), false},
-		{[]string{cuda128}, card("550.54.15", "12.4", "nvidia"), true},
-		{[]string{cuda128}, card("550.54.15", "12.4", "titanrtx"), true}, // "unknown" to older toolkits
-		{[]string{cuda128}, card("550.54.15", "12.4", ""), true},
-		{[]string{cuda128}, card("545.23.08", "12.3", ""), false},
+		{[]string{cuda101}, gpu("410.48", "10.0", "tesla"), true},
+		{[]string{cuda101}, gpu("410.48", "10.0", "geforce"), false},
+		{[]string{cuda101}, gpu("535.183.01", "12.2", "geforce"), true},
+		{[]string{cuda111}, gpu("450.80.02", "11.0", "geforce"), true},
+		{[]string{cuda118}, gpu("470.256.02", "11.4", "geforce"), true},
+		{[]string{cuda118}, gpu("495.29.05", "11.5", "tesla"), false},
+		{[]string{cuda128}, gpu("570.86.10", "12.8", "geforce"), true},
+		{[]string{cuda128}, gpu("575.1", "12.10", "geforce"), true},
+		{[]string{cuda128}, gpu("550.54.15", "12.4", "geforce"), false},
+		{[]string{cuda128}, gpu("550.54.15", "12.4", "nvidia"), true},
+		{[]string{cuda128}, gpu("550.54.15", "12.4", "titanrtx"), true}, // "unknown" to older toolkits
+		{[]string{cuda128}, gpu("550.54.15", "12.4", ""), true},
+		{[]string{cuda128}, gpu("545.23.08", "12.3", ""), false},
 		{[]string{cuda128}, Traits{}, true},
-		{[]string{cuda128}, card("r545", "n/a", "tesla"), true},
+		{[]string{cuda128}, gpu("r545", "n/a", "tesla"), true},
 		{[]string{cuda128}, Traits{Driver: "390.1", CUDA: "9.1", Unchecked: true}, true},
 	} {
 		r := needs(c.env...)
-		if len(r.Requires) != 1 || len(r.Requires[0].Terms) > 300 || r.RunsOn(c.card) != c.runs {
-			t.Errorf("%d: %+v on %+v: want %t", i, r.Requires, c.card, c.runs)
+		if len(r.Requires) != 1 || len(r.Requires[0].Terms) > 300 || r.RunsOn(c.gpu) != c.runs {
+			t.Errorf("%d: %+v on %+v: want %t", i, r.Requires, c.gpu, c.runs)
 		}
 	}
 }
 
-func TestWhichVariablesRuleACardOut(t *testing.T) {
+func TestWhichVariablesRuleAGPUOut(t *testing.T) {
 	const newer = "NVIDIA_REQUIRE_CUDA=cuda>=12.8"
-	card := Traits{Driver: "535.183.01", CUDA: "12.2", Brand: "geforce", Arch: "6.1"}
+	gpu := Traits{Driver: "535.183.01", CUDA: "12.2", Brand: "geforce", Arch: "6.1"}
 	var long strings.Builder
 	for i := range 200 {
 		fmt.Fprintf(&long, " cuda>=%d", 100+i)
@@ -100,14 +100,14 @@ func TestWhichVariablesRuleACardOut(t *testing.T) {
 		newer + long.String():                                        true,
 		newer + strings.Repeat(" ", maxRequireText):                  true,
 	} {
-		if r := needs(strings.Split(env, ";")...); r.RunsOn(card) != runs || r.Check() != nil {
+		if r := needs(strings.Split(env, ";")...); r.RunsOn(gpu) != runs || r.Check() != nil {
 			t.Errorf("%.100s: want %t with %+v", env, runs, r.Requires)
 		}
 	}
 }
 
-// holdsPlainly evaluates a valid requirement as it is written, for a card of which all is known.
-func holdsPlainly(text string, card Traits) bool {
+// holdsPlainly evaluates a valid requirement as it is written, for a GPU of which all is known.
+func holdsPlainly(text string, gpu Traits) bool {
 	numbers := func(version string) []int {
 		list := make([]int, 4)
 		for i, word := range strings.Split(version, ".") {
@@ -118,9 +118,9 @@ func holdsPlainly(text string, card Traits) bool {
 	fails := func(condition string) bool {
 		from, to := strings.IndexAny(condition, "<>=!"), strings.LastIndexAny(condition, "<>=!")+1
 		key, value := condition[:from], condition[to:]
-		order := cmp.Compare(card.Brand, value)
+		order := cmp.Compare(gpu.Brand, value)
 		if key != "brand" {
-			order = slices.Compare(numbers(map[string]string{"cuda": card.CUDA, "driver": card.Driver, "arch": card.Arch}[key]), numbers(value))
+			order = slices.Compare(numbers(map[string]string{"cuda": gpu.CUDA, "driver": gpu.Driver, "arch": gpu.Arch}[key]), numbers(value))
 		}
 		return !map[string]bool{"=": order == 0, "!=": order != 0, "<": order < 0, "<=": order <= 0, ">": order > 0, ">=": order >= 0}[condition[from:to]]
 	}
@@ -146,15 +146,15 @@ func TestCompactTermsMeanWhatWasWritten(t *testing.T) {
 		}
 		text := strings.Join(alternatives, " ")
 		r := needs(requireCUDA + "=" + text)
-		card := Traits{Driver: pick(versions), CUDA: pick(versions), Arch: pick(versions), Brand: pick(brands)}
-		runs := r.RunsOn(card)
-		if len(r.Requires) != 1 || runs != holdsPlainly(text, card) {
-			t.Fatalf("%q as %q on %+v: %t", text, r.Requires, card, runs)
+		gpu := Traits{Driver: pick(versions), CUDA: pick(versions), Arch: pick(versions), Brand: pick(brands)}
+		runs := r.RunsOn(gpu)
+		if len(r.Requires) != 1 || runs != holdsPlainly(text, gpu) {
+			t.Fatalf("%q as %q on %+v: %t", text, r.Requires, gpu, runs)
 		}
 		if !runs {
 			refused++
-		} else if *[]*string{&card.Driver, &card.CUDA, &card.Arch, &card.Brand}[random.IntN(4)] = ""; !r.RunsOn(card) {
-			t.Fatalf("%q is refused because less is known of %+v", text, card)
+		} else if *[]*string{&gpu.Driver, &gpu.CUDA, &gpu.Arch, &gpu.Brand}[random.IntN(4)] = ""; !r.RunsOn(gpu) {
+			t.Fatalf("%q is refused because less is known of %+v", text, gpu)
 		}
 	}
 	if refused < 500 || refused > 4500 {
@@ -166,23 +166,23 @@ func FuzzReadRequirements(f *testing.F) {
 	for _, seed := range []string{"", " , ", "cuda>=", "cuda>=13,,arch<1 brand=a", "cuda>=12.8" + exceptions("tesla geforce", 470, 535), "driver>=+1,driver<2", "cuda>=\xff"} {
 		f.Add(seed)
 	}
-	card := Traits{Driver: "535.183.01", CUDA: "12.2", Brand: "geforce", Arch: "6.1"}
+	gpu := Traits{Driver: "535.183.01", CUDA: "12.2", Brand: "geforce", Arch: "6.1"}
 	f.Fuzz(func(t *testing.T, text string) {
 		r := needs(requireCUDA + "=" + text)
 		if err := r.Check(); err != nil || !r.RunsOn(Traits{}) {
 			t.Fatalf("%q: %v", r.Requires, err)
 		}
-		if len(r.Requires) > 0 && r.RunsOn(card) != holdsPlainly(strings.ToLower(text), card) {
+		if len(r.Requires) > 0 && r.RunsOn(gpu) != holdsPlainly(strings.ToLower(text), gpu) {
 			t.Fatalf("it means something else as %q", r.Requires)
 		}
 		r.Requires = []Requirement{{"X", text}} // no entry of the log may make a replica panic
-		Fit(&Host{Cores: CPUs(0), Cards: []Card{{Traits: card}}}, r)
+		Fit(&Host{Cores: CPUs(0), GPUs: []GPU{{Traits: gpu}}}, r)
 	})
 }
 
-func TestOnlyCardsThatCanRunTheImageAreGranted(t *testing.T) {
+func TestOnlyGPUsThatCanRunTheImageAreGranted(t *testing.T) {
 	old, young := Traits{Driver: "535.183.01", CUDA: "12.2", Arch: "6.1"}, Traits{Driver: "535.183.01", CUDA: "12.2", Arch: "8.6"}
-	h := &Host{Name: "h", Cores: CPUs(0, 1), Cards: []Card{{UUID: "a", Model: "TITAN Xp", Traits: old}, {UUID: "b", Model: "A40", Traits: young}}}
+	h := &Host{Name: "h", Cores: CPUs(0, 1), GPUs: []GPU{{UUID: "a", Model: "TITAN Xp", Traits: old}, {UUID: "b", Model: "A40", Traits: young}}}
 	requires := ReadRequirements([]string{"NVIDIA_REQUIRE_ARCH=arch>=8.0"})
 	one := &Request{GPUs: []GPUWish{{}}, Requires: requires}
 	g, lack, ok := Allocate(h, one, 1000, nil)
@@ -191,7 +191,7 @@ func TestOnlyCardsThatCanRunTheImageAreGranted(t *testing.T) {
 	}
 	h.Held.Add(g)
 	if lack, _ := Fit(h, one); lack.String() != "h has 0× GPU free (1 unavailable: not what the image needs)" {
-		t.Errorf("while the suited card is held: %s", lack)
+		t.Errorf("while the suited GPU is held: %s", lack)
 	}
 	for _, r := range []Request{{GPUs: []GPUWish{{}, {}}}, {GPUs: []GPUWish{{}, {Model: "A40"}}}, {GPUs: []GPUWish{{UUID: "a"}}}, {AllGPUs: true}} {
 		r.Requires = requires
@@ -201,7 +201,7 @@ func TestOnlyCardsThatCanRunTheImageAreGranted(t *testing.T) {
 		}
 	}
 	if lack, _ := Fit(h, &Request{GPUs: make([]GPUWish, 3), Requires: requires}); lack.Kind != TooSmall {
-		t.Errorf("more cards than there are: %s", lack)
+		t.Errorf("more GPUs than there are: %s", lack)
 	}
 	h.Held.MilliCPU = 2 * Core
 	if lack, _ := Fit(h, &Request{MilliCPU: Core, AllGPUs: true, Requires: requires}); lack.Kind != Unsuited {

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// unsuitedWords say why a card is left out although the host has others that suit the image.
+// unsuitedWords say why a GPU is left out although the host has others that suit the image.
 const unsuitedWords = "not what the image needs"
 
-// describeUnsuited returns the lack of a host on which cards with these traits, which do not meet the request's
-// requirements, are needed. Some says that it has other cards, too.
+// describeUnsuited returns the lack of a host on which GPUs with these traits, which do not meet the request's
+// requirements, are needed. Some says that it has other GPUs, too.
 func (r *Request) describeUnsuited(t Traits, some bool) Lack {
 	unmet := r.unmetOn(t)
 	details := []string{"driver " + cmp.Or(t.Driver, "unknown")}

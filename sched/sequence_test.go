@@ -16,7 +16,7 @@ type machine struct {
 func TestNothingIsGrantedTwiceInAnyOrderOfGrantsAndReleases(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &machine{host: Host{
-			Name: "h", Cores: CPUs(upTo(rapid.IntRange(0, 9).Draw(t, "cores"))...), Memory: 64, Cards: drawCards(t),
+			Name: "h", Cores: CPUs(upTo(rapid.IntRange(0, 9).Draw(t, "cores"))...), Memory: 64, GPUs: drawGPUs(t),
 			Buffer: Buffer{Cores: rapid.IntRange(0, 2).Draw(t, "buffer"), Memory: 4},
 		}}
 		t.Repeat(map[string]func(*rapid.T){
@@ -111,11 +111,11 @@ func drawRequest(t *rapid.T) Request {
 	return r
 }
 
-func drawCards(t *rapid.T) []Card {
+func drawGPUs(t *rapid.T) []GPU {
 	models := rapid.SliceOfN(rapid.SampledFrom([]string{"NVIDIA TITAN Xp", "TITAN Xp", "Quadro"}), 0, 5).Draw(t, "models")
-	cards := make([]Card, len(models))
+	gpus := make([]GPU, len(models))
 	for i, m := range models {
-		cards[i] = Card{UUID: string(rune('a' + i)), Model: m}
+		gpus[i] = GPU{UUID: string(rune('a' + i)), Model: m}
 	}
-	return cards
+	return gpus
 }

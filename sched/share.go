@@ -14,7 +14,7 @@ const (
 	MinShare = 1 << 30
 	// driverReserve is the memory of a GPU that is left to the driver, in bytes.
 	driverReserve = 512 << 20
-	// wholeGPU is how many bytes of a card count as held if a container has the card to itself.
+	// wholeGPU is how many bytes of a GPU count as held if a container has the GPU to itself.
 	wholeGPU = math.MaxInt64
 )
 
@@ -42,27 +42,27 @@ const (
 	SharingUnified   Sharing = "unified"   // the GPU has no memory of its own
 )
 
-// WhyUnshared says why the card takes no shares, or returns "" if it does.
-func (c *Card) WhyUnshared() string {
+// WhyUnshared says why the GPU takes no shares, or returns "" if it does.
+func (g *GPU) WhyUnshared() string {
 	switch {
-	case c.Profile != "":
+	case g.Profile != "":
 		return "it is a MIG device"
-	case c.Sharing == SharingEnforced, c.Sharing == SharingWatched:
+	case g.Sharing == SharingEnforced, g.Sharing == SharingWatched:
 		return ""
-	case c.Sharing == SharingExclusive:
+	case g.Sharing == SharingExclusive:
 		return "its compute mode admits only one process"
-	case c.Sharing == SharingUnified:
+	case g.Sharing == SharingUnified:
 		return "it has no memory of its own"
 	}
 	return "its host has not reported that it supports shares"
 }
 
-// Shareable returns how many bytes all shares of the card may have together.
-func (c *Card) Shareable() int64 {
-	if c.WhyUnshared() != "" {
+// Shareable returns how many bytes all shares of the GPU may have together.
+func (g *GPU) Shareable() int64 {
+	if g.WhyUnshared() != "" {
 		return 0
 	}
-	return max(0, c.Memory-driverReserve)
+	return max(0, g.Memory-driverReserve)
 }
 
 // GPUCount is a number of GPUs in fixed point. Integers keep sums the same on all replicas.
@@ -134,17 +134,17 @@ func (h *Held) CountOnce(a, b *Grant) {
 	}
 }
 
-// FreeForShares returns the largest share that an open card of the host could take now, reservations aside.
-func (h *Host) FreeForShares(c *Card) int64 {
-	if !c.Closed.IsZero() {
+// FreeForShares returns the largest share that an open GPU of the host could take now, reservations aside.
+func (h *Host) FreeForShares(g *GPU) int64 {
+	if !g.Closed.IsZero() {
 		return 0
 	}
-	return max(0, c.Shareable()-h.Held.gpus[c.UUID])
+	return max(0, g.Shareable()-h.Held.gpus[g.UUID])
 }
 
-// spot is a card that has room for a share.
+// spot is a GPU that has room for a share.
 type spot struct {
-	card   int // -1: none
+	gpu    int // -1: none
 	shared bool
 	left   int64 // bytes, with the share
 }
@@ -153,22 +153,22 @@ type spot struct {
 // whole GPUs free, and large gaps for large shares.
 func (s spot) isTighter(other spot) bool {
 	switch {
-	case s.card < 0 || other.card < 0:
-		return s.card >= 0
+	case s.gpu < 0 || other.gpu < 0:
+		return s.gpu >= 0
 	case s.shared != other.shared:
 		return s.shared
 	}
 	return s.left < other.left
 }
 
-// findSpot returns the card for a share. With first, any card that has room will do.
+// findSpot returns the GPU for a share. With first, any GPU that has room will do.
 func (h *Host) findSpot(w *GPUWish, first bool) spot {
-	best := spot{card: -1}
-	for i := range h.Cards {
-		c := &h.Cards[i]
-		held := h.Held.gpus[c.UUID]
-		s := spot{card: i, shared: held > 0, left: c.Memory - driverReserve - w.Share - min(held, c.Memory)}
-		if s.left < 0 || !s.isTighter(best) || !c.isOpenFor(w) {
+	best := spot{gpu: -1}
+	for i := range h.GPUs {
+		g := &h.GPUs[i]
+		held := h.Held.gpus[g.UUID]
+		s := spot{gpu: i, shared: held > 0, left: g.Memory - driverReserve - w.Share - min(held, g.Memory)}
+		if s.left < 0 || !s.isTighter(best) || !g.isOpenFor(w) {
 			continue
 		}
 		if best = s; first {
@@ -178,8 +178,8 @@ func (h *Host) findSpot(w *GPUWish, first bool) spot {
 	return best
 }
 
-func (c *Card) isOpenFor(w *GPUWish) bool {
-	return c.Closed.IsZero() && w.Share >= c.Reserved && w.takes(c)
+func (g *GPU) isOpenFor(w *GPUWish) bool {
+	return g.Closed.IsZero() && w.Share >= g.Reserved && w.takes(g)
 }
 
 // NoSlack is the [Host.Slack] of a request that joins no shared GPU.
@@ -197,18 +197,18 @@ func (h *Host) Slack(r *Request) int64 {
 }
 
 func fitShare(h *Host, w *GPUWish) (Lack, bool) {
-	if h.findSpot(w, true).card >= 0 {
+	if h.findSpot(w, true).gpu >= 0 {
 		return Lack{}, true
 	}
 	lack := Lack{Kind: NoGPU, Of: OfGPUMemory, Need: w.Share, Free: h.findLargestShare(w), What: w.words()}
 	suitable, reserved := 0, 0
-	for i := range h.Cards {
-		c := &h.Cards[i]
-		if !w.takes(c) {
+	for i := range h.GPUs {
+		g := &h.GPUs[i]
+		if !w.takes(g) {
 			continue
 		}
 		suitable++
-		if h.FreeForShares(c) >= w.Share {
+		if h.FreeForShares(g) >= w.Share {
 			reserved++
 		}
 	}
@@ -219,22 +219,22 @@ func fitShare(h *Host, w *GPUWish) (Lack, bool) {
 		lack.Why = fmt.Sprint(reserved, " reserved for a queued container")
 		lack.WhyNameless = lack.Why
 	default:
-		lack.Why, lack.WhyNameless = h.closedReasons(func(i int) bool { return w.takes(&h.Cards[i]) })
+		lack.Why, lack.WhyNameless = h.closedReasons(func(i int) bool { return w.takes(&h.GPUs[i]) })
 	}
 	return lack, false
 }
 
-// describeUnshared returns the lack of a host none of whose cards could ever take the share.
+// describeUnshared returns the lack of a host none of whose GPUs could ever take the share.
 func describeUnshared(h *Host, w *GPUWish) Lack {
 	lack := Lack{Kind: TooSmall, Of: OfGPUs, Need: 1, What: w.words()}
 	largest := int64(0)
-	for i := range h.Cards {
-		c := &h.Cards[i]
-		if !w.matchesCard(c) || !SameModel(parent(c.Model), w.Model) {
+	for i := range h.GPUs {
+		g := &h.GPUs[i]
+		if !w.matchesGPU(g) || !SameModel(parent(g.Model), w.Model) {
 			continue
 		}
-		largest = max(largest, c.Shareable())
-		if why := c.WhyUnshared(); why != "" {
+		largest = max(largest, g.Shareable())
+		if why := g.WhyUnshared(); why != "" {
 			lack.What = w.words() + " that can be shared (" + why + ")"
 		}
 	}
@@ -244,18 +244,18 @@ func describeUnshared(h *Host, w *GPUWish) Lack {
 	return lack
 }
 
-// CountOn returns the least that a request for GPUs would count on the host, or 0 if the host has no card for its share.
+// CountOn returns the least that a request for GPUs would count on the host, or 0 if the host has no GPU for its share.
 func (r *Request) CountOn(h *Host) GPUCount {
 	if r.AllGPUs {
-		return WholeGPUs(len(h.Cards))
+		return WholeGPUs(len(h.GPUs))
 	}
 	if r.Share() == 0 {
 		return WholeGPUs(len(r.GPUs))
 	}
 	share := Share{Bytes: r.Share()}
-	for i := range h.Cards {
-		if c := &h.Cards[i]; c.Memory > share.Total && r.GPUs[0].takes(c) {
-			share.Total = c.Memory
+	for i := range h.GPUs {
+		if g := &h.GPUs[i]; g.Memory > share.Total && r.GPUs[0].takes(g) {
+			share.Total = g.Memory
 		}
 	}
 	if share.Total == 0 {
@@ -264,10 +264,10 @@ func (r *Request) CountOn(h *Host) GPUCount {
 	return share.Fraction()
 }
 
-// Takes reports whether the card could be one of the request's, if it were free.
-func (r *Request) Takes(c *Card) bool {
+// Takes reports whether the GPU could be one of the request's, if it were free.
+func (r *Request) Takes(g *GPU) bool {
 	for i := range r.GPUs {
-		if r.GPUs[i].takes(c) {
+		if r.GPUs[i].takes(g) {
 			return true
 		}
 	}

@@ -5,15 +5,15 @@ package sched
 func (r *Request) SharingOn(hosts []*Host) (way Sharing) {
 	for _, h := range hosts {
 		_, isAdmitted := r.Admits(h)
-		for i := range h.Cards {
-			c := &h.Cards[i]
-			if !isAdmitted || !r.Takes(c) {
+		for i := range h.GPUs {
+			g := &h.GPUs[i]
+			if !isAdmitted || !r.Takes(g) {
 				continue
 			}
-			if way != "" && way != c.Sharing {
+			if way != "" && way != g.Sharing {
 				return ""
 			}
-			way = c.Sharing
+			way = g.Sharing
 		}
 	}
 	return way

@@ -7,7 +7,7 @@ import (
 
 func TestAWarningSaysWhatIsTrueOfTheHosts(t *testing.T) {
 	hostWith := func(name string, way Sharing) *Host {
-		return &Host{Name: name, Cards: []Card{{UUID: name, Memory: 24 << 30, Sharing: way}}}
+		return &Host{Name: name, GPUs: []GPU{{UUID: name, Memory: 24 << 30, Sharing: way}}}
 	}
 	hosts := []*Host{hostWith("a", SharingEnforced), hostWith("b", SharingExclusive), hostWith("c", SharingWatched)}
 	for host, want := range map[string]string{"a": "8 GB is enforced: ", "c": "8 GB is watched: ", "": "8 GB is enforced on some GPUs"} {

@@ -6,13 +6,13 @@ import (
 )
 
 // assign is the reference for the rule about GPUs: it tries every way to give each wish its own
-// free card.
+// free GPU.
 func assign(h *Host, wishes []GPUWish, used []bool) bool {
 	if len(wishes) == 0 {
 		return true
 	}
-	for i, c := range h.Cards {
-		if used[i] || !c.Closed.IsZero() || h.Held.HasGPU(c.UUID) || !wishes[0].takes(&c) {
+	for i, g := range h.GPUs {
+		if used[i] || !g.Closed.IsZero() || h.Held.HasGPU(g.UUID) || !wishes[0].takes(&g) {
 			continue
 		}
 		used[i] = true
@@ -24,25 +24,25 @@ func assign(h *Host, wishes []GPUWish, used []bool) bool {
 	return false
 }
 
-// The test covers every host with up to three cards of two models, any of them held, and every list
+// The test covers every host with up to three GPUs of two models, any of them held, and every list
 // of up to three wishes.
-func TestFitGrantsCardsExactlyWhereSomeAssignmentExists(t *testing.T) {
+func TestFitGrantsGPUsExactlyWhereSomeAssignmentExists(t *testing.T) {
 	for size := range 4 {
 		for models := range 1 << size {
 			for held := range 1 << size {
-				everyWish(t, cardHost(size, models, held), nil, 3)
+				everyWish(t, gpuHost(size, models, held), nil, 3)
 			}
 		}
 	}
 }
 
-func cardHost(size, models, held int) *Host {
+func gpuHost(size, models, held int) *Host {
 	h := &Host{Name: "h", Cores: CPUs(0)}
 	for i := range size {
-		c := Card{UUID: string(rune('a' + i)), Model: []string{"NVIDIA TITAN Xp", "Quadro"}[models>>i&1]}
-		h.Cards = append(h.Cards, c)
+		g := GPU{UUID: string(rune('a' + i)), Model: []string{"NVIDIA TITAN Xp", "Quadro"}[models>>i&1]}
+		h.GPUs = append(h.GPUs, g)
 		if held>>i&1 == 1 {
-			h.Held.Add(&Grant{GPUs: []string{c.UUID}})
+			h.Held.Add(&Grant{GPUs: []string{g.UUID}})
 		}
 	}
 	return h
@@ -50,10 +50,10 @@ func cardHost(size, models, held int) *Host {
 
 func everyWish(t *testing.T, h *Host, wishes []GPUWish, more int) {
 	t.Helper()
-	want := assign(h, wishes, make([]bool, len(h.Cards)))
+	want := assign(h, wishes, make([]bool, len(h.GPUs)))
 	g, lack, ok := Allocate(h, &Request{GPUs: wishes}, 1, nil)
 	if ok != want || ok && !covers(h, g.GPUs, wishes) {
-		t.Fatalf("%v of %v, held %v: got %+v (%s), an assignment exists: %v", wishes, h.Cards, h.Held.gpus, g, lack, want)
+		t.Fatalf("%v of %v, held %v: got %+v (%s), an assignment exists: %v", wishes, h.GPUs, h.Held.gpus, g, lack, want)
 	}
 	for _, w := range wishing() {
 		if more > 0 {
@@ -62,15 +62,15 @@ func everyWish(t *testing.T, h *Host, wishes []GPUWish, more int) {
 	}
 }
 
-// covers reports whether the granted cards are distinct and free, and satisfy all wishes.
+// covers reports whether the granted GPUs are distinct and free, and satisfy all wishes.
 func covers(h *Host, granted []string, wishes []GPUWish) bool {
 	only := &Host{}
-	for _, c := range h.Cards {
-		if slices.Contains(granted, c.UUID) && c.Closed.IsZero() && !h.Held.HasGPU(c.UUID) {
-			only.Cards = append(only.Cards, c)
+	for _, g := range h.GPUs {
+		if slices.Contains(granted, g.UUID) && g.Closed.IsZero() && !h.Held.HasGPU(g.UUID) {
+			only.GPUs = append(only.GPUs, g)
 		}
 	}
-	return len(granted) == len(wishes) && len(only.Cards) == len(granted) && assign(only, wishes, make([]bool, len(granted)))
+	return len(granted) == len(wishes) && len(only.GPUs) == len(granted) && assign(only, wishes, make([]bool, len(granted)))
 }
 
 func wishing() []GPUWish {

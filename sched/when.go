@@ -47,7 +47,7 @@ func Lacks(h *Host, r *Request) (all []Lack) {
 	if h.Closed != "" {
 		return []Lack{{Host: h.Name, Kind: Closed, What: h.Closed}}
 	}
-	for _, rule := range [...]func(*Host, *Request) (Lack, bool){fitCPU, fitMemory, fitGPUs, fitPorts} {
+	for _, rule := range [...]func(*Host, *Request) (Lack, bool){fitCPU, fitMemory, fitSuitedGPUs, fitPorts} {
 		if lack, ok := rule(h, r); !ok {
 			lack.Host = h.Name
 			all = append(all, lack)
@@ -84,21 +84,21 @@ func (h *Host) FreeFor(r *Request) string {
 	return strings.Join(parts, ", ")
 }
 
-// freeFor returns the number of free cards that satisfy the wish.
+// freeFor returns the number of free GPUs that satisfy the wish.
 func (h *Host) freeFor(w *GPUWish) (n int) {
-	for i := range h.Cards {
-		if w.takes(&h.Cards[i]) && h.free(&h.Cards[i]) {
+	for i := range h.GPUs {
+		if w.takes(&h.GPUs[i]) && h.free(&h.GPUs[i]) {
 			n++
 		}
 	}
 	return n
 }
 
-// findLargestShare returns the most memory that is free on a card which satisfies a wish for a share.
+// findLargestShare returns the most memory that is free on a GPU which satisfies a wish for a share.
 func (h *Host) findLargestShare(w *GPUWish) (free int64) {
-	for i := range h.Cards {
-		if c := &h.Cards[i]; c.isOpenFor(w) {
-			free = max(free, h.FreeForShares(c))
+	for i := range h.GPUs {
+		if g := &h.GPUs[i]; g.isOpenFor(w) {
+			free = max(free, h.FreeForShares(g))
 		}
 	}
 	return free

@@ -16,7 +16,7 @@ const (
 const (
 	AllowBuild          = "build"           // build images
 	AllowPrivileged     = "privileged"      // containers and exec with all rights of the host
-	AllowDevices        = "devices"         // all devices except NVIDIA's cards, and rules for devices
+	AllowDevices        = "devices"         // all devices except NVIDIA's GPUs, and rules for devices
 	AllowHostNetwork    = "host-network"    // the host's namespaces
 	AllowHostPID        = "host-pid"        //
 	AllowHostIPC        = "host-ipc"        //

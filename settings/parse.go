@@ -218,7 +218,7 @@ func parseSharedGPU(parts []string) (model string, share int64, err error) {
 	return model, share, nil
 }
 
-// gpus splits a comma-separated list into the model of each card; "" means no cards.
+// gpus splits a comma-separated list into the model of each GPU; "" means no GPUs.
 func (r *reader) gpus(c cursor) []string {
 	list := c.string()
 	if strings.TrimSpace(list) == "" {

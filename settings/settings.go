@@ -109,9 +109,9 @@ type Type struct {
 	Cores int
 	// Memory is in bytes, above 0.
 	Memory int64
-	// GPUs has the model of each card. Two equal cards need two entries.
+	// GPUs has the model of each GPU. Two equal GPUs need two entries.
 	GPUs []string
-	// Share is how many bytes of its one card the type gets, or 0 for whole cards. Only then may the model be empty, for any.
+	// Share is how many bytes of its one GPU the type gets, or 0 for whole GPUs. Only then may the model be empty, for any.
 	Share int64 `json:",omitempty"`
 }
 

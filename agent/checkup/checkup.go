@@ -16,7 +16,7 @@ import (
 	"ddocker/machine/engine"
 	"ddocker/network/firewall"
 	"ddocker/network/mesh"
-	"ddocker/node/cards"
+	"ddocker/node/gpus"
 	"ddocker/node/host"
 	"ddocker/node/networks"
 	"ddocker/protocol"
@@ -36,7 +36,7 @@ type Checkup struct {
 	Webhooks func() []string
 
 	links      *link.Links
-	cards      *cards.Cards
+	gpus       *gpus.Inventory
 	networks   *networks.Networks
 	mesh       *mesh.Mesh
 	startFault func() string
@@ -56,8 +56,8 @@ type result struct {
 
 // New returns a Checkup that has not looked yet. StartFault returns why the engine starts no containers, or "".
 // Mesh and machine are nil if the machine is simulated.
-func New(links *link.Links, cards *cards.Cards, networks *networks.Networks, mesh *mesh.Mesh, startFault func() string, machine *look.Machine) *Checkup {
-	c := &Checkup{links: links, cards: cards, networks: networks, mesh: mesh, startFault: startFault, machine: machine, born: time.Now(), looking: make(host.Mutex, 1)}
+func New(links *link.Links, inventory *gpus.Inventory, networks *networks.Networks, mesh *mesh.Mesh, startFault func() string, machine *look.Machine) *Checkup {
+	c := &Checkup{links: links, gpus: inventory, networks: networks, mesh: mesh, startFault: startFault, machine: machine, born: time.Now(), looking: make(host.Mutex, 1)}
 	c.last.Store(&result{own: protocol.Checks{Names: doctor.Names(), Complaints: []protocol.Complaint{}}})
 	return c
 }
@@ -128,10 +128,10 @@ func (c *Checkup) look(ctx context.Context) {
 // gather returns the facts of this host, and gives each of the others the traits that it has told.
 func (c *Checkup) gather(ctx context.Context, others []*doctor.Host) *doctor.Facts {
 	f := &doctor.Facts{
-		Name: c.links.Cfg.Name, Now: time.Now(), GPUs: c.cards.Cfg.Machine.GPUs(), Paths: make([]doctor.Path, len(others)),
+		Name: c.links.Cfg.Name, Now: time.Now(), GPUs: c.gpus.Cfg.Machine.GPUs(), Paths: make([]doctor.Path, len(others)),
 		CertificateEnd: c.links.ID.NotAfter(), CertificateLife: c.links.Cfg.CertificateLife, Unread: map[string]string{},
 	}
-	f.Registered, _ = c.cards.Registered()
+	f.Registered, _ = c.gpus.Registered()
 	f.GuardsRelays, f.Webhooks = true, c.Webhooks()
 	var all sync.WaitGroup
 	var unread error
@@ -160,19 +160,19 @@ func (c *Checkup) gather(ctx context.Context, others []*doctor.Host) *doctor.Fac
 	for i, h := range others {
 		all.Go(func() { f.Paths[i], h.Report = c.try(ctx, h) })
 	}
-	if f.EngineSilent = c.cards.Cfg.Engine.Ping(ctx) != nil; !f.EngineSilent {
+	if f.EngineSilent = c.gpus.Cfg.Engine.Ping(ctx) != nil; !f.EngineSilent {
 		all.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, trialTime)
 			defer cancel()
-			found := c.cards.FindToolkitFaults(ctx)
+			found := c.gpus.FindToolkitFaults(ctx)
 			f.Toolkit, f.SomeGiven, f.NoToolkit, f.CDI, f.Describe = found.Closed, !found.All, found.Missing, found.CDI, found.Remedy
 		})
 	}
 	if c.machine != nil {
-		c.machine.Gather(ctx, f, c.cards.MountsElsewhere())
+		c.machine.Gather(ctx, f, c.gpus.MountsElsewhere())
 	}
 	if f.StartFault = c.startFault(); f.EngineStalls {
-		c.cards.Cfg.Engine.Doubt()
+		c.gpus.Cfg.Engine.Doubt()
 	}
 	return f
 }

@@ -16,7 +16,7 @@ func (c *Checkup) correctOwners(f *doctor.Facts) {
 				box.Owner = owner
 			}
 		}
-		nameOwners(l, c.cards.Cfg.ID, f.Disks)
+		nameOwners(l, c.gpus.Cfg.ID, f.Disks)
 		for i := range f.Denied {
 			correct(&f.Denied[i])
 		}

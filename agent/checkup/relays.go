@@ -34,7 +34,7 @@ func (c *Checkup) gatherRelays(ctx context.Context, others []*doctor.Host) (r do
 	if len(r.Networks) == 0 {
 		return r, nil
 	}
-	for s := range c.cards.Cfg.Relay.Ports() {
+	for s := range c.gpus.Cfg.Relay.Ports() {
 		if !sched.IsLoopback(s.IP) {
 			r.Relayed = append(r.Relayed, s.Port())
 		}

@@ -46,7 +46,7 @@ func (c *Checkup) gatherSpread(ctx context.Context, others []*doctor.Host) (s do
 	}
 	tunnel := c.mesh.Status()
 	if tunnel.Mode == mesh.None && !s.Used {
-		listening, _, _ := c.cards.Cfg.Machine.Listening() // without them there is only a note less
+		listening, _, _ := c.gpus.Cfg.Machine.Listening() // without them there is only a note less
 		s.PortTaken = slices.ContainsFunc(listening, func(at sched.Socket) bool { return at.Port() == sched.Port{Number: s.Port, Proto: "udp"} })
 	}
 	paths = map[string]*doctor.Path{}

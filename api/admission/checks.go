@@ -145,8 +145,8 @@ func device(g *Gate, name, text string) error {
 		return nil
 	}
 	refusal := g.named(name, path.Clean(text), settings.AllowDevice)
-	if card := wish.CheckDevice(text); refusal != nil && card != nil {
-		return refusedAnyway(name, card)
+	if gpu := wish.CheckDevice(text); refusal != nil && gpu != nil {
+		return refusedAnyway(name, gpu)
 	}
 	return refusal
 }
@@ -157,8 +157,8 @@ func deviceRules(g *Gate, name string, value json.RawMessage) error {
 	var rules []string
 	if refusal != nil && json.Unmarshal(value, &rules) == nil {
 		for _, rule := range rules {
-			if card := wish.CheckDeviceRule(rule); card != nil {
-				return refusedAnyway(name, card)
+			if gpu := wish.CheckDeviceRule(rule); gpu != nil {
+				return refusedAnyway(name, gpu)
 			}
 		}
 	}
@@ -171,8 +171,8 @@ func annotations(g *Gate, name string, value json.RawMessage) error {
 	var notes map[string]string
 	if refusal != nil && json.Unmarshal(value, &notes) == nil {
 		for _, key := range slices.Sorted(maps.Keys(notes)) {
-			if card := wish.CheckAnnotation(key); card != nil {
-				return refusedAnyway(name, card)
+			if gpu := wish.CheckAnnotation(key); gpu != nil {
+				return refusedAnyway(name, gpu)
 			}
 		}
 	}

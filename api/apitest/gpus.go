@@ -10,10 +10,10 @@ import (
 	"ddocker/protocol"
 )
 
-// Card returns a GPU with so many GiB of memory. It has none of the values that some GPUs do not
+// GPU returns a GPU with so many GiB of memory. It has none of the values that some GPUs do not
 // offer.
-func Card(uuid, index, model string, size int64) gpu.Card {
-	return gpu.Card{
+func GPU(uuid, index, model string, size int64) gpu.GPU {
+	return gpu.GPU{
 		UUID: uuid, Index: index, Model: model, Memory: size << 30, NUMA: gpu.Unread,
 		Utilization: gpu.Unread, Temperature: gpu.Unread, Power: gpu.Unread,
 	}
@@ -21,8 +21,8 @@ func Card(uuid, index, model string, size int64) gpu.Card {
 
 // PlugGPUs gives n1 two GPUs and n2 one, and waits until the cluster knows them.
 func (w *World) PlugGPUs() {
-	w.Hosts[0].Machine.Plug(Card("GPU-n1", "0", "TITAN Xp", 12), Card("GPU-n1b", "1", "TITAN Xp", 12))
-	w.Hosts[1].Machine.Plug(Card("GPU-n2", "0", "NVIDIA A100-SXM4-80GB", 80))
+	w.Hosts[0].Machine.Plug(GPU("GPU-n1", "0", "TITAN Xp", 12), GPU("GPU-n1b", "1", "TITAN Xp", 12))
+	w.Hosts[1].Machine.Plug(GPU("GPU-n2", "0", "NVIDIA A100-SXM4-80GB", 80))
 	time.Sleep(3 * time.Minute)
 }
 
@@ -34,8 +34,8 @@ func (w *World) InstallRuntimes() {
 	w.Settle()
 }
 
-// Cards returns the list of GPUs.
-func (h *Host) Cards() []protocol.Card {
+// GPUs returns the list of GPUs.
+func (h *Host) GPUs() []protocol.GPU {
 	h.w.Helper()
-	return Read[[]protocol.Card](h.w, h.Want(http.StatusOK, "", wire.Get, "/ddocker/gpus", ""))
+	return Read[[]protocol.GPU](h.w, h.Want(http.StatusOK, "", wire.Get, "/ddocker/gpus", ""))
 }

@@ -13,11 +13,11 @@ import (
 // maxAbsent is how many absent models are named.
 const maxAbsent = 10
 
-// cardModels returns the models of the cards of all hosts, sorted, each once.
-func cardModels(l *ledger.Ledger) (models []string) {
+// gpuModels returns the models of the GPUs of all hosts, sorted, each once.
+func gpuModels(l *ledger.Ledger) (models []string) {
 	for _, n := range l.Nodes() {
-		for _, card := range n.Capacity.Cards {
-			models = append(models, card.Model)
+		for _, gpu := range n.Capacity.GPUs {
+			models = append(models, gpu.Model)
 		}
 	}
 	slices.Sort(models)

@@ -12,7 +12,7 @@ import (
 
 func TestATypeWithAModelThatNoHostHasIsAppliedWithAWarning(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Hosts[1].Machine.Plug(apitest.Card("GPU-n2", "0", "NVIDIA GeForce RTX 3090", 24))
+		w.Hosts[1].Machine.Plug(apitest.GPU("GPU-n2", "0", "NVIDIA GeForce RTX 3090", 24))
 		w.Settle()
 		s := settings.Default()
 		s.Types = []settings.Type{

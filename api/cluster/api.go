@@ -1,9 +1,9 @@
 package cluster
 
 import (
-	"ddocker/api/cards"
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
+	"ddocker/api/gpus"
 	"ddocker/api/images"
 	"ddocker/api/objects"
 	"ddocker/api/streams"
@@ -13,7 +13,7 @@ import (
 // Cluster serves the routes about the cluster itself.
 type Cluster struct {
 	*fleet.Fleet
-	cards      *cards.Cards
+	gpus       *gpus.GPUs
 	containers *containers.Containers
 	images     *images.Images
 	objects    *objects.Objects
@@ -23,8 +23,8 @@ type Cluster struct {
 }
 
 // New returns a Cluster that uses the other packages' parts of the same API.
-func New(f *fleet.Fleet, cards *cards.Cards, containers *containers.Containers, images *images.Images, objects *objects.Objects, streams *streams.Streams, why *why.Explainer) *Cluster {
-	a := &Cluster{Fleet: f, cards: cards, containers: containers, images: images, objects: objects, streams: streams, why: why}
+func New(f *fleet.Fleet, inventory *gpus.GPUs, containers *containers.Containers, images *images.Images, objects *objects.Objects, streams *streams.Streams, why *why.Explainer) *Cluster {
+	a := &Cluster{Fleet: f, gpus: inventory, containers: containers, images: images, objects: objects, streams: streams, why: why}
 	a.painter = newPainter(a)
 	return a
 }

@@ -21,7 +21,7 @@ import (
 	"ddocker/sched"
 )
 
-// nodeRow is a node with what is needed to hide who has its closed cards.
+// nodeRow is a node with what is needed to hide who has its closed GPUs.
 type nodeRow struct {
 	protocol.Node
 	nameless string          // Reason without them
@@ -77,7 +77,7 @@ func missingWords(m ledger.Missing) string {
 	return strings.Join(parts, " and ") + ` are missing from its engine: see "ddocker doctor"`
 }
 
-// hideNames removes who has the node's closed cards.
+// hideNames removes who has the node's closed GPUs.
 func (r *nodeRow) hideNames() {
 	r.Reason = r.nameless
 	for i := range r.GPUs {
@@ -90,7 +90,7 @@ func (a *Cluster) nodeRow(l *ledger.Ledger, n *ledger.Node, roles map[string]str
 	r := nodeRow{Node: protocol.Node{
 		ID: n.Node, Name: n.Name, Address: n.Address, State: "alive", Role: cmp.Or(roles[n.Node], string(consensus.Reading)),
 		Version: n.Version, Engine: n.Engine, Cores: h.Cores.Count(), FreeMilliCPU: h.FreeMilliCPU(),
-		Memory: h.Memory, FreeMemory: h.FreeMemory(), GPUs: []protocol.NodeCard{}, Containers: h.Held.Containers, Reason: h.Closed,
+		Memory: h.Memory, FreeMemory: h.FreeMemory(), GPUs: []protocol.NodeGPU{}, Containers: h.Held.Containers, Reason: h.Closed,
 		Store: n.Observed.Store, Labels: map[string]string{}, Order: status.DescribeOrder(n.Evacuation),
 	}}
 	maps.Copy(r.Labels, n.Labels)
@@ -107,17 +107,17 @@ func (a *Cluster) nodeRow(l *ledger.Ledger, n *ledger.Node, roles map[string]str
 		r.Reason = joinReasons(r.Reason, closed.gpus+" "+closed.why.String())
 		r.nameless = joinReasons(r.nameless, closed.gpus+" "+closed.why.Nameless().String())
 	}
-	for _, card := range h.Cards {
-		r.Driver, r.CUDA = cmp.Or(r.Driver, card.Traits.Driver), cmp.Or(r.CUDA, card.Traits.CUDA)
-		one := protocol.NodeCard{
-			UUID: card.UUID, Index: card.Index, Model: card.Model, Profile: card.Profile, Memory: card.Memory,
-			Free: card.Closed.IsZero() && !h.Held.HasGPU(card.UUID), Closed: card.Closed.String(),
-			Shared: h.Held.Shared(card.UUID), FreeForShares: h.FreeForShares(&card), Reserved: card.Reserved > 0, WhyUnshared: card.WhyUnshared(),
+	for _, gpu := range h.GPUs {
+		r.Driver, r.CUDA = cmp.Or(r.Driver, gpu.Traits.Driver), cmp.Or(r.CUDA, gpu.Traits.CUDA)
+		one := protocol.NodeGPU{
+			UUID: gpu.UUID, Index: gpu.Index, Model: gpu.Model, Profile: gpu.Profile, Memory: gpu.Memory,
+			Free: gpu.Closed.IsZero() && !h.Held.HasGPU(gpu.UUID), Closed: gpu.Closed.String(),
+			Shared: h.Held.Shared(gpu.UUID), FreeForShares: h.FreeForShares(&gpu), Reserved: gpu.Reserved > 0, WhyUnshared: gpu.WhyUnshared(),
 		}
 		if one.WhyUnshared == "" {
-			one.Sharing = string(card.Sharing)
+			one.Sharing = string(gpu.Sharing)
 		}
-		r.GPUs, r.closures = append(r.GPUs, one), append(r.closures, card.Closed)
+		r.GPUs, r.closures = append(r.GPUs, one), append(r.closures, gpu.Closed)
 	}
 	return r
 }
@@ -137,8 +137,8 @@ type closedGPUs struct {
 func withheld(n *ledger.Node) (reasons []closedGPUs) {
 	var whys []sched.Closure
 	count := map[sched.Closure]int{}
-	for _, c := range n.Observed.Cards {
-		if slices.ContainsFunc(n.Capacity.Cards, func(r sched.Card) bool { return r.UUID == c.UUID }) {
+	for _, c := range n.Observed.GPUs {
+		if slices.ContainsFunc(n.Capacity.GPUs, func(r sched.GPU) bool { return r.UUID == c.UUID }) {
 			continue
 		}
 		why := c.Closure()

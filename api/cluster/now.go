@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"ddocker/api/cards"
 	"ddocker/api/fleet"
+	"ddocker/api/gpus"
 	"ddocker/api/status"
 	"ddocker/api/why"
 	"ddocker/api/wire"
@@ -127,13 +127,13 @@ func (h *hostPart) onlyOf(user string) []byte {
 		c := &seen.Containers[i]
 		c.Why, c.Standing = fleet.Nameless(c.Why), status.HideStanding(c.Standing, func(owner string) bool { return !hides(owner) })
 	}
-	seen.Reason, seen.Cards = h.NamelessReason, slices.Clone(h.Cards)
-	for i := range seen.Cards {
-		c := &seen.Cards[i]
-		if hides(c.Owner) {
-			c.Container, c.Owner, c.Until = "", "", time.Time{}
+	seen.Reason, seen.GPUs = h.NamelessReason, slices.Clone(h.GPUs)
+	for i := range seen.GPUs {
+		g := &seen.GPUs[i]
+		if hides(g.Owner) {
+			g.Container, g.Owner, g.Until = "", "", time.Time{}
 		}
-		c.Reason, c.Shares = c.NamelessReason, cards.HideShares(c.Shares, func(owner string) bool { return !hides(owner) })
+		g.Reason, g.Shares = g.NamelessReason, gpus.HideShares(g.Shares, func(owner string) bool { return !hides(owner) })
 	}
 	text := []byte(wire.Raw(seen))
 	h.narrow.Store(user, text)

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/api/cards"
 	"ddocker/api/fleet"
+	"ddocker/api/gpus"
 	"ddocker/api/local"
 	"ddocker/api/status"
 	"ddocker/api/wire"
@@ -52,7 +52,7 @@ type hostAnswer struct {
 }
 
 // askHost gets a host's readings. An old host is asked for its list of containers instead, which comes with
-// the utilization of its cards.
+// the utilization of its GPUs.
 func (a *Cluster) askHost(ctx context.Context, n *ledger.Node, old bool) (said hostAnswer) {
 	defer a.Hosts.AwaitConnecting(ctx, n.Node)()
 	ctx, cancel := context.WithTimeout(ctx, fleet.ListLateness)
@@ -71,8 +71,8 @@ func (a *Cluster) askHost(ctx context.Context, n *ledger.Node, old bool) (said h
 	case old:
 		said.tooOld, said.note = n, "its ddocker is too old to report GPU memory and the last hour's load: upgrade it"
 		for uuid, percent := range local.ReadLoads(header) {
-			if slices.ContainsFunc(n.Capacity.Cards, func(c sched.Card) bool { return c.UUID == uuid }) {
-				said.Cards = append(said.Cards, protocol.CardReading{UUID: uuid, Utilization: &percent})
+			if slices.ContainsFunc(n.Capacity.GPUs, func(g sched.GPU) bool { return g.UUID == uuid }) {
+				said.GPUs = append(said.GPUs, protocol.GPUReading{UUID: uuid, Utilization: &percent})
 			}
 		}
 	case said.Containers == nil:
@@ -96,43 +96,43 @@ func (f hostFacts) show() protocol.NowHost {
 	var holders map[string][]gpuHolder
 	h.Containers, holders = f.containers()
 	var closed []sched.Closure
-	h.Cards, closed = f.cards()
-	for i := range h.Cards {
-		c := &h.Cards[i]
-		held := len(holders[c.UUID]) > 0
-		for _, holder := range holders[c.UUID] {
+	h.GPUs, closed = f.gpus()
+	for i := range h.GPUs {
+		g := &h.GPUs[i]
+		held := len(holders[g.UUID]) > 0
+		for _, holder := range holders[g.UUID] {
 			if by := &h.Containers[holder.at]; holder.share == 0 {
-				c.Container, c.Owner, c.Until = by.Name, by.Owner, by.Until
+				g.Container, g.Owner, g.Until = by.Name, by.Owner, by.Until
 			} else {
-				c.Shares = append(c.Shares, f.describeShare(by, holder.share, c))
+				g.Shares = append(g.Shares, f.describeShare(by, holder.share, g))
 			}
 		}
-		cards.SortShares(c.Shares)
+		gpus.SortShares(g.Shares)
 		if f.said.silent {
-			closed[i] = sched.Closure{Fault: sched.CardUnknown, Why: "host " + h.Name + " does not answer"}
+			closed[i] = sched.Closure{Fault: sched.GPUUnknown, Why: "host " + h.Name + " does not answer"}
 		}
-		c.State, c.Reason = cards.StateOf(closed[i], held)
-		_, c.NamelessReason = cards.StateOf(closed[i].Nameless(), held)
+		g.State, g.Reason = gpus.StateOf(closed[i], held)
+		_, g.NamelessReason = gpus.StateOf(closed[i].Nameless(), held)
 	}
 	slices.SortFunc(h.Containers, func(a, b protocol.NowContainer) int { return strings.Compare(a.Name, b.Name) })
 	return h
 }
 
-// gpuHolder is a container of a card.
+// gpuHolder is a container of a GPU.
 type gpuHolder struct {
 	at    int   // in the list of containers
-	share int64 // bytes; 0 for the whole card
+	share int64 // bytes; 0 for the whole GPU
 }
 
-func (f *hostFacts) describeShare(of *protocol.NowContainer, bytes int64, card *protocol.NowCard) protocol.CardShare {
+func (f *hostFacts) describeShare(of *protocol.NowContainer, bytes int64, gpu *protocol.NowGPU) protocol.GPUShare {
 	used, hasProcess := f.said.GPUMemory[of.ID]
-	if !hasProcess && card.Used != nil {
+	if !hasProcess && gpu.Used != nil {
 		used = new(int64)
 	}
-	return protocol.CardShare{CardHolder: protocol.CardHolder{ID: of.ID, Name: of.Name, Owner: of.Owner, Account: of.Account}, Bytes: bytes, Used: used}
+	return protocol.GPUShare{CardHolder: protocol.CardHolder{ID: of.ID, Name: of.Name, Owner: of.Owner, Account: of.Account}, Bytes: bytes, Used: used}
 }
 
-// containers returns the host's containers, and which of them hold a card, by its UUID.
+// containers returns the host's containers, and which of them hold a GPU, by its UUID.
 func (f *hostFacts) containers() (list []protocol.NowContainer, holders map[string][]gpuHolder) {
 	states := make(map[string]*local.ContainerState, len(f.said.Containers))
 	for i := range f.said.Containers {
@@ -232,28 +232,28 @@ func formatForPage(s *status.Status) protocol.NowContainer {
 	return c
 }
 
-// cards returns the cards that the host offers, then those that it only shows, and for each why the ledger
+// gpus returns the GPUs that the host offers, then those that it only shows, and for each why the ledger
 // does not grant it.
-func (f *hostFacts) cards() (list []protocol.NowCard, closed []sched.Closure) {
-	list = make([]protocol.NowCard, 0, len(f.row.GPUs))
+func (f *hostFacts) gpus() (list []protocol.NowGPU, closed []sched.Closure) {
+	list = make([]protocol.NowGPU, 0, len(f.row.GPUs))
 	for i, g := range f.row.GPUs {
-		var c protocol.NowCard
-		if at := slices.IndexFunc(f.said.Cards, func(r protocol.CardReading) bool { return r.UUID == g.UUID }); at >= 0 {
-			c.CardReading = f.said.Cards[at]
+		var c protocol.NowGPU
+		if at := slices.IndexFunc(f.said.GPUs, func(r protocol.GPUReading) bool { return r.UUID == g.UUID }); at >= 0 {
+			c.GPUReading = f.said.GPUs[at]
 		}
 		c.UUID, c.Index, c.Model, c.Profile, c.Memory = g.UUID, g.Index, g.Model, g.Profile, g.Memory
 		c.FreeForShares = g.FreeForShares
 		list, closed = append(list, c), append(closed, f.row.closures[i])
 	}
-	for _, r := range f.said.Cards {
-		if slices.ContainsFunc(f.row.GPUs, func(g protocol.NodeCard) bool { return g.UUID == r.UUID }) {
+	for _, r := range f.said.GPUs {
+		if slices.ContainsFunc(f.row.GPUs, func(g protocol.NodeGPU) bool { return g.UUID == r.UUID }) {
 			continue
 		}
-		why := sched.Closure{Fault: sched.CardBlocked, Why: "not offered to the cluster yet"}
-		if at := slices.IndexFunc(f.node.Observed.Cards, func(c ledger.ClosedCard) bool { return c.UUID == r.UUID }); at >= 0 {
-			why = f.node.Observed.Cards[at].Closure()
+		why := sched.Closure{Fault: sched.GPUBlocked, Why: "not offered to the cluster yet"}
+		if at := slices.IndexFunc(f.node.Observed.GPUs, func(c ledger.ClosedGPU) bool { return c.UUID == r.UUID }); at >= 0 {
+			why = f.node.Observed.GPUs[at].Closure()
 		}
-		list, closed = append(list, protocol.NowCard{CardReading: r}), append(closed, why)
+		list, closed = append(list, protocol.NowGPU{GPUReading: r}), append(closed, why)
 	}
 	return list, closed
 }

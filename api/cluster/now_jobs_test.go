@@ -15,7 +15,7 @@ import (
 	"ddocker/protocol"
 )
 
-// submit creates members of a job. Each needs the one card of n2.
+// submit creates members of a job. Each needs the one GPU of n2.
 func submit(w *apitest.World, job string, first, last int) {
 	w.Helper()
 	for i := first; i <= last; i++ {
@@ -70,7 +70,7 @@ func TestNowShowsASweepAsOneRow(t *testing.T) {
 		now := lookAt(w, "jobs=1")
 		apitest.WantList(t, "jobs", formatJobs(now), "diary 4 1 0 1 diary-1: exit code 3", "mine 2 0 0 0")
 		apitest.WantList(t, "line", formatLine(now), `1: 2 of "mine", mine-1 of bob`, `3: 4 of "diary", diary-3 of carol`, `6: 1 of "", plain of carol`)
-		if h := now.Hosts[1]; len(h.Containers) != 2 || h.Containers[0].Job != "diary" || h.Containers[0].State != "running" || h.Cards[0].Container != "diary-2" {
+		if h := now.Hosts[1]; len(h.Containers) != 2 || h.Containers[0].Job != "diary" || h.Containers[0].State != "running" || h.GPUs[0].Container != "diary-2" {
 			w.Errorf("the host has %+v", h)
 		}
 		if old := lookAt(w, "since="+now.Stamp); old.Partial || len(old.Line) != 7 || old.Jobs != nil || old.Line[0].Job != "" {

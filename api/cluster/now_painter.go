@@ -145,7 +145,7 @@ func (l *listPart[Row]) update(rows []Row, number int) {
 }
 
 // readLedger brings the hosts up to date with ledger and gossip. The ledger replaces nodes and placements
-// when they change, so it is enough to compare pointers. Only the buffer, and cards that another host claims,
+// when they change, so it is enough to compare pointers. Only the buffer, and GPUs that another host claims,
 // change in place.
 func (p *painter) readLedger() {
 	roles := p.roles()
@@ -162,7 +162,7 @@ func (p *painter) readLedger() {
 			}
 			p.hosts = append(p.hosts, h)
 			if h.node == n && h.role == roles[n.Node] && h.gone == p.Gone(n.Node) &&
-				(l.Index() == p.index || h.buffer == room.Buffer && l.StillPlaced(n.Node, h.placed) && sameOwners(l, n, h.given) && closedAlike(room.Cards, h.row.closures)) {
+				(l.Index() == p.index || h.buffer == room.Buffer && l.StillPlaced(n.Node, h.placed) && sameOwners(l, n, h.given) && closedAlike(room.GPUs, h.row.closures)) {
 				continue
 			}
 			h.node, h.role, h.gone, h.buffer = n, roles[n.Node], p.Gone(n.Node), room.Buffer
@@ -176,8 +176,8 @@ func (p *painter) readLedger() {
 	})
 }
 
-func closedAlike(cards []sched.Card, closures []sched.Closure) bool {
-	return slices.EqualFunc(cards, closures, func(c sched.Card, closed sched.Closure) bool { return c.Closed == closed })
+func closedAlike(gpus []sched.GPU, closures []sched.Closure) bool {
+	return slices.EqualFunc(gpus, closures, func(g sched.GPU, closed sched.Closure) bool { return g.Closed == closed })
 }
 
 // askHosts asks all hosts, or those whose turn it is, and takes the answers that come in time. No host has

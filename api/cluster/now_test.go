@@ -30,7 +30,7 @@ func lookAt(w *apitest.World, query string) protocol.Now {
 	return apitest.Read[protocol.Now](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, protocol.PathNow+"?"+query, ""))
 }
 
-// runOnA100 runs the container "diary" of carol on the one card of n2.
+// runOnA100 runs the container "diary" of carol on the one GPU of n2.
 func runOnA100(w *apitest.World) {
 	w.PlugGPUs()
 	w.As("carol", ledger.Member)
@@ -42,9 +42,9 @@ const wantsA100 = `{"Image":"busybox","Labels":{"ddocker.node":"n2","ddocker.wai
 	"HostConfig":{"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]]}]}}`
 
 func loadA100(w *apitest.World, percent int) {
-	card := apitest.Card("GPU-n2", "0", "NVIDIA A100-SXM4-80GB", 80)
-	card.Utilization = percent
-	w.Hosts[1].Machine.Plug(card)
+	device := apitest.GPU("GPU-n2", "0", "NVIDIA A100-SXM4-80GB", 80)
+	device.Utilization = percent
+	w.Hosts[1].Machine.Plug(device)
 }
 
 // intercept lets answer see the requests of n1 to other hosts. They go on if it returns nil.
@@ -59,7 +59,7 @@ func intercept(w *apitest.World, answer func(node string, r *http.Request) *http
 	}
 }
 
-func TestNowShowsWhoHoldsACardAndItsLastHour(t *testing.T) {
+func TestNowShowsWhoHoldsAGPUAndItsLastHour(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		runOnA100(w)
 		for _, percent := range []int{90, 20} {
@@ -67,18 +67,18 @@ func TestNowShowsWhoHoldsACardAndItsLastHour(t *testing.T) {
 			time.Sleep(10 * time.Minute)
 		}
 		now := lookAt(w, "")
-		card, box := now.Hosts[1].Cards[0], now.Hosts[1].Containers[0]
-		if card.State != "held" || card.Container != "diary" || card.Owner != "carol" || card.Until.IsZero() || *card.Utilization != 20 || box.State != "running" {
-			w.Errorf("got %+v and %+v", card, box)
+		device, box := now.Hosts[1].GPUs[0], now.Hosts[1].Containers[0]
+		if device.State != "held" || device.Container != "diary" || device.Owner != "carol" || device.Until.IsZero() || *device.Utilization != 20 || box.State != "running" {
+			w.Errorf("got %+v and %+v", device, box)
 		}
-		if h := card.Hour; len(h) != 60 || !bytes.Equal([]byte{h[37], h[41], h[47], h[51], h[59]}, []byte{protocol.NoReading, 90, 90, 20, 20}) {
+		if h := device.Hour; len(h) != 60 || !bytes.Equal([]byte{h[37], h[41], h[47], h[51], h[59]}, []byte{protocol.NoReading, 90, 90, 20, 20}) {
 			w.Errorf("its hour is %v", h)
 		}
 		if same := lookAt(w, "since="+now.Stamp); !same.Partial || len(same.Hosts) > 0 || same.Line != nil {
 			w.Errorf("nothing has changed, but got %+v", same)
 		}
 		w.Hosts[0].Want(http.StatusNoContent, "", wire.Del, "/containers/diary?force=1", "")
-		if freed := lookAt(w, "since="+now.Stamp); len(freed.Hosts) != 1 || freed.Hosts[0].Cards[0].State != "free" {
+		if freed := lookAt(w, "since="+now.Stamp); len(freed.Hosts) != 1 || freed.Hosts[0].GPUs[0].State != "free" {
 			w.Errorf("after the removal: %+v", freed)
 		}
 		w.Add("n3")
@@ -105,7 +105,7 @@ func TestNowShowsEachUserWhatHeMaySee(t *testing.T) {
 			w.As(who, ledger.Member)
 			now := lookAt(w, "since="+open.Stamp)
 			text := string(wire.Raw(now))
-			if now.Partial || len(now.Line) != 1 || now.Hosts[1].Cards[0].State != "held" || strings.Contains(text, "outsider") {
+			if now.Partial || len(now.Line) != 1 || now.Hosts[1].GPUs[0].State != "held" || strings.Contains(text, "outsider") {
 				w.Errorf("%s sees %s", who, text)
 			}
 			for _, word := range []string{"diary", "carol", "Until", "waiting"} {
@@ -161,7 +161,7 @@ func TestNowNamesHostsThatAreOldHungOrDown(t *testing.T) {
 		runOnA100(w)
 		loadA100(w, 70)
 		old := lookAt(w, "").Hosts[1]
-		if !strings.Contains(old.Note, "too old") || *old.Cards[0].Utilization != 70 || old.Containers[0].State != "running" {
+		if !strings.Contains(old.Note, "too old") || *old.GPUs[0].Utilization != 70 || old.Containers[0].State != "running" {
 			w.Errorf("the old host: %+v", old)
 		}
 		w.Hosts[1].Fail()
@@ -173,19 +173,19 @@ func TestNowNamesHostsThatAreOldHungOrDown(t *testing.T) {
 				w.Errorf("a hung engine held up the picture for %s", time.Since(began))
 			}
 		}
-		if down := now.Hosts[1]; down.State != "down" || down.Cards[0].State != "unknown" || down.Cards[0].Utilization != nil || down.Containers[0].State != "unknown" {
+		if down := now.Hosts[1]; down.State != "down" || down.GPUs[0].State != "unknown" || down.GPUs[0].Utilization != nil || down.Containers[0].State != "unknown" {
 			w.Errorf("the dead host: %+v", down)
 		}
 		w.WantWords(now.Hosts[2].Note, "Docker Engine does not answer")
 	})
 }
 
-func TestNoAnswerNamesWhoUsesACardUnderVisibilityOwn(t *testing.T) {
+func TestNoAnswerNamesWhoUsesAGPUUnderVisibilityOwn(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.PlugGPUs()
-		card := apitest.Card("GPU-n2", "0", "NVIDIA A100-SXM4-80GB", 80)
-		card.Processes = []gpu.Process{{PID: 312, User: "carol", Command: "diary"}}
-		w.Hosts[1].Machine.Plug(card)
+		device := apitest.GPU("GPU-n2", "0", "NVIDIA A100-SXM4-80GB", 80)
+		device.Processes = []gpu.Process{{PID: 312, User: "carol", Command: "diary"}}
+		w.Hosts[1].Machine.Plug(device)
 		time.Sleep(time.Minute)
 		w.SetVisibility("own")
 		w.As("bob", ledger.Member)
@@ -210,13 +210,13 @@ func TestNoAnswerNamesWhoUsesACardUnderVisibilityOwn(t *testing.T) {
 	})
 }
 
-func TestNowShowsACardClosedByAnotherHostsClaim(t *testing.T) {
+func TestNowShowsAGPUClosedByAnotherHostsClaim(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.PlugGPUs()
 		lookAt(w, "")
-		w.Hosts[0].Machine.Plug(apitest.Card("GPU-n2", "0", "NVIDIA A100-SXM4-80GB", 80))
+		w.Hosts[0].Machine.Plug(apitest.GPU("GPU-n2", "0", "NVIDIA A100-SXM4-80GB", 80))
 		time.Sleep(3 * time.Minute)
-		w.WantWords(lookAt(w, "").Hosts[1].Cards[0].Reason, "also registered by host n1")
+		w.WantWords(lookAt(w, "").Hosts[1].GPUs[0].Reason, "also registered by host n1")
 	})
 }
 

@@ -64,7 +64,7 @@ func (a *Cluster) Routes() []fleet.Route {
 		{Method: wire.Post, Path: protocol.PathDemote, May: fleet.Admins, Verb: a.demoteServer},
 		{Method: wire.Post, Path: protocol.PathAutomatic, May: fleet.Admins, Verb: a.autoServer},
 		{Method: wire.Get, Path: protocol.PathAudit, May: fleet.Lists, Verb: a.showAudit},
-		{Method: wire.Get, Path: protocol.PathGPUs, May: fleet.Lists, Verb: a.cards.List},
+		{Method: wire.Get, Path: protocol.PathGPUs, May: fleet.Lists, Verb: a.gpus.List},
 		{Method: wire.Get, Path: protocol.PathSMI, May: fleet.Lists, Verb: a.smi},
 	}
 }

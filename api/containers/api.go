@@ -3,8 +3,8 @@ package containers
 import (
 	"sync"
 
-	"ddocker/api/cards"
 	"ddocker/api/fleet"
+	"ddocker/api/gpus"
 	"ddocker/api/images"
 	"ddocker/api/objects"
 )
@@ -12,7 +12,7 @@ import (
 // Containers serves the routes of containers.
 type Containers struct {
 	*fleet.Fleet
-	cards   *cards.Cards
+	gpus    *gpus.GPUs
 	images  *images.Images
 	objects *objects.Objects
 	// Relocating is a lock: it is full while this node moves a project to another host.
@@ -25,9 +25,9 @@ type Containers struct {
 }
 
 // New returns a Containers that uses the other packages' parts of the same API.
-func New(f *fleet.Fleet, c *cards.Cards, i *images.Images, o *objects.Objects) *Containers {
+func New(f *fleet.Fleet, c *gpus.GPUs, i *images.Images, o *objects.Objects) *Containers {
 	return &Containers{
-		Fleet: f, cards: c, images: i, objects: o, Relocating: make(chan struct{}, 1),
+		Fleet: f, gpus: c, images: i, objects: o, Relocating: make(chan struct{}, 1),
 		guard: guard{again: make(chan struct{}, 1)}, listings: listings{byID: map[string]listing{}},
 	}
 }

@@ -15,36 +15,36 @@ import (
 	"ddocker/sched"
 )
 
-// askEnvironment turns the cards that the container's environment names into a device request, so
+// askEnvironment turns the GPUs that the container's environment names into a device request, so
 // that the ledger grants them. It does so for NVIDIA's runtimes, and for device requests that do
-// not say which cards. It does nothing if the container has a type, or a device request that names
-// cards, a share or none. If the container's environment does not name cards, the image's does.
+// not say which GPUs. It does nothing if the container has a type, or a device request that names
+// GPUs, a share or none. If the container's environment does not name GPUs, the image's does.
 func (a *Containers) askEnvironment(ctx context.Context, said *wish.RuntimeWish, w *wish.Wish) {
 	if w.Labels[protocol.LabelType] != "" {
 		return
 	}
 	for i := range w.HostConfig.DeviceRequests {
 		d := &w.HostConfig.DeviceRequests[i]
-		if cards, err := engine.RequestedCards(*d); cards.Specified || err != nil || wish.WantsNone(d) || wish.WantsShare(d) {
+		if gpus, err := engine.RequestedGPUs(*d); gpus.Specified || err != nil || wish.WantsNone(d) || wish.WantsShare(d) {
 			return
 		}
 	}
-	cards := engine.VisibleCards(said.Env)
-	if len(w.HostConfig.DeviceRequests) == 0 && !a.obeysVariable(ctx, said.HostConfig.Runtime, cards.Specified) {
+	gpus := engine.VisibleGPUs(said.Env)
+	if len(w.HostConfig.DeviceRequests) == 0 && !a.obeysVariable(ctx, said.HostConfig.Runtime, gpus.Specified) {
 		return
 	}
-	if !cards.Specified {
-		cards = engine.VisibleCards(slices.Concat(a.images.ImageConfig(ctx, w.Image).Env, said.Env))
+	if !gpus.Specified {
+		gpus = engine.VisibleGPUs(slices.Concat(a.images.ImageConfig(ctx, w.Image).Env, said.Env))
 	}
-	if len(cards.Names) > 0 {
-		w.HostConfig.DeviceRequests = []wish.DeviceWish{{Driver: engine.RuntimeNVIDIA, DeviceIDs: cards.Names}}
+	if len(gpus.Names) > 0 {
+		w.HostConfig.DeviceRequests = []wish.DeviceWish{{Driver: engine.RuntimeNVIDIA, DeviceIDs: gpus.Names}}
 	}
 }
 
-// obeysVariable reports whether the runtime gives a container the cards that its environment
+// obeysVariable reports whether the runtime gives a container the GPUs that its environment
 // names. This host's engine is asked about runtimes whose names are not NVIDIA's. It is also asked
-// about its default runtime, but only if the container itself names cards (told). Cards that only
-// the image names do not count there: every container of an NVIDIA image would take all cards of a
+// about its default runtime, but only if the container itself names GPUs (told). GPUs that only
+// the image names do not count there: every container of an NVIDIA image would take all GPUs of a
 // host.
 func (a *Containers) obeysVariable(ctx context.Context, runtime string, told bool) bool {
 	switch {
@@ -56,19 +56,19 @@ func (a *Containers) obeysVariable(ctx context.Context, runtime string, told boo
 	var info system.Info
 	body, err := a.Hosts.Get(ctx, a.WorkingHost(ctx), "/info", nil)
 	if err != nil || json.Unmarshal(body, &info) != nil {
-		return false // the container then gets no card
+		return false // the container then gets no GPU
 	}
 	return slices.Contains(engine.NVIDIARuntimes(info), cmp.Or(runtime, info.DefaultRuntime))
 }
 
-// FindCards completes UUIDs of which only a prefix is given, as NVIDIA's tools do, and short names of models. What
-// matches no card stays as it is: a host may be about to report that card.
-func (a *Containers) FindCards(r *sched.Request) (err error) {
+// FindGPUs completes UUIDs of which only a prefix is given, as NVIDIA's tools do, and short names of models. What
+// matches no GPU stays as it is: a host may be about to report that GPU.
+func (a *Containers) FindGPUs(r *sched.Request) (err error) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for i := range r.GPUs {
 			w := &r.GPUs[i]
 			if w.Model = wish.CompleteModel(l.Hosts(), w.Model); w.UUID != "" && err == nil {
-				w.UUID, err = wish.FindCard(l.Hosts(), w.UUID)
+				w.UUID, err = wish.FindGPU(l.Hosts(), w.UUID)
 			}
 		}
 	})

@@ -101,7 +101,7 @@ func (a *Containers) createOrdered(w http.ResponseWriter, c *fleet.Call, order *
 				try = 0
 				continue
 			}
-			err = a.cards.AddHolders(c, &order.Reserve.Request, a.CallVolumes(c).InRefusal(a.explainStays(c, order, err)))
+			err = a.gpus.AddHolders(c, &order.Reserve.Request, a.CallVolumes(c).InRefusal(a.explainStays(c, order, err)))
 			err = a.addModels(&order.Reserve.Request, err)
 			return a.adviseWaiting(c.Context(), order.asQueued(), err)
 		case err != nil:
@@ -292,7 +292,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	}
 	o.Reserve.Replaces = a.replaced(c.Context(), w, o.Reserve.Name, o.Reserve.Owner)
 	if o.Reserve.Type, o.Reserve.Request, err = w.Request(s); err == nil {
-		err = errors.Join(a.FindCards(&o.Reserve.Request), wish.StripCardFiles(top))
+		err = errors.Join(a.FindGPUs(&o.Reserve.Request), wish.StripGPUFiles(top))
 		if err == nil && (getsOptions || w.Labels[protocol.LabelJobNodes] != "") {
 			err = w.SizeSharedMemory(top, o.Reserve.Request.Memory)
 		}
@@ -340,7 +340,7 @@ func (a *Containers) chooseHosts(c *fleet.Call, rules []wish.Rule, w *wish.Wish,
 		return err
 	}
 	o.refusals.IsUnmet = a.Require(ctx, r, slices.Concat(wish.LimitNeeds(r), w.Needs(r.WantsGPUs())))
-	a.requireOfCards(ctx, o)
+	a.requireOfGPUs(ctx, o)
 	a.RequirePaths(ctx, r, w.Devices())
 	a.PreferPlatform(ctx, o)
 	return a.pin(ctx, w, overlay, o)

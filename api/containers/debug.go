@@ -114,7 +114,7 @@ func (a *Containers) orderCopy(c *fleet.Call, t ledger.Target, inspection []byte
 		return nil, err
 	}
 	a.inheritRules(&o.Reserve, t)
-	if p, r := t.Placement, &o.Reserve.Request; p != nil && len(size.GPUs) == 0 { // the inspection names the cards that it had last
+	if p, r := t.Placement, &o.Reserve.Request; p != nil && len(size.GPUs) == 0 { // the inspection names the GPUs that it had last
 		r.GPUs, r.AllGPUs = p.Request.GPUs, p.Request.AllGPUs
 	}
 	// The image has the original's labels, and an engine can only overwrite them. An order would take some empty ones for wishes.

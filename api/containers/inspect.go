@@ -102,7 +102,7 @@ func editsFor(p *ledger.Placement) (edits []edit) {
 		edits = append(edits, hideSharedCores)
 	}
 	if len(p.Place().GPUs) > 0 {
-		edits = append(edits, hideGrantRules, showCards)
+		edits = append(edits, hideGrantRules, showGPUs)
 	}
 	if p.Request.Share() > 0 {
 		edits = append(edits, showShare)
@@ -128,7 +128,7 @@ func hideSharedCores(inspection []byte, _ *ledger.Placement) []byte {
 	return wire.Set(inspection, "HostConfig/CpusetCpus", "")
 }
 
-// hideGrantRules removes the device rules that came with the granted cards.
+// hideGrantRules removes the device rules that came with the granted GPUs.
 func hideGrantRules(inspection []byte, _ *ledger.Placement) []byte {
 	return wire.Edit(inspection, "HostConfig/DeviceCgroupRules", func(value []byte) []byte {
 		var rules []string
@@ -140,9 +140,9 @@ func hideGrantRules(inspection []byte, _ *ledger.Placement) []byte {
 	})
 }
 
-// showCards names the granted cards in place of their alias, and no driver. Users can read that, and can make
+// showGPUs names the granted GPUs in place of their alias, and no driver. Users can read that, and can make
 // another container from it.
-func showCards(inspection []byte, p *ledger.Placement) []byte {
+func showGPUs(inspection []byte, p *ledger.Placement) []byte {
 	uuids, aliased := p.Place().GPUs, false
 	inspection = wire.Edit(inspection, "HostConfig/DeviceRequests/*", func(request []byte) []byte {
 		var r engine.DeviceRequest

@@ -12,8 +12,8 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/api/cards"
 	"ddocker/api/fleet"
+	"ddocker/api/gpus"
 	"ddocker/api/local"
 	"ddocker/api/status"
 	"ddocker/api/wire"
@@ -125,7 +125,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 	}
 	merged.WriteString("]\n")
 	w.Header().Set("Content-Type", "application/json")
-	a.cards.SetCountHeader(w.Header())
+	a.gpus.SetCountHeader(w.Header())
 	w.Write(merged.Bytes())
 	return nil
 }
@@ -137,9 +137,9 @@ type Holdings struct {
 	Placed    map[string]*ledger.Placement // by container, or the placement's own ID
 	outsiders []ledger.Outsider
 	given     map[string]string // owners of outsiders, by container
-	index     map[string]string // indexes of the host's cards, by UUID
+	index     map[string]string // indexes of the host's GPUs, by UUID
 	positions Positions
-	busy      map[string]int // utilization of the cards in percent, by UUID
+	busy      map[string]int // utilization of the GPUs in percent, by UUID
 	figures   *turnFigures   // nil for clients that do not read them
 }
 
@@ -169,7 +169,7 @@ func (a *Containers) holdings(node string, positions Positions, figures *turnFig
 			held.Placed[cmp.Or(p.Container, p.ID)] = p
 		}
 		if n := l.Node(node); n != nil {
-			held.outsiders, held.index = n.Observed.Containers, cards.Indexes(l.Host(node).Cards)
+			held.outsiders, held.index = n.Observed.Containers, gpus.Indexes(l.Host(node).GPUs)
 		}
 		for _, p := range l.Migrating() {
 			if p.Source() == node && !p.IsMade() && !p.IsReviving() {
@@ -200,7 +200,7 @@ func (h *Holdings) format(l *ledger.Ledger, s *status.Status) protocol.Container
 	p := s.Placement
 	x := protocol.ContainerExtra{
 		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Size: new(wish.CountGranted(p.Place())), Owner: p.Owner, Account: p.Account,
-		Ports: wish.PortWords(&p.Grant), GPUs: cards.GrantedCards(p.Grant.GPUs, h.index, h.busy), Waits: h.positions[p.ID], Spare: p.Spare,
+		Ports: wish.PortWords(&p.Grant), GPUs: gpus.GrantedGPUs(p.Grant.GPUs, h.index, h.busy), Waits: h.positions[p.ID], Spare: p.Spare,
 		Old: s.Is(ledger.Old), MovesTo: s.MovesTo, Why: s.StartFailure(), Failure: s.Failure(), Backup: status.DescribeBackup(l, p),
 	}
 	if x.Why != "" && l.Settings().Visibility == "own" {
@@ -223,7 +223,7 @@ func (h *Holdings) format(l *ledger.Ledger, s *status.Status) protocol.Container
 func (h *Holdings) outsider(id string, g *sched.Grant) protocol.ContainerExtra {
 	return protocol.ContainerExtra{
 		Type: wish.TypeWords(g, nil), Size: new(wish.CountGranted(g)), Owner: h.given[id], Ports: wish.PortWords(g),
-		GPUs: cards.GrantedCards(g.GPUs, h.index, h.busy),
+		GPUs: gpus.GrantedGPUs(g.GPUs, h.index, h.busy),
 	}
 }
 

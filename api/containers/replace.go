@@ -14,7 +14,7 @@ import (
 )
 
 // Compose, Portainer and users replace a container by making a new one while the old one still
-// holds its ports, cores and cards. For the new one, these count as free.
+// holds its ports, cores and GPUs. For the new one, these count as free.
 
 // Labels that Compose sets.
 const (

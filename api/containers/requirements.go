@@ -12,9 +12,9 @@ import (
 	"ddocker/sched"
 )
 
-// requireOfCards adds to an order with GPUs what its image and its own environment require of them. If no
+// requireOfGPUs adds to an order with GPUs what its image and its own environment require of them. If no
 // host describes the image, only the container's variables count.
-func (a *Containers) requireOfCards(ctx context.Context, o *Order) {
+func (a *Containers) requireOfGPUs(ctx context.Context, o *Order) {
 	r := &o.Reserve.Request
 	var own struct{ Env []string }
 	if !r.AllGPUs && len(r.GPUs) == 0 || json.Unmarshal(o.body, &own) != nil {
@@ -31,7 +31,7 @@ func (a *Containers) requireOfCards(ctx context.Context, o *Order) {
 }
 
 // askSuitedHosts stands in for requirements while the ledger cannot keep them. It returns a rule against the
-// hosts that report no card that meets them, and whether there are such hosts. Older releases do not report
+// hosts that report no GPU that meets them, and whether there are such hosts. Older releases do not report
 // enough to be certain.
 func (a *Containers) askSuitedHosts(ctx context.Context, r *sched.Request) (rule sched.Rule, excludes bool) {
 	unsuited := map[string]bool{}
@@ -43,9 +43,9 @@ func (a *Containers) askSuitedHosts(ctx context.Context, r *sched.Request) (rule
 			continue
 		}
 		h := &sched.Host{Name: one.Name}
-		for _, c := range state.Cards {
-			h.Cards = append(h.Cards, sched.Card{Traits: sched.Traits{
-				Driver: state.Driver, CUDA: state.CUDA, Brand: c.Brand, Arch: c.Arch, Unchecked: state.Unchecked,
+		for _, g := range state.GPUs {
+			h.GPUs = append(h.GPUs, sched.GPU{Traits: sched.Traits{
+				Driver: state.Driver, CUDA: state.CUDA, Brand: g.Brand, Arch: g.Arch, Unchecked: state.Unchecked,
 			}})
 		}
 		if lack, is := h.Unsuited(&sched.Request{GPUs: []sched.GPUWish{{}}, Requires: r.Requires}); is {

@@ -21,7 +21,7 @@ const (
 // installDrivers gives each host a GPU. Only the last one's driver supports CUDA 12.8.
 func installDrivers(w *apitest.World) {
 	for _, h := range w.Hosts {
-		h.Machine.Plug(apitest.Card("GPU-"+h.ID[len("id-"):], "0", "TITAN Xp", 12))
+		h.Machine.Plug(apitest.GPU("GPU-"+h.ID[len("id-"):], "0", "TITAN Xp", 12))
 		h.Machine.SetDriver("535.183.01", "12.2")
 	}
 	w.Hosts[len(w.Hosts)-1].Machine.SetDriver("570.86.10", "12.8")
@@ -88,21 +88,21 @@ func TestADryRunAnswersForAHiddenImageAsForOneThatDoesNotExist(t *testing.T) {
 	})
 }
 
-func TestADryRunSaysThatCardsAreClosedForAFault(t *testing.T) {
+func TestADryRunSaysThatGPUsAreClosedForAFault(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		card := apitest.Card("GPU-n1", "0", "TITAN Xp", 12)
-		card.Closed, card.Fault = "Xid 48", gpu.FaultNeedsReset
-		w.Hosts[0].Machine.Plug(card)
+		device := apitest.GPU("GPU-n1", "0", "TITAN Xp", 12)
+		device.Closed, device.Fault = "Xid 48", gpu.FaultNeedsReset
+		w.Hosts[0].Machine.Plug(device)
 		time.Sleep(3 * time.Minute)
 		w.Hosts[0].Want(http.StatusOK, "it has a GPU that is withheld: see", wire.Post, "/ddocker/why", `{"Image":"busybox","HostConfig":{`+oneGPU+`}}`)
 	})
 }
 
-func TestADryRunSaysThatCardsAreUsedFromOutside(t *testing.T) {
+func TestADryRunSaysThatGPUsAreUsedFromOutside(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
-		card := apitest.Card("GPU-n1", "0", "TITAN Xp", 12)
-		card.Processes = []gpu.Process{{PID: 7, User: "bob", Command: "python3", Memory: 1 << 30}}
-		w.Hosts[0].Machine.Plug(card)
+		device := apitest.GPU("GPU-n1", "0", "TITAN Xp", 12)
+		device.Processes = []gpu.Process{{PID: 7, User: "bob", Command: "python3", Memory: 1 << 30}}
+		w.Hosts[0].Machine.Plug(device)
 		time.Sleep(3 * time.Minute)
 		w.Hosts[0].Want(http.StatusOK, "it has a GPU that is busy: see", wire.Post, "/ddocker/why", `{"Image":"busybox","HostConfig":{`+oneGPU+`}}`)
 	})

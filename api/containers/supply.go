@@ -17,11 +17,11 @@ import (
 )
 
 // A host may stop giving GPUs after a container was made there. Its holder then makes the container anew, so that it
-// gets them in another way, or closes the cards. In that case a container that has never run moves to another host.
+// gets them in another way, or closes the GPUs. In that case a container that has never run moves to another host.
 
-// wantsCards reports whether the placement, which may be nil, has GPUs and does not stand in line. The line has its
+// wantsGPUs reports whether the placement, which may be nil, has GPUs and does not stand in line. The line has its
 // own way around such hosts.
-func wantsCards(p *ledger.Placement) bool {
+func wantsGPUs(p *ledger.Placement) bool {
 	return p.IsMade() && !p.HasTurn() && len(p.Place().GPUs) > 0
 }
 
@@ -29,7 +29,7 @@ func wantsCards(p *ledger.Placement) bool {
 // attaches to it. The holder also tests that the container will get its GPUs.
 func (a *Containers) Prepare(ctx context.Context, t ledger.Target) (ledger.Target, error) {
 	now, err := a.claim(ctx, t, false, ledger.StartDue)
-	if err != nil || t.Placement.HasTurn() || !wantsCards(now.Placement) || a.StateOf(ctx, now.Placement) == "running" {
+	if err != nil || t.Placement.HasTurn() || !wantsGPUs(now.Placement) || a.StateOf(ctx, now.Placement) == "running" {
 		return now, err
 	}
 	if other, ok := a.findSupply(ctx, now); ok {
@@ -41,8 +41,8 @@ func (a *Containers) Prepare(ctx context.Context, t ledger.Target) (ledger.Targe
 // claim is [fleet.Fleet.Claim], but moves a container whose host has no place for it because it gives no GPUs.
 func (a *Containers) claim(ctx context.Context, t ledger.Target, wait bool, start ledger.ClientStart) (ledger.Target, error) {
 	now, err := a.Claim(ctx, t, wait, start)
-	if wire.IsEngineError(err) && wantsCards(t.Placement) {
-		if moved, ok := a.moveToCards(ctx, t.Placement.ID); ok {
+	if wire.IsEngineError(err) && wantsGPUs(t.Placement) {
+		if moved, ok := a.moveToGPUs(ctx, t.Placement.ID); ok {
 			return moved, nil
 		}
 	}
@@ -73,7 +73,7 @@ func (a *Containers) sendStart(w http.ResponseWriter, c *fleet.Call, t ledger.Ta
 	}
 	// The holder has just tested the GPUs then, and to make the container ready once more would undo a stop.
 	mayBeStopped := answer.Status == http.StatusConflict && (c.URL.Query().Has(local.QueryReadied) || wasAway)
-	if wantsCards(t.Placement) && !mayBeStopped && answer.Status >= http.StatusBadRequest && answer.Status < http.StatusBadGateway {
+	if wantsGPUs(t.Placement) && !mayBeStopped && answer.Status >= http.StatusBadRequest && answer.Status < http.StatusBadGateway {
 		if other, ok := a.findSupply(c.Context(), t); ok {
 			answer = send(other)
 		}
@@ -114,14 +114,14 @@ func (a *Containers) findSupply(ctx context.Context, t ledger.Target) (ledger.Ta
 	p.Container = t.Container
 	now, err := a.Readied(ctx, &p)
 	if wire.IsEngineError(err) {
-		return a.moveToCards(ctx, p.ID)
+		return a.moveToGPUs(ctx, p.ID)
 	}
 	return now, err == nil && now.Container != t.Container
 }
 
-// moveToCards moves a container to another host if its own has closed one of its cards for a fault, it has never
+// moveToGPUs moves a container to another host if its own has closed one of its GPUs for a fault, it has never
 // run, and nothing ties it. It returns the new container, or false if it stays.
-func (a *Containers) moveToCards(ctx context.Context, placement string) (ledger.Target, bool) {
+func (a *Containers) moveToGPUs(ctx context.Context, placement string) (ledger.Target, bool) {
 	life := context.WithoutCancel(ctx)
 	ctx, cancel := context.WithTimeout(life, decideTimeout)
 	defer cancel()
@@ -129,7 +129,7 @@ func (a *Containers) moveToCards(ctx context.Context, placement string) (ledger.
 		return ledger.Target{}, false
 	}
 	p := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement {
-		if p := l.Placement(placement); wantsCards(p) && p.Request.Host == "" && hasFaultyCard(l.Host(p.Node), p.Place()) {
+		if p := l.Placement(placement); wantsGPUs(p) && p.Request.Host == "" && hasFaultyGPU(l.Host(p.Node), p.Place()) {
 			return p
 		}
 		return nil
@@ -171,9 +171,9 @@ func (a *Containers) moveToCards(ctx context.Context, placement string) (ledger.
 	return ledger.Target{Node: now.Node, Container: now.Container, Name: now.Name, Placement: now}, true
 }
 
-// hasFaultyCard reports whether one of the granted cards is closed, and not only because others use it.
-func hasFaultyCard(h *sched.Host, g *sched.Grant) bool {
-	return h != nil && slices.ContainsFunc(h.Cards, func(c sched.Card) bool {
-		return slices.Contains(g.GPUs, c.UUID) && (c.Closed.Fault == sched.CardWithheld || c.Closed.Fault == sched.CardLost)
+// hasFaultyGPU reports whether one of the granted GPUs is closed, and not only because others use it.
+func hasFaultyGPU(h *sched.Host, g *sched.Grant) bool {
+	return h != nil && slices.ContainsFunc(h.GPUs, func(c sched.GPU) bool {
+		return slices.Contains(g.GPUs, c.UUID) && (c.Closed.Fault == sched.GPUWithheld || c.Closed.Fault == sched.GPULost)
 	})
 }

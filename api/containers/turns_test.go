@@ -19,7 +19,7 @@ import (
 const inLine = `,"ddocker.wait":""`
 
 var (
-	oneCard    = apitest.BodyWithGPUs(1, "", "")
+	singleGPU  = apitest.BodyWithGPUs(1, "", "")
 	oneWaiting = apitest.BodyWithGPUs(1, inLine, "")
 )
 
@@ -53,8 +53,8 @@ func TestAllAnswersShowTheSameStopFromTheNoticeToTheEnd(t *testing.T) {
 		h.Want(http.StatusOK, "Nothing can be preempted for it now", wire.Get, "/ddocker/why/train", "")
 		h.Want(http.StatusOK, "nothing can be preempted for it: too few", wire.Get, protocol.PathQueue, "")
 		time.Sleep(time.Hour)
-		h.Want(http.StatusServiceUnavailable, "if it were queued, other containers would be preempted for it", wire.Post, "/containers/create", oneCard)
-		h.Want(http.StatusOK, "Other containers would be preempted for it", wire.Post, protocol.PathWhyNew, oneCard)
+		h.Want(http.StatusServiceUnavailable, "if it were queued, other containers would be preempted for it", wire.Post, "/containers/create", singleGPU)
+		h.Want(http.StatusOK, "Other containers would be preempted for it", wire.Post, protocol.PathWhyNew, singleGPU)
 		w.GiveNotice()
 		want := protocol.Stop{Stage: protocol.StopNoticed, Reason: protocol.ReasonTime, At: time.Now().Add(settings.DefaultNotice).UTC(), For: "train", User: "carol"}
 		why, line := get[protocol.Explanation](w, "/ddocker/why/train"), get[[]protocol.Waiting](w, protocol.PathQueue)
@@ -132,7 +132,7 @@ func TestWhatNeverMakesWayFillsTheShareAndIsNotKept(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.SetLimits(settings.Limit{GPUs: new(1.0)})
 		h := w.Hosts[0]
-		w.RunAs("bob", "nb", oneCard)
+		w.RunAs("bob", "nb", singleGPU)
 		h.Want(http.StatusCreated, "counts against the quota first", wire.Post, "/containers/create?name=brief", apitest.BodyWithGPUs(1, "", `,"AutoRemove":true`))
 		if h.Want(http.StatusOK, `"Exempt":"rm"`, wire.Post, "/ddocker/keep/brief", ""); w.Placement("brief").Kept != nil {
 			t.Error("it counts as kept")
@@ -144,13 +144,13 @@ func TestEarmarkedRoomIsNotPromisedToOthers(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.SetLimits(settings.Limit{Time: time.Hour})
 		h := w.Hosts[0]
-		w.RunAs("bob", "nb", oneCard)
+		w.RunAs("bob", "nb", singleGPU)
 		w.As("carol", ledger.Member)
 		h.Create("big", apitest.BodyWithGPUs(2, inLine, ""))
 		time.Sleep(time.Hour)
 		w.GiveNotice()
 		w.As("dave", ledger.Member)
-		h.Want(http.StatusServiceUnavailable, "reserved for a queued container", wire.Post, "/containers/create", oneCard)
+		h.Want(http.StatusServiceUnavailable, "reserved for a queued container", wire.Post, "/containers/create", singleGPU)
 		h.Create("small", oneWaiting)
 		h.Want(http.StatusOK, "reserved for big, for which containers are being preempted", wire.Get, "/ddocker/why/small", "")
 		if small := get[[]protocol.Waiting](w, protocol.PathQueue)[1]; small.Room != nil || !strings.Contains(small.Why, "reserved for another queued container") {
@@ -246,18 +246,18 @@ func TestWhoGoesBeyondTheShareIsTold(t *testing.T) {
 		}
 		w.WantWords(warnings("both", apitest.BodyWithGPUs(2, "", "")), "this request takes bob over the GPU quota of 1: this container can be preempted")
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/both", "")
-		if got := warnings("first", oneCard); got != "" {
+		if got := warnings("first", singleGPU); got != "" {
 			t.Errorf("within the share: %q", got)
 		}
 		time.Sleep(time.Second)
 		const beyond = "bob's GPU quota is used up (1 of 1 allocated): this container can be preempted when someone is queued for its GPUs"
-		w.WantWords(warnings("second", oneCard), beyond)
+		w.WantWords(warnings("second", singleGPU), beyond)
 		if got := h.Want(http.StatusNoContent, "", wire.Post, "/containers/second/start", "").Header.Get(protocol.HeaderWarning); got != url.PathEscape(beyond) {
 			t.Errorf("its start says %q", got)
 		}
 		w.WantWords(warnings("third", oneWaiting), "bob is over the GPU quota (2 allocated, quota 1): this container waits for free GPUs instead of preempting other users, and can be preempted once it runs")
 		h.Want(http.StatusCreated, "will not be preempted despite --spare", wire.Post, "/containers/create", `{"Image":"busybox","Labels":{"ddocker.spare":""},"HostConfig":{"AutoRemove":true}}`)
-		if got := h.Want(http.StatusServiceUnavailable, "", wire.Post, "/containers/create", oneCard).Body; strings.Contains(got, "preempted") {
+		if got := h.Want(http.StatusServiceUnavailable, "", wire.Post, "/containers/create", singleGPU).Body; strings.Contains(got, "preempted") {
 			t.Errorf("a refusal beyond the share says %s", got)
 		}
 	})
@@ -271,6 +271,6 @@ func TestARefusalDoesNotPromiseTheGPUsOfAContainerThatIsStarting(t *testing.T) {
 		h.Create("next", apitest.BodyWithGPUs(2, inLine, ""))
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/nb?force=1", "")
 		w.Propose(ledger.Command{Call: &ledger.Call{Placement: w.Placement("next").ID, Candidates: []string{h.ID}}})
-		h.Want(http.StatusServiceUnavailable, "GPUs are held by next on n1 (starting)", wire.Post, "/containers/create", oneCard)
+		h.Want(http.StatusServiceUnavailable, "GPUs are held by next on n1 (starting)", wire.Post, "/containers/create", singleGPU)
 	})
 }

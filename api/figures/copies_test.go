@@ -14,7 +14,7 @@ import (
 	"ddocker/protocol"
 )
 
-// counting runs the meters of n hosts, of which n1 and n2 have a free card. Stop ends that of n1.
+// counting runs the meters of n hosts, of which n1 and n2 have a free GPU. Stop ends that of n1.
 func counting(t *testing.T, n int, play func(w *apitest.World, stop func())) {
 	apitest.InWorld(t, n, func(w *apitest.World) {
 		w.PlugGPUs()

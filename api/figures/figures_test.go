@@ -17,14 +17,14 @@ import (
 	"ddocker/protocol"
 )
 
-// afterTenMinutes plays in a cluster in which bob has held both cards of n1 for ten minutes, while
+// afterTenMinutes plays in a cluster in which bob has held both GPUs of n1 for ten minutes, while
 // carol has waited for one of them. Only one of the two reports its utilization.
 func afterTenMinutes(t *testing.T, play func(w *apitest.World)) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
 		w.PlugGPUs()
-		read := apitest.Card("GPU-n1", "0", "TITAN Xp", 12)
+		read := apitest.GPU("GPU-n1", "0", "TITAN Xp", 12)
 		read.Utilization, read.Power, read.Used = 80, 250500, 1024
-		w.Hosts[0].Machine.Plug(read, apitest.Card("GPU-n1b", "1", "TITAN Xp", 12))
+		w.Hosts[0].Machine.Plug(read, apitest.GPU("GPU-n1b", "1", "TITAN Xp", 12))
 		const body = `{"Image":"busybox","Labels":{"ddocker.node":"n1","ddocker.wait":""},
 			"HostConfig":{"DeviceRequests":[{"Count":%d,"Capabilities":[["gpu"]],"Options":{"model":"titan xp"}}]}}`
 		w.As("bob", "member")
@@ -86,7 +86,7 @@ func TestHoursAndMetricOfSleepAreThoseOfTheContainer(t *testing.T) {
 		wantMetrics(w, h, nil, metric+"30")
 		answer := apitest.Read[protocol.Usage](w, w.Hosts[2].Want(http.StatusOK, "", wire.Get, "/ddocker/usage?user=bob", ""))
 		if len(answer.Rows) != 1 || int(answer.Rows[0].Asleep/60+0.5) != 10 {
-			w.Errorf("two cards have slept for five minutes: %+v", answer)
+			w.Errorf("two GPUs have slept for five minutes: %+v", answer)
 		}
 	})
 }

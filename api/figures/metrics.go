@@ -38,8 +38,8 @@ func (a figures) metrics(w http.ResponseWriter, c *fleet.Call) error {
 		s.failovers(l, a.Cfg.Self, standbys)
 	})
 	moment := a.Cfg.Usage.Moment()
-	for i := range moment.Cards {
-		s.card(&moment.Cards[i], a.Cfg.Usage)
+	for i := range moment.GPUs {
+		s.gpu(&moment.GPUs[i], a.Cfg.Usage)
 	}
 	for _, one := range moment.Waiters {
 		if !s.sees(one.User) {
@@ -103,47 +103,47 @@ func (s *scrape) failovers(l *ledger.Ledger, node string, view status.View) {
 	}
 }
 
-// adderFor returns add for the metrics of a card or a share, with the names that the caller may see.
-func (s *scrape) adderFor(c *usage.Card) func(name, help string, value float64) {
-	user, container := c.User, c.Container
-	if !s.sees(c.Owner) {
+// adderFor returns add for the metrics of a GPU or a share, with the names that the caller may see.
+func (s *scrape) adderFor(g *usage.GPU) func(name, help string, value float64) {
+	user, container := g.User, g.Container
+	if !s.sees(g.Owner) {
 		container = ""
 	}
 	if isNamed := user != "" && user != usage.Shared; isNamed && !s.sees(user) {
 		user, container = usage.Others, ""
 	}
 	return func(name, help string, value float64) {
-		s.add("gpu_"+name, help, value, "gpu", c.Index, "uuid", c.UUID, "model", c.Model, "container", container, "user", user)
+		s.add("gpu_"+name, help, value, "gpu", g.Index, "uuid", g.UUID, "model", g.Model, "container", container, "user", user)
 	}
 }
 
 // share adds one share. Those whose names are hidden add up to one series, so they have only the sizes.
-func (s *scrape) share(c *usage.Card, meter *usage.Meter) {
-	add := s.adderFor(c)
-	add("share_bytes", "Size of a container's share of the GPU.", float64(c.Share.Bytes))
-	if used, known := c.Used(); known {
+func (s *scrape) share(g *usage.GPU, meter *usage.Meter) {
+	add := s.adderFor(g)
+	add("share_bytes", "Size of a container's share of the GPU.", float64(g.Share.Bytes))
+	if used, known := g.Used(); known {
 		add("share_used_bytes", "Memory of the GPU that a container with a share uses.", float64(used))
 	}
-	if _, known := c.Utilization(); known && s.sees(c.Owner) {
-		add("share_asleep_seconds", "For how long a container with a share has been idle.", meter.Asleep(c).Seconds())
+	if _, known := g.Utilization(); known && s.sees(g.Owner) {
+		add("share_asleep_seconds", "For how long a container with a share has been idle.", meter.Asleep(g).Seconds())
 	}
 }
 
-// card adds one card. What the driver does not report is left out, not given as 0.
-func (s *scrape) card(c *usage.Card, meter *usage.Meter) {
-	for i := range c.Shares {
-		s.share(&c.Shares[i], meter)
+// gpu adds one GPU. What the driver does not report is left out, not given as 0.
+func (s *scrape) gpu(g *usage.GPU, meter *usage.Meter) {
+	for i := range g.Shares {
+		s.share(&g.Shares[i], meter)
 	}
-	add := s.adderFor(c)
-	add("held", "Whether a container holds the GPU.", truth(c.User != ""))
-	add("free", "Whether a new container could get the GPU.", truth(c.Free))
-	r := c.Reading
+	add := s.adderFor(g)
+	add("held", "Whether a container holds the GPU.", truth(g.User != ""))
+	add("free", "Whether a new container could get the GPU.", truth(g.Free))
+	r := g.Reading
 	if r == nil {
 		return
 	}
-	if percent, known := c.Utilization(); known {
+	if percent, known := g.Utilization(); known {
 		add("utilization_ratio", "Part of the latest sample in which a kernel ran, from 0 to 1.", float64(percent)/100)
-		add("asleep_seconds", "For how long the container that holds the GPU has been idle.", meter.Asleep(c).Seconds())
+		add("asleep_seconds", "For how long the container that holds the GPU has been idle.", meter.Asleep(g).Seconds())
 	}
 	if r.Memory > 0 && r.Used != gpu.Unread {
 		add("memory_bytes", "Memory of the GPU.", float64(r.Memory))

@@ -15,20 +15,20 @@ import (
 func TestAShareCountsAsItsFractionAndByItsOwnActivity(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
 		w.PlugGPUs()
-		h, card := w.Hosts[0], apitest.Card("GPU-n1", "0", "TITAN Xp", 12)
-		card.Utilization = 80
-		h.Machine.Plug(card)
+		h, device := w.Hosts[0], apitest.GPU("GPU-n1", "0", "TITAN Xp", 12)
+		device.Utilization = 80
+		h.Machine.Plug(device)
 		time.Sleep(2 * time.Minute)
 		w.Settle()
 		const body = `{"Image":"busybox","Labels":{"ddocker.node":"n1"%s},"HostConfig":{"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]],"Options":{"share":"%s"}}]}}`
 		h.Create("notebook", fmt.Sprintf(body, `,"ddocker.account":"carol"`, "3g"))
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/notebook/start", "")
 		w.RunAs("bob", "train", fmt.Sprintf(body, "", "6g"))
-		card.ByProcess, card.Processes = true, []gpu.Process{
+		device.ByProcess, device.Processes = true, []gpu.Process{
 			{PID: 1, Container: w.Placement("notebook").Container, Memory: 1000},
 			{PID: 2, Container: w.Placement("train").Container, Memory: 2000, Utilization: 80},
 		}
-		h.Machine.Plug(card)
+		h.Machine.Plug(device)
 		var meter sync.WaitGroup
 		w.Cleanup(meter.Wait)
 		meter.Go(func() { h.API.Cfg.Usage.Run(w.Context()) })
@@ -48,8 +48,8 @@ func TestAShareCountsAsItsFractionAndByItsOwnActivity(t *testing.T) {
 		wantMetrics(w, h, []string{"bob", "train", "notebook"}, "share_used_bytes"+labels("", "carol")+"1000\n")
 
 		w.SetVisibility("all")
-		card.ByProcess = false
-		h.Machine.Plug(card)
+		device.ByProcess = false
+		h.Machine.Plug(device)
 		time.Sleep(5 * time.Second)
 		wantMetrics(w, h, nil, "share_asleep_seconds"+labels("notebook", "carol")+"0\n")
 	})

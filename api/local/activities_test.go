@@ -19,7 +19,7 @@ import (
 	"ddocker/protocol"
 )
 
-// notebook is a running container on n1, which has the first of two cards. It is asked about through n2.
+// notebook is a running container on n1, which has the first of two GPUs. It is asked about through n2.
 type notebook struct {
 	*apitest.World
 	on *apitest.Host
@@ -63,8 +63,8 @@ func TestSleepEndsWithWorkAndWithAMissingReading(t *testing.T) {
 	withNotebook(t, func(n notebook) {
 		cpu := func(cores float64) func() { return func() { n.on.Twin.UseCPU(n.id, cores) } }
 		kernels := func(percent int) func() { return func() { n.on.Machine.SetUtilization("GPU-n1", percent) } }
-		card := apitest.Card("GPU-n1", "0", "TITAN Xp", 12)
-		card.Utilization = 0
+		device := apitest.GPU("GPU-n1", "0", "TITAN Xp", 12)
+		device.Utilization = 0
 		time.Sleep(time.Minute)
 		for _, work := range []struct {
 			what       string
@@ -74,8 +74,8 @@ func TestSleepEndsWithWorkAndWithAMissingReading(t *testing.T) {
 			{"kernels", kernels(1), kernels(0)},
 			{"no CPU time", cpu(enginetest.UnreadableCPU), cpu(0)},
 			{"no utilization", kernels(gpu.Unread), kernels(0)},
-			{"no driver", func() { n.on.Machine.Blind("it hangs") }, func() { n.on.Machine.Plug(card) }},
-			{"a lost card", func() { n.on.Machine.Plug() }, func() { n.on.Machine.Plug(card) }},
+			{"no driver", func() { n.on.Machine.Blind("it hangs") }, func() { n.on.Machine.Plug(device) }},
+			{"a lost card", func() { n.on.Machine.Plug() }, func() { n.on.Machine.Plug(device) }},
 		} {
 			n.want("before "+work.what, time.Minute)
 			work.begin()
@@ -101,7 +101,7 @@ func TestOnlyRunningContainersHaveAnActivity(t *testing.T) {
 		n.do("stop")
 		time.Sleep(4 * time.Second)
 		if got := n.activities(); len(got) != 1 || got[plain].Asleep != 4*time.Second {
-			n.Errorf("one without cards is left: %+v", got)
+			n.Errorf("one without GPUs is left: %+v", got)
 		}
 	})
 }

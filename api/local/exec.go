@@ -16,9 +16,9 @@ import (
 // execPath matches the route that makes an exec session.
 var execPath = regexp.MustCompile(`^/containers/([^/]+)/exec$`)
 
-// nameCards puts the container's cards into the environment of a new exec session, if they may have changed
+// nameGPUs puts the container's GPUs into the environment of a new exec session, if they may have changed
 // since the container was made. The engine would name those that it was made with.
-func (l *Local) nameCards(r *http.Request, container string) error {
+func (l *Local) nameGPUs(r *http.Request, container string) error {
 	var t ledger.Target
 	l.Cfg.Log.View(func(lg *ledger.Ledger) { t, _ = lg.Resolve(container) })
 	p := t.Placement

@@ -9,16 +9,16 @@ import (
 	"ddocker/machine/gpu"
 )
 
-// HeaderBusyGPUs comes with a host's own list of containers. It has the load of the host's cards,
+// HeaderBusyGPUs comes with a host's own list of containers. It has the load of the host's GPUs,
 // as "UUID=PERCENT,…", without those whose load is unknown.
 const HeaderBusyGPUs = "Ddocker-Gpus-Busy"
 
-// WriteLoads writes the load of the cards into the headers of a list, unless there is no card.
+// WriteLoads writes the load of the GPUs into the headers of a list, unless there is no GPU.
 func WriteLoads(h http.Header, state gpu.State) {
 	var words []string
-	for _, c := range state.Cards {
-		if c.Utilization != gpu.Unread {
-			words = append(words, c.UUID+"="+strconv.Itoa(c.Utilization))
+	for _, g := range state.GPUs {
+		if g.Utilization != gpu.Unread {
+			words = append(words, g.UUID+"="+strconv.Itoa(g.Utilization))
 		}
 	}
 	if len(words) > 0 {
@@ -42,8 +42,8 @@ func ReadLoads(h http.Header) map[string]int {
 	return busy
 }
 
-// cards sends what this node knows about its cards.
-func (l *Local) cards(w http.ResponseWriter) {
+// gpus sends what this node knows about its GPUs.
+func (l *Local) gpus(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "application/json")
 	json.NewEncoder(w).Encode(l.Cfg.Usage.GPUs())
 }

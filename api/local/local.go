@@ -39,7 +39,7 @@ const (
 
 	// PathSMI runs nvidia-smi on a node.
 	PathSMI = "/ddocker/local/nvidia-smi"
-	// PathGPUs returns what a node knows about its cards.
+	// PathGPUs returns what a node knows about its GPUs.
 	PathGPUs = "/ddocker/local/gpus"
 	// PathHere is answered by the node itself, without its engine.
 	PathHere = "/ddocker/local/here"
@@ -149,7 +149,7 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		l.saveFiles(w, r)
 		return
 	case PathGPUs:
-		l.cards(w)
+		l.gpus(w)
 		return
 	case PathWay:
 		l.way(w, r)
@@ -235,7 +235,7 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	case r.Method == http.MethodPost && execPath.MatchString(path):
 		container := execPath.FindStringSubmatch(path)[1]
-		if err := cmp.Or(l.admitEntry(r.Context(), container), l.nameCards(r, container)); err != nil {
+		if err := cmp.Or(l.admitEntry(r.Context(), container), l.nameGPUs(r, container)); err != nil {
 			wire.FailWith(w, err)
 			return
 		}

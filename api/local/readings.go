@@ -18,7 +18,7 @@ import (
 const PathReadings = "/ddocker/local/readings"
 
 const (
-	// listPatience is how long the readings wait for the engine. Those of the cards are sent without it.
+	// listPatience is how long the readings wait for the engine. Those of the GPUs are sent without it.
 	listPatience = 3 * time.Second
 	// maxListedIDs keeps a filter well below the size that an engine allows for a request's head.
 	maxListedIDs = 5000
@@ -26,7 +26,7 @@ const (
 
 // Readings is the part of the cluster's picture that only the host knows.
 type Readings struct {
-	Cards []protocol.CardReading `json:"Cards"`
+	GPUs []protocol.GPUReading `json:"Cards"`
 	// Containers is nil if the engine does not answer. It may lack members of jobs that wait or have ended.
 	Containers []ContainerState
 	// Activities has the running containers of the cluster, by ID. It is empty if the host cannot tell.
@@ -41,17 +41,17 @@ type ContainerState struct{ ID, State, Status string }
 func (l *Local) readings(w http.ResponseWriter, r *http.Request) {
 	all := Readings{Containers: l.containerStates(r.Context()), GPUMemory: map[string]*int64{}}
 	if all.Containers != nil {
-		all.Activities, _ = l.Cfg.Usage.Activities(r.Context()) // the cards are sent all the same
+		all.Activities, _ = l.Cfg.Usage.Activities(r.Context()) // the GPUs are sent all the same
 	}
-	for _, c := range l.Cfg.Usage.GPUs().Cards {
-		all.Cards = append(all.Cards, protocol.CardReading{
-			UUID: c.UUID, Index: c.Index, Model: c.Model, Profile: c.Profile, Memory: c.Memory,
-			Used: ifRead(c.Used), Utilization: ifRead(c.Utilization), Temperature: ifRead(c.Temperature), Power: ifRead(c.Power),
-			Idle: c.Idle, Hour: l.Cfg.Usage.LastHour(c.UUID),
+	for _, g := range l.Cfg.Usage.GPUs().GPUs {
+		all.GPUs = append(all.GPUs, protocol.GPUReading{
+			UUID: g.UUID, Index: g.Index, Model: g.Model, Profile: g.Profile, Memory: g.Memory,
+			Used: ifRead(g.Used), Utilization: ifRead(g.Utilization), Temperature: ifRead(g.Temperature), Power: ifRead(g.Power),
+			Idle: g.Idle, Hour: l.Cfg.Usage.LastHour(g.UUID),
 		})
-		for _, p := range c.Processes {
+		for _, p := range g.Processes {
 			all.GPUMemory[p.Container] = nil
-			if used, known := c.MemoryOf(p.Container); known {
+			if used, known := g.MemoryOf(p.Container); known {
 				all.GPUMemory[p.Container] = &used
 			}
 		}

@@ -217,9 +217,9 @@ func (a *Moves) DescribeMove(ctx context.Context, p *ledger.Placement) protocol.
 		if m.Drained = n != nil && n.Drained != ""; n == nil || m.Stage.IsUnderWay() {
 			return
 		}
-		for _, card := range l.Host(p.Node).Cards {
-			if slices.Contains(p.Grant.GPUs, card.UUID) {
-				m.GPUs = append(m.GPUs, protocol.NamedCard{Index: card.Index, Model: card.Model, Share: p.Grant.Share.Bytes})
+		for _, gpu := range l.Host(p.Node).GPUs {
+			if slices.Contains(p.Grant.GPUs, gpu.UUID) {
+				m.GPUs = append(m.GPUs, protocol.NamedGPU{Index: gpu.Index, Model: gpu.Model, Share: p.Grant.Share.Bytes})
 			}
 		}
 	})

@@ -217,7 +217,7 @@ func (m *planner) resize() (resized bool, err error) {
 	}
 	kind, now, err := w.Request(ledger.See(m.Cfg.Log, (*ledger.Ledger).Settings))
 	if err == nil {
-		err = m.containers.FindCards(&now)
+		err = m.containers.FindGPUs(&now)
 	}
 	switch {
 	case err != nil:

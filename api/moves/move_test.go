@@ -247,7 +247,7 @@ func TestAMoveNeedsTheSameReleaseOnAllHosts(t *testing.T) {
 	})
 }
 
-func TestANotebookGetsACardAndGivesItBack(t *testing.T) {
+func TestANotebookGetsAGPUAndGivesItBack(t *testing.T) {
 	withMoves(t, func(w *apitest.World, h *apitest.Host) {
 		w.PlugGPUs()
 		w.InstallRuntimes()

@@ -119,9 +119,9 @@ func (p *plan) update(lost ledger.LostEntry, c *container.Summary) ledger.LostEn
 	seen := p.nodeNamed(lost.Host).Observed.Containers
 	if at := slices.IndexFunc(seen, func(o ledger.Outsider) bool { return o.ID == c.ID }); at >= 0 && c.State == container.StateRunning {
 		place := withActual(*was.Place(), &seen[at].Grant)
-		for _, card := range p.nodeNamed(lost.Host).Capacity.Cards {
-			if !place.Share.IsZero() && card.UUID == place.GPUs[0] {
-				place.Share.Total = card.Memory
+		for _, gpu := range p.nodeNamed(lost.Host).Capacity.GPUs {
+			if !place.Share.IsZero() && gpu.UUID == place.GPUs[0] {
+				place.Share.Total = gpu.Memory
 			}
 		}
 		was.Grant, was.Last = place, nil
@@ -129,7 +129,7 @@ func (p *plan) update(lost ledger.LostEntry, c *container.Summary) ledger.LostEn
 	return lost
 }
 
-// withActual returns a grant with the cores and cards that its container runs on: it may have got others since.
+// withActual returns a grant with the cores and GPUs that its container runs on: it may have got others since.
 func withActual(g sched.Grant, actual *sched.Grant) sched.Grant {
 	if len(g.GPUs) > 0 && len(actual.GPUs) == len(g.GPUs) {
 		g.GPUs, g.Of = actual.GPUs, actual.Of

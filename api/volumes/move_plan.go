@@ -182,8 +182,8 @@ func rankHosts(l *ledger.Ledger, o *ledger.Object, hosts []*sched.Host) (ids []s
 	weigh := func(h *sched.Host) (weight int) {
 		hasFailed := o.Transferred != nil && o.Transferred.Reason == ledger.AbortFailed && o.Transferred.To == h.Name
 		isTooSmall := slices.ContainsFunc(users, func(p *ledger.Placement) bool { return !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) })
-		lacksGPUs := len(h.Cards) == 0 && len(l.Host(o.Home).Cards) > 0 // the volume's next container may need one
-		hasBackup := l.CopyOn(o, h.ID) != nil                           // one disk would have both until a new copy is made
+		lacksGPUs := len(h.GPUs) == 0 && len(l.Host(o.Home).GPUs) > 0 // the volume's next container may need one
+		hasBackup := l.CopyOn(o, h.ID) != nil                         // one disk would have both until a new copy is made
 		for _, flaw := range []bool{hasFailed, !hasProject[h.ID], !l.UsedOn(o, h.ID), isTooSmall, lacksGPUs, hasBackup} {
 			if weight *= 2; flaw {
 				weight++

@@ -104,8 +104,8 @@ func otherModels(l *ledger.Ledger, r *sched.Request) (models []string) {
 		return nil
 	}
 	for _, h := range l.Hosts() {
-		for i := range h.Cards {
-			if model := sched.PlainModel(h.Cards[i].Model); !sched.SameModel(model, r.GPUs[0].Model) && !slices.Contains(models, model) {
+		for i := range h.GPUs {
+			if model := sched.PlainModel(h.GPUs[i].Model); !sched.SameModel(model, r.GPUs[0].Model) && !slices.Contains(models, model) {
 				models = append(models, model)
 			}
 		}

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/api/cards"
 	"ddocker/api/fleet"
+	"ddocker/api/gpus"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/sched"
@@ -60,7 +60,7 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 					one.Reason = "needed by " + shownName(before, sees) + ", which is ahead in the queue"
 				}
 			}
-			if state := lackedCardState(h, &r.Request); len(one.InWay) == 0 && state != "" {
+			if state := lackedGPUState(h, &r.Request); len(one.InWay) == 0 && state != "" {
 				one.Reason = "it has a GPU that is " + state + `: see "ddocker nodes"`
 			}
 			if lacksGPUs(h, &r.Request) {
@@ -94,14 +94,14 @@ func never(hosts []protocol.HostReason) bool {
 	return !slices.ContainsFunc(hosts, func(h protocol.HostReason) bool { return !h.Never })
 }
 
-// lackedCardState returns the state of a closed card that would do for the request, such as "busy", if the host lacks
+// lackedGPUState returns the state of a closed GPU that would do for the request, such as "busy", if the host lacks
 // GPUs for it. Otherwise it returns "".
-func lackedCardState(h *sched.Host, r *sched.Request) string {
+func lackedGPUState(h *sched.Host, r *sched.Request) string {
 	if !lacksGPUs(h, r) {
 		return ""
 	}
-	for i := range h.Cards {
-		if state := h.Cards[i].Closed.State(); state != "" && cards.Matches(r, &h.Cards[i]) {
+	for i := range h.GPUs {
+		if state := h.GPUs[i].Closed.State(); state != "" && gpus.Matches(r, &h.GPUs[i]) {
 			return state
 		}
 	}
@@ -143,8 +143,8 @@ func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owne
 		}
 		g := &p.Grant
 		weight := int64(0)
-		for i := range h.Cards {
-			if card := &h.Cards[i]; kinds[sched.NoGPU] && slices.Contains(g.GPUs, card.UUID) && cards.Matches(r, card) {
+		for i := range h.GPUs {
+			if gpu := &h.GPUs[i]; kinds[sched.NoGPU] && slices.Contains(g.GPUs, gpu.UUID) && gpus.Matches(r, gpu) {
 				weight += int64(min(g.CountGPUs(), sched.OneGPU)) << 30
 			}
 		}
@@ -184,7 +184,7 @@ func (a *Explainer) markStopped(c *fleet.Call, x *protocol.Explanation) {
 	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Rests) {
 		return
 	}
-	stopped, rule := a.cards.ListStopped(c.Context()), ""
+	stopped, rule := a.gpus.ListStopped(c.Context()), ""
 	for _, h := range x.Hosts {
 		for i := range h.InWay {
 			if obstacle := &h.InWay[i]; stopped[obstacle.ID] != "" {

@@ -27,7 +27,7 @@ type Waiter struct {
 	why waitReasons
 }
 
-// waitReasons says why a container waits: for its owner without who has closed cards, and for other users also
+// waitReasons says why a container waits: for its owner without who has closed GPUs, and for other users also
 // without its rules.
 type waitReasons struct{ owner, others string }
 

@@ -62,7 +62,7 @@ func (a *Explainer) takeHiddenImage(c *fleet.Call, body map[string]json.RawMessa
 	return ref
 }
 
-// explainUnknownImage returns a sentence if a dry run cannot tell what its image requires of cards, or "".
+// explainUnknownImage returns a sentence if a dry run cannot tell what its image requires of GPUs, or "".
 // Hidden is the result of takeHiddenImage.
 func (a *Explainer) explainUnknownImage(ctx context.Context, r *sched.Request, image, hidden string) string {
 	if !r.AllGPUs && len(r.GPUs) == 0 || hidden == "" && (image == anyImage || a.images.InspectImage(ctx, image) != nil) {

@@ -1,10 +1,10 @@
 package why
 
 import (
-	"ddocker/api/cards"
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/follow"
+	"ddocker/api/gpus"
 	"ddocker/api/images"
 	"ddocker/api/wire"
 	"ddocker/protocol"
@@ -13,15 +13,15 @@ import (
 // Explainer serves the routes that explain containers, the line and jobs.
 type Explainer struct {
 	*fleet.Fleet
-	cards      *cards.Cards
+	gpus       *gpus.GPUs
 	containers *containers.Containers
 	images     *images.Images
 	guide      *follow.Guide
 }
 
 // New returns an Explainer that uses the other packages' parts of the same API.
-func New(f *fleet.Fleet, cards *cards.Cards, containers *containers.Containers, images *images.Images, guide *follow.Guide) *Explainer {
-	return &Explainer{Fleet: f, cards: cards, containers: containers, images: images, guide: guide}
+func New(f *fleet.Fleet, inventory *gpus.GPUs, containers *containers.Containers, images *images.Images, guide *follow.Guide) *Explainer {
+	return &Explainer{Fleet: f, gpus: inventory, containers: containers, images: images, guide: guide}
 }
 
 // Routes returns the routes of explanations, and of the lists of the line and of jobs.

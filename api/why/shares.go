@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ddocker/api/cards"
+	"ddocker/api/gpus"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/sched"
@@ -18,9 +18,9 @@ func describeReserved(l *ledger.Ledger, w *ledger.Placement) string {
 	}
 	var names []string
 	for _, h := range l.Hosts() {
-		for i := range h.Cards {
-			if slices.Contains(w.Turn.GPUs, h.Cards[i].UUID) {
-				names = append(names, "GPU "+h.Cards[i].Index+" of host "+h.Name)
+		for i := range h.GPUs {
+			if slices.Contains(w.Turn.GPUs, h.GPUs[i].UUID) {
+				names = append(names, "GPU "+h.GPUs[i].Index+" of host "+h.Name)
 			}
 		}
 	}
@@ -32,11 +32,11 @@ func describeReserved(l *ledger.Ledger, w *ledger.Placement) string {
 
 // explainReserved names a GPU that has room for a share but is reserved for another container, or returns "".
 func explainReserved(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owner string) bool) string {
-	for i := range h.Cards {
-		c := &h.Cards[i]
-		wouldFit := r.Share() > 0 && r.Takes(c) && r.Share() <= h.FreeForShares(c)
-		if w := l.ReservedFor(c.UUID); wouldFit && w != nil && r.Share() < c.Reserved {
-			return fmt.Sprintf("GPU %s is reserved for %s, which is queued", c.Index, shownName(w, sees))
+	for i := range h.GPUs {
+		g := &h.GPUs[i]
+		wouldFit := r.Share() > 0 && r.Takes(g) && r.Share() <= h.FreeForShares(g)
+		if w := l.ReservedFor(g.UUID); wouldFit && w != nil && r.Share() < g.Reserved {
+			return fmt.Sprintf("GPU %s is reserved for %s, which is queued", g.Index, shownName(w, sees))
 		}
 	}
 	return ""
@@ -49,8 +49,8 @@ func explainShared(l *ledger.Ledger, r *sched.Request, may map[string]bool) stri
 		if _, asked := r.Admits(h); r.Share() > 0 || !asked || !may[h.ID] || !lacksGPUs(h, r) {
 			continue
 		}
-		for i := range h.Cards {
-			if h.Held.Shared(h.Cards[i].UUID) > 0 && cards.Matches(r, &h.Cards[i]) {
+		for i := range h.GPUs {
+			if h.Held.Shared(h.GPUs[i].UUID) > 0 && gpus.Matches(r, &h.GPUs[i]) {
 				shared++
 			}
 		}
@@ -89,11 +89,11 @@ func listSmallerShares(l *ledger.Ledger, r *sched.Request, nodes []string) (size
 		if h == nil {
 			continue
 		}
-		for i := range h.Cards {
-			c := &h.Cards[i]
-			free := h.FreeForShares(c) &^ (sched.MinShare/2 - 1) // a round number
-			isSmaller := free < r.Share() && free >= r.Share()*3/4 || r.Share() == 0 && h.Held.Shared(c.UUID) > 0
-			if isSmaller && free >= sched.MinShare && least.Takes(c) {
+		for i := range h.GPUs {
+			g := &h.GPUs[i]
+			free := h.FreeForShares(g) &^ (sched.MinShare/2 - 1) // a round number
+			isSmaller := free < r.Share() && free >= r.Share()*3/4 || r.Share() == 0 && h.Held.Shared(g.UUID) > 0
+			if isSmaller && free >= sched.MinShare && least.Takes(g) {
 				sizes = append(sizes, free)
 			}
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 // Devices returns the device files of the host that the container wants, without those of NVIDIA
-// cards.
+// GPUs.
 func (w *Wish) Devices() (files []string) {
 	for _, d := range w.HostConfig.Devices {
 		if file := path.Clean(d.PathOnHost); strings.HasPrefix(file, "/dev/") && !strings.HasPrefix(file, "/dev/nvidia") {

@@ -14,7 +14,7 @@ import (
 	"ddocker/machine/engine"
 )
 
-// devicesBeside has the fields of a HostConfig by which a container could get a card that the
+// devicesBeside has the fields of a HostConfig by which a container could get a GPU that the
 // ledger did not grant.
 type devicesBeside struct {
 	Devices           []struct{ PathOnHost string }
@@ -23,31 +23,31 @@ type devicesBeside struct {
 }
 
 const (
-	nvidiaMajor = 195 // the kernel's major device number for NVIDIA cards
+	nvidiaMajor = 195 // the kernel's major device number for NVIDIA GPUs
 	// nvidiaControl is the device file of the driver itself, and nvidiaControlRule lets a container
 	// use it.
 	nvidiaControl     = "/dev/nvidiactl"
 	nvidiaControlRule = "c 195:255 rwm"
 )
 
-// controlNode matches the device files of NVIDIA's driver that belong to no card.
+// controlNode matches the device files of NVIDIA's driver that belong to no GPU.
 var controlNode = regexp.MustCompile(`^/dev/nvidia(ctl|-uvm|-uvm-tools|-modeset)$`)
 
-// CheckCards refuses devices, rules, annotations and mounts that would give the container cards which
+// CheckGPUs refuses devices, rules, annotations and mounts that would give the container GPUs which
 // the ledger did not grant.
 //
 // A privileged container is not refused: it has every device of its host, as Docker's users expect.
-// While it uses a card without a grant, its host reports the card as busy. A request that also asks
-// for cards may name the driver's files, as NVIDIA advises where containers lose their cards: see
-// StripCardFiles.
-func (w *Wish) CheckCards(wantsCards bool) error {
+// While it uses a GPU without a grant, its host reports the GPU as busy. A request that also asks
+// for GPUs may name the driver's files, as NVIDIA advises where containers lose their GPUs: see
+// StripGPUFiles.
+func (w *Wish) CheckGPUs(wantsGPUs bool) error {
 	for _, d := range w.HostConfig.Devices {
-		if file := path.Clean(d.PathOnHost); !harmless(d.PathOnHost) && !(wantsCards && (engine.CardFile.MatchString(file) || controlNode.MatchString(file))) {
+		if file := path.Clean(d.PathOnHost); !harmless(d.PathOnHost) && !(wantsGPUs && (engine.GPUFile.MatchString(file) || controlNode.MatchString(file))) {
 			return ungranted("device " + d.PathOnHost)
 		}
 	}
 	for _, rule := range w.HostConfig.DeviceCgroupRules {
-		if err := CheckDeviceRule(rule); err != nil && !(wantsCards && cardRule.MatchString(rule)) {
+		if err := CheckDeviceRule(rule); err != nil && !(wantsGPUs && gpuRule.MatchString(rule)) {
 			return err
 		}
 	}
@@ -66,14 +66,14 @@ func (w *Wish) CheckCards(wantsCards bool) error {
 		}
 	}
 	for _, target := range targets {
-		if strings.HasPrefix(path.Clean(target), engine.CardMounts) {
+		if strings.HasPrefix(path.Clean(target), engine.GPUMounts) {
 			return ungranted("mount on " + target)
 		}
 	}
 	return nil
 }
 
-// harmless reports whether a device of the host is certainly not a card. It is below /dev, in a
+// harmless reports whether a device of the host is certainly not a GPU. It is below /dev, in a
 // directory where only root can make links.
 func harmless(device string) bool {
 	file, below := strings.CutPrefix(path.Clean(device), "/dev/")
@@ -93,10 +93,10 @@ func harmless(device string) bool {
 // deviceRule matches the device rules that engines accept.
 var deviceRule = regexp.MustCompile(`^([acb]) ([0-9]+|\*):([0-9]+|\*) ([rwm]{1,3})$`)
 
-// cardRule matches a device rule for cards alone.
-var cardRule = regexp.MustCompile(`^c 195:([0-9]+|\*) [rwm]{1,3}$`)
+// gpuRule matches a device rule for GPUs alone.
+var gpuRule = regexp.MustCompile(`^c 195:([0-9]+|\*) [rwm]{1,3}$`)
 
-// CheckDeviceRule refuses a device rule that includes any card. To the kernel, a rule of type "a" is for
+// CheckDeviceRule refuses a device rule that includes any GPU. To the kernel, a rule of type "a" is for
 // all devices, whatever its numbers are.
 func CheckDeviceRule(rule string) error {
 	words := deviceRule.FindStringSubmatch(rule)
@@ -113,7 +113,7 @@ func CheckDeviceRule(rule string) error {
 	return nil
 }
 
-// CheckDevice refuses a device of the host that may be a card.
+// CheckDevice refuses a device of the host that may be a GPU.
 func CheckDevice(device string) error {
 	if !harmless(device) {
 		return ungranted("device " + device)
@@ -121,9 +121,9 @@ func CheckDevice(device string) error {
 	return nil
 }
 
-// CheckAnnotation refuses the key of an annotation that gives cards.
+// CheckAnnotation refuses the key of an annotation that gives GPUs.
 func CheckAnnotation(key string) error {
-	if strings.HasPrefix(key, engine.CardNotes) {
+	if strings.HasPrefix(key, engine.GPUNotes) {
 		return ungranted("annotation " + key)
 	}
 	return nil
@@ -133,10 +133,10 @@ func ungranted(what string) error {
 	return fmt.Errorf("%s would give the container an NVIDIA GPU that is not reserved for it: ask for GPUs with --gpus", what)
 }
 
-// StripCardFiles removes the device files and the rules of single cards from a body that asks for cards.
+// StripGPUFiles removes the device files and the rules of single GPUs from a body that asks for GPUs.
 // It leaves those of the driver itself, or adds them. They tell the container's host that device
-// files are wanted, and the host adds those of the cards that it granted.
-func StripCardFiles(body map[string]json.RawMessage) error {
+// files are wanted, and the host adds those of the GPUs that it granted.
+func StripGPUFiles(body map[string]json.RawMessage) error {
 	var host map[string]json.RawMessage
 	if err := DecodeField(body, "HostConfig", &host); err != nil || host == nil {
 		return err
@@ -146,17 +146,17 @@ func StripCardFiles(body map[string]json.RawMessage) error {
 	if err := errors.Join(DecodeField(host, "Devices", &devices), DecodeField(host, "DeviceCgroupRules", &rules)); err != nil {
 		return err
 	}
-	isCard := func(d map[string]string) bool { return engine.CardFile.MatchString(path.Clean(d["PathOnHost"])) }
+	isGPU := func(d map[string]string) bool { return engine.GPUFile.MatchString(path.Clean(d["PathOnHost"])) }
 	isControl := func(d map[string]string) bool { return path.Clean(d["PathOnHost"]) == nvidiaControl }
-	if slices.ContainsFunc(devices, isCard) {
-		devices = slices.DeleteFunc(devices, isCard)
+	if slices.ContainsFunc(devices, isGPU) {
+		devices = slices.DeleteFunc(devices, isGPU)
 		if !slices.ContainsFunc(devices, isControl) {
 			devices = append(devices, map[string]string{"PathOnHost": nvidiaControl, "PathInContainer": nvidiaControl, "CgroupPermissions": "rwm"})
 		}
 		host["Devices"] = wire.Raw(devices)
 	}
-	if slices.ContainsFunc(rules, cardRule.MatchString) {
-		host["DeviceCgroupRules"] = wire.Raw(append(slices.DeleteFunc(rules, cardRule.MatchString), nvidiaControlRule))
+	if slices.ContainsFunc(rules, gpuRule.MatchString) {
+		host["DeviceCgroupRules"] = wire.Raw(append(slices.DeleteFunc(rules, gpuRule.MatchString), nvidiaControlRule))
 	}
 	body["HostConfig"] = wire.Raw(host)
 	return nil

@@ -1,5 +1,5 @@
 // Package wish reads the body that creates a container, and works out what the container wants of
-// its host: cores, memory, cards, ports, devices, mounts, networks, and rules about the host
+// its host: cores, memory, GPUs, ports, devices, mounts, networks, and rules about the host
 // itself. The result is the request for the ledger.
 //
 // The packages api/containers and api/objects use it to choose a host, and api/local uses it for

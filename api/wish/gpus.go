@@ -15,26 +15,26 @@ import (
 	"ddocker/sched"
 )
 
-// Options of a device request that restrict which cards fit.
+// Options of a device request that restrict which GPUs fit.
 const (
 	optionModel   = "model" // compared by sched.SameModel
 	optionMemory  = "mem"   // the minimum of memory, in the format of docker's -m
 	optionProfile = "mig"   // the profile of a MIG device
 )
 
-// maxGPUs bounds the number of cards that one request may ask for.
+// maxGPUs bounds the number of GPUs that one request may ask for.
 const maxGPUs = 128
 
 var (
-	cardIndex = regexp.MustCompile(`^[0-9]{1,4}(:[0-9]{1,4})?$`)
-	cardUUID  = regexp.MustCompile(`^(GPU|MIG)-[0-9a-zA-Z/_-]+$`)
+	gpuIndex = regexp.MustCompile(`^[0-9]{1,4}(:[0-9]{1,4})?$`)
+	gpuUUID  = regexp.MustCompile(`^(GPU|MIG)-[0-9a-zA-Z/_-]+$`)
 )
 
 // DeviceWish is one of Docker's device requests.
 type DeviceWish = engine.DeviceRequest
 
-// gpus replaces the cards in r, which are those of the instance type, by those of the device
-// requests. If no request says which cards it wants, r stays as it is: then the environment may say
+// gpus replaces the GPUs in r, which are those of the instance type, by those of the device
+// requests. If no request says which GPUs it wants, r stays as it is: then the environment may say
 // it.
 func (w *Wish) gpus(r *sched.Request) error {
 	requested, specified := sched.Request{}, false
@@ -57,10 +57,10 @@ func (w *Wish) gpus(r *sched.Request) error {
 	return nil
 }
 
-// addRequest adds the cards of a device request to r. specified is false if the request does not
-// say which cards it wants.
+// addRequest adds the GPUs of a device request to r. specified is false if the request does not
+// say which GPUs it wants.
 func addRequest(r *sched.Request, d *DeviceWish) (specified bool, err error) {
-	cards, err := engine.RequestedCards(*d)
+	gpus, err := engine.RequestedGPUs(*d)
 	if err != nil {
 		return false, err
 	}
@@ -68,19 +68,19 @@ func addRequest(r *sched.Request, d *DeviceWish) (specified bool, err error) {
 	switch {
 	case err != nil:
 		return false, err
-	case cards.Count > maxGPUs:
-		return false, fmt.Errorf("%d GPUs are more than any host has: to ask for a model, write N:MODEL, such as 1:3090", cards.Count)
+	case gpus.Count > maxGPUs:
+		return false, fmt.Errorf("%d GPUs are more than any host has: to ask for a model, write N:MODEL, such as 1:3090", gpus.Count)
 	case slices.Contains(d.DeviceIDs, ""): // mostly from a variable that was not set
-		return false, noCard("")
-	case kind.Share > 0 && slices.Contains(cards.Names, engine.AllCards):
+		return false, noGPU("")
+	case kind.Share > 0 && slices.Contains(gpus.Names, engine.AllGPUs):
 		return false, errors.New("a share is a part of one GPU, but the request asks for all GPUs: " + adviseOneGPU)
-	case kind.Share > 0 && cards.Count+len(cards.Names) == 0:
+	case kind.Share > 0 && gpus.Count+len(gpus.Names) == 0:
 		return false, errors.New("a share is a part of one GPU, but the request has no number of GPUs, or 0: " + adviseOneGPU)
 	}
-	for range cards.Count {
+	for range gpus.Count {
 		r.GPUs = append(r.GPUs, kind)
 	}
-	return cards.Specified || WantsNone(d), addCards(r, cards.Names, kind)
+	return gpus.Specified || WantsNone(d), addGPUs(r, gpus.Names, kind)
 }
 
 const adviseOneGPU = "write --gpus 1,share=SIZE, or set the count of the device request to 1"
@@ -93,16 +93,16 @@ func WantsShare(d *DeviceWish) bool {
 
 // WantsNone reports whether the request is what docker makes of "--gpus 0". Libraries write a
 // request without a count differently, but engines treat both alike: the older ones give the
-// container the cards that its image asks for, and those from 29 on give none.
+// container the GPUs that its image asks for, and those from 29 on give none.
 func WantsNone(d *DeviceWish) bool {
 	return d.Driver == "" && d.Count == 0 && d.DeviceIDs == nil && d.Options != nil
 }
 
-func noCard(name string) error {
-	return fmt.Errorf("%q is not a GPU: give a UUID or an index (see \"ddocker nvidia-smi\"), or %q for all GPUs", name, engine.AllCards)
+func noGPU(name string) error {
+	return fmt.Errorf("%q is not a GPU: give a UUID or an index (see \"ddocker nvidia-smi\"), or %q for all GPUs", name, engine.AllGPUs)
 }
 
-// kindOf returns what the options of a device request demand of each card.
+// kindOf returns what the options of a device request demand of each GPU.
 func kindOf(options map[string]string) (kind sched.GPUWish, err error) {
 	for _, key := range slices.Sorted(maps.Keys(options)) {
 		value := options[key]
@@ -130,23 +130,23 @@ func kindOf(options map[string]string) (kind sched.GPUWish, err error) {
 	return kind, nil
 }
 
-// addCards adds the named cards to r: each ID is a UUID, the prefix of one, an index, or "all".
-// Each card must also be of the kind.
-func addCards(r *sched.Request, ids []string, kind sched.GPUWish) error {
+// addGPUs adds the named GPUs to r: each ID is a UUID, the prefix of one, an index, or "all".
+// Each GPU must also be of the kind.
+func addGPUs(r *sched.Request, ids []string, kind sched.GPUWish) error {
 	for _, id := range ids {
 		one := kind
 		switch {
-		case id == engine.AllCards && kind != sched.GPUWish{}:
-			return fmt.Errorf("%q asks for all GPUs of a host and allows no options: ask for a number of GPUs instead", engine.AllCards)
-		case id == engine.AllCards:
+		case id == engine.AllGPUs && kind != sched.GPUWish{}:
+			return fmt.Errorf("%q asks for all GPUs of a host and allows no options: ask for a number of GPUs instead", engine.AllGPUs)
+		case id == engine.AllGPUs:
 			r.AllGPUs = true
 			continue
-		case cardIndex.MatchString(id):
+		case gpuIndex.MatchString(id):
 			one.Index = id
-		case cardUUID.MatchString(id):
+		case gpuUUID.MatchString(id):
 			one.UUID = id
 		default:
-			return noCard(id)
+			return noGPU(id)
 		}
 		if !slices.Contains(r.GPUs, one) {
 			r.GPUs = append(r.GPUs, one)
@@ -165,18 +165,18 @@ type RuntimeWish struct {
 	}
 }
 
-// FindCard returns the UUID that starts with the prefix. If several cards match, it returns an
+// FindGPU returns the UUID that starts with the prefix. If several GPUs match, it returns an
 // error that names them; if none does, it returns the prefix.
-func FindCard(hosts []*sched.Host, prefix string) (uuid string, err error) {
+func FindGPU(hosts []*sched.Host, prefix string) (uuid string, err error) {
 	var found, where []string
 	for _, h := range hosts {
-		for i := range h.Cards {
-			switch card := &h.Cards[i]; {
-			case card.UUID == prefix:
+		for i := range h.GPUs {
+			switch gpu := &h.GPUs[i]; {
+			case gpu.UUID == prefix:
 				return prefix, nil
-			case strings.HasPrefix(card.UUID, prefix) && !slices.Contains(found, card.UUID):
-				found = append(found, card.UUID)
-				where = append(where, card.UUID+" of "+h.Name)
+			case strings.HasPrefix(gpu.UUID, prefix) && !slices.Contains(found, gpu.UUID):
+				found = append(found, gpu.UUID)
+				where = append(where, gpu.UUID+" of "+h.Name)
 			}
 		}
 	}

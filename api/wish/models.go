@@ -44,9 +44,9 @@ func AdviseOnModels(hosts []*sched.Host, r *sched.Request) string {
 func listModels(hosts []*sched.Host) []string {
 	names := map[string]bool{}
 	for _, h := range hosts {
-		for i := range h.Cards {
-			gpu, _, _ := strings.Cut(h.Cards[i].Model, " MIG ")
-			names[h.Cards[i].Model], names[gpu] = true, true
+		for i := range h.GPUs {
+			gpu, _, _ := strings.Cut(h.GPUs[i].Model, " MIG ")
+			names[h.GPUs[i].Model], names[gpu] = true, true
 		}
 	}
 	delete(names, "")

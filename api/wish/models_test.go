@@ -14,7 +14,7 @@ func TestAShortNameOfAModelIsCompletedOrAdvisedOn(t *testing.T) {
 		"NVIDIA GeForce RTX 3090", "GeForce RTX 3090", "NVIDIA GeForce RTX 3090 Ti", "GeForce RTX 2080 Ti", "NVIDIA TITAN Xp", "NVIDIA RTX A6000",
 		"NVIDIA A100-SXM4-80GB", "NVIDIA A100-PCIE-40GB", "NVIDIA H100 PCIe MIG 3g.40gb",
 	} {
-		h.Cards = append(h.Cards, sched.Card{Model: model})
+		h.GPUs = append(h.GPUs, sched.GPU{Model: model})
 	}
 	hosts := []*sched.Host{h}
 	for typed, want := range map[string]string{

@@ -55,11 +55,11 @@ func LimitNeeds(r *sched.Request) (needs []Need) {
 	return needs
 }
 
-// Needs returns what the container's runtime and drivers need of an engine. With cards the runtime
-// does not count: the host that has the cards chooses its own.
-func (w *Wish) Needs(cards bool) (needs []Need) {
+// Needs returns what the container's runtime and drivers need of an engine. With GPUs the runtime
+// does not count: the host that has the GPUs chooses its own.
+func (w *Wish) Needs(gpus bool) (needs []Need) {
 	h := &w.HostConfig
-	if h.Runtime != "" && !cards {
+	if h.Runtime != "" && !gpus {
 		needs = append(needs, Need{func(can *Abilities) bool { return slices.Contains(can.Runtimes, h.Runtime) }, "runtime " + h.Runtime, true, ""})
 	}
 	if driver := h.LogConfig.Type; driver != "" && driver != "json-file" {

@@ -50,7 +50,7 @@ func ReadSettings(name string, text []byte) (*SettingsFile, error) {
 func creatable(overlay *options.Overlay) (*Wish, error) {
 	w, err := FromOptions(overlay)
 	if err == nil {
-		err = w.CheckCards(false)
+		err = w.CheckGPUs(false)
 	}
 	if err == nil {
 		_, err = w.Ports()

@@ -141,7 +141,7 @@ func (w *Wish) Request(s settings.Settings) (typeName string, r sched.Request, e
 	if err := w.gpus(&r); err != nil {
 		return "", r, err
 	}
-	if err := w.CheckCards(r.WantsGPUs()); err != nil {
+	if err := w.CheckGPUs(r.WantsGPUs()); err != nil {
 		return "", r, err
 	}
 	r.Ports, err = w.Ports()

@@ -142,8 +142,8 @@ func TestWishThatCannotBePlacedIsRefused(t *testing.T) {
 	}
 }
 
-// NVIDIA advises to name the driver's files besides --gpus where containers lose their cards.
-func TestFilesOfTheDriverMayBeNamedBesideCards(t *testing.T) {
+// NVIDIA advises to name the driver's files besides --gpus where containers lose their GPUs.
+func TestFilesOfTheDriverMayBeNamedBesideGPUs(t *testing.T) {
 	body := func(host string) map[string]json.RawMessage {
 		t.Helper()
 		text := `{"Image":"i","HostConfig":{"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]]}],` + host + `}}`
@@ -152,7 +152,7 @@ func TestFilesOfTheDriverMayBeNamedBesideCards(t *testing.T) {
 			_, _, err = w.Request(apitest.TypedSettings())
 		}
 		top := map[string]json.RawMessage{}
-		if err = errors.Join(err, json.Unmarshal([]byte(text), &top), wish.StripCardFiles(top)); err != nil {
+		if err = errors.Join(err, json.Unmarshal([]byte(text), &top), wish.StripGPUFiles(top)); err != nil {
 			t.Fatal(err)
 		}
 		return top
@@ -168,7 +168,7 @@ func TestFilesOfTheDriverMayBeNamedBesideCards(t *testing.T) {
 	}
 }
 
-func TestDevicesAndRulesThatMayBeCardsAreRefused(t *testing.T) {
+func TestDevicesAndRulesThatMayBeGPUsAreRefused(t *testing.T) {
 	refuses := func(host, want string) {
 		t.Helper()
 		w, err := wish.Read([]byte(`{"Image":"i","HostConfig":{` + host + `}}`))

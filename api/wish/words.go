@@ -34,7 +34,7 @@ func cpuWords(n float64) string {
 	return fmt.Sprintf("%g cpus", n)
 }
 
-// gpuWords describes n granted cards by what was asked for, equal ones together.
+// gpuWords describes n granted GPUs by what was asked for, equal ones together.
 func gpuWords(n int, wishes []sched.GPUWish) (words []string) {
 	var kinds []sched.GPUWish
 	count := map[sched.GPUWish]int{}
@@ -53,7 +53,7 @@ func gpuWords(n int, wishes []sched.GPUWish) (words []string) {
 	return words
 }
 
-// kindWords describes n cards that fit a wish, in the words of --gpus.
+// kindWords describes n GPUs that fit a wish, in the words of --gpus.
 func kindWords(w sched.GPUWish, n int) string {
 	words := "gpus"
 	switch {

@@ -29,9 +29,9 @@ func (c *Connection) Nodes(ctx context.Context) ([]protocol.Node, error) {
 	return list, err
 }
 
-// Cards lists the GPUs of all hosts.
-func (c *Connection) Cards(ctx context.Context) ([]protocol.Card, error) {
-	var list []protocol.Card
+// GPUs lists the GPUs of all hosts.
+func (c *Connection) GPUs(ctx context.Context) ([]protocol.GPU, error) {
+	var list []protocol.GPU
 	err := c.Get(ctx, protocol.PathGPUs, nil, &list)
 	return list, err
 }

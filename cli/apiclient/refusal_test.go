@@ -44,7 +44,7 @@ func TestTheSentenceOfAnOlderHostSaysWhetherWaitingHelps(t *testing.T) {
 		}
 	}
 	must(ledger.Command{Register: &ledger.Register{Node: "h1", Name: "h1", Capacity: ledger.Capacity{
-		Cores: sched.CPUs(0, 1, 2, 3), Memory: 8 << 30, Cards: []sched.Card{{UUID: "a", Model: "TITAN Xp"}},
+		Cores: sched.CPUs(0, 1, 2, 3), Memory: 8 << 30, GPUs: []sched.GPU{{UUID: "a", Model: "TITAN Xp"}},
 	}}})
 	must(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 	must(reserve("rests", sched.Request{GPUs: gpus(1, "")}))

@@ -85,9 +85,9 @@ func (w *Watcher) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// FourCards returns four cards: one that is held, one that is busy, one that is idle, and one of a
+// FourGPUs returns four GPUs: one that is held, one that is busy, one that is idle, and one of a
 // host that does not answer.
-func FourCards() string {
+func FourGPUs() string {
 	since := time.Now().Add(-3 * time.Hour).Format(time.RFC3339Nano)
 	return `[
 	 {"Host":"h1","Index":"0","UUID":"GPU-1","Model":"TITAN Xp","Memory":12884901888,"Used":3221225472,"Utilization":87,"Temperature":65,"Power":181000,"NUMA":null,"State":"held",

@@ -56,13 +56,13 @@ func (h Host) check() error {
 
 // facts is what the step "look" has found on a host.
 type facts struct {
-	system, arch, glibc string
-	format              string // of the system's packages: deb, rpm or empty
-	systemd, dockerd    bool
-	docker              string // version of the engine, if it answers
-	cards, toolkit      bool   // NVIDIA's cards are on the bus; its toolkit is installed
-	gpus                string // the models that the driver names, with commas
-	driverFault         string // what nvidia-smi says, if it is there and fails
+	system, arch, glibc     string
+	format                  string // of the system's packages: deb, rpm or empty
+	systemd, dockerd        bool
+	docker                  string // version of the engine, if it answers
+	hasGPUHardware, toolkit bool   // NVIDIA's GPUs are on the bus; its toolkit is installed
+	gpus                    string // the models that the driver names, with commas
+	driverFault             string // what nvidia-smi says, if it is there and fails
 
 	snap      bool   // the engine is that of Docker's snap
 	snapNames string // how the snap names GPUs
@@ -99,7 +99,7 @@ func parseFacts(text string) (facts, error) {
 	f := facts{
 		system: m["system"], arch: strings.NewReplacer("x86_64", "amd64", "aarch64", "arm64").Replace(m["arch"]),
 		glibc: m["glibc"], format: m["format"], systemd: m["systemd"] != "", dockerd: m["dockerd"] != "", docker: m["docker"],
-		cards: m["cards"] != "", toolkit: m["toolkit"] != "", gpus: m["gpus"], driverFault: m["driver"], mark: m["mark"],
+		hasGPUHardware: m["cards"] != "", toolkit: m["toolkit"] != "", gpus: m["gpus"], driverFault: m["driver"], mark: m["mark"],
 		name: m["name"], address: withoutPort(m["address"]), agentPort: m["port"], advertise: m["advertise"],
 		listening: m["listening"] != "", firewall: m["firewall"],
 		program: m["program"], data: m["data"], version: m["version"], built: m["built"], packaged: m["package"],
@@ -135,7 +135,7 @@ func parseNodes(text string) (nodes []node) {
 	}
 }
 
-// models counts the cards: "2× TITAN Xp, 1× A100".
+// models counts the GPUs: "2× TITAN Xp, 1× A100".
 func (f facts) models() string {
 	if f.gpus == "" {
 		return ""

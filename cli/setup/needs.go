@@ -31,16 +31,16 @@ func (f facts) lacks() string {
 
 const renameCommand = "sudo hostnamectl set-hostname NAME"
 
-// gpusLack says what keeps containers from the host's cards. It can be a member all the same.
+// gpusLack says what keeps containers from the host's GPUs. It can be a member all the same.
 func (f facts) gpusLack() string {
 	switch {
 	case strings.Contains(f.driverFault, "version mismatch"):
 		return "its NVIDIA driver was upgraded, and the old one is still loaded: sudo reboot"
-	case f.cards && strings.Contains(f.driverFault, "couldn't communicate"):
+	case f.hasGPUHardware && strings.Contains(f.driverFault, "couldn't communicate"):
 		return `its NVIDIA driver is not loaded ("dkms autoinstall" builds it for a new kernel): sudo modprobe nvidia`
-	case f.cards && f.driverFault != "":
+	case f.hasGPUHardware && f.driverFault != "":
 		return "nvidia-smi fails there (" + f.driverFault + "); this may show why: sudo dmesg | grep NVRM"
-	case f.cards && f.gpus == "":
+	case f.hasGPUHardware && f.gpus == "":
 		return "its GPUs need NVIDIA's driver" + f.driverSource()
 	case f.gpus != "" && f.snap:
 		return f.snapGPUsLack()

@@ -57,10 +57,10 @@ func TestWhatANewHostLacks(t *testing.T) {
 		"out.*apt-get install docker.io":    func(h *target) { h.docker = "" },
 		"https:.*apt-get install docker-ce": func(h *target) { h.docker = "19.03.8" },
 		"zypper install docker$":            func(h *target) { h.docker, h.format, h.system = "", "rpm", "SLES 15" },
-		"still loaded: sudo reboot$":        func(h *target) { h.cards, h.driverFault = true, "Driver/library version mismatch" },
-		"modprobe nvidia$":                  func(h *target) { h.cards, h.driverFault = true, "it couldn't communicate with" },
-		"No devices were found.*NVRM$":      func(h *target) { h.cards, h.driverFault = true, "No devices were found" },
-		"driver.*https:.*cuda/repos":        func(h *target) { h.cards, h.system = true, "Rocky Linux 9" },
+		"still loaded: sudo reboot$":        func(h *target) { h.hasGPUHardware, h.driverFault = true, "Driver/library version mismatch" },
+		"modprobe nvidia$":                  func(h *target) { h.hasGPUHardware, h.driverFault = true, "it couldn't communicate with" },
+		"No devices were found.*NVRM$":      func(h *target) { h.hasGPUHardware, h.driverFault = true, "No devices were found" },
+		"driver.*https:.*cuda/repos":        func(h *target) { h.hasGPUHardware, h.system = true, "Rocky Linux 9" },
 		"https:.*dnf install docker-ce":     func(h *target) { h.docker, h.format = "", "rpm" },
 		"out.*does not run systemd":         func(h *target) { h.systemd = false },
 		"out.*port 7722 is in use":          func(h *target) { h.listening = true },
@@ -68,7 +68,7 @@ func TestWhatANewHostLacks(t *testing.T) {
 		"out.*arm64.*--packages":            func(h *target) { h.arch = "arm64" },
 		"out.*calls itself a":               func(h *target) { h.name = "a" },
 		"the same machine as a":             func(h *target) { h.name, h.mark = "a", "a" },
-		"^join.*non-free.*nvidia-driver":    func(h *target) { h.cards = true },
+		"^join.*non-free.*nvidia-driver":    func(h *target) { h.hasGPUHardware = true },
 		"^join.*nvidia-container-toolkit":   func(h *target) { h.gpus = "TITAN Xp" },
 	} {
 		h := bare("b")

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// At a reload, systemd writes the device rules of its scopes anew. NVIDIA's hook gives a container its cards behind
+// At a reload, systemd writes the device rules of its scopes anew. NVIDIA's hook gives a container its GPUs behind
 // the back of systemd, so that container loses them.
 
 // unitNames are the units that an installation writes, in the order in which host.sh reads them.
@@ -78,35 +78,35 @@ type deviceRequest struct {
 }
 
 var (
-	cardFile = regexp.MustCompile(`^/dev/nvidia\d+$`)
-	// cardAllowed matches a property of a scope that lets it use a card, whose major number is 195.
-	cardAllowed = regexp.MustCompile(`DeviceAllow=(/dev/char/195:(1?\d?\d|2[0-4]\d)|/dev/nvidia\d+|char-(195|nvidia\S*|\*)) rw`)
+	gpuFile = regexp.MustCompile(`^/dev/nvidia\d+$`)
+	// gpuAllowed matches a property of a scope that lets it use a GPU, whose major number is 195.
+	gpuAllowed = regexp.MustCompile(`DeviceAllow=(/dev/char/195:(1?\d?\d|2[0-4]\d)|/dev/nvidia\d+|char-(195|nvidia\S*|\*)) rw`)
 )
 
-func (r deviceRequest) asksForCards() bool {
+func (r deviceRequest) asksForGPUs() bool {
 	if r.Driver == "cdi" {
 		return slices.ContainsFunc(r.DeviceIDs, func(id string) bool { return strings.Contains(id, "nvidia") || strings.Contains(id, "ddocker") })
 	}
 	return strings.HasPrefix(r.Driver, "nvidia") || r.Driver == "" && len(r.Capabilities) > 0
 }
 
-func (c runningContainer) hasCards() bool {
+func (c runningContainer) hasGPUs() bool {
 	_, visible, _ := strings.Cut(c.Visible, "=")
-	return slices.ContainsFunc(c.Requests, deviceRequest.asksForCards) ||
+	return slices.ContainsFunc(c.Requests, deviceRequest.asksForGPUs) ||
 		strings.HasPrefix(c.Runtime, "nvidia") && !slices.Contains([]string{"", "void", "none"}, visible) ||
-		slices.ContainsFunc(c.Devices, func(d struct{ PathOnHost string }) bool { return cardFile.MatchString(d.PathOnHost) })
+		slices.ContainsFunc(c.Devices, func(d struct{ PathOnHost string }) bool { return gpuFile.MatchString(d.PathOnHost) })
 }
 
-// findExposed returns the sorted names of the containers that have cards of which their scopes know nothing.
+// findExposed returns the sorted names of the containers that have GPUs of which their scopes know nothing.
 func findExposed(facts map[string]string) (names []string) {
 	for key := range facts {
 		id, ok := strings.CutPrefix(key, "container ")
 		var c runningContainer
-		if !ok || json.Unmarshal([]byte(facts[key]), &c) != nil || !c.hasCards() {
+		if !ok || json.Unmarshal([]byte(facts[key]), &c) != nil || !c.hasGPUs() {
 			continue
 		}
 		// Without a scope, as with the cgroup driver cgroupfs, and for a privileged container, the policy is "auto".
-		if scope := facts["scope "+id]; strings.Contains(scope, "DevicePolicy=strict") && !cardAllowed.MatchString(scope) {
+		if scope := facts["scope "+id]; strings.Contains(scope, "DevicePolicy=strict") && !gpuAllowed.MatchString(scope) {
 			names = append(names, strings.TrimPrefix(c.Name, "/"))
 		}
 	}

@@ -17,7 +17,7 @@ func containerFacts(name, described, scope string) []string {
 	return []string{"container " + name + `={"Name":"/` + name + `",` + described + "}", "scope " + name + "=" + scope}
 }
 
-func TestAReloadHurtsContainersWhoseScopesLackTheirCards(t *testing.T) {
+func TestAReloadHurtsContainersWhoseScopesLackTheirGPUs(t *testing.T) {
 	const runtime = `"Runtime":"nvidia","Visible":"NVIDIA_VISIBLE_DEVICES=`
 	for name, c := range map[string]struct {
 		described, scope string

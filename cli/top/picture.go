@@ -45,19 +45,19 @@ func (p Picture) after(old Picture) Picture {
 	return p
 }
 
-// stateOn returns the card's state, or its host's if only that keeps it from being had.
-func stateOn(c *protocol.NowCard, h *protocol.NowHost) string {
-	if c.State == protocol.CardFree && h.State != "alive" {
+// stateOn returns the GPU's state, or its host's if only that keeps it from being had.
+func stateOn(g *protocol.NowGPU, h *protocol.NowHost) string {
+	if g.State == protocol.GPUFree && h.State != "alive" {
 		return h.State
 	}
-	if c.State == protocol.CardHeld && len(c.Shares) > 0 {
+	if g.State == protocol.GPUHeld && len(g.Shares) > 0 {
 		return "shared"
 	}
-	return c.State
+	return g.State
 }
 
-func shortModel(c *protocol.NowCard) string {
-	return strings.TrimPrefix(strings.TrimPrefix(c.Model, "NVIDIA "), "GeForce ")
+func shortModel(g *protocol.NowGPU) string {
+	return strings.TrimPrefix(strings.TrimPrefix(g.Model, "NVIDIA "), "GeForce ")
 }
 
 // summary answers what people ask first.
@@ -70,26 +70,26 @@ func (p *Picture) summary() []string {
 }
 
 func (p *Picture) free() string {
-	cards, milli, share := map[string]int{}, int64(0), int64(0)
+	gpus, milli, share := map[string]int{}, int64(0), int64(0)
 	for _, h := range p.Hosts {
 		if h.State == "alive" {
 			milli += h.FreeMilliCPU
 		}
-		for _, c := range h.Cards {
-			n := cards[shortModel(&c)]
-			if stateOn(&c, &h) == protocol.CardFree {
+		for _, g := range h.GPUs {
+			n := gpus[shortModel(&g)]
+			if stateOn(&g, &h) == protocol.GPUFree {
 				n++
 			}
-			if cards[shortModel(&c)] = n; len(c.Shares) > 0 && h.State == "alive" {
-				share = max(share, c.FreeForShares)
+			if gpus[shortModel(&g)] = n; len(g.Shares) > 0 && h.State == "alive" {
+				share = max(share, g.FreeForShares)
 			}
 		}
 	}
-	models := slices.Sorted(maps.Keys(cards))
-	slices.SortStableFunc(models, func(a, b string) int { return cards[b] - cards[a] })
+	models := slices.Sorted(maps.Keys(gpus))
+	slices.SortStableFunc(models, func(a, b string) int { return gpus[b] - gpus[a] })
 	var words []string
 	for _, model := range models {
-		words = append(words, fmt.Sprint(cards[model], " ", model))
+		words = append(words, fmt.Sprint(gpus[model], " ", model))
 	}
 	if share >= units.GiB {
 		words = append(words, protocol.FormatGiB(share)+" GiB on a shared GPU")
@@ -116,25 +116,25 @@ func (p *Picture) turn() string {
 }
 
 func (p *Picture) own() string {
-	running, cards, shares := 0, 0, 0
+	running, gpus, shares := 0, 0, 0
 	for _, h := range p.Hosts {
 		for _, c := range h.Containers {
 			if c.Owner == p.User && c.State == "running" {
 				running++
 			}
 		}
-		for _, c := range h.Cards {
-			if c.Owner == p.User {
-				cards++
+		for _, g := range h.GPUs {
+			if g.Owner == p.User {
+				gpus++
 			}
-			for _, s := range c.Shares {
+			for _, s := range g.Shares {
 				if s.Owner == p.User {
 					shares++
 				}
 			}
 		}
 	}
-	held := count(cards, "GPU")
+	held := count(gpus, "GPU")
 	if shares > 0 {
 		held += ", " + count(shares, "share")
 	}

@@ -21,8 +21,8 @@ func TestEveryListShowsWhoMakesWay(t *testing.T) {
 		},
 		Jobs: []protocol.Job{{Name: "lr", Runs: 2, Stop: stopped, StopOf: "lr-3"}, {Name: "once", Waits: 1, Stop: stopped, StopOf: "once"}},
 		Hosts: []protocol.NowHost{{
-			Name:  "h",
-			Cards: []protocol.NowCard{{Container: "nb"}, {Container: "long", Until: at(10, 0)}},
+			Name: "h",
+			GPUs: []protocol.NowGPU{{Container: "nb"}, {Container: "long", Until: at(10, 0)}},
 			Containers: []protocol.NowContainer{
 				{Name: "nb", Owner: "alice", Status: "Up", Standing: &protocol.Standing{AsleepSince: at(9, 30), Stop: noticed}},
 				{Name: "long", Owner: "alice", Standing: &protocol.Standing{Kept: 2, OverAt: at(20, 0)}},

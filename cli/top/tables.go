@@ -31,36 +31,36 @@ type cell struct {
 func tables(w queuetext.Words) [4]table {
 	titles := func(text string) []string { return strings.Split(text, ",") }
 	return [...]table{
-		{"GPUs", titles("HOST,GPU,MODEL,STATE,USER,CONTAINER,UTIL,MEMORY,LAST HOUR,TEMP,POWER,UNTIL,NOTE"), cardRows},
+		{"GPUs", titles("HOST,GPU,MODEL,STATE,USER,CONTAINER,UTIL,MEMORY,LAST HOUR,TEMP,POWER,UNTIL,NOTE"), gpuRows},
 		{"Queue", titles("#,NAME,USER,WANTS,WAITED," + w.Choose("STARTS", "ROOM") + ",WHY IT WAITS"), lineRows},
 		{"Containers", titles("NAME,USER,HOST,STATE,TYPE,IMAGE,PORTS,STATUS"), containerRows},
 		{"Hosts", titles("HOST,STATE,ROLE,FREE GPUS,FREE CORES,FREE MEMORY,VERSION,NOTE"), hostRows},
 	}
 }
 
-func cardRows(p *Picture, levels []rune) (rows [][]cell) {
+func gpuRows(p *Picture, levels []rune) (rows [][]cell) {
 	for _, h := range p.Hosts {
-		for _, c := range h.Cards {
+		for _, g := range h.GPUs {
 			memory := word("")
-			if c.Used != nil && c.Memory > 0 {
-				memory = gigabytes(*c.Used, c.Memory)
+			if g.Used != nil && g.Memory > 0 {
+				memory = gigabytes(*g.Used, g.Memory)
 			}
-			c.Owner = cmp.Or(findAccount(&h, c.Container), c.Owner)
-			standing := findStanding(&h, c.Container)
-			if standing != nil && standing.Kept > 0 && !c.Until.IsZero() { // its time counts anew
-				c.Until = standing.OverAt
+			g.Owner = cmp.Or(findAccount(&h, g.Container), g.Owner)
+			standing := findStanding(&h, g.Container)
+			if standing != nil && standing.Kept > 0 && !g.Until.IsZero() { // its time counts anew
+				g.Until = standing.OverAt
 			}
-			if len(c.Shares) > 0 {
-				c.Container = count(len(c.Shares), "share") + ", " + protocol.FormatGiB(c.FreeForShares) + " GiB free"
+			if len(g.Shares) > 0 {
+				g.Container = count(len(g.Shares), "share") + ", " + protocol.FormatGiB(g.FreeForShares) + " GiB free"
 			}
 			rows = append(rows, []cell{
-				word(h.Name), word(c.Index), word(shortModel(&c)), word(stateOn(&c, &h)), word(c.Owner), word(c.Container),
-				reading(c.Utilization, 1, "%"), memory, lastHour(c.Hour, levels), reading(c.Temperature, 1, "C"), reading(c.Power, 1000, "W"),
-				p.clock(c.Until), word(joinNotes(p.words.Note(standing, p.Time), cmp.Or(c.Reason, h.Note))),
+				word(h.Name), word(g.Index), word(shortModel(&g)), word(stateOn(&g, &h)), word(g.Owner), word(g.Container),
+				reading(g.Utilization, 1, "%"), memory, lastHour(g.Hour, levels), reading(g.Temperature, 1, "C"), reading(g.Power, 1000, "W"),
+				p.clock(g.Until), word(joinNotes(p.words.Note(standing, p.Time), cmp.Or(g.Reason, h.Note))),
 			})
-			for _, s := range c.Shares {
+			for _, s := range g.Shares {
 				none, note := cell{rank: nothing}, p.words.Note(findStanding(&h, s.Name), p.Time)
-				rows = append(rows, []cell{word(h.Name), word(c.Index), none, word("share"), word(cmp.Or(s.Account, s.Owner)), word(s.String()), none, none, none, none, none, none, word(note)})
+				rows = append(rows, []cell{word(h.Name), word(g.Index), none, word("share"), word(cmp.Or(s.Account, s.Owner)), word(s.String()), none, none, none, none, none, none, word(note)})
 			}
 		}
 	}
@@ -122,13 +122,13 @@ func (p *Picture) containerRow(c protocol.NowContainer, host string) []cell {
 func hostRows(p *Picture, _ []rune) (rows [][]cell) {
 	for _, h := range p.Hosts {
 		free := 0.0
-		for _, c := range h.Cards {
-			if stateOn(&c, &h) == protocol.CardFree {
+		for _, g := range h.GPUs {
+			if stateOn(&g, &h) == protocol.GPUFree {
 				free++
 			}
 		}
 		rows = append(rows, []cell{
-			word(h.Name), word(h.State), word(h.Role), {text: fmt.Sprintf("%g/%d", free, len(h.Cards)), rank: -free},
+			word(h.Name), word(h.State), word(h.Role), {text: fmt.Sprintf("%g/%d", free, len(h.GPUs)), rank: -free},
 			{text: fmt.Sprintf("%g/%d", float64(h.FreeMilliCPU)/1000, h.Cores), rank: -float64(h.FreeMilliCPU)}, gigabytes(h.FreeMemory, h.Memory),
 			word(h.Version), word(joinNotes(h.Reason, h.Note)),
 		})

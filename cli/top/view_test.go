@@ -19,7 +19,7 @@ func TestAFrameFitsWhateverIsTypedOrNamed(t *testing.T) {
 		var members []protocol.Member
 		for _, name := range rapid.SliceOfN(names, 0, 8).Draw(t, "names") {
 			v.picture.Line = append(v.picture.Line, protocol.Waiting{Name: name, Why: name})
-			v.picture.Hosts = append(v.picture.Hosts, protocol.NowHost{Name: name, Cards: []protocol.NowCard{{CardReading: protocol.CardReading{Model: name, Hour: []byte(name)}}}, Containers: []protocol.NowContainer{{Image: name}}})
+			v.picture.Hosts = append(v.picture.Hosts, protocol.NowHost{Name: name, GPUs: []protocol.NowGPU{{GPUReading: protocol.GPUReading{Model: name, Hour: []byte(name)}}}, Containers: []protocol.NowContainer{{Image: name}}})
 			v.picture.Jobs = append(v.picture.Jobs, protocol.Job{Name: name, Runs: 1, Note: name})
 			members = append(members, protocol.Member{Name: name, Values: name})
 		}

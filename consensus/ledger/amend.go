@@ -19,7 +19,7 @@ type Amend struct {
 	Containers edit[Outsider]     `json:"containers,omitzero"`
 	Ports      edit[sched.Socket] `json:"ports,omitzero"`
 	Addresses  edit[string]       `json:"addresses,omitzero"`
-	Cards      edit[ClosedCard]   `json:"cards,omitzero"`
+	GPUs       edit[ClosedGPU]    `json:"cards,omitzero"`
 	Images     edit[Holding]      `json:"holdings,omitzero"`
 	Mounts     edit[Mount]        `json:"mounts,omitzero"`
 }
@@ -37,7 +37,7 @@ func (l *Ledger) Report(o Observe) Command {
 		Containers: newEdit(was.Containers, o.Containers),
 		Ports:      newEdit(was.Ports, o.Ports),
 		Addresses:  newEdit(was.Addresses, o.Addresses),
-		Cards:      newEdit(was.Cards, o.Cards),
+		GPUs:       newEdit(was.GPUs, o.GPUs),
 		Images:     newEdit(was.Images, o.Images),
 		Mounts:     newEdit(was.Mounts, o.Mounts),
 	}}
@@ -54,7 +54,7 @@ func (l *Ledger) amend(c *Amend) Result {
 		Containers: c.Containers.apply(was.Containers),
 		Ports:      c.Ports.apply(was.Ports),
 		Addresses:  c.Addresses.apply(was.Addresses),
-		Cards:      c.Cards.apply(was.Cards),
+		GPUs:       c.GPUs.apply(was.GPUs),
 		Images:     c.Images.apply(was.Images),
 		Mounts:     c.Mounts.apply(was.Mounts),
 	})

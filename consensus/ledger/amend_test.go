@@ -40,7 +40,7 @@ func TestAnAmendHasTheEffectOfTheWholeObservation(t *testing.T) {
 			Containers: someOf(r, func(s string) Outsider { return Outsider{ID: s, Created: start()} }),
 			Ports:      someOf(r, func(s string) sched.Socket { return sched.Socket{Number: uint16(s[0]), Proto: "tcp"} }),
 			Addresses:  someOf(r, func(s string) string { return "10.0.0." + s }),
-			Cards:      someOf(r, func(s string) ClosedCard { return ClosedCard{UUID: s} }),
+			GPUs:       someOf(r, func(s string) ClosedGPU { return ClosedGPU{UUID: s} }),
 			Images:     someOf(r, func(s string) Holding { return Holding{ID: s, Size: r.Int64N(2)} }),
 			Mounts:     someOf(r, func(s string) Mount { return Mount{Path: "/" + s} }),
 		}

@@ -68,6 +68,6 @@ func (p *Placement) Exclusive(q *Placement) bool {
 		held.AddSocket(b.Socket())
 	}
 	return p.Grant.Cores.Intersects(q.Grant.Cores) ||
-		slices.ContainsFunc(p.Grant.GPUs, func(card string) bool { return slices.Contains(q.Grant.GPUs, card) }) ||
+		slices.ContainsFunc(p.Grant.GPUs, func(gpu string) bool { return slices.Contains(q.Grant.GPUs, gpu) }) ||
 		slices.ContainsFunc(p.Grant.Ports, func(b sched.Binding) bool { return held.HasSocket(b.Socket()) })
 }

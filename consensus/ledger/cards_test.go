@@ -11,26 +11,26 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Snapshots that are being written use the registered cards, so closing a card must not modify
+// Snapshots that are being written use the registered GPUs, so closing a GPU must not modify
 // them.
-func TestClosingACardWritesNothingToWhatIsRegistered(t *testing.T) {
+func TestClosingAGPUWritesNothingToWhatIsRegistered(t *testing.T) {
 	l := twoHosts(t)
-	before, open := l.Node("n1").Capacity.Cards, l.Host("n1").Cards
-	must(t, l, Command{Observe: &Observe{Node: "n1", Cards: []ClosedCard{{"card-n1", "lost: gone"}}}})
-	if got := l.Host("n1").Cards[0].Closed.String(); got != "lost: gone" {
+	before, open := l.Node("n1").Capacity.GPUs, l.Host("n1").GPUs
+	must(t, l, Command{Observe: &Observe{Node: "n1", GPUs: []ClosedGPU{{"card-n1", "lost: gone"}}}})
+	if got := l.Host("n1").GPUs[0].Closed.String(); got != "lost: gone" {
 		t.Errorf("closed for %q", got)
 	}
-	for _, cards := range [][]sched.Card{before, open, l.Node("n1").Capacity.Cards} {
-		if !cards[0].Closed.IsZero() {
-			t.Errorf("the registered cards were modified: %+v", cards)
+	for _, gpus := range [][]sched.GPU{before, open, l.Node("n1").Capacity.GPUs} {
+		if !gpus[0].Closed.IsZero() {
+			t.Errorf("the registered GPUs were modified: %+v", gpus)
 		}
 	}
 	again := l.Node("n1").Register
-	again.Capacity.Cards = []sched.Card{{UUID: "card-n1", Closed: sched.ParseClosure("drained")}}
+	again.Capacity.GPUs = []sched.GPU{{UUID: "card-n1", Closed: sched.ParseClosure("drained")}}
 	must(t, l, Command{Register: &again})
 	must(t, l, Command{Observe: &Observe{Node: "n1"}})
-	if got := l.Host("n1").Cards[0].Closed.String(); got != "" {
-		t.Errorf("a card is closed because the node registered it so: %q", got)
+	if got := l.Host("n1").GPUs[0].Closed.String(); got != "" {
+		t.Errorf("a GPU is closed because the node registered it so: %q", got)
 	}
 }
 
@@ -38,32 +38,32 @@ func TestASnapshotHasTheTopologyAndWhatIsClosed(t *testing.T) {
 	l := twoHosts(t)
 	r := l.Node("n1").Register
 	r.Capacity.Topology = sched.Topology{Nodes: []sched.CPUSet{sched.CPUs(0, 1), sched.CPUs(2, 3)}, Physical: []sched.CPUSet{sched.CPUs(0, 2)}}
-	r.Capacity.Cards = []sched.Card{
+	r.Capacity.GPUs = []sched.GPU{
 		{UUID: "g0", Index: "0:1", Model: "A100 MIG 3g.40gb", Profile: "3g.40gb", Memory: 40, Near: sched.CPUs(2, 3), Far: []int{0, 6}}, {UUID: "card-n2"},
 	}
 	must(t, l, Command{Register: &r})
-	must(t, l, Command{Observe: &Observe{Node: "n1", Cards: []ClosedCard{{"g0", "lost: gone"}}}})
+	must(t, l, Command{Observe: &Observe{Node: "n1", GPUs: []ClosedGPU{{"g0", "lost: gone"}}}})
 	for _, id := range []string{"n1", "n2"} {
 		got, want := restored(t, l).Host(id), l.Host(id)
-		if !reflect.DeepEqual(got, want) || want.Cards[len(want.Cards)-1].Closed.IsZero() {
+		if !reflect.DeepEqual(got, want) || want.GPUs[len(want.GPUs)-1].Closed.IsZero() {
 			t.Errorf("got  %+v\nwant %+v", got, want)
 		}
 	}
 }
 
-// Only cards that two nodes claim cost any work on other hosts, so that the largest clusters can
+// Only GPUs that two nodes claim cost any work on other hosts, so that the largest clusters can
 // afford it.
-func TestOnlyCardsOfTwoClaimantsTouchOtherHosts(t *testing.T) {
+func TestOnlyGPUsOfTwoClaimantsTouchOtherHosts(t *testing.T) {
 	l := New()
 	for i := range 50 {
 		must(t, l, Command{Register: &Register{Node: fmt.Sprint("n", i), Name: fmt.Sprint("h", i), Capacity: Capacity{
-			Cores: sched.CPUs(0, 1), Cards: []sched.Card{{UUID: fmt.Sprint("g", i)}, {UUID: fmt.Sprint("x", i/25)}},
+			Cores: sched.CPUs(0, 1), GPUs: []sched.GPU{{UUID: fmt.Sprint("g", i)}, {UUID: fmt.Sprint("x", i/25)}},
 		}}})
 	}
 	closed := func() (n int) {
 		for _, h := range l.Hosts() {
-			for _, c := range h.Cards {
-				if !c.Closed.IsZero() {
+			for _, g := range h.GPUs {
+				if !g.Closed.IsZero() {
 					n++
 				}
 			}
@@ -71,16 +71,16 @@ func TestOnlyCardsOfTwoClaimantsTouchOtherHosts(t *testing.T) {
 		return n
 	}
 	if n := closed(); n != 50 {
-		t.Errorf("%d cards are closed", n)
+		t.Errorf("%d GPUs are closed", n)
 	}
-	untouched := l.Host("n49").Cards
+	untouched := l.Host("n49").GPUs
 	for i := range 25 {
 		r := l.Node(fmt.Sprint("n", i)).Register
-		r.Capacity.Cards = r.Capacity.Cards[:1]
+		r.Capacity.GPUs = r.Capacity.GPUs[:1]
 		must(t, l, Command{Register: &r})
 	}
-	if n := closed(); n != 25 || &l.Host("n49").Cards[0] != &untouched[0] || len(l.cards) != 51 {
-		t.Errorf("%d cards are closed, %d are known", n, len(l.cards))
+	if n := closed(); n != 25 || &l.Host("n49").GPUs[0] != &untouched[0] || len(l.gpus) != 51 {
+		t.Errorf("%d GPUs are closed, %d are known", n, len(l.gpus))
 	}
 	if before := saved(t, l); !bytes.Equal(saved(t, restored(t, l)), before) {
 		t.Error("the restored one differs")
@@ -97,10 +97,10 @@ func TestAGPUAndItsPartsAreNeverHeldByTwoAfterAnyHistory(tb *testing.T) {
 			"register": func(t *rapid.T) {
 				node := rapid.SampledFrom([]string{"n1", "n1", "n1", "n2"}).Draw(t, "node")
 				again := r.a.Node(node).Register
-				again.Capacity.Cards = nil
+				again.Capacity.GPUs = nil
 				for _, uuid := range uuids {
 					if rapid.Bool().Draw(t, uuid) {
-						again.Capacity.Cards = append(again.Capacity.Cards, sched.Card{UUID: uuid, Of: wholeOf(uuid)})
+						again.Capacity.GPUs = append(again.Capacity.GPUs, sched.GPU{UUID: uuid, Of: wholeOf(uuid)})
 					}
 				}
 				r.command(t, Command{Register: &again})

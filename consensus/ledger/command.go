@@ -152,7 +152,7 @@ type Register struct {
 	Key string `json:"key,omitempty"`
 	// About is what the engine speaks and can do. Only package api/fleet reads it.
 	About string `json:"about,omitempty"`
-	// Keep says that the node cannot list its cards now; the ledger keeps those that it has. Keep
+	// Keep says that the node cannot list its GPUs now; the ledger keeps those that it has. Keep
 	// itself is not stored.
 	Keep bool `json:"keep,omitempty"`
 }
@@ -161,7 +161,7 @@ type Register struct {
 type Capacity struct {
 	Cores  sched.CPUSet `json:"cores"`
 	Memory int64        `json:"memory"` // bytes
-	Cards  []sched.Card `json:"cards,omitempty"`
+	GPUs   []sched.GPU  `json:"cards,omitempty"`
 	// Topology groups the cores by NUMA node and physical core.
 	Topology sched.Topology `json:"topology,omitzero"`
 }
@@ -176,8 +176,8 @@ type Observe struct {
 	Ports      []sched.Socket `json:"ports,omitempty"` // sockets on which processes listen
 	// Addresses are the machine's own IP addresses, which no other machine has, sorted.
 	Addresses []string `json:"addresses,omitempty"`
-	// Cards are the cards that must not be granted.
-	Cards []ClosedCard `json:"cards,omitempty"`
+	// GPUs lists those that must not be granted.
+	GPUs []ClosedGPU `json:"cards,omitempty"`
 	// Images are the images that its engine has.
 	Images []Holding `json:"holdings,omitempty"`
 	// Seen is the log index that the node had applied when it began to list its images. Newer
@@ -190,14 +190,14 @@ type Observe struct {
 	Mounts []Mount `json:"mounts,omitempty"`
 }
 
-// ClosedCard is a card that must not be granted.
-type ClosedCard struct {
+// ClosedGPU is a device that must not be granted.
+type ClosedGPU struct {
 	UUID string `json:"uuid"`
 	Why  string `json:"why"` // the text of a sched.Closure
 }
 
-// Closure returns why the card is closed.
-func (c ClosedCard) Closure() sched.Closure {
+// Closure returns why the GPU is closed.
+func (c ClosedGPU) Closure() sched.Closure {
 	return sched.ParseClosure(cmp.Or(c.Why, "closed by its host"))
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // The room that containers leave for one in line is earmarked for it, with the free room that it needs besides.
-// So no other container takes the first card while the second one is still held.
+// So no other container takes the first GPU while the second one is still held.
 
 // IsEarmarked reports whether the placement is an entry of the line for which room is being made.
 func (p *Placement) IsEarmarked() bool { return p.standsInLine() && len(p.Turn.Earmarked) > 0 }
@@ -77,7 +77,7 @@ func (v *layout) without(gone func(*Placement) bool) *sched.Host {
 	for _, p := range v.node.held {
 		if goes(p) {
 			if p.IsAboveShare() {
-				h.Cards = v.ledger.cardsWithout(v.node, "", goes)
+				h.GPUs = v.ledger.gpusWithout(v.node, "", goes)
 			}
 			p = p.resting()
 		}
@@ -115,15 +115,15 @@ func (l *Ledger) WidestVacancy(node string, w *Placement) Vacancy {
 	return Vacancy{l.layOut(n, w.ID, true, nil), l.layOut(n, w.ID, false, nil)}
 }
 
-// Vacancy returns the Vacancy of a node, which must exist, for the entry w. The free cards of a host that is kept
+// Vacancy returns the Vacancy of a node, which must exist, for the entry w. The free GPUs of a host that is kept
 // against w are not a part of it.
 func (l *Ledger) Vacancy(node string, w *Placement) Vacancy {
 	n, v := l.nodes[node], l.WidestVacancy(node, w)
 	if slices.ContainsFunc(l.listUnder(&l.keptOn, node), func(k *Placement) bool { return l.countWanted(k) > 0 && l.KeptHosts().Binds(k, w, node) }) {
 		var kept sched.Grant
-		for _, c := range n.host.Cards {
-			if !n.host.Held.HasGPU(c.UUID) {
-				kept.GPUs = append(kept.GPUs, c.UUID)
+		for _, g := range n.host.GPUs {
+			if !n.host.Held.HasGPU(g.UUID) {
+				kept.GPUs = append(kept.GPUs, g.UUID)
 			}
 		}
 		v.end.took, v.sure.took = append(v.end.took, kept), append(v.sure.took, kept)
@@ -212,7 +212,7 @@ func (l *Ledger) findUnseated(n *Node, p *Placement, r *sched.Request, noticed b
 		return nil
 	}
 	g, _, ok := sched.Allocate(n.host, r, l.settings.StartPort, nil)
-	if p.Rests() && p.Node == n.Node { // it prefers the cards that it had
+	if p.Rests() && p.Node == n.Node { // it prefers the GPUs that it had
 		g, _, ok = l.grantOn(n, p, nil)
 	}
 	if !ok {

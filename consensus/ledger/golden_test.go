@@ -96,13 +96,13 @@ func state(l *Ledger) string {
 		if h.Closed != "" {
 			held += " (" + h.Closed + ")"
 		}
-		fmt.Fprintf(&b, "%s holds %s; it has cores %s, %d bytes, %d cards\n", n.Name, held, h.Cores, h.Memory, len(h.Cards))
+		fmt.Fprintf(&b, "%s holds %s; it has cores %s, %d bytes, %d cards\n", n.Name, held, h.Cores, h.Memory, len(h.GPUs))
 		if t := h.Topology; len(t.Nodes)+len(t.Physical) > 0 {
 			fmt.Fprintf(&b, "%s has NUMA nodes %v and physical cores %v\n", n.Name, t.Nodes, t.Physical)
 		}
-		for _, c := range h.Cards {
-			if !c.Closed.IsZero() {
-				fmt.Fprintf(&b, "%s's card %s is closed: %s\n", n.Name, c.UUID, c.Closed)
+		for _, g := range h.GPUs {
+			if !g.Closed.IsZero() {
+				fmt.Fprintf(&b, "%s's card %s is closed: %s\n", n.Name, g.UUID, g.Closed)
 			}
 		}
 		if len(n.Labels) > 0 {

@@ -15,8 +15,8 @@ func limited(t *testing.T) *Ledger {
 	setHardLimit(t, l, 2)
 	for i, node := range []string{"small", "large"} {
 		has := Capacity{Cores: sched.CPUs(0, 1), Memory: 8}
-		for card := range 2 + 2*i {
-			has.Cards = append(has.Cards, sched.Card{UUID: fmt.Sprint("GPU-", node, card), Model: "T4"})
+		for gpu := range 2 + 2*i {
+			has.GPUs = append(has.GPUs, sched.GPU{UUID: fmt.Sprint("GPU-", node, gpu), Model: "T4"})
 		}
 		must(t, l, Command{Register: &Register{Node: node, Name: node, Speaks: Version, Capacity: has}})
 		must(t, l, Command{Observe: &Observe{Node: node}})

@@ -167,7 +167,7 @@ func drawRegister(t *rapid.T) Command {
 	}
 	c.Memory = rapid.Int64Range(0, 30).Draw(t, "memory")
 	node := pool(t, "node", "n", 3)
-	c.Cards = drawCards(t, node)
+	c.GPUs = drawGPUs(t, node)
 	if rapid.Bool().Draw(t, "topology") {
 		c.Topology = sched.Topology{
 			Nodes:    []sched.CPUSet{sched.CPUs(0, 1, 2), sched.CPUs(3, 4, 5)},
@@ -177,22 +177,22 @@ func drawRegister(t *rapid.T) Command {
 	return Command{Register: &Register{Node: node, Name: pool(t, "node name", "gpu", 3), Capacity: c, Keep: rapid.Bool().Draw(t, "keep"), Speaks: rapid.SampledFrom([]int{0, 5, 6, 7, 8}).Draw(t, "speaks")}}
 }
 
-// drawCards draws cards of the node's own, and some that can move from node to node.
-func drawCards(t *rapid.T, node string) (cards []sched.Card) {
+// drawGPUs draws GPUs of the node's own, and some that can move from node to node.
+func drawGPUs(t *rapid.T, node string) (gpus []sched.GPU) {
 	for i, uuid := range []string{node + "a", node + "b", node + "b.0", "s1", "s2", "s1.0", "s1.1"} {
 		if least := map[bool]int{true: 2, false: 1}[i < 3]; rapid.IntRange(0, 3).Draw(t, uuid) > least {
 			continue
 		}
-		c := sched.Card{UUID: uuid, Index: fmt.Sprint(i), Model: "NVIDIA TITAN Xp", Memory: 12, Near: sched.CPUs(i), Far: []int{0, 1, 4, 6, i}}
-		if c.Of = wholeOf(uuid); c.Of != "" {
-			c.Model, c.Profile, c.Memory = "NVIDIA A100-SXM4-80GB MIG 3g.40gb", "3g.40gb", 40
+		g := sched.GPU{UUID: uuid, Index: fmt.Sprint(i), Model: "NVIDIA TITAN Xp", Memory: 12, Near: sched.CPUs(i), Far: []int{0, 1, 4, 6, i}}
+		if g.Of = wholeOf(uuid); g.Of != "" {
+			g.Model, g.Profile, g.Memory = "NVIDIA A100-SXM4-80GB MIG 3g.40gb", "3g.40gb", 40
 		}
-		cards = append(cards, c)
+		gpus = append(gpus, g)
 	}
-	return cards
+	return gpus
 }
 
-// drawUUID draws the UUID of a card that may exist.
+// drawUUID draws the UUID of a GPU that may exist.
 func drawUUID(t *rapid.T) string {
 	return rapid.SampledFrom([]string{"s1", "s2", "s1", "s2", "n1a", "n2b", "n3b.0", "s1.0"}).Draw(t, "UUID")
 }
@@ -215,7 +215,7 @@ func drawObserve(t *rapid.T) Command {
 		o.Ports = append(o.Ports, sched.Socket{Number: rapid.Uint16Range(25000, 25005).Draw(t, "port"), Proto: "tcp", IP: drawIP(t)})
 	}
 	for range rapid.IntRange(0, 2).Draw(t, "closed cards") / 2 {
-		o.Cards = append(o.Cards, ClosedCard{drawUUID(t), rapid.SampledFrom([]string{"", "lost: gone", "busy: used"}).Draw(t, "why")})
+		o.GPUs = append(o.GPUs, ClosedGPU{drawUUID(t), rapid.SampledFrom([]string{"", "lost: gone", "busy: used"}).Draw(t, "why")})
 	}
 	return Command{Observe: o}
 }

@@ -36,7 +36,7 @@ func consistentGone(t fataler, l *Ledger) {
 			known("a removal of "+r.Name, node)
 		}
 	}
-	for uuid, nodes := range l.cards {
+	for uuid, nodes := range l.gpus {
 		for _, node := range nodes {
 			known("card "+uuid, node)
 		}

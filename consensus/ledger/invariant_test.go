@@ -49,7 +49,7 @@ func heldOf(l *Ledger) holdings {
 	return held
 }
 
-// things returns a name for everything in the grant that only one container can hold. A card can
+// things returns a name for everything in the grant that only one container can hold. A GPU can
 // only be in one machine, whatever the nodes say.
 func things(l *Ledger, node string, g *sched.Grant) []string {
 	var list []string
@@ -80,7 +80,7 @@ func bound(l *Ledger, s sched.Socket) (list []string) {
 	return list
 }
 
-// wholeOf returns the GPU of which a card is a part, or "". In histories, "s1.0" is a MIG device
+// wholeOf returns the physical GPU of which a device is a part, or "". In histories, "s1.0" is a MIG device
 // of "s1".
 func wholeOf(uuid string) string {
 	whole, _, part := strings.Cut(uuid, ".")
@@ -249,36 +249,36 @@ func spared(t fataler, n *Node, resting []*Placement, want sched.Held) {
 	}
 }
 
-// staked compares the cards of every host with what a new look at all nodes gives.
+// staked compares the GPUs of every host with what a new look at all nodes gives.
 func staked(t fataler, l *Ledger) {
 	t.Helper()
 	for _, n := range l.Nodes() {
-		if len(n.host.Cards) != len(n.Capacity.Cards) {
-			t.Fatalf("%s has %d cards, and registered %d", n.Name, len(n.host.Cards), len(n.Capacity.Cards))
+		if len(n.host.GPUs) != len(n.Capacity.GPUs) {
+			t.Fatalf("%s has %d GPUs, and registered %d", n.Name, len(n.host.GPUs), len(n.Capacity.GPUs))
 		}
-		for i, c := range n.host.Cards {
-			told := n.Capacity.Cards[i]
-			closed := slices.ContainsFunc(n.Observed.Cards, func(s ClosedCard) bool { return s.UUID == c.UUID })
+		for i, g := range n.host.GPUs {
+			told := n.Capacity.GPUs[i]
+			closed := slices.ContainsFunc(n.Observed.GPUs, func(s ClosedGPU) bool { return s.UUID == g.UUID })
 			for _, other := range l.nodes {
-				if other != n && (slices.Contains(claimedCards(other), c.UUID) || c.Of != "" && slices.Contains(claimedCards(other), c.Of)) {
+				if other != n && (slices.Contains(claimedGPUs(other), g.UUID) || g.Of != "" && slices.Contains(claimedGPUs(other), g.Of)) {
 					closed = true
 				}
 			}
 			closed = closed || cut(n, i)
-			if closed != !c.Closed.IsZero() || !told.Closed.IsZero() || told.UUID != c.UUID || told.Model != c.Model {
-				t.Fatalf("%s: card %+v of the registered %+v is wrongly open or closed", n.Name, c, told)
+			if closed != !g.Closed.IsZero() || !told.Closed.IsZero() || told.UUID != g.UUID || told.Model != g.Model {
+				t.Fatalf("%s: GPU %+v of the registered %+v is wrongly open or closed", n.Name, g, told)
 			}
-			if why := l.closedReason(n, holdersOn(n), i); c.Closed != why {
-				t.Fatalf("%s: card %s is closed with the reason %q, want %q", n.Name, c.UUID, c.Closed, why)
+			if why := l.closedReason(n, holdersOn(n), i); g.Closed != why {
+				t.Fatalf("%s: GPU %s is closed with the reason %q, want %q", n.Name, g.UUID, g.Closed, why)
 			}
 		}
 	}
 }
 
-// cut reports whether the card is a part of a GPU that is held as a whole, or a GPU of which a
+// cut reports whether the device is a part of a GPU that is held as a whole, or a GPU of which a
 // part is held or registered.
 func cut(n *Node, i int) bool {
-	c := n.Capacity.Cards[i]
+	c := n.Capacity.GPUs[i]
 	grants := []sched.Grant{}
 	for _, p := range n.held {
 		grants = append(grants, p.Grant)
@@ -289,7 +289,7 @@ func cut(n *Node, i int) bool {
 	for _, o := range n.Observed.Containers {
 		grants = append(grants, o.Grant)
 	}
-	for j, d := range n.Capacity.Cards {
+	for j, d := range n.Capacity.GPUs {
 		if d.Of == c.UUID && c.UUID != "" || d.UUID == c.UUID && j != i {
 			return true
 		}
@@ -302,9 +302,9 @@ func cut(n *Node, i int) bool {
 // describe describes everything that is held on a node.
 func describe(n *Node, h *sched.Held) string {
 	var gpus, ports []string
-	for _, c := range n.Capacity.Cards {
-		if h.HasGPU(c.UUID) {
-			gpus = append(gpus, c.UUID)
+	for _, g := range n.Capacity.GPUs {
+		if h.HasGPU(g.UUID) {
+			gpus = append(gpus, g.UUID)
 		}
 	}
 	for p := range h.Ports() {
@@ -339,8 +339,8 @@ func FuzzApply(f *testing.F) {
 		{Unname: &Unname{Name: "debian:12", ID: "sha256:d1", Force: true}}, {Evict: &Evict{Node: "n2", ID: "sha256:d1"}},
 		{Define: &Define{Kind: Network, Name: "net", Home: "n1"}}, {Made: &Made{Kind: Network, Name: "front", Node: "n2", ID: "e2"}}, {Unmade: &Unmade{Network, "front", "n1", "e1"}},
 		{Undefine: &Undefine{Kind: Network, Name: "front", ID: "e1"}}, {Attach: &Attach{Placement: "p1", Network: "front"}}, {Move: &Move{Placements: []string{"p1"}, Candidates: []string{"n2"}}},
-		{Register: &Register{Node: "n2", Name: "gpu2", Capacity: Capacity{Cores: sched.CPUs(0, 1), Cards: []sched.Card{{UUID: "card-n1", Near: sched.CPUs(1), Far: []int{0}}}, Topology: sched.Topology{Nodes: []sched.CPUSet{sched.CPUs(0)}, Physical: []sched.CPUSet{sched.CPUs(0, 1)}}}}},
-		{Observe: &Observe{Node: "n1", Cards: []ClosedCard{{"card-n1", "busy: used by python"}, {"card-n1", ""}}, Containers: []Outsider{{ID: "o", Name: "o", Grant: sched.Grant{GPUs: []string{"card-n2"}}}}}},
+		{Register: &Register{Node: "n2", Name: "gpu2", Capacity: Capacity{Cores: sched.CPUs(0, 1), GPUs: []sched.GPU{{UUID: "card-n1", Near: sched.CPUs(1), Far: []int{0}}}, Topology: sched.Topology{Nodes: []sched.CPUSet{sched.CPUs(0)}, Physical: []sched.CPUSet{sched.CPUs(0, 1)}}}}},
+		{Observe: &Observe{Node: "n1", GPUs: []ClosedGPU{{"card-n1", "busy: used by python"}, {"card-n1", ""}}, Containers: []Outsider{{ID: "o", Name: "o", Grant: sched.Grant{GPUs: []string{"card-n2"}}}}}},
 		place("p3", "db", sched.Request{MilliCPU: 2000, GPUs: []sched.GPUWish{{Model: "titan xp", Memory: 1}, {Index: "0:1", Profile: "1g.5gb", UUID: "card-n2"}}}),
 		{Remove: &Remove{Node: "n1", Force: true}}, {Forget: &Forget{Placement: "p1"}}, {Vote: &Vote{"n2", Never}}, {Raise: &Raise{5}},
 		{AddUser: &AddUser{Name: "alice", Role: Member}}, {ChangeUser: &ChangeUser{"alice", Admin}}, {RemoveUser: &RemoveUser{"alice"}}, {AddKey: &AddKey{"alice", UserKey{"k", start().Add(1)}}},

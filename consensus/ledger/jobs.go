@@ -73,7 +73,7 @@ type Cause string
 // The causes.
 const (
 	CauseMemory Cause = "memory" // the kernel has killed one of its processes at the memory limit
-	CauseGPU    Cause = "gpu"    // one of its cards was lost, or has had a fatal error
+	CauseGPU    Cause = "gpu"    // one of its GPUs was lost, or has had a fatal error
 	CauseEngine Cause = "engine" // its engine has ended it, or has forgotten its start; the code may be 0
 	CauseGang   Cause = "gang"   // its gang's round was ending already
 	// CausePreempted says that it has made way for another container. The code may be 0.

@@ -28,7 +28,7 @@ type Ledger struct {
 	names      map[string]string // container name → placement ID
 	containers map[string]string // container ID → placement ID
 	ports      ports
-	cards      cardClaims
+	gpus       gpuClaims
 	published  uint64                     // see Published; not part of the replicated state
 	tokens     map[string]Token           // by the secret's hash
 	memos      memory                     // results by request ID
@@ -110,7 +110,7 @@ type Node struct {
 
 	host   *sched.Host
 	held   map[string]*Placement
-	claims []string     // the cards that it claims: see cardClaims
+	claims []string     // the GPUs that it claims: see gpuClaims
 	spared *sched.Held  // see spare
 	guests []*Placement // those that hold the other side of their migration here, as they were when that last changed
 }
@@ -249,7 +249,7 @@ func New() *Ledger {
 		names:      map[string]string{},
 		containers: map[string]string{},
 		ports:      newPorts(),
-		cards:      cardClaims{},
+		gpus:       gpuClaims{},
 		tokens:     map[string]Token{},
 		images:     map[string]*Image{},
 		named:      map[string][]string{},

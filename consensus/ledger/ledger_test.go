@@ -58,14 +58,14 @@ func restored(t testing.TB, l *Ledger) *Ledger {
 	return fresh
 }
 
-// twoHosts returns a ledger of gpu1 and gpu2, each with 4 cores, 8 bytes and a card.
+// twoHosts returns a ledger of gpu1 and gpu2, each with 4 cores, 8 bytes and a GPU.
 func twoHosts(t testing.TB) *Ledger {
 	t.Helper()
 	l := New()
 	for i, name := range []string{"gpu1", "gpu2"} {
 		id := fmt.Sprintf("n%d", i+1)
 		must(t, l, Command{Register: &Register{Node: id, Name: name, Address: name + ":2377", Capacity: Capacity{
-			Cores: sched.CPUs(0, 1, 2, 3), Memory: 8, Cards: []sched.Card{{UUID: "card-" + id, Model: "TITAN Xp"}},
+			Cores: sched.CPUs(0, 1, 2, 3), Memory: 8, GPUs: []sched.GPU{{UUID: "card-" + id, Model: "TITAN Xp"}},
 		}}})
 	}
 	return l

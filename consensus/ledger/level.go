@@ -36,7 +36,7 @@ const level7 = 7
 const level8 = 8
 
 // level9 is the first level at which a container that has moved does not expire when its host is removed,
-// and at which a resting placement gets its cards again even if its cores are taken.
+// and at which a resting placement gets its GPUs again even if its cores are taken.
 const level9 = 9
 
 // level10 is the first level at which a node can report only what has changed on its machine.
@@ -109,20 +109,20 @@ func (l *Ledger) ConfirmsTogether() bool { return l.level >= level11 }
 // KeepsUsage reports whether the node keeps copies of other nodes' usage, and reads it in a backup.
 func (n *Node) KeepsUsage() bool { return n.Speaks >= level12 }
 
-// KeepsTraits reports whether all nodes read the traits of cards, and the requirements of requests.
+// KeepsTraits reports whether all nodes read the traits of GPUs, and the requirements of requests.
 func (l *Ledger) KeepsTraits() bool { return l.level >= level12 }
 
-// ReportsTraits reports whether the node knows all traits of its cards, even if the ledger cannot keep them.
+// ReportsTraits reports whether the node knows all traits of its GPUs, even if the ledger cannot keep them.
 func (n *Node) ReportsTraits() bool { return n.Speaks >= level12 }
 
-// hasTraits reports whether the command has traits of cards, or requirements for them.
+// hasTraits reports whether the command has traits of GPUs, or requirements for them.
 func (c *Command) hasTraits() bool {
 	r := c.Reserve
 	if c.Move != nil {
 		r = c.Move.Beside
 	}
 	return r != nil && len(r.Request.Requires) > 0 ||
-		c.Register != nil && slices.ContainsFunc(c.Register.Capacity.Cards, func(card sched.Card) bool { return card.Traits != sched.Traits{} })
+		c.Register != nil && slices.ContainsFunc(c.Register.Capacity.GPUs, func(gpu sched.GPU) bool { return gpu.Traits != sched.Traits{} })
 }
 
 // ofJobs reports whether the command has something of a job, of a container's end or of a client's start.

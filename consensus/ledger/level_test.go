@@ -63,20 +63,20 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 		"Move.Beside.Caches",   // not stored
 		"Move.Beside.Labels",   // not stored
 		"Move.Beside.Request.Ports.End",
-		"Observe.Mounts.Path",                      // see Observe.At
-		"Observe.Mounts.Source",                    // likewise
-		"Observe.Mounts.Address",                   // likewise
-		"Observe.Addresses",                        // see Observe.At
-		"Observe.Ports.IP",                         // likewise
-		"Move.Beside.Request.Requires.Terms",       // see sinceOfFields
-		"Move.Beside.Request.Requires.Variable",    // see sinceOfFields
-		"Reserve.Request.Requires.Terms",           // see sinceOfFields
-		"Reserve.Request.Requires.Variable",        // see sinceOfFields
-		"Register.Capacity.Cards.Traits.Arch",      // see sinceOfFields
-		"Register.Capacity.Cards.Traits.Brand",     // see sinceOfFields
-		"Register.Capacity.Cards.Traits.CUDA",      // see sinceOfFields
-		"Register.Capacity.Cards.Traits.Driver",    // see sinceOfFields
-		"Register.Capacity.Cards.Traits.Unchecked", // see sinceOfFields
+		"Observe.Mounts.Path",                     // see Observe.At
+		"Observe.Mounts.Source",                   // likewise
+		"Observe.Mounts.Address",                  // likewise
+		"Observe.Addresses",                       // see Observe.At
+		"Observe.Ports.IP",                        // likewise
+		"Move.Beside.Request.Requires.Terms",      // see sinceOfFields
+		"Move.Beside.Request.Requires.Variable",   // see sinceOfFields
+		"Reserve.Request.Requires.Terms",          // see sinceOfFields
+		"Reserve.Request.Requires.Variable",       // see sinceOfFields
+		"Register.Capacity.GPUs.Traits.Arch",      // see sinceOfFields
+		"Register.Capacity.GPUs.Traits.Brand",     // see sinceOfFields
+		"Register.Capacity.GPUs.Traits.CUDA",      // see sinceOfFields
+		"Register.Capacity.GPUs.Traits.Driver",    // see sinceOfFields
+		"Register.Capacity.GPUs.Traits.Unchecked", // see sinceOfFields
 
 		"Register.About",         // see sinceOfFields
 		"Register.Key",           // see Command.At
@@ -113,14 +113,14 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 	later = append(later, "Reserve.Filled", "Move.Beside.Filled", "Reserve.InUse", "Move.Beside.InUse", "Move.Follow")                                        // see sinceOfFields
 	later = append(later, "Reserve.Barred", "Move.Beside.Barred")                                                                                             // not in the JSON
 	later = append(later, "Reserve.Pause", "Move.Beside.Pause", "Reserve.VolumePauses", "Move.Beside.VolumePauses")                                           // see sinceOfFields
-	later = append(later, "Reserve.Account", "Reserve.Request.GPUs.Share", "Register.Capacity.Cards.Sharing", "Configure.Types.Share")                        // see sinceOfFields
+	later = append(later, "Reserve.Account", "Reserve.Request.GPUs.Share", "Register.Capacity.GPUs.Sharing", "Configure.Types.Share")                         // see sinceOfFields
 	later = append(later, "Configure.AdminPrune")                                                                                                             // see sinceOfFields
 	for _, field := range []string{"Words", "Paths", "User"} {                                                                                                // see sinceOfFields
 		later = append(later, "Reserve.Privileges."+field, "Move.Beside.Privileges."+field)
 	}
 	later = append(later, "Move.Beside.Account", "Move.Beside.Request.GPUs.Share")                        // see sinceOfFields
 	later = append(later, "Observe.Containers.Grant.Share.Bytes", "Observe.Containers.Grant.Share.Total") // see sinceOfFields
-	later = append(later, "Register.Capacity.Cards.Reserved")                                             // not in the JSON
+	later = append(later, "Register.Capacity.GPUs.Reserved")                                              // not in the JSON
 	for _, at := range []string{"Reserve.Endpoints", "Move.Beside.Endpoints", "Attach.Endpoint"} {
 		later = append(later, fields(at, reflect.TypeFor[Endpoint]())...) // see sinceOfFields
 	}
@@ -271,8 +271,8 @@ func TestAVolumeThatStaysBehindNeedsVersion21(t *testing.T) {
 
 func TestTraitsAndRequirementsNeedVersion12(t *testing.T) {
 	r := &Reserve{Request: sched.Request{Requires: []sched.Requirement{{Variable: "NVIDIA_REQUIRE_CUDA", Terms: "cuda>=12"}}}}
-	cards := Capacity{Cards: []sched.Card{{}, {Traits: sched.Traits{CUDA: "12.4"}}}}
-	for i, c := range []Command{{Reserve: r}, {Move: &Move{Beside: r}}, {Register: &Register{Capacity: cards, About: "x"}}} {
+	gpus := Capacity{GPUs: []sched.GPU{{}, {Traits: sched.Traits{CUDA: "12.4"}}}}
+	for i, c := range []Command{{Reserve: r}, {Move: &Move{Beside: r}}, {Register: &Register{Capacity: gpus, About: "x"}}} {
 		if got := c.Since(); got != 12 {
 			t.Errorf("command %d has version %d", i, got)
 		}

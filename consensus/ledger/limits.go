@@ -53,7 +53,7 @@ func (l *Ledger) without(n *Node, placement string) *sched.Host {
 	h := *n.host
 	h.Closed, h.Held = "", l.held(n, placement)
 	if p := n.held[placement]; p != nil && !p.Grant.Share.IsZero() {
-		h.Cards = l.cardsWithout(n, placement, noPlacement)
+		h.GPUs = l.gpusWithout(n, placement, noPlacement)
 	}
 	return &h
 }

@@ -456,13 +456,13 @@ func (l *Ledger) CouldStand(node string, c *Reserve) (sched.Lack, bool) {
 	return lack, ok
 }
 
-// emptied returns the node's host as if it held nothing, and all cards were open.
+// emptied returns the node's host as if it held nothing, and all GPUs were open.
 func emptied(n *Node) *sched.Host {
 	h := *n.host
 	h.Held = sched.Held{}
-	h.Cards = slices.Clone(h.Cards)
-	for i := range h.Cards {
-		h.Cards[i].Closed, h.Cards[i].Reserved = sched.Closure{}, 0
+	h.GPUs = slices.Clone(h.GPUs)
+	for i := range h.GPUs {
+		h.GPUs[i].Closed, h.GPUs[i].Reserved = sched.Closure{}, 0
 	}
 	return &h
 }

@@ -287,7 +287,7 @@ func (l *Ledger) hasPlaceholderFor(p *Placement, name string) bool {
 	return o.Filled && !isOlder && (o.Owner == p.Owner || l.RoleOf(p.Owner) == Admin)
 }
 
-// clashes reports whether a placement on the node holds one of the grant's cores, cards or ports.
+// clashes reports whether a placement on the node holds one of the grant's cores, GPUs or ports.
 func (l *Ledger) clashes(n *Node, g *sched.Grant) bool {
 	held := sched.Held{}
 	shared := func(a, b []string) bool {
@@ -300,15 +300,15 @@ func (l *Ledger) clashes(n *Node, g *sched.Grant) bool {
 	if !g.Share.IsZero() && !held.Admits(g.GPUs[0], g.Share) {
 		return true
 	}
-	hasCard := func(node string, o *sched.Grant) bool {
+	hasGPU := func(node string, o *sched.Grant) bool {
 		if node == n.Node && !g.Share.IsZero() && !o.Share.IsZero() {
 			return false
 		}
 		return shared(g.GPUs, o.GPUs) || shared(g.GPUs, o.Of) || shared(g.Of, o.GPUs)
 	}
 	if len(g.GPUs) > 0 {
-		for _, p := range l.placements { // a card may have gone into another machine
-			if hasCard(p.Node, &p.Grant) || p.IsMigrating() && p.Migration.Other.Holds && hasCard(p.Migration.Other.Node, &p.Migration.Other.Place) {
+		for _, p := range l.placements { // a GPU may have gone into another machine
+			if hasGPU(p.Node, &p.Grant) || p.IsMigrating() && p.Migration.Other.Holds && hasGPU(p.Migration.Other.Node, &p.Migration.Other.Place) {
 				return true
 			}
 		}

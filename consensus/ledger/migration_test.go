@@ -38,7 +38,7 @@ func drawMigration(t *rapid.T, l *Ledger, p *Placement) Command {
 	return Command{Migrate: &Migrate{Placement: p.ID, Container: p.Container, Candidates: []string{node}, Request: size, Volumes: volumes, Start: verb%2 == 1}}
 }
 
-// drawBesideMigration draws the next command for three placements that compete for cores, cards, ports and volumes.
+// drawBesideMigration draws the next command for three placements that compete for cores, GPUs, ports and volumes.
 func drawBesideMigration(t *rapid.T, l *Ledger) Command {
 	id, node, verb := pool(t, "placement", "p", 3), pool(t, "node", "n", 3), rapid.IntRange(0, 19).Draw(t, "verb")
 	p := l.Placement(id)
@@ -103,7 +103,7 @@ func TestAMigrationLosesNoContainerAndHoldsNothingTwice(t *testing.T) {
 		apply(Command{Raise: &Raise{Version}})
 		apply(Command{Configure: set})
 		for _, node := range []string{"n1", "n2", "n3"} {
-			capacity := Capacity{Cores: sched.CPUs(0, 1), Memory: 8, Cards: []sched.Card{{UUID: node + "a", Model: "A100"}}}
+			capacity := Capacity{Cores: sched.CPUs(0, 1), Memory: 8, GPUs: []sched.GPU{{UUID: node + "a", Model: "A100"}}}
 			apply(Command{Register: &Register{Node: node, Name: node, Speaks: Version, Capacity: capacity}})
 		}
 		for step := range 60 {

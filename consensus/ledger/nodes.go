@@ -31,10 +31,10 @@ func (l *Ledger) register(c *Register) Result {
 	if n.Address != c.Address {
 		l.published = l.index // the node's published ports answer at the new address
 	}
-	had := n.Capacity.Cards
+	had := n.Capacity.GPUs
 	n.Register = *c
 	if n.Keep = false; c.Keep {
-		n.Capacity.Cards = had
+		n.Capacity.GPUs = had
 	}
 	if l.nodes[c.Node] == nil {
 		l.inheritLeftovers(&n)
@@ -201,7 +201,7 @@ func byName(a, b *sched.Host) int { return cmp.Compare(a.Name, b.Name) }
 // Zone returns the node's label "zone". Nodes of one zone are expected to fail together.
 func (n *Node) Zone() string { return n.Labels["zone"] }
 
-// GPUsOfOthers returns the cards of a node that other users' placements hold, wholly or in part, also for a move.
+// GPUsOfOthers returns the GPUs of a node that other users' placements hold, wholly or in part, also for a move.
 func (l *Ledger) GPUsOfOthers(node, user string) (uuids []string) {
 	for _, p := range l.Placed(node) {
 		if p.Owner != user {

@@ -312,7 +312,7 @@ func (l *Ledger) replace(p *Placement) Result {
 	n := l.nodes[p.Node]
 	n.held[p.ID] = p
 	if len(p.Grant.GPUs) > 0 {
-		l.updateClaims(n) // another host's card may be closed with this container's name as the reason
+		l.updateClaims(n) // another host's GPU may be closed with this container's name as the reason
 	}
 	l.publish(p)
 	return Result{Placement: p}

@@ -158,10 +158,10 @@ func (l *Ledger) addGPUs(set gpuSet, p *Placement, node string, g *sched.Grant) 
 		}
 		return
 	}
-	cards := l.nodes[node].host.Cards
+	gpus := l.nodes[node].host.GPUs
 	for _, uuid := range g.GPUs {
-		if at := slices.IndexFunc(cards, func(c sched.Card) bool { return c.UUID == uuid }); at >= 0 {
-			uuid = cmp.Or(cards[at].Of, uuid)
+		if at := slices.IndexFunc(gpus, func(g sched.GPU) bool { return g.UUID == uuid }); at >= 0 {
+			uuid = cmp.Or(gpus[at].Of, uuid)
 		}
 		set[gpuPart{node, uuid, ""}] = sched.OneGPU
 	}

@@ -50,7 +50,7 @@ func (c *Rest) isLate(p *Placement) bool {
 }
 
 // Wake grants a resting placement its place on its host again, because its container is about to
-// start: the same cores and cards if they are free, otherwise others. If the placement has kept its place, it only
+// start: the same cores and GPUs if they are free, otherwise others. If the placement has kept its place, it only
 // ends Placement.Stopped. Only the holder sends it.
 type Wake struct {
 	Placement string `json:"placement"`
@@ -343,7 +343,7 @@ func (l *Ledger) regain(p *Placement, now time.Time) (*sched.Grant, sched.Lack, 
 }
 
 // Regain returns what a resting placement would be granted on its host if the line were empty. It is for a
-// container that runs on its cards, or is about to, so what its image requires of them does not count.
+// container that runs on its GPUs, or is about to, so what its image requires of them does not count.
 func (l *Ledger) Regain(p *Placement) (*sched.Grant, sched.Lack, bool) {
 	runs := *p
 	runs.Request.Requires = nil
@@ -385,7 +385,7 @@ func (l *Ledger) grantOn(n *Node, p *Placement, before *ahead) (*sched.Grant, sc
 	if grant, lack, ok := sched.Allocate(host, &same, l.settings.StartPort, nil); ok {
 		return grant, lack, true
 	}
-	same.Cores = r.Cores // other cores cost nothing, other cards may cost a new container
+	same.Cores = r.Cores // other cores cost nothing, other GPUs may cost a new container
 	if grant, lack, ok := sched.Allocate(host, &same, l.settings.StartPort, nil); ok && l.level >= level9 {
 		return grant, lack, true
 	}
@@ -424,7 +424,7 @@ func (l *Ledger) limitResting(p *Placement) Result {
 }
 
 // spare adds a placement to what a new container should leave alone on its node: besides what is
-// held, the cores, memory and cards that resting placements had. There is no such sum while none
+// held, the cores, memory and GPUs that resting placements had. There is no such sum while none
 // rests.
 func (n *Node) spare(p *Placement) {
 	if n.spared == nil && p.Rests() {

@@ -341,18 +341,18 @@ func (a args) job() *Job {
 func (a args) register() *Register {
 	r := &Register{Node: a.word(0), Name: a.word(1), Address: a.word(1) + ":2377", Keep: a.has("keep")}
 	r.Capacity = Capacity{Cores: a.cores(a.key("cores")), Memory: a.number(a.key("memory"))}
-	for _, card := range a.keys["card"] {
-		name, said := options(card)
+	for _, gpu := range a.keys["card"] {
+		name, said := options(gpu)
 		uuid, model, _ := strings.Cut(name, ":")
-		c := sched.Card{
+		g := sched.GPU{
 			UUID: uuid, Model: model, Index: said["index"], Memory: a.number(said["mem"]), Profile: said["mig"], Of: said["of"], Near: a.cores(said["near"]),
 		}
 		for far := range strings.SplitSeq(said["far"], ",") {
 			if far != "" {
-				c.Far = append(c.Far, int(a.number(far)))
+				g.Far = append(g.Far, int(a.number(far)))
 			}
 		}
-		r.Capacity.Cards = append(r.Capacity.Cards, c)
+		r.Capacity.GPUs = append(r.Capacity.GPUs, g)
 	}
 	for _, list := range a.keys["numa"] {
 		r.Capacity.Topology.Nodes = append(r.Capacity.Topology.Nodes, a.cores(list))
@@ -378,7 +378,7 @@ func (a args) observe() *Observe {
 	o := &Observe{Node: a.word(0), Closed: a.key("closed"), Images: a.holdings(), Seen: a.index - uint64(a.number(a.key("late")))}
 	for _, text := range a.keys["shut"] {
 		uuid, why, _ := strings.Cut(text, ":")
-		o.Cards = append(o.Cards, ClosedCard{uuid, why})
+		o.GPUs = append(o.GPUs, ClosedGPU{uuid, why})
 	}
 	for _, text := range a.keys["port"] {
 		number, proto, _ := strings.Cut(text, "/")
@@ -390,7 +390,7 @@ func (a args) observe() *Observe {
 		g := sched.Grant{Cores: a.cores(f[2]), Memory: a.number(f[3])}
 		if f[4] != "" {
 			g.GPUs = []string{f[4]}
-			g.Of = sched.ParentGPUs([]sched.Card{{UUID: f[4], Of: wholeOf(f[4])}}, g.GPUs)
+			g.Of = sched.ParentGPUs([]sched.GPU{{UUID: f[4], Of: wholeOf(f[4])}}, g.GPUs)
 		}
 		o.Containers = append(o.Containers, Outsider{ID: f[0], Name: f[1], Image: "debian", ImageID: imageID(f[5]), Grant: g})
 	}

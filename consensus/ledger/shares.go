@@ -20,8 +20,8 @@ func (l *Ledger) noteReserved(id string) {
 	changed := slices.Concat(l.reserved.keys[id], now)
 	l.reserved.set(id, now...)
 	for _, uuid := range changed {
-		for _, node := range l.cards[uuid] {
-			l.closeCards(l.nodes[node])
+		for _, node := range l.gpus[uuid] {
+			l.closeGPUs(l.nodes[node])
 		}
 	}
 }
@@ -34,7 +34,7 @@ func (l *Ledger) ReservedFor(uuid string) *Placement {
 	return nil
 }
 
-// findLeastShare returns the value of [sched.Card.Reserved] for a GPU.
+// findLeastShare returns the value of [sched.GPU.Reserved] for a GPU.
 func (l *Ledger) findLeastShare(uuid string) int64 {
 	w := l.ReservedFor(uuid)
 	if w == nil {
@@ -46,9 +46,9 @@ func (l *Ledger) findLeastShare(uuid string) int64 {
 // withoutReservations returns a copy of the node on which no GPU is reserved.
 func (n *Node) withoutReservations() *Node {
 	open, host := *n, *n.host
-	open.host, host.Cards = &host, slices.Clone(host.Cards)
-	for i := range host.Cards {
-		host.Cards[i].Reserved = 0
+	open.host, host.GPUs = &host, slices.Clone(host.GPUs)
+	for i := range host.GPUs {
+		host.GPUs[i].Reserved = 0
 	}
 	return &open
 }
@@ -79,7 +79,7 @@ func packFirst(w *Placement, hosts []*sched.Host, rooms map[string]*ahead) []*sc
 	return hosts
 }
 
-// askForLast returns a request of a resting placement that names the cards which it had.
+// askForLast returns a request of a resting placement that names the GPUs which it had.
 func (p *Placement) askForLast(r sched.Request) sched.Request {
 	if r.AllGPUs || len(p.Last.GPUs) != len(r.GPUs) {
 		return r
@@ -120,7 +120,7 @@ func (c *Command) ofLevel23() bool {
 	case c.Arrange != nil:
 		return len(c.Arrange.GPUs) > 0
 	case c.Register != nil:
-		return slices.ContainsFunc(c.Register.Capacity.Cards, func(card sched.Card) bool { return card.Sharing != "" })
+		return slices.ContainsFunc(c.Register.Capacity.GPUs, func(gpu sched.GPU) bool { return gpu.Sharing != "" })
 	}
 	return c.Configure != nil && c.Configure.SetsShares()
 }

@@ -19,8 +19,8 @@ const gib = 1 << 30
 // registerSharing returns the registration of a host whose GPUs have 24 GiB and take shares.
 func registerSharing(node string, gpus int) Command {
 	has := Capacity{Cores: sched.CPUs(0, 1, 2, 3), Memory: 64}
-	for card := range gpus {
-		has.Cards = append(has.Cards, sched.Card{UUID: fmt.Sprint("GPU-", node, "-", card), Model: "A10", Memory: 24 * gib, Sharing: sched.SharingWatched})
+	for gpu := range gpus {
+		has.GPUs = append(has.GPUs, sched.GPU{UUID: fmt.Sprint("GPU-", node, "-", gpu), Model: "A10", Memory: 24 * gib, Sharing: sched.SharingWatched})
 	}
 	return Command{Register: &Register{Node: node, Name: node, Speaks: Version, Capacity: has}}
 }

@@ -29,9 +29,9 @@ const (
 	controlFile = "/dev/nvidiactl"
 )
 
-// denied finds the running containers that may not use their cards, or have outdated rules for them. With
+// denied finds the running containers that may not use their GPUs, or have outdated rules for them. With
 // cgroup v2 the rules are a BPF program, so only a process in the container's cgroup can find out.
-func (m *Machine) denied(cards []gpu.Card) part {
+func (m *Machine) denied(gpus []gpu.GPU) part {
 	return func(ctx context.Context) (func(*doctor.Facts), error) {
 		if !exists(controlFile) {
 			return nil, nil
@@ -56,12 +56,12 @@ func (m *Machine) denied(cards []gpu.Card) part {
 				}
 				args := []string{DeviceCommand, c.ID, strconv.Itoa(c.PID), controlFile}
 				var numbers []string
-				for _, card := range cards {
-					if slices.Contains(listed.GPUs, card.UUID) {
-						numbers = append(numbers, card.Numbers...)
+				for _, device := range gpus {
+					if slices.Contains(listed.GPUs, device.UUID) {
+						numbers = append(numbers, device.Numbers...)
 					}
-					if card.Node != "" && slices.Contains(listed.GPUs, card.UUID) {
-						args = append(args, card.Node)
+					if device.Node != "" && slices.Contains(listed.GPUs, device.UUID) {
+						args = append(args, device.Node)
 					}
 				}
 				if c.Placed && engine.RulesOutdated(listed.Rules, numbers) {

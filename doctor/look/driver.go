@@ -14,20 +14,20 @@ import (
 	"ddocker/machine/gpu"
 )
 
-// cardFiles reads what /sys and /dev have of the cards.
-func cardFiles(state gpu.State) part {
+// gpuFiles reads what /sys and /dev have of the GPUs.
+func gpuFiles(state gpu.State) part {
 	return func(context.Context) (func(*doctor.Facts), error) {
-		var bus []doctor.BusCard
+		var bus []doctor.BusGPU
 		for _, dir := range gpu.OnBus("/sys") {
 			link, _ := os.Readlink(filepath.Join(dir, "driver")) // there is none without a driver
 			if _, driver := filepath.Split(link); driver != "vfio-pci" && driver != "pci-stub" && !exists(filepath.Join(dir, "physfn")) {
-				const vga = "0x0300" // a card for computing alone is 0x0302
-				bus = append(bus, doctor.BusCard{Address: filepath.Base(dir), Driver: driver, Display: strings.HasPrefix(text(filepath.Join(dir, "class")), vga)})
+				const vga = "0x0300" // a GPU for computing alone is 0x0302
+				bus = append(bus, doctor.BusGPU{Address: filepath.Base(dir), Driver: driver, Display: strings.HasPrefix(text(filepath.Join(dir, "class")), vga)})
 			}
 		}
 		var unlinked []string
-		for _, c := range state.Cards {
-			for _, number := range c.Numbers {
+		for _, g := range state.GPUs {
+			for _, number := range g.Numbers {
 				if _, err := os.Lstat("/dev/char/" + number); err != nil && !slices.Contains(unlinked, number) {
 					unlinked = append(unlinked, number)
 				}

@@ -51,14 +51,14 @@ func (m *Machine) Gather(ctx context.Context, f *doctor.Facts, elsewhere []strin
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
 	parts := map[string]part{ // by the check that needs them
-		"cards": cardFiles(f.GPUs), "driver-updates": selfUpdating(f.GPUs.Driver), "disk": m.disks(!f.EngineSilent),
-		"mounts": m.mounts(elsewhere), "user-ids": users, "mtu": m.network, "versions": replaced, "toolkit": platform(f.GPUs.Cards),
+		"cards": gpuFiles(f.GPUs), "driver-updates": selfUpdating(f.GPUs.Driver), "disk": m.disks(!f.EngineSilent),
+		"mounts": m.mounts(elsewhere), "user-ids": users, "mtu": m.network, "versions": replaced, "toolkit": platform(f.GPUs.GPUs),
 	}
 	if m.Address.IsValid() { // without an agent there are no relays
 		parts["relay-ports"], parts["relay-rules"] = zonePorts, forwardTables
 	}
 	if !f.EngineSilent {
-		parts["engine"], parts["memory"], parts["card-access"] = m.engineSettings, m.killed, m.denied(f.GPUs.Cards)
+		parts["engine"], parts["memory"], parts["card-access"] = m.engineSettings, m.killed, m.denied(f.GPUs.GPUs)
 	}
 	f.Unread, f.Snap = map[string]string{}, isSnap()
 	failed := map[string]error{}

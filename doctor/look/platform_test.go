@@ -15,11 +15,11 @@ func TestMachinesThatCannotGiveSingleGPUsAreRecognized(t *testing.T) {
 		{"NVIDIA GB10", "/etc/nv_tegra_release", ""},
 		{"", "/dev/dxg", ""}, // without NVIDIA's driver
 	} {
-		var cards []gpu.Card
+		var gpus []gpu.GPU
 		if c.model != "" {
-			cards = []gpu.Card{{Model: c.model}}
+			gpus = []gpu.GPU{{Model: c.model}}
 		}
-		if got := unsupported(cards, func(path string) bool { return path == c.file }); got != c.want {
+		if got := unsupported(gpus, func(path string) bool { return path == c.file }); got != c.want {
 			t.Errorf("%q with %q is %q, want %q", c.model, c.file, got, c.want)
 		}
 	}

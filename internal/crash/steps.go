@@ -33,7 +33,7 @@ const (
 const (
 	RestFreed       Step = "rest.freed"       // its place is free, the engine may still start it by itself
 	WakeAsked       Step = "wake.asked"       // the engine may start it by itself, the ledger was not asked for a place
-	WakeGranted     Step = "wake.granted"     // it has a place, and may still have its former cores and cards
+	WakeGranted     Step = "wake.granted"     // it has a place, and may still have its former cores and GPUs
 	RemakeAside     Step = "remake.aside"     // it is made anew: the old container has another name
 	RemakeMade      Step = "remake.made"      // the new container exists, the ledger has the old one
 	RemakeConfirmed Step = "remake.confirmed" // the ledger has the new one, the old one is still there

@@ -28,7 +28,7 @@ const (
 	TrialAlias = "trial"
 )
 
-// ErrNoAliases says that an engine cannot give cards by an alias: see package cdi.
+// ErrNoAliases says that an engine cannot give GPUs by an alias: see package cdi.
 var ErrNoAliases = errors.New("the Docker Engine is older than 28.2, or has CDI switched off")
 
 // aliasDirs returns where the engine reads CDI specifications, or nil if it cannot have aliases.
@@ -40,7 +40,7 @@ func (e *Engine) aliasDirs(ctx context.Context) (cdi.Dirs, error) {
 	return e.specificationDirs(ctx)
 }
 
-// HasAliases reports whether the engine can give cards by an alias.
+// HasAliases reports whether the engine can give GPUs by an alias.
 func (e *Engine) HasAliases(ctx context.Context) bool {
 	dirs, _ := e.aliasDirs(ctx) // there are none after an error
 	return len(dirs) > 0
@@ -121,7 +121,7 @@ func (e *Engine) TryAlias(ctx context.Context, means cdi.Alias, driver cdi.Drive
 	return why, err
 }
 
-// ListLimitable returns those of the cards for which an alias with a limit is worth a trial. NVIDIA's hook needs cgroup v2,
+// ListLimitable returns those of the GPUs for which an alias with a limit is worth a trial. NVIDIA's hook needs cgroup v2,
 // and containers of NVIDIA's runtime get no alias.
 func (e *Engine) ListLimitable(ctx context.Context, uuids []string, driver cdi.Driver) ([]string, error) {
 	if len(uuids) == 0 {
@@ -131,14 +131,14 @@ func (e *Engine) ListLimitable(ctx context.Context, uuids []string, driver cdi.D
 	e.mu.Lock()
 	hasCgroup2 := e.cgroups == "2"
 	e.mu.Unlock()
-	if len(dirs) == 0 || !hasCgroup2 || e.GivesVisibleCards("") {
+	if len(dirs) == 0 || !hasCgroup2 || e.GivesVisibleGPUs("") {
 		return nil, err
 	}
 	return dirs.ListLimitable(uuids, driver), err
 }
 
-// resolveAliases returns a function that gives a demand the cards that its alias means now. It reads the aliases at
-// most once. While an alias means nothing, as after a reboot, the cards stay those that the container was made with.
+// resolveAliases returns a function that gives a demand the GPUs that its alias means now. It reads the aliases at
+// most once. While an alias means nothing, as after a reboot, the GPUs stay those that the container was made with.
 func (e *Engine) resolveAliases(ctx context.Context) func(*demand) error {
 	read := sync.OnceValues(func() (cdi.Aliases, error) {
 		dirs, err := e.aliasDirs(ctx)
@@ -159,12 +159,12 @@ func (e *Engine) resolveAliases(ctx context.Context) func(*demand) error {
 	}
 }
 
-// NamesAlias reports whether a device request asks for cards by their alias.
+// NamesAlias reports whether a device request asks for GPUs by their alias.
 func NamesAlias(r DeviceRequest) bool {
 	return r.Driver == DriverCDI && len(r.DeviceIDs) == 1 && strings.HasPrefix(r.DeviceIDs[0], cdi.Prefix)
 }
 
-// aliasOf returns the alias by which a container gets its cards, or "".
+// aliasOf returns the alias by which a container gets its GPUs, or "".
 func aliasOf(h *container.HostConfig) string {
 	for _, r := range h.DeviceRequests {
 		if NamesAlias(r) {

@@ -16,28 +16,28 @@ import (
 // DeviceRequest is an element of DeviceRequests in the body of Docker's create.
 type DeviceRequest = container.DeviceRequest
 
-// AllCards means every card of a host in Cards.Names.
-const AllCards = "all"
+// AllGPUs means every GPU of a host in GPUs.Names.
+const AllGPUs = "all"
 
-// DriverCDI is the device driver that takes CDI names. KindCDI is the prefix of those of NVIDIA cards.
+// DriverCDI is the device driver that takes CDI names. KindCDI is the prefix of those of NVIDIA GPUs.
 const (
 	DriverCDI = "cdi"
 	KindCDI   = "nvidia.com/gpu="
 )
 
-// CardFile matches the device file of an NVIDIA card.
-var CardFile = regexp.MustCompile(`^/dev/nvidia[0-9]+$`)
+// GPUFile matches the device file of an NVIDIA GPU.
+var GPUFile = regexp.MustCompile(`^/dev/nvidia[0-9]+$`)
 
-// GrantRule returns the device cgroup rule that a container gets for each device of its cards.
+// GrantRule returns the device cgroup rule that a container gets for each device of its GPUs.
 // Number is the device's, such as "195:0". The order of the letters distinguishes these rules from
 // those that users write: see WithoutGrantRules.
 func GrantRule(number string) string { return "c " + number + " mrw" }
 
-// grantRulesOf returns the rules by which the engine knows the devices of a container's cards.
+// grantRulesOf returns the rules by which the engine knows the devices of a container's GPUs.
 func grantRulesOf(h *container.HostConfig) (rules []string) {
 	for _, r := range h.DeviceRequests {
-		if cards, _ := RequestedCards(r); r.Driver == DriverCDI && cards.Specified || aliasOf(h) != "" { // the engine itself knows the devices
-			return []string{AllCards}
+		if gpus, _ := RequestedGPUs(r); r.Driver == DriverCDI && gpus.Specified || aliasOf(h) != "" { // the engine itself knows the devices
+			return []string{AllGPUs}
 		}
 	}
 	for _, rule := range h.DeviceCgroupRules {
@@ -52,13 +52,13 @@ func grantRulesOf(h *container.HostConfig) (rules []string) {
 var grantRule = regexp.MustCompile(`^c [0-9]+:[0-9]+ mrw$`)
 
 // WithoutGrantRules returns a container's device cgroup rules without those of [GrantRule], which the
-// user did not request. They are always the last rules; release 533faef repeats those of the cards after
+// user did not request. They are always the last rules; release 533faef repeats those of the GPUs after
 // them, with the letters rwm. It returns nil if none is left.
 func WithoutGrantRules(rules []string) []string {
 	repeats := true
 	for i, rule := range slices.Backward(rules) {
 		device, usual := strings.CutSuffix(rule, " rwm")
-		repeats = repeats && usual && cardRule.MatchString(rule) && slices.Contains(rules[:i], device+" mrw")
+		repeats = repeats && usual && gpuRule.MatchString(rule) && slices.Contains(rules[:i], device+" mrw")
 		if !repeats && !grantRule.MatchString(rule) {
 			return rules[:i+1]
 		}
@@ -66,43 +66,43 @@ func WithoutGrantRules(rules []string) []string {
 	return nil
 }
 
-// Cards are the NVIDIA cards that a container requests, in any form that engines from 20.10 on and
+// GPUs are the NVIDIA GPUs that a container requests, in any form that engines from 20.10 on and
 // NVIDIA's toolkit accept.
-type Cards struct {
-	// Specified is true if the request says which cards it wants, even if it wants none. Otherwise the
-	// container's environment decides: see VisibleCards.
+type GPUs struct {
+	// Specified is true if the request says which GPUs it wants, even if it wants none. Otherwise the
+	// container's environment decides: see VisibleGPUs.
 	Specified bool
-	Count     int      // any cards, this many
-	Names     []string // UUIDs, prefixes of UUIDs, indices such as "0" and "0:1"; or only AllCards
+	Count     int      // any GPUs, this many
+	Names     []string // UUIDs, prefixes of UUIDs, indices such as "0" and "0:1"; or only AllGPUs
 }
 
-// RequestedCards returns the cards that a device request asks for. The error says, in the engine's
+// RequestedGPUs returns the GPUs that a device request asks for. The error says, in the engine's
 // own words where there are any, why no driver accepts the request or a part of it. The result is
 // valid for the rest.
-func RequestedCards(r DeviceRequest) (Cards, error) {
+func RequestedGPUs(r DeviceRequest) (GPUs, error) {
 	_, known := DriverCapabilities(r)
 	switch r.Driver {
 	case "", RuntimeNVIDIA, "nvidia.cdi", DriverHook:
 		if r.Driver == "" && !known {
-			return Cards{}, noDriverFor(r)
+			return GPUs{}, noDriverFor(r)
 		}
 	case DriverCDI:
 		if r.Count != 0 {
-			return Cards{}, errors.New("unexpected count in CDI device request")
+			return GPUs{}, errors.New("unexpected count in CDI device request")
 		}
 	default:
-		return Cards{}, noDriverFor(r)
+		return GPUs{}, noDriverFor(r)
 	}
 	switch {
 	case r.Count != 0 && len(r.DeviceIDs) > 0:
-		return Cards{}, errors.New("cannot set both Count and DeviceIDs on device request")
+		return GPUs{}, errors.New("cannot set both Count and DeviceIDs on device request")
 	case r.Count < 0:
-		return Cards{Specified: true, Names: []string{AllCards}}, nil
+		return GPUs{Specified: true, Names: []string{AllGPUs}}, nil
 	case r.Count > 0:
-		return Cards{Specified: true, Count: r.Count}, nil
+		return GPUs{Specified: true, Count: r.Count}, nil
 	}
-	names, others := cardNames(r.DeviceIDs)
-	c := Cards{Specified: len(r.DeviceIDs) > len(others), Names: names}
+	names, others := gpuNames(r.DeviceIDs)
+	c := GPUs{Specified: len(r.DeviceIDs) > len(others), Names: names}
 	if len(others) > 0 {
 		return c, fmt.Errorf("only device requests for NVIDIA GPUs are supported: %s is not an NVIDIA GPU", others[0])
 	}
@@ -145,16 +145,16 @@ func NVIDIARuntimes(info system.Info) (names []string) {
 	return names
 }
 
-// NamesCards reports whether an environment says which cards NVIDIA's runtimes and hook should
+// NamesGPUs reports whether an environment says which GPUs NVIDIA's runtimes and hook should
 // give, even if it says none.
-func NamesCards(env []string) bool {
-	c := VisibleCards(env)
+func NamesGPUs(env []string) bool {
+	c := VisibleGPUs(env)
 	return c.Specified || len(c.Names) > 0
 }
 
-// VisibleCards returns the cards that an environment requests from NVIDIA's runtimes and hook.
-// [Cards.Specified] is true if the environment has [VisibleDevices].
-func VisibleCards(env []string) (c Cards) {
+// VisibleGPUs returns the GPUs that an environment requests from NVIDIA's runtimes and hook.
+// [GPUs.Specified] is true if the environment has [VisibleDevices].
+func VisibleGPUs(env []string) (c GPUs) {
 	value, cuda, needs := "", "", ""
 	for _, variable := range env { // the last one counts
 		switch name, text, _ := strings.Cut(variable, "="); name {
@@ -166,16 +166,16 @@ func VisibleCards(env []string) (c Cards) {
 			needs = text
 		}
 	}
-	if !c.Specified && cuda != "" && needs == "" { // images that are older than the variable get all cards
-		value = AllCards
+	if !c.Specified && cuda != "" && needs == "" { // images that are older than the variable get all GPUs
+		value = AllGPUs
 	}
-	c.Names, _ = cardNames([]string{value})
+	c.Names, _ = gpuNames([]string{value})
 	return c
 }
 
-// cardNames returns the cards named by device IDs, each of which may be a list with commas. Others
-// are the CDI names of devices that are not NVIDIA cards.
-func cardNames(ids []string) (names, others []string) {
+// gpuNames returns the GPUs named by device IDs, each of which may be a list with commas. Others
+// are the CDI names of devices that are not NVIDIA GPUs.
+func gpuNames(ids []string) (names, others []string) {
 	for id := range strings.SplitSeq(strings.Join(ids, ","), ",") {
 		name := strings.TrimSpace(id)
 		if kind, own, cdi := strings.Cut(name, "="); cdi {
@@ -187,8 +187,8 @@ func cardNames(ids []string) (names, others []string) {
 			name = cdiIndex(own)
 		}
 		switch name {
-		case AllCards:
-			return []string{AllCards}, others
+		case AllGPUs:
+			return []string{AllGPUs}, others
 		case "", "none", "void":
 		default:
 			names = append(names, name)
@@ -208,28 +208,28 @@ func cdiIndex(name string) string {
 	return name
 }
 
-// cardsOf returns the names of the cards that a container requests, including their device files.
+// gpusOf returns the names of the GPUs that a container requests, including their device files.
 // Nvidia reports whether a runtime is NVIDIA's. A device request takes precedence over the
 // environment, which may come from the image, and which has no effect without such a request or
 // runtime.
-func cardsOf(in container.InspectResponse, nvidia func(runtime string) bool) (names []string) {
+func gpusOf(in container.InspectResponse, nvidia func(runtime string) bool) (names []string) {
 	told, asks := false, nvidia(in.HostConfig.Runtime)
 	for _, r := range in.HostConfig.DeviceRequests {
-		c, err := RequestedCards(r)
+		c, err := RequestedGPUs(r)
 		asks = asks || err == nil
 		told = told || c.Specified
 		names = append(names, c.Names...)
-		for i := range c.Count { // Docker gives the first cards
+		for i := range c.Count { // Docker gives the first GPUs
 			names = append(names, strconv.Itoa(i))
 		}
 	}
 	if asks && !told && in.Config != nil {
-		names = VisibleCards(in.Config.Env).Names
+		names = VisibleGPUs(in.Config.Env).Names
 	}
-	noted, _ := cardNames(notedCards(in))
+	noted, _ := gpuNames(notedGPUs(in))
 	names = append(names, noted...)
 	for _, d := range in.HostConfig.Devices {
-		if file := path.Clean(d.PathOnHost); CardFile.MatchString(file) {
+		if file := path.Clean(d.PathOnHost); GPUFile.MatchString(file) {
 			names = append(names, file)
 		}
 	}
@@ -237,17 +237,17 @@ func cardsOf(in container.InspectResponse, nvidia func(runtime string) bool) (na
 	return slices.Compact(names)
 }
 
-// NVIDIA's toolkit can be configured to look for names of cards in two more places: in the paths of
-// mounts below CardMounts, and in annotations with the prefix CardNotes.
+// NVIDIA's toolkit can be configured to look for names of GPUs in two more places: in the paths of
+// mounts below GPUMounts, and in annotations with the prefix GPUNotes.
 const (
-	CardMounts = "/var/run/nvidia-container-devices"
-	CardNotes  = "cdi.k8s.io/"
+	GPUMounts = "/var/run/nvidia-container-devices"
+	GPUNotes  = "cdi.k8s.io/"
 )
 
-// notedCards returns the names of cards in these places of a container.
-func notedCards(in container.InspectResponse) (ids []string) {
+// notedGPUs returns the names of GPUs in these places of a container.
+func notedGPUs(in container.InspectResponse) (ids []string) {
 	for _, m := range in.Mounts {
-		name, ok := strings.CutPrefix(path.Clean(m.Destination), CardMounts+"/")
+		name, ok := strings.CutPrefix(path.Clean(m.Destination), GPUMounts+"/")
 		if !ok {
 			continue
 		}
@@ -257,7 +257,7 @@ func notedCards(in container.InspectResponse) (ids []string) {
 		ids = append(ids, name)
 	}
 	for key, value := range in.HostConfig.Annotations {
-		if strings.HasPrefix(key, CardNotes) {
+		if strings.HasPrefix(key, GPUNotes) {
 			ids = append(ids, value)
 		}
 	}

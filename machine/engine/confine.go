@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// ConfineCores does what SetCores does, for a running container with cards whose devices the engine
+// ConfineCores does what SetCores does, for a running container with GPUs whose devices the engine
 // does not know. Older versions of ddocker have made such containers. If the engine updated one,
 // runc before 1.0.0 and systemd would take away the devices that NVIDIA's hook has allowed. So only
 // the kernel is told. Inspect still shows the previous cores, and the engine uses those when it

@@ -40,8 +40,8 @@ type Container struct {
 	Memory          int64    // limit in bytes; 0 for none
 	GPUs            []string // UUIDs or indices as requested, or "all"
 	Alias           string   // the alias by which it gets them, if any: see package cdi
-	// Rules are its rules of GrantRule. It is only AllCards if the engine itself knows the devices
-	// of the container's cards.
+	// Rules are its rules of GrantRule. It is only AllGPUs if the engine itself knows the devices
+	// of the container's GPUs.
 	Rules    []string
 	Restart  string   // its restart policy, such as "always" or "on-failure:3"; empty for none
 	Ports    []Port   // ports that it has bound or, if it does not run, that it binds when started; sorted
@@ -131,7 +131,7 @@ type Details struct {
 	Alias string   // likewise
 	Rules []string // likewise
 	Ports []Port   // those with a fixed host port
-	// Way is how it asks for its cards, if it has any. ReadsCDI says that the engine then reads NVIDIA's CDI
+	// Way is how it asks for its GPUs, if it has any. ReadsCDI says that the engine then reads NVIDIA's CDI
 	// specification.
 	Way      GPUMethod
 	ReadsCDI bool
@@ -205,7 +205,7 @@ func (e *Engine) Details(ctx context.Context, id string) (f Details, err error) 
 	if err != nil {
 		return f, fmt.Errorf("inspect container %s: %w", id, err)
 	}
-	d, err := demandOf(in, e.GivesVisibleCards)
+	d, err := demandOf(in, e.GivesVisibleGPUs)
 	if err == nil {
 		err = e.resolveAliases(ctx)(&d)
 	}
@@ -284,7 +284,7 @@ func (e *Engine) demand(ctx context.Context, c *client.Client, s container.Summa
 	if err != nil {
 		return demand{}, fmt.Errorf("inspect container %s: %w", s.ID, err)
 	}
-	d, err := demandOf(in, e.GivesVisibleCards)
+	d, err := demandOf(in, e.GivesVisibleGPUs)
 	if err != nil {
 		return demand{}, fmt.Errorf("inspect container %s: %w", s.ID, err)
 	}
@@ -292,9 +292,9 @@ func (e *Engine) demand(ctx context.Context, c *client.Client, s container.Summa
 	return d, nil
 }
 
-// GivesVisibleCards reports whether a runtime gives containers the cards in VisibleDevices. The empty
+// GivesVisibleGPUs reports whether a runtime gives containers the GPUs in VisibleDevices. The empty
 // name means the default runtime.
-func (e *Engine) GivesVisibleCards(runtime string) bool {
+func (e *Engine) GivesVisibleGPUs(runtime string) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return ByNVIDIA(runtime) || slices.Contains(e.nvidia, cmp.Or(runtime, e.runtime))

@@ -33,9 +33,9 @@ func demandOf(in container.InspectResponse, nvidia func(runtime string) bool) (d
 	if err != nil {
 		return demand{}, err
 	}
-	gpus := cardsOf(in, nvidia)
+	gpus := gpusOf(in, nvidia)
 	if aliasOf(h) != "" && in.Config != nil {
-		gpus = slices.Sorted(slices.Values(VisibleCards(in.Config.Env).Names))
+		gpus = slices.Sorted(slices.Values(VisibleGPUs(in.Config.Env).Names))
 	}
 	return demand{
 		cores:    cores,

@@ -15,10 +15,10 @@ import (
 	"time"
 )
 
-// ErrCardsUnlisted says that systemd restricts a container's devices, and that no device of a card is known.
-var ErrCardsUnlisted = errors.New("the device numbers of its GPUs are not known at the moment")
+// ErrGPUsUnlisted says that systemd restricts a container's devices, and that no device of a GPU is known.
+var ErrGPUsUnlisted = errors.New("the device numbers of its GPUs are not known at the moment")
 
-// ListDevices makes sure that systemd knows the devices of a running container's cards. Numbers are those of
+// ListDevices makes sure that systemd knows the devices of a running container's GPUs. Numbers are those of
 // the devices, such as "195:0". If there are none, those in its rules of [GrantRule] count.
 //
 // With the cgroup driver systemd, each update of a container and each reload of systemd leave it only the
@@ -59,7 +59,7 @@ func (e *Engine) ListDevices(ctx context.Context, id string, numbers []string) e
 	return err
 }
 
-// RulesOutdated reports whether [Container.Rules] have numbers that the container's cards have lost, as may
+// RulesOutdated reports whether [Container.Rules] have numbers that the container's GPUs have lost, as may
 // happen at each boot. Such a rule opens another device to it, and cannot be changed. Numbers are the present ones.
 func RulesOutdated(rules, numbers []string) bool {
 	exceeds := func(a, b []string) bool {
@@ -88,7 +88,7 @@ func unlistedDevices(shown string, numbers []string) (missing []string, err erro
 		return nil, nil
 	}
 	if len(numbers) == 0 && !strings.Contains(shown, allow+"195:") {
-		return nil, ErrCardsUnlisted
+		return nil, ErrGPUsUnlisted
 	}
 	for _, number := range numbers {
 		if !slices.ContainsFunc(lines, func(line string) bool {

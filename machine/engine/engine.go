@@ -55,7 +55,7 @@ type Engine struct {
 	freeze    func(ctx context.Context, ids []string) (thaw func() error, err error) // see Config
 	pauses    pauses
 	inspected inspectCache
-	aliasing  chan struct{} // has an entry while the aliases of cards are changed
+	aliasing  chan struct{} // has an entry while the aliases of GPUs are changed
 	doubts    chan struct{} // see Doubts
 	doubted   atomic.Bool   // see Doubted
 	failed    []string      // see TakeFailedStarts; guarded by mu

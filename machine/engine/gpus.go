@@ -71,10 +71,10 @@ const (
 	// noDriver is in the engine's message if nothing can fulfil a device request.
 	noDriver = "could not select device driver"
 	// onlyAMD and noVendor are in the message of engines from 29 on if NVIDIA's toolkit is not
-	// installed: their driver for AMD cards then takes the request.
+	// installed: their driver for AMD GPUs then takes the request.
 	onlyAMD  = "AMD CDI spec not found"
 	noVendor = "no known GPU vendor found"
-	// noCDIName is in the message if no CDI specification has a card of that name. Using the card's
+	// noCDIName is in the message if no CDI specification has a GPU of that name. Using the GPU's
 	// index instead is not safe: it is the index from the day on which the specification was
 	// written.
 	noCDIName = "unresolvable CDI devices"
@@ -84,14 +84,14 @@ const (
 	noHook = "executable file not found"
 	// oldModule is in the message of NVIDIA's hook after an upgrade of the driver without a reboot.
 	oldModule = "driver/library version mismatch"
-	// noCard is the name of no card.
-	noCard = "ddocker-no-gpu"
-	// requestsByCDI is the first API version, that of Docker Engine 29.2, whose engines look for the cards of a plain
+	// noGPU is the name of no GPU.
+	noGPU = "ddocker-no-gpu"
+	// requestsByCDI is the first API version, that of Docker Engine 29.2, whose engines look for the GPUs of a plain
 	// device request in CDI specifications.
 	requestsByCDI = "1.53"
 )
 
-// GPURefusal says that the engine gives a container its card in none of the ways.
+// GPURefusal says that the engine gives a container its GPU in none of the ways.
 type GPURefusal struct {
 	Said    string // the engine's message
 	Missing bool   // the toolkit is not installed
@@ -107,10 +107,10 @@ func (r *GPURefusal) Error() string {
 	return (&cdi.Fault{Problem: r.Said, Remedy: r.Remedy}).Error()
 }
 
-// GPUs finds out how the engine gives containers the card with this UUID. It starts a trial
-// container that requests the card, because an engine without NVIDIA's toolkit creates such a
+// GPUs finds out how the engine gives containers the GPU with this UUID. It starts a trial
+// container that requests the GPU, because an engine without NVIDIA's toolkit creates such a
 // container and only fails to start it. The container's program does not exist. If the engine
-// complains about that, it has given the card. The image is made here, so nothing is pulled.
+// complains about that, it has given the GPU. The image is made here, so nothing is pulled.
 //
 // The error is a [*GPURefusal] if there is no way. Any other means that the trial was not possible. GPUs takes
 // at most a minute and some seconds. Only one trial for GPUs may run at a time.
@@ -125,8 +125,8 @@ func (e *Engine) GPUs(ctx context.Context, uuid string) (way GPUMethod, err erro
 	return way, nil
 }
 
-// TryCards is like GPUs for one way. It returns the engine's message if a container does not get all these cards.
-func (e *Engine) TryCards(ctx context.Context, way GPUMethod, uuids []string) (said string, err error) {
+// TryGPUs is like GPUs for one way. It returns the engine's message if a container does not get all these GPUs.
+func (e *Engine) TryGPUs(ctx context.Context, way GPUMethod, uuids []string) (said string, err error) {
 	err = e.withTrialImage(ctx, func(ctx context.Context, from string) (err error) {
 		said, err = e.try(ctx, from, way, uuids...)
 		return err
@@ -185,21 +185,21 @@ func (e *Engine) firstWay(ctx context.Context, from, uuid string) (GPUMethod, er
 		switch {
 		case err != nil:
 		case way == ByRuntime && strings.Contains(said, noProgram):
-			other, err = e.try(ctx, from, way, noCard) // only this shows the runtime's mode
+			other, err = e.try(ctx, from, way, noGPU) // only this shows the runtime's mode
 		case way == ByCDI && strings.Contains(said, noCDIName):
-			other, err = e.try(ctx, from, way, AllCards)
+			other, err = e.try(ctx, from, way, AllGPUs)
 		}
 		switch undescribed := strings.Contains(other, noCDIName); {
 		case err != nil:
 			return NoWay, err
 		case way == ByRuntime && undescribed:
 			found = ByRuntimeCDI
-		case way == ByRuntime && strings.Contains(other, noProgram): // it ignores the variable, so it gives no card
+		case way == ByRuntime && strings.Contains(other, noProgram): // it ignores the variable, so it gives no GPU
 		case strings.Contains(said, noProgram):
 			return way, nil
 		case strings.Contains(said, oldModule): // CDI may start a container, but that could not compute
 			return NoWay, &GPURefusal{Said: said}
-		case undescribed, unknownRuntime(said): // no specification names any card
+		case undescribed, unknownRuntime(said): // no specification names any GPU
 		case strings.Contains(said, noDriver):
 			absent = cmp.Or(absent, said)
 		case strings.Contains(said, onlyAMD), strings.Contains(said, noVendor):
@@ -255,7 +255,7 @@ type trialHost struct {
 	PortBindings   map[string][]map[string]string `json:",omitempty"`
 }
 
-// try starts a trial container that requests the cards in this way, and returns the engine's
+// try starts a trial container that requests the GPUs in this way, and returns the engine's
 // message.
 func (e *Engine) try(ctx context.Context, from string, way GPUMethod, uuids ...string) (said string, err error) {
 	mark := rand.Text()
@@ -296,7 +296,7 @@ func (e *Engine) try(ctx context.Context, from string, way GPUMethod, uuids ...s
 	return said, err
 }
 
-// CDINames returns the names of cards in NVIDIA's CDI specification.
+// CDINames returns the names of GPUs in NVIDIA's CDI specification.
 func CDINames(uuids []string) (names []string) {
 	for _, uuid := range uuids {
 		names = append(names, KindCDI+uuid)
@@ -304,7 +304,7 @@ func CDINames(uuids []string) (names []string) {
 	return names
 }
 
-// wayOf returns the way in which a container that the cluster has made asks for its cards. It cannot tell
+// wayOf returns the way in which a container that the cluster has made asks for its GPUs. It cannot tell
 // ByRuntimeCDI from ByRuntime.
 func wayOf(h *container.HostConfig) GPUMethod {
 	switch {

@@ -20,8 +20,8 @@ type object = map[string]json.RawMessage
 // defaultNetworks are the networks that exist on every engine. They need no endpoint settings.
 var defaultNetworks = []string{"default", "bridge", "host", "none"}
 
-// cardRule matches a device cgroup rule for one card.
-var cardRule = regexp.MustCompile(`^c 195:([0-9]|[1-9][0-9]|1[0-9][0-9]) `)
+// gpuRule matches a device cgroup rule for one GPU.
+var gpuRule = regexp.MustCompile(`^c 195:([0-9]|[1-9][0-9]|1[0-9][0-9]) `)
 
 // Rebuild returns the body of a create that makes the inspected container anew. It leaves out what
 // the cluster had granted, which the next grant replaces, and what the engine had chosen.
@@ -52,7 +52,7 @@ func Rebuild(inspection []byte, restart string, beside bool) ([]byte, error) {
 		delete(in.Config, "ExposedPorts")
 	}
 	delete(in.HostConfig, "CpusetCpus")
-	dropCardFiles(in.HostConfig)
+	dropGPUFiles(in.HostConfig)
 	if restart != "" {
 		in.HostConfig["RestartPolicy"] = encoded(ParseRestart(restart))
 	}
@@ -68,14 +68,14 @@ func Rebuild(inspection []byte, restart string, beside bool) ([]byte, error) {
 	return json.Marshal(in.Config)
 }
 
-// dropCardFiles removes the devices and the device rules of single cards, and the rules of a grant.
-func dropCardFiles(host object) {
+// dropGPUFiles removes the devices and the device rules of single GPUs, and the rules of a grant.
+func dropGPUFiles(host object) {
 	var devices []struct{ PathOnHost string }
 	var whole []json.RawMessage
 	if json.Unmarshal(host["Devices"], &devices) == nil && json.Unmarshal(host["Devices"], &whole) == nil {
 		var kept []json.RawMessage
 		for i, d := range devices {
-			if !CardFile.MatchString(d.PathOnHost) {
+			if !GPUFile.MatchString(d.PathOnHost) {
 				kept = append(kept, whole[i])
 			}
 		}
@@ -83,7 +83,7 @@ func dropCardFiles(host object) {
 	}
 	var rules []string
 	if json.Unmarshal(host["DeviceCgroupRules"], &rules) == nil {
-		host["DeviceCgroupRules"] = encoded(slices.DeleteFunc(WithoutGrantRules(rules), cardRule.MatchString))
+		host["DeviceCgroupRules"] = encoded(slices.DeleteFunc(WithoutGrantRules(rules), gpuRule.MatchString))
 	}
 }
 

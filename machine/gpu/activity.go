@@ -8,9 +8,9 @@ import (
 )
 
 // attribute gives the processes of a whole GPU their utilization since the last reading. If the driver names none that
-// has worked, it may be unable to tell, so [Card.ByProcess] stays false.
-func (d *driver) attribute(v device, card *Card) {
-	if len(card.Processes) == 0 {
+// has worked, it may be unable to tell, so [GPU.ByProcess] stays false.
+func (d *driver) attribute(v device, gpu *GPU) {
+	if len(gpu.Processes) == 0 {
 		return
 	}
 	b := d.bursts[v.uuid]
@@ -25,21 +25,21 @@ func (d *driver) attribute(v device, card *Card) {
 	}
 	for _, s := range samples {
 		b.newestOfProcess = max(b.newestOfProcess, s.TimeStamp)
-		at := slices.IndexFunc(card.Processes, func(p Process) bool { return p.PID == int(s.Pid) })
+		at := slices.IndexFunc(gpu.Processes, func(p Process) bool { return p.PID == int(s.Pid) })
 		if at >= 0 && s.SmUtil > 0 {
-			p := &card.Processes[at]
-			p.Utilization, card.ByProcess = max(p.Utilization, int(min(s.SmUtil, 100))), true
+			p := &gpu.Processes[at]
+			p.Utilization, gpu.ByProcess = max(p.Utilization, int(min(s.SmUtil, 100))), true
 		}
 	}
 	d.bursts[v.uuid] = b
 }
 
 // UtilizationOf returns the part of Utilization that is a container's, or all of it if the driver does not tell.
-func (c *Card) UtilizationOf(container string) (percent int) {
-	if !c.ByProcess {
-		return c.Utilization
+func (g *GPU) UtilizationOf(container string) (percent int) {
+	if !g.ByProcess {
+		return g.Utilization
 	}
-	for _, p := range c.Processes {
+	for _, p := range g.Processes {
 		if p.Container == container {
 			percent += p.Utilization
 		}

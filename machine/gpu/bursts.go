@@ -9,13 +9,13 @@ import (
 
 // bursts is what the child remembers about the kernels of a GPU.
 type bursts struct {
-	count  int    // see [Card]
+	count  int    // see [GPU]
 	newest uint64 // the time of the last sample that was seen, in µs of the wall clock
 	// newestOfProcess is the same for the samples of processes.
 	newestOfProcess uint64
 }
 
-// countBursts returns [Card.Bursts] of a whole GPU that has this utilization now. A utilization covers a second at most.
+// countBursts returns [GPU.Bursts] of a whole GPU that has this utilization now. A utilization covers a second at most.
 // The driver's buffer of samples covers the time between two readings, too. If the driver has no such buffer, or no
 // new sample, only the utilization counts.
 func (d *driver) countBursts(v device, utilization int) int {

@@ -47,7 +47,7 @@ func TestAKernelBetweenTwoReadingsCountsOnce(t *testing.T) {
 				buffer = append(buffer, s)
 			}
 			utilization, fault = step.utilization, step.fault
-			if r, err := d.read(); err != nil || len(r.Cards) != 1 || r.Cards[0].Bursts != step.want || r.Cards[0].Utilization != int(utilization) {
+			if r, err := d.read(); err != nil || len(r.GPUs) != 1 || r.GPUs[0].Bursts != step.want || r.GPUs[0].Utilization != int(utilization) {
 				t.Errorf("%s: got %+v, %v, want %d bursts", step.what, r, err, step.want)
 			}
 		}
@@ -66,9 +66,9 @@ func TestUtilizationIsAProcessesOnlyIfTheDriverNamesOne(t *testing.T) {
 		a, b         int
 	}{{1, 30, 30, 0}, {2, 5, 0, 5}, {1, 0, 42, 42}, {99, 30, 42, 42}} {
 		samples = append(samples, nvml.ProcessUtilizationSample{Pid: step.pid, SmUtil: step.percent, TimeStamp: uint64(i + 1)})
-		card := Card{Utilization: 42, Processes: []Process{{PID: 1, Container: "a"}, {PID: 2, Container: "b"}}}
-		if d.attribute(device{Device: v}, &card); card.UtilizationOf("a") != step.a || card.UtilizationOf("b") != step.b {
-			t.Errorf("%+v: got %+v", step, card)
+		gpu := GPU{Utilization: 42, Processes: []Process{{PID: 1, Container: "a"}, {PID: 2, Container: "b"}}}
+		if d.attribute(device{Device: v}, &gpu); gpu.UtilizationOf("a") != step.a || gpu.UtilizationOf("b") != step.b {
+			t.Errorf("%+v: got %+v", step, gpu)
 		}
 	}
 }

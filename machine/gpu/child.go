@@ -13,27 +13,27 @@ import (
 )
 
 const (
-	// interval is the pause between two readings. A reading of eight cards makes about seventy
+	// interval is the pause between two readings. A reading of eight GPUs makes about seventy
 	// calls into the kernel. With a pause of two seconds, these and the transfer of the result to
 	// the agent take less than a hundredth of a core.
 	interval = 2 * time.Second
 	// slow is how long a call may take before the child reports that it is waiting, and how long
-	// before it reports so again. The cards are unknown meanwhile. After hung times in a row, the
+	// before it reports so again. The GPUs are unknown meanwhile. After hung times in a row, the
 	// same call counts as hung. There is no limit for a whole reading: if no other program keeps
-	// the driver loaded, opening each card takes seconds.
+	// the driver loaded, opening each GPU takes seconds.
 	slow = 4 * time.Second
 	hung = 3
 )
 
 // report is one line of the child's output.
 type report struct {
-	Cards []Card `json:"cards"`
+	GPUs []GPU `json:"cards"`
 	// Driver and CUDA are versions.
 	Driver string `json:"driver,omitempty"`
 	CUDA   string `json:"cuda,omitempty"`
 	// Unchecked is as in State.
 	Unchecked bool `json:"unchecked,omitempty"`
-	// Error says what could not be read. If there are Cards, it is about cards that are left out.
+	// Error says what could not be read. If there are GPUs, it is about GPUs that are left out.
 	Error string `json:"error,omitempty"`
 	Fault Fault  `json:"fault,omitempty"` // the kind of Error
 	// Recoveries are those that the driver tells, by the UUID of the whole GPU.
@@ -67,7 +67,7 @@ func watch(ctx context.Context, d *driver, w io.Writer) error {
 		return giveUp(out, faultError{FaultNoLibrary, NoLibrary})
 	case ret == nvml.ERROR_LIBRARY_NOT_FOUND:
 		// Any further call would end the process.
-		return out.Encode(report{Cards: []Card{}, Absent: true})
+		return out.Encode(report{GPUs: []GPU{}, Absent: true})
 	case ret == nvml.ERROR_LIB_RM_VERSION_MISMATCH:
 		return giveUp(out, faultError{FaultUpgraded, Upgraded + " while another version is loaded: " + cure})
 	case ret != nvml.SUCCESS:

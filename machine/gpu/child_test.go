@@ -42,7 +42,7 @@ func reports(t *testing.T, text string) (all []report) {
 	return all
 }
 
-func TestTheChildWritesEveryCardAtEachInterval(t *testing.T) {
+func TestTheChildWritesEveryGPUAtEachInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &pipe{lines: 3}
 		start := time.Now()
@@ -54,7 +54,7 @@ func TestTheChildWritesEveryCardAtEachInterval(t *testing.T) {
 			t.Errorf("three lines took %v", took)
 		}
 		said := reports(t, out.String())[0]
-		want := report{Driver: "550.54.15", CUDA: "12.4", Cards: []Card{
+		want := report{Driver: "550.54.15", CUDA: "12.4", GPUs: []GPU{
 			{UUID: "GPU-a", Index: "0", Bus: busAt(1), NUMA: Unread, Far: []int{Self, Bridge}, Model: "NVIDIA TITAN Xp", Memory: 12 << 30, Used: 3 << 30, Utilization: 42, Bursts: 1, Temperature: 70, Power: 250_000},
 			{UUID: "GPU-b", Index: "1", Bus: busAt(2), NUMA: Unread, Far: []int{Bridge, Self}, Model: "NVIDIA TITAN Xp", Utilization: Unread, Temperature: Unread, Power: Unread},
 		}}
@@ -66,11 +66,11 @@ func TestTheChildWritesEveryCardAtEachInterval(t *testing.T) {
 
 func TestTheChildNamesTheCallThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		card, released := titan("GPU-a", 1, nvml.SUCCESS), make(chan struct{})
+		gpu, released := titan("GPU-a", 1, nvml.SUCCESS), make(chan struct{})
 		defer close(released)
-		card.GetPowerUsageFunc = func() (uint32, nvml.Return) { <-released; return 0, nvml.ERROR_UNKNOWN }
+		gpu.GetPowerUsageFunc = func() (uint32, nvml.Return) { <-released; return 0, nvml.ERROR_UNKNOWN }
 		out, start := &pipe{lines: 9}, time.Now()
-		err := watch(t.Context(), newDriver(host(card), "", ""), out)
+		err := watch(t.Context(), newDriver(host(gpu), "", ""), out)
 		want := []report{
 			{Busy: "nvmlDeviceGetPowerUsage of GPU 0"}, {Busy: "nvmlDeviceGetPowerUsage of GPU 0"},
 			{Error: "nvmlDeviceGetPowerUsage of GPU 0 hangs"},
@@ -90,10 +90,10 @@ func TestTheChildEndsWhenItIsTold(t *testing.T) {
 		defer close(released)
 		hanging := titan("GPU-a", 1, nvml.SUCCESS)
 		hanging.GetNameFunc = func() (string, nvml.Return) { <-released; return "", nvml.ERROR_UNKNOWN }
-		for name, card := range map[string]*mock.Device{"at rest": titan("GPU-a", 1, nvml.SUCCESS), "in a call": hanging} {
+		for name, gpu := range map[string]*mock.Device{"at rest": titan("GPU-a", 1, nvml.SUCCESS), "in a call": hanging} {
 			ctx, cancel := context.WithTimeout(t.Context(), interval/2)
 			start := time.Now()
-			if err := watch(ctx, newDriver(host(card), "", ""), &pipe{lines: 9}); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != interval/2 {
+			if err := watch(ctx, newDriver(host(gpu), "", ""), &pipe{lines: 9}); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != interval/2 {
 				t.Errorf("%s: the child ended after %v with %v", name, time.Since(start), err)
 			}
 			cancel()
@@ -112,17 +112,17 @@ func TestTheChildNamesAStartThatHangs(t *testing.T) {
 	})
 }
 
-// If no other program keeps the driver loaded, opening each card takes seconds.
+// If no other program keeps the driver loaded, opening each GPU takes seconds.
 func TestASlowStartIsNoHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var cards []nvml.Device
+		var gpus []nvml.Device
 		for i, uuid := range []string{"GPU-a", "GPU-b", "GPU-c", "GPU-d"} {
-			cards = append(cards, titan(uuid, i, nvml.SUCCESS))
+			gpus = append(gpus, titan(uuid, i, nvml.SUCCESS))
 		}
-		lib := host(cards...)
+		lib := host(gpus...)
 		open := lib.DeviceGetHandleByIndexFunc
 		lib.DeviceGetHandleByIndexFunc = func(i int) (nvml.Device, nvml.Return) {
-			if len(lib.DeviceGetHandleByIndexCalls()) <= len(cards) {
+			if len(lib.DeviceGetHandleByIndexCalls()) <= len(gpus) {
 				time.Sleep(13 * time.Second / 2)
 			}
 			return open(i)
@@ -130,7 +130,7 @@ func TestASlowStartIsNoHang(t *testing.T) {
 		out := &pipe{lines: 7}
 		_ = watch(t.Context(), newDriver(lib, "", ""), out)
 		for i, r := range reports(t, out.String()) {
-			if cards := r.Cards != nil; r.Error != "" || cards != (i == 6) || cards && len(r.Cards) != 4 {
+			if gpus := r.GPUs != nil; r.Error != "" || gpus != (i == 6) || gpus && len(r.GPUs) != 4 {
 				t.Errorf("line %d is %+v", i, r)
 			}
 		}
@@ -158,7 +158,7 @@ func TestTheChildSaysWhyItGivesUp(t *testing.T) {
 		var out bytes.Buffer
 		err := watch(t.Context(), newDriver(lib, "", ""), &out)
 		said := reports(t, out.String())[0]
-		if err == nil || said.Error != err.Error() || !strings.HasPrefix(said.Error, want) || said.Cards != nil {
+		if err == nil || said.Error != err.Error() || !strings.HasPrefix(said.Error, want) || said.GPUs != nil {
 			t.Errorf("the child reported %+v and ended with %v, want %q", said, err, want)
 		}
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/NVIDIA/go-nvml/pkg/nvml/mock/server"
 )
 
-// BenchmarkReadingOfEightCards measures what the child and the agent do in each interval for eight
-// cards with two processes each, without the time in the driver itself. The program's benchmark
+// BenchmarkReadingOfEightGPUs measures what the child and the agent do in each interval for eight
+// GPUs with two processes each, without the time in the driver itself. The program's benchmark
 // reads "%core" from it: CPU time in per cent of the interval.
-func BenchmarkReadingOfEightCards(b *testing.B) {
+func BenchmarkReadingOfEightGPUs(b *testing.B) {
 	lib, contents := dgx(), map[string]string{}
 	for i, v := range lib.Devices {
 		first := uint32(1000 + 2*i)
@@ -39,7 +39,7 @@ func BenchmarkReadingOfEightCards(b *testing.B) {
 		}
 	}
 	cost := cpuTime() - before
-	if s := r.State(); len(s.Cards) != 8 || len(s.Cards[7].Processes) != 2 {
+	if s := r.State(); len(s.GPUs) != 8 || len(s.GPUs[7].Processes) != 2 {
 		b.Fatalf("the reader has %+v", s)
 	}
 	b.ReportMetric(100*float64(cost)/float64(b.N)/float64(interval), "%core")

@@ -14,39 +14,39 @@ import (
 
 // describe reads the properties of the devices that do not change. N is the number of GPUs.
 func (d *driver) describe(devices []device, n int) {
-	d.facts = map[string]Card{}
+	d.facts = map[string]GPU{}
 	gpus := make([]peer, n)
 	for _, v := range devices {
 		model, ret := ask(d, "nvmlDeviceGetName", v.index, v.GetName)
 		if ret != nvml.SUCCESS {
 			continue
 		}
-		card := Card{UUID: v.uuid, Index: v.index, Model: model, Of: v.of, NUMA: Unread}
+		gpu := GPU{UUID: v.uuid, Index: v.index, Model: model, Of: v.of, NUMA: Unread}
 		whole := v.Device
 		if v.whole != nil {
 			whole = v.whole
-			d.describePart(v, &card)
+			d.describePart(v, &gpu)
 		} else if minor, ret := ask(d, "nvmlDeviceGetMinorNumber", v.index, v.GetMinorNumber); ret == nvml.SUCCESS {
-			card.Node = fmt.Sprint("/dev/nvidia", minor)
+			gpu.Node = fmt.Sprint("/dev/nvidia", minor)
 		}
 		if gpus[v.gpu].device == nil {
 			gpus[v.gpu] = peer{device: whole, bus: d.bus(whole, v.index), links: d.links(whole, v.index)}
 		}
-		card.Numbers = d.numbers(v, whole)
-		d.describeKind(whole, &card)
-		card.Bus = gpus[v.gpu].bus
-		card.NUMA = d.numa(whole, card.Bus, v.index)
-		d.facts[v.uuid] = card
+		gpu.Numbers = d.numbers(v, whole)
+		d.describeKind(whole, &gpu)
+		gpu.Bus = gpus[v.gpu].bus
+		gpu.NUMA = d.numa(whole, gpu.Bus, v.index)
+		d.facts[v.uuid] = gpu
 	}
 	d.far = d.measure(gpus)
 }
 
 // describePart sets a MIG device's profile, and adds it to the model. With new drivers the model
 // already has it: "NVIDIA A100-SXM4-40GB MIG 3g.20gb".
-func (d *driver) describePart(v device, card *Card) {
+func (d *driver) describePart(v device, gpu *GPU) {
 	const mark = " MIG "
-	if _, profile, found := strings.Cut(card.Model, mark); found {
-		card.Profile = profile
+	if _, profile, found := strings.Cut(gpu.Model, mark); found {
+		gpu.Profile = profile
 		return
 	}
 	attributes, ret := ask(d, "nvmlDeviceGetAttributes", v.index, v.GetAttributes)
@@ -54,8 +54,8 @@ func (d *driver) describePart(v device, card *Card) {
 	if ret != nvml.SUCCESS || of != nvml.SUCCESS || memory.Total == 0 {
 		return
 	}
-	card.Profile = profileOf(attributes, memory.Total)
-	card.Model += mark + card.Profile
+	gpu.Profile = profileOf(attributes, memory.Total)
+	gpu.Model += mark + gpu.Profile
 }
 
 // profileOf returns the name of a MIG profile: the number of GPU slices and the memory, rounded to

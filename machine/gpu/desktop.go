@@ -9,7 +9,7 @@ import (
 const atWork = 50
 
 // isDesktopProgram reports whether a program belongs to a desktop by its name, of which the kernel keeps 15
-// bytes. Many of these also open the card for computing, to encode or decode video.
+// bytes. Many of these also open the GPU for computing, to encode or decode video.
 func isDesktopProgram(command string) bool {
 	switch command {
 	case "X", "Xorg", "Xwayland", "gnome-shell", "gnome-remote-de", "kwin_x11", "kwin_wayland", "plasmashell", "cinnamon",
@@ -27,11 +27,11 @@ func isComputingProgram(command string) bool {
 		func(start string) bool { return strings.HasPrefix(command, start) })
 }
 
-// markDesktops sets Desktop in the processes of a card. Draws has the PIDs of those that draw.
+// markDesktops sets Desktop in the processes of a GPU. Draws has the PIDs of those that draw.
 //
 // NVML does not tell a video player from a simulation with a window: both draw and compute. So an unknown
 // program of that kind belongs to the desktop if it runs outside containers with little memory, unless the
-// card is at work and no other process accounts for that.
+// GPU is at work and no other process accounts for that.
 func markDesktops(all []Process, draws map[int]bool, utilization int) {
 	var unknown []*Process
 	explained := false

@@ -9,7 +9,7 @@ import (
 	"github.com/NVIDIA/go-nvml/pkg/nvml"
 )
 
-func TestOnlyComputationsUseACard(t *testing.T) {
+func TestOnlyComputationsUseAGPU(t *testing.T) {
 	type process struct {
 		command, kind string // the kind as in nvidia-smi
 		mib           uint64
@@ -48,15 +48,15 @@ func TestOnlyComputationsUseACard(t *testing.T) {
 			}
 			want = append(want, p.uses)
 		}
-		card := titan("GPU-a", 1, nvml.SUCCESS)
-		running(card, compute...)
-		card.GetGraphicsRunningProcessesFunc = func() ([]nvml.ProcessInfo, nvml.Return) { return graphics, nvml.SUCCESS }
-		card.GetUtilizationRatesFunc = func() (nvml.Utilization, nvml.Return) { return nvml.Utilization{Gpu: c.utilization}, nvml.SUCCESS }
-		for _, p := range look(t, host(card), files(t, proc), "").Cards[0].Processes {
+		gpu := titan("GPU-a", 1, nvml.SUCCESS)
+		running(gpu, compute...)
+		gpu.GetGraphicsRunningProcessesFunc = func() ([]nvml.ProcessInfo, nvml.Return) { return graphics, nvml.SUCCESS }
+		gpu.GetUtilizationRatesFunc = func() (nvml.Utilization, nvml.Return) { return nvml.Utilization{Gpu: c.utilization}, nvml.SUCCESS }
+		for _, p := range look(t, host(gpu), files(t, proc), "").GPUs[0].Processes {
 			got = append(got, !p.Bystander())
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("%s: the processes use the card: %v, want %v", name, got, want)
+			t.Errorf("%s: the processes use the GPU: %v, want %v", name, got, want)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/NVIDIA/go-nvml/pkg/nvml"
 )
 
-// driver is the child's access to NVML. It reads properties that do not change only when a card or
+// driver is the child's access to NVML. It reads properties that do not change only when a GPU or
 // a MIG device comes or goes, and everything else each time.
 type driver struct {
 	lib   nvml.Interface
@@ -24,8 +24,8 @@ type driver struct {
 	current atomic.Pointer[call]
 
 	majors map[string]string // major device numbers, by driver
-	layout []string          // UUID and index of each card, at the last reading
-	facts  map[string]Card   // by UUID: the properties that do not change, and the memory as last read
+	layout []string          // UUID and index of each GPU, at the last reading
+	facts  map[string]GPU    // by UUID: the properties that do not change, and the memory as last read
 	bursts map[string]bursts // by UUID
 	far    [][]int           // distances between GPUs, by their numbers; nil if unknown
 	// version and cuda are the driver's.
@@ -41,7 +41,7 @@ type driver struct {
 	files map[string]string
 }
 
-// device is a card with its handle in NVML.
+// device is a GPU with its handle in NVML.
 type device struct {
 	nvml.Device
 	// whole is the GPU of a MIG device; nil if this is a GPU itself.
@@ -63,24 +63,24 @@ func newDriver(lib nvml.Interface, proc, sys string) *driver {
 func (d *driver) start() nvml.Return { return d.lib.Init() }
 
 // call is a call into the driver's library.
-type call struct{ function, card string }
+type call struct{ function, gpu string }
 
 // String describes the call in a message.
 func (c *call) String() string {
-	if c.card == "" {
+	if c.gpu == "" {
 		return c.function
 	}
-	return c.function + " of GPU " + c.card
+	return c.function + " of GPU " + c.gpu
 }
 
-// ask calls a function of the library for a card. A function that the library lacks must not be
+// ask calls a function of the library for a GPU. A function that the library lacks must not be
 // called, because that would end the process. ask then returns ERROR_FUNCTION_NOT_FOUND.
-func ask[T any](d *driver, function, card string, f func() (T, nvml.Return)) (T, nvml.Return) {
+func ask[T any](d *driver, function, gpu string, f func() (T, nvml.Return)) (T, nvml.Return) {
 	if !d.hasFunction(function) {
 		var none T
 		return none, nvml.ERROR_FUNCTION_NOT_FOUND
 	}
-	d.current.Store(&call{function, card})
+	d.current.Store(&call{function, gpu})
 	return f()
 }
 
@@ -96,7 +96,7 @@ func (d *driver) hasFunction(function string) bool {
 	return has
 }
 
-// read takes one sample of every card. Cards that fail are left out.
+// read takes one sample of every GPU. GPUs that fail are left out.
 func (d *driver) read() (report, error) {
 	n, ret := ask(d, "nvmlDeviceGetCount", "", d.lib.DeviceGetCount)
 	if ret != nvml.SUCCESS {
@@ -110,30 +110,30 @@ func (d *driver) read() (report, error) {
 	d.watchXids(devices)
 	outdated := d.outdated()
 	d.readVersions()
-	r := report{Cards: []Card{}, Driver: d.version, CUDA: d.cuda, Unchecked: skipsRequirements(d.toolkit)}
+	r := report{GPUs: []GPU{}, Driver: d.version, CUDA: d.cuda, Unchecked: skipsRequirements(d.toolkit)}
 	r.Recoveries = d.readRecoveries(devices)
 	d.xids.recoveries = r.Recoveries
-	var kept []int // the GPU number of each card in r
+	var kept []int // the number of the physical GPU of each device in r
 	for _, v := range devices {
-		card, ok := d.facts[v.uuid]
+		gpu, ok := d.facts[v.uuid]
 		if !ok {
 			faults = append(faults, fmt.Errorf("GPU %s: its model cannot be read", v.index))
 			d.layout = nil // try again at the next reading
 			continue
 		}
-		if ret := d.sample(v, &card); ret != nvml.SUCCESS {
+		if ret := d.sample(v, &gpu); ret != nvml.SUCCESS {
 			faults = append(faults, fmt.Errorf("GPU %s: %w", v.index, ret))
 			continue
 		}
-		if card.Closed = v.closed; outdated != "" {
-			card.Closed, card.Fault = outdated, FaultUpgraded
-		} else if d.lacksUVM(&card) {
-			card.Closed, card.Fault = d.uvm.reason(), FaultNoUVM
+		if gpu.Closed = v.closed; outdated != "" {
+			gpu.Closed, gpu.Fault = outdated, FaultUpgraded
+		} else if d.lacksUVM(&gpu) {
+			gpu.Closed, gpu.Fault = d.uvm.reason(), FaultNoUVM
 		}
-		r.Cards, kept = append(r.Cards, card), append(kept, v.gpu)
+		r.GPUs, kept = append(r.GPUs, gpu), append(kept, v.gpu)
 	}
-	for i := range r.Cards {
-		r.Cards[i].Far = d.distances(kept[i], kept)
+	for i := range r.GPUs {
+		r.GPUs[i].Far = d.distances(kept[i], kept)
 	}
 	for _, err := range faults {
 		r.leaveOut(err)
@@ -189,7 +189,7 @@ func (d *driver) open(i int) ([]device, error) {
 	})
 	switch ret {
 	case nvml.SUCCESS, nvml.ERROR_NOT_SUPPORTED, nvml.ERROR_FUNCTION_NOT_FOUND:
-	default: // the GPU may be divided into MIG devices, and then it is not a card
+	default: // the GPU may be divided into MIG devices, and then it cannot be granted itself
 		return nil, fmt.Errorf("read MIG mode: %w", ret)
 	}
 	uuid, unread := ask(d, "nvmlDeviceGetUUID", index, whole.GetUUID)
@@ -235,16 +235,16 @@ func (d *driver) openParts(whole nvml.Device, of string, i int, closed string) (
 	return parts, err
 }
 
-// gone reports whether the card has disappeared, or cannot be used before a reset.
+// gone reports whether the GPU has disappeared, or cannot be used before a reset.
 func gone(ret nvml.Return) bool {
 	return ret == nvml.ERROR_GPU_IS_LOST || ret == nvml.ERROR_RESET_REQUIRED || ret == nvml.ERROR_GPU_NOT_FOUND
 }
 
-// sample sets the readings that the card offers. It fails only if the card is gone. If memory
+// sample sets the readings that the GPU offers. It fails only if the GPU is gone. If memory
 // cannot be read, the previous values stay, because placement depends on them. The driver reports
 // no utilization for a MIG device. Its temperature is that of the GPU. It has no power reading, as
 // it shares the GPU's power with others.
-func (d *driver) sample(v device, card *Card) nvml.Return {
+func (d *driver) sample(v device, gpu *GPU) nvml.Return {
 	lost := nvml.SUCCESS
 	ok := func(ret nvml.Return) bool {
 		if gone(ret) {
@@ -252,17 +252,17 @@ func (d *driver) sample(v device, card *Card) nvml.Return {
 		}
 		return ret == nvml.SUCCESS
 	}
-	card.Utilization, card.Temperature, card.Power = Unread, Unread, Unread
+	gpu.Utilization, gpu.Temperature, gpu.Power = Unread, Unread, Unread
 	memory, ret := d.memory(v)
 	if ret == nvml.ERROR_NOT_SUPPORTED && v.whole == nil { // a GB10 or a Jetson uses the machine's memory
 		if shared, err := d.procs.memory(); err == nil {
-			memory, ret, card.Unified = shared, nvml.SUCCESS, true
+			memory, ret, gpu.Unified = shared, nvml.SUCCESS, true
 		}
 	}
 	if ok(ret) {
-		card.Memory, card.Used = int64(memory.Total), int64(memory.Used)
+		gpu.Memory, gpu.Used = int64(memory.Total), int64(memory.Used)
 		last := d.facts[v.uuid]
-		last.Memory, last.Used, last.Unified = card.Memory, card.Used, card.Unified
+		last.Memory, last.Used, last.Unified = gpu.Memory, gpu.Used, gpu.Unified
 		d.facts[v.uuid] = last
 	}
 	heat := v.Device
@@ -270,26 +270,26 @@ func (d *driver) sample(v device, card *Card) nvml.Return {
 		heat = v.whole
 	} else {
 		if rates, ret := ask(d, "nvmlDeviceGetUtilizationRates", v.index, v.GetUtilizationRates); ok(ret) {
-			card.Utilization = int(rates.Gpu)
-			card.Bursts = d.countBursts(v, card.Utilization)
+			gpu.Utilization = int(rates.Gpu)
+			gpu.Bursts = d.countBursts(v, gpu.Utilization)
 		}
 		if milliwatts, ret := ask(d, "nvmlDeviceGetPowerUsage", v.index, v.GetPowerUsage); ok(ret) {
-			card.Power = int(milliwatts)
+			gpu.Power = int(milliwatts)
 		}
 	}
 	degrees, ret := ask(d, "nvmlDeviceGetTemperature", v.index, func() (uint32, nvml.Return) { return heat.GetTemperature(nvml.TEMPERATURE_GPU) })
 	if ok(ret) {
-		card.Temperature = int(degrees)
+		gpu.Temperature = int(degrees)
 	}
-	card.Processes = d.processes(v, card.Utilization)
+	gpu.Processes = d.processes(v, gpu.Utilization)
 	if v.whole == nil {
-		d.sampleSharing(v, card)
-		d.attribute(v, card)
+		d.sampleSharing(v, gpu)
+		d.attribute(v, gpu)
 	}
 	return lost
 }
 
-// memory returns the card's total and used memory. The newer function does not count what the
+// memory returns the GPU's total and used memory. The newer function does not count what the
 // driver reserves for itself.
 func (d *driver) memory(v device) (nvml.Memory, nvml.Return) {
 	if m, ret := ask(d, "nvmlDeviceGetMemoryInfo_v2", v.index, v.GetMemoryInfo_v2); ret == nvml.SUCCESS {

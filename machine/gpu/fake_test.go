@@ -14,21 +14,21 @@ import (
 	"github.com/NVIDIA/go-nvml/pkg/nvml/mock/server"
 )
 
-// host returns an NVML with the given cards. A nil card is lost. A method that the test does not
+// host returns an NVML with the given GPUs. A nil GPU is lost. A method that the test does not
 // expect panics. The library has all functions: see onlyFunctions.
-func host(cards ...nvml.Device) *mock.Interface {
+func host(gpus ...nvml.Device) *mock.Interface {
 	return &mock.Interface{
 		InitFunc:                       func() nvml.Return { return nvml.SUCCESS },
 		EventSetCreateFunc:             func() (nvml.EventSet, nvml.Return) { return nil, nvml.ERROR_NOT_SUPPORTED },
 		ExtensionsFunc:                 func() nvml.ExtendedInterface { return symbols(func(string) bool { return true }) },
 		SystemGetDriverVersionFunc:     func() (string, nvml.Return) { return "550.54.15", nvml.SUCCESS },
 		SystemGetCudaDriverVersionFunc: func() (int, nvml.Return) { return 12040, nvml.SUCCESS },
-		DeviceGetCountFunc:             func() (int, nvml.Return) { return len(cards), nvml.SUCCESS },
+		DeviceGetCountFunc:             func() (int, nvml.Return) { return len(gpus), nvml.SUCCESS },
 		DeviceGetHandleByIndexFunc: func(i int) (nvml.Device, nvml.Return) {
-			if cards[i] == nil {
+			if gpus[i] == nil {
 				return nil, nvml.ERROR_GPU_IS_LOST
 			}
-			return cards[i], nvml.SUCCESS
+			return gpus[i], nvml.SUCCESS
 		},
 	}
 }
@@ -51,7 +51,7 @@ func onlyFunctions(lib *mock.Interface, names ...string) *mock.Interface {
 	return lib
 }
 
-// titan returns a whole card at bus n. Each of its readings returns readings.
+// titan returns a whole GPU at bus n. Each of its readings returns readings.
 func titan(uuid string, n int, readings nvml.Return) *mock.Device {
 	v := &mock.Device{
 		GetUUIDFunc: func() (string, nvml.Return) { return uuid, nvml.SUCCESS },
@@ -66,7 +66,7 @@ func titan(uuid string, n int, readings nvml.Return) *mock.Device {
 }
 
 // complete gives a device the calls that it lacks: no links, no MIG, no processes, and every other
-// card behind the same host bridge.
+// GPU behind the same host bridge.
 func complete(v *mock.Device, n int, readings nvml.Return) {
 	v.GetMigModeFunc = func() (int, int, nvml.Return) { return 0, 0, nvml.ERROR_NOT_SUPPORTED }
 	v.GetMinorNumberFunc = func() (int, nvml.Return) { return 0, nvml.ERROR_NOT_SUPPORTED }
@@ -94,14 +94,14 @@ func complete(v *mock.Device, n int, readings nvml.Return) {
 	running(v)
 }
 
-// running sets the processes of a card.
+// running sets the processes of a GPU.
 func running(v *mock.Device, compute ...nvml.ProcessInfo) {
 	v.GetComputeRunningProcessesFunc = func() ([]nvml.ProcessInfo, nvml.Return) { return compute, nvml.SUCCESS }
 	v.GetMPSComputeRunningProcessesFunc = func() ([]nvml.ProcessInfo, nvml.Return) { return nil, nvml.SUCCESS }
 	v.GetGraphicsRunningProcessesFunc = func() ([]nvml.ProcessInfo, nvml.Return) { return nil, nvml.SUCCESS }
 }
 
-// linkTo connects a card by NVLinks to the devices at the given addresses.
+// linkTo connects a GPU by NVLinks to the devices at the given addresses.
 func linkTo(v *mock.Device, ends ...int) {
 	v.GetNvLinkStateFunc = func(link int) (nvml.EnableState, nvml.Return) {
 		if link > len(ends) {

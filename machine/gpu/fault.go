@@ -6,7 +6,7 @@ import (
 	"github.com/NVIDIA/go-nvml/pkg/nvml"
 )
 
-// Fault is the kind of a reason why cards cannot be read or used. Reasons that need no particular remedy have
+// Fault is the kind of a reason why GPUs cannot be read or used. Reasons that need no particular remedy have
 // the zero value.
 type Fault string
 
@@ -23,7 +23,7 @@ const (
 	FaultNoUVM       Fault = "no-uvm"       // the kernel lacks the module that CUDA needs
 )
 
-// StopsPrograms reports whether no new program could compute on a card with this fault.
+// StopsPrograms reports whether no new program could compute on a GPU with this fault.
 func (f Fault) StopsPrograms() bool {
 	return f == FaultNoUVM || f == FaultNeedsReset || f == FaultNeedsReboot
 }
@@ -60,7 +60,7 @@ func faultOf(err error) Fault {
 	return ""
 }
 
-// leaveOut adds to the report why a card is missing from it. A need for a reset outweighs other faults.
+// leaveOut adds to the report why a GPU is missing from it. A need for a reset outweighs other faults.
 func (r *report) leaveOut(err error) {
 	if r.Error != "" {
 		r.Error += "; "

@@ -28,7 +28,7 @@ func TestTheKindOfAFaultReachesTheReader(t *testing.T) {
 	}
 }
 
-func TestALostCardOutweighsOtherFaults(t *testing.T) {
+func TestALostGPUOutweighsOtherFaults(t *testing.T) {
 	empty := titan("GPU-b", 2, nvml.SUCCESS)
 	cut(empty, nil)
 	if r := look(t, host(empty), t.TempDir(), ""); r.Fault != FaultNoParts {

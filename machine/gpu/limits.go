@@ -15,21 +15,21 @@ import (
 // cgroups is where cgroup v2 is mounted. The driver knows a control group by its path below it.
 const cgroups = "/sys/fs/cgroup"
 
-// sampleSharing sets [Card.Exclusive], [Card.TakesLimits] and [Card.Limits] of a whole GPU whose processes are read.
-func (d *driver) sampleSharing(v device, card *Card) {
+// sampleSharing sets [GPU.Exclusive], [GPU.TakesLimits] and [GPU.Limits] of a whole GPU whose processes are read.
+func (d *driver) sampleSharing(v device, gpu *GPU) {
 	mode, ret := ask(d, "nvmlDeviceGetComputeMode", v.index, v.GetComputeMode)
-	card.Exclusive = ret == nvml.SUCCESS && mode != nvml.COMPUTEMODE_DEFAULT
+	gpu.Exclusive = ret == nvml.SUCCESS && mode != nvml.COMPUTEMODE_DEFAULT
 	_, ret = d.askLimits(v, "/")
-	if card.TakesLimits = ret != nvml.ERROR_FUNCTION_NOT_FOUND && ret != nvml.ERROR_NOT_SUPPORTED; !card.TakesLimits {
+	if gpu.TakesLimits = ret != nvml.ERROR_FUNCTION_NOT_FOUND && ret != nvml.ERROR_NOT_SUPPORTED; !gpu.TakesLimits {
 		return
 	}
-	card.Limits = map[string]int64{}
-	for _, p := range card.Processes {
-		if _, done := card.Limits[p.Container]; done || p.Container == "" {
+	gpu.Limits = map[string]int64{}
+	for _, p := range gpu.Processes {
+		if _, done := gpu.Limits[p.Container]; done || p.Container == "" {
 			continue
 		}
 		if limit, known := d.readLimit(v, &p); known {
-			card.Limits[p.Container] = limit
+			gpu.Limits[p.Container] = limit
 		}
 	}
 }

@@ -27,11 +27,11 @@ func TestLimitsAreReadForEachContainer(t *testing.T) {
 		return nvml.MemoryLimits_v1{}, nvml.ERROR_NOT_FOUND
 	}
 	old.GetComputeModeFunc = func() (nvml.ComputeMode, nvml.Return) { return nvml.COMPUTEMODE_PROHIBITED, nvml.SUCCESS }
-	cards := look(t, host(modern, old), proc, "").Cards
-	if c := cards[0]; !c.TakesLimits || c.Exclusive || !maps.Equal(c.Limits, map[string]int64{limited: 2 << 30, free: 0}) {
-		t.Errorf("with limits: %+v", c)
+	gpus := look(t, host(modern, old), proc, "").GPUs
+	if g := gpus[0]; !g.TakesLimits || g.Exclusive || !maps.Equal(g.Limits, map[string]int64{limited: 2 << 30, free: 0}) {
+		t.Errorf("with limits: %+v", g)
 	}
-	if c := cards[1]; c.TakesLimits || !c.Exclusive {
-		t.Errorf("without: %+v", c)
+	if g := gpus[1]; g.TakesLimits || !g.Exclusive {
+		t.Errorf("without: %+v", g)
 	}
 }

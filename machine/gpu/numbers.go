@@ -11,11 +11,11 @@ import (
 	"github.com/NVIDIA/go-nvml/pkg/nvml"
 )
 
-// numbers returns the device numbers that a program needs for a card, as far as they are known: those of
+// numbers returns the device numbers that a program needs for a GPU, as far as they are known: those of
 // the GPU, of the driver, and for a MIG device of its access rights. It notes their files in d.files.
 func (d *driver) numbers(v device, whole nvml.Device) (list []string) {
-	cards := cmp.Or(d.majors["nvidia"], d.majors["nvidia-frontend"])
-	if cards == "" {
+	gpus := cmp.Or(d.majors["nvidia"], d.majors["nvidia-frontend"])
+	if gpus == "" {
 		return nil
 	}
 	minor, ret := ask(d, "nvmlDeviceGetMinorNumber", v.index, whole.GetMinorNumber)
@@ -27,9 +27,9 @@ func (d *driver) numbers(v device, whole nvml.Device) (list []string) {
 			list, d.files[major+":"+minor] = append(list, major+":"+minor), file
 		}
 	}
-	add(cards, strconv.Itoa(minor), fmt.Sprint("nvidia", minor))
-	add(cards, "254", "nvidia-modeset")
-	add(cards, "255", "nvidiactl")
+	add(gpus, strconv.Itoa(minor), fmt.Sprint("nvidia", minor))
+	add(gpus, "254", "nvidia-modeset")
+	add(gpus, "255", "nvidiactl")
 	add(d.majors[uvmModule], "0", uvmModule)
 	add(d.majors[uvmModule], "1", uvmModule+"-tools")
 	if caps := d.majors["nvidia-caps"]; v.whole != nil && caps != "" {

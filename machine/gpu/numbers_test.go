@@ -8,7 +8,7 @@ import (
 	"github.com/NVIDIA/go-nvml/pkg/nvml/mock"
 )
 
-func TestACardTellsTheDevicesThatItIsUsedBy(t *testing.T) {
+func TestAGPUTellsTheDevicesThatItIsUsedBy(t *testing.T) {
 	const rest = "\nBlock devices:\n  8 nvidia\n"
 	at := func(minor int) *mock.Device {
 		v := titan("GPU", minor, nvml.SUCCESS)
@@ -23,7 +23,7 @@ func TestACardTellsTheDevicesThatItIsUsedBy(t *testing.T) {
 	const rights = "driver/nvidia/capabilities/gpu1/mig/gi2/"
 	for _, c := range []struct {
 		name  string
-		card  *mock.Device
+		gpu   *mock.Device
 		files map[string]string
 		want  []string
 	}{
@@ -37,7 +37,7 @@ func TestACardTellsTheDevicesThatItIsUsedBy(t *testing.T) {
 		{"before anything has computed", whole, map[string]string{"devices": "Character devices:\n195 nvidia" + rest}, []string{"195:3", "195:254", "195:255"}},
 		{"without a driver's files", whole, nil, nil},
 	} {
-		if got := look(t, host(c.card), files(t, c.files), "").Cards[0].Numbers; !slices.Equal(got, c.want) {
+		if got := look(t, host(c.gpu), files(t, c.files), "").GPUs[0].Numbers; !slices.Equal(got, c.want) {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/NVIDIA/go-nvml/pkg/nvml"
 )
 
-// processes returns the processes that use the card, sorted by PID. Those that have ended since the
+// processes returns the processes that use the GPU, sorted by PID. Those that have ended since the
 // driver listed them are left out.
 func (d *driver) processes(v device, utilization int) []Process {
 	used, draws := map[int]Process{}, map[int]bool{}

@@ -56,21 +56,21 @@ func TestProcessesAreThoseThatStillRun(t *testing.T) {
 		"7/status": "Name:\tXorg\nUid:\t0\t0\t0\t0\n", "7/cgroup": "0::/docker/" + outer + "\n",
 		"9/status": "Name:\tending\nUid:\t0\t0\t0\t0\n", // it ends before its cgroups are read
 	})
-	card := titan("GPU-a", 1, nvml.SUCCESS)
-	running(card, nvml.ProcessInfo{Pid: 12, UsedGpuMemory: 3 << 20}, nvml.ProcessInfo{Pid: 9}, nvml.ProcessInfo{Pid: 10})
-	card.GetGraphicsRunningProcessesFunc = func() ([]nvml.ProcessInfo, nvml.Return) {
+	gpu := titan("GPU-a", 1, nvml.SUCCESS)
+	running(gpu, nvml.ProcessInfo{Pid: 12, UsedGpuMemory: 3 << 20}, nvml.ProcessInfo{Pid: 9}, nvml.ProcessInfo{Pid: 10})
+	gpu.GetGraphicsRunningProcessesFunc = func() ([]nvml.ProcessInfo, nvml.Return) {
 		return []nvml.ProcessInfo{{Pid: 12, UsedGpuMemory: 5 << 20}, {Pid: 7, UsedGpuMemory: 1<<64 - 1}}, nvml.SUCCESS
 	}
 	want := []Process{
 		{PID: 7, User: "root", Command: "Xorg", Memory: Unread, Graphics: true, Desktop: true},
 		{PID: 12, Container: inner, User: "4000000000", Command: "python3", Memory: 5 << 20},
 	}
-	if got := look(t, host(card), proc, "").Cards[0].Processes; !reflect.DeepEqual(got, want) {
+	if got := look(t, host(gpu), proc, "").GPUs[0].Processes; !reflect.DeepEqual(got, want) {
 		t.Errorf("found %+v, want %+v", got, want)
 	}
 }
 
-func TestDesktopsAndMPSLeaveACardToOthers(t *testing.T) {
+func TestDesktopsAndMPSLeaveAGPUToOthers(t *testing.T) {
 	const mib = 1 << 20
 	for _, c := range []struct {
 		name, command string
@@ -97,16 +97,16 @@ func TestClientsOfMPSAreFound(t *testing.T) {
 		"7/status": "Name:\tnvidia-cuda-mps\nUid:\t0\t0\t0\t0\n", "7/cgroup": "0::/system.slice\n",
 		"9/status": "Name:\tpython3\nUid:\t0\t0\t0\t0\n", "9/cgroup": "0::/docker/" + outer + "\n",
 	})
-	card := titan("GPU-a", 1, nvml.SUCCESS)
-	running(card, nvml.ProcessInfo{Pid: 7, UsedGpuMemory: 28 << 20})
-	card.GetMPSComputeRunningProcessesFunc = func() ([]nvml.ProcessInfo, nvml.Return) {
+	gpu := titan("GPU-a", 1, nvml.SUCCESS)
+	running(gpu, nvml.ProcessInfo{Pid: 7, UsedGpuMemory: 28 << 20})
+	gpu.GetMPSComputeRunningProcessesFunc = func() ([]nvml.ProcessInfo, nvml.Return) {
 		return []nvml.ProcessInfo{{Pid: 9, UsedGpuMemory: 5 << 20}}, nvml.SUCCESS
 	}
 	want := []Process{
 		{PID: 7, User: "root", Command: "nvidia-cuda-mps", Memory: 28 << 20},
 		{PID: 9, Container: outer, User: "root", Command: "python3", Memory: 5 << 20},
 	}
-	if got := look(t, host(card), proc, "").Cards[0].Processes; !reflect.DeepEqual(got, want) {
+	if got := look(t, host(gpu), proc, "").GPUs[0].Processes; !reflect.DeepEqual(got, want) {
 		t.Errorf("found %+v, want %+v", got, want)
 	}
 }

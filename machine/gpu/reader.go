@@ -11,7 +11,7 @@ import (
 const (
 	// patience is how long the child may be silent. It writes a line every two seconds, or every
 	// four while the driver keeps it waiting. A longer limit would let containers be placed
-	// meanwhile on cards whose use is unknown.
+	// meanwhile on GPUs whose use is unknown.
 	patience    = 10 * time.Second
 	grace       = 5 * time.Second // how long a killed child may take to end
 	firstRetry  = time.Second
@@ -26,14 +26,14 @@ type Config struct {
 	// argument "nvml-child".
 	Command func() *exec.Cmd
 	// Drained reports whether the host takes no new containers. While that is so and no process
-	// uses a card, the reader does not keep the driver open. The default is never.
+	// uses a GPU, the reader does not keep the driver open. The default is never.
 	Drained func() bool
 	// Dir has a file for each GPU that waits for a reset. It is made when needed. Without it, a new Reader
 	// knows of no Xid.
 	Dir string
 }
 
-// Reader reads the cards through a child process. It is a [Source], and safe for concurrent use.
+// Reader reads the GPUs through a child process. It is a [Source], and safe for concurrent use.
 type Reader struct {
 	command  func() *exec.Cmd
 	patience time.Duration
@@ -41,12 +41,12 @@ type Reader struct {
 	changed  func() // called after each change of the state
 	drained  func() bool
 
-	unused bool // no process used a card at the last reading; used only in Run
+	unused bool // no process used a GPU at the last reading; used only in Run
 	last   lastState
 	resets resets // used only in Run
 }
 
-// New returns a reader. The cards are unknown until [Reader.Run] has read them.
+// New returns a reader. The GPUs are unknown until [Reader.Run] has read them.
 func New(cfg Config) *Reader {
 	r := &Reader{
 		command:  cfg.Command,
@@ -72,7 +72,7 @@ func self() *exec.Cmd {
 	return &exec.Cmd{Path: "/proc/self/exe", Args: []string{"ddocker", "nvml-child"}}
 }
 
-// State returns the result of the latest reading. The cards are unknown if the child has failed
+// State returns the result of the latest reading. The GPUs are unknown if the child has failed
 // since.
 func (r *Reader) State() State { return r.last.get() }
 
@@ -84,7 +84,7 @@ func (r *Reader) State() State { return r.last.get() }
 // Run waits for the end of the child. At the end of ctx it waits at most five seconds, as a hung
 // driver can keep a killed child from ending. No other child is started before that child is gone.
 //
-// There is no child either while the host is drained and no process uses a card. While any process
+// There is no child either while the host is drained and no process uses a GPU. While any process
 // has the driver open, the driver cannot be unloaded and a GPU cannot be reset.
 func (r *Reader) Run(ctx context.Context) error {
 	wait := pace{first: r.retry}

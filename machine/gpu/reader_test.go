@@ -17,7 +17,7 @@ import (
 // scripted is the environment variable that makes the test binary play a child.
 const scripted = "GPU_TEST_CHILD"
 
-const twoCards = `{"cards":[{"uuid":"GPU-a","index":"0","model":"TITAN Xp","memory":1024},{"uuid":"GPU-b","index":"1"}]}`
+const twoGPUs = `{"cards":[{"uuid":"GPU-a","index":"0","model":"TITAN Xp","memory":1024},{"uuid":"GPU-b","index":"1"}]}`
 
 func TestMain(m *testing.M) {
 	if script := os.Getenv(scripted); script != "" {
@@ -36,12 +36,12 @@ func play(script string) int {
 			return 1
 		}
 	case "reads":
-		fmt.Println(twoCards)
+		fmt.Println(twoGPUs)
 		awaitDeath()
 	case "partly":
 		fmt.Println(`{"cards":[{"uuid":"GPU-a"}],"error":"card 1: GPU is lost"}`)
 	case "dies":
-		fmt.Println(twoCards)
+		fmt.Println(twoGPUs)
 		fmt.Fprintln(os.Stderr, "ddocker: symbol lookup error:\nundefined symbol: nvmlX")
 		return 127
 	case "fails":
@@ -53,14 +53,14 @@ func play(script string) int {
 		fmt.Println("NVRM: hello")
 		awaitDeath()
 	case "halves":
-		fmt.Print(twoCards[:len(twoCards)/2])
+		fmt.Print(twoGPUs[:len(twoGPUs)/2])
 	case "hangs":
-		fmt.Println(twoCards)
+		fmt.Println(twoGPUs)
 		fmt.Println(`{"cards":null,"busy":"nvmlDeviceGetPowerUsage of GPU 1"}`)
 		fmt.Println(`{"cards":null,"error":"nvmlDeviceGetPowerUsage of GPU 1 hangs"}`)
 		awaitDeath()
 	case "waits":
-		fmt.Println(twoCards)
+		fmt.Println(twoGPUs)
 		fmt.Println(`{"cards":null,"busy":"nvmlDeviceGetPowerUsage of GPU 1"}`)
 		awaitDeath()
 	case "says nothing":
@@ -92,15 +92,15 @@ func child(t *testing.T, script string) func() *exec.Cmd {
 	}
 }
 
-func said(r *Reader) ([]Card, bool, string) {
+func said(r *Reader) ([]GPU, bool, string) {
 	s := r.State()
-	return s.Cards, s.Known, s.Reason
+	return s.GPUs, s.Known, s.Reason
 }
 
-func TestCardsAreUnknownBeforeTheFirstWord(t *testing.T) {
+func TestGPUsAreUnknownBeforeTheFirstWord(t *testing.T) {
 	r := New(Config{})
-	if cards, known, reason := said(r); known || len(cards) > 0 || reason != "not read yet" {
-		t.Errorf("cards are %v, known %v, %q", cards, known, reason)
+	if gpus, known, reason := said(r); known || len(gpus) > 0 || reason != "not read yet" {
+		t.Errorf("GPUs are %v, known %v, %q", gpus, known, reason)
 	}
 }
 
@@ -128,10 +128,10 @@ func TestAChildsEndIsExplained(t *testing.T) {
 				r.patience = 200 * time.Millisecond
 			}
 			went := r.session(t.Context())
-			cards, known, reason := said(r)
-			if went != c.went || known != c.known || reason != c.reason || len(cards) > 0 {
-				t.Errorf("outcome %v, cards %v, known %v, %q; want outcome %v, no cards, known %v, %q",
-					went, cards, known, reason, c.went, c.known, c.reason)
+			gpus, known, reason := said(r)
+			if went != c.went || known != c.known || reason != c.reason || len(gpus) > 0 {
+				t.Errorf("outcome %v, GPUs %v, known %v, %q; want outcome %v, no GPUs, known %v, %q",
+					went, gpus, known, reason, c.went, c.known, c.reason)
 			}
 		})
 	}
@@ -147,7 +147,7 @@ func TestAMissingProgramIsExplained(t *testing.T) {
 	}
 }
 
-func TestCardsAreKnownWhileTheChildReads(t *testing.T) {
+func TestGPUsAreKnownWhileTheChildReads(t *testing.T) {
 	r := New(Config{Command: child(t, "reads")})
 	ctx, cancel := context.WithCancel(t.Context())
 	changes := make(chan struct{}, 9)
@@ -156,31 +156,31 @@ func TestCardsAreKnownWhileTheChildReads(t *testing.T) {
 	go func() { ended <- r.Run(ctx) }()
 
 	<-changes
-	cards, known, reason := said(r)
-	if !known || reason != "" || len(cards) != 2 || cards[0].UUID != "GPU-a" || cards[0].Memory != 1024 {
-		t.Errorf("cards are %v, known %v, %q", cards, known, reason)
+	gpus, known, reason := said(r)
+	if !known || reason != "" || len(gpus) != 2 || gpus[0].UUID != "GPU-a" || gpus[0].Memory != 1024 {
+		t.Errorf("GPUs are %v, known %v, %q", gpus, known, reason)
 	}
 
 	cancel()
 	if err := <-ended; err != nil {
 		t.Errorf("Run ended with %v", err)
 	}
-	if cards, known, _ := said(r); known || len(cards) > 0 {
-		t.Errorf("after Run the cards are %v, known %v", cards, known)
+	if gpus, known, _ := said(r); known || len(gpus) > 0 {
+		t.Errorf("after Run the GPUs are %v, known %v", gpus, known)
 	}
 }
 
-func TestACardThatFailsIsLeftOutWithAReason(t *testing.T) {
+func TestAGPUThatFailsIsLeftOutWithAReason(t *testing.T) {
 	r := New(Config{})
 	if _, err := r.take([]byte(`{"cards":[{"uuid":"GPU-a"}],"error":"card 1: GPU is lost"}`)); err != nil {
 		t.Fatal(err)
 	}
-	if cards, known, reason := said(r); !known || len(cards) != 1 || reason != "card 1: GPU is lost" {
-		t.Errorf("cards are %v, known %v, %q", cards, known, reason)
+	if gpus, known, reason := said(r); !known || len(gpus) != 1 || reason != "card 1: GPU is lost" {
+		t.Errorf("GPUs are %v, known %v, %q", gpus, known, reason)
 	}
 }
 
-func TestCardsAreUnknownWhileTheDriverIsSlow(t *testing.T) {
+func TestGPUsAreUnknownWhileTheDriverIsSlow(t *testing.T) {
 	r := New(Config{Command: child(t, "waits")})
 	ctx, cancel := context.WithCancel(t.Context())
 	var states []State

@@ -116,24 +116,24 @@ func (rs *resets) settle(actions map[string]recovery) {
 	}
 }
 
-// mark closes the cards of a reading whose GPUs wait for a reset or for another recovery. Those that wait
+// mark marks the devices of a reading as unavailable whose physical GPUs wait for a reset or for another recovery. Those that wait
 // for a reset and are missing from it go into its error.
 func (rs *resets) mark(r *report) {
 	missing := maps.Clone(rs.byUUID)
-	for i := range r.Cards {
-		c := &r.Cards[i]
-		whole := cmp.Or(c.Of, c.UUID)
+	for i := range r.GPUs {
+		g := &r.GPUs[i]
+		whole := cmp.Or(g.Of, g.UUID)
 		delete(missing, whole)
 		why, fault := r.Recoveries[whole].closure()
 		switch waits := rs.byUUID[whole]; {
-		case c.Fault == FaultUpgraded:
+		case g.Fault == FaultUpgraded:
 		case waits != nil:
-			c.Closed, c.Fault = waits.Why, cmp.Or(fault, FaultNeedsReset)
+			g.Closed, g.Fault = waits.Why, cmp.Or(fault, FaultNeedsReset)
 			if _, told := r.Recoveries[whole]; waits.exists && !(told && waits.Asked) {
-				c.Record = rs.file(whole)
+				g.Record = rs.file(whole)
 			}
 		case why != "":
-			c.Closed, c.Fault = why, fault
+			g.Closed, g.Fault = why, fault
 		}
 	}
 	for _, uuid := range slices.Sorted(maps.Keys(missing)) {

@@ -58,8 +58,8 @@ func (m *ailing) restart() {
 	m.reader.resets.boot = m.boot
 }
 
-// want takes a reading, after which the card's reason must begin like this, or the card must be open.
-func (m *ailing) want(when, start string) Card {
+// want takes a reading, after which the GPU's reason must begin like this, or the GPU must be open.
+func (m *ailing) want(when, start string) GPU {
 	m.Helper()
 	var lines []report
 	if fatal := m.child.takeXids(); len(fatal) > 0 {
@@ -72,14 +72,14 @@ func (m *ailing) want(when, start string) Card {
 			m.Fatal(when, unread, bad, err)
 		}
 	}
-	c := m.reader.State().Cards[0]
-	if !strings.HasPrefix(c.Closed, start) || start == "" && c.Closed != "" {
-		m.Fatalf("%s: the reason is %q, want %q", when, c.Closed, start)
+	g := m.reader.State().GPUs[0]
+	if !strings.HasPrefix(g.Closed, start) || start == "" && g.Closed != "" {
+		m.Fatalf("%s: the reason is %q, want %q", when, g.Closed, start)
 	}
-	return c
+	return g
 }
 
-func TestAnXidClosesACardUntilTheNextBoot(t *testing.T) {
+func TestAnXidClosesAGPUUntilTheNextBoot(t *testing.T) {
 	for _, xid := range []uint64{46, 48, 62, 64, 79, 95, 110, 119, 120, 136, 140, 143, 154, 155, 156, 158} {
 		m := newAiling(t, oldDriver)
 		m.xids = []uint64{xid}
@@ -95,7 +95,7 @@ func TestAnXidClosesACardUntilTheNextBoot(t *testing.T) {
 	}
 }
 
-func TestNoXidOfAProgramClosesACard(t *testing.T) {
+func TestNoXidOfAProgramClosesAGPU(t *testing.T) {
 	for _, action := range []int{oldDriver, 0} {
 		m := newAiling(t, action)
 		m.xids = []uint64{8, 11, 13, 25, 31, 32, 43, 45, 63, 68, 69, 92, 94, 109}
@@ -103,7 +103,7 @@ func TestNoXidOfAProgramClosesACard(t *testing.T) {
 	}
 }
 
-func TestAnAdministratorOpensACardWhoseResetDoesNotShow(t *testing.T) {
+func TestAnAdministratorOpensAGPUWhoseResetDoesNotShow(t *testing.T) {
 	for _, action := range []int{oldDriver, 0, 3} { // none of these has asked for a reset
 		m := newAiling(t, min(action, 0))
 		m.xids, m.action = []uint64{48}, action
@@ -124,11 +124,11 @@ func TestAnAdministratorOpensACardWhoseResetDoesNotShow(t *testing.T) {
 	}
 }
 
-func TestAResetThatTheDriverShowsOpensACard(t *testing.T) {
+func TestAResetThatTheDriverShowsOpensAGPU(t *testing.T) {
 	m := newAiling(t, 0)
 	m.xids, m.action = []uint64{119, 154}, 1
-	if c := m.want("after the Xid", "Xid 119"); c.Record != "" || c.Fault != FaultNeedsReset {
-		t.Errorf("the card is %+v", c)
+	if g := m.want("after the Xid", "Xid 119"); g.Record != "" || g.Fault != FaultNeedsReset {
+		t.Errorf("the GPU is %+v", g)
 	}
 	m.action = oldDriver
 	m.want("while the action cannot be read", "Xid 119")
@@ -139,29 +139,29 @@ func TestAResetThatTheDriverShowsOpensACard(t *testing.T) {
 	m.want("after a restart", "")
 }
 
-func TestARecoveryActionClosesACardWhileItLasts(t *testing.T) {
+func TestARecoveryActionClosesAGPUWhileItLasts(t *testing.T) {
 	m := newAiling(t, 0)
 	for action, fault := range map[int]Fault{1: FaultNeedsReset, 2: FaultNeedsReboot, 3: "", 4: FaultNeedsReset, 99: ""} {
 		m.xids, m.action = []uint64{154}, action
 		m.want("after Xid 154", "its driver asks for ")
 		m.restart()
-		if c := m.want("after a restart", "its driver asks for "); c.Fault != fault {
-			t.Errorf("action %d: the fault is %q", action, c.Fault)
+		if g := m.want("after a restart", "its driver asks for "); g.Fault != fault {
+			t.Errorf("action %d: the fault is %q", action, g.Fault)
 		}
 		m.xids, m.action = []uint64{154}, 0
 		m.want("after the recovery", "")
 	}
 }
 
-func TestAFaultyDiskOpensNoCard(t *testing.T) {
+func TestAFaultyDiskOpensNoGPU(t *testing.T) {
 	m := newAiling(t, oldDriver)
 	if err := os.WriteFile(m.dir, nil, 0o600); err != nil { // in the way of the directory
 		t.Fatal(err)
 	}
 	m.xids = []uint64{48}
 	m.want("while nothing can be written", "Xid 48")
-	if _, err := New(Config{Dir: m.dir}).take([]byte(twoCards)); err == nil {
-		t.Error("cards are known although the directory cannot be read")
+	if _, err := New(Config{Dir: m.dir}).take([]byte(twoGPUs)); err == nil {
+		t.Error("GPUs are known although the directory cannot be read")
 	}
 	if err := os.Remove(m.dir); err != nil {
 		t.Fatal(err)

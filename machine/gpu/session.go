@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// maxLine limits a line of the child's output, in bytes. A card takes about 300 bytes, and a
+// maxLine limits a line of the child's output, in bytes. A GPU takes about 300 bytes, and a
 // process on it 150.
 const maxLine = 4 << 20
 
@@ -23,12 +23,12 @@ const maxLine = 4 << 20
 type outcome int
 
 const (
-	failed outcome = iota // it never reported cards
-	worked                // it reported cards before it ended
+	failed outcome = iota // it never reported GPUs
+	worked                // it reported GPUs before it ended
 	absent                // it found no NVIDIA GPU
 )
 
-// session runs one child to its end. Afterwards the cards are unknown, unless the child has found
+// session runs one child to its end. Afterwards the GPUs are unknown, unless the child has found
 // that there is no GPU.
 func (r *Reader) session(ctx context.Context) outcome {
 	var stderr tail
@@ -115,21 +115,21 @@ func (r *Reader) take(line []byte) (outcome, error) {
 	case said.Busy != "":
 		r.lose("GPU driver is slow: " + said.Busy)
 		return failed, nil
-	case said.Cards == nil:
+	case said.GPUs == nil:
 		return failed, faultError{said.Fault, cmp.Or(said.Error, "GPU reader reported no GPUs")}
 	}
-	r.unused = !slices.ContainsFunc(said.Cards, func(c Card) bool { return len(c.Processes) > 0 })
+	r.unused = !slices.ContainsFunc(said.GPUs, func(g GPU) bool { return len(g.Processes) > 0 })
 	if err := r.resets.load(); err != nil {
 		return failed, fmt.Errorf("find out which GPUs wait for a reset: %w", err)
 	}
 	r.resets.settle(said.Recoveries)
 	r.resets.mark(&said)
-	r.set(State{Cards: said.Cards, Driver: said.Driver, CUDA: said.CUDA, Unchecked: said.Unchecked, Known: true, At: time.Now(), Reason: said.Error, Fault: said.Fault})
+	r.set(State{GPUs: said.GPUs, Driver: said.Driver, CUDA: said.CUDA, Unchecked: said.Unchecked, Known: true, At: time.Now(), Reason: said.Error, Fault: said.Fault})
 	return worked, nil
 }
 
 // reap waits for the child to end, and kills one that has only closed its output. If the driver
-// hangs, the kernel may keep a killed process for as long. Meanwhile the cards are unknown, and no
+// hangs, the kernel may keep a killed process for as long. Meanwhile the GPUs are unknown, and no
 // second child is started. The end of ctx ends the wait.
 func reap(ctx context.Context, wait func() error, kill func()) error {
 	ended := make(chan error, 1)
@@ -150,7 +150,7 @@ func reap(ctx context.Context, wait func() error, kill func()) error {
 	}
 }
 
-// reason returns why the cards are unknown. Why is set if the agent has ended the child. Otherwise
+// reason returns why the GPUs are unknown. Why is set if the agent has ended the child. Otherwise
 // the child ended by itself, with err and what it wrote to its standard error.
 func reason(why string, err error, stderr string) string {
 	switch {

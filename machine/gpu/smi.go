@@ -12,17 +12,17 @@ import (
 
 const (
 	smiDeadline = 10 * time.Second
-	maxSMI      = 1 << 20 // bytes of its output; -q takes 200 KiB for 16 cards
+	maxSMI      = 1 << 20 // bytes of its output; -q takes 200 KiB for 16 GPUs
 )
 
-// ErrNoGPU is returned if the host has no NVIDIA card.
+// ErrNoGPU is returned if the host has no NVIDIA GPU.
 var ErrNoGPU = errors.New("no NVIDIA GPU on this host")
 
 // ErrRefused is returned for arguments with which nvidia-smi is not run.
 var ErrRefused = errors.New("refused")
 
 // SMI runs nvidia-smi with these arguments on this host, and writes its output to w. If the program
-// is not installed and there are no arguments, it writes a table of the source's cards instead. For
+// is not installed and there are no arguments, it writes a table of the source's GPUs instead. For
 // arguments that do more than read and end, it returns [ErrRefused], and [ErrNoGPU] if there is
 // nothing to show. The program may run for at most ten seconds. If it fails, SMI writes nothing.
 func SMI(ctx context.Context, w io.Writer, source Source, args []string) error {
@@ -37,7 +37,7 @@ func SMI(ctx context.Context, w io.Writer, source Source, args []string) error {
 	if !state.Known {
 		return fmt.Errorf("read GPUs: %s", state.Reason)
 	}
-	if len(state.Cards) == 0 && state.Reason == "" {
+	if len(state.GPUs) == 0 && state.Reason == "" {
 		return ErrNoGPU
 	}
 	if len(args) > 0 {

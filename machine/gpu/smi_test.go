@@ -75,7 +75,7 @@ func TestSMIBoundsTheOutput(t *testing.T) {
 func TestSMIDrawsATableWithoutTheProgram(t *testing.T) {
 	program(t, "")
 	var source Simulated
-	source.last.set(State{Known: true, Driver: "550.54.15", CUDA: "12.4", Reason: "card 2: GPU is lost", Cards: []Card{
+	source.last.set(State{Known: true, Driver: "550.54.15", CUDA: "12.4", Reason: "card 2: GPU is lost", GPUs: []GPU{
 		{
 			UUID: "GPU-a", Index: "0", Model: "TITAN Xp", Bus: "00000000:3B:00.0", Memory: 12 << 30, Used: 3 << 30, Utilization: 42, Temperature: 70, Power: 250_000,
 			Processes: []Process{
@@ -112,7 +112,7 @@ Not shown: card 2: GPU is lost
 		}
 	}
 	expect(want)
-	source.Set(Card{Index: "0", Model: "L40S"})
+	source.Set(GPU{Index: "0", Model: "L40S"})
 	expect(strings.TrimLeft(`
 Driver Version: N/A   CUDA Version: N/A
 +-----+------+--------+------+-------+--------------+----------+
@@ -128,23 +128,23 @@ No running processes found
 func TestSMIWithoutTheProgramTakesNoArguments(t *testing.T) {
 	program(t, "")
 	var source Simulated
-	source.Set(Card{Index: "0"})
+	source.Set(GPU{Index: "0"})
 	var out bytes.Buffer
 	if err := SMI(t.Context(), &out, &source, []string{"-L"}); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), `nvidia-smi is not installed on this host, so it cannot be run with ["-L"]`) || out.Len() > 0 {
 		t.Errorf("SMI returned %v", err)
 	}
 }
 
-func TestSMIWithoutCardsSaysSo(t *testing.T) {
+func TestSMIWithoutGPUsSaysSo(t *testing.T) {
 	program(t, "")
 	var source Simulated
 	source.Set()
 	if err := SMI(t.Context(), &bytes.Buffer{}, &source, nil); !errors.Is(err, ErrNoGPU) {
-		t.Errorf("SMI without a card returned %v", err)
+		t.Errorf("SMI without a GPU returned %v", err)
 	}
 	source.Lose("driver hangs")
 	if err := SMI(t.Context(), &bytes.Buffer{}, &source, nil); err == nil || err.Error() != "read GPUs: driver hangs" {
-		t.Errorf("SMI with unknown cards returned %v", err)
+		t.Errorf("SMI with unknown GPUs returned %v", err)
 	}
 }
 

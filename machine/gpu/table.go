@@ -16,28 +16,28 @@ const none = "N/A"
 func draw(w io.Writer, s *State) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Driver Version: %s   CUDA Version: %s\n", cmp.Or(s.Driver, none), cmp.Or(s.CUDA, none))
-	var cards, processes [][]string
-	for i := range s.Cards {
-		c := &s.Cards[i]
+	var gpus, processes [][]string
+	for i := range s.GPUs {
+		g := &s.GPUs[i]
 		memory := none
-		if c.Memory > 0 {
-			memory = fmt.Sprintf("%s / %s", mib(c.Used), mib(c.Memory))
+		if g.Memory > 0 {
+			memory = fmt.Sprintf("%s / %s", mib(g.Used), mib(g.Memory))
 		}
-		cards = append(cards, []string{
-			c.Index, c.Model, cmp.Or(c.Bus, none), amount(c.Temperature, 1, "C"), amount(c.Power, 1000, "W"), memory, amount(c.Utilization, 1, "%"),
+		gpus = append(gpus, []string{
+			g.Index, g.Model, cmp.Or(g.Bus, none), amount(g.Temperature, 1, "C"), amount(g.Power, 1000, "W"), memory, amount(g.Utilization, 1, "%"),
 		})
-		for _, p := range c.Processes {
+		for _, p := range g.Processes {
 			const short = 12 // length of an ID as docker prints it
 			memory := none
 			if p.Memory != Unread {
 				memory = mib(p.Memory)
 			}
 			processes = append(processes, []string{
-				c.Index, strconv.Itoa(p.PID), cmp.Or(p.Container[:min(short, len(p.Container))], none), p.User, p.Command, memory,
+				g.Index, strconv.Itoa(p.PID), cmp.Or(p.Container[:min(short, len(p.Container))], none), p.User, p.Command, memory,
 			})
 		}
 	}
-	grid(&b, []string{"GPU", "Name", "Bus-Id", "Temp", "Power", "Memory-Usage", "GPU-Util"}, cards)
+	grid(&b, []string{"GPU", "Name", "Bus-Id", "Temp", "Power", "Memory-Usage", "GPU-Util"}, gpus)
 	if len(processes) == 0 {
 		b.WriteString("\nNo running processes found\n")
 	} else {

@@ -32,17 +32,17 @@ var brands = map[nvml.BrandType]string{
 	nvml.BRAND_NVIDIA_RTX: "nvidiartx", nvml.BRAND_NVIDIA: "nvidia", nvml.BRAND_GEFORCE_RTX: "geforcertx", nvml.BRAND_TITAN_RTX: "titanrtx",
 }
 
-// describeKind sets the card's brand and compute capability, which are those of its whole GPU.
-func (d *driver) describeKind(whole nvml.Device, card *Card) {
-	if brand, ret := ask(d, "nvmlDeviceGetBrand", card.Index, whole.GetBrand); ret == nvml.SUCCESS {
-		card.Brand = brands[brand]
+// describeKind sets the device's brand and compute capability, which are those of its whole GPU.
+func (d *driver) describeKind(whole nvml.Device, gpu *GPU) {
+	if brand, ret := ask(d, "nvmlDeviceGetBrand", gpu.Index, whole.GetBrand); ret == nvml.SUCCESS {
+		gpu.Brand = brands[brand]
 	}
-	arch, ret := ask(d, "nvmlDeviceGetCudaComputeCapability", card.Index, func() (string, nvml.Return) {
+	arch, ret := ask(d, "nvmlDeviceGetCudaComputeCapability", gpu.Index, func() (string, nvml.Return) {
 		major, minor, ret := whole.GetCudaComputeCapability()
 		return fmt.Sprintf("%d.%d", major, minor), ret
 	})
 	if ret == nvml.SUCCESS {
-		card.Arch = arch
+		gpu.Arch = arch
 	}
 }
 

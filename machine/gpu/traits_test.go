@@ -7,17 +7,17 @@ import (
 	"github.com/NVIDIA/go-nvml/pkg/nvml"
 )
 
-func TestCardsHaveWhatImagesAskFor(t *testing.T) {
+func TestGPUsHaveWhatImagesAskFor(t *testing.T) {
 	known, newer := titan("GPU-a", 1, nvml.SUCCESS), titan("GPU-b", 2, nvml.SUCCESS)
 	known.GetBrandFunc = func() (nvml.BrandType, nvml.Return) { return nvml.BRAND_NVIDIA_RTX, nvml.SUCCESS }
 	known.GetCudaComputeCapabilityFunc = func() (int, int, nvml.Return) { return 8, 6, nvml.SUCCESS }
 	newer.GetBrandFunc = func() (nvml.BrandType, nvml.Return) { return 99, nvml.SUCCESS }
-	cards := look(t, host(known, newer), "", "").Cards
-	if c := cards[0]; c.Brand != "nvidiartx" || c.Arch != "8.6" {
-		t.Errorf("brand %q, compute capability %q", c.Brand, c.Arch)
+	gpus := look(t, host(known, newer), "", "").GPUs
+	if g := gpus[0]; g.Brand != "nvidiartx" || g.Arch != "8.6" {
+		t.Errorf("brand %q, compute capability %q", g.Brand, g.Arch)
 	}
-	if c := cards[1]; c.Brand != "" || c.Arch != "" {
-		t.Errorf("what is not known is reported as %q and %q", c.Brand, c.Arch)
+	if g := gpus[1]; g.Brand != "" || g.Arch != "" {
+		t.Errorf("what is not known is reported as %q and %q", g.Brand, g.Arch)
 	}
 }
 

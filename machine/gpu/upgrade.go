@@ -17,7 +17,7 @@ const (
 	cure = "reboot the host, or reload the kernel module nvidia"
 )
 
-// outdated returns why new programs cannot use the cards, or "" if they can. After an upgrade of
+// outdated returns why new programs cannot use the GPUs, or "" if they can. After an upgrade of
 // the driver without a reboot, this process still has the library that fits the loaded kernel
 // module. A new program gets the new library, and the kernel module refuses it.
 func (d *driver) outdated() string {
@@ -57,7 +57,7 @@ func (d *driver) hasGPU() bool {
 	return len(OnBus(d.sys)) > 0
 }
 
-// KernelAddress returns Card.Bus as the kernel writes it: 0000:3b:00.0.
+// KernelAddress returns GPU.Bus as the kernel writes it: 0000:3b:00.0.
 func KernelAddress(bus string) string {
 	for strings.Index(bus, ":") > 4 && bus[0] == '0' {
 		bus = bus[1:]

@@ -12,7 +12,7 @@ import (
 	"github.com/NVIDIA/go-nvml/pkg/nvml/mock"
 )
 
-func TestADriverThatWasUpgradedAndNotLoadedClosesItsCards(t *testing.T) {
+func TestADriverThatWasUpgradedAndNotLoadedClosesItsGPUs(t *testing.T) {
 	lib := files(t, map[string]string{"libnvidia-ml.so.550.54.15": "", "libnvidia-ml.so.560.35.03": ""})
 	install := func(version string) {
 		link := filepath.Join(lib, "libnvidia-ml.so.1")
@@ -34,7 +34,7 @@ func TestADriverThatWasUpgradedAndNotLoadedClosesItsCards(t *testing.T) {
 		{"550.54.15", ""},
 	} {
 		install(step.installed)
-		if r, err := d.read(); err != nil || len(r.Cards) != 1 || r.Cards[0].Closed != step.want || (r.Cards[0].Fault == FaultUpgraded) != (step.want != "") {
+		if r, err := d.read(); err != nil || len(r.GPUs) != 1 || r.GPUs[0].Closed != step.want || (r.GPUs[0].Fault == FaultUpgraded) != (step.want != "") {
 			t.Errorf("with %s: found %+v, %v; want it closed for %q", step.installed, r, err, step.want)
 		}
 	}

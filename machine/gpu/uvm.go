@@ -25,19 +25,19 @@ type uvmLoader struct {
 	failure error // of the last attempt
 }
 
-// lacksUVM reports whether programs cannot compute on the card before uvmModule is loaded. The GPU of a
+// lacksUVM reports whether programs cannot compute on the GPU before uvmModule is loaded. The GPU of a
 // Jetson has a driver of its own, nvgpu, which needs none.
-func (d *driver) lacksUVM(c *Card) bool {
-	return len(c.Numbers) > 0 && d.majors[uvmModule] == "" && !strings.Contains(c.Model, "(nvgpu)")
+func (d *driver) lacksUVM(g *GPU) bool {
+	return len(g.Numbers) > 0 && d.majors[uvmModule] == "" && !strings.Contains(g.Model, "(nvgpu)")
 }
 
-// loadUVM tries to load uvmModule if a card lacks it, and reports whether it has tried.
+// loadUVM tries to load uvmModule if a GPU lacks it, and reports whether it has tried.
 func (d *driver) loadUVM() bool {
 	if d.uvm.load == nil || time.Now().Before(d.uvm.next) {
 		return false
 	}
-	for _, c := range d.facts {
-		if d.lacksUVM(&c) {
+	for _, g := range d.facts {
+		if d.lacksUVM(&g) {
 			d.current.Store(&call{"modprobe " + uvmModule, ""})
 			d.uvm.failure, d.uvm.next = d.uvm.load(), time.Now().Add(loadRetry)
 			return true
@@ -46,7 +46,7 @@ func (d *driver) loadUVM() bool {
 	return false
 }
 
-// reason returns why a card that lacks uvmModule is closed.
+// reason returns why a GPU that lacks uvmModule is closed.
 func (u *uvmLoader) reason() string {
 	if u.failure == nil {
 		return NoUVM

@@ -14,22 +14,22 @@ import (
 
 const withoutUVM = "Character devices:\n195 nvidia\n"
 
-// afterBoot returns a driver with one card of this model, on a machine that has not loaded nvidia-uvm.
-func afterBoot(t *testing.T, model string) (d *driver, read func() Card) {
+// afterBoot returns a driver with one GPU of this model, on a machine that has not loaded nvidia-uvm.
+func afterBoot(t *testing.T, model string) (d *driver, read func() GPU) {
 	v := titan("GPU-a", 1, nvml.SUCCESS)
 	v.GetNameFunc = func() (string, nvml.Return) { return model, nvml.SUCCESS }
 	v.GetMinorNumberFunc = func() (int, nvml.Return) { return 3, nvml.SUCCESS }
 	d = newDriver(host(v), files(t, map[string]string{"devices": withoutUVM}), "")
-	return d, func() Card {
+	return d, func() GPU {
 		r, err := d.read()
 		if err != nil {
 			t.Fatal(err)
 		}
-		return r.Cards[0]
+		return r.GPUs[0]
 	}
 }
 
-func TestACardIsClosedUntilUVMCanBeLoaded(t *testing.T) {
+func TestAGPUIsClosedUntilUVMCanBeLoaded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, read := afterBoot(t, "TITAN Xp")
 		d.dev = t.TempDir()
@@ -41,22 +41,22 @@ func TestACardIsClosedUntilUVMCanBeLoaded(t *testing.T) {
 			return os.WriteFile(filepath.Join(d.procs.root, "devices"), []byte(withoutUVM+"511 nvidia-uvm\n"), 0o600)
 		}
 		for range 2 {
-			if c := read(); c.Fault != FaultNoUVM || c.Closed != NoUVM+": Key was rejected" || tries != 1 {
-				t.Errorf("after %d tries: %+v", tries, c)
+			if g := read(); g.Fault != FaultNoUVM || g.Closed != NoUVM+": Key was rejected" || tries != 1 {
+				t.Errorf("after %d tries: %+v", tries, g)
 			}
 		}
 		for range 2 {
 			time.Sleep(loadRetry)
-			if c := read(); c.Closed != "" || !slices.Contains(c.Numbers, "511:0") || tries != 2 {
-				t.Errorf("after %d tries: %+v", tries, c)
+			if g := read(); g.Closed != "" || !slices.Contains(g.Numbers, "511:0") || tries != 2 {
+				t.Errorf("after %d tries: %+v", tries, g)
 			}
 		}
 		for range 2 { // an administrator unloads it
 			if err := os.WriteFile(filepath.Join(d.procs.root, "devices"), []byte(withoutUVM), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if c := read(); c.Closed != "" {
-				t.Errorf("it is not loaded again: %s", c.Closed)
+			if g := read(); g.Closed != "" {
+				t.Errorf("it is not loaded again: %s", g.Closed)
 			}
 		}
 		for number, want := range map[string]string{"195:3": "../nvidia3", "195:255": "../nvidiactl", "511:1": "../nvidia-uvm-tools"} {
@@ -70,7 +70,7 @@ func TestACardIsClosedUntilUVMCanBeLoaded(t *testing.T) {
 func TestAJetsonNeedsNoUVM(t *testing.T) {
 	d, read := afterBoot(t, "Orin (nvgpu)")
 	d.uvm.load = func() error { t.Error("it is loaded"); return nil }
-	if c := read(); c.Closed != "" {
-		t.Errorf("it is closed: %s", c.Closed)
+	if g := read(); g.Closed != "" {
+		t.Errorf("it is closed: %s", g.Closed)
 	}
 }

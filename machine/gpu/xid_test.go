@@ -10,7 +10,7 @@ import (
 	"github.com/NVIDIA/go-nvml/pkg/nvml/mock"
 )
 
-func TestOnlyFatalXidsCloseACardAndOutliveTheChild(t *testing.T) {
+func TestOnlyFatalXidsCloseAGPUAndOutliveTheChild(t *testing.T) {
 	a, b := titan("GPU-a", 1, nvml.SUCCESS), titan("GPU-b", 2, nvml.SUCCESS)
 	a.RegisterEventsFunc = func(uint64, nvml.EventSet) nvml.Return { return nvml.SUCCESS }
 	b.RegisterEventsFunc = a.RegisterEventsFunc
@@ -40,13 +40,13 @@ func TestOnlyFatalXidsCloseACardAndOutliveTheChild(t *testing.T) {
 	for line := range bytes.Lines(out.Bytes()) {
 		r.take(line)
 	}
-	for _, next := range []string{twoCards, `{"cards":[{"uuid":"GPU-a"},{"uuid":"MIG-x","of":"GPU-b"}]}`} {
+	for _, next := range []string{twoGPUs, `{"cards":[{"uuid":"GPU-a"},{"uuid":"MIG-x","of":"GPU-b"}]}`} {
 		r.take([]byte(next))
-		if s := r.State(); s.Reason != "" || s.Cards[0].Closed != "" || !strings.HasPrefix(s.Cards[1].Closed, "Xid 48 ") || s.Cards[1].Fault != FaultNeedsReset {
+		if s := r.State(); s.Reason != "" || s.GPUs[0].Closed != "" || !strings.HasPrefix(s.GPUs[1].Closed, "Xid 48 ") || s.GPUs[1].Fault != FaultNeedsReset {
 			t.Errorf("after %s: %+v", next, s)
 		}
 	}
 	if r.take([]byte(`{"cards":[{"uuid":"GPU-a"}]}`)); !strings.HasPrefix(r.State().Reason, "Xid 48 ") || r.State().Fault != FaultNeedsReset {
-		t.Errorf("without the card: %+v", r.State())
+		t.Errorf("without the GPU: %+v", r.State())
 	}
 }

@@ -11,21 +11,21 @@ import (
 )
 
 const (
-	// maxAbsence is how long a card may be missing from the readings and still count as idle for the whole
+	// maxAbsence is how long a GPU may be missing from the readings and still count as idle for the whole
 	// time. It is long enough to replace a reader that hangs.
 	maxAbsence = 30 * time.Second
-	// looksAMinute is how many samples make a minute of a card's last hour.
+	// looksAMinute is how many samples make a minute of a GPU's last hour.
 	looksAMinute = int(time.Minute / lookEvery)
 )
 
-// cardWatch is what the readings of the cards have shown over time.
-type cardWatch struct {
-	cards map[string]*cardPast // by UUID
-	hours map[string]*cardHour // by UUID
-	looks int                  // that the hours have. They are counted because the clock may jump
+// gpuWatch is what the readings of the GPUs have shown over time.
+type gpuWatch struct {
+	gpus  map[string]*gpuPast // by UUID
+	hours map[string]*gpuHour // by UUID
+	looks int                 // that the hours have. They are counted because the clock may jump
 }
 
-type cardPast struct {
+type gpuPast struct {
 	seen   time.Time
 	bursts int
 	// awake is when a kernel ran last, or when that was last unknown.
@@ -34,45 +34,45 @@ type cardPast struct {
 	unattributed time.Time
 	// idle is since when no process has used it and no kernel has run; zero while it is in use.
 	idle time.Time
-	// missed says that the latest reading lacks the card.
+	// missed says that the latest reading lacks the GPU.
 	missed bool
 }
 
 // note takes a reading. It may be the same as the last.
-func (w *cardWatch) note(cards []gpu.Card, now time.Time) {
-	maps.DeleteFunc(w.cards, func(_ string, past *cardPast) bool { return now.Sub(past.seen) > maxAbsence })
-	for uuid, past := range w.cards {
-		past.missed = past.missed || !slices.ContainsFunc(cards, func(c gpu.Card) bool { return c.UUID == uuid })
+func (w *gpuWatch) note(gpus []gpu.GPU, now time.Time) {
+	maps.DeleteFunc(w.gpus, func(_ string, past *gpuPast) bool { return now.Sub(past.seen) > maxAbsence })
+	for uuid, past := range w.gpus {
+		past.missed = past.missed || !slices.ContainsFunc(gpus, func(g gpu.GPU) bool { return g.UUID == uuid })
 	}
-	for _, c := range cards {
-		past := w.cards[c.UUID]
+	for _, g := range gpus {
+		past := w.gpus[g.UUID]
 		if past == nil {
-			past = &cardPast{missed: true, bursts: c.Bursts}
-			w.cards[c.UUID] = past
+			past = &gpuPast{missed: true, bursts: g.Bursts}
+			w.gpus[g.UUID] = past
 		}
-		if c.Utilization != 0 || c.Bursts != past.bursts || past.missed {
-			if past.awake = now; !c.ByProcess || past.missed {
+		if g.Utilization != 0 || g.Bursts != past.bursts || past.missed {
+			if past.awake = now; !g.ByProcess || past.missed {
 				past.unattributed = now
 			}
 		}
-		if isInUse(&c) || c.Bursts > past.bursts {
+		if isInUse(&g) || g.Bursts > past.bursts {
 			past.idle = time.Time{}
 		} else if past.idle.IsZero() {
 			past.idle = now
 		}
-		past.seen, past.bursts, past.missed = now, c.Bursts, false
+		past.seen, past.bursts, past.missed = now, g.Bursts, false
 	}
 }
 
-func isInUse(c *gpu.Card) bool {
-	return c.Utilization > 0 || slices.ContainsFunc(c.Processes, func(p gpu.Process) bool { return !p.Bystander() })
+func isInUse(g *gpu.GPU) bool {
+	return g.Utilization > 0 || slices.ContainsFunc(g.Processes, func(p gpu.Process) bool { return !p.Bystander() })
 }
 
-// lastAwake returns when one of the holder's cards last ran a kernel, or may have. For a share, the kernels of known
+// lastAwake returns when one of the holder's GPUs last ran a kernel, or may have. For a share, the kernels of known
 // processes are left out. Now is the time of the latest reading.
-func (w *cardWatch) lastAwake(h *holder, now time.Time) (last time.Time) {
-	for _, uuid := range h.cards {
-		past := w.cards[uuid]
+func (w *gpuWatch) lastAwake(h *holder, now time.Time) (last time.Time) {
+	for _, uuid := range h.gpus {
+		past := w.gpus[uuid]
 		if past == nil || past.missed {
 			return now
 		}
@@ -91,30 +91,30 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-type cardHour struct {
-	minutes []byte // see [protocol.CardReading]
+type gpuHour struct {
+	minutes []byte // see [protocol.GPUReading]
 	sum, n  int    // of the samples of the present minute
 }
 
 // sample adds a reading to the last hour. It is called looksAMinute times a minute.
-func (w *cardWatch) sample(cards []gpu.Card) {
+func (w *gpuWatch) sample(gpus []gpu.GPU) {
 	if w.looks%looksAMinute == 0 {
 		for _, h := range w.hours {
-			*h = cardHour{minutes: append(h.minutes[1:], protocol.NoReading)}
+			*h = gpuHour{minutes: append(h.minutes[1:], protocol.NoReading)}
 		}
-		maps.DeleteFunc(w.hours, func(_ string, h *cardHour) bool { return slices.Min(h.minutes) == protocol.NoReading })
+		maps.DeleteFunc(w.hours, func(_ string, h *gpuHour) bool { return slices.Min(h.minutes) == protocol.NoReading })
 	}
 	w.looks++
-	for _, c := range cards {
-		if c.Utilization == gpu.Unread {
+	for _, g := range gpus {
+		if g.Utilization == gpu.Unread {
 			continue
 		}
-		h := w.hours[c.UUID]
+		h := w.hours[g.UUID]
 		if h == nil {
-			h = &cardHour{minutes: bytes.Repeat([]byte{protocol.NoReading}, 60)}
-			w.hours[c.UUID] = h
+			h = &gpuHour{minutes: bytes.Repeat([]byte{protocol.NoReading}, 60)}
+			w.hours[g.UUID] = h
 		}
-		h.sum, h.n = h.sum+min(c.Utilization, 100), h.n+1
+		h.sum, h.n = h.sum+min(g.Utilization, 100), h.n+1
 		h.minutes[len(h.minutes)-1] = byte(h.sum / h.n)
 	}
 }

@@ -46,18 +46,18 @@ type tally struct {
 // count adds a moment that has lasted so long to a quarter of the day.
 func (d *day) count(m Moment, at int, lasted time.Duration) {
 	ms := lasted.Round(time.Millisecond).Milliseconds()
-	for _, c := range m.Cards {
+	for _, g := range m.GPUs {
 		left := ms
-		for i := range c.Shares {
-			part := ms * int64(c.Shares[i].Share.Fraction()) / int64(sched.OneGPU)
-			d.countHeld(&c.Shares[i], at, part)
+		for i := range g.Shares {
+			part := ms * int64(g.Shares[i].Share.Fraction()) / int64(sched.OneGPU)
+			d.countHeld(&g.Shares[i], at, part)
 			left -= part
 		}
-		if c.Free || c.open {
-			d.add(subject{free, "", c.Model}, at, max(0, left))
+		if g.Free || g.open {
+			d.add(subject{free, "", g.Model}, at, max(0, left))
 		}
-		if c.User != "" && len(c.Shares) == 0 {
-			d.countHeld(&c, at, ms)
+		if g.User != "" && len(g.Shares) == 0 {
+			d.countHeld(&g, at, ms)
 		}
 	}
 	for _, w := range m.Waiters {
@@ -65,16 +65,16 @@ func (d *day) count(m Moment, at int, lasted time.Duration) {
 	}
 }
 
-// countHeld adds the time of a card's holder. For a share that is a fraction of the time that has passed.
-func (d *day) countHeld(c *Card, at int, ms int64) {
-	d.add(subject{held, c.User, c.Model}, at, ms)
-	if c.asleep > 0 {
-		d.add(subject{asleep, c.User, c.Model}, at, ms)
+// countHeld adds the time of a GPU's holder. For a share that is a fraction of the time that has passed.
+func (d *day) countHeld(g *GPU, at int, ms int64) {
+	d.add(subject{held, g.User, g.Model}, at, ms)
+	if g.asleep > 0 {
+		d.add(subject{asleep, g.User, g.Model}, at, ms)
 	}
-	if percent, known := c.Utilization(); known {
-		d.add(subject{worked, c.User, c.Model}, at, ms*int64(percent)/100)
+	if percent, known := g.Utilization(); known {
+		d.add(subject{worked, g.User, g.Model}, at, ms*int64(percent)/100)
 	} else {
-		d.add(subject{unread, c.User, c.Model}, at, ms)
+		d.add(subject{unread, g.User, g.Model}, at, ms)
 	}
 }
 

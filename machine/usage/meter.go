@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// lookEvery is as often as the cards are read.
+	// lookEvery is as often as the GPUs are read.
 	lookEvery = 2 * time.Second
 	// saveEvery bounds what a crash loses.
 	saveEvery = time.Minute
@@ -25,7 +25,7 @@ const (
 	maxPause = time.Minute
 )
 
-// Meter follows what the cards and containers of one host do, and counts their usage. Its methods may be called
+// Meter follows what the GPUs and containers of one host do, and counts their usage. Its methods may be called
 // from any goroutine.
 type Meter struct {
 	*watch
@@ -43,14 +43,14 @@ type Meter struct {
 	trouble error                     // why counting or saving fails at present
 }
 
-// tenancy is a card while it has the same holder, and runs no kernel.
+// tenancy is a GPU while it has the same holder, and runs no kernel.
 type tenancy struct {
 	uuid, user, container string
 	bursts                int
 }
 
-func (c *Card) tenancy() tenancy {
-	return tenancy{c.UUID, c.User, c.Container, cmp.Or(c.Reading, &gpu.Card{}).Bursts}
+func (g *GPU) tenancy() tenancy {
+	return tenancy{g.UUID, g.User, g.Container, cmp.Or(g.Reading, &gpu.GPU{}).Bursts}
 }
 
 // NewMeter returns a meter that counts for a node. It makes dir when it has something to keep.
@@ -60,7 +60,7 @@ func NewMeter(dir, node string, view func(func(*ledger.Ledger)), gpus func() gpu
 	return m
 }
 
-// Moment returns who holds the cards now, and who waits.
+// Moment returns who holds the GPUs now, and who waits.
 func (m *Meter) Moment() (now Moment) {
 	state := m.gpus()
 	m.view(func(l *ledger.Ledger) { now = join(l, m.node, state) })
@@ -87,7 +87,7 @@ func (m *Meter) Run(ctx context.Context) {
 }
 
 func (m *Meter) count(moment Moment, at time.Time, lasted time.Duration) (err error) {
-	if len(moment.Cards)+len(moment.Waiters) == 0 {
+	if len(moment.GPUs)+len(moment.Waiters) == 0 {
 		return nil
 	}
 	midnight := at.Truncate(wholeDay)
@@ -98,9 +98,9 @@ func (m *Meter) count(moment Moment, at time.Time, lasted time.Duration) (err er
 		}
 	}
 	unused := map[tenancy]time.Duration{}
-	for _, c := range moment.Cards {
-		if percent, known := c.Utilization(); known && percent == 0 && c.User != "" {
-			unused[c.tenancy()] = m.unused[c.tenancy()] + lasted
+	for _, g := range moment.GPUs {
+		if percent, known := g.Utilization(); known && percent == 0 && g.User != "" {
+			unused[g.tenancy()] = m.unused[g.tenancy()] + lasted
 		}
 	}
 	m.mu.Lock()
@@ -137,15 +137,15 @@ func (m *Meter) note(err error) {
 	m.trouble = err
 }
 
-// Asleep returns for how long the holder of a card of a [Meter.Moment] has done no work. Of a holder that is no
+// Asleep returns for how long the holder of a GPU of a [Meter.Moment] has done no work. Of a holder that is no
 // running container of the cluster, only the kernels are known, as far as Run has seen them.
-func (m *Meter) Asleep(c *Card) time.Duration {
-	if c.runs {
-		return c.asleep
+func (m *Meter) Asleep(g *GPU) time.Duration {
+	if g.runs {
+		return g.asleep
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.unused[c.tenancy()]
+	return m.unused[g.tenancy()]
 }
 
 // Report returns the rows that a query selects, without the host's name. With an error, they have

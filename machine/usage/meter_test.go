@@ -55,15 +55,15 @@ func (h *machine) restart(after time.Duration) { h.stop(); time.Sleep(after); h.
 
 func (h *machine) jump(by time.Duration) { h.mu.Lock(); h.wrong += by; h.mu.Unlock() }
 
-func (h *machine) pass(long time.Duration, waiters []Waiter, cards ...Card) {
+func (h *machine) pass(long time.Duration, waiters []Waiter, gpus ...GPU) {
 	h.mu.Lock()
-	h.moment = Moment{cards, waiters}
+	h.moment = Moment{gpus, waiters}
 	h.mu.Unlock()
 	time.Sleep(long)
 }
 
-func card(model, user string, percent int) Card {
-	return Card{UUID: model, Model: model, User: user, Free: user == "", Reading: &gpu.Card{Utilization: percent}}
+func newGPU(model, user string, percent int) GPU {
+	return GPU{UUID: model, Model: model, User: user, Free: user == "", Reading: &gpu.GPU{Utilization: percent}}
 }
 
 // want checks rows: the group, and the minutes held, measured, worked, waited and free.
@@ -89,14 +89,14 @@ func (h *machine) want(query, trouble string, rows ...string) {
 
 func TestAScriptedDayHasItsKnownHours(t *testing.T) {
 	onMachine(t, func(h *machine) {
-		h.pass(6*time.Hour, nil, card("A100", "", 0), card("T4", "", 0))
-		h.pass(4*time.Hour, []Waiter{{"bob", "A100"}}, card("A100", "alice", 90), card("T4", "alice", 60))
+		h.pass(6*time.Hour, nil, newGPU("A100", "", 0), newGPU("T4", "", 0))
+		h.pass(4*time.Hour, []Waiter{{"bob", "A100"}}, newGPU("A100", "alice", 90), newGPU("T4", "alice", 60))
 		h.restart(time.Hour) // from 10:00 to 11:00
-		h.pass(3*time.Hour, nil, card("A100", "bob", 10), card("T4", "", 0))
+		h.pass(3*time.Hour, nil, newGPU("A100", "bob", 10), newGPU("T4", "", 0))
 		h.jump(-15 * time.Hour) // from 14:00 to 23:00 of the day before, and on through hours that were counted
-		h.pass(4*time.Hour, nil, card("A100", "bob", 0), card("T4", "carol", gpu.Unread))
+		h.pass(4*time.Hour, nil, newGPU("A100", "bob", 0), newGPU("T4", "carol", gpu.Unread))
 		h.jump(20 * time.Hour) // from 03:00 to 23:00
-		h.pass(6*time.Hour, nil, card("A100", "alice", 100), Card{Model: "T4"})
+		h.pass(6*time.Hour, nil, newGPU("A100", "alice", 100), GPU{Model: "T4"})
 		h.restart(0)
 
 		h.want("", "", "alice: 840 840 720 0 0", "bob: 420 420 18 240 0", "carol: 240 0 0 0 0", ": 0 0 0 0 900")
@@ -113,7 +113,7 @@ func TestAScriptedDayHasItsKnownHours(t *testing.T) {
 
 func TestACrashLosesAtMostAMinute(t *testing.T) {
 	onMachine(t, func(h *machine) {
-		h.pass(10*time.Minute+31*time.Second, nil, card("T4", "alice", 100))
+		h.pass(10*time.Minute+31*time.Second, nil, newGPU("T4", "alice", 100))
 		h.want("", "", "alice: 10.5 10.5 10.5 0 0")
 		h.meter = NewMeter(h.dir, "", nil, nil, nil, nil) // has only what is on the disk
 		h.want("", "", "alice: 10 10 10 0 0")
@@ -123,12 +123,12 @@ func TestACrashLosesAtMostAMinute(t *testing.T) {
 func TestOldDaysGoButAWrongClockDoesNotRemoveTheYear(t *testing.T) {
 	onMachine(t, func(h *machine) {
 		for range keptDays + 5 {
-			h.pass(time.Minute, nil, card("T4", "alice", 100))
+			h.pass(time.Minute, nil, newGPU("T4", "alice", 100))
 			h.jump(wholeDay - time.Minute)
 		}
 		for _, years := range []time.Duration{30, -50} {
 			h.jump(years * 365 * wholeDay)
-			h.pass(2*time.Minute, nil, card("T4", "bob", 100))
+			h.pass(2*time.Minute, nil, newGPU("T4", "bob", 100))
 		}
 		h.restart(0)
 		h.want("since=0&until=2100-01-01T00:00:00Z", "", "alice: 398 398 398 0 0", "bob: 4 4 4 0 0")
@@ -141,7 +141,7 @@ func TestOldDaysGoButAWrongClockDoesNotRemoveTheYear(t *testing.T) {
 func TestADayIsBoundedAndLosesNoTime(t *testing.T) {
 	d, sums := &day{}, Sums{}
 	for i := range 2000 {
-		d.count(Moment{Cards: []Card{card("T4", fmt.Sprint("user", i), 50)}}, 0, time.Second)
+		d.count(Moment{GPUs: []GPU{newGPU("T4", fmt.Sprint("user", i), 50)}}, 0, time.Second)
 	}
 	d.sum(sums, &Query{Until: time.Now()}, time.Time{})
 	if all := sums[protocol.UsageGroup{}]; len(d.Tallies) > maxTallies+2 || all.Held != 2000 || all.Worked != 1000 {
@@ -151,11 +151,11 @@ func TestADayIsBoundedAndLosesNoTime(t *testing.T) {
 
 func TestADamagedDayIsNamedAndTheOthersCount(t *testing.T) {
 	onMachine(t, func(h *machine) {
-		h.pass(time.Minute, nil, card("T4", "alice", 100))
+		h.pass(time.Minute, nil, newGPU("T4", "alice", 100))
 		h.restart(wholeDay)
 		os.WriteFile(filepath.Join(h.dir, "2000-01-02.json"), []byte(`{"tall`), 0o600)
 		h.want("", "2000-01-02.json is damaged", "alice: 1 1 1 0 0")
-		h.pass(time.Minute, nil, card("T4", "alice", 100))
+		h.pass(time.Minute, nil, newGPU("T4", "alice", 100))
 		h.restart(0)
 		h.want("", "2000-01-02.json.damaged is damaged", "alice: 2 2 2 0 0")
 		h.want("until=2000-01-02T00:00:00Z", "", "alice: 1 1 1 0 0")
@@ -166,7 +166,7 @@ func TestHoursOutlastADiskThatTakesNothing(t *testing.T) {
 	onMachine(t, func(h *machine) {
 		obstacle := filepath.Join(h.dir, ".fresh")
 		os.MkdirAll(obstacle, 0o700)
-		h.pass(5*time.Minute+time.Second, nil, card("T4", "alice", 100))
+		h.pass(5*time.Minute+time.Second, nil, newGPU("T4", "alice", 100))
 		h.want("", "is a directory", "alice: 5 5 5 0 0")
 		os.Remove(obstacle)
 		time.Sleep(time.Minute)
@@ -177,18 +177,18 @@ func TestHoursOutlastADiskThatTakesNothing(t *testing.T) {
 func TestSleepEndsWithAKernelOrAnotherHolder(t *testing.T) {
 	onMachine(t, func(h *machine) {
 		for _, step := range []struct {
-			Card
+			GPU
 			want time.Duration
-		}{{card("T4", "al", 0), 58}, {card("T4", "al", 0), 118}, {card("T4", "bob", 0), 58}, {card("T4", "bob", 1), 0}, {card("T4", "", 0), 0}} {
-			h.pass(time.Minute, nil, step.Card)
-			if got := h.meter.Asleep(&step.Card); got != step.want*time.Second {
+		}{{newGPU("T4", "al", 0), 58}, {newGPU("T4", "al", 0), 118}, {newGPU("T4", "bob", 0), 58}, {newGPU("T4", "bob", 1), 0}, {newGPU("T4", "", 0), 0}} {
+			h.pass(time.Minute, nil, step.GPU)
+			if got := h.meter.Asleep(&step.GPU); got != step.want*time.Second {
 				t.Errorf("%+v: asleep for %s", step, got)
 			}
 		}
 	})
 }
 
-func TestAHostWithoutCardsWritesNothing(t *testing.T) {
+func TestAHostWithoutGPUsWritesNothing(t *testing.T) {
 	onMachine(t, func(h *machine) {
 		h.pass(time.Hour, nil)
 		h.restart(0)

@@ -13,22 +13,22 @@ import (
 
 // Moment is what one look at a host shows.
 type Moment struct {
-	Cards   []Card
+	GPUs    []GPU
 	Waiters []Waiter
 }
 
-// Card is a card that the host offers to the cluster.
-type Card struct {
+// GPU is a device that the host offers to the cluster.
+type GPU struct {
 	UUID, Index, Model string
-	// Container holds the card, and belongs to Owner. The hours count for User, which is empty if the card is not held.
+	// Container holds the GPU, and belongs to Owner. The hours count for User, which is empty if the GPU is not held.
 	User, Owner, Container string
-	// Shares has the card once for each of its shares, with that holder and its Share. User is then Shared.
-	Shares []Card
+	// Shares has the GPU once for each of its shares, with that holder and its Share. User is then Shared.
+	Shares []GPU
 	Share  sched.Share
-	// Free says that a new container could get it. A card that is lost or on a drained host may be
+	// Free says that a new container could get it. A GPU that is lost or on a drained host may be
 	// neither held nor free.
 	Free    bool
-	Reading *gpu.Card // nil if the driver does not show it
+	Reading *gpu.GPU // nil if the driver does not show it
 
 	open   bool          // it is shared, and may take more shares
 	id     string        // of Container, if it is the cluster's
@@ -45,15 +45,15 @@ func join(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
 	if n == nil {
 		return m
 	}
-	for _, c := range h.Cards {
-		card := Card{UUID: c.UUID, Index: c.Index, Model: modelName(c.Model), Free: c.Closed.IsZero() && h.Closed == ""}
-		if c.Closed.Fault == sched.CardBusy {
-			card.User = Outside
+	for _, g := range h.GPUs {
+		device := GPU{UUID: g.UUID, Index: g.Index, Model: modelName(g.Model), Free: g.Closed.IsZero() && h.Closed == ""}
+		if g.Closed.Fault == sched.GPUBusy {
+			device.User = Outside
 		}
-		if at := slices.IndexFunc(state.Cards, func(r gpu.Card) bool { return r.UUID == c.UUID }); at >= 0 {
-			card.Reading = &state.Cards[at]
+		if at := slices.IndexFunc(state.GPUs, func(r gpu.GPU) bool { return r.UUID == g.UUID }); at >= 0 {
+			device.Reading = &state.GPUs[at]
 		}
-		m.Cards = append(m.Cards, card)
+		m.GPUs = append(m.GPUs, device)
 	}
 	for _, o := range n.Observed.Containers {
 		owner := cmp.Or(l.OutsiderOwners()[o.ID], Outside)
@@ -63,19 +63,19 @@ func join(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
 		user := cmp.Or(p.CountsFor(), Outside)
 		m.hold(&p.Grant, user, cmp.Or(p.Owner, Outside), p.Name, p.Container)
 		if p.Waits() {
-			m.Waiters = append(m.Waiters, Waiter{user, awaited(&p.Request, h.Cards)})
+			m.Waiters = append(m.Waiters, Waiter{user, awaited(&p.Request, h.GPUs)})
 		}
 	}
 	return m
 }
 
 func (m *Moment) hold(g *sched.Grant, user, owner, container, id string) {
-	for i := range m.Cards {
-		c := &m.Cards[i]
+	for i := range m.GPUs {
+		c := &m.GPUs[i]
 		if !slices.Contains(g.GPUs, c.UUID) {
 			continue
 		}
-		held := Card{UUID: c.UUID, Index: c.Index, Model: c.Model, Reading: c.Reading, User: user, Owner: owner, Container: container, id: id, Share: g.Share}
+		held := GPU{UUID: c.UUID, Index: c.Index, Model: c.Model, Reading: c.Reading, User: user, Owner: owner, Container: container, id: id, Share: g.Share}
 		if g.Share.IsZero() {
 			*c = held
 		} else {
@@ -86,23 +86,23 @@ func (m *Moment) hold(g *sched.Grant, user, owner, container, id string) {
 }
 
 // Used returns how many bytes of a share are in use, if that is known.
-func (c *Card) Used() (bytes int64, known bool) {
-	if c.Reading == nil {
+func (g *GPU) Used() (bytes int64, known bool) {
+	if g.Reading == nil {
 		return 0, false
 	}
-	return c.Reading.MemoryOf(c.id)
+	return g.Reading.MemoryOf(g.id)
 }
 
 // awaited returns the model that a request asks for, as the driver spells it.
-func awaited(r *sched.Request, cards []sched.Card) string {
+func awaited(r *sched.Request, gpus []sched.GPU) string {
 	if !r.AllGPUs && len(r.GPUs) == 0 {
 		return NoModel
 	}
 	for _, w := range r.GPUs {
-		for _, c := range cards {
-			if w.UUID == c.UUID || w.Profile != "" && strings.EqualFold(w.Profile, c.Profile) ||
-				w.Profile == "" && w.Model != "" && sched.SameModel(c.Model, w.Model) {
-				return modelName(c.Model)
+		for _, g := range gpus {
+			if w.UUID == g.UUID || w.Profile != "" && strings.EqualFold(w.Profile, g.Profile) ||
+				w.Profile == "" && w.Model != "" && sched.SameModel(g.Model, w.Model) {
+				return modelName(g.Model)
 			}
 		}
 	}
@@ -113,12 +113,12 @@ func awaited(r *sched.Request, cards []sched.Card) string {
 func modelName(model string) string { return strings.TrimPrefix(model, "NVIDIA ") }
 
 // Utilization returns in how many percent of the latest sample a kernel ran, for a share one of its own, if that is known.
-func (c *Card) Utilization() (percent int, known bool) {
-	if c.Reading == nil || c.Reading.Utilization == gpu.Unread {
+func (g *GPU) Utilization() (percent int, known bool) {
+	if g.Reading == nil || g.Reading.Utilization == gpu.Unread {
 		return 0, false
 	}
-	if !c.Share.IsZero() {
-		return min(c.Reading.UtilizationOf(c.id), 100), true
+	if !g.Share.IsZero() {
+		return min(g.Reading.UtilizationOf(g.id), 100), true
 	}
-	return min(c.Reading.Utilization, 100), true
+	return min(g.Reading.Utilization, 100), true
 }

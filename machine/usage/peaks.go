@@ -41,18 +41,18 @@ func (w *watch) followMemory(ctx context.Context, run *engine.Run, peak *peakWat
 	})
 }
 
-// sumGPUMemory returns the bytes that a container uses on the cards that it holds. If the driver does not count by
-// process, a card counts as a whole, unless it is shared or has a process of another container: the reading may be older
+// sumGPUMemory returns the bytes that a container uses on the GPUs that it holds. If the driver does not count by
+// process, a GPU counts as a whole, unless it is shared or has a process of another container: the reading may be older
 // than the run.
-func sumGPUMemory(container string, t tenure, cards []gpu.Card) (sum int64) {
-	for _, c := range cards {
-		if !slices.Contains(t.cards, c.UUID) {
+func sumGPUMemory(container string, t tenure, gpus []gpu.GPU) (sum int64) {
+	for _, g := range gpus {
+		if !slices.Contains(t.gpus, g.UUID) {
 			continue
 		}
-		own, _ := c.MemoryOf(container)
-		hasOthers := slices.ContainsFunc(c.Processes, func(p gpu.Process) bool { return p.Container != "" && p.Container != container })
+		own, _ := g.MemoryOf(container)
+		hasOthers := slices.ContainsFunc(g.Processes, func(p gpu.Process) bool { return p.Container != "" && p.Container != container })
 		if own == 0 && !hasOthers && !t.shares {
-			own = max(c.Used, 0)
+			own = max(g.Used, 0)
 		}
 		sum += own
 	}

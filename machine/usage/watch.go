@@ -46,7 +46,7 @@ type Engine interface {
 // ErrEngineSilent means that it is not known which containers run.
 var ErrEngineSilent = errors.New("the Docker Engine does not answer")
 
-// watch follows what the cards and containers of a host do. It is the part of a [Meter] that keeps nothing on disk.
+// watch follows what the GPUs and containers of a host do. It is the part of a [Meter] that keeps nothing on disk.
 type watch struct {
 	node   string
 	view   func(func(*ledger.Ledger))
@@ -56,24 +56,24 @@ type watch struct {
 	wake    chan struct{}  // has an element if a container waits for its inspection
 	helpers sync.WaitGroup // the goroutines of Watch
 
-	mu      sync.Mutex // guards what follows
-	cards   cardWatch
-	placed  []*ledger.Placement // as of the last look
-	holders map[string]*holder  // by the container's ID
-	looked  time.Time
-	silent  bool // the engine has not answered the last ping
+	mu       sync.Mutex // guards what follows
+	gpuWatch gpuWatch
+	placed   []*ledger.Placement // as of the last look
+	holders  map[string]*holder  // by the container's ID
+	looked   time.Time
+	silent   bool // the engine has not answered the last ping
 }
 
-// tenure is what a container holds of the cards.
+// tenure is what a container holds of the GPUs.
 type tenure struct {
-	cards  []string
-	shares bool // it has a share of its one card
+	gpus   []string
+	shares bool // it has a share of its one GPU
 }
 
 // holder is a container of the cluster that has its place on this host.
 type holder struct {
 	tenure
-	since time.Time   // when it got its cards, or was last started
+	since time.Time   // when it got its GPUs, or was last started
 	run   *engine.Run // nil if it does not run, or has not been inspected
 	cpu   cpuWatch
 	peak  *peakWatch // nil unless it is a member of a job
@@ -88,11 +88,11 @@ type holder struct {
 func newWatch(node string, view func(func(*ledger.Ledger)), gpus func() gpu.State, e Engine) *watch {
 	return &watch{
 		node: node, view: view, gpus: gpus, engine: e, wake: make(chan struct{}, 1),
-		cards: cardWatch{cards: map[string]*cardPast{}, hours: map[string]*cardHour{}}, holders: map[string]*holder{},
+		gpuWatch: gpuWatch{gpus: map[string]*gpuPast{}, hours: map[string]*gpuHour{}}, holders: map[string]*holder{},
 	}
 }
 
-// Watch follows the cards and the containers until ctx ends. Without it, no container sleeps.
+// Watch follows the GPUs and the containers until ctx ends. Without it, no container sleeps.
 func (w *watch) Watch(ctx context.Context) {
 	defer w.helpers.Wait()
 	w.helpers.Go(func() { w.keepPinging(ctx) })
@@ -100,10 +100,10 @@ func (w *watch) Watch(ctx context.Context) {
 		w.helpers.Go(func() { w.keepInspecting(ctx) })
 	}
 	for clock.Tick(ctx, lookEvery) {
-		placed, cards := w.listPlaced(), w.gpus().Cards
+		placed, gpus := w.listPlaced(), w.gpus().GPUs
 		w.mu.Lock()
-		w.cards.sample(cards)
-		w.look(placed, cards, w.restingAge())
+		w.gpuWatch.sample(gpus)
+		w.look(placed, gpus, w.restingAge())
 		w.mu.Unlock()
 	}
 }
@@ -127,18 +127,18 @@ func (w *watch) listPlaced() []*ledger.Placement {
 }
 
 // look takes the present readings, except for CPU times that are not older than maxAge. The caller must hold mu.
-func (w *watch) look(placed []*ledger.Placement, cards []gpu.Card, maxAge time.Duration) {
+func (w *watch) look(placed []*ledger.Placement, gpus []gpu.GPU, maxAge time.Duration) {
 	now := time.Now()
 	blind := now.Sub(w.looked) > maxBlind
 	w.looked = now
-	w.cards.note(cards, now)
+	w.gpuWatch.note(gpus, now)
 	w.follow(placed)
 	for id, h := range w.holders {
-		if blind || h.shares && hasWorked(id, cards) {
+		if blind || h.shares && hasWorked(id, gpus) {
 			h.touched = now
 		}
 		if h.run != nil && h.peak != nil {
-			h.peak.GPUMemory = max(h.peak.GPUMemory, sumGPUMemory(id, h.tenure, cards))
+			h.peak.GPUMemory = max(h.peak.GPUMemory, sumGPUMemory(id, h.tenure, gpus))
 		}
 		if h.run != nil && now.Sub(h.cpu.read) > maxAge {
 			w.readRun(h, now)
@@ -150,8 +150,8 @@ func (w *watch) look(placed []*ledger.Placement, cards []gpu.Card, maxAge time.D
 }
 
 // hasWorked reports whether the driver has named a process of the container as one that has run a kernel.
-func hasWorked(container string, cards []gpu.Card) bool {
-	return slices.ContainsFunc(cards, func(c gpu.Card) bool { return c.ByProcess && c.UtilizationOf(container) > 0 })
+func hasWorked(container string, gpus []gpu.GPU) bool {
+	return slices.ContainsFunc(gpus, func(g gpu.GPU) bool { return g.ByProcess && g.UtilizationOf(container) > 0 })
 }
 
 // follow makes the holders those of these placements. The caller must hold mu.
@@ -166,7 +166,7 @@ func (w *watch) follow(placed []*ledger.Placement) {
 			continue
 		}
 		h := before[p.Container]
-		if h == nil || !slices.Equal(h.cards, p.Grant.GPUs) {
+		if h == nil || !slices.Equal(h.gpus, p.Grant.GPUs) {
 			h = newHolder(tenure{p.Grant.GPUs, !p.Grant.Share.IsZero()}, p.Job != nil)
 		}
 		w.holders[p.Container] = h
@@ -310,7 +310,7 @@ func (w *watch) Touch(container string) {
 
 // asleep is the one answer to how long a container has done no work. The caller must hold mu.
 func (w *watch) asleep(h *holder, now time.Time) time.Duration {
-	awake := later(h.touched, later(h.cpu.lastAwake(now), w.cards.lastAwake(h, now)))
+	awake := later(h.touched, later(h.cpu.lastAwake(now), w.gpuWatch.lastAwake(h, now)))
 	if h.run == nil || !w.looked.After(awake) || now.Sub(w.looked) > maxBlind {
 		return 0
 	}
@@ -344,10 +344,10 @@ func (w *watch) Activities(ctx context.Context) (map[string]protocol.Activity, e
 
 // refresh looks now, and returns the first inspections that are still to come.
 func (w *watch) refresh() (pending []chan struct{}) {
-	placed, cards := w.listPlaced(), w.gpus().Cards
+	placed, gpus := w.listPlaced(), w.gpus().GPUs
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.look(placed, cards, freshFor)
+	w.look(placed, gpus, freshFor)
 	for _, h := range w.holders {
 		if h.due.IsZero() {
 			pending = append(pending, h.inspected)
@@ -356,11 +356,11 @@ func (w *watch) refresh() (pending []chan struct{}) {
 	return pending
 }
 
-// GPUs returns the state of the cards, with the time since when each has been idle. People read that time as the holder's,
-// so it does not begin before the holder got the card.
+// GPUs returns the state of the GPUs, with the time since when each has been idle. People read that time as the holder's,
+// so it does not begin before the holder got the GPU.
 func (w *watch) GPUs() gpu.State {
 	placed, state := w.listPlaced(), w.gpus()
-	state.Cards = slices.Clone(state.Cards)
+	state.GPUs = slices.Clone(state.GPUs)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.follow(placed)
@@ -374,43 +374,43 @@ func (w *watch) GPUs() gpu.State {
 			taken[uuid] = later(taken[uuid], since)
 		}
 	}
-	for i := range state.Cards {
-		c := &state.Cards[i]
-		if past := w.cards.cards[c.UUID]; past != nil && !past.idle.IsZero() && !isInUse(c) {
-			c.Idle = later(past.idle, taken[c.UUID])
+	for i := range state.GPUs {
+		g := &state.GPUs[i]
+		if past := w.gpuWatch.gpus[g.UUID]; past != nil && !past.idle.IsZero() && !isInUse(g) {
+			g.Idle = later(past.idle, taken[g.UUID])
 		}
 	}
 	return state
 }
 
-// LastHour returns the utilization of a card by the minute, as in [protocol.CardReading].
+// LastHour returns the utilization of a GPU by the minute, as in [protocol.GPUReading].
 func (w *watch) LastHour(uuid string) []byte {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if h := w.cards.hours[uuid]; h != nil {
+	if h := w.gpuWatch.hours[uuid]; h != nil {
 		return slices.Clone(h.minutes)
 	}
 	return nil
 }
 
-// markSleepers sets Asleep of the cards whose holder is a running container of the cluster. A shared GPU sleeps while all
+// markSleepers sets Asleep of the GPUs whose holder is a running container of the cluster. A shared GPU sleeps while all
 // its running shares do.
 func (w *watch) markSleepers(m *Moment) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
-	mark := func(c *Card) {
-		if h := w.holders[c.id]; h != nil && h.run != nil {
-			c.asleep, c.runs = w.asleep(h, now), true
+	mark := func(g *GPU) {
+		if h := w.holders[g.id]; h != nil && h.run != nil {
+			g.asleep, g.runs = w.asleep(h, now), true
 		}
 	}
-	for i := range m.Cards {
-		c := &m.Cards[i]
-		mark(c)
-		for j := range c.Shares {
-			s := &c.Shares[j]
-			if mark(s); s.runs && (!c.runs || s.asleep < c.asleep) {
-				c.asleep, c.runs = s.asleep, true
+	for i := range m.GPUs {
+		g := &m.GPUs[i]
+		mark(g)
+		for j := range g.Shares {
+			s := &g.Shares[j]
+			if mark(s); s.runs && (!g.runs || s.asleep < g.asleep) {
+				g.asleep, g.runs = s.asleep, true
 			}
 		}
 	}

@@ -12,37 +12,37 @@ import (
 )
 
 func TestIdleIsSinceWhenNothingRan(t *testing.T) {
-	w, start := newWatch("", nil, nil, nil).cards, time.Now()
+	w, start := newWatch("", nil, nil, nil).gpuWatch, time.Now()
 	used := []gpu.Process{{PID: 1}}
 	for _, step := range []struct {
-		at    time.Duration
-		cards []gpu.Card
-		idle  string // of each card, in seconds after the start
+		at   time.Duration
+		gpus []gpu.GPU
+		idle string // of each GPU, in seconds after the start
 	}{
-		{0, []gpu.Card{{UUID: "a", Processes: []gpu.Process{{PID: 2, Graphics: true}}}, {UUID: "b", Processes: used}, {UUID: "m", Utilization: gpu.Unread}}, "0 - 0"},
-		{2, []gpu.Card{{UUID: "a"}, {UUID: "b"}, {UUID: "m", Utilization: gpu.Unread}}, "0 2 0"},
-		{4, []gpu.Card{{UUID: "a", Utilization: 3}, {UUID: "b"}}, "- 2"},
-		{6, []gpu.Card{{UUID: "b"}, {UUID: "a"}}, "2 6"},
-		{30, []gpu.Card{{UUID: "b"}, {UUID: "m"}}, "2 0"}, // m was missing for 28 seconds
-		{70, []gpu.Card{{UUID: "b"}, {UUID: "m"}}, "70 70"},
-		{72, []gpu.Card{{UUID: "b", Bursts: 1}, {UUID: "m"}}, "- 70"},
-		{74, []gpu.Card{{UUID: "b", Bursts: 1}, {UUID: "m"}}, "74 70"},
+		{0, []gpu.GPU{{UUID: "a", Processes: []gpu.Process{{PID: 2, Graphics: true}}}, {UUID: "b", Processes: used}, {UUID: "m", Utilization: gpu.Unread}}, "0 - 0"},
+		{2, []gpu.GPU{{UUID: "a"}, {UUID: "b"}, {UUID: "m", Utilization: gpu.Unread}}, "0 2 0"},
+		{4, []gpu.GPU{{UUID: "a", Utilization: 3}, {UUID: "b"}}, "- 2"},
+		{6, []gpu.GPU{{UUID: "b"}, {UUID: "a"}}, "2 6"},
+		{30, []gpu.GPU{{UUID: "b"}, {UUID: "m"}}, "2 0"}, // m was missing for 28 seconds
+		{70, []gpu.GPU{{UUID: "b"}, {UUID: "m"}}, "70 70"},
+		{72, []gpu.GPU{{UUID: "b", Bursts: 1}, {UUID: "m"}}, "- 70"},
+		{74, []gpu.GPU{{UUID: "b", Bursts: 1}, {UUID: "m"}}, "74 70"},
 	} {
-		w.note(step.cards, start.Add(step.at*time.Second))
+		w.note(step.gpus, start.Add(step.at*time.Second))
 		var idle []string
-		for _, c := range step.cards {
+		for _, g := range step.gpus {
 			said := "-"
-			if since := w.cards[c.UUID].idle; !since.IsZero() {
+			if since := w.gpus[g.UUID].idle; !since.IsZero() {
 				said = fmt.Sprint(since.Sub(start).Seconds())
 			}
 			idle = append(idle, said)
 		}
 		if got := strings.Join(idle, " "); got != step.idle {
-			t.Errorf("after %d s the cards are idle since %s, want %s", step.at, got, step.idle)
+			t.Errorf("after %d s the GPUs are idle since %s, want %s", step.at, got, step.idle)
 		}
 	}
-	if len(w.cards) != 2 {
-		t.Errorf("cards that are gone are remembered: %v", w.cards)
+	if len(w.gpus) != 2 {
+		t.Errorf("GPUs that are gone are remembered: %v", w.gpus)
 	}
 }
 
@@ -85,7 +85,7 @@ func (e *restingEngine) CPUTime(*engine.Run) (time.Duration, error) { e.readings
 func TestAFrozenAgentAndAShortKernelEndASleep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatch("", nil, nil, new(restingEngine))
-		h := &holder{tenure: tenure{cards: []string{"a"}}, run: new(engine.Run)}
+		h := &holder{tenure: tenure{gpus: []string{"a"}}, run: new(engine.Run)}
 		w.holders["nb"] = h
 		for i, step := range []struct {
 			after  time.Duration
@@ -93,7 +93,7 @@ func TestAFrozenAgentAndAShortKernelEndASleep(t *testing.T) {
 			want   time.Duration
 		}{{0, 0, 0}, {2, 0, 2}, {2, 0, 4}, {2, 1, 0}, {2, 1, 2}, {20, 1, 0}, {2, 1, 2}} {
 			time.Sleep(step.after * time.Second)
-			w.look(nil, []gpu.Card{{UUID: "a", Bursts: step.bursts}}, 0)
+			w.look(nil, []gpu.GPU{{UUID: "a", Bursts: step.bursts}}, 0)
 			if got := w.asleep(h, time.Now()); got != step.want*time.Second {
 				t.Errorf("step %d: asleep for %s, want %d s", i, got, step.want)
 			}

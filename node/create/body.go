@@ -26,8 +26,8 @@ func (n *Creator) CompleteBody(body []byte, p *ledger.Placement, shared sched.CP
 	if err == nil {
 		body, err = WriteGrant(body, p, shared, gpus)
 	}
-	if err == nil && gpus.Way != engine.ByAlias { // an alias brings the files of its cards
-		body, err = WriteGPUFiles(body, p.Grant.GPUs, n.Cards.Files())
+	if err == nil && gpus.Way != engine.ByAlias { // an alias brings the files of its GPUs
+		body, err = WriteGPUFiles(body, p.Grant.GPUs, n.GPUs.Files())
 	}
 	if err == nil {
 		body, err = engine.WriteAddresses(body, p.ChosenAddresses())
@@ -143,16 +143,16 @@ type deviceRequest struct {
 // GPUAccess is how this host gives GPUs to containers.
 type GPUAccess struct {
 	Way engine.GPUMethod
-	// Hide says that cards must be hidden from a container that was granted none.
+	// Hide says that GPUs must be hidden from a container that was granted none.
 	Hide bool
-	// Numbers are the kernel's device numbers of the granted cards.
+	// Numbers are the kernel's device numbers of the granted GPUs.
 	Numbers []string
 	// Enforced says that the driver limits the container to its share.
 	Enforced bool
 }
 
-// writeGPUs writes the granted cards by their UUIDs, and removes every other way to get cards.
-// Where there may be cards, it always sets NVIDIA_VISIBLE_DEVICES: images can set that variable too
+// writeGPUs writes the granted GPUs by their UUIDs, and removes every other way to get GPUs.
+// Where there may be GPUs, it always sets NVIDIA_VISIBLE_DEVICES: images can set that variable too
 // (those of CUDA set it to "all"), and a runtime of NVIDIA's obeys it in any case.
 func writeGPUs(top, host host.Object, p *ledger.Placement, gpus GPUAccess) error {
 	g := &p.Grant

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"ddocker/machine/engine"
-	"ddocker/node/cards"
+	"ddocker/node/gpus"
 	"ddocker/node/host"
 	"ddocker/node/images"
 	"ddocker/node/networks"
@@ -17,7 +17,7 @@ import (
 // Creator gives the containers of this host what the ledger has granted them.
 type Creator struct {
 	*host.Host
-	Cards    *cards.Cards
+	GPUs     *gpus.Inventory
 	Images   *images.Images
 	Networks *networks.Networks
 	Objects  *objects.Objects
@@ -37,9 +37,9 @@ type Creator struct {
 }
 
 // New returns the Creator of a host.
-func New(c *cards.Cards, i *images.Images, o *objects.Objects, p *ports.Ports) *Creator {
+func New(c *gpus.Inventory, i *images.Images, o *objects.Objects, p *ports.Ports) *Creator {
 	return &Creator{
-		Host: o.Host, Cards: c, Images: i, Networks: o.Networks, Objects: o, Ports: p,
+		Host: o.Host, GPUs: c, Images: i, Networks: o.Networks, Objects: o, Ports: p,
 		pinning: make(host.Mutex, 1), starts: starts{trying: make(host.Mutex, 1)}, listed: map[string]string{},
 	}
 }

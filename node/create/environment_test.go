@@ -10,8 +10,8 @@ import (
 	"ddocker/sched"
 )
 
-func TestCommitDoesNotHandOnWhichCardsTheClusterChose(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+func TestCommitDoesNotHandOnWhichGPUsTheClusterChose(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		commit := func(container, image, body string) []string {
 			h.W.Helper()
 			index := h.Claim(image, image)
@@ -34,8 +34,8 @@ func TestCommitDoesNotHandOnWhichCardsTheClusterChose(t *testing.T) {
 	}, "GPU-a", "GPU-b")
 }
 
-func TestFilesOfTheGrantedCardsAreGivenToWhoeverNamesTheDriver(t *testing.T) {
-	cards := map[string]string{"/dev/nvidia0": "GPU-b", "/dev/nvidia1": "GPU-a", "/dev/nvidia2": "GPU-c"}
+func TestFilesOfTheGrantedGPUsAreGivenToWhoeverNamesTheDriver(t *testing.T) {
+	gpus := map[string]string{"/dev/nvidia0": "GPU-b", "/dev/nvidia1": "GPU-a", "/dev/nvidia2": "GPU-c"}
 	const control = `{"CgroupPermissions":"rwm","PathInContainer":"/dev/nvidiactl","PathOnHost":"/dev/nvidiactl"}`
 	for body, want := range map[string]string{
 		`{"HostConfig":{"Devices":[{"PathOnHost":"/dev/fuse"}]}}`: `{"HostConfig":{"Devices":[{"PathOnHost":"/dev/fuse"}]}}`,
@@ -44,13 +44,13 @@ func TestFilesOfTheGrantedCardsAreGivenToWhoeverNamesTheDriver(t *testing.T) {
 			`{"CgroupPermissions":"rwm","PathInContainer":"/dev/nvidia2","PathOnHost":"/dev/nvidia2"}]}}`,
 		`{"HostConfig":{"DeviceCgroupRules":["c 195:255 rwm"]}}`: `{"HostConfig":{"DeviceCgroupRules":["c 195:255 rwm","c 195:1 mrw","c 195:2 mrw"]}}`,
 	} {
-		if got, err := create.WriteGPUFiles([]byte(body), []string{"GPU-a", "GPU-c"}, cards); err != nil || string(got) != want {
+		if got, err := create.WriteGPUFiles([]byte(body), []string{"GPU-a", "GPU-c"}, gpus); err != nil || string(got) != want {
 			t.Errorf("got  %s, %v\nwant %s", got, err, want)
 		}
 	}
 }
 
-func TestOutsidersHoldTheCardsWhoseFilesTheyHave(t *testing.T) {
+func TestOutsidersHoldTheGPUsWhoseFilesTheyHave(t *testing.T) {
 	files := map[string]string{"/dev/nvidia0": "GPU-b"}
 	nodetest.WantList(t, "cards", create.ReplaceGPUFiles([]string{"/dev/nvidia0", "/dev/nvidia7", "1"}, files), "GPU-b", "1")
 }

@@ -46,7 +46,7 @@ func (n *Creator) MovePinned(ctx context.Context) error {
 			continue
 		}
 		move := n.Cfg.Engine.SetCores
-		if c.Running && (!n.KeepsGPUsOnUpdate(p, &c) || n.KeepCards(ctx, c.ID) != nil) {
+		if c.Running && (!n.KeepsGPUsOnUpdate(p, &c) || n.KeepGPUs(ctx, c.ID) != nil) {
 			move = n.Cfg.Engine.ConfineCores
 		}
 		if err := move(ctx, c.ID, shared.List()); err != nil && !engine.IsNotFound(err) {

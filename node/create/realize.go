@@ -11,7 +11,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/machine/engine"
-	"ddocker/node/cards"
+	"ddocker/node/gpus"
 	"ddocker/node/host"
 	"ddocker/sched"
 )
@@ -127,7 +127,7 @@ func (n *Creator) PrepareCreate(id string, body []byte, listed bool) (*ReadyCrea
 			return nil, n.ReleaseBusy(id, "%v", unreached)
 		}
 	}
-	p, shared, cards := n.Granted(id) // again: fetching the image may have taken long
+	p, shared, devices := n.Granted(id) // again: fetching the image may have taken long
 	if p == nil || p.Node != n.Cfg.ID {
 		return nil, host.Busy("the reservation was released before the container was created")
 	}
@@ -136,7 +136,7 @@ func (n *Creator) PrepareCreate(id string, body []byte, listed bool) (*ReadyCrea
 	}
 	as := *p // a container that waits is made with what it may get
 	as.Grant = *p.Place()
-	gpus := n.GpuMeans(&as, cmp.Or(image, p.Image), body, cards)
+	gpus := n.GpuMeans(&as, cmp.Or(image, p.Image), body, devices)
 	full, err := n.CompleteBody(body, &as, shared, gpus, image)
 	if engine.IsUnanswered(err) {
 		return nil, n.ReleaseBusy(id, "%s is %s: %v", n.Cfg.Name, host.EngineSilent, err)
@@ -164,18 +164,18 @@ func (n *Creator) await(id string, index uint64) (given bool, err error) {
 
 // Granted returns the placement, or nil; the cores for containers that have none of their own, or
 // none if they may use all; and how many GPUs this host has registered.
-func (n *Creator) Granted(id string) (p *ledger.Placement, shared sched.CPUSet, cards int) {
+func (n *Creator) Granted(id string) (p *ledger.Placement, shared sched.CPUSet, devices int) {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		h := l.Host(n.Cfg.ID)
 		if h == nil {
 			return
 		}
-		p, cards = l.Placement(id), len(h.Cards)
+		p, devices = l.Placement(id), len(h.GPUs)
 		if shared = h.Shared(); shared.Equal(h.Cores) {
 			shared = sched.CPUSet{} // nothing is pinned, so there is nothing to avoid
 		}
 	})
-	return p, shared, cards
+	return p, shared, devices
 }
 
 // prepare checks that what was granted is really free on this host, and that the engine can enforce
@@ -189,15 +189,15 @@ func (n *Creator) prepare(p *ledger.Placement) error {
 	if why := n.Unenforced(&p.Grant); why != "" {
 		return n.ReleaseBusy(p.ID, "%s: %s", n.Cfg.Name, why)
 	}
-	switch isUsable := n.Cards.Unusable(p.Grant.GPUs) == nil; {
+	switch isUsable := n.GPUs.Unusable(p.Grant.GPUs) == nil; {
 	case len(p.Grant.GPUs) > 0 && isUsable && !p.Called(): // see CheckSupply
-		n.Cards.Verify(n.Life, 0) // the client can still be given another host
+		n.GPUs.Verify(n.Life, 0) // the client can still be given another host
 	case !isUsable && p.Called(): // the first trial may be under way, and a refusal would bar this host for a minute
-		n.Cards.Verify(n.Life, cards.AnyAge)
+		n.GPUs.Verify(n.Life, gpus.AnyAge)
 	}
-	if why := n.Cards.Unusable(p.Grant.GPUs); why != nil {
+	if why := n.GPUs.Unusable(p.Grant.GPUs); why != nil {
 		err := n.ReleaseWith(p.ID, ledger.Refuse(ledger.Busy, why))
-		n.Cards.Report(n.Life)
+		n.GPUs.Report(n.Life)
 		return err
 	}
 	if p.Grant.IsUnpinned() {

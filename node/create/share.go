@@ -21,7 +21,7 @@ var growVariables = []string{"TF_FORCE_GPU_ALLOW_GROWTH=true", "XLA_PYTHON_CLIEN
 
 // isLimitable reports whether a container of this placement has its share enforced if it gets an alias.
 func (n *Creator) isLimitable(p *ledger.Placement) bool {
-	limit, _ := n.Cards.LimitOf(p.Grant.GPUs, p.Request.Share())
+	limit, _ := n.GPUs.LimitOf(p.Grant.GPUs, p.Request.Share())
 	return limit > 0
 }
 

@@ -10,8 +10,8 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/machine/gpu"
-	"ddocker/node/cards"
 	"ddocker/node/create"
+	"ddocker/node/gpus"
 	"ddocker/node/host"
 	"ddocker/node/nodetest"
 	"ddocker/sched"
@@ -19,14 +19,14 @@ import (
 
 // The twin has no cgroup v2, so it stands for the hosts that cannot enforce. "make test-shares" has one that can.
 func TestSharesAreWatchedWhereTheyCannotBeEnforced(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		h.Machine.Plug(
-			gpu.Card{UUID: "GPU-a", Index: "0", Model: "L4", Memory: 24 << 30, TakesLimits: true},
-			gpu.Card{UUID: "GPU-b", Index: "1", Model: "L4", Memory: 24 << 30, Exclusive: true},
-			gpu.Card{UUID: "GPU-c", Index: "2", Model: "GB10", Memory: 24 << 30, Unified: true},
+			gpu.GPU{UUID: "GPU-a", Index: "0", Model: "L4", Memory: 24 << 30, TakesLimits: true},
+			gpu.GPU{UUID: "GPU-b", Index: "1", Model: "L4", Memory: 24 << 30, Exclusive: true},
+			gpu.GPU{UUID: "GPU-c", Index: "2", Model: "GB10", Memory: 24 << 30, Unified: true},
 		)
-		time.Sleep(2 * cards.RegisterEvery)
-		registered, _ := h.Cards.Registered()
+		time.Sleep(2 * gpus.RegisterEvery)
+		registered, _ := h.GPUs.Registered()
 		for i, want := range []sched.Sharing{sched.SharingWatched, sched.SharingExclusive, sched.SharingUnified} {
 			if registered[i].Sharing != want {
 				t.Errorf("%s is %q, want %q", registered[i].UUID, registered[i].Sharing, want)

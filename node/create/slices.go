@@ -9,7 +9,7 @@ import (
 	"ddocker/sched"
 )
 
-// MIGWarning is the warning for a container that was granted a MIG device and other cards.
+// MIGWarning is the warning for a container that was granted a MIG device and other devices.
 const MIGWarning = "a CUDA program sees only one MIG device: set CUDA_VISIBLE_DEVICES to the UUID of a different one for each program"
 
 // warnOfSlices adds MIGWarning to the engine's reply to a create, if it applies to the grant.

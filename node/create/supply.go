@@ -7,15 +7,15 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
-	"ddocker/node/cards"
+	"ddocker/node/gpus"
 	"ddocker/node/host"
 )
 
-// A container asks for its cards in the way that worked when it was made. Before each start the holder decides
-// whether that way still gives it exactly these cards. If not, the container is made anew, or is not started.
+// A container asks for its GPUs in the way that worked when it was made. Before each start the holder decides
+// whether that way still gives it exactly these GPUs. If not, the container is made anew, or is not started.
 
-// judgeSupply reports whether a container must be made anew to get its cards. Refusal says why it cannot get them at all.
-func judgeSupply(has engine.Details, s cards.Supply) (anew bool, refusal string) {
+// judgeSupply reports whether a container must be made anew to get its GPUs. Refusal says why it cannot get them at all.
+func judgeSupply(has engine.Details, s gpus.Supply) (anew bool, refusal string) {
 	reads, other := has.ReadsCDI || s.Way.ReadsCDI(), has.Way != s.Way && (has.Way != engine.ByRuntime || s.Way != engine.ByRuntimeCDI)
 	switch {
 	case s.Withheld != "":
@@ -44,16 +44,16 @@ func (n *Creator) CheckSupply(p *ledger.Placement, has engine.Details) (anew boo
 		return false, nil
 	}
 	first := has.Started == "" && (!p.Called() || has.Attended && p.Job == nil) // otherwise it can stand in line again
-	if first || has.AutoRemove || has.Failure != "" || n.Cards.SupplyOf(p.Grant.GPUs).Withheld != "" {
-		n.Cards.Verify(n.Life, cards.TrialHolds)
+	if first || has.AutoRemove || has.Failure != "" || n.GPUs.SupplyOf(p.Grant.GPUs).Withheld != "" {
+		n.GPUs.Verify(n.Life, gpus.TrialHolds)
 	} else {
-		n.Cards.Verify(n.Life, cards.AnyAge)
+		n.GPUs.Verify(n.Life, gpus.AnyAge)
 	}
-	anew, refusal := judgeSupply(has, n.Cards.SupplyOf(p.Grant.GPUs))
+	anew, refusal := judgeSupply(has, n.GPUs.SupplyOf(p.Grant.GPUs))
 	if refusal != "" {
 		return false, host.Busy("container %s cannot get its GPUs on host %s: %s", p.Name, n.Cfg.Name, refusal)
 	}
-	mayGetAlias := has.Alias == "" && !has.Running && !n.Cfg.Engine.GivesVisibleCards(has.Runtime)
+	mayGetAlias := has.Alias == "" && !has.Running && !n.Cfg.Engine.GivesVisibleGPUs(has.Runtime)
 	return anew || mayGetAlias && n.isLimitable(p), nil
 }
 
@@ -70,8 +70,8 @@ func (n *Creator) LacksSupply(p *ledger.Placement) bool {
 	return anew || err != nil
 }
 
-// MustStopFirst reports whether a running container is made anew at a restart, for its cards or for a member's next
-// attempt. It must have stopped for that. After an error it would not get its cards at all, and should be left running.
+// MustStopFirst reports whether a running container is made anew at a restart, for its GPUs or for a member's next
+// attempt. It must have stopped for that. After an error it would not get its GPUs at all, and should be left running.
 func (n *Creator) MustStopFirst(ctx context.Context, container string) (bool, error) {
 	p := n.PlacementOf(container)
 	if p == nil || len(p.Grant.GPUs) == 0 && p.Job == nil {
@@ -85,7 +85,7 @@ func (n *Creator) MustStopFirst(ctx context.Context, container string) (bool, er
 	}
 	anew, err := n.CheckSupply(p, has)
 	if anew && has.AutoRemove { // a stop would remove it
-		s := n.Cards.SupplyOf(p.Grant.GPUs)
+		s := n.GPUs.SupplyOf(p.Grant.GPUs)
 		return false, host.Busy("container %s cannot get its GPUs on host %s: %s", p.Name, n.Cfg.Name, cmp.Or(s.Untrusted, s.AliasFault, "NVIDIA's CDI specification is gone"))
 	}
 	return anew || err == nil && p.Job != nil, err

@@ -56,7 +56,7 @@ func (n *Creator) TryStarts(ctx context.Context) (closed bool) {
 	}
 	if n.starts.sweeping.CompareAndSwap(false, true) {
 		n.Go(func() {
-			n.Cards.SweepTrials()
+			n.GPUs.SweepTrials()
 			n.starts.sweeping.Store(false)
 		})
 	}
@@ -69,7 +69,7 @@ func (n *Creator) TryStarts(ctx context.Context) (closed bool) {
 		n.Log.Debug("could not test whether the Docker Engine starts containers", "err", err)
 	case fault == "" && was != "":
 		n.Log.Info("the Docker Engine starts containers again")
-		n.Cards.RepeatTrial()
+		n.GPUs.RepeatTrial()
 		n.Kick() // opens the host
 	case fault != was:
 		n.Log.Error("this host takes no containers: its Docker Engine starts none", "why", fault)

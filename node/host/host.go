@@ -62,7 +62,7 @@ const (
 	// ReconcileEvery is the longest time between two reconciliations, Debounce the shortest.
 	ReconcileEvery = time.Minute
 	Debounce       = time.Second
-	// SampleEvery is the time between two looks at the machine's load and its cards.
+	// SampleEvery is the time between two looks at the machine's load and its GPUs.
 	SampleEvery = 2 * time.Second
 	// ObserveEvery is the time between two looks at what may need a reconciliation, such as ports
 	// on which processes listen.

@@ -16,7 +16,7 @@ import (
 	"ddocker/protocol"
 )
 
-// NoGPUs is the value of NVIDIA_VISIBLE_DEVICES with which a container sees no card.
+// NoGPUs is the value of NVIDIA_VISIBLE_DEVICES with which a container sees no GPU.
 const NoGPUs = "void"
 
 // IsVisibleDevices reports whether an environment variable is NVIDIA_VISIBLE_DEVICES.
@@ -113,7 +113,7 @@ type commitPlan struct {
 	marks string
 }
 
-// planCommit takes out of a commit what belongs to the container alone: its secrets, the cards that it was
+// planCommit takes out of a commit what belongs to the container alone: its secrets, the GPUs that it was
 // granted, and the variables of its share. With filesOnly, that goes for all of its own variables. From is the environment of the
 // container's image, and listed is its protocol.LabelSecrets. An engine cannot take a variable out of an image,
 // so a variable gets the value that it has in from, an empty one, or none.

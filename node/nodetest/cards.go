@@ -13,66 +13,66 @@ import (
 	"ddocker/sched"
 )
 
-// Card returns a card that these processes use.
-func Card(uuid string, index int, by ...gpu.Process) gpu.Card {
-	return gpu.Card{UUID: uuid, Index: fmt.Sprint(index), Model: "TITAN Xp", NUMA: gpu.Unread, Processes: by}
+// GPU returns a GPU that these processes use.
+func GPU(uuid string, index int, by ...gpu.Process) gpu.GPU {
+	return gpu.GPU{UUID: uuid, Index: fmt.Sprint(index), Model: "TITAN Xp", NUMA: gpu.Unread, Processes: by}
 }
 
-// GPUs returns a request for n cards.
+// GPUs returns a request for n GPUs.
 func GPUs(n int) sched.Request { return sched.Request{GPUs: make([]sched.GPUWish, n)} }
 
-// WithCards runs play with one host, which runs and has registered these cards.
-func WithCards(t *testing.T, play func(h *Host), uuids ...string) {
-	WithCardsAt(t, ledger.Version, play, uuids...)
+// WithGPUs runs play with one host, which runs and has registered these GPUs.
+func WithGPUs(t *testing.T, play func(h *Host), uuids ...string) {
+	WithGPUsAt(t, ledger.Version, play, uuids...)
 }
 
-// WithCardsAt is WithCards with a ledger at the level.
-func WithCardsAt(t *testing.T, level int, play func(h *Host), uuids ...string) {
+// WithGPUsAt is WithGPUs with a ledger at the level.
+func WithGPUsAt(t *testing.T, level int, play func(h *Host), uuids ...string) {
 	InWorldAt(t, level, 1, func(w *World) {
 		h := w.Hosts[0]
 		h.Twin.SetGPUs(uuids...)
 		h.Plug(uuids...)
 		h.Run()
-		h.WantCards(10*time.Second, uuids...)
+		h.WantGPUs(10*time.Second, uuids...)
 		h.WantClosed(time.Second)
 		play(h)
 	})
 }
 
-// Plug puts these cards into the host's machine, in the order of their indices.
+// Plug puts these GPUs into the host's machine, in the order of their indices.
 func (h *Host) Plug(uuids ...string) {
-	var cards []gpu.Card
+	var gpus []gpu.GPU
 	for i, uuid := range uuids {
-		cards = append(cards, Card(uuid, i))
+		gpus = append(gpus, GPU(uuid, i))
 	}
-	h.Machine.Plug(cards...)
+	h.Machine.Plug(gpus...)
 }
 
-// Registered returns the UUIDs of the host's registered cards.
+// Registered returns the UUIDs of the host's registered GPUs.
 func (h *Host) Registered() (uuids []string) {
 	h.W.Log.Replica().View(func(l *ledger.Ledger) {
-		for _, c := range l.Node(h.ID).Capacity.Cards {
-			uuids = append(uuids, c.UUID)
+		for _, g := range l.Node(h.ID).Capacity.GPUs {
+			uuids = append(uuids, g.UUID)
 		}
 	})
 	return uuids
 }
 
-// Closed returns the host's closed cards as the cluster knows them, each as "UUID: why".
+// Closed returns the host's closed GPUs as the cluster knows them, each as "UUID: why".
 func (h *Host) Closed() (words []string) {
-	for _, c := range h.Known().Cards {
+	for _, c := range h.Known().GPUs {
 		words = append(words, c.UUID+": "+c.Why)
 	}
 	return words
 }
 
-// WantCards waits until these cards are registered.
-func (h *Host) WantCards(d time.Duration, want ...string) {
+// WantGPUs waits until these GPUs are registered.
+func (h *Host) WantGPUs(d time.Duration, want ...string) {
 	h.W.Helper()
 	h.W.Within(d, fmt.Sprintf("registered are %q", want), func() bool { return slices.Equal(h.Registered(), want) })
 }
 
-// WantClosed waits until exactly these cards are closed. Each is given as "UUID: " and a prefix of
+// WantClosed waits until exactly these GPUs are closed. Each is given as "UUID: " and a prefix of
 // the reason.
 func (h *Host) WantClosed(d time.Duration, want ...string) {
 	h.W.Helper()
@@ -92,7 +92,7 @@ func (h *Host) NeverOpen(d time.Duration) {
 	h.W.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		synctest.Wait()
-		held := slices.ContainsFunc(h.Known().Cards, func(c ledger.ClosedCard) bool { return c.UUID == "GPU-a" })
+		held := slices.ContainsFunc(h.Known().GPUs, func(c ledger.ClosedGPU) bool { return c.UUID == "GPU-a" })
 		for _, o := range h.Known().Containers {
 			held = held || slices.Contains(o.Grant.GPUs, "GPU-a")
 		}

@@ -1,6 +1,6 @@
 // Package nodetest provides a cluster of nodes in memory, for tests in virtual time.
 //
-// The tests of node, node/cards, node/images and api use it. The nodes are real, and so is what they
+// The tests of node, node/gpus, node/images and api use it. The nodes are real, and so is what they
 // do. The parts below them are replaced: a Log without raft, a Machine without /proc, a simulated
 // Docker Engine for each host, and a network in memory.
 //

@@ -143,7 +143,7 @@ func (h *Host) Fill() {
 	}
 }
 
-// Says returns the variables of an image on this host that name cards.
+// Says returns the variables of an image on this host that name GPUs.
 func (h *Host) Says(image string) (names []string) {
 	h.W.Helper()
 	config, err := h.Docker.ImageConfig(h.W.Context(), image)

@@ -20,7 +20,7 @@ type Machine struct {
 }
 
 // Plug gives the machine these GPUs.
-func (m *Machine) Plug(cards ...gpu.Card) { m.gpus.Set(cards...) }
+func (m *Machine) Plug(gpus ...gpu.GPU) { m.gpus.Set(gpus...) }
 
 // SetUtilization makes kernels run on a plugged GPU for this part of the time. It may be [gpu.Unread].
 func (m *Machine) SetUtilization(uuid string, percent int) { m.gpus.SetUtilization(uuid, percent) }

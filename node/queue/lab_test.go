@@ -38,9 +38,9 @@ func newLabAt(t *testing.T, level int) *lab {
 	for _, node := range []string{"a", "b"} {
 		has := ledger.Capacity{Cores: sched.CPUs(0, 1), Memory: 8}
 		for i := range 4 {
-			has.Cards = append(has.Cards, sched.Card{UUID: fmt.Sprint("GPU-", node, i), Model: "A10", Memory: 24 << 30})
+			has.GPUs = append(has.GPUs, sched.GPU{UUID: fmt.Sprint("GPU-", node, i), Model: "A10", Memory: 24 << 30})
 			if w.l.KeepsShares() {
-				has.Cards[i].Sharing = sched.SharingWatched
+				has.GPUs[i].Sharing = sched.SharingWatched
 			}
 		}
 		w.must(ledger.Command{Register: &ledger.Register{Node: node, Name: node, Speaks: ledger.Version, Capacity: has}})

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// calmFor is how long no further container is stopped for an entry of the line after one has ended for it: a card
+	// calmFor is how long no further container is stopped for an entry of the line after one has ended for it: a GPU
 	// needs a moment until it is free.
 	calmFor = time.Minute
 	// killWithin is how long a stop may outlast the longest grace until room is sought on other hosts.

@@ -99,7 +99,7 @@ func TestWhoMakesWay(t *testing.T) {
 	}
 }
 
-// A card may become free between the leader's last look and the end of the notices.
+// A GPU may become free between the leader's last look and the end of the notices.
 func TestAHolderStopsNoMoreThanAreNeededByThen(t *testing.T) {
 	w := newLab(t)
 	w.play("add a1 rich a 1; add a2 rich a 1; add b1 rich b 4; add nb bob a 1; add nb2 carol a 1; sleep nb 3h; sleep nb2 3h; add w alice any 2; pass 15m")

@@ -120,22 +120,22 @@ func (s *softPlan) judgeGPUs(w *ledger.Placement, h *sched.Host) (emptying, bool
 			return emptying{}, false // a container would be stopped for a share that may not take its place
 		}
 	}
-	var cards []emptying
-	for i := range h.Cards {
-		if c := &h.Cards[i]; c.Closed.IsZero() && w.Request.Takes(c) {
-			cards = append(cards, s.judgeGPU(w, h, c.UUID, placed, stays))
+	var gpus []emptying
+	for i := range h.GPUs {
+		if g := &h.GPUs[i]; g.Closed.IsZero() && w.Request.Takes(g) {
+			gpus = append(gpus, s.judgeGPU(w, h, g.UUID, placed, stays))
 		}
 	}
-	cards = slices.DeleteFunc(cards, func(e emptying) bool { return e.longest == stayLasts })
-	slices.SortStableFunc(cards, emptying.compare)
+	gpus = slices.DeleteFunc(gpus, func(e emptying) bool { return e.longest == stayLasts })
+	slices.SortStableFunc(gpus, emptying.compare)
 	var chosen emptying
 	leaves := func(p *ledger.Placement) bool {
 		isChosen := func(uuid string) bool { return slices.Contains(chosen.uuids, uuid) }
 		return stays[p.ID] < stayLasts && (p.Grant.Share.IsZero() || isChosen(p.Grant.GPUs[0]))
 	}
-	for _, e := range cards {
+	for _, e := range gpus {
 		chosen = chosen.join(e)
-		isEnough := len(chosen.uuids) >= len(w.Request.GPUs) && (!w.Request.AllGPUs || len(chosen.uuids) == len(h.Cards))
+		isEnough := len(chosen.uuids) >= len(w.Request.GPUs) && (!w.Request.AllGPUs || len(chosen.uuids) == len(h.GPUs))
 		if isEnough && s.l.FitsWithout(w, h.ID, leaves) {
 			return chosen, true
 		}

@@ -110,7 +110,7 @@ func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placeme
 	for _, m := range entrants {
 		for _, h := range p.l.MayTake(m) {
 			if asked[h.ID] || p.calling[h.ID] || !w.IsEarmarked() && !p.findHopeful(w)[h.ID] || !p.isOpen(h.ID) || !p.mayCall(p.l, m, h.ID) || p.hasFailedOn(entrants, h.ID) ||
-				m.Request.AllGPUs && !p.mayTakeAll(w, sched.WholeGPUs(len(h.Cards)*len(entrants))) {
+				m.Request.AllGPUs && !p.mayTakeAll(w, sched.WholeGPUs(len(h.GPUs)*len(entrants))) {
 				continue
 			}
 			asked[h.ID] = true

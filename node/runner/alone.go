@@ -13,9 +13,9 @@ import (
 )
 
 // A resting container may run before the ledger knows it: its host heard no leader, or it was started with
-// plain docker. The ledger may give its cards away meanwhile, so the host itself keeps others off them.
+// plain docker. The ledger may give its GPUs away meanwhile, so the host itself keeps others off them.
 
-// wakeAlone permits a start while there is no leader, if the cards that the container was made with, and
+// wakeAlone permits a start while there is no leader, if the GPUs that the container was made with, and
 // enough cores, are free as far as this host knows: nothing can be made on this host without it. It
 // returns err if not. The runner tells the ledger later.
 func (n *Runners) wakeAlone(r *runner, p *ledger.Placement, err error) error {
@@ -29,7 +29,7 @@ func (n *Runners) wakeAlone(r *runner, p *ledger.Placement, err error) error {
 		return err
 	}
 	has, unknown := n.Cfg.Engine.Details(n.Life, p.Container)
-	if unknown != nil || !hasCards(has, grant) || create.HasOthersAlias(has, p) {
+	if unknown != nil || !hasGPUs(has, grant) || create.HasOthersAlias(has, p) {
 		return err
 	}
 	if !has.Running {
@@ -60,7 +60,7 @@ func (n *Runners) wakeAlone(r *runner, p *ledger.Placement, err error) error {
 	return nil
 }
 
-// isUsed reports whether another running container than this one has any of the grant's cards or cores, or may
+// isUsed reports whether another running container than this one has any of the grant's GPUs or cores, or may
 // have. This replica may be too old to know that container.
 func (n *Runners) isUsed(list []engine.Container, g *sched.Grant, but string) bool {
 	return slices.ContainsFunc(list, func(c engine.Container) bool {
@@ -68,7 +68,7 @@ func (n *Runners) isUsed(list []engine.Container, g *sched.Grant, but string) bo
 	})
 }
 
-// collides reports whether a container has cards or cores of the grant for itself. P is its placement, if known.
+// collides reports whether a container has GPUs or cores of the grant for itself. P is its placement, if known.
 func collides(c *engine.Container, p *ledger.Placement, g *sched.Grant) bool {
 	hasGPU := overlap(c.GPUs, g.GPUs) && (p == nil || !areNeighbours(p.Place(), g))
 	return hasGPU || (p == nil || !p.Place().IsUnpinned()) && sched.CPUs(c.Cores...).Intersects(g.Cores)
@@ -132,7 +132,7 @@ func (n *Runners) adopt(r *runner, p *ledger.Placement, has *engine.Details) err
 	taken := errors.New("its GPUs belong to another container")
 	var grant *sched.Grant
 	n.Cfg.Log.View(func(l *ledger.Ledger) { grant, _, _ = l.Regain(p) })
-	if grant != nil && !hasCards(*has, grant) {
+	if grant != nil && !hasGPUs(*has, grant) {
 		return taken
 	}
 	if grant != nil {
@@ -144,14 +144,14 @@ func (n *Runners) adopt(r *runner, p *ledger.Placement, has *engine.Details) err
 	if err != nil {
 		return err
 	}
-	if !hasCards(*has, &now.Grant) {
+	if !hasGPUs(*has, &now.Grant) {
 		return errors.Join(taken, n.giveBack(now, p.Restart, nil))
 	}
 	_, err = n.equip(r, now) // it may have other cores
 	return err
 }
 
-// checkUnused refuses a start if another container of the cluster runs on one of the placement's cards or cores,
+// checkUnused refuses a start if another container of the cluster runs on one of the placement's GPUs or cores,
 // or is about to.
 func (n *Runners) checkUnused(p *ledger.Placement) error {
 	if len(p.Grant.GPUs) == 0 && p.Grant.IsUnpinned() {
@@ -191,7 +191,7 @@ func (n *Runners) checkUnused(p *ledger.Placement) error {
 	return err
 }
 
-// overlap reports whether two lists have a card in common.
+// overlap reports whether two lists have a GPU in common.
 func overlap(a, b []string) bool {
 	return slices.ContainsFunc(a, func(uuid string) bool { return slices.Contains(b, uuid) })
 }

@@ -11,7 +11,7 @@ import (
 	"ddocker/node/host"
 )
 
-// An engine cannot change the cards or the host of a container. So a placement gets a new one, in the one sequence of
+// An engine cannot change the GPUs or the host of a container. So a placement gets a new one, in the one sequence of
 // makeAnew: beside the old one (remake.go), for one that has never run on another host (carry.go), or with files that have
 // travelled (migrate_target.go).
 

@@ -13,11 +13,11 @@ import (
 	"ddocker/node/runner"
 )
 
-// numbered gives the host's only card the devices of a driver whose nvidia-uvm has this major number.
+// numbered gives the host's only GPU the devices of a driver whose nvidia-uvm has this major number.
 func numbered(h *nodetest.Host, uvm string) {
-	c := nodetest.Card("GPU-a", 0)
-	c.Node, c.Numbers = "/dev/nvidia0", []string{"195:0", "195:255", uvm + ":0"}
-	h.Machine.Plug(c)
+	g := nodetest.GPU("GPU-a", 0)
+	g.Node, g.Numbers = "/dev/nvidia0", []string{"195:0", "195:255", uvm + ":0"}
+	h.Machine.Plug(g)
 }
 
 func deviceRules(h *nodetest.Host, id string) []string {
@@ -75,19 +75,19 @@ func TestAContainerWithoutRulesIsNotMadeAnewForThem(t *testing.T) {
 	}, "GPU-a")
 }
 
-func TestNothingStartsOnACardThatCannotCompute(t *testing.T) {
+func TestNothingStartsOnAGPUThatCannotCompute(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
 		_, id := h.Create("train", nodetest.GPUs(1))
-		c := nodetest.Card("GPU-a", 0)
-		c.Closed, c.Fault = gpu.NoUVM, gpu.FaultNoUVM
-		h.Machine.Plug(c)
+		g := nodetest.GPU("GPU-a", 0)
+		g.Closed, g.Fault = gpu.NoUVM, gpu.FaultNoUVM
+		h.Machine.Plug(g)
 		h.WantClosed(5*time.Second, "GPU-a: withheld: "+gpu.NoUVM)
 		_, err := begin(h, id)
 		nodetest.WantRefusal(t, err, ledger.Busy, "nvidia-uvm is not loaded")
 		h.Plug("GPU-a")
 		h.WantClosed(5 * time.Second)
-		c.Closed, c.Fault = "Xid 48", gpu.FaultNeedsReset
-		h.Machine.Plug(c)
+		g.Closed, g.Fault = "Xid 48", gpu.FaultNeedsReset
+		h.Machine.Plug(g)
 		_, err = begin(h, id)
 		nodetest.WantRefusal(t, err, ledger.Busy, "its GPU 0 is withheld: Xid 48")
 		h.Plug("GPU-a")
@@ -96,13 +96,13 @@ func TestNothingStartsOnACardThatCannotCompute(t *testing.T) {
 }
 
 // After a power cut the devices have new numbers, and the cluster may have no leader yet.
-func TestAStartWithoutALeaderChecksItsCards(t *testing.T) {
+func TestAStartWithoutALeaderChecksItsGPUs(t *testing.T) {
 	for name, spoil := range map[string]func(*nodetest.Host){
 		"new numbers": func(h *nodetest.Host) { numbered(h, "508") },
 		"no nvidia-uvm": func(h *nodetest.Host) {
-			c := nodetest.Card("GPU-a", 0)
-			c.Closed, c.Fault = gpu.NoUVM, gpu.FaultNoUVM
-			h.Machine.Plug(c)
+			g := nodetest.GPU("GPU-a", 0)
+			g.Closed, g.Fault = gpu.NoUVM, gpu.FaultNoUVM
+			h.Machine.Plug(g)
 		},
 	} {
 		resting(t, func(h *nodetest.Host) {
@@ -122,7 +122,7 @@ func TestAStartWithoutALeaderChecksItsCards(t *testing.T) {
 	}
 }
 
-func TestACardIsFreedInTimeAlthoughTheEngineListsItsContainerLate(t *testing.T) {
+func TestAGPUIsFreedInTimeAlthoughTheEngineListsItsContainerLate(t *testing.T) {
 	for _, lag := range []time.Duration{1500 * time.Millisecond, 8 * time.Second, 25 * time.Second} {
 		resting(t, func(h *nodetest.Host) {
 			p, id := h.Create("train", nodetest.GPUs(1))

@@ -291,7 +291,7 @@ func writeLimits(body []byte, c ledger.Limit, shared sched.CPUSet, now *engine.C
 
 // updateEngine passes an update to the engine.
 func (n *Runners) updateEngine(container, version string, body []byte) (status int, reply []byte, err error) {
-	if err := n.Creator.KeepCards(n.Life, container); err != nil {
+	if err := n.Creator.KeepGPUs(n.Life, container); err != nil {
 		return 0, nil, host.Busy("update: nothing was changed: %v; try again, or stop the container first", err)
 	}
 	status, reply, err = n.Cfg.Engine.Update(n.Life, container, version, body)

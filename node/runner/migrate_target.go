@@ -127,8 +127,8 @@ func (n *Runners) checkOpen(p *ledger.Placement) error {
 	if !to.Holds || len(to.Place.GPUs) == 0 {
 		return nil
 	}
-	n.Cards.Verify(n.Life, 0)
-	if why := n.Cards.Unusable(to.Place.GPUs); why != nil {
+	n.GPUs.Verify(n.Life, 0)
+	if why := n.GPUs.Unusable(to.Place.GPUs); why != nil {
 		return ledger.Refuse(ledger.Conflict, why)
 	}
 	return nil
@@ -244,10 +244,10 @@ func (old *stagedContainer) prepare() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, shared, cards := n.Creator.Granted(p.ID)
+	_, shared, gpus := n.Creator.Granted(p.ID)
 	as := *p // a container that rests is made with what it may get
 	as.Grant = *p.Place()
-	return n.Creator.CompleteBody(body, &as, shared, n.Creator.GpuMeans(&as, image, body, cards), image)
+	return n.Creator.CompleteBody(body, &as, shared, n.Creator.GpuMeans(&as, image, body, gpus), image)
 }
 
 // renewVolumes gives the named volumes in a body their names on this host. The anonymous volumes that a container has taken over

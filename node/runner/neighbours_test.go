@@ -17,9 +17,9 @@ import (
 func sharing(t *testing.T, play func(h *nodetest.Host, use func(...gpu.Process))) {
 	resting(t, func(h *nodetest.Host) {
 		use := func(by ...gpu.Process) {
-			card := nodetest.Card("GPU-a", 0, by...)
-			card.Memory = 12 << 30
-			h.Machine.Plug(card)
+			device := nodetest.GPU("GPU-a", 0, by...)
+			device.Memory = 12 << 30
+			h.Machine.Plug(device)
 		}
 		use()
 		time.Sleep(15 * time.Second)

@@ -41,9 +41,9 @@ func (n *Runners) admitOutsider(ctx context.Context, container string, restart b
 	if err != nil {
 		return nil, err
 	}
-	cards, _ := n.Cards.Registered()
-	files := n.Cards.Files()
-	match := func(asked []string) []string { return create.MatchGPUs(create.ReplaceGPUFiles(asked, files), cards) }
+	devices, _ := n.GPUs.Registered()
+	files := n.GPUs.Files()
+	match := func(asked []string) []string { return create.MatchGPUs(create.ReplaceGPUFiles(asked, files), devices) }
 	var taken []string
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		owner := l.OutsiderOwners()[container]
@@ -55,11 +55,11 @@ func (n *Runners) admitOutsider(ctx context.Context, container string, restart b
 		}
 	})
 	gpus = match(has.GPUs)
-	for _, card := range cards {
-		if slices.Contains(gpus, card.UUID) && slices.Contains(taken, card.UUID) {
+	for _, gpu := range devices {
+		if slices.Contains(gpus, gpu.UUID) && slices.Contains(taken, gpu.UUID) {
 			return nil, &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
 				`container %s cannot start: it was created without ddocker for GPU %s of host %s, which another user holds. `+
-					`Try again when "ddocker nvidia-smi" shows that GPU as free, or save the container with "ddocker commit" and run that image with --gpus`, has.Name, card.Index, n.Cfg.Name)}
+					`Try again when "ddocker nvidia-smi" shows that GPU as free, or save the container with "ddocker commit" and run that image with --gpus`, has.Name, gpu.Index, n.Cfg.Name)}
 		}
 	}
 	return gpus, nil
@@ -71,11 +71,11 @@ func (n *Runners) reportOutsider(container string, gpus []string) {
 	defer n.Kick()
 	ctx, cancel := context.WithTimeout(n.Life, leaderPatience)
 	defer cancel()
-	cards, _ := n.Cards.Registered()
+	devices, _ := n.GPUs.Registered()
 	n.AmendObservation(ctx, func(o *ledger.Observe) {
 		if at := slices.IndexFunc(o.Containers, func(c ledger.Outsider) bool { return c.ID == container }); at >= 0 {
 			o.Containers = slices.Clone(o.Containers)
-			o.Containers[at].Grant.GPUs, o.Containers[at].Grant.Of = gpus, sched.ParentGPUs(cards, gpus)
+			o.Containers[at].Grant.GPUs, o.Containers[at].Grant.Of = gpus, sched.ParentGPUs(devices, gpus)
 		}
 	})
 }

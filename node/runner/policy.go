@@ -11,7 +11,7 @@ import (
 
 // setRestart changes the restart policy of a container that may be running.
 func (n *Runners) setRestart(container, policy string) error {
-	if err := n.Creator.KeepCards(n.Life, container); err != nil {
+	if err := n.Creator.KeepGPUs(n.Life, container); err != nil {
 		return err
 	}
 	return n.Cfg.Engine.SetRestart(n.Life, container, policy)

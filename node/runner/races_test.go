@@ -199,7 +199,7 @@ func TestAnUpdateReplacesTheRestartPolicyOfARestingContainer(t *testing.T) {
 }
 
 func TestBelowLevel17ARestartPolicyIsKeptAndItsUpdateRefused(t *testing.T) {
-	nodetest.WithCardsAt(t, 16, func(h *nodetest.Host) {
+	nodetest.WithGPUsAt(t, 16, func(h *nodetest.Host) {
 		h.W.Propose(ledger.Command{Configure: &settings.Settings{Stopped: settings.StoppedRests}})
 		p, id := createWithPolicy(h, `{"Name":"always"}`)
 		entries := h.W.Log.Len()

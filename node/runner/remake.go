@@ -12,7 +12,7 @@ import (
 	"ddocker/node/host"
 )
 
-// An engine fixes the cards of a container when it creates it. If the cards of a resting container
+// An engine fixes the GPUs of a container when it creates it. If the GPUs of a resting container
 // are taken and have no alias, it is made anew beside the old one, with its name, its volumes, and its files in an
 // image of their own. The old ID still leads to it. An engine also fixes the variables and the image, so the member of a job
 // is made anew for each attempt and for new code. Its files are passed on by hard links, which cost neither room nor a layer.
@@ -171,9 +171,9 @@ func (b *besideContainer) makeBody(old *engine.Container) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	granted, shared, cards := n.Creator.Granted(p.ID)
+	granted, shared, gpus := n.Creator.Granted(p.ID)
 	if granted == nil {
 		return nil, errors.New("the container was removed meanwhile")
 	}
-	return n.Creator.CompleteBody(body, granted, shared, n.Creator.GpuMeans(granted, cmp.Or(image, old.ImageID), body, cards), image)
+	return n.Creator.CompleteBody(body, granted, shared, n.Creator.GpuMeans(granted, cmp.Or(image, old.ImageID), body, gpus), image)
 }

@@ -55,14 +55,14 @@ func (n *Runners) giveBack(p *ledger.Placement, policy string, end *ledger.End) 
 }
 
 // endOf returns how the run of a container has ended, or nil if it has never run.
-func endOf(p *ledger.Placement, has *engine.Details, m Memory, cards gpu.State) *ledger.End {
+func endOf(p *ledger.Placement, has *engine.Details, m Memory, gpus gpu.State) *ledger.End {
 	if has.Started == "" && p.Job == nil {
 		return nil
 	}
 	end := &ledger.End{Code: has.ExitCode, At: has.Finished.UTC()}
 	broken := func(uuid string) bool {
-		at := slices.IndexFunc(cards.Cards, func(c gpu.Card) bool { return c.UUID == uuid })
-		return at < 0 && cards.Known || at >= 0 && cards.Cards[at].Fault.StopsPrograms()
+		at := slices.IndexFunc(gpus.GPUs, func(g gpu.GPU) bool { return g.UUID == uuid })
+		return at < 0 && gpus.Known || at >= 0 && gpus.GPUs[at].Fault.StopsPrograms()
 	}
 	countTime(end, p, has)
 	switch {

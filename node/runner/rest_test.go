@@ -23,9 +23,9 @@ import (
 	"ddocker/settings"
 )
 
-// resting runs play with one host that runs, has these cards, and frees what ended containers held.
+// resting runs play with one host that runs, has these GPUs, and frees what ended containers held.
 func resting(t *testing.T, play func(h *nodetest.Host), uuids ...string) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		h.W.Propose(ledger.Command{Configure: &settings.Settings{Stopped: settings.StoppedRests}})
 		play(h)
 	}, uuids...)
@@ -153,7 +153,7 @@ func TestContainerThatWasNeverStartedKeepsItsPlaceForAWhile(t *testing.T) {
 }
 
 func TestNothingRestsUntilTheSettingSaysSo(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		p, id := h.Create("train", whole(2, 1))
 		begun(h, id)
 		stop(h, id)
@@ -170,8 +170,8 @@ func TestNothingRestsUntilTheSettingSaysSo(t *testing.T) {
 	}, "GPU-a")
 }
 
-// An engine fixes the cards of a container when it makes it.
-func TestContainerWhoseCardIsTakenIsMadeAnewWithAnother(t *testing.T) {
+// An engine fixes the GPUs of a container when it makes it.
+func TestContainerWhoseGPUIsTakenIsMadeAnewWithAnother(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
 		p, id := h.Create("train", nodetest.GPUs(1))
 		begun(h, id)
@@ -197,7 +197,7 @@ func TestContainerWhoseCardIsTakenIsMadeAnewWithAnother(t *testing.T) {
 		stop(h, now)
 		time.Sleep(time.Hour)
 		if again := begun(h, now); again != now {
-			t.Error("it was made anew although its card was free")
+			t.Error("it was made anew although its GPU was free")
 		}
 	}, "GPU-a", "GPU-b")
 }
@@ -227,7 +227,7 @@ func TestContainerThatIsMadeAnewKeepsItsLog(t *testing.T) {
 	}, "GPU-a", "GPU-b")
 }
 
-func TestContainerWhoseCoresAreTakenKeepsItsCard(t *testing.T) {
+func TestContainerWhoseCoresAreTakenKeepsItsGPU(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
 		first, _ := h.Create("first", nodetest.GPUs(1))
 		p, id := h.Create("train", whole(1, 1))
@@ -343,7 +343,7 @@ func TestRestingContainerStartsWithoutALeaderIfItsPlaceIsFree(t *testing.T) {
 		h.Replica.Cut(true)
 		begun(h, id)
 		if _, err := begin(h, second); !errors.Is(err, nodetest.ErrCut) {
-			t.Errorf("its card is taken, and the start says: %v", err)
+			t.Errorf("its GPU is taken, and the start says: %v", err)
 		}
 		h.Replica.Cut(false)
 		h.W.Within(2*time.Minute, "it has its place", func() bool { return !h.W.Placement(p.ID).Rests() })

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/node/cards"
 	"ddocker/node/create"
+	"ddocker/node/gpus"
 	"ddocker/node/host"
 	"ddocker/node/images"
 	"ddocker/node/networks"
@@ -17,7 +17,7 @@ import (
 // Runners has the runners of this host.
 type Runners struct {
 	*host.Host
-	Cards    *cards.Cards
+	GPUs     *gpus.Inventory
 	Images   *images.Images
 	Networks *networks.Networks
 	Objects  *objects.Objects
@@ -70,7 +70,7 @@ type attempt struct {
 
 // New returns the Runners of a host. They do nothing until they are woken.
 func New(c *create.Creator) *Runners {
-	return &Runners{Host: c.Host, Cards: c.Cards, Images: c.Images, Networks: c.Networks, Objects: c.Objects, Ports: c.Ports, Creator: c}
+	return &Runners{Host: c.Host, GPUs: c.GPUs, Images: c.Images, Networks: c.Networks, Objects: c.Objects, Ports: c.Ports, Creator: c}
 }
 
 // find returns the runner with this key, and makes it if there is none. The caller must hold mu.

@@ -9,7 +9,7 @@ import (
 	"ddocker/internal/clock"
 	"ddocker/machine/engine"
 	"ddocker/machine/gpu"
-	"ddocker/node/cards"
+	"ddocker/node/gpus"
 	"ddocker/node/host"
 )
 
@@ -39,7 +39,7 @@ type ShareUse struct {
 // note takes a reading, and reports whether it is new.
 func (u *ShareUse) note(state *gpu.State, p *ledger.Placement) bool {
 	place := p.Place()
-	at := slices.IndexFunc(state.Cards, func(c gpu.Card) bool { return slices.Contains(place.GPUs, c.UUID) })
+	at := slices.IndexFunc(state.GPUs, func(g gpu.GPU) bool { return slices.Contains(place.GPUs, g.UUID) })
 	if at < 0 {
 		u.Above, u.Within = 0, time.Time{}
 		return false
@@ -47,8 +47,8 @@ func (u *ShareUse) note(state *gpu.State, p *ledger.Placement) bool {
 	if !state.At.After(u.Read) {
 		return false
 	}
-	used, known := state.Cards[at].MemoryOf(p.Container)
-	u.Read, u.GPU, u.Used = state.At, state.Cards[at].Index, used
+	used, known := state.GPUs[at].MemoryOf(p.Container)
+	u.Read, u.GPU, u.Used = state.At, state.GPUs[at].Index, used
 	switch {
 	case used > place.Share.Bytes:
 		u.Above, u.Within = u.Above+1, time.Time{}
@@ -166,7 +166,7 @@ func (l *Look) findOutgrow() *ledger.Outgrow {
 		return nil
 	}
 	isKnown := p.Excess.IsOf(p.Container, c.Started)
-	isBackWithin := !m.Share.Within.IsZero() && m.Share.Read.Sub(m.Share.Within) >= cards.ReopenAfter
+	isBackWithin := !m.Share.Within.IsZero() && m.Share.Read.Sub(m.Share.Within) >= gpus.ReopenAfter
 	switch {
 	case l.isAboveShare() && (!isKnown || !p.Excess.Stopped && m.Share.Used > p.Excess.Needed()):
 		return &ledger.Outgrow{Excess: l.describeExcess()}

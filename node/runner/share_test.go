@@ -31,7 +31,7 @@ func TestOnlyTwoFreshReadingsOfThePresentRunStopAContainer(t *testing.T) {
 		l.Memory.Share.Started = "then"
 		for _, used := range c.readings {
 			l.Now = l.Now.Add(c.apart)
-			l.Memory.Share.note(&gpu.State{At: l.Now, Cards: []gpu.Card{{UUID: "GPU-a", Processes: []gpu.Process{{Container: "c", Memory: used}}}}}, p)
+			l.Memory.Share.note(&gpu.State{At: l.Now, GPUs: []gpu.GPU{{UUID: "GPU-a", Processes: []gpu.Process{{Container: "c", Memory: used}}}}}, p)
 		}
 		l.Now = l.Now.Add(c.age)
 		if l.Memory.observe(l); Next(l) != c.want {

@@ -87,7 +87,7 @@ func (n *Runners) findPlacement(container string, behind error) (*ledger.Placeme
 	if p := n.PlacementOf(container); p != nil {
 		return p, nil
 	}
-	// One that stood in line when it was lost has cards that are not its own, until it is adopted and called.
+	// One that stood in line when it was lost has GPUs that are not its own, until it is adopted and called.
 	if p := cmp.Or(ledger.See(n.Cfg.Log, reserved), n.findLostInLine(container)); p != nil && !holds(p) && (p.Patient || p.HasTurn()) && p.Name == made.Name {
 		return nil, n.refuseUnrecorded(p.Name)
 	}
@@ -198,7 +198,7 @@ func (n *Runners) wakeAndEquip(r *runner, p *ledger.Placement) (id string, err e
 	return id, nil
 }
 
-// equip makes sure that a container that is about to start has the cores and cards of its grant.
+// equip makes sure that a container that is about to start has the cores and GPUs of its grant.
 // They may differ if it rested, also when the agent died in between.
 func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 	if p.Grant.IsUnpinned() && len(p.Grant.GPUs) == 0 && !p.HasTurn() && p.Job == nil {
@@ -232,11 +232,11 @@ func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 		}
 		anew = anew || create.HasOthersAlias(has, p)
 	}
-	fits := !anew && hasCards(has, &p.Grant) && !engine.RulesOutdated(has.Rules, n.Creator.NumbersOf(p.Grant.GPUs))
+	fits := !anew && hasGPUs(has, &p.Grant) && !engine.RulesOutdated(has.Rules, n.Creator.NumbersOf(p.Grant.GPUs))
 	if has.Alias != "" && !anew && (fits || !has.Running) {
 		err := n.Creator.PointAlias(has.Alias, &p.Grant)
-		if way, _ := n.Cards.Access(0); err != nil && (engine.IsUnanswered(err) || way == engine.NoWay) {
-			return "", err // a new container would not get its cards either
+		if way, _ := n.GPUs.Access(0); err != nil && (engine.IsUnanswered(err) || way == engine.NoWay) {
+			return "", err // a new container would not get its GPUs either
 		}
 		if fits = err == nil; !fits {
 			n.Log.Warn("CDI does not work for a container", "container", p.Name, "err", err)
@@ -276,9 +276,9 @@ func (n *Runners) regain(p *ledger.Placement, runs bool) (*ledger.Placement, err
 	return result.Placement, nil
 }
 
-// hasCards reports whether a container was made with the granted cards.
-func hasCards(has engine.Details, g *sched.Grant) bool {
-	uuids := slices.DeleteFunc(slices.Clone(has.GPUs), engine.CardFile.MatchString)
+// hasGPUs reports whether a container was made with the granted GPUs.
+func hasGPUs(has engine.Details, g *sched.Grant) bool {
+	uuids := slices.DeleteFunc(slices.Clone(has.GPUs), engine.GPUFile.MatchString)
 	return len(g.GPUs) == 0 || slices.Equal(slices.Sorted(slices.Values(g.GPUs)), uuids)
 }
 
@@ -293,7 +293,7 @@ func (n *Runners) RepeatStarts(list []engine.Container) {
 		isLeftBehind := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { // a restart policy moves no volume
 			return slices.ContainsFunc(l.VolumesAway(p), func(o *ledger.Object) bool { return o.Destination() != n.Cfg.ID })
 		})
-		if p != nil && (p.Job != nil || isLeftBehind || n.Cards.SupplyOf(p.Place().GPUs).Withheld != "") {
+		if p != nil && (p.Job != nil || isLeftBehind || n.GPUs.SupplyOf(p.Place().GPUs).Withheld != "") {
 			continue
 		}
 		if c.Restart != "" || (p != nil && p.Restart != "") {

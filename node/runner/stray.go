@@ -97,8 +97,8 @@ func (n *Runners) describeStray(container string) (*ledger.Enlist, error) {
 		successor := l.PlacementOrLost(c.Placement)
 		e.Request, e.Place = planStray(c, &has, successor)
 		if h := l.Host(n.Cfg.ID); h != nil {
-			e.Place.Of = sched.ParentGPUs(h.Cards, e.Place.GPUs)
-			restoreShare(e, c.Share(), h.Cards)
+			e.Place.Of = sched.ParentGPUs(h.GPUs, e.Place.GPUs)
+			restoreShare(e, c.Share(), h.GPUs)
 		}
 		if e.Displaced = successor != nil || l.IsDisplaced(c.ID); e.Displaced {
 			e.Volumes = placeholders // the names of its other volumes may mean the successor's
@@ -121,7 +121,7 @@ func planStray(c *engine.Container, has *engine.Details, successor *ledger.Place
 	if r.Pinned() > 0 {
 		place.Cores, place.MilliCPU = sched.CPUs(c.Cores...), 0
 	}
-	place.GPUs = slices.DeleteFunc(slices.Clone(has.GPUs), engine.CardFile.MatchString)
+	place.GPUs = slices.DeleteFunc(slices.Clone(has.GPUs), engine.GPUFile.MatchString)
 	r.GPUs = make([]sched.GPUWish, len(place.GPUs))
 	for _, p := range has.Ports {
 		r.Ports = append(r.Ports, sched.PortWish{IP: p.IP, Host: p.Host, Container: p.Container, Proto: p.Proto})
@@ -131,10 +131,10 @@ func planStray(c *engine.Container, has *engine.Details, successor *ledger.Place
 }
 
 // restoreShare gives a stray the share that it was made with in place of its whole GPU, if that GPU takes such shares.
-func restoreShare(e *ledger.Enlist, bytes int64, cards []sched.Card) {
-	at := slices.IndexFunc(cards, func(c sched.Card) bool { return slices.Equal(e.Place.GPUs, []string{c.UUID}) })
-	if at >= 0 && bytes >= sched.MinShare && bytes <= cards[at].Shareable() {
-		e.Request.GPUs[0].Share, e.Place.Share = bytes, sched.Share{Bytes: bytes, Total: cards[at].Memory}
+func restoreShare(e *ledger.Enlist, bytes int64, gpus []sched.GPU) {
+	at := slices.IndexFunc(gpus, func(g sched.GPU) bool { return slices.Equal(e.Place.GPUs, []string{g.UUID}) })
+	if at >= 0 && bytes >= sched.MinShare && bytes <= gpus[at].Shareable() {
+		e.Request.GPUs[0].Share, e.Place.Share = bytes, sched.Share{Bytes: bytes, Total: gpus[at].Memory}
 	}
 }
 

@@ -12,10 +12,10 @@ import (
 // coreShare matches the result of the benchmark in package gpu.
 var coreShare = regexp.MustCompile(`([0-9.e+-]+) %core`)
 
-// gpu measures the cost of reading eight cards at every interval. It runs the benchmark of
+// gpu measures the cost of reading eight GPUs at every interval. It runs the benchmark of
 // package gpu, which has the child process and a simulated driver.
 func (b *bench) gpu(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, "go", "test", "-vet=off", "ddocker/machine/gpu", "-run", "^$", "-bench", "^BenchmarkReadingOfEightCards$", "-benchtime", fmt.Sprint(b.size(1000, 10), "x"), "-count", strconv.Itoa(b.n))
+	cmd := exec.CommandContext(ctx, "go", "test", "-vet=off", "ddocker/machine/gpu", "-run", "^$", "-bench", "^BenchmarkReadingOfEightGPUs$", "-benchtime", fmt.Sprint(b.size(1000, 10), "x"), "-count", strconv.Itoa(b.n))
 	cmd.Env = append(os.Environ(), "CGO_CFLAGS=-Wno-deprecated-declarations")
 	out, err := cmd.CombinedOutput()
 	if err != nil {

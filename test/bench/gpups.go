@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// gpusPerHost is the number of cards on each host. Each card has a container.
+	// gpusPerHost is the number of GPUs on each host. Each GPU has a container.
 	gpusPerHost = 8
-	// gpuBusy is the utilization of each card, in percent.
+	// gpuBusy is the utilization of each GPU, in percent.
 	gpuBusy = 42
 	// queuedPerHost is the length of the queue, for each host.
 	queuedPerHost = 5
@@ -62,7 +62,7 @@ func (b *bench) gpuPs(ctx context.Context) error {
 	return nil
 }
 
-// behindAgents makes every host answer through an agent, which knows the host's cards.
+// behindAgents makes every host answer through an agent, which knows the host's GPUs.
 func (f *mockedFleet) behindAgents() {
 	for _, s := range f.hosts {
 		s.agent = api.New(fleet.Config{
@@ -80,19 +80,19 @@ func (f *mockedFleet) newMeter(s *mocked) *usage.Meter {
 	return usage.NewMeter("", s.id, f.log.View, s.state(f.gpus), s.engine, slog.New(slog.DiscardHandler))
 }
 
-// cards returns the first n cards of the host, as in the ledger.
-func (s *mocked) cards(n int) (cards []sched.Card) {
+// gpus returns the first n GPUs of the host, as in the ledger.
+func (s *mocked) gpus(n int) (gpus []sched.GPU) {
 	for i := range n {
-		cards = append(cards, sched.Card{UUID: fmt.Sprintf("GPU-%s-0000-0000-%012x", s.id, i), Index: fmt.Sprint(i), Model: "NVIDIA TITAN Xp"})
+		gpus = append(gpus, sched.GPU{UUID: fmt.Sprintf("GPU-%s-0000-0000-%012x", s.id, i), Index: fmt.Sprint(i), Model: "NVIDIA TITAN Xp"})
 	}
-	return cards
+	return gpus
 }
 
-// state returns what the host's driver reports about its first n cards.
+// state returns what the host's driver reports about its first n GPUs.
 func (s *mocked) state(n int) func() gpu.State {
 	state := gpu.State{Known: true}
-	for _, c := range s.cards(n) {
-		state.Cards = append(state.Cards, gpu.Card{UUID: c.UUID, Index: c.Index, Model: c.Model, Utilization: gpuBusy})
+	for _, g := range s.gpus(n) {
+		state.GPUs = append(state.GPUs, gpu.GPU{UUID: g.UUID, Index: g.Index, Model: g.Model, Utilization: gpuBusy})
 	}
 	return func() gpu.State { return state }
 }

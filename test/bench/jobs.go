@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	jobCards = 4       // of the host that runs the jobs
+	jobGPUs  = 4       // of the host that runs the jobs
 	codeSize = 1 << 20 // bytes in the submitted directory
 )
 
-// desk is a user of a cluster of two hosts. They ask the first one, and the second one has the cards.
+// desk is a user of a cluster of two hosts. They ask the first one, and the second one has the GPUs.
 type desk struct {
 	bin, code     string // the program, and the directory that is submitted
 	agent         *site
@@ -33,7 +33,7 @@ type desk struct {
 func (b *bench) onDesk(ctx context.Context, l *lab.Lab) error {
 	c, err := b.newCluster(l)
 	if err == nil {
-		_, err = c.script(ctx, append([]string{"gpus", "2"}, slices.Repeat([]string{"gpu model=NVIDIA TITAN Xp"}, jobCards)...)...)
+		_, err = c.script(ctx, append([]string{"gpus", "2"}, slices.Repeat([]string{"gpu model=NVIDIA TITAN Xp"}, jobGPUs)...)...)
 	}
 	if err == nil {
 		err = c.startAgents(ctx, 2)
@@ -70,12 +70,12 @@ func (b *bench) jobs(ctx context.Context, d *desk) error {
 	return nil
 }
 
-// awaitWorker waits until the second host has run a job on its cards.
+// awaitWorker waits until the second host has run a job on its GPUs.
 func (d *desk) awaitWorker(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	return lab.Poll(ctx, func() error {
-		err := d.run(ctx, "submit", "--name", "first", "--no-code", "--gpus", fmt.Sprint(jobCards), busybox, "sleep", "0")
+		err := d.run(ctx, "submit", "--name", "first", "--no-code", "--gpus", fmt.Sprint(jobGPUs), busybox, "sleep", "0")
 		if err == nil {
 			err = d.run(ctx, "jobs", "wait", "first")
 		}
@@ -95,9 +95,9 @@ func (d *desk) run(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// submit submits a sweep whose members need so many cards each, and sleep for a while.
-func (d *desk) submit(ctx context.Context, name string, members, cards int, sleep time.Duration) error {
-	return d.run(ctx, "submit", "--name", name, "--gpus", fmt.Sprint(cards), "--each", fmt.Sprint("i=1..", members), "--env", "I={i}",
+// submit submits a sweep whose members need so many GPUs each, and sleep for a while.
+func (d *desk) submit(ctx context.Context, name string, members, gpus int, sleep time.Duration) error {
+	return d.run(ctx, "submit", "--name", name, "--gpus", fmt.Sprint(gpus), "--each", fmt.Sprint("i=1..", members), "--env", "I={i}",
 		busybox, "sleep", fmt.Sprint(sleep.Seconds()))
 }
 
@@ -116,8 +116,8 @@ func (s *site) spanOf(ctx context.Context, name string) (ran span, err error) {
 }
 
 // runSweep submits a sweep, waits for its success, and returns when its members have run, the earliest first.
-func (d *desk) runSweep(ctx context.Context, name string, members, cards int, sleep time.Duration) (ran []span, err error) {
-	if err = d.submit(ctx, name, members, cards, sleep); err == nil {
+func (d *desk) runSweep(ctx context.Context, name string, members, gpus int, sleep time.Duration) (ran []span, err error) {
+	if err = d.submit(ctx, name, members, gpus, sleep); err == nil {
 		err = d.run(ctx, "jobs", "wait", name)
 	}
 	ran = make([]span, members)
@@ -169,10 +169,10 @@ func (b *bench) submitCode(ctx context.Context, d *desk) error {
 	return nil
 }
 
-// handOver measures how long cards stand empty between two jobs.
+// handOver measures how long GPUs stand empty between two jobs.
 func (b *bench) handOver(ctx context.Context, d *desk) error {
 	var ours, plain sample
-	ran, err := d.runSweep(ctx, "relay", b.n+1, jobCards, time.Duration(b.size(2000, 100))*time.Millisecond)
+	ran, err := d.runSweep(ctx, "relay", b.n+1, jobGPUs, time.Duration(b.size(2000, 100))*time.Millisecond)
 	for i := 0; i < b.n && err == nil; i++ {
 		var took time.Duration
 		_, took, err = d.launchPlainly(ctx)
@@ -186,7 +186,7 @@ func (b *bench) handOver(ctx context.Context, d *desk) error {
 	return nil
 }
 
-// sweep measures the share of the time in which cards have a running job, from the first start to the last end.
+// sweep measures the share of the time in which GPUs have a running job, from the first start to the last end.
 func (b *bench) sweep(ctx context.Context, d *desk) error {
 	share, members := sample{unit: "%"}, b.size(40, 2)
 	for i := range b.few() {
@@ -198,9 +198,9 @@ func (b *bench) sweep(ctx context.Context, d *desk) error {
 		for _, r := range ran {
 			worked, whole = worked+r.ended.Sub(r.began), max(whole, r.ended.Sub(ran[0].began))
 		}
-		share.values = append(share.values, 100*worked.Seconds()/(jobCards*whole.Seconds()))
+		share.values = append(share.values, 100*worked.Seconds()/(jobGPUs*whole.Seconds()))
 	}
-	b.atLeast(fmt.Sprintf("GPUs at work in a sweep of %d jobs of 5 s on %d GPUs", members, jobCards), share.median(), "%.0f %%", 85, share.String())
+	b.atLeast(fmt.Sprintf("GPUs at work in a sweep of %d jobs of 5 s on %d GPUs", members, jobGPUs), share.median(), "%.0f %%", 85, share.String())
 	return nil
 }
 
@@ -210,7 +210,7 @@ func (b *bench) submitMany(ctx context.Context, d *desk) error {
 	members := [2]int{b.size(protocol.MaxMembers, 3), b.size(protocol.MaxMembers/10, 2)}
 	for range b.few() {
 		for side, n := range members {
-			err := timed(&took[side], func() error { return d.submit(ctx, "many", n, jobCards, time.Hour) })
+			err := timed(&took[side], func() error { return d.submit(ctx, "many", n, jobGPUs, time.Hour) })
 			if err == nil {
 				err = d.run(ctx, "jobs", "rm", "--force", "many")
 			}

@@ -82,7 +82,7 @@ func (b *bench) page(ctx context.Context) error {
 	return nil
 }
 
-// prepareReadings makes the host answer without its engine, with a full hour for each card, and with another
+// prepareReadings makes the host answer without its engine, with a full hour for each GPU, and with another
 // utilization than the time before.
 func (s *mocked) prepareReadings() error {
 	w := httptest.NewRecorder()
@@ -93,8 +93,8 @@ func (s *mocked) prepareReadings() error {
 	}
 	var answers [2][]byte
 	for n := range answers {
-		for i := range all.Cards {
-			all.Cards[i].Utilization, all.Cards[i].Hour = new(gpuBusy+n), make([]byte, 60)
+		for i := range all.GPUs {
+			all.GPUs[i].Utilization, all.GPUs[i].Hour = new(gpuBusy+n), make([]byte, 60)
 		}
 		answers[n] = wire.Raw(all)
 	}

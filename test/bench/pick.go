@@ -69,22 +69,22 @@ func simulated(i int, share int64) *sched.Host {
 	h.Topology.Nodes = []sched.CPUSet{h.Cores.First(8), h.Cores.Minus(h.Cores.First(8))}
 	far := [4][4]int{{0, 4, 6, 6}, {4, 0, 6, 6}, {6, 6, 0, 4}, {6, 6, 4, 0}}
 	for g := range i % 3 * 2 {
-		c := sched.Card{
+		c := sched.GPU{
 			UUID: fmt.Sprintf("GPU-%08x-0000-0000-0000-%012x", i, g), Index: fmt.Sprint(g), Model: "NVIDIA TITAN Xp",
 			Memory: 12 << 30, Near: h.Topology.Nodes[g/2], Far: far[g][:i%3*2], Sharing: sched.SharingWatched,
 		}
 		if i%5 == 0 && g == 3 {
 			c.Closed = sched.BusyWithProcess("python (pid 312, alice)")
 		}
-		h.Cards = append(h.Cards, c)
+		h.GPUs = append(h.GPUs, c)
 	}
 	for held := range i % 8 {
 		g := sched.Grant{
 			Cores: sched.CPUs(2*held, 2*held+1), Memory: 4 << 30,
 			Ports: []sched.Binding{{Host: uint16(25000 + held), Container: 80, Proto: "tcp"}},
 		}
-		if held < len(h.Cards) {
-			g.GPUs, g.Share = []string{h.Cards[held].UUID}, sched.Share{Bytes: share, Total: h.Cards[held].Memory}
+		if held < len(h.GPUs) {
+			g.GPUs, g.Share = []string{h.GPUs[held].UUID}, sched.Share{Bytes: share, Total: h.GPUs[held].Memory}
 		}
 		h.Held.Add(&g)
 	}

@@ -103,7 +103,7 @@ func (c *cluster) traffic(host string) (received, sent int64, err error) {
 		return 0, 0, err
 	}
 	for line := range strings.Lines(string(text)) {
-		if card, counts, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(card) == "eth0" {
+		if gpu, counts, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(gpu) == "eth0" {
 			columns := strings.Fields(counts)
 			_, err := fmt.Sscan(columns[0]+" "+columns[8], &received, &sent)
 			return received, sent, err

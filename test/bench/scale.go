@@ -135,7 +135,7 @@ func (f *mockedFleet) fillHost(ctx context.Context, s *mocked) error {
 		cores[i] = i
 	}
 	err := f.propose(ctx, ledger.Command{Register: &ledger.Register{
-		Node: s.id, Name: s.name, Address: s.id + ":7000", Capacity: ledger.Capacity{Cores: sched.CPUs(cores...), Memory: 1 << 40, Cards: s.cards(f.gpus)},
+		Node: s.id, Name: s.name, Address: s.id + ":7000", Capacity: ledger.Capacity{Cores: sched.CPUs(cores...), Memory: 1 << 40, GPUs: s.gpus(f.gpus)},
 	}})
 	if err != nil {
 		return err

@@ -18,12 +18,12 @@ import (
 	"ddocker/test/lab"
 )
 
-// scrape measures the metrics and a year's usage of a real agent whose cards are all held. Like
+// scrape measures the metrics and a year's usage of a real agent whose GPUs are all held. Like
 // Prometheus, it keeps its TLS connection and accepts gzip.
 func (b *bench) scrape(ctx context.Context, l *lab.Lab) error {
-	cards := b.size(gpusPerHost, 1)
+	gpus := b.size(gpusPerHost, 1)
 	data := filepath.Join(l.Dir, "h1", "state")
-	if err := errors.Join(holdAllCards(ctx, l, cards), writeYear(filepath.Join(data, "usage"))); err != nil {
+	if err := errors.Join(holdAllGPUs(ctx, l, gpus), writeYear(filepath.Join(data, "usage"))); err != nil {
 		return err
 	}
 	address, err := os.ReadFile(filepath.Join(l.Dir, "h1", "address"))
@@ -39,7 +39,7 @@ func (b *bench) scrape(ctx context.Context, l *lab.Lab) error {
 		what, path, each string
 		times, samples   int
 	}{
-		{"a scrape over TLS, 8 held GPUs", "/metrics", `ddocker_gpu_held{container="job`, cards, 10 * b.n},
+		{"a scrape over TLS, 8 held GPUs", "/metrics", `ddocker_gpu_held{container="job`, gpus, 10 * b.n},
 		{"usage of a year by day and user, one host with 10 users", "/ddocker/usage?since=9000h&by=day,user", `"user9"`, 365, b.n},
 	} {
 		var took sample
@@ -61,14 +61,14 @@ func (b *bench) scrape(ctx context.Context, l *lab.Lab) error {
 	return nil
 }
 
-// holdAllCards starts the agent of the lab's first host, and a container on each of its cards.
-func holdAllCards(ctx context.Context, l *lab.Lab, n int) error {
-	cards := slices.Repeat([]string{"gpu util=42 model=NVIDIA TITAN Xp"}, n)
-	err := errors.Join(l.Do(append([]string{"gpus", "1"}, cards...)...), l.Do("agent", "1"))
+// holdAllGPUs starts the agent of the lab's first host, and a container on each of its GPUs.
+func holdAllGPUs(ctx context.Context, l *lab.Lab, n int) error {
+	gpus := slices.Repeat([]string{"gpu util=42 model=NVIDIA TITAN Xp"}, n)
+	err := errors.Join(l.Do(append([]string{"gpus", "1"}, gpus...)...), l.Do("agent", "1"))
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for i := 0; i < n && err == nil; i++ {
-		err = lab.Poll(ctx, func() error { // the cards are offered a moment after the start
+		err = lab.Poll(ctx, func() error { // the GPUs are offered a moment after the start
 			return l.Do("exec", "1", "ddocker", "run", "-d", "--gpus", "1", "--name", fmt.Sprint("job", i), busybox, "sleep", "1000")
 		})
 	}

@@ -13,17 +13,17 @@ import (
 // installDriver is followed by a version.
 const installDriver = `put() { cp $H/../libnvidia-ml.so.1 $H/lib/libnvidia-ml.so.$1; ln -sf libnvidia-ml.so.$1 $H/lib/libnvidia-ml.so.1; }; put `
 
-// reboot starts the agent of h2 anew, with another boot ID and two sound cards.
+// reboot starts the agent of h2 anew, with another boot ID and two sound GPUs.
 func (w ward) reboot() {
 	h := w.lab.Host(2)
 	h.StopAgent(w)
 	w.sh(2, "id=$(mktemp -p $H); cat /proc/sys/kernel/random/uuid >$id; mount -n --bind $id /proc/sys/kernel/random/boot_id")
 	h.GPUs(w, "gpu", "gpu")
 	h.StartAgent(w)
-	w.cardsFree()
+	w.gpusFree()
 }
 
-func (w ward) cardsFree() {
+func (w ward) gpusFree() {
 	w.Helper()
 	w.until(1, "ddocker run --rm --gpus 2 busybox true")
 }
@@ -36,7 +36,7 @@ func (w ward) closed(words string) {
 
 func driver(w ward) {
 	const words = "the NVIDIA driver was upgraded to 560.35.03 while 550.54.15 is loaded"
-	w.cardsFree()
+	w.gpusFree()
 	w.sh(2, installDriver+"560.35.03")
 	w.closed(words)
 	w.played("h2 driver "+words, "reboot", w.reboot)
@@ -55,9 +55,9 @@ rm -rf /var/lib/apt/lists/* /etc/apt/apt.conf.d/*`)
 	w.cure("h2 driver-updates unattended-upgrades may replace")
 }
 
-func cards(w ward) {
+func gpus(w ward) {
 	h := w.lab.Host(2)
-	w.cardsFree()
+	w.gpusFree()
 	h.GPUs(w, "gpu xid=31", "gpu xid=48") // the first is a program's fault
 	w.closed("Xid 48 (uncorrectable memory error)")
 	h.GPUs(w, "fault call=9") // this ends the child that saw the error
@@ -83,7 +83,7 @@ done`)
 
 func toolkit(w ward) {
 	const words = "withheld: the Docker Engine does not give GPUs to containers"
-	w.cardsFree()
+	w.gpusFree()
 	w.lab.Host(2).InstallToolkit(w, "none")
 	w.closed(words)
 	w.played("h2 toolkit its GPUs are "+words, "apt-get install -y nvidia-container-toolkit && systemctl restart docker",
@@ -92,7 +92,7 @@ func toolkit(w ward) {
 
 // access takes the device from a running container, in each version of cgroups that the machine has.
 func access(w ward) {
-	w.cardsFree()
+	w.gpusFree()
 	w.until(1, "ddocker run -d --name nb --stop-timeout 0 --gpus 1 busybox sleep 1d")
 	w.healthy()
 	for _, find := range []string{"-t cgroup -O devices", "-t cgroup2"} {

@@ -52,7 +52,7 @@ func TestDoctor(t *testing.T) {
 		name string
 		play func(ward)
 	}{
-		{"driver", driver}, {"updates", updates}, {"cards", cards}, {"toolkit", toolkit}, {"access", access},
+		{"driver", driver}, {"updates", updates}, {"cards", gpus}, {"toolkit", toolkit}, {"access", access},
 		{"disks", disks}, {"memory", memory}, {"ports", ports}, {"mounts", mounts}, {"group", group},
 		{"zones", zones}, {"versions", versions}, {"silence", silence}, {"networks", networks}, {"mtu", mtu},
 	} {

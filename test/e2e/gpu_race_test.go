@@ -20,18 +20,18 @@ import (
 )
 
 const (
-	racers   = 30
-	allCards = 6
-	oneCard  = `{"Image":"busybox","Cmd":["sleep","1000"],"HostConfig":{"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]]}]}}`
+	racers  = 30
+	allGPUs = 6
+	oneGPU  = `{"Image":"busybox","Cmd":["sleep","1000"],"HostConfig":{"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]]}]}}`
 )
 
 // busy matches errors that are normal for a while on an overloaded machine.
 var busy = regexp.MustCompile("no leader|cannot reach the leader|its Docker Engine does not answer")
 
-// TestManyClientsRaceForFewCards lets 30 clients ask three hosts for one card each. There are six
-// cards: six clients must get one each, and the others must learn that there is none. After the
+// TestManyClientsRaceForFewGPUs lets 30 clients ask three hosts for one GPU each. There are six
+// GPUs: six clients must get one each, and the others must learn that there is none. After the
 // removal of these containers, the clients race again, and an agent is killed meanwhile.
-func TestManyClientsRaceForFewCards(t *testing.T) {
+func TestManyClientsRaceForFewGPUs(t *testing.T) {
 	l := bare(t)
 	var fitting sync.WaitGroup
 	for _, h := range l.Hosts() {
@@ -40,33 +40,33 @@ func TestManyClientsRaceForFewCards(t *testing.T) {
 	fitting.Wait()
 	l.Cluster(t)
 
-	lab.Eventually(t, 30*time.Second, func() error { return cardsFree(l.Host(1)) })
+	lab.Eventually(t, 30*time.Second, func() error { return gpusFree(l.Host(1)) })
 	got, refused := race(l, func() {})
-	if len(got) != allCards {
-		t.Errorf("%d of %d clients got a card, want %d: the errors of the others are %v", len(got), racers, allCards, refused)
+	if len(got) != allGPUs {
+		t.Errorf("%d of %d clients got a GPU, want %d: the errors of the others are %v", len(got), racers, allGPUs, refused)
 	}
 	for _, err := range refused {
 		if !strings.Contains(err.Error(), "no host has") {
-			t.Errorf("a client without a card got the error %v", err)
+			t.Errorf("a client without a GPU got the error %v", err)
 		}
 	}
 	onceEach(t, l, got)
 	l.Host(3).DDocker(t, append([]string{"rm", "-f"}, got...)...)
 
-	lab.Eventually(t, 30*time.Second, func() error { return cardsFree(l.Host(1)) })
+	lab.Eventually(t, 30*time.Second, func() error { return gpusFree(l.Host(1)) })
 	victim := l.Host(2)
 	got, _ = race(l, func() { victim.KillAgent(t) })
 	onceEach(t, l, got)
 	victim.StartAgent(t)
 	more, _ := race(l, func() {})
 	onceEach(t, l, append(got, more...))
-	t.Logf("%d clients got a card while an agent was killed, %d after it", len(got), len(more))
+	t.Logf("%d clients got a GPU while an agent was killed, %d after it", len(got), len(more))
 }
 
-// cardsFree returns nil if the host sees all cards as free.
-func cardsFree(h *lab.Host) error {
+// gpusFree returns nil if the host sees all GPUs as free.
+func gpusFree(h *lab.Host) error {
 	out := h.Run("ddocker", "nodes").Stdout
-	if n := strings.Count(out, "2/2 TITAN Xp"); n != allCards/2 {
+	if n := strings.Count(out, "2/2 TITAN Xp"); n != allGPUs/2 {
 		return fmt.Errorf("%d hosts have both of their cards free:\n%s", n, out)
 	}
 	return nil
@@ -79,7 +79,7 @@ func race(l *lab.Lab, amid func()) (got []string, refused []error) {
 	var racing sync.WaitGroup
 	for i := range racers {
 		racing.Go(func() {
-			id, err := runWithCard(l.Hosts()[i%len(l.Hosts())])
+			id, err := runWithGPU(l.Hosts()[i%len(l.Hosts())])
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -94,7 +94,7 @@ func race(l *lab.Lab, amid func()) (got []string, refused []error) {
 	return got, refused
 }
 
-func runWithCard(h *lab.Host) (id string, err error) {
+func runWithGPU(h *lab.Host) (id string, err error) {
 	client := &http.Client{Timeout: time.Minute, Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return (&net.Dialer{}).DialContext(ctx, "unix", strings.TrimPrefix(h.Agent(), "unix://"))
@@ -103,7 +103,7 @@ func runWithCard(h *lab.Host) (id string, err error) {
 	defer client.CloseIdleConnections()
 	var made struct{ ID string }
 	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
-		err = post(client, "/containers/create", oneCard, &made)
+		err = post(client, "/containers/create", oneGPU, &made)
 		if err == nil || !busy.MatchString(err.Error()) {
 			break
 		}
@@ -130,25 +130,25 @@ func post(client *http.Client, path, body string, into any) error {
 	return json.NewDecoder(reply.Body).Decode(into)
 }
 
-// onceEach fails the test unless the acknowledged containers are running and each card belongs to
+// onceEach fails the test unless the acknowledged containers are running and each GPU belongs to
 // one running container at most, both for the engines and inside the containers.
 func onceEach(t *testing.T, l *lab.Lab, acknowledged []string) {
 	t.Helper()
-	holder := map[string]string{} // of each card
+	holder := map[string]string{} // of each GPU
 	var running []string
 	for _, h := range l.Hosts() {
 		for _, id := range strings.Fields(h.Docker(t, "ps", "-q", "--no-trunc")) {
 			running = append(running, id)
 			asked := h.Docker(t, "inspect", "--format", "{{range .HostConfig.DeviceRequests}}{{.DeviceIDs}}{{end}}", id)
 			asked = strings.Trim(asked, "[]\n")
-			card := strings.TrimSpace(h.Docker(t, "exec", id, "nvidia-smi", "--query-gpu=uuid"))
-			if strings.Contains(card, "\n") || asked != card && !strings.HasPrefix(asked, cdi.Prefix) {
-				t.Errorf("%s asks its engine for %s, and sees these cards:\n%s", id, asked, card)
+			gpu := strings.TrimSpace(h.Docker(t, "exec", id, "nvidia-smi", "--query-gpu=uuid"))
+			if strings.Contains(gpu, "\n") || asked != gpu && !strings.HasPrefix(asked, cdi.Prefix) {
+				t.Errorf("%s asks its engine for %s, and sees these GPUs:\n%s", id, asked, gpu)
 			}
-			if !strings.HasPrefix(card, "GPU-"+h.Name()+"-") || holder[card] != "" {
-				t.Errorf("card %q is in %s on %s, and in %q", card, id, h.Name(), holder[card])
+			if !strings.HasPrefix(gpu, "GPU-"+h.Name()+"-") || holder[gpu] != "" {
+				t.Errorf("GPU %q is in %s on %s, and in %q", gpu, id, h.Name(), holder[gpu])
 			}
-			holder[card] = id
+			holder[gpu] = id
 		}
 	}
 	for _, id := range acknowledged {

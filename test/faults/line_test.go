@@ -17,8 +17,8 @@ import (
 
 // lived is when a container ran, and with which GPU.
 type lived struct {
-	name, card string
-	from, to   time.Time
+	name, gpu string
+	from, to  time.Time
 }
 
 // Thirty containers wait for four GPUs while agents, the leader's among them, and an engine die. Each
@@ -85,10 +85,10 @@ func TestThirtyWaitForFourGPUs(t *testing.T) {
 	slices.SortFunc(all, func(a, b lived) int { return a.from.Compare(b.from) })
 	last := map[string]lived{}
 	for _, one := range all {
-		if before, ok := last[one.card]; ok && one.from.Before(before.to) {
-			t.Errorf("%s got %s at %s, while %s ran until %s", one.name, one.card, one.from, before.name, before.to)
+		if before, ok := last[one.gpu]; ok && one.from.Before(before.to) {
+			t.Errorf("%s got %s at %s, while %s ran until %s", one.name, one.gpu, one.from, before.name, before.to)
 		}
-		last[one.card] = one
+		last[one.gpu] = one
 	}
 	if len(last) != 4 {
 		t.Errorf("they ran on %d GPUs", len(last))

@@ -254,8 +254,8 @@ func (r *rounds) errand(way string, step crash.Step) errand {
 		r.resting(e.name)
 		if way == "remake" {
 			r.ask("rm", "-f", "thief")
-			card := strings.TrimSpace(r.docker(asked, "logs", e.name))
-			r.docker(asked, "run", "-d", "--name", "thief", "--gpus", "device="+card, "busybox", "sleep", "100000")
+			gpu := strings.TrimSpace(r.docker(asked, "logs", e.name))
+			r.docker(asked, "run", "-d", "--name", "thief", "--gpus", "device="+gpu, "busybox", "sleep", "100000")
 		}
 		e.again, e.look = []string{"start", e.name}, nil
 	case "turn":

@@ -1,18 +1,18 @@
 # shellcheck shell=bash
-# The part of lab.sh that gives hosts simulated cards, a driver, and NVIDIA's container toolkit.
+# The part of lab.sh that gives hosts simulated GPUs, a driver, and NVIDIA's container toolkit.
 #
 # The toolkit is of one of these kinds. A host with the newest engine begins with "current", one
 # with the installed engine with "hook".
 #
 #   current  NVIDIA's own programs, and the CDI specification that nvidia-cdi-refresh.service writes
-#            at boot. Engines from 29.2 on give --gpus by it, and by the hook if it lacks the card
+#            at boot. Engines from 29.2 on give --gpus by it, and by the hook if it lacks the GPU
 #   hook     only a stand-in for the old hook, so that nothing is built. After "lab.sh cdi", the
 #            newest engine behaves like those from 28.2 to 29.1
 #   cdi      like current, with mode = "cdi" in config.toml, and with the engine's runtime "nvidia"
 #   csv      like cdi, with mode = "csv", as on a Jetson
 #   none     no toolkit
 #
-# The specification is not written again when the cards change. nvidia/ has what runs inside a host.
+# The specification is not written again when the GPUs change. nvidia/ has what runs inside a host.
 
 if [ "${DDOCKER_ENGINES:-}" = installed ]; then toolkit=$here/../../bin/engines/toolkit; else toolkit=$newest/toolkit; fi
 toolkit=$(realpath -m "$toolkit")

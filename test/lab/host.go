@@ -76,7 +76,7 @@ func (h *Host) ok(t testing.TB, args []string) string {
 	return r.Stdout
 }
 
-// GPUs gives the host these simulated cards. Each line has the format that nvml/nvml.c describes,
+// GPUs gives the host these simulated GPUs. Each line has the format that nvml/nvml.c describes,
 // such as "gpu model=TITAN Xp". The first call must come before the host's agent starts; later
 // ones may come at any time.
 func (h *Host) GPUs(t testing.TB, lines ...string) {
@@ -84,7 +84,7 @@ func (h *Host) GPUs(t testing.TB, lines ...string) {
 	h.lab.must(t, append([]string{"gpus", h.number}, lines...)...)
 }
 
-// InstallToolkit gives a host with cards another kind of NVIDIA's toolkit, and restarts its engine.
+// InstallToolkit gives a host with GPUs another kind of NVIDIA's toolkit, and restarts its engine.
 // gpus.sh describes the kinds.
 func (h *Host) InstallToolkit(t testing.TB, kind string) {
 	t.Helper()

@@ -93,7 +93,7 @@ func (l *Lab) Stop() error {
 	return nil
 }
 
-// BuildToolkit builds NVIDIA's toolkit if this lab's hosts will need it. The first host with cards does
+// BuildToolkit builds NVIDIA's toolkit if this lab's hosts will need it. The first host with GPUs does
 // that too, but a script's environment may lack what the go command needs.
 func (l *Lab) BuildToolkit() error {
 	if os.Getenv("DDOCKER_ENGINES") == "installed" {

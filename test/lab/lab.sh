@@ -10,7 +10,7 @@
 #   lab.sh exec I CMD…     run CMD on host I: in its network, with its host name, with
 #                          DOCKER_HOST set to its engine and DDOCKER_HOST to its agent
 #   lab.sh inside I CMD…   like exec, and with that host's processes and mounts. A host with
-#                          cards has its own /dev, /etc and /usr
+#                          GPUs has its own /dev, /etc and /usr
 #   lab.sh cut I | mend I  unplug host I's network cable | plug it in again
 #   lab.sh slow I RATE     limit the traffic into host I to RATE (400mbit), until mend
 #   lab.sh narrow I RATE   like slow, and the traffic out of host I too
@@ -29,12 +29,12 @@
 #                          memory; only before the agent's first start
 #   lab.sh fill I          fill that disk completely
 #   lab.sh empty I         undo fill
-#   lab.sh gpus I LINE…    give host I these simulated cards; nvml/nvml.c describes LINE:
+#   lab.sh gpus I LINE…    give host I these simulated GPUs; nvml/nvml.c describes LINE:
 #                          'gpu model=TITAN Xp' 'process pid=7 gpu=0' …; the first time
 #                          before the agent's first start, later at any time
 #   lab.sh toolkit I KIND  give that host another kind of NVIDIA's toolkit; gpus.sh describes
 #                          them: current, hook, cdi, csv, none
-#   lab.sh cdi I [FILE]    let nvidia-ctk describe the cards anew, in FILE of that host
+#   lab.sh cdi I [FILE]    let nvidia-ctk describe the GPUs anew, in FILE of that host
 #                          (/var/run/cdi/nvidia.yaml, which is hI/cdi/nvidia.yaml outside)
 #   lab.sh uvm I MAJOR     load that host's module nvidia-uvm with this major number;
 #                          "none" unloads it

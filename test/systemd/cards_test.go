@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// plugCards gives the machine two simulated cards whose driver has not loaded nvidia-uvm, and a hook that
+// plugGPUs gives the machine two simulated GPUs whose driver has not loaded nvidia-uvm, and a hook that
 // does nothing. Its programs that load modules fail until there is a file /run/uvm with a major number.
-func (m *machine) plugCards() {
+func (m *machine) plugGPUs() {
 	m.Helper()
 	here(m.T, "sh", "-c", `cc -shared -fPIC -o "$0" test/lab/nvml/nvml.c -I "$(go list -m -f '{{.Dir}}' github.com/NVIDIA/go-nvml)/pkg/nvml"`,
 		m.path("/usr/lib/libnvidia-ml.so.1"))
@@ -36,10 +36,10 @@ func (m *machine) mayOpen(container, number string) bool {
 }
 
 // Debian 12 has runc 1.1.5, which tells systemd only of devices that have a link in /dev/char.
-func TestContainersKeepTheirCards(t *testing.T) {
+func TestContainersKeepTheirGPUs(t *testing.T) {
 	m := boot(t, 1)
 	m.install()
-	m.plugCards()
+	m.plugGPUs()
 	m.startEngine(`{"exec-opts": ["native.cgroupdriver=systemd"]}`)
 	m.must("systemctl", "enable", "--now", "ddocker")
 	says := func(command, words string) {

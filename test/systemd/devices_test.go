@@ -11,11 +11,11 @@ import (
 	"ddocker/machine/engine"
 )
 
-// loopControl is the number of a device that every machine has. It stands for a card.
+// loopControl is the number of a device that every machine has. It stands for a GPU.
 const loopControl = "10:237"
 
-// NVIDIA's hook lets a container use its cards without the knowledge of the engine. That
-// permission must persist if the engine also has a device rule for the cards.
+// NVIDIA's hook lets a container use its GPUs without the knowledge of the engine. That
+// permission must persist if the engine also has a device rule for the GPUs.
 func TestDevicesOfTheGrantRuleStay(t *testing.T) {
 	m := raise(t, `{"exec-opts": ["native.cgroupdriver=systemd"]}`)
 	if _, err := os.Stat(m.path("/sys/fs/cgroup/devices")); err != nil {

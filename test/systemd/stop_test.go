@@ -18,7 +18,7 @@ import (
 // Both units must be stopped: if only the agent were stopped, any client would start it again.
 func TestStoppingTheUnitsEndsTheAgentAndNoContainer(t *testing.T) {
 	m := raise(t, "{}")
-	m.simulateCard()
+	m.simulateGPU()
 	m.must("systemctl", "enable", "--now", "ddocker")
 	m.startClient()
 	m.until("the agent reads the card", func() error {
@@ -42,8 +42,8 @@ func TestStoppingTheUnitsEndsTheAgentAndNoContainer(t *testing.T) {
 	m.must("systemctl", "is-active", "ddocker.socket")
 }
 
-// simulateCard gives the machine the lab's simulated driver and a card.
-func (m *machine) simulateCard() {
+// simulateGPU gives the machine the lab's simulated driver and a GPU.
+func (m *machine) simulateGPU() {
 	m.Helper()
 	source, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/NVIDIA/go-nvml").Output()
 	if err != nil {

@@ -4,53 +4,53 @@ package vm
 
 import "regexp"
 
-// tryCards opens the driver's devices in a container, and prints for each whether the cgroup allows
+// tryGPUs opens the driver's devices in a container, and prints for each whether the cgroup allows
 // it. No driver has their numbers, so one that is allowed fails with ENXIO.
-func tryCards(name string) string {
+func tryGPUs(name string) string {
 	return "ddocker exec " + name + ` sh -c 'for device in "card0 195 0" "card1 195 1" "control 195 255" "uvm 234 0"; do
 		set -- $device; [ -e /dev/$1 ] || mknod /dev/$1 c $2 $3
 		case $(head -c0 /dev/$1 2>&1) in *"No such device"*) echo $1 open;; *"not permitted"*) echo $1 closed;; esac
 	done'`
 }
 
-// oneCard matches [tryCards] in a container that has one card.
-var oneCard = []string{`^card\d open$`, `^card\d closed$`, "^control open$", "^uvm open$"}
+// oneGPU matches [tryGPUs] in a container that has one GPU.
+var oneGPU = []string{`^card\d open$`, `^card\d closed$`, "^control open$", "^uvm open$"}
 
 func exactly(text string) string { return `\A` + regexp.QuoteMeta(text) + `\z` }
 
-// keepCards checks that a container has exactly its card, whatever systemd and its neighbours do.
-func keepCards(s site, g guest) {
+// keepGPUs checks that a container has exactly its GPU, whatever systemd and its neighbours do.
+func keepGPUs(s site, g guest) {
 	s.useCluster()
 	alice, bob := s.laptop("alice"), s.laptop("bob")
 	s.start("alice", g, "train", "--cpus 0.5 -m 64m --gpus 1", idle)
-	hers := alice.must(tryCards("train"), oneCard...)
+	hers := alice.must(tryGPUs("train"), oneGPU...)
 	s.start("bob", g, "none", idle)
-	bob.must(tryCards("none"), "^card0 closed$", "^card1 closed$", "!open")
+	bob.must(tryGPUs("none"), "^card0 closed$", "^card1 closed$", "!open")
 
 	s.root(g).must("systemctl daemon-reload")
-	alice.must(tryCards("train"), exactly(hers))
+	alice.must(tryGPUs("train"), exactly(hers))
 	alice.must("ddocker update -m 96m --memory-swap 96m train")
-	alice.must(tryCards("train"), exactly(hers))
+	alice.must(tryGPUs("train"), exactly(hers))
 
 	// A neighbour that pins a core moves the container to the other core.
 	s.start("bob", g, "pinned", "--cpus 1 --gpus 1", idle)
 	alice.until(showLimits("train"), "^cores [01]$")
-	alice.must(tryCards("train"), exactly(hers))
-	bob.must(tryCards("pinned"), append(oneCard, "!"+exactly(hers))...)
+	alice.must(tryGPUs("train"), exactly(hers))
+	bob.must(tryGPUs("pinned"), append(oneGPU, "!"+exactly(hers))...)
 	bob.must("ddocker rm -f pinned")
 	alice.until(showLimits("train"), "^cores 0-1$")
-	alice.must(tryCards("train"), exactly(hers))
+	alice.must(tryGPUs("train"), exactly(hers))
 }
 
-// passCardOn lets a container in line take the card of one that is stopped.
-func passCardOn(s site, g guest) {
+// passGPUOn lets a container in line take the GPU of one that is stopped.
+func passGPUOn(s site, g guest) {
 	s.useCluster()
 	alice, bob := s.laptop("alice"), s.laptop("bob")
 	s.start("alice", g, "train", "--gpus 2", idle)
 	bob.must("ddocker create --wait --detach --gpus 1 --ports 0 -e constraint:node=="+g.String()+" --name next "+idle, "1st in the queue")
 	alice.must("ddocker stop -t 0 train")
 	bob.until("ddocker ps", "^next .* True")
-	bob.must(tryCards("next"), oneCard...)
+	bob.must(tryGPUs("next"), oneGPU...)
 }
 
 // startWithoutUVM starts an agent before the module nvidia-uvm is loaded, as after a boot without a display.
@@ -66,5 +66,5 @@ func startWithoutUVM(s site) {
 	s.awaitCluster()
 	s.start("alice", g1, "train", "--gpus 1", idle)
 	root.must("systemctl daemon-reload")
-	alice.must(tryCards("train"), oneCard...)
+	alice.must(tryGPUs("train"), oneGPU...)
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// outlive plays an outage of some guests. Each guest has a container with a restart policy, a card, a
+// outlive plays an outage of some guests. Each guest has a container with a restart policy, a GPU, a
 // pinned core and a mount from NFS, which must be back afterwards. The others must not be disturbed.
 func (s site) outlive(outage func(), of ...guest) {
 	s.Helper()
@@ -15,14 +15,14 @@ func (s site) outlive(outage func(), of ...guest) {
 	alice := s.laptop("alice")
 	look := func(g guest) string {
 		name := "on-" + g.String()
-		return fmt.Sprintf("%s; %s; ddocker exec %s cat /w/kept; ddocker port %[3]s", tryCards(name), showLimits(name), name)
+		return fmt.Sprintf("%s; %s; ddocker exec %s cat /w/kept; ddocker port %[3]s", tryGPUs(name), showLimits(name), name)
 	}
 	started := func(g guest) string { return "ddocker inspect -f '{{.State.StartedAt}}' on-" + g.String() }
 	s.root(g1).must("echo kept >/srv/homes/alice/kept")
 	seen, since := map[guest]string{}, map[guest]string{}
 	for _, g := range []guest{g1, g2} {
 		s.start("alice", g, "on-"+g.String(), "--restart always --gpus 1 --cpus 1 -m 64m -p 80 -v /nfs/home/alice:/w", idle)
-		seen[g], since[g] = alice.until(look(g), append(oneCard, "^kept$", "^cores [01]$")...), alice.must(started(g))
+		seen[g], since[g] = alice.until(look(g), append(oneGPU, "^kept$", "^cores [01]$")...), alice.must(started(g))
 	}
 	s.onBoth("sync") // the engines do not write all of a container to the disk at once
 

@@ -83,7 +83,7 @@ func upgradeLastRelease(s site) {
 	alice.must(processes, exactly(before))
 	s.onBoth("systemctl daemon-reload")
 	for _, name := range []string{"on-g1", "on-g2"} {
-		alice.until(tryCards(name), oneCard...) // with Debian's runc, only after the new agent has told systemd of them
+		alice.until(tryGPUs(name), oneGPU...) // with Debian's runc, only after the new agent has told systemd of them
 	}
 	alice.must("ddocker rm -f on-g1 on-g2; ddocker run --rm --label ddocker.node=g2 busybox echo anew", "^anew")
 }

@@ -71,7 +71,7 @@ func onEach(play func(site, guest)) func(site) {
 	}
 }
 
-// awaitCluster waits until each host sees both as alive, with all their cards free.
+// awaitCluster waits until each host sees both as alive, with all their GPUs free.
 func (s site) awaitCluster() {
 	s.Helper()
 	for _, g := range []guest{g1, g2} {

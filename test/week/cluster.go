@@ -38,9 +38,9 @@ func newCluster(hosts, gpus, level int) *cluster {
 			has.Cores = has.Cores.Union(sched.CPUs(core))
 		}
 		for g := range gpus {
-			has.Cards = append(has.Cards, sched.Card{UUID: fmt.Sprintf("GPU-%s-%d", node, g), Index: fmt.Sprint(g), Model: "NVIDIA A40", Memory: gpuMemory})
+			has.GPUs = append(has.GPUs, sched.GPU{UUID: fmt.Sprintf("GPU-%s-%d", node, g), Index: fmt.Sprint(g), Model: "NVIDIA A40", Memory: gpuMemory})
 			if c.KeepsShares() {
-				has.Cards[g].Sharing = sched.SharingWatched
+				has.GPUs[g].Sharing = sched.SharingWatched
 			}
 		}
 		c.apply(ledger.Command{Register: &ledger.Register{Node: node, Name: node, Speaks: ledger.Version, Capacity: has}})

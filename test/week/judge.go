@@ -8,12 +8,12 @@ import (
 	"ddocker/sched"
 )
 
-// Promise is how long a container within its owner's quota may wait while cards sleep.
+// Promise is how long a container within its owner's quota may wait while GPUs sleep.
 const Promise = notice + grace
 
 // Result is what has happened in a week.
 type Result struct {
-	// These are times of cards. Lost is the part of Worked that had to be done again.
+	// These are times of GPUs. Lost is the part of Worked that had to be done again.
 	Capacity, Held, Worked, Lost time.Duration
 	// InNotebooks is how long people have worked in notebooks.
 	InNotebooks time.Duration
@@ -21,7 +21,7 @@ type Result struct {
 	Stops       map[ledger.Reason]int
 	// InTime is how many of the jobs for the deadline have ended before it.
 	InTime int
-	// Overdue is the longest that a container within its owner's quota has waited at a stretch while sleeping cards would
+	// Overdue is the longest that a container within its owner's quota has waited at a stretch while sleeping GPUs would
 	// have given it room. OverdueAtAll is the same without the exceptions of [lab.checkPromise].
 	Overdue, OverdueAtAll time.Duration
 	// Faults are the rules that were broken. The week ends with the step that has the first one.
@@ -85,7 +85,7 @@ func (l *lab) countOwnVictims(w *task) (gpus sched.GPUCount) {
 	return gpus
 }
 
-// countFree returns the free cards by node.
+// countFree returns the free GPUs by node.
 func (l *lab) countFree() map[string]int {
 	free := map[string]int{}
 	for _, node := range l.cluster.nodes {
@@ -182,11 +182,11 @@ func (l *lab) noteAnswer(t *task) {
 	}
 }
 
-// checkPromise adds a step for those who wait within their quotas while sleeping cards would give them room. The
+// checkPromise adds a step for those who wait within their quotas while sleeping GPUs would give them room. The
 // promise has three exceptions:
 //   - When a notice is answered, the count begins anew: the next sleeper has a right to a whole notice.
 //   - Room that is being made for another waiter does not count, and fills the quota of that waiter's owner. Nor do the
-//     free cards of a host that is kept softly for another waiter, if the owner asks for more than the quota.
+//     free GPUs of a host that is kept softly for another waiter, if the owner asks for more than the quota.
 //   - A job that is in line because it slept itself does not count.
 func (l *lab) checkPromise() {
 	if !l.HasLine() {
@@ -247,7 +247,7 @@ func (l *lab) checkPromise() {
 	}
 }
 
-// hasRoom reports whether sleeping cards, with the free ones, would give a task room. Once it has run, it needs the
+// hasRoom reports whether sleeping GPUs, with the free ones, would give a task room. Once it has run, it needs the
 // hosts that have its files.
 func (l *lab) hasRoom(t *task, asleep map[string]int, free func(node string) int) bool {
 	nodes, roomy, sleepers := t.nodes, 0, 0

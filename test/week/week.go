@@ -184,7 +184,7 @@ func (l *lab) liveNotebook(t *task) {
 	}
 }
 
-// create reserves and makes a task's containers. The host with the fewest free cards is tried first.
+// create reserves and makes a task's containers. The host with the fewest free GPUs is tried first.
 func (l *lab) create(t *task) {
 	nodes := slices.SortedStableFunc(slices.Values(l.cluster.nodes), func(a, b string) int { return l.Host(a).FreeGPUs("") - l.Host(b).FreeGPUs("") })
 	l.beginWait(t, "")
@@ -333,7 +333,7 @@ func (l *lab) sharesHost(w *ledger.Placement) bool {
 // endStop ends a task that has got SIGTERM.
 func (l *lab) endStop(t *task) {
 	reason := l.Placement(t.ids[0]).Preemption.Reason
-	l.looks[l.now+step] = true // the leader gives its cards a minute to become free
+	l.looks[l.now+step] = true // the leader gives its GPUs a minute to become free
 	if l.rest(t); !t.isJob() {
 		return
 	}

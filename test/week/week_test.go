@@ -13,7 +13,7 @@ func TestTurnsAreFair(t *testing.T) {
 			t.Errorf("seed %d: %s", seed, fault)
 		}
 		if r.Overdue > Promise {
-			t.Errorf("seed %d: a container within its quota waits for %s while cards sleep", seed, r.Overdue)
+			t.Errorf("seed %d: a container within its quota waits for %s while GPUs sleep", seed, r.Overdue)
 		}
 		if r.Stops[ledger.ReasonAsleep] == 0 || r.Stops[ledger.ReasonQuota] == 0 || r.Overdue == 0 {
 			t.Errorf("seed %d tries too little: the stops are %v, and the longest wait for a sleeper is %s", seed, r.Stops, r.Overdue)

@@ -22,7 +22,7 @@ import (
 const gpusUsage = "Number of GPUs, such as 2 or all. Also 2:A100, '1,mem>=20g', 1,mig=3g.40gb, MODEL,MODEL or device=UUID. 1,share=8g is a part of one GPU"
 
 // GpuRequest is one of docker's device requests. The conditions by which the cluster chooses the
-// cards are among its options.
+// GPUs are among its options.
 type GpuRequest struct {
 	Count        int // -1: all
 	Devices      []string
@@ -105,7 +105,7 @@ func (r *GpuRequest) set(key, value, field string) (err error) {
 	return err
 }
 
-// counted returns the requests for the words without a key: one word is a number of cards, with or
+// counted returns the requests for the words without a key: one word is a number of GPUs, with or
 // without a model; several words are one model each. The parameter counted reports whether there
 // was a count=N.
 func (r *GpuRequest) counted(bare []string, counted bool) ([]GpuRequest, error) {

@@ -24,7 +24,7 @@ const nbMove = "/ddocker/containers/nb/move"
 var (
 	nbPlan    = protocol.MovePlan{ID: 7, Name: "nb", From: "gpu2", To: "gpu3", Running: true, Bytes: 1200e6, Volumes: []string{"work"}}
 	nbCopying = protocol.Move{ID: 7, Stage: protocol.MoveCopying, From: "gpu2", To: "gpu3", Host: "gpu2", Received: 812e6}
-	nbArrived = protocol.Move{ID: 7, Stage: protocol.MoveDone, From: "gpu2", To: "gpu3", Host: "gpu3", Runs: true, GPUs: []protocol.NamedCard{{Index: "1", Model: "A100"}}}
+	nbArrived = protocol.Move{ID: 7, Stage: protocol.MoveDone, From: "gpu2", To: "gpu3", Host: "gpu3", Runs: true, GPUs: []protocol.NamedGPU{{Index: "1", Model: "A100"}}}
 	nbBack    = protocol.Move{ID: 7, Stage: protocol.MoveFailed, From: "gpu2", To: "gpu3", Host: "gpu2", Runs: true, Why: "it was cancelled"}
 )
 

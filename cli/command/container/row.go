@@ -57,7 +57,7 @@ type Row struct {
 	UntilTime                                           *time.Time
 	table.SizeFields
 	table.PreemptionFields
-	GPUList             []protocol.GrantedCard
+	GPUList             []protocol.GrantedGPU
 	PortList, MountList []string
 	LabelMap            map[string]string
 	Failover            *protocol.Failover `json:",omitempty"`
@@ -106,8 +106,8 @@ func NewRow(c apiclient.ContainerSummary, trunc bool, w queuetext.Words) Row {
 		Command:      c.Command,
 		Created:      created.UTC().Format("06-01-02T15:04:05"),
 		CreatedAt:    created.String(),
-		GPU:          describeGPUs(&c, cardIndex),
-		GPUs:         describeGPUs(&c, cardUUID),
+		GPU:          describeGPUs(&c, gpuIndex),
+		GPUs:         describeGPUs(&c, gpuUUID),
 		Host:         c.Host(),
 		ID:           c.ID,
 		Image:        c.Image,
@@ -123,7 +123,7 @@ func NewRow(c apiclient.ContainerSummary, trunc bool, w queuetext.Words) Row {
 		Status:       c.Status,
 		Type:         c.Ddocker.Type,
 		User:         table.Dash(c.Ddocker.Owner),
-		Util:         describeGPUs(&c, cardLoad),
+		Util:         describeGPUs(&c, gpuUtilization),
 		LocalVolumes: "0",
 		LabelMap:     c.Labels,
 		Failover:     x.Failover,
@@ -132,7 +132,7 @@ func NewRow(c apiclient.ContainerSummary, trunc bool, w queuetext.Words) Row {
 		IsRunning: running(c) == "True", IsQueued: x.Waits > 0, IsSpare: x.Spare, IsUnreachable: x.Unreachable, IsLost: x.Lost,
 		ExitCode: c.ExitCode(), IsOutOfMemory: x.Failure == protocol.FailureMemory, UntilTime: x.Until,
 		SizeFields: table.NewSizeFields(x.Size), PreemptionFields: table.NewPreemptionFields(x.Standing, x.Prospect),
-		GPUList: append([]protocol.GrantedCard{}, x.GPUs...), PortList: listPorts(c), MountList: []string{},
+		GPUList: append([]protocol.GrantedGPU{}, x.GPUs...), PortList: listPorts(c), MountList: []string{},
 	}
 	if w == queuetext.Plain && row.GPUShareBytes > 0 && len(x.GPUs) > 0 { // a narrow terminal has no TYPE
 		row.GPU += " (" + protocol.FormatShare(row.GPUShareBytes) + ")"
@@ -205,17 +205,17 @@ func (r *Row) addMounts(mounts []container.MountPoint, trunc bool) {
 
 // describeGPUs applies word to each of the container's GPUs and joins the results with commas. It returns
 // "-" for a container without GPUs.
-func describeGPUs(c *apiclient.ContainerSummary, word func(protocol.GrantedCard) string) string {
+func describeGPUs(c *apiclient.ContainerSummary, word func(protocol.GrantedGPU) string) string {
 	var words []string
-	for _, card := range c.Ddocker.GPUs {
-		words = append(words, word(card))
+	for _, gpu := range c.Ddocker.GPUs {
+		words = append(words, word(gpu))
 	}
 	return table.Dash(strings.Join(words, ","))
 }
 
-func cardIndex(g protocol.GrantedCard) string { return table.Dash(g.Index) }
-func cardUUID(g protocol.GrantedCard) string  { return g.UUID }
-func cardLoad(g protocol.GrantedCard) string  { return table.Reading(g.Utilization, "%") }
+func gpuIndex(g protocol.GrantedGPU) string       { return table.Dash(g.Index) }
+func gpuUUID(g protocol.GrantedGPU) string        { return g.UUID }
+func gpuUtilization(g protocol.GrantedGPU) string { return table.Reading(g.Utilization, "%") }
 
 // running returns the value of the RUNNING column.
 func running(c apiclient.ContainerSummary) string {

@@ -134,7 +134,7 @@ func (u *usage) rows(ctx context.Context) ([]statsRow, error) {
 			continue
 		}
 		r := statsRow{
-			BlockIO: "--", CPUPerc: "--", Container: c.ID, GPU: describeGPUs(c, cardIndex), GPUMem: "--", GPUUtil: "--", Host: c.Host(), ID: c.ID,
+			BlockIO: "--", CPUPerc: "--", Container: c.ID, GPU: describeGPUs(c, gpuIndex), GPUMem: "--", GPUUtil: "--", Host: c.Host(), ID: c.ID,
 			MemPerc: "--", MemUsage: "-- / --", Name: table.JoinNames(c.Names), NetIO: "--", PIDs: "--", FullID: c.ID,
 		}
 		if !u.o.NoTrunc {
@@ -142,10 +142,10 @@ func (u *usage) rows(ctx context.Context) ([]statsRow, error) {
 		}
 		if s.known {
 			r.fill(u.last[c.ID], &s.StatsResponse)
-			r.GPUUtil, r.GPUMem = describeGPUs(c, cardLoad), memory.of(c)
+			r.GPUUtil, r.GPUMem = describeGPUs(c, gpuUtilization), memory.of(c)
 			r.GPUMemoryBytes = memory.bytesOf(c)
-			for _, card := range c.Ddocker.GPUs {
-				r.GPUs = append(r.GPUs, gpuLoad{card.Index, card.UUID, card.Utilization})
+			for _, gpu := range c.Ddocker.GPUs {
+				r.GPUs = append(r.GPUs, gpuLoad{gpu.Index, gpu.UUID, gpu.Utilization})
 			}
 			seen[c.ID] = s.CPUStats
 		}

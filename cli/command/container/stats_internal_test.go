@@ -63,22 +63,22 @@ func TestUsedMemoryLeavesOutWhatTheKernelCanDrop(t *testing.T) {
 func TestGPUMemoryIsUnknownWhereAProcessDoesNotTell(t *testing.T) {
 	one, none := int64(1<<30), (*int64)(nil)
 	for _, c := range []struct {
-		cards []*int64 // of one process each
-		want  string
+		gpus []*int64 // of one process each
+		want string
 	}{
 		{nil, "--"},
 		{[]*int64{&one}, "1GiB"},
 		{[]*int64{&one, &one}, "2GiB"},
 		{[]*int64{&one, none}, "--"},
 	} {
-		m := gpuMemory{"a": &cardMemory{}}
-		for _, memory := range c.cards {
-			read := protocol.Card{Used: &one, Processes: []protocol.CardProcess{{Container: "a", Memory: memory}, {PID: 1}}}
+		m := gpuMemory{"a": &gpuMemoryUse{}}
+		for _, memory := range c.gpus {
+			read := protocol.GPU{Used: &one, Processes: []protocol.GPUProcess{{Container: "a", Memory: memory}, {PID: 1}}}
 			read.Container = &protocol.CardHolder{ID: "a"}
 			m.add(&read)
 		}
 		if got := m.of(&apiclient.ContainerSummary{Summary: container.Summary{ID: "a"}}); got != c.want {
-			t.Errorf("%d cards: got %s, want %s", len(c.cards), got, c.want)
+			t.Errorf("%d GPUs: got %s, want %s", len(c.gpus), got, c.want)
 		}
 	}
 }

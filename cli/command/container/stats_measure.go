@@ -85,51 +85,51 @@ func (m *measured) take(ctx context.Context, cluster *apiclient.Connection, id s
 }
 
 // gpuMemory holds how much GPU memory containers use, by container ID.
-type gpuMemory map[string]*cardMemory
+type gpuMemory map[string]*gpuMemoryUse
 
-type cardMemory struct {
+type gpuMemoryUse struct {
 	bytes, share int64
-	// read: at least one of the container's cards reported its memory. missing: for some process
+	// read: at least one of the container's GPUs reported its memory. missing: for some process
 	// the amount is unknown.
 	read, missing bool
 }
 
-// gpuMemory reads the processes on the cards, if any of the containers has a card.
+// gpuMemory reads the processes on the GPUs, if any of the containers has a GPU.
 func (u *usage) gpuMemory(ctx context.Context, list []apiclient.ContainerSummary) (gpuMemory, error) {
 	memory := gpuMemory{}
 	for i := range list {
 		if len(list[i].Ddocker.GPUs) > 0 && !list[i].Ddocker.Unreachable {
-			memory[list[i].ID] = &cardMemory{}
+			memory[list[i].ID] = &gpuMemoryUse{}
 		}
 	}
 	if len(memory) == 0 {
 		return memory, nil
 	}
-	cards, err := u.cluster.Cards(ctx)
+	gpus, err := u.cluster.GPUs(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for i := range cards {
-		memory.add(&cards[i])
+	for i := range gpus {
+		memory.add(&gpus[i])
 	}
 	return memory, nil
 }
 
-// add counts the memory that the containers that hold the card use on it.
-func (m gpuMemory) add(c *protocol.Card) {
-	for _, s := range c.Shares {
+// add counts the memory that the containers that hold the GPU use on it.
+func (m gpuMemory) add(g *protocol.GPU) {
+	for _, s := range g.Shares {
 		if mine := m[s.ID]; mine != nil && s.Used != nil {
-			*mine = cardMemory{bytes: *s.Used, share: s.Bytes, read: true}
+			*mine = gpuMemoryUse{bytes: *s.Used, share: s.Bytes, read: true}
 		}
 	}
-	if len(c.Shares) > 0 || c.Container == nil || c.Used == nil || m[c.Container.ID] == nil {
+	if len(g.Shares) > 0 || g.Container == nil || g.Used == nil || m[g.Container.ID] == nil {
 		return
 	}
-	mine := m[c.Container.ID]
+	mine := m[g.Container.ID]
 	mine.read = true
-	for _, p := range c.Processes {
+	for _, p := range g.Processes {
 		switch {
-		case p.Container != c.Container.ID:
+		case p.Container != g.Container.ID:
 		case p.Memory == nil:
 			mine.missing = true
 		default:

@@ -51,7 +51,7 @@ func ExtendTop(a *command.App, c *cobra.Command) {
 // clusterRows is the whole cluster, as templates and --format json of top see it.
 type clusterRows struct {
 	Time       time.Time
-	GPUs       []node.CardRow
+	GPUs       []node.GPURow
 	Queue      []job.WaitingRow
 	Containers []container.Row
 	Jobs       []job.Row
@@ -63,20 +63,20 @@ func writeCluster(ctx context.Context, a *command.App, l table.Listing) error {
 	if err != nil {
 		return err
 	}
-	all := clusterRows{time.Now(), []node.CardRow{}, []job.WaitingRow{}, []container.Row{}, []job.Row{}, []node.Row{}}
+	all := clusterRows{time.Now(), []node.GPURow{}, []job.WaitingRow{}, []container.Row{}, []job.Row{}, []node.Row{}}
 	nodes, err := cluster.Nodes(ctx)
 	if err != nil {
 		return err
 	}
-	cards, cardsErr := cluster.Cards(ctx)
+	gpus, gpusErr := cluster.GPUs(ctx)
 	line, lineErr := cluster.Queue(ctx)
 	containers, containersErr := cluster.Containers(ctx, url.Values{"all": {"1"}})
 	jobs, jobsErr := cluster.Jobs(ctx)
-	if err := cmp.Or(cardsErr, lineErr, containersErr, jobsErr); err != nil {
+	if err := cmp.Or(gpusErr, lineErr, containersErr, jobsErr); err != nil {
 		return err
 	}
-	for _, c := range cards {
-		all.GPUs = append(all.GPUs, node.NewCardRow(&c))
+	for _, g := range gpus {
+		all.GPUs = append(all.GPUs, node.NewGPURow(&g))
 	}
 	for i, w := range line {
 		all.Queue = append(all.Queue, job.NewWaitingRow(&w, i+1, queuetext.Stable, all.Time))

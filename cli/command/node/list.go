@@ -23,7 +23,7 @@ import (
 type Row struct {
 	Address    string
 	CUDA       string
-	Cards      []protocol.NodeCard
+	Cards      []protocol.NodeGPU
 	Containers string
 	Cores      string
 	Driver     string
@@ -160,10 +160,10 @@ func NewRow(n protocol.Node, w queuetext.Words) Row {
 		IsAlive: n.State == "alive", ContainerCount: n.Containers, CoresFree: table.Cores(n.FreeMilliCPU), CoresTotal: n.Cores,
 		GPUsTotal: len(n.GPUs), MemoryFreeBytes: n.FreeMemory, MemoryTotalBytes: n.Memory, Labels: n.Labels,
 	}
-	for _, card := range n.GPUs {
-		if card.Free {
+	for _, gpu := range n.GPUs {
+		if gpu.Free {
 			row.GPUsFree++
-		} else if card.Shared > 0 {
+		} else if gpu.Shared > 0 {
 			row.GPUsShared++
 		}
 	}
@@ -182,16 +182,16 @@ func NewRow(n protocol.Node, w queuetext.Words) Row {
 	return row
 }
 
-// countModels counts the free cards and all cards of each model: "1/2 TITAN Xp, 0/1 A100-SXM4-80GB".
+// countModels counts the free GPUs and all GPUs of each model: "1/2 TITAN Xp, 0/1 A100-SXM4-80GB".
 func countModels(n protocol.Node) string {
 	var models []string
 	free, all := map[string]int{}, map[string]int{}
-	for _, card := range n.GPUs {
-		model := cmp.Or(strings.TrimPrefix(card.Model, "NVIDIA "), "GPU")
+	for _, gpu := range n.GPUs {
+		model := cmp.Or(strings.TrimPrefix(gpu.Model, "NVIDIA "), "GPU")
 		if all[model]++; all[model] == 1 {
 			models = append(models, model)
 		}
-		if card.Free {
+		if gpu.Free {
 			free[model]++
 		}
 	}
@@ -202,21 +202,21 @@ func countModels(n protocol.Node) string {
 }
 
 // describeSharing says how the GPUs take shares, equal ones together: "GPU 0,1 watched: 3.5, 11.5 GiB free; GPU 2 none: ...".
-func describeSharing(cards []protocol.NodeCard) string {
+func describeSharing(gpus []protocol.NodeGPU) string {
 	var kinds []string
 	indexes, free := map[string][]string{}, map[string][]string{}
-	for _, card := range cards {
-		kind := card.Sharing
-		if card.WhyUnshared != "" {
-			kind = "none: " + card.WhyUnshared
-		} else if card.Reserved {
+	for _, gpu := range gpus {
+		kind := gpu.Sharing
+		if gpu.WhyUnshared != "" {
+			kind = "none: " + gpu.WhyUnshared
+		} else if gpu.Reserved {
 			kind += ", reserved for a queued container"
 		}
-		if indexes[kind] = append(indexes[kind], card.Index); len(indexes[kind]) == 1 {
+		if indexes[kind] = append(indexes[kind], gpu.Index); len(indexes[kind]) == 1 {
 			kinds = append(kinds, kind)
 		}
-		if card.Sharing != "" {
-			free[kind] = append(free[kind], protocol.FormatGiB(card.FreeForShares))
+		if gpu.Sharing != "" {
+			free[kind] = append(free[kind], protocol.FormatGiB(gpu.FreeForShares))
 		}
 	}
 	for i, kind := range kinds {
@@ -230,7 +230,7 @@ func describeSharing(cards []protocol.NodeCard) string {
 	return strings.Join(kinds, "; ")
 }
 
-// explainClosed explains why the host, or any of its cards, takes no new containers.
+// explainClosed explains why the host, or any of its GPUs, takes no new containers.
 func explainClosed(n protocol.Node, w queuetext.Words) string {
 	var reasons []string
 	if n.Reason != "" {
@@ -239,17 +239,17 @@ func explainClosed(n protocol.Node, w queuetext.Words) string {
 	if n.Order != nil {
 		reasons = append(reasons, w.DescribeOrder(n.Order, time.Now()))
 	}
-	differs := func(card protocol.NodeCard) bool { return card.Closed != n.GPUs[0].Closed }
+	differs := func(gpu protocol.NodeGPU) bool { return gpu.Closed != n.GPUs[0].Closed }
 	if w == queuetext.Plain && len(n.GPUs) > 1 && n.GPUs[0].Closed != "" && !slices.ContainsFunc(n.GPUs, differs) {
 		return strings.Join(append(reasons, "all GPUs "+n.GPUs[0].Closed), "; ")
 	}
-	for _, card := range n.GPUs {
-		if card.Closed != "" {
-			name := card.UUID // without an index, the UUID still tells which card it is
-			if card.Index != "" {
-				name = "GPU " + card.Index
+	for _, gpu := range n.GPUs {
+		if gpu.Closed != "" {
+			name := gpu.UUID // without an index, the UUID still tells which GPU it is
+			if gpu.Index != "" {
+				name = "GPU " + gpu.Index
 			}
-			reasons = append(reasons, name+" "+card.Closed)
+			reasons = append(reasons, name+" "+gpu.Closed)
 		}
 	}
 	return strings.Join(reasons, "; ")

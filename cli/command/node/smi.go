@@ -73,14 +73,14 @@ func runSMI(ctx context.Context, a *command.App, o *smiOptions, hosts []string) 
 	if o.Format != "" && len(o.args) > 0 {
 		return fmt.Errorf("--format is for the cluster's own table: it cannot be combined with arguments for nvidia-smi, %q", o.args)
 	}
-	if err := table.Write(io.Discard, cardTable(), o.Listing, []CardRow{{}}); err != nil {
+	if err := table.Write(io.Discard, gpuTable(), o.Listing, []GPURow{{}}); err != nil {
 		return err
 	}
 	cluster, err := a.Connect()
 	if err != nil {
 		return err
 	}
-	show := func(w io.Writer) error { return writeCards(ctx, a, cluster, w, o.Listing, hosts) }
+	show := func(w io.Writer) error { return writeGPUs(ctx, a, cluster, w, o.Listing, hosts) }
 	if o.Format == "" && len(hosts)+len(o.args) > 0 {
 		show = func(w io.Writer) error { return writeSMI(ctx, a, cluster, w, hosts, o.args) }
 	}
@@ -94,17 +94,17 @@ func runSMI(ctx context.Context, a *command.App, o *smiOptions, hosts []string) 
 // is named.
 func writeSMI(ctx context.Context, a *command.App, cluster *apiclient.Connection, w io.Writer, hosts, args []string) error {
 	if len(hosts) == 0 {
-		cards, err := cluster.Cards(ctx)
+		gpus, err := cluster.GPUs(ctx)
 		if err != nil {
 			return err
 		}
-		for _, c := range cards {
-			if !slices.Contains(hosts, c.Host) {
-				hosts = append(hosts, c.Host)
+		for _, g := range gpus {
+			if !slices.Contains(hosts, g.Host) {
+				hosts = append(hosts, g.Host)
 			}
 		}
 		if len(hosts) == 0 {
-			noCards(a)
+			noGPUs(a)
 		}
 	}
 	return a.Each(ctx, hosts, func(host string) error {
@@ -120,53 +120,53 @@ func writeSMI(ctx context.Context, a *command.App, cluster *apiclient.Connection
 	})
 }
 
-// writeCards prints the cluster's table of GPUs, for these hosts or for all.
-func writeCards(ctx context.Context, a *command.App, cluster *apiclient.Connection, w io.Writer, l table.Listing, hosts []string) error {
-	cards, err := cluster.Cards(ctx)
+// writeGPUs prints the cluster's table of GPUs, for these hosts or for all.
+func writeGPUs(ctx context.Context, a *command.App, cluster *apiclient.Connection, w io.Writer, l table.Listing, hosts []string) error {
+	gpus, err := cluster.GPUs(ctx)
 	if err != nil {
 		return err
 	}
-	rows := []CardRow{}
-	t := cardTable()
-	for _, c := range cards {
-		if len(hosts) > 0 && !slices.Contains(hosts, c.Host) {
+	rows := []GPURow{}
+	t := gpuTable()
+	for _, g := range gpus {
+		if len(hosts) > 0 && !slices.Contains(hosts, g.Host) {
 			continue
 		}
-		row := NewCardRow(&c)
-		var below []CardRow
+		row := NewGPURow(&g)
+		var below []GPURow
 		if l.FitsTo(w) > 0 {
 			row.Model, row.Idle = table.BriefModel(row.Model), table.BriefAges(row.Idle)
-			if c.Used != nil {
-				row.Memory = table.BriefMemory(*c.Used, c.Memory)
+			if g.Used != nil {
+				row.Memory = table.BriefMemory(*g.Used, g.Memory)
 			}
-			below = unfoldShares(&row, &c)
+			below = unfoldShares(&row, &g)
 		}
 		rows = append(append(rows, row), below...)
-		if c.Reason != "" && !strings.Contains(t.Columns, "Reason") {
+		if g.Reason != "" && !strings.Contains(t.Columns, "Reason") {
 			t.Columns += "\t{{.Reason}}"
 		}
 	}
 	if len(rows) == 0 {
-		noCards(a)
+		noGPUs(a)
 		return nil
 	}
 	return table.Write(w, t, l, rows)
 }
 
-// unfoldShares returns a row for each share of a card, and takes them out of the card's own row.
-func unfoldShares(row *CardRow, c *protocol.Card) (rows []CardRow) {
-	if len(c.Shares) == 0 {
+// unfoldShares returns a row for each share of a GPU, and takes them out of the GPU's own row.
+func unfoldShares(row *GPURow, g *protocol.GPU) (rows []GPURow) {
+	if len(g.Shares) == 0 {
 		return nil
 	}
-	for _, s := range c.Shares {
-		rows = append(rows, CardRow{Container: s.String(), Owner: ownerOf(&s.CardHolder)})
+	for _, s := range g.Shares {
+		rows = append(rows, GPURow{Container: s.String(), Owner: ownerOf(&s.CardHolder)})
 	}
-	summary := console.Count(len(c.Shares), "share") + ", " + protocol.FormatGiB(c.FreeForShares) + " GiB free"
-	row.Container, row.Owner = listCardUsers(c, []string{summary}, []string{"-"})
+	summary := console.Count(len(g.Shares), "share") + ", " + protocol.FormatGiB(g.FreeForShares) + " GiB free"
+	row.Container, row.Owner = listGPUUsers(g, []string{summary}, []string{"-"})
 	return rows
 }
 
-// ownerOf returns the account or owner of a card's container. The name is empty if the user may not see the container.
+// ownerOf returns the account or owner of a GPU's container. The name is empty if the user may not see the container.
 func ownerOf(c *protocol.CardHolder) string {
 	if c.Name == "" {
 		return "somebody"
@@ -174,7 +174,7 @@ func ownerOf(c *protocol.CardHolder) string {
 	return table.Dash(cmp.Or(c.Account, c.Owner))
 }
 
-func noCards(a *command.App) {
+func noGPUs(a *command.App) {
 	fmt.Fprintln(a.Stderr, `no host has a GPU that both its driver and its Docker Engine report: see "ddocker nodes"`)
 }
 
@@ -197,8 +197,8 @@ func repeat(ctx context.Context, a *command.App, every time.Duration, show func(
 	}
 }
 
-// CardRow is one GPU, as templates and --format json see it.
-type CardRow struct {
+// GPURow is one GPU, as templates and --format json see it.
+type GPURow struct {
 	Bus       string
 	CUDA      string
 	Container string
@@ -211,7 +211,7 @@ type CardRow struct {
 	NUMA      string
 	Owner     string
 	Power     string
-	Processes []protocol.CardProcess
+	Processes []protocol.GPUProcess
 	Profile   string
 	Reason    string
 	State     string
@@ -230,7 +230,7 @@ type CardRow struct {
 	protocol.CardShares
 }
 
-func cardTable() table.Layout {
+func gpuTable() table.Layout {
 	return table.Layout{
 		Columns: "{{.Host}}\t{{.GPU}}\t{{.Model}}\t{{.Util}}\t{{.Memory}}\t{{.Temp}}\t{{.Container}}\t{{.Owner}}\t{{.Idle}}",
 		Screen: []table.Column{
@@ -254,57 +254,57 @@ func cardTable() table.Layout {
 	}
 }
 
-// NewCardRow returns the row of a GPU in "ddocker smi".
-func NewCardRow(c *protocol.Card) CardRow {
-	r := CardRow{
-		Bus: table.Dash(c.Bus), CUDA: table.Dash(c.CUDA), Driver: table.Dash(c.Driver), GPU: c.Index, Host: c.Host, Idle: "-",
-		Memory: "- / " + mebibytes(&c.Memory), Model: c.Model, NUMA: table.Reading(c.NUMA, ""), Power: "-", Processes: c.Processes,
-		Profile: c.Profile, Reason: c.Reason, State: c.State, Temp: table.Reading(c.Temperature, "C"), UUID: c.UUID, Util: table.Reading(c.Utilization, "%"),
-		IsFree: c.State == protocol.CardFree, MemoryUsedBytes: c.Used, MemoryTotalBytes: c.Memory,
-		UtilPercent: c.Utilization, TempCelsius: c.Temperature, IdleSinceTime: c.Idle, CardShares: c.CardShares,
+// NewGPURow returns the row of a GPU in "ddocker smi".
+func NewGPURow(g *protocol.GPU) GPURow {
+	r := GPURow{
+		Bus: table.Dash(g.Bus), CUDA: table.Dash(g.CUDA), Driver: table.Dash(g.Driver), GPU: g.Index, Host: g.Host, Idle: "-",
+		Memory: "- / " + mebibytes(&g.Memory), Model: g.Model, NUMA: table.Reading(g.NUMA, ""), Power: "-", Processes: g.Processes,
+		Profile: g.Profile, Reason: g.Reason, State: g.State, Temp: table.Reading(g.Temperature, "C"), UUID: g.UUID, Util: table.Reading(g.Utilization, "%"),
+		IsFree: g.State == protocol.GPUFree, MemoryUsedBytes: g.Used, MemoryTotalBytes: g.Memory,
+		UtilPercent: g.Utilization, TempCelsius: g.Temperature, IdleSinceTime: g.Idle, CardShares: g.CardShares,
 	}
-	if c.Used != nil {
-		r.Memory = strconv.FormatInt(*c.Used>>20, 10) + " / " + mebibytes(&c.Memory)
+	if g.Used != nil {
+		r.Memory = strconv.FormatInt(*g.Used>>20, 10) + " / " + mebibytes(&g.Memory)
 	}
-	if c.Power != nil {
-		r.Power, r.PowerWatts = strconv.Itoa(*c.Power/1000)+"W", new(float64(*c.Power)/1000)
+	if g.Power != nil {
+		r.Power, r.PowerWatts = strconv.Itoa(*g.Power/1000)+"W", new(float64(*g.Power)/1000)
 	}
-	if c.Idle != nil {
-		idle := max(0, time.Since(*c.Idle))
+	if g.Idle != nil {
+		idle := max(0, time.Since(*g.Idle))
 		r.Idle, r.IdleSeconds = units.HumanDuration(idle), new(int64(idle.Seconds()))
 	}
-	r.Container, r.Owner = cardUsers(c)
+	r.Container, r.Owner = gpuUsers(g)
 	return r
 }
 
-// cardUsers returns the users of the card and their owners: first the containers that hold the card,
+// gpuUsers returns the users of the GPU and their owners: first the containers that hold the GPU,
 // then all other containers and processes that use it.
-func cardUsers(c *protocol.Card) (containers, owners string) {
+func gpuUsers(g *protocol.GPU) (containers, owners string) {
 	var who, whose []string
-	for _, s := range c.Shares {
+	for _, s := range g.Shares {
 		who, whose = append(who, s.String()), append(whose, ownerOf(&s.CardHolder))
 	}
-	if c.Container != nil && len(who) == 0 {
-		who, whose = []string{table.Dash(c.Container.Name)}, []string{ownerOf(c.Container)}
+	if g.Container != nil && len(who) == 0 {
+		who, whose = []string{table.Dash(g.Container.Name)}, []string{ownerOf(g.Container)}
 	}
-	return listCardUsers(c, who, whose)
+	return listGPUUsers(g, who, whose)
 }
 
-// listCardUsers returns the given holders and owners, and then those that use the card without holding it.
-func listCardUsers(c *protocol.Card, who, whose []string) (containers, owners string) {
+// listGPUUsers returns the given holders and owners, and then those that use the GPU without holding it.
+func listGPUUsers(g *protocol.GPU, who, whose []string) (containers, owners string) {
 	add := func(name, owner string) {
 		if !slices.Contains(who, name) {
 			who, whose = append(who, name), append(whose, table.Dash(owner))
 		}
 	}
 	holds := map[string]bool{}
-	if c.Container != nil {
-		holds[c.Container.ID] = true
+	if g.Container != nil {
+		holds[g.Container.ID] = true
 	}
-	for _, s := range c.Shares {
+	for _, s := range g.Shares {
 		holds[s.ID] = true
 	}
-	for _, p := range c.Processes {
+	for _, p := range g.Processes {
 		switch {
 		case p.Container != "" && holds[p.Container]:
 		case p.Container != "":
@@ -316,7 +316,7 @@ func listCardUsers(c *protocol.Card, who, whose []string) (containers, owners st
 	return table.Dash(strings.Join(who, ", ")), table.Dash(strings.Join(slices.Compact(whose), ", "))
 }
 
-// mebibytes writes an amount of a card's memory like nvidia-smi does.
+// mebibytes writes an amount of a GPU's memory like nvidia-smi does.
 func mebibytes(n *int64) string {
 	if n == nil {
 		return "-"

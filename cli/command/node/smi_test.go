@@ -8,9 +8,9 @@ import (
 	"ddocker/cli/clitest"
 )
 
-func TestNvidiaSMIShowsOneCardOfTheClusterALine(t *testing.T) {
+func TestNvidiaSMIShowsOneGPUOfTheClusterALine(t *testing.T) {
 	g := clitest.NewAgent(t)
-	g.Answers("GET /ddocker/gpus", http.StatusOK, clitest.FourCards())
+	g.Answers("GET /ddocker/gpus", http.StatusOK, clitest.FourGPUs())
 	g.Runs(t, "", "nvidia-smi").Wants(t, 0, ""+
 		"HOST   GPU   MODEL                               UTIL   MEMORY             TEMP   CONTAINER                       OWNER   IDLE      REASON\n"+
 		"h1     0     TITAN Xp                            87%    3072 / 12288 MiB   65C    web                             alice   -         \n"+
@@ -25,7 +25,7 @@ func TestNvidiaSMIShowsOneCardOfTheClusterALine(t *testing.T) {
 	g.Runs(t, "", "nvidia-smi", "--format", "table {{.Host}}", "h1").Wants(t, 0, "HOST\nh1\nh1\n")
 }
 
-func TestNvidiaSMITellsTheCardOfAHiddenContainerFromAFreeOne(t *testing.T) {
+func TestNvidiaSMITellsTheGPUOfAHiddenContainerFromAFreeOne(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("GET /ddocker/gpus", http.StatusOK, `[{"Index":"0","State":"held","Container":{"ID":"","Name":"","Owner":""}},{"Index":"1","State":"free"}]`)
 	g.Runs(t, "", "nvidia-smi", "--format", "{{.GPU}} {{.Container}} {{.Owner}}").Wants(t, 0, "0 - somebody\n1 - -\n")
@@ -63,7 +63,7 @@ func TestNvidiaSMIPrintsEveryHostsTable(t *testing.T) {
 	g.Runs(t, "", "nvidia-smi", "h1").Wants(t, 0, "| table of h1 |\n")
 	g.Runs(t, "", "nvidia-smi", "h1", "h2", "h3").Wants(t, 1, "h1:\n| table of h1 |\nh3:\n| table of h3 |\n",
 		"Error: no host h2 in the cluster\n")
-	g.Answers("GET /ddocker/gpus", http.StatusOK, clitest.FourCards())
+	g.Answers("GET /ddocker/gpus", http.StatusOK, clitest.FourGPUs())
 	if g.Runs(t, "", "nvidia-smi", "h1", "--", "-q", "-d", "MEMORY"); !g.Received("GET /ddocker/nvidia-smi?arg=-q&arg=-d&arg=MEMORY&host=h1") {
 		t.Errorf("it asked %q", g.Asked)
 	}
@@ -81,7 +81,7 @@ func TestNvidiaSMIIsShownAgainUntilItCannotBe(t *testing.T) {
 			http.Error(w, "enough", http.StatusTeapot)
 			return
 		}
-		w.Write([]byte(clitest.FourCards()))
+		w.Write([]byte(clitest.FourGPUs()))
 	})
 	r := g.Runs(t, "", "nvidia-smi", "-l", "1", "--format", "{{.UUID}}", "h1")
 	r.Wants(t, 1, strings.Repeat("GPU-1\nGPU-2\n", 2), "Error: enough\n")

@@ -148,9 +148,9 @@ func guessAccount(ctx context.Context, c *apiclient.Connection, now *protocol.No
 	limits := protocol.UserLimits{GPUs: choose(own.GPUs, all.GPUs), HardGPUs: choose(own.HardGPUs, all.HardGPUs), Time: cmp.Or(own.Time, all.Time), Idle: cmp.Or(own.Idle, all.Idle)}
 	account := protocol.Account{User: now.User, Role: "user"}
 	for _, h := range now.Hosts {
-		for _, card := range h.Cards {
-			at := slices.IndexFunc(h.Containers, func(c protocol.NowContainer) bool { return c.Name == card.Container })
-			if card.Owner != now.User || at < 0 {
+		for _, gpu := range h.GPUs {
+			at := slices.IndexFunc(h.Containers, func(c protocol.NowContainer) bool { return c.Name == gpu.Container })
+			if gpu.Owner != now.User || at < 0 {
 				continue
 			}
 			account.Held.GPUs++

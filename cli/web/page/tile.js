@@ -1,4 +1,4 @@
-// A card as a tile. Its state is a word and a kind of border; colour only repeats it.
+// A GPU as a tile. Its state is a word and a kind of border; colour only repeats it.
 import { h } from './dom.js';
 import { keepButtons, mayKeep } from './keep.js';
 import { addressOf, count, facts, gib, hue, minutesSince, model, person, shareGiB, shareUse, since, sum } from './parts.js';
@@ -11,7 +11,7 @@ const findHolder = (card, host) => host.Containers.find(c => c.Name === card.Con
 export const findStanding = (card, host) => findHolder(card, host)?.Standing;
 export const findShare = (card, name) => card.Shares?.find(share => share.Name === name);
 
-// listModels returns the cluster's GPU models by name: a card of each, how many there are and are free, when the
+// listModels returns the cluster's GPU models by name: a GPU of each, how many there are and are free, when the
 // next one should be released, and the most bytes that are free on a shared one.
 export function listModels() {
   const models = new Map();
@@ -31,7 +31,7 @@ export function listModels() {
 
 export function tile(card, host) {
   const holder = findHolder(card, host), standing = holder?.Standing;
-  // A container that works on the CPU does not sleep, so the card's own figure has another word.
+  // A container that works on the CPU does not sleep, so the GPU's own figure has another word.
   const unused = !standing?.AsleepSince && minutesSince(card.Idle) >= 10 && 'GPU unused for ' + since(card.Idle);
   const held = card.State === 'held';
   const kind = held ? 'held' : available(card, host) ? 'free' : 'closed';
@@ -58,7 +58,7 @@ function shareLines(share, host) {
     share.Owner !== state.now.User && isPressing(standing) && mayKeep(standing, share.Owner) && h('div.buttons', keepButtons(share.Name))];
 }
 
-// lastHour draws the utilization by the minute, with gaps where the card was not read.
+// lastHour draws the utilization by the minute, with gaps where the GPU was not read.
 function lastHour(base64) {
   const runs = [[]];
   [...atob(base64)].forEach((byte, minute) => {

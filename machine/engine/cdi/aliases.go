@@ -23,15 +23,15 @@ const Prefix = kind + "="
 const (
 	kind = "ddocker/gpu"
 	file = "ddocker.json"
-	// visible begins the variable that tells a container its cards.
+	// visible begins the variable that tells a container its GPUs.
 	visible = "NVIDIA_VISIBLE_DEVICES="
 	// edition begins the name of the file's first device, which gives nothing. The rest of the name
 	// changes whenever the file does.
 	edition = "edition-"
 )
 
-// cardFile matches the device file of an NVIDIA card.
-var cardFile = regexp.MustCompile(`^/dev/nvidia[0-9]+$`)
+// gpuFile matches the device file of an NVIDIA GPU.
+var gpuFile = regexp.MustCompile(`^/dev/nvidia[0-9]+$`)
 
 // Alias is what an alias means.
 type Alias struct {
@@ -71,8 +71,8 @@ func (d Dirs) written() (spec specs.Spec) {
 }
 
 // Write replaces all aliases. Each gives a container what the specification of NVIDIA's toolkit says
-// about its cards now. An alias is left out if the specification has a [Fault] for one of its cards; left
-// says why. If it had these cards before, Read still shows them: its container may run.
+// about its GPUs now. An alias is left out if the specification has a [Fault] for one of its GPUs; left
+// says why. If it had these GPUs before, Read still shows them: its container may run.
 // Only one Write may run at a time.
 //
 // Engines read the file a moment later. They have done so when they list the device named by proof,
@@ -120,7 +120,7 @@ func compose(toolkit *specifications, all Aliases, driver Driver) (spec *specs.S
 	return spec, left
 }
 
-// editsOf returns what gives a container the cards of an alias, apart from what all cards have in common.
+// editsOf returns what gives a container the GPUs of an alias, apart from what all GPUs have in common.
 func editsOf(toolkit *specifications, a Alias, driver Driver) (edits specs.ContainerEdits, err error) {
 	sum := registry.ContainerEdits{ContainerEdits: &edits}
 	for _, uuid := range a.GPUs {

@@ -31,7 +31,7 @@ containerEdits:
 
 // driver returns a driver that agrees with toolkit.
 func driver() cdi.Driver {
-	return cdi.Driver{Cards: map[string]string{"GPU-a": "/dev/nvidia0", "GPU-b": "/dev/nvidia1", "MIG-c": "/dev/nvidia2"}}
+	return cdi.Driver{GPUs: map[string]string{"GPU-a": "/dev/nvidia0", "GPU-b": "/dev/nvidia1", "MIG-c": "/dev/nvidia2"}}
 }
 
 func put(t *testing.T, dir, name, text string) {
@@ -76,7 +76,7 @@ func gives(dirs cdi.Dirs, name string) (files []string) {
 	return append(files, device.GetSpec().ContainerEdits.Mounts[0].ContainerPath)
 }
 
-func TestAnAliasGivesItsCardsAndTheDriver(t *testing.T) {
+func TestAnAliasGivesItsGPUsAndTheDriver(t *testing.T) {
 	dirs, all := machine(t), cdi.Aliases{"1two": {GPUs: []string{"GPU-a", "GPU-b"}}, "mig": {GPUs: []string{"MIG-c"}}}
 	write(t, dirs, all)
 	for alias, want := range map[string][]string{
@@ -104,7 +104,7 @@ func TestTheProofChangesWithTheFile(t *testing.T) {
 	}
 	second := write(t, dirs, cdi.Aliases{"p": {GPUs: []string{"GPU-b"}}})
 	if second == first || gives(dirs, first) != nil {
-		t.Error("the proof is the same with another card")
+		t.Error("the proof is the same with another GPU")
 	}
 	put(t, dirs[1], "nvidia.yaml", strings.ReplaceAll(toolkit, "550", "580"))
 	third := write(t, dirs, dirs.Read())
@@ -117,16 +117,16 @@ func TestTheProofChangesWithTheFile(t *testing.T) {
 	}
 }
 
-func TestAnOutdatedSpecificationGivesNoWrongCard(t *testing.T) {
+func TestAnOutdatedSpecificationGivesNoWrongGPU(t *testing.T) {
 	dirs := machine(t)
 	all := cdi.Aliases{"right": {GPUs: []string{"GPU-a"}}, "moved": {GPUs: []string{"GPU-b"}}, "new": {GPUs: []string{"GPU-d"}}}
-	_, left, err := dirs.Write(all, cdi.Driver{Cards: map[string]string{"GPU-a": "/dev/nvidia0", "GPU-d": "/dev/nvidia1", "GPU-b": "/dev/nvidia2"}})
+	_, left, err := dirs.Write(all, cdi.Driver{GPUs: map[string]string{"GPU-a": "/dev/nvidia0", "GPU-d": "/dev/nvidia1", "GPU-b": "/dev/nvidia2"}})
 	if got := dirs.Read(); err != nil || left["moved"] == nil || left["new"] == nil || len(got) != 1 || got["right"].GPUs == nil {
 		t.Errorf("written: %v, left out: %v, error: %v", got, left, err)
 	}
 }
 
-func TestTheCardsOfAnAliasStayKnownWithoutNVIDIAsSpecification(t *testing.T) {
+func TestTheGPUsOfAnAliasStayKnownWithoutNVIDIAsSpecification(t *testing.T) {
 	dirs, all := machine(t), cdi.Aliases{"p": {GPUs: []string{"GPU-a"}}}
 	write(t, dirs, all)
 	put(t, dirs[0], "nvidia.yaml", "")

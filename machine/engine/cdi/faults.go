@@ -18,11 +18,11 @@ import (
 // Driver is what NVIDIA's driver reports now. A specification says what it reported when that was written.
 type Driver struct {
 	Version string // empty if unknown
-	// Cards has the device file of each card by its UUID: for a MIG device that of its GPU, and "" if unknown.
-	Cards map[string]string
+	// GPUs has the device file of each GPU by its UUID: for a MIG device that of its physical GPU, and "" if unknown.
+	GPUs map[string]string
 }
 
-// Fault says why a container that gets a card by NVIDIA's specification would get another card, could not
+// Fault says why a container that gets a GPU by NVIDIA's specification would get another GPU, could not
 // compute, or would not start.
 type Fault struct {
 	Problem string
@@ -35,7 +35,7 @@ func (f *Fault) Error() string { return f.Problem + `: run "` + f.Remedy + `" on
 const (
 	toolkitVendor, toolkitClass = "nvidia.com", "gpu"
 	toolkitFile                 = "nvidia.yaml"
-	// CUDA needs these device files besides those of the cards.
+	// CUDA needs these device files besides those of the GPUs.
 	controlFile, memoryFile = "/dev/nvidiactl", "/dev/nvidia-uvm"
 	// refreshUnit comes with the toolkit from 1.18 on, and writes toolkitFile in /var/run/cdi.
 	refreshUnit = "nvidia-cdi-refresh.service"
@@ -45,13 +45,13 @@ const (
 var driverLibrary = regexp.MustCompile(`^lib(?:cuda|nvidia-ml)\.so\.([0-9]+\.[0-9.]+)$`)
 
 // Faults compares NVIDIA's specifications with the driver and the host's files, and returns the faults by the
-// UUIDs of the driver's cards. If there is no such specification, the result is nil; otherwise it never is.
+// UUIDs of the driver's GPUs. If there is no such specification, the result is nil; otherwise it never is.
 func (d Dirs) Faults(driver Driver) map[string]*Fault {
 	found, faults := d.load(), map[string]*Fault{}
 	if found.top == nil && found.unread == "" {
 		return nil
 	}
-	for uuid := range driver.Cards {
+	for uuid := range driver.GPUs {
 		if fault := found.faultOf(uuid, driver); fault != nil {
 			faults[uuid] = fault
 		}
@@ -94,12 +94,12 @@ func precedes(a, b *registry.Spec) bool {
 	return a.GetPriority() > b.GetPriority() || a.GetPriority() == b.GetPriority() && filepath.Base(a.GetPath()) == toolkitFile
 }
 
-// device returns what an engine takes for the card, or nil.
+// device returns what an engine takes for the GPU, or nil.
 func (s *specifications) device(uuid string) *registry.Device {
 	return s.cache.GetDevice(toolkitVendor + "/" + toolkitClass + "=" + uuid)
 }
 
-// faultOf returns the fault that concerns a card, or nil.
+// faultOf returns the fault that concerns a GPU, or nil.
 func (s *specifications) faultOf(uuid string, driver Driver) *Fault {
 	device := s.device(uuid)
 	if device == nil {
@@ -110,7 +110,7 @@ func (s *specifications) faultOf(uuid string, driver Driver) *Fault {
 	if _, done := s.common[path]; !done {
 		s.common[path] = commonProblem(&spec.ContainerEdits, driver.Version)
 	}
-	problem := cardProblem(uuid, &device.ContainerEdits, driver)
+	problem := gpuProblem(uuid, &device.ContainerEdits, driver)
 	if problem == "" {
 		problem = s.common[path]
 	}
@@ -129,7 +129,7 @@ func (s *specifications) faultOf(uuid string, driver Driver) *Fault {
 	return &Fault{"the CDI specification " + path + " " + problem, remedy}
 }
 
-// absence says why an engine does not find a card.
+// absence says why an engine does not find a GPU.
 func (s *specifications) absence(uuid string) *Fault {
 	var having []string
 	for _, spec := range s.cache.GetVendorSpecs(toolkitVendor) {
@@ -171,7 +171,7 @@ func (s *specifications) explainUnread() string {
 	return fmt.Sprintf(" (%.160s)", strings.Join(strings.Fields(cause.Error()), " "))
 }
 
-// lack returns the fault that the specification that takes precedence lacks a card.
+// lack returns the fault that the specification that takes precedence lacks a GPU.
 func (s *specifications) lack(uuid string) *Fault {
 	problem := "the CDI specification " + s.top.GetPath() + " lacks GPU " + uuid
 	if !slices.ContainsFunc(s.top.Devices, func(d specs.Device) bool {
@@ -220,14 +220,14 @@ func quote(path string) string {
 	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }
 
-// cardProblem returns what is wrong with the entry of a card, or "". It completes a sentence about the file.
-func cardProblem(uuid string, own *specs.ContainerEdits, driver Driver) string {
-	file, shown := driver.Cards[uuid]
+// gpuProblem returns what is wrong with the entry of a GPU, or "". It completes a sentence about the file.
+func gpuProblem(uuid string, own *specs.ContainerEdits, driver Driver) string {
+	file, shown := driver.GPUs[uuid]
 	if !shown {
 		return "cannot be checked, because the driver does not show GPU " + uuid
 	}
 	for _, node := range own.DeviceNodes {
-		if file != "" && cardFile.MatchString(node.Path) && node.Path != file {
+		if file != "" && gpuFile.MatchString(node.Path) && node.Path != file {
 			return fmt.Sprintf("says that GPU %s is %s, and the driver says %s", uuid, node.Path, file)
 		}
 	}
@@ -237,7 +237,7 @@ func cardProblem(uuid string, own *specs.ContainerEdits, driver Driver) string {
 	return fileProblem(own)
 }
 
-// commonProblem is like cardProblem for what all cards have in common.
+// commonProblem is like gpuProblem for what all GPUs have in common.
 func commonProblem(common *specs.ContainerEdits, version string) string {
 	for _, m := range common.Mounts {
 		if of := driverLibrary.FindStringSubmatch(filepath.Base(m.HostPath)); of != nil && version != "" && of[1] != version {
@@ -247,7 +247,7 @@ func commonProblem(common *specs.ContainerEdits, version string) string {
 	return fileProblem(common)
 }
 
-// fileProblem is like cardProblem for the host's files that the edits name.
+// fileProblem is like gpuProblem for the host's files that the edits name.
 func fileProblem(edits *specs.ContainerEdits) string {
 	const missing = "names %s, which does not exist"
 	for _, node := range edits.DeviceNodes {

@@ -13,7 +13,7 @@ import (
 
 func TestAFaultOfTheSpecificationGivesNoAliasAndNamesTheFileThatCounts(t *testing.T) {
 	const all = "GPU-a GPU-b MIG-c"
-	for _, c := range []struct{ old, now, cards, problem string }{
+	for _, c := range []struct{ old, now, gpus, problem string }{
 		{"", "", "", ""},
 		{"/dev/nvidia1", "/dev/nvidia5", "GPU-b", "says that GPU GPU-b is /dev/nvidia5, and the driver says /dev/nvidia1"},
 		{"/dev/nvidia2", "/dev/nvidia0", "MIG-c", "says that GPU MIG-c is /dev/nvidia0"},
@@ -32,7 +32,7 @@ func TestAFaultOfTheSpecificationGivesNoAliasAndNamesTheFileThatCounts(t *testin
 		put(t, dirs[1], "nvidia.yaml", strings.ReplaceAll(toolkit, c.old, c.now))
 		faults, file := dirs.Faults(d), dirs[1]+"/nvidia.yaml"
 		_, left, err := dirs.Write(cdi.Aliases{"GPU-a": {GPUs: []string{"GPU-a"}}, "GPU-b": {GPUs: []string{"GPU-b"}}, "MIG-c": {GPUs: []string{"MIG-c"}}}, d)
-		want := strings.Fields(c.cards)
+		want := strings.Fields(c.gpus)
 		if err != nil || !slices.Equal(slices.Sorted(maps.Keys(faults)), want) || !slices.Equal(slices.Sorted(maps.Keys(left)), want) {
 			t.Errorf("with %q the faults are %v, left out are %v, error: %v", c.now, faults, left, err)
 		}
@@ -44,7 +44,7 @@ func TestAFaultOfTheSpecificationGivesNoAliasAndNamesTheFileThatCounts(t *testin
 	}
 }
 
-func TestACardThatEnginesDoNotFindIsAFault(t *testing.T) {
+func TestAGPUThatEnginesDoNotFindIsAFault(t *testing.T) {
 	for _, c := range []struct{ name, text, problem, remedy string }{
 		{"nvidia.yaml", strings.ReplaceAll(toolkit, "GPU-a", "GPU-z"), "DIR/nvidia.yaml lacks GPU GPU-a", "nvidia-ctk cdi generate --output=DIR/nvidia.yaml"},
 		{"nvidia.yaml", "{", "DIR/nvidia.yaml cannot be read", "nvidia-ctk cdi generate --output=DIR/nvidia.yaml"},
@@ -73,7 +73,7 @@ func TestOnlyTheSpecificationThatCountsIsJudged(t *testing.T) {
 	}
 }
 
-func TestAnAliasHasNoDeviceNumbersAndNoCardThatCannotBeChecked(t *testing.T) {
+func TestAnAliasHasNoDeviceNumbersAndNoGPUThatCannotBeChecked(t *testing.T) {
 	dirs := machine(t)
 	write(t, dirs, cdi.Aliases{"p": {GPUs: []string{"GPU-a"}}})
 	if text, err := os.ReadFile(filepath.Join(dirs[1], "ddocker.json")); err != nil || strings.Contains(string(text), "major") {

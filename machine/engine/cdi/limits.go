@@ -23,7 +23,7 @@ func limitVariables(mib int64) []string {
 	return []string{fmt.Sprint(VariableLimit, "=", mib), VariableRequest + "=0"}
 }
 
-// ListLimitable returns those of the cards whose entries in NVIDIA's specification have the hook, and no fault.
+// ListLimitable returns those of the GPUs whose entries in NVIDIA's specification have the hook, and no fault.
 func (d Dirs) ListLimitable(uuids []string, driver Driver) (limitable []string) {
 	toolkit := d.load()
 	for _, uuid := range uuids {

@@ -28,10 +28,10 @@ func TestAnAliasKeepsItsLimitAndReservesNothing(t *testing.T) {
 	}
 }
 
-func TestOnlyCardsWithTheHookAreLimitable(t *testing.T) {
-	const card = "{name: GPU-b, containerEdits: {"
+func TestOnlyGPUsWithTheHookAreLimitable(t *testing.T) {
+	const gpu = "{name: GPU-b, containerEdits: {"
 	dirs := machine(t)
-	put(t, dirs[0], "nvidia.yaml", strings.Replace(toolkit, card, card+"hooks: [{hookName: createRuntime, path: /bin/sh, args: [hook, apply-cuda-memory-limits]}], ", 1))
+	put(t, dirs[0], "nvidia.yaml", strings.Replace(toolkit, gpu, gpu+"hooks: [{hookName: createRuntime, path: /bin/sh, args: [hook, apply-cuda-memory-limits]}], ", 1))
 	if got := dirs.ListLimitable([]string{"GPU-a", "GPU-b", "GPU-d"}, driver()); !slices.Equal(got, []string{"GPU-b"}) {
 		t.Errorf("limitable are %q", got)
 	}

@@ -28,7 +28,7 @@ type box struct {
 	failure            string   // why the last start failed
 	frozen             bool     // see Freeze
 	starved            bool     // its last run has run out of memory
-	gpus               []string // UUIDs of the cards that the last start gave it
+	gpus               []string // UUIDs of the GPUs that the last start gave it
 	cpu                cpuUse
 	ports              nat.PortMap
 	held               []hostPort // the keys of its bindings in Twin.bound

@@ -20,8 +20,8 @@ const (
 )
 
 // UseCDI makes the engine read the CDI specifications in a directory, and restarts it. With first, it is an engine
-// from 29.2 on, which looks for the cards of a plain device request there before it calls the hook. In a
-// specification, /dev/nvidiaN is the machine's card with the index N.
+// from 29.2 on, which looks for the GPUs of a plain device request there before it calls the hook. In a
+// specification, /dev/nvidiaN is the machine's GPU with the index N.
 func (t *Twin) UseCDI(dir string, first bool) {
 	t.mu.Lock()
 	t.specDir = dir
@@ -37,7 +37,7 @@ func (t *Twin) BreakHook(said string) {
 	t.hookFault = said
 }
 
-// WriteSpecification writes nvidia.yaml into a directory, as NVIDIA's toolkit does for these cards. The
+// WriteSpecification writes nvidia.yaml into a directory, as NVIDIA's toolkit does for these GPUs. The
 // specification mounts the file "socket" of that directory, which is created, too.
 func WriteSpecification(dir string, uuids ...string) error {
 	node := func(path string) *specs.DeviceNode { return &specs.DeviceNode{Path: path, HostPath: os.DevNull} }
@@ -71,7 +71,7 @@ func (t *Twin) hasRuntime() bool {
 	return t.toolkit == Runtime || t.toolkit == IdleRuntime || t.toolkit == ModeCDI || t.toolkit == ModeCSV
 }
 
-// giveBySpecification gives b its cards, or refuses its start, if the specifications of [Twin.UseCDI] decide that.
+// giveBySpecification gives b its GPUs, or refuses its start, if the specifications of [Twin.UseCDI] decide that.
 func (t *Twin) giveBySpecification(b *box) (done bool, _ *reply) {
 	names, orHook := t.asked(b), false
 	switch requests := b.host.DeviceRequests; {

@@ -15,7 +15,7 @@ import (
 type Toolkit string
 
 // These are the toolkits. Hook fulfils device requests. Runtime is the runtime "nvidia",
-// which obeys NVIDIA_VISIBLE_DEVICES. CDI is only a CDI specification that names the cards by
+// which obeys NVIDIA_VISIBLE_DEVICES. CDI is only a CDI specification that names the GPUs by
 // UUID, and OldCDI one that names them by index. ModeCDI and ModeCSV are the hook and the runtime in these modes of
 // the toolkit: the hook refuses, and in ModeCDI the runtime reads the specifications of [Twin.UseCDI].
 // IdleRuntime is a runtime that is set to ignore the variable. None means that no toolkit is installed.
@@ -32,8 +32,8 @@ const (
 
 const nvidia = "nvidia"
 
-// SetGPUs replaces the machine's cards, in the order of their index. Running containers keep their
-// cards.
+// SetGPUs replaces the machine's GPUs, in the order of their index. Running containers keep their
+// GPUs.
 func (t *Twin) SetGPUs(uuids ...string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -48,7 +48,7 @@ func (t *Twin) SetToolkit(kit Toolkit) {
 	t.Restart()
 }
 
-// UpgradeDriver simulates an upgrade of the cards' driver. No container gets a card until the new
+// UpgradeDriver simulates an upgrade of the GPUs' driver. No container gets a GPU until the new
 // driver is loaded.
 func (t *Twin) UpgradeDriver(loaded bool) {
 	t.mu.Lock()
@@ -56,7 +56,7 @@ func (t *Twin) UpgradeDriver(loaded bool) {
 	t.unloaded = !loaded
 }
 
-// Visible returns the UUIDs of the cards of each running container, by the container's ID.
+// Visible returns the UUIDs of the GPUs of each running container, by the container's ID.
 func (t *Twin) Visible() map[string][]string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -115,8 +115,8 @@ func asksGPU(r container.DeviceRequest) bool {
 	})
 }
 
-// giveGPUs gives b the cards that it requests. Otherwise it refuses the start, with the engine's
-// message if there is no toolkit, or with the toolkit's if there is no such card.
+// giveGPUs gives b the GPUs that it requests. Otherwise it refuses the start, with the engine's
+// message if there is no toolkit, or with the toolkit's if there is no such GPU.
 func (t *Twin) giveGPUs(b *box) *reply {
 	b.gpus = nil
 	if done, r := t.giveBySpecification(b); done {
@@ -168,7 +168,7 @@ func (t *Twin) giveGPUs(b *box) *reply {
 	return nil
 }
 
-// giveByCDI gives b the cards with these CDI names.
+// giveByCDI gives b the GPUs with these CDI names.
 func (t *Twin) giveByCDI(b *box, names []string) *reply {
 	for _, name := range names {
 		known := false
@@ -189,7 +189,7 @@ func (t *Twin) giveByCDI(b *box, names []string) *reply {
 	return nil
 }
 
-// hooked reports whether device requests are fulfilled. A machine without cards has no toolkit by
+// hooked reports whether device requests are fulfilled. A machine without GPUs has no toolkit by
 // default.
 func (t *Twin) hooked() bool {
 	return t.toolkit == Hook || t.toolkit == "" && len(t.cfg.GPUs) > 0

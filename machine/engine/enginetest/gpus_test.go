@@ -218,8 +218,8 @@ func serveKit(t *testing.T, kit enginetest.Toolkit) (host string) {
 	return "unix://" + path
 }
 
-// raiseKit starts a real engine that finds this toolkit, or what imitates it without a card: a hook
-// that does nothing, and runc under another name, which refuses other cards than GPU-a.
+// raiseKit starts a real engine that finds this toolkit, or what imitates it without a GPU: a hook
+// that does nothing, and runc under another name, which refuses other GPUs than GPU-a.
 func raiseKit(t *testing.T, kit enginetest.Toolkit) (host string) {
 	t.Helper()
 	if os.Getenv("DDOCKER_ENGINES") == "installed" {

@@ -75,7 +75,7 @@ type Twin struct {
 	toolkit    Toolkit
 	specDir    string // see UseCDI
 	hookFault  string // see BreakHook
-	unloaded   bool   // the upgraded driver of the cards is not loaded
+	unloaded   bool   // the upgraded driver of the GPUs is not loaded
 	rootless   bool   // without the cgroup controllers for cores
 	violations []string
 }

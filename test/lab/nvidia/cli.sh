@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # cli: stands in for nvidia-container-cli, a C program that needs the real driver. The old hook calls it
-# before a container starts. It gives the container the device files of its cards, the driver's
+# before a container starts. It gives the container the device files of its GPUs, the driver's
 # libraries and nvidia-smi, and writes a line to hI/hook.log. It checks no --require.
 set -euo pipefail
 shopt -s nullglob

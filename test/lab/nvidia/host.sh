@@ -12,7 +12,7 @@ export FAKE_NVML=/run/lab/host/gpus
 
 make_node() { [ -e "$1" ] || mknod -m 666 "$1" c "$2" "$3" || [ -e "$1" ]; } # the agent makes some, too
 
-# list_cards FILE prints "UUID GPU MIG MODEL" for each card of a file for nvml.c. MIG is - for a whole GPU.
+# list_cards FILE prints "UUID GPU MIG MODEL" for each GPU of a file for nvml.c. MIG is - for a whole GPU.
 list_cards() {
   awk -v host="$HOSTNAME" '
     function value(key, rest, otherwise) { return match($0, " " key "=" rest) ? substr($0, RSTART + length(key) + 2, RLENGTH - length(key) - 2) : otherwise }
@@ -20,7 +20,7 @@ list_cards() {
     /^mig/ { n = value("gpu", "[^ ]*", gpus - 1); m = migs[n]++; print value("uuid", "[^ ]*", "MIG-" host "-" n "-" m), n, m, value("model", ".*", "MIG") }' "$1"
 }
 
-# show_cards FILE creates the device files of these cards. It writes /run/lab/cards, with a line "UUID INDEX
+# show_cards FILE creates the device files of these GPUs. It writes /run/lab/cards, with a line "UUID INDEX
 # FILE…" for each card, and an nvidia-smi that lists the cards whose files it sees, in a container too:
 # as with -L, or with --query-gpu=uuid only their UUIDs.
 show_cards() {

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# systemctl: lets "lab.sh inside" start and stop NVIDIA's services on a host with cards, which has no systemd.
+# systemctl: lets "lab.sh inside" start and stop NVIDIA's services on a host with GPUs, which has no systemd.
 set -euo pipefail
 case "${*%.service}" in
   'start nvidia-persistenced' | 'restart nvidia-persistenced') /run/lab/host.sh start_persistenced ;;

@@ -109,13 +109,13 @@ func DescribePlace(name string, m *protocol.Move) string {
 	case m.GPUs[0].Share > 0:
 		return fmt.Sprintf("%s runs on %s with a share of %s GiB on GPU %s (%s)", name, m.Host, protocol.FormatGiB(m.GPUs[0].Share), m.GPUs[0].Index, m.GPUs[0].Model)
 	}
-	var cards []string
-	for i, card := range m.GPUs {
-		if cards = append(cards, card.Index); i+1 == len(m.GPUs) || m.GPUs[i+1].Model != card.Model {
-			cards[i] += " (" + card.Model + ")"
+	var gpus []string
+	for i, gpu := range m.GPUs {
+		if gpus = append(gpus, gpu.Index); i+1 == len(m.GPUs) || m.GPUs[i+1].Model != gpu.Model {
+			gpus[i] += " (" + gpu.Model + ")"
 		}
 	}
-	return fmt.Sprintf("%s runs on %s with %s %s", name, m.Host, pluralize("GPU", len(cards)), strings.Join(cards, ", "))
+	return fmt.Sprintf("%s runs on %s with %s %s", name, m.Host, pluralize("GPU", len(gpus)), strings.Join(gpus, ", "))
 }
 
 // DescribeArrival is the last line of a move that is done. Pause is 0 if it is not known.

@@ -1,4 +1,4 @@
-package cards_test
+package gpus_test
 
 import (
 	"fmt"
@@ -50,16 +50,16 @@ func TestSharesAreShownAndExplained(t *testing.T) {
 		w.RunAs("bob", "bobs-train", asksGPUs(`"DeviceIDs":["GPU-n1b"]`, ""))
 		w.RunAs("bob", "bobs-nb", asksShare("2g"))
 		w.RunAs("carol", "nb", asksShare("8g"))
-		used := apitest.Card("GPU-n1", "0", "TITAN Xp", 12)
+		used := apitest.GPU("GPU-n1", "0", "TITAN Xp", 12)
 		id := w.Placement("nb").Container
 		used.Processes = []gpu.Process{{PID: 1, Container: id, Memory: 5 << 30}, {PID: 2, Container: id, Memory: 110 << 20}}
-		h.Machine.Plug(used, apitest.Card("GPU-n1b", "1", "TITAN Xp", 12))
+		h.Machine.Plug(used, apitest.GPU("GPU-n1b", "1", "TITAN Xp", 12))
 		time.Sleep(5 * time.Second)
 
 		wantShares := func(want string) {
 			t.Helper()
 			now := apitest.Read[protocol.Now](w, h.Want(http.StatusOK, "", wire.Get, protocol.PathNow, ""))
-			for _, c := range []protocol.CardShares{h.Cards()[0].CardShares, now.Hosts[0].Cards[0].CardShares} {
+			for _, c := range []protocol.CardShares{h.GPUs()[0].CardShares, now.Hosts[0].GPUs[0].CardShares} {
 				if got := fmt.Sprintf("%s, %s, %d", &c.Shares[0], &c.Shares[1], c.FreeForShares>>20); got != want {
 					t.Errorf("got %q, want %q", got, want)
 				}

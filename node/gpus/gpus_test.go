@@ -1,4 +1,4 @@
-package cards_test
+package gpus_test
 
 import (
 	"fmt"
@@ -13,25 +13,25 @@ import (
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/enginetest"
 	"ddocker/machine/gpu"
-	"ddocker/node/cards"
 	"ddocker/node/create"
+	"ddocker/node/gpus"
 	"ddocker/node/host"
 	"ddocker/node/nodetest"
 	"ddocker/sched"
 )
 
-func TestCardsAreKeptThroughAnUpdateWhereTheEngineKnowsAllTheirDevices(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
-		c := nodetest.Card("GPU-a", 0)
-		c.Numbers = []string{"195:0", "511:0"}
-		h.Machine.Plug(c)
+func TestGPUsAreKeptThroughAnUpdateWhereTheEngineKnowsAllTheirDevices(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
+		g := nodetest.GPU("GPU-a", 0)
+		g.Numbers = []string{"195:0", "511:0"}
+		h.Machine.Plug(g)
 		p := &ledger.Placement{Grant: sched.Grant{GPUs: []string{"GPU-a"}}}
 		for _, x := range []struct {
 			rules []string
 			keeps bool
 		}{
 			{nil, false}, {[]string{"c 195:0 mrw"}, false}, {[]string{"c 195:0 mrw", "c 510:0 mrw"}, false},
-			{[]string{"c 195:0 mrw", "c 511:0 mrw"}, true}, {[]string{engine.AllCards}, true},
+			{[]string{"c 195:0 mrw", "c 511:0 mrw"}, true}, {[]string{engine.AllGPUs}, true},
 		} {
 			if got := h.KeepsGPUsOnUpdate(p, &engine.Container{Rules: x.rules}); got != x.keeps {
 				t.Errorf("%q: %v", x.rules, got)
@@ -40,16 +40,16 @@ func TestCardsAreKeptThroughAnUpdateWhereTheEngineKnowsAllTheirDevices(t *testin
 	}, "GPU-a")
 }
 
-func TestCardsAreRegisteredSoonAndAsTheyChange(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+func TestGPUsAreRegisteredSoonAndAsTheyChange(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		h.Plug("GPU-a", "GPU-b")
-		h.WantCards(cards.RegisterEvery+5*time.Second, "GPU-a", "GPU-b")
+		h.WantGPUs(gpus.RegisterEvery+5*time.Second, "GPU-a", "GPU-b")
 		h.Plug("GPU-b", "GPU-a")
-		h.WantCards(cards.RegisterEvery+5*time.Second, "GPU-b", "GPU-a")
+		h.WantGPUs(gpus.RegisterEvery+5*time.Second, "GPU-b", "GPU-a")
 	}, "GPU-a")
 }
 
-func TestCardsThatTheEngineDoesNotGiveAreNotOffered(t *testing.T) {
+func TestGPUsThatTheEngineDoesNotGiveAreNotOffered(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
 		h := w.Hosts[0]
 		h.Twin.SetToolkit(enginetest.None)
@@ -65,8 +65,8 @@ func TestCardsThatTheEngineDoesNotGiveAreNotOffered(t *testing.T) {
 			t.Errorf("in an hour %d commands", now-before)
 		}
 		h.Twin.SetToolkit(enginetest.Runtime)
-		h.WantCards(10*time.Second, "GPU-a")
-		h.WantClosed(cards.ReopenAfter + 5*time.Second)
+		h.WantGPUs(10*time.Second, "GPU-a")
+		h.WantClosed(gpus.ReopenAfter + 5*time.Second)
 		_, id := h.Create("web", nodetest.GPUs(1))
 		h.Start(id)
 		nodetest.WantList(t, "cards of web", h.Twin.Visible()[id], "GPU-a")
@@ -79,11 +79,11 @@ func TestCardsThatTheEngineDoesNotGiveAreNotOffered(t *testing.T) {
 }
 
 func TestARestartIsNoticedThatFollowsAnotherAtOnce(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		time.Sleep(time.Minute)
 		h.Twin.Restart()
 		time.Sleep(host.RetryEvery / 4)
-		h.Node.Cards.Verify(h.W.Context(), 0)
+		h.Node.GPUs.Verify(h.W.Context(), 0)
 		h.Twin.SetToolkit(enginetest.None) // while the agent reads no events
 		h.WantClosed(10*time.Second, "GPU-a: withheld: ")
 	}, "GPU-a")
@@ -97,8 +97,8 @@ func TestTrialThatCannotBeMadeIsMadeAgain(t *testing.T) {
 		h.Run()
 		h.WantClosed(10*time.Second, "GPU-a: withheld: the Docker Engine does not give GPUs to containers: nvidia-container-cli: device error")
 		h.Twin.SetGPUs("GPU-a")
-		h.WantCards(time.Minute, "GPU-a")
-		h.WantClosed(cards.ReopenAfter + 5*time.Second)
+		h.WantGPUs(time.Minute, "GPU-a")
+		h.WantClosed(gpus.ReopenAfter + 5*time.Second)
 	})
 }
 
@@ -115,9 +115,9 @@ func TestWhatATrialLeavesTooLateIsRemoved(t *testing.T) {
 		},
 		"after too long": func(h *nodetest.Host) {
 			h.Run()
-			time.Sleep(2 * cards.LateTrial) // what the agent removes at its start is removed
+			time.Sleep(2 * gpus.LateTrial) // what the agent removes at its start is removed
 			h.Twin.SetLatency(enginetest.Load, 90*time.Second)
-			h.Node.Cards.RepeatTrial()
+			h.Node.GPUs.RepeatTrial()
 			time.Sleep(time.Minute)
 			h.Twin.SetLatency(enginetest.Load, 0)
 		},
@@ -127,9 +127,9 @@ func TestWhatATrialLeavesTooLateIsRemoved(t *testing.T) {
 				h := w.Hosts[0]
 				h.Plug("GPU-a")
 				abandon(h)
-				h.WantCards(time.Minute, "GPU-a")
+				h.WantGPUs(time.Minute, "GPU-a")
 				w.Within(time.Minute, "the image of the first trial is there", func() bool { return trialImages(h) == 1 })
-				w.Within(cards.LateTrial, "it is removed", func() bool { return trialImages(h) == 0 })
+				w.Within(gpus.LateTrial, "it is removed", func() bool { return trialImages(h) == 0 })
 			})
 		})
 	}
@@ -153,27 +153,27 @@ func trialImages(h *nodetest.Host) int {
 	return strings.Count(string(list), engine.LabelTrial)
 }
 
-func TestCardOutOfOrderIsTriedForNoOther(t *testing.T) {
+func TestGPUOutOfOrderIsTriedForNoOther(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
 		h := w.Hosts[0]
 		h.Twin.SetGPUs("GPU-b")
 		h.Plug("GPU-a", "GPU-b")
 		h.Run()
-		h.WantCards(30*time.Second, "GPU-a", "GPU-b")
+		h.WantGPUs(30*time.Second, "GPU-a", "GPU-b")
 	})
 }
 
-func TestCardThatTheDriverShowsTwiceIsRegisteredOnce(t *testing.T) {
+func TestGPUThatTheDriverShowsTwiceIsRegisteredOnce(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
 		h := w.Hosts[0]
 		h.Plug("GPU-a", "GPU-a")
 		h.Run()
-		h.WantCards(10*time.Second, "GPU-a")
+		h.WantGPUs(10*time.Second, "GPU-a")
 	})
 }
 
-func TestUnknownCardsStayAndTakeNothing(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+func TestUnknownGPUsStayAndTakeNothing(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		p, index := h.Reserve("late", nodetest.GPUs(1))
 		h.Machine.Blind("the driver hangs")
 		h.WantClosed(3*time.Second, "GPU-a: unknown: the driver hangs")
@@ -181,7 +181,7 @@ func TestUnknownCardsStayAndTakeNothing(t *testing.T) {
 		_, _, err := h.Realize(h.W.Context(), p.ID, index, "", []byte(nodetest.Plain))
 		nodetest.WantRefusal(t, err, ledger.Busy, "GPU GPU-a of n1 is unknown: the driver hangs")
 		h.Plug("GPU-a")
-		time.Sleep(cards.ReopenAfter - 5*time.Second)
+		time.Sleep(gpus.ReopenAfter - 5*time.Second)
 		h.WantClosed(0, "GPU-a: unknown: ")
 		h.WantClosed(10 * time.Second)
 		h.Create("web", nodetest.GPUs(1))
@@ -198,14 +198,14 @@ func TestUnknownCardsStayAndTakeNothing(t *testing.T) {
 
 // A new life of the agent, whose replica does not show yet what the previous one reported, takes
 // none of that back.
-func TestCardsStayWhenTheLedgerIsNotReadYet(t *testing.T) {
+func TestGPUsStayWhenTheLedgerIsNotReadYet(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
 		h, behind := w.Hosts[0], w.Log.Replica()
 		behind.Lag()
 		h.Twin.SetGPUs("GPU-a")
 		h.Plug("GPU-a")
 		h.Run()
-		h.WantCards(10*time.Second, "GPU-a")
+		h.WantGPUs(10*time.Second, "GPU-a")
 		told := h.Known()
 		h.End()
 		h.Machine.Blind("not read yet")
@@ -220,8 +220,8 @@ func TestCardsStayWhenTheLedgerIsNotReadYet(t *testing.T) {
 	})
 }
 
-func TestLostCardStaysAsLongAsSomebodyHoldsIt(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+func TestLostGPUStaysAsLongAsSomebodyHoldsIt(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		p, id := h.Create("web", sched.Request{GPUs: []sched.GPUWish{{UUID: "GPU-b"}}})
 		h.Plug("GPU-a")
 		h.WantClosed(3*time.Second, "GPU-b: lost: the driver does not show it")
@@ -231,26 +231,26 @@ func TestLostCardStaysAsLongAsSomebodyHoldsIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		h.W.Within(5*time.Second, "the placement has gone", func() bool { return h.W.Placement(p.ID) == nil })
-		h.WantCards(15*time.Second, "GPU-a")
-		h.WantClosed(cards.ReopenAfter + 5*time.Second)
+		h.WantGPUs(15*time.Second, "GPU-a")
+		h.WantClosed(gpus.ReopenAfter + 5*time.Second)
 		h.Plug("GPU-a", "GPU-b")
-		h.WantCards(15*time.Second, "GPU-a", "GPU-b")
+		h.WantGPUs(15*time.Second, "GPU-a", "GPU-b")
 	}, "GPU-a", "GPU-b")
 }
 
-func TestCardThatIsGoneForAMomentIsClosedOnly(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+func TestGPUThatIsGoneForAMomentIsClosedOnly(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		h.Plug()
 		h.WantClosed(3*time.Second, "GPU-a: lost: ")
-		time.Sleep(cards.LostFor / 2)
+		time.Sleep(gpus.LostFor / 2)
 		h.Plug("GPU-a")
-		h.WantClosed(cards.ReopenAfter + 5*time.Second)
+		h.WantClosed(gpus.ReopenAfter + 5*time.Second)
 		nodetest.WantList(t, "registered", h.Registered(), "GPU-a")
 	}, "GPU-a")
 }
 
-func TestCardThatOthersUseIsClosedAndSaysByWhom(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+func TestGPUThatOthersUseIsClosedAndSaysByWhom(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		h.Create("other", sched.Request{})
 		_, other := h.Create("mine", sched.Request{})
 		_, holder := h.Create("holder", nodetest.GPUs(1))
@@ -263,12 +263,12 @@ func TestCardThatOthersUseIsClosedAndSaysByWhom(t *testing.T) {
 			{gpu.Process{PID: 7, Container: other, User: "root", Command: "x"}, "busy: used by container mine, which was not granted it"},
 			{gpu.Process{PID: 9, Container: h.Outside("theirs", nodetest.Plain), User: "root", Command: "x"}, "busy: used by container theirs, which was not granted it"},
 		} {
-			h.Machine.Plug(nodetest.Card("GPU-a", 0, c.by), nodetest.Card("GPU-b", 1))
+			h.Machine.Plug(nodetest.GPU("GPU-a", 0, c.by), nodetest.GPU("GPU-b", 1))
 			h.WantClosed(8*time.Second, "GPU-a: "+c.want)
 			h.Plug("GPU-a", "GPU-b")
-			h.WantClosed(cards.ReopenAfter + 5*time.Second)
+			h.WantClosed(gpus.ReopenAfter + 5*time.Second)
 		}
-		h.Machine.Plug(nodetest.Card("GPU-a", 0, gpu.Process{PID: 7, Container: holder, User: "root", Command: "x"}), nodetest.Card("GPU-b", 1))
+		h.Machine.Plug(nodetest.GPU("GPU-a", 0, gpu.Process{PID: 7, Container: holder, User: "root", Command: "x"}), nodetest.GPU("GPU-b", 1))
 		time.Sleep(time.Minute)
 		h.WantClosed(0)
 		h.WantWarnings("container uses a GPU that it was not granted")
@@ -278,7 +278,7 @@ func TestCardThatOthersUseIsClosedAndSaysByWhom(t *testing.T) {
 // Otherwise it would look like the emptiest host, get every container and start none.
 func TestHostThatStartsNoContainerWithAGPUTakesNoMore(t *testing.T) {
 	const mismatch = "error running hook #0: exit status 1, stderr: nvidia-container-cli: initialization error: nvml error: driver/library version mismatch"
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		time.Sleep(time.Hour)
 		_, id := h.Create("first", nodetest.GPUs(1))
 		h.Twin.UpgradeDriver(false)
@@ -296,13 +296,13 @@ func TestHostThatStartsNoContainerWithAGPUTakesNoMore(t *testing.T) {
 		time.Sleep(time.Minute)
 		h.Twin.UpgradeDriver(true)
 		h.Plug("GPU-a", "GPU-b")
-		h.WantClosed(cards.ReopenAfter + 5*time.Second)
+		h.WantClosed(gpus.ReopenAfter + 5*time.Second)
 		h.Start(id)
 	}, "GPU-a", "GPU-b")
 }
 
-func TestAUsersMistakeClosesNoCardWhateverItsWords(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+func TestAUsersMistakeClosesNoGPUWhateverItsWords(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		time.Sleep(time.Minute)
 		_, id := h.Create("wrong", nodetest.GPUs(1))
 		before := h.W.Log.Len()
@@ -317,72 +317,72 @@ func TestAUsersMistakeClosesNoCardWhateverItsWords(t *testing.T) {
 				t.Fatal("the container has started")
 			}
 			nodetest.WantList(t, "closed", h.Closed())
-			if why := h.Cards.Unusable([]string{"GPU-a"}); why != nil {
+			if why := h.GPUs.Unusable([]string{"GPU-a"}); why != nil {
 				t.Fatal(why)
 			}
 			time.Sleep(7 * time.Second)
 		}
 		for _, c := range h.W.Log.Since(before) {
-			if c.Observe != nil && len(c.Observe.Cards) > 0 {
-				t.Errorf("closed were %v", c.Observe.Cards)
+			if c.Observe != nil && len(c.Observe.GPUs) > 0 {
+				t.Errorf("closed were %v", c.Observe.GPUs)
 			}
-			if c.Amend != nil && len(c.Amend.Cards.Put) > 0 {
-				t.Errorf("closed were %v", c.Amend.Cards.Put)
+			if c.Amend != nil && len(c.Amend.GPUs.Put) > 0 {
+				t.Errorf("closed were %v", c.Amend.GPUs.Put)
 			}
 		}
 	}, "GPU-a")
 }
 
 func TestAFailedStartIsFollowedByATrial(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		_, id := h.Create("first", nodetest.GPUs(1))
 		h.Twin.BreakHook("no such\nthing")
 		if nodetest.Post(h.W.Context(), h.Docker, "/containers/"+id+"/start") == nil {
 			t.Error("the container has started")
 		}
 		h.WantClosed(15*time.Second, "GPU-a: withheld: the Docker Engine does not give GPUs to containers: no such thing")
-		if f := h.Cards.FindToolkitFaults(h.W.Context()); f.Closed.IsZero() || !f.All || f.Missing || f.Remedy != "" {
+		if f := h.GPUs.FindToolkitFaults(h.W.Context()); f.Closed.IsZero() || !f.All || f.Missing || f.Remedy != "" {
 			t.Errorf("doctor gets %+v", f)
 		}
 		h.Twin.BreakHook("")
-		if f := h.Cards.FindToolkitFaults(h.W.Context()); f != (cards.ToolkitFaults{}) {
+		if f := h.GPUs.FindToolkitFaults(h.W.Context()); f != (gpus.ToolkitFaults{}) {
 			t.Errorf("after the repair doctor gets %+v", f)
 		}
 		h.WantClosed(0)
 	}, "GPU-a")
 }
 
-func TestDoctorLearnsOfABadSpecificationThatClosesNoCard(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+func TestDoctorLearnsOfABadSpecificationThatClosesNoGPU(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		dir := t.TempDir()
 		if err := enginetest.WriteSpecification(dir, "GPU-b"); err != nil {
 			t.Fatal(err)
 		}
 		h.Twin.UseCDI(dir, true)
 		time.Sleep(time.Minute)
-		want := cards.ToolkitFaults{CDI: "the CDI specification " + dir + "/nvidia.yaml lacks GPU GPU-a", Remedy: "nvidia-ctk cdi generate --output=" + dir + "/nvidia.yaml"}
-		if got := h.Cards.FindToolkitFaults(h.W.Context()); got != want {
+		want := gpus.ToolkitFaults{CDI: "the CDI specification " + dir + "/nvidia.yaml lacks GPU GPU-a", Remedy: "nvidia-ctk cdi generate --output=" + dir + "/nvidia.yaml"}
+		if got := h.GPUs.FindToolkitFaults(h.W.Context()); got != want {
 			t.Errorf("doctor gets %+v", got)
 		}
 		h.WantClosed(0)
 	}, "GPU-a")
 }
 
-func TestCardThatTheDriverClosesTakesNothing(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
-		waits := nodetest.Card("GPU-b", 1)
+func TestGPUThatTheDriverClosesTakesNothing(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
+		waits := nodetest.GPU("GPU-b", 1)
 		waits.Closed = "its MIG mode changes"
-		h.Machine.Plug(nodetest.Card("GPU-a", 0), waits)
+		h.Machine.Plug(nodetest.GPU("GPU-a", 0), waits)
 		h.WantClosed(3*time.Second, "GPU-b: withheld: its MIG mode changes")
 		_, _, err := h.Place(h.W.Context(), h.W.Ask("both", nodetest.GPUs(2)))
 		nodetest.WantRefusal(t, err, ledger.Full, "its MIG mode changes")
 		h.Plug("GPU-a", "GPU-b")
-		h.WantClosed(cards.ReopenAfter + 5*time.Second)
+		h.WantClosed(gpus.ReopenAfter + 5*time.Second)
 	}, "GPU-a", "GPU-b")
 }
 
-func TestCardsOfADrainedHostAreOpenSoonAfterwards(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+func TestGPUsOfADrainedHostAreOpenSoonAfterwards(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		h.Machine.LeaveAlone()
 		h.WantClosed(3*time.Second, "GPU-a: unknown: the host is drained")
 		time.Sleep(time.Hour)
@@ -391,29 +391,29 @@ func TestCardsOfADrainedHostAreOpenSoonAfterwards(t *testing.T) {
 	}, "GPU-a")
 }
 
-func TestDesktopAndMPSCloseNoCard(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+func TestDesktopAndMPSCloseNoGPU(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		xorg := gpu.Process{PID: 7, User: "root", Command: "Xorg", Memory: 4 << 20, Graphics: true}
 		mps := gpu.Process{PID: 8, User: "root", Command: "nvidia-cuda-mps", Memory: 28 << 20}
-		h.Machine.Plug(nodetest.Card("GPU-a", 0, xorg, mps))
+		h.Machine.Plug(nodetest.GPU("GPU-a", 0, xorg, mps))
 		time.Sleep(time.Minute)
 		h.WantClosed(0)
-		h.Machine.Plug(nodetest.Card("GPU-a", 0, xorg, mps, gpu.Process{PID: 9, User: "alice", Command: "python"}))
+		h.Machine.Plug(nodetest.GPU("GPU-a", 0, xorg, mps, gpu.Process{PID: 9, User: "alice", Command: "python"}))
 		h.WantClosed(8*time.Second, "GPU-a: busy: used by python (pid 9, alice), outside any container")
 	}, "GPU-a")
 }
 
 func TestEndOfAContainerIsNoForeignUse(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		_, id := h.Create("web", nodetest.GPUs(1))
-		h.Machine.Plug(nodetest.Card("GPU-a", 0, gpu.Process{PID: 7, Container: id, Command: "x"}))
+		h.Machine.Plug(nodetest.GPU("GPU-a", 0, gpu.Process{PID: 7, Container: id, Command: "x"}))
 		time.Sleep(time.Minute)
 		before := h.W.Log.Len()
 		if err := h.Docker.Remove(h.W.Context(), id, true, true); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(host.SampleEvery) // the reader is behind
-		h.Machine.Plug(nodetest.Card("GPU-a", 0, gpu.Process{PID: 7, User: "root", Command: "x"}))
+		h.Machine.Plug(nodetest.GPU("GPU-a", 0, gpu.Process{PID: 7, User: "root", Command: "x"}))
 		time.Sleep(host.SampleEvery / 2)
 		h.Plug("GPU-a")
 		time.Sleep(time.Minute)
@@ -422,17 +422,17 @@ func TestEndOfAContainerIsNoForeignUse(t *testing.T) {
 		if len(said) == 0 || slices.ContainsFunc(said, func(c ledger.Command) bool { return c.Release == nil }) {
 			t.Errorf("%d commands, want nothing but releases: %+v", len(said), said)
 		}
-		h.Machine.Plug(nodetest.Card("GPU-a", 0, gpu.Process{PID: 7, Container: id, Command: "x"}))
-		h.WantClosed(cards.DoubtFor+5*time.Second, "GPU-a: busy: used by container "+ledger.Short(id)+", which the cluster does not know")
+		h.Machine.Plug(nodetest.GPU("GPU-a", 0, gpu.Process{PID: 7, Container: id, Command: "x"}))
+		h.WantClosed(gpus.DoubtFor+5*time.Second, "GPU-a: busy: used by container "+ledger.Short(id)+", which the cluster does not know")
 	}, "GPU-a")
 }
 
 func TestUseNowAndThenCostsTheLogLittle(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		before := h.W.Log.Len()
 		for i := range 300 { // ten minutes
 			if i%2 == 0 {
-				h.Machine.Plug(nodetest.Card("GPU-a", 0, gpu.Process{PID: i, User: "alice", Command: "python"}))
+				h.Machine.Plug(nodetest.GPU("GPU-a", 0, gpu.Process{PID: i, User: "alice", Command: "python"}))
 			} else {
 				h.Plug("GPU-a")
 			}
@@ -445,7 +445,7 @@ func TestUseNowAndThenCostsTheLogLittle(t *testing.T) {
 }
 
 func TestContainersHoldWhatTheyWereGivenWhateverRestarts(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		ids := map[string]string{}
 		for _, uuid := range []string{"GPU-a", "GPU-b", "GPU-c"} {
 			_, ids[uuid] = h.Create("on-"+uuid, sched.Request{GPUs: []sched.GPUWish{{UUID: uuid}}})
@@ -474,8 +474,8 @@ func TestContainersHoldWhatTheyWereGivenWhateverRestarts(t *testing.T) {
 	}, "GPU-a", "GPU-b", "GPU-c")
 }
 
-func TestWhatDockerLetsPeopleWriteOfGPUsMeansCards(t *testing.T) {
-	cards := []sched.Card{{UUID: "GPU-0a1", Index: "1"}, {UUID: "GPU-0b2", Index: "0"}, {UUID: "MIG-c", Index: "2:0", Of: "GPU-cut"}, {UUID: "MIG-d", Index: "2:1", Of: "GPU-cut"}, {UUID: "GPU-lost"}}
+func TestWhatDockerLetsPeopleWriteOfGPUsMeansGPUs(t *testing.T) {
+	devices := []sched.GPU{{UUID: "GPU-0a1", Index: "1"}, {UUID: "GPU-0b2", Index: "0"}, {UUID: "MIG-c", Index: "2:0", Of: "GPU-cut"}, {UUID: "MIG-d", Index: "2:1", Of: "GPU-cut"}, {UUID: "GPU-lost"}}
 	for asked, want := range map[string]string{
 		"":        "",
 		"all":     "GPU-0a1 GPU-0b2 MIG-c MIG-d GPU-lost",
@@ -491,7 +491,7 @@ func TestWhatDockerLetsPeopleWriteOfGPUsMeansCards(t *testing.T) {
 		"0,1":     "GPU-0a1 GPU-0b2",
 		"front":   "GPU-0a1 GPU-0b2 MIG-c MIG-d GPU-lost", // a name that only a CDI specification knows
 	} {
-		if got := strings.Join(create.MatchGPUs(strings.Split(asked, ","), cards), " "); got != want {
+		if got := strings.Join(create.MatchGPUs(strings.Split(asked, ","), devices), " "); got != want {
 			t.Errorf("%q means %q, want %q", asked, got, want)
 		}
 	}
@@ -499,20 +499,20 @@ func TestWhatDockerLetsPeopleWriteOfGPUsMeansCards(t *testing.T) {
 
 // The driver shows a GPU or its MIG devices, and the ledger knows those that are held.
 func TestAGPUIsOneThingHoweverItIsCut(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		why := func(want ...string) {
 			h.W.Helper()
 			time.Sleep(3 * time.Minute)
 			var got []string
 			h.W.Log.Replica().View(func(l *ledger.Ledger) {
-				for _, c := range l.Host(h.ID).Cards {
-					got = append(got, c.UUID+": "+c.Closed.String())
+				for _, g := range l.Host(h.ID).GPUs {
+					got = append(got, g.UUID+": "+g.Closed.String())
 				}
 			})
 			nodetest.WantList(t, "cards", got, want...)
 		}
-		part := func(i int) gpu.Card {
-			return gpu.Card{UUID: fmt.Sprint("MIG-", i), Index: fmt.Sprint("0:", i), Of: "GPU-a", Model: "A100 MIG 3g.40gb", Profile: "3g.40gb", NUMA: gpu.Unread}
+		part := func(i int) gpu.GPU {
+			return gpu.GPU{UUID: fmt.Sprint("MIG-", i), Index: fmt.Sprint("0:", i), Of: "GPU-a", Model: "A100 MIG 3g.40gb", Profile: "3g.40gb", NUMA: gpu.Unread}
 		}
 		_, web := h.Create("web", nodetest.GPUs(1))
 		h.Machine.Plug(part(0), part(1))
@@ -529,7 +529,7 @@ func TestAGPUIsOneThingHoweverItIsCut(t *testing.T) {
 }
 
 func TestSeveralMIGDevicesInOneContainerAreWarnedOf(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		for _, c := range []struct {
 			name    string
 			uuids   []string
@@ -548,7 +548,7 @@ func TestSeveralMIGDevicesInOneContainerAreWarnedOf(t *testing.T) {
 	}, "MIG-a", "MIG-b", "GPU-c", "GPU-d", "MIG-e")
 }
 
-func TestOutsidersHoldTheCardsThatTheyName(t *testing.T) {
+func TestOutsidersHoldTheGPUsThatTheyName(t *testing.T) {
 	for asked, want := range map[string]string{
 		`{"Count":-1,"Capabilities":[["gpu"]]}`:            "GPU-a GPU-b",
 		`{"Count":1,"Capabilities":[["gpu"]]}`:             "GPU-a",
@@ -556,7 +556,7 @@ func TestOutsidersHoldTheCardsThatTheyName(t *testing.T) {
 		`{"DeviceIDs":["1"],"Capabilities":[["gpu"]]}`:     "GPU-b",
 		`{"DeviceIDs":["GPU-b"],"Capabilities":[["gpu"]]}`: "GPU-b",
 	} {
-		nodetest.WithCards(t, func(h *nodetest.Host) {
+		nodetest.WithGPUs(t, func(h *nodetest.Host) {
 			id := h.Outside("theirs", `{"Image":"busybox:latest","HostConfig":{"DeviceRequests":[`+asked+`]}}`)
 			h.Start(id)
 			time.Sleep(5 * time.Second)
@@ -564,15 +564,15 @@ func TestOutsidersHoldTheCardsThatTheyName(t *testing.T) {
 			if len(o) != 1 || strings.Join(o[0].Grant.GPUs, " ") != want {
 				t.Errorf("%s holds %+v, want %s", asked, o, want)
 			}
-			h.Machine.Plug(nodetest.Card("GPU-a", 0, use1(h, id, "GPU-a")...), nodetest.Card("GPU-b", 1, use1(h, id, "GPU-b")...))
+			h.Machine.Plug(nodetest.GPU("GPU-a", 0, use1(h, id, "GPU-a")...), nodetest.GPU("GPU-b", 1, use1(h, id, "GPU-b")...))
 			time.Sleep(time.Minute)
 			h.WantClosed(0)
 		}, "GPU-a", "GPU-b")
 	}
 }
 
-func TestOutsiderThatHasEndedHoldsNoCard(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+func TestOutsiderThatHasEndedHoldsNoGPU(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		id := h.Outside("theirs", `{"Image":"busybox:latest","HostConfig":{"DeviceRequests":[{"Count":-1,"Capabilities":[["gpu"]]}]}}`)
 		holds := func(when, want string) {
 			h.W.Helper()
@@ -596,21 +596,21 @@ func TestOutsiderThatHasEndedHoldsNoCard(t *testing.T) {
 	}, "GPU-a", "GPU-b")
 }
 
-func TestCardThatWasGrantedAndIsTakenBesideTheClusterIsTold(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+func TestGPUThatWasGrantedAndIsTakenBesideTheClusterIsTold(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		h.Create("ours", nodetest.GPUs(1))
 		theirs := h.Outside("theirs", `{"Image":"busybox:latest","HostConfig":{"DeviceRequests":[{"DeviceIDs":["GPU-a"],"Capabilities":[["gpu"]]}]}}`)
 		h.WantClosed(15*time.Second, "GPU-a: busy: used by container theirs, made outside the cluster, though ours was granted it")
 		if err := h.Docker.Remove(h.W.Context(), theirs, true, true); err != nil {
 			h.W.Fatal(err)
 		}
-		h.WantClosed(cards.ReopenAfter + 15*time.Second)
+		h.WantClosed(gpus.ReopenAfter + 15*time.Second)
 	}, "GPU-a", "GPU-b")
 }
 
 // A slow engine finishes a create from before its host left the cluster and joined again.
-func TestLateContainerOfAnEarlierLifeTakesNoGrantedCardUntilItRuns(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+func TestLateContainerOfAnEarlierLifeTakesNoGrantedGPUUntilItRuns(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		h.Create("ours", nodetest.GPUs(1))
 		late := h.Outside("late", `{"Image":"busybox:latest","Labels":{"ddocker.placement":"lost"},
 			"HostConfig":{"DeviceRequests":[{"DeviceIDs":["GPU-a"],"Capabilities":[["gpu"]]}]}}`)
@@ -621,7 +621,7 @@ func TestLateContainerOfAnEarlierLifeTakesNoGrantedCardUntilItRuns(t *testing.T)
 	}, "GPU-a")
 }
 
-// use1 returns a process of the container on the card, if the container was given that card.
+// use1 returns a process of the container on the GPU, if the container was given that GPU.
 func use1(h *nodetest.Host, id, uuid string) []gpu.Process {
 	if slices.Contains(h.Twin.Visible()[id], uuid) {
 		return []gpu.Process{{PID: 7, Container: id, User: "root", Command: "x"}}
@@ -629,12 +629,12 @@ func use1(h *nodetest.Host, id, uuid string) []gpu.Process {
 	return nil
 }
 
-func TestAnEngineThatRemovesSlowlyKeepsItsCards(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+func TestAnEngineThatRemovesSlowlyKeepsItsGPUs(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		h.Twin.SetLatency(enginetest.Remove, 8*time.Second)
 		for range 3 {
-			h.Cards.Verify(h.W.Context(), 0)
-			if why := h.Cards.Unusable([]string{"GPU-a"}); why != nil {
+			h.GPUs.Verify(h.W.Context(), 0)
+			if why := h.GPUs.Unusable([]string{"GPU-a"}); why != nil {
 				t.Fatal(why)
 			}
 			time.Sleep(time.Minute)
@@ -644,11 +644,11 @@ func TestAnEngineThatRemovesSlowlyKeepsItsCards(t *testing.T) {
 
 // A prune may remove a trial container between its create and its start.
 func TestATrialContainerThatIsBeingRemovedProvesNothing(t *testing.T) {
-	nodetest.WithCards(t, func(h *nodetest.Host) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		time.Sleep(time.Minute)
 		h.Twin.Refuse(enginetest.Start)
-		if said, err := h.Docker.TryCards(h.W.Context(), engine.ByRequest, []string{"GPU-a"}); said != "" || err == nil {
-			t.Errorf("the engine refuses the card with %q, error: %v", said, err)
+		if said, err := h.Docker.TryGPUs(h.W.Context(), engine.ByRequest, []string{"GPU-a"}); said != "" || err == nil {
+			t.Errorf("the engine refuses the GPU with %q, error: %v", said, err)
 		}
 	}, "GPU-a")
 }

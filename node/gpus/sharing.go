@@ -1,4 +1,4 @@
-package cards
+package gpus
 
 import (
 	"context"
@@ -20,43 +20,43 @@ type limits struct {
 	since           time.Time // when enforced has last changed
 }
 
-// LimitOf returns the limit in MiB that an alias of these cards gets for a share of this many bytes, or 0 for none.
+// LimitOf returns the limit in MiB that an alias of these GPUs gets for a share of this many bytes, or 0 for none.
 // Known is false until the first trial has ended.
-func (n *Cards) LimitOf(uuids []string, share int64) (mib int64, known bool) {
-	n.cards.mu.Lock()
-	defer n.cards.mu.Unlock()
-	t := &n.cards.trial
+func (n *Inventory) LimitOf(uuids []string, share int64) (mib int64, known bool) {
+	n.gpus.mu.Lock()
+	defer n.gpus.mu.Unlock()
+	t := &n.gpus.trial
 	if len(uuids) == 1 && slices.Contains(t.limits.enforced, uuids[0]) {
 		mib = share >> 20
 	}
 	return mib, t.hasResult()
 }
 
-// sharingOf returns the [sched.Card.Sharing] of a whole GPU. The caller must hold mu.
-func (c *cardMemory) sharingOf(card *gpu.Card) sched.Sharing {
+// sharingOf returns the [sched.GPU.Sharing] of a whole GPU. The caller must hold mu.
+func (c *gpuMemory) sharingOf(device *gpu.GPU) sched.Sharing {
 	switch {
-	case card.Unified:
+	case device.Unified:
 		return sched.SharingUnified
-	case card.Exclusive:
+	case device.Exclusive:
 		return sched.SharingExclusive
-	case slices.Contains(c.trial.limits.enforced, card.UUID):
+	case slices.Contains(c.trial.limits.enforced, device.UUID):
 		return sched.SharingEnforced
 	}
 	return sched.SharingWatched
 }
 
 // listLimitable returns the GPUs for which driver, engine and toolkit have all that a limit needs.
-func (n *Cards) listLimitable(ctx context.Context, driver cdi.Driver) ([]string, error) {
+func (n *Inventory) listLimitable(ctx context.Context, driver cdi.Driver) ([]string, error) {
 	var uuids []string
 	state := n.Cfg.Machine.GPUs()
-	n.cards.mu.Lock()
-	before := n.cards.spec.limitable
-	for _, c := range state.Cards {
-		if c.TakesLimits && !c.Unified && !n.cards.unlimited[c.UUID] {
-			uuids = append(uuids, c.UUID)
+	n.gpus.mu.Lock()
+	before := n.gpus.spec.limitable
+	for _, g := range state.GPUs {
+		if g.TakesLimits && !g.Unified && !n.gpus.unlimited[g.UUID] {
+			uuids = append(uuids, g.UUID)
 		}
 	}
-	n.cards.mu.Unlock()
+	n.gpus.mu.Unlock()
 	if !state.Known {
 		return before, nil
 	}
@@ -64,10 +64,10 @@ func (n *Cards) listLimitable(ctx context.Context, driver cdi.Driver) ([]string,
 }
 
 // tryLimits returns on which GPUs a container starts with a limit. Unless there is a doubt, GPUs are tried only once.
-func (n *Cards) tryLimits(before limits, doubted bool) (limits, error) {
-	n.cards.mu.Lock()
-	now := limits{tried: n.cards.spec.limitable, since: before.since}
-	n.cards.mu.Unlock()
+func (n *Inventory) tryLimits(before limits, doubted bool) (limits, error) {
+	n.gpus.mu.Lock()
+	now := limits{tried: n.gpus.spec.limitable, since: before.since}
+	n.gpus.mu.Unlock()
 	if !doubted && slices.Equal(now.tried, before.tried) {
 		return before, nil
 	}
@@ -93,30 +93,30 @@ func (n *Cards) tryLimits(before limits, doubted bool) (limits, error) {
 
 // readLimitsBack compares the limits in the driver with the shares of the containers that were started with one. The
 // hook of an older toolkit succeeds without doing anything. A GPU that differs is watched until the agent restarts.
-func (n *Cards) readLimitsBack(ctx context.Context) {
-	n.cards.mu.Lock()
-	since := n.cards.trial.limits.since
-	n.cards.mu.Unlock()
-	for _, c := range n.Cfg.Machine.GPUs().Cards {
-		for container, has := range c.Limits {
+func (n *Inventory) readLimitsBack(ctx context.Context) {
+	n.gpus.mu.Lock()
+	since := n.gpus.trial.limits.since
+	n.gpus.mu.Unlock()
+	for _, g := range n.Cfg.Machine.GPUs().GPUs {
+		for container, has := range g.Limits {
 			p := n.PlacementOf(container)
-			if p == nil || !slices.Contains(p.Grant.GPUs, c.UUID) {
+			if p == nil || !slices.Contains(p.Grant.GPUs, g.UUID) {
 				continue
 			}
 			if want, _ := n.LimitOf(p.Grant.GPUs, p.Request.Share()); want == 0 || want == has>>20 || !n.wasStartedWithLimit(ctx, p, since) {
 				continue
 			}
-			n.Log.Warn("shares of a GPU are only watched: the driver does not have a container's memory limit", "gpu", c.UUID, "container", p.Name)
-			n.cards.mu.Lock()
-			n.cards.unlimited[c.UUID] = true
-			n.cards.mu.Unlock()
+			n.Log.Warn("shares of a GPU are only watched: the driver does not have a container's memory limit", "gpu", g.UUID, "container", p.Name)
+			n.gpus.mu.Lock()
+			n.gpus.unlimited[g.UUID] = true
+			n.gpus.mu.Unlock()
 		}
 	}
 }
 
 // wasStartedWithLimit reports whether a container has started by its alias since that has had a limit, and so long ago
 // that the last reading is of this run.
-func (n *Cards) wasStartedWithLimit(ctx context.Context, p *ledger.Placement, since time.Time) bool {
+func (n *Inventory) wasStartedWithLimit(ctx context.Context, p *ledger.Placement, since time.Time) bool {
 	has, err := n.Cfg.Engine.Details(ctx, p.Container)
 	return err == nil && has.Alias != "" && has.StartedAt().After(since) && time.Since(has.StartedAt()) > DoubtFor
 }

@@ -1,4 +1,4 @@
-package cards_test
+package gpus_test
 
 import (
 	"fmt"
@@ -24,7 +24,7 @@ const (
 	likesN1 = `,"Env":["constraint:node==~n1"]`
 )
 
-// gpuHost is n1 with two cards and a CDI specification of them. Host n2 has one card and the hook.
+// gpuHost is n1 with two GPUs and a CDI specification of them. Host n2 has one GPU and the hook.
 type gpuHost struct {
 	*apitest.Host
 	w   *apitest.World
@@ -38,8 +38,8 @@ func withToolkit(t *testing.T, kit enginetest.Toolkit, first bool, play func(h g
 		h.describe("GPU-n1", "GPU-n1b")
 		h.Twin.SetToolkit(kit)
 		h.Twin.UseCDI(h.dir, first)
-		w.Hosts[1].Machine.Plug(apitest.Card("GPU-n2", "0", "TITAN Xp", 12))
-		a, b := apitest.Card("GPU-n1", "0", "TITAN Xp", 12), apitest.Card("GPU-n1b", "1", "TITAN Xp", 12)
+		w.Hosts[1].Machine.Plug(apitest.GPU("GPU-n2", "0", "TITAN Xp", 12))
+		a, b := apitest.GPU("GPU-n1", "0", "TITAN Xp", 12), apitest.GPU("GPU-n1b", "1", "TITAN Xp", 12)
 		a.Node, b.Node = "/dev/nvidia0", "/dev/nvidia1"
 		h.Machine.Plug(a, b)
 		time.Sleep(time.Minute)
@@ -59,10 +59,10 @@ func (h gpuHost) remove(file string) {
 	}
 }
 
-// create makes a container with one card, which goes to n1 if it can.
+// create makes a container with one GPU, which goes to n1 if it can.
 func (h gpuHost) create(name string) string { return h.Create(name, asksGPUs(oneGPU, likesN1)) }
 
-// starts sends a start or a restart, and checks that the container runs on the node with exactly its card.
+// starts sends a start or a restart, and checks that the container runs on the node with exactly its GPU.
 func (h gpuHost) starts(name, verb, node string) {
 	h.w.Helper()
 	h.w.Hosts[1].Want(http.StatusNoContent, "", wire.Post, "/v1.41/containers/"+name+"/"+verb, "")
@@ -73,11 +73,11 @@ func (h gpuHost) starts(name, verb, node string) {
 	}
 }
 
-// reasons returns why cards of n1 are withheld.
+// reasons returns why GPUs of n1 are withheld.
 func (h gpuHost) reasons() (all []string) {
-	for _, c := range h.Cards() {
-		if c.State != protocol.CardFree && c.Reason != "" && strings.HasPrefix(c.UUID, "GPU-n1") {
-			all = append(all, c.Reason)
+	for _, g := range h.GPUs() {
+		if g.State != protocol.GPUFree && g.Reason != "" && strings.HasPrefix(g.UUID, "GPU-n1") {
+			all = append(all, g.Reason)
 		}
 	}
 	return all
@@ -133,7 +133,7 @@ func TestAContainerThatReadsABadSpecificationIsMadeAnew(t *testing.T) {
 	}
 }
 
-func TestWithoutAHookABadSpecificationClosesTheCardsUntilItIsMended(t *testing.T) {
+func TestWithoutAHookABadSpecificationClosesTheGPUsUntilItIsMended(t *testing.T) {
 	for name, spoil := range specFaults() {
 		for _, kit := range []enginetest.Toolkit{enginetest.CDI, enginetest.ModeCDI} {
 			t.Run(fmt.Sprint(name, " ", kit), func(t *testing.T) {
@@ -160,7 +160,7 @@ func TestWithoutAHookABadSpecificationClosesTheCardsUntilItIsMended(t *testing.T
 }
 
 // The toolkit's service may write the first specification of a boot after the agent has started.
-func TestCardsOpenWhenAMissingSpecificationIsWritten(t *testing.T) {
+func TestGPUsOpenWhenAMissingSpecificationIsWritten(t *testing.T) {
 	withToolkit(t, enginetest.CDI, true, func(h gpuHost) {
 		h.remove("nvidia.yaml")
 		h.Twin.Restart()
@@ -171,7 +171,7 @@ func TestCardsOpenWhenAMissingSpecificationIsWritten(t *testing.T) {
 		h.describe("GPU-n1", "GPU-n1b")
 		time.Sleep(30 * time.Second)
 		if got := h.reasons(); len(got) > 0 {
-			t.Errorf("the cards stay closed: %q", got)
+			t.Errorf("the GPUs stay closed: %q", got)
 		}
 	})
 }
@@ -203,7 +203,7 @@ func TestARestartKeepsAContainerWithAutoRemoveWhoseSpecificationIsGone(t *testin
 	})
 }
 
-func TestOnlyTheCardThatCannotBeGivenIsClosed(t *testing.T) {
+func TestOnlyTheGPUThatCannotBeGivenIsClosed(t *testing.T) {
 	for kit, spoil := range map[enginetest.Toolkit]func(gpuHost){
 		enginetest.CDI:  func(h gpuHost) { h.describe("GPU-gone", "GPU-n1b") },
 		enginetest.Hook: func(h gpuHost) { h.remove("nvidia.yaml"); h.Twin.SetGPUs("GPU-gone", "GPU-n1b") },
@@ -284,12 +284,12 @@ func TestAContainerThatIsTiedStaysOnAHostThatGivesNoGPUs(t *testing.T) {
 	})
 }
 
-func TestACardThatNeedsAResetStartsNothing(t *testing.T) {
+func TestAGPUThatNeedsAResetStartsNothing(t *testing.T) {
 	withToolkit(t, enginetest.Hook, false, func(h gpuHost) {
 		h.create("runs")
 		h.starts("runs", "start", "n1")
 		h.create("job")
-		a, b := apitest.Card("GPU-n1", "0", "TITAN Xp", 12), apitest.Card("GPU-n1b", "1", "TITAN Xp", 12)
+		a, b := apitest.GPU("GPU-n1", "0", "TITAN Xp", 12), apitest.GPU("GPU-n1b", "1", "TITAN Xp", 12)
 		a.Closed, a.Fault, b.Closed, b.Fault = "Xid 48", gpu.FaultNeedsReset, "Xid 48", gpu.FaultNeedsReset
 		h.Machine.Plug(a, b)
 		h.starts("job", "start", "n2")
@@ -297,11 +297,11 @@ func TestACardThatNeedsAResetStartsNothing(t *testing.T) {
 	})
 }
 
-func TestALostCardStartsNothing(t *testing.T) {
+func TestALostGPUStartsNothing(t *testing.T) {
 	withToolkit(t, enginetest.Hook, false, func(h gpuHost) {
 		h.create("runs")
 		h.starts("runs", "start", "n1")
-		h.Machine.Plug(apitest.Card("GPU-n1b", "1", "TITAN Xp", 12))
+		h.Machine.Plug(apitest.GPU("GPU-n1b", "1", "TITAN Xp", 12))
 		time.Sleep(time.Minute)
 		h.Want(http.StatusConflict, "its GPU GPU-n1 is lost", wire.Post, "/v1.41/containers/runs/restart", "")
 	})

@@ -1,4 +1,4 @@
-package cards
+package gpus
 
 import (
 	"context"
@@ -26,9 +26,9 @@ type trial struct {
 	// refusal says why there is no way, and err why the trial itself failed.
 	refusal *engine.GPURefusal
 	err     string
-	// refused has the engine's message for each card that it does not give although there is a way, by UUID.
+	// refused has the engine's message for each GPU that it does not give although there is a way, by UUID.
 	refused map[string]string
-	// aliasFault says why containers cannot start with an alias of their cards.
+	// aliasFault says why containers cannot start with an alias of their GPUs.
 	aliasFault string
 	limits     limits
 	failed     int // trials in a row that found no way or failed
@@ -53,7 +53,7 @@ const (
 	trialWait = 20 * time.Second
 	// TrialHolds is how long a trial saves the next one before a start, so that a run makes only one.
 	TrialHolds = 3 * time.Second
-	// AnyAge makes [Cards.Verify] accept a trial however old it is.
+	// AnyAge makes [Inventory.Verify] accept a trial however old it is.
 	AnyAge = time.Duration(math.MaxInt64)
 )
 
@@ -65,31 +65,31 @@ func (t *trial) mayChange() bool {
 	return t.err != "" || t.refusal != nil && !t.refusal.Lasting || len(t.refused) > 0 || t.aliasFault != ""
 }
 
-// tryGPUs starts a trial in the background, if there is a card and a trial is due. The previous
+// tryGPUs starts a trial in the background, if there is a GPU and a trial is due. The previous
 // result stays valid until the engine has answered.
-func (n *Cards) tryGPUs() {
-	none := len(n.Cfg.Machine.GPUs().Cards) == 0
+func (n *Inventory) tryGPUs() {
+	none := len(n.Cfg.Machine.GPUs().GPUs) == 0
 	n.noticeFailure()
-	n.cards.mu.Lock()
-	s := &n.cards.schedule
+	n.gpus.mu.Lock()
+	s := &n.gpus.schedule
 	if none {
-		s.next = time.Time{} // when cards come back, their driver may have been reloaded
+		s.next = time.Time{} // when GPUs come back, their driver may have been reloaded
 	}
-	due := !none && (!s.settled || s.doubted || n.cards.trial.mayChange()) && !time.Now().Before(s.next)
-	n.cards.mu.Unlock()
+	due := !none && (!s.settled || s.doubted || n.gpus.trial.mayChange()) && !time.Now().Before(s.next)
+	n.gpus.mu.Unlock()
 	if due && len(n.trying) == 0 {
 		n.startTrial()
 	}
 }
 
-// noticeFailure makes a trial due if the start of a container has failed that may have cards.
-func (n *Cards) noticeFailure() {
+// noticeFailure makes a trial due if the start of a container has failed that may have GPUs.
+func (n *Inventory) noticeFailure() {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		n.cards.mu.Lock()
-		defer n.cards.mu.Unlock()
+		n.gpus.mu.Lock()
+		defer n.gpus.mu.Unlock()
 		for _, container := range n.Cfg.Engine.TakeFailedStarts() {
 			if t, _ := l.Resolve(container); t.Placement == nil || len(t.Placement.Place().GPUs) > 0 {
-				n.cards.schedule.doubted = true
+				n.gpus.schedule.doubted = true
 			}
 		}
 	})
@@ -97,11 +97,11 @@ func (n *Cards) noticeFailure() {
 
 // startTrial returns a channel that is closed when a trial has ended that began after this call. Calls that
 // come while a trial runs share the next one.
-func (n *Cards) startTrial() <-chan struct{} {
+func (n *Inventory) startTrial() <-chan struct{} {
 	begun := func() int {
-		n.cards.mu.Lock()
-		defer n.cards.mu.Unlock()
-		return n.cards.schedule.begun
+		n.gpus.mu.Lock()
+		defer n.gpus.mu.Unlock()
+		return n.gpus.schedule.begun
 	}
 	done, before := make(chan struct{}), begun()
 	if !n.Go(func() {
@@ -119,19 +119,19 @@ func (n *Cards) startTrial() <-chan struct{} {
 	return done
 }
 
-// Verify brings what is known about giving GPUs up to date, and tells the cluster about closed cards. It makes a
+// Verify brings what is known about giving GPUs up to date, and tells the cluster about closed GPUs. It makes a
 // trial unless the last one is younger than age, and nothing has happened since that raises a doubt.
-func (n *Cards) Verify(ctx context.Context, age time.Duration) {
+func (n *Inventory) Verify(ctx context.Context, age time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, trialWait)
 	defer cancel()
 	for n.Cfg.Machine.GPUs().Fault == gpu.FaultNotRead && clock.Sleep(ctx, 100*time.Millisecond) {
 	}
 	n.CheckSpecification(ctx)
 	n.noticeFailure()
-	n.cards.mu.Lock()
-	s := n.cards.schedule
-	n.cards.mu.Unlock()
-	if len(n.Cfg.Machine.GPUs().Cards) > 0 && (!s.settled || s.doubted || len(n.trying) > 0 || time.Since(s.ended) >= age) {
+	n.gpus.mu.Lock()
+	s := n.gpus.schedule
+	n.gpus.mu.Unlock()
+	if len(n.Cfg.Machine.GPUs().GPUs) > 0 && (!s.settled || s.doubted || len(n.trying) > 0 || time.Since(s.ended) >= age) {
 		select {
 		case <-n.startTrial():
 		case <-ctx.Done():
@@ -141,21 +141,21 @@ func (n *Cards) Verify(ctx context.Context, age time.Duration) {
 }
 
 // runTrial makes a trial, and records the outcome. The caller must hold n.trying.
-func (n *Cards) runTrial() {
-	n.cards.mu.Lock()
-	s := &n.cards.schedule
+func (n *Inventory) runTrial() {
+	n.gpus.mu.Lock()
+	s := &n.gpus.schedule
 	settled := s.settled
-	n.cards.mu.Unlock()
+	n.gpus.mu.Unlock()
 	silent := n.Cfg.Engine.Ping(n.Life)
 	if silent == nil && !settled {
 		_, silent = n.Cfg.Engine.Capacity(n.Life) // it may read other directories since its restart
 	}
 	n.CheckSpecification(n.Life)
 	n.noticeFailure()
-	n.cards.mu.Lock()
-	before, was := n.cards.trial, *s
+	n.gpus.mu.Lock()
+	before, was := n.gpus.trial, *s
 	s.begun, s.settled, s.doubted = s.begun+1, true, false // RepeatTrial resets settled if the engine is lost meanwhile
-	n.cards.mu.Unlock()
+	n.gpus.mu.Unlock()
 	now := before
 	if silent != nil {
 		n.Log.Debug("GPU test waits for the Docker Engine", "err", silent)
@@ -165,15 +165,15 @@ func (n *Cards) runTrial() {
 			n.Go(n.SweepTrials)
 		}
 	}
-	n.cards.mu.Lock()
-	n.cards.trial, s.ended = now, time.Now()
+	n.gpus.mu.Lock()
+	n.gpus.trial, s.ended = now, time.Now()
 	if s.settled {
 		s.next = s.ended.Add(min(firstTrialPause*time.Duration(max(now.failed, 1)), lastTrialPause))
 	}
 	if silent != nil || now.err != "" {
 		s.settled, s.doubted = s.settled && was.settled, true
 	}
-	n.cards.mu.Unlock()
+	n.gpus.mu.Unlock()
 	if n.logChange(before, now) || !slices.Equal(before.limits.enforced, now.limits.enforced) {
 		n.Go(func() { n.Report(n.Life) })
 		n.Kick()
@@ -182,16 +182,16 @@ func (n *Cards) runTrial() {
 
 // makeTrial returns what trial containers show now. Settled says that the previous way may be tried first, and
 // doubted is that of the schedule.
-func (n *Cards) makeTrial(before trial, settled, doubted bool) trial {
+func (n *Inventory) makeTrial(before trial, settled, doubted bool) trial {
 	way, refused := before.way, map[string]string{}
 	var err error
 	works := false
-	if way == engine.ByRuntime && len(n.cardsToTry(engine.ByCDI)) < len(n.cardsToTry(way)) {
+	if way == engine.ByRuntime && len(n.gpusToTry(engine.ByCDI)) < len(n.gpusToTry(way)) {
 		settled = false // the runtime's mode matters now, and may change at any time
 	}
-	if uuids := n.cardsToTry(way); settled && way != engine.NoWay && len(uuids) > 0 {
+	if uuids := n.gpusToTry(way); settled && way != engine.NoWay && len(uuids) > 0 {
 		var said string
-		said, err = n.Cfg.Engine.TryCards(n.Life, way, uuids)
+		said, err = n.Cfg.Engine.TryGPUs(n.Life, way, uuids)
 		works = said == ""
 	}
 	if err == nil && !works {
@@ -200,7 +200,7 @@ func (n *Cards) makeTrial(before trial, settled, doubted bool) trial {
 		}
 	}
 	aliasFault := ""
-	if uuids := slices.DeleteFunc(n.cardsToTry(engine.ByAlias), func(uuid string) bool { return refused[uuid] != "" }); err == nil && len(uuids) > 0 {
+	if uuids := slices.DeleteFunc(n.gpusToTry(engine.ByAlias), func(uuid string) bool { return refused[uuid] != "" }); err == nil && len(uuids) > 0 {
 		aliasFault, err = n.Cfg.Engine.TryAlias(n.Life, cdi.Alias{GPUs: uuids[:1]}, n.Driver())
 	}
 	var limited limits
@@ -235,26 +235,26 @@ func keepWords(previous, said string) string {
 	return said
 }
 
-// cardsToTry returns the cards against which nothing is known that a trial of this way could add to.
-func (n *Cards) cardsToTry(way engine.GPUMethod) (uuids []string) {
+// gpusToTry returns the GPUs against which nothing is known that a trial of this way could add to.
+func (n *Inventory) gpusToTry(way engine.GPUMethod) (uuids []string) {
 	state := n.Cfg.Machine.GPUs()
-	n.cards.mu.Lock()
-	defer n.cards.mu.Unlock()
-	for _, c := range state.Cards {
-		if c.Closed == "" && (!way.ReadsCDI() || n.cards.spec.faults[c.UUID] == nil) && !slices.Contains(uuids, c.UUID) {
-			uuids = append(uuids, c.UUID)
+	n.gpus.mu.Lock()
+	defer n.gpus.mu.Unlock()
+	for _, g := range state.GPUs {
+		if g.Closed == "" && (!way.ReadsCDI() || n.gpus.spec.faults[g.UUID] == nil) && !slices.Contains(uuids, g.UUID) {
+			uuids = append(uuids, g.UUID)
 		}
 	}
 	return uuids
 }
 
-// findWay searches the way in which the engine gives cards. A refusal counts when it has come twice. Each time
-// another card is tried, because one may be defective. Failed is the number of earlier failures.
-func (n *Cards) findWay(failed int) (way engine.GPUMethod, err error) {
-	uuids := n.cardsToTry(engine.ByCDI)
+// findWay searches the way in which the engine gives GPUs. A refusal counts when it has come twice. Each time
+// another GPU is tried, because one may be defective. Failed is the number of earlier failures.
+func (n *Inventory) findWay(failed int) (way engine.GPUMethod, err error) {
+	uuids := n.gpusToTry(engine.ByCDI)
 	if len(uuids) == 0 {
-		for _, c := range n.Cfg.Machine.GPUs().Cards {
-			uuids = append(uuids, c.UUID)
+		for _, g := range n.Cfg.Machine.GPUs().GPUs {
+			uuids = append(uuids, g.UUID)
 		}
 	}
 	if len(uuids) == 0 {
@@ -269,17 +269,17 @@ func (n *Cards) findWay(failed int) (way engine.GPUMethod, err error) {
 	return way, err
 }
 
-// findRefused returns the engine's message for each card that it does not give in this way.
-func (n *Cards) findRefused(way engine.GPUMethod) (map[string]string, error) {
-	refused, uuids := map[string]string{}, n.cardsToTry(way)
+// findRefused returns the engine's message for each GPU that it does not give in this way.
+func (n *Inventory) findRefused(way engine.GPUMethod) (map[string]string, error) {
+	refused, uuids := map[string]string{}, n.gpusToTry(way)
 	if len(uuids) < 2 {
 		return refused, nil
 	}
-	if said, err := n.Cfg.Engine.TryCards(n.Life, way, uuids); said == "" {
+	if said, err := n.Cfg.Engine.TryGPUs(n.Life, way, uuids); said == "" {
 		return refused, err
 	}
 	for _, uuid := range uuids {
-		said, err := n.Cfg.Engine.TryCards(n.Life, way, []string{uuid})
+		said, err := n.Cfg.Engine.TryGPUs(n.Life, way, []string{uuid})
 		if err != nil {
 			return nil, err
 		}
@@ -291,7 +291,7 @@ func (n *Cards) findRefused(way engine.GPUMethod) (map[string]string, error) {
 }
 
 // logChange logs a new outcome of a trial, and reports whether it is new.
-func (n *Cards) logChange(before, now trial) bool {
+func (n *Inventory) logChange(before, now trial) bool {
 	switch {
 	case now.err != "":
 		if now.err != before.err {
@@ -318,7 +318,7 @@ const LateTrial = 2 * time.Minute
 
 // SweepTrials waits for LateTrial, and then removes what trials have left that ended too late for
 // the agent to see. It tries again until that succeeds or the agent stops.
-func (n *Cards) SweepTrials() {
+func (n *Inventory) SweepTrials() {
 	for clock.Sleep(n.Life, LateTrial) && n.trying.Acquire(n.Life) == nil {
 		err := n.Cfg.Engine.SweepTrials(n.Life)
 		n.trying.Release()
@@ -331,34 +331,34 @@ func (n *Cards) SweepTrials() {
 
 // RepeatTrial makes a trial due. It is called when the engine may have restarted, possibly with
 // another container toolkit.
-func (n *Cards) RepeatTrial() {
-	n.cards.mu.Lock()
-	defer n.cards.mu.Unlock()
-	n.cards.schedule.settled, n.cards.schedule.next = false, time.Time{}
-	n.cards.plain = false
+func (n *Inventory) RepeatTrial() {
+	n.gpus.mu.Lock()
+	defer n.gpus.mu.Unlock()
+	n.gpus.schedule.settled, n.gpus.schedule.next = false, time.Time{}
+	n.gpus.plain = false
 }
 
-// Access returns how this host gives GPUs to containers, and whether cards must be hidden from
+// Access returns how this host gives GPUs to containers, and whether GPUs must be hidden from
 // containers without a grant. That is so unless it is certain that there are none. It is also so if
-// the engine has a runtime of NVIDIA's, which gives out even cards that the driver does not show
+// the engine has a runtime of NVIDIA's, which gives out even GPUs that the driver does not show
 // yet.
-func (n *Cards) Access(registered int) (way engine.GPUMethod, hide bool) {
+func (n *Inventory) Access(registered int) (way engine.GPUMethod, hide bool) {
 	state := n.Cfg.Machine.GPUs()
-	n.cards.mu.Lock()
-	defer n.cards.mu.Unlock()
-	return n.cards.trial.way, registered+len(state.Cards) > 0 || !state.Known || !n.cards.plain
+	n.gpus.mu.Lock()
+	defer n.gpus.mu.Unlock()
+	return n.gpus.trial.way, registered+len(state.GPUs) > 0 || !state.Known || !n.gpus.plain
 }
 
-// AliasFault returns why the last trial with an alias of a card failed, or "".
-func (n *Cards) AliasFault() string {
-	n.cards.mu.Lock()
-	defer n.cards.mu.Unlock()
-	return n.cards.trial.aliasFault
+// AliasFault returns why the last trial with an alias of a GPU failed, or "".
+func (n *Inventory) AliasFault() string {
+	n.gpus.mu.Lock()
+	defer n.gpus.mu.Unlock()
+	return n.gpus.trial.aliasFault
 }
 
 // SetNoRuntime records whether the engine has no runtime that gives GPUs to containers.
-func (n *Cards) SetNoRuntime(plain bool) {
-	n.cards.mu.Lock()
-	defer n.cards.mu.Unlock()
-	n.cards.plain = plain
+func (n *Inventory) SetNoRuntime(plain bool) {
+	n.gpus.mu.Lock()
+	defer n.gpus.mu.Unlock()
+	n.gpus.plain = plain
 }

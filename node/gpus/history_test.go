@@ -1,4 +1,4 @@
-package cards_test
+package gpus_test
 
 import (
 	"fmt"
@@ -16,7 +16,7 @@ import (
 	"ddocker/node/nodetest"
 )
 
-// deed is one step of a history: an action on a host, a card or a container.
+// deed is one step of a history: an action on a host, a GPU or a container.
 type deed struct {
 	Verb      string
 	Host, One int
@@ -40,9 +40,9 @@ func deeds() *rapid.Generator[[]deed] {
 // histories is how many histories are played. After a failure, rapid plays more to find a shorter one.
 const histories = 8
 
-// Whatever happens to cards, agents and engines, no card is in two running containers, and each
-// container sees its own cards. When all faults are over, every card can be used again.
-func TestCardsInRandomHistories(t *testing.T) {
+// Whatever happens to GPUs, agents and engines, no GPU is in two running containers, and each
+// container sees its own GPUs. When all faults are over, every GPU can be used again.
+func TestGPUsInRandomHistories(t *testing.T) {
 	played := 0
 	rapid.Check(t, func(r *rapid.T) {
 		history := deeds().Draw(r, "history")
@@ -50,19 +50,19 @@ func TestCardsInRandomHistories(t *testing.T) {
 			return // a cluster is too slow for rapid's hundred checks
 		}
 		if !t.Run("one", func(t *testing.T) {
-			nodetest.InWorld(t, 3, func(w *nodetest.World) { newCardWorld(w).play(history) })
+			nodetest.InWorld(t, 3, func(w *nodetest.World) { newGPUWorld(w).play(history) })
 		}) {
 			r.Fatal("see above")
 		}
 	})
 }
 
-// cardWorld knows where the cards really are, and which containers were created.
-type cardWorld struct {
+// gpuWorld knows where the GPUs really are, and which containers were created.
+type gpuWorld struct {
 	*nodetest.World
-	at   map[string]int  // the host that a card is in
-	lost map[string]bool // cards that the driver does not show
-	used map[string]bool // cards that a process outside any container uses
+	at   map[string]int  // the host that a GPU is in
+	lost map[string]bool // GPUs that the driver does not show
+	used map[string]bool // GPUs that a process outside any container uses
 	dark [3]bool         // hosts whose reader knows nothing
 	mu   sync.Mutex      // guards the fields below
 	made []madeBox
@@ -74,22 +74,22 @@ type madeBox struct {
 	container string
 }
 
-func newCardWorld(w *nodetest.World) *cardWorld {
-	c := &cardWorld{World: w, at: map[string]int{}, lost: map[string]bool{}, used: map[string]bool{}}
+func newGPUWorld(w *nodetest.World) *gpuWorld {
+	c := &gpuWorld{World: w, at: map[string]int{}, lost: map[string]bool{}, used: map[string]bool{}}
 	for i := range 6 {
 		c.at[fmt.Sprint("GPU-", i)] = i % 3
 	}
 	c.show()
 	for _, h := range w.Hosts {
 		h.Run()
-		h.WantCards(10*time.Second, c.on(h)...)
+		h.WantGPUs(10*time.Second, c.on(h)...)
 		h.WantClosed(time.Second)
 	}
 	return c
 }
 
-// on returns the cards that are in the host, in their order.
-func (c *cardWorld) on(h *nodetest.Host) (uuids []string) {
+// on returns the GPUs that are in the host, in their order.
+func (c *gpuWorld) on(h *nodetest.Host) (uuids []string) {
 	for i := range 6 {
 		if uuid := fmt.Sprint("GPU-", i); c.Hosts[c.at[uuid]] == h {
 			uuids = append(uuids, uuid)
@@ -98,11 +98,11 @@ func (c *cardWorld) on(h *nodetest.Host) (uuids []string) {
 	return uuids
 }
 
-// show makes machines and engines show the cards that are really there.
-func (c *cardWorld) show() {
+// show makes machines and engines show the GPUs that are really there.
+func (c *gpuWorld) show() {
 	for i, h := range c.Hosts {
 		var shown []string
-		var cards []gpu.Card
+		var gpus []gpu.GPU
 		for _, uuid := range c.on(h) {
 			if c.lost[uuid] {
 				continue
@@ -116,18 +116,18 @@ func (c *cardWorld) show() {
 					by = append(by, gpu.Process{PID: 7, Container: id, User: "root", Command: "x"})
 				}
 			}
-			cards, shown = append(cards, nodetest.Card(uuid, len(shown), by...)), append(shown, uuid)
+			gpus, shown = append(gpus, nodetest.GPU(uuid, len(shown), by...)), append(shown, uuid)
 		}
 		h.Twin.SetGPUs(shown...)
 		if c.dark[i] {
 			h.Machine.Blind("the driver hangs")
 		} else {
-			h.Machine.Plug(cards...)
+			h.Machine.Plug(gpus...)
 		}
 	}
 }
 
-func (c *cardWorld) play(history []deed) {
+func (c *gpuWorld) play(history []deed) {
 	for _, d := range history {
 		c.do(d)
 		c.show()
@@ -139,7 +139,7 @@ func (c *cardWorld) play(history []deed) {
 	c.recover()
 }
 
-func (c *cardWorld) do(d deed) {
+func (c *gpuWorld) do(d deed) {
 	h, uuid := c.Hosts[d.Host], fmt.Sprint("GPU-", d.One)
 	switch d.Verb {
 	case "create":
@@ -170,11 +170,11 @@ func (c *cardWorld) do(d deed) {
 	}
 }
 
-// ask creates and starts a container with this number of cards, on any host.
-func (c *cardWorld) ask(by *nodetest.Host, cards int) {
+// ask creates and starts a container with this number of GPUs, on any host.
+func (c *gpuWorld) ask(by *nodetest.Host, gpus int) {
 	c.mu.Lock()
 	c.next++
-	order := ledger.Reserve{Placement: fmt.Sprint("p", c.next), Name: fmt.Sprint("c", c.next), Image: nodetest.Busybox, Request: nodetest.GPUs(cards)}
+	order := ledger.Reserve{Placement: fmt.Sprint("p", c.next), Name: fmt.Sprint("c", c.next), Image: nodetest.Busybox, Request: nodetest.GPUs(gpus)}
 	c.mu.Unlock()
 	p, index, err := by.Place(c.Context(), order)
 	if err != nil {
@@ -186,14 +186,14 @@ func (c *cardWorld) ask(by *nodetest.Host, cards int) {
 		return
 	}
 	id := nodetest.IDIn(c.T, reply)
-	nodetest.Post(c.Context(), h.Docker, "/containers/"+id+"/start") // fails if a card is lost
+	nodetest.Post(c.Context(), h.Docker, "/containers/"+id+"/start") // fails if a GPU is lost
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.made = append(c.made, madeBox{h, id})
 }
 
 // treat removes, stops or starts a container with plain docker.
-func (c *cardWorld) treat(d deed) {
+func (c *gpuWorld) treat(d deed) {
 	if len(c.made) == 0 {
 		return
 	}
@@ -208,8 +208,8 @@ func (c *cardWorld) treat(d deed) {
 	}
 }
 
-// carry moves a card to another machine. Its containers are stopped first, as a user would do.
-func (c *cardWorld) carry(uuid string, to int) {
+// carry moves a GPU to another machine. Its containers are stopped first, as a user would do.
+func (c *gpuWorld) carry(uuid string, to int) {
 	for _, h := range c.Hosts {
 		for id, seen := range h.Twin.Visible() {
 			if slices.Contains(seen, uuid) {
@@ -220,8 +220,8 @@ func (c *cardWorld) carry(uuid string, to int) {
 	c.at[uuid] = to
 }
 
-// judge checks that running containers see exactly the cards that they were granted.
-func (c *cardWorld) judge(when string) {
+// judge checks that running containers see exactly the GPUs that they were granted.
+func (c *gpuWorld) judge(when string) {
 	c.Helper()
 	granted, holder := map[string][]string{}, map[string]string{}
 	c.Log.Replica().View(func(l *ledger.Ledger) {
@@ -246,8 +246,8 @@ func (c *cardWorld) judge(when string) {
 	}
 }
 
-// recover ends all faults. Then no card may be closed, and each free one must be granted again.
-func (c *cardWorld) recover() {
+// recover ends all faults. Then no GPU may be closed, and each free one must be granted again.
+func (c *gpuWorld) recover() {
 	clear(c.lost)
 	clear(c.used)
 	c.dark = [3]bool{}
@@ -273,10 +273,10 @@ func (c *cardWorld) recover() {
 		c.ask(c.Hosts[0], 1)
 	}
 	if len(c.made) != 6 {
-		c.Errorf("%d of six cards are given in the end", len(c.made))
+		c.Errorf("%d of six GPUs are given in the end", len(c.made))
 	}
 	c.judge("in the end")
 	if _, _, err := c.Hosts[1].Place(c.Context(), ledger.Reserve{Placement: "p", Name: "more", Image: nodetest.Busybox, Request: nodetest.GPUs(1)}); err == nil {
-		c.Error("a seventh card is given")
+		c.Error("a seventh GPU is given")
 	}
 }

@@ -1,4 +1,4 @@
-package cards
+package gpus
 
 import (
 	"context"
@@ -21,18 +21,18 @@ import (
 // shownHolders is the highest number of containers that a refusal names.
 const shownHolders = 4
 
-// holder is a container that holds cards which a refused request could use.
+// holder is a container that holds GPUs which a refused request could use.
 type holder struct {
 	*protocol.CardHolder
 	host     string
 	starting bool // the cluster is about to start it
 }
 
-// AddHolders adds the containers that hold the wanted cards to a refusal for lack of GPUs. It
-// marks stopped containers, because they keep their cards and are easily overlooked. It does not
+// AddHolders adds the containers that hold the wanted GPUs to a refusal for lack of GPUs. It
+// marks stopped containers, because they keep their GPUs and are easily overlooked. It does not
 // name containers that the caller may not see, nor those with shares, which may be a whole class.
 // Other errors are returned unchanged.
-func (a *Cards) AddHolders(c *fleet.Call, r *sched.Request, err error) error {
+func (a *GPUs) AddHolders(c *fleet.Call, r *sched.Request, err error) error {
 	refusal, ok := errors.AsType[*ledger.Refusal](err)
 	if !ok || refusal.Code != ledger.Full || !r.AllGPUs && len(r.GPUs) == 0 {
 		return err
@@ -71,23 +71,23 @@ func (a *Cards) AddHolders(c *fleet.Call, r *sched.Request, err error) error {
 	return refusal.Between("", "; GPUs are held by "+strings.Join(words, ", "))
 }
 
-// holding returns the containers with whole cards that the request could use, on hosts that have enough such
-// cards, and the number of shares of such cards.
-func (a *Cards) holding(r *sched.Request) (list []holder, shares int) {
+// holding returns the containers with whole GPUs that the request could use, on hosts that have enough such
+// GPUs, and the number of shares of such GPUs.
+func (a *GPUs) holding(r *sched.Request) (list []holder, shares int) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, h := range l.Hosts() {
 			if _, may := r.Admits(h); !may {
 				continue
 			}
-			known, fit, sharesHere := cardsOf(l, h.ID), 0, 0
+			known, fit, sharesHere := gpusOf(l, h.ID), 0, 0
 			var here []holder
-			for i := range h.Cards {
-				if !Matches(r, &h.Cards[i]) {
+			for i := range h.GPUs {
+				if !Matches(r, &h.GPUs[i]) {
 					continue
 				}
 				fit++
-				user := known.holders[h.Cards[i].UUID]
-				if n := len(known.shares[h.Cards[i].UUID]); n > 0 {
+				user := known.holders[h.GPUs[i].UUID]
+				if n := len(known.shares[h.GPUs[i].UUID]); n > 0 {
 					sharesHere += n
 				} else if user != nil && !slices.ContainsFunc(here, func(o holder) bool { return o.CardHolder == user }) {
 					here = append(here, holder{user, h.Name, l.PlacementOf(user.ID).Called()})
@@ -101,19 +101,19 @@ func (a *Cards) holding(r *sched.Request) (list []holder, shares int) {
 	return list, shares
 }
 
-// Matches reports whether the request could use the card.
-func Matches(r *sched.Request, c *sched.Card) bool {
-	if !r.RunsOn(c.Traits) || r.Share() > c.Shareable() {
+// Matches reports whether the request could use the GPU.
+func Matches(r *sched.Request, g *sched.GPU) bool {
+	if !r.RunsOn(g.Traits) || r.Share() > g.Shareable() {
 		return false
 	}
 	return r.AllGPUs || slices.ContainsFunc(r.GPUs, func(w sched.GPUWish) bool {
-		return (w.UUID == "" || w.UUID == c.UUID || w.UUID == c.Of) && (w.Index == "" || w.Index == c.Index) &&
-			(w.Model == "" || sched.SameModel(c.Model, w.Model))
+		return (w.UUID == "" || w.UUID == g.UUID || w.UUID == g.Of) && (w.Index == "" || w.Index == g.Index) &&
+			(w.Model == "" || sched.SameModel(g.Model, w.Model))
 	})
 }
 
 // ListStopped returns the states of the containers that are not running, by ID, on the hosts that answer.
-func (a *Cards) ListStopped(ctx context.Context) map[string]string {
+func (a *GPUs) ListStopped(ctx context.Context) map[string]string {
 	states := map[string]string{}
 	query := url.Values{"all": {"1"}, "filters": {wire.Filters{"status": {"created", "exited", "dead"}}.String()}}
 	for _, one := range a.Hosts.Each(ctx, wire.PathContainers, query) {

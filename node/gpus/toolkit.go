@@ -1,4 +1,4 @@
-package cards
+package gpus
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ import (
 	"ddocker/sched"
 )
 
-// A trial shows only that a container starts. Whether it gets the right card, and all that CUDA needs, depends on
+// A trial shows only that a container starts. Whether it gets the right GPU, and all that CUDA needs, depends on
 // NVIDIA's CDI specification wherever that is read. This file puts the two together.
 
 // specEvery is the time between two looks at the specification in the background.
@@ -23,57 +23,57 @@ const specEvery = 10 * time.Second
 
 // specification is what the last look at NVIDIA's CDI specification has found.
 type specification struct {
-	driver cdi.Driver            // the last reading that showed cards
+	driver cdi.Driver            // the last reading that showed GPUs
 	faults map[string]*cdi.Fault // by UUID; nil if there is no specification
 	// limitable are the GPUs on which a memory limit is worth a trial.
 	limitable []string
 	looked    time.Time
 }
 
-// Driver returns what the driver has last reported about its cards. It has no cards before the first reading.
-func (n *Cards) Driver() cdi.Driver {
+// Driver returns what the driver has last reported about its GPUs. It has no GPUs before the first reading.
+func (n *Inventory) Driver() cdi.Driver {
 	state := n.Cfg.Machine.GPUs()
-	n.cards.mu.Lock()
-	defer n.cards.mu.Unlock()
-	if len(state.Cards) > 0 {
-		n.cards.spec.driver = cdi.Driver{Version: state.Driver, Cards: map[string]string{}}
-		for i := range state.Cards {
-			n.cards.spec.driver.Cards[state.Cards[i].UUID] = deviceFile(&state.Cards[i])
+	n.gpus.mu.Lock()
+	defer n.gpus.mu.Unlock()
+	if len(state.GPUs) > 0 {
+		n.gpus.spec.driver = cdi.Driver{Version: state.Driver, GPUs: map[string]string{}}
+		for i := range state.GPUs {
+			n.gpus.spec.driver.GPUs[state.GPUs[i].UUID] = deviceFile(&state.GPUs[i])
 		}
 	}
-	return n.cards.spec.driver
+	return n.gpus.spec.driver
 }
 
 // deviceFile returns the device file of a GPU, or of the GPU of a MIG device, or "".
-func deviceFile(c *gpu.Card) string {
-	for _, number := range c.Numbers {
-		if minor, ok := strings.CutPrefix(number, "195:"); ok && c.Node == "" && minor != "254" && minor != "255" { // these two are the driver's own
+func deviceFile(g *gpu.GPU) string {
+	for _, number := range g.Numbers {
+		if minor, ok := strings.CutPrefix(number, "195:"); ok && g.Node == "" && minor != "254" && minor != "255" { // these two are the driver's own
 			return "/dev/nvidia" + minor
 		}
 	}
-	return c.Node
+	return g.Node
 }
 
 // CheckSpecification compares NVIDIA's CDI specification with the driver and the host's files. A change makes a
 // trial due.
-func (n *Cards) CheckSpecification(ctx context.Context) {
+func (n *Inventory) CheckSpecification(ctx context.Context) {
 	driver := n.Driver()
-	if len(driver.Cards) == 0 || n.checking.Acquire(ctx) != nil {
+	if len(driver.GPUs) == 0 || n.checking.Acquire(ctx) != nil {
 		return
 	}
 	defer n.checking.Release()
 	faults, err := n.Cfg.Engine.SpecificationFaults(ctx, driver)
 	limitable, unlisted := n.listLimitable(ctx, driver)
-	n.cards.mu.Lock()
-	s := &n.cards.spec
+	n.gpus.mu.Lock()
+	s := &n.gpus.spec
 	if unlisted == nil && !slices.Equal(limitable, s.limitable) {
-		s.limitable, n.cards.schedule.doubted, n.cards.schedule.next = limitable, true, time.Time{}
+		s.limitable, n.gpus.schedule.doubted, n.gpus.schedule.next = limitable, true, time.Time{}
 	}
 	changed := err == nil && ((faults == nil) != (s.faults == nil) || !maps.EqualFunc(faults, s.faults, func(a, b *cdi.Fault) bool { return *a == *b }))
 	if s.looked = time.Now(); changed {
-		s.faults, n.cards.schedule.settled, n.cards.schedule.next = faults, false, time.Time{}
+		s.faults, n.gpus.schedule.settled, n.gpus.schedule.next = faults, false, time.Time{}
 	}
-	n.cards.mu.Unlock()
+	n.gpus.mu.Unlock()
 	if !changed {
 		return
 	}
@@ -85,10 +85,10 @@ func (n *Cards) CheckSpecification(ctx context.Context) {
 
 // watchSpecification checks the specification and the limits of shares in the background if that is due. The first
 // trial makes the first check.
-func (n *Cards) watchSpecification() {
-	n.cards.mu.Lock()
-	due := len(n.cards.spec.driver.Cards) > 0 && time.Since(n.cards.spec.looked) >= specEvery
-	n.cards.mu.Unlock()
+func (n *Inventory) watchSpecification() {
+	n.gpus.mu.Lock()
+	due := len(n.gpus.spec.driver.GPUs) > 0 && time.Since(n.gpus.spec.looked) >= specEvery
+	n.gpus.mu.Unlock()
 	if due && len(n.checking) == 0 {
 		n.Go(func() {
 			n.CheckSpecification(n.Life)
@@ -97,16 +97,16 @@ func (n *Cards) watchSpecification() {
 	}
 }
 
-// closingFault returns the specification's fault for this card if no way avoids it, or nil. The caller must hold mu.
-func (c *cardMemory) closingFault(uuid string) *cdi.Fault {
+// closingFault returns the specification's fault for this GPU if no way avoids it, or nil. The caller must hold mu.
+func (c *gpuMemory) closingFault(uuid string) *cdi.Fault {
 	if c.trial.way.ReadsCDI() || c.trial.refusal != nil {
 		return c.spec.faults[uuid]
 	}
 	return nil
 }
 
-// withheld returns why the engine would not give a container this card as it should, or "". The caller must hold mu.
-func (c *cardMemory) withheld(uuid string) string {
+// withheld returns why the engine would not give a container this GPU as it should, or "". The caller must hold mu.
+func (c *gpuMemory) withheld(uuid string) string {
 	switch t, fault := &c.trial, c.closingFault(uuid); {
 	case fault != nil:
 		return fault.Error()
@@ -118,22 +118,22 @@ func (c *cardMemory) withheld(uuid string) string {
 	return ""
 }
 
-// notGiven returns why the card is closed as far as the engine and the toolkit are concerned. It is zero if it
+// notGiven returns why the GPU is closed as far as the engine and the toolkit are concerned. It is zero if it
 // is not. The caller must hold mu.
-func (c *cardMemory) notGiven(uuid string) reason {
+func (c *gpuMemory) notGiven(uuid string) reason {
 	t := &c.trial
 	switch why := c.withheld(uuid); {
 	case why != "":
-		return reason{sched.Closure{Fault: sched.CardWithheld, Why: why}, true}
+		return reason{sched.Closure{Fault: sched.GPUWithheld, Why: why}, true}
 	case t.err != "" && (t.way == engine.NoWay || t.failed > 1):
 		return unknownForNow("the Docker Engine could not be tested for GPUs: " + t.err)
 	case t.way == engine.NoWay:
-		return lasting(sched.CardUnknown, "the Docker Engine is being tested for GPUs")
+		return lasting(sched.GPUUnknown, "the Docker Engine is being tested for GPUs")
 	}
 	return reason{}
 }
 
-// Supply is what is known about giving some cards to a container.
+// Supply is what is known about giving some GPUs to a container.
 type Supply struct {
 	// Way is how a container that is made now gets them, unless it has an alias.
 	Way engine.GPUMethod
@@ -141,50 +141,50 @@ type Supply struct {
 	Withheld string
 	// Untrusted says why a container must not get them by NVIDIA's CDI specification, or is empty.
 	Untrusted string
-	// AliasFault is that of [Cards.AliasFault].
+	// AliasFault is that of [Inventory.AliasFault].
 	AliasFault string
 	// Described says that the host has a CDI specification of NVIDIA's, good or bad.
 	Described bool
 }
 
-// SupplyOf returns the Supply of these cards, as of the last trial and the last check of the specification.
-func (n *Cards) SupplyOf(uuids []string) Supply {
+// SupplyOf returns the Supply of these GPUs, as of the last trial and the last check of the specification.
+func (n *Inventory) SupplyOf(uuids []string) Supply {
 	state := n.Cfg.Machine.GPUs()
-	n.cards.mu.Lock()
-	defer n.cards.mu.Unlock()
-	s := Supply{Way: n.cards.trial.way, AliasFault: n.cards.trial.aliasFault, Described: n.cards.spec.faults != nil}
+	n.gpus.mu.Lock()
+	defer n.gpus.mu.Unlock()
+	s := Supply{Way: n.gpus.trial.way, AliasFault: n.gpus.trial.aliasFault, Described: n.gpus.spec.faults != nil}
 	for _, uuid := range slices.Backward(uuids) { // the first reason stays
-		if why := n.cards.withheld(uuid); why != "" {
+		if why := n.gpus.withheld(uuid); why != "" {
 			s.Withheld = why
 		}
 		if isLost(&state, uuid) {
 			s.Withheld = fmt.Sprintf(`its GPU %s is lost: %s; see "ddocker doctor"`, uuid, cmp.Or(state.Reason, "the driver does not show it"))
 		}
-		if fault := n.cards.spec.faults[uuid]; fault != nil {
+		if fault := n.gpus.spec.faults[uuid]; fault != nil {
 			s.Untrusted = fault.Error()
-		} else if _, shown := n.cards.spec.driver.Cards[uuid]; !shown {
+		} else if _, shown := n.gpus.spec.driver.GPUs[uuid]; !shown {
 			s.Untrusted = fmt.Sprintf(`the driver does not show GPU %s: see "ddocker doctor"`, uuid)
 		}
 	}
-	for _, c := range state.Cards {
-		if c.Fault.StopsPrograms() && slices.Contains(uuids, c.UUID) {
-			s.Withheld = fmt.Sprintf(`its GPU %s is withheld: %s; see "ddocker doctor"`, c.Index, c.Closed)
+	for _, g := range state.GPUs {
+		if g.Fault.StopsPrograms() && slices.Contains(uuids, g.UUID) {
+			s.Withheld = fmt.Sprintf(`its GPU %s is withheld: %s; see "ddocker doctor"`, g.Index, g.Closed)
 		}
 	}
 	return s
 }
 
-// isLost reports whether the driver answers without this card. A driver that has lost its only card reports just a fault.
+// isLost reports whether the driver answers without this GPU. A driver that has lost its only GPU reports just a fault.
 func isLost(state *gpu.State, uuid string) bool {
-	return (state.Known || state.Fault.StopsPrograms()) && !slices.ContainsFunc(state.Cards, func(c gpu.Card) bool { return c.UUID == uuid })
+	return (state.Known || state.Fault.StopsPrograms()) && !slices.ContainsFunc(state.GPUs, func(g gpu.GPU) bool { return g.UUID == uuid })
 }
 
 // ToolkitFaults is what doctor needs to know about giving GPUs.
 type ToolkitFaults struct {
-	// Closed says why a card is closed, and All that all are. Missing says that this is for lack of a toolkit.
+	// Closed says why a GPU is closed, and All that all are. Missing says that this is for lack of a toolkit.
 	Closed       sched.Closure
 	All, Missing bool
-	// CDI says why CDI does not work, although the cards are given in another way.
+	// CDI says why CDI does not work, although the GPUs are given in another way.
 	CDI string
 	// Remedy is the command that mends the CDI specification, if that may be the cause.
 	Remedy string
@@ -192,7 +192,7 @@ type ToolkitFaults struct {
 
 // FindToolkitFaults checks the specification, and repeats a trial that has found a fault, because its cause may
 // have been mended. If ctx ends before that, the previous result counts.
-func (n *Cards) FindToolkitFaults(ctx context.Context) ToolkitFaults {
+func (n *Inventory) FindToolkitFaults(ctx context.Context) ToolkitFaults {
 	n.CheckSpecification(ctx)
 	if n.toolkitFaults() != (ToolkitFaults{}) {
 		n.RepeatTrial()
@@ -205,22 +205,22 @@ func (n *Cards) FindToolkitFaults(ctx context.Context) ToolkitFaults {
 	return f
 }
 
-func (n *Cards) toolkitFaults() (f ToolkitFaults) {
+func (n *Inventory) toolkitFaults() (f ToolkitFaults) {
 	state, read := n.Cfg.Machine.GPUs(), n.Cfg.Engine.ReadsCDI()
-	n.cards.mu.Lock()
-	defer n.cards.mu.Unlock()
-	t := &n.cards.trial
+	n.gpus.mu.Lock()
+	defer n.gpus.mu.Unlock()
+	t := &n.gpus.trial
 	if !t.hasResult() {
 		return f
 	}
 	closed := 0
-	for _, c := range slices.Backward(state.Cards) { // the first reason stays
-		why, fault := n.cards.notGiven(c.UUID), n.cards.spec.faults[c.UUID]
+	for _, g := range slices.Backward(state.GPUs) { // the first reason stays
+		why, fault := n.gpus.notGiven(g.UUID), n.gpus.spec.faults[g.UUID]
 		switch {
 		case !why.IsZero():
 			closed++
-			f = ToolkitFaults{Closed: why.Closure, All: closed == len(state.Cards)}
-			if n.cards.closingFault(c.UUID) != nil {
+			f = ToolkitFaults{Closed: why.Closure, All: closed == len(state.GPUs)}
+			if n.gpus.closingFault(g.UUID) != nil {
 				f.Closed.Why, f.Remedy = fault.Problem, fault.Remedy
 			} else if t.refusal != nil {
 				f.Missing, f.Remedy = t.refusal.Missing, t.refusal.Remedy

@@ -1,4 +1,4 @@
-package cards_test
+package gpus_test
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ddocker/api/apitest"
-	"ddocker/api/cards"
+	"ddocker/api/gpus"
 	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/api/wish"
@@ -81,7 +81,7 @@ func TestWhatTheImageSaysToTheRuntimeCountsLeast(t *testing.T) {
 	})
 }
 
-func TestARefusalOfCardsNamesWhoHoldsThem(t *testing.T) {
+func TestARefusalOfGPUsNamesWhoHoldsThem(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.PlugGPUs()
 		train := w.Hosts[0].Create("train", asksGPUs(`"DeviceIDs":["GPU-n1"]`, ""))
@@ -133,7 +133,7 @@ func TestAGPUIsIdleOnlySinceItsHolderGotIt(t *testing.T) {
 		w.RunAs("bob", "nb", apitest.BodyWithGPUs(1, "", ""))
 		time.Sleep(2 * time.Minute)
 		idle := map[bool]time.Duration{} // by whether the GPU is held
-		for _, r := range w.Hosts[1].Cards() {
+		for _, r := range w.Hosts[1].GPUs() {
 			idle[r.Container != nil] = time.Since(*r.Idle).Round(time.Minute)
 		}
 		if idle[true] != 2*time.Minute || idle[false] < 22*time.Minute {
@@ -142,24 +142,24 @@ func TestAGPUIsIdleOnlySinceItsHolderGotIt(t *testing.T) {
 	})
 }
 
-func TestCardsOfAllHostsAreListedWithWhatTheyDo(t *testing.T) {
+func TestGPUsOfAllHostsAreListedWithWhatTheyDo(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.PlugGPUs()
 		id := w.Hosts[1].Create("web", asksGPUs(`"DeviceIDs":["GPU-n1b"]`, ""))
-		busy := apitest.Card("GPU-n1b", "1", "TITAN Xp", 12)
+		busy := apitest.GPU("GPU-n1b", "1", "TITAN Xp", 12)
 		busy.Utilization, busy.Used = 87, 3<<30
 		busy.Processes = []gpu.Process{
 			{PID: 7, User: "root", Command: "python", Memory: 2 << 30, Container: id},
 			{PID: 312, User: "bob", Command: "cuda", Memory: gpu.Unread},
 		}
-		idle := apitest.Card("GPU-n1", "0", "TITAN Xp", 12)
+		idle := apitest.GPU("GPU-n1", "0", "TITAN Xp", 12)
 		w.Hosts[0].Machine.Plug(idle, busy)
 		for _, h := range w.Hosts {
-			rows := h.Cards()
+			rows := h.GPUs()
 			if len(rows) != 3 {
 				t.Fatalf("%d rows", len(rows))
 			}
-			if r := rows[0]; r.State != protocol.CardFree || r.Host != "n1" || r.Utilization != nil || r.NUMA != nil || r.Container != nil || time.Since(*r.Idle).Round(time.Minute) != 3*time.Minute {
+			if r := rows[0]; r.State != protocol.GPUFree || r.Host != "n1" || r.Utilization != nil || r.NUMA != nil || r.Container != nil || time.Since(*r.Idle).Round(time.Minute) != 3*time.Minute {
 				t.Errorf("the first row is %+v", r)
 			}
 			r := rows[1]
@@ -169,7 +169,7 @@ func TestCardsOfAllHostsAreListedWithWhatTheyDo(t *testing.T) {
 			if p := r.Processes; len(p) != 2 || p[0].Name != "web" || p[0].Owner != "alice" || *p[0].Memory != 2<<30 || p[1].Name != "" || p[1].User != "bob" || p[1].Memory != nil {
 				t.Errorf("its processes are %+v", p)
 			}
-			if r := rows[2]; r.Host != "n2" || r.State != protocol.CardFree || r.Memory != 80<<30 {
+			if r := rows[2]; r.Host != "n2" || r.State != protocol.GPUFree || r.Memory != 80<<30 {
 				t.Errorf("the third row is %+v", r)
 			}
 		}
@@ -177,59 +177,59 @@ func TestCardsOfAllHostsAreListedWithWhatTheyDo(t *testing.T) {
 	})
 }
 
-func TestCardsOfADeadHostAreTheLedgers(t *testing.T) {
+func TestGPUsOfADeadHostAreTheLedgers(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.PlugGPUs()
 		id := w.Hosts[0].Create("far", asksGPUs(`"DeviceIDs":["GPU-n2"]`, ""))
 		w.Hosts[1].Fail()
 		began := time.Now()
-		rows := w.Hosts[0].Cards()
+		rows := w.Hosts[0].GPUs()
 		if took := time.Since(began); took > time.Second || len(rows) != 3 {
 			t.Fatalf("%d rows after %v", len(rows), took)
 		}
 		r := rows[2]
-		if r.State != protocol.CardUnknown || r.Reason != "host n2 does not answer" || r.UUID != "GPU-n2" || r.Used != nil || r.Container == nil || r.Container.ID != id {
+		if r.State != protocol.GPUUnknown || r.Reason != "host n2 does not answer" || r.UUID != "GPU-n2" || r.Used != nil || r.Container == nil || r.Container.ID != id {
 			t.Errorf("got %+v", r)
 		}
 	})
 }
 
-func TestCardsThatTheDriverNoLongerTellsOfStayListed(t *testing.T) {
+func TestGPUsThatTheDriverNoLongerTellsOfStayListed(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.PlugGPUs()
 		w.Hosts[1].Machine.Blind("the driver hangs")
-		w.Hosts[0].Machine.Plug(apitest.Card("GPU-n1", "0", "TITAN Xp", 12), apitest.Card("GPU-new", "1", "TITAN Xp", 12))
+		w.Hosts[0].Machine.Plug(apitest.GPU("GPU-n1", "0", "TITAN Xp", 12), apitest.GPU("GPU-new", "1", "TITAN Xp", 12))
 		var got []string
-		for _, r := range w.Hosts[0].Cards() {
+		for _, r := range w.Hosts[0].GPUs() {
 			got = append(got, fmt.Sprintf("%s %s: %.30s", r.UUID, r.State, r.Reason))
 		}
 		apitest.WantList(t, "cards", got, "GPU-n1 free: ", "GPU-new unknown: not offered to the cluster yet", "GPU-n1b lost: host n1 no longer shows it", "GPU-n2 unknown: the driver hangs")
 	})
 }
 
-func TestStateOfACardIsWhatItsHostToldUnlessSomebodyHasIt(t *testing.T) {
+func TestStateOfAGPUIsWhatItsHostToldUnlessSomebodyHasIt(t *testing.T) {
 	for _, c := range []struct {
 		closed      string
 		held        bool
 		state, want string
 	}{
-		{"", false, protocol.CardFree, ""},
-		{"", true, protocol.CardHeld, ""},
-		{"busy: used by python (pid 312, alice), outside any container", false, protocol.CardBusy, "used by python (pid 312, alice), outside any container"},
-		{"busy: used by container web, which was not granted it", true, protocol.CardHeld, "used by container web, which was not granted it"},
-		{"lost: it is gone", true, protocol.CardLost, "it is gone"},
-		{"unknown: no answer: for long", false, protocol.CardUnknown, "no answer: for long"},
-		{"drained", false, protocol.CardUnknown, "drained"},
-		{"also registered by host n2, but a card can only be in one machine", false, protocol.CardUnknown, "also registered by host n2, but a card can only be in one machine"},
-		{"also registered by host n2, but a card can only be in one machine", true, protocol.CardHeld, "also registered by host n2, but a card can only be in one machine"},
+		{"", false, protocol.GPUFree, ""},
+		{"", true, protocol.GPUHeld, ""},
+		{"busy: used by python (pid 312, alice), outside any container", false, protocol.GPUBusy, "used by python (pid 312, alice), outside any container"},
+		{"busy: used by container web, which was not granted it", true, protocol.GPUHeld, "used by container web, which was not granted it"},
+		{"lost: it is gone", true, protocol.GPULost, "it is gone"},
+		{"unknown: no answer: for long", false, protocol.GPUUnknown, "no answer: for long"},
+		{"drained", false, protocol.GPUUnknown, "drained"},
+		{"also registered by host n2, but a card can only be in one machine", false, protocol.GPUUnknown, "also registered by host n2, but a card can only be in one machine"},
+		{"also registered by host n2, but a card can only be in one machine", true, protocol.GPUHeld, "also registered by host n2, but a card can only be in one machine"},
 	} {
-		if state, reason := cards.StateOf(closure(c.closed), c.held); state != c.state || reason != c.want {
+		if state, reason := gpus.StateOf(closure(c.closed), c.held); state != c.state || reason != c.want {
 			t.Errorf("%q, held %v: got %s: %q", c.closed, c.held, state, reason)
 		}
 	}
 }
 
-func TestListSaysHowBusyTheCardsOfAContainerAre(t *testing.T) {
+func TestListSaysHowBusyTheGPUsOfAContainerAre(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		if got := w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/containers/json", "").Header.Get(protocol.HeaderGPUs); got != "" {
 			t.Errorf("a cluster without GPUs has %q", got)
@@ -237,9 +237,9 @@ func TestListSaysHowBusyTheCardsOfAContainerAre(t *testing.T) {
 		w.PlugGPUs()
 		w.Hosts[1].Create("both", asksGPUs(`"DeviceIDs":["GPU-n1","GPU-n1b"]`, ""))
 		w.Hosts[1].Create("far", asksGPUs(`"Count":1,"Options":{"model":"A100-SXM4-80GB"}`, ""))
-		first := apitest.Card("GPU-n1", "0", "TITAN Xp", 12)
+		first := apitest.GPU("GPU-n1", "0", "TITAN Xp", 12)
 		first.Utilization = 87
-		w.Hosts[0].Machine.Plug(first, apitest.Card("GPU-n1b", "1", "TITAN Xp", 12))
+		w.Hosts[0].Machine.Plug(first, apitest.GPU("GPU-n1b", "1", "TITAN Xp", 12))
 		words := func() []string {
 			var words []string
 			for _, r := range w.Hosts[1].Ps("all=1") {
@@ -263,14 +263,14 @@ func TestListSaysHowBusyTheCardsOfAContainerAre(t *testing.T) {
 	})
 }
 
-func TestBusyCardsComeThroughAHeader(t *testing.T) {
+func TestBusyGPUsComeThroughAHeader(t *testing.T) {
 	h := http.Header{}
 	if local.WriteLoads(h, gpu.State{}); len(h) > 0 || local.ReadLoads(h) != nil {
-		t.Errorf("without cards the header is %v", h)
+		t.Errorf("without GPUs the header is %v", h)
 	}
-	a, b := apitest.Card("GPU-a", "0", "", 1), apitest.Card("MIG-b", "1:0", "", 1)
+	a, b := apitest.GPU("GPU-a", "0", "", 1), apitest.GPU("MIG-b", "1:0", "", 1)
 	a.Utilization, b.Utilization = 0, 100
-	local.WriteLoads(h, gpu.State{Cards: []gpu.Card{a, apitest.Card("GPU-c", "2", "", 1), b}})
+	local.WriteLoads(h, gpu.State{GPUs: []gpu.GPU{a, apitest.GPU("GPU-c", "2", "", 1), b}})
 	if got := fmt.Sprint(local.ReadLoads(h)); got != "map[GPU-a:0 MIG-b:100]" {
 		t.Errorf("got %s from %v", got, h)
 	}
@@ -280,12 +280,12 @@ func TestBusyCardsComeThroughAHeader(t *testing.T) {
 	}
 }
 
-func TestNodesSayWhichCardsAreFree(t *testing.T) {
+func TestNodesSayWhichGPUsAreFree(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.PlugGPUs()
 		w.Hosts[0].Create("web", asksGPUs(`"DeviceIDs":["GPU-n1b"]`, ""))
 		rows := apitest.Read[[]protocol.Node](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/ddocker/nodes", ""))
-		want := []protocol.NodeCard{
+		want := []protocol.NodeGPU{
 			{UUID: "GPU-n1", Index: "0", Model: "TITAN Xp", Memory: 12 << 30, Free: true, Sharing: "watched", FreeForShares: 11776 << 20},
 			{UUID: "GPU-n1b", Index: "1", Model: "TITAN Xp", Memory: 12 << 30, Sharing: "watched"},
 		}
@@ -295,20 +295,20 @@ func TestNodesSayWhichCardsAreFree(t *testing.T) {
 	})
 }
 
-func TestCardsThatAreNotOfferedSayWhy(t *testing.T) {
+func TestGPUsThatAreNotOfferedSayWhy(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
 		h.Twin.SetToolkit(enginetest.None)
-		h.Machine.Plug(apitest.Card("GPU-a", "0", "TITAN Xp", 12), apitest.Card("GPU-b", "1", "TITAN Xp", 12))
+		h.Machine.Plug(apitest.GPU("GPU-a", "0", "TITAN Xp", 12), apitest.GPU("GPU-b", "1", "TITAN Xp", 12))
 		time.Sleep(20 * time.Second)
 		why := `withheld: the Docker Engine does not give GPUs to containers: could not select device driver "" with capabilities: [[gpu]]`
 		rows := apitest.Read[[]protocol.Node](w, h.Want(http.StatusOK, "", wire.Get, "/ddocker/nodes", ""))
 		if got := rows[0].Reason; got != "2 GPUs "+why {
 			t.Errorf("the list of nodes says %q", got)
 		}
-		for _, c := range h.Cards() {
-			if c.State != protocol.CardUnknown || c.Reason != why {
-				t.Errorf("%s is %s: %s", c.UUID, c.State, c.Reason)
+		for _, g := range h.GPUs() {
+			if g.State != protocol.GPUUnknown || g.Reason != why {
+				t.Errorf("%s is %s: %s", g.UUID, g.State, g.Reason)
 			}
 		}
 	})
@@ -321,37 +321,37 @@ func TestArgumentsOfSMIArriveAtTheHost(t *testing.T) {
 	})
 }
 
-func TestFindCardPrefersAWholeUUID(t *testing.T) {
-	hosts := []*sched.Host{{Name: "a", Cards: []sched.Card{{UUID: "GPU-12"}, {UUID: "GPU-1"}}}, {Name: "b", Cards: []sched.Card{{UUID: "GPU-34"}}}}
+func TestFindGPUPrefersAWholeUUID(t *testing.T) {
+	hosts := []*sched.Host{{Name: "a", GPUs: []sched.GPU{{UUID: "GPU-12"}, {UUID: "GPU-1"}}}, {Name: "b", GPUs: []sched.GPU{{UUID: "GPU-34"}}}}
 	for prefix, want := range map[string]string{"GPU-1": "GPU-1", "GPU-3": "GPU-34", "GPU-5": "GPU-5", "GPU-12": "GPU-12"} {
-		if got, err := wish.FindCard(hosts, prefix); got != want || err != nil {
+		if got, err := wish.FindGPU(hosts, prefix); got != want || err != nil {
 			t.Errorf("%s is %s, %v", prefix, got, err)
 		}
 	}
-	if _, err := wish.FindCard(hosts, "GPU-"); err == nil {
-		t.Error("a prefix of several UUIDs finds a card")
+	if _, err := wish.FindGPU(hosts, "GPU-"); err == nil {
+		t.Error("a prefix of several UUIDs finds a GPU")
 	}
 }
 
-func TestUsersWithTheirOwnInSightSeeNoOthersOnCards(t *testing.T) {
+func TestUsersWithTheirOwnInSightSeeNoOthersOnGPUs(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.PlugGPUs()
 		w.SetVisibility("own")
-		cards := map[string]string{"carol": "GPU-n1", "bob": "GPU-n1b"}
+		devices := map[string]string{"carol": "GPU-n1", "bob": "GPU-n1b"}
 		var ids []string
 		for _, who := range []string{"carol", "bob"} {
 			w.As(who, ledger.Member)
-			ids = append(ids, w.Hosts[0].Create(who, asksGPUs(`"DeviceIDs":["`+cards[who]+`"]`, "")))
+			ids = append(ids, w.Hosts[0].Create(who, asksGPUs(`"DeviceIDs":["`+devices[who]+`"]`, "")))
 		}
-		busy := func(uuid, index, box string, pid int) gpu.Card {
-			c := apitest.Card(uuid, index, "TITAN Xp", 12)
-			c.Processes = []gpu.Process{{PID: pid, User: "x", Command: "train", Container: box, Memory: gpu.Unread}, {PID: pid + 1, Command: "outside", Memory: gpu.Unread}}
-			return c
+		busy := func(uuid, index, box string, pid int) gpu.GPU {
+			g := apitest.GPU(uuid, index, "TITAN Xp", 12)
+			g.Processes = []gpu.Process{{PID: pid, User: "x", Command: "train", Container: box, Memory: gpu.Unread}, {PID: pid + 1, Command: "outside", Memory: gpu.Unread}}
+			return g
 		}
 		w.Hosts[0].Machine.Plug(busy("GPU-n1", "0", ids[0], 10), busy("GPU-n1b", "1", ids[1], 20))
 		w.Settle()
 		words := func() (words []string) {
-			for _, r := range w.Hosts[1].Cards() {
+			for _, r := range w.Hosts[1].GPUs() {
 				word := r.UUID + " " + r.State
 				if r.Container != nil {
 					word += " of " + r.Container.Owner + r.Container.Name
@@ -371,7 +371,7 @@ func TestUsersWithTheirOwnInSightSeeNoOthersOnCards(t *testing.T) {
 	})
 }
 
-// closure returns the closure with this text. A card without one is open.
+// closure returns the closure with this text. A GPU without one is open.
 func closure(text string) sched.Closure {
 	if text == "" {
 		return sched.Closure{}

@@ -1,4 +1,4 @@
-package cards_test
+package gpus_test
 
 import (
 	"strings"
@@ -7,29 +7,29 @@ import (
 
 	"ddocker/machine/engine/enginetest"
 	"ddocker/machine/gpu"
-	"ddocker/node/cards"
+	"ddocker/node/gpus"
 	"ddocker/node/nodetest"
 )
 
-// strangers are processes that no card was granted to.
+// strangers are processes that no GPU was granted to.
 var strangers = []gpu.Process{
 	{PID: 312, User: "alice", Command: "python"},
 	{PID: 7, User: "root", Command: "x", Container: strings.Repeat("k8", 32)},
 }
 
-func TestCardInUseIsNotOpenAfterARestart(t *testing.T) {
+func TestGPUInUseIsNotOpenAfterARestart(t *testing.T) {
 	for _, by := range strangers {
 		for _, blind := range []bool{true, false} {
-			nodetest.WithCards(t, func(h *nodetest.Host) {
-				h.Machine.Plug(nodetest.Card("GPU-a", 0, by))
-				h.WantClosed(cards.DoubtFor+5*time.Second, "GPU-a: busy: ")
+			nodetest.WithGPUs(t, func(h *nodetest.Host) {
+				h.Machine.Plug(nodetest.GPU("GPU-a", 0, by))
+				h.WantClosed(gpus.DoubtFor+5*time.Second, "GPU-a: busy: ")
 				h.End()
 				if blind {
 					h.Machine.Blind("not read yet")
 				}
 				h.Run()
 				h.NeverOpen(time.Second)
-				h.Machine.Plug(nodetest.Card("GPU-a", 0, by))
+				h.Machine.Plug(nodetest.GPU("GPU-a", 0, by))
 				h.NeverOpen(20 * time.Second)
 				h.WantClosed(0, "GPU-a: busy: ")
 			}, "GPU-a")
@@ -37,23 +37,23 @@ func TestCardInUseIsNotOpenAfterARestart(t *testing.T) {
 	}
 }
 
-func TestCardInUseIsNeverOpenWhenItComes(t *testing.T) {
+func TestGPUInUseIsNeverOpenWhenItComes(t *testing.T) {
 	for _, by := range strangers {
 		nodetest.InWorld(t, 1, func(w *nodetest.World) {
 			h := w.Hosts[0]
-			h.Machine.Plug(nodetest.Card("GPU-a", 0, by))
+			h.Machine.Plug(nodetest.GPU("GPU-a", 0, by))
 			h.Run()
 			h.NeverOpen(20 * time.Second)
 			nodetest.WantList(t, "registered", h.Registered(), "GPU-a")
 			h.WantClosed(0, "GPU-a: busy: ")
 			h.Plug("GPU-a")
-			h.WantClosed(cards.ReopenAfter + 5*time.Second)
+			h.WantClosed(gpus.ReopenAfter + 5*time.Second)
 		})
 	}
 }
 
-// A container outside the cluster holds its card even before it runs.
-func TestCardOfAnOutsiderIsHeldWhenItComes(t *testing.T) {
+// A container outside the cluster holds its GPU even before it runs.
+func TestGPUOfAnOutsiderIsHeldWhenItComes(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
 		h := w.Hosts[0]
 		h.Outside("theirs", `{"Image":"busybox:latest","HostConfig":{"DeviceRequests":[{"Count":-1,"Capabilities":[["gpu"]]}]}}`)
@@ -69,13 +69,13 @@ func TestCardOfAnOutsiderIsHeldWhenItComes(t *testing.T) {
 	})
 }
 
-// Otherwise, the variable in an image could give a container a card that is not known yet.
-func TestCardsAreHiddenUnlessThereIsSurelyNone(t *testing.T) {
+// Otherwise, the variable in an image could give a container a GPU that is not known yet.
+func TestGPUsAreHiddenUnlessThereIsSurelyNone(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
 		h := w.Hosts[0]
 		want := func(when string, want bool) {
 			t.Helper()
-			if _, hide := h.Cards.Access(len(h.Registered())); hide != want {
+			if _, hide := h.GPUs.Access(len(h.Registered())); hide != want {
 				t.Errorf("%s, hidden is %v", when, hide)
 			}
 		}
