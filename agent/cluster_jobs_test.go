@@ -189,7 +189,7 @@ func TestAJobWhoseHostIsDownIsCalledElsewhereUnlessItHasASecret(t *testing.T) {
 				t.Errorf("%s is %s: %s", p.Name, p.State(), p.Why)
 			}
 			if p.Waits() { // a stop needs no host either
-				if err := h.post("/containers/"+p.Name+"/stop", nil); err != nil || h.placement(p.Name).HasTurn() {
+				if err := h.post("/containers/"+p.Name+"/stop", nil); err != nil || h.placement(p.Name).HasQueueEntry() {
 					t.Errorf("stop %s: %v", p.Name, err)
 				}
 			}

@@ -28,7 +28,7 @@ func (h *member) running() (names []string) {
 }
 
 // Containers that wait start by themselves, wherever there is room, without their client.
-func TestContainersInLineRunAsSoonAsThereIsRoom(t *testing.T) {
+func TestContainersInTheQueueRunAsSoonAsThereIsRoom(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		for _, h := range w.hosts {
 			h.plug("GPU-" + h.name)
@@ -72,18 +72,18 @@ func TestContainersInLineRunAsSoonAsThereIsRoom(t *testing.T) {
 	})
 }
 
-func TestALongLineForGPUsDelaysNoContainerThatWaitsForSomethingElse(t *testing.T) {
+func TestALongQueueForGPUsDelaysNoContainerThatWaitsForSomethingElse(t *testing.T) {
 	inWorld(t, 1, func(t *testing.T, w *world) {
 		h := w.hosts[0]
 		h.plug("GPU-" + h.name)
 		w.found()
 		h.mustRun(wanted{name: "train", gpus: 1})
 		h.mustRun(wanted{name: "web", port: scarcePort})
-		line := []wanted{{name: "last", port: scarcePort, wait: true}}
+		queue := []wanted{{name: "last", port: scarcePort, wait: true}}
 		for i := range 70 {
-			line = append(line, wanted{name: fmt.Sprint("sweep", i), gpus: 1, wait: true})
+			queue = append(queue, wanted{name: fmt.Sprint("sweep", i), gpus: 1, wait: true})
 		}
-		for _, want := range line {
+		for _, want := range queue {
 			if _, err := h.create(w.soon(), want); err != nil {
 				t.Fatal(err)
 			}
@@ -169,7 +169,7 @@ func TestAHostThatIsBackTakesQueuedContainersAtOnce(t *testing.T) {
 	})
 }
 
-func TestAHostThatCannotCreateTheFirstInLineServesTheOthers(t *testing.T) {
+func TestAHostThatCannotCreateTheFirstInTheQueueServesTheOthers(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		h, bad := w.foundWithOneFreeGPU()
 		bad.kill() // so that "first" is made on another host

@@ -134,7 +134,7 @@ func TestMistakesOfUsersCloseNoHost(t *testing.T) {
 	})
 }
 
-func TestABrokenHostRemovesNoContainerThatStoodInLine(t *testing.T) {
+func TestABrokenHostRemovesNoContainerThatWasQueued(t *testing.T) {
 	inWorld(t, 1, func(t *testing.T, w *world) {
 		h := w.hosts[0]
 		h.plug("GPU-a")
@@ -158,7 +158,7 @@ func TestABrokenHostRemovesNoContainerThatStoodInLine(t *testing.T) {
 	})
 }
 
-func TestAContainerThatIsCalledToABrokenHostKeepsItsTurn(t *testing.T) {
+func TestAContainerThatIsCalledToABrokenHostKeepsItsQueueEntry(t *testing.T) {
 	for _, op := range []enginetest.Op{enginetest.Start, enginetest.Create} {
 		t.Run(string(op), func(t *testing.T) {
 			inWorld(t, 2, func(t *testing.T, w *world) {

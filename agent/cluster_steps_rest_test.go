@@ -81,8 +81,8 @@ func (m *matrix) startAgain(p passage) error {
 // scarcePort is the port that every machine has once, and that containers wait for.
 const scarcePort = "9100"
 
-// readyTurn leaves a container that waits for a port which every machine has given away.
-func (m *matrix) readyTurn(p passage) {
+// readyDispatch leaves a container that waits for a port which every machine has given away.
+func (m *matrix) readyDispatch(p passage) {
 	for _, h := range m.hosts {
 		if m.blocks[h.name] == "" {
 			m.blocks[h.name] = p.name + "-blocks-" + h.name
@@ -103,8 +103,8 @@ func (m *matrix) readyTurn(p passage) {
 	m.made[p.name] = id
 }
 
-// awaitTurn frees the port of one machine, and waits until the container runs there.
-func (m *matrix) awaitTurn(p passage) error {
+// awaitDispatch frees the port of one machine, and waits until the container runs there.
+func (m *matrix) awaitDispatch(p passage) error {
 	block := m.blocks[p.on.name]
 	if block != p.name {
 		err := p.by.docker().ContainerRemove(m.soon(), block, container.RemoveOptions{Force: true})
@@ -132,7 +132,7 @@ func (h *member) configure(ctx context.Context, settings string) error {
 
 // readyPreempt leaves a container that waits for the port of a spare one, in a cluster without limits.
 func (m *matrix) readyPreempt(p passage) {
-	if m.doomed != "" { // it would stand in line for ever
+	if m.doomed != "" { // it would wait in the queue for ever
 		p.by.mustPost("/containers/" + m.doomed + "/stop")
 	}
 	m.must(nil, p.by.configure(m.soon(), `{}`))

@@ -19,7 +19,7 @@ import (
 	"ddocker/node/host"
 )
 
-// withWaiter runs a test on two hosts whose GPUs are held by fill-n1 and fill-n2. The container job stands in line,
+// withWaiter runs a test on two hosts whose GPUs are held by fill-n1 and fill-n2. The container job waits in the queue,
 // and prints a line and ends when it runs. Other is the host on which it was not made.
 func withWaiter(t *testing.T, test func(t *testing.T, w *world, h, other *member)) {
 	t.Helper()
@@ -106,7 +106,7 @@ func TestALateWaitForTheNextExitGetsTheOneThatIsOver(t *testing.T) {
 	})
 }
 
-func TestAResizedTerminalTakesNothingOutOfTheLine(t *testing.T) {
+func TestAResizedTerminalTakesNothingOutOfTheQueue(t *testing.T) {
 	withWaiter(t, func(t *testing.T, _ *world, h, _ *member) {
 		if err := h.post("/containers/job/kill?signal=WINCH", nil); err == nil || !h.placement("job").Waits() {
 			t.Errorf("it is %s, and the signal is answered with %v", h.placement("job").State(), err)

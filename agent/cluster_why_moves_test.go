@@ -20,10 +20,10 @@ import (
 // wantQueued checks the reason that the queue gives for a container.
 func (s *saved) wantQueued(name, words string) {
 	s.t.Helper()
-	var line []protocol.Waiting
-	s.must(s.entry.ask(http.MethodGet, protocol.PathQueue, &line))
-	if !slices.ContainsFunc(line, func(w protocol.Waiting) bool { return w.Name == name && strings.Contains(w.Why, words) }) {
-		s.t.Errorf("the queue is %+v; want %q for %s", line, words, name)
+	var queue []protocol.Waiting
+	s.must(s.entry.ask(http.MethodGet, protocol.PathQueue, &queue))
+	if !slices.ContainsFunc(queue, func(w protocol.Waiting) bool { return w.Name == name && strings.Contains(w.Why, words) }) {
+		s.t.Errorf("the queue is %+v; want %q for %s", queue, words, name)
 	}
 }
 
@@ -131,10 +131,10 @@ func TestAJobThatCouldNotStartIsRetriedWithItsFiles(t *testing.T) {
 			return ""
 		})
 		w.exit("first", 0)
-		w.eventually("its start has failed", func() bool { return !h.placement("fit-1").HasTurn() })
+		w.eventually("its start has failed", func() bool { return !h.placement("fit-1").HasQueueEntry() })
 		h.mustRun(wanted{name: "second", gpus: 1})
 		if h.mustPost("/ddocker/queue/fit-1/join"); !h.placement("fit-1").MayRoamUnasked() {
-			t.Errorf("another host would create it anew, without its files: %+v", h.placement("fit-1").Turn)
+			t.Errorf("another host would create it anew, without its files: %+v", h.placement("fit-1").QueueEntry)
 		}
 	})
 }
@@ -172,10 +172,10 @@ func TestAContainerThatCouldNotStartKeepsItsVolumeWhileItWaits(t *testing.T) {
 		_, err = h.docker().ContainerCreate(w.soon(), config, options, nil, nil, "nb")
 		w.must(nil, err)
 		w.exit("first", 0)
-		w.eventually("its start has failed", func() bool { return !h.placement("nb").HasTurn() })
+		w.eventually("its start has failed", func() bool { return !h.placement("nb").HasQueueEntry() })
 		h.mustRun(wanted{name: "second", gpus: 1})
 		if h.mustPost("/ddocker/queue/nb/join"); !h.placement("nb").WaitsWithFiles() {
-			t.Errorf("another host would fetch its volume, and fail to create it anew: %+v", h.placement("nb").Turn)
+			t.Errorf("another host would fetch its volume, and fail to create it anew: %+v", h.placement("nb").QueueEntry)
 		}
 	})
 }

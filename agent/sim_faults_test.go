@@ -493,7 +493,7 @@ func (s *simulation) forgiveStayed() {
 }
 
 // elsewhere returns the containers that other nodes know to be on other machines than h. Only the
-// newest ledger counts: in an older one, a container from the line may not have moved to h yet.
+// newest ledger counts: in an older one, a container from the queue may not have moved to h yet.
 func (s *simulation) elsewhere(h *simHost) map[string]bool {
 	on, newest := map[string]bool{}, uint64(0)
 	for _, m := range s.up() {

@@ -52,7 +52,7 @@ func TestARetryThatTheClusterDoesNotKnowIsNotAcknowledged(t *testing.T) {
 		w.split(behind)
 		h.mustPost("/containers/train/stop")
 		if behind.post("/ddocker/queue/train/join", nil) == nil {
-			t.Error("a host that has missed the stop says that the job stands in line")
+			t.Error("a host that has missed the stop says that the job waits in the queue")
 		}
 	})
 }
@@ -108,7 +108,7 @@ func TestAJobThatIsCalledWhileItsEngineLacksItsDataRunsLater(t *testing.T) {
 		w.runningJob("first")
 		h.submit("second", 0)
 		swap := sync.OnceFunc(func() { disk <- h.twin.SwapDisk(nil) })
-		h.restartTo(crash.TurnCalled, swap)
+		h.restartTo(crash.QueueCalled, swap)
 		w.exit("first", 0)
 		time.Sleep(time.Minute)
 		h.twin.SwapDisk(<-disk)
@@ -135,7 +135,7 @@ func TestAJobKeepsItsResultThatComesBackWhenAnotherHasItsGPU(t *testing.T) {
 	})
 }
 
-func TestAContainerInLineDoesNotStartBetweenItsReturnAndItsAdoption(t *testing.T) {
+func TestAContainerInTheQueueDoesNotStartBetweenItsReturnAndItsAdoption(t *testing.T) {
 	inCluster(t, 1, func(t *testing.T, w *world) {
 		h := w.runningJob("first")
 		id, err := h.create(w.soon(), wanted{name: "second", gpus: 1, wait: true})
@@ -220,7 +220,7 @@ func TestARetryRunsOnceWhateverTheLeadersClockSays(t *testing.T) {
 				w.whole()
 				w.runningJob("train", "retries=1")
 				disk.SetClock(skew)
-				died := w.crashAt(crash.TurnStarted, 1, h)
+				died := w.crashAt(crash.QueueStarted, 1, h)
 				w.exit("train", 1)
 				<-died
 				w.exit("train", 0)
@@ -233,7 +233,7 @@ func TestARetryRunsOnceWhateverTheLeadersClockSays(t *testing.T) {
 }
 
 // With a leader whose clock was behind, the last run of a container that is no job passed for the one after its call.
-func TestAContainerFromTheLineStartsAgainWhileTheLeadersClockIsBehind(t *testing.T) {
+func TestAContainerFromTheQueueStartsAgainWhileTheLeadersClockIsBehind(t *testing.T) {
 	inWorld(t, 0, func(t *testing.T, w *world) {
 		h, disk := w.add(), &consensus.Disk{}
 		h.stores = consensus.NewStoresOn(disk)

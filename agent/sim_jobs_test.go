@@ -34,7 +34,7 @@ type batch struct {
 	over   []func()         // the ends that are due meanwhile
 }
 
-// sweep is a job. One without a name has a container of a docker client that may have to stand in line.
+// sweep is a job. One without a name has a container of a docker client that may have to wait in the queue.
 type sweep struct {
 	name              string
 	after             *sweep // or nil
@@ -220,7 +220,7 @@ func (c *submitter) record(to *[]request, what string, send func(context.Context
 	c.batch.change(func() { *to = append(*to, r) })
 }
 
-// retry puts the failed and the stopped members of a job in line again.
+// retry puts the failed and the stopped members of a job in the queue again.
 func (c *submitter) retry() {
 	some := c.someMember()
 	if some == nil {
@@ -237,13 +237,13 @@ func (c *submitter) retry() {
 					mate.joins = append(mate.joins, request{c.history.now(), never})
 				}
 			})
-			c.record(&some.of.tasks[m.Index-1].joins, "retry "+m.Name, func(ctx context.Context, by *simHost) error { return by.joinLine(ctx, m.Name) })
+			c.record(&some.of.tasks[m.Index-1].joins, "retry "+m.Name, func(ctx context.Context, by *simHost) error { return by.joinQueue(ctx, m.Name) })
 		}
 	}
 }
 
-// joinLine puts a container in line.
-func (h *member) joinLine(ctx context.Context, name string) error {
+// joinQueue puts a container in the queue.
+func (h *member) joinQueue(ctx context.Context, name string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+net.JoinHostPort(h.ip, socketPort)+"/ddocker/queue/"+name+"/join", nil)
 	if err != nil {
 		return err
@@ -267,9 +267,9 @@ func (c *submitter) removeMember() {
 	ctx, cancel := c.patience()
 	defer cancel()
 	by := c.any()
-	inLine := by.placement(t.name).HasTurn()
+	inQueue := by.placement(t.name).HasQueueEntry()
 	c.batch.change(func() {
-		if t.removed = min(t.removed, c.history.now()); inLine { // the removal begins with a stop
+		if t.removed = min(t.removed, c.history.now()); inQueue { // the removal begins with a stop
 			t.stops = append(t.stops, request{c.history.now(), never})
 		}
 	})
@@ -286,12 +286,12 @@ func (c *submitter) startLate() {
 		return
 	}
 	p := by.placement(t.name)
-	inLine, stopped := p != nil && p.Start != "", c.rng.IntN(3) == 0
-	if inLine {
+	inQueue, stopped := p != nil && p.Start != "", c.rng.IntN(3) == 0
+	if inQueue {
 		c.batch.change(func() { t.made = c.history.now() })
 	}
 	c.probes.Go(func() {
-		if inLine && stopped {
+		if inQueue && stopped {
 			time.Sleep(time.Duration(c.rng.IntN(2000)) * time.Millisecond)
 			c.stopTask(t)
 		}

@@ -118,7 +118,7 @@ func (s *simulation) judgeAll() {
 	for _, w := range slices.Concat(s.history.judge(), s.judgeWorks(), s.wrongOwners(), s.wrongCores()) {
 		s.wrong("%s", w)
 	}
-	for _, w := range slices.Concat(s.judgeJobs(), s.judgeLine()) {
+	for _, w := range slices.Concat(s.judgeJobs(), s.judgeQueue()) {
 		s.wrong("%s", w)
 	}
 	for end := time.Now().Add(2 * leftWithin); len(s.leftOfGangs()) > 0 && time.Now().Before(end); {

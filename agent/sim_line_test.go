@@ -10,16 +10,16 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// judgeLine repeats the log. It returns the containers that got a place which one before them in line needed, the
+// judgeQueue repeats the log. It returns the containers that got a place which one before them in the queue needed, the
 // gangs that held a part of their places, and the GPUs that were overbooked.
-func (s *simulation) judgeLine() (wrong []string) {
+func (s *simulation) judgeQueue() (wrong []string) {
 	book, end := ledger.New(), uint64(0)
 	s.hosts[0].inside().Log.View(func(l *ledger.Ledger) { end = l.Index() })
 	waited, seen := map[string]bool{}, map[[2]string]bool{}
 	whole := func(h *member) bool {
 		book, wrong = ledger.New(), nil
 		return h.stores.Commands(end, func(index uint64, at time.Time, data []byte) {
-			for _, p := range book.Line(at) {
+			for _, p := range book.Queue(at) {
 				waited[p.ID] = true
 			}
 			wrong = slices.Concat(wrong, passed(book, index, at, data), findPartial(book), judgeShares(book, seen))
@@ -35,7 +35,7 @@ func (s *simulation) judgeLine() (wrong []string) {
 	return wrong
 }
 
-// passed applies a command. It returns the containers in line that had room before, and have none now
+// passed applies a command. It returns the queued containers that had room before, and have none now
 // because one behind them got it.
 func passed(l *ledger.Ledger, index uint64, at time.Time, data []byte) (wrong []string) {
 	line, rooms := roomOf(l, at)
@@ -66,9 +66,9 @@ func passed(l *ledger.Ledger, index uint64, at time.Time, data []byte) (wrong []
 	return wrong
 }
 
-// roomOf returns the containers in line, in order, and the hosts on which they have room.
+// roomOf returns the containers in the queue, in order, and the hosts on which they have room.
 func roomOf(l *ledger.Ledger, at time.Time) (line []string, rooms map[string]string) {
-	waiting, nodes := l.Next(at, func(p *ledger.Placement, _ string) bool { return !p.Turn.Away })
+	waiting, nodes := l.Next(at, func(p *ledger.Placement, _ string) bool { return !p.QueueEntry.Away })
 	rooms = map[string]string{}
 	for i, p := range waiting {
 		line, rooms[p.ID] = append(line, p.ID), nodes[i]

@@ -468,7 +468,7 @@ func (c *caravan) countMoves() {
 						kind = "starts of a backup"
 					case m.Drain:
 						kind = "moves of a drain"
-					case old.Turn != nil && old.Turn.Roam != nil:
+					case old.QueueEntry != nil && old.QueueEntry.Roam != nil:
 						kind = "moves from the line"
 					case old.Source() == old.Target():
 						kind = "moves on one host"
@@ -489,7 +489,7 @@ func (c *caravan) clear(keeps func(*traveller) bool) {
 	c.change(func() {
 		c.travellers = slices.DeleteFunc(c.travellers, func(t *traveller) bool {
 			p := c.machines[0].placement(t.name)
-			return p == nil || p.HasTurn() || t.id == "" || len(t.removals) > 0 || hasAny(t.starts, never) || !keeps(t)
+			return p == nil || p.HasQueueEntry() || t.id == "" || len(t.removals) > 0 || hasAny(t.starts, never) || !keeps(t)
 		})
 		for _, t := range c.travellers {
 			t.trips = slices.DeleteFunc(t.trips, func(run *trip) bool { return !run.isOpen() })

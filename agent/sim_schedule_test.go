@@ -19,7 +19,7 @@ type schedule struct {
 	Net      weather
 	Engine   time.Duration // how long an engine needs for a change
 	Faults   []fault       // sorted by At
-	// GPUs are the GPUs of each machine, unless the schedule is a general one. Rules are the versions of the limits, in one of turns.
+	// GPUs are the GPUs of each machine, unless the schedule is a general one. Rules are the versions of the limits, in one of preemption.
 	GPUs  []int   `json:"Cards,omitempty"`
 	Rules []rules `json:",omitempty"`
 	// Rescue befalls the host of a container that has a backup, in a schedule of moves, or that of a volume.
@@ -72,7 +72,7 @@ const (
 	transferred   = "transfer"  // of leadership
 	drained       = "drain"
 	restored      = "restore"      // of a snapshot that is For old
-	blind         = "unread cards" // their utilization is unknown; only in schedules of turns
+	blind         = "unread cards" // their utilization is unknown; only in schedules of preemption
 )
 
 // likelihood says how often a kind of fault is drawn, and how long it lasts at most. Longest is 0

@@ -84,7 +84,7 @@ func judgeShares(l *ledger.Ledger, seen map[[2]string]bool) []string {
 			if share := p.Grant.Share.Bytes; share > 0 && h.Held.Shared(p.Grant.GPUs[0]) > share {
 				seen[[2]string{"shares beside a neighbour", p.ID}] = true
 			}
-			if p.Waits() && len(p.Turn.GPUs) > 0 {
+			if p.Waits() && len(p.QueueEntry.GPUs) > 0 {
 				seen[[2]string{"queued containers with a GPU reserved against shares", p.ID}] = true
 			}
 		}

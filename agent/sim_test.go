@@ -49,7 +49,7 @@ type simulation struct {
 	outs     []absence
 	traps    map[*fault]<-chan *member
 	deaths   map[*fault]time.Time // when a machine was first found dead in the trap
-	rivalry  *rivalry             // nil unless the schedule is one of turns
+	rivalry  *rivalry             // nil unless the schedule is one of preemption
 	caravan  *caravan             // nil unless it is one of moves or volumes
 	siege    *siege               // nil unless it is one of failovers
 	depot    *depot               // nil unless it is one of volumes
@@ -82,14 +82,14 @@ type outcome struct {
 	Took        []string       // faults that took effect
 	Asked       int            // number of requests
 	Created     int            // number of acknowledged containers
-	Waited      int            // number of containers that stood in line
+	Waited      int            // number of containers that waited in the queue
 	Runs        int            // number of runs of jobs, and of containers whose start came late
 	Agree       float64        // seconds from the end of all faults until all machines agree
 	Orphans     float64        // seconds from then until nothing is unfinished
 	CreateAfter []float64      // seconds from the death of a leader until another host has created a container
 	Listed      []float64      // seconds that live agents took for a list
 	Alone       []float64      // the same while no machine reached another
-	Counts      map[string]int // of what has happened in a schedule of turns, moves, failovers or volumes
+	Counts      map[string]int // of what has happened in a schedule of preemption, moves, failovers or volumes
 	Wrong       []string
 }
 

@@ -115,7 +115,7 @@ func (r *rivalry) isNeglected(w *tenant) bool {
 		return false
 	}
 	nodes := r.log.book.NodeIDs()
-	if r.placeOf(w).Turn.Stays {
+	if r.placeOf(w).QueueEntry.Stays {
 		nodes = nil
 		for _, m := range w.gang {
 			nodes = append(nodes, r.placeOf(m).Node)
@@ -214,7 +214,7 @@ func (r *rivalry) listOwed() (owed []string) {
 		r.follow()
 		for _, t := range r.tenants {
 			n, p := len(t.stays), r.placeOf(t)
-			if t.running() != nil || p.IsStopping() || t.isUntouched() && (n == 0 && (t.job != "" || p.HasTurn()) || n > 0 && r.isDueAfter(t, n)) {
+			if t.running() != nil || p.IsStopping() || t.isUntouched() && (n == 0 && (t.job != "" || p.HasQueueEntry()) || n > 0 && r.isDueAfter(t, n)) {
 				due = append(due, t)
 			}
 		}

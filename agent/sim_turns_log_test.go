@@ -30,7 +30,7 @@ type place struct {
 	created, since    time.Duration // by the leader's clock: its reservation, and its latest grant
 	noticed           time.Duration // when its present notice began
 	notice, grace     time.Duration // the least that the rules have promised since
-	waited            bool          // it has stood in line
+	waited            bool          // it has waited in the queue
 	verdicts          []*verdict
 	halts             []time.Duration // when its gang's round ended for another reason than to make way
 	owed              []span          // from a user's stop that has not reached the holder, until the holder has carried it out
@@ -152,7 +152,7 @@ func describePlacement(p *ledger.Placement) string {
 	if p == nil {
 		return "released"
 	}
-	about, _ := json.Marshal([]any{p.Grant.GPUs, p.Preemption, p.Turn, p.Kept, p.End, p.Gang()})
+	about, _ := json.Marshal([]any{p.Grant.GPUs, p.Preemption, p.QueueEntry, p.Kept, p.End, p.Gang()})
 	return fmt.Sprintf("%s on %.4s, stopped: %t %s %s", p.State(), p.Node, p.Stopped, p.Why, about)
 }
 
@@ -256,7 +256,7 @@ func (r *rivalry) mayBreak(w *tenant, p *promise, entry []byte) bool {
 	if runsAlready(entry) {
 		return true
 	}
-	return !slices.Equal(r.placeOf(w).Turn.Earmarked, p.nodes) && (p.version != r.version() || !r.isWithinShare(w, nil) ||
+	return !slices.Equal(r.placeOf(w).QueueEntry.Earmarked, p.nodes) && (p.version != r.version() || !r.isWithinShare(w, nil) ||
 		r.findSpell(func(s *spell) bool { return s.kind != blind && s.overlaps(p.since-gossipLag, r.log.at) }) != nil)
 }
 
@@ -271,7 +271,7 @@ func (r *rivalry) listBarred() map[*tenant]map[string]*tenant {
 	barred := map[*tenant]map[string]*tenant{}
 	for _, w := range r.tenants {
 		p := r.placeOf(w)
-		if !p.Waits() || p.Turn.Host == "" || r.plan.Rules[r.version()].None || !r.isWithinShare(w, nil) {
+		if !p.Waits() || p.QueueEntry.Host == "" || r.plan.Rules[r.version()].None || !r.isWithinShare(w, nil) {
 			continue
 		}
 		r.count("entries of the log with a kept host")
@@ -282,7 +282,7 @@ func (r *rivalry) listBarred() map[*tenant]map[string]*tenant {
 			if barred[t] == nil {
 				barred[t] = map[string]*tenant{}
 			}
-			for _, node := range p.Turn.Kept() {
+			for _, node := range p.QueueEntry.Kept() {
 				barred[t][node] = w
 			}
 		}
@@ -299,7 +299,7 @@ func (r *rivalry) isKeptFrom(w *tenant, node string) bool {
 		if t.owner == w.owner && (r.countsForShare(t, nil) || p.Waits() && !t.spare) {
 			asked += t.gpus
 		}
-		isKept = isKept || t != w && p.Waits() && slices.Contains(p.Turn.Kept(), node)
+		isKept = isKept || t != w && p.Waits() && slices.Contains(p.QueueEntry.Kept(), node)
 	}
 	return isKept && asked > r.plan.Rules[r.version()].shareOf(w.owner)
 }
@@ -388,10 +388,10 @@ func (r *rivalry) whyUnjust(t *tenant, victims []*tenant) string {
 		return "although it has not slept since its notice was over"
 	case (v.reason == ledger.ReasonQuota || v.reason == ledger.ReasonTime) && t.owner == w.owner:
 		return "which has the same owner"
-	case r.isInTurns(w, v):
+	case r.isInPreemption(w, v):
 		return "which has just made way itself: they push each other out in turns"
 	}
-	nodes := r.placeOf(w).Turn.Earmarked
+	nodes := r.placeOf(w).QueueEntry.Earmarked
 	if len(nodes) != len(w.gang) || !r.hasRoom(w, nodes, (*ledger.Placement).IsStopping) {
 		return "which has no room even then"
 	}
@@ -407,7 +407,7 @@ func (r *rivalry) whyUnjust(t *tenant, victims []*tenant) string {
 func (r *rivalry) isInTheWay(t, w *tenant, node string) bool {
 	needed := w.gpus
 	for _, other := range r.tenants {
-		if p := r.placeOf(other); other != w && p.Waits() && slices.Contains(slices.Concat(p.Turn.Earmarked, p.Turn.Kept()), node) {
+		if p := r.placeOf(other); other != w && p.Waits() && slices.Contains(slices.Concat(p.QueueEntry.Earmarked, p.QueueEntry.Kept()), node) {
 			needed += other.gpus
 		}
 	}
@@ -415,7 +415,7 @@ func (r *rivalry) isInTheWay(t, w *tenant, node string) bool {
 	return without < needed && without < countRoom(r.log.book, node, (*ledger.Placement).IsStopping)
 }
 
-// lastVerdict returns the verdict that has put a waiter in line, or nil if it has run or a user may have started it since.
+// lastVerdict returns the verdict that has put a waiter in the queue, or nil if it has run or a user may have started it since.
 func (r *rivalry) lastVerdict(w *tenant) (last *verdict) {
 	for _, m := range w.gang {
 		for _, v := range r.placeOf(m).verdicts {
@@ -433,8 +433,8 @@ func (r *rivalry) lastVerdict(w *tenant) (last *verdict) {
 	return last
 }
 
-// isInTurns reports whether a waiter takes a place in the manner in which it has lost its own.
-func (r *rivalry) isInTurns(w *tenant, v *verdict) bool {
+// isInPreemption reports whether a waiter takes a place in the manner in which it has lost its own.
+func (r *rivalry) isInPreemption(w *tenant, v *verdict) bool {
 	own := r.lastVerdict(w)
 	return own != nil && (v.reason == ledger.ReasonAsleep && own.reason == ledger.ReasonAsleep ||
 		v.reason == ledger.ReasonTime && (own.reason == ledger.ReasonTime || own.reason == ledger.ReasonAsleep))

@@ -18,7 +18,7 @@ func (s span) isOpen() bool { return s.to == never }
 
 func (s span) overlaps(from, to time.Duration) bool { return s.from <= to && from <= s.to }
 
-// rivalry is what a simulation of turns knows: what users have asked, what programs have done, and what engines have seen.
+// rivalry is what a simulation of preemption knows: what users have asked, what programs have done, and what engines have seen.
 type rivalry struct {
 	*simulation
 

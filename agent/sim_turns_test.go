@@ -71,8 +71,8 @@ const (
 	season = 10
 )
 
-// drawTurns returns the schedule of turns for a seed.
-func drawTurns(seed uint64) schedule {
+// drawPreemption returns the schedule of preemption for a seed.
+func drawPreemption(seed uint64) schedule {
 	rng := rand.New(rand.NewPCG(seed, 9))
 	s := schedule{
 		Seed: seed, Clients: 3 + rng.IntN(2), Rules: []rules{drawRules(rng)},
@@ -89,7 +89,7 @@ func drawTurns(seed uint64) schedule {
 	if rng.IntN(3) > 0 {
 		step := oneOf(rng, crash.PreemptNoticed, crash.PreemptLooked, crash.PreemptDecided, crash.PreemptStopped)
 		if rng.IntN(5) == 0 {
-			step = oneOf(rng, crash.RestFreed, crash.TurnCalled, crash.TurnStarted, crash.LogCommitted)
+			step = oneOf(rng, crash.RestFreed, crash.QueueCalled, crash.QueueStarted, crash.LogCommitted)
 		}
 		s.Faults = append(s.Faults, fault{Kind: crashedAtStep, For: rivalFor + 2*time.Second, Step: step, Nth: oneOf(rng, 1, 1, 1, 2), Down: between(rng, 0.1, 5)})
 	}
@@ -118,13 +118,13 @@ func drawTurns(seed uint64) schedule {
 // playSeason runs schedules on one cluster until a promise is broken, and takes them from the list.
 func playSeason(t *testing.T, seeds *[]uint64) {
 	defer forgiveRaft()
-	first := drawTurns((*seeds)[0])
+	first := drawPreemption((*seeds)[0])
 	*seeds = (*seeds)[1:]
 	inWorldAlone(t, 0, func(t *testing.T, w *world) {
 		r := newRivalry(newSimulation(w, first))
 		r.found()
-		for r.playTurns(); !t.Failed() && len(*seeds) > 0 && ((*seeds)[0]-1)%season > 0; r.playTurns() {
-			next := drawTurns((*seeds)[0])
+		for r.playPreemption(); !t.Failed() && len(*seeds) > 0 && ((*seeds)[0]-1)%season > 0; r.playPreemption() {
+			next := drawPreemption((*seeds)[0])
 			*seeds = (*seeds)[1:]
 			r.clear()
 			r.setPlan(next)
@@ -149,8 +149,8 @@ func (r *rivalry) clear() {
 	})
 }
 
-// playTurns runs the schedule, and judges the cluster.
-func (r *rivalry) playTurns() {
+// playPreemption runs the schedule, and judges the cluster.
+func (r *rivalry) playPreemption() {
 	defer r.report()
 	r.change(func() { r.rng, r.phase, r.began = rand.New(rand.NewPCG(r.plan.Seed, 10)), phaseBusy, r.now() })
 	r.fill()
@@ -177,7 +177,7 @@ func (r *rivalry) playTurns() {
 }
 
 // Under limits, random users and faults, containers are stopped only as the rules allow.
-func TestSimulationOfTurns(t *testing.T) {
+func TestSimulationOfPreemption(t *testing.T) {
 	t.Parallel()
 	for seeds := listSeeds(t, 2); len(seeds) > 0; {
 		before := len(seeds)

@@ -16,7 +16,7 @@ import (
 	"ddocker/protocol"
 )
 
-// simUsers returns the users of a simulation of turns. The first is a hog, and the last of a schedule comes when all
+// simUsers returns the users of a simulation of preemption. The first is a hog, and the last of a schedule comes when all
 // GPUs are taken.
 func simUsers() []string { return []string{"alice", "carol", "bob", "dave"} }
 
@@ -185,7 +185,7 @@ func (u *rival) addOne(gpus int, waits bool) {
 	if by == nil {
 		return
 	}
-	if p := by.placement(t.name); p != nil && p.Start == "" && !p.HasTurn() { // otherwise the cluster starts it
+	if p := by.placement(t.name); p != nil && p.Start == "" && !p.HasQueueEntry() { // otherwise the cluster starts it
 		u.record(&t.starts, u.id, "start "+t.name, func() error {
 			return by.dockerOf(u.name).ContainerStart(u.soon(), t.name, container.StartOptions{})
 		})
@@ -272,7 +272,7 @@ func (u *rival) keepOne() {
 
 // isAffected reports whether a container is being stopped, or others are for it.
 func isAffected(p *ledger.Placement) bool {
-	return p.IsStopping() || p.IsEarmarked() && !p.Turn.Freed.IsZero()
+	return p.IsStopping() || p.IsEarmarked() && !p.QueueEntry.Freed.IsZero()
 }
 
 func (u *rival) stopOne() {

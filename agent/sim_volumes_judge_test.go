@@ -307,7 +307,7 @@ func (d *depot) listUnfinished() (wrong []string) {
 		switch {
 		case fills, strings.Contains(c.Names[0], "-on-"), isRival && c.State == "created": // the last keeps its place for its start
 			d.try(c.host, http.MethodDelete, "/containers/"+c.ID+"?force=1")
-		case isRival && (c.State == "running" || p.HasTurn()):
+		case isRival && (c.State == "running" || p.HasQueueEntry()):
 			d.try(c.host, http.MethodPost, "/containers/"+c.ID+"/stop")
 		case l.Job && p.Waits():
 			d.moveCancelled(l, p, free)
@@ -323,7 +323,7 @@ func (d *depot) moveCancelled(l *lodger, p *ledger.Placement, to *simHost) {
 		if o == nil || o.Transferred == nil {
 			continue
 		}
-		if o.Transferred.Reason == ledger.AbortCancelled && o.Transferred.At.After(p.Turn.Since) {
+		if o.Transferred.Reason == ledger.AbortCancelled && o.Transferred.At.After(p.QueueEntry.Since) {
 			owner := d.newKeeper(slices.Index(simUsers(), v.owner), 300)
 			owner.request(http.MethodPost, "/ddocker/volumes/"+v.name+"/move", protocol.VolumeMoveRequest{Host: to.name}, nil)
 		}

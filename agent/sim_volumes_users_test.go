@@ -454,7 +454,7 @@ func (d *depot) countTransfers() {
 					d.count("volumes that a drain moved")
 				case t.For == "":
 					d.count("volumes that their owner moved")
-				case l.Placement(t.For).HasTurn():
+				case l.Placement(t.For).HasQueueEntry():
 					d.count("volumes that followed a queued container")
 				default:
 					d.count("volumes that followed a container")

@@ -118,7 +118,7 @@ func TestListsShowOneUsersRows(t *testing.T) {
 }
 
 func TestWhoamiShowsQuotaAndUse(t *testing.T) {
-	now := protocol.Now{User: "ann", Line: []protocol.Waiting{{User: "ann", Nodes: 2}, {User: "bob"}}, Hosts: []protocol.NowHost{{
+	now := protocol.Now{User: "ann", Queue: []protocol.Waiting{{User: "ann", Nodes: 2}, {User: "bob"}}, Hosts: []protocol.NowHost{{
 		GPUs: []protocol.NowGPU{{Container: "nb", Owner: "ann"}, {Container: "extra", Owner: "ann"}, {Container: "his", Owner: "bob"}},
 		Containers: []protocol.NowContainer{{Name: "nb", Owner: "ann", State: "running"}, {Name: "his", Owner: "bob", State: "running"}, {Name: "old", Owner: "ann", State: "exited"},
 			{Name: "extra", Owner: "ann", State: "running", Standing: &protocol.Standing{Reasons: []protocol.Reason{protocol.ReasonSpare}}}},

@@ -153,20 +153,20 @@ func (n *Node) foreign(e engine.Event) bool {
 	return !ours || e.Action == "destroy" || e.Action == "rename"
 }
 
-// linePause is the shortest time between two looks at the ledger.
-const linePause = 10 * time.Millisecond
+// queuePause is the shortest time between two looks at the ledger.
+const queuePause = 10 * time.Millisecond
 
 // followLedger tells the parts of the node of each change of the ledger, until ctx ends.
 func (n *Node) followLedger(ctx context.Context) {
 	var left []string
 	for ctx.Err() == nil {
 		changed, verdicts := n.Cfg.Changed(), n.Cfg.Machines.Changed()
-		hasLine := ledger.See(n.Cfg.Log, (*ledger.Ledger).HasLine)
+		hasQueue := ledger.See(n.Cfg.Log, (*ledger.Ledger).HasQueue)
 		n.Volumes.FollowTransfers()
 		n.Runners.FollowLedger()
 		n.Backups.WatchBackups()
 		if n.Cfg.Leads != nil && n.Cfg.Leads() {
-			if hasLine && !n.Leader.CallNext(ctx) {
+			if hasQueue && !n.Leader.CallNext(ctx) {
 				changed = nil // a refusal is an entry of the log, too, and may come again
 			}
 			n.Leader.LeadPreemptions()
@@ -174,9 +174,9 @@ func (n *Node) followLedger(ctx context.Context) {
 		tick := time.NewTimer(clock.Until(host.LookEvery))
 		select {
 		case <-changed:
-			clock.Sleep(ctx, linePause)
+			clock.Sleep(ctx, queuePause)
 		case <-verdicts: // a failover may be due
-			clock.Sleep(ctx, linePause)
+			clock.Sleep(ctx, queuePause)
 		case <-tick.C:
 			before := left
 			left = ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []string { return l.LeftBehind(n.Cfg.ID) })

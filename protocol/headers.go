@@ -4,10 +4,10 @@ package protocol
 // typed, in the form of a URL's query.
 const HeaderVariables = "Ddocker-Variables"
 
-// HeaderStarts says with a create whether the client will start the container if it stands in line: true or false.
+// HeaderStarts says with a create whether the client will start the container if it waits in the queue: true or false.
 const HeaderStarts = "Ddocker-Starts"
 
-// HeaderWaits comes with the answer to a create. It is "true" if the container stands in line, otherwise "false".
+// HeaderWaits comes with the answer to a create. It is "true" if the container waits in the queue, otherwise "false".
 const HeaderWaits = "Ddocker-Waits"
 
 // HeaderWarning comes with the answer to a commit, a start, a stop or a removal, which have no place for a warning. It is escaped

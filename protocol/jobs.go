@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Labels that make a container a member of a job. Such a container stands in line if it must, and the cluster
+// Labels that make a container a member of a job. Such a container waits in the queue if it must, and the cluster
 // starts it.
 const (
 	LabelJob         = "ddocker.job"           // the job's name

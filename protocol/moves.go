@@ -19,7 +19,7 @@ type MoveRequest struct {
 	GPUs []GPURequest `json:"gpus,omitempty"`
 	// Start starts the container on the target even if it does not run now.
 	Start bool `json:"start,omitempty"`
-	// Wait puts a container that does not run in line for its own host and all to which it can move. It keeps its size.
+	// Wait puts a container that does not run in the queue for its own host and all to which it can move. It keeps its size.
 	// Without Start, the client starts it when it has its place.
 	Wait bool `json:"wait,omitempty"`
 	// DryRun only answers with the plan.
@@ -103,7 +103,7 @@ type Move struct {
 	// Host has the container now, and Drained says that it is drained.
 	Host    string `json:"host"`
 	Drained bool   `json:"drained,omitempty"`
-	// The others are missing while a move is under way. Waits says that the container stands in line, and Unstarted why its
+	// The others are missing while a move is under way. Waits says that the container waits in the queue, and Unstarted why its
 	// start after the move has failed.
 	Runs      bool       `json:"runs,omitempty"`
 	Waits     bool       `json:"waits,omitempty"`

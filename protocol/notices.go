@@ -24,7 +24,7 @@ type NoticeEvent string
 
 // The events. The last two are for administrators.
 const (
-	NoticeTurn        NoticeEvent = "turn"     // it has waited in line, and runs
+	NoticeDispatched  NoticeEvent = "turn"     // it has waited in the queue, and runs
 	NoticeMakeWay     NoticeEvent = "make-way" // it will be stopped for another container
 	NoticeMadeWay     NoticeEvent = "made-way"
 	NoticeDone        NoticeEvent = "done" // a job has ended, and no member has failed

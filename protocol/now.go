@@ -5,16 +5,16 @@ import "time"
 // Now is the picture of the cluster, as far as the caller may see it. A client that asks [PathNow] again and again,
 // about once a second, passes the last answer's Stamp as "since" and gets only what has changed. In a large cluster
 // hosts are asked in turns; "watch" names one that is asked next. With "jobs=1" the answer has Jobs, and the
-// members of a job share one row of Line.
+// members of a job share one row of Queue.
 type Now struct {
 	Time  time.Time // when it was made
 	Stamp string
 	User  string // the caller
 	Admin bool
-	// Partial says that Hosts has only those that changed after "since", and that Line is null unless it
+	// Partial says that Hosts has only those that changed after "since", and that Queue is null unless it
 	// changed. No host has come or gone then.
 	Partial bool
-	Line    []Waiting `json:"Line"`       // the next one first
+	Queue   []Waiting `json:"Line"`       // the next one first
 	Hosts   []NowHost `json:",omitempty"` // by name
 	// Lost has the containers in the state lost, oldest first. A partial answer has it only if it changed.
 	Lost []NowContainer `json:",omitzero"`
@@ -24,7 +24,7 @@ type Now struct {
 	JobsPartial bool  `json:",omitempty"`
 }
 
-// Waiting is a container in line. If the caller may not see it, its Name is "-" and its User "somebody".
+// Waiting is a container in the queue. If the caller may not see it, its Name is "-" and its User "somebody".
 type Waiting struct {
 	Name, ID, User string
 	Account        string `json:",omitempty"` // see [LabelAccount]
@@ -43,7 +43,7 @@ type Waiting struct {
 	// and ID that of rank 0.
 	Nodes int `json:",omitempty"`
 	// Only in a Now with jobs: the row stands for Count containers and describes the first, which is at Place
-	// in line, from 1. Job is the job of which they are members, if the caller may see that.
+	// in the queue, from 1. Job is the job of which they are members, if the caller may see that.
 	Job          string `json:",omitempty"`
 	Place, Count int    `json:",omitempty"`
 }
@@ -103,7 +103,7 @@ type NowContainer struct {
 	ID, Name, Image string
 	Owner           string // empty if it was made outside the cluster
 	Account         string `json:",omitempty"` // see [LabelAccount]
-	// State is Docker's, such as running or exited, or waiting (in line), or starting (its turn has come), or
+	// State is Docker's, such as running or exited, or waiting (in the queue), or starting (its turn has come), or
 	// unknown. Status is Docker's sentence, such as "Up 2 hours".
 	State, Status string
 	Type          string    // what it holds while it runs

@@ -17,7 +17,7 @@ type Thing struct {
 	Identity string `json:",omitempty"`
 	// Owner is the one before the request. Called is what the present owner calls a volume, if not Name.
 	Owner, Called string
-	Waits         bool // it stands in line
+	Waits         bool // it waits in the queue
 	Shared        bool // additional_options give it to the containers of all users
 	Lost          bool // a removal only gives it up
 	Backup        bool `json:",omitempty"` // it has a copy, which a removal may leave

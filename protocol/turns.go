@@ -55,7 +55,7 @@ const (
 	ExemptNoLimits   Exemption = "no-limits"
 )
 
-// Prospect says who makes way for a container in line, or why none does.
+// Prospect says who makes way for a container in the queue, or why none does.
 type Prospect struct {
 	// Leaving get SIGTERM at At, or have got it then.
 	Leaving []Leaver  `json:",omitempty"`
@@ -66,7 +66,7 @@ type Prospect struct {
 	// None makes way for one that would be Beyond its owner's share, or is Spare.
 	Beyond bool `json:"Beyond,omitempty"`
 	Spare  bool `json:",omitempty"`
-	// MadeWay is set if it stands in line because it has made way itself.
+	// MadeWay is set if it waits in the queue because it has made way itself.
 	MadeWay *Stop `json:"MadeWay,omitempty"`
 }
 

@@ -24,7 +24,7 @@ type UsageRow struct {
 	// Measured is the part of Held for which the driver reported a utilization, and Worked the part
 	// of Measured in which a kernel ran.
 	Measured, Worked float64
-	Waited           float64 // by containers in line, each counted by itself
+	Waited           float64 // by containers in the queue, each counted by itself
 	Free             float64
 	// Asleep is the part of Held in which the container slept: see [Activity]. Older hosts count none.
 	Asleep float64 `json:"Asleep"`

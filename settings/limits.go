@@ -109,8 +109,8 @@ func (s *Settings) SetsShares() bool {
 	return slices.ContainsFunc(s.Types, func(t Type) bool { return t.Share > 0 })
 }
 
-// SetsTurns reports whether the settings have fields that only hosts with version 14 of the log can read.
-func (s *Settings) SetsTurns() bool { return s.Limits != nil || len(s.Notify) > 0 }
+// SetsPreemption reports whether the settings have fields that only hosts with version 14 of the log can read.
+func (s *Settings) SetsPreemption() bool { return s.Limits != nil || len(s.Notify) > 0 }
 
 func (r *reader) limits(c cursor) Limits {
 	if c.saysNone() {

@@ -245,7 +245,7 @@ func TestALocalAccountGetsARoleWithoutBeingAdded(t *testing.T) {
 	})
 }
 
-func TestTheContainersOfARemovedUserLeaveTheLine(t *testing.T) {
+func TestTheContainersOfARemovedUserLeaveTheQueue(t *testing.T) {
 	withUsers(t, func(w *apitest.World, n1, _ *apitest.Host) {
 		const whole = `{"Image":"busybox","Labels":{"ddocker.node":"n2","ddocker.wait":""},"HostConfig":{"CpusetCpus":"0-1"}}`
 		for _, one := range [][2]string{{"carol", "job"}, {"carol", "hers"}, {"bob", "his"}, {"root", "roots"}} {

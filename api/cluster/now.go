@@ -28,8 +28,8 @@ type picture struct {
 	number int
 	hosts  []*hostPart
 
-	line, folded listPart[why.Waiter] // see painter.foldLine
-	lost         listPart[protocol.NowContainer]
+	queue, folded listPart[why.Waiter] // see painter.foldQueue
+	lost          listPart[protocol.NowContainer]
 }
 
 // listPart is a list in a picture that belongs to no host.
@@ -70,21 +70,21 @@ func (a *Cluster) showNow(w http.ResponseWriter, c *fleet.Call) error {
 			has, head.Partial = n, true
 		}
 	}
-	line := p.line
+	line := p.queue
 	if jobs != nil {
 		line = p.folded
 		head.Jobs, head.JobsPartial = jobs.listChanges(has)
 	}
 	if line.number > has {
-		head.Line = a.why.LineFor(c, line.rows)
+		head.Queue = a.why.QueueFor(c, line.rows)
 	}
 	if p.lost.number > has {
 		sees := a.Sight(c)
 		head.Lost = slices.DeleteFunc(slices.Clone(p.lost.rows), func(lost protocol.NowContainer) bool { return !sees(lost.Owner) })
 	}
-	for i := range head.Line {
+	for i := range head.Queue {
 		if onlyOwn && line.rows[i].User != who.Name {
-			head.Line[i].Job = ""
+			head.Queue[i].Job = ""
 		}
 	}
 	w.Header().Set("Content-Type", wire.TypeJSON)

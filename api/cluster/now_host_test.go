@@ -13,7 +13,7 @@ func TestAContainerIsMovingUntilItsNewHostReportsItsStart(t *testing.T) {
 	switched := &ledger.Placement{ID: "p", Container: "c", Migration: &ledger.Migration{Stage: ledger.MigrationSwitched, Ran: true}}
 	started := &ledger.Placement{ID: "p", Container: "c", Woke: at, Migrated: &ledger.Migrated{At: at, End: &ledger.End{Code: 137, At: at}}}
 	called := *started
-	called.Turn = &ledger.Turn{}
+	called.QueueEntry = &ledger.QueueEntry{}
 	for name, c := range map[string]struct {
 		asked, now   *ledger.Placement
 		engine, want string

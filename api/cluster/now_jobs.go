@@ -82,11 +82,11 @@ func (l *jobList) listChanges(has int) (jobs []protocol.Job, partial bool) {
 	return jobs, true
 }
 
-// foldLine returns the line with one row for each job, where its first member stands.
-func (p *painter) foldLine(line []why.Waiter) (folded []why.Waiter) {
-	placements, gangs := make(map[string]*ledger.Placement, len(line)), map[string]*ledger.Placement{}
+// foldQueue returns the queue with one row for each job, where its first member stands.
+func (p *painter) foldQueue(queue []why.Waiter) (folded []why.Waiter) {
+	placements, gangs := make(map[string]*ledger.Placement, len(queue)), map[string]*ledger.Placement{}
 	p.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, waiting := range l.Line(time.Now()) {
+		for _, waiting := range l.Queue(time.Now()) {
 			if waiting.Gang() != nil {
 				gangs[waiting.Job.Name] = waiting
 			} else {
@@ -95,7 +95,7 @@ func (p *painter) foldLine(line []why.Waiter) (folded []why.Waiter) {
 		}
 	})
 	rows, place := map[[2]string]int{}, 0 // by job and owner
-	for _, w := range line {
+	for _, w := range queue {
 		placement := placements[w.Name]
 		if w.Nodes > 0 {
 			placement = gangs[w.Name]

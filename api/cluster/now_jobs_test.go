@@ -19,7 +19,7 @@ import (
 func submit(w *apitest.World, job string, first, last int) {
 	w.Helper()
 	for i := first; i <= last; i++ {
-		time.Sleep(time.Millisecond) // the line goes by time
+		time.Sleep(time.Millisecond) // the queue goes by time
 		labels := fmt.Sprintf(`%q:%q,%q:"%d"`, protocol.LabelJob, job, protocol.LabelJobIndex, i)
 		w.Hosts[0].Create(protocol.MemberName(job, i), strings.Replace(wantsA100, `"ddocker.wait":""`, labels, 1))
 	}
@@ -34,14 +34,14 @@ func exit(w *apitest.World, name string, code int) {
 	w.Settle()
 }
 
-// call gives a container in line its place on n2, as a leader would.
+// call gives a queued container its place on n2, as a leader would.
 func call(w *apitest.World, name string) {
 	w.Helper()
 	w.Propose(ledger.Command{Call: &ledger.Call{Placement: w.Placement(name).ID, Candidates: []string{"id-n2"}}})
 }
 
 func formatLine(now protocol.Now) (rows []string) {
-	for _, r := range now.Line {
+	for _, r := range now.Queue {
 		rows = append(rows, fmt.Sprintf("%d: %d of %q, %s of %s", r.Place, r.Count, r.Job, r.Name, r.User))
 	}
 	return rows
@@ -73,7 +73,7 @@ func TestNowShowsASweepAsOneRow(t *testing.T) {
 		if h := now.Hosts[1]; len(h.Containers) != 2 || h.Containers[0].Job != "diary" || h.Containers[0].State != "running" || h.GPUs[0].Container != "diary-2" {
 			w.Errorf("the host has %+v", h)
 		}
-		if old := lookAt(w, "since="+now.Stamp); old.Partial || len(old.Line) != 7 || old.Jobs != nil || old.Line[0].Job != "" {
+		if old := lookAt(w, "since="+now.Stamp); old.Partial || len(old.Queue) != 7 || old.Jobs != nil || old.Queue[0].Job != "" {
 			w.Errorf("a client that knows no jobs gets %+v", old)
 		}
 
@@ -117,14 +117,14 @@ func TestNowDoesNotRepeatWhatHasEnded(t *testing.T) {
 			w.Errorf("the host lists %v, not new-1 and the outsider", listed)
 		}
 		now := lookAt(w, "jobs=1")
-		if same := lookAt(w, "jobs=1&since="+now.Stamp); !same.JobsPartial || same.Jobs != nil || same.Line != nil {
+		if same := lookAt(w, "jobs=1&since="+now.Stamp); !same.JobsPartial || same.Jobs != nil || same.Queue != nil {
 			w.Errorf("nothing has changed, but got %+v", same)
 		}
 		exit(w, "new-1", 0)
 		call(w, "new-2")
 		next := lookAt(w, "jobs=1&since="+now.Stamp)
 		apitest.WantList(t, "changed jobs", formatJobs(next), "new 0 1 1 0")
-		if text := string(wire.Raw(next)); !next.JobsPartial || next.Line == nil || len(next.Line) > 0 || strings.Contains(text, "old-") || strings.Contains(text, "single") {
+		if text := string(wire.Raw(next)); !next.JobsPartial || next.Queue == nil || len(next.Queue) > 0 || strings.Contains(text, "old-") || strings.Contains(text, "single") {
 			w.Errorf("after one member's end: %s", text)
 		}
 

@@ -29,7 +29,7 @@ const (
 	// afterNews is for how many pictures a host is asked when the ledger has news of it: a container starts
 	// a moment after it got its place.
 	afterNews = 3
-	// longPause is the time without a look after which all hosts are asked. It is also how long the line is
+	// longPause is the time without a look after which all hosts are asked. It is also how long the queue is
 	// kept while the ledger does not change.
 	longPause = 15 * time.Second
 	// shortPatience is how long a picture waits for a host that has recent readings. A later answer goes
@@ -44,13 +44,13 @@ type painter struct {
 	*Cluster
 	writers sync.Pool // of *bufio.Writer
 
-	turn     chan struct{} // a lock that may be held during a wait; it guards the fields below
-	last     *picture
-	index    uint64 // of the ledger, when hosts were compared with it
-	hosts    []*watchedHost
-	lineMade time.Time
-	viewers  map[string]time.Time // when users last looked
-	jobs     map[audience]watchedJobs
+	turn      chan struct{} // a lock that may be held during a wait; it guards the fields below
+	last      *picture
+	index     uint64 // of the ledger, when hosts were compared with it
+	hosts     []*watchedHost
+	queueMade time.Time
+	viewers   map[string]time.Time // when users last looked
+	jobs      map[audience]watchedJobs
 }
 
 // watchedHost is what the painter keeps of a host from one picture to the next.
@@ -101,11 +101,11 @@ func (p *painter) paint(ctx context.Context) *picture {
 	next.number++
 	index := p.index
 	p.readLedger()
-	if p.index != index || time.Since(p.lineMade) >= longPause {
-		p.lineMade = next.made
-		line := p.why.Line()
-		next.line.update(line, next.number)
-		next.folded.update(p.foldLine(line), next.number)
+	if p.index != index || time.Since(p.queueMade) >= longPause {
+		p.queueMade = next.made
+		queue := p.why.Queue()
+		next.queue.update(queue, next.number)
+		next.folded.update(p.foldQueue(queue), next.number)
 		next.lost.update(ledger.See(p.Cfg.Log, listLost), next.number)
 	}
 	p.listen(ctx)

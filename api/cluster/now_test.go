@@ -74,7 +74,7 @@ func TestNowShowsWhoHoldsAGPUAndItsLastHour(t *testing.T) {
 		if h := device.Hour; len(h) != 60 || !bytes.Equal([]byte{h[37], h[41], h[47], h[51], h[59]}, []byte{protocol.NoReading, 90, 90, 20, 20}) {
 			w.Errorf("its hour is %v", h)
 		}
-		if same := lookAt(w, "since="+now.Stamp); !same.Partial || len(same.Hosts) > 0 || same.Line != nil {
+		if same := lookAt(w, "since="+now.Stamp); !same.Partial || len(same.Hosts) > 0 || same.Queue != nil {
 			w.Errorf("nothing has changed, but got %+v", same)
 		}
 		w.Hosts[0].Want(http.StatusNoContent, "", wire.Del, "/containers/diary?force=1", "")
@@ -84,7 +84,7 @@ func TestNowShowsWhoHoldsAGPUAndItsLastHour(t *testing.T) {
 		w.Add("n3")
 		w.Settle()
 		for _, since := range []string{now.Stamp, "nonsense", lookAt(w, "").Stamp + "999"} {
-			if all := lookAt(w, "since="+since); all.Partial || len(all.Hosts) != 3 || all.Line == nil {
+			if all := lookAt(w, "since="+since); all.Partial || len(all.Hosts) != 3 || all.Queue == nil {
 				w.Errorf("since %s: %+v", since, all)
 			}
 		}
@@ -105,7 +105,7 @@ func TestNowShowsEachUserWhatHeMaySee(t *testing.T) {
 			w.As(who, ledger.Member)
 			now := lookAt(w, "since="+open.Stamp)
 			text := string(wire.Raw(now))
-			if now.Partial || len(now.Line) != 1 || now.Hosts[1].GPUs[0].State != "held" || strings.Contains(text, "outsider") {
+			if now.Partial || len(now.Queue) != 1 || now.Hosts[1].GPUs[0].State != "held" || strings.Contains(text, "outsider") {
 				w.Errorf("%s sees %s", who, text)
 			}
 			for _, word := range []string{"diary", "carol", "Until", "waiting"} {

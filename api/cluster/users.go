@@ -55,7 +55,7 @@ func (a *Cluster) addUser(w http.ResponseWriter, c *fleet.Call) error {
 	return nil
 }
 
-// removeUser removes a user, and takes its containers out of the line. A user who was never added, or is removed
+// removeUser removes a user, and takes its containers out of the queue. A user who was never added, or is removed
 // already, counts as long as it owns something.
 func (a *Cluster) removeUser(w http.ResponseWriter, c *fleet.Call) error {
 	ctx := context.WithoutCancel(c.Context())
@@ -64,11 +64,11 @@ func (a *Cluster) removeUser(w http.ResponseWriter, c *fleet.Call) error {
 		err = nil
 	}
 	for _, p := range ledger.See(a.Cfg.Log, (*ledger.Ledger).Migrating) {
-		if err == nil && p.Owner == c.Ref && (p.HasTurn() || p.Migration.Start) { // it arrives, and is not started
-			_, err = a.Decide(ctx, ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Quit: true, Stop: !p.HasTurn() && p.Rests()}})
+		if err == nil && p.Owner == c.Ref && (p.HasQueueEntry() || p.Migration.Start) { // it arrives, and is not started
+			_, err = a.Decide(ctx, ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Quit: true, Stop: !p.HasQueueEntry() && p.Rests()}})
 		}
 	}
-	for _, p := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return append(l.LostInLine(), l.Line(time.Now())...) }) {
+	for _, p := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return append(l.LostInQueue(), l.Queue(time.Now())...) }) {
 		if err == nil && p.Owner == c.Ref {
 			_, err = a.Decide(ctx, ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Quit: true}})
 		}

@@ -56,7 +56,7 @@ func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) error {
 		return err
 	}
 	t := c.Container.Target
-	if !t.Placement.HasTurn() { // otherwise its present host does not matter
+	if !t.Placement.HasQueueEntry() { // otherwise its present host does not matter
 		var err error
 		if t, err = a.Reach(w, c, t); err != nil {
 			return err
@@ -113,11 +113,11 @@ func (a *Containers) hasVolumesAway(p *ledger.Placement) bool {
 	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.VolumesAway(p)) > 0 })
 }
 
-// queryJoined marks the start of a client whose create has put the container in line. It starts nothing.
+// queryJoined marks the start of a client whose create has put the container in the queue. It starts nothing.
 const queryJoined = "joined"
 
 // prepareStart gets a container its place, and returns the container that has it. Started says that the cluster has
-// started it from the line: a second start could run a short job twice.
+// started it from the queue: a second start could run a short job twice.
 func (a *Containers) prepareStart(c *fleet.Call, t ledger.Target) (now ledger.Target, started bool, err error) {
 	joined := t.Placement != nil && wire.ParseBool(c.URL.Query().Get(queryJoined))
 	wait, err := a.TakeTerms(c, t.Placement)
@@ -129,7 +129,7 @@ func (a *Containers) prepareStart(c *fleet.Call, t ledger.Target) (now ledger.Ta
 		return t, false, err
 	}
 	p := t.Placement
-	if !p.HasTurn() && (joined || due && !wait && c.Row.Path == fleet.PathStart) {
+	if !p.HasQueueEntry() && (joined || due && !wait && c.Row.Path == fleet.PathStart) {
 		_, err := a.CheckLate(c.Context(), p)
 		return t, true, err
 	}
@@ -139,7 +139,7 @@ func (a *Containers) prepareStart(c *fleet.Call, t ledger.Target) (now ledger.Ta
 		*c = *c.WithQuery(query)
 	}
 	now, err = a.claim(c.Context(), t, wait, ledger.StartArrived)
-	return now, p.HasTurn() || p != nil && !now.Placement.Woke.Equal(p.Woke), err
+	return now, p.HasQueueEntry() || p != nil && !now.Placement.Woke.Equal(p.Woke), err
 }
 
 // TakeTerms takes from a start's query what it says about the container's place, in the words of a

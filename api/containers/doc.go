@@ -7,7 +7,7 @@
 //
 // Package api puts Routes into its table. Package cluster uses the lists for its sums, and the
 // agent calls Started for every container that starts on its host. Packages moves and why build on
-// this one: the first has moves with files and backups, the second explanations, the line and jobs.
+// this one: the first has moves with files and backups, the second explanations, the queue and jobs.
 //
 // Which host has room is the ledger's decision, and how a host makes a container is the work of
 // package node, which this package does not know. It reaches engines only through package fleet.

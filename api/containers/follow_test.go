@@ -196,8 +196,8 @@ func TestAContainerThatCanWaitIsAcceptedWhateverKeepsItsVolume(t *testing.T) {
 		wantTogether(w, "cpu")
 		for _, name := range []string{"fit-1", "fit-2"} {
 			h.Want(http.StatusCreated, "volume data (1kB) is on host n3, and moves to", wire.Post, "/containers/create?name="+name, withVolumes("data", waits, aGPU))
-			if p := w.Placement(name); !p.Waits() || p.Turn.Follows || volume(w, "data").Transfer != nil {
-				t.Errorf("%s is %v with %+v", name, p.State(), p.Turn)
+			if p := w.Placement(name); !p.Waits() || p.QueueEntry.Follows || volume(w, "data").Transfer != nil {
+				t.Errorf("%s is %v with %+v", name, p.State(), p.QueueEntry)
 			}
 		}
 		w.Settle()

@@ -44,7 +44,7 @@ func (a *Containers) NameMember(c *fleet.Call) string {
 // endSlack is how long a stop waits for the members beyond their grace. After that it asks the holder.
 const endSlack = 30 * time.Second
 
-// stopGang ends the round of a member's gang, or takes the gang out of the line. With wait it returns when the members
+// stopGang ends the round of a member's gang, or takes the gang out of the queue. With wait it returns when the members
 // on hosts that answer have ended.
 func (a *Containers) stopGang(c *fleet.Call, p *ledger.Placement, wait bool) error {
 	var grace *int
@@ -76,7 +76,7 @@ func (a *Containers) stopMember(w http.ResponseWriter, c *fleet.Call, t ledger.T
 		return nil
 	}
 	if t.Placement.Called() { // its start may be under way
-		if _, err := a.LeaveLine(c.Context(), t); err != nil {
+		if _, err := a.LeaveQueue(c.Context(), t); err != nil {
 			return err
 		}
 	}
@@ -91,7 +91,7 @@ func (a *Containers) stopMember(w http.ResponseWriter, c *fleet.Call, t ledger.T
 	return nil
 }
 
-// startGang puts the gang of a member in line unless it runs or waits, and returns when the member has been started.
+// startGang puts the gang of a member in the queue unless it runs or waits, and returns when the member has been started.
 func (a *Containers) startGang(c *fleet.Call, t ledger.Target) error {
 	if _, err := a.TakeTerms(c, t.Placement); err != nil {
 		return err
@@ -104,15 +104,15 @@ func (a *Containers) startGang(c *fleet.Call, t ledger.Target) error {
 		err, due = a.stopGang(c, t.Placement, true), false
 	}
 	if t = a.Refresh(t); err == nil && !due && (t.Placement.State() == ledger.StateResting || t.Placement.Gang().Outcome != nil) {
-		t, err = a.JoinLine(c.Context(), t.Placement, ledger.StartArrived)
+		t, err = a.JoinQueue(c.Context(), t.Placement, ledger.StartArrived)
 	}
-	if err == nil && t.Placement.HasTurn() {
+	if err == nil && t.Placement.HasQueueEntry() {
 		_, err = a.AwaitStart(c.Context(), t)
 	}
 	return err
 }
 
-// checkHostsOpen refuses to put a gang in line that would wait for a host which takes no containers.
+// checkHostsOpen refuses to put a queued gang that would wait for a host which takes no containers.
 func (a *Containers) checkHostsOpen(p *ledger.Placement) (err error) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, m := range l.Mates(p) {

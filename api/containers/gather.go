@@ -123,7 +123,7 @@ func (a *Containers) bring(ctx context.Context, groups [][]*mate, node string, r
 // movable returns containers of one host as a group that can move, or nil if a move could lose something.
 func (a *Containers) movable(ctx context.Context, targets []ledger.Target) (group []*mate) {
 	for _, t := range targets {
-		if !t.Placement.IsMade() || t.Placement.Turn != nil || !a.Hosts.Answers(t.Node) {
+		if !t.Placement.IsMade() || t.Placement.QueueEntry != nil || !a.Hosts.Answers(t.Node) {
 			return nil
 		}
 		body, err := a.unstarted(ctx, t.Placement)

@@ -23,8 +23,8 @@ func TestARequestBeyondTheHardLimitIsRefusedOrQueuedAndToldWhy(t *testing.T) {
 		w.RunAs("bob", "first", apitest.BodyWithGPUs(1, "", rm))
 		h.Want(http.StatusServiceUnavailable, why, wire.Post, "/containers/create", apitest.BodyWithGPUs(1, `,"com.docker.compose.project":"x"`, ""))
 		h.Want(http.StatusOK, why, wire.Post, protocol.PathWhyNew, apitest.BodyWithGPUs(1, "", rm))
-		h.Want(http.StatusServiceUnavailable, "ask for fewer", wire.Post, "/containers/create", apitest.BodyWithGPUs(2, inLine, rm))
-		h.Want(http.StatusCreated, why, wire.Post, "/containers/create?name=second", apitest.BodyWithGPUs(1, inLine, rm))
+		h.Want(http.StatusServiceUnavailable, "ask for fewer", wire.Post, "/containers/create", apitest.BodyWithGPUs(2, inQueue, rm))
+		h.Want(http.StatusCreated, why, wire.Post, "/containers/create?name=second", apitest.BodyWithGPUs(1, inQueue, rm))
 		time.Sleep(time.Minute)
 		h.Want(http.StatusOK, why, wire.Get, "/ddocker/why/second", "")
 		h.Want(http.StatusOK, why, wire.Get, protocol.PathQueue, "")
@@ -45,9 +45,9 @@ func TestAStopTimeoutHoldsOthersUpOnlyAsLongAsTheLimitsAllow(t *testing.T) {
 		w.GiveNotice()
 		for range 2 { // within the grace, and after it
 			time.Sleep(40 * time.Second)
-			why, line := get[protocol.Explanation](w, "/ddocker/why/train"), get[[]protocol.Waiting](w, protocol.PathQueue)
+			why, queue := get[protocol.Explanation](w, "/ddocker/why/train"), get[[]protocol.Waiting](w, protocol.PathQueue)
 			latest := w.Placement("slow").Preemption.At.Add(5 * time.Minute)
-			if !why.Hosts[0].Room.After(time.Now()) || !line[0].Room.After(time.Now()) || !why.Prospect.Latest.Equal(latest) {
+			if !why.Hosts[0].Room.After(time.Now()) || !queue[0].Room.After(time.Now()) || !why.Prospect.Latest.Equal(latest) {
 				t.Fatalf("why says %s", wire.Raw(why))
 			}
 		}

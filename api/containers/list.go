@@ -139,8 +139,8 @@ type Holdings struct {
 	given     map[string]string // owners of outsiders, by container
 	index     map[string]string // indexes of the host's GPUs, by UUID
 	positions Positions
-	busy      map[string]int // utilization of the GPUs in percent, by UUID
-	figures   *turnFigures   // nil for clients that do not read them
+	busy      map[string]int     // utilization of the GPUs in percent, by UUID
+	figures   *preemptionFigures // nil for clients that do not read them
 }
 
 // Positions has the positions of queued containers, from 1, by placement.
@@ -150,7 +150,7 @@ type Positions map[string]int
 func (a *Containers) ReadPositions() Positions {
 	positions := Positions{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for i, p := range l.Line(time.Now()) {
+		for i, p := range l.Queue(time.Now()) {
 			positions[p.ID] = i + 1
 			for _, mate := range l.Mates(p) {
 				positions[mate.ID] = i + 1
@@ -161,7 +161,7 @@ func (a *Containers) ReadPositions() Positions {
 }
 
 // holdings returns what the ledger knows about a node's containers.
-func (a *Containers) holdings(node string, positions Positions, figures *turnFigures) *Holdings {
+func (a *Containers) holdings(node string, positions Positions, figures *preemptionFigures) *Holdings {
 	held := &Holdings{Log: a.Cfg.Log, Placed: map[string]*ledger.Placement{}, positions: positions, figures: figures}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		held.given = l.OutsiderOwners()
@@ -230,7 +230,7 @@ func (h *Holdings) outsider(id string, g *sched.Grant) protocol.ContainerExtra {
 // HostRows returns the rows of one host, with what the cluster adds to them. If the host did not
 // answer, they come from the ledger. The only error is a refusal by the engine, such as one of a
 // filter.
-func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, positions Positions, figures *turnFigures) ([]containerRow, error) {
+func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, positions Positions, figures *preemptionFigures) ([]containerRow, error) {
 	known := a.holdings(one.ID, positions, figures)
 	var list []json.RawMessage
 	if one.Err == nil {

@@ -136,7 +136,7 @@ type listQuery struct {
 	sees    func(owner string) bool
 
 	positions Positions // for those rows
-	figures   *turnFigures
+	figures   *preemptionFigures
 }
 
 func (q *listQuery) admitsHost(name string) bool {

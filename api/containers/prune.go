@@ -46,7 +46,7 @@ func (a *Containers) listStopped(c *fleet.Call, s *fleet.PruneScope) (unused []f
 			isNeeded := func(l *ledger.Ledger) bool {
 				now, labelled := l.PlacementOf(r.ID), l.Placement(r.Labels[engine.LabelPlacement])
 				isBeingMade := mayBeRecreated(labelled) || labelled != nil && !labelled.IsMade()
-				isAwaited := now.HasTurn() || now.IsMigrating() || now != nil && unfinished[now.ID]
+				isAwaited := now.HasQueueEntry() || now.IsMigrating() || now != nil && unfinished[now.ID]
 				return isBeingMade || isAwaited || l.IsDisplaced(r.ID)
 			}
 			isStopped := slices.Contains([]string{"created", "exited", "dead"}, r.State)

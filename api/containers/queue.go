@@ -35,17 +35,17 @@ func (a *Containers) lookupToRetry(w http.ResponseWriter, c *fleet.Call) (ledger
 	return t, nil
 }
 
-// joinLine puts a container that does not run in line, and answers at once.
-func (a *Containers) joinLine(w http.ResponseWriter, c *fleet.Call) error {
+// joinQueue puts a container that does not run in the queue, and answers at once.
+func (a *Containers) joinQueue(w http.ResponseWriter, c *fleet.Call) error {
 	t, err := a.lookupToRetry(w, c)
 	if err != nil {
 		return err
 	}
-	err = a.Cfg.Log.Read(c.Context()) // this replica may have missed that it has left the line
+	err = a.Cfg.Log.Read(c.Context()) // this replica may have missed that it has left the queue
 	switch p := a.Refresh(t).Placement; {
-	case err != nil, p.HasTurn() && (p.Gang() == nil || p.Gang().Outcome == nil):
+	case err != nil, p.HasQueueEntry() && (p.Gang() == nil || p.Gang().Outcome == nil):
 	case p.Rests():
-		_, err = a.JoinLine(c.Context(), p, ledger.StartArrived)
+		_, err = a.JoinQueue(c.Context(), p, ledger.StartArrived)
 	default:
 		err = &ledger.Refusal{Code: ledger.Conflict, Message: "container " + t.Name + ` already has its resources and does not need to be queued: run it again with "ddocker restart ` + t.Name + `"`}
 	}

@@ -15,7 +15,7 @@ import (
 func withFullHost(t *testing.T, play func(w *apitest.World)) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.PlugGPUs()
-		w.Hosts[1].Create("train", apitest.BodyWithGPUs(2, inLine, ""))
+		w.Hosts[1].Create("train", apitest.BodyWithGPUs(2, inQueue, ""))
 		play(w)
 	})
 }

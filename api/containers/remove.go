@@ -56,10 +56,10 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) error
 
 // removeFromHost asks the holder to remove a container.
 func (a *Containers) removeFromHost(w http.ResponseWriter, c *fleet.Call, t ledger.Target) error {
-	if err := a.leaveLine(c, t); err != nil {
+	if err := a.leaveQueue(c, t); err != nil {
 		return err
 	}
-	if t.Placement.HasTurn() || t.Placement.IsFailingOver() { // it may have changed its host until now
+	if t.Placement.HasQueueEntry() || t.Placement.IsFailingOver() { // it may have changed its host until now
 		t = a.Refresh(t)
 	}
 	was := a.Record(t)
@@ -113,17 +113,17 @@ func (a *Containers) findInheritedVolumes(ctx context.Context, t ledger.Record) 
 	return names
 }
 
-// leaveTimeout limits how long a removal waits until its container has left the line.
+// leaveTimeout limits how long a removal waits until its container has left the queue.
 const leaveTimeout = 3 * time.Second
 
-// leaveLine takes a container out of the line before it is removed. Otherwise it could be called to another
+// leaveQueue takes a container out of the queue before it is removed. Otherwise it could be called to another
 // host at that moment, and live on there. One that a move has paused needs force. Its host may not know that yet.
-func (a *Containers) leaveLine(c *fleet.Call, t ledger.Target) error {
+func (a *Containers) leaveQueue(c *fleet.Call, t ledger.Target) error {
 	if t.Placement.IsFailingOver() && wire.ParseBool(c.URL.Query().Get("force")) {
 		_, err := a.RecordStop(c.Context(), t.Placement, nil)
 		return err
 	}
-	if t.Placement == nil || t.Placement.Turn == nil || t.Placement.IsFrozen() {
+	if t.Placement == nil || t.Placement.QueueEntry == nil || t.Placement.IsFrozen() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), leaveTimeout)
@@ -132,9 +132,9 @@ func (a *Containers) leaveLine(c *fleet.Call, t ledger.Target) error {
 		a.Cfg.Log.Read(ctx) // it may have been stopped through another node; after an error the replica must do
 		return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) error { return l.CheckUnpaused(t.Container) })
 	}
-	_, err := a.LeaveLine(ctx, t)
+	_, err := a.LeaveQueue(ctx, t)
 	p := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(t.Placement.ID) })
-	if err == nil || p == nil || !p.Waits() || p.Turn.Stays {
+	if err == nil || p == nil || !p.Waits() || p.QueueEntry.Stays {
 		return nil
 	}
 	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: "container " + p.Name + ` is queued, and the cluster's leader does not answer: see "ddocker nodes", and try again`}

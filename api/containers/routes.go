@@ -31,7 +31,7 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Post, Path: "/containers/{}/rename", May: fleet.OwnContainer, Verb: a.rename},
 		{Method: wire.Post, Path: "/containers/{}/update", May: fleet.OwnContainer, Verb: a.update},
 		{Method: wire.Post, Path: protocol.PathQueueAwait, May: fleet.OwnContainer, Verb: a.awaitPlace},
-		{Method: wire.Post, Path: protocol.PathQueueJoin, May: fleet.OwnContainer, Verb: a.joinLine},
+		{Method: wire.Post, Path: protocol.PathQueueJoin, May: fleet.OwnContainer, Verb: a.joinQueue},
 		{Method: wire.Post, Path: protocol.PathQueueFirst, May: fleet.OwnContainer, Verb: a.putFirst},
 		{Method: wire.Post, Path: protocol.PathUnblock, May: fleet.OwnContainer, Verb: a.unblock},
 		{Method: wire.Get, Path: protocol.PathQueueCode, May: fleet.OwnContainer, Verb: a.compareCode},

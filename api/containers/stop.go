@@ -68,7 +68,7 @@ func (a *Containers) stopTarget(w http.ResponseWriter, c *fleet.Call, t ledger.T
 	case p.Gang() != nil:
 		return a.stopMember(w, c, t)
 	}
-	left, err := a.LeaveLine(c.Context(), t)
+	left, err := a.LeaveQueue(c.Context(), t)
 	switch {
 	case err != nil && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayRequeue(t.Placement) }):
 		return a.stopUnrecorded(w, c, a.Refresh(t), err)
@@ -86,7 +86,7 @@ func (a *Containers) stopTarget(w http.ResponseWriter, c *fleet.Call, t ledger.T
 // isMereSignal reports whether a request sends a signal to a program that may outlive it. Only the holder finds out if that is
 // a stop. A container in the queue has no program yet, so there Ctrl-C is a stop.
 func (a *Containers) isMereSignal(c *fleet.Call, p *ledger.Placement) bool {
-	if p == nil || local.SignalOf(c.Request) == "KILL" || (p.HasTurn() && !isAboutToRun(p)) {
+	if p == nil || local.SignalOf(c.Request) == "KILL" || (p.HasQueueEntry() && !isAboutToRun(p)) {
 		return false
 	}
 	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.KnowsSignals(l.Node(p.Node)) })
@@ -217,7 +217,7 @@ func (a *Containers) noteStop(ctx context.Context, t ledger.Target) {
 	}
 }
 
-// autoRemove removes a container that has left the line or was refused a start, if it was made with --rm. Its engine
+// autoRemove removes a container that has left the queue or was refused a start, if it was made with --rm. Its engine
 // would do that only after a start of its own.
 func (a *Containers) autoRemove(ctx context.Context, t ledger.Target) {
 	t = a.Refresh(t)

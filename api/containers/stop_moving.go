@@ -14,7 +14,7 @@ import (
 // with the request, the container is stopped like any other.
 func (a *Containers) stopMoving(w http.ResponseWriter, c *fleet.Call, t ledger.Target) (done bool, err error) {
 	ctx, p := c.Context(), t.Placement
-	if isOutlived16(c) && !p.IsFrozen() && !p.HasTurn() {
+	if isOutlived16(c) && !p.IsFrozen() && !p.HasQueueEntry() {
 		return false, nil
 	}
 	briefly, cancel := context.WithTimeout(ctx, leaveTimeout)
@@ -22,7 +22,7 @@ func (a *Containers) stopMoving(w http.ResponseWriter, c *fleet.Call, t ledger.T
 	_, err = a.RecordStop(briefly, p, nil)
 	now := a.Refresh(t).Placement
 	switch {
-	case err != nil && (now.IsFrozen() || p.HasTurn()):
+	case err != nil && (now.IsFrozen() || p.HasQueueEntry()):
 		if ledger.RefusalIn(err) == nil {
 			err = fmt.Errorf(`container %s is moving, and the cluster's leader has not confirmed its stop: see "ddocker nodes", and repeat this later: %w`, p.Name, err)
 		}

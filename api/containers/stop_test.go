@@ -30,7 +30,7 @@ func TestAHostThatIsBehindAndHearsNoLeaderStillStopsAContainer(t *testing.T) {
 func TestASignalRightAfterTheStartOfAJobIsNoStop(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
-		time.AfterFunc(time.Minute, h.PauseAt(crash.TurnStarted))
+		time.AfterFunc(time.Minute, h.PauseAt(crash.QueueStarted))
 		id := h.Create("job", member("job", "", ""))
 		w.Settle()
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/job/kill?signal=HUP", "")

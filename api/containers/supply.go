@@ -19,17 +19,17 @@ import (
 // A host may stop giving GPUs after a container was made there. Its holder then makes the container anew, so that it
 // gets them in another way, or closes the GPUs. In that case a container that has never run moves to another host.
 
-// wantsGPUs reports whether the placement, which may be nil, has GPUs and does not stand in line. The line has its
+// wantsGPUs reports whether the placement, which may be nil, has GPUs and does not wait in the queue. The queue has its
 // own way around such hosts.
 func wantsGPUs(p *ledger.Placement) bool {
-	return p.IsMade() && !p.HasTurn() && len(p.Place().GPUs) > 0
+	return p.IsMade() && !p.HasQueueEntry() && len(p.Place().GPUs) > 0
 }
 
 // Prepare is [fleet.Fleet.Claim] for a client that will not follow the container to another ID, because it
 // attaches to it. The holder also tests that the container will get its GPUs.
 func (a *Containers) Prepare(ctx context.Context, t ledger.Target) (ledger.Target, error) {
 	now, err := a.claim(ctx, t, false, ledger.StartDue)
-	if err != nil || t.Placement.HasTurn() || !wantsGPUs(now.Placement) || a.StateOf(ctx, now.Placement) == "running" {
+	if err != nil || t.Placement.HasQueueEntry() || !wantsGPUs(now.Placement) || a.StateOf(ctx, now.Placement) == "running" {
 		return now, err
 	}
 	if other, ok := a.findSupply(ctx, now); ok {
@@ -63,7 +63,7 @@ func (a *Containers) sendStart(w http.ResponseWriter, c *fleet.Call, t ledger.Ta
 	if wasAway && answer.Status == http.StatusConflict && t.Placement.Patient {
 		a.ReadSoon(c.Context())
 		if p := a.Refresh(t).Placement; a.hasLostVolume(p) {
-			if _, err := a.JoinLine(c.Context(), p, ledger.StartArrived); err != nil {
+			if _, err := a.JoinQueue(c.Context(), p, ledger.StartArrived); err != nil {
 				return a.CallVolumes(c).InError(err)
 			} else {
 				w.WriteHeader(http.StatusNoContent)

@@ -15,9 +15,9 @@ import (
 
 // What lists, creates and starts say about making way.
 
-// turnFigures has the standings of placements and the prospects of those in line, by their IDs, as a caller may see them.
+// preemptionFigures has the standings of placements and the prospects of those in the queue, by their IDs, as a caller may see them.
 // Only ddocker's own commands get them, and the failovers of containers.
-type turnFigures struct {
+type preemptionFigures struct {
 	standings map[string]*protocol.Standing
 	prospects map[string]*protocol.Prospect
 	view      status.View
@@ -25,24 +25,24 @@ type turnFigures struct {
 
 // askFigures begins to ask the hosts, if the client is ddocker's own: others would not read the answer. Without
 // limits there is seldom anything to say. The returned function waits for the figures of all placements.
-func (a *Containers) askFigures(c *fleet.Call) (await func() *turnFigures) {
+func (a *Containers) askFigures(c *fleet.Call) (await func() *preemptionFigures) {
 	if !c.IsFromDdocker() {
-		return func() *turnFigures { return nil }
+		return func() *preemptionFigures { return nil }
 	}
 	if !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Settings().Limits != nil || l.HasPreemptions() }) {
-		return func() *turnFigures { return &turnFigures{view: a.View()} }
+		return func() *preemptionFigures { return &preemptionFigures{view: a.View()} }
 	}
 	answer, sees := make(chan status.Runs, 1), a.Sight(c)
 	go func() { answer <- a.AskRunning(c.Context(), fleet.EveryNode) }()
-	return func() *turnFigures {
-		running, all := <-answer, &turnFigures{prospects: map[string]*protocol.Prospect{}, view: a.View()}
+	return func() *preemptionFigures {
+		running, all := <-answer, &preemptionFigures{prospects: map[string]*protocol.Prospect{}, view: a.View()}
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
 			view := status.NewStandings(l, running, time.Now())
 			all.standings = view.All()
 			for id, s := range all.standings {
 				all.standings[id] = status.HideStanding(s, sees)
 			}
-			for _, w := range l.Line(time.Now()) {
+			for _, w := range l.Queue(time.Now()) {
 				is := status.HideProspect(view.Prospect(w), sees)
 				for _, p := range l.Entrants(w) {
 					all.prospects[p.ID] = is
@@ -106,7 +106,7 @@ func (a *Containers) adviseWaiting(ctx context.Context, r *ledger.Reserve, err e
 	return ledger.RefusalIn(err).Between("", "; if it were queued, other containers would be preempted for it")
 }
 
-// warnOfQuota returns what the owner should know about a container that has just got its place, or joined the line, and
+// warnOfQuota returns what the owner should know about a container that has just got its place, or joined the queue, and
 // also sets it as a header. It is empty if there is nothing to say.
 func (a *Containers) warnOfQuota(h http.Header, p *ledger.Placement) (warning string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {

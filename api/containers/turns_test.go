@@ -16,11 +16,11 @@ import (
 	"ddocker/settings"
 )
 
-const inLine = `,"ddocker.wait":""`
+const inQueue = `,"ddocker.wait":""`
 
 var (
 	singleGPU  = apitest.BodyWithGPUs(1, "", "")
-	oneWaiting = apitest.BodyWithGPUs(1, inLine, "")
+	oneWaiting = apitest.BodyWithGPUs(1, inQueue, "")
 )
 
 func get[T any](w *apitest.World, path string) T {
@@ -57,7 +57,7 @@ func TestAllAnswersShowTheSameStopFromTheNoticeToTheEnd(t *testing.T) {
 		h.Want(http.StatusOK, "Other containers would be preempted for it", wire.Post, protocol.PathWhyNew, singleGPU)
 		w.GiveNotice()
 		want := protocol.Stop{Stage: protocol.StopNoticed, Reason: protocol.ReasonTime, At: time.Now().Add(settings.DefaultNotice).UTC(), For: "train", User: "carol"}
-		why, line := get[protocol.Explanation](w, "/ddocker/why/train"), get[[]protocol.Waiting](w, protocol.PathQueue)
+		why, queue := get[protocol.Explanation](w, "/ddocker/why/train"), get[[]protocol.Waiting](w, protocol.PathQueue)
 		shown := get[protocol.Now](w, protocol.PathNow).Hosts[0].Containers
 		for where, s := range map[string]*protocol.Standing{
 			"ps": listExtras(w, "ddocker/1")["nb"].Standing, "why": get[protocol.Explanation](w, "/ddocker/why/nb").Standing,
@@ -67,13 +67,13 @@ func TestAllAnswersShowTheSameStopFromTheNoticeToTheEnd(t *testing.T) {
 				t.Errorf("%s has %s, want %+v", where, wire.Raw(s), want)
 			}
 		}
-		for where, is := range map[string]*protocol.Prospect{"ps": listExtras(w, "ddocker/1")["train"].Prospect, "why": why.Prospect, "queue": line[0].Prospect} {
+		for where, is := range map[string]*protocol.Prospect{"ps": listExtras(w, "ddocker/1")["train"].Prospect, "why": why.Prospect, "queue": queue[0].Prospect} {
 			if is == nil || !is.At.Equal(want.At) || !slices.Equal(is.Leaving, []protocol.Leaver{{Name: "nb", User: "bob", Reason: protocol.ReasonTime}}) {
 				t.Errorf("%s has %s", where, wire.Raw(is))
 			}
 		}
-		if !line[0].Room.Equal(want.At) || !why.Hosts[0].Room.Equal(want.At) {
-			t.Errorf("there is room at %s and %s, want %s", line[0].Room, why.Hosts[0].Room, want.At)
+		if !queue[0].Room.Equal(want.At) || !why.Hosts[0].Room.Equal(want.At) {
+			t.Errorf("there is room at %s and %s, want %s", queue[0].Room, why.Hosts[0].Room, want.At)
 		}
 		if x := listExtras(w, apitest.DockerCLI)["nb"]; x.Standing != nil {
 			t.Errorf("plain docker gets %+v", x.Standing)
@@ -146,7 +146,7 @@ func TestEarmarkedRoomIsNotPromisedToOthers(t *testing.T) {
 		h := w.Hosts[0]
 		w.RunAs("bob", "nb", singleGPU)
 		w.As("carol", ledger.Member)
-		h.Create("big", apitest.BodyWithGPUs(2, inLine, ""))
+		h.Create("big", apitest.BodyWithGPUs(2, inQueue, ""))
 		time.Sleep(time.Hour)
 		w.GiveNotice()
 		w.As("dave", ledger.Member)
@@ -154,7 +154,7 @@ func TestEarmarkedRoomIsNotPromisedToOthers(t *testing.T) {
 		h.Create("small", oneWaiting)
 		h.Want(http.StatusOK, "reserved for big, for which containers are being preempted", wire.Get, "/ddocker/why/small", "")
 		if small := get[[]protocol.Waiting](w, protocol.PathQueue)[1]; small.Room != nil || !strings.Contains(small.Why, "reserved for another queued container") {
-			t.Errorf("the line has %s", wire.Raw(small))
+			t.Errorf("the queue has %s", wire.Raw(small))
 		}
 	})
 }
@@ -170,7 +170,7 @@ func TestAKeepTakesBackTheNoticesOfAJobsMembers(t *testing.T) {
 			h.Create("lr-"+index, apitest.BodyWithGPUs(1, `,"ddocker.job":"lr","ddocker.job.index":"`+index+`"`, ""))
 		}
 		w.As("carol", ledger.Member)
-		h.Create("big", apitest.BodyWithGPUs(2, inLine, ""))
+		h.Create("big", apitest.BodyWithGPUs(2, inQueue, ""))
 		time.Sleep(2 * time.Hour)
 		w.GiveNotice()
 		if job := get[protocol.Job](w, "/ddocker/jobs/lr"); job.Stop == nil || job.StopOf != "lr-1" || job.Runs != 2 {
@@ -224,7 +224,7 @@ func TestAJobThatHasMadeWayWaitsAndHasNotFailed(t *testing.T) {
 					t.Errorf("the job is %s", wire.Raw(job))
 				}
 				if is := get[[]protocol.Waiting](w, protocol.PathQueue)[1].Prospect; !is.Beyond || is.MadeWay.For != "train" {
-					t.Errorf("in line it has %s", wire.Raw(is))
+					t.Errorf("in the queue it has %s", wire.Raw(is))
 				}
 				w.As("alice", ledger.Admin)
 				h.Want(http.StatusNoContent, "", wire.Post, "/containers/lr-1/stop", "")
@@ -268,7 +268,7 @@ func TestARefusalDoesNotPromiseTheGPUsOfAContainerThatIsStarting(t *testing.T) {
 		w.SetLimits(settings.Limit{Time: time.Hour})
 		h := w.Hosts[0]
 		w.RunAs("bob", "nb", apitest.BodyWithGPUs(2, "", ""))
-		h.Create("next", apitest.BodyWithGPUs(2, inLine, ""))
+		h.Create("next", apitest.BodyWithGPUs(2, inQueue, ""))
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/nb?force=1", "")
 		w.Propose(ledger.Command{Call: &ledger.Call{Placement: w.Placement("next").ID, Candidates: []string{h.ID}}})
 		h.Want(http.StatusServiceUnavailable, "GPUs are held by next on n1 (starting)", wire.Post, "/containers/create", singleGPU)

@@ -10,7 +10,7 @@ import (
 	"ddocker/protocol"
 )
 
-func TestACreateWithMorePortsThanAreLeftCannotStandInLine(t *testing.T) {
+func TestACreateWithMorePortsThanAreLeftCannotWaitInTheQueue(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.LeaveSixPorts()
 		h := w.Hosts[0]

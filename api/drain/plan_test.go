@@ -75,7 +75,7 @@ func TestPhases(t *testing.T) {
 		"ended, and holds":     {holds, map[string]bool{}, phaseStopped},
 		"rests":                {&ledger.Placement{Container: "c", Last: &sched.Grant{}}, nil, phaseStopped},
 		"being made":           {&ledger.Placement{}, nil, phaseChanging},
-		"called":               {&ledger.Placement{Container: "c", Turn: &ledger.Turn{}}, nil, phaseChanging},
+		"called":               {&ledger.Placement{Container: "c", QueueEntry: &ledger.QueueEntry{}}, nil, phaseChanging},
 	} {
 		if got := findPhase(c.p, c.running); got != c.want {
 			t.Errorf("%s: got phase %d, want %d", name, got, c.want)

@@ -31,7 +31,7 @@ func TestAContainerHasMovedWhenItRunsAgain(t *testing.T) {
 	var resume func()
 	withDrain(t, func(w *apitest.World) {
 		w.Hosts[0].Start("nb", "n1")
-		resume = w.Hosts[1].PauseAt(crash.TurnStarted)
+		resume = w.Hosts[1].PauseAt(crash.QueueStarted)
 	}, func(w *apitest.World, show func() protocol.Evacuation) {
 		if c := show().Containers[0]; c.State != protocol.EvacueeMoves || w.Placement("nb").IsMigrating() {
 			t.Errorf("while it is being started: %+v", c)

@@ -49,7 +49,7 @@ func (a *Fleet) resolve(ctx context.Context, ref string) (t ledger.Target, refus
 		t = r.Target
 	}
 	a.Cfg.Log.View(look)
-	if p := t.Placement; p != nil && (p.Turn != nil || p.Job != nil || p.IsMigrating() || p.Rests() && len(p.Last.GPUs) > 0) {
+	if p := t.Placement; p != nil && (p.QueueEntry != nil || p.Job != nil || p.IsMigrating() || p.Rests() && len(p.Last.GPUs) > 0) {
 		// It may be another container by now, also on another host.
 		a.ReadSoon(ctx)
 		a.Cfg.Log.View(look)
@@ -60,7 +60,7 @@ func (a *Fleet) resolve(ctx context.Context, ref string) (t ledger.Target, refus
 	if a.Cfg.Log.Read(ctx) == nil {
 		a.Cfg.Log.View(look)
 	}
-	if t.Placement.HasTurn() && t.Placement.Presence() == ledger.PresenceReserved {
+	if t.Placement.HasQueueEntry() && t.Placement.Presence() == ledger.PresenceReserved {
 		a.awaitCreate(ctx, t.Placement)
 		a.Cfg.Log.View(look)
 	}

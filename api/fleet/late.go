@@ -11,14 +11,14 @@ import (
 )
 
 // A client's attach, wait and start may arrive after the cluster has started its container, or after a user has taken
-// that out of the line: see ledger.ClientStart.
+// that out of the queue: see ledger.ClientStart.
 
 // LateFor is how long a late request gets the answer that it would have got in time. One that comes after that is
 // more likely a person's, who wants another run.
 const LateFor = time.Minute
 
-// IsLate reports whether a placement, which may be nil, has left the line before its client's start has arrived.
-func IsLate(p *ledger.Placement) bool { return p.IsStartDue() && !p.HasTurn() }
+// IsLate reports whether a placement, which may be nil, has left the queue before its client's start has arrived.
+func IsLate(p *ledger.Placement) bool { return p.IsStartDue() && !p.HasQueueEntry() }
 
 // TakeStart records that a start has arrived, and reports whether it was due. It returns the container as it is then.
 func (a *Fleet) TakeStart(ctx context.Context, t ledger.Target) (now ledger.Target, due bool, err error) {
@@ -35,10 +35,10 @@ func (a *Fleet) TakeStart(ctx context.Context, t ledger.Target) (now ledger.Targ
 // countTimeout bounds the proposal of a [ledger.CountClient].
 const countTimeout = 10 * time.Second
 
-// AwaitTurnToStart is [Fleet.AwaitTurn] for a client that sends its start when it has the answer.
-func (a *Fleet) AwaitTurnToStart(ctx context.Context, t ledger.Target) (ledger.Target, error) {
+// AwaitDispatchToStart is [Fleet.AwaitDispatch] for a client that sends its start when it has the answer.
+func (a *Fleet) AwaitDispatchToStart(ctx context.Context, t ledger.Target) (ledger.Target, error) {
 	if !t.Placement.HoldsClientsBack() || !ledger.See(a.Cfg.Log, (*ledger.Ledger).CountsClients) {
-		return a.AwaitTurn(ctx, t)
+		return a.AwaitDispatch(ctx, t)
 	}
 	count := func(gone bool) (counted bool) { // the client goes on waiting without a leader
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), countTimeout)
@@ -47,7 +47,7 @@ func (a *Fleet) AwaitTurnToStart(ctx context.Context, t ledger.Target) (ledger.T
 		return err == nil
 	}
 	counted := count(false)
-	now, err := a.AwaitTurn(ctx, t)
+	now, err := a.AwaitDispatch(ctx, t)
 	hasGone := ctx.Err() != nil || err != nil && a.Refresh(t).Placement.Waits()
 	if counted && hasGone {
 		count(true)
@@ -55,7 +55,7 @@ func (a *Fleet) AwaitTurnToStart(ctx context.Context, t ledger.Target) (ledger.T
 	return now, err
 }
 
-// CheckLate returns an error unless a container that has left the line runs, or has ended a moment ago.
+// CheckLate returns an error unless a container that has left the queue runs, or has ended a moment ago.
 func (a *Fleet) CheckLate(ctx context.Context, p *ledger.Placement) (runs bool, err error) {
 	var in struct {
 		State struct {
@@ -74,7 +74,7 @@ func (a *Fleet) CheckLate(ctx context.Context, p *ledger.Placement) (runs bool, 
 	case in.State.Running:
 		return true, nil
 	case p.Stopped || p.Why != "" || in.State.Status == "created":
-		return false, leftLine(p.Name, p)
+		return false, leftQueue(p.Name, p)
 	case time.Since(in.State.FinishedAt) > LateFor:
 		return false, &ledger.Refusal{Code: ledger.Conflict, Message: "container " + p.Name + " was already started from the queue and has ended: start it again if you want another run"}
 	}

@@ -73,10 +73,10 @@ func (a *Fleet) adviseMeeting(p *ledger.Placement, v *Verdict) string {
 	return strings.Join(ways, ", or ")
 }
 
-// claimVolumes refuses the start of a container whose volumes may not come to it. With wait, the container joins the line instead.
+// claimVolumes refuses the start of a container whose volumes may not come to it. With wait, the container joins the queue instead.
 func (a *Fleet) claimVolumes(ctx context.Context, t ledger.Target, wait bool, start ledger.ClientStart) (ledger.Target, error) {
 	p := t.Placement
-	if p == nil || p.HasTurn() || p.IsFrozen() {
+	if p == nil || p.HasQueueEntry() || p.IsFrozen() {
 		return t, nil
 	}
 	v := a.findUnfetchable(ctx, p, p.Volumes)
@@ -97,7 +97,7 @@ func (a *Fleet) claimVolumes(ctx context.Context, t ledger.Target, wait bool, st
 	advice := a.adviseMeeting(p, v)
 	if p.State() == ledger.StateResting && v.MayFollowLater() {
 		if wait || p.Patient {
-			return a.JoinLine(ctx, p, start)
+			return a.JoinQueue(ctx, p, start)
 		}
 		advice += fmt.Sprintf(`; "ddocker start --wait %s" waits for the volume in the queue`, p.Name)
 	}

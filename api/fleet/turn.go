@@ -19,8 +19,8 @@ import (
 )
 
 // Claim makes a container ready that is about to start. If it rests, it gets a place again, and may then
-// be another container. If there is no room and wait is set, it stands in line. Start says whether the request is
-// the client's start. If so, a container from the line has been started when Claim returns.
+// be another container. If there is no room and wait is set, it waits in the queue. Start says whether the request is
+// the client's start. If so, a container from the queue has been started when Claim returns.
 func (a *Fleet) Claim(ctx context.Context, t ledger.Target, wait bool, start ledger.ClientStart) (ledger.Target, error) {
 	t, err := a.claimVolumes(ctx, t, wait, start)
 	if err != nil {
@@ -32,18 +32,18 @@ func (a *Fleet) Claim(ctx context.Context, t ledger.Target, wait bool, start led
 		if refused, ok := errors.AsType[*wire.StatusError](err); !ok || refused.Status != full || !wait && !p.Patient {
 			return ready, err
 		}
-		if t, err = a.JoinLine(ctx, p, start); err != nil {
+		if t, err = a.JoinQueue(ctx, p, start); err != nil {
 			return t, err
 		}
 	}
-	if start == ledger.StartArrived && t.Placement.HasTurn() {
+	if start == ledger.StartArrived && t.Placement.HasQueueEntry() {
 		return a.AwaitStart(ctx, t)
 	}
-	return a.AwaitTurnToStart(ctx, t)
+	return a.AwaitDispatchToStart(ctx, t)
 }
 
-// JoinLine puts a resting container in line.
-func (a *Fleet) JoinLine(ctx context.Context, p *ledger.Placement, start ledger.ClientStart) (ledger.Target, error) {
+// JoinQueue puts a resting container in the queue.
+func (a *Fleet) JoinQueue(ctx context.Context, p *ledger.Placement, start ledger.ClientStart) (ledger.Target, error) {
 	if err := a.Local.CheckPrivileges(p); err != nil {
 		return ledger.TargetOf(p), err
 	}
@@ -69,7 +69,7 @@ func (a *Fleet) change(ctx context.Context, c ledger.Command) (*ledger.Placement
 	return result.Placement, err
 }
 
-// addClosure adds to the refusal of a place in line that the host is closed, if it is. The ledger names
+// addClosure adds to the refusal of a place in the queue that the host is closed, if it is. The ledger names
 // only what a plain start lacks.
 func (a *Fleet) addClosure(node string, err error) error {
 	if !wire.IsRefused(err, ledger.Full) {
@@ -83,10 +83,10 @@ func (a *Fleet) addClosure(node string, err error) error {
 	return err
 }
 
-// LeaveLine takes a container out of the line, and reports whether it has left it without a start. If its turn has
+// LeaveQueue takes a container out of the queue, and reports whether it has left it without a start. If its turn has
 // just come, that is known only when its holder has acted. It may then be another container: see [Fleet.Refresh].
 // A job or a spare container is marked as stopped in any state, so that the cluster does not start it again.
-func (a *Fleet) LeaveLine(ctx context.Context, t ledger.Target) (left bool, err error) {
+func (a *Fleet) LeaveQueue(ctx context.Context, t ledger.Target) (left bool, err error) {
 	if t.Placement == nil {
 		if t.Placement, err = a.stopReturned(ctx, t.Container); t.Placement == nil {
 			return false, err
@@ -95,7 +95,7 @@ func (a *Fleet) LeaveLine(ctx context.Context, t ledger.Target) (left bool, err 
 	told, requeues := false, ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayRequeue(t.Placement) })
 	err = a.watch(ctx, t.Placement.ID, func(p *ledger.Placement) (done bool, err error) {
 		switch {
-		case !p.HasTurn() && (told || !requeues):
+		case !p.HasQueueEntry() && (told || !requeues):
 			left = told && p.State() == ledger.StateResting && p.End == nil
 			return true, nil
 		case told && p.Called() && !a.Hosts.Answers(p.Node):
@@ -139,7 +139,7 @@ func (a *Fleet) RecordStop(ctx context.Context, p *ledger.Placement, grace *int)
 // It returns the container's placement if it has one by now.
 func (a *Fleet) stopReturned(ctx context.Context, container string) (now *ledger.Placement, err error) {
 	for _, lost := range a.Records(ledger.Lost | ledger.Removed) {
-		if p := lost.Placement; p.Container == container && (p.HasTurn() || p.Job != nil && !p.Rests()) {
+		if p := lost.Placement; p.Container == container && (p.HasQueueEntry() || p.Job != nil && !p.Rests()) {
 			_, err = a.RecordStop(ctx, p, nil)
 		}
 	}
@@ -231,12 +231,12 @@ func (a *Fleet) readState(ctx context.Context, p *ledger.Placement) (status, fai
 	return in.State.Status, in.State.Error
 }
 
-// AwaitTurn waits while a container stands in line, and returns it as it is when it has its place: it
-// may then be another one, also on another host. Containers that do not stand in line are returned
-// unchanged. The error says why the container has left the line.
-func (a *Fleet) AwaitTurn(ctx context.Context, t ledger.Target) (ledger.Target, error) {
+// AwaitDispatch waits while a container waits in the queue, and returns it as it is when it has its place: it
+// may then be another one, also on another host. Containers that do not wait in the queue are returned
+// unchanged. The error says why the container has left the queue.
+func (a *Fleet) AwaitDispatch(ctx context.Context, t ledger.Target) (ledger.Target, error) {
 	was := t.Placement
-	if !was.HasTurn() {
+	if !was.HasQueueEntry() {
 		return t, nil
 	}
 	err := a.watch(ctx, was.ID, func(p *ledger.Placement) (done bool, err error) {
@@ -244,7 +244,7 @@ func (a *Fleet) AwaitTurn(ctx context.Context, t ledger.Target) (ledger.Target, 
 		case hasRun(was, p):
 			t = ledger.TargetOf(p)
 		case p == nil || p.State() == ledger.StateResting:
-			err = leftLine(t.Name, p)
+			err = leftQueue(t.Name, p)
 		case p.Called() && !p.HoldsClientsBack():
 			t, err = a.Readied(ctx, p)
 		default:
@@ -266,13 +266,13 @@ func (a *Fleet) RefuseBlocked(p *ledger.Placement) error {
 	return &ledger.Refusal{Code: ledger.Conflict, Message: "job " + b.Explain(p.Job.Name)}
 }
 
-// hasRun reports whether a container that had a turn has been started since. It may have ended, too.
+// hasRun reports whether a container that had a queue entry has been started since. It may have ended, too.
 func hasRun(was, now *ledger.Placement) bool {
 	return now.State() == ledger.StateHolding || now.State() == ledger.StateResting && now.End != nil && (was.Called() || !now.Woke.Equal(was.Woke))
 }
 
-// leftLine says why a container has left the line without a start. P is nil if it was removed.
-func leftLine(name string, p *ledger.Placement) error {
+// leftQueue says why a container has left the queue without a start. P is nil if it was removed.
+func leftQueue(name string, p *ledger.Placement) error {
 	switch {
 	case p == nil:
 		return &ledger.Refusal{Code: ledger.Unknown, Message: "No such container: " + name + " was removed while it was queued"}
@@ -282,7 +282,7 @@ func leftLine(name string, p *ledger.Placement) error {
 	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s left the queue but could not start: %s", p.Name, p.Why)}
 }
 
-// AwaitStart waits until the holder has started a container that has a turn, and returns the container as it is then.
+// AwaitStart waits until the holder has started a container that has a queue entry, and returns the container as it is then.
 func (a *Fleet) AwaitStart(ctx context.Context, t ledger.Target) (ledger.Target, error) {
 	err := a.watch(ctx, t.Placement.ID, func(p *ledger.Placement) (done bool, err error) {
 		was := t.Placement
@@ -290,10 +290,10 @@ func (a *Fleet) AwaitStart(ctx context.Context, t ledger.Target) (ledger.Target,
 		case p == nil && !was.Waits():
 			return true, nil // it has ended, and was removed
 		case p == nil || p.State() == ledger.StateResting && !hasRun(was, p) && (was.Waits() || p.Why != "" || p.Stopped):
-			return true, leftLine(t.Name, p)
+			return true, leftQueue(t.Name, p)
 		}
 		t = ledger.TargetOf(p)
-		return !p.HasTurn(), a.RefuseBlocked(p)
+		return !p.HasQueueEntry(), a.RefuseBlocked(p)
 	})
 	return t, err
 }

@@ -61,14 +61,14 @@ type round struct {
 // decide finds what to examine and to propose for the containers that wait on the node, the most urgent first. It does no I/O.
 func (r *round) decide(node string) {
 	r.needed, r.busy = map[subject]bool{}, map[subject]bool{}
-	if !r.l.KeepsTransfers() || !r.l.HasLine() {
+	if !r.l.KeepsTransfers() || !r.l.HasQueue() {
 		return
 	}
 	waiters := r.l.SelectOn(node, func(p *ledger.Placement) bool {
 		return p.MayRoamUnasked() || len(p.Volumes) > 0 && p.Waits() && !p.IsMigrating()
 	})
 	slices.SortFunc(waiters, func(a, b *ledger.Placement) int {
-		return cmp.Or(cmp.Compare(b.Turn.First, a.Turn.First), a.Turn.Rank.Compare(b.Turn.Rank), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(cmp.Compare(b.QueueEntry.First, a.QueueEntry.First), a.QueueEntry.Rank.Compare(b.QueueEntry.Rank), cmp.Compare(a.ID, b.ID))
 	})
 	seen, gate := map[kind]int{}, r.l.Gate()
 	for _, p := range waiters {
@@ -155,7 +155,7 @@ func (r *round) need(q question, isValid bool) {
 func (r *round) setFollows(p *ledger.Placement, volumes []string) {
 	off := len(volumes) == 0
 	isUnmarked := func(name string) bool { return !r.l.Object(ledger.Volume, name).Filled }
-	if p.Turn.Follows != off && !slices.ContainsFunc(volumes, isUnmarked) {
+	if p.QueueEntry.Follows != off && !slices.ContainsFunc(volumes, isUnmarked) {
 		return
 	}
 	for _, c := range r.commands {
@@ -169,24 +169,24 @@ func (r *round) setFollows(p *ledger.Placement, volumes []string) {
 
 // decideRoam gives a job its permission before another host has room. Otherwise newer containers would always get it first.
 func (r *round) decideRoam(p *ledger.Placement, hosts []string) {
-	if r.l.CouldWake(p) && r.now.Sub(p.Turn.Since).Abs() < moveOverhead { // most are called on their own host by then
+	if r.l.CouldWake(p) && r.now.Sub(p.QueueEntry.Since).Abs() < moveOverhead { // most are called on their own host by then
 		return
 	}
 	s := subject{placement: p.ID}
 	f, known := r.known[s]
-	known = known && f.of.Container == p.Container && f.of.Turn.Since.Equal(p.Turn.Since)
+	known = known && f.of.Container == p.Container && f.of.QueueEntry.Since.Equal(p.QueueEntry.Since)
 	r.need(question{s, p, hosts}, known && slices.Equal(f.hosts, hosts))
 	if !known || f.move == nil && !f.isTied {
 		return
 	}
-	allow := &ledger.AllowRoam{Placement: p.ID, Container: p.Container, Since: p.Turn.Since}
+	allow := &ledger.AllowRoam{Placement: p.ID, Container: p.Container, Since: p.QueueEntry.Since}
 	if f.move != nil {
 		m := &f.move.Migrate
 		if at, may := ResumeAt(r.l, p, f.move); may && !r.now.Before(at) {
 			allow.Roam = &ledger.Roam{Nodes: slices.Sorted(slices.Values(m.Candidates)), Request: m.Request, By: m.By, Volumes: m.Volumes}
 		}
 	}
-	if !isSameRoam(p.Turn.Roam, allow.Roam) {
+	if !isSameRoam(p.QueueEntry.Roam, allow.Roam) {
 		r.commands = append(r.commands, ledger.Command{AllowRoam: allow})
 	}
 }

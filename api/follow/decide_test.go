@@ -61,7 +61,7 @@ func (w *lab) decideAfter(wait time.Duration) *round {
 func (w *lab) wantFollowing(after time.Duration, want int) {
 	w.t.Helper()
 	r := w.decideAfter(after)
-	got := w.l.SelectOn("a", func(p *ledger.Placement) bool { return p.Waits() && p.Turn.Follows })
+	got := w.l.SelectOn("a", func(p *ledger.Placement) bool { return p.Waits() && p.QueueEntry.Follows })
 	if len(got) != want || len(r.commands) > 1 {
 		w.t.Fatalf("the volume follows %d containers after %d commands, want %d", len(got), len(r.commands), want)
 	}
@@ -115,12 +115,12 @@ func TestAJobRoamsAfterTheTimeOfItsCopyAndOnlyInThatTurn(t *testing.T) {
 		t.Fatalf("it may take %v", hosts)
 	}
 	w.apply(ledger.Command{Stop: &ledger.Stop{Placement: "train"}})
-	if w.apply(allow...); w.l.Placement("train").HasTurn() {
+	if w.apply(allow...); w.l.Placement("train").HasQueueEntry() {
 		t.Fatal("a late permission has queued a stopped job")
 	}
 	w.apply(ledger.Command{Wake: &ledger.Wake{Placement: "train", Node: "a", Wait: true}})
 	if w.apply(allow...); w.l.Placement("train").RoamsUnasked() {
-		t.Error("the permission holds for a later turn")
+		t.Error("the permission holds for a later wait")
 	}
 }
 
@@ -134,9 +134,9 @@ func TestTheMoveOfAJobIsNotRepeatedSoonAfterAFailureAndNeverAfterACancel(t *test
 	wantNext := func(after time.Duration, node string) {
 		t.Helper()
 		w.decideAfter(after)
-		line, nodes := w.l.Next(w.now, func(*ledger.Placement, string) bool { return true })
-		if nodes[0] != node || !line[0].Turn.Rank.Equal(p.Turn.Rank) {
-			t.Fatalf("it is called to %q with the turn %+v, want %q", nodes[0], line[0].Turn, node)
+		queue, nodes := w.l.Next(w.now, func(*ledger.Placement, string) bool { return true })
+		if nodes[0] != node || !queue[0].QueueEntry.Rank.Equal(p.QueueEntry.Rank) {
+			t.Fatalf("it is called to %q with the queue entry %+v, want %q", nodes[0], queue[0].QueueEntry, node)
 		}
 	}
 	moveAndAbort := func(cancel bool) {

@@ -20,7 +20,7 @@ func copyTime(bytes int64) time.Duration {
 	return time.Duration(float64(bytes) / moves.AssumedSpeed * float64(time.Second))
 }
 
-// ResumeAt returns from when a container in line may make the planned move unasked, and false if it never may.
+// ResumeAt returns from when a queued container may make the planned move unasked, and false if it never may.
 func ResumeAt(l *ledger.Ledger, p *ledger.Placement, move *moves.PlannedMove) (time.Time, bool) {
 	takesVolume := slices.ContainsFunc(p.Volumes, func(name string) bool { return slices.Contains(move.Volumes, name) })
 	switch {
@@ -29,10 +29,10 @@ func ResumeAt(l *ledger.Ledger, p *ledger.Placement, move *moves.PlannedMove) (t
 	case !l.CouldWake(p):
 		return time.Time{}, true
 	}
-	return p.Turn.Since.Add(moveOverhead + copyTime(move.Bytes+move.ImageBytes)), true
+	return p.QueueEntry.Since.Add(moveOverhead + copyTime(move.Bytes+move.ImageBytes)), true
 }
 
-// ListVolumes returns the volumes that must follow a container in line to its own host, or to another that it may get to.
+// ListVolumes returns the volumes that must follow a queued container to its own host, or to another that it may get to.
 func ListVolumes(l *ledger.Ledger, p *ledger.Placement) (list []*ledger.Object) {
 	for _, name := range p.Volumes {
 		o := l.Object(ledger.Volume, name)
@@ -50,13 +50,13 @@ func ListVolumes(l *ledger.Ledger, p *ledger.Placement) (list []*ledger.Object) 
 	return list
 }
 
-// FollowAt returns from when an idle volume of this size may follow a container in line, and false if a user has cancelled
-// its move during this turn.
+// FollowAt returns from when an idle volume of this size may follow a container in the queue, and false if a user has cancelled
+// its move during this wait.
 func FollowAt(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object, bytes int64) (at time.Time, may bool) {
 	if o.WasCancelledFor(p) {
 		return at, false
 	}
-	since := p.Turn.Since
+	since := p.QueueEntry.Since
 	if last := o.Transferred; last != nil {
 		if since = later(since, last.At); last.Reason == ledger.AbortFailed {
 			at = last.At.Add(calmAfterAbort)
@@ -74,7 +74,7 @@ func FollowAt(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object, bytes int
 	return later(at, since.Add(copyTime(bytes))), true
 }
 
-// ChooseHost returns the host to which a user should move a volume that does not follow a container in line, or nil. Hosts with
+// ChooseHost returns the host to which a user should move a volume that does not follow a container in the queue, or nil. Hosts with
 // room come first, and among equals the container's own.
 func ChooseHost(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object, answers func(node string) bool) (best *sched.Host) {
 	bestFits := false
@@ -91,7 +91,7 @@ func ChooseHost(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object, answers
 	return best
 }
 
-// couldRunOn reports whether waiting for room on the node can help a container in line.
+// couldRunOn reports whether waiting for room on the node can help a container in the queue.
 func couldRunOn(l *ledger.Ledger, p *ledger.Placement, node string) bool {
 	h := l.Host(node)
 	if h == nil || !isOpenFor(l, p, node) {
@@ -102,7 +102,7 @@ func couldRunOn(l *ledger.Ledger, p *ledger.Placement, node string) bool {
 }
 
 func mayLeave(p *ledger.Placement) bool {
-	return !p.WaitsWithFiles() || p.MayRoamUnasked() || p.Turn.Roam != nil
+	return !p.WaitsWithFiles() || p.MayRoamUnasked() || p.QueueEntry.Roam != nil
 }
 
 // isOpenFor reports whether the node takes containers, and could take this container if its files were there.

@@ -95,7 +95,7 @@ func (a *Guide) examine(ctx context.Context, q question) finding {
 		if f.move, err = a.PlanMove(ctx, q.of); err != nil {
 			a.Log.Debug("a queued job cannot move", "container", q.of.Name, "err", err)
 		}
-		f.isTied, rest = IsTied(err), max(rest, min(time.Since(q.of.Turn.Since)/2, longestRest))
+		f.isTied, rest = IsTied(err), max(rest, min(time.Since(q.of.QueueEntry.Since)/2, longestRest))
 	}
 	f.renewAt = time.Now().Add(max(rest, restFactor*time.Since(began)))
 	return f

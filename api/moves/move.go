@@ -73,7 +73,7 @@ func (a *Moves) carryOutMove(c *fleet.Call, t ledger.Target, r protocol.MoveRequ
 		return nil, err
 	}
 	if r.Wait {
-		return plan, a.joinLineForAny(ctx, t.Placement, &plan.Migrate, r.Start)
+		return plan, a.joinQueueForAny(ctx, t.Placement, &plan.Migrate, r.Start)
 	}
 	if err := a.BeginMove(ctx, plan); err != nil || ctx.Err() == nil {
 		return plan, err
@@ -114,8 +114,8 @@ func (a *Moves) BeginMove(ctx context.Context, plan *PlannedMove) error {
 	return a.Cfg.Log.Wait(ctx, index)
 }
 
-// joinLineForAny puts a resting container in line for its own host and for the candidates of a move.
-func (a *Moves) joinLineForAny(ctx context.Context, p *ledger.Placement, m *ledger.Migrate, start bool) error {
+// joinQueueForAny puts a resting container in the queue for its own host and for the candidates of a move.
+func (a *Moves) joinQueueForAny(ctx context.Context, p *ledger.Placement, m *ledger.Migrate, start bool) error {
 	wake := &ledger.Wake{Placement: p.ID, Node: p.Node, Wait: true, Start: ledger.StartDue}
 	if wake.Roam = (&ledger.Roam{Nodes: m.Candidates, Request: m.Request, By: m.By, Volumes: m.Volumes}); start {
 		wake.Start = ledger.StartArrived

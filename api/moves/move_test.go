@@ -404,7 +404,7 @@ func TestTheAskedNodeKeepsAPausedContainerWhoseHostIsBehind(t *testing.T) {
 		h.Want(http.StatusNoContent, "", wire.Del, movePath, "")
 		h.Want(http.StatusConflict, "is restarting after a move", wire.Del, "/containers/nb", "")
 		if err := ledger.See(h.Replica, func(l *ledger.Ledger) error { return l.CheckUnpaused("nb") }); err == nil {
-			t.Error("it has left the line")
+			t.Error("it has left the queue")
 		}
 	})
 }

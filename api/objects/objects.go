@@ -401,7 +401,7 @@ func (a *Objects) checkRemoteUsers(f Found, idle []string) (err error) {
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, p := range l.UsersOf(f.Object) {
-			if p.Node != f.Node && (!slices.Contains(idle, p.Node) || !p.IsMade() || p.HasTurn()) {
+			if p.Node != f.Node && (!slices.Contains(idle, p.Node) || !p.IsMade() || p.HasQueueEntry()) {
 				err = wire.Forbid(ledger.Sentencef("error while removing %s: %s %s is used by %s", f.Object.Kind, f.Object.Kind, f.Object.Name,
 					ledger.NameContainer("container "+p.Name+" on host "+l.Node(p.Node).Name, p.Owner)))
 				return

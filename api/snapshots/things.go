@@ -86,7 +86,7 @@ func (p *plan) restoreContainers(saved []ledger.LostEntry) {
 			at = slices.IndexFunc(same, func(c *container.Summary) bool { return engine.OwnName(c.Names) == was.Name && !was.Had(c.ID) })
 		}
 		if at < 0 {
-			was.Turn = nil // it may have had its turn, and must not run again
+			was.QueueEntry = nil // it may have had its turn, and must not run again
 			unseen = append(unseen, lost)
 		} else if p.sameDisk[lost.Host] = true; p.now.OutsiderOwners()[same[at].ID] == "" {
 			p.things.Containers, p.present[was.ID] = append(p.things.Containers, p.update(lost, same[at])), true
@@ -114,7 +114,7 @@ func (p *plan) update(lost ledger.LostEntry, c *container.Summary) ledger.LostEn
 	lost.Missing, lost.Quiet = true, true // it is listed as its engine has it
 	was := &lost.Placement
 	if was.Container = c.ID; c.State != container.StateCreated {
-		was.Turn = nil
+		was.QueueEntry = nil
 	}
 	seen := p.nodeNamed(lost.Host).Observed.Containers
 	if at := slices.IndexFunc(seen, func(o ledger.Outsider) bool { return o.ID == c.ID }); at >= 0 && c.State == container.StateRunning {

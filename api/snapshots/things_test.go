@@ -12,7 +12,7 @@ import (
 	"ddocker/protocol"
 )
 
-// oldSnapshot is of version 8. It has no storage of its host, and ann's container job stands in line.
+// oldSnapshot is of version 8. It has no storage of its host, and ann's container job waits in the queue.
 const oldSnapshot = `{"v":8,"index":90,"settings":{"StartPort":25000},"nodes":1,"placements":3,"memos":0,"images":1,"objects":2}
 {"register":{"node":"oldh1","name":"h1"},"observed":{"node":"oldh1","holdings":[{"id":"sha256:1"}]}}
 {"id":"p1","node":"oldh1","name":"job","container":"c1","owner":"ann","last":{},"turn":{}}

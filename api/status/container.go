@@ -128,7 +128,7 @@ func resumes(f Facts) bool {
 
 func (s *Status) findPhase() Phase {
 	p := s.Placement
-	wasDispatched := s.WhenAsked.HasTurn() && !p.Rests()
+	wasDispatched := s.WhenAsked.HasQueueEntry() && !p.Rests()
 	switch {
 	case s.Is(ledger.Lost):
 		return Lost

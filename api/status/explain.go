@@ -67,7 +67,7 @@ func (v View) Explain(l *ledger.Ledger, s Status, d Details, r Reader, where str
 // tie says what keeps the container on its host.
 func (e *explainer) tie() string {
 	l, p := e.ledger, e.Placement
-	if !e.Manages || e.Reach.IsDown() && !p.HasTurn() {
+	if !e.Manages || e.Reach.IsDown() && !p.HasQueueEntry() {
 		return ""
 	}
 	holdup := l.HoldupOf(p)
@@ -77,9 +77,9 @@ func (e *explainer) tie() string {
 	switch {
 	case p.Request.HostReason == "", p.Request.Host != e.Host, l.NodeCount() == 1:
 		return ""
-	case holdup != nil, p.Waits() && p.Turn.Roam != nil: // it is about to leave
+	case holdup != nil, p.Waits() && p.QueueEntry.Roam != nil: // it is about to leave
 		return ""
-	case len(l.VolumesAway(p)) > 0 && !p.HasTurn(): // it can move to its volume
+	case len(l.VolumesAway(p)) > 0 && !p.HasQueueEntry(): // it can move to its volume
 		return ""
 	}
 	return fmt.Sprintf("It is tied to host %s: %s.", e.Host, e.NameVolumes(p.Request.HostReason))

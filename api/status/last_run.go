@@ -91,7 +91,7 @@ func (e *explainer) lastRun(c protocol.Condition) string {
 		return fmt.Sprintf(`It lost its GPU and ended with exit code %d: see "ddocker doctor".`, end.Code)
 	}
 	what := "It has"
-	if p.HasTurn() || e.Has(protocol.ConditionAwaitsFiles) {
+	if p.HasQueueEntry() || e.Has(protocol.ConditionAwaitsFiles) {
 		what = "Its previous run"
 	}
 	return fmt.Sprintf(`%s ended with exit code %d: see "ddocker logs %s".`, what, end.Code, p.Name)

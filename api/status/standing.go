@@ -144,12 +144,12 @@ func (v *Standings) stopOf(p *ledger.Placement) *protocol.Stop {
 	return stop
 }
 
-// Prospect returns who makes way for an entry of the line, or why none does. It is nil if there is nothing to say.
+// Prospect returns who makes way for a queue entry, or why none does. It is nil if there is nothing to say.
 func (v *Standings) Prospect(w *ledger.Placement) *protocol.Prospect {
 	var is protocol.Prospect
 	if w.IsEarmarked() {
 		for _, p := range v.ledger.LeavingFor(w.ID) {
-			one := protocol.Leaver{Name: p.NameInLine(), User: p.Owner, Reason: protocol.Reason(p.Preemption.Reason)}
+			one := protocol.Leaver{Name: p.NameInQueue(), User: p.Owner, Reason: protocol.Reason(p.Preemption.Reason)}
 			if !slices.Contains(is.Leaving, one) {
 				is.Leaving = append(is.Leaving, one)
 			}
@@ -216,7 +216,7 @@ func HideProspect(is *protocol.Prospect, sees func(owner string) bool) *protocol
 }
 
 // HasWay reports whether there would be room for a container that lacks it, on enough of the nodes, if all made way
-// that have a reason to. W stands in line, or has no ID and no ports. Others in line may come first.
+// that have a reason to. W waits in the queue, or has no ID and no ports. Others in the queue may come first.
 func (v *Standings) HasWay(w *ledger.Placement, nodes []string) bool {
 	gone := func(p *ledger.Placement) bool {
 		s := v.Of(p)

@@ -67,7 +67,7 @@ func (a *Streams) findSequel(c *fleet.Call, t ledger.Target) (ledger.Target, url
 		if started && a.skipOldLog(ctx, query, now, replaced) {
 			return now, query
 		}
-	case started && until == "next-exit" && !p.HasTurn():
+	case started && until == "next-exit" && !p.HasQueueEntry():
 		query.Del("condition") // that exit may be over
 		return now, query
 	case started, replaced && (until == "removed" || until == "next-exit" && !stopped):

@@ -39,7 +39,7 @@ func (a *Streams) stream(w http.ResponseWriter, c *fleet.Call) error {
 	if !isLost && outlastsMoves(c) {
 		t = a.AwaitResumed(c.Context(), t)
 	}
-	if isLost || !t.Placement.HasTurn() { // otherwise its present host does not matter yet
+	if isLost || !t.Placement.HasQueueEntry() { // otherwise its present host does not matter yet
 		var err error
 		if t, err = reach(w, c, t); err != nil {
 			return err
@@ -49,8 +49,8 @@ func (a *Streams) stream(w http.ResponseWriter, c *fleet.Call) error {
 		query.Del("details") // the log's options may put variables there
 		c = c.WithQuery(query)
 	}
-	reached := !t.Placement.HasTurn()
-	c, t, err := a.followTurn(c, t)
+	reached := !t.Placement.HasQueueEntry()
+	c, t, err := a.followQueued(c, t)
 	if err != nil {
 		return err
 	}

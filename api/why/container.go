@@ -53,7 +53,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) error
 	view, reader, where := a.View(), a.ReaderOf(c), x.Says+a.explainGang(c, p)
 	a.Cfg.Log.View(func(l *ledger.Ledger) { x.Says = view.Explain(l, s, details, reader, where) })
 	if needsResources {
-		a.explainTurns(c, &x, p)
+		a.explainPreemption(c, &x, p)
 		a.markStopped(c, &x)
 		a.nameVolumes(c, &x)
 	}
@@ -70,7 +70,7 @@ func (a *Explainer) reach(c *fleet.Call) (status.Facts, error) {
 			return facts, a.RefuseLost(c.Container, c.Ref) // the client then asks for the job that has this name
 		}
 		return facts, nil
-	case p.HasTurn(): // its present host may not matter, so it is not worth a wait
+	case p.HasQueueEntry(): // its present host may not matter, so it is not worth a wait
 		if a.IsMachineSilent(p.Node) {
 			facts.Reach = status.HostDown
 		}
@@ -106,7 +106,7 @@ func (a *Explainer) askDetails(c *fleet.Call, f *status.Facts) status.Details {
 	}
 	delay, invalid := in.Config.Failover()
 	d.AsksForFailover = delay > 0 || invalid != nil
-	if !p.HasTurn() { // otherwise the engine's state is about an earlier run
+	if !p.HasQueueEntry() { // otherwise the engine's state is about an earlier run
 		f.SetEngineState(in.State)
 	}
 	return d

@@ -71,7 +71,7 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) error {
 	explainUnsuited(&x, &r.Request)
 	x.Says += a.CallVolumes(c).InText(way.says) + a.explainModels(&r.Request) + a.explainUnknownImage(c.Context(), &r.Request, r.Image, hiddenImage)
 	if waits {
-		a.explainTurns(c, &x, containers.AsWaiter(r))
+		a.explainPreemption(c, &x, containers.AsWaiter(r))
 	}
 	a.markStopped(c, &x)
 	a.nameVolumes(c, &x)

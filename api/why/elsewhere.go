@@ -52,7 +52,7 @@ func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) 
 		return way
 	}
 	patience := tiePatience
-	if p.MayRoamUnasked() && p.Turn.Roam == nil {
+	if p.MayRoamUnasked() && p.QueueEntry.Roam == nil {
 		patience = measurePatience
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), patience)
@@ -66,7 +66,7 @@ func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) 
 	switch way.exists = !follow.IsTied(err); {
 	case !way.exists && !isTied && a.hasPassingTie(c, p):
 		way.exists = true
-	case p.IsDoneJob(), p.Waits() && p.Turn.Roam != nil:
+	case p.IsDoneJob(), p.Waits() && p.QueueEntry.Roam != nil:
 	case !way.exists:
 		way.says += " " + status.Capitalize(err.Error()) + "."
 	case way.isStuck, !a.Hosts.Answers(p.Node):
@@ -92,7 +92,7 @@ func staysForGood(v fleet.Verdict) bool {
 	return !v.MayFollowLater() && v.Stay != fleet.StayUnreachable && v.Stay != fleet.StayOff
 }
 
-// findVolumesWay says whether and when volumes follow a container in line, which may be a draft.
+// findVolumesWay says whether and when volumes follow a container in the queue, which may be a draft.
 func (a *Explainer) findVolumesWay(c *fleet.Call, p *ledger.Placement, volumes []*ledger.Object) wayOut {
 	way := wayOut{exists: len(volumes) > 0}
 	var names []string
@@ -135,7 +135,7 @@ func (a *Explainer) findVolumesWay(c *fleet.Call, p *ledger.Placement, volumes [
 	return way
 }
 
-// adviseVolumeMove returns the end of a sentence with the command that moves a volume for a container in line, or "".
+// adviseVolumeMove returns the end of a sentence with the command that moves a volume for a container in the queue, or "".
 func (a *Explainer) adviseVolumeMove(p *ledger.Placement, o *ledger.Object) (words string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		h := follow.ChooseHost(l, asRoaming(p), o, a.Hosts.Answers)
@@ -160,7 +160,7 @@ func (a *Explainer) findNewWayOut(c *fleet.Call, r *ledger.Reserve) (wayOut, *le
 		}
 	})
 	draft := r.DraftForVolumes()
-	draft.Request, draft.Turn = r.Request, &ledger.Turn{Since: time.Now()}
+	draft.Request, draft.QueueEntry = r.Request, &ledger.QueueEntry{Since: time.Now()}
 	way := a.findVolumesWay(c, draft, volumes)
 	if way.exists = way.exists && follows; !way.exists {
 		return way, r
@@ -196,7 +196,7 @@ func explainLastMove(l *ledger.Ledger, p *ledger.Placement) string {
 		return ""
 	case was.Why == "":
 		return fmt.Sprintf(" It has moved from host %s to host %s with its files.", was.From, was.To)
-	case p.Waits() && p.Turn.Declined:
+	case p.Waits() && p.QueueEntry.Declined:
 		return fmt.Sprintf(" Its move to host %s was cancelled, and is not repeated during this wait.", was.To)
 	}
 	return ""

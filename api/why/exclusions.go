@@ -20,8 +20,8 @@ func findExclusions(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, re
 	moved.Request = r.Request
 	ignored := ledger.RuleFiles | ledger.RuleVolumes
 	if p.Waits() {
-		moved.Turn = new(*p.Turn)
-		moved.Turn.Roam = nil // so that the constraints of r count
+		moved.QueueEntry = new(*p.QueueEntry)
+		moved.QueueEntry.Roam = nil // so that the constraints of r count
 	} else {
 		ignored |= ledger.RuleAntiAffinity | ledger.RuleAddress // they do not prevent a plain start
 	}

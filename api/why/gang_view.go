@@ -101,7 +101,7 @@ func joinHosts(l *ledger.Ledger, members []*ledger.Placement) string {
 	return strings.Join(names, ", ")
 }
 
-// describeWaitingGang completes the row of a whole gang in line.
+// describeWaitingGang completes the row of a whole gang in the queue.
 func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, row protocol.Waiting, now time.Time) Waiter {
 	row.Why = a.explainRoom(l, p, now)
 	var rooms []time.Time
@@ -124,7 +124,7 @@ func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, r
 		row.Room = new(slices.MaxFunc([]time.Time{rooms[p.Gang().Size-1], now}, time.Time.Compare))
 	}
 	var kept []string
-	for _, node := range p.Turn.Kept() {
+	for _, node := range p.QueueEntry.Kept() {
 		kept = append(kept, l.NodeName(node))
 	}
 	if slices.Sort(kept); len(kept) > 0 {

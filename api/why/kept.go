@@ -9,33 +9,33 @@ import (
 // It returns "" if that is all.
 func describeBound(l *ledger.Ledger, w *ledger.Placement) string {
 	switch kept := l.KeptHosts(); {
-	case w.Turn.Soft && (kept.HasQuota(w.CountsFor()) || kept.HasQuota(settings.Everybody)):
+	case w.QueueEntry.Soft && (kept.HasQuota(w.CountsFor()) || kept.HasQuota(settings.Everybody)):
 		return " against users who ask for more than their quota"
-	case w.Turn.Soft:
+	case w.QueueEntry.Soft:
 		return " against users whose jobs ask for more GPUs"
-	case l.KeepsJobRepairs() && w.Turn.First == 0 && !l.Quotas().Covers(w):
+	case l.KeepsJobRepairs() && w.QueueEntry.First == 0 && !l.Quotas().Covers(w):
 		return " only against spare and over-quota containers"
 	}
 	return ""
 }
 
-// explainKept returns a sentence each about the GPUs and the host that are reserved for an entry of the line, or "". The hosts
+// explainKept returns a sentence each about the GPUs and the host that are reserved for a queue entry, or "". The hosts
 // of a gang are named with its needs.
 func explainKept(l *ledger.Ledger, w *ledger.Placement) (says string) {
 	if gpus := describeReserved(l, w); gpus != "" {
 		says = " " + gpus + "."
 	}
-	if w.Turn.Host == "" || w.Gang() != nil {
+	if w.QueueEntry.Host == "" || w.Gang() != nil {
 		return says
 	}
-	return " Host " + l.NodeName(w.Turn.Host) + " is reserved for it" + describeBound(l, w) + "." + says
+	return " Host " + l.NodeName(w.QueueEntry.Host) + " is reserved for it" + describeBound(l, w) + "." + says
 }
 
 // describeYielding says why p must stay off a host that is reserved for w while other containers may start there, or
 // returns "".
 func describeYielding(l *ledger.Ledger, w, p *ledger.Placement) string {
 	switch {
-	case !w.Turn.Soft:
+	case !w.QueueEntry.Soft:
 		return ""
 	case p.Spare:
 		return "; this container is spare"

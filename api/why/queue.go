@@ -20,7 +20,7 @@ import (
 // hidden stands for users whose containers the caller may not see.
 const hidden = sched.Somebody
 
-// Waiter is a container in line, before it is known who asks.
+// Waiter is a container in the queue, before it is known who asks.
 type Waiter struct {
 	protocol.Waiting
 	// why is Waiting.Why for readers who see only their own things.
@@ -33,14 +33,14 @@ type waitReasons struct{ owner, others string }
 
 // listQueue lists the containers that wait for room, the next one first.
 func (a *Explainer) listQueue(w http.ResponseWriter, c *fleet.Call) error {
-	wire.Reply(w, http.StatusOK, a.LineFor(c, a.Line()))
+	wire.Reply(w, http.StatusOK, a.QueueFor(c, a.Queue()))
 	return nil
 }
 
-// LineFor returns the line without the names that the caller may not see.
-func (a *Explainer) LineFor(c *fleet.Call, line []Waiter) []protocol.Waiting {
-	rows, onlyOwn, sees := make([]protocol.Waiting, len(line)), a.OnlyOwn(c), a.Sight(c)
-	for i, w := range line {
+// QueueFor returns the queue without the names that the caller may not see.
+func (a *Explainer) QueueFor(c *fleet.Call, queue []Waiter) []protocol.Waiting {
+	rows, onlyOwn, sees := make([]protocol.Waiting, len(queue)), a.OnlyOwn(c), a.Sight(c)
+	for i, w := range queue {
 		switch {
 		case !sees(w.User):
 			w.Name, w.ID, w.User, w.Account, w.Why, w.Blocked = "-", "", hidden, "", w.why.others, nil
@@ -54,17 +54,17 @@ func (a *Explainer) LineFor(c *fleet.Call, line []Waiter) []protocol.Waiting {
 	return rows
 }
 
-// Line returns everybody's containers that wait for room, the next one first.
-func (a *Explainer) Line() []Waiter {
+// Queue returns everybody's containers that wait for room, the next one first.
+func (a *Explainer) Queue() []Waiter {
 	rows := []Waiter{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		q := queueView{Explainer: a, ledger: l, now: time.Now(), gate: l.Gate(), kept: l.KeptHosts(), outlooks: map[string]outlook{}}
 		q.jobs = sync.OnceValue(func() *jobsView { return a.viewJobs(l, func(string) bool { return true }) })
-		queued, standings := l.Line(q.now), status.NewStandings(l, nil, q.now)
-		q.reserving = slices.DeleteFunc(slices.Clone(queued), func(p *ledger.Placement) bool { return p.Turn.Host == "" })
+		queued, standings := l.Queue(q.now), status.NewStandings(l, nil, q.now)
+		q.reserving = slices.DeleteFunc(slices.Clone(queued), func(p *ledger.Placement) bool { return p.QueueEntry.Host == "" })
 		for _, p := range queued {
 			row := q.explain(p, protocol.Waiting{
-				Name: p.Name, ID: p.Container, User: p.Owner, Account: p.Account, Since: p.Turn.Since,
+				Name: p.Name, ID: p.Container, User: p.Owner, Account: p.Account, Since: p.QueueEntry.Since,
 				Wants: p.Request.String(), Size: new(wish.CountRequested(&p.Request)), Prospect: standings.Prospect(p),
 			})
 			if g := p.Gang(); g != nil {
@@ -123,7 +123,7 @@ func (q *queueView) explain(p *ledger.Placement, row protocol.Waiting) Waiter {
 		return Waiter{row, waitReasons{moves, moves}}
 	}
 	complete := func(why string) string {
-		if p.Turn.Away || p.Turn.Host != "" || len(p.Turn.GPUs) > 0 {
+		if p.QueueEntry.Away || p.QueueEntry.Host != "" || len(p.QueueEntry.GPUs) > 0 {
 			why = q.whyWaiting(l, p, why)
 		}
 		if moves != "" {
@@ -145,15 +145,15 @@ func (q *queueView) findOutlook(p *ledger.Placement) outlook {
 	l := q.ledger
 	hosts := l.MayTake(p)
 	excluded := listQueueExclusions(l, p, hosts)
-	key := string(wire.Raw(p.Request)) + fmt.Sprint(p.Time, p.Volumes, p.Turn.Follows, excluded)
+	key := string(wire.Raw(p.Request)) + fmt.Sprint(p.Time, p.Volumes, p.QueueEntry.Follows, excluded)
 	if len(hosts) == 1 {
 		key += hosts[0].ID
 	}
 	for _, w := range q.reserving {
-		key += fmt.Sprint(l.Node(w.Turn.Host) != nil && q.kept.Binds(w, p, w.Turn.Host))
+		key += fmt.Sprint(l.Node(w.QueueEntry.Host) != nil && q.kept.Binds(w, p, w.QueueEntry.Host))
 	}
 	skipsFreeHosts := len(p.Tried) > 0 || len(p.Avoids) > 0 || len(hosts) == 0
-	hasOwnHosts := p.IsEarmarked() || p.Turn.Roam != nil || p.Turn.Host != ""
+	hasOwnHosts := p.IsEarmarked() || p.QueueEntry.Roam != nil || p.QueueEntry.Host != ""
 	if skipsFreeHosts || hasOwnHosts {
 		key += p.ID
 	}
@@ -182,7 +182,7 @@ func describeSkip(p *ledger.Placement) string {
 	return "skipped for a minute, because it could not prepare this container"
 }
 
-// outlookOf returns when one of the hosts should have room for a container in line, and what they lack.
+// outlookOf returns when one of the hosts should have room for a container in the queue, and what they lack.
 func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sched.Host, excluded []ledger.Exclusion, kept *ledger.KeptHosts, now time.Time) outlook {
 	all := outlook{whole: aboutToStart, why: waitReasons{aboutToStart, aboutToStart}}
 	misfit := sched.Misfit{Request: new(l.CrowdOf(p).Restrict(p.Request))}
@@ -226,24 +226,24 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 
 // whyWaiting says why a container waits that cannot be called, or for which a host or a GPU is kept.
 func (a *Explainer) whyWaiting(l *ledger.Ledger, p *ledger.Placement, lacks string) string {
-	kept := l.Node(p.Turn.Host)
+	kept := l.Node(p.QueueEntry.Host)
 	switch {
 	case !a.Hosts.Answers(p.Node) && p.NeedsItsHost():
 		return "host " + l.Node(p.Node).Name + ", which has its container, does not answer"
 	case kept != nil:
 		return "host " + kept.Name + " is reserved for it" + describeBound(l, p) + "; " + lacks
-	case p.Turn.Away:
+	case p.QueueEntry.Away:
 		return "no host with free resources can get its image now"
-	case len(p.Turn.GPUs) > 0:
+	case len(p.QueueEntry.GPUs) > 0:
 		return describeReserved(l, p) + "; " + lacks
 	}
 	return lacks
 }
 
-// roamWords say that a container in line may leave with its files.
+// roamWords say that a queued container may leave with its files.
 const roamWords = "it moves with its files to the first host that has free resources"
 
-// findAwaitedVolume returns a volume that keeps a container in line from hosts with room, or nil. IsDown says that the volume's
+// findAwaitedVolume returns a volume that keeps a container in the queue from hosts with room, or nil. IsDown says that the volume's
 // host does not answer, so that no host can take the container.
 func findAwaitedVolume(l *ledger.Ledger, p *ledger.Placement, answers func(node string) bool) (awaited *ledger.Object, isDown bool) {
 	if !p.Waits() || !l.KeepsTransfers() || l.NodeCount() == 1 {
@@ -254,14 +254,15 @@ func findAwaitedVolume(l *ledger.Ledger, p *ledger.Placement, answers func(node 
 		if !answers(o.Home) && !isWithContainer {
 			return o, true
 		}
-		if o.Transfer != nil || o.WasCancelledFor(p) || awaited == nil && !p.Turn.Follows {
+		if o.Transfer != nil || o.WasCancelledFor(p) || awaited == nil && !p.QueueEntry.Follows {
 			awaited = o
 		}
 	}
 	return awaited, false
 }
 
-// describeLeave says which volume keeps a container in line from other hosts, or what moves if it is called there. It may return "".
+// describeLeave says which volume keeps a container in the queue from other hosts, or what moves if it is called there. It
+// may return "".
 func describeLeave(l *ledger.Ledger, p *ledger.Placement, answers func(node string) bool) string {
 	switch o, isDown := findAwaitedVolume(l, p, answers); {
 	case isDown:
@@ -272,19 +273,19 @@ func describeLeave(l *ledger.Ledger, p *ledger.Placement, answers func(node stri
 		return "its volume stays on host " + l.NodeName(o.Home) + ", because the move was cancelled"
 	case o != nil:
 		return "its volume is on host " + l.NodeName(o.Home)
-	case p.Turn.Roam != nil:
+	case p.QueueEntry.Roam != nil:
 		return roamWords
-	case p.Turn.Declined:
+	case p.QueueEntry.Declined:
 		return "it waits only for host " + l.NodeName(p.Node) + ", because its move was cancelled"
-	case p.Turn.Follows:
+	case p.QueueEntry.Follows:
 		return "its volumes follow it to the host that takes it"
 	}
 	return ""
 }
 
-// asRoaming returns a container in line with what it asks of any host.
+// asRoaming returns a container in the queue with what it asks of any host.
 func asRoaming(p *ledger.Placement) *ledger.Placement {
-	if !p.Waits() || p.Turn.Roam == nil {
+	if !p.Waits() || p.QueueEntry.Roam == nil {
 		return p
 	}
 	anywhere := *p

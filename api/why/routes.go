@@ -10,7 +10,7 @@ import (
 	"ddocker/protocol"
 )
 
-// Explainer serves the routes that explain containers, the line and jobs.
+// Explainer serves the routes that explain containers, the queue and jobs.
 type Explainer struct {
 	*fleet.Fleet
 	gpus       *gpus.GPUs
@@ -24,7 +24,7 @@ func New(f *fleet.Fleet, inventory *gpus.GPUs, containers *containers.Containers
 	return &Explainer{Fleet: f, gpus: inventory, containers: containers, images: images, guide: guide}
 }
 
-// Routes returns the routes of explanations, and of the lists of the line and of jobs.
+// Routes returns the routes of explanations, and of the lists of the queue and of jobs.
 func (a *Explainer) Routes() []fleet.Route {
 	return []fleet.Route{
 		{Method: wire.Get, Path: protocol.PathQueue, May: fleet.Lists, Verb: a.listQueue},

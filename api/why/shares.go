@@ -11,15 +11,15 @@ import (
 	"ddocker/sched"
 )
 
-// describeReserved says which GPUs are reserved for an entry of the line, in a clause, or returns "".
+// describeReserved says which GPUs are reserved for a queue entry, in a clause, or returns "".
 func describeReserved(l *ledger.Ledger, w *ledger.Placement) string {
-	if len(w.Turn.GPUs) == 0 {
+	if len(w.QueueEntry.GPUs) == 0 {
 		return ""
 	}
 	var names []string
 	for _, h := range l.Hosts() {
 		for i := range h.GPUs {
-			if slices.Contains(w.Turn.GPUs, h.GPUs[i].UUID) {
+			if slices.Contains(w.QueueEntry.GPUs, h.GPUs[i].UUID) {
 				names = append(names, "GPU "+h.GPUs[i].Index+" of host "+h.Name)
 			}
 		}

@@ -11,9 +11,9 @@ import (
 	"ddocker/protocol"
 )
 
-// explainTurns adds to an explanation how close those in the way are to making way. If w waits, or is a reservation
+// explainPreemption adds to an explanation how close those in the way are to making way. If w waits, or is a reservation
 // from [containers.AsWaiter], it also adds who makes way for it, or why none does.
-func (a *Explainer) explainTurns(c *fleet.Call, x *protocol.Explanation, w *ledger.Placement) {
+func (a *Explainer) explainPreemption(c *fleet.Call, x *protocol.Explanation, w *ledger.Placement) {
 	var nodes []string // those that lack only room
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, h := range x.Hosts {
@@ -40,7 +40,7 @@ func (a *Explainer) explainTurns(c *fleet.Call, x *protocol.Explanation, w *ledg
 		is := view.Prospect(w)
 		if x.Prospect = status.HideProspect(is, sees); is != nil && len(is.Leaving) > 0 {
 			for i := range x.Hosts {
-				if n := l.NodeNamed(x.Hosts[i].Host); n != nil && slices.Contains(w.Turn.Earmarked, n.Node) {
+				if n := l.NodeNamed(x.Hosts[i].Host); n != nil && slices.Contains(w.QueueEntry.Earmarked, n.Node) {
 					x.Hosts[i].Room = chooseRoom(x.Hosts[i].Room, is)
 				}
 			}
@@ -51,7 +51,7 @@ func (a *Explainer) explainTurns(c *fleet.Call, x *protocol.Explanation, w *ledg
 	})
 }
 
-// chooseRoom returns when there should be room for a container in line. Room and the prospect may be nil.
+// chooseRoom returns when there should be room for a container in the queue. Room and the prospect may be nil.
 func chooseRoom(room *time.Time, is *protocol.Prospect) *time.Time {
 	if is == nil || len(is.Leaving) == 0 {
 		return room
@@ -94,9 +94,9 @@ func findHindrance(l *ledger.Ledger, w *ledger.Placement, now time.Time) string 
 	return ""
 }
 
-// noteUnaided adds to a row of the line why none makes way for an entry within its owner's quota that lacks room.
+// noteUnaided adds to a row of the queue why none makes way for an entry within its owner's quota that lacks room.
 func noteUnaided(l *ledger.Ledger, w *ledger.Placement, row *Waiter, now time.Time) {
-	if is := row.Prospect; l.Settings().Limits == nil || w.IsEarmarked() || w.Turn.Away || is != nil && (is.Beyond || is.Spare) {
+	if is := row.Prospect; l.Settings().Limits == nil || w.IsEarmarked() || w.QueueEntry.Away || is != nil && (is.Beyond || is.Spare) {
 		return
 	}
 	more := "; nothing can be preempted for it: " + cmp.Or(findHindrance(l, w, now), tooFewToPreempt)

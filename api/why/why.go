@@ -22,7 +22,7 @@ func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *st
 		for _, m := range l.Mates(p) {
 			may[m.Node] = true
 		}
-		if p.Turn != nil {
+		if p.QueueEntry != nil {
 			for _, h := range l.MayTake(p) {
 				may[h.ID] = true
 			}
@@ -63,7 +63,7 @@ func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *st
 		default:
 			x.Says = explainPosition(l, p, now, sees) + explainShared(l, &r.Request, may)
 		}
-		if x.Says += explainLastMove(l, p); p.Waits() && p.Turn.Roam != nil && awaited == nil {
+		if x.Says += explainLastMove(l, p); p.Waits() && p.QueueEntry.Roam != nil && awaited == nil {
 			x.Says += " It can run on any host: " + roamWords + "."
 		}
 		explainNetworks(x, l, p, sees)
@@ -133,7 +133,7 @@ func (a *Explainer) explainStopped(l *ledger.Ledger, s *status.Status, now time.
 	if p.End != nil {
 		where += fmt.Sprintf(`. "ddocker debug %s" opens a shell in a copy of it`, p.Name)
 	}
-	what := p.NameInLine()
+	what := p.NameInQueue()
 	if l.Progress(now, nil).StateOf(p) != protocol.JobFailed {
 		what = "--stopped " + what
 	}
@@ -142,7 +142,7 @@ func (a *Explainer) explainStopped(l *ledger.Ledger, s *status.Status, now time.
 
 // explainPosition says where a container is in the queue.
 func explainPosition(l *ledger.Ledger, p *ledger.Placement, now time.Time, sees func(owner string) bool) string {
-	queued := l.Line(now)
+	queued := l.Queue(now)
 	p = l.EntryOf(p)
 	at := slices.IndexFunc(queued, func(w *ledger.Placement) bool { return w.ID == p.ID })
 	if at <= 0 {

@@ -13,7 +13,7 @@ import (
 	"ddocker/settings"
 )
 
-func TestWhyPromisesTheLineOnlyIfACreateCanJoinIt(t *testing.T) {
+func TestWhyPromisesTheQueueOnlyIfACreateCanJoinIt(t *testing.T) {
 	for name, c := range map[string]struct {
 		shut   func(w *apitest.World)
 		reason string
@@ -41,7 +41,7 @@ func TestWhyPromisesTheLineOnlyIfACreateCanJoinIt(t *testing.T) {
 	}
 }
 
-func TestAStoppedContainerOnADrainedHostCanStartButNotStandInLine(t *testing.T) {
+func TestAStoppedContainerOnADrainedHostCanStartButNotWaitInTheQueue(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		rests := settings.Default()
 		rests.ImageReplicas, rests.Stopped = 1, settings.StoppedRests
@@ -83,7 +83,7 @@ func TestWhySaysThatAContainerWithoutLimitsWantsNothingInParticular(t *testing.T
 	})
 }
 
-// waits is a container that needs a GPU of n1, and stands in line if there is none.
+// waits is a container that needs a GPU of n1, and waits in the queue if there is none.
 func waits(labels string) string {
 	return strings.TrimSuffix(asksGPUs(1), "}") + `,"Labels":{"ddocker.node":"n1","ddocker.wait":""` + labels + `}}`
 }
@@ -114,8 +114,8 @@ func TestWhoWaitsIsToldWhy(t *testing.T) {
 		h.Want(http.StatusForbidden, "", wire.Post, "/ddocker/queue/sweep/first", "")
 		h.Want(http.StatusNoContent, "", wire.Post, "/ddocker/queue/eval/first", "")
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/eval/stop", "")
-		if h.Want(http.StatusOK, "sweep", wire.Get, "/ddocker/queue", ""); w.Placement("eval").Turn != nil {
-			t.Error("it was stopped, and still stands in line")
+		if h.Want(http.StatusOK, "sweep", wire.Get, "/ddocker/queue", ""); w.Placement("eval").QueueEntry != nil {
+			t.Error("it was stopped, and still waits in the queue")
 		}
 		h.Want(http.StatusBadRequest, "write it like 90m, 8h or 3d", wire.Post, "/containers/eval/start?ddocker.time=soon", "")
 	})

@@ -148,7 +148,7 @@ func (w *Wish) Request(s settings.Settings) (typeName string, r sched.Request, e
 	return typeName, r, err
 }
 
-// Patience returns what the labels say about the line: whether the container waits for room, how
+// Patience returns what the labels say about the queue: whether the container waits for room, how
 // long it needs, and whether it makes way.
 func (w *Wish) Patience() (wait bool, need time.Duration, spare bool, err error) {
 	if wait, err = w.flag(protocol.LabelWait); err != nil {

@@ -168,25 +168,25 @@ func (c *Connection) IsMember(ctx context.Context, name string) bool {
 	return err == nil && config.Labels[protocol.LabelJob] != ""
 }
 
-// Standing returns the position in line, from 1, of the container with this ID or name, and its entry. The
+// Standing returns the position in the queue, from 1, of the container with this ID or name, and its entry. The
 // position is 0 if it does not wait.
 func (c *Connection) Standing(ctx context.Context, id string) (position int, w protocol.Waiting, err error) {
-	line, err := c.Queue(ctx)
+	queue, err := c.Queue(ctx)
 	if err != nil {
 		return 0, w, err
 	}
-	at := slices.IndexFunc(line, func(w protocol.Waiting) bool { return w.ID == id || w.Name == id })
+	at := slices.IndexFunc(queue, func(w protocol.Waiting) bool { return w.ID == id || w.Name == id })
 	if at < 0 {
 		return 0, w, nil
 	}
-	return at + 1, line[at], nil
+	return at + 1, queue[at], nil
 }
 
 // JobName is Docker's rule for the names of containers, with the cluster's limit for jobs.
 var JobName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}$`)
 
 // Queue lists the queued containers in their order.
-func (c *Connection) Queue(ctx context.Context) (line []protocol.Waiting, err error) {
-	err = c.Get(ctx, protocol.PathQueue, nil, &line)
-	return line, err
+func (c *Connection) Queue(ctx context.Context) (queue []protocol.Waiting, err error) {
+	err = c.Get(ctx, protocol.PathQueue, nil, &queue)
+	return queue, err
 }

@@ -12,7 +12,7 @@ import (
 	"ddocker/protocol"
 )
 
-// KindWaits is no refusal: it is the kind of the answer to a create whose container stands in line.
+// KindWaits is no refusal: it is the kind of the answer to a create whose container waits in the queue.
 const KindWaits protocol.Kind = "waits"
 
 // AdviseUpgrade ends the sentences about an agent that lacks something.
@@ -121,7 +121,7 @@ func RecordHead(answer *http.Response) {
 // ErrOldAgent stands for a route that the agent does not know.
 var ErrOldAgent = errors.New(`the agent that you use is too old for this, or is a plain Docker Engine: see "ddocker version", or name another agent with -H HOST`)
 
-// Waits reports whether the answer to a create says that the container stands in line.
+// Waits reports whether the answer to a create says that the container waits in the queue.
 func (h *AnswerHead) Waits(warnings []string) bool {
 	return KindOf(h.Status, h.Header, strings.Join(warnings, "\n")) == KindWaits
 }

@@ -60,9 +60,9 @@ type App struct {
 	Host  string // value of -H
 	Tried string // certificates of a login that is still being tested; empty: none
 
-	Command      string // the name of the command that runs
-	LeavesInLine bool   `json:"LeavesInLine"` // run has --wait and --detach
-	OnlyShows    bool   // a command of docker's draws no conclusions from an inspection: see AcceptUnreachable
+	Command       string // the name of the command that runs
+	LeavesInQueue bool   `json:"LeavesInLine"` // run has --wait and --detach
+	OnlyShows     bool   // a command of docker's draws no conclusions from an inspection: see AcceptUnreachable
 
 	dialed   *atomic.Bool                  // the command has turned to an agent
 	Lingers  *atomic.Bool                  // the command has work to do after a signal: see exitIfStuck

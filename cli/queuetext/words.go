@@ -9,7 +9,7 @@ import (
 	"ddocker/protocol"
 )
 
-// shownLeavers is the largest number of containers that are named as making way for one in line.
+// shownLeavers is the largest number of containers that are named as making way for one in the queue.
 const shownLeavers = 3
 
 // Words is a vocabulary for the short phrases of tables. Whole sentences are always plain.

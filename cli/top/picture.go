@@ -26,8 +26,8 @@ func (p Picture) after(old Picture) Picture {
 	if !p.Partial {
 		return p
 	}
-	if p.Line == nil {
-		p.Line = old.Line
+	if p.Queue == nil {
+		p.Queue = old.Queue
 	}
 	if p.Lost == nil {
 		p.Lost = old.Lost
@@ -98,17 +98,17 @@ func (p *Picture) free() string {
 }
 
 func (p *Picture) turn() string {
-	if len(p.Line) == 0 {
+	if len(p.Queue) == 0 {
 		return p.words.Choose("nothing", "nobody")
 	}
 	all := 0
-	for _, w := range p.Line {
+	for _, w := range p.Queue {
 		all += max(1, w.Count)
 	}
 	text := count(all, "container")
-	if at := slices.IndexFunc(p.Line, func(w protocol.Waiting) bool { return w.User == p.User }); at >= 0 {
-		text += fmt.Sprintf("; your %s is number %d", p.Line[at].Name, cmp.Or(p.Line[at].Place, at+1))
-		if room := p.Line[at].Room; room != nil {
+	if at := slices.IndexFunc(p.Queue, func(w protocol.Waiting) bool { return w.User == p.User }); at >= 0 {
+		text += fmt.Sprintf("; your %s is number %d", p.Queue[at].Name, cmp.Or(p.Queue[at].Place, at+1))
+		if room := p.Queue[at].Room; room != nil {
 			text += p.words.Choose(", starts ", ", room ") + p.room(room).text
 		}
 	}

@@ -15,7 +15,7 @@ func TestEveryListShowsWhoMakesWay(t *testing.T) {
 	stopped := &protocol.Stop{Stage: protocol.StopStopped, Reason: protocol.ReasonShare, At: at(11, 0)}
 	p := Picture{Now: protocol.Now{
 		Time: at(12, 0), User: "alice",
-		Line: []protocol.Waiting{
+		Queue: []protocol.Waiting{
 			{Name: "train", User: "bob", Since: at(9, 0), Why: "full", Prospect: &protocol.Prospect{At: at(12, 15), Leaving: []protocol.Leaver{{Name: "nb", User: "alice"}}}},
 			{Name: "more", User: "bob", Since: at(9, 0), Why: "full", Prospect: &protocol.Prospect{Beyond: true}},
 		},

@@ -32,7 +32,7 @@ func tables(w queuetext.Words) [4]table {
 	titles := func(text string) []string { return strings.Split(text, ",") }
 	return [...]table{
 		{"GPUs", titles("HOST,GPU,MODEL,STATE,USER,CONTAINER,UTIL,MEMORY,LAST HOUR,TEMP,POWER,UNTIL,NOTE"), gpuRows},
-		{"Queue", titles("#,NAME,USER,WANTS,WAITED," + w.Choose("STARTS", "ROOM") + ",WHY IT WAITS"), lineRows},
+		{"Queue", titles("#,NAME,USER,WANTS,WAITED," + w.Choose("STARTS", "ROOM") + ",WHY IT WAITS"), queueRows},
 		{"Containers", titles("NAME,USER,HOST,STATE,TYPE,IMAGE,PORTS,STATUS"), containerRows},
 		{"Hosts", titles("HOST,STATE,ROLE,FREE GPUS,FREE CORES,FREE MEMORY,VERSION,NOTE"), hostRows},
 	}
@@ -67,8 +67,8 @@ func gpuRows(p *Picture, levels []rune) (rows [][]cell) {
 	return rows
 }
 
-func lineRows(p *Picture, _ []rune) (rows [][]cell) {
-	for i, w := range p.Line {
+func queueRows(p *Picture, _ []rune) (rows [][]cell) {
+	for i, w := range p.Queue {
 		waited, name, why := p.Time.Sub(w.Since), word(w.Name), p.words.ExplainWait(&w, p.Time)
 		if j, known := p.jobs[w.Job]; known {
 			if j.Note == w.Why {

@@ -18,7 +18,7 @@ func TestAFrameFitsWhateverIsTypedOrNamed(t *testing.T) {
 		v := &view{unicode: rapid.Bool().Draw(t, "unicode")}
 		var members []protocol.Member
 		for _, name := range rapid.SliceOfN(names, 0, 8).Draw(t, "names") {
-			v.picture.Line = append(v.picture.Line, protocol.Waiting{Name: name, Why: name})
+			v.picture.Queue = append(v.picture.Queue, protocol.Waiting{Name: name, Why: name})
 			v.picture.Hosts = append(v.picture.Hosts, protocol.NowHost{Name: name, GPUs: []protocol.NowGPU{{GPUReading: protocol.GPUReading{Model: name, Hour: []byte(name)}}}, Containers: []protocol.NowContainer{{Image: name}}})
 			v.picture.Jobs = append(v.picture.Jobs, protocol.Job{Name: name, Runs: 1, Note: name})
 			members = append(members, protocol.Member{Name: name, Values: name})

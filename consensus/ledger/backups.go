@@ -197,7 +197,7 @@ func (l *Ledger) IsBackupDue(s Subject, now time.Time) bool {
 	case l.ChecksCopies() && p.isRecreated(l.placements[p.Replaces]):
 		return now.Sub(p.Created) >= recreateWithin
 	case c == nil:
-		return !p.Waits() || p.Turn.Stays // otherwise it has no files yet, and may be made elsewhere
+		return !p.Waits() || p.QueueEntry.Stays // otherwise it has no files yet, and may be made elsewhere
 	case c.Node != b.Keeper.Node, l.lacksOwnVolume(p, c), p.FailsOver() && p.Seen.Runs && c.Setup != p.Seen.Setup:
 		return true
 	case p.Job != nil && p.End != nil && c.At.Before(p.End.At): // the copy lacks its results

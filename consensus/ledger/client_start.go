@@ -1,8 +1,8 @@
 package ledger
 
-// ClientStart says whether a client's start is still to come for a container that has joined the line. Docker's
+// ClientStart says whether a client's start is still to come for a container that has joined the queue. Docker's
 // clients create or attach first, and start afterwards. The cluster may have started the container by then, or a
-// user may have taken it out of the line. Such a start must not run it again.
+// user may have taken it out of the queue. Such a start must not run it again.
 type ClientStart string
 
 // The values of ClientStart. It is empty if nothing is known of a client.
@@ -34,7 +34,7 @@ func (p *Placement) IsStartDue() bool { return p != nil && (p.Start == StartDue 
 
 // HoldsClientsBack reports whether a placement, which may be nil, is queued and has no container yet to which a client could attach.
 func (p *Placement) HoldsClientsBack() bool {
-	return p.HasTurn() && (!p.Called() || !p.IsMade() || p.IsMigrating())
+	return p.HasQueueEntry() && (!p.Called() || !p.IsMade() || p.IsMigrating())
 }
 
 // CountClient records that a client's request is held back, and that its start follows the answer. A start that arrives before

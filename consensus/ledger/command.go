@@ -268,13 +268,13 @@ type Reserve struct {
 	// Labels are the labels by which users and compose look for the container. While its host does
 	// not answer, the ledger is the only source for them.
 	Labels map[string]string `json:"labels,omitempty"`
-	// Wait puts the container in line if there is no room now. Time and Spare are as in Placement.
+	// Wait puts the container in the queue if there is no room now. Time and Spare are as in Placement.
 	Wait  bool          `json:"wait,omitempty"`
 	Time  time.Duration `json:"time,omitempty"`
 	Spare bool          `json:"spare,omitempty"`
 	// AutoRemove is as in Placement.
 	AutoRemove bool `json:"autoRemove,omitempty"`
-	// Job makes it a member of a job. Start is as in Placement, and counts only if it gets a Turn.
+	// Job makes it a member of a job. Start is as in Placement, and counts only if it gets a QueueEntry.
 	Job   *Job        `json:"job,omitempty"`
 	Start ClientStart `json:"start,omitempty"`
 	// Backup is how often its files are copied to another host; 0: never.

@@ -272,7 +272,7 @@ func (l *Ledger) setCopiesAside(kept LostEntry, owner string, b Backup) {
 	if q.Owner != owner { // it was given away meanwhile
 		q.Account = ""
 	}
-	q.ID, q.Container, q.Owner, q.Was, q.Turn, q.Job, q.Preemption = id[32:], id, owner, nil, nil, nil, nil
+	q.ID, q.Container, q.Owner, q.Was, q.QueueEntry, q.Job, q.Preemption = id[32:], id, owner, nil, nil, nil, nil
 	b.Unused = true
 	q.Backup = &b
 	kept.At, kept.Quiet = l.at.UTC(), true

@@ -109,7 +109,7 @@ func (p *Placement) IsSameService(q *Placement) bool {
 	return p.Labels[labelService] != "" && p.Owner == q.Owner && !slices.ContainsFunc([]string{labelProject, labelService, protocol.LabelOneOff}, differs)
 }
 
-// isSettled reports whether the placement counts on its host. A job that has ended does not, nor a container in line
+// isSettled reports whether the placement counts on its host. A job that has ended does not, nor a queued container
 // that may still be called anywhere. A stopped container does, because its owner can start it there.
 func (p *Placement) isSettled() bool {
 	switch {
@@ -120,7 +120,7 @@ func (p *Placement) isSettled() bool {
 	case p.Rests() && p.Job != nil:
 		return false
 	}
-	return !p.Waits() || p.Turn.Stays
+	return !p.Waits() || p.QueueEntry.Stays
 }
 
 // service names the compose service of a placement, as a key of Ledger.apart. No user has such a name.

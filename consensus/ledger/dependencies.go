@@ -110,7 +110,7 @@ func (g *Progress) listUnderWay(p *Placement) (after []Dependency) {
 func (l *Ledger) Awaiting() map[JobKey][]string {
 	awaiting := map[JobKey][]string{}
 	for _, p := range l.placements {
-		if p.Job == nil || !p.HasTurn() {
+		if p.Job == nil || !p.HasQueueEntry() {
 			continue
 		}
 		needs := slices.Clip(p.Job.Needs)

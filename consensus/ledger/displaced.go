@@ -194,7 +194,7 @@ func (l *Ledger) LastingUsers(o *Object) []*Placement {
 func (l *Ledger) displace(p *Placement) {
 	m, before := p.Migration, &p.Migration.Revival.Before
 	d := Displaced{Container: m.Other.Container, Placement: p.ID, Name: p.Name, Host: before.Host, Copied: p.Copying().Copy.At}
-	wasRunning := m.Other.Holds && !before.Placement.HasTurn()
+	wasRunning := m.Other.Holds && !before.Placement.HasQueueEntry()
 	isFromImage := p.Backup == nil && len(m.Volumes) == 0
 	if m.Revival.Failover && wasRunning && isFromImage {
 		d.Former = &before.Placement

@@ -7,13 +7,13 @@ import (
 	"ddocker/sched"
 )
 
-// The room that containers leave for one in line is earmarked for it, with the free room that it needs besides.
+// The room that containers leave for one in the queue is earmarked for it, with the free room that it needs besides.
 // So no other container takes the first GPU while the second one is still held.
 
-// IsEarmarked reports whether the placement is an entry of the line for which room is being made.
-func (p *Placement) IsEarmarked() bool { return p.standsInLine() && len(p.Turn.Earmarked) > 0 }
+// IsEarmarked reports whether the placement is a queue entry for which room is being made.
+func (p *Placement) IsEarmarked() bool { return p.isInQueue() && len(p.QueueEntry.Earmarked) > 0 }
 
-// Earmarked returns the entries of the line for which room is being made, sorted by ID.
+// Earmarked returns the queue entries for which room is being made, sorted by ID.
 func (l *Ledger) Earmarked() []*Placement { return l.listIndexed(l.earmarks) }
 
 func (l *Ledger) listIndexed(index map[string]bool) (list []*Placement) {
@@ -23,7 +23,7 @@ func (l *Ledger) listIndexed(index map[string]bool) (list []*Placement) {
 	return list
 }
 
-// Entrants returns the placements that get a place when an entry of the line is called, by rank.
+// Entrants returns the placements that get a place when a queue entry is called, by rank.
 func (l *Ledger) Entrants(w *Placement) []*Placement {
 	if w.Gang() == nil {
 		return []*Placement{w}
@@ -31,7 +31,7 @@ func (l *Ledger) Entrants(w *Placement) []*Placement {
 	return l.Mates(w)
 }
 
-// layout is a node without some containers that leave, and with other entries of the line in their room.
+// layout is a node without some containers that leave, and with other queue entries in their room.
 type layout struct {
 	ledger *Ledger
 	node   *Node
@@ -40,7 +40,7 @@ type layout struct {
 	seated []*Placement // the entries that find room
 }
 
-// layOut returns a node as it will be for an entry of the line. With noticed, all notices for other entries count
+// layOut returns a node as it will be for a queue entry. With noticed, all notices for other entries count
 // as carried out; otherwise only the stops that are decided. Beside, which may be nil, is held as well.
 func (l *Ledger) layOut(n *Node, entry string, noticed bool, beside *sched.Grant) *layout {
 	v := &layout{ledger: l, node: n, leaves: func(p *Placement) bool {
@@ -51,8 +51,8 @@ func (l *Ledger) layOut(n *Node, entry string, noticed bool, beside *sched.Grant
 	}
 	var host *sched.Host
 	for _, w := range l.listUnder(&l.earmarkedOn, n.Node) {
-		rank, entrants := slices.Index(w.Turn.Earmarked, n.Node), l.Entrants(w)
-		if w.ID == entry || rank >= len(entrants) || !entrants[rank].Rests() || !noticed && (w.Turn.Freed.IsZero() || len(l.NoticedFor(w.ID)) > 0) {
+		rank, entrants := slices.Index(w.QueueEntry.Earmarked, n.Node), l.Entrants(w)
+		if w.ID == entry || rank >= len(entrants) || !entrants[rank].Rests() || !noticed && (w.QueueEntry.Freed.IsZero() || len(l.NoticedFor(w.ID)) > 0) {
 			continue
 		}
 		if host == nil {
@@ -103,7 +103,7 @@ func (l *Ledger) FitsWithout(p *Placement, node string, gone func(*Placement) bo
 	return (&layout{ledger: l, node: l.nodes[node], leaves: noPlacement}).fits(p, gone)
 }
 
-// Vacancy is the room that a node will have for an entry of the line. It is valid as long as its ledger does not change.
+// Vacancy is the room that a node will have for a queue entry. It is valid as long as its ledger does not change.
 type Vacancy struct {
 	// end is the node when all notices are carried out, and sure if none of them is.
 	end, sure *layout
@@ -131,7 +131,7 @@ func (l *Ledger) Vacancy(node string, w *Placement) Vacancy {
 	return v
 }
 
-// Leaves reports whether a container of the node leaves in any case, or for another entry of the line.
+// Leaves reports whether a container of the node leaves in any case, or for another queue entry.
 func (v Vacancy) Leaves(p *Placement) bool { return v.end.leaves(p) }
 
 // Fits reports whether a waiting placement has room if some more containers are gone, whatever becomes of the notices
@@ -143,7 +143,7 @@ func (v Vacancy) Fits(p *Placement, gone func(*Placement) bool) bool {
 // FitsBeside reports whether a waiting placement has room in what containers leave for other entries.
 func (v Vacancy) FitsBeside(p *Placement) bool { return v.end.fits(p, noPlacement) }
 
-// FitsAfter reports whether an entry of the line has room on the nodes, one for each rank, if the victims are gone.
+// FitsAfter reports whether a queue entry has room on the nodes, one for each rank, if the victims are gone.
 // Without victims it asks as [Vacancy.FitsBeside] does.
 func (l *Ledger) FitsAfter(w *Placement, nodes []string, victims []*Placement) bool {
 	if len(victims) == 0 {
@@ -176,7 +176,7 @@ func (l *Ledger) fitsAll(w *Placement, nodes []string, fits func(Vacancy, *Place
 	return true
 }
 
-// Trim returns the victims without those that can stay, with their gangs, while an entry of the line still has room on
+// Trim returns the victims without those that can stay, with their gangs, while a queue entry still has room on
 // the nodes. The last ones are let off first.
 func (l *Ledger) Trim(w *Placement, nodes []string, victims []*Placement) []*Placement {
 	for _, p := range slices.Backward(victims) {
@@ -189,14 +189,14 @@ func (l *Ledger) Trim(w *Placement, nodes []string, victims []*Placement) []*Pla
 	return victims
 }
 
-// HasJustRoom reports whether the noticed containers give an earmarked entry of the line its room, and none of them
+// HasJustRoom reports whether the noticed containers give an earmarked queue entry its room, and none of them
 // could stay. The leader and the holders' [Yield] ask the same, so what the one leaves alone, the others can carry out.
 func (l *Ledger) HasJustRoom(w *Placement) bool {
-	nodes, noticed := w.Turn.Earmarked, l.NoticedFor(w.ID)
+	nodes, noticed := w.QueueEntry.Earmarked, l.NoticedFor(w.ID)
 	return l.areWhole(noticed) && l.FitsAfter(w, nodes, noticed) && len(l.Trim(w, nodes, noticed)) == len(noticed)
 }
 
-// findEarmark returns an entry of the line that would lose its earmarked room if p ran on the node with the
+// findEarmark returns a queue entry that would lose its earmarked room if p ran on the node with the
 // request r, or nil. Room that was made for it already does not count on notices for others: those may be answered.
 func (l *Ledger) findEarmark(n *Node, p *Placement, r *sched.Request) *Placement {
 	if w := l.findUnseated(n, p, r, true); w != nil {

@@ -88,7 +88,7 @@ func (p *Placement) PresentExcess() *Excess {
 // IsAboveShare reports whether the container runs on with more than its share.
 func (p *Placement) IsAboveShare() bool { return p.PresentExcess() != nil && !p.Excess.Stopped }
 
-// countHeldGPUs returns what the placement's grant counts in quotas and in the line. A container above its share has closed
+// countHeldGPUs returns what the placement's grant counts in quotas and in the queue. A container above its share has closed
 // the GPU to all others, and so counts with the whole GPU.
 func (p *Placement) countHeldGPUs() sched.GPUCount {
 	if p.IsAboveShare() {

@@ -128,7 +128,7 @@ func (l *Ledger) ProtectionOf(p *Placement, now time.Time) Protection {
 }
 
 // EstimateProtection is ProtectionOf for a look at many placements. It leaves out steps that read the whole ledger and
-// hardly ever find a gap, such as room for those in line, who get it within moments, and names for the container's own volumes.
+// hardly ever find a gap, such as room for those in the queue, who get it within moments, and names for the container's own volumes.
 // It must not ask [KeptHosts]: those depend on the states of jobs, which depend on this.
 func (l *Ledger) EstimateProtection(p *Placement, now time.Time) Protection {
 	is, _ := l.planFailover(p, now, true)
@@ -183,9 +183,9 @@ func (l *Ledger) GapOfState(p *Placement) Gap {
 		return GapMoving
 	case p.Seen.Setup == "":
 		return GapUnstarted
-	case !p.HasTurn() && (p.Rests() || !p.Seen.Runs):
+	case !p.HasQueueEntry() && (p.Rests() || !p.Seen.Runs):
 		return GapEnded
-	case p.Seen.Paused && !p.HasTurn():
+	case p.Seen.Paused && !p.HasQueueEntry():
 		return GapPaused
 	}
 	return GapNone
@@ -329,14 +329,14 @@ func (l *Ledger) orderStart(p *Placement, plan *RevivalPlan) {
 		return
 	}
 	p.Written = plan.Before.Placement.Written
-	p.Turn = &Turn{Since: l.at.UTC(), Rank: l.at.UTC()}
+	p.QueueEntry = &QueueEntry{Since: l.at.UTC(), Rank: l.at.UTC()}
 	if !p.Written && len(p.Volumes) == 0 {
 		return
 	}
-	p.Turn.Roam = &Roam{Request: p.Request} // only a move takes files along, or lets a volume have some
+	p.QueueEntry.Roam = &Roam{Request: p.Request} // only a move takes files along, or lets a volume have some
 	for _, h := range l.hosts {
 		if _, admitted := p.Request.Admits(h); admitted {
-			p.Turn.Roam.Nodes = append(p.Turn.Roam.Nodes, h.ID)
+			p.QueueEntry.Roam.Nodes = append(p.QueueEntry.Roam.Nodes, h.ID)
 		}
 	}
 }

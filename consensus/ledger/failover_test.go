@@ -98,7 +98,7 @@ func TestTheLogAcceptsAFailoverExactlyIfThereIsNoGap(t *testing.T) {
 	}
 }
 
-func TestAnEstimateCostsTheSameBesideManyVolumesAndALongLine(t *testing.T) {
+func TestAnEstimateCostsTheSameBesideManyVolumesAndALongQueue(t *testing.T) {
 	cost := func(others int) float64 {
 		s := playFailover(t, copiedDB)
 		for i := range others {
@@ -165,7 +165,7 @@ func TestAStopDuringAFailoverWins(t *testing.T) {
 	for _, steps := range []string{copiedWeb, copiedDB} {
 		for _, end := range []string{"advanceto p done new=d", "abort p"} {
 			s := playFailover(t, steps)
-			if p := s.all("failover p; stop p;" + end); !p.Stopped || p.HasTurn() || p.StopOwed != (p.Node == "n1") {
+			if p := s.all("failover p; stop p;" + end); !p.Stopped || p.HasQueueEntry() || p.StopOwed != (p.Node == "n1") {
 				t.Errorf("%s %s: it is %+v", steps, end, p)
 			}
 		}

@@ -117,7 +117,7 @@ func filterTies(e *Eligibility) check {
 		return allowOnly(nil, why)
 	}
 	if e.purpose == forQueuedMove {
-		return allowOnly(e.placement.Turn.Roam.Nodes, "the container's files cannot move there")
+		return allowOnly(e.placement.QueueEntry.Roam.Nodes, "the container's files cannot move there")
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ func (e *Eligibility) whyConfined() string {
 	if e.purpose != ForQueue {
 		return l.WhyTied(p)
 	}
-	if p.Turn == nil || p.Turn.Stays {
+	if p.QueueEntry == nil || p.QueueEntry.Stays {
 		return "the container's files are on another host"
 	}
 	if refusal := l.checkMove(e.group(), true); refusal != nil {
@@ -271,7 +271,7 @@ func filterVolumes(e *Eligibility) check {
 		o := l.Object(Volume, name)
 		return o != nil && o.Filled
 	}
-	if p.Turn == nil || !slices.ContainsFunc(p.Volumes, mayBeAway) {
+	if p.QueueEntry == nil || !slices.ContainsFunc(p.Volumes, mayBeAway) {
 		return nil
 	}
 	return func(n *Node) objection {

@@ -10,7 +10,7 @@ import (
 // Volumes follow the containers that get a place on another host. The ledger knows neither their size, nor whether a container
 // without a grant runs. So the proposer says which volumes may follow, and the source has the last word when it seals them.
 
-// AllowFollow says whether these volumes may follow containers in line: see [Turn.Follows]. It passes over those that
+// AllowFollow says whether these volumes may follow containers in the queue: see [QueueEntry.Follows]. It passes over those that
 // do not wait. Any node may propose it.
 type AllowFollow struct {
 	Placements []string `json:"placements"`
@@ -235,15 +235,15 @@ func (l *Ledger) bringVolumes(p *Placement) {
 	}
 }
 
-// MayGetVolumes reports whether a container in line would have the files of its volumes if it were called to the node.
+// MayGetVolumes reports whether a queued container would have the files of its volumes if it were called to the node.
 func (l *Ledger) MayGetVolumes(p *Placement, node string) bool {
 	return !slices.ContainsFunc(p.Volumes, func(name string) bool {
 		o := l.Object(Volume, name)
-		isCarried := node != p.Node && p.Turn.Roam.carries(name) && l.Travels(p, name)
+		isCarried := node != p.Node && p.QueueEntry.Roam.carries(name) && l.Travels(p, name)
 		if !o.IsAwayFrom(node) || o.Destination() == node || isCarried {
 			return false
 		}
-		follows := p.Turn.Follows && o.Owner == p.Owner
+		follows := p.QueueEntry.Follows && o.Owner == p.Owner
 		return !follows && o.Home != node || l.FindPin(o, node, p) != nil
 	})
 }
@@ -260,7 +260,7 @@ func (l *Ledger) allowFollow(c *AllowFollow) Result {
 		if p := l.placements[id]; p.Waits() && !c.Off {
 			l.markFilled(except(c.Volumes, func(name *string) bool { return !slices.Contains(p.Volumes, *name) }))
 		}
-		l.changeTurn(id, func(t *Turn) { t.Follows = !c.Off })
+		l.changeQueueEntry(id, func(t *QueueEntry) { t.Follows = !c.Off })
 	}
 	return Result{}
 }

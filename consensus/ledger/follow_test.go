@@ -176,9 +176,9 @@ func TestACancelledMoveIsNotRepeatedForAnotherWaiter(t *testing.T) {
 }
 
 func TestAPreemptedJobWasNotPutFirstByItsOwner(t *testing.T) {
-	first := &Placement{Owner: "alice", Turn: &Turn{Since: start().Add(time.Minute)}, Preemption: &Preemption{Stage: StageStopped}}
-	second := &Placement{Owner: "alice", Turn: &Turn{Since: start()}}
-	if why := twoHosts(t).WhyBefore(first, second, first.Turn.Since); !strings.HasPrefix(why, "was preempted") {
+	first := &Placement{Owner: "alice", QueueEntry: &QueueEntry{Since: start().Add(time.Minute)}, Preemption: &Preemption{Stage: StageStopped}}
+	second := &Placement{Owner: "alice", QueueEntry: &QueueEntry{Since: start()}}
+	if why := twoHosts(t).WhyBefore(first, second, first.QueueEntry.Since); !strings.HasPrefix(why, "was preempted") {
 		t.Errorf("it %s", why)
 	}
 }

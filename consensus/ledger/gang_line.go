@@ -9,14 +9,14 @@ import (
 	"ddocker/sched"
 )
 
-// A gang is one entry in the line: its member of rank 0 stands there for all.
+// A gang is one entry in the queue: its member of rank 0 stands there for all.
 
-// standsInLine reports whether the placement is an entry of the line.
-func (p *Placement) standsInLine() bool {
+// isInQueue reports whether the placement is a queue entry.
+func (p *Placement) isInQueue() bool {
 	return p.Waits() && !p.IsMigrating() && (p.Gang() == nil || p.Rank() == 0)
 }
 
-// EntryOf returns the placement that stands in line for p: rank 0 of its gang, or p itself.
+// EntryOf returns the placement that waits in the queue for p: rank 0 of its gang, or p itself.
 func (l *Ledger) EntryOf(p *Placement) *Placement {
 	if mates := l.Mates(p); len(mates) > 0 {
 		return mates[0]
@@ -201,7 +201,7 @@ func (l *Ledger) findPlaces(members []*Placement, rooms map[string]*ahead, kept 
 	return nodes, grants
 }
 
-// settleAll is settle for the gang whose entry in line is w. It returns the node of rank 0, or "".
+// settleAll is settle for the gang whose entry in the queue is w. It returns the node of rank 0, or "".
 func (l *Ledger) settleAll(w *Placement, rooms map[string]*ahead, kept *KeptHosts, now time.Time, may func(*Placement, string) bool) string {
 	nodes, grants := l.findPlaces(l.Mates(w), rooms, kept, now, may)
 	if slices.Contains(nodes, "") {
@@ -229,7 +229,7 @@ func (l *Ledger) callGang(c *Call, members []*Placement, before map[string]*ahea
 	}
 	if first.Gang().Network == GangOwnNetwork {
 		if why := l.defineJobNetwork(first, nodes); why != "" {
-			l.changeMember(first.ID, func(p *Placement, _ *Gang) { p.Turn, p.Why = nil, why })
+			l.changeMember(first.ID, func(p *Placement, _ *Gang) { p.QueueEntry, p.Why = nil, why })
 			return Result{Placement: first}
 		}
 	}

@@ -71,8 +71,8 @@ const (
 	OutcomeGone    OutcomeKind = "gone"    // it was removed, or lost with its host
 	OutcomeSilent  OutcomeKind = "silent"  // its machine does not answer
 	OutcomeStopped OutcomeKind = "stopped" // by a user
-	OutcomeAgain   OutcomeKind = "again"   // nothing has run: the gang returns to its place in line
-	// OutcomePreempted says that the gang makes way for another container, and then stands in line again.
+	OutcomeAgain   OutcomeKind = "again"   // nothing has run: the gang returns to its place in the queue
+	// OutcomePreempted says that the gang makes way for another container, and then waits in the queue again.
 	OutcomePreempted OutcomeKind = "preempted"
 	// OutcomeExpired says that the member has reached the time limit. All that still ran have failed, and use no retry.
 	OutcomeExpired OutcomeKind = "expired"
@@ -272,7 +272,7 @@ func (l *Ledger) setOutcome(job string, outcome *Outcome) {
 	l.changeGang(job, func(_ *Placement, g *Gang) { g.Outcome = outcome })
 }
 
-// wakeGang puts a gang in line. No member gets a place by itself.
+// wakeGang puts a gang in the queue. No member gets a place by itself.
 func (l *Ledger) wakeGang(p *Placement, c *Wake) Result {
 	members := l.Mates(p)
 	switch missing := MissingRank(members); {
@@ -288,15 +288,15 @@ func (l *Ledger) wakeGang(p *Placement, c *Wake) Result {
 		p.Job.beginAnew()
 		l.beginRun(p)
 	})
-	l.enqueueGang(p.Job.Name, Turn{Since: l.at.UTC(), Rank: l.at.UTC()})
+	l.enqueueGang(p.Job.Name, QueueEntry{Since: l.at.UTC(), Rank: l.at.UTC()})
 	l.changeMember(p.ID, func(p *Placement, _ *Gang) { p.Start = c.Start })
 	return Result{Placement: l.placements[p.ID]}
 }
 
-// enqueueGang gives a turn to all members, which must rest.
-func (l *Ledger) enqueueGang(job string, turn Turn) {
+// enqueueGang gives a queue entry to all members, which must rest.
+func (l *Ledger) enqueueGang(job string, entry QueueEntry) {
 	l.changeGang(job, func(p *Placement, g *Gang) {
-		p.Turn, p.End, g.Outcome = &Turn{Since: turn.Since, Rank: turn.Rank, First: turn.First, Stays: g.Bound}, nil, nil
+		p.QueueEntry, p.End, g.Outcome = &QueueEntry{Since: entry.Since, Rank: entry.Rank, First: entry.First, Stays: g.Bound}, nil, nil
 	})
 }
 
@@ -389,7 +389,7 @@ func (l *Ledger) settleCalled(job string, members []*Placement) {
 			l.replace(p.resting())
 			l.putNode(l.nodes[p.Node])
 		}
-		l.changeMember(p.ID, func(now *Placement, g *Gang) { now.Turn, g.Phase, g.Outcome = p.Turn, "", outcome })
+		l.changeMember(p.ID, func(now *Placement, g *Gang) { now.QueueEntry, g.Phase, g.Outcome = p.QueueEntry, "", outcome })
 	}
 }
 
@@ -403,7 +403,7 @@ func (l *Ledger) settleLaunched(job string, members []*Placement) {
 		return
 	}
 	l.changeGang(job, func(p *Placement, g *Gang) {
-		p.Turn, g.Phase = nil, ""
+		p.QueueEntry, g.Phase = nil, ""
 		if !p.Job.Settles.IsZero() { // the start of ExpectStart can only come now, however long the stop has taken
 			l.setSettling(p, settleTime)
 		}
@@ -416,15 +416,15 @@ func (l *Ledger) settleLaunched(job string, members []*Placement) {
 			l.noteSuccess(&Placement{Owner: first.Owner, Job: &Job{Name: job, Index: rank + 1}})
 		}
 	case outcome.Kind == OutcomeStopped, outcome.Kind == OutcomeExpired, slices.ContainsFunc(members, isStopped), MissingRank(members) >= 0:
-	case outcome.Kind == OutcomeAgain && first.Turn != nil:
-		l.enqueueGang(job, *first.Turn)
+	case outcome.Kind == OutcomeAgain && first.QueueEntry != nil:
+		l.enqueueGang(job, *first.QueueEntry)
 	case outcome.Kind == OutcomePreempted:
 		at := max(0, slices.IndexFunc(members, (*Placement).WasPreempted)) // rank 0 may have finished before
 		l.changeGang(job, func(p *Placement, _ *Gang) { p.Preemption = members[at].Preemption })
-		l.enqueueGang(job, Turn{Since: l.at.UTC(), Rank: first.Created})
+		l.enqueueGang(job, QueueEntry{Since: l.at.UTC(), Rank: first.Created})
 	case retried < first.Job.Retries && !slices.ContainsFunc(members, (*Placement).HasOutgrown):
 		l.changeGang(job, func(p *Placement, _ *Gang) { p.Job.Retried, p.Job.Spent = retried+1, 0 })
-		l.enqueueGang(job, Turn{Since: l.at.UTC(), Rank: l.at.UTC()})
+		l.enqueueGang(job, QueueEntry{Since: l.at.UTC(), Rank: l.at.UTC()})
 	}
 }
 
@@ -452,7 +452,7 @@ func findOutcome(members []*Placement) *Outcome {
 	return nil
 }
 
-// settleIdle takes all members out of the line if one has left it.
+// settleIdle takes all members out of the queue if one has left it.
 func (l *Ledger) settleIdle(job string, members []*Placement) {
 	outcome := sharedOutcome(members)
 	if at := slices.IndexFunc(members, func(p *Placement) bool { return !p.Waits() }); outcome == nil && at >= 0 {
@@ -461,6 +461,6 @@ func (l *Ledger) settleIdle(job string, members []*Placement) {
 		}
 	}
 	if outcome != nil {
-		l.changeGang(job, func(p *Placement, g *Gang) { p.Turn, g.Outcome = nil, outcome })
+		l.changeGang(job, func(p *Placement, g *Gang) { p.QueueEntry, g.Outcome = nil, outcome })
 	}
 }

@@ -79,7 +79,7 @@ func (l *Ledger) giveUpPlaced(p *Placement, volumes bool) {
 		return
 	}
 	l.releaseLost(p)
-	if p.Waits() && !p.Turn.Stays && !p.Written { // it has no files, so its host removes it
+	if p.Waits() && !p.QueueEntry.Stays && !p.Written { // it has no files, so its host removes it
 		l.expired = newest(append(l.expired, p.Container))
 		return
 	}
@@ -108,7 +108,7 @@ func (l *Ledger) leaveContainer(lost LostEntry, volumes bool) {
 	}
 	lost.Networks = append(lost.Networks, l.copyNetworks(p)...)
 	p.markStopped()
-	p.Turn, lost.Quiet, lost.At = nil, true, l.at.UTC()
+	p.QueueEntry, lost.Quiet, lost.At = nil, true, l.at.UTC()
 	l.addLost(lost)
 }
 

@@ -156,8 +156,8 @@ func placementWords(l *Ledger, p *Placement) string {
 			words += " at " + b.IP
 		}
 	}
-	if p.Turn != nil {
-		words += fmt.Sprintf(", in line since %s", p.Turn.Since.Format(time.TimeOnly))
+	if p.QueueEntry != nil {
+		words += fmt.Sprintf(", in line since %s", p.QueueEntry.Since.Format(time.TimeOnly))
 	}
 	if p.Why != "" {
 		words += ", not started: " + p.Why

@@ -145,7 +145,7 @@ func marshal(t *rapid.T, r Result) []byte {
 
 func drawCommand(t *rapid.T) Command {
 	c := rapid.SampledFrom([]func(*rapid.T) Command{
-		drawRegister, drawObserve, drawReserve, drawReserve, drawReserve, drawConfirm, drawRelease, drawRename, drawRest, drawWake, drawLine, drawLine, drawLimit, drawLimit, drawConfigure, drawToken, drawNode, drawTrust,
+		drawRegister, drawObserve, drawReserve, drawReserve, drawReserve, drawConfirm, drawRelease, drawRename, drawRest, drawWake, drawQueue, drawQueue, drawLimit, drawLimit, drawConfigure, drawToken, drawNode, drawTrust,
 		drawImageCommand, drawImageCommand, drawImageCommand, drawImageCommand,
 		drawObjectCommand, drawObjectCommand, drawObjectCommand, drawLostCommand, drawLostCommand,
 	}).Draw(t, "verb")(t)
@@ -291,7 +291,7 @@ func drawWake(t *rapid.T) Command {
 		Runs: rapid.IntRange(0, 2).Draw(t, "runs") == 0}}
 }
 
-func drawLine(t *rapid.T) Command {
+func drawQueue(t *rapid.T) Command {
 	placement, node := pool(t, "placement", "p", 9), pool(t, "node", "n", 3)
 	switch rapid.IntRange(0, 5).Draw(t, "line") {
 	case 0:

@@ -40,10 +40,10 @@ func (t *Things) ofTransfers() bool {
 // forgetMigrations takes from the copy of a placement what only its own cluster can use.
 func (p *Placement) forgetMigrations() {
 	p.Bare, p.Seen = nil, Sighting{} // its host may join again long after its standby
-	if p.Migration, p.Migrated = nil, nil; p.HasTurn() {
-		turn := *p.Turn
-		turn.Roam, turn.Follows, turn.Soft, turn.GPUs = nil, false, false, nil
-		p.Turn = &turn
+	if p.Migration, p.Migrated = nil, nil; p.HasQueueEntry() {
+		entry := *p.QueueEntry
+		entry.Roam, entry.Follows, entry.Soft, entry.GPUs = nil, false, false, nil
+		p.QueueEntry = &entry
 	}
 }
 

@@ -157,8 +157,8 @@ func consistent(t fataler, l *Ledger) {
 		}
 	}
 	for id, p := range l.placements {
-		if l.waiting[id] != (p.Turn != nil && p.Last != nil && p.Migration == nil && (p.Gang() == nil || p.Rank() == 0)) {
-			t.Fatalf("placement %s is in the index of those in line: %t", id, l.waiting[id])
+		if l.waiting[id] != (p.QueueEntry != nil && p.Last != nil && p.Migration == nil && (p.Gang() == nil || p.Rank() == 0)) {
+			t.Fatalf("placement %s is in the index of those in the queue: %t", id, l.waiting[id])
 		}
 		if l.earmarks[id] != p.IsEarmarked() || l.leaving[id] != (p.IsNoticed() || p.IsStopping()) || l.leaving[id] && p.State() != StateHolding ||
 			p.WasPreempted() && p.State() == StateHolding {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A job is the placements whose Job has the same name. The cluster starts them, so each has a Turn from its
+// A job is the placements whose Job has the same name. The cluster starts them, so each has a QueueEntry from its
 // reservation on, and always rests when it has ended.
 
 // Job is what a placement has as a member of a job. Like a Placement, it is never modified.
@@ -26,7 +26,7 @@ type Job struct {
 	Settles time.Time `json:"settles,omitzero"`
 	// GivenUp has the indexes of the other members that were given up, and have not succeeded since.
 	GivenUp []int `json:"givenUp,omitempty"`
-	// Retries is how often it is put back in line after a failure, and Retried how often it was.
+	// Retries is how often it is put back in the queue after a failure, and Retried how often it was.
 	Retries int `json:"retries,omitempty"`
 	Retried int `json:"retried,omitempty"`
 	// TimeLimit is how long it may run, or 0. Spent is how much of that it had used before its latest preemption or move.
@@ -156,11 +156,11 @@ func (l *Ledger) admitJob(c *Reserve) (*Job, *Refusal) {
 	return &job, nil
 }
 
-// rankMember returns the rank of a new member in line. Clients create several at once, but they run by their indexes.
+// rankMember returns the rank of a new member in the queue. Clients create several at once, but they run by their indexes.
 func (l *Ledger) rankMember(job *Job, rank time.Time) time.Time {
 	for _, p := range l.Members(job.Name) {
-		if p.Waits() && !p.Turn.Stays && p.Job.Index > job.Index {
-			return p.Turn.Rank.Add(time.Duration(job.Index - p.Job.Index))
+		if p.Waits() && !p.QueueEntry.Stays && p.Job.Index > job.Index {
+			return p.QueueEntry.Rank.Add(time.Duration(job.Index - p.Job.Index))
 		}
 	}
 	return rank
@@ -190,7 +190,7 @@ func (l *Ledger) findJobTwin(p *Placement) *Placement {
 	return nil
 }
 
-// endJob decides what follows when a member has ended: it stands in line again, or those that wait for it
+// endJob decides what follows when a member has ended: it waits in the queue again, or those that wait for it
 // remember its success, which so outlives its removal. P is about to replace the member's placement.
 func (l *Ledger) endJob(p *Placement) {
 	if l.noteRun(p); p.Gang() != nil {
@@ -201,7 +201,7 @@ func (l *Ledger) endJob(p *Placement) {
 		return // it uses no retry
 	} else if job := *p.Job; !p.Stopped && job.Retried < job.Retries {
 		job.Retried, job.Spent = job.Retried+1, 0
-		p.Job, p.Turn = &job, &Turn{Since: l.at.UTC(), Rank: l.at.UTC(), Stays: true}
+		p.Job, p.QueueEntry = &job, &QueueEntry{Since: l.at.UTC(), Rank: l.at.UTC(), Stays: true}
 	}
 }
 
@@ -387,9 +387,9 @@ func (g *Gate) counts() map[string]int {
 	return g.placed
 }
 
-// hasLineForSlots reports whether a job, which may be nil, runs only some members at once and has one in line. A new
+// hasQueueForSlots reports whether a job, which may be nil, runs only some members at once and has one in the queue. A new
 // member must not pass that one.
-func (l *Ledger) hasLineForSlots(job *Job) bool {
+func (l *Ledger) hasQueueForSlots(job *Job) bool {
 	return job != nil && job.Parallel > 0 && slices.ContainsFunc(l.Members(job.Name), (*Placement).Waits)
 }
 

@@ -64,12 +64,12 @@ func TestAMemberThatWasLostCountsAsAPredecessor(t *testing.T) {
 	playJobs(t, sweepRuns+`rest a ca on=n1 exit=0; miss n1 root=b b; reserve r report on=n2 job=report after=a wait; r is waiting`)
 }
 
-func TestAJobThatIsCalledAwayFromAHostThatLeavesKeepsItsTurn(t *testing.T) {
+func TestAJobThatIsCalledAwayFromAHostThatLeavesKeepsItsQueueEntry(t *testing.T) {
 	playJobs(t, reportWaits+`rest a ca on=n1 exit=0; rest b cb on=n1 exit=0; call r on=n1; remove n2;
 		register n3 gpu2 cores=0-3 memory=8; adopt n3 r:cr:report fresh; r is waiting`)
 }
 
-func TestARetryThatIsLostAfterItsCallKeepsItsTurn(t *testing.T) {
+func TestARetryThatIsLostAfterItsCallKeepsItsQueueEntry(t *testing.T) {
 	playJobs(t, `reserve a a on=n1 job=a/retries=1 wait; confirm a ca; begin a on=n1; rest a ca on=n1 exit=1; call a on=n1;
 		miss n1 root=b a; adopt n1 a:ca:a; a is waiting`)
 }
@@ -103,16 +103,16 @@ func TestNoMoreMembersHaveAPlaceThanTheJobAllows(t *testing.T) {
 		reserve b a-2 on=n1 job=a/index=2/parallel=1 wait; confirm b cb; b is waiting; reserve c a-3 on=n1 job=a/index=3/parallel=1 wait; confirm c cc;
 		call b on=n1 ! must wait; rest a ca on=n1 exit=0`)
 	if _, nodes := l.Next(start(), func(*Placement, string) bool { return true }); strings.Join(nodes, ",") != "n1," {
-		t.Errorf("those in line have room on %q", nodes)
+		t.Errorf("those in the queue have room on %q", nodes)
 	}
 }
 
-func TestMembersStandInLineByTheirIndexes(t *testing.T) {
+func TestMembersWaitInTheQueueByTheirIndexes(t *testing.T) {
 	steps := "reserve full full on=n1 cpu=4000;"
 	for _, index := range []string{"4", "1", "3", "5", "2"} {
 		steps += "wait 1; reserve p" + index + " a-" + index + " on=n1 cpu=1000 wait job=a/index=" + index + ";"
 	}
-	if l := playJobs(t, steps+"wait 1"); !slices.IsSortedFunc(l.Line(start()), byIndex) || len(l.Line(start())) != 5 {
+	if l := playJobs(t, steps+"wait 1"); !slices.IsSortedFunc(l.Queue(start()), byIndex) || len(l.Queue(start())) != 5 {
 		t.Error("they stand in another order")
 	}
 }

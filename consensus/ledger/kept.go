@@ -8,7 +8,7 @@ import (
 	"ddocker/settings"
 )
 
-// The leader keeps hosts for entries of the line, so that small containers do not take each GPU as it becomes free.
+// The leader keeps hosts for queue entries, so that small containers do not take each GPU as it becomes free.
 // This file decides which containers must stay off such a host.
 
 // KeptHosts applies the kept hosts to requests. It is valid as long as its ledger does not change. It counts the
@@ -38,16 +38,16 @@ func (k *KeptHosts) count() {
 	}
 }
 
-// For returns the other entry of the line because of which p must not run on the node with the request r, or nil. P may
+// For returns the other queue entry because of which p must not run on the node with the request r, or nil. P may
 // run there if it ends in time, or takes nothing that the entry lacks. Room that is earmarked is kept against all, and
 // a host that is kept is open for those for which a container there has made way.
 func (k *KeptHosts) For(node string, p *Placement, r *sched.Request, now time.Time) *Placement {
 	l := k.ledger
-	if w := l.findEarmark(l.nodes[node], p, r); w != nil || p.IsEarmarked() && slices.Contains(p.Turn.Earmarked, node) && !p.Turn.Freed.IsZero() {
+	if w := l.findEarmark(l.nodes[node], p, r); w != nil || p.IsEarmarked() && slices.Contains(p.QueueEntry.Earmarked, node) && !p.QueueEntry.Freed.IsZero() {
 		return w
 	}
 	for _, w := range l.listUnder(&l.keptOn, node) {
-		endsInTime := p.Time > 0 && !now.Add(p.Time).After(w.Turn.Until)
+		endsInTime := p.Time > 0 && !now.Add(p.Time).After(w.QueueEntry.Until)
 		if !endsInTime && k.Binds(w, p, node) && !l.isHarmless(l.nodes[node], w, r) {
 			return w
 		}
@@ -77,10 +77,10 @@ func (k *KeptHosts) Binds(w, p *Placement, node string) bool {
 		return w.ID != p.ID
 	}
 	k.count()
-	if !k.quotas.Covers(w) && w.Turn.First == 0 && k.quotas.CoversGPUs(p, k.countOn(p, node), k.listReplaced(p)) {
+	if !k.quotas.Covers(w) && w.QueueEntry.First == 0 && k.quotas.CoversGPUs(p, k.countOn(p, node), k.listReplaced(p)) {
 		return false
 	}
-	if !w.Turn.Soft || k.Yields(p, w, node) {
+	if !w.QueueEntry.Soft || k.Yields(p, w, node) {
 		return true
 	}
 	// The host has drained. The last members of the sweep, which come first now, must not take it after all.
@@ -88,7 +88,7 @@ func (k *KeptHosts) Binds(w, p *Placement, node string) bool {
 	return fits && w.Gang() == nil && !isPutBefore(p, w)
 }
 
-// Yields reports whether p must stay off the node if that is kept softly for the entry w: see [Turn.Soft].
+// Yields reports whether p must stay off the node if that is kept softly for the entry w: see [QueueEntry.Soft].
 //
 // The owner's queued containers count, too. A sweep's owner drops within her quota whenever a member ends, and the next
 // member would take that place for ever. Between users without a quota, the measure is what w's owner would hold, and
@@ -120,10 +120,10 @@ func isPutBefore(p, w *Placement) bool {
 	if !p.Waits() {
 		return false
 	}
-	if p.Turn.First != w.Turn.First {
-		return p.Turn.First > w.Turn.First
+	if p.QueueEntry.First != w.QueueEntry.First {
+		return p.QueueEntry.First > w.QueueEntry.First
 	}
-	return p.CountsFor() == w.CountsFor() && p.Turn.Rank.Before(w.Turn.Rank)
+	return p.CountsFor() == w.CountsFor() && p.QueueEntry.Rank.Before(w.QueueEntry.Rank)
 }
 
 // countOn returns how many GPUs a container, with its gang, would get on hosts like the node.
@@ -149,7 +149,7 @@ func (k *KeptHosts) HasQuota(user string) bool {
 	return k.ledger.settings.Limits.Of(user).GPUs != settings.Unlimited
 }
 
-// Held returns how many GPUs a user's containers hold, as the order of the line counts them.
+// Held returns how many GPUs a user's containers hold, as the order of the queue counts them.
 func (k *KeptHosts) Held(user string) sched.GPUCount {
 	k.count()
 	return k.held[user]

@@ -49,7 +49,7 @@ type Ledger struct {
 	origins    []Origin          // oldest first; replaced, never modified
 	expected   []Expected        // likewise
 	spilled    bool              // see Spilled
-	waiting    map[string]bool   // IDs of the placements that are entries of the line
+	waiting    map[string]bool   // IDs of the placements that are queue entries
 	earmarks   map[string]bool   // IDs of those for which room is being made
 	leaving    map[string]bool   // IDs of the placements that are noticed or stopping
 	migrating  map[string]bool   // IDs of the placements that have a Migration
@@ -60,8 +60,8 @@ type Ledger struct {
 	urged      uint64            // see Urged; not part of the replicated state
 	displaced  []Displaced       // oldest first; replaced, never modified
 
-	keptOn, earmarkedOn index // entries of the line, by the nodes that are kept or earmarked for them
-	reserved            index // entries of the line, by the UUIDs of the GPUs that are reserved for them
+	keptOn, earmarkedOn index // queue entries, by the nodes that are kept or earmarked for them
+	reserved            index // queue entries, by the UUIDs of the GPUs that are reserved for them
 	leavingFor          index // the placements in leaving, by the entry for which they make way
 
 	copiedTo  index // placements by the nodes that have their copies
@@ -175,15 +175,15 @@ type Placement struct {
 	// Restart is the restart policy that the ledger owes the container, such as "always" or "on-failure:3". The engine has
 	// none while the container rests or is frozen. The policy is owed until the holder has given it back: see [Policy].
 	Restart string `json:"restart,omitempty"`
-	// Turn is its place in line, until it is started.
-	Turn *Turn `json:"turn,omitempty"`
+	// QueueEntry is its place in the queue, until it is started.
+	QueueEntry *QueueEntry `json:"turn,omitempty"`
 	// Time is how long the container needs, as its owner says; 0: not known. Spare says that it can
 	// be stopped when others need its place.
 	Time  time.Duration `json:"time,omitempty"`
 	Spare bool          `json:"spare,omitempty"`
 	// AutoRemove says that its engine removes the container at its end. It is not recorded below level 14.
 	AutoRemove bool `json:"autoRemove,omitempty"`
-	// Patient says that the container stands in line whenever it is to start and finds no room.
+	// Patient says that the container waits in the queue whenever it is to start and finds no room.
 	Patient bool `json:"patient,omitempty"`
 	// Run grows whenever the cluster grants or orders a start, also from a backup. The restart after a move keeps it.
 	Run uint64 `json:"run,omitempty"`
@@ -191,7 +191,7 @@ type Placement struct {
 	Woke time.Time `json:"woke,omitzero"`
 	// Fetched is the leader's time when a volume last arrived for it.
 	Fetched time.Time `json:"fetched,omitzero"`
-	// Waited is how long it had stood in line by then.
+	// Waited is how long it had waited in the queue by then.
 	Waited time.Duration `json:"waited,omitempty"`
 	// Why says why the container could not be started when its turn had come.
 	Why string `json:"why,omitempty"`
@@ -205,7 +205,7 @@ type Placement struct {
 	Stopped bool `json:"stopped,omitempty"`
 	// StopOwed says that the stop has not reached the holder, which must carry it out: see [Stop.Owed].
 	StopOwed bool `json:"stopOwed,omitempty"`
-	// Start says whether the start of the client that has put it in line is still to come.
+	// Start says whether the start of the client that has put it in the queue is still to come.
 	Start ClientStart `json:"start,omitempty"`
 	// Clients counts the clients that have waited for its place, and whose starts are still to come: see [CountClient].
 	Clients int `json:"clients,omitempty"`

@@ -31,7 +31,7 @@ const level6 = 6
 //   - caches have an instance on each host
 const level7 = 7
 
-// level8 is the first level at which placements can rest and stand in line, and nodes tell their
+// level8 is the first level at which placements can rest and wait in the queue, and nodes tell their
 // network file systems.
 const level8 = 8
 
@@ -231,7 +231,7 @@ func sinceOfFields(c *Command) int {
 		return level15
 	case c.Wake != nil && c.Wake.Roam != nil, c.ofBackups():
 		return level15
-	case c.Configure != nil && c.Configure.SetsTurns():
+	case c.Configure != nil && c.Configure.SetsPreemption():
 		return level14
 	case c.ofSpans(), c.ofGangs(), c.Inherit != nil && c.Inherit.hasSpans():
 		return level13

@@ -18,7 +18,7 @@ func (l *Ledger) stopCommand16(c Stop) Command {
 
 // RecordsStopOf reports whether a user's stop of the placement's container would change the ledger.
 func (l *Ledger) RecordsStopOf(p *Placement) bool {
-	if p.HasTurn() || p.IsMigrating() || l.MayRequeue(p) {
+	if p.HasQueueEntry() || p.IsMigrating() || l.MayRequeue(p) {
 		return l.KeepsJobs()
 	}
 	return l.KeepsRuns() && p.State() == StateHolding

@@ -8,21 +8,21 @@ import (
 	"ddocker/sched"
 )
 
-// Containers for which there is no room stand in line. The leader calls them, one after the other,
-// as soon as they fit somewhere. New containers are placed as if those in line had their places
+// Containers for which there is no room wait in the queue. The leader calls them, one after the other,
+// as soon as they fit somewhere. New containers are placed as if those in the queue had their places
 // already.
 
 const (
-	// maxAhead is how many of those in line are considered for each request.
+	// maxAhead is how many of those in the queue are considered for each request.
 	maxAhead = 64
 	// longWait is how long a container must have waited until only the time counts.
 	longWait = 24 * time.Hour
 )
 
-// Turn is the place in line of a container that waits for room. When it is called, it gets a grant,
-// and keeps its Turn until its holder has started it.
-type Turn struct {
-	// Since is the leader's time when it joined the line. Rank is the time by which it is compared
+// QueueEntry is the place in the queue of a container that waits for room. When it is called, it gets a grant,
+// and keeps its QueueEntry until its holder has started it.
+type QueueEntry struct {
+	// Since is the leader's time when it joined the queue. Rank is the time by which it is compared
 	// with others: the owner of several containers may exchange it among them.
 	Since time.Time `json:"since"`
 	Rank  time.Time `json:"rank"`
@@ -55,7 +55,7 @@ type Turn struct {
 }
 
 // Kept returns the nodes that are kept for the container.
-func (t *Turn) Kept() []string {
+func (t *QueueEntry) Kept() []string {
 	if t.Host == "" {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (p *Placement) failed(node string, now time.Time) bool {
 	return slices.ContainsFunc(p.Tried, func(t Try) bool { return t.Node == node && now.Sub(t.At) < p.RetryPause() })
 }
 
-// RetryAt returns when a container in line, or its gang, may be called to a node again on which it has failed. It is
+// RetryAt returns when a container in the queue, or its gang, may be called to a node again on which it has failed. It is
 // zero if that is so now.
 func (l *Ledger) RetryAt(p *Placement, node string, now time.Time) (at time.Time) {
 	for _, m := range append(l.Mates(p), p) {
@@ -100,21 +100,21 @@ func (p *Placement) WasTried(node string) bool {
 	return slices.ContainsFunc(p.Tried, func(t Try) bool { return t.Node == node })
 }
 
-// Call gives a place to a container in line: on the first of the candidates that has room beside
+// Call gives a place to a container in the queue: on the first of the candidates that has room beside
 // those that stand before it. A gang gets as many of them as it has members. Only the leader proposes it.
 type Call struct {
 	Placement  string   `json:"placement"`
 	Candidates []string `json:"candidates"`
 }
 
-// Begin takes a container out of the line, because it runs. Only the holder sends it.
+// Begin takes a container out of the queue, because it runs. Only the holder sends it.
 type Begin struct {
 	Placement string `json:"placement"`
 	Node      string `json:"node"`
 	Run       uint64 `json:"run,omitempty"` // 0 for any
 }
 
-// Arrange changes what the leader knows of a container in line: see Turn.
+// Arrange changes what the leader knows of a container in the queue: see QueueEntry.
 type Arrange struct {
 	Placement string    `json:"placement"`
 	Away      bool      `json:"away,omitempty"`
@@ -152,8 +152,8 @@ func (l *Ledger) setTerms(c *Terms) Result {
 	return l.replace(&p)
 }
 
-// noteTurn keeps the index of those in line, and those of gangs, preemption, migration, backups and crowds.
-func (l *Ledger) noteTurn(p *Placement) {
+// noteQueueEntry keeps the index of those in the queue, and those of gangs, preemption, migration, backups and crowds.
+func (l *Ledger) noteQueueEntry(p *Placement) {
 	if delete(l.migrating, p.ID); p.IsMigrating() {
 		l.migrating[p.ID] = true
 	}
@@ -168,21 +168,21 @@ func (l *Ledger) noteTurn(p *Placement) {
 	l.notePreemption(p.ID)
 	l.noteReserved(p.ID)
 	l.noteSettled(p.ID)
-	if l.noteMember(p); p.standsInLine() {
+	if l.noteMember(p); p.isInQueue() {
 		l.waiting[p.ID] = true
 	} else {
 		delete(l.waiting, p.ID)
 	}
 }
 
-// rank is what decides about a place in line. Lower ones come first.
+// rank is what decides about a place in the queue. Lower ones come first.
 type rank struct {
-	first uint64    // as in Turn; higher ones come first
+	first uint64    // as in QueueEntry; higher ones come first
 	extra bool      // it is not covered by its owner's quota: these come last
 	long  bool      // it has waited for longWait: these come first, by their time alone
 	plain bool      // it wants no GPU
 	held  int64     // the GPUs that the account's other containers hold; for a plain one, thousandths of cores
-	since time.Time // as Turn.Rank
+	since time.Time // as QueueEntry.Rank
 	id    string
 }
 
@@ -197,9 +197,9 @@ func (a *rank) compare(b *rank) int {
 		cmp.Compare(a.held, b.held), a.since.Compare(b.since), cmp.Compare(a.id, b.id))
 }
 
-// Line returns the containers in line, the next one first: those of the owner whose containers hold
+// Queue returns the containers in the queue, the next one first: those of the owner whose containers hold
 // the fewest GPUs, and among equals the one that has waited longest. With limits, what is beyond a quota comes last.
-func (l *Ledger) Line(now time.Time) []*Placement {
+func (l *Ledger) Queue(now time.Time) []*Placement {
 	if len(l.waiting) == 0 {
 		return nil
 	}
@@ -210,16 +210,16 @@ func (l *Ledger) Line(now time.Time) []*Placement {
 		ranks = append(ranks, rankOf(l.placements[id], gpus, cores, quotas, now))
 	}
 	slices.SortFunc(ranks, func(a, b rank) int { return a.compare(&b) })
-	line := make([]*Placement, len(ranks))
+	queue := make([]*Placement, len(ranks))
 	for i := range ranks {
-		line[i] = l.placements[ranks[i].id]
+		queue[i] = l.placements[ranks[i].id]
 	}
-	return line
+	return queue
 }
 
 func rankOf(p *Placement, gpus map[string]sched.GPUCount, cores map[string]int64, quotas *Quotas, now time.Time) rank {
-	r := rank{first: p.Turn.First, extra: !quotas.Covers(p), since: p.Turn.Rank, id: p.ID}
-	if r.long = now.Sub(p.Turn.Since) >= longWait; !r.long {
+	r := rank{first: p.QueueEntry.First, extra: !quotas.Covers(p), since: p.QueueEntry.Rank, id: p.ID}
+	if r.long = now.Sub(p.QueueEntry.Since) >= longWait; !r.long {
 		r.plain = !p.WantsGPUs()
 		r.held = int64(gpus[p.CountsFor()])
 		if r.plain {
@@ -229,11 +229,11 @@ func rankOf(p *Placement, gpus map[string]sched.GPUCount, cores map[string]int64
 	return r
 }
 
-// WouldStand returns where a new container would stand in line, from 1.
+// WouldStand returns where a new container would wait in the queue, from 1.
 func (l *Ledger) WouldStand(c *Reserve, now time.Time) int {
 	gpus, cores := l.sumHeld()
 	quotas := l.Quotas()
-	asks := rankOf(&Placement{Owner: c.Owner, Account: c.Account, Request: c.Request, Spare: c.Spare, Job: c.Job, Turn: &Turn{Since: now, Rank: now}}, gpus, cores, quotas, now)
+	asks := rankOf(&Placement{Owner: c.Owner, Account: c.Account, Request: c.Request, Spare: c.Spare, Job: c.Job, QueueEntry: &QueueEntry{Since: now, Rank: now}}, gpus, cores, quotas, now)
 	at := 1
 	for id := range l.waiting {
 		if r := rankOf(l.placements[id], gpus, cores, quotas, now); r.compare(&asks) < 0 {
@@ -260,32 +260,32 @@ func (l *Ledger) sumHeld() (gpus map[string]sched.GPUCount, cores map[string]int
 	return gpus, cores
 }
 
-// ahead is the room on a node beside the places that containers in line are about to get.
+// ahead is the room on a node beside the places that containers in the queue are about to get.
 type ahead struct {
-	host *sched.Host   // as if those in line had their places already
+	host *sched.Host   // as if those in the queue had their places already
 	took []sched.Grant // these places
 	who  []*Placement  // those containers
 }
 
-// aheadOf returns the nodes on which containers in line before the given one fit now. An empty
+// aheadOf returns the nodes on which containers in the queue before the given one fit now. An empty
 // placement stands behind all.
 func (l *Ledger) aheadOf(placement string, now time.Time) map[string]*ahead {
 	rooms, gate, kept, seen := map[string]*ahead{}, l.GateAt(now), l.KeptHosts(), 0
-	for _, w := range l.Line(now) {
+	for _, w := range l.Queue(now) {
 		if w.ID == placement || seen == maxAhead {
 			break
 		}
 		if gate.Bar(w) != BarNone {
 			continue
 		}
-		if seen++; !w.Turn.Away && l.settle(w, rooms, kept, now, func(string) bool { return true }) != "" {
+		if seen++; !w.QueueEntry.Away && l.settle(w, rooms, kept, now, func(string) bool { return true }) != "" {
 			gate.pass(w)
 		}
 	}
 	return rooms
 }
 
-// settle adds a container in line to the rooms, on the first host that may take it and has room. It
+// settle adds a queued container to the rooms, on the first host that may take it and has room. It
 // returns that node, or "".
 func (l *Ledger) settle(w *Placement, rooms map[string]*ahead, kept *KeptHosts, now time.Time, may func(node string) bool) (node string) {
 	if w.Gang() != nil {
@@ -318,7 +318,7 @@ func (l *Ledger) settle(w *Placement, rooms map[string]*ahead, kept *KeptHosts, 
 	return ""
 }
 
-// takeAhead adds to the rooms the place that a container in line is about to get.
+// takeAhead adds to the rooms the place that a queued container is about to get.
 func (l *Ledger) takeAhead(rooms map[string]*ahead, node string, w *Placement, g *sched.Grant) {
 	if rooms[node] == nil {
 		own := *l.nodes[node].host
@@ -330,15 +330,15 @@ func (l *Ledger) takeAhead(rooms map[string]*ahead, node string, w *Placement, g
 	at.took, at.who = append(at.took, *g), append(at.who, w)
 }
 
-// Next says for each container in line, the next one first, where it has room now; "" means nowhere. For a gang
+// Next says for each container in the queue, the next one first, where it has room now; "" means nowhere. For a gang
 // that is the host of rank 0. May reports whether a node can really take the container.
-func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (line []*Placement, nodes []string) {
+func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (queue []*Placement, nodes []string) {
 	rooms := map[string]*ahead{}
-	line = l.Line(now)
-	nodes = make([]string, len(line))
+	queue = l.Queue(now)
+	nodes = make([]string, len(queue))
 	roomy := map[sched.Demand][]*sched.Host{} // many ask for the same, and rooms only get smaller
 	gate, kept := l.GateAt(now), l.KeptHosts()
-	for i, w := range line {
+	for i, w := range queue {
 		if gate.Bar(w) != BarNone {
 			continue
 		}
@@ -368,10 +368,10 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 			gate.pass(w)
 		}
 	}
-	return line, nodes
+	return queue, nodes
 }
 
-// next returns what a container in line asks of the node now. On its own node it holds the ports that
+// next returns what a queued container asks of the node now. On its own node it holds the ports that
 // the cluster chose for it.
 func (p *Placement) next(node string) sched.Request {
 	r, ports := p.requestOn(node), keptPorts(p)
@@ -391,8 +391,8 @@ func (l *Ledger) isKept(node string, p *Placement, r *sched.Request, now time.Ti
 	return l.KeptHosts().For(node, p, r, now) != nil
 }
 
-// inLine returns why a request finds no room on a node although the node itself has it, or nil.
-func (l *Ledger) inLine(n *Node, r *sched.Request, at *ahead) *sched.Lack {
+// inQueue returns why a request finds no room on a node although the node itself has it, or nil.
+func (l *Ledger) inQueue(n *Node, r *sched.Request, at *ahead) *sched.Lack {
 	if at == nil {
 		return nil
 	}
@@ -402,15 +402,15 @@ func (l *Ledger) inLine(n *Node, r *sched.Request, at *ahead) *sched.Lack {
 	return &sched.Lack{Host: n.Name, Kind: sched.Closed, What: "needed by a queued container"}
 }
 
-// stand puts a reservation in line that finds no room now. Its container is made on the first
+// stand puts a queued reservation that finds no room now. Its container is made on the first
 // candidate that could hold it if it were empty.
-func (l *Ledger) stand(c *Reserve, nodes []*Node, now time.Time) (on *Node, last *sched.Grant, turn *Turn, overLimit *Refusal) {
+func (l *Ledger) stand(c *Reserve, nodes []*Node, now time.Time) (on *Node, last *sched.Grant, entry *QueueEntry, overLimit *Refusal) {
 	for _, n := range nodes {
 		if grant, _, ok := sched.Allocate(emptied(n), &c.Request, l.settings.StartPort, l.ports.next); ok {
 			if overLimit = l.checkCouldWait(c.Draft(), n.Node, grant); overLimit != nil {
 				continue
 			}
-			return n, grant, &Turn{Since: now, Rank: now}, nil
+			return n, grant, &QueueEntry{Since: now, Rank: now}, nil
 		}
 	}
 	return nil, nil, nil, overLimit
@@ -450,7 +450,7 @@ func fitEmpty(n *Node, r sched.Request) (sched.Lack, bool) {
 }
 
 // CouldStand reports whether stand would accept the reservation on the node, which must exist. A container
-// in line already has the ports that the cluster chooses, so these must be free now.
+// in the queue already has the ports that the cluster chooses, so these must be free now.
 func (l *Ledger) CouldStand(node string, c *Reserve) (sched.Lack, bool) {
 	_, lack, ok := sched.Allocate(emptied(l.nodes[node]), &c.Request, l.settings.StartPort, l.ports.next)
 	return lack, ok
@@ -469,7 +469,7 @@ func emptied(n *Node) *sched.Host {
 
 func (l *Ledger) call(c *Call) Result {
 	p := l.placements[c.Placement]
-	if !p.standsInLine() || !p.IsMade() {
+	if !p.isInQueue() || !p.IsMade() {
 		return refuse(Unknown, "the container is not queued, or is still being created (record %s)", c.Placement)
 	}
 	before := l.aheadOf(p.ID, l.at)
@@ -497,7 +497,7 @@ func (l *Ledger) call(c *Call) Result {
 		if refusal := l.CheckHardLimit(p, n.Node, grant); refusal != nil {
 			return Result{Refusal: refusal}
 		}
-		if p.Turn.Roam != nil && n.Node != p.Node {
+		if p.QueueEntry.Roam != nil && n.Node != p.Node {
 			return l.roam(p, n, grant)
 		}
 		called := l.grantCalled(p, n, grant)
@@ -512,13 +512,13 @@ func (l *Ledger) call(c *Call) Result {
 
 // grantCalled gives a waiting placement a place on the node.
 func (l *Ledger) grantCalled(p *Placement, n *Node, grant *sched.Grant) Result {
-	turn := *p.Turn
-	turn.Host, turn.More, turn.Until, turn.Away, turn.Earmarked = "", nil, time.Time{}, false, nil
-	turn.Soft, turn.GPUs = false, nil
+	entry := *p.QueueEntry
+	entry.Host, entry.More, entry.Until, entry.Away, entry.Earmarked = "", nil, time.Time{}, false, nil
+	entry.Soft, entry.GPUs = false, nil
 	now := *p
 	l.beginRun(&now)
-	if now.Turn, now.Woke = &turn, l.at.UTC(); l.KeepsTurns() {
-		now.Waited = now.Woke.Sub(turn.Since)
+	if now.QueueEntry, now.Woke = &entry, l.at.UTC(); l.SupportsPreemption() {
+		now.Waited = now.Woke.Sub(entry.Since)
 	}
 	if n.Node == p.Node {
 		return l.awake(&now, grant)
@@ -531,7 +531,7 @@ func (l *Ledger) grantCalled(p *Placement, n *Node, grant *sched.Grant) Result {
 
 // awake gives a resting placement a place on its own node.
 func (l *Ledger) awake(p *Placement, grant *sched.Grant) Result {
-	if p.Grant, p.Last = *grant, nil; p.Turn == nil {
+	if p.Grant, p.Last = *grant, nil; p.QueueEntry == nil {
 		p.Restart, p.End, p.Preemption = l.policyAfterGrant(p), nil, nil // otherwise its holder needs them for the start
 	}
 	done := l.replace(p)
@@ -548,7 +548,7 @@ func (l *Ledger) begin(c *Begin) Result {
 		return Result{} // the container has ended since, and was called again
 	}
 	p := *old
-	p.Turn, p.Restart, p.End, p.Preemption = nil, l.policyAfterGrant(old), nil, nil
+	p.QueueEntry, p.Restart, p.End, p.Preemption = nil, l.policyAfterGrant(old), nil, nil
 	p.changeJob(func(job *Job) {
 		if job.Body = ""; l.KeepsJobRepairs() && job.Gang == nil {
 			job.Starts++
@@ -563,23 +563,23 @@ func (l *Ledger) arrange(c *Arrange) Result {
 	if !old.Waits() {
 		return Result{}
 	}
-	p, turn := *old, *old.Turn
-	turn.Away, turn.Host, turn.More, turn.Until, turn.Soft = c.Away, c.Host, c.More, c.Until, c.Soft
-	turn.GPUs = c.GPUs
-	p.Turn = &turn
+	p, entry := *old, *old.QueueEntry
+	entry.Away, entry.Host, entry.More, entry.Until, entry.Soft = c.Away, c.Host, c.More, c.Until, c.Soft
+	entry.GPUs = c.GPUs
+	p.QueueEntry = &entry
 	return l.replace(&p)
 }
 
 // putFirst exchanges the ranks of an owner's containers, so that no other user loses by it.
 func (l *Ledger) putFirst(c *First) Result {
 	chosen := l.EntryOf(l.placements[c.Placement])
-	if !chosen.standsInLine() {
+	if !chosen.isInQueue() {
 		return refuse(Unknown, "the container is not queued")
 	}
 	if c.All {
-		p, turn := *chosen, *chosen.Turn
-		turn.First = l.index
-		p.Turn = &turn
+		p, entry := *chosen, *chosen.QueueEntry
+		entry.First = l.index
+		p.QueueEntry = &entry
 		return l.replace(&p)
 	}
 	own := []*Placement{chosen}
@@ -589,21 +589,21 @@ func (l *Ledger) putFirst(c *First) Result {
 		}
 	}
 	byRank := func(a, b *Placement) int {
-		return cmp.Or(a.Turn.Rank.Compare(b.Turn.Rank), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(a.QueueEntry.Rank.Compare(b.QueueEntry.Rank), cmp.Compare(a.ID, b.ID))
 	}
 	slices.SortFunc(own[1:], byRank)
 	ranks := make([]time.Time, len(own))
 	for i, p := range own {
-		ranks[i] = p.Turn.Rank
+		ranks[i] = p.QueueEntry.Rank
 	}
 	slices.SortFunc(ranks, time.Time.Compare)
 	if len(ranks) > 1 && ranks[0].Equal(ranks[1]) {
 		ranks[0] = ranks[0].Add(-time.Nanosecond)
 	}
 	for i, old := range own {
-		p, turn := *old, *old.Turn
-		turn.Rank = ranks[i]
-		p.Turn = &turn
+		p, entry := *old, *old.QueueEntry
+		entry.Rank = ranks[i]
+		p.QueueEntry = &entry
 		l.replace(&p)
 	}
 	return Result{Placement: l.placements[chosen.ID]}

@@ -65,13 +65,13 @@ func (l *Ledger) releaseReported(c *Release) Result {
 		})
 		l.changeLost(c.Placement, func(p *LostEntry) {
 			if c.Unasked && p.Placement.Node == c.Node && p.Placement.IsMade() { // only its copy is left
-				p.Quiet, p.Placement.Turn = true, nil
+				p.Quiet, p.Placement.QueueEntry = true, nil
 			}
 		})
 	case !p.IsMade() || p.Node != c.Node || c.Expired:
 	case !p.HasReached(MigrationSwitched) && l.outlivesRemoval(p, c):
 		removed := LostEntry{Placement: *p, Host: l.NodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: true}
-		removed.Placement.Turn, removed.Placement.Migration = nil, nil
+		removed.Placement.QueueEntry, removed.Placement.Migration = nil, nil
 		if l.KeepsDeletions() { // a prune takes them next
 			removed.Networks = l.copyNetworks(p)
 		}
@@ -119,10 +119,10 @@ func (l *Ledger) changeLost(placement string, change func(*LostEntry)) {
 	}
 }
 
-// LostInLine returns the lost placements that stand in line again if they come back.
-func (l *Ledger) LostInLine() (list []*Placement) {
+// LostInQueue returns the lost placements that wait in the queue again if they come back.
+func (l *Ledger) LostInQueue() (list []*Placement) {
 	for i := range l.lost {
-		if p := &l.lost[i].Placement; p.HasTurn() {
+		if p := &l.lost[i].Placement; p.HasQueueEntry() {
 			list = append(list, p)
 		}
 	}
@@ -212,26 +212,26 @@ func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {
 	l.putNode(&n)
 
 	p := *was
-	p.Node, p.Container, p.Name, p.Replaces, p.Turn = node, r.Container, r.Name, "", nil
+	p.Node, p.Container, p.Name, p.Replaces, p.QueueEntry = node, r.Container, r.Name, "", nil
 	p.Bare = nil // its standby may have removed the copy
 	if p.Asked == was.Node {
 		p.Asked = node
 	}
 	// By a job's End its holder tells whether it has run since its call.
-	if was.HasTurn() && !r.Running && (was.Waits() || r.Fresh || was.Job != nil && was.End != nil || was.Gang() != nil && !was.Gang().IsLaunched()) {
-		p.Turn = &Turn{Since: was.Turn.Since, Rank: was.Turn.Rank, Stays: was.Turn.Stays}
+	if was.HasQueueEntry() && !r.Running && (was.Waits() || r.Fresh || was.Job != nil && was.End != nil || was.Gang() != nil && !was.Gang().IsLaunched()) {
+		p.QueueEntry = &QueueEntry{Since: was.QueueEntry.Since, Rank: was.QueueEntry.Rank, Stays: was.QueueEntry.Stays}
 	}
 	if p.Gang() != nil {
 		p.Networks = except(p.Networks, func(name *string) bool { return IsJobNetwork(*name) })
 		if !l.fitsGang(&p) {
-			p.Job, p.Turn = nil, nil
+			p.Job, p.QueueEntry = nil, nil
 		}
 	} else if l.findJobTwin(&p) != nil {
-		p.Job, p.Turn = nil, nil
+		p.Job, p.QueueEntry = nil, nil
 	}
 	place := *was.Place()
 	p.Grant, p.Last, p.Preemption = place, nil, was.Preemption.endRun()
-	if was.Rests() && !r.Running || was.Waits() || p.Turn != nil || l.clashes(&n, &place) {
+	if was.Rests() && !r.Running || was.Waits() || p.QueueEntry != nil || l.clashes(&n, &place) {
 		kept := was.Grant.Ports
 		if !was.Rests() {
 			kept = was.resting().Grant.Ports

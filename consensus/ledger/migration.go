@@ -123,7 +123,7 @@ type Migrate struct {
 	Round uint64 `json:"round,omitempty"`
 }
 
-// Roam lets a container in line be called to other nodes, to which it then migrates.
+// Roam lets a queued container be called to other nodes, to which it then migrates.
 type Roam struct {
 	Nodes []string `json:"nodes"`
 	// The others are as in Migrate.
@@ -415,14 +415,14 @@ func (p *Placement) resized(r sched.Request) *Placement {
 		last.Cores = r.Cores
 	}
 	r.Ports = p.Request.Ports
-	now.Request, now.Last, now.Turn = r, &last, nil
+	now.Request, now.Last, now.QueueEntry = r, &last, nil
 	return &now
 }
 
 // requestOn returns what a resting placement asks of a node, or with "" of any, ports aside.
 func (p *Placement) requestOn(node string) sched.Request {
 	r := p.Request
-	if p.Waits() && p.Turn.Roam != nil && node != p.Node {
+	if p.Waits() && p.QueueEntry.Roam != nil && node != p.Node {
 		r = p.roamingRequest()
 	}
 	r.Host, r.HostReason, r.Only, r.Ports = "", "", nil, nil // rules have led it to its node, or to the nodes of MayTake
@@ -479,16 +479,16 @@ func (l *Ledger) beginMigration(old *Placement, m Migration) Result {
 		p.Preemption = nil
 	}
 	if old.Waits() {
-		p.Turn = &Turn{Since: old.Turn.Since, Rank: old.Turn.Rank, First: old.Turn.First, Stays: old.Turn.Stays, Roam: old.Turn.Roam, Declined: old.Turn.Declined}
+		p.QueueEntry = &QueueEntry{Since: old.QueueEntry.Since, Rank: old.QueueEntry.Rank, First: old.QueueEntry.First, Stays: old.QueueEntry.Stays, Roam: old.QueueEntry.Roam, Declined: old.QueueEntry.Declined}
 	}
 	done := l.replace(&p)
 	l.putNode(l.nodes[m.Other.Node])
 	return done
 }
 
-// roam begins the migration of a container in line that is granted a place on another node.
+// roam begins the migration of a queued container that is granted a place on another node.
 func (l *Ledger) roam(p *Placement, n *Node, grant *sched.Grant) Result {
-	terms := p.Turn.Roam
+	terms := p.QueueEntry.Roam
 	to := Side{Node: n.Node, Type: p.Type, Request: p.resized(p.roamingRequest()).Request, Place: *grant, Holds: true}
 	return l.beginMigration(p, Migration{By: terms.By, Other: to, Volumes: terms.Volumes, Start: true})
 }

@@ -29,7 +29,7 @@ type Abort struct {
 	Placement string `json:"placement"`
 	Migration uint64 `json:"migration"`
 	Why       string `json:"why"`
-	// Cancel says that a user asks for it, so that neither an [Evacuation] nor the line tries again.
+	// Cancel says that a user asks for it, so that neither an [Evacuation] nor the queue tries again.
 	Cancel bool `json:"cancel,omitempty"`
 }
 
@@ -98,11 +98,11 @@ func (l *Ledger) proceed(c *Proceed) Result {
 			l.addRemnant(Remnant{Node: m.Other.Node, Container: m.Other.Container, Started: m.Started}, p)
 		}
 		l.forgetOldest(p)
-		if p.Waits() && p.Turn.Roam != nil && m.Revival == nil { // its terms were for the old container
-			turn := *p.Turn
-			turn.Roam, p.Turn = nil, &turn
+		if p.Waits() && p.QueueEntry.Roam != nil && m.Revival == nil { // its terms were for the old container
+			entry := *p.QueueEntry
+			entry.Roam, p.QueueEntry = nil, &entry
 		}
-		if m.Start && !m.Ran && !p.HasTurn() {
+		if m.Start && !m.Ran && !p.HasQueueEntry() {
 			p.changeJob((*Job).beginAnew) // as by a Wake
 		}
 		l.endMigration(p, m.Ran || m.Start, "")
@@ -156,7 +156,7 @@ func (l *Ledger) swapSides(p *Placement) {
 	p.Node, p.Container, p.Type, p.Request, p.Grant, p.Last = to.Node, to.Container, to.Type, to.Request, to.Place, nil
 	if !to.Holds {
 		p.Grant, p.Last = sched.Grant{Ports: to.Kept}, &to.Place
-	} else if !p.HasTurn() {
+	} else if !p.HasQueueEntry() {
 		p.Preemption = nil
 	}
 	l.lift(old)
@@ -196,7 +196,7 @@ func (l *Ledger) abortAsked(c *Abort) Result {
 			l.noteCancelled(p.ID)
 		}
 		if c.Cancel { // otherwise it would be called away again
-			l.changeTurn(p.ID, func(t *Turn) { t.Roam, t.Declined = nil, l.KeepsTransfers() })
+			l.changeQueueEntry(p.ID, func(t *QueueEntry) { t.Roam, t.Declined = nil, l.KeepsTransfers() })
 		}
 	}
 	return Result{}
@@ -248,16 +248,16 @@ func (l *Ledger) endMigration(p *Placement, start bool, why string) {
 	switch {
 	case !frozen, p.Rests():
 	case start:
-		turn := Turn{Since: now, Rank: now, Stays: true}
-		if p.HasTurn() {
-			turn.Since, turn.Rank = p.Turn.Since, p.Turn.Rank
+		entry := QueueEntry{Since: now, Rank: now, Stays: true}
+		if p.HasQueueEntry() {
+			entry.Since, entry.Rank = p.QueueEntry.Since, p.QueueEntry.Rank
 		}
-		p.Turn, p.Woke, p.Start = &turn, now, cmp.Or(p.Start, StartArrived) // no client is waited for
-		p.Why, p.Stopped, p.Waited = "", false, now.Sub(turn.Since)
-	case l.Rests() || p.Restart != "" || p.Job != nil || p.HasTurn():
+		p.QueueEntry, p.Woke, p.Start = &entry, now, cmp.Or(p.Start, StartArrived) // no client is waited for
+		p.Why, p.Stopped, p.Waited = "", false, now.Sub(entry.Since)
+	case l.Rests() || p.Restart != "" || p.Job != nil || p.HasQueueEntry():
 		l.publish(p)
 		if p = p.resting(); m.Halted {
-			p.Turn = nil
+			p.QueueEntry = nil
 		}
 	}
 	l.replace(p)
@@ -288,7 +288,7 @@ func (l *Ledger) fallBack(p *Placement) bool {
 }
 
 // endLost ends the migration, if any, of a placement whose container is about to be lost, and returns the placement. One that
-// was stopped for the migration stands in line if it comes back, and keeps its restart policy.
+// was stopped for the migration waits in the queue if it comes back, and keeps its restart policy.
 func (l *Ledger) endLost(p *Placement, why string) *Placement {
 	if !p.IsMigrating() {
 		return p
@@ -326,11 +326,11 @@ func (l *Ledger) restMigrating(old *Placement, c *Rest) (done bool) {
 	if !old.IsMigrating() {
 		return false
 	}
-	if c.Quit && (c.Stop || old.HasTurn()) {
+	if c.Quit && (c.Stop || old.HasQueueEntry()) {
 		p, m := old.withMigration()
-		m.Halted, p.Turn = true, nil
-		p.Stopped = p.Stopped || c.Stop && (old.HasTurn() || l.MayRequeue(old) && !old.Rests())
-		if old.HasTurn() {
+		m.Halted, p.QueueEntry = true, nil
+		p.Stopped = p.Stopped || c.Stop && (old.HasQueueEntry() || l.MayRequeue(old) && !old.Rests())
+		if old.HasQueueEntry() {
 			p.Why = c.Why
 		}
 		if old.Called() {

@@ -178,11 +178,11 @@ func TestAnotherClusterInheritsNothingOfMigrations(t *testing.T) {
 		"reserve q db on=n1 cpu=1000 wait; confirm q d; wake q on=n1 wait roam=n2")
 	things := s.ledger.AllAsLost()
 	for _, lost := range things.Containers {
-		if p := lost.Placement; p.Migration != nil || p.Migrated != nil || p.HasTurn() && p.Turn.Roam != nil {
+		if p := lost.Placement; p.Migration != nil || p.Migrated != nil || p.HasQueueEntry() && p.QueueEntry.Roam != nil {
 			t.Errorf("it gets %+v", p)
 		}
 	}
-	if len(things.Containers) != 2 || !s.ledger.Placement("p").IsMigrating() || s.ledger.Placement("q").Turn.Roam == nil {
+	if len(things.Containers) != 2 || !s.ledger.Placement("p").IsMigrating() || s.ledger.Placement("q").QueueEntry.Roam == nil {
 		t.Errorf("it gets %+v, and leaves %+v", things.Containers, s.ledger.Placed("n1"))
 	}
 }

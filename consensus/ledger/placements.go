@@ -16,18 +16,18 @@ func (l *Ledger) reserve(c *Reserve) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	n, job, turn, replaces := l.nodes[p.Node], p.Job, p.Turn, p.Replaces
+	n, job, entry, replaces := l.nodes[p.Node], p.Job, p.QueueEntry, p.Replaces
 	if l.KeepsApart() && replaces == "" && l.placements[c.Replaces] != nil {
 		p.Recreates = c.Replaces
 	}
-	if job != nil && turn == nil {
-		p.Turn, p.Woke = &Turn{Since: l.at.UTC(), Rank: l.at.UTC()}, l.at.UTC()
+	if job != nil && entry == nil {
+		p.QueueEntry, p.Woke = &QueueEntry{Since: l.at.UTC(), Rank: l.at.UTC()}, l.at.UTC()
 		l.beginRun(p)
 	} else if job != nil {
-		turn.Rank = l.rankMember(job, turn.Rank)
+		entry.Rank = l.rankMember(job, entry.Rank)
 	}
-	if p.HasTurn() {
-		p.Start, p.Turn.Follows = c.Start, len(c.Follow) > 0 && !c.InUse
+	if p.HasQueueEntry() {
+		p.Start, p.QueueEntry.Follows = c.Start, len(c.Follow) > 0 && !c.InUse
 	}
 	for _, o := range l.listFilled(c, slices.Concat(c.Follow, c.Filled)) {
 		l.putVolume(o.withTransfer(o.Transfer)) // it is Filled
@@ -86,15 +86,15 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 	}
 	if job != nil && job.Gang != nil {
 		roomy, open = nil, l.withoutMatesFirst(job, open)
-	} else if l.Gate().Bar(&Placement{Owner: c.Owner, Job: job}) != BarNone || l.hasLineForSlots(job) || c.InUse {
+	} else if l.Gate().Bar(&Placement{Owner: c.Owner, Job: job}) != BarNone || l.hasQueueForSlots(job) || c.InUse {
 		roomy = nil
 	}
 	n, replaces, grant, overLimit := l.allocate(c, roomy, &misfit, at)
 	var last *sched.Grant
-	var turn *Turn
+	var entry *QueueEntry
 	prospect := Later // the proposer has found room on the candidates
 	if grant == nil && c.Wait {
-		if n, last, turn, overLimit = l.stand(c, open, at.UTC()); last != nil {
+		if n, last, entry, overLimit = l.stand(c, open, at.UTC()); last != nil {
 			grant = &sched.Grant{Ports: chosenPorts(&c.Request, last, false)}
 		} else {
 			misfit, prospect = *l.tooSmall(c, open, excluded), Unfit
@@ -114,7 +114,7 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 		ID: c.Placement, Node: n.Node, Name: c.Name, Image: c.Image, ImageID: c.ImageID, Type: c.Type, Owner: c.Owner, Account: c.Account,
 		Request: c.Request, Grant: *grant, Created: at.UTC(), Networks: c.Networks, Volumes: c.Volumes, Project: c.Project, Apart: c.Apart,
 		Asked: c.Asked, Replaces: replaces, Mounted: c.Mounted, ImageMounts: c.ImageMounts, Labels: c.Labels, Endpoints: endpoints,
-		Last: last, Turn: turn, Time: c.Time, Spare: c.Spare, AutoRemove: c.AutoRemove, Patient: c.Wait, Job: job, Backup: newBackup(c.Backup, c.Pause),
+		Last: last, QueueEntry: entry, Time: c.Time, Spare: c.Spare, AutoRemove: c.AutoRemove, Patient: c.Wait, Job: job, Backup: newBackup(c.Backup, c.Pause),
 		Failover: c.Failover, UsualDelay: c.UsualDelay, Avoids: c.Avoids, Privileges: c.Privileges,
 	}, nil
 }
@@ -178,7 +178,7 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now t
 				overLimit = preferCurable(overLimit, refusal)
 				continue
 			}
-			if why := l.inLine(n, &c.Request, before[n.Node]); why != nil && replaces == "" {
+			if why := l.inQueue(n, &c.Request, before[n.Node]); why != nil && replaces == "" {
 				lack = *why
 			}
 			if !sparing {
@@ -266,7 +266,7 @@ func (l *Ledger) addPlacement(n *Node, p *Placement) {
 		l.updateClaims(n)
 	}
 	l.placements[p.ID] = p
-	l.noteTurn(p)
+	l.noteQueueEntry(p)
 	l.names[p.Name] = p.ID
 	l.containers[p.Container] = p.ID
 	for _, old := range p.Was {
@@ -308,7 +308,7 @@ func (l *Ledger) replace(p *Placement) Result {
 	delete(l.containers, l.placements[p.ID].Container)
 	l.containers[p.Container] = p.ID
 	l.placements[p.ID] = p
-	l.noteTurn(p)
+	l.noteQueueEntry(p)
 	n := l.nodes[p.Node]
 	n.held[p.ID] = p
 	if len(p.Grant.GPUs) > 0 {

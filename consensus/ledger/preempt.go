@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// A container is preempted in two steps. The leader gives notice to all that must go for one entry of the line. When
+// A container is preempted in two steps. The leader gives notice to all that must go for one queue entry. When
 // the notice is over, each of their holders looks once more and agrees. With the last one, all are stopping.
 
 // agreedFor is how long a holder's look counts.
 const agreedFor = 10 * time.Second
 
-// calmAfterFailure is how long no container is stopped for an entry of the line after a try has failed.
+// calmAfterFailure is how long no container is stopped for a queue entry after a try has failed.
 const calmAfterFailure = time.Hour
 
 // Preemption says that a container must make way, or has done so. It stays until the container is started again.
@@ -19,7 +19,7 @@ const calmAfterFailure = time.Hour
 type Preemption struct {
 	Stage  StopStage `json:"stage"`
 	Reason Reason    `json:"reason"`
-	// For is the entry of the line that waits for its place: see [Ledger.WaiterOf]. Name and Owner are that entry's.
+	// For is the queue entry that waits for its place: see [Ledger.WaiterOf]. Name and Owner are that entry's.
 	For   string `json:"for,omitempty"`
 	Name  string `json:"name"`
 	Owner string `json:"owner,omitempty"`
@@ -30,7 +30,7 @@ type Preemption struct {
 	Grace  time.Duration `json:"grace"`
 	// Agreed is the leader's time of its holder's last [Yield].
 	Agreed time.Time `json:"agreed,omitzero"`
-	// InVain says that the entry could not start. The container then stands in line again.
+	// InVain says that the entry could not start. The container then waits in the queue again.
 	InVain bool `json:"inVain,omitempty"`
 }
 
@@ -51,7 +51,7 @@ type Kept struct {
 	Count int       `json:"count"`
 }
 
-// Preempt earmarks room for an entry of the line, on one node for each rank, and gives notice to the containers that
+// Preempt earmarks room for a queue entry, on one node for each rank, and gives notice to the containers that
 // must go for it. A notice that one of them has already runs on. Other notices for this entry stay without a waiter,
 // until another entry takes them over or a Reprieve follows. Without nodes it ends the earmark. Only the leader
 // proposes it.
@@ -70,7 +70,7 @@ type Victim struct {
 	Asleep    time.Duration `json:"asleep,omitempty"`
 }
 
-// Yield says that the notices for an entry of the line are over, and how the node's containers are now. At is that of
+// Yield says that the notices for a queue entry are over, and how the node's containers are now. At is that of
 // the newest notice. Unable says instead that the node cannot get the entry's image. Only the node sends it.
 type Yield struct {
 	For     string    `json:"for"`
@@ -94,8 +94,8 @@ type Keep struct {
 	For       time.Duration `json:"for,omitempty"`
 }
 
-// KeepsTurns reports whether all nodes read limits and the commands of preemption.
-func (l *Ledger) KeepsTurns() bool { return l.level >= level14 }
+// SupportsPreemption reports whether all nodes read limits and the commands of preemption.
+func (l *Ledger) SupportsPreemption() bool { return l.level >= level14 }
 
 func (p *Placement) isAt(stage StopStage) bool {
 	return p != nil && p.Preemption != nil && p.Preemption.Stage == stage
@@ -123,7 +123,7 @@ func (l *Ledger) HasPreemptions() bool {
 	return false
 }
 
-// LeavingFor returns those of Leaving that make way for an entry of the line.
+// LeavingFor returns those of Leaving that make way for a queue entry.
 func (l *Ledger) LeavingFor(entry string) []*Placement { return l.listUnder(&l.leavingFor, entry) }
 
 // NoticedFor returns those of LeavingFor whose stop is not decided yet.
@@ -131,7 +131,7 @@ func (l *Ledger) NoticedFor(entry string) []*Placement {
 	return slices.DeleteFunc(l.LeavingFor(entry), (*Placement).IsStopping)
 }
 
-// WaiterOf returns the entry of the line that waits for the place of a noticed or stopping container, or nil.
+// WaiterOf returns the queue entry that waits for the place of a noticed or stopping container, or nil.
 func (l *Ledger) WaiterOf(p *Placement) *Placement {
 	if l.leaving[p.ID] && l.earmarks[p.Preemption.For] {
 		return l.placements[p.Preemption.For]
@@ -139,7 +139,7 @@ func (l *Ledger) WaiterOf(p *Placement) *Placement {
 	return nil
 }
 
-// DueAt returns when the containers that make way for an entry of the line get their signal: all at once, after the
+// DueAt returns when the containers that make way for a queue entry get their signal: all at once, after the
 // last notice. It is zero if there are none.
 func (l *Ledger) DueAt(entry string) (due time.Time) {
 	for _, p := range l.LeavingFor(entry) {
@@ -159,13 +159,13 @@ func (l *Ledger) notePreemption(id string) {
 	switch {
 	case p.IsEarmarked():
 		l.earmarks[id] = true
-		l.earmarkedOn.set(id, p.Turn.Earmarked...)
+		l.earmarkedOn.set(id, p.QueueEntry.Earmarked...)
 	case p.IsNoticed(), p.IsStopping():
 		l.leaving[id] = true
 		l.leavingFor.set(id, p.Preemption.For)
 	}
-	if p.standsInLine() {
-		l.keptOn.set(id, p.Turn.Kept()...)
+	if p.isInQueue() {
+		l.keptOn.set(id, p.QueueEntry.Kept()...)
 	}
 }
 
@@ -175,19 +175,19 @@ func (l *Ledger) setPreemption(id string, to *Preemption) {
 	l.replace(&p)
 }
 
-// changeTurn replaces a placement that stands in line by a copy with a changed Turn.
-func (l *Ledger) changeTurn(id string, change func(*Turn)) {
-	if old := l.placements[id]; old.standsInLine() {
-		p, turn := *old, *old.Turn
-		change(&turn)
-		p.Turn = &turn
+// changeQueueEntry replaces a placement that waits in the queue by a copy with a changed QueueEntry.
+func (l *Ledger) changeQueueEntry(id string, change func(*QueueEntry)) {
+	if old := l.placements[id]; old.isInQueue() {
+		p, entry := *old, *old.QueueEntry
+		change(&entry)
+		p.QueueEntry = &entry
 		l.replace(&p)
 	}
 }
 
-// MayPreempt reports whether a container may be preempted for an entry of the line, if the reason applies.
+// MayPreempt reports whether a container may be preempted for a queue entry, if the reason applies.
 //
-// An entry that is in line because it has made way does not get its place back in the same manner: two jobs that
+// An entry that is in the queue because it has made way does not get its place back in the same manner: two jobs that
 // run too long, or sleep, would stop each other for ever. Nor does it stop the one for which it has made way because
 // of a quota: that was within its own when it was promised the place.
 func MayPreempt(w, p *Placement, r Reason) bool {
@@ -197,7 +197,7 @@ func MayPreempt(w, p *Placement, r Reason) bool {
 	}
 	switch r {
 	case ReasonQuota:
-		return p.CountsFor() != w.CountsFor() && (own == "" || w.Preemption.Name != p.NameInLine()) && w.WantsGPUs()
+		return p.CountsFor() != w.CountsFor() && (own == "" || w.Preemption.Name != p.NameInQueue()) && w.WantsGPUs()
 	case ReasonAsleep:
 		return own != ReasonAsleep
 	case ReasonTime:
@@ -206,10 +206,10 @@ func MayPreempt(w, p *Placement, r Reason) bool {
 	return true
 }
 
-// HasFailedAfterStop reports whether containers have made way for an entry of the line a while ago, and it did not
+// HasFailedAfterStop reports whether containers have made way for a queue entry a while ago, and it did not
 // start all the same. No others go for it then.
 func (p *Placement) HasFailedAfterStop(now time.Time) bool {
-	return p.Why != "" && now.Sub(p.Turn.Freed).Abs() < calmAfterFailure
+	return p.Why != "" && now.Sub(p.QueueEntry.Freed).Abs() < calmAfterFailure
 }
 
 // HasFailedOn reports whether a node could not make the container a while ago. None makes way for it there then.
@@ -217,24 +217,24 @@ func (p *Placement) HasFailedOn(node string, now time.Time) bool {
 	return slices.ContainsFunc(p.Tried, func(t Try) bool { return t.Node == node && now.Sub(t.At) < calmAfterFailure })
 }
 
-// NameInLine returns the name of the placement, or of its gang.
-func (p *Placement) NameInLine() string {
+// NameInQueue returns the name of the placement, or of its gang.
+func (p *Placement) NameInQueue() string {
 	if p.Gang() != nil {
 		return p.Job.Name
 	}
 	return p.Name
 }
 
-// isDue reports whether a container is still as its holder has seen it, and may be preempted for an entry of the line.
+// isDue reports whether a container is still as its holder has seen it, and may be preempted for a queue entry.
 func (l *Ledger) isDue(quotas *Quotas, w *Placement, v Victim) bool {
 	p := l.placements[v.Placement]
 	return p != nil && p.isRun(v.Run, v.Woke) && !p.IsStopping() && (p.Gang() == nil || p.Gang().Outcome == nil) &&
 		MayPreempt(w, p, v.Reason) && quotas.Applies(v.Reason, p, v.Asleep, l.at)
 }
 
-// mayGetRoom reports whether the victims may make way for an entry of the line.
+// mayGetRoom reports whether the victims may make way for a queue entry.
 func (l *Ledger) mayGetRoom(quotas *Quotas, w *Placement, victims []*Placement) bool {
-	return quotas != nil && w.standsInLine() && quotas.CoversAfter(w, victims) && l.Gate().Bar(w) == BarNone
+	return quotas != nil && w.isInQueue() && quotas.CoversAfter(w, victims) && l.Gate().Bar(w) == BarNone
 }
 
 // areWhole reports whether the placements have all members of their gangs.
@@ -251,7 +251,7 @@ func (l *Ledger) refuseOutdated(entry string) Result {
 
 func (l *Ledger) preempt(c *Preempt) Result {
 	w, quotas := l.placements[c.For], l.Quotas()
-	if len(c.Nodes)+len(c.Victims) > 0 && !w.standsInLine() {
+	if len(c.Nodes)+len(c.Victims) > 0 && !w.isInQueue() {
 		return l.refuseOutdated(c.For)
 	}
 	var victims []*Placement
@@ -269,7 +269,7 @@ func (l *Ledger) preempt(c *Preempt) Result {
 	for _, v := range c.Victims {
 		p := l.placements[v.Placement]
 		limit := quotas.Of(p.CountsFor())
-		notice := Preemption{Stage: StageNoticed, Reason: v.Reason, For: w.ID, Name: w.NameInLine(), Owner: w.Owner, At: l.at.UTC(), Grace: limit.Grace}
+		notice := Preemption{Stage: StageNoticed, Reason: v.Reason, For: w.ID, Name: w.NameInQueue(), Owner: w.Owner, At: l.at.UTC(), Grace: limit.Grace}
 		if p.IsNoticed() && p.Preemption.Reason == v.Reason {
 			notice.At, notice.Notice = p.Preemption.At, p.Preemption.Notice
 		} else if v.Reason.NeedsNotice() {
@@ -280,9 +280,9 @@ func (l *Ledger) preempt(c *Preempt) Result {
 	return Result{}
 }
 
-// earmark changes the nodes that are earmarked for an entry of the line, and leaves its notices without a waiter.
+// earmark changes the nodes that are earmarked for a queue entry, and leaves its notices without a waiter.
 func (l *Ledger) earmark(entry string, nodes []string) {
-	l.changeTurn(entry, func(t *Turn) { t.Earmarked = nodes })
+	l.changeQueueEntry(entry, func(t *QueueEntry) { t.Earmarked = nodes })
 	for _, p := range l.LeavingFor(entry) {
 		if notice := *p.Preemption; p.IsNoticed() {
 			notice.For, notice.Agreed = "", time.Time{}
@@ -301,7 +301,7 @@ func NewestNotice(noticed []*Placement) (at time.Time) {
 
 func (l *Ledger) yield(c *Yield) Result {
 	w, quotas := l.placements[c.For], l.Quotas()
-	if !w.IsEarmarked() || c.Unable && !slices.Contains(w.Turn.Earmarked, c.Node) {
+	if !w.IsEarmarked() || c.Unable && !slices.Contains(w.QueueEntry.Earmarked, c.Node) {
 		return l.refuseOutdated(c.For)
 	}
 	if c.Unable {
@@ -352,9 +352,9 @@ func (l *Ledger) stop(id string) {
 	}
 }
 
-// noteFreed records that a container is stopped for an entry of the line, or has just ended for it.
+// noteFreed records that a container is stopped for a queue entry, or has just ended for it.
 func (l *Ledger) noteFreed(by *Preemption) {
-	l.changeTurn(by.For, func(t *Turn) { t.Freed = l.at.UTC() })
+	l.changeQueueEntry(by.For, func(t *QueueEntry) { t.Freed = l.at.UTC() })
 }
 
 // endRun returns what is left of a preemption, which may be nil, when its container rests.
@@ -367,8 +367,8 @@ func (p *Preemption) endRun() *Preemption {
 	return &over
 }
 
-// endPreempted decides what follows when a preempted container has ended: a job or a spare container stands in
-// line again. P is about to replace its placement. The members of a gang wait for the end of their round.
+// endPreempted decides what follows when a preempted container has ended: a job or a spare container waits in
+// the queue again. P is about to replace its placement. The members of a gang wait for the end of their round.
 func (l *Ledger) endPreempted(p *Placement) {
 	if p.spend(p.End); p.HasTimedOut() && p.Gang() == nil { // it has failed, and does not return
 		l.noteFreed(p.Preemption)
@@ -380,23 +380,23 @@ func (l *Ledger) endPreempted(p *Placement) {
 		end.Cause, p.End = CausePreempted, &end
 	}
 	if p.Start, p.Clients = "", 0; (p.Job != nil || p.Spare) && !p.Stopped && p.Gang() == nil {
-		p.Turn = &Turn{Since: l.at.UTC(), Rank: p.Created, Stays: true}
+		p.QueueEntry = &QueueEntry{Since: l.at.UTC(), Rank: p.Created, Stays: true}
 	}
 	l.returnIfInVain(p)
 	l.noteFreed(p.Preemption)
 }
 
-// returnIfInVain puts a container that rests in line again if it has made way in vain. P is about to replace its placement.
+// returnIfInVain puts a container that rests in the queue again if it has made way in vain. P is about to replace its placement.
 func (l *Ledger) returnIfInVain(p *Placement) {
-	if p.WasPreempted() && p.Preemption.InVain && p.Turn == nil && !p.Stopped {
-		p.Turn = &Turn{Since: l.at.UTC(), Rank: p.Created, Stays: true}
+	if p.WasPreempted() && p.Preemption.InVain && p.QueueEntry == nil && !p.Stopped {
+		p.QueueEntry = &QueueEntry{Since: l.at.UTC(), Rank: p.Created, Stays: true}
 	}
 }
 
 // failsWithin is how soon after its call a container must rest for its exit code to say that it could not start.
 const failsWithin = time.Minute
 
-// hasFoundNoCommand reports whether a container from the line has ended at once, as a shell or an init does that
+// hasFoundNoCommand reports whether a container from the queue has ended at once, as a shell or an init does that
 // cannot run its command.
 func (l *Ledger) hasFoundNoCommand(p *Placement, end *End) bool {
 	return end != nil && (end.Code == 126 || end.Code == 127) && p.Waited > 0 && l.at.Sub(p.Woke) < failsWithin
@@ -407,8 +407,8 @@ func (l *Ledger) hasFoundNoCommand(p *Placement, end *End) bool {
 func (l *Ledger) returnVictims(id string) {
 	var since time.Time
 	if w := l.placements[id]; w != nil {
-		if since = w.Woke.Add(-w.Waited); w.Turn != nil {
-			since = w.Turn.Since
+		if since = w.Woke.Add(-w.Waited); w.QueueEntry != nil {
+			since = w.QueueEntry.Since
 		}
 		if mates := l.Mates(w); len(mates) > 0 {
 			id = mates[0].ID

@@ -48,7 +48,7 @@ func (p *Placement) AccountName() string {
 	return p.Account
 }
 
-// CountsFor returns the account for which the container counts in quotas, in the order of the line and in usage. Without an
+// CountsFor returns the account for which the container counts in quotas, in the order of the queue and in usage. Without an
 // account of its own, that is its owner.
 func (p *Placement) CountsFor() string { return cmp.Or(p.Account, p.Owner) }
 
@@ -84,7 +84,7 @@ type Quotas struct {
 	// All of these leave out spare containers that can make way, and those that are being stopped.
 	held      map[string]sched.GPUCount // GPUs by account
 	holders   map[string][]*Placement   // of those GPUs, by account
-	earmarked map[string]sched.GPUCount // GPUs that containers in line are about to add, by account
+	earmarked map[string]sched.GPUCount // GPUs that containers in the queue are about to add, by account
 	beyond    map[string]bool           // by placement; nil until it is needed
 }
 
@@ -167,7 +167,7 @@ func (l *Ledger) addGPUs(set gpuSet, p *Placement, node string, g *sched.Grant) 
 	}
 }
 
-// countWanted returns how many GPUs an entry of the line waits for. It may be one that is not reserved yet.
+// countWanted returns how many GPUs a queue entry waits for. It may be one that is not reserved yet.
 func (l *Ledger) countWanted(w *Placement) sched.GPUCount {
 	each := sched.WholeGPUs(len(w.Request.GPUs))
 	switch {
@@ -233,7 +233,7 @@ func (s *Quotas) Holders(user string) []*Placement {
 	return s.holders[user]
 }
 
-// Covers reports whether an entry of the line would be within its owner's quota, when those have gone that have a
+// Covers reports whether a queue entry would be within its owner's quota, when those have gone that have a
 // notice for it. Only for such an entry do others make way. Without limits all are.
 func (s *Quotas) Covers(w *Placement) bool {
 	if s != nil && w.IsEarmarked() {

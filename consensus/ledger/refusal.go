@@ -16,7 +16,7 @@ type Refusal struct {
 	Message string `json:"message"`
 	// Sentence is Message with the owners of what it names. It is nil if that is nothing of a user's.
 	Sentence Sentence `json:"sentence,omitempty"`
-	// Prospect says, with the code Full, whether the container could stand in line.
+	// Prospect says, with the code Full, whether the container could wait in the queue.
 	Prospect Prospect `json:"prospect,omitempty"`
 	// OverLimit says, with the code Full, that the owner's hard limit is in the way, and not a lack of room.
 	OverLimit bool `json:"overLimit,omitempty"`
@@ -30,7 +30,7 @@ type Prospect string
 // The prospects.
 const (
 	Later = Prospect(protocol.KindFull)  // a host could take it if other containers ended
-	Unfit = Prospect(protocol.KindUnfit) // no host could take it even if it were empty: it cannot stand in line
+	Unfit = Prospect(protocol.KindUnfit) // no host could take it even if it were empty: it cannot wait in the queue
 )
 
 // Refuse returns the refusal with a sentence.

@@ -173,7 +173,7 @@ func (l *Ledger) forget(c *Forget) Result {
 	case l.level >= level12: // if it comes back, it has its owner, and does not start
 		l.noteLostGivenUp(c.Placement)
 		l.changeLost(c.Placement, func(p *LostEntry) {
-			if p.Quiet, p.Placement.Turn = true, nil; !l.keepsCopy(p) {
+			if p.Quiet, p.Placement.QueueEntry = true, nil; !l.keepsCopy(p) {
 				p.Placement.Backup = nil
 			}
 		})

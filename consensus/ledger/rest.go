@@ -19,12 +19,12 @@ type Rest struct {
 	Container string `json:"container"`
 	// Restart is the container's restart policy: see Placement.Restart.
 	Restart string `json:"restart,omitempty"`
-	// Why says why the container could not be started after it was called from the line. It then
-	// leaves the line, or stays in it with Again. If it was called to another host and was not made
+	// Why says why the container could not be started after it was called from the queue. It then
+	// leaves the queue, or stays in it with Again. If it was called to another host and was not made
 	// there, it belongs to its former host again. With Quit, Why may also say why it could not be started if it were called.
 	Why   string `json:"why,omitempty"`
 	Again bool   `json:"again,omitempty"`
-	// Quit takes a container out of the line that still waits. Any node may propose that.
+	// Quit takes a container out of the queue that still waits. Any node may propose that.
 	Quit bool `json:"quit,omitempty"`
 	// Stop, with Quit, is a [Stop] below level 17.
 	Stop bool `json:"stop,omitempty"`
@@ -55,15 +55,15 @@ func (c *Rest) isLate(p *Placement) bool {
 type Wake struct {
 	Placement string `json:"placement"`
 	Node      string `json:"node"` // the holder
-	// Wait puts the container in line. Any node may propose that. Fresh says that the container has
+	// Wait puts the container in the queue. Any node may propose that. Fresh says that the container has
 	// never run, so that it may be made on another host.
 	Wait  bool `json:"wait,omitempty"`
 	Fresh bool `json:"fresh,omitempty"`
-	// Runs says that the container runs already. Then the line does not matter any more.
+	// Runs says that the container runs already. Then the queue does not matter any more.
 	Runs bool `json:"runs,omitempty"`
 	// Start, with Wait, is as in Placement.
 	Start ClientStart `json:"start,omitempty"`
-	// Roam, with Wait, is as in Turn.
+	// Roam, with Wait, is as in QueueEntry.
 	Roam *Roam `json:"roam,omitempty"`
 }
 
@@ -110,7 +110,7 @@ func (p *Placement) addTo(h *sched.Held) {
 func (l *Ledger) rest(c *Rest) Result {
 	old := l.placements[c.Placement]
 	if c.Quit && old == nil && l.level >= level12 {
-		l.changeLost(c.Placement, func(p *LostEntry) { p.Placement.Turn, p.Placement.Stopped = nil, p.Placement.Stopped || c.Stop })
+		l.changeLost(c.Placement, func(p *LostEntry) { p.Placement.QueueEntry, p.Placement.Stopped = nil, p.Placement.Stopped || c.Stop })
 	}
 	if l.restMigrating(old, c) {
 		return Result{}
@@ -118,7 +118,7 @@ func (l *Ledger) rest(c *Rest) Result {
 	if c.Quit && c.Stop && old.Gang() != nil {
 		return l.halt(&Halt{Placement: old.ID, Kind: OutcomeStopped})
 	}
-	failed := l.KeepsTurns() && c.Why != "" && !c.Again
+	failed := l.SupportsPreemption() && c.Why != "" && !c.Again
 	if failed && (old == nil || c.Quit && old.Waits()) {
 		l.returnVictims(c.Placement)
 	}
@@ -127,7 +127,7 @@ func (l *Ledger) rest(c *Rest) Result {
 		if failed { // it has had its turn
 			p.Woke, p.End = l.at.UTC(), nil
 		}
-		p.Turn, p.Why, p.Stopped = nil, c.Why, p.Stopped || c.Stop
+		p.QueueEntry, p.Why, p.Stopped = nil, c.Why, p.Stopped || c.Stop
 		return l.replace(&p)
 	}
 	if c.Stop && (old.Called() || old.State() == StateHolding && l.MayRequeue(old) || old.WasPreempted() && old.Job == nil) {
@@ -167,7 +167,7 @@ func (l *Ledger) rest(c *Rest) Result {
 	p := old.resting()
 	p.Restart, p.Why, p.End = l.policyAfterRest(old, c), c.Why, c.End
 	if !c.Again || p.Stopped {
-		p.Turn = nil
+		p.QueueEntry = nil
 	}
 	if old.IsStopping() {
 		l.endPreempted(p)
@@ -215,7 +215,7 @@ func (l *Ledger) sendBack(old *Placement, c *Rest) Result {
 		p.noteTry(old.Node, l.at)
 	}
 	if !c.Again || p.Stopped {
-		p.Turn = nil
+		p.QueueEntry = nil
 	}
 	l.uses.add(old, -1)
 	from := l.nodes[old.Node]
@@ -255,7 +255,7 @@ func (l *Ledger) wake(c *Wake) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	if l.KeepsTurns() && l.MayUndoStop(old) && !c.Wait && !c.Runs {
+	if l.SupportsPreemption() && l.MayUndoStop(old) && !c.Wait && !c.Runs {
 		p := *old
 		p.Stopped = false
 		l.beginRun(&p)
@@ -266,7 +266,7 @@ func (l *Ledger) wake(c *Wake) Result {
 	}
 	if old.Waits() && c.Wait {
 		if c.Roam != nil && old.Gang() == nil {
-			l.changeTurn(old.ID, func(t *Turn) { t.Roam = c.Roam })
+			l.changeQueueEntry(old.ID, func(t *QueueEntry) { t.Roam = c.Roam })
 		}
 		return Result{Placement: l.placements[old.ID]}
 	}
@@ -289,8 +289,8 @@ func (l *Ledger) wake(c *Wake) Result {
 	if refusal := l.checkCouldWait(old, old.Node, old.Last); c.Wait && refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	if c.Wait && (c.Roam != nil || l.CouldWake(old) || ok && l.KeepsJobs()) { // also on a drained host: its holder starts it only if it has a turn
-		p.Turn = &Turn{Since: l.at.UTC(), Rank: l.at.UTC(), Stays: !c.Fresh, Roam: c.Roam}
+	if c.Wait && (c.Roam != nil || l.CouldWake(old) || ok && l.KeepsJobs()) { // also on a drained host: its holder starts it only if it has a queue entry
+		p.QueueEntry = &QueueEntry{Since: l.at.UTC(), Rank: l.at.UTC(), Stays: !c.Fresh, Roam: c.Roam}
 		return l.replace(&p)
 	}
 	if !ok {
@@ -301,7 +301,7 @@ func (l *Ledger) wake(c *Wake) Result {
 	}
 	p.changeJob(func(job *Job) { job.Body = "" })
 	l.noteRun(&p)
-	p.Woke, p.Turn, p.Start = l.at.UTC(), nil, ""
+	p.Woke, p.QueueEntry, p.Start = l.at.UTC(), nil, ""
 	p.Waited = 0
 	return l.awake(&p, grant)
 }
@@ -326,7 +326,7 @@ func (l *Ledger) CouldWake(p *Placement) bool {
 	return fits
 }
 
-// regain returns what a resting placement gets on its host now, behind those in line.
+// regain returns what a resting placement gets on its host now, behind those in the queue.
 func (l *Ledger) regain(p *Placement, now time.Time) (*sched.Grant, sched.Lack, bool) {
 	n := l.nodes[p.Node]
 	if r := p.next(p.Node); l.isKept(p.Node, p, &r, now) {
@@ -335,14 +335,14 @@ func (l *Ledger) regain(p *Placement, now time.Time) (*sched.Grant, sched.Lack, 
 	before := l.aheadOf(p.ID, now)[p.Node]
 	grant, lack, ok := l.grantOn(n, p, before)
 	if r := p.next(p.Node); !ok {
-		if why := l.inLine(n, &r, before); why != nil {
+		if why := l.inQueue(n, &r, before); why != nil {
 			lack = *why
 		}
 	}
 	return grant, lack, ok
 }
 
-// Regain returns what a resting placement would be granted on its host if the line were empty. It is for a
+// Regain returns what a resting placement would be granted on its host if the queue were empty. It is for a
 // container that runs on its GPUs, or is about to, so what its image requires of them does not count.
 func (l *Ledger) Regain(p *Placement) (*sched.Grant, sched.Lack, bool) {
 	runs := *p

@@ -316,7 +316,7 @@ func (plan *RevivalPlan) newPlacement() *Placement {
 	p, without := plan.Before.Placement, slices.Concat(plan.Unnamed, plan.Empty)
 	p.Was = append(slices.Clone(p.Was), Instance{Node: p.Node, ID: p.Container})
 	p.Node, p.Container, p.Request, p.Grant, p.Written = plan.Copy.Node, "", anywhere(p.Request), plan.place, true
-	p.Turn, p.Preemption, p.Replaces, p.Start, p.Why, p.Restart = nil, nil, "", "", "", cmp.Or(p.Restart, plan.Copy.Restart)
+	p.QueueEntry, p.Preemption, p.Replaces, p.Start, p.Why, p.Restart = nil, nil, "", "", "", cmp.Or(p.Restart, plan.Copy.Restart)
 	p.Name, p.Seen, p.Clients = plan.Name, Sighting{}, 0
 	p.Volumes = except(p.Volumes, func(name *string) bool {
 		return plan.Renamed[*name] != "" || slices.Contains(plan.Copy.Added, *name) || slices.ContainsFunc(without, func(v MountedVolume) bool { return v.Name == *name })
@@ -372,9 +372,9 @@ func (l *Ledger) abortRevival(now *Placement, why string) {
 		p.StopOwed = now.Stopped && !p.Rests() // its signal has not reached the old container
 	}
 	if m.Halted {
-		p.Turn, p.Stopped = nil, now.Stopped
-	} else if p.HasTurn() {
-		p.Turn = &Turn{Since: p.Turn.Since, Rank: p.Turn.Rank, Stays: true}
+		p.QueueEntry, p.Stopped = nil, now.Stopped
+	} else if p.HasQueueEntry() {
+		p.QueueEntry = &QueueEntry{Since: p.QueueEntry.Since, Rank: p.QueueEntry.Rank, Stays: true}
 	}
 	if !m.Revival.Lost {
 		if l.lift(now); l.KeepsLastCopies() {

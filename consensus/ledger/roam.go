@@ -7,14 +7,14 @@ import (
 	"ddocker/sched"
 )
 
-// A container in line may be called away from its files: a job takes them along, and volumes follow. The host on which it
+// A queued container may be called away from its files: a job takes them along, and volumes follow. The host on which it
 // waits knows the sizes and ties, and gives the permissions.
 
 // retryCopyAfter replaces retryAfter for a container whose next try would copy its files anew, unasked. The copy of a volume resumes.
 const retryCopyAfter = 10 * time.Minute
 
-// AllowRoam sets the unasked [Turn.Roam] of a job, or takes it back if Roam is nil. It changes nothing unless the same container
-// still waits in the turn that began at Since. Any node may propose it.
+// AllowRoam sets the unasked [QueueEntry.Roam] of a job, or takes it back if Roam is nil. It changes nothing unless the same container
+// still has the queue entry that began at Since. Any node may propose it.
 type AllowRoam struct {
 	Placement string    `json:"placement"`
 	Container string    `json:"container"`
@@ -23,24 +23,24 @@ type AllowRoam struct {
 }
 
 // WaitsWithFiles reports whether the placement waits, and its container can leave its host only by a migration.
-func (p *Placement) WaitsWithFiles() bool { return p.Waits() && (p.Turn.Stays || p.Written) }
+func (p *Placement) WaitsWithFiles() bool { return p.Waits() && (p.QueueEntry.Stays || p.Written) }
 
-// MayRoamUnasked reports whether the placement is a job in line about whose host no user has decided during this turn.
+// MayRoamUnasked reports whether the placement is a job in the queue about whose host no user has decided during this wait.
 func (p *Placement) MayRoamUnasked() bool {
 	if !p.WaitsWithFiles() || p.Job == nil || p.Gang() != nil || p.IsMigrating() {
 		return false
 	}
-	return !p.Turn.Declined && (p.Turn.Roam == nil || p.Turn.Roam.Unasked)
+	return !p.QueueEntry.Declined && (p.QueueEntry.Roam == nil || p.QueueEntry.Roam.Unasked)
 }
 
 // RoamsUnasked reports whether the placement has a Roam from [AllowRoam].
 func (p *Placement) RoamsUnasked() bool {
-	return p.HasTurn() && p.Turn.Roam != nil && p.Turn.Roam.Unasked
+	return p.HasQueueEntry() && p.QueueEntry.Roam != nil && p.QueueEntry.Roam.Unasked
 }
 
 func (l *Ledger) allowRoam(c *AllowRoam) Result {
 	p, roam := l.placements[c.Placement], c.Roam
-	if !p.MayRoamUnasked() || p.Container != c.Container || !p.Turn.Since.Equal(c.Since) {
+	if !p.MayRoamUnasked() || p.Container != c.Container || !p.QueueEntry.Since.Equal(c.Since) {
 		return Result{}
 	}
 	if roam != nil {
@@ -50,13 +50,13 @@ func (l *Ledger) allowRoam(c *AllowRoam) Result {
 		roam = new(*roam)
 		roam.Unasked = true
 	}
-	l.changeTurn(p.ID, func(t *Turn) { t.Roam = roam })
+	l.changeQueueEntry(p.ID, func(t *QueueEntry) { t.Roam = roam })
 	return Result{}
 }
 
 // roamingRequest returns what a placement with a Roam asks of other nodes. An unasked move must not undo a later update.
 func (p *Placement) roamingRequest() sched.Request {
-	r := p.Turn.Roam.Request
+	r := p.QueueEntry.Roam.Request
 	if p.RoamsUnasked() {
 		r.MilliCPU, r.Cores, r.Memory = p.Request.MilliCPU, p.Request.Cores, p.Request.Memory
 	}
@@ -71,13 +71,13 @@ func (p *Placement) RetryPause() time.Duration {
 	return retryAfter
 }
 
-// WasCancelledFor reports whether a user has cancelled the volume's latest move during the present turn of p, which may be nil.
+// WasCancelledFor reports whether a user has cancelled the volume's latest move during the present wait of p, which may be nil.
 func (o *Object) WasCancelledFor(p *Placement) bool {
 	last := o.Transferred
-	if last == nil || o.Transfer != nil || !p.HasTurn() {
+	if last == nil || o.Transfer != nil || !p.HasQueueEntry() {
 		return false
 	}
-	return last.Reason == AbortCancelled && last.At.After(p.Turn.Since)
+	return last.Reason == AbortCancelled && last.At.After(p.QueueEntry.Since)
 }
 
 // preferVolumes puts the hosts first that have the placement's volumes. Otherwise the members of a sweep would call

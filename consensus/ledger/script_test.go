@@ -153,7 +153,7 @@ func (s *script) run(words []string) string {
 		return "has: " + strings.Join(things, ", ")
 	case "line":
 		var names []string
-		for _, p := range s.ledger.Line(s.at) {
+		for _, p := range s.ledger.Queue(s.at) {
 			names = append(names, p.Name)
 		}
 		return strings.Join(names, ", ")

@@ -8,14 +8,14 @@ import (
 	"ddocker/sched"
 )
 
-// Shares come and go one by one, so a shared GPU may never become free by itself. The leader reserves GPUs for one entry
-// of the line. A reserved GPU takes no share that is smaller than what the entry asks for.
+// Shares come and go one by one, so a shared GPU may never become free by itself. The leader reserves GPUs for one queue
+// entry. A reserved GPU takes no share that is smaller than what the entry asks for.
 
 // noteReserved keeps the index of reserved GPUs, after a placement was added, changed or released.
 func (l *Ledger) noteReserved(id string) {
 	var now []string
-	if p := l.placements[id]; p.standsInLine() {
-		now = p.Turn.GPUs
+	if p := l.placements[id]; p.isInQueue() {
+		now = p.QueueEntry.GPUs
 	}
 	changed := slices.Concat(l.reserved.keys[id], now)
 	l.reserved.set(id, now...)
@@ -26,7 +26,7 @@ func (l *Ledger) noteReserved(id string) {
 	}
 }
 
-// ReservedFor returns the entry of the line for which a GPU is reserved, or nil.
+// ReservedFor returns the queue entry for which a GPU is reserved, or nil.
 func (l *Ledger) ReservedFor(uuid string) *Placement {
 	if ids := l.reserved.ids[uuid]; len(ids) > 0 {
 		return l.placements[ids[0]]
@@ -62,10 +62,10 @@ func (l *Ledger) compareFor(c *Reserve, crowd *Crowd, a, b *Node) int {
 	return cmp.Compare(l.Vacated(a.Node, c).Slack(&c.Request), l.Vacated(b.Node, c).Slack(&c.Request))
 }
 
-// packFirst puts the hosts first on which an entry of the line would join a shared GPU, unless its files would have to
+// packFirst puts the hosts first on which a queue entry would join a shared GPU, unless its files would have to
 // move for that.
 func packFirst(w *Placement, hosts []*sched.Host, rooms map[string]*ahead) []*sched.Host {
-	if w.Request.Share() == 0 || w.Turn.Roam != nil || w.Turn.Follows {
+	if w.Request.Share() == 0 || w.QueueEntry.Roam != nil || w.QueueEntry.Follows {
 		return hosts
 	}
 	slack := make(map[*sched.Host]int64, len(hosts))

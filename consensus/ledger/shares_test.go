@@ -233,7 +233,7 @@ func TestNoHistoryOverbooksAGPU(t *testing.T) {
 		replaced := map[string]bool{}
 		for step := range 60 {
 			c, size := drawBesideMigration(t, r.a), share("", rapid.SampledFrom([]int64{0, 7, 11, 12}).Draw(t, "share")).Request
-			switch line := r.a.Line(r.at); {
+			switch queue := r.a.Queue(r.at); {
 			case c.Reserve != nil && replaced[c.Reserve.Placement]:
 				c = Command{Observe: &Observe{Node: "n1"}} // real IDs are never used again
 			case c.Reserve != nil:
@@ -243,8 +243,8 @@ func TestNoHistoryOverbooksAGPU(t *testing.T) {
 				}
 			case c.Migrate != nil:
 				c.Migrate.Request.GPUs = size.GPUs
-			case len(line) > 0 && step%5 == 0:
-				c = Command{Arrange: &Arrange{Placement: line[0].ID, GPUs: []string{"GPU-n1-0"}}}
+			case len(queue) > 0 && step%5 == 0:
+				c = Command{Arrange: &Arrange{Placement: queue[0].ID, GPUs: []string{"GPU-n1-0"}}}
 			}
 			if apply(c); step == 30 {
 				r.restore(t)

@@ -227,14 +227,14 @@ func onNet(id, node string) Command {
 	return Command{Reserve: &Reserve{Placement: id, Name: id, Image: "debian", Candidates: []string{node}, Networks: []string{"net"}, Spread: true}}
 }
 
-func TestWhereAContainerInLineMayGoCostsTheSameOnALargeNetwork(t *testing.T) {
+func TestWhereAContainerInTheQueueMayGoCostsTheSameOnALargeNetwork(t *testing.T) {
 	cost := func(containers int) float64 {
 		l := spanned(t, 5, SubnetBits)
 		for i := range containers {
 			must(t, l, onNet(fmt.Sprint("p", i), "n1"))
 		}
 		p := *l.Placement("p0")
-		p.Turn = &Turn{}
+		p.QueueEntry = &QueueEntry{}
 		return testing.AllocsPerRun(5, func() {
 			if hosts := l.MayTake(&p); len(hosts) != 5 {
 				t.Fatalf("%d hosts may take it", len(hosts))

@@ -53,7 +53,7 @@ func (p *Placement) withCopying() (*Placement, *Backup) {
 
 // needsBare reports whether the placement should have a bare copy. A job that has failed may be queued again by its Rest.
 func (p *Placement) needsBare() bool {
-	mayRun := p.Seen.Runs || p.HasTurn() || p.Job != nil && !p.Rests()
+	mayRun := p.Seen.Runs || p.HasQueueEntry() || p.Job != nil && !p.Rests()
 	return mayRun && p.Backup == nil && p.Seen.Setup != ""
 }
 

@@ -1,7 +1,7 @@
 package ledger
 
-// State says whether a placement holds its grant, and whether it stands in line. It is derived from
-// [Placement.Last] and [Placement.Turn], and is not stored.
+// State says whether a placement holds its grant, and whether it waits in the queue. It is derived from
+// [Placement.Last] and [Placement.QueueEntry], and is not stored.
 type State uint8
 
 // The states of a placement.
@@ -12,9 +12,9 @@ const (
 	StateHolding
 	// StateResting has given its grant back. It keeps its name and the ports that the cluster chose.
 	StateResting
-	// StateWaiting has no grant either, and stands in line for one.
+	// StateWaiting has no grant either, and waits in the queue for one.
 	StateWaiting
-	// StateCalled has got its grant in line. The holder must start the container.
+	// StateCalled has got its grant in the queue. The holder must start the container.
 	StateCalled
 )
 
@@ -39,9 +39,9 @@ func (p *Placement) State() State {
 	switch {
 	case p == nil:
 		return StateNone
-	case p.Last == nil && p.Turn == nil:
+	case p.Last == nil && p.QueueEntry == nil:
 		return StateHolding
-	case p.Turn == nil:
+	case p.QueueEntry == nil:
 		return StateResting
 	case p.Last != nil:
 		return StateWaiting
@@ -65,8 +65,8 @@ func (p *Placement) Presence() Presence {
 // Rests reports whether the placement is without its grant: it is resting or waiting.
 func (p *Placement) Rests() bool { return p.State() == StateResting || p.Waits() }
 
-// HasTurn reports whether the placement has joined the line and not left it: it is waiting or called.
-func (p *Placement) HasTurn() bool { return p.Waits() || p.Called() }
+// HasQueueEntry reports whether the placement has joined the queue and not left it: it is waiting or called.
+func (p *Placement) HasQueueEntry() bool { return p.Waits() || p.Called() }
 
 // Waits reports whether the placement is in [StateWaiting].
 func (p *Placement) Waits() bool { return p.State() == StateWaiting }

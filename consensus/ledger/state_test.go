@@ -161,7 +161,7 @@ func wantSeen[T State | Presence](t *testing.T, listed []transition[T], seen []s
 func TestATransitionThatIsNotListedFails(t *testing.T) {
 	holding := &Placement{Container: "c"}
 	resting := &Placement{Container: "c", Last: &sched.Grant{}}
-	called := &Placement{Container: "c", Turn: &Turn{}}
+	called := &Placement{Container: "c", QueueEntry: &QueueEntry{}}
 	for _, c := range []struct {
 		by       Command
 		from, to *Placement
@@ -197,7 +197,7 @@ func TestRandomLivesKeepToTheListedTransitions(t *testing.T) {
 			consistent(t, l)
 		}
 		set := withBuffer(0)
-		if l.KeepsTurns() {
+		if l.SupportsPreemption() {
 			set.Limits = settings.Limits{}
 		}
 		apply(Command{Configure: set})
@@ -223,7 +223,7 @@ func drawStep(t *rapid.T, l *Ledger) Command {
 		}
 		return Command{Reserve: c}
 	}
-	if l.KeepsTurns() && flag("preemption") {
+	if l.SupportsPreemption() && flag("preemption") {
 		if c, ok := drawPreemption(t, l, p); ok {
 			return c
 		}
@@ -259,14 +259,14 @@ func drawStep(t *rapid.T, l *Ledger) Command {
 
 // drawPreemption draws the next step by which a spare container makes way, if there is one.
 func drawPreemption(t *rapid.T, l *Ledger, p *Placement) (Command, bool) {
-	seen, line := []Victim{{Placement: p.ID, Woke: p.Woke, Reason: ReasonSpare}}, l.Line(start())
+	seen, queue := []Victim{{Placement: p.ID, Woke: p.Woke, Reason: ReasonSpare}}, l.Queue(start())
 	switch {
 	case p.Preemption != nil && rapid.IntRange(0, 3).Draw(t, "reprieve") == 0:
 		return Command{Reprieve: &Reprieve{Placement: p.ID, Node: p.Node}}, true
 	case p.IsNoticed():
 		return Command{Yield: &Yield{For: p.Preemption.For, Node: p.Node, At: p.Preemption.At, Victims: seen}}, true
-	case p.Spare && !p.Rests() && len(line) > 0:
-		return Command{Preempt: &Preempt{For: line[0].ID, Nodes: []string{p.Node}, Victims: seen}}, true
+	case p.Spare && !p.Rests() && len(queue) > 0:
+		return Command{Preempt: &Preempt{For: queue[0].ID, Nodes: []string{p.Node}, Victims: seen}}, true
 	}
 	return Command{}, false
 }

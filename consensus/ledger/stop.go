@@ -58,7 +58,7 @@ func (l *Ledger) stopRun(c *Stop) Result {
 		l.changeLost(c.Placement, func(lost *LostEntry) {
 			if p := &lost.Placement; p.Run == c.Run && !c.Done {
 				p.markStopped()
-				p.Turn, p.StopOwed = nil, p.StopOwed || c.Owed
+				p.QueueEntry, p.StopOwed = nil, p.StopOwed || c.Owed
 			}
 		})
 		return Result{}
@@ -79,10 +79,10 @@ func (l *Ledger) stopRun(c *Stop) Result {
 		m := *old.Migration
 		m.Halted, p.Migration = true, &m
 	}
-	// A called container keeps its turn until its holder has said whether it has started the container. No holder
+	// A called container keeps its queue entry until its holder has said whether it has started the container. No holder
 	// starts a container that is moving.
 	if old.Waits() || (old.Called() && old.IsMigrating()) {
-		p.Turn, p.Why = nil, ""
+		p.QueueEntry, p.Why = nil, ""
 	}
 	if old.Called() && old.IsMigrating() {
 		p.Preemption = nil
@@ -109,7 +109,7 @@ func (l *Ledger) MayUndoStop(p *Placement) bool {
 	return p.Job == nil || (p.Gang() == nil && l.level >= level18)
 }
 
-// MayRequeue reports whether the cluster may put a placement in line again when its container has ended or its machine
+// MayRequeue reports whether the cluster may put a placement in the queue again when its container has ended or its machine
 // is silent. A user's stop must then be recorded. P may be nil.
 func (l *Ledger) MayRequeue(p *Placement) bool {
 	switch {

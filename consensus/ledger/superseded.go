@@ -68,8 +68,8 @@ func (l *Ledger) findReplacement(p *Placement) *Placement {
 // another in its place. That counts as giving it up. Another user's namesake proves nothing.
 func (l *Ledger) wouldRunTwice(lost *LostEntry, r Returned) bool {
 	p := &lost.Placement
-	mayStart := p.HasTurn() || p.Job != nil && !p.Rests() // a job that has failed meanwhile may be retried
-	mayRun := r.Running || mayStart && p.Gang() == nil    // a member that was replaced has left its gang
+	mayStart := p.HasQueueEntry() || p.Job != nil && !p.Rests() // a job that has failed meanwhile may be retried
+	mayRun := r.Running || mayStart && p.Gang() == nil          // a member that was replaced has left its gang
 	if !l.MayGiveUp() || !mayRun || p.Displaced {
 		return false
 	}

@@ -326,9 +326,9 @@ func (l *Ledger) endTransfer(old *Object, reason AbortReason, why string) *Objec
 	l.noteVolumeEvacuated(o, t)
 	if reason != "" {
 		l.undoSwitch(o, t)
-		if p := l.placements[t.For]; p.HasTurn() { // otherwise it would be called for the same copy at once
-			now, turn := *p, *p.Turn
-			if turn.Follows, now.Turn = false, &turn; reason == AbortFailed {
+		if p := l.placements[t.For]; p.HasQueueEntry() { // otherwise it would be called for the same copy at once
+			now, entry := *p, *p.QueueEntry
+			if entry.Follows, now.QueueEntry = false, &entry; reason == AbortFailed {
 				now.noteTry(t.To, l.at)
 			}
 			l.replace(&now)
@@ -336,7 +336,7 @@ func (l *Ledger) endTransfer(old *Object, reason AbortReason, why string) *Objec
 	}
 	if reason == AbortCancelled { // nor would the other members of a sweep heed the user
 		for _, p := range l.UsersOf(o) {
-			l.changeTurn(p.ID, func(t *Turn) { t.Follows = false })
+			l.changeQueueEntry(p.ID, func(t *QueueEntry) { t.Follows = false })
 		}
 	}
 	l.putVolume(o)

@@ -103,8 +103,8 @@ func stateTransitions() []transition[State] {
 		{"Enlist", StateNone, StateHolding}, // it runs, and nobody else has its place
 
 		{"Gang", StateCalled, StateWaiting},  // its round is called off
-		{"Gang", StateCalled, StateResting},  // the same, and the gang leaves the line
-		{"Gang", StateWaiting, StateResting}, // another member has left the line
+		{"Gang", StateCalled, StateResting},  // the same, and the gang leaves the queue
+		{"Gang", StateWaiting, StateResting}, // another member has left the queue
 		{"Gang", StateResting, StateWaiting}, // the last member has ended, and all are retried
 		{"Gang", StateNone, StateResting},    // a new member of a gang that rests
 	}

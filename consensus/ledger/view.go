@@ -162,7 +162,7 @@ func (l *Ledger) Resolve(ref string) (Target, *Refusal) {
 	return l.single(ref, prefixed)
 }
 
-// isLeftover reports whether a container was called from the line to another host, and is about to be removed
+// isLeftover reports whether a container was called from the queue to another host, and is about to be removed
 // here. Its name and its ID mean the new one.
 func (l *Ledger) isLeftover(t Target) bool {
 	p := l.placements[l.containers[t.Container]]

@@ -9,14 +9,14 @@ import (
 	"ddocker/sched"
 )
 
-// Position returns where the placement stands in line, from 1; 0 if it does not.
+// Position returns where the placement waits in the queue, from 1; 0 if it does not.
 func (l *Ledger) Position(p *Placement, now time.Time) int {
 	entry := l.EntryOf(p)
-	return 1 + slices.IndexFunc(l.Line(now), func(w *Placement) bool { return w.ID == entry.ID })
+	return 1 + slices.IndexFunc(l.Queue(now), func(w *Placement) bool { return w.ID == entry.ID })
 }
 
-// HasLine reports whether any container stands in line.
-func (l *Ledger) HasLine() bool { return len(l.waiting) > 0 }
+// HasQueue reports whether any container waits in the queue.
+func (l *Ledger) HasQueue() bool { return len(l.waiting) > 0 }
 
 // Unfinished returns the placements that no prune may take: those that move, those that the cluster is about to start or may retry,
 // and the members that have not succeeded in a job that has such placements: without those it would seem a success.
@@ -34,7 +34,7 @@ func (l *Ledger) Unfinished() (unfinished []*Placement) {
 		if p.Job != nil {
 			isNeeded = active[p.Job.Name] && !p.Succeeded() || len(awaiting[JobKey{p.Job.Name, p.Owner}]) > 0
 		}
-		if p.HasTurn() || p.IsMigrating() || isNeeded {
+		if p.HasQueueEntry() || p.IsMigrating() || isNeeded {
 			unfinished = append(unfinished, p)
 		}
 	}
@@ -67,7 +67,7 @@ func Ordinal(n int) string {
 	return fmt.Sprint(n, cmp.Or(end, "th"))
 }
 
-// RoomAt returns when a container in line should have room on a node, if others end when their owners
+// RoomAt returns when a queued container should have room on a node, if others end when their owners
 // said. It returns false if no such time is known.
 func (l *Ledger) RoomAt(p *Placement, node string, now time.Time) (time.Time, bool) {
 	r := p.next(node)
@@ -102,14 +102,14 @@ func (p *Placement) EndsAt() time.Time {
 	return p.HeldSince().Add(p.Time)
 }
 
-// WhyBefore says why one container stands in line before another one, in words that follow its name.
+// WhyBefore says why one container waits in the queue before another one, in words that follow its name.
 func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 	gpus, cores := l.sumHeld()
 	quotas := l.Quotas()
-	long := func(p *Placement) bool { return now.Sub(p.Turn.Since) >= longWait }
+	long := func(p *Placement) bool { return now.Sub(p.QueueEntry.Since) >= longWait }
 	plain := func(p *Placement) bool { return !p.WantsGPUs() }
 	switch {
-	case first.Turn.First > second.Turn.First:
+	case first.QueueEntry.First > second.QueueEntry.First:
 		return "was put first by an administrator"
 	case quotas.Covers(first) != quotas.Covers(second):
 		return "is within its owner's GPU quota"
@@ -121,9 +121,9 @@ func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 		return "belongs to a user who holds fewer GPUs"
 	case plain(first) && cores[first.CountsFor()] < cores[second.CountsFor()]:
 		return "belongs to a user who holds fewer cores"
-	case first.WasPreempted() && first.Turn.Since.After(second.Turn.Since):
+	case first.WasPreempted() && first.QueueEntry.Since.After(second.QueueEntry.Since):
 		return "was preempted, and has kept its place"
-	case first.CountsFor() == second.CountsFor() && first.Turn.Since.After(second.Turn.Since):
+	case first.CountsFor() == second.CountsFor() && first.QueueEntry.Since.After(second.QueueEntry.Since):
 		return "was put first by its owner"
 	}
 	return "has waited longer"
@@ -158,11 +158,11 @@ func (l *Ledger) CheckHardLimitOf(c *Reserve, now time.Time, nodes []string) *Re
 // RoomAgain is RoomFor for a resting placement, if it asked for the resources and the time of c.
 func (l *Ledger) RoomAgain(p *Placement, c *Reserve, now time.Time, nodes []string) string {
 	asks := *p
-	asks.Request, asks.Time, asks.Turn = c.Request, c.Time, cmp.Or(p.Turn, &Turn{Stays: true, Rank: now})
+	asks.Request, asks.Time, asks.QueueEntry = c.Request, c.Time, cmp.Or(p.QueueEntry, &QueueEntry{Stays: true, Rank: now})
 	return l.settle(&asks, l.aheadOf(p.ID, now), l.KeptHosts(), now, func(node string) bool { return slices.Contains(nodes, node) })
 }
 
-// Ahead returns, by node, the containers in line that are about to get a place there, before the given one
+// Ahead returns, by node, the queued containers that are about to get a place there, before the given one
 // or before a new one.
 func (l *Ledger) Ahead(placement string, now time.Time) map[string][]*Placement {
 	who := map[string][]*Placement{}

@@ -37,12 +37,12 @@ const (
 	RemakeAside     Step = "remake.aside"     // it is made anew: the old container has another name
 	RemakeMade      Step = "remake.made"      // the new container exists, the ledger has the old one
 	RemakeConfirmed Step = "remake.confirmed" // the ledger has the new one, the old one is still there
-	TurnCalled      Step = "turn.called"      // it waited in line and has a place now, nothing is done yet
-	TurnCarried     Step = "turn.carried"     // it exists on this host, and was called from another one
-	TurnStarted     Step = "turn.started"     // it runs, and the ledger takes it for one in line
+	QueueCalled     Step = "turn.called"      // it waited in the queue and has a place now, nothing is done yet
+	QueueCarried    Step = "turn.carried"     // it exists on this host, and was called from another one
+	QueueStarted    Step = "turn.started"     // it runs, and the ledger takes it for one in the queue
 )
 
-// Steps of a container that makes way for one in line.
+// Steps of a container that makes way for one in the queue.
 const (
 	PreemptNoticed Step = "preempt.noticed" // leader: a notice is in the log, or taken back
 	PreemptLooked  Step = "preempt.looked"  // holder: the notice is over and it has looked once more, the ledger does not know
@@ -186,7 +186,7 @@ func Steps() []Step {
 		[]Step{CreateAsked, CreateReserved, CreateBegun, CreateMaking, CreateMade, CreateConfirmed, CreateTold,
 			CreateRefused, CreateReleased, CreateSpoiled, CreateWithdrawn, CreateUnreached, CreateUnreserved},
 		[]Step{RemoveAsked, RemoveBegun, RemoveDone, RemoveReleased, RemoveTold},
-		[]Step{RestFreed, WakeAsked, WakeGranted, RemakeAside, RemakeMade, RemakeConfirmed, TurnCalled, TurnCarried, TurnStarted},
+		[]Step{RestFreed, WakeAsked, WakeGranted, RemakeAside, RemakeMade, RemakeConfirmed, QueueCalled, QueueCarried, QueueStarted},
 		[]Step{PreemptNoticed, PreemptLooked, PreemptDecided, PreemptStopped},
 		[]Step{MigrateBegun, MigrateReceived, MigrateRecorded, MigrateCopied, MigrateFrozen, MigrateStopped, MigrateAside, MigrateComplete,
 			MigrateSwitched, MigrateMade, MigrateInstalling, MigrateInstalled, MigrateArrived, MigrateDone, MigrateRemoved, MigrateSwept},

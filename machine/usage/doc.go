@@ -1,5 +1,5 @@
 // Package usage knows for how long each container of this host has done no work: [Meter.Activities] is the one answer
-// to that. It also counts who held the GPUs, how much they worked, and who waited in line, and keeps these sums for a year.
+// to that. It also counts who held the GPUs, how much they worked, and who waited in the queue, and keeps these sums for a year.
 // While a member of a job runs, it keeps the peaks of its memory.
 //
 // Package agent runs a [Meter]. Package api asks the meters of all hosts the same [Query] and adds

@@ -36,7 +36,7 @@ type GPU struct {
 	asleep time.Duration // and has done no work for so long
 }
 
-// Waiter is a container in line. It is counted by the host that has it meanwhile.
+// Waiter is a container in the queue. It is counted by the host that has it meanwhile.
 type Waiter struct{ User, Model string }
 
 // join puts together what the ledger and the driver say about a node.

@@ -42,7 +42,7 @@ func (n *Creator) makeAlias(p *ledger.Placement, body []byte) bool {
 		return false // the runtime would add the GPUs a second time
 	case n.isLimitable(p): // only an alias has a limit
 	case way.ReadsCDI(): // an alias is checked against the driver, also when the engine starts the container by itself
-	case p.Turn == nil && !ledger.See(n.Cfg.Log, (*ledger.Ledger).Rests):
+	case p.QueueEntry == nil && !ledger.See(n.Cfg.Log, (*ledger.Ledger).Rests):
 		return false // it keeps its GPUs
 	case h.RestartPolicy.Name != "" && h.RestartPolicy.Name != "no":
 		return false // after a reboot, the engine starts it before the agent has written any alias

@@ -170,7 +170,7 @@ type Config struct {
 	Expired func(*ledger.Placement)
 	// FailedOver writes to the audit log that this host takes a container over. Tests may leave it nil.
 	FailedOver func(*ledger.Placement)
-	// WhyUnstartable returns why the start of a container in line is bound to fail, or "". Only a leader with limits needs it.
+	// WhyUnstartable returns why the start of a queued container is bound to fail, or "". Only a leader with limits needs it.
 	WhyUnstartable func(context.Context, *ledger.Placement) string
 	// StopsFile keeps the runners' notes on stops and starts.
 	StopsFile string

@@ -48,7 +48,7 @@ func (n *Networks) Join(ctx context.Context, placement string) error {
 }
 
 // Prepare lets the names of a container answer that is about to start, and makes its own first look-up work.
-// It fails only for a container from the line, which may still get another host.
+// It fails only for a container from the queue, which may still get another host.
 func (n *Networks) Prepare(ctx context.Context, placement string) error {
 	var p *ledger.Placement
 	var spread, first []string

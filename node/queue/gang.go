@@ -44,7 +44,7 @@ func (f Facts) chooseKeptForGang(l *ledger.Ledger, p *ledger.Placement, soft *so
 			list = append(list, prospect{node: h.ID, at: now})
 		case known && at.Sub(now) < keepWithin:
 			list = append(list, prospect{node: h.ID, at: at})
-		case now.Sub(p.Turn.Since) >= keepWithin:
+		case now.Sub(p.QueueEntry.Since) >= keepWithin:
 			list = append(list, prospect{node: h.ID, lacks: lack.Need - lack.Free})
 		}
 	}

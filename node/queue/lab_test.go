@@ -161,12 +161,12 @@ func (w *lab) step(verb string, args []string) {
 	case "first":
 		w.must(ledger.Command{First: &ledger.First{Placement: p.ID, All: len(args) > 1}})
 	case "kept":
-		if !slices.Equal(p.Turn.Kept(), args[1:]) {
-			w.t.Fatalf("kept %s: it has %s", args, p.Turn.Kept())
+		if !slices.Equal(p.QueueEntry.Kept(), args[1:]) {
+			w.t.Fatalf("kept %s: it has %s", args, p.QueueEntry.Kept())
 		}
 	case "gpus":
-		if !slices.Equal(p.Turn.GPUs, args[1:]) {
-			w.t.Fatalf("gpus %s: it has %s", args, p.Turn.GPUs)
+		if !slices.Equal(p.QueueEntry.GPUs, args[1:]) {
+			w.t.Fatalf("gpus %s: it has %s", args, p.QueueEntry.GPUs)
 		}
 	case "outgrow":
 		w.must(ledger.Command{Outgrow: &ledger.Outgrow{Placement: p.ID, Node: p.Node, Excess: ledger.Excess{Container: p.Container}}})

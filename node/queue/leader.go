@@ -15,7 +15,7 @@ type Leader struct {
 	Images *images.Images
 }
 
-// CallNext proposes what the leader has decided about the line, and reports whether the ledger has accepted it all.
+// CallNext proposes what the leader has decided about the queue, and reports whether the ledger has accepted it all.
 func (n *Leader) CallNext(ctx context.Context) (accepted bool) {
 	facts := n.facts()
 	accepted = true

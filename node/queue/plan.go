@@ -24,23 +24,23 @@ type Facts struct {
 	CanMove func(l *ledger.Ledger, image string) bool
 }
 
-// Plan returns what the leader should propose for the containers in line, in this order.
+// Plan returns what the leader should propose for the containers in the queue, in this order.
 func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Command) {
 	paused := map[string]bool{}
-	for _, p := range l.Line(now) {
+	for _, p := range l.Queue(now) {
 		if p.Why != "" && p.Gang() == nil && now.Sub(p.Woke).Abs() < callPause { // a gang avoids that host by itself
 			paused[p.Node] = true
 		}
 	}
-	line, nodes := l.Next(now, func(p *ledger.Placement, node string) bool { return !paused[node] && hosts.mayCall(l, p, node) })
+	queue, nodes := l.Next(now, func(p *ledger.Placement, node string) bool { return !paused[node] && hosts.mayCall(l, p, node) })
 	wanted := nodes
 	if slices.Contains(nodes, "") {
 		_, wanted = l.Next(now, func(_ *ledger.Placement, node string) bool { return !paused[node] })
 	}
-	gate, soft := l.GateAt(now), hosts.planSoft(l, line, nodes, now)
-	starved, gpus := soft.planGPUs(line, nodes)
-	first := slices.IndexFunc(line, func(p *ledger.Placement) bool { return gate.Bar(p) == ledger.BarNone })
-	for i, p := range line {
+	gate, soft := l.GateAt(now), hosts.planSoft(l, queue, nodes, now)
+	starved, gpus := soft.planGPUs(queue, nodes)
+	first := slices.IndexFunc(queue, func(p *ledger.Placement) bool { return gate.Bar(p) == ledger.BarNone })
+	for i, p := range queue {
 		// The ledger must not keep room for a container that cannot be called there.
 		stuck := hosts.isStuck(l, p)
 		away := stuck || nodes[i] == "" && wanted[i] != ""
@@ -57,7 +57,7 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 		case !away:
 			arrange.Host, arrange.Until = hosts.chooseKept(l, p, soft, now)
 		}
-		if soft.complete(arrange, p); isNews(arrange, p.Turn) {
+		if soft.complete(arrange, p); isNews(arrange, p.QueueEntry) {
 			commands = append(commands, ledger.Command{Arrange: arrange})
 		}
 		if nodes[i] != "" && !away && p.IsMade() {
@@ -71,12 +71,12 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 	return commands
 }
 
-func isNews(a *ledger.Arrange, t *ledger.Turn) bool {
+func isNews(a *ledger.Arrange, t *ledger.QueueEntry) bool {
 	keepsSame := a.Host == t.Host && slices.Equal(a.More, t.More) && a.Until.Equal(t.Until) && a.Soft == t.Soft
 	return !keepsSame || a.Away != t.Away || !slices.Equal(a.GPUs, t.GPUs)
 }
 
-// isStuck reports whether an entry of the line cannot be called anywhere, because a host that it needs is silent.
+// isStuck reports whether a queue entry cannot be called anywhere, because a host that it needs is silent.
 func (f Facts) isStuck(l *ledger.Ledger, p *ledger.Placement) bool {
 	stranded := func(p *ledger.Placement) bool { return !f.canCarry(p) }
 	return stranded(p) || slices.ContainsFunc(l.Mates(p), stranded)
@@ -85,7 +85,7 @@ func (f Facts) isStuck(l *ledger.Ledger, p *ledger.Placement) bool {
 // canCarry reports whether another host can learn how to make the placement's container.
 func (f Facts) canCarry(p *ledger.Placement) bool { return !p.NeedsItsHost() || f.Alive(p.Node) }
 
-// mayCall reports whether the node can really take a container in line: it answers, and has its image
+// mayCall reports whether the node can really take a container in the queue: it answers, and has its image
 // and volumes or can fetch them.
 func (f Facts) mayCall(l *ledger.Ledger, p *ledger.Placement, node string) bool {
 	h := l.Node(node)
@@ -105,7 +105,7 @@ func (f Facts) mayCall(l *ledger.Ledger, p *ledger.Placement, node string) bool 
 	return node == p.Node || h.HasImage(p.ImageID) || f.CanMove(l, p.ImageID)
 }
 
-// chooseKept returns the host that should be kept for the first in line, and until when: the one where
+// chooseKept returns the host that should be kept for the first in the queue, and until when: the one where
 // all that is in its way ends first, within a day. Once it has waited for a day, the one that it lacks
 // least will do.
 func (f Facts) chooseKept(l *ledger.Ledger, p *ledger.Placement, soft *softPlan, now time.Time) (node string, until time.Time) {
@@ -119,7 +119,7 @@ func (f Facts) chooseKept(l *ledger.Ledger, p *ledger.Placement, soft *softPlan,
 		case known && at.IsZero(): // it has room there, so something else is in its way, and the host would idle in vain
 		case known && at.Sub(now) < keepWithin && (until.IsZero() || at.Before(until)):
 			node, until = h.ID, at
-		case !known && until.IsZero() && now.Sub(p.Turn.Since) >= keepWithin:
+		case !known && until.IsZero() && now.Sub(p.QueueEntry.Since) >= keepWithin:
 			r := p.Request
 			if lack, _ := sched.Fit(h, &r); least < 0 || lack.Need-lack.Free < least {
 				node, least = h.ID, lack.Need-lack.Free

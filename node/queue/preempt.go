@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	// calmFor is how long no further container is stopped for an entry of the line after one has ended for it: a GPU
+	// calmFor is how long no further container is stopped for a queue entry after one has ended for it: a GPU
 	// needs a moment until it is free.
 	calmFor = time.Minute
 	// killWithin is how long a stop may outlast the longest grace until room is sought on other hosts.
 	killWithin = 5 * time.Minute
-	// maxSought is for how many different entries of the line room is sought at a time.
+	// maxSought is for how many different queue entries room is sought at a time.
 	maxSought = 256
 )
 
@@ -26,12 +26,12 @@ type Activities map[string]map[string]protocol.Activity
 // NeedsActivities reports whether [PlanPreemption] has any use for them.
 func NeedsActivities(l *ledger.Ledger, now time.Time) bool {
 	quotas, gate := l.Quotas(), l.GateAt(now)
-	return quotas != nil && slices.ContainsFunc(l.Line(now), func(w *ledger.Placement) bool {
+	return quotas != nil && slices.ContainsFunc(l.Queue(now), func(w *ledger.Placement) bool {
 		return (quotas.Covers(w) || quotas.Of(w.CountsFor()).Idle > 0 && quotas.CoversAfter(w, quotas.Holders(w.CountsFor()))) && gate.Bar(w) == ledger.BarNone
 	})
 }
 
-// planner is one look at the line.
+// planner is one look at the queue.
 type planner struct {
 	Facts
 	l      *ledger.Ledger
@@ -39,7 +39,7 @@ type planner struct {
 	seen   Activities
 	quotas *ledger.Quotas
 	gate   *ledger.Gate
-	// calling has the nodes to which an entry of the line is about to be called.
+	// calling has the nodes to which a queue entry is about to be called.
 	calling map[string]bool
 	// stuck has the nodes with a container that does not end although it was killed.
 	stuck map[string]bool
@@ -59,9 +59,9 @@ func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activitie
 			p.stuck[v.Node] = true
 		}
 	}
-	line, nodes := l.Next(now, func(w *ledger.Placement, node string) bool { return hosts.mayCall(l, w, node) })
+	queue, nodes := l.Next(now, func(w *ledger.Placement, node string) bool { return hosts.mayCall(l, w, node) })
 	var roomless []*ledger.Placement
-	for i, w := range line {
+	for i, w := range queue {
 		if nodes[i] == "" {
 			roomless = append(roomless, w)
 		} else if w.IsMade() {
@@ -87,15 +87,15 @@ func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activitie
 	return ledger.Command{}, false
 }
 
-// findRoomForNext returns how to make room for the first entry of the line for which that is possible, or nil.
-func (p *planner) findRoomForNext(line []*ledger.Placement) *ledger.Preempt {
+// findRoomForNext returns how to make room for the first queue entry for which that is possible, or nil.
+func (p *planner) findRoomForNext(queue []*ledger.Placement) *ledger.Preempt {
 	type kind struct { // the members of a sweep are alike
 		name, node              string
 		stays, stopped, follows bool
 	}
 	sought := map[kind]bool{}
-	for _, w := range line {
-		k := kind{w.ID, w.Node, w.Turn.Stays && !w.RoamsUnasked(), w.WasPreempted(), w.Turn.Follows}
+	for _, w := range queue {
+		k := kind{w.ID, w.Node, w.QueueEntry.Stays && !w.RoamsUnasked(), w.WasPreempted(), w.QueueEntry.Follows}
 		if w.Job != nil {
 			k.name = w.Job.Name
 		}
@@ -113,7 +113,7 @@ func (p *planner) findRoomForNext(line []*ledger.Placement) *ledger.Preempt {
 	return nil
 }
 
-// findHopeful returns the nodes on which an entry of the line without an earmark would have room, ports aside, if all
+// findHopeful returns the nodes on which a queue entry without an earmark would have room, ports aside, if all
 // went that may make way for anyone. In a full cluster those are few, and the same for many entries.
 func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
 	demand := w.Request.Demand()
@@ -133,7 +133,7 @@ func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
 	return nodes
 }
 
-// mayGetRoom reports whether others should make way for an entry of the line.
+// mayGetRoom reports whether others should make way for a queue entry.
 func (p *planner) mayGetRoom(w *ledger.Placement) bool {
 	return p.quotas != nil && (p.quotas.Covers(w) || p.quotas.CoversAfter(w, p.findSleepers(w.CountsFor()))) && p.gate.Bar(w) == ledger.BarNone && w.IsMade() && !p.isServed(w) &&
 		!w.HasFailedAfterStop(p.now)
@@ -149,15 +149,15 @@ func (p *planner) findSleepers(user string) []*ledger.Placement {
 	return p.sleepers[user]
 }
 
-// isServed reports whether containers are being stopped for an entry of the line, or have just ended for it.
+// isServed reports whether containers are being stopped for a queue entry, or have just ended for it.
 func (p *planner) isServed(w *ledger.Placement) bool {
-	return p.now.Sub(w.Turn.Freed).Abs() < calmFor ||
+	return p.now.Sub(w.QueueEntry.Freed).Abs() < calmFor ||
 		slices.ContainsFunc(p.l.LeavingFor(w.ID), func(v *ledger.Placement) bool { return v.IsStopping() && p.isOpen(v.Node) })
 }
 
 // isSound reports whether the earmark of an entry, and its notices, should stay as they are.
 func (p *planner) isSound(w *ledger.Placement) bool {
-	nodes, entrants := w.Turn.Earmarked, p.l.Entrants(w)
+	nodes, entrants := w.QueueEntry.Earmarked, p.l.Entrants(w)
 	if len(nodes) != len(entrants) {
 		return false
 	}
@@ -195,7 +195,7 @@ func (p *planner) isStillDue(w, v *ledger.Placement) bool {
 
 func hasOutcome(p *ledger.Placement) bool { return p.Gang() != nil && p.Gang().Outcome != nil }
 
-// isVacating reports whether a container leaves a node in any case, or for another entry of the line than w.
+// isVacating reports whether a container leaves a node in any case, or for another queue entry than w.
 func (p *planner) isVacating(node string, w *ledger.Placement) bool {
 	leaves := p.l.Vacancy(node, w).Leaves
 	return p.Alive(node) && slices.ContainsFunc(p.l.Placed(node), leaves)

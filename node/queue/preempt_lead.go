@@ -31,7 +31,7 @@ const (
 // LeadPreemptions does the leader's part in the background, if there is anything to do.
 func (n *Leader) LeadPreemptions() {
 	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
-		return l.HasLine() && l.Settings().Limits != nil || len(l.Leaving())+len(l.Earmarked()) > 0
+		return l.HasQueue() && l.Settings().Limits != nil || len(l.Leaving())+len(l.Earmarked()) > 0
 	}) {
 		n.InBackground("lead preemptions", n.planPreemptions)
 	}
@@ -58,7 +58,7 @@ func (n *Leader) planPreemptions() error {
 	return nil
 }
 
-// examineWaiter returns how an entry leaves the line if c, which may be nil, begins to make room for it and it could
+// examineWaiter returns how an entry leaves the queue if c, which may be nil, begins to make room for it and it could
 // not start. Otherwise it returns nil.
 func (n *Leader) examineWaiter(c *ledger.Preempt) *ledger.Rest {
 	if c == nil || len(c.Nodes) == 0 {

@@ -9,24 +9,24 @@ import (
 	"ddocker/sched"
 )
 
-// planGPUs returns the entry of the line for which GPUs are reserved against shares, and those GPUs. It is the entry that
-// has waited longest, because the order of the line changes with every container that starts or ends. Rooms is as
+// planGPUs returns the queue entry for which GPUs are reserved against shares, and those GPUs. It is the entry that
+// has waited longest, because the order of the queue changes with every container that starts or ends. Rooms is as
 // Ledger.Next returns it.
-func (s *softPlan) planGPUs(line []*ledger.Placement, rooms []string) (entry string, uuids []string) {
-	if len(line) == 0 || !s.l.KeepsShares() {
+func (s *softPlan) planGPUs(queue []*ledger.Placement, rooms []string) (entry string, uuids []string) {
+	if len(queue) == 0 || !s.l.KeepsShares() {
 		return "", nil
 	}
 	hasShares, jobs := s.surveyGrants()
 	gate := s.l.GateAt(s.now)
 	var waiting []*ledger.Placement
-	for i, w := range line {
-		mayReserve := len(w.Turn.GPUs) > 0 || hasShares && rooms[i] == ""
+	for i, w := range queue {
+		mayReserve := len(w.QueueEntry.GPUs) > 0 || hasShares && rooms[i] == ""
 		if mayReserve && w.WantsGPUs() && !isServed(w, jobs) && s.hasClaim(w, gate) {
 			waiting = append(waiting, w)
 		}
 	}
 	slices.SortStableFunc(waiting, func(a, b *ledger.Placement) int {
-		return cmp.Or(cmp.Compare(b.Turn.First, a.Turn.First), a.Turn.Rank.Compare(b.Turn.Rank))
+		return cmp.Or(cmp.Compare(b.QueueEntry.First, a.QueueEntry.First), a.QueueEntry.Rank.Compare(b.QueueEntry.Rank))
 	})
 	tried := map[string]bool{} // the members of a sweep are alike
 	for _, w := range waiting {
@@ -60,7 +60,7 @@ func (s *softPlan) surveyGrants() (hasShares bool, jobs map[string][]*ledger.Pla
 func isServed(w *ledger.Placement, jobs map[string][]*ledger.Placement) bool {
 	return slices.ContainsFunc(jobs[w.CountsFor()], func(p *ledger.Placement) bool {
 		isAlike := p.Request.AllGPUs == w.Request.AllGPUs && slices.Equal(p.Request.GPUs, w.Request.GPUs)
-		return isAlike && (p.Gang() == nil) == (w.Gang() == nil) && p.HeldSince().After(w.Turn.Since)
+		return isAlike && (p.Gang() == nil) == (w.Gang() == nil) && p.HeldSince().After(w.QueueEntry.Since)
 	})
 }
 
@@ -113,7 +113,7 @@ func (s *softPlan) judgeGPUs(w *ledger.Placement, h *sched.Host) (emptying, bool
 	stays := map[string]stay{}
 	for _, p := range placed {
 		stays[p.ID] = s.judgeStay(p, w)
-		if p.EndsAt().After(s.now) && s.now.Sub(w.Turn.Since) >= keepWithin { // no host is kept while its room is more than a day away
+		if p.EndsAt().After(s.now) && s.now.Sub(w.QueueEntry.Since) >= keepWithin { // no host is kept while its room is more than a day away
 			stays[p.ID] = min(stays[p.ID], stayServes)
 		}
 		if heir := s.l.WaiterOf(p); heir != nil && heir.ID != w.ID && heir.Request.Share() > 0 {
@@ -154,7 +154,7 @@ func (s *softPlan) judgeGPU(w *ledger.Placement, h *sched.Host, uuid string, pla
 			e.longest, e.age = max(e.longest, stays[p.ID]), max(e.age, s.now.Sub(p.HeldSince()))
 		}
 	}
-	if slices.Contains(w.Turn.GPUs, uuid) {
+	if slices.Contains(w.QueueEntry.GPUs, uuid) {
 		e.age /= 2 // a change gives up what has drained
 	}
 	return e

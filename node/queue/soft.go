@@ -9,10 +9,10 @@ import (
 	"ddocker/sched"
 )
 
-// maxSoftTries is for how many entries of the line hosts are compared in one plan, so that its time stays linear.
+// maxSoftTries is for how many queue entries hosts are compared in one plan, so that its time stays linear.
 const maxSoftTries = 16
 
-// softPlan has the hosts that are kept softly: see [ledger.Turn.Soft].
+// softPlan has the hosts that are kept softly: see [ledger.QueueEntry.Soft].
 type softPlan struct {
 	Facts
 	l      *ledger.Ledger
@@ -26,7 +26,7 @@ type softPlan struct {
 // planSoft keeps hosts for the first entry within its owner's quota that is large and can be helped. Entries that have
 // hosts already keep them wherever they stand: a sweep comes first again when it has drained. Rooms is as Ledger.Next
 // returns it.
-func (f Facts) planSoft(l *ledger.Ledger, line []*ledger.Placement, rooms []string, now time.Time) *softPlan {
+func (f Facts) planSoft(l *ledger.Ledger, queue []*ledger.Placement, rooms []string, now time.Time) *softPlan {
 	s := &softPlan{Facts: f, l: l, now: now, quotas: l.Quotas(), kept: l.KeptHosts(), nodes: map[string][]string{}, takers: map[string]*ledger.Placement{}}
 	if !l.KeepsJobRepairs() {
 		return s
@@ -35,16 +35,16 @@ func (f Facts) planSoft(l *ledger.Ledger, line []*ledger.Placement, rooms []stri
 	mayKeep := func(p *ledger.Placement) bool {
 		return (s.quotas != nil || p.WantsGPUs()) && s.hasClaim(p, gate)
 	}
-	for _, p := range line {
+	for _, p := range queue {
 		// An entry keeps its hosts beside an earmark, too, because an owner may answer the notice.
-		if p.Turn.Host != "" && tries < maxSoftTries && mayKeep(p) {
+		if p.QueueEntry.Host != "" && tries < maxSoftTries && mayKeep(p) {
 			tries++
 			s.keep(p)
 		}
 	}
 	var passed []*ledger.Placement
 	tried := map[string]bool{} // the members of a sweep are alike
-	for i, p := range line {
+	for i, p := range queue {
 		if s.nodes[p.ID] != nil || tries == maxSoftTries {
 			break
 		}
@@ -60,7 +60,7 @@ func (f Facts) planSoft(l *ledger.Ledger, line []*ledger.Placement, rooms []stri
 	return s
 }
 
-// hasClaim reports whether anything may be reserved for an entry of the line.
+// hasClaim reports whether anything may be reserved for a queue entry.
 func (s *softPlan) hasClaim(p *ledger.Placement, gate *ledger.Gate) bool {
 	return !p.Spare && s.quotas.Covers(p) && gate.Bar(p) == ledger.BarNone && !s.isStuck(s.l, p)
 }
@@ -140,7 +140,7 @@ type drain struct {
 // judgeDrain returns false if keeping the host would not help the entry w.
 func (s *softPlan) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) {
 	d, r := drain{node: h.ID, longest: stayEnds, changes: 1}, w.Request
-	if slices.Contains(w.Turn.Kept(), h.ID) {
+	if slices.Contains(w.QueueEntry.Kept(), h.ID) {
 		d.changes = 0
 	}
 	r.Host, r.Only, r.Ports = "", nil, nil // MayTake has decided where it may run
@@ -155,9 +155,9 @@ func (s *softPlan) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 			d.awaited = sched.WholeGPUs(int(lack.Need - lack.Free))
 		}
 	}
-	// One GPU goes to the first in line in any case. With room, something else is in the way.
+	// One GPU goes to the first in the queue in any case. With room, something else is in the way.
 	lacksMore := len(lacks) > 0 && (lacksOthers || len(r.GPUs) > 1 || r.AllGPUs)
-	isDraining := d.changes == 0 && (w.Turn.Soft || len(lacks) == 0)
+	isDraining := d.changes == 0 && (w.QueueEntry.Soft || len(lacks) == 0)
 	if w.Gang() == nil && !lacksMore && !isDraining {
 		return d, false
 	}

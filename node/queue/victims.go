@@ -46,7 +46,7 @@ func (o offer) compare(other offer) int {
 	return o.chosen[len(o.chosen)-1].compare(other.chosen[len(other.chosen)-1])
 }
 
-// findRoom returns the fewest containers that must go for an entry of the line, or nil if none can or need to. Those
+// findRoom returns the fewest containers that must go for a queue entry, or nil if none can or need to. Those
 // are none if the containers that leave for other entries make room for this one, too.
 func (p *planner) findRoom(w *ledger.Placement) *ledger.Preempt {
 	if !p.mayGetRoom(w) {
@@ -104,7 +104,7 @@ func (p *planner) trim(w *ledger.Placement, nodes []string, chosen []*candidate)
 	return preempt
 }
 
-// listOffers returns the nodes on which there can be room for an entry of the line, or for a member of its gang.
+// listOffers returns the nodes on which there can be room for a queue entry, or for a member of its gang.
 func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placement, node string) (offer, bool)) (offers []offer) {
 	entrants, asked := p.l.Entrants(w), map[string]bool{}
 	for _, m := range entrants {
@@ -123,7 +123,7 @@ func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placeme
 	return offers
 }
 
-// mayTakeAll reports whether others make way for an entry of the line that asks for all GPUs, and would get this many.
+// mayTakeAll reports whether others make way for a queue entry that asks for all GPUs, and would get this many.
 func (p *planner) mayTakeAll(w *ledger.Placement, gpus sched.GPUCount) bool {
 	return p.quotas.CoversGPUs(w, gpus, p.findSleepers(w.CountsFor())) && p.gate.CheckHardLimitFor(w, gpus) == nil
 }
@@ -173,7 +173,7 @@ func (p *planner) findOffer(w, m *ledger.Placement, node string) (offer, bool) {
 	return o, ok
 }
 
-// findCandidate returns why a container, with its gang, may make way for an entry of the line, or nil.
+// findCandidate returns why a container, with its gang, may make way for a queue entry, or nil.
 func (p *planner) findCandidate(w, v *ledger.Placement) *candidate {
 	together := p.l.Together(v)
 	victims := make([]ledger.Victim, len(together))

@@ -18,7 +18,7 @@ import (
 
 // carryCalled creates the container of a placement that was called here from another host.
 func (n *Runners) carryCalled(p *ledger.Placement) error {
-	n.Cfg.Crash.At(crash.TurnCalled)
+	n.Cfg.Crash.At(crash.QueueCalled)
 	if n.hasUnconfirmed(p) {
 		n.Kick()
 		return errors.New("the container is not confirmed yet")
@@ -26,7 +26,7 @@ func (n *Runners) carryCalled(p *ledger.Placement) error {
 	if err := n.carry(p); err != nil {
 		return n.sendBack(p, err, !isHopeless(err) || n.Creator.TryStarts(n.Life))
 	}
-	n.Cfg.Crash.At(crash.TurnCarried)
+	n.Cfg.Crash.At(crash.QueueCarried)
 	return nil
 }
 
@@ -38,7 +38,7 @@ func (n *Runners) hasUnconfirmed(p *ledger.Placement) bool {
 
 // readyCalled does all that can fail before the start of a called container, and returns the container to start.
 func (n *Runners) readyCalled(r *runner, p *ledger.Placement) (id string, err error) {
-	n.Cfg.Crash.At(crash.TurnCalled)
+	n.Cfg.Crash.At(crash.QueueCalled)
 	if err := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) error { return l.CheckPrivileges(p) }); err != nil {
 		return "", err
 	}
@@ -62,7 +62,7 @@ func (n *Runners) readyCalled(r *runner, p *ledger.Placement) (id string, err er
 // noteCall notes when a called container was last started, before this runner or a client starts it: see [Look.wasStarted].
 func (n *Runners) noteCall(r *runner, p *ledger.Placement, has *engine.Details) {
 	l := &Look{Placement: p, Container: has, Memory: n.recall(r)}
-	needsNote := p.Called() && p.Turn.Stays && p.Gang() == nil && !l.Memory.Call.isOf(p)
+	needsNote := p.Called() && p.QueueEntry.Stays && p.Gang() == nil && !l.Memory.Call.isOf(p)
 	if needsNote && !l.wasStarted() {
 		n.note(r, func(notes *Notes) { notes.Call = &Call{Run: p.Run, Woke: p.Woke, Started: has.Started} })
 	}
@@ -98,7 +98,7 @@ func (n *Runners) startCalled(r *runner, p *ledger.Placement, c *engine.Details)
 
 // begin records that a called container has been started.
 func (n *Runners) begin(p *ledger.Placement) error {
-	n.Cfg.Crash.At(crash.TurnStarted)
+	n.Cfg.Crash.At(crash.QueueStarted)
 	_, err := n.Record(ledger.Command{Begin: &ledger.Begin{Placement: p.ID, Node: n.Cfg.ID, Run: p.Run}})
 	return err
 }
@@ -116,7 +116,7 @@ func (n *Runners) readyMember(r *runner, p *ledger.Placement, c *engine.Details)
 	if _, err := n.Record(ledger.Command{Ready: ready}); err != nil {
 		return err
 	}
-	n.Cfg.Crash.At(crash.TurnCarried)
+	n.Cfg.Crash.At(crash.QueueCarried)
 	return nil
 }
 
@@ -186,7 +186,7 @@ func (n *Runners) sendBack(p *ledger.Placement, why error, again bool) error {
 	}
 	n.Log.Warn("queued container not started", "container", p.Name, "again", again, "err", why)
 	rest := &ledger.Rest{Placement: p.ID, Why: why.Error(), Quit: true} // it is back on its former host
-	hasPreempted := p.Turn != nil && !p.Turn.Freed.IsZero()
+	hasPreempted := p.QueueEntry != nil && !p.QueueEntry.Freed.IsZero()
 	switch {
 	case now != nil && now.Node == n.Cfg.ID && !now.Rests():
 		rest = nameRun(&ledger.Rest{Placement: p.ID, Node: n.Cfg.ID, Container: now.Container, Restart: p.Restart, Why: why.Error(), Again: again}, p)

@@ -9,7 +9,7 @@ import (
 	"ddocker/sched"
 )
 
-// waiting makes a container that stands in line for the GPU of another one.
+// waiting makes a container that waits in the queue for the GPU of another one.
 func waiting(h *nodetest.Host) (holder, id string) {
 	_, holder = h.Create("train", whole(2, 1))
 	h.W.Propose(ledger.Command{Reserve: &ledger.Reserve{
@@ -23,7 +23,7 @@ func waiting(h *nodetest.Host) (holder, id string) {
 }
 
 // While the log has no leader, it cannot know that the container was started.
-func TestAJobFromTheLineRunsOnce(t *testing.T) {
+func TestAJobFromTheQueueRunsOnce(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
 		holder, id := waiting(h)
 		h.Replica.Before(func(c ledger.Command) {
@@ -44,7 +44,7 @@ func TestAJobFromTheLineRunsOnce(t *testing.T) {
 		}
 		h.Replica.Cut(false)
 		h.Replica.Before(nil)
-		h.W.Within(time.Minute, "it has left the line", func() bool { return h.W.Placement("waiter").Turn == nil })
+		h.W.Within(time.Minute, "it has left the line", func() bool { return h.W.Placement("waiter").QueueEntry == nil })
 	}, "GPU-a")
 }
 
@@ -76,11 +76,11 @@ func TestACalledJobThatItsClientHasStartedDoesNotRunAgain(t *testing.T) {
 		p, id := h.Create("job", nodetest.GPUs(1))
 		stop(h, begun(h, id))
 		rests(h, p)
-		time.Sleep(time.Millisecond) // between two looks at the line
+		time.Sleep(time.Millisecond) // between two looks at the queue
 		h.W.Propose(ledger.Command{Wake: &ledger.Wake{Placement: p.ID, Node: h.ID, Wait: true}})
 		h.W.Propose(ledger.Command{Call: &ledger.Call{Placement: p.ID, Candidates: []string{h.ID}}})
 		stop(h, begun(h, id))
-		h.W.Within(time.Minute, "it has left the line", func() bool { return h.W.Placement(p.ID).Turn == nil })
+		h.W.Within(time.Minute, "it has left the line", func() bool { return h.W.Placement(p.ID).QueueEntry == nil })
 		if runs(h, id) {
 			t.Error("it has ended, and runs again")
 		}

@@ -176,7 +176,7 @@ func (l *Look) restsEarly() bool {
 		return true
 	}
 	p := l.Placement
-	isDue := p.Job != nil || l.HasLine || l.Memory.Starved || (p.Stopped && p.Spare)
+	isDue := p.Job != nil || l.HasQueue || l.Memory.Starved || (p.Stopped && p.Spare)
 	return (isDue || l.hasOutgrown()) && l.KeepsJobs // older hosts would think that the container has left the queue without a start
 }
 
@@ -319,7 +319,7 @@ func (l *Look) wasStarted() bool {
 		return false
 	case p.Gang() != nil:
 		return c.Started != p.Gang().Started
-	case c.Running, !p.Turn.Stays:
+	case c.Running, !p.QueueEntry.Stays:
 		return true
 	case call.isOf(p):
 		return c.Started != call.Started
@@ -337,7 +337,7 @@ func (l *Look) clientAwaitedUntil() time.Time {
 		return time.Time{}
 	case p.Job != nil && !p.IsStartDue():
 		return time.Time{}
-	case !l.Container.Attended && !p.Turn.Stays && p.Clients == 0: // "start --attach" leaves no sign in a container
+	case !l.Container.Attended && !p.QueueEntry.Stays && p.Clients == 0: // "start --attach" leaves no sign in a container
 		return time.Time{}
 	}
 	return later(l.Memory.CalledAt, l.Memory.Readied).Add(attachWithin)

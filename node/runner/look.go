@@ -36,7 +36,7 @@ type Look struct {
 	// DrainDue is when a drain may stop the container for its move.
 	DrainDue time.Time
 	// These are the answers of the ledger's methods of the same names.
-	MayRest, MayUndoStop, KeepsJobs, KeepsRuns, HasLine bool
+	MayRest, MayUndoStop, KeepsJobs, KeepsRuns, HasQueue bool
 	// LacksFiles says that the container has only a placeholder of a volume, and FilesCome that a transfer is under way for it.
 	LacksFiles, FilesCome bool
 	// PlaceWanted says that a request needs the place now.
@@ -143,7 +143,7 @@ func (l *Look) read(lg *ledger.Ledger, key string) {
 	p := lg.Placement(key)
 	l.Placement, l.Displaced, l.Remnants, l.DrainDue = p, nil, nil, time.Time{}
 	l.MayRest, l.MayUndoStop = lg.MayRest(p), lg.MayUndoStop(p)
-	l.KeepsJobs, l.KeepsRuns, l.HasLine = lg.KeepsJobs(), lg.KeepsRuns(), lg.HasLine()
+	l.KeepsJobs, l.KeepsRuns, l.HasQueue = lg.KeepsJobs(), lg.KeepsRuns(), lg.HasQueue()
 	l.LacksFiles = lacksVolumes(lg, p)
 	l.FilesCome = slices.ContainsFunc(lg.VolumesAway(p), func(o *ledger.Object) bool { return o.Transfer != nil && o.Transfer.For == key })
 	for _, remnant := range lg.Remnants(l.Node) {

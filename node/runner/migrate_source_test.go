@@ -26,7 +26,7 @@ func withFrozen(t *testing.T, job *ledger.Job, body string, play func(h *nodetes
 		if job == nil {
 			begun(h, id)
 		}
-		w.Within(time.Minute, "it runs", func() bool { return runs(h, id) && !w.Placement("nb").HasTurn() })
+		w.Within(time.Minute, "it runs", func() bool { return runs(h, id) && !w.Placement("nb").HasQueueEntry() })
 		index = w.Propose(ledger.Command{Migrate: &ledger.Migrate{Placement: "nb", Container: id, Candidates: []string{target.ID}}})
 		w.Propose(ledger.Command{Proceed: &ledger.Proceed{Placement: "nb", Migration: index, Node: target.ID, To: ledger.MigrationCopied}})
 		w.Within(time.Minute, "it is stopped", func() bool { return w.Placement("nb").HasReached(ledger.MigrationStopped) })
@@ -63,7 +63,7 @@ func TestAnAbortedMoveStartsTheContainerWhateverTheLeadersClockSays(t *testing.T
 	})
 }
 
-func TestAContainerThatWasLostBeforeItsStartAfterAMoveComesBackInLine(t *testing.T) {
+func TestAContainerThatWasLostBeforeItsStartAfterAMoveComesBackInTheQueue(t *testing.T) {
 	withFrozen(t, nil, `{"Image":"busybox","HostConfig":{"RestartPolicy":{"Name":"always"}}}`, func(h *nodetest.Host, p *ledger.Placement) {
 		h.End()
 		h.W.Propose(ledger.Command{Abort: &ledger.Abort{Placement: p.ID, Migration: p.Migration.ID}})

@@ -45,7 +45,7 @@ func placementChoices() []choice {
 	return []choice{
 		flag(func(l *Look, on bool) { l.KeepsRuns = on }),
 		{4, func(l *Look, way int) bool { // holding, resting, called, waiting
-			l.Placement.Last, l.Placement.Turn = orNil(way%2 == 1, &sched.Grant{}), orNil(way >= 2, &ledger.Turn{Stays: true})
+			l.Placement.Last, l.Placement.QueueEntry = orNil(way%2 == 1, &sched.Grant{}), orNil(way >= 2, &ledger.QueueEntry{Stays: true})
 			return true
 		}},
 		{6, func(l *Look, way int) bool {

@@ -54,7 +54,7 @@ func (n *Runners) watchNotices() {
 	}
 }
 
-// listDue returns the containers of all hosts that have a notice for an entry of the line, or nil unless all these
+// listDue returns the containers of all hosts that have a notice for a queue entry, or nil unless all these
 // notices are over.
 func (n *Runners) listDue(entry string) (noticed []*ledger.Placement) {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -68,12 +68,12 @@ func (n *Runners) listDue(entry string) (noticed []*ledger.Placement) {
 	return noticed
 }
 
-// yield tells the ledger how this host's containers are whose notices for an entry of the line are over. The entry's
+// yield tells the ledger how this host's containers are whose notices for a queue entry are over. The entry's
 // image comes first: nothing is stopped for a container that cannot be made here.
 func (n *Runners) yield(entry string) error {
 	defer clock.Sleep(n.Life, yieldEvery)
 	yield := &ledger.Yield{For: entry, Node: n.Cfg.ID}
-	if w := n.Placement(entry); w.IsEarmarked() && slices.Contains(w.Turn.Earmarked, n.Cfg.ID) {
+	if w := n.Placement(entry); w.IsEarmarked() && slices.Contains(w.QueueEntry.Earmarked, n.Cfg.ID) {
 		if err := n.Images.Prefetch(w); err != nil && n.Life.Err() == nil {
 			n.Log.Warn("nothing is preempted here for a container whose image cannot be fetched", "container", w.Name, "err", err)
 			yield.Unable = true

@@ -20,7 +20,7 @@ func runningJob(h *nodetest.Host) *ledger.Placement {
 	reserve := &ledger.Reserve{Placement: "job", Name: "job", Image: nodetest.Busybox, Candidates: []string{h.ID}, Job: &ledger.Job{Name: "job", Retries: 1}}
 	index := h.W.Propose(ledger.Command{Reserve: reserve})
 	id := h.Makes(h.W.Placement("job"), index).ID
-	h.W.Within(time.Minute, "it runs", func() bool { return runs(h, id) && !h.W.Placement("job").HasTurn() })
+	h.W.Within(time.Minute, "it runs", func() bool { return runs(h, id) && !h.W.Placement("job").HasQueueEntry() })
 	return h.W.Placement("job")
 }
 
@@ -72,7 +72,7 @@ func TestAStopWithoutALeaderOutlivesTheAgentAndPrecedesTheRetry(t *testing.T) {
 			time.Sleep(time.Minute)
 			restartAgent(h)
 			rests(h, p)
-			if now := h.W.Placement(p.ID); !now.Stopped || now.HasTurn() {
+			if now := h.W.Placement(p.ID); !now.Stopped || now.HasQueueEntry() {
 				t.Errorf("%s: the job is %v, stopped: %v", name, now.State(), now.Stopped)
 			}
 		})
@@ -134,7 +134,7 @@ func TestAStartDuringTheGraceOfAStopLeavesTheJobStopped(t *testing.T) {
 			return true
 		})
 		rests(h, p)
-		if now := h.W.Placement(p.ID); err != nil || !now.Stopped || now.HasTurn() {
+		if now := h.W.Placement(p.ID); err != nil || !now.Stopped || now.HasQueueEntry() {
 			t.Errorf("the job is %v, stopped: %v; the stop says: %v", now.State(), now.Stopped, err)
 		}
 	})
@@ -249,7 +249,7 @@ func TestAfterItsReturnAPausedContainerRunsOnceWhateverTheClocksSay(t *testing.T
 			h.W.Propose(ledger.Command{Miss: &ledger.Miss{Node: h.ID, Was: was, Now: was, Containers: []ledger.ContainerRef{{Placement: p.ID, Container: p.Container}}}})
 			h.Live()
 			h.Look()
-			if now := h.W.Placement(p.ID); now == nil || now.HasTurn() == hasRun {
+			if now := h.W.Placement(p.ID); now == nil || now.HasQueueEntry() == hasRun {
 				t.Errorf("it has run: %v, and is %v", hasRun, now.State())
 			}
 		})

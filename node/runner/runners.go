@@ -25,9 +25,9 @@ type Runners struct {
 	Creator  *create.Creator
 
 	// limitMismatches has the placements that hold more than their containers may use, by ID. It belongs to the loop that
-	// reconciles, and hadLine, heldStopped and announced to the one that calls [Runners.FollowLedger].
+	// reconciles, and hadQueue, heldStopped and announced to the one that calls [Runners.FollowLedger].
 	limitMismatches map[string]host.Mismatch
-	hadLine         bool
+	hadQueue        bool
 	heldStopped     bool // by the settings, when last seen
 	announced       time.Time
 

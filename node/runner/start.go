@@ -87,8 +87,8 @@ func (n *Runners) findPlacement(container string, behind error) (*ledger.Placeme
 	if p := n.PlacementOf(container); p != nil {
 		return p, nil
 	}
-	// One that stood in line when it was lost has GPUs that are not its own, until it is adopted and called.
-	if p := cmp.Or(ledger.See(n.Cfg.Log, reserved), n.findLostInLine(container)); p != nil && !holds(p) && (p.Patient || p.HasTurn()) && p.Name == made.Name {
+	// One that waited in the queue when it was lost has GPUs that are not its own, until it is adopted and called.
+	if p := cmp.Or(ledger.See(n.Cfg.Log, reserved), n.findLostInQueue(container)); p != nil && !holds(p) && (p.Patient || p.HasQueueEntry()) && p.Name == made.Name {
 		return nil, n.refuseUnrecorded(p.Name)
 	}
 	return nil, nil
@@ -106,9 +106,9 @@ func (n *Runners) awaitsGPUs(c *engine.Container) bool {
 	})
 }
 
-// findLostInLine returns the lost placement of a container if it has a turn, or nil.
-func (n *Runners) findLostInLine(container string) *ledger.Placement {
-	lost := ledger.See(n.Cfg.Log, (*ledger.Ledger).LostInLine)
+// findLostInQueue returns the lost placement of a container if it has a queue entry, or nil.
+func (n *Runners) findLostInQueue(container string) *ledger.Placement {
+	lost := ledger.See(n.Cfg.Log, (*ledger.Ledger).LostInQueue)
 	if at := slices.IndexFunc(lost, func(p *ledger.Placement) bool { return p.Container == container }); at >= 0 {
 		return lost[at]
 	}
@@ -201,7 +201,7 @@ func (n *Runners) wakeAndEquip(r *runner, p *ledger.Placement) (id string, err e
 // equip makes sure that a container that is about to start has the cores and GPUs of its grant.
 // They may differ if it rested, also when the agent died in between.
 func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
-	if p.Grant.IsUnpinned() && len(p.Grant.GPUs) == 0 && !p.HasTurn() && p.Job == nil {
+	if p.Grant.IsUnpinned() && len(p.Grant.GPUs) == 0 && !p.HasQueueEntry() && p.Job == nil {
 		return p.Container, nil
 	}
 	has, err := n.Cfg.Engine.Details(n.Life, p.Container)
@@ -242,7 +242,7 @@ func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 			n.Log.Warn("CDI does not work for a container", "container", p.Name, "err", err)
 		}
 	}
-	if p.HasTurn() && !has.Running { // it was created with what it might get
+	if p.HasQueueEntry() && !has.Running { // it was created with what it might get
 		hasPorts := publishes(has.Ports, p.Grant.Ports) || p.OnHostNetwork()
 		fits = fits && hasPorts && n.Creator.HasLayout(p, &has)
 	}

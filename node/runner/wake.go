@@ -80,21 +80,21 @@ func needsRunner(p *ledger.Placement) bool {
 func (n *Runners) FollowLedger() {
 	var busy, moving []*ledger.Placement
 	var remnants []ledger.Remnant
-	var hasLine, holdsStopped bool
+	var hasQueue, holdsStopped bool
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		busy = l.SelectOn(n.Cfg.ID, func(p *ledger.Placement) bool {
 			return needsRunner(p) || l.MayUndoStop(p) || p.Seen.Runs || p.Bare != nil
 		})
 		moving = slices.DeleteFunc(l.Migrating(), func(p *ledger.Placement) bool { return !n.takesPart(p) })
-		remnants, hasLine, holdsStopped = l.Remnants(n.Cfg.ID), l.HasLine(), !l.Rests()
+		remnants, hasQueue, holdsStopped = l.Remnants(n.Cfg.ID), l.HasQueue(), !l.Rests()
 	})
-	if hasLine && !n.hadLine {
+	if hasQueue && !n.hadQueue {
 		n.WakeWaiting() // ended containers rest at once now
 	}
 	if n.heldStopped && !holdsStopped {
 		n.Kick() // finds the containers that have ended while the setting was "hold"
 	}
-	n.hadLine, n.heldStopped = hasLine, holdsStopped
+	n.hadQueue, n.heldStopped = hasQueue, holdsStopped
 	n.mu.Lock()
 	for _, p := range slices.Concat(busy, moving) {
 		if r := n.find(p.ID); r.seen != p {

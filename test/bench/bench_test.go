@@ -181,7 +181,7 @@ func TestARowIsPrintedAtOnceAndItsFailureEndsNothing(t *testing.T) {
 	var out strings.Builder
 	b := bench{want: everything, out: &out}
 	b.measure(t.Context(), rowScale, func(context.Context) error { return os.ErrClosed })
-	b.measure(t.Context(), rowLine, func(context.Context) error {
+	b.measure(t.Context(), rowQueue, func(context.Context) error {
 		b.limited("failures printed", float64(strings.Count(out.String(), "not measured")), "%.0f so far", 0, "")
 		return nil
 	})
@@ -194,7 +194,7 @@ func TestARowIsPrintedAtOnceAndItsFailureEndsNothing(t *testing.T) {
 func TestRowsWithoutAgentsCanBeMeasured(t *testing.T) {
 	b := bench{n: 1, dir: t.TempDir()}
 	rows := map[string]func(context.Context) error{
-		rowScale: b.listFleet, rowSpans: b.spans, rowPage: b.page, rowGPUPs: b.gpuPs, rowLine: b.line, rowEnded: b.ended,
+		rowScale: b.listFleet, rowSpans: b.spans, rowPage: b.page, rowGPUPs: b.gpuPs, rowQueue: b.queue, rowEnded: b.ended,
 	}
 	for name, measure := range rows {
 		t.Run(name, func(t *testing.T) {

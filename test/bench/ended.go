@@ -19,7 +19,7 @@ const perSweep = 10
 
 // ended measures the list of jobs in a cluster with a long history, and with a tenth of it.
 func (b *bench) ended(ctx context.Context) error {
-	f, err := newFleet(ctx, b.size(lineHosts, 2), 0)
+	f, err := newFleet(ctx, b.size(queueHosts, 2), 0)
 	if err != nil {
 		return err
 	}

@@ -10,19 +10,19 @@ import (
 )
 
 const (
-	lineHosts   = 50
-	lineWaiting = 500
+	queueHosts   = 50
+	queueWaiting = 500
 )
 
-// line measures what the leader does each second while many containers wait for GPUs, and how long users
+// queue measures what the leader does each second while many containers wait for GPUs, and how long users
 // wait for an answer about them.
-func (b *bench) line(ctx context.Context) error {
-	f, err := newFleet(ctx, lineHosts, gpusPerHost)
+func (b *bench) queue(ctx context.Context) error {
+	f, err := newFleet(ctx, queueHosts, gpusPerHost)
 	if err != nil {
 		return err
 	}
 	defer f.stop()
-	if err := f.enqueue(ctx, lineWaiting); err != nil {
+	if err := f.enqueue(ctx, queueWaiting); err != nil {
 		return err
 	}
 	var next, queue, why, ps sample
@@ -32,11 +32,11 @@ func (b *bench) line(ctx context.Context) error {
 			l.Next(began, func(*ledger.Placement, string) bool { return true })
 			next.add(time.Since(began))
 		})
-		if err := f.list(&queue, "/ddocker/queue", `"Wants":`, lineWaiting); err != nil {
+		if err := f.list(&queue, "/ddocker/queue", `"Wants":`, queueWaiting); err != nil {
 			return err
 		}
 		// That container is not on the asked host, which has no node here.
-		if err := f.list(&why, "/ddocker/why/waits-402", `"Lacks":`, lineHosts); err != nil {
+		if err := f.list(&why, "/ddocker/why/waits-402", `"Lacks":`, queueHosts); err != nil {
 			return err
 		}
 		if err := f.ps(&ps); err != nil {
@@ -46,7 +46,7 @@ func (b *bench) line(ctx context.Context) error {
 			next, queue, why, ps = sample{}, sample{}, sample{}, sample{}
 		}
 	}
-	of := fmt.Sprintf("%d queued containers, %d hosts", lineWaiting, lineHosts)
+	of := fmt.Sprintf("%d queued containers, %d hosts", queueWaiting, queueHosts)
 	b.report("order and estimates, "+of, next.median(), "%.2f ms", next.String())
 	b.report("  ddocker queue", queue.median(), "%.2f ms", queue.String())
 	b.ratio("ddocker why ÷ docker ps -a, "+of, why, ps, 1.5)

@@ -106,7 +106,7 @@ const (
 	rowPage     = "page"
 	rowGPU      = "gpu"
 	rowGPUPs    = "gpups"
-	rowLine     = "line"
+	rowQueue    = "line"
 	rowSubmit   = "submit"
 	rowJobs     = "jobs"
 	rowMoves    = "moves"
@@ -121,7 +121,7 @@ var (
 	onThree    = []string{rowRest, rowCreate, rowStop, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
-		[]string{rowScrape, rowSubmit, rowJobs, rowMoves, rowVolume, rowFailover, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowLine, rowEnded, rowWeek, rowTurns})
+		[]string{rowScrape, rowSubmit, rowJobs, rowMoves, rowVolume, rowFailover, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowQueue, rowEnded, rowWeek, rowTurns})
 )
 
 // size returns the size of a job: the small one if the run only shows that the rows work.
@@ -165,7 +165,7 @@ func (b *bench) run(ctx context.Context) (err error) {
 	b.measure(ctx, rowPage, b.page)
 	b.measure(ctx, rowGPU, b.gpu)
 	b.measure(ctx, rowGPUPs, b.gpuPs)
-	b.measure(ctx, rowLine, b.line)
+	b.measure(ctx, rowQueue, b.queue)
 	b.measure(ctx, rowEnded, b.ended)
 	b.measure(ctx, rowWeek, b.week)
 	b.measure(ctx, rowTurns, b.turns)

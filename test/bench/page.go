@@ -24,7 +24,7 @@ import (
 
 const (
 	lookers = 10
-	// lookFor is the length of a sample, in seconds. One more container joins the line in each.
+	// lookFor is the length of a sample, in seconds. One more container joins the queue in each.
 	lookFor = 6
 )
 

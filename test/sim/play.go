@@ -34,7 +34,7 @@ type batch struct {
 func (r *runner) listBatches(most int) (batches []batch) {
 	for _, all := range []batch{
 		{family{"general", "-n", "TestSimulation", "", 1}, r.first, r.general},
-		{family{"turns", "-turns", "TestSimulationOfTurns", " of turns", 10}, r.first, r.turns},
+		{family{"turns", "-turns", "TestSimulationOfPreemption", " of turns", 10}, r.first, r.turns},
 		{family{"moves", "-moves", "TestSimulationOfMoves", " of moves", 20}, r.first, r.moves},
 		{family{"failovers", "-failovers", "TestSimulationOfFailovers", " of failovers", 1}, r.first, r.failovers},
 		{family{"volumes", "-volumes", "TestSimulationOfVolumes", " of volumes", 10}, r.first, r.volumes},

@@ -42,7 +42,7 @@ func keepGPUs(s site, g guest) {
 	alice.must(tryGPUs("train"), exactly(hers))
 }
 
-// passGPUOn lets a container in line take the GPU of one that is stopped.
+// passGPUOn lets a queued container take the GPU of one that is stopped.
 func passGPUOn(s site, g guest) {
 	s.useCluster()
 	alice, bob := s.laptop("alice"), s.laptop("bob")

@@ -15,14 +15,14 @@ import (
 
 const crowdGPUs = 8 // on each host
 
-// Crowd is a cluster that is full and has a long line, and in which the leader has nothing left to do.
+// Crowd is a cluster that is full and has a long queue, and in which the leader has nothing left to do.
 type Crowd struct {
 	*cluster
 	seen queue.Activities
 }
 
-// NewCrowd returns a crowd of the size times 50 hosts with 8 GPUs, 1,000 containers in line and, with limits, 30
-// earmarks. Each GPU has a container, and each user two of them. Those in line are other users', and want one GPU or
+// NewCrowd returns a crowd of the size times 50 hosts with 8 GPUs, 1,000 containers in the queue and, with limits, 30
+// earmarks. Each GPU has a container, and each user two of them. Those in the queue are other users', and want one GPU or
 // two. One container on each earmarked host sleeps.
 func NewCrowd(size int, limits bool) (*Crowd, error) {
 	c := &Crowd{cluster: newCluster(50*size, crowdGPUs, ledger.Version), seen: queue.Activities{}}
@@ -35,7 +35,7 @@ func NewCrowd(size int, limits bool) (*Crowd, error) {
 			c.seen[node][c.Placement(name).Container] = protocol.Activity{}
 		}
 	}
-	if err := c.addLine(1000 * size); err != nil {
+	if err := c.addQueue(1000 * size); err != nil {
 		return nil, err
 	}
 	if c.now += idle; limits {
@@ -54,8 +54,8 @@ func NewCrowd(size int, limits bool) (*Crowd, error) {
 	return c, c.getError()
 }
 
-// addLine puts containers in line by way of a snapshot, because each Reserve would look at all that are there.
-func (c *Crowd) addLine(n int) error {
+// addQueue puts containers in the queue by way of a snapshot, because each Reserve would look at all that are there.
+func (c *Crowd) addQueue(n int) error {
 	var like [2]ledger.Placement
 	for i := range like {
 		c.apply(ledger.Command{Reserve: newReserve("like", "", 1+i, c.nodes)})
@@ -70,7 +70,7 @@ func (c *Crowd) addLine(n int) error {
 		p := like[i%2]
 		p.ID, p.Owner = fmt.Sprint("waits-", i), fmt.Sprint("waiter", i/4)
 		p.Name, p.Container = p.ID, p.ID
-		p.Turn = &ledger.Turn{Since: c.clock(), Rank: c.clock().Add(time.Duration(i))}
+		p.QueueEntry = &ledger.QueueEntry{Since: c.clock(), Rank: c.clock().Add(time.Duration(i))}
 		if err := json.NewEncoder(&saved).Encode(p); err != nil {
 			return err
 		}
@@ -93,10 +93,10 @@ type Chore struct {
 	Do   func(*Crowd) error
 }
 
-// Chores returns those whose time depends on the line.
+// Chores returns those whose time depends on the queue.
 func Chores() []Chore {
 	return []Chore{
-		{"Line", func(c *Crowd) error { c.Line(c.clock()); return nil }},
+		{"Queue", func(c *Crowd) error { c.Queue(c.clock()); return nil }},
 		{"Plan", func(c *Crowd) error { return expectNothing(len(queue.Plan(c.Ledger, c.clock(), allWell())) > 0) }},
 		{"PlanPreemption", func(c *Crowd) error {
 			_, due := queue.PlanPreemption(c.Ledger, c.clock(), allWell(), c.seen)

@@ -58,7 +58,7 @@ type Wait struct {
 // account is what the judge remembers of a task.
 type account struct {
 	wait                  Wait
-	after                 ledger.Reason // why it has made way, if that has put it in line
+	after                 ledger.Reason // why it has made way, if that has put it in the queue
 	overdue, overdueAtAll time.Duration
 	pushed                map[*task]int // how often these have made way for it since its owner has last started it
 	roomMade              bool          // others have made way for its present wait or run
@@ -161,7 +161,7 @@ func (l *lab) checkStart(t *task) {
 			continue
 		}
 		if p := l.Placement(w.ids[0]); p.Waits() && slices.ContainsFunc(w.keptBefore, func(node string) bool {
-			return slices.Contains(t.nodes, node) && slices.Contains(p.Turn.Kept(), node)
+			return slices.Contains(t.nodes, node) && slices.Contains(p.QueueEntry.Kept(), node)
 		}) {
 			l.failf("%s starts beyond its owner's quota on a host that is kept for %s", t.name, w.name)
 		}
@@ -171,7 +171,7 @@ func (l *lab) checkStart(t *task) {
 // noteKept records the hosts that are kept at the beginning of a step. One that is chosen later may follow a start.
 func (l *lab) noteKept(t *task) {
 	if t.keptBefore = nil; t.state == waiting {
-		t.keptBefore = l.Placement(t.ids[0]).Turn.Kept()
+		t.keptBefore = l.Placement(t.ids[0]).QueueEntry.Kept()
 	}
 }
 
@@ -187,9 +187,9 @@ func (l *lab) noteAnswer(t *task) {
 //   - When a notice is answered, the count begins anew: the next sleeper has a right to a whole notice.
 //   - Room that is being made for another waiter does not count, and fills the quota of that waiter's owner. Nor do the
 //     free GPUs of a host that is kept softly for another waiter, if the owner asks for more than the quota.
-//   - A job that is in line because it slept itself does not count.
+//   - A job that is in the queue because it slept itself does not count.
 func (l *lab) checkPromise() {
-	if !l.HasLine() {
+	if !l.HasQueue() {
 		return
 	}
 	free, asleep, promised, held := l.countFree(), map[string]int{}, map[string]int{}, map[string]int{}
@@ -203,7 +203,7 @@ func (l *lab) checkPromise() {
 	}
 	coming := map[string]int{} // by owner
 	for _, w := range l.Earmarked() {
-		for _, node := range w.Turn.Earmarked {
+		for _, node := range w.QueueEntry.Earmarked {
 			promised[node] += len(w.Request.GPUs)
 			coming[w.Owner] += len(w.Request.GPUs)
 		}
@@ -213,8 +213,8 @@ func (l *lab) checkPromise() {
 		if (t.state == waiting || t.state == running) && !t.spare {
 			asked[t.owner] += t.gpus * t.hosts
 		}
-		if t.state == waiting && l.Placement(t.ids[0]).Turn.Soft {
-			for _, node := range l.Placement(t.ids[0]).Turn.Kept() {
+		if t.state == waiting && l.Placement(t.ids[0]).QueueEntry.Soft {
+			for _, node := range l.Placement(t.ids[0]).QueueEntry.Kept() {
 				keptFor[node] = t
 			}
 		}
@@ -230,7 +230,7 @@ func (l *lab) checkPromise() {
 		if t.overdueAtAll += step; !within || !l.hasRoom(t, asleep, func(node string) int { return free[node] }) {
 			t.overdueAtAll = 0
 		}
-		earmarked := l.Placement(t.ids[0]).Turn.Earmarked
+		earmarked := l.Placement(t.ids[0]).QueueEntry.Earmarked
 		filled := earmarked == nil && held[t.owner]+coming[t.owner]+t.gpus*t.hosts > l.Quota
 		if t.overdue += step; t.overdueAtAll == 0 || filled || t.after == ledger.ReasonAsleep || !l.hasRoom(t, asleep, func(node string) int {
 			if slices.Contains(earmarked, node) {

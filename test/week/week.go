@@ -208,7 +208,7 @@ func (l *lab) create(t *task) {
 func (l *lab) settle() {
 	for range maxRounds {
 		before := l.accepted
-		if l.HasLine() {
+		if l.HasQueue() {
 			l.callNext()
 		}
 		for _, t := range l.tasks {
@@ -217,7 +217,7 @@ func (l *lab) settle() {
 		if l.accepted != before {
 			continue
 		}
-		if l.HasLine() && l.Limits || len(l.Leaving()) > 0 {
+		if l.HasQueue() && l.Limits || len(l.Leaving()) > 0 {
 			if command, due := queue.PlanPreemption(l.Ledger, l.clock(), allWell(), l.listActivities()); due {
 				l.apply(command)
 			}
@@ -230,7 +230,7 @@ func (l *lab) settle() {
 	l.failf("the leader does not come to rest")
 }
 
-// callNext applies the leader's plan for the line. One command may change the order or keep a host, so the ledger may
+// callNext applies the leader's plan for the queue. One command may change the order or keep a host, so the ledger may
 // refuse a call that follows it. The next plan then has the right one.
 func (l *lab) callNext() {
 	for i, command := range queue.Plan(l.Ledger, l.clock(), allWell()) {
@@ -326,7 +326,7 @@ func (l *lab) yield() {
 // that room, the ledger stops nothing for it until that notice is over.
 func (l *lab) sharesHost(w *ledger.Placement) bool {
 	return slices.ContainsFunc(l.Leaving(), func(p *ledger.Placement) bool {
-		return p.IsNoticed() && p.Preemption.For != w.ID && slices.Contains(w.Turn.Earmarked, p.Node)
+		return p.IsNoticed() && p.Preemption.For != w.ID && slices.Contains(w.QueueEntry.Earmarked, p.Node)
 	})
 }
 

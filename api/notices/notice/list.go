@@ -10,7 +10,7 @@ import (
 	"ddocker/protocol/advice"
 )
 
-// How long a container must have stood in line for its start to be news. A gang stands there while its members are made.
+// How long a container must have waited in the queue for its start to be news. A gang stands there while its members are made.
 const (
 	minWait     = 2 * time.Second
 	minGangWait = time.Minute
@@ -39,7 +39,7 @@ func List(l *ledger.Ledger, ended []protocol.Job, r Reader, now time.Time) (list
 		for _, p := range l.Placed(node) {
 			if r.Gets(p.Owner) && (p.Job == nil || !hasEnded[p.Job.Name]) {
 				s := status.OfPlacement(l, p)
-				list = append(list, slices.Concat(tellTurn(l, p), tellMakeWay(l, p, r, now), tellMadeWay(&s, r), tellFailure(&s), tellBackupFailure(l, p, now), tellFailover(l, &s))...)
+				list = append(list, slices.Concat(tellDispatched(l, p), tellMakeWay(l, p, r, now), tellMadeWay(&s, r), tellFailure(&s), tellBackupFailure(l, p, now), tellFailover(l, &s))...)
 			}
 		}
 	}
@@ -53,30 +53,30 @@ func List(l *ledger.Ledger, ended []protocol.Job, r Reader, now time.Time) (list
 }
 
 func tellOwner(p *ledger.Placement, event protocol.NoticeEvent, at time.Time, text Text) []Notice {
-	n := Notice{Topic: string(event) + "/" + p.ID, Event: event, At: at, User: p.Owner, Container: p.NameInLine(), Text: text}
+	n := Notice{Topic: string(event) + "/" + p.ID, Event: event, At: at, User: p.Owner, Container: p.NameInQueue(), Text: text}
 	if p.Job != nil {
 		n.Job = p.Job.Name
 	}
 	return []Notice{n}
 }
 
-// tellTurn tells of a start after a wait. The first member speaks for a job, and for a sweep only with its first start.
-func tellTurn(l *ledger.Ledger, p *ledger.Placement) []Notice {
+// tellDispatched tells of a start after a wait. The first member speaks for a job, and for a sweep only with its first start.
+func tellDispatched(l *ledger.Ledger, p *ledger.Placement) []Notice {
 	if p.Waited < minWait || p.Gang() != nil && p.Waited < minGangWait || p.Job != nil && (p.Job.Index > 1 || p.Job.Retried > 0) {
 		return nil
 	}
 	waited := sayLength(p.Waited)
 	switch isSweep := p.Job != nil && p.Job.Index == 1 && p.Gang() == nil; {
 	case isSweep && !p.Called() && p.Why == "" && p.Woke.Add(-p.Waited).Equal(p.Created):
-		told := tellOwner(p, protocol.NoticeTurn, p.Woke, say("sweep %s has started after %s in the queue", p.Job.Name, waited))
+		told := tellOwner(p, protocol.NoticeDispatched, p.Woke, say("sweep %s has started after %s in the queue", p.Job.Name, waited))
 		told[0].Container = p.Job.Name
 		return told
 	case isSweep, p.State() != ledger.StateHolding, p.Preemption != nil:
 		return nil
 	case p.Gang() != nil:
-		return tellOwner(p, protocol.NoticeTurn, p.Woke, say("%s has started on %d hosts after %s in the queue", p.Job.Name, p.Gang().Size, waited))
+		return tellOwner(p, protocol.NoticeDispatched, p.Woke, say("%s has started on %d hosts after %s in the queue", p.Job.Name, p.Gang().Size, waited))
 	}
-	return tellOwner(p, protocol.NoticeTurn, p.Woke, say("%s has started on %s after %s in the queue", p.Name, l.Node(p.Node).Name, waited))
+	return tellOwner(p, protocol.NoticeDispatched, p.Woke, say("%s has started on %s after %s in the queue", p.Name, l.Node(p.Node).Name, waited))
 }
 
 // tellMakeWay tells of a stop that is to come. One that comes without notice is told when it is over.
@@ -92,32 +92,32 @@ func tellMakeWay(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time)
 	if left := due.Sub(now); left >= time.Second {
 		when = say("in %s", sayLength(left))
 	}
-	text := say("%s %s and will be preempted for %s: it stops %s, and what is only in memory is lost", p.NameInLine(), sayReason(by.Reason), sayWaiter(by, r), when)
+	text := say("%s %s and will be preempted for %s: it stops %s, and what is only in memory is lost", p.NameInQueue(), sayReason(by.Reason), sayWaiter(by, r), when)
 	if by.Reason.NeedsNotice() {
-		text = text.then(". To keep it running: %s", advice.Command("ddocker keep "+p.NameInLine()))
+		text = text.then(". To keep it running: %s", advice.Command("ddocker keep "+p.NameInQueue()))
 	}
 	told := tellOwner(p, protocol.NoticeMakeWay, by.At, text)
 	told[0].Due, told[0].Keep = due, by.Reason.NeedsNotice()
 	return told
 }
 
-// tellMadeWay tells of a stop that is over. A gang's is over when it stands in line again.
+// tellMadeWay tells of a stop that is over. A gang's is over when it waits in the queue again.
 func tellMadeWay(s *status.Status, r Reader) []Notice {
 	p := s.Placement
 	if !p.WasPreempted() || s.StoppedByUser {
 		return nil
 	}
-	if speaksForGang := p.Gang() == nil || p.Rank() == 0 && p.HasTurn(); !speaksForGang {
+	if speaksForGang := p.Gang() == nil || p.Rank() == 0 && p.HasQueueEntry(); !speaksForGang {
 		return nil
 	}
 	by, at := p.Preemption, p.Preemption.At
 	if p.End != nil {
 		at = latest(at, p.End.At)
-	} else if p.HasTurn() {
-		at = latest(at, p.Turn.Since)
+	} else if p.HasQueueEntry() {
+		at = latest(at, p.QueueEntry.Since)
 	}
-	text := say("%s was preempted for %s, because it %s. Its files are kept", p.NameInLine(), sayWaiter(by, r), sayFormerReason(by.Reason))
-	if p.HasTurn() {
+	text := say("%s was preempted for %s, because it %s. Its files are kept", p.NameInQueue(), sayWaiter(by, r), sayFormerReason(by.Reason))
+	if p.HasQueueEntry() {
 		return tellOwner(p, protocol.NoticeMadeWay, at, text.then(", and it is back in the queue"))
 	}
 	return tellOwner(p, protocol.NoticeMadeWay, at, text.then(". To start it again: %s", advice.Command("ddocker start --wait "+p.Name)))

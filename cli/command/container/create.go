@@ -123,7 +123,7 @@ func tellCreated(ctx context.Context, a *command.App, cluster *apiclient.Connect
 // container. It never abandons the create request itself, because then it would not know whether
 // there is a container to remove.
 //
-// A container that waits in line stays, also if the user interrupts the command.
+// A container that waits in the queue stays, also if the user interrupts the command.
 func Launch(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *CreateOptions, dialogue io.Writer) error {
 	if err := chooseCommand(ctx, a, cluster, o); err != nil {
 		return err
@@ -192,7 +192,7 @@ func PassWarnings(a *command.App, created Creation) {
 // Creation is the answer to a create.
 type Creation struct {
 	client.ContainerCreateResult
-	Waits  bool // the container stands in line
+	Waits  bool // the container waits in the queue
 	Header http.Header
 }
 

@@ -99,7 +99,7 @@ func TestABareCreateReadsOnlyItsAnswers(t *testing.T) {
 	g.Runs(t, "0\n0\nthree\n", "create", "ubuntu").Wants(t, 0, "three\n", "")
 }
 
-// fullCluster puts every new container in line.
+// fullCluster puts every new container in the queue.
 func fullCluster(t *testing.T) *clitest.Agent {
 	g := clitest.NewAgent(t)
 	g.HandleFunc("POST /containers/create", func(w http.ResponseWriter, r *http.Request) {
@@ -115,7 +115,7 @@ func fullCluster(t *testing.T) *clitest.Agent {
 	return g
 }
 
-func TestACreateInLineAdvisesStopAndStartsNothingTwice(t *testing.T) {
+func TestACreateInTheQueueAdvisesStopAndStartsNothingTwice(t *testing.T) {
 	g := fullCluster(t)
 	g.Runs(t, "", "create", "--wait", "--cpus", "1", "--name", "abc", "ubuntu", "sh").Wants(t, 0, "abc\n",
 		"WARNING: mind the step\nabc is 1st in the queue. It stays queued after Ctrl-C; \"ddocker stop abc\" removes it from the queue.\n")
@@ -124,7 +124,7 @@ func TestACreateInLineAdvisesStopAndStartsNothingTwice(t *testing.T) {
 	}
 }
 
-func TestADetachedRunLeavesItsContainerInLine(t *testing.T) {
+func TestADetachedRunLeavesItsContainerInTheQueue(t *testing.T) {
 	g := fullCluster(t)
 	g.Runs(t, "", "run", "-d", "--wait", "--name", "left", "ubuntu").Wants(t, 0, "0123\n", "abc is 1st in the queue")
 	if got := g.Changes(); len(got) != 1 {

@@ -47,7 +47,7 @@ func dockerClient(a *command.App) (client.APIClient, error) {
 	docker, err := a.DockerClientOver(a.Transport(), client.WithAPIVersion(a.Getenv("DOCKER_API_VERSION")),
 		client.WithHTTPRequestHook(func(r *http.Request) error {
 			if command.IsCreate(r) {
-				r.Header.Set(protocol.HeaderStarts, strconv.FormatBool(!a.LeavesInLine))
+				r.Header.Set(protocol.HeaderStarts, strconv.FormatBool(!a.LeavesInQueue))
 			}
 			if a.OnlyShows && strings.Contains(r.URL.Path, "/containers/") && r.URL.RawQuery == "" {
 				r.URL.RawQuery = apiclient.AcceptUnreachable().Encode()

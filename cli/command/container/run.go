@@ -58,7 +58,7 @@ func prepareRun(a *command.App, c *cobra.Command, o *CreateOptions) error {
 	}
 	a.WarnOfNewPaths(flags)
 	detach, _ := flags.GetBool("detach") // create has none
-	a.LeavesInLine = o.Wait && detach
+	a.LeavesInQueue = o.Wait && detach
 	if !o.Code.Sends() {
 		return nil
 	}
@@ -70,11 +70,11 @@ func prepareRun(a *command.App, c *cobra.Command, o *CreateOptions) error {
 	return nil
 }
 
-// lineClient is the client of docker's commands. It tells them about the line.
+// lineClient is the client of docker's commands. It tells them about the queue.
 type lineClient struct {
 	client.APIClient
 	a    *command.App
-	left bool // the container was left in line: the cluster starts it, and the command does not wait for that
+	left bool // the container was left in the queue: the cluster starts it, and the command does not wait for that
 }
 
 // ContainerCreate sends the directory of --code, if there is one, and creates the container.
@@ -110,7 +110,7 @@ func (c *lineClient) create(ctx context.Context, request client.ContainerCreateO
 	if apiclient.IsFull(head.WithKind(err)) {
 		return created, AdviseWait{err}
 	}
-	c.left = c.a.LeavesInLine && head.Waits(created.Warnings)
+	c.left = c.a.LeavesInQueue && head.Waits(created.Warnings)
 	for i, warning := range created.Warnings { // docker's code prints them on the raw stream
 		created.Warnings[i] = console.EscapeFor(c.a.Stderr, protocol.RewordQueued(warning))
 	}
@@ -135,7 +135,7 @@ func (c *lineClient) ExecCreate(ctx context.Context, id string, o client.ExecCre
 	return created, err
 }
 
-// ContainerWait returns no result for a container that was left in line.
+// ContainerWait returns no result for a container that was left in the queue.
 func (c *lineClient) ContainerWait(ctx context.Context, id string, o client.ContainerWaitOptions) client.ContainerWaitResult {
 	if c.left {
 		return client.ContainerWaitResult{}
@@ -143,7 +143,7 @@ func (c *lineClient) ContainerWait(ctx context.Context, id string, o client.Cont
 	return c.APIClient.ContainerWait(ctx, id, o)
 }
 
-// ContainerStart does nothing for a container that was left in line.
+// ContainerStart does nothing for a container that was left in the queue.
 func (c *lineClient) ContainerStart(ctx context.Context, id string, o client.ContainerStartOptions) (client.ContainerStartResult, error) {
 	if c.left {
 		return client.ContainerStartResult{}, nil

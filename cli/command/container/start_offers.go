@@ -16,7 +16,7 @@ import (
 	"ddocker/protocol"
 )
 
-// starter starts one container. Where its host is full or drained, it offers another host or the line.
+// starter starts one container. Where its host is full or drained, it offers another host or the queue.
 type starter struct {
 	Mover
 	o     *startOptions
@@ -48,7 +48,7 @@ func (s *starter) startHere(wait bool) error {
 }
 
 // shouldLeave reports whether another host is worth a look before the container's own has refused: that is drained, or
-// the container stands in line for it. Scripts start it there as always.
+// the container waits in the queue for it. Scripts start it there as always.
 func (s *starter) shouldLeave(ctx context.Context) bool {
 	if !s.o.move && (!console.IsTerminal(s.App.Stdin) || !console.IsTerminal(s.App.Stderr)) {
 		return false
@@ -145,7 +145,7 @@ func (s *starter) askToMove(ctx context.Context, refusal error, plan *protocol.M
 	return console.Ask(ctx, &console.Prompt{In: bufio.NewReader(s.App.Stdin), Out: s.Out, Typed: true}, console.Question{Text: text, Flag: "--move"}, console.YesOr(true))
 }
 
-// stay goes on without a move: it starts the container, or offers the line. Told says that the user has read the refusal.
+// stay goes on without a move: it starts the container, or offers the queue. Told says that the user has read the refusal.
 func (s *starter) stay(ctx context.Context, refusal error, told bool) error {
 	if refusal == nil {
 		refusal = s.startHere(s.o.Wait)

@@ -44,7 +44,7 @@ func (p *Patience) labels(to map[string]string) {
 	}
 }
 
-// AdviseWait is a refusal for lack of room, with the flag that makes the container stand in line.
+// AdviseWait is a refusal for lack of room, with the flag that makes the container wait in the queue.
 type AdviseWait struct{ Refusal error }
 
 // Error returns the refusal and the advice.
@@ -53,7 +53,7 @@ func (e AdviseWait) Error() string { return e.Refusal.Error() + ". Add --wait to
 // Unwrap returns the refusal.
 func (e AdviseWait) Unwrap() error { return e.Refusal }
 
-// offerToWait asks whether to stand in line, if a person is there to answer. Otherwise it returns the
+// offerToWait asks whether to wait in the queue, if a person is there to answer. Otherwise it returns the
 // refusal, with the flag that does it.
 func offerToWait(ctx context.Context, a *command.App, refusal error, out io.Writer) error {
 	if !console.IsTerminal(a.Stdin) {
@@ -68,7 +68,7 @@ func offerToWait(ctx context.Context, a *command.App, refusal error, out io.Writ
 	return err
 }
 
-// tellCreatedWaiting is tellWaiting for a container that its create has put in line. The agent's copy of the line
+// tellCreatedWaiting is tellWaiting for a container that its create has put in the queue. The agent's copy of the queue
 // may get the container's ID a moment later.
 func tellCreatedWaiting(ctx context.Context, a *command.App, cluster *apiclient.Connection, created Creation, name string, out io.Writer) {
 	for tries := 0; !tellWaiting(ctx, a, cluster, created.ID, name, out) && tries < 20 && ctx.Err() == nil; tries++ {
@@ -104,7 +104,7 @@ func startOn(ctx context.Context, a *command.App, c *apiclient.Connection, p *Pa
 	return c.SendPatiently(head.Record(ctx), "/containers/"+name+"/start", p.query())
 }
 
-// awaitStart returns when a container that its create has put in line has been started. It never starts the
+// awaitStart returns when a container that its create has put in the queue has been started. It never starts the
 // container a second time.
 func awaitStart(ctx context.Context, c *apiclient.Connection, id string) error {
 	return c.SendPatiently(ctx, "/containers/"+id+"/start", url.Values{protocol.LabelWait: {""}, "joined": {"1"}})

@@ -69,7 +69,7 @@ func writeCluster(ctx context.Context, a *command.App, l table.Listing) error {
 		return err
 	}
 	gpus, gpusErr := cluster.GPUs(ctx)
-	line, lineErr := cluster.Queue(ctx)
+	queue, lineErr := cluster.Queue(ctx)
 	containers, containersErr := cluster.Containers(ctx, url.Values{"all": {"1"}})
 	jobs, jobsErr := cluster.Jobs(ctx)
 	if err := cmp.Or(gpusErr, lineErr, containersErr, jobsErr); err != nil {
@@ -78,7 +78,7 @@ func writeCluster(ctx context.Context, a *command.App, l table.Listing) error {
 	for _, g := range gpus {
 		all.GPUs = append(all.GPUs, node.NewGPURow(&g))
 	}
-	for i, w := range line {
+	for i, w := range queue {
 		all.Queue = append(all.Queue, job.NewWaitingRow(&w, i+1, queuetext.Stable, all.Time))
 	}
 	for _, c := range containers.Rows {

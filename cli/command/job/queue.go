@@ -100,13 +100,13 @@ func runQueue(ctx context.Context, a *command.App, o table.Listing, owner *table
 	if err != nil {
 		return err
 	}
-	line, err := cluster.Queue(ctx)
+	queue, err := cluster.Queue(ctx)
 	if err != nil {
 		return err
 	}
 	var rows []WaitingRow
 	now, isBrief := time.Now(), o.FitsTo(a.Stdout) > 0
-	for i, w := range line {
+	for i, w := range queue {
 		if !owner.Selects(user, w.User, w.Account) {
 			continue
 		}
@@ -170,9 +170,9 @@ func newQueueFirst(a *command.App) *cobra.Command {
 }
 
 func waitingNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
-	line, err := c.Queue(ctx)
+	queue, err := c.Queue(ctx)
 	var names []string
-	for _, w := range line {
+	for _, w := range queue {
 		names = append(names, w.Name)
 	}
 	return names, err

@@ -95,7 +95,7 @@ func askWhoami(ctx context.Context, c *apiclient.Connection) (userSummary, error
 			}
 		}
 	}
-	for _, w := range now.Line {
+	for _, w := range now.Queue {
 		if w.User == me.User {
 			me.ContainersQueued += max(1, w.Nodes)
 		}

@@ -1,4 +1,4 @@
-// Words for how close a container is to making way, and for who makes way for one in line. They are those of
+// Words for how close a container is to making way, and for who makes way for one in the queue. They are those of
 // package cli/queuetext. A standing is undefined if there is nothing to say, and with an older agent.
 import { clock, facts, minutesSince, until } from './parts.js';
 import { state } from './state.js';
@@ -45,7 +45,7 @@ export function explainOutlook(s) {
   return s.OverAt ? `It reaches its time limit at ${clock(s.OverAt)}, and can be preempted after that.` : '';
 }
 
-// describeProspect says who makes way for a container in line and when, or why none does.
+// describeProspect says who makes way for a container in the queue and when, or why none does.
 export function describeProspect(is) {
   if (!is?.Leaving) {
     return is && facts(is.MadeWay && describeStop(is.MadeWay),
