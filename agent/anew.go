@@ -10,7 +10,7 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// formerHosts is how package node asks the host from which a container was called: see [host.Formers].
+// formerHosts is how package node asks the host from which a container was dispatched: see [host.Formers].
 type formerHosts struct{ *agent }
 
 // Answers reports whether a node and its engine are expected to answer.

@@ -326,7 +326,7 @@ func TestAFailureInARoundThatWasCalledOffDoesNotEndTheGang(t *testing.T) {
 
 // The holder of one member dies at a step, and stays away until the others have acted. Its member has to be carried there.
 func TestAGangRunsOnceWhicheverStepItsHolderOrLeaderDiesAt(t *testing.T) {
-	for _, step := range []crash.Step{crash.QueueCalled, crash.CreateMaking, crash.CreateMade, crash.CreateConfirmed, crash.QueueCarried, crash.QueueStarted} {
+	for _, step := range []crash.Step{crash.QueueDispatched, crash.CreateMaking, crash.CreateMade, crash.CreateConfirmed, crash.QueueCarried, crash.QueueStarted} {
 		for _, leads := range []bool{false, true} {
 			t.Run(fmt.Sprint(step, " leads=", leads), func(t *testing.T) {
 				inCluster(t, 3, func(t *testing.T, w *world) {

@@ -148,7 +148,7 @@ func TestAJobThatFailsOnABrokenGPUSaysSoAndNoOtherGetsTheGPU(t *testing.T) {
 	})
 }
 
-func TestAJobWhoseHostIsDownIsCalledElsewhereUnlessItHasASecret(t *testing.T) {
+func TestAJobWhoseHostIsDownIsDispatchedElsewhereUnlessItHasASecret(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, w *world) {
 		for _, h := range w.hosts {
 			h.mustRun(wanted{name: "fill-" + h.name, gpus: 1, on: h.name})

@@ -150,7 +150,7 @@ func (w *world) foundWithOneFreeGPU() (leader, free *member) {
 	return leader, free
 }
 
-// The leader may call a container before it has heard that the host is still testing its GPUs.
+// The leader may dispatch a container before it has heard that the host is still testing its GPUs.
 func TestAHostThatIsBackTakesQueuedContainersAtOnce(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		h, late := w.foundWithOneFreeGPU()

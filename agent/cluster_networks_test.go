@@ -438,7 +438,7 @@ func TestNetworksStayWhileAgentsRestartWithoutAQuorumAndGoWithTheirHost(t *testi
 	})
 }
 
-func TestAContainerInTheQueueIsCalledToAnotherHostWithItsAddress(t *testing.T) {
+func TestAContainerInTheQueueIsDispatchedToAnotherHostWithItsAddress(t *testing.T) {
 	inCluster(t, 2, func(t *testing.T, w *world) {
 		a := w.hosts[0]
 		a.mustCreateNetwork("shop", network.CreateOptions{})

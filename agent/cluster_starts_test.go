@@ -158,7 +158,7 @@ func TestABrokenHostRemovesNoContainerThatWasQueued(t *testing.T) {
 	})
 }
 
-func TestAContainerThatIsCalledToABrokenHostKeepsItsQueueEntry(t *testing.T) {
+func TestAContainerThatIsDispatchedToABrokenHostKeepsItsQueueEntry(t *testing.T) {
 	for _, op := range []enginetest.Op{enginetest.Start, enginetest.Create} {
 		t.Run(string(op), func(t *testing.T) {
 			inWorld(t, 2, func(t *testing.T, w *world) {

@@ -149,7 +149,7 @@ func TestAContainerThatRanCannotBeRemovedWithoutForceAtWhicheverStepOfItsMove(t 
 	inWorld(t, 0, func(t *testing.T, w *world) {
 		c := newCaravan(newSimulation(w, schedule{Machines: 3, GPUs: []int{1, 1, 1}, Net: weather{Delay: time.Millisecond}, Engine: 20 * time.Millisecond}))
 		c.onStep = func(_ *member, step crash.Step) {
-			if step == crash.QueueCalled {
+			if step == crash.QueueDispatched {
 				time.Sleep(time.Second)
 			}
 		}

@@ -89,7 +89,7 @@ func (m *matrix) readyDispatch(p passage) {
 			m.made[m.blocks[h.name]] = p.by.mustRun(wanted{name: m.blocks[h.name], port: scarcePort, on: h.name})
 		}
 	}
-	// It is made on another machine than the one that will call it.
+	// It is made on another machine than the one that will dispatch it.
 	if err := p.by.post("/ddocker/nodes/"+p.on.name+"/drain", nil); err != nil {
 		m.t.Fatalf("%s: %v", p.name, err)
 	}

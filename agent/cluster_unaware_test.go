@@ -121,7 +121,7 @@ func TestTheNameOfWhatWasGivenUpIsFreeBeforeItsHostHasRenamedIt(t *testing.T) {
 	})
 }
 
-func TestAContainerThatItsEngineRestartsGetsItsGPUBeforeThoseThatWereCalledToIt(t *testing.T) {
+func TestAContainerThatItsEngineRestartsGetsItsGPUBeforeThoseThatWereDispatchedToIt(t *testing.T) {
 	withMortal(t, false, func(t *testing.T, o *mortal) {
 		o.entry.mustRun(wanted{name: "notebook", on: o.doomed.name, gpus: 1})
 		o.must(o.entry.docker().ContainerUpdate(o.soon(), "notebook", container.UpdateConfig{RestartPolicy: container.RestartPolicy{Name: "always"}}))
@@ -131,7 +131,7 @@ func TestAContainerThatItsEngineRestartsGetsItsGPUBeforeThoseThatWereCalledToIt(
 		dead := o.doomed.crashAt(crash.RestFreed, 1)
 		o.entry.docker().ContainerStop(o.soon(), "notebook", container.StopOptions{}) // the agent dies before its answer
 		<-dead
-		o.eventually("the first is called", func() bool { return o.entry.placement("first").Called() })
+		o.eventually("the first is called", func() bool { return o.entry.placement("first").Dispatched() })
 		o.doomed.twin.Reboot()
 		o.doomed.start()
 		time.Sleep(backWithin)

@@ -428,7 +428,7 @@ func (c *simClient) removeScarce() {
 		return
 	}
 	var ports []string
-	for _, w := range c.called(name) {
+	for _, w := range c.dispatched(name) {
 		ports = append(ports, w.port)
 	}
 	c.history.add(c.id, release, unheard, call, ports...)
@@ -450,7 +450,7 @@ func (c *simClient) removeScarce() {
 // sweep records that the containers with this name may be gone if they were created before until.
 // It returns those that may still exist.
 func (s *simulation) sweep(name string, until int64) []*work {
-	some := s.called(name)
+	some := s.dispatched(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.swept[name] = max(s.swept[name], until)
@@ -460,8 +460,8 @@ func (s *simulation) sweep(name string, until int64) []*work {
 	return some
 }
 
-// called returns the containers with this name that may still exist.
-func (s *simulation) called(name string) []*work {
+// dispatched returns the containers with this name that may still exist.
+func (s *simulation) dispatched(name string) []*work {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(s.works), func(w *work) bool { return w.name != name || w.gone })

@@ -58,7 +58,7 @@ func findPartial(l *ledger.Ledger) (wrong []string) {
 			if p.Gang().Outcome == nil && (len(mates) < p.Gang().Size || slices.ContainsFunc(mates, lacks)) {
 				wrong = append(wrong, fmt.Sprintf("after entry %d job %s holds a part of its places", l.Index(), p.Job.Name))
 			}
-			if p.Gang().Outcome == nil && !p.Called() && slices.ContainsFunc(mates, func(m *ledger.Placement) bool { return !m.Gang().IsLaunched() }) {
+			if p.Gang().Outcome == nil && !p.Dispatched() && slices.ContainsFunc(mates, func(m *ledger.Placement) bool { return !m.Gang().IsLaunched() }) {
 				wrong = append(wrong, fmt.Sprintf("after entry %d %s runs before its mates are ready", l.Index(), p.Name))
 			}
 		}

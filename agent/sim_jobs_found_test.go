@@ -85,7 +85,7 @@ func TestAJobThatRanAlthoughItsStartFailedKeepsItsResult(t *testing.T) {
 	})
 }
 
-func TestAJobStaysInTheQueueWhenTheHostItIsCalledToLosesTheImage(t *testing.T) {
+func TestAJobStaysInTheQueueWhenTheHostItIsDispatchedToLosesTheImage(t *testing.T) {
 	inCluster(t, 2, func(t *testing.T, w *world) {
 		w.runningJob("first")
 		w.runningJob("second")
@@ -102,13 +102,13 @@ func TestAJobStaysInTheQueueWhenTheHostItIsCalledToLosesTheImage(t *testing.T) {
 	})
 }
 
-func TestAJobThatIsCalledWhileItsEngineLacksItsDataRunsLater(t *testing.T) {
+func TestAJobThatIsDispatchedWhileItsEngineLacksItsDataRunsLater(t *testing.T) {
 	inCluster(t, 1, func(t *testing.T, w *world) {
 		h, disk := w.hosts[0], make(chan *enginetest.Disk, 1)
 		w.runningJob("first")
 		h.submit("second", 0)
 		swap := sync.OnceFunc(func() { disk <- h.twin.SwapDisk(nil) })
-		h.restartTo(crash.QueueCalled, swap)
+		h.restartTo(crash.QueueDispatched, swap)
 		w.exit("first", 0)
 		time.Sleep(time.Minute)
 		h.twin.SwapDisk(<-disk)
@@ -209,7 +209,7 @@ func TestARetryOnADrainedHostRuns(t *testing.T) {
 	})
 }
 
-// Whether a called container has been started was told by comparing the leader's clock with the holder's.
+// Whether a dispatched container has been started was told by comparing the leader's clock with the holder's.
 func TestARetryRunsOnceWhateverTheLeadersClockSays(t *testing.T) {
 	for _, skew := range []time.Duration{-time.Hour, time.Hour} {
 		t.Run(skew.String(), func(t *testing.T) {
@@ -232,7 +232,7 @@ func TestARetryRunsOnceWhateverTheLeadersClockSays(t *testing.T) {
 	}
 }
 
-// With a leader whose clock was behind, the last run of a container that is no job passed for the one after its call.
+// With a leader whose clock was behind, the last run of a container that is no job passed for the one after its dispatch.
 func TestAContainerFromTheQueueStartsAgainWhileTheLeadersClockIsBehind(t *testing.T) {
 	inWorld(t, 0, func(t *testing.T, w *world) {
 		h, disk := w.add(), &consensus.Disk{}

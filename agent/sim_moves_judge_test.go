@@ -245,7 +245,7 @@ func (c *caravan) listUnderWay() (open []string) {
 			for _, p := range l.Migrating() {
 				open = append(open, fmt.Sprintf("the move of %s is at the stage %s", p.Name, p.Migration.Stage))
 			}
-			for _, p := range l.SelectOn(a.ID.NodeID(), (*ledger.Placement).Called) {
+			for _, p := range l.SelectOn(a.ID.NodeID(), (*ledger.Placement).Dispatched) {
 				open = append(open, p.Name+" is called, and not started")
 			}
 			for _, d := range l.Displaced() {

@@ -58,7 +58,7 @@ func drawMoves(seed uint64) schedule {
 		f := s.fault(rng, kinds)
 		switch f.At = between(rng, 0, travelFor.Seconds()/2); f.Kind {
 		case crashedAtStep:
-			f.Step = oneOf(rng, crash.LogAsked, crash.LogCommitted, crash.LogApplied, crash.QueueCalled, crash.QueueStarted, crash.RestFreed)
+			f.Step = oneOf(rng, crash.LogAsked, crash.LogCommitted, crash.LogApplied, crash.QueueDispatched, crash.QueueStarted, crash.RestFreed)
 		case lying:
 			f.Nth = oneOf(rng, 0, 1, 2, 5) // create, remove, start, stop
 		}

@@ -89,7 +89,7 @@ func drawPreemption(seed uint64) schedule {
 	if rng.IntN(3) > 0 {
 		step := oneOf(rng, crash.PreemptNoticed, crash.PreemptLooked, crash.PreemptDecided, crash.PreemptStopped)
 		if rng.IntN(5) == 0 {
-			step = oneOf(rng, crash.RestFreed, crash.QueueCalled, crash.QueueStarted, crash.LogCommitted)
+			step = oneOf(rng, crash.RestFreed, crash.QueueDispatched, crash.QueueStarted, crash.LogCommitted)
 		}
 		s.Faults = append(s.Faults, fault{Kind: crashedAtStep, For: rivalFor + 2*time.Second, Step: step, Nth: oneOf(rng, 1, 1, 1, 2), Down: between(rng, 0.1, 5)})
 	}

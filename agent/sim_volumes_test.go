@@ -60,7 +60,7 @@ func drawVolumes(seed uint64) schedule {
 	if s.Rescue == nil && rng.IntN(3) == 0 {
 		f := s.fault(rng, kinds)
 		if f.At = between(rng, 0, lodgeFor.Seconds()/2); f.Kind == crashedAtStep {
-			f.Step = oneOf(rng, crash.LogAsked, crash.LogCommitted, crash.LogApplied, crash.QueueCalled, crash.CreateMaking, crash.CreateMade)
+			f.Step = oneOf(rng, crash.LogAsked, crash.LogCommitted, crash.LogApplied, crash.QueueDispatched, crash.CreateMaking, crash.CreateMade)
 		}
 		s.Faults = append(s.Faults, f)
 	}

@@ -166,7 +166,7 @@ func (n *Node) followLedger(ctx context.Context) {
 		n.Runners.FollowLedger()
 		n.Backups.WatchBackups()
 		if n.Cfg.Leads != nil && n.Cfg.Leads() {
-			if hasQueue && !n.Leader.CallNext(ctx) {
+			if hasQueue && !n.Leader.DispatchNext(ctx) {
 				changed = nil // a refusal is an entry of the log, too, and may come again
 			}
 			n.Leader.LeadPreemptions()

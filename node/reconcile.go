@@ -192,7 +192,7 @@ func (n *Node) leftBehind(p *ledger.Placement, c *engine.Container) bool {
 	return c.Fresh && n.madeElsewhere(p) && (p.Had(c.ID) || p.WasTried(n.Cfg.ID))
 }
 
-// madeInVain reports whether a container that never ran was made for a call that this host has given up.
+// madeInVain reports whether a container that never ran was made for a dispatch that this host has given up.
 func (n *Node) madeInVain(l *ledger.Ledger, p *ledger.Placement, c *engine.Container) bool {
 	return c.Fresh && (p == nil || n.madeElsewhere(p)) && l.GaveUp(c.Placement, n.Cfg.ID)
 }

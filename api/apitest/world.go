@@ -48,7 +48,7 @@ type World struct {
 	Raft     *fakeRaft
 	Registry enginetest.Registry
 	Machines *nodetest.Machines
-	Led      atomic.Bool          // n1 calls containers from the queue, as a leader does
+	Led      atomic.Bool          // n1 dispatches containers from the queue, as a leader does
 	net      *vnet.Net            // for the relays
 	speaks   map[string][2]string // oldest and newest API version of engines, by host; 20.10's by default
 

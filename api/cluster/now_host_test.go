@@ -12,16 +12,16 @@ func TestAContainerIsMovingUntilItsNewHostReportsItsStart(t *testing.T) {
 	at := time.Unix(1e9, 0)
 	switched := &ledger.Placement{ID: "p", Container: "c", Migration: &ledger.Migration{Stage: ledger.MigrationSwitched, Ran: true}}
 	started := &ledger.Placement{ID: "p", Container: "c", Woke: at, Migrated: &ledger.Migrated{At: at, End: &ledger.End{Code: 137, At: at}}}
-	called := *started
-	called.QueueEntry = &ledger.QueueEntry{}
+	dispatched := *started
+	dispatched.QueueEntry = &ledger.QueueEntry{}
 	for name, c := range map[string]struct {
 		asked, now   *ledger.Placement
 		engine, want string
 	}{
 		"made on the target":       {switched, switched, "created", "starting"},
-		"to be started":            {&called, &called, "created", "starting"},
+		"to be started":            {&dispatched, &dispatched, "created", "starting"},
 		"started since the answer": {switched, started, "created", "starting"},
-		"started":                  {&called, started, "running", "running"},
+		"started":                  {&dispatched, started, "running", "running"},
 	} {
 		f := hostFacts{node: &ledger.Node{}, placed: []*ledger.Placement{c.now}}
 		f.said.placed, f.said.Containers = []*ledger.Placement{c.asked}, []local.ContainerState{{ID: "c", State: c.engine}}

@@ -34,10 +34,10 @@ func exit(w *apitest.World, name string, code int) {
 	w.Settle()
 }
 
-// call gives a queued container its place on n2, as a leader would.
-func call(w *apitest.World, name string) {
+// dispatch gives a queued container its place on n2, as a leader would.
+func dispatch(w *apitest.World, name string) {
 	w.Helper()
-	w.Propose(ledger.Command{Call: &ledger.Call{Placement: w.Placement(name).ID, Candidates: []string{"id-n2"}}})
+	w.Propose(ledger.Command{Dispatch: &ledger.Dispatch{Placement: w.Placement(name).ID, Candidates: []string{"id-n2"}}})
 }
 
 func formatLine(now protocol.Now) (rows []string) {
@@ -64,7 +64,7 @@ func TestNowShowsASweepAsOneRow(t *testing.T) {
 		w.As("bob", ledger.Member)
 		submit(w, "mine", 1, 2)
 		exit(w, "diary-1", 3)
-		call(w, "diary-2")
+		dispatch(w, "diary-2")
 		w.Settle()
 
 		now := lookAt(w, "jobs=1")
@@ -97,7 +97,7 @@ func TestNowDoesNotRepeatWhatHasEnded(t *testing.T) {
 		submit(w, "single", 0, 0)
 		exit(w, "old-1", 0)
 		for _, name := range []string{"old-2", "old-3", "single"} {
-			call(w, name)
+			dispatch(w, name)
 			w.Settle()
 			exit(w, name, 0)
 		}
@@ -121,7 +121,7 @@ func TestNowDoesNotRepeatWhatHasEnded(t *testing.T) {
 			w.Errorf("nothing has changed, but got %+v", same)
 		}
 		exit(w, "new-1", 0)
-		call(w, "new-2")
+		dispatch(w, "new-2")
 		next := lookAt(w, "jobs=1&since="+now.Stamp)
 		apitest.WantList(t, "changed jobs", formatJobs(next), "new 0 1 1 0")
 		if text := string(wire.Raw(next)); !next.JobsPartial || next.Queue == nil || len(next.Queue) > 0 || strings.Contains(text, "old-") || strings.Contains(text, "single") {
@@ -154,7 +154,7 @@ func TestNowNeverShowsAContainerAsStoppedWhenItsTurnHasCome(t *testing.T) {
 			return answer
 		})
 		w.Hosts[0].Want(http.StatusNoContent, "", wire.Del, "/containers/diary?force=1", "")
-		call(w, "next")
+		dispatch(w, "next")
 		var states []string
 		for range 10 {
 			if is := lookAt(w, "").Hosts[1].Containers[0].State; is != "waiting" && (states == nil || states[len(states)-1] != is) {

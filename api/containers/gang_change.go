@@ -75,7 +75,7 @@ func (a *Containers) stopMember(w http.ResponseWriter, c *fleet.Call, t ledger.T
 		w.WriteHeader(http.StatusNoContent)
 		return nil
 	}
-	if t.Placement.Called() { // its start may be under way
+	if t.Placement.Dispatched() { // its start may be under way
 		if _, err := a.LeaveQueue(c.Context(), t); err != nil {
 			return err
 		}

@@ -177,7 +177,7 @@ func (a *Containers) holdings(node string, positions Positions, figures *preempt
 			}
 		}
 		for _, o := range held.outsiders { // it may be on its way to another host, or have arrived there
-			if p := l.PlacementOf(o.ID); p.Called() && p.Presence() == ledger.PresenceMoving {
+			if p := l.PlacementOf(o.ID); p.Dispatched() && p.Presence() == ledger.PresenceMoving {
 				held.Placed[o.ID] = p
 			}
 		}

@@ -116,7 +116,7 @@ func (a *Containers) findInheritedVolumes(ctx context.Context, t ledger.Record) 
 // leaveTimeout limits how long a removal waits until its container has left the queue.
 const leaveTimeout = 3 * time.Second
 
-// leaveQueue takes a container out of the queue before it is removed. Otherwise it could be called to another
+// leaveQueue takes a container out of the queue before it is removed. Otherwise it could be dispatched to another
 // host at that moment, and live on there. One that a move has paused needs force. Its host may not know that yet.
 func (a *Containers) leaveQueue(c *fleet.Call, t ledger.Target) error {
 	if t.Placement.IsFailingOver() && wire.ParseBool(c.URL.Query().Get("force")) {

@@ -97,7 +97,7 @@ func isAboutToRun(p *ledger.Placement) bool {
 	if gang := p.Gang(); gang != nil && !gang.IsLaunched() {
 		return false
 	}
-	return p.IsPausedByMove() || (p.Called() && p.IsMade() && !p.IsMigrating())
+	return p.IsPausedByMove() || (p.Dispatched() && p.IsMade() && !p.IsMigrating())
 }
 
 // beginTimeout is how long a signal waits for the start of a container that is about to run.

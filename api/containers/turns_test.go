@@ -207,7 +207,7 @@ func TestAJobThatHasMadeWayWaitsAndHasNotFailed(t *testing.T) {
 				h := w.Hosts[0]
 				h.Create("lr-1", apitest.BodyWithGPUs(2, `,"ddocker.job":"lr","ddocker.job.index":"1","ddocker.job.retries":"1"`+labels, `,"NetworkMode":"host"`))
 				if w.Settle(); kind == "gang" {
-					w.Propose(ledger.Command{Call: &ledger.Call{Placement: w.Placement("lr-1").ID, Candidates: []string{h.ID}}})
+					w.Propose(ledger.Command{Dispatch: &ledger.Dispatch{Placement: w.Placement("lr-1").ID, Candidates: []string{h.ID}}})
 					w.Settle()
 				}
 				w.As("carol", ledger.Member)
@@ -270,7 +270,7 @@ func TestARefusalDoesNotPromiseTheGPUsOfAContainerThatIsStarting(t *testing.T) {
 		w.RunAs("bob", "nb", apitest.BodyWithGPUs(2, "", ""))
 		h.Create("next", apitest.BodyWithGPUs(2, inQueue, ""))
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/nb?force=1", "")
-		w.Propose(ledger.Command{Call: &ledger.Call{Placement: w.Placement("next").ID, Candidates: []string{h.ID}}})
+		w.Propose(ledger.Command{Dispatch: &ledger.Dispatch{Placement: w.Placement("next").ID, Candidates: []string{h.ID}}})
 		h.Want(http.StatusServiceUnavailable, "GPUs are held by next on n1 (starting)", wire.Post, "/containers/create", singleGPU)
 	})
 }

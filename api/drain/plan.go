@@ -32,7 +32,7 @@ const (
 // findPhase takes the IDs of the containers that run, or nil if they are unknown.
 func findPhase(p *ledger.Placement, running map[string]bool) phase {
 	switch {
-	case !p.IsMade(), p.Called(), p.IsStopping():
+	case !p.IsMade(), p.Dispatched(), p.IsStopping():
 		return phaseChanging
 	case !p.Rests() && (running == nil || running[p.Container]):
 		return phaseRunning

@@ -103,7 +103,7 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) error {
 	var asking errgroup.Group
 	asking.SetLimit(maxAsked)
 	for i, p := range resumed {
-		if !isOver && !p.Called() && p.Why == "" {
+		if !isOver && !p.Dispatched() && p.Why == "" {
 			continue // its engine is asked at the end, and not every second of a drain that takes hours
 		}
 		asking.Go(func() error {

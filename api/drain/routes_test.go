@@ -66,7 +66,7 @@ func TestADrainWatchesWhatItHasStarted(t *testing.T) {
 		"does not report whether the container is running": func(h *apitest.Host, _ string) { h.KillEngine() },
 	} {
 		withDrain(t, func(w *apitest.World) { w.Hosts[0].Start("nb", "n1") }, func(w *apitest.World, show func() protocol.Evacuation) {
-			for p := w.Placement("nb"); !p.WasResumed() || p.Called(); p = w.Placement("nb") {
+			for p := w.Placement("nb"); !p.WasResumed() || p.Dispatched(); p = w.Placement("nb") {
 				time.Sleep(100 * time.Millisecond)
 			}
 			time.Sleep(3 * time.Second)
@@ -89,7 +89,7 @@ func TestAJobMayFinishRightAfterItsMove(t *testing.T) {
 		w.Hosts[0].Create("train", `{"Image":"busybox","Labels":{"ddocker.job":"train","ddocker.node":"n1"}}`)
 		w.Settle()
 	}, func(w *apitest.World, show func() protocol.Evacuation) {
-		for deadline := time.Now().Add(time.Minute); !w.Placement("train").WasResumed() || w.Placement("train").Called(); time.Sleep(100 * time.Millisecond) {
+		for deadline := time.Now().Add(time.Minute); !w.Placement("train").WasResumed() || w.Placement("train").Dispatched(); time.Sleep(100 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatalf("it was not started again: %+v", show())
 			}

@@ -127,7 +127,7 @@ func (a *Fleet) followMove(c *Call, t ledger.Target) (ledger.Target, error) {
 	if t.Placement.IsFrozen() {
 		return a.reachFrozen(c, t)
 	}
-	if t.Placement.Called() && t.Placement.Presence() == ledger.PresenceMoving {
+	if t.Placement.Dispatched() && t.Placement.Presence() == ledger.PresenceMoving {
 		t = a.awaitArrival(c, t)
 	}
 	return t, nil

@@ -98,10 +98,10 @@ func (a *Fleet) LeaveQueue(ctx context.Context, t ledger.Target) (left bool, err
 		case !p.HasQueueEntry() && (told || !requeues):
 			left = told && p.State() == ledger.StateResting && p.End == nil
 			return true, nil
-		case told && p.Called() && !a.Hosts.Answers(p.Node):
+		case told && p.Dispatched() && !a.Hosts.Answers(p.Node):
 			return true, &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf(
 				`container %s is being started on host %s, which does not answer: see "ddocker nodes", and try again`, p.Name, a.Hosts.Name(p.Node))}
-		case told && p.Called():
+		case told && p.Dispatched():
 			return false, nil
 		}
 		left, err = a.RecordStop(ctx, cmp.Or(p, t.Placement), nil)
@@ -245,7 +245,7 @@ func (a *Fleet) AwaitDispatch(ctx context.Context, t ledger.Target) (ledger.Targ
 			t = ledger.TargetOf(p)
 		case p == nil || p.State() == ledger.StateResting:
 			err = leftQueue(t.Name, p)
-		case p.Called() && !p.HoldsClientsBack():
+		case p.Dispatched() && !p.HoldsClientsBack():
 			t, err = a.Readied(ctx, p)
 		default:
 			return false, a.RefuseBlocked(p)
@@ -268,7 +268,7 @@ func (a *Fleet) RefuseBlocked(p *ledger.Placement) error {
 
 // hasRun reports whether a container that had a queue entry has been started since. It may have ended, too.
 func hasRun(was, now *ledger.Placement) bool {
-	return now.State() == ledger.StateHolding || now.State() == ledger.StateResting && now.End != nil && (was.Called() || !now.Woke.Equal(was.Woke))
+	return now.State() == ledger.StateHolding || now.State() == ledger.StateResting && now.End != nil && (was.Dispatched() || !now.Woke.Equal(was.Woke))
 }
 
 // leftQueue says why a container has left the queue without a start. P is nil if it was removed.

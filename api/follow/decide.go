@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// window is how many waiters of one kind get permissions. The others move up as these are called.
+	// window is how many waiters of one kind get permissions. The others move up as these are dispatched.
 	window = 16
 	// maxNamed is how many containers one command names.
 	maxNamed = 256
@@ -169,7 +169,7 @@ func (r *round) setFollows(p *ledger.Placement, volumes []string) {
 
 // decideRoam gives a job its permission before another host has room. Otherwise newer containers would always get it first.
 func (r *round) decideRoam(p *ledger.Placement, hosts []string) {
-	if r.l.CouldWake(p) && r.now.Sub(p.QueueEntry.Since).Abs() < moveOverhead { // most are called on their own host by then
+	if r.l.CouldWake(p) && r.now.Sub(p.QueueEntry.Since).Abs() < moveOverhead { // most are dispatched on their own host by then
 		return
 	}
 	s := subject{placement: p.ID}

@@ -136,11 +136,11 @@ func TestTheMoveOfAJobIsNotRepeatedSoonAfterAFailureAndNeverAfterACancel(t *test
 		w.decideAfter(after)
 		queue, nodes := w.l.Next(w.now, func(*ledger.Placement, string) bool { return true })
 		if nodes[0] != node || !queue[0].QueueEntry.Rank.Equal(p.QueueEntry.Rank) {
-			t.Fatalf("it is called to %q with the queue entry %+v, want %q", nodes[0], queue[0].QueueEntry, node)
+			t.Fatalf("it is dispatched to %q with the queue entry %+v, want %q", nodes[0], queue[0].QueueEntry, node)
 		}
 	}
 	moveAndAbort := func(cancel bool) {
-		w.apply(ledger.Command{Call: &ledger.Call{Placement: "train", Candidates: []string{"b"}}})
+		w.apply(ledger.Command{Dispatch: &ledger.Dispatch{Placement: "train", Candidates: []string{"b"}}})
 		w.apply(ledger.Command{Abort: &ledger.Abort{Placement: "train", Migration: w.l.Index(), Why: "no space left", Cancel: cancel}})
 	}
 	wantNext(time.Minute, "b")

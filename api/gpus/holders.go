@@ -90,7 +90,7 @@ func (a *GPUs) holding(r *sched.Request) (list []holder, shares int) {
 				if n := len(known.shares[h.GPUs[i].UUID]); n > 0 {
 					sharesHere += n
 				} else if user != nil && !slices.ContainsFunc(here, func(o holder) bool { return o.CardHolder == user }) {
-					here = append(here, holder{user, h.Name, l.PlacementOf(user.ID).Called()})
+					here = append(here, holder{user, h.Name, l.PlacementOf(user.ID).Dispatched()})
 				}
 			}
 			if fit >= len(r.GPUs) {

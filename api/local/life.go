@@ -28,7 +28,7 @@ const (
 	QueryReadied = "ddocker.readied"
 	// HeaderInService says that the asked node does not know the container as displaced. Its replica may be behind.
 	HeaderInService = "Ddocker-In-Service"
-	// PathReady makes a container ready that rests or was called from the queue, and returns the ID of the container that will run.
+	// PathReady makes a container ready that rests or was dispatched from the queue, and returns the ID of the container that will run.
 	PathReady = "/ddocker/local/ready"
 	// PathYield makes a container rest that cannot start for lack of its volumes.
 	PathYield = "/ddocker/local/yield"

@@ -130,14 +130,14 @@ func TestAContainerJoinsAVolumeThatIsInUse(t *testing.T) {
 	})
 }
 
-func TestACalledContainerIsQueuedAgainIfItsVolumeDoesNotCome(t *testing.T) {
+func TestADispatchedContainerIsQueuedAgainIfItsVolumeDoesNotCome(t *testing.T) {
 	withLeftBehind(t, func(w *apitest.World, h *apitest.Host) {
 		resume := w.Hosts[0].PauseAt(crash.TransferCopied)
 		h.Want(http.StatusNoContent, "", wire.Post, protocol.FillPath(protocol.PathQueueJoin, "nb"), "")
 		call := func() {
 			id := w.Placement("nb").ID
 			w.Propose(ledger.Command{AllowFollow: &ledger.AllowFollow{Placements: []string{id}}})
-			w.Propose(ledger.Command{Call: &ledger.Call{Placement: id, Candidates: []string{"id-n1"}}})
+			w.Propose(ledger.Command{Dispatch: &ledger.Dispatch{Placement: id, Candidates: []string{"id-n1"}}})
 			w.Settle()
 		}
 		call()

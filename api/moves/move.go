@@ -179,7 +179,7 @@ func stageOf(p *ledger.Placement) protocol.MoveStage {
 		return protocol.MoveCopying
 	case p == nil || p.Migrated == nil:
 		return ""
-	case p.Called() && p.WasResumed():
+	case p.Dispatched() && p.WasResumed():
 		return protocol.MoveStarting
 	}
 	return outcomeOf(p.Migrated)

@@ -26,7 +26,7 @@ func TestAContainerWithAWithdrawnRightStopsWaitingForAnyHost(t *testing.T) {
 		s.Allow = nil
 		w.Configure(s)
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/busy-n2", "")
-		w.Propose(ledger.Command{Call: &ledger.Call{Placement: w.Placement("nb").ID, Candidates: []string{"id-n2"}}})
+		w.Propose(ledger.Command{Dispatch: &ledger.Dispatch{Placement: w.Placement("nb").ID, Candidates: []string{"id-n2"}}})
 		w.Settle()
 		if p := w.Placement("nb"); p.State() != ledger.StateResting || p.IsMigrating() || p.Node != "id-n1" || !strings.Contains(p.Why, "host-ipc") {
 			t.Errorf("the container is %s on %s: %s", p.State(), p.Node, p.Why)

@@ -286,7 +286,7 @@ func (m *planner) complete() {
 		r.Host, r.HostReason, r.Only = m.p.Request.Host, m.p.Request.HostReason, m.p.Request.Only
 		return
 	}
-	if m.asked.Host != "" && m.inspection.State.Status == container.StateCreated && !m.p.Written { // the queue could call it anywhere
+	if m.asked.Host != "" && m.inspection.State.Status == container.StateCreated && !m.p.Written { // the queue could dispatch it anywhere
 		r.Host, r.HostReason = m.To, "it was moved there before its first start"
 	}
 	travelling, _ := m.listTravelling()

@@ -749,7 +749,7 @@ func TestAStoppedContainerWaitsForAnyHost(t *testing.T) {
 			t.Error(why.Body)
 		}
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/busy-n2", "")
-		w.Propose(ledger.Command{Call: &ledger.Call{Placement: w.Placement("nb").ID, Candidates: []string{"id-n2"}}})
+		w.Propose(ledger.Command{Dispatch: &ledger.Dispatch{Placement: w.Placement("nb").ID, Candidates: []string{"id-n2"}}})
 		m := finishMove(w)
 		if got, _ := start(); got.Status != http.StatusNoContent || m.Host != "n2" || !m.Runs {
 			t.Errorf("%+v, %+v", got, m)

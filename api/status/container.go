@@ -138,7 +138,7 @@ func (s *Status) findPhase() Phase {
 		return Queued
 	case s.EngineState == container.StateRunning:
 		return Running
-	case s.Resumes, p.Called(), wasDispatched:
+	case s.Resumes, p.Dispatched(), wasDispatched:
 		return Starting
 	case s.Container == "":
 		return Creating

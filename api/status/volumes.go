@@ -57,7 +57,7 @@ func (s *Status) Awaits(o *ledger.Object) bool {
 		return false
 	}
 	isNew := s.State == container.StateCreated && !p.Rests()
-	return transfer.For == p.ID || p.Called() || isNew
+	return transfer.For == p.ID || p.Dispatched() || isNew
 }
 
 func checkOldVolume(s *Status, l *ledger.Ledger) protocol.Condition {

@@ -159,7 +159,7 @@ func (a *Explainer) explainGang(c *fleet.Call, p *ledger.Placement) (says string
 		if says += "."; job.FailedFirst != "" {
 			says += " " + job.Note + "."
 		}
-		if p.Called() && !p.Gang().IsLaunched() {
+		if p.Dispatched() && !p.Gang().IsLaunched() {
 			says += " It starts when all members have their image and reach each other."
 		}
 	})

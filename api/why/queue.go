@@ -224,7 +224,7 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 	return all
 }
 
-// whyWaiting says why a container waits that cannot be called, or for which a host or a GPU is kept.
+// whyWaiting says why a container waits that cannot be dispatched, or for which a host or a GPU is kept.
 func (a *Explainer) whyWaiting(l *ledger.Ledger, p *ledger.Placement, lacks string) string {
 	kept := l.Node(p.QueueEntry.Host)
 	switch {
@@ -261,7 +261,7 @@ func findAwaitedVolume(l *ledger.Ledger, p *ledger.Placement, answers func(node 
 	return awaited, false
 }
 
-// describeLeave says which volume keeps a container in the queue from other hosts, or what moves if it is called there. It
+// describeLeave says which volume keeps a container in the queue from other hosts, or what moves if it is dispatched there. It
 // may return "".
 func describeLeave(l *ledger.Ledger, p *ledger.Placement, answers func(node string) bool) string {
 	switch o, isDown := findAwaitedVolume(l, p, answers); {

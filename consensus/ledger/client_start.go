@@ -34,7 +34,7 @@ func (p *Placement) IsStartDue() bool { return p != nil && (p.Start == StartDue 
 
 // HoldsClientsBack reports whether a placement, which may be nil, is queued and has no container yet to which a client could attach.
 func (p *Placement) HoldsClientsBack() bool {
-	return p.HasQueueEntry() && (!p.Called() || !p.IsMade() || p.IsMigrating())
+	return p.HasQueueEntry() && (!p.Dispatched() || !p.IsMade() || p.IsMigrating())
 }
 
 // CountClient records that a client's request is held back, and that its start follows the answer. A start that arrives before

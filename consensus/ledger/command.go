@@ -33,7 +33,7 @@ type Command struct {
 	Stop      *Stop              `json:"stop,omitempty"`
 	Outgrow   *Outgrow           `json:"outgrow,omitempty"`
 	Policy    *Policy            `json:"policy,omitempty"`
-	Call      *Call              `json:"call,omitempty"`
+	Dispatch  *Dispatch          `json:"call,omitempty"`
 	Begin     *Begin             `json:"begin,omitempty"`
 	Arrange   *Arrange           `json:"arrange,omitempty"`
 	First     *First             `json:"first,omitempty"`

@@ -66,7 +66,7 @@ type Returned struct {
 	ContainerRef
 	Name    string `json:"name"`
 	Running bool   `json:"running,omitempty"`
-	Fresh   bool   `json:"fresh,omitempty"` // it has never run, or not since its call
+	Fresh   bool   `json:"fresh,omitempty"` // it has never run, or not since its dispatch
 }
 
 // SettleLostImages says why images have left a node's engine, up to a log index. Only the node

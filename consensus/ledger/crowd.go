@@ -110,7 +110,7 @@ func (p *Placement) IsSameService(q *Placement) bool {
 }
 
 // isSettled reports whether the placement counts on its host. A job that has ended does not, nor a queued container
-// that may still be called anywhere. A stopped container does, because its owner can start it there.
+// that may still be dispatched anywhere. A stopped container does, because its owner can start it there.
 func (p *Placement) isSettled() bool {
 	switch {
 	case p.Displaced:

@@ -111,13 +111,13 @@ func TestMembersOfASweepTakeTurnsOnTheHosts(t *testing.T) {
 		return strings.Join(nodes, ",")
 	}
 	wantHosts(t, next(), ",")
-	if do(t, l, Command{Call: &Call{Placement: "d", Candidates: []string{"n1", "n2", "n3"}}}).Refusal == nil {
-		t.Fatal("d is called beside another member")
+	if do(t, l, Command{Dispatch: &Dispatch{Placement: "d", Candidates: []string{"n1", "n2", "n3"}}}).Refusal == nil {
+		t.Fatal("d is dispatched beside another member")
 	}
 	must(t, l, Command{Begin: &Begin{Placement: "b", Node: "n2"}})
 	must(t, l, Command{Rest: &Rest{Placement: "b", Node: "n2", Container: "id of b", End: &End{}, Run: l.Placement("b").Run}})
 	wantHosts(t, next(), "n2,")
-	wantHosts(t, must(t, l, Command{Call: &Call{Placement: "d", Candidates: []string{"n1", "n2", "n3"}}}).Node, "n2")
+	wantHosts(t, must(t, l, Command{Dispatch: &Dispatch{Placement: "d", Candidates: []string{"n1", "n2", "n3"}}}).Node, "n2")
 	wantHosts(t, next(), "")
 }
 
@@ -179,7 +179,7 @@ func TestAQueuedSuccessorGetsTheAddressWhenTheOldContainerIsGone(t *testing.T) {
 		t.Fatalf("%+v may go to %d hosts", p, len(l.MayTake(p)))
 	}
 	must(t, l, Command{Release: &Release{Placement: "a"}})
-	must(t, l, Command{Call: &Call{Placement: "ax", Candidates: []string{"n3"}}})
+	must(t, l, Command{Dispatch: &Dispatch{Placement: "ax", Candidates: []string{"n3"}}})
 }
 
 func TestAContainerThatIsFailingOverCountsOnBothHosts(t *testing.T) {

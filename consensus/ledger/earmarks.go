@@ -23,7 +23,7 @@ func (l *Ledger) listIndexed(index map[string]bool) (list []*Placement) {
 	return list
 }
 
-// Entrants returns the placements that get a place when a queue entry is called, by rank.
+// Entrants returns the placements that get a place when a queue entry is dispatched, by rank.
 func (l *Ledger) Entrants(w *Placement) []*Placement {
 	if w.Gang() == nil {
 		return []*Placement{w}

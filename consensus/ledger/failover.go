@@ -343,7 +343,7 @@ func (l *Ledger) orderStart(p *Placement, plan *RevivalPlan) {
 
 // endFailover uses the bare copy up when a revival is done. P is a copy from withMigration.
 func (l *Ledger) endFailover(p *Placement) {
-	if p.Bare = nil; p.IsFailingOver() && !p.Rests() && p.ShouldRun() { // otherwise its call begins the run
+	if p.Bare = nil; p.IsFailingOver() && !p.Rests() && p.ShouldRun() { // otherwise its dispatch begins the run
 		l.beginRun(p)
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 // A machine may be back before another host runs its container. The container that has the files then goes on.
 
-// restartInterrupted calls a container that has gone down with its machine, if it could have failed over. P is the copy that
+// restartInterrupted dispatches a container that has gone down with its machine, if it could have failed over. P is the copy that
 // replaces old. It keeps its grant, and its run, so that a stop that is under way counts.
 func (l *Ledger) restartInterrupted(old, p *Placement) {
 	if l.GapOfState(old) != GapNone || old.State() != StateHolding || old.IsStopping() || l.at.Before(old.failsOverFrom()) {

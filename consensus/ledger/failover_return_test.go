@@ -17,7 +17,7 @@ func TestOnlyAContainerThatCouldFailOverIsRestartedAfterACrash(t *testing.T) {
 		runningWeb + "sight p paused;": false,
 	} {
 		p := playFailover(t, steps).all(crash)
-		if p.Called() != want || want && !p.QueueEntry.Stays || p.Job != nil && p.Job.Retried > 0 {
+		if p.Dispatched() != want || want && !p.QueueEntry.Stays || p.Job != nil && p.Job.Retried > 0 {
 			t.Errorf("%s: it is %+v", steps, p)
 		}
 	}

@@ -179,7 +179,7 @@ func TestAFailoverWithABackupHoldsItsRoomAndPrefersAConsistentCopy(t *testing.T)
 		t.Errorf("its room is given away: %s", result)
 	}
 	p := s.all("advanceto p done new=d")
-	if !p.Called() || !p.LastFailover().Copied.Equal(start()) || len(s.ledger.LastCopies()) != 1 {
+	if !p.Dispatched() || !p.LastFailover().Copied.Equal(start()) || len(s.ledger.LastCopies()) != 1 {
 		t.Errorf("it is %+v, and %d other copies stay", p, len(s.ledger.LastCopies()))
 	}
 }

@@ -88,7 +88,7 @@ func (l *Ledger) isAwaited(t *Transfer) bool {
 func (l *Ledger) keepsVolumeFrom(o *Object, q, p *Placement) bool {
 	mayRun := l.MayRest(q) && q.Node == o.Home // elsewhere it has a placeholder, and its start has a transfer
 	isBeingMade := q.State() == StateHolding && !q.IsMade()
-	if q.Called() || q.IsMigrating() || mayRun || isBeingMade {
+	if q.Dispatched() || q.IsMigrating() || mayRun || isBeingMade {
 		return true
 	}
 	// Compose starts all services of a project, also the stopped ones, when it has created the last. So a new container does
@@ -235,7 +235,7 @@ func (l *Ledger) bringVolumes(p *Placement) {
 	}
 }
 
-// MayGetVolumes reports whether a queued container would have the files of its volumes if it were called to the node.
+// MayGetVolumes reports whether a queued container would have the files of its volumes if it were dispatched to the node.
 func (l *Ledger) MayGetVolumes(p *Placement, node string) bool {
 	return !slices.ContainsFunc(p.Volumes, func(name string) bool {
 		o := l.Object(Volume, name)

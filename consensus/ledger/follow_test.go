@@ -79,10 +79,10 @@ func TestAWaitingContainerGetsItsVolumeWhenItIsFree(t *testing.T) {
 		r.Wait, r.Owner = true, owner
 		must(t, l, Command{Reserve: r})
 		must(t, l, Command{Confirm: &Confirm{Placement: "a", Container: "c-a"}})
-		call := Command{Call: &Call{Placement: "a", Candidates: []string{"n2"}}}
-		wantRefused(t, l, call, "no host")
+		dispatch := Command{Dispatch: &Dispatch{Placement: "a", Candidates: []string{"n2"}}}
+		wantRefused(t, l, dispatch, "no host")
 		must(t, l, Command{Release: &Release{Placement: "starting"}})
-		if do(t, l, call); (l.Object(Volume, "data").Destination() == "n2") != follows || l.Placement("a").Called() != follows {
+		if do(t, l, dispatch); (l.Object(Volume, "data").Destination() == "n2") != follows || l.Placement("a").Dispatched() != follows {
 			t.Errorf("%s's container is %v, and alice's volume %+v", owner, l.Placement("a").State(), l.Object(Volume, "data"))
 		}
 	}
@@ -167,10 +167,10 @@ func TestACancelledMoveIsNotRepeatedForAnotherWaiter(t *testing.T) {
 	}
 	must(t, l, Command{Release: &Release{Placement: "starting"}})
 	must(t, l, Command{AllowFollow: &AllowFollow{Placements: []string{"a", "b"}, Volumes: []string{"data"}}})
-	must(t, l, Command{Call: &Call{Placement: "a", Candidates: []string{"n2"}}})
+	must(t, l, Command{Dispatch: &Dispatch{Placement: "a", Candidates: []string{"n2"}}})
 	cancel, _ := Encode(Command{AbortTransfer: &AbortTransfer{Volume: "data", Transfer: l.Object(Volume, "data").Transfer.ID, Reason: AbortCancelled}})
 	applyChecked(t, l, l.Index()+1, start().Add(time.Second), cancel)
-	wantRefused(t, l, Command{Call: &Call{Placement: "b", Candidates: []string{"n2"}}}, "no host")
+	wantRefused(t, l, Command{Dispatch: &Dispatch{Placement: "b", Candidates: []string{"n2"}}}, "no host")
 	wantRefused(t, l, Command{StartTransfer: &StartTransfer{Volumes: []string{"data"}, To: "n2", For: "a"}}, "was cancelled")
 	must(t, l, Command{StartTransfer: &StartTransfer{Volumes: []string{"data"}, To: "n2"}})
 }

@@ -220,8 +220,8 @@ func (l *Ledger) CountRoom(p *Placement, now time.Time, may func(node string) bo
 	return len(slices.DeleteFunc(nodes, func(node string) bool { return node == "" }))
 }
 
-// callGang gives all members of a whole gang their places, or none.
-func (l *Ledger) callGang(c *Call, members []*Placement, before map[string]*ahead) Result {
+// dispatchGang gives all members of a whole gang their places, or none.
+func (l *Ledger) dispatchGang(c *Dispatch, members []*Placement, before map[string]*ahead) Result {
 	first := members[0]
 	nodes, grants := l.findPlaces(members, before, l.KeptHosts(), l.at, func(_ *Placement, node string) bool { return slices.Contains(c.Candidates, node) })
 	if slices.Contains(nodes, "") {
@@ -234,8 +234,8 @@ func (l *Ledger) callGang(c *Call, members []*Placement, before map[string]*ahea
 		}
 	}
 	for rank, p := range members {
-		l.changeMember(p.ID, func(p *Placement, g *Gang) { p.Why, p.End, g.Phase = "", nil, PhaseCalled })
-		l.grantCalled(l.placements[p.ID], l.nodes[nodes[rank]], grants[rank])
+		l.changeMember(p.ID, func(p *Placement, g *Gang) { p.Why, p.End, g.Phase = "", nil, PhaseDispatched })
+		l.grantDispatched(l.placements[p.ID], l.nodes[nodes[rank]], grants[rank])
 	}
 	if first.Gang().Network == GangOwnNetwork {
 		l.changeGang(first.Job.Name, l.joinJobNetwork)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A gang is a job whose members run at the same time, each on a host of its own. One Call gives all their places, and
+// A gang is a job whose members run at the same time, each on a host of its own. One Dispatch gives all their places, and
 // so begins a round. After every entry that touches a member, settleGang restores the rule: a gang holds all its places
 // or none, unless its round is ending or members have finished.
 
@@ -46,10 +46,10 @@ type Phase string
 
 // The phases. No member starts before PhaseLaunched, so until then the ledger may take all places back at once.
 const (
-	PhaseCalled   Phase = "called"
-	PhaseReady    Phase = "ready"    // its holder has the container, the image and the network
-	PhaseLaunched Phase = "launched" // all members are ready
-	PhaseBegun    Phase = "begun"    // its holder has started it
+	PhaseDispatched Phase = "called"
+	PhaseReady      Phase = "ready"    // its holder has the container, the image and the network
+	PhaseLaunched   Phase = "launched" // all members are ready
+	PhaseBegun      Phase = "begun"    // its holder has started it
 )
 
 // Outcome is the first thing that has ended a round.
@@ -237,7 +237,7 @@ func (l *Ledger) fitsGang(p *Placement) bool {
 }
 
 func (l *Ledger) markReady(c *Ready) Result {
-	if p := l.placements[c.Placement]; p.Called() && p.IsMade() && p.Node == c.Node && p.isRun(c.Run, c.Woke) && p.Gang() != nil && p.Gang().Phase == PhaseCalled {
+	if p := l.placements[c.Placement]; p.Dispatched() && p.IsMade() && p.Node == c.Node && p.isRun(c.Run, c.Woke) && p.Gang() != nil && p.Gang().Phase == PhaseDispatched {
 		l.changeMember(p.ID, func(_ *Placement, g *Gang) { g.Phase, g.Started = PhaseReady, c.Started })
 	}
 	return Result{}
@@ -339,7 +339,7 @@ func (l *Ledger) settleGang(job string) {
 	case slices.ContainsFunc(members, func(p *Placement) bool { return p.Gang().IsLaunched() }):
 		l.settleLaunched(job, members)
 	case HasRound(members):
-		l.settleCalled(job, members)
+		l.settleDispatched(job, members)
 	}
 	if members = l.gangMembers(job); !HasRound(members) {
 		l.changeGang(job, l.leaveJobNetwork)
@@ -364,10 +364,10 @@ func sharedOutcome(members []*Placement) *Outcome {
 
 func isStopped(p *Placement) bool { return p.Stopped }
 
-// settleCalled launches a round when all members are ready, and calls it off as soon as one will not be.
-func (l *Ledger) settleCalled(job string, members []*Placement) {
+// settleDispatched launches a round when all members are ready, and calls it off as soon as one will not be.
+func (l *Ledger) settleDispatched(job string, members []*Placement) {
 	outcome := sharedOutcome(members)
-	if outcome == nil && MissingRank(members) < 0 && !slices.ContainsFunc(members, func(p *Placement) bool { return !p.Called() }) {
+	if outcome == nil && MissingRank(members) < 0 && !slices.ContainsFunc(members, func(p *Placement) bool { return !p.Dispatched() }) {
 		if !slices.ContainsFunc(members, func(p *Placement) bool { return p.Gang().Phase != PhaseReady }) {
 			l.changeGang(job, func(p *Placement, g *Gang) {
 				if g.Phase, g.Bound = PhaseLaunched, true; l.KeepsJobRepairs() {

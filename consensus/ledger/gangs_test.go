@@ -65,10 +65,10 @@ func gangWaits(options string) string {
 }
 
 const (
-	gangCalled = `call a on=n1,n2; confirm b cb2 on=n2;`
-	gangStarts = `ready a on=n1; ready b on=n2; begin a on=n1; begin b on=n2;`
-	bothWait   = `a is waiting; b is waiting`
-	bothRest   = `a is resting; b is resting`
+	gangDispatched = `call a on=n1,n2; confirm b cb2 on=n2;`
+	gangStarts     = `ready a on=n1; ready b on=n2; begin a on=n1; begin b on=n2;`
+	bothWait       = `a is waiting; b is waiting`
+	bothRest       = `a is resting; b is resting`
 )
 
 func TestAGangHoldsAllItsPlacesOrNone(t *testing.T) {
@@ -78,19 +78,19 @@ func TestAGangHoldsAllItsPlacesOrNone(t *testing.T) {
 		"a member is missing":         `release b; call a on=n1,n2 ! must wait; reserve x x on=n1 cpu=4000; x is holding`,
 		"a host cannot take part":     `survey n2 unable=old; call a on=n1,n2 ! needs free resources; reserve x x on=n1 cpu=4000`,
 		"a member cannot be made":     `call a on=n1,n2; release b on=n2;` + bothWait + `; call a on=n1,n2 ! needs free resources; wait 2; call a on=n1,n2`,
-		"a member cannot start":       gangCalled + `ready a on=n1; rest b cb2 on=n2 why=no;` + bothRest,
+		"a member cannot start":       gangDispatched + `ready a on=n1; rest b cb2 on=n2 why=no;` + bothRest,
 		"a member takes too long":     `call a on=n1,n2; halt b again;` + bothWait,
-		"that is said too late":       gangCalled + gangStarts + `halt b again; rest a ca on=n1 exit=0; rest b cb2 on=n2 exit=0; reserve r r on=n1 job=r after=g wait; r is called`,
+		"that is said too late":       gangDispatched + gangStarts + `halt b again; rest a ca on=n1 exit=0; rest b cb2 on=n2 exit=0; reserve r r on=n1 job=r after=g wait; r is called`,
 		"a stop before the start":     `call a on=n1,n2; halt a stopped;` + bothRest + `; wake b on=n1 wait;` + bothWait,
 		"a stop in line":              `rest b - quit stop;` + bothRest,
 		"its owner is removed":        `rest a - quit;` + bothRest,
-		"a host is removed early":     gangCalled + `remove n2; a is waiting; call a on=n1 ! must wait`,
+		"a host is removed early":     gangDispatched + `remove n2; a is waiting; call a on=n1 ! must wait`,
 		"a start of one member":       `halt a stopped; wake a on=n1 ! only with the other members`,
-		"a start while others end":    gangCalled + gangStarts + `rest a ca on=n1 exit=1; wake a on=n1 wait ! some still run`,
+		"a start while others end":    gangDispatched + gangStarts + `rest a ca on=n1 exit=1; wake a on=n1 wait ! some still run`,
 		"a start without a member":    `halt a stopped; release b; wake a on=n1 wait ! is missing its member of rank 1`,
 		"a move of one member":        `move b to=n2 ! moves only with its job`,
 		"other terms under its name":  `release b; reserve b g-1 on=n1 wait job=g/index=2/nodes=3/net=own ! is in use; reserve b g-1 on=n1 wait job=g/index=2 ! is in use`,
-		"its network is only for it":  gangCalled + `reserve x x on=n1 net=ddocker.job.g ! only for the members; define network ddocker.job.h home=n1 ! only for the members`,
+		"its network is only for it":  gangDispatched + `reserve x x on=n1 net=ddocker.job.g ! only for the members; define network ddocker.job.h home=n1 ! only for the members`,
 		"no subnet is free":           `survey n1 taken=172.16.0.0/12; call a on=n1,n2;` + bothRest,
 		"a lost member was replaced":  `miss n1 root=b b; reserve c g-1 on=n2 wait job=g/index=2/nodes=2/net=own; adopt n1 b:cb:other fresh; b is resting; c is waiting`,
 		"hosts are kept only for one": `arrange a host=n1 more=n2 until=60 away; reserve x x on=n2 cpu=1000 ! reserved for; reserve x x on=n2 cpu=1000 time=30`,
@@ -119,7 +119,7 @@ func TestTheOutcomeOfARoundIsTheFirstThingThatEndsIt(t *testing.T) {
 		"an sshd of MPI ends":    {"/mpi", `rest b cb2 on=n2 exit=0;` + aEnds, "resting &{failed 1 <nil>}"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := playJobs(t, gangWaits(c.options)+gangCalled+gangStarts+c.steps).Placement("a")
+			a := playJobs(t, gangWaits(c.options)+gangDispatched+gangStarts+c.steps).Placement("a")
 			if got := fmt.Sprint(a.State(), " ", a.Gang().Outcome); got != c.want {
 				t.Errorf("a is %s, want %s", got, c.want)
 			}
@@ -140,7 +140,7 @@ func TestAGangThatEndsWithRank0NeedsLevel22(t *testing.T) {
 
 func TestAJobAfterAGangNeedsOneRoundInWhichAllFinish(t *testing.T) {
 	const again = `wait 1; call a on=n1,n2;` + gangStarts
-	playJobs(t, gangWaits("/retries=2")+`reserve r report on=n2 job=report after=g wait; confirm r cr;`+gangCalled+gangStarts+
+	playJobs(t, gangWaits("/retries=2")+`reserve r report on=n2 job=report after=g wait; confirm r cr;`+gangDispatched+gangStarts+
 		`rest a ca on=n1 exit=0; rest b cb2 on=n2 exit=1;`+again+`rest b cb2 on=n2 exit=0; rest a ca on=n1 exit=1;`+barred+";"+
 		again+`rest a ca on=n1 exit=0;`+barred+`; rest b cb2 on=n2 exit=0; call r on=n2`)
 }
@@ -171,7 +171,7 @@ func TestTheNetworkOfAGangHasAnAddressAndABlockForEachMember(t *testing.T) {
 			must(t, l, Command{Reserve: member("g", rank, Gang{Size: size, Network: GangOwnNetwork}, "n0")})
 			must(t, l, Command{Confirm: &Confirm{Placement: fmt.Sprint("g", rank), Container: fmt.Sprint("c", rank)}})
 		}
-		must(t, l, Command{Call: &Call{Placement: "g0", Candidates: l.NodeIDs()}})
+		must(t, l, Command{Dispatch: &Dispatch{Placement: "g0", Candidates: l.NodeIDs()}})
 		consistent(t, l)
 		consistentSpans(t, l)
 		for _, p := range l.gangMembers("g") {
@@ -202,11 +202,11 @@ func TestMembersMakeWayForOneThatFewerHostsMayTake(t *testing.T) {
 		if !wantStart {
 			continue
 		}
-		must(t, l, Command{Call: &Call{Placement: first.ID, Candidates: l.NodeIDs()}})
+		must(t, l, Command{Dispatch: &Dispatch{Placement: first.ID, Candidates: l.NodeIDs()}})
 		consistent(t, l)
 		for rank, want := range []string{"n3", "n1", "n0"} { // only one member makes way, to the fast host
-			if p := l.Mates(first)[rank]; !p.Called() || p.Node != want {
-				t.Errorf("rank %d is %v on %s, want it called to %s", rank, p.State(), p.Node, want)
+			if p := l.Mates(first)[rank]; !p.Dispatched() || p.Node != want {
+				t.Errorf("rank %d is %v on %s, want it dispatched to %s", rank, p.State(), p.Node, want)
 			}
 		}
 	}
@@ -219,7 +219,7 @@ func TestAGangTakesSlowHostsLastAndIsRefusedIfTooFewCouldTakeIt(t *testing.T) {
 		must(t, l, Command{Reserve: member("g", rank, g, "n0")})
 		must(t, l, Command{Confirm: &Confirm{Placement: fmt.Sprint("g", rank), Container: fmt.Sprint("c", rank)}})
 	}
-	if must(t, l, Command{Call: &Call{Placement: "g0", Candidates: l.NodeIDs()}}); len(l.GangsOn("n0")) > 0 {
+	if must(t, l, Command{Dispatch: &Dispatch{Placement: "g0", Candidates: l.NodeIDs()}}); len(l.GangsOn("n0")) > 0 {
 		t.Error("it has the slow host")
 	}
 	l.survey(&Survey{Node: "n2", Unable: "it is rootless"})
@@ -277,12 +277,12 @@ func drawGangStep(t *rapid.T, l *Ledger, g Gang) Command {
 	case !p.IsMade():
 		return Command{Confirm: &Confirm{Placement: id, Node: p.Node, Container: fmt.Sprint("c", l.Index())}}
 	case p.Waits():
-		return Command{Call: &Call{Placement: "g0", Candidates: l.NodeIDs()}}
+		return Command{Dispatch: &Dispatch{Placement: "g0", Candidates: l.NodeIDs()}}
 	case p.Rests():
 		return Command{Wake: &Wake{Placement: id, Node: p.Node, Wait: true}}
 	case !p.Gang().IsLaunched():
 		return Command{Ready: &Ready{Placement: id, Node: p.Node, Woke: p.Woke}}
-	case p.Called():
+	case p.Dispatched():
 		return Command{Begin: &Begin{Placement: id, Node: p.Node}}
 	}
 	return Command{Rest: &Rest{Placement: id, Node: p.Node, Container: p.Container, Woke: p.Woke, End: &End{Code: rapid.IntRange(0, 1).Draw(t, "code")}}}

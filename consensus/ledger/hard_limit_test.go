@@ -47,7 +47,7 @@ func wantOverLimit(t *testing.T, l *Ledger, prospect Prospect, c Command) {
 	}
 }
 
-func TestTheHardLimitHoldsForACreateAStartAndACall(t *testing.T) {
+func TestTheHardLimitHoldsForACreateAStartAndADispatch(t *testing.T) {
 	l := limited(t)
 	stopped := create(t, l, composed("stopped", 2, "large"))
 	must(t, l, Command{Rest: &Rest{Placement: "stopped", Node: "large", Container: stopped.Container}})
@@ -55,7 +55,7 @@ func TestTheHardLimitHoldsForACreateAStartAndACall(t *testing.T) {
 	wantOverLimit(t, l, Later, Command{Reserve: composed("second", 2, "large")})
 	wantOverLimit(t, l, Later, Command{Wake: &Wake{Placement: "stopped", Node: "large"}})
 	must(t, l, Command{Wake: &Wake{Placement: "stopped", Node: "large", Wait: true}})
-	wantOverLimit(t, l, Later, Command{Call: &Call{Placement: "stopped", Candidates: []string{"large"}}})
+	wantOverLimit(t, l, Later, Command{Dispatch: &Dispatch{Placement: "stopped", Candidates: []string{"large"}}})
 
 	never := composed("never", 3, "large")
 	never.Wait = true
@@ -65,7 +65,7 @@ func TestTheHardLimitHoldsForACreateAStartAndACall(t *testing.T) {
 	for _, id := range []string{"never", "first"} {
 		must(t, l, Command{Release: &Release{Placement: id}})
 	}
-	must(t, l, Command{Call: &Call{Placement: "stopped", Candidates: []string{"large"}}})
+	must(t, l, Command{Dispatch: &Dispatch{Placement: "stopped", Candidates: []string{"large"}}})
 }
 
 func TestAllGPUsOfAHostCountForTheHardLimit(t *testing.T) {

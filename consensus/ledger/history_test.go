@@ -304,7 +304,7 @@ func drawQueue(t *rapid.T) Command {
 	case 3:
 		return Command{Terms: &Terms{Placement: placement, Time: time.Duration(rapid.IntRange(0, 3).Draw(t, "needs")) * time.Hour, Spare: rapid.Bool().Draw(t, "spare")}}
 	}
-	return Command{Call: &Call{Placement: placement, Candidates: rapid.Permutation([]string{"n1", "n2", "n3"}).Draw(t, "candidates")}}
+	return Command{Dispatch: &Dispatch{Placement: placement, Candidates: rapid.Permutation([]string{"n1", "n2", "n3"}).Draw(t, "candidates")}}
 }
 
 func drawRename(t *rapid.T) Command {

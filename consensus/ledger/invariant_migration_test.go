@@ -61,7 +61,7 @@ func consistentMigrations(t fataler, l *Ledger) {
 			t.Fatalf("%s is at %s without one of its hosts", id, m.Stage)
 		case p.IsMade() == (switched && !arrived), switched && p.former() != Instance{Node: m.Other.Node, ID: m.Other.Container}:
 			t.Fatalf("%s is at %s with the container %q, and had %v", id, m.Stage, p.Container, p.Was)
-		case p.Called() && !switched, p.IsNoticed(), p.IsStopping(), p.Gang() != nil:
+		case p.Dispatched() && !switched, p.IsNoticed(), p.IsStopping(), p.Gang() != nil:
 			t.Fatalf("%s is at %s, and %v with %+v", id, m.Stage, p.State(), p.Preemption)
 		case !switched && !p.Rests() && !m.Other.Holds:
 			t.Fatalf("%s may run, and has no room on its target", id)

@@ -121,7 +121,7 @@ func (l *Ledger) AwaitsFiles(p *Placement) bool {
 	if p.IsMigrating() {
 		return l.KeepsTransfers() && p.WillRun() && p.State() != StateHolding
 	}
-	return !p.Rests() && slices.ContainsFunc(l.VolumesAway(p), func(o *Object) bool { return p.Called() || o.Destination() == p.Node })
+	return !p.Rests() && slices.ContainsFunc(l.VolumesAway(p), func(o *Object) bool { return p.Dispatched() || o.Destination() == p.Node })
 }
 
 // HasRun reports whether a job's member has ever been started. Of a run below level 22, a failed start may leave no trace.

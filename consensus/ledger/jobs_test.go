@@ -38,7 +38,7 @@ const (
 	barred      = `call r on=n2 ! must wait for other jobs`
 )
 
-func TestAJobIsCalledOnlyAfterAllItsPredecessorsHaveSucceeded(t *testing.T) {
+func TestAJobIsDispatchedOnlyAfterAllItsPredecessorsHaveSucceeded(t *testing.T) {
 	for name, steps := range map[string]string{
 		"a success outlives its removal": `rest a ca on=n1 exit=0; release a;` + barred + `; rest b cb on=n1 exit=0; call r on=n2`,
 		"a failure that is retried":      `rest a ca on=n1 exit=0; rest b cb on=n1 exit=1;` + barred + `; wake b on=n1; rest b cb on=n1 exit=0; call r on=n2`,
@@ -64,12 +64,12 @@ func TestAMemberThatWasLostCountsAsAPredecessor(t *testing.T) {
 	playJobs(t, sweepRuns+`rest a ca on=n1 exit=0; miss n1 root=b b; reserve r report on=n2 job=report after=a wait; r is waiting`)
 }
 
-func TestAJobThatIsCalledAwayFromAHostThatLeavesKeepsItsQueueEntry(t *testing.T) {
+func TestAJobThatIsDispatchedAwayFromAHostThatLeavesKeepsItsQueueEntry(t *testing.T) {
 	playJobs(t, reportWaits+`rest a ca on=n1 exit=0; rest b cb on=n1 exit=0; call r on=n1; remove n2;
 		register n3 gpu2 cores=0-3 memory=8; adopt n3 r:cr:report fresh; r is waiting`)
 }
 
-func TestARetryThatIsLostAfterItsCallKeepsItsQueueEntry(t *testing.T) {
+func TestARetryThatIsLostAfterItsDispatchKeepsItsQueueEntry(t *testing.T) {
 	playJobs(t, `reserve a a on=n1 job=a/retries=1 wait; confirm a ca; begin a on=n1; rest a ca on=n1 exit=1; call a on=n1;
 		miss n1 root=b a; adopt n1 a:ca:a; a is waiting`)
 }
@@ -138,7 +138,7 @@ func TestOnlyOneStartIsDue(t *testing.T) {
 
 func TestALateEndOfAnEarlierRunChangesNothing(t *testing.T) {
 	l := playJobs(t, `reserve a a on=n1 job=a/retries=1 wait; confirm a ca; begin a on=n1; rest a ca on=n1 exit=1; wait 1; call a on=n1`)
-	if l.rest(&Rest{Placement: "a", Node: "n1", Container: "ca", End: &End{Code: 1}, Woke: start()}); !l.Placement("a").Called() {
+	if l.rest(&Rest{Placement: "a", Node: "n1", Container: "ca", End: &End{Code: 1}, Woke: start()}); !l.Placement("a").Dispatched() {
 		t.Errorf("it is %s", l.Placement("a").State())
 	}
 }

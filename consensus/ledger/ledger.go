@@ -209,7 +209,7 @@ type Placement struct {
 	Start ClientStart `json:"start,omitempty"`
 	// Clients counts the clients that have waited for its place, and whose starts are still to come: see [CountClient].
 	Clients int `json:"clients,omitempty"`
-	// Tried are the hosts on which it could not be made when it was called there.
+	// Tried are the hosts on which it could not be made when it was dispatched there.
 	Tried []Try `json:"tried,omitempty"`
 	// Given is the leader's time when it last got another owner. The label of its container may name a former one.
 	Given time.Time `json:"given,omitzero"`

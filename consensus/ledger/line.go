@@ -8,7 +8,7 @@ import (
 	"ddocker/sched"
 )
 
-// Containers for which there is no room wait in the queue. The leader calls them, one after the other,
+// Containers for which there is no room wait in the queue. The leader dispatches them, one after the other,
 // as soon as they fit somewhere. New containers are placed as if those in the queue had their places
 // already.
 
@@ -19,7 +19,7 @@ const (
 	longWait = 24 * time.Hour
 )
 
-// QueueEntry is the place in the queue of a container that waits for room. When it is called, it gets a grant,
+// QueueEntry is the place in the queue of a container that waits for room. When it is dispatched, it gets a grant,
 // and keeps its QueueEntry until its holder has started it.
 type QueueEntry struct {
 	// Since is the leader's time when it joined the queue. Rank is the time by which it is compared
@@ -30,7 +30,7 @@ type QueueEntry struct {
 	First uint64 `json:"first,omitempty"`
 	// Stays says that it has files on its host, and can only run there.
 	Stays bool `json:"stays,omitempty"`
-	// Away says that it cannot be called, because the host that has its container does not answer, or
+	// Away says that it cannot be dispatched, because the host that has its container does not answer, or
 	// because no host with room can get its image.
 	Away bool `json:"away,omitempty"`
 	// Host is the node that is kept for it, until the time when it should have room there.
@@ -48,7 +48,7 @@ type QueueEntry struct {
 	Freed     time.Time `json:"freed,omitzero"`
 	// Roam is set if it may leave with its files.
 	Roam *Roam `json:"roam,omitempty"`
-	// Follows says that its volumes that are Filled may move to the host to which it is called.
+	// Follows says that its volumes that are Filled may move to the host to which it is dispatched.
 	Follows bool `json:"follows,omitempty"`
 	// Declined says that a user has cancelled its move, so that it gets no [AllowRoam].
 	Declined bool `json:"declined,omitempty"`
@@ -62,7 +62,7 @@ func (t *QueueEntry) Kept() []string {
 	return append([]string{t.Host}, t.More...)
 }
 
-// Try is a failed try to make a called container on a host.
+// Try is a failed try to make a dispatched container on a host.
 type Try struct {
 	Node string    `json:"node"`
 	At   time.Time `json:"at"`
@@ -76,7 +76,7 @@ func (p *Placement) failed(node string, now time.Time) bool {
 	return slices.ContainsFunc(p.Tried, func(t Try) bool { return t.Node == node && now.Sub(t.At) < p.RetryPause() })
 }
 
-// RetryAt returns when a container in the queue, or its gang, may be called to a node again on which it has failed. It is
+// RetryAt returns when a container in the queue, or its gang, may be dispatched to a node again on which it has failed. It is
 // zero if that is so now.
 func (l *Ledger) RetryAt(p *Placement, node string, now time.Time) (at time.Time) {
 	for _, m := range append(l.Mates(p), p) {
@@ -100,9 +100,9 @@ func (p *Placement) WasTried(node string) bool {
 	return slices.ContainsFunc(p.Tried, func(t Try) bool { return t.Node == node })
 }
 
-// Call gives a place to a container in the queue: on the first of the candidates that has room beside
+// Dispatch gives a place to a container in the queue: on the first of the candidates that has room beside
 // those that stand before it. A gang gets as many of them as it has members. Only the leader proposes it.
-type Call struct {
+type Dispatch struct {
 	Placement  string   `json:"placement"`
 	Candidates []string `json:"candidates"`
 }
@@ -467,7 +467,7 @@ func emptied(n *Node) *sched.Host {
 	return &h
 }
 
-func (l *Ledger) call(c *Call) Result {
+func (l *Ledger) dispatch(c *Dispatch) Result {
 	p := l.placements[c.Placement]
 	if !p.isInQueue() || !p.IsMade() {
 		return refuse(Unknown, "the container is not queued, or is still being created (record %s)", c.Placement)
@@ -477,7 +477,7 @@ func (l *Ledger) call(c *Call) Result {
 		return Result{Refusal: refusal}
 	}
 	if p.Gang() != nil {
-		return l.callGang(c, l.Mates(p), before)
+		return l.dispatchGang(c, l.Mates(p), before)
 	}
 	misfit := sched.Misfit{Request: &p.Request}
 	for _, h := range l.MayTake(p) {
@@ -500,9 +500,9 @@ func (l *Ledger) call(c *Call) Result {
 		if p.QueueEntry.Roam != nil && n.Node != p.Node {
 			return l.roam(p, n, grant)
 		}
-		called := l.grantCalled(p, n, grant)
-		l.bringVolumes(called.Placement)
-		return called
+		dispatched := l.grantDispatched(p, n, grant)
+		l.bringVolumes(dispatched.Placement)
+		return dispatched
 	}
 	for x := range l.QueueExclusions(p) {
 		misfit.Lacks = append(misfit.Lacks, x.Lack())
@@ -510,8 +510,8 @@ func (l *Ledger) call(c *Call) Result {
 	return Result{Refusal: NoRoom(&misfit, Later)}
 }
 
-// grantCalled gives a waiting placement a place on the node.
-func (l *Ledger) grantCalled(p *Placement, n *Node, grant *sched.Grant) Result {
+// grantDispatched gives a waiting placement a place on the node.
+func (l *Ledger) grantDispatched(p *Placement, n *Node, grant *sched.Grant) Result {
 	entry := *p.QueueEntry
 	entry.Host, entry.More, entry.Until, entry.Away, entry.Earmarked = "", nil, time.Time{}, false, nil
 	entry.Soft, entry.GPUs = false, nil
@@ -541,11 +541,11 @@ func (l *Ledger) awake(p *Placement, grant *sched.Grant) Result {
 
 func (l *Ledger) begin(c *Begin) Result {
 	old := l.placements[c.Placement]
-	if !old.Called() || old.Node != c.Node || old.IsMigrating() {
+	if !old.Dispatched() || old.Node != c.Node || old.IsMigrating() {
 		return Result{}
 	}
 	if c.Run != 0 && c.Run != old.Run {
-		return Result{} // the container has ended since, and was called again
+		return Result{} // the container has ended since, and was dispatched again
 	}
 	p := *old
 	p.QueueEntry, p.Restart, p.End, p.Preemption = nil, l.policyAfterGrant(old), nil, nil

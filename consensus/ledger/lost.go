@@ -217,7 +217,7 @@ func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {
 	if p.Asked == was.Node {
 		p.Asked = node
 	}
-	// By a job's End its holder tells whether it has run since its call.
+	// By a job's End its holder tells whether it has run since its dispatch.
 	if was.HasQueueEntry() && !r.Running && (was.Waits() || r.Fresh || was.Job != nil && was.End != nil || was.Gang() != nil && !was.Gang().IsLaunched()) {
 		p.QueueEntry = &QueueEntry{Since: was.QueueEntry.Since, Rank: was.QueueEntry.Rank, Stays: was.QueueEntry.Stays}
 	}

@@ -123,7 +123,7 @@ type Migrate struct {
 	Round uint64 `json:"round,omitempty"`
 }
 
-// Roam lets a queued container be called to other nodes, to which it then migrates.
+// Roam lets a queued container be dispatched to other nodes, to which it then migrates.
 type Roam struct {
 	Nodes []string `json:"nodes"`
 	// The others are as in Migrate.
@@ -148,7 +148,7 @@ func (p *Placement) HasReached(stage MigrationStage) bool {
 // IsFrozen reports whether a migration is so far that the container must not be started or changed. P may be nil.
 func (p *Placement) IsFrozen() bool { return p.HasReached(MigrationStopping) }
 
-// WasResumed reports whether the placement, which may be nil, was last called by the end of its migration, to be started.
+// WasResumed reports whether the placement, which may be nil, was last dispatched by the end of its migration, to be started.
 func (p *Placement) WasResumed() bool {
 	return p != nil && p.Migrated != nil && p.Woke.Equal(p.Migrated.At)
 }
@@ -159,7 +159,7 @@ func (p *Placement) IsPausedByMove() bool {
 	if p.IsFrozen() {
 		return p.Migration.Ran && p.ShouldRun()
 	}
-	return p.Called() && p.WasResumed() && p.Start != StartDue
+	return p.Dispatched() && p.WasResumed() && p.Start != StartDue
 }
 
 // CheckUnpaused refuses a removal without force between the end of a container's migration and its start.
@@ -383,7 +383,7 @@ func (l *Ledger) checkMigrate(p *Placement, c *Migrate) *Refusal {
 		return refuse(Unknown, releasedWords, c.Placement).Refusal
 	case p.IsMigrating():
 		return l.RefuseMigrating(p)
-	case !p.IsMade() || p.Container != c.Container || p.Called() || p.IsStopping():
+	case !p.IsMade() || p.Container != c.Container || p.Dispatched() || p.IsStopping():
 		return refuse(Conflict, "container %s is being made, started or stopped: try again in a moment", p.Name).Refusal
 	case c.Round != 0 && !l.isRound(p.Node, c.Round):
 		return refuse(Conflict, "the drain of host %s has changed", l.NodeName(p.Node)).Refusal

@@ -195,7 +195,7 @@ func (l *Ledger) abortAsked(c *Abort) Result {
 		if c.Cancel && p.Migration.Drain {
 			l.noteCancelled(p.ID)
 		}
-		if c.Cancel { // otherwise it would be called away again
+		if c.Cancel { // otherwise it would be dispatched away again
 			l.changeQueueEntry(p.ID, func(t *QueueEntry) { t.Roam, t.Declined = nil, l.KeepsTransfers() })
 		}
 	}
@@ -232,7 +232,7 @@ func (l *Ledger) abort(old *Placement, why string) {
 }
 
 // endMigration replaces a placement by p, a copy from withMigration, without its migration. A container that was frozen
-// is called if it should run, and rests otherwise.
+// is dispatched if it should run, and rests otherwise.
 func (l *Ledger) endMigration(p *Placement, start bool, why string) {
 	m, frozen, now := p.Migration, p.IsFrozen(), l.at.UTC()
 	p.Migrated = &Migrated{ID: m.ID, From: l.NodeName(p.Source()), To: l.NodeName(p.Target()), By: m.By, At: now, End: p.EndBeforeMove(), Why: why}
@@ -299,7 +299,7 @@ func (l *Ledger) endLost(p *Placement, why string) *Placement {
 		now, m := p.withMigration()
 		l.endMigration(now, m.Ran || m.Start, "")
 	}
-	if p = l.placements[p.ID]; p.Called() {
+	if p = l.placements[p.ID]; p.Dispatched() {
 		l.publish(p)
 		p = l.replace(p.resting()).Placement
 		l.recount(p.Node)
@@ -333,7 +333,7 @@ func (l *Ledger) restMigrating(old *Placement, c *Rest) (done bool) {
 		if old.HasQueueEntry() {
 			p.Why = c.Why
 		}
-		if old.Called() {
+		if old.Dispatched() {
 			p.Preemption = nil
 		}
 		l.replace(p)

@@ -33,7 +33,7 @@ func (l *Ledger) mayLeaveVolume(p *Placement, o *Object) bool {
 		return true
 	}
 	for _, q := range l.nodes[p.Node].held {
-		if q.ID != p.ID && (q.Called() || l.MayRest(q)) && slices.Contains(q.Volumes, o.Name) {
+		if q.ID != p.ID && (q.Dispatched() || l.MayRest(q)) && slices.Contains(q.Volumes, o.Name) {
 			return false
 		}
 	}

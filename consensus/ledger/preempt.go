@@ -393,7 +393,7 @@ func (l *Ledger) returnIfInVain(p *Placement) {
 	}
 }
 
-// failsWithin is how soon after its call a container must rest for its exit code to say that it could not start.
+// failsWithin is how soon after its dispatch a container must rest for its exit code to say that it could not start.
 const failsWithin = time.Minute
 
 // hasFoundNoCommand reports whether a container from the queue has ended at once, as a shell or an init does that

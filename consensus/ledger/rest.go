@@ -19,9 +19,9 @@ type Rest struct {
 	Container string `json:"container"`
 	// Restart is the container's restart policy: see Placement.Restart.
 	Restart string `json:"restart,omitempty"`
-	// Why says why the container could not be started after it was called from the queue. It then
-	// leaves the queue, or stays in it with Again. If it was called to another host and was not made
-	// there, it belongs to its former host again. With Quit, Why may also say why it could not be started if it were called.
+	// Why says why the container could not be started after it was dispatched from the queue. It then
+	// leaves the queue, or stays in it with Again. If it was dispatched to another host and was not made
+	// there, it belongs to its former host again. With Quit, Why may also say why it could not be started if it were dispatched.
 	Why   string `json:"why,omitempty"`
 	Again bool   `json:"again,omitempty"`
 	// Quit takes a container out of the queue that still waits. Any node may propose that.
@@ -41,7 +41,7 @@ func (c *Rest) isLate(p *Placement) bool {
 	switch {
 	case p.Node != c.Node, p.Container != c.Container:
 		return true
-	case c.Run != 0 && c.End != nil && p.Called():
+	case c.Run != 0 && c.End != nil && p.Dispatched():
 		return true // the container has ended for a move, whose restart keeps the number of the run
 	case c.Run == 0 && c.End == nil && c.Woke.IsZero():
 		return false // the command names no run
@@ -130,7 +130,7 @@ func (l *Ledger) rest(c *Rest) Result {
 		p.QueueEntry, p.Why, p.Stopped = nil, c.Why, p.Stopped || c.Stop
 		return l.replace(&p)
 	}
-	if c.Stop && (old.Called() || old.State() == StateHolding && l.MayRequeue(old) || old.WasPreempted() && old.Job == nil) {
+	if c.Stop && (old.Dispatched() || old.State() == StateHolding && l.MayRequeue(old) || old.WasPreempted() && old.Job == nil) {
 		p := *old
 		p.Stopped = true
 		l.replace(&p)
@@ -155,7 +155,7 @@ func (l *Ledger) rest(c *Rest) Result {
 		p.Restart = c.Restart
 		return l.replace(&p)
 	}
-	if c.Container == "" && !old.Called() {
+	if c.Container == "" && !old.Dispatched() {
 		return Result{} // a reservation cannot rest
 	}
 	if failed || l.hasFoundNoCommand(old, c.End) {
@@ -189,7 +189,7 @@ func (p *Placement) resting() *Placement {
 	return &now
 }
 
-// former returns the container that the placement had before it was called to its present node.
+// former returns the container that the placement had before it was dispatched to its present node.
 func (p *Placement) former() Instance {
 	if len(p.Was) == 0 {
 		return Instance{}
@@ -197,13 +197,13 @@ func (p *Placement) former() Instance {
 	return p.Was[len(p.Was)-1]
 }
 
-// mayReturn reports whether the placement was called to another host, is not made there yet, and still
+// mayReturn reports whether the placement was dispatched to another host, is not made there yet, and still
 // has its former host to return to.
 func (l *Ledger) mayReturn(p *Placement) bool {
-	return p.Called() && p.Presence() == PresenceMoving && !p.IsMigrating() && l.nodes[p.former().Node] != nil
+	return p.Dispatched() && p.Presence() == PresenceMoving && !p.IsMigrating() && l.nodes[p.former().Node] != nil
 }
 
-// sendBack makes a placement belong to the host again from which it was called, where its container
+// sendBack makes a placement belong to the host again from which it was dispatched, where its container
 // still is.
 func (l *Ledger) sendBack(old *Placement, c *Rest) Result {
 	l.publish(old)

@@ -31,7 +31,7 @@ var rights = []struct {
 	{"it is abandoned", Command{Release: &Release{Placement: "p", Expired: true}}, true, true},
 	{"a rename", Command{Rename: &Rename{Placement: "p", Name: "n"}}, true, true},
 	{"a container of a rests", Command{Rest: &Rest{Placement: "p", Node: "a"}}, true, false},
-	{"it is called", Command{Call: &Call{Placement: "p"}}, true, true},
+	{"it is called", Command{Dispatch: &Dispatch{Placement: "p"}}, true, true},
 	{"it runs", Command{Begin: &Begin{Placement: "p", Node: "a"}}, true, false},
 	{"it is ready on a", Command{Ready: &Ready{Placement: "p", Node: "a"}}, true, false},
 	{"its round ends", Command{Halt: &Halt{Placement: "p"}}, true, true},

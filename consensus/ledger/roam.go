@@ -7,7 +7,7 @@ import (
 	"ddocker/sched"
 )
 
-// A queued container may be called away from its files: a job takes them along, and volumes follow. The host on which it
+// A queued container may be dispatched away from its files: a job takes them along, and volumes follow. The host on which it
 // waits knows the sizes and ties, and gives the permissions.
 
 // retryCopyAfter replaces retryAfter for a container whose next try would copy its files anew, unasked. The copy of a volume resumes.
@@ -63,7 +63,7 @@ func (p *Placement) roamingRequest() sched.Request {
 	return r
 }
 
-// RetryPause returns how long the placement is not called to a node again on which it has failed.
+// RetryPause returns how long the placement is not dispatched to a node again on which it has failed.
 func (p *Placement) RetryPause() time.Duration {
 	if p.RoamsUnasked() {
 		return retryCopyAfter
@@ -80,7 +80,7 @@ func (o *Object) WasCancelledFor(p *Placement) bool {
 	return last.Reason == AbortCancelled && last.At.After(p.QueueEntry.Since)
 }
 
-// preferVolumes puts the hosts first that have the placement's volumes. Otherwise the members of a sweep would call
+// preferVolumes puts the hosts first that have the placement's volumes. Otherwise the members of a sweep would bring
 // their volume back to the host on which they were made.
 func (l *Ledger) preferVolumes(p *Placement, hosts []*sched.Host) []*sched.Host {
 	for _, o := range l.VolumesAway(p) {

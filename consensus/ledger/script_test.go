@@ -277,7 +277,7 @@ func (a args) command(verb string) Command {
 	case "wake":
 		c.Wake = &Wake{Placement: a.word(0), Node: a.key("on"), Wait: a.has("wait"), Fresh: a.has("fresh"), Runs: a.has("runs")}
 	case "call":
-		c.Call = &Call{Placement: a.word(0), Candidates: strings.Split(a.key("on"), ",")}
+		c.Dispatch = &Dispatch{Placement: a.word(0), Candidates: strings.Split(a.key("on"), ",")}
 	case "begin":
 		c.Begin = &Begin{Placement: a.word(0), Node: a.key("on"), Run: a.run()}
 	case "ready":

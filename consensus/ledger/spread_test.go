@@ -142,7 +142,7 @@ func drawSpreading(t *rapid.T, l *Ledger) Command {
 		{Attach: &Attach{Placement: id, Network: "net1", Endpoint: &endpoint}},
 		{Attach: &Attach{Placement: id, Network: "net1", Detach: true}},
 		{Move: &Move{Placements: []string{id}, Candidates: []string{node}}},
-		{Call: &Call{Placement: id, Candidates: []string{node}}},
+		{Dispatch: &Dispatch{Placement: id, Candidates: []string{node}}},
 		{Rest: &Rest{Placement: id, Node: p.Node, Container: p.Container, Again: true}},
 		{Made: &Made{Kind: Network, Name: "net1", Node: node, ID: "e" + node}},
 		{Miss: &Miss{Node: node, Objects: []ObjectRef{{Network, "net1", "e" + node}}}},

@@ -14,8 +14,8 @@ const (
 	StateResting
 	// StateWaiting has no grant either, and waits in the queue for one.
 	StateWaiting
-	// StateCalled has got its grant in the queue. The holder must start the container.
-	StateCalled
+	// StateDispatched has got its grant in the queue. The holder must start the container.
+	StateDispatched
 )
 
 // Presence says whether a placement's container exists on its holder. It is derived from
@@ -46,7 +46,7 @@ func (p *Placement) State() State {
 	case p.Last != nil:
 		return StateWaiting
 	}
-	return StateCalled
+	return StateDispatched
 }
 
 // Presence returns the presence of the placement's container. P may be nil.
@@ -65,14 +65,14 @@ func (p *Placement) Presence() Presence {
 // Rests reports whether the placement is without its grant: it is resting or waiting.
 func (p *Placement) Rests() bool { return p.State() == StateResting || p.Waits() }
 
-// HasQueueEntry reports whether the placement has joined the queue and not left it: it is waiting or called.
-func (p *Placement) HasQueueEntry() bool { return p.Waits() || p.Called() }
+// HasQueueEntry reports whether the placement has joined the queue and not left it: it is waiting or dispatched.
+func (p *Placement) HasQueueEntry() bool { return p.Waits() || p.Dispatched() }
 
 // Waits reports whether the placement is in [StateWaiting].
 func (p *Placement) Waits() bool { return p.State() == StateWaiting }
 
-// Called reports whether the placement is in [StateCalled].
-func (p *Placement) Called() bool { return p.State() == StateCalled }
+// Dispatched reports whether the placement is in [StateDispatched].
+func (p *Placement) Dispatched() bool { return p.State() == StateDispatched }
 
 // IsMade reports whether the placement's container has [PresenceMade].
 func (p *Placement) IsMade() bool { return p.Presence() == PresenceMade }

@@ -161,7 +161,7 @@ func wantSeen[T State | Presence](t *testing.T, listed []transition[T], seen []s
 func TestATransitionThatIsNotListedFails(t *testing.T) {
 	holding := &Placement{Container: "c"}
 	resting := &Placement{Container: "c", Last: &sched.Grant{}}
-	called := &Placement{Container: "c", QueueEntry: &QueueEntry{}}
+	dispatched := &Placement{Container: "c", QueueEntry: &QueueEntry{}}
 	for _, c := range []struct {
 		by       Command
 		from, to *Placement
@@ -169,11 +169,11 @@ func TestATransitionThatIsNotListedFails(t *testing.T) {
 	}{
 		{Command{Rename: &Rename{}}, holding, resting, "[Rename] must not lead from holding to resting"},
 		{Command{Rest: &Rest{}}, resting, holding, "[Rest] must not lead from resting to holding"},
-		{Command{Call: &Call{}}, resting, called, "[Call] must not lead from resting to called"},
+		{Command{Dispatch: &Dispatch{}}, resting, dispatched, "[Dispatch] must not lead from resting to called"},
 		{Command{Observe: &Observe{}}, holding, nil, "[Observe] must not lead from holding to none"},
 		{Command{Reserve: &Reserve{}}, nil, holding, "[Reserve] must not lead from none to made"},
 		{Command{Rest: &Rest{}}, holding, &Placement{Last: &sched.Grant{}}, "[Rest] must not lead from made to reserved"},
-		{Command{}, called, holding, "[] must not lead from called to holding"}, // a refused command
+		{Command{}, dispatched, holding, "[] must not lead from called to holding"}, // a refused command
 	} {
 		_, err := checkTransitions(&c.by, map[string]*Placement{"p": c.from}, map[string]*Placement{"p": c.to})
 		if err == nil || err.Error() != "placement p: "+c.want {
@@ -182,7 +182,7 @@ func TestATransitionThatIsNotListedFails(t *testing.T) {
 	}
 }
 
-// The histories of all commands seldom get a placement called. These have only the commands of a
+// The histories of all commands seldom get a placement dispatched. These have only the commands of a
 // placement's life, and name its present holder and container.
 func TestRandomLivesKeepToTheListedTransitions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -236,7 +236,7 @@ func drawStep(t *rapid.T, l *Ledger) Command {
 	}
 	switch rapid.IntRange(0, 13).Draw(t, "step") {
 	case 0, 1:
-		return Command{Call: &Call{Placement: id, Candidates: []string{node, p.Node}}}
+		return Command{Dispatch: &Dispatch{Placement: id, Candidates: []string{node, p.Node}}}
 	case 2, 3, 4:
 		return Command{Confirm: &Confirm{Placement: id, Node: p.Node, Container: fmt.Sprint("c", l.Index())}}
 	case 5, 6:

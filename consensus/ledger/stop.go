@@ -79,12 +79,12 @@ func (l *Ledger) stopRun(c *Stop) Result {
 		m := *old.Migration
 		m.Halted, p.Migration = true, &m
 	}
-	// A called container keeps its queue entry until its holder has said whether it has started the container. No holder
+	// A dispatched container keeps its queue entry until its holder has said whether it has started the container. No holder
 	// starts a container that is moving.
-	if old.Waits() || (old.Called() && old.IsMigrating()) {
+	if old.Waits() || (old.Dispatched() && old.IsMigrating()) {
 		p.QueueEntry, p.Why = nil, ""
 	}
-	if old.Called() && old.IsMigrating() {
+	if old.Dispatched() && old.IsMigrating() {
 		p.Preemption = nil
 	}
 	done := l.replace(&p)

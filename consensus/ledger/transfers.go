@@ -71,7 +71,7 @@ type AbortReason string
 // The reasons.
 const (
 	AbortFailed    AbortReason = "failed"
-	AbortInUse     AbortReason = "in use" // by a container on the source, or by one that has called it to a third host
+	AbortInUse     AbortReason = "in use" // by a container on the source, or by one that has dispatched it to a third host
 	AbortCancelled AbortReason = "cancelled"
 )
 
@@ -218,7 +218,7 @@ func (l *Ledger) CheckTransfer(c *StartTransfer) *Refusal {
 		if c.Round != 0 && (o.Transfer != nil || !l.isRound(o.Home, c.Round)) {
 			return refuse(Conflict, "the drain of host %s has changed", l.NodeName(o.Home)).Refusal
 		}
-		if p.Called() && o.Home != c.To && o.WasCancelledFor(p) { // its container was still on its way at the cancel
+		if p.Dispatched() && o.Home != c.To && o.WasCancelledFor(p) { // its container was still on its way at the cancel
 			return refuse(Conflict, `the move of volume %s was cancelled: "ddocker volume move %[1]s %s" repeats it`, o.Name, l.NodeName(c.To)).Refusal
 		}
 		if pin := l.FindPin(o, c.To, p); pin != nil {
@@ -326,7 +326,7 @@ func (l *Ledger) endTransfer(old *Object, reason AbortReason, why string) *Objec
 	l.noteVolumeEvacuated(o, t)
 	if reason != "" {
 		l.undoSwitch(o, t)
-		if p := l.placements[t.For]; p.HasQueueEntry() { // otherwise it would be called for the same copy at once
+		if p := l.placements[t.For]; p.HasQueueEntry() { // otherwise it would be dispatched for the same copy at once
 			now, entry := *p, *p.QueueEntry
 			if entry.Follows, now.QueueEntry = false, &entry; reason == AbortFailed {
 				now.noteTry(t.To, l.at)

@@ -13,87 +13,87 @@ type transition[T State | Presence] struct {
 func stateTransitions() []transition[State] {
 	return []transition[State]{
 		{"Reserve", StateNone, StateHolding},
-		{"Reserve", StateNone, StateWaiting}, // with Wait, if there is no room
-		{"Reserve", StateNone, StateCalled},  // a job that finds room
+		{"Reserve", StateNone, StateWaiting},    // with Wait, if there is no room
+		{"Reserve", StateNone, StateDispatched}, // a job that finds room
 
-		{"Rest", StateHolding, StateResting}, // the container has ended
-		{"Rest", StateHolding, StateWaiting}, // a job has failed and is retried, or it or a spare container has made way
-		{"Rest", StateWaiting, StateResting}, // with Quit
-		{"Rest", StateCalled, StateResting},  // the container did not start
-		{"Rest", StateCalled, StateWaiting},  // the same, with Again
-		{"Rest", StateResting, StateWaiting}, // it has made way for one that could not start
+		{"Rest", StateHolding, StateResting},    // the container has ended
+		{"Rest", StateHolding, StateWaiting},    // a job has failed and is retried, or it or a spare container has made way
+		{"Rest", StateWaiting, StateResting},    // with Quit
+		{"Rest", StateDispatched, StateResting}, // the container did not start
+		{"Rest", StateDispatched, StateWaiting}, // the same, with Again
+		{"Rest", StateResting, StateWaiting},    // it has made way for one that could not start
 
 		{"Stop", StateWaiting, StateResting},
-		{"Stop", StateCalled, StateHolding}, // after the switch of a migration
+		{"Stop", StateDispatched, StateHolding}, // after the switch of a migration
 
 		{"Wake", StateResting, StateHolding},
 		{"Wake", StateResting, StateWaiting}, // with Wait
 		{"Wake", StateWaiting, StateHolding}, // with Runs: it was started outside the cluster
 
-		{"Call", StateWaiting, StateCalled},
-		{"Begin", StateCalled, StateHolding},
+		{"Dispatch", StateWaiting, StateDispatched},
+		{"Begin", StateDispatched, StateHolding},
 
 		{"Move", StateResting, StateHolding}, // a move always comes with a grant
-		{"Move", StateWaiting, StateCalled},
+		{"Move", StateWaiting, StateDispatched},
 
 		{"Proceed", StateResting, StateHolding}, // the switch of a migration, to room on the target
-		{"Proceed", StateWaiting, StateCalled},
-		{"Proceed", StateHolding, StateCalled}, // its end: the container is started
+		{"Proceed", StateWaiting, StateDispatched},
+		{"Proceed", StateHolding, StateDispatched}, // its end: the container is started
 		{"Proceed", StateHolding, StateResting},
-		{"Rest", StateCalled, StateHolding}, // with Quit, after the switch
+		{"Rest", StateDispatched, StateHolding}, // with Quit, after the switch
 
-		{"Abort", StateHolding, StateCalled}, // the container is started again on its source
+		{"Abort", StateHolding, StateDispatched}, // the container is started again on its source
 		{"Abort", StateHolding, StateResting},
-		{"Abort", StateCalled, StateWaiting},
+		{"Abort", StateDispatched, StateWaiting},
 
 		{"Revive", StateHolding, StateResting}, // on the host that has its copy
 		{"Revive", StateWaiting, StateResting},
-		{"Revive", StateCalled, StateResting},
+		{"Revive", StateDispatched, StateResting},
 		{"Revive", StateNone, StateResting},   // it was lost
 		{"Abort", StateResting, StateHolding}, // it is as it was before that
 		{"Abort", StateResting, StateWaiting},
-		{"Abort", StateResting, StateCalled},
+		{"Abort", StateResting, StateDispatched},
 		{"Abort", StateResting, StateNone},
 
 		{"Revive", StateHolding, StateWaiting}, // a failover without a backup
-		{"Revive", StateCalled, StateWaiting},
+		{"Revive", StateDispatched, StateWaiting},
 		{"Revive", StateNone, StateWaiting},
 		{"Abort", StateWaiting, StateHolding},
-		{"Abort", StateWaiting, StateCalled},
+		{"Abort", StateWaiting, StateDispatched},
 		{"Abort", StateWaiting, StateNone},
 		{"Revive", StateWaiting, StateHolding}, // a failover with a backup
-		{"Revive", StateCalled, StateHolding},
+		{"Revive", StateDispatched, StateHolding},
 		{"Revive", StateNone, StateHolding},
 		{"Abort", StateHolding, StateWaiting},
 		{"Abort", StateHolding, StateNone},
-		{"Sight", StateHolding, StateCalled},   // it has gone down with its machine, which is back
-		{"Shelve", StateWaiting, StateHolding}, // its failover is taken back
+		{"Sight", StateHolding, StateDispatched}, // it has gone down with its machine, which is back
+		{"Shelve", StateWaiting, StateHolding},   // its failover is taken back
 		{"Shelve", StateResting, StateHolding},
 
-		{"Release", StateCalled, StateWaiting}, // while it is moving: it returns to its former host
-		{"Release", StateCalled, StateResting}, // the same, if it was stopped meanwhile
+		{"Release", StateDispatched, StateWaiting}, // while it is moving: it returns to its former host
+		{"Release", StateDispatched, StateResting}, // the same, if it was stopped meanwhile
 		{"Release", StateHolding, StateNone},
 		{"Release", StateResting, StateNone},
 		{"Release", StateWaiting, StateNone},
-		{"Release", StateCalled, StateNone},
+		{"Release", StateDispatched, StateNone},
 
-		{"Remove", StateCalled, StateWaiting}, // the removal of a node releases its placements
-		{"Remove", StateCalled, StateResting},
+		{"Remove", StateDispatched, StateWaiting}, // the removal of a node releases its placements
+		{"Remove", StateDispatched, StateResting},
 		{"Remove", StateHolding, StateNone},
 		{"Remove", StateResting, StateNone},
 		{"Remove", StateWaiting, StateNone},
-		{"Remove", StateCalled, StateNone},
+		{"Remove", StateDispatched, StateNone},
 
 		{"Displace", StateHolding, StateNone},
 		{"Displace", StateResting, StateNone},
 		{"Displace", StateWaiting, StateNone},
-		{"Displace", StateCalled, StateNone},
-		{"Displace", StateCalled, StateResting}, // it returns to its former host
+		{"Displace", StateDispatched, StateNone},
+		{"Displace", StateDispatched, StateResting}, // it returns to its former host
 
 		{"Miss", StateHolding, StateNone},
 		{"Miss", StateResting, StateNone},
 		{"Miss", StateWaiting, StateNone},
-		{"Miss", StateCalled, StateNone},
+		{"Miss", StateDispatched, StateNone},
 
 		{"Adopt", StateNone, StateHolding},
 		{"Adopt", StateNone, StateResting}, // as it was, or because others have its place
@@ -102,11 +102,11 @@ func stateTransitions() []transition[State] {
 		{"Enlist", StateNone, StateResting},
 		{"Enlist", StateNone, StateHolding}, // it runs, and nobody else has its place
 
-		{"Gang", StateCalled, StateWaiting},  // its round is called off
-		{"Gang", StateCalled, StateResting},  // the same, and the gang leaves the queue
-		{"Gang", StateWaiting, StateResting}, // another member has left the queue
-		{"Gang", StateResting, StateWaiting}, // the last member has ended, and all are retried
-		{"Gang", StateNone, StateResting},    // a new member of a gang that rests
+		{"Gang", StateDispatched, StateWaiting}, // its round is called off
+		{"Gang", StateDispatched, StateResting}, // the same, and the gang leaves the queue
+		{"Gang", StateWaiting, StateResting},    // another member has left the queue
+		{"Gang", StateResting, StateWaiting},    // the last member has ended, and all are retried
+		{"Gang", StateNone, StateResting},       // a new member of a gang that rests
 	}
 }
 
@@ -119,7 +119,7 @@ func presenceTransitions() []transition[Presence] {
 		{"Confirm", PresenceMoving, PresenceMade},
 
 		{"Move", PresenceMade, PresenceMoving},
-		{"Call", PresenceMade, PresenceMoving}, // to another host
+		{"Dispatch", PresenceMade, PresenceMoving}, // to another host
 
 		{"Proceed", PresenceMade, PresenceMoving},
 		{"Proceed", PresenceMoving, PresenceMade},
@@ -128,7 +128,7 @@ func presenceTransitions() []transition[Presence] {
 		{"Revive", PresenceNone, PresenceMoving},
 		{"Abort", PresenceMoving, PresenceNone},
 
-		{"Rest", PresenceMoving, PresenceMade}, // it was called, and returns to its former host
+		{"Rest", PresenceMoving, PresenceMade}, // it was dispatched, and returns to its former host
 		{"Release", PresenceMoving, PresenceMade},
 		{"Remove", PresenceMoving, PresenceMade},
 

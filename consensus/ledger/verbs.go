@@ -37,7 +37,7 @@ var verbs = []verbRow{
 	verb[Stop]{apply: (*Ledger).stopRun, since: level17, from: anyNode[Stop], needsID: true},
 	verb[Outgrow]{apply: (*Ledger).outgrow, since: level23, from: itsNode[Outgrow], needsID: true},
 	verb[Policy]{apply: (*Ledger).setPolicy, since: level17, from: itsNode[Policy], needsID: true},
-	verb[Call]{apply: (*Ledger).call, since: level8, from: anyNode[Call], needsID: true},
+	verb[Dispatch]{apply: (*Ledger).dispatch, since: level8, from: anyNode[Dispatch], needsID: true},
 	verb[Begin]{apply: (*Ledger).begin, since: level8, from: itsNode[Begin], needsID: true},
 	verb[Arrange]{apply: (*Ledger).arrange, since: level8, from: anyNode[Arrange], needsID: true},
 	verb[Unblock]{apply: (*Ledger).unblock, since: level22, from: anyNode[Unblock], needsID: true},

@@ -81,7 +81,7 @@ func (l *Ledger) StillPlaced(node string, before []*Placement) bool {
 // newest such placements are remembered. It is also true for the former containers of lost placements.
 func (l *Ledger) Expired(id string) bool { return slices.Contains(l.expired, id) }
 
-// GaveUp reports whether the placement was called to the node and went back unconfirmed. The node's engine may
+// GaveUp reports whether the placement was dispatched to the node and went back unconfirmed. The node's engine may
 // have made a container all the same. It is remembered like Expired, also after the placement's end.
 func (l *Ledger) GaveUp(id, node string) bool { return l.Expired(id + "@" + node) }
 
@@ -162,7 +162,7 @@ func (l *Ledger) Resolve(ref string) (Target, *Refusal) {
 	return l.single(ref, prefixed)
 }
 
-// isLeftover reports whether a container was called from the queue to another host, and is about to be removed
+// isLeftover reports whether a container was dispatched from the queue to another host, and is about to be removed
 // here. Its name and its ID mean the new one.
 func (l *Ledger) isLeftover(t Target) bool {
 	p := l.placements[l.containers[t.Container]]

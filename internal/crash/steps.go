@@ -37,8 +37,8 @@ const (
 	RemakeAside     Step = "remake.aside"     // it is made anew: the old container has another name
 	RemakeMade      Step = "remake.made"      // the new container exists, the ledger has the old one
 	RemakeConfirmed Step = "remake.confirmed" // the ledger has the new one, the old one is still there
-	QueueCalled     Step = "turn.called"      // it waited in the queue and has a place now, nothing is done yet
-	QueueCarried    Step = "turn.carried"     // it exists on this host, and was called from another one
+	QueueDispatched Step = "turn.called"      // it waited in the queue and has a place now, nothing is done yet
+	QueueCarried    Step = "turn.carried"     // it exists on this host, and was dispatched from another one
 	QueueStarted    Step = "turn.started"     // it runs, and the ledger takes it for one in the queue
 )
 
@@ -186,7 +186,7 @@ func Steps() []Step {
 		[]Step{CreateAsked, CreateReserved, CreateBegun, CreateMaking, CreateMade, CreateConfirmed, CreateTold,
 			CreateRefused, CreateReleased, CreateSpoiled, CreateWithdrawn, CreateUnreached, CreateUnreserved},
 		[]Step{RemoveAsked, RemoveBegun, RemoveDone, RemoveReleased, RemoveTold},
-		[]Step{RestFreed, WakeAsked, WakeGranted, RemakeAside, RemakeMade, RemakeConfirmed, QueueCalled, QueueCarried, QueueStarted},
+		[]Step{RestFreed, WakeAsked, WakeGranted, RemakeAside, RemakeMade, RemakeConfirmed, QueueDispatched, QueueCarried, QueueStarted},
 		[]Step{PreemptNoticed, PreemptLooked, PreemptDecided, PreemptStopped},
 		[]Step{MigrateBegun, MigrateReceived, MigrateRecorded, MigrateCopied, MigrateFrozen, MigrateStopped, MigrateAside, MigrateComplete,
 			MigrateSwitched, MigrateMade, MigrateInstalling, MigrateInstalled, MigrateArrived, MigrateDone, MigrateRemoved, MigrateSwept},

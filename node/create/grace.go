@@ -38,7 +38,7 @@ func (n *Creator) PendingPlacements(placed []*ledger.Placement, now time.Time) (
 		if p.Presence() == ledger.PresenceMoving {
 			wait = host.MovedGrace
 		}
-		fresh[p.ID] = now.Sub(s.at) < wait || p.Called() && p.Presence() == ledger.PresenceMoving // see startCalled
+		fresh[p.ID] = now.Sub(s.at) < wait || p.Dispatched() && p.Presence() == ledger.PresenceMoving // see startDispatched
 	}
 	n.seen = seen
 	return open, fresh

@@ -190,9 +190,9 @@ func (n *Creator) prepare(p *ledger.Placement) error {
 		return n.ReleaseBusy(p.ID, "%s: %s", n.Cfg.Name, why)
 	}
 	switch isUsable := n.GPUs.Unusable(p.Grant.GPUs) == nil; {
-	case len(p.Grant.GPUs) > 0 && isUsable && !p.Called(): // see CheckSupply
+	case len(p.Grant.GPUs) > 0 && isUsable && !p.Dispatched(): // see CheckSupply
 		n.GPUs.Verify(n.Life, 0) // the client can still be given another host
-	case !isUsable && p.Called(): // the first trial may be under way, and a refusal would bar this host for a minute
+	case !isUsable && p.Dispatched(): // the first trial may be under way, and a refusal would bar this host for a minute
 		n.GPUs.Verify(n.Life, gpus.AnyAge)
 	}
 	if why := n.GPUs.Unusable(p.Grant.GPUs); why != nil {

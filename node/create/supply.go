@@ -43,7 +43,7 @@ func (n *Creator) CheckSupply(p *ledger.Placement, has engine.Details) (anew boo
 	if len(p.Grant.GPUs) == 0 {
 		return false, nil
 	}
-	first := has.Started == "" && (!p.Called() || has.Attended && p.Job == nil) // otherwise it can wait in the queue again
+	first := has.Started == "" && (!p.Dispatched() || has.Attended && p.Job == nil) // otherwise it can wait in the queue again
 	if first || has.AutoRemove || has.Failure != "" || n.GPUs.SupplyOf(p.Grant.GPUs).Withheld != "" {
 		n.GPUs.Verify(n.Life, gpus.TrialHolds)
 	} else {

@@ -148,7 +148,7 @@ type Config struct {
 	About func(context.Context) string
 	// Leads reports whether this node leads the cluster.
 	Leads func() bool
-	// Formers reaches the hosts from which containers are called here.
+	// Formers reaches the hosts from which containers are dispatched here.
 	Formers Formers
 	// Admit checks the mounts of a container that comes from another host, as a create does, and returns its body with this
 	// host's socket. A *ledger.Refusal means that another try would fail as well.

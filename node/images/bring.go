@@ -203,7 +203,7 @@ func (n *Images) Provide(p *ledger.Placement) (ref string, err error) {
 	return own, nil
 }
 
-// Prefetch brings the image of a queued container that is about to be called here.
+// Prefetch brings the image of a queued container that is about to be dispatched here.
 func (n *Images) Prefetch(p *ledger.Placement) error {
 	if p.ImageID == "" {
 		return nil

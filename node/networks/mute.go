@@ -87,7 +87,7 @@ func decideMutes(placed map[string]*ledger.Placement, list []engine.Container, i
 		switch wait := since.Add(muteAfter).Sub(now); {
 		case c.Running && p.Muted:
 			unmute = append(unmute, p.ID)
-		case p.Muted, p.Job != nil && (c.Fresh || p.Called()): // the other members may start before it
+		case p.Muted, p.Job != nil && (c.Fresh || p.Dispatched()): // the other members may start before it
 		case wait > 0: // also if it runs: engines tell that a container ends before they list it as ended
 			next = min(next, wait)
 		case !c.Running:

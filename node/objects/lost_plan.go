@@ -149,11 +149,11 @@ func PlanAdopt(l *ledger.Ledger, n *ledger.Node, inv *Inventory) (adopt ledger.A
 	return adopt, renames
 }
 
-// awaitsStart reports whether a container that has run before was lost between its call and its start: it has not got its name
+// awaitsStart reports whether a container that has run before was lost between its dispatch and its start: it has not got its name
 // or its restart policy back, or a move has paused it and its last start is still the one before the move.
 func (inv *Inventory) awaitsStart(l *ledger.Ledger, p *ledger.Placement, c *engine.Container) bool {
 	switch {
-	case !p.Called():
+	case !p.Dispatched():
 		return false
 	case c.Name == host.AsideName(p, c.ID), p.Restart != "" && c.Restart == "":
 		return true
@@ -163,7 +163,7 @@ func (inv *Inventory) awaitsStart(l *ledger.Ledger, p *ledger.Placement, c *engi
 		return false
 	}
 	if !l.KeepsRuns() {
-		return isBeforeCall16(started, p)
+		return isBeforeDispatch16(started, p)
 	}
 	return started == p.Migrated.Started
 }

@@ -13,7 +13,7 @@ import (
 func (f Facts) listCandidates(l *ledger.Ledger, p *ledger.Placement) (nodes []string) {
 	members := l.Mates(p)
 	for _, h := range l.Hosts() {
-		if slices.ContainsFunc(members, func(m *ledger.Placement) bool { return f.mayCall(l, m, h.ID) }) {
+		if slices.ContainsFunc(members, func(m *ledger.Placement) bool { return f.mayDispatch(l, m, h.ID) }) {
 			nodes = append(nodes, h.ID)
 		}
 	}
@@ -70,7 +70,7 @@ func (f Facts) matchBest(l *ledger.Ledger, p *ledger.Placement, ranked []string)
 		if best[node] = true; len(best) < len(members) {
 			continue
 		}
-		nodes = l.MatchHosts(members, func(m *ledger.Placement, node string) bool { return best[node] && f.mayCall(l, m, node) })
+		nodes = l.MatchHosts(members, func(m *ledger.Placement, node string) bool { return best[node] && f.mayDispatch(l, m, node) })
 		if slices.Sort(nodes); nodes[0] != "" {
 			return nodes, i
 		}

@@ -281,7 +281,7 @@ func (w *lab) yield(entry, node string) *ledger.Refusal {
 	return w.apply(ledger.Command{Yield: yield})
 }
 
-// lead carries out what the leader proposes and what holders do with called containers, until nothing is left.
+// lead carries out what the leader proposes and what holders do with dispatched containers, until nothing is left.
 func (w *lab) lead() {
 	facts := queue.Facts{Alive: func(node string) bool { return !w.down[node] }, CanMove: func(*ledger.Ledger, string) bool { return true }}
 	for range 100 {
@@ -292,7 +292,7 @@ func (w *lab) lead() {
 				switch g := p.Gang(); {
 				case p.State() == ledger.StateHolding:
 					running[p.Container] = protocol.Activity{Asleep: w.asleep[p.ID], AutoRemove: w.removed[p.ID]}
-				case !p.Called(), g != nil && g.Phase == ledger.PhaseReady:
+				case !p.Dispatched(), g != nil && g.Phase == ledger.PhaseReady:
 				case !p.IsMade():
 					commands = append(commands, ledger.Command{Confirm: &ledger.Confirm{Placement: p.ID, Container: fmt.Sprint("id ", w.l.Index(), p.ID)}})
 				case w.failing[p.ID]:

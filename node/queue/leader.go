@@ -15,8 +15,8 @@ type Leader struct {
 	Images *images.Images
 }
 
-// CallNext proposes what the leader has decided about the queue, and reports whether the ledger has accepted it all.
-func (n *Leader) CallNext(ctx context.Context) (accepted bool) {
+// DispatchNext proposes what the leader has decided about the queue, and reports whether the ledger has accepted it all.
+func (n *Leader) DispatchNext(ctx context.Context) (accepted bool) {
 	facts := n.facts()
 	accepted = true
 	for _, c := range ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []ledger.Command { return Plan(l, time.Now(), facts) }) {

@@ -12,9 +12,9 @@ import (
 // until a host is kept for it in any case.
 const keepWithin = 24 * time.Hour
 
-// callPause is how long after a call that has failed on a host no container is called there. Another container may be running
-// on the same GPUs without a place, and must find them free in the ledger to get it.
-const callPause = 5 * time.Second
+// dispatchPause is how long after a dispatch that has failed on a host no container is dispatched there. Another container
+// may be running on the same GPUs without a place, and must find them free in the ledger to get it.
+const dispatchPause = 5 * time.Second
 
 // Facts is what the leader knows apart from the ledger.
 type Facts struct {
@@ -28,11 +28,11 @@ type Facts struct {
 func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Command) {
 	paused := map[string]bool{}
 	for _, p := range l.Queue(now) {
-		if p.Why != "" && p.Gang() == nil && now.Sub(p.Woke).Abs() < callPause { // a gang avoids that host by itself
+		if p.Why != "" && p.Gang() == nil && now.Sub(p.Woke).Abs() < dispatchPause { // a gang avoids that host by itself
 			paused[p.Node] = true
 		}
 	}
-	queue, nodes := l.Next(now, func(p *ledger.Placement, node string) bool { return !paused[node] && hosts.mayCall(l, p, node) })
+	queue, nodes := l.Next(now, func(p *ledger.Placement, node string) bool { return !paused[node] && hosts.mayDispatch(l, p, node) })
 	wanted := nodes
 	if slices.Contains(nodes, "") {
 		_, wanted = l.Next(now, func(_ *ledger.Placement, node string) bool { return !paused[node] })
@@ -41,7 +41,7 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 	starved, gpus := soft.planGPUs(queue, nodes)
 	first := slices.IndexFunc(queue, func(p *ledger.Placement) bool { return gate.Bar(p) == ledger.BarNone })
 	for i, p := range queue {
-		// The ledger must not keep room for a container that cannot be called there.
+		// The ledger must not keep room for a container that cannot be dispatched there.
 		stuck := hosts.isStuck(l, p)
 		away := stuck || nodes[i] == "" && wanted[i] != ""
 		arrange := &ledger.Arrange{Placement: p.ID, Away: away}
@@ -61,11 +61,11 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 			commands = append(commands, ledger.Command{Arrange: arrange})
 		}
 		if nodes[i] != "" && !away && p.IsMade() {
-			call := &ledger.Call{Placement: p.ID, Candidates: []string{nodes[i]}}
+			dispatch := &ledger.Dispatch{Placement: p.ID, Candidates: []string{nodes[i]}}
 			if p.Gang() != nil {
-				call.Candidates = hosts.listCandidates(l, p)
+				dispatch.Candidates = hosts.listCandidates(l, p)
 			}
-			commands = append(commands, ledger.Command{Call: call})
+			commands = append(commands, ledger.Command{Dispatch: dispatch})
 		}
 	}
 	return commands
@@ -76,7 +76,7 @@ func isNews(a *ledger.Arrange, t *ledger.QueueEntry) bool {
 	return !keepsSame || a.Away != t.Away || !slices.Equal(a.GPUs, t.GPUs)
 }
 
-// isStuck reports whether a queue entry cannot be called anywhere, because a host that it needs is silent.
+// isStuck reports whether a queue entry cannot be dispatched anywhere, because a host that it needs is silent.
 func (f Facts) isStuck(l *ledger.Ledger, p *ledger.Placement) bool {
 	stranded := func(p *ledger.Placement) bool { return !f.canCarry(p) }
 	return stranded(p) || slices.ContainsFunc(l.Mates(p), stranded)
@@ -85,14 +85,14 @@ func (f Facts) isStuck(l *ledger.Ledger, p *ledger.Placement) bool {
 // canCarry reports whether another host can learn how to make the placement's container.
 func (f Facts) canCarry(p *ledger.Placement) bool { return !p.NeedsItsHost() || f.Alive(p.Node) }
 
-// mayCall reports whether the node can really take a container in the queue: it answers, and has its image
+// mayDispatch reports whether the node can really take a container in the queue: it answers, and has its image
 // and volumes or can fetch them.
-func (f Facts) mayCall(l *ledger.Ledger, p *ledger.Placement, node string) bool {
+func (f Facts) mayDispatch(l *ledger.Ledger, p *ledger.Placement, node string) bool {
 	h := l.Node(node)
 	if h == nil || h.IsJoining() || !f.Alive(node) || !f.canCarry(p) {
 		return false
 	}
-	if l.MayResumeOn(p, node) { // the call would end a container that may have run on there
+	if l.MayResumeOn(p, node) { // the dispatch would end a container that may have run on there
 		return false
 	}
 	lacksSource := func(name string) bool {
@@ -111,7 +111,7 @@ func (f Facts) mayCall(l *ledger.Ledger, p *ledger.Placement, node string) bool 
 func (f Facts) chooseKept(l *ledger.Ledger, p *ledger.Placement, soft *softPlan, now time.Time) (node string, until time.Time) {
 	least := int64(-1)
 	for _, h := range l.MayTake(p) {
-		if !f.mayCall(l, p, h.ID) || h.Closed != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) || !soft.isOpen(p, h.ID) {
+		if !f.mayDispatch(l, p, h.ID) || h.Closed != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) || !soft.isOpen(p, h.ID) {
 			continue
 		}
 		at, known := l.RoomAt(p, h.ID, now)

@@ -54,8 +54,8 @@ func describe(commands []ledger.Command) string {
 	var words []string
 	for _, c := range commands {
 		switch {
-		case c.Call != nil:
-			words = append(words, fmt.Sprint("call ", c.Call.Placement, " to ", c.Call.Candidates))
+		case c.Dispatch != nil:
+			words = append(words, fmt.Sprint("call ", c.Dispatch.Placement, " to ", c.Dispatch.Candidates))
 		case c.Arrange.Away && c.Arrange.Host == "":
 			words = append(words, c.Arrange.Placement+" is away")
 		default:
@@ -145,7 +145,7 @@ func TestNoHostsAreKeptForAGangThatMustSkipOne(t *testing.T) {
 	}
 }
 
-func TestNobodyIsCalledToAHostForAWhileAfterAStartHasFailedThere(t *testing.T) {
+func TestNobodyIsDispatchedToAHostForAWhileAfterAStartHasFailedThere(t *testing.T) {
 	waiter := func(name string) ledger.Reserve { return ledger.Reserve{Name: name, Candidates: []string{"a"}} }
 	l := build(t, waiter("fills"), waiter("first"), waiter("second"))
 	data, _ := ledger.Encode(ledger.Command{Release: &ledger.Release{Placement: "fills"}}) // plain values always encode

@@ -39,8 +39,8 @@ type planner struct {
 	seen   Activities
 	quotas *ledger.Quotas
 	gate   *ledger.Gate
-	// calling has the nodes to which a queue entry is about to be called.
-	calling map[string]bool
+	// dispatching has the nodes to which a queue entry is about to be dispatched.
+	dispatching map[string]bool
 	// stuck has the nodes with a container that does not end although it was killed.
 	stuck map[string]bool
 	// sleepers has the answers of findSleepers.
@@ -52,20 +52,20 @@ type planner struct {
 // PlanPreemption returns the next command that the leader should propose so that containers make way, and false if all
 // is as it should be. The caller asks again when the ledger shows that command.
 func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activities) (ledger.Command, bool) {
-	p := &planner{Facts: hosts, l: l, now: now, seen: seen, quotas: l.Quotas(), gate: l.GateAt(now), calling: map[string]bool{}, hopeful: map[sched.Demand]map[string]bool{}}
+	p := &planner{Facts: hosts, l: l, now: now, seen: seen, quotas: l.Quotas(), gate: l.GateAt(now), dispatching: map[string]bool{}, hopeful: map[sched.Demand]map[string]bool{}}
 	p.stuck, p.sleepers = map[string]bool{}, map[string][]*ledger.Placement{}
 	for _, v := range l.Leaving() {
 		if v.IsStopping() && now.Sub(v.Preemption.At) > p.quotas.LongestGrace(v)+killWithin {
 			p.stuck[v.Node] = true
 		}
 	}
-	queue, nodes := l.Next(now, func(w *ledger.Placement, node string) bool { return hosts.mayCall(l, w, node) })
+	queue, nodes := l.Next(now, func(w *ledger.Placement, node string) bool { return hosts.mayDispatch(l, w, node) })
 	var roomless []*ledger.Placement
 	for i, w := range queue {
 		if nodes[i] == "" {
 			roomless = append(roomless, w)
 		} else if w.IsMade() {
-			p.calling[nodes[i]] = true
+			p.dispatching[nodes[i]] = true
 		}
 	}
 	for _, w := range slices.Backward(roomless) { // where two cannot both have room, the later one gives up
@@ -162,7 +162,7 @@ func (p *planner) isSound(w *ledger.Placement) bool {
 		return false
 	}
 	for rank, node := range nodes {
-		if !p.mayCall(p.l, entrants[rank], node) || !p.isOpen(node) {
+		if !p.mayDispatch(p.l, entrants[rank], node) || !p.isOpen(node) {
 			return false
 		}
 	}

@@ -182,13 +182,13 @@ func (s *softPlan) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 	return d, false
 }
 
-// listUsable returns the hosts to which an entry, or a member of its gang, could be called if they had room.
+// listUsable returns the hosts to which an entry, or a member of its gang, could be dispatched if they had room.
 func (s *softPlan) listUsable(w *ledger.Placement) (hosts []*sched.Host) {
 	listed := map[string]bool{}
 	for _, m := range s.l.Entrants(w) {
 		for _, h := range s.l.MayTake(m) {
 			isOpen := h.Closed == "" && s.l.RetryAt(w, h.ID, s.now).IsZero()
-			if !listed[h.ID] && isOpen && s.mayCall(s.l, m, h.ID) {
+			if !listed[h.ID] && isOpen && s.mayDispatch(s.l, m, h.ID) {
 				listed[h.ID], hosts = true, append(hosts, h)
 			}
 		}

@@ -69,7 +69,9 @@ func (p *planner) chooseOffers(w *ledger.Placement, offers []offer) *ledger.Pree
 		if best[o.node] = o; len(best) < len(entrants) {
 			continue
 		}
-		nodes := p.l.MatchHosts(entrants, func(m *ledger.Placement, node string) bool { return best[node].node != "" && p.mayCall(p.l, m, node) })
+		nodes := p.l.MatchHosts(entrants, func(m *ledger.Placement, node string) bool {
+			return best[node].node != "" && p.mayDispatch(p.l, m, node)
+		})
 		if slices.Contains(nodes, "") {
 			continue
 		}
@@ -109,12 +111,12 @@ func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placeme
 	entrants, asked := p.l.Entrants(w), map[string]bool{}
 	for _, m := range entrants {
 		for _, h := range p.l.MayTake(m) {
-			if asked[h.ID] || p.calling[h.ID] || !w.IsEarmarked() && !p.findHopeful(w)[h.ID] || !p.isOpen(h.ID) || !p.mayCall(p.l, m, h.ID) || p.hasFailedOn(entrants, h.ID) ||
+			if asked[h.ID] || p.dispatching[h.ID] || !w.IsEarmarked() && !p.findHopeful(w)[h.ID] || !p.isOpen(h.ID) || !p.mayDispatch(p.l, m, h.ID) || p.hasFailedOn(entrants, h.ID) ||
 				m.Request.AllGPUs && !p.mayTakeAll(w, sched.WholeGPUs(len(h.GPUs)*len(entrants))) {
 				continue
 			}
 			asked[h.ID] = true
-			// If a single container has room and is not called, the host is kept for another one.
+			// If a single container has room and is not dispatched, the host is kept for another one.
 			if o, ok := find(w, m, h.ID); ok && (o.cost > 0 || len(entrants) > 1 || p.isVacating(h.ID, w)) {
 				offers = append(offers, o)
 			}

@@ -81,11 +81,11 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 		return n.repair(r, p, "container has not got its name back yet", n.Cfg.Engine.Rename(n.Life, p.Container, p.Name))
 
 	case Recreate:
-		return n.carryCalled(p)
+		return n.carryDispatched(p)
 	case ReadyMember:
 		return n.readyMember(r, p, c)
 	case Start:
-		return n.startCalled(r, p, c)
+		return n.startDispatched(r, p, c)
 	case Begin:
 		return n.begin(p)
 	case Dismiss:

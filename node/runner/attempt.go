@@ -20,7 +20,7 @@ func lacksCode(p *ledger.Placement, label string) bool {
 // hasEarlierAttempt reports whether a member that is about to start needs a container with the next number.
 func hasEarlierAttempt(p *ledger.Placement, has *engine.Details) bool {
 	if gang := p.Gang(); gang != nil { // all count the rounds, also those that have ended before their own start
-		return gang.Phase == ledger.PhaseCalled && (has.Started != "" || p.Job.Starts > 0)
+		return gang.Phase == ledger.PhaseDispatched && (has.Started != "" || p.Job.Starts > 0)
 	}
 	return has.Started != "" && !p.IsMigrating() // a new container would abort the move
 }
@@ -56,7 +56,7 @@ func (n *Runners) hasRunOnPlace(ctx context.Context, p *ledger.Placement) bool {
 	}
 	has, err := n.Cfg.Engine.Details(ctx, p.Container)
 	l := &Look{Placement: p, Container: &has, Memory: n.recallOf(p.Container)}
-	return err == nil && has.Started != "" && (!p.Called() || l.wasStarted())
+	return err == nil && has.Started != "" && (!p.Dispatched() || l.wasStarted())
 }
 
 // prepareLayer reports whether the writable layer of a member can be passed on. It first records that the member has files: its

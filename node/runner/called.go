@@ -13,12 +13,12 @@ import (
 	"ddocker/node/host"
 )
 
-// The leader calls containers from the queue, and their holders start them. The member of a gang is first made ready, and
+// The leader dispatches containers from the queue, and their holders start them. The member of a gang is first made ready, and
 // starts when the ledger has launched the round.
 
-// carryCalled creates the container of a placement that was called here from another host.
-func (n *Runners) carryCalled(p *ledger.Placement) error {
-	n.Cfg.Crash.At(crash.QueueCalled)
+// carryDispatched creates the container of a placement that was dispatched here from another host.
+func (n *Runners) carryDispatched(p *ledger.Placement) error {
+	n.Cfg.Crash.At(crash.QueueDispatched)
 	if n.hasUnconfirmed(p) {
 		n.Kick()
 		return errors.New("the container is not confirmed yet")
@@ -36,9 +36,9 @@ func (n *Runners) hasUnconfirmed(p *ledger.Placement) bool {
 	return err == nil && slices.ContainsFunc(list, func(c engine.Container) bool { return c.Name == p.Name })
 }
 
-// readyCalled does all that can fail before the start of a called container, and returns the container to start.
-func (n *Runners) readyCalled(r *runner, p *ledger.Placement) (id string, err error) {
-	n.Cfg.Crash.At(crash.QueueCalled)
+// readyDispatched does all that can fail before the start of a dispatched container, and returns the container to start.
+func (n *Runners) readyDispatched(r *runner, p *ledger.Placement) (id string, err error) {
+	n.Cfg.Crash.At(crash.QueueDispatched)
 	if err := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) error { return l.CheckPrivileges(p) }); err != nil {
 		return "", err
 	}
@@ -59,30 +59,30 @@ func (n *Runners) readyCalled(r *runner, p *ledger.Placement) (id string, err er
 	return id, n.finishReady(r, p)
 }
 
-// noteCall notes when a called container was last started, before this runner or a client starts it: see [Look.wasStarted].
-func (n *Runners) noteCall(r *runner, p *ledger.Placement, has *engine.Details) {
+// noteDispatch notes when a dispatched container was last started, before this runner or a client starts it: see [Look.wasStarted].
+func (n *Runners) noteDispatch(r *runner, p *ledger.Placement, has *engine.Details) {
 	l := &Look{Placement: p, Container: has, Memory: n.recall(r)}
-	needsNote := p.Called() && p.QueueEntry.Stays && p.Gang() == nil && !l.Memory.Call.isOf(p)
+	needsNote := p.Dispatched() && p.QueueEntry.Stays && p.Gang() == nil && !l.Memory.Dispatch.isOf(p)
 	if needsNote && !l.wasStarted() {
-		n.note(r, func(notes *Notes) { notes.Call = &Call{Run: p.Run, Woke: p.Woke, Started: has.Started} })
+		n.note(r, func(notes *Notes) { notes.Dispatch = &Dispatch{Run: p.Run, Woke: p.Woke, Started: has.Started} })
 	}
 }
 
-// startCalled starts a called container, and records that.
-func (n *Runners) startCalled(r *runner, p *ledger.Placement, c *engine.Details) error {
-	id, err := n.readyCalled(r, p)
+// startDispatched starts a dispatched container, and records that.
+func (n *Runners) startDispatched(r *runner, p *ledger.Placement, c *engine.Details) error {
+	id, err := n.readyDispatched(r, p)
 	if err == nil && c.AutoRemove && n.Creator.TryStarts(n.Life) { // a failed start would leave nothing to queue again
 		err = errors.New(n.Creator.ClosedForStarts())
 	}
 	if err != nil {
 		return n.notStarted(p, c, err)
 	}
-	if now := n.Placement(p.ID); !isSameRun(p, now) || !now.Called() || !now.ShouldRun() {
+	if now := n.Placement(p.ID); !isSameRun(p, now) || !now.Dispatched() || !now.ShouldRun() {
 		return nil // the preparation may have taken minutes
 	}
 	done, err := n.holdVolumes(id)
 	if errors.Is(err, errVolumesAway) {
-		n.beside(r, Fetching, func() { n.fetchCalled(p, id) })
+		n.beside(r, Fetching, func() { n.fetchDispatched(p, id) })
 		return nil
 	}
 	if err == nil {
@@ -96,7 +96,7 @@ func (n *Runners) startCalled(r *runner, p *ledger.Placement, c *engine.Details)
 	return n.begin(p) // at once: with --rm the next look may find no container
 }
 
-// begin records that a called container has been started.
+// begin records that a dispatched container has been started.
 func (n *Runners) begin(p *ledger.Placement) error {
 	n.Cfg.Crash.At(crash.QueueStarted)
 	_, err := n.Record(ledger.Command{Begin: &ledger.Begin{Placement: p.ID, Node: n.Cfg.ID, Run: p.Run}})
@@ -125,7 +125,7 @@ func (n *Runners) prepareMember(r *runner, p *ledger.Placement) (started string,
 	if err := n.Objects.Furnish(&ledger.Placement{Networks: p.Networks}); err != nil {
 		return "", fmt.Errorf("%w: %w", errUnfurnished, err)
 	}
-	id, err := n.readyCalled(r, p)
+	id, err := n.readyDispatched(r, p)
 	if err != nil {
 		return "", err
 	}
@@ -143,7 +143,7 @@ func (n *Runners) prepareMember(r *runner, p *ledger.Placement) (started string,
 	return has.Started, err
 }
 
-// notStarted frees the place of a called container after a failed start, unless the container has run all the same or may
+// notStarted frees the place of a dispatched container after a failed start, unless the container has run all the same or may
 // still start. Then the next look decides. Before is the container before the try.
 func (n *Runners) notStarted(p *ledger.Placement, before *engine.Details, why error) error {
 	if now := n.Placement(p.ID); now != nil {
@@ -168,7 +168,7 @@ func (n *Runners) notStarted(p *ledger.Placement, before *engine.Details, why er
 	isBusy := refusal != nil && refusal.Code == ledger.Busy
 	again := isBusy || errors.Is(why, errUnfurnished) || (!isGone && n.Creator.LacksSupply(p))
 	if again {
-		clock.Sleep(n.Life, host.RetryEvery) // it may be called to the same place at once
+		clock.Sleep(n.Life, host.RetryEvery) // it may be dispatched to the same place at once
 	}
 	again = again || n.Creator.TryStarts(n.Life) // nor is a host that starts nothing, which is closed by now
 	defer n.Kick()                               // finds the container that uses its GPUs

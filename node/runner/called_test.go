@@ -35,7 +35,7 @@ func TestAJobFromTheQueueRunsOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
-		h.W.Propose(ledger.Command{Call: &ledger.Call{Placement: "waiter", Candidates: []string{h.ID}}})
+		h.W.Propose(ledger.Command{Dispatch: &ledger.Dispatch{Placement: "waiter", Candidates: []string{h.ID}}})
 		h.W.Within(10*time.Second, "it runs", func() bool { return runs(h, id) })
 		stop(h, id)
 		time.Sleep(time.Minute)
@@ -71,14 +71,14 @@ func TestAReplicaThatKnowsNothingStartsNoWaitingContainer(t *testing.T) {
 	}, "GPU-a")
 }
 
-func TestACalledJobThatItsClientHasStartedDoesNotRunAgain(t *testing.T) {
+func TestADispatchedJobThatItsClientHasStartedDoesNotRunAgain(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
 		p, id := h.Create("job", nodetest.GPUs(1))
 		stop(h, begun(h, id))
 		rests(h, p)
 		time.Sleep(time.Millisecond) // between two looks at the queue
 		h.W.Propose(ledger.Command{Wake: &ledger.Wake{Placement: p.ID, Node: h.ID, Wait: true}})
-		h.W.Propose(ledger.Command{Call: &ledger.Call{Placement: p.ID, Candidates: []string{h.ID}}})
+		h.W.Propose(ledger.Command{Dispatch: &ledger.Dispatch{Placement: p.ID, Candidates: []string{h.ID}}})
 		stop(h, begun(h, id))
 		h.W.Within(time.Minute, "it has left the line", func() bool { return h.W.Placement(p.ID).QueueEntry == nil })
 		if runs(h, id) {
@@ -100,7 +100,7 @@ func runs(h *nodetest.Host, id string) bool {
 	return false
 }
 
-// The container was called to another host, whose agent died during the create. Then the host on which it
+// The container was dispatched to another host, whose agent died during the create. Then the host on which it
 // had waited was removed, and the ledger has forgotten it.
 func TestAnUnconfirmedCopyOfAWaitingContainerIsRemoved(t *testing.T) {
 	nodetest.InWorld(t, 2, func(w *nodetest.World) {
@@ -110,7 +110,7 @@ func TestAnUnconfirmedCopyOfAWaitingContainerIsRemoved(t *testing.T) {
 			w.Propose(ledger.Command{Reserve: &ledger.Reserve{Placement: name, Name: name, Candidates: []string{home.ID}, Request: all, Wait: true}})
 			w.Propose(ledger.Command{Confirm: &ledger.Confirm{Placement: name, Container: name}})
 		}
-		w.Propose(ledger.Command{Call: &ledger.Call{Placement: "waiter", Candidates: []string{h.ID}}})
+		w.Propose(ledger.Command{Dispatch: &ledger.Dispatch{Placement: "waiter", Candidates: []string{h.ID}}})
 		h.Outside("waiter", `{"Image":"busybox","Labels":{"ddocker.placement":"waiter"}}`)
 		w.Propose(ledger.Command{Remove: &ledger.Remove{Node: home.ID, Force: true}})
 		w.Propose(ledger.Command{Forget: &ledger.Forget{Placement: "waiter"}})

@@ -13,7 +13,7 @@ import (
 	"ddocker/sched"
 )
 
-// former is the host from which a container is called.
+// former is the host from which a container is dispatched.
 type former struct {
 	*nodetest.Host
 	used bool // the container is used between the two questions
@@ -32,7 +32,7 @@ func (f *former) RemoveUnused(ctx context.Context, was ledger.Instance) (used bo
 	return false, f.Docker.Remove(ctx, was.ID, false, false)
 }
 
-func TestACalledContainerEndsOnOneHostWhateverItsNewOneSays(t *testing.T) {
+func TestADispatchedContainerEndsOnOneHostWhateverItsNewOneSays(t *testing.T) {
 	refuse := func(err error) func(*nodetest.Host, *former) {
 		return func(h *nodetest.Host, _ *former) {
 			h.Cfg.Admit = func(context.Context, *ledger.Placement, []byte) ([]byte, error) { return nil, err }
@@ -68,7 +68,7 @@ func TestACalledContainerEndsOnOneHostWhateverItsNewOneSays(t *testing.T) {
 				h.Cfg.Formers = home
 				c.trouble(h, home)
 				h.RunBackground()
-				w.Propose(ledger.Command{Call: &ledger.Call{Placement: "waiter", Candidates: []string{h.ID}}})
+				w.Propose(ledger.Command{Dispatch: &ledger.Dispatch{Placement: "waiter", Candidates: []string{h.ID}}})
 				time.Sleep(time.Minute)
 				p, there, here := w.Placement("waiter"), []string{"train", "waiter"}, []string(nil)
 				if p.State() != c.state || p != nil && !strings.Contains(p.Why, c.why) {

@@ -31,7 +31,7 @@ const (
 	StopWithin = 10 * time.Second
 	// saveWithin is how long a program may take to save its state after SIGTERM. One that runs on for longer has outlived it.
 	saveWithin = 10 * time.Minute
-	// attachWithin is how long a called container waits for a client that wants to see its whole output.
+	// attachWithin is how long a dispatched container waits for a client that wants to see its whole output.
 	attachWithin = 3 * time.Second
 )
 
@@ -94,7 +94,7 @@ func (l *Look) lacksContainer() bool {
 	if p.IsMigrating() {
 		return hasStage(p, l.Node) && isSourceStage(p)
 	}
-	return p.Called() || p.IsStopping() || l.isRoundOver()
+	return p.Dispatched() || p.IsStopping() || l.isRoundOver()
 }
 
 // owesStop reports whether a user has stopped the container while this host was away.
@@ -261,16 +261,16 @@ func (l *Look) isOwedPolicy() bool {
 	return p != nil && l.Container != nil && p.Restart != "" && !p.Rests() && !p.IsFrozen()
 }
 
-// lacksPolicy is false for a called container before its start. The start gives the policy back, and reports a failure.
+// lacksPolicy is false for a dispatched container before its start. The start gives the policy back, and reports a failure.
 func (l *Look) lacksPolicy() bool {
 	if !l.isOwedPolicy() || l.Container.Restart == l.Placement.Restart {
 		return false
 	}
-	return !l.Placement.Called() || l.wasStarted()
+	return !l.Placement.Dispatched() || l.wasStarted()
 }
 
 func (l *Look) hasPolicyBack() bool {
-	return l.KeepsRuns && l.isOwedPolicy() && !l.Placement.Called() && l.Container.Restart == l.Placement.Restart
+	return l.KeepsRuns && l.isOwedPolicy() && !l.Placement.Dispatched() && l.Container.Restart == l.Placement.Restart
 }
 
 // isSourceStage reports whether the present stage of a move is the work of its source.
@@ -302,7 +302,7 @@ func (l *Look) mayFreeze() bool {
 	return l.awaitsFreeze() && l.Memory.Signal == nil && !isBeingStopped && !l.runsInSpiteOfStop()
 }
 
-func (l *Look) isCalled() bool { return l.Placement.Called() && l.Placement.Node == l.Node }
+func (l *Look) isDispatched() bool { return l.Placement.Dispatched() && l.Placement.Node == l.Node }
 
 // isRemnantInTheWay reports whether a remnant may have the container's name. The start does not wait for the removal of an
 // old container's files.
@@ -310,10 +310,10 @@ func (l *Look) isRemnantInTheWay() bool {
 	return slices.ContainsFunc(l.Remnants, func(r ledger.Remnant) bool { return r.Container == "" || !l.Placement.IsMade() })
 }
 
-// wasStarted reports whether a called container has been started for this call: by this runner, in an earlier life of the
+// wasStarted reports whether a dispatched container has been started for this dispatch: by this runner, in an earlier life of the
 // agent, or by a client. It compares no clocks. Without it a job that has ended would run twice.
 func (l *Look) wasStarted() bool {
-	p, c, call := l.Placement, l.Container, l.Memory.Call
+	p, c, dispatch := l.Placement, l.Container, l.Memory.Dispatch
 	switch {
 	case c.Started == "":
 		return false
@@ -321,14 +321,14 @@ func (l *Look) wasStarted() bool {
 		return c.Started != p.Gang().Started
 	case c.Running, !p.QueueEntry.Stays:
 		return true
-	case call.isOf(p):
-		return c.Started != call.Started
+	case dispatch.isOf(p):
+		return c.Started != dispatch.Started
 	}
-	// The note of the call precedes the start, but it is lost with the data directory. The ledger has every end of a job.
+	// The note of the dispatch precedes the start, but it is lost with the data directory. The ledger has every end of a job.
 	return p.Job != nil && p.End != nil && !c.Finished.Equal(p.End.At)
 }
 
-// clientAwaitedUntil returns until when a called container waits for a client to attach. A client makes the container
+// clientAwaitedUntil returns until when a dispatched container waits for a client to attach. A client makes the container
 // ready, attaches, and sends its start.
 func (l *Look) clientAwaitedUntil() time.Time {
 	p := l.Placement
@@ -340,7 +340,7 @@ func (l *Look) clientAwaitedUntil() time.Time {
 	case !l.Container.Attended && !p.QueueEntry.Stays && p.Clients == 0: // "start --attach" leaves no sign in a container
 		return time.Time{}
 	}
-	return later(l.Memory.CalledAt, l.Memory.Readied).Add(attachWithin)
+	return later(l.Memory.DispatchedAt, l.Memory.Readied).Add(attachWithin)
 }
 
 // lastProbeAt returns when the probe before a failover must begin to end with the delay.
@@ -360,7 +360,7 @@ func (l *Look) NextLook() (next time.Time) {
 	if l.runsInSpiteOfStop() {
 		consider(l.stopLapsesAt())
 	}
-	if l.isCalled() && l.Container != nil {
+	if l.isDispatched() && l.Container != nil {
 		consider(l.clientAwaitedUntil())
 	}
 	if m.Signal != nil {

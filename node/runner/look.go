@@ -74,9 +74,9 @@ type Memory struct {
 	// Examined says that the container has never run, and may be about to leave: see [Runners.ExamineForMove].
 	Examined bool
 
-	// CalledAt is when a look first found the placement called, and StopSeen when one first found the container running
+	// DispatchedAt is when a look first found the placement dispatched, and StopSeen when one first found the container running
 	// in spite of its stop.
-	CalledAt, StopSeen time.Time
+	DispatchedAt, StopSeen time.Time
 	// Halt is why this host knows that the gang's round must end.
 	Halt *ledger.Halt
 	// Alone is what the container has taken while there was no leader: see wakeAlone.
@@ -182,7 +182,7 @@ func (m *Memory) observe(l *Look) {
 		return cmp.Or(first, l.Now)
 	}
 	m.Ended = since(l.hasEnded() && !p.Rests(), m.Ended)
-	m.CalledAt = since(p.Called() && c != nil, m.CalledAt)
+	m.DispatchedAt = since(p.Dispatched() && c != nil, m.DispatchedAt)
 	m.StopSeen = since(l.runsInSpiteOfStop(), m.StopSeen)
 	if l.Now.Sub(m.Died) > host.ReconcileEvery {
 		m.Died = time.Time{} // the event of its next start may have been lost

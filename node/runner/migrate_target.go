@@ -107,7 +107,7 @@ func (n *Runners) checkMounts(p *ledger.Placement, inspection []byte) error {
 		_, err = n.admit(p, body)
 	}
 	isForbidden := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.WhyForbidden(p) != "" })
-	if err != nil && isForbidden && p.HasQueueEntry() { // otherwise it would be called to one host after another
+	if err != nil && isForbidden && p.HasQueueEntry() { // otherwise it would be dispatched to one host after another
 		if _, failed := n.Record(ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Quit: true, Why: err.Error()}}); failed != nil {
 			return failed
 		}

@@ -36,9 +36,9 @@ const (
 	RemoveLeftover // remove what an interrupted recreation has left
 	RestoreName    // give the container its own name again
 
-	Recreate    // create the container that was called here from another host
+	Recreate    // create the container that was dispatched here from another host
 	ReadyMember // prepare a gang's member, and propose that it is ready
-	Start       // start a called container
+	Start       // start a dispatched container
 	Begin       // propose that it has been started
 	Dismiss     // propose that it will not be started
 
@@ -158,8 +158,8 @@ func findDue(l *Look) Action {
 		return Sweep
 	case l.Placement.IsMigrating():
 		return findDueOfMove(l)
-	case l.isCalled():
-		return findDueOfCall(l)
+	case l.isDispatched():
+		return findDueOfDispatch(l)
 	case l.Takeover != nil && !l.Now.Before(l.lastProbeAt()):
 		return FailOver
 	}
@@ -194,15 +194,15 @@ func findDueOfMove(l *Look) Action {
 	return Nothing
 }
 
-// findDueOfCall is findDue for a placement that has got its place in the queue.
-func findDueOfCall(l *Look) Action {
+// findDueOfDispatch is findDue for a placement that has got its place in the queue.
+func findDueOfDispatch(l *Look) Action {
 	p, gang := l.Placement, l.Placement.Gang()
 	switch {
 	case p.Presence() == ledger.PresenceReserved, l.isRemnantInTheWay():
 		return Nothing
 	case p.Presence() == ledger.PresenceMoving:
 		return Recreate
-	case gang != nil && gang.Phase == ledger.PhaseCalled:
+	case gang != nil && gang.Phase == ledger.PhaseDispatched:
 		return ReadyMember
 	case gang != nil && !gang.IsLaunched():
 		return Nothing // other members are not ready yet

@@ -44,14 +44,14 @@ var stages = []ledger.MigrationStage{
 func placementChoices() []choice {
 	return []choice{
 		flag(func(l *Look, on bool) { l.KeepsRuns = on }),
-		{4, func(l *Look, way int) bool { // holding, resting, called, waiting
+		{4, func(l *Look, way int) bool { // holding, resting, dispatched, waiting
 			l.Placement.Last, l.Placement.QueueEntry = orNil(way%2 == 1, &sched.Grant{}), orNil(way >= 2, &ledger.QueueEntry{Stays: true})
 			return true
 		}},
 		{6, func(l *Look, way int) bool {
 			l.Placement.Job = []*ledger.Job{
 				nil, {},
-				{Gang: &ledger.Gang{Phase: ledger.PhaseCalled}},
+				{Gang: &ledger.Gang{Phase: ledger.PhaseDispatched}},
 				{Gang: &ledger.Gang{Phase: ledger.PhaseReady}},
 				{Gang: &ledger.Gang{Phase: ledger.PhaseLaunched}},
 				{Gang: &ledger.Gang{Phase: ledger.PhaseLaunched, Outcome: &ledger.Outcome{}}},
@@ -71,7 +71,7 @@ func placementChoices() []choice {
 	}
 }
 
-// chooseMove lets the placement stay, be called here from another host, or be at any stage of a move from or to this host.
+// chooseMove lets the placement stay, be dispatched here from another host, or be at any stage of a move from or to this host.
 func chooseMove(l *Look, way int) bool {
 	p := l.Placement
 	p.Node, p.Container, p.Was, p.Migration = "here", "c", nil, nil
@@ -80,7 +80,7 @@ func chooseMove(l *Look, way int) bool {
 		return true
 	case 1:
 		p.Container, p.Was = "", []ledger.Instance{{}}
-		return p.Called()
+		return p.Dispatched()
 	}
 	stage, isTarget := stages[way/2-1], way%2 == 1
 	p.Migration = &ledger.Migration{Stage: stage, Ran: true, Halted: p.Stopped, Other: ledger.Side{Node: "there"}}
@@ -90,7 +90,7 @@ func chooseMove(l *Look, way int) bool {
 	if stage == ledger.MigrationSwitched {
 		p.Container, p.Was = "", []ledger.Instance{{}}
 	}
-	return p.Gang() == nil && (!p.Called() || p.HasReached(ledger.MigrationSwitched))
+	return p.Gang() == nil && (!p.Dispatched() || p.HasReached(ledger.MigrationSwitched))
 }
 
 // hostChoices make every state of the container and of the runner's memory.
@@ -123,9 +123,9 @@ func hostChoices() []choice {
 			l.Memory.Halt = orNil(way == 1, &ledger.Halt{})
 			return way == 0 || l.Placement.Gang() != nil
 		}},
-		{2, func(l *Look, way int) bool { // it was started for this call, or not
-			l.Memory.Call = &Call{Started: []string{"then", "before"}[way]}
-			return way == 0 || l.Placement.Called()
+		{2, func(l *Look, way int) bool { // it was started for this dispatch, or not
+			l.Memory.Dispatch = &Dispatch{Started: []string{"then", "before"}[way]}
+			return way == 0 || l.Placement.Dispatched()
 		}},
 		flag(func(l *Look, on bool) { l.Memory.Leftover = map[bool]string{true: "old"}[on] }),
 		flag(func(l *Look, on bool) { l.Current, l.WasCurrent = on, on }),
@@ -134,7 +134,7 @@ func hostChoices() []choice {
 			if on {
 				at = longAgo
 			}
-			m.Died, m.Ended, m.CalledAt, m.StopSeen = at, at, at, at
+			m.Died, m.Ended, m.DispatchedAt, m.StopSeen = at, at, at, at
 			if !l.hasEnded() {
 				m.Died = time.Time{}
 			}
@@ -163,11 +163,11 @@ func findBreach(l *Look, action Action) string {
 		switch {
 		case p.IsMigrating(), p.Stopped, m.Stop != nil, m.Stops > 0:
 			return "a moving or stopped container is started"
-		case !p.Called(), runs, m.Tasks.has(Stopping | Moving):
+		case !p.Dispatched(), runs, m.Tasks.has(Stopping | Moving):
 			return "a container is started without a call, or before its last run is over"
 		case p.Gang() != nil && (!p.Gang().IsLaunched() || p.Gang().Outcome != nil):
 			return "a member is started outside its round"
-		case p.Gang() == nil && c.Started != "" && c.Started != m.Call.Started:
+		case p.Gang() == nil && c.Started != "" && c.Started != m.Dispatch.Started:
 			return "a container is started twice for one call"
 		}
 	case TakePolicy:
@@ -234,7 +234,7 @@ func isWaitedFor(l *Look) bool {
 		return true
 	case p.IsMigrating():
 		return false
-	case p.Called():
+	case p.Dispatched():
 		return p.Gang() == nil || p.Gang().Phase != ledger.PhaseReady
 	}
 	if gang := p.Gang(); gang != nil {
@@ -280,7 +280,7 @@ func TestNoCombinationOfStatesBreaksAPromise(t *testing.T) {
 // walkShares adds the looks of a container above its share, on a replica that may be behind.
 func walkShares(t *testing.T, counts []int) {
 	l := &Look{Node: "here", Now: noon, Placement: &ledger.Placement{ID: "p", Name: "nb"}}
-	l.Memory.Share, l.Memory.Call = ShareUse{Read: noon, Above: aboveFor}, &Call{}
+	l.Memory.Share, l.Memory.Dispatch = ShareUse{Read: noon, Above: aboveFor}, &Dispatch{}
 	neighbour := flag(func(l *Look, on bool) { l.HasNeighbour = on })
 	walk(l, slices.Concat(placementChoices(), []choice{neighbour}, hostChoices()[:3]), func(l *Look) {
 		action := Next(l)
@@ -296,7 +296,7 @@ func walkFailovers(t *testing.T, counts []int) {
 	seen := flag(func(l *Look, on bool) { l.Placement.Seen.Runs = on })
 	mayFailOver := choice{1, func(l *Look, _ int) bool { return l.KeepsRuns && l.Placement.Gang() == nil }}
 	walk(l, slices.Concat(placementChoices(), []choice{mayFailOver, seen}, hostChoices()[:3]), func(l *Look) {
-		l.Current, l.Memory.Call = true, &Call{}
+		l.Current, l.Memory.Dispatch = true, &Dispatch{}
 		if l.Container == nil || l.Placement.IsFrozen() {
 			return
 		}

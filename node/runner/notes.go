@@ -25,8 +25,8 @@ type Notes struct {
 	Ending *Ending `json:"ending,omitempty"`
 	// Outgrown is the stop of a container above its share, until the ledger has it.
 	Outgrown *ledger.Excess `json:"outgrown,omitempty"`
-	// Call is written before a container that has run before is started from the queue.
-	Call *Call `json:"call,omitempty"`
+	// Dispatch is written before a container that has run before is started from the queue.
+	Dispatch *Dispatch `json:"call,omitempty"`
 	// Paused is the container that a move will start again. Without a leader only this note keeps it from being removed.
 	Paused *Instance `json:"paused,omitempty"`
 }
@@ -37,15 +37,15 @@ type Instance struct {
 	Started   string `json:"started,omitempty"`
 }
 
-// Call is a container as it was before the start for one call. Woke tells the restart after a move from the call before.
-type Call struct {
+// Dispatch is a container as it was before the start for one dispatch. Woke tells the restart after a move from the dispatch before.
+type Dispatch struct {
 	Run     uint64    `json:"run,omitempty"`
 	Woke    time.Time `json:"woke"`
 	Started string    `json:"started,omitempty"`
 }
 
-func (c *Call) isOf(p *ledger.Placement) bool {
-	return c != nil && p.Called() && c.Run == p.Run && c.Woke.Equal(p.Woke)
+func (c *Dispatch) isOf(p *ledger.Placement) bool {
+	return c != nil && p.Dispatched() && c.Run == p.Run && c.Woke.Equal(p.Woke)
 }
 
 // Signal is a signal that programs may outlive. It is a stop of the Run if the container that has begun at Started ends
@@ -75,8 +75,8 @@ func (notes *Notes) prune(p *ledger.Placement, node string) {
 	if p == nil || p.Node != node {
 		notes.Signal, notes.Ending = nil, nil
 	}
-	if !notes.Call.isOf(p) {
-		notes.Call = nil
+	if !notes.Dispatch.isOf(p) {
+		notes.Dispatch = nil
 	}
 	if !p.IsPausedByMove() {
 		notes.Paused = nil

@@ -112,7 +112,7 @@ func (n *Runners) ReadyContainer(ctx context.Context, container string) (id stri
 	} else if err != nil {
 		return "", err
 	}
-	if p := n.PlacementOf(id); p.State() == ledger.StateHolding { // the runner does it for a called container
+	if p := n.PlacementOf(id); p.State() == ledger.StateHolding { // the runner does it for a dispatched container
 		if err = n.askForVolumes(p, n.listAway(id)); err != nil {
 			n.GiveUpPlace(n.Life, id)
 		}

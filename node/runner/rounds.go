@@ -94,7 +94,7 @@ func (n *Runners) watchMates(p *ledger.Placement) (halt *ledger.Halt) {
 			}
 			since, isAbsent := r.absences[m.Node]
 			isAway := isAbsent && now.Sub(since) >= awayFor
-			isSlow := m.Gang().Phase == ledger.PhaseCalled && now.Sub(r.seen) >= readyWithin
+			isSlow := m.Gang().Phase == ledger.PhaseDispatched && now.Sub(r.seen) >= readyWithin
 			switch {
 			case r.halt != nil:
 			case !launched && (isAway || isSlow):

@@ -87,7 +87,7 @@ func (n *Runners) findPlacement(container string, behind error) (*ledger.Placeme
 	if p := n.PlacementOf(container); p != nil {
 		return p, nil
 	}
-	// One that waited in the queue when it was lost has GPUs that are not its own, until it is adopted and called.
+	// One that waited in the queue when it was lost has GPUs that are not its own, until it is adopted and dispatched.
 	if p := cmp.Or(ledger.See(n.Cfg.Log, reserved), n.findLostInQueue(container)); p != nil && !holds(p) && (p.Patient || p.HasQueueEntry()) && p.Name == made.Name {
 		return nil, n.refuseUnrecorded(p.Name)
 	}
@@ -211,7 +211,7 @@ func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 	if err != nil {
 		return "", err
 	}
-	n.noteCall(r, p, &has)
+	n.noteDispatch(r, p, &has)
 	if err := n.checkUnused(p); err != nil && !has.Running {
 		return "", err
 	}

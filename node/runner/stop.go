@@ -45,7 +45,7 @@ func (n *Runners) StopContainer(ctx context.Context, container string, run *uint
 		if moved != nil && isRecorded { // a move has overtaken the signal, but not the stop
 			return true, nil
 		}
-		return p.Called() || p.IsPausedByMove() || isAwaiting, moved
+		return p.Dispatched() || p.IsPausedByMove() || isAwaiting, moved
 	}
 	if n.recall(r).Stop == nil {
 		ctx, cancel := context.WithTimeout(ctx, leaderPatience)

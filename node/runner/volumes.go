@@ -256,21 +256,21 @@ func (n *Runners) startAfterFetch(container string, restart bool, admit func() e
 	return err
 }
 
-// fetchCalled waits beside the runner for the volumes of a called container. If they do not come, it goes back to the queue.
+// fetchDispatched waits beside the runner for the volumes of a dispatched container. If they do not come, it goes back to the queue.
 // After an error that is no refusal, the runner tries again.
-func (n *Runners) fetchCalled(p *ledger.Placement, container string) {
+func (n *Runners) fetchDispatched(p *ledger.Placement, container string) {
 	errOver := errors.New("the call is over")
 	names, err := n.ListVolumes(n.Life, container)
 	if err != nil {
 		return
 	}
 	err = n.fetchVolumes(n.Life, container, names, func() error {
-		if now := n.Placement(p.ID); !isSameRun(p, now) || !now.Called() || !now.ShouldRun() {
+		if now := n.Placement(p.ID); !isSameRun(p, now) || !now.Dispatched() || !now.ShouldRun() {
 			return errOver
 		}
 		return nil
 	})
-	if now := n.Placement(p.ID); ledger.RefusalIn(err) != nil && isSameRun(p, now) && now.Called() {
+	if now := n.Placement(p.ID); ledger.RefusalIn(err) != nil && isSameRun(p, now) && now.Dispatched() {
 		n.sendBack(now, err, len(n.listAway(now.Container)) > 0)
 	}
 }

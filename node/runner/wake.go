@@ -72,7 +72,7 @@ func needsRunner(p *ledger.Placement) bool {
 	if p.StopOwed || p.Rests() {
 		return p.StopOwed || p.IsAboveShare() // it may have ended while its host was out of the cluster
 	}
-	return p.Called() || p.IsStopping() || p.Gang() != nil || p.Restart != "" || p.TimeLimit() > 0 || p.Excess != nil
+	return p.Dispatched() || p.IsStopping() || p.Gang() != nil || p.Restart != "" || p.TimeLimit() > 0 || p.Excess != nil
 }
 
 // FollowLedger wakes the runners whose placements have changed, and watches the other hosts of their gangs, moves and

@@ -172,7 +172,7 @@ func (r *rounds) container(way string, step crash.Step) {
 		crash.ImageFailed, crash.ImageScrapped,
 		crash.RestFreed, crash.WakeAsked, crash.WakeGranted,
 		crash.RemakeAside, crash.RemakeMade, crash.RemakeConfirmed,
-		crash.QueueCalled, crash.QueueCarried, crash.QueueStarted,
+		crash.QueueDispatched, crash.QueueCarried, crash.QueueStarted,
 		crash.PreemptLooked, crash.PreemptDecided, crash.PreemptStopped,
 		crash.LogApplied:
 		dies = holder

@@ -101,7 +101,7 @@ func TestQueueAndPreemption(t *testing.T) {
 		r.create(owner, "web", onN2+waits+`,"ddocker.spare":"true"`, gpu)
 		r.do(owner, "POST /ddocker/queue/web/join", "")
 		r.step("queued")
-		resume := r.n2.PauseAt(crash.QueueCalled)
+		resume := r.n2.PauseAt(crash.QueueDispatched)
 		r.do(other, "POST /containers/rival/stop", "")
 		r.step("dispatched")
 		resume()
@@ -167,7 +167,7 @@ func (r *recorder) move() {
 func TestMoveWhileRunning(t *testing.T) {
 	record(t, func(r *recorder) {
 		r.run(owner, "web", onN2, gpu+volume)
-		resume := r.n1.PauseAt(crash.QueueCalled)
+		resume := r.n1.PauseAt(crash.QueueDispatched)
 		r.move()
 		r.step("about to start")
 		resume()

@@ -209,7 +209,7 @@ func (l *lab) settle() {
 	for range maxRounds {
 		before := l.accepted
 		if l.HasQueue() {
-			l.callNext()
+			l.dispatchNext()
 		}
 		for _, t := range l.tasks {
 			l.start(t)
@@ -230,11 +230,11 @@ func (l *lab) settle() {
 	l.failf("the leader does not come to rest")
 }
 
-// callNext applies the leader's plan for the queue. One command may change the order or keep a host, so the ledger may
-// refuse a call that follows it. The next plan then has the right one.
-func (l *lab) callNext() {
+// dispatchNext applies the leader's plan for the queue. One command may change the order or keep a host, so the ledger may
+// refuse a dispatch that follows it. The next plan then has the right one.
+func (l *lab) dispatchNext() {
 	for i, command := range queue.Plan(l.Ledger, l.clock(), allWell()) {
-		if err := l.try(command); err != nil && (i == 0 || command.Call == nil) {
+		if err := l.try(command); err != nil && (i == 0 || command.Dispatch == nil) {
 			l.failf("the ledger refuses %v", err)
 		}
 	}

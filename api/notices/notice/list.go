@@ -67,7 +67,7 @@ func tellDispatched(l *ledger.Ledger, p *ledger.Placement) []Notice {
 	}
 	waited := sayLength(p.Waited)
 	switch isSweep := p.Job != nil && p.Job.Index == 1 && p.Gang() == nil; {
-	case isSweep && !p.Called() && p.Why == "" && p.Woke.Add(-p.Waited).Equal(p.Created):
+	case isSweep && !p.Dispatched() && p.Why == "" && p.Woke.Add(-p.Waited).Equal(p.Created):
 		told := tellOwner(p, protocol.NoticeDispatched, p.Woke, say("sweep %s has started after %s in the queue", p.Job.Name, waited))
 		told[0].Container = p.Job.Name
 		return told

@@ -73,7 +73,7 @@ func (s *site) run(names ...string) {
 		nodes = append(nodes, s.Placement(name).Node)
 	}
 	if s.Placement(names[0]).Waits() {
-		s.do(ledger.Command{Call: &ledger.Call{Placement: names[0], Candidates: nodes}})
+		s.do(ledger.Command{Dispatch: &ledger.Dispatch{Placement: names[0], Candidates: nodes}})
 	}
 	for i, name := range names {
 		s.do(ledger.Command{Ready: &ledger.Ready{Placement: name, Node: nodes[i], Woke: s.Placement(name).Woke}})
