@@ -45,7 +45,7 @@ MAIN    := ^TestTutorial$$|^TestScripts$$/^(manual|day|seed|docker|images|users|
 # Packages that need root for every test.
 LABS    := ddocker/test/e2e ddocker/test/docker ddocker/test/lab
 # Packages that start no goroutine, so that the race detector has nothing to find.
-SERIAL  := ddocker $(addprefix ddocker/,sched settings api/notices/notice node/queue api/admission api/wish test/docs test/house test/week)
+SERIAL  := ddocker $(addprefix ddocker/,sched settings api/notices/notice node/queue api/admission api/request test/docs test/house test/week)
 # The build tags of the suites that have a target of their own.
 TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training services jupyterhub moves shares
 # What .ci/run runs: one lane mostly computes, and the other one mostly waits for engines. What computes is nice.

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 
 	"ddocker/agent"
-	"ddocker/api/wish"
+	"ddocker/api/request"
 	"ddocker/cli/command"
 	"ddocker/cli/setup"
 )
@@ -24,7 +24,7 @@ func completeEnv(env *command.Env) {
 
 // readHosts reads info.json as an agent does, so that setup finds mistakes before it changes a host.
 func readHosts(name string, text []byte) (hosts []setup.Host, warnings []string, err error) {
-	file, err := wish.ReadSettings(name, text)
+	file, err := request.ReadSettings(name, text)
 	if err != nil {
 		return nil, nil, err
 	}

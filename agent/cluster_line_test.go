@@ -98,7 +98,7 @@ func TestALongQueueForGPUsDelaysNoContainerThatWaitsForSomethingElse(t *testing.
 	})
 }
 
-func TestAWishForAWholeHostDoesNotStarveBehindSmallOnes(t *testing.T) {
+func TestARequestForAWholeHostDoesNotStarveBehindSmallOnes(t *testing.T) {
 	inWorld(t, 1, func(t *testing.T, w *world) {
 		h := w.hosts[0]
 		h.plug("GPU-a", "GPU-b")

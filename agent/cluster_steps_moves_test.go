@@ -205,7 +205,7 @@ func (u *mover) pass(t *traveller, resizes bool, faults []fault) {
 		}
 		u.noteFault(f, false)
 	}
-	u.change(func() { t.wishes = nil })
+	u.change(func() { t.requests = nil })
 	w := u.askMove(t, ask)
 	if !u.awaitAmbushes(dead) {
 		return

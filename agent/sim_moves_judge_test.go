@@ -31,7 +31,7 @@ func hasAny(requests []*span, since time.Duration) bool {
 
 // isRevived reports whether the start of its backup may have given it a second container.
 func (t *traveller) isRevived() bool {
-	return slices.ContainsFunc(t.wishes, func(w *wish) bool { return w.revives && !w.failed })
+	return slices.ContainsFunc(t.requests, func(w *moveRequest) bool { return w.revives && !w.failed })
 }
 
 func (t *traveller) isRemoved() bool {
@@ -76,7 +76,7 @@ func (c *caravan) judgeStart(t *traveller, run *trip) {
 		}
 	}
 	if t.Always && c.reboots[run.host] == run.from {
-		moving := len(c.orders) > 0 || slices.ContainsFunc(t.wishes, func(w *wish) bool { return !w.failed && !w.seen })
+		moving := len(c.orders) > 0 || slices.ContainsFunc(t.requests, func(w *moveRequest) bool { return !w.failed && !w.seen })
 		if moving && hasAny(t.halts, t.findLastStart()) { // the move carries out the user's stop, which the engine has undone
 			t.stops = append(t.stops, &span{run.from, run.from})
 		}
@@ -90,7 +90,7 @@ func (c *caravan) judgeStart(t *traveller, run *trip) {
 
 // judgeSignal judges a SIGTERM.
 func (c *caravan) judgeSignal(t *traveller, run *trip) {
-	asked := slices.ContainsFunc(t.wishes, func(w *wish) bool { return !w.roams && (w.id != 0 || !w.failed) })
+	asked := slices.ContainsFunc(t.requests, func(w *moveRequest) bool { return !w.roams && (w.id != 0 || !w.failed) })
 	due := slices.ContainsFunc(c.orders, func(o *order) bool { return o.host == run.host && o.due <= c.now() })
 	if !asked && !due && !hasAny(t.stops, run.from) && len(t.removals) == 0 {
 		c.wrong("%s is stopped unasked on %s", t.name, run.host.name)
@@ -103,13 +103,13 @@ func (c *caravan) judgePlace(t *traveller, on *simHost) {
 	if t.host = on; from == nil || from == on || t.isRevived() {
 		return
 	}
-	open := slices.DeleteFunc(slices.Clone(t.wishes), func(w *wish) bool { return w.failed || w.seen })
+	open := slices.DeleteFunc(slices.Clone(t.requests), func(w *moveRequest) bool { return w.failed || w.seen })
 	if slices.ContainsFunc(c.orders, func(o *order) bool {
-		return o.host == from || slices.ContainsFunc(open, func(w *wish) bool { return w.to == o.host.name })
+		return o.host == from || slices.ContainsFunc(open, func(w *moveRequest) bool { return w.to == o.host.name })
 	}) {
 		return
 	}
-	switch open = slices.DeleteFunc(open, func(w *wish) bool { return w.to != "" && w.to != on.name }); {
+	switch open = slices.DeleteFunc(open, func(w *moveRequest) bool { return w.to != "" && w.to != on.name }); {
 	case len(open) == 0:
 		c.wrong("%s has moved unasked from %s to %s", t.name, from.name, on.name)
 	case len(open) == 1 && !open[0].roams:
@@ -119,7 +119,7 @@ func (c *caravan) judgePlace(t *traveller, on *simHost) {
 
 // noteOutcome records what the owner was told about a move.
 func (c *caravan) noteOutcome(t *traveller, m protocol.Move) {
-	for _, w := range t.wishes {
+	for _, w := range t.requests {
 		if w.id != 0 && w.id == m.ID {
 			w.done, w.failed = w.done || m.Stage == protocol.MoveDone, w.failed || m.Stage == protocol.MoveFailed
 			if w.failed && (w.done || w.seen) {
@@ -354,7 +354,7 @@ func (c *caravan) judgeFiles(t *traveller, files map[string]string, dirs []strin
 
 // judgeRevival reports if an acknowledged start of a backup has not left two containers, each with what it had.
 func (c *caravan) judgeRevival(t *traveller, copies []exemplar) {
-	if !slices.ContainsFunc(t.wishes, func(w *wish) bool { return w.revives && w.done }) {
+	if !slices.ContainsFunc(t.requests, func(w *moveRequest) bool { return w.revives && w.done }) {
 		return
 	}
 	if len(copies) != 2 || !slices.ContainsFunc(copies, func(e exemplar) bool { return e.Name == "/"+t.name }) {
@@ -371,13 +371,13 @@ func (c *caravan) judgeArrival(t *traveller, e exemplar) {
 		return
 	}
 	u := c.newMover(slices.Index(simUsers(), t.owner))
-	if len(t.wishes) > 0 {
+	if len(t.requests) > 0 {
 		u.look(t)
 	}
 	c.change(func() {
 		c.judgePlace(t, e.host)
 		sizes := []int64{t.memory}
-		for _, w := range t.wishes {
+		for _, w := range t.requests {
 			if !w.failed && w.memory > 0 {
 				sizes = append(sizes, w.memory)
 			}
@@ -385,7 +385,7 @@ func (c *caravan) judgeArrival(t *traveller, e exemplar) {
 		if t.memory = e.HostConfig.Memory; !slices.Contains(sizes, e.HostConfig.Memory) {
 			c.wrong("%v has %d bytes of memory unasked", e, e.HostConfig.Memory)
 		}
-		if w := c.findLastWish(t); w != nil && w.done && (w.to != e.host.name || w.memory > 0 && w.memory != e.HostConfig.Memory) {
+		if w := c.findLastRequest(t); w != nil && w.done && (w.to != e.host.name || w.memory > 0 && w.memory != e.HostConfig.Memory) {
 			c.wrong("%v has %d bytes of memory, and its owner was told that it is on %s with %d", e, e.HostConfig.Memory, w.to, w.memory)
 		}
 	})
@@ -411,9 +411,9 @@ func (c *caravan) judgeArrival(t *traveller, e exemplar) {
 	}
 }
 
-// findLastWish returns the latest move of a container, or nil if that is not known.
-func (c *caravan) findLastWish(t *traveller) (last *wish) {
-	for _, w := range t.wishes {
+// findLastRequest returns the latest move of a container, or nil if that is not known.
+func (c *caravan) findLastRequest(t *traveller) (last *moveRequest) {
+	for _, w := range t.requests {
 		switch {
 		case w.failed:
 		case w.id == 0 || len(c.orders) > 0:
@@ -493,7 +493,7 @@ func (c *caravan) clear(keeps func(*traveller) bool) {
 		})
 		for _, t := range c.travellers {
 			t.trips = slices.DeleteFunc(t.trips, func(run *trip) bool { return !run.isOpen() })
-			if t.stops, t.starts, t.prunes, t.halts, t.wishes = nil, nil, nil, nil, nil; len(t.trips) > 0 {
+			if t.stops, t.starts, t.prunes, t.halts, t.requests = nil, nil, nil, nil, nil; len(t.trips) > 0 {
 				t.starts = []*span{{c.now(), c.now()}}
 			}
 		}

@@ -52,7 +52,7 @@ type traveller struct {
 	// A stop or a start that was refused is not listed. Prunes are also the removals without force.
 	stops, starts, removals, prunes []*span
 	halts                           []*span // the stops that must last
-	wishes                          []*wish
+	requests                        []*moveRequest
 }
 
 // kit is what a container is made with.
@@ -87,8 +87,8 @@ type trip struct {
 	writes, own bool
 }
 
-// wish is a request to move a container.
-type wish struct {
+// moveRequest is a request to move a container.
+type moveRequest struct {
 	to string // the host, or "" for any
 	// id is that of the move, if the request was acknowledged.
 	id     uint64

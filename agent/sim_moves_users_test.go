@@ -297,8 +297,8 @@ func (u *mover) resize(t *traveller) {
 	u.follow(t, u.askMove(t, protocol.MoveRequest{Host: oneOf(u.rng, "", "", oneOf(u.rng, u.machines...).name), Memory: new(int64(2+u.rng.IntN(3)) << 30)}))
 }
 
-func (u *mover) askMove(t *traveller, ask protocol.MoveRequest) *wish {
-	w := &wish{to: ask.Host, roams: ask.Wait, failed: ask.DryRun}
+func (u *mover) askMove(t *traveller, ask protocol.MoveRequest) *moveRequest {
+	w := &moveRequest{to: ask.Host, roams: ask.Wait, failed: ask.DryRun}
 	if ask.Memory != nil {
 		w.memory = *ask.Memory
 	}
@@ -306,7 +306,7 @@ func (u *mover) askMove(t *traveller, ask protocol.MoveRequest) *wish {
 	if ask.Start && !ask.DryRun {
 		lists = append(lists, &t.starts)
 	}
-	u.change(func() { t.wishes, t.resized = append(t.wishes, w), t.resized || w.memory > 0 })
+	u.change(func() { t.requests, t.resized = append(t.requests, w), t.resized || w.memory > 0 })
 	var plan protocol.MovePlan
 	got := u.record(func() answer { return u.request(http.MethodPost, movePath(u.ref(t)), ask, &plan) }, lists...)
 	u.change(func() {
@@ -321,7 +321,7 @@ func (u *mover) askMove(t *traveller, ask protocol.MoveRequest) *wish {
 }
 
 // follow looks a few times how a move goes, as its client does.
-func (u *mover) follow(t *traveller, w *wish) {
+func (u *mover) follow(t *traveller, w *moveRequest) {
 	for range u.rng.IntN(2) {
 		if time.Sleep(200 * time.Millisecond); w.id == 0 || u.look(t) {
 			return
@@ -340,12 +340,12 @@ func (u *mover) look(t *traveller) (ended bool) {
 }
 
 func (u *mover) cancel(t *traveller) {
-	var w *wish
-	var wishes int
-	u.change(func() { w, wishes = u.findLastWish(t), len(t.wishes) })
+	var w *moveRequest
+	var requests int
+	u.change(func() { w, requests = u.findLastRequest(t), len(t.requests) })
 	if u.request(http.MethodDelete, movePath(t.name), nil, nil) == answerYes {
 		u.change(func() {
-			if w != nil && w == t.wishes[wishes-1] && len(t.wishes) == wishes && len(u.orders) == 0 { // otherwise it may have been another move
+			if w != nil && w == t.requests[requests-1] && len(t.requests) == requests && len(u.orders) == 0 { // otherwise it may have been another move
 				u.noteOutcome(t, protocol.Move{ID: w.id, Stage: protocol.MoveFailed})
 			}
 		})
@@ -378,8 +378,8 @@ func (u *mover) rescue(t *traveller, f *fault) {
 			return
 		}
 	}
-	w := &wish{revives: true}
-	u.change(func() { t.wishes = append(t.wishes, w) })
+	w := &moveRequest{revives: true}
+	u.change(func() { t.requests = append(t.requests, w) })
 	got := u.request(http.MethodPost, fmt.Sprint(path, "?copy=", offer.Copy), nil, nil)
 	if u.change(func() { w.done, w.failed = got == answerYes, got == answerNo }); got == answerYes {
 		u.start(t)

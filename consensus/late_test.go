@@ -64,7 +64,7 @@ func TestALateCopyOverridesNothing(t *testing.T) {
 				n.propose(ledger.Command{ID: "r", Reserve: &ledger.Reserve{
 					Placement: "p1", Name: "web", Image: "busybox", Request: sched.Request{MilliCPU: 500}, Candidates: []string{n.id},
 				}})
-				n.propose(c.first) // the same wish may be proposed again later, as a new request
+				n.propose(c.first) // the same request may be proposed again later, as a new request
 				n.propose(c.second)
 				var entry raft.Log
 				if err := n.stores.log.GetLog(n.propose(c.first), &entry); err != nil {

@@ -36,7 +36,7 @@ func TestAShareStaysOnTheHostOfItsOldContainerRatherThanJoinOthers(t *testing.T)
 			h.Run()
 		}
 		time.Sleep(time.Minute)
-		share := []sched.GPUWish{{Share: 2 << 30}}
+		share := []sched.GPURequest{{Share: 2 << 30}}
 		w.Hosts[0].Reserve("other", sched.Request{GPUs: share, Host: "n1"})
 		p, _ := w.Hosts[0].Reserve("new", sched.Request{GPUs: share, Prefer: []sched.Rule{{Hosts: []string{"id-n2"}, Weak: true}}})
 		if p.Node != "id-n2" {

@@ -20,12 +20,12 @@ func TestAllotGrantsTheLowestOfWhatIsFree(t *testing.T) {
 		"cores":         {Request{MilliCPU: 2 * Core, Memory: 5}, Grant{Cores: CPUs(1, 2), Memory: 5}},
 		"a quota":       {Request{MilliCPU: 1500}, Grant{MilliCPU: 1500}},
 		"these cores":   {Request{Cores: CPUs(5), MilliCPU: 1500}, Grant{Cores: CPUs(5)}},
-		"any card":      {Request{GPUs: make([]GPUWish, 1)}, Grant{GPUs: []string{"t1"}}},
-		"a model":       {Request{GPUs: []GPUWish{{Model: "NVIDIA Quadro"}}}, Grant{GPUs: []string{"q0"}}},
-		"narrow first":  {Request{GPUs: []GPUWish{{}, {Model: "TITAN Xp"}}}, Grant{GPUs: []string{"t1", "q0"}}},
-		"one, then any": {Request{GPUs: []GPUWish{{}, {UUID: "t1"}}}, Grant{GPUs: []string{"t1", "q0"}}},
+		"any card":      {Request{GPUs: make([]GPURequest, 1)}, Grant{GPUs: []string{"t1"}}},
+		"a model":       {Request{GPUs: []GPURequest{{Model: "NVIDIA Quadro"}}}, Grant{GPUs: []string{"q0"}}},
+		"narrow first":  {Request{GPUs: []GPURequest{{}, {Model: "TITAN Xp"}}}, Grant{GPUs: []string{"t1", "q0"}}},
+		"one, then any": {Request{GPUs: []GPURequest{{}, {UUID: "t1"}}}, Grant{GPUs: []string{"t1", "q0"}}},
 		"ports": {
-			Request{Ports: []PortWish{{Proto: "tcp"}, {Proto: "tcp", Container: 22}, {Proto: "udp"}, {Host: 102, Proto: "tcp", IP: "::1"}}},
+			Request{Ports: []PortRequest{{Proto: "tcp"}, {Proto: "tcp", Container: 22}, {Proto: "udp"}, {Host: 102, Proto: "tcp", IP: "::1"}}},
 			Grant{Ports: []Binding{{"", 100, 100, "tcp"}, {"", 103, 22, "tcp"}, {"", 100, 100, "udp"}, {"::1", 102, 102, "tcp"}}},
 		},
 	} {
@@ -47,14 +47,14 @@ func TestAllotGrantsAllGPUsOfAnIdleHost(t *testing.T) {
 
 func TestAllotLeavesTheHostAsItIs(t *testing.T) {
 	h := testHost()
-	Allocate(h, &Request{MilliCPU: Core, Memory: 1, GPUs: make([]GPUWish, 1), Ports: []PortWish{{Proto: "tcp"}}}, 100, nil)
+	Allocate(h, &Request{MilliCPU: Core, Memory: 1, GPUs: make([]GPURequest, 1), Ports: []PortRequest{{Proto: "tcp"}}}, 100, nil)
 	if !reflect.DeepEqual(h, testHost()) {
 		t.Errorf("got %+v", h)
 	}
 }
 
 func TestAllotSaysWhenNoPortIsLeft(t *testing.T) {
-	r := Request{Ports: []PortWish{{Proto: "tcp"}, {Proto: "tcp"}}}
+	r := Request{Ports: []PortRequest{{Proto: "tcp"}, {Proto: "tcp"}}}
 	if g, lack, ok := Allocate(testHost(), &r, lastPort, nil); ok || lack.String() != "gpu1 has no port from 65535 up" {
 		t.Errorf("got %+v, %s", g, lack)
 	}
@@ -65,7 +65,7 @@ func TestAllotSaysWhenNoPortIsLeft(t *testing.T) {
 }
 
 func TestAllotNeverChoosesPortZero(t *testing.T) {
-	g, _, ok := Allocate(testHost(), &Request{Ports: []PortWish{{Proto: "tcp"}}}, 0, nil)
+	g, _, ok := Allocate(testHost(), &Request{Ports: []PortRequest{{Proto: "tcp"}}}, 0, nil)
 	if !ok || g.Ports[0].Host != 1 {
 		t.Errorf("got %+v", g)
 	}

@@ -45,21 +45,21 @@ func fitGPUs(h *Host, r *Request) (Lack, bool) {
 		return Lack{}, true
 	case r.Share() > 0:
 		return fitShare(h, &r.GPUs[0])
-	case need > maxWishes: // Check refuses such requests
-		return Lack{Kind: TooSmall, Need: int64(need), Free: int64(min(len(h.GPUs), maxWishes)), What: "GPU", Of: OfGPUs}, false
-	case !slices.ContainsFunc(r.GPUs, func(w GPUWish) bool { return w != r.GPUs[0] }):
+	case need > maxGPURequests: // Check refuses such requests
+		return Lack{Kind: TooSmall, Need: int64(need), Free: int64(min(len(h.GPUs), maxGPURequests)), What: "GPU", Of: OfGPUs}, false
+	case !slices.ContainsFunc(r.GPUs, func(w GPURequest) bool { return w != r.GPUs[0] }):
 		return fitAlike(h, &r.GPUs[0], need)
 	case need > len(h.GPUs):
 		return Lack{Kind: TooSmall, Need: int64(need), Free: int64(len(h.GPUs)), What: "GPU", Of: OfGPUs}, false
 	}
 	var gpus [16]int32
-	var takers [16]wishSet
-	m := matching{host: h, wishes: r.GPUs, gpu: gpus[:min(need, len(gpus))]}
+	var takers [16]requestSet
+	m := matching{host: h, requests: r.GPUs, gpu: gpus[:min(need, len(gpus))]}
 	if need > len(gpus) {
 		m.gpu = make([]int32, need)
 	}
 	if m.takers = takers[:min(len(h.GPUs), len(takers))]; len(h.GPUs) > len(takers) {
-		m.takers = make([]wishSet, len(h.GPUs))
+		m.takers = make([]requestSet, len(h.GPUs))
 	}
 	fillTakers(m.takers, h, r.GPUs)
 	if m.fill(false) {
@@ -81,8 +81,8 @@ func fitAllGPUs(h *Host) (Lack, bool) {
 	return Lack{}, true
 }
 
-// fitAlike is the quick way for wishes that are all the same.
-func fitAlike(h *Host, w *GPUWish, need int) (Lack, bool) {
+// fitAlike is the quick way for requests that are all the same.
+func fitAlike(h *Host, w *GPURequest, need int) (Lack, bool) {
 	all, free := 0, 0
 	for i := range h.GPUs {
 		g := &h.GPUs[i]
@@ -105,14 +105,14 @@ func fitAlike(h *Host, w *GPUWish, need int) (Lack, bool) {
 	return lack, false
 }
 
-// wishSet is a set of wishes, by their index in the request.
-type wishSet [maxWishes / 64]uint64
+// requestSet is a set of requests, by their index in the request.
+type requestSet [maxGPURequests / 64]uint64
 
-func (s *wishSet) add(w int)      { s[w/64] |= 1 << (w % 64) }
-func (s *wishSet) has(w int) bool { return s[w/64]>>(w%64)&1 == 1 }
+func (s *requestSet) add(w int)      { s[w/64] |= 1 << (w % 64) }
+func (s *requestSet) has(w int) bool { return s[w/64]>>(w%64)&1 == 1 }
 
-// next returns the first wish that is in s but not in but, or -1.
-func (s *wishSet) next(but *wishSet) int {
+// next returns the first request that is in s but not in but, or -1.
+func (s *requestSet) next(but *requestSet) int {
 	for i := range s {
 		if left := s[i] &^ but[i]; left != 0 {
 			return i*64 + bits.TrailingZeros64(left)
@@ -121,18 +121,18 @@ func (s *wishSet) next(but *wishSet) int {
 	return -1
 }
 
-// fillTakers sets, for each GPU of the host, the wishes that the GPU can satisfy. It compares
+// fillTakers sets, for each GPU of the host, the requests that the GPU can satisfy. It compares
 // names only once for neighboring GPUs of the same model.
-func fillTakers(list []wishSet, h *Host, wishes []GPUWish) {
-	for w := range wishes {
-		wish, last, matches := &wishes[w], (*GPU)(nil), false
+func fillTakers(list []requestSet, h *Host, requests []GPURequest) {
+	for w := range requests {
+		request, last, matches := &requests[w], (*GPU)(nil), false
 		for i := range h.GPUs {
 			g := &h.GPUs[i]
-			if !wish.matchesGPU(g) {
+			if !request.matchesGPU(g) {
 				continue
 			}
 			if last == nil || g.Model != last.Model || g.Profile != last.Profile {
-				last, matches = g, wish.matchesModel(g)
+				last, matches = g, request.matchesModel(g)
 			}
 			if matches {
 				list[i].add(w)
@@ -141,21 +141,21 @@ func fillTakers(list []wishSet, h *Host, wishes []GPUWish) {
 	}
 }
 
-// matching assigns GPUs of a host to wishes, one GPU to each wish. The sets of GPUs that can be
+// matching assigns GPUs of a host to requests, one GPU to each request. The sets of GPUs that can be
 // assigned together are the independent sets of a matroid. So any order of assignment ends with the
-// largest possible number of satisfied wishes.
+// largest possible number of satisfied requests.
 type matching struct {
-	host   *Host
-	wishes []GPUWish
-	takers []wishSet // by GPU: the wishes that it can satisfy
-	gpu    []int32   // by wish: the GPU assigned to it; -1: none
-	seen   wishSet   // the wishes already tried in the current join
+	host     *Host
+	requests []GPURequest
+	takers   []requestSet // by GPU: the requests that it can satisfy
+	gpu      []int32      // by request: the GPU assigned to it; -1: none
+	seen     requestSet   // the requests already tried in the current join
 }
 
-// join assigns the GPU to a wish. For that it may move GPUs that are already assigned to other
-// wishes. It returns false if that is impossible.
+// join assigns the GPU to a request. For that it may move GPUs that are already assigned to other
+// requests. It returns false if that is impossible.
 func (m *matching) join(gpu int) bool {
-	m.seen = wishSet{}
+	m.seen = requestSet{}
 	return m.place(int32(gpu))
 }
 
@@ -171,25 +171,25 @@ func (m *matching) place(gpu int32) bool {
 }
 
 // fill starts a new assignment, with the free GPUs or with all GPUs. It reports whether every
-// wish got a GPU.
+// request got a GPU.
 func (m *matching) fill(all bool) bool {
 	for w := range m.gpu {
 		m.gpu[w] = -1
 	}
 	met := 0
 	for i := range m.host.GPUs {
-		if met == len(m.wishes) {
+		if met == len(m.requests) {
 			break
 		}
 		if (all || m.host.free(&m.host.GPUs[i])) && m.join(i) {
 			met++
 		}
 	}
-	return met == len(m.wishes)
+	return met == len(m.requests)
 }
 
-// lack explains why not all wishes can be satisfied: it finds a group of GPUs for which too many
-// wishes compete.
+// lack explains why not all requests can be satisfied: it finds a group of GPUs for which too many
+// requests compete.
 func (m *matching) lack() Lack {
 	kind := NoGPU
 	if !m.fill(true) {
@@ -197,8 +197,8 @@ func (m *matching) lack() Lack {
 	} else {
 		m.fill(false)
 	}
-	// Start with a wish without a GPU. Add the GPUs that it accepts, then the wishes that hold
-	// these GPUs, and so on. The result has at least one wish more than GPUs.
+	// Start with a request without a GPU. Add the GPUs that it accepts, then the requests that hold
+	// these GPUs, and so on. The result has at least one request more than GPUs.
 	rivals := []int{slices.Index(m.gpu, -1)}
 	var gpus []int32
 	for i := 0; i < len(rivals); i++ {
@@ -222,13 +222,13 @@ func (m *matching) lack() Lack {
 	return lack
 }
 
-// rivalry describes the GPUs that the wishes compete for. If one wish accepts all these GPUs, and
+// rivalry describes the GPUs that the requests compete for. If one request accepts all these GPUs, and
 // is not for a single GPU, its description is enough. Otherwise it lists the descriptions of all
-// wishes.
+// requests.
 func (m *matching) rivalry(rivals []int, gpus []int32) string {
 	var words []string
 	for _, i := range rivals {
-		w := &m.wishes[i]
+		w := &m.requests[i]
 		if !w.single() && !slices.ContainsFunc(gpus, func(c int32) bool { return !m.takers[c].has(i) }) {
 			return w.words()
 		}

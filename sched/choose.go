@@ -22,27 +22,27 @@ const (
 // sets, it prefers GPUs that are far from the remaining free GPUs, which keeps groups of close
 // GPUs whole. Then it prefers the first GPUs in the host's order.
 type choice struct {
-	host   *Host
-	wishes int
-	takers []wishSet // by GPU of the host: the wishes that it can satisfy
-	free   []int     // the GPUs to choose from, ascending; the indices below refer to this list
-	loss   []int     // the cost of each GPU itself, without the cores
-	alone  []int     // the cost of each GPU itself, with the cores
-	least  int       // the lowest value in alone
-	weight int       // the cost of one step of distance
-	close  int       // the smallest distance between two of the GPUs
-	steps  int       // the remaining steps
-	set    []int     // the best set so far
-	score  int       // the cost of set
-	rows   [][]int32 // buffers: one assignment for each depth of the search
+	host     *Host
+	requests int
+	takers   []requestSet // by GPU of the host: the requests that it can satisfy
+	free     []int        // the GPUs to choose from, ascending; the indices below refer to this list
+	loss     []int        // the cost of each GPU itself, without the cores
+	alone    []int        // the cost of each GPU itself, with the cores
+	least    int          // the lowest value in alone
+	weight   int          // the cost of one step of distance
+	close    int          // the smallest distance between two of the GPUs
+	steps    int          // the remaining steps
+	set      []int        // the best set so far
+	score    int          // the cost of set
+	rows     [][]int32    // buffers: one assignment for each depth of the search
 }
 
-// newChoice prepares a search for wishes that the host can satisfy.
-func newChoice(h *Host, wishes []GPUWish) *choice {
-	s := &choice{host: h, wishes: len(wishes), takers: make([]wishSet, len(h.GPUs)), weight: 1, close: farthest}
-	fillTakers(s.takers, h, wishes)
+// newChoice prepares a search for requests that the host can satisfy.
+func newChoice(h *Host, requests []GPURequest) *choice {
+	s := &choice{host: h, requests: len(requests), takers: make([]requestSet, len(h.GPUs)), weight: 1, close: farthest}
+	fillTakers(s.takers, h, requests)
 	for i := range h.GPUs {
-		if h.free(&h.GPUs[i]) && s.takers[i] != (wishSet{}) {
+		if h.free(&h.GPUs[i]) && s.takers[i] != (requestSet{}) {
 			s.free = append(s.free, i)
 		}
 	}
@@ -69,16 +69,16 @@ func (s *choice) beside(cores CPUSet, steps int) (set []int, score int) {
 	s.weigh(cores)
 	s.set, s.score, s.steps = nil, math.MaxInt, steps
 	for i := range s.free {
-		if s.grow(i); len(s.free) == s.wishes || s.steps < steps/2 {
+		if s.grow(i); len(s.free) == s.requests || s.steps < steps/2 {
 			break
 		}
 	}
-	if len(s.free) > s.wishes {
+	if len(s.free) > s.requests {
 		s.score++ // lets search replace a set by an equally good one; it finds the first of equals first
-		for len(s.rows) < s.wishes {
+		for len(s.rows) < s.requests {
 			s.rows = append(s.rows, s.unmet())
 		}
-		s.search(0, make([]int, 0, s.wishes), s.unmet(), 0)
+		s.search(0, make([]int, 0, s.requests), s.unmet(), 0)
 	}
 	return s.set, s.score
 }
@@ -104,12 +104,12 @@ func (s *choice) adds(set []int, i int) int {
 	return cost
 }
 
-// unmet returns an assignment in which no wish has a GPU.
-func (s *choice) unmet() []int32 { return slices.Repeat([]int32{-1}, s.wishes) }
+// unmet returns an assignment in which no request has a GPU.
+func (s *choice) unmet() []int32 { return slices.Repeat([]int32{-1}, s.requests) }
 
 // join adds a GPU to an assignment. It returns false if that is impossible.
 func (s *choice) join(assigned []int32, gpu int) bool {
-	s.steps -= s.wishes
+	s.steps -= s.requests
 	m := matching{takers: s.takers, gpu: assigned}
 	return m.join(gpu)
 }
@@ -128,7 +128,7 @@ func (s *choice) grow(seed int) {
 				costs[i] += s.host.distance(c, s.free[at]) * s.weight
 			}
 		}
-		if len(set) == s.wishes {
+		if len(set) == s.requests {
 			break
 		}
 		s.steps -= 2 * len(s.free)
@@ -139,7 +139,7 @@ func (s *choice) grow(seed int) {
 			}
 		}
 	}
-	if len(set) == s.wishes && score < s.score {
+	if len(set) == s.requests && score < s.score {
 		slices.Sort(set)
 		s.set, s.score = set, score
 	}
@@ -148,7 +148,7 @@ func (s *choice) grow(seed int) {
 // search tries all sets of free GPUs in order, starting at index from. It skips sets that cannot
 // be better than the best one so far.
 func (s *choice) search(from int, set []int, assigned []int32, score int) {
-	left := s.wishes - len(set)
+	left := s.requests - len(set)
 	if left == 0 {
 		s.set, s.score = slices.Clone(set), score
 		return

@@ -49,8 +49,8 @@ func drawMachine(t *rapid.T, most int) *Host {
 	return h
 }
 
-func drawWishes(t *rapid.T, most int) []GPUWish {
-	return rapid.SliceOfN(rapid.SampledFrom([]GPUWish{
+func drawRequests(t *rapid.T, most int) []GPURequest {
+	return rapid.SliceOfN(rapid.SampledFrom([]GPURequest{
 		{}, {}, {Model: "A100"}, {Model: "titan xp"}, {Memory: 40}, {Memory: 80}, {Model: "A100", Memory: 41}, {Profile: "3g.40gb"},
 		{Index: "0"}, {Index: "2"}, {UUID: "b"}, {UUID: "x"},
 	}), 0, most).Draw(t, "wishes")
@@ -58,7 +58,7 @@ func drawWishes(t *rapid.T, most int) []GPUWish {
 
 func TestFitSaysYesExactlyWhereSomeAssignmentOfAnySortExists(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h, r := drawMachine(t, 6), Request{GPUs: drawWishes(t, 4)}
+		h, r := drawMachine(t, 6), Request{GPUs: drawRequests(t, 4)}
 		r.AllGPUs = rapid.IntRange(0, 9).Draw(t, "all") == 0
 		want := assign(h, r.GPUs, make([]bool, len(h.GPUs)))
 		if r.AllGPUs {
@@ -138,7 +138,7 @@ func best(h *Host, r *Request, ways []pin) (set []int, cost, loss int) {
 // The reference for Allot's choice is a search through every set of GPUs and every NUMA node.
 func TestAllotChoosesTheGPUsThatLieClosest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h, r := drawMachine(t, 7), Request{GPUs: drawWishes(t, 4), MilliCPU: rapid.SampledFrom([]int64{0, 500, 1000, 2000, 3000}).Draw(t, "cpu")}
+		h, r := drawMachine(t, 7), Request{GPUs: drawRequests(t, 4), MilliCPU: rapid.SampledFrom([]int64{0, 500, 1000, 2000, 3000}).Draw(t, "cpu")}
 		if pinned := rapid.IntRange(0, 3).Draw(t, "held cores"); pinned > 0 {
 			h.Held.Add(&Grant{Cores: CPUs(upTo(2 * pinned)[pinned:]...)})
 		}
@@ -163,18 +163,18 @@ func TestAllotChoosesTheGPUsThatLieClosest(t *testing.T) {
 	})
 }
 
-// lowest returns the GPUs that Allot chose before it knew distances: the most specific wishes
+// lowest returns the GPUs that Allot chose before it knew distances: the most specific requests
 // choose first, and each takes the first GPU that is left.
-func lowest(h *Host, wishes []GPUWish) (uuids []string) {
-	for _, narrow := range []func(*GPUWish) bool{
-		func(w *GPUWish) bool { return w.UUID != "" },
-		func(w *GPUWish) bool { return w.UUID == "" && w.Model != "" },
-		func(w *GPUWish) bool { return w.UUID == "" && w.Model == "" },
+func lowest(h *Host, requests []GPURequest) (uuids []string) {
+	for _, narrow := range []func(*GPURequest) bool{
+		func(w *GPURequest) bool { return w.UUID != "" },
+		func(w *GPURequest) bool { return w.UUID == "" && w.Model != "" },
+		func(w *GPURequest) bool { return w.UUID == "" && w.Model == "" },
 	} {
-		for i := range wishes {
+		for i := range requests {
 			for j := range h.GPUs {
 				g := &h.GPUs[j]
-				if narrow(&wishes[i]) && wishes[i].takes(g) && h.free(g) && !slices.Contains(uuids, g.UUID) {
+				if narrow(&requests[i]) && requests[i].takes(g) && h.free(g) && !slices.Contains(uuids, g.UUID) {
 					uuids = append(uuids, g.UUID)
 					break
 				}
@@ -194,7 +194,7 @@ func TestWhereNothingIsToldOfGPUsTheLowestAreGranted(t *testing.T) {
 				h.Held.Add(&Grant{GPUs: []string{g.UUID}})
 			}
 		}
-		r := Request{GPUs: rapid.SliceOfN(rapid.SampledFrom(wishing()), 0, 4).Draw(t, "wishes")}
+		r := Request{GPUs: rapid.SliceOfN(rapid.SampledFrom(requesting()), 0, 4).Draw(t, "wishes")}
 		if g, _, ok := Allocate(h, &r, 1, nil); ok && !slices.Equal(g.GPUs, lowest(h, r.GPUs)) {
 			t.Fatalf("%s of %+v, held %v: got %v, want %v", &r, h.GPUs, h.Held.gpus, g.GPUs, lowest(h, r.GPUs))
 		}
@@ -232,7 +232,7 @@ func dual() *Host {
 }
 
 func TestGPUsAreGrantedNearOneAnotherAndTheCores(t *testing.T) {
-	n := func(n int) []GPUWish { return make([]GPUWish, n) }
+	n := func(n int) []GPURequest { return make([]GPURequest, n) }
 	for name, c := range map[string]struct {
 		held  string // GPUs
 		cores CPUSet // pinned
@@ -248,9 +248,9 @@ func TestGPUsAreGrantedNearOneAnotherAndTheCores(t *testing.T) {
 		"across the sockets":         {"aceg", CPUSet{}, Request{GPUs: n(3)}, "bdf "},
 		"cores beside the cards":     {"abcd", CPUSet{}, Request{GPUs: n(1), MilliCPU: 2 * Core}, "e 4,12"},
 		"cards beside the cores":     {"", CPUs(0, 8, 1, 9, 2, 10, 3), Request{GPUs: n(2), MilliCPU: 4 * Core}, "ef 4-5,12-13"},
-		"a pair is worth the way":    {"acegh", CPUs(4), Request{GPUs: []GPUWish{{UUID: "b"}, {}}, MilliCPU: 2 * Core}, "bd 0,8"},
+		"a pair is worth the way":    {"acegh", CPUs(4), Request{GPUs: []GPURequest{{UUID: "b"}, {}}, MilliCPU: 2 * Core}, "bd 0,8"},
 		"these very cores":           {"", CPUSet{}, Request{GPUs: n(2), Cores: CPUs(5)}, "ef 5"},
-		"a socket that is told of":   {"", CPUSet{}, Request{GPUs: []GPUWish{{Index: ""}, {UUID: "h"}}, MilliCPU: Core}, "gh 4"},
+		"a socket that is told of":   {"", CPUSet{}, Request{GPUs: []GPURequest{{Index: ""}, {UUID: "h"}}, MilliCPU: Core}, "gh 4"},
 		"more cores than one socket": {"", CPUSet{}, Request{GPUs: n(1), MilliCPU: 10 * Core}, "a 0-4,8-12"},
 	} {
 		h := dual()
@@ -283,7 +283,7 @@ func TestTheBestGPUsAreFoundWhereEachTemptsToAnother(t *testing.T) {
 		}
 		h.GPUs = append(h.GPUs, g)
 	}
-	g, _, _ := Allocate(h, &Request{GPUs: make([]GPUWish, 3)}, 1, nil)
+	g, _, _ := Allocate(h, &Request{GPUs: make([]GPURequest, 3)}, 1, nil)
 	if g == nil || !slices.Equal(g.GPUs, []string{"a", "c", "e"}) {
 		t.Errorf("got %+v", g)
 	}
@@ -299,7 +299,7 @@ func TestTheChoiceAmongVeryManyGPUsIsBoundedAndComplete(t *testing.T) {
 		}
 		h.GPUs = append(h.GPUs, g)
 	}
-	r := Request{GPUs: slices.Repeat([]GPUWish{{Profile: "1g.10gb"}}, 20)}
+	r := Request{GPUs: slices.Repeat([]GPURequest{{Profile: "1g.10gb"}}, 20)}
 	choice := newChoice(h, r.GPUs)
 	set, _ := choice.beside(CPUSet{}, mostSteps)
 	cost, _ := costOf(h, set, CPUSet{})
@@ -316,7 +316,7 @@ func TestTheChoiceAmongVeryManyGPUsIsBoundedAndComplete(t *testing.T) {
 
 func BenchmarkAllot(b *testing.B) {
 	for _, n := range []int{1, 2, 4} {
-		h, r := dual(), Request{MilliCPU: 4 * Core, GPUs: make([]GPUWish, n)}
+		h, r := dual(), Request{MilliCPU: 4 * Core, GPUs: make([]GPURequest, n)}
 		b.Run(r.String(), func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {

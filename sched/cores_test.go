@@ -153,7 +153,7 @@ func TestNoTopologyMakesAGrantOfOtherThanFreeCores(t *testing.T) {
 			far := rapid.SliceOfN(rapid.IntRange(-9, 99), 0, 5).Draw(t, "far")
 			h.GPUs = append(h.GPUs, GPU{UUID: string(rune('a' + i)), Near: CPUs(i), Far: far})
 		}
-		r := Request{MilliCPU: int64(rapid.IntRange(1, 8).Draw(t, "cores")) * Core, GPUs: drawWishes(t, 2)}
+		r := Request{MilliCPU: int64(rapid.IntRange(1, 8).Draw(t, "cores")) * Core, GPUs: drawRequests(t, 2)}
 		lack, fits := Fit(h, &r)
 		g, _, ok := Allocate(h, &r, 1, nil)
 		if ok != fits || ok && (g.Cores.Count() != r.Pinned() || g.Cores.countMinus(h.Shared()) > 0 || len(g.GPUs) != len(r.GPUs)) {

@@ -15,7 +15,7 @@ func ExampleFit() {
 	}
 	for _, r := range []sched.Request{
 		{MilliCPU: 2 * sched.Core, Memory: 8 << 30},
-		{GPUs: []sched.GPUWish{{Model: "TITAN Xp"}, {Model: "TITAN Xp"}}},
+		{GPUs: []sched.GPURequest{{Model: "TITAN Xp"}, {Model: "TITAN Xp"}}},
 	} {
 		if lack, ok := sched.Fit(host, &r); ok {
 			fmt.Printf("%s: fits\n", &r)

@@ -18,7 +18,7 @@ func testHost() *Host {
 }
 
 func TestFitSaysWhatAHostLacksFirst(t *testing.T) {
-	titan := GPUWish{Model: "titan xp"}
+	titan := GPURequest{Model: "titan xp"}
 	for name, c := range map[string]struct {
 		r    Request
 		want Lack
@@ -31,17 +31,17 @@ func TestFitSaysWhatAHostLacksFirst(t *testing.T) {
 		"a core in use":           {Request{Cores: CPUs(0, 1)}, Lack{Kind: NoCores, What: "0-1"}},
 		"more memory than it has": {Request{Memory: 16 << 30}, Lack{Kind: TooSmall, Need: 16 << 30, Free: 15 << 30, What: "memory", Of: OfMemory}},
 		"more memory than free":   {Request{Memory: 15 << 30}, Lack{Kind: NoMemory, Need: 15 << 30, Free: 14 << 30}},
-		"more cards than it has":  {Request{GPUs: []GPUWish{titan, titan, titan}}, Lack{Kind: TooSmall, Need: 3, Free: 2, What: "titan xp", Of: OfGPUs}},
-		"more cards than free":    {Request{GPUs: []GPUWish{titan, titan}}, Lack{Kind: NoGPU, Need: 2, Free: 1, What: "titan xp"}},
-		"any of too many":         {Request{GPUs: []GPUWish{{}, titan, {}}}, Lack{Kind: NoGPU, Need: 3, Free: 2, What: "GPU"}},
-		"a card it has not":       {Request{GPUs: []GPUWish{{UUID: "x"}}}, Lack{Kind: TooSmall, Need: 1, What: "x", Of: OfGPUs}},
-		"a card in use":           {Request{GPUs: []GPUWish{{UUID: "t0"}}}, Lack{Kind: NoGPU, Need: 1, What: "t0"}},
-		"a card and its model":    {Request{GPUs: []GPUWish{{UUID: "t1"}, titan}}, Lack{Kind: NoGPU, Need: 2, Free: 1, What: "titan xp"}},
+		"more cards than it has":  {Request{GPUs: []GPURequest{titan, titan, titan}}, Lack{Kind: TooSmall, Need: 3, Free: 2, What: "titan xp", Of: OfGPUs}},
+		"more cards than free":    {Request{GPUs: []GPURequest{titan, titan}}, Lack{Kind: NoGPU, Need: 2, Free: 1, What: "titan xp"}},
+		"any of too many":         {Request{GPUs: []GPURequest{{}, titan, {}}}, Lack{Kind: NoGPU, Need: 3, Free: 2, What: "GPU"}},
+		"a card it has not":       {Request{GPUs: []GPURequest{{UUID: "x"}}}, Lack{Kind: TooSmall, Need: 1, What: "x", Of: OfGPUs}},
+		"a card in use":           {Request{GPUs: []GPURequest{{UUID: "t0"}}}, Lack{Kind: NoGPU, Need: 1, What: "t0"}},
+		"a card and its model":    {Request{GPUs: []GPURequest{{UUID: "t1"}, titan}}, Lack{Kind: NoGPU, Need: 2, Free: 1, What: "titan xp"}},
 		"all cards":               {Request{AllGPUs: true}, Lack{Kind: NoGPU, Need: 3, Free: 2}},
-		"a port in use":           {Request{Ports: []PortWish{{Host: 80, Proto: "tcp"}}}, Lack{Kind: NoPort, What: "port 80/tcp"}},
-		"one port twice":          {Request{Ports: []PortWish{{Host: 9, Proto: "tcp"}, {Host: 9, Proto: "tcp"}}}, Lack{Kind: NoPort, What: "port 9/tcp twice"}},
+		"a port in use":           {Request{Ports: []PortRequest{{Host: 80, Proto: "tcp"}}}, Lack{Kind: NoPort, What: "port 80/tcp"}},
+		"one port twice":          {Request{Ports: []PortRequest{{Host: 9, Proto: "tcp"}, {Host: 9, Proto: "tcp"}}}, Lack{Kind: NoPort, What: "port 9/tcp twice"}},
 		"a port twice, once of all addresses": {
-			Request{Ports: []PortWish{{Host: 9, Proto: "tcp", IP: "127.0.0.1"}, {Host: 9, Proto: "tcp"}}},
+			Request{Ports: []PortRequest{{Host: 9, Proto: "tcp", IP: "127.0.0.1"}, {Host: 9, Proto: "tcp"}}},
 			Lack{Kind: NoPort, What: "port 9/tcp twice"},
 		},
 	} {
@@ -61,11 +61,11 @@ func TestFitTakesWhatJustFits(t *testing.T) {
 		"all free cores":    {MilliCPU: 5 * Core},
 		"these free cores":  {Cores: CPUs(1, 7), MilliCPU: 99 * Core},
 		"all free memory":   {Memory: 14 << 30},
-		"each free card":    {GPUs: []GPUWish{{}, {Model: "Titan XP"}}},
-		"each by UUID":      {GPUs: []GPUWish{{UUID: "q0"}, {UUID: "t1"}}},
-		"both protocols":    {Ports: []PortWish{{Host: 9, Proto: "tcp"}, {Host: 9, Proto: "udp"}}},
-		"other protocol":    {Ports: []PortWish{{Host: 80, Proto: "udp"}}},
-		"one port on two addresses": {Ports: []PortWish{
+		"each free card":    {GPUs: []GPURequest{{}, {Model: "Titan XP"}}},
+		"each by UUID":      {GPUs: []GPURequest{{UUID: "q0"}, {UUID: "t1"}}},
+		"both protocols":    {Ports: []PortRequest{{Host: 9, Proto: "tcp"}, {Host: 9, Proto: "udp"}}},
+		"other protocol":    {Ports: []PortRequest{{Host: 80, Proto: "udp"}}},
+		"one port on two addresses": {Ports: []PortRequest{
 			{Host: 9, Proto: "tcp", IP: "127.0.0.1"}, {Host: 9, Proto: "tcp", IP: "::1"}}},
 	} {
 		if lack, ok := Fit(testHost(), &r); !ok {
@@ -121,7 +121,7 @@ func TestANegativeLimitFreesNothing(t *testing.T) {
 
 func TestFitAllocatesNothingWhereTheRequestFits(t *testing.T) {
 	h := testHost()
-	r := Request{MilliCPU: 2 * Core, Memory: 1 << 30, GPUs: []GPUWish{{}, {Model: "titan xp"}}, Ports: []PortWish{{Host: 9, Proto: "tcp"}}}
+	r := Request{MilliCPU: 2 * Core, Memory: 1 << 30, GPUs: []GPURequest{{}, {Model: "titan xp"}}, Ports: []PortRequest{{Host: 9, Proto: "tcp"}}}
 	if n := testing.AllocsPerRun(100, func() { Fit(h, &r) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}

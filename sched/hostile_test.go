@@ -29,11 +29,11 @@ func largest() *Host {
 func hostile() map[string]*Request {
 	long := strings.Repeat("NVIDIA ", 10) + "A100 MIG 1g.10gb"
 	requests := map[string]*Request{}
-	for _, n := range []int{2, 8, 20, 56, 100, 111, 112, maxWishes} {
+	for _, n := range []int{2, 8, 20, 56, 100, 111, 112, maxGPURequests} {
 		for _, sort := range []string{"alike", "distinct", "of no use"} {
 			r := &Request{MilliCPU: Core}
 			for i := range n {
-				w := GPUWish{Model: long, Profile: "1g.10gb"}
+				w := GPURequest{Model: long, Profile: "1g.10gb"}
 				if sort != "alike" {
 					w.Memory = int64(i + 1)
 				}

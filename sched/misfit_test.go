@@ -3,7 +3,7 @@ package sched
 import "testing"
 
 func TestARefusalExplainsItself(t *testing.T) {
-	titans := Request{GPUs: []GPUWish{{Model: "TITAN Xp"}, {Model: "TITAN Xp"}}}
+	titans := Request{GPUs: []GPURequest{{Model: "TITAN Xp"}, {Model: "TITAN Xp"}}}
 	cores := Request{MilliCPU: 8 * Core}
 	onGPU9 := Request{MilliCPU: Core, Host: "gpu9"}
 	besideDB := Request{MilliCPU: Core, Host: "gpu9", HostReason: "container db is there"}
@@ -69,25 +69,25 @@ func TestALackNamesHostAndResource(t *testing.T) {
 }
 
 func TestARefusalSaysWhichGPUsAreClosedAndWhy(t *testing.T) {
-	a100 := GPUWish{Model: "A100"}
+	a100 := GPURequest{Model: "A100"}
 	for _, c := range []struct {
-		wishes []GPUWish
-		closed []string // of three A100 and a TITAN Xp
-		want   string
+		requests []GPURequest
+		closed   []string // of three A100 and a TITAN Xp
+		want     string
 	}{
-		{[]GPUWish{a100, a100, a100}, []string{"busy: used by python (pid 312, alice), outside any container"},
+		{[]GPURequest{a100, a100, a100}, []string{"busy: used by python (pid 312, alice), outside any container"},
 			"h has 2× A100 free (1 unavailable: used by python (pid 312, alice), outside any container)"},
-		{[]GPUWish{a100, a100}, []string{"lost: gone", "unknown: the driver hangs"}, "h has 1× A100 free (2 unavailable: lost: gone; unknown: the driver hangs)"},
-		{[]GPUWish{a100, a100}, []string{"lost: gone", "lost: gone"}, "h has 1× A100 free (2 unavailable: lost: gone)"},
-		{[]GPUWish{a100}, []string{"a", "b", "c"}, "h has 0× A100 free (3 unavailable: a; b; and 1 more)"},
-		{[]GPUWish{a100, a100, {Model: "TITAN Xp"}}, []string{"a", "b", "", "c"}, "h has 1× A100 free (2 unavailable: a; b)"},
-		{[]GPUWish{{}, a100, a100, a100}, []string{"a"}, "h has 2× A100 free (1 unavailable: a)"},
-		{[]GPUWish{{UUID: "0"}, {Index: "0"}}, nil, "h has only 1× GPU 0 or 0 in all"},
+		{[]GPURequest{a100, a100}, []string{"lost: gone", "unknown: the driver hangs"}, "h has 1× A100 free (2 unavailable: lost: gone; unknown: the driver hangs)"},
+		{[]GPURequest{a100, a100}, []string{"lost: gone", "lost: gone"}, "h has 1× A100 free (2 unavailable: lost: gone)"},
+		{[]GPURequest{a100}, []string{"a", "b", "c"}, "h has 0× A100 free (3 unavailable: a; b; and 1 more)"},
+		{[]GPURequest{a100, a100, {Model: "TITAN Xp"}}, []string{"a", "b", "", "c"}, "h has 1× A100 free (2 unavailable: a; b)"},
+		{[]GPURequest{{}, a100, a100, a100}, []string{"a"}, "h has 2× A100 free (1 unavailable: a)"},
+		{[]GPURequest{{UUID: "0"}, {Index: "0"}}, nil, "h has only 1× GPU 0 or 0 in all"},
 		{nil, []string{"a"}, "h has 3× GPU free (1 unavailable: a)"},
-		{[]GPUWish{a100, a100, a100, a100}, []string{"a"}, "h has only 3× A100 in all"},
-		{[]GPUWish{{}, {}, {}, {}, a100}, nil, "h has only 4× GPU in all"},
-		{[]GPUWish{{Memory: 20 << 30}}, nil, "h has no GPU of 20 GB or more"},
-		{[]GPUWish{{Profile: "3g.40gb"}}, nil, "h has no MIG 3g.40gb"},
+		{[]GPURequest{a100, a100, a100, a100}, []string{"a"}, "h has only 3× A100 in all"},
+		{[]GPURequest{{}, {}, {}, {}, a100}, nil, "h has only 4× GPU in all"},
+		{[]GPURequest{{Memory: 20 << 30}}, nil, "h has no GPU of 20 GB or more"},
+		{[]GPURequest{{Profile: "3g.40gb"}}, nil, "h has no MIG 3g.40gb"},
 	} {
 		h := &Host{Name: "h", Cores: CPUs(0)}
 		for i, model := range []string{"NVIDIA A100-SXM4-80GB", "NVIDIA A100-SXM4-80GB", "A100", "TITAN Xp"} {
@@ -99,7 +99,7 @@ func TestARefusalSaysWhichGPUsAreClosedAndWhy(t *testing.T) {
 			}
 			h.GPUs = append(h.GPUs, gpu)
 		}
-		if lack, ok := Fit(h, &Request{GPUs: c.wishes, AllGPUs: c.wishes == nil}); ok || lack.String() != c.want {
+		if lack, ok := Fit(h, &Request{GPUs: c.requests, AllGPUs: c.requests == nil}); ok || lack.String() != c.want {
 			t.Errorf("got  %q\nwant %q", lack, c.want)
 		}
 	}

@@ -5,17 +5,17 @@ import (
 	"strings"
 )
 
-// SameModel reports whether a GPU of a model satisfies a wish for the model want. It compares word
-// by word, split at spaces and dashes, and ignores case. The words of the wish must appear in the
-// GPU's name in the same order. The wish may leave out words that are decoration, such as the
+// SameModel reports whether a GPU of a model satisfies a request for the model want. It compares word
+// by word, split at spaces and dashes, and ignores case. The words of the request must appear in the
+// GPU's name in the same order. The request may leave out words that are decoration, such as the
 // vendor, the brand, the form of the GPU and its memory: "A100" accepts "NVIDIA A100-SXM4-80GB",
 // but "RTX 3090" does not accept "GeForce RTX 3090 Ti". The word NVIDIA never matters because old
-// drivers say "TITAN Xp" and new ones "NVIDIA TITAN Xp". An empty wish accepts every GPU.
+// drivers say "TITAN Xp" and new ones "NVIDIA TITAN Xp". An empty request accepts every GPU.
 func SameModel(model, want string) bool {
 	if want == "" {
 		return true
 	}
-	// Quick check: most wishes are the end of the GPU's name.
+	// Quick check: most requests are the end of the GPU's name.
 	if head := len(model) - len(want); head > 0 && divides(model[head-1]) && strings.EqualFold(model[head:], want) {
 		for word, rest := modelWord(model[:head]); ; word, rest = modelWord(rest) {
 			if word == "" {
@@ -26,14 +26,14 @@ func SameModel(model, want string) bool {
 			}
 		}
 	}
-	wish, want := wishedWord(want)
+	request, want := requestedWord(want)
 	for {
 		word, rest := modelWord(model)
 		switch {
 		case word == "":
-			return wish == ""
-		case wish != "" && strings.EqualFold(word, wish):
-			wish, want = wishedWord(want)
+			return request == ""
+		case request != "" && strings.EqualFold(word, request):
+			request, want = requestedWord(want)
 		case !decoration(word):
 			return false
 		}
@@ -41,8 +41,8 @@ func SameModel(model, want string) bool {
 	}
 }
 
-// wishedWord returns the first word of a wish that is not the vendor, and the rest.
-func wishedWord(s string) (word, rest string) {
+// requestedWord returns the first word of a request that is not the vendor, and the rest.
+func requestedWord(s string) (word, rest string) {
 	word, rest = modelWord(s)
 	for isVendor(word) {
 		word, rest = modelWord(rest)
@@ -67,7 +67,7 @@ func divides(c byte) bool { return c == ' ' || c == '-' }
 
 func isVendor(word string) bool { return len(word) == 6 && strings.EqualFold(word, "nvidia") }
 
-// decoration reports whether a wish may leave out the word: the vendor, its brand, the form of the
+// decoration reports whether a request may leave out the word: the vendor, its brand, the form of the
 // GPU, the kind and the size of its memory.
 func decoration(word string) bool {
 	switch len(word) {
@@ -128,21 +128,21 @@ func parent(model string) string {
 	return gpu
 }
 
-// takes reports whether the GPU satisfies the wish.
-func (w *GPUWish) takes(g *GPU) bool {
+// takes reports whether the GPU satisfies the request.
+func (w *GPURequest) takes(g *GPU) bool {
 	return w.matchesGPU(g) && (w.Share == 0 || w.Share <= g.Shareable()) && w.matchesModel(g)
 }
 
-// matchesGPU reports whether the GPU has the UUID, the index and the memory that the wish asks
+// matchesGPU reports whether the GPU has the UUID, the index and the memory that the request asks
 // for.
-func (w *GPUWish) matchesGPU(g *GPU) bool {
+func (w *GPURequest) matchesGPU(g *GPU) bool {
 	return (w.UUID == "" || w.UUID == g.UUID) && (w.Index == "" || w.Index == g.Index) && w.Memory <= g.Memory
 }
 
-// matchesModel reports whether the GPU has the model and the profile that the wish asks for. A MIG
-// device only matches a wish that asks for one: by profile, UUID or index, or by a model that
+// matchesModel reports whether the GPU has the model and the profile that the request asks for. A MIG
+// device only matches a request that asks for one: by profile, UUID or index, or by a model that
 // contains the word MIG.
-func (w *GPUWish) matchesModel(g *GPU) bool {
+func (w *GPURequest) matchesModel(g *GPU) bool {
 	switch {
 	case w.Profile != "":
 		return strings.EqualFold(w.Profile, g.Profile) && (SameModel(parent(g.Model), w.Model) || SameModel(g.Model, w.Model))
@@ -152,8 +152,8 @@ func (w *GPUWish) matchesModel(g *GPU) bool {
 	return SameModel(g.Model, w.Model)
 }
 
-// words describes the GPUs that the wish is for, such as "TITAN Xp of 12 GB or more".
-func (w *GPUWish) words() string {
+// words describes the GPUs that the request is for, such as "TITAN Xp of 12 GB or more".
+func (w *GPURequest) words() string {
 	if w.UUID != "" && w.Model == "" && w.Memory == 0 && w.Profile == "" && w.Index == "" {
 		return w.UUID
 	}
@@ -176,12 +176,12 @@ func (w *GPUWish) words() string {
 	return words
 }
 
-// single reports whether at most one GPU of a host can satisfy the wish. Such a wish is described
+// single reports whether at most one GPU of a host can satisfy the request. Such a request is described
 // without a number.
-func (w *GPUWish) single() bool { return w.UUID != "" || w.Index != "" }
+func (w *GPURequest) single() bool { return w.UUID != "" || w.Index != "" }
 
-// alike reports whether both wishes ask for the same, even if the model is written differently.
-func (w GPUWish) alike(v GPUWish) bool {
+// alike reports whether both requests ask for the same, even if the model is written differently.
+func (w GPURequest) alike(v GPURequest) bool {
 	if w.Model != "" && v.Model != "" && SameModel(v.Model, w.Model) && SameModel(w.Model, v.Model) {
 		v.Model = w.Model
 	}

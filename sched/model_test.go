@@ -17,9 +17,9 @@ func realModels() []string {
 	}
 }
 
-// Each wish is listed with the real models that it accepts.
-func TestAWishTakesTheModelsThatAPersonMeans(t *testing.T) {
-	for wish, want := range map[string][]string{
+// Each request is listed with the real models that it accepts.
+func TestARequestTakesTheModelsThatAPersonMeans(t *testing.T) {
+	for request, want := range map[string][]string{
 		"TITAN Xp":                {"TITAN Xp", "NVIDIA TITAN Xp"},
 		"nvidia titan  xp ":       {"TITAN Xp", "NVIDIA TITAN Xp"},
 		"titan-xp":                {"TITAN Xp", "NVIDIA TITAN Xp"},
@@ -59,7 +59,7 @@ func TestAWishTakesTheModelsThatAPersonMeans(t *testing.T) {
 	} {
 		var got []string
 		for _, model := range realModels() {
-			if SameModel(model, wish) {
+			if SameModel(model, request) {
 				got = append(got, model)
 			}
 			if !SameModel(strings.ToUpper(model), strings.ToLower(model)) {
@@ -67,7 +67,7 @@ func TestAWishTakesTheModelsThatAPersonMeans(t *testing.T) {
 			}
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("%q takes %q, want %q", wish, got, want)
+			t.Errorf("%q takes %q, want %q", request, got, want)
 		}
 	}
 }
@@ -90,30 +90,30 @@ func TestAMIGDeviceIsTakenOnlyByWhoAsksForOne(t *testing.T) {
 	gpu := GPU{UUID: "GPU-a", Index: "0", Model: "NVIDIA A100-SXM4-80GB", Memory: 80 << 30}
 	mig := GPU{UUID: "MIG-a", Index: "1:0", Model: "NVIDIA A100-SXM4-80GB MIG 3g.40gb", Profile: "3g.40gb", Memory: 40 << 30}
 	for _, c := range []struct {
-		wish     GPUWish
+		request  GPURequest
 		gpu, mig bool
 	}{
-		{GPUWish{}, true, false},
-		{GPUWish{Model: "A100"}, true, false},
-		{GPUWish{Model: "A100 MIG 3g.40gb"}, false, true},
-		{GPUWish{Profile: "3G.40GB"}, false, true},
-		{GPUWish{Profile: "1g.10gb"}, false, false},
-		{GPUWish{Profile: "3g.40gb", Model: "A100"}, false, true},
-		{GPUWish{Profile: "3g.40gb", Model: "A100 MIG 3g.40gb"}, false, true},
-		{GPUWish{Profile: "3g.40gb", Model: "H100"}, false, false},
-		{GPUWish{UUID: "MIG-a"}, false, true},
-		{GPUWish{UUID: "GPU-a"}, true, false},
-		{GPUWish{UUID: "GPU-a", Model: "H100"}, false, false},
-		{GPUWish{Index: "1:0"}, false, true},
-		{GPUWish{Index: "0"}, true, false},
-		{GPUWish{Index: "0", UUID: "MIG-a"}, false, false},
-		{GPUWish{Memory: 40 << 30}, true, false},
-		{GPUWish{Memory: 80<<30 + 1}, false, false},
-		{GPUWish{Memory: 40 << 30, Profile: "3g.40gb"}, false, true},
-		{GPUWish{Memory: 41 << 30, Profile: "3g.40gb"}, false, false},
+		{GPURequest{}, true, false},
+		{GPURequest{Model: "A100"}, true, false},
+		{GPURequest{Model: "A100 MIG 3g.40gb"}, false, true},
+		{GPURequest{Profile: "3G.40GB"}, false, true},
+		{GPURequest{Profile: "1g.10gb"}, false, false},
+		{GPURequest{Profile: "3g.40gb", Model: "A100"}, false, true},
+		{GPURequest{Profile: "3g.40gb", Model: "A100 MIG 3g.40gb"}, false, true},
+		{GPURequest{Profile: "3g.40gb", Model: "H100"}, false, false},
+		{GPURequest{UUID: "MIG-a"}, false, true},
+		{GPURequest{UUID: "GPU-a"}, true, false},
+		{GPURequest{UUID: "GPU-a", Model: "H100"}, false, false},
+		{GPURequest{Index: "1:0"}, false, true},
+		{GPURequest{Index: "0"}, true, false},
+		{GPURequest{Index: "0", UUID: "MIG-a"}, false, false},
+		{GPURequest{Memory: 40 << 30}, true, false},
+		{GPURequest{Memory: 80<<30 + 1}, false, false},
+		{GPURequest{Memory: 40 << 30, Profile: "3g.40gb"}, false, true},
+		{GPURequest{Memory: 41 << 30, Profile: "3g.40gb"}, false, false},
 	} {
-		if c.wish.takes(&gpu) != c.gpu || c.wish.takes(&mig) != c.mig {
-			t.Errorf("%+v takes the GPU: %v, the MIG device: %v", c.wish, c.wish.takes(&gpu), c.wish.takes(&mig))
+		if c.request.takes(&gpu) != c.gpu || c.request.takes(&mig) != c.mig {
+			t.Errorf("%+v takes the GPU: %v, the MIG device: %v", c.request, c.request.takes(&gpu), c.request.takes(&mig))
 		}
 	}
 }
@@ -147,15 +147,15 @@ func wordsOf(s string) []string {
 }
 
 // sameWords tries both possibilities for each word of the GPU: to leave it out, and to match it.
-func sameWords(gpu, wish []string) bool {
-	if len(wish) > 0 && strings.EqualFold(wish[0], "nvidia") {
-		return sameWords(gpu, wish[1:])
+func sameWords(gpu, request []string) bool {
+	if len(request) > 0 && strings.EqualFold(request[0], "nvidia") {
+		return sameWords(gpu, request[1:])
 	}
 	if len(gpu) == 0 {
-		return len(wish) == 0
+		return len(request) == 0
 	}
-	return decoration(gpu[0]) && sameWords(gpu[1:], wish) ||
-		len(wish) > 0 && strings.EqualFold(gpu[0], wish[0]) && sameWords(gpu[1:], wish[1:])
+	return decoration(gpu[0]) && sameWords(gpu[1:], request) ||
+		len(request) > 0 && strings.EqualFold(gpu[0], request[0]) && sameWords(gpu[1:], request[1:])
 }
 
 func TestNamesOfModelsAreReadAsTheyAreTyped(t *testing.T) {

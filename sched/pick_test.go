@@ -36,7 +36,7 @@ func TestPickOrdersHosts(t *testing.T) {
 	lacks := func(seconds int) func(string) Load {
 		return func(id string) Load { return map[string]Load{"id-a": {Wait: seconds}}[id] }
 	}
-	gpu := Request{GPUs: make([]GPUWish, 1)}
+	gpu := Request{GPUs: make([]GPURequest, 1)}
 	for name, c := range map[string]struct {
 		hosts []*Host
 		load  func(string) Load
@@ -67,7 +67,7 @@ func TestPickOrdersHosts(t *testing.T) {
 
 func TestPickTellsWhatEveryHostLacks(t *testing.T) {
 	hosts := []*Host{hostWith("a", 0), hostWith("b", 1)}
-	best, misfit := Pick(hosts, nil, &Request{GPUs: make([]GPUWish, 2)}, 5)
+	best, misfit := Pick(hosts, nil, &Request{GPUs: make([]GPURequest, 2)}, 5)
 	if len(best) != 0 || misfit == nil {
 		t.Fatalf("got %v, %v", best, misfit)
 	}
@@ -106,14 +106,14 @@ func TestPickReturnsTheBestOfAll(t *testing.T) {
 }
 
 func BenchmarkPick(b *testing.B) {
-	two := []GPUWish{{Model: "titan xp"}, {Model: "titan xp"}}
+	two := []GPURequest{{Model: "titan xp"}, {Model: "titan xp"}}
 	for _, n := range []int{1000, 10000} {
 		hosts := benchHosts(n)
 		load := func(id string) Load { return Load{CPU: len(id) * 7 % 100} }
 		for _, r := range []Request{
 			{MilliCPU: 4 * Core, Memory: 8 << 30},
 			{MilliCPU: 4 * Core, Memory: 8 << 30, GPUs: two},
-			{GPUs: make([]GPUWish, 9)}, // no host has them
+			{GPUs: make([]GPURequest, 9)}, // no host has them
 		} {
 			b.Run(fmt.Sprintf("%d/%s", n, &r), func(b *testing.B) {
 				b.ReportAllocs()
@@ -135,7 +135,7 @@ func benchHosts(n int) []*Host {
 			h.GPUs = append(h.GPUs, GPU{UUID: fmt.Sprintf("GPU-%08d-%d", i, c), Model: models[i%2]})
 		}
 		for range i % 8 {
-			r := Request{MilliCPU: 6 * Core, Memory: 16 << 30, GPUs: make([]GPUWish, 1), Ports: []PortWish{{Proto: "tcp"}, {Proto: "tcp"}}}
+			r := Request{MilliCPU: 6 * Core, Memory: 16 << 30, GPUs: make([]GPURequest, 1), Ports: []PortRequest{{Proto: "tcp"}, {Proto: "tcp"}}}
 			if g, _, ok := Allocate(h, &r, 25000, nil); ok {
 				h.Held.Add(g)
 			}

@@ -91,19 +91,19 @@ func (h *Held) Ports() iter.Seq[Port] {
 	}
 }
 
-// ranged reports whether the wish is for any one port of a range.
-func (w *PortWish) ranged() bool { return w.End != 0 }
+// ranged reports whether the request is for any one port of a range.
+func (w *PortRequest) ranged() bool { return w.End != 0 }
 
 // words describes the port or the range, such as "port 8000-8010/tcp".
-func (w *PortWish) words() string {
+func (w *PortRequest) words() string {
 	if w.ranged() {
 		return fmt.Sprintf("port %d-%d/%s", w.Host, w.End, w.Proto)
 	}
 	return fmt.Sprintf("port %d/%s", w.Host, w.Proto)
 }
 
-// socket returns the wanted socket if the wish gets this port number.
-func (w *PortWish) socket(number int) Socket { return Socket{uint16(number), w.Proto, w.IP} }
+// socket returns the wanted socket if the request gets this port number.
+func (w *PortRequest) socket(number int) Socket { return Socket{uint16(number), w.Proto, w.IP} }
 
 // fewPorts is the number of ports up to which comparing each port with all others is cheap.
 const fewPorts = 16
@@ -135,8 +135,8 @@ func fitPorts(h *Host, r *Request) (Lack, bool) {
 	return Lack{}, true
 }
 
-// meets reports whether both wishes name the same port at a common address.
-func (w *PortWish) meets(o PortWish) bool {
+// meets reports whether both requests name the same port at a common address.
+func (w *PortRequest) meets(o PortRequest) bool {
 	return !o.ranged() && o.Host == w.Host && o.Proto == w.Proto && (o.IP == w.IP || o.IP == "" || w.IP == "")
 }
 
@@ -210,9 +210,9 @@ func allotRanges(h *Host, r *Request, numbers []int, next func(string, int) int)
 	return Lack{}, true
 }
 
-// choose returns the lowest port of the wish's range that is free on the host, or 0. It prefers
+// choose returns the lowest port of the request's range that is free on the host, or 0. It prefers
 // ports that no other host has because those are reachable at all hosts.
-func (w *PortWish) choose(h *Host, own sockets, next func(string, int) int) int {
+func (w *PortRequest) choose(h *Host, own sockets, next func(string, int) int) int {
 	free := func(n int) bool { return !h.Held.HasSocket(w.socket(n)) && !own.has(w.socket(n)) }
 	for n := int(w.Host); next != nil && IsAllAddresses(w.IP); n++ {
 		if n = next(w.Proto, n); n > int(w.End) {

@@ -7,15 +7,17 @@ import (
 
 func TestRangesThatEndFirstChooseFirst(t *testing.T) {
 	h := testHost()
-	of := func(first, last uint16) PortWish { return PortWish{Host: first, End: last, Container: 1, Proto: "tcp"} }
+	of := func(first, last uint16) PortRequest {
+		return PortRequest{Host: first, End: last, Container: 1, Proto: "tcp"}
+	}
 	for _, c := range []struct {
-		ports []PortWish
+		ports []PortRequest
 		want  []uint16 // nil: not enough ports
 	}{
-		{[]PortWish{of(80, 81)}, []uint16{81}},
-		{[]PortWish{of(7, 9), of(7, 8), {Host: 7, Proto: "tcp"}}, []uint16{9, 8, 7}},
-		{[]PortWish{of(7, 8), of(7, 8), of(7, 8)}, nil},
-		{[]PortWish{of(7, 8), {Proto: "tcp"}, {Proto: "tcp"}}, []uint16{7, 8, 9}},
+		{[]PortRequest{of(80, 81)}, []uint16{81}},
+		{[]PortRequest{of(7, 9), of(7, 8), {Host: 7, Proto: "tcp"}}, []uint16{9, 8, 7}},
+		{[]PortRequest{of(7, 8), of(7, 8), of(7, 8)}, nil},
+		{[]PortRequest{of(7, 8), {Proto: "tcp"}, {Proto: "tcp"}}, []uint16{7, 8, 9}},
 	} {
 		g, lack, ok := Allocate(h, &Request{Ports: c.ports}, 7, nil)
 		if _, fits := Fit(h, &Request{Ports: c.ports}); fits != ok || ok != (c.want != nil) {
@@ -42,7 +44,7 @@ func TestARangeTakesWhatFitsWhereOtherHostsHaveSomeOfIt(t *testing.T) {
 		}
 		return from
 	}
-	r := &Request{Ports: []PortWish{{Host: 7, End: 8, Proto: "tcp"}, {Host: 8, End: 9, Proto: "tcp"}}}
+	r := &Request{Ports: []PortRequest{{Host: 7, End: 8, Proto: "tcp"}, {Host: 8, End: 9, Proto: "tcp"}}}
 	if g, lack, ok := Allocate(h, r, 1, next); !ok || g.Ports[0].Host != 7 || g.Ports[1].Host != 8 {
 		t.Errorf("got %+v, %+v", g, lack)
 	}
@@ -79,7 +81,7 @@ func BenchmarkAllotThousandsOfPorts(b *testing.B) {
 	var r Request
 	for n := range uint16(20000) {
 		h.Held.AddSocket(Socket{Number: 30000 + n, Proto: "tcp"})
-		r.Ports = append(r.Ports, PortWish{Host: 2000 + n, Proto: "tcp"})
+		r.Ports = append(r.Ports, PortRequest{Host: 2000 + n, Proto: "tcp"})
 	}
 	for b.Loop() {
 		if _, lack, ok := Allocate(h, &r, 1, nil); !ok {

@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// maxWishes is the largest number of GPUs in one request. No host has more than 16 GPUs, each
+	// maxGPURequests is the largest number of GPUs in one request. No host has more than 16 GPUs, each
 	// cut into 7 MIG devices.
-	maxWishes = 128
-	// maxWords bounds the model, UUID, index and profile of a wish, in bytes. NVIDIA has no longer
+	maxGPURequests = 128
+	// maxWords bounds the model, UUID, index and profile of a request, in bytes. NVIDIA has no longer
 	// names.
 	maxWords = 96
 	// maxRanges is the largest number of port ranges in one request. Each range may have to be
@@ -30,13 +30,13 @@ type Request struct {
 	Cores CPUSet `json:",omitzero"`
 	// Memory is in bytes; 0: no limit, and no memory is held.
 	Memory int64 `json:",omitempty"`
-	// GPUs has one wish per GPU.
-	GPUs []GPUWish `json:",omitempty"`
+	// GPUs has one entry per GPU.
+	GPUs []GPURequest `json:",omitempty"`
 	// AllGPUs asks for all GPUs of a host. The host must have at least one, and all must be free.
 	AllGPUs bool `json:",omitempty"`
 	// Requires is what each GPU must meet to run the container's image.
 	Requires []Requirement `json:",omitempty"`
-	Ports    []PortWish    `json:",omitempty"`
+	Ports    []PortRequest `json:",omitempty"`
 	// Host is the name or ID of the only host that may take the request; empty: any host.
 	Host string `json:",omitempty"`
 	// HostReason explains in refusals why only Host may take the request.
@@ -73,9 +73,9 @@ func (r Rule) meets(h *Host) bool {
 	return ok
 }
 
-// GPUWish asks for one GPU that meets all of its conditions. The zero value asks for any whole
+// GPURequest asks for one GPU that meets all of its conditions. The zero value asks for any whole
 // GPU.
-type GPUWish struct {
+type GPURequest struct {
 	// Model is the wanted model: see SameModel.
 	Model string `json:",omitempty"`
 	UUID  string `json:",omitempty"`
@@ -89,13 +89,13 @@ type GPUWish struct {
 	Share int64 `json:",omitempty"`
 }
 
-// PortWish asks for one port on the host.
-type PortWish struct {
+// PortRequest asks for one port on the host.
+type PortRequest struct {
 	// IP is the address on the host; empty: all addresses.
 	IP string `json:",omitempty"`
 	// Host is the wanted port; 0: the cluster chooses.
 	Host uint16 `json:",omitempty"`
-	// End is the last port of a range that starts at Host. The wish is for any one port of the
+	// End is the last port of a range that starts at Host. The request is for any one port of the
 	// range; 0: for Host itself.
 	End uint16 `json:",omitempty"`
 	// Container is the port in the container; 0: the same number as on the host.
@@ -109,8 +109,8 @@ func (r *Request) Check() error {
 	if r.MilliCPU < 0 || r.Memory < 0 {
 		return errors.New("an amount of CPU or memory cannot be negative")
 	}
-	if len(r.GPUs) > maxWishes {
-		return fmt.Errorf("a container cannot have %d GPUs: the limit is %d", len(r.GPUs), maxWishes)
+	if len(r.GPUs) > maxGPURequests {
+		return fmt.Errorf("a container cannot have %d GPUs: the limit is %d", len(r.GPUs), maxGPURequests)
 	}
 	for i := range r.GPUs {
 		if err := errors.Join(r.GPUs[i].check(), r.checkShare(&r.GPUs[i])); err != nil {
@@ -123,10 +123,10 @@ func (r *Request) Check() error {
 	return checkPorts(r.Ports)
 }
 
-func checkPorts(wishes []PortWish) error {
+func checkPorts(requests []PortRequest) error {
 	ranges := 0
-	for i := range wishes {
-		w := &wishes[i]
+	for i := range requests {
+		w := &requests[i]
 		if w.Proto != "tcp" && w.Proto != "udp" && w.Proto != "sctp" {
 			return fmt.Errorf("the protocol of a port is tcp, udp or sctp, not %q", w.Proto)
 		}
@@ -143,7 +143,7 @@ func checkPorts(wishes []PortWish) error {
 	return nil
 }
 
-func (w *GPUWish) check() error {
+func (w *GPURequest) check() error {
 	switch {
 	case w.Memory < 0:
 		return errors.New("the memory of a GPU cannot be negative")
@@ -273,7 +273,7 @@ type Demand struct {
 // Demand returns the request's Demand.
 func (r *Request) Demand() Demand {
 	d := Demand{milliCPU: r.MilliCPU, memory: r.Memory, gpus: len(r.GPUs), allGPUs: r.AllGPUs}
-	if r.Cores.Count() > 0 || len(r.Requires) > 0 || slices.ContainsFunc(r.GPUs, func(w GPUWish) bool { return w != GPUWish{} }) {
+	if r.Cores.Count() > 0 || len(r.Requires) > 0 || slices.ContainsFunc(r.GPUs, func(w GPURequest) bool { return w != GPURequest{} }) {
 		d.particulars = fmt.Sprintf("%v %#v %q", r.Cores, r.GPUs, r.Requires)
 	}
 	return d

@@ -176,7 +176,7 @@ func fitSuitedGPUs(h *Host, r *Request) (Lack, bool) {
 		return lack, false
 	}
 	wanted := slices.IndexFunc(unsuited, func(i int) bool {
-		return slices.ContainsFunc(r.GPUs, func(w GPUWish) bool { return w.takes(&h.GPUs[i]) })
+		return slices.ContainsFunc(r.GPUs, func(w GPURequest) bool { return w.takes(&h.GPUs[i]) })
 	})
 	return r.describeUnsuited(h.GPUs[unsuited[max(0, wanted)]].Traits, len(unsuited) < len(h.GPUs)), false
 }

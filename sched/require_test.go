@@ -22,7 +22,7 @@ func exceptions(brands string, branches ...int) (text string) {
 
 // needs returns the request for one GPU of an image with this environment.
 func needs(env ...string) *Request {
-	return &Request{GPUs: []GPUWish{{}}, Requires: ReadRequirements(env)}
+	return &Request{GPUs: []GPURequest{{}}, Requires: ReadRequirements(env)}
 }
 
 func TestWhichGPUsRunNVIDIAsImages(t *testing.T) {
@@ -184,7 +184,7 @@ func TestOnlyGPUsThatCanRunTheImageAreGranted(t *testing.T) {
 	old, young := Traits{Driver: "535.183.01", CUDA: "12.2", Arch: "6.1"}, Traits{Driver: "535.183.01", CUDA: "12.2", Arch: "8.6"}
 	h := &Host{Name: "h", Cores: CPUs(0, 1), GPUs: []GPU{{UUID: "a", Model: "TITAN Xp", Traits: old}, {UUID: "b", Model: "A40", Traits: young}}}
 	requires := ReadRequirements([]string{"NVIDIA_REQUIRE_ARCH=arch>=8.0"})
-	one := &Request{GPUs: []GPUWish{{}}, Requires: requires}
+	one := &Request{GPUs: []GPURequest{{}}, Requires: requires}
 	g, lack, ok := Allocate(h, one, 1000, nil)
 	if !ok || !slices.Equal(g.GPUs, []string{"b"}) {
 		t.Fatalf("granted %+v: %v", g, lack)
@@ -193,14 +193,14 @@ func TestOnlyGPUsThatCanRunTheImageAreGranted(t *testing.T) {
 	if lack, _ := Fit(h, one); lack.String() != "h has 0× GPU free (1 unavailable: not what the image needs)" {
 		t.Errorf("while the suited GPU is held: %s", lack)
 	}
-	for _, r := range []Request{{GPUs: []GPUWish{{}, {}}}, {GPUs: []GPUWish{{}, {Model: "A40"}}}, {GPUs: []GPUWish{{UUID: "a"}}}, {AllGPUs: true}} {
+	for _, r := range []Request{{GPUs: []GPURequest{{}, {}}}, {GPUs: []GPURequest{{}, {Model: "A40"}}}, {GPUs: []GPURequest{{UUID: "a"}}}, {AllGPUs: true}} {
 		r.Requires = requires
 		const want = "h has CUDA 12.2 (driver 535.183.01, compute capability 6.1) on some of its GPUs, but the image needs compute capability 8.0 or later"
 		if lack, _ := Fit(h, &r); lack.Kind != Unsuited || lack.String() != want {
 			t.Errorf("%s: %s", &r, lack)
 		}
 	}
-	if lack, _ := Fit(h, &Request{GPUs: make([]GPUWish, 3), Requires: requires}); lack.Kind != TooSmall {
+	if lack, _ := Fit(h, &Request{GPUs: make([]GPURequest, 3), Requires: requires}); lack.Kind != TooSmall {
 		t.Errorf("more GPUs than there are: %s", lack)
 	}
 	h.Held.MilliCPU = 2 * Core

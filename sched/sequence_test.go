@@ -96,14 +96,14 @@ func drawRequest(t *rapid.T) Request {
 	r := Request{
 		MilliCPU: rapid.SampledFrom([]int64{0, 0, 250, 1500, 1000, 2000, 3000}).Draw(t, "cpu"),
 		Memory:   rapid.Int64Range(0, 20).Draw(t, "memory"),
-		GPUs:     rapid.SliceOfN(rapid.SampledFrom(wishing()), 0, 2).Draw(t, "gpus"),
+		GPUs:     rapid.SliceOfN(rapid.SampledFrom(requesting()), 0, 2).Draw(t, "gpus"),
 		AllGPUs:  rapid.IntRange(0, 9).Draw(t, "all") == 0,
 	}
 	if rapid.IntRange(0, 4).Draw(t, "these cores") == 0 {
 		r.Cores = CPUs(rapid.SliceOfN(rapid.IntRange(0, 9), 1, 3).Draw(t, "cores")...)
 	}
 	for range rapid.IntRange(0, 3).Draw(t, "ports") {
-		r.Ports = append(r.Ports, PortWish{
+		r.Ports = append(r.Ports, PortRequest{
 			Host:  rapid.SampledFrom([]uint16{0, 0, 0, 80, 25000, 25001}).Draw(t, "port"),
 			Proto: rapid.SampledFrom([]string{"tcp", "udp"}).Draw(t, "proto"),
 		})

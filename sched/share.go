@@ -100,7 +100,7 @@ func (r *Request) Share() int64 {
 	return r.GPUs[0].Share
 }
 
-func (r *Request) checkShare(w *GPUWish) error {
+func (r *Request) checkShare(w *GPURequest) error {
 	switch {
 	case w.Share == 0:
 		return nil
@@ -162,7 +162,7 @@ func (s spot) isTighter(other spot) bool {
 }
 
 // findSpot returns the GPU for a share. With first, any GPU that has room will do.
-func (h *Host) findSpot(w *GPUWish, first bool) spot {
+func (h *Host) findSpot(w *GPURequest, first bool) spot {
 	best := spot{gpu: -1}
 	for i := range h.GPUs {
 		g := &h.GPUs[i]
@@ -178,7 +178,7 @@ func (h *Host) findSpot(w *GPUWish, first bool) spot {
 	return best
 }
 
-func (g *GPU) isOpenFor(w *GPUWish) bool {
+func (g *GPU) isOpenFor(w *GPURequest) bool {
 	return g.Closed.IsZero() && w.Share >= g.Reserved && w.takes(g)
 }
 
@@ -196,7 +196,7 @@ func (h *Host) Slack(r *Request) int64 {
 	return NoSlack
 }
 
-func fitShare(h *Host, w *GPUWish) (Lack, bool) {
+func fitShare(h *Host, w *GPURequest) (Lack, bool) {
 	if h.findSpot(w, true).gpu >= 0 {
 		return Lack{}, true
 	}
@@ -225,7 +225,7 @@ func fitShare(h *Host, w *GPUWish) (Lack, bool) {
 }
 
 // describeUnshared returns the lack of a host none of whose GPUs could ever take the share.
-func describeUnshared(h *Host, w *GPUWish) Lack {
+func describeUnshared(h *Host, w *GPURequest) Lack {
 	lack := Lack{Kind: TooSmall, Of: OfGPUs, Need: 1, What: w.words()}
 	largest := int64(0)
 	for i := range h.GPUs {

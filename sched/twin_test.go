@@ -5,18 +5,18 @@ import (
 	"testing"
 )
 
-// assign is the reference for the rule about GPUs: it tries every way to give each wish its own
+// assign is the reference for the rule about GPUs: it tries every way to give each request its own
 // free GPU.
-func assign(h *Host, wishes []GPUWish, used []bool) bool {
-	if len(wishes) == 0 {
+func assign(h *Host, requests []GPURequest, used []bool) bool {
+	if len(requests) == 0 {
 		return true
 	}
 	for i, g := range h.GPUs {
-		if used[i] || !g.Closed.IsZero() || h.Held.HasGPU(g.UUID) || !wishes[0].takes(&g) {
+		if used[i] || !g.Closed.IsZero() || h.Held.HasGPU(g.UUID) || !requests[0].takes(&g) {
 			continue
 		}
 		used[i] = true
-		if assign(h, wishes[1:], used) {
+		if assign(h, requests[1:], used) {
 			return true
 		}
 		used[i] = false
@@ -25,12 +25,12 @@ func assign(h *Host, wishes []GPUWish, used []bool) bool {
 }
 
 // The test covers every host with up to three GPUs of two models, any of them held, and every list
-// of up to three wishes.
+// of up to three requests.
 func TestFitGrantsGPUsExactlyWhereSomeAssignmentExists(t *testing.T) {
 	for size := range 4 {
 		for models := range 1 << size {
 			for held := range 1 << size {
-				everyWish(t, gpuHost(size, models, held), nil, 3)
+				everyRequest(t, gpuHost(size, models, held), nil, 3)
 			}
 		}
 	}
@@ -48,33 +48,33 @@ func gpuHost(size, models, held int) *Host {
 	return h
 }
 
-func everyWish(t *testing.T, h *Host, wishes []GPUWish, more int) {
+func everyRequest(t *testing.T, h *Host, requests []GPURequest, more int) {
 	t.Helper()
-	want := assign(h, wishes, make([]bool, len(h.GPUs)))
-	g, lack, ok := Allocate(h, &Request{GPUs: wishes}, 1, nil)
-	if ok != want || ok && !covers(h, g.GPUs, wishes) {
-		t.Fatalf("%v of %v, held %v: got %+v (%s), an assignment exists: %v", wishes, h.GPUs, h.Held.gpus, g, lack, want)
+	want := assign(h, requests, make([]bool, len(h.GPUs)))
+	g, lack, ok := Allocate(h, &Request{GPUs: requests}, 1, nil)
+	if ok != want || ok && !covers(h, g.GPUs, requests) {
+		t.Fatalf("%v of %v, held %v: got %+v (%s), an assignment exists: %v", requests, h.GPUs, h.Held.gpus, g, lack, want)
 	}
-	for _, w := range wishing() {
+	for _, w := range requesting() {
 		if more > 0 {
-			everyWish(t, h, append(slices.Clone(wishes), w), more-1)
+			everyRequest(t, h, append(slices.Clone(requests), w), more-1)
 		}
 	}
 }
 
-// covers reports whether the granted GPUs are distinct and free, and satisfy all wishes.
-func covers(h *Host, granted []string, wishes []GPUWish) bool {
+// covers reports whether the granted GPUs are distinct and free, and satisfy all requests.
+func covers(h *Host, granted []string, requests []GPURequest) bool {
 	only := &Host{}
 	for _, g := range h.GPUs {
 		if slices.Contains(granted, g.UUID) && g.Closed.IsZero() && !h.Held.HasGPU(g.UUID) {
 			only.GPUs = append(only.GPUs, g)
 		}
 	}
-	return len(granted) == len(wishes) && len(only.GPUs) == len(granted) && assign(only, wishes, make([]bool, len(granted)))
+	return len(granted) == len(requests) && len(only.GPUs) == len(granted) && assign(only, requests, make([]bool, len(granted)))
 }
 
-func wishing() []GPUWish {
-	return []GPUWish{{}, {Model: "titan xp"}, {Model: "NVIDIA Quadro"}, {UUID: "a"}, {UUID: "b"}, {UUID: "c", Model: "ignored"}, {UUID: "x"}}
+func requesting() []GPURequest {
+	return []GPURequest{{}, {Model: "titan xp"}, {Model: "NVIDIA Quadro"}, {UUID: "a"}, {UUID: "b"}, {UUID: "c", Model: "ignored"}, {UUID: "x"}}
 }
 
 // pinnable is the reference for the rule about cores: it tries every set of free cores.

@@ -84,8 +84,8 @@ func (h *Host) FreeFor(r *Request) string {
 	return strings.Join(parts, ", ")
 }
 
-// freeFor returns the number of free GPUs that satisfy the wish.
-func (h *Host) freeFor(w *GPUWish) (n int) {
+// freeFor returns the number of free GPUs that satisfy the request.
+func (h *Host) freeFor(w *GPURequest) (n int) {
 	for i := range h.GPUs {
 		if w.takes(&h.GPUs[i]) && h.free(&h.GPUs[i]) {
 			n++
@@ -94,8 +94,8 @@ func (h *Host) freeFor(w *GPUWish) (n int) {
 	return n
 }
 
-// findLargestShare returns the most memory that is free on a GPU which satisfies a wish for a share.
-func (h *Host) findLargestShare(w *GPUWish) (free int64) {
+// findLargestShare returns the most memory that is free on a GPU which satisfies a request for a share.
+func (h *Host) findLargestShare(w *GPURequest) (free int64) {
 	for i := range h.GPUs {
 		if g := &h.GPUs[i]; g.isOpenFor(w) {
 			free = max(free, h.FreeForShares(g))

@@ -13,7 +13,7 @@ import (
 	"regexp"
 	"time"
 
-	"ddocker/api/wish"
+	"ddocker/api/request"
 	"ddocker/consensus"
 	"ddocker/internal/crash"
 	"ddocker/machine/accounts"
@@ -94,7 +94,7 @@ func (cfg *Config) Complete(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	checked, err := wish.ReadSettings(filepath.Base(cfg.InfoFile), text)
+	checked, err := request.ReadSettings(filepath.Base(cfg.InfoFile), text)
 	if err != nil {
 		return err
 	}

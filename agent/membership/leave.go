@@ -144,7 +144,7 @@ func (a *Membership) giveUpVote(ctx context.Context, request string) error {
 	if err := a.setSuffrage(ctx, ledger.Never, request); err != nil {
 		return err
 	}
-	a.Cfg.Crash.At(crash.LeaveWished)
+	a.Cfg.Crash.At(crash.LeaveRequested)
 	for a.IsVoter(a.ID.NodeID()) {
 		if !clock.Sleep(ctx, voteEvery) {
 			return fmt.Errorf("host %s is still a voter, because no other host took over its vote within %s: see \"ddocker raft peers\"; nothing was changed",

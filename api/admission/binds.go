@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 )
 
 // Types of mounts that use something of the host.
@@ -46,7 +46,7 @@ func bind(g *Gate, name, text string) error {
 
 // mountSource admits the source of a mount unless it is a path outside the user's roots.
 func mountSource(g *Gate, name string, value json.RawMessage) error {
-	var m wish.MountWish
+	var m request.MountRequest
 	if json.Unmarshal(value, &m) != nil {
 		return WrongType(name)
 	}
@@ -62,7 +62,7 @@ func (g *Gate) below(source string) error {
 		g.asked.Paths = append(g.asked.Paths, path.Clean(source))
 		return nil
 	}
-	if path.IsAbs(source) && !slices.Contains(strings.Split(source, "/"), "..") && wish.BelowAny(source, g.Settings.Roots(g.User)) {
+	if path.IsAbs(source) && !slices.Contains(strings.Split(source, "/"), "..") && request.BelowAny(source, g.Settings.Roots(g.User)) {
 		return nil
 	}
 	return wire.Forbidden(`%s. Use a volume (-v NAME:/data), send a copy (ddocker's --code DIR), or ask an admin to add the path to the setting "bind_roots"`, g.OutsideRoots(source))

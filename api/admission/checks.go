@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/settings"
 )
 
@@ -145,7 +145,7 @@ func device(g *Gate, name, text string) error {
 		return nil
 	}
 	refusal := g.named(name, path.Clean(text), settings.AllowDevice)
-	if gpu := wish.CheckDevice(text); refusal != nil && gpu != nil {
+	if gpu := request.CheckDevice(text); refusal != nil && gpu != nil {
 		return refusedAnyway(name, gpu)
 	}
 	return refusal
@@ -157,7 +157,7 @@ func deviceRules(g *Gate, name string, value json.RawMessage) error {
 	var rules []string
 	if refusal != nil && json.Unmarshal(value, &rules) == nil {
 		for _, rule := range rules {
-			if gpu := wish.CheckDeviceRule(rule); gpu != nil {
+			if gpu := request.CheckDeviceRule(rule); gpu != nil {
 				return refusedAnyway(name, gpu)
 			}
 		}
@@ -171,7 +171,7 @@ func annotations(g *Gate, name string, value json.RawMessage) error {
 	var notes map[string]string
 	if refusal != nil && json.Unmarshal(value, &notes) == nil {
 		for _, key := range slices.Sorted(maps.Keys(notes)) {
-			if gpu := wish.CheckAnnotation(key); gpu != nil {
+			if gpu := request.CheckAnnotation(key); gpu != nil {
 				return refusedAnyway(name, gpu)
 			}
 		}

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -26,13 +26,13 @@ func BodyOn(name string) string {
 }
 
 // ParseHostConfig parses the members of a HostConfig, as in a create.
-func ParseHostConfig(t *testing.T, host string) *wish.Wish {
+func ParseHostConfig(t *testing.T, host string) *request.Spec {
 	t.Helper()
-	var w wish.Wish
-	if err := json.Unmarshal([]byte(`{"HostConfig":{`+host+`}}`), &w); err != nil {
+	var spec request.Spec
+	if err := json.Unmarshal([]byte(`{"HostConfig":{`+host+`}}`), &spec); err != nil {
 		t.Fatal(err)
 	}
-	return &w
+	return &spec
 }
 
 // Create creates a container through the host's API and returns its ID.

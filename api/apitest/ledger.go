@@ -23,9 +23,9 @@ func (w *World) Raise() {
 }
 
 // VoteSetting returns what the ledger says of a node's vote.
-func (w *World) VoteSetting(id string) (wish ledger.Suffrage) {
-	w.Hosts[0].Replica.View(func(l *ledger.Ledger) { wish = l.Node(id).Vote })
-	return wish
+func (w *World) VoteSetting(id string) (request ledger.Suffrage) {
+	w.Hosts[0].Replica.View(func(l *ledger.Ledger) { request = l.Node(id).Vote })
+	return request
 }
 
 // Configure replaces the settings of the cluster.

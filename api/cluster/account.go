@@ -4,8 +4,8 @@ import (
 	"net/http"
 
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/sched"
@@ -18,7 +18,7 @@ func (a *Cluster) showAccount(w http.ResponseWriter, c *fleet.Call) error {
 	me := protocol.Account{User: a.Who(c).Name, Role: string(a.Who(c).Role)}
 	var gpus sched.GPUCount
 	add := func(g *sched.Grant) {
-		has := wish.CountGranted(g)
+		has := request.CountGranted(g)
 		me.Held.MilliCPU += has.MilliCPU
 		me.Held.Memory += has.Memory
 		gpus += g.CountGPUs()

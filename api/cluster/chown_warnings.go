@@ -9,8 +9,8 @@ import (
 
 	"ddocker/api/admission"
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/protocol"
@@ -84,7 +84,7 @@ func (a *Cluster) containerWarnings(c *fleet.Call, owner string, things []ledger
 	}
 	set := ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings)
 	allowed := set.Roots(owner)
-	if shared, err := a.Local.SharedWish(set, owner); err == nil {
+	if shared, err := a.Local.SharedRequest(set, owner); err == nil {
 		allowed = append(allowed, shared.Sources()...)
 	}
 	for _, one := range a.Hosts.Each(c.Context(), wire.PathContainers, url.Values{"all": {"1"}}) {
@@ -99,7 +99,7 @@ func (a *Cluster) containerWarnings(c *fleet.Call, owner string, things []ledger
 				warnings = append(warnings, fmt.Sprintf("container %s has the secrets %.200q, which %s can now read: its previous owner may want to revoke them", names[r.ID], strings.Join(secrets, ","), owner))
 			}
 			for _, m := range r.Mounts {
-				if names[r.ID] != "" && m.Type == admission.MountBind && m.Source != a.Cfg.Socket && !wish.BelowAny(m.Source, allowed) {
+				if names[r.ID] != "" && m.Type == admission.MountBind && m.Source != a.Cfg.Socket && !request.BelowAny(m.Source, allowed) {
 					warnings = append(warnings, fmt.Sprintf("container %s mounts %s, which is not in \"bind_roots\" for %s: it cannot start again; see \"ddocker config show\"", names[r.ID], m.Source, owner))
 				}
 			}

@@ -11,9 +11,9 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/request"
 	"ddocker/api/status"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
@@ -30,7 +30,7 @@ type nodeRow struct {
 
 func (a *Cluster) listNodes(w http.ResponseWriter, c *fleet.Call) error {
 	roles := a.roles()
-	can := a.Hosts.Abilities(c.Context(), []wish.Need{{Met: func(can *wish.Abilities) bool { return can.MissingLimits == engine.MissingLimits{} }}})
+	can := a.Hosts.Abilities(c.Context(), []request.Need{{Met: func(can *request.Abilities) bool { return can.MissingLimits == engine.MissingLimits{} }}})
 	rows := []nodeRow{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		lost := l.MissingByHost()
@@ -183,7 +183,7 @@ func (a *Cluster) inspectNode(w http.ResponseWriter, c *fleet.Call) error {
 func placementRows(l *ledger.Ledger, n *ledger.Node) []protocol.PlacedContainer {
 	rows := []protocol.PlacedContainer{}
 	for _, p := range l.Placed(n.Node) {
-		rows = append(rows, protocol.PlacedContainer{Name: p.Name, ID: p.Container, Owner: p.Owner, Type: wish.TypeWords(p.Place(), p.Request.GPUs)})
+		rows = append(rows, protocol.PlacedContainer{Name: p.Name, ID: p.Container, Owner: p.Owner, Type: request.TypeWords(p.Place(), p.Request.GPUs)})
 	}
 	slices.SortFunc(rows, func(a, b protocol.PlacedContainer) int { return strings.Compare(a.Name, b.Name) })
 	return rows
@@ -195,7 +195,7 @@ func outsiderRows(l *ledger.Ledger, n *ledger.Node) []protocol.PlacedContainer {
 	for i := range n.Observed.Containers {
 		o := &n.Observed.Containers[i]
 		if !l.IsFormer(o.ID) {
-			rows = append(rows, protocol.PlacedContainer{Name: o.Name, ID: o.ID, Owner: l.OutsiderOwners()[o.ID], Type: wish.TypeWords(&o.Grant, nil)})
+			rows = append(rows, protocol.PlacedContainer{Name: o.Name, ID: o.ID, Owner: l.OutsiderOwners()[o.ID], Type: request.TypeWords(&o.Grant, nil)})
 		}
 	}
 	return rows

@@ -62,7 +62,7 @@ func (a *Cluster) showNow(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
-	series := fmt.Sprintf("%s-%t-%t-", p.series, onlyOwn, jobs != nil) // with other rights or wishes, everything is new
+	series := fmt.Sprintf("%s-%t-%t-", p.series, onlyOwn, jobs != nil) // with other rights or parameters, everything is new
 	head := protocol.Now{Time: p.made, Stamp: series + strconv.Itoa(p.number), User: who.Name, Admin: who.Admin()}
 	has := 0
 	if text, ok := strings.CutPrefix(query.Get("since"), series); ok {

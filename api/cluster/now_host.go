@@ -14,9 +14,9 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/gpus"
 	"ddocker/api/local"
+	"ddocker/api/request"
 	"ddocker/api/status"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/sched"
@@ -143,7 +143,7 @@ func (f *hostFacts) containers() (list []protocol.NowContainer, holders map[stri
 		if is := states[c.ID]; is != nil && c.State == "" {
 			c.State, c.Status = is.State, is.Status
 		}
-		c.State, c.Ports = cmp.Or(c.State, "unknown"), wish.PortWords(g)
+		c.State, c.Ports = cmp.Or(c.State, "unknown"), request.PortWords(g)
 		for _, uuid := range g.GPUs {
 			holders[uuid] = append(holders[uuid], gpuHolder{len(list), g.Share.Bytes})
 		}
@@ -153,7 +153,7 @@ func (f *hostFacts) containers() (list []protocol.NowContainer, holders map[stri
 		if f.formers[o.ID] {
 			continue
 		}
-		add(protocol.NowContainer{ID: o.ID, Name: o.Name, Image: o.Image, Owner: f.given[o.ID], Type: wish.TypeWords(&o.Grant, nil)}, &o.Grant)
+		add(protocol.NowContainer{ID: o.ID, Name: o.Name, Image: o.Image, Owner: f.given[o.ID], Type: request.TypeWords(&o.Grant, nil)}, &o.Grant)
 	}
 	for i := range f.statuses {
 		s := &f.statuses[i]
@@ -199,7 +199,7 @@ func formatForPage(s *status.Status) protocol.NowContainer {
 	p := s.Placement
 	c := protocol.NowContainer{
 		ID: p.Container, Name: p.Name, Image: p.Image, Owner: p.Owner, Account: p.Account,
-		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Conditions: s.Conditions,
+		Type: request.TypeWords(p.Place(), p.Request.GPUs), Conditions: s.Conditions,
 	}
 	if p.Job != nil {
 		c.Job = p.Job.Name

@@ -20,7 +20,7 @@ func TestVotesArePromisedTakenAndGivenBack(t *testing.T) {
 		h.Want(http.StatusConflict, "all 1 votes are reserved", wire.Get, "/ddocker/raft/promote/n3", "")
 		h.Want(http.StatusConflict, "all 1 votes are reserved for other hosts: release one first", wire.Post, "/ddocker/raft/promote/n3", "")
 		if w.VoteSetting("id-n1") != ledger.Always || w.VoteSetting("id-n2") != ledger.Never || w.VoteSetting("id-n3") != "" {
-			t.Errorf("the wishes are %q, %q and %q", w.VoteSetting("id-n1"), w.VoteSetting("id-n2"), w.VoteSetting("id-n3"))
+			t.Errorf("the requests are %q, %q and %q", w.VoteSetting("id-n1"), w.VoteSetting("id-n2"), w.VoteSetting("id-n3"))
 		}
 		h.Want(http.StatusNoContent, "", wire.Post, "/ddocker/raft/automatic/n1", "")
 		h.Want(http.StatusNoContent, "", wire.Post, "/ddocker/raft/automatic/n2", "")

@@ -6,8 +6,8 @@ import (
 	"net/http"
 
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/settings"
 )
@@ -39,7 +39,7 @@ const maxSettings = 1 << 20
 const maxStored = 1<<20 - 128
 
 // readSettings returns the file in the body of a request.
-func readSettings(w http.ResponseWriter, c *fleet.Call) (*wish.SettingsFile, error) {
+func readSettings(w http.ResponseWriter, c *fleet.Call) (*request.SettingsFile, error) {
 	text, err := io.ReadAll(http.MaxBytesReader(w, c.Body, maxSettings))
 	if err != nil {
 		return nil, wire.Refusef(http.StatusBadRequest, "read the settings: %s", err)
@@ -48,7 +48,7 @@ func readSettings(w http.ResponseWriter, c *fleet.Call) (*wish.SettingsFile, err
 	if name == "" {
 		name = "info.json"
 	}
-	s, err := wish.ReadSettings(name, text)
+	s, err := request.ReadSettings(name, text)
 	if err != nil {
 		return nil, wire.Refusef(http.StatusBadRequest, "%s", err)
 	}

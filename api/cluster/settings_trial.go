@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/status"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/settings"
@@ -100,7 +100,7 @@ func play(l *ledger.Ledger, c ledger.Command, at time.Time) error {
 }
 
 // warnOfSettings returns the warnings of a file, and of what does not fit this cluster.
-func (a *Cluster) warnOfSettings(s *wish.SettingsFile) []string {
+func (a *Cluster) warnOfSettings(s *request.SettingsFile) []string {
 	warnings := slices.Concat(s.Warnings, absentModels(s.Types, ledger.See(a.Cfg.Log, gpuModels)))
 	strangers, accounts := 0, ledger.See(a.Cfg.Log, findAccounts)
 	for _, user := range slices.Sorted(maps.Keys(s.Limits)) {

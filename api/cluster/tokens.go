@@ -29,7 +29,7 @@ const (
 func tokenID(hash string) string { return hash[:min(12, len(hash))] }
 
 func (a *Cluster) createToken(w http.ResponseWriter, c *fleet.Call) error {
-	life, uses, err := tokenWish(c.URL.Query().Get("life"), c.URL.Query().Get("uses"))
+	life, uses, err := tokenRequest(c.URL.Query().Get("life"), c.URL.Query().Get("uses"))
 	if err != nil {
 		return err
 	}
@@ -45,8 +45,8 @@ func (a *Cluster) createToken(w http.ResponseWriter, c *fleet.Call) error {
 	return nil
 }
 
-// tokenWish returns the lifetime and the uses that the client asks for, or the defaults.
-func tokenWish(lifeText, usesText string) (life time.Duration, uses int, err error) {
+// tokenRequest returns the lifetime and the uses that the client asks for, or the defaults.
+func tokenRequest(lifeText, usesText string) (life time.Duration, uses int, err error) {
 	life, uses = tokenLife, tokenUses
 	if lifeText != "" {
 		if life, err = time.ParseDuration(lifeText); err != nil || life < time.Second || life > maxTokenLife {

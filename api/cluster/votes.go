@@ -57,11 +57,11 @@ func (a *Cluster) outlook(w http.ResponseWriter, c *fleet.Call, want ledger.Suff
 	nodes, never := 0, 0
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, o := range l.Nodes() {
-			wish := o.Vote
+			request := o.Vote
 			if o.Node == n.Node {
-				wish = want
+				request = want
 			}
-			if nodes++; wish == ledger.Never {
+			if nodes++; request == ledger.Never {
 				never++
 			}
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/protocol"
@@ -51,10 +51,10 @@ func (a *Containers) checkAccountWrites(account, volume, lender string) error {
 }
 
 // checkAccountBorrows is checkAccountWrites for the volumes of --volumes-from.
-func (a *Containers) checkAccountBorrows(ctx context.Context, account string, w *wish.Wish) error {
-	for _, from := range w.HostConfig.VolumesFrom {
+func (a *Containers) checkAccountBorrows(ctx context.Context, account string, spec *request.Spec) error {
+	for _, from := range spec.HostConfig.VolumesFrom {
 		ref, mode, _ := strings.Cut(from, ":")
-		if account == "" || wish.IsReadOnly(mode) {
+		if account == "" || request.IsReadOnly(mode) {
 			continue
 		}
 		lender, unknown := a.Resolve(ctx, ref)

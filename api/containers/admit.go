@@ -8,8 +8,8 @@ import (
 
 	"ddocker/api/admission"
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 )
 
@@ -23,11 +23,11 @@ func (a *Containers) AdmitCreate(c *fleet.Call, top map[string]json.RawMessage) 
 	if err := a.Admits(c, admission.CreateRules(), top); err != nil {
 		return err
 	}
-	var w wish.Wish
-	if err := json.Unmarshal(wire.Raw(top), &w); err != nil {
+	var spec request.Spec
+	if err := json.Unmarshal(wire.Raw(top), &spec); err != nil {
 		return wire.Invalid("read the request: %s", err)
 	}
-	for _, ref := range w.Networks() {
+	for _, ref := range spec.Networks() {
 		switch _, err := a.objects.FindObject(c.Context(), ledger.Network, ref); {
 		case wire.IsUnknown(err):
 			return wire.Invalid("%s", err) // not a 404: docker would answer that by pulling the image
@@ -91,32 +91,32 @@ func (a *Containers) usable(c *fleet.Call, body map[string]json.RawMessage) erro
 	if a.Who(c).Admin() {
 		return nil
 	}
-	var w wish.Wish
-	if err := json.Unmarshal(wire.Raw(body), &w); err != nil {
+	var spec request.Spec
+	if err := json.Unmarshal(wire.Raw(body), &spec); err != nil {
 		return wire.Invalid("read the request: %s", err)
 	}
-	image, err := a.images.IdentifyImage(c.Context(), w.Image)
+	image, err := a.images.IdentifyImage(c.Context(), spec.Image)
 	if err == nil {
 		if err = a.May(c, fleet.Sees, &image); err == nil {
-			err = a.images.CheckFiles(c, w.Image)
+			err = a.images.CheckFiles(c, spec.Image)
 		}
-	} else if wire.IsUnknown(err) || w.Image == "" { // the hosts are asked for it later, and refuse it
+	} else if wire.IsUnknown(err) || spec.Image == "" { // the hosts are asked for it later, and refuse it
 		err = nil
 	}
 	if err != nil {
 		return err
 	}
-	if err := a.usesMounted(c, &w); err != nil {
+	if err := a.usesMounted(c, &spec); err != nil {
 		return err
 	}
-	for _, ref := range w.Companions() {
+	for _, ref := range spec.Companions() {
 		if _, err := a.FindOwn(c, ref); err != nil {
 			return err
 		}
 	}
-	for _, ref := range w.Networks() {
+	for _, ref := range spec.Networks() {
 		if err := a.objects.CheckObjectUse(c, ledger.Network, ref); err != nil {
-			return adviseProjectName(err, ref, w.Labels[wire.LabelProject])
+			return adviseProjectName(err, ref, spec.Labels[wire.LabelProject])
 		}
 	}
 	return nil

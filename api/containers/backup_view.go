@@ -3,8 +3,8 @@ package containers
 import (
 	"encoding/json"
 
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -17,7 +17,7 @@ func showBackup(inspection []byte, p *ledger.Placement) []byte {
 			return text
 		}
 		if delete(labels, protocol.LabelBackup); p.Backup != nil {
-			labels[protocol.LabelBackup] = wire.Raw(wish.FormatBackup(p.Backup.Every))
+			labels[protocol.LabelBackup] = wire.Raw(request.FormatBackup(p.Backup.Every))
 		}
 		_, hasChosen := labels[protocol.LabelBackupPause]
 		if delete(labels, protocol.LabelBackupPause); p.Backup != nil && p.Backup.Pause {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/docker/docker/api/types/system"
 
-	"ddocker/api/wish"
+	"ddocker/api/request"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/protocol"
@@ -19,25 +19,25 @@ import (
 // that the ledger grants them. It does so for NVIDIA's runtimes, and for device requests that do
 // not say which GPUs. It does nothing if the container has a type, or a device request that names
 // GPUs, a share or none. If the container's environment does not name GPUs, the image's does.
-func (a *Containers) askEnvironment(ctx context.Context, said *wish.RuntimeWish, w *wish.Wish) {
-	if w.Labels[protocol.LabelType] != "" {
+func (a *Containers) askEnvironment(ctx context.Context, said *request.RuntimeRequest, spec *request.Spec) {
+	if spec.Labels[protocol.LabelType] != "" {
 		return
 	}
-	for i := range w.HostConfig.DeviceRequests {
-		d := &w.HostConfig.DeviceRequests[i]
-		if gpus, err := engine.RequestedGPUs(*d); gpus.Specified || err != nil || wish.WantsNone(d) || wish.WantsShare(d) {
+	for i := range spec.HostConfig.DeviceRequests {
+		d := &spec.HostConfig.DeviceRequests[i]
+		if gpus, err := engine.RequestedGPUs(*d); gpus.Specified || err != nil || request.WantsNone(d) || request.WantsShare(d) {
 			return
 		}
 	}
 	gpus := engine.VisibleGPUs(said.Env)
-	if len(w.HostConfig.DeviceRequests) == 0 && !a.obeysVariable(ctx, said.HostConfig.Runtime, gpus.Specified) {
+	if len(spec.HostConfig.DeviceRequests) == 0 && !a.obeysVariable(ctx, said.HostConfig.Runtime, gpus.Specified) {
 		return
 	}
 	if !gpus.Specified {
-		gpus = engine.VisibleGPUs(slices.Concat(a.images.ImageConfig(ctx, w.Image).Env, said.Env))
+		gpus = engine.VisibleGPUs(slices.Concat(a.images.ImageConfig(ctx, spec.Image).Env, said.Env))
 	}
 	if len(gpus.Names) > 0 {
-		w.HostConfig.DeviceRequests = []wish.DeviceWish{{Driver: engine.RuntimeNVIDIA, DeviceIDs: gpus.Names}}
+		spec.HostConfig.DeviceRequests = []request.DeviceRequest{{Driver: engine.RuntimeNVIDIA, DeviceIDs: gpus.Names}}
 	}
 }
 
@@ -67,8 +67,8 @@ func (a *Containers) FindGPUs(r *sched.Request) (err error) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for i := range r.GPUs {
 			w := &r.GPUs[i]
-			if w.Model = wish.CompleteModel(l.Hosts(), w.Model); w.UUID != "" && err == nil {
-				w.UUID, err = wish.FindGPU(l.Hosts(), w.UUID)
+			if w.Model = request.CompleteModel(l.Hosts(), w.Model); w.UUID != "" && err == nil {
+				w.UUID, err = request.FindGPU(l.Hosts(), w.UUID)
 			}
 		}
 	})
@@ -85,7 +85,7 @@ func (a *Containers) CheckShare(r *sched.Request) error {
 
 // addModels adds the models to choose from to the refusal of a request for a model that no host has.
 func (a *Containers) addModels(r *sched.Request, err error) error {
-	advice := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return wish.AdviseOnModels(l.Hosts(), r) })
+	advice := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return request.AdviseOnModels(l.Hosts(), r) })
 	if refusal := ledger.RefusalIn(err); refusal != nil && advice != "" {
 		return refusal.Between("", "; "+advice)
 	}

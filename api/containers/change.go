@@ -13,8 +13,8 @@ import (
 	"ddocker/api/admission"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -145,7 +145,7 @@ func (a *Containers) prepareStart(c *fleet.Call, t ledger.Target) (now ledger.Ta
 // TakeTerms takes from a start's query what it says about the container's place, in the words of a
 // create's labels.
 func (a *Containers) TakeTerms(c *fleet.Call, p *ledger.Placement) (wait bool, err error) {
-	query, said := c.URL.Query(), wish.Wish{Labels: map[string]string{}}
+	query, said := c.URL.Query(), request.Spec{Labels: map[string]string{}}
 	for _, name := range []string{protocol.LabelWait, protocol.LabelTime, protocol.LabelSpare} {
 		if query.Has(name) {
 			said.Labels[name] = query.Get(name)

@@ -12,29 +12,29 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/images"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/sched"
 )
 
 // addAvoids gives the reservation the anti-affinities against containers, if the log can decide them.
-func (a *Containers) addAvoids(ctx context.Context, rules []wish.Rule, w *wish.Wish, r *ledger.Reserve) {
+func (a *Containers) addAvoids(ctx context.Context, rules []request.Rule, spec *request.Spec, r *ledger.Reserve) {
 	if !ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsApart) {
 		return
 	}
 	draft := r.Draft()
 	for _, one := range rules {
-		if one.Kind != wish.Affinity || !one.Not || one.Key == "image" {
+		if one.Kind != request.Affinity || !one.Not || one.Key == "image" {
 			continue
 		}
 		var own []string // what the rule would look at in this container
 		if one.Key == ledger.AvoidContainer {
 			own = draft.Handles()
-		} else if value, has := w.Labels[one.Key]; has {
+		} else if value, has := spec.Labels[one.Key]; has {
 			own = []string{value}
-		} else if value, has := a.images.ImageConfig(ctx, w.Image).Labels[one.Key]; has {
+		} else if value, has := a.images.ImageConfig(ctx, spec.Image).Labels[one.Key]; has {
 			own = []string{value}
 		}
 		avoid := ledger.Avoid{Key: one.Key, Value: one.Value, Soft: one.Soft}
@@ -47,7 +47,7 @@ func (a *Containers) addAvoids(ctx context.Context, rules []wish.Rule, w *wish.W
 type counter func(node, container string, q *ledger.Placement) bool
 
 // findAvoid returns the anti-affinity of p that the rule is, or nil.
-func findAvoid(p *ledger.Placement, r *wish.Rule) *ledger.Avoid {
+func findAvoid(p *ledger.Placement, r *request.Rule) *ledger.Avoid {
 	if at := slices.IndexFunc(p.Avoids, func(a ledger.Avoid) bool { return a.String() == r.Text }); at >= 0 {
 		return &p.Avoids[at]
 	}
@@ -55,7 +55,7 @@ func findAvoid(p *ledger.Placement, r *wish.Rule) *ledger.Avoid {
 }
 
 // countFor returns the counter of a rule of p. An anti-affinity leaves to the log what the log accounts for.
-func countFor(l *ledger.Ledger, p *ledger.Placement, r *wish.Rule) counter {
+func countFor(l *ledger.Ledger, p *ledger.Placement, r *request.Rule) counter {
 	avoid := findAvoid(p, r)
 	if avoid == nil {
 		return func(string, string, *ledger.Placement) bool { return true }
@@ -68,21 +68,21 @@ func countFor(l *ledger.Ledger, p *ledger.Placement, r *wish.Rule) counter {
 
 // ApplyRules turns the placement rules of p, which may be a draft, into sets of hosts: those that the container must go to, and
 // those that it prefers. Only the containers and images that the caller sees count.
-func (a *Containers) ApplyRules(c *fleet.Call, rules []wish.Rule, p *ledger.Placement, r *sched.Request) error {
+func (a *Containers) ApplyRules(c *fleet.Call, rules []request.Rule, p *ledger.Placement, r *sched.Request) error {
 	ctx := c.Context()
-	if slices.ContainsFunc(rules, func(one wish.Rule) bool { return one.Kind == wish.Affinity }) {
+	if slices.ContainsFunc(rules, func(one request.Rule) bool { return one.Kind == request.Affinity }) {
 		a.Cfg.Log.Read(ctx) // to see containers made a moment ago; without a quorum, the known ones must do
 	}
 	var facts []hostFacts
 	for _, one := range rules {
 		if one.NamesHost() {
 			host := a.nodeName(one.Value)
-			if err := wish.RestrictToHost(r, host, "the request names host "+host); err != nil {
+			if err := request.RestrictToHost(r, host, "the request names host "+host); err != nil {
 				return err
 			}
 			continue
 		}
-		if one.Kind == wish.Constraint && one.Key != "node" && facts == nil {
+		if one.Kind == request.Constraint && one.Key != "node" && facts == nil {
 			facts = a.facts(ctx)
 		}
 		on, err := a.meeting(c, &one, p, facts)
@@ -114,12 +114,12 @@ func (a *Containers) nodeName(ref string) string {
 }
 
 // meeting returns the IDs of the hosts that meet a rule of p, sorted.
-func (a *Containers) meeting(c *fleet.Call, r *wish.Rule, p *ledger.Placement, facts []hostFacts) (on []string, err error) {
+func (a *Containers) meeting(c *fleet.Call, r *request.Rule, p *ledger.Placement, facts []hostFacts) (on []string, err error) {
 	var has map[string]bool
 	switch {
-	case r.Kind == wish.Constraint && r.Key == "node":
+	case r.Kind == request.Constraint && r.Key == "node":
 		has = a.nodesNamed(r)
-	case r.Kind == wish.Constraint:
+	case r.Kind == request.Constraint:
 		has, err = factsMeet(r, facts)
 	case r.Key == "container":
 		has = a.withContainer(c, r, p)
@@ -137,7 +137,7 @@ func (a *Containers) meeting(c *fleet.Call, r *wish.Rule, p *ledger.Placement, f
 	return on, err
 }
 
-func (a *Containers) nodesNamed(r *wish.Rule) map[string]bool {
+func (a *Containers) nodesNamed(r *request.Rule) map[string]bool {
 	has := map[string]bool{}
 	for _, h := range a.Hosts.All() {
 		has[h.ID] = r.Matches(h.Name, h.ID)
@@ -146,7 +146,7 @@ func (a *Containers) nodesNamed(r *wish.Rule) map[string]bool {
 }
 
 // withContainer returns the hosts that have a container whose name or ID, also an old one, matches the rule.
-func (a *Containers) withContainer(c *fleet.Call, r *wish.Rule, p *ledger.Placement) map[string]bool {
+func (a *Containers) withContainer(c *fleet.Call, r *request.Rule, p *ledger.Placement) map[string]bool {
 	has, sees := map[string]bool{}, a.Sight(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		counts := countFor(l, p, r)
@@ -164,7 +164,7 @@ func (a *Containers) withContainer(c *fleet.Call, r *wish.Rule, p *ledger.Placem
 
 // withImage returns the hosts that have an image whose ID or name, with or without its tag,
 // matches the rule.
-func (a *Containers) withImage(c *fleet.Call, r *wish.Rule) map[string]bool {
+func (a *Containers) withImage(c *fleet.Call, r *request.Rule) map[string]bool {
 	has, onlyOwn, sees := map[string]bool{}, a.OnlyOwn(c), a.Sight(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, n := range l.Nodes() {
@@ -195,7 +195,7 @@ func withoutTag(name string) string {
 
 // withLabel returns the hosts that have a container with the rule's label. Engines are asked,
 // because the ledger does not have all labels.
-func (a *Containers) withLabel(c *fleet.Call, r *wish.Rule, p *ledger.Placement) (map[string]bool, error) {
+func (a *Containers) withLabel(c *fleet.Call, r *request.Rule, p *ledger.Placement) (map[string]bool, error) {
 	has, onlyOwn, sees := map[string]bool{}, a.OnlyOwn(c), a.Sight(c)
 	query := url.Values{"all": {"1"}, "filters": {wire.Filters{"label": {r.Key}}.String()}}
 	type box struct {
@@ -265,7 +265,7 @@ func (a *Containers) facts(ctx context.Context) (all []hostFacts) {
 	return all
 }
 
-func factsMeet(r *wish.Rule, facts []hostFacts) (map[string]bool, error) {
+func factsMeet(r *request.Rule, facts []hostFacts) (map[string]bool, error) {
 	has, known := map[string]bool{}, false
 	for _, f := range facts {
 		value, ok := f.values[r.Key]
@@ -280,8 +280,8 @@ func factsMeet(r *wish.Rule, facts []hostFacts) (map[string]bool, error) {
 
 // HasLostPartner reports whether a rule asks for the host of a container that is gone. Compose 1 gives each container that it
 // makes anew such a rule for the one that it replaces.
-func (a *Containers) HasLostPartner(c *fleet.Call, r *wish.Rule) bool {
-	if r.Kind != wish.Affinity || r.Key != "container" || r.Not {
+func (a *Containers) HasLostPartner(c *fleet.Call, r *request.Rule) bool {
+	if r.Kind != request.Affinity || r.Key != "container" || r.Not {
 		return false
 	}
 	on, err := a.meeting(c, r, new(ledger.Placement), nil)

@@ -21,9 +21,9 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/options"
+	"ddocker/api/request"
 	"ddocker/api/status"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/protocol"
@@ -201,7 +201,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	}
 	said := struct { // as the client sent it, without additional_options
 		Labels map[string]string
-		wish.RuntimeWish
+		request.RuntimeRequest
 	}{}
 	if err := json.Unmarshal(wire.Raw(top), &said); err != nil {
 		return nil, wire.Invalid("read the request: %s", err)
@@ -217,7 +217,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if o.predecessor, err = a.inheritVolumes(c, top, said.Labels); err != nil {
 		return nil, err
 	}
-	typedMounts, err := wish.ListMounts(top)
+	typedMounts, err := request.ListMounts(top)
 	if err != nil {
 		return nil, err
 	}
@@ -240,61 +240,61 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err := a.resolveVolumes(c, top, typedMounts, overlay, o); err != nil {
 		return nil, err
 	}
-	if err := wish.CheckEnv(top); err != nil {
+	if err := request.CheckEnv(top); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
 	nameMember(top, said.Labels)
-	rules, err := wish.TakeRules(top)
+	rules, err := request.TakeRules(top)
 	if err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
 	if o.body, err = json.Marshal(top); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
-	w, err := wish.Read(o.body)
+	spec, err := request.Read(o.body)
 	if err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
-	if err := w.CheckSecrets(); err != nil {
+	if err := spec.CheckSecrets(); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
-	if err := a.checkAccountBorrows(c.Context(), o.Reserve.Account, w); err != nil {
+	if err := a.checkAccountBorrows(c.Context(), o.Reserve.Account, spec); err != nil {
 		return nil, err
 	}
-	o.binds, o.Reserve.AutoRemove = len(w.HostPaths()) > 0, w.HostConfig.AutoRemove
-	if w.HostConfig.PublishAllPorts {
-		w.Expose(a.images.ImageConfig(c.Context(), w.Image).ExposedPorts)
+	o.binds, o.Reserve.AutoRemove = len(spec.HostPaths()) > 0, spec.HostConfig.AutoRemove
+	if spec.HostConfig.PublishAllPorts {
+		spec.Expose(a.images.ImageConfig(c.Context(), spec.Image).ExposedPorts)
 	}
-	a.askEnvironment(c.Context(), &said.RuntimeWish, w)
-	o.Reserve.Image, o.Reserve.Owner, o.Reserve.Labels = w.Image, a.Who(c).Name, w.KeptLabels()
-	if o.Reserve.Wait, o.Reserve.Time, o.Reserve.Spare, err = w.Patience(); err != nil {
+	a.askEnvironment(c.Context(), &said.RuntimeRequest, spec)
+	o.Reserve.Image, o.Reserve.Owner, o.Reserve.Labels = spec.Image, a.Who(c).Name, spec.KeptLabels()
+	if o.Reserve.Wait, o.Reserve.Time, o.Reserve.Spare, err = spec.Patience(); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
-	if o.Reserve.Backup, err = w.Backup(); err != nil {
+	if o.Reserve.Backup, err = spec.Backup(); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
-	if o.Reserve.Pause, err = wish.ReadPause(w.Labels); err != nil {
+	if o.Reserve.Pause, err = request.ReadPause(spec.Labels); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
-	if o.Reserve.VolumeBackups, o.Reserve.VolumePauses, err = w.VolumeBackups(); err != nil {
+	if o.Reserve.VolumeBackups, o.Reserve.VolumePauses, err = spec.VolumeBackups(); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
-	if o.Reserve.Failover, err = w.Failover(); err != nil {
+	if o.Reserve.Failover, err = spec.Failover(); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
-	o.Reserve.UsualDelay = o.Reserve.Failover != 0 && w.NamesNoDelay()
-	if _, hasChosen := w.Labels[protocol.LabelBackupPause]; !hasChosen && o.Reserve.Failover != 0 && o.Reserve.Backup != 0 {
+	o.Reserve.UsualDelay = o.Reserve.Failover != 0 && spec.NamesNoDelay()
+	if _, hasChosen := spec.Labels[protocol.LabelBackupPause]; !hasChosen && o.Reserve.Failover != 0 && o.Reserve.Backup != 0 {
 		o.Reserve.Pause = ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsTransfers) // older hosts cannot pause
 	}
-	volumesHost, err := a.checkRecreate(c, w, o.Reserve.Name)
+	volumesHost, err := a.checkRecreate(c, spec, o.Reserve.Name)
 	if err != nil {
 		return nil, err
 	}
-	o.Reserve.Replaces = a.replaced(c.Context(), w, o.Reserve.Name, o.Reserve.Owner)
-	if o.Reserve.Type, o.Reserve.Request, err = w.Request(s); err == nil {
-		err = errors.Join(a.FindGPUs(&o.Reserve.Request), wish.StripGPUFiles(top))
-		if err == nil && (getsOptions || w.Labels[protocol.LabelJobNodes] != "") {
-			err = w.SizeSharedMemory(top, o.Reserve.Request.Memory)
+	o.Reserve.Replaces = a.replaced(c.Context(), spec, o.Reserve.Name, o.Reserve.Owner)
+	if o.Reserve.Type, o.Reserve.Request, err = spec.Request(s); err == nil {
+		err = errors.Join(a.FindGPUs(&o.Reserve.Request), request.StripGPUFiles(top))
+		if err == nil && (getsOptions || spec.Labels[protocol.LabelJobNodes] != "") {
+			err = spec.SizeSharedMemory(top, o.Reserve.Request.Memory)
 		}
 		o.body = wire.Raw(top)
 	}
@@ -305,45 +305,45 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 		return nil, err
 	}
 	if o.Reserve.Replaces == "" {
-		o.Reserve.Replaces = a.former(c.Context(), w, &o.Reserve)
+		o.Reserve.Replaces = a.former(c.Context(), spec, &o.Reserve)
 	}
 	a.returnTo(o)
 	if err := a.chooseImage(c, o); err != nil {
 		return nil, err
 	}
-	if err := a.mountImages(c, w, o); err != nil {
+	if err := a.mountImages(c, spec, o); err != nil {
 		return nil, err
 	}
-	if err := a.chooseHosts(c, rules, w, overlay, o); err != nil {
+	if err := a.chooseHosts(c, rules, spec, overlay, o); err != nil {
 		return nil, err
 	}
-	if err := a.checkFailover(c.Context(), w, overlay, o); err != nil {
+	if err := a.checkFailover(c.Context(), spec, overlay, o); err != nil {
 		return nil, err
 	}
 	if o.hasOldVolumes = volumesHost != ""; o.hasOldVolumes { // if that host is late now, another one would create empty volumes
-		if err := wish.RestrictToHost(&o.Reserve.Request, volumesHost, "the anonymous volumes of the old container are there"); err != nil {
+		if err := request.RestrictToHost(&o.Reserve.Request, volumesHost, "the anonymous volumes of the old container are there"); err != nil {
 			return nil, err
 		}
 	}
-	if err := a.orderJob(c, w, o); err != nil || !o.Reserve.Wait {
+	if err := a.orderJob(c, spec, o); err != nil || !o.Reserve.Wait {
 		return o, err
 	}
-	o.Reserve.Start = expectStart(c, w)
+	o.Reserve.Start = expectStart(c, spec)
 	return o, nil
 }
 
 // chooseHosts adds to the reservation which hosts may take the container, and which it prefers.
-func (a *Containers) chooseHosts(c *fleet.Call, rules []wish.Rule, w *wish.Wish, overlay *options.Overlay, o *Order) error {
+func (a *Containers) chooseHosts(c *fleet.Call, rules []request.Rule, spec *request.Spec, overlay *options.Overlay, o *Order) error {
 	ctx, r := c.Context(), &o.Reserve.Request
-	a.addAvoids(ctx, rules, w, &o.Reserve)
+	a.addAvoids(ctx, rules, spec, &o.Reserve)
 	if err := a.ApplyRules(c, rules, o.Reserve.Draft(), r); err != nil {
 		return err
 	}
-	o.refusals.IsUnmet = a.Require(ctx, r, slices.Concat(wish.LimitNeeds(r), w.Needs(r.WantsGPUs())))
+	o.refusals.IsUnmet = a.Require(ctx, r, slices.Concat(request.LimitNeeds(r), spec.Needs(r.WantsGPUs())))
 	a.requireOfGPUs(ctx, o)
-	a.RequirePaths(ctx, r, w.Devices())
+	a.RequirePaths(ctx, r, spec.Devices())
 	a.PreferPlatform(ctx, o)
-	return a.pin(ctx, w, overlay, o)
+	return a.pin(ctx, spec, overlay, o)
 }
 
 // createOnce reserves a place and asks its holder to make the container.

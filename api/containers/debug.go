@@ -12,8 +12,8 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/protocol"
@@ -97,7 +97,7 @@ func (a *Containers) orderCopy(c *fleet.Call, t ledger.Target, inspection []byte
 	}
 	var top, config wire.Row
 	var labels map[string]string
-	if err := errors.Join(json.Unmarshal(body, &top), wish.DecodeField(top, "HostConfig", &config), wish.DecodeField(top, "Labels", &labels)); err != nil {
+	if err := errors.Join(json.Unmarshal(body, &top), request.DecodeField(top, "HostConfig", &config), request.DecodeField(top, "Labels", &labels)); err != nil {
 		return nil, err
 	}
 	own := map[string]string{protocol.LabelNode: a.Hosts.Name(t.Node), protocol.LabelSecrets: labels[protocol.LabelSecrets]}
@@ -117,7 +117,7 @@ func (a *Containers) orderCopy(c *fleet.Call, t ledger.Target, inspection []byte
 	if p, r := t.Placement, &o.Reserve.Request; p != nil && len(size.GPUs) == 0 { // the inspection names the GPUs that it had last
 		r.GPUs, r.AllGPUs = p.Request.GPUs, p.Request.AllGPUs
 	}
-	// The image has the original's labels, and an engine can only overwrite them. An order would take some empty ones for wishes.
+	// The image has the original's labels, and an engine can only overwrite them. An order would take some empty ones for requests.
 	blank := map[string]string{engine.LabelFiles: ""}
 	for label := range wire.WithAccount(labels, "") {
 		blank[label] = ""
@@ -170,7 +170,7 @@ func setApart(config wire.Row) {
 func setSize(config wire.Row, original *ledger.Placement, size *protocol.Size) {
 	cores := size.NanoCPUs
 	if cores == nil && original != nil {
-		cores = new(wish.CountRequested(&original.Request).MilliCPU * 1e6)
+		cores = new(request.CountRequested(&original.Request).MilliCPU * 1e6)
 	}
 	if cores != nil {
 		setFields(config, map[string]any{"NanoCpus": *cores, "CpuQuota": 0, "CpuPeriod": 0})
@@ -178,9 +178,9 @@ func setSize(config wire.Row, original *ledger.Placement, size *protocol.Size) {
 	if size.Memory != nil {
 		setFields(config, map[string]any{"Memory": *size.Memory, "MemorySwap": 0, "MemoryReservation": 0})
 	}
-	var requests []wish.DeviceWish
+	var requests []request.DeviceRequest
 	for _, g := range size.GPUs {
-		r := wish.DeviceWish{Count: g.Count, DeviceIDs: g.Devices, Options: map[string]string{}, Capabilities: [][]string{{"gpu"}}} // see wish.WantsNone
+		r := request.DeviceRequest{Count: g.Count, DeviceIDs: g.Devices, Options: map[string]string{}, Capabilities: [][]string{{"gpu"}}} // see request.WantsNone
 		maps.Copy(r.Options, g.Options)
 		requests = append(requests, r)
 	}

@@ -8,8 +8,8 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/options"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/sched"
@@ -29,16 +29,16 @@ func (list *obstacles) add(format string, args ...any) {
 
 // checkFailover refuses failover for a container that could not leave its host, or that would start elsewhere without its
 // files. The order has its hosts, networks and volumes.
-func (a *Containers) checkFailover(ctx context.Context, w *wish.Wish, overlay *options.Overlay, o *Order) error {
+func (a *Containers) checkFailover(ctx context.Context, spec *request.Spec, overlay *options.Overlay, o *Order) error {
 	if o.Reserve.Failover == 0 {
 		return nil
 	}
-	shared, err := wish.FromOptions(overlay)
+	shared, err := request.FromOptions(overlay)
 	if err != nil {
 		return err
 	}
 	request := &o.Reserve.Request
-	ties, paths, err := a.FindTies(ctx, w, request, fleet.Bind{Host: a.filesHost(o), Owner: o.Reserve.Owner, Everywhere: shared.Sources()})
+	ties, paths, err := a.FindTies(ctx, spec, request, fleet.Bind{Host: a.filesHost(o), Owner: o.Reserve.Owner, Everywhere: shared.Sources()})
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func (a *Containers) checkFailover(ctx context.Context, w *wish.Wish, overlay *o
 	for _, tie := range ties {
 		found.addTie(tie, request)
 	}
-	for _, ref := range w.Networks() {
+	for _, ref := range spec.Networks() {
 		switch f, err := a.objects.FindObject(ctx, ledger.Network, ref); {
 		case err != nil: // the engine refuses it
 		case f.Object == nil:
@@ -56,12 +56,12 @@ func (a *Containers) checkFailover(ctx context.Context, w *wish.Wish, overlay *o
 			found.add("network %s is limited to one host (%s)", ref, f.Object.WhyConfined())
 		}
 	}
-	ofImage, err := a.images.ImageVolumes(ctx, w.Image)
+	ofImage, err := a.images.ImageVolumes(ctx, spec.Image)
 	if err != nil {
 		return err
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, v := range w.MountedVolumes(ofImage) {
+		for _, v := range spec.MountedVolumes(ofImage) {
 			if why := judgeVolume(l, v, &o.Reserve); why != "" {
 				found.add("the volume at %s %s", v.At, why)
 			}
@@ -83,7 +83,7 @@ func (list *obstacles) addTie(tie Tie, r *sched.Request) {
 	case TieDevice:
 		list.add("it uses device %s of one host (leave the device out)", tie.Name)
 	case TieGPU:
-		list.add("it asks for a GPU by its UUID (use --gpus %d%s)", len(r.GPUs), wish.SpellShare(r))
+		list.add("it asks for a GPU by its UUID (use --gpus %d%s)", len(r.GPUs), request.SpellShare(r))
 	case TieAddress:
 		list.add("it publishes a port at address %s of one host (leave the address out)", tie.Name)
 	case TiePath:
@@ -92,13 +92,13 @@ func (list *obstacles) addTie(tie Tie, r *sched.Request) {
 }
 
 // judgeVolume says why a new container would not have the files of a volume on another host, or returns "".
-func judgeVolume(l *ledger.Ledger, v wish.VolumeWish, r *ledger.Reserve) string {
+func judgeVolume(l *ledger.Ledger, v request.VolumeRequest, r *ledger.Reserve) string {
 	const usePlain = " (use a plain volume with a backup, or a network file system)"
 	o, isAnonymous := l.Object(ledger.Volume, v.Name), v.Name == "" || engine.AnonymousName.MatchString(v.Name)
 	var others []*ledger.Placement
 	if o != nil {
 		if len(o.Spec) > 0 {
-			spec := wish.SpecOf(o.Spec)
+			spec := request.SpecOf(o.Spec)
 			v.Driver, v.Options = spec.Driver, spec.DriverOpts
 		}
 		others = slices.DeleteFunc(l.LastingUsers(o), func(p *ledger.Placement) bool { return p.ID == r.Replaces })

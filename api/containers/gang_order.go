@@ -9,8 +9,8 @@ import (
 
 	"ddocker/api/admission"
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/sched"
 	"ddocker/settings"
@@ -21,13 +21,13 @@ const rdmaDevices = "/dev/infiniband"
 
 // nameMember gives the body of a gang's member its host name, which is also its alias on the user's networks.
 func nameMember(top map[string]json.RawMessage, labels map[string]string) {
-	if job, _ := (&wish.Wish{Labels: labels}).Job(); job != nil && job.Gang != nil { // orderJob has the error
+	if job, _ := (&request.Spec{Labels: labels}).Job(); job != nil && job.Gang != nil { // orderJob has the error
 		top["Hostname"] = wire.Raw(ledger.MemberHostName(job.Name, job.Index-1))
 	}
 }
 
 // orderGang completes the order of a gang's member. It refuses a gang that could never run.
-func (a *Containers) orderGang(c *fleet.Call, w *wish.Wish, job *ledger.Job, o *Order) error {
+func (a *Containers) orderGang(c *fleet.Call, spec *request.Spec, job *ledger.Job, o *Order) error {
 	g, r := job.Gang, &o.Reserve
 	if err := a.CheckKeeps("jobs with --nodes", (*ledger.Ledger).KeepsGangs); err != nil {
 		return err
@@ -40,17 +40,17 @@ func (a *Containers) orderGang(c *fleet.Call, w *wish.Wish, job *ledger.Job, o *
 	if g.RDMA && !a.Who(c).Admin() && !ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Allows(settings.AllowRDMA) {
 		return admission.Refused("--rdma", "", settings.AllowRDMA)
 	}
-	switch mode := w.HostConfig.NetworkMode; {
+	switch mode := spec.HostConfig.NetworkMode; {
 	case mode == "host":
 		g.Network, o.hostNetwork = ledger.GangHostNetwork, false
-		r.Request.Ports = append(r.Request.Ports, sched.PortWish{Proto: "tcp"})
+		r.Request.Ports = append(r.Request.Ports, sched.PortRequest{Proto: "tcp"})
 	case mode == "" || mode == "default" || mode == "bridge":
 		g.Network = ledger.GangOwnNetwork
 	case g.Size > 1 && !slices.ContainsFunc(r.Endpoints, func(e ledger.Endpoint) bool { return len(e.Asked) == 0 }):
 		return wire.Invalid("the members of job %s could not reach each other on network %s: leave out --network and --ip, or name a multi-host network%s",
 			job.Name, mode, a.explainConfined(r.Networks))
 	}
-	if g.Network == ledger.GangOwnNetwork && len(w.Networks()) > 0 {
+	if g.Network == ledger.GangOwnNetwork && len(spec.Networks()) > 0 {
 		return wire.Invalid("job %s cannot be on the default network and another one: name only the other", job.Name)
 	}
 	if err := a.checkUntied(job, r); err != nil {
@@ -106,7 +106,7 @@ func (o *Order) writeGang(job *ledger.Job) error {
 	}
 	if job.Gang.RDMA {
 		var devices, limits []map[string]any
-		err = errors.Join(err, wish.DecodeField(config, "Devices", &devices), wish.DecodeField(config, "Ulimits", &limits))
+		err = errors.Join(err, request.DecodeField(config, "Devices", &devices), request.DecodeField(config, "Ulimits", &limits))
 		config["Devices"] = wire.Raw(append(devices, map[string]any{"PathOnHost": rdmaDevices, "PathInContainer": rdmaDevices, "CgroupPermissions": "rwm"}))
 		if !slices.ContainsFunc(limits, func(limit map[string]any) bool { return limit["Name"] == "memlock" }) {
 			config["Ulimits"] = wire.Raw(append(limits, map[string]any{"Name": "memlock", "Soft": -1, "Hard": -1}))

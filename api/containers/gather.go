@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/sched"
 )
@@ -149,12 +149,12 @@ func (a *Containers) hasFollowers(ctx context.Context, group []*mate) bool {
 		if inGroup(p) || p.Request.Host == "" { // a follower is restricted to its host
 			continue
 		}
-		var w wish.Wish
+		var spec request.Spec
 		body, err := a.Hosts.Do(ctx, wire.Get, p.Node, "/containers/"+p.Container+"/json", nil)
-		if err != nil || json.Unmarshal(body, &w) != nil {
+		if err != nil || json.Unmarshal(body, &spec) != nil {
 			return true
 		}
-		for _, ref := range w.Companions() {
+		for _, ref := range spec.Companions() {
 			if t, _ := a.Resolve(ctx, ref); inGroup(t.Placement) {
 				return true
 			}

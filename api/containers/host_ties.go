@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"ddocker/api/fleet"
-	"ddocker/api/wish"
+	"ddocker/api/request"
 	"ddocker/sched"
 )
 
@@ -36,11 +36,11 @@ type SharedPaths struct {
 
 // FindTies returns what keeps a container from moving or failing over, apart from its networks and volumes. A host that it
 // names is only where the container begins. Bind says whose paths it mounts, and needs no Source.
-func (a *Containers) FindTies(ctx context.Context, w *wish.Wish, r *sched.Request, bind fleet.Bind) (ties []Tie, shared SharedPaths, err error) {
-	for _, ref := range w.Companions() {
+func (a *Containers) FindTies(ctx context.Context, spec *request.Spec, r *sched.Request, bind fleet.Bind) (ties []Tie, shared SharedPaths, err error) {
+	for _, ref := range spec.Companions() {
 		ties = append(ties, Tie{TieCompanion, ref})
 	}
-	for _, device := range w.Devices() {
+	for _, device := range spec.Devices() {
 		if !fleet.IsSameEverywhere(device) {
 			ties = append(ties, Tie{TieDevice, device})
 		}
@@ -55,7 +55,7 @@ func (a *Containers) FindTies(ctx context.Context, w *wish.Wish, r *sched.Reques
 			ties = append(ties, Tie{TieAddress, port.IP})
 		}
 	}
-	for _, source := range w.DataPaths(a.Cfg.Socket) {
+	for _, source := range spec.DataPaths(a.Cfg.Socket) {
 		bind.Source = source
 		reach, err := a.FindReach(ctx, bind)
 		switch {
@@ -72,6 +72,6 @@ func (a *Containers) FindTies(ctx context.Context, w *wish.Wish, r *sched.Reques
 }
 
 // isRelayable reports whether a host can answer at this port of its loopback for a container on another host.
-func isRelayable(port *sched.PortWish) bool {
+func isRelayable(port *sched.PortRequest) bool {
 	return sched.IsLoopback(port.IP) && port.Proto == "tcp" && port.End == 0
 }

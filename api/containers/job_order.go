@@ -13,8 +13,8 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/images"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -29,8 +29,8 @@ const previousPatience = 3 * time.Second
 var passwordURL = regexp.MustCompile(`://[^/]*:[^/]*@`)
 
 // orderJob makes the order that of a job's member if its labels say so. Its body must be complete.
-func (a *Containers) orderJob(c *fleet.Call, w *wish.Wish, o *Order) error {
-	job, err := w.Job()
+func (a *Containers) orderJob(c *fleet.Call, spec *request.Spec, o *Order) error {
+	job, err := spec.Job()
 	if err != nil {
 		return wire.Invalid("%s", err)
 	}
@@ -61,11 +61,11 @@ func (a *Containers) orderJob(c *fleet.Call, w *wish.Wish, o *Order) error {
 			return err
 		}
 	}
-	if job.Index > 1 && job.Gang == nil && w.Labels[protocol.LabelSubmit] != "" {
+	if job.Index > 1 && job.Gang == nil && spec.Labels[protocol.LabelSubmit] != "" {
 		o.previous = protocol.MemberName(job.Name, job.Index-1)
 	}
 	if job.Gang != nil {
-		if err := a.orderGang(c, w, job, o); err != nil {
+		if err := a.orderGang(c, spec, job, o); err != nil {
 			return err
 		}
 	}
@@ -73,7 +73,7 @@ func (a *Containers) orderJob(c *fleet.Call, w *wish.Wish, o *Order) error {
 		name, value, _ := strings.Cut(variable, "=")
 		return images.LooksSecret(name) || passwordURL.MatchString(value)
 	}
-	if len(o.body) <= maxJobBody && w.Labels[protocol.LabelSecrets] == "" && !slices.ContainsFunc(body.Env, secret) {
+	if len(o.body) <= maxJobBody && spec.Labels[protocol.LabelSecrets] == "" && !slices.ContainsFunc(body.Env, secret) {
 		job.Body = string(o.body)
 	}
 	o.Reserve.Job, o.Reserve.Wait = job, true
@@ -125,9 +125,9 @@ func (a *Containers) CheckKeeps(what string, keeps func(*ledger.Ledger) bool) (e
 
 // expectStart returns whether the client of a create goes on with a start, as Docker's clients do. The commands create
 // and submit and the page do not. In every release they send both variables and the number of ports.
-func expectStart(c *fleet.Call, w *wish.Wish) ledger.ClientStart {
+func expectStart(c *fleet.Call, spec *request.Spec) ledger.ClientStart {
 	said := c.Header.Get(protocol.HeaderStarts)
-	if _, ported := w.Labels[protocol.LabelPorts]; said == "false" || said == "" && ported && c.HasVariables() {
+	if _, ported := spec.Labels[protocol.LabelPorts]; said == "false" || said == "" && ported && c.HasVariables() {
 		return ""
 	}
 	return ledger.StartDue

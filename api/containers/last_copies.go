@@ -4,8 +4,8 @@ import (
 	"net/http"
 
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 )
 
@@ -53,7 +53,7 @@ func (a *Containers) addVolumeBackup(err error, volumes []string) error {
 		if advice == "" {
 			continue
 		}
-		if refusal.Code == ledger.Full && o.Users > 0 && len(wish.SpecOf(o.Spec).DriverOpts) == 0 { // that rules out every other host
+		if refusal.Code == ledger.Full && o.Users > 0 && len(request.SpecOf(o.Spec).DriverOpts) == 0 { // that rules out every other host
 			short := *refusal
 			short.Message, short.Sentence = "volume "+name+" is on host "+a.Hosts.Name(o.Home)+", which does not answer", nil
 			refusal = &short

@@ -15,9 +15,9 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/gpus"
 	"ddocker/api/local"
+	"ddocker/api/request"
 	"ddocker/api/status"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/protocol"
@@ -199,8 +199,8 @@ func (h *Holdings) describe(p *ledger.Placement, f status.Facts) (s status.Statu
 func (h *Holdings) format(l *ledger.Ledger, s *status.Status) protocol.ContainerExtra {
 	p := s.Placement
 	x := protocol.ContainerExtra{
-		Type: wish.TypeWords(p.Place(), p.Request.GPUs), Size: new(wish.CountGranted(p.Place())), Owner: p.Owner, Account: p.Account,
-		Ports: wish.PortWords(&p.Grant), GPUs: gpus.GrantedGPUs(p.Grant.GPUs, h.index, h.busy), Waits: h.positions[p.ID], Spare: p.Spare,
+		Type: request.TypeWords(p.Place(), p.Request.GPUs), Size: new(request.CountGranted(p.Place())), Owner: p.Owner, Account: p.Account,
+		Ports: request.PortWords(&p.Grant), GPUs: gpus.GrantedGPUs(p.Grant.GPUs, h.index, h.busy), Waits: h.positions[p.ID], Spare: p.Spare,
 		Old: s.Is(ledger.Old), MovesTo: s.MovesTo, Why: s.StartFailure(), Failure: s.Failure(), Backup: status.DescribeBackup(l, p),
 	}
 	if x.Why != "" && l.Settings().Visibility == "own" {
@@ -222,7 +222,7 @@ func (h *Holdings) format(l *ledger.Ledger, s *status.Status) protocol.Container
 // outsider returns what the cluster adds to the row of a container that was made outside it.
 func (h *Holdings) outsider(id string, g *sched.Grant) protocol.ContainerExtra {
 	return protocol.ContainerExtra{
-		Type: wish.TypeWords(g, nil), Size: new(wish.CountGranted(g)), Owner: h.given[id], Ports: wish.PortWords(g),
+		Type: request.TypeWords(g, nil), Size: new(request.CountGranted(g)), Owner: h.given[id], Ports: request.PortWords(g),
 		GPUs: gpus.GrantedGPUs(g.GPUs, h.index, h.busy),
 	}
 }
@@ -315,7 +315,7 @@ func CompleteRow(r []byte, on fleet.Host, known *Holdings, held map[string]*sche
 	} else if g := held[done.id]; g != nil {
 		x = known.outsider(done.id, g)
 	} else {
-		x.Ports = wish.ListedPorts(ports)
+		x.Ports = request.ListedPorts(ports)
 	}
 	x.Node, done.Owner, done.account = on.Name, x.Owner, x.Account
 	if p != nil && !p.Given.IsZero() || p == nil && x.Owner != "" {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync"
 
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/sched"
 )
@@ -33,8 +33,8 @@ func (a *Containers) findShares(group []*mate) {
 // refer to them by name, because their IDs change with the move.
 func (m *mate) findShares(a *Containers, group []*mate) {
 	var top, host wire.Row
-	var w wish.Wish
-	if json.Unmarshal(m.body, &w) != nil || json.Unmarshal(m.body, &top) != nil || json.Unmarshal(top["HostConfig"], &host) != nil {
+	var spec request.Spec
+	if json.Unmarshal(m.body, &spec) != nil || json.Unmarshal(m.body, &top) != nil || json.Unmarshal(top["HostConfig"], &host) != nil {
 		return // cannot happen: an engine wrote the body, or order has read it
 	}
 	nameOf := func(ref string) string {
@@ -50,12 +50,12 @@ func (m *mate) findShares(a *Containers, group []*mate) {
 		})
 		return name
 	}
-	for key, mode := range map[string]string{"NetworkMode": w.HostConfig.NetworkMode, "IpcMode": w.HostConfig.IpcMode, "PidMode": w.HostConfig.PidMode} {
+	for key, mode := range map[string]string{"NetworkMode": spec.HostConfig.NetworkMode, "IpcMode": spec.HostConfig.IpcMode, "PidMode": spec.HostConfig.PidMode} {
 		if ref, ok := strings.CutPrefix(mode, "container:"); ok {
 			host[key] = wire.Raw("container:" + nameOf(ref))
 		}
 	}
-	for key, list := range map[string][]string{"VolumesFrom": w.HostConfig.VolumesFrom, "Links": w.HostConfig.Links} {
+	for key, list := range map[string][]string{"VolumesFrom": spec.HostConfig.VolumesFrom, "Links": spec.HostConfig.Links} {
 		for i, from := range list {
 			ref, rest, more := strings.Cut(from, ":")
 			if list[i] = nameOf(ref); more {

@@ -8,8 +8,8 @@ import (
 	"github.com/docker/docker/api/types/versions"
 
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/sched"
@@ -23,12 +23,12 @@ const mountsImages = "1.48"
 // from then on. The chosen host fetches them, and its engine must be able to mount images. A
 // missing image is refused here, because docker would take the engine's refusal for one of the
 // container's own image, and pull that. All members of a job get the version that the first one got.
-func (a *Containers) mountImages(c *fleet.Call, w *wish.Wish, o *Order) error {
-	refs := w.MountedImages()
+func (a *Containers) mountImages(c *fleet.Call, spec *request.Spec, o *Order) error {
+	refs := spec.MountedImages()
 	if len(refs) == 0 {
 		return nil
 	}
-	job := ledger.JobKey{Name: w.Labels[protocol.LabelJob], Owner: o.Reserve.Owner}
+	job := ledger.JobKey{Name: spec.Labels[protocol.LabelJob], Owner: o.Reserve.Owner}
 	isRecorded := ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsImageMounts)
 	for _, ref := range refs {
 		submitted := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.ImageMountedByJob(job, ref) })
@@ -40,7 +40,7 @@ func (a *Containers) mountImages(c *fleet.Call, w *wish.Wish, o *Order) error {
 			return noMount(ref, err)
 		}
 		o.Reserve.Mounted = append(o.Reserve.Mounted, found.ID)
-		for _, m := range w.HostConfig.Mounts {
+		for _, m := range spec.HostConfig.Mounts {
 			if isRecorded && m.Type == wire.UsageImages && m.Source == ref {
 				o.Reserve.ImageMounts = append(o.Reserve.ImageMounts, ledger.ImageMount{Source: ref, Target: m.Target, ID: found.ID})
 			}
@@ -59,7 +59,7 @@ func (a *Containers) mountImages(c *fleet.Call, w *wish.Wish, o *Order) error {
 // pinMounts makes the mounts of a HostConfig name the images that a placement, which may be nil, has recorded.
 func pinMounts(config []byte, p *ledger.Placement) []byte {
 	return wire.Edit(config, "Mounts/*", func(text []byte) []byte {
-		var m wish.MountWish
+		var m request.MountRequest
 		if json.Unmarshal(text, &m) != nil || m.Type != wire.UsageImages {
 			return text
 		}
@@ -82,8 +82,8 @@ func (a *Containers) FindMounters(ctx context.Context, ref string) sched.Rule {
 }
 
 // usesMounted returns an error if the container mounts an image that the caller may not see.
-func (a *Containers) usesMounted(c *fleet.Call, w *wish.Wish) error {
-	for _, ref := range w.MountedImages() {
+func (a *Containers) usesMounted(c *fleet.Call, spec *request.Spec) error {
+	for _, ref := range spec.MountedImages() {
 		t, err := a.images.IdentifyImage(c.Context(), ref)
 		if err == nil {
 			err = a.May(c, fleet.Sees, &t)

@@ -14,9 +14,9 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/status"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/protocol"
@@ -243,7 +243,7 @@ func showMoveInInspection(text []byte, s status.Status) []byte {
 	}
 	text = wire.Set(text, "Name", "/"+p.Name)
 	text = wire.EditString(text, "Config/Labels/"+protocol.LabelNode, func(value string) string {
-		if rule, err := wish.ParseRule(wish.Constraint + ":node==" + value); err == nil && rule.NamesHost() && !strings.ContainsAny(value, "=!") {
+		if rule, err := request.ParseRule(request.Constraint + ":node==" + value); err == nil && rule.NamesHost() && !strings.ContainsAny(value, "=!") {
 			return s.Host
 		}
 		return value

@@ -7,27 +7,27 @@ import (
 	"maps"
 	"slices"
 
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 )
 
 // askEndpoints adds to the reservation what the container asks for on the networks that can spread. Names has
 // their names by the client's references. They may spread at once unless a group could move instead.
-func (a *Containers) askEndpoints(w *wish.Wish, o *Order, names map[string]string) (err error) {
+func (a *Containers) askEndpoints(spec *request.Spec, o *Order, names map[string]string) (err error) {
 	r := &o.Reserve
 	mayPart := r.Apart || r.Wait || r.Draft().StaysApart()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, ref := range slices.Sorted(maps.Keys(names)) {
-			network, settings := l.Object(ledger.Network, names[ref]), w.NetworkingConfig.EndpointsConfig[ref]
+			network, settings := l.Object(ledger.Network, names[ref]), spec.NetworkingConfig.EndpointsConfig[ref]
 			if network == nil || network.Span == nil {
 				continue
 			}
 			r.Spread = r.Spread || mayPart || len(l.HostsOf(network)) > 1
 			at := slices.IndexFunc(r.Endpoints, func(e ledger.Endpoint) bool { return e.Network == network.Name })
 			var e ledger.Endpoint
-			if e, err = wish.Endpoint(network.Name, settings, w.Hostname); err != nil {
+			if e, err = request.Endpoint(network.Name, settings, spec.Hostname); err != nil {
 				err = wire.Invalid("%s", err)
 				return
 			} else if at < 0 {

@@ -3,8 +3,8 @@ package containers
 import (
 	"encoding/json"
 
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/protocol"
@@ -42,8 +42,8 @@ func addOrigin(inspection []byte, host string) []byte {
 // node lacks that label, but has the placement's.
 func (a *Containers) takeOrigin(top map[string]json.RawMessage) (host string) {
 	var labels map[string]string
-	if wish.DecodeField(top, "Labels", &labels) != nil {
-		return "" // wish.Read refuses it
+	if request.DecodeField(top, "Labels", &labels) != nil {
+		return "" // request.Read refuses it
 	}
 	host, named := labels[labelOrigin]
 	if named {

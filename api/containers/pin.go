@@ -9,30 +9,30 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/options"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/sched"
 )
 
 // pin restricts a container to the one host that has what it depends on: other containers,
 // addresses, files that are not known to be on every host, networks and volumes.
-func (a *Containers) pin(ctx context.Context, w *wish.Wish, overlay *options.Overlay, o *Order) error {
+func (a *Containers) pin(ctx context.Context, spec *request.Spec, overlay *options.Overlay, o *Order) error {
 	r := &o.Reserve.Request
 	chosen := r.Host != "" // by the client
 	o.Reserve.Apart = chosen || len(r.Only) > 0 || slices.ContainsFunc(o.Reserve.Avoids, func(a ledger.Avoid) bool { return !a.Soft })
-	companions, err := a.companionsOf(ctx, w)
+	companions, err := a.companionsOf(ctx, spec)
 	if err != nil {
 		return err
 	}
-	shared, err := wish.FromOptions(overlay)
+	shared, err := request.FromOptions(overlay)
 	if err != nil {
 		return err
 	}
 	var tie string // why only one host has the files
 	if chosen {
 		o.origin = ""
-	} else if tie, err = a.pinShared(ctx, w.HostPaths(), shared.Sources(), o); err != nil {
+	} else if tie, err = a.pinShared(ctx, spec.HostPaths(), shared.Sources(), o); err != nil {
 		return err
 	}
 	var meet []string // where the companions could meet
@@ -46,7 +46,7 @@ func (a *Containers) pin(ctx context.Context, w *wish.Wish, overlay *options.Ove
 			meet = append(meet, a.Hosts.Name(t.Node))
 		}
 	}
-	err = a.pinCompanions(companions, w, o)
+	err = a.pinCompanions(companions, spec, o)
 	if err == nil && tie != "" {
 		err = a.pinFiles(tie, o)
 	}
@@ -65,7 +65,7 @@ func (a *Containers) pin(ctx context.Context, w *wish.Wish, overlay *options.Ove
 	if err := a.pinAddress(o); err != nil {
 		return err
 	}
-	return a.tie(ctx, w, o)
+	return a.tie(ctx, spec, o)
 }
 
 // warnOfNetwork returns a warning for a container that has, or may get, the network of another host than its client means.
@@ -89,8 +89,8 @@ func (a *Containers) adviseThisHost() string {
 
 // companionsOf returns the containers with which a new one shares something. It leaves out those that do
 // not exist: the engine refuses them, in Docker's words.
-func (a *Containers) companionsOf(ctx context.Context, w *wish.Wish) (companions []ledger.Target, err error) {
-	for _, ref := range w.Companions() {
+func (a *Containers) companionsOf(ctx context.Context, spec *request.Spec) (companions []ledger.Target, err error) {
+	for _, ref := range spec.Companions() {
 		switch t, refusal := a.Resolve(ctx, ref); {
 		case refusal == nil:
 			companions = append(companions, t)
@@ -102,12 +102,12 @@ func (a *Containers) companionsOf(ctx context.Context, w *wish.Wish) (companions
 }
 
 // pinCompanions restricts a container to the host of its companions.
-func (a *Containers) pinCompanions(companions []ledger.Target, w *wish.Wish, o *Order) error {
+func (a *Containers) pinCompanions(companions []ledger.Target, spec *request.Spec, o *Order) error {
 	for _, t := range companions {
-		if err := wish.RestrictToHost(&o.Reserve.Request, a.Hosts.Name(t.Node), sched.CompanionReason(t.Name)); err != nil {
+		if err := request.RestrictToHost(&o.Reserve.Request, a.Hosts.Name(t.Node), sched.CompanionReason(t.Name)); err != nil {
 			return err
 		}
-		if p := t.Placement; p != nil && p.Project == w.Labels[wire.LabelProject] {
+		if p := t.Placement; p != nil && p.Project == spec.Labels[wire.LabelProject] {
 			o.Reserve.Project, o.Reserve.Apart = p.Project, o.Reserve.Apart || p.Apart // they stay together
 		}
 	}
@@ -164,7 +164,7 @@ func (a *Containers) pinFiles(why string, o *Order) error {
 	if o.Reserve.Project != "" && r.FollowsCompanion() {
 		r.Host, r.HostReason = "", "" // the project moves here or, if it cannot, is named in the refusal
 	}
-	return wish.RestrictToHost(r, a.filesHost(o), why)
+	return request.RestrictToHost(r, a.filesHost(o), why)
 }
 
 // pinAddress restricts a container that publishes a port at an address to the host that has the
@@ -210,7 +210,7 @@ func (a *Containers) pinAddress(o *Order) error {
 				host = a.filesHost(o)
 			}
 		}
-		if err := wish.RestrictToHost(r, host, why); err != nil {
+		if err := request.RestrictToHost(r, host, why); err != nil {
 			return err
 		}
 	}
@@ -219,7 +219,7 @@ func (a *Containers) pinAddress(o *Order) error {
 
 // loopback reports whether this host can answer at a port of its loopback for a container on
 // another host. It returns an error if it already does so for another container.
-func (a *Containers) loopback(w *sched.PortWish, replaces string) (carried bool, err error) {
+func (a *Containers) loopback(w *sched.PortRequest, replaces string) (carried bool, err error) {
 	if !isRelayable(w) {
 		return false, nil
 	}

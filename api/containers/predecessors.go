@@ -11,8 +11,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 )
@@ -32,15 +32,15 @@ func (a *Containers) inheritVolumes(c *fleet.Call, top map[string]json.RawMessag
 	if service == "" || len(ledger.See(a.Cfg.Log, list)) == 0 {
 		return "", nil
 	}
-	w, err := wish.Read(wire.Raw(top))
+	spec, err := request.Read(wire.Raw(top))
 	if err != nil {
 		return "", wire.Invalid("%s", err)
 	}
-	ofImage, err := a.images.ImageVolumes(ctx, w.Image)
+	ofImage, err := a.images.ImageVolumes(ctx, spec.Image)
 	if err != nil {
 		return "", err
 	}
-	anonymous := slices.DeleteFunc(w.MountedVolumes(ofImage), func(v wish.VolumeWish) bool { return v.Name != "" || v.Options["device"] != "" })
+	anonymous := slices.DeleteFunc(spec.MountedVolumes(ofImage), func(v request.VolumeRequest) bool { return v.Name != "" || v.Options["device"] != "" })
 	mounts := map[string][]container.MountPoint{}
 	for _, d := range ledger.See(a.Cfg.Log, list) {
 		if len(anonymous) == 0 {
@@ -52,8 +52,8 @@ func (a *Containers) inheritVolumes(c *fleet.Call, top map[string]json.RawMessag
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) { predecessor = a.claimPredecessor(c, list(l)) })
 	for _, m := range mounts[predecessor] {
-		if engine.AnonymousName.MatchString(m.Name) && slices.ContainsFunc(anonymous, func(v wish.VolumeWish) bool { return v.At == m.Destination }) {
-			if err := wish.MountVolume(top, m.Name, m.Destination); err != nil {
+		if engine.AnonymousName.MatchString(m.Name) && slices.ContainsFunc(anonymous, func(v request.VolumeRequest) bool { return v.At == m.Destination }) {
+			if err := request.MountVolume(top, m.Name, m.Destination); err != nil {
 				return "", err
 			}
 		}

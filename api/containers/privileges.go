@@ -32,7 +32,7 @@ func (a *Containers) recordPrivileges(c *fleet.Call, o *Order, body map[string]j
 		asked.Words = append(asked.Words, settings.AllowRDMA)
 	}
 	if len(asked.Paths) > 0 {
-		shared, err := a.Local.SharedWish(s, r.Owner)
+		shared, err := a.Local.SharedRequest(s, r.Owner)
 		if err != nil {
 			return err
 		}

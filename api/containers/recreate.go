@@ -14,9 +14,9 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/status"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 )
@@ -79,9 +79,9 @@ func nameRecreate(container, name string) string {
 
 // checkRecreate refuses a recreate by compose that could lose files. It returns the name of the old container's host if
 // the new container inherits anonymous volumes there.
-func (a *Containers) checkRecreate(c *fleet.Call, w *wish.Wish, name string) (host string, err error) {
+func (a *Containers) checkRecreate(c *fleet.Call, spec *request.Spec, name string) (host string, err error) {
 	short := recreatedID(name)
-	if short == "" || w.Labels[wire.LabelProject] == "" {
+	if short == "" || spec.Labels[wire.LabelProject] == "" {
 		return "", nil
 	}
 	old, refusal := a.Resolve(c.Context(), short)
@@ -100,7 +100,7 @@ func (a *Containers) checkRecreate(c *fleet.Call, w *wish.Wish, name string) (ho
 	if old.Placement.IsFrozen() || !strings.HasPrefix(old.Container, short) { // a move gives its anonymous volumes new names
 		return "", a.refuseRecreate(http.StatusConflict, old.Name, "it is moving, or has just moved", repeat+" in a moment")
 	}
-	if name := a.findMistakenVolume(c, w, old.Placement); name != "" {
+	if name := a.findMistakenVolume(c, spec, old.Placement); name != "" {
 		return "", &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
 			"cannot recreate container %s: the name %s means another volume for you than for its owner %s: run compose as that user", old.Name, name, old.Owner())}
 	}
@@ -113,12 +113,12 @@ func (a *Containers) checkRecreate(c *fleet.Call, w *wish.Wish, name string) (ho
 	inherits, drops := false, false
 	for _, m := range in.Mounts {
 		if engine.AnonymousName.MatchString(m.Name) {
-			kept := slices.Contains(w.Volumes(), m.Name)
+			kept := slices.Contains(spec.Volumes(), m.Name)
 			inherits, drops = inherits || kept, drops || !kept
 		}
 	}
 	// Newer versions of compose omit the label with --renew-anon-volumes.
-	isDoubtful := listed.fromLedger && (!listed.fromEngine || drops && w.Labels[LabelReplace] != "")
+	isDoubtful := listed.fromLedger && (!listed.fromEngine || drops && spec.Labels[LabelReplace] != "")
 	if isDoubtful || drops && !listed.fromEngine {
 		return "", &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
 			"cannot recreate container %s: compose may have listed it without its volumes on host %s: %s", old.Name, host, repeat)}
@@ -131,13 +131,13 @@ func (a *Containers) checkRecreate(c *fleet.Call, w *wish.Wish, name string) (ho
 
 // findMistakenVolume returns the name by which the owner of a container, which may be nil, knows one of its volumes, if another
 // user's recreate would put a different volume in its place.
-func (a *Containers) findMistakenVolume(c *fleet.Call, w *wish.Wish, old *ledger.Placement) ledger.VolumeName {
+func (a *Containers) findMistakenVolume(c *fleet.Call, spec *request.Spec, old *ledger.Placement) ledger.VolumeName {
 	if old == nil || old.Owner == a.Who(c).Name {
 		return ""
 	}
 	names := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) ledger.VolumeNames { return l.VolumeNames(old.Owner) })
 	for _, volume := range old.Volumes {
-		if !slices.Contains(w.Volumes(), volume) && slices.Contains(w.Volumes(), a.objects.VolumeToCreate(c.Context(), a.Who(c), names.Of(volume))) {
+		if !slices.Contains(spec.Volumes(), volume) && slices.Contains(spec.Volumes(), a.objects.VolumeToCreate(c.Context(), a.Who(c), names.Of(volume))) {
 			return names.Of(volume)
 		}
 	}

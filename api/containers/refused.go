@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/sched"
 )
@@ -25,7 +25,7 @@ func (a *Containers) avoidRefuser(ctx context.Context, o *Order, answer *wire.Re
 	r := &o.Reserve.Request
 	// Each try may copy the image, so a plain request that is called invalid gets no second one.
 	suspect := fleet.MayDiffer(answer.Status) &&
-		(answer.Status == http.StatusInternalServerError || o.refusals.First != nil || wish.DependsOnEngine(o.body))
+		(answer.Status == http.StatusInternalServerError || o.refusals.First != nil || request.DependsOnEngine(o.body))
 	suspect = suspect || answer.Status == http.StatusServiceUnavailable && o.binds // its mount may have failed
 	if !suspect || r.Host != "" || len(a.Hosts.All()) == 1 || !a.released(ctx, o.last.placement) {
 		o.refusals.First = nil // this answer says more, or there is no other
@@ -49,7 +49,7 @@ func (a *Containers) avoidRefuser(ctx context.Context, o *Order, answer *wire.Re
 
 // isWrongAnywhere reports whether no other host would have answered an order better, although none was tried.
 func (a *Containers) isWrongAnywhere(o *Order, answer *wire.Recorder) bool {
-	if answer.Status == http.StatusBadRequest && !o.binds && !wish.DependsOnEngine(o.body) {
+	if answer.Status == http.StatusBadRequest && !o.binds && !request.DependsOnEngine(o.body) {
 		return true
 	}
 	return fleet.MayDiffer(answer.Status) && (o.refusals.IsUnmet || len(a.Hosts.All()) == 1)

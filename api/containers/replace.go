@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/sched"
@@ -30,9 +30,9 @@ var shortID = regexp.MustCompile(`^[0-9a-f]{12}$`)
 
 // replaced returns the ID of the placement that a new container of Compose's takes over, or "" if
 // there is none. The old container must have the same owner and belong to the same project.
-func (a *Containers) replaced(ctx context.Context, w *wish.Wish, name, owner string) (placement string) {
-	short, project := recreatedID(name), w.Labels[wire.LabelProject]
-	called := short != "" && (w.Labels[LabelReplace] != "" || project != "") // --renew-anon-volumes may omit the label
+func (a *Containers) replaced(ctx context.Context, spec *request.Spec, name, owner string) (placement string) {
+	short, project := recreatedID(name), spec.Labels[wire.LabelProject]
+	called := short != "" && (spec.Labels[LabelReplace] != "" || project != "") // --renew-anon-volumes may omit the label
 	var old []*ledger.Placement
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if !called {
@@ -54,7 +54,7 @@ func (a *Containers) replaced(ctx context.Context, w *wish.Wish, name, owner str
 		if a.Inspect(ctx, p.Node, p.Container, &in) != nil {
 			continue
 		}
-		same := func(label string) bool { return in.Config.Labels[label] == w.Labels[label] }
+		same := func(label string) bool { return in.Config.Labels[label] == spec.Labels[label] }
 		if same(wire.LabelProject) && same(labelService) && same(labelNumber) {
 			return p.ID
 		}
@@ -67,10 +67,10 @@ func (a *Containers) replaced(ctx context.Context, w *wish.Wish, name, owner str
 // container is made, as Portainer does, or one that holds a port which the new container names.
 // Both must have the same owner. On a single engine, too, a container that does not run holds
 // nothing.
-func (a *Containers) former(ctx context.Context, w *wish.Wish, c *ledger.Reserve) (placement string) {
+func (a *Containers) former(ctx context.Context, spec *request.Spec, c *ledger.Reserve) (placement string) {
 	var old []*ledger.Placement
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if p := l.Placement(w.Labels[engine.LabelPlacement]); p != nil && p.Owner == c.Owner && p.Container != "" && (len(p.Grant.GPUs) > 0 || !p.Grant.IsUnpinned()) {
+		if p := l.Placement(spec.Labels[engine.LabelPlacement]); p != nil && p.Owner == c.Owner && p.Container != "" && (len(p.Grant.GPUs) > 0 || !p.Grant.IsUnpinned()) {
 			old = append(old, p)
 		}
 		old = append(old, l.InTheWay(c)...)

@@ -9,8 +9,8 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/sched"
@@ -138,9 +138,9 @@ func (a *Containers) moveToGPUs(ctx context.Context, placement string) (ledger.T
 		return ledger.Target{}, false
 	}
 	body, err := a.unstarted(ctx, p)
-	var w *wish.Wish
+	var spec *request.Spec
 	if err == nil {
-		w, err = wish.Read(body)
+		spec, err = request.Read(body)
 	}
 	if err != nil {
 		a.Log.Debug("container not moved", "container", p.Name, "err", err)
@@ -148,7 +148,7 @@ func (a *Containers) moveToGPUs(ctx context.Context, placement string) (ledger.T
 	}
 	wants := *p
 	wants.Request.Only = slices.Clone(p.Request.Only)
-	a.Require(ctx, &wants.Request, w.Needs(false)) // it keeps the runtime that its host has given it
+	a.Require(ctx, &wants.Request, spec.Needs(false)) // it keeps the runtime that its host has given it
 	candidates := a.roomFor([]*mate{{Placement: &wants}}, nil, &wants.Request)
 	if len(candidates) == 0 {
 		return ledger.Target{}, false

@@ -11,8 +11,8 @@ import (
 
 	"ddocker/api/local"
 	"ddocker/api/objects"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/sched"
 )
@@ -20,9 +20,9 @@ import (
 // tie adds the networks and volumes that a container uses to the reservation. The ledger then
 // places the container where those of the cluster are. Those that were made outside the cluster
 // restrict the container to their host here.
-func (a *Containers) tie(ctx context.Context, w *wish.Wish, o *Order) error {
+func (a *Containers) tie(ctx context.Context, spec *request.Spec, o *Order) error {
 	names := map[string]string{} // names of networks, by the client's references to them
-	for _, ref := range w.Networks() {
+	for _, ref := range spec.Networks() {
 		f, err := a.objects.FindObject(ctx, ledger.Network, ref)
 		if wire.IsUnknown(err) {
 			continue // the engine refuses it
@@ -39,7 +39,7 @@ func (a *Containers) tie(ctx context.Context, w *wish.Wish, o *Order) error {
 			o.Reserve.Networks = append(o.Reserve.Networks, f.Object.Name)
 		}
 	}
-	for _, name := range w.Volumes() {
+	for _, name := range spec.Volumes() {
 		f, err := a.objects.FindObject(ctx, ledger.Volume, name)
 		if err != nil && !wire.IsUnknown(err) {
 			return err
@@ -55,7 +55,7 @@ func (a *Containers) tie(ctx context.Context, w *wish.Wish, o *Order) error {
 			}
 		}
 		if err != nil && o.origin != "" { // its host may not answer, and another one would make an empty volume
-			if err := wish.RestrictToHost(&o.Reserve.Request, o.origin, originReason("volume "+name)); err != nil {
+			if err := request.RestrictToHost(&o.Reserve.Request, o.origin, originReason("volume "+name)); err != nil {
 				return err
 			}
 		}
@@ -78,13 +78,13 @@ func (a *Containers) tie(ctx context.Context, w *wish.Wish, o *Order) error {
 	}
 	o.Reserve.Networks = slices.Compact(slices.Sorted(slices.Values(o.Reserve.Networks)))
 	if len(o.Reserve.Networks)+len(o.Reserve.Volumes) > 0 {
-		o.Reserve.Project = w.Labels[wire.LabelProject]
+		o.Reserve.Project = spec.Labels[wire.LabelProject]
 	}
 	if o.Reserve.Project != "" && (len(o.Reserve.Volumes) > 0 || a.awaitsVolumes(&o.Reserve)) {
 		// Keep the data beside the project's files, which a later service may need.
 		o.Reserve.Request.Prefer = append(o.Reserve.Request.Prefer, sched.Rule{Words: "the host of the project's files", Hosts: []string{a.Cfg.Self}, Weak: true})
 	}
-	if err := a.askEndpoints(w, o, names); err != nil {
+	if err := a.askEndpoints(spec, o, names); err != nil {
 		return err
 	}
 	return o.callNetworks(names)
@@ -105,14 +105,14 @@ func (a *Containers) awaitsVolumes(c *ledger.Reserve) bool {
 // or of a volume that is a directory of its host.
 func (a *Containers) hold(f objects.Found, what string, o *Order) error {
 	if f.Object != nil {
-		s := wish.SpecOf(f.Object.Spec)
-		dir := wish.Directory(s.Driver, s.DriverOpts)
+		s := request.SpecOf(f.Object.Spec)
+		dir := request.Directory(s.Driver, s.DriverOpts)
 		if dir == "" {
 			return nil
 		}
 		what += ", its " + dir + ","
 	}
-	return wish.RestrictToHost(&o.Reserve.Request, a.Hosts.Name(f.Node), what+" is there")
+	return request.RestrictToHost(&o.Reserve.Request, a.Hosts.Name(f.Node), what+" is there")
 }
 
 // holdFilled ties a container to a volume that has files although no container of the cluster has used it yet: a user put them
@@ -136,7 +136,7 @@ func (a *Containers) holdFilled(ctx context.Context, o *Order) error {
 			a.Log.Debug("volume has files before its first container", "volumes", names, "err", err)
 			if !stays[node] {
 				o.Reserve.Filled = append(o.Reserve.Filled, names...)
-			} else if err := wish.RestrictToHost(&o.Reserve.Request, a.Hosts.Name(node), "volume "+strings.Join(names, ", ")+" has files there"); err != nil {
+			} else if err := request.RestrictToHost(&o.Reserve.Request, a.Hosts.Name(node), "volume "+strings.Join(names, ", ")+" has files there"); err != nil {
 				return err
 			}
 		}
@@ -164,7 +164,7 @@ func (o *Order) callNetworks(names map[string]string) error {
 		return wire.Invalid("read the request: %s", err)
 	}
 	var mode string
-	json.Unmarshal(host["NetworkMode"], &mode) // wish.Read has read it before
+	json.Unmarshal(host["NetworkMode"], &mode) // request.Read has read it before
 	if name := names[mode]; name != "" {
 		host["NetworkMode"] = wire.Raw(name)
 		top["HostConfig"] = wire.Raw(host)

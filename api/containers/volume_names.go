@@ -7,25 +7,25 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/options"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
 
 // resolveVolumes gives the body of a create the engines' names of its volumes, and checks the caller's right to them. Typed are
 // the mounts that the client has sent; additional_options have added the others.
-func (a *Containers) resolveVolumes(c *fleet.Call, top map[string]json.RawMessage, typed []wish.Mount, overlay *options.Overlay, o *Order) error {
+func (a *Containers) resolveVolumes(c *fleet.Call, top map[string]json.RawMessage, typed []request.Mount, overlay *options.Overlay, o *Order) error {
 	if c.Row != nil && c.Row.Path == protocol.PathDebug { // a copy has its original's volumes, which the holder checks
 		return nil
 	}
-	if all, err := wish.ListMounts(top); !slices.ContainsFunc(all, wish.Mount.IsVolume) {
+	if all, err := request.ListMounts(top); !slices.ContainsFunc(all, request.Mount.IsVolume) {
 		return err
 	}
 	ctx, who := c.Context(), a.Who(c)
 	a.ReadSoon(ctx) // a name may just have passed to a restored volume
 	var refused error
-	err := wish.RenameSources(top, func(m wish.Mount) (volume string) {
+	err := request.RenameSources(top, func(m request.Mount) (volume string) {
 		name := ledger.VolumeName(m.Source)
 		switch {
 		case !m.IsVolume() || refused != nil:
@@ -66,10 +66,10 @@ func (a *Containers) checkLabVolume(who fleet.Caller, name ledger.VolumeName, vo
 }
 
 // isCopiedOption reports whether a mount that a client has copied from an inspection came from additional_options.
-func (a *Containers) isCopiedOption(who fleet.Caller, m wish.Mount, overlay *options.Overlay) bool {
+func (a *Containers) isCopiedOption(who fleet.Caller, m request.Mount, overlay *options.Overlay) bool {
 	body := map[string]json.RawMessage{}
 	overlay.Apply(body) // only a body can be invalid
-	given, _ := wish.ListMounts(body)
+	given, _ := request.ListMounts(body)
 	own := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.OwnVolume(who.Name, ledger.VolumeName(m.Source)) })
 	return own == nil && slices.Contains(given, m)
 }

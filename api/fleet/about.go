@@ -4,16 +4,16 @@ import (
 	"context"
 	"encoding/json"
 
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 )
 
 // about is what a host registers about its engine. Without it, every node would ask every engine
 // before its first create.
 type about struct {
-	API APIRange       `json:"api"`
-	Can wish.Abilities `json:"can"`
+	API APIRange          `json:"api"`
+	Can request.Abilities `json:"can"`
 }
 
 // About returns the text for ledger.Register.About, or "" if this node's engine does not answer.

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"ddocker/api/local"
-	"ddocker/api/wish"
+	"ddocker/api/request"
 	"ddocker/consensus/ledger"
 	"ddocker/sched"
 )
@@ -46,7 +46,7 @@ type Reach struct {
 // the path is on a shared file system, and cannot be used.
 func (a *Fleet) FindReach(ctx context.Context, b Bind) (Reach, error) {
 	b.Source = path.Clean(b.Source)
-	declared := wish.BelowAny(b.Source, b.Everywhere)
+	declared := request.BelowAny(b.Source, b.Everywhere)
 	mounts := a.readMounts(b.Host)
 	if len(mounts.of) < 2 || slices.ContainsFunc(b.Everywhere, func(root string) bool { return path.Clean(root) == b.Source }) {
 		return reachByName(declared), nil
@@ -137,7 +137,7 @@ func (a *Fleet) traceOnAny(ctx context.Context, b Bind, mounts mountTables) (t l
 		return t, mounts.own.Node, err
 	}
 	rule, _ := mounts.ruleFor(b.Source)
-	if slices.Contains(rule.Hosts, a.Cfg.Self) || wish.BelowAny(b.Source, b.Everywhere) {
+	if slices.Contains(rule.Hosts, a.Cfg.Self) || request.BelowAny(b.Source, b.Everywhere) {
 		rule.Hosts = []string{a.Cfg.Self}
 	}
 	for _, id := range rule.Hosts {
@@ -151,12 +151,12 @@ func (a *Fleet) traceOnAny(ctx context.Context, b Bind, mounts mountTables) (t l
 
 // endsEverywhere reports whether a real path of the node is below one of the roots, which may be links themselves.
 func (a *Fleet) endsEverywhere(ctx context.Context, id, end string, roots []string) bool {
-	return wish.BelowAny(end, roots) || slices.ContainsFunc(roots, func(root string) bool {
+	return request.BelowAny(end, roots) || slices.ContainsFunc(roots, func(root string) bool {
 		if !path.IsAbs(root) { // the name of a volume
 			return false
 		}
 		t, err := a.traceOn(ctx, id, root)
-		return err == nil && wish.BelowAny(end, []string{t.End})
+		return err == nil && request.BelowAny(end, []string{t.End})
 	})
 }
 
@@ -224,5 +224,5 @@ func (m mountTables) ruleFor(real string) (rule sched.Rule, shared bool) {
 // hasOwnBelow reports whether a machine has mounted a file system of its own below a directory. A container that
 // mounts the directory gets that, too.
 func hasOwnBelow(o *ledger.Observe, dir string) bool {
-	return slices.ContainsFunc(o.Mounts, func(m ledger.Mount) bool { return m.Source == "" && wish.BelowAny(m.Path, []string{dir}) })
+	return slices.ContainsFunc(o.Mounts, func(m ledger.Mount) bool { return m.Source == "" && request.BelowAny(m.Path, []string{dir}) })
 }

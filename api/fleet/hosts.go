@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"ddocker/api/local"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
 )
@@ -53,14 +53,14 @@ type Hosts struct {
 	probing, probingAgain chan struct{} // have an entry for each probe under way: see answersProbe
 	connecting            chan struct{} // see AwaitConnecting
 
-	Mu       sync.Mutex                // guards the fields below; the keys are IDs of nodes
-	Missed   map[string]bool           // those that did not answer in time
-	cut      map[string]bool           // those that could not even be connected to
-	stuck    map[string]bool           // those that answered pings, but no list
-	Heard    map[string]time.Time      // when they answered last
-	Versions map[string]APIRange       // the API versions of their engines, if known
-	able     map[string]wish.Abilities // the features of their engines, if known
-	about    map[string]string         // what readAbout has read
+	Mu       sync.Mutex                   // guards the fields below; the keys are IDs of nodes
+	Missed   map[string]bool              // those that did not answer in time
+	cut      map[string]bool              // those that could not even be connected to
+	stuck    map[string]bool              // those that answered pings, but no list
+	Heard    map[string]time.Time         // when they answered last
+	Versions map[string]APIRange          // the API versions of their engines, if known
+	able     map[string]request.Abilities // the features of their engines, if known
+	about    map[string]string            // what readAbout has read
 }
 
 // NewHosts returns the hosts of a, all of which are expected to answer.
@@ -68,7 +68,7 @@ func NewHosts(a *Fleet) *Hosts {
 	return &Hosts{api: a, silent: make(chan string, 64), Missed: map[string]bool{}, cut: map[string]bool{}, stuck: map[string]bool{},
 		connecting: make(chan struct{}, maxConnecting), probing: make(chan struct{}, maxProbing), probingAgain: make(chan struct{}, maxProbing),
 		about: map[string]string{},
-		Heard: map[string]time.Time{}, Versions: map[string]APIRange{}, able: map[string]wish.Abilities{}}
+		Heard: map[string]time.Time{}, Versions: map[string]APIRange{}, able: map[string]request.Abilities{}}
 }
 
 // Host is a node of the cluster.

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/docker/api/types/system"
 
 	"ddocker/api/local"
-	"ddocker/api/wish"
+	"ddocker/api/request"
 	"ddocker/consensus/ledger"
 	"ddocker/sched"
 )
@@ -45,7 +45,7 @@ func (a *Fleet) RequirePaths(ctx context.Context, r *sched.Request, files []stri
 			}
 		}
 		slices.Sort(on)
-		what, isInterface := strings.CutPrefix(file, wish.Interfaces)
+		what, isInterface := strings.CutPrefix(file, request.Interfaces)
 		if isInterface {
 			what = "network interface " + what
 		} else {
@@ -73,7 +73,7 @@ func IsSameEverywhere(device string) bool {
 // RequireFor restricts the request to the hosts that can have the network or the volume with this
 // description. The result is that of [Fleet.Require].
 func (a *Fleet) RequireFor(ctx context.Context, r *sched.Request, kind ledger.Kind, description []byte) (isUnmet bool) {
-	s := wish.SpecOf(description)
+	s := request.SpecOf(description)
 	isUnmet = a.Require(ctx, r, s.Needs(kind))
 	if kind == ledger.Network {
 		a.RequirePaths(ctx, r, s.Parents())
@@ -88,14 +88,14 @@ const reportAge = time.Minute
 
 // Abilities returns the features of the engines that have reported them, by the node's ID. It asks
 // the others, and after a while also those that do not meet all needs.
-func (h *Hosts) Abilities(ctx context.Context, needs []wish.Need) map[string]wish.Abilities {
+func (h *Hosts) Abilities(ctx context.Context, needs []request.Need) map[string]request.Abilities {
 	var asking sync.WaitGroup
 	for _, one := range h.All() {
 		h.readAbout(one.ID)
 		h.Mu.Lock()
 		known, ok := h.able[one.ID]
 		h.Mu.Unlock()
-		unmet := func(n wish.Need) bool { return !n.Met(&known) }
+		unmet := func(n request.Need) bool { return !n.Met(&known) }
 		if ok && (!slices.ContainsFunc(needs, unmet) || time.Since(known.At) < reportAge) || !h.Answers(one.ID) {
 			continue
 		}
@@ -109,7 +109,7 @@ func (h *Hosts) Abilities(ctx context.Context, needs []wish.Need) map[string]wis
 		})
 	}
 	asking.Wait()
-	all := map[string]wish.Abilities{}
+	all := map[string]request.Abilities{}
 	h.Mu.Lock()
 	defer h.Mu.Unlock()
 	for id, can := range h.able {
@@ -118,18 +118,18 @@ func (h *Hosts) Abilities(ctx context.Context, needs []wish.Need) map[string]wis
 	return all
 }
 
-func (h *Hosts) askAbilities(ctx context.Context, id string) (wish.Abilities, bool) {
+func (h *Hosts) askAbilities(ctx context.Context, id string) (request.Abilities, bool) {
 	var info system.Info
 	body, err := h.Get(ctx, id, "/info", nil)
 	if err != nil || json.Unmarshal(body, &info) != nil {
-		return wish.Abilities{}, false
+		return request.Abilities{}, false
 	}
-	return wish.AbilitiesOf(info), true
+	return request.AbilitiesOf(info), true
 }
 
 // Require restricts a container to the hosts whose engines meet its needs. If no host is known to meet
 // one that engines check themselves, the request prefers the host that was asked, and isUnmet is true.
-func (a *Fleet) Require(ctx context.Context, r *sched.Request, needs []wish.Need) (isUnmet bool) {
+func (a *Fleet) Require(ctx context.Context, r *sched.Request, needs []request.Need) (isUnmet bool) {
 	if len(needs) == 0 {
 		return false
 	}

@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"ddocker/api/options"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/settings"
@@ -45,7 +45,7 @@ func (a *Fleet) variablesOf(who Caller, header string, s *settings.Settings) opt
 		if own, known := a.Local.UserVariable(who.Name, name); known {
 			return own, true
 		}
-		mine := path.IsAbs(value) && path.Clean(value) == value && !strings.Contains(value, ":") && wish.BelowAny(value, s.Roots(who.Name))
+		mine := path.IsAbs(value) && path.Clean(value) == value && !strings.Contains(value, ":") && request.BelowAny(value, s.Roots(who.Name))
 		return value, ok && (plain || mine)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"ddocker/api/admission"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 )
 
@@ -47,7 +47,7 @@ func (a *Fleet) OwnLinks(c *Call, of map[string]json.RawMessage, key, network st
 // alias.
 func (a *Fleet) OwnReferences(c *Call, of map[string]json.RawMessage, key string, links bool) error {
 	var refs []string
-	if err := wish.DecodeField(of, key, &refs); err != nil {
+	if err := request.DecodeField(of, key, &refs); err != nil {
 		return wire.Invalid("read the request: %s", err)
 	}
 	if len(refs) == 0 {

@@ -12,8 +12,8 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/gpus"
 	"ddocker/api/local"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine/enginetest"
 	"ddocker/machine/gpu"
@@ -324,11 +324,11 @@ func TestArgumentsOfSMIArriveAtTheHost(t *testing.T) {
 func TestFindGPUPrefersAWholeUUID(t *testing.T) {
 	hosts := []*sched.Host{{Name: "a", GPUs: []sched.GPU{{UUID: "GPU-12"}, {UUID: "GPU-1"}}}, {Name: "b", GPUs: []sched.GPU{{UUID: "GPU-34"}}}}
 	for prefix, want := range map[string]string{"GPU-1": "GPU-1", "GPU-3": "GPU-34", "GPU-5": "GPU-5", "GPU-12": "GPU-12"} {
-		if got, err := wish.FindGPU(hosts, prefix); got != want || err != nil {
+		if got, err := request.FindGPU(hosts, prefix); got != want || err != nil {
 			t.Errorf("%s is %s, %v", prefix, got, err)
 		}
 	}
-	if _, err := wish.FindGPU(hosts, "GPU-"); err == nil {
+	if _, err := request.FindGPU(hosts, "GPU-"); err == nil {
 		t.Error("a prefix of several UUIDs finds a GPU")
 	}
 }

@@ -106,7 +106,7 @@ func Matches(r *sched.Request, g *sched.GPU) bool {
 	if !r.RunsOn(g.Traits) || r.Share() > g.Shareable() {
 		return false
 	}
-	return r.AllGPUs || slices.ContainsFunc(r.GPUs, func(w sched.GPUWish) bool {
+	return r.AllGPUs || slices.ContainsFunc(r.GPUs, func(w sched.GPURequest) bool {
 		return (w.UUID == "" || w.UUID == g.UUID || w.UUID == g.Of) && (w.Index == "" || w.Index == g.Index) &&
 			(w.Model == "" || sched.SameModel(g.Model, w.Model))
 	})

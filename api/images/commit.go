@@ -16,8 +16,8 @@ import (
 	"ddocker/api/admission"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/protocol"
@@ -97,7 +97,7 @@ func labelOwner(fields map[string]json.RawMessage, t ledger.Target) (map[string]
 		return fields, nil
 	}
 	var labels map[string]string
-	if err := wish.DecodeField(fields, "Labels", &labels); err != nil {
+	if err := request.DecodeField(fields, "Labels", &labels); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
 	labelled := map[string]json.RawMessage{}

@@ -22,8 +22,8 @@ import (
 	"github.com/docker/docker/api/types/versions"
 	"golang.org/x/sync/singleflight"
 
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine/inside"
 	"ddocker/machine/gpu"
@@ -379,7 +379,7 @@ func (a *AfterSuccess) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 func (l *Local) has(w http.ResponseWriter, r *http.Request) {
 	lacks := []string{}
 	for _, file := range r.URL.Query()["path"] {
-		if clean := path.Clean(file); !strings.HasPrefix(clean, "/dev/") && !strings.HasPrefix(clean, wish.Interfaces) {
+		if clean := path.Clean(file); !strings.HasPrefix(clean, "/dev/") && !strings.HasPrefix(clean, request.Interfaces) {
 			wire.Fail(w, http.StatusBadRequest, "%s is neither a device nor a network interface", file)
 			return
 		}

@@ -17,8 +17,8 @@ import (
 
 	"ddocker/api/admission"
 	"ddocker/api/options"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/settings"
 )
@@ -51,15 +51,15 @@ type mounts struct {
 }
 
 // paths returns the mounted paths of the host, with their targets.
-func (m *mounts) paths() (list []wish.MountWish) {
+func (m *mounts) paths() (list []request.MountRequest) {
 	for _, b := range m.Binds {
 		if parts := strings.Split(b, ":"); len(parts) > 1 && strings.HasPrefix(b, "/") {
-			list = append(list, wish.MountWish{Type: admission.MountBind, Source: filepath.Clean(parts[0]), Target: filepath.Clean(parts[1])})
+			list = append(list, request.MountRequest{Type: admission.MountBind, Source: filepath.Clean(parts[0]), Target: filepath.Clean(parts[1])})
 		}
 	}
 	for _, one := range m.Mounts {
 		if one.Type == admission.MountBind {
-			list = append(list, wish.MountWish{Type: admission.MountBind, Source: filepath.Clean(one.Source), Target: filepath.Clean(one.Target + one.Destination)})
+			list = append(list, request.MountRequest{Type: admission.MountBind, Source: filepath.Clean(one.Source), Target: filepath.Clean(one.Target + one.Destination)})
 		}
 	}
 	return list
@@ -216,7 +216,7 @@ func (l *Local) admitMounts(ctx context.Context, p *ledger.Placement, has *mount
 	if err != nil {
 		return nil, err
 	}
-	var own []wish.MountWish // those that need a right
+	var own []request.MountRequest // those that need a right
 	if g != nil {
 		if err := l.checkObjects(ctx, p, shared, has); err != nil {
 			return nil, err
@@ -228,7 +228,7 @@ func (l *Local) admitMounts(ctx context.Context, p *ledger.Placement, has *mount
 		switch {
 		case err != nil:
 			return nil, l.unexamined(g, m.Source, err)
-		case real == "" || !wish.BelowAny(real, g.Settings.Roots(g.User)):
+		case real == "" || !request.BelowAny(real, g.Settings.Roots(g.User)):
 			return nil, l.outsideRoots(g, m.Source)
 		}
 		found = append(found, resolvedPath{m.Source, real})
@@ -264,23 +264,23 @@ func (l *Local) gateFor(owner string) *admission.Gate {
 
 // rulesFor returns the gate for the owner of a placement, and what additional_options give to the owner's
 // containers. The gate is nil if there is nothing to check, and with an error.
-func (l *Local) rulesFor(p *ledger.Placement) (g *admission.Gate, shared *wish.Wish, err error) {
+func (l *Local) rulesFor(p *ledger.Placement) (g *admission.Gate, shared *request.Spec, err error) {
 	if p != nil {
 		g = l.gateFor(p.RulesUser())
 	}
 	if g == nil {
 		return nil, nil, nil
 	}
-	if shared, err = l.SharedWish(g.Settings, g.User); err != nil {
+	if shared, err = l.SharedRequest(g.Settings, g.User); err != nil {
 		return nil, nil, err
 	}
 	return g, shared, nil
 }
 
 // withoutShared returns the mounts that do not come from additional_options.
-func (l *Local) withoutShared(all []wish.MountWish, shared *wish.Wish) []wish.MountWish {
+func (l *Local) withoutShared(all []request.MountRequest, shared *request.Spec) []request.MountRequest {
 	given := l.sharedPaths(shared)
-	return slices.DeleteFunc(slices.Clone(all), func(m wish.MountWish) bool { return slices.Contains(given, m) })
+	return slices.DeleteFunc(slices.Clone(all), func(m request.MountRequest) bool { return slices.Contains(given, m) })
 }
 
 // outsideRoots returns the refusal of a path that leads out of the user's roots. It does not reveal where the
@@ -290,8 +290,8 @@ func (l *Local) outsideRoots(g *admission.Gate, source string) error {
 		`If the container exists already, "ddocker commit" or "ddocker export" saves its own files`, l.Cfg.Name, source, g.OutsideRoots(""))
 }
 
-// SharedWish returns what additional_options give to every container of the owner.
-func (l *Local) SharedWish(s settings.Settings, owner string) (*wish.Wish, error) {
+// SharedRequest returns what additional_options give to every container of the owner.
+func (l *Local) SharedRequest(s settings.Settings, owner string) (*request.Spec, error) {
 	overlay, err := options.ParseFor(s.Options, func(name string, _ bool) (string, bool) {
 		if value, ok := l.UserVariable(owner, name); ok {
 			return value, true
@@ -301,7 +301,7 @@ func (l *Local) SharedWish(s settings.Settings, owner string) (*wish.Wish, error
 	if err != nil {
 		return nil, wire.Invalid("additional_options of the cluster: %s", err)
 	}
-	return wish.FromOptions(overlay)
+	return request.FromOptions(overlay)
 }
 
 // UserVariable returns the value of a variable by which a shell identifies its user, such as HOME.
@@ -321,16 +321,16 @@ func (l *Local) UserVariable(owner, name string) (value string, ok bool) {
 }
 
 // sharedPaths returns the paths of the host that shared mounts.
-func (l *Local) sharedPaths(shared *wish.Wish) []wish.MountWish {
+func (l *Local) sharedPaths(shared *request.Spec) []request.MountRequest {
 	m := mounts{Binds: shared.HostConfig.Binds}
 	list := m.paths()
 	for _, one := range shared.HostConfig.Mounts {
 		if one.Type == admission.MountBind {
-			list = append(list, wish.MountWish{Type: admission.MountBind, Source: filepath.Clean(one.Source), Target: filepath.Clean(one.Target)})
+			list = append(list, request.MountRequest{Type: admission.MountBind, Source: filepath.Clean(one.Source), Target: filepath.Clean(one.Target)})
 		}
 	}
 	for i := range list {
-		if wish.EngineSocket(list[i].Source) && l.Cfg.Socket != "" {
+		if request.EngineSocket(list[i].Source) && l.Cfg.Socket != "" {
 			list[i].Source = l.Cfg.Socket
 		}
 	}
@@ -339,7 +339,7 @@ func (l *Local) sharedPaths(shared *wish.Wish) []wish.MountWish {
 
 // checkObjects returns an error if a network or a volume of the container belongs to another user
 // by now.
-func (l *Local) checkObjects(ctx context.Context, p *ledger.Placement, shared *wish.Wish, has *mounts) (err error) {
+func (l *Local) checkObjects(ctx context.Context, p *ledger.Placement, shared *request.Spec, has *mounts) (err error) {
 	if l.gateFor(p.Owner) == nil {
 		return nil
 	}

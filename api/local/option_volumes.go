@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"ddocker/api/options"
-	"ddocker/api/wish"
+	"ddocker/api/request"
 	"ddocker/consensus/ledger"
 )
 
@@ -31,11 +31,11 @@ func (l *Local) OptionVolumes(user string) (found OptionVolumes) {
 		if err != nil {
 			return nil
 		}
-		w, err := wish.FromOptions(overlay)
+		spec, err := request.FromOptions(overlay)
 		if err != nil {
 			return nil
 		}
-		return w.Volumes()
+		return spec.Volumes()
 	}
 	own := listVolumes("")
 	if len(own) == 0 {

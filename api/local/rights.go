@@ -6,15 +6,15 @@ import (
 
 	"ddocker/api/admission"
 	"ddocker/api/options"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 )
 
 // FindRefusedRights returns the gate's refusals of those powers over a host in a container's HostConfig that the overlay has not given.
 func FindRefusedRights(g *admission.Gate, overlay *options.Overlay, hostConfig map[string]json.RawMessage) (refused []error, err error) {
 	body, given := map[string]json.RawMessage{}, map[string]json.RawMessage{}
-	if err := errors.Join(overlay.Apply(body), wish.DecodeField(body, "HostConfig", &given)); err != nil {
+	if err := errors.Join(overlay.Apply(body), request.DecodeField(body, "HostConfig", &given)); err != nil {
 		return nil, err
 	}
 	for _, key := range []string{"Privileged", "CapAdd", "Devices", "NetworkMode", "PidMode", "IpcMode", "UTSMode", "UsernsMode"} {

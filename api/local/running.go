@@ -11,8 +11,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/admission"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine/inside"
 )
@@ -83,7 +83,7 @@ func (l *Local) JudgeRun(ctx context.Context, container string, current bool) (v
 			}
 		} else { // the settings of its start are not known, but a link never was a way out of the roots
 			roots := g.Settings.Roots(g.User)
-			own = slices.DeleteFunc(own, func(m wish.MountWish) bool { return !wish.BelowAny(m.Source, roots) })
+			own = slices.DeleteFunc(own, func(m request.MountRequest) bool { return !request.BelowAny(m.Source, roots) })
 		}
 		if verdict == nil && len(own) > 0 {
 			verdict, err = l.judgeMounts(ctx, g, container, &run, own)
@@ -96,7 +96,7 @@ func (l *Local) JudgeRun(ctx context.Context, container string, current bool) (v
 }
 
 // judgeMounts is JudgeRun for the paths of the host that the container's owner has asked for.
-func (l *Local) judgeMounts(ctx context.Context, g *admission.Gate, container string, run *runningContainer, own []wish.MountWish) (verdict, err error) {
+func (l *Local) judgeMounts(ctx context.Context, g *admission.Gate, container string, run *runningContainer, own []request.MountRequest) (verdict, err error) {
 	roots := g.Settings.Roots(g.User)
 	look := func() []evidence {
 		table, _ := await(ctx, l, "mounts of "+container+run.State.StartedAt, func() ([]inside.Mount, error) { return l.Mounted(container, run.State.Pid) })
@@ -116,7 +116,7 @@ func (l *Local) judgeMounts(ctx context.Context, g *admission.Gate, container st
 		resolved := faults[i] == nil && real[i] != ""
 		switch {
 		case seen[i] == within || now == within:
-		case now == beyond, now == absent && resolved, resolved && !wish.BelowAny(real[i], roots):
+		case now == beyond, now == absent && resolved, resolved && !request.BelowAny(real[i], roots):
 			return l.outsideRoots(g, own[i].Source), nil
 		case !resolved:
 			err = l.unexamined(g, own[i].Source, cmp.Or(faults[i], errNowhere))
@@ -136,7 +136,7 @@ const (
 )
 
 // weighMounts returns the evidence for each of own. Table is nil if it cannot be read.
-func weighMounts(table []inside.Mount, all *mounts, own []wish.MountWish, roots []string) []evidence {
+func weighMounts(table []inside.Mount, all *mounts, own []request.MountRequest, roots []string) []evidence {
 	found := make([]evidence, len(own))
 	if table == nil {
 		return found
@@ -145,7 +145,7 @@ func weighMounts(table []inside.Mount, all *mounts, own []wish.MountWish, roots 
 	for _, m := range table {
 		switch {
 		case at[m.Target] == within: // a runtime may mount something on top of the user's
-		case slices.ContainsFunc(m.Paths, func(path string) bool { return wish.BelowAny(path, roots) }):
+		case slices.ContainsFunc(m.Paths, func(path string) bool { return request.BelowAny(path, roots) }):
 			at[m.Target] = within
 		case len(m.Paths) > 0:
 			at[m.Target] = beyond

@@ -3,8 +3,8 @@ package local
 import (
 	"encoding/json"
 
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 )
 
 // OwnSocket changes the body of a create that mounts the engine's socket: the container gets this
@@ -18,8 +18,8 @@ func (l *Local) OwnSocket(body []byte) ([]byte, error) {
 		return nil, wire.Invalid("read the request: %s", err)
 	}
 	found := false
-	err := wish.RenameSources(top, func(m wish.Mount) string {
-		if wish.EngineSocket(m.Source) {
+	err := request.RenameSources(top, func(m request.Mount) string {
+		if request.EngineSocket(m.Source) {
 			m.Source, found = l.Cfg.Socket, true
 		}
 		return m.Source

@@ -19,8 +19,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
 
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/files"
 )
@@ -81,7 +81,7 @@ func (l *Local) readTree(ctx context.Context, id string, names []string, inspect
 // mountOf returns the innermost mount that has a path.
 func (t *tree) mountOf(at string) (found *mounted) {
 	for _, m := range t.mounts {
-		if wish.BelowAny(at, []string{m.at}) {
+		if request.BelowAny(at, []string{m.at}) {
 			found = m
 		}
 	}
@@ -90,7 +90,7 @@ func (t *tree) mountOf(at string) (found *mounted) {
 
 // listAwayBelow returns the mounts of volumes that are away, at or below a path.
 func (t *tree) listAwayBelow(at string) []*mounted {
-	return slices.DeleteFunc(slices.Clone(t.mounts), func(m *mounted) bool { return m.volume == "" || !wish.BelowAny(m.at, []string{at}) })
+	return slices.DeleteFunc(slices.Clone(t.mounts), func(m *mounted) bool { return m.volume == "" || !request.BelowAny(m.at, []string{at}) })
 }
 
 // resolve returns a path without links, also with [fs.ErrNotExist]. They are followed as in the container.
@@ -254,7 +254,7 @@ func (t *tree) writeArchive(w io.Writer, top, name string) error {
 		from := m.at
 		if m == first {
 			from = top
-		} else if !wish.BelowAny(m.at, []string{top}) {
+		} else if !request.BelowAny(m.at, []string{top}) {
 			continue
 		}
 		err := t.walk(m, from, func(at string, h *tar.Header, content io.Reader) error {

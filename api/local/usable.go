@@ -14,8 +14,8 @@ import (
 	"strings"
 
 	"ddocker/api/admission"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 )
 
@@ -111,8 +111,8 @@ func (l *Local) volumeDirectories(p *ledger.Placement) (dirs []string) {
 	l.Cfg.Log.View(func(lg *ledger.Ledger) {
 		for _, name := range p.Volumes {
 			if o := lg.Object(ledger.Volume, name); o != nil {
-				s := wish.SpecOf(o.Spec)
-				if dir := wish.Directory(s.Driver, s.DriverOpts); dir != "" {
+				s := request.SpecOf(o.Spec)
+				if dir := request.Directory(s.Driver, s.DriverOpts); dir != "" {
 					dirs = append(dirs, filepath.Clean(dir))
 				}
 			}
@@ -128,8 +128,8 @@ func mayKnow(g *admission.Gate, source string, denied *deniedError) bool {
 		return true
 	}
 	closed, roots := filepath.Dir(denied.file), g.Settings.Roots(g.User)
-	return wish.BelowAny(closed, roots) ||
-		slices.ContainsFunc(append(roots, source), func(known string) bool { return wish.BelowAny(known, []string{denied.file}) })
+	return request.BelowAny(closed, roots) ||
+		slices.ContainsFunc(append(roots, source), func(known string) bool { return request.BelowAny(known, []string{denied.file}) })
 }
 
 // unexamined returns the refusal of a path that cannot be resolved. G is nil for an administrator.
@@ -155,7 +155,7 @@ func (l *Local) refuseDenied(g *admission.Gate, source string, denied *deniedErr
 			source, l.Cfg.Name, denied.file)
 	}
 	instead := "mount that directory itself, or "
-	if g != nil && !wish.BelowAny(closed, g.Settings.Roots(g.User)) {
+	if g != nil && !request.BelowAny(closed, g.Settings.Roots(g.User)) {
 		instead = "its owner can "
 	}
 	return wire.Forbidden(`mount of %s: root on host %s cannot enter %s, as happens on NFS with root_squash: %slet root in with "chmod o+x %s"`,

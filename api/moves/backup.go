@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/status"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -87,11 +87,11 @@ func readSetBackup(c *fleet.Call) (set ledger.SetBackup, err error) {
 	query := c.URL.Query()
 	set.Now = wire.ParseBool(query.Get("now"))
 	if query.Has("every") {
-		set.Every, err = wish.ParseBackup(query.Get("every"))
+		set.Every, err = request.ParseBackup(query.Get("every"))
 	}
 	if err == nil && query.Has(protocol.QueryPause) {
 		set.Pause = new(bool)
-		*set.Pause, err = wish.ParsePause(query.Get(protocol.QueryPause))
+		*set.Pause, err = request.ParsePause(query.Get(protocol.QueryPause))
 	}
 	if err != nil {
 		return set, wire.Invalid("%s", err)

@@ -17,8 +17,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/files"
 	"ddocker/protocol"
@@ -84,9 +84,9 @@ func checkCopied(of ledger.Belonging, x files.Excerpt, omitted []protocol.Omissi
 	at := path.Clean("/" + x.Path)
 	for _, o := range omitted {
 		isNested := func(volume string) bool {
-			return wish.BelowAny(at, []string{volume}) && wish.BelowAny(volume, []string{o.Path})
+			return request.BelowAny(at, []string{volume}) && request.BelowAny(volume, []string{o.Path})
 		}
-		if o.Path != "" && wish.BelowAny(at, []string{o.Path}) && !slices.ContainsFunc(x.Volumes, isNested) {
+		if o.Path != "" && request.BelowAny(at, []string{o.Path}) && !slices.ContainsFunc(x.Volumes, isNested) {
 			return &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf("the backup of %s %s does not include %s", of.Kind, of.Name, o)}
 		}
 	}
@@ -116,7 +116,7 @@ func encodePathStat(at string, first *tar.Header) string {
 // warnOfCopy returns what the reader of an excerpt should know, or "".
 func warnOfCopy(of ledger.Belonging, has *ledger.Copy, x files.Excerpt, omitted []protocol.Omission) string {
 	below := func(o protocol.Omission) bool {
-		return o.Path != "" && wish.BelowAny(o.Path, []string{path.Clean("/" + x.Path)})
+		return o.Path != "" && request.BelowAny(o.Path, []string{path.Clean("/" + x.Path)})
 	}
 	var flaw string
 	switch {

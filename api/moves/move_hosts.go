@@ -14,8 +14,8 @@ import (
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/images"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/machine/files"
@@ -41,7 +41,7 @@ func (m *planner) chooseTargets(ctx context.Context, only string, resized bool) 
 		}
 	}
 	r := &m.Migrate.Request
-	m.Require(ctx, r, wish.LimitNeeds(r))
+	m.Require(ctx, r, request.LimitNeeds(r))
 	left, most, freed := m.rankHosts(only, resized), maxTargets, false
 	if m.asked.Wait || len(m.staying) > 0 && m.p.Project != "" { // another service may be choosing its host at the same time
 		most = maxAwaited
@@ -133,20 +133,20 @@ func (m *planner) tryHosts(ids []string, start bool) (side *ledger.Side, refusal
 // restrictHosts adds the rules for hosts that a create of the container would get. The name of one host is no such rule.
 func (m *planner) restrictHosts(ctx context.Context) error {
 	r := &m.Migrate.Request
-	rules, err := wish.TakeRules(map[string]json.RawMessage{"Labels": wire.Raw(m.inspection.Config.Labels)})
+	rules, err := request.TakeRules(map[string]json.RawMessage{"Labels": wire.Raw(m.inspection.Config.Labels)})
 	if err != nil {
 		return wire.Invalid("%s", err)
 	}
-	m.NamesHost = slices.ContainsFunc(rules, func(one wish.Rule) bool { return one.NamesHost() })
-	rules = slices.DeleteFunc(rules, func(one wish.Rule) bool { return one.NamesHost() || m.containers.HasLostPartner(m.owner, &one) })
+	m.NamesHost = slices.ContainsFunc(rules, func(one request.Rule) bool { return one.NamesHost() })
+	rules = slices.DeleteFunc(rules, func(one request.Rule) bool { return one.NamesHost() || m.containers.HasLostPartner(m.owner, &one) })
 	if err := m.containers.ApplyRules(m.owner, rules, m.p, r); err != nil {
 		return err
 	}
-	if h := &m.wish.HostConfig; h.Runtime == "runc" || engine.ByNVIDIA(h.Runtime) {
+	if h := &m.spec.HostConfig; h.Runtime == "runc" || engine.ByNVIDIA(h.Runtime) {
 		h.Runtime = "" // each host chooses its own
 	}
-	m.Require(ctx, r, m.wish.Needs(r.WantsGPUs()))
-	m.RequirePaths(ctx, r, m.wish.Devices())
+	m.Require(ctx, r, m.spec.Needs(r.WantsGPUs()))
+	m.RequirePaths(ctx, r, m.spec.Devices())
 	for kind, names := range map[ledger.Kind][]string{ledger.Network: m.p.Networks, ledger.Volume: m.p.Volumes} {
 		for _, name := range names {
 			if o := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.Object(kind, name) }); o != nil {

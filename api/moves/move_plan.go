@@ -14,8 +14,8 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/machine/files"
@@ -54,7 +54,7 @@ type planner struct {
 		Mounts          []container.MountPoint
 		NetworkSettings struct{ Networks map[string]struct{} }
 	}
-	wish wish.Wish // the same, read like a create
+	spec request.Spec // the same, read like a create
 	size *files.Size
 	// staying are the volumes that follow at its start, and bound is one that cannot leave the other host that has it.
 	staying []fleet.Verdict
@@ -151,7 +151,7 @@ func (m *planner) readPlacement(ctx context.Context, id string) (err error) {
 func (m *planner) inspect(ctx context.Context) error {
 	body, err := m.askSource(ctx, "/containers/"+m.p.Container+"/json")
 	if err == nil {
-		err = errors.Join(json.Unmarshal(body, &m.inspection), json.Unmarshal(body, &m.wish))
+		err = errors.Join(json.Unmarshal(body, &m.inspection), json.Unmarshal(body, &m.spec))
 	}
 	if err != nil {
 		return err
@@ -206,16 +206,16 @@ const (
 // resize sets what the container asks of its next host, without any rule for hosts. It reports whether that is another size.
 func (m *planner) resize() (resized bool, err error) {
 	r, was := &m.asked, &m.p.Request
-	var w wish.Wish
+	var spec request.Spec
 	if r.Type != "" {
-		w.Labels = map[string]string{protocol.LabelType: r.Type}
+		spec.Labels = map[string]string{protocol.LabelType: r.Type}
 	}
 	for _, g := range r.GPUs {
 		if g.Count != 0 || len(g.Devices) > 0 || g.Options[protocol.OptionShare] != "" {
-			w.HostConfig.DeviceRequests = append(w.HostConfig.DeviceRequests, wish.DeviceWish{Count: g.Count, DeviceIDs: g.Devices, Options: g.Options, Capabilities: [][]string{{"gpu"}}})
+			spec.HostConfig.DeviceRequests = append(spec.HostConfig.DeviceRequests, request.DeviceRequest{Count: g.Count, DeviceIDs: g.Devices, Options: g.Options, Capabilities: [][]string{{"gpu"}}})
 		}
 	}
-	kind, now, err := w.Request(ledger.See(m.Cfg.Log, (*ledger.Ledger).Settings))
+	kind, now, err := spec.Request(ledger.See(m.Cfg.Log, (*ledger.Ledger).Settings))
 	if err == nil {
 		err = m.containers.FindGPUs(&now)
 	}
@@ -237,7 +237,7 @@ func (m *planner) resize() (resized bool, err error) {
 	}
 	if len(r.GPUs) == 0 && r.Type == "" {
 		now.GPUs, now.AllGPUs = was.GPUs, was.AllGPUs
-	} else if len(r.GPUs) > 0 && len(w.HostConfig.DeviceRequests) == 0 {
+	} else if len(r.GPUs) > 0 && len(spec.HostConfig.DeviceRequests) == 0 {
 		now.GPUs = nil // also those of the type
 	}
 	if now.Ports = was.Ports; now.WantsGPUs() {
@@ -297,7 +297,7 @@ func (m *planner) complete() {
 	for _, o := range m.listOmitted() {
 		m.Warnings = append(m.Warnings, "not moved: "+o.String())
 	}
-	if m.wish.HostConfig.NetworkMode == "host" {
+	if m.spec.HostConfig.NetworkMode == "host" {
 		m.Warnings = append(m.Warnings, m.Name+" uses the host network, so it will no longer answer at the address of "+m.From)
 	}
 }

@@ -17,8 +17,8 @@ import (
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/protocol"
@@ -98,7 +98,7 @@ func (m *planner) findObstacles(ctx context.Context, leaves bool) error {
 // findBars finds the reasons why the container cannot be made anew anywhere.
 func (m *planner) findBars(ctx context.Context, neighbours []container.Summary) error {
 	switch state := &m.inspection.State; {
-	case state.Running && m.wish.HostConfig.AutoRemove:
+	case state.Running && m.spec.HostConfig.AutoRemove:
 		m.addBar(`it runs with --rm, so stopping it would delete its files (let it finish, or save it with "ddocker commit")`)
 	case state.Paused:
 		m.addBar(`it is paused, and its memory cannot be moved (run "ddocker unpause %[1]s" or "ddocker stop %[1]s" first)`, m.Name)
@@ -185,15 +185,15 @@ func (m *planner) findFollowers(ctx context.Context, neighbours []container.Summ
 
 // readCompanions returns those of a neighbour, which may be gone.
 func (m *planner) readCompanions(ctx context.Context, id string) ([]string, error) {
-	var w wish.Wish
+	var spec request.Spec
 	body, err := m.askSource(ctx, "/containers/"+id+"/json")
 	if isMissing(err) {
 		return nil, nil
 	}
 	if err == nil {
-		err = json.Unmarshal(body, &w)
+		err = json.Unmarshal(body, &spec)
 	}
-	return w.Companions(), err
+	return spec.Companions(), err
 }
 
 // isMeant reports whether a reference means the container on its host.
@@ -212,7 +212,7 @@ func (m *planner) examineImages(ctx context.Context) {
 			m.addTie("it mounts a version of image %s that no host has any more (load that version again, or recreate the container)", mount.Source)
 		}
 	}
-	refs := m.wish.MountedImages()
+	refs := m.spec.MountedImages()
 	for _, ref := range refs {
 		var found ledger.FoundImage
 		if m.Cfg.Log.View(func(l *ledger.Ledger) { found, _ = l.FindImage(ref) }); len(m.p.ImageMounts) == 0 && !slices.Contains(m.p.Mounted, found.ID) {
@@ -235,7 +235,7 @@ func (m *planner) examineNetworks() {
 
 // examineTies finds the container's ties, and restricts the move to the hosts that have its other paths.
 func (m *planner) examineTies(ctx context.Context) error {
-	shared, err := m.Local.SharedWish(ledger.See(m.Cfg.Log, (*ledger.Ledger).Settings), m.p.Owner)
+	shared, err := m.Local.SharedRequest(ledger.See(m.Cfg.Log, (*ledger.Ledger).Settings), m.p.Owner)
 	if err != nil {
 		return err
 	}
@@ -243,7 +243,7 @@ func (m *planner) examineTies(ctx context.Context) error {
 	if len(m.asked.GPUs) == 0 {
 		kept.GPUs = m.Migrate.Request.GPUs
 	}
-	ties, paths, err := m.containers.FindTies(ctx, &m.wish, &kept, fleet.Bind{Host: m.From, Owner: m.p.Owner, Everywhere: shared.Sources()})
+	ties, paths, err := m.containers.FindTies(ctx, &m.spec, &kept, fleet.Bind{Host: m.From, Owner: m.p.Owner, Everywhere: shared.Sources()})
 	if err != nil {
 		return err
 	}
@@ -266,7 +266,7 @@ func (m *planner) explainTie(ctx context.Context, tie containers.Tie) {
 	case containers.TieDevice:
 		m.addTie("it uses device %s of that host (recreate the container on a host that has the device)", tie.Name)
 	case containers.TieGPU:
-		m.addTie("it asks for GPU %s by its UUID (add --gpus %d%s)", tie.Name, len(m.Migrate.Request.GPUs), wish.SpellShare(&m.Migrate.Request))
+		m.addTie("it asks for GPU %s by its UUID (add --gpus %d%s)", tie.Name, len(m.Migrate.Request.GPUs), request.SpellShare(&m.Migrate.Request))
 	case containers.TieAddress:
 		m.addTie("it publishes a port at address %s of that host (recreate the container without the address)", tie.Name)
 	case containers.TiePath:
@@ -310,7 +310,7 @@ func (m *planner) examineVolumes(ctx context.Context, neighbours []container.Sum
 			m.addTie("volume %s belongs to the plugin %s of that host (%s)", name, v.Driver, anew)
 		case backing.IsHostPath():
 			m.addTie("volume %s is %s of that host (%s)", name, v.Options["device"], anew)
-		case backing == ledger.BackingMount && !hasSpec && !m.wish.Describes(name):
+		case backing == ledger.BackingMount && !hasSpec && !m.spec.Describes(name):
 			m.addTie("volume %s was created on that host with plain docker, so no other host knows its options (recreate the volume and the container with ddocker)", name)
 		case backing == ledger.BackingMount: // the target mounts it, too
 		case user >= 0 && follows:

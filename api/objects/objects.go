@@ -16,8 +16,8 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/sched"
@@ -174,18 +174,18 @@ func (a *Objects) createObject(c *fleet.Call, kind ledger.Kind, name string, bod
 	}
 	var r sched.Request
 	refusals := fleet.Refusals{IsUnmet: a.RequireFor(c.Context(), &r, kind, body)}
-	s := wish.SpecOf(body)
-	if dir := wish.Directory(s.Driver, s.DriverOpts); kind == ledger.Volume && dir != "" {
+	s := request.SpecOf(body)
+	if dir := request.Directory(s.Driver, s.DriverOpts); kind == ledger.Volume && dir != "" {
 		overlay, err := a.Overlay(c)
 		if err != nil {
 			return nil, err
 		}
-		shared, err := wish.FromOptions(overlay)
+		shared, err := request.FromOptions(overlay)
 		if err != nil {
 			return nil, err
 		}
 		r.Host = a.Cfg.Self
-		if everywhere := shared.Sources(); wish.BelowAny(dir, everywhere) {
+		if everywhere := shared.Sources(); request.BelowAny(dir, everywhere) {
 			reach, err := a.FindReach(c.Context(), fleet.Bind{Source: dir, Host: a.Cfg.Name, Owner: a.Who(c).Name, Everywhere: everywhere})
 			if err == nil && reach.Tie == fleet.Untied && len(reach.Rules) == 0 { // a path that cannot be used is refused with its container
 				r.Host = ""
@@ -203,7 +203,7 @@ func (a *Objects) createObject(c *fleet.Call, kind ledger.Kind, name string, bod
 		}
 	} else {
 		var err error
-		if define.Subnets, define.Confined, err = wish.Subnets(body); err != nil {
+		if define.Subnets, define.Confined, err = request.Subnets(body); err != nil {
 			return nil, wire.Invalid("%s", err)
 		}
 		if err := a.checkSparesHosts(define.Subnets); err != nil {

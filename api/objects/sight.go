@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -89,7 +89,7 @@ func (a *Objects) factsOf(o *ledger.Object) protocol.ObjectFacts {
 		about.Hosts = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string { return l.HostNamesOf(o) })
 	}
 	if b := o.Backup; b != nil {
-		about.Backup = &protocol.Backup{Every: wish.FormatBackup(b.Every)}
+		about.Backup = &protocol.Backup{Every: request.FormatBackup(b.Every)}
 		if c := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Copy { return l.CopyOf(o) }); c != nil {
 			about.Backup.At = c.At
 		}

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 )
@@ -58,7 +58,7 @@ func (a *Objects) askEndpoint(ctx context.Context, t attachment) (*ledger.Endpoi
 	if body, err := a.Hosts.Get(ctx, t.container.Node, "/containers/"+t.container.Container+"/json", nil); err == nil {
 		json.Unmarshal(body, &in) // without it, only the host name does not answer
 	}
-	e, err := wish.Endpoint(o.Name, t.body["EndpointConfig"], in.Config.Hostname)
+	e, err := request.Endpoint(o.Name, t.body["EndpointConfig"], in.Config.Hostname)
 	if err != nil {
 		return nil, wire.Invalid("%s", err)
 	}

@@ -11,8 +11,8 @@ import (
 
 	"ddocker/api/admission"
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 )
 
@@ -67,7 +67,7 @@ func (a *Objects) createVolume(w http.ResponseWriter, c *fleet.Call) error {
 func asksForBackup(name string, body []byte) (bool, error) {
 	var spec struct{ Labels map[string]string }
 	json.Unmarshal(body, &spec) // the engine refuses other labels
-	every, _, err := wish.VolumeBackup(spec.Labels)
+	every, _, err := request.VolumeBackup(spec.Labels)
 	if err != nil {
 		return false, wire.Invalid("%s", err)
 	}
@@ -81,7 +81,7 @@ func asksForBackup(name string, body []byte) (bool, error) {
 // removes only those by default.
 func markAnonymous(body map[string]json.RawMessage) (map[string]json.RawMessage, error) {
 	var labels map[string]string
-	if err := wish.DecodeField(body, "Labels", &labels); err != nil {
+	if err := request.DecodeField(body, "Labels", &labels); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
 	if labels == nil {

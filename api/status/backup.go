@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ddocker/api/wish"
+	"ddocker/api/request"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -15,7 +15,7 @@ func DescribeBackup(l *ledger.Ledger, s ledger.Subject) *protocol.Backup {
 	if b == nil {
 		return nil
 	}
-	is := &protocol.Backup{Every: wish.FormatBackup(b.Every), Pause: b.Pause}
+	is := &protocol.Backup{Every: request.FormatBackup(b.Every), Pause: b.Pause}
 	if all := l.CopiesOf(s); len(all) > 0 {
 		is.Copy, is.Lacks = DescribeCopy(l, s, all[0]), slices.Clone(all[0].Binds)
 		is.Paused, is.NoPause = all[0].Paused, all[0].NoPause

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ddocker/api/wish"
+	"ddocker/api/request"
 	"ddocker/consensus/ledger"
 	"ddocker/gossip/silence"
 	"ddocker/protocol"
@@ -22,7 +22,7 @@ func (v View) Failover(l *ledger.Ledger, p *ledger.Placement) *protocol.Failover
 		find = l.ProtectionOf
 	}
 	protection := find(p, v.Now)
-	is := &protocol.Failover{Delay: wish.FormatBackup(p.Failover), Last: LastFailover(p)}
+	is := &protocol.Failover{Delay: request.FormatBackup(p.Failover), Last: LastFailover(p)}
 	if n := l.Node(protection.Standby); n != nil {
 		is.Standby = n.Name
 	}

@@ -8,8 +8,8 @@ import (
 
 	"ddocker/api/admission"
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 )
 
@@ -82,7 +82,7 @@ func (a *Streams) createExec(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
-	if err := wish.CheckEnv(fields); err != nil {
+	if err := request.CheckEnv(fields); err != nil {
 		return wire.Invalid("%s", err)
 	}
 	answer := &wire.Recorder{Headers: w.Header()}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/api/wish"
+	"ddocker/api/request"
 	"ddocker/consensus/ledger"
 	"ddocker/sched"
 )
@@ -61,9 +61,9 @@ func (a *Explainer) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placem
 		}
 	}
 	for _, model := range otherModels(l, &r.Request) {
-		said := try("with another GPU model", "", fmt.Sprintf("--gpus %d:'%s'%s", len(r.Request.GPUs), model, wish.SpellShare(&r.Request)), func(c *ledger.Reserve) {
+		said := try("with another GPU model", "", fmt.Sprintf("--gpus %d:'%s'%s", len(r.Request.GPUs), model, request.SpellShare(&r.Request)), func(c *ledger.Reserve) {
 			for i := range c.Request.GPUs {
-				c.Request.GPUs[i] = sched.GPUWish{Model: model, Share: r.Request.Share()}
+				c.Request.GPUs[i] = sched.GPURequest{Model: model, Share: r.Request.Share()}
 			}
 		})
 		if said != "" {

@@ -7,9 +7,9 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/status"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -28,7 +28,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) error
 	details := a.askDetails(c, &facts)
 	s := a.StatusOf(facts)
 	x := protocol.Explanation{
-		Name: p.Name, Wants: describeWants(&p.Request), Size: new(wish.CountRequested(&p.Request)), Hosts: []protocol.HostReason{},
+		Name: p.Name, Wants: describeWants(&p.Request), Size: new(request.CountRequested(&p.Request)), Hosts: []protocol.HostReason{},
 		Verdict: protocol.VerdictLater, Conditions: s.Conditions, Failover: a.DescribeFailover(c, p),
 	}
 	needsResources := false
@@ -99,7 +99,7 @@ func (a *Explainer) askDetails(c *fleet.Call, f *status.Facts) status.Details {
 	f.IsStartRefused = a.ReadsEnv(c, f.Target) && a.IsStartRefused(ctx, f.Node, f.Container)
 	var in struct {
 		State  container.State
-		Config wish.Wish
+		Config request.Spec
 	}
 	if a.Inspect(ctx, f.Node, f.Container, &in) != nil {
 		return d
@@ -120,7 +120,7 @@ func (a *Explainer) explainPlaced(c *fleet.Call, x *protocol.Explanation, s *sta
 	}
 	x.Standing = a.containers.ReadStandings(c, p)[0]
 	x.Says = fmt.Sprintf("It is on host %s.", s.Host)
-	if has := wish.TypeWords(&p.Grant, p.Request.GPUs); has != "-" {
+	if has := request.TypeWords(&p.Grant, p.Request.GPUs); has != "-" {
 		x.Says = fmt.Sprintf("It is on host %s, with %s.", s.Host, has)
 	}
 	if p.Spare && x.Standing == nil {

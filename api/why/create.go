@@ -9,8 +9,8 @@ import (
 
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -38,7 +38,7 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) error {
 	sees := a.Sight(c)
 	way, queued := a.findNewWayOut(c, r)
 	x, waits := protocol.Explanation{Wants: describeWants(&r.Request), Hosts: []protocol.HostReason{}}, false
-	x.Size, x.Verdict = new(wish.CountRequested(&r.Request)), protocol.VerdictLater
+	x.Size, x.Verdict = new(request.CountRequested(&r.Request)), protocol.VerdictLater
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		now, may := time.Now(), map[string]bool{}
 		for _, h := range l.Hosts() {

@@ -154,7 +154,7 @@ func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owne
 		if kinds[sched.NoMemory] {
 			weight += g.Memory >> 20
 		}
-		if kinds[sched.NoPort] && slices.ContainsFunc(r.Ports, func(w sched.PortWish) bool {
+		if kinds[sched.NoPort] && slices.ContainsFunc(r.Ports, func(w sched.PortRequest) bool {
 			return slices.ContainsFunc(g.Ports, func(b sched.Binding) bool { return b.Host == w.Host && b.Proto == w.Proto })
 		}) {
 			weight += 1 << 50

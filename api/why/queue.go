@@ -9,9 +9,9 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/follow"
+	"ddocker/api/request"
 	"ddocker/api/status"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/sched"
@@ -65,7 +65,7 @@ func (a *Explainer) Queue() []Waiter {
 		for _, p := range queued {
 			row := q.explain(p, protocol.Waiting{
 				Name: p.Name, ID: p.Container, User: p.Owner, Account: p.Account, Since: p.QueueEntry.Since,
-				Wants: p.Request.String(), Size: new(wish.CountRequested(&p.Request)), Prospect: standings.Prospect(p),
+				Wants: p.Request.String(), Size: new(request.CountRequested(&p.Request)), Prospect: standings.Prospect(p),
 			})
 			if g := p.Gang(); g != nil {
 				row.Name, row.Nodes, row.Wants = p.Job.Name, g.Size, fmt.Sprintf("%d × (%s)", g.Size, row.Wants)

@@ -104,8 +104,8 @@ func listSmallerShares(l *ledger.Ledger, r *sched.Request, nodes []string) (size
 	return sizes[:min(len(sizes), mostAdvised)]
 }
 
-// spellShare returns the flag for a share with the conditions of a wish.
-func spellShare(w sched.GPUWish) string {
+// spellShare returns the flag for a share with the conditions of a request.
+func spellShare(w sched.GPURequest) string {
 	value := "1"
 	if device := w.UUID + w.Index; device != "" {
 		value = "device=" + device

@@ -3,5 +3,5 @@
 // ([Install]). Package container has the commands and their flags.
 //
 // The ssh server runs on the user's own machine, as a child of ssh, and opens no port. So it asks for
-// no key: it turns each wish of the client into a request to the cluster, which knows the user.
+// no key: it turns each request of the client into a request to the cluster, which knows the user.
 package access

@@ -15,8 +15,8 @@ import (
 	"ddocker/protocol"
 )
 
-// wishes is what a client has asked for before it names its command.
-type wishes struct {
+// programOptions is what a client has asked for before it names its command.
+type programOptions struct {
 	env     []string
 	locales []string // LANG and the LC_ variables that name a locale
 	size    *[2]uint // rows and columns; nil without a terminal
@@ -26,7 +26,7 @@ type wishes struct {
 // localeVariable matches the variables that name a locale. Others, such as iTerm's LC_TERMINAL, only use the prefix.
 var localeVariable = regexp.MustCompile(`^(LANG|LC_(ALL|CTYPE|NUMERIC|TIME|COLLATE|MONETARY|MESSAGES|PAPER|NAME|ADDRESS|TELEPHONE|MEASUREMENT|IDENTIFICATION))$`)
 
-func (w *wishes) setVariable(name, value string) {
+func (w *programOptions) setVariable(name, value string) {
 	if localeVariable.MatchString(name) {
 		w.locales = append(w.locales, name+"="+value)
 	} else {
@@ -37,7 +37,7 @@ func (w *wishes) setVariable(name, value string) {
 var utf8Locale = regexp.MustCompile(`(?i)utf-?8`)
 
 // wantsUTF8 reports whether the client's text is UTF-8. So is that of a terminal that names no locale, as on Windows.
-func (w *wishes) wantsUTF8() bool {
+func (w *programOptions) wantsUTF8() bool {
 	return slices.ContainsFunc(w.locales, utf8Locale.MatchString) || len(w.locales) == 0 && w.size != nil
 }
 
@@ -76,7 +76,7 @@ func escapeBytes(text string) string {
 
 // planProgram returns the arguments and the added variables of the exec session for a command, or for the shell if
 // that is empty. Agent is the socket of the user's ssh agent, or "".
-func (w *wishes) planProgram(container string, l protocol.SessionLogin, agent, command string) (args, env []string, err error) {
+func (w *programOptions) planProgram(container string, l protocol.SessionLogin, agent, command string) (args, env []string, err error) {
 	// By DDOCKER_SSH, a new agent finds the sessions that the previous one has left.
 	own := map[string]string{"DDOCKER_SSH": container, "SHELL": l.Shell, "USER": l.Name, "LOGNAME": l.Name, "SSH_AUTH_SOCK": agent}
 	env = slices.Clone(l.Env) // of two settings, the later one counts

@@ -15,7 +15,7 @@ import (
 )
 
 // runProgram starts a planned program on this machine as an engine would, and returns its output.
-func runProgram(t *testing.T, w wishes, l protocol.SessionLogin, command string, image ...string) string {
+func runProgram(t *testing.T, w programOptions, l protocol.SessionLogin, command string, image ...string) string {
 	t.Helper()
 	args, env, err := w.planProgram("nb", l, "", command)
 	must(t, err)
@@ -32,7 +32,7 @@ func runProgram(t *testing.T, w wishes, l protocol.SessionLogin, command string,
 func TestASessionHasWhatALoginSetsUp(t *testing.T) {
 	for _, shell := range []string{"/bin/sh", "/bin/bash"} {
 		l := protocol.SessionLogin{Shell: shell, Name: "ann", Env: []string{"A=file", "USER=stale"}}
-		got := runProgram(t, wishes{}, l, `umask; echo $A $USER $DDOCKER_PATH $SSH_CLIENT ${POSIXLY_CORRECT-} ${SSH_TTY-} '$1  "'`)
+		got := runProgram(t, programOptions{}, l, `umask; echo $A $USER $DDOCKER_PATH $SSH_CLIENT ${POSIXLY_CORRECT-} ${SSH_TTY-} '$1  "'`)
 		if got != "0022\nfile ann /usr/bin:/bin 127.0.0.1 0 22 $1  \"" {
 			t.Errorf("%s: %q", shell, got)
 		}
@@ -42,7 +42,7 @@ func TestASessionHasWhatALoginSetsUp(t *testing.T) {
 func TestACommandKeepsBytesThatAreNotUTF8(t *testing.T) {
 	const name = "caf\xe91 \xb0\xa1 é \ufffd \\0351 \\c %s\n$HOME"
 	for _, shell := range []string{"/bin/sh", "/bin/bash"} {
-		if got := runProgram(t, wishes{}, protocol.SessionLogin{Shell: shell}, "printf %s '"+name+"'", "LANG=C.UTF-8"); got != name {
+		if got := runProgram(t, programOptions{}, protocol.SessionLogin{Shell: shell}, "printf %s '"+name+"'", "LANG=C.UTF-8"); got != name {
 			t.Errorf("%s: %q", shell, got)
 		}
 	}
@@ -54,14 +54,14 @@ func TestACommandKeepsBytesThatAreNotUTF8(t *testing.T) {
 func TestTheImagesStartUpFileIsReadOnce(t *testing.T) {
 	file := t.TempDir() + "/env"
 	must(t, os.WriteFile(file, []byte("echo read"), 0o600))
-	if got := runProgram(t, wishes{}, protocol.SessionLogin{Shell: "/bin/bash"}, "true", "SHLVL=5", "BASH_ENV="+file); got != "read" {
+	if got := runProgram(t, programOptions{}, protocol.SessionLogin{Shell: "/bin/bash"}, "true", "SHLVL=5", "BASH_ENV="+file); got != "read" {
 		t.Errorf("%q", got)
 	}
 }
 
 func TestALoginShellOnlyWhereThePathStays(t *testing.T) {
 	for keeps, want := range map[bool]string{true: "-l", false: "/bin/zsh"} {
-		args, _, err := new(wishes).planProgram("nb", protocol.SessionLogin{Shell: "/bin/zsh", KeepsPath: keeps}, "", "")
+		args, _, err := new(programOptions).planProgram("nb", protocol.SessionLogin{Shell: "/bin/zsh", KeepsPath: keeps}, "", "")
 		if err != nil || args[0] != "/bin/sh" || args[len(args)-1] != want {
 			t.Errorf("%q, %v", args, err)
 		}
@@ -84,7 +84,7 @@ func TestASessionGetsALocaleThatTheImageHas(t *testing.T) {
 		{"", "", false, ""},
 	} {
 		for _, shell := range []string{"/bin/sh", "/bin/bash"} {
-			var w wishes
+			var w programOptions
 			for setting := range strings.FieldsSeq(c.client) {
 				name, value, _ := strings.Cut(setting, "=")
 				w.setVariable(name, value)

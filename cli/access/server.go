@@ -67,14 +67,14 @@ func ServeSSH(ctx context.Context, c Cluster, name, home string, in io.Reader, o
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case wish, open := <-channels:
+		case request, open := <-channels:
 			if !open {
 				return nil
 			}
-			if wish.ChannelType() == "session" {
-				go s.session(ctx, wish)
+			if request.ChannelType() == "session" {
+				go s.session(ctx, request)
 			} else {
-				go s.dial(ctx, wish)
+				go s.dial(ctx, request)
 			}
 		}
 	}

@@ -37,14 +37,14 @@ type session struct {
 	*server
 	channel  ssh.Channel
 	requests <-chan *ssh.Request
-	wishes
+	programOptions
 	useAgent bool
 	unread   atomic.Bool // the client throws the output away
 }
 
-// session collects the client's wishes until one says what to run, and runs that.
-func (s *server) session(ctx context.Context, wish ssh.NewChannel) {
-	channel, requests, err := wish.Accept()
+// session collects the client's requests until one says what to run, and runs that.
+func (s *server) session(ctx context.Context, request ssh.NewChannel) {
+	channel, requests, err := request.Accept()
 	if err != nil {
 		return
 	}
@@ -84,7 +84,7 @@ func (s *server) session(ctx context.Context, wish ssh.NewChannel) {
 	}
 }
 
-// prepare takes note of a wish for the program, and reports whether it is granted.
+// prepare takes note of a request for the program, and reports whether it is granted.
 func (s *session) prepare(r *ssh.Request) bool {
 	var terminal struct {
 		Name                         string

@@ -21,7 +21,7 @@ type Shell struct {
 // OpenShell starts a shell. It is hung up when ctx ends.
 func OpenShell(ctx context.Context, c Cluster, name string) (*Shell, error) {
 	s := &session{server: &server{Cluster: c.withOwnerOf(ctx, name), name: name}}
-	s.wishes = wishes{size: &[2]uint{24, 80}, env: []string{"TERM=xterm-256color"}, stty: []string{"iutf8"}}
+	s.programOptions = programOptions{size: &[2]uint{24, 80}, env: []string{"TERM=xterm-256color"}, stty: []string{"iutf8"}}
 	id, err := s.create(ctx, "")
 	if err != nil {
 		return nil, err

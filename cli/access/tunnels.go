@@ -46,19 +46,19 @@ func (a address) query() url.Values {
 }
 
 // dial serves a connection of ssh -L, -D or -W.
-func (s *server) dial(ctx context.Context, wish ssh.NewChannel) {
-	kind := wish.ChannelType()
-	to, err := parseAddress(kind, wish.ExtraData())
+func (s *server) dial(ctx context.Context, request ssh.NewChannel) {
+	kind := request.ChannelType()
+	to, err := parseAddress(kind, request.ExtraData())
 	if err != nil || kind != "direct-tcpip" && kind != "direct-streamlocal@openssh.com" {
-		wish.Reject(ssh.UnknownChannelType, "ddocker forwards TCP ports and unix sockets only")
+		request.Reject(ssh.UnknownChannelType, "ddocker forwards TCP ports and unix sockets only")
 		return
 	}
 	far, err := s.way(ctx, s.name, protocol.PathDial, s.asUser(to.query()))
 	if err != nil {
-		wish.Reject(ssh.ConnectionFailed, s.Describe(err))
+		request.Reject(ssh.ConnectionFailed, s.Describe(err))
 		return
 	}
-	near, requests, err := wish.Accept()
+	near, requests, err := request.Accept()
 	if err != nil {
 		far.Close()
 		return

@@ -13,8 +13,10 @@ import (
 
 // These refusals come from the ledger, which words them as release 533faef does.
 func TestTheSentenceOfAnOlderHostSaysWhetherWaitingHelps(t *testing.T) {
-	gpus := func(n int, model string) []sched.GPUWish { return slices.Repeat([]sched.GPUWish{{Model: model}}, n) }
-	port := []sched.PortWish{{Container: 80, Host: 80, Proto: "tcp"}}
+	gpus := func(n int, model string) []sched.GPURequest {
+		return slices.Repeat([]sched.GPURequest{{Model: model}}, n)
+	}
+	port := []sched.PortRequest{{Container: 80, Host: 80, Proto: "tcp"}}
 	l, index := ledger.New(), uint64(0)
 	apply := func(c ledger.Command) *ledger.Refusal {
 		data, err := ledger.Encode(c)

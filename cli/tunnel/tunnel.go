@@ -80,7 +80,7 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	}
 	config := &ssh.ServerConfig{NoClientAuth: true, ServerVersion: version}
 	config.AddHostKey(signer)
-	_, wishes, requests, err := ssh.NewServerConn(stream{struct {
+	_, wanted, requests, err := ssh.NewServerConn(stream{struct {
 		io.ReadCloser
 		io.Writer
 	}{io.NopCloser(in), out}}, config)
@@ -92,36 +92,36 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case wish, open := <-wishes:
+		case request, open := <-wanted:
 			if !open {
 				return nil
 			}
-			go connect(ctx, wish)
+			go connect(ctx, request)
 		}
 	}
 }
 
 // connect serves a channel of the type direct-tcpip.
-func connect(ctx context.Context, wish ssh.NewChannel) {
+func connect(ctx context.Context, request ssh.NewChannel) {
 	var to struct {
 		Host string
 		Port uint32
 		Rest []byte `ssh:"rest"`
 	}
-	if wish.ChannelType() != "direct-tcpip" || ssh.Unmarshal(wish.ExtraData(), &to) != nil {
-		wish.Reject(ssh.UnknownChannelType, "this tunnel carries only TCP")
+	if request.ChannelType() != "direct-tcpip" || ssh.Unmarshal(request.ExtraData(), &to) != nil {
+		request.Reject(ssh.UnknownChannelType, "this tunnel carries only TCP")
 		return
 	}
 	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", net.JoinHostPort(to.Host, strconv.Itoa(int(to.Port))))
 	if errors.Is(err, platform.ErrRefused) {
-		wish.Reject(portClosed, err.Error())
+		request.Reject(portClosed, err.Error())
 		return
 	} else if err != nil {
-		wish.Reject(ssh.ConnectionFailed, err.Error())
+		request.Reject(ssh.ConnectionFailed, err.Error())
 		return
 	}
 	defer conn.Close()
-	channel, requests, err := wish.Accept()
+	channel, requests, err := request.Accept()
 	if err != nil {
 		return
 	}

@@ -46,8 +46,8 @@ type screen struct {
 	unshown chan struct{}
 }
 
-// wish is a text message of the page.
-type wish struct {
+// request is a text message of the page.
+type request struct {
 	Shown         bool
 	Rows, Columns uint
 }
@@ -67,7 +67,7 @@ func newScreen(ctx context.Context, page *websocket.Conn, shell *access.Shell) *
 		defer gone()
 		defer close(keys)
 		for {
-			var w wish
+			var w request
 			switch kind, data, err := page.Read(ctx); {
 			case err != nil, len(keys) == cap(keys):
 				return

@@ -27,7 +27,7 @@ func crowd(b *testing.B, n int) *Ledger {
 func among(i, n int) Command {
 	hosts := (n + 99) / 100
 	c := place(fmt.Sprint("p", i), fmt.Sprint("c", i), sched.Request{
-		MilliCPU: 10, Memory: 1 << 20, Ports: []sched.PortWish{{Proto: "tcp"}, {Proto: "tcp"}},
+		MilliCPU: 10, Memory: 1 << 20, Ports: []sched.PortRequest{{Proto: "tcp"}, {Proto: "tcp"}},
 	})
 	c.ID = fmt.Sprint("r", i)
 	c.Reserve.Candidates = nil
@@ -97,7 +97,7 @@ func BenchmarkReserveThousandsOfPorts(b *testing.B) {
 	l := crowd(b, 10000)
 	c := place("many", "many", sched.Request{})
 	for n := range uint16(20000) {
-		c.Reserve.Request.Ports = append(c.Reserve.Request.Ports, sched.PortWish{Host: 45000 + n, Proto: "tcp"})
+		c.Reserve.Request.Ports = append(c.Reserve.Request.Ports, sched.PortRequest{Host: 45000 + n, Proto: "tcp"})
 	}
 	c.Reserve.Owner, c.Reserve.Asked, c.Reserve.Candidates = "alice", "n0", []string{"n1"}
 	must(b, l, c)

@@ -107,10 +107,10 @@ func TestAGPUAndItsPartsAreNeverHeldByTwoAfterAnyHistory(tb *testing.T) {
 			},
 			"reserve": func(t *rapid.T) {
 				id := pool(t, "placement", "p", 9)
-				wishes := rapid.SliceOfNDistinct(rapid.SampledFrom(uuids), 1, 2, rapid.ID).Draw(t, "cards")
+				requests := rapid.SliceOfNDistinct(rapid.SampledFrom(uuids), 1, 2, rapid.ID).Draw(t, "cards")
 				c := Reserve{Placement: id, Name: id, Candidates: []string{"n1", "n2"}}
-				for _, uuid := range wishes {
-					c.Request.GPUs = append(c.Request.GPUs, sched.GPUWish{UUID: uuid})
+				for _, uuid := range requests {
+					c.Request.GPUs = append(c.Request.GPUs, sched.GPURequest{UUID: uuid})
 				}
 				if c.Request.AllGPUs = rapid.IntRange(0, 9).Draw(t, "all") == 0; c.Request.AllGPUs {
 					c.Request.GPUs = nil

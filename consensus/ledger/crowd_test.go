@@ -139,7 +139,7 @@ func TestARecreatedServiceKeepsItsAddressAndPortOnAnyHost(t *testing.T) {
 			service := func(name, node string, number byte) *Reserve {
 				r := replica(name)
 				r.Avoids, r.Candidates = nil, []string{node}
-				r.Request.Ports = []sched.PortWish{{Host: 9000, End: 9005, Container: 9000, Proto: "udp"}}
+				r.Request.Ports = []sched.PortRequest{{Host: 9000, End: 9005, Container: 9000, Proto: "udp"}}
 				if fixed {
 					r.Endpoints = []Endpoint{{Network: "net", Asked: []netip.Addr{netip.AddrFrom4([4]byte{172, 31, 252, number})}}}
 				}

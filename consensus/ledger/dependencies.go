@@ -22,8 +22,8 @@ func (d Dependency) equal(other Dependency) bool {
 type JobKey struct{ Name, Owner string }
 
 // admitAfter sets After and Needs of a new member.
-func (l *Ledger) admitAfter(job *Job, wishes []Dependency, owner string) *Refusal {
-	for _, wanted := range wishes {
+func (l *Ledger) admitAfter(job *Job, requests []Dependency, owner string) *Refusal {
+	for _, wanted := range requests {
 		members := slices.DeleteFunc(l.Members(wanted.Job), func(p *Placement) bool { return p.Owner != owner })
 		open := Dependency{Job: wanted.Job, Any: wanted.Any}
 		if one := l.placements[l.names[wanted.Job]]; len(members) > 0 {

@@ -154,14 +154,14 @@ func (l *Ledger) isElsewhere(network string, a netip.Addr, node string, but *Pla
 func (l *Ledger) grantEndpoints(c *Reserve, node, replaces string) (list []Endpoint, refusal *Refusal) {
 	donor := l.findDonor(c)
 	for _, name := range c.Networks {
-		wish := Endpoint{Network: name}
+		request := Endpoint{Network: name}
 		if e := findEndpoint(c.Endpoints, name); e != nil {
-			wish = *e
+			request = *e
 		}
 		if old := cmp.Or(donor, l.placements[replaces]); old != nil && c.Project != "" && old.Project == c.Project && old.Endpoint(name) != nil {
-			wish.Addresses = old.Endpoint(name).Chosen()
+			request.Addresses = old.Endpoint(name).Chosen()
 		}
-		e, refusal := l.grantEndpoint(wish, node, donor)
+		e, refusal := l.grantEndpoint(request, node, donor)
 		if refusal != nil {
 			return nil, refusal
 		}
@@ -172,8 +172,8 @@ func (l *Ledger) grantEndpoints(c *Reserve, node, replaces string) (list []Endpo
 
 // grantEndpoint returns the endpoint of a placement on the node, or none if the network has no Span. The placement may have
 // the addresses of the donor, which may be nil.
-func (l *Ledger) grantEndpoint(wish Endpoint, node string, donor *Placement) ([]Endpoint, *Refusal) {
-	o := l.Object(Network, wish.Network)
+func (l *Ledger) grantEndpoint(request Endpoint, node string, donor *Placement) ([]Endpoint, *Refusal) {
+	o := l.Object(Network, request.Network)
 	if o == nil || o.Span == nil {
 		return nil, nil
 	}
@@ -183,20 +183,20 @@ func (l *Ledger) grantEndpoint(wish Endpoint, node string, donor *Placement) ([]
 			span = span.with(node, block)
 		}
 	}
-	e := wish
+	e := request
 	e.Addresses = nil
 	for _, s := range span.Subnets {
 		inFamily := func(a netip.Addr) bool { return a.Is4() == s.Prefix.Addr().Is4() }
 		var a netip.Addr
-		if at := slices.IndexFunc(wish.Asked, inFamily); at >= 0 {
-			if a = wish.Asked[at]; !s.Prefix.Contains(a) {
+		if at := slices.IndexFunc(request.Asked, inFamily); at >= 0 {
+			if a = request.Asked[at]; !s.Prefix.Contains(a) {
 				continue
 			}
 			if span.isGateway(a) || l.isElsewhere(o.Name, a, node, donor) {
 				return nil, refuse(Conflict, "Address already in use: %s of network %s belongs to a gateway or to a container on another host", a, o.Name).Refusal
 			}
-		} else if at := slices.IndexFunc(wish.Addresses, s.Prefix.Contains); at >= 0 && !l.isElsewhere(o.Name, wish.Addresses[at], node, donor) {
-			a = wish.Addresses[at]
+		} else if at := slices.IndexFunc(request.Addresses, s.Prefix.Contains); at >= 0 && !l.isElsewhere(o.Name, request.Addresses[at], node, donor) {
+			a = request.Addresses[at]
 		} else if a = span.findAddress(s, l.heldAddresses(o.Name)); !a.IsValid() {
 			a = l.findRestingAddress(o.Name, s, node)
 		}

@@ -78,7 +78,7 @@ func (l *Ledger) RefuseStray(c *Enlist) *Refusal {
 	n.Observed.Containers = except(n.Observed.Containers, func(o *Outsider) bool { return o.ID == c.Container })
 	r := sched.Request{MilliCPU: c.Place.MilliCPU, Cores: c.Place.Cores, Memory: c.Place.Memory}
 	for _, uuid := range c.Place.GPUs {
-		r.GPUs = append(r.GPUs, sched.GPUWish{UUID: uuid, Share: c.Place.Share.Bytes})
+		r.GPUs = append(r.GPUs, sched.GPURequest{UUID: uuid, Share: c.Place.Share.Bytes})
 	}
 	lack, fits := sched.Fit(l.without(&n, ""), &r)
 	if fits {

@@ -31,7 +31,7 @@ func setHardLimit(t *testing.T, l *Ledger, gpus int) {
 // composed returns the reservation of a service of alice's. Without a number it asks for all GPUs.
 func composed(name string, gpus int, nodes ...string) *Reserve {
 	return &Reserve{Placement: name, Name: name, Owner: "alice", Image: "debian", Candidates: nodes, Labels: map[string]string{labelProject: "shop"},
-		Request: sched.Request{GPUs: make([]sched.GPUWish, gpus), AllGPUs: gpus == 0}}
+		Request: sched.Request{GPUs: make([]sched.GPURequest, gpus), AllGPUs: gpus == 0}}
 }
 
 func create(t *testing.T, l *Ledger, r *Reserve) *Placement {

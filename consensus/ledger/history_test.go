@@ -234,11 +234,11 @@ func drawReserve(t *rapid.T) Command {
 		MilliCPU: rapid.SampledFrom([]int64{0, 300, 1000, 2000, -1000}).Draw(t, "cpu"),
 		Cores:    drawCores(t),
 		Memory:   rapid.Int64Range(-1, 12).Draw(t, "memory"),
-		GPUs:     rapid.SliceOfN(rapid.SampledFrom([]sched.GPUWish{{}, {}, {Model: "titan xp"}, {UUID: "s1"}, {UUID: "n1a"}, {UUID: "s1.0"}, {Index: "3"}, {Memory: 20}, {Memory: 12}, {Profile: "3g.40gb"}, {Memory: -1}}), 0, 2).Draw(t, "gpus"),
+		GPUs:     rapid.SliceOfN(rapid.SampledFrom([]sched.GPURequest{{}, {}, {Model: "titan xp"}, {UUID: "s1"}, {UUID: "n1a"}, {UUID: "s1.0"}, {Index: "3"}, {Memory: 20}, {Memory: 12}, {Profile: "3g.40gb"}, {Memory: -1}}), 0, 2).Draw(t, "gpus"),
 		AllGPUs:  rapid.IntRange(0, 9).Draw(t, "all") == 0,
 	}
 	for range rapid.IntRange(0, 3).Draw(t, "ports") {
-		r.Ports = append(r.Ports, sched.PortWish{
+		r.Ports = append(r.Ports, sched.PortRequest{
 			IP:    drawIP(t),
 			Host:  rapid.SampledFrom([]uint16{0, 0, 80, 25001}).Draw(t, "port"),
 			End:   rapid.SampledFrom([]uint16{0, 0, 0, 0, 81, 25002}).Draw(t, "end"),

@@ -116,14 +116,14 @@ func (held holdings) free(t fataler, l *Ledger, p *Placement) {
 			}
 		}
 	}
-	for i, wish := range p.Request.Ports {
+	for i, request := range p.Request.Ports {
 		if p.Last != nil {
 			break // it waits: its ports are among the things above
 		}
 		for _, node := range []string{"n1", "n2", "n3"} {
 			b := p.Grant.Ports[i]
 			for _, at := range bound(l, sched.Socket{Number: b.Host, Proto: b.Proto}) {
-				if by, ok := held[node+at]; ok && wish.Host == 0 {
+				if by, ok := held[node+at]; ok && request.Host == 0 {
 					t.Fatalf("%s was given port %v, which %s holds on %s", p.ID, b.Port(), by, node)
 				}
 			}
@@ -330,7 +330,7 @@ func describe(n *Node, h *sched.Held) string {
 func FuzzApply(f *testing.F) {
 	for _, c := range []Command{
 		{}, {Register: &Register{Node: "n1", Name: "gpu1"}}, {Observe: &Observe{Node: "n2", Closed: "drained"}},
-		place("p3", "db", sched.Request{MilliCPU: 1000, Ports: []sched.PortWish{{Proto: "udp"}}}),
+		place("p3", "db", sched.Request{MilliCPU: 1000, Ports: []sched.PortRequest{{Proto: "udp"}}}),
 		{ID: "r1", Release: &Release{Placement: "p1", Expired: true}}, {Rename: &Rename{Placement: "p1", Name: "x"}},
 		{Configure: withBuffer(2)}, {AddToken: &Token{Hash: "h", Uses: 1}}, {Revoke: &Revoke{"h"}}, {Drain: &Drain{Node: "n1"}}, {LabelNode: &LabelNode{"n2", map[string]string{"zone": "a"}}}, {UseToken: &UseToken{Hash: "h"}},
 		{ID: "r2", Claim: &Claim{Claim: "c1", Name: "x:1", Node: "n1"}}, {Unclaim: &Unclaim{Claim: "c"}},
@@ -341,7 +341,7 @@ func FuzzApply(f *testing.F) {
 		{Undefine: &Undefine{Kind: Network, Name: "front", ID: "e1"}}, {Attach: &Attach{Placement: "p1", Network: "front"}}, {Move: &Move{Placements: []string{"p1"}, Candidates: []string{"n2"}}},
 		{Register: &Register{Node: "n2", Name: "gpu2", Capacity: Capacity{Cores: sched.CPUs(0, 1), GPUs: []sched.GPU{{UUID: "card-n1", Near: sched.CPUs(1), Far: []int{0}}}, Topology: sched.Topology{Nodes: []sched.CPUSet{sched.CPUs(0)}, Physical: []sched.CPUSet{sched.CPUs(0, 1)}}}}},
 		{Observe: &Observe{Node: "n1", GPUs: []ClosedGPU{{"card-n1", "busy: used by python"}, {"card-n1", ""}}, Containers: []Outsider{{ID: "o", Name: "o", Grant: sched.Grant{GPUs: []string{"card-n2"}}}}}},
-		place("p3", "db", sched.Request{MilliCPU: 2000, GPUs: []sched.GPUWish{{Model: "titan xp", Memory: 1}, {Index: "0:1", Profile: "1g.5gb", UUID: "card-n2"}}}),
+		place("p3", "db", sched.Request{MilliCPU: 2000, GPUs: []sched.GPURequest{{Model: "titan xp", Memory: 1}, {Index: "0:1", Profile: "1g.5gb", UUID: "card-n2"}}}),
 		{Remove: &Remove{Node: "n1", Force: true}}, {Forget: &Forget{Placement: "p1"}}, {Vote: &Vote{"n2", Never}}, {Raise: &Raise{5}},
 		{AddUser: &AddUser{Name: "alice", Role: Member}}, {ChangeUser: &ChangeUser{"alice", Admin}}, {RemoveUser: &RemoveUser{"alice"}}, {AddKey: &AddKey{"alice", UserKey{"k", start().Add(1)}}},
 		{Migrate: &Migrate{Placement: "p1", Container: "c1", Candidates: []string{"n2"}}}, {Proceed: &Proceed{Placement: "p1", Node: "n2", To: MigrationCopied}},

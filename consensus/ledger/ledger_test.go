@@ -77,7 +77,7 @@ func place(id, name string, r sched.Request) Command {
 
 func TestARepeatedRequestHasTheFirstOnesResultAndNoSecondEffect(t *testing.T) {
 	l := twoHosts(t)
-	c := place("p1", "web", sched.Request{Ports: []sched.PortWish{{Proto: "tcp"}}})
+	c := place("p1", "web", sched.Request{Ports: []sched.PortRequest{{Proto: "tcp"}}})
 	c.ID = "r1"
 	first := must(t, l, c)
 	before := l.Snapshot()
@@ -137,7 +137,7 @@ func TestCommandsThatMakeNoSenseAreRefusedAndChangeNothing(t *testing.T) {
 	l := twoHosts(t)
 	must(t, l, place("p1", "web", sched.Request{}))
 	before := saved(t, l)
-	tcp := func(proto string) sched.Request { return sched.Request{Ports: []sched.PortWish{{Proto: proto}}} }
+	tcp := func(proto string) sched.Request { return sched.Request{Ports: []sched.PortRequest{{Proto: proto}}} }
 	for name, c := range map[string]Command{
 		"no verb":             {},
 		"no node ID":          {Register: &Register{Name: "x"}},
@@ -225,7 +225,7 @@ func TestASnapshotOfANewerVersionIsToldFromADamagedOne(t *testing.T) {
 
 func TestAResultSurvivesItsJSON(t *testing.T) {
 	l := twoHosts(t)
-	want := Result{Placement: must(t, l, place("p1", "web", sched.Request{MilliCPU: 2000, Ports: []sched.PortWish{{Proto: "tcp"}}}))}
+	want := Result{Placement: must(t, l, place("p1", "web", sched.Request{MilliCPU: 2000, Ports: []sched.PortRequest{{Proto: "tcp"}}}))}
 	for _, want := range []Result{want, do(t, l, place("p2", "web", sched.Request{}))} {
 		data, err := json.Marshal(want)
 		if err != nil {
@@ -243,11 +243,11 @@ func TestAResultSurvivesItsJSON(t *testing.T) {
 
 func TestAPortOnTwoAddressesIsFreedOnce(t *testing.T) {
 	l := twoHosts(t)
-	onTwo := sched.Request{Ports: []sched.PortWish{{Host: 25000, Proto: "tcp", IP: "127.0.0.1"}, {Host: 25000, Proto: "tcp", IP: "::1"}}}
+	onTwo := sched.Request{Ports: []sched.PortRequest{{Host: 25000, Proto: "tcp", IP: "127.0.0.1"}, {Host: 25000, Proto: "tcp", IP: "::1"}}}
 	must(t, l, place("p1", "web", onTwo))
 	summed(t, l)
 	must(t, l, Command{Release: &Release{Placement: "p1"}})
-	p := must(t, l, place("p2", "db", sched.Request{Ports: []sched.PortWish{{Proto: "tcp"}}}))
+	p := must(t, l, place("p2", "db", sched.Request{Ports: []sched.PortRequest{{Proto: "tcp"}}}))
 	if got := p.Grant.Ports[0].Host; got != 25000 {
 		t.Errorf("got port %d", got)
 	}

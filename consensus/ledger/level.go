@@ -264,7 +264,7 @@ func (c *Command) choosesPorts() bool {
 	if c.Move != nil {
 		r = c.Move.Beside
 	}
-	return r != nil && slices.ContainsFunc(r.Request.Ports, func(w sched.PortWish) bool { return w.End != 0 })
+	return r != nil && slices.ContainsFunc(r.Request.Ports, func(w sched.PortRequest) bool { return w.End != 0 })
 }
 
 // tellsAddresses reports whether o contains IP addresses, of the host or of listening sockets.

@@ -186,8 +186,8 @@ func TestSettingsThatVersion4DidNotKnowNeedVersion5(t *testing.T) {
 }
 
 func TestAddressesAndRangesOfPortsNeedVersion7(t *testing.T) {
-	at := func(w ...sched.PortWish) *Reserve { return &Reserve{Request: sched.Request{Ports: w}} }
-	one, of := sched.PortWish{IP: "127.0.0.1", Host: 80, Proto: "tcp"}, sched.PortWish{Host: 80, End: 90, Proto: "tcp"}
+	at := func(w ...sched.PortRequest) *Reserve { return &Reserve{Request: sched.Request{Ports: w}} }
+	one, of := sched.PortRequest{IP: "127.0.0.1", Host: 80, Proto: "tcp"}, sched.PortRequest{Host: 80, End: 90, Proto: "tcp"}
 	all, some := sched.Socket{Number: 53, Proto: "udp"}, sched.Socket{Number: 53, Proto: "udp", IP: "127.0.0.53"}
 	for _, c := range []struct {
 		c    Command

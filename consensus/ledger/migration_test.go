@@ -50,8 +50,8 @@ func drawBesideMigration(t *rapid.T, l *Ledger) Command {
 		c := &Reserve{Placement: id, Name: id, Image: "debian", Candidates: []string{node}, Wait: verb%2 == 0, Spare: verb%5 == 0}
 		c.Volumes = rapid.SampledFrom([][]string{{id}, nil, {id}, {"p1"}}).Draw(t, "volumes")
 		c.Request = sched.Request{
-			Memory: 3, MilliCPU: rapid.SampledFrom([]int64{300, 1000}).Draw(t, "cpu"), GPUs: make([]sched.GPUWish, rapid.IntRange(0, 1).Draw(t, "GPUs")),
-			Ports: rapid.SliceOfN(rapid.SampledFrom([]sched.PortWish{{Proto: "tcp"}, {Host: 25000, Proto: "tcp"}, {Host: 80, End: 81, Proto: "tcp"}}), 0, 1).Draw(t, "ports"),
+			Memory: 3, MilliCPU: rapid.SampledFrom([]int64{300, 1000}).Draw(t, "cpu"), GPUs: make([]sched.GPURequest, rapid.IntRange(0, 1).Draw(t, "GPUs")),
+			Ports: rapid.SliceOfN(rapid.SampledFrom([]sched.PortRequest{{Proto: "tcp"}, {Host: 25000, Proto: "tcp"}, {Host: 80, End: 81, Proto: "tcp"}}), 0, 1).Draw(t, "ports"),
 		}
 		if verb%4 == 0 {
 			c.Job = &Job{Name: "j", Index: int(id[1]), Retries: 1}

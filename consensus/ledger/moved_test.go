@@ -12,7 +12,7 @@ func onTheMove(t *testing.T, level int) *Ledger {
 	t.Helper()
 	l := twoHosts(t)
 	must(t, l, Command{Raise: &Raise{To: level}})
-	must(t, l, place("p1", "web", sched.Request{Cores: sched.CPUs(0, 1), GPUs: []sched.GPUWish{{}}, Ports: []sched.PortWish{{Host: 80, Proto: "tcp"}}}))
+	must(t, l, place("p1", "web", sched.Request{Cores: sched.CPUs(0, 1), GPUs: []sched.GPURequest{{}}, Ports: []sched.PortRequest{{Host: 80, Proto: "tcp"}}}))
 	must(t, l, Command{Confirm: &Confirm{Placement: "p1", Container: "c1"}})
 	must(t, l, Command{Move: &Move{Placements: []string{"p1"}, Candidates: []string{"n2"}}})
 	return l
@@ -22,7 +22,7 @@ func onTheMove(t *testing.T, level int) *Ledger {
 // started there.
 func rivals() (list []Command) {
 	for name, r := range map[string]sched.Request{
-		"cores": {Cores: sched.CPUs(1)}, "card": {GPUs: []sched.GPUWish{{UUID: "card-n1"}}}, "port": {Ports: []sched.PortWish{{Host: 80, Proto: "tcp"}}},
+		"cores": {Cores: sched.CPUs(1)}, "card": {GPUs: []sched.GPURequest{{UUID: "card-n1"}}}, "port": {Ports: []sched.PortRequest{{Host: 80, Proto: "tcp"}}},
 	} {
 		c := place("of "+name, name, r)
 		c.Reserve.Candidates = []string{"n1"}

@@ -278,9 +278,9 @@ func (l *Ledger) attach(c *Attach) Result {
 			return Result{Refusal: refusal}
 		}
 		if c.Endpoint != nil {
-			wish := *c.Endpoint
-			wish.Network = c.Network
-			granted, refusal := l.grantEndpoint(wish, p.Node, nil)
+			request := *c.Endpoint
+			request.Network = c.Network
+			granted, refusal := l.grantEndpoint(request, p.Node, nil)
 			if refusal != nil {
 				return Result{Refusal: refusal}
 			}

@@ -85,7 +85,7 @@ func (l *Ledger) MayRest(p *Placement) bool {
 func (p *Placement) Occupies() bool {
 	g := &p.Grant
 	return !g.IsUnpinned() || g.MilliCPU > 0 || g.Memory > 0 || len(g.GPUs) > 0 ||
-		slices.ContainsFunc(p.Request.Ports, func(w sched.PortWish) bool { return w.Host != 0 && w.End == 0 })
+		slices.ContainsFunc(p.Request.Ports, func(w sched.PortRequest) bool { return w.Host != 0 && w.End == 0 })
 }
 
 // Place returns the grant that the placement holds, or had before it rested.
@@ -233,7 +233,7 @@ func (l *Ledger) sendBack(old *Placement, c *Rest) Result {
 	return Result{Placement: p}
 }
 
-// keeps reports whether a resting placement has kept the port of this wish.
+// keeps reports whether a resting placement has kept the port of this request.
 func (p *Placement) keeps(i int) bool { return slices.Contains(p.Grant.Ports, p.Last.Ports[i]) }
 
 // chosenPorts returns those ports of a grant that the cluster chose, with or without ranges.
@@ -394,7 +394,7 @@ func (l *Ledger) grantOn(n *Node, p *Placement, before *ahead) (*sched.Grant, sc
 
 // keptPorts returns the ports that the placement asks for, with the numbers that it was granted:
 // users may know them.
-func keptPorts(p *Placement) []sched.PortWish {
+func keptPorts(p *Placement) []sched.PortRequest {
 	ports := slices.Clone(p.Request.Ports)
 	for i := range ports {
 		if ports[i].End != 0 && p.Rests() && !p.keeps(i) {

@@ -303,9 +303,9 @@ func (l *Ledger) beginRevival(plan *RevivalPlan, c *Revive) Result {
 // other containers have got its own.
 func (l *Ledger) renewEndpoints(p *Placement) (list []Endpoint) {
 	for _, name := range p.Networks {
-		wish := *cmp.Or(p.Endpoint(name), &Endpoint{Network: name})
-		wish.Addresses = except(wish.Addresses, func(a *netip.Addr) bool { return l.uses.count(addressKey(name, *a)) > 0 })
-		granted, _ := l.grantEndpoint(wish, p.Node, nil) // after a refusal its engine chooses, and its files matter more
+		request := *cmp.Or(p.Endpoint(name), &Endpoint{Network: name})
+		request.Addresses = except(request.Addresses, func(a *netip.Addr) bool { return l.uses.count(addressKey(name, *a)) > 0 })
+		granted, _ := l.grantEndpoint(request, p.Node, nil) // after a refusal its engine chooses, and its files matter more
 		list = append(list, granted...)
 	}
 	return list

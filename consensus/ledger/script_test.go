@@ -404,7 +404,7 @@ func (a args) request() sched.Request {
 	}
 	for _, text := range a.keys["gpu"] {
 		model, said := options(text)
-		r.GPUs = append(r.GPUs, sched.GPUWish{Model: model, UUID: said["uuid"], Index: said["index"], Memory: a.number(said["mem"]), Profile: said["mig"]})
+		r.GPUs = append(r.GPUs, sched.GPURequest{Model: model, UUID: said["uuid"], Index: said["index"], Memory: a.number(said["mem"]), Profile: said["mig"]})
 	}
 	for _, text := range a.keys["port"] {
 		numbers, proto, _ := strings.Cut(text, "/")
@@ -414,7 +414,7 @@ func (a args) request() sched.Request {
 		}
 		proto, ip, _ := strings.Cut(proto, "@")
 		host, end, _ := strings.Cut(host, "-")
-		r.Ports = append(r.Ports, sched.PortWish{IP: ip, Host: uint16(a.number(host)), End: uint16(a.number(end)), Container: uint16(a.number(container)), Proto: proto})
+		r.Ports = append(r.Ports, sched.PortRequest{IP: ip, Host: uint16(a.number(host)), End: uint16(a.number(end)), Container: uint16(a.number(container)), Proto: proto})
 	}
 	return r
 }

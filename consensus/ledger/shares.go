@@ -87,7 +87,7 @@ func (p *Placement) askForLast(r sched.Request) sched.Request {
 	share := r.Share()
 	r.GPUs = nil
 	for _, uuid := range p.Last.GPUs {
-		r.GPUs = append(r.GPUs, sched.GPUWish{UUID: uuid, Share: share})
+		r.GPUs = append(r.GPUs, sched.GPURequest{UUID: uuid, Share: share})
 	}
 	return r
 }

@@ -38,7 +38,7 @@ func sharing(t *testing.T, limit settings.Limit, gpus ...int) *Ledger {
 
 // share returns a reservation of alice's for a share, or with 0 for a whole GPU.
 func share(name string, gibs int64, nodes ...string) *Reserve {
-	return &Reserve{Placement: name, Name: name, Owner: "alice", Image: "debian", Candidates: nodes, Request: sched.Request{GPUs: []sched.GPUWish{{Share: gibs * gib}}}}
+	return &Reserve{Placement: name, Name: name, Owner: "alice", Image: "debian", Candidates: nodes, Request: sched.Request{GPUs: []sched.GPURequest{{Share: gibs * gib}}}}
 }
 
 func countFreeGPUs(l *Ledger) (free int) {

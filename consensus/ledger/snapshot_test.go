@@ -26,7 +26,7 @@ func full(t testing.TB) *Ledger {
 	l := twoHosts(t)
 	must(t, l, Command{Configure: withBuffer(1)})
 	must(t, l, Command{AddToken: &Token{Hash: "h", Expires: start().AddDate(0, 0, 1), Uses: 2}})
-	c := place("p1", "web", sched.Request{MilliCPU: 1000, Memory: 3, GPUs: make([]sched.GPUWish, 1), Ports: []sched.PortWish{{Proto: "tcp"}}})
+	c := place("p1", "web", sched.Request{MilliCPU: 1000, Memory: 3, GPUs: make([]sched.GPURequest, 1), Ports: []sched.PortRequest{{Proto: "tcp"}}})
 	c.ID = "r1"
 	must(t, l, c)
 	must(t, l, place("p2", "<b>&\u2028", sched.Request{Cores: sched.CPUs(3)}))

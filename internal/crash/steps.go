@@ -146,16 +146,16 @@ const (
 
 // Steps of a node that leaves the cluster.
 const (
-	LeaveAsked    Step = "leave.asked"    // leaving node: it may leave, nothing is changed
-	LeaveDrained  Step = "leave.drained"  // leaving node: it takes no new containers
-	LeaveWished   Step = "leave.wished"   // leaving node: the ledger says that it is to lose its vote
-	LeaveVoteless Step = "leave.voteless" // leaving node: it has no vote
-	LeaveKeyKept  Step = "leave.keykept"  // voter: it has taken over the key of the certificate authority
-	LeaveKeyless  Step = "leave.keyless"  // leaving node: another node has that key, this one is still in the cluster
-	LeaveRemoved  Step = "leave.removed"  // leaving node: it is removed from the cluster, the client has no reply
-	LeaveParted   Step = "leave.parted"   // leaving node: its data directory says that it has left, and is still complete
-	LeaveWiping   Step = "leave.wiping"   // leaving node: one more of its files is deleted; certificates go first, the log last
-	LeaveWiped    Step = "leave.wiped"    // leaving node: everything is deleted
+	LeaveAsked     Step = "leave.asked"    // leaving node: it may leave, nothing is changed
+	LeaveDrained   Step = "leave.drained"  // leaving node: it takes no new containers
+	LeaveRequested Step = "leave.wished"   // leaving node: the ledger says that it is to lose its vote
+	LeaveVoteless  Step = "leave.voteless" // leaving node: it has no vote
+	LeaveKeyKept   Step = "leave.keykept"  // voter: it has taken over the key of the certificate authority
+	LeaveKeyless   Step = "leave.keyless"  // leaving node: another node has that key, this one is still in the cluster
+	LeaveRemoved   Step = "leave.removed"  // leaving node: it is removed from the cluster, the client has no reply
+	LeaveParted    Step = "leave.parted"   // leaving node: its data directory says that it has left, and is still complete
+	LeaveWiping    Step = "leave.wiping"   // leaving node: one more of its files is deleted; certificates go first, the log last
+	LeaveWiped     Step = "leave.wiped"    // leaving node: everything is deleted
 )
 
 // Steps of the leader when it changes raft's servers.
@@ -198,7 +198,7 @@ func Steps() []Step {
 		[]Step{ImageWanted, ImageDescribing, ImageNoting, ImageNoted, ImageSending, ImageComing, ImageLoaded,
 			ImagePublished, ImageNamed, ImageKept, ImageFailed, ImageScrapped},
 		[]Step{JoinAsking, JoinSigned, JoinAdmitted, JoinAnswered, JoinKeyed, JoinCertified, JoinKnown, JoinDone},
-		[]Step{LeaveAsked, LeaveDrained, LeaveWished, LeaveVoteless, LeaveKeyKept, LeaveKeyless, LeaveRemoved,
+		[]Step{LeaveAsked, LeaveDrained, LeaveRequested, LeaveVoteless, LeaveKeyKept, LeaveKeyless, LeaveRemoved,
 			LeaveParted, LeaveWiping, LeaveWiped},
 		[]Step{VoteAdding, VoteAdded, VotePromoting, VotePromoted, VoteDemoting, VoteDemoted, VoteRemoving, VoteRemoved,
 			VoteYielding, VoteYielded, VoteLearnt},

@@ -150,7 +150,7 @@ func TestFailedCreateThatCannotBeUndoneKeepsItsPlacement(t *testing.T) {
 func TestPortThatAProcessHasIsRefusedAsBusy(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
 		h := w.Hosts[0]
-		p, index := h.Reserve("web", sched.Request{Ports: []sched.PortWish{{Proto: "tcp"}}})
+		p, index := h.Reserve("web", sched.Request{Ports: []sched.PortRequest{{Proto: "tcp"}}})
 		h.Machine.Listen(p.Grant.Ports[0].Host)
 		_, _, err := h.Realize(w.Context(), p.ID, index, "", []byte(nodetest.Plain))
 		nodetest.WantRefusal(t, err, ledger.Busy, "port 25000/tcp of n1 is in use")
@@ -158,7 +158,7 @@ func TestPortThatAProcessHasIsRefusedAsBusy(t *testing.T) {
 			t.Error("the placement is still held")
 		}
 		nodetest.WantList(t, "containers", h.Has())
-		if p, _ := h.Reserve("web", sched.Request{Ports: []sched.PortWish{{Proto: "tcp"}}}); p.Grant.Ports[0].Host != 25001 {
+		if p, _ := h.Reserve("web", sched.Request{Ports: []sched.PortRequest{{Proto: "tcp"}}}); p.Grant.Ports[0].Host != 25001 {
 			t.Errorf("the next try gets %v", p.Grant.Ports)
 		}
 	})
@@ -192,7 +192,7 @@ func TestContainerOfAnImageThatTookTheNameMeanwhileGoes(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
 		h := w.Hosts[0]
 		h.Publish("web:1", "code")
-		p, index := h.From("web:1", "box", sched.Request{Ports: []sched.PortWish{{Proto: "tcp"}}})
+		p, index := h.From("web:1", "box", sched.Request{Ports: []sched.PortRequest{{Proto: "tcp"}}})
 		h.Cfg.Machine = sabotaged{h.Machine, func() { h.Twin.AddLayered("web:1", []byte("other")) }}
 		_, _, err := h.Realize(w.Context(), p.ID, index, "", nodetest.BodyOf("web:1"))
 		nodetest.WantRefusal(t, err, ledger.Busy, "the name web:1 was given to another image on n1")

@@ -222,7 +222,7 @@ func TestGPUsStayWhenTheLedgerIsNotReadYet(t *testing.T) {
 
 func TestLostGPUStaysAsLongAsSomebodyHoldsIt(t *testing.T) {
 	nodetest.WithGPUs(t, func(h *nodetest.Host) {
-		p, id := h.Create("web", sched.Request{GPUs: []sched.GPUWish{{UUID: "GPU-b"}}})
+		p, id := h.Create("web", sched.Request{GPUs: []sched.GPURequest{{UUID: "GPU-b"}}})
 		h.Plug("GPU-a")
 		h.WantClosed(3*time.Second, "GPU-b: lost: the driver does not show it")
 		time.Sleep(time.Hour)
@@ -448,7 +448,7 @@ func TestContainersHoldWhatTheyWereGivenWhateverRestarts(t *testing.T) {
 	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		ids := map[string]string{}
 		for _, uuid := range []string{"GPU-a", "GPU-b", "GPU-c"} {
-			_, ids[uuid] = h.Create("on-"+uuid, sched.Request{GPUs: []sched.GPUWish{{UUID: uuid}}})
+			_, ids[uuid] = h.Create("on-"+uuid, sched.Request{GPUs: []sched.GPURequest{{UUID: uuid}}})
 			h.Start(ids[uuid])
 		}
 		same := func(when string) {
@@ -522,7 +522,7 @@ func TestAGPUIsOneThingHoweverItIsCut(t *testing.T) {
 		}
 		why("MIG-0: ", "MIG-1: ")
 		h.Twin.SetGPUs("MIG-0", "MIG-1")
-		h.Create("part", sched.Request{GPUs: []sched.GPUWish{{Profile: "3g.40gb"}}})
+		h.Create("part", sched.Request{GPUs: []sched.GPURequest{{Profile: "3g.40gb"}}})
 		h.Plug("GPU-a")
 		why("GPU-a: parts of it are held by part", "MIG-0: lost: the driver does not show it")
 	}, "GPU-a")
@@ -537,7 +537,7 @@ func TestSeveralMIGDevicesInOneContainerAreWarnedOf(t *testing.T) {
 		}{{"one", []string{"MIG-a"}, false}, {"whole", []string{"GPU-c", "GPU-d"}, false}, {"slices", []string{"MIG-b", "MIG-e"}, true}} {
 			var r sched.Request
 			for _, uuid := range c.uuids {
-				r.GPUs = append(r.GPUs, sched.GPUWish{UUID: uuid})
+				r.GPUs = append(r.GPUs, sched.GPURequest{UUID: uuid})
 			}
 			p, index := h.Reserve(c.name, r)
 			_, reply, err := h.Realize(h.W.Context(), p.ID, index, "", []byte(nodetest.Plain))

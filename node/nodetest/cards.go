@@ -19,7 +19,7 @@ func GPU(uuid string, index int, by ...gpu.Process) gpu.GPU {
 }
 
 // GPUs returns a request for n GPUs.
-func GPUs(n int) sched.Request { return sched.Request{GPUs: make([]sched.GPUWish, n)} }
+func GPUs(n int) sched.Request { return sched.Request{GPUs: make([]sched.GPURequest, n)} }
 
 // WithGPUs runs play with one host, which runs and has registered these GPUs.
 func WithGPUs(t *testing.T, play func(h *Host), uuids ...string) {

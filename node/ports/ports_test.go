@@ -41,18 +41,18 @@ func TestContainerGetsNoPortThatAProgramHasAmongOutgoingOnes(t *testing.T) {
 			t.Errorf("the cluster is told of %v", ports)
 		}
 		w.Loads[other.ID] = sched.Load{CPU: 90}
-		wish := sched.Request{Ports: []sched.PortWish{{Host: 40000, Container: 80, Proto: "tcp"}}}
-		p, index := notebook.Reserve("web", wish)
+		request := sched.Request{Ports: []sched.PortRequest{{Host: 40000, Container: 80, Proto: "tcp"}}}
+		p, index := notebook.Reserve("web", request)
 		if p.Node != notebook.ID {
 			t.Fatalf("placed on %s", p.Node)
 		}
 		_, _, err := notebook.Realize(w.Context(), p.ID, index, "", []byte(nodetest.Plain))
 		nodetest.WantRefusal(t, err, ledger.Busy, "port 40000/tcp of n1 is in use")
-		if p, _ = notebook.Reserve("web", wish); p.Node != other.ID {
+		if p, _ = notebook.Reserve("web", request); p.Node != other.ID {
 			t.Errorf("the next try goes to %s", p.Node)
 		}
-		wish.Host = notebook.ID
-		_, _, err = notebook.Place(w.Context(), w.Ask("api", wish))
+		request.Host = notebook.ID
+		_, _, err = notebook.Place(w.Context(), w.Ask("api", request))
 		nodetest.WantRefusal(t, err, ledger.Full, "40000/tcp")
 		notebook.WantWarnings("a published port is in this machine's range for outgoing connections")
 	})
@@ -63,7 +63,7 @@ func TestServiceKeepsAPortAmongOutgoingOnesThatAContainerHasElsewhere(t *testing
 		notebook, other := w.Hosts[0], w.Hosts[1]
 		notebook.Outgoing()
 		notebook.Machine.Listen(40000)
-		other.Create("web", sched.Request{Ports: []sched.PortWish{{Host: 40000, Container: 80, Proto: "tcp"}}})
+		other.Create("web", sched.Request{Ports: []sched.PortRequest{{Host: 40000, Container: 80, Proto: "tcp"}}})
 		notebook.Look()
 		if ports := notebook.Known().Ports; len(ports) != 1 {
 			t.Errorf("the cluster knows of %v", ports)

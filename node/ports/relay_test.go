@@ -21,14 +21,14 @@ import (
 type bindings struct {
 	on      string
 	pending bool // not confirmed
-	ports   []sched.PortWish
+	ports   []sched.PortRequest
 	asked   string // the node that received the request
 }
 
-var web = wish("", 8080, "tcp")
+var web = request("", 8080, "tcp")
 
-func wish(ip string, host uint16, proto string) sched.PortWish {
-	return sched.PortWish{IP: ip, Host: host, Container: 80, Proto: proto}
+func request(ip string, host uint16, proto string) sched.PortRequest {
+	return sched.PortRequest{IP: ip, Host: host, Container: 80, Proto: proto}
 }
 
 // relayTable has the ports that containers bind and hosts report, and those on which n1 answers.
@@ -40,83 +40,83 @@ var relayTable = map[string]struct {
 }{
 	"nothing": {},
 	"the port of networks that spread": {
-		made: []bindings{{on: "n2", ports: []sched.PortWish{wish("", 7723, "udp"), wish("", 7723, "tcp")}}}, want: "7723/tcp n2",
+		made: []bindings{{on: "n2", ports: []sched.PortRequest{request("", 7723, "udp"), request("", 7723, "tcp")}}}, want: "7723/tcp n2",
 	},
 	"a port that the cluster chose": {
-		made: []bindings{{on: "n2", ports: []sched.PortWish{{Proto: "tcp"}}}}, want: "25000/tcp n2",
+		made: []bindings{{on: "n2", ports: []sched.PortRequest{{Proto: "tcp"}}}}, want: "25000/tcp n2",
 	},
 	"ports that the user named, of both kinds": {
-		made: []bindings{{on: "n2", ports: []sched.PortWish{web, wish("0.0.0.0", 53, "udp")}}}, want: "53/udp n2, 8080/tcp n2",
+		made: []bindings{{on: "n2", ports: []sched.PortRequest{web, request("0.0.0.0", 53, "udp")}}}, want: "53/udp n2, 8080/tcp n2",
 	},
 	"the same number over TCP here and UDP there": {
-		made: []bindings{{on: "n2", ports: []sched.PortWish{web}}, {on: "n1", ports: []sched.PortWish{wish("", 8080, "udp")}}}, want: "8080/tcp n2",
+		made: []bindings{{on: "n2", ports: []sched.PortRequest{web}}, {on: "n1", ports: []sched.PortRequest{request("", 8080, "udp")}}}, want: "8080/tcp n2",
 	},
-	"its own port":         {made: []bindings{{on: "n1", ports: []sched.PortWish{web}}}},
-	"SCTP":                 {made: []bindings{{on: "n2", ports: []sched.PortWish{wish("", 8080, "sctp")}}}},
-	"one that is not made": {made: []bindings{{on: "n2", pending: true, ports: []sched.PortWish{web}}}},
-	"what is for its host": {made: []bindings{{on: "n2", ports: []sched.PortWish{wish("127.0.0.1", 1, "tcp"), wish("::1", 2, "tcp"), wish("10.0.0.2", 3, "tcp")}}}},
+	"its own port":         {made: []bindings{{on: "n1", ports: []sched.PortRequest{web}}}},
+	"SCTP":                 {made: []bindings{{on: "n2", ports: []sched.PortRequest{request("", 8080, "sctp")}}}},
+	"one that is not made": {made: []bindings{{on: "n2", pending: true, ports: []sched.PortRequest{web}}}},
+	"what is for its host": {made: []bindings{{on: "n2", ports: []sched.PortRequest{request("127.0.0.1", 1, "tcp"), request("::1", 2, "tcp"), request("10.0.0.2", 3, "tcp")}}}},
 	"loopback of this host": {
-		made: []bindings{{on: "n2", asked: "n1", ports: []sched.PortWish{wish("127.0.0.1", 1, "tcp"), wish("127.0.0.1", 2, "udp")}}},
+		made: []bindings{{on: "n2", asked: "n1", ports: []sched.PortRequest{request("127.0.0.1", 1, "tcp"), request("127.0.0.1", 2, "udp")}}},
 		want: "1/tcp n2 at 127.0.0.1",
 	},
 	"loopback of this host, on which it has the port": {
-		made: []bindings{{on: "n2", asked: "n1", ports: []sched.PortWish{wish("127.0.0.1", 1, "tcp")}}, {on: "n1", ports: []sched.PortWish{wish("127.0.0.1", 1, "tcp")}}},
+		made: []bindings{{on: "n2", asked: "n1", ports: []sched.PortRequest{request("127.0.0.1", 1, "tcp")}}, {on: "n1", ports: []sched.PortRequest{request("127.0.0.1", 1, "tcp")}}},
 	},
-	"IPv6 of a host at IPv4": {made: []bindings{{on: "n2", ports: []sched.PortWish{wish("::", 8080, "tcp")}}}},
+	"IPv6 of a host at IPv4": {made: []bindings{{on: "n2", ports: []sched.PortRequest{request("::", 8080, "tcp")}}}},
 	"IPv6 of a host at IPv6, and IPv4 of it": {
-		made: []bindings{{on: "n2", ports: []sched.PortWish{wish("::", 8080, "tcp"), wish("0.0.0.0", 81, "tcp")}}},
+		made: []bindings{{on: "n2", ports: []sched.PortRequest{request("::", 8080, "tcp"), request("0.0.0.0", 81, "tcp")}}},
 		at:   map[string]string{"n2": "fd77::2"}, want: "8080/tcp n2",
 	},
 	"one bound to both": {
-		made: []bindings{{on: "n2", ports: []sched.PortWish{wish("0.0.0.0", 8080, "tcp"), wish("::", 8080, "tcp")}}}, want: "8080/tcp n2",
+		made: []bindings{{on: "n2", ports: []sched.PortRequest{request("0.0.0.0", 8080, "tcp"), request("::", 8080, "tcp")}}}, want: "8080/tcp n2",
 	},
 	"a host at this one's address": {
-		made: []bindings{{on: "n2", ports: []sched.PortWish{web}}}, at: map[string]string{"n2": "10.0.0.1"},
+		made: []bindings{{on: "n2", ports: []sched.PortRequest{web}}}, at: map[string]string{"n2": "10.0.0.1"},
 	},
 	"one that two hosts have": {
-		made: []bindings{{on: "n2", ports: []sched.PortWish{web}}, {on: "n3", ports: []sched.PortWish{web}}},
+		made: []bindings{{on: "n2", ports: []sched.PortRequest{web}}, {on: "n3", ports: []sched.PortRequest{web}}},
 		want: "8080/tcp n2, 8080/tcp n3 closed",
 	},
 	"one that two hosts have, and that was asked for here the second time": {
-		made: []bindings{{on: "n2", ports: []sched.PortWish{web}}, {on: "n3", ports: []sched.PortWish{web}, asked: "n1"}},
+		made: []bindings{{on: "n2", ports: []sched.PortRequest{web}}, {on: "n3", ports: []sched.PortRequest{web}, asked: "n1"}},
 		want: "8080/tcp n2 closed, 8080/tcp n3",
 	},
 	"one that is about to be made on another host too": {
-		made: []bindings{{on: "n2", ports: []sched.PortWish{web}}, {on: "n3", pending: true, ports: []sched.PortWish{web}}},
+		made: []bindings{{on: "n2", ports: []sched.PortRequest{web}}, {on: "n3", pending: true, ports: []sched.PortRequest{web}}},
 		want: "8080/tcp n2",
 	},
 	"one that is about to be made here too": {
-		made: []bindings{{on: "n2", ports: []sched.PortWish{web}}, {on: "n1", pending: true, ports: []sched.PortWish{web}}},
+		made: []bindings{{on: "n2", ports: []sched.PortRequest{web}}, {on: "n1", pending: true, ports: []sched.PortRequest{web}}},
 		want: "8080/tcp n2 closed",
 	},
 	"one that a process has here": {
-		made:     []bindings{{on: "n2", ports: []sched.PortWish{web}}},
+		made:     []bindings{{on: "n2", ports: []sched.PortRequest{web}}},
 		observed: map[string]ledger.Observe{"n1": {Ports: []sched.Socket{{Number: 8080, Proto: "tcp"}}}},
 		want:     "8080/tcp n2 closed",
 	},
 	"one that a container outside the cluster has here": {
-		made: []bindings{{on: "n2", ports: []sched.PortWish{web}}},
+		made: []bindings{{on: "n2", ports: []sched.PortRequest{web}}},
 		observed: map[string]ledger.Observe{"n1": {Containers: []ledger.Outsider{
 			{ID: "o", Name: "o", Grant: sched.Grant{Ports: []sched.Binding{{Host: 8080, Container: 80, Proto: "tcp"}}}},
 		}}},
 		want: "8080/tcp n2 closed",
 	},
 	"one that a container has here at another address": {
-		made: []bindings{{on: "n2", ports: []sched.PortWish{web}}, {on: "n1", ports: []sched.PortWish{wish("127.0.0.1", 8080, "tcp")}}},
+		made: []bindings{{on: "n2", ports: []sched.PortRequest{web}}, {on: "n1", ports: []sched.PortRequest{request("127.0.0.1", 8080, "tcp")}}},
 		want: "8080/tcp n2 at 10.0.0.1, 8080/tcp n2 closed",
 	},
 	"one that a process has here at another address": {
-		made:     []bindings{{on: "n2", ports: []sched.PortWish{web}}},
+		made:     []bindings{{on: "n2", ports: []sched.PortRequest{web}}},
 		observed: map[string]ledger.Observe{"n1": {Ports: []sched.Socket{{Number: 8080, Proto: "tcp", IP: "127.0.0.1"}}}},
 		want:     "8080/tcp n2 at 10.0.0.1, 8080/tcp n2 closed",
 	},
 	"one that a process has at the address by which others know this host": {
-		made:     []bindings{{on: "n2", ports: []sched.PortWish{web}}},
+		made:     []bindings{{on: "n2", ports: []sched.PortRequest{web}}},
 		observed: map[string]ledger.Observe{"n1": {Ports: []sched.Socket{{Number: 8080, Proto: "tcp", IP: "10.0.0.1"}}}},
 		want:     "8080/tcp n2 closed",
 	},
 	"one that a process has elsewhere": {
-		made:     []bindings{{on: "n2", ports: []sched.PortWish{web}}},
+		made:     []bindings{{on: "n2", ports: []sched.PortRequest{web}}},
 		observed: map[string]ledger.Observe{"n3": {Ports: []sched.Socket{{Number: 8080, Proto: "tcp"}}}},
 		want:     "8080/tcp n2",
 	},
@@ -185,7 +185,7 @@ func relayedBy(r *nodetest.Replica) string {
 func TestEveryHostAnswersOnAPortAsLongAsTheContainerIsThere(t *testing.T) {
 	nodetest.InWorld(t, 3, func(w *nodetest.World) {
 		w.RunWired(25000)
-		p, container := w.Hosts[0].Create("web", sched.Request{Ports: []sched.PortWish{{Proto: "tcp"}}})
+		p, container := w.Hosts[0].Create("web", sched.Request{Ports: []sched.PortRequest{{Proto: "tcp"}}})
 		if port := p.Grant.Ports[0].Host; port != 25000 {
 			w.Fatalf("the cluster chose port %d", port)
 		}
@@ -214,7 +214,7 @@ func TestEveryHostAnswersOnAPortAsLongAsTheContainerIsThere(t *testing.T) {
 func TestAPortIsYieldedToAContainerAndAProcessOfTheHost(t *testing.T) {
 	nodetest.InWorld(t, 3, func(w *nodetest.World) {
 		w.RunWired(8080)
-		web := sched.Request{Ports: []sched.PortWish{{Host: 8080, Container: 80, Proto: "tcp"}}}
+		web := sched.Request{Ports: []sched.PortRequest{{Host: 8080, Container: 80, Proto: "tcp"}}}
 		w.Hosts[0].Create("one", web)
 		w.Hosts[0].Serve(8080)
 		w.Within(time.Second, "all answer", func() bool { return w.Answers(8080) == "id-n1 id-n1 id-n1" })
@@ -255,7 +255,7 @@ func TestAPortThatAProcessHasIsTakenWhenItIsFree(t *testing.T) {
 	nodetest.InWorld(t, 2, func(w *nodetest.World) {
 		stop := w.Hosts[1].Serve(8080)
 		w.RunWired() // n2's agent does not know of the process
-		w.Hosts[0].Create("web", sched.Request{Ports: []sched.PortWish{{Host: 8080, Container: 80, Proto: "tcp"}}})
+		w.Hosts[0].Create("web", sched.Request{Ports: []sched.PortRequest{{Host: 8080, Container: 80, Proto: "tcp"}}})
 		w.Hosts[0].Serve(8080)
 		time.Sleep(time.Minute)
 		if got, want := w.Answers(8080), "id-n1 id-n2"; got != want {
@@ -272,7 +272,7 @@ func TestAPortThatAServiceHadIsLeftToIt(t *testing.T) {
 		stop := w.Hosts[1].Serve(8080)
 		w.RunWired(8080)
 		time.Sleep(time.Minute)
-		w.Hosts[0].Create("web", sched.Request{Host: "n1", Ports: []sched.PortWish{{Host: 8080, Container: 80, Proto: "tcp"}}})
+		w.Hosts[0].Create("web", sched.Request{Host: "n1", Ports: []sched.PortRequest{{Host: 8080, Container: 80, Proto: "tcp"}}})
 		w.Hosts[0].Serve(8080)
 		stop()
 		time.Sleep(time.Minute)
@@ -287,7 +287,7 @@ func TestAnAddressStaysWhoseItWas(t *testing.T) {
 	nodetest.InWorld(t, 3, func(w *nodetest.World) {
 		w.RunWired(8080)
 		web := func(host string) sched.Request {
-			return sched.Request{Host: host, Ports: []sched.PortWish{{Host: 8080, Container: 80, Proto: "tcp"}}}
+			return sched.Request{Host: host, Ports: []sched.PortRequest{{Host: 8080, Container: 80, Proto: "tcp"}}}
 		}
 		early, _ := w.Hosts[0].Reserve("early", web("n1")) // it waits for its image
 		time.Sleep(time.Second)
@@ -311,7 +311,7 @@ func TestAnAddressStaysWhoseItWas(t *testing.T) {
 func TestPortsAreLookedAtOnlyWhenTheyChanged(t *testing.T) {
 	nodetest.InWorld(t, 2, func(w *nodetest.World) {
 		n1 := w.Hosts[0]
-		w.Hosts[1].Create("web", sched.Request{Ports: []sched.PortWish{{Proto: "tcp"}}})
+		w.Hosts[1].Create("web", sched.Request{Ports: []sched.PortRequest{{Proto: "tcp"}}})
 		n1.ForwardPorts()
 		before := n1.Forwarded
 		if len(before.Open) != 1 {
@@ -322,7 +322,7 @@ func TestPortsAreLookedAtOnlyWhenTheyChanged(t *testing.T) {
 		if n1.Forwarded.Published != before.Published {
 			w.Error("a container without ports was looked at")
 		}
-		_, id := w.Hosts[1].Create("dns", sched.Request{Ports: []sched.PortWish{{Proto: "udp"}}})
+		_, id := w.Hosts[1].Create("dns", sched.Request{Ports: []sched.PortRequest{{Proto: "udp"}}})
 		n1.ForwardPorts()
 		if len(n1.Forwarded.Open) != 2 {
 			w.Errorf("n1 answers on %v", n1.Forwarded.Open)
@@ -348,7 +348,7 @@ func BenchmarkRelaysOfTwentyThousand(b *testing.B) {
 		for j := range each {
 			id := fmt.Sprint("p", i, "-", j)
 			commands = append(commands,
-				ledger.Command{Reserve: &ledger.Reserve{Placement: id, Name: id, Request: sched.Request{Ports: []sched.PortWish{{Proto: "tcp"}, {Proto: "udp"}}}, Candidates: []string{node}}},
+				ledger.Command{Reserve: &ledger.Reserve{Placement: id, Name: id, Request: sched.Request{Ports: []sched.PortRequest{{Proto: "tcp"}, {Proto: "udp"}}}, Candidates: []string{node}}},
 				ledger.Command{Confirm: &ledger.Confirm{Placement: id, Container: "c" + id}})
 		}
 		for _, c := range commands {
@@ -387,7 +387,7 @@ func TestAPortLeadsToAReplicaThatLives(t *testing.T) {
 				h := w.Hosts[0]
 				for i, r := range []ledger.Reserve{{Labels: c.first, Owner: "alice"}, {Labels: c.second, Owner: c.owner}} {
 					on := w.Hosts[i+1]
-					r.Placement, r.Name, r.Candidates, r.Request.Ports = fmt.Sprint("p", i), fmt.Sprint("c", i), []string{on.ID}, []sched.PortWish{web}
+					r.Placement, r.Name, r.Candidates, r.Request.Ports = fmt.Sprint("p", i), fmt.Sprint("c", i), []string{on.ID}, []sched.PortRequest{web}
 					w.Propose(ledger.Command{Reserve: &r})
 					w.Propose(ledger.Command{Confirm: &ledger.Confirm{Placement: r.Placement, Container: r.Name}})
 					on.Serve(8080)

@@ -226,7 +226,7 @@ func (w *lab) add(args []string) {
 	}
 	gpus, _ := strconv.Atoi(args[3])
 	r := ledger.Reserve{Name: name, Owner: args[1], Image: "debian", Candidates: []string{"a", "b"}, Wait: !has("now"), Spare: has("spare"), AutoRemove: has("rm")}
-	r.Request.GPUs = make([]sched.GPUWish, gpus)
+	r.Request.GPUs = make([]sched.GPURequest, gpus)
 	if gibs, _ := strconv.ParseInt(value("share"), 10, 64); gibs > 0 {
 		r.Request.GPUs[0].Share = gibs << 30
 	}
@@ -237,7 +237,7 @@ func (w *lab) add(args []string) {
 		r.Candidates, r.Request.Host = args[2:3], args[2]
 	}
 	if has("port") {
-		r.Request.Ports = []sched.PortWish{{Container: 80, Proto: "tcp"}}
+		r.Request.Ports = []sched.PortRequest{{Container: 80, Proto: "tcp"}}
 	}
 	if has("compose") {
 		r.Labels = map[string]string{"com.docker.compose.project": "shop"}

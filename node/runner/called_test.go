@@ -13,7 +13,7 @@ import (
 func waiting(h *nodetest.Host) (holder, id string) {
 	_, holder = h.Create("train", whole(2, 1))
 	h.W.Propose(ledger.Command{Reserve: &ledger.Reserve{
-		Placement: "waiter", Name: "waiter", Image: "busybox:latest", Candidates: []string{h.ID}, Request: sched.Request{GPUs: make([]sched.GPUWish, 1)}, Wait: true,
+		Placement: "waiter", Name: "waiter", Image: "busybox:latest", Candidates: []string{h.ID}, Request: sched.Request{GPUs: make([]sched.GPURequest, 1)}, Wait: true,
 	}})
 	_, reply, err := h.Realize(h.W.Context(), "waiter", 0, "", []byte(nodetest.Plain))
 	if err != nil {

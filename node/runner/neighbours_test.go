@@ -27,7 +27,9 @@ func sharing(t *testing.T, play func(h *nodetest.Host, use func(...gpu.Process))
 	}, "GPU-a")
 }
 
-func share(gib int64) sched.Request { return sched.Request{GPUs: []sched.GPUWish{{Share: gib << 30}}} }
+func share(gib int64) sched.Request {
+	return sched.Request{GPUs: []sched.GPURequest{{Share: gib << 30}}}
+}
 
 func createShare(h *nodetest.Host, name string, gib int64) (*ledger.Placement, string) {
 	p, index := h.Reserve(name, share(gib))

@@ -105,7 +105,7 @@ func createWithPolicy(h *nodetest.Host, policy string) (*ledger.Placement, strin
 }
 
 func whole(cores, gpus int64) sched.Request {
-	return sched.Request{MilliCPU: cores * sched.Core, Memory: 1 << 30, GPUs: make([]sched.GPUWish, gpus), Ports: []sched.PortWish{{Host: 8888, Container: 8888, Proto: "tcp"}}}
+	return sched.Request{MilliCPU: cores * sched.Core, Memory: 1 << 30, GPUs: make([]sched.GPURequest, gpus), Ports: []sched.PortRequest{{Host: 8888, Container: 8888, Proto: "tcp"}}}
 }
 
 func TestWhatAnEndedContainerHeldIsFreeUntilItStartsAgain(t *testing.T) {
@@ -177,8 +177,8 @@ func TestContainerWhoseGPUIsTakenIsMadeAnewWithAnother(t *testing.T) {
 		begun(h, id)
 		stop(h, id)
 		rests(h, p)
-		wish := sched.Request{GPUs: []sched.GPUWish{{UUID: "GPU-a"}}}
-		_, other := h.Create("other", wish)
+		request := sched.Request{GPUs: []sched.GPURequest{{UUID: "GPU-a"}}}
+		_, other := h.Create("other", request)
 		begun(h, other)
 		now := begun(h, id)
 		if now == id {
@@ -217,7 +217,7 @@ func TestContainerThatIsMadeAnewKeepsItsLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		rests(h, p)
-		h.Create("other", sched.Request{GPUs: []sched.GPUWish{{UUID: p.Grant.GPUs[0]}}})
+		h.Create("other", sched.Request{GPUs: []sched.GPURequest{{UUID: p.Grant.GPUs[0]}}})
 		now := begun(h, id)
 		for suffix, want := range map[string]string{"": "new", ".1": "old"} {
 			if got, err := os.ReadFile(logOf(now) + suffix); now == id || string(got) != want {
@@ -260,7 +260,7 @@ func TestContainerThatIsMadeAnewDuringAReconciliationKeepsItsPlace(t *testing.T)
 			p, id := h.Create("train", nodetest.GPUs(1))
 			stop(h, begun(h, id))
 			rests(h, p)
-			h.W.Propose(ledger.Command{Reserve: &ledger.Reserve{Placement: "far", Name: "far", Candidates: []string{h.ID}, Request: sched.Request{GPUs: []sched.GPUWish{{UUID: "GPU-a"}}}}})
+			h.W.Propose(ledger.Command{Reserve: &ledger.Reserve{Placement: "far", Name: "far", Candidates: []string{h.ID}, Request: sched.Request{GPUs: []sched.GPURequest{{UUID: "GPU-a"}}}}})
 			h.Crash()
 			log := &interrupted{Log: h.Replica, do: func() { begun(h, id) }}
 			log.views.Store(1 + views)
@@ -332,14 +332,14 @@ func TestRestingContainerThatRunsGetsItsPlaceAgain(t *testing.T) {
 func TestRestingContainerStartsWithoutALeaderIfItsPlaceIsFree(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
 		p, id := h.Create("train", whole(2, 1))
-		q, second := h.Create("second", sched.Request{MilliCPU: sched.Core, GPUs: make([]sched.GPUWish, 1)})
+		q, second := h.Create("second", sched.Request{MilliCPU: sched.Core, GPUs: make([]sched.GPURequest, 1)})
 		begun(h, id)
 		stop(h, id)
 		rests(h, p)
 		begun(h, second)
 		stop(h, second)
 		rests(h, q)
-		h.W.Propose(ledger.Command{Reserve: &ledger.Reserve{Placement: "far", Name: "far", Candidates: []string{h.ID}, Request: sched.Request{GPUs: []sched.GPUWish{{UUID: q.Grant.GPUs[0]}}}}})
+		h.W.Propose(ledger.Command{Reserve: &ledger.Reserve{Placement: "far", Name: "far", Candidates: []string{h.ID}, Request: sched.Request{GPUs: []sched.GPURequest{{UUID: q.Grant.GPUs[0]}}}}})
 		h.Replica.Cut(true)
 		begun(h, id)
 		if _, err := begin(h, second); !errors.Is(err, nodetest.ErrCut) {
@@ -358,7 +358,7 @@ func TestNoContainerStartsOnWhatAnotherOneTookWithoutALeader(t *testing.T) {
 		rests(h, p)
 		h.Replica.Cut(true)
 		begun(h, id)
-		same := sched.Request{GPUs: []sched.GPUWish{{UUID: p.Grant.GPUs[0]}}}
+		same := sched.Request{GPUs: []sched.GPURequest{{UUID: p.Grant.GPUs[0]}}}
 		index := h.W.Propose(ledger.Command{Reserve: &ledger.Reserve{Placement: "far", Name: "far", Image: nodetest.Busybox, Candidates: []string{h.ID}, Request: same}})
 		h.Replica.Cut(false)
 		far := h.Makes(h.W.Placement("far"), index).ID
@@ -400,7 +400,7 @@ func TestCrashLeavesARestingContainerWhole(t *testing.T) {
 				stop(h, id)
 				if step != crash.RestFreed {
 					rests(h, p)
-					h.W.Propose(ledger.Command{Reserve: &ledger.Reserve{Placement: "far", Name: "far", Candidates: []string{h.ID}, Request: sched.Request{GPUs: []sched.GPUWish{{UUID: "GPU-a"}}}}})
+					h.W.Propose(ledger.Command{Reserve: &ledger.Reserve{Placement: "far", Name: "far", Candidates: []string{h.ID}, Request: sched.Request{GPUs: []sched.GPURequest{{UUID: "GPU-a"}}}}})
 					go begin(h, id)
 				}
 				<-died

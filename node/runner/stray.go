@@ -122,9 +122,9 @@ func planStray(c *engine.Container, has *engine.Details, successor *ledger.Place
 		place.Cores, place.MilliCPU = sched.CPUs(c.Cores...), 0
 	}
 	place.GPUs = slices.DeleteFunc(slices.Clone(has.GPUs), engine.GPUFile.MatchString)
-	r.GPUs = make([]sched.GPUWish, len(place.GPUs))
+	r.GPUs = make([]sched.GPURequest, len(place.GPUs))
 	for _, p := range has.Ports {
-		r.Ports = append(r.Ports, sched.PortWish{IP: p.IP, Host: p.Host, Container: p.Container, Proto: p.Proto})
+		r.Ports = append(r.Ports, sched.PortRequest{IP: p.IP, Host: p.Host, Container: p.Container, Proto: p.Proto})
 		place.Ports = append(place.Ports, sched.Binding{IP: p.IP, Host: p.Host, Container: p.Container, Proto: p.Proto})
 	}
 	return r, place

@@ -59,7 +59,7 @@ func (f *mockedFleet) enqueue(ctx context.Context, count int) error {
 		name, host := fmt.Sprint("waits-", i), f.hosts[i%len(f.hosts)].id
 		wait := &ledger.Reserve{
 			Placement: name, Name: name, Image: busybox, Owner: fmt.Sprint("user", i%10), Candidates: []string{host}, Wait: true,
-			Request: sched.Request{MilliCPU: sched.Core, GPUs: make([]sched.GPUWish, 1+i%2)},
+			Request: sched.Request{MilliCPU: sched.Core, GPUs: make([]sched.GPURequest, 1+i%2)},
 		}
 		if err := f.propose(ctx, ledger.Command{Reserve: wait}); err != nil {
 			return err

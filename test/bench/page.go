@@ -68,7 +68,7 @@ func (b *bench) page(ctx context.Context) error {
 	for i := range b.few() {
 		if err := f.propose(ctx, ledger.Command{Reserve: &ledger.Reserve{
 			Placement: fmt.Sprint("waits-", i), Name: fmt.Sprint("waits-", i), Image: busybox, Owner: "bob", Candidates: []string{f.hosts[i%len(f.hosts)].id},
-			Wait: true, Request: sched.Request{GPUs: make([]sched.GPUWish, 1+i%2)},
+			Wait: true, Request: sched.Request{GPUs: make([]sched.GPURequest, 1+i%2)},
 		}}); err != nil {
 			return err
 		}

@@ -36,7 +36,7 @@ type picker struct {
 func newPicker(n int, share int64) *picker {
 	p := &picker{loads: map[string]sched.Load{}, request: &sched.Request{
 		MilliCPU: 2 * sched.Core, Memory: 4 << 30,
-		GPUs: []sched.GPUWish{{Model: "TITAN Xp", Share: share}}, Ports: []sched.PortWish{{Proto: "tcp"}},
+		GPUs: []sched.GPURequest{{Model: "TITAN Xp", Share: share}}, Ports: []sched.PortRequest{{Proto: "tcp"}},
 	}}
 	for i := range n {
 		h := simulated(i, share)

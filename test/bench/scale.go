@@ -153,7 +153,7 @@ func (f *mockedFleet) fillHost(ctx context.Context, s *mocked) error {
 		if err == nil {
 			err = f.propose(ctx, ledger.Command{Reserve: &ledger.Reserve{
 				Placement: name, Name: name, Image: busybox, Owner: "alice", Candidates: []string{s.id},
-				Request: sched.Request{GPUs: make([]sched.GPUWish, min(1, max(0, f.gpus-i)))},
+				Request: sched.Request{GPUs: make([]sched.GPURequest, min(1, max(0, f.gpus-i)))},
 			}})
 		}
 		if err == nil {

@@ -37,7 +37,7 @@ func TestAThousandConflictingCreates(t *testing.T) {
 	var asking sync.WaitGroup
 	for n := range clients {
 		asking.Go(func() {
-			want := wish{name: fmt.Sprintf("crowd%d", n%names), port: fmt.Sprint(31000 + n%ports)}
+			want := request{name: fmt.Sprintf("crowd%d", n%names), port: fmt.Sprint(31000 + n%ports)}
 			asked := time.Now()
 			id, err := w.make(ctx, 1+n%3, want)
 			mu.Lock()
@@ -86,7 +86,7 @@ func TestAThousandConflictingCreates(t *testing.T) {
 func TestAgentsRestartUnderStreams(t *testing.T) {
 	w := raise(t)
 	before := w.stock()
-	if err := w.create(t.Context(), 1, wish{name: "talker", on: "h3", command: "while :; do echo tick; sleep 0.2; done"}); err != nil {
+	if err := w.create(t.Context(), 1, request{name: "talker", on: "h3", command: "while :; do echo tick; sleep 0.2; done"}); err != nil {
 		t.Fatal(err)
 	}
 	before = w.containers()

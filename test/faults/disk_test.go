@@ -78,7 +78,7 @@ func (w *world) createMany(prefix string, n int) {
 	for i := range n {
 		name := fmt.Sprintf("%s-%d", prefix, i)
 		ctx, cancel := context.WithTimeout(w.t.Context(), onePatience)
-		id, err := w.make(ctx, 1+i%3, wish{name: name, cpus: 0.01, ports: 1})
+		id, err := w.make(ctx, 1+i%3, request{name: name, cpus: 0.01, ports: 1})
 		if cancel(); err != nil {
 			w.t.Errorf("create %s on h%d: %v", name, 1+i%3, err)
 			continue
@@ -202,7 +202,7 @@ func (w *world) rejoined(before map[string]judge.Container, sick *lab.Host) {
 		}
 		return nil
 	})
-	if err := w.create(w.t.Context(), 1, wish{name: "next", on: sick.Name(), ports: 1}); err != nil {
+	if err := w.create(w.t.Context(), 1, request{name: "next", on: sick.Name(), ports: 1}); err != nil {
 		w.t.Errorf("create on the host that joined again: %v", err)
 	}
 	w.over(on(before, sick.Name(), false))

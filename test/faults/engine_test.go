@@ -27,7 +27,7 @@ func TestAnEngineHangs(t *testing.T) {
 	for n := range 4 {
 		name := fmt.Sprintf("meanwhile%d", n)
 		ctx, cancel := context.WithTimeout(t.Context(), onePatience)
-		if err := w.create(ctx, 1+n%3, wish{name: name, cpus: 0.1, ports: 1}); err != nil {
+		if err := w.create(ctx, 1+n%3, request{name: name, cpus: 0.1, ports: 1}); err != nil {
 			t.Errorf("create %s on h%d: %v", name, 1+n%3, err)
 		}
 		cancel()
@@ -64,7 +64,7 @@ func TestAnEngineRestarts(t *testing.T) {
 					w.over(on(before, sick.Name(), false))
 					w.ended(sick)
 				}
-				if err := w.create(t.Context(), 1, wish{name: "next", on: sick.Name(), ports: 1}); err != nil {
+				if err := w.create(t.Context(), 1, request{name: "next", on: sick.Name(), ports: 1}); err != nil {
 					t.Errorf("create on the engine that restarted: %v", err)
 				}
 				w.over(on(before, sick.Name(), false))

@@ -165,8 +165,8 @@ func (w *world) containers() map[string]judge.Container {
 	return all
 }
 
-// wish describes a container that a test creates.
-type wish struct {
+// request describes a container that a test creates.
+type request struct {
 	name, on, port string
 	cpus           float64
 	ports          int
@@ -175,7 +175,7 @@ type wish struct {
 
 // create creates a container through host i and starts it. It records the container if the create
 // was acknowledged.
-func (w *world) create(ctx context.Context, i int, want wish) error {
+func (w *world) create(ctx context.Context, i int, want request) error {
 	id, err := w.make(ctx, i, want)
 	if err != nil {
 		return err
@@ -185,7 +185,7 @@ func (w *world) create(ctx context.Context, i int, want wish) error {
 }
 
 // make creates a container through host i.
-func (w *world) make(ctx context.Context, i int, want wish) (id string, err error) {
+func (w *world) make(ctx context.Context, i int, want request) (id string, err error) {
 	labels := map[string]string{}
 	if want.ports > 0 {
 		labels["ddocker.ports"] = fmt.Sprint(want.ports)
@@ -216,19 +216,19 @@ func (w *world) make(ctx context.Context, i int, want wish) (id string, err erro
 // a core of its own.
 func (w *world) stock() map[string]judge.Container {
 	w.t.Helper()
-	return w.stockWith(wish{name: "pinned", cpus: 1, ports: 1}, wish{name: "shared"})
+	return w.stockWith(request{name: "pinned", cpus: 1, ports: 1}, request{name: "shared"})
 }
 
 // shared starts two containers on each host that share its cores.
 func (w *world) shared() map[string]judge.Container {
 	w.t.Helper()
-	return w.stockWith(wish{name: "limited", cpus: 0.1, ports: 1}, wish{name: "shared"})
+	return w.stockWith(request{name: "limited", cpus: 0.1, ports: 1}, request{name: "shared"})
 }
 
-func (w *world) stockWith(wishes ...wish) map[string]judge.Container {
+func (w *world) stockWith(requests ...request) map[string]judge.Container {
 	w.t.Helper()
 	for i, h := range w.Hosts() {
-		for _, want := range wishes {
+		for _, want := range requests {
 			want.name, want.on = want.name+"-"+h.Name(), h.Name()
 			if err := w.create(w.t.Context(), i+1, want); err != nil {
 				w.t.Fatalf("create %s: %v", want.name, err)

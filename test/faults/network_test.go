@@ -25,7 +25,7 @@ func TestTheLeaderIsCutOff(t *testing.T) {
 	lab.Eventually(t, onePatience, func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), onePatience)
 		defer cancel()
-		return w.create(ctx, w.number(others[1]), wish{name: "meanwhile", cpus: 0.1, ports: 1})
+		return w.create(ctx, w.number(others[1]), request{name: "meanwhile", cpus: 0.1, ports: 1})
 	})
 	// Without a quorum, the host can use its running containers but cannot get new ones.
 	w.lists(alone, 20, "pinned-"+alone.Name())
@@ -102,7 +102,7 @@ func (w *world) tryToCreate(i int, name string) int {
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
 	defer cancel()
 	began := time.Now()
-	err := w.create(ctx, i, wish{name: name, cpus: 0.1, ports: 1})
+	err := w.create(ctx, i, request{name: name, cpus: 0.1, ports: 1})
 	if err == nil {
 		return 1
 	}

@@ -151,7 +151,7 @@ var layers = map[string]int{
 	"api/local":             8,
 	"api/admission":         7,
 	"api/status":            7,
-	"api/wish":              6,
+	"api/request":           6,
 	"api/wire":              5,
 	"api/options":           2,
 	"node":                  10,

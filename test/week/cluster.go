@@ -90,7 +90,7 @@ func (c *cluster) confirm(id string) {
 func newReserve(name, owner string, gpus int, candidates []string) *ledger.Reserve {
 	return &ledger.Reserve{
 		Placement: name, Name: name, Image: "pytorch", Owner: owner, Wait: true, Candidates: candidates,
-		Request: sched.Request{GPUs: make([]sched.GPUWish, gpus)},
+		Request: sched.Request{GPUs: make([]sched.GPURequest, gpus)},
 	}
 }
 

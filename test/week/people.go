@@ -24,8 +24,8 @@ type span struct{ from, to time.Duration }
 
 func (s span) has(t time.Duration) bool { return s.from <= t && t < s.to }
 
-// wish is a notebook or a job as its owner plans it. It does not depend on what the cluster does.
-type wish struct {
+// request is a notebook or a job as its owner plans it. It does not depend on what the cluster does.
+type request struct {
 	name, owner string
 	gpus, hosts int   // GPUs on each host
 	share       int64 // of its one GPU, in bytes; 0 for all of it
@@ -48,20 +48,20 @@ type wish struct {
 	spare, urgent   bool
 }
 
-func (w *wish) isJob() bool { return w.work > 0 }
+func (w *request) isJob() bool { return w.work > 0 }
 
-// count returns as how many GPUs the wish counts in a quota.
-func (w *wish) count() sched.GPUCount {
+// count returns as how many GPUs the request counts in a quota.
+func (w *request) count() sched.GPUCount {
 	if w.share > 0 {
 		return sched.GPUCount(w.share) * sched.OneGPU / gpuMemory
 	}
 	return sched.WholeGPUs(w.gpus * w.hosts)
 }
 
-// dice draws the wishes.
+// dice draws the requests.
 type dice struct {
 	*rand.Rand
-	wishes []*wish
+	requests []*request
 }
 
 func (d *dice) chance(percent int) bool { return d.IntN(100) < percent }
@@ -70,14 +70,14 @@ func (d *dice) between(least, most time.Duration) time.Duration {
 	return (least + time.Duration(d.Int64N(int64(most-least)))).Truncate(step)
 }
 
-func (d *dice) add(kind string, user int, w wish) *wish {
-	w.name, w.owner = fmt.Sprintf("%s%04d", kind, len(d.wishes)), fmt.Sprint("user", user)
-	d.wishes = append(d.wishes, &w)
+func (d *dice) add(kind string, user int, w request) *request {
+	w.name, w.owner = fmt.Sprintf("%s%04d", kind, len(d.requests)), fmt.Sprint("user", user)
+	d.requests = append(d.requests, &w)
 	return &w
 }
 
-// drawWishes returns all that the lab wants in a week. User 0 is the hog, with two sweeps of this size.
-func drawWishes(seed uint64, sweep int) []*wish {
+// drawRequests returns all that the lab wants in a week. User 0 is the hog, with two sweeps of this size.
+func drawRequests(seed uint64, sweep int) []*request {
 	d := &dice{Rand: rand.New(rand.NewPCG(seed, 0))}
 	for user := 1; user < users; user++ {
 		d.addNotebooks(user)
@@ -103,12 +103,12 @@ func drawWishes(seed uint64, sweep int) []*wish {
 			d.add("member", 0, like)
 		}
 	}
-	return d.wishes
+	return d.requests
 }
 
 // addNotebooks adds the one that a user comes back to, and maybe one that is used for a day and then forgotten.
 func (d *dice) addNotebooks(user int) {
-	like := wish{gpus: 1, hosts: 1, tidy: d.chance(30), ends: step}
+	like := request{gpus: 1, hosts: 1, tidy: d.chance(30), ends: step}
 	if d.chance(50) {
 		like.ends = day // it ignores the signal
 	}
@@ -127,7 +127,7 @@ func (d *dice) addNotebooks(user int) {
 	}
 }
 
-func (d *dice) addVisit(w *wish, today time.Duration) {
+func (d *dice) addVisit(w *request, today time.Duration) {
 	visit := span{today + d.between(8*time.Hour, 11*time.Hour), today + d.between(16*time.Hour, 20*time.Hour)}
 	w.visits = append(w.visits, visit)
 	for at := visit.from; at < visit.to; at += d.between(10*time.Minute, 3*time.Hour) {
@@ -136,14 +136,14 @@ func (d *dice) addVisit(w *wish, today time.Duration) {
 	}
 }
 
-func (d *dice) drawJob(today, work time.Duration) wish {
-	return wish{
+func (d *dice) drawJob(today, work time.Duration) request {
+	return request{
 		gpus: 1, hosts: 1, submitted: today + d.between(9*time.Hour, 19*time.Hour), work: work.Truncate(step),
 		checkpoints: d.between(15*time.Minute, time.Hour), saves: d.chance(50), ends: d.between(step, 3*step),
 	}
 }
 
-func (d *dice) addTraining(user int, today, work time.Duration) *wish {
+func (d *dice) addTraining(user int, today, work time.Duration) *request {
 	w := d.drawJob(today, work)
 	w.gpus, w.spare = []int{1, 1, 1, 1, 1, 1, 2, 2, 2, 4}[d.IntN(10)], d.chance(10)
 	if d.chance(5) {

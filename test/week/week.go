@@ -42,9 +42,9 @@ const (
 	stopping
 )
 
-// task is what has become of a wish.
+// task is what has become of a request.
 type task struct {
-	*wish
+	*request
 	ids   []string // of its placements, by rank
 	state state
 	since time.Duration // when that state began
@@ -78,8 +78,8 @@ func Play(config Config) Result {
 	if config.Limits {
 		l.setLimits(config.Quota)
 	}
-	coming := drawWishes(config.Seed, config.Sweep)
-	slices.SortStableFunc(coming, func(a, b *wish) int { return cmp.Compare(a.submitted, b.submitted) })
+	coming := drawRequests(config.Seed, config.Sweep)
+	slices.SortStableFunc(coming, func(a, b *request) int { return cmp.Compare(a.submitted, b.submitted) })
 	for ; l.now < time.Duration(config.Days)*day && len(l.faults) == 0; l.now += step {
 		before := l.accepted
 		for _, t := range slices.Clone(l.tasks) {
@@ -87,7 +87,7 @@ func Play(config Config) Result {
 			l.live(t)
 		}
 		for ; len(coming) > 0 && coming[0].submitted <= l.now; coming = coming[1:] {
-			t := &task{wish: coming[0]}
+			t := &task{request: coming[0]}
 			if !t.isJob() && t.gpus == 1 {
 				t.share = config.Share
 			}

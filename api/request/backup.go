@@ -1,4 +1,4 @@
-package wish
+package request
 
 import (
 	"errors"
@@ -13,15 +13,15 @@ import (
 )
 
 // Backup returns how often the container's files are to be copied, or 0.
-func (w *Wish) Backup() (time.Duration, error) {
-	switch text, set := w.Labels[protocol.LabelBackup]; {
+func (spec *Spec) Backup() (time.Duration, error) {
+	switch text, set := spec.Labels[protocol.LabelBackup]; {
 	case !set || text == "off":
 		return 0, nil
-	case w.Labels[protocol.LabelOneOff] == "True": // "compose run" passes on the labels of the service
+	case spec.Labels[protocol.LabelOneOff] == "True": // "compose run" passes on the labels of the service
 		return 0, nil
-	case w.HostConfig.AutoRemove:
+	case spec.HostConfig.AutoRemove:
 		return 0, errors.New("a container with --rm cannot have a backup, because it is deleted when it ends: leave out --rm or --backup")
-	case w.Labels[protocol.LabelJobNodes] != "":
+	case spec.Labels[protocol.LabelJobNodes] != "":
 		return 0, errors.New("a multi-node job cannot have a backup: leave out --backup or --nodes")
 	default:
 		return ParseBackup(text)
@@ -63,9 +63,9 @@ func VolumeBackup(labels map[string]string) (every time.Duration, pause bool, er
 
 // VolumeBackups returns the periods that the labels in the container's mounts give to new volumes, by the volumes' names, and the
 // names of those that may pause.
-func (w *Wish) VolumeBackups() (periods map[string]time.Duration, pauses []string, err error) {
+func (spec *Spec) VolumeBackups() (periods map[string]time.Duration, pauses []string, err error) {
 	periods = map[string]time.Duration{}
-	for _, m := range w.HostConfig.Mounts {
+	for _, m := range spec.HostConfig.Mounts {
 		driver, labels := m.VolumeOptions.DriverConfig, m.VolumeOptions.Labels
 		isPlain := m.Source != "" && ledger.BackingOf(driver.Name, driver.Options) == ledger.BackingDisk
 		every, pause, err := VolumeBackup(labels)

@@ -1,10 +1,10 @@
-package wish_test
+package request_test
 
 import (
 	"strings"
 	"testing"
 
-	"ddocker/api/wish"
+	"ddocker/api/request"
 	"ddocker/sched"
 )
 
@@ -21,14 +21,14 @@ func TestAShortNameOfAModelIsCompletedOrAdvisedOn(t *testing.T) {
 		"3090": "RTX 3090", "3090ti": "RTX 3090 Ti", "2080 Ti": "RTX 2080 Ti", "titan": "TITAN Xp", "titanxp": "TITAN Xp", "a6000": "RTX A6000",
 		"": "", "a100": "a100", "h100": "h100", "GeForce RTX 3090": "GeForce RTX 3090",
 	} {
-		got := wish.CompleteModel(hosts, typed)
-		if advice := wish.AdviseOnModels(hosts, &sched.Request{GPUs: []sched.GPUWish{{Model: got}}}); got != want || advice != "" {
+		got := request.CompleteModel(hosts, typed)
+		if advice := request.AdviseOnModels(hosts, &sched.Request{GPUs: []sched.GPURequest{{Model: got}}}); got != want || advice != "" {
 			t.Errorf("%q is %q, want %q; advice: %s", typed, got, want, advice)
 		}
 	}
 	for typed, want := range map[string]string{"4090": "models are A100-PCIE-40GB, ", "RTX 2080": "RTX 2080 Ti, RTX 3090, ", "rtx": "can mean RTX 2080 Ti or RTX 3090 or "} {
-		advice := wish.AdviseOnModels(hosts, &sched.Request{GPUs: []sched.GPUWish{{Model: typed}}})
-		if got := wish.CompleteModel(hosts, typed); got != typed || !strings.Contains(advice, want) {
+		advice := request.AdviseOnModels(hosts, &sched.Request{GPUs: []sched.GPURequest{{Model: typed}}})
+		if got := request.CompleteModel(hosts, typed); got != typed || !strings.Contains(advice, want) {
 			t.Errorf("%q is %q; advice: %s", typed, got, advice)
 		}
 	}

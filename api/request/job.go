@@ -1,4 +1,4 @@
-package wish
+package request
 
 import (
 	"cmp"
@@ -18,35 +18,35 @@ import (
 var jobName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}$`)
 
 // Job returns what the labels say about the job of which the container is a member, or nil if it is none.
-func (w *Wish) Job() (*ledger.Job, error) {
-	name, member := w.Labels[protocol.LabelJob]
+func (spec *Spec) Job() (*ledger.Job, error) {
+	name, member := spec.Labels[protocol.LabelJob]
 	if !member {
 		for _, label := range []string{protocol.LabelJobAfter, protocol.LabelJobAfterAny, protocol.LabelJobRetries, protocol.LabelJobParallel, protocol.LabelJobTimeLimit, protocol.LabelJobNodes} {
-			if w.Labels[label] != "" {
+			if spec.Labels[label] != "" {
 				return nil, fmt.Errorf("label %s needs the label %s", label, protocol.LabelJob)
 			}
 		}
 		return nil, nil
 	}
-	job := &ledger.Job{Name: name, Values: w.Labels[protocol.LabelJobValues]}
+	job := &ledger.Job{Name: name, Values: spec.Labels[protocol.LabelJobValues]}
 	if !jobName.MatchString(name) {
 		return nil, fmt.Errorf("%q is not a name for a job: use up to 128 letters, digits and _.-", name)
 	}
 	if len(job.Values) > protocol.MaxValues || strings.ContainsFunc(job.Values, unicode.IsControl) {
 		return nil, fmt.Errorf("the values of a job must be one line of at most %d bytes", protocol.MaxValues)
 	}
-	if text := w.Labels[protocol.LabelJobTimeLimit]; text != "" {
+	if text := spec.Labels[protocol.LabelJobTimeLimit]; text != "" {
 		var err error
 		if job.TimeLimit, err = protocol.ParseTimeLimit(text); err != nil {
 			return nil, err
 		}
 	}
 	var errs [5]error
-	job.Index, errs[0] = w.count(protocol.LabelJobIndex, protocol.MaxMembers)
-	job.Retries, errs[1] = w.count(protocol.LabelJobRetries, protocol.MaxRetries)
-	job.Parallel, errs[2] = w.count(protocol.LabelJobParallel, protocol.MaxMembers)
-	job.After, errs[3] = w.after()
-	job.Gang, errs[4] = w.gang(job)
+	job.Index, errs[0] = spec.count(protocol.LabelJobIndex, protocol.MaxMembers)
+	job.Retries, errs[1] = spec.count(protocol.LabelJobRetries, protocol.MaxRetries)
+	job.Parallel, errs[2] = spec.count(protocol.LabelJobParallel, protocol.MaxMembers)
+	job.After, errs[3] = spec.after()
+	job.Gang, errs[4] = spec.gang(job)
 	if at := slices.IndexFunc(errs[:], func(err error) bool { return err != nil }); at >= 0 {
 		return nil, errs[at]
 	}
@@ -54,13 +54,13 @@ func (w *Wish) Job() (*ledger.Job, error) {
 }
 
 // gang returns what the labels say about the members of a job that run together, or nil if they do not.
-func (w *Wish) gang(job *ledger.Job) (*ledger.Gang, error) {
+func (spec *Spec) gang(job *ledger.Job) (*ledger.Gang, error) {
 	g := &ledger.Gang{}
 	var errs [4]error
-	g.Size, errs[0] = w.count(protocol.LabelJobNodes, protocol.MaxNodes)
-	g.MPI, errs[1] = w.flag(protocol.LabelJobMPI)
-	g.RDMA, errs[2] = w.flag(protocol.LabelJobRDMA)
-	g.EndsWithRank0, errs[3] = w.flag(protocol.LabelJobRank0)
+	g.Size, errs[0] = spec.count(protocol.LabelJobNodes, protocol.MaxNodes)
+	g.MPI, errs[1] = spec.flag(protocol.LabelJobMPI)
+	g.RDMA, errs[2] = spec.flag(protocol.LabelJobRDMA)
+	g.EndsWithRank0, errs[3] = spec.flag(protocol.LabelJobRank0)
 	switch err := cmp.Or(errs[:]...); {
 	case err != nil || *g == ledger.Gang{}:
 		return nil, err
@@ -71,8 +71,8 @@ func (w *Wish) gang(job *ledger.Job) (*ledger.Gang, error) {
 }
 
 // count reads a label with a number from 0 to most. It is 0 if it is not set.
-func (w *Wish) count(label string, most int) (int, error) {
-	text := strings.TrimSpace(w.Labels[label])
+func (spec *Spec) count(label string, most int) (int, error) {
+	text := strings.TrimSpace(spec.Labels[label])
 	n, err := strconv.Atoi(text)
 	if text != "" && (err != nil || n < 0 || n > most) {
 		return 0, fmt.Errorf("label %s takes a number from 0 to %d, not %q", label, most, text)
@@ -81,9 +81,9 @@ func (w *Wish) count(label string, most int) (int, error) {
 }
 
 // after reads the labels with the jobs that this one runs after.
-func (w *Wish) after() (after []ledger.Dependency, err error) {
+func (spec *Spec) after() (after []ledger.Dependency, err error) {
 	for _, label := range []string{protocol.LabelJobAfter, protocol.LabelJobAfterAny} {
-		names := strings.FieldsFunc(w.Labels[label], func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+		names := strings.FieldsFunc(spec.Labels[label], func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 		if slices.Sort(names); len(after)+len(names) > protocol.MaxAfter {
 			return nil, fmt.Errorf("a job can run after at most %d others", protocol.MaxAfter)
 		}

@@ -1,4 +1,4 @@
-package wish_test
+package request_test
 
 import (
 	"encoding/json"
@@ -9,8 +9,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/apitest"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 )
 
 func TestRulesAreReadAsOldSwarmReadThem(t *testing.T) {
@@ -25,7 +25,7 @@ func TestRulesAreReadAsOldSwarmReadThem(t *testing.T) {
 		{"affinity:image==a.b/c+d:1", "a.b/c+d:1", "axb/ccd:1"},
 		{"affinity:com.docker.compose.service==web", "web", "web2"},
 	} {
-		r, err := wish.ParseRule(c.rule)
+		r, err := request.ParseRule(c.rule)
 		if err != nil || !r.Matches(c.yes) || r.Matches(c.no) || r.Not || r.Soft {
 			t.Errorf("%s is read as %+v, %v", c.rule, r, err)
 		}
@@ -33,15 +33,15 @@ func TestRulesAreReadAsOldSwarmReadThem(t *testing.T) {
 	for text, want := range map[string][2]bool{
 		"constraint:node!=a": {true, false}, "constraint:node==~a": {false, true}, "constraint:node!=~a": {true, true},
 	} {
-		if r, err := wish.ParseRule(text); err != nil || r.Not != want[0] || r.Soft != want[1] || r.Value != "a" {
+		if r, err := request.ParseRule(text); err != nil || r.Not != want[0] || r.Soft != want[1] || r.Value != "a" {
 			t.Errorf("%s is read as %+v, %v", text, r, err)
 		}
 	}
 	for _, text := range []string{
 		"constraint:node=gpu1", "constraint:==gpu1", "constraint:node==", "constraint:node==~", "constraint:", "affinity:a b==c", "constraint:node==/[/",
-		"constraint:node==" + strings.Repeat("x", wish.MaxRule),
+		"constraint:node==" + strings.Repeat("x", request.MaxRule),
 	} {
-		if r, err := wish.ParseRule(text); err == nil {
+		if r, err := request.ParseRule(text); err == nil {
 			t.Errorf("%.40s is read as %+v", text, r)
 		}
 	}
@@ -52,7 +52,7 @@ func TestRulesLeaveTheEnvironmentAndBecomeLabels(t *testing.T) {
 		"Env":    json.RawMessage(`["A=1","constraint:node!=n1","affinity:container==db","constraint:node!=n1","constraints=7"]`),
 		"Labels": json.RawMessage(`{"x":"y","com.docker.swarm.constraints":"[\"node==n*\"]"}`),
 	}
-	rules, err := wish.TakeRules(body)
+	rules, err := request.TakeRules(body)
 	var texts []string
 	for _, r := range rules {
 		texts = append(texts, r.Text)
@@ -62,7 +62,7 @@ func TestRulesLeaveTheEnvironmentAndBecomeLabels(t *testing.T) {
 	if err != nil || string(body["Env"]) != `["A=1","constraints=7"]` || string(body["Labels"]) != want {
 		t.Errorf("the environment is %s and the labels are %s, %v", body["Env"], body["Labels"], err)
 	}
-	again, err := wish.TakeRules(body) // as Compose does when it makes a container again from its labels
+	again, err := request.TakeRules(body) // as Compose does when it makes a container again from its labels
 	if err != nil || len(again) != len(rules) || string(body["Labels"]) != want {
 		t.Errorf("read again: %d rules, %s, %v", len(again), body["Labels"], err)
 	}

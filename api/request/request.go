@@ -1,4 +1,4 @@
-package wish
+package request
 
 import (
 	"cmp"
@@ -19,9 +19,9 @@ import (
 	"ddocker/settings"
 )
 
-// Wish has the fields of a create's body that decide which hosts can run the container. All other
+// Spec has the fields of a create's body that decide which hosts can run the container. All other
 // fields are passed on without being decoded.
-type Wish struct {
+type Spec struct {
 	Image, Hostname string
 	wire.BesideHost
 	Labels       map[string]string
@@ -31,8 +31,8 @@ type Wish struct {
 		NanoCpus, CPUQuota, CPUPeriod, Memory int64
 		ShmSize                               int64
 		CpusetCpus                            string
-		DeviceRequests                        []DeviceWish
-		PortBindings                          map[string][]portWish
+		DeviceRequests                        []DeviceRequest
+		PortBindings                          map[string][]portRequest
 		PublishAllPorts, AutoRemove           bool
 		Binds, VolumesFrom, Links             []string
 		Mounts                                []mountRequest
@@ -45,12 +45,12 @@ type Wish struct {
 	NetworkingConfig struct{ EndpointsConfig map[string]json.RawMessage }
 }
 
-// MountWish is what a create mounts of the host: a path or a volume, and where.
-type MountWish struct{ Type, Source, Target string }
+// MountRequest is what a create mounts of the host: a path or a volume, and where.
+type MountRequest struct{ Type, Source, Target string }
 
 // mountRequest is a mount with the driver of the volume that it may create.
 type mountRequest struct {
-	MountWish
+	MountRequest
 	ReadOnly      bool
 	VolumeOptions struct {
 		Subpath      string
@@ -62,22 +62,22 @@ type mountRequest struct {
 	}
 }
 
-type portWish struct{ HostIP, HostPort string }
+type portRequest struct{ HostIP, HostPort string }
 
 // Read reads the body of a create. It refuses a body without an image, and limits outside
 // HostConfig.
-func Read(body []byte) (*Wish, error) {
-	var w Wish
-	if err := json.Unmarshal(body, &w); err != nil {
+func Read(body []byte) (*Spec, error) {
+	var spec Spec
+	if err := json.Unmarshal(body, &spec); err != nil {
 		return nil, fmt.Errorf("read the request: %w", err)
 	}
-	if w.Image == "" {
+	if spec.Image == "" {
 		return nil, errors.New("config cannot be empty in order to create a container: no image is named")
 	}
-	if w.Memory != 0 || w.MemorySwap != 0 || w.CpusetCpus+w.Cpuset != "" {
+	if spec.Memory != 0 || spec.MemorySwap != 0 || spec.CpusetCpus+spec.Cpuset != "" {
 		return nil, fmt.Errorf("limits of memory and cores belong in HostConfig, not beside it")
 	}
-	return &w, nil
+	return &spec, nil
 }
 
 // maxKept bounds the labels that every node keeps of a container, in bytes.
@@ -86,8 +86,8 @@ const maxKept = 2 << 10
 // KeptLabels returns the labels that the cluster keeps, so that a filter finds the container while
 // its host does not answer. Docker Compose's labels come first, then the shortest others, up to
 // maxKept bytes.
-func (w *Wish) KeptLabels() map[string]string {
-	keys := slices.DeleteFunc(slices.Collect(maps.Keys(w.Labels)), func(key string) bool { return strings.HasPrefix(key, "ddocker.") })
+func (spec *Spec) KeptLabels() map[string]string {
+	keys := slices.DeleteFunc(slices.Collect(maps.Keys(spec.Labels)), func(key string) bool { return strings.HasPrefix(key, "ddocker.") })
 	slices.SortFunc(keys, func(a, b string) int {
 		rank := func(key string) int {
 			if strings.HasPrefix(key, "com.docker.compose.") {
@@ -95,12 +95,12 @@ func (w *Wish) KeptLabels() map[string]string {
 			}
 			return 1
 		}
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(len(a)+len(w.Labels[a]), len(b)+len(w.Labels[b])), cmp.Compare(a, b))
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(len(a)+len(spec.Labels[a]), len(b)+len(spec.Labels[b])), cmp.Compare(a, b))
 	})
 	var kept map[string]string
 	room := maxKept
 	for _, key := range keys {
-		size := len(key) + len(w.Labels[key])
+		size := len(key) + len(spec.Labels[key])
 		if size > room {
 			continue // smaller ones may still fit
 		}
@@ -108,25 +108,25 @@ func (w *Wish) KeptLabels() map[string]string {
 		if kept == nil {
 			kept = map[string]string{}
 		}
-		kept[key] = w.Labels[key]
+		kept[key] = spec.Labels[key]
 	}
 	return kept
 }
 
-// Request turns the wish into what a host must have, and returns the name of the instance type.
+// Request turns the spec into what a host must have, and returns the name of the instance type.
 // What the body asks for takes precedence over the type.
-func (w *Wish) Request(s settings.Settings) (typeName string, r sched.Request, err error) {
-	if name, ok := w.Labels[protocol.LabelType]; ok {
+func (spec *Spec) Request(s settings.Settings) (typeName string, r sched.Request, err error) {
+	if name, ok := spec.Labels[protocol.LabelType]; ok {
 		t, err := s.Type(name)
 		if err != nil {
 			return "", r, err
 		}
 		typeName, r.MilliCPU, r.Memory = t.Name, int64(t.Cores)*sched.Core, t.Memory
 		for _, model := range t.GPUs {
-			r.GPUs = append(r.GPUs, sched.GPUWish{Model: sched.PlainModel(model), Share: t.Share})
+			r.GPUs = append(r.GPUs, sched.GPURequest{Model: sched.PlainModel(model), Share: t.Share})
 		}
 	}
-	h := &w.HostConfig
+	h := &spec.HostConfig
 	if h.NanoCpus > 0 {
 		r.MilliCPU = sched.Thousandths(h.NanoCpus)
 	} else if h.CPUQuota > 0 {
@@ -138,34 +138,34 @@ func (w *Wish) Request(s settings.Settings) (typeName string, r sched.Request, e
 	if h.Memory > 0 {
 		r.Memory = h.Memory
 	}
-	if err := w.gpus(&r); err != nil {
+	if err := spec.gpus(&r); err != nil {
 		return "", r, err
 	}
-	if err := w.CheckGPUs(r.WantsGPUs()); err != nil {
+	if err := spec.CheckGPUs(r.WantsGPUs()); err != nil {
 		return "", r, err
 	}
-	r.Ports, err = w.Ports()
+	r.Ports, err = spec.Ports()
 	return typeName, r, err
 }
 
 // Patience returns what the labels say about the queue: whether the container waits for room, how
 // long it needs, and whether it makes way.
-func (w *Wish) Patience() (wait bool, need time.Duration, spare bool, err error) {
-	if wait, err = w.flag(protocol.LabelWait); err != nil {
+func (spec *Spec) Patience() (wait bool, need time.Duration, spare bool, err error) {
+	if wait, err = spec.flag(protocol.LabelWait); err != nil {
 		return
 	}
-	if spare, err = w.flag(protocol.LabelSpare); err != nil {
+	if spare, err = spec.flag(protocol.LabelSpare); err != nil {
 		return
 	}
-	if text := w.Labels[protocol.LabelTime]; text != "" {
+	if text := spec.Labels[protocol.LabelTime]; text != "" {
 		need, err = protocol.ParseTime(text)
 	}
 	return wait, need, spare, err
 }
 
 // flag reads a label that is set without a value, or with a truth value.
-func (w *Wish) flag(label string) (bool, error) {
-	value, set := w.Labels[label]
+func (spec *Spec) flag(label string) (bool, error) {
+	value, set := spec.Labels[label]
 	if !set || value == "" {
 		return set, nil
 	}
@@ -177,56 +177,56 @@ func (w *Wish) flag(label string) (bool, error) {
 }
 
 // Expose adds ports to those that the container exposes.
-func (w *Wish) Expose(ports map[string]struct{}) {
-	if w.ExposedPorts == nil {
-		w.ExposedPorts = map[string]struct{}{}
+func (spec *Spec) Expose(ports map[string]struct{}) {
+	if spec.ExposedPorts == nil {
+		spec.ExposedPorts = map[string]struct{}{}
 	}
-	maps.Copy(w.ExposedPorts, ports)
+	maps.Copy(spec.ExposedPorts, ports)
 }
 
 // Ports returns the ports of the host that the container wants: those that the body publishes, and
 // as many more as its label ddocker.ports asks for.
-func (w *Wish) Ports() ([]sched.PortWish, error) {
-	var wishes []sched.PortWish
-	if engine.Publishes(w.HostConfig.NetworkMode) {
+func (spec *Spec) Ports() ([]sched.PortRequest, error) {
+	var requests []sched.PortRequest
+	if engine.Publishes(spec.HostConfig.NetworkMode) {
 		var err error
-		if wishes, err = w.published(); err != nil {
+		if requests, err = spec.published(); err != nil {
 			return nil, err
 		}
 	}
-	more, err := strconv.ParseUint("0"+w.Labels[protocol.LabelPorts], 10, 16)
+	more, err := strconv.ParseUint("0"+spec.Labels[protocol.LabelPorts], 10, 16)
 	if err != nil || more > protocol.MaxPorts {
-		return nil, fmt.Errorf("%q is not a number of ports from 0 to %d", w.Labels[protocol.LabelPorts], protocol.MaxPorts)
+		return nil, fmt.Errorf("%q is not a number of ports from 0 to %d", spec.Labels[protocol.LabelPorts], protocol.MaxPorts)
 	}
 	for range more {
-		wishes = append(wishes, sched.PortWish{Proto: "tcp"})
+		requests = append(requests, sched.PortRequest{Proto: "tcp"})
 	}
-	return wishes, nil
+	return requests, nil
 }
 
 // published returns the ports that the body binds. With PublishAllPorts the other exposed ports are
 // among them.
-func (w *Wish) published() ([]sched.PortWish, error) {
-	var wishes []sched.PortWish
-	bound := w.HostConfig.PortBindings
+func (spec *Spec) published() ([]sched.PortRequest, error) {
+	var requests []sched.PortRequest
+	bound := spec.HostConfig.PortBindings
 	for key, bindings := range bound {
 		number, proto, err := wire.SplitPort(key)
 		if err != nil {
 			return nil, err
 		}
 		if len(bindings) == 0 {
-			bindings = []portWish{{}}
+			bindings = []portRequest{{}}
 		}
 		for _, b := range bindings {
 			first, last, err := hostPorts(b.HostPort)
 			if err != nil {
 				return nil, err
 			}
-			wishes = append(wishes, sched.PortWish{IP: plainIP(b.HostIP), Host: first, End: last, Container: number, Proto: proto})
+			requests = append(requests, sched.PortRequest{IP: plainIP(b.HostIP), Host: first, End: last, Container: number, Proto: proto})
 		}
 	}
-	if w.HostConfig.PublishAllPorts {
-		for key := range w.ExposedPorts {
+	if spec.HostConfig.PublishAllPorts {
+		for key := range spec.ExposedPorts {
 			if _, ok := bound[key]; ok {
 				continue
 			}
@@ -234,14 +234,14 @@ func (w *Wish) published() ([]sched.PortWish, error) {
 			if err != nil {
 				return nil, err
 			}
-			wishes = append(wishes, sched.PortWish{Container: number, Proto: proto})
+			requests = append(requests, sched.PortRequest{Container: number, Proto: proto})
 		}
 	}
-	slices.SortFunc(wishes, func(a, b sched.PortWish) int { // maps have no order, but equal requests should be equal
+	slices.SortFunc(requests, func(a, b sched.PortRequest) int { // maps have no order, but equal requests should be equal
 		return cmp.Or(cmp.Compare(a.Container, b.Container), cmp.Compare(a.Proto, b.Proto),
 			cmp.Compare(a.IP, b.IP), cmp.Compare(a.Host, b.Host), cmp.Compare(a.End, b.End))
 	})
-	return wishes, nil
+	return requests, nil
 }
 
 // hostPorts reads a port of the host, or a range from which the container gets one. last is 0 for a

@@ -1,4 +1,4 @@
-package wish
+package request
 
 import (
 	"encoding/json"
@@ -15,13 +15,13 @@ import (
 )
 
 // Sources returns what the container mounts of its host: paths, and names of volumes.
-func (w *Wish) Sources() (paths []string) {
-	for _, b := range w.HostConfig.Binds {
+func (spec *Spec) Sources() (paths []string) {
+	for _, b := range spec.HostConfig.Binds {
 		if source, _, ok := strings.Cut(b, ":"); ok {
 			paths = append(paths, source)
 		}
 	}
-	for _, m := range w.HostConfig.Mounts {
+	for _, m := range spec.HostConfig.Mounts {
 		if m.Source != "" && (m.Type == "bind" || m.Type == "volume") {
 			paths = append(paths, m.Source)
 		}
@@ -33,8 +33,8 @@ func (w *Wish) Sources() (paths []string) {
 }
 
 // Volumes returns the names of the volumes that the container mounts, each once.
-func (w *Wish) Volumes() (names []string) {
-	for _, source := range w.Sources() {
+func (spec *Spec) Volumes() (names []string) {
+	for _, source := range spec.Sources() {
 		if source != "" && !strings.HasPrefix(source, "/") {
 			names = append(names, source)
 		}
@@ -43,17 +43,17 @@ func (w *Wish) Volumes() (names []string) {
 	return slices.Compact(names)
 }
 
-// VolumeWish is a volume that a container mounts. Name is empty for a new anonymous one. Driver and Options are those with
+// VolumeRequest is a volume that a container mounts. Name is empty for a new anonymous one. Driver and Options are those with
 // which the container would create the volume.
-type VolumeWish struct {
+type VolumeRequest struct {
 	Name, At, Driver string
 	Options          map[string]string
 }
 
 // MountedVolumes returns all volumes that the container gets, sorted by their paths. OfImage has the paths of the image's VOLUMEs.
-func (w *Wish) MountedVolumes(ofImage map[string]struct{}) (list []VolumeWish) {
-	h, covered := &w.HostConfig, map[string]bool{}
-	mount := func(v VolumeWish, isVolume bool) {
+func (spec *Spec) MountedVolumes(ofImage map[string]struct{}) (list []VolumeRequest) {
+	h, covered := &spec.HostConfig, map[string]bool{}
+	mount := func(v VolumeRequest, isVolume bool) {
 		if v.At = path.Clean(v.At); isVolume && !covered[v.At] {
 			list = append(list, v)
 		}
@@ -64,34 +64,34 @@ func (w *Wish) MountedVolumes(ofImage map[string]struct{}) (list []VolumeWish) {
 		if len(parts) == 1 {
 			parts = []string{"", b}
 		}
-		mount(VolumeWish{Name: parts[0], At: parts[1], Driver: h.VolumeDriver}, !path.IsAbs(parts[0]))
+		mount(VolumeRequest{Name: parts[0], At: parts[1], Driver: h.VolumeDriver}, !path.IsAbs(parts[0]))
 	}
 	for _, m := range h.Mounts {
 		driver := m.VolumeOptions.DriverConfig
-		mount(VolumeWish{m.Source, m.Target, driver.Name, driver.Options}, m.Type == "volume")
+		mount(VolumeRequest{m.Source, m.Target, driver.Name, driver.Options}, m.Type == "volume")
 	}
 	for at := range h.Tmpfs {
-		mount(VolumeWish{At: at}, false)
+		mount(VolumeRequest{At: at}, false)
 	}
-	for _, paths := range []map[string]struct{}{w.VolumePaths, ofImage} {
+	for _, paths := range []map[string]struct{}{spec.VolumePaths, ofImage} {
 		for at := range paths {
-			mount(VolumeWish{At: at, Driver: h.VolumeDriver}, true)
+			mount(VolumeRequest{At: at, Driver: h.VolumeDriver}, true)
 		}
 	}
-	slices.SortFunc(list, func(x, y VolumeWish) int { return strings.Compare(x.At, y.At) })
+	slices.SortFunc(list, func(x, y VolumeRequest) int { return strings.Compare(x.At, y.At) })
 	return list
 }
 
 // Describes reports whether the container's own mounts have the options with which the volume is made.
-func (w *Wish) Describes(volume string) bool {
-	return slices.ContainsFunc(w.HostConfig.Mounts, func(m mountRequest) bool {
+func (spec *Spec) Describes(volume string) bool {
+	return slices.ContainsFunc(spec.HostConfig.Mounts, func(m mountRequest) bool {
 		return (m.Source == volume || m.Source == "") && len(m.VolumeOptions.DriverConfig.Options) > 0
 	})
 }
 
 // MountedImages returns the references to the images that are mounted, each once.
-func (w *Wish) MountedImages() (refs []string) {
-	for _, m := range w.HostConfig.Mounts {
+func (spec *Spec) MountedImages() (refs []string) {
+	for _, m := range spec.HostConfig.Mounts {
 		if m.Type == wire.UsageImages && m.Source != "" {
 			refs = append(refs, m.Source)
 		}
@@ -101,8 +101,8 @@ func (w *Wish) MountedImages() (refs []string) {
 }
 
 // Networks returns the references to the container's networks, without those that every engine has.
-func (w *Wish) Networks() []string {
-	refs := append(slices.Collect(maps.Keys(w.NetworkingConfig.EndpointsConfig)), w.HostConfig.NetworkMode)
+func (spec *Spec) Networks() []string {
+	refs := append(slices.Collect(maps.Keys(spec.NetworkingConfig.EndpointsConfig)), spec.HostConfig.NetworkMode)
 	refs = slices.DeleteFunc(refs, func(ref string) bool {
 		return ref == "" || ref == "default" || strings.HasPrefix(ref, "container:") || slices.Contains(wire.Predefined, ref)
 	})
@@ -111,8 +111,8 @@ func (w *Wish) Networks() []string {
 }
 
 // Companions returns the containers with which this one shares a namespace, volumes or links.
-func (w *Wish) Companions() (refs []string) {
-	h := &w.HostConfig
+func (spec *Spec) Companions() (refs []string) {
+	h := &spec.HostConfig
 	for _, mode := range []string{h.NetworkMode, h.IpcMode, h.PidMode} {
 		if ref, ok := strings.CutPrefix(mode, "container:"); ok {
 			refs = append(refs, ref)
@@ -140,31 +140,31 @@ func BelowAny(source string, shared []string) bool {
 	})
 }
 
-// FromOptions returns the wish that additional_options add to the containers of every host.
-func FromOptions(overlay *options.Overlay) (*Wish, error) {
+// FromOptions returns the spec that additional_options add to the containers of every host.
+func FromOptions(overlay *options.Overlay) (*Spec, error) {
 	body := map[string]json.RawMessage{}
 	if err := overlay.Apply(body); err != nil {
 		return nil, err
 	}
-	var w Wish
-	if err := json.Unmarshal(wire.Raw(body), &w); err != nil {
+	var spec Spec
+	if err := json.Unmarshal(wire.Raw(body), &spec); err != nil {
 		return nil, fmt.Errorf("read additional_options: %w", err)
 	}
-	return &w, nil
+	return &spec, nil
 }
 
 // HostPaths returns the directories and files of the host that the container mounts. The engine's socket
 // does not count: every host has one.
-func (w *Wish) HostPaths() []string {
-	return slices.DeleteFunc(w.Sources(), func(source string) bool { return !strings.HasPrefix(source, "/") || EngineSocket(source) })
+func (spec *Spec) HostPaths() []string {
+	return slices.DeleteFunc(spec.Sources(), func(source string) bool { return !strings.HasPrefix(source, "/") || EngineSocket(source) })
 }
 
 // systemPaths mean the same on every host, although their files may differ.
 var systemPaths = []string{"/etc/localtime", "/etc/timezone", "/usr/share/zoneinfo", "/sys/fs/cgroup"}
 
-// DataPaths returns the [Wish.HostPaths] whose files the container needs on another host, too. Socket is the agent's.
-func (w *Wish) DataPaths(socket string) []string {
-	return slices.DeleteFunc(w.HostPaths(), func(source string) bool { return source == socket || BelowAny(source, systemPaths) })
+// DataPaths returns the [Spec.HostPaths] whose files the container needs on another host, too. Socket is the agent's.
+func (spec *Spec) DataPaths(socket string) []string {
+	return slices.DeleteFunc(spec.HostPaths(), func(source string) bool { return source == socket || BelowAny(source, systemPaths) })
 }
 
 // RestrictToHost restricts the request to one host. If it is restricted to another host already, the

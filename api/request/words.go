@@ -1,4 +1,4 @@
-package wish
+package request
 
 import (
 	"encoding/json"
@@ -10,7 +10,7 @@ import (
 )
 
 // TypeWords describes what a container holds, as in the column TYPE: "12 cpus,64g mem,1 TITAN Xp".
-func TypeWords(g *sched.Grant, wishes []sched.GPUWish) string {
+func TypeWords(g *sched.Grant, requests []sched.GPURequest) string {
 	var words []string
 	if n := g.Cores.Count(); n > 0 {
 		words = append(words, cpuWords(float64(n)))
@@ -20,7 +20,7 @@ func TypeWords(g *sched.Grant, wishes []sched.GPUWish) string {
 	if g.Memory > 0 {
 		words = append(words, short(g.Memory)+" mem")
 	}
-	words = append(words, gpuWords(len(g.GPUs), wishes)...)
+	words = append(words, gpuWords(len(g.GPUs), requests)...)
 	if len(words) == 0 {
 		return "-"
 	}
@@ -35,13 +35,13 @@ func cpuWords(n float64) string {
 }
 
 // gpuWords describes n granted GPUs by what was asked for, equal ones together.
-func gpuWords(n int, wishes []sched.GPUWish) (words []string) {
-	var kinds []sched.GPUWish
-	count := map[sched.GPUWish]int{}
+func gpuWords(n int, requests []sched.GPURequest) (words []string) {
+	var kinds []sched.GPURequest
+	count := map[sched.GPURequest]int{}
 	for i := range n {
-		var kind sched.GPUWish
-		if i < len(wishes) {
-			kind = sched.GPUWish{Model: wishes[i].Model, Profile: wishes[i].Profile, Memory: wishes[i].Memory, Share: wishes[i].Share}
+		var kind sched.GPURequest
+		if i < len(requests) {
+			kind = sched.GPURequest{Model: requests[i].Model, Profile: requests[i].Profile, Memory: requests[i].Memory, Share: requests[i].Share}
 		}
 		if count[kind]++; count[kind] == 1 {
 			kinds = append(kinds, kind)
@@ -53,8 +53,8 @@ func gpuWords(n int, wishes []sched.GPUWish) (words []string) {
 	return words
 }
 
-// kindWords describes n GPUs that fit a wish, in the words of --gpus.
-func kindWords(w sched.GPUWish, n int) string {
+// kindWords describes n GPUs that fit a request, in the words of --gpus.
+func kindWords(w sched.GPURequest, n int) string {
 	words := "gpus"
 	switch {
 	case w.Profile != "" && w.Model != "":

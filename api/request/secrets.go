@@ -1,4 +1,4 @@
-package wish
+package request
 
 import (
 	"encoding/json"
@@ -11,8 +11,8 @@ import (
 
 // CheckSecrets refuses a label of secrets that has more than names. Every user can read labels, so the
 // error does not repeat it.
-func (w *Wish) CheckSecrets() error {
-	label := w.Labels[protocol.LabelSecrets]
+func (spec *Spec) CheckSecrets() error {
+	label := spec.Labels[protocol.LabelSecrets]
 	if strings.ContainsAny(label, `=;"'[]`) || len(engine.SecretNames(label)) > engine.MaxSecrets {
 		return fmt.Errorf("label %s takes only names of variables, at most %d, such as HF_TOKEN,WANDB_API_KEY: give their values with -e", protocol.LabelSecrets, engine.MaxSecrets)
 	}

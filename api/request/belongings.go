@@ -1,4 +1,4 @@
-package wish
+package request
 
 import (
 	"encoding/json"
@@ -11,8 +11,8 @@ import (
 
 // Devices returns the device files of the host that the container wants, without those of NVIDIA
 // GPUs.
-func (w *Wish) Devices() (files []string) {
-	for _, d := range w.HostConfig.Devices {
+func (spec *Spec) Devices() (files []string) {
+	for _, d := range spec.HostConfig.Devices {
 		if file := path.Clean(d.PathOnHost); strings.HasPrefix(file, "/dev/") && !strings.HasPrefix(file, "/dev/nvidia") {
 			files = append(files, file)
 		}

@@ -1,4 +1,4 @@
-package wish
+package request
 
 import (
 	"errors"
@@ -19,17 +19,17 @@ const (
 )
 
 // Failover returns how long the container's machine must be silent until another host starts the container, or 0.
-func (w *Wish) Failover() (time.Duration, error) {
-	text, set := w.Labels[protocol.LabelFailover]
-	if !set || w.Labels[protocol.LabelOneOff] == "True" { // "compose run" passes on the labels of the service
+func (spec *Spec) Failover() (time.Duration, error) {
+	text, set := spec.Labels[protocol.LabelFailover]
+	if !set || spec.Labels[protocol.LabelOneOff] == "True" { // "compose run" passes on the labels of the service
 		return 0, nil
 	}
 	var delay time.Duration
 	switch word := strings.ToLower(strings.TrimSpace(text)); {
 	case slices.Contains([]string{"false", "no", "off", "0"}, word):
 		return 0, nil
-	case w.NamesNoDelay():
-		delay = w.defaultFailover()
+	case spec.NamesNoDelay():
+		delay = spec.defaultFailover()
 	default:
 		if _, err := strconv.Atoi(word); err == nil {
 			word += "s"
@@ -40,22 +40,22 @@ func (w *Wish) Failover() (time.Duration, error) {
 		}
 	}
 	switch {
-	case w.HostConfig.AutoRemove:
+	case spec.HostConfig.AutoRemove:
 		return 0, errors.New("a container with --rm cannot fail over, because it is deleted when it ends: leave out --rm or --failover")
-	case w.Labels[protocol.LabelJobNodes] != "":
+	case spec.Labels[protocol.LabelJobNodes] != "":
 		return 0, errors.New("a multi-node job cannot fail over: leave out --failover, and use --retries N to restart the job after a failure")
 	}
 	return delay, nil
 }
 
 // NamesNoDelay reports whether the label of a failover, if there is one, leaves the delay to the cluster.
-func (w *Wish) NamesNoDelay() bool {
-	word := strings.ToLower(strings.TrimSpace(w.Labels[protocol.LabelFailover]))
+func (spec *Spec) NamesNoDelay() bool {
+	word := strings.ToLower(strings.TrimSpace(spec.Labels[protocol.LabelFailover]))
 	return slices.Contains([]string{"", "true", "yes", "on", "1"}, word)
 }
 
-func (w *Wish) defaultFailover() time.Duration {
-	every, _ := w.Backup() // the create fails for an invalid one
-	_, isJob := w.Labels[protocol.LabelJob]
+func (spec *Spec) defaultFailover() time.Duration {
+	every, _ := spec.Backup() // the create fails for an invalid one
+	_, isJob := spec.Labels[protocol.LabelJob]
 	return ledger.UsualDelay(every > 0, isJob)
 }

@@ -1,16 +1,16 @@
-package wish_test
+package request_test
 
 import (
 	"fmt"
 
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/settings"
 )
 
 // The body of a create becomes a request for the ledger. Cores are counted in thousandths.
-func ExampleWish_Request() {
-	w, err := wish.Read([]byte(`{"Image":"busybox","HostConfig":{
+func ExampleSpec_Request() {
+	spec, err := request.Read([]byte(`{"Image":"busybox","HostConfig":{
 		"NanoCpus":1500000000,
 		"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]],"Options":{"model":"A100"}}],
 		"PortBindings":{"80/tcp":[{"HostPort":"8000-8010"}]}}}`))
@@ -18,7 +18,7 @@ func ExampleWish_Request() {
 		fmt.Println(err)
 		return
 	}
-	_, request, err := w.Request(settings.Settings{})
+	_, request, err := spec.Request(settings.Settings{})
 	fmt.Println(string(wire.Raw(request)), err)
 	// Output:
 	// {"MilliCPU":1500,"GPUs":[{"Model":"A100"}],"Ports":[{"Host":8000,"End":8010,"Container":80,"Proto":"tcp"}]} <nil>

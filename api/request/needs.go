@@ -1,4 +1,4 @@
-package wish
+package request
 
 import (
 	"encoding/json"
@@ -57,8 +57,8 @@ func LimitNeeds(r *sched.Request) (needs []Need) {
 
 // Needs returns what the container's runtime and drivers need of an engine. With GPUs the runtime
 // does not count: the host that has the GPUs chooses its own.
-func (w *Wish) Needs(gpus bool) (needs []Need) {
-	h := &w.HostConfig
+func (spec *Spec) Needs(gpus bool) (needs []Need) {
+	h := &spec.HostConfig
 	if h.Runtime != "" && !gpus {
 		needs = append(needs, Need{func(can *Abilities) bool { return slices.Contains(can.Runtimes, h.Runtime) }, "runtime " + h.Runtime, true, ""})
 	}

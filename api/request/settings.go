@@ -1,4 +1,4 @@
-package wish
+package request
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 type SettingsFile struct {
 	*settings.File
 	// Shared is what additional_options give to the containers of all users.
-	Shared *Wish
+	Shared *Spec
 }
 
 // ReadSettings parses and checks an info.json, its additional_options included. name is the file's
@@ -46,14 +46,14 @@ func ReadSettings(name string, text []byte) (*SettingsFile, error) {
 	return nil, file.OptionError(from, fmt.Errorf("with this option every create would fail: %w", err))
 }
 
-// creatable returns the wish of the options, or an error if no container could be created with them.
-func creatable(overlay *options.Overlay) (*Wish, error) {
-	w, err := FromOptions(overlay)
+// creatable returns the spec of the options, or an error if no container could be created with them.
+func creatable(overlay *options.Overlay) (*Spec, error) {
+	spec, err := FromOptions(overlay)
 	if err == nil {
-		err = w.CheckGPUs(false)
+		err = spec.CheckGPUs(false)
 	}
 	if err == nil {
-		_, err = w.Ports()
+		_, err = spec.Ports()
 	}
-	return w, err
+	return spec, err
 }

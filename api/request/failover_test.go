@@ -1,4 +1,4 @@
-package wish
+package request
 
 import (
 	"strings"
@@ -17,24 +17,24 @@ func TestTheLabelOfFailover(t *testing.T) {
 		`"true","ddocker.job.nodes":"2"}`:                                             "a multi-node job",
 		`"true","com.docker.compose.oneoff":"True"},"HostConfig":{"AutoRemove":true}`: "0s",
 	} {
-		w, err := Read([]byte(`{"Image":"x","Labels":{"ddocker.failover":` + body + `}`))
+		spec, err := Read([]byte(`{"Image":"x","Labels":{"ddocker.failover":` + body + `}`))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if delay, err := w.Failover(); err == nil && delay.String() != want || err != nil && !strings.Contains(err.Error(), want) {
+		if delay, err := spec.Failover(); err == nil && delay.String() != want || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %s, %v", body, delay, err)
 		}
 	}
 }
 
 func TestTheVolumesOfAnImageCountUnlessAMountCoversThem(t *testing.T) {
-	w, err := Read([]byte(`{"Image":"x","Volumes":{"/own":{}},"HostConfig":{"Binds":["db:/named/:ro","/srv:/bound","/short"],
+	spec, err := Read([]byte(`{"Image":"x","Volumes":{"/own":{}},"HostConfig":{"Binds":["db:/named/:ro","/srv:/bound","/short"],
 		"Tmpfs":{"/memory":""},"Mounts":[{"Type":"tmpfs","Target":"/mounted"}]}}`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, v := range w.MountedVolumes(map[string]struct{}{"/named": {}, "/bound": {}, "/memory/": {}, "/mounted": {}, "/data": {}}) {
+	for _, v := range spec.MountedVolumes(map[string]struct{}{"/named": {}, "/bound": {}, "/memory/": {}, "/mounted": {}, "/data": {}}) {
 		got = append(got, v.Name+":"+v.At)
 	}
 	if want := ":/data db:/named :/own :/short"; strings.Join(got, " ") != want {

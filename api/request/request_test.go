@@ -1,4 +1,4 @@
-package wish_test
+package request_test
 
 import (
 	"encoding/json"
@@ -10,12 +10,12 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/options"
+	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/api/wish"
 	"ddocker/sched"
 )
 
-func TestWishBecomesARequest(t *testing.T) {
+func TestSpecBecomesARequest(t *testing.T) {
 	for _, c := range []struct{ name, body, want string }{
 		{"nothing", `{"Image":"i"}`, `{}`},
 		{"whole cores", `{"Image":"i","HostConfig":{"NanoCpus":2000000000}}`, `{"MilliCPU":2000}`},
@@ -77,11 +77,11 @@ func TestWishBecomesARequest(t *testing.T) {
 		{"exposed is not published", `{"Image":"i","ExposedPorts":{"80/tcp":{}}}`, `{}`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w, err := wish.Read([]byte(c.body))
+			spec, err := request.Read([]byte(c.body))
 			if err != nil {
 				t.Fatal(err)
 			}
-			_, r, err := w.Request(apitest.TypedSettings())
+			_, r, err := spec.Request(apitest.TypedSettings())
 			if got := string(wire.Raw(r)); err != nil || got != c.want {
 				t.Errorf("got  %s, %v\nwant %s", got, err, c.want)
 			}
@@ -89,7 +89,7 @@ func TestWishBecomesARequest(t *testing.T) {
 	}
 }
 
-func TestWishThatCannotBePlacedIsRefused(t *testing.T) {
+func TestRequestThatCannotBePlacedIsRefused(t *testing.T) {
 	host := func(text string) string { return `{"Image":"i","HostConfig":{` + text + `}}` }
 	for body, want := range map[string]string{
 		`{}`:                         "no image is named",
@@ -132,9 +132,9 @@ func TestWishThatCannotBePlacedIsRefused(t *testing.T) {
 		host(`"DeviceRequests":[{"Count":1,"Capabilities":[["gpu","tpu"],["GPU"]]}]`):               `could not select device driver "" with capabilities: [[gpu tpu] [GPU]]`,
 		host(`"DeviceRequests":[{"Driver":"fpga","Count":1,"Capabilities":[["gpu"]]}]`):             `could not select device driver "fpga" with capabilities: [[gpu]]`,
 	} {
-		w, err := wish.Read([]byte(body))
+		spec, err := request.Read([]byte(body))
 		if err == nil {
-			_, _, err = w.Request(apitest.TypedSettings())
+			_, _, err = spec.Request(apitest.TypedSettings())
 		}
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", body, err, want)
@@ -147,12 +147,12 @@ func TestFilesOfTheDriverMayBeNamedBesideGPUs(t *testing.T) {
 	body := func(host string) map[string]json.RawMessage {
 		t.Helper()
 		text := `{"Image":"i","HostConfig":{"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]]}],` + host + `}}`
-		w, err := wish.Read([]byte(text))
+		spec, err := request.Read([]byte(text))
 		if err == nil {
-			_, _, err = w.Request(apitest.TypedSettings())
+			_, _, err = spec.Request(apitest.TypedSettings())
 		}
 		top := map[string]json.RawMessage{}
-		if err = errors.Join(err, json.Unmarshal([]byte(text), &top), wish.StripGPUFiles(top)); err != nil {
+		if err = errors.Join(err, json.Unmarshal([]byte(text), &top), request.StripGPUFiles(top)); err != nil {
 			t.Fatal(err)
 		}
 		return top
@@ -171,9 +171,9 @@ func TestFilesOfTheDriverMayBeNamedBesideGPUs(t *testing.T) {
 func TestDevicesAndRulesThatMayBeGPUsAreRefused(t *testing.T) {
 	refuses := func(host, want string) {
 		t.Helper()
-		w, err := wish.Read([]byte(`{"Image":"i","HostConfig":{` + host + `}}`))
+		spec, err := request.Read([]byte(`{"Image":"i","HostConfig":{` + host + `}}`))
 		if err == nil {
-			_, _, err = w.Request(apitest.TypedSettings())
+			_, _, err = spec.Request(apitest.TypedSettings())
 		}
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", host, err, want)
@@ -198,7 +198,7 @@ func TestFilesAndNetworksOfOneHostPinAContainerToIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shared, err := wish.FromOptions(overlay)
+	shared, err := request.FromOptions(overlay)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -220,14 +220,14 @@ func TestFilesAndNetworksOfOneHostPinAContainerToIt(t *testing.T) {
 		`"Mounts":[{"Type":"volume","Source":"v","Target":"/s"}]`:     "",
 		`"Mounts":[{"Type":"tmpfs","Target":"/s"}]`:                   "",
 	} {
-		got := slices.DeleteFunc(apitest.ParseHostConfig(t, host).HostPaths(), func(source string) bool { return wish.BelowAny(source, shared.Sources()) })
+		got := slices.DeleteFunc(apitest.ParseHostConfig(t, host).HostPaths(), func(source string) bool { return request.BelowAny(source, shared.Sources()) })
 		if strings.Join(got, " ") != want {
 			t.Errorf("%s: got %q, want %q", host, got, want)
 		}
 	}
 }
 
-func TestNetworksAndVolumesOfAWishAreThoseThatNotEveryHostHas(t *testing.T) {
+func TestNetworksAndVolumesOfARequestAreThoseThatNotEveryHostHas(t *testing.T) {
 	for host, want := range map[string]string{
 		``:                             "[] []",
 		`"Binds":["data:/data:ro"]`:    "[] [data]",
@@ -241,16 +241,16 @@ func TestNetworksAndVolumesOfAWishAreThoseThatNotEveryHostHas(t *testing.T) {
 		`"Mounts":[{"Type":"volume","Target":"/s"}]`:                                                           "[] []",
 		`"Mounts":[{"Type":"image","Source":"busybox","Target":"/s"}]`:                                         "[] []",
 	} {
-		w := apitest.ParseHostConfig(t, host)
-		if got := fmt.Sprint(w.Networks(), w.Volumes()); got != want {
+		spec := apitest.ParseHostConfig(t, host)
+		if got := fmt.Sprint(spec.Networks(), spec.Volumes()); got != want {
 			t.Errorf("%s: got %s, want %s", host, got, want)
 		}
 	}
-	var w wish.Wish
-	if err := json.Unmarshal([]byte(`{"NetworkingConfig":{"EndpointsConfig":{"default":{},"mine":{}}}}`), &w); err != nil {
+	var spec request.Spec
+	if err := json.Unmarshal([]byte(`{"NetworkingConfig":{"EndpointsConfig":{"default":{},"mine":{}}}}`), &spec); err != nil {
 		t.Fatal(err)
 	}
-	if got := w.Networks(); !slices.Equal(got, []string{"mine"}) {
+	if got := spec.Networks(); !slices.Equal(got, []string{"mine"}) {
 		t.Errorf("with an endpoint, the networks are %q", got)
 	}
 }
@@ -266,11 +266,11 @@ func TestCompanionsAreTheContainersWhoseHostMustBeShared(t *testing.T) {
 		`"Links":["web:db"]`:            "web",
 		`"PidMode":"container:a","VolumesFrom":["b:ro"]`: "a b",
 	} {
-		var w wish.Wish
-		if err := json.Unmarshal([]byte(`{"HostConfig":{`+host+`}}`), &w); err != nil {
+		var spec request.Spec
+		if err := json.Unmarshal([]byte(`{"HostConfig":{`+host+`}}`), &spec); err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Join(w.Companions(), " "); got != want {
+		if got := strings.Join(spec.Companions(), " "); got != want {
 			t.Errorf("%s: got %q", host, got)
 		}
 	}
@@ -284,7 +284,7 @@ func TestWithinIsAQuestionOfWholeElements(t *testing.T) {
 		{"/home", "/home", true}, {"/home/", "/home", true}, {"/home/a", "/home/", true}, {"/homes", "/home", false},
 		{"/home/../etc", "/home", false}, {"/", "/home", false}, {"/etc", "/", true}, {"data", "data", true}, {"data2", "data", false}, {"", "/", false},
 	} {
-		if got := wish.BelowAny(c.source, []string{c.shared}); got != c.want {
+		if got := request.BelowAny(c.source, []string{c.shared}); got != c.want {
 			t.Errorf("%q within %q: %v", c.source, c.shared, got)
 		}
 	}
@@ -297,21 +297,21 @@ func TestTypeColumnSaysWhatIsHeld(t *testing.T) {
 		"0.5 cpus":                  {MilliCPU: 500},
 		"1 cpu,512m mem,2 TITAN Xp": {Cores: sched.CPUs(0), Memory: 512 << 20, GPUs: []string{"a", "b"}},
 	} {
-		if got := wish.TypeWords(&g, []sched.GPUWish{{Model: "TITAN Xp"}, {Model: "TITAN Xp"}}); got != want {
+		if got := request.TypeWords(&g, []sched.GPURequest{{Model: "TITAN Xp"}, {Model: "TITAN Xp"}}); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	for want, wishes := range map[string][]sched.GPUWish{
+	for want, requests := range map[string][]sched.GPURequest{
 		"3 gpus":                     nil, // all, or those of a container from outside
 		"2 A100,1 gpu":               {{Model: "A100"}, {}, {Model: "A100"}},
 		"1 gpu,1 gpu mem>=20g,1 K80": {{UUID: "a"}, {Memory: 20 << 30}, {Model: "K80"}},
 		"2 MIG 3g.40gb,1 A100 MIG 1g.5gb mem>=4.5g": {{Profile: "3g.40gb"}, {Profile: "3g.40gb"}, {Model: "A100", Profile: "1g.5gb", Memory: 9 << 29}},
 	} {
-		if got := wish.TypeWords(&sched.Grant{GPUs: []string{"a", "b", "c"}}, wishes); got != want {
+		if got := request.TypeWords(&sched.Grant{GPUs: []string{"a", "b", "c"}}, requests); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	if got := fmt.Sprint(wish.PortWords(&sched.Grant{Ports: []sched.Binding{{Host: 80, Container: 8080, Proto: "tcp"}, {IP: "::1", Host: 53, Container: 53, Proto: "udp"}}})); got != "[0.0.0.0:80->8080/tcp ::1:53->53/udp]" {
+	if got := fmt.Sprint(request.PortWords(&sched.Grant{Ports: []sched.Binding{{Host: 80, Container: 8080, Proto: "tcp"}, {IP: "::1", Host: 53, Container: 53, Proto: "udp"}}})); got != "[0.0.0.0:80->8080/tcp ::1:53->53/udp]" {
 		t.Error(got)
 	}
 }

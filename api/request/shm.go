@@ -1,4 +1,4 @@
-package wish
+package request
 
 import (
 	"encoding/json"
@@ -9,7 +9,7 @@ import (
 
 // SizeSharedMemory gives /dev/shm half of the container's memory unless the body
 // names a size or uses another's. Data loaders pass their batches through it. W must have been read from the body.
-func (w *Wish) SizeSharedMemory(body map[string]json.RawMessage, memory int64) error {
+func (w *Spec) SizeSharedMemory(body map[string]json.RawMessage, memory int64) error {
 	if mode := w.HostConfig.IpcMode; w.HostConfig.ShmSize != 0 || mode != "" && mode != "private" && mode != "shareable" {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package wish
+package request
 
 import (
 	"encoding/json"
@@ -40,27 +40,27 @@ var controlNode = regexp.MustCompile(`^/dev/nvidia(ctl|-uvm|-uvm-tools|-modeset)
 // While it uses a GPU without a grant, its host reports the GPU as busy. A request that also asks
 // for GPUs may name the driver's files, as NVIDIA advises where containers lose their GPUs: see
 // StripGPUFiles.
-func (w *Wish) CheckGPUs(wantsGPUs bool) error {
-	for _, d := range w.HostConfig.Devices {
+func (spec *Spec) CheckGPUs(wantsGPUs bool) error {
+	for _, d := range spec.HostConfig.Devices {
 		if file := path.Clean(d.PathOnHost); !harmless(d.PathOnHost) && !(wantsGPUs && (engine.GPUFile.MatchString(file) || controlNode.MatchString(file))) {
 			return ungranted("device " + d.PathOnHost)
 		}
 	}
-	for _, rule := range w.HostConfig.DeviceCgroupRules {
+	for _, rule := range spec.HostConfig.DeviceCgroupRules {
 		if err := CheckDeviceRule(rule); err != nil && !(wantsGPUs && gpuRule.MatchString(rule)) {
 			return err
 		}
 	}
-	for key := range w.HostConfig.Annotations {
+	for key := range spec.HostConfig.Annotations {
 		if err := CheckAnnotation(key); err != nil {
 			return err
 		}
 	}
 	targets := []string{}
-	for _, m := range w.HostConfig.Mounts {
+	for _, m := range spec.HostConfig.Mounts {
 		targets = append(targets, m.Target)
 	}
-	for _, b := range w.HostConfig.Binds {
+	for _, b := range spec.HostConfig.Binds {
 		if parts := strings.Split(b, ":"); len(parts) > 1 {
 			targets = append(targets, parts[1])
 		}

@@ -1,4 +1,4 @@
-package wish
+package request
 
 import (
 	"errors"
@@ -30,16 +30,16 @@ var (
 	gpuUUID  = regexp.MustCompile(`^(GPU|MIG)-[0-9a-zA-Z/_-]+$`)
 )
 
-// DeviceWish is one of Docker's device requests.
-type DeviceWish = engine.DeviceRequest
+// DeviceRequest is one of Docker's device requests.
+type DeviceRequest = engine.DeviceRequest
 
 // gpus replaces the GPUs in r, which are those of the instance type, by those of the device
 // requests. If no request says which GPUs it wants, r stays as it is: then the environment may say
 // it.
-func (w *Wish) gpus(r *sched.Request) error {
+func (spec *Spec) gpus(r *sched.Request) error {
 	requested, specified := sched.Request{}, false
-	for i := range w.HostConfig.DeviceRequests {
-		named, err := addRequest(&requested, &w.HostConfig.DeviceRequests[i])
+	for i := range spec.HostConfig.DeviceRequests {
+		named, err := addRequest(&requested, &spec.HostConfig.DeviceRequests[i])
 		if err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ func (w *Wish) gpus(r *sched.Request) error {
 	if specified {
 		r.GPUs, r.AllGPUs = requested.GPUs, requested.AllGPUs
 	}
-	if slices.ContainsFunc(requested.GPUs, func(w sched.GPUWish) bool { return w.Share > 0 }) {
+	if slices.ContainsFunc(requested.GPUs, func(w sched.GPURequest) bool { return w.Share > 0 }) {
 		return requested.Check() // also for a dry run, which the ledger never sees
 	}
 	return nil
@@ -59,7 +59,7 @@ func (w *Wish) gpus(r *sched.Request) error {
 
 // addRequest adds the GPUs of a device request to r. specified is false if the request does not
 // say which GPUs it wants.
-func addRequest(r *sched.Request, d *DeviceWish) (specified bool, err error) {
+func addRequest(r *sched.Request, d *DeviceRequest) (specified bool, err error) {
 	gpus, err := engine.RequestedGPUs(*d)
 	if err != nil {
 		return false, err
@@ -86,7 +86,7 @@ func addRequest(r *sched.Request, d *DeviceWish) (specified bool, err error) {
 const adviseOneGPU = "write --gpus 1,share=SIZE, or set the count of the device request to 1"
 
 // WantsShare reports whether the request has the option for a share, be it valid or not.
-func WantsShare(d *DeviceWish) bool {
+func WantsShare(d *DeviceRequest) bool {
 	_, has := d.Options[protocol.OptionShare]
 	return has
 }
@@ -94,7 +94,7 @@ func WantsShare(d *DeviceWish) bool {
 // WantsNone reports whether the request is what docker makes of "--gpus 0". Libraries write a
 // request without a count differently, but engines treat both alike: the older ones give the
 // container the GPUs that its image asks for, and those from 29 on give none.
-func WantsNone(d *DeviceWish) bool {
+func WantsNone(d *DeviceRequest) bool {
 	return d.Driver == "" && d.Count == 0 && d.DeviceIDs == nil && d.Options != nil
 }
 
@@ -103,7 +103,7 @@ func noGPU(name string) error {
 }
 
 // kindOf returns what the options of a device request demand of each GPU.
-func kindOf(options map[string]string) (kind sched.GPUWish, err error) {
+func kindOf(options map[string]string) (kind sched.GPURequest, err error) {
 	for _, key := range slices.Sorted(maps.Keys(options)) {
 		value := options[key]
 		if value == "" {
@@ -132,11 +132,11 @@ func kindOf(options map[string]string) (kind sched.GPUWish, err error) {
 
 // addGPUs adds the named GPUs to r: each ID is a UUID, the prefix of one, an index, or "all".
 // Each GPU must also be of the kind.
-func addGPUs(r *sched.Request, ids []string, kind sched.GPUWish) error {
+func addGPUs(r *sched.Request, ids []string, kind sched.GPURequest) error {
 	for _, id := range ids {
 		one := kind
 		switch {
-		case id == engine.AllGPUs && kind != sched.GPUWish{}:
+		case id == engine.AllGPUs && kind != sched.GPURequest{}:
 			return fmt.Errorf("%q asks for all GPUs of a host and allows no options: ask for a number of GPUs instead", engine.AllGPUs)
 		case id == engine.AllGPUs:
 			r.AllGPUs = true
@@ -155,9 +155,9 @@ func addGPUs(r *sched.Request, ids []string, kind sched.GPUWish) error {
 	return nil
 }
 
-// RuntimeWish has the fields of a create's body that NVIDIA's runtimes read. They look at the
+// RuntimeRequest has the fields of a create's body that NVIDIA's runtimes read. They look at the
 // environment, not at device requests.
-type RuntimeWish struct {
+type RuntimeRequest struct {
 	Env        []string
 	HostConfig struct {
 		Runtime, NetworkMode string

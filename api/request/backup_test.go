@@ -1,4 +1,4 @@
-package wish
+package request
 
 import (
 	"strings"
@@ -12,11 +12,11 @@ func TestTheLabelOfABackup(t *testing.T) {
 		`"1d"},"HostConfig":{"AutoRemove":true}`: "with --rm", `"1d","ddocker.job.nodes":"2"}`: "a multi-node job",
 		`"1d","com.docker.compose.oneoff":"True"},"HostConfig":{"AutoRemove":true}`: "off", `"1d","com.docker.compose.oneoff":"False"}`: "24h",
 	} {
-		w, err := Read([]byte(`{"Image":"x","Labels":{"ddocker.backup":` + body + `}`))
+		spec, err := Read([]byte(`{"Image":"x","Labels":{"ddocker.backup":` + body + `}`))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if every, err := w.Backup(); err == nil && FormatBackup(every) != want || err != nil && !strings.Contains(err.Error(), want) {
+		if every, err := spec.Backup(); err == nil && FormatBackup(every) != want || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %s, %v", body, FormatBackup(every), err)
 		}
 	}

@@ -1,4 +1,4 @@
-package wish
+package request
 
 import (
 	"crypto/rand"
@@ -19,8 +19,8 @@ var spreadOptions = []string{
 	"com.docker.network.container_iface_prefix", "com.docker.network.driver.mtu",
 }
 
-// networkWish has the fields of a network's description that decide whether it can spread.
-type networkWish struct {
+// networkRequest has the fields of a network's description that decide whether it can spread.
+type networkRequest struct {
 	Driver, Scope          string
 	EnableIPv4             *bool
 	EnableIPv6, ConfigOnly bool
@@ -39,7 +39,7 @@ type networkWish struct {
 // Subnets returns the subnets with which a new network can spread, or why it stays on one host. What the
 // engine will refuse stays on one host, too.
 func Subnets(description []byte) ([]ledger.Subnet, ledger.Confinement, error) {
-	var w networkWish
+	var w networkRequest
 	if err := json.Unmarshal(description, &w); err != nil {
 		return nil, ledger.ConfinedDriver, nil
 	}
@@ -77,7 +77,7 @@ func Subnets(description []byte) ([]ledger.Subnet, ledger.Confinement, error) {
 	return subnets, "", nil
 }
 
-func (w *networkWish) isPlainBridge() bool {
+func (w *networkRequest) isPlainBridge() bool {
 	for option := range w.Options {
 		if !slices.Contains(spreadOptions, option) {
 			return false
@@ -88,7 +88,7 @@ func (w *networkWish) isPlainBridge() bool {
 }
 
 // givenSubnets returns the user's subnets, and whether the cluster may give out all their addresses.
-func (w *networkWish) givenSubnets() (subnets []ledger.Subnet, usable bool) {
+func (w *networkRequest) givenSubnets() (subnets []ledger.Subnet, usable bool) {
 	for _, c := range w.IPAM.Config {
 		prefix, err := netip.ParsePrefix(c.Subnet)
 		gateway, fault := netip.ParseAddr(c.Gateway)
