@@ -22,10 +22,10 @@ type Spread struct {
 	Survey ledger.Survey
 	// Used says that it has containers on a network that other hosts use, too.
 	Used bool
-	// Networks are all that can spread, Misfits the names of those that its containers use and that its engine does
+	// Networks are all that can spread, Mismatches the names of those that its containers use and that its engine does
 	// not have as the other hosts need it.
-	Networks []Network
-	Misfits  []string `json:"Misfits"`
+	Networks   []Network
+	Mismatches []string `json:"Misfits"`
 
 	Failure   string         // why its devices or names are not as they should be, apart from PortTaken
 	PortTaken bool           // another program listens on the port
@@ -72,7 +72,7 @@ func spreadFaults(f *Facts) (found []complaint) {
 	if s.Failure != "" {
 		found = one("multi-host networks could not be set up on this host: "+s.Failure, "", `its agent keeps trying; "journalctl -u ddocker" says since when`)
 	}
-	for _, name := range s.Misfits {
+	for _, name := range s.Mismatches {
 		found = append(found, one("its containers on network "+name+" reach no other host: its Docker Engine has different addresses for that network than the cluster assigned", "",
 			fmt.Sprintf(`recreate the containers on a new network; "ddocker ps -a --filter network=%s" lists them`, name))...)
 	}

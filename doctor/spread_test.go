@@ -38,7 +38,7 @@ func TestOneHostsPartInNetworks(t *testing.T) {
 		"userspace":          {func(_ *Facts, s *Spread) { s.Survey.Userspace, s.Used = true, true }, "", "network-host: its kernel has no WireGuard*"},
 		"userspace, plain":   {func(_ *Facts, s *Spread) { s.Survey.Userspace, s.Plain = true, true }, "", ""},
 		"a failure":          {func(_ *Facts, s *Spread) { s.Failure = "no\nbridge" }, "network-host: * could not be set up on this host: no bridge $", ""},
-		"a misfit":           {func(_ *Facts, s *Spread) { s.Misfits = []string{"shop"} }, "network-host: its containers on network shop *", ""},
+		"a misfit":           {func(_ *Facts, s *Spread) { s.Mismatches = []string{"shop"} }, "network-host: its containers on network shop *", ""},
 		"filtered bridges":   {behind("ufw", "", func(f *Facts, _ *Spread) { f.FiltersBridges = true }), "", "network-host: * $ ufw route allow *"},
 		"Docker's chains":    {behind("ufw", "-A DOCKER-USER -j RETURN", func(f *Facts, _ *Spread) { f.FiltersBridges = true }), "", ""},
 

@@ -105,14 +105,14 @@ func (n *Node) pick(ctx context.Context, c *ledger.Reserve) error {
 	if refusal != nil {
 		return refusal
 	}
-	hosts, misfit := n.rank(c, found)
+	hosts, noFit := n.rank(c, found)
 	if len(hosts) == 0 {
-		var unfit *sched.Misfit
+		var unfit *sched.NoFit
 		if hosts, unfit = n.couldHold(c, found); len(hosts) == 0 {
 			return ledger.NoRoom(unfit, ledger.Unfit)
 		}
 		if !c.Wait {
-			return ledger.NoRoom(misfit, ledger.Later)
+			return ledger.NoRoom(noFit, ledger.Later)
 		}
 	}
 	c.Candidates, c.ImageID = hosts, found.ID
@@ -137,27 +137,27 @@ func (n *Node) awaitJoining(ctx context.Context) {
 
 // couldHold returns the hosts on which a container can wait for room, because they could take it if
 // they held nothing. If there are none, unfit says what the hosts would lack even then.
-func (n *Node) couldHold(c *ledger.Reserve, i images.Located) (ids []string, unfit *sched.Misfit) {
-	unfit = &sched.Misfit{}
+func (n *Node) couldHold(c *ledger.Reserve, i images.Located) (ids []string, unfit *sched.NoFit) {
+	unfit = &sched.NoFit{}
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		crowd, asks := l.CrowdOf(c.Draft()), *c
 		if unfit.Request = &asks.Request; !c.Wait { // otherwise it can wait for the others to end
 			asks.Request = crowd.Restrict(c.Request)
 		}
-		usable, lacks := n.usable(l, &asks, i, ledger.Temporary)
+		usable, shortages := n.usable(l, &asks, i, ledger.Temporary)
 		usable, away := rotated(usable), spreadPenalties(l, c)
 		slices.SortStableFunc(usable, func(a, b *sched.Host) int {
 			return cmp.Or(crowd.Compare(a.ID, b.ID), cmp.Compare(away(a.ID), away(b.ID)))
 		})
 		for _, h := range usable {
-			if lack, fits := l.CouldStand(h.ID, &asks); !fits {
-				unfit.Lacks = append(unfit.Lacks, lack)
+			if shortage, fits := l.CouldStand(h.ID, &asks); !fits {
+				unfit.Shortages = append(unfit.Shortages, shortage)
 			} else if ids = append(ids, h.ID); len(ids) == countCandidates(c) {
 				break
 			}
 		}
-		unfit.Lacks = append(unfit.Lacks, lacks...)
-		if len(c.Avoids) > 0 && !slices.ContainsFunc(unfit.Lacks, func(lack sched.Lack) bool { return lack.Kind != sched.Excluded }) {
+		unfit.Shortages = append(unfit.Shortages, shortages...)
+		if len(c.Avoids) > 0 && !slices.ContainsFunc(unfit.Shortages, func(shortage sched.Shortage) bool { return shortage.Kind != sched.Excluded }) {
 			unfit.Request = &sched.Request{} // the refusal must not blame its ports or its size
 		}
 	})
@@ -166,22 +166,22 @@ func (n *Node) couldHold(c *ledger.Reserve, i images.Located) (ids []string, unf
 
 // rank returns the live hosts that have the image or can fetch it, best first. It uses hosts that
 // recently failed to fetch it only if there is no other.
-func (n *Node) rank(c *ledger.Reserve, i images.Located) (ids []string, misfit *sched.Misfit) {
+func (n *Node) rank(c *ledger.Reserve, i images.Located) (ids []string, noFit *sched.NoFit) {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		load := preferHomes(l, c, n.Images.LoadWithTransfer(l, i, c.Mounted))
 		failed := n.Images.FailedFetches(l, i.ID)
 		crowd, asks := l.CrowdOf(c.Draft()), *c
 		asks.Request = crowd.Restrict(c.Request)
-		pick := func(hosts []*sched.Host) ([]*sched.Host, *sched.Misfit) {
+		pick := func(hosts []*sched.Host) ([]*sched.Host, *sched.NoFit) {
 			if crowd.Matters() {
 				return pickApart(hosts, load, &asks.Request, crowd)
 			}
 			return sched.Pick(hosts, load, &c.Request, countCandidates(c))
 		}
-		usable, lacks := n.usable(l, &asks, i, ledger.Queueable)
+		usable, shortages := n.usable(l, &asks, i, ledger.Queueable)
 		fetching := rotated(slices.DeleteFunc(slices.Clone(usable), func(h *sched.Host) bool { return failed[h.ID] }))
 		var best []*sched.Host
-		var refused *sched.Misfit
+		var refused *sched.NoFit
 		joinsShares := func(h *sched.Host) bool { return h.Slack(&c.Request) != sched.NoSlack }
 		if sparing := l.Sparing(fetching); sparing != nil && !slices.ContainsFunc(fetching, joinsShares) {
 			best, _ = pick(sparing)
@@ -194,8 +194,8 @@ func (n *Node) rank(c *ledger.Reserve, i images.Located) (ids []string, misfit *
 		}
 		// Pick does not choose ports. If the cluster has too few left, that holds for all hosts.
 		if len(best) > 0 && len(c.Request.Ports) > 0 {
-			if lack, ok := l.CouldStand(best[0].ID, c); !ok {
-				best, refused = nil, &sched.Misfit{Request: &c.Request, Lacks: []sched.Lack{lack}}
+			if shortage, ok := l.CouldStand(best[0].ID, c); !ok {
+				best, refused = nil, &sched.NoFit{Request: &c.Request, Shortages: []sched.Shortage{shortage}}
 			}
 		}
 		for _, h := range best {
@@ -205,19 +205,19 @@ func (n *Node) rank(c *ledger.Reserve, i images.Located) (ids []string, misfit *
 				ids = append(ids, h.ID)
 			}
 		}
-		if misfit = refused; misfit != nil {
-			misfit.Lacks = append(misfit.Lacks, lacks...)
+		if noFit = refused; noFit != nil {
+			noFit.Shortages = append(noFit.Shortages, shortages...)
 		}
 	})
-	return ids, misfit
+	return ids, noFit
 }
 
 // pickApart is [sched.Pick] for a container that minds its crowd. The ledger takes the candidate with the fewest of the crowd,
 // so hosts that miss a stronger preference are left out.
-func pickApart(hosts []*sched.Host, load func(string) sched.Load, r *sched.Request, crowd *ledger.Crowd) ([]*sched.Host, *sched.Misfit) {
-	best, misfit := sched.Pick(hosts, load, r, len(hosts))
+func pickApart(hosts []*sched.Host, load func(string) sched.Load, r *sched.Request, crowd *ledger.Crowd) ([]*sched.Host, *sched.NoFit) {
+	best, noFit := sched.Pick(hosts, load, r, len(hosts))
 	if len(best) == 0 {
-		return nil, misfit
+		return nil, noFit
 	}
 	unmet := func(h *sched.Host) int { return r.CountUnmet(h, false) }
 	least := unmet(slices.MinFunc(best, func(a, b *sched.Host) int { return unmet(a) - unmet(b) }))
@@ -284,7 +284,7 @@ func spreadPenalties(l *ledger.Ledger, c *ledger.Reserve) func(node string) int 
 }
 
 // usable returns the hosts that can be candidates, and what the others lack. Rules below the severity do not count.
-func (n *Node) usable(l *ledger.Ledger, c *ledger.Reserve, i images.Located, least ledger.Severity) (usable []*sched.Host, lacks []sched.Lack) {
+func (n *Node) usable(l *ledger.Ledger, c *ledger.Reserve, i images.Located, least ledger.Severity) (usable []*sched.Host, shortages []sched.Shortage) {
 	eligible, _ := l.EligibilityOfNew(c) // if there is a refusal, the ledger repeats it
 	eligible = eligible.AtLeast(least)
 	for _, h := range l.Hosts() {
@@ -292,20 +292,20 @@ func (n *Node) usable(l *ledger.Ledger, c *ledger.Reserve, i images.Located, lea
 		x, isOut := eligible.RulesOut(node)
 		switch {
 		case x.Rule.Is(ledger.RuleFiles | ledger.RuleRequest): // the state of such a host does not matter
-			lacks = append(lacks, x.Lack())
+			shortages = append(shortages, x.Shortage())
 		case !n.Cfg.Peers.Alive(h.ID):
-			lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "unreachable"})
+			shortages = append(shortages, sched.Shortage{Host: h.Name, Kind: sched.Closed, What: "unreachable"})
 		case node.IsJoining():
-			lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "just joining: it has not reported its containers yet"})
+			shortages = append(shortages, sched.Shortage{Host: h.Name, Kind: sched.Closed, What: "just joining: it has not reported its containers yet"})
 		case isOut:
-			lacks = append(lacks, x.Lack())
+			shortages = append(shortages, x.Shortage())
 		case !i.On[h.ID] && !i.Moves:
-			lacks = append(lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "without image " + c.Image})
+			shortages = append(shortages, sched.Shortage{Host: h.Name, Kind: sched.Closed, What: "without image " + c.Image})
 		default:
 			usable = append(usable, l.Vacated(h.ID, c))
 		}
 	}
-	return usable, lacks
+	return usable, shortages
 }
 
 // rotated returns the list with a random start. Equal hosts are taken in its order, and

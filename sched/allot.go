@@ -19,14 +19,14 @@ const lastPort = 65535
 // chosen.
 //
 // Allot fails if Fit fails, or if no port is left. It does not change the host: see Held.Add.
-func Allocate(h *Host, r *Request, first uint16, next func(proto string, from int) int) (*Grant, Lack, bool) {
-	if lack, ok := Fit(h, r); !ok {
-		return nil, lack, false
+func Allocate(h *Host, r *Request, first uint16, next func(proto string, from int) int) (*Grant, Shortage, bool) {
+	if shortage, ok := Fit(h, r); !ok {
+		return nil, shortage, false
 	}
 	g := &Grant{Memory: r.Memory}
-	ports, lack, ok := allotPorts(h, r, first, next)
-	if lack.Host = h.Name; !ok {
-		return nil, lack, false
+	ports, shortage, ok := allotPorts(h, r, first, next)
+	if shortage.Host = h.Name; !ok {
+		return nil, shortage, false
 	}
 	g.Ports = ports
 	if g.Cores, g.GPUs = allotDevices(h, r); g.IsUnpinned() {
@@ -37,7 +37,7 @@ func Allocate(h *Host, r *Request, first uint16, next func(proto string, from in
 		gpu := slices.IndexFunc(h.GPUs, func(c GPU) bool { return c.UUID == g.GPUs[0] })
 		g.Share = Share{Bytes: r.Share(), Total: h.GPUs[gpu].Memory}
 	}
-	return g, Lack{}, true
+	return g, Shortage{}, true
 }
 
 // allotDevices chooses cores and GPUs together. The best set of GPUs decides in which NUMA node

@@ -29,9 +29,9 @@ func TestAllotGrantsTheLowestOfWhatIsFree(t *testing.T) {
 			Grant{Ports: []Binding{{"", 100, 100, "tcp"}, {"", 103, 22, "tcp"}, {"", 100, 100, "udp"}, {"::1", 102, 102, "tcp"}}},
 		},
 	} {
-		got, lack, ok := Allocate(testHost(), &c.r, 100, not101)
+		got, shortage, ok := Allocate(testHost(), &c.r, 100, not101)
 		if !ok || !reflect.DeepEqual(*got, c.want) {
-			t.Errorf("%s: got %+v, %v; want %+v", name, got, lack, c.want)
+			t.Errorf("%s: got %+v, %v; want %+v", name, got, shortage, c.want)
 		}
 	}
 }
@@ -39,9 +39,9 @@ func TestAllotGrantsTheLowestOfWhatIsFree(t *testing.T) {
 func TestAllotGrantsAllGPUsOfAnIdleHost(t *testing.T) {
 	h := testHost()
 	h.Held = Held{}
-	got, lack, ok := Allocate(h, &Request{AllGPUs: true}, 1, nil)
+	got, shortage, ok := Allocate(h, &Request{AllGPUs: true}, 1, nil)
 	if !ok || !reflect.DeepEqual(got.GPUs, []string{"t0", "t1", "q0"}) {
-		t.Errorf("got %+v, %v", got, lack)
+		t.Errorf("got %+v, %v", got, shortage)
 	}
 }
 
@@ -55,12 +55,12 @@ func TestAllotLeavesTheHostAsItIs(t *testing.T) {
 
 func TestAllotSaysWhenNoPortIsLeft(t *testing.T) {
 	r := Request{Ports: []PortRequest{{Proto: "tcp"}, {Proto: "tcp"}}}
-	if g, lack, ok := Allocate(testHost(), &r, lastPort, nil); ok || lack.String() != "gpu1 has no port from 65535 up" {
-		t.Errorf("got %+v, %s", g, lack)
+	if g, shortage, ok := Allocate(testHost(), &r, lastPort, nil); ok || shortage.String() != "gpu1 has no port from 65535 up" {
+		t.Errorf("got %+v, %s", g, shortage)
 	}
 	r.Ports = r.Ports[:1]
-	if g, lack, ok := Allocate(testHost(), &r, lastPort, nil); !ok || g.Ports[0].Host != lastPort {
-		t.Errorf("the last port is not granted: %s", lack)
+	if g, shortage, ok := Allocate(testHost(), &r, lastPort, nil); !ok || g.Ports[0].Host != lastPort {
+		t.Errorf("the last port is not granted: %s", shortage)
 	}
 }
 

@@ -36,21 +36,21 @@ func (h *Host) FreeGPUs(model string) int {
 	return n
 }
 
-func fitGPUs(h *Host, r *Request) (Lack, bool) {
+func fitGPUs(h *Host, r *Request) (Shortage, bool) {
 	need := len(r.GPUs)
 	switch {
 	case r.AllGPUs:
 		return fitAllGPUs(h)
 	case need == 0:
-		return Lack{}, true
+		return Shortage{}, true
 	case r.Share() > 0:
 		return fitShare(h, &r.GPUs[0])
 	case need > maxGPURequests: // Check refuses such requests
-		return Lack{Kind: TooSmall, Need: int64(need), Free: int64(min(len(h.GPUs), maxGPURequests)), What: "GPU", Of: OfGPUs}, false
+		return Shortage{Kind: TooSmall, Need: int64(need), Free: int64(min(len(h.GPUs), maxGPURequests)), What: "GPU", Of: OfGPUs}, false
 	case !slices.ContainsFunc(r.GPUs, func(w GPURequest) bool { return w != r.GPUs[0] }):
 		return fitAlike(h, &r.GPUs[0], need)
 	case need > len(h.GPUs):
-		return Lack{Kind: TooSmall, Need: int64(need), Free: int64(len(h.GPUs)), What: "GPU", Of: OfGPUs}, false
+		return Shortage{Kind: TooSmall, Need: int64(need), Free: int64(len(h.GPUs)), What: "GPU", Of: OfGPUs}, false
 	}
 	var gpus [16]int32
 	var takers [16]requestSet
@@ -63,26 +63,26 @@ func fitGPUs(h *Host, r *Request) (Lack, bool) {
 	}
 	fillTakers(m.takers, h, r.GPUs)
 	if m.fill(false) {
-		return Lack{}, true
+		return Shortage{}, true
 	}
-	return m.lack(), false
+	return m.shortage(), false
 }
 
-func fitAllGPUs(h *Host) (Lack, bool) {
+func fitAllGPUs(h *Host) (Shortage, bool) {
 	all, free := len(h.GPUs), h.FreeGPUs("")
 	if all == 0 {
-		return Lack{Kind: TooSmall, Need: 1, What: "GPU", Of: OfGPUs}, false
+		return Shortage{Kind: TooSmall, Need: 1, What: "GPU", Of: OfGPUs}, false
 	}
 	if free < all {
-		lack := Lack{Kind: NoGPU, Need: int64(all), Free: int64(free)}
-		lack.Why, lack.WhyNameless = h.closedReasons(func(int) bool { return true })
-		return lack, false
+		shortage := Shortage{Kind: NoGPU, Need: int64(all), Free: int64(free)}
+		shortage.Why, shortage.WhyNameless = h.closedReasons(func(int) bool { return true })
+		return shortage, false
 	}
-	return Lack{}, true
+	return Shortage{}, true
 }
 
 // fitAlike is the quick way for requests that are all the same.
-func fitAlike(h *Host, w *GPURequest, need int) (Lack, bool) {
+func fitAlike(h *Host, w *GPURequest, need int) (Shortage, bool) {
 	all, free := 0, 0
 	for i := range h.GPUs {
 		g := &h.GPUs[i]
@@ -92,17 +92,17 @@ func fitAlike(h *Host, w *GPURequest, need int) (Lack, bool) {
 		all++
 		if h.free(g) {
 			if free++; free == need {
-				return Lack{}, true
+				return Shortage{}, true
 			}
 		}
 	}
-	lack := Lack{Kind: NoGPU, Need: int64(need), Free: int64(free), What: w.words()}
+	shortage := Shortage{Kind: NoGPU, Need: int64(need), Free: int64(free), What: w.words()}
 	if all < need {
-		lack.Kind, lack.Of, lack.Free = TooSmall, OfGPUs, int64(all)
+		shortage.Kind, shortage.Of, shortage.Free = TooSmall, OfGPUs, int64(all)
 	} else {
-		lack.Why, lack.WhyNameless = h.closedReasons(func(i int) bool { return w.takes(&h.GPUs[i]) })
+		shortage.Why, shortage.WhyNameless = h.closedReasons(func(i int) bool { return w.takes(&h.GPUs[i]) })
 	}
-	return lack, false
+	return shortage, false
 }
 
 // requestSet is a set of requests, by their index in the request.
@@ -188,9 +188,9 @@ func (m *matching) fill(all bool) bool {
 	return met == len(m.requests)
 }
 
-// lack explains why not all requests can be satisfied: it finds a group of GPUs for which too many
+// shortage explains why not all requests can be satisfied: it finds a group of GPUs for which too many
 // requests compete.
-func (m *matching) lack() Lack {
+func (m *matching) shortage() Shortage {
 	kind := NoGPU
 	if !m.fill(true) {
 		kind = TooSmall
@@ -213,13 +213,13 @@ func (m *matching) lack() Lack {
 			}
 		}
 	}
-	lack := Lack{Kind: kind, Need: int64(len(rivals)), Free: int64(len(gpus)), What: m.rivalry(rivals, gpus)}
+	shortage := Shortage{Kind: kind, Need: int64(len(rivals)), Free: int64(len(gpus)), What: m.rivalry(rivals, gpus)}
 	if kind == NoGPU {
-		lack.Why, lack.WhyNameless = m.host.closedReasons(func(i int) bool { return slices.ContainsFunc(rivals, m.takers[i].has) })
+		shortage.Why, shortage.WhyNameless = m.host.closedReasons(func(i int) bool { return slices.ContainsFunc(rivals, m.takers[i].has) })
 	} else {
-		lack.Of = OfGPUs
+		shortage.Of = OfGPUs
 	}
-	return lack
+	return shortage
 }
 
 // rivalry describes the GPUs that the requests compete for. If one request accepts all these GPUs, and

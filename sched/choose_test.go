@@ -64,13 +64,13 @@ func TestFitSaysYesExactlyWhereSomeAssignmentOfAnySortExists(t *testing.T) {
 		if r.AllGPUs {
 			want = len(h.GPUs) > 0 && h.FreeGPUs("") == len(h.GPUs)
 		}
-		g, lack, ok := Allocate(h, &r, 1, nil)
+		g, shortage, ok := Allocate(h, &r, 1, nil)
 		if ok != want {
-			t.Fatalf("%s of %+v: %v (%s), an assignment exists: %v", &r, h.GPUs, ok, lack, want)
+			t.Fatalf("%s of %+v: %v (%s), an assignment exists: %v", &r, h.GPUs, ok, shortage, want)
 		}
 		switch {
 		case !ok:
-			explained(t, h, &r, lack)
+			explained(t, h, &r, shortage)
 		case r.AllGPUs && len(g.GPUs) != len(h.GPUs), !r.AllGPUs && !covers(h, g.GPUs, r.GPUs):
 			t.Fatalf("%s of %+v got %v", &r, h.GPUs, g.GPUs)
 		}
@@ -78,18 +78,18 @@ func TestFitSaysYesExactlyWhereSomeAssignmentOfAnySortExists(t *testing.T) {
 }
 
 // explained checks that a refusal is true.
-func explained(t *rapid.T, h *Host, r *Request, lack Lack) {
+func explained(t *rapid.T, h *Host, r *Request, shortage Shortage) {
 	t.Helper()
 	empty := &Host{GPUs: slices.Clone(h.GPUs)}
 	for i := range empty.GPUs {
 		empty.GPUs[i].Closed = Closure{}
 	}
 	ever := r.AllGPUs && len(h.GPUs) > 0 || !r.AllGPUs && assign(empty, r.GPUs, make([]bool, len(h.GPUs)))
-	if ever != (lack.Kind == NoGPU) || lack.Need <= lack.Free || lack.Free < 0 || lack.Host != "h" {
-		t.Fatalf("%s of %+v, held %v: %+v; on the host if it were empty: %v", r, h.GPUs, h.Held.gpus, lack, ever)
+	if ever != (shortage.Kind == NoGPU) || shortage.Need <= shortage.Free || shortage.Free < 0 || shortage.Host != "h" {
+		t.Fatalf("%s of %+v, held %v: %+v; on the host if it were empty: %v", r, h.GPUs, h.Held.gpus, shortage, ever)
 	}
-	if lack.Why != "" && !slices.ContainsFunc(h.GPUs, func(g GPU) bool { return !g.Closed.IsZero() }) {
-		t.Fatalf("no GPU is closed, but the refusal names one: %+v", lack)
+	if shortage.Why != "" && !slices.ContainsFunc(h.GPUs, func(g GPU) bool { return !g.Closed.IsZero() }) {
+		t.Fatalf("no GPU is closed, but the refusal names one: %+v", shortage)
 	}
 }
 
@@ -255,9 +255,9 @@ func TestGPUsAreGrantedNearOneAnotherAndTheCores(t *testing.T) {
 	} {
 		h := dual()
 		h.Held.Add(&Grant{GPUs: strings.Split(c.held, ""), Cores: c.cores})
-		g, lack, ok := Allocate(h, &c.r, 1, nil)
+		g, shortage, ok := Allocate(h, &c.r, 1, nil)
 		if !ok {
-			t.Errorf("%s: %s", name, lack)
+			t.Errorf("%s: %s", name, shortage)
 		} else if got := strings.Join(g.GPUs, "") + " " + g.Cores.String(); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}

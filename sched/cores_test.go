@@ -132,9 +132,9 @@ func TestCoresGrowAndShrinkByWholePhysicalOnesNearby(t *testing.T) {
 		h := dual()
 		h.Held.Add(&Grant{Cores: c.others})
 		held := Grant{Cores: c.has, GPUs: c.gpus}
-		g, lack, ok := Reallocate(h, &held, &Request{MilliCPU: int64(c.n) * Core}, CPUSet{})
+		g, shortage, ok := Reallocate(h, &held, &Request{MilliCPU: int64(c.n) * Core}, CPUSet{})
 		if !ok || g.Cores.String() != c.want {
-			t.Errorf("%s: got %+v, %s, want %s", name, g, lack, c.want)
+			t.Errorf("%s: got %+v, %s, want %s", name, g, shortage, c.want)
 		}
 	}
 }
@@ -154,10 +154,10 @@ func TestNoTopologyMakesAGrantOfOtherThanFreeCores(t *testing.T) {
 			h.GPUs = append(h.GPUs, GPU{UUID: string(rune('a' + i)), Near: CPUs(i), Far: far})
 		}
 		r := Request{MilliCPU: int64(rapid.IntRange(1, 8).Draw(t, "cores")) * Core, GPUs: drawRequests(t, 2)}
-		lack, fits := Fit(h, &r)
+		shortage, fits := Fit(h, &r)
 		g, _, ok := Allocate(h, &r, 1, nil)
 		if ok != fits || ok && (g.Cores.Count() != r.Pinned() || g.Cores.countMinus(h.Shared()) > 0 || len(g.GPUs) != len(r.GPUs)) {
-			t.Fatalf("%s: %v (%s), %+v of %s", &r, fits, lack, g, h.Shared())
+			t.Fatalf("%s: %v (%s), %+v of %s", &r, fits, shortage, g, h.Shared())
 		}
 		if !ok {
 			return

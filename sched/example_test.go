@@ -17,10 +17,10 @@ func ExampleFit() {
 		{MilliCPU: 2 * sched.Core, Memory: 8 << 30},
 		{GPUs: []sched.GPURequest{{Model: "TITAN Xp"}, {Model: "TITAN Xp"}}},
 	} {
-		if lack, ok := sched.Fit(host, &r); ok {
+		if shortage, ok := sched.Fit(host, &r); ok {
 			fmt.Printf("%s: fits\n", &r)
 		} else {
-			fmt.Printf("%s: %s\n", &r, lack)
+			fmt.Printf("%s: %s\n", &r, shortage)
 		}
 	}
 	// Output:
@@ -46,8 +46,8 @@ func ExamplePick() {
 	fmt.Println("cores", grant.Cores)
 
 	r.MilliCPU = 8 * sched.Core
-	_, misfit := sched.Pick(hosts, nil, &r, 5)
-	fmt.Println(misfit)
+	_, noFit := sched.Pick(hosts, nil, &r, 5)
+	fmt.Println(noFit)
 	// Output:
 	// cpu1
 	// gpu1

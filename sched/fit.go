@@ -1,7 +1,7 @@
 package sched
 
-// Lack describes what one host lacks for a request.
-type Lack struct {
+// Shortage describes what one host lacks for a request.
+type Shortage struct {
 	Host string
 	Kind Kind
 	// Need and Free are the requested and the available amount, in the unit of Kind: thousandths of
@@ -16,9 +16,9 @@ type Lack struct {
 	Why, WhyNameless string
 }
 
-// RuledOut returns the lack of a host that is closed to one container, for a reason that only its owner may read.
-func RuledOut(host, reason string) Lack {
-	return Lack{Host: host, Kind: Closed, What: "ruled out", Why: reason, WhyNameless: reason}
+// RuledOut returns the shortage of a host that is closed to one container, for a reason that only its owner may read.
+func RuledOut(host, reason string) Shortage {
+	return Shortage{Host: host, Kind: Closed, What: "ruled out", Why: reason, WhyNameless: reason}
 }
 
 // Resource is something that a host has an amount of.
@@ -37,7 +37,7 @@ const (
 // change when a container ends.
 type Kind uint8
 
-// The kinds of Lack.
+// The kinds of Shortage.
 const (
 	OtherHost Kind = iota // the request is for another host
 	Excluded              // the host does not meet a rule of the request
@@ -55,49 +55,49 @@ const (
 // it does not, Fit returns the first thing that the host lacks. All code that grants resources or
 // ranks hosts must use this rule. Fit does not allocate memory if the request fits, unless some
 // of the host's GPUs cannot run its image.
-func Fit(h *Host, r *Request) (Lack, bool) {
-	if lack, ok := r.Admits(h); !ok {
-		return lack, false
+func Fit(h *Host, r *Request) (Shortage, bool) {
+	if shortage, ok := r.Admits(h); !ok {
+		return shortage, false
 	}
 	if h.Closed != "" {
-		return Lack{Host: h.Name, Kind: Closed, What: h.Closed}, false
+		return Shortage{Host: h.Name, Kind: Closed, What: h.Closed}, false
 	}
-	for _, rule := range [...]func(*Host, *Request) (Lack, bool){fitCPU, fitMemory, fitSuitedGPUs, fitPorts} {
-		if lack, ok := rule(h, r); !ok {
-			if lack.Kind > Unsuited && len(r.Requires) > 0 { // what will not pass says more
+	for _, rule := range [...]func(*Host, *Request) (Shortage, bool){fitCPU, fitMemory, fitSuitedGPUs, fitPorts} {
+		if shortage, ok := rule(h, r); !ok {
+			if shortage.Kind > Unsuited && len(r.Requires) > 0 { // what will not pass says more
 				if unsuited, is := h.Unsuited(r); is {
 					return unsuited, false
 				}
 			}
-			lack.Host = h.Name
-			return lack, false
+			shortage.Host = h.Name
+			return shortage, false
 		}
 	}
-	return Lack{}, true
+	return Shortage{}, true
 }
 
 // Admits reports whether the request may be placed on the host at all, regardless of the host's
 // resources.
-func (r *Request) Admits(h *Host) (Lack, bool) {
+func (r *Request) Admits(h *Host) (Shortage, bool) {
 	if r.Host != "" && r.Host != h.Name && r.Host != h.ID {
-		return Lack{Host: h.Name, Kind: OtherHost, What: r.Host}, false
+		return Shortage{Host: h.Name, Kind: OtherHost, What: r.Host}, false
 	}
 	for i := range r.Only {
 		if !r.Only[i].meets(h) {
-			return Lack{Host: h.Name, Kind: Excluded, What: r.Only[i].Words}, false
+			return Shortage{Host: h.Name, Kind: Excluded, What: r.Only[i].Words}, false
 		}
 	}
-	return Lack{}, true
+	return Shortage{}, true
 }
 
-func fitCPU(h *Host, r *Request) (Lack, bool) {
+func fitCPU(h *Host, r *Request) (Shortage, bool) {
 	all := max(0, int64(h.Cores.Count()-h.Buffer.Cores)) * Core
 	if r.Cores.Count() > 0 {
 		if r.Cores.countMinus(h.Cores) > 0 {
-			return Lack{Kind: TooSmall, Need: int64(r.Cores.Count()) * Core, Free: all, What: "cores " + r.Cores.String()}, false
+			return Shortage{Kind: TooSmall, Need: int64(r.Cores.Count()) * Core, Free: all, What: "cores " + r.Cores.String()}, false
 		}
 		if r.Cores.Intersects(h.Held.Cores) {
-			return Lack{Kind: NoCores, What: r.Cores.String()}, false
+			return Shortage{Kind: NoCores, What: r.Cores.String()}, false
 		}
 	}
 	need := r.MilliCPU
@@ -105,10 +105,10 @@ func fitCPU(h *Host, r *Request) (Lack, bool) {
 		need = int64(n) * Core
 	}
 	if need > all {
-		return Lack{Kind: TooSmall, Need: need, Free: all}, false
+		return Shortage{Kind: TooSmall, Need: need, Free: all}, false
 	}
 	if free := h.FreeMilliCPU(); need > free {
-		return Lack{Kind: NoCores, Need: need, Free: free}, false
+		return Shortage{Kind: NoCores, Need: need, Free: free}, false
 	}
 	// Containers without cores of their own need at least one core that is not pinned.
 	sharers, shared := h.Held.Sharers, h.Cores.countMinus(h.Held.Cores)-r.Pinned()
@@ -116,17 +116,17 @@ func fitCPU(h *Host, r *Request) (Lack, bool) {
 		sharers++
 	}
 	if sharers > 0 && shared < 1 {
-		return Lack{Kind: NoShared}, false
+		return Shortage{Kind: NoShared}, false
 	}
-	return Lack{}, true
+	return Shortage{}, true
 }
 
-func fitMemory(h *Host, r *Request) (Lack, bool) {
+func fitMemory(h *Host, r *Request) (Shortage, bool) {
 	if all := max(0, h.Memory-h.Buffer.Memory); r.Memory > all {
-		return Lack{Kind: TooSmall, Need: r.Memory, Free: all, What: "memory", Of: OfMemory}, false
+		return Shortage{Kind: TooSmall, Need: r.Memory, Free: all, What: "memory", Of: OfMemory}, false
 	}
 	if free := h.FreeMemory(); r.Memory > free {
-		return Lack{Kind: NoMemory, Need: r.Memory, Free: free}, false
+		return Shortage{Kind: NoMemory, Need: r.Memory, Free: free}, false
 	}
-	return Lack{}, true
+	return Shortage{}, true
 }

@@ -21,28 +21,28 @@ func TestFitSaysWhatAHostLacksFirst(t *testing.T) {
 	titan := GPURequest{Model: "titan xp"}
 	for name, c := range map[string]struct {
 		r    Request
-		want Lack
+		want Shortage
 	}{
-		"another host":            {Request{Host: "gpu2"}, Lack{Kind: OtherHost, What: "gpu2"}},
-		"more cores than it has":  {Request{MilliCPU: 7 * Core}, Lack{Kind: TooSmall, Need: 7000, Free: 6000}},
-		"more cores than free":    {Request{MilliCPU: 6 * Core}, Lack{Kind: NoCores, Need: 6000, Free: 5000}},
-		"a larger quota":          {Request{MilliCPU: 5001}, Lack{Kind: NoCores, Need: 5001, Free: 5000}},
-		"a core it has not":       {Request{Cores: CPUs(8)}, Lack{Kind: TooSmall, Need: 1000, Free: 6000, What: "cores 8"}},
-		"a core in use":           {Request{Cores: CPUs(0, 1)}, Lack{Kind: NoCores, What: "0-1"}},
-		"more memory than it has": {Request{Memory: 16 << 30}, Lack{Kind: TooSmall, Need: 16 << 30, Free: 15 << 30, What: "memory", Of: OfMemory}},
-		"more memory than free":   {Request{Memory: 15 << 30}, Lack{Kind: NoMemory, Need: 15 << 30, Free: 14 << 30}},
-		"more cards than it has":  {Request{GPUs: []GPURequest{titan, titan, titan}}, Lack{Kind: TooSmall, Need: 3, Free: 2, What: "titan xp", Of: OfGPUs}},
-		"more cards than free":    {Request{GPUs: []GPURequest{titan, titan}}, Lack{Kind: NoGPU, Need: 2, Free: 1, What: "titan xp"}},
-		"any of too many":         {Request{GPUs: []GPURequest{{}, titan, {}}}, Lack{Kind: NoGPU, Need: 3, Free: 2, What: "GPU"}},
-		"a card it has not":       {Request{GPUs: []GPURequest{{UUID: "x"}}}, Lack{Kind: TooSmall, Need: 1, What: "x", Of: OfGPUs}},
-		"a card in use":           {Request{GPUs: []GPURequest{{UUID: "t0"}}}, Lack{Kind: NoGPU, Need: 1, What: "t0"}},
-		"a card and its model":    {Request{GPUs: []GPURequest{{UUID: "t1"}, titan}}, Lack{Kind: NoGPU, Need: 2, Free: 1, What: "titan xp"}},
-		"all cards":               {Request{AllGPUs: true}, Lack{Kind: NoGPU, Need: 3, Free: 2}},
-		"a port in use":           {Request{Ports: []PortRequest{{Host: 80, Proto: "tcp"}}}, Lack{Kind: NoPort, What: "port 80/tcp"}},
-		"one port twice":          {Request{Ports: []PortRequest{{Host: 9, Proto: "tcp"}, {Host: 9, Proto: "tcp"}}}, Lack{Kind: NoPort, What: "port 9/tcp twice"}},
+		"another host":            {Request{Host: "gpu2"}, Shortage{Kind: OtherHost, What: "gpu2"}},
+		"more cores than it has":  {Request{MilliCPU: 7 * Core}, Shortage{Kind: TooSmall, Need: 7000, Free: 6000}},
+		"more cores than free":    {Request{MilliCPU: 6 * Core}, Shortage{Kind: NoCores, Need: 6000, Free: 5000}},
+		"a larger quota":          {Request{MilliCPU: 5001}, Shortage{Kind: NoCores, Need: 5001, Free: 5000}},
+		"a core it has not":       {Request{Cores: CPUs(8)}, Shortage{Kind: TooSmall, Need: 1000, Free: 6000, What: "cores 8"}},
+		"a core in use":           {Request{Cores: CPUs(0, 1)}, Shortage{Kind: NoCores, What: "0-1"}},
+		"more memory than it has": {Request{Memory: 16 << 30}, Shortage{Kind: TooSmall, Need: 16 << 30, Free: 15 << 30, What: "memory", Of: OfMemory}},
+		"more memory than free":   {Request{Memory: 15 << 30}, Shortage{Kind: NoMemory, Need: 15 << 30, Free: 14 << 30}},
+		"more cards than it has":  {Request{GPUs: []GPURequest{titan, titan, titan}}, Shortage{Kind: TooSmall, Need: 3, Free: 2, What: "titan xp", Of: OfGPUs}},
+		"more cards than free":    {Request{GPUs: []GPURequest{titan, titan}}, Shortage{Kind: NoGPU, Need: 2, Free: 1, What: "titan xp"}},
+		"any of too many":         {Request{GPUs: []GPURequest{{}, titan, {}}}, Shortage{Kind: NoGPU, Need: 3, Free: 2, What: "GPU"}},
+		"a card it has not":       {Request{GPUs: []GPURequest{{UUID: "x"}}}, Shortage{Kind: TooSmall, Need: 1, What: "x", Of: OfGPUs}},
+		"a card in use":           {Request{GPUs: []GPURequest{{UUID: "t0"}}}, Shortage{Kind: NoGPU, Need: 1, What: "t0"}},
+		"a card and its model":    {Request{GPUs: []GPURequest{{UUID: "t1"}, titan}}, Shortage{Kind: NoGPU, Need: 2, Free: 1, What: "titan xp"}},
+		"all cards":               {Request{AllGPUs: true}, Shortage{Kind: NoGPU, Need: 3, Free: 2}},
+		"a port in use":           {Request{Ports: []PortRequest{{Host: 80, Proto: "tcp"}}}, Shortage{Kind: NoPort, What: "port 80/tcp"}},
+		"one port twice":          {Request{Ports: []PortRequest{{Host: 9, Proto: "tcp"}, {Host: 9, Proto: "tcp"}}}, Shortage{Kind: NoPort, What: "port 9/tcp twice"}},
 		"a port twice, once of all addresses": {
 			Request{Ports: []PortRequest{{Host: 9, Proto: "tcp", IP: "127.0.0.1"}, {Host: 9, Proto: "tcp"}}},
-			Lack{Kind: NoPort, What: "port 9/tcp twice"},
+			Shortage{Kind: NoPort, What: "port 9/tcp twice"},
 		},
 	} {
 		want := c.want
@@ -68,8 +68,8 @@ func TestFitTakesWhatJustFits(t *testing.T) {
 		"one port on two addresses": {Ports: []PortRequest{
 			{Host: 9, Proto: "tcp", IP: "127.0.0.1"}, {Host: 9, Proto: "tcp", IP: "::1"}}},
 	} {
-		if lack, ok := Fit(testHost(), &r); !ok {
-			t.Errorf("%s: %s", name, lack)
+		if shortage, ok := Fit(testHost(), &r); !ok {
+			t.Errorf("%s: %s", name, shortage)
 		}
 	}
 }
@@ -77,25 +77,25 @@ func TestFitTakesWhatJustFits(t *testing.T) {
 func TestAClosedHostTakesNothing(t *testing.T) {
 	h := testHost()
 	h.Closed = "drained"
-	if lack, ok := Fit(h, &Request{}); ok || lack.Kind != Closed || lack.What != "drained" {
-		t.Errorf("got %+v, %v", lack, ok)
+	if shortage, ok := Fit(h, &Request{}); ok || shortage.Kind != Closed || shortage.What != "drained" {
+		t.Errorf("got %+v, %v", shortage, ok)
 	}
 }
 
 func TestWhoSharesIsLeftACore(t *testing.T) {
 	h := &Host{Name: "h", Cores: CPUs(0, 1)}
 	pinned, sharing := Request{MilliCPU: 2 * Core}, Request{}
-	if lack, ok := Fit(h, &pinned); !ok {
-		t.Fatalf("an empty host refuses to pin all its cores: %s", lack)
+	if shortage, ok := Fit(h, &pinned); !ok {
+		t.Fatalf("an empty host refuses to pin all its cores: %s", shortage)
 	}
 	h.Held.Add(&Grant{})
-	if lack, ok := Fit(h, &pinned); ok || lack.Kind != NoShared {
-		t.Errorf("the last core is pinned although another container shares it: %+v", lack)
+	if shortage, ok := Fit(h, &pinned); ok || shortage.Kind != NoShared {
+		t.Errorf("the last core is pinned although another container shares it: %+v", shortage)
 	}
 	h.Held = Held{}
 	h.Held.Add(&Grant{Cores: CPUs(0, 1)})
-	if lack, ok := Fit(h, &sharing); ok || lack.Kind != NoShared {
-		t.Errorf("a container without cores of its own fits where all cores are pinned: %+v", lack)
+	if shortage, ok := Fit(h, &sharing); ok || shortage.Kind != NoShared {
+		t.Errorf("a container without cores of its own fits where all cores are pinned: %+v", shortage)
 	}
 }
 
@@ -130,8 +130,8 @@ func TestFitAllocatesNothingWhereTheRequestFits(t *testing.T) {
 func TestAnOutsiderNeedsNoCoreLeftToShare(t *testing.T) {
 	h := &Host{Name: "h", Cores: CPUs(0, 1)}
 	h.Held.AddOutside(&Grant{})
-	if lack, ok := Fit(h, &Request{MilliCPU: 2 * Core}); !ok {
-		t.Errorf("not all cores are granted beside an outsider: %s", lack)
+	if shortage, ok := Fit(h, &Request{MilliCPU: 2 * Core}); !ok {
+		t.Errorf("not all cores are granted beside an outsider: %s", shortage)
 	}
 	h.Held.AddOutside(&Grant{Cores: CPUs(1), MilliCPU: 500, Memory: 7})
 	if h.Held.Containers != 2 || h.Held.Sharers != 0 || !h.Held.Cores.Equal(CPUs(1)) || h.Held.MilliCPU != 500 || h.Held.Memory != 7 {

@@ -88,8 +88,8 @@ func BenchmarkHostileAllot(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, lack, ok := Allocate(h, r, 25000, nil); !ok {
-					m := Misfit{r, []Lack{lack}}
+				if _, shortage, ok := Allocate(h, r, 25000, nil); !ok {
+					m := NoFit{r, []Shortage{shortage}}
 					_ = m.Error()
 				}
 			}

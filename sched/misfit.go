@@ -10,37 +10,37 @@ import (
 // shownHosts is the largest number of hosts that a refusal names for one reason.
 const shownHosts = 4
 
-// Misfit is the error if no host fits a request. It has what each host lacks.
-type Misfit struct {
-	Request *Request
-	Lacks   []Lack
+// NoFit is the error if no host fits a request. It has what each host lacks.
+type NoFit struct {
+	Request   *Request
+	Shortages []Shortage
 }
 
 // Error returns the refusal in one sentence, with the reasons grouped by kind, worst first.
-func (m *Misfit) Error() string {
-	if len(m.Lacks) == 0 {
+func (m *NoFit) Error() string {
+	if len(m.Shortages) == 0 {
 		return "no host has joined the cluster that could take " + m.Request.String()
 	}
-	lacks := m.relevant()
-	slices.SortStableFunc(lacks, func(a, b Lack) int {
+	shortages := m.relevant()
+	slices.SortStableFunc(shortages, func(a, b Shortage) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(b.Free, a.Free), cmp.Compare(a.Host, b.Host))
 	})
-	refusal, wayOut := m.refusal(lacks), m.wayOut(lacks)
+	refusal, wayOut := m.refusal(shortages), m.wayOut(shortages)
 	var reasons []string
-	for len(lacks) > 0 {
+	for len(shortages) > 0 {
 		n := 1
-		for n < len(lacks) && lacks[n].Kind == lacks[0].Kind {
+		for n < len(shortages) && shortages[n].Kind == shortages[0].Kind {
 			n++
 		}
-		reasons = append(reasons, reason(lacks[:n]))
-		lacks = lacks[n:]
+		reasons = append(reasons, reason(shortages[:n]))
+		shortages = shortages[n:]
 	}
 	return refusal + strings.Join(reasons, "; ") + m.only() + wayOut
 }
 
-// refusal begins the sentence. The lacks are sorted by kind.
-func (m *Misfit) refusal(lacks []Lack) string {
-	if lacks[len(lacks)-1].Kind == Unsuited {
+// refusal begins the sentence. The shortages are sorted by kind.
+func (m *NoFit) refusal(shortages []Shortage) string {
+	if shortages[len(shortages)-1].Kind == Unsuited {
 		return "no host can run the image with " + m.Request.String() + ": "
 	}
 	if wanted := m.Request.String(); wanted != anything {
@@ -50,12 +50,12 @@ func (m *Misfit) refusal(lacks []Lack) string {
 }
 
 // only explains why other hosts were not considered.
-func (m *Misfit) only() string {
+func (m *NoFit) only() string {
 	if m.Request.HostReason != "" {
 		return fmt.Sprintf(" (only %s will do: %s)", m.Request.Host, m.Request.HostReason)
 	}
 	var rules []string
-	for _, l := range m.Lacks {
+	for _, l := range m.Shortages {
 		if l.Kind != Excluded {
 			for _, rule := range m.Request.Only {
 				rules = append(rules, rule.Words)
@@ -69,71 +69,71 @@ func (m *Misfit) only() string {
 	return fmt.Sprintf(" (only a host that meets %s will do)", strings.Join(rules, " and "))
 }
 
-// relevant returns the lacks to report. It leaves out hosts that the request excludes, unless it
+// relevant returns the shortages to report. It leaves out hosts that the request excludes, unless it
 // excludes all of them.
-func (m *Misfit) relevant() []Lack {
-	for _, l := range m.Lacks {
+func (m *NoFit) relevant() []Shortage {
+	for _, l := range m.Shortages {
 		if l.Host == m.Request.Host {
-			return []Lack{l}
+			return []Shortage{l}
 		}
 	}
 	for _, unasked := range []Kind{Excluded, OtherHost} {
-		asked := slices.DeleteFunc(slices.Clone(m.Lacks), func(l Lack) bool { return l.Kind == OtherHost || l.Kind == unasked })
+		asked := slices.DeleteFunc(slices.Clone(m.Shortages), func(l Shortage) bool { return l.Kind == OtherHost || l.Kind == unasked })
 		if len(asked) > 0 {
 			return asked
 		}
 	}
-	l := m.Lacks[0]
+	l := m.Shortages[0]
 	l.Host = l.What
-	return []Lack{l}
+	return []Shortage{l}
 }
 
-func reason(lacks []Lack) string {
+func reason(shortages []Shortage) string {
 	var words []string
-	for _, l := range lacks[:min(len(lacks), shownHosts)] {
+	for _, l := range shortages[:min(len(shortages), shownHosts)] {
 		words = append(words, l.String())
 	}
-	if more := len(lacks) - shownHosts; more > 0 {
+	if more := len(shortages) - shownHosts; more > 0 {
 		words = append(words, fmt.Sprintf("and %d more hosts likewise", more))
 	}
 	return strings.Join(words, ", ")
 }
 
-// Nameless returns the misfit for a reader who may not see who has closed GPUs.
-func (m *Misfit) Nameless() *Misfit {
-	lacks := slices.Clone(m.Lacks)
-	for i := range lacks {
-		lacks[i] = lacks[i].Nameless()
+// Nameless returns the error for a reader who may not see who has closed GPUs.
+func (m *NoFit) Nameless() *NoFit {
+	shortages := slices.Clone(m.Shortages)
+	for i := range shortages {
+		shortages[i] = shortages[i].Nameless()
 	}
-	return &Misfit{m.Request, lacks}
+	return &NoFit{m.Request, shortages}
 }
 
-// WithoutRules returns the misfit for a reader who may not see the request's container. Its rules and the
+// WithoutRules returns the error for a reader who may not see the request's container. Its rules and the
 // reason for its host may name its owner's containers, volumes, networks and paths.
-func (m *Misfit) WithoutRules() *Misfit {
-	r, lacks := *m.Request, slices.Clone(m.Lacks)
+func (m *NoFit) WithoutRules() *NoFit {
+	r, shortages := *m.Request, slices.Clone(m.Shortages)
 	r.HostReason, r.Only, r.Requires = "", nil, nil
-	for i := range lacks {
-		switch lacks[i].Kind {
+	for i := range shortages {
+		switch shortages[i].Kind {
 		case Excluded:
-			lacks[i].What = "its rules"
+			shortages[i].What = "its rules"
 		case Closed:
-			lacks[i].Why, lacks[i].WhyNameless = "", ""
+			shortages[i].Why, shortages[i].WhyNameless = "", ""
 		case Unsuited:
-			lacks[i].What = "something else"
+			shortages[i].What = "something else"
 		}
 	}
-	return &Misfit{&r, lacks}
+	return &NoFit{&r, shortages}
 }
 
-// Nameless returns the lack for a reader who may not see who has closed GPUs.
-func (l Lack) Nameless() Lack {
+// Nameless returns the shortage for a reader who may not see who has closed GPUs.
+func (l Shortage) Nameless() Shortage {
 	l.Why = l.WhyNameless
 	return l
 }
 
 // String describes what one host lacks, such as "gpu2 has 1× TITAN Xp free".
-func (l Lack) String() string {
+func (l Shortage) String() string {
 	if l.Kind == OtherHost {
 		return "no host is named " + l.Host
 	}
@@ -141,7 +141,7 @@ func (l Lack) String() string {
 }
 
 // Predicate is String without the host, such as "has 1× TITAN Xp free".
-func (l Lack) Predicate() string {
+func (l Shortage) Predicate() string {
 	switch l.Kind {
 	case Excluded:
 		return "does not meet " + l.What
@@ -189,7 +189,7 @@ func (l Lack) Predicate() string {
 	return "is not " + l.What
 }
 
-func (l Lack) whole() string {
+func (l Shortage) whole() string {
 	switch l.Of {
 	case OfMemory:
 		return Bytes(l.Free)

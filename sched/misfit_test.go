@@ -9,12 +9,12 @@ func TestARefusalExplainsItself(t *testing.T) {
 	besideDB := Request{MilliCPU: Core, Host: "gpu9", HostReason: "container db is there"}
 	for _, c := range []struct {
 		want string
-		m    Misfit
+		m    NoFit
 	}{
-		{"no host has joined the cluster that could take 8 cores", Misfit{Request: &cores}},
+		{"no host has joined the cluster that could take 8 cores", NoFit{Request: &cores}},
 		{
 			"no host has 2× TITAN Xp free: gpu3 is drained; gpu1 has 1× TITAN Xp free, gpu2 has 0× TITAN Xp free",
-			Misfit{&titans, []Lack{
+			NoFit{&titans, []Shortage{
 				{Host: "gpu2", Kind: NoGPU, Need: 2, What: "TITAN Xp"},
 				{Host: "gpu1", Kind: NoGPU, Need: 2, Free: 1, What: "TITAN Xp"},
 				{Host: "gpu3", Kind: Closed, What: "drained"},
@@ -22,24 +22,24 @@ func TestARefusalExplainsItself(t *testing.T) {
 		},
 		{
 			"no host has 8 cores free: a has 7 cores free, b has 7 cores free, c has 7 cores free, d has 7 cores free, and 2 more hosts likewise",
-			Misfit{&cores, []Lack{
+			NoFit{&cores, []Shortage{
 				{Host: "f", Kind: NoCores, Free: 7000}, {Host: "e", Kind: NoCores, Free: 7000}, {Host: "d", Kind: NoCores, Free: 7000},
 				{Host: "c", Kind: NoCores, Free: 7000}, {Host: "b", Kind: NoCores, Free: 7000}, {Host: "a", Kind: NoCores, Free: 7000},
 			}},
 		},
 		{
 			"no host has 1 core free: no host is named gpu9",
-			Misfit{&onGPU9, []Lack{{Host: "gpu1", Kind: OtherHost, What: "gpu9"}, {Host: "gpu2", Kind: OtherHost, What: "gpu9"}}},
+			NoFit{&onGPU9, []Shortage{{Host: "gpu1", Kind: OtherHost, What: "gpu9"}, {Host: "gpu2", Kind: OtherHost, What: "gpu9"}}},
 		},
 		{
 			"no host has 1 core free: gpu9 has 0.5 cores free",
-			Misfit{&onGPU9, []Lack{{Host: "gpu1", Kind: OtherHost, What: "gpu9"}, {Host: "gpu9", Kind: NoCores, Free: 500}}},
+			NoFit{&onGPU9, []Shortage{{Host: "gpu1", Kind: OtherHost, What: "gpu9"}, {Host: "gpu9", Kind: NoCores, Free: 500}}},
 		},
 		{
 			"no host has 1 core free: gpu9 is unreachable (only gpu9 will do: container db is there)",
-			Misfit{&besideDB, []Lack{{Host: "gpu1", Kind: OtherHost, What: "gpu9"}, {Host: "gpu2", Kind: Closed, What: "drained"}, {Host: "gpu9", Kind: Closed, What: "unreachable"}}},
+			NoFit{&besideDB, []Shortage{{Host: "gpu1", Kind: OtherHost, What: "gpu9"}, {Host: "gpu2", Kind: Closed, What: "drained"}, {Host: "gpu9", Kind: Closed, What: "unreachable"}}},
 		},
-		{"no host can take a container: gpu1 is drained", Misfit{&Request{}, []Lack{{Host: "gpu1", Kind: Closed, What: "drained"}}}},
+		{"no host can take a container: gpu1 is drained", NoFit{&Request{}, []Shortage{{Host: "gpu1", Kind: Closed, What: "drained"}}}},
 	} {
 		if got := c.m.Error(); got != c.want {
 			t.Errorf("got  %q\nwant %q", got, c.want)
@@ -47,8 +47,8 @@ func TestARefusalExplainsItself(t *testing.T) {
 	}
 }
 
-func TestALackNamesHostAndResource(t *testing.T) {
-	for want, l := range map[string]Lack{
+func TestAShortageNamesHostAndResource(t *testing.T) {
+	for want, l := range map[string]Shortage{
 		"gpu1 has only 4 cores in all":          {Kind: TooSmall, Free: 4000},
 		"gpu1 has only 8 GB in all":             {Kind: TooSmall, Free: 8 << 30, What: "memory", Of: OfMemory},
 		"gpu1 has only 1× TITAN Xp in all":      {Kind: TooSmall, Free: 1, What: "TITAN Xp", Of: OfGPUs},
@@ -99,18 +99,18 @@ func TestARefusalSaysWhichGPUsAreClosedAndWhy(t *testing.T) {
 			}
 			h.GPUs = append(h.GPUs, gpu)
 		}
-		if lack, ok := Fit(h, &Request{GPUs: c.requests, AllGPUs: c.requests == nil}); ok || lack.String() != c.want {
-			t.Errorf("got  %q\nwant %q", lack, c.want)
+		if shortage, ok := Fit(h, &Request{GPUs: c.requests, AllGPUs: c.requests == nil}); ok || shortage.String() != c.want {
+			t.Errorf("got  %q\nwant %q", shortage, c.want)
 		}
 	}
 }
 
 func TestOtherUsersDoNotReadWhyAHostIsRuledOut(t *testing.T) {
-	misfit := (&Misfit{&Request{}, []Lack{RuledOut("gpu1", "volume data is moving")}}).Nameless()
-	if got := misfit.Lacks[0].String(); got != "gpu1 is ruled out: volume data is moving" {
+	noFit := (&NoFit{&Request{}, []Shortage{RuledOut("gpu1", "volume data is moving")}}).Nameless()
+	if got := noFit.Shortages[0].String(); got != "gpu1 is ruled out: volume data is moving" {
 		t.Errorf("the owner reads %q", got)
 	}
-	if got := misfit.WithoutRules().Lacks[0].String(); got != "gpu1 is ruled out" {
+	if got := noFit.WithoutRules().Shortages[0].String(); got != "gpu1 is ruled out" {
 		t.Errorf("other users read %q", got)
 	}
 }

@@ -20,12 +20,12 @@ type Load struct {
 //   - the order in hosts
 //
 // Pick calls load with the ID of each host that fits; load may be nil. It costs one Fit per host.
-func Pick(hosts []*Host, load func(id string) Load, r *Request, n int) ([]*Host, *Misfit) {
+func Pick(hosts []*Host, load func(id string) Load, r *Request, n int) ([]*Host, *NoFit) {
 	best := make([]ranked, 0, n+1)
-	misfit := &Misfit{Request: r}
+	noFit := &NoFit{Request: r}
 	for _, h := range hosts {
-		if lack, ok := Fit(h, r); !ok {
-			misfit.Lacks = append(misfit.Lacks, lack)
+		if shortage, ok := Fit(h, r); !ok {
+			noFit.Shortages = append(noFit.Shortages, shortage)
 			continue
 		}
 		c := ranked{host: h, unmet: r.CountUnmet(h, true), slack: h.Slack(r)}
@@ -42,7 +42,7 @@ func Pick(hosts []*Host, load func(id string) Load, r *Request, n int) ([]*Host,
 		best = insert(best, c, n)
 	}
 	if len(best) == 0 {
-		return nil, misfit
+		return nil, noFit
 	}
 	picked := make([]*Host, len(best))
 	for i := range best {

@@ -67,11 +67,11 @@ func TestPickOrdersHosts(t *testing.T) {
 
 func TestPickTellsWhatEveryHostLacks(t *testing.T) {
 	hosts := []*Host{hostWith("a", 0), hostWith("b", 1)}
-	best, misfit := Pick(hosts, nil, &Request{GPUs: make([]GPURequest, 2)}, 5)
-	if len(best) != 0 || misfit == nil {
-		t.Fatalf("got %v, %v", best, misfit)
+	best, noFit := Pick(hosts, nil, &Request{GPUs: make([]GPURequest, 2)}, 5)
+	if len(best) != 0 || noFit == nil {
+		t.Fatalf("got %v, %v", best, noFit)
 	}
-	if got, want := misfit.Error(), "no host has 2× GPU free: b has only 1× GPU in all, a has no GPU"; got != want {
+	if got, want := noFit.Error(), "no host has 2× GPU free: b has only 1× GPU in all, a has no GPU"; got != want {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 }

@@ -108,7 +108,7 @@ func (w *PortRequest) socket(number int) Socket { return Socket{uint16(number), 
 // fewPorts is the number of ports up to which comparing each port with all others is cheap.
 const fewPorts = 16
 
-func fitPorts(h *Host, r *Request) (Lack, bool) {
+func fitPorts(h *Host, r *Request) (Shortage, bool) {
 	var own sockets // the ports of the request itself, if it has many
 	if len(r.Ports) > fewPorts {
 		own = make(sockets, len(r.Ports))
@@ -120,10 +120,10 @@ func fitPorts(h *Host, r *Request) (Lack, bool) {
 			continue
 		}
 		if h.Held.HasSocket(w.socket(int(w.Host))) {
-			return Lack{Kind: NoPort, What: w.words()}, false
+			return Shortage{Kind: NoPort, What: w.words()}, false
 		}
 		if own.has(w.socket(int(w.Host))) || own == nil && slices.ContainsFunc(r.Ports[:i], w.meets) {
-			return Lack{Kind: NoPort, What: w.words() + " twice"}, false
+			return Shortage{Kind: NoPort, What: w.words() + " twice"}, false
 		}
 		if own != nil {
 			own.add(w.socket(int(w.Host)))
@@ -132,7 +132,7 @@ func fitPorts(h *Host, r *Request) (Lack, bool) {
 	if ranges {
 		return allotRanges(h, r, make([]int, len(r.Ports)), nil)
 	}
-	return Lack{}, true
+	return Shortage{}, true
 }
 
 // meets reports whether both requests name the same port at a common address.
@@ -142,9 +142,9 @@ func (w *PortRequest) meets(o PortRequest) bool {
 
 // allotPorts grants first the ports that the request names, then one port for each range, then the
 // ports that the cluster chooses.
-func allotPorts(h *Host, r *Request, first uint16, next func(string, int) int) ([]Binding, Lack, bool) {
+func allotPorts(h *Host, r *Request, first uint16, next func(string, int) int) ([]Binding, Shortage, bool) {
 	if len(r.Ports) == 0 {
-		return nil, Lack{}, true
+		return nil, Shortage{}, true
 	}
 	numbers := make([]int, len(r.Ports))
 	if _, ok := allotRanges(h, r, numbers, next); !ok { // not possible without ports that other hosts have: allow those
@@ -158,7 +158,7 @@ func allotPorts(h *Host, r *Request, first uint16, next func(string, int) int) (
 		if numbers[i] == 0 {
 			numbers[i] = choosePort(h, own, w.Proto, max(int(first), 1, from[w.Proto]), next)
 			if numbers[i] > lastPort {
-				return nil, Lack{Kind: NoPort, Of: OfPortRange, What: fmt.Sprintf("port from %d up", first)}, false
+				return nil, Shortage{Kind: NoPort, Of: OfPortRange, What: fmt.Sprintf("port from %d up", first)}, false
 			}
 			from[w.Proto] = numbers[i] + 1
 		}
@@ -167,7 +167,7 @@ func allotPorts(h *Host, r *Request, first uint16, next func(string, int) int) (
 			granted[i].Container = granted[i].Host
 		}
 	}
-	return granted, Lack{}, true
+	return granted, Shortage{}, true
 }
 
 // named fills in the numbers of the ports that the request names. It returns the sockets of all
@@ -188,7 +188,7 @@ func (r *Request) named(numbers []int) sockets {
 
 // allotRanges chooses a port for each range and stores it in numbers. Ranges that end first choose
 // first: otherwise another range could take their last free port although it has others.
-func allotRanges(h *Host, r *Request, numbers []int, next func(string, int) int) (Lack, bool) {
+func allotRanges(h *Host, r *Request, numbers []int, next func(string, int) int) (Shortage, bool) {
 	var ranges []int
 	for i := range r.Ports {
 		if r.Ports[i].ranged() {
@@ -196,18 +196,18 @@ func allotRanges(h *Host, r *Request, numbers []int, next func(string, int) int)
 		}
 	}
 	if len(ranges) == 0 {
-		return Lack{}, true
+		return Shortage{}, true
 	}
 	slices.SortStableFunc(ranges, func(i, j int) int { return int(r.Ports[i].End) - int(r.Ports[j].End) })
 	own := r.named(numbers)
 	for _, i := range ranges {
 		w := &r.Ports[i]
 		if numbers[i] = w.choose(h, own, next); numbers[i] == 0 {
-			return Lack{Kind: NoPort, What: w.words()}, false
+			return Shortage{Kind: NoPort, What: w.words()}, false
 		}
 		own.add(w.socket(numbers[i]))
 	}
-	return Lack{}, true
+	return Shortage{}, true
 }
 
 // choose returns the lowest port of the request's range that is free on the host, or 0. It prefers

@@ -19,9 +19,9 @@ func TestRangesThatEndFirstChooseFirst(t *testing.T) {
 		{[]PortRequest{of(7, 8), of(7, 8), of(7, 8)}, nil},
 		{[]PortRequest{of(7, 8), {Proto: "tcp"}, {Proto: "tcp"}}, []uint16{7, 8, 9}},
 	} {
-		g, lack, ok := Allocate(h, &Request{Ports: c.ports}, 7, nil)
+		g, shortage, ok := Allocate(h, &Request{Ports: c.ports}, 7, nil)
 		if _, fits := Fit(h, &Request{Ports: c.ports}); fits != ok || ok != (c.want != nil) {
-			t.Errorf("%v: fits %v, granted %v: %s", c.ports, fits, ok, lack)
+			t.Errorf("%v: fits %v, granted %v: %s", c.ports, fits, ok, shortage)
 			continue
 		}
 		var got []uint16
@@ -45,8 +45,8 @@ func TestARangeTakesWhatFitsWhereOtherHostsHaveSomeOfIt(t *testing.T) {
 		return from
 	}
 	r := &Request{Ports: []PortRequest{{Host: 7, End: 8, Proto: "tcp"}, {Host: 8, End: 9, Proto: "tcp"}}}
-	if g, lack, ok := Allocate(h, r, 1, next); !ok || g.Ports[0].Host != 7 || g.Ports[1].Host != 8 {
-		t.Errorf("got %+v, %+v", g, lack)
+	if g, shortage, ok := Allocate(h, r, 1, next); !ok || g.Ports[0].Host != 7 || g.Ports[1].Host != 8 {
+		t.Errorf("got %+v, %+v", g, shortage)
 	}
 }
 
@@ -84,8 +84,8 @@ func BenchmarkAllotThousandsOfPorts(b *testing.B) {
 		r.Ports = append(r.Ports, PortRequest{Host: 2000 + n, Proto: "tcp"})
 	}
 	for b.Loop() {
-		if _, lack, ok := Allocate(h, &r, 1, nil); !ok {
-			b.Fatal(lack)
+		if _, shortage, ok := Allocate(h, &r, 1, nil); !ok {
+			b.Fatal(shortage)
 		}
 	}
 }

@@ -4,13 +4,13 @@ package sched
 // request. The container's current grant must not be counted in h.Held. It keeps as many of its
 // pinned cores as it may, and gets new ones near them. If cores is not empty, it gets exactly these
 // cores. GPUs and ports stay the same. Regrant fails if Fit fails.
-func Reallocate(h *Host, held *Grant, r *Request, cores CPUSet) (*Grant, Lack, bool) {
+func Reallocate(h *Host, held *Grant, r *Request, cores CPUSet) (*Grant, Shortage, bool) {
 	want := Request{MilliCPU: r.MilliCPU, Cores: r.Cores, Memory: r.Memory}
 	if cores.Count() > 0 {
 		want.Cores = cores
 	}
-	if lack, ok := Fit(h, &want); !ok {
-		return nil, lack, false
+	if shortage, ok := Fit(h, &want); !ok {
+		return nil, shortage, false
 	}
 	g := *held
 	g.Memory, g.MilliCPU, g.Cores = want.Memory, 0, CPUSet{}
@@ -22,7 +22,7 @@ func Reallocate(h *Host, held *Grant, r *Request, cores CPUSet) (*Grant, Lack, b
 	default:
 		g.MilliCPU = want.MilliCPU
 	}
-	return &g, Lack{}, true
+	return &g, Shortage{}, true
 }
 
 // Union returns the grant that covers g and other. It is for a container that has one of them and

@@ -8,7 +8,7 @@ func TestRegrantKeepsTheCoresThatThereAre(t *testing.T) {
 		held  Grant
 		r     Request
 		cores CPUSet
-		want  string // cores, thousandths and bytes; or the lack
+		want  string // cores, thousandths and bytes; or the shortage
 	}{
 		"more cores":           {Grant{Cores: CPUs(4, 5)}, Request{MilliCPU: 3000}, CPUSet{}, "1,4-5"},
 		"fewer cores":          {Grant{Cores: CPUs(4, 5)}, Request{MilliCPU: 1000}, CPUSet{}, "4"},
@@ -25,10 +25,10 @@ func TestRegrantKeepsTheCoresThatThereAre(t *testing.T) {
 		h := &Host{Name: "h", Cores: CPUs(0, 1, 2, 3, 4, 5), Memory: 16}
 		h.Held.Add(&others)
 		c.held.GPUs, c.held.Ports = []string{"g"}, []Binding{{Host: 81, Proto: "tcp"}}
-		g, lack, ok := Reallocate(h, &c.held, &c.r, c.cores)
+		g, shortage, ok := Reallocate(h, &c.held, &c.r, c.cores)
 		if !ok {
-			if lack.String() != c.want {
-				t.Errorf("%s: %s, want %s", name, lack, c.want)
+			if shortage.String() != c.want {
+				t.Errorf("%s: %s, want %s", name, shortage, c.want)
 			}
 			continue
 		}

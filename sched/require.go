@@ -162,18 +162,18 @@ func (h *Host) closing(gpus []int) *Host {
 }
 
 // fitSuitedGPUs is fitGPUs with only those GPUs that can run the request's image.
-func fitSuitedGPUs(h *Host, r *Request) (Lack, bool) {
+func fitSuitedGPUs(h *Host, r *Request) (Shortage, bool) {
 	unsuited := h.unsuitedGPUs(r)
-	lack, ok := fitGPUs(h.closing(unsuited), r)
-	if ok || len(unsuited) == 0 || lack.Kind == TooSmall {
-		return lack, ok
+	shortage, ok := fitGPUs(h.closing(unsuited), r)
+	if ok || len(unsuited) == 0 || shortage.Kind == TooSmall {
+		return shortage, ok
 	}
 	empty := Host{GPUs: slices.Clone(h.GPUs)}
 	for i := range empty.GPUs {
 		empty.GPUs[i].Closed, empty.GPUs[i].Reserved = Closure{}, 0
 	}
 	if _, later := fitGPUs(empty.closing(unsuited), r); later {
-		return lack, false
+		return shortage, false
 	}
 	wanted := slices.IndexFunc(unsuited, func(i int) bool {
 		return slices.ContainsFunc(r.GPUs, func(w GPURequest) bool { return w.takes(&h.GPUs[i]) })
@@ -183,8 +183,8 @@ func fitSuitedGPUs(h *Host, r *Request) (Lack, bool) {
 
 // Unsuited reports whether the host would have the request's GPUs if it were not for the requirements, and
 // then returns that lack. Nothing else about the host matters.
-func (h *Host) Unsuited(r *Request) (Lack, bool) {
-	lack, ok := fitSuitedGPUs(h, r)
-	lack.Host = h.Name
-	return lack, !ok && lack.Kind == Unsuited
+func (h *Host) Unsuited(r *Request) (Shortage, bool) {
+	shortage, ok := fitSuitedGPUs(h, r)
+	shortage.Host = h.Name
+	return shortage, !ok && shortage.Kind == Unsuited
 }

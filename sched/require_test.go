@@ -185,30 +185,30 @@ func TestOnlyGPUsThatCanRunTheImageAreGranted(t *testing.T) {
 	h := &Host{Name: "h", Cores: CPUs(0, 1), GPUs: []GPU{{UUID: "a", Model: "TITAN Xp", Traits: old}, {UUID: "b", Model: "A40", Traits: young}}}
 	requires := ReadRequirements([]string{"NVIDIA_REQUIRE_ARCH=arch>=8.0"})
 	one := &Request{GPUs: []GPURequest{{}}, Requires: requires}
-	g, lack, ok := Allocate(h, one, 1000, nil)
+	g, shortage, ok := Allocate(h, one, 1000, nil)
 	if !ok || !slices.Equal(g.GPUs, []string{"b"}) {
-		t.Fatalf("granted %+v: %v", g, lack)
+		t.Fatalf("granted %+v: %v", g, shortage)
 	}
 	h.Held.Add(g)
-	if lack, _ := Fit(h, one); lack.String() != "h has 0× GPU free (1 unavailable: not what the image needs)" {
-		t.Errorf("while the suited GPU is held: %s", lack)
+	if shortage, _ := Fit(h, one); shortage.String() != "h has 0× GPU free (1 unavailable: not what the image needs)" {
+		t.Errorf("while the suited GPU is held: %s", shortage)
 	}
 	for _, r := range []Request{{GPUs: []GPURequest{{}, {}}}, {GPUs: []GPURequest{{}, {Model: "A40"}}}, {GPUs: []GPURequest{{UUID: "a"}}}, {AllGPUs: true}} {
 		r.Requires = requires
 		const want = "h has CUDA 12.2 (driver 535.183.01, compute capability 6.1) on some of its GPUs, but the image needs compute capability 8.0 or later"
-		if lack, _ := Fit(h, &r); lack.Kind != Unsuited || lack.String() != want {
-			t.Errorf("%s: %s", &r, lack)
+		if shortage, _ := Fit(h, &r); shortage.Kind != Unsuited || shortage.String() != want {
+			t.Errorf("%s: %s", &r, shortage)
 		}
 	}
-	if lack, _ := Fit(h, &Request{GPUs: make([]GPURequest, 3), Requires: requires}); lack.Kind != TooSmall {
-		t.Errorf("more GPUs than there are: %s", lack)
+	if shortage, _ := Fit(h, &Request{GPUs: make([]GPURequest, 3), Requires: requires}); shortage.Kind != TooSmall {
+		t.Errorf("more GPUs than there are: %s", shortage)
 	}
 	h.Held.MilliCPU = 2 * Core
-	if lack, _ := Fit(h, &Request{MilliCPU: Core, AllGPUs: true, Requires: requires}); lack.Kind != Unsuited {
-		t.Errorf("without free cores, too: %s", lack)
+	if shortage, _ := Fit(h, &Request{MilliCPU: Core, AllGPUs: true, Requires: requires}); shortage.Kind != Unsuited {
+		t.Errorf("without free cores, too: %s", shortage)
 	}
-	_, misfit := Pick([]*Host{h}, nil, needs("NVIDIA_REQUIRE_SECRET=cuda>=13.7"), 1)
-	if said := misfit.WithoutRules().Error(); !strings.Contains(misfit.Error(), "SECRET") || strings.Contains(said, "SECRET") || strings.Contains(said, "13.7") {
+	_, noFit := Pick([]*Host{h}, nil, needs("NVIDIA_REQUIRE_SECRET=cuda>=13.7"), 1)
+	if said := noFit.WithoutRules().Error(); !strings.Contains(noFit.Error(), "SECRET") || strings.Contains(said, "SECRET") || strings.Contains(said, "13.7") {
 		t.Errorf("other users read: %s", said)
 	}
 }

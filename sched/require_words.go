@@ -9,9 +9,9 @@ import (
 // unsuitedWords say why a GPU is left out although the host has others that suit the image.
 const unsuitedWords = "not what the image needs"
 
-// describeUnsuited returns the lack of a host on which GPUs with these traits, which do not meet the request's
+// describeUnsuited returns the shortage of a host on which GPUs with these traits, which do not meet the request's
 // requirements, are needed. Some says that it has other GPUs, too.
-func (r *Request) describeUnsuited(t Traits, some bool) Lack {
+func (r *Request) describeUnsuited(t Traits, some bool) Shortage {
 	unmet := r.unmetOn(t)
 	details := []string{"driver " + cmp.Or(t.Driver, "unknown")}
 	if t.Brand != "" && strings.Contains(unmet.Terms, "brand") {
@@ -24,7 +24,7 @@ func (r *Request) describeUnsuited(t Traits, some bool) Lack {
 	if some {
 		has += " on some of its GPUs"
 	}
-	return Lack{Kind: Unsuited, What: unmet.describe(), Why: has, WhyNameless: has}
+	return Shortage{Kind: Unsuited, What: unmet.describe(), Why: has, WhyNameless: has}
 }
 
 // describe puts the first alternative into words, such as "CUDA 12.8 or later". In NVIDIA's images the others
@@ -53,8 +53,8 @@ func (r *Request) WayOut() string {
 }
 
 // wayOut returns the request's WayOut as the end of a refusal, or "" if no host is ruled out for the image.
-func (m *Misfit) wayOut(lacks []Lack) string {
-	if len(m.Request.Requires) == 0 || !slices.ContainsFunc(lacks, func(l Lack) bool { return l.Kind == Unsuited }) {
+func (m *NoFit) wayOut(shortages []Shortage) string {
+	if len(m.Request.Requires) == 0 || !slices.ContainsFunc(shortages, func(l Shortage) bool { return l.Kind == Unsuited }) {
 		return ""
 	}
 	return "; " + m.Request.WayOut()

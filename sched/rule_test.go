@@ -5,12 +5,12 @@ import "testing"
 func TestARuleLeavesHostsOutAndAPreferenceOrdersThem(t *testing.T) {
 	hosts := []*Host{{ID: "a", Name: "a", Cores: CPUs(0)}, {ID: "b", Name: "b", Cores: CPUs(0)}, {ID: "c", Name: "c", Cores: CPUs(0)}}
 	names := func(r Request) (text string) {
-		best, misfit := Pick(hosts, nil, &r, 5)
+		best, noFit := Pick(hosts, nil, &r, 5)
 		for _, h := range best {
 			text += h.Name
 		}
-		if misfit != nil {
-			text = misfit.Error()
+		if noFit != nil {
+			text = noFit.Error()
 		}
 		return text
 	}

@@ -29,10 +29,10 @@ func TestNothingIsGrantedTwiceInAnyOrderOfGrantsAndReleases(t *testing.T) {
 
 func (m *machine) grant(t *rapid.T) {
 	r := drawRequest(t)
-	lack, fits := Fit(&m.host, &r)
+	shortage, fits := Fit(&m.host, &r)
 	g, why, ok := Allocate(&m.host, &r, 25000, nil)
-	if ok != fits || why != lack {
-		t.Fatalf("Fit says %v (%s), Allot %v (%s)", fits, lack, ok, why)
+	if ok != fits || why != shortage {
+		t.Fatalf("Fit says %v (%s), Allot %v (%s)", fits, shortage, ok, why)
 	}
 	if !ok {
 		return

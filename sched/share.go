@@ -196,11 +196,11 @@ func (h *Host) Slack(r *Request) int64 {
 	return NoSlack
 }
 
-func fitShare(h *Host, w *GPURequest) (Lack, bool) {
+func fitShare(h *Host, w *GPURequest) (Shortage, bool) {
 	if h.findSpot(w, true).gpu >= 0 {
-		return Lack{}, true
+		return Shortage{}, true
 	}
-	lack := Lack{Kind: NoGPU, Of: OfGPUMemory, Need: w.Share, Free: h.findLargestShare(w), What: w.words()}
+	shortage := Shortage{Kind: NoGPU, Of: OfGPUMemory, Need: w.Share, Free: h.findLargestShare(w), What: w.words()}
 	suitable, reserved := 0, 0
 	for i := range h.GPUs {
 		g := &h.GPUs[i]
@@ -216,17 +216,17 @@ func fitShare(h *Host, w *GPURequest) (Lack, bool) {
 	case suitable == 0:
 		return describeUnshared(h, w), false
 	case reserved > 0:
-		lack.Why = fmt.Sprint(reserved, " reserved for a queued container")
-		lack.WhyNameless = lack.Why
+		shortage.Why = fmt.Sprint(reserved, " reserved for a queued container")
+		shortage.WhyNameless = shortage.Why
 	default:
-		lack.Why, lack.WhyNameless = h.closedReasons(func(i int) bool { return w.takes(&h.GPUs[i]) })
+		shortage.Why, shortage.WhyNameless = h.closedReasons(func(i int) bool { return w.takes(&h.GPUs[i]) })
 	}
-	return lack, false
+	return shortage, false
 }
 
-// describeUnshared returns the lack of a host none of whose GPUs could ever take the share.
-func describeUnshared(h *Host, w *GPURequest) Lack {
-	lack := Lack{Kind: TooSmall, Of: OfGPUs, Need: 1, What: w.words()}
+// describeUnshared returns the shortage of a host none of whose GPUs could ever take the share.
+func describeUnshared(h *Host, w *GPURequest) Shortage {
+	shortage := Shortage{Kind: TooSmall, Of: OfGPUs, Need: 1, What: w.words()}
 	largest := int64(0)
 	for i := range h.GPUs {
 		g := &h.GPUs[i]
@@ -235,13 +235,13 @@ func describeUnshared(h *Host, w *GPURequest) Lack {
 		}
 		largest = max(largest, g.Shareable())
 		if why := g.WhyUnshared(); why != "" {
-			lack.What = w.words() + " that can be shared (" + why + ")"
+			shortage.What = w.words() + " that can be shared (" + why + ")"
 		}
 	}
 	if largest > 0 {
-		return Lack{Kind: TooSmall, Of: OfGPUMemory, Need: w.Share, Free: largest, What: w.words()}
+		return Shortage{Kind: TooSmall, Of: OfGPUMemory, Need: w.Share, Free: largest, What: w.words()}
 	}
-	return lack
+	return shortage
 }
 
 // CountOn returns the least that a request for GPUs would count on the host, or 0 if the host has no GPU for its share.

@@ -51,9 +51,9 @@ func gpuHost(size, models, held int) *Host {
 func everyRequest(t *testing.T, h *Host, requests []GPURequest, more int) {
 	t.Helper()
 	want := assign(h, requests, make([]bool, len(h.GPUs)))
-	g, lack, ok := Allocate(h, &Request{GPUs: requests}, 1, nil)
+	g, shortage, ok := Allocate(h, &Request{GPUs: requests}, 1, nil)
 	if ok != want || ok && !covers(h, g.GPUs, requests) {
-		t.Fatalf("%v of %v, held %v: got %+v (%s), an assignment exists: %v", requests, h.GPUs, h.Held.gpus, g, lack, want)
+		t.Fatalf("%v of %v, held %v: got %+v (%s), an assignment exists: %v", requests, h.GPUs, h.Held.gpus, g, shortage, want)
 	}
 	for _, w := range requesting() {
 		if more > 0 {
@@ -131,16 +131,16 @@ func everyCPURequest(t *testing.T, h *Host) {
 	t.Helper()
 	for n := 1; n <= 4; n++ {
 		r := Request{MilliCPU: int64(n) * Core}
-		if lack, ok := Fit(h, &r); ok != pinnable(h, n) {
+		if shortage, ok := Fit(h, &r); ok != pinnable(h, n) {
 			t.Fatalf("%d cores of %s, held %s, %d sharers with %d, %d kept: %v (%s)",
-				n, h.Cores, h.Held.Cores, h.Held.Sharers, h.Held.MilliCPU, h.Buffer.Cores, ok, lack)
+				n, h.Cores, h.Held.Cores, h.Held.Sharers, h.Held.MilliCPU, h.Buffer.Cores, ok, shortage)
 		}
 	}
 	shared := h.Shared().Count()
 	for _, q := range []int64{1, 500, 1300, 2500} {
 		want := bearable(h, shared, h.Held.Sharers+1, h.Held.MilliCPU+q)
-		if lack, ok := Fit(h, &Request{MilliCPU: q}); ok != want {
-			t.Fatalf("a quota of %d beside %d on %d cores, %d kept: %v (%s)", q, h.Held.MilliCPU, shared, h.Buffer.Cores, ok, lack)
+		if shortage, ok := Fit(h, &Request{MilliCPU: q}); ok != want {
+			t.Fatalf("a quota of %d beside %d on %d cores, %d kept: %v (%s)", q, h.Held.MilliCPU, shared, h.Buffer.Cores, ok, shortage)
 		}
 	}
 	if _, ok := Fit(h, &Request{}); ok != (shared > 0) {

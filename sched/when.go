@@ -39,18 +39,18 @@ func When(h *Host, outside *Held, ends []End, r *Request) (at time.Time, ok bool
 	}
 }
 
-// Lacks returns everything that the host lacks for the request, where Fit returns only the first.
-func Lacks(h *Host, r *Request) (all []Lack) {
-	if lack, ok := r.Admits(h); !ok {
-		return []Lack{lack}
+// Shortages returns everything that the host lacks for the request, where Fit returns only the first.
+func Shortages(h *Host, r *Request) (all []Shortage) {
+	if shortage, ok := r.Admits(h); !ok {
+		return []Shortage{shortage}
 	}
 	if h.Closed != "" {
-		return []Lack{{Host: h.Name, Kind: Closed, What: h.Closed}}
+		return []Shortage{{Host: h.Name, Kind: Closed, What: h.Closed}}
 	}
-	for _, rule := range [...]func(*Host, *Request) (Lack, bool){fitCPU, fitMemory, fitSuitedGPUs, fitPorts} {
-		if lack, ok := rule(h, r); !ok {
-			lack.Host = h.Name
-			all = append(all, lack)
+	for _, rule := range [...]func(*Host, *Request) (Shortage, bool){fitCPU, fitMemory, fitSuitedGPUs, fitPorts} {
+		if shortage, ok := rule(h, r); !ok {
+			shortage.Host = h.Name
+			all = append(all, shortage)
 		}
 	}
 	return all
@@ -105,7 +105,7 @@ func (h *Host) findLargestShare(w *GPURequest) (free int64) {
 }
 
 // Missing describes how much more the host would need, such as "8 cores".
-func (l Lack) Missing() string {
+func (l Shortage) Missing() string {
 	switch {
 	case l.Of == OfGPUMemory:
 		return Bytes(l.Need-l.Free) + " on one " + l.What

@@ -71,8 +71,8 @@ func readSpread(l *ledger.Ledger, self string) (s doctor.Spread, joined map[stri
 	for _, o := range l.SpreadOn(self) {
 		s.Used, here[o.Name] = true, o.Fits(self)
 		for _, p := range l.OnNetwork(o) {
-			if p.Node == self && p.IsMade() && !o.Fits(self) && !slices.Contains(s.Misfits, o.Name) {
-				s.Misfits = append(s.Misfits, o.Name)
+			if p.Node == self && p.IsMade() && !o.Fits(self) && !slices.Contains(s.Mismatches, o.Name) {
+				s.Mismatches = append(s.Mismatches, o.Name)
 			}
 			joined[p.Node] = joined[p.Node] || o.Fits(self) && o.Fits(p.Node)
 		}

@@ -48,8 +48,8 @@ func (a *Containers) askSuitedHosts(ctx context.Context, r *sched.Request) (rule
 				Driver: state.Driver, CUDA: state.CUDA, Brand: g.Brand, Arch: g.Arch, Unchecked: state.Unchecked,
 			}})
 		}
-		if lack, is := h.Unsuited(&sched.Request{GPUs: []sched.GPURequest{{}}, Requires: r.Requires}); is {
-			unsuited[one.ID], reasons = true, append(reasons, lack.String())
+		if shortage, is := h.Unsuited(&sched.Request{GPUs: []sched.GPURequest{{}}, Requires: r.Requires}); is {
+			unsuited[one.ID], reasons = true, append(reasons, shortage.String())
 		}
 	}
 	if len(reasons) == 0 {

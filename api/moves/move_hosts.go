@@ -187,14 +187,14 @@ func (m *planner) rankHosts(only string, resized bool) (ids []string) {
 	m.Cfg.Log.View(func(l *ledger.Ledger) {
 		var usable []*sched.Host
 		for _, h := range l.Hosts() {
-			switch lack, admitted := r.Admits(h); {
+			switch shortage, admitted := r.Admits(h); {
 			case h.ID == m.p.Node:
 				drained = h.Closed != ""
 			case only != "" && h.ID != only:
 			case !m.Hosts.Answers(h.ID) || l.Node(h.ID).IsJoining():
 				m.passed = append(m.passed, h.Name+" does not answer")
 			case !admitted:
-				m.passed = append(m.passed, lack.String())
+				m.passed = append(m.passed, shortage.String())
 			default:
 				usable = append(usable, h)
 			}

@@ -37,7 +37,7 @@ func findExclusions(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, re
 
 // isConfinement reports whether something on its own host keeps an existing container from another host.
 func isConfinement(x ledger.Exclusion, p *ledger.Placement) bool {
-	if x.Rule == ledger.RuleRequest && x.Lack().Kind == sched.OtherHost {
+	if x.Rule == ledger.RuleRequest && x.Shortage().Kind == sched.OtherHost {
 		return p.Request.HostReason != "" // only the owner may read that reason: see explainHost
 	}
 	return x.Rule.Is(ledger.RuleFiles | ledger.RuleVolumes)
@@ -53,11 +53,11 @@ func explainConfinement(l *ledger.Ledger, p *ledger.Placement) string {
 
 // explainExclusion returns the reason of a host that a lasting rule excludes.
 func explainExclusion(x ledger.Exclusion, r *sched.Request) string {
-	switch lack := x.Lack(); lack.Kind {
+	switch shortage := x.Shortage(); shortage.Kind {
 	case sched.OtherHost:
-		return cmp.Or(r.HostReason, "it asks for host "+lack.What)
+		return cmp.Or(r.HostReason, "it asks for host "+shortage.What)
 	case sched.Excluded:
-		return lack.Predicate()
+		return shortage.Predicate()
 	}
 	return x.Reason()
 }

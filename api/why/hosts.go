@@ -23,13 +23,13 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 		h.Closed = "" // or that is all that it lacks
 		one := protocol.HostReason{Host: h.Name, Free: "-", Lacks: "-", InWay: []protocol.InWay{}}
 		answers, joining := a.Hosts.Answers(h.ID), l.Node(h.ID).IsJoining()
-		var whenEmpty sched.Lack
+		var whenEmpty sched.Shortage
 		if p == nil && len(r.Request.Ports) > 0 {
 			whenEmpty, _ = l.CouldStand(h.ID, r)
 		}
 		unsuited, isUnsuited := h.Unsuited(&r.Request)
 		x, isOut := rulesOut(l.Node(h.ID))
-		mayQualify := !answers && x.Lack().Kind == sched.Excluded // a silent host may meet the constraints when it answers again
+		mayQualify := !answers && x.Shortage().Kind == sched.Excluded // a silent host may meet the constraints when it answers again
 		switch {
 		case refusal != nil:
 			one.Reason, one.Never = refusal.Message, true
@@ -111,8 +111,8 @@ func lackedGPUState(h *sched.Host, r *sched.Request) string {
 // missing lists what the host lacks for the request, or returns "-".
 func missing(h *sched.Host, r *sched.Request) string {
 	var words []string
-	for _, lack := range sched.Lacks(h, r) {
-		if text := lack.Missing(); text != "" {
+	for _, shortage := range sched.Shortages(h, r) {
+		if text := shortage.Missing(); text != "" {
 			words = append(words, text)
 		}
 	}
@@ -125,8 +125,8 @@ const shownInWay = 3
 // obstacles returns the containers on a host that hold most of what the request lacks there, and the number of the others.
 func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owner string) bool) (_ []protocol.InWay, more int) {
 	kinds := map[sched.Kind]bool{}
-	for _, lack := range sched.Lacks(h, r) {
-		kinds[lack.Kind] = true
+	for _, shortage := range sched.Shortages(h, r) {
+		kinds[shortage.Kind] = true
 	}
 	type holder struct {
 		protocol.InWay

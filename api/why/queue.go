@@ -185,7 +185,7 @@ func describeSkip(p *ledger.Placement) string {
 // outlookOf returns when one of the hosts should have room for a container in the queue, and what they lack.
 func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sched.Host, excluded []ledger.Exclusion, kept *ledger.KeptHosts, now time.Time) outlook {
 	all := outlook{whole: aboutToStart, why: waitReasons{aboutToStart, aboutToStart}}
-	misfit := sched.Misfit{Request: new(l.CrowdOf(p).Restrict(p.Request))}
+	noFit := sched.NoFit{Request: new(l.CrowdOf(p).Restrict(p.Request))}
 	if len(hosts)+len(excluded) == 0 {
 		why := "it gets its address when compose has removed the old container"
 		if len(l.VolumesAway(p)) > 0 {
@@ -196,14 +196,14 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 	for _, h := range hosts {
 		at, known := l.RoomAt(p, h.ID, now)
 		if _, asked := p.Request.Admits(h); asked && a.Gone(h.ID) {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "down"})
-		} else if lack, ok := sched.Fit(h, &p.Request); !ok {
-			misfit.Lacks = append(misfit.Lacks, lack)
+			noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Closed, What: "down"})
+		} else if shortage, ok := sched.Fit(h, &p.Request); !ok {
+			noFit.Shortages = append(noFit.Shortages, shortage)
 		} else if kept.For(h.ID, p, &p.Request, now) != nil {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: "reserved for another queued container"})
+			noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Closed, What: "reserved for another queued container"})
 			continue
 		} else if retry := l.RetryAt(p, h.ID, now); !retry.IsZero() {
-			misfit.Lacks, at = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: describeSkip(p)}), retry
+			noFit.Shortages, at = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Closed, What: describeSkip(p)}), retry
 		}
 		if known && a.Hosts.Answers(h.ID) && (all.room == nil || at.Before(*all.room)) {
 			all.room = &at
@@ -212,14 +212,14 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 	if all.room != nil && all.room.Before(now) {
 		all.room = &now // it only waits for those before it
 	}
-	if all.lacks = len(misfit.Lacks) >= len(hosts); all.lacks {
+	if all.lacks = len(noFit.Shortages) >= len(hosts); all.lacks {
 		for _, x := range excluded {
-			misfit.Lacks = append(misfit.Lacks, x.Lack())
+			noFit.Shortages = append(noFit.Shortages, x.Shortage())
 		}
 	}
-	if len(misfit.Lacks) > 0 {
-		nameless := misfit.Nameless()
-		all.whole, all.why = misfit.Error(), waitReasons{nameless.Error(), nameless.WithoutRules().Error()}
+	if len(noFit.Shortages) > 0 {
+		nameless := noFit.Nameless()
+		all.whole, all.why = noFit.Error(), waitReasons{nameless.Error(), nameless.WithoutRules().Error()}
 	}
 	return all
 }

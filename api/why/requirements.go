@@ -33,8 +33,8 @@ func explainRuledOut(l *ledger.Ledger, p *ledger.Placement) string {
 	const shown = 4
 	var reasons []string
 	for _, h := range l.Hosts() {
-		if lack, is := h.Unsuited(&p.Request); is && h.ID != p.Node {
-			reasons = append(reasons, lack.String())
+		if shortage, is := h.Unsuited(&p.Request); is && h.ID != p.Node {
+			reasons = append(reasons, shortage.String())
 		}
 	}
 	if len(reasons) == 0 {

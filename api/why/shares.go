@@ -65,7 +65,7 @@ func explainShared(l *ledger.Ledger, r *sched.Request, may map[string]bool) stri
 }
 
 func lacksGPUs(h *sched.Host, r *sched.Request) bool {
-	return slices.ContainsFunc(sched.Lacks(h, r), func(l sched.Lack) bool { return l.Kind == sched.NoGPU })
+	return slices.ContainsFunc(sched.Shortages(h, r), func(l sched.Shortage) bool { return l.Kind == sched.NoGPU })
 }
 
 // withLeastShare returns the request with its share, if any, made so small that no GPU is too small for it.

@@ -29,14 +29,14 @@ func KindOf(status int, h http.Header, text string) protocol.Kind {
 	return parseKind(status, text)
 }
 
-// passingLack matches a refusal for lack of room in which some host lacks only what containers give back.
-var passingLack = regexp.MustCompile(`(?s)(no host (has .*? free|can take a container): | cannot start on host .*?, and )` +
+// passingShortage matches a refusal for lack of room in which some host lacks only what containers give back.
+var passingShortage = regexp.MustCompile(`(?s)(no host (has .*? free|can take a container): | cannot start on host .*?, and )` +
 	`.*( has [^;]*free| in use| no core left| has no port from| that stands in line)`)
 
 // parseKind tells the kind from the text, for a host of release 533faef or before, which sends no header.
 func parseKind(status int, text string) protocol.Kind {
 	switch {
-	case status == http.StatusServiceUnavailable && passingLack.MatchString(text):
+	case status == http.StatusServiceUnavailable && passingShortage.MatchString(text):
 		return protocol.KindFull
 	case status == http.StatusNotFound && strings.HasPrefix(text, "page not found"): // also a plain engine's words
 		return protocol.KindNoRoute

@@ -240,13 +240,13 @@ func (c *Crowd) Count(node string) int { return c.counts[node] }
 // Matters reports whether the container may prefer some hosts to others, now or because of a simultaneous create.
 func (c *Crowd) Matters() bool { return len(c.counts) > 0 || c.of.StaysApart() }
 
-// RulesOut reports whether a hard anti-affinity keeps the container off the node. The lack names the rule.
-func (c *Crowd) RulesOut(node string) (sched.Lack, bool) {
+// RulesOut reports whether a hard anti-affinity keeps the container off the node. The shortage names the rule.
+func (c *Crowd) RulesOut(node string) (sched.Shortage, bool) {
 	i, is := c.broken[node]
 	if !is {
-		return sched.Lack{}, false
+		return sched.Shortage{}, false
 	}
-	return sched.Lack{Host: c.l.NodeName(node), Kind: sched.Excluded, What: c.of.Avoids[i].String()}, true
+	return sched.Shortage{Host: c.l.NodeName(node), Kind: sched.Excluded, What: c.of.Avoids[i].String()}, true
 }
 
 // Restrict returns the request with a rule for each hard anti-affinity that rules out hosts now.

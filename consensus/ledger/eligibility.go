@@ -45,12 +45,12 @@ type Exclusion struct {
 	objection
 }
 
-// Lack returns the exclusion as a part of a refusal.
-func (x Exclusion) Lack() sched.Lack {
+// Shortage returns the exclusion as a part of a refusal.
+func (x Exclusion) Shortage() sched.Shortage {
 	if x.kind == sched.Closed {
 		return sched.RuledOut(x.host, x.what)
 	}
-	return sched.Lack{Host: x.host, Kind: x.kind, What: x.what}
+	return sched.Shortage{Host: x.host, Kind: x.kind, What: x.what}
 }
 
 // Reason returns a clause in which "it" is the host, such as "it has no active RDMA port".
@@ -58,7 +58,7 @@ func (x Exclusion) Reason() string {
 	if x.kind == sched.Closed {
 		return x.what
 	}
-	return "it " + x.Lack().Predicate()
+	return "it " + x.Shortage().Predicate()
 }
 
 // Eligibility applies the [filters] to one container. It is valid as long as its ledger does not change.

@@ -80,11 +80,11 @@ func (l *Ledger) RefuseStray(c *Enlist) *Refusal {
 	for _, uuid := range c.Place.GPUs {
 		r.GPUs = append(r.GPUs, sched.GPURequest{UUID: uuid, Share: c.Place.Share.Bytes})
 	}
-	lack, fits := sched.Fit(l.without(&n, ""), &r)
+	shortage, fits := sched.Fit(l.without(&n, ""), &r)
 	if fits {
 		return nil
 	}
-	refusal := l.cannotWake(&Placement{Name: c.Name, Node: c.Node, Request: r, Last: &c.Place}, lack)
+	refusal := l.cannotWake(&Placement{Name: c.Name, Node: c.Node, Request: r, Last: &c.Place}, shortage)
 	refusal.Prospect = "" // it can neither wait nor move
 	return refusal
 }

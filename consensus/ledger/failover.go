@@ -226,7 +226,7 @@ func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time, isEs
 		return gap(GapTied, why)
 	}
 	if x, isOut := l.Eligibility(p, ForStandby).RulesOut(n); isOut {
-		return gap(GapUnfit, x.Lack().String())
+		return gap(GapUnfit, x.Shortage().String())
 	}
 	if p.Backup != nil {
 		if why := l.planRoom(plan, n, now, isEstimate); why != "" {
@@ -284,9 +284,9 @@ func (l *Ledger) planRoom(plan *RevivalPlan, n *Node, now time.Time, isEstimate 
 	} else if _, fits := sched.Fit(n.host, &r); fits && !old.Rests() && !slices.ContainsFunc(old.Grant.Ports, mayBeForwarded) {
 		return ""
 	}
-	grant, lack, ok := l.grantOn(n, asks, before)
+	grant, shortage, ok := l.grantOn(n, asks, before)
 	if !ok {
-		return lack.Nameless().String()
+		return shortage.Nameless().String()
 	}
 	refusal := l.CheckHardLimit(old, n.Node, grant)
 	if plan.Lost || old.Rests() {

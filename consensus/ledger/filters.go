@@ -75,7 +75,7 @@ func (r Rule) Is(rules Rule) bool { return r&rules != 0 }
 // check examines one host. It returns the zero objection if the host passes.
 type check func(*Node) objection
 
-// objection has the Kind and What of a [sched.Lack].
+// objection has the Kind and What of a [sched.Shortage].
 type objection struct {
 	kind sched.Kind
 	what string
@@ -90,8 +90,8 @@ func because(reason string) objection {
 	return objection{sched.Closed, reason}
 }
 
-// lacking returns the objection for a lack, or none for the zero lack.
-func lacking(lack sched.Lack) objection { return objection{lack.Kind, lack.What} }
+// lacking returns the objection for a shortage, or none for the zero shortage.
+func lacking(shortage sched.Shortage) objection { return objection{shortage.Kind, shortage.What} }
 
 // allowOnly returns a check that excludes all nodes but these.
 func allowOnly(nodes []string, reason string) check {
@@ -151,8 +151,8 @@ func filterRequest(e *Eligibility) check {
 	}
 	rules := &sched.Request{Host: host, Only: only}
 	return func(n *Node) objection {
-		lack, _ := rules.Admits(n.host)
-		return lacking(lack)
+		shortage, _ := rules.Admits(n.host)
+		return lacking(shortage)
 	}
 }
 
@@ -161,8 +161,8 @@ func filterSize(e *Eligibility) check {
 	return func(n *Node) objection {
 		request := anywhere(e.placement.Request)
 		request.Ports = nil
-		if lack, fits := fitEmpty(n, request); !fits {
-			return because("it " + lack.Predicate())
+		if shortage, fits := fitEmpty(n, request); !fits {
+			return because("it " + shortage.Predicate())
 		}
 		return objection{}
 	}
@@ -240,7 +240,7 @@ func filterForwardedPorts(e *Eligibility) check {
 	if len(e.placement.Request.Ports) == 0 {
 		return nil
 	}
-	var taken map[string]sched.Lack
+	var taken map[string]sched.Shortage
 	if e.purpose == forCreate {
 		taken, _ = e.ledger.PortForwarders(e.create)
 	} else {
@@ -306,8 +306,8 @@ func filterAntiAffinity(e *Eligibility) check {
 		} else {
 			crowd = e.Crowd()
 		}
-		lack, _ := crowd.RulesOut(n.Node)
-		return lacking(lack)
+		shortage, _ := crowd.RulesOut(n.Node)
+		return lacking(shortage)
 	}
 }
 

@@ -68,10 +68,10 @@ func (l *Ledger) CheckGang(c *Reserve) *Refusal {
 func whyNeverMember(c *Reserve, eligible *Eligibility, n *Node) string {
 	x, isOut := eligible.RulesOut(n)
 	if x.Rule == RuleRequest {
-		return n.Name + " " + x.Lack().Predicate()
+		return n.Name + " " + x.Shortage().Predicate()
 	}
-	if lack, fits := fitEmpty(n, c.Request); !fits {
-		return lack.Nameless().String()
+	if shortage, fits := fitEmpty(n, c.Request); !fits {
+		return shortage.Nameless().String()
 	}
 	if isOut && n.Survey != nil { // otherwise it is just joining
 		return n.Name + ": " + x.Reason()
@@ -187,9 +187,9 @@ func (l *Ledger) findPlaces(members []*Placement, rooms map[string]*ahead, kept 
 		if at := rooms[node]; at != nil {
 			h = at.host
 		}
-		lack, fits := sched.Fit(h, &r)
+		shortage, fits := sched.Fit(h, &r)
 		if !fits || kept.For(node, members[0], &r, now) != nil || slices.ContainsFunc(members, func(m *Placement) bool { return m.failed(node, now) }) {
-			full[node] = fits || lack.Kind != sched.NoPort
+			full[node] = fits || shortage.Kind != sched.NoPort
 			return false
 		}
 		offers[place{p.ID, node}], _, fits = l.grantOn(l.nodes[node], p, rooms[node])

@@ -64,11 +64,11 @@ func (l *Ledger) isHarmless(n *Node, w *Placement, r *sched.Request) bool {
 		return true // it has no room in any case
 	}
 	with.Held.Add(g)
-	lacks := sched.Lacks(n.host, &wants)
-	if !g.Share.IsZero() && slices.ContainsFunc(lacks, func(lack sched.Lack) bool { return lack.Kind == sched.NoGPU }) {
+	shortages := sched.Shortages(n.host, &wants)
+	if !g.Share.IsZero() && slices.ContainsFunc(shortages, func(shortage sched.Shortage) bool { return shortage.Kind == sched.NoGPU }) {
 		return false // a shared GPU would never become free
 	}
-	return slices.Equal(lacks, sched.Lacks(&with, &wants))
+	return slices.Equal(shortages, sched.Shortages(&with, &wants))
 }
 
 // Binds reports whether p must respect that the node is kept for the entry w. P may be a draft, or may move or resize.

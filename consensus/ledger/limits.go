@@ -33,10 +33,10 @@ func (l *Ledger) limit(c *Limit) Result {
 		return l.limitResting(&p)
 	}
 	n := l.nodes[p.Node]
-	grant, lack, ok := sched.Reallocate(l.without(n, p.ID), &old.Grant, &p.Request, c.Pin)
+	grant, shortage, ok := sched.Reallocate(l.without(n, p.ID), &old.Grant, &p.Request, c.Pin)
 	if !ok {
 		limits := sched.Request{MilliCPU: c.MilliCPU, Cores: c.Cores, Memory: c.Memory}
-		return refuse(Full, "cannot change the limits of container %s to %s: %s (counting what the container already has as free)", p.Name, &limits, lack)
+		return refuse(Full, "cannot change the limits of container %s to %s: %s (counting what the container already has as free)", p.Name, &limits, shortage)
 	}
 	p.Grant = *grant
 	if c.Keep {

@@ -392,14 +392,14 @@ func (l *Ledger) isKept(node string, p *Placement, r *sched.Request, now time.Ti
 }
 
 // inQueue returns why a request finds no room on a node although the node itself has it, or nil.
-func (l *Ledger) inQueue(n *Node, r *sched.Request, at *ahead) *sched.Lack {
+func (l *Ledger) inQueue(n *Node, r *sched.Request, at *ahead) *sched.Shortage {
 	if at == nil {
 		return nil
 	}
 	if _, fits := sched.Fit(n.host, r); !fits {
 		return nil
 	}
-	return &sched.Lack{Host: n.Name, Kind: sched.Closed, What: "needed by a queued container"}
+	return &sched.Shortage{Host: n.Name, Kind: sched.Closed, What: "needed by a queued container"}
 }
 
 // stand puts a queued reservation that finds no room now. Its container is made on the first
@@ -417,19 +417,19 @@ func (l *Ledger) stand(c *Reserve, nodes []*Node, now time.Time) (on *Node, last
 }
 
 // tooSmall returns why no node could hold the reservation even if it were empty.
-func (l *Ledger) tooSmall(c *Reserve, nodes []*Node, excluded []Exclusion) *sched.Misfit {
-	misfit := &sched.Misfit{Request: &c.Request}
+func (l *Ledger) tooSmall(c *Reserve, nodes []*Node, excluded []Exclusion) *sched.NoFit {
+	noFit := &sched.NoFit{Request: &c.Request}
 	for _, x := range excluded {
 		if x.Severity != Queueable {
-			misfit.Lacks = append(misfit.Lacks, x.Lack())
+			noFit.Shortages = append(noFit.Shortages, x.Shortage())
 		}
 	}
 	for _, n := range nodes {
-		if lack, ok := sched.Fit(emptied(n), &c.Request); !ok {
-			misfit.Lacks = append(misfit.Lacks, lack)
+		if shortage, ok := sched.Fit(emptied(n), &c.Request); !ok {
+			noFit.Shortages = append(noFit.Shortages, shortage)
 		}
 	}
-	return misfit
+	return noFit
 }
 
 // CouldHold reports whether the node is large enough for the reservation. It does not matter what the node
@@ -443,7 +443,7 @@ func (l *Ledger) CouldHold(node string, c *Reserve) bool {
 	return fits
 }
 
-func fitEmpty(n *Node, r sched.Request) (sched.Lack, bool) {
+func fitEmpty(n *Node, r sched.Request) (sched.Shortage, bool) {
 	h := emptied(n)
 	h.Closed, r.Host, r.Only = "", "", nil
 	return sched.Fit(h, &r)
@@ -451,9 +451,9 @@ func fitEmpty(n *Node, r sched.Request) (sched.Lack, bool) {
 
 // CouldStand reports whether stand would accept the reservation on the node, which must exist. A container
 // in the queue already has the ports that the cluster chooses, so these must be free now.
-func (l *Ledger) CouldStand(node string, c *Reserve) (sched.Lack, bool) {
-	_, lack, ok := sched.Allocate(emptied(l.nodes[node]), &c.Request, l.settings.StartPort, l.ports.next)
-	return lack, ok
+func (l *Ledger) CouldStand(node string, c *Reserve) (sched.Shortage, bool) {
+	_, shortage, ok := sched.Allocate(emptied(l.nodes[node]), &c.Request, l.settings.StartPort, l.ports.next)
+	return shortage, ok
 }
 
 // emptied returns the node's host as if it held nothing, and all GPUs were open.
@@ -479,19 +479,19 @@ func (l *Ledger) dispatch(c *Dispatch) Result {
 	if p.Gang() != nil {
 		return l.dispatchGang(c, l.Mates(p), before)
 	}
-	misfit := sched.Misfit{Request: &p.Request}
+	noFit := sched.NoFit{Request: &p.Request}
 	for _, h := range l.MayTake(p) {
 		if !slices.Contains(c.Candidates, h.ID) || p.failed(h.ID, l.at) {
 			continue
 		}
 		n := l.nodes[h.ID]
 		if r := p.next(h.ID); l.isKept(h.ID, p, &r, l.at) {
-			misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: h.Name, Kind: sched.Closed, What: keptWords})
+			noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Closed, What: keptWords})
 			continue
 		}
-		grant, lack, ok := l.grantOn(n, p, before[h.ID])
+		grant, shortage, ok := l.grantOn(n, p, before[h.ID])
 		if !ok {
-			misfit.Lacks = append(misfit.Lacks, lack)
+			noFit.Shortages = append(noFit.Shortages, shortage)
 			continue
 		}
 		if refusal := l.CheckHardLimit(p, n.Node, grant); refusal != nil {
@@ -505,9 +505,9 @@ func (l *Ledger) dispatch(c *Dispatch) Result {
 		return dispatched
 	}
 	for x := range l.QueueExclusions(p) {
-		misfit.Lacks = append(misfit.Lacks, x.Lack())
+		noFit.Shortages = append(noFit.Shortages, x.Shortage())
 	}
-	return Result{Refusal: NoRoom(&misfit, Later)}
+	return Result{Refusal: NoRoom(&noFit, Later)}
 }
 
 // grantDispatched gives a waiting placement a place on the node.

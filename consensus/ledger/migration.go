@@ -337,7 +337,7 @@ func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 		return nil, refusal
 	}
 	asks := p.resized(c.Request)
-	misfit, prospect := sched.Misfit{Request: &asks.Request}, Unfit
+	noFit, prospect := sched.NoFit{Request: &asks.Request}, Unfit
 	holds, before := c.Start || !p.Rests(), l.aheadOf(p.ID, now)
 	var overLimit *Refusal
 	eligible := &Eligibility{ledger: l, purpose: ForMove, placement: p, move: c}
@@ -352,15 +352,15 @@ func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 			continue
 		}
 		if x, isOut := eligible.RulesOut(n); isOut {
-			misfit.Lacks = append(misfit.Lacks, x.Lack())
+			noFit.Shortages = append(noFit.Shortages, x.Shortage())
 			continue
 		}
-		place, lack, ok := l.findRestingPlace(asks, n)
+		place, shortage, ok := l.findRestingPlace(asks, n)
 		if r := asks.next(id); ok && holds {
 			if prospect = Later; l.isKept(id, asks, &r, now) {
-				lack, ok = sched.Lack{Host: n.Name, Kind: sched.Closed, What: keptWords}, false
+				shortage, ok = sched.Shortage{Host: n.Name, Kind: sched.Closed, What: keptWords}, false
 			} else {
-				place, lack, ok = l.grantOn(n, asks, before[id])
+				place, shortage, ok = l.grantOn(n, asks, before[id])
 			}
 		}
 		if ok && holds {
@@ -372,9 +372,9 @@ func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 		if ok {
 			return &Side{Node: id, Type: c.Type, Request: asks.Request, Place: *place, Holds: holds}, nil
 		}
-		misfit.Lacks = append(misfit.Lacks, lack)
+		noFit.Shortages = append(noFit.Shortages, shortage)
 	}
-	return nil, cmp.Or(overLimit, NoRoom(&misfit, prospect))
+	return nil, cmp.Or(overLimit, NoRoom(&noFit, prospect))
 }
 
 func (l *Ledger) checkMigrate(p *Placement, c *Migrate) *Refusal {
@@ -431,16 +431,16 @@ func (p *Placement) requestOn(node string) sched.Request {
 
 // findRestingPlace returns what a resting placement would get on an open node that holds nothing. The ports that it
 // keeps must be free now.
-func (l *Ledger) findRestingPlace(p *Placement, n *Node) (*sched.Grant, sched.Lack, bool) {
+func (l *Ledger) findRestingPlace(p *Placement, n *Node) (*sched.Grant, sched.Shortage, bool) {
 	h, r := emptied(n), p.next("")
 	if n.Node == p.Node {
 		h.Closed = ""
 	}
-	place, lack, ok := sched.Allocate(h, &r, l.settings.StartPort, nil)
+	place, shortage, ok := sched.Allocate(h, &r, l.settings.StartPort, nil)
 	if why := l.findTakenPort(n, p, p.Grant.Ports); ok && why != "" {
 		return nil, sched.RuledOut(n.Name, why), false
 	}
-	return place, lack, ok
+	return place, shortage, ok
 }
 
 // findTakenPort says which of a placement's ports is held on the node by something else, or returns "".

@@ -35,23 +35,23 @@ func (l *Ledger) move(c *Move) Result {
 		eligible = append(eligible, &Eligibility{ledger: l, purpose: forRegroup, placement: p, regroup: c})
 	}
 	from := group[0].Node
-	misfit := sched.Misfit{Request: &group[0].Request}
+	noFit := sched.NoFit{Request: &group[0].Request}
 	for _, id := range c.Candidates {
 		n := l.nodes[id]
 		if n == nil || id == from {
 			continue
 		}
 		if x, isOut := rulesOutAny(eligible, n); isOut {
-			misfit.Lacks = append(misfit.Lacks, x.Lack())
+			noFit.Shortages = append(noFit.Shortages, x.Shortage())
 			continue
 		}
-		grants, lack, ok := l.allotAll(n, group, c.Beside)
+		grants, shortage, ok := l.allotAll(n, group, c.Beside)
 		if !ok {
-			misfit.Lacks = append(misfit.Lacks, lack)
+			noFit.Shortages = append(noFit.Shortages, shortage)
 			continue
 		}
 		if l.checkHardLimitOfAll(group, id, grants) != nil {
-			misfit.Lacks = append(misfit.Lacks, sched.RuledOut(n.Name, "its GPUs would exceed the owner's hard limit"))
+			noFit.Shortages = append(noFit.Shortages, sched.RuledOut(n.Name, "its GPUs would exceed the owner's hard limit"))
 			continue
 		}
 		l.markFilled(c.Follow)
@@ -64,7 +64,7 @@ func (l *Ledger) move(c *Move) Result {
 		}
 		return Result{Placement: l.placements[group[0].ID]}
 	}
-	return Result{Refusal: NoRoom(&misfit, Later)}
+	return Result{Refusal: NoRoom(&noFit, Later)}
 }
 
 func rulesOutAny(group []*Eligibility, n *Node) (Exclusion, bool) {
@@ -114,26 +114,26 @@ func (l *Ledger) checkMove(group []*Placement, placeholders bool, follow ...stri
 
 // allotAll finds room for the whole group and beside on a host, where each placement leaves less
 // room for the next one.
-func (l *Ledger) allotAll(n *Node, group []*Placement, beside *Reserve) (grants []sched.Grant, lack sched.Lack, ok bool) {
+func (l *Ledger) allotAll(n *Node, group []*Placement, beside *Reserve) (grants []sched.Grant, shortage sched.Shortage, ok bool) {
 	h := *n.host
 	h.Held = n.host.Held.Clone()
 	for _, p := range group {
 		r := p.Request
 		r.Host, r.HostReason = "", "" // the mover sees to it that the candidates include only hosts that the user accepts
 		r.Ports = keptPorts(p)
-		g, lack, ok := sched.Allocate(&h, &r, l.settings.StartPort, nil)
+		g, shortage, ok := sched.Allocate(&h, &r, l.settings.StartPort, nil)
 		if !ok {
-			return nil, lack, false
+			return nil, shortage, false
 		}
 		h.Held.Add(g)
 		grants = append(grants, *g)
 	}
 	if beside != nil {
-		if lack, ok := sched.Fit(&h, &beside.Request); !ok {
-			return nil, lack, false
+		if shortage, ok := sched.Fit(&h, &beside.Request); !ok {
+			return nil, shortage, false
 		}
 	}
-	return grants, lack, true
+	return grants, shortage, true
 }
 
 // relocate puts a placement on another node; the caller must call giveBlocks then. Its old container ID still leads to it, even after a new

@@ -80,16 +80,16 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 		return nil, refusal
 	}
 	roomy, open, excluded := l.siftCandidates(c, eligible)
-	misfit := sched.Misfit{Request: new(eligible.Crowd().Restrict(c.Request))}
+	noFit := sched.NoFit{Request: new(eligible.Crowd().Restrict(c.Request))}
 	for _, x := range excluded {
-		misfit.Lacks = append(misfit.Lacks, x.Lack())
+		noFit.Shortages = append(noFit.Shortages, x.Shortage())
 	}
 	if job != nil && job.Gang != nil {
 		roomy, open = nil, l.withoutMatesFirst(job, open)
 	} else if l.Gate().Bar(&Placement{Owner: c.Owner, Job: job}) != BarNone || l.hasQueueForSlots(job) || c.InUse {
 		roomy = nil
 	}
-	n, replaces, grant, overLimit := l.allocate(c, roomy, &misfit, at)
+	n, replaces, grant, overLimit := l.allocate(c, roomy, &noFit, at)
 	var last *sched.Grant
 	var entry *QueueEntry
 	prospect := Later // the proposer has found room on the candidates
@@ -97,14 +97,14 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 		if n, last, entry, overLimit = l.stand(c, open, at.UTC()); last != nil {
 			grant = &sched.Grant{Ports: chosenPorts(&c.Request, last, false)}
 		} else {
-			misfit, prospect = *l.tooSmall(c, open, excluded), Unfit
+			noFit, prospect = *l.tooSmall(c, open, excluded), Unfit
 		}
 	}
 	if grant == nil && overLimit != nil {
 		return nil, overLimit
 	}
 	if grant == nil {
-		return nil, NoRoom(&misfit, prospect)
+		return nil, NoRoom(&noFit, prospect)
 	}
 	endpoints, refusal := l.grantEndpoints(c, n.Node, replaces)
 	if refusal != nil {
@@ -144,8 +144,8 @@ func (l *Ledger) siftCandidates(c *Reserve, eligible *Eligibility) (startable, q
 
 // allocate computes the grant of a reservation on the first of the nodes that has room. If one has
 // room without the places that resting placements had, those stay free for them. The grant is nil
-// if there is no room; misfit then gets what the nodes lack, and overLimit is set if a node was passed over for the hard limit.
-func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now time.Time) (on *Node, replaces string, grant *sched.Grant, overLimit *Refusal) {
+// if there is no room; noFit then gets what the nodes lack, and overLimit is set if a node was passed over for the hard limit.
+func (l *Ledger) allocate(c *Reserve, nodes []*Node, noFit *sched.NoFit, now time.Time) (on *Node, replaces string, grant *sched.Grant, overLimit *Refusal) {
 	before := l.aheadOf("", now)
 	draft, kept := c.Draft(), l.KeptHosts()
 	for _, sparing := range []bool{true, false} {
@@ -154,7 +154,7 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now t
 			if replaces == "" {
 				if kept.For(n.Node, draft, &c.Request, now) != nil {
 					if !sparing {
-						misfit.Lacks = append(misfit.Lacks, sched.Lack{Host: n.Name, Kind: sched.Closed, What: keptWords})
+						noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: n.Name, Kind: sched.Closed, What: keptWords})
 					}
 					continue
 				}
@@ -164,7 +164,7 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now t
 					host = spared
 				}
 			}
-			grant, lack, ok := l.allocateAsBefore(host, c)
+			grant, shortage, ok := l.allocateAsBefore(host, c)
 			if ok && replaces != "" && l.hasHardLimit(draft) { // on other GPUs, the two would count twice
 				if over, fits := l.allocateOver(host, c, l.placements[replaces]); fits {
 					grant = over
@@ -179,10 +179,10 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now t
 				continue
 			}
 			if why := l.inQueue(n, &c.Request, before[n.Node]); why != nil && replaces == "" {
-				lack = *why
+				shortage = *why
 			}
 			if !sparing {
-				misfit.Lacks = append(misfit.Lacks, lack)
+				noFit.Shortages = append(noFit.Shortages, shortage)
 			}
 		}
 	}
@@ -191,7 +191,7 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, misfit *sched.Misfit, now t
 
 // allocateAsBefore computes the grant of a reservation on a host. From a range of ports it gets the one that the
 // replaced container has, if that is free there.
-func (l *Ledger) allocateAsBefore(h *sched.Host, c *Reserve) (*sched.Grant, sched.Lack, bool) {
+func (l *Ledger) allocateAsBefore(h *sched.Host, c *Reserve) (*sched.Grant, sched.Shortage, bool) {
 	if old := l.placements[c.Replaces]; old != nil && l.KeepsApart() {
 		r := c.Request
 		r.Ports = slices.Clone(r.Ports)
@@ -200,8 +200,8 @@ func (l *Ledger) allocateAsBefore(h *sched.Host, c *Reserve) (*sched.Grant, sche
 				r.Ports[i].Host, r.Ports[i].End = old.Place().Ports[at].Host, 0
 			}
 		}
-		if grant, lack, ok := sched.Allocate(h, &r, l.settings.StartPort, l.ports.next); ok {
-			return grant, lack, true
+		if grant, shortage, ok := sched.Allocate(h, &r, l.settings.StartPort, l.ports.next); ok {
+			return grant, shortage, true
 		}
 	}
 	return sched.Allocate(h, &c.Request, l.settings.StartPort, l.ports.next)

@@ -35,11 +35,11 @@ func (l *Ledger) publish(p *Placement) {
 // PortForwarders returns the nodes whose address already uses a port that the reservation names, for a
 // container on another node. If a container was requested from one node and placed on another, the
 // first node forwards the container's ports until the container ends. Taken contains these nodes
-// for containers of other owners, each with a Lack that names the port. Own contains them for
+// for containers of other owners, each with a Shortage that names the port. Own contains them for
 // containers of the same owner, who may reuse the port. The placement that the reservation
 // replaces does not count.
-func (l *Ledger) PortForwarders(c *Reserve) (taken map[string]sched.Lack, own map[string]bool) {
-	taken, own = map[string]sched.Lack{}, map[string]bool{}
+func (l *Ledger) PortForwarders(c *Reserve) (taken map[string]sched.Shortage, own map[string]bool) {
+	taken, own = map[string]sched.Shortage{}, map[string]bool{}
 	named := map[sched.Port]int{} // index in the request of each port that some host holds
 	for i := range c.Request.Ports {
 		w := &c.Request.Ports[i]
@@ -71,13 +71,13 @@ func (l *Ledger) PortForwarders(c *Reserve) (taken map[string]sched.Lack, own ma
 	for node, i := range first {
 		w := &c.Request.Ports[i]
 		what := fmt.Sprintf("port %d/%s: it forwards that port to a container on another host", w.Host, w.Proto)
-		taken[node] = sched.Lack{Host: l.NodeName(node), Kind: sched.NoPort, What: what}
+		taken[node] = sched.Shortage{Host: l.NodeName(node), Kind: sched.NoPort, What: what}
 	}
 	return taken, own
 }
 
 // forwardersOf returns the nodes that [Ledger.PortForwarders] finds taken, for an existing container.
-func (l *Ledger) forwardersOf(p *Placement) map[string]sched.Lack {
+func (l *Ledger) forwardersOf(p *Placement) map[string]sched.Shortage {
 	taken, _ := l.PortForwarders(&Reserve{Request: sched.Request{Ports: keptPorts(p)}, Owner: p.Owner, Replaces: p.ID})
 	return taken
 }

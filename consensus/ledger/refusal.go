@@ -43,7 +43,7 @@ func Refuse(code Code, s Sentence) *Refusal {
 }
 
 // NoRoom returns the refusal of a request that fits no host.
-func NoRoom(m *sched.Misfit, prospect Prospect) *Refusal {
+func NoRoom(m *sched.NoFit, prospect Prospect) *Refusal {
 	r := Refuse(Full, Sentence{NameUnowned(m.Error(), m.Nameless().Error())})
 	r.Prospect = prospect
 	return r

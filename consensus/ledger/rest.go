@@ -276,9 +276,9 @@ func (l *Ledger) wake(c *Wake) Result {
 	if old.Waits() && !c.Runs {
 		return refuse(Full, `container %s is queued, and starts by itself when resources are free: see "ddocker queue"`, old.Name)
 	}
-	grant, lack, ok := l.regain(old, l.at)
+	grant, shortage, ok := l.regain(old, l.at)
 	if c.Runs {
-		grant, lack, ok = l.Regain(old)
+		grant, shortage, ok = l.Regain(old)
 	}
 	p := *old
 	l.beginRun(&p)
@@ -294,7 +294,7 @@ func (l *Ledger) wake(c *Wake) Result {
 		return l.replace(&p)
 	}
 	if !ok {
-		return Result{Refusal: l.cannotWake(old, lack)}
+		return Result{Refusal: l.cannotWake(old, shortage)}
 	}
 	if refusal := cmp.Or(l.refuseBarred(old, nil), l.CheckHardLimit(old, old.Node, grant)); refusal != nil && !c.Runs {
 		return Result{Refusal: refusal}
@@ -307,10 +307,10 @@ func (l *Ledger) wake(c *Wake) Result {
 }
 
 // cannotWake returns the refusal of a start for which the container's host lacks something.
-func (l *Ledger) cannotWake(p *Placement, lack sched.Lack) *Refusal {
+func (l *Ledger) cannotWake(p *Placement, shortage sched.Shortage) *Refusal {
 	r := Refuse(Full, Sentencef("container %s cannot start on host %s, which has its files: it needs %s, and %s",
-		p.Name, l.NodeName(p.Node), &p.Request, NameUnowned(lack.String(), lack.Nameless().String())))
-	if lack.Kind == sched.Unsuited {
+		p.Name, l.NodeName(p.Node), &p.Request, NameUnowned(shortage.String(), shortage.Nameless().String())))
+	if shortage.Kind == sched.Unsuited {
 		r = r.Between("", "; "+p.Request.WayOut())
 	}
 	if r.Prospect = Unfit; l.CouldWake(p) {
@@ -327,31 +327,31 @@ func (l *Ledger) CouldWake(p *Placement) bool {
 }
 
 // regain returns what a resting placement gets on its host now, behind those in the queue.
-func (l *Ledger) regain(p *Placement, now time.Time) (*sched.Grant, sched.Lack, bool) {
+func (l *Ledger) regain(p *Placement, now time.Time) (*sched.Grant, sched.Shortage, bool) {
 	n := l.nodes[p.Node]
 	if r := p.next(p.Node); l.isKept(p.Node, p, &r, now) {
-		return nil, sched.Lack{Host: n.Name, Kind: sched.Closed, What: keptWords}, false
+		return nil, sched.Shortage{Host: n.Name, Kind: sched.Closed, What: keptWords}, false
 	}
 	before := l.aheadOf(p.ID, now)[p.Node]
-	grant, lack, ok := l.grantOn(n, p, before)
+	grant, shortage, ok := l.grantOn(n, p, before)
 	if r := p.next(p.Node); !ok {
 		if why := l.inQueue(n, &r, before); why != nil {
-			lack = *why
+			shortage = *why
 		}
 	}
-	return grant, lack, ok
+	return grant, shortage, ok
 }
 
 // Regain returns what a resting placement would be granted on its host if the queue were empty. It is for a
 // container that runs on its GPUs, or is about to, so what its image requires of them does not count.
-func (l *Ledger) Regain(p *Placement) (*sched.Grant, sched.Lack, bool) {
+func (l *Ledger) Regain(p *Placement) (*sched.Grant, sched.Shortage, bool) {
 	runs := *p
 	runs.Request.Requires = nil
 	if p.Request.Share() > 0 { // it must not be packed onto another GPU
 		pinned := runs
 		pinned.Request = p.askForLast(runs.Request)
-		if grant, lack, ok := l.grantOn(l.nodes[p.Node].withoutReservations(), &pinned, nil); ok {
-			return grant, lack, true
+		if grant, shortage, ok := l.grantOn(l.nodes[p.Node].withoutReservations(), &pinned, nil); ok {
+			return grant, shortage, true
 		}
 	}
 	return l.grantOn(l.nodes[p.Node], &runs, nil)
@@ -359,11 +359,11 @@ func (l *Ledger) Regain(p *Placement) (*sched.Grant, sched.Lack, bool) {
 
 // grantOn returns what a resting placement would be granted on a node, beside the places in before.
 // On its own node it gets what it had, if that is free.
-func (l *Ledger) grantOn(n *Node, p *Placement, before *ahead) (*sched.Grant, sched.Lack, bool) {
+func (l *Ledger) grantOn(n *Node, p *Placement, before *ahead) (*sched.Grant, sched.Shortage, bool) {
 	r := p.requestOn(n.Node)
 	r.Ports = keptPorts(p)
-	if lack, ok := l.forwardersOf(p)[n.Node]; ok {
-		return nil, lack, false
+	if shortage, ok := l.forwardersOf(p)[n.Node]; ok {
+		return nil, shortage, false
 	}
 	host := l.without(n, p.ID)
 	if before != nil {
@@ -382,12 +382,12 @@ func (l *Ledger) grantOn(n *Node, p *Placement, before *ahead) (*sched.Grant, sc
 	if p.Last.Cores.Count() > 0 && p.Last.Cores.Count() == r.Pinned() {
 		same.Cores = p.Last.Cores
 	}
-	if grant, lack, ok := sched.Allocate(host, &same, l.settings.StartPort, nil); ok {
-		return grant, lack, true
+	if grant, shortage, ok := sched.Allocate(host, &same, l.settings.StartPort, nil); ok {
+		return grant, shortage, true
 	}
 	same.Cores = r.Cores // other cores cost nothing, other GPUs may cost a new container
-	if grant, lack, ok := sched.Allocate(host, &same, l.settings.StartPort, nil); ok && l.level >= level9 {
-		return grant, lack, true
+	if grant, shortage, ok := sched.Allocate(host, &same, l.settings.StartPort, nil); ok && l.level >= level9 {
+		return grant, shortage, true
 	}
 	return sched.Allocate(host, &r, l.settings.StartPort, nil)
 }

@@ -103,7 +103,7 @@ func (l *Ledger) checkRestoreHost(p *Placement, n *Node) *Refusal {
 	if x.Rule == RuleAntiAffinity {
 		next = `move the container that matches away with "ddocker move NAME", or ` + next
 	}
-	return refuse(Conflict, "host %s has the backup of container %s, but %s: %s", n.Name, p.Name, x.Lack().Predicate(), next).Refusal
+	return refuse(Conflict, "host %s has the backup of container %s, but %s: %s", n.Name, p.Name, x.Shortage().Predicate(), next).Refusal
 }
 
 // checkCopyOwner refuses to restore a copy that has another user's volume. Leaving that out could destroy its last copy.
@@ -147,9 +147,9 @@ func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(Subjec
 		return nil, refusal
 	}
 	keeper := l.nodes[plan.Copy.Node]
-	place, lack, ok := l.findRevivalPlace(p, keeper, plan.Lost)
+	place, shortage, ok := l.findRevivalPlace(p, keeper, plan.Lost)
 	if !ok {
-		return nil, refuse(Conflict, "host %s has the backup of container %s, but cannot run it: %s", keeper.Name, p.Name, lack.Nameless()).Refusal
+		return nil, refuse(Conflict, "host %s has the backup of container %s, but cannot run it: %s", keeper.Name, p.Name, shortage.Nameless()).Refusal
 	}
 	for _, v := range slices.Concat(plan.Copy.Volumes, plan.Copy.Shared) {
 		if slices.Contains(live, v.Name) && l.mayMountLive(p, plan.Copy, v.Name) {
@@ -199,7 +199,7 @@ func RefuseNewer(name string) *Refusal {
 
 // findRevivalPlace returns what a revived placement had, as far as a resting one knows. If a port that the cluster has chosen
 // for it is taken, it gets others.
-func (l *Ledger) findRevivalPlace(old *Placement, n *Node, lost bool) (*sched.Grant, sched.Lack, bool) {
+func (l *Ledger) findRevivalPlace(old *Placement, n *Node, lost bool) (*sched.Grant, sched.Shortage, bool) {
 	p, h := old.resized(anywhere(old.Request)), emptied(n)
 	r := p.next("")
 	h.Closed = ""

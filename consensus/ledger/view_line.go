@@ -139,7 +139,7 @@ func (l *Ledger) RoomFor(c *Reserve, now time.Time, nodes []string) string {
 	asks := *c
 	asks.Candidates = nodes
 	list, _, _ := l.siftCandidates(&asks, eligible)
-	if on, _, grant, _ := l.allocate(c, list, &sched.Misfit{}, now); grant != nil {
+	if on, _, grant, _ := l.allocate(c, list, &sched.NoFit{}, now); grant != nil {
 		return on.Node
 	}
 	return ""
@@ -151,7 +151,7 @@ func (l *Ledger) CheckHardLimitOf(c *Reserve, now time.Time, nodes []string) *Re
 	for _, id := range nodes {
 		list = append(list, l.nodes[id])
 	}
-	_, _, _, overLimit := l.allocate(c, list, &sched.Misfit{}, now)
+	_, _, _, overLimit := l.allocate(c, list, &sched.NoFit{}, now)
 	return cmp.Or(overLimit, l.Gate().CheckHardLimit(c.Draft()))
 }
 

@@ -37,7 +37,7 @@ func (f Facts) chooseKeptForGang(l *ledger.Ledger, p *ledger.Placement, soft *so
 		}
 		r := p.Request
 		r.Ports = nil
-		lack, fits := sched.Fit(h, &r)
+		shortage, fits := sched.Fit(h, &r)
 		at, known := l.WhenFits(&r, h.ID, now)
 		switch {
 		case fits:
@@ -45,7 +45,7 @@ func (f Facts) chooseKeptForGang(l *ledger.Ledger, p *ledger.Placement, soft *so
 		case known && at.Sub(now) < keepWithin:
 			list = append(list, prospect{node: h.ID, at: at})
 		case now.Sub(p.QueueEntry.Since) >= keepWithin:
-			list = append(list, prospect{node: h.ID, lacks: lack.Need - lack.Free})
+			list = append(list, prospect{node: h.ID, lacks: shortage.Need - shortage.Free})
 		}
 	}
 	unknown := map[bool]int{true: 1}

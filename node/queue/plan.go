@@ -121,8 +121,8 @@ func (f Facts) chooseKept(l *ledger.Ledger, p *ledger.Placement, soft *softPlan,
 			node, until = h.ID, at
 		case !known && until.IsZero() && now.Sub(p.QueueEntry.Since) >= keepWithin:
 			r := p.Request
-			if lack, _ := sched.Fit(h, &r); least < 0 || lack.Need-lack.Free < least {
-				node, least = h.ID, lack.Need-lack.Free
+			if shortage, _ := sched.Fit(h, &r); least < 0 || shortage.Need-shortage.Free < least {
+				node, least = h.ID, shortage.Need-shortage.Free
 			}
 		}
 	}

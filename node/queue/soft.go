@@ -144,20 +144,20 @@ func (s *softPlan) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 		d.changes = 0
 	}
 	r.Host, r.Only, r.Ports = "", nil, nil // MayTake has decided where it may run
-	lacks, lacksOthers := sched.Lacks(h, &r), false
-	for _, lack := range lacks {
+	shortages, lacksOthers := sched.Shortages(h, &r), false
+	for _, shortage := range shortages {
 		switch {
-		case lack.Kind != sched.NoGPU:
+		case shortage.Kind != sched.NoGPU:
 			lacksOthers = true
 		case r.Share() > 0:
 			d.awaited = r.CountOn(h)
 		default:
-			d.awaited = sched.WholeGPUs(int(lack.Need - lack.Free))
+			d.awaited = sched.WholeGPUs(int(shortage.Need - shortage.Free))
 		}
 	}
 	// One GPU goes to the first in the queue in any case. With room, something else is in the way.
-	lacksMore := len(lacks) > 0 && (lacksOthers || len(r.GPUs) > 1 || r.AllGPUs)
-	isDraining := d.changes == 0 && (w.QueueEntry.Soft || len(lacks) == 0)
+	lacksMore := len(shortages) > 0 && (lacksOthers || len(r.GPUs) > 1 || r.AllGPUs)
+	isDraining := d.changes == 0 && (w.QueueEntry.Soft || len(shortages) == 0)
 	if w.Gang() == nil && !lacksMore && !isDraining {
 		return d, false
 	}

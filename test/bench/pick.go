@@ -47,10 +47,10 @@ func newPicker(n int, share int64) *picker {
 
 func (p *picker) pick() {
 	began := time.Now()
-	hosts, misfit := sched.Pick(p.hosts, func(id string) sched.Load { return p.loads[id] }, p.request, 5)
+	hosts, noFit := sched.Pick(p.hosts, func(id string) sched.Load { return p.loads[id] }, p.request, 5)
 	p.took.add(time.Since(began))
-	if misfit != nil || len(hosts) != 5 {
-		panic(fmt.Sprintf("pick among %d hosts: %v", len(p.hosts), misfit))
+	if noFit != nil || len(hosts) != 5 {
+		panic(fmt.Sprintf("pick among %d hosts: %v", len(p.hosts), noFit))
 	}
 }
 

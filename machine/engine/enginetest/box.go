@@ -96,7 +96,7 @@ func (t *Twin) create(c call) reply {
 	if img == nil {
 		return refuse(http.StatusNotFound, "No such image: %s", familiar(req.Image))
 	}
-	if r := img.misfits(req.Image, c.FormValue("platform")); r != nil {
+	if r := img.mismatches(req.Image, c.FormValue("platform")); r != nil {
 		return *r
 	}
 	if r := t.taken(name); r != nil {
@@ -129,8 +129,8 @@ func (t *Twin) create(c call) reply {
 	return reply{http.StatusCreated, container.CreateResponse{ID: b.id, Warnings: []string{}}}
 }
 
-// misfits refuses an image for another platform than the requested one, if one is requested.
-func (i *image) misfits(ref, platform string) *reply {
+// mismatches refuses an image for another platform than the requested one, if one is requested.
+func (i *image) mismatches(ref, platform string) *reply {
 	is := i.spec.OS + "/" + i.spec.Architecture
 	if platform == "" || platform == is {
 		return nil
