@@ -319,11 +319,11 @@ func (a *agent) run(ctx context.Context) error {
 		all.Go(func() error { return a.gpus.Run(ctx) })
 	}
 	serve := func(ctx context.Context, way server) { all.Go(func() error { return a.serve(ctx, way) }) }
-	public, room := a.Port.Listener(identity.ProtoHTTP), limitsOf(a.Cfg.MaxFiles)
-	serve(ctx, server{link.RPCListener{Listener: a.Port.Listener(identity.ProtoRPC)}, a.rpcHandler(), a.WithCaller, a.newConnLimiter(room.forNodes()), true})
+	public, capacity := a.Port.Listener(identity.ProtoHTTP), limitsOf(a.Cfg.MaxFiles)
+	serve(ctx, server{link.RPCListener{Listener: a.Port.Listener(identity.ProtoRPC)}, a.rpcHandler(), a.WithCaller, a.newConnLimiter(capacity.forNodes()), true})
 	all.Go(func() error { return a.Port.Run(ctx) }) // after the calls of Listener: it must know them all
 	a.catchUp(ctx)
-	clients := a.newConnLimiter(room)
+	clients := a.newConnLimiter(capacity)
 	for _, socket := range sockets {
 		serve(accepting, server{readListener{socket}, a.gate.handler(a.api), a.withLocalUser, clients, true})
 	}

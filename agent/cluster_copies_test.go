@@ -184,7 +184,7 @@ func restoreBothCopies(t *testing.T, consistent bool) {
 	})
 }
 
-func TestARestoreWithoutRoomForBothCopiesDiscardsOneOnlyOnRequest(t *testing.T) {
+func TestARestoreWithoutSpaceForBothCopiesDiscardsOneOnlyOnRequest(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		keeper := s.keeper()
 		s.write(s.far, s.old, "second")

@@ -260,7 +260,7 @@ func (o *mortal) fillStandby(name string) *member {
 	return third
 }
 
-func TestAJobFailsOverToAHostWithRoomAndNeverSeemsToEnd(t *testing.T) {
+func TestAJobFailsOverToAHostWithCapacityAndNeverSeemsToEnd(t *testing.T) {
 	withMortal(t, false, func(t *testing.T, o *mortal) {
 		o.make(wanted{name: "train", gpus: 1, labels: protocol.LabelJob + "=train&" + protocol.LabelJob + ".retries=1"})
 		o.wantGap(protectedWithin, "train", ledger.GapNone)
@@ -298,7 +298,7 @@ func TestAContainerFailsOverWithTheFilesThatWereCopiedIn(t *testing.T) {
 	})
 }
 
-func TestAContainerWithABackupFailsOverOnlyToRoom(t *testing.T) {
+func TestAContainerWithABackupFailsOverOnlyToCapacity(t *testing.T) {
 	withMortal(t, false, func(t *testing.T, o *mortal) {
 		labels := map[string]string{protocol.LabelNode: "=~" + o.doomed.name, protocol.LabelFailover: "10s", protocol.LabelBackup: "1h"}
 		hc := &container.HostConfig{Binds: []string{"data:/data"}}
@@ -313,7 +313,7 @@ func TestAContainerWithABackupFailsOverOnlyToRoom(t *testing.T) {
 
 		o.split(o.doomed)
 		o.wantNoSuccessor(neverAfter, "db")
-		o.wantGap(0, "db", ledger.GapNoRoom)
+		o.wantGap(0, "db", ledger.GapNoCapacity)
 		o.check(o.entry.docker().ContainerRemove(o.soon(), "other", container.RemoveOptions{Force: true}))
 		on, in := o.wantSuccessor(3*time.Second, "db")
 		if text, err := os.ReadFile(o.file(on, in.ID, "/data")); on != standby || string(text) != "rows" {

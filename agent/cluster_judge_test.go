@@ -37,7 +37,7 @@ type wanted struct {
 	on    string // name of the host, or "" for any
 	image string // "" for busybox
 	time  string // how long it needs, or ""
-	wait  bool   // wait in the queue if there is no room
+	wait  bool   // wait in the queue if there is no free capacity
 	env   string // one variable, or ""
 	// network is the name of its network, or "". It has the alias "all" there.
 	network string

@@ -27,8 +27,8 @@ func (h *member) running() (names []string) {
 	return names
 }
 
-// Containers that wait start by themselves, wherever there is room, without their client.
-func TestContainersInTheQueueRunAsSoonAsThereIsRoom(t *testing.T) {
+// Containers that wait start by themselves, wherever there is free capacity, without their client.
+func TestContainersInTheQueueRunAsSoonAsThereIsCapacity(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		for _, h := range w.hosts {
 			h.plug("GPU-" + h.name)
@@ -44,7 +44,7 @@ func TestContainersInTheQueueRunAsSoonAsThereIsRoom(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 		if _, err := w.hosts[0].create(w.soon(), wanted{name: "impatient", gpus: 1}); err == nil {
-			t.Error("a container found room although others wait for it")
+			t.Error("a container found capacity although others wait for it")
 		}
 		if got := w.hosts[1].running(); !slices.Equal(got, []string{"first0", "first1", "first2"}) {
 			t.Errorf("running are %q", got)

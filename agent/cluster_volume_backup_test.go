@@ -183,7 +183,7 @@ func TestTheCopyOfAVolumeThatPlainDockerHasRemovedIsRestored(t *testing.T) {
 	})
 }
 
-func TestARestoreNeedsRoomForTheOtherCopyAndOutlivesACrash(t *testing.T) {
+func TestARestoreNeedsSpaceForTheOtherCopyAndOutlivesACrash(t *testing.T) {
 	withVolumeBackup(t, func(t *testing.T, s *saved) {
 		keeper := s.copyHome()
 		s.must(os.RemoveAll(s.stagesOn(keeper)[0]))

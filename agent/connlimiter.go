@@ -20,7 +20,7 @@ import (
 type connLimiter struct {
 	host      string
 	known     *identity.Limiter
-	strangers *identity.Limiter // unidentified clients, which take no room from known ones
+	strangers *identity.Limiter // unidentified clients, which take no space from known ones
 	refused   *identity.Limiter // clients that read a refusal
 
 	unread atomic.Int64 // number of connections whose first request is not read yet

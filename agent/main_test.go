@@ -15,7 +15,7 @@ func quickTests() []func(*testing.T) {
 		TestAnyMachineCreatesAndAnyMachineListsWhatIsThere,
 		TestTheLeaderDiesWhileThirtyCreatesAreInFlight,
 		TestContainersKeepTheirGPUsWhateverRestarts,
-		TestContainersInTheQueueRunAsSoonAsThereIsRoom,
+		TestContainersInTheQueueRunAsSoonAsThereIsCapacity,
 		TestRequestsWorkWhileAContainerWaitsAndIsCarried,
 		TestARestartKeepsItsPlaceAlthoughAnotherContainerWaits,
 		TestAContainerWithARestartPolicyMakesWayAtOnceOnlyIfAUserHasStoppedIt,

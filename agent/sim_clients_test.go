@@ -32,7 +32,7 @@ type simClient struct {
 type work struct {
 	id, name, port string // port is like "port 9000 of n1", or ""
 	calmly         bool   // nothing was broken during its create, so the ledger must have it
-	waits          bool   // it waits in the queue if there is no room
+	waits          bool   // it waits in the queue if there is no free capacity
 
 	// simulation.mu guards the fields below.
 	gone    bool   // its removal was acknowledged
@@ -249,7 +249,7 @@ func (c *simClient) start() {
 func (c *simClient) startIt(w *work) error {
 	ctx, cancel := c.patience()
 	defer cancel()
-	if w.waits { // it may have no room for a long time: the client leaves it in the queue
+	if w.waits { // it may have no capacity for a long time: the client leaves it in the queue
 		ctx, cancel = context.WithTimeout(ctx, time.Second)
 		defer cancel()
 	}

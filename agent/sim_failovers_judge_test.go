@@ -86,7 +86,7 @@ func (g *siege) judgeProgress() {
 		case !w.Failover || last == nil || last.host != b.host || last.exited:
 		case last.from > settled || last.to < b.from || w.asked > settled || w.failovers >= 3:
 		case hasAny(w.stops, last.from) || w.relocations > 0:
-		case w.GPU && (w.Backup || g.isQueued(w)): // with files, it goes only where there is room
+		case w.GPU && (w.Backup || g.isQueued(w)): // with files, it goes only where there is free capacity
 		default:
 			g.wrong("%s does not run again, although %s has been silent to a quorum since %v: %s", w.name, b.host.name, b.from, g.explain(w))
 		}

@@ -142,7 +142,7 @@ func (s *simulation) begin(f *fault) {
 	case emptyEngine:
 		s.emptyEngine(h)
 	case diskFull:
-		s.excuse(h) // it may end when there is room again
+		s.excuse(h) // it may end when there is free capacity again
 		h.disk.Fill(true)
 	case clockJump:
 		if at := slices.Index(s.machines, s.leaderHost()); s.rivalry != nil && at >= 0 {

@@ -12,11 +12,11 @@ import (
 	"ddocker/protocol"
 )
 
-// jobsWithin is how long a whole cluster with room may start no job although one is due. It tries a host again after
+// jobsWithin is how long a whole cluster with capacity may start no job although one is due. It tries a host again after
 // a minute.
 const jobsWithin = 90 * time.Second
 
-// judgeJobs makes room, lets all jobs end, and compares what the engines have run with what clients have asked for.
+// judgeJobs frees capacity, lets all jobs end, and compares what the engines have run with what clients have asked for.
 func (s *simulation) judgeJobs() (wrong []string) {
 	s.removeWorks()
 	s.batch.pause(false)

@@ -298,7 +298,7 @@ func (c *submitter) startLate() {
 		time.Sleep(time.Duration(c.rng.IntN(8000)) * time.Millisecond)
 		var starts []request
 		c.record(&starts, "late start of "+t.name, func(ctx context.Context, by *simHost) error {
-			ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // it may have no room for a long time
+			ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // it may have no capacity for a long time
 			defer cancel()
 			return by.docker().ContainerStart(ctx, t.name, container.StartOptions{})
 		})

@@ -131,7 +131,7 @@ func (s *simulation) judgeAll() {
 	s.outcome.Created = len(s.works)
 }
 
-// judgePlaces waits until nothing is unfinished, and reports what is left, and who waits although there is room.
+// judgePlaces waits until nothing is unfinished, and reports what is left, and who waits although there is free capacity.
 func (s *simulation) judgePlaces() {
 	began := time.Now()
 	wrong := s.left()

@@ -35,10 +35,10 @@ func (s *simulation) judgeQueue() (wrong []string) {
 	return wrong
 }
 
-// passed applies a command. It returns the queued containers that had room before, and have none now
+// passed applies a command. It returns the queued containers that had capacity before, and have none now
 // because one behind them got it.
 func passed(l *ledger.Ledger, index uint64, at time.Time, data []byte) (wrong []string) {
-	line, rooms := roomOf(l, at)
+	line, fitsOn := capacityOf(l, at)
 	if len(line) == 0 {
 		l.Apply(index, at, data)
 		return nil
@@ -49,7 +49,7 @@ func passed(l *ledger.Ledger, index uint64, at time.Time, data []byte) (wrong []
 	if json.Unmarshal(data, &c) != nil || c.Wake != nil && c.Wake.Runs || c.Adopt != nil {
 		return nil // it ran already, or had its place before
 	}
-	_, now := roomOf(l, at)
+	_, now := capacityOf(l, at)
 	for id, p := range holders(l) {
 		if held[id] != nil || p.Replaces != "" {
 			continue
@@ -58,7 +58,7 @@ func passed(l *ledger.Ledger, index uint64, at time.Time, data []byte) (wrong []
 			if before == l.EntryOf(p).ID {
 				break
 			}
-			if w := l.Placement(before); w != nil && w.Waits() && rooms[before] != "" && now[before] == "" {
+			if w := l.Placement(before); w != nil && w.Waits() && fitsOn[before] != "" && now[before] == "" {
 				wrong = append(wrong, fmt.Sprintf("entry %d gave %s a place that %s needed, which stood in line before it", index, p.Name, w.Name))
 			}
 		}
@@ -66,14 +66,14 @@ func passed(l *ledger.Ledger, index uint64, at time.Time, data []byte) (wrong []
 	return wrong
 }
 
-// roomOf returns the containers in the queue, in order, and the hosts on which they have room.
-func roomOf(l *ledger.Ledger, at time.Time) (line []string, rooms map[string]string) {
+// capacityOf returns the containers in the queue, in order, and the hosts on which they have capacity.
+func capacityOf(l *ledger.Ledger, at time.Time) (line []string, fitsOn map[string]string) {
 	waiting, nodes := l.Next(at, func(p *ledger.Placement, _ string) bool { return !p.QueueEntry.Away })
-	rooms = map[string]string{}
+	fitsOn = map[string]string{}
 	for i, p := range waiting {
-		line, rooms[p.ID] = append(line, p.ID), nodes[i]
+		line, fitsOn[p.ID] = append(line, p.ID), nodes[i]
 	}
-	return line, rooms
+	return line, fitsOn
 }
 
 // holders returns the placements that hold something others may need.
@@ -89,13 +89,13 @@ func holders(l *ledger.Ledger) map[string]*ledger.Placement {
 	return all
 }
 
-// idle returns the containers that wait although there is room for them.
+// idle returns the containers that wait although there is free capacity for them.
 func (s *simulation) idle() (wrong []string) {
 	s.hosts[0].inside().Log.View(func(l *ledger.Ledger) {
-		_, rooms := roomOf(l, time.Now())
-		for _, id := range slices.Sorted(maps.Keys(rooms)) {
-			if rooms[id] != "" && l.Placement(id).Container != "" { // else it is not made yet
-				wrong = append(wrong, fmt.Sprintf("%s waits, although %s has room for it", l.Placement(id).Name, l.Node(rooms[id]).Name))
+		_, fitsOn := capacityOf(l, time.Now())
+		for _, id := range slices.Sorted(maps.Keys(fitsOn)) {
+			if fitsOn[id] != "" && l.Placement(id).Container != "" { // else it is not made yet
+				wrong = append(wrong, fmt.Sprintf("%s waits, although %s has room for it", l.Placement(id).Name, l.Node(fitsOn[id]).Name))
 			}
 		}
 	})

@@ -106,7 +106,7 @@ func (r *rivalry) listUnsettled() (open []string) {
 	return open
 }
 
-// isNeglected reports whether a waiter would have room if all containers made way for it that may.
+// isNeglected reports whether a waiter would have capacity if all containers made way for it that may.
 func (r *rivalry) isNeglected(w *tenant) bool {
 	if r.plan.Rules[r.version()].None || !r.isWithinShare(w, nil) || slices.ContainsFunc(w.gang, func(m *tenant) bool {
 		p := r.placeOf(m) // none is stopped for an hour after a failed start
@@ -122,14 +122,14 @@ func (r *rivalry) isNeglected(w *tenant) bool {
 		}
 	}
 	mustGo := func(p *ledger.Placement) bool { return r.mustMakeWay(r.find(p.Name), w) }
-	lacksRoom := func(node string) bool {
-		room := countRoom(r.log.book, node, mustGo)
+	lacksCapacity := func(node string) bool {
+		capacity := countCapacity(r.log.book, node, mustGo)
 		if r.isKeptFrom(w, node) {
-			room -= countRoom(r.log.book, node, func(*ledger.Placement) bool { return false })
+			capacity -= countCapacity(r.log.book, node, func(*ledger.Placement) bool { return false })
 		}
-		return room < w.gpus
+		return capacity < w.gpus
 	}
-	return len(slices.DeleteFunc(slices.Clone(nodes), lacksRoom)) >= len(w.gang)
+	return len(slices.DeleteFunc(slices.Clone(nodes), lacksCapacity)) >= len(w.gang)
 }
 
 // mustMakeWay reports whether a container must make way for a waiter, now or as soon as it has slept long enough.

@@ -48,7 +48,7 @@ type verdict struct {
 	inVain         bool // the waiter could not start
 }
 
-// promise is room that has been made for a waiter.
+// promise is capacity that has been made for a waiter.
 type promise struct {
 	nodes   []string
 	since   time.Duration
@@ -91,9 +91,9 @@ func (r *rivalry) repeat(index uint64, at time.Time, data []byte) {
 	l := r.log.book
 	r.log.stamp = at.Sub(r.history.began)
 	r.log.at = trueTime(r.log.stamp)
-	hadRoom := map[*tenant]bool{}
+	hadCapacity := map[*tenant]bool{}
 	for w, p := range r.log.promises {
-		hadRoom[w] = r.hasRoom(w, p.nodes, (*ledger.Placement).IsStopping)
+		hadCapacity[w] = r.hasCapacity(w, p.nodes, (*ledger.Placement).IsStopping)
 	}
 	barred := r.listBarred()
 	for _, wrong := range slices.Concat(passed(l, index, at, data), findPartial(l)) { // passed applies it
@@ -121,7 +121,7 @@ func (r *rivalry) repeat(index uint64, at time.Time, data []byte) {
 	for w, p := range r.log.promises {
 		if !r.placeOf(w).Waits() {
 			delete(r.log.promises, w)
-		} else if len(granted) > 0 && hadRoom[w] && !r.hasRoom(w, p.nodes, (*ledger.Placement).IsStopping) && !r.mayBreak(w, p, data) {
+		} else if len(granted) > 0 && hadCapacity[w] && !r.hasCapacity(w, p.nodes, (*ledger.Placement).IsStopping) && !r.mayBreak(w, p, data) {
 			r.wrong("entry %d gave %s the room that was made for %s", index, granted[0].name, w.name)
 		}
 	}
@@ -233,8 +233,8 @@ func (r *rivalry) track(t *tenant, was, now *ledger.Placement) {
 	}
 }
 
-// countRoom returns how many open GPUs of a node are free, or held by containers that leave.
-func countRoom(l *ledger.Ledger, node string, leaves func(*ledger.Placement) bool) (n int) {
+// countCapacity returns how many open GPUs of a node are free, or held by containers that leave.
+func countCapacity(l *ledger.Ledger, node string, leaves func(*ledger.Placement) bool) (n int) {
 	host := l.Host(node)
 	for _, g := range host.GPUs {
 		frees := func(p *ledger.Placement) bool { return slices.Contains(p.Grant.GPUs, g.UUID) && leaves(p) }
@@ -245,12 +245,12 @@ func countRoom(l *ledger.Ledger, node string, leaves func(*ledger.Placement) boo
 	return n
 }
 
-// hasRoom reports whether each of the nodes has the GPUs for a waiter, or for a member of its gang.
-func (r *rivalry) hasRoom(w *tenant, nodes []string, leaves func(*ledger.Placement) bool) bool {
-	return !slices.ContainsFunc(nodes, func(node string) bool { return countRoom(r.log.book, node, leaves) < w.gpus })
+// hasCapacity reports whether each of the nodes has the GPUs for a waiter, or for a member of its gang.
+func (r *rivalry) hasCapacity(w *tenant, nodes []string, leaves func(*ledger.Placement) bool) bool {
+	return !slices.ContainsFunc(nodes, func(node string) bool { return countCapacity(r.log.book, node, leaves) < w.gpus })
 }
 
-// mayBreak reports whether another container may take the room of a waiter. That is so if it runs already, or if the
+// mayBreak reports whether another container may take the capacity of a waiter. That is so if it runs already, or if the
 // leader has given the earmark up and may have had a reason: other limits, a full share, or a host that seemed down.
 func (r *rivalry) mayBreak(w *tenant, p *promise, entry []byte) bool {
 	if runsAlready(entry) {
@@ -334,7 +334,7 @@ func (r *rivalry) countAdded(w *tenant, victims []*tenant) int {
 	return added
 }
 
-// isWithinShare reports whether a waiter fits into its owner's share, beside those for which room is being made.
+// isWithinShare reports whether a waiter fits into its owner's share, beside those for which capacity is being freed.
 func (r *rivalry) isWithinShare(w *tenant, victims []*tenant) bool {
 	taken := r.countAdded(w, victims)
 	for _, t := range r.tenants {
@@ -392,7 +392,7 @@ func (r *rivalry) whyUnjust(t *tenant, victims []*tenant) string {
 		return "which has just made way itself: they push each other out in turns"
 	}
 	nodes := r.placeOf(w).QueueEntry.Earmarked
-	if len(nodes) != len(w.gang) || !r.hasRoom(w, nodes, (*ledger.Placement).IsStopping) {
+	if len(nodes) != len(w.gang) || !r.hasCapacity(w, nodes, (*ledger.Placement).IsStopping) {
 		return "which has no room even then"
 	}
 	r.log.promises[w] = &promise{nodes, v.from, v.version}
@@ -403,7 +403,7 @@ func (r *rivalry) whyUnjust(t *tenant, victims []*tenant) string {
 }
 
 // isInTheWay reports whether a container or its gang holds GPUs of a node that a waiter needs, beside the others for
-// which room is being made there, or the host is kept.
+// which capacity is being freed there, or the host is kept.
 func (r *rivalry) isInTheWay(t, w *tenant, node string) bool {
 	needed := w.gpus
 	for _, other := range r.tenants {
@@ -411,8 +411,8 @@ func (r *rivalry) isInTheWay(t, w *tenant, node string) bool {
 			needed += other.gpus
 		}
 	}
-	without := countRoom(r.log.book, node, func(p *ledger.Placement) bool { return p.IsStopping() && !slices.Contains(t.gang, r.find(p.Name)) })
-	return without < needed && without < countRoom(r.log.book, node, (*ledger.Placement).IsStopping)
+	without := countCapacity(r.log.book, node, func(p *ledger.Placement) bool { return p.IsStopping() && !slices.Contains(t.gang, r.find(p.Name)) })
+	return without < needed && without < countCapacity(r.log.book, node, (*ledger.Placement).IsStopping)
 }
 
 // lastVerdict returns the verdict that has put a waiter in the queue, or nil if it has run or a user may have started it since.

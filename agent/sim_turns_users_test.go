@@ -69,7 +69,7 @@ func (r *rivalry) fill() {
 		r.hosts[0].inside().Log.Read(r.soon()) // an old state costs a refusal
 		r.hosts[0].inside().Log.View(func(l *ledger.Ledger) {
 			for _, id := range l.NodeIDs() {
-				most = max(most, countRoom(l, id, func(*ledger.Placement) bool { return false }))
+				most = max(most, countCapacity(l, id, func(*ledger.Placement) bool { return false }))
 			}
 		})
 		if most == 0 {
@@ -297,7 +297,7 @@ func (u *rival) startOne() {
 			})
 			return
 		}
-		ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // it may have no room for a long time
+		ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // it may have no capacity for a long time
 		defer cancel()
 		u.record(&t.kills, u.id, "stop for a restart of "+t.name, func() (err error) {
 			u.record(&t.starts, u.id, "restart "+t.name+" by "+by.name, func() error {

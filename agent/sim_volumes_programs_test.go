@@ -66,7 +66,7 @@ type terms struct {
 	After         *lodger
 }
 
-// lodgerSize says what a container needs. A host has room for one container with a GPU, and one with much memory.
+// lodgerSize says what a container needs. A host has space for one container with a GPU, and one with much memory.
 type lodgerSize uint8
 
 const (

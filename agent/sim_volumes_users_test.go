@@ -219,7 +219,7 @@ func (u *keeper) leave(v *stash) {
 	}
 }
 
-// fill takes all the room of the host that has a volume, or waits for it.
+// fill takes all the space of the host that has a volume, or waits for it.
 func (u *keeper) fill(v *stash, waits bool) {
 	if homes := u.depot.findHomes(v.name); len(homes) > 0 {
 		u.run(terms{Size: sizeHost, Host: homes[0].host.name, Waits: waits})

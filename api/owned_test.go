@@ -28,9 +28,9 @@ import (
 type reach uint8
 
 const (
-	binds   reach = 1 << iota // directories of the host, resolved anew
-	volumes                   // the files in its volumes
-	room                      // GPUs, cores and memory
+	binds    reach = 1 << iota // directories of the host, resolved anew
+	volumes                    // the files in its volumes
+	capacity                   // GPUs, cores and memory
 
 	nothing reach = 0
 )
@@ -38,8 +38,8 @@ const (
 // containerRoutes has a row for each route whose right is about a container or a session.
 func containerRoutes() map[string]reach {
 	return map[string]reach{
-		"POST /containers/{}/start":   binds | volumes | room,
-		"POST /containers/{}/restart": binds | volumes | room,
+		"POST /containers/{}/start":   binds | volumes | capacity,
+		"POST /containers/{}/restart": binds | volumes | capacity,
 		"HEAD /containers/{}/archive": binds | volumes,
 		"GET /containers/{}/archive":  binds | volumes,
 		"PUT /containers/{}/archive":  binds | volumes,
@@ -350,9 +350,9 @@ func TestNoRouteLetsAnOwnerPastTheRules(t *testing.T) {
 			}
 			o.chown("to=bob&kind=volume&names=" + mounted)
 		}},
-		{"the GPU is taken", "cannot start on host n2", room, takes(gpuOnN2)},
-		{"the cores are taken", "cannot start on host n2", room, takes(`"NanoCpus":3000000000`)},
-		{"the memory is taken", "cannot start on host n2", room, takes(`"Memory":10737418240`)},
+		{"the GPU is taken", "cannot start on host n2", capacity, takes(gpuOnN2)},
+		{"the cores are taken", "cannot start on host n2", capacity, takes(`"NanoCpus":3000000000`)},
+		{"the memory is taken", "cannot start on host n2", capacity, takes(`"Memory":10737418240`)},
 	}
 	forEachKind(t, func(t *testing.T, kind ownedKind) {
 		for _, change := range changes {
@@ -361,11 +361,11 @@ func TestNoRouteLetsAnOwnerPastTheRules(t *testing.T) {
 					var end func()
 					refusal := change.refusal
 					switch {
-					case kind.name == "queued" && change.closes == room: // nobody overtakes a waiter, and its start waits
+					case kind.name == "queued" && change.closes == capacity: // nobody overtakes a waiter, and its start waits
 						change.make(o)
 						o.As("carol", ledger.Member)
 						end, refusal = kind.become(o), ""
-					case kind.name == "lost" && change.closes == room: // a rival would go with the other disk
+					case kind.name == "lost" && change.closes == capacity: // a rival would go with the other disk
 						kind.become(o)()
 						change.make(o)
 					default:

@@ -442,7 +442,7 @@ func TestNoListSaysWhoHasAClosedGPU(t *testing.T) {
 }
 
 // The kind says exactly whether the same create is accepted with the label that makes it wait.
-func TestARefusalForLackOfRoomSaysWhetherWaitingHelps(t *testing.T) {
+func TestARefusalForLackOfCapacitySaysWhetherWaitingHelps(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.PlugGPUs()
 		s.CreatePinned("fills1", "n1", 3)

@@ -66,7 +66,7 @@ func TestASecretStaysWithItsContainerAndReachesNoOtherUser(t *testing.T) {
 		h.Want(http.StatusCreated, "", wire.Post, "/networks/create", `{"Name":"shop_default","Labels":{`+project[1:]+`}}`)
 		first := h.Create("moved", withTokens(project, `"NetworkMode":"shop_default"`))
 		w.As("alice", ledger.Admin)
-		w.MakeRoom()
+		w.FreeCapacity()
 		w.As("carol", ledger.Member)
 		h.Create("web", `{"Image":"busybox","Labels":{`+project[1:]+`},"HostConfig":{"NetworkMode":"shop_default","NanoCpus":2000000000}}`)
 		if h.Inspect("moved").ID == first {

@@ -27,7 +27,7 @@ func wordyCluster(t *testing.T) *clitest.Agent {
 	for route, answer := range map[string]any{
 		protocol.PathAccount: protocol.Account{User: "ann"},
 		protocol.PathQueue: []protocol.Waiting{
-			{Name: memberName, User: "christopher", Wants: "12 cores, 64 GiB, 2× A100-SXM4-80GB", Since: began, Room: &clitest.FarAhead, Why: longWhy},
+			{Name: memberName, User: "christopher", Wants: "12 cores, 64 GiB, 2× A100-SXM4-80GB", Since: began, FitsAt: &clitest.FarAhead, Why: longWhy},
 			{Name: "nb", User: "ann", Since: began, Size: size},
 		},
 		protocol.PathNodes: []protocol.Node{{Name: "gpu-server-01", Address: "192.168.100.101:7722", State: "drained", Role: "nonvoter", Cores: 128, FreeMilliCPU: 1500,

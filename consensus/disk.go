@@ -26,7 +26,7 @@ func (d *Disk) Fill(full bool) { d.full.Store(full) }
 // behind. As a leader, the machine stamps new log entries with that clock.
 func (d *Disk) SetClock(ahead time.Duration) { d.off.Store(int64(ahead)) }
 
-func (d *Disk) room(file string) error {
+func (d *Disk) space(file string) error {
 	if d.full.Load() {
 		return fmt.Errorf("write %s: %w", file, syscall.ENOSPC)
 	}
@@ -53,7 +53,7 @@ type diskLog struct {
 // StoreLogs applies the machine's clock to the entries that it appends as leader. These are the
 // ones stamped with the current time; all others come from another leader.
 func (l diskLog) StoreLogs(entries []*raft.Log) error {
-	if err := l.disk.room(logFile); err != nil {
+	if err := l.disk.space(logFile); err != nil {
 		return err
 	}
 	now := time.Now()
@@ -76,7 +76,7 @@ type diskStable struct {
 
 // Set stores a vote.
 func (s diskStable) Set(key, val []byte) error {
-	if err := s.disk.room(logFile); err != nil {
+	if err := s.disk.space(logFile); err != nil {
 		return err
 	}
 	time.Sleep(time.Duration(s.disk.slow.Load()))
@@ -85,7 +85,7 @@ func (s diskStable) Set(key, val []byte) error {
 
 // SetUint64 stores a term.
 func (s diskStable) SetUint64(key []byte, val uint64) error {
-	if err := s.disk.room(logFile); err != nil {
+	if err := s.disk.space(logFile); err != nil {
 		return err
 	}
 	return s.StableStore.SetUint64(key, val)

@@ -72,7 +72,7 @@ func TestAVotersFullDiskKeepsNobodyFromWriting(t *testing.T) {
 				}
 				disk.Fill(false)
 				if err := <-sick.ended; !errors.Is(err, ErrRestartNeeded) {
-					t.Errorf("when the disk has room again, the node ends with: %v", err)
+					t.Errorf("when the disk has space again, the node ends with: %v", err)
 				}
 				sick.off()
 				sick.start()

@@ -23,23 +23,23 @@ const diskPause = time.Second
 //     them, and would acknowledge the entries that follow.
 //
 // In both cases the calling goroutine of raft blocks for ever, and this node's raft is cut off
-// from the others, so that it promises nothing more. When there is room again, the agent must
+// from the others, so that it promises nothing more. When there is space again, the agent must
 // restart: see ErrRestartNeeded.
 type keeper struct {
 	raft.LogStore
 	raft.StableStore
-	log       *slog.Logger
-	isolate   func()        // cuts raft off from the other nodes
-	refusing  atomic.Bool   // the last write failed
-	truncated atomic.Bool   // the end of the log was deleted, and no entry has replaced it yet
-	writes    atomic.Uint64 // how often entries were stored
-	termMu    sync.Mutex    // held while a term is written
-	ended     chan struct{} // closed when raft ends
-	roomAgain chan struct{} // buffered; receives a value when there is room again and raft is blocked
+	log        *slog.Logger
+	isolate    func()        // cuts raft off from the other nodes
+	refusing   atomic.Bool   // the last write failed
+	truncated  atomic.Bool   // the end of the log was deleted, and no entry has replaced it yet
+	writes     atomic.Uint64 // how often entries were stored
+	termMu     sync.Mutex    // held while a term is written
+	ended      chan struct{} // closed when raft ends
+	spaceAgain chan struct{} // buffered; receives a value when there is space again and raft is blocked
 }
 
 func newKeeper(s *Stores, log *slog.Logger, isolate func()) *keeper {
-	return &keeper{LogStore: s.log, StableStore: s.stable, log: log, isolate: isolate, ended: make(chan struct{}), roomAgain: make(chan struct{}, 1)}
+	return &keeper{LogStore: s.log, StableStore: s.stable, log: log, isolate: isolate, ended: make(chan struct{}), spaceAgain: make(chan struct{}, 1)}
 }
 
 // StoreLog implements raft.LogStore.
@@ -94,7 +94,7 @@ func (k *keeper) halt() {
 		if !told && k.writable() == nil {
 			told = true
 			select {
-			case k.roomAgain <- struct{}{}:
+			case k.spaceAgain <- struct{}{}:
 			default: // another goroutine has sent it
 			}
 		}

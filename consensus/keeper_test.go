@@ -34,13 +34,13 @@ func TestWhatRaftCouldNotKeepIsNotKeptLate(t *testing.T) {
 				returned := make(chan error, 1)
 				go func() { returned <- keep(k) }()
 				time.Sleep(time.Minute)
-				if len(k.roomAgain) > 0 {
+				if len(k.spaceAgain) > 0 {
 					t.Error("the agent is asked to restart while the disk is full")
 				}
 				disk.Fill(false)
 				time.Sleep(time.Minute)
-				if len(returned) > 0 || len(k.roomAgain) == 0 {
-					t.Error("the write returned, or the agent is not asked to restart when there is room")
+				if len(returned) > 0 || len(k.spaceAgain) == 0 {
+					t.Error("the write returned, or the agent is not asked to restart when there is space")
 				}
 				term, err := k.GetUint64(keyTerm)
 				last, err2 := k.LastIndex()
@@ -54,7 +54,7 @@ func TestWhatRaftCouldNotKeepIsNotKeptLate(t *testing.T) {
 }
 
 // Entries that are only appended are refused. Raft sends them again.
-func TestEntriesThatFollowAreRefusedWhileThereIsNoRoom(t *testing.T) {
+func TestEntriesThatFollowAreRefusedWhileThereIsNoSpace(t *testing.T) {
 	disk := &Disk{}
 	k := newKeeper(NewStoresOn(disk), slog.New(slog.DiscardHandler), func() {})
 	disk.Fill(true)

@@ -11,7 +11,7 @@ import (
 )
 
 // Run takes part in the cluster until ctx ends, which is no error. It ends by itself, with an
-// error, when the log holds an entry that only a newer ddocker can read, when the disk has room
+// error, when the log holds an entry that only a newer ddocker can read, when the disk has space
 // again after raft had to stop writing (ErrRestartNeeded), or when this node leads and commits nothing
 // any more. Run then transfers its leadership, saves its state and closes the stores, all within
 // three seconds. Nothing that it started is left. Call it once.

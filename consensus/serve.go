@@ -196,7 +196,7 @@ func (c *Consensus) lockMembers(ctx context.Context) (done func(), err error) {
 
 // checkRemoval refuses to remove a voter unless enough of the remaining voters answer to form a
 // quorum. A removed node ends as soon as it learns of it, and taking its vote afterwards needs a
-// quorum. An answer does not prove that the voter's disk has room.
+// quorum. An answer does not prove that the voter's disk has space.
 func (c *Consensus) checkRemoval(ctx context.Context, node string) *ledger.Refusal {
 	votes, voters, name := false, 0, node
 	var stay []string

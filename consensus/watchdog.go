@@ -74,10 +74,10 @@ func (e ending) Error() error {
 }
 
 // ErrRestartNeeded ends Run after raft was blocked because it could not write a term or a replacement
-// of entries, as soon as the disk has room again. The agent must restart.
+// of entries, as soon as the disk has space again. The agent must restart.
 var ErrRestartNeeded = errors.New("this host's disk has space for the raft log again: restart the agent (systemd does so by itself)")
 
-// watch returns an error when no further entry can be applied, when the disk has room again for
+// watch returns an error when no further entry can be applied, when the disk has space again for
 // what raft could not write, or when this node leads and no longer commits anything. The last
 // happens when its disk stalls or a transfer of leadership never ends; raft would go on leading
 // for ever (hashicorp/raft#666). It returns nil when ctx ends.
@@ -85,7 +85,7 @@ func (c *Consensus) watch(ctx context.Context) error {
 	for {
 		select {
 		case <-time.After(clock.Until(time.Second)):
-		case <-c.keeper.roomAgain:
+		case <-c.keeper.spaceAgain:
 			return ErrRestartNeeded
 		case <-ctx.Done():
 			return nil

@@ -35,7 +35,7 @@ func engineFaults(f *Facts) []complaint {
 // plenty is free space that is enough on a disk of any size, in bytes.
 const plenty = 100 * units.GB
 
-// Tight reports whether the disk is more than 90 per cent full, and has not plenty of room.
+// Tight reports whether the disk is more than 90 per cent full, and has not plenty of space.
 func (d Disk) Tight() bool { return d.Used/9 > d.Free && d.Free < plenty }
 
 func (d Disk) title() string {

@@ -7,7 +7,7 @@ import (
 
 const (
 	receiveBuffer = 4 << 20 // bytes that the kernel should buffer for Packets
-	packetRoom    = 2304    // bytes that Linux charges for a packet of up to packetBytes
+	packetSpace   = 2304    // bytes that Linux charges for a packet of up to packetBytes
 )
 
 // enlarge raises the socket's receive buffer to receiveBuffer and returns how many packets fit into
@@ -31,5 +31,5 @@ func enlarge(packets net.PacketConn) (capacity int) {
 	if err != nil {
 		return 0
 	}
-	return size / packetRoom
+	return size / packetSpace
 }

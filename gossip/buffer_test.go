@@ -18,7 +18,7 @@ func TestSystemHoldsAPacketOfEachOfAThousandMembers(t *testing.T) {
 	}
 	defer c.Close()
 	if capacity := enlarge(c); capacity < 50 || capacity < 1000 && os.Geteuid() == 0 {
-		t.Errorf("the receive buffer has room for %d packets", capacity)
+		t.Errorf("the receive buffer has space for %d packets", capacity)
 	}
 }
 

@@ -39,7 +39,7 @@ func (g *Gossip) Changed() <-chan struct{} { return g.roster.nextChange() }
 func (g *Gossip) Forget(id string) { g.roster.drop(id) }
 
 // report logs members that come and go. It also logs, once each, that two members advertise the
-// same address, and that there are more members than the socket's receive buffer has room for
+// same address, and that there are more members than the socket's receive buffer has space for
 // packets (capacity; 0 if unknown), should all of them send at once.
 func (g *Gossip) report(ctx context.Context, capacity int) {
 	known, reported := map[string]Member{}, map[[2]string]bool{}

@@ -25,7 +25,7 @@ func (n *Node) Register(ctx context.Context) error {
 	if time.Since(n.registered) < host.ReconcileEvery && !n.unknown() {
 		return nil
 	}
-	room, err := n.Cfg.Engine.Capacity(ctx)
+	capacity, err := n.Cfg.Engine.Capacity(ctx)
 	known := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *ledger.Node { return l.Node(n.Cfg.ID) })
 	if known == nil { // then this replica may not know the cluster's level either
 		if err := n.Cfg.Log.Read(ctx); err != nil {
@@ -48,11 +48,11 @@ func (n *Node) Register(ctx context.Context) error {
 		now.Engine, now.Capacity, now.About = known.Engine, known.Capacity, known.About
 	}
 	if err == nil {
-		n.GPUs.SetNoRuntime(!room.NVIDIA)
-		n.Creator.NoteLacks(room.Lacks)
-		n.Networks.NoteEngine(room)
-		now.Engine = room.EngineVersion
-		now.Capacity.Cores, now.Capacity.Memory = sched.CPUs(room.Cores...), room.Memory
+		n.GPUs.SetNoRuntime(!capacity.NVIDIA)
+		n.Creator.NoteLacks(capacity.Lacks)
+		n.Networks.NoteEngine(capacity)
+		now.Engine = capacity.EngineVersion
+		now.Capacity.Cores, now.Capacity.Memory = sched.CPUs(capacity.Cores...), capacity.Memory
 		now.Capacity.Topology = n.Cfg.Machine.Topology()
 		if n.Cfg.About != nil && ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsAbout) {
 			now.About = cmp.Or(n.Cfg.About(ctx), now.About)

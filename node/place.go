@@ -109,10 +109,10 @@ func (n *Node) pick(ctx context.Context, c *ledger.Reserve) error {
 	if len(hosts) == 0 {
 		var unfit *sched.NoFit
 		if hosts, unfit = n.couldHold(c, found); len(hosts) == 0 {
-			return ledger.NoRoom(unfit, ledger.Unfit)
+			return ledger.NoCapacity(unfit, ledger.Unfit)
 		}
 		if !c.Wait {
-			return ledger.NoRoom(noFit, ledger.Later)
+			return ledger.NoCapacity(noFit, ledger.Later)
 		}
 	}
 	c.Candidates, c.ImageID = hosts, found.ID
@@ -135,7 +135,7 @@ func (n *Node) awaitJoining(ctx context.Context) {
 	}
 }
 
-// couldHold returns the hosts on which a container can wait for room, because they could take it if
+// couldHold returns the hosts on which a container can wait for capacity, because they could take it if
 // they held nothing. If there are none, unfit says what the hosts would lack even then.
 func (n *Node) couldHold(c *ledger.Reserve, i images.Located) (ids []string, unfit *sched.NoFit) {
 	unfit = &sched.NoFit{}

@@ -169,7 +169,7 @@ func TestImageThatNobodyHasIsUnknown(t *testing.T) {
 	})
 }
 
-func TestRaceForTheLastCoresHasAsManyWinnersAsThereIsRoom(t *testing.T) {
+func TestRaceForTheLastCoresHasAsManyWinnersAsThereIsCapacity(t *testing.T) {
 	nodetest.InWorld(t, 4, func(w *nodetest.World) {
 		for _, h := range w.Hosts[1:] {
 			h.Replica.Lag()

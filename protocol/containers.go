@@ -29,7 +29,7 @@ type ContainerExtra struct {
 	GPUs              []GrantedGPU `json:",omitempty"`
 	// Size is Type in numbers. Older agents leave it out.
 	Size *Resources `json:",omitempty"`
-	// Waits is the container's position in the queue, if it waits for room. Until is when it ends, as its
+	// Waits is the container's position in the queue, if it waits for capacity. Until is when it ends, as its
 	// owner says. Why says why it could not start when its turn had come.
 	Waits int        `json:",omitempty"`
 	Until *time.Time `json:",omitempty"`

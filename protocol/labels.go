@@ -4,7 +4,7 @@ package protocol
 const (
 	LabelType  = "ddocker.type"  // name or number of an instance type
 	LabelPorts = "ddocker.ports" // the number of ports that the cluster chooses, at most MaxPorts
-	LabelWait  = "ddocker.wait"  // wait in the queue if there is no room
+	LabelWait  = "ddocker.wait"  // wait in the queue if there is no free capacity
 	LabelTime  = "ddocker.time"  // how long the container needs, such as 8h
 	LabelSpare = "ddocker.spare" // it can be stopped when others need its place
 	// LabelSecrets lists the variables of a container whose values go into no image, between commas.

@@ -32,9 +32,9 @@ type Waiting struct {
 	Since          time.Time
 	// Size is Wants in numbers, for each member if there are Nodes. Older agents leave it out.
 	Size *Resources `json:",omitempty"`
-	// Room is when there should be room, if that is known.
-	Room *time.Time `json:"Room,omitempty"`
-	Why  string
+	// FitsAt is when there should be capacity, if that is known.
+	FitsAt *time.Time `json:"Room,omitempty"`
+	Why    string
 	// Blocked is set for a job that cannot start without a user's help, if the caller may see it.
 	Blocked *Blocked `json:",omitempty"`
 	// Prospect is only set in a cluster with limits.

@@ -10,7 +10,7 @@ type Kind string
 
 // The kinds of refusal.
 const (
-	KindFull     Kind = "full"      // there is no room now, and the container can wait in the queue
+	KindFull     Kind = "full"      // there is no free capacity now, and the container can wait in the queue
 	KindUnfit    Kind = "unfit"     // no host could take it even if it were empty
 	KindConflict Kind = "conflict"  // the name is taken, or the present state forbids it
 	KindUnknown  Kind = "unknown"   // what the request refers to does not exist

@@ -72,6 +72,6 @@ func FormatGiB(bytes int64) string { return fmt.Sprint(float64(bytes*10/gib) / 1
 // CardShares are the shares of a GPU, sorted by name. The state of a GPU that has some is [GPUHeld].
 type CardShares struct {
 	Shares []GPUShare `json:",omitempty"`
-	// FreeForShares is the size of the largest share that the GPU has room for, in bytes.
+	// FreeForShares is the size of the largest share that the GPU has capacity for, in bytes.
 	FreeForShares int64 `json:",omitempty"`
 }

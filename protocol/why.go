@@ -42,11 +42,11 @@ type HostReason struct {
 	InWay  []InWay
 	// MoreInWay is the number of such containers that InWay leaves out.
 	MoreInWay int `json:",omitempty"`
-	// Room is when there should be room; Never says that there never will be.
-	Room  *time.Time `json:"Room,omitempty"`
-	Never bool       `json:",omitempty"`
-	// OnlyRoom says that the host lacks nothing but room.
-	OnlyRoom bool `json:"-"`
+	// FitsAt is when there should be capacity; Never says that there never will be.
+	FitsAt *time.Time `json:"Room,omitempty"`
+	Never  bool       `json:",omitempty"`
+	// OnlyCapacity says that the host lacks nothing but capacity.
+	OnlyCapacity bool `json:"-"`
 	// Unsuited says that its GPUs cannot run the image.
 	Unsuited bool `json:"-"`
 }

@@ -6,7 +6,7 @@ import "slices"
 const maxTries = 1024
 
 // Fewest chooses which containers of a host must go. Each has a cost of at least 1, and those that should go
-// first come first. Fits reports whether there is room without the chosen ones.
+// first come first. Fits reports whether there is free capacity without the chosen ones.
 //
 // It returns the choice of the lowest cost, or false if even all are too few. Among very many containers it may
 // return a dearer one, but never one from which a container could be left out.

@@ -122,7 +122,7 @@ func (h *Held) Shared(uuid string) int64 {
 	return 0
 }
 
-// Admits reports whether a GPU has room for a share that was granted earlier.
+// Admits reports whether a GPU has capacity for a share that was granted earlier.
 func (h *Held) Admits(uuid string, s Share) bool {
 	return s.Bytes <= s.Total-driverReserve-h.gpus[uuid]
 }
@@ -142,7 +142,7 @@ func (h *Host) FreeForShares(g *GPU) int64 {
 	return max(0, g.Shareable()-h.Held.gpus[g.UUID])
 }
 
-// spot is a GPU that has room for a share.
+// spot is a GPU that has capacity for a share.
 type spot struct {
 	gpu    int // -1: none
 	shared bool
@@ -161,7 +161,7 @@ func (s spot) isTighter(other spot) bool {
 	return s.left < other.left
 }
 
-// findSpot returns the GPU for a share. With first, any GPU that has room will do.
+// findSpot returns the GPU for a share. With first, any GPU that has capacity will do.
 func (h *Host) findSpot(w *GPURequest, first bool) spot {
 	best := spot{gpu: -1}
 	for i := range h.GPUs {

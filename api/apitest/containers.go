@@ -58,9 +58,9 @@ func (w *World) CreatePinned(name, host string, cores int) {
 	w.Hosts[0].Create(name, fmt.Sprintf(`{"Image":"busybox","Labels":{"ddocker.node":"%s"},"HostConfig":{"NanoCpus":%d000000000}}`, host, cores))
 }
 
-// MakeRoom fills n1 and removes the container busy3, so that only n3 has room for a project of two
+// FreeCapacity fills n1 and removes the container busy3, so that only n3 has capacity for a project of two
 // cores.
-func (w *World) MakeRoom() {
+func (w *World) FreeCapacity() {
 	w.Helper()
 	w.CreatePinned("busy1", "n1", 3)
 	w.Hosts[0].Want(http.StatusNoContent, "", wire.Del, "/containers/busy3", "")

@@ -155,17 +155,17 @@ func (p *painter) readLedger() {
 	}
 	p.hosts = p.hosts[:0]
 	p.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, room := range l.Hosts() {
-			n, h := l.Node(room.ID), known[room.ID]
+		for _, capacity := range l.Hosts() {
+			n, h := l.Node(capacity.ID), known[capacity.ID]
 			if h == nil {
 				h = &watchedHost{}
 			}
 			p.hosts = append(p.hosts, h)
 			if h.node == n && h.role == roles[n.Node] && h.gone == p.Gone(n.Node) &&
-				(l.Index() == p.index || h.buffer == room.Buffer && l.StillPlaced(n.Node, h.placed) && sameOwners(l, n, h.given) && closedAlike(room.GPUs, h.row.closures)) {
+				(l.Index() == p.index || h.buffer == capacity.Buffer && l.StillPlaced(n.Node, h.placed) && sameOwners(l, n, h.given) && closedAlike(capacity.GPUs, h.row.closures)) {
 				continue
 			}
-			h.node, h.role, h.gone, h.buffer = n, roles[n.Node], p.Gone(n.Node), room.Buffer
+			h.node, h.role, h.gone, h.buffer = n, roles[n.Node], p.Gone(n.Node), capacity.Buffer
 			h.placed, h.given, h.row = l.Placed(n.Node), l.OutsiderOwners(), p.nodeRow(l, n, roles)
 			h.changed, h.urgent = true, 1
 			if h.part != nil {

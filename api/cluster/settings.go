@@ -34,7 +34,7 @@ func (a *Cluster) showSettings(w http.ResponseWriter, c *fleet.Call) error {
 // maxSettings bounds info.json, in bytes.
 const maxSettings = 1 << 20
 
-// maxStored bounds the settings as JSON, so that they fit into one entry of the log. Types take more room there
+// maxStored bounds the settings as JSON, so that they fit into one entry of the log. Types take more space there
 // than in the file.
 const maxStored = 1<<20 - 128
 

@@ -94,11 +94,11 @@ func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) error {
 // commands look for that host themselves.
 func (a *Containers) adviseMove(c *fleet.Call, p *ledger.Placement, err error) error {
 	refused, ok := errors.AsType[*wire.StatusError](err)
-	lacksRoom := ok && refused.Status == http.StatusServiceUnavailable && (refused.Kind == protocol.KindFull || refused.Kind == protocol.KindUnfit)
+	lacksCapacity := ok && refused.Status == http.StatusServiceUnavailable && (refused.Kind == protocol.KindFull || refused.Kind == protocol.KindUnfit)
 	mayLeave := func(l *ledger.Ledger) bool {
 		return l.KeepsTransfers() && l.NodeCount() > 1 && !l.IsTiedBesideVolumes(p)
 	}
-	if !lacksRoom || c.IsFromDdocker() || p.State() != ledger.StateResting || !ledger.See(a.Cfg.Log, mayLeave) {
+	if !lacksCapacity || c.IsFromDdocker() || p.State() != ledger.StateResting || !ledger.See(a.Cfg.Log, mayLeave) {
 		return err
 	}
 	advised := *refused

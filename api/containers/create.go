@@ -59,7 +59,7 @@ func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) error {
 
 // createOrdered reserves a place for a container and asks the holder to make it there. It tries again if
 // the holder is busy or cannot be reached, if the name has just become free, after it has
-// moved a Compose project to make room, with networks that spread, and last with volumes that follow. What an engine refuses may be
+// moved a Compose project to free capacity, with networks that spread, and last with volumes that follow. What an engine refuses may be
 // tried on others.
 func (a *Containers) createOrdered(w http.ResponseWriter, c *fleet.Call, order *Order) error {
 	order.following.spread = order.Reserve.Spread
@@ -80,7 +80,7 @@ func (a *Containers) createOrdered(w http.ResponseWriter, c *fleet.Call, order *
 			answer = a.WithoutHost(answer, order.last.node)
 		case wire.IsRefused(err, ledger.Conflict) && try < fleet.Tries && a.goneOutside(c.Context(), order.Reserve.Name):
 			continue
-		case !order.freed && LacksRoom(err):
+		case !order.freed && LacksCapacity(err):
 			order.freed = true
 			a.FreePlaces(c.Context(), &order.Reserve)
 			try--
@@ -395,7 +395,7 @@ func (a *Containers) warnOfConditions(p *ledger.Placement) (warnings []string) {
 // maxPortWarnings is how many ports of a container are named if relays are off.
 const maxPortWarnings = 4
 
-// addWarnings passes the warnings on, and tells the client that the container waits for room. It also adds a warning for each port
+// addWarnings passes the warnings on, and tells the client that the container waits for capacity. It also adds a warning for each port
 // that the client chose, if that port of this host already belongs to another container. The new
 // container then answers only at the address of its own host, as it does if relays are off.
 func (a *Containers) addWarnings(c *fleet.Call, answer *wire.Recorder, p *ledger.Placement, warnings []string) {

@@ -9,6 +9,6 @@
 // agent calls Started for every container that starts on its host. Packages moves and why build on
 // this one: the first has moves with files and backups, the second explanations, the queue and jobs.
 //
-// Which host has room is the ledger's decision, and how a host makes a container is the work of
+// Which host has capacity is the ledger's decision, and how a host makes a container is the work of
 // package node, which this package does not know. It reaches engines only through package fleet.
 package containers

@@ -92,7 +92,7 @@ func (a *Containers) chooseFollowers(ctx context.Context, o *Order, may func(fle
 		}
 	})
 	slices.Sort(nodes)
-	r.Follow, r.Barred = namesIn(followers), a.FindHostsWithoutRoom(ctx, nodes, followers)
+	r.Follow, r.Barred = namesIn(followers), a.FindHostsWithoutSpace(ctx, nodes, followers)
 	r.InUse = slices.ContainsFunc(followers, func(v fleet.Verdict) bool { return len(v.Running) > 0 })
 	r.Request.Prefer = slices.Clone(o.following.prefer)
 	cost := func(node string) int64 {
@@ -124,7 +124,7 @@ func namesOf(volumes []*ledger.Object) (names []string) {
 	return names
 }
 
-// findCarried returns the volumes that must follow a group which makes room for an order, and false if one of them cannot. Until
+// findCarried returns the volumes that must follow a group which frees capacity for an order, and false if one of them cannot. Until
 // the order has tried everything else, only volumes move that have just come for that group.
 func (a *Containers) findCarried(ctx context.Context, group []*ledger.Placement, o *Order) (carried []fleet.Verdict, ok bool) {
 	r := &o.Reserve
@@ -201,8 +201,8 @@ func (a *Containers) couldStand(r *ledger.Reserve) bool {
 // draftFollowers lets those volumes follow an order that would do so in a create, or in its first moments in the queue.
 func (a *Containers) draftFollowers(ctx context.Context, o *Order) {
 	r := &o.Reserve
-	hasRoom := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.RoomFor(r, time.Now(), l.NodeIDs()) != "" })
-	if !hasRoom && a.letFollow(ctx, o) && !a.couldStand(r) {
+	hasCapacity := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.FindHostFor(r, time.Now(), l.NodeIDs()) != "" })
+	if !hasCapacity && a.letFollow(ctx, o) && !a.couldStand(r) {
 		a.letFollow(ctx, o)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// LacksRoom reports whether a create was refused for room that other containers hold.
-func LacksRoom(err error) bool {
+// LacksCapacity reports whether a create was refused for capacity that other containers hold.
+func LacksCapacity(err error) bool {
 	refusal := ledger.RefusalIn(err)
 	return refusal != nil && refusal.Code == ledger.Full && refusal.Prospect == ledger.Later
 }

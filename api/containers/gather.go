@@ -94,11 +94,11 @@ func (a *Containers) gather(ctx context.Context, s *scattered) error {
 	return s
 }
 
-// bring moves groups to a node that has room for them and for the request. An error means that it is
+// bring moves groups to a node that has capacity for them and for the request. An error means that it is
 // unknown whether a group moves.
 func (a *Containers) bring(ctx context.Context, groups [][]*mate, node string, r *sched.Request) (moved bool, err error) {
 	if slices.ContainsFunc(groups, func(group []*mate) bool {
-		return group == nil || len(a.roomFor(group, []ledger.Hold{{Node: node}}, r)) == 0
+		return group == nil || len(a.findHostFor(group, []ledger.Hold{{Node: node}}, r)) == 0
 	}) {
 		return false, nil
 	}

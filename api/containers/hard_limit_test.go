@@ -47,7 +47,7 @@ func TestAStopTimeoutHoldsOthersUpOnlyAsLongAsTheLimitsAllow(t *testing.T) {
 			time.Sleep(40 * time.Second)
 			why, queue := get[protocol.Explanation](w, "/ddocker/why/train"), get[[]protocol.Waiting](w, protocol.PathQueue)
 			latest := w.Placement("slow").Preemption.At.Add(5 * time.Minute)
-			if !why.Hosts[0].Room.After(time.Now()) || !queue[0].Room.After(time.Now()) || !why.Prospect.Latest.Equal(latest) {
+			if !why.Hosts[0].FitsAt.After(time.Now()) || !queue[0].FitsAt.After(time.Now()) || !why.Prospect.Latest.Equal(latest) {
 				t.Fatalf("why says %s", wire.Raw(why))
 			}
 		}

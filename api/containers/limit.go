@@ -11,7 +11,7 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// update asks the holder to change the limits of a container. Higher limits need free room on that
+// update asks the holder to change the limits of a container. Higher limits need free capacity on that
 // host.
 func (a *Containers) update(w http.ResponseWriter, c *fleet.Call) error {
 	fields, err := wire.Receive(w, c.Request, wire.UpdateShape())

@@ -270,7 +270,7 @@ func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, positions Positi
 	return a.showMoves(one.ID, rows), nil
 }
 
-// addedBytes is room for what the cluster usually adds to a row.
+// addedBytes is capacity for what the cluster usually adds to a row.
 const addedBytes = 256
 
 // CompleteRow adds what the cluster knows to one row of a host that answered. held has the grants of

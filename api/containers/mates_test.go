@@ -32,7 +32,7 @@ func TestWhatSharesWithAContainerMovesWithIt(t *testing.T) {
 	inShop(t, func(w *apitest.World) {
 		id := w.Hosts[0].Create("db", service("shop", ``))
 		w.Hosts[0].Create("side", fmt.Sprintf(`{"Image":"busybox","Labels":{"com.docker.compose.project":"shop"},"HostConfig":{"NetworkMode":"container:%s","IpcMode":"container:%s"}}`, id, id))
-		w.MakeRoom()
+		w.FreeCapacity()
 		w.Hosts[0].Create("web", service("shop", twoCores+`,"PidMode":"container:`+id+`"`))
 		for _, name := range []string{"db", "side", "web"} {
 			if got := w.Placement(name).Node; got != "id-n3" {

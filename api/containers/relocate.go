@@ -19,8 +19,8 @@ import (
 )
 
 // Compose creates the containers of a project one after another, and never says what all of them
-// need together. If the next one finds no room beside the others, and none of them has run yet,
-// they all move to a host that has room for the whole project.
+// need together. If the next one finds no free capacity beside the others, and none of them has run yet,
+// they all move to a host that has capacity for the whole project.
 
 const (
 	// decideTimeout bounds each step of a move: the decision, the move in the ledger, and each look
@@ -34,14 +34,14 @@ const (
 	groupTimeout = 10 * time.Second
 )
 
-// isFull reports whether a move may help against the refusal: there is no room, or what the
+// isFull reports whether a move may help against the refusal: there is no free capacity, or what the
 // container uses is on several hosts.
 func isFull(err error) bool {
 	var refusal *ledger.Refusal
 	return errors.As(err, &refusal) && !refusal.OverLimit && (refusal.Code == ledger.Full || refusal.Code == ledger.Invalid)
 }
 
-// relocate moves the containers that tie an order to a host without room, or to several hosts. It
+// relocate moves the containers that tie an order to a host without capacity, or to several hosts. It
 // returns nil if the order is worth another try, and otherwise the error for the client. That is
 // full, the original refusal, unless it is unknown whether the containers move.
 func (a *Containers) relocate(ctx context.Context, o *Order, full error) error {
@@ -69,7 +69,7 @@ func (a *Containers) relocate(ctx context.Context, o *Order, full error) error {
 }
 
 // shift moves a group to one of the other hosts that the order is tied to. If there are none, it
-// moves the group to any host that has room for all. An error means that it is unknown whether the
+// moves the group to any host that has capacity for all. An error means that it is unknown whether the
 // group moves.
 func (a *Containers) shift(ctx, life context.Context, group []*ledger.Placement, others []ledger.Hold, o *Order) (moved bool, err error) {
 	mates := make([]*mate, len(group))
@@ -90,8 +90,8 @@ func (a *Containers) shift(ctx, life context.Context, group []*ledger.Placement,
 	next.findShares(a, mates)
 	beside := o.Reserve
 	beside.Request, beside.Spread, beside.Endpoints = next.wants(), false, nil
-	move := &ledger.Move{Beside: &beside, Candidates: a.roomFor(mates, others, &beside.Request), Follow: namesIn(carried)}
-	barred := a.FindHostsWithoutRoom(ctx, move.Candidates, carried)
+	move := &ledger.Move{Beside: &beside, Candidates: a.findHostFor(mates, others, &beside.Request), Follow: namesIn(carried)}
+	barred := a.FindHostsWithoutSpace(ctx, move.Candidates, carried)
 	move.Candidates = slices.DeleteFunc(move.Candidates, func(node string) bool { return barred[node] != "" || o.Reserve.Barred[node] != "" })
 	for _, p := range group {
 		move.Placements = append(move.Placements, p.ID)
@@ -166,9 +166,9 @@ func (a *Containers) settledHolds(ctx context.Context, o *Order) (holds []ledger
 	}
 }
 
-// roomFor returns the hosts that may take the whole group, best first. If the order is tied to
+// findHostFor returns the hosts that may take the whole group, best first. If the order is tied to
 // other hosts as well, only those are considered.
-func (a *Containers) roomFor(group []*mate, others []ledger.Hold, next *sched.Request) (nodes []string) {
+func (a *Containers) findHostFor(group []*mate, others []ledger.Hold, next *sched.Request) (nodes []string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		hosts := slices.DeleteFunc(slices.Clone(l.Hosts()), func(h *sched.Host) bool {
 			if h.ID == group[0].Node || !a.Hosts.Answers(h.ID) || len(others) > 0 && !slices.ContainsFunc(others, func(o ledger.Hold) bool { return o.Node == h.ID }) {

@@ -32,14 +32,14 @@ func inShop(t *testing.T, play func(w *apitest.World)) {
 	})
 }
 
-func TestAProjectMovesToTheHostThatHasRoomForAllOfIt(t *testing.T) {
+func TestAProjectMovesToTheHostThatHasCapacityForAllOfIt(t *testing.T) {
 	inShop(t, func(w *apitest.World) {
 		first := w.Hosts[0].Create("db", service("shop", ``))
 		if got := w.Placement("db").Node; got != "id-n1" {
 			t.Fatalf("db is on %s", got)
 		}
 		w.Hosts[0].Want(http.StatusServiceUnavailable, "project shop is on host n1", wire.Post, "/containers/create?name=web", service("shop", `,"NanoCpus":4000000000`))
-		w.MakeRoom()
+		w.FreeCapacity()
 		w.Hosts[0].Create("web", service("shop", twoCores))
 		w.Hosts[1].Create("job", service("shop", `,"NanoCpus":1000000000`))
 		for _, name := range []string{"db", "web", "job"} {
@@ -74,7 +74,7 @@ func TestAContainerWithFilesOfItsOwnDoesNotMove(t *testing.T) {
 	inShop(t, func(w *apitest.World) {
 		w.Hosts[0].Create("db", service("shop", ``))
 		w.Hosts[1].Want(http.StatusOK, "", wire.Put, "/containers/db/archive?path=/etc", string(apitest.TarOf(t, "app.conf", "x")))
-		w.MakeRoom()
+		w.FreeCapacity()
 		w.Hosts[0].Want(http.StatusServiceUnavailable, "project shop is on host n1", wire.Post, "/containers/create?name=web", service("shop", twoCores))
 		if got := w.Placement("db").Node; got != "id-n1" {
 			t.Errorf("db is on %s", got)
@@ -144,7 +144,7 @@ func (p promising) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestWhatMovesIsRemovedWhenTheNewOneIsConfirmed(t *testing.T) {
 	inShop(t, func(w *apitest.World) {
 		w.Hosts[0].Create("db", service("shop", ``))
-		w.MakeRoom()
+		w.FreeCapacity()
 		peers := w.Hosts[0].API.Cfg.Peer
 		w.Hosts[0].API.Cfg.Peer = func(node string) http.RoundTripper { return promising{peers(node)} }
 		w.Hosts[0].Create("web", service("shop", twoCores))
@@ -160,7 +160,7 @@ func TestAMoveWhoseAnswerGetsLostIsCarriedOutAllTheSame(t *testing.T) {
 	for lost := range containers.MoveTries {
 		inShop(t, func(w *apitest.World) {
 			w.Hosts[0].Create("db", service("shop", ``))
-			w.MakeRoom()
+			w.FreeCapacity()
 			w.Hosts[0].LoseMoveAnswers(lost, nil)
 			w.Hosts[0].Create("web", service("shop", twoCores))
 			apitest.WantList(t, "containers of the old host", w.Hosts[0].ContainerNames(), "busy1")
@@ -174,7 +174,7 @@ func TestWhatIsRemovedMeanwhileLeavesNobodyBehindOnTheMove(t *testing.T) {
 	inShop(t, func(w *apitest.World) {
 		w.Hosts[0].Create("db", service("shop", ``))
 		w.Hosts[0].Create("cache", service("shop", ``))
-		w.MakeRoom()
+		w.FreeCapacity()
 		removed, other := "", w.Log.Replica()
 		w.Hosts[0].LoseMoveAnswers(1, func(m *ledger.Move) {
 			removed = m.Placements[0]
@@ -194,7 +194,7 @@ func TestWhatIsRemovedMeanwhileLeavesNobodyBehindOnTheMove(t *testing.T) {
 func TestOfAMoveWithoutAnAnswerItIsSaidThatItIsNotKnown(t *testing.T) {
 	inShop(t, func(w *apitest.World) {
 		w.Hosts[0].Create("db", service("shop", ``))
-		w.MakeRoom()
+		w.FreeCapacity()
 		w.Hosts[0].LoseMoveAnswers(containers.MoveTries, nil)
 		w.Hosts[0].Want(http.StatusServiceUnavailable, "may be moving to another one, see \\\"ddocker ps -a\\\"", wire.Post, "/containers/create?name=web", service("shop", twoCores))
 		w.Hosts[0].Replica.Cut(false)
@@ -252,7 +252,7 @@ func TestAGroupWithFilesInItsVolumesStaysWhereItIs(t *testing.T) {
 				w.Settle()
 				w.Hosts[0].Create("db", service("shop", test.host))
 				test.write(w)
-				w.MakeRoom()
+				w.FreeCapacity()
 				w.Hosts[0].Want(http.StatusServiceUnavailable, "project shop is on host n1", wire.Post, "/containers/create?name=web", service("shop", twoCores))
 				if got := w.Placement("db").Node; got != "id-n1" {
 					t.Errorf("db is on %s", got)
@@ -269,7 +269,7 @@ func TestVolumesThatHaveOnlyWhatTheirImageGaveThemMove(t *testing.T) {
 		}
 		w.Settle()
 		w.Hosts[0].Create("db", service("shop", `,"Binds":["data:/srv/www","empty:/x"],"Mounts":[{"Type":"volume","Target":"/srv"}]`))
-		w.MakeRoom()
+		w.FreeCapacity()
 		w.Hosts[0].Create("web", service("shop", twoCores))
 		if got := w.Placement("db").Node; got != "id-n3" {
 			t.Errorf("db is on %s", got)
@@ -286,7 +286,7 @@ func TestACopyThatComesWhileItsContainerMovesIsNotLost(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inShop(t, func(w *apitest.World) {
 				old := w.Hosts[0].Create("db", service("shop", `,"Binds":["data:/srv"]`))
-				w.MakeRoom()
+				w.FreeCapacity()
 				copied := 0
 				other := w.Log.Replica()
 				w.Hosts[0].Replica.Before(func(c ledger.Command) {
@@ -321,7 +321,7 @@ func TestAStartThatComesWhileItsContainerMovesLeavesItInTheCluster(t *testing.T)
 		t.Run(name, func(t *testing.T) {
 			inShop(t, func(w *apitest.World) {
 				old := w.Hosts[0].Create("db", service("shop", ""))
-				w.MakeRoom()
+				w.FreeCapacity()
 				started := httptest.NewRecorder()
 				other, first := w.Log.Replica(), true
 				w.Hosts[0].Replica.Before(func(c ledger.Command) {

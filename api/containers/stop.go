@@ -17,7 +17,7 @@ import (
 	"ddocker/protocol"
 )
 
-// stop stops a container, or sends it a signal. If it waits for room, it leaves the queue, also while its host is down.
+// stop stops a container, or sends it a signal. If it waits for capacity, it leaves the queue, also while its host is down.
 func (a *Containers) stop(w http.ResponseWriter, c *fleet.Call) error {
 	if c.Container.Is(ledger.Lost) {
 		return a.stopLost(w, c, c.Container)

@@ -90,7 +90,7 @@ func AsWaiter(r *ledger.Reserve) *ledger.Placement {
 // adviseWaiting adds to the refusal of a create that others would make way for the container, if that is so.
 func (a *Containers) adviseWaiting(ctx context.Context, r *ledger.Reserve, err error) error {
 	w := AsWaiter(r)
-	if !LacksRoom(err) || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
+	if !LacksCapacity(err) || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
 		quotas := l.Quotas()
 		return quotas != nil && quotas.Covers(w) && l.Gate().CheckHardLimit(w) == nil
 	}) {
@@ -152,7 +152,7 @@ func describeQuota(l *ledger.Ledger, p *ledger.Placement) string {
 	switch {
 	case p.Waits() && l.NeverMakesWay(p):
 		return head + ": " + subject + " waits for free GPUs instead of preempting other users"
-	case p.Waits(): // a gang waits also if there is room
+	case p.Waits(): // a gang waits also if there is free capacity
 		return head + ": " + subject + " waits for free GPUs instead of preempting other users, and can be preempted once it runs"
 	case l.NeverMakesWay(p):
 		return head + ": this container cannot be preempted and counts against the quota first, so " + p.CountsFor() + "'s older containers can be preempted"

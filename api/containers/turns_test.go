@@ -72,8 +72,8 @@ func TestAllAnswersShowTheSameStopFromTheNoticeToTheEnd(t *testing.T) {
 				t.Errorf("%s has %s", where, wire.Raw(is))
 			}
 		}
-		if !queue[0].Room.Equal(want.At) || !why.Hosts[0].Room.Equal(want.At) {
-			t.Errorf("there is room at %s and %s, want %s", queue[0].Room, why.Hosts[0].Room, want.At)
+		if !queue[0].FitsAt.Equal(want.At) || !why.Hosts[0].FitsAt.Equal(want.At) {
+			t.Errorf("there is free capacity at %s and %s, want %s", queue[0].FitsAt, why.Hosts[0].FitsAt, want.At)
 		}
 		if x := listExtras(w, apitest.DockerCLI)["nb"]; x.Standing != nil {
 			t.Errorf("plain docker gets %+v", x.Standing)
@@ -140,7 +140,7 @@ func TestWhatNeverMakesWayFillsTheShareAndIsNotKept(t *testing.T) {
 	})
 }
 
-func TestEarmarkedRoomIsNotPromisedToOthers(t *testing.T) {
+func TestEarmarkedCapacityIsNotPromisedToOthers(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.SetLimits(settings.Limit{Time: time.Hour})
 		h := w.Hosts[0]
@@ -153,7 +153,7 @@ func TestEarmarkedRoomIsNotPromisedToOthers(t *testing.T) {
 		h.Want(http.StatusServiceUnavailable, "reserved for a queued container", wire.Post, "/containers/create", singleGPU)
 		h.Create("small", oneWaiting)
 		h.Want(http.StatusOK, "reserved for big, for which containers are being preempted", wire.Get, "/ddocker/why/small", "")
-		if small := get[[]protocol.Waiting](w, protocol.PathQueue)[1]; small.Room != nil || !strings.Contains(small.Why, "reserved for another queued container") {
+		if small := get[[]protocol.Waiting](w, protocol.PathQueue)[1]; small.FitsAt != nil || !strings.Contains(small.Why, "reserved for another queued container") {
 			t.Errorf("the queue has %s", wire.Raw(small))
 		}
 	})

@@ -133,7 +133,7 @@ func judge(e *ledger.Evacuation, t task, err error) ledger.HoldupKind {
 	switch {
 	case err == nil && t.verb != verbExamine:
 		return ""
-	case err == nil, t.runs && e.Due.IsZero() && refusal != nil && refusal.Prospect == ledger.Later: // once it rests, it needs no room
+	case err == nil, t.runs && e.Due.IsZero() && refusal != nil && refusal.Prospect == ledger.Later: // once it rests, it needs no capacity
 		return ledger.HoldupRuns
 	case refusal != nil && refusal.Code == ledger.Full, status != nil && status.Kind == protocol.KindTied:
 		return ledger.HoldupRefused

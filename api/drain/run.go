@@ -128,7 +128,7 @@ func (a *Drains) listRunning(ctx context.Context, node string) map[string]bool {
 	return running
 }
 
-// startSome starts as many of the tasks as have room, and returns the others. Either all of them run, or none.
+// startSome starts as many of the tasks as have capacity, and returns the others. Either all of them run, or none.
 func (r *round) startSome(ctx context.Context, working *sync.WaitGroup, tasks []task) []task {
 	if len(tasks) == 0 {
 		return nil

@@ -22,8 +22,8 @@ import (
 const recordOverhead = 100
 
 // Collect returns the days of all meters for a backup, each from the host that has the most of it.
-// Their lines have at most room bytes. Missing names the hosts of which hours may be left out.
-func Collect(ctx context.Context, f *fleet.Fleet, room int) (all []usage.Record, missing []protocol.MissingUsage) {
+// Their lines have at most space bytes. Missing names the hosts of which hours may be left out.
+func Collect(ctx context.Context, f *fleet.Fleet, space int) (all []usage.Record, missing []protocol.MissingUsage) {
 	a := figures{f}
 	hosts := a.Hosts.All()
 	lists, failures := make([]local.Meters, len(hosts)), make([]error, len(hosts))
@@ -49,8 +49,8 @@ func Collect(ctx context.Context, f *fleet.Fleet, room int) (all []usage.Record,
 				missing = append(missing, protocol.MissingUsage{Host: hosts[i].Name, Why: whyMissing(err)})
 				continue
 			}
-			if size := encodedSize(records); size <= room {
-				all, room = append(all, records...), room-size
+			if size := encodedSize(records); size <= space {
+				all, space = append(all, records...), space-size
 			} else {
 				missing = append(missing, protocol.MissingUsage{Host: hosts[i].Name, Why: "has more than fits into the file"})
 			}

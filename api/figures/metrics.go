@@ -34,7 +34,7 @@ func (a figures) metrics(w http.ResponseWriter, c *fleet.Call) error {
 
 	standbys := a.View()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		s.room(l, a.Cfg.Self)
+		s.space(l, a.Cfg.Self)
 		s.failovers(l, a.Cfg.Self, standbys)
 	})
 	moment := a.Cfg.Usage.Moment()
@@ -81,7 +81,7 @@ func (a figures) membership(s *scrape) {
 	}
 }
 
-func (s *scrape) room(l *ledger.Ledger, node string) {
+func (s *scrape) space(l *ledger.Ledger, node string) {
 	n, h := l.Node(node), l.Host(node)
 	if n == nil {
 		return

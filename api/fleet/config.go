@@ -42,7 +42,7 @@ type Members interface {
 type Files interface {
 	Measure(ctx context.Context, from files.Source, parts files.Parts) (files.Size, error)
 	ExamineVolume(ctx context.Context, node, name string, limit int64) (files.VolumeFacts, error)
-	CheckRoomOn(ctx context.Context, node string, size files.Size) error
+	CheckSpaceOn(ctx context.Context, node string, size files.Size) error
 	StagedOn(ctx context.Context, node, stage string) (files.Description, error)
 	local.Files
 }

@@ -206,8 +206,8 @@ func (a *Fleet) examine(ctx context.Context, o *ledger.Object, limit int64, pati
 	return facts, err
 }
 
-// FindHostsWithoutRoom says which of the nodes cannot take those of the volumes that they lack, and why.
-func (a *Fleet) FindHostsWithoutRoom(ctx context.Context, nodes []string, volumes []Verdict) map[string]string {
+// FindHostsWithoutSpace says which of the nodes cannot take those of the volumes that they lack, and why.
+func (a *Fleet) FindHostsWithoutSpace(ctx context.Context, nodes []string, volumes []Verdict) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, lookPatience)
 	defer cancel()
 	barred := map[string]string{}
@@ -219,7 +219,7 @@ func (a *Fleet) FindHostsWithoutRoom(ctx context.Context, nodes []string, volume
 			continue
 		}
 		asking.Go(func() {
-			if err := a.Cfg.Files.CheckRoomOn(ctx, node, size); err != nil {
+			if err := a.Cfg.Files.CheckSpaceOn(ctx, node, size); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
 				barred[node] = fmt.Sprintf("it cannot take volume %s (%s)", strings.Join(names, ", "), strings.TrimPrefix(err.Error(), a.Hosts.Name(node)+": "))

@@ -19,7 +19,7 @@ import (
 )
 
 // Claim makes a container ready that is about to start. If it rests, it gets a place again, and may then
-// be another container. If there is no room and wait is set, it waits in the queue. Start says whether the request is
+// be another container. If there is no free capacity and wait is set, it waits in the queue. Start says whether the request is
 // the client's start. If so, a container from the queue has been started when Claim returns.
 func (a *Fleet) Claim(ctx context.Context, t ledger.Target, wait bool, start ledger.ClientStart) (ledger.Target, error) {
 	t, err := a.claimVolumes(ctx, t, wait, start)

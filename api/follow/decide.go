@@ -167,7 +167,7 @@ func (r *round) setFollows(p *ledger.Placement, volumes []string) {
 	r.commands = append(r.commands, ledger.Command{AllowFollow: &ledger.AllowFollow{Placements: []string{p.ID}, Volumes: volumes, Off: off}})
 }
 
-// decideRoam gives a job its permission before another host has room. Otherwise newer containers would always get it first.
+// decideRoam gives a job its permission before another host has capacity. Otherwise newer containers would always get it first.
 func (r *round) decideRoam(p *ledger.Placement, hosts []string) {
 	if r.l.CouldWake(p) && r.now.Sub(p.QueueEntry.Since).Abs() < moveOverhead { // most are dispatched on their own host by then
 		return

@@ -12,7 +12,7 @@ import (
 	"ddocker/sched"
 )
 
-// lab is a ledger with the hosts a and b, each with room for one container. Host a is full.
+// lab is a ledger with the hosts a and b, each with capacity for one container. Host a is full.
 type lab struct {
 	t     *testing.T
 	l     *ledger.Ledger

@@ -75,7 +75,7 @@ func FollowAt(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object, bytes int
 }
 
 // ChooseHost returns the host to which a user should move a volume that does not follow a container in the queue, or nil. Hosts with
-// room come first, and among equals the container's own.
+// capacity come first, and among equals the container's own.
 func ChooseHost(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object, answers func(node string) bool) (best *sched.Host) {
 	bestFits := false
 	for _, h := range l.Hosts() {
@@ -91,7 +91,7 @@ func ChooseHost(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object, answers
 	return best
 }
 
-// couldRunOn reports whether waiting for room on the node can help a container in the queue.
+// couldRunOn reports whether waiting for capacity on the node can help a container in the queue.
 func couldRunOn(l *ledger.Ledger, p *ledger.Placement, node string) bool {
 	h := l.Host(node)
 	if h == nil || !isOpenFor(l, p, node) {

@@ -101,7 +101,7 @@ func (a *Guide) examine(ctx context.Context, q question) finding {
 	return f
 }
 
-// PlanMove plans the move of a resting container to whichever host has room first, as if its owner had asked for it.
+// PlanMove plans the move of a resting container to whichever host has capacity first, as if its owner had asked for it.
 func (a *Guide) PlanMove(ctx context.Context, p *ledger.Placement) (*moves.PlannedMove, error) {
 	owner := fleet.Caller{Name: p.Owner, Role: ledger.Admin}
 	if p.Owner != "" {

@@ -169,9 +169,9 @@ func (l *Local) announce(ctx context.Context, container string, ln net.Listener,
 		client.Encode(protocol.Arrival{Connection: connection, Port: uint32(port)}) // after an error, ctx ends
 	}
 	tell("", ln.Addr())
-	room := make(chan struct{}, maxArrivals)
+	space := make(chan struct{}, maxArrivals)
 	for {
-		room <- struct{}{}
+		space <- struct{}{}
 		conn, err := ln.Accept()
 		if err != nil {
 			return
@@ -183,7 +183,7 @@ func (l *Local) announce(ctx context.Context, container string, ln net.Listener,
 			if _, left := l.arrivals.LoadAndDelete(key); left {
 				conn.Close()
 			}
-			<-room
+			<-space
 		})
 		tell(key.connection, conn.RemoteAddr())
 	}

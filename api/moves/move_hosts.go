@@ -26,13 +26,13 @@ const (
 	// maxTargets is how many hosts a move names, and maxAwaited for how many others a container can wait.
 	maxTargets = 3
 	maxAwaited = 64
-	// diskPatience is how long a host may take to say whether its disk has room.
+	// diskPatience is how long a host may take to say whether its disk has space.
 	diskPatience = 10 * time.Second
 	// imageRate is the speed at which an image is expected to travel, in bytes a second.
 	imageRate = 100 << 20
 )
 
-// chooseTargets sets the candidates: hosts that meet the container's needs, and have room for it and its files. Only is
+// chooseTargets sets the candidates: hosts that meet the container's needs, and have capacity for it and its files. Only is
 // the ID of the one host that will do, or "".
 func (m *planner) chooseTargets(ctx context.Context, only string, resized bool) error {
 	if only != m.p.Node {
@@ -50,7 +50,7 @@ func (m *planner) chooseTargets(ctx context.Context, only string, resized bool) 
 	for len(left) > 0 && len(m.Migrate.Candidates) < most && !slices.Contains(m.Migrate.Candidates, m.p.Node) {
 		var side *ledger.Side
 		if side, refusal = m.tryHosts(left, m.Migrate.Start); refusal != nil {
-			if freed || len(m.Migrate.Candidates) > 0 || !containers.LacksRoom(refusal) {
+			if freed || len(m.Migrate.Candidates) > 0 || !containers.LacksCapacity(refusal) {
 				break
 			}
 			m.containers.FreePlaces(ctx, &ledger.Reserve{Request: *r})
@@ -178,11 +178,11 @@ func (m *planner) requireProcessor(ctx context.Context) error {
 }
 
 // rankHosts returns the hosts that answer and meet the rules, best first. For another size the container's own host is among
-// them: first if it has room now and is not drained.
+// them: first if it has capacity now and is not drained.
 func (m *planner) rankHosts(only string, resized bool) (ids []string) {
 	r := m.Migrate.Request
 	r.Ports = nil // it has some of them already: the ledger checks them
-	var roomy int
+	var fitting int
 	var drained bool
 	m.Cfg.Log.View(func(l *ledger.Ledger) {
 		var usable []*sched.Host
@@ -201,7 +201,7 @@ func (m *planner) rankHosts(only string, resized bool) (ids []string) {
 		}
 		missing := l.Missing(m.inspection.Image)
 		best, _ := sched.Pick(usable, func(id string) sched.Load { return sched.Load{Wait: int(missing(id) / imageRate)} }, &r, len(usable))
-		roomy = len(best)
+		fitting = len(best)
 		for _, h := range append(best, slices.DeleteFunc(usable, func(h *sched.Host) bool { return slices.Contains(best, h) })...) {
 			ids = append(ids, h.ID)
 		}
@@ -210,9 +210,9 @@ func (m *planner) rankHosts(only string, resized bool) (ids []string) {
 		return ids
 	}
 	if _, refusal := m.tryHosts([]string{m.p.Node}, true); refusal == nil && !drained {
-		roomy = 0
+		fitting = 0
 	}
-	return slices.Insert(ids, roomy, m.p.Node)
+	return slices.Insert(ids, fitting, m.p.Node)
 }
 
 // measure asks the source once how much will travel.
@@ -233,7 +233,7 @@ func (m *planner) measure(ctx context.Context) error {
 	return m.explainSource(err)
 }
 
-// checkDisk returns an error that begins with the host's name, unless the host has room for the files and the image.
+// checkDisk returns an error that begins with the host's name, unless the host has capacity for the files and the image.
 func (m *planner) checkDisk(ctx context.Context, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, diskPatience)
 	defer cancel()
@@ -243,8 +243,8 @@ func (m *planner) checkDisk(ctx context.Context, node string) error {
 	}
 	following, _ := fleet.SumTravel(m.staying, node)
 	size.Volumes, size.Files, size.Remap = size.Volumes+following.Volumes, size.Files+following.Files, following.Remap
-	err := m.Cfg.Files.CheckRoomOn(ctx, node, size)
-	if err == nil || errors.Is(err, files.ErrNoRoom) || errors.Is(err, files.ErrUnsupported) {
+	err := m.Cfg.Files.CheckSpaceOn(ctx, node, size)
+	if err == nil || errors.Is(err, files.ErrNoSpace) || errors.Is(err, files.ErrUnsupported) {
 		return err
 	}
 	return fmt.Errorf("%s did not report its free disk space: %w", m.Hosts.Name(node), err)

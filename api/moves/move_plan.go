@@ -157,7 +157,7 @@ func (m *planner) inspect(ctx context.Context) error {
 		return err
 	}
 	m.Running = m.inspection.State.Running
-	mayBeFreed := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { // then it needs no room on the target, or nothing ties it
+	mayBeFreed := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { // then it needs no capacity on the target, or nothing ties it
 		return !m.Running && l.MayRest(m.p) || l.KeepsTransfers() && l.WhyTied(m.p) != ""
 	})
 	if mayBeFreed {

@@ -23,7 +23,7 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 		return err
 	}
 	if v.IsReviving() {
-		return cmp.Or(a.checkRestoreRoom(c, v.name, v.Object), conflict(`volume %s is being restored on host %s: see "ddocker volume ls"`, v.name, a.Hosts.Name(v.Home)))
+		return cmp.Or(a.checkRestoreSpace(c, v.name, v.Object), conflict(`volume %s is being restored on host %s: see "ddocker volume ls"`, v.name, a.Hosts.Name(v.Home)))
 	}
 	if a.isVolumeShown(c.Context(), v.VolumeRecord) {
 		if len(v.Backup.Recorded()) == 0 {
@@ -93,8 +93,8 @@ func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Reviv
 func (a *Moves) carryOutRestore(c *fleet.Call, v backedUpVolume, plan *ledger.RestorePlan) error {
 	has, other := plan.Copy, plan.Other
 	restore := ledger.RestoreVolume{Stage: has.Stage, By: a.Who(c).Name, Discard: wire.ParseBool(c.URL.Query().Get(protocol.QueryDiscard))}
-	if other != nil && other.Node == has.Node && !restore.Discard { // the keeper must copy the other one, and would wait for room
-		if err := a.Cfg.Files.CheckRoomOn(c.Context(), has.Node, files.Size{Volumes: other.Bytes}); errors.Is(err, files.ErrNoRoom) {
+	if other != nil && other.Node == has.Node && !restore.Discard { // the keeper must copy the other one, and would wait for capacity
+		if err := a.Cfg.Files.CheckSpaceOn(c.Context(), has.Node, files.Size{Volumes: other.Bytes}); errors.Is(err, files.ErrNoSpace) {
 			return conflict("volume %s has two backups, and the restore cannot keep the other one (%s): free some disk space, or give that backup up with --discard-other-copy", v.name, err)
 		}
 	}
@@ -112,12 +112,12 @@ func (a *Moves) carryOutRestore(c *fleet.Call, v backedUpVolume, plan *ledger.Re
 		case now.IsReviving() && a.Gone(now.Home):
 			return true, a.refuseSilentVolumeKeeper(v, now.Home)
 		}
-		return !now.IsReviving(), a.checkRestoreRoom(c, string(plan.Called), now)
+		return !now.IsReviving(), a.checkRestoreSpace(c, string(plan.Called), now)
 	})
 }
 
-// checkRestoreRoom returns an error if the restore of a volume waits for disk space. An abort would give the backup up.
-func (a *Moves) checkRestoreRoom(c *fleet.Call, name string, o *ledger.Object) error {
+// checkRestoreSpace returns an error if the restore of a volume waits for disk space. An abort would give the backup up.
+func (a *Moves) checkRestoreSpace(c *fleet.Call, name string, o *ledger.Object) error {
 	if m := a.DescribeTransfers(c.Context(), []*ledger.Object{o}, nil)[o.Name]; m.Full {
 		return conflict(`volume %s is not restored yet, because the disk of host %s is full: free some space there (see "ddocker system df"), and the restore goes on by itself`, name, m.To)
 	}

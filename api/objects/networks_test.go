@@ -87,7 +87,7 @@ func TestANetworkThatAnEngineRefusesLeavesNoName(t *testing.T) {
 	})
 }
 
-func TestANetworkGoesWhereItsFirstContainerFindsRoom(t *testing.T) {
+func TestANetworkGoesWhereItsFirstContainerFindsCapacity(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		id := w.Hosts[0].Network("shop")
 		first := w.HostsWithObject("shop")[0]

@@ -165,7 +165,7 @@ func (a *Objects) checkAnswers(ctx context.Context, kind ledger.Kind, ref, node 
 	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf("%s %s: %s%s", kind, ref, err, backup)}
 }
 
-// createObject creates a network or volume on the host with the most room, and tries others if that
+// createObject creates a network or volume on the host with the most free capacity, and tries others if that
 // host's engine refuses it. One with a driver of its own goes to this node first. A volume that stands for a directory which the hosts do not share is
 // created on this node. The first container that uses an object may still move it.
 func (a *Objects) createObject(c *fleet.Call, kind ledger.Kind, name string, body []byte) (*wire.Recorder, error) {
@@ -214,7 +214,7 @@ func (a *Objects) createObject(c *fleet.Call, kind ledger.Kind, name string, bod
 		began := time.Now()
 		define.Home = home
 		answer, err := a.createObjectOn(c, define)
-		if err != nil || answer.Status < http.StatusMultipleChoices || !fleet.MayDiffer(answer.Status) && !engine.LacksRoom(answer.Body.String()) {
+		if err != nil || answer.Status < http.StatusMultipleChoices || !fleet.MayDiffer(answer.Status) && !engine.LacksSpace(answer.Body.String()) {
 			return answer, err
 		}
 		if !refusals.Add(home, answer, time.Since(began)) {
@@ -290,7 +290,7 @@ func (a *Objects) projectHome(body []byte) (node string) {
 }
 
 // homeFor returns the node on which a network or volume should be created: its project's host, or
-// the live host with the most room, but none of those that have refused it. It returns "" if there is none.
+// the live host with the most free capacity, but none of those that have refused it. It returns "" if there is none.
 func (a *Objects) homeFor(r *sched.Request, body []byte, refused []string) (node string) {
 	project := a.projectHome(body)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {

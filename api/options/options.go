@@ -31,7 +31,7 @@ type Overlay struct {
 	size   int     // the number of items so far
 }
 
-// maxItems bounds the values in an overlay. A file of settings has room for fewer, but a range of ports stands
+// maxItems bounds the values in an overlay. A file of settings has space for fewer, but a range of ports stands
 // for many.
 const maxItems = 1 << 18
 

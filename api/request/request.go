@@ -98,13 +98,13 @@ func (spec *Spec) KeptLabels() map[string]string {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(len(a)+len(spec.Labels[a]), len(b)+len(spec.Labels[b])), cmp.Compare(a, b))
 	})
 	var kept map[string]string
-	room := maxKept
+	space := maxKept
 	for _, key := range keys {
 		size := len(key) + len(spec.Labels[key])
-		if size > room {
+		if size > space {
 			continue // smaller ones may still fit
 		}
-		room -= size
+		space -= size
 		if kept == nil {
 			kept = map[string]string{}
 		}
@@ -148,7 +148,7 @@ func (spec *Spec) Request(s settings.Settings) (typeName string, r sched.Request
 	return typeName, r, err
 }
 
-// Patience returns what the labels say about the queue: whether the container waits for room, how
+// Patience returns what the labels say about the queue: whether the container waits for capacity, how
 // long it needs, and whether it makes way.
 func (spec *Spec) Patience() (wait bool, need time.Duration, spare bool, err error) {
 	if wait, err = spec.flag(protocol.LabelWait); err != nil {

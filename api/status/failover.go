@@ -91,7 +91,7 @@ func explainGap(p *ledger.Placement, is ledger.Protection, standby string) (prot
 			return unprotected, fmt.Sprintf(`its volume at %s would be empty on another host (turn backups on with "ddocker backup %s 1h")`, is.Detail, p.Name)
 		}
 		return unprotected, fmt.Sprintf(`its volume at %s is shared with another container, or is not in its backup (see "ddocker backup %s")`, is.Detail, p.Name)
-	case ledger.GapNoRoom:
+	case ledger.GapNoCapacity:
 		return unprotected, "its standby host " + standby + " lacks free resources for it: " + is.Detail
 	case ledger.GapUnfit:
 		return unprotected, "its standby host " + standby + " cannot run it: " + is.Detail

@@ -215,7 +215,7 @@ func HideProspect(is *protocol.Prospect, sees func(owner string) bool) *protocol
 	return &seen
 }
 
-// HasWay reports whether there would be room for a container that lacks it, on enough of the nodes, if all made way
+// HasWay reports whether there would be capacity for a container that lacks it, on enough of the nodes, if all made way
 // that have a reason to. W waits in the queue, or has no ID and no ports. Others in the queue may come first.
 func (v *Standings) HasWay(w *ledger.Placement, nodes []string) bool {
 	gone := func(p *ledger.Placement) bool {
@@ -230,8 +230,8 @@ func (v *Standings) HasWay(w *ledger.Placement, nodes []string) bool {
 		if v.ledger.Node(node) == nil {
 			continue
 		}
-		if room := v.ledger.Vacancy(node, w); room.Fits(w, gone) {
-			needed, helped = needed-1, helped || !room.Fits(w, func(*ledger.Placement) bool { return false })
+		if capacity := v.ledger.Vacancy(node, w); capacity.Fits(w, gone) {
+			needed, helped = needed-1, helped || !capacity.Fits(w, func(*ledger.Placement) bool { return false })
 		}
 	}
 	return needed <= 0 && helped

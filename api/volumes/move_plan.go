@@ -158,7 +158,7 @@ func (a *Volumes) chooseTarget(ctx context.Context, o *ledger.Object, v fleet.Ve
 		ranked = rankHosts(l, o, open)
 	})
 	for _, node := range ranked {
-		why, lacks := a.FindHostsWithoutRoom(ctx, []string{node}, []fleet.Verdict{v})[node]
+		why, lacks := a.FindHostsWithoutSpace(ctx, []string{node}, []fleet.Verdict{v})[node]
 		if !lacks {
 			return node, nil
 		}

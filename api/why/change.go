@@ -18,13 +18,13 @@ const mostAdvised = 16
 // "". P is nil for a container that is not made yet.
 func (a *Explainer) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, may map[string]bool, now time.Time) string {
 	nodes := a.answering(may)
-	roomFor := func(c *ledger.Reserve) string {
+	findHostFor := func(c *ledger.Reserve) string {
 		if p == nil {
-			return l.RoomFor(c, now, nodes)
+			return l.FindHostFor(c, now, nodes)
 		}
-		return l.RoomAgain(p, c, now, nodes)
+		return l.FindHostAgain(p, c, now, nodes)
 	}
-	if roomFor(r) != "" {
+	if findHostFor(r) != "" {
 		return "" // as it is
 	}
 	// A container that exists can be started on other terms, and updated; for other GPUs it must be moved,
@@ -35,7 +35,7 @@ func (a *Explainer) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placem
 		if with(&c); c.Request.Check() != nil {
 			return ""
 		}
-		on := roomFor(&c)
+		on := findHostFor(&c)
 		if on == "" {
 			return ""
 		}

@@ -50,7 +50,7 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) error {
 		eligible, _ := l.EligibilityOfNew(r)
 		eligible = eligible.AtLeast(ledger.Temporary).Ignoring(ledger.RuleFiles) // its volumes may follow it
 		maps.DeleteFunc(may, func(id string, _ bool) bool { return !eligible.Allows(id) })
-		if on := l.RoomFor(r, now, a.answering(may)); on != "" {
+		if on := l.FindHostFor(r, now, a.answering(may)); on != "" {
 			x.Verdict, x.Host = protocol.VerdictNow, l.Node(on).Name
 			x.Says = fmt.Sprintf("It would run now, on host %s.", x.Host)
 			return
@@ -60,7 +60,7 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) error {
 			x.Says, x.Verdict = "No host could run it, even if the host were empty.", protocol.VerdictNever
 		case over != nil:
 			x.Says, x.Verdict, x.Hosts = explainHardLimit(over), judgeHardLimit(over), []protocol.HostReason{}
-		case slices.ContainsFunc(x.Hosts, func(h protocol.HostReason) bool { return h.OnlyRoom }):
+		case slices.ContainsFunc(x.Hosts, func(h protocol.HostReason) bool { return h.OnlyCapacity }):
 			x.Says, waits = fmt.Sprintf("It would be %s in the queue.", ledger.Ordinal(l.WouldStand(r, now))), true
 			x.Says += explainShared(l, &r.Request, may)
 		default:

@@ -155,7 +155,7 @@ func (a *Explainer) findNewWayOut(c *fleet.Call, r *ledger.Reserve) (wayOut, *le
 	var volumes []*ledger.Object
 	var follows bool
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if l.KeepsTransfers() && l.NodeCount() > 1 && l.RoomFor(r, time.Now(), l.NodeIDs()) == "" {
+		if l.KeepsTransfers() && l.NodeCount() > 1 && l.FindHostFor(r, time.Now(), l.NodeIDs()) == "" {
 			volumes, follows = l.VolumesWithFiles(r), l.Settings().FollowLimit() > 0
 		}
 	})
@@ -179,11 +179,11 @@ func (way wayOut) open(l *ledger.Ledger, may map[string]bool) map[string]bool {
 	return all
 }
 
-// markMoves gives a reason to the hosts that have room, and cannot take a container as long as its files are elsewhere.
+// markMoves gives a reason to the hosts that have capacity, and cannot take a container as long as its files are elsewhere.
 func markMoves(l *ledger.Ledger, hosts []protocol.HostReason, takes func(node string) bool) {
 	for i, h := range hosts {
-		if h.OnlyRoom && h.Reason == "" && h.Lacks == "-" && !takes(l.NodeNamed(h.Host).Node) {
-			hosts[i].Reason, hosts[i].Room = "its files or volumes must move there first", nil
+		if h.OnlyCapacity && h.Reason == "" && h.Lacks == "-" && !takes(l.NodeNamed(h.Host).Node) {
+			hosts[i].Reason, hosts[i].FitsAt = "its files or volumes must move there first", nil
 		}
 	}
 }

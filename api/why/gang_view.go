@@ -74,21 +74,21 @@ func (v *jobsView) explainMates(p *ledger.Placement) string {
 	return "its members are being made"
 }
 
-// explainRoom says how far a whole gang that waits is from its places.
-func (a *Explainer) explainRoom(l *ledger.Ledger, p *ledger.Placement, now time.Time) string {
-	room, size := l.CountRoom(p, now, a.Hosts.Answers), p.Gang().Size
+// explainCapacity says how far a whole gang that waits is from its places.
+func (a *Explainer) explainCapacity(l *ledger.Ledger, p *ledger.Placement, now time.Time) string {
+	capacity, size := l.CountFitting(p, now, a.Hosts.Answers), p.Gang().Size
 	needs := fmt.Sprintf("it needs %d hosts", size)
 	switch {
-	case room == size:
+	case capacity == size:
 		return aboutToStart
 	case p.Gang().Bound:
 		needs = "it needs the hosts that have its files, " + joinHosts(l, l.Mates(p))
 	case size == 1:
 		needs = "it needs 1 host"
 	}
-	has := map[int]string{0: "none has", 1: "1 has"}[room]
+	has := map[int]string{0: "none has", 1: "1 has"}[capacity]
 	if has == "" {
-		has = fmt.Sprint(room, " have")
+		has = fmt.Sprint(capacity, " have")
 	}
 	return needs + ", and " + has + " enough free resources"
 }
@@ -103,8 +103,8 @@ func joinHosts(l *ledger.Ledger, members []*ledger.Placement) string {
 
 // describeWaitingGang completes the row of a whole gang in the queue.
 func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, row protocol.Waiting, now time.Time) Waiter {
-	row.Why = a.explainRoom(l, p, now)
-	var rooms []time.Time
+	row.Why = a.explainCapacity(l, p, now)
+	var fitTimes []time.Time
 	eligible := map[string]bool{}
 	for _, m := range l.Mates(p) {
 		for _, h := range l.MayTake(m) {
@@ -112,16 +112,16 @@ func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, r
 		}
 	}
 	for _, h := range l.Hosts() {
-		at, known := l.RoomAt(p, h.ID, now)
+		at, known := l.FitsAt(p, h.ID, now)
 		if retry := l.RetryAt(p, h.ID, now); retry.After(at) {
 			at, row.Why = retry, row.Why+"; "+h.Name+" is "+describeSkip(p)
 		}
 		if known && eligible[h.ID] && a.Hosts.Answers(h.ID) {
-			rooms = append(rooms, at)
+			fitTimes = append(fitTimes, at)
 		}
 	}
-	if slices.SortFunc(rooms, time.Time.Compare); len(rooms) >= p.Gang().Size {
-		row.Room = new(slices.MaxFunc([]time.Time{rooms[p.Gang().Size-1], now}, time.Time.Compare))
+	if slices.SortFunc(fitTimes, time.Time.Compare); len(fitTimes) >= p.Gang().Size {
+		row.FitsAt = new(slices.MaxFunc([]time.Time{fitTimes[p.Gang().Size-1], now}, time.Time.Compare))
 	}
 	var kept []string
 	for _, node := range p.QueueEntry.Kept() {

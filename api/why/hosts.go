@@ -50,11 +50,11 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 		case closed != "" && (p == nil || p.Waits()): // a plain start works on a closed host
 			one.Reason = closed
 		case isOut:
-			one.Reason, one.OnlyRoom = x.Reason(), x.Severity == ledger.Queueable
+			one.Reason, one.OnlyCapacity = x.Reason(), x.Severity == ledger.Queueable
 		case whenEmpty.Kind == sched.NoPort:
 			one.Reason = "it " + whenEmpty.Predicate()
 		default:
-			one.Free, one.Lacks, one.OnlyRoom = h.FreeFor(&r.Request), missing(h, &r.Request), true
+			one.Free, one.Lacks, one.OnlyCapacity = h.FreeFor(&r.Request), missing(h, &r.Request), true
 			if one.InWay, one.MoreInWay = obstacles(l, h, &r.Request, sees); one.Lacks == "-" {
 				for _, before := range ahead[h.ID] {
 					one.Reason = "needed by " + shownName(before, sees) + ", which is ahead in the queue"
@@ -70,18 +70,18 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 				if at.Before(now) {
 					at = now
 				}
-				one.Room = &at
+				one.FitsAt = &at
 			}
 			if p.Waits() && one.Lacks == "-" {
 				isCancelled := p.QueueEntry.Declined && p.QueueEntry.Roam == nil && h.ID != p.Node // then no further try comes
 				if retry := l.RetryAt(p, h.ID, now); !retry.IsZero() && !isCancelled {
-					one.Reason, one.Room = "it is "+describeSkip(p), &retry
+					one.Reason, one.FitsAt = "it is "+describeSkip(p), &retry
 				}
 			}
 			if first := kept.For(h.ID, asks, &r.Request, now); first.IsEarmarked() {
-				one.Reason, one.Room = "reserved for "+shownName(first, sees)+", for which containers are being preempted", nil
+				one.Reason, one.FitsAt = "reserved for "+shownName(first, sees)+", for which containers are being preempted", nil
 			} else if first != nil {
-				one.Reason, one.Room = "reserved for "+shownName(first, sees)+", which is queued"+describeYielding(l, first, asks), nil
+				one.Reason, one.FitsAt = "reserved for "+shownName(first, sees)+", which is queued"+describeYielding(l, first, asks), nil
 			}
 		}
 		list = append(list, one)
@@ -89,7 +89,7 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 	return list
 }
 
-// never reports whether none of the hosts will ever have room.
+// never reports whether none of the hosts will ever have capacity.
 func never(hosts []protocol.HostReason) bool {
 	return !slices.ContainsFunc(hosts, func(h protocol.HostReason) bool { return !h.Never })
 }

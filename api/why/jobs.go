@@ -277,7 +277,7 @@ func (v *jobsView) explainFailure(s *status.Status) string {
 	return cmp.Or(s.Failure(), s.Text(protocol.ConditionPreempted, protocol.ConditionExitCode))
 }
 
-// explainBar says which other jobs a container waits for, or returns "" if it waits only for room.
+// explainBar says which other jobs a container waits for, or returns "" if it waits only for capacity.
 func (v *jobsView) explainBar(p *ledger.Placement) string {
 	if b := v.progress.Blocked(p); b != nil {
 		return b.String()

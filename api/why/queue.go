@@ -31,7 +31,7 @@ type Waiter struct {
 // without its rules.
 type waitReasons struct{ owner, others string }
 
-// listQueue lists the containers that wait for room, the next one first.
+// listQueue lists the containers that wait for capacity, the next one first.
 func (a *Explainer) listQueue(w http.ResponseWriter, c *fleet.Call) error {
 	wire.Reply(w, http.StatusOK, a.QueueFor(c, a.Queue()))
 	return nil
@@ -54,7 +54,7 @@ func (a *Explainer) QueueFor(c *fleet.Call, queue []Waiter) []protocol.Waiting {
 	return rows
 }
 
-// Queue returns everybody's containers that wait for room, the next one first.
+// Queue returns everybody's containers that wait for capacity, the next one first.
 func (a *Explainer) Queue() []Waiter {
 	rows := []Waiter{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -71,7 +71,7 @@ func (a *Explainer) Queue() []Waiter {
 				row.Name, row.Nodes, row.Wants = p.Job.Name, g.Size, fmt.Sprintf("%d × (%s)", g.Size, row.Wants)
 			}
 			row.addNotes(status.OfPlacement(l, p).Conditions)
-			row.Room = chooseRoom(row.Room, row.Prospect)
+			row.FitsAt = chooseFitTime(row.FitsAt, row.Prospect)
 			rows = append(rows, row)
 		}
 	})
@@ -132,7 +132,7 @@ func (q *queueView) explain(p *ledger.Placement, row protocol.Waiting) Waiter {
 		return why
 	}
 	all := q.findOutlook(p)
-	row.Room, row.Why = all.room, complete(all.whole)
+	row.FitsAt, row.Why = all.fitsAt, complete(all.whole)
 	w := Waiter{row, waitReasons{complete(all.why.owner), complete(all.why.others)}}
 	if all.lacks {
 		noteUnaided(l, p, &w, q.now)
@@ -165,10 +165,10 @@ func (q *queueView) findOutlook(p *ledger.Placement) outlook {
 
 // outlook is what can be said about all that wait for the same.
 type outlook struct {
-	room  *time.Time
-	lacks bool   // none of the hosts has room
-	whole string // why they wait, for readers who see everything
-	why   waitReasons
+	fitsAt *time.Time
+	lacks  bool   // none of the hosts has capacity
+	whole  string // why they wait, for readers who see everything
+	why    waitReasons
 }
 
 // aboutToStart is why a container waits that lacks nothing.
@@ -182,7 +182,7 @@ func describeSkip(p *ledger.Placement) string {
 	return "skipped for a minute, because it could not prepare this container"
 }
 
-// outlookOf returns when one of the hosts should have room for a container in the queue, and what they lack.
+// outlookOf returns when one of the hosts should have capacity for a container in the queue, and what they lack.
 func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sched.Host, excluded []ledger.Exclusion, kept *ledger.KeptHosts, now time.Time) outlook {
 	all := outlook{whole: aboutToStart, why: waitReasons{aboutToStart, aboutToStart}}
 	noFit := sched.NoFit{Request: new(l.CrowdOf(p).Restrict(p.Request))}
@@ -194,7 +194,7 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 		return outlook{lacks: true, whole: why, why: waitReasons{why, why}}
 	}
 	for _, h := range hosts {
-		at, known := l.RoomAt(p, h.ID, now)
+		at, known := l.FitsAt(p, h.ID, now)
 		if _, asked := p.Request.Admits(h); asked && a.Gone(h.ID) {
 			noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Closed, What: "down"})
 		} else if shortage, ok := sched.Fit(h, &p.Request); !ok {
@@ -205,12 +205,12 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 		} else if retry := l.RetryAt(p, h.ID, now); !retry.IsZero() {
 			noFit.Shortages, at = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Closed, What: describeSkip(p)}), retry
 		}
-		if known && a.Hosts.Answers(h.ID) && (all.room == nil || at.Before(*all.room)) {
-			all.room = &at
+		if known && a.Hosts.Answers(h.ID) && (all.fitsAt == nil || at.Before(*all.fitsAt)) {
+			all.fitsAt = &at
 		}
 	}
-	if all.room != nil && all.room.Before(now) {
-		all.room = &now // it only waits for those before it
+	if all.fitsAt != nil && all.fitsAt.Before(now) {
+		all.fitsAt = &now // it only waits for those before it
 	}
 	if all.lacks = len(noFit.Shortages) >= len(hosts); all.lacks {
 		for _, x := range excluded {
@@ -243,7 +243,7 @@ func (a *Explainer) whyWaiting(l *ledger.Ledger, p *ledger.Placement, lacks stri
 // roamWords say that a queued container may leave with its files.
 const roamWords = "it moves with its files to the first host that has free resources"
 
-// findAwaitedVolume returns a volume that keeps a container in the queue from hosts with room, or nil. IsDown says that the volume's
+// findAwaitedVolume returns a volume that keeps a container in the queue from hosts with capacity, or nil. IsDown says that the volume's
 // host does not answer, so that no host can take the container.
 func findAwaitedVolume(l *ledger.Ledger, p *ledger.Placement, answers func(node string) bool) (awaited *ledger.Object, isDown bool) {
 	if !p.Waits() || !l.KeepsTransfers() || l.NodeCount() == 1 {

@@ -30,7 +30,7 @@ func describeReserved(l *ledger.Ledger, w *ledger.Placement) string {
 	return strings.Join(names, ", ") + " are reserved for it, and take no smaller shares"
 }
 
-// explainReserved names a GPU that has room for a share but is reserved for another container, or returns "".
+// explainReserved names a GPU that has capacity for a share but is reserved for another container, or returns "".
 func explainReserved(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owner string) bool) string {
 	for i := range h.GPUs {
 		g := &h.GPUs[i]

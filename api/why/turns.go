@@ -14,7 +14,7 @@ import (
 // explainPreemption adds to an explanation how close those in the way are to making way. If w waits, or is a reservation
 // from [containers.AsWaiter], it also adds who makes way for it, or why none does.
 func (a *Explainer) explainPreemption(c *fleet.Call, x *protocol.Explanation, w *ledger.Placement) {
-	var nodes []string // those that lack only room
+	var nodes []string // those that lack only capacity
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, h := range x.Hosts {
 			if n := l.NodeNamed(h.Host); n != nil && len(h.InWay) > 0 {
@@ -41,7 +41,7 @@ func (a *Explainer) explainPreemption(c *fleet.Call, x *protocol.Explanation, w 
 		if x.Prospect = status.HideProspect(is, sees); is != nil && len(is.Leaving) > 0 {
 			for i := range x.Hosts {
 				if n := l.NodeNamed(x.Hosts[i].Host); n != nil && slices.Contains(w.QueueEntry.Earmarked, n.Node) {
-					x.Hosts[i].Room = chooseRoom(x.Hosts[i].Room, is)
+					x.Hosts[i].FitsAt = chooseFitTime(x.Hosts[i].FitsAt, is)
 				}
 			}
 		} else if quotas := l.Quotas(); quotas != nil && quotas.Covers(w) && len(nodes) > 0 && !w.IsEarmarked() {
@@ -51,15 +51,15 @@ func (a *Explainer) explainPreemption(c *fleet.Call, x *protocol.Explanation, w 
 	})
 }
 
-// chooseRoom returns when there should be room for a container in the queue. Room and the prospect may be nil.
-func chooseRoom(room *time.Time, is *protocol.Prospect) *time.Time {
+// chooseFitTime returns when there should be capacity for a container in the queue. FitsAt and the prospect may be nil.
+func chooseFitTime(fitsAt *time.Time, is *protocol.Prospect) *time.Time {
 	if is == nil || len(is.Leaving) == 0 {
-		return room
+		return fitsAt
 	}
-	if at := cmp.Or(is.Ends, is.At); at.After(time.Now()) && (room == nil || at.Before(*room)) {
+	if at := cmp.Or(is.Ends, is.At); at.After(time.Now()) && (fitsAt == nil || at.Before(*fitsAt)) {
 		return &at
 	}
-	return room
+	return fitsAt
 }
 
 const tooFewToPreempt = "too few containers are idle, past their time limit, spare or over quota"
@@ -94,7 +94,7 @@ func findHindrance(l *ledger.Ledger, w *ledger.Placement, now time.Time) string 
 	return ""
 }
 
-// noteUnaided adds to a row of the queue why none makes way for an entry within its owner's quota that lacks room.
+// noteUnaided adds to a row of the queue why none makes way for an entry within its owner's quota that lacks capacity.
 func noteUnaided(l *ledger.Ledger, w *ledger.Placement, row *Waiter, now time.Time) {
 	if is := row.Prospect; l.Settings().Limits == nil || w.IsEarmarked() || w.QueueEntry.Away || is != nil && (is.Beyond || is.Spare) {
 		return

@@ -68,7 +68,7 @@ func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *st
 		}
 		explainNetworks(x, l, p, sees)
 		if p.Gang() == nil && !isDown {
-			if on := l.RoomAgain(p, r, now, a.answering(may)); on != "" {
+			if on := l.FindHostAgain(p, r, now, a.answering(may)); on != "" {
 				x.Verdict, x.Host = protocol.VerdictNow, l.Node(on).Name
 			}
 			x.Change = a.change(l, r, p, may, now)

@@ -141,8 +141,8 @@ func TestTheQueueDoesNotPromiseAHostThatIsKeptForAnother(t *testing.T) {
 		time.Sleep(time.Second) // otherwise both have waited equally long, and their random IDs decide the order
 		h.Create("small", waits(""))
 		small := apitest.Read[[]protocol.Waiting](w, h.Ask(wire.Get, protocol.PathQueue, ""))[1]
-		if small.Room != nil || !strings.Contains(small.Why, "n1 is reserved for another queued container") {
-			t.Errorf("it starts at %v, and waits because %s", small.Room, small.Why)
+		if small.FitsAt != nil || !strings.Contains(small.Why, "n1 is reserved for another queued container") {
+			t.Errorf("it starts at %v, and waits because %s", small.FitsAt, small.Why)
 		}
 	})
 }

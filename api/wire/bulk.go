@@ -46,7 +46,7 @@ func (b bulk) WriteTo(w io.Writer) (int64, error) {
 	return io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{b}, p)
 }
 
-// chunkFrame is the most that HTTP adds to a chunk, in bytes. A piece that leaves room for it fills
+// chunkFrame is the most that HTTP adds to a chunk, in bytes. A piece that leaves space for it fills
 // the last TLS record and does not start another one.
 const chunkFrame = 16
 

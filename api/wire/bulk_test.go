@@ -72,7 +72,7 @@ func (s *spurts) Read(p []byte) (int, error) {
 func (s *spurts) Write(p []byte) (int, error) { return len(p), nil }
 func (s *spurts) Close() error                { return nil }
 
-func TestAConnectionHasRoomForMuchOnlyWhileMuchComes(t *testing.T) {
+func TestAConnectionHasSpaceForMuchOnlyWhileMuchComes(t *testing.T) {
 	from := &spurts{sizes: []int{1, smallBuffer + bulkBuffer, bulkBuffer, 2, 3}}
 	var to pieces
 	if n, err := io.Copy(&to, NewHijackedConn(from, new(Buffers))); err != nil || n != int64(to.Len()) {

@@ -29,7 +29,7 @@ func KindOf(status int, h http.Header, text string) protocol.Kind {
 	return parseKind(status, text)
 }
 
-// passingShortage matches a refusal for lack of room in which some host lacks only what containers give back.
+// passingShortage matches a refusal for lack of capacity in which some host lacks only what containers give back.
 var passingShortage = regexp.MustCompile(`(?s)(no host (has .*? free|can take a container): | cannot start on host .*?, and )` +
 	`.*( has [^;]*free| in use| no core left| has no port from| that stands in line)`)
 
@@ -72,7 +72,7 @@ func RefusalKind(err error) protocol.Kind {
 	return ""
 }
 
-// IsFull reports whether the cluster has no room for a container, and may have some later.
+// IsFull reports whether the cluster has no capacity for a container, and may have some later.
 func IsFull(err error) bool { return RefusalKind(err) == protocol.KindFull }
 
 // AnswerHead is the status and the headers of an answer, which Docker's client keeps to itself.
@@ -88,7 +88,7 @@ func (h *AnswerHead) Record(ctx context.Context) context.Context {
 	return context.WithValue(ctx, headKey{}, h)
 }
 
-// WithKind returns an error of Docker's client as an *APIError if the cluster has no room.
+// WithKind returns an error of Docker's client as an *APIError if the cluster has no capacity.
 func (h *AnswerHead) WithKind(err error) error {
 	if err == nil {
 		return nil

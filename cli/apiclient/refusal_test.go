@@ -39,7 +39,7 @@ func TestTheSentenceOfAnOlderHostSaysWhetherWaitingHelps(t *testing.T) {
 		t.Helper()
 		refusal := apply(c)
 		if refusal == nil || refusal.Code != ledger.Full {
-			t.Fatalf("got %v, want no room", refusal)
+			t.Fatalf("got %v, want no capacity", refusal)
 		}
 		if got := parseKind(http.StatusServiceUnavailable, refusal.Message+`: see "ddocker nodes"`); (got == protocol.KindFull) != helps {
 			t.Errorf("the kind is %q for: %s", got, refusal)

@@ -171,7 +171,7 @@ func (r Result) Wants(t *testing.T, code int, stdout string, stderr ...string) {
 	}
 }
 
-// Refuses lets a route refuse for lack of room. An empty kind stands for a host of release 533faef.
+// Refuses lets a route refuse for lack of capacity. An empty kind stands for a host of release 533faef.
 func (g *Agent) Refuses(route string, kind protocol.Kind, message string) {
 	g.HandleFunc(route, func(w http.ResponseWriter, _ *http.Request) {
 		if kind != "" {

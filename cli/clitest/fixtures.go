@@ -190,7 +190,7 @@ func (g *Agent) LacksDryRuns() {
 	})
 }
 
-// WriteCode returns a directory with files of these sizes, which take no room.
+// WriteCode returns a directory with files of these sizes, which take no space.
 func WriteCode(t *testing.T, sizes map[string]int64) string {
 	dir := t.TempDir()
 	for name, size := range sizes {

@@ -108,8 +108,8 @@ func (p *Picture) turn() string {
 	text := count(all, "container")
 	if at := slices.IndexFunc(p.Queue, func(w protocol.Waiting) bool { return w.User == p.User }); at >= 0 {
 		text += fmt.Sprintf("; your %s is number %d", p.Queue[at].Name, cmp.Or(p.Queue[at].Place, at+1))
-		if room := p.Queue[at].Room; room != nil {
-			text += p.words.Choose(", starts ", ", room ") + p.room(room).text
+		if fitsAt := p.Queue[at].FitsAt; fitsAt != nil {
+			text += p.words.Choose(", starts ", ", room ") + p.fitsAt(fitsAt).text
 		}
 	}
 	return text

@@ -144,7 +144,7 @@ type membersAnswer struct {
 	err     error
 }
 
-// askMembers sends one answer, for which the channel must have room.
+// askMembers sends one answer, for which the channel must have space.
 func (s *Screen) askMembers(ctx context.Context, job string, answer chan<- membersAnswer) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

@@ -80,7 +80,7 @@ func queueRows(p *Picture, _ []rune) (rows [][]cell) {
 		}
 		rows = append(rows, []cell{
 			word(fmt.Sprint(cmp.Or(w.Place, i+1))), name, word(cmp.Or(w.Account, w.User)), word(w.Wants),
-			{text: units.HumanDuration(waited), rank: -waited.Seconds()}, p.room(w.Room), word(why),
+			{text: units.HumanDuration(waited), rank: -waited.Seconds()}, p.fitsAt(w.FitsAt), word(why),
 		})
 	}
 	return rows
@@ -186,7 +186,7 @@ func (p *Picture) clock(at time.Time) cell {
 	return cell{text: strings.TrimPrefix(at.Local().Format("2 Jan 15:04"), p.Time.Local().Format("2 Jan ")), rank: float64(at.Unix())}
 }
 
-func (p *Picture) room(at *time.Time) cell {
+func (p *Picture) fitsAt(at *time.Time) cell {
 	if at == nil {
 		return word("")
 	}

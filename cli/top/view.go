@@ -23,7 +23,7 @@ type view struct {
 
 	shown                 int // index into tables
 	places                [4]place
-	page                  int // how many rows the last frame had room for
+	page                  int // how many rows the last frame had space for
 	filter                []rune
 	mine, typing, helping bool
 

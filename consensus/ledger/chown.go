@@ -269,7 +269,7 @@ func (l *Ledger) chownLost(c *Chown, g gift, at time.Time) {
 }
 
 // presentGiven returns the owners of those containers from outside the cluster that a host has listed last. The
-// others are kept until their room is needed, because their engine may have them again.
+// others are kept until their space is needed, because their engine may have them again.
 func (l *Ledger) presentGiven() map[string]string {
 	present := map[string]string{}
 	for t := range l.outsiders("") {

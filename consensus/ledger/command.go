@@ -268,7 +268,7 @@ type Reserve struct {
 	// Labels are the labels by which users and compose look for the container. While its host does
 	// not answer, the ledger is the only source for them.
 	Labels map[string]string `json:"labels,omitempty"`
-	// Wait puts the container in the queue if there is no room now. Time and Spare are as in Placement.
+	// Wait puts the container in the queue if there is no free capacity now. Time and Spare are as in Placement.
 	Wait  bool          `json:"wait,omitempty"`
 	Time  time.Duration `json:"time,omitempty"`
 	Spare bool          `json:"spare,omitempty"`

@@ -59,7 +59,7 @@ type Attach struct {
 	Endpoint *Endpoint `json:"endpoint,omitempty"`
 }
 
-// Move moves placements from one node to another: to the first candidate that has room for all of
+// Move moves placements from one node to another: to the first candidate that has capacity for all of
 // them and for Beside. Their containers must never have run. Networks and volumes that only they
 // use move with them.
 type Move struct {

@@ -7,13 +7,13 @@ import (
 	"ddocker/sched"
 )
 
-// The room that containers leave for one in the queue is earmarked for it, with the free room that it needs besides.
+// The capacity that containers leave for one in the queue is earmarked for it, with the free capacity that it needs besides.
 // So no other container takes the first GPU while the second one is still held.
 
-// IsEarmarked reports whether the placement is a queue entry for which room is being made.
+// IsEarmarked reports whether the placement is a queue entry for which capacity is being freed.
 func (p *Placement) IsEarmarked() bool { return p.isInQueue() && len(p.QueueEntry.Earmarked) > 0 }
 
-// Earmarked returns the queue entries for which room is being made, sorted by ID.
+// Earmarked returns the queue entries for which capacity is being freed, sorted by ID.
 func (l *Ledger) Earmarked() []*Placement { return l.listIndexed(l.earmarks) }
 
 func (l *Ledger) listIndexed(index map[string]bool) (list []*Placement) {
@@ -31,13 +31,13 @@ func (l *Ledger) Entrants(w *Placement) []*Placement {
 	return l.Mates(w)
 }
 
-// layout is a node without some containers that leave, and with other queue entries in their room.
+// layout is a node without some containers that leave, and with other queue entries in their capacity.
 type layout struct {
 	ledger *Ledger
 	node   *Node
 	leaves func(*Placement) bool
 	took   []sched.Grant
-	seated []*Placement // the entries that find room
+	seated []*Placement // the entries that find capacity
 }
 
 // layOut returns a node as it will be for a queue entry. With noticed, all notices for other entries count
@@ -98,12 +98,12 @@ func (v *layout) fits(p *Placement, gone func(*Placement) bool) bool {
 	return !forwards
 }
 
-// FitsWithout reports whether a waiting placement would have room on a node without some containers, earmarks aside.
+// FitsWithout reports whether a waiting placement would have capacity on a node without some containers, earmarks aside.
 func (l *Ledger) FitsWithout(p *Placement, node string, gone func(*Placement) bool) bool {
 	return (&layout{ledger: l, node: l.nodes[node], leaves: noPlacement}).fits(p, gone)
 }
 
-// Vacancy is the room that a node will have for a queue entry. It is valid as long as its ledger does not change.
+// Vacancy is the capacity that a node will have for a queue entry. It is valid as long as its ledger does not change.
 type Vacancy struct {
 	// end is the node when all notices are carried out, and sure if none of them is.
 	end, sure *layout
@@ -134,16 +134,16 @@ func (l *Ledger) Vacancy(node string, w *Placement) Vacancy {
 // Leaves reports whether a container of the node leaves in any case, or for another queue entry.
 func (v Vacancy) Leaves(p *Placement) bool { return v.end.leaves(p) }
 
-// Fits reports whether a waiting placement has room if some more containers are gone, whatever becomes of the notices
+// Fits reports whether a waiting placement has capacity if some more containers are gone, whatever becomes of the notices
 // for other entries. So no two entries wait for each other's stops.
 func (v Vacancy) Fits(p *Placement, gone func(*Placement) bool) bool {
 	return v.end.fits(p, gone) && v.sure.fits(p, gone)
 }
 
-// FitsBeside reports whether a waiting placement has room in what containers leave for other entries.
+// FitsBeside reports whether a waiting placement has capacity in what containers leave for other entries.
 func (v Vacancy) FitsBeside(p *Placement) bool { return v.end.fits(p, noPlacement) }
 
-// FitsAfter reports whether a queue entry has room on the nodes, one for each rank, if the victims are gone.
+// FitsAfter reports whether a queue entry has capacity on the nodes, one for each rank, if the victims are gone.
 // Without victims it asks as [Vacancy.FitsBeside] does.
 func (l *Ledger) FitsAfter(w *Placement, nodes []string, victims []*Placement) bool {
 	if len(victims) == 0 {
@@ -176,7 +176,7 @@ func (l *Ledger) fitsAll(w *Placement, nodes []string, fits func(Vacancy, *Place
 	return true
 }
 
-// Trim returns the victims without those that can stay, with their gangs, while a queue entry still has room on
+// Trim returns the victims without those that can stay, with their gangs, while a queue entry still has capacity on
 // the nodes. The last ones are let off first.
 func (l *Ledger) Trim(w *Placement, nodes []string, victims []*Placement) []*Placement {
 	for _, p := range slices.Backward(victims) {
@@ -189,15 +189,15 @@ func (l *Ledger) Trim(w *Placement, nodes []string, victims []*Placement) []*Pla
 	return victims
 }
 
-// HasJustRoom reports whether the noticed containers give an earmarked queue entry its room, and none of them
+// HasJustEnoughCapacity reports whether the noticed containers give an earmarked queue entry its capacity, and none of them
 // could stay. The leader and the holders' [Yield] ask the same, so what the one leaves alone, the others can carry out.
-func (l *Ledger) HasJustRoom(w *Placement) bool {
+func (l *Ledger) HasJustEnoughCapacity(w *Placement) bool {
 	nodes, noticed := w.QueueEntry.Earmarked, l.NoticedFor(w.ID)
 	return l.areWhole(noticed) && l.FitsAfter(w, nodes, noticed) && len(l.Trim(w, nodes, noticed)) == len(noticed)
 }
 
-// findEarmark returns a queue entry that would lose its earmarked room if p ran on the node with the
-// request r, or nil. Room that was made for it already does not count on notices for others: those may be answered.
+// findEarmark returns a queue entry that would lose its earmarked capacity if p ran on the node with the
+// request r, or nil. Capacity that was made for it already does not count on notices for others: those may be answered.
 func (l *Ledger) findEarmark(n *Node, p *Placement, r *sched.Request) *Placement {
 	if w := l.findUnseated(n, p, r, true); w != nil {
 		return w
@@ -216,7 +216,7 @@ func (l *Ledger) findUnseated(n *Node, p *Placement, r *sched.Request, noticed b
 		g, _, ok = l.grantOn(n, p, nil)
 	}
 	if !ok {
-		return nil // it has no room in any case
+		return nil // it has no capacity in any case
 	}
 	beside := l.layOut(n, p.ID, noticed, g).seated
 	if at := slices.IndexFunc(seated, func(w *Placement) bool { return !slices.Contains(beside, w) }); at >= 0 {

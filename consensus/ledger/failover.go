@@ -83,27 +83,27 @@ type Gap string
 
 // The gaps. The first one that holds counts.
 const (
-	GapNone      Gap = ""
-	GapOff       Gap = "off"       // its user has not asked for failover
-	GapGivenUp   Gap = "given-up"  // it is displaced, or was removed while it was lost
-	GapLost      Gap = "lost"      // its engine has lost it, or its host has left by itself: no machine has died
-	GapStopped   Gap = "stopped"   // by a user, or for good by a preemption
-	GapMoving    Gap = "moving"    // it is moving, or failing over already
-	GapUnstarted Gap = "unstarted" // this container has never run
-	GapEnded     Gap = "ended"
-	GapPaused    Gap = "paused"
-	GapForbidden Gap = "forbidden"  // see [Ledger.WhyForbidden]
-	GapTooOften  Gap = "too-often"  // see MaxFailovers
-	GapFailed    Gap = "failed"     // it has no usable copy, and the last try to make one has failed
-	GapNoStandby Gap = "no-standby" // no host is chosen: none can run it, or it has only just started
-	GapCopying   Gap = "copying"    // the standby has no copy yet
-	GapOutdated  Gap = "outdated"   // the copy is from before an update, a change of networks, a move or a recreate
-	GapStale     Gap = "stale"      // the container has run for more than two periods since the copy
-	GapOvertaken Gap = "overtaken"  // two or more inconsistent copies were made after the consistent one
-	GapVolume    Gap = "volume"     // a volume would be empty, or get another name
-	GapTied      Gap = "tied"       // it needs something that stays on its host
-	GapUnfit     Gap = "unfit"      // the standby cannot run it
-	GapNoRoom    Gap = "no-room"    // it has a backup, and the standby has no room for it now
+	GapNone       Gap = ""
+	GapOff        Gap = "off"       // its user has not asked for failover
+	GapGivenUp    Gap = "given-up"  // it is displaced, or was removed while it was lost
+	GapLost       Gap = "lost"      // its engine has lost it, or its host has left by itself: no machine has died
+	GapStopped    Gap = "stopped"   // by a user, or for good by a preemption
+	GapMoving     Gap = "moving"    // it is moving, or failing over already
+	GapUnstarted  Gap = "unstarted" // this container has never run
+	GapEnded      Gap = "ended"
+	GapPaused     Gap = "paused"
+	GapForbidden  Gap = "forbidden"  // see [Ledger.WhyForbidden]
+	GapTooOften   Gap = "too-often"  // see MaxFailovers
+	GapFailed     Gap = "failed"     // it has no usable copy, and the last try to make one has failed
+	GapNoStandby  Gap = "no-standby" // no host is chosen: none can run it, or it has only just started
+	GapCopying    Gap = "copying"    // the standby has no copy yet
+	GapOutdated   Gap = "outdated"   // the copy is from before an update, a change of networks, a move or a recreate
+	GapStale      Gap = "stale"      // the container has run for more than two periods since the copy
+	GapOvertaken  Gap = "overtaken"  // two or more inconsistent copies were made after the consistent one
+	GapVolume     Gap = "volume"     // a volume would be empty, or get another name
+	GapTied       Gap = "tied"       // it needs something that stays on its host
+	GapUnfit      Gap = "unfit"      // the standby cannot run it
+	GapNoCapacity Gap = "no-room"    // it has a backup, and the standby has no capacity for it now
 )
 
 // Protection says whether a container would fail over. The ledger does not know whether the standby answers.
@@ -115,7 +115,8 @@ type Protection struct {
 	Copy *Copy
 	// Volumes would get their files from it, under these names. They are set without a Gap.
 	Volumes []MountedVolume
-	// Detail is the path in the container for GapVolume. For GapForbidden, GapFailed, GapTied, GapUnfit and GapNoRoom it has the reason in words.
+	// Detail is the path in the container for GapVolume. For GapForbidden, GapFailed, GapTied, GapUnfit and GapNoCapacity it has the
+	// reason in words.
 	Detail string
 	// Until is when GapTooOften ends.
 	Until time.Time
@@ -128,7 +129,7 @@ func (l *Ledger) ProtectionOf(p *Placement, now time.Time) Protection {
 }
 
 // EstimateProtection is ProtectionOf for a look at many placements. It leaves out steps that read the whole ledger and
-// hardly ever find a gap, such as room for those in the queue, who get it within moments, and names for the container's own volumes.
+// hardly ever find a gap, such as capacity for those in the queue, who get it within moments, and names for the container's own volumes.
 // It must not ask [KeptHosts]: those depend on the states of jobs, which depend on this.
 func (l *Ledger) EstimateProtection(p *Placement, now time.Time) Protection {
 	is, _ := l.planFailover(p, now, true)
@@ -229,8 +230,8 @@ func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time, isEs
 		return gap(GapUnfit, x.Shortage().String())
 	}
 	if p.Backup != nil {
-		if why := l.planRoom(plan, n, now, isEstimate); why != "" {
-			return gap(GapNoRoom, why)
+		if why := l.planCapacity(plan, n, now, isEstimate); why != "" {
+			return gap(GapNoCapacity, why)
 		}
 	}
 	is.Volumes = plan.Moved
@@ -268,9 +269,9 @@ func (l *Ledger) whyTiedDown(plan *RevivalPlan) string {
 	return ""
 }
 
-// planRoom gives a plan its grant on the standby, or says why there is none. A container with a backup must not trade its
+// planCapacity gives a plan its grant on the standby, or says why there is none. A container with a backup must not trade its
 // newest files for a place in the queue.
-func (l *Ledger) planRoom(plan *RevivalPlan, n *Node, now time.Time, isEstimate bool) (why string) {
+func (l *Ledger) planCapacity(plan *RevivalPlan, n *Node, now time.Time, isEstimate bool) (why string) {
 	old, asks := &plan.Before.Placement, plan.newPlacement()
 	asks.Node = old.Node
 	r := asks.next(n.Node)

@@ -75,8 +75,8 @@ func TestTheLogAcceptsAFailoverExactlyIfThereIsNoGap(t *testing.T) {
 		copiedWeb + "remove n1 left force":      GapLost,
 		copiedWeb + "miss n1 root=b p":          GapLost,
 		copiedWeb + attempts + "wait 1439":      GapTooOften,
-		copiedDB + fullN2:                       GapNoRoom,
-		copiedDB + "drain n2 by=root":           GapNoRoom,
+		copiedDB + fullN2:                       GapNoCapacity,
+		copiedDB + "drain n2 by=root":           GapNoCapacity,
 		copiedDB + "deposit p shared=data":      GapVolume,
 		copiedDB + "reserve q q on=n1 vol=data": GapVolume,
 
@@ -172,11 +172,11 @@ func TestAStopDuringAFailoverWins(t *testing.T) {
 	}
 }
 
-func TestAFailoverWithABackupHoldsItsRoomAndPrefersAConsistentCopy(t *testing.T) {
+func TestAFailoverWithABackupHoldsItsCapacityAndPrefersAConsistentCopy(t *testing.T) {
 	s := playFailover(t, copiedDB+"deposit p vol=data is=consistent; wait 60; deposit p vol=data is="+string(protocol.Inconsistent))
 	s.all("failover p")
 	if result := s.run(strings.Fields("reserve filler filler on=n2 cpu=4000")); !strings.HasPrefix(result, "refused") {
-		t.Errorf("its room is given away: %s", result)
+		t.Errorf("its capacity is given away: %s", result)
 	}
 	p := s.all("advanceto p done new=d")
 	if !p.Dispatched() || !p.LastFailover().Copied.Equal(start()) || len(s.ledger.LastCopies()) != 1 {

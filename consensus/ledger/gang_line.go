@@ -175,7 +175,7 @@ func completeMatch(nodes []string, may [][]*sched.Host, suits func(member int, n
 }
 
 // findPlaces returns the nodes and the grants that the members would get beside the rooms, by rank.
-func (l *Ledger) findPlaces(members []*Placement, rooms map[string]*ahead, kept *KeptHosts, now time.Time, may func(*Placement, string) bool) (nodes []string, grants []*sched.Grant) {
+func (l *Ledger) findPlaces(members []*Placement, capacities map[string]*ahead, kept *KeptHosts, now time.Time, may func(*Placement, string) bool) (nodes []string, grants []*sched.Grant) {
 	type place struct{ placement, node string }
 	offers := map[place]*sched.Grant{}
 	full := map[string]bool{} // members differ only in their ports
@@ -184,7 +184,7 @@ func (l *Ledger) findPlaces(members []*Placement, rooms map[string]*ahead, kept 
 			return false
 		}
 		h, r := l.nodes[node].host, p.next(node)
-		if at := rooms[node]; at != nil {
+		if at := capacities[node]; at != nil {
 			h = at.host
 		}
 		shortage, fits := sched.Fit(h, &r)
@@ -192,7 +192,7 @@ func (l *Ledger) findPlaces(members []*Placement, rooms map[string]*ahead, kept 
 			full[node] = fits || shortage.Kind != sched.NoPort
 			return false
 		}
-		offers[place{p.ID, node}], _, fits = l.grantOn(l.nodes[node], p, rooms[node])
+		offers[place{p.ID, node}], _, fits = l.grantOn(l.nodes[node], p, capacities[node])
 		return fits
 	})
 	for rank, node := range nodes {
@@ -202,19 +202,19 @@ func (l *Ledger) findPlaces(members []*Placement, rooms map[string]*ahead, kept 
 }
 
 // settleAll is settle for the gang whose entry in the queue is w. It returns the node of rank 0, or "".
-func (l *Ledger) settleAll(w *Placement, rooms map[string]*ahead, kept *KeptHosts, now time.Time, may func(*Placement, string) bool) string {
-	nodes, grants := l.findPlaces(l.Mates(w), rooms, kept, now, may)
+func (l *Ledger) settleAll(w *Placement, capacities map[string]*ahead, kept *KeptHosts, now time.Time, may func(*Placement, string) bool) string {
+	nodes, grants := l.findPlaces(l.Mates(w), capacities, kept, now, may)
 	if slices.Contains(nodes, "") {
 		return ""
 	}
 	for rank, node := range nodes {
-		l.takeAhead(rooms, node, w, grants[rank])
+		l.takeAhead(capacities, node, w, grants[rank])
 	}
 	return nodes[0]
 }
 
-// CountRoom returns how many members of a waiting gang would find a host now, if may allows it.
-func (l *Ledger) CountRoom(p *Placement, now time.Time, may func(node string) bool) int {
+// CountFitting returns how many members of a waiting gang would find a host now, if may allows it.
+func (l *Ledger) CountFitting(p *Placement, now time.Time, may func(node string) bool) int {
 	members := l.Mates(p)
 	nodes, _ := l.findPlaces(members, l.aheadOf(members[0].ID, now), l.KeptHosts(), now, func(_ *Placement, node string) bool { return may(node) })
 	return len(slices.DeleteFunc(nodes, func(node string) bool { return node == "" }))

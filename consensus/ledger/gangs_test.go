@@ -196,8 +196,8 @@ func TestMembersMakeWayForOneThatFewerHostsMayTake(t *testing.T) {
 			must(t, l, Command{Confirm: &Confirm{Placement: c.Placement, Container: fmt.Sprint("c", rank)}})
 		}
 		first := l.Placement("g0")
-		if room := l.CountRoom(first, l.at, func(string) bool { return true }); (room == g.Size) != wantStart {
-			t.Errorf("level %d: %d members find a host", level, room)
+		if capacity := l.CountFitting(first, l.at, func(string) bool { return true }); (capacity == g.Size) != wantStart {
+			t.Errorf("level %d: %d members find a host", level, capacity)
 		}
 		if !wantStart {
 			continue

@@ -64,7 +64,7 @@ func consistentMigrations(t fataler, l *Ledger) {
 		case p.Dispatched() && !switched, p.IsNoticed(), p.IsStopping(), p.Gang() != nil:
 			t.Fatalf("%s is at %s, and %v with %+v", id, m.Stage, p.State(), p.Preemption)
 		case !switched && !p.Rests() && !m.Other.Holds:
-			t.Fatalf("%s may run, and has no room on its target", id)
+			t.Fatalf("%s may run, and has no capacity on its target", id)
 		}
 	}
 	if !maps.Equal(migrating, l.migrating) {

@@ -304,7 +304,7 @@ func (p *Placement) changeJob(change func(*Job)) {
 	}
 }
 
-// Bar is why a container gets no place, even if there is room.
+// Bar is why a container gets no place, even if there is free capacity.
 type Bar uint8
 
 // The bars.
@@ -397,8 +397,8 @@ func (l *Ledger) hasQueueForSlots(job *Job) bool {
 // The hard limit is left to the check of the grant, which is exact.
 func (l *Ledger) refuseBarred(p *Placement, before map[string]*ahead) *Refusal {
 	gate := l.Gate()
-	for _, room := range before {
-		for _, other := range room.who {
+	for _, capacity := range before {
+		for _, other := range capacity.who {
 			gate.pass(other)
 		}
 	}

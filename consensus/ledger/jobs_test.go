@@ -103,7 +103,7 @@ func TestNoMoreMembersHaveAPlaceThanTheJobAllows(t *testing.T) {
 		reserve b a-2 on=n1 job=a/index=2/parallel=1 wait; confirm b cb; b is waiting; reserve c a-3 on=n1 job=a/index=3/parallel=1 wait; confirm c cc;
 		call b on=n1 ! must wait; rest a ca on=n1 exit=0`)
 	if _, nodes := l.Next(start(), func(*Placement, string) bool { return true }); strings.Join(nodes, ",") != "n1," {
-		t.Errorf("those in the queue have room on %q", nodes)
+		t.Errorf("those in the queue have capacity on %q", nodes)
 	}
 }
 
@@ -122,7 +122,7 @@ func TestANewMemberDoesNotPassOneThatWaitsForTheJobsLimit(t *testing.T) {
 		reserve b a-2 on=n1 job=a/index=2/parallel=1 wait; rest a ca on=n1 exit=0; reserve c a-3 on=n1 job=a/index=3/parallel=1 wait; c is waiting`)
 }
 
-func TestABarredJobKeepsNoRoomFromOthers(t *testing.T) {
+func TestABarredJobKeepsNoCapacityFromOthers(t *testing.T) {
 	playJobs(t, sweepRuns+`reserve r report on=n2 cpu=4000 job=report after=a wait; confirm r cr; reserve p web on=n2 cpu=4000; p is holding`)
 }
 

@@ -17,7 +17,7 @@ type KeptHosts struct {
 	ledger *Ledger
 	quotas *Quotas
 	held   map[string]sched.GPUCount // GPUs by account, spare ones included; nil until count has run
-	queued map[string]sched.GPUCount // GPUs that would count for an owner's quota if all queued containers had room
+	queued map[string]sched.GPUCount // GPUs that would count for an owner's quota if all queued containers had capacity
 }
 
 // KeptHosts returns the KeptHosts of the present state.
@@ -39,7 +39,7 @@ func (k *KeptHosts) count() {
 }
 
 // For returns the other queue entry because of which p must not run on the node with the request r, or nil. P may
-// run there if it ends in time, or takes nothing that the entry lacks. Room that is earmarked is kept against all, and
+// run there if it ends in time, or takes nothing that the entry lacks. Capacity that is earmarked is kept against all, and
 // a host that is kept is open for those for which a container there has made way.
 func (k *KeptHosts) For(node string, p *Placement, r *sched.Request, now time.Time) *Placement {
 	l := k.ledger
@@ -61,7 +61,7 @@ func (l *Ledger) isHarmless(n *Node, w *Placement, r *sched.Request) bool {
 	with.Held = n.host.Held.Clone()
 	g, _, ok := sched.Allocate(&with, r, l.settings.StartPort, nil)
 	if !ok {
-		return true // it has no room in any case
+		return true // it has no capacity in any case
 	}
 	with.Held.Add(g)
 	shortages := sched.Shortages(n.host, &wants)

@@ -50,7 +50,7 @@ type Ledger struct {
 	expected   []Expected        // likewise
 	spilled    bool              // see Spilled
 	waiting    map[string]bool   // IDs of the placements that are queue entries
-	earmarks   map[string]bool   // IDs of those for which room is being made
+	earmarks   map[string]bool   // IDs of those for which capacity is being freed
 	leaving    map[string]bool   // IDs of the placements that are noticed or stopping
 	migrating  map[string]bool   // IDs of the placements that have a Migration
 	transfers  map[string]bool   // names of the volumes that have a Transfer, or had one when they were lost
@@ -183,7 +183,7 @@ type Placement struct {
 	Spare bool          `json:"spare,omitempty"`
 	// AutoRemove says that its engine removes the container at its end. It is not recorded below level 14.
 	AutoRemove bool `json:"autoRemove,omitempty"`
-	// Patient says that the container waits in the queue whenever it is to start and finds no room.
+	// Patient says that the container waits in the queue whenever it is to start and finds no free capacity.
 	Patient bool `json:"patient,omitempty"`
 	// Run grows whenever the cluster grants or orders a start, also from a backup. The restart after a move keeps it.
 	Run uint64 `json:"run,omitempty"`

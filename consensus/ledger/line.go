@@ -8,7 +8,7 @@ import (
 	"ddocker/sched"
 )
 
-// Containers for which there is no room wait in the queue. The leader dispatches them, one after the other,
+// Containers for which there is no free capacity wait in the queue. The leader dispatches them, one after the other,
 // as soon as they fit somewhere. New containers are placed as if those in the queue had their places
 // already.
 
@@ -19,7 +19,7 @@ const (
 	longWait = 24 * time.Hour
 )
 
-// QueueEntry is the place in the queue of a container that waits for room. When it is dispatched, it gets a grant,
+// QueueEntry is the place in the queue of a container that waits for capacity. When it is dispatched, it gets a grant,
 // and keeps its QueueEntry until its holder has started it.
 type QueueEntry struct {
 	// Since is the leader's time when it joined the queue. Rank is the time by which it is compared
@@ -31,9 +31,9 @@ type QueueEntry struct {
 	// Stays says that it has files on its host, and can only run there.
 	Stays bool `json:"stays,omitempty"`
 	// Away says that it cannot be dispatched, because the host that has its container does not answer, or
-	// because no host with room can get its image.
+	// because no host with capacity can get its image.
 	Away bool `json:"away,omitempty"`
-	// Host is the node that is kept for it, until the time when it should have room there.
+	// Host is the node that is kept for it, until the time when it should have capacity there.
 	Host  string    `json:"host,omitempty"`
 	Until time.Time `json:"until,omitzero"`
 	// More are the other nodes that are kept for a gang.
@@ -42,7 +42,7 @@ type QueueEntry struct {
 	Soft bool `json:"soft,omitempty"`
 	// GPUs are the UUIDs of the GPUs that are reserved for it against shares.
 	GPUs []string `json:"gpus,omitempty"`
-	// Earmarked are the nodes on which room is being made for it, by rank: see Preempt. Freed is the leader's time
+	// Earmarked are the nodes on which capacity is being freed for it, by rank: see Preempt. Freed is the leader's time
 	// when a container was last stopped for it, or ended.
 	Earmarked []string  `json:"earmarked,omitempty"`
 	Freed     time.Time `json:"freed,omitzero"`
@@ -100,7 +100,7 @@ func (p *Placement) WasTried(node string) bool {
 	return slices.ContainsFunc(p.Tried, func(t Try) bool { return t.Node == node })
 }
 
-// Dispatch gives a place to a container in the queue: on the first of the candidates that has room beside
+// Dispatch gives a place to a container in the queue: on the first of the candidates that has capacity beside
 // those that stand before it. A gang gets as many of them as it has members. Only the leader proposes it.
 type Dispatch struct {
 	Placement  string   `json:"placement"`
@@ -260,7 +260,7 @@ func (l *Ledger) sumHeld() (gpus map[string]sched.GPUCount, cores map[string]int
 	return gpus, cores
 }
 
-// ahead is the room on a node beside the places that containers in the queue are about to get.
+// ahead is the capacity on a node beside the places that containers in the queue are about to get.
 type ahead struct {
 	host *sched.Host   // as if those in the queue had their places already
 	took []sched.Grant // these places
@@ -270,7 +270,7 @@ type ahead struct {
 // aheadOf returns the nodes on which containers in the queue before the given one fit now. An empty
 // placement stands behind all.
 func (l *Ledger) aheadOf(placement string, now time.Time) map[string]*ahead {
-	rooms, gate, kept, seen := map[string]*ahead{}, l.GateAt(now), l.KeptHosts(), 0
+	capacities, gate, kept, seen := map[string]*ahead{}, l.GateAt(now), l.KeptHosts(), 0
 	for _, w := range l.Queue(now) {
 		if w.ID == placement || seen == maxAhead {
 			break
@@ -278,33 +278,33 @@ func (l *Ledger) aheadOf(placement string, now time.Time) map[string]*ahead {
 		if gate.Bar(w) != BarNone {
 			continue
 		}
-		if seen++; !w.QueueEntry.Away && l.settle(w, rooms, kept, now, func(string) bool { return true }) != "" {
+		if seen++; !w.QueueEntry.Away && l.settle(w, capacities, kept, now, func(string) bool { return true }) != "" {
 			gate.pass(w)
 		}
 	}
-	return rooms
+	return capacities
 }
 
-// settle adds a queued container to the rooms, on the first host that may take it and has room. It
+// settle adds a queued container to the rooms, on the first host that may take it and has capacity. It
 // returns that node, or "".
-func (l *Ledger) settle(w *Placement, rooms map[string]*ahead, kept *KeptHosts, now time.Time, may func(node string) bool) (node string) {
+func (l *Ledger) settle(w *Placement, capacities map[string]*ahead, kept *KeptHosts, now time.Time, may func(node string) bool) (node string) {
 	if w.Gang() != nil {
-		return l.settleAll(w, rooms, kept, now, func(_ *Placement, node string) bool { return may(node) })
+		return l.settleAll(w, capacities, kept, now, func(_ *Placement, node string) bool { return may(node) })
 	}
 	eligible := l.Eligibility(w, ForQueue)
 	crowd := eligible.Crowd()
 	if w.StaysApart() {
-		for node, at := range rooms {
+		for node, at := range capacities {
 			for _, before := range at.who {
 				crowd.add(before, node)
 			}
 		}
 	}
-	for _, h := range crowd.sort(packFirst(w, eligible.queueHosts(), rooms)) {
+	for _, h := range crowd.sort(packFirst(w, eligible.queueHosts(), capacities)) {
 		if w.failed(h.ID, now) {
 			continue
 		}
-		if at := rooms[h.ID]; at != nil {
+		if at := capacities[h.ID]; at != nil {
 			h = at.host
 		}
 		r := w.next(h.ID)
@@ -312,31 +312,31 @@ func (l *Ledger) settle(w *Placement, rooms map[string]*ahead, kept *KeptHosts, 
 		if !ok || !may(h.ID) || kept.For(h.ID, w, &r, now) != nil || l.CheckHardLimit(w, h.ID, g) != nil {
 			continue
 		}
-		l.takeAhead(rooms, h.ID, w, g)
+		l.takeAhead(capacities, h.ID, w, g)
 		return h.ID
 	}
 	return ""
 }
 
 // takeAhead adds to the rooms the place that a queued container is about to get.
-func (l *Ledger) takeAhead(rooms map[string]*ahead, node string, w *Placement, g *sched.Grant) {
-	if rooms[node] == nil {
+func (l *Ledger) takeAhead(capacities map[string]*ahead, node string, w *Placement, g *sched.Grant) {
+	if capacities[node] == nil {
 		own := *l.nodes[node].host
 		own.Held = own.Held.Clone()
-		rooms[node] = &ahead{host: &own}
+		capacities[node] = &ahead{host: &own}
 	}
-	at := rooms[node]
+	at := capacities[node]
 	at.host.Held.Add(g)
 	at.took, at.who = append(at.took, *g), append(at.who, w)
 }
 
-// Next says for each container in the queue, the next one first, where it has room now; "" means nowhere. For a gang
+// Next says for each container in the queue, the next one first, where it has capacity now; "" means nowhere. For a gang
 // that is the host of rank 0. May reports whether a node can really take the container.
 func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (queue []*Placement, nodes []string) {
-	rooms := map[string]*ahead{}
+	capacities := map[string]*ahead{}
 	queue = l.Queue(now)
 	nodes = make([]string, len(queue))
-	roomy := map[sched.Demand][]*sched.Host{} // many ask for the same, and rooms only get smaller
+	fitting := map[sched.Demand][]*sched.Host{} // many ask for the same, and rooms only get smaller
 	gate, kept := l.GateAt(now), l.KeptHosts()
 	for i, w := range queue {
 		if gate.Bar(w) != BarNone {
@@ -345,24 +345,24 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 		r := w.next("")
 		r.Ports = nil
 		key := r.Demand()
-		if _, known := roomy[key]; !known {
-			roomy[key] = slices.Clone(l.hosts)
+		if _, known := fitting[key]; !known {
+			fitting[key] = slices.Clone(l.hosts)
 		}
-		roomy[key] = slices.DeleteFunc(roomy[key], func(h *sched.Host) bool {
-			if at := rooms[h.ID]; at != nil {
+		fitting[key] = slices.DeleteFunc(fitting[key], func(h *sched.Host) bool {
+			if at := capacities[h.ID]; at != nil {
 				h = at.host
 			}
 			_, fits := sched.Fit(h, &r)
 			return !fits
 		})
 		// A whole sweep may wait beside the free GPUs of a kept host, and must not search all hosts for each member.
-		if !slices.ContainsFunc(roomy[key], func(h *sched.Host) bool { return kept.For(h.ID, w, new(w.next(h.ID)), now) == nil }) {
+		if !slices.ContainsFunc(fitting[key], func(h *sched.Host) bool { return kept.For(h.ID, w, new(w.next(h.ID)), now) == nil }) {
 			continue
 		}
 		if w.Gang() != nil {
-			nodes[i] = l.settleAll(w, rooms, kept, now, may)
+			nodes[i] = l.settleAll(w, capacities, kept, now, may)
 		} else {
-			nodes[i] = l.settle(w, rooms, kept, now, func(node string) bool { return may(w, node) })
+			nodes[i] = l.settle(w, capacities, kept, now, func(node string) bool { return may(w, node) })
 		}
 		if nodes[i] != "" {
 			gate.pass(w)
@@ -391,7 +391,7 @@ func (l *Ledger) isKept(node string, p *Placement, r *sched.Request, now time.Ti
 	return l.KeptHosts().For(node, p, r, now) != nil
 }
 
-// inQueue returns why a request finds no room on a node although the node itself has it, or nil.
+// inQueue returns why a request finds no free capacity on a node although the node itself has it, or nil.
 func (l *Ledger) inQueue(n *Node, r *sched.Request, at *ahead) *sched.Shortage {
 	if at == nil {
 		return nil
@@ -402,7 +402,7 @@ func (l *Ledger) inQueue(n *Node, r *sched.Request, at *ahead) *sched.Shortage {
 	return &sched.Shortage{Host: n.Name, Kind: sched.Closed, What: "needed by a queued container"}
 }
 
-// stand puts a queued reservation that finds no room now. Its container is made on the first
+// stand puts a queued reservation that finds no free capacity now. Its container is made on the first
 // candidate that could hold it if it were empty.
 func (l *Ledger) stand(c *Reserve, nodes []*Node, now time.Time) (on *Node, last *sched.Grant, entry *QueueEntry, overLimit *Refusal) {
 	for _, n := range nodes {
@@ -507,7 +507,7 @@ func (l *Ledger) dispatch(c *Dispatch) Result {
 	for x := range l.QueueExclusions(p) {
 		noFit.Shortages = append(noFit.Shortages, x.Shortage())
 	}
-	return Result{Refusal: NoRoom(&noFit, Later)}
+	return Result{Refusal: NoCapacity(&noFit, Later)}
 }
 
 // grantDispatched gives a waiting placement a place on the node.

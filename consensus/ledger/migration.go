@@ -105,7 +105,7 @@ type Migrated struct {
 }
 
 // Migrate begins a migration to the first of the candidates that can take the container. Its own node may be one of
-// them. Room is held there if the container has its place, or is to be started. The result has the Migration.
+// them. Capacity is held there if the container has its place, or is to be started. The result has the Migration.
 type Migrate struct {
 	Placement string `json:"placement"`
 	// Container is the one that the proposer has examined.
@@ -257,7 +257,7 @@ func (l *Ledger) isVolumeMigrating(name string) bool {
 	return false
 }
 
-// WillRun reports whether a resting placement has room on the target of its migration, and is started there.
+// WillRun reports whether a resting placement has capacity on the target of its migration, and is started there.
 func (p *Placement) WillRun() bool {
 	return p.IsMigrating() && p.Migration.Start && p.ShouldRun()
 }
@@ -374,7 +374,7 @@ func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 		}
 		noFit.Shortages = append(noFit.Shortages, shortage)
 	}
-	return nil, cmp.Or(overLimit, NoRoom(&noFit, prospect))
+	return nil, cmp.Or(overLimit, NoCapacity(&noFit, prospect))
 }
 
 func (l *Ledger) checkMigrate(p *Placement, c *Migrate) *Refusal {

@@ -64,7 +64,7 @@ func (l *Ledger) move(c *Move) Result {
 		}
 		return Result{Placement: l.placements[group[0].ID]}
 	}
-	return Result{Refusal: NoRoom(&noFit, Later)}
+	return Result{Refusal: NoCapacity(&noFit, Later)}
 }
 
 func rulesOutAny(group []*Eligibility, n *Node) (Exclusion, bool) {
@@ -112,8 +112,8 @@ func (l *Ledger) checkMove(group []*Placement, placeholders bool, follow ...stri
 	return nil
 }
 
-// allotAll finds room for the whole group and beside on a host, where each placement leaves less
-// room for the next one.
+// allotAll finds capacity for the whole group and beside on a host, where each placement leaves less
+// capacity for the next one.
 func (l *Ledger) allotAll(n *Node, group []*Placement, beside *Reserve) (grants []sched.Grant, shortage sched.Shortage, ok bool) {
 	h := *n.host
 	h.Held = n.host.Held.Clone()

@@ -79,20 +79,20 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 	if refusal != nil {
 		return nil, refusal
 	}
-	roomy, open, excluded := l.siftCandidates(c, eligible)
+	fitting, open, excluded := l.siftCandidates(c, eligible)
 	noFit := sched.NoFit{Request: new(eligible.Crowd().Restrict(c.Request))}
 	for _, x := range excluded {
 		noFit.Shortages = append(noFit.Shortages, x.Shortage())
 	}
 	if job != nil && job.Gang != nil {
-		roomy, open = nil, l.withoutMatesFirst(job, open)
+		fitting, open = nil, l.withoutMatesFirst(job, open)
 	} else if l.Gate().Bar(&Placement{Owner: c.Owner, Job: job}) != BarNone || l.hasQueueForSlots(job) || c.InUse {
-		roomy = nil
+		fitting = nil
 	}
-	n, replaces, grant, overLimit := l.allocate(c, roomy, &noFit, at)
+	n, replaces, grant, overLimit := l.allocate(c, fitting, &noFit, at)
 	var last *sched.Grant
 	var entry *QueueEntry
-	prospect := Later // the proposer has found room on the candidates
+	prospect := Later // the proposer has found capacity on the candidates
 	if grant == nil && c.Wait {
 		if n, last, entry, overLimit = l.stand(c, open, at.UTC()); last != nil {
 			grant = &sched.Grant{Ports: chosenPorts(&c.Request, last, false)}
@@ -104,7 +104,7 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 		return nil, overLimit
 	}
 	if grant == nil {
-		return nil, NoRoom(&noFit, prospect)
+		return nil, NoCapacity(&noFit, prospect)
 	}
 	endpoints, refusal := l.grantEndpoints(c, n.Node, replaces)
 	if refusal != nil {
@@ -142,9 +142,9 @@ func (l *Ledger) siftCandidates(c *Reserve, eligible *Eligibility) (startable, q
 	return startable, queueable, excluded
 }
 
-// allocate computes the grant of a reservation on the first of the nodes that has room. If one has
-// room without the places that resting placements had, those stay free for them. The grant is nil
-// if there is no room; noFit then gets what the nodes lack, and overLimit is set if a node was passed over for the hard limit.
+// allocate computes the grant of a reservation on the first of the nodes that has capacity. If one has
+// capacity without the places that resting placements had, those stay free for them. The grant is nil
+// if there is no free capacity; noFit then gets what the nodes lack, and overLimit is set if a node was passed over for the hard limit.
 func (l *Ledger) allocate(c *Reserve, nodes []*Node, noFit *sched.NoFit, now time.Time) (on *Node, replaces string, grant *sched.Grant, overLimit *Refusal) {
 	before := l.aheadOf("", now)
 	draft, kept := c.Draft(), l.KeptHosts()

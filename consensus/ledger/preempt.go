@@ -51,7 +51,7 @@ type Kept struct {
 	Count int       `json:"count"`
 }
 
-// Preempt earmarks room for a queue entry, on one node for each rank, and gives notice to the containers that
+// Preempt earmarks capacity for a queue entry, on one node for each rank, and gives notice to the containers that
 // must go for it. A notice that one of them has already runs on. Other notices for this entry stay without a waiter,
 // until another entry takes them over or a Reprieve follows. Without nodes it ends the earmark. Only the leader
 // proposes it.
@@ -232,8 +232,8 @@ func (l *Ledger) isDue(quotas *Quotas, w *Placement, v Victim) bool {
 		MayPreempt(w, p, v.Reason) && quotas.Applies(v.Reason, p, v.Asleep, l.at)
 }
 
-// mayGetRoom reports whether the victims may make way for a queue entry.
-func (l *Ledger) mayGetRoom(quotas *Quotas, w *Placement, victims []*Placement) bool {
+// mayGetCapacity reports whether the victims may make way for a queue entry.
+func (l *Ledger) mayGetCapacity(quotas *Quotas, w *Placement, victims []*Placement) bool {
 	return quotas != nil && w.isInQueue() && quotas.CoversAfter(w, victims) && l.Gate().Bar(w) == BarNone
 }
 
@@ -262,7 +262,7 @@ func (l *Ledger) preempt(c *Preempt) Result {
 		}
 		victims = append(victims, p)
 	}
-	if len(c.Nodes)+len(c.Victims) > 0 && (!l.mayGetRoom(quotas, w, victims) || !l.areWhole(victims) || !l.FitsAfter(w, c.Nodes, victims)) {
+	if len(c.Nodes)+len(c.Victims) > 0 && (!l.mayGetCapacity(quotas, w, victims) || !l.areWhole(victims) || !l.FitsAfter(w, c.Nodes, victims)) {
 		return l.refuseOutdated(c.For)
 	}
 	l.earmark(c.For, c.Nodes)
@@ -312,7 +312,7 @@ func (l *Ledger) yield(c *Yield) Result {
 		return Result{}
 	}
 	noticed := l.NoticedFor(w.ID)
-	if len(noticed) == 0 || !NewestNotice(noticed).Equal(c.At) || !l.mayGetRoom(quotas, w, noticed) || !l.HasJustRoom(w) {
+	if len(noticed) == 0 || !NewestNotice(noticed).Equal(c.At) || !l.mayGetCapacity(quotas, w, noticed) || !l.HasJustEnoughCapacity(w) {
 		return l.refuseOutdated(c.For)
 	}
 	all := true

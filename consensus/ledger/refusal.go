@@ -18,13 +18,13 @@ type Refusal struct {
 	Sentence Sentence `json:"sentence,omitempty"`
 	// Prospect says, with the code Full, whether the container could wait in the queue.
 	Prospect Prospect `json:"prospect,omitempty"`
-	// OverLimit says, with the code Full, that the owner's hard limit is in the way, and not a lack of room.
+	// OverLimit says, with the code Full, that the owner's hard limit is in the way, and not a lack of capacity.
 	OverLimit bool `json:"overLimit,omitempty"`
 	// Advised says that the asked node has added the next command: see [Refusal.WithAdvice].
 	Advised bool `json:"-"`
 }
 
-// Prospect says whether waiting helps a container that finds no room. The zero value leaves that open.
+// Prospect says whether waiting helps a container that finds no free capacity. The zero value leaves that open.
 type Prospect string
 
 // The prospects.
@@ -42,8 +42,8 @@ func Refuse(code Code, s Sentence) *Refusal {
 	return r
 }
 
-// NoRoom returns the refusal of a request that fits no host.
-func NoRoom(m *sched.NoFit, prospect Prospect) *Refusal {
+// NoCapacity returns the refusal of a request that fits no host.
+func NoCapacity(m *sched.NoFit, prospect Prospect) *Refusal {
 	r := Refuse(Full, Sentence{NameUnowned(m.Error(), m.Nameless().Error())})
 	r.Prospect = prospect
 	return r

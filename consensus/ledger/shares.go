@@ -64,14 +64,14 @@ func (l *Ledger) compareFor(c *Reserve, crowd *Crowd, a, b *Node) int {
 
 // packFirst puts the hosts first on which a queue entry would join a shared GPU, unless its files would have to
 // move for that.
-func packFirst(w *Placement, hosts []*sched.Host, rooms map[string]*ahead) []*sched.Host {
+func packFirst(w *Placement, hosts []*sched.Host, capacities map[string]*ahead) []*sched.Host {
 	if w.Request.Share() == 0 || w.QueueEntry.Roam != nil || w.QueueEntry.Follows {
 		return hosts
 	}
 	slack := make(map[*sched.Host]int64, len(hosts))
 	for _, h := range hosts {
 		slack[h] = h.Slack(&w.Request)
-		if at := rooms[h.ID]; at != nil {
+		if at := capacities[h.ID]; at != nil {
 			slack[h] = at.host.Slack(&w.Request)
 		}
 	}

@@ -13,8 +13,8 @@ type transition[T State | Presence] struct {
 func stateTransitions() []transition[State] {
 	return []transition[State]{
 		{"Reserve", StateNone, StateHolding},
-		{"Reserve", StateNone, StateWaiting},    // with Wait, if there is no room
-		{"Reserve", StateNone, StateDispatched}, // a job that finds room
+		{"Reserve", StateNone, StateWaiting},    // with Wait, if there is no free capacity
+		{"Reserve", StateNone, StateDispatched}, // a job that finds capacity
 
 		{"Rest", StateHolding, StateResting},    // the container has ended
 		{"Rest", StateHolding, StateWaiting},    // a job has failed and is retried, or it or a spare container has made way
@@ -36,7 +36,7 @@ func stateTransitions() []transition[State] {
 		{"Move", StateResting, StateHolding}, // a move always comes with a grant
 		{"Move", StateWaiting, StateDispatched},
 
-		{"Proceed", StateResting, StateHolding}, // the switch of a migration, to room on the target
+		{"Proceed", StateResting, StateHolding}, // the switch of a migration, to capacity on the target
 		{"Proceed", StateWaiting, StateDispatched},
 		{"Proceed", StateHolding, StateDispatched}, // its end: the container is started
 		{"Proceed", StateHolding, StateResting},

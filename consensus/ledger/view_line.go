@@ -67,14 +67,14 @@ func Ordinal(n int) string {
 	return fmt.Sprint(n, cmp.Or(end, "th"))
 }
 
-// RoomAt returns when a queued container should have room on a node, if others end when their owners
+// FitsAt returns when a queued container should have capacity on a node, if others end when their owners
 // said. It returns false if no such time is known.
-func (l *Ledger) RoomAt(p *Placement, node string, now time.Time) (time.Time, bool) {
+func (l *Ledger) FitsAt(p *Placement, node string, now time.Time) (time.Time, bool) {
 	r := p.next(node)
 	return l.WhenFits(&r, node, now)
 }
 
-// WhenFits returns when a request should fit a node: see RoomAt.
+// WhenFits returns when a request should fit a node: see FitsAt.
 func (l *Ledger) WhenFits(r *sched.Request, node string, now time.Time) (time.Time, bool) {
 	n := l.nodes[node]
 	outside := l.heldOutside(n)
@@ -129,9 +129,9 @@ func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 	return "has waited longer"
 }
 
-// RoomFor returns the node on which a reservation would get a place now, or "". Only the given nodes
+// FindHostFor returns the node on which a reservation would get a place now, or "". Only the given nodes
 // are considered.
-func (l *Ledger) RoomFor(c *Reserve, now time.Time, nodes []string) string {
+func (l *Ledger) FindHostFor(c *Reserve, now time.Time, nodes []string) string {
 	eligible, refusal := l.EligibilityOfNew(c)
 	if refusal != nil || c.InUse {
 		return ""
@@ -145,7 +145,7 @@ func (l *Ledger) RoomFor(c *Reserve, now time.Time, nodes []string) string {
 	return ""
 }
 
-// CheckHardLimitOf returns the refusal of a reservation that has no room on the nodes because of the hard limit, or nil.
+// CheckHardLimitOf returns the refusal of a reservation that has no capacity on the nodes because of the hard limit, or nil.
 func (l *Ledger) CheckHardLimitOf(c *Reserve, now time.Time, nodes []string) *Refusal {
 	var list []*Node
 	for _, id := range nodes {
@@ -155,8 +155,8 @@ func (l *Ledger) CheckHardLimitOf(c *Reserve, now time.Time, nodes []string) *Re
 	return cmp.Or(overLimit, l.Gate().CheckHardLimit(c.Draft()))
 }
 
-// RoomAgain is RoomFor for a resting placement, if it asked for the resources and the time of c.
-func (l *Ledger) RoomAgain(p *Placement, c *Reserve, now time.Time, nodes []string) string {
+// FindHostAgain is FindHostFor for a resting placement, if it asked for the resources and the time of c.
+func (l *Ledger) FindHostAgain(p *Placement, c *Reserve, now time.Time, nodes []string) string {
 	asks := *p
 	asks.Request, asks.Time, asks.QueueEntry = c.Request, c.Time, cmp.Or(p.QueueEntry, &QueueEntry{Stays: true, Rank: now})
 	return l.settle(&asks, l.aheadOf(p.ID, now), l.KeptHosts(), now, func(node string) bool { return slices.Contains(nodes, node) })

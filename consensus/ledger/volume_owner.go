@@ -5,7 +5,7 @@ import "slices"
 // LabOwner owns the volumes that additional_options create for all users.
 const LabOwner = rootName
 
-// VolumeOwner returns the user for whom a volume of a node's engine takes room. The ledger does not have
+// VolumeOwner returns the user for whom a volume of a node's engine takes space. The ledger does not have
 // anonymous volumes, nor those made outside the cluster: these count for mounter, the owner of a container
 // that mounts the volume.
 func (l *Ledger) VolumeOwner(node, name, mounter string) string {

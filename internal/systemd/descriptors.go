@@ -92,7 +92,7 @@ func notify(message string, rights []byte) error {
 	}
 	defer conn.Close()
 	conn.SetWriteDeadline(time.Now().Add(sendTimeout))
-	// WriteMsgUnix refuses connected sockets, and only those can wait for room at the receiver.
+	// WriteMsgUnix refuses connected sockets, and only those can wait for space at the receiver.
 	raw, err := conn.SyscallConn()
 	if err != nil {
 		return err

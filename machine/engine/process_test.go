@@ -90,8 +90,8 @@ func TestMemoryForHugePagesIsNotOffered(t *testing.T) {
 		"sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages":    "1024\n",
 		"sys/kernel/mm/hugepages/hugepages-1048576kB/nr_hugepages": "30\n",
 	})
-	if room, err := e.Capacity(ctx); err != nil || room.Memory != 32<<30 {
-		t.Errorf("the capacity is %d bytes, %v", room.Memory, err)
+	if space, err := e.Capacity(ctx); err != nil || space.Memory != 32<<30 {
+		t.Errorf("the capacity is %d bytes, %v", space.Memory, err)
 	}
 }
 

@@ -182,9 +182,9 @@ func (s *saved) Close() error {
 	return s.body.Close()
 }
 
-// LacksRoom reports whether an engine has refused a request for lack of something that another host
+// LacksSpace reports whether an engine has refused a request for lack of something that another host
 // may have: disk space, network addresses or a port.
-func LacksRoom(refusal string) bool {
+func LacksSpace(refusal string) bool {
 	return slices.ContainsFunc([]string{
 		"no space left on device", "disk quota exceeded",
 		"address pools have been fully subnetted",

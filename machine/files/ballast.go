@@ -13,7 +13,7 @@ import (
 )
 
 // An engine whose disk is full can neither rename a container nor change its restart policy, and a move needs both. So some
-// files hold room for that. There are several, because what has filled the disk takes each piece that is freed.
+// files hold space for that. There are several, because what has filled the disk takes each piece that is freed.
 const (
 	dirBallast    = "ddocker-ballast"
 	ballastPieces = 8

@@ -22,7 +22,7 @@ type Disks interface {
 	Sync(ctx context.Context, dir string) error
 }
 
-// Space is the room on a file system.
+// Space is the space on a file system.
 type Space struct {
 	Device      uint64
 	Free, Total int64 // bytes

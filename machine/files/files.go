@@ -28,14 +28,14 @@ type Description struct {
 	Volume *VolumeFacts `json:"volume,omitempty"`
 }
 
-// Size is how much room files take. Holes take none, and hard links count once.
+// Size is how much space files take. Holes take none, and hard links count once.
 type Size struct {
 	Layer   int64 `json:"layer"`   // bytes of the writable layer and the log
 	Volumes int64 `json:"volumes"` // bytes
 	Files   int64 `json:"files"`
 	// Mounts are paths in the container at which the host has mounted something inside these parts. No pass enters them.
 	Mounts []string `json:"mounts,omitempty"`
-	// Remap, if it is set, is that of the files' host. A host with another [engine.Storage.Remap] has no room for them.
+	// Remap, if it is set, is that of the files' host. A host with another [engine.Storage.Remap] has no space for them.
 	Remap *string `json:"remap,omitempty"`
 }
 
@@ -73,8 +73,8 @@ type Pulled struct {
 	Pause Pause
 }
 
-// ErrNoRoom means that the disk of this host is too full for a stage.
-var ErrNoRoom = errors.New("not enough disk space")
+// ErrNoSpace means that the disk of this host is too full for a stage.
+var ErrNoSpace = errors.New("not enough disk space")
 
 // ErrUnsupported means that a host's engine keeps the files of containers where or how the agent cannot use them.
 var ErrUnsupported = errors.New("the files of its containers cannot be moved")

@@ -154,7 +154,7 @@ func TestAContainerMovesBetweenRealEngines(t *testing.T) {
 				to, stage, want := hosts[(i+1)%len(hosts)], rand.Text(), fingerprint(t, dirs...)
 				pass := files.Pull{Stage: stage, From: files.Source{Node: from.id, Container: id}, Parts: files.Parts{Volumes: []string{"/data"}}, Final: true}
 				size, err := to.Measure(ctx, pass.From, pass.Parts)
-				must(t, err, from.CheckRoomOn(ctx, to.id, size))
+				must(t, err, from.CheckSpaceOn(ctx, to.id, size))
 				pulled, err := to.Pull(ctx, pass)
 				must(t, err)
 				if bytes := pulled.Bytes; bytes > size.Bytes() || bytes < size.Bytes()*9/10 {

@@ -48,7 +48,7 @@ func (s *Store) pull(ctx context.Context, pass Pull, pulled *Pulled) error {
 	}
 	into := &intake{Store: s, r: r, generation: generation, pass: pass, pulled: pulled}
 	err = into.fill(ctx)
-	if generation != r.Generation && errors.Is(s.classify(err), ErrNoRoom) { // otherwise the disk would stay full, also for the next pass
+	if generation != r.Generation && errors.Is(s.classify(err), ErrNoSpace) { // otherwise the disk would stay full, also for the next pass
 		err = errors.Join(err, r.prune(ctx))
 	}
 	if err != nil {
@@ -204,7 +204,7 @@ func (in *intake) receive(ctx context.Context, basis *record) (outcomes, error) 
 	began, seen := time.Now(), make(outcomes, len(parts))
 	for i, p := range parts {
 		target := tree.Target{Dir: in.r.path(in.generation, p), Index: in.r.index(in.generation, p), Origin: container, Report: in.report, Outcome: &seen[i]}
-		target.CheckRoom = in.watchRoom(target.Dir)
+		target.CheckSpace = in.watchSpace(target.Dir)
 		if basis != nil {
 			target.Basis, target.BasisIndex = basis.path(basis.Generation, p), basis.index(basis.Generation, p)
 		}

@@ -15,9 +15,9 @@ const (
 	reservedFiles = 100_000
 )
 
-// CheckRoom returns an error unless this host can install files, and has room for a stage of that size. What the stage
-// has already counts as room. Stage may be empty.
-func (s *Store) CheckRoom(ctx context.Context, stage string, size Size) error {
+// CheckSpace returns an error unless this host can install files, and has space for a stage of that size. What the stage
+// has already counts as space. Stage may be empty.
+func (s *Store) CheckSpace(ctx context.Context, stage string, size Size) error {
 	storage, err := s.cfg.Disks.Storage(ctx)
 	if err == nil && size.Remap != nil {
 		err = checkRemap(storage.Remap, *size.Remap)
@@ -56,12 +56,12 @@ func (s *Store) CheckRoom(ctx context.Context, stage string, size Size) error {
 	return check(Size{Layer: max(size.Layer, 0), Volumes: max(size.Volumes, 0), Files: max(size.Files, 0)})
 }
 
-// CheckRoomOn is [Store.CheckRoom] for a new stage on any node.
-func (s *Store) CheckRoomOn(ctx context.Context, node string, size Size) error {
+// CheckSpaceOn is [Store.CheckSpace] for a new stage on any node.
+func (s *Store) CheckSpaceOn(ctx context.Context, node string, size Size) error {
 	if node == s.cfg.Self {
-		return s.CheckRoom(ctx, "", size)
+		return s.CheckSpace(ctx, "", size)
 	}
-	return s.call(ctx, node, pathRoom, callTimeout, size, &struct{}{})
+	return s.call(ctx, node, pathSpace, callTimeout, size, &struct{}{})
 }
 
 func (s *Size) add(p part, bytes, files int64) {
@@ -73,21 +73,21 @@ func (s *Size) add(p part, bytes, files int64) {
 }
 
 func (s *Store) checkSpace(space Space, bytes, files int64) error {
-	need, spare := bytes+files*tree.FileRoom, space.Free-min(space.Total/20, reservedBytes)
+	need, spare := bytes+files*tree.FileSpace, space.Free-min(space.Total/20, reservedBytes)
 	spareFiles := space.FreeFiles - min(space.TotalFiles/20, reservedFiles)
 	switch {
 	case spare < 0:
-		return fmt.Errorf("%s: %w: the last %s are reserved for Docker", s.cfg.Name, ErrNoRoom, units.HumanSize(float64(space.Free)))
+		return fmt.Errorf("%s: %w: the last %s are reserved for Docker", s.cfg.Name, ErrNoSpace, units.HumanSize(float64(space.Free)))
 	case need > spare:
-		return fmt.Errorf("%s: %w: the files need %s, and only %s can be used", s.cfg.Name, ErrNoRoom, units.HumanSize(float64(need)), units.HumanSize(float64(spare)))
+		return fmt.Errorf("%s: %w: the files need %s, and only %s can be used", s.cfg.Name, ErrNoSpace, units.HumanSize(float64(need)), units.HumanSize(float64(spare)))
 	case space.TotalFiles > 0 && files > spareFiles:
-		return fmt.Errorf("%s: %w: it has inodes for only %d more files", s.cfg.Name, ErrNoRoom, max(spareFiles, 0))
+		return fmt.Errorf("%s: %w: it has inodes for only %d more files", s.cfg.Name, ErrNoSpace, max(spareFiles, 0))
 	}
 	return nil
 }
 
-// watchRoom returns a function that fails once the disk of a directory has only the engine's reserve left.
-func (s *Store) watchRoom(dir string) func() error {
+// watchSpace returns a function that fails once the disk of a directory has only the engine's reserve left.
+func (s *Store) watchSpace(dir string) func() error {
 	return func() error {
 		space, err := s.cfg.Disks.Space(dir)
 		if err != nil {

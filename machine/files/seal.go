@@ -102,7 +102,7 @@ func (s *Store) Unseal(ctx context.Context, name string, transfer uint64) error 
 	})
 }
 
-// DropSealed deletes the files that are sealed for the transfer, if the volume has those. It needs no room on the disk.
+// DropSealed deletes the files that are sealed for the transfer, if the volume has those. It needs no space on the disk.
 func (s *Store) DropSealed(ctx context.Context, name string, transfer uint64) error {
 	return s.dropFiles(ctx, name, transfer, func(engine.Volume) error { return nil })
 }

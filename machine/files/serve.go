@@ -15,7 +15,7 @@ import (
 const (
 	pathDescribe = "/rpc/files/describe"
 	pathMeasure  = "/rpc/files/measure"
-	pathRoom     = "/rpc/files/room"
+	pathSpace    = "/rpc/files/room"
 	pathSend     = "/rpc/files/send"
 	pathStaged   = "/rpc/files/staged"
 	pathVolume   = "/rpc/files/volume"
@@ -48,7 +48,7 @@ type failure struct {
 const kindOther = "other"
 
 // kinds are the errors that callers on other nodes can tell apart.
-var kinds = map[string]error{"room": ErrNoRoom, "unsupported": ErrUnsupported, "missing": errdefs.ErrNotFound, "incomplete": ErrIncomplete, "placeholder": ErrPlaceholder}
+var kinds = map[string]error{"room": ErrNoSpace, "unsupported": ErrUnsupported, "missing": errdefs.ErrNotFound, "incomplete": ErrIncomplete, "placeholder": ErrPlaceholder}
 
 // Handler serves the paths below /rpc/files/. It hands out the files and secrets of all containers, so only nodes of the
 // cluster may reach it.
@@ -63,8 +63,8 @@ func (s *Store) Handler() http.Handler {
 	mux.Handle("POST "+pathVolume, serveJSON(func(ctx context.Context, q volumeQuestion) (any, error) {
 		return s.ExamineVolume(ctx, s.cfg.Self, q.Name, q.Limit)
 	}))
-	mux.Handle("POST "+pathRoom, serveJSON(func(ctx context.Context, size Size) (any, error) {
-		return struct{}{}, s.CheckRoom(ctx, "", size)
+	mux.Handle("POST "+pathSpace, serveJSON(func(ctx context.Context, size Size) (any, error) {
+		return struct{}{}, s.CheckSpace(ctx, "", size)
 	}))
 	mux.Handle("POST "+pathStaged, serveJSON(func(_ context.Context, stage string) (any, error) { return s.Staged(stage) }))
 	mux.HandleFunc("POST "+pathSend, s.serveFiles)

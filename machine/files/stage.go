@@ -258,7 +258,7 @@ func (s *Store) Stages() (stages []string, err error) {
 	return stages, err
 }
 
-// Drop removes a stage, but nothing that is installed. It is no error if there is none. It needs no room on the disk.
+// Drop removes a stage, but nothing that is installed. It is no error if there is none. It needs no space on the disk.
 func (s *Store) Drop(ctx context.Context, stage string) error {
 	done, err := s.takeTurn(ctx, stage)
 	if err != nil {

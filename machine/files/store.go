@@ -33,7 +33,7 @@ type Config struct {
 	Pauser     Pauser
 	// IsForeign, unless it is nil, reports whether a stage that has lost its record must be left alone.
 	IsForeign func(stage string) bool
-	// Ballast says that [Store.KeepBallast] holds room on the engine's disk.
+	// Ballast says that [Store.KeepBallast] holds space on the engine's disk.
 	Ballast bool
 	// Peer returns the way to the [Store.Handler] of another node.
 	Peer   func(node string) http.RoundTripper
@@ -96,13 +96,13 @@ func (s *Store) classify(err error) error {
 	_, outOfReach := errors.AsType[*engine.OutOfReachError](err)
 	_, refused := errors.AsType[*tree.UnsupportedError](err)
 	switch {
-	case errors.Is(err, ErrUnsupported) || errors.Is(err, ErrNoRoom):
+	case errors.Is(err, ErrUnsupported) || errors.Is(err, ErrNoSpace):
 	case outOfReach:
 		return fmt.Errorf("%s: %w: %w", s.cfg.Name, ErrUnsupported, err)
 	case refused:
 		return &kindError{"the container has a file that cannot be moved: " + err.Error(), ErrUnsupported}
 	case errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT):
-		return fmt.Errorf("%s: %w: %w", s.cfg.Name, ErrNoRoom, err)
+		return fmt.Errorf("%s: %w: %w", s.cfg.Name, ErrNoSpace, err)
 	}
 	return err
 }

@@ -259,7 +259,7 @@ func TestAnAtomicPassThatFailsLeavesTheLastOne(t *testing.T) {
 		"a full disk": func(t *testing.T, ctx context.Context, w *world) {
 			w.pass.Report = func(int64) { w.to.SetFull(true) }
 			_, err := w.to.Pull(ctx, w.pass)
-			checkIs(t, err, files.ErrNoRoom)
+			checkIs(t, err, files.ErrNoSpace)
 			w.to.SetFull(false)
 			if copies := w.to.find("large"); len(copies) != 2 {
 				t.Errorf("it keeps the disk full with %v", copies)
@@ -392,17 +392,17 @@ func TestAStageThatHasLostItsRecordIsListedAndDropped(t *testing.T) {
 	})
 }
 
-func TestRoomIsCheckedWithAReserve(t *testing.T) {
+func TestSpaceIsCheckedWithAReserve(t *testing.T) {
 	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
 		const spare = 1<<40 - 2<<30
-		must(t, w.to.CheckRoomOn(ctx, w.pass.From.Node, files.Size{Layer: spare}))
-		must(t, w.to.CheckRoomOn(ctx, w.pass.From.Node, files.Size{Remap: new("")}))
-		checkIs(t, w.to.CheckRoomOn(ctx, w.pass.From.Node, files.Size{Remap: new("100000.100000")}), files.ErrUnsupported)
+		must(t, w.to.CheckSpaceOn(ctx, w.pass.From.Node, files.Size{Layer: spare}))
+		must(t, w.to.CheckSpaceOn(ctx, w.pass.From.Node, files.Size{Remap: new("")}))
+		checkIs(t, w.to.CheckSpaceOn(ctx, w.pass.From.Node, files.Size{Remap: new("100000.100000")}), files.ErrUnsupported)
 		more := files.Size{Layer: spare, Volumes: fileSize}
-		checkIs(t, w.to.CheckRoomOn(ctx, w.pass.From.Node, more), files.ErrNoRoom)
-		checkIs(t, w.to.CheckRoom(ctx, "s-1", more), files.ErrNoRoom)
+		checkIs(t, w.to.CheckSpaceOn(ctx, w.pass.From.Node, more), files.ErrNoSpace)
+		checkIs(t, w.to.CheckSpace(ctx, "s-1", more), files.ErrNoSpace)
 		w.to.pull(w.pass)
-		must(t, w.to.CheckRoom(ctx, "s-1", more))
+		must(t, w.to.CheckSpace(ctx, "s-1", more))
 	})
 }
 
@@ -435,7 +435,7 @@ func TestWhatCannotBePulledIsRefused(t *testing.T) {
 	})
 }
 
-func TestBallastIsFreedInPiecesAndRenewedOnlyWithRoom(t *testing.T) {
+func TestBallastIsFreedInPiecesAndRenewedOnlyWithSpace(t *testing.T) {
 	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
 		free := func() (pieces int) {
 			for w.from.FreeBallast(ctx) {
@@ -452,7 +452,7 @@ func TestBallastIsFreedInPiecesAndRenewedOnlyWithRoom(t *testing.T) {
 			if pieces := free(); pieces != 8 {
 				t.Errorf("%d pieces", pieces)
 			}
-			checkIs(t, w.from.KeepBallast(ctx), files.ErrNoRoom)
+			checkIs(t, w.from.KeepBallast(ctx), files.ErrNoSpace)
 			if left := w.from.find("ddocker-ballast"); len(left) > 0 {
 				t.Errorf("left: %v", left)
 			}

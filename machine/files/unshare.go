@@ -40,7 +40,7 @@ func (s *Store) Unshare(ctx context.Context, stage string) error {
 func (s *Store) copyGeneration(ctx context.Context, r *record) error {
 	for _, p := range partsOf(r.Volumes) {
 		to := tree.Target{Dir: r.path(r.Generation+1, p), Index: r.index(r.Generation+1, p)}
-		to.CheckRoom = s.watchRoom(to.Dir)
+		to.CheckSpace = s.watchSpace(to.Dir)
 		if err := os.MkdirAll(filepath.Dir(to.Dir), 0o700); err != nil {
 			return err
 		}

@@ -49,7 +49,7 @@ func SMI(ctx context.Context, w io.Writer, source Source, args []string) error {
 func runSMI(ctx context.Context, w io.Writer, program string, args []string) error {
 	ctx, cancel := context.WithTimeout(ctx, smiDeadline)
 	defer cancel()
-	output := &head{room: maxSMI}
+	output := &head{space: maxSMI}
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Stdout, cmd.Stderr = output, output
 	cmd.WaitDelay = time.Second
@@ -76,14 +76,14 @@ func timeoutError(ctx context.Context) error {
 
 // head is a writer that keeps the first bytes written to it and drops the rest.
 type head struct {
-	kept []byte
-	room int
+	kept  []byte
+	space int
 }
 
 // Write never fails.
 func (h *head) Write(p []byte) (int, error) {
-	fit := min(len(p), h.room)
+	fit := min(len(p), h.space)
 	h.kept = append(h.kept, p[:fit]...)
-	h.room -= fit
+	h.space -= fit
 	return len(p), nil
 }

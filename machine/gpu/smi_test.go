@@ -61,7 +61,7 @@ func TestSMIEndsAProgramThatHangs(t *testing.T) {
 }
 
 func TestSMIBoundsTheOutput(t *testing.T) {
-	h := &head{room: 4}
+	h := &head{space: 4}
 	for _, part := range []string{"ab", "cde", "f"} {
 		if n, err := h.Write([]byte(part)); n != len(part) || err != nil {
 			t.Errorf("Write(%q) is %d, %v", part, n, err)

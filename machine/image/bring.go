@@ -31,7 +31,7 @@ type Request struct {
 // Keep.
 //
 // Concurrent calls for the same image share one transfer. It continues until the last caller's
-// ctx ends. The errors include *NoRoomError and *UnavailableError. An image that no caller keeps is
+// ctx ends. The errors include *NoSpaceError and *UnavailableError. An image that no caller keeps is
 // removed again.
 func (m *Mover) Bring(ctx context.Context, want Request) error {
 	if !isDigest(want.ID) {

@@ -44,7 +44,7 @@ func (m *Mover) attempt(f *flight, r *roster) (author string, err error) {
 			f.news.step(l.DiffID, StatusExists, 0)
 		}
 	}
-	if err := m.room(missing); err != nil {
+	if err := m.space(missing); err != nil {
 		return author, err
 	}
 	if err := m.journal.write(record{ID: im.ID, Loading: true, Used: time.Now()}); err != nil {
@@ -69,9 +69,9 @@ func (m *Mover) attempt(f *flight, r *roster) (author string, err error) {
 	return author, nil
 }
 
-// room returns a *NoRoomError if less than twice the size of the missing layers is free: an
+// space returns a *NoSpaceError if less than twice the size of the missing layers is free: an
 // engine may keep a layer's tar until it has unpacked it.
-func (m *Mover) room(missing []Layer) error {
+func (m *Mover) space(missing []Layer) error {
 	need := int64(0)
 	for _, l := range missing {
 		need += 2 * l.Size
@@ -80,7 +80,7 @@ func (m *Mover) room(missing []Layer) error {
 		return nil
 	}
 	if free, _, err := m.cfg.Disk(); err == nil && free < need {
-		return &NoRoomError{Need: need, Free: free}
+		return &NoSpaceError{Need: need, Free: free}
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (t *transfer) outcome(missing []Layer, loadErr, packErr error) error {
 	case packErr != nil && !closed:
 		return fmt.Errorf("pack image %s for the engine: %w", short(t.image.ID), packErr)
 	case loadErr != nil && fullDisk(loadErr):
-		full := &NoRoomError{}
+		full := &NoSpaceError{}
 		for _, l := range missing {
 			full.Need += 2 * l.Size
 		}

@@ -235,7 +235,7 @@ func TestTheAgentsEndEndsLoads(t *testing.T) {
 	})
 }
 
-func TestADiskWithoutRoomIsSeenBefore(t *testing.T) {
+func TestADiskWithoutSpaceIsSeenBefore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a := w.host("a")
@@ -247,7 +247,7 @@ func TestADiskWithoutRoomIsSeenBefore(t *testing.T) {
 			}}
 		})
 		id := a.Add(noise(1, mib))
-		var full *image.NoRoomError
+		var full *image.NoSpaceError
 		if err := b.mover.Bring(t.Context(), b.want(id, "a")); !errors.As(err, &full) || full.Need != 2*mib || full.Free != 2*mib-1 {
 			t.Errorf("got %v", err)
 		}
@@ -274,7 +274,7 @@ func TestADiskThatFillsUpIsNamed(t *testing.T) {
 			return nil
 		})
 		began := time.Now()
-		var full *image.NoRoomError
+		var full *image.NoSpaceError
 		err := b.mover.Bring(t.Context(), b.want(id, "a"))
 		if !errors.As(err, &full) || !strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
 			t.Errorf("got %v", err)

@@ -20,12 +20,12 @@ var (
 	errArchiveClosed = errors.New("the engine has stopped reading the archive")
 )
 
-// NoRoomError means that the missing layers of an image do not fit on the disk of this host's
+// NoSpaceError means that the missing layers of an image do not fit on the disk of this host's
 // engine. Both sizes are in bytes.
-type NoRoomError struct{ Need, Free int64 }
+type NoSpaceError struct{ Need, Free int64 }
 
 // Error names both sizes.
-func (e *NoRoomError) Error() string {
+func (e *NoSpaceError) Error() string {
 	return fmt.Sprintf(`Docker's disk has %s free, but copying the image needs %s: see "ddocker images" for what can be removed`,
 		units.HumanSize(float64(e.Free)), units.HumanSize(float64(e.Need)))
 }

@@ -46,7 +46,7 @@ func (m *Mover) Extend(ctx context.Context, e Extension) (id string, err error) 
 	if !slices.Contains(missing, top) {
 		missing = append(missing, top) // to know the digest of another user's layer is not enough to get it
 	}
-	if err := m.room(missing); err != nil {
+	if err := m.space(missing); err != nil {
 		return "", err
 	}
 	archive, w := io.Pipe()

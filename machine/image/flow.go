@@ -112,10 +112,10 @@ func (f *flow) space(ctx context.Context) ([]byte, error) {
 			return nil, f.err
 		}
 		low, slow := f.slowest()
-		if room := low + int64(len(f.ring)) - f.end; room > 0 {
+		if space := low + int64(len(f.ring)) - f.end; space > 0 {
 			defer f.mu.Unlock()
 			at := f.end % int64(len(f.ring))
-			n := min(room, chunkSize, int64(len(f.ring))-at, f.size-f.end)
+			n := min(space, chunkSize, int64(len(f.ring))-at, f.size-f.end)
 			f.floor = max(f.floor, f.end+n-int64(len(f.ring)))
 			return f.ring[at : at+n], nil
 		}

@@ -95,7 +95,7 @@ func (x *exchange) next() error {
 }
 
 // route returns the client's session if that is open. Otherwise it keeps the datagram until then, as far
-// as there is room. It never waits for the gate, which would stall the other clients.
+// as there is space. It never waits for the gate, which would stall the other clients.
 func (x *exchange) route(from flow, data []byte) *session {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -97,7 +97,7 @@ func (n *Backups) pullCopy(ctx context.Context, s ledger.Subject, pass files.Pul
 	if err != nil {
 		return err
 	}
-	if err := n.Cfg.Files.CheckRoom(ctx, pass.Basis, size); err != nil {
+	if err := n.Cfg.Files.CheckSpace(ctx, pass.Basis, size); err != nil {
 		return err
 	}
 	if err := provide(); err != nil {

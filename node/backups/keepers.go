@@ -247,9 +247,9 @@ func rateKeeper(l *ledger.Ledger, p *ledger.Placement, crowd *ledger.Crowd, n *l
 	if !admitted && p.Backup == nil {
 		return nil
 	}
-	_, hasRoom := sched.Fit(l.Host(n.Node), &rules)
+	_, hasSpace := sched.Fit(l.Host(n.Node), &rules)
 	isApart := n.Zone() == "" || n.Zone() != l.Node(p.Node).Zone()
-	return slices.Concat([]int{unless(admitted)}, ofCopies, []int{unless(isApart), unless(hasRoom), crowd.Count(n.Node)})
+	return slices.Concat([]int{unless(admitted)}, ofCopies, []int{unless(isApart), unless(hasSpace), crowd.Count(n.Node)})
 }
 
 func unless(good bool) int {

@@ -114,7 +114,7 @@ func (n *Creator) PrepareCreate(id string, body []byte, listed bool) (*ReadyCrea
 			return nil, err
 		}
 		if err := n.Objects.Furnish(p); err != nil {
-			if refusal := ledger.RefusalIn(err); engine.LacksRoom(err.Error()) || refusal != nil && refusal.Code == ledger.Busy {
+			if refusal := ledger.RefusalIn(err); engine.LacksSpace(err.Error()) || refusal != nil && refusal.Code == ledger.Busy {
 				return nil, n.ReleaseBusy(id, "%v", err)
 			}
 			n.Release(id)
@@ -242,7 +242,7 @@ func (n *Creator) create(p *ledger.Placement, version string, body []byte, liste
 	n.Cfg.Crash.At(crash.CreateRefused)
 	n.Objects.NoteLeftVolumes(p)
 	var refused struct{ Message string }
-	if json.Unmarshal(reply, &refused) == nil && engine.LacksRoom(refused.Message) {
+	if json.Unmarshal(reply, &refused) == nil && engine.LacksSpace(refused.Message) {
 		status, reply, err = 0, nil, n.ReleaseBusy(p.ID, "host %s: %s", n.Cfg.Name, refused.Message)
 	} else {
 		n.Release(p.ID)

@@ -16,8 +16,8 @@ type Files interface {
 	// Describe and Measure ask a node about one of its containers.
 	Describe(ctx context.Context, from files.Source) (files.Description, error)
 	Measure(ctx context.Context, from files.Source, parts files.Parts) (files.Size, error)
-	// CheckRoom returns an error unless this host can install files, and has room for a stage of that size.
-	CheckRoom(ctx context.Context, stage string, size files.Size) error
+	// CheckSpace returns an error unless this host can install files, and has space for a stage of that size.
+	CheckSpace(ctx context.Context, stage string, size files.Size) error
 	// Pull returns when the pass is on the disk.
 	Pull(ctx context.Context, pass files.Pull) (files.Pulled, error)
 	// Note makes a stage that has only the description of a container. Its Install does nothing.
@@ -66,7 +66,7 @@ type Files interface {
 	DropSealed(ctx context.Context, name string, transfer uint64) error
 	// InstallVolume makes the files of a volume's stage those of a placeholder or an empty volume. It may be repeated.
 	InstallVolume(ctx context.Context, stage, name string) error
-	// KeepBallast holds a little room on the engine's disk. FreeBallast gives some of it back, and reports whether it could.
+	// KeepBallast holds a little space on the engine's disk. FreeBallast gives some of it back, and reports whether it could.
 	KeepBallast(ctx context.Context) error
 	FreeBallast(ctx context.Context) bool
 }
@@ -88,6 +88,6 @@ func Final(err error) error { return finalError{err} }
 // IsFinal reports whether another try of a copy would fail as well.
 func IsFinal(err error) bool {
 	_, final := errors.AsType[finalError](err)
-	_, full := errors.AsType[*image.NoRoomError](err)
-	return final || full || errors.Is(err, files.ErrNoRoom) || errors.Is(err, files.ErrUnsupported)
+	_, full := errors.AsType[*image.NoSpaceError](err)
+	return final || full || errors.Is(err, files.ErrNoSpace) || errors.Is(err, files.ErrUnsupported)
 }

@@ -22,7 +22,7 @@ import (
 // nil. It is called with the progress until Bring returns.
 //
 // If the name was removed in the meantime, Bring removes the image again and returns a
-// *ledger.Refusal. Among the other errors are *image.NoRoomError and *image.UnavailableError. What
+// *ledger.Refusal. Among the other errors are *image.NoSpaceError and *image.UnavailableError. What
 // comes is always a copy, which may be removed when the disk is full.
 func (n *Images) Bring(ctx context.Context, id, name string, report func(image.Progress)) error {
 	if err := n.catchUp(ctx, id); err != nil {
@@ -179,7 +179,7 @@ func (n *Images) Provide(p *ledger.Placement) (ref string, err error) {
 	means, err := n.Resolve(n.Life, p.Image)
 	if err == nil && means != p.ImageID {
 		if err := n.bringFor(p); err != nil {
-			if _, full := errors.AsType[*image.NoRoomError](err); full {
+			if _, full := errors.AsType[*image.NoSpaceError](err); full {
 				return "", n.ReleaseBusy(p.ID, "%v", err)
 			}
 			n.Release(p.ID)

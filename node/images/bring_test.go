@@ -110,7 +110,7 @@ func TestImageThatDoesNotFitGoesElsewhere(t *testing.T) {
 	})
 }
 
-func TestOnlyHostWithoutRoomIsTriedAgain(t *testing.T) {
+func TestOnlyHostWithoutSpaceIsTriedAgain(t *testing.T) {
 	nodetest.InWorld(t, 2, func(w *nodetest.World) {
 		w.Hosts[0].Publish("web:1", "code")
 		w.Hosts[1].Disk.Set(1, 1<<30)

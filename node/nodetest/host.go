@@ -47,7 +47,7 @@ func (h *Host) Live() {
 		ID: h.ID, Name: h.ID[len("id-"):], Address: h.ID + ":7000", Version: "test",
 		Log: h.Replica, Engine: h.Docker, Peers: Peers{h.W}, Machine: h.Machine, Machines: h.W.Machines,
 		Changed: h.Replica.Changed, Relay: relay.New(relay.Config{Network: h.net, Address: h.W.address, Gate: OpenGate{}, Logger: slog.New(slog.NewTextHandler(&h.diary, nil))}),
-		Images: h.Mover, Library: library, Disk: h.Disk.room,
+		Images: h.Mover, Library: library, Disk: h.Disk.space,
 		ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.NewTextHandler(&h.diary, nil)),
 		AdmitStart: func(context.Context, string) (func(), error) { return func() {}, nil }, StopsFile: filepath.Join(h.dir, "stops.json"),
 	})

@@ -31,7 +31,7 @@ func (h *Host) buildImages() *store.Library {
 		return store.Root{Driver: r.Driver, Containerd: r.Containerd}, err
 	}})
 	h.Mover = image.New(image.Config{
-		Self: h.ID, Engine: own, Backend: library, Dir: h.dir, Disk: h.Disk.room, Remove: own.remove,
+		Self: h.ID, Engine: own, Backend: library, Dir: h.dir, Disk: h.Disk.space, Remove: own.remove,
 		Peer:   func(id string) http.RoundTripper { return wire{h.W, h.ID, id} },
 		From:   func(r *http.Request) string { return r.Header.Get("From") },
 		Logger: slog.New(slog.DiscardHandler),
@@ -72,7 +72,7 @@ func unknownImage(err error) error {
 	return err
 }
 
-// disk is the room that a host reports.
+// disk is the space that a host reports.
 type disk struct {
 	mu          sync.Mutex // guards what follows
 	free, total int64
@@ -85,7 +85,7 @@ func (d *disk) Set(free, total int64) {
 	d.free, d.total = free, total
 }
 
-func (d *disk) room() (free, total int64, err error) {
+func (d *disk) space() (free, total int64, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.free, d.total, nil

@@ -20,7 +20,7 @@ func (f Facts) listCandidates(l *ledger.Ledger, p *ledger.Placement) (nodes []st
 	return nodes
 }
 
-// prospect is how soon a host should have room for a member.
+// prospect is how soon a host should have capacity for a member.
 type prospect struct {
 	node  string
 	at    time.Time // zero if that is not known
@@ -28,7 +28,7 @@ type prospect struct {
 }
 
 // chooseKeptForGang is chooseKept with a host for each member, sorted, or with none. Until is when the last of them
-// should have room. It is zero if that is not known.
+// should have capacity. It is zero if that is not known.
 func (f Facts) chooseKeptForGang(l *ledger.Ledger, p *ledger.Placement, soft *softPlan, now time.Time) (nodes []string, until time.Time) {
 	var list []prospect
 	for _, h := range l.Hosts() {

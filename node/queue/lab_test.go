@@ -184,7 +184,7 @@ func (w *lab) step(verb string, args []string) {
 		if leaving := w.l.Leaving(); len(leaving) > 0 {
 			w.t.Fatalf("%s is %s", leaving[0].ID, w.state(leaving[0].ID))
 		} else if earmarked := w.l.Earmarked(); len(earmarked) > 0 {
-			w.t.Fatalf("room is earmarked for %s", earmarked[0].ID)
+			w.t.Fatalf("capacity is earmarked for %s", earmarked[0].ID)
 		}
 	default:
 		w.t.Fatalf("unknown step %s", verb)

@@ -8,7 +8,7 @@ import (
 	"ddocker/sched"
 )
 
-// keepWithin is how soon a host must have room to be kept for a container, and how long a container must have waited
+// keepWithin is how soon a host must have capacity to be kept for a container, and how long a container must have waited
 // until a host is kept for it in any case.
 const keepWithin = 24 * time.Hour
 
@@ -41,7 +41,7 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 	starved, gpus := soft.planGPUs(queue, nodes)
 	first := slices.IndexFunc(queue, func(p *ledger.Placement) bool { return gate.Bar(p) == ledger.BarNone })
 	for i, p := range queue {
-		// The ledger must not keep room for a container that cannot be dispatched there.
+		// The ledger must not keep capacity for a container that cannot be dispatched there.
 		stuck := hosts.isStuck(l, p)
 		away := stuck || nodes[i] == "" && wanted[i] != ""
 		arrange := &ledger.Arrange{Placement: p.ID, Away: away}
@@ -114,9 +114,9 @@ func (f Facts) chooseKept(l *ledger.Ledger, p *ledger.Placement, soft *softPlan,
 		if !f.mayDispatch(l, p, h.ID) || h.Closed != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) || !soft.isOpen(p, h.ID) {
 			continue
 		}
-		at, known := l.RoomAt(p, h.ID, now)
+		at, known := l.FitsAt(p, h.ID, now)
 		switch {
-		case known && at.IsZero(): // it has room there, so something else is in its way, and the host would idle in vain
+		case known && at.IsZero(): // it has capacity there, so something else is in its way, and the host would idle in vain
 		case known && at.Sub(now) < keepWithin && (until.IsZero() || at.Before(until)):
 			node, until = h.ID, at
 		case !known && until.IsZero() && now.Sub(p.QueueEntry.Since) >= keepWithin:

@@ -13,9 +13,9 @@ const (
 	// calmFor is how long no further container is stopped for a queue entry after one has ended for it: a GPU
 	// needs a moment until it is free.
 	calmFor = time.Minute
-	// killWithin is how long a stop may outlast the longest grace until room is sought on other hosts.
+	// killWithin is how long a stop may outlast the longest grace until capacity is sought on other hosts.
 	killWithin = 5 * time.Minute
-	// maxSought is for how many different queue entries room is sought at a time.
+	// maxSought is for how many different queue entries capacity is sought at a time.
 	maxSought = 256
 )
 
@@ -60,23 +60,23 @@ func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activitie
 		}
 	}
 	queue, nodes := l.Next(now, func(w *ledger.Placement, node string) bool { return hosts.mayDispatch(l, w, node) })
-	var roomless []*ledger.Placement
+	var unplaced []*ledger.Placement
 	for i, w := range queue {
 		if nodes[i] == "" {
-			roomless = append(roomless, w)
+			unplaced = append(unplaced, w)
 		} else if w.IsMade() {
 			p.dispatching[nodes[i]] = true
 		}
 	}
-	for _, w := range slices.Backward(roomless) { // where two cannot both have room, the later one gives up
+	for _, w := range slices.Backward(unplaced) { // where two cannot both have capacity, the later one gives up
 		if w.IsEarmarked() && !p.isSound(w) {
-			if other := p.findRoom(w); other != nil {
+			if other := p.findCapacity(w); other != nil {
 				return ledger.Command{Preempt: other}, true
 			}
 			return ledger.Command{Preempt: &ledger.Preempt{For: w.ID}}, true
 		}
 	}
-	if first := p.findRoomForNext(roomless); first != nil {
+	if first := p.findCapacityForNext(unplaced); first != nil {
 		return ledger.Command{Preempt: first}, true
 	}
 	for _, v := range l.Leaving() {
@@ -87,8 +87,8 @@ func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activitie
 	return ledger.Command{}, false
 }
 
-// findRoomForNext returns how to make room for the first queue entry for which that is possible, or nil.
-func (p *planner) findRoomForNext(queue []*ledger.Placement) *ledger.Preempt {
+// findCapacityForNext returns how to free capacity for the first queue entry for which that is possible, or nil.
+func (p *planner) findCapacityForNext(queue []*ledger.Placement) *ledger.Preempt {
 	type kind struct { // the members of a sweep are alike
 		name, node              string
 		stays, stopped, follows bool
@@ -99,13 +99,13 @@ func (p *planner) findRoomForNext(queue []*ledger.Placement) *ledger.Preempt {
 		if w.Job != nil {
 			k.name = w.Job.Name
 		}
-		if w.IsEarmarked() || sought[k] || len(sought) == maxSought || !p.mayGetRoom(w) {
+		if w.IsEarmarked() || sought[k] || len(sought) == maxSought || !p.mayGetCapacity(w) {
 			continue
 		}
 		if nodes := p.findHopeful(w); len(nodes) < len(p.l.Entrants(w)) || k.stays && !nodes[w.Node] {
 			continue
 		}
-		if found := p.findRoom(w); found != nil {
+		if found := p.findCapacity(w); found != nil {
 			return found
 		}
 		sought[k] = true
@@ -113,7 +113,7 @@ func (p *planner) findRoomForNext(queue []*ledger.Placement) *ledger.Preempt {
 	return nil
 }
 
-// findHopeful returns the nodes on which a queue entry without an earmark would have room, ports aside, if all
+// findHopeful returns the nodes on which a queue entry without an earmark would have capacity, ports aside, if all
 // went that may make way for anyone. In a full cluster those are few, and the same for many entries.
 func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
 	demand := w.Request.Demand()
@@ -133,8 +133,8 @@ func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
 	return nodes
 }
 
-// mayGetRoom reports whether others should make way for a queue entry.
-func (p *planner) mayGetRoom(w *ledger.Placement) bool {
+// mayGetCapacity reports whether others should make way for a queue entry.
+func (p *planner) mayGetCapacity(w *ledger.Placement) bool {
 	return p.quotas != nil && (p.quotas.Covers(w) || p.quotas.CoversAfter(w, p.findSleepers(w.CountsFor()))) && p.gate.Bar(w) == ledger.BarNone && w.IsMade() && !p.isServed(w) &&
 		!w.HasFailedAfterStop(p.now)
 }
@@ -170,12 +170,12 @@ func (p *planner) isSound(w *ledger.Placement) bool {
 		return true
 	}
 	noticed := p.l.NoticedFor(w.ID)
-	return p.mayGetRoom(w) && p.quotas.Covers(w) && p.l.HasJustRoom(w) &&
+	return p.mayGetCapacity(w) && p.quotas.Covers(w) && p.l.HasJustEnoughCapacity(w) &&
 		(len(noticed) > 0 || slices.ContainsFunc(nodes, func(node string) bool { return p.isVacating(node, w) })) &&
 		!slices.ContainsFunc(noticed, func(v *ledger.Placement) bool { return !p.isStillDue(w, v) })
 }
 
-// isOpen reports whether room can be made on a node. A container that is stopped there must be able to return.
+// isOpen reports whether capacity can be freed on a node. A container that is stopped there must be able to return.
 func (p *planner) isOpen(node string) bool {
 	return p.Alive(node) && p.l.Host(node).Closed == "" && !p.stuck[node]
 }

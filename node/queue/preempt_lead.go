@@ -58,7 +58,7 @@ func (n *Leader) planPreemptions() error {
 	return nil
 }
 
-// examineWaiter returns how an entry leaves the queue if c, which may be nil, begins to make room for it and it could
+// examineWaiter returns how an entry leaves the queue if c, which may be nil, begins to free capacity for it and it could
 // not start. Otherwise it returns nil.
 func (n *Leader) examineWaiter(c *ledger.Preempt) *ledger.Rest {
 	if c == nil || len(c.Nodes) == 0 {

@@ -128,7 +128,7 @@ func TestEveryNoticeComesToAnEnd(t *testing.T) {
 		}
 		for round := 0; len(w.l.Earmarked())+len(w.l.Leaving()) > 0; round++ {
 			if round == 25 {
-				t.Fatalf("seed %d: room is being made for ever after: %s", seed, strings.Join(story, "; "))
+				t.Fatalf("seed %d: capacity is being freed for ever after: %s", seed, strings.Join(story, "; "))
 			}
 			do("pass 16m")
 			for _, entry := range w.l.Earmarked() {

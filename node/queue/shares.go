@@ -10,9 +10,9 @@ import (
 )
 
 // planGPUs returns the queue entry for which GPUs are reserved against shares, and those GPUs. It is the entry that
-// has waited longest, because the order of the queue changes with every container that starts or ends. Rooms is as
+// has waited longest, because the order of the queue changes with every container that starts or ends. FitsOn is as
 // Ledger.Next returns it.
-func (s *softPlan) planGPUs(queue []*ledger.Placement, rooms []string) (entry string, uuids []string) {
+func (s *softPlan) planGPUs(queue []*ledger.Placement, fitsOn []string) (entry string, uuids []string) {
 	if len(queue) == 0 || !s.l.KeepsShares() {
 		return "", nil
 	}
@@ -20,7 +20,7 @@ func (s *softPlan) planGPUs(queue []*ledger.Placement, rooms []string) (entry st
 	gate := s.l.GateAt(s.now)
 	var waiting []*ledger.Placement
 	for i, w := range queue {
-		mayReserve := len(w.QueueEntry.GPUs) > 0 || hasShares && rooms[i] == ""
+		mayReserve := len(w.QueueEntry.GPUs) > 0 || hasShares && fitsOn[i] == ""
 		if mayReserve && w.WantsGPUs() && !isServed(w, jobs) && s.hasClaim(w, gate) {
 			waiting = append(waiting, w)
 		}
@@ -81,7 +81,7 @@ func (e emptying) join(other emptying) emptying {
 	return emptying{slices.Concat(e.uuids, other.uuids), e.whole + other.whole, max(e.longest, other.longest), max(e.age, other.age)}
 }
 
-// chooseGPUs returns the GPUs that are likely to have room for an entry first, sorted. It returns nil if no reservation helps.
+// chooseGPUs returns the GPUs that are likely to have capacity for an entry first, sorted. It returns nil if no reservation helps.
 func (s *softPlan) chooseGPUs(w *ledger.Placement) []string {
 	members := s.l.Entrants(w)
 	if slices.ContainsFunc(members, func(m *ledger.Placement) bool { return m.Request.Share() != w.Request.Share() }) {
@@ -113,7 +113,7 @@ func (s *softPlan) judgeGPUs(w *ledger.Placement, h *sched.Host) (emptying, bool
 	stays := map[string]stay{}
 	for _, p := range placed {
 		stays[p.ID] = s.judgeStay(p, w)
-		if p.EndsAt().After(s.now) && s.now.Sub(w.QueueEntry.Since) >= keepWithin { // no host is kept while its room is more than a day away
+		if p.EndsAt().After(s.now) && s.now.Sub(w.QueueEntry.Since) >= keepWithin { // no host is kept while its capacity is more than a day away
 			stays[p.ID] = min(stays[p.ID], stayServes)
 		}
 		if heir := s.l.WaiterOf(p); heir != nil && heir.ID != w.ID && heir.Request.Share() > 0 {

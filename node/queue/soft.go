@@ -24,9 +24,9 @@ type softPlan struct {
 }
 
 // planSoft keeps hosts for the first entry within its owner's quota that is large and can be helped. Entries that have
-// hosts already keep them wherever they stand: a sweep comes first again when it has drained. Rooms is as Ledger.Next
+// hosts already keep them wherever they stand: a sweep comes first again when it has drained. FitsOn is as Ledger.Next
 // returns it.
-func (f Facts) planSoft(l *ledger.Ledger, queue []*ledger.Placement, rooms []string, now time.Time) *softPlan {
+func (f Facts) planSoft(l *ledger.Ledger, queue []*ledger.Placement, fitsOn []string, now time.Time) *softPlan {
 	s := &softPlan{Facts: f, l: l, now: now, quotas: l.Quotas(), kept: l.KeptHosts(), nodes: map[string][]string{}, takers: map[string]*ledger.Placement{}}
 	if !l.KeepsJobRepairs() {
 		return s
@@ -48,7 +48,7 @@ func (f Facts) planSoft(l *ledger.Ledger, queue []*ledger.Placement, rooms []str
 		if s.nodes[p.ID] != nil || tries == maxSoftTries {
 			break
 		}
-		if rooms[i] != "" || p.IsEarmarked() || tried[nameKind(p)] || !mayKeep(p) {
+		if fitsOn[i] != "" || p.IsEarmarked() || tried[nameKind(p)] || !mayKeep(p) {
 			continue
 		}
 		tries++
@@ -155,7 +155,7 @@ func (s *softPlan) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 			d.awaited = sched.WholeGPUs(int(shortage.Need - shortage.Free))
 		}
 	}
-	// One GPU goes to the first in the queue in any case. With room, something else is in the way.
+	// One GPU goes to the first in the queue in any case. With capacity, something else is in the way.
 	lacksMore := len(shortages) > 0 && (lacksOthers || len(r.GPUs) > 1 || r.AllGPUs)
 	isDraining := d.changes == 0 && (w.QueueEntry.Soft || len(shortages) == 0)
 	if w.Gang() == nil && !lacksMore && !isDraining {
@@ -182,7 +182,7 @@ func (s *softPlan) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 	return d, false
 }
 
-// listUsable returns the hosts to which an entry, or a member of its gang, could be dispatched if they had room.
+// listUsable returns the hosts to which an entry, or a member of its gang, could be dispatched if they had capacity.
 func (s *softPlan) listUsable(w *ledger.Placement) (hosts []*sched.Host) {
 	listed := map[string]bool{}
 	for _, m := range s.l.Entrants(w) {
@@ -196,7 +196,7 @@ func (s *softPlan) listUsable(w *ledger.Placement) (hosts []*sched.Host) {
 	return hosts
 }
 
-// keep gives an entry the hosts that are likely to have room first, and reports whether there are enough. It stays with
+// keep gives an entry the hosts that are likely to have capacity first, and reports whether there are enough. It stays with
 // its present ones unless others are surer to become free.
 func (s *softPlan) keep(w *ledger.Placement) bool {
 	var drains []drain
@@ -232,7 +232,7 @@ func (s *softPlan) complete(arrange *ledger.Arrange, p *ledger.Placement) {
 	arrange.Host, arrange.More, arrange.Soft = nodes[0], nodes[1:], arrange.Host == ""
 	var until time.Time
 	for _, node := range nodes {
-		at, known := s.l.RoomAt(p, node, s.now)
+		at, known := s.l.FitsAt(p, node, s.now)
 		if !known {
 			return
 		}

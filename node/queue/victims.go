@@ -32,7 +32,7 @@ func (c *candidate) compare(other *candidate) int {
 	return cmp.Or(cmp.Compare(c.rank, other.rank), other.since.Compare(c.since))
 }
 
-// offer is what it costs to make room on a node.
+// offer is what it costs to free capacity on a node.
 type offer struct {
 	node   string
 	chosen []*candidate // the one that should go last is last
@@ -46,10 +46,10 @@ func (o offer) compare(other offer) int {
 	return o.chosen[len(o.chosen)-1].compare(other.chosen[len(other.chosen)-1])
 }
 
-// findRoom returns the fewest containers that must go for a queue entry, or nil if none can or need to. Those
-// are none if the containers that leave for other entries make room for this one, too.
-func (p *planner) findRoom(w *ledger.Placement) *ledger.Preempt {
-	if !p.mayGetRoom(w) {
+// findCapacity returns the fewest containers that must go for a queue entry, or nil if none can or need to. Those
+// are none if the containers that leave for other entries free capacity for this one, too.
+func (p *planner) findCapacity(w *ledger.Placement) *ledger.Preempt {
+	if !p.mayGetCapacity(w) {
 		return nil
 	}
 	if len(p.l.NoticedFor(w.ID)) == 0 { // otherwise it would give up a notice that is over sooner
@@ -84,7 +84,7 @@ func (p *planner) chooseOffers(w *ledger.Placement, offers []offer) *ledger.Pree
 	return nil
 }
 
-// trim leaves out the candidates that need not go, because a gang on one node makes room on another one, too.
+// trim leaves out the candidates that need not go, because a gang on one node frees capacity on another one, too.
 func (p *planner) trim(w *ledger.Placement, nodes []string, chosen []*candidate) *ledger.Preempt {
 	var victims []*ledger.Placement
 	seen := map[string]ledger.Victim{}
@@ -106,7 +106,7 @@ func (p *planner) trim(w *ledger.Placement, nodes []string, chosen []*candidate)
 	return preempt
 }
 
-// listOffers returns the nodes on which there can be room for a queue entry, or for a member of its gang.
+// listOffers returns the nodes on which there can be capacity for a queue entry, or for a member of its gang.
 func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placement, node string) (offer, bool)) (offers []offer) {
 	entrants, asked := p.l.Entrants(w), map[string]bool{}
 	for _, m := range entrants {
@@ -116,7 +116,7 @@ func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placeme
 				continue
 			}
 			asked[h.ID] = true
-			// If a single container has room and is not dispatched, the host is kept for another one.
+			// If a single container has capacity and is not dispatched, the host is kept for another one.
 			if o, ok := find(w, m, h.ID); ok && (o.cost > 0 || len(entrants) > 1 || p.isVacating(h.ID, w)) {
 				offers = append(offers, o)
 			}

@@ -69,7 +69,7 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 	case RecordPolicy:
 		return n.recordPolicy(p, c.Restart)
 	case TakePolicy:
-		return n.withRoom(p.IsFrozen(), func() error { return n.setRestart(p.Container, "") })
+		return n.withSpace(p.IsFrozen(), func() error { return n.setRestart(p.Container, "") })
 	case ReturnPolicy:
 		return n.setRestart(p.Container, p.Restart)
 	case ConfirmPolicy:

@@ -79,7 +79,7 @@ func areNeighbours(a, b *sched.Grant) bool {
 	return !a.Share.IsZero() && !b.Share.IsZero() && overlap(a.GPUs, b.GPUs)
 }
 
-// overbooks reports whether a placement's share lacks room because of shares that run without the ledger, or are about
+// overbooks reports whether a placement's share lacks capacity because of shares that run without the ledger, or are about
 // to. List has at least the running containers. The caller must hold mu.
 func (n *Runners) overbooks(placement string, list []engine.Container, g *sched.Grant) bool {
 	var held sched.Held

@@ -103,7 +103,7 @@ func (old *unusedContainer) stay(id string, failure error) error {
 		message = fmt.Sprintf("%s (on host %s)", message, n.Cfg.Name)
 	}
 	switch {
-	case engine.LacksRoom(refused.message):
+	case engine.LacksSpace(refused.message):
 		return host.Busy("host %s: %s", n.Cfg.Name, refused.message)
 	case refused.status == host.StatusNotFound && old.lacksImage():
 		n.Kick() // the engine had the image a moment ago, so it may have started without its data

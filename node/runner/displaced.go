@@ -32,7 +32,7 @@ func (n *Runners) shelve(d ledger.Displaced, interrupted bool) error {
 		return err
 	}
 	if has.Restart != "" { // it is stopped also if this fails: its copy runs
-		err = n.withRoom(true, func() error { return n.setRestart(d.Container, "") })
+		err = n.withSpace(true, func() error { return n.setRestart(d.Container, "") })
 	}
 	err = errors.Join(err, n.disconnect(d.Container))
 	n.Cfg.Crash.At(crash.ShelveFound)
@@ -83,5 +83,5 @@ func (n *Runners) renameDisplaced(container, name string) (string, error) {
 	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.NameTaken(name) != nil }) {
 		name = host.SpareName(name, container)
 	}
-	return name, n.withRoom(true, func() error { return n.Cfg.Engine.Rename(n.Life, container, name) })
+	return name, n.withSpace(true, func() error { return n.Cfg.Engine.Rename(n.Life, container, name) })
 }

@@ -48,7 +48,7 @@ func (n *Runners) stopFrozen(p *ledger.Placement, has *engine.Details) error {
 
 func (n *Runners) setAside(p *ledger.Placement) error {
 	n.Cfg.Crash.At(crash.MigrateStopped)
-	return n.withRoom(true, func() error { return n.Cfg.Engine.Rename(n.Life, p.Container, host.AsideName(p, p.Container)) })
+	return n.withSpace(true, func() error { return n.Cfg.Engine.Rename(n.Life, p.Container, host.AsideName(p, p.Container)) })
 }
 
 // confirmFrozen records that the container has ended, and how.
@@ -62,11 +62,11 @@ func (n *Runners) confirmFrozen(p *ledger.Placement, has *engine.Details) error 
 	return n.proceed(p, ledger.Proceed{To: ledger.MigrationStopped, Started: has.Started, End: end})
 }
 
-// withRoom makes a small change of a container. If the engine's disk is too full to note an urgent one, it frees some ballast
+// withSpace makes a small change of a container. If the engine's disk is too full to note an urgent one, it frees some ballast
 // and tries once more.
-func (n *Runners) withRoom(urgent bool, change func() error) error {
+func (n *Runners) withSpace(urgent bool, change func() error) error {
 	err := change()
-	if urgent && err != nil && engine.LacksRoom(err.Error()) && n.Cfg.Files.FreeBallast(n.Life) {
+	if urgent && err != nil && engine.LacksSpace(err.Error()) && n.Cfg.Files.FreeBallast(n.Life) {
 		return change()
 	}
 	return err

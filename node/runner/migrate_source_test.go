@@ -101,13 +101,13 @@ func TestTheSourceRecordsAStopThatHasMetAMove(t *testing.T) {
 	})
 }
 
-// fullDisk has room for one change of a container after each piece of ballast that is freed.
+// fullDisk has capacity for one change of a container after each piece of ballast that is freed.
 type fullDisk struct {
 	noFiles
-	room atomic.Bool
+	space atomic.Bool
 }
 
-func (d *fullDisk) FreeBallast(context.Context) bool { return !d.room.Swap(true) }
+func (d *fullDisk) FreeBallast(context.Context) bool { return !d.space.Swap(true) }
 
 func TestAContainerIsFrozenOnAFullDisk(t *testing.T) {
 	nodetest.InWorld(t, 2, func(w *nodetest.World) {
@@ -119,7 +119,7 @@ func TestAContainerIsFrozenOnAFullDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		h.Twin.RefuseIf(func(r *http.Request) string {
-			if verb := path.Base(r.URL.Path); (verb == "update" || verb == "rename") && !disk.room.Swap(false) {
+			if verb := path.Base(r.URL.Path); (verb == "update" || verb == "rename") && !disk.space.Swap(false) {
 				return "no space left on device"
 			}
 			return ""

@@ -54,7 +54,7 @@ func (n *Runners) copyMost(p *ledger.Placement, m *migration) error {
 			return err
 		}
 	}
-	if err := n.Cfg.Files.CheckRoom(m.ctx, StageName(m.id), size); err != nil {
+	if err := n.Cfg.Files.CheckSpace(m.ctx, StageName(m.id), size); err != nil {
 		return err
 	}
 	last := int64(-1)

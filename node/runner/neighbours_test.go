@@ -41,7 +41,7 @@ func createShare(h *nodetest.Host, name string, gib int64) (*ledger.Placement, s
 	return p, nodetest.IDIn(h.W.T, reply)
 }
 
-func TestSharesStartWithoutALeaderAsFarAsTheGPUHasRoom(t *testing.T) {
+func TestSharesStartWithoutALeaderAsFarAsTheGPUHasCapacity(t *testing.T) {
 	sharing(t, func(h *nodetest.Host, _ func(...gpu.Process)) {
 		var ids []string
 		for _, name := range []string{"one", "two", "three"} {

@@ -52,7 +52,7 @@ const (
 	// These are tasks, which run beside the runner.
 	FinishStop    // carry out the noted stop of a job's member
 	StopMember    // stop a member whose round is over
-	StopPreempted // stop a container that must make room
+	StopPreempted // stop a container that must free capacity
 	StopFrozen    // stop a container for its move
 	StopOwed      // stop a container that its user has stopped while this host was away
 	StopUnfilled  // stop a container that runs without the files of a volume

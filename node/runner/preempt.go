@@ -105,7 +105,7 @@ func (n *Runners) yield(entry string) error {
 	return err
 }
 
-// stopPreempted stops a container that must make room, after a last look at the newest ledger.
+// stopPreempted stops a container that must free capacity, after a last look at the newest ledger.
 func (n *Runners) stopPreempted(r *runner, p *ledger.Placement, has *engine.Details) error {
 	if err := n.ReadLedger(); err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 // An engine fixes the GPUs of a container when it creates it. If the GPUs of a resting container
 // are taken and have no alias, it is made anew beside the old one, with its name, its volumes, and its files in an
 // image of their own. The old ID still leads to it. An engine also fixes the variables and the image, so the member of a job
-// is made anew for each attempt and for new code. Its files are passed on by hard links, which cost neither room nor a layer.
+// is made anew for each attempt and for new code. Its files are passed on by hard links, which cost neither space nor a layer.
 
 // remake recreates the container of a placement with the GPUs that it is granted now. If that
 // fails, the old container is as before.

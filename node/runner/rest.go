@@ -85,7 +85,7 @@ func endOf(p *ledger.Placement, has *engine.Details, m Memory, gpus gpu.State) *
 // freePatience is how long a request waits for the places of containers that have ended.
 const freePatience = time.Second
 
-// FreePlaces makes all containers rest that have ended, because a create or a start has found no room.
+// FreePlaces makes all containers rest that have ended, because a create or a start has found no free capacity.
 func (n *Runners) FreePlaces(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, freePatience)
 	defer cancel()

@@ -121,7 +121,7 @@ func TestWhatAnEndedContainerHeldIsFreeUntilItStartsAgain(t *testing.T) {
 		rests(h, p)
 		other, second := h.Create("other", whole(2, 1))
 		if !h.W.Placement(p.ID).Last.Cores.Equal(p.Grant.Cores) || other.Grant.GPUs[0] != "GPU-b" || other.Grant.Cores.Intersects(p.Grant.Cores) {
-			t.Errorf("other got %+v although there was room beside %+v", other.Grant, p.Grant)
+			t.Errorf("other got %+v although there was capacity beside %+v", other.Grant, p.Grant)
 		}
 		begun(h, second)
 		if _, err := begin(h, id); err == nil || !strings.Contains(err.Error(), "port 8888/tcp") {

@@ -119,7 +119,7 @@ func (n *Runners) findLostInQueue(container string) *ledger.Placement {
 func (n *Runners) readyForUser(ctx context.Context, r *runner, p *ledger.Placement, behind error) (id string, err error) {
 	switch {
 	case p.Rests():
-		if id, err = n.wakeAndEquip(r, p); isFull(err) { // containers that have just ended may hold the room
+		if id, err = n.wakeAndEquip(r, p); isFull(err) { // containers that have just ended may hold the capacity
 			n.FreePlaces(ctx)
 			id, err = n.wakeAndEquip(r, p)
 		}

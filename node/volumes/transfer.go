@@ -60,7 +60,7 @@ func (n *Volumes) abort(j *job, o *ledger.Object, why error) {
 	}
 	// After the switch the stage goes first: the proposal may be applied late, and nothing must be installed by then.
 	var err error
-	if isSwitched || errors.Is(why, files.ErrNoRoom) {
+	if isSwitched || errors.Is(why, files.ErrNoSpace) {
 		err = n.Cfg.Files.Drop(j.ctx, StageName(o.Name))
 	}
 	if err == nil || !isSwitched {
@@ -113,7 +113,7 @@ func (n *Volumes) doStage(j *job, o *ledger.Object) error {
 		isHopeless := tries.Fail(j.received.Load() > before) || isFinal(err)
 		if t.Restore != nil { // its abort gives the backup up
 			isHopeless = errors.Is(err, files.ErrIncomplete)
-			j.full.Store(errors.Is(err, files.ErrNoRoom) || engine.LacksRoom(err.Error()))
+			j.full.Store(errors.Is(err, files.ErrNoSpace) || engine.LacksSpace(err.Error()))
 		}
 		if isHopeless && (t.Stage != ledger.TransferSwitched || n.isUninstalled(j, err)) {
 			return err
@@ -180,7 +180,7 @@ func (n *Volumes) copyFiles(j *job, o *ledger.Object) error {
 	defer cancel(nil)
 	if !j.admitted.Load() {
 		measuring.Go(func() {
-			if err := n.admit(ctx, j, o); errors.Is(err, files.ErrNoRoom) {
+			if err := n.admit(ctx, j, o); errors.Is(err, files.ErrNoSpace) {
 				cancel(err)
 			}
 		})
@@ -196,7 +196,7 @@ func (n *Volumes) copyFiles(j *job, o *ledger.Object) error {
 	return nil
 }
 
-// admit measures a volume, and checks that the disk has room for it beside what the other copies will still bring.
+// admit measures a volume, and checks that the disk has space for it beside what the other copies will still bring.
 func (n *Volumes) admit(ctx context.Context, j *job, o *ledger.Object) error {
 	facts, err := n.Cfg.Files.ExamineVolume(ctx, o.Transfer.From, o.Name, 0)
 	if err != nil {
@@ -214,7 +214,7 @@ func (n *Volumes) admit(ctx context.Context, j *job, o *ledger.Object) error {
 		}
 	}
 	n.mu.Unlock()
-	err = n.Cfg.Files.CheckRoom(ctx, StageName(o.Name), facts.Size)
+	err = n.Cfg.Files.CheckSpace(ctx, StageName(o.Name), facts.Size)
 	j.admitted.Store(err == nil)
 	return err
 }

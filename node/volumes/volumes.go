@@ -26,7 +26,7 @@ type Volumes struct {
 	Objects *objects.Objects
 
 	copies, drainCopies host.Mutex // have an entry for each copy under way
-	admitting           host.Mutex // held while a copy is checked for room
+	admitting           host.Mutex // held while a copy is checked for space
 
 	mu   sync.Mutex
 	jobs map[string]*job // by the name of the volume's stage
@@ -39,7 +39,7 @@ type job struct {
 	// ctx ends with the transfer, or with the agent.
 	ctx    context.Context
 	cancel context.CancelFunc
-	// received and expected are bytes of files. Admitted says that the disk has room for them.
+	// received and expected are bytes of files. Admitted says that the disk has space for them.
 	received, expected atomic.Int64
 	admitted           atomic.Bool
 	// full says that the last try of a restore has failed for lack of disk space.

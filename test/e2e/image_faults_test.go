@@ -150,7 +150,7 @@ func TestAFullDiskTakesNoImage(t *testing.T) {
 		two.Docker(t, "rm", "-f", "filler")
 		clean(t, l, two)
 		if r := two.Run(createOn(two, two, "small")...); r.Code != 0 {
-			t.Errorf("after making room: exit code %d: %s", r.Code, r.Stderr)
+			t.Errorf("after freeing capacity: exit code %d: %s", r.Code, r.Stderr)
 		}
 	})
 }

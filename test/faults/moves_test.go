@@ -189,7 +189,7 @@ func TestAMoveMeetsAFullDisk(t *testing.T) {
 				fill()
 			}
 			if got := wait(); got.Code == 0 || !strings.Contains(got.Stderr, "h3") || !strings.Contains(got.Stderr, "disk space") {
-				v.t.Errorf("want an error about the room on h3: %+v", got)
+				v.t.Errorf("want an error about the capacity on h3: %+v", got)
 			}
 			small.Mend(v.t)
 			v.checkOn(2)

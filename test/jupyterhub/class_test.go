@@ -146,7 +146,7 @@ func (c *class) exceedQuota(t *testing.T) {
 	c.want(t, `ddocker run --rm --label ddocker.account=ben --gpus 1,share=4g busybox true`, "")
 }
 
-// fill leaves no room for a student on a host, where ben may have a share.
+// fill leaves no capacity for a student on a host, where ben may have a share.
 func (c *class) fill(t *testing.T, host string) {
 	t.Helper()
 	c.want(t, `for size in 23g 19g; do

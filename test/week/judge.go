@@ -22,7 +22,7 @@ type Result struct {
 	// InTime is how many of the jobs for the deadline have ended before it.
 	InTime int
 	// Overdue is the longest that a container within its owner's quota has waited at a stretch while sleeping GPUs would
-	// have given it room. OverdueAtAll is the same without the exceptions of [lab.checkPromise].
+	// have given it capacity. OverdueAtAll is the same without the exceptions of [lab.checkPromise].
 	Overdue, OverdueAtAll time.Duration
 	// Faults are the rules that were broken. The week ends with the step that has the first one.
 	Faults []string
@@ -61,7 +61,7 @@ type account struct {
 	after                 ledger.Reason // why it has made way, if that has put it in the queue
 	overdue, overdueAtAll time.Duration
 	pushed                map[*task]int // how often these have made way for it since its owner has last started it
-	roomMade              bool          // others have made way for its present wait or run
+	capacityFreed         bool          // others have made way for its present wait or run
 	keptBefore            []string      // see [lab.noteKept]
 }
 
@@ -109,7 +109,7 @@ func (l *lab) beginWait(t *task, after ledger.Reason) {
 	if after == "" {
 		t.pushed = map[*task]int{}
 	}
-	t.state, t.since, t.after, t.overdue, t.overdueAtAll, t.roomMade = waiting, l.now, after, 0, 0, false
+	t.state, t.since, t.after, t.overdue, t.overdueAtAll, t.capacityFreed = waiting, l.now, after, 0, 0, false
 	t.wait = Wait{Within: !t.spare && l.countGPUs(t.owner, waiting, running) <= sched.WholeGPUs(l.Quota), Hog: t.sweep != "", Notebook: !t.isJob(), Large: t.gpus == gpusPerHost}
 }
 
@@ -144,8 +144,8 @@ func (l *lab) checkStop(t *task, reason ledger.Reason, w *task) {
 		l.failf("%s is stopped for the reason %s, which does not hold", t.name, reason)
 	}
 	w.pushed[t]++
-	w.roomMade = true
-	if w.pushed[t] > 1 && t.pushed[w] > 0 || t.roomMade && reason == ledger.ReasonQuota {
+	w.capacityFreed = true
+	if w.pushed[t] > 1 && t.pushed[w] > 0 || t.capacityFreed && reason == ledger.ReasonQuota {
 		l.failf("%s got its place from others, and %s pushes it out in turn", t.name, w.name)
 	}
 }
@@ -153,7 +153,7 @@ func (l *lab) checkStop(t *task, reason ledger.Reason, w *task) {
 // checkStart holds the start of t against the hosts that are kept: none that is spare or beyond its owner's quota
 // starts on a host that is kept for a waiter within a quota.
 func (l *lab) checkStart(t *task) {
-	if !l.Limits || t.roomMade || !t.spare && l.countGPUs(t.owner, running)+t.count() <= sched.WholeGPUs(l.Quota) {
+	if !l.Limits || t.capacityFreed || !t.spare && l.countGPUs(t.owner, running)+t.count() <= sched.WholeGPUs(l.Quota) {
 		return
 	}
 	for _, w := range l.tasks {
@@ -182,10 +182,10 @@ func (l *lab) noteAnswer(t *task) {
 	}
 }
 
-// checkPromise adds a step for those who wait within their quotas while sleeping GPUs would give them room. The
+// checkPromise adds a step for those who wait within their quotas while sleeping GPUs would give them capacity. The
 // promise has three exceptions:
 //   - When a notice is answered, the count begins anew: the next sleeper has a right to a whole notice.
-//   - Room that is being made for another waiter does not count, and fills the quota of that waiter's owner. Nor do the
+//   - Capacity that is being made for another waiter does not count, and fills the quota of that waiter's owner. Nor do the
 //     free GPUs of a host that is kept softly for another waiter, if the owner asks for more than the quota.
 //   - A job that is in the queue because it slept itself does not count.
 func (l *lab) checkPromise() {
@@ -227,12 +227,12 @@ func (l *lab) checkPromise() {
 		if within {
 			t.wait.Entitled += step
 		}
-		if t.overdueAtAll += step; !within || !l.hasRoom(t, asleep, func(node string) int { return free[node] }) {
+		if t.overdueAtAll += step; !within || !l.hasCapacity(t, asleep, func(node string) int { return free[node] }) {
 			t.overdueAtAll = 0
 		}
 		earmarked := l.Placement(t.ids[0]).QueueEntry.Earmarked
 		filled := earmarked == nil && held[t.owner]+coming[t.owner]+t.gpus*t.hosts > l.Quota
-		if t.overdue += step; t.overdueAtAll == 0 || filled || t.after == ledger.ReasonAsleep || !l.hasRoom(t, asleep, func(node string) int {
+		if t.overdue += step; t.overdueAtAll == 0 || filled || t.after == ledger.ReasonAsleep || !l.hasCapacity(t, asleep, func(node string) int {
 			if slices.Contains(earmarked, node) {
 				return free[node] - promised[node] + t.gpus
 			}
@@ -247,17 +247,17 @@ func (l *lab) checkPromise() {
 	}
 }
 
-// hasRoom reports whether sleeping GPUs, with the free ones, would give a task room. Once it has run, it needs the
+// hasCapacity reports whether sleeping GPUs, with the free ones, would give a task capacity. Once it has run, it needs the
 // hosts that have its files.
-func (l *lab) hasRoom(t *task, asleep map[string]int, free func(node string) int) bool {
-	nodes, roomy, sleepers := t.nodes, 0, 0
+func (l *lab) hasCapacity(t *task, asleep map[string]int, free func(node string) int) bool {
+	nodes, fitting, sleepers := t.nodes, 0, 0
 	if nodes == nil {
 		nodes = l.cluster.nodes
 	}
 	for _, node := range nodes {
 		if asleep[node]+free(node) >= t.gpus {
-			roomy, sleepers = roomy+1, sleepers+asleep[node]
+			fitting, sleepers = fitting+1, sleepers+asleep[node]
 		}
 	}
-	return roomy >= t.hosts && sleepers > 0
+	return fitting >= t.hosts && sleepers > 0
 }

@@ -323,7 +323,7 @@ func (l *lab) yield() {
 }
 
 // sharesHost reports whether a notice for another waiter runs on a host that is earmarked for w. If w needs a part of
-// that room, the ledger stops nothing for it until that notice is over.
+// that capacity, the ledger stops nothing for it until that notice is over.
 func (l *lab) sharesHost(w *ledger.Placement) bool {
 	return slices.ContainsFunc(l.Leaving(), func(p *ledger.Placement) bool {
 		return p.IsNoticed() && p.Preemption.For != w.ID && slices.Contains(w.QueueEntry.Earmarked, p.Node)

@@ -7,7 +7,7 @@ import (
 )
 
 func TestTurnsAreFair(t *testing.T) {
-	for _, seed := range []uint64{0, 29} { // in the second one a later notice would make room for two
+	for _, seed := range []uint64{0, 29} { // in the second one a later notice would free capacity for two
 		r := Play(Config{Seed: seed, Limits: true, Days: 2, Hosts: 3, Sweep: 10})
 		for _, fault := range r.Faults {
 			t.Errorf("seed %d: %s", seed, fault)

@@ -42,9 +42,9 @@ func NewCrowd(total, perSource int, fresh time.Duration) *Limiter {
 	return &Limiter{total: total, perSource: perSource, fresh: fresh, guests: map[*Slot]bool{}, count: map[string]int{}}
 }
 
-// Acquire adds a guest, which is idle at first. It returns nil if there is no room and no guest can
+// Acquire adds a guest, which is idle at first. It returns nil if there is no space and no guest can
 // be evicted. If this guest is evicted later, evict is called once, in the goroutine that needs the
-// room: it must not block.
+// space: it must not block.
 func (c *Limiter) Acquire(source string, evict func()) *Slot {
 	g := &Slot{crowd: c, source: source, evict: evict, came: time.Now()}
 	evicted, ok := c.admit(g)

@@ -67,7 +67,7 @@ func TestAFullCrowdMakesRoomByWhoeverHasMost(t *testing.T) {
 	}
 }
 
-func TestWhoHasJustComeMakesNoRoomForHisOwn(t *testing.T) {
+func TestWhoHasJustComeMakesNoSpaceForHisOwn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHall(4, 3, time.Second)
 		for _, name := range []string{"a1", "a2", "a3"} {

@@ -15,7 +15,7 @@ import (
 	"ddocker/settings"
 )
 
-// site is a ledger with the hosts a and b, each with room for one container.
+// site is a ledger with the hosts a and b, each with capacity for one container.
 type site struct {
 	*testing.T
 	*ledger.Ledger

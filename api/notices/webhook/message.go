@@ -32,10 +32,10 @@ type about struct {
 func compose(address string, due []notice.Notice, omitted int) (body []byte, taken int) {
 	var lines []string
 	var all []about
-	for room := maxText; taken < len(due); taken++ {
+	for space := maxText; taken < len(due); taken++ {
 		n := &due[taken]
 		line := writeLine(n)
-		if room -= countUnits(line) + 1; room < 0 && taken > 0 {
+		if space -= countUnits(line) + 1; space < 0 && taken > 0 {
 			break
 		}
 		lines, all = append(lines, line), append(all, about{n.Event, n.User, n.Container})

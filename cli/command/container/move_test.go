@@ -188,7 +188,7 @@ func TestStartAdvisesAMoveOnce(t *testing.T) {
 	}
 }
 
-func TestStartOffersAHostWithRoom(t *testing.T) {
+func TestStartOffersAHostWithCapacity(t *testing.T) {
 	const full = "container nb cannot start on host gpu2"
 	g := clitest.NewAgent(t)
 	g.Refuses("POST /containers/nb/start", protocol.KindFull, full)

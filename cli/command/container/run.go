@@ -103,7 +103,7 @@ func (c *lineClient) ContainerCreate(ctx context.Context, request client.Contain
 	return created, err
 }
 
-// create names the flag --wait in a refusal for lack of room.
+// create names the flag --wait in a refusal for lack of capacity.
 func (c *lineClient) create(ctx context.Context, request client.ContainerCreateOptions) (client.ContainerCreateResult, error) {
 	var head apiclient.AnswerHead
 	created, err := c.APIClient.ContainerCreate(head.Record(ctx), request)

@@ -57,7 +57,7 @@ func (s *starter) shouldLeave(ctx context.Context) bool {
 	return err == nil && !now.Runs && !now.Stage.IsUnderWay() && (now.Drained && !now.Waits || now.Waits && s.o.move)
 }
 
-// awaitAnyHost returns when the container runs, wherever there was room first.
+// awaitAnyHost returns when the container runs, wherever there was capacity first.
 func (s *starter) awaitAnyHost(ctx context.Context) error {
 	plan, err := s.Ask(ctx, protocol.MoveRequest{Wait: true, Start: !s.startsNext}, s.o.query())
 	if err != nil && ctx.Err() == nil {
@@ -80,7 +80,7 @@ func (s *starter) awaitAnyHost(ctx context.Context) error {
 	return nil
 }
 
-// offerMove moves the container to a host with room and starts it, if the user agrees. Refusal is that of its own host, or
+// offerMove moves the container to a host with capacity and starts it, if the user agrees. Refusal is that of its own host, or
 // nil if that was not asked.
 func (s *starter) offerMove(ctx context.Context, refusal error) error {
 	r := protocol.MoveRequest{Start: true, DryRun: s.startsNext || !s.o.move}
@@ -124,7 +124,7 @@ func (s *starter) offerMove(ctx context.Context, refusal error) error {
 	return s.startHere(s.o.Wait)
 }
 
-// lacksVolume reports whether a start was refused because a volume cannot come to the container. A lack of room has another status.
+// lacksVolume reports whether a start was refused because a volume cannot come to the container. A lack of capacity has another status.
 func lacksVolume(err error) bool {
 	refusal, ok := errors.AsType[*apiclient.APIError](err)
 	return ok && refusal.Kind == protocol.KindUnfit && refusal.Status == http.StatusConflict

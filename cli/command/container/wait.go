@@ -44,7 +44,7 @@ func (p *Patience) labels(to map[string]string) {
 	}
 }
 
-// AdviseWait is a refusal for lack of room, with the flag that makes the container wait in the queue.
+// AdviseWait is a refusal for lack of capacity, with the flag that makes the container wait in the queue.
 type AdviseWait struct{ Refusal error }
 
 // Error returns the refusal and the advice.
@@ -86,8 +86,8 @@ func tellWaiting(ctx context.Context, a *command.App, cluster *apiclient.Connect
 	words := fmt.Sprintf("%s is %s in the queue", name, console.Ordinal(position))
 	if is := w.Prospect; is != nil && (len(is.Leaving) > 0 || is.Beyond) {
 		words += ": " + queuetext.Plain.DescribeProspect(is, time.Now())
-	} else if w.Room != nil && w.Room.After(time.Now()) {
-		words += ", and should start at about " + queuetext.FormatClock(*w.Room, time.Now())
+	} else if w.FitsAt != nil && w.FitsAt.After(time.Now()) {
+		words += ", and should start at about " + queuetext.FormatClock(*w.FitsAt, time.Now())
 	}
 	fmt.Fprintf(out, "%s. It stays queued after Ctrl-C; \"ddocker stop %s\" removes it from the queue.\n", words, name)
 	return true

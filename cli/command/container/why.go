@@ -186,8 +186,8 @@ func writeWhy(a *command.App, x *protocol.Explanation, job *protocol.Job, l tabl
 	answer.Explanation = strings.Join(says, " ")
 	rows := make([]whyRow, len(x.Hosts))
 	for i, h := range x.Hosts {
-		rows[i] = whyRow{Host: h.Host, Free: h.Free, Lacks: h.Lacks, InTheWay: describeObstacles(&h, l.Words(a.Stdout), now), Room: RoomWords(h.Room, now),
-			HostVerdict: findHostVerdict(&h), StartTime: h.Room, HeldBy: []string{}, whyAnswer: answer}
+		rows[i] = whyRow{Host: h.Host, Free: h.Free, Lacks: h.Lacks, InTheWay: describeObstacles(&h, l.Words(a.Stdout), now), Room: FitTimeWords(h.FitsAt, now),
+			HostVerdict: findHostVerdict(&h), StartTime: h.FitsAt, HeldBy: []string{}, whyAnswer: answer}
 		if l.Words(a.Stdout) == queuetext.Plain {
 			rows[i].Free, rows[i].Lacks = cmp.Or(plainCells[h.Free], h.Free), cmp.Or(plainCells[h.Lacks], h.Lacks)
 		}
@@ -313,8 +313,8 @@ func describeObstacles(h *protocol.HostReason, vocabulary queuetext.Words, now t
 	return table.Dash(strings.Join(words, "; "))
 }
 
-// RoomWords returns when there should be room: "now", "~14:20", or "-" if that is not known.
-func RoomWords(at *time.Time, now time.Time) string {
+// FitTimeWords returns when there should be capacity: "now", "~14:20", or "-" if that is not known.
+func FitTimeWords(at *time.Time, now time.Time) string {
 	switch {
 	case at == nil:
 		return "-"

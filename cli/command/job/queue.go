@@ -78,8 +78,8 @@ func isListWord(arg string) bool { return arg == "ls" || arg == "list" }
 func NewWaitingRow(w *protocol.Waiting, position int, words queuetext.Words, now time.Time) WaitingRow {
 	row := WaitingRow{
 		Name: w.Name, ID: table.ShortID(w.ID), User: table.Dash(w.User), Account: w.Account, Wants: w.Wants, Position: position,
-		Waited: units.HumanDuration(now.Sub(w.Since)), Room: container.RoomWords(w.Room, now), Why: noteBlocked(words.ExplainWait(w, now), w.Blocked), Blocked: w.Blocked,
-		FullID: w.ID, QueuedTime: w.Since, WaitedSeconds: int64(max(0, now.Sub(w.Since)).Seconds()), StartTime: w.Room,
+		Waited: units.HumanDuration(now.Sub(w.Since)), Room: container.FitTimeWords(w.FitsAt, now), Why: noteBlocked(words.ExplainWait(w, now), w.Blocked), Blocked: w.Blocked,
+		FullID: w.ID, QueuedTime: w.Since, WaitedSeconds: int64(max(0, now.Sub(w.Since)).Seconds()), StartTime: w.FitsAt,
 		Nodes: w.Nodes, SizeFields: table.NewSizeFields(w.Size), Preempts: []string{},
 	}
 	if is := w.Prospect; is != nil {

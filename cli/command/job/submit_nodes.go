@@ -143,7 +143,7 @@ func findKey(env []string) string {
 func tellGang(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string) {
 	looks := 0
 	job, err := awaitJob(ctx, a, cluster, name, func(job *protocol.Job) bool {
-		looks++ // the leader dispatches it within moments if there is room
+		looks++ // the leader dispatches it within moments if there is free capacity
 		return job.Waits == 0 || job.Note != "" || looks > 4
 	})
 	switch {

@@ -30,7 +30,7 @@ export function createPage() {
     setTimeout(redraw); // the event may come from a drawing that removes the field
   }
 
-  // explain asks again only when the choice or the free room has changed. Room does not help against a lack
+  // explain asks again only when the choice or the free capacity has changed. Capacity does not help against a lack
   // of rights, and each such refusal is in the audit log.
   function explain() {
     const room = state.now.Hosts.map(host => [host.State, host.FreeMilliCPU, host.FreeMemory, host.Cards.map(card => card.State + card.Container + card.FreeForShares)]);

@@ -39,7 +39,7 @@ type box struct {
 	on                 map[string]bool                      // networks, by ID
 	asked              map[string]*network.EndpointSettings // what was asked for on them, by name
 	places             []place                              // its volumes and where it mounts them
-	untilExit, untilRm []chan int                           // these get the exit code; each has room for one value
+	untilExit, untilRm []chan int                           // these get the exit code; each has space for one value
 }
 
 // with finds the container in the request's path, as moby does: by its full ID, then by its name,

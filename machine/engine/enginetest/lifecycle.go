@@ -150,7 +150,7 @@ func (t *Twin) destroy(b *box, volumes bool) {
 
 func inform(whom *[]chan int, code int) {
 	for _, ch := range *whom {
-		ch <- code // does not block: the channel has room for one value
+		ch <- code // does not block: the channel has space for one value
 	}
 	*whom = nil
 }

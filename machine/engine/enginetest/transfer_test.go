@@ -209,7 +209,7 @@ func TestFullDiskTakesNoImage(t *testing.T) {
 		_, err = other.load(l.ctx, bytes.NewReader(archive))
 		l.must(err)
 		if other.lacks("app:1") {
-			t.Error("with room it is not there")
+			t.Error("with space it is not there")
 		}
 	})
 }

@@ -26,7 +26,7 @@ type Disks struct {
 // NewDisks returns disks that keep everything below dir.
 func NewDisks(twin *enginetest.Twin, dir string) *Disks { return &Disks{twin: twin, dir: dir} }
 
-// SetFull sets whether the disks have no room left. Otherwise they have a terabyte.
+// SetFull sets whether the disks have no space left. Otherwise they have a terabyte.
 func (d *Disks) SetFull(full bool) { d.full.Store(full) }
 
 // HideLayers puts the files of containers out of reach, as some storage drivers do.

@@ -173,7 +173,7 @@ func (r *receiver) writeRun(w *want, kind byte, end, offset int64, run []byte) (
 		return 0, nil
 	}
 	written = int64(len(run))
-	if err := r.takeRoom(written); err != nil {
+	if err := r.takeSpace(written); err != nil {
 		return 0, err
 	}
 	if kind == saySame {

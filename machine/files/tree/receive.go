@@ -25,10 +25,10 @@ type Target struct {
 	// Basis, unless it is empty, is an earlier copy on the same file system, which stays as it is. Unchanged files become
 	// hard links to its files. BasisIndex is its index.
 	Basis, BasisIndex string
-	// CheckRoom is called before the first write and after every few megabytes; its error ends the pass. Report is called
+	// CheckSpace is called before the first write and after every few megabytes; its error ends the pass. Report is called
 	// with the number of bytes of files that have just arrived. Both may be nil.
-	CheckRoom func() error
-	Report    func(bytes int64)
+	CheckSpace func() error
+	Report     func(bytes int64)
 	// Outcome, unless it is nil, gets what a successful pass has seen.
 	Outcome *Outcome
 
@@ -42,7 +42,7 @@ func Receive(ctx context.Context, conn io.ReadWriteCloser, target Target) (err e
 	defer cancel()
 	r := &receiver{
 		Target: target, ctx: ctx, in: decoder{in: bufio.NewReaderSize(conn, 32<<10)}, buf: make([]byte, chunkSize),
-		requests: make(chan request, window+1), filling: map[uint64]bool{}, unchecked: roomStep,
+		requests: make(chan request, window+1), filling: map[uint64]bool{}, unchecked: spaceStep,
 		links: newLinks(target.Index + ".links"), seed: maphash.MakeSeed(), manyNames: &table{path: target.Index + ".names"},
 	}
 	defer r.close()
@@ -88,11 +88,11 @@ type receiver struct {
 	wants     []*want         // that have no answer yet, in the order of their requests
 	unasked   int             // how many of the last ones are in no request yet
 	filling   map[uint64]bool // their inode numbers
-	unchecked int64           // bytes written since the room was checked
+	unchecked int64           // bytes written since the space was checked
 
 	seed          maphash.Seed
 	namesInMemory int
-	manyNames     *table // the names that have found no room in memory
+	manyNames     *table // the names that have found no space in memory
 }
 
 // directory is a directory of the target whose files are being listed.
@@ -107,9 +107,9 @@ type directory struct {
 
 const (
 	maxNamesInMemory = 32 << 10
-	roomStep         = 2 << 20 // bytes
-	// FileRoom is the number of bytes that a file is assumed to take beyond its content.
-	FileRoom = 4 << 10
+	spaceStep        = 2 << 20 // bytes
+	// FileSpace is the number of bytes that a file is assumed to take beyond its content.
+	FileSpace = 4 << 10
 	// maxBorrowed is the most names of a file that is shared with the basis. It has twice as many then, and ext4 allows 65,000.
 	maxBorrowed = 30_000
 )
@@ -190,13 +190,13 @@ func (r *receiver) explain(name string, err error) error {
 	return explain("write", append(names, name), err)
 }
 
-// takeRoom is called before bytes are written.
-func (r *receiver) takeRoom(bytes int64) error {
-	if r.unchecked += bytes; r.unchecked < roomStep || r.CheckRoom == nil {
+// takeSpace is called before bytes are written.
+func (r *receiver) takeSpace(bytes int64) error {
+	if r.unchecked += bytes; r.unchecked < spaceStep || r.CheckSpace == nil {
 		return nil
 	}
 	r.unchecked = 0
-	return r.CheckRoom()
+	return r.CheckSpace()
 }
 
 func (r *receiver) takeEntry() error {
@@ -307,7 +307,7 @@ func (r *receiver) putFile(d *directory, e, has *entry) (inode uint64, err error
 			return has.id.Inode, err
 		}
 	}
-	if err := r.takeRoom(FileRoom); err != nil {
+	if err := r.takeSpace(FileSpace); err != nil {
 		return 0, err
 	}
 	if e.is(unix.S_IFREG) {
@@ -338,7 +338,7 @@ func (r *receiver) enter(parent *directory, e *entry, isNew bool) (err error) {
 	d := &directory{name: e.name, basis: none, mtime: e.mtime, number: r.listed}
 	if !isNew {
 		d.listed = map[uint64]bool{}
-	} else if err = r.takeRoom(FileRoom); err == nil {
+	} else if err = r.takeSpace(FileSpace); err == nil {
 		err = unix.Mkdirat(parent.fd, e.name, 0o700)
 	}
 	if err != nil {

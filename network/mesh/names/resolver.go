@@ -18,7 +18,7 @@ import (
 )
 
 // The limits of one container. Queries beyond the rate and connections beyond the limit wait in the
-// kernel, which drops what it has no room for.
+// kernel, which drops what it has no space for.
 const (
 	maxQuery       = 4096 // bytes
 	maxRate        = 2000 // queries and connections a second
