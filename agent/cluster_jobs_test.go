@@ -142,7 +142,7 @@ func TestAJobThatFailsOnABrokenGPUSaysSoAndNoOtherGetsTheGPU(t *testing.T) {
 		time.Sleep(time.Second) // the driver is read every two seconds
 		state := h.machine.gpus.State()
 		state.GPUs = slices.Clone(state.GPUs)
-		state.GPUs[0].Closed, state.GPUs[0].Fault = "Xid 79", gpu.FaultNeedsReset
+		state.GPUs[0].Unavailable, state.GPUs[0].Fault = "Xid 79", gpu.FaultNeedsReset
 		h.machine.gpus.Set(state.GPUs...)
 		h.wantJob(time.Minute, "lr", "failed: lost its GPU", "waits")
 	})

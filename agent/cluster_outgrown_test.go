@@ -243,7 +243,7 @@ func TestAFatalErrorOfAGPUHitsAllItsShares(t *testing.T) {
 		h.mustRun(wanted{name: "one", gpus: 1, share: 2})
 		h.mustRun(wanted{name: "two", gpus: 1, share: 2})
 		device := h.machine.GPUs().GPUs[0]
-		device.Closed, device.Fault = "Xid 79", gpu.FaultNeedsReset
+		device.Unavailable, device.Fault = "Xid 79", gpu.FaultNeedsReset
 		h.machine.gpus.Set(device)
 		w.exit("one", 1)
 		w.exit("two", 1)

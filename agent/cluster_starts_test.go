@@ -24,7 +24,7 @@ const brokenRunc = "OCI runtime create failed: runc: error while loading shared 
 
 // closed returns why the host takes no containers, as the first host knows it.
 func (w *world) closed(h *member) string {
-	return ledger.See(w.hosts[0].inside().Log, func(l *ledger.Ledger) string { return l.NodeNamed(h.name).Observed.Closed })
+	return ledger.See(w.hosts[0].inside().Log, func(l *ledger.Ledger) string { return l.NodeNamed(h.name).Observed.Unschedulable })
 }
 
 // trials returns how many trial containers the host's engine has created since then.
@@ -42,7 +42,7 @@ func (h *member) trials(since time.Time) (n int) {
 	}
 }
 
-func TestAHostThatStartsNothingIsClosedUntilItIsMended(t *testing.T) {
+func TestAHostThatStartsNothingIsUnschedulableUntilItIsMended(t *testing.T) {
 	for name, fault := range map[string]struct {
 		set    func(*enginetest.Twin, bool)
 		reason string

@@ -487,7 +487,7 @@ func (h *member) agrees(n int) bool {
 	a.Log.View(func(l *ledger.Ledger) {
 		for _, m := range l.Nodes() {
 			gpus := w.gpusOf(m.Name)
-			if len(m.Observed.Images) > 0 && m.Observed.Closed == "" && len(m.Capacity.GPUs) == gpus {
+			if len(m.Observed.Images) > 0 && m.Observed.Unschedulable == "" && len(m.Capacity.GPUs) == gpus {
 				nodes++
 			}
 		}

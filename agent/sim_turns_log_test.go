@@ -233,12 +233,12 @@ func (r *rivalry) track(t *tenant, was, now *ledger.Placement) {
 	}
 }
 
-// countCapacity returns how many open GPUs of a node are free, or held by containers that leave.
+// countCapacity returns how many available GPUs of a node are free, or held by containers that leave.
 func countCapacity(l *ledger.Ledger, node string, leaves func(*ledger.Placement) bool) (n int) {
 	host := l.Host(node)
 	for _, g := range host.GPUs {
 		frees := func(p *ledger.Placement) bool { return slices.Contains(p.Grant.GPUs, g.UUID) && leaves(p) }
-		if g.Closed.Why == "" && (!host.Held.HasGPU(g.UUID) || slices.ContainsFunc(l.Placed(node), frees)) {
+		if g.Unavailable.Why == "" && (!host.Held.HasGPU(g.UUID) || slices.ContainsFunc(l.Placed(node), frees)) {
 			n++
 		}
 	}

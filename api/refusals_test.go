@@ -116,7 +116,7 @@ func withGPU(labels string) string {
 	return `{"Image":"busybox","Labels":{"ddocker.node":"n2"` + labels + `},"HostConfig":{"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]]}]}}`
 }
 
-// use lets a process use the GPU of n2, and waits until the GPU is closed.
+// use lets a process use the GPU of n2, and waits until the GPU is unavailable.
 func (s *stage) use(p gpu.Process) {
 	device := apitest.GPU("GPU-n2", "0", "NVIDIA A100-SXM4-80GB", 80)
 	device.Processes = []gpu.Process{p}
@@ -419,7 +419,7 @@ func TestAHoldersRefusalIsHiddenByItsValueAndKeepsItsKind(t *testing.T) {
 	})
 }
 
-func TestNoListSaysWhoHasAClosedGPU(t *testing.T) {
+func TestNoListSaysWhoHasAnUnavailableGPU(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.PlugGPUs()
 		s.use(carolsProcess)

@@ -13,7 +13,7 @@ func TestANodesWordForAnotherIsRefusedByTheLeader(t *testing.T) {
 		others := c.others(leader)
 		liar, victim := others[0], others[1]
 		for _, by := range []*node{liar, victim} {
-			_, _, err := by.Propose(t.Context(), ledger.Command{Observe: &ledger.Observe{Node: victim.id, Closed: "said by " + by.id}})
+			_, _, err := by.Propose(t.Context(), ledger.Command{Observe: &ledger.Observe{Node: victim.id, Unschedulable: "said by " + by.id}})
 			if ledger.ExceptRefusal(err) != nil || (err == nil) != (by == victim) {
 				t.Errorf("an observation of %s about %s: %v", by.id, victim.id, err)
 			}

@@ -54,13 +54,13 @@ func TestOneHost(t *testing.T) {
 		"a driver without cards": {Facts{GPUs: gpu.State{Reason: "start NVML: Driver Not Loaded", Fault: gpu.FaultNotLoaded}}, ""},
 		"cards without a driver": {Facts{GPUs: gpu.State{Reason: gpu.NoLibrary, Fault: gpu.FaultNoLibrary}, Bus: []BusGPU{{}}}, "driver: * is missing $"},
 		"drained":                {Facts{GPUs: gpu.State{Reason: gpu.LeftAlone, Fault: gpu.FaultLeftAlone}, Bus: []BusGPU{{}}}, ""},
-		"only the cause":         {Facts{GPUs: gpu.State{Known: true, GPUs: []gpu.GPU{{Closed: gpu.Upgraded, Fault: gpu.FaultUpgraded}}}, Toolkit: sched.ParseClosure("withheld: no driver")}, "driver: * $ reboot"},
+		"only the cause":         {Facts{GPUs: gpu.State{Known: true, GPUs: []gpu.GPU{{Unavailable: gpu.Upgraded, Fault: gpu.FaultUpgraded}}}, Toolkit: sched.ParseUnavailability("withheld: no driver")}, "driver: * $ reboot"},
 		"bus":                    {Facts{GPUs: device, Bus: []BusGPU{{"0000:3b:00.0", "nvidia", false}, {"0000:01:00.0", "nouveau", true}, {"0000:5e:00.0", "nvidia", true}}}, "cards: the GPU at 0000:5e:00.0 * $ reboot"},
-		"no module for CUDA":     {closed(gpu.GPU{Closed: gpu.NoUVM, Fault: gpu.FaultNoUVM}), "driver: * nvidia-uvm is not loaded $ modprobe nvidia-uvm"},
+		"no module for CUDA":     {closed(gpu.GPU{Unavailable: gpu.NoUVM, Fault: gpu.FaultNoUVM}), "driver: * nvidia-uvm is not loaded $ modprobe nvidia-uvm"},
 		"card gone":              {Facts{GPUs: device, Registered: []sched.GPU{{UUID: "MIG-x", Of: "GPU-a"}, {UUID: "GPU-b"}}}, "cards: GPU-b * is lost: *"},
-		"toolkit":                {Facts{GPUs: device, Toolkit: sched.ParseClosure("withheld: no driver"), NoToolkit: true, Engine: survey.Info{System: "Rocky Linux 9"}}, "toolkit: * $ dnf install *"},
-		"card without CDI":       {Facts{GPUs: device, Toolkit: sched.ParseClosure("withheld: unresolvable CDI devices"), Describe: "mend it"}, "toolkit: its GPUs are * $ mend it"},
-		"WSL":                    {Facts{GPUs: device, Unsupported: "WSL", Toolkit: sched.ParseClosure("withheld: x")}, "toolkit: GPUs are not supported on WSL* $"},
+		"toolkit":                {Facts{GPUs: device, Toolkit: sched.ParseUnavailability("withheld: no driver"), NoToolkit: true, Engine: survey.Info{System: "Rocky Linux 9"}}, "toolkit: * $ dnf install *"},
+		"card without CDI":       {Facts{GPUs: device, Toolkit: sched.ParseUnavailability("withheld: unresolvable CDI devices"), Describe: "mend it"}, "toolkit: its GPUs are * $ mend it"},
+		"WSL":                    {Facts{GPUs: device, Unsupported: "WSL", Toolkit: sched.ParseUnavailability("withheld: x")}, "toolkit: GPUs are not supported on WSL* $"},
 		"CDI":                    {Facts{GPUs: device, CDI: "no such file", Describe: "mend it"}, "toolkit: CDI * $ mend it"},
 		"runc that needs links":  {runc("1.1.5+ds1", "systemd"), "runc: * lacks 195:0 $ nvidia-ctk *"},
 		"runc without systemd":   {runc("1.1.5", "cgroupfs"), ""},
@@ -93,14 +93,14 @@ func TestOneHost(t *testing.T) {
 	}
 }
 
-func TestTheAdviceForAClosedGPUOpensIt(t *testing.T) {
+func TestTheAdviceForAnUnavailableGPUOpensIt(t *testing.T) {
 	const reset = `; or drain the host, run "nvidia-smi --gpu-reset -i 1" and activate the host`
 	for want, g := range map[string]gpu.GPU{
 		"":    {Fault: gpu.FaultNeedsReboot},
 		reset: {Fault: gpu.FaultNeedsReset},
 		reset + `; the agent cannot detect that reset, so afterwards run "rm '/a b/GPU-a.json'"`: {Fault: gpu.FaultNeedsReset, Record: "/a b/GPU-a.json"},
 	} {
-		g.Index, g.Closed = "1:0", "Xid 48"
+		g.Index, g.Unavailable = "1:0", "Xid 48"
 		found := JudgeHost(&Facts{GPUs: gpu.State{Known: true, GPUs: []gpu.GPU{g}}})
 		if len(found) != 1 || found[0].Command != "reboot" || found[0].Advice != endsContainers+want {
 			t.Errorf("%s: %+v", g.Fault, found)
@@ -110,7 +110,7 @@ func TestTheAdviceForAClosedGPUOpensIt(t *testing.T) {
 
 func TestARemedyForTheSpecificationSaysWhatToDoIfItDoesNotHelp(t *testing.T) {
 	device := gpu.State{Known: true, GPUs: []gpu.GPU{{UUID: "GPU-a"}}}
-	for _, f := range []Facts{{CDI: "the hook fails"}, {Toolkit: sched.ParseClosure("withheld: the hook fails")}} {
+	for _, f := range []Facts{{CDI: "the hook fails"}, {Toolkit: sched.ParseUnavailability("withheld: the hook fails")}} {
 		f.GPUs, f.Describe = device, "mend it"
 		if found := JudgeHost(&f); len(found) != 1 || !strings.Contains(found[0].Advice, "nvidia-container-toolkit") {
 			t.Errorf("%+v", found)
@@ -135,8 +135,8 @@ func TestNoRemedyDoesNeedlessHarm(t *testing.T) {
 		"slow driver":           {Facts{GPUs: gpu.State{Reason: "GPU driver is slow: nvmlInit"}, Bus: []BusGPU{{}}}, "driver: * $"},
 		"one bad reading":       {Facts{GPUs: gpu.State{Known: true, Reason: "GPU 0: its model cannot be read"}}, "cards: * $"},
 		"lost card":             {Facts{GPUs: gpu.State{Known: true, Reason: "card 0: GPU is lost", Fault: gpu.FaultNeedsReset}}, "cards: * $ reboot"},
-		"slow trial":            {Facts{GPUs: device, Toolkit: sched.ParseClosure("unknown: context deadline exceeded")}, "toolkit: * $"},
-		"slow toolkit":          {Facts{GPUs: device, Toolkit: sched.ParseClosure("withheld: nvidia-container-cli: driver rpc error: timed out")}, "toolkit: * $"},
+		"slow trial":            {Facts{GPUs: device, Toolkit: sched.ParseUnavailability("unknown: context deadline exceeded")}, "toolkit: * $"},
+		"slow toolkit":          {Facts{GPUs: device, Toolkit: sched.ParseUnavailability("withheld: nvidia-container-cli: driver rpc error: timed out")}, "toolkit: * $"},
 		"kill without a limit":  {Facts{Kills: []Kill{{Container: survey.Container{Name: "nb", Running: true}}}}, "memory: a process of nb * $"},
 		"screen of a CPU host":  {Facts{GPUs: noDriver, Bus: []BusGPU{{"a", "nouveau", true}}}, ""},
 		"A100 with nouveau":     {Facts{GPUs: noDriver, Bus: []BusGPU{{"a", "nouveau", false}}}, "driver: * $"},

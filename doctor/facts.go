@@ -38,16 +38,16 @@ type Facts struct {
 	GPUs         gpu.State
 	Registered   []sched.GPU // the GPUs that the ledger has for this host
 	Bus          []BusGPU
-	Unsupported  string             // "WSL" or "Jetson", if the machine is one
-	Toolkit      sched.Closure      // why the engine's trial or the CDI specification closes GPUs
-	SomeGiven    bool               // that does not close all
-	NoToolkit    bool               // that is because the toolkit is not installed
-	CDI          string             // why CDI does not work, if the GPUs are given in another way
-	Describe     string             // the command that mends the CDI specification, if that may be the cause
-	Unlinked     []string           // numbers of the GPUs' devices that /dev/char lacks
-	Denied       []survey.Container // they run, and may not use their GPUs
-	Outdated     []survey.Container // they run with device rules that their GPUs have outlived
-	SelfUpdating []string           // packages of the driver that are upgraded unattended
+	Unsupported  string               // "WSL" or "Jetson", if the machine is one
+	Toolkit      sched.Unavailability // why the engine's trial or the CDI specification makes GPUs unavailable
+	SomeGiven    bool                 // that does not close all
+	NoToolkit    bool                 // that is because the toolkit is not installed
+	CDI          string               // why CDI does not work, if the GPUs are given in another way
+	Describe     string               // the command that mends the CDI specification, if that may be the cause
+	Unlinked     []string             // numbers of the GPUs' devices that /dev/char lacks
+	Denied       []survey.Container   // they run, and may not use their GPUs
+	Outdated     []survey.Container   // they run with device rules that their GPUs have outlived
+	SelfUpdating []string             // packages of the driver that are upgraded unattended
 
 	Fstab  []Mount             // network directories that are mounted at boot
 	Groups map[string][]string // members of docker and ddocker, if these groups exist

@@ -25,7 +25,7 @@ func readingFault(what, why string, fault gpu.Fault, advice string) []complaint 
 func driverFaults(f *Facts) []complaint {
 	why, fault := f.GPUs.Reason, f.GPUs.Fault
 	if len(f.GPUs.GPUs) > 0 {
-		why, fault = f.GPUs.GPUs[0].Closed, f.GPUs.GPUs[0].Fault
+		why, fault = f.GPUs.GPUs[0].Unavailable, f.GPUs.GPUs[0].Fault
 	}
 	wanted := len(f.Registered) > 0 || slices.ContainsFunc(f.Bus, func(c BusGPU) bool { return !c.Display || c.Driver != "nouveau" })
 	switch {
@@ -59,7 +59,7 @@ func gpuFaults(f *Facts) (found []complaint) {
 	shown := map[string]bool{} // UUIDs and addresses
 	for _, g := range f.GPUs.GPUs {
 		shown[g.UUID], shown[g.Of], shown[gpu.KernelAddress(g.Bus)] = true, true, true
-		if g.Closed != "" && g.Fault != gpu.FaultUpgraded && g.Fault != gpu.FaultNoUVM {
+		if g.Unavailable != "" && g.Fault != gpu.FaultUpgraded && g.Fault != gpu.FaultNoUVM {
 			whole, _, _ := strings.Cut(g.Index, ":")
 			advice := endsContainers
 			if g.Fault == gpu.FaultNeedsReset {
@@ -68,7 +68,7 @@ func gpuFaults(f *Facts) (found []complaint) {
 			if g.Fault == gpu.FaultNeedsReset && g.Record != "" {
 				advice += `; the agent cannot detect that reset, so afterwards run "` + shell("rm", g.Record) + `"`
 			}
-			found = append(found, one("GPU "+whole+" is unavailable: "+g.Closed, "reboot", advice)...)
+			found = append(found, one("GPU "+whole+" is unavailable: "+g.Unavailable, "reboot", advice)...)
 		}
 	}
 	found = slices.Compact(found) // the MIG devices of one GPU

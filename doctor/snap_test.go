@@ -18,7 +18,7 @@ func TestRemediesForTheSnapNameNothingThatItLacks(t *testing.T) {
 		"silent":   {EngineSilent: true},
 		"stalled":  {EngineStalls: true},
 		"no start": {StartFault: "no bridge"},
-		"toolkit":  {GPUs: device, Toolkit: sched.ParseClosure("withheld: no driver")},
+		"toolkit":  {GPUs: device, Toolkit: sched.ParseUnavailability("withheld: no driver")},
 		"open":     {Engine: survey.Info{Open: []string{open}}, EngineFiles: map[string]string{open: SnapSettings}},
 		"logs":     {Disks: []Disk{{Used: 95, Free: 5, Engine: true, Containers: []survey.Container{{Name: "job", Logs: 90}}}}},
 	} {

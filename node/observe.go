@@ -124,8 +124,8 @@ func (n *Node) reportAll(ctx context.Context, outsiders []engine.Container, gpus
 		return err
 	}
 	defer n.Reporting.Release()
-	now.GPUs = n.GPUs.Closed()
-	now.Closed = n.Creator.ClosedForStarts()
+	now.GPUs = n.GPUs.Unavailable()
+	now.Unschedulable = n.Creator.UnschedulableForStarts()
 	return n.ProposeObservation(ctx, now)
 }
 
@@ -160,7 +160,7 @@ func (n *Node) recordSources(ctx context.Context, list []engine.Container, have 
 
 // outsider returns what a container outside the cluster holds. It does so even while it is stopped,
 // because it may be started again at any time. Only GPUs are free when it ends: users leave many
-// stopped containers behind that had all GPUs of a host. Package gpus closes a GPU that is in use
+// stopped containers behind that had all GPUs of a host. Package gpus makes a GPU unavailable that is in use
 // again by such a container.
 func outsider(c *engine.Container, gpus []sched.GPU) ledger.Outsider {
 	g := sched.Grant{Cores: sched.CPUs(c.Cores...), Memory: c.Memory}

@@ -294,13 +294,13 @@ func (n *Node) usable(l *ledger.Ledger, c *ledger.Reserve, i images.Located, lea
 		case x.Rule.Is(ledger.RuleFiles | ledger.RuleRequest): // the state of such a host does not matter
 			shortages = append(shortages, x.Shortage())
 		case !n.Cfg.Peers.Alive(h.ID):
-			shortages = append(shortages, sched.Shortage{Host: h.Name, Kind: sched.Closed, What: "unreachable"})
+			shortages = append(shortages, sched.Shortage{Host: h.Name, Kind: sched.Unschedulable, What: "unreachable"})
 		case node.IsJoining():
-			shortages = append(shortages, sched.Shortage{Host: h.Name, Kind: sched.Closed, What: "just joining: it has not reported its containers yet"})
+			shortages = append(shortages, sched.Shortage{Host: h.Name, Kind: sched.Unschedulable, What: "just joining: it has not reported its containers yet"})
 		case isOut:
 			shortages = append(shortages, x.Shortage())
 		case !i.On[h.ID] && !i.Moves:
-			shortages = append(shortages, sched.Shortage{Host: h.Name, Kind: sched.Closed, What: "without image " + c.Image})
+			shortages = append(shortages, sched.Shortage{Host: h.Name, Kind: sched.Unschedulable, What: "without image " + c.Image})
 		default:
 			usable = append(usable, l.Vacated(h.ID, c))
 		}

@@ -65,7 +65,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	if err := n.Register(ctx); err != nil {
 		return err
 	}
-	surveyErr := n.Networks.Survey(ctx) // before the first observation, which opens the host
+	surveyErr := n.Networks.Survey(ctx) // before the first observation, which makes the host schedulable
 	if err := n.Cfg.Log.Read(ctx); err != nil {
 		return fmt.Errorf("read the cluster state: %w", err)
 	}

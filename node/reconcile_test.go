@@ -187,13 +187,13 @@ func TestEngineThatComesBackOpensItsHostAgain(t *testing.T) {
 		if err := h.Reconcile(w.Context()); err == nil {
 			t.Error("reconciled with an engine that hangs")
 		}
-		if o := h.Known(); o.Closed == "" || len(o.Containers) != 1 {
-			t.Errorf("observed is %+v: want a closed host, its containers as last seen", o)
+		if o := h.Known(); o.Unschedulable == "" || len(o.Containers) != 1 {
+			t.Errorf("observed is %+v: want an unschedulable host, its containers as last seen", o)
 		}
 		h.Twin.Unhang()
 		h.Look()
-		if o := h.Known(); o.Closed != "" {
-			t.Errorf("still closed: %s", o.Closed)
+		if o := h.Known(); o.Unschedulable != "" {
+			t.Errorf("still closed: %s", o.Unschedulable)
 		}
 	})
 }

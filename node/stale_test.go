@@ -116,7 +116,7 @@ func TestAGrantedGPUThatAProcessTookMeanwhileIsNotUsed(t *testing.T) {
 	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		p, index := h.Reserve("web", nodetest.GPUs(1))
 		h.Machine.Plug(nodetest.GPU(p.Grant.GPUs[0], 0, gpu.Process{PID: 312, User: "alice", Command: "python"}))
-		h.WantClosed(8*time.Second, p.Grant.GPUs[0]+": busy: used by python (pid 312, alice), outside any container")
+		h.WantUnavailable(8*time.Second, p.Grant.GPUs[0]+": busy: used by python (pid 312, alice), outside any container")
 		_, _, err := h.Realize(h.W.Context(), p.ID, index, "", []byte(nodetest.Plain))
 		nodetest.WantRefusal(h.W.T, err, ledger.Busy, p.Grant.GPUs[0])
 		nodetest.WantList(h.W.T, "containers", h.Has())

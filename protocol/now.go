@@ -53,7 +53,7 @@ type NowHost struct {
 	Name, Address, Version string
 	State                  string      // alive, drained, unready or down
 	Reason                 string      // why it takes no new containers, or does not offer its GPUs
-	NamelessReason         string      `json:"-"` // Reason without who has closed GPUs
+	NamelessReason         string      `json:"-"` // Reason without who has unavailable GPUs
 	Note                   string      // why readings are missing: it does not answer, or is too old
 	Drained                bool        // also while it is unready or down
 	Order                  *DrainOrder `json:",omitempty"`

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// shownReasons is the largest number of reasons for closed GPUs in a refusal.
+// shownReasons is the largest number of reasons for unavailable GPUs in a refusal.
 const shownReasons = 2
 
-// free reports whether the GPU can be granted: it is neither closed nor held.
-func (h *Host) free(g *GPU) bool { return g.Closed.IsZero() && !h.Held.HasGPU(g.UUID) }
+// free reports whether the GPU can be granted: it is neither unavailable nor held.
+func (h *Host) free(g *GPU) bool { return g.Unavailable.IsZero() && !h.Held.HasGPU(g.UUID) }
 
 // ParentGPUs returns the UUIDs of the GPUs that MIG devices are cut from. uuids selects the devices
 // among GPUs.
@@ -75,7 +75,7 @@ func fitAllGPUs(h *Host) (Shortage, bool) {
 	}
 	if free < all {
 		shortage := Shortage{Kind: NoGPU, Need: int64(all), Free: int64(free)}
-		shortage.Why, shortage.WhyNameless = h.closedReasons(func(int) bool { return true })
+		shortage.Why, shortage.WhyNameless = h.unavailableReasons(func(int) bool { return true })
 		return shortage, false
 	}
 	return Shortage{}, true
@@ -100,7 +100,7 @@ func fitAlike(h *Host, w *GPURequest, need int) (Shortage, bool) {
 	if all < need {
 		shortage.Kind, shortage.Of, shortage.Free = TooSmall, OfGPUs, int64(all)
 	} else {
-		shortage.Why, shortage.WhyNameless = h.closedReasons(func(i int) bool { return w.takes(&h.GPUs[i]) })
+		shortage.Why, shortage.WhyNameless = h.unavailableReasons(func(i int) bool { return w.takes(&h.GPUs[i]) })
 	}
 	return shortage, false
 }
@@ -215,7 +215,7 @@ func (m *matching) shortage() Shortage {
 	}
 	shortage := Shortage{Kind: kind, Need: int64(len(rivals)), Free: int64(len(gpus)), What: m.rivalry(rivals, gpus)}
 	if kind == NoGPU {
-		shortage.Why, shortage.WhyNameless = m.host.closedReasons(func(i int) bool { return slices.ContainsFunc(rivals, m.takers[i].has) })
+		shortage.Why, shortage.WhyNameless = m.host.unavailableReasons(func(i int) bool { return slices.ContainsFunc(rivals, m.takers[i].has) })
 	} else {
 		shortage.Of = OfGPUs
 	}
@@ -242,19 +242,19 @@ func (m *matching) rivalry(rivals []int, gpus []int32) string {
 	return strings.Join(words, " or ")
 }
 
-// closedReasons returns how many GPUs that would otherwise do are closed, and why: with and without
+// unavailableReasons returns how many GPUs that would otherwise do are unavailable, and why: with and without
 // who has them. It returns "" if there are none.
-func (h *Host) closedReasons(wouldDo func(gpu int) bool) (why, nameless string) {
+func (h *Host) unavailableReasons(wouldDo func(gpu int) bool) (why, nameless string) {
 	n := 0
-	var closures []Closure
+	var reasons []Unavailability
 	for i := range h.GPUs {
 		g := &h.GPUs[i]
 		isHeldWhole := h.Held.HasGPU(g.UUID) && h.Held.Shared(g.UUID) == 0
-		if g.Closed.IsZero() || isHeldWhole || !wouldDo(i) {
+		if g.Unavailable.IsZero() || isHeldWhole || !wouldDo(i) {
 			continue
 		}
-		if n++; !slices.Contains(closures, g.Closed) {
-			closures = append(closures, g.Closed)
+		if n++; !slices.Contains(reasons, g.Unavailable) {
+			reasons = append(reasons, g.Unavailable)
 		}
 	}
 	if n == 0 {
@@ -262,14 +262,14 @@ func (h *Host) closedReasons(wouldDo func(gpu int) bool) (why, nameless string) 
 	}
 	why = fmt.Sprint(n, " unavailable")
 	nameless = why
-	for i, c := range closures[:min(len(closures), shownReasons)] {
+	for i, c := range reasons[:min(len(reasons), shownReasons)] {
 		comma := "; "
 		if i == 0 {
 			comma = ": "
 		}
 		why, nameless = why+comma+c.brief(), nameless+comma+c.Nameless().brief()
 	}
-	if more := len(closures) - shownReasons; more > 0 {
+	if more := len(reasons) - shownReasons; more > 0 {
 		rest := fmt.Sprintf("; and %d more", more)
 		return why + rest, nameless + rest
 	}

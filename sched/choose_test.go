@@ -10,7 +10,7 @@ import (
 )
 
 // drawMachine draws a host with up to two NUMA nodes and different GPUs, some of them held or
-// closed.
+// unavailable.
 func drawMachine(t *rapid.T, most int) *Host {
 	h := &Host{Name: "h", Cores: CPUs(upTo(8)...)}
 	told := rapid.Bool().Draw(t, "told")
@@ -32,7 +32,7 @@ func drawMachine(t *rapid.T, most int) *Host {
 			g.Far = make([]int, n)
 		}
 		if rapid.IntRange(0, 5).Draw(t, "state") == 0 {
-			g.Closed = ParseClosure("lost")
+			g.Unavailable = ParseUnavailability("lost")
 		} else if rapid.IntRange(0, 5).Draw(t, "state") == 0 {
 			h.Held.Add(&Grant{GPUs: []string{g.UUID}})
 		}
@@ -82,14 +82,14 @@ func explained(t *rapid.T, h *Host, r *Request, shortage Shortage) {
 	t.Helper()
 	empty := &Host{GPUs: slices.Clone(h.GPUs)}
 	for i := range empty.GPUs {
-		empty.GPUs[i].Closed = Closure{}
+		empty.GPUs[i].Unavailable = Unavailability{}
 	}
 	ever := r.AllGPUs && len(h.GPUs) > 0 || !r.AllGPUs && assign(empty, r.GPUs, make([]bool, len(h.GPUs)))
 	if ever != (shortage.Kind == NoGPU) || shortage.Need <= shortage.Free || shortage.Free < 0 || shortage.Host != "h" {
 		t.Fatalf("%s of %+v, held %v: %+v; on the host if it were empty: %v", r, h.GPUs, h.Held.gpus, shortage, ever)
 	}
-	if shortage.Why != "" && !slices.ContainsFunc(h.GPUs, func(g GPU) bool { return !g.Closed.IsZero() }) {
-		t.Fatalf("no GPU is closed, but the refusal names one: %+v", shortage)
+	if shortage.Why != "" && !slices.ContainsFunc(h.GPUs, func(g GPU) bool { return !g.Unavailable.IsZero() }) {
+		t.Fatalf("no GPU is unavailable, but the refusal names one: %+v", shortage)
 	}
 }
 

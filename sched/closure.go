@@ -21,8 +21,8 @@ var faultWords = [...]string{GPUBusy: "busy: ", GPULost: "lost: ", GPUUnknown: "
 // Somebody stands in a sentence for a user, container or program that the reader may not see.
 const Somebody = "somebody"
 
-// Closure says why a GPU takes no new containers. The zero value means that it takes them.
-type Closure struct {
+// Unavailability says why a GPU takes no new containers. The zero value means that it takes them.
+type Unavailability struct {
 	Fault GPUFault
 	// Why, By and Where are the reason in words, in this order. Only By may name a user, a container
 	// or a program.
@@ -35,60 +35,64 @@ const (
 	outside = ", outside any container"
 )
 
-// BusyWithContainer returns the closure of a GPU that the described container uses.
-func BusyWithContainer(container string) Closure { return Closure{GPUBusy, usedBy, container, ""} }
+// BusyWithContainer returns the reason for a GPU that the described container uses.
+func BusyWithContainer(container string) Unavailability {
+	return Unavailability{GPUBusy, usedBy, container, ""}
+}
 
-// BusyWithProcess returns the closure of a GPU that the described process uses outside any container.
-func BusyWithProcess(process string) Closure { return Closure{GPUBusy, usedBy, process, outside} }
+// BusyWithProcess returns the reason for a GPU that the described process uses outside any container.
+func BusyWithProcess(process string) Unavailability {
+	return Unavailability{GPUBusy, usedBy, process, outside}
+}
 
 // IsZero reports whether the GPU is open.
-func (c Closure) IsZero() bool { return c.Fault == GPUOpen }
+func (c Unavailability) IsZero() bool { return c.Fault == GPUOpen }
 
 // State returns the kind as one word, such as "lost". It is empty if the GPU is open, or only blocked by the ledger.
-func (c Closure) State() string { return strings.TrimSuffix(faultWords[c.Fault], ": ") }
+func (c Unavailability) State() string { return strings.TrimSuffix(faultWords[c.Fault], ": ") }
 
 // Reason returns the reason without its kind, such as "the driver does not show it".
-func (c Closure) Reason() string { return c.Why + c.By + c.Where }
+func (c Unavailability) Reason() string { return c.Why + c.By + c.Where }
 
 // String returns the kind and the reason, such as "lost: the driver does not show it". Hosts report a
-// closure to the log in this form.
-func (c Closure) String() string { return faultWords[c.Fault] + c.Reason() }
+// reason to the log in this form.
+func (c Unavailability) String() string { return faultWords[c.Fault] + c.Reason() }
 
 // brief leaves out the kind where the reason says the same.
-func (c Closure) brief() string {
+func (c Unavailability) brief() string {
 	if c.Fault == GPUBusy {
 		return c.Reason()
 	}
 	return c.String()
 }
 
-// Nameless returns the closure for a reader who may not see who has the GPU.
-func (c Closure) Nameless() Closure {
+// Nameless returns the reason for a reader who may not see who has the GPU.
+func (c Unavailability) Nameless() Unavailability {
 	if c.By != "" {
 		c.By = Somebody
 	}
 	return c
 }
 
-// ParseClosure reads a closure as the log stores it, and as hosts of every release report it. The
+// ParseUnavailability reads a reason as the log stores it, and as hosts of every release report it. The
 // result prints as the same text, and is never open.
-func ParseClosure(text string) Closure {
+func ParseUnavailability(text string) Unavailability {
 	for fault := GPUBusy; fault < GPUBlocked; fault++ {
 		reason, ok := strings.CutPrefix(text, faultWords[fault])
 		if !ok {
 			continue
 		}
 		if fault != GPUBusy {
-			return Closure{Fault: fault, Why: reason}
+			return Unavailability{Fault: fault, Why: reason}
 		}
 		user, ok := strings.CutPrefix(reason, usedBy)
 		if !ok {
-			return Closure{Fault: GPUBusy, By: reason}
+			return Unavailability{Fault: GPUBusy, By: reason}
 		}
 		if process, ok := strings.CutSuffix(user, outside); ok {
 			return BusyWithProcess(process)
 		}
 		return BusyWithContainer(user)
 	}
-	return Closure{Fault: GPUBlocked, Why: text}
+	return Unavailability{Fault: GPUBlocked, Why: text}
 }

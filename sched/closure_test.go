@@ -6,14 +6,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestAClosureComesBackFromItsText(t *testing.T) {
+func TestAnUnavailabilityComesBackFromItsText(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		words := rapid.StringMatching(`(busy: |lost: |used by |, outside any container|[a-z ]){0,6}`).Draw(t, "words")
-		if got := ParseClosure(words); got.String() != words || got.IsZero() {
+		if got := ParseUnavailability(words); got.String() != words || got.IsZero() {
 			t.Fatalf("%q is read as %+v", words, got)
 		}
-		for _, c := range []Closure{BusyWithProcess(words), BusyWithContainer(words + "."), {Fault: GPULost, Why: words}, {Fault: GPUUnknown, Why: words}, {Fault: GPUWithheld, Why: words}} {
-			if got := ParseClosure(c.String()); got != c {
+		for _, c := range []Unavailability{BusyWithProcess(words), BusyWithContainer(words + "."), {Fault: GPULost, Why: words}, {Fault: GPUUnknown, Why: words}, {Fault: GPUWithheld, Why: words}} {
+			if got := ParseUnavailability(c.String()); got != c {
 				t.Fatalf("%+v is read as %+v", c, got)
 			}
 		}
@@ -21,7 +21,7 @@ func TestAClosureComesBackFromItsText(t *testing.T) {
 }
 
 func TestAnUnknownReasonForABusyGPUIsHiddenWhole(t *testing.T) {
-	if got := ParseClosure("busy: carol has it").Nameless().String(); got != "busy: somebody" {
+	if got := ParseUnavailability("busy: carol has it").Nameless().String(); got != "busy: somebody" {
 		t.Errorf("got %q", got)
 	}
 }

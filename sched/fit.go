@@ -7,18 +7,18 @@ type Shortage struct {
 	// Need and Free are the requested and the available amount, in the unit of Kind: thousandths of
 	// a core, bytes or GPUs.
 	Need, Free int64
-	// What names the model, the GPU, the port, the rule, or the reason why the host is closed.
+	// What names the model, the GPU, the port, the rule, or the reason why the host is unschedulable.
 	What string
 	// Of is what the host has too little of, where Kind leaves that open: for TooSmall, NoGPU and NoPort.
 	Of Resource
-	// Why says how many suitable GPUs are closed, and why; empty: none. WhyNameless says it without
-	// who has them. For Closed, see [RuledOut].
+	// Why says how many suitable GPUs are unavailable, and why; empty: none. WhyNameless says it without
+	// who has them. For Unschedulable, see [RuledOut].
 	Why, WhyNameless string
 }
 
 // RuledOut returns the shortage of a host that is closed to one container, for a reason that only its owner may read.
 func RuledOut(host, reason string) Shortage {
-	return Shortage{Host: host, Kind: Closed, What: "ruled out", Why: reason, WhyNameless: reason}
+	return Shortage{Host: host, Kind: Unschedulable, What: "ruled out", Why: reason, WhyNameless: reason}
 }
 
 // Resource is something that a host has an amount of.
@@ -39,11 +39,11 @@ type Kind uint8
 
 // The kinds of Shortage.
 const (
-	OtherHost Kind = iota // the request is for another host
-	Excluded              // the host does not meet a rule of the request
-	Closed                // the host takes no new containers
-	TooSmall              // the request would not even fit an empty host
-	Unsuited              // its GPUs cannot run the image: What is what that needs, Why what the host has
+	OtherHost     Kind = iota // the request is for another host
+	Excluded                  // the host does not meet a rule of the request
+	Unschedulable             // the host takes no new containers
+	TooSmall                  // the request would not even fit an empty host
+	Unsuited                  // its GPUs cannot run the image: What is what that needs, Why what the host has
 	NoCores
 	NoMemory
 	NoGPU
@@ -59,8 +59,8 @@ func Fit(h *Host, r *Request) (Shortage, bool) {
 	if shortage, ok := r.Admits(h); !ok {
 		return shortage, false
 	}
-	if h.Closed != "" {
-		return Shortage{Host: h.Name, Kind: Closed, What: h.Closed}, false
+	if h.Unschedulable != "" {
+		return Shortage{Host: h.Name, Kind: Unschedulable, What: h.Unschedulable}, false
 	}
 	for _, rule := range [...]func(*Host, *Request) (Shortage, bool){fitCPU, fitMemory, fitSuitedGPUs, fitPorts} {
 		if shortage, ok := rule(h, r); !ok {

@@ -74,10 +74,10 @@ func TestFitTakesWhatJustFits(t *testing.T) {
 	}
 }
 
-func TestAClosedHostTakesNothing(t *testing.T) {
+func TestAnUnschedulableHostTakesNothing(t *testing.T) {
 	h := testHost()
-	h.Closed = "drained"
-	if shortage, ok := Fit(h, &Request{}); ok || shortage.Kind != Closed || shortage.What != "drained" {
+	h.Unschedulable = "drained"
+	if shortage, ok := Fit(h, &Request{}); ok || shortage.Kind != Unschedulable || shortage.What != "drained" {
 		t.Errorf("got %+v, %v", shortage, ok)
 	}
 }

@@ -12,8 +12,8 @@ const Core = 1000
 // Host is one machine: its resources, and how much of them is held.
 type Host struct {
 	ID, Name string
-	// Closed says why the host takes no new containers, such as "drained"; empty: it does.
-	Closed string `json:"Closed"`
+	// Unschedulable says why the host takes no new containers, such as "drained"; empty: it does.
+	Unschedulable string `json:"Closed"`
 	// Cores are all cores that containers on this host may use.
 	Cores CPUSet `json:",omitzero"`
 	// Memory is in bytes.
@@ -51,9 +51,9 @@ type GPU struct {
 	Sharing Sharing `json:",omitempty"`
 	// Reserved is the smallest share that the GPU takes while it is reserved for a queued container, in bytes.
 	Reserved int64 `json:"-"`
-	// Closed says why the GPU takes no new containers. It is a temporary state, so it is not part of
+	// Unavailable says why the GPU takes no new containers. It is a temporary state, so it is not part of
 	// the JSON.
-	Closed Closure `json:"-"`
+	Unavailable Unavailability `json:"-"`
 }
 
 // Topology groups the cores of a machine.

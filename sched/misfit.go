@@ -99,7 +99,7 @@ func reason(shortages []Shortage) string {
 	return strings.Join(words, ", ")
 }
 
-// Nameless returns the error for a reader who may not see who has closed GPUs.
+// Nameless returns the error for a reader who may not see who has unavailable GPUs.
 func (m *NoFit) Nameless() *NoFit {
 	shortages := slices.Clone(m.Shortages)
 	for i := range shortages {
@@ -117,7 +117,7 @@ func (m *NoFit) WithoutRules() *NoFit {
 		switch shortages[i].Kind {
 		case Excluded:
 			shortages[i].What = "its rules"
-		case Closed:
+		case Unschedulable:
 			shortages[i].Why, shortages[i].WhyNameless = "", ""
 		case Unsuited:
 			shortages[i].What = "something else"
@@ -126,7 +126,7 @@ func (m *NoFit) WithoutRules() *NoFit {
 	return &NoFit{&r, shortages}
 }
 
-// Nameless returns the shortage for a reader who may not see who has closed GPUs.
+// Nameless returns the shortage for a reader who may not see who has unavailable GPUs.
 func (l Shortage) Nameless() Shortage {
 	l.Why = l.WhyNameless
 	return l
@@ -145,7 +145,7 @@ func (l Shortage) Predicate() string {
 	switch l.Kind {
 	case Excluded:
 		return "does not meet " + l.What
-	case Closed:
+	case Unschedulable:
 		if l.Why != "" {
 			return "is " + l.What + ": " + l.Why
 		}

@@ -17,7 +17,7 @@ func TestARefusalExplainsItself(t *testing.T) {
 			NoFit{&titans, []Shortage{
 				{Host: "gpu2", Kind: NoGPU, Need: 2, What: "TITAN Xp"},
 				{Host: "gpu1", Kind: NoGPU, Need: 2, Free: 1, What: "TITAN Xp"},
-				{Host: "gpu3", Kind: Closed, What: "drained"},
+				{Host: "gpu3", Kind: Unschedulable, What: "drained"},
 			}},
 		},
 		{
@@ -37,9 +37,9 @@ func TestARefusalExplainsItself(t *testing.T) {
 		},
 		{
 			"no host has 1 core free: gpu9 is unreachable (only gpu9 will do: container db is there)",
-			NoFit{&besideDB, []Shortage{{Host: "gpu1", Kind: OtherHost, What: "gpu9"}, {Host: "gpu2", Kind: Closed, What: "drained"}, {Host: "gpu9", Kind: Closed, What: "unreachable"}}},
+			NoFit{&besideDB, []Shortage{{Host: "gpu1", Kind: OtherHost, What: "gpu9"}, {Host: "gpu2", Kind: Unschedulable, What: "drained"}, {Host: "gpu9", Kind: Unschedulable, What: "unreachable"}}},
 		},
-		{"no host can take a container: gpu1 is drained", NoFit{&Request{}, []Shortage{{Host: "gpu1", Kind: Closed, What: "drained"}}}},
+		{"no host can take a container: gpu1 is drained", NoFit{&Request{}, []Shortage{{Host: "gpu1", Kind: Unschedulable, What: "drained"}}}},
 	} {
 		if got := c.m.Error(); got != c.want {
 			t.Errorf("got  %q\nwant %q", got, c.want)
@@ -59,7 +59,7 @@ func TestAShortageNamesHostAndResource(t *testing.T) {
 		"gpu1 has no free port 80/tcp":          {Kind: NoPort, What: "port 80/tcp"},
 		"gpu1 has no core left to share":        {Kind: NoShared},
 		"no host is named gpu1":                 {Kind: OtherHost},
-		"gpu1 is without image debian:bookworm": {Kind: Closed, What: "without image debian:bookworm"},
+		"gpu1 is without image debian:bookworm": {Kind: Unschedulable, What: "without image debian:bookworm"},
 	} {
 		l.Host = "gpu1"
 		if got := l.String(); got != want {
@@ -68,12 +68,12 @@ func TestAShortageNamesHostAndResource(t *testing.T) {
 	}
 }
 
-func TestARefusalSaysWhichGPUsAreClosedAndWhy(t *testing.T) {
+func TestARefusalSaysWhichGPUsAreUnavailableAndWhy(t *testing.T) {
 	a100 := GPURequest{Model: "A100"}
 	for _, c := range []struct {
-		requests []GPURequest
-		closed   []string // of three A100 and a TITAN Xp
-		want     string
+		requests    []GPURequest
+		unavailable []string // of three A100 and a TITAN Xp
+		want        string
 	}{
 		{[]GPURequest{a100, a100, a100}, []string{"busy: used by python (pid 312, alice), outside any container"},
 			"h has 2× A100 free (1 unavailable: used by python (pid 312, alice), outside any container)"},
@@ -92,9 +92,9 @@ func TestARefusalSaysWhichGPUsAreClosedAndWhy(t *testing.T) {
 		h := &Host{Name: "h", Cores: CPUs(0)}
 		for i, model := range []string{"NVIDIA A100-SXM4-80GB", "NVIDIA A100-SXM4-80GB", "A100", "TITAN Xp"} {
 			gpu := GPU{UUID: string(rune('0' + i)), Index: string(rune('0' + i)), Model: model}
-			if i < len(c.closed) {
-				if c.closed[i] != "" {
-					gpu.Closed = ParseClosure(c.closed[i])
+			if i < len(c.unavailable) {
+				if c.unavailable[i] != "" {
+					gpu.Unavailable = ParseUnavailability(c.unavailable[i])
 				}
 			}
 			h.GPUs = append(h.GPUs, gpu)

@@ -148,7 +148,7 @@ func (h *Host) unsuitedGPUs(r *Request) (gpus []int) {
 	return gpus
 }
 
-// closing returns the host as if these GPUs were closed.
+// closing returns the host as if these GPUs were unavailable.
 func (h *Host) closing(gpus []int) *Host {
 	if len(gpus) == 0 {
 		return h
@@ -156,7 +156,7 @@ func (h *Host) closing(gpus []int) *Host {
 	rest := *h
 	rest.GPUs = slices.Clone(h.GPUs)
 	for _, i := range gpus {
-		rest.GPUs[i].Closed = Closure{Fault: GPUBlocked, Why: unsuitedWords}
+		rest.GPUs[i].Unavailable = Unavailability{Fault: GPUBlocked, Why: unsuitedWords}
 	}
 	return &rest
 }
@@ -170,7 +170,7 @@ func fitSuitedGPUs(h *Host, r *Request) (Shortage, bool) {
 	}
 	empty := Host{GPUs: slices.Clone(h.GPUs)}
 	for i := range empty.GPUs {
-		empty.GPUs[i].Closed, empty.GPUs[i].Reserved = Closure{}, 0
+		empty.GPUs[i].Unavailable, empty.GPUs[i].Reserved = Unavailability{}, 0
 	}
 	if _, later := fitGPUs(empty.closing(unsuited), r); later {
 		return shortage, false

@@ -134,9 +134,9 @@ func (h *Held) CountOnce(a, b *Grant) {
 	}
 }
 
-// FreeForShares returns the largest share that an open GPU of the host could take now, reservations aside.
+// FreeForShares returns the largest share that an available GPU of the host could take now, reservations aside.
 func (h *Host) FreeForShares(g *GPU) int64 {
-	if !g.Closed.IsZero() {
+	if !g.Unavailable.IsZero() {
 		return 0
 	}
 	return max(0, g.Shareable()-h.Held.gpus[g.UUID])
@@ -179,7 +179,7 @@ func (h *Host) findSpot(w *GPURequest, first bool) spot {
 }
 
 func (g *GPU) isOpenFor(w *GPURequest) bool {
-	return g.Closed.IsZero() && w.Share >= g.Reserved && w.takes(g)
+	return g.Unavailable.IsZero() && w.Share >= g.Reserved && w.takes(g)
 }
 
 // NoSlack is the [Host.Slack] of a request that joins no shared GPU.
@@ -219,7 +219,7 @@ func fitShare(h *Host, w *GPURequest) (Shortage, bool) {
 		shortage.Why = fmt.Sprint(reserved, " reserved for a queued container")
 		shortage.WhyNameless = shortage.Why
 	default:
-		shortage.Why, shortage.WhyNameless = h.closedReasons(func(i int) bool { return w.takes(&h.GPUs[i]) })
+		shortage.Why, shortage.WhyNameless = h.unavailableReasons(func(i int) bool { return w.takes(&h.GPUs[i]) })
 	}
 	return shortage, false
 }

@@ -12,7 +12,7 @@ func assign(h *Host, requests []GPURequest, used []bool) bool {
 		return true
 	}
 	for i, g := range h.GPUs {
-		if used[i] || !g.Closed.IsZero() || h.Held.HasGPU(g.UUID) || !requests[0].takes(&g) {
+		if used[i] || !g.Unavailable.IsZero() || h.Held.HasGPU(g.UUID) || !requests[0].takes(&g) {
 			continue
 		}
 		used[i] = true
@@ -66,7 +66,7 @@ func everyRequest(t *testing.T, h *Host, requests []GPURequest, more int) {
 func covers(h *Host, granted []string, requests []GPURequest) bool {
 	only := &Host{}
 	for _, g := range h.GPUs {
-		if slices.Contains(granted, g.UUID) && g.Closed.IsZero() && !h.Held.HasGPU(g.UUID) {
+		if slices.Contains(granted, g.UUID) && g.Unavailable.IsZero() && !h.Held.HasGPU(g.UUID) {
 			only.GPUs = append(only.GPUs, g)
 		}
 	}

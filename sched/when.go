@@ -44,8 +44,8 @@ func Shortages(h *Host, r *Request) (all []Shortage) {
 	if shortage, ok := r.Admits(h); !ok {
 		return []Shortage{shortage}
 	}
-	if h.Closed != "" {
-		return []Shortage{{Host: h.Name, Kind: Closed, What: h.Closed}}
+	if h.Unschedulable != "" {
+		return []Shortage{{Host: h.Name, Kind: Unschedulable, What: h.Unschedulable}}
 	}
 	for _, rule := range [...]func(*Host, *Request) (Shortage, bool){fitCPU, fitMemory, fitSuitedGPUs, fitPorts} {
 		if shortage, ok := rule(h, r); !ok {

@@ -165,7 +165,7 @@ func (c *Checkup) gather(ctx context.Context, others []*doctor.Host) *doctor.Fac
 			ctx, cancel := context.WithTimeout(ctx, trialTime)
 			defer cancel()
 			found := c.gpus.FindToolkitFaults(ctx)
-			f.Toolkit, f.SomeGiven, f.NoToolkit, f.CDI, f.Describe = found.Closed, !found.All, found.Missing, found.CDI, found.Remedy
+			f.Toolkit, f.SomeGiven, f.NoToolkit, f.CDI, f.Describe = found.Unavailable, !found.All, found.Missing, found.CDI, found.Remedy
 		})
 	}
 	if c.machine != nil {

@@ -54,7 +54,7 @@ func (a *Cluster) ping(w http.ResponseWriter, c *fleet.Call) error {
 // askVersion returns the answer of this node's engine to the call, or of another one if that is late.
 func (a *Cluster) askVersion(c *fleet.Call) ([]byte, error) {
 	nodes := a.StandIns()
-	if len(nodes) > 0 && a.Hosts.Answers(a.Cfg.Self) && !a.Closed(a.Cfg.Self) {
+	if len(nodes) > 0 && a.Hosts.Answers(a.Cfg.Self) && !a.Unschedulable(a.Cfg.Self) {
 		nodes = slices.Insert(nodes, 0, a.Cfg.Self)
 	}
 	for _, node := range nodes {
@@ -64,7 +64,7 @@ func (a *Cluster) askVersion(c *fleet.Call) ([]byte, error) {
 			return body, nil
 		}
 	}
-	if a.Closed(a.Cfg.Self) && a.Silent(c.Context(), a.Cfg.Self, fleet.PingLateness) {
+	if a.Unschedulable(a.Cfg.Self) && a.Silent(c.Context(), a.Cfg.Self, fleet.PingLateness) {
 		return nil, errors.New(`see "ddocker nodes"`)
 	}
 	return a.Hosts.GetOf(c.Context(), a.Cfg.Self, c.EnginePath(""), 0)

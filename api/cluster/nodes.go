@@ -21,11 +21,11 @@ import (
 	"ddocker/sched"
 )
 
-// nodeRow is a node with what is needed to hide who has its closed GPUs.
+// nodeRow is a node with what is needed to hide who has its unavailable GPUs.
 type nodeRow struct {
 	protocol.Node
-	nameless string          // Reason without them
-	closures []sched.Closure // from which Closed of each GPU was made
+	nameless    string                 // Reason without them
+	unavailable []sched.Unavailability // from which Closed of each GPU was made
 }
 
 func (a *Cluster) listNodes(w http.ResponseWriter, c *fleet.Call) error {
@@ -77,11 +77,11 @@ func missingWords(m ledger.Missing) string {
 	return strings.Join(parts, " and ") + ` are missing from its engine: see "ddocker doctor"`
 }
 
-// hideNames removes who has the node's closed GPUs.
+// hideNames removes who has the node's unavailable GPUs.
 func (r *nodeRow) hideNames() {
 	r.Reason = r.nameless
 	for i := range r.GPUs {
-		r.GPUs[i].Closed = r.closures[i].Nameless().String()
+		r.GPUs[i].Closed = r.unavailable[i].Nameless().String()
 	}
 }
 
@@ -90,34 +90,34 @@ func (a *Cluster) nodeRow(l *ledger.Ledger, n *ledger.Node, roles map[string]str
 	r := nodeRow{Node: protocol.Node{
 		ID: n.Node, Name: n.Name, Address: n.Address, State: "alive", Role: cmp.Or(roles[n.Node], string(consensus.Reading)),
 		Version: n.Version, Engine: n.Engine, Cores: h.Cores.Count(), FreeMilliCPU: h.FreeMilliCPU(),
-		Memory: h.Memory, FreeMemory: h.FreeMemory(), GPUs: []protocol.NodeGPU{}, Containers: h.Held.Containers, Reason: h.Closed,
+		Memory: h.Memory, FreeMemory: h.FreeMemory(), GPUs: []protocol.NodeGPU{}, Containers: h.Held.Containers, Reason: h.Unschedulable,
 		Store: n.Observed.Store, Labels: map[string]string{}, Order: status.DescribeOrder(n.Evacuation),
 	}}
 	maps.Copy(r.Labels, n.Labels)
 	switch {
 	case n.Node != a.Cfg.Self && !a.Cfg.Alive(n.Node):
 		r.State = "down"
-	case n.Observed.Closed != "":
-		r.State, r.Reason = "unready", n.Observed.Closed
+	case n.Observed.Unschedulable != "":
+		r.State, r.Reason = "unready", n.Observed.Unschedulable
 	case n.Drained != "":
 		r.State = "drained"
 	}
 	r.nameless = r.Reason
-	for _, closed := range withheld(n) {
-		r.Reason = joinReasons(r.Reason, closed.gpus+" "+closed.why.String())
-		r.nameless = joinReasons(r.nameless, closed.gpus+" "+closed.why.Nameless().String())
+	for _, unavailable := range withheld(n) {
+		r.Reason = joinReasons(r.Reason, unavailable.gpus+" "+unavailable.why.String())
+		r.nameless = joinReasons(r.nameless, unavailable.gpus+" "+unavailable.why.Nameless().String())
 	}
 	for _, gpu := range h.GPUs {
 		r.Driver, r.CUDA = cmp.Or(r.Driver, gpu.Traits.Driver), cmp.Or(r.CUDA, gpu.Traits.CUDA)
 		one := protocol.NodeGPU{
 			UUID: gpu.UUID, Index: gpu.Index, Model: gpu.Model, Profile: gpu.Profile, Memory: gpu.Memory,
-			Free: gpu.Closed.IsZero() && !h.Held.HasGPU(gpu.UUID), Closed: gpu.Closed.String(),
+			Free: gpu.Unavailable.IsZero() && !h.Held.HasGPU(gpu.UUID), Closed: gpu.Unavailable.String(),
 			Shared: h.Held.Shared(gpu.UUID), FreeForShares: h.FreeForShares(&gpu), Reserved: gpu.Reserved > 0, WhyUnshared: gpu.WhyUnshared(),
 		}
 		if one.WhyUnshared == "" {
 			one.Sharing = string(gpu.Sharing)
 		}
-		r.GPUs, r.closures = append(r.GPUs, one), append(r.closures, gpu.Closed)
+		r.GPUs, r.unavailable = append(r.GPUs, one), append(r.unavailable, gpu.Unavailable)
 	}
 	return r
 }
@@ -127,21 +127,21 @@ func joinReasons(reasons ...string) string {
 	return strings.Join(slices.DeleteFunc(reasons, func(why string) bool { return why == "" }), "; ")
 }
 
-// closedGPUs are GPUs that are closed for the same reason.
-type closedGPUs struct {
+// unavailableGPUs are GPUs that are unavailable for the same reason.
+type unavailableGPUs struct {
 	gpus string // such as "2 GPUs"
-	why  sched.Closure
+	why  sched.Unavailability
 }
 
 // withheld returns why the node does not offer some of its GPUs.
-func withheld(n *ledger.Node) (reasons []closedGPUs) {
-	var whys []sched.Closure
-	count := map[sched.Closure]int{}
+func withheld(n *ledger.Node) (reasons []unavailableGPUs) {
+	var whys []sched.Unavailability
+	count := map[sched.Unavailability]int{}
 	for _, c := range n.Observed.GPUs {
 		if slices.ContainsFunc(n.Capacity.GPUs, func(r sched.GPU) bool { return r.UUID == c.UUID }) {
 			continue
 		}
-		why := c.Closure()
+		why := c.Unavailability()
 		if count[why]++; count[why] == 1 {
 			whys = append(whys, why)
 		}
@@ -151,7 +151,7 @@ func withheld(n *ledger.Node) (reasons []closedGPUs) {
 		if count[why] == 1 {
 			gpus = "GPU"
 		}
-		reasons = append(reasons, closedGPUs{fmt.Sprintf("%d %s", count[why], gpus), why})
+		reasons = append(reasons, unavailableGPUs{fmt.Sprintf("%d %s", count[why], gpus), why})
 	}
 	return reasons
 }

@@ -95,8 +95,8 @@ func (f hostFacts) show() protocol.NowHost {
 	}
 	var holders map[string][]gpuHolder
 	h.Containers, holders = f.containers()
-	var closed []sched.Closure
-	h.GPUs, closed = f.gpus()
+	var unavailable []sched.Unavailability
+	h.GPUs, unavailable = f.gpus()
 	for i := range h.GPUs {
 		g := &h.GPUs[i]
 		held := len(holders[g.UUID]) > 0
@@ -109,10 +109,10 @@ func (f hostFacts) show() protocol.NowHost {
 		}
 		gpus.SortShares(g.Shares)
 		if f.said.silent {
-			closed[i] = sched.Closure{Fault: sched.GPUUnknown, Why: "host " + h.Name + " does not answer"}
+			unavailable[i] = sched.Unavailability{Fault: sched.GPUUnknown, Why: "host " + h.Name + " does not answer"}
 		}
-		g.State, g.Reason = gpus.StateOf(closed[i], held)
-		_, g.NamelessReason = gpus.StateOf(closed[i].Nameless(), held)
+		g.State, g.Reason = gpus.StateOf(unavailable[i], held)
+		_, g.NamelessReason = gpus.StateOf(unavailable[i].Nameless(), held)
 	}
 	slices.SortFunc(h.Containers, func(a, b protocol.NowContainer) int { return strings.Compare(a.Name, b.Name) })
 	return h
@@ -234,7 +234,7 @@ func formatForPage(s *status.Status) protocol.NowContainer {
 
 // gpus returns the GPUs that the host offers, then those that it only shows, and for each why the ledger
 // does not grant it.
-func (f *hostFacts) gpus() (list []protocol.NowGPU, closed []sched.Closure) {
+func (f *hostFacts) gpus() (list []protocol.NowGPU, unavailable []sched.Unavailability) {
 	list = make([]protocol.NowGPU, 0, len(f.row.GPUs))
 	for i, g := range f.row.GPUs {
 		var c protocol.NowGPU
@@ -243,17 +243,17 @@ func (f *hostFacts) gpus() (list []protocol.NowGPU, closed []sched.Closure) {
 		}
 		c.UUID, c.Index, c.Model, c.Profile, c.Memory = g.UUID, g.Index, g.Model, g.Profile, g.Memory
 		c.FreeForShares = g.FreeForShares
-		list, closed = append(list, c), append(closed, f.row.closures[i])
+		list, unavailable = append(list, c), append(unavailable, f.row.unavailable[i])
 	}
 	for _, r := range f.said.GPUs {
 		if slices.ContainsFunc(f.row.GPUs, func(g protocol.NodeGPU) bool { return g.UUID == r.UUID }) {
 			continue
 		}
-		why := sched.Closure{Fault: sched.GPUBlocked, Why: "not offered to the cluster yet"}
-		if at := slices.IndexFunc(f.node.Observed.GPUs, func(c ledger.ClosedGPU) bool { return c.UUID == r.UUID }); at >= 0 {
-			why = f.node.Observed.GPUs[at].Closure()
+		why := sched.Unavailability{Fault: sched.GPUBlocked, Why: "not offered to the cluster yet"}
+		if at := slices.IndexFunc(f.node.Observed.GPUs, func(c ledger.UnavailableGPU) bool { return c.UUID == r.UUID }); at >= 0 {
+			why = f.node.Observed.GPUs[at].Unavailability()
 		}
-		list, closed = append(list, protocol.NowGPU{GPUReading: r}), append(closed, why)
+		list, unavailable = append(list, protocol.NowGPU{GPUReading: r}), append(unavailable, why)
 	}
-	return list, closed
+	return list, unavailable
 }

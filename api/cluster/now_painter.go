@@ -162,7 +162,7 @@ func (p *painter) readLedger() {
 			}
 			p.hosts = append(p.hosts, h)
 			if h.node == n && h.role == roles[n.Node] && h.gone == p.Gone(n.Node) &&
-				(l.Index() == p.index || h.buffer == capacity.Buffer && l.StillPlaced(n.Node, h.placed) && sameOwners(l, n, h.given) && closedAlike(capacity.GPUs, h.row.closures)) {
+				(l.Index() == p.index || h.buffer == capacity.Buffer && l.StillPlaced(n.Node, h.placed) && sameOwners(l, n, h.given) && unavailableAlike(capacity.GPUs, h.row.unavailable)) {
 				continue
 			}
 			h.node, h.role, h.gone, h.buffer = n, roles[n.Node], p.Gone(n.Node), capacity.Buffer
@@ -176,8 +176,8 @@ func (p *painter) readLedger() {
 	})
 }
 
-func closedAlike(gpus []sched.GPU, closures []sched.Closure) bool {
-	return slices.EqualFunc(gpus, closures, func(g sched.GPU, closed sched.Closure) bool { return g.Closed == closed })
+func unavailableAlike(gpus []sched.GPU, reasons []sched.Unavailability) bool {
+	return slices.EqualFunc(gpus, reasons, func(g sched.GPU, unavailable sched.Unavailability) bool { return g.Unavailable == unavailable })
 }
 
 // askHosts asks all hosts, or those whose turn it is, and takes the answers that come in time. No host has

@@ -88,10 +88,10 @@ func TestADryRunAnswersForAHiddenImageAsForOneThatDoesNotExist(t *testing.T) {
 	})
 }
 
-func TestADryRunSaysThatGPUsAreClosedForAFault(t *testing.T) {
+func TestADryRunSaysThatGPUsAreUnavailableForAFault(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		device := apitest.GPU("GPU-n1", "0", "TITAN Xp", 12)
-		device.Closed, device.Fault = "Xid 48", gpu.FaultNeedsReset
+		device.Unavailable, device.Fault = "Xid 48", gpu.FaultNeedsReset
 		w.Hosts[0].Machine.Plug(device)
 		time.Sleep(3 * time.Minute)
 		w.Hosts[0].Want(http.StatusOK, "it has a GPU that is withheld: see", wire.Post, "/ddocker/why", `{"Image":"busybox","HostConfig":{`+oneGPU+`}}`)

@@ -17,7 +17,7 @@ import (
 )
 
 // A host may stop giving GPUs after a container was made there. Its holder then makes the container anew, so that it
-// gets them in another way, or closes the GPUs. In that case a container that has never run moves to another host.
+// gets them in another way, or makes the GPUs unavailable. In that case a container that has never run moves to another host.
 
 // wantsGPUs reports whether the placement, which may be nil, has GPUs and does not wait in the queue. The queue has its
 // own way around such hosts.
@@ -171,9 +171,9 @@ func (a *Containers) moveToGPUs(ctx context.Context, placement string) (ledger.T
 	return ledger.Target{Node: now.Node, Container: now.Container, Name: now.Name, Placement: now}, true
 }
 
-// hasFaultyGPU reports whether one of the granted GPUs is closed, and not only because others use it.
+// hasFaultyGPU reports whether one of the granted GPUs is unavailable, and not only because others use it.
 func hasFaultyGPU(h *sched.Host, g *sched.Grant) bool {
 	return h != nil && slices.ContainsFunc(h.GPUs, func(c sched.GPU) bool {
-		return slices.Contains(g.GPUs, c.UUID) && (c.Closed.Fault == sched.GPUWithheld || c.Closed.Fault == sched.GPULost)
+		return slices.Contains(g.GPUs, c.UUID) && (c.Unavailable.Fault == sched.GPUWithheld || c.Unavailable.Fault == sched.GPULost)
 	})
 }

@@ -94,7 +94,7 @@ func (a *Fleet) askHolder(ctx context.Context, node, path string, query url.Valu
 	ctx, done := a.whileMachineAnswers(ctx, node)
 	defer done()
 	// A host that has just returned is asked before gossip knows that: a proxy inspects its backends only once then.
-	if closed := a.Closed(node); closed || !a.Hosts.Answers(node) {
+	if closed := a.Unschedulable(node); closed || !a.Hosts.Answers(node) {
 		wait := PingLateness
 		if closed || a.Gone(node) {
 			wait = Patience
@@ -149,6 +149,6 @@ func (a *Fleet) IsMachineSilent(node string) bool {
 // MayServe reports whether the containers of a node probably run on, although a request to its engine has failed with err.
 func (a *Fleet) MayServe(node string, err error) bool {
 	refused, answered := errors.AsType[*wire.StatusError](err)
-	isEngineDown := answered && refused.Status == http.StatusBadGateway || a.Closed(node)
+	isEngineDown := answered && refused.Status == http.StatusBadGateway || a.Unschedulable(node)
 	return !isEngineDown && !a.IsMachineSilent(node)
 }

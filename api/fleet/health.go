@@ -21,20 +21,20 @@ func (a *Fleet) Reachable(id string) bool {
 	return !a.Hosts.cut[id]
 }
 
-// Closed reports whether the ledger says that the node cannot accept anything at the moment.
-func (a *Fleet) Closed(node string) (closed bool) {
+// Unschedulable reports whether the ledger says that the node cannot accept anything at the moment.
+func (a *Fleet) Unschedulable(node string) (closed bool) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		n := l.Node(node)
-		closed = n != nil && n.Observed.Closed != ""
+		closed = n != nil && n.Observed.Unschedulable != ""
 	})
 	return closed
 }
 
 // Silent reports whether a node does not answer. It asks only nodes that did not answer before, or
-// that are closed, and waits that long at most. It waits only as long as a list does if the node is
-// closed, or if not even its agent answers.
+// that are unschedulable, and waits that long at most. It waits only as long as a list does if the node is
+// unschedulable, or if not even its agent answers.
 func (a *Fleet) Silent(ctx context.Context, node string, wait time.Duration) bool {
-	closed := a.Closed(node)
+	closed := a.Unschedulable(node)
 	if a.Hosts.Answers(node) && !closed {
 		return false
 	}

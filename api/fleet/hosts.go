@@ -110,7 +110,7 @@ func (h *Hosts) Answers(id string) bool {
 
 // AgentAnswers reports whether the node is expected to answer a question that does not need its engine.
 func (h *Hosts) AgentAnswers(id string) bool {
-	return id == h.api.Cfg.Self || h.Answers(id) || h.api.Closed(id) && !h.api.Gone(id) && h.api.Reachable(id)
+	return id == h.api.Cfg.Self || h.Answers(id) || h.api.Unschedulable(id) && !h.api.Gone(id) && h.api.Reachable(id)
 }
 
 // NoteSilent notes that the node did not answer in time. From then on it is probed until it answers.

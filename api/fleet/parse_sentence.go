@@ -11,7 +11,7 @@ import (
 // naming finds the words by which a message names things of users. Each group of its pattern has a name,
 // which says what the words in it are: see phraseOf.
 var naming = regexp.MustCompile(`(?s)` + strings.Join([]string{
-	// Who has a closed GPU.
+	// Who has an unavailable GPU.
 	`used by (?P<somebody>container [\w.-]+, (?:which was not granted it|which the cluster does not know|made outside the cluster, though [\w.-]+ was granted it))`,
 	`used by (?P<somebody>.*? \(pid \d+, .*?\)), outside any container`,
 	`parts of it are held by (?P<somebody>[\w.-]+)`,

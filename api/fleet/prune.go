@@ -53,10 +53,10 @@ func (h *Hosts) Take(c *Call, query url.Values, list []Host) []Answer {
 	return answers
 }
 
-// checkEngine returns an error unless the node's engine answers soon. That of a closed host must describe
+// checkEngine returns an error unless the node's engine answers soon. That of an unschedulable host must describe
 // itself, because it also answers pings while its containerd hangs.
 func (h *Hosts) checkEngine(ctx context.Context, id string) error {
-	if _, err := h.Get(ctx, id, "/_ping", nil); err != nil || !h.api.Closed(id) {
+	if _, err := h.Get(ctx, id, "/_ping", nil); err != nil || !h.api.Unschedulable(id) {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, OwnPatience)

@@ -43,7 +43,7 @@ func (a *Fleet) standIns(speaks int) (ids []string) {
 	at := slices.IndexFunc(all, func(h Host) bool { return h.ID == a.Cfg.Self })
 	for _, h := range slices.Concat(all[at+1:], all[:at]) {
 		n := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Node { return l.Node(h.ID) })
-		if n == nil || n.Speaks < speaks || n.Observed.Closed != "" || !a.Hosts.Answers(h.ID) {
+		if n == nil || n.Speaks < speaks || n.Observed.Unschedulable != "" || !a.Hosts.Answers(h.ID) {
 			continue
 		}
 		if ids = append(ids, h.ID); len(ids) == Tries {
@@ -58,7 +58,7 @@ func (a *Fleet) standIns(speaks int) (ids []string) {
 func (a *Fleet) WorkingHost(ctx context.Context) string { return a.workingHost(ctx, a.StandIns()) }
 
 func (a *Fleet) workingHost(ctx context.Context, others []string) string {
-	if len(others) == 0 || !a.Closed(a.Cfg.Self) && a.pings(ctx, a.Cfg.Self) {
+	if len(others) == 0 || !a.Unschedulable(a.Cfg.Self) && a.pings(ctx, a.Cfg.Self) {
 		return a.Cfg.Self
 	}
 	for _, id := range others {

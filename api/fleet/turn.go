@@ -55,7 +55,7 @@ func (a *Fleet) JoinQueue(ctx context.Context, p *ledger.Placement, start ledger
 	}
 	now, err := a.change(ctx, ledger.Command{Wake: wake})
 	if err != nil {
-		return ledger.TargetOf(p), a.addClosure(p.Node, err)
+		return ledger.TargetOf(p), a.addUnschedulableReason(p.Node, err)
 	}
 	return ledger.TargetOf(cmp.Or(now, p)), nil
 }
@@ -69,15 +69,15 @@ func (a *Fleet) change(ctx context.Context, c ledger.Command) (*ledger.Placement
 	return result.Placement, err
 }
 
-// addClosure adds to the refusal of a place in the queue that the host is closed, if it is. The ledger names
+// addUnschedulableReason adds to the refusal of a place in the queue that the host is unschedulable, if it is. The ledger names
 // only what a plain start lacks.
-func (a *Fleet) addClosure(node string, err error) error {
+func (a *Fleet) addUnschedulableReason(node string, err error) error {
 	if !wire.IsRefused(err, ledger.Full) {
 		return err
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if h := l.Host(node); h != nil && h.Closed != "" {
-			err = ledger.RefusalIn(err).Between("", fmt.Sprintf("; it cannot be queued while %s is %s", h.Name, h.Closed))
+		if h := l.Host(node); h != nil && h.Unschedulable != "" {
+			err = ledger.RefusalIn(err).Between("", fmt.Sprintf("; it cannot be queued while %s is %s", h.Name, h.Unschedulable))
 		}
 	})
 	return err

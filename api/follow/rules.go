@@ -107,7 +107,7 @@ func mayLeave(p *ledger.Placement) bool {
 
 // isOpenFor reports whether the node takes containers, and could take this container if its files were there.
 func isOpenFor(l *ledger.Ledger, p *ledger.Placement, node string) bool {
-	if l.Host(node).Closed != "" || !l.CouldHold(node, &ledger.Reserve{Request: p.Request}) {
+	if l.Host(node).Unschedulable != "" || !l.CouldHold(node, &ledger.Reserve{Request: p.Request}) {
 		return false
 	}
 	return l.Eligibility(p, ledger.ForMove).AtLeast(ledger.Lasting).Ignoring(ledger.RuleFiles).Allows(node)

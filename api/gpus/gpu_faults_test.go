@@ -171,7 +171,7 @@ func TestGPUsOpenWhenAMissingSpecificationIsWritten(t *testing.T) {
 		h.describe("GPU-n1", "GPU-n1b")
 		time.Sleep(30 * time.Second)
 		if got := h.reasons(); len(got) > 0 {
-			t.Errorf("the GPUs stay closed: %q", got)
+			t.Errorf("the GPUs stay unavailable: %q", got)
 		}
 	})
 }
@@ -203,7 +203,7 @@ func TestARestartKeepsAContainerWithAutoRemoveWhoseSpecificationIsGone(t *testin
 	})
 }
 
-func TestOnlyTheGPUThatCannotBeGivenIsClosed(t *testing.T) {
+func TestOnlyTheGPUThatCannotBeGivenIsUnavailable(t *testing.T) {
 	for kit, spoil := range map[enginetest.Toolkit]func(gpuHost){
 		enginetest.CDI:  func(h gpuHost) { h.describe("GPU-gone", "GPU-n1b") },
 		enginetest.Hook: func(h gpuHost) { h.remove("nvidia.yaml"); h.Twin.SetGPUs("GPU-gone", "GPU-n1b") },
@@ -290,7 +290,7 @@ func TestAGPUThatNeedsAResetStartsNothing(t *testing.T) {
 		h.starts("runs", "start", "n1")
 		h.create("job")
 		a, b := apitest.GPU("GPU-n1", "0", "TITAN Xp", 12), apitest.GPU("GPU-n1b", "1", "TITAN Xp", 12)
-		a.Closed, a.Fault, b.Closed, b.Fault = "Xid 48", gpu.FaultNeedsReset, "Xid 48", gpu.FaultNeedsReset
+		a.Unavailable, a.Fault, b.Unavailable, b.Fault = "Xid 48", gpu.FaultNeedsReset, "Xid 48", gpu.FaultNeedsReset
 		h.Machine.Plug(a, b)
 		h.starts("job", "start", "n2")
 		h.Want(http.StatusConflict, "is withheld: Xid 48", wire.Post, "/v1.41/containers/runs/restart", "")

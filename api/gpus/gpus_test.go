@@ -209,7 +209,7 @@ func TestGPUsThatTheDriverNoLongerTellsOfStayListed(t *testing.T) {
 
 func TestStateOfAGPUIsWhatItsHostToldUnlessSomebodyHasIt(t *testing.T) {
 	for _, c := range []struct {
-		closed      string
+		unavailable string
 		held        bool
 		state, want string
 	}{
@@ -223,8 +223,8 @@ func TestStateOfAGPUIsWhatItsHostToldUnlessSomebodyHasIt(t *testing.T) {
 		{"also registered by host n2, but a card can only be in one machine", false, protocol.GPUUnknown, "also registered by host n2, but a card can only be in one machine"},
 		{"also registered by host n2, but a card can only be in one machine", true, protocol.GPUHeld, "also registered by host n2, but a card can only be in one machine"},
 	} {
-		if state, reason := gpus.StateOf(closure(c.closed), c.held); state != c.state || reason != c.want {
-			t.Errorf("%q, held %v: got %s: %q", c.closed, c.held, state, reason)
+		if state, reason := gpus.StateOf(unavailability(c.unavailable), c.held); state != c.state || reason != c.want {
+			t.Errorf("%q, held %v: got %s: %q", c.unavailable, c.held, state, reason)
 		}
 	}
 }
@@ -371,10 +371,10 @@ func TestUsersWithTheirOwnInSightSeeNoOthersOnGPUs(t *testing.T) {
 	})
 }
 
-// closure returns the closure with this text. A GPU without one is open.
-func closure(text string) sched.Closure {
+// unavailability returns the reason with this text. A GPU without one is open.
+func unavailability(text string) sched.Unavailability {
 	if text == "" {
-		return sched.Closure{}
+		return sched.Unavailability{}
 	}
-	return sched.ParseClosure(text)
+	return sched.ParseUnavailability(text)
 }

@@ -8,11 +8,11 @@ import (
 
 // knownGPUs is what the ledger knows about the GPUs of one host.
 type knownGPUs struct {
-	list    []knownGPU
-	closed  []ledger.ClosedGPU              // reported by the host, offered to the cluster or not
-	holders map[string]*protocol.CardHolder // containers by the UUIDs of their GPUs
-	users   map[string]*protocol.CardHolder // containers by their IDs
-	shares  map[string][]protocol.GPUShare  // by the UUIDs of their GPUs, sorted by name
+	list        []knownGPU
+	unavailable []ledger.UnavailableGPU         // reported by the host, offered to the cluster or not
+	holders     map[string]*protocol.CardHolder // containers by the UUIDs of their GPUs
+	users       map[string]*protocol.CardHolder // containers by their IDs
+	shares      map[string][]protocol.GPUShare  // by the UUIDs of their GPUs, sorted by name
 }
 
 // knownGPU is a device that a host offers to the cluster.
@@ -29,7 +29,7 @@ func gpusOf(l *ledger.Ledger, node string) *knownGPUs {
 	if n == nil {
 		return k
 	}
-	k.closed = n.Observed.GPUs
+	k.unavailable = n.Observed.GPUs
 	for _, gpu := range h.GPUs {
 		k.list = append(k.list, knownGPU{GPU: gpu, free: h.FreeForShares(&gpu)})
 	}

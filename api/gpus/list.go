@@ -19,10 +19,10 @@ import (
 // GPUs answers requests about GPUs.
 type GPUs struct{ *fleet.Fleet }
 
-// gpuRow is a GPU with the closure from which its State and Reason were made.
+// gpuRow is a GPU with the reason from which its State and Reason were made.
 type gpuRow struct {
 	protocol.GPU
-	closed sched.Closure
+	unavailable sched.Unavailability
 }
 
 // List answers with the GPUs of all hosts: what the hosts report about them, and which
@@ -92,9 +92,9 @@ func (k *knownGPUs) shown(host string, state *gpu.State, g *gpu.GPU) gpuRow {
 	}
 	if device := k.find(g.UUID); device != nil {
 		device.seen, r.FreeForShares = true, device.free
-		r.setState(device.Closed)
-	} else if at := slices.IndexFunc(k.closed, func(closed ledger.ClosedGPU) bool { return closed.UUID == g.UUID }); at >= 0 {
-		r.setState(k.closed[at].Closure())
+		r.setState(device.Unavailable)
+	} else if at := slices.IndexFunc(k.unavailable, func(unavailable ledger.UnavailableGPU) bool { return unavailable.UUID == g.UUID }); at >= 0 {
+		r.setState(k.unavailable[at].Unavailability())
 	} else {
 		r.State, r.Reason = protocol.GPUUnknown, "not offered to the cluster yet"
 	}
@@ -113,26 +113,26 @@ func (k *knownGPUs) missing(host string, state *gpu.State, device *knownGPU) gpu
 	return r
 }
 
-func (r *gpuRow) setState(closed sched.Closure) {
-	r.closed = closed
-	r.State, r.Reason = StateOf(closed, r.Container != nil)
+func (r *gpuRow) setState(unavailable sched.Unavailability) {
+	r.unavailable = unavailable
+	r.State, r.Reason = StateOf(unavailable, r.Container != nil)
 }
 
 // StateOf returns a GPU's state and reason, from why the ledger does not grant it and whether a container holds it.
-func StateOf(closed sched.Closure, held bool) (state, reason string) {
-	if reason = closed.Reason(); closed.Fault == sched.GPUWithheld { // no state says that
-		reason = closed.String()
+func StateOf(unavailable sched.Unavailability, held bool) (state, reason string) {
+	if reason = unavailable.Reason(); unavailable.Fault == sched.GPUWithheld { // no state says that
+		reason = unavailable.String()
 	}
 	switch {
-	case closed.Fault == sched.GPULost:
+	case unavailable.Fault == sched.GPULost:
 		return protocol.GPULost, reason
-	case closed.Fault == sched.GPUUnknown:
+	case unavailable.Fault == sched.GPUUnknown:
 		return protocol.GPUUnknown, reason
 	case held:
 		return protocol.GPUHeld, reason
-	case closed.Fault == sched.GPUBusy:
+	case unavailable.Fault == sched.GPUBusy:
 		return protocol.GPUBusy, reason
-	case !closed.IsZero():
+	case !unavailable.IsZero():
 		return protocol.GPUUnknown, reason
 	}
 	return protocol.GPUFree, reason
@@ -169,8 +169,8 @@ func (a *GPUs) hideOthers(c *fleet.Call, rows []gpuRow) {
 			r.Container = &protocol.CardHolder{}
 		}
 		r.Processes = slices.DeleteFunc(r.Processes, func(p protocol.GPUProcess) bool { return !sees(p.Owner) })
-		if r.closed.By != "" {
-			r.setState(r.closed.Nameless())
+		if r.unavailable.By != "" {
+			r.setState(r.unavailable.Nameless())
 		}
 		if r.State == protocol.GPUBusy {
 			r.Reason = ""

@@ -73,7 +73,7 @@ func (a *Images) bringQuery(id, name string) url.Values {
 // watchEngine cancels a transfer to a node whose engine is dead. It returns when ctx ends.
 func (a *Images) watchEngine(ctx context.Context, node string, cancel context.CancelCauseFunc) {
 	for clock.Sleep(ctx, local.Heartbeat) {
-		if a.Closed(node) && a.awaitEngine(ctx, node) != nil {
+		if a.Unschedulable(node) && a.awaitEngine(ctx, node) != nil {
 			cancel(a.NoEngine(node))
 		}
 	}

@@ -117,7 +117,7 @@ func (a *Images) chooseCodeHost(c *fleet.Call, base ledger.FoundImage) (string, 
 		return "", &wire.StatusError{Status: http.StatusConflict, Message: fmt.Sprintf(
 			`image %s is on host %s, whose ddocker is too old to add a directory to it: an admin can upgrade it with "ddocker setup --upgrade"`, ref, list[0].Name)}
 	}
-	open := slices.IndexFunc(able, func(one imageCopy) bool { return !a.Closed(one.ID) })
+	open := slices.IndexFunc(able, func(one imageCopy) bool { return !a.Unschedulable(one.ID) })
 	return able[max(0, open)].ID, nil
 }
 

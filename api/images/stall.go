@@ -24,13 +24,13 @@ const (
 	askAgain = time.Second
 )
 
-// stalls has the time since when each host has been late or closed.
+// stalls has the time since when each host has been late or unschedulable.
 type stalls struct {
 	mu    sync.Mutex
 	since map[string]time.Time // by node
 }
 
-// WatchStalls records the hosts that are late or closed, until ctx ends. So a request does not begin a new wait
+// WatchStalls records the hosts that are late or unschedulable, until ctx ends. So a request does not begin a new wait
 // for an engine that has been dead for long.
 func (a *Images) WatchStalls(ctx context.Context) {
 	var last map[string]time.Time
@@ -50,8 +50,8 @@ func (a *Images) WatchStalls(ctx context.Context) {
 	}
 }
 
-// isWell reports whether the node is neither late nor closed.
-func (a *Images) isWell(node string) bool { return a.Hosts.Answers(node) && !a.Closed(node) }
+// isWell reports whether the node is neither late nor unschedulable.
+func (a *Images) isWell(node string) bool { return a.Hosts.Answers(node) && !a.Unschedulable(node) }
 
 // patienceLeft returns how much longer a wait that began at this time may last for the node.
 func (a *Images) patienceLeft(node string, began time.Time) time.Duration {
@@ -90,7 +90,7 @@ func (a *Images) AwaitSource(ctx context.Context, id string) {
 	if slices.ContainsFunc(on, a.isWell) || !slices.ContainsFunc(on, hopeful) || a.awaitEngine(ctx, on...) != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, fleet.PingLateness) // a host may be closed for another reason
+	ctx, cancel := context.WithTimeout(ctx, fleet.PingLateness) // a host may be unschedulable for another reason
 	defer cancel()
 	for !slices.ContainsFunc(on, a.isWell) && clock.Sleep(ctx, askAgain/4) {
 	}

@@ -19,7 +19,7 @@ import (
 	"ddocker/machine/engine/enginetest"
 )
 
-// stall hangs the host's engine for twenty seconds. It returns when the host is closed and all others have found it late.
+// stall hangs the host's engine for twenty seconds. It returns when the host is unschedulable and all others have found it late.
 func stall(w *apitest.World, h *apitest.Host) {
 	h.Twin.Hang()
 	time.AfterFunc(20*time.Second, h.Twin.Unhang)
@@ -28,7 +28,7 @@ func stall(w *apitest.World, h *apitest.Host) {
 	for _, other := range w.Hosts {
 		other.API.Hosts.NoteSilent(h.ID)
 	}
-	if !h.API.Closed(h.ID) {
+	if !h.API.Unschedulable(h.ID) {
 		w.Fatalf("%s is not closed", h.ID)
 	}
 }

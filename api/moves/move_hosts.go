@@ -189,7 +189,7 @@ func (m *planner) rankHosts(only string, resized bool) (ids []string) {
 		for _, h := range l.Hosts() {
 			switch shortage, admitted := r.Admits(h); {
 			case h.ID == m.p.Node:
-				drained = h.Closed != ""
+				drained = h.Unschedulable != ""
 			case only != "" && h.ID != only:
 			case !m.Hosts.Answers(h.ID) || l.Node(h.ID).IsJoining():
 				m.passed = append(m.passed, h.Name+" does not answer")

@@ -146,7 +146,7 @@ const noPossibleStandby = `no other host has the size and GPU model for it, meet
 
 func (v View) hasPossibleStandby(l *ledger.Ledger, p *ledger.Placement) bool {
 	return slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool {
-		isAvailable := v.Alive(n.Node) && n.Closed() == ""
+		isAvailable := v.Alive(n.Node) && n.Unschedulable() == ""
 		return n.Node != p.Node && isAvailable && l.Eligibility(p, ledger.ForStandby).Allows(n.Node)
 	})
 }

@@ -147,8 +147,8 @@ func (a *Volumes) chooseTarget(ctx context.Context, o *ledger.Object, v fleet.Ve
 			case h.ID == o.Home, only != nil && h.ID != only.Node:
 			case !a.Hosts.Answers(h.ID):
 				passed = append(passed, h.Name+" does not answer")
-			case h.Closed != "":
-				passed = append(passed, h.Name+" takes nothing new ("+h.Closed+")")
+			case h.Unschedulable != "":
+				passed = append(passed, h.Name+" takes nothing new ("+h.Unschedulable+")")
 			case pin != nil:
 				passed = append(passed, l.ExplainPin(o, pin))
 			default:

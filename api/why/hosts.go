@@ -19,8 +19,8 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 	ahead := l.Ahead(asks.ID, now)
 	rulesOut, refusal := findExclusions(l, r, p, may)
 	for _, host := range l.Hosts() {
-		h, closed := new(*host), host.Closed
-		h.Closed = "" // or that is all that it lacks
+		h, closed := new(*host), host.Unschedulable
+		h.Unschedulable = "" // or that is all that it lacks
 		one := protocol.HostReason{Host: h.Name, Free: "-", Lacks: "-", InWay: []protocol.InWay{}}
 		answers, joining := a.Hosts.Answers(h.ID), l.Node(h.ID).IsJoining()
 		var whenEmpty sched.Shortage
@@ -47,7 +47,7 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 			one.Reason = "it does not answer"
 		case joining:
 			one.Reason = "it is just joining"
-		case closed != "" && (p == nil || p.Waits()): // a plain start works on a closed host
+		case closed != "" && (p == nil || p.Waits()): // a plain start works on an unschedulable host
 			one.Reason = closed
 		case isOut:
 			one.Reason, one.OnlyCapacity = x.Reason(), x.Severity == ledger.Queueable
@@ -94,14 +94,14 @@ func never(hosts []protocol.HostReason) bool {
 	return !slices.ContainsFunc(hosts, func(h protocol.HostReason) bool { return !h.Never })
 }
 
-// lackedGPUState returns the state of a closed GPU that would do for the request, such as "busy", if the host lacks
+// lackedGPUState returns the state of an unavailable GPU that would do for the request, such as "busy", if the host lacks
 // GPUs for it. Otherwise it returns "".
 func lackedGPUState(h *sched.Host, r *sched.Request) string {
 	if !lacksGPUs(h, r) {
 		return ""
 	}
 	for i := range h.GPUs {
-		if state := h.GPUs[i].Closed.State(); state != "" && gpus.Matches(r, &h.GPUs[i]) {
+		if state := h.GPUs[i].Unavailable.State(); state != "" && gpus.Matches(r, &h.GPUs[i]) {
 			return state
 		}
 	}

@@ -27,7 +27,7 @@ type Waiter struct {
 	why waitReasons
 }
 
-// waitReasons says why a container waits: for its owner without who has closed GPUs, and for other users also
+// waitReasons says why a container waits: for its owner without who has unavailable GPUs, and for other users also
 // without its rules.
 type waitReasons struct{ owner, others string }
 
@@ -196,14 +196,14 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 	for _, h := range hosts {
 		at, known := l.FitsAt(p, h.ID, now)
 		if _, asked := p.Request.Admits(h); asked && a.Gone(h.ID) {
-			noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Closed, What: "down"})
+			noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Unschedulable, What: "down"})
 		} else if shortage, ok := sched.Fit(h, &p.Request); !ok {
 			noFit.Shortages = append(noFit.Shortages, shortage)
 		} else if kept.For(h.ID, p, &p.Request, now) != nil {
-			noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Closed, What: "reserved for another queued container"})
+			noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Unschedulable, What: "reserved for another queued container"})
 			continue
 		} else if retry := l.RetryAt(p, h.ID, now); !retry.IsZero() {
-			noFit.Shortages, at = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Closed, What: describeSkip(p)}), retry
+			noFit.Shortages, at = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Unschedulable, What: describeSkip(p)}), retry
 		}
 		if known && a.Hosts.Answers(h.ID) && (all.fitsAt == nil || at.Before(*all.fitsAt)) {
 			all.fitsAt = &at

@@ -117,12 +117,12 @@ func (a *Explainer) explainStopped(l *ledger.Ledger, s *status.Status, now time.
 		return ""
 	case s.Is(ledger.Old):
 		return where + "."
-	case !l.CouldHold(p.Node, reservationOf(p)), h.Closed == "" && !l.CouldWake(p):
+	case !l.CouldHold(p.Node, reservationOf(p)), h.Unschedulable == "" && !l.CouldWake(p):
 		return where + ", which could not take it even if it were empty."
 	case !a.Hosts.Answers(p.Node):
 		return where + ", which does not answer."
-	case h.Closed != "":
-		return fmt.Sprintf(`%s, which is %s. It cannot be queued there: start it with "ddocker start %s" when the host has free resources, or add --move to start it elsewhere.`, where, h.Closed, p.Name)
+	case h.Unschedulable != "":
+		return fmt.Sprintf(`%s, which is %s. It cannot be queued there: start it with "ddocker start %s" when the host has free resources, or add --move to start it elsewhere.`, where, h.Unschedulable, p.Name)
 	case p.PresentExcess().IsStop(): // a plain start would end in the same way
 		return where + "."
 	case p.IsDoneJob():

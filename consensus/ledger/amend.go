@@ -10,18 +10,18 @@ import (
 // Amend is an Observe that lists only what differs from the node's observation in the ledger. It has
 // the effect of the whole Observe, or is refused because that observation has changed.
 type Amend struct {
-	Node     string `json:"node"`
-	Revision uint64 `json:"of"` // of the observation that it changes
-	Seen     uint64 `json:"seen,omitempty"`
-	Closed   string `json:"closed,omitempty"`
-	Store    string `json:"store,omitempty"`
+	Node          string `json:"node"`
+	Revision      uint64 `json:"of"` // of the observation that it changes
+	Seen          uint64 `json:"seen,omitempty"`
+	Unschedulable string `json:"closed,omitempty"`
+	Store         string `json:"store,omitempty"`
 
-	Containers edit[Outsider]     `json:"containers,omitzero"`
-	Ports      edit[sched.Socket] `json:"ports,omitzero"`
-	Addresses  edit[string]       `json:"addresses,omitzero"`
-	GPUs       edit[ClosedGPU]    `json:"cards,omitzero"`
-	Images     edit[Holding]      `json:"holdings,omitzero"`
-	Mounts     edit[Mount]        `json:"mounts,omitzero"`
+	Containers edit[Outsider]       `json:"containers,omitzero"`
+	Ports      edit[sched.Socket]   `json:"ports,omitzero"`
+	Addresses  edit[string]         `json:"addresses,omitzero"`
+	GPUs       edit[UnavailableGPU] `json:"cards,omitzero"`
+	Images     edit[Holding]        `json:"holdings,omitzero"`
+	Mounts     edit[Mount]          `json:"mounts,omitzero"`
 }
 
 // Report returns the command that makes o the node's observation: an Amend where the ledger can
@@ -33,7 +33,7 @@ func (l *Ledger) Report(o Observe) Command {
 	}
 	was := &n.Observed
 	return Command{Amend: &Amend{
-		Node: o.Node, Revision: n.revision, Seen: o.Seen, Closed: o.Closed, Store: o.Store,
+		Node: o.Node, Revision: n.revision, Seen: o.Seen, Unschedulable: o.Unschedulable, Store: o.Store,
 		Containers: newEdit(was.Containers, o.Containers),
 		Ports:      newEdit(was.Ports, o.Ports),
 		Addresses:  newEdit(was.Addresses, o.Addresses),
@@ -50,7 +50,7 @@ func (l *Ledger) amend(c *Amend) Result {
 	}
 	was := &n.Observed
 	return l.observe(&Observe{
-		Node: c.Node, Seen: c.Seen, Closed: c.Closed, Store: c.Store,
+		Node: c.Node, Seen: c.Seen, Unschedulable: c.Unschedulable, Store: c.Store,
 		Containers: c.Containers.apply(was.Containers),
 		Ports:      c.Ports.apply(was.Ports),
 		Addresses:  c.Addresses.apply(was.Addresses),

@@ -36,11 +36,11 @@ func TestAnAmendHasTheEffectOfTheWholeObservation(t *testing.T) {
 	short := restored(t, whole)
 	for round := range 300 {
 		o := Observe{
-			Node: node, Seen: whole.Index() - r.Uint64N(3), Closed: []string{"", "full"}[r.IntN(2)], Store: fmt.Sprint(r.IntN(2)),
+			Node: node, Seen: whole.Index() - r.Uint64N(3), Unschedulable: []string{"", "full"}[r.IntN(2)], Store: fmt.Sprint(r.IntN(2)),
 			Containers: someOf(r, func(s string) Outsider { return Outsider{ID: s, Created: start()} }),
 			Ports:      someOf(r, func(s string) sched.Socket { return sched.Socket{Number: uint16(s[0]), Proto: "tcp"} }),
 			Addresses:  someOf(r, func(s string) string { return "10.0.0." + s }),
-			GPUs:       someOf(r, func(s string) ClosedGPU { return ClosedGPU{UUID: s} }),
+			GPUs:       someOf(r, func(s string) UnavailableGPU { return UnavailableGPU{UUID: s} }),
 			Images:     someOf(r, func(s string) Holding { return Holding{ID: s, Size: r.Int64N(2)} }),
 			Mounts:     someOf(r, func(s string) Mount { return Mount{Path: "/" + s} }),
 		}
@@ -69,7 +69,7 @@ func TestAnAmendDoesNotGrowWithWhatStays(t *testing.T) {
 func TestAnAmendOfAnOlderObservationIsRefused(t *testing.T) {
 	l, node := amendable(t)
 	for _, between := range []Command{
-		{Observe: &Observe{Node: node, Closed: "full"}},
+		{Observe: &Observe{Node: node, Unschedulable: "full"}},
 		{NameImage: &NameImage{Image: Image{Name: "web:1", ID: fmt.Sprintf("sha256:%064d", 1), Node: node}}},
 	} {
 		late := l.Report(Observe{Node: node, Store: "late"})

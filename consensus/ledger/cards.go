@@ -11,7 +11,7 @@ import (
 // GPU can only be in one machine: while two nodes claim it, neither grants it.
 type gpuClaims map[string][]string
 
-// updateClaims updates the claims of the node. It also closes or opens the GPUs of all nodes that
+// updateClaims updates the claims of the node. It also updates the availability of the GPUs of all nodes that
 // share a claim with it, or did before.
 func (l *Ledger) updateClaims(n *Node) {
 	was := n.claims
@@ -34,9 +34,9 @@ func (l *Ledger) updateClaims(n *Node) {
 		l.gpus.add(uuid, n.Node)
 		dispute(uuid)
 	}
-	l.closeGPUs(n)
+	l.markGPUsUnavailable(n)
 	for id := range disputed { // any order will do: each node has GPUs of its own
-		l.closeGPUs(l.nodes[id])
+		l.markGPUsUnavailable(l.nodes[id])
 	}
 }
 
@@ -81,18 +81,18 @@ func (s gpuClaims) remove(uuid, node string) {
 	}
 }
 
-// closeGPUs updates the GPUs of the node's host: those that must not be granted are closed, with
+// markGPUsUnavailable updates the GPUs of the node's host: those that must not be granted are unavailable, with
 // the reason. The registered GPUs are copied, because snapshots may use them.
-func (l *Ledger) closeGPUs(n *Node) { n.host.GPUs = l.gpusWithout(n, "", noPlacement) }
+func (l *Ledger) markGPUsUnavailable(n *Node) { n.host.GPUs = l.gpusWithout(n, "", noPlacement) }
 
 // gpusWithout returns the GPUs of the node's host as they look to the placement but, or to its replacement. The
-// placement's own GPU is neither reserved against it, nor closed for its excess or that of a container that is gone.
+// placement's own GPU is neither reserved against it, nor unavailable for its excess or that of a container that is gone.
 func (l *Ledger) gpusWithout(n *Node, but string, gone func(*Placement) bool) []sched.GPU {
 	gpus := n.Capacity.GPUs
 	copied := false
 	h, above := holdersOn(n), n.findAboveShare(but, gone)
 	for i := range gpus {
-		why, reserved := l.closedReason(n, h, i), l.findLeastShare(gpus[i].UUID)
+		why, reserved := l.unschedulableReason(n, h, i), l.findLeastShare(gpus[i].UUID)
 		if own := n.held[but]; own != nil && slices.Contains(own.Grant.GPUs, gpus[i].UUID) {
 			reserved = 0
 		}
@@ -105,15 +105,15 @@ func (l *Ledger) gpusWithout(n *Node, but string, gone func(*Placement) bool) []
 		if !copied {
 			gpus, copied = slices.Clone(gpus), true
 		}
-		gpus[i].Closed, gpus[i].Reserved = why, reserved
+		gpus[i].Unavailable, gpus[i].Reserved = why, reserved
 	}
 	return gpus
 }
 
-// closedReason returns the reason why the i-th GPU of the node must not be granted, which is zero if it
+// unschedulableReason returns the reason why the i-th GPU of the node must not be granted, which is zero if it
 // may. A GPU is either used as a whole or split into MIG devices. While one of its MIG devices is
-// held or registered, the GPU is closed. While the GPU is held, its MIG devices are closed.
-func (l *Ledger) closedReason(n *Node, h *holders, i int) sched.Closure {
+// held or registered, the GPU is unavailable. While the GPU is held, its MIG devices are unavailable.
+func (l *Ledger) unschedulableReason(n *Node, h *holders, i int) sched.Unavailability {
 	g := &n.Capacity.GPUs[i]
 	for _, uuid := range [...]string{g.UUID, g.Of} {
 		for _, id := range l.gpus[uuid] {
@@ -124,7 +124,7 @@ func (l *Ledger) closedReason(n *Node, h *holders, i int) sched.Closure {
 	}
 	for _, s := range n.Observed.GPUs {
 		if s.UUID == g.UUID {
-			return s.Closure()
+			return s.Unavailability()
 		}
 	}
 	if by, held := h.gpus[g.Of]; held && g.Of != "" {
@@ -141,11 +141,11 @@ func (l *Ledger) closedReason(n *Node, h *holders, i int) sched.Closure {
 			return blocked("another GPU of the host has the same UUID", "", "")
 		}
 	}
-	return sched.Closure{}
+	return sched.Unavailability{}
 }
 
-func blocked(why, by, where string) sched.Closure {
-	return sched.Closure{Fault: sched.GPUBlocked, Why: why, By: by, Where: where}
+func blocked(why, by, where string) sched.Unavailability {
+	return sched.Unavailability{Fault: sched.GPUBlocked, Why: why, By: by, Where: where}
 }
 
 // holder is a container that holds a GPU. Its placement is empty if the cluster did not create
@@ -187,7 +187,7 @@ func (h *holders) add(g *sched.Grant, by holder) {
 }
 
 // claimReason says why node n claims the GPU or a part of it.
-func (l *Ledger) claimReason(n *Node, uuid string) sched.Closure {
+func (l *Ledger) claimReason(n *Node, uuid string) sched.Unavailability {
 	h := holdersOn(n)
 	if by, held := h.gpus[uuid]; held {
 		return blocked("held by ", by.name, " on host "+n.Name)

@@ -11,26 +11,26 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Snapshots that are being written use the registered GPUs, so closing a GPU must not modify
+// Snapshots that are being written use the registered GPUs, so making a GPU unavailable must not modify
 // them.
 func TestClosingAGPUWritesNothingToWhatIsRegistered(t *testing.T) {
 	l := twoHosts(t)
 	before, open := l.Node("n1").Capacity.GPUs, l.Host("n1").GPUs
-	must(t, l, Command{Observe: &Observe{Node: "n1", GPUs: []ClosedGPU{{"card-n1", "lost: gone"}}}})
-	if got := l.Host("n1").GPUs[0].Closed.String(); got != "lost: gone" {
+	must(t, l, Command{Observe: &Observe{Node: "n1", GPUs: []UnavailableGPU{{"card-n1", "lost: gone"}}}})
+	if got := l.Host("n1").GPUs[0].Unavailable.String(); got != "lost: gone" {
 		t.Errorf("closed for %q", got)
 	}
 	for _, gpus := range [][]sched.GPU{before, open, l.Node("n1").Capacity.GPUs} {
-		if !gpus[0].Closed.IsZero() {
+		if !gpus[0].Unavailable.IsZero() {
 			t.Errorf("the registered GPUs were modified: %+v", gpus)
 		}
 	}
 	again := l.Node("n1").Register
-	again.Capacity.GPUs = []sched.GPU{{UUID: "card-n1", Closed: sched.ParseClosure("drained")}}
+	again.Capacity.GPUs = []sched.GPU{{UUID: "card-n1", Unavailable: sched.ParseUnavailability("drained")}}
 	must(t, l, Command{Register: &again})
 	must(t, l, Command{Observe: &Observe{Node: "n1"}})
-	if got := l.Host("n1").GPUs[0].Closed.String(); got != "" {
-		t.Errorf("a GPU is closed because the node registered it so: %q", got)
+	if got := l.Host("n1").GPUs[0].Unavailable.String(); got != "" {
+		t.Errorf("a GPU is unavailable because the node registered it so: %q", got)
 	}
 }
 
@@ -42,10 +42,10 @@ func TestASnapshotHasTheTopologyAndWhatIsClosed(t *testing.T) {
 		{UUID: "g0", Index: "0:1", Model: "A100 MIG 3g.40gb", Profile: "3g.40gb", Memory: 40, Near: sched.CPUs(2, 3), Far: []int{0, 6}}, {UUID: "card-n2"},
 	}
 	must(t, l, Command{Register: &r})
-	must(t, l, Command{Observe: &Observe{Node: "n1", GPUs: []ClosedGPU{{"g0", "lost: gone"}}}})
+	must(t, l, Command{Observe: &Observe{Node: "n1", GPUs: []UnavailableGPU{{"g0", "lost: gone"}}}})
 	for _, id := range []string{"n1", "n2"} {
 		got, want := restored(t, l).Host(id), l.Host(id)
-		if !reflect.DeepEqual(got, want) || want.GPUs[len(want.GPUs)-1].Closed.IsZero() {
+		if !reflect.DeepEqual(got, want) || want.GPUs[len(want.GPUs)-1].Unavailable.IsZero() {
 			t.Errorf("got  %+v\nwant %+v", got, want)
 		}
 	}
@@ -63,7 +63,7 @@ func TestOnlyGPUsOfTwoClaimantsTouchOtherHosts(t *testing.T) {
 	closed := func() (n int) {
 		for _, h := range l.Hosts() {
 			for _, g := range h.GPUs {
-				if !g.Closed.IsZero() {
+				if !g.Unavailable.IsZero() {
 					n++
 				}
 			}
@@ -71,7 +71,7 @@ func TestOnlyGPUsOfTwoClaimantsTouchOtherHosts(t *testing.T) {
 		return n
 	}
 	if n := closed(); n != 50 {
-		t.Errorf("%d GPUs are closed", n)
+		t.Errorf("%d GPUs are unavailable", n)
 	}
 	untouched := l.Host("n49").GPUs
 	for i := range 25 {
@@ -80,7 +80,7 @@ func TestOnlyGPUsOfTwoClaimantsTouchOtherHosts(t *testing.T) {
 		must(t, l, Command{Register: &r})
 	}
 	if n := closed(); n != 25 || &l.Host("n49").GPUs[0] != &untouched[0] || len(l.gpus) != 51 {
-		t.Errorf("%d GPUs are closed, %d are known", n, len(l.gpus))
+		t.Errorf("%d GPUs are unavailable, %d are known", n, len(l.gpus))
 	}
 	if before := saved(t, l); !bytes.Equal(saved(t, restored(t, l)), before) {
 		t.Error("the restored one differs")

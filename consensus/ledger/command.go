@@ -170,14 +170,14 @@ type Capacity struct {
 // containers. Only the node itself sends it.
 type Observe struct {
 	Node string `json:"node"`
-	// Closed says why the node accepts no new containers. Empty if it does.
-	Closed     string         `json:"closed,omitempty"`
-	Containers []Outsider     `json:"containers,omitempty"`
-	Ports      []sched.Socket `json:"ports,omitempty"` // sockets on which processes listen
+	// Unschedulable says why the node accepts no new containers. Empty if it does.
+	Unschedulable string         `json:"closed,omitempty"`
+	Containers    []Outsider     `json:"containers,omitempty"`
+	Ports         []sched.Socket `json:"ports,omitempty"` // sockets on which processes listen
 	// Addresses are the machine's own IP addresses, which no other machine has, sorted.
 	Addresses []string `json:"addresses,omitempty"`
 	// GPUs lists those that must not be granted.
-	GPUs []ClosedGPU `json:"cards,omitempty"`
+	GPUs []UnavailableGPU `json:"cards,omitempty"`
 	// Images are the images that its engine has.
 	Images []Holding `json:"holdings,omitempty"`
 	// Seen is the log index that the node had applied when it began to list its images. Newer
@@ -190,15 +190,15 @@ type Observe struct {
 	Mounts []Mount `json:"mounts,omitempty"`
 }
 
-// ClosedGPU is a device that must not be granted.
-type ClosedGPU struct {
+// UnavailableGPU is a device that must not be granted.
+type UnavailableGPU struct {
 	UUID string `json:"uuid"`
-	Why  string `json:"why"` // the text of a sched.Closure
+	Why  string `json:"why"` // the text of a sched.Unavailability
 }
 
-// Closure returns why the GPU is closed.
-func (c ClosedGPU) Closure() sched.Closure {
-	return sched.ParseClosure(cmp.Or(c.Why, "closed by its host"))
+// Unavailability returns why the GPU is unavailable.
+func (c UnavailableGPU) Unavailability() sched.Unavailability {
+	return sched.ParseUnavailability(cmp.Or(c.Why, "closed by its host"))
 }
 
 // Outsider is a container that was not created through the cluster. What it holds counts as taken.

@@ -11,12 +11,12 @@ const (
 // LeaveSuffix follows the user's name in the Drained field of a node that is drained because it leaves.
 const LeaveSuffix = ", to leave"
 
-// Drain closes a node for new containers, or opens it again. Existing containers stay, unless Move is set.
+// Drain makes a node unschedulable, or schedulable again. Existing containers stay, unless Move is set.
 type Drain struct {
 	Node string `json:"node"`
-	// By is the name of the user who closes it.
+	// By is the name of the user who drains it.
 	By string `json:"by,omitempty"`
-	// Open opens the node again.
+	// Open makes the node schedulable again.
 	Open bool `json:"open,omitempty"`
 	// Move begins an [Evacuation], or its next round. Stay ends it, as Open does. Without them it goes on as it is.
 	Move *Deadline `json:"move,omitempty"`

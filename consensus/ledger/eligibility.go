@@ -47,7 +47,7 @@ type Exclusion struct {
 
 // Shortage returns the exclusion as a part of a refusal.
 func (x Exclusion) Shortage() sched.Shortage {
-	if x.kind == sched.Closed {
+	if x.kind == sched.Unschedulable {
 		return sched.RuledOut(x.host, x.what)
 	}
 	return sched.Shortage{Host: x.host, Kind: x.kind, What: x.what}
@@ -55,7 +55,7 @@ func (x Exclusion) Shortage() sched.Shortage {
 
 // Reason returns a clause in which "it" is the host, such as "it has no active RDMA port".
 func (x Exclusion) Reason() string {
-	if x.kind == sched.Closed {
+	if x.kind == sched.Unschedulable {
 		return x.what
 	}
 	return "it " + x.Shortage().Predicate()

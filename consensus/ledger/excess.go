@@ -8,7 +8,7 @@ import (
 	"ddocker/sched"
 )
 
-// A container that uses more GPU memory than its share closes the GPU, and its holder stops it if it has a neighbour.
+// A container that uses more GPU memory than its share makes the GPU unavailable, and its holder stops it if it has a neighbour.
 
 // Excess says that one run of a container has used more than its share. Like a Placement, it is never modified.
 type Excess struct {
@@ -88,8 +88,8 @@ func (p *Placement) PresentExcess() *Excess {
 // IsAboveShare reports whether the container runs on with more than its share.
 func (p *Placement) IsAboveShare() bool { return p.PresentExcess() != nil && !p.Excess.Stopped }
 
-// countHeldGPUs returns what the placement's grant counts in quotas and in the queue. A container above its share has closed
-// the GPU to all others, and so counts with the whole GPU.
+// countHeldGPUs returns what the placement's grant counts in quotas and in the queue. A container above its share has made
+// the GPU unavailable to all others, and so counts with the whole GPU.
 func (p *Placement) countHeldGPUs() sched.GPUCount {
 	if p.IsAboveShare() {
 		return sched.WholeGPUs(len(p.Grant.GPUs))
@@ -100,7 +100,7 @@ func (p *Placement) countHeldGPUs() sched.GPUCount {
 // HasOutgrown reports whether the placement rests after a stop for more than its share. A retry would end in the same way.
 func (p *Placement) HasOutgrown() bool { return p.End != nil && p.End.Cause == CauseShare }
 
-// findAboveShare returns a container other than but for each GPU of the node that it closes, by UUID.
+// findAboveShare returns a container other than but for each GPU of the node that it makes unavailable, by UUID.
 func (n *Node) findAboveShare(but string, gone func(*Placement) bool) map[string]*Placement {
 	found := map[string]*Placement{}
 	for id, p := range n.held {

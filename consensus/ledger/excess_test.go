@@ -28,7 +28,7 @@ func TestAnExcessClosesItsGPUAndALateReportChangesNothing(t *testing.T) {
 		c := Command{Outgrow: &Outgrow{Placement: "big", Node: "n1", Excess: step.excess, Over: step.over}}
 		must(t, l, c)
 		l = restored(t, l)
-		why := l.Host("n1").GPUs[0].Closed
+		why := l.Host("n1").GPUs[0].Unavailable
 		if why.IsZero() == step.closed || l.Placement("big").Excess.IsStop() != step.hasEnded || c.Since() != level23 {
 			t.Errorf("step %d: the GPU is %q, and the excess %+v", i, why, l.Placement("big").Excess)
 		}

@@ -87,7 +87,7 @@ func because(reason string) objection {
 	if reason == "" {
 		return objection{}
 	}
-	return objection{sched.Closed, reason}
+	return objection{sched.Unschedulable, reason}
 }
 
 // lacking returns the objection for a shortage, or none for the zero shortage.

@@ -123,7 +123,7 @@ func (l *Ledger) findMateTie(o *Object, c *Reserve) (node, why string) {
 		if q.Node == o.Destination() {
 			return "", ""
 		}
-		if h := l.Host(q.Node); h != nil && h.Closed == "" {
+		if h := l.Host(q.Node); h != nil && h.Unschedulable == "" {
 			node, why = q.Node, fmt.Sprintf("another service that mounts volume %s is on host %s", o.Name, h.Name)
 		}
 	}

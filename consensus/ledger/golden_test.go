@@ -93,16 +93,16 @@ func state(l *Ledger) string {
 		if held == "" {
 			held = "nothing"
 		}
-		if h.Closed != "" {
-			held += " (" + h.Closed + ")"
+		if h.Unschedulable != "" {
+			held += " (" + h.Unschedulable + ")"
 		}
 		fmt.Fprintf(&b, "%s holds %s; it has cores %s, %d bytes, %d cards\n", n.Name, held, h.Cores, h.Memory, len(h.GPUs))
 		if t := h.Topology; len(t.Nodes)+len(t.Physical) > 0 {
 			fmt.Fprintf(&b, "%s has NUMA nodes %v and physical cores %v\n", n.Name, t.Nodes, t.Physical)
 		}
 		for _, g := range h.GPUs {
-			if !g.Closed.IsZero() {
-				fmt.Fprintf(&b, "%s's card %s is closed: %s\n", n.Name, g.UUID, g.Closed)
+			if !g.Unavailable.IsZero() {
+				fmt.Fprintf(&b, "%s's card %s is closed: %s\n", n.Name, g.UUID, g.Unavailable)
 			}
 		}
 		if len(n.Labels) > 0 {

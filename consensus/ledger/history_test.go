@@ -198,7 +198,7 @@ func drawUUID(t *rapid.T) string {
 }
 
 func drawObserve(t *rapid.T) Command {
-	o := &Observe{Node: pool(t, "node", "n", 3), Closed: rapid.SampledFrom([]string{"", "", "", "drained"}).Draw(t, "closed")}
+	o := &Observe{Node: pool(t, "node", "n", 3), Unschedulable: rapid.SampledFrom([]string{"", "", "", "drained"}).Draw(t, "closed")}
 	for range rapid.IntRange(0, 2).Draw(t, "outsiders") {
 		g := sched.Grant{
 			Cores: drawCores(t), MilliCPU: rapid.Int64Range(-500, 1500).Draw(t, "cpu"), Memory: rapid.Int64Range(-5, 10).Draw(t, "memory"),
@@ -215,7 +215,7 @@ func drawObserve(t *rapid.T) Command {
 		o.Ports = append(o.Ports, sched.Socket{Number: rapid.Uint16Range(25000, 25005).Draw(t, "port"), Proto: "tcp", IP: drawIP(t)})
 	}
 	for range rapid.IntRange(0, 2).Draw(t, "closed cards") / 2 {
-		o.GPUs = append(o.GPUs, ClosedGPU{drawUUID(t), rapid.SampledFrom([]string{"", "lost: gone", "busy: used"}).Draw(t, "why")})
+		o.GPUs = append(o.GPUs, UnavailableGPU{drawUUID(t), rapid.SampledFrom([]string{"", "lost: gone", "busy: used"}).Draw(t, "why")})
 	}
 	return Command{Observe: o}
 }

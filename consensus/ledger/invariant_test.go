@@ -258,18 +258,18 @@ func staked(t fataler, l *Ledger) {
 		}
 		for i, g := range n.host.GPUs {
 			told := n.Capacity.GPUs[i]
-			closed := slices.ContainsFunc(n.Observed.GPUs, func(s ClosedGPU) bool { return s.UUID == g.UUID })
+			closed := slices.ContainsFunc(n.Observed.GPUs, func(s UnavailableGPU) bool { return s.UUID == g.UUID })
 			for _, other := range l.nodes {
 				if other != n && (slices.Contains(claimedGPUs(other), g.UUID) || g.Of != "" && slices.Contains(claimedGPUs(other), g.Of)) {
 					closed = true
 				}
 			}
 			closed = closed || cut(n, i)
-			if closed != !g.Closed.IsZero() || !told.Closed.IsZero() || told.UUID != g.UUID || told.Model != g.Model {
+			if closed != !g.Unavailable.IsZero() || !told.Unavailable.IsZero() || told.UUID != g.UUID || told.Model != g.Model {
 				t.Fatalf("%s: GPU %+v of the registered %+v is wrongly open or closed", n.Name, g, told)
 			}
-			if why := l.closedReason(n, holdersOn(n), i); g.Closed != why {
-				t.Fatalf("%s: GPU %s is closed with the reason %q, want %q", n.Name, g.UUID, g.Closed, why)
+			if why := l.unschedulableReason(n, holdersOn(n), i); g.Unavailable != why {
+				t.Fatalf("%s: GPU %s is closed with the reason %q, want %q", n.Name, g.UUID, g.Unavailable, why)
 			}
 		}
 	}
@@ -329,7 +329,7 @@ func describe(n *Node, h *sched.Held) string {
 
 func FuzzApply(f *testing.F) {
 	for _, c := range []Command{
-		{}, {Register: &Register{Node: "n1", Name: "gpu1"}}, {Observe: &Observe{Node: "n2", Closed: "drained"}},
+		{}, {Register: &Register{Node: "n1", Name: "gpu1"}}, {Observe: &Observe{Node: "n2", Unschedulable: "drained"}},
 		place("p3", "db", sched.Request{MilliCPU: 1000, Ports: []sched.PortRequest{{Proto: "udp"}}}),
 		{ID: "r1", Release: &Release{Placement: "p1", Expired: true}}, {Rename: &Rename{Placement: "p1", Name: "x"}},
 		{Configure: withBuffer(2)}, {AddToken: &Token{Hash: "h", Uses: 1}}, {Revoke: &Revoke{"h"}}, {Drain: &Drain{Node: "n1"}}, {LabelNode: &LabelNode{"n2", map[string]string{"zone": "a"}}}, {UseToken: &UseToken{Hash: "h"}},
@@ -340,7 +340,7 @@ func FuzzApply(f *testing.F) {
 		{Define: &Define{Kind: Network, Name: "net", Home: "n1"}}, {Made: &Made{Kind: Network, Name: "front", Node: "n2", ID: "e2"}}, {Unmade: &Unmade{Network, "front", "n1", "e1"}},
 		{Undefine: &Undefine{Kind: Network, Name: "front", ID: "e1"}}, {Attach: &Attach{Placement: "p1", Network: "front"}}, {Move: &Move{Placements: []string{"p1"}, Candidates: []string{"n2"}}},
 		{Register: &Register{Node: "n2", Name: "gpu2", Capacity: Capacity{Cores: sched.CPUs(0, 1), GPUs: []sched.GPU{{UUID: "card-n1", Near: sched.CPUs(1), Far: []int{0}}}, Topology: sched.Topology{Nodes: []sched.CPUSet{sched.CPUs(0)}, Physical: []sched.CPUSet{sched.CPUs(0, 1)}}}}},
-		{Observe: &Observe{Node: "n1", GPUs: []ClosedGPU{{"card-n1", "busy: used by python"}, {"card-n1", ""}}, Containers: []Outsider{{ID: "o", Name: "o", Grant: sched.Grant{GPUs: []string{"card-n2"}}}}}},
+		{Observe: &Observe{Node: "n1", GPUs: []UnavailableGPU{{"card-n1", "busy: used by python"}, {"card-n1", ""}}, Containers: []Outsider{{ID: "o", Name: "o", Grant: sched.Grant{GPUs: []string{"card-n2"}}}}}},
 		place("p3", "db", sched.Request{MilliCPU: 2000, GPUs: []sched.GPURequest{{Model: "titan xp", Memory: 1}, {Index: "0:1", Profile: "1g.5gb", UUID: "card-n2"}}}),
 		{Remove: &Remove{Node: "n1", Force: true}}, {Forget: &Forget{Placement: "p1"}}, {Vote: &Vote{"n2", Never}}, {Raise: &Raise{5}},
 		{AddUser: &AddUser{Name: "alice", Role: Member}}, {ChangeUser: &ChangeUser{"alice", Admin}}, {RemoveUser: &RemoveUser{"alice"}}, {AddKey: &AddKey{"alice", UserKey{"k", start().Add(1)}}},

@@ -90,7 +90,7 @@ type Node struct {
 	Register
 	Observed Observe
 	revision uint64 // log index of the last change of Observed; 0 if that was below level 10
-	// Drained is the name of the user who closed the node for new containers. Empty if it is not
+	// Drained is the name of the user who made the node unschedulable for new containers. Empty if it is not
 	// drained.
 	Drained string
 	// Evacuation is set while the containers of a drained node are to move.

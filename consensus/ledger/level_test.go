@@ -152,7 +152,7 @@ func fields(at string, of reflect.Type) (list []string) {
 	default:
 		return []string{at}
 	}
-	if of == reflect.TypeFor[sched.CPUSet]() || of == reflect.TypeFor[sched.Closure]() || of.PkgPath() == "time" { // one value each, or not in the JSON
+	if of == reflect.TypeFor[sched.CPUSet]() || of == reflect.TypeFor[sched.Unavailability]() || of.PkgPath() == "time" { // one value each, or not in the JSON
 		return []string{at}
 	}
 	for i := range of.NumField() {

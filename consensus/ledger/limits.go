@@ -51,7 +51,7 @@ func (l *Ledger) limit(c *Limit) Result {
 // containers.
 func (l *Ledger) without(n *Node, placement string) *sched.Host {
 	h := *n.host
-	h.Closed, h.Held = "", l.held(n, placement)
+	h.Unschedulable, h.Held = "", l.held(n, placement)
 	if p := n.held[placement]; p != nil && !p.Grant.Share.IsZero() {
 		h.GPUs = l.gpusWithout(n, placement, noPlacement)
 	}

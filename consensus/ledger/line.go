@@ -399,7 +399,7 @@ func (l *Ledger) inQueue(n *Node, r *sched.Request, at *ahead) *sched.Shortage {
 	if _, fits := sched.Fit(n.host, r); !fits {
 		return nil
 	}
-	return &sched.Shortage{Host: n.Name, Kind: sched.Closed, What: "needed by a queued container"}
+	return &sched.Shortage{Host: n.Name, Kind: sched.Unschedulable, What: "needed by a queued container"}
 }
 
 // stand puts a queued reservation that finds no free capacity now. Its container is made on the first
@@ -433,7 +433,7 @@ func (l *Ledger) tooSmall(c *Reserve, nodes []*Node, excluded []Exclusion) *sche
 }
 
 // CouldHold reports whether the node is large enough for the reservation. It does not matter what the node
-// holds, whether it is closed, and which hosts the reservation asks for.
+// holds, whether it is unschedulable, and which hosts the reservation asks for.
 func (l *Ledger) CouldHold(node string, c *Reserve) bool {
 	n := l.nodes[node]
 	if n == nil {
@@ -445,7 +445,7 @@ func (l *Ledger) CouldHold(node string, c *Reserve) bool {
 
 func fitEmpty(n *Node, r sched.Request) (sched.Shortage, bool) {
 	h := emptied(n)
-	h.Closed, r.Host, r.Only = "", "", nil
+	h.Unschedulable, r.Host, r.Only = "", "", nil
 	return sched.Fit(h, &r)
 }
 
@@ -462,7 +462,7 @@ func emptied(n *Node) *sched.Host {
 	h.Held = sched.Held{}
 	h.GPUs = slices.Clone(h.GPUs)
 	for i := range h.GPUs {
-		h.GPUs[i].Closed, h.GPUs[i].Reserved = sched.Closure{}, 0
+		h.GPUs[i].Unavailable, h.GPUs[i].Reserved = sched.Unavailability{}, 0
 	}
 	return &h
 }
@@ -486,7 +486,7 @@ func (l *Ledger) dispatch(c *Dispatch) Result {
 		}
 		n := l.nodes[h.ID]
 		if r := p.next(h.ID); l.isKept(h.ID, p, &r, l.at) {
-			noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Closed, What: keptWords})
+			noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Unschedulable, What: keptWords})
 			continue
 		}
 		grant, shortage, ok := l.grantOn(n, p, before[h.ID])

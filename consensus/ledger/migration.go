@@ -358,7 +358,7 @@ func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
 		place, shortage, ok := l.findRestingPlace(asks, n)
 		if r := asks.next(id); ok && holds {
 			if prospect = Later; l.isKept(id, asks, &r, now) {
-				shortage, ok = sched.Shortage{Host: n.Name, Kind: sched.Closed, What: keptWords}, false
+				shortage, ok = sched.Shortage{Host: n.Name, Kind: sched.Unschedulable, What: keptWords}, false
 			} else {
 				place, shortage, ok = l.grantOn(n, asks, before[id])
 			}
@@ -429,12 +429,12 @@ func (p *Placement) requestOn(node string) sched.Request {
 	return r
 }
 
-// findRestingPlace returns what a resting placement would get on an open node that holds nothing. The ports that it
+// findRestingPlace returns what a resting placement would get on a schedulable node that holds nothing. The ports that it
 // keeps must be free now.
 func (l *Ledger) findRestingPlace(p *Placement, n *Node) (*sched.Grant, sched.Shortage, bool) {
 	h, r := emptied(n), p.next("")
 	if n.Node == p.Node {
-		h.Closed = ""
+		h.Unschedulable = ""
 	}
 	place, shortage, ok := sched.Allocate(h, &r, l.settings.StartPort, nil)
 	if why := l.findTakenPort(n, p, p.Grant.Ports); ok && why != "" {

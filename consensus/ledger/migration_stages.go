@@ -125,7 +125,7 @@ func (l *Ledger) whyObstructed(p *Placement, next MigrationStage) string {
 		ports = to.Kept
 	}
 	if p.Migration.Drain && next == MigrationStopping && n.Drained != "" {
-		return "host " + n.Name + " is " + n.Closed()
+		return "host " + n.Name + " is " + n.Unschedulable()
 	}
 	why := cmp.Or(l.findTakenPort(n, p, ports), l.findTakenName(p.Migration))
 	if x, isOut := l.Eligibility(p, ForMove).AtLeast(Lasting).RulesOut(n); isOut {

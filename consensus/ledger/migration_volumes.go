@@ -43,7 +43,7 @@ func (l *Ledger) mayLeaveVolume(p *Placement, o *Object) bool {
 // meeting says where the volumes are that a moving placement leaves behind, and the services of its project that mount them.
 type meeting struct {
 	homes []string     // the nodes that have or get the volumes
-	gone  []string     // the other open nodes that have or get such a service
+	gone  []string     // the other schedulable nodes that have or get such a service
 	mates []*Placement // the services that are still beside the placement
 }
 
@@ -61,7 +61,7 @@ func (l *Ledger) findMeeting(p *Placement, volumes []MountedVolume) (m meeting) 
 			case q.ID == p.ID, !p.SharesProjectWith(q):
 			case at == p.Node:
 				m.mates = append(m.mates, q)
-			case h != nil && h.Closed == "":
+			case h != nil && h.Unschedulable == "":
 				m.gone = append(m.gone, at)
 			}
 		}

@@ -93,7 +93,7 @@ func (l *Ledger) putNode(n *Node) {
 		l.dropHost(old)
 	}
 	n.host = &sched.Host{
-		ID: n.Node, Name: n.Name, Closed: n.Closed(),
+		ID: n.Node, Name: n.Name, Unschedulable: n.Unschedulable(),
 		Cores: n.Capacity.Cores, Memory: n.Capacity.Memory, Topology: n.Capacity.Topology,
 		Buffer: l.buffer(), Held: l.held(n, ""),
 	}
@@ -113,12 +113,12 @@ func (l *Ledger) putNode(n *Node) {
 	l.updateClaims(n)
 }
 
-// Closed returns the reason why the node accepts no new containers, or "" if it does.
-func (n *Node) Closed() string {
+// Unschedulable returns the reason why the node accepts no new containers, or "" if it does.
+func (n *Node) Unschedulable() string {
 	if n.Drained != "" {
 		return "drained by " + n.Drained
 	}
-	return n.Observed.Closed
+	return n.Observed.Unschedulable
 }
 
 // unnamedUser stands for a user without a name. It is stored in the ledger, so it must not change.

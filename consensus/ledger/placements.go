@@ -154,7 +154,7 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, noFit *sched.NoFit, now tim
 			if replaces == "" {
 				if kept.For(n.Node, draft, &c.Request, now) != nil {
 					if !sparing {
-						noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: n.Name, Kind: sched.Closed, What: keptWords})
+						noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: n.Name, Kind: sched.Unschedulable, What: keptWords})
 					}
 					continue
 				}
@@ -217,7 +217,7 @@ func (l *Ledger) vacated(n *Node, c *Reserve) (h *sched.Host, replaces string) {
 		return n.host, ""
 	}
 	h = l.without(n, old.ID)
-	h.Closed = n.host.Closed
+	h.Unschedulable = n.host.Unschedulable
 	for _, p := range n.held {
 		if other := l.placements[p.Replaces]; l.level >= level7 && other != nil && other != old && other.Node == n.Node {
 			h.Held.MilliCPU -= min(other.Grant.MilliCPU, p.Grant.MilliCPU)
@@ -312,7 +312,7 @@ func (l *Ledger) replace(p *Placement) Result {
 	n := l.nodes[p.Node]
 	n.held[p.ID] = p
 	if len(p.Grant.GPUs) > 0 {
-		l.updateClaims(n) // another host's GPU may be closed with this container's name as the reason
+		l.updateClaims(n) // another host's GPU may be unavailable with this container's name as the reason
 	}
 	l.publish(p)
 	return Result{Placement: p}

@@ -330,7 +330,7 @@ func (l *Ledger) CouldWake(p *Placement) bool {
 func (l *Ledger) regain(p *Placement, now time.Time) (*sched.Grant, sched.Shortage, bool) {
 	n := l.nodes[p.Node]
 	if r := p.next(p.Node); l.isKept(p.Node, p, &r, now) {
-		return nil, sched.Shortage{Host: n.Name, Kind: sched.Closed, What: keptWords}, false
+		return nil, sched.Shortage{Host: n.Name, Kind: sched.Unschedulable, What: keptWords}, false
 	}
 	before := l.aheadOf(p.ID, now)[p.Node]
 	grant, shortage, ok := l.grantOn(n, p, before)
@@ -372,7 +372,7 @@ func (l *Ledger) grantOn(n *Node, p *Placement, before *ahead) (*sched.Grant, sc
 		}
 	}
 	if n.Node != p.Node {
-		host.Closed = n.host.Closed
+		host.Unschedulable = n.host.Unschedulable
 		return sched.Allocate(host, &r, l.settings.StartPort, nil)
 	}
 	same := p.askForLast(r)

@@ -202,7 +202,7 @@ func RefuseNewer(name string) *Refusal {
 func (l *Ledger) findRevivalPlace(old *Placement, n *Node, lost bool) (*sched.Grant, sched.Shortage, bool) {
 	p, h := old.resized(anywhere(old.Request)), emptied(n)
 	r := p.next("")
-	h.Closed = ""
+	h.Unschedulable = ""
 	taken := func(b sched.Binding) bool { return l.ports.count(b.Port()) > 0 }
 	if l.findTakenPort(n, p, p.Grant.Ports) != "" || lost && slices.ContainsFunc(p.Grant.Ports, taken) {
 		r.Ports = p.Request.Ports

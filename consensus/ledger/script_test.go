@@ -375,10 +375,10 @@ func options(text string) (word string, said map[string]string) {
 }
 
 func (a args) observe() *Observe {
-	o := &Observe{Node: a.word(0), Closed: a.key("closed"), Images: a.holdings(), Seen: a.index - uint64(a.number(a.key("late")))}
+	o := &Observe{Node: a.word(0), Unschedulable: a.key("closed"), Images: a.holdings(), Seen: a.index - uint64(a.number(a.key("late")))}
 	for _, text := range a.keys["shut"] {
 		uuid, why, _ := strings.Cut(text, ":")
-		o.GPUs = append(o.GPUs, ClosedGPU{uuid, why})
+		o.GPUs = append(o.GPUs, UnavailableGPU{uuid, why})
 	}
 	for _, text := range a.keys["port"] {
 		number, proto, _ := strings.Cut(text, "/")

@@ -21,7 +21,7 @@ func (l *Ledger) noteReserved(id string) {
 	l.reserved.set(id, now...)
 	for _, uuid := range changed {
 		for _, node := range l.gpus[uuid] {
-			l.closeGPUs(l.nodes[node])
+			l.markGPUsUnavailable(l.nodes[node])
 		}
 	}
 }

@@ -62,12 +62,12 @@ type GPU struct {
 	// none, by the ID of each container that has a process on the GPU and whose limit could be read.
 	TakesLimits bool             `json:"takesLimits,omitempty"`
 	Limits      map[string]int64 `json:"limits,omitempty"`
-	// Closed is the reason why new containers cannot get the GPU although it can be read; empty if
+	// Unavailable is the reason why new containers cannot get the GPU although it can be read; empty if
 	// they can.
-	Closed string `json:"closed,omitempty"`
-	// Fault is the kind of Closed.
+	Unavailable string `json:"closed,omitempty"`
+	// Fault is the kind of Unavailable.
 	Fault Fault `json:"fault,omitempty"`
-	// Record is the file that keeps the GPU closed after a fatal Xid, if the driver will not show the reset.
+	// Record is the file that keeps the GPU unavailable after a fatal Xid, if the driver will not show the reset.
 	// An administrator removes it after the reset.
 	Record string `json:"-"`
 	// Idle is the time since when no process has used the GPU and no kernel has run on it; zero while the GPU is

@@ -50,8 +50,8 @@ type device struct {
 	gpu   int    // the GPU's number
 	uuid  string
 	index string
-	// closed is the reason why new containers cannot get it; empty if they can.
-	closed string
+	// unavailable is the reason why new containers cannot get it; empty if they can.
+	unavailable string
 }
 
 func newDriver(lib nvml.Interface, proc, sys string) *driver {
@@ -125,10 +125,10 @@ func (d *driver) read() (report, error) {
 			faults = append(faults, fmt.Errorf("GPU %s: %w", v.index, ret))
 			continue
 		}
-		if gpu.Closed = v.closed; outdated != "" {
-			gpu.Closed, gpu.Fault = outdated, FaultUpgraded
+		if gpu.Unavailable = v.unavailable; outdated != "" {
+			gpu.Unavailable, gpu.Fault = outdated, FaultUpgraded
 		} else if d.lacksUVM(&gpu) {
-			gpu.Closed, gpu.Fault = d.uvm.reason(), FaultNoUVM
+			gpu.Unavailable, gpu.Fault = d.uvm.reason(), FaultNoUVM
 		}
 		r.GPUs, kept = append(r.GPUs, gpu), append(kept, v.gpu)
 	}
@@ -196,17 +196,17 @@ func (d *driver) open(i int) ([]device, error) {
 	if unread != nvml.SUCCESS {
 		return nil, fmt.Errorf("read UUID: %w", unread)
 	}
-	closed := ""
+	unavailable := ""
 	if ret == nvml.SUCCESS && mode != next {
-		closed = "its MIG mode changes when the GPU is reset: run \"nvidia-smi --gpu-reset -i " + index + "\", or reboot the host"
+		unavailable = "its MIG mode changes when the GPU is reset: run \"nvidia-smi --gpu-reset -i " + index + "\", or reboot the host"
 	}
 	if ret == nvml.SUCCESS && mode == nvml.DEVICE_MIG_ENABLE {
-		return d.openParts(whole, uuid, i, closed)
+		return d.openParts(whole, uuid, i, unavailable)
 	}
-	return []device{{Device: whole, gpu: i, uuid: uuid, index: index, closed: closed}}, nil
+	return []device{{Device: whole, gpu: i, uuid: uuid, index: index, unavailable: unavailable}}, nil
 }
 
-func (d *driver) openParts(whole nvml.Device, of string, i int, closed string) (parts []device, err error) {
+func (d *driver) openParts(whole nvml.Device, of string, i int, unavailable string) (parts []device, err error) {
 	index := strconv.Itoa(i)
 	most, ret := ask(d, "nvmlDeviceGetMaxMigDeviceCount", index, whole.GetMaxMigDeviceCount)
 	if ret != nvml.SUCCESS {
@@ -227,7 +227,7 @@ func (d *driver) openParts(whole nvml.Device, of string, i int, closed string) (
 			err = cmp.Or(err, fmt.Errorf("read UUID of MIG device %d: %w", j, ret))
 			continue
 		}
-		parts = append(parts, device{Device: part, whole: whole, of: of, gpu: i, uuid: uuid, index: at, closed: closed})
+		parts = append(parts, device{Device: part, whole: whole, of: of, gpu: i, uuid: uuid, index: at, unavailable: unavailable})
 	}
 	if len(parts) == 0 && err == nil {
 		err = faultError{FaultNoParts, NoParts}

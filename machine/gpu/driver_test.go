@@ -136,14 +136,14 @@ func TestAGPUWhoseMIGModeCannotBeReadIsLeftOut(t *testing.T) {
 	}
 }
 
-func TestAGPUWhoseMIGModeIsToChangeIsClosed(t *testing.T) {
+func TestAGPUWhoseMIGModeIsToChangeIsUnavailable(t *testing.T) {
 	for _, now := range []int{nvml.DEVICE_MIG_DISABLE, nvml.DEVICE_MIG_ENABLE} {
 		whole := titan("GPU-a", 1, nvml.SUCCESS)
 		cut(whole, map[int]nvml.Device{0: part("MIG-1", "TITAN MIG 1g.5gb", 0)})
 		whole.GetMigModeFunc = func() (int, int, nvml.Return) { return now, 1 - now, nvml.SUCCESS }
 		r := look(t, host(whole, titan("GPU-b", 2, nvml.SUCCESS)), "", "")
 		const want = `its MIG mode changes when the GPU is reset: run "nvidia-smi --gpu-reset -i 0", or reboot the host`
-		if len(r.GPUs) != 2 || r.GPUs[0].Closed != want || r.GPUs[1].Closed != "" {
+		if len(r.GPUs) != 2 || r.GPUs[0].Unavailable != want || r.GPUs[1].Unavailable != "" {
 			t.Errorf("in mode %d: found %+v", now, r)
 		}
 	}

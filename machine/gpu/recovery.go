@@ -13,8 +13,8 @@ type recovery nvml.DeviceGpuRecoveryAction
 
 const noRecovery = recovery(nvml.GPU_RECOVERY_ACTION_NONE)
 
-// closure returns why a GPU is closed while the driver asks for this, and the kind of that reason.
-func (r recovery) closure() (string, Fault) {
+// unavailability returns why a GPU is unavailable while the driver asks for this, and the kind of that reason.
+func (r recovery) unavailability() (string, Fault) {
 	const asks = "its driver asks for "
 	switch nvml.DeviceGpuRecoveryAction(r) {
 	case nvml.GPU_RECOVERY_ACTION_NONE:

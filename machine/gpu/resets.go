@@ -45,7 +45,7 @@ func (rs *resets) file(uuid string) string {
 	return filepath.Join(rs.dir, url.PathEscape(uuid)+".json")
 }
 
-// load reads the files of earlier lives of the agent, once. A damaged file closes its GPU, too.
+// load reads the files of earlier lives of the agent, once. A damaged file makes its GPU unavailable, too.
 func (rs *resets) load() error {
 	if rs.loaded || rs.dir == "" {
 		return nil
@@ -109,7 +109,7 @@ func (rs *resets) settle(actions map[string]recovery) {
 			delete(rs.byUUID, uuid)
 			continue
 		}
-		if _, fault := action.closure(); fault != "" && !r.Asked {
+		if _, fault := action.unavailability(); fault != "" && !r.Asked {
 			r.Asked, r.current = true, false
 		}
 		rs.save(uuid)
@@ -124,16 +124,16 @@ func (rs *resets) mark(r *report) {
 		g := &r.GPUs[i]
 		whole := cmp.Or(g.Of, g.UUID)
 		delete(missing, whole)
-		why, fault := r.Recoveries[whole].closure()
+		why, fault := r.Recoveries[whole].unavailability()
 		switch waits := rs.byUUID[whole]; {
 		case g.Fault == FaultUpgraded:
 		case waits != nil:
-			g.Closed, g.Fault = waits.Why, cmp.Or(fault, FaultNeedsReset)
+			g.Unavailable, g.Fault = waits.Why, cmp.Or(fault, FaultNeedsReset)
 			if _, told := r.Recoveries[whole]; waits.exists && !(told && waits.Asked) {
 				g.Record = rs.file(whole)
 			}
 		case why != "":
-			g.Closed, g.Fault = why, fault
+			g.Unavailable, g.Fault = why, fault
 		}
 	}
 	for _, uuid := range slices.Sorted(maps.Keys(missing)) {

@@ -73,8 +73,8 @@ func (m *ailing) want(when, start string) GPU {
 		}
 	}
 	g := m.reader.State().GPUs[0]
-	if !strings.HasPrefix(g.Closed, start) || start == "" && g.Closed != "" {
-		m.Fatalf("%s: the reason is %q, want %q", when, g.Closed, start)
+	if !strings.HasPrefix(g.Unavailable, start) || start == "" && g.Unavailable != "" {
+		m.Fatalf("%s: the reason is %q, want %q", when, g.Unavailable, start)
 	}
 	return g
 }
@@ -83,7 +83,7 @@ func TestAnXidClosesAGPUUntilTheNextBoot(t *testing.T) {
 	for _, xid := range []uint64{46, 48, 62, 64, 79, 95, 110, 119, 120, 136, 140, 143, 154, 155, 156, 158} {
 		m := newAiling(t, oldDriver)
 		m.xids = []uint64{xid}
-		why := m.want("after the Xid", "Xid ").Closed
+		why := m.want("after the Xid", "Xid ").Unavailable
 		m.restart()
 		m.want("after a restart", why)
 		m.boot = "second"

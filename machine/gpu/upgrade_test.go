@@ -34,7 +34,7 @@ func TestADriverThatWasUpgradedAndNotLoadedClosesItsGPUs(t *testing.T) {
 		{"550.54.15", ""},
 	} {
 		install(step.installed)
-		if r, err := d.read(); err != nil || len(r.GPUs) != 1 || r.GPUs[0].Closed != step.want || (r.GPUs[0].Fault == FaultUpgraded) != (step.want != "") {
+		if r, err := d.read(); err != nil || len(r.GPUs) != 1 || r.GPUs[0].Unavailable != step.want || (r.GPUs[0].Fault == FaultUpgraded) != (step.want != "") {
 			t.Errorf("with %s: found %+v, %v; want it closed for %q", step.installed, r, err, step.want)
 		}
 	}

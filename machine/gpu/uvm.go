@@ -46,7 +46,7 @@ func (d *driver) loadUVM() bool {
 	return false
 }
 
-// reason returns why a GPU that lacks uvmModule is closed.
+// reason returns why a GPU that lacks uvmModule is unavailable.
 func (u *uvmLoader) reason() string {
 	if u.failure == nil {
 		return NoUVM

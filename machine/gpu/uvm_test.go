@@ -29,7 +29,7 @@ func afterBoot(t *testing.T, model string) (d *driver, read func() GPU) {
 	}
 }
 
-func TestAGPUIsClosedUntilUVMCanBeLoaded(t *testing.T) {
+func TestAGPUIsUnavailableUntilUVMCanBeLoaded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, read := afterBoot(t, "TITAN Xp")
 		d.dev = t.TempDir()
@@ -41,13 +41,13 @@ func TestAGPUIsClosedUntilUVMCanBeLoaded(t *testing.T) {
 			return os.WriteFile(filepath.Join(d.procs.root, "devices"), []byte(withoutUVM+"511 nvidia-uvm\n"), 0o600)
 		}
 		for range 2 {
-			if g := read(); g.Fault != FaultNoUVM || g.Closed != NoUVM+": Key was rejected" || tries != 1 {
+			if g := read(); g.Fault != FaultNoUVM || g.Unavailable != NoUVM+": Key was rejected" || tries != 1 {
 				t.Errorf("after %d tries: %+v", tries, g)
 			}
 		}
 		for range 2 {
 			time.Sleep(loadRetry)
-			if g := read(); g.Closed != "" || !slices.Contains(g.Numbers, "511:0") || tries != 2 {
+			if g := read(); g.Unavailable != "" || !slices.Contains(g.Numbers, "511:0") || tries != 2 {
 				t.Errorf("after %d tries: %+v", tries, g)
 			}
 		}
@@ -55,8 +55,8 @@ func TestAGPUIsClosedUntilUVMCanBeLoaded(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(d.procs.root, "devices"), []byte(withoutUVM), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if g := read(); g.Closed != "" {
-				t.Errorf("it is not loaded again: %s", g.Closed)
+			if g := read(); g.Unavailable != "" {
+				t.Errorf("it is not loaded again: %s", g.Unavailable)
 			}
 		}
 		for number, want := range map[string]string{"195:3": "../nvidia3", "195:255": "../nvidiactl", "511:1": "../nvidia-uvm-tools"} {
@@ -70,7 +70,7 @@ func TestAGPUIsClosedUntilUVMCanBeLoaded(t *testing.T) {
 func TestAJetsonNeedsNoUVM(t *testing.T) {
 	d, read := afterBoot(t, "Orin (nvgpu)")
 	d.uvm.load = func() error { t.Error("it is loaded"); return nil }
-	if g := read(); g.Closed != "" {
-		t.Errorf("it is closed: %s", g.Closed)
+	if g := read(); g.Unavailable != "" {
+		t.Errorf("it is closed: %s", g.Unavailable)
 	}
 }

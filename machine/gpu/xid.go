@@ -10,7 +10,7 @@ import (
 )
 
 // fatalXids are the driver's errors after which a GPU needs a reset. Most others are faults of the
-// program that ran, and must not close a GPU.
+// program that ran, and must not make a GPU unavailable.
 var fatalXids = map[uint64]string{
 	46:          "it has stopped processing",
 	48:          "uncorrectable memory error",

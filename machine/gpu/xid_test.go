@@ -42,7 +42,7 @@ func TestOnlyFatalXidsCloseAGPUAndOutliveTheChild(t *testing.T) {
 	}
 	for _, next := range []string{twoGPUs, `{"cards":[{"uuid":"GPU-a"},{"uuid":"MIG-x","of":"GPU-b"}]}`} {
 		r.take([]byte(next))
-		if s := r.State(); s.Reason != "" || s.GPUs[0].Closed != "" || !strings.HasPrefix(s.GPUs[1].Closed, "Xid 48 ") || s.GPUs[1].Fault != FaultNeedsReset {
+		if s := r.State(); s.Reason != "" || s.GPUs[0].Unavailable != "" || !strings.HasPrefix(s.GPUs[1].Unavailable, "Xid 48 ") || s.GPUs[1].Fault != FaultNeedsReset {
 			t.Errorf("after %s: %+v", next, s)
 		}
 	}

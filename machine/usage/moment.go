@@ -46,8 +46,8 @@ func join(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
 		return m
 	}
 	for _, g := range h.GPUs {
-		device := GPU{UUID: g.UUID, Index: g.Index, Model: modelName(g.Model), Free: g.Closed.IsZero() && h.Closed == ""}
-		if g.Closed.Fault == sched.GPUBusy {
+		device := GPU{UUID: g.UUID, Index: g.Index, Model: modelName(g.Model), Free: g.Unavailable.IsZero() && h.Unschedulable == ""}
+		if g.Unavailable.Fault == sched.GPUBusy {
 			device.User = Outside
 		}
 		if at := slices.IndexFunc(state.GPUs, func(r gpu.GPU) bool { return r.UUID == g.UUID }); at >= 0 {

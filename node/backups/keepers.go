@@ -192,8 +192,8 @@ func mayRemainKeeper(l *ledger.Ledger, s ledger.Subject, n *ledger.Node) bool {
 	p, isContainer := s.(*ledger.Placement)
 	switch {
 	case p.FailsOver():
-		return n.Closed() == "" && l.Eligibility(p, ledger.ForStandby).Allows(n.Node)
-	case n.Closed() != "":
+		return n.Unschedulable() == "" && l.Eligibility(p, ledger.ForStandby).Allows(n.Node)
+	case n.Unschedulable() != "":
 		return n.Drained == "" && s.Copying().Failure == nil // its trouble may pass before the next copy is due
 	case !isContainer:
 		return true
@@ -211,7 +211,7 @@ func chooseKeeper(l *ledger.Ledger, s ledger.Subject, alive func(string) bool, k
 	}
 	var least []int
 	for _, n := range l.Nodes() {
-		isOpen := alive(n.Node) && n.Closed() == ""
+		isOpen := alive(n.Node) && n.Unschedulable() == ""
 		if n.Node == s.Holder() || !isOpen || slices.Contains(b.Unfit, n.Node) {
 			continue
 		}

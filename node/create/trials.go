@@ -13,7 +13,7 @@ import (
 // A host whose engine starts no containers would stay the emptiest, and so get every new one. A failed start
 // proves nothing, because most are mistakes of users. It only makes the node start a trial container of its own.
 
-// StartTrialEvery is the shortest pause between two trials in the background. A closed host is tried that often.
+// StartTrialEvery is the shortest pause between two trials in the background. An unschedulable host is tried that often.
 const StartTrialEvery = 10 * time.Second
 
 // starts is what is known of the engine's ability to start containers.
@@ -24,7 +24,7 @@ type starts struct {
 	sweeping atomic.Bool
 }
 
-// StartsLoop makes a trial after each doubt, and again and again while the host is closed, until ctx ends.
+// StartsLoop makes a trial after each doubt, and again and again while the host is unschedulable, until ctx ends.
 func (n *Creator) StartsLoop(ctx context.Context) {
 	for {
 		select {
@@ -42,7 +42,7 @@ func (n *Creator) StartsLoop(ctx context.Context) {
 	}
 }
 
-// TryStarts makes a trial, and reports whether the host is closed because it starts no containers. If so, it
+// TryStarts makes a trial, and reports whether the host is unschedulable because it starts no containers. If so, it
 // has told the cluster.
 func (n *Creator) TryStarts(ctx context.Context) (closed bool) {
 	if n.starts.trying.Acquire(ctx) != nil {
@@ -70,7 +70,7 @@ func (n *Creator) TryStarts(ctx context.Context) (closed bool) {
 	case fault == "" && was != "":
 		n.Log.Info("the Docker Engine starts containers again")
 		n.GPUs.RepeatTrial()
-		n.Kick() // opens the host
+		n.Kick() // makes the host schedulable
 	case fault != was:
 		n.Log.Error("this host takes no containers: its Docker Engine starts none", "why", fault)
 		ctx, cancel := context.WithTimeout(ctx, host.ProposeTimeout)
@@ -93,7 +93,7 @@ func (n *Creator) StartFault() string {
 	fault := ""
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		if m := l.Node(n.Cfg.ID); m != nil {
-			fault = host.StartFaultIn(m.Observed.Closed)
+			fault = host.StartFaultIn(m.Observed.Unschedulable)
 		}
 	})
 	if fault != "" {
@@ -102,8 +102,8 @@ func (n *Creator) StartFault() string {
 	return fault
 }
 
-// ClosedForStarts returns why the host takes no containers as far as trials show, or "".
-func (n *Creator) ClosedForStarts() string {
+// UnschedulableForStarts returns why the host takes no containers as far as trials show, or "".
+func (n *Creator) UnschedulableForStarts() string {
 	if fault := n.StartFault(); fault != "" {
 		return host.StartsNothing + fault
 	}

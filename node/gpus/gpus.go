@@ -29,13 +29,13 @@ type Inventory struct {
 // New returns an Inventory about which nothing is known yet.
 func New(h *host.Host) *Inventory {
 	return &Inventory{Host: h, trying: make(host.Mutex, 1), checking: make(host.Mutex, 1), gpus: gpuMemory{
-		closed: map[string]*closure{}, doubts: map[string]doubt{}, gone: map[string]time.Time{}, warned: map[string]string{},
+		unavailable: map[string]*unavailability{}, doubts: map[string]doubt{}, gone: map[string]time.Time{}, warned: map[string]string{},
 		unlimited: map[string]bool{},
 	}}
 }
 
 const (
-	// ReopenAfter is how long a GPU stays closed after the last reason for it. So a GPU that is
+	// ReopenAfter is how long a GPU stays unavailable after the last reason for it. So a GPU that is
 	// used now and then costs the log at most two commands in that time.
 	ReopenAfter = 30 * time.Second
 	// DoubtFor is how long a use by a container that the ledger does not know must last before it
@@ -50,53 +50,53 @@ const (
 	RegisterEvery = 10 * time.Second
 )
 
-// reason is why a GPU is closed.
+// reason is why a GPU is unavailable.
 type reason struct {
-	sched.Closure
+	sched.Unavailability
 	// temporary says that the GPU opens as soon as the reason is gone. Other reasons may come and go, so
-	// the GPU stays closed for a while after them.
+	// the GPU stays unavailable for a while after them.
 	temporary bool
 }
 
 func lasting(fault sched.GPUFault, why string) reason {
-	return reason{Closure: sched.Closure{Fault: fault, Why: why}}
+	return reason{Unavailability: sched.Unavailability{Fault: fault, Why: why}}
 }
 
 // unknownForNow returns a temporary reason why the state of a GPU is not known.
 func unknownForNow(why string) reason {
-	return reason{sched.Closure{Fault: sched.GPUUnknown, Why: why}, true}
+	return reason{sched.Unavailability{Fault: sched.GPUUnknown, Why: why}, true}
 }
 
 // gpuMemory is what a node remembers of the host's GPUs from one look to the next.
 type gpuMemory struct {
-	mu       sync.Mutex           // guards the fields below
-	known    bool                 // everything about the GPUs has been known in this life of the agent
-	closed   map[string]*closure  // by UUID
-	doubts   map[string]doubt     // by UUID
-	gone     map[string]time.Time // when a registered GPU was first missing from the driver, by UUID
-	warned   map[string]string    // the container of which the log warned, by UUID
-	plugged  time.Time            // when the registered GPUs were last changed
-	trial    trial
-	schedule schedule
-	spec     specification
-	plain    bool // the engine is known to have no runtime of NVIDIA's
+	mu          sync.Mutex                 // guards the fields below
+	known       bool                       // everything about the GPUs has been known in this life of the agent
+	unavailable map[string]*unavailability // by UUID
+	doubts      map[string]doubt           // by UUID
+	gone        map[string]time.Time       // when a registered GPU was first missing from the driver, by UUID
+	warned      map[string]string          // the container of which the log warned, by UUID
+	plugged     time.Time                  // when the registered GPUs were last changed
+	trial       trial
+	schedule    schedule
+	spec        specification
+	plain       bool // the engine is known to have no runtime of NVIDIA's
 	// unlimited has the UUIDs of the GPUs on which the driver has not had a container's limit.
 	unlimited map[string]bool
 }
 
-// closure says why a GPU takes no new containers.
-type closure struct {
-	why sched.Closure
+// unavailability says why a GPU takes no new containers.
+type unavailability struct {
+	why sched.Unavailability
 	// told is when this reason was first reported, seen when there last was any reason.
 	told, seen time.Time
-	// early closures date from before everything was known in this life of the agent, or have
+	// early reasons date from before everything was known in this life of the agent, or have
 	// a temporary reason. They end as soon as that has changed.
 	early bool
 }
 
 // use is a use of a GPU by a process to which it was not granted. The zero value is none.
 type use struct {
-	why       sched.Closure
+	why       sched.Unavailability
 	doubt     time.Duration // how long it must last before it counts
 	container string        // the container's name, if it is the cluster's own
 	leaver    string        // on a shared GPU, the ID of the container that may have just ended
@@ -182,7 +182,7 @@ func (v *gpuView) foreign(g *gpu.GPU) use {
 }
 
 // taken returns who was given the GPU outside the cluster although the cluster had granted it, or
-// "" if there is no such conflict. The GPU is then closed, but the cluster's own container may
+// "" if there is no such conflict. The GPU is then unavailable, but the cluster's own container may
 // still start.
 func (v *gpuView) taken(uuid string) string {
 	var ours, others []string
@@ -199,16 +199,16 @@ func (v *gpuView) taken(uuid string) string {
 	return fmt.Sprintf("container %s, made outside the cluster, though %s was granted it", slices.Min(others), slices.Min(ours))
 }
 
-// Closed returns the GPUs of this host that take no new containers, in the form that the
-// ledger stores. A GPU is closed at once, and opens when there has been no reason for a while.
-func (n *Inventory) Closed() []ledger.ClosedGPU {
+// Unavailable returns the GPUs of this host that take no new containers, in the form that the
+// ledger stores. A GPU is unavailable at once, and is available again when there has been no reason for a while.
+func (n *Inventory) Unavailable() []ledger.UnavailableGPU {
 	v, now := n.viewGPUs(), time.Now()
 	n.gpus.mu.Lock()
 	defer n.gpus.mu.Unlock()
 	return n.gpus.settle(n.reasons(v, now), n.gpus.knows(v.state), now)
 }
 
-// reasons returns why GPUs are closed at present, by UUID. It is called with the mutex of n.gpus
+// reasons returns why GPUs are unavailable at present, by UUID. It is called with the mutex of n.gpus
 // held.
 func (n *Inventory) reasons(v *gpuView, now time.Time) map[string]reason {
 	why, shown := map[string]reason{}, map[string]bool{}
@@ -216,19 +216,19 @@ func (n *Inventory) reasons(v *gpuView, now time.Time) map[string]reason {
 		g := &v.state.GPUs[i]
 		shown[g.UUID] = true
 		registered := hasGPU(v.registered, g.UUID)
-		who, doubtful := n.judgeUse(g.UUID, v.foreign(g), now) // also for GPUs that are closed for another reason
-		was := n.gpus.closed[g.UUID]
-		if g.Closed != "" {
-			why[g.UUID] = reason{sched.Closure{Fault: sched.GPUWithheld, Why: g.Closed}, g.Fault == gpu.FaultNoUVM}
+		who, doubtful := n.judgeUse(g.UUID, v.foreign(g), now) // also for GPUs that are unavailable for another reason
+		was := n.gpus.unavailable[g.UUID]
+		if g.Unavailable != "" {
+			why[g.UUID] = reason{sched.Unavailability{Fault: sched.GPUWithheld, Why: g.Unavailable}, g.Fault == gpu.FaultNoUVM}
 		} else if tried := n.gpus.notGiven(g.UUID); !tried.IsZero() {
 			if n.gpus.trial.hasResult() || registered {
 				why[g.UUID] = tried
 			}
 		} else if !who.IsZero() {
-			why[g.UUID] = reason{Closure: who}
+			why[g.UUID] = reason{Unavailability: who}
 		} else if both := v.taken(g.UUID); both != "" {
-			why[g.UUID] = reason{Closure: sched.BusyWithContainer(both)}
-		} else if doubtful && (!registered || !n.gpus.known || was != nil && was.early) { // a doubtful use neither closes nor opens a GPU
+			why[g.UUID] = reason{Unavailability: sched.BusyWithContainer(both)}
+		} else if doubtful && (!registered || !n.gpus.known || was != nil && was.early) { // a doubtful use does not change whether a GPU is available
 			why[g.UUID] = unknownForNow("it is not known yet who uses it")
 		}
 	}
@@ -249,12 +249,12 @@ func (n *Inventory) reasons(v *gpuView, now time.Time) map[string]reason {
 // judgeUse returns who uses a GPU to which it was not granted, if any. Doubtful reports whether a
 // use has not lasted long enough to count. If a container of the cluster is the user, judgeUse logs
 // that once.
-func (n *Inventory) judgeUse(uuid string, u use, now time.Time) (who sched.Closure, doubtful bool) {
+func (n *Inventory) judgeUse(uuid string, u use, now time.Time) (who sched.Unavailability, doubtful bool) {
 	if was := n.gpus.doubts[uuid]; was.kind != u.doubt || was.leaver != u.leaver {
 		n.gpus.doubts[uuid] = doubt{u.doubt, u.leaver, now}
 	}
 	if now.Sub(n.gpus.doubts[uuid].since) < u.doubt {
-		return sched.Closure{}, true
+		return sched.Unavailability{}, true
 	}
 	if u.container != "" && n.gpus.warned[uuid] != u.container {
 		n.gpus.warned[uuid] = u.container
@@ -263,27 +263,27 @@ func (n *Inventory) judgeUse(uuid string, u use, now time.Time) (who sched.Closu
 	return u.why, false
 }
 
-// settle updates the closures to the present reasons, and returns the closed GPUs. Known says that
+// settle updates the reasons to the present reasons, and returns the unavailable GPUs. Known says that
 // the GPUs, and the way to give them to containers, are known.
-func (c *gpuMemory) settle(why map[string]reason, known bool, now time.Time) []ledger.ClosedGPU {
+func (c *gpuMemory) settle(why map[string]reason, known bool, now time.Time) []ledger.UnavailableGPU {
 	c.known = c.known || known
 	for uuid, reason := range why {
-		was := c.closed[uuid]
-		if was == nil || was.why != reason.Closure && (c.known && was.early || now.Sub(was.told) >= ReopenAfter) {
-			was = &closure{why: reason.Closure, told: now}
-			c.closed[uuid] = was
+		was := c.unavailable[uuid]
+		if was == nil || was.why != reason.Unavailability && (c.known && was.early || now.Sub(was.told) >= ReopenAfter) {
+			was = &unavailability{why: reason.Unavailability, told: now}
+			c.unavailable[uuid] = was
 		}
 		was.seen, was.early = now, !c.known || reason.temporary
 	}
-	var out []ledger.ClosedGPU
-	for _, uuid := range slices.Sorted(maps.Keys(c.closed)) {
-		was := c.closed[uuid]
+	var out []ledger.UnavailableGPU
+	for _, uuid := range slices.Sorted(maps.Keys(c.unavailable)) {
+		was := c.unavailable[uuid]
 		if why[uuid].IsZero() && (c.known && was.early || now.Sub(was.seen) >= ReopenAfter) {
-			delete(c.closed, uuid)
+			delete(c.unavailable, uuid)
 			delete(c.warned, uuid)
 			continue
 		}
-		out = append(out, ledger.ClosedGPU{UUID: uuid, Why: strings.Join(strings.Fields(was.why.String()), " ")})
+		out = append(out, ledger.UnavailableGPU{UUID: uuid, Why: strings.Join(strings.Fields(was.why.String()), " ")})
 	}
 	return out
 }
@@ -293,9 +293,9 @@ func (n *Inventory) Unusable(uuids []string) ledger.Sentence {
 	if len(uuids) == 0 {
 		return nil
 	}
-	for _, c := range n.Closed() {
+	for _, c := range n.Unavailable() {
 		if slices.Contains(uuids, c.UUID) {
-			return ledger.Sentencef("GPU %s of %s is %s", c.UUID, n.Cfg.Name, ledger.NameUnowned(c.Why, c.Closure().Nameless().String()))
+			return ledger.Sentencef("GPU %s of %s is %s", c.UUID, n.Cfg.Name, ledger.NameUnowned(c.Why, c.Unavailability().Nameless().String()))
 		}
 	}
 	return nil
@@ -317,20 +317,20 @@ func (n *Inventory) Run(ctx context.Context) {
 	}
 }
 
-// Report reports the closed GPUs to the cluster, if the ledger has others.
+// Report reports the unavailable GPUs to the cluster, if the ledger has others.
 func (n *Inventory) Report(ctx context.Context) {
-	known, registered := []ledger.ClosedGPU(nil), false
+	known, registered := []ledger.UnavailableGPU(nil), false
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		if m := l.Node(n.Cfg.ID); m != nil {
 			known, registered = m.Observed.GPUs, true
 		}
 	})
-	if !registered || slices.Equal(known, n.Closed()) {
+	if !registered || slices.Equal(known, n.Unavailable()) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, host.ProposeTimeout)
 	defer cancel()
-	if err := n.AmendObservation(ctx, func(o *ledger.Observe) { o.GPUs = n.Closed() }); err != nil {
+	if err := n.AmendObservation(ctx, func(o *ledger.Observe) { o.GPUs = n.Unavailable() }); err != nil {
 		n.Log.Debug("unavailable GPUs not reported yet", "err", err)
 	}
 }
@@ -364,7 +364,7 @@ func (n *Inventory) Registered() (gpus []sched.GPU, ok bool) {
 
 // Register registers the GPUs, if others are registered. They must be those among which the GPUs of
 // the last observation's outsiders were looked up. So the ledger knows who holds a GPU, and why it
-// is closed, before it can grant it.
+// is unavailable, before it can grant it.
 func (n *Inventory) Register(ctx context.Context, gpus []sched.GPU) error {
 	if registered, ok := n.Registered(); !ok || !n.mayPlug(registered, gpus) {
 		return nil
@@ -383,7 +383,7 @@ func (n *Inventory) Register(ctx context.Context, gpus []sched.GPU) error {
 // ToRegister returns the GPUs that should be registered, given the registered ones. While the
 // driver's GPUs are not known, these stay as they are. A new GPU is added when a trial has shown
 // that the engine gives GPUs to containers. A GPU that the driver does not show any more is
-// closed. It stays, at the end of the list, until no container holds it and it has been missing for
+// unavailable. It stays, at the end of the list, until no container holds it and it has been missing for
 // LostFor.
 func (n *Inventory) ToRegister(known []sched.GPU) []sched.GPU {
 	state, t := n.Cfg.Machine.GPUs(), n.Cfg.Machine.Topology()

@@ -55,7 +55,7 @@ func TestGPUsThatTheEngineDoesNotGiveAreNotOffered(t *testing.T) {
 		h.Twin.SetToolkit(enginetest.None)
 		h.Plug("GPU-a")
 		h.Run()
-		h.WantClosed(10*time.Second, `GPU-a: withheld: the Docker Engine does not give GPUs to containers: could not select device driver "" with capabilities: [[gpu]]`)
+		h.WantUnavailable(10*time.Second, `GPU-a: withheld: the Docker Engine does not give GPUs to containers: could not select device driver "" with capabilities: [[gpu]]`)
 		if got := h.Registered(); len(got) > 0 {
 			t.Errorf("registered are %q", got)
 		}
@@ -66,14 +66,14 @@ func TestGPUsThatTheEngineDoesNotGiveAreNotOffered(t *testing.T) {
 		}
 		h.Twin.SetToolkit(enginetest.Runtime)
 		h.WantGPUs(10*time.Second, "GPU-a")
-		h.WantClosed(gpus.ReopenAfter + 5*time.Second)
+		h.WantUnavailable(gpus.ReopenAfter + 5*time.Second)
 		_, id := h.Create("web", nodetest.GPUs(1))
 		h.Start(id)
 		nodetest.WantList(t, "cards of web", h.Twin.Visible()[id], "GPU-a")
 		_, id = h.Create("none", sched.Request{})
 		h.Start(id)
 		h.Twin.SetToolkit(enginetest.None)
-		h.WantClosed(10*time.Second, "GPU-a: withheld: ")
+		h.WantUnavailable(10*time.Second, "GPU-a: withheld: ")
 		nodetest.WantList(t, "registered", h.Registered(), "GPU-a")
 	})
 }
@@ -85,7 +85,7 @@ func TestARestartIsNoticedThatFollowsAnotherAtOnce(t *testing.T) {
 		time.Sleep(host.RetryEvery / 4)
 		h.Node.GPUs.Verify(h.W.Context(), 0)
 		h.Twin.SetToolkit(enginetest.None) // while the agent reads no events
-		h.WantClosed(10*time.Second, "GPU-a: withheld: ")
+		h.WantUnavailable(10*time.Second, "GPU-a: withheld: ")
 	}, "GPU-a")
 }
 
@@ -95,10 +95,10 @@ func TestTrialThatCannotBeMadeIsMadeAgain(t *testing.T) {
 		h.Twin.SetGPUs("GPU-b") // the driver shows GPU-a
 		h.Plug("GPU-a")
 		h.Run()
-		h.WantClosed(10*time.Second, "GPU-a: withheld: the Docker Engine does not give GPUs to containers: nvidia-container-cli: device error")
+		h.WantUnavailable(10*time.Second, "GPU-a: withheld: the Docker Engine does not give GPUs to containers: nvidia-container-cli: device error")
 		h.Twin.SetGPUs("GPU-a")
 		h.WantGPUs(time.Minute, "GPU-a")
-		h.WantClosed(gpus.ReopenAfter + 5*time.Second)
+		h.WantUnavailable(gpus.ReopenAfter + 5*time.Second)
 	})
 }
 
@@ -176,22 +176,22 @@ func TestUnknownGPUsStayAndTakeNothing(t *testing.T) {
 	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		p, index := h.Reserve("late", nodetest.GPUs(1))
 		h.Machine.Blind("the driver hangs")
-		h.WantClosed(3*time.Second, "GPU-a: unknown: the driver hangs")
+		h.WantUnavailable(3*time.Second, "GPU-a: unknown: the driver hangs")
 		nodetest.WantList(t, "registered", h.Registered(), "GPU-a")
 		_, _, err := h.Realize(h.W.Context(), p.ID, index, "", []byte(nodetest.Plain))
 		nodetest.WantRefusal(t, err, ledger.Busy, "GPU GPU-a of n1 is unknown: the driver hangs")
 		h.Plug("GPU-a")
 		time.Sleep(gpus.ReopenAfter - 5*time.Second)
-		h.WantClosed(0, "GPU-a: unknown: ")
-		h.WantClosed(10 * time.Second)
+		h.WantUnavailable(0, "GPU-a: unknown: ")
+		h.WantUnavailable(10 * time.Second)
 		h.Create("web", nodetest.GPUs(1))
 		// Nothing is placed before the reader of a new life has reported for the first time.
 		h.End()
 		h.Machine.Blind("not read yet")
 		h.Run()
-		h.WantClosed(3*time.Second, "GPU-a: unknown: not read yet")
+		h.WantUnavailable(3*time.Second, "GPU-a: unknown: not read yet")
 		h.Plug("GPU-a")
-		h.WantClosed(5 * time.Second) // at once: it was not lost
+		h.WantUnavailable(5 * time.Second) // at once: it was not lost
 		nodetest.WantList(t, "registered", h.Registered(), "GPU-a")
 	}, "GPU-a")
 }
@@ -212,7 +212,7 @@ func TestGPUsStayWhenTheLedgerIsNotReadYet(t *testing.T) {
 		h.Machine.Group(sched.Topology{Nodes: []sched.CPUSet{sched.CPUs(0, 1), sched.CPUs(2, 3)}})
 		h.Replica = behind
 		h.Run()
-		h.WantClosed(5*time.Second, "GPU-a: unknown: not read yet")
+		h.WantUnavailable(5*time.Second, "GPU-a: unknown: not read yet")
 		nodetest.WantList(t, "registered", h.Registered(), "GPU-a")
 		if now := h.Known(); len(now.Images) != len(told.Images) || now.Store != told.Store {
 			t.Errorf("observed is %+v, was %+v", now, told)
@@ -224,7 +224,7 @@ func TestLostGPUStaysAsLongAsSomebodyHoldsIt(t *testing.T) {
 	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		p, id := h.Create("web", sched.Request{GPUs: []sched.GPURequest{{UUID: "GPU-b"}}})
 		h.Plug("GPU-a")
-		h.WantClosed(3*time.Second, "GPU-b: lost: the driver does not show it")
+		h.WantUnavailable(3*time.Second, "GPU-b: lost: the driver does not show it")
 		time.Sleep(time.Hour)
 		nodetest.WantList(t, "registered", h.Registered(), "GPU-a", "GPU-b")
 		if err := h.Docker.Remove(h.W.Context(), id, true, true); err != nil {
@@ -232,24 +232,24 @@ func TestLostGPUStaysAsLongAsSomebodyHoldsIt(t *testing.T) {
 		}
 		h.W.Within(5*time.Second, "the placement has gone", func() bool { return h.W.Placement(p.ID) == nil })
 		h.WantGPUs(15*time.Second, "GPU-a")
-		h.WantClosed(gpus.ReopenAfter + 5*time.Second)
+		h.WantUnavailable(gpus.ReopenAfter + 5*time.Second)
 		h.Plug("GPU-a", "GPU-b")
 		h.WantGPUs(15*time.Second, "GPU-a", "GPU-b")
 	}, "GPU-a", "GPU-b")
 }
 
-func TestGPUThatIsGoneForAMomentIsClosedOnly(t *testing.T) {
+func TestGPUThatIsGoneForAMomentIsUnavailableOnly(t *testing.T) {
 	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		h.Plug()
-		h.WantClosed(3*time.Second, "GPU-a: lost: ")
+		h.WantUnavailable(3*time.Second, "GPU-a: lost: ")
 		time.Sleep(gpus.LostFor / 2)
 		h.Plug("GPU-a")
-		h.WantClosed(gpus.ReopenAfter + 5*time.Second)
+		h.WantUnavailable(gpus.ReopenAfter + 5*time.Second)
 		nodetest.WantList(t, "registered", h.Registered(), "GPU-a")
 	}, "GPU-a")
 }
 
-func TestGPUThatOthersUseIsClosedAndSaysByWhom(t *testing.T) {
+func TestGPUThatOthersUseIsUnavailableAndSaysByWhom(t *testing.T) {
 	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		h.Create("other", sched.Request{})
 		_, other := h.Create("mine", sched.Request{})
@@ -264,13 +264,13 @@ func TestGPUThatOthersUseIsClosedAndSaysByWhom(t *testing.T) {
 			{gpu.Process{PID: 9, Container: h.Outside("theirs", nodetest.Plain), User: "root", Command: "x"}, "busy: used by container theirs, which was not granted it"},
 		} {
 			h.Machine.Plug(nodetest.GPU("GPU-a", 0, c.by), nodetest.GPU("GPU-b", 1))
-			h.WantClosed(8*time.Second, "GPU-a: "+c.want)
+			h.WantUnavailable(8*time.Second, "GPU-a: "+c.want)
 			h.Plug("GPU-a", "GPU-b")
-			h.WantClosed(gpus.ReopenAfter + 5*time.Second)
+			h.WantUnavailable(gpus.ReopenAfter + 5*time.Second)
 		}
 		h.Machine.Plug(nodetest.GPU("GPU-a", 0, gpu.Process{PID: 7, Container: holder, User: "root", Command: "x"}), nodetest.GPU("GPU-b", 1))
 		time.Sleep(time.Minute)
-		h.WantClosed(0)
+		h.WantUnavailable(0)
 		h.WantWarnings("container uses a GPU that it was not granted")
 	}, "GPU-a", "GPU-b")
 }
@@ -289,14 +289,14 @@ func TestHostThatStartsNoContainerWithAGPUTakesNoMore(t *testing.T) {
 		_, _, err := h.Realize(h.W.Context(), p.ID, index, "", []byte(nodetest.Plain))
 		nodetest.WantRefusal(t, err, ledger.Busy, mismatch)
 		const why = ": withheld: the Docker Engine does not give GPUs to containers: " + mismatch
-		h.WantClosed(5*time.Second, "GPU-a"+why, "GPU-b"+why)
+		h.WantUnavailable(5*time.Second, "GPU-a"+why, "GPU-b"+why)
 		time.Sleep(time.Hour)
-		h.WantClosed(0, "GPU-a"+why, "GPU-b"+why)
+		h.WantUnavailable(0, "GPU-a"+why, "GPU-b"+why)
 		h.Machine.Blind("the driver is being loaded")
 		time.Sleep(time.Minute)
 		h.Twin.UpgradeDriver(true)
 		h.Plug("GPU-a", "GPU-b")
-		h.WantClosed(gpus.ReopenAfter + 5*time.Second)
+		h.WantUnavailable(gpus.ReopenAfter + 5*time.Second)
 		h.Start(id)
 	}, "GPU-a", "GPU-b")
 }
@@ -316,7 +316,7 @@ func TestAUsersMistakeClosesNoGPUWhateverItsWords(t *testing.T) {
 			if nodetest.Post(h.W.Context(), h.Docker, "/containers/"+id+"/start") == nil {
 				t.Fatal("the container has started")
 			}
-			nodetest.WantList(t, "closed", h.Closed())
+			nodetest.WantList(t, "closed", h.Unavailable())
 			if why := h.GPUs.Unusable([]string{"GPU-a"}); why != nil {
 				t.Fatal(why)
 			}
@@ -340,15 +340,15 @@ func TestAFailedStartIsFollowedByATrial(t *testing.T) {
 		if nodetest.Post(h.W.Context(), h.Docker, "/containers/"+id+"/start") == nil {
 			t.Error("the container has started")
 		}
-		h.WantClosed(15*time.Second, "GPU-a: withheld: the Docker Engine does not give GPUs to containers: no such thing")
-		if f := h.GPUs.FindToolkitFaults(h.W.Context()); f.Closed.IsZero() || !f.All || f.Missing || f.Remedy != "" {
+		h.WantUnavailable(15*time.Second, "GPU-a: withheld: the Docker Engine does not give GPUs to containers: no such thing")
+		if f := h.GPUs.FindToolkitFaults(h.W.Context()); f.Unavailable.IsZero() || !f.All || f.Missing || f.Remedy != "" {
 			t.Errorf("doctor gets %+v", f)
 		}
 		h.Twin.BreakHook("")
 		if f := h.GPUs.FindToolkitFaults(h.W.Context()); f != (gpus.ToolkitFaults{}) {
 			t.Errorf("after the repair doctor gets %+v", f)
 		}
-		h.WantClosed(0)
+		h.WantUnavailable(0)
 	}, "GPU-a")
 }
 
@@ -364,30 +364,30 @@ func TestDoctorLearnsOfABadSpecificationThatClosesNoGPU(t *testing.T) {
 		if got := h.GPUs.FindToolkitFaults(h.W.Context()); got != want {
 			t.Errorf("doctor gets %+v", got)
 		}
-		h.WantClosed(0)
+		h.WantUnavailable(0)
 	}, "GPU-a")
 }
 
 func TestGPUThatTheDriverClosesTakesNothing(t *testing.T) {
 	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		waits := nodetest.GPU("GPU-b", 1)
-		waits.Closed = "its MIG mode changes"
+		waits.Unavailable = "its MIG mode changes"
 		h.Machine.Plug(nodetest.GPU("GPU-a", 0), waits)
-		h.WantClosed(3*time.Second, "GPU-b: withheld: its MIG mode changes")
+		h.WantUnavailable(3*time.Second, "GPU-b: withheld: its MIG mode changes")
 		_, _, err := h.Place(h.W.Context(), h.W.Ask("both", nodetest.GPUs(2)))
 		nodetest.WantRefusal(t, err, ledger.Full, "its MIG mode changes")
 		h.Plug("GPU-a", "GPU-b")
-		h.WantClosed(gpus.ReopenAfter + 5*time.Second)
+		h.WantUnavailable(gpus.ReopenAfter + 5*time.Second)
 	}, "GPU-a", "GPU-b")
 }
 
 func TestGPUsOfADrainedHostAreOpenSoonAfterwards(t *testing.T) {
 	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		h.Machine.LeaveAlone()
-		h.WantClosed(3*time.Second, "GPU-a: unknown: the host is drained")
+		h.WantUnavailable(3*time.Second, "GPU-a: unknown: the host is drained")
 		time.Sleep(time.Hour)
 		h.Plug("GPU-a")
-		h.WantClosed(5 * time.Second)
+		h.WantUnavailable(5 * time.Second)
 	}, "GPU-a")
 }
 
@@ -397,9 +397,9 @@ func TestDesktopAndMPSCloseNoGPU(t *testing.T) {
 		mps := gpu.Process{PID: 8, User: "root", Command: "nvidia-cuda-mps", Memory: 28 << 20}
 		h.Machine.Plug(nodetest.GPU("GPU-a", 0, xorg, mps))
 		time.Sleep(time.Minute)
-		h.WantClosed(0)
+		h.WantUnavailable(0)
 		h.Machine.Plug(nodetest.GPU("GPU-a", 0, xorg, mps, gpu.Process{PID: 9, User: "alice", Command: "python"}))
-		h.WantClosed(8*time.Second, "GPU-a: busy: used by python (pid 9, alice), outside any container")
+		h.WantUnavailable(8*time.Second, "GPU-a: busy: used by python (pid 9, alice), outside any container")
 	}, "GPU-a")
 }
 
@@ -423,7 +423,7 @@ func TestEndOfAContainerIsNoForeignUse(t *testing.T) {
 			t.Errorf("%d commands, want nothing but releases: %+v", len(said), said)
 		}
 		h.Machine.Plug(nodetest.GPU("GPU-a", 0, gpu.Process{PID: 7, Container: id, Command: "x"}))
-		h.WantClosed(gpus.DoubtFor+5*time.Second, "GPU-a: busy: used by container "+ledger.Short(id)+", which the cluster does not know")
+		h.WantUnavailable(gpus.DoubtFor+5*time.Second, "GPU-a: busy: used by container "+ledger.Short(id)+", which the cluster does not know")
 	}, "GPU-a")
 }
 
@@ -469,7 +469,7 @@ func TestContainersHoldWhatTheyWereGivenWhateverRestarts(t *testing.T) {
 		h.Twin.Restart()
 		time.Sleep(10 * time.Second)
 		same("after a new life of the engine")
-		h.WantClosed(0)
+		h.WantUnavailable(0)
 		nodetest.WantList(t, "registered", h.Registered(), "GPU-a", "GPU-b", "GPU-c")
 	}, "GPU-a", "GPU-b", "GPU-c")
 }
@@ -506,7 +506,7 @@ func TestAGPUIsOneThingHoweverItIsCut(t *testing.T) {
 			var got []string
 			h.W.Log.Replica().View(func(l *ledger.Ledger) {
 				for _, g := range l.Host(h.ID).GPUs {
-					got = append(got, g.UUID+": "+g.Closed.String())
+					got = append(got, g.UUID+": "+g.Unavailable.String())
 				}
 			})
 			nodetest.WantList(t, "cards", got, want...)
@@ -566,7 +566,7 @@ func TestOutsidersHoldTheGPUsThatTheyName(t *testing.T) {
 			}
 			h.Machine.Plug(nodetest.GPU("GPU-a", 0, use1(h, id, "GPU-a")...), nodetest.GPU("GPU-b", 1, use1(h, id, "GPU-b")...))
 			time.Sleep(time.Minute)
-			h.WantClosed(0)
+			h.WantUnavailable(0)
 		}, "GPU-a", "GPU-b")
 	}
 }
@@ -590,7 +590,7 @@ func TestOutsiderThatHasEndedHoldsNoGPU(t *testing.T) {
 		holds("when it has ended", "")
 		h.Create("ours", nodetest.GPUs(2))
 		h.Start(id)
-		h.WantClosed(15*time.Second,
+		h.WantUnavailable(15*time.Second,
 			"GPU-a: busy: used by container theirs, made outside the cluster, though ours was granted it",
 			"GPU-b: busy: used by container theirs, made outside the cluster, though ours was granted it")
 	}, "GPU-a", "GPU-b")
@@ -600,11 +600,11 @@ func TestGPUThatWasGrantedAndIsTakenBesideTheClusterIsTold(t *testing.T) {
 	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		h.Create("ours", nodetest.GPUs(1))
 		theirs := h.Outside("theirs", `{"Image":"busybox:latest","HostConfig":{"DeviceRequests":[{"DeviceIDs":["GPU-a"],"Capabilities":[["gpu"]]}]}}`)
-		h.WantClosed(15*time.Second, "GPU-a: busy: used by container theirs, made outside the cluster, though ours was granted it")
+		h.WantUnavailable(15*time.Second, "GPU-a: busy: used by container theirs, made outside the cluster, though ours was granted it")
 		if err := h.Docker.Remove(h.W.Context(), theirs, true, true); err != nil {
 			h.W.Fatal(err)
 		}
-		h.WantClosed(gpus.ReopenAfter + 15*time.Second)
+		h.WantUnavailable(gpus.ReopenAfter + 15*time.Second)
 	}, "GPU-a", "GPU-b")
 }
 
@@ -615,9 +615,9 @@ func TestLateContainerOfAnEarlierLifeTakesNoGrantedGPUUntilItRuns(t *testing.T) 
 		late := h.Outside("late", `{"Image":"busybox:latest","Labels":{"ddocker.placement":"lost"},
 			"HostConfig":{"DeviceRequests":[{"DeviceIDs":["GPU-a"],"Capabilities":[["gpu"]]}]}}`)
 		time.Sleep(15 * time.Second)
-		h.WantClosed(time.Second)
+		h.WantUnavailable(time.Second)
 		h.Start(late)
-		h.WantClosed(15*time.Second, "GPU-a: busy: used by container late, made outside the cluster, though ours was granted it")
+		h.WantUnavailable(15*time.Second, "GPU-a: busy: used by container late, made outside the cluster, though ours was granted it")
 	}, "GPU-a")
 }
 

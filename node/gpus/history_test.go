@@ -83,7 +83,7 @@ func newGPUWorld(w *nodetest.World) *gpuWorld {
 	for _, h := range w.Hosts {
 		h.Run()
 		h.WantGPUs(10*time.Second, c.on(h)...)
-		h.WantClosed(time.Second)
+		h.WantUnavailable(time.Second)
 	}
 	return c
 }
@@ -246,7 +246,7 @@ func (c *gpuWorld) judge(when string) {
 	}
 }
 
-// recover ends all faults. Then no GPU may be closed, and each free one must be granted again.
+// recover ends all faults. Then no GPU may be unavailable, and each free one must be granted again.
 func (c *gpuWorld) recover() {
 	clear(c.lost)
 	clear(c.used)
@@ -265,8 +265,8 @@ func (c *gpuWorld) recover() {
 		got := h.Registered()
 		slices.Sort(got)
 		nodetest.WantList(c.T, "registered in the end", got, c.on(h)...)
-		if closed := h.Closed(); len(closed) > 0 {
-			c.Errorf("closed in the end: %s", strings.Join(closed, "; "))
+		if unavailable := h.Unavailable(); len(unavailable) > 0 {
+			c.Errorf("closed in the end: %s", strings.Join(unavailable, "; "))
 		}
 	}
 	for range 6 {

@@ -22,7 +22,7 @@ func TestGPUInUseIsNotOpenAfterARestart(t *testing.T) {
 		for _, blind := range []bool{true, false} {
 			nodetest.WithGPUs(t, func(h *nodetest.Host) {
 				h.Machine.Plug(nodetest.GPU("GPU-a", 0, by))
-				h.WantClosed(gpus.DoubtFor+5*time.Second, "GPU-a: busy: ")
+				h.WantUnavailable(gpus.DoubtFor+5*time.Second, "GPU-a: busy: ")
 				h.End()
 				if blind {
 					h.Machine.Blind("not read yet")
@@ -31,7 +31,7 @@ func TestGPUInUseIsNotOpenAfterARestart(t *testing.T) {
 				h.NeverOpen(time.Second)
 				h.Machine.Plug(nodetest.GPU("GPU-a", 0, by))
 				h.NeverOpen(20 * time.Second)
-				h.WantClosed(0, "GPU-a: busy: ")
+				h.WantUnavailable(0, "GPU-a: busy: ")
 			}, "GPU-a")
 		}
 	}
@@ -45,9 +45,9 @@ func TestGPUInUseIsNeverOpenWhenItComes(t *testing.T) {
 			h.Run()
 			h.NeverOpen(20 * time.Second)
 			nodetest.WantList(t, "registered", h.Registered(), "GPU-a")
-			h.WantClosed(0, "GPU-a: busy: ")
+			h.WantUnavailable(0, "GPU-a: busy: ")
 			h.Plug("GPU-a")
-			h.WantClosed(gpus.ReopenAfter + 5*time.Second)
+			h.WantUnavailable(gpus.ReopenAfter + 5*time.Second)
 		})
 	}
 }
@@ -65,7 +65,7 @@ func TestGPUOfAnOutsiderIsHeldWhenItComes(t *testing.T) {
 		h.Plug("GPU-a")
 		h.NeverOpen(20 * time.Second)
 		nodetest.WantList(t, "registered", h.Registered(), "GPU-a")
-		h.WantClosed(0)
+		h.WantUnavailable(0)
 	})
 }
 

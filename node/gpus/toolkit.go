@@ -118,13 +118,13 @@ func (c *gpuMemory) withheld(uuid string) string {
 	return ""
 }
 
-// notGiven returns why the GPU is closed as far as the engine and the toolkit are concerned. It is zero if it
+// notGiven returns why the GPU is unavailable as far as the engine and the toolkit are concerned. It is zero if it
 // is not. The caller must hold mu.
 func (c *gpuMemory) notGiven(uuid string) reason {
 	t := &c.trial
 	switch why := c.withheld(uuid); {
 	case why != "":
-		return reason{sched.Closure{Fault: sched.GPUWithheld, Why: why}, true}
+		return reason{sched.Unavailability{Fault: sched.GPUWithheld, Why: why}, true}
 	case t.err != "" && (t.way == engine.NoWay || t.failed > 1):
 		return unknownForNow("the Docker Engine could not be tested for GPUs: " + t.err)
 	case t.way == engine.NoWay:
@@ -168,7 +168,7 @@ func (n *Inventory) SupplyOf(uuids []string) Supply {
 	}
 	for _, g := range state.GPUs {
 		if g.Fault.StopsPrograms() && slices.Contains(uuids, g.UUID) {
-			s.Withheld = fmt.Sprintf(`its GPU %s is withheld: %s; see "ddocker doctor"`, g.Index, g.Closed)
+			s.Withheld = fmt.Sprintf(`its GPU %s is withheld: %s; see "ddocker doctor"`, g.Index, g.Unavailable)
 		}
 	}
 	return s
@@ -181,8 +181,8 @@ func isLost(state *gpu.State, uuid string) bool {
 
 // ToolkitFaults is what doctor needs to know about giving GPUs.
 type ToolkitFaults struct {
-	// Closed says why a GPU is closed, and All that all are. Missing says that this is for lack of a toolkit.
-	Closed       sched.Closure
+	// Unavailable says why a GPU is unavailable, and All that all are. Missing says that this is for lack of a toolkit.
+	Unavailable  sched.Unavailability
 	All, Missing bool
 	// CDI says why CDI does not work, although the GPUs are given in another way.
 	CDI string
@@ -213,19 +213,19 @@ func (n *Inventory) toolkitFaults() (f ToolkitFaults) {
 	if !t.hasResult() {
 		return f
 	}
-	closed := 0
+	unavailable := 0
 	for _, g := range slices.Backward(state.GPUs) { // the first reason stays
 		why, fault := n.gpus.notGiven(g.UUID), n.gpus.spec.faults[g.UUID]
 		switch {
 		case !why.IsZero():
-			closed++
-			f = ToolkitFaults{Closed: why.Closure, All: closed == len(state.GPUs)}
+			unavailable++
+			f = ToolkitFaults{Unavailable: why.Unavailability, All: unavailable == len(state.GPUs)}
 			if n.gpus.closingFault(g.UUID) != nil {
-				f.Closed.Why, f.Remedy = fault.Problem, fault.Remedy
+				f.Unavailable.Why, f.Remedy = fault.Problem, fault.Remedy
 			} else if t.refusal != nil {
 				f.Missing, f.Remedy = t.refusal.Missing, t.refusal.Remedy
 			}
-		case closed == 0 && fault != nil && read:
+		case unavailable == 0 && fault != nil && read:
 			f = ToolkitFaults{CDI: fault.Problem, Remedy: fault.Remedy}
 		}
 	}

@@ -119,7 +119,7 @@ func (n *Inventory) startTrial() <-chan struct{} {
 	return done
 }
 
-// Verify brings what is known about giving GPUs up to date, and tells the cluster about closed GPUs. It makes a
+// Verify brings what is known about giving GPUs up to date, and tells the cluster about unavailable GPUs. It makes a
 // trial unless the last one is younger than age, and nothing has happened since that raises a doubt.
 func (n *Inventory) Verify(ctx context.Context, age time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, trialWait)
@@ -241,7 +241,7 @@ func (n *Inventory) gpusToTry(way engine.GPUMethod) (uuids []string) {
 	n.gpus.mu.Lock()
 	defer n.gpus.mu.Unlock()
 	for _, g := range state.GPUs {
-		if g.Closed == "" && (!way.ReadsCDI() || n.gpus.spec.faults[g.UUID] == nil) && !slices.Contains(uuids, g.UUID) {
+		if g.Unavailable == "" && (!way.ReadsCDI() || n.gpus.spec.faults[g.UUID] == nil) && !slices.Contains(uuids, g.UUID) {
 			uuids = append(uuids, g.UUID)
 		}
 	}

@@ -93,10 +93,10 @@ const EngineSilent = "out of order: its Docker Engine does not answer"
 // The engine's message follows.
 const StartsNothing = "out of order: its Docker Engine starts no containers: "
 
-// StartFaultIn returns the engine's message in the reason why a host is closed, as the ledger stores it. It
+// StartFaultIn returns the engine's message in the reason why a host is unschedulable, as the ledger stores it. It
 // returns "" for reasons other than [StartsNothing].
-func StartFaultIn(closed string) string {
-	if fault, ok := strings.CutPrefix(closed, StartsNothing); ok {
+func StartFaultIn(unschedulable string) string {
+	if fault, ok := strings.CutPrefix(unschedulable, StartsNothing); ok {
 		return fault
 	}
 	return ""

@@ -25,14 +25,14 @@ func (n *Host) ProposeRegister(ctx context.Context, now ledger.Register) error {
 
 // CloseToNew tells the cluster to place no containers here, and why.
 func (n *Host) CloseToNew(ctx context.Context, why string) {
-	if err := n.AmendObservation(ctx, func(o *ledger.Observe) { o.Closed = why }); err != nil {
+	if err := n.AmendObservation(ctx, func(o *ledger.Observe) { o.Unschedulable = why }); err != nil {
 		n.Log.Warn("could not tell the cluster that this node takes no containers", "why", why, "err", err)
 	}
 }
 
 // AmendObservation changes the ledger's observation of this machine. The first call in a life of the agent
 // reads the ledger, because this replica may still show an old observation. As long as the ledger
-// has no observation at all, Amend can only close the node.
+// has no observation at all, Amend can only make the node unschedulable.
 func (n *Host) AmendObservation(ctx context.Context, change func(*ledger.Observe)) error {
 	if err := n.Reporting.Acquire(ctx); err != nil {
 		return err
@@ -53,7 +53,7 @@ func (n *Host) AmendObservation(ctx context.Context, change func(*ledger.Observe
 	first := now.Node == ""
 	now.Node = n.Cfg.ID
 	change(&now)
-	if first && now.Closed == "" {
+	if first && now.Unschedulable == "" {
 		return nil // the first observation must be complete: until then, nothing is placed here
 	}
 	return n.ProposeObservation(ctx, now)

@@ -231,7 +231,7 @@ func (n *Images) bringFor(p *ledger.Placement) error {
 	return n.Bring(ctx, p.ImageID, n.clusterName(p), nil)
 }
 
-// closeSilent tells the cluster that the engine does not answer. Reconcile opens the host again.
+// closeSilent tells the cluster that the engine does not answer. Reconcile makes the host schedulable again.
 func (n *Images) closeSilent() {
 	ctx, cancel := context.WithTimeout(n.Life, host.ProposeTimeout)
 	defer cancel()

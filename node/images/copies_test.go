@@ -19,7 +19,7 @@ func TestPlanOfCopies(t *testing.T) {
 	named := []ledger.Command{third, has(here, img("a"), img("b")), calls("web:1", "a")}
 	base := ledger.Command{NameImage: &ledger.NameImage{Image: ledger.Image{Name: "base:1", ID: "b", Node: here, Layers: []ledger.Layer{{Chain: "x", Size: 1}}}}}
 	only := []ledger.Command{third, has(here, img("a", "web:1")), {Merge: &ledger.Merge{Node: here, Images: []ledger.Image{{Name: "web:1", ID: "a", Layers: []ledger.Layer{{Chain: "x", Size: 7}, {Chain: "y", Size: 9}}}}}}}
-	silent := ledger.Command{Observe: &ledger.Observe{Node: "id-third", Closed: "silent"}}
+	silent := ledger.Command{Observe: &ledger.Observe{Node: "id-third", Unschedulable: "silent"}}
 	for _, c := range []struct {
 		name   string
 		ledger []ledger.Command

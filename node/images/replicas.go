@@ -38,7 +38,7 @@ func PlanCopy(l *ledger.Ledger, node string, alive func(node string) bool, c *co
 		var targets []Replica // by name
 		for _, m := range live {
 			r := Replica{i.ID, i.Name, m.Node}
-			if !slices.Contains(on, m.Node) && m.Closed() == "" && !c.putOff(r) {
+			if !slices.Contains(on, m.Node) && m.Unschedulable() == "" && !c.putOff(r) {
 				targets = append(targets, r)
 			}
 		}
@@ -125,8 +125,8 @@ func (n *Images) useless(target string) (err error) {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		if m := l.Node(target); !alive {
 			err = fmt.Errorf("host %s does not answer: see \"ddocker nodes\"", nodeName(l, target))
-		} else if m != nil && m.Closed() != "" {
-			err = fmt.Errorf("host %s is %s", m.Name, m.Closed())
+		} else if m != nil && m.Unschedulable() != "" {
+			err = fmt.Errorf("host %s is %s", m.Name, m.Unschedulable())
 		}
 	})
 	return err

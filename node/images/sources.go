@@ -48,7 +48,9 @@ func (n *Images) Find(c *ledger.Reserve) (i Located, refusal *ledger.Refusal) {
 }
 
 // givesImages reports whether others may fetch images from the host. That needs no container.
-func givesImages(h *sched.Host) bool { return h.Closed == "" || host.StartFaultIn(h.Closed) != "" }
+func givesImages(h *sched.Host) bool {
+	return h.Unschedulable == "" || host.StartFaultIn(h.Unschedulable) != ""
+}
 
 // CanMove reports whether a live node can give the image to others.
 func (n *Images) CanMove(l *ledger.Ledger, id string) bool {

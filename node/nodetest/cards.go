@@ -34,7 +34,7 @@ func WithGPUsAt(t *testing.T, level int, play func(h *Host), uuids ...string) {
 		h.Plug(uuids...)
 		h.Run()
 		h.WantGPUs(10*time.Second, uuids...)
-		h.WantClosed(time.Second)
+		h.WantUnavailable(time.Second)
 		play(h)
 	})
 }
@@ -58,8 +58,8 @@ func (h *Host) Registered() (uuids []string) {
 	return uuids
 }
 
-// Closed returns the host's closed GPUs as the cluster knows them, each as "UUID: why".
-func (h *Host) Closed() (words []string) {
+// Unavailable returns the host's unavailable GPUs as the cluster knows them, each as "UUID: why".
+func (h *Host) Unavailable() (words []string) {
 	for _, c := range h.Known().GPUs {
 		words = append(words, c.UUID+": "+c.Why)
 	}
@@ -72,17 +72,17 @@ func (h *Host) WantGPUs(d time.Duration, want ...string) {
 	h.W.Within(d, fmt.Sprintf("registered are %q", want), func() bool { return slices.Equal(h.Registered(), want) })
 }
 
-// WantClosed waits until exactly these GPUs are closed. Each is given as "UUID: " and a prefix of
+// WantUnavailable waits until exactly these GPUs are unavailable. Each is given as "UUID: " and a prefix of
 // the reason.
-func (h *Host) WantClosed(d time.Duration, want ...string) {
+func (h *Host) WantUnavailable(d time.Duration, want ...string) {
 	h.W.Helper()
 	for end := time.Now().Add(d); ; time.Sleep(10 * time.Millisecond) {
 		synctest.Wait()
-		if slices.EqualFunc(h.Closed(), want, strings.HasPrefix) {
+		if slices.EqualFunc(h.Unavailable(), want, strings.HasPrefix) {
 			return
 		}
 		if time.Now().After(end) {
-			h.W.Fatalf("closed are %q, want %q within %v", h.Closed(), want, d)
+			h.W.Fatalf("closed are %q, want %q within %v", h.Unavailable(), want, d)
 		}
 	}
 }
@@ -92,7 +92,7 @@ func (h *Host) NeverOpen(d time.Duration) {
 	h.W.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		synctest.Wait()
-		held := slices.ContainsFunc(h.Known().GPUs, func(c ledger.ClosedGPU) bool { return c.UUID == "GPU-a" })
+		held := slices.ContainsFunc(h.Known().GPUs, func(c ledger.UnavailableGPU) bool { return c.UUID == "GPU-a" })
 		for _, o := range h.Known().Containers {
 			held = held || slices.Contains(o.Grant.GPUs, "GPU-a")
 		}

@@ -32,7 +32,7 @@ type prospect struct {
 func (f Facts) chooseKeptForGang(l *ledger.Ledger, p *ledger.Placement, soft *softPlan, now time.Time) (nodes []string, until time.Time) {
 	var list []prospect
 	for _, h := range l.Hosts() {
-		if h.Closed != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) || !l.RetryAt(p, h.ID, now).IsZero() || !soft.isOpen(p, h.ID) {
+		if h.Unschedulable != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) || !l.RetryAt(p, h.ID, now).IsZero() || !soft.isOpen(p, h.ID) {
 			continue
 		}
 		r := p.Request

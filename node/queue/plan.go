@@ -111,7 +111,7 @@ func (f Facts) mayDispatch(l *ledger.Ledger, p *ledger.Placement, node string) b
 func (f Facts) chooseKept(l *ledger.Ledger, p *ledger.Placement, soft *softPlan, now time.Time) (node string, until time.Time) {
 	least := int64(-1)
 	for _, h := range l.MayTake(p) {
-		if !f.mayDispatch(l, p, h.ID) || h.Closed != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) || !soft.isOpen(p, h.ID) {
+		if !f.mayDispatch(l, p, h.ID) || h.Unschedulable != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) || !soft.isOpen(p, h.ID) {
 			continue
 		}
 		at, known := l.FitsAt(p, h.ID, now)

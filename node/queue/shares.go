@@ -122,7 +122,7 @@ func (s *softPlan) judgeGPUs(w *ledger.Placement, h *sched.Host) (emptying, bool
 	}
 	var gpus []emptying
 	for i := range h.GPUs {
-		if g := &h.GPUs[i]; g.Closed.IsZero() && w.Request.Takes(g) {
+		if g := &h.GPUs[i]; g.Unavailable.IsZero() && w.Request.Takes(g) {
 			gpus = append(gpus, s.judgeGPU(w, h, g.UUID, placed, stays))
 		}
 	}

@@ -187,7 +187,7 @@ func (s *softPlan) listUsable(w *ledger.Placement) (hosts []*sched.Host) {
 	listed := map[string]bool{}
 	for _, m := range s.l.Entrants(w) {
 		for _, h := range s.l.MayTake(m) {
-			isOpen := h.Closed == "" && s.l.RetryAt(w, h.ID, s.now).IsZero()
+			isOpen := h.Unschedulable == "" && s.l.RetryAt(w, h.ID, s.now).IsZero()
 			if !listed[h.ID] && isOpen && s.mayDispatch(s.l, m, h.ID) {
 				listed[h.ID], hosts = true, append(hosts, h)
 			}

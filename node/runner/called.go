@@ -72,7 +72,7 @@ func (n *Runners) noteDispatch(r *runner, p *ledger.Placement, has *engine.Detai
 func (n *Runners) startDispatched(r *runner, p *ledger.Placement, c *engine.Details) error {
 	id, err := n.readyDispatched(r, p)
 	if err == nil && c.AutoRemove && n.Creator.TryStarts(n.Life) { // a failed start would leave nothing to queue again
-		err = errors.New(n.Creator.ClosedForStarts())
+		err = errors.New(n.Creator.UnschedulableForStarts())
 	}
 	if err != nil {
 		return n.notStarted(p, c, err)
@@ -162,7 +162,7 @@ func (n *Runners) notStarted(p *ledger.Placement, before *engine.Details, why er
 	case isGone && (p.Job != nil || engine.IsNotFound(why)):
 		return why // a reconciliation finds out whether the engine has started without its data
 	}
-	// These are not the container's fault: see checkUnused. A host that did not give the GPUs has closed them by
+	// These are not the container's fault: see checkUnused. A host that did not give the GPUs has made them unavailable by
 	// now, or gives them in another way.
 	refusal := ledger.RefusalIn(why)
 	isBusy := refusal != nil && refusal.Code == ledger.Busy

@@ -79,14 +79,14 @@ func TestNothingStartsOnAGPUThatCannotCompute(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
 		_, id := h.Create("train", nodetest.GPUs(1))
 		g := nodetest.GPU("GPU-a", 0)
-		g.Closed, g.Fault = gpu.NoUVM, gpu.FaultNoUVM
+		g.Unavailable, g.Fault = gpu.NoUVM, gpu.FaultNoUVM
 		h.Machine.Plug(g)
-		h.WantClosed(5*time.Second, "GPU-a: withheld: "+gpu.NoUVM)
+		h.WantUnavailable(5*time.Second, "GPU-a: withheld: "+gpu.NoUVM)
 		_, err := begin(h, id)
 		nodetest.WantRefusal(t, err, ledger.Busy, "nvidia-uvm is not loaded")
 		h.Plug("GPU-a")
-		h.WantClosed(5 * time.Second)
-		g.Closed, g.Fault = "Xid 48", gpu.FaultNeedsReset
+		h.WantUnavailable(5 * time.Second)
+		g.Unavailable, g.Fault = "Xid 48", gpu.FaultNeedsReset
 		h.Machine.Plug(g)
 		_, err = begin(h, id)
 		nodetest.WantRefusal(t, err, ledger.Busy, "its GPU 0 is withheld: Xid 48")
@@ -101,7 +101,7 @@ func TestAStartWithoutALeaderChecksItsGPUs(t *testing.T) {
 		"new numbers": func(h *nodetest.Host) { numbered(h, "508") },
 		"no nvidia-uvm": func(h *nodetest.Host) {
 			g := nodetest.GPU("GPU-a", 0)
-			g.Closed, g.Fault = gpu.NoUVM, gpu.FaultNoUVM
+			g.Unavailable, g.Fault = gpu.NoUVM, gpu.FaultNoUVM
 			h.Machine.Plug(g)
 		},
 	} {

@@ -52,7 +52,7 @@ func TestHungEngineKeepsTheReservationAndClosesTheHost(t *testing.T) {
 		}()
 		time.Sleep(time.Second / 2)
 		h.Twin.Hang() // with the create under way
-		w.Within(2*time.Minute, "the host is closed", func() bool { return h.Known().Closed != "" })
+		w.Within(2*time.Minute, "the host is closed", func() bool { return h.Known().Unschedulable != "" })
 		_, _, err := h.Place(w.Context(), w.Ask("db", sched.Request{}))
 		nodetest.WantRefusal(t, err, ledger.Full, "its Docker Engine does not answer")
 		time.Sleep(5 * time.Minute)
@@ -63,7 +63,7 @@ func TestHungEngineKeepsTheReservationAndClosesTheHost(t *testing.T) {
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
-		w.Within(time.Minute, "the host is open again", func() bool { return h.Known().Closed == "" })
+		w.Within(time.Minute, "the host is open again", func() bool { return h.Known().Unschedulable == "" })
 	})
 }
 
@@ -74,7 +74,7 @@ func TestHungEngineThatWasNotAskedYetGivesThePlaceUp(t *testing.T) {
 		h.Twin.Hang()
 		_, _, err := h.Realize(w.Context(), p.ID, index, "", []byte(nodetest.Plain))
 		nodetest.WantRefusal(t, err, ledger.Busy, "n1 is out of order: its Docker Engine does not answer")
-		if w.Placement(p.ID) != nil || h.Known().Closed == "" {
+		if w.Placement(p.ID) != nil || h.Known().Unschedulable == "" {
 			t.Error("the place is held, or offered to others")
 		}
 	})

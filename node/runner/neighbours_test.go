@@ -77,12 +77,12 @@ func TestNeighboursAndSharesThatHaveJustEndedDoNotCloseAGPU(t *testing.T) {
 			stop(h, id)
 			h.FreePlaces(h.W.Context())
 			time.Sleep(4 * time.Second)
-			if !h.W.Placement(p.ID).Rests() || len(h.Closed()) > 0 {
-				t.Fatalf("after the end of %s, closed are %q", name, h.Closed())
+			if !h.W.Placement(p.ID).Rests() || len(h.Unavailable()) > 0 {
+				t.Fatalf("after the end of %s, closed are %q", name, h.Unavailable())
 			}
 			last = name
 		}
-		h.WantClosed(10*time.Second, "GPU-a: busy: used by container "+last)
+		h.WantUnavailable(10*time.Second, "GPU-a: busy: used by container "+last)
 		h.WantWarnings("container uses a GPU that it was not granted")
 	})
 }

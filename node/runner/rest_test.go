@@ -209,7 +209,7 @@ func TestContainerThatIsMadeAnewKeepsItsLog(t *testing.T) {
 		h.Live()
 		h.Cfg.Files = files.New(files.Config{Dir: t.TempDir(), Disks: filestest.NewDisks(h.Twin, dir)})
 		h.RunBackground()
-		h.WantClosed(time.Minute)
+		h.WantUnavailable(time.Minute)
 		logOf := func(id string) string { has, _ := h.Twin.Directories(dir, id); return has.Log }
 		p, id := h.Create("train", nodetest.GPUs(1))
 		stop(h, begun(h, id))

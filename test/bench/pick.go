@@ -74,7 +74,7 @@ func simulated(i int, share int64) *sched.Host {
 			Memory: 12 << 30, Near: h.Topology.Nodes[g/2], Far: far[g][:i%3*2], Sharing: sched.SharingWatched,
 		}
 		if i%5 == 0 && g == 3 {
-			c.Closed = sched.BusyWithProcess("python (pid 312, alice)")
+			c.Unavailable = sched.BusyWithProcess("python (pid 312, alice)")
 		}
 		h.GPUs = append(h.GPUs, c)
 	}
