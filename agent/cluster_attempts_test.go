@@ -138,7 +138,7 @@ func TestAWaitForTheRemovalOfAMemberOutlastsItsAttempts(t *testing.T) {
 }
 
 func TestACrashBetweenTwoAttemptsLosesNoFileAndSkipsNoNumber(t *testing.T) {
-	for _, step := range []crash.Step{crash.RemakeAside, crash.RemakeMade, crash.RemakeConfirmed, crash.QueueStarted} {
+	for _, step := range []crash.Step{crash.RecreateAside, crash.RecreateMade, crash.RecreateConfirmed, crash.QueueStarted} {
 		t.Run(fmt.Sprint(step), func(t *testing.T) {
 			inCluster(t, 1, func(t *testing.T, w *world) {
 				h := w.hosts[0]

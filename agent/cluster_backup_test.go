@@ -329,7 +329,7 @@ func TestAHostThatLeavesKeepsOnlyTheCopiesThatMayBeTheLast(t *testing.T) {
 	})
 }
 
-func TestAClusterThatIsFoundedAnewLeavesTheOldCopiesOnTheDisks(t *testing.T) {
+func TestAClusterThatIsFoundedAgainLeavesTheOldCopiesOnTheDisks(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		keeper := s.keeper()
 		for _, h := range s.hosts {

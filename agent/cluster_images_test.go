@@ -67,7 +67,7 @@ func (w *world) judgeImages(acknowledged map[string]string, gone map[string]bool
 	}
 }
 
-// hasFilesOf reports whether the image has the files of a container that was made anew, and is used
+// hasFilesOf reports whether the image has the files of a container that was recreated, and is used
 // or still young.
 func (h *member) hasFilesOf(i image.Summary) bool {
 	list, err := h.engine().ContainerList(h.of.soon(), container.ListOptions{All: true})
@@ -81,8 +81,8 @@ func (h *member) hasFilesOf(i image.Summary) bool {
 }
 
 // wrongImages returns what is wrong with names and images. Images may have no name if they are from
-// the time before their machine was set up anew: see anews.
-func (w *world) wrongImages(acknowledged map[string]string, gone map[string]bool, anews map[string]time.Time) (wrong []string) {
+// the time before their machine was reinstalled: see reinstalls.
+func (w *world) wrongImages(acknowledged map[string]string, gone map[string]bool, reinstalls map[string]time.Time) (wrong []string) {
 	say := func(format string, args ...any) { wrong = append(wrong, fmt.Sprintf(format, args...)) }
 	names := w.up()[0].names()
 	for name, id := range acknowledged {
@@ -99,7 +99,7 @@ func (w *world) wrongImages(acknowledged map[string]string, gone map[string]bool
 		for _, i := range list {
 			copies[i.ID]++
 			tags := slices.DeleteFunc(i.RepoTags, func(tag string) bool { return strings.HasPrefix(tag, "<none>") })
-			if len(tags) == 0 && i.Created > anews[h.name].Unix() && !h.hasFilesOf(i) {
+			if len(tags) == 0 && i.Created > reinstalls[h.name].Unix() && !h.hasFilesOf(i) {
 				say("on %s the image %s has no name, but labels %v", h.name, i.ID, i.Labels)
 			}
 			for _, tag := range tags {

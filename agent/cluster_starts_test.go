@@ -177,7 +177,7 @@ func TestAContainerThatIsDispatchedToABrokenHostKeepsItsQueueEntry(t *testing.T)
 					time.Sleep(time.Minute)
 				}
 				good, bad := w.hosts[0], w.hosts[1]
-				if _, err := bad.engine().ContainerInspect(w.soon(), "first"); err == nil { // it must be made anew on the bad one
+				if _, err := bad.engine().ContainerInspect(w.soon(), "first"); err == nil { // it must be recreated on the bad one
 					good, bad = bad, good
 				}
 				bad.twin.Break(op, brokenRunc)

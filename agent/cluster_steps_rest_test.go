@@ -59,8 +59,8 @@ func (m *matrix) readyWake(p passage) {
 	}
 }
 
-// readyRemake leaves a container that rests, and whose GPU another one has.
-func (m *matrix) readyRemake(p passage) {
+// readyRecreate leaves a container that rests, and whose GPU another one has.
+func (m *matrix) readyRecreate(p passage) {
 	m.readyWake(p)
 	thief := wanted{name: p.name + "-other", gpu: p.by.placement(p.name).Last.GPUs[0], on: p.on.name}
 	m.made[thief.name] = p.by.mustRun(thief)

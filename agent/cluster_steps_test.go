@@ -61,7 +61,7 @@ func ways() map[string]way {
 		"rm":      {machines: 3, commands: 1, ready: (*matrix).readyRemove, walk: (*matrix).remove},
 		"rest":    {machines: 3, commands: 1, ready: (*matrix).readyRest, walk: (*matrix).rest},
 		"wake":    {machines: 3, commands: 1, ready: (*matrix).readyWake, walk: (*matrix).startAgain},
-		"remake":  {machines: 3, commands: 2, ready: (*matrix).readyRemake, walk: (*matrix).startAgain},
+		"remake":  {machines: 3, commands: 2, ready: (*matrix).readyRecreate, walk: (*matrix).startAgain},
 		"turn":    {machines: 3, commands: 3, ready: (*matrix).readyDispatch, walk: (*matrix).awaitDispatch},
 		"preempt": {machines: 3, commands: 5, ready: (*matrix).readyPreempt, walk: (*matrix).preempt},
 		"commit":  {machines: 3, commands: 2, begin: (*matrix).beginCommit, walk: (*matrix).commit},

@@ -134,7 +134,7 @@ func TestAJobThatCouldNotStartIsRetriedWithItsFiles(t *testing.T) {
 		w.eventually("its start has failed", func() bool { return !h.placement("fit-1").HasQueueEntry() })
 		h.mustRun(wanted{name: "second", gpus: 1})
 		if h.mustPost("/ddocker/queue/fit-1/join"); !h.placement("fit-1").MayRoamUnasked() {
-			t.Errorf("another host would create it anew, without its files: %+v", h.placement("fit-1").QueueEntry)
+			t.Errorf("another host would recreate it, without its files: %+v", h.placement("fit-1").QueueEntry)
 		}
 	})
 }
@@ -175,7 +175,7 @@ func TestAContainerThatCouldNotStartKeepsItsVolumeWhileItWaits(t *testing.T) {
 		w.eventually("its start has failed", func() bool { return !h.placement("nb").HasQueueEntry() })
 		h.mustRun(wanted{name: "second", gpus: 1})
 		if h.mustPost("/ddocker/queue/nb/join"); !h.placement("nb").WaitsWithFiles() {
-			t.Errorf("another host would fetch its volume, and fail to create it anew: %+v", h.placement("nb").QueueEntry)
+			t.Errorf("another host would fetch its volume, and fail to recreate it: %+v", h.placement("nb").QueueEntry)
 		}
 	})
 }

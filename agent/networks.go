@@ -30,7 +30,7 @@ func (a *agent) buildMesh() (parts host.Spreading, end func() error) {
 	if a.Cfg.Machine == nil { // it is not simulated
 		devices := newMesh(&a.Cfg)
 		server := names.New(names.Config{Find: a.findResolver, Alive: a.carriesPackets, Logger: a.Cfg.Logger})
-		parts = host.Spreading{Mesh: devices, Names: server, CheckNames: sync.OnceValue(names.Check), Routes: mesh.Routes, Ping: devices.ProbeAnew}
+		parts = host.Spreading{Mesh: devices, Names: server, CheckNames: sync.OnceValue(names.Check), Routes: mesh.Routes, Ping: devices.ProbeAgain}
 		parts.HasRDMA = func() bool { return hasActiveRDMA(os.DirFS("/")) }
 		a.mesh, end = devices, func() error { return errors.Join(server.Close(), devices.Close()) }
 	}
@@ -67,7 +67,7 @@ func dismantleLeft(cfg *link.Config) error {
 }
 
 // dismantleCommand returns the hidden command with which packages and setup clean up after a stopped agent. An agent
-// that starts again makes everything anew.
+// that starts again recreates everything.
 func dismantleCommand() *cobra.Command {
 	var cfg link.Config
 	c := &cobra.Command{

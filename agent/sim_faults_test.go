@@ -404,7 +404,7 @@ func (s *simulation) markOut(h *simHost, since int64) {
 	if n := len(s.outs) - 1; n >= 0 && s.outs[n].host == h && s.outs[n].since == since {
 		o.elsewhere = s.outs[n].elsewhere
 	}
-	s.reborn[h.name], s.anews[h.name] = true, time.Now()
+	s.reborn[h.name], s.reinstalls[h.name] = true, time.Now()
 	for _, w := range s.works {
 		freed := w.gone && w.freed >= since && !o.elsewhere[w.id] // its name may have been free in between
 		if w.mayBeOn(h) && !elsewhere[w.id] && (!w.gone || freed) {
@@ -487,7 +487,7 @@ func (s *simulation) forgiveStayed() {
 		}
 		if !left[o.host.name] {
 			delete(s.reborn, o.host.name)
-			delete(s.anews, o.host.name)
+			delete(s.reinstalls, o.host.name)
 		}
 	}
 }
@@ -518,7 +518,7 @@ func (s *simulation) elsewhere(h *simHost) map[string]bool {
 	return on
 }
 
-// loseDisk sets a machine up anew: its agent and data are lost, an administrator removes the node,
+// loseDisk reinstalls a machine: its agent and data are lost, an administrator removes the node,
 // and the machine joins again under its old name.
 func (s *simulation) loseDisk(h *simHost) bool {
 	h.kill()
@@ -529,7 +529,7 @@ func (s *simulation) loseDisk(h *simHost) bool {
 		return false
 	}
 	s.markOut(h, since)
-	s.anew(h)
+	s.reinstall(h)
 	return true
 }
 
@@ -549,7 +549,7 @@ func (s *simulation) leave(h *simHost) bool {
 	h.forget()
 	s.markOut(h, since)
 	if _, err := os.Stat(filepath.Join(h.data, membership.FileParted)); err == nil {
-		s.anew(h)
+		s.reinstall(h)
 	} else {
 		s.wake(h)
 	}
@@ -562,11 +562,11 @@ func (s *simulation) join() {
 	s.mu.Lock()
 	s.late = append(s.late, h)
 	s.mu.Unlock()
-	s.anew(h)
+	s.reinstall(h)
 }
 
-// anew deletes what a machine has, and makes it join the cluster.
-func (s *simulation) anew(h *simHost) {
+// reinstall deletes what a machine has, and makes it join the cluster.
+func (s *simulation) reinstall(h *simHost) {
 	h.awaitEnd()
 	h.bare = true
 	os.RemoveAll(h.data)

@@ -307,16 +307,16 @@ func (c *submitter) startLate() {
 		c.mu.Unlock()
 		c.batch.change(func() {
 			t.made = min(t.made, starts[0].acked)
-			if t.asksAnew(outs) {
+			if t.asksAgain(outs) {
 				t.joins = []request{{starts[0].sent, never}}
 			}
 		})
 	})
 }
 
-// asksAnew reports whether a late start may count as a request for a run: after the stop of another run, and if the
+// asksAgain reports whether a late start may count as a request for a run: after the stop of another run, and if the
 // container is back from an absence and not adopted yet.
-func (t *task) asksAnew(outs []absence) bool {
+func (t *task) asksAgain(outs []absence) bool {
 	return slices.ContainsFunc(t.runs, func(r *run) bool {
 		return slices.ContainsFunc(t.stops, func(stop request) bool { return r.began < stop.acked }) ||
 			slices.ContainsFunc(outs, func(o absence) bool { return o.host == r.host && t.made < o.at })

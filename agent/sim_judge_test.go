@@ -185,7 +185,7 @@ func (s *simulation) left() []string {
 	if len(s.reborn) > 0 {
 		removed = nil // a machine that joins brings its image names back
 	}
-	return slices.Concat(doubleGrants(placed), s.mismatches(placed, s.excused()), slices.DeleteFunc(s.wrongImages(s.images, removed, s.anews), s.aboutDiscarded), s.halfLeft(), s.wrongNetworks())
+	return slices.Concat(doubleGrants(placed), s.mismatches(placed, s.excused()), slices.DeleteFunc(s.wrongImages(s.images, removed, s.reinstalls), s.aboutDiscarded), s.halfLeft(), s.wrongNetworks())
 }
 
 // waitedFor reports whether the problem may still go away, because an engine may still finish
@@ -226,7 +226,7 @@ func (s *simulation) halfLeft() (wrong []string) {
 	return wrong
 }
 
-// excused returns the containers on machines that were set up anew, or that left and came back.
+// excused returns the containers on machines that were reinstalled, or that left and came back.
 // They now count as made outside the cluster, like those whose backups have taken their places.
 func (s *simulation) excused() map[string]bool {
 	known := map[string]bool{}
@@ -284,7 +284,7 @@ func (s *simulation) judgeWorks() (wrong []string) {
 	held, givenUp, lost := map[string]string{}, map[string]bool{}, s.losts()
 	for _, p := range s.hosts[0].placements() {
 		held[p.Container], givenUp[p.Container] = p.Name, p.Displaced && p.Rests()
-		for _, was := range p.Was { // it was made anew
+		for _, was := range p.Was { // it was recreated
 			held[was.ID] = p.Name
 		}
 	}

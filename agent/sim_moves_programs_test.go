@@ -41,7 +41,7 @@ type traveller struct {
 	kit
 	id     string // its first one
 	memory int64  // its limit when the schedule began
-	// resized says that it may have been made anew on its host, which mounts an anonymous volume by its name.
+	// resized says that it may have been recreated on its host, which mounts an anonymous volume by its name.
 	resized bool
 
 	host  *simHost // where it was last seen

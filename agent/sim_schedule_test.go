@@ -66,7 +66,7 @@ const (
 	emptyEngine   = "empty engine" // it starts without its data, and with it after For
 	diskFull      = "full disk"
 	clockJump     = "clock jump"
-	lostDisk      = "lost disk" // the machine is set up anew, under its name
+	lostDisk      = "lost disk" // the machine is reinstalled, under its name
 	left          = "leave"     // and joins again after For
 	joined        = "join"      // another machine joins
 	transferred   = "transfer"  // of leadership

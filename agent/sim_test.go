@@ -54,22 +54,22 @@ type simulation struct {
 	siege    *siege               // nil unless it is one of failovers
 	depot    *depot               // nil unless it is one of volumes
 
-	mu       sync.Mutex // guards the fields below
-	works    []*work
-	images   map[string]string // acknowledged images: ID by name
-	used     map[string]bool   // names of images that containers use
-	noImages map[string]bool   // names of images whose removal was acknowledged
-	swept    map[string]int64  // by name: the last time at which a client may have freed it
-	late     []*simHost
-	weather  weather
-	rough    weather // the last one that a fault has ended
-	roughEnd time.Time
-	births   map[string]time.Time // by host: when its agent was last started or told to end
-	reborn   map[string]bool      // hosts that have been in the cluster before, as other nodes
-	anews    map[string]time.Time // by host: since when it is, or may be, set up anew
-	disks    disks
-	trace    strings.Builder
-	outcome  outcome
+	mu         sync.Mutex // guards the fields below
+	works      []*work
+	images     map[string]string // acknowledged images: ID by name
+	used       map[string]bool   // names of images that containers use
+	noImages   map[string]bool   // names of images whose removal was acknowledged
+	swept      map[string]int64  // by name: the last time at which a client may have freed it
+	late       []*simHost
+	weather    weather
+	rough      weather // the last one that a fault has ended
+	roughEnd   time.Time
+	births     map[string]time.Time // by host: when its agent was last started or told to end
+	reborn     map[string]bool      // hosts that have been in the cluster before, as other nodes
+	reinstalls map[string]time.Time // by host: since when it is, or may be, reinstalled
+	disks      disks
+	trace      strings.Builder
+	outcome    outcome
 
 	dismissed []string // administrators whose removal was acknowledged
 }
@@ -170,11 +170,11 @@ func (s *simulation) wake(m *simHost) {
 	}
 	if link.FileExists(m.data, membership.FileParted) { // it was removed after all
 		s.markOut(m, s.history.now())
-		s.anew(m)
+		s.reinstall(m)
 		return
 	}
 	if m.bare && !link.FileExists(filepath.Join(m.data, link.TLSDir), "cert.pem") { // it died while it joined
-		s.anew(m)
+		s.reinstall(m)
 		return
 	}
 	s.noteStart(m)
@@ -311,7 +311,7 @@ func simulate(t *testing.T, plan schedule) {
 func newSimulation(w *world, plan schedule) *simulation {
 	s := &simulation{
 		world: w, images: map[string]string{}, used: map[string]bool{}, noImages: map[string]bool{}, swept: map[string]int64{}, reborn: map[string]bool{},
-		anews: map[string]time.Time{}, births: map[string]time.Time{}, traps: map[*fault]<-chan *member{}, deaths: map[*fault]time.Time{},
+		reinstalls: map[string]time.Time{}, births: map[string]time.Time{}, traps: map[*fault]<-chan *member{}, deaths: map[*fault]time.Time{},
 	}
 	s.history.began, s.mixed = time.Now(), true
 	s.batch.tasks, s.batch.rng = map[string]*task{}, rand.New(rand.NewPCG(plan.Seed, 8))

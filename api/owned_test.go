@@ -28,7 +28,7 @@ import (
 type reach uint8
 
 const (
-	binds    reach = 1 << iota // directories of the host, resolved anew
+	binds    reach = 1 << iota // directories of the host, resolved again
 	volumes                    // the files in its volumes
 	capacity                   // GPUs, cores and memory
 

@@ -73,7 +73,7 @@ func TestASecretStaysWithItsContainerAndReachesNoOtherUser(t *testing.T) {
 			t.Fatal("the container has not moved")
 		}
 
-		// Another one is made anew, because its GPU is taken.
+		// Another one is recreated, because its GPU is taken.
 		w.PlugGPUs()
 		gpu := func(which string) string { return `"DeviceRequests":[{` + which + `,"Capabilities":[["gpu"]]}]` }
 		first = h.Create("remade", withTokens(`,"ddocker.node":"n1"`, gpu(`"Count":1`)))
@@ -84,18 +84,18 @@ func TestASecretStaysWithItsContainerAndReachesNoOtherUser(t *testing.T) {
 		h.Create("taker", `{"Image":"busybox","HostConfig":{`+gpu(`"DeviceIDs":["`+taken+`"]`)+`}}`)
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/taker/start", "")
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/remade/start", "")
-		remade := apitest.Read[struct{ ID, Image string }](w, h.Want(http.StatusOK, "", wire.Get, "/containers/remade/json", ""))
-		if remade.ID == first {
-			t.Fatal("the container was not made anew")
+		recreated := apitest.Read[struct{ ID, Image string }](w, h.Want(http.StatusOK, "", wire.Get, "/containers/remade/json", ""))
+		if recreated.ID == first {
+			t.Fatal("the container was not recreated")
 		}
-		if files := h.Want(http.StatusOK, "", wire.Get, "/images/"+remade.Image+"/get", "").Body; strings.Contains(files, marked) || strings.Contains(files, unmarked) {
+		if files := h.Want(http.StatusOK, "", wire.Get, "/images/"+recreated.Image+"/get", "").Body; strings.Contains(files, marked) || strings.Contains(files, unmarked) {
 			t.Error("the image with the container's files has its variables")
 		}
-		h.Create("again", `{"Image":"`+remade.Image+`"}`)
-		h.Want(http.StatusOK, "", wire.Post, "/build", string(apitest.TarOf(t, "Dockerfile", "FROM "+remade.Image)))
+		h.Create("again", `{"Image":"`+recreated.Image+`"}`)
+		h.Want(http.StatusOK, "", wire.Post, "/build", string(apitest.TarOf(t, "Dockerfile", "FROM "+recreated.Image)))
 		session := apitest.Read[struct{ ID string }](w, h.Want(http.StatusCreated, "", wire.Post, "/containers/remade/exec", `{"Cmd":["true"],"Env":["A=`+marked+`"]}`)).ID
 
-		things := []string{"moved", "remade", "outsider", "n1", session, remade.Image}
+		things := []string{"moved", "remade", "outsider", "n1", session, recreated.Image}
 		for i, body := range []string{"", "null", `{"Cmd":["sh"]}`, `{"Env":["HF_TOKEN=` + marked + `"],"Labels":{"ddocker.secrets":""}}`} {
 			for _, name := range []string{"moved", "remade"} {
 				image := fmt.Sprint("of-", name, i)
@@ -139,16 +139,16 @@ func TestASecretStaysWithItsContainerAndReachesNoOtherUser(t *testing.T) {
 
 		w.As("bob", ledger.Member)
 		h.Want(http.StatusCreated, "", wire.Post, "/images/of-moved0/tag?repo=bobs", "")
-		h.Want(http.StatusForbidden, "the files of a container", wire.Get, "/images/"+remade.Image+"/get", "")
+		h.Want(http.StatusForbidden, "the files of a container", wire.Get, "/images/"+recreated.Image+"/get", "")
 		for path, body := range map[string]string{
-			"/containers/create":                        `{"Image":"` + remade.Image + `"}`,
-			"/containers/create?name=short":             `{"Image":"` + remade.Image[len("sha256:"):][:12] + `"}`,
-			"/containers/create?name=mounter":           `{"Image":"busybox","HostConfig":{"Mounts":[{"Type":"image","Source":"` + remade.Image + `","Target":"/m"}]}}`,
-			"/images/" + remade.Image + "/tag?repo=got": "",
+			"/containers/create":                           `{"Image":"` + recreated.Image + `"}`,
+			"/containers/create?name=short":                `{"Image":"` + recreated.Image[len("sha256:"):][:12] + `"}`,
+			"/containers/create?name=mounter":              `{"Image":"busybox","HostConfig":{"Mounts":[{"Type":"image","Source":"` + recreated.Image + `","Target":"/m"}]}}`,
+			"/images/" + recreated.Image + "/tag?repo=got": "",
 		} {
 			h.Want(http.StatusForbidden, "the files of a container", wire.Post, path, body)
 		}
-		for _, text := range []string{"FROM " + remade.Image, "FROM busybox\nCOPY --from=" + remade.Image[len("sha256:"):][:12] + " / /got"} {
+		for _, text := range []string{"FROM " + recreated.Image, "FROM busybox\nCOPY --from=" + recreated.Image[len("sha256:"):][:12] + " / /got"} {
 			h.Want(http.StatusForbidden, "the files of a container", wire.Post, "/build", string(apitest.TarOf(t, "Dockerfile", text)))
 		}
 		hidden, saved := 0, 0

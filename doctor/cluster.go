@@ -12,7 +12,7 @@ import (
 
 const (
 	restartAgent = "systemctl restart ddocker"
-	// restartIfEnabled does not found a second cluster on a host that was installed anew.
+	// restartIfEnabled does not found a second cluster on a host that was reinstalled.
 	restartIfEnabled = "systemctl is-enabled ddocker && " + restartAgent
 	// MachineUp begins the Silence of a host that refuses connections.
 	MachineUp = "the machine is up"

@@ -138,7 +138,7 @@ func (f *Facts) install(name string) string {
 }
 
 var (
-	// runcResets matches versions that write a container's device rules anew at each update.
+	// runcResets matches versions that rewrite a container's device rules at each update.
 	runcResets = regexp.MustCompile(`^v?(0\.|1\.0\.0[-~]rc)`)
 	// runcNeedsLinks matches versions that tell systemd only of devices with a link in /dev/char.
 	runcNeedsLinks = regexp.MustCompile(`^v?1\.1\.[3-6](\D|$)`)

@@ -234,7 +234,7 @@ type Step struct {
 	name, placement string
 	Command         ledger.Command
 	Remove          string
-	// Old is a container that was made anew, or the unfinished new one. It is removed even if it was
+	// Old is a container that was recreated, or the unfinished new one. It is removed even if it was
 	// used: its files are in the other one.
 	Old string
 }
@@ -257,7 +257,7 @@ func Settle(placed []*ledger.Placement, list []engine.Container, open, fresh, ex
 		p := byID[c.Placement]
 		second := p.IsMade() && p.Container != c.ID // the placement has another container
 		switch {
-		case second && open[p.ID]: // it is being made anew
+		case second && open[p.ID]: // it is being recreated
 		case second && (c.Name == host.AsideName(p, c.ID) || aside[p.ID] && c.Name == p.Name && c.Fresh):
 			steps = slices.Insert(steps, 0, Step{why: "removing what is left of recreating a container", name: c.Name, placement: p.ID, Old: c.ID})
 		case p != nil && p.Container == c.ID && aside[p.ID] && !open[p.ID]:

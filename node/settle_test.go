@@ -143,7 +143,7 @@ func TestGraces(t *testing.T) {
 	}
 }
 
-func TestAGraceBeginsAnewWithTheEndOfACreate(t *testing.T) {
+func TestAGraceBeginsAgainWithTheEndOfACreate(t *testing.T) {
 	reserved := []*ledger.Placement{{ID: "p1", Name: "web"}}
 	n, start := node.New(host.Config{}), time.Now()
 	n.PendingPlacements(nil, start)

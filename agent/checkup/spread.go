@@ -91,7 +91,7 @@ func (c *Checkup) probe(ctx context.Context, node string) (silent bool, loses in
 	defer cancel()
 	full := make(chan error, 1)
 	go func() { full <- c.mesh.ProbeMTU(ctx, node) }()
-	small := c.mesh.ProbeAnew(ctx, node)
+	small := c.mesh.ProbeAgain(ctx, node)
 	lost, isLost := errors.AsType[*mesh.NoAnswerError](<-full)
 	if _, silent = errors.AsType[*mesh.NoAnswerError](small); !isLost {
 		return false, 0

@@ -87,7 +87,7 @@ func TestAgentWaitsForAnAddressThatComesLate(t *testing.T) {
 	})
 }
 
-func TestAgentStartsAnewAtANewAddress(t *testing.T) {
+func TestAgentStartsAgainAtANewAddress(t *testing.T) {
 	sys := interfaceTree(t)
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()

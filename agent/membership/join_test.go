@@ -46,7 +46,7 @@ func TestNoSecondClusterIsFoundedWhereOneWas(t *testing.T) {
 	}
 }
 
-func TestFoundingThatBrokeOffBeginsAnew(t *testing.T) {
+func TestFoundingThatBrokeOffBeginsAgain(t *testing.T) {
 	dir := t.TempDir()
 	cfg := founder(t, dir)
 	if _, err := LoadOrJoin(t.Context(), cfg); err != nil {

@@ -279,7 +279,7 @@ func factsMeet(r *request.Rule, facts []hostFacts) (map[string]bool, error) {
 }
 
 // HasLostPartner reports whether a rule asks for the host of a container that is gone. Compose 1 gives each container that it
-// makes anew such a rule for the one that it replaces.
+// recreates such a rule for the one that it replaces.
 func (a *Containers) HasLostPartner(c *fleet.Call, r *request.Rule) bool {
 	if r.Kind != request.Affinity || r.Key != "container" || r.Not {
 		return false

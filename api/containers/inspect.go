@@ -123,7 +123,7 @@ func editsFor(p *ledger.Placement) (edits []edit) {
 }
 
 // hideSharedCores removes the cores that are left for a container without cores of its own. Its client
-// did not ask for them, and would do so if it made the container anew from the inspection.
+// did not ask for them, and would do so if it recreated the container from the inspection.
 func hideSharedCores(inspection []byte, _ *ledger.Placement) []byte {
 	return wire.Set(inspection, "HostConfig/CpusetCpus", "")
 }
@@ -183,7 +183,7 @@ func showOwner(inspection []byte, p *ledger.Placement) []byte {
 	return wire.Edit(inspection, "Config/Labels", func(labels []byte) []byte { return withOwnerLabel(labels, p.Owner) })
 }
 
-// showImage names the image that the user asked for, if the container was made anew with its files.
+// showImage names the image that the user asked for, if the container was recreated with its files.
 func showImage(inspection []byte, p *ledger.Placement) []byte {
 	if !hasSavedFiles(wire.Field(inspection, "Config/Labels")) {
 		return inspection
@@ -191,7 +191,7 @@ func showImage(inspection []byte, p *ledger.Placement) []byte {
 	return wire.Set(inspection, "Config/Image", p.Image)
 }
 
-// hasSavedFiles reports whether these are the labels of a container that was made anew with its files.
+// hasSavedFiles reports whether these are the labels of a container that was recreated with its files.
 // Its engine then shows an image without a name. Labels is valid JSON, or nil.
 func hasSavedFiles(labels []byte) bool {
 	return labels != nil && string(wire.Field(labels, engine.LabelFiles)) == `""`

@@ -13,7 +13,7 @@ import (
 
 // The cores that other containers leave to a container are not its own limit. They must not become
 // the limit of the next container that is made from its inspection.
-func TestAContainerToldOfIsMadeAnewAsItWas(t *testing.T) {
+func TestAContainerToldOfIsRecreatedAsItWas(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
 		h.Create("pinned", `{"Image":"busybox","HostConfig":{"NanoCpus":1000000000}}`)

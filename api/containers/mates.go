@@ -17,7 +17,7 @@ import (
 // group moves.
 type mate struct {
 	*ledger.Placement
-	body []byte   // makes the container anew
+	body []byte   // recreates the container
 	with []string // IDs of the group's placements whose containers it shares something with
 	tied bool     // it shares something with a container outside the group
 }

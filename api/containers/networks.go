@@ -65,7 +65,7 @@ func (a *Containers) checkAddress(ctx context.Context, p *ledger.Placement) erro
 func (o *Order) maySpread() bool { return len(o.Reserve.Endpoints) > 0 && !o.Reserve.Spread }
 
 // hideChosenAddresses removes the fixed addresses that the cluster has chosen from an inspection or a list's row.
-// A client that makes the container anew would ask for them.
+// A client that recreates the container would ask for them.
 func hideChosenAddresses(text []byte, p *ledger.Placement) []byte {
 	var chosen []string
 	for _, list := range p.ChosenAddresses() {

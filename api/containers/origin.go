@@ -10,7 +10,7 @@ import (
 	"ddocker/protocol"
 )
 
-// Tools such as watchtower make a container anew from its inspection, through any host, and may remove the
+// Tools such as watchtower recreate a container from its inspection, through any host, and may remove the
 // old one first. The paths and volumes in it are those of the old one's host, so the inspection names that.
 
 // labelOrigin names the host of the container from whose inspection a new one is made. Engines never get it.

@@ -188,7 +188,7 @@ func (a *Containers) findHostFor(group []*mate, others []ledger.Hold, next *sche
 	return nodes
 }
 
-// unstarted returns a body that makes the placement's container anew, or the error of InspectUnused.
+// unstarted returns a body that recreates the placement's container, or the error of InspectUnused.
 func (a *Containers) unstarted(ctx context.Context, p *ledger.Placement) ([]byte, error) {
 	inspection, err := a.InspectUnused(ctx, p.Name, ledger.Instance{Node: p.Node, ID: p.Container})
 	if err != nil {

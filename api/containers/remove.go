@@ -92,7 +92,7 @@ func (a *Containers) removeFromHost(w http.ResponseWriter, c *fleet.Call, t ledg
 	return a.forward(&local.AfterSuccess{ResponseWriter: w, Then: cleanUp}, c, t)
 }
 
-// findInheritedVolumes returns the anonymous volumes that a container has taken over when it was made anew. It mounts them by
+// findInheritedVolumes returns the anonymous volumes that a container has taken over when it was recreated. It mounts them by
 // their names, so its engine would keep them. A volume that a user has mounted by its name is in the ledger.
 func (a *Containers) findInheritedVolumes(ctx context.Context, t ledger.Record) (names []string) {
 	wasRecreated := t.Placement.IsMade() && len(t.Placement.Was) > 0

@@ -17,7 +17,7 @@ import (
 const front = `{"Image":"busybox","Labels":{"com.docker.compose.project":"shop","com.docker.compose.service":"front","com.docker.compose.container-number":"1"},
 	"HostConfig":{"NetworkMode":"shop_default","NanoCpus":3000000000,"PortBindings":{"80/tcp":[{"HostPort":"8090"}]}}}`
 
-func TestComposeMakesAContainerAnewUnderAnotherName(t *testing.T) {
+func TestComposeRecreatesAContainerUnderAnotherName(t *testing.T) {
 	for old, now := range map[string]string{"shop-front-1": "shop-front-1", "shop-front": "shop-front-1", "shop-front-1 ": "front", "a_b": "c_d"} {
 		inShop(t, func(w *apitest.World) {
 			old := strings.TrimSpace(old)
@@ -34,7 +34,7 @@ func TestComposeMakesAContainerAnewUnderAnotherName(t *testing.T) {
 
 // docker-compose 1 renames the old container, and starts the new one before it removes the old
 // one.
-func TestDockerComposeOfOldMakesAContainerAnew(t *testing.T) {
+func TestDockerComposeOfOldRecreatesAContainer(t *testing.T) {
 	for _, now := range []string{"shop_front_1", "front"} {
 		inShop(t, func(w *apitest.World) {
 			h := w.Hosts[1]
@@ -112,7 +112,7 @@ func TestOfTwoThatHoldTheSameAndStartAtOnceOneRuns(t *testing.T) {
 }
 
 // Watchtower replaces a container in this way: the inspection of the old one names its placement.
-func TestAContainerMadeAnewOutOfItsInspectGoesWhereItWas(t *testing.T) {
+func TestARecreatedContainerOutOfItsInspectGoesWhereItWas(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
 		h := w.Hosts[0]
 		for range 5 {

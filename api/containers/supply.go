@@ -16,7 +16,7 @@ import (
 	"ddocker/sched"
 )
 
-// A host may stop giving GPUs after a container was made there. Its holder then makes the container anew, so that it
+// A host may stop giving GPUs after a container was made there. Its holder then recreates the container, so that it
 // gets them in another way, or makes the GPUs unavailable. In that case a container that has never run moves to another host.
 
 // wantsGPUs reports whether the placement, which may be nil, has GPUs and does not wait in the queue. The queue has its

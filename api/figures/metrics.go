@@ -17,7 +17,7 @@ import (
 	"ddocker/protocol"
 )
 
-// scrape has the metrics of one request. They are made anew each time: they depend on who asks, and
+// scrape has the metrics of one request. They are recreated each time: they depend on who asks, and
 // an agent that is not scraped pays nothing for them.
 type scrape struct {
 	registry *prometheus.Registry

@@ -114,7 +114,7 @@ func TestABadSpecificationIsAvoidedWhereThereIsAHook(t *testing.T) {
 }
 
 // After an upgrade of the engine, the requests of existing containers go by the specification.
-func TestAContainerThatReadsABadSpecificationIsMadeAnew(t *testing.T) {
+func TestAContainerThatReadsABadSpecificationIsRecreated(t *testing.T) {
 	for name, spoil := range specFaults() {
 		t.Run(name, func(t *testing.T) {
 			withToolkit(t, enginetest.Hook, false, func(h gpuHost) {
@@ -123,7 +123,7 @@ func TestAContainerThatReadsABadSpecificationIsMadeAnew(t *testing.T) {
 				h.Twin.UseCDI(h.dir, true)
 				time.Sleep(time.Minute)
 				if h.starts("runs", "start", "n1"); h.w.Placement("runs").Container != id {
-					t.Error("it was made anew without a need")
+					t.Error("it was recreated without a need")
 				}
 				spoil(h)
 				h.starts("stopped", "start", "n1")
@@ -307,7 +307,7 @@ func TestALostGPUStartsNothing(t *testing.T) {
 	})
 }
 
-func TestAFailedStartAloneMakesNoContainerOfAnOlderEngineAnew(t *testing.T) {
+func TestAFailedStartAloneRecreatesNoContainerOfAnOlderEngine(t *testing.T) {
 	withToolkit(t, enginetest.Hook, false, func(h gpuHost) {
 		h.remove("nvidia.yaml")
 		id := h.Create("job", asksGPUs(oneGPU, toN1))
@@ -318,7 +318,7 @@ func TestAFailedStartAloneMakesNoContainerOfAnOlderEngineAnew(t *testing.T) {
 		h.Twin.UseCDI(h.dir, true)
 		time.Sleep(time.Minute)
 		if h.starts("job", "start", "n1"); h.w.Placement("job").Container != id {
-			t.Error("it was made anew")
+			t.Error("it was recreated")
 		}
 	})
 }

@@ -64,7 +64,7 @@ type Node interface {
 	MustStopFirst(ctx context.Context, container string) (bool, error)
 	// Update changes the limits of a container.
 	Update(ctx context.Context, container, version string, body []byte) (status int, reply []byte, err error)
-	// ExamineForMove returns what would be lost if a container were made anew on another host.
+	// ExamineForMove returns what would be lost if a container were recreated on another host.
 	ExamineForMove(ctx context.Context, container string) (what string, err error)
 	// KeepHere makes a container that never ran stay on this node, because files are about to be
 	// copied into it.

@@ -95,7 +95,7 @@ func (m *planner) findObstacles(ctx context.Context, leaves bool) error {
 	return nil
 }
 
-// findBars finds the reasons why the container cannot be made anew anywhere.
+// findBars finds the reasons why the container cannot be recreated anywhere.
 func (m *planner) findBars(ctx context.Context, neighbours []container.Summary) error {
 	switch state := &m.inspection.State; {
 	case state.Running && m.spec.HostConfig.AutoRemove:
@@ -303,13 +303,13 @@ func (m *planner) examineVolumes(ctx context.Context, neighbours []container.Sum
 			// Otherwise the source would keep a writable copy. One that an old container keeps gets another name.
 			stays = follows && len(sharers) > 0 && l.NameOldUser(m.p.Node, name) == ""
 		})
-		const anew = "copy its files into a plain volume, and recreate the container with that volume"
+		const again = "copy its files into a plain volume, and recreate the container with that volume"
 		hasSpec := o != nil && len(o.Spec) > 0
 		switch backing := ledger.BackingOf(v.Driver, v.Options); {
 		case backing == ledger.BackingPlugin:
-			m.addTie("volume %s belongs to the plugin %s of that host (%s)", name, v.Driver, anew)
+			m.addTie("volume %s belongs to the plugin %s of that host (%s)", name, v.Driver, again)
 		case backing.IsHostPath():
-			m.addTie("volume %s is %s of that host (%s)", name, v.Options["device"], anew)
+			m.addTie("volume %s is %s of that host (%s)", name, v.Options["device"], again)
 		case backing == ledger.BackingMount && !hasSpec && !m.spec.Describes(name):
 			m.addTie("volume %s was created on that host with plain docker, so no other host knows its options (recreate the volume and the container with ddocker)", name)
 		case backing == ledger.BackingMount: // the target mounts it, too

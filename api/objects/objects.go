@@ -448,7 +448,7 @@ func (a *Objects) clear(ctx context.Context, kind ledger.Kind, name, only string
 	clearing.Wait()
 }
 
-// ErrNotEmpty means that a container or volume contains data and cannot be created anew elsewhere.
+// ErrNotEmpty means that a container or volume contains data and cannot be recreated elsewhere.
 var ErrNotEmpty = errors.New("it cannot be moved")
 
 // CheckEmpty asks a node whether a container that never ran, or a volume, contains data. If so, the

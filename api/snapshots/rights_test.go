@@ -119,10 +119,10 @@ const (
 )
 
 func TestRightsThatWereTakenStayTaken(t *testing.T) {
-	for _, anew := range []bool{false, true} {
+	for _, again := range []bool{false, true} {
 		c := generous(t)
 		saved := c.save()
-		if anew {
+		if again {
 			c = found(t, "new", "h1")
 			c.wantWords(fmt.Sprint(planRestore(c.Ledger, saved, nil).Restored), "Admins ann, bob}", `Rights given "privileged" in allow, "devices" in allow, "/home" in`)
 			c.wantWords(c.restore(saved), `do not work here: eve; write a new file for each user with "ddocker user add NAME`,

@@ -82,7 +82,7 @@ func (p *plan) restoreContainers(saved []ledger.LostEntry) {
 		}
 		same := byLabel[[2]string{lost.Host, was.ID}]
 		at := slices.IndexFunc(same, func(c *container.Summary) bool { return c.ID == was.Container })
-		if at < 0 && !p.own { // it was made anew since, or had not been confirmed
+		if at < 0 && !p.own { // it was recreated since, or had not been confirmed
 			at = slices.IndexFunc(same, func(c *container.Summary) bool { return engine.OwnName(c.Names) == was.Name && !was.Had(c.ID) })
 		}
 		if at < 0 {

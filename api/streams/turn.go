@@ -9,7 +9,7 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// A container may be made anew, or on another host, before it starts. A client that attaches before the start,
+// A container may be recreated, or on another host, before it starts. A client that attaches before the start,
 // follows the logs or waits for the end means the new one.
 
 // followQueued waits until the container is as far as the request needs it. It returns the request for the engine,

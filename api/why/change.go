@@ -28,7 +28,7 @@ func (a *Explainer) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placem
 		return "" // as it is
 	}
 	// A container that exists can be started on other terms, and updated; for other GPUs it must be moved,
-	// or made anew.
+	// or recreated.
 	try := func(words, verb, flag string, with func(c *ledger.Reserve)) string {
 		c := *r
 		c.Request.GPUs = slices.Clone(r.Request.GPUs)

@@ -12,7 +12,7 @@ import (
 	"ddocker/api/wire"
 )
 
-func TestBodyIsWrittenAnewAsDockerDocumentsIt(t *testing.T) {
+func TestBodyIsRewrittenAsDockerDocumentsIt(t *testing.T) {
 	for body, want := range map[string]string{
 		`{"Image":"i","Future":1}`: `{"Image":"i"}`,
 		`{"image":"i","hostconfig":{"portbindings":{"80/tcp":[{"hostport":"1"}]},"MEMORY":1,"future":2,"nanocpus":3}}`: `{"HostConfig":{"Memory":1,"NanoCpus":3,"PortBindings":{"80/tcp":[{"HostPort":"1"}]}},"Image":"i"}`,

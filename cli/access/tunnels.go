@@ -151,7 +151,7 @@ func (s *server) listen(ctx context.Context, at address, channel string) (uint32
 		defer s.mu.Unlock()
 		if s.listeners[at] == stream && ctx.Err() == nil {
 			delete(s.listeners, at)
-			if channel != agentChannel { // the next session makes that one anew
+			if channel != agentChannel { // the next session recreates that one
 				s.end(s.lost()) // the protocol has no other way to say that a forward has ended
 			}
 		}

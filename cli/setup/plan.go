@@ -43,7 +43,7 @@ func (t *target) plan(a action, format string, args ...any) {
 	t.action, t.will = a, fmt.Sprintf(format, args...)
 }
 
-// is reports whether a node stands for this host, or did before the host was installed anew.
+// is reports whether a node stands for this host, or did before the host was reinstalled.
 func (t *target) is(n node) bool {
 	switch {
 	case t.id != "":

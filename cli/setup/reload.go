@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// At a reload, systemd writes the device rules of its scopes anew. NVIDIA's hook gives a container its GPUs behind
+// At a reload, systemd rewrites the device rules of its scopes. NVIDIA's hook gives a container its GPUs behind
 // the back of systemd, so that container loses them.
 
 // unitNames are the units that an installation writes, in the order in which host.sh reads them.

@@ -47,7 +47,7 @@ func gpuRows(p *Picture, levels []rune) (rows [][]cell) {
 			}
 			g.Owner = cmp.Or(findAccount(&h, g.Container), g.Owner)
 			standing := findStanding(&h, g.Container)
-			if standing != nil && standing.Kept > 0 && !g.Until.IsZero() { // its time counts anew
+			if standing != nil && standing.Kept > 0 && !g.Until.IsZero() { // its time counts again
 				g.Until = standing.OverAt
 			}
 			if len(g.Shares) > 0 {

@@ -201,7 +201,7 @@ func (l *Ledger) isAnchoredFor(o *Object, c *Reserve) bool {
 	return !l.usesAsCache(c, o) && (isFilled || l.anchor(o) != "")
 }
 
-// MovesOnlyWithFiles reports whether the object, which may be nil, is a volume that no other host can create anew for its
+// MovesOnlyWithFiles reports whether the object, which may be nil, is a volume that no other host can recreate for its
 // containers, even if these have never run.
 func (l *Ledger) MovesOnlyWithFiles(o *Object) bool {
 	if o == nil || o.Cache || !l.KeepsTransfers() {

@@ -285,7 +285,7 @@ func (l *Ledger) wakeGang(p *Placement, c *Wake) Result {
 	}
 	l.changeGang(p.Job.Name, func(p *Placement, _ *Gang) {
 		p.Why, p.Stopped, p.Start, p.Preemption = "", false, "", nil
-		p.Job.beginAnew()
+		p.Job.beginAgain()
 		l.beginRun(p)
 	})
 	l.enqueueGang(p.Job.Name, QueueEntry{Since: l.at.UTC(), Rank: l.at.UTC()})

@@ -87,7 +87,7 @@ func (l *Ledger) AllAsLost() Things {
 }
 
 // inheritContainers remembers the containers that the ledger does not know. Of a placement that it
-// remembers, only the container changes: it may have been made anew.
+// remembers, only the container changes: it may have been recreated.
 func (l *Ledger) inheritContainers(list []LostEntry, given map[string]string) {
 	all, at := slices.Clone(l.lost), map[string]int{}
 	for i := range all {

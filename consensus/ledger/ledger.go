@@ -159,7 +159,7 @@ type Placement struct {
 	// Asked is the node that received the request to create it.
 	Asked string `json:"asked,omitempty"`
 	// Written says that files were copied into its container. The container can then no longer be
-	// created anew on another host.
+	// recreated on another host.
 	Written bool `json:"written,omitempty"`
 	// Was are the containers that it had on other nodes before it was moved, oldest first.
 	Was []Instance `json:"was,omitempty"`
@@ -235,7 +235,7 @@ type Placement struct {
 	Holdup *Holdup `json:"holdup,omitempty"`
 }
 
-// Had reports whether the container is one that the placement had before it moved or was made anew.
+// Had reports whether the container is one that the placement had before it moved or was recreated.
 func (p *Placement) Had(container string) bool {
 	return slices.ContainsFunc(p.Was, func(was Instance) bool { return was.ID == container })
 }

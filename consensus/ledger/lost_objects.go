@@ -65,7 +65,7 @@ func (l *Ledger) VolumeNamed(name string) *Object {
 }
 
 // VolumeMissing refuses the use of a lost volume's name, which would create an empty volume in its place.
-// Only a cache may be created anew, for its owner. The result is nil if the name may be used.
+// Only a cache may be recreated, for its owner. The result is nil if the name may be used.
 func (l *Ledger) VolumeMissing(name, user string) *Refusal {
 	lost := l.LostVolume(name)
 	if lost == nil || lost.Object.Cache && lost.Object.Owner == user {
@@ -91,7 +91,7 @@ func (l *Ledger) ExplainLost(o VolumeRecord, user string) *Refusal {
 	return refuse(Conflict, `volume %s %s: %s%s, or give the volume up with "ddocker volume rm %s", which deletes no files`, o.Object.Name, where, backup, wait, o.Object.Name).Refusal
 }
 
-// volumesMissing is VolumeMissing for the volumes of a reservation. Any container may create a cache anew:
+// volumesMissing is VolumeMissing for the volumes of a reservation. Any container may recreate a cache:
 // additional_options can give one to all users.
 func (l *Ledger) volumesMissing(c *Reserve) *Refusal {
 	for _, name := range c.Volumes {

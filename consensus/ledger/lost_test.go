@@ -98,7 +98,7 @@ func TestWhatComesBackTakesNothingFromOthers(t *testing.T) {
 
 func TestAContainerWhoseRemovalWasNotSeenIsRememberedButNotListed(t *testing.T) {
 	s := withThings(t)
-	s.play("confirm p d; release p unseen on=n2") // it was made anew
+	s.play("confirm p d; release p unseen on=n2") // it was recreated
 	if l := s.ledger; len(l.Records(Lost)) > 0 || len(l.RememberedPlacements()) != 1 || l.Expired("p") {
 		t.Fatalf("it is listed, forgotten or expired:\n%s", state(l))
 	}

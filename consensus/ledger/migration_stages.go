@@ -103,7 +103,7 @@ func (l *Ledger) proceed(c *Proceed) Result {
 			entry.Roam, p.QueueEntry = nil, &entry
 		}
 		if m.Start && !m.Ran && !p.HasQueueEntry() {
-			p.changeJob((*Job).beginAnew) // as by a Wake
+			p.changeJob((*Job).beginAgain) // as by a Wake
 		}
 		l.endMigration(p, m.Ran || m.Start, "")
 		return Result{}
@@ -137,7 +137,7 @@ func (l *Ledger) whyObstructed(p *Placement, next MigrationStage) string {
 	return ""
 }
 
-// recount computes what nodes hold anew. They may have left.
+// recount recomputes what nodes hold. They may have left.
 func (l *Ledger) recount(nodes ...string) {
 	for _, id := range nodes {
 		if n := l.nodes[id]; n != nil {

@@ -86,7 +86,7 @@ func (l *Ledger) buffer() sched.Buffer {
 	return sched.Buffer{Cores: l.settings.Buffer.Cores, Memory: l.settings.Buffer.Memory}
 }
 
-// putNode adds or replaces a node. It computes the node's host anew, and with it the sums that depend
+// putNode adds or replaces a node. It recomputes the node's host, and with it the sums that depend
 // on it.
 func (l *Ledger) putNode(n *Node) {
 	if old := l.nodes[n.Node]; old != nil {

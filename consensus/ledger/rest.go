@@ -284,7 +284,7 @@ func (l *Ledger) wake(c *Wake) Result {
 	l.beginRun(&p)
 	if p.Why, p.Start, p.Clients = "", c.Start, 0; p.Gang() == nil {
 		p.Stopped, p.Preemption = false, nil
-		p.changeJob((*Job).beginAnew)
+		p.changeJob((*Job).beginAgain)
 	}
 	if refusal := l.checkCouldWait(old, old.Node, old.Last); c.Wait && refusal != nil {
 		return Result{Refusal: refusal}

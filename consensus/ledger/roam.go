@@ -10,7 +10,7 @@ import (
 // A queued container may be dispatched away from its files: a job takes them along, and volumes follow. The host on which it
 // waits knows the sizes and ties, and gives the permissions.
 
-// retryCopyAfter replaces retryAfter for a container whose next try would copy its files anew, unasked. The copy of a volume resumes.
+// retryCopyAfter replaces retryAfter for a container whose next try would copy its files again, unasked. The copy of a volume resumes.
 const retryCopyAfter = 10 * time.Minute
 
 // AllowRoam sets the unasked [QueueEntry.Roam] of a job, or takes it back if Roam is nil. It changes nothing unless the same container

@@ -23,5 +23,5 @@ func (p *Placement) spend(end *End) {
 	}
 }
 
-// beginAnew gives the copy of a job all its retries and all its time, because a user starts it.
-func (job *Job) beginAnew() { job.Retried, job.Spent = 0, 0 }
+// beginAgain gives the copy of a job all its retries and all its time, because a user starts it.
+func (job *Job) beginAgain() { job.Retried, job.Spent = 0, 0 }

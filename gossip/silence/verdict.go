@@ -48,7 +48,7 @@ type Machines interface {
 	// Changed returns a channel that is closed when the State or Gone of any node may have changed. To miss no change, call
 	// it before Of.
 	Changed() <-chan struct{}
-	// Probe knocks anew, and returns the verdict after the first answer or after [ProbeTakes]. Only these knocks can make it
+	// Probe knocks again, and returns the verdict after the first answer or after [ProbeTakes]. Only these knocks can make it
 	// Silent, so it is not if ctx ends before.
 	Probe(ctx context.Context, node string) Verdict
 	// Doubt says that a node has failed to answer. Its machine is knocked at in the background.

@@ -31,15 +31,15 @@ const (
 
 // Steps of a container that rests and starts again, all of them on its host.
 const (
-	RestFreed       Step = "rest.freed"       // its place is free, the engine may still start it by itself
-	WakeAsked       Step = "wake.asked"       // the engine may start it by itself, the ledger was not asked for a place
-	WakeGranted     Step = "wake.granted"     // it has a place, and may still have its former cores and GPUs
-	RemakeAside     Step = "remake.aside"     // it is made anew: the old container has another name
-	RemakeMade      Step = "remake.made"      // the new container exists, the ledger has the old one
-	RemakeConfirmed Step = "remake.confirmed" // the ledger has the new one, the old one is still there
-	QueueDispatched Step = "turn.called"      // it waited in the queue and has a place now, nothing is done yet
-	QueueCarried    Step = "turn.carried"     // it exists on this host, and was dispatched from another one
-	QueueStarted    Step = "turn.started"     // it runs, and the ledger takes it for one in the queue
+	RestFreed         Step = "rest.freed"       // its place is free, the engine may still start it by itself
+	WakeAsked         Step = "wake.asked"       // the engine may start it by itself, the ledger was not asked for a place
+	WakeGranted       Step = "wake.granted"     // it has a place, and may still have its former cores and GPUs
+	RecreateAside     Step = "remake.aside"     // it is recreated: the old container has another name
+	RecreateMade      Step = "remake.made"      // the new container exists, the ledger has the old one
+	RecreateConfirmed Step = "remake.confirmed" // the ledger has the new one, the old one is still there
+	QueueDispatched   Step = "turn.called"      // it waited in the queue and has a place now, nothing is done yet
+	QueueCarried      Step = "turn.carried"     // it exists on this host, and was dispatched from another one
+	QueueStarted      Step = "turn.started"     // it runs, and the ledger takes it for one in the queue
 )
 
 // Steps of a container that makes way for one in the queue.
@@ -186,7 +186,7 @@ func Steps() []Step {
 		[]Step{CreateAsked, CreateReserved, CreateBegun, CreateMaking, CreateMade, CreateConfirmed, CreateTold,
 			CreateRefused, CreateReleased, CreateSpoiled, CreateWithdrawn, CreateUnreached, CreateUnreserved},
 		[]Step{RemoveAsked, RemoveBegun, RemoveDone, RemoveReleased, RemoveTold},
-		[]Step{RestFreed, WakeAsked, WakeGranted, RemakeAside, RemakeMade, RemakeConfirmed, QueueDispatched, QueueCarried, QueueStarted},
+		[]Step{RestFreed, WakeAsked, WakeGranted, RecreateAside, RecreateMade, RecreateConfirmed, QueueDispatched, QueueCarried, QueueStarted},
 		[]Step{PreemptNoticed, PreemptLooked, PreemptDecided, PreemptStopped},
 		[]Step{MigrateBegun, MigrateReceived, MigrateRecorded, MigrateCopied, MigrateFrozen, MigrateStopped, MigrateAside, MigrateComplete,
 			MigrateSwitched, MigrateMade, MigrateInstalling, MigrateInstalled, MigrateArrived, MigrateDone, MigrateRemoved, MigrateSwept},

@@ -96,7 +96,7 @@ type GPURefusal struct {
 	Said    string // the engine's message
 	Missing bool   // the toolkit is not installed
 	Lasting bool   // that stays so until the engine is restarted, or a CDI specification is written
-	Remedy  string // the command that writes the CDI specification anew, if that was refused
+	Remedy  string // the command that rewrites the CDI specification, if that was refused
 }
 
 // Error returns the engine's message, with the remedy if there is one.

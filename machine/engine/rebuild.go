@@ -23,11 +23,11 @@ var defaultNetworks = []string{"default", "bridge", "host", "none"}
 // gpuRule matches a device cgroup rule for one GPU.
 var gpuRule = regexp.MustCompile(`^c 195:([0-9]|[1-9][0-9]|1[0-9][0-9]) `)
 
-// Rebuild returns the body of a create that makes the inspected container anew. It leaves out what
+// Rebuild returns the body of a create that recreates the inspected container. It leaves out what
 // the cluster had granted, which the next grant replaces, and what the engine had chosen.
 //
 // Restart is the container's restart policy if its engine does not have it at the moment. A container
-// that is made anew beside the old one takes over its host name, and its anonymous volumes by their names.
+// that is recreated beside the old one takes over its host name, and its anonymous volumes by their names.
 func Rebuild(inspection []byte, restart string, beside bool) ([]byte, error) {
 	var in struct {
 		ID              string

@@ -42,7 +42,7 @@ func (e *Engine) SpecificationFaults(ctx context.Context, driver cdi.Driver) (ma
 	return dirs.Faults(driver), nil
 }
 
-// SpecificationRemedy returns the command that writes that specification anew.
+// SpecificationRemedy returns the command that rewrites that specification.
 func (e *Engine) SpecificationRemedy() string {
 	e.mu.Lock()
 	dirs := cdi.Dirs(e.cdiDirs)

@@ -172,11 +172,11 @@ func TestAContainerMovesBetweenRealEngines(t *testing.T) {
 				}
 				from = to
 			}
-			anew, _ := from.create(t, logDriver)
-			if must(t, from.PassLog(ctx, id, anew)); from.run(t, anew) != log+"x /tmp:\n" {
+			again, _ := from.create(t, logDriver)
+			if must(t, from.PassLog(ctx, id, again)); from.run(t, again) != log+"x /tmp:\n" {
 				t.Error("the log was not passed on")
 			}
-			from.checkEmptying(t, anew)
+			from.checkEmptying(t, again)
 		})
 	}
 }

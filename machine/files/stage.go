@@ -208,7 +208,7 @@ func (s *Store) incomplete(stage string) error {
 }
 
 // recordOrphans gives the directories of stages a record if they have none, so that they can be dropped. They outlive the
-// agent's data when a host leaves the cluster, or is set up anew. It reports whether all have one now.
+// agent's data when a host leaves the cluster, or is reinstalled. It reports whether all have one now.
 func (s *Store) recordOrphans() (all bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()

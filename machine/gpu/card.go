@@ -46,7 +46,7 @@ type GPU struct {
 	// Unread.
 	Utilization int `json:"utilization"`
 	// Bursts grows with each reading before which a kernel has run, also one that Utilization has missed. It begins
-	// anew with each child process.
+	// again with each child process.
 	Bursts int `json:"bursts,omitempty"`
 	// Temperature is in degrees Celsius, Power in milliwatts; either may be Unread.
 	Temperature int `json:"temperature"`

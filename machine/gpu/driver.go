@@ -141,7 +141,7 @@ func (d *driver) read() (report, error) {
 	return r, nil
 }
 
-// refreshFacts describes the devices anew if they or the parts of the driver have changed.
+// refreshFacts describes the devices again if they or the parts of the driver have changed.
 func (d *driver) refreshFacts(devices []device, n int) {
 	if now := majors(filepath.Join(d.procs.root, "devices")); !maps.Equal(now, d.majors) {
 		d.uvm.next = time.Time{}

@@ -29,7 +29,7 @@ func (d *driver) makeFiles() {
 }
 
 // makeDevice makes a character device for all users, unless it exists. It replaces one with another
-// number: uvmModule gets its major number anew whenever it is loaded.
+// number: uvmModule gets its major number again whenever it is loaded.
 func makeDevice(file, number string) error {
 	var major, minor uint32
 	if _, err := fmt.Sscanf(number, "%d:%d", &major, &minor); err != nil {

@@ -60,7 +60,7 @@ func (s shelf) read(midnight time.Time) (*day, error) {
 	return d, nil
 }
 
-// resume is read for a day that goes on. A damaged one begins anew.
+// resume is read for a day that goes on. A damaged one begins again.
 func (s shelf) resume(midnight time.Time) (*day, error) {
 	d, err := s.read(midnight)
 	if errors.Is(err, errDamaged) {
@@ -69,7 +69,7 @@ func (s shelf) resume(midnight time.Time) (*day, error) {
 	return d, err
 }
 
-// checkWhole returns an error if the day had to begin anew.
+// checkWhole returns an error if the day had to begin again.
 func (s shelf) checkWhole(midnight time.Time) error {
 	if _, err := os.Stat(s.path(midnight) + aside); err == nil {
 		return fmt.Errorf("%s %w", s.path(midnight)+aside, errDamaged)

@@ -289,7 +289,7 @@ func (w *watch) Notice(e engine.Event) {
 	}
 }
 
-// NoticeGap records that events of the engine were missed. All sleep begins anew.
+// NoticeGap records that events of the engine were missed. All sleep begins again.
 func (w *watch) NoticeGap() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -239,7 +239,7 @@ func TestCallsMayOverlap(t *testing.T) {
 	join(t, true, 7723, hosts)
 }
 
-func TestALostMountIsMadeAnew(t *testing.T) {
+func TestALostMountIsRecreated(t *testing.T) {
 	t.Parallel()
 	_, hosts := newHosts(t, 2, lan4)
 	h := hosts[1]

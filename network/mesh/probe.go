@@ -37,8 +37,8 @@ type path struct {
 // Apply has not set up that peer. If pings were sent, the error is then a [NoAnswerError].
 func (m *Mesh) Probe(ctx context.Context, node string) error { return m.probe(ctx, node, false) }
 
-// ProbeAnew is Probe for which no earlier answer counts.
-func (m *Mesh) ProbeAnew(ctx context.Context, node string) error {
+// ProbeAgain is Probe for which no earlier answer counts.
+func (m *Mesh) ProbeAgain(ctx context.Context, node string) error {
 	m.mu.Lock()
 	maps.DeleteFunc(m.answered, func(way path, _ time.Time) bool { return way.to.Node == node })
 	m.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 )
 
 // Where the engine can do it, a container gets its GPUs by an alias, which is its placement's ID: see
-// package cdi. It can then have other GPUs at its next start without being made anew.
+// package cdi. It can then have other GPUs at its next start without being recreated.
 
 // needsAlias reports whether the alias of a placement must mean something now. That of a job does so only while it has a
 // place: a host has thousands that wait or have ended, and the engine reads all aliases again after each change.

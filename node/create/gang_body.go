@@ -24,7 +24,7 @@ const (
 	sshPort    = 2222
 )
 
-// Layout is what a member of a gang knows about the others. If it has changed, the container is made anew.
+// Layout is what a member of a gang knows about the others. If it has changed, the container is recreated.
 type Layout struct {
 	Variables map[string]string
 	// Hosts has the members' addresses by their host names, on the network of the hosts.

@@ -16,7 +16,7 @@ import (
 	"ddocker/protocol"
 )
 
-// The variables that tell a member of a job who it is. Every body that the holder completes gets them anew.
+// The variables that tell a member of a job who it is. Every body that the holder completes gets them again.
 
 // identity has the facts that a run of a member finds in its variables.
 type identity struct {

@@ -12,7 +12,7 @@ import (
 	"ddocker/protocol"
 )
 
-// ArrivalBody returns the body that makes the inspected container anew for a migration that has switched, without its grant.
+// ArrivalBody returns the body that recreates the inspected container for a migration that has switched, without its grant.
 func ArrivalBody(inspection []byte, p *ledger.Placement) ([]byte, error) {
 	body, err := RebuildBody(inspection, p, p.Source() == p.Node)
 	if err != nil {

@@ -12,10 +12,10 @@ import (
 )
 
 // A container asks for its GPUs in the way that worked when it was made. Before each start the holder decides
-// whether that way still gives it exactly these GPUs. If not, the container is made anew, or is not started.
+// whether that way still gives it exactly these GPUs. If not, the container is recreated, or is not started.
 
-// judgeSupply reports whether a container must be made anew to get its GPUs. Refusal says why it cannot get them at all.
-func judgeSupply(has engine.Details, s gpus.Supply) (anew bool, refusal string) {
+// judgeSupply reports whether a container must be recreated to get its GPUs. Refusal says why it cannot get them at all.
+func judgeSupply(has engine.Details, s gpus.Supply) (again bool, refusal string) {
 	reads, other := has.ReadsCDI || s.Way.ReadsCDI(), has.Way != s.Way && (has.Way != engine.ByRuntime || s.Way != engine.ByRuntimeCDI)
 	switch {
 	case s.Withheld != "":
@@ -39,7 +39,7 @@ func readsCDI(runtime string) bool {
 
 // CheckSupply is judgeSupply for the present state of the host. It makes a trial first where a failed start could not
 // be undone, or where a fault is known and may have been mended. Its error is a refusal with the code Busy.
-func (n *Creator) CheckSupply(p *ledger.Placement, has engine.Details) (anew bool, err error) {
+func (n *Creator) CheckSupply(p *ledger.Placement, has engine.Details) (again bool, err error) {
 	if len(p.Grant.GPUs) == 0 {
 		return false, nil
 	}
@@ -49,12 +49,12 @@ func (n *Creator) CheckSupply(p *ledger.Placement, has engine.Details) (anew boo
 	} else {
 		n.GPUs.Verify(n.Life, gpus.AnyAge)
 	}
-	anew, refusal := judgeSupply(has, n.GPUs.SupplyOf(p.Grant.GPUs))
+	again, refusal := judgeSupply(has, n.GPUs.SupplyOf(p.Grant.GPUs))
 	if refusal != "" {
 		return false, host.Busy("container %s cannot get its GPUs on host %s: %s", p.Name, n.Cfg.Name, refusal)
 	}
 	mayGetAlias := has.Alias == "" && !has.Running && !n.Cfg.Engine.GivesVisibleGPUs(has.Runtime)
-	return anew || mayGetAlias && n.isLimitable(p), nil
+	return again || mayGetAlias && n.isLimitable(p), nil
 }
 
 // LacksSupply reports whether the host, and not the container, may be why its start has failed.
@@ -66,11 +66,11 @@ func (n *Creator) LacksSupply(p *ledger.Placement) bool {
 	if err != nil {
 		return false
 	}
-	anew, err := n.CheckSupply(p, has)
-	return anew || err != nil
+	again, err := n.CheckSupply(p, has)
+	return again || err != nil
 }
 
-// MustStopFirst reports whether a running container is made anew at a restart, for its GPUs or for a member's next
+// MustStopFirst reports whether a running container is recreated at a restart, for its GPUs or for a member's next
 // attempt. It must have stopped for that. After an error it would not get its GPUs at all, and should be left running.
 func (n *Creator) MustStopFirst(ctx context.Context, container string) (bool, error) {
 	p := n.PlacementOf(container)
@@ -83,10 +83,10 @@ func (n *Creator) MustStopFirst(ctx context.Context, container string) (bool, er
 	} else if err != nil {
 		return false, err
 	}
-	anew, err := n.CheckSupply(p, has)
-	if anew && has.AutoRemove { // a stop would remove it
+	again, err := n.CheckSupply(p, has)
+	if again && has.AutoRemove { // a stop would remove it
 		s := n.GPUs.SupplyOf(p.Grant.GPUs)
 		return false, host.Busy("container %s cannot get its GPUs on host %s: %s", p.Name, n.Cfg.Name, cmp.Or(s.Untrusted, s.AliasFault, "NVIDIA's CDI specification is gone"))
 	}
-	return anew || err == nil && p.Job != nil, err
+	return again || err == nil && p.Job != nil, err
 }

@@ -95,7 +95,7 @@ type Spreading struct {
 	// CheckNames says why Names cannot work on this machine, and Routes returns the machine's routes.
 	CheckNames func() error
 	Routes     func() ([]mesh.Route, error)
-	// Ping is [mesh.Mesh.ProbeAnew].
+	// Ping is [mesh.Mesh.ProbeAgain].
 	Ping func(ctx context.Context, node string) error
 	// HasRDMA reports whether the machine has an active port of InfiniBand or RoCE.
 	HasRDMA func() bool

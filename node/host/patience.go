@@ -13,7 +13,7 @@ import (
 const (
 	// MovePatience is how long a move may fail, or its other host may be silent, until it is aborted.
 	MovePatience = 30 * time.Second
-	// maxRenewals is how often a try that fails after it has received files begins the patience anew. A container that writes
+	// maxRenewals is how often a try that fails after it has received files begins the patience again. A container that writes
 	// gives each try something to receive, also if all fail at the same file.
 	maxRenewals = 20
 	// askEvery is how often the other host of a move has to answer.

@@ -42,7 +42,7 @@ func (n *Images) CompareCode(ctx context.Context, p *ledger.Placement) (map[stri
 }
 
 // IdleCode has, by name, since when this agent has seen no container of the image of a submitted directory.
-// It starts anew with the agent, which can only delay a removal. Every node keeps its own.
+// It starts again with the agent, which can only delay a removal. Every node keeps its own.
 type IdleCode map[string]idleImage
 
 type idleImage struct {

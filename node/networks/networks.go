@@ -32,7 +32,7 @@ type Networks struct {
 	meshFault, namesFault error
 
 	current atomic.Pointer[plan] // the stored plan, for readers
-	stale   atomic.Bool          // the engine may have made its bridges anew
+	stale   atomic.Bool          // the engine may have recreated its bridges
 	wake    chan struct{}
 	resync  chan struct{}
 	// attachmentsStale says that the engine may have other attachments than the stored ones.

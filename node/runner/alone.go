@@ -35,8 +35,8 @@ func (n *Runners) wakeAlone(r *runner, p *ledger.Placement, err error) error {
 	if !has.Running {
 		granted := *p
 		granted.Grant = *grant
-		if anew, refusal := n.Creator.CheckSupply(&granted, has); anew || refusal != nil || engine.RulesOutdated(has.Rules, n.Creator.NumbersOf(grant.GPUs)) {
-			return cmp.Or(refusal, err) // no container is made anew without the ledger
+		if again, refusal := n.Creator.CheckSupply(&granted, has); again || refusal != nil || engine.RulesOutdated(has.Rules, n.Creator.NumbersOf(grant.GPUs)) {
+			return cmp.Or(refusal, err) // no container is recreated without the ledger
 		}
 	}
 	list, unknown := n.Cfg.Engine.Containers(n.Life)

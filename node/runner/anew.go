@@ -12,7 +12,7 @@ import (
 )
 
 // An engine cannot change the GPUs or the host of a container. So a placement gets a new one, in the one sequence of
-// makeAnew: beside the old one (remake.go), for one that has never run on another host (carry.go), or with files that have
+// recreate: beside the old one (remake.go), for one that has never run on another host (carry.go), or with files that have
 // travelled (migrate_target.go).
 
 // predecessor is the container whose place a new one takes. It stays whole until the new one is confirmed.
@@ -29,8 +29,8 @@ type predecessor interface {
 	leave(id string) error
 }
 
-// makeAnew gives a placement of this node a new container, and returns its ID. Made is the step at which that exists.
-func (n *Runners) makeAnew(p *ledger.Placement, old predecessor, made crash.Step) (id string, err error) {
+// recreate gives a placement of this node a new container, and returns its ID. Made is the step at which that exists.
+func (n *Runners) recreate(p *ledger.Placement, old predecessor, made crash.Step) (id string, err error) {
 	body, err := old.prepare()
 	if err != nil {
 		return "", err
@@ -47,7 +47,7 @@ func (n *Runners) makeAnew(p *ledger.Placement, old predecessor, made crash.Step
 	return id, old.leave(id)
 }
 
-// refusedCreate is an engine's answer that it has not made a container anew.
+// refusedCreate is an engine's answer that it has not recreated a container.
 type refusedCreate struct {
 	name, message string
 	status        int

@@ -33,7 +33,7 @@ func (n *Runners) renew(r *runner, p *ledger.Placement, has *engine.Details) (id
 		return p.Container, nil
 	}
 	if err = n.ReadLedger(); err == nil { // without a leader, neither container could start after the recreation
-		id, err = n.remake(r, p)
+		id, err = n.recreateBeside(r, p)
 	}
 	if err == nil {
 		return id, nil

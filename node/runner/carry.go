@@ -13,12 +13,12 @@ import (
 	"ddocker/node/host"
 )
 
-// A container that has never run is carried to the host to which it is dispatched: it is made anew there, without files.
+// A container that has never run is carried to the host to which it is dispatched: it is recreated there, without files.
 
 // carry makes the container of a placement that was dispatched to this node, and removes the one on its former host.
 func (n *Runners) carry(p *ledger.Placement) error {
 	_, _, err := n.Creator.CreateOnce(n.Life, p.ID, func() (int, []byte, error) {
-		_, err := n.makeAnew(p, &unusedContainer{n: n, p: p, was: p.Was[len(p.Was)-1]}, crash.CreateMade)
+		_, err := n.recreate(p, &unusedContainer{n: n, p: p, was: p.Was[len(p.Was)-1]}, crash.CreateMade)
 		return 0, nil, err
 	})
 	return err

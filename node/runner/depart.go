@@ -25,7 +25,7 @@ func (n *Runners) RemoveMoved(ctx context.Context, container string) (what strin
 	return "", n.Removed(ctx, container)
 }
 
-// movesByItself reports whether the ledger sees to the files of a volume when its container is made anew elsewhere.
+// movesByItself reports whether the ledger sees to the files of a volume when its container is recreated elsewhere.
 func (n *Runners) movesByItself(volume string) bool {
 	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.MovesOnlyWithFiles(l.Object(ledger.Volume, volume)) })
 }
@@ -40,7 +40,7 @@ func (n *Runners) leftHere(volume string) (is bool) {
 	return is
 }
 
-// ExamineForMove returns what would be lost if a container were made anew on another host. If that is nothing,
+// ExamineForMove returns what would be lost if a container were recreated on another host. If that is nothing,
 // the container's first start goes through [Runners.KeepHere].
 func (n *Runners) ExamineForMove(ctx context.Context, container string) (what string, err error) {
 	r, container, err := n.take(ctx, container) // a start may be under way

@@ -47,12 +47,12 @@ func TestDeviceRulesFollowTheDriverAndStayApartFromTheUsers(t *testing.T) {
 			}
 			id := nodetest.IDIn(t, reply)
 			for _, start := range []struct {
-				uvm  string
-				anew bool
+				uvm   string
+				again bool
 			}{{"511", false}, {"508", true}, {"508", false}} {
 				numbered(h, start.uvm)
 				now := begun(h, id)
-				if now != id != start.anew {
+				if now != id != start.again {
 					t.Errorf("%s, %+v: container %s starts as %s", asked, start, id, now)
 				}
 				id = now
@@ -65,7 +65,7 @@ func TestDeviceRulesFollowTheDriverAndStayApartFromTheUsers(t *testing.T) {
 	}
 }
 
-func TestAContainerWithoutRulesIsNotMadeAnewForThem(t *testing.T) {
+func TestAContainerWithoutRulesIsNotRecreatedForThem(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
 		_, id := h.Create("train", nodetest.GPUs(1))
 		numbered(h, "511")

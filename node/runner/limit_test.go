@@ -132,7 +132,7 @@ func TestAnUpdateMayLandForAWhileAfterItWasGivenUp(t *testing.T) {
 	})
 }
 
-func TestEachUpdateWithoutAnAnswerIsWaitedForAnew(t *testing.T) {
+func TestEachUpdateWithoutAnAnswerIsWaitedForAgain(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
 		h := w.Hosts[0]
 		p, _ := h.Create("web", sched.Request{MilliCPU: 1000})

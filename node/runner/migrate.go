@@ -12,7 +12,7 @@ import (
 	"ddocker/node/host"
 )
 
-// Each node does its part of a migration when the ledger shows its stage, so an agent that starts anew goes on where the
+// Each node does its part of a migration when the ledger shows its stage, so an agent that starts again goes on where the
 // last one ended. See migrate_source.go and migrate_target.go.
 
 // migration is what a runner knows of its placement's migration beyond the ledger.

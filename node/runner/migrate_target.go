@@ -162,7 +162,7 @@ func (n *Runners) arrive(r *runner, p *ledger.Placement, m *migration) error {
 	}
 	m.switched = false
 	n.Cfg.Crash.At(crash.MigrateSwitched)
-	_, err := n.makeAnew(p, old, crash.MigrateMade)
+	_, err := n.recreate(p, old, crash.MigrateMade)
 	if err != nil && m.installed == "" {
 		return host.Final(fmt.Errorf("host %s: %w", n.Cfg.Name, err))
 	}

@@ -13,16 +13,16 @@ import (
 )
 
 // An engine fixes the GPUs of a container when it creates it. If the GPUs of a resting container
-// are taken and have no alias, it is made anew beside the old one, with its name, its volumes, and its files in an
+// are taken and have no alias, it is recreated beside the old one, with its name, its volumes, and its files in an
 // image of their own. The old ID still leads to it. An engine also fixes the variables and the image, so the member of a job
-// is made anew for each attempt and for new code. Its files are passed on by hard links, which cost neither space nor a layer.
+// is recreated for each attempt and for new code. Its files are passed on by hard links, which cost neither space nor a layer.
 
-// remake recreates the container of a placement with the GPUs that it is granted now. If that
+// recreateBeside recreates the container of a placement with the GPUs that it is granted now. If that
 // fails, the old container is as before.
-func (n *Runners) remake(r *runner, p *ledger.Placement) (id string, err error) {
+func (n *Runners) recreateBeside(r *runner, p *ledger.Placement) (id string, err error) {
 	n.remember(r, func(m *Memory) { m.Recreating = true })
 	defer n.remember(r, func(m *Memory) { m.Recreating = false })
-	return n.makeAnew(p, &besideContainer{n: n, p: p}, crash.RemakeMade)
+	return n.recreate(p, &besideContainer{n: n, p: p}, crash.RecreateMade)
 }
 
 // removeLeftover removes the old container of a recreation, or the unfinished new one. Its files are in the other one.
@@ -68,7 +68,7 @@ func (b *besideContainer) prepare() ([]byte, error) {
 			return nil, err
 		}
 	}
-	n.Cfg.Crash.At(crash.RemakeAside)
+	n.Cfg.Crash.At(crash.RecreateAside)
 	return body, nil
 }
 
@@ -109,7 +109,7 @@ func (b *besideContainer) stay(id string, failure error) error {
 
 func (b *besideContainer) leave(string) error {
 	n := b.n
-	n.Cfg.Crash.At(crash.RemakeConfirmed)
+	n.Cfg.Crash.At(crash.RecreateConfirmed)
 	if err := n.Cfg.Engine.Remove(n.Life, b.p.Container, false, false); err != nil && !engine.IsNotFound(err) {
 		n.Log.Warn("old container not removed yet", "container", b.p.Name, "err", err)
 		n.Kick()
@@ -131,7 +131,7 @@ func (n *Runners) dropUnfinished(p *ledger.Placement) error {
 	return nil
 }
 
-// makeBody returns the body that makes the container anew, with the present grant.
+// makeBody returns the body that recreates the container, with the present grant.
 func (b *besideContainer) makeBody(old *engine.Container) ([]byte, error) {
 	n, p := b.n, b.p
 	inspection, err := n.Cfg.Engine.Inspect(n.Life, old.ID)

@@ -132,7 +132,7 @@ func TestWhatAnEndedContainerHeldIsFreeUntilItStartsAgain(t *testing.T) {
 		}
 		h.W.Within(time.Second, "other is gone", func() bool { return h.W.Placement(other.ID) == nil })
 		if now := begun(h, id); now != id {
-			t.Errorf("it was made anew as %s", now)
+			t.Errorf("it was recreated as %s", now)
 		}
 		if now := h.W.Placement(p.ID); now.Rests() || fmt.Sprint(now.Grant) != fmt.Sprint(p.Grant) {
 			t.Errorf("it has %+v again, want %+v", now.Grant, p.Grant)
@@ -171,7 +171,7 @@ func TestNothingRestsUntilTheSettingSaysSo(t *testing.T) {
 }
 
 // An engine fixes the GPUs of a container when it makes it.
-func TestContainerWhoseGPUIsTakenIsMadeAnewWithAnother(t *testing.T) {
+func TestContainerWhoseGPUIsTakenIsRecreatedWithAnother(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
 		p, id := h.Create("train", nodetest.GPUs(1))
 		begun(h, id)
@@ -197,12 +197,12 @@ func TestContainerWhoseGPUIsTakenIsMadeAnewWithAnother(t *testing.T) {
 		stop(h, now)
 		time.Sleep(time.Hour)
 		if again := begun(h, now); again != now {
-			t.Error("it was made anew although its GPU was free")
+			t.Error("it was recreated although its GPU was free")
 		}
 	}, "GPU-a", "GPU-b")
 }
 
-func TestContainerThatIsMadeAnewKeepsItsLog(t *testing.T) {
+func TestContainerThatIsRecreatedKeepsItsLog(t *testing.T) {
 	resting(t, func(h *nodetest.Host) {
 		dir := t.TempDir()
 		h.End()
@@ -236,7 +236,7 @@ func TestContainerWhoseCoresAreTakenKeepsItsGPU(t *testing.T) {
 		rests(h, first)
 		h.Create("other", sched.Request{Cores: p.Grant.Cores})
 		if now := begun(h, id); now != id {
-			t.Errorf("it was made anew with %v", h.W.Placement(p.ID).Grant.GPUs)
+			t.Errorf("it was recreated with %v", h.W.Placement(p.ID).Grant.GPUs)
 		}
 	}, "GPU-a", "GPU-b")
 }
@@ -254,7 +254,7 @@ func (l *interrupted) View(look func(*ledger.Ledger)) {
 	}
 }
 
-func TestContainerThatIsMadeAnewDuringAReconciliationKeepsItsPlace(t *testing.T) {
+func TestContainerThatIsRecreatedDuringAReconciliationKeepsItsPlace(t *testing.T) {
 	for views := range int32(8) {
 		resting(t, func(h *nodetest.Host) {
 			p, id := h.Create("train", nodetest.GPUs(1))
@@ -267,7 +267,7 @@ func TestContainerThatIsMadeAnewDuringAReconciliationKeepsItsPlace(t *testing.T)
 			h.Cfg.Log = log
 			h.Look()
 			if now := h.W.Placement(p.ID); now == nil || !runs(h, now.Container) {
-				t.Errorf("made anew after view %d, its placement is %+v", 1+views, now)
+				t.Errorf("recreated after view %d, its placement is %+v", 1+views, now)
 			}
 		}, "GPU-a", "GPU-b")
 	}
@@ -375,7 +375,7 @@ func TestNoContainerStartsOnWhatAnotherOneTookWithoutALeader(t *testing.T) {
 // Whatever step the agent dies at, the container is there once, with its name and its policy, and
 // can be started.
 func TestCrashLeavesARestingContainerWhole(t *testing.T) {
-	for _, step := range []crash.Step{crash.RestFreed, crash.WakeAsked, crash.WakeGranted, crash.RemakeAside, crash.RemakeMade, crash.RemakeConfirmed} {
+	for _, step := range []crash.Step{crash.RestFreed, crash.WakeAsked, crash.WakeGranted, crash.RecreateAside, crash.RecreateMade, crash.RecreateConfirmed} {
 		t.Run(string(step), func(t *testing.T) {
 			resting(t, func(h *nodetest.Host) {
 				r := nodetest.GPUs(1)

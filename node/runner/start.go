@@ -225,15 +225,15 @@ func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 			}
 		}
 	}
-	anew := false
+	again := false
 	if !has.Running {
-		if anew, err = n.Creator.CheckSupply(p, has); err != nil {
+		if again, err = n.Creator.CheckSupply(p, has); err != nil {
 			return "", err
 		}
-		anew = anew || create.HasOthersAlias(has, p)
+		again = again || create.HasOthersAlias(has, p)
 	}
-	fits := !anew && hasGPUs(has, &p.Grant) && !engine.RulesOutdated(has.Rules, n.Creator.NumbersOf(p.Grant.GPUs))
-	if has.Alias != "" && !anew && (fits || !has.Running) {
+	fits := !again && hasGPUs(has, &p.Grant) && !engine.RulesOutdated(has.Rules, n.Creator.NumbersOf(p.Grant.GPUs))
+	if has.Alias != "" && !again && (fits || !has.Running) {
 		err := n.Creator.PointAlias(has.Alias, &p.Grant)
 		if way, _ := n.GPUs.Access(0); err != nil && (engine.IsUnanswered(err) || way == engine.NoWay) {
 			return "", err // a new container would not get its GPUs either
@@ -247,7 +247,7 @@ func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 		fits = fits && hasPorts && n.Creator.HasLayout(p, &has)
 	}
 	if !has.Running && !fits {
-		return n.remake(r, p)
+		return n.recreateBeside(r, p)
 	}
 	if !has.Running && p.Job != nil {
 		return n.renew(r, p, &has)

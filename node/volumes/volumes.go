@@ -1,5 +1,5 @@
 // Package volumes does this host's part in moving the files of volumes. Each host does a stage of a transfer when the ledger
-// shows it, so an agent that starts anew goes on where the last one ended. See docs/dev/files.md.
+// shows it, so an agent that starts again goes on where the last one ended. See docs/dev/files.md.
 package volumes
 
 import (

@@ -20,7 +20,7 @@ import (
 // movePatience limits each step of the row moves.
 const movePatience = 20 * time.Minute
 
-// workScript answers on port 80. While /busy exists, it writes %[1]d MB anew each second, %[2]d MB into its large file.
+// workScript answers on port 80. While /busy exists, it writes %[1]d MB again each second, %[2]d MB into its large file.
 const workScript = `trap exit TERM; nc -ll -p 80 -e echo here &
 while :; do [ ! -e /busy ] || dd if=/dev/urandom of=/work/large bs=1000000 count=%[1]d seek=%[2]d conv=notrunc 2>/dev/null; sleep 1 & wait $!; done`
 
@@ -141,7 +141,7 @@ func writeMany(root string, first, end, size int) (err error) {
 	return err
 }
 
-// writeWork makes a directory anew with random bytes: half of them in one file, and half in files of 1 MB.
+// writeWork recreates a directory with random bytes: half of them in one file, and half in files of 1 MB.
 func writeWork(dir string, mb int) error {
 	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)); err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 // installDriver is followed by a version.
 const installDriver = `put() { cp $H/../libnvidia-ml.so.1 $H/lib/libnvidia-ml.so.$1; ln -sf libnvidia-ml.so.$1 $H/lib/libnvidia-ml.so.1; }; put `
 
-// reboot starts the agent of h2 anew, with another boot ID and two sound GPUs.
+// reboot starts the agent of h2 again, with another boot ID and two sound GPUs.
 func (w ward) reboot() {
 	h := w.lab.Host(2)
 	h.StopAgent(w)

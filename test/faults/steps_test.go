@@ -171,7 +171,7 @@ func (r *rounds) container(way string, step crash.Step) {
 		crash.ImageWanted, crash.ImageNoting, crash.ImageNoted, crash.ImageComing, crash.ImageLoaded, crash.ImagePublished, crash.ImageNamed, crash.ImageKept,
 		crash.ImageFailed, crash.ImageScrapped,
 		crash.RestFreed, crash.WakeAsked, crash.WakeGranted,
-		crash.RemakeAside, crash.RemakeMade, crash.RemakeConfirmed,
+		crash.RecreateAside, crash.RecreateMade, crash.RecreateConfirmed,
 		crash.QueueDispatched, crash.QueueCarried, crash.QueueStarted,
 		crash.PreemptLooked, crash.PreemptDecided, crash.PreemptStopped,
 		crash.LogApplied:

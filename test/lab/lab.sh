@@ -34,7 +34,7 @@
 #                          before the agent's first start, later at any time
 #   lab.sh toolkit I KIND  give that host another kind of NVIDIA's toolkit; gpus.sh describes
 #                          them: current, hook, cdi, csv, none
-#   lab.sh cdi I [FILE]    let nvidia-ctk describe the GPUs anew, in FILE of that host
+#   lab.sh cdi I [FILE]    let nvidia-ctk describe the GPUs again, in FILE of that host
 #                          (/var/run/cdi/nvidia.yaml, which is hI/cdi/nvidia.yaml outside)
 #   lab.sh uvm I MAJOR     load that host's module nvidia-uvm with this major number;
 #                          "none" unloads it

@@ -185,7 +185,7 @@ func TestSetupRemovesHosts(t *testing.T) {
 	s.isOneCluster()
 	s.setup("", 0, "Nothing to do")
 
-	t.Log("h3 is installed anew")
+	t.Log("h3 is reinstalled")
 	h3.wipe()
 	s.setup("", 1, "--remove h3 first")
 	s.setup("--remove h3", 0, "removed while it is down")

@@ -53,7 +53,7 @@ wire() {
   ip -n "$ns" addr add "$net.253/24" dev br0
 }
 
-# With random addresses, qemu would translate the code of a program anew for each process. Without
+# With random addresses, qemu would translate the code of a program again for each process. Without
 # the TSC, each look at the clock would go to an emulated device. With cache=unsafe, what a guest has
 # written still outlives its qemu.
 start() {

@@ -184,7 +184,7 @@ func (l *lab) noteAnswer(t *task) {
 
 // checkPromise adds a step for those who wait within their quotas while sleeping GPUs would give them capacity. The
 // promise has three exceptions:
-//   - When a notice is answered, the count begins anew: the next sleeper has a right to a whole notice.
+//   - When a notice is answered, the count begins again: the next sleeper has a right to a whole notice.
 //   - Capacity that is being made for another waiter does not count, and fills the quota of that waiter's owner. Nor do the
 //     free GPUs of a host that is kept softly for another waiter, if the owner asks for more than the quota.
 //   - A job that is in the queue because it slept itself does not count.

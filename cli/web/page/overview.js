@@ -79,7 +79,7 @@ function othersList() {
   };
 }
 
-// Racks shows each host's GPUs. A host's row is described anew only when the host, the filter or the minute changes,
+// Racks shows each host's GPUs. A host's row is described again only when the host, the filter or the minute changes,
 // or with a keep.
 class Racks {
   filter = '';

@@ -113,7 +113,7 @@ func TestTheProofChangesWithTheFile(t *testing.T) {
 	}
 	put(t, dirs[1], "ddocker.json", "{")
 	if fourth := write(t, dirs, cdi.Aliases{"p": {GPUs: []string{"GPU-b"}}}); fourth == third || gives(dirs, fourth) == nil {
-		t.Error("a damaged file was not written anew")
+		t.Error("a damaged file was not rewritten")
 	}
 }
 

@@ -59,7 +59,7 @@ func (d Dirs) Faults(driver Driver) map[string]*Fault {
 	return faults
 }
 
-// Remedy returns the command that writes the specification anew that takes precedence, or a first one.
+// Remedy returns the command that rewrites the specification that takes precedence, or a first one.
 func (d Dirs) Remedy() string { return d.load().remedy() }
 
 // specifications are the files in some [Dirs], as an engine reads them.
@@ -114,7 +114,7 @@ func (s *specifications) faultOf(uuid string, driver Driver) *Fault {
 	if problem == "" {
 		problem = s.common[path]
 	}
-	nodes, remedy := slices.Concat(spec.ContainerEdits.DeviceNodes, device.ContainerEdits.DeviceNodes), writeAnew(path, hasRefreshUnit())
+	nodes, remedy := slices.Concat(spec.ContainerEdits.DeviceNodes, device.ContainerEdits.DeviceNodes), rewrite(path, hasRefreshUnit())
 	for _, file := range []string{controlFile, memoryFile} {
 		if problem == "" && !hasNode(nodes, file) {
 			problem = "lacks " + file + ", which CUDA needs"
@@ -151,7 +151,7 @@ func (s *specifications) absence(uuid string) *Fault {
 		return &Fault{fmt.Sprintf("the CDI specifications %s and %s name the same GPUs, so both are ignored", first, second),
 			"mv " + quote(second) + " " + quote(second+".off")}
 	case s.unread != "":
-		return &Fault{"the CDI specification " + s.unread + " cannot be read" + s.explainUnread(), writeAnew(s.unread, hasRefreshUnit())}
+		return &Fault{"the CDI specification " + s.unread + " cannot be read" + s.explainUnread(), rewrite(s.unread, hasRefreshUnit())}
 	case s.top == nil:
 		return &Fault{"there is no CDI specification of NVIDIA's GPUs", s.remedy()}
 	}
@@ -186,15 +186,15 @@ func (s *specifications) remedy() string {
 	refreshed := hasRefreshUnit()
 	switch {
 	case s.top != nil:
-		return writeAnew(s.top.GetPath(), refreshed)
+		return rewrite(s.top.GetPath(), refreshed)
 	case refreshed:
-		return writeAnew(filepath.Join(s.dirs[len(s.dirs)-1], toolkitFile), true)
+		return rewrite(filepath.Join(s.dirs[len(s.dirs)-1], toolkitFile), true)
 	}
-	return writeAnew(filepath.Join(s.dirs[0], toolkitFile), false) // it outlives a reboot
+	return rewrite(filepath.Join(s.dirs[0], toolkitFile), false) // it outlives a reboot
 }
 
-// writeAnew returns the command that writes a specification. Refreshed says that the host has refreshUnit.
-func writeAnew(path string, refreshed bool) string {
+// rewrite returns the command that writes a specification. Refreshed says that the host has refreshUnit.
+func rewrite(path string, refreshed bool) string {
 	if refreshed && strings.TrimPrefix(path, "/var") == "/run/cdi/"+toolkitFile {
 		return "systemctl restart " + refreshUnit
 	}

@@ -34,7 +34,7 @@ func Clone(ctx context.Context, source Source, to string) error {
 	return nil
 }
 
-// linkAll fills an empty directory. Directories are made anew, and get their attributes after their files, which would change the time.
+// linkAll fills an empty directory. Directories are recreated, and get their attributes after their files, which would change the time.
 func linkAll(ctx context.Context, source Source, root int) error {
 	type made struct {
 		fd int
