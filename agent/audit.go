@@ -44,7 +44,7 @@ func (a *agent) recordStop(p *ledger.Placement, from string, args url.Values) {
 func (a *agent) recordFailover(p *ledger.Placement) {
 	args := url.Values{"from": {p.LastFailover().From}, "user": {p.Owner}}
 	e := protocol.AuditEntry{
-		Time: time.Now().UTC(), Node: a.Cfg.Name, User: protocol.ClusterUser, From: protocol.FromFailover, Method: http.MethodPost, Route: protocol.PathRevive,
+		Time: time.Now().UTC(), Node: a.Cfg.Name, User: protocol.ClusterUser, From: protocol.FromFailover, Method: http.MethodPost, Route: protocol.PathRestoreContainer,
 		Object: p.Name, Owner: p.Owner, Args: args.Encode(), Status: http.StatusOK,
 	}
 	if err := a.audit.Append(e); err != nil {

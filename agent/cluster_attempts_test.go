@@ -181,9 +181,9 @@ func TestNewCodeReachesAMemberAtItsNextStartAlsoFromAnOlderBackup(t *testing.T) 
 
 		w.holderOf("train").die()
 		time.Sleep(2 * time.Minute)
-		var offer protocol.Revival
-		w.must(nil, h.ask(http.MethodGet, protocol.FillPath(protocol.PathRevive, "train"), &offer))
-		h.mustPost(protocol.FillPath(protocol.PathRevive, "train") + fmt.Sprint("?copy=", offer.Copy))
+		var offer protocol.RestoreOffer
+		w.must(nil, h.ask(http.MethodGet, protocol.FillPath(protocol.PathRestoreContainer, "train"), &offer))
+		h.mustPost(protocol.FillPath(protocol.PathRestoreContainer, "train") + fmt.Sprint("?copy=", offer.Copy))
 		w.eventually("it is restored", func() bool { return !h.placement("train").IsMigrating() })
 		h.mustPost("/containers/train/start")
 		w.wantAttempt("train", 3, "b")

@@ -133,15 +133,15 @@ func (s *saved) wantStages(on ...*member) {
 	})
 }
 
-// revive takes the offer of the copy.
-func (s *saved) revive() (offer protocol.Revival, err error) {
+// restore takes the offer of the copy.
+func (s *saved) restore() (offer protocol.RestoreOffer, err error) {
 	s.t.Helper()
-	s.eventually("the copy is offered", func() bool { return s.call(http.MethodGet, protocol.PathRevive, "", &offer) == nil })
-	return offer, s.call(http.MethodPost, protocol.PathRevive, fmt.Sprint("copy=", offer.Copy), nil)
+	s.eventually("the copy is offered", func() bool { return s.call(http.MethodGet, protocol.PathRestoreContainer, "", &offer) == nil })
+	return offer, s.call(http.MethodPost, protocol.PathRestoreContainer, fmt.Sprint("copy=", offer.Copy), nil)
 }
 
-// wantRevived starts nb, and checks that it runs on the machine with these files.
-func (s *saved) wantRevived(on *member, files string) {
+// wantRestored starts nb, and checks that it runs on the machine with these files.
+func (s *saved) wantRestored(on *member, files string) {
 	s.t.Helper()
 	s.must(s.start())
 	in, err := on.engine().ContainerInspect(s.soon(), "nb")
@@ -189,17 +189,17 @@ func (s *saved) wantBoth(files string) {
 func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		keeper, ports := s.keeper(), s.entry.placement("nb").Grant.Ports
-		s.wantError(s.call(http.MethodPost, protocol.PathRevive, "copy=1", nil), "n4 is up and has container nb")
+		s.wantError(s.call(http.MethodPost, protocol.PathRestoreContainer, "copy=1", nil), "n4 is up and has container nb")
 		s.wantError(s.entry.send(s.soon(), "bob", http.MethodGet, protocol.FillPath(protocol.PathBackup, "nb"), nil, nil), "belongs to kim")
 		s.write(s.far, s.old, "after the copy")
 		s.split(s.far)
 		s.eventually("a start names the copy", func() bool { return strings.Contains(fmt.Sprint(s.start()), "ddocker start --from-backup nb") })
 		time.Sleep(2 * time.Second)
-		offer, err := s.revive()
+		offer, err := s.restore()
 		if s.must(err); offer.From != "n4" || offer.To != keeper.name || offer.Since.IsZero() || !slices.Equal(offer.Empty, []string{"sets"}) {
 			t.Errorf("the offer is %+v", offer)
 		}
-		s.wantRevived(keeper, "first")
+		s.wantRestored(keeper, "first")
 		if now := s.entry.placement(s.old).Grant.Ports; !slices.Equal(now, ports) {
 			t.Errorf("it has the ports %v, and had %v", now, ports)
 		}
@@ -211,7 +211,7 @@ func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 		})
 		s.far.twin.Break("update", "")
 		s.wantBoth("after the copy")
-		s.wantRevived(keeper, "first")
+		s.wantRestored(keeper, "first")
 		s.wantStages(s.keeper())
 
 		kim := s.entry.dockerOf("kim")
@@ -222,7 +222,7 @@ func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 		if _, err := s.far.engine().VolumeInspect(s.soon(), "data"); err == nil {
 			t.Error("the old volume has stayed")
 		}
-		s.wantRevived(keeper, "first")
+		s.wantRestored(keeper, "first")
 		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
 		s.wantStages()
 	})
@@ -238,21 +238,21 @@ func TestTheCopyOutlivesTheRemovalOfItsHostWhichJoinsAgain(t *testing.T) {
 		s.eventually("the host is removed", func() bool { return s.entry.ask(http.MethodDelete, "/ddocker/nodes/n4?force=1", nil) == nil })
 		time.Sleep(sweptWithin)
 		s.wantError(s.start(), "ddocker start --from-backup nb")
-		s.wantError(s.entry.send(s.soon(), "bob", http.MethodGet, protocol.FillPath(protocol.PathRevive, "nb"), nil, nil), "belongs to kim")
+		s.wantError(s.entry.send(s.soon(), "bob", http.MethodGet, protocol.FillPath(protocol.PathRestoreContainer, "nb"), nil, nil), "belongs to kim")
 
 		keeper.twin.Break("create", "the engine is tired")
-		_, err := s.revive()
+		_, err := s.restore()
 		s.wantError(err, "the engine is tired")
 		keeper.twin.Break("create", "")
-		offer, err := s.revive()
+		offer, err := s.restore()
 		if s.must(err); !offer.Lost {
 			t.Errorf("the offer is %+v", offer)
 		}
-		s.wantRevived(keeper, "first")
+		s.wantRestored(keeper, "first")
 		s.far.twin.Restart()
 		s.rejoin(s.far, s.entry, s.entry.token())
 		s.wantBoth("after the copy")
-		s.wantRevived(keeper, "first")
+		s.wantRestored(keeper, "first")
 	})
 }
 
@@ -265,9 +265,9 @@ func TestAnEngineWithoutItsDataTakesNoCopy(t *testing.T) {
 		s.must(s.entry.ask(http.MethodPost, `/images/prune?filters={"dangling":["false"]}`, nil))
 		s.entry.docker().ImageRemove(s.soon(), busybox, image.RemoveOptions{Force: true}) // the prune may have taken the name
 		time.Sleep(sweptWithin)
-		_, err := s.revive()
+		_, err := s.restore()
 		s.must(err)
-		s.wantRevived(keeper, "first")
+		s.wantRestored(keeper, "first")
 		s.far.twin.SwapDisk(disk)
 		s.wantBoth("first")
 	})
@@ -323,9 +323,9 @@ func TestAHostThatLeavesKeepsOnlyTheCopiesThatMayBeTheLast(t *testing.T) {
 		time.Sleep(sweptWithin)
 		s.wantStages(keeper)
 		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb", container.RemoveOptions{}))
-		_, err := s.revive()
+		_, err := s.restore()
 		s.must(err)
-		s.wantRevived(keeper, "first")
+		s.wantRestored(keeper, "first")
 	})
 }
 
@@ -380,19 +380,19 @@ func TestWhateverDiesAtAStepOfABackupOneWholeCopyStays(t *testing.T) {
 		keeper := s.keeper()
 		s.far.kill()
 		for _, step := range []crash.Step{crash.MigrateMade, crash.MigrateInstalled} {
-			var offer protocol.Revival
-			s.eventually("the copy is offered", func() bool { return s.call(http.MethodGet, protocol.PathRevive, "", &offer) == nil })
+			var offer protocol.RestoreOffer
+			s.eventually("the copy is offered", func() bool { return s.call(http.MethodGet, protocol.PathRestoreContainer, "", &offer) == nil })
 			dead := keeper.crashAt(step, 1)
-			go s.call(http.MethodPost, protocol.PathRevive, fmt.Sprint("copy=", offer.Copy), nil)
+			go s.call(http.MethodPost, protocol.PathRestoreContainer, fmt.Sprint("copy=", offer.Copy), nil)
 			s.awaitDeath(step, dead)
 			s.eventually("nb is back where it was", func() bool { return s.entry.placement("nb").Container == s.old })
 		}
 		dead := keeper.crashAt(crash.MigrateArrived, 1)
-		go s.revive()
+		go s.restore()
 		s.awaitDeath(crash.MigrateArrived, dead)
 		s.eventually("nb has arrived", func() bool { p := s.entry.placement("nb"); return p.Container != s.old && !p.IsMigrating() })
 		s.eventually("it starts", func() bool { return s.start() == nil })
-		s.wantRevived(keeper, last)
+		s.wantRestored(keeper, last)
 
 		s.write(s.far, s.old, "after the copy")
 		for _, step := range ownSteps("shelve") {

@@ -150,13 +150,13 @@ func restoreBothCopies(t *testing.T, consistent bool) {
 		s.whileBusy(s.far, s.old, s.copyNow)
 		s.loseDisk()
 
-		var offer protocol.Revival
-		s.must(s.call(http.MethodGet, protocol.PathRevive, fmt.Sprint("consistent=", consistent), &offer))
+		var offer protocol.RestoreOffer
+		s.must(s.call(http.MethodGet, protocol.PathRestoreContainer, fmt.Sprint("consistent=", consistent), &offer))
 		if offer.Other == nil || (offer.Consistency == protocol.Consistent) != consistent || offer.Other.Consistency == offer.Consistency {
 			t.Fatalf("the offer is %+v with %+v", offer, offer.Other)
 		}
-		s.must(s.call(http.MethodPost, protocol.PathRevive, fmt.Sprint("copy=", offer.Copy), nil))
-		s.wantRevived(keeper, taken)
+		s.must(s.call(http.MethodPost, protocol.PathRestoreContainer, fmt.Sprint("copy=", offer.Copy), nil))
+		s.wantRestored(keeper, taken)
 		restored := s.entry.placement("nb").Container
 		s.must(os.WriteFile(filepath.Join(filepath.Dir(s.paths(keeper, restored)[1]), "unchanged"), []byte("overwritten"), 0o600))
 		time.Sleep(sweptWithin)
@@ -170,9 +170,9 @@ func restoreBothCopies(t *testing.T, consistent bool) {
 		id := list[at].ID[:12]
 		s.wantInBackup(id, "/data/work", other)
 		s.wantInBackup(id, "/data/unchanged", "in both")
-		s.wantError(s.call(http.MethodGet, protocol.PathRevive, "earlier=1", nil), "its backup is not needed")
+		s.wantError(s.call(http.MethodGet, protocol.PathRestoreContainer, "earlier=1", nil), "its backup is not needed")
 
-		kim, path := s.entry.dockerOf("kim"), protocol.FillPath(protocol.PathRevive, id)
+		kim, path := s.entry.dockerOf("kim"), protocol.FillPath(protocol.PathRestoreContainer, id)
 		s.must(errors.Join(kim.ContainerStop(s.soon(), "nb", container.StopOptions{}), kim.ContainerRename(s.soon(), "nb", "nb-replaced")))
 		if s.must(s.entry.send(s.soon(), "kim", http.MethodGet, path, nil, &offer)); offer.Replaced["data"] != "data-replaced" {
 			t.Errorf("the second offer is %+v", offer)
@@ -191,13 +191,13 @@ func TestARestoreWithoutSpaceForBothCopiesDiscardsOneOnlyOnRequest(t *testing.T)
 		s.whileBusy(s.far, s.old, s.copyNow)
 		s.loseDisk()
 		keeper.disks.SetFull(true)
-		offer, err := s.revive()
+		offer, err := s.restore()
 		s.wantError(err, "--discard-other-copy")
 		s.wantInBackup("nb", "/data/work&consistent=1", "first")
 		s.eventually("the restore succeeds", func() bool {
-			return s.call(http.MethodPost, protocol.PathRevive, fmt.Sprint("discard=1&copy=", offer.Copy), nil) == nil
+			return s.call(http.MethodPost, protocol.PathRestoreContainer, fmt.Sprint("discard=1&copy=", offer.Copy), nil) == nil
 		})
-		s.wantRevived(keeper, "second")
+		s.wantRestored(keeper, "second")
 		s.wantStages(s.hosts[3-slices.Index(s.hosts, keeper)])
 	})
 }
@@ -325,9 +325,9 @@ func TestAServiceKeepsItsCopiesWhenComposeRecreatesIt(t *testing.T) {
 		}
 		s.loseDisk()
 		s.must(errors.Join(kim.ContainerStop(s.soon(), next, container.StopOptions{}), kim.ContainerRemove(s.soon(), next, container.RemoveOptions{Force: true}))) // compose down
-		var offer protocol.Revival
-		s.must(s.call(http.MethodGet, protocol.PathRevive, "consistent=1", &offer))
-		s.must(errors.Join(s.call(http.MethodPost, protocol.PathRevive, fmt.Sprint("copy=", offer.Copy), nil), s.start()))
+		var offer protocol.RestoreOffer
+		s.must(s.call(http.MethodGet, protocol.PathRestoreContainer, "consistent=1", &offer))
+		s.must(errors.Join(s.call(http.MethodPost, protocol.PathRestoreContainer, fmt.Sprint("copy=", offer.Copy), nil), s.start()))
 		if text, err := os.ReadFile(s.paths(s.named(offer.To), s.entry.placement("nb").Container)[1]); string(text) != "first" {
 			t.Errorf("the restored volume has %q: %v", text, err)
 		}
@@ -347,10 +347,10 @@ func TestOnlyAnAdminRestoresRightsThatUsersLack(t *testing.T) {
 		s.copyNow()
 		s.far.twin.SwapDisk(nil)
 		s.eventually("nb is lost", func() bool { return s.entry.placement("nb") == nil })
-		var offer protocol.Revival
-		s.must(s.entry.ask(http.MethodGet, protocol.FillPath(protocol.PathRevive, "nb"), &offer))
-		s.wantError(s.call(http.MethodPost, protocol.PathRevive, fmt.Sprint("copy=", offer.Copy), nil), "only an admin can restore the backup of container nb")
-		s.entry.mustPost(fmt.Sprint(protocol.FillPath(protocol.PathRevive, "nb"), "?copy=", offer.Copy))
+		var offer protocol.RestoreOffer
+		s.must(s.entry.ask(http.MethodGet, protocol.FillPath(protocol.PathRestoreContainer, "nb"), &offer))
+		s.wantError(s.call(http.MethodPost, protocol.PathRestoreContainer, fmt.Sprint("copy=", offer.Copy), nil), "only an admin can restore the backup of container nb")
+		s.entry.mustPost(fmt.Sprint(protocol.FillPath(protocol.PathRestoreContainer, "nb"), "?copy=", offer.Copy))
 	})
 }
 
@@ -364,8 +364,8 @@ func TestAnOldServiceIsStoppedAlsoIfItsSuccessorWasReplacedInTurn(t *testing.T) 
 			s.must(s.entry.send(s.soon(), "kim", http.MethodPost, protocol.FillPath(protocol.PathBackup, "db")+"?now=1", nil, nil))
 		}
 		restore := func(ref string) {
-			var offer protocol.Revival
-			path := protocol.FillPath(protocol.PathRevive, ref)
+			var offer protocol.RestoreOffer
+			path := protocol.FillPath(protocol.PathRestoreContainer, ref)
 			s.eventually("the copy is offered", func() bool { return s.entry.send(s.soon(), "kim", http.MethodGet, path, nil, &offer) == nil })
 			s.must(s.entry.send(s.soon(), "kim", http.MethodPost, fmt.Sprint(path, "?copy=", offer.Copy), nil, nil))
 		}

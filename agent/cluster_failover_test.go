@@ -168,7 +168,7 @@ func TestAServiceFailsOverWithAllThatIsItsOwnAndNothingMovesBack(t *testing.T) {
 				o.check(docker.NetworkConnect(o.soon(), "back", "web", nil))
 				o.wantGap(protectedWithin, "web", ledger.GapNone)
 				was := o.entry.placement("web")
-				if err := o.entry.ask(http.MethodGet, protocol.FillPath(protocol.PathRevive, "web"), nil); err == nil || strings.Contains(string(o.entry.save()), "sesame") {
+				if err := o.entry.ask(http.MethodGet, protocol.FillPath(protocol.PathRestoreContainer, "web"), nil); err == nil || strings.Contains(string(o.entry.save()), "sesame") {
 					t.Errorf("the copy is offered as a backup, or the log has the secret: %v", err)
 				}
 

@@ -81,14 +81,14 @@ func TestARestoreWorksAfterNewerOnesHaveTakenAllNames(t *testing.T) {
 		s.write(keeper, newer, "newer")
 		s.copyNow()
 
-		var offer protocol.Revival
-		s.wantError(s.call(http.MethodGet, protocol.PathRevive, "", nil), "is up and has container nb")
-		if s.must(s.call(http.MethodGet, protocol.PathRevive, "earlier=1", &offer)); offer.Newer != newer || offer.Replaced["data"] != "data-replaced" {
+		var offer protocol.RestoreOffer
+		s.wantError(s.call(http.MethodGet, protocol.PathRestoreContainer, "", nil), "is up and has container nb")
+		if s.must(s.call(http.MethodGet, protocol.PathRestoreContainer, "earlier=1", &offer)); offer.Newer != newer || offer.Replaced["data"] != "data-replaced" {
 			t.Fatalf("the offer is %+v", offer)
 		}
-		s.wantError(s.call(http.MethodPost, protocol.PathRevive, fmt.Sprint("earlier=1&copy=", offer.Copy), nil), "ddocker rename")
+		s.wantError(s.call(http.MethodPost, protocol.PathRestoreContainer, fmt.Sprint("earlier=1&copy=", offer.Copy), nil), "ddocker rename")
 		s.must(kim.ContainerRename(s.soon(), newer, "nb-replaced"))
-		_, err = s.revive()
+		_, err = s.restore()
 		s.must(err)
 		s.must(s.start())
 		restored := s.entry.placement("nb").Container
@@ -121,11 +121,11 @@ func TestARestoreHandsOutNoVolumeOfAnotherUser(t *testing.T) {
 		keeper := s.keeper()
 		s.loseDisk()
 		s.entry.mustPost(protocol.PathChown + "?to=bob&kind=volume&names=data")
-		s.wantError(s.call(http.MethodGet, protocol.PathRevive, "", nil), "volume data, which belongs to another user")
+		s.wantError(s.call(http.MethodGet, protocol.PathRestoreContainer, "", nil), "volume data, which belongs to another user")
 		s.entry.mustPost(protocol.PathChown + "?to=kim&kind=volume&names=data")
-		_, err := s.revive()
+		_, err := s.restore()
 		s.must(err)
-		s.wantRevived(keeper, "first")
+		s.wantRestored(keeper, "first")
 	})
 }
 
@@ -137,7 +137,7 @@ func TestARestoreHasTheRestartPolicyOfTheLastUpdate(t *testing.T) {
 		s.must(err)
 		s.eventually("the copy is renewed", func() bool { return s.backup().At.After(before) })
 		s.loseDisk()
-		_, err = s.revive()
+		_, err = s.restore()
 		s.must(err)
 		s.must(s.start())
 		in, err := keeper.engine().ContainerInspect(s.soon(), "nb")
@@ -163,7 +163,7 @@ func TestTheFilesOfALastCopyOutliveALostClusterAndTheRestoreOfItsSnapshot(t *tes
 		keeper.restore(snapshot)
 		time.Sleep(2 * sweptWithin)
 
-		s.wantError(keeper.ask(http.MethodGet, protocol.FillPath(protocol.PathRevive, "nb"), nil), "no other host has a backup") // the record of its stage is lost
+		s.wantError(keeper.ask(http.MethodGet, protocol.FillPath(protocol.PathRestoreContainer, "nb"), nil), "no other host has a backup") // the record of its stage is lost
 		if copies, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+keeper.name, "ddocker-stages", "backup-*", "*", "volume-*", "work")); len(copies) != 1 {
 			t.Errorf("the keeper has %q", copies)
 		}
@@ -213,7 +213,7 @@ func TestACopyOutlivesARemovalOnTheHostsOwnEngine(t *testing.T) {
 		if rows := s.listBackups("kim"); !slices.Equal(rows, []string{"nb removed"}) {
 			t.Fatalf("kim has the backups %q", rows)
 		}
-		offer, err := s.revive()
+		offer, err := s.restore()
 		if s.must(err); offer.Replaced["data"] != "data-on-n4" {
 			t.Errorf("the offer is %+v", offer)
 		}
@@ -245,8 +245,8 @@ func TestAJobThatIsDoneIsCopiedAtOnceAndNoAdviceRunsItAgain(t *testing.T) {
 		in, err := s.entry.dockerOf("kim").ContainerInspect(s.soon(), "train")
 		s.must(err)
 		s.wantSaid(in.State.Error, `"ddocker cp --from-backup train:PATH ." reads its backup`)
-		var offer protocol.Revival
-		if s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.FillPath(protocol.PathRevive, "train"), nil, &offer)); !offer.Done {
+		var offer protocol.RestoreOffer
+		if s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.FillPath(protocol.PathRestoreContainer, "train"), nil, &offer)); !offer.Done {
 			t.Errorf("the offer is %+v", offer)
 		}
 	})

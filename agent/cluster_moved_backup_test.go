@@ -35,7 +35,7 @@ func TestARestoredContainerMountsItsVolumeThatHasMoved(t *testing.T) {
 					t.Errorf("the backup is %+v", is)
 				}
 				s.split(s.far)
-				offer, err := s.revive()
+				offer, err := s.restore()
 				if s.must(err); !slices.Equal(offer.Live, []string{"data"}) || len(offer.Beside) > 0 {
 					t.Errorf("the offer is %+v", offer)
 				}
@@ -66,7 +66,7 @@ func TestARestoredContainerGetsTheCopyOfAVolumeWhoseNewHostIsDead(t *testing.T) 
 		s.must(err)
 		time.Sleep(sweptWithin)
 		home.kill()
-		offer, err := s.revive()
+		offer, err := s.restore()
 		if s.must(err); len(offer.Live) > 0 || offer.Replaced["data"] != "data-on-"+home.name {
 			t.Errorf("the offer is %+v", offer)
 		}
@@ -92,7 +92,7 @@ func TestARestoreSaysThatItWaitsForDiskSpace(t *testing.T) {
 		keeper := s.copyHome()
 		s.whileChanging(s.thesis(s.far, "nb")+".tmp", func() { s.must(s.aboutHome("kim", http.MethodPost, protocol.PathVolumeBackup, "now=1", nil)) })
 		s.far.kill()
-		var offer protocol.Revival
+		var offer protocol.RestoreOffer
 		s.eventually("the copy is offered", func() bool { return s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", &offer) == nil })
 		fill := sync.OnceFunc(func() { keeper.disks.SetFull(true) })
 		s.setOnStep(func(_ *member, at crash.Step) {
@@ -129,9 +129,9 @@ func TestTheOldVolumeGoesWithItsContainerAsByVolumeRm(t *testing.T) {
 		s.must(s.call(http.MethodPost, protocol.PathBackup, "every=1h&now=1", nil))
 		old := s.thesis(s.far, "nb")
 		s.split(s.far)
-		_, err := s.revive()
+		_, err := s.restore()
 		s.must(err)
-		var offer protocol.Revival
+		var offer protocol.RestoreOffer
 		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.FillPath(protocol.PathVolumeRestore, "home-on-n3"), nil, &offer))
 		if !offer.Removed || !slices.Equal(offer.GivenUp, []string{"nb"}) {
 			t.Errorf("the old volume would take the name without a question: %+v", offer)

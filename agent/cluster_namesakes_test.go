@@ -202,7 +202,7 @@ func (n *namesakes) use(user, name string) {
 
 // restore checks that the offered name leads its owner to a backup of one of the owner's volumes.
 func (n *namesakes) restore(user, name string) {
-	var offer protocol.Revival
+	var offer protocol.RestoreOffer
 	route, before := protocol.FillPath(protocol.PathVolumeRestore, name), n.list(administrator)
 	if n.request(user, http.MethodGet, route, &offer) != nil || n.request(user, http.MethodPost, fmt.Sprint(route, "?copy=", offer.Copy), nil) != nil {
 		return

@@ -38,7 +38,7 @@ func TestAContainerIsRestoredAfterAnAdministratorsPrune(t *testing.T) {
 		s.must(kim.ContainerStop(s.soon(), "nb", container.StopOptions{}))
 		s.pruneAll()
 		s.wantRemovalsTold("container nb on n4 was removed by", `"ddocker start --from-backup nb"`, "The backup of container nb has its files", "There is no backup of it")
-		s.world.must(s.revive())
+		s.world.must(s.restore())
 		s.eventually("nb runs", func() bool { return s.start() == nil })
 		s.wantFiles(keeper, "nb", "first")
 		if told := s.notices("kim", protocol.NoticeRemoved); strings.Contains(told, "volume data") {
@@ -89,6 +89,6 @@ func TestAnOwnerIsToldWhatAnAdministratorHasGivenUp(t *testing.T) {
 		}
 		s.must(admin.VolumeRemove(s.soon(), "home", false))
 		s.wantRemovalsTold("lists it as nb-on-n3", `"ddocker volume restore home"`)
-		s.must(s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", &protocol.Revival{}))
+		s.must(s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", &protocol.RestoreOffer{}))
 	})
 }

@@ -144,7 +144,7 @@ func (w *world) awaitNewestLevel() {
 	})
 }
 
-func TestARestoreKeepsWhatCameSinceAndRevivesNothing(t *testing.T) {
+func TestARestoreKeepsWhatCameSinceAndBringsNothingBack(t *testing.T) {
 	inCluster(t, 2, func(t *testing.T, w *world) {
 		h := w.hosts[0]
 		w.awaitNewestLevel()

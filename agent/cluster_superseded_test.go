@@ -65,7 +65,7 @@ func TestAVolumeThatComesBackLeavesItsNameToTheRestoredOne(t *testing.T) {
 					host = s.far
 				}
 				s.remove(c.user, s.createWith(c.user, "newer", "data", host, nil))
-				_, err := s.revive()
+				_, err := s.restore()
 				s.must(err)
 				if c.early != "" {
 					s.must(user.VolumeRemove(s.soon(), c.early, false))
@@ -200,7 +200,7 @@ func TestAnOldContainerIsNoLongerOnTheNetworksOfItsSuccessor(t *testing.T) {
 		kim := s.entry.dockerOf("kim")
 		s.must(kim.NetworkConnect(s.soon(), "front", "reader", nil))
 		s.far.kill()
-		_, err := s.revive()
+		_, err := s.restore()
 		s.must(err)
 		s.far.start()
 		s.wantBoth("first")

@@ -77,7 +77,7 @@ func (s *saved) copyHome() *member {
 	return s.named(is.Host)
 }
 
-func (s *saved) restoreHome() (offer protocol.Revival) {
+func (s *saved) restoreHome() (offer protocol.RestoreOffer) {
 	s.t.Helper()
 	s.eventually("the copy is offered", func() bool { return s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", &offer) == nil })
 	s.must(s.aboutHome("kim", http.MethodPost, protocol.PathVolumeRestore, fmt.Sprint("copy=", offer.Copy), nil))
@@ -195,7 +195,7 @@ func TestARestoreNeedsSpaceForTheOtherCopyAndOutlivesACrash(t *testing.T) {
 		s.removeUsersOfHome()
 		s.must(s.far.engine().VolumeRemove(s.soon(), "home", false))
 		time.Sleep(sweptWithin)
-		var offer protocol.Revival
+		var offer protocol.RestoreOffer
 		s.eventually("the copy is offered", func() bool { return s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", &offer) == nil })
 		query := fmt.Sprint("copy=", offer.Copy)
 		keeper.disks.SetFull(true)

@@ -94,7 +94,7 @@ func TestARestoredVolumeGetsTheNameThoughAnotherContainerMountsTheOriginal(t *te
 				keeper := s.keeper()
 				s.write(s.far, s.createWith("kim", "other", "data", s.far, labels), "before the outage")
 				s.split(s.far)
-				_, err := s.revive()
+				_, err := s.restore()
 				s.must(err)
 				s.write(keeper, s.entry.placement("nb").Container, "after the restore")
 				s.net.Heal()
@@ -115,7 +115,7 @@ func TestANewVolumeNamesTheBackupOfAnEarlierOne(t *testing.T) {
 		s.must(err)
 		_, advice, _ := strings.Cut(fmt.Sprint(made.Warnings), `"ddocker volume restore `)
 		id, _, _ := strings.Cut(advice, `"`)
-		var offer protocol.Revival
+		var offer protocol.RestoreOffer
 		path := protocol.FillPath(protocol.PathVolumeRestore, id)
 		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, path, nil, &offer))
 		s.must(s.entry.send(s.soon(), "kim", http.MethodPost, fmt.Sprint(path, "?copy=", offer.Copy), nil, nil))

@@ -87,7 +87,7 @@ func TestAJobWhoseVolumeIsOnADeadHostIsToldOfItsBackup(t *testing.T) {
 		s.wantWhy("fit", `"ddocker volume restore data" restores its backup`, 0)
 		s.wantWhy("fit", "submit the job again under a new name", 0)
 
-		var offer protocol.Revival
+		var offer protocol.RestoreOffer
 		restore := protocol.FillPath(protocol.PathVolumeRestore, "data")
 		s.must(s.entry.ask(http.MethodGet, restore, &offer))
 		s.must(s.entry.post(fmt.Sprint(restore, "?copy=", offer.Copy), nil))

@@ -408,7 +408,7 @@ func (w *ward) recreate() {
 
 // restore is "start --from-backup".
 func (w *ward) restore() {
-	var offer protocol.Revival
+	var offer protocol.RestoreOffer
 	path := "/ddocker" + w.path("/revive")
 	if w.send(http.MethodGet, path, nil, &offer) == answerYes && offer.Newer == "" && len(offer.Empty) == 0 {
 		send := func() answer { return w.send(http.MethodPost, fmt.Sprint(path, "?copy=", offer.Copy), nil, nil) }

@@ -37,7 +37,7 @@ func (s *simulation) play() {
 		for rest := time.Until(began.Add(t.at)); rest > 0; rest = time.Until(began.Add(t.at)) {
 			time.Sleep(min(rest, time.Second))
 			s.supervise()
-			s.revive()
+			s.restartDead()
 			s.caravan.endOutages()
 			s.glance()
 		}
@@ -243,8 +243,8 @@ func (s *simulation) reset(h, other *simHost) {
 	s.net.Reset(h.ip, other.ip)
 }
 
-// revive restarts the machines that have died at a step, and have been away for long enough.
-func (s *simulation) revive() {
+// restartDead restarts the machines that have died at a step, and have been away for long enough.
+func (s *simulation) restartDead() {
 	for f, dead := range s.traps {
 		if f.Down == 0 || len(dead) == 0 {
 			continue

@@ -295,7 +295,7 @@ func TestAContainerWhoseCopyWasStartedKeepsNoGPU(t *testing.T) {
 		c.meanwhile(func() { u.rescue(saved, &fault{Kind: sourceDies, Down: 5 * time.Second}) })
 		c.awaitMishaps()
 		c.heal(time.Second)
-		if c.judge(); !saved.isRevived() {
+		if c.judge(); !saved.isRestored() {
 			c.wrong("the copy was not started")
 		}
 		for range 2 {

@@ -161,7 +161,7 @@ func (s *simulation) judgeReplicas() {
 	if differ := s.differ(); differ != "" {
 		s.wrong("%s", differ)
 	}
-	for _, w := range slices.Concat(s.violations(), s.revived()) {
+	for _, w := range slices.Concat(s.violations(), s.restored()) {
 		s.wrong("%s", w)
 	}
 }

@@ -29,9 +29,9 @@ func hasAny(requests []*span, since time.Duration) bool {
 	return slices.ContainsFunc(requests, func(s *span) bool { return s.to >= since })
 }
 
-// isRevived reports whether the start of its backup may have given it a second container.
-func (t *traveller) isRevived() bool {
-	return slices.ContainsFunc(t.requests, func(w *moveRequest) bool { return w.revives && !w.failed })
+// isRestored reports whether the start of its backup may have given it a second container.
+func (t *traveller) isRestored() bool {
+	return slices.ContainsFunc(t.requests, func(w *moveRequest) bool { return w.restores && !w.failed })
 }
 
 func (t *traveller) isRemoved() bool {
@@ -61,7 +61,7 @@ func (t *traveller) whyHalted() string {
 
 // mustRun reports whether it has been started, and nothing since may have ended it for good.
 func (t *traveller) mustRun() bool {
-	if len(t.trips) == 0 || t.isRevived() {
+	if len(t.trips) == 0 || t.isRestored() {
 		return false
 	}
 	last := t.trips[len(t.trips)-1]
@@ -71,7 +71,7 @@ func (t *traveller) mustRun() bool {
 // judgeStart judges a run that begins.
 func (c *caravan) judgeStart(t *traveller, run *trip) {
 	for _, other := range t.trips {
-		if other.isOpen() && !t.isRevived() {
+		if other.isOpen() && !t.isRestored() {
 			c.wrong("%s runs twice at once, on %s and %s", t.name, other.host.name, run.host.name)
 		}
 	}
@@ -100,7 +100,7 @@ func (c *caravan) judgeSignal(t *traveller, run *trip) {
 // judgePlace judges that a container is seen on a host.
 func (c *caravan) judgePlace(t *traveller, on *simHost) {
 	from := t.host
-	if t.host = on; from == nil || from == on || t.isRevived() {
+	if t.host = on; from == nil || from == on || t.isRestored() {
 		return
 	}
 	open := slices.DeleteFunc(slices.Clone(t.requests), func(w *moveRequest) bool { return w.failed || w.seen })
@@ -202,9 +202,9 @@ func (c *caravan) judge() {
 	c.countMoves()
 	for _, t := range c.travellers {
 		if copies := copiesOf(t, all); len(copies) > 0 {
-			if !t.isRevived() || len(t.removals)+len(t.prunes) == 0 { // otherwise one of the two may be gone
+			if !t.isRestored() || len(t.removals)+len(t.prunes) == 0 { // otherwise one of the two may be gone
 				c.judgeFiles(t, t.files, t.dirs(), copies)
-				c.judgeRevival(t, copies)
+				c.judgeContainerRestore(t, copies)
 			}
 			c.judgeArrival(t, copies[0])
 		} else if len(c.outcome.Wrong) == 0 {
@@ -269,7 +269,7 @@ func (c *caravan) listLeftovers(all []exemplar) (wrong []string) {
 		for _, t := range c.travellers {
 			copies := copiesOf(t, all)
 			running := slices.DeleteFunc(slices.Clone(copies), func(e exemplar) bool { return !e.State.Running })
-			gone := max(0, map[bool]int{false: 1, true: 2}[t.isRevived()]-len(copies))
+			gone := max(0, map[bool]int{false: 1, true: 2}[t.isRestored()]-len(copies))
 			if t.Volume == volumeNamed {
 				spare["data-of-"+t.name] += gone
 			} else if t.Volume == volumeAnonymous && (len(t.prunes) > 0 || t.id == "" || t.GPU || t.resized) {
@@ -279,13 +279,13 @@ func (c *caravan) listLeftovers(all []exemplar) (wrong []string) {
 			case len(copies) == 0 && t.Backup && slices.ContainsFunc(slices.Concat(t.removals, t.prunes), (*span).isOpen): // the cluster may not know who has removed it
 				backups++
 			case len(copies) == 0:
-			case len(running) > 1 || len(copies) > 1 && !t.isRevived():
+			case len(running) > 1 || len(copies) > 1 && !t.isRestored():
 				wrong = append(wrong, fmt.Sprintf("there is more than one %s: %v", t.name, copies))
-			case t.isRemoved() && !t.isRevived():
+			case t.isRemoved() && !t.isRestored():
 				wrong = append(wrong, fmt.Sprintf("%v is there, although it was removed", copies[0]))
 			case len(running) == 0 && t.mustRun():
 				wrong = append(wrong, fmt.Sprintf("%v ran, and was stopped by no user", copies[0]))
-			case len(running) > 0 && t.whyHalted() != "" && !t.isRevived():
+			case len(running) > 0 && t.whyHalted() != "" && !t.isRestored():
 				wrong = append(wrong, fmt.Sprintf("%v runs, although %s", running[0], t.whyHalted()))
 			case t.Backup:
 				backups++
@@ -352,9 +352,9 @@ func (c *caravan) judgeFiles(t *traveller, files map[string]string, dirs []strin
 	}
 }
 
-// judgeRevival reports if an acknowledged start of a backup has not left two containers, each with what it had.
-func (c *caravan) judgeRevival(t *traveller, copies []exemplar) {
-	if !slices.ContainsFunc(t.requests, func(w *moveRequest) bool { return w.revives && w.done }) {
+// judgeContainerRestore reports if an acknowledged start of a backup has not left two containers, each with what it had.
+func (c *caravan) judgeContainerRestore(t *traveller, copies []exemplar) {
+	if !slices.ContainsFunc(t.requests, func(w *moveRequest) bool { return w.restores && w.done }) {
 		return
 	}
 	if len(copies) != 2 || !slices.ContainsFunc(copies, func(e exemplar) bool { return e.Name == "/"+t.name }) {
@@ -367,7 +367,7 @@ func (c *caravan) judgeRevival(t *traveller, copies []exemplar) {
 
 // judgeArrival reports a container that is not where and as its owner has asked.
 func (c *caravan) judgeArrival(t *traveller, e exemplar) {
-	if t.isRevived() {
+	if t.isRestored() {
 		return
 	}
 	u := c.newMover(slices.Index(simUsers(), t.owner))
@@ -430,7 +430,7 @@ func (c *caravan) judgeGone(t *traveller) {
 	if len(t.removals) == 0 && (len(t.prunes) == 0 || t.mustRun()) {
 		c.wrong("no engine has %s, and no user has removed it", t.name)
 	}
-	if t.Volume != volumeNamed || c.pruned || t.id == "" || t.isRevived() {
+	if t.Volume != volumeNamed || c.pruned || t.id == "" || t.isRestored() {
 		return
 	}
 	body := container.CreateRequest{Config: &container.Config{Image: busybox}, HostConfig: &container.HostConfig{Binds: []string{"data-of-" + t.name + ":" + inVolume}}}
@@ -464,7 +464,7 @@ func (c *caravan) countMoves() {
 					c.count("moves aborted at " + string(m.Stage))
 				default:
 					switch {
-					case old.IsReviving():
+					case old.IsRestoring():
 						kind = "starts of a backup"
 					case m.Drain:
 						kind = "moves of a drain"

@@ -371,14 +371,14 @@ func (u *mover) rescue(t *traveller, f *fault) {
 	}
 	u.note(-1, "%s: %s of %s, for %v", f.Kind, u.machines[at].name, t.name, f.Down)
 	u.strike(f, t, u.machines[at], nil)
-	var offer protocol.Revival
+	var offer protocol.RestoreOffer
 	path := "/ddocker/containers/" + t.name + "/revive"
 	for end := time.Now().Add(f.Down); u.request(http.MethodGet, path, nil, &offer) != answerYes; time.Sleep(500 * time.Millisecond) {
 		if time.Now().After(end) {
 			return
 		}
 	}
-	w := &moveRequest{revives: true}
+	w := &moveRequest{restores: true}
 	u.change(func() { t.requests = append(t.requests, w) })
 	got := u.request(http.MethodPost, fmt.Sprint(path, "?copy=", offer.Copy), nil, nil)
 	if u.change(func() { w.done, w.failed = got == answerYes, got == answerNo }); got == answerYes {

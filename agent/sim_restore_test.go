@@ -40,8 +40,8 @@ func (s *simulation) saveAndRestore(f *fault) {
 	}
 }
 
-// revived returns the removed administrators whom the ledger has again.
-func (s *simulation) revived() (wrong []string) {
+// restored returns the removed administrators whom the ledger has again.
+func (s *simulation) restored() (wrong []string) {
 	s.hosts[0].inside().Log.View(func(l *ledger.Ledger) {
 		for _, name := range s.dismissed {
 			if l.User(name) != nil {

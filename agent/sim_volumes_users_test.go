@@ -414,7 +414,7 @@ func (u *keeper) rescue(v *stash, f *fault) {
 	}
 	u.note(-1, "%s: %s of %s, for %v", f.Kind, homes[0].host.name, v.name, f.Down)
 	u.strike(f, nil, homes[0].host, nil)
-	var offer protocol.Revival
+	var offer protocol.RestoreOffer
 	by := oneOf(u.rng, slices.DeleteFunc(slices.Clone(u.machines), func(m *simHost) bool { return m == homes[0].host })...)
 	restore := "/ddocker/volumes/" + v.name + "/restore"
 	for end := time.Now().Add(f.Down); u.requestAt(by, f.Down, http.MethodGet, restore, nil, &offer) != answerYes; time.Sleep(500 * time.Millisecond) {

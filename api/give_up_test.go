@@ -242,7 +242,7 @@ func TestTheBackupOfAServiceThatWasGivenUpIsRestoredWithItsNetwork(t *testing.T)
 					s.Fatalf("the create is answered with %d %s", got.Status, got.Body)
 				}
 				s.do(wire.Del, "/networks/front", "")
-				offer := apitest.Read[protocol.Revival](s.World, s.do(wire.Get, "/ddocker/containers/db/revive", ""))
+				offer := apitest.Read[protocol.RestoreOffer](s.World, s.do(wire.Get, "/ddocker/containers/db/revive", ""))
 				s.do(wire.Post, fmt.Sprint("/ddocker/containers/db/revive?copy=", offer.Copy), "")
 				s.do(wire.Post, "/containers/db/start", "")
 				s.comeBack()

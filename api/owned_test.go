@@ -59,7 +59,7 @@ func containerRoutes() map[string]reach {
 		"GET " + protocol.PathQueueCode: nothing, "POST " + protocol.PathQueueCode: nothing, "POST " + protocol.PathKeep: nothing, "POST " + protocol.PathUnblock: nothing, "GET " + protocol.PathWhy: nothing,
 		"GET " + protocol.PathMove: nothing, "POST " + protocol.PathMove: nothing, "DELETE " + protocol.PathMove: nothing,
 		"GET " + protocol.PathBackup: nothing, "POST " + protocol.PathBackup: nothing, "DELETE " + protocol.PathBackup: nothing,
-		"GET " + protocol.PathRevive: nothing, "POST " + protocol.PathRevive: nothing,
+		"GET " + protocol.PathRestoreContainer: nothing, "POST " + protocol.PathRestoreContainer: nothing,
 		"POST " + protocol.PathDial: nothing, "POST " + protocol.PathListen: nothing, "POST " + protocol.PathAccept: nothing,
 		"POST " + protocol.PathDebug: nothing, "POST " + protocol.PathPorts: nothing, "POST " + protocol.PathSessionLogin: nothing,
 
@@ -212,7 +212,7 @@ func (o *owned) runs() bool {
 func (o *owned) displace() {
 	o.do(wire.Post, "/ddocker/containers/diary/backup?every=24h&now=1", "")
 	o.Hosts[1].FailAndSettle()
-	offer := apitest.Read[protocol.Revival](o.World, o.do(wire.Get, "/ddocker/containers/diary/revive", ""))
+	offer := apitest.Read[protocol.RestoreOffer](o.World, o.do(wire.Get, "/ddocker/containers/diary/revive", ""))
 	o.do(wire.Post, fmt.Sprint("/ddocker/containers/diary/revive?copy=", offer.Copy), "")
 	o.Mu.Lock()
 	clear(o.Down)

@@ -7,14 +7,14 @@ const (
 	// PathBackup answers with a [Backup]. A POST takes the queries "every", such as 24h, [QueryPause], and "now", which waits for a new
 	// copy. A DELETE ends the backup; it needs the query "force" if the copy may be the last one of the container's files.
 	PathBackup = "/ddocker/containers/{}/backup"
-	// PathRevive answers with a [Revival]. A POST with its Copy as the query "copy" carries that out, and returns when the
+	// PathRestoreContainer answers with a [RestoreOffer]. A POST with its Copy as the query "copy" carries that out, and returns when the
 	// new container is there. It does not start it.
-	PathRevive = "/ddocker/containers/{}/revive"
+	PathRestoreContainer = "/ddocker/containers/{}/revive"
 	// PathBackupArchive reads a copy as Docker's /containers/{}/archive reads a container, with a GET or a HEAD.
 	PathBackupArchive = "/ddocker/containers/{}/backup-archive"
-	// QueryConsistent makes a GET of PathRevive and PathBackupArchive mean the last copy that is not inconsistent.
+	// QueryConsistent makes a GET of PathRestoreContainer and PathBackupArchive mean the last copy that is not inconsistent.
 	QueryConsistent = "consistent"
-	// QueryDiscard makes a POST of PathRevive or PathVolumeRestore give up the copy that it does not restore.
+	// QueryDiscard makes a POST of PathRestoreContainer or PathVolumeRestore give up the copy that it does not restore.
 	QueryDiscard = "discard"
 )
 
@@ -139,8 +139,8 @@ func (o Omission) String() string {
 	return o.Path + " (" + why + ")"
 }
 
-// Revival is the offer to replace a container or volume whose host is dead by its copy.
-type Revival struct {
+// RestoreOffer is the offer to replace a container or volume whose host is dead by its copy.
+type RestoreOffer struct {
 	Name string
 	// From is its host, and Since when that fell silent, if known. Lost says that it has lost the container, or was removed.
 	From  string

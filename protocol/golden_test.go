@@ -118,7 +118,7 @@ var all = []any{
 	protocol.Backup{},
 	protocol.Copy{},
 	protocol.Omission{},
-	protocol.Revival{},
+	protocol.RestoreOffer{},
 	protocol.ListedBackup{},
 	protocol.GPURequest{},
 	protocol.MovePlan{},

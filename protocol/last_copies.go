@@ -3,7 +3,7 @@ package protocol
 // PathBackups answers with a list of [ListedBackup]: the caller's, or for an admin those of all users.
 const PathBackups = "/ddocker/backups"
 
-// QueryEarlier lets [PathRevive] pass over a container that needs no restore, for the copy of an earlier one of its name.
+// QueryEarlier lets [PathRestoreContainer] pass over a container that needs no restore, for the copy of an earlier one of its name.
 const QueryEarlier = "earlier"
 
 // BackupState says what has become of the container of a backup.
@@ -21,6 +21,6 @@ const (
 type ListedBackup struct {
 	Name, ID, Owner string
 	State           BackupState
-	Done            bool `json:",omitempty"` // as in Revival
+	Done            bool `json:",omitempty"` // as in RestoreOffer
 	Backup
 }

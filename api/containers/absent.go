@@ -62,7 +62,7 @@ func (a *Containers) absentRows(on fleet.Answer, known *Holdings, f wire.Filters
 	facts := status.Facts{Reach: a.WhyAbsent(on.ID)}
 	for _, id := range slices.Sorted(maps.Keys(known.Placed)) {
 		p := known.Placed[id]
-		if s, x := known.describe(p, facts); s.Phase != status.Moving || p.IsReviving() { // see completeMoves
+		if s, x := known.describe(p, facts); s.Phase != status.Moving || p.IsRestoring() { // see completeMoves
 			add(s, factsOf(p, id), p.Image, p.Created.Unix(), x)
 		}
 	}

@@ -172,7 +172,7 @@ func (a *Containers) holdings(node string, positions Positions, figures *preempt
 			held.outsiders, held.index = n.Observed.Containers, gpus.Indexes(l.Host(node).GPUs)
 		}
 		for _, p := range l.Migrating() {
-			if p.Source() == node && !p.IsMade() && !p.IsReviving() {
+			if p.Source() == node && !p.IsMade() && !p.IsRestoring() {
 				held.Placed[p.Migration.Other.Container] = p
 			}
 		}

@@ -219,7 +219,7 @@ func (a *Containers) movingRow(before *ledger.Placement, q *listQuery) (_ contai
 	wasHidden := s.Phase == status.Moving || s.Resumes || p.Container != before.Container
 	wantsStopped := q.all || len(q.filters["status"]) > 0
 	switch {
-	case !wasHidden, p.IsReviving() && !a.Hosts.Answers(p.Node): // absentRows has the latter
+	case !wasHidden, p.IsRestoring() && !a.Hosts.Answers(p.Node): // absentRows has the latter
 		return containerRow{}, false
 	case !s.Resumes && !wantsStopped, !q.admitsState(state), !q.admitsEnd(p.EndBeforeMove()):
 		return containerRow{}, false

@@ -55,7 +55,7 @@ func (a *Fleet) reachFrozen(c *Call, t ledger.Target) (ledger.Target, error) {
 	}
 	switch p, reads := t.Placement, c.Method == wire.Get || c.Method == wire.Head || c.Row.Path == PathWait; {
 	case reads && p.IsMade():
-	case reads && !p.IsReviving():
+	case reads && !p.IsRestoring():
 		t.Node, t.Container = p.Source(), p.Migration.Other.Container
 	default:
 		return t, a.refuseMoving(p)

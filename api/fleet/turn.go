@@ -128,7 +128,7 @@ func (a *Fleet) RecordStop(ctx context.Context, p *ledger.Placement, grace *int)
 		}
 		// The cluster has begun another run meanwhile, or this replica was behind. The user is still waiting, and means that run.
 		now := a.Refresh(ledger.TargetOf(p)).Placement
-		if now.Run == p.Run || now.IsReviving() {
+		if now.Run == p.Run || now.IsRestoring() {
 			return false, err
 		}
 		p = now

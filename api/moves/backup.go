@@ -188,7 +188,7 @@ func (a *Moves) endBackup(w http.ResponseWriter, c *fleet.Call) error {
 	if savesOthers && (c.Expects.IsSet() || !a.Who(c).Admin()) {
 		return conflict(`the backup of %s stays, because it may be the last copy of another user's volume: an admin can give both to one user with "ddocker chown"`, ref)
 	}
-	mayBeLast := restore != "" && !p.IsReviving() && (isLost || lacksVolume || !a.isShown(c.Context(), p))
+	mayBeLast := restore != "" && !p.IsRestoring() && (isLost || lacksVolume || !a.isShown(c.Context(), p))
 	if mayBeLast && !wire.ParseBool(c.URL.Query().Get("force")) {
 		return &wire.StatusError{Status: http.StatusConflict, Kind: protocol.KindLastCopy, Message: fmt.Sprintf(
 			`the backup of %s may be the last copy of its files, because no reachable host has them all: %s, and "ddocker backup %s off --force" deletes the backup permanently`, ref, restore, ref)}

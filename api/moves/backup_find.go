@@ -22,7 +22,7 @@ func (a *Moves) findBackedUp(c *fleet.Call) (ledger.Record, error) {
 			return listed, nil
 		}
 		owner = listed.Owner()
-		if p := listed.Placement; p != nil && c.Row.Path == protocol.PathRevive { // a repeated restore must not replace what it has restored
+		if p := listed.Placement; p != nil && c.Row.Path == protocol.PathRestoreContainer { // a repeated restore must not replace what it has restored
 			earlier = slices.DeleteFunc(earlier, func(r ledger.Record) bool { return p.Migrated != nil || r.Since.After(p.Created) })
 		}
 	}
@@ -38,7 +38,7 @@ func (a *Moves) findBackedUp(c *fleet.Call) (ledger.Record, error) {
 // meansEarlier reports whether a request passes over a container, for the backup of an earlier container of its name.
 func (a *Moves) meansEarlier(c *fleet.Call, t ledger.Target) bool {
 	p := t.Placement
-	if c.Row.Path != protocol.PathRevive {
+	if c.Row.Path != protocol.PathRestoreContainer {
 		hasBackup := p != nil && p.Backup != nil
 		return !hasBackup && c.Method != wire.Post
 	}
@@ -46,7 +46,7 @@ func (a *Moves) meansEarlier(c *fleet.Call, t ledger.Target) bool {
 		if l.CopyOf(p) == nil {
 			return false
 		}
-		return p.IsReviving() || !a.Hosts.Answers(t.Node) || l.HasLastCopyOfVolume(p)
+		return p.IsRestoring() || !a.Hosts.Answers(t.Node) || l.HasLastCopyOfVolume(p)
 	})
 	return !needsOwnCopy && wire.ParseBool(c.URL.Query().Get(protocol.QueryEarlier))
 }

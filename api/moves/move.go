@@ -197,7 +197,7 @@ func (a *Moves) listSilent(p *ledger.Placement) (hosts []string) {
 	if !p.IsMigrating() {
 		return nil
 	}
-	if from := p.Source(); from != p.Target() && a.Gone(from) && (!p.HasReached(ledger.MigrationSwitched) || a.containers.IsStalled(p) && !p.IsMade() && !p.IsReviving()) {
+	if from := p.Source(); from != p.Target() && a.Gone(from) && (!p.HasReached(ledger.MigrationSwitched) || a.containers.IsStalled(p) && !p.IsMade() && !p.IsRestoring()) {
 		hosts = append(hosts, a.Hosts.Name(from))
 	}
 	if a.Gone(p.Target()) {

@@ -58,7 +58,7 @@ func TestFilesComeAtOnceToTheHostThatFirstHadTheirVolume(t *testing.T) {
 		"backup and restore": func(v newVolume) {
 			v.first.Want(http.StatusOK, `"Host":"`+v.first.API.Cfg.Name+`"`, wire.Post, "/ddocker/containers/nb/backup?every=24h&now=1", "")
 			v.second.Fail()
-			offer := apitest.Read[protocol.Revival](v.World, v.first.Want(http.StatusOK, "", wire.Get, "/ddocker/containers/nb/revive", ""))
+			offer := apitest.Read[protocol.RestoreOffer](v.World, v.first.Want(http.StatusOK, "", wire.Get, "/ddocker/containers/nb/revive", ""))
 			v.first.Want(http.StatusOK, "", wire.Post, fmt.Sprint("/ddocker/containers/nb/revive?copy=", offer.Copy), "")
 		},
 	} {

@@ -17,16 +17,16 @@ import (
 	"ddocker/protocol"
 )
 
-// revive offers to replace a container by its copy, and with a POST does so.
-func (a *Moves) revive(w http.ResponseWriter, c *fleet.Call) error {
+// restoreContainer offers to replace a container by its copy, and with a POST does so.
+func (a *Moves) restoreContainer(w http.ResponseWriter, c *fleet.Call) error {
 	p, err := requireManaged(c.Container)
 	if err != nil {
 		return err
 	}
 	live := a.findLiveVolumes(c.Context(), p)
-	offer, err := a.offerRevival(c, p, live)
+	offer, err := a.offerContainerRestore(c, p, live)
 	if err == nil && c.Method == wire.Post {
-		err = a.carryOutRevival(c, p, live)
+		err = a.carryOutContainerRestore(c, p, live)
 	}
 	if err != nil {
 		return err
@@ -45,11 +45,11 @@ func (a *Moves) findLiveVolumes(ctx context.Context, p *ledger.Placement) (live 
 	return live
 }
 
-// offerRevival says what a revival would do, or why there can be none. It also describes one that is under way.
-func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement, live []string) (*protocol.Revival, error) {
-	if p.IsReviving() && p.Backup != nil {
+// offerContainerRestore says what a restore would do, or why there can be none. It also describes one that is under way.
+func (a *Moves) offerContainerRestore(c *fleet.Call, p *ledger.Placement, live []string) (*protocol.RestoreOffer, error) {
+	if p.IsRestoring() && p.Backup != nil {
 		has := p.Backup.Copy
-		return &protocol.Revival{Name: p.Name, From: p.Migration.Revival.Before.Host, Lost: p.Migration.Revival.Lost, Copy: has.Index, To: a.Hosts.Name(has.Node), At: has.At}, nil
+		return &protocol.RestoreOffer{Name: p.Name, From: p.Migration.Restore.Before.Host, Lost: p.Migration.Restore.Lost, Copy: has.Index, To: a.Hosts.Name(has.Node), At: has.At}, nil
 	}
 	has, err := a.chooseCopy(c, p)
 	if err != nil {
@@ -59,12 +59,12 @@ func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement, live []string) 
 	if agreed, err := strconv.ParseUint(c.URL.Query().Get("copy"), 10, 64); err == nil {
 		index = agreed
 	}
-	var plan *ledger.RevivalPlan
+	var plan *ledger.ContainerRestorePlan
 	var refusal *ledger.Refusal
-	if a.Cfg.Log.View(func(l *ledger.Ledger) { plan, refusal = l.PlanRevival(p.ID, index, live...) }); refusal != nil {
+	if a.Cfg.Log.View(func(l *ledger.Ledger) { plan, refusal = l.PlanContainerRestore(p.ID, index, live...) }); refusal != nil {
 		return nil, refusal
 	}
-	if err := a.checkRevival(c.Context(), plan); err != nil {
+	if err := a.checkContainerRestore(c.Context(), plan); err != nil {
 		return nil, err
 	}
 	if err := a.checkRestoredRights(c, plan); err != nil {
@@ -77,7 +77,7 @@ func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement, live []string) 
 		}
 		return list
 	}
-	offer := &protocol.Revival{
+	offer := &protocol.RestoreOffer{
 		Name: plan.Name, From: plan.Before.Host, Since: plan.Before.At, Lost: plan.Lost, Copy: plan.Copy.Index, To: a.Hosts.Name(plan.Copy.Node), At: plan.Copy.At,
 		Empty: names(plan.Empty), Unnamed: names(plan.Unnamed), Live: names(plan.Live), Binds: plan.Copy.Binds, Replaced: plan.Replaced, Beside: plan.Beside,
 	}
@@ -119,8 +119,8 @@ func (a *Moves) offerRevival(c *fleet.Call, p *ledger.Placement, live []string) 
 	return offer, nil
 }
 
-// checkRevival asks the hosts what the ledger cannot know.
-func (a *Moves) checkRevival(ctx context.Context, plan *ledger.RevivalPlan) error {
+// checkContainerRestore asks the hosts what the ledger cannot know.
+func (a *Moves) checkContainerRestore(ctx context.Context, plan *ledger.ContainerRestorePlan) error {
 	p, keeper := &plan.Before.Placement, plan.Copy.Node
 	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(p.Node) != nil && (plan.Lost || !l.HasLastCopyOfVolume(p)) }) {
 		if _, err := a.Hosts.Get(ctx, p.Node, "/containers/"+p.Container+"/json", nil); err == nil {
@@ -144,7 +144,7 @@ func (a *Moves) checkRevival(ctx context.Context, plan *ledger.RevivalPlan) erro
 
 // checkRestoredRights refuses to take powers over a host to another one, if the owner has lost them, or the caller could not give
 // them to a new container.
-func (a *Moves) checkRestoredRights(c *fleet.Call, plan *ledger.RevivalPlan) error {
+func (a *Moves) checkRestoredRights(c *fleet.Call, plan *ledger.ContainerRestorePlan) error {
 	if why := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.WhyForbidden(&plan.Before.Placement) }); why != "" {
 		return wire.Forbidden(`container %s cannot be restored, because %s: an admin can change that setting, and "ddocker cp --from-backup" reads its files`, plan.Before.Placement.Name, why)
 	}
@@ -189,21 +189,21 @@ func (a *Moves) refuseSilentKeeper(p *ledger.Placement, keeper string) error {
 	}
 }
 
-// carryOutRevival begins a revival unless it is under way, and waits for its end.
-func (a *Moves) carryOutRevival(c *fleet.Call, p *ledger.Placement, live []string) error {
+// carryOutContainerRestore begins a restore unless it is under way, and waits for its end.
+func (a *Moves) carryOutContainerRestore(c *fleet.Call, p *ledger.Placement, live []string) error {
 	agreed, err := strconv.ParseUint(c.URL.Query().Get("copy"), 10, 64)
 	if err != nil {
 		return wire.Invalid(`the query "copy" must be the backup's number, which a GET of this path returns as Copy`)
 	}
-	if !p.IsReviving() {
-		revive := ledger.Revive{Placement: p.ID, Copy: agreed, By: a.Who(c).Name, Live: live}
-		revive.Discard = p.Backup.Sound != nil && wire.ParseBool(c.URL.Query().Get(protocol.QueryDiscard))
-		if _, err := a.Decide(c.Context(), ledger.Command{Revive: &revive}); err != nil {
+	if !p.IsRestoring() {
+		restoreContainer := ledger.RestoreContainer{Placement: p.ID, Copy: agreed, By: a.Who(c).Name, Live: live}
+		restoreContainer.Discard = p.Backup.Sound != nil && wire.ParseBool(c.URL.Query().Get(protocol.QueryDiscard))
+		if _, err := a.Decide(c.Context(), ledger.Command{RestoreContainer: &restoreContainer}); err != nil {
 			return err
 		}
 	}
 	now, err := a.AwaitPlacement(c.Context(), p.ID, func(now *ledger.Placement) bool {
-		return !now.IsReviving() || now.Node != a.Cfg.Self && !a.Cfg.Alive(now.Node)
+		return !now.IsRestoring() || now.Node != a.Cfg.Self && !a.Cfg.Alive(now.Node)
 	})
 	if now == nil { // a lost container is lost again if its restore fails
 		now = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.FindPlacement(p.ID).Placement })
@@ -213,7 +213,7 @@ func (a *Moves) carryOutRevival(c *fleet.Call, p *ledger.Placement, live []strin
 		return err
 	case now == nil:
 		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s was removed meanwhile", p.Name)}
-	case now.IsReviving():
+	case now.IsRestoring():
 		return a.refuseSilentKeeper(p, now.Node)
 	case now.Migrated != nil && now.Migrated.Why != "":
 		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("the backup of container %s was not restored: %s", p.Name, now.Migrated.Why)}

@@ -30,8 +30,8 @@ func (a *Moves) Routes() []fleet.Route {
 		{Method: wire.Del, Path: protocol.PathBackup, May: fleet.OwnContainer, Find: a.findBackedUp, Verb: a.endBackup},
 		{Method: wire.Head, Path: protocol.PathBackupArchive, May: fleet.OwnContainer, Find: a.findBackedUp, Verb: a.readBackup},
 		{Method: wire.Get, Path: protocol.PathBackupArchive, May: fleet.OwnContainer, Find: a.findBackedUp, Verb: a.readBackup},
-		{Method: wire.Get, Path: protocol.PathRevive, May: fleet.OwnContainer, Find: a.findBackedUp, Verb: a.revive},
-		{Method: wire.Post, Path: protocol.PathRevive, May: fleet.OwnContainer, Find: a.findBackedUp, Verb: a.revive},
+		{Method: wire.Get, Path: protocol.PathRestoreContainer, May: fleet.OwnContainer, Find: a.findBackedUp, Verb: a.restoreContainer},
+		{Method: wire.Post, Path: protocol.PathRestoreContainer, May: fleet.OwnContainer, Find: a.findBackedUp, Verb: a.restoreContainer},
 
 		// The name may be that of a removed volume's copy, so findVolume checks the right.
 		{Method: wire.Get, Path: protocol.PathVolumeBackups, May: fleet.Lists, Verb: a.listVolumeBackups},

@@ -22,7 +22,7 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 	if err := a.containers.CheckKeeps("backups of volumes", (*ledger.Ledger).KeepsTransfers); err != nil {
 		return err
 	}
-	if v.IsReviving() {
+	if v.IsRestoring() {
 		return cmp.Or(a.checkRestoreSpace(c, v.name, v.Object), conflict(`volume %s is being restored on host %s: see "ddocker volume ls"`, v.name, a.Hosts.Name(v.Home)))
 	}
 	if a.isVolumeShown(c.Context(), v.VolumeRecord) {
@@ -44,7 +44,7 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 		return a.refuseSilentVolumeKeeper(v, has.Node)
 	}
 	var plan *ledger.RestorePlan
-	var offer *protocol.Revival
+	var offer *protocol.RestoreOffer
 	var refusal *ledger.Refusal
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if plan, refusal = l.PlanRestore(has.Stage); refusal == nil {
@@ -63,9 +63,9 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 	return nil
 }
 
-func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Revival {
+func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.RestoreOffer {
 	has := status.DescribeCopy(l, plan.Of, plan.Copy)
-	offer := &protocol.Revival{Name: string(plan.Called), Copy: plan.Copy.Index, To: has.Host, At: has.At, Consistency: has.Consistency, Damaged: has.Damaged, Omitted: plan.Copy.Omitted}
+	offer := &protocol.RestoreOffer{Name: string(plan.Called), Copy: plan.Copy.Index, To: has.Host, At: has.At, Consistency: has.Consistency, Damaged: has.Damaged, Omitted: plan.Copy.Omitted}
 	offer.Bytes = has.Bytes
 	if lost := plan.Lost; lost != nil {
 		offer.From, offer.Since, offer.Lost, offer.Removed = lost.Host, lost.At, true, lost.Record().Is(ledger.Removed)
@@ -107,12 +107,12 @@ func (a *Moves) carryOutRestore(c *fleet.Call, v backedUpVolume, plan *ledger.Re
 	}
 	return a.AwaitVolume(c.Context(), result.Object.Name, func(now *ledger.Object) (bool, error) {
 		switch {
-		case now == nil || !now.IsReviving() && now.Transferred != nil && now.Transferred.Why != "":
+		case now == nil || !now.IsRestoring() && now.Transferred != nil && now.Transferred.Why != "":
 			return true, conflict(`volume %s was not restored on host %s: see "ddocker volume backup" and "ddocker doctor"`, v.name, a.Hosts.Name(has.Node))
-		case now.IsReviving() && a.Gone(now.Home):
+		case now.IsRestoring() && a.Gone(now.Home):
 			return true, a.refuseSilentVolumeKeeper(v, now.Home)
 		}
-		return !now.IsReviving(), a.checkRestoreSpace(c, string(plan.Called), now)
+		return !now.IsRestoring(), a.checkRestoreSpace(c, string(plan.Called), now)
 	})
 }
 

@@ -11,7 +11,7 @@ import (
 // that clients see. O is the cluster's volume of that name, or nil.
 func showTravelling(l *ledger.Ledger, o *ledger.Object, name, node string) (shown, travels bool) {
 	for _, p := range l.Migrating() {
-		if p.HasReached(ledger.MigrationSwitched) && !p.IsReviving() && (node == p.Source() || node == p.Target()) &&
+		if p.HasReached(ledger.MigrationSwitched) && !p.IsRestoring() && (node == p.Source() || node == p.Target()) &&
 			slices.ContainsFunc(p.Migration.Volumes, func(v ledger.MountedVolume) bool { return v.Name == name }) {
 			return p.IsMade() == (node == p.Target()), true
 		}

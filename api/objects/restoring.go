@@ -13,7 +13,7 @@ import (
 func (a *Objects) addRestoring(c *fleet.Call, rows []wire.Row) []wire.Row {
 	for _, o := range ledger.See(a.Cfg.Log, (*ledger.Ledger).Transferring) {
 		isIt := func(r wire.Row) bool { return string(r["Name"]) == string(wire.Raw(o.Name)) }
-		if !o.IsReviving() || slices.ContainsFunc(rows, isIt) {
+		if !o.IsRestoring() || slices.ContainsFunc(rows, isIt) {
 			continue
 		}
 		known, _ := a.absentObjects(ledger.Volume, o.Home, c) // the engines have accepted the filters

@@ -20,7 +20,7 @@ func (v View) AdviseRestore(l *ledger.Ledger, r ledger.Record) string {
 	if isPresent && v.Machines.Of(r.Node).State == silence.AgentAway {
 		words += "if the host stays away, "
 	}
-	if p.IsMigrating() && !p.IsReviving() {
+	if p.IsMigrating() && !p.IsRestoring() {
 		words += `after "ddocker move --cancel ` + p.Name + `", `
 	}
 	return words + l.AdviseRestore(p)

@@ -253,7 +253,7 @@ func (l *Ledger) setBackup(c *SetBackup) Result {
 	switch {
 	case old == nil:
 		return refuse(Unknown, releasedWords, c.Placement)
-	case old.IsReviving():
+	case old.IsRestoring():
 		return Result{Refusal: l.RefuseMigrating(old)}
 	case old.Gang() != nil:
 		return refuse(Invalid, "container %s can have no backup: it is a member of job %s, which runs on several hosts at once", old.Name, old.Job.Name)
@@ -330,7 +330,7 @@ func StagedPlacement(stage string) (id string, isBackup bool) {
 
 func (l *Ledger) deposit(c *Deposit) Result {
 	s := l.Subject(c.Placement, c.Volume)
-	if s == nil || s.Copying() == nil || l.NextStage(s.Copying()) != c.Keeper || s.IsReviving() {
+	if s == nil || s.Copying() == nil || l.NextStage(s.Copying()) != c.Keeper || s.IsRestoring() {
 		return Result{}
 	}
 	// A host deletes the files of a volume that has left, also in the middle of a pass.

@@ -88,16 +88,16 @@ type Command struct {
 
 	Recode *Recode `json:"recode,omitempty"`
 
-	SetBackup *SetBackup `json:"setBackup,omitempty"`
-	Entrust   *Entrust   `json:"entrust,omitempty"`
-	Deposit   *Deposit   `json:"deposit,omitempty"`
-	Verify    *Verify    `json:"verify,omitempty"`
-	Sight     *Sight     `json:"sight,omitempty"`
-	CountLag  *CountLag  `json:"countLag,omitempty"`
-	Revive    *Revive    `json:"revive,omitempty"`
-	Shelve    *Shelve    `json:"shelve,omitempty"`
-	Displace  *Displace  `json:"displace,omitempty"`
-	Enlist    *Enlist    `json:"enlist,omitempty"`
+	SetBackup        *SetBackup        `json:"setBackup,omitempty"`
+	Entrust          *Entrust          `json:"entrust,omitempty"`
+	Deposit          *Deposit          `json:"deposit,omitempty"`
+	Verify           *Verify           `json:"verify,omitempty"`
+	Sight            *Sight            `json:"sight,omitempty"`
+	CountLag         *CountLag         `json:"countLag,omitempty"`
+	RestoreContainer *RestoreContainer `json:"revive,omitempty"`
+	Shelve           *Shelve           `json:"shelve,omitempty"`
+	Displace         *Displace         `json:"displace,omitempty"`
+	Enlist           *Enlist           `json:"enlist,omitempty"`
 
 	Miss             *Miss             `json:"miss,omitempty"`
 	Adopt            *Adopt            `json:"adopt,omitempty"`

@@ -69,7 +69,7 @@ func (l *Ledger) ChecksCopies() bool { return l.level >= level16 }
 
 // ofCheckedCopies reports whether the command needs [Ledger.ChecksCopies].
 func (c *Command) ofCheckedCopies() bool {
-	discards := c.Revive != nil && c.Revive.Discard
+	discards := c.RestoreContainer != nil && c.RestoreContainer.Discard
 	judges := c.Deposit != nil && c.Deposit.Copy != nil && c.Deposit.Copy.Consistency != ""
 	return discards || judges
 }
@@ -221,7 +221,7 @@ func (l *Ledger) verify(c *Verify) Result {
 	switch old, _ := s.(*Placement); {
 	case c.Volume != "":
 		l.changeVolumeCopy(c.Volume, c.Stage, mark)
-	case old != nil && !old.IsReviving():
+	case old != nil && !old.IsRestoring():
 		return l.replace(old.withCopy(c.Stage, mark))
 	default:
 		l.changeLost(c.Placement, func(lost *LostEntry) { lost.Placement = *lost.Placement.withCopy(c.Stage, mark) })
@@ -246,7 +246,7 @@ func (b *Backup) restoring(chosen *Copy, discard bool) *Backup {
 // when the restored container runs can its owner tell whether the choice was right.
 func (l *Ledger) keepUnusedCopy(p *Placement) {
 	if p.Backup != nil && p.Backup.Sound != nil {
-		l.setCopiesAside(p.Migration.Revival.Before, p.Owner, Backup{Every: p.Backup.Every, Copy: p.Backup.Sound})
+		l.setCopiesAside(p.Migration.Restore.Before, p.Owner, Backup{Every: p.Backup.Every, Copy: p.Backup.Sound})
 	}
 }
 

@@ -190,17 +190,17 @@ func (l *Ledger) LastingUsers(o *Object) []*Placement {
 	})
 }
 
-// displace records the old container of a revival that is done, and uses the copy up. P is a copy from withMigration.
+// displace records the old container of a restore that is done, and uses the copy up. P is a copy from withMigration.
 func (l *Ledger) displace(p *Placement) {
-	m, before := p.Migration, &p.Migration.Revival.Before
+	m, before := p.Migration, &p.Migration.Restore.Before
 	d := Displaced{Container: m.Other.Container, Placement: p.ID, Name: p.Name, Host: before.Host, Copied: p.Copying().Copy.At}
 	wasRunning := m.Other.Holds && !before.Placement.HasQueueEntry()
 	isFromImage := p.Backup == nil && len(m.Volumes) == 0
-	if m.Revival.Failover && wasRunning && isFromImage {
+	if m.Restore.Failover && wasRunning && isFromImage {
 		d.Former = &before.Placement
 	}
 	oldNames := map[string]string{}
-	for old, name := range m.Revival.Renamed {
+	for old, name := range m.Restore.Renamed {
 		oldNames[name] = old
 	}
 	for _, v := range m.Volumes {
@@ -215,8 +215,8 @@ func (l *Ledger) displace(p *Placement) {
 		}
 		l.forgetVolume(&ForgetVolume{Name: o.Name, Owner: o.Owner})
 	}
-	for _, name := range slices.Sorted(maps.Keys(m.Revival.Left)) {
-		l.leaveVolume(name, m.Revival.Left[name])
+	for _, name := range slices.Sorted(maps.Keys(m.Restore.Left)) {
+		l.leaveVolume(name, m.Restore.Left[name])
 	}
 	for _, v := range m.Volumes {
 		l.settleBackup(v.Name)
@@ -232,7 +232,7 @@ func (l *Ledger) displace(p *Placement) {
 	if p.Backup != nil {
 		p.Backup = &Backup{Every: p.Backup.Every, Pause: p.Backup.Pause, Began: p.Backup.Began}
 	}
-	if twin := l.FindComposeTwin(p); twin != nil && m.Revival.Lost && l.KeepsLastCopies() { // compose would remove either of the two
+	if twin := l.FindComposeTwin(p); twin != nil && m.Restore.Lost && l.KeepsLastCopies() { // compose would remove either of the two
 		aside := *twin
 		aside.Displaced = true
 		l.replace(&aside)

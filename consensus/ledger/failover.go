@@ -9,7 +9,7 @@ import (
 	"ddocker/sched"
 )
 
-// A failover is a [Revive] that the keeper of the copy, the standby, proposes when the holder's machine has been silent. The
+// A failover is a [RestoreContainer] that the keeper of the copy, the standby, proposes when the holder's machine has been silent. The
 // cluster then starts the new container. Whether the log accepts it is decided by [Ledger.ProtectionOf].
 
 const (
@@ -76,7 +76,7 @@ func (p *Placement) failsOverFrom() time.Time {
 }
 
 // IsFailingOver reports whether the standby of a placement, which may be nil, is creating its container.
-func (p *Placement) IsFailingOver() bool { return p.IsReviving() && p.Migration.Revival.Failover }
+func (p *Placement) IsFailingOver() bool { return p.IsRestoring() && p.Migration.Restore.Failover }
 
 // Gap is why a container would not fail over if its machine died now.
 type Gap string
@@ -138,7 +138,7 @@ func (l *Ledger) EstimateProtection(p *Placement, now time.Time) Protection {
 }
 
 // planFailover returns a plan unless there is a Gap.
-func (l *Ledger) planFailover(p *Placement, now time.Time, isEstimate bool) (Protection, *RevivalPlan) {
+func (l *Ledger) planFailover(p *Placement, now time.Time, isEstimate bool) (Protection, *ContainerRestorePlan) {
 	is := Protection{Gap: l.GapOfState(p)}
 	if is.Gap != GapNone {
 		return is, nil
@@ -207,8 +207,8 @@ func (l *Ledger) StandbyCopy(p *Placement) (chosen *Copy) {
 }
 
 // planFailoverTo is planFailover for a placement whose standby has a copy.
-func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time, isEstimate bool) (Protection, *RevivalPlan) {
-	gap := func(gap Gap, detail string) (Protection, *RevivalPlan) {
+func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time, isEstimate bool) (Protection, *ContainerRestorePlan) {
+	gap := func(gap Gap, detail string) (Protection, *ContainerRestorePlan) {
 		is.Gap, is.Detail = gap, detail
 		return is, nil
 	}
@@ -216,7 +216,7 @@ func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time, isEs
 		return gap(behind, "")
 	}
 	n := l.nodes[is.Standby]
-	plan, refusal := l.planRevival(p.ID, is.Copy.Index, l.KeptCopies, isEstimate)
+	plan, refusal := l.planContainerRestore(p.ID, is.Copy.Index, l.KeptCopies, isEstimate)
 	if refusal = cmp.Or(refusal, l.checkCopyOwner(p, is.Copy)); refusal != nil {
 		return gap(GapUnfit, refusal.Message)
 	}
@@ -238,8 +238,8 @@ func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time, isEs
 	return is, plan
 }
 
-// findChangedVolume returns the path of a volume that the revival would leave empty or rename, or "".
-func (plan *RevivalPlan) findChangedVolume() string {
+// findChangedVolume returns the path of a volume that the restore would leave empty or rename, or "".
+func (plan *ContainerRestorePlan) findChangedVolume() string {
 	if lacking := slices.Concat(plan.Empty, plan.Unnamed); len(lacking) > 0 {
 		return lacking[0].At
 	}
@@ -256,8 +256,8 @@ func (plan *RevivalPlan) findChangedVolume() string {
 	return ""
 }
 
-// whyTiedDown says which other container or network is in the way of a revival, or returns "".
-func (l *Ledger) whyTiedDown(plan *RevivalPlan) string {
+// whyTiedDown says which other container or network is in the way of a restore, or returns "".
+func (l *Ledger) whyTiedDown(plan *ContainerRestorePlan) string {
 	p := plan.Before.Placement
 	if !plan.Lost {
 		p.Volumes = nil // those that are not in the copy are on other machines
@@ -271,7 +271,7 @@ func (l *Ledger) whyTiedDown(plan *RevivalPlan) string {
 
 // planCapacity gives a plan its grant on the standby, or says why there is none. A container with a backup must not trade its
 // newest files for a place in the queue.
-func (l *Ledger) planCapacity(plan *RevivalPlan, n *Node, now time.Time, isEstimate bool) (why string) {
+func (l *Ledger) planCapacity(plan *ContainerRestorePlan, n *Node, now time.Time, isEstimate bool) (why string) {
 	old, asks := &plan.Before.Placement, plan.newPlacement()
 	asks.Node = old.Node
 	r := asks.next(n.Node)
@@ -300,7 +300,7 @@ func (l *Ledger) planCapacity(plan *RevivalPlan, n *Node, now time.Time, isEstim
 	return ""
 }
 
-func (l *Ledger) failOver(c *Revive) Result {
+func (l *Ledger) failOver(c *RestoreContainer) Result {
 	old := l.PlacementOrLost(c.Placement)
 	if old == nil {
 		return refuse(Unknown, releasedWords, c.Placement)
@@ -318,12 +318,12 @@ func (l *Ledger) failOver(c *Revive) Result {
 	}
 	plan.Failover = true
 	plan.Before.Placement.Failovers = old.withFailover(record) // an attempt that is aborted counts, too
-	return l.beginRevival(plan, c)
+	return l.beginContainerRestore(plan, c)
 }
 
 // orderStart makes the cluster start the new placement of a failover once its container exists. The placement keeps its
 // run until then, so a stop that is under way still counts.
-func (l *Ledger) orderStart(p *Placement, plan *RevivalPlan) {
+func (l *Ledger) orderStart(p *Placement, plan *ContainerRestorePlan) {
 	p.Start = StartArrived // no client is waited for
 	if p.Backup != nil {
 		p.Grant, p.Last = plan.place, nil
@@ -342,7 +342,7 @@ func (l *Ledger) orderStart(p *Placement, plan *RevivalPlan) {
 	}
 }
 
-// endFailover uses the bare copy up when a revival is done. P is a copy from withMigration.
+// endFailover uses the bare copy up when a restore is done. P is a copy from withMigration.
 func (l *Ledger) endFailover(p *Placement) {
 	if p.Bare = nil; p.IsFailingOver() && !p.Rests() && p.ShouldRun() { // otherwise its dispatch begins the run
 		l.beginRun(p)

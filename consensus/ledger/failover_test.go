@@ -131,7 +131,7 @@ func TestABareCopyIsNoBackup(t *testing.T) {
 		if l.StandbyCopy(p) == nil || l.CopyOf(p) != nil || len(l.BackedUp())+len(l.LastCopies())+len(l.KeptOn("n2")) > 0 {
 			t.Errorf("%s: it is %+v", steps, p)
 		}
-		if _, refusal := l.PlanRevival("p", l.StandbyCopy(p).Index); refusal == nil {
+		if _, refusal := l.PlanContainerRestore("p", l.StandbyCopy(p).Index); refusal == nil {
 			t.Errorf("%s: a user can restore it", steps)
 		}
 	}

@@ -57,7 +57,7 @@ func consistentMigrations(t fataler, l *Ledger) {
 			guests[m.Other.Node]++
 		}
 		switch {
-		case l.nodes[p.Target()] == nil, l.nodes[p.Source()] == nil && !arrived && !p.IsReviving():
+		case l.nodes[p.Target()] == nil, l.nodes[p.Source()] == nil && !arrived && !p.IsRestoring():
 			t.Fatalf("%s is at %s without one of its hosts", id, m.Stage)
 		case p.IsMade() == (switched && !arrived), switched && p.former() != Instance{Node: m.Other.Node, ID: m.Other.Container}:
 			t.Fatalf("%s is at %s with the container %q, and had %v", id, m.Stage, p.Container, p.Was)

@@ -42,7 +42,7 @@ func checkTransitions(c *Command, before, after map[string]*Placement) (changes 
 		if was.IsMigrating() && c.Displace != nil { // it stops the container before it calls the move off
 			verbs = append(verbs, "Stop")
 		}
-		if was.IsReviving() && was.Migration.Revival.Lost && is == nil {
+		if was.IsRestoring() && was.Migration.Restore.Lost && is == nil {
 			verbs = append([]string{"Abort"}, verbs...)
 		}
 		if changes, err = addTransition(changes, stateTransitions(), verbs, was.State(), is.State()); err != nil {

@@ -42,7 +42,7 @@ func (g *Progress) StateOf(p *Placement) protocol.JobState {
 
 // isSettling reports whether a start or a report of the member is expected.
 func (g *Progress) isSettling(p *Placement) bool {
-	if p.IsReviving() {
+	if p.IsRestoring() {
 		return p.ShouldRun()
 	}
 	return g.now.Before(p.Job.Settles) && (!p.Stopped || p.Gang() != nil) // the restart of a gang begins with a stop

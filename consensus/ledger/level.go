@@ -410,8 +410,8 @@ func (c *Command) ofLevel20() bool {
 	switch {
 	case c.Reserve != nil:
 		return c.Reserve.Failover != 0 || c.Reserve.UsualDelay || len(c.Reserve.Avoids) > 0
-	case c.Revive != nil:
-		return c.Revive.Standby != ""
+	case c.RestoreContainer != nil:
+		return c.RestoreContainer.Standby != ""
 	case c.Deposit != nil:
 		return c.Deposit.Copy != nil && c.Deposit.Copy.Setup != ""
 	case c.Inherit != nil:

@@ -60,8 +60,8 @@ type Migration struct {
 	Started string `json:"started,omitempty"`
 	// End is how that run has ended.
 	End *End `json:"end,omitempty"`
-	// Revival is set if the files come from a backup.
-	Revival *Revival `json:"revival,omitempty"`
+	// Restore is set if the files come from a backup.
+	Restore *ContainerRestore `json:"revival,omitempty"`
 }
 
 // Side is what a placement has on one of the nodes of its migration.

@@ -87,18 +87,18 @@ func (l *Ledger) proceed(c *Proceed) Result {
 	case MigrationArrived:
 		p.Container, p.Written = c.Container, p.Written || m.Started != ""
 	case MigrationDone:
-		if m.Revival != nil {
+		if m.Restore != nil {
 			l.keepUnusedCopy(p)
 			l.displace(p)
-			l.setAliases(m.Revival.Aliases)
-			if l.endFailover(p); !m.Revival.Failover { // its client starts it next
+			l.setAliases(m.Restore.Aliases)
+			if l.endFailover(p); !m.Restore.Failover { // its client starts it next
 				l.setSettling(p, settleTime)
 			}
 		} else {
 			l.addRemnant(Remnant{Node: m.Other.Node, Container: m.Other.Container, Started: m.Started}, p)
 		}
 		l.forgetOldest(p)
-		if p.Waits() && p.QueueEntry.Roam != nil && m.Revival == nil { // its terms were for the old container
+		if p.Waits() && p.QueueEntry.Roam != nil && m.Restore == nil { // its terms were for the old container
 			entry := *p.QueueEntry
 			entry.Roam, p.QueueEntry = nil, &entry
 		}
@@ -204,8 +204,8 @@ func (l *Ledger) abortAsked(c *Abort) Result {
 
 // abort ends a migration, and gives the container back to its source: see mayGoBack.
 func (l *Ledger) abort(old *Placement, why string) {
-	if old.IsReviving() {
-		l.abortRevival(old, why)
+	if old.IsRestoring() {
+		l.abortContainerRestore(old, why)
 		return
 	}
 	p, m := old.withMigration()
@@ -270,12 +270,12 @@ func (l *Ledger) IsCommitted(p *Placement) bool {
 	if !p.HasReached(MigrationArrived) {
 		return false
 	}
-	return !l.KeepsRuns() || p.IsReviving() || !l.mayGoBack(p)
+	return !l.KeepsRuns() || p.IsRestoring() || !l.mayGoBack(p)
 }
 
 // mayGoBack reports whether the old container of a migration can still be the placement's.
 func (l *Ledger) mayGoBack(p *Placement) bool {
-	return l.nodes[p.Source()] != nil || p.IsReviving() && p.Migration.Revival.Lost
+	return l.nodes[p.Source()] != nil || p.IsRestoring() && p.Migration.Restore.Lost
 }
 
 // fallBack aborts a migration that has switched, because the new container is not there. It reports whether it did.

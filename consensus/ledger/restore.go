@@ -101,7 +101,7 @@ func (l *Ledger) readRecords(in *json.Decoder, h *head) error {
 		}
 	}
 	for _, p := range l.Migrating() {
-		if l.nodes[p.Migration.Other.Node] == nil && !p.HasReached(MigrationArrived) && !(p.IsReviving() && p.Migration.Revival.Lost) || p.HasReached(MigrationSwitched) && len(p.Was) == 0 {
+		if l.nodes[p.Migration.Other.Node] == nil && !p.HasReached(MigrationArrived) && !(p.IsRestoring() && p.Migration.Restore.Lost) || p.HasReached(MigrationSwitched) && len(p.Was) == 0 {
 			return fmt.Errorf("the migration of placement %s lacks its other side", p.ID)
 		}
 		l.recount(p.Migration.Other.Node)

@@ -67,7 +67,7 @@ func (l *Ledger) PlanRestore(stage string) (*RestorePlan, *Refusal) {
 	plan.Namesake = l.OwnVolume(o.Owner, plan.Called)
 	old := slices.DeleteFunc([]*Object{o, plan.Namesake}, func(v *Object) bool { return v == nil || l.VolumeNamed(v.Name) != v })
 	users := l.listUsersOrLost(old)
-	if slices.ContainsFunc(old, (*Object).IsReviving) || slices.ContainsFunc(users, (*Placement).IsReviving) {
+	if slices.ContainsFunc(old, (*Object).IsRestoring) || slices.ContainsFunc(users, (*Placement).IsRestoring) {
 		return nil, refuse(Conflict, `volume %s is being restored already: see "ddocker volume ls"`, plan.Called).Refusal
 	}
 	for _, p := range users {
@@ -158,7 +158,7 @@ func (l *Ledger) restoreVolume(c *RestoreVolume) Result {
 // AdviseOwnBackup returns the words that name the way to the copy of a volume, or "" if it has none.
 func (l *Ledger) AdviseOwnBackup(o *Object) string {
 	c := l.CopyOf(o)
-	if c == nil || o.IsReviving() {
+	if c == nil || o.IsRestoring() {
 		return ""
 	}
 	return fmt.Sprintf("%s restores its backup of %s UTC on host %s", advice.RestoreVolume(o.Name), c.At.Format("2006-01-02 15:04"), l.NodeName(c.Node))

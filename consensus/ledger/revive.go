@@ -9,12 +9,12 @@ import (
 	"ddocker/sched"
 )
 
-// The copy of a container whose host is dead is revived by a migration that begins at the switch, with the keeper as its
+// The copy of a container whose host is dead is restored by a migration that begins at the switch, with the keeper as its
 // target. The new container rests until it is started. The old one is displaced: it stays, as another container.
 
-// Revive makes the copy of a placement, which may be lost, its container. The proposer has checked that the old host does
+// RestoreContainer makes the copy of a placement, which may be lost, its container. The proposer has checked that the old host does
 // not show the container, and that the keeper has no volume with a name of those in the copy.
-type Revive struct {
+type RestoreContainer struct {
 	Placement string `json:"placement"`
 	// Copy is the Index of the copy that the user has agreed to.
 	Copy uint64 `json:"copy"`
@@ -28,8 +28,8 @@ type Revive struct {
 	Run     uint64 `json:"run,omitempty"`
 }
 
-// Revival is what a Migration needs that revives a copy.
-type Revival struct {
+// ContainerRestore is what a Migration needs that restores a copy.
+type ContainerRestore struct {
 	// Before is the placement as an abort leaves it. Lost says that it is among the lost ones then.
 	Before LostEntry `json:"before"`
 	Lost   bool      `json:"lost,omitempty"`
@@ -38,7 +38,7 @@ type Revival struct {
 	// Objects are the lost networks and volumes that it has brought back.
 	Objects []ObjectRef `json:"objects,omitempty"`
 	// Renamed has the engines' new names of the volumes whose names are in use, by their names in the copy. Aliases has what
-	// owners call volumes once the revival is done, by the engines' names.
+	// owners call volumes once the restore is done, by the engines' names.
 	Renamed map[string]string `json:"renamed,omitempty"`
 	Aliases VolumeNames       `json:"aliases,omitempty"`
 	// Left has the originals that stay on the old host: what their owners call them, by the engines' names.
@@ -47,16 +47,16 @@ type Revival struct {
 	Live []MountedVolume `json:"live,omitempty"`
 }
 
-// IsReviving reports whether the placement, which may be nil, has a Migration that revives its copy.
-func (p *Placement) IsReviving() bool { return p.IsMigrating() && p.Migration.Revival != nil }
+// IsRestoring reports whether the placement, which may be nil, has a Migration that restores its copy.
+func (p *Placement) IsRestoring() bool { return p.IsMigrating() && p.Migration.Restore != nil }
 
-// RevivalPlan is what a Revive would do.
-type RevivalPlan struct {
-	Revival
+// ContainerRestorePlan is what a RestoreContainer would do.
+type ContainerRestorePlan struct {
+	ContainerRestore
 	Copy *Copy
 	// Name is that of the new container. It is not the old one if another user's container has that.
 	Name string
-	// Newer is a container of the same owner that has the name by now. It must be renamed before the Revive.
+	// Newer is a container of the same owner that has the name by now. It must be renamed before the RestoreContainer.
 	Newer *Placement
 	// Moved are the named volumes of the new container. It gets anonymous ones in place of those in Empty, and below level 16
 	// of those in Unnamed, which have their files.
@@ -68,11 +68,11 @@ type RevivalPlan struct {
 	place            sched.Grant
 }
 
-// PlanRevival returns what a Revive of the placement would do now, or its refusal. It also refuses what the ledger must let
-// pass below level 16, where replicas of an older release apply the same entries. Copy is the Index of one of its copies;
-// any other number means the newest. Live is that of the Revive.
-func (l *Ledger) PlanRevival(placement string, copy uint64, live ...string) (*RevivalPlan, *Refusal) {
-	plan, refusal := l.planRevival(placement, copy, l.CopiesOf, false, live...)
+// PlanContainerRestore returns what a RestoreContainer of the placement would do now, or its refusal. It also refuses what
+// the ledger must let pass below level 16, where replicas of an older release apply the same entries. Copy is the Index of
+// one of its copies; any other number means the newest. Live is that of the RestoreContainer.
+func (l *Ledger) PlanContainerRestore(placement string, copy uint64, live ...string) (*ContainerRestorePlan, *Refusal) {
+	plan, refusal := l.planContainerRestore(placement, copy, l.CopiesOf, false, live...)
 	if refusal != nil {
 		return nil, refusal
 	}
@@ -116,8 +116,8 @@ func (l *Ledger) checkCopyOwner(p *Placement, c *Copy) *Refusal {
 	return nil
 }
 
-func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(Subject) []*Copy, isEstimate bool, live ...string) (*RevivalPlan, *Refusal) {
-	plan := RevivalPlan{Replaced: map[string]string{}, Beside: map[string]string{}}
+func (l *Ledger) planContainerRestore(placement string, copy uint64, copiesOf func(Subject) []*Copy, isEstimate bool, live ...string) (*ContainerRestorePlan, *Refusal) {
+	plan := ContainerRestorePlan{Replaced: map[string]string{}, Beside: map[string]string{}}
 	plan.Renamed, plan.Aliases, plan.Left = map[string]string{}, VolumeNames{}, VolumeNames{}
 	if p := l.placements[placement]; p != nil {
 		plan.Before = LostEntry{Placement: *p, Host: l.NodeName(p.Node)}
@@ -143,11 +143,11 @@ func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(Subjec
 			plan.Name += "-" + Short(p.Container)
 		}
 	}
-	if refusal := l.checkRevival(p, &plan); refusal != nil {
+	if refusal := l.checkContainerRestore(p, &plan); refusal != nil {
 		return nil, refusal
 	}
 	keeper := l.nodes[plan.Copy.Node]
-	place, shortage, ok := l.findRevivalPlace(p, keeper, plan.Lost)
+	place, shortage, ok := l.findRestorePlace(p, keeper, plan.Lost)
 	if !ok {
 		return nil, refuse(Conflict, "host %s has the backup of container %s, but cannot run it: %s", keeper.Name, p.Name, shortage.Nameless()).Refusal
 	}
@@ -173,7 +173,7 @@ func (l *Ledger) planRevival(placement string, copy uint64, copiesOf func(Subjec
 	return &plan, nil
 }
 
-func (l *Ledger) checkRevival(p *Placement, plan *RevivalPlan) *Refusal {
+func (l *Ledger) checkContainerRestore(p *Placement, plan *ContainerRestorePlan) *Refusal {
 	switch {
 	case p.IsMigrating():
 		return l.RefuseMigrating(p)
@@ -197,9 +197,9 @@ func RefuseNewer(name string) *Refusal {
 	return refuse(Conflict, `another container has the name %s by now: rename that one with "ddocker rename"`, name).Refusal
 }
 
-// findRevivalPlace returns what a revived placement had, as far as a resting one knows. If a port that the cluster has chosen
+// findRestorePlace returns what a restored placement had, as far as a resting one knows. If a port that the cluster has chosen
 // for it is taken, it gets others.
-func (l *Ledger) findRevivalPlace(old *Placement, n *Node, lost bool) (*sched.Grant, sched.Shortage, bool) {
+func (l *Ledger) findRestorePlace(old *Placement, n *Node, lost bool) (*sched.Grant, sched.Shortage, bool) {
 	p, h := old.resized(anywhere(old.Request)), emptied(n)
 	r := p.next("")
 	h.Unschedulable = ""
@@ -211,7 +211,7 @@ func (l *Ledger) findRevivalPlace(old *Placement, n *Node, lost bool) (*sched.Gr
 }
 
 // isStillOwn reports whether the name of a volume in a copy still means that volume, and no other container has it.
-func (l *Ledger) isStillOwn(plan *RevivalPlan, name string) bool {
+func (l *Ledger) isStillOwn(plan *ContainerRestorePlan, name string) bool {
 	p, key, users := &plan.Before.Placement, objectKey{Volume, name}, 1
 	if plan.Lost {
 		users = 0
@@ -239,13 +239,13 @@ func (l *Ledger) findLostObject(key objectKey, host string) *LostObject {
 	return nil
 }
 
-func (l *Ledger) revive(c *Revive) Result {
+func (l *Ledger) restoreContainer(c *RestoreContainer) Result {
 	if c.Standby != "" {
 		return l.failOver(c)
 	}
-	plan, refusal := l.PlanRevival(c.Placement, c.Copy, c.Live...)
+	plan, refusal := l.PlanContainerRestore(c.Placement, c.Copy, c.Live...)
 	if !l.KeepsLastCopies() {
-		plan, refusal = l.planRevival(c.Placement, c.Copy, l.CopiesOf, false)
+		plan, refusal = l.planContainerRestore(c.Placement, c.Copy, l.CopiesOf, false)
 	}
 	if refusal != nil {
 		return Result{Refusal: refusal}
@@ -257,10 +257,10 @@ func (l *Ledger) revive(c *Revive) Result {
 	if plan.Copy.Index != c.Copy {
 		return refuse(Conflict, "container %s has a newer backup by now: try again", old.Name)
 	}
-	return l.beginRevival(plan, c)
+	return l.beginContainerRestore(plan, c)
 }
 
-func (l *Ledger) beginRevival(plan *RevivalPlan, c *Revive) Result {
+func (l *Ledger) beginContainerRestore(plan *ContainerRestorePlan, c *RestoreContainer) Result {
 	old := &plan.Before.Placement
 	if plan.Lost {
 		l.dropLost(func(p *LostEntry) bool { return p.Placement.ID == old.ID })
@@ -289,7 +289,7 @@ func (l *Ledger) beginRevival(plan *RevivalPlan, c *Revive) Result {
 		p.Endpoints = l.renewEndpoints(p)
 	}
 	p.Migration = &Migration{
-		ID: l.index, Stage: MigrationSwitched, By: c.By, Volumes: plan.Moved, Ran: plan.Failover, Revival: &plan.Revival,
+		ID: l.index, Stage: MigrationSwitched, By: c.By, Volumes: plan.Moved, Ran: plan.Failover, Restore: &plan.ContainerRestore,
 		Other: Side{Node: old.Node, Container: old.Container, Type: old.Type, Request: old.Request, Place: *old.Place(), Holds: !plan.Lost && !old.Rests()},
 	}
 	if !plan.Lost && old.Rests() {
@@ -299,7 +299,7 @@ func (l *Ledger) beginRevival(plan *RevivalPlan, c *Revive) Result {
 	return Result{Placement: p}
 }
 
-// renewEndpoints returns the endpoints of a revived placement. It gets other addresses if its networks were recreated, or if
+// renewEndpoints returns the endpoints of a restored placement. It gets other addresses if its networks were recreated, or if
 // other containers have got its own.
 func (l *Ledger) renewEndpoints(p *Placement) (list []Endpoint) {
 	for _, name := range p.Networks {
@@ -312,7 +312,7 @@ func (l *Ledger) renewEndpoints(p *Placement) (list []Endpoint) {
 }
 
 // newPlacement returns the placement as it rests on its keeper, without a container.
-func (plan *RevivalPlan) newPlacement() *Placement {
+func (plan *ContainerRestorePlan) newPlacement() *Placement {
 	p, without := plan.Before.Placement, slices.Concat(plan.Unnamed, plan.Empty)
 	p.Was = append(slices.Clone(p.Was), Instance{Node: p.Node, ID: p.Container})
 	p.Node, p.Container, p.Request, p.Grant, p.Written = plan.Copy.Node, "", anywhere(p.Request), plan.place, true
@@ -329,8 +329,8 @@ func (plan *RevivalPlan) newPlacement() *Placement {
 	return p.resting()
 }
 
-// bringBack makes a lost object of a revived placement the cluster's again. Its record stays, in case of an abort.
-func (l *Ledger) bringBack(key objectKey, p *Placement, plan *RevivalPlan) {
+// bringBack makes a lost object of a restored placement the cluster's again. Its record stays, in case of an abort.
+func (l *Ledger) bringBack(key objectKey, p *Placement, plan *ContainerRestorePlan) {
 	lost := l.findLostObject(key, plan.Before.Host)
 	if at := slices.IndexFunc(plan.Before.Networks, func(o Object) bool { return o.key() == key }); at >= 0 {
 		lost = &LostObject{Object: plan.Before.Networks[at]}
@@ -356,9 +356,9 @@ func (l *Ledger) settleDown(p *Placement, from string) {
 	l.moveHomes(p, from)
 }
 
-// abortRevival leaves a placement as it was before, with its copy.
-func (l *Ledger) abortRevival(now *Placement, why string) {
-	m, before := now.Migration, now.Migration.Revival.Before
+// abortContainerRestore leaves a placement as it was before, with its copy.
+func (l *Ledger) abortContainerRestore(now *Placement, why string) {
+	m, before := now.Migration, now.Migration.Restore.Before
 	l.addRemnant(Remnant{Node: now.Node, Stage: now.Copying().Copy.Stage}, now)
 	if !l.GaveUp(now.ID, now.Node) { // its engine may make the container late
 		l.expired = newest(append(l.expired, now.ID+"@"+now.Node))
@@ -367,7 +367,7 @@ func (l *Ledger) abortRevival(now *Placement, why string) {
 	p.Owner, p.Account, p.Given, p.Preemption = now.Owner, now.Account, now.Given, nil
 	p.Privileges = now.Privileges
 	p.Migrated = &Migrated{ID: m.ID, From: before.Host, To: l.NodeName(now.Node), By: m.By, At: l.at.UTC(), Why: why}
-	if m.Revival.Failover {
+	if m.Restore.Failover {
 		p.changeLastFailover(func(f *Failover) { f.Why = why })
 		p.StopOwed = now.Stopped && !p.Rests() // its signal has not reached the old container
 	}
@@ -376,9 +376,9 @@ func (l *Ledger) abortRevival(now *Placement, why string) {
 	} else if p.HasQueueEntry() {
 		p.QueueEntry = &QueueEntry{Since: p.QueueEntry.Since, Rank: p.QueueEntry.Rank, Stays: true}
 	}
-	if !m.Revival.Lost {
+	if !m.Restore.Lost {
 		if l.lift(now); l.KeepsLastCopies() {
-			l.dropUnused(m.Revival.Objects)
+			l.dropUnused(m.Restore.Objects)
 		}
 		l.settleDown(p, now.Node)
 		return
@@ -388,7 +388,7 @@ func (l *Ledger) abortRevival(now *Placement, why string) {
 	l.replace(&gone)
 	l.releaseLost(&gone)
 	l.addLost(before)
-	l.dropUnused(m.Revival.Objects)
+	l.dropUnused(m.Restore.Objects)
 	if l.nodes[p.Node] != nil {
 		l.moveHomes(p, now.Node)
 	}

@@ -23,7 +23,7 @@ func (l *Ledger) mayMountLive(p *Placement, c *Copy, name string) bool {
 }
 
 // planVolume decides under which names a named volume of the copy is restored.
-func (l *Ledger) planVolume(plan *RevivalPlan, v MountedVolume) {
+func (l *Ledger) planVolume(plan *ContainerRestorePlan, v MountedVolume) {
 	p := &plan.Before.Placement
 	was := cmp.Or(l.copiedVolume(p, plan.Copy, v.Name), &Object{Kind: Volume, Name: v.Name, ID: v.Name, Owner: p.Owner, Index: l.index})
 	owner := cmp.Or(was.Owner, p.Owner)
@@ -76,7 +76,7 @@ func (l *Ledger) planVolume(plan *RevivalPlan, v MountedVolume) {
 }
 
 // staysBehind reports whether the original of a copied volume is the container's alone, and on a host that may come back with it.
-func (l *Ledger) staysBehind(plan *RevivalPlan, was *Object) bool {
+func (l *Ledger) staysBehind(plan *ContainerRestorePlan, was *Object) bool {
 	p, users := &plan.Before.Placement, len(l.LastingUsers(was))
 	switch {
 	case !l.MayGiveUp(), was.Home != p.Node, plan.Before.Missing, p.isUnusedCopy():
@@ -89,7 +89,7 @@ func (l *Ledger) staysBehind(plan *RevivalPlan, was *Object) bool {
 
 // isNameInUse reports whether the engines' name of a copied volume belongs to another volume, or other containers mount it.
 // A volume that has outlived its container keeps its name, too: its files are newer than the copy.
-func (l *Ledger) isNameInUse(plan *RevivalPlan, was *Object) bool {
+func (l *Ledger) isNameInUse(plan *ContainerRestorePlan, was *Object) bool {
 	p := &plan.Before.Placement
 	users := l.uses.count(was.key())
 	if !plan.Lost && slices.Contains(p.Volumes, was.Name) {
@@ -153,8 +153,8 @@ func renameSpec(spec json.RawMessage, name string) json.RawMessage {
 	return spec
 }
 
-// addRestoredVolumes adds the volumes of a revival that the ledger does not have. An abort deletes them again.
-func (l *Ledger) addRestoredVolumes(plan *RevivalPlan) {
+// addRestoredVolumes adds the volumes of a restore that the ledger does not have. An abort deletes them again.
+func (l *Ledger) addRestoredVolumes(plan *ContainerRestorePlan) {
 	for _, o := range plan.volumes {
 		if l.objects[o.key()] == nil {
 			l.objects[o.key()] = &o

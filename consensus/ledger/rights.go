@@ -82,7 +82,7 @@ func proposersOfRemove(_ *Ledger, c *Remove) []string {
 	return []string{c.Node}
 }
 
-func proposersOfRevive(_ *Ledger, c *Revive) []string {
+func proposersOfRestore(_ *Ledger, c *RestoreContainer) []string {
 	if c.Standby == "" {
 		return nil
 	}

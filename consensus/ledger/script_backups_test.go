@@ -40,7 +40,7 @@ func (s *script) runBackup(verb string, a args) string {
 			c.Deposit.Copy.Consistency = protocol.Consistency(a.key("is"))
 		}
 	case "revive":
-		c.Revive = &Revive{Placement: p.ID, Copy: cmp.Or(s.ledger.CopyOf(p), &Copy{}).Index}
+		c.RestoreContainer = &RestoreContainer{Placement: p.ID, Copy: cmp.Or(s.ledger.CopyOf(p), &Copy{}).Index}
 	case "sight":
 		c.Sight = &Sight{Placement: p.ID, Node: p.Node, Container: p.Container, Sighting: Sighting{!a.has("ended"), a.has("paused"), cmp.Or(a.key("setup"), "first")}}
 		c.Sight.Interrupted = a.has("interrupted")
@@ -48,9 +48,9 @@ func (s *script) runBackup(verb string, a args) string {
 		c.CountLag = &CountLag{Placement: p.ID, Node: p.Node}
 	case "failover":
 		has := cmp.Or(s.ledger.StandbyCopy(p), &Copy{Keeper: Keeper{Node: "none"}})
-		c.Revive = &Revive{Placement: p.ID, Copy: has.Index, Standby: has.Node, Run: p.Run}
+		c.RestoreContainer = &RestoreContainer{Placement: p.ID, Copy: has.Index, Standby: has.Node, Run: p.Run}
 		if a.key("run") != "" {
-			c.Revive.Run = a.run()
+			c.RestoreContainer.Run = a.run()
 		}
 	case "shelve":
 		c.Shelve = &Shelve{Container: a.word(0), Node: a.key("on"), Absent: a.has("absent"), Resume: a.has("resume")}
@@ -109,7 +109,7 @@ func backupState(b *strings.Builder, l *Ledger) {
 // drawBackup returns the command that takes a placement one step towards the start of its copy, or another about its backup.
 func drawBackup(t *rapid.T, l *Ledger, p *Placement, node string) Command {
 	if at := rapid.IntRange(0, 2*len(l.lost)).Draw(t, "lost"); at < len(l.lost) && l.CopyOf(&l.lost[at].Placement) != nil {
-		return Command{Revive: &Revive{Placement: l.lost[at].Placement.ID, Copy: l.lost[at].Placement.Backup.Copy.Index}}
+		return Command{RestoreContainer: &RestoreContainer{Placement: l.lost[at].Placement.ID, Copy: l.lost[at].Placement.Backup.Copy.Index}}
 	}
 	switch {
 	case len(l.displaced) > 0 && rapid.Bool().Draw(t, "shelve"):
@@ -131,5 +131,5 @@ func drawBackup(t *rapid.T, l *Ledger, p *Placement, node string) Command {
 		}
 		return Command{Deposit: &Deposit{Placement: p.ID, Keeper: l.NextStage(p.Backup), Copy: made}}
 	}
-	return Command{Revive: &Revive{Placement: p.ID, Copy: p.Backup.Copy.Index}}
+	return Command{RestoreContainer: &RestoreContainer{Placement: p.ID, Copy: p.Backup.Copy.Index}}
 }

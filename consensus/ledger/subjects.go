@@ -18,8 +18,8 @@ type Subject interface {
 	Thing() Belonging
 	// BackupBegan returns since when it should have a copy.
 	BackupBegan() time.Time
-	// IsReviving reports whether one of its copies is being restored.
-	IsReviving() bool
+	// IsRestoring reports whether one of its copies is being restored.
+	IsRestoring() bool
 	// BackupRecord is Copying without a bare copy. The receiver may be nil.
 	BackupRecord() *Backup
 }
@@ -57,8 +57,10 @@ func (o *Object) Thing() Belonging {
 	return Belonging{Kind: o.Kind, Key: o.Name, Name: string(o.Called()), Owner: o.Owner}
 }
 
-// IsReviving implements [Subject]. The object may be nil.
-func (o *Object) IsReviving() bool { return o != nil && o.Transfer != nil && o.Transfer.Restore != nil }
+// IsRestoring implements [Subject]. The object may be nil.
+func (o *Object) IsRestoring() bool {
+	return o != nil && o.Transfer != nil && o.Transfer.Restore != nil
+}
 
 // BackupRecord implements [Subject].
 func (o *Object) BackupRecord() *Backup {

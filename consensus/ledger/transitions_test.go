@@ -46,24 +46,24 @@ func stateTransitions() []transition[State] {
 		{"Abort", StateHolding, StateResting},
 		{"Abort", StateDispatched, StateWaiting},
 
-		{"Revive", StateHolding, StateResting}, // on the host that has its copy
-		{"Revive", StateWaiting, StateResting},
-		{"Revive", StateDispatched, StateResting},
-		{"Revive", StateNone, StateResting},   // it was lost
-		{"Abort", StateResting, StateHolding}, // it is as it was before that
+		{"RestoreContainer", StateHolding, StateResting}, // on the host that has its copy
+		{"RestoreContainer", StateWaiting, StateResting},
+		{"RestoreContainer", StateDispatched, StateResting},
+		{"RestoreContainer", StateNone, StateResting}, // it was lost
+		{"Abort", StateResting, StateHolding},         // it is as it was before that
 		{"Abort", StateResting, StateWaiting},
 		{"Abort", StateResting, StateDispatched},
 		{"Abort", StateResting, StateNone},
 
-		{"Revive", StateHolding, StateWaiting}, // a failover without a backup
-		{"Revive", StateDispatched, StateWaiting},
-		{"Revive", StateNone, StateWaiting},
+		{"RestoreContainer", StateHolding, StateWaiting}, // a failover without a backup
+		{"RestoreContainer", StateDispatched, StateWaiting},
+		{"RestoreContainer", StateNone, StateWaiting},
 		{"Abort", StateWaiting, StateHolding},
 		{"Abort", StateWaiting, StateDispatched},
 		{"Abort", StateWaiting, StateNone},
-		{"Revive", StateWaiting, StateHolding}, // a failover with a backup
-		{"Revive", StateDispatched, StateHolding},
-		{"Revive", StateNone, StateHolding},
+		{"RestoreContainer", StateWaiting, StateHolding}, // a failover with a backup
+		{"RestoreContainer", StateDispatched, StateHolding},
+		{"RestoreContainer", StateNone, StateHolding},
 		{"Abort", StateHolding, StateWaiting},
 		{"Abort", StateHolding, StateNone},
 		{"Sight", StateHolding, StateDispatched}, // it has gone down with its machine, which is back
@@ -124,8 +124,8 @@ func presenceTransitions() []transition[Presence] {
 		{"Proceed", PresenceMade, PresenceMoving},
 		{"Proceed", PresenceMoving, PresenceMade},
 		{"Abort", PresenceMoving, PresenceMade},
-		{"Revive", PresenceMade, PresenceMoving},
-		{"Revive", PresenceNone, PresenceMoving},
+		{"RestoreContainer", PresenceMade, PresenceMoving},
+		{"RestoreContainer", PresenceNone, PresenceMoving},
 		{"Abort", PresenceMoving, PresenceNone},
 
 		{"Rest", PresenceMoving, PresenceMade}, // it was dispatched, and returns to its former host

@@ -62,7 +62,7 @@ var verbs = []verbRow{
 	verb[Sight]{apply: (*Ledger).sight, since: level20, from: itsNode[Sight], needsID: true},
 	verb[CountLag]{apply: (*Ledger).countLag, since: level24, from: itsNode[CountLag]},
 	verb[Verify]{apply: (*Ledger).verify, since: level16, from: itsNode[Verify], needsID: true},
-	verb[Revive]{apply: (*Ledger).revive, since: level15, from: proposersOfRevive, needsID: true},
+	verb[RestoreContainer]{apply: (*Ledger).restoreContainer, since: level15, from: proposersOfRestore, needsID: true},
 	verb[RestoreVolume]{apply: (*Ledger).restoreVolume, since: level21, from: anyNode[RestoreVolume], needsID: true},
 	verb[Displace]{apply: (*Ledger).giveUp, since: level20, from: anyNode[Displace], needsID: true},
 	verb[Shelve]{apply: (*Ledger).shelve, since: level15, from: itsNode[Shelve]},

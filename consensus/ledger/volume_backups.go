@@ -53,8 +53,8 @@ func (c *Command) ofVolumeBackups() bool {
 		return c.Verify.Volume != ""
 	case c.Reserve != nil:
 		return len(c.Reserve.VolumeBackups) > 0
-	case c.Revive != nil:
-		return len(c.Revive.Live) > 0
+	case c.RestoreContainer != nil:
+		return len(c.RestoreContainer.Live) > 0
 	case c.Define != nil:
 		return c.Define.BackedUp
 	case c.Undefine != nil:
@@ -189,7 +189,7 @@ func (l *Ledger) setVolumeBackup(c *SetBackup) Result {
 	switch {
 	case o == nil:
 		return refuse(Unknown, "No such volume: %s", c.Volume)
-	case o.IsReviving():
+	case o.IsRestoring():
 		return refuse(Conflict, "volume %s is being restored: try again in a moment", o.Name)
 	case c.Off:
 		l.chooseBackup(o, 0, nil)

@@ -68,7 +68,7 @@ func TestWhenAnotherKeeperIsChosenAndACopyIsDue(t *testing.T) {
 	wantKeeper(15*time.Minute, "c")
 
 	do(ledger.Command{Reserve: &ledger.Reserve{Placement: "db", Name: "db", Candidates: []string{"c"}}})
-	if _, refusal := l.PlanRevival("p", 0); refusal == nil || !strings.Contains(refusal.Message, "does not meet affinity:container!=db") {
+	if _, refusal := l.PlanContainerRestore("p", 0); refusal == nil || !strings.Contains(refusal.Message, "does not meet affinity:container!=db") {
 		t.Errorf("a restore beside db is refused with %v", refusal)
 	}
 	wantKeeper(15*time.Minute, "d")

@@ -96,7 +96,7 @@ func (n *Backups) isShown(ctx context.Context, s ledger.Subject) bool {
 		return err == nil && o.Backup.IsOf(o.Home, facts.Identity)
 	}
 	p := s.(*ledger.Placement)
-	if !p.IsMade() || p.IsReviving() || ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasLastCopyOfVolume(p) }) {
+	if !p.IsMade() || p.IsRestoring() || ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasLastCopyOfVolume(p) }) {
 		return false
 	}
 	_, err := n.Cfg.Files.Describe(ctx, files.Source{Node: p.Node, Container: p.Container})

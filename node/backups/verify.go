@@ -22,7 +22,7 @@ const (
 func (n *Backups) VerifyCopies() (err error) {
 	before, checks := n.checks, map[string]time.Time{}
 	for _, c := range ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []keptCopy { return listCopies(l, n.Cfg.ID) }) {
-		if c.Node != n.Cfg.ID || c.of.IsReviving() {
+		if c.Node != n.Cfg.ID || c.of.IsRestoring() {
 			continue
 		}
 		began := time.Now()

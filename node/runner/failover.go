@@ -13,7 +13,7 @@ import (
 )
 
 // The holder of a container that fails over tells the ledger whether it runs. The standby proposes the failover when the
-// holder's machine has been silent for the delay. The rest is a revival and a start from the queue.
+// holder's machine has been silent for the delay. The rest is a restore and a start from the queue.
 
 const (
 	// electionTakes is how long this host may be without a leader, as when that was the dead host, and still count the time.
@@ -28,7 +28,7 @@ const (
 
 // Takeover is a failover that the log would accept from this host, of a container whose machine is silent.
 type Takeover struct {
-	ledger.Revive
+	ledger.RestoreContainer
 	// Holder is empty if that host has been removed.
 	Holder string
 	// In is the rest of the delay.
@@ -95,7 +95,7 @@ func (n *Runners) findTakeover(placement string) (t *Takeover) {
 			return
 		}
 		if is := l.ProtectionOf(p, time.Now()); is.Gap == ledger.GapNone && is.Standby == n.Cfg.ID {
-			t = &Takeover{Revive: ledger.Revive{Placement: p.ID, Copy: is.Copy.Index, Standby: n.Cfg.ID, Run: p.Run}, Volumes: is.Volumes}
+			t = &Takeover{RestoreContainer: ledger.RestoreContainer{Placement: p.ID, Copy: is.Copy.Index, Standby: n.Cfg.ID, Run: p.Run}, Volumes: is.Volumes}
 			if l.Node(p.Node) != nil {
 				t.Holder = p.Node
 			}
@@ -187,7 +187,7 @@ func (n *Runners) failOver(t *Takeover) error {
 	if !n.awaitEndOfDelay(t) {
 		return nil
 	}
-	if err := n.proposeBriefly(ledger.Command{Revive: &t.Revive}); err != nil { // a late proposal would rest on an old probe
+	if err := n.proposeBriefly(ledger.Command{RestoreContainer: &t.RestoreContainer}); err != nil { // a late proposal would rest on an old probe
 		return err
 	}
 	if p := n.Placement(t.Placement); p != nil {
@@ -205,7 +205,7 @@ func (n *Runners) awaitEndOfDelay(t *Takeover) bool {
 	for {
 		now := n.findTakeover(t.Placement)
 		switch {
-		case now == nil, !reflect.DeepEqual(now.Revive, t.Revive), now.In > silence.ProbeTakes:
+		case now == nil, !reflect.DeepEqual(now.RestoreContainer, t.RestoreContainer), now.In > silence.ProbeTakes:
 			return false
 		case now.In <= 0:
 			return true

@@ -28,7 +28,7 @@ type migration struct {
 	tries     host.Tries
 	switched  bool   // this life of the agent has proposed the switch
 	installed string // the new container, once it has its files
-	tried     bool   // it has begun to revive a copy
+	tried     bool   // it has begun to restore a copy
 }
 
 // MigrationProgress returns how many bytes of files this node has received for the migration of a placement, and how many
@@ -142,7 +142,7 @@ func (n *Runners) abortMigration(p *ledger.Placement, why error) error {
 
 // stageOf returns the name of the stage from which a migrating placement's new container gets its files.
 func stageOf(p *ledger.Placement) string {
-	if p.IsReviving() {
+	if p.IsRestoring() {
 		return p.Copying().Copy.Stage
 	}
 	return StageName(p.Migration.ID)

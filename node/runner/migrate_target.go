@@ -151,7 +151,7 @@ func (n *Runners) copyRest(p *ledger.Placement, m *migration) error {
 // container is better off on its source.
 func (n *Runners) arrive(r *runner, p *ledger.Placement, m *migration) error {
 	old := &stagedContainer{n, r, p, m}
-	if p.IsReviving() { // the start of a backup begins at this stage
+	if p.IsRestoring() { // the start of a backup begins at this stage
 		m.switched, m.tried = !m.tried && !n.hasUnconfirmed(p), true
 	}
 	if m.installed != "" {
@@ -180,8 +180,8 @@ type stagedContainer struct {
 
 func (old *stagedContainer) giveFiles(id string) error {
 	var live []string
-	if old.p.IsReviving() {
-		for _, v := range old.p.Migration.Revival.Live {
+	if old.p.IsRestoring() {
+		for _, v := range old.p.Migration.Restore.Live {
 			live = append(live, v.At)
 		}
 	}
@@ -230,8 +230,8 @@ func (old *stagedContainer) prepare() ([]byte, error) {
 	if err == nil {
 		body, err = renewVolumes(body, described.Inspection, p)
 	}
-	if err == nil && p.IsReviving() { // its networks may have been recreated; CompleteBody writes the present addresses
-		body, err = engine.DropAddresses(body, p.Migration.Revival.Before.Placement.ChosenAddresses())
+	if err == nil && p.IsRestoring() { // its networks may have been recreated; CompleteBody writes the present addresses
+		body, err = engine.DropAddresses(body, p.Migration.Restore.Before.Placement.ChosenAddresses())
 	}
 	if err == nil {
 		body, err = n.admit(p, body)
@@ -264,7 +264,7 @@ func renewVolumes(body, inspection []byte, p *ledger.Placement) ([]byte, error) 
 		return nil, err
 	}
 	arriving, renamed, kept := p.Migration.ArrivingVolumes(), map[string]string{}, slices.Clone(p.Volumes)
-	changes := p.IsReviving()
+	changes := p.IsRestoring()
 	for _, m := range in.Mounts {
 		at := slices.IndexFunc(arriving, func(v ledger.MountedVolume) bool { return v.At == m.Destination })
 		isAnonymous := engine.AnonymousName.MatchString(m.Name) && !slices.Contains(p.Volumes, m.Name)
@@ -273,7 +273,7 @@ func renewVolumes(body, inspection []byte, p *ledger.Placement) ([]byte, error) 
 			renamed[m.Name], changes = arriving[at].Name, true
 		case at >= 0 && isAnonymous && m.RW && bytes.Count(body, []byte(m.Name)) == 1: // two mounts of a volume need its name
 			changes = true
-		case !p.IsReviving():
+		case !p.IsRestoring():
 			kept = append(kept, m.Name)
 		}
 	}
@@ -303,7 +303,7 @@ func (n *Runners) finishMigration(p *ledger.Placement, m *migration) error {
 
 // keepOtherCopy separates the copy that a restore does not take from the one that it does.
 func (n *Runners) keepOtherCopy(ctx context.Context, p *ledger.Placement) error {
-	if !p.IsReviving() || p.Backup == nil || p.Backup.Sound == nil || p.Backup.Sound.Node != n.Cfg.ID {
+	if !p.IsRestoring() || p.Backup == nil || p.Backup.Sound == nil || p.Backup.Sound.Node != n.Cfg.ID {
 		return nil
 	}
 	if err := n.Cfg.Files.Unshare(ctx, p.Backup.Sound.Stage); err != nil {

@@ -40,7 +40,7 @@ func (r *recorder) backUp(name string) {
 
 func (r *recorder) restore(name string) {
 	r.Helper()
-	var offer protocol.Revival
+	var offer protocol.RestoreOffer
 	r.decode(r.send(owner, "GET /ddocker/containers/"+name+"/revive", "").Body.Bytes(), &offer)
 	r.do(owner, fmt.Sprint("POST /ddocker/containers/", name, "/revive?copy=", offer.Copy), "")
 }

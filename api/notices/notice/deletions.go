@@ -140,7 +140,7 @@ func hasHeir(l *ledger.Ledger, d *loss, has *ownersBackups) bool {
 func findWayBack(l *ledger.Ledger, d *loss, has *ownersBackups) (remains, Text) {
 	if d.Kind == ledger.Volume && d.Stage != "" {
 		for _, o := range has.volumes {
-			if c := l.CopyOf(o); c != nil && c.Stage == d.Stage && !o.IsReviving() {
+			if c := l.CopyOf(o); c != nil && c.Stage == d.Stage && !o.IsRestoring() {
 				ref := d.Name
 				isNamesake := func(other *ledger.Object) bool {
 					return other != o && string(other.Called()) == d.Name

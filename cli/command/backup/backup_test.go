@@ -35,37 +35,37 @@ func TestBackupShowsChangesAndEnds(t *testing.T) {
 	}
 }
 
-// withDeadHost returns an agent that starts nb only after its copy has been revived.
-func withDeadHost(t *testing.T) (g *clitest.Agent, revived *atomic.Bool) {
-	g, revived = clitest.NewAgent(t), &atomic.Bool{}
+// withDeadHost returns an agent that starts nb only after its copy has been restored.
+func withDeadHost(t *testing.T) (g *clitest.Agent, restored *atomic.Bool) {
+	g, restored = clitest.NewAgent(t), &atomic.Bool{}
 	g.HandleFunc("POST /containers/nb/start", func(w http.ResponseWriter, _ *http.Request) {
-		if revived.Load() {
+		if restored.Load() {
 			w.WriteHeader(http.StatusNoContent)
 		} else {
 			http.Error(w, "its host does not answer", http.StatusServiceUnavailable)
 		}
 	})
 	g.HandleFunc("/ddocker/containers/nb/revive", func(w http.ResponseWriter, r *http.Request) {
-		revived.Store(r.Method == http.MethodPost && r.FormValue("copy") == "7")
-		io.WriteString(w, clitest.AsJSON(protocol.Revival{Name: "nb", From: "gpu2", Since: clitest.LongAgo, Copy: 7, To: "gpu3", At: clitest.LongAgo, Empty: []string{"sets"}}))
+		restored.Store(r.Method == http.MethodPost && r.FormValue("copy") == "7")
+		io.WriteString(w, clitest.AsJSON(protocol.RestoreOffer{Name: "nb", From: "gpu2", Since: clitest.LongAgo, Copy: 7, To: "gpu3", At: clitest.LongAgo, Empty: []string{"sets"}}))
 	})
-	return g, revived
+	return g, restored
 }
 
 func TestStartOffersTheCopyAndTakesItOnlyOnAYes(t *testing.T) {
 	for answer, code := range map[string]int{"\n": 1, "y\n": 0} {
-		g, revived := withDeadHost(t)
+		g, restored := withDeadHost(t)
 		u := g.SitsDown(t, "start", "nb")
 		u.WaitsFor("Volume sets is shared with other containers and is not in the backup")
 		u.WaitsFor("gpu2 does not answer (since 4 Mar 12:00). Restore the backup from 4 Mar 12:00 (")
 		u.WaitsFor(" old) on gpu3? (default: no): ")
 		u.Types(answer)
-		if u.LeavesWith(code); revived.Load() != (code == 0) {
+		if u.LeavesWith(code); restored.Load() != (code == 0) {
 			t.Errorf("after %q the agent got %q", answer, g.Changes())
 		}
 	}
-	g, revived := withDeadHost(t)
-	if g.Runs(t, "y\n", "start", "nb").Wants(t, 1, "", `"ddocker start --from-backup nb" restores the backup from 4 Mar 12:00`); revived.Load() {
+	g, restored := withDeadHost(t)
+	if g.Runs(t, "y\n", "start", "nb").Wants(t, 1, "", `"ddocker start --from-backup nb" restores the backup from 4 Mar 12:00`); restored.Load() {
 		t.Error("the copy was taken without a terminal")
 	}
 	g.Runs(t, "", "start", "--from-backup", "nb").Wants(t, 0, "nb\n", "Volume sets is shared", "nb is on gpu3 now")
@@ -101,7 +101,7 @@ func TestBackupListsTheCopiesOfRemovedContainersAndRemovesALastOneOnlyOnRequest(
 
 func TestStartFromBackupSetsANewerContainerAside(t *testing.T) {
 	g := clitest.NewAgent(t)
-	g.Answers("/ddocker/containers/nb/revive", http.StatusOK, clitest.AsJSON(protocol.Revival{
+	g.Answers("/ddocker/containers/nb/revive", http.StatusOK, clitest.AsJSON(protocol.RestoreOffer{
 		Name: "nb", From: "gpu2", Lost: true, Copy: 7, To: "gpu3", At: clitest.LongAgo, Newer: "abcdef0123", Replaced: map[string]string{"data": "data-replaced"},
 	}))
 	for _, path := range []string{"/containers/abcdef0123/stop", "/containers/abcdef0123/rename", "/containers/nb/start"} {
@@ -123,7 +123,7 @@ func TestARestoreOffersBothCopiesAndWarnsOfAnInconsistentOne(t *testing.T) {
 		g.Answers("POST /containers/nb/start", http.StatusNoContent, "")
 		g.HandleFunc("/ddocker/containers/nb/revive", func(w http.ResponseWriter, r *http.Request) {
 			older := &protocol.Copy{Host: "gpu3", At: clitest.LongAgo, Consistency: protocol.Consistent}
-			offer := protocol.Revival{Name: "nb", From: "gpu2", Copy: 8, To: "gpu3", At: clitest.LongAgo, Consistency: protocol.Inconsistent, Other: older}
+			offer := protocol.RestoreOffer{Name: "nb", From: "gpu2", Copy: 8, To: "gpu3", At: clitest.LongAgo, Consistency: protocol.Inconsistent, Other: older}
 			if r.FormValue(protocol.QueryConsistent) == "true" {
 				offer.Copy, offer.Consistency = 7, protocol.Consistent
 			}
@@ -180,7 +180,7 @@ func TestBackupSaysThatAVolumeHasLeftItsContainer(t *testing.T) {
 
 func TestAVolumeRestoreGivesContainersUpOnlyOnAYes(t *testing.T) {
 	g := clitest.NewAgent(t)
-	g.Answers("/ddocker/volumes/home/restore", http.StatusOK, clitest.AsJSON(protocol.Revival{Name: "home", Copy: 7, To: "gpu3", At: clitest.LongAgo, GivenUp: []string{"nb"}}))
+	g.Answers("/ddocker/volumes/home/restore", http.StatusOK, clitest.AsJSON(protocol.RestoreOffer{Name: "home", Copy: 7, To: "gpu3", At: clitest.LongAgo, GivenUp: []string{"nb"}}))
 	g.Runs(t, "", "volume", "restore", "home").Wants(t, 1, "", "give --yes")
 	g.Runs(t, "n\n", "volume", "restore", "home").Wants(t, 1, "", "nothing was restored")
 	if changes := g.Changes(); len(changes) > 0 {

@@ -38,7 +38,7 @@ func orFromBackup(ctx context.Context, a *command.App, o *startOptions, start fu
 		if err != nil {
 			return err
 		}
-		path, offer := protocol.FillPath(protocol.PathRevive, name), protocol.Revival{}
+		path, offer := protocol.FillPath(protocol.PathRestoreContainer, name), protocol.RestoreOffer{}
 		query := url.Values{protocol.QueryEarlier: {strconv.FormatBool(o.fromBackup)}}
 		if o.consistent {
 			query.Set(protocol.QueryConsistent, "true")
@@ -57,7 +57,7 @@ func orFromBackup(ctx context.Context, a *command.App, o *startOptions, start fu
 			return err
 		} else if older {
 			query.Set(protocol.QueryConsistent, "true")
-			offer = protocol.Revival{}
+			offer = protocol.RestoreOffer{}
 			if err := cluster.Decode(ctx, http.MethodGet, path, query, &offer); err != nil {
 				return err
 			}
@@ -91,7 +91,7 @@ func orFromBackup(ctx context.Context, a *command.App, o *startOptions, start fu
 }
 
 // nameNewer returns the new name of the container that has taken the name of a lost one.
-func nameNewer(offer *protocol.Revival) string {
+func nameNewer(offer *protocol.RestoreOffer) string {
 	return fmt.Sprintf("%s-replaced-%.6s", offer.Name, offer.Newer)
 }
 
@@ -106,7 +106,7 @@ func setAside(ctx context.Context, c *apiclient.Connection, id, name string) err
 }
 
 // PrefersConsistent tells of the choice between an inconsistent copy and an older one, and on a terminal asks.
-func PrefersConsistent(ctx context.Context, a *command.App, p *console.Prompt, offer *protocol.Revival) (bool, error) {
+func PrefersConsistent(ctx context.Context, a *command.App, p *console.Prompt, offer *protocol.RestoreOffer) (bool, error) {
 	older := offer.Other
 	if offer.Consistency != protocol.Inconsistent || older == nil {
 		return false, nil
@@ -122,7 +122,7 @@ func PrefersConsistent(ctx context.Context, a *command.App, p *console.Prompt, o
 }
 
 // agreeToCopy says what the start of a copy means, and returns nil if the user wants it.
-func agreeToCopy(ctx context.Context, a *command.App, p *console.Prompt, o *startOptions, offer *protocol.Revival) error {
+func agreeToCopy(ctx context.Context, a *command.App, p *console.Prompt, o *startOptions, offer *protocol.RestoreOffer) error {
 	now := time.Now()
 	fate, what := console.OneLine(describeFate(offer, now)), console.OneLine(backup.DescribeCopy(offer.At, now)+" on "+offer.To)
 	if !o.fromBackup && !console.IsTerminal(a.Stdin) {
@@ -146,7 +146,7 @@ func agreeToCopy(ctx context.Context, a *command.App, p *console.Prompt, o *star
 	return err
 }
 
-func describeFate(offer *protocol.Revival, now time.Time) string {
+func describeFate(offer *protocol.RestoreOffer, now time.Time) string {
 	if offer.Removed {
 		return offer.Name + " on " + offer.From + " was removed"
 	}
@@ -161,7 +161,7 @@ func describeFate(offer *protocol.Revival, now time.Time) string {
 }
 
 // ListGaps says in which ways the new container differs from the old one, apart from its age.
-func ListGaps(offer *protocol.Revival) (gaps []string) {
+func ListGaps(offer *protocol.RestoreOffer) (gaps []string) {
 	if offer.Consistency == protocol.Inconsistent {
 		gaps = append(gaps, "This backup is inconsistent: files changed while they were copied. Check the data before you rely on it.")
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 func TestARemovedContainerIsNotCalledLost(t *testing.T) {
-	if got := describeFate(&protocol.Revival{Name: "db", From: "gpu2", Lost: true, Removed: true}, time.Now()); got != "db on gpu2 was removed" {
+	if got := describeFate(&protocol.RestoreOffer{Name: "db", From: "gpu2", Lost: true, Removed: true}, time.Now()); got != "db on gpu2 was removed" {
 		t.Error(got)
 	}
 }

@@ -106,7 +106,7 @@ func newVolumeRestore(a *command.App) *cobra.Command {
 }
 
 func restoreVolume(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string, o restoreOptions) error {
-	path, offer := protocol.FillPath(protocol.PathVolumeRestore, name), protocol.Revival{}
+	path, offer := protocol.FillPath(protocol.PathVolumeRestore, name), protocol.RestoreOffer{}
 	query := url.Values{protocol.QueryConsistent: {strconv.FormatBool(o.consistent)}, protocol.QueryDiscard: {strconv.FormatBool(o.discard)}}
 	p := &console.Prompt{In: bufio.NewReader(a.Stdin), Out: a.Stderr, Typed: console.IsTerminal(a.Stdin)}
 	if err := cluster.Decode(ctx, http.MethodGet, path, query, &offer); err != nil {
@@ -118,7 +118,7 @@ func restoreVolume(ctx context.Context, a *command.App, cluster *apiclient.Conne
 		o.consistent = true
 		return restoreVolume(ctx, a, cluster, name, o)
 	}
-	gaps := container.ListGaps(&protocol.Revival{Consistency: offer.Consistency, Damaged: offer.Damaged, Omitted: offer.Omitted, To: offer.To})
+	gaps := container.ListGaps(&protocol.RestoreOffer{Consistency: offer.Consistency, Damaged: offer.Damaged, Omitted: offer.Omitted, To: offer.To})
 	if old := offer.Replaced[offer.Name]; old != "" {
 		gaps = append(gaps, fmt.Sprintf(`The present volume %s is not deleted, but renamed to %s. When its host has it, "ddocker run --rm -v %[2]s:/old busybox ls /old" lists its files.`, offer.Name, old))
 	}
