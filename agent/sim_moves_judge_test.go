@@ -249,7 +249,7 @@ func (c *caravan) listUnderWay() (open []string) {
 				open = append(open, p.Name+" is called, and not started")
 			}
 			for _, d := range l.Displaced() {
-				if d.Shelved.IsZero() && d.Host == m.name && slices.ContainsFunc(c.travellers, func(t *traveller) bool { return t.name == d.Name && len(t.removals)+len(t.prunes) == 0 }) {
+				if d.Retired.IsZero() && d.Host == m.name && slices.ContainsFunc(c.travellers, func(t *traveller) bool { return t.name == d.Name && len(t.removals)+len(t.prunes) == 0 }) {
 					open = append(open, "the old "+d.Name+" is not put aside")
 				}
 			}

@@ -104,7 +104,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 			}
 			if d := l.DisplacedAs(c.ID); d != nil && !d.IsOwn(l.PlacementOf(c.ID)) { // it is no leftover either, and counts as made outside until it is enlisted
 				c.Placement, c.Fresh = "", false // no start awaits it, so it keeps no GPU
-				if d.Shelved.IsZero() {
+				if d.Retired.IsZero() {
 					c.Name = host.SpareName(n.NameWithHost(d.Name), c.ID) // takes neither its old name, which is free, nor its next
 					displaced = append(displaced, *d)
 				}
@@ -176,8 +176,8 @@ func (n *Node) Reconcile(ctx context.Context) error {
 func (n *Node) planAbsent(l *ledger.Ledger, list []engine.Container) (steps []Step) {
 	for _, d := range l.Displaced() {
 		if d.Node == n.Cfg.ID && !slices.ContainsFunc(list, func(c engine.Container) bool { return c.ID == d.Container }) {
-			shelve := &ledger.Shelve{Node: d.Node, Container: d.Container, Absent: true}
-			steps = append(steps, Step{why: "releasing the resources of a missing container", name: d.Name, Command: ledger.Command{Shelve: shelve}})
+			retire := &ledger.Retire{Node: d.Node, Container: d.Container, Absent: true}
+			steps = append(steps, Step{why: "releasing the resources of a missing container", name: d.Name, Command: ledger.Command{Retire: retire}})
 		}
 	}
 	return steps

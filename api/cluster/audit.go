@@ -63,7 +63,7 @@ func (a *Cluster) showAudit(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
-	f := &auditFollower{api: a, ask: ask, sees: a.Sight(c), ends: map[string]string{}}
+	f := &auditFollower{api: a, ask: ask, sees: a.Visibility(c), ends: map[string]string{}}
 	if tail == wholeLog {
 		f.start = audit.Position{}.String()
 	}

@@ -54,7 +54,7 @@ func (a *Cluster) disksByOwner(c *fleet.Call, answers []fleet.Answer) protocol.D
 		asking.Go(func() { disks[i], missing[i] = a.readDisk(c.Context(), one) })
 	}
 	asking.Wait()
-	all, sees := protocol.Disks{Rows: []protocol.DiskRow{}, Logs: []protocol.LogRow{}, Missing: []protocol.MissingUsage{}}, a.Sight(c)
+	all, sees := protocol.Disks{Rows: []protocol.DiskRow{}, Logs: []protocol.LogRow{}, Missing: []protocol.MissingUsage{}}, a.Visibility(c)
 	for i, one := range answers {
 		if missing[i] != "" {
 			all.Missing = append(all.Missing, protocol.MissingUsage{Host: one.Name, Why: missing[i]})

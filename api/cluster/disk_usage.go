@@ -131,7 +131,7 @@ func (a *Cluster) addUsage(c *fleet.Call, all *usage, on fleet.Host, told *hostU
 			images.MergeImage(all.images, r, on)
 		}
 	}
-	sees := a.Sight(c)
+	sees := a.Visibility(c)
 	if told.Containers != nil {
 		// The only error is an engine's refusal, and this engine has answered.
 		rows, _ := a.containers.HostRows(fleet.Answer{Host: on, Body: told.Containers}, wire.Filters{}, positions, nil)

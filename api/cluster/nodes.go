@@ -172,7 +172,7 @@ func (a *Cluster) inspectNode(w http.ResponseWriter, c *fleet.Call) error {
 		row.hideNames()
 	}
 	d.Node = row.Node
-	sees := a.Sight(c)
+	sees := a.Visibility(c)
 	hides := func(r protocol.PlacedContainer) bool { return !sees(r.Owner) }
 	d.Placements, d.Outsiders = slices.DeleteFunc(d.Placements, hides), slices.DeleteFunc(d.Outsiders, hides)
 	wire.Reply(w, http.StatusOK, d)

@@ -79,7 +79,7 @@ func (a *Cluster) showNow(w http.ResponseWriter, c *fleet.Call) error {
 		head.Queue = a.why.QueueFor(c, line.rows)
 	}
 	if p.lost.number > has {
-		sees := a.Sight(c)
+		sees := a.Visibility(c)
 		head.Lost = slices.DeleteFunc(slices.Clone(p.lost.rows), func(lost protocol.NowContainer) bool { return !sees(lost.Owner) })
 	}
 	for i := range head.Queue {

@@ -147,7 +147,7 @@ func (a *Containers) nodesNamed(r *request.Rule) map[string]bool {
 
 // withContainer returns the hosts that have a container whose name or ID, also an old one, matches the rule.
 func (a *Containers) withContainer(c *fleet.Call, r *request.Rule, p *ledger.Placement) map[string]bool {
-	has, sees := map[string]bool{}, a.Sight(c)
+	has, sees := map[string]bool{}, a.Visibility(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		counts := countFor(l, p, r)
 		for _, n := range l.Nodes() {
@@ -165,7 +165,7 @@ func (a *Containers) withContainer(c *fleet.Call, r *request.Rule, p *ledger.Pla
 // withImage returns the hosts that have an image whose ID or name, with or without its tag,
 // matches the rule.
 func (a *Containers) withImage(c *fleet.Call, r *request.Rule) map[string]bool {
-	has, onlyOwn, sees := map[string]bool{}, a.OnlyOwn(c), a.Sight(c)
+	has, onlyOwn, sees := map[string]bool{}, a.OnlyOwn(c), a.Visibility(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, n := range l.Nodes() {
 			for _, h := range n.Observed.Images {
@@ -196,7 +196,7 @@ func withoutTag(name string) string {
 // withLabel returns the hosts that have a container with the rule's label. Engines are asked,
 // because the ledger does not have all labels.
 func (a *Containers) withLabel(c *fleet.Call, r *request.Rule, p *ledger.Placement) (map[string]bool, error) {
-	has, onlyOwn, sees := map[string]bool{}, a.OnlyOwn(c), a.Sight(c)
+	has, onlyOwn, sees := map[string]bool{}, a.OnlyOwn(c), a.Visibility(c)
 	query := url.Values{"all": {"1"}, "filters": {wire.Filters{"label": {r.Key}}.String()}}
 	type box struct {
 		ID     string

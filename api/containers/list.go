@@ -72,7 +72,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 	moving := ledger.See(a.Cfg.Log, (*ledger.Ledger).Migrating)
 	query.Set("filters", f.String())
 	var rows []containerRow
-	sees := a.Sight(c)
+	sees := a.Visibility(c)
 	awaitFigures := a.askFigures(c)
 	answers := a.Hosts.Each(c.Context(), c.EnginePath(""), query)
 	figures := awaitFigures()

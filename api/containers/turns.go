@@ -32,7 +32,7 @@ func (a *Containers) askFigures(c *fleet.Call) (await func() *preemptionFigures)
 	if !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Settings().Limits != nil || l.HasPreemptions() }) {
 		return func() *preemptionFigures { return &preemptionFigures{view: a.View()} }
 	}
-	answer, sees := make(chan status.Runs, 1), a.Sight(c)
+	answer, sees := make(chan status.Runs, 1), a.Visibility(c)
 	go func() { answer <- a.AskRunning(c.Context(), fleet.EveryNode) }()
 	return func() *preemptionFigures {
 		running, all := <-answer, &preemptionFigures{prospects: map[string]*protocol.Prospect{}, view: a.View()}
@@ -55,7 +55,7 @@ func (a *Containers) askFigures(c *fleet.Call) (await func() *preemptionFigures)
 
 // ReadStandings asks the holders, and returns the standings of placements as the caller may see them. Each may be nil.
 func (a *Containers) ReadStandings(c *fleet.Call, list ...*ledger.Placement) []*protocol.Standing {
-	running, all, sees := a.AskHolders(c.Context(), list), make([]*protocol.Standing, len(list)), a.Sight(c)
+	running, all, sees := a.AskHolders(c.Context(), list), make([]*protocol.Standing, len(list)), a.Visibility(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		view := status.NewStandings(l, running, time.Now())
 		for i, p := range list {

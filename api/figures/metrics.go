@@ -28,7 +28,7 @@ type scrape struct {
 
 // metrics answers from memory. It asks neither the engine nor another host.
 func (a figures) metrics(w http.ResponseWriter, c *fleet.Call) error {
-	s := &scrape{prometheus.NewRegistry(), map[string]*prometheus.GaugeVec{}, a.Cfg.Name, a.Sight(c)}
+	s := &scrape{prometheus.NewRegistry(), map[string]*prometheus.GaugeVec{}, a.Cfg.Name, a.Visibility(c)}
 	s.registry.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	s.add("build_info", "Always 1; the label has the agent's version.", 1, "version", a.Cfg.Version)
 

@@ -59,7 +59,7 @@ func (a *Fleet) read(c *Call, t ledger.Target, pings bool) (Reading, error) {
 	t, moving := a.followMove(c, t)
 	r := Reading{Facts: status.Facts{Record: a.Record(t)}}
 	absent := func(reach status.Reach, why error, mayServe bool) (Reading, error) {
-		r.Reach, r.Away = reach, &Absence{Refusal: why, Says: wire.SentenceOf(why).For(a.Sight(c)), MayServe: mayServe}
+		r.Reach, r.Away = reach, &Absence{Refusal: why, Says: wire.SentenceOf(why).For(a.Visibility(c)), MayServe: mayServe}
 		return r, nil
 	}
 	if moving != nil {

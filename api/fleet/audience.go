@@ -21,7 +21,7 @@ func (a *Fleet) Tell(c *Call, s ledger.Sentence) string {
 			whole = append(whole, ledger.See(a.Cfg.Log, splitMessage(p.Words).lookUpOwners)...)
 		}
 	}
-	return whole.For(a.Sight(c))
+	return whole.For(a.Visibility(c))
 }
 
 // audience writes the answer for a caller who sees only the caller's own things. It keeps back a

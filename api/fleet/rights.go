@@ -62,8 +62,8 @@ func (a *Fleet) OnlyOwn(c *Call) (only bool) {
 	return only && !a.Who(c).Admin()
 }
 
-// Sight returns a function that reports whether the caller sees the things of an owner.
-func (a *Fleet) Sight(c *Call) func(owner string) bool {
+// Visibility returns a function that reports whether the caller sees the things of an owner.
+func (a *Fleet) Visibility(c *Call) func(owner string) bool {
 	if !a.OnlyOwn(c) {
 		return func(string) bool { return true }
 	}
@@ -73,7 +73,7 @@ func (a *Fleet) Sight(c *Call) func(owner string) bool {
 
 // SeesOf reports whether the caller sees the things of the owner.
 func (a *Fleet) SeesOf(c *Call, owner string) bool {
-	return a.Sight(c)(owner)
+	return a.Visibility(c)(owner)
 }
 
 // SeesContainer reports whether a container belongs to an owner whose things are seen.

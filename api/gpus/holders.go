@@ -43,7 +43,7 @@ func (a *GPUs) AddHolders(c *fleet.Call, r *sched.Request, err error) error {
 	}
 	var words []string
 	holders, shares := a.holding(r) // first: a container that starts in between is then not taken for a stopped one
-	sees, stopped := a.Sight(c), a.ListStopped(c.Context())
+	sees, stopped := a.Visibility(c), a.ListStopped(c.Context())
 	for _, h := range holders {
 		switch {
 		case !sees(h.Owner):

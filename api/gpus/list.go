@@ -160,7 +160,7 @@ func (a *GPUs) hideOthers(c *fleet.Call, rows []gpuRow) {
 	if !a.OnlyOwn(c) {
 		return
 	}
-	sees := a.Sight(c)
+	sees := a.Visibility(c)
 	for i := range rows {
 		r := &rows[i]
 		if r.Shares = HideShares(r.Shares, sees); len(r.Shares) > 0 {

@@ -55,7 +55,7 @@ func (a *Images) listImages(w http.ResponseWriter, c *fleet.Call) error {
 
 // ImageUsers counts the containers of each image that the caller may see, by image ID.
 func (a *Images) ImageUsers(c *fleet.Call) (users map[string]int) {
-	sees := a.Sight(c)
+	sees := a.Visibility(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) { users = l.ImageUsers(sees) })
 	return users
 }

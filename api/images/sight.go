@@ -112,7 +112,7 @@ func (a *Images) VisibleImages(c *fleet.Call, list []*ListedImage) []*ListedImag
 	if !a.OnlyOwn(c) {
 		return list
 	}
-	sees := a.Sight(c)
+	sees := a.Visibility(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		list = slices.DeleteFunc(list, func(i *ListedImage) bool {
 			all := len(i.tags)
@@ -169,7 +169,7 @@ func (a *Images) ownImage(c *fleet.Call, told []byte) []byte {
 		}
 		list = []wire.Row{one}
 	}
-	sees := a.Sight(c)
+	sees := a.Visibility(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, r := range list {
 			for _, key := range []string{"RepoTags", "Tags"} {

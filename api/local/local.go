@@ -175,8 +175,8 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case PathSettle:
 		l.settle(w, r)
 		return
-	case PathFurnish:
-		l.furnish(w, r)
+	case PathPrepare:
+		l.prepare(w, r)
 		return
 	case PathClear:
 		l.clearUp(w, r)

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// PathFurnish makes a node's engine create a network of the cluster, unless it has it.
-	PathFurnish = "/ddocker/local/furnish"
+	// PathPrepare makes a node's engine create a network of the cluster, unless it has it.
+	PathPrepare = "/ddocker/local/furnish"
 	// PathClear makes a node's engine remove what is left of a network or a volume that was removed
 	// from the cluster.
 	PathClear = "/ddocker/local/clear"
@@ -22,9 +22,9 @@ const (
 	PathDepart  = "/ddocker/local/depart"
 )
 
-// furnish makes sure that this engine has a network of the cluster, and answers with the network's
+// prepare makes sure that this engine has a network of the cluster, and answers with the network's
 // ID.
-func (l *Local) furnish(w http.ResponseWriter, r *http.Request) {
+func (l *Local) prepare(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	l.catchUp(r.Context(), query.Get(wire.QueryIndex))
 	err := l.Cfg.Node.EnsureNetwork(r.Context(), query.Get("name"))

@@ -41,7 +41,7 @@ type planner struct {
 	p     *ledger.Placement
 	asked protocol.MoveRequest
 	by    fleet.Caller
-	owner *fleet.Call // for what depends on the owner's sight and variables
+	owner *fleet.Call // for what depends on what the owner sees, and on variables
 
 	inspection struct {
 		Image  string

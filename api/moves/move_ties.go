@@ -145,7 +145,7 @@ func (m *planner) listNeighbours(ctx context.Context) (list []container.Summary,
 
 // nameNeighbour returns words for another container that the owner of the moving one may read.
 func (m *planner) nameNeighbour(id, name string) string {
-	sees := m.Sight(m.owner)
+	sees := m.Visibility(m.owner)
 	if m.OnlyOwn(m.owner) && !ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return fleet.SeesContainer(l, sees, id) }) {
 		return ledger.HiddenContainer
 	}

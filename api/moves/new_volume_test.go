@@ -29,14 +29,14 @@ func withNewVolume(t *testing.T, play func(v newVolume)) {
 		if w.HostsWithObject("work")[0] != v.first.ID {
 			v.first, v.second = v.second, v.first
 		}
-		w.Settle()                                                                   // so that the volume's event causes no reconciliation later
-		if err := v.first.Node.Objects.Furnishing.Acquire(w.Context()); err != nil { // and no regular one removes the volume yet
+		w.Settle()                                                                  // so that the volume's event causes no reconciliation later
+		if err := v.first.Node.Objects.Preparing.Acquire(w.Context()); err != nil { // and no regular one removes the volume yet
 			t.Fatal(err)
 		}
 		v.second.Create("nb", `{"Image":"busybox","Env":["constraint:node==~`+v.second.API.Cfg.Name+`"],"HostConfig":{"Binds":["work:/data"]}}`)
 		w.CopyFile("nb", "/data")
 		apitest.WantList(t, "hosts with the volume", w.HostsWithObject("work"), "id-n1", "id-n2")
-		v.first.Node.Objects.Furnishing.Release()
+		v.first.Node.Objects.Preparing.Release()
 		play(v)
 	})
 }

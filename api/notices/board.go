@@ -92,7 +92,7 @@ func (b *Board) listFor(c *fleet.Call) []notice.Notice {
 		b.mu.Unlock()
 	}
 	gets := func(owner string) bool { return owner == "" && who.Admin() || owner != "" && owner == who.Name }
-	return b.list(notice.Reader{Gets: gets, Sees: b.Sight(c)})
+	return b.list(notice.Reader{Gets: gets, Sees: b.Visibility(c)})
 }
 
 // list returns a reader's notices, oldest first. It asks no other node.

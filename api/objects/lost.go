@@ -116,7 +116,7 @@ func (a *Objects) lostVolumeRows(c *fleet.Call, owners wire.OwnerFilter) (rows [
 	if err != nil {
 		return nil, nil, wire.Invalid("invalid filter: %s", err)
 	}
-	sees, names := a.Sight(c), a.CallVolumes(c)
+	sees, names := a.Visibility(c), a.CallVolumes(c)
 	for _, lost := range ledger.See(a.Cfg.Log, (*ledger.Ledger).LostVolumes) {
 		r := rowOf(lost.Object)
 		// As one in use, it is not removed by scripts that remove all dangling volumes.

@@ -16,7 +16,7 @@ func (a *Objects) WarnOfNamesake(c *fleet.Call, name ledger.VolumeName, volume s
 	if old := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.LeftVolume(volume) }); old != nil && string(name) == volume {
 		return fmt.Sprintf(`volume %s was replaced or given up, and its owner now calls it %s: see "ddocker volume ls"`, name, old.Called())
 	}
-	who, sees := a.Who(c), a.Sight(c)
+	who, sees := a.Who(c), a.Visibility(c)
 	isNew, other := false, ""
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		o := l.VolumeNamed(volume)

@@ -447,7 +447,7 @@ func (a *Objects) ensureNetwork(ctx context.Context, t attachment, joins string)
 	if query.Set("name", name); joins != "" {
 		query.Set(local.QueryPlacement, joins)
 	}
-	answer, err := a.Request(ctx, wire.Post, node, local.PathFurnish, query, nil)
+	answer, err := a.Request(ctx, wire.Post, node, local.PathPrepare, query, nil)
 	if err != nil {
 		return "", err
 	}

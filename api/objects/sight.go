@@ -135,7 +135,7 @@ func (a *Objects) MaySeeObject(c *fleet.Call, kind ledger.Kind, r wire.Row) bool
 		return true
 	}
 	owner := a.OwnerOfObject(kind, name)
-	return a.Sight(c)(owner)
+	return a.Visibility(c)(owner)
 }
 
 // hideContainers removes the containers that the caller may not see from a network's row.
@@ -145,7 +145,7 @@ func (a *Objects) hideContainers(c *fleet.Call, r wire.Row) {
 	}
 	var all wire.Row
 	json.Unmarshal(r["Containers"], &all) // if it is not an object, no container is shown
-	sees := a.Sight(c)
+	sees := a.Visibility(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		maps.DeleteFunc(all, func(id string, _ json.RawMessage) bool { return !fleet.SeesContainer(l, sees, id) })
 	})

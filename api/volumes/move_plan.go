@@ -61,7 +61,7 @@ func (a *Volumes) PlanMove(c *fleet.Call, name, host string) (plan PlannedMove, 
 	}
 	plan.To, plan.Bytes, plan.Files = a.Hosts.Name(to), v.Size.Bytes(), v.Size.Files
 	plan.Start = ledger.StartTransfer{Volumes: []string{o.Name}, To: to, By: a.Who(c).Name}
-	sees := a.Sight(c)
+	sees := a.Visibility(c)
 	plan.Behind = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string { return listBehind(l, o, sees) })
 	return plan, nil
 }
@@ -102,7 +102,7 @@ func (a *Volumes) refuseStay(c *fleet.Call, o *ledger.Object, v fleet.Verdict, h
 	case v.Stay == fleet.StayUnreachable:
 		return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: why + `: see "ddocker nodes"` + a.CallVolumes(c).InText(a.Objects.AdviseVolume(o.Name))}
 	case v.Stay == fleet.StayRunning, isPinnedBy(ledger.PinUser):
-		sees := a.Sight(c) // takes the ledger's lock itself
+		sees := a.Visibility(c) // takes the ledger's lock itself
 		return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return refuseInUse(l, o, v, host, sees) })
 	}
 	return &ledger.Refusal{Code: ledger.Conflict, Message: v.Why + ": try again later"}

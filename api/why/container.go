@@ -114,7 +114,7 @@ func (a *Explainer) askDetails(c *fleet.Call, f *status.Facts) status.Details {
 
 // explainPlaced says where a container is that holds its resources.
 func (a *Explainer) explainPlaced(c *fleet.Call, x *protocol.Explanation, s *status.Status) {
-	p, sees := s.Placement, a.Sight(c)
+	p, sees := s.Placement, a.Visibility(c)
 	if !s.Has(protocol.ConditionAwaitsFiles) {
 		x.Verdict, x.Host = protocol.VerdictNow, s.Host
 	}

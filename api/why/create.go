@@ -35,7 +35,7 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) error {
 	if wire.ParseBool(c.URL.Query().Get("check")) {
 		return a.checkCreate(w, c, r)
 	}
-	sees := a.Sight(c)
+	sees := a.Visibility(c)
 	way, queued := a.findNewWayOut(c, r)
 	x, waits := protocol.Explanation{Wants: describeWants(&r.Request), Hosts: []protocol.HostReason{}}, false
 	x.Size, x.Verdict = new(request.CountRequested(&r.Request)), protocol.VerdictLater

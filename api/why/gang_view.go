@@ -143,7 +143,7 @@ func (a *Explainer) explainGang(c *fleet.Call, p *ledger.Placement) (says string
 	if p.Gang() == nil {
 		return ""
 	}
-	sees := a.Sight(c)
+	sees := a.Visibility(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if p = l.Placement(p.ID); p.Gang() == nil {
 			return

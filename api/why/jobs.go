@@ -23,7 +23,7 @@ func (a *Explainer) listJobs(w http.ResponseWriter, c *fleet.Call) error {
 	if _, err := a.readJobs(c); err != nil {
 		return err
 	}
-	jobs, caller := a.Jobs(a.Sight(c)), a.Who(c).Name
+	jobs, caller := a.Jobs(a.Visibility(c)), a.Who(c).Name
 	for i := range jobs {
 		jobs[i].Own = new(jobs[i].User == caller)
 	}
@@ -37,7 +37,7 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
-	sees, running := a.Sight(c), status.Runs(nil)
+	sees, running := a.Visibility(c), status.Runs(nil)
 	if wire.ParseBool(c.URL.Query().Get("standing")) {
 		members := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Members(c.Ref) })
 		running = a.containers.AskHolders(c.Context(), members)

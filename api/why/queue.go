@@ -39,7 +39,7 @@ func (a *Explainer) listQueue(w http.ResponseWriter, c *fleet.Call) error {
 
 // QueueFor returns the queue without the names that the caller may not see.
 func (a *Explainer) QueueFor(c *fleet.Call, queue []Waiter) []protocol.Waiting {
-	rows, onlyOwn, sees := make([]protocol.Waiting, len(queue)), a.OnlyOwn(c), a.Sight(c)
+	rows, onlyOwn, sees := make([]protocol.Waiting, len(queue)), a.OnlyOwn(c), a.Visibility(c)
 	for i, w := range queue {
 		switch {
 		case !sees(w.User):

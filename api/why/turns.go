@@ -22,7 +22,7 @@ func (a *Explainer) explainPreemption(c *fleet.Call, x *protocol.Explanation, w 
 			}
 		}
 	})
-	running, sees := a.AskRunning(c.Context(), func(string) bool { return len(nodes) > 0 }), a.Sight(c)
+	running, sees := a.AskRunning(c.Context(), func(string) bool { return len(nodes) > 0 }), a.Visibility(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		view := status.NewStandings(l, running, time.Now())
 		for _, h := range x.Hosts {

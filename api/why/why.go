@@ -15,7 +15,7 @@ import (
 
 // explainResting says where a container that holds no resources could run.
 func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *status.Status) {
-	p, now, sees := s.Placement, time.Now(), a.Sight(c)
+	p, now, sees := s.Placement, time.Now(), a.Visibility(c)
 	r, way := reservationOf(asRoaming(p)), a.findWayOut(c, p)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		may := map[string]bool{p.Node: true}

@@ -92,10 +92,10 @@ type Command struct {
 	Entrust          *Entrust          `json:"entrust,omitempty"`
 	Deposit          *Deposit          `json:"deposit,omitempty"`
 	Verify           *Verify           `json:"verify,omitempty"`
-	Sight            *Sight            `json:"sight,omitempty"`
+	ReportState      *ReportState      `json:"sight,omitempty"`
 	CountLag         *CountLag         `json:"countLag,omitempty"`
 	RestoreContainer *RestoreContainer `json:"revive,omitempty"`
-	Shelve           *Shelve           `json:"shelve,omitempty"`
+	Retire           *Retire           `json:"shelve,omitempty"`
 	Displace         *Displace         `json:"displace,omitempty"`
 	Enlist           *Enlist           `json:"enlist,omitempty"`
 

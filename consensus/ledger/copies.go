@@ -41,7 +41,7 @@ type Copy struct {
 	Loss    Loss                `json:"loss,omitempty"`
 	// Added are the named volumes that a recreate has added since. The container in the copy does not mount them.
 	Added []string `json:"added,omitempty"`
-	// Setup is that of the placement's [Sighting] when the keeper began.
+	// Setup is that of the placement's [StateReport] when the keeper began.
 	Setup string `json:"setup,omitempty"`
 	Lag   Lag    `json:"lag,omitzero"`
 }

@@ -10,14 +10,14 @@ import (
 	"ddocker/sched"
 )
 
-// maxDisplaced is how many displaced containers are remembered. Those that are shelved are forgotten first.
+// maxDisplaced is how many displaced containers are remembered. Those that are retired are forgotten first.
 const maxDisplaced = 1024
 
 const labelNumber = "com.docker.compose.container-number"
 
 // Displaced is a container whose placement has gone to its copy, or was given up. Whichever node has it stops it, and gives it
 // another name. A lost container that finds its place taken when it comes back is recorded without Placement and Copied, and as
-// shelved.
+// retired.
 type Displaced struct {
 	Container string `json:"container"`
 	Placement string `json:"placement"`
@@ -27,14 +27,14 @@ type Displaced struct {
 	// now. Copied is when that was made.
 	Volumes []string  `json:"volumes,omitempty"`
 	Copied  time.Time `json:"copied"`
-	// Shelved is the leader's time when its node had done so.
-	Shelved time.Time `json:"shelved,omitzero"`
-	// Holds is what it may still be using on Node, until it is shelved.
+	// Retired is the leader's time when its node had done so.
+	Retired time.Time `json:"shelved,omitzero"`
+	// Holds is what it may still be using on Node, until it is retired.
 	Node  string       `json:"node,omitempty"`
 	Holds *sched.Grant `json:"holds,omitempty"`
-	// Former is its placement before a failover without a backup, as long as [Shelve.Resume] may bring that back.
+	// Former is its placement before a failover without a backup, as long as [Retire.Resume] may bring that back.
 	Former *Placement `json:"former,omitempty"`
-	// End is as in Shelve.
+	// End is as in Retire.
 	End *End `json:"end,omitempty"`
 	// GivenUp says that it has no successor: see [Displace]. Service is then [ServiceOf] its labels, as long as the next
 	// container of that service needs its anonymous volumes.
@@ -42,12 +42,12 @@ type Displaced struct {
 	Service string `json:"service,omitempty"`
 }
 
-// IsOwn reports whether a placement, which may be nil, is the displaced container's own. Until the container is shelved, its ID
+// IsOwn reports whether a placement, which may be nil, is the displaced container's own. Until the container is retired, its ID
 // leads to its successor, which may be displaced in turn.
 func (d *Displaced) IsOwn(p *Placement) bool { return p != nil && p.Displaced && p.ID != d.Placement }
 
-// Shelve records that a displaced container is stopped and renamed. Only its node sends it.
-type Shelve struct {
+// Retire records that a displaced container is stopped and renamed. Only its node sends it.
+type Retire struct {
 	Node      string `json:"node"`
 	Container string `json:"container"`
 	// Absent says that the engine lacks the container. That only drops [Displaced.Holds] and Former: the container may still come back.
@@ -252,7 +252,7 @@ func (l *Ledger) addDisplaced(d Displaced) {
 		l.displaced = except(l.displaced, func(other *Displaced) bool { return other.Container == d.Container })
 	}
 	oldest := l.displaced[:min(1, len(l.displaced))]
-	l.displaced = bounded(append(slices.Clone(l.displaced), d), maxDisplaced, func(d *Displaced) bool { return !d.Shelved.IsZero() })
+	l.displaced = bounded(append(slices.Clone(l.displaced), d), maxDisplaced, func(d *Displaced) bool { return !d.Retired.IsZero() })
 	for _, forgotten := range oldest { // only the oldest can be dropped while it holds something
 		if forgotten.Holds != nil && l.DisplacedAs(forgotten.Container) == nil {
 			l.recount(forgotten.Node)
@@ -325,8 +325,8 @@ func (l *Ledger) disown(container, successor string) {
 	}
 }
 
-func (l *Ledger) shelve(c *Shelve) Result {
-	at := slices.IndexFunc(l.displaced, func(d Displaced) bool { return d.Container == c.Container && d.Shelved.IsZero() })
+func (l *Ledger) retire(c *Retire) Result {
+	at := slices.IndexFunc(l.displaced, func(d Displaced) bool { return d.Container == c.Container && d.Retired.IsZero() })
 	if at < 0 {
 		return Result{}
 	}
@@ -340,7 +340,7 @@ func (l *Ledger) shelve(c *Shelve) Result {
 	if d.Node, d.Holds, d.Former = "", nil, nil; c.Absent {
 		return Result{}
 	}
-	d.Shelved, d.Host, d.End = l.at.UTC(), l.NodeName(c.Node), c.End
+	d.Retired, d.Host, d.End = l.at.UTC(), l.NodeName(c.Node), c.End
 	l.disown(d.Container, d.Placement)
 	if p := l.placements[d.Placement]; p != nil {
 		l.give(d.Container, p.Owner)

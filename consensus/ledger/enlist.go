@@ -29,9 +29,9 @@ type Enlist struct {
 }
 
 // MayEnlist reports whether a stray can get a placement now. It cannot before all nodes read Enlist, nor while it is about to
-// be shelved or adopted.
+// be retired or adopted.
 func (l *Ledger) MayEnlist(container string) bool {
-	if d := l.DisplacedAs(container); d != nil && d.Shelved.IsZero() {
+	if d := l.DisplacedAs(container); d != nil && d.Retired.IsZero() {
 		return false
 	}
 	if p := l.PlacementOf(container); p != nil && (p.Container == container || p.IsMigrating()) {

@@ -51,7 +51,7 @@ func (l *Ledger) mayResume(d *Displaced) bool {
 }
 
 // resume takes a failover back: the displaced container is the placement's again, and its successor is a remnant. If that is not
-// possible, it never will be, because the node goes on to shelve the container.
+// possible, it never will be, because the node goes on to retire the container.
 func (l *Ledger) resume(d Displaced, node string) {
 	if l.changeDisplaced(d.Container, func(d *Displaced) { d.Former = nil }); node != d.Node || !l.mayResume(&d) {
 		return

@@ -39,7 +39,7 @@ func (t *Things) ofTransfers() bool {
 
 // forgetMigrations takes from the copy of a placement what only its own cluster can use.
 func (p *Placement) forgetMigrations() {
-	p.Bare, p.Seen = nil, Sighting{} // its host may join again long after its standby
+	p.Bare, p.Seen = nil, StateReport{} // its host may join again long after its standby
 	if p.Migration, p.Migrated = nil, nil; p.HasQueueEntry() {
 		entry := *p.QueueEntry
 		entry.Roam, entry.Follows, entry.Soft, entry.GPUs = nil, false, false, nil

@@ -225,10 +225,10 @@ type Placement struct {
 	// that the user has named no delay, so that it changes when a backup begins or ends.
 	Failover   time.Duration `json:"failover,omitempty"`
 	UsualDelay bool          `json:"usualDelay,omitempty"`
-	// Seen and Bare are what a failover needs: see [Sighting] and [Placement.Copying]. Failovers are the latest, oldest first.
-	Seen      Sighting   `json:"seen,omitzero"`
-	Bare      *Backup    `json:"bare,omitempty"`
-	Failovers []Failover `json:"failovers,omitempty"`
+	// Seen and Bare are what a failover needs: see [StateReport] and [Placement.Copying]. Failovers are the latest, oldest first.
+	Seen      StateReport `json:"seen,omitzero"`
+	Bare      *Backup     `json:"bare,omitempty"`
+	Failovers []Failover  `json:"failovers,omitempty"`
 	// Displaced says that another container has taken its place, with the same labels and names of volumes: see [Enlist].
 	Displaced bool `json:"displaced,omitempty"`
 	// Holdup may be of an evacuation that has ended: see [Ledger.HoldupOf].

@@ -72,7 +72,7 @@ func (l *Ledger) giveUpVolume(c *ForgetVolume) *Refusal {
 	if !l.MayGiveUp() || !isOwn || o.Cache || o.IsLeft() {
 		return nil
 	}
-	isMounted := slices.ContainsFunc(l.displaced, func(d Displaced) bool { return d.Shelved.IsZero() && slices.Contains(d.Volumes, c.Name) })
+	isMounted := slices.ContainsFunc(l.displaced, func(d Displaced) bool { return d.Retired.IsZero() && slices.Contains(d.Volumes, c.Name) })
 	isMounted = isMounted || slices.ContainsFunc(l.lost, func(p LostEntry) bool { return !p.Quiet && !p.Missing && slices.Contains(p.Placement.Volumes, c.Name) })
 	isMounted = isMounted || o.Filled && l.uses.count(o.key()) > 0 // a new volume of the name would not know their placeholders
 	switch isLost := l.LostVolume(c.Name) != nil; {

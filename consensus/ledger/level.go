@@ -418,8 +418,8 @@ func (c *Command) ofLevel20() bool {
 		return c.Inherit.ofLevel20()
 	case c.Stop != nil:
 		return c.Stop.Owed || c.Stop.Done
-	case c.Shelve != nil:
-		return c.Shelve.Absent || c.Shelve.Resume || c.Shelve.End != nil
+	case c.Retire != nil:
+		return c.Retire.Absent || c.Retire.Resume || c.Retire.End != nil
 	case c.ForgetVolume != nil:
 		return c.ForgetVolume.Present
 	}

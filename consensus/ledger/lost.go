@@ -195,7 +195,7 @@ func (l *Ledger) adopt(c *Adopt) Result {
 
 // MayAdopt reports whether the container can be that of the lost placement, and is no other's.
 func (l *Ledger) MayAdopt(lost *Placement, container string) bool {
-	if d := l.DisplacedAs(container); d != nil && d.GivenUp && d.Shelved.IsZero() {
+	if d := l.DisplacedAs(container); d != nil && d.GivenUp && d.Retired.IsZero() {
 		return false
 	}
 	return container != "" && (!lost.IsMade() || lost.Container == container) && l.placements[lost.ID] == nil && l.placements[l.containers[container]] == nil

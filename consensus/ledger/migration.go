@@ -100,7 +100,7 @@ type Migrated struct {
 	Started string `json:"started,omitempty"`
 	// Why says why it was aborted. It is empty if the container has arrived.
 	Why string `json:"why,omitempty"`
-	// Resumed says that it was a failover, which was taken back: see [Shelve.Resume].
+	// Resumed says that it was a failover, which was taken back: see [Retire.Resume].
 	Resumed bool `json:"resumed,omitempty"`
 }
 

@@ -105,7 +105,7 @@ func (l *Ledger) Record(t Target) Record {
 		r.Lifecycle = Replaced
 	}
 	if d := l.DisplacedEntry(t); d != nil {
-		r.Since, r.Past = d.Shelved, l.pastOf(d)
+		r.Since, r.Past = d.Retired, l.pastOf(d)
 		if d.GivenUp {
 			r.Lifecycle = GivenUp
 		}
@@ -123,7 +123,7 @@ func (l *Ledger) pastOf(d *Displaced) Past {
 // recordOfDisplaced returns the record of a displaced container under its former name.
 func (l *Ledger) recordOfDisplaced(d *Displaced, as Lifecycle, owner string) Record {
 	t := Target{Container: d.Container, Name: d.Name, GivenTo: owner}
-	return Record{Target: t, Lifecycle: as, Host: d.Host, Since: d.Shelved, Past: l.pastOf(d)}
+	return Record{Target: t, Lifecycle: as, Host: d.Host, Since: d.Retired, Past: l.pastOf(d)}
 }
 
 func (p *LostEntry) lifecycle() Lifecycle {
@@ -155,10 +155,10 @@ func (l *Ledger) Records(among Lifecycle) (list []Record) {
 	}
 	for i := range l.displaced {
 		d := &l.displaced[i]
-		if d.Shelved.IsZero() && Stranded.Is(among) {
+		if d.Retired.IsZero() && Stranded.Is(among) {
 			list = append(list, l.recordOfDisplaced(d, Stranded, l.given[d.Container]))
 		}
-		if d.Shelved.IsZero() || !Old.Is(among) {
+		if d.Retired.IsZero() || !Old.Is(among) {
 			continue
 		}
 		if r := l.findRetired(d); r.Is(among) && r.Past.Container == d.Container {
@@ -201,7 +201,7 @@ func (l *Ledger) Find(ref string, among Lifecycle) (Record, *Refusal) {
 			return lost.Record(), nil
 		}
 	}
-	if d := l.DisplacedAs(ref); d != nil && d.Shelved.IsZero() && Stranded.Is(among) {
+	if d := l.DisplacedAs(ref); d != nil && d.Retired.IsZero() && Stranded.Is(among) {
 		return l.recordOfDisplaced(d, Stranded, l.given[ref]), nil
 	}
 	return Record{}, refusal

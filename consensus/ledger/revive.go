@@ -317,7 +317,7 @@ func (plan *ContainerRestorePlan) newPlacement() *Placement {
 	p.Was = append(slices.Clone(p.Was), Instance{Node: p.Node, ID: p.Container})
 	p.Node, p.Container, p.Request, p.Grant, p.Written = plan.Copy.Node, "", anywhere(p.Request), plan.place, true
 	p.QueueEntry, p.Preemption, p.Replaces, p.Start, p.Why, p.Restart = nil, nil, "", "", "", cmp.Or(p.Restart, plan.Copy.Restart)
-	p.Name, p.Seen, p.Clients = plan.Name, Sighting{}, 0
+	p.Name, p.Seen, p.Clients = plan.Name, StateReport{}, 0
 	p.Volumes = except(p.Volumes, func(name *string) bool {
 		return plan.Renamed[*name] != "" || slices.Contains(plan.Copy.Added, *name) || slices.ContainsFunc(without, func(v MountedVolume) bool { return v.Name == *name })
 	})

@@ -42,8 +42,8 @@ func (s *script) runBackup(verb string, a args) string {
 	case "revive":
 		c.RestoreContainer = &RestoreContainer{Placement: p.ID, Copy: cmp.Or(s.ledger.CopyOf(p), &Copy{}).Index}
 	case "sight":
-		c.Sight = &Sight{Placement: p.ID, Node: p.Node, Container: p.Container, Sighting: Sighting{!a.has("ended"), a.has("paused"), cmp.Or(a.key("setup"), "first")}}
-		c.Sight.Interrupted = a.has("interrupted")
+		c.ReportState = &ReportState{Placement: p.ID, Node: p.Node, Container: p.Container, StateReport: StateReport{!a.has("ended"), a.has("paused"), cmp.Or(a.key("setup"), "first")}}
+		c.ReportState.Interrupted = a.has("interrupted")
 	case "lag":
 		c.CountLag = &CountLag{Placement: p.ID, Node: p.Node}
 	case "failover":
@@ -53,7 +53,7 @@ func (s *script) runBackup(verb string, a args) string {
 			c.RestoreContainer.Run = a.run()
 		}
 	case "shelve":
-		c.Shelve = &Shelve{Container: a.word(0), Node: a.key("on"), Absent: a.has("absent"), Resume: a.has("resume")}
+		c.Retire = &Retire{Container: a.word(0), Node: a.key("on"), Absent: a.has("absent"), Resume: a.has("resume")}
 	case "displace":
 		c.Displace = &Displace{Placement: p.ID, Node: cmp.Or(a.key("on"), p.Node), Run: p.Run}
 	case "enlist":
@@ -102,7 +102,7 @@ func backupState(b *strings.Builder, l *Ledger) {
 		}
 	}
 	for _, d := range l.displaced {
-		fmt.Fprintf(b, "container %s of %s on %s is displaced with %v, shelved: %t\n", d.Container, cmp.Or(l.given[d.Container], "no user"), d.Host, d.Volumes, !d.Shelved.IsZero())
+		fmt.Fprintf(b, "container %s of %s on %s is displaced with %v, shelved: %t\n", d.Container, cmp.Or(l.given[d.Container], "no user"), d.Host, d.Volumes, !d.Retired.IsZero())
 	}
 }
 
@@ -113,7 +113,7 @@ func drawBackup(t *rapid.T, l *Ledger, p *Placement, node string) Command {
 	}
 	switch {
 	case len(l.displaced) > 0 && rapid.Bool().Draw(t, "shelve"):
-		return Command{Shelve: &Shelve{Node: node, Container: l.displaced[len(l.displaced)-1].Container}}
+		return Command{Retire: &Retire{Node: node, Container: l.displaced[len(l.displaced)-1].Container}}
 	case l.MayGiveUp() && rapid.IntRange(0, 3).Draw(t, "give up") == 3:
 		return Command{Displace: &Displace{Placement: p.ID, Node: p.Node, Run: p.Run}}
 	case p.Backup == nil:

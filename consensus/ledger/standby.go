@@ -9,8 +9,8 @@ import (
 // A container that fails over and has no backup gets a bare copy: its inspection and its image, and its writable layer if
 // files were copied into it. Keepers make it like a backup. But it has a field of its own, so nothing offers it as one.
 
-// Sighting is what the holder has last seen of a container that fails over.
-type Sighting struct {
+// StateReport is what the holder has last seen of a container that fails over.
+type StateReport struct {
 	// Runs is also true while it is Paused.
 	Runs   bool `json:"runs,omitempty"`
 	Paused bool `json:"paused,omitempty"`
@@ -19,13 +19,13 @@ type Sighting struct {
 	Setup string `json:"setup,omitempty"`
 }
 
-// Sight records a Sighting. Only the holder sends it.
-type Sight struct {
+// ReportState records a StateReport. Only the holder sends it.
+type ReportState struct {
 	Placement string `json:"placement"`
 	// Node is the holder, and Container its container. If the placement has others by now, the command changes nothing.
 	Node      string `json:"node"`
 	Container string `json:"container"`
-	Sighting
+	StateReport
 	// Interrupted says that the container has gone down with its machine or its engine, and has not ended by itself.
 	Interrupted bool `json:"interrupted,omitempty"`
 }
@@ -57,21 +57,21 @@ func (p *Placement) needsBare() bool {
 	return mayRun && p.Backup == nil && p.Seen.Setup != ""
 }
 
-// IsSightDue reports whether a Sight with this sighting would change the placement.
-func (p *Placement) IsSightDue(seen Sighting) bool {
+// IsStateReportDue reports whether a ReportState with this state report would change the placement.
+func (p *Placement) IsStateReportDue(seen StateReport) bool {
 	return p.FailsOver() && !p.IsFrozen() && (seen != p.Seen || p.needsBare() != (p.Bare != nil))
 }
 
-func (l *Ledger) sight(c *Sight) Result {
+func (l *Ledger) reportState(c *ReportState) Result {
 	old := l.placements[c.Placement]
-	if !old.IsSightDue(c.Sighting) || old.Node != c.Node || old.Container != c.Container {
+	if !old.IsStateReportDue(c.StateReport) || old.Node != c.Node || old.Container != c.Container {
 		return Result{}
 	}
 	p := *old
 	if c.Interrupted {
 		l.restartInterrupted(old, &p)
 	}
-	if p.Seen = c.Sighting; !p.needsBare() {
+	if p.Seen = c.StateReport; !p.needsBare() {
 		p.Bare = nil
 	} else if p.Bare == nil {
 		p.Bare = &Backup{}

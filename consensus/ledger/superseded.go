@@ -89,7 +89,7 @@ func (l *Ledger) displaceReturned(lost *LostEntry, node string, r Returned) *Pla
 	}
 	l.setBackupAside(lost)
 	p.Displaced, p.Backup = true, nil
-	l.addDisplaced(Displaced{Container: p.Container, Name: p.Name, Host: l.NodeName(node), Volumes: slices.Clone(p.Volumes), Shelved: l.at.UTC()})
+	l.addDisplaced(Displaced{Container: p.Container, Name: p.Name, Host: l.NodeName(node), Volumes: slices.Clone(p.Volumes), Retired: l.at.UTC()})
 	return &p
 }
 

@@ -66,9 +66,9 @@ func stateTransitions() []transition[State] {
 		{"RestoreContainer", StateNone, StateHolding},
 		{"Abort", StateHolding, StateWaiting},
 		{"Abort", StateHolding, StateNone},
-		{"Sight", StateHolding, StateDispatched}, // it has gone down with its machine, which is back
-		{"Shelve", StateWaiting, StateHolding},   // its failover is taken back
-		{"Shelve", StateResting, StateHolding},
+		{"ReportState", StateHolding, StateDispatched}, // it has gone down with its machine, which is back
+		{"Retire", StateWaiting, StateHolding},         // its failover is taken back
+		{"Retire", StateResting, StateHolding},
 
 		{"Release", StateDispatched, StateWaiting}, // while it is moving: it returns to its former host
 		{"Release", StateDispatched, StateResting}, // the same, if it was stopped meanwhile

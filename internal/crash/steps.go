@@ -111,9 +111,9 @@ const (
 	BackupBegun    Step = "backup.begun"    // keeper: it has the image, and has copied nothing
 	BackupCopied   Step = "backup.copied"   // keeper: the copy is complete, the ledger does not know
 	BackupDropping Step = "backup.dropping" // former keeper: its copy is about to be removed
-	ShelveFound    Step = "shelve.found"    // old host: the displaced container has no restart policy, and may run
-	ShelveStopped  Step = "shelve.stopped"  // old host: it is stopped, and has its old name
-	ShelveRenamed  Step = "shelve.renamed"  // old host: it has its new name, the ledger does not know
+	RetireFound    Step = "shelve.found"    // old host: the displaced container has no restart policy, and may run
+	RetireStopped  Step = "shelve.stopped"  // old host: it is stopped, and has its old name
+	RetireRenamed  Step = "shelve.renamed"  // old host: it has its new name, the ledger does not know
 )
 
 // Steps of copying an image from one engine to another.
@@ -194,7 +194,7 @@ func Steps() []Step {
 		[]Step{LendBegun, LendEnded},
 		[]Step{CommitAsked, CommitClaimed, CommitBegun, CommitMade, CommitNamed, CommitTold, CommitRefused, CommitUnclaimed},
 		[]Step{FreezeBegun, FreezeRead},
-		[]Step{BackupBegun, BackupCopied, BackupDropping, ShelveFound, ShelveStopped, ShelveRenamed},
+		[]Step{BackupBegun, BackupCopied, BackupDropping, RetireFound, RetireStopped, RetireRenamed},
 		[]Step{ImageWanted, ImageDescribing, ImageNoting, ImageNoted, ImageSending, ImageComing, ImageLoaded,
 			ImagePublished, ImageNamed, ImageKept, ImageFailed, ImageScrapped},
 		[]Step{JoinAsking, JoinSigned, JoinAdmitted, JoinAnswered, JoinKeyed, JoinCertified, JoinKnown, JoinDone},

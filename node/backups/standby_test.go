@@ -29,7 +29,7 @@ func TestAStandbyMeetsTheRulesAndIsPreferablyInAnotherZoneAndWithoutAReplica(t *
 		do(ledger.Command{Reserve: &ledger.Reserve{Placement: name, Name: name, Candidates: []string{on}, Request: rules, Labels: labels, Failover: time.Minute}})
 	}
 	do(ledger.Command{Confirm: &ledger.Confirm{Placement: "p", Container: "c"}})
-	do(ledger.Command{Sight: &ledger.Sight{Placement: "p", Node: "a", Container: "c", Sighting: ledger.Sighting{Runs: true, Setup: "first"}}})
+	do(ledger.Command{ReportState: &ledger.ReportState{Placement: "p", Node: "a", Container: "c", StateReport: ledger.StateReport{Runs: true, Setup: "first"}}})
 
 	silent := map[string]time.Time{}
 	plan := func() []ledger.Entrust {

@@ -31,7 +31,7 @@ type Creator struct {
 	// Host.Mu guards the fields below.
 	confirming *confirmations       // the newest
 	listed     map[string]string    // see SettleDevices
-	seen       map[string]sighting  // reservations without a container; nil before the first reconciliation
+	seen       map[string]firstSeen // reservations without a container; nil before the first reconciliation
 	GivingUp   map[string]bool      // placements that the last reconciliation releases, or tries to
 	lacks      engine.MissingLimits // limits that this engine cannot enforce, as last reported
 }

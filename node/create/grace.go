@@ -8,9 +8,9 @@ import (
 	"ddocker/node/host"
 )
 
-// sighting is when this agent first saw a reservation without a container and
+// firstSeen is when this agent first saw a reservation without a container and
 // without an open create.
-type sighting struct {
+type firstSeen struct {
 	at        time.Time
 	open      bool // its create was under way when last seen
 	inherited bool // the reservation may be older than this life of the agent
@@ -20,7 +20,7 @@ type sighting struct {
 // within their grace. It is called with the lock held.
 func (n *Creator) PendingPlacements(placed []*ledger.Placement, now time.Time) (open, fresh map[string]bool) {
 	open, fresh = map[string]bool{}, map[string]bool{}
-	seen := map[string]sighting{}
+	seen := map[string]firstSeen{}
 	for _, p := range placed {
 		open[p.ID] = n.Creating[p.ID] != nil
 		if p.IsMade() {
@@ -28,7 +28,7 @@ func (n *Creator) PendingPlacements(placed []*ledger.Placement, now time.Time) (
 		}
 		s, known := n.seen[p.ID]
 		if !known || s.open || open[p.ID] {
-			s = sighting{now, open[p.ID], n.seen == nil}
+			s = firstSeen{now, open[p.ID], n.seen == nil}
 		}
 		seen[p.ID] = s
 		wait := host.Grace

@@ -58,7 +58,7 @@ func (n *Creator) LendForCreate(p *ledger.Placement, body []byte) (done func(), 
 				return nil, fmt.Errorf("host %s has not finished an earlier move of the container's volumes: try again in a moment", n.Cfg.Name)
 			}
 		}
-		if err := n.Objects.Furnish(p); err != nil {
+		if err := n.Objects.Prepare(p); err != nil {
 			return nil, err
 		}
 	}

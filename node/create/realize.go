@@ -113,7 +113,7 @@ func (n *Creator) PrepareCreate(id string, body []byte, listed bool) (*ReadyCrea
 		if err != nil {
 			return nil, err
 		}
-		if err := n.Objects.Furnish(p); err != nil {
+		if err := n.Objects.Prepare(p); err != nil {
 			if refusal := ledger.RefusalIn(err); engine.LacksSpace(err.Error()) || refusal != nil && refusal.Code == ledger.Busy {
 				return nil, n.ReleaseBusy(id, "%v", err)
 			}

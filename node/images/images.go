@@ -34,13 +34,13 @@ type Images struct {
 
 	// Host.Mu guards the fields below.
 	listed     listed
-	committing map[string]*host.Call    // running commits by claim
-	pulling    map[string]bool          // the claims of running pulls
-	claims     map[string]claimSighting // claims of this node by ID; nil before the first look
-	Fetching   map[string]errand        // by placement: reservations made by this node whose hosts lacked the image
-	identities map[string]identity      // of this engine's images, by the engine's IDs
-	evicting   map[string]chan struct{} // running evictions by image, closed at their end
-	withheld   []string                 // repositories: see WithholdNames
+	committing map[string]*host.Call     // running commits by claim
+	pulling    map[string]bool           // the claims of running pulls
+	claims     map[string]claimFirstSeen // claims of this node by ID; nil before the first look
+	Fetching   map[string]errand         // by placement: reservations made by this node whose hosts lacked the image
+	identities map[string]identity       // of this engine's images, by the engine's IDs
+	evicting   map[string]chan struct{}  // running evictions by image, closed at their end
+	withheld   []string                  // repositories: see WithholdNames
 }
 
 // New returns Images that have not been listed yet.

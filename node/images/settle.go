@@ -224,9 +224,9 @@ const (
 	longestMaking = time.Hour
 )
 
-// claimSighting is when this agent first saw a claim of its node, or last worked on it, and the
+// claimFirstSeen is when this agent first saw a claim of its node, or last worked on it, and the
 // grace that starts then.
-type claimSighting struct {
+type claimFirstSeen struct {
 	at    time.Time
 	grace time.Duration
 }
@@ -236,19 +236,19 @@ func (n *Images) openClaims(claims []*ledger.Image, now time.Time) (making, over
 	making, overdue = map[string]bool{}, map[string]bool{}
 	n.Mu.Lock()
 	defer n.Mu.Unlock()
-	seen := map[string]claimSighting{}
+	seen := map[string]claimFirstSeen{}
 	for _, c := range claims {
 		making[c.Claim] = n.committing[c.Claim] != nil || n.pulling[c.Claim]
 		s, known := n.claims[c.Claim]
 		switch {
 		case making[c.Claim]:
-			s = claimSighting{now, ClaimGrace}
+			s = claimFirstSeen{now, ClaimGrace}
 		case !known && n.claims == nil:
-			s = claimSighting{now, host.InheritedGrace}
+			s = claimFirstSeen{now, host.InheritedGrace}
 		case !known && c.Commit: // its node is asked at once, or never
-			s = claimSighting{now, ClaimGrace}
+			s = claimFirstSeen{now, ClaimGrace}
 		case !known:
-			s = claimSighting{now, longestMaking}
+			s = claimFirstSeen{now, longestMaking}
 		}
 		seen[c.Claim] = s
 		overdue[c.Claim] = now.Sub(s.at) >= s.grace
@@ -262,7 +262,7 @@ func (n *Images) doubt(claim string) {
 	n.Mu.Lock()
 	defer n.Mu.Unlock()
 	if n.claims != nil { // otherwise the grace starts with the first look
-		n.claims[claim] = claimSighting{time.Now(), ClaimGrace}
+		n.claims[claim] = claimFirstSeen{time.Now(), ClaimGrace}
 	}
 }
 

@@ -12,18 +12,18 @@ import (
 	"ddocker/node/host"
 )
 
-// Furnish creates the networks and volumes that a placement uses and this engine lacks. So far they
+// Prepare creates the networks and volumes that a placement uses and this engine lacks. So far they
 // are on another host, or nowhere. A volume whose files are on another host gets a placeholder.
-func (n *Objects) Furnish(p *ledger.Placement) error {
+func (n *Objects) Prepare(p *ledger.Placement) error {
 	if len(p.Networks)+len(p.Volumes) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(n.Life, furnishTimeout)
+	ctx, cancel := context.WithTimeout(n.Life, prepareTimeout)
 	defer cancel()
-	if err := n.Furnishing.Acquire(ctx); err != nil {
+	if err := n.Preparing.Acquire(ctx); err != nil {
 		return err
 	}
-	defer n.Furnishing.Release()
+	defer n.Preparing.Release()
 	for _, name := range p.Networks {
 		n.clear(ctx, ledger.Network, name)
 	}
@@ -44,10 +44,10 @@ func (n *Objects) Furnish(p *ledger.Placement) error {
 // RemoveLeftover removes a network or volume from this engine that was deleted from the cluster. If that
 // fails, the next reconciliation tries again.
 func (n *Objects) RemoveLeftover(ctx context.Context, kind ledger.Kind, name string) error {
-	if err := n.Furnishing.Acquire(ctx); err != nil {
+	if err := n.Preparing.Acquire(ctx); err != nil {
 		return err
 	}
-	defer n.Furnishing.Release()
+	defer n.Preparing.Release()
 	n.clear(ctx, kind, name)
 	return nil
 }
@@ -64,8 +64,8 @@ func (n *Objects) clear(ctx context.Context, kind ledger.Kind, name string) {
 	}
 }
 
-// furnishTimeout limits how long it may take to create the networks and volumes of one container.
-const furnishTimeout = 3 * time.Minute
+// prepareTimeout limits how long it may take to create the networks and volumes of one container.
+const prepareTimeout = 3 * time.Minute
 
 // lacking returns the objects that the placement uses and that this node does not have as it should, as far as
 // the ledger knows. It leaves out volumes without a specification, because the engine creates those
@@ -90,10 +90,10 @@ func (n *Objects) lacking(p *ledger.Placement) (list []*ledger.Object) {
 // EnsureNetwork creates a network of the cluster on this node's engine, if it is missing, for a container
 // that is about to be connected to it.
 func (n *Objects) EnsureNetwork(ctx context.Context, network string) error {
-	if err := n.Furnishing.Acquire(ctx); err != nil {
+	if err := n.Preparing.Acquire(ctx); err != nil {
 		return err
 	}
-	defer n.Furnishing.Release()
+	defer n.Preparing.Release()
 	for _, o := range n.lacking(&ledger.Placement{Networks: []string{network}}) {
 		if err := n.make(ctx, o); err != nil {
 			return err
@@ -156,10 +156,10 @@ func (n *Objects) recordMade(ctx context.Context, o *ledger.Object, i ledger.Ins
 // reads the ledger first, so an object that the same run of the engine lacks then is really gone. It
 // removes nothing that containers of this host use, and no volume that has files in it.
 func (n *Objects) SettleObjects(ctx context.Context) error {
-	if err := n.Furnishing.Acquire(ctx); err != nil {
+	if err := n.Preparing.Acquire(ctx); err != nil {
 		return err
 	}
-	defer n.Furnishing.Release()
+	defer n.Preparing.Release()
 	mine, leftovers := n.objectsHere()
 	superseded := n.supersededHere()
 	n.nameless = forgetNamed(n.nameless, slices.Concat(mine, superseded))
@@ -238,12 +238,12 @@ func (n *Objects) discardAbandoned(volumes []ledger.MountedVolume) error {
 	if len(n.listAbandoned(volumes)) == 0 { // a failover must not wait for the lock without need
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(n.Life, furnishTimeout)
+	ctx, cancel := context.WithTimeout(n.Life, prepareTimeout)
 	defer cancel()
-	if err := n.Furnishing.Acquire(ctx); err != nil {
+	if err := n.Preparing.Acquire(ctx); err != nil {
 		return err
 	}
-	defer n.Furnishing.Release()
+	defer n.Preparing.Release()
 	for _, f := range n.listAbandoned(volumes) {
 		if err := n.discard(ctx, f); err != nil {
 			return err
@@ -443,10 +443,10 @@ func (n *Objects) SweepJobNetworks(ctx context.Context) error {
 	if !surveyed {
 		return nil
 	}
-	if err := n.Furnishing.Acquire(ctx); err != nil {
+	if err := n.Preparing.Acquire(ctx); err != nil {
 		return err
 	}
-	defer n.Furnishing.Release()
+	defer n.Preparing.Release()
 	networks, err := n.Cfg.Engine.Networks(ctx)
 	for name, id := range networks {
 		if ledger.IsJobNetwork(name) && n.Object(ledger.Network, name) == nil {

@@ -40,20 +40,20 @@ func (n *Objects) KeepOldVolume(ctx context.Context, name, owner string) error {
 	if o := n.Object(ledger.Volume, name); o.IsLeft() && o.Home == n.Cfg.ID {
 		return nil
 	}
-	if err := n.Furnishing.Acquire(ctx); err != nil {
+	if err := n.Preparing.Acquire(ctx); err != nil {
 		return err
 	}
-	defer n.Furnishing.Release()
+	defer n.Preparing.Release()
 	return n.renameVolume(ctx, name, owner)
 }
 
 // RemoveOldVolume removes a volume of a displaced container that is gone, as "volume rm" would: together with its backup, and
 // not while a container on another host mounts it.
 func (n *Objects) RemoveOldVolume(ctx context.Context, name string) error {
-	if err := n.Furnishing.Acquire(ctx); err != nil { // a reconciliation would take it for a removal with plain docker
+	if err := n.Preparing.Acquire(ctx); err != nil { // a reconciliation would take it for a removal with plain docker
 		return err
 	}
-	defer n.Furnishing.Release()
+	defer n.Preparing.Release()
 	o := n.Object(ledger.Volume, name)
 	hasFiles := o.IsLeft() && o.Home == n.Cfg.ID
 	if hasFiles && o.Filled && len(ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.UsersOf(o) })) > 0 {
@@ -81,7 +81,7 @@ func (n *Objects) supersededHere() (list []objectHere) {
 }
 
 // settleOldVolume is KeepOldVolume for a volume that no removal has renamed. It waits a while, because a user's removal may be
-// under way that takes the volume along. The caller must hold furnishing.
+// under way that takes the volume along. The caller must hold Preparing.
 func (n *Objects) settleOldVolume(ctx context.Context, o *ledger.Object) {
 	unused, err := n.Cfg.Files.IsVolumeUnused(ctx, o.Name)
 	switch since, seen := n.nameless[versionOf(o)]; {
@@ -99,7 +99,7 @@ func (n *Objects) settleOldVolume(ctx context.Context, o *ledger.Object) {
 }
 
 // renameVolume moves the files of a volume that no container has into a new one, NAME-on-HOST, and removes the empty rest. The
-// files move in one step, so a crash leaves at most an empty volume too many. The caller must hold furnishing.
+// files move in one step, so a crash leaves at most an empty volume too many. The caller must hold Preparing.
 func (n *Objects) renameVolume(ctx context.Context, name, owner string) error {
 	if unused, err := n.Cfg.Files.IsVolumeUnused(ctx, name); !unused {
 		return err

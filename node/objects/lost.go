@@ -42,10 +42,10 @@ func (n *Objects) settleLost(ctx context.Context) (ledger.Storage, error) {
 	if n.runsWith(known, networks) && n.inventoried.Load() {
 		return known, nil
 	}
-	if err := n.Furnishing.Acquire(ctx); err != nil {
+	if err := n.Preparing.Acquire(ctx); err != nil {
 		return ledger.Storage{}, err
 	}
-	defer n.Furnishing.Release()
+	defer n.Preparing.Release()
 	now, err := n.compareInventory(ctx)
 	n.inventoried.Store(err == nil)
 	return now, err
@@ -105,7 +105,7 @@ func (n *Objects) awaitsObjects(ctx context.Context) (awaits bool) {
 }
 
 // compareInventory records what the engine has lost, and adopts what it has again. The caller must hold
-// furnishing.
+// Preparing.
 func (n *Objects) compareInventory(ctx context.Context) (none ledger.Storage, err error) {
 	read, cancel := context.WithTimeout(ctx, host.ProposeTimeout)
 	defer cancel()
@@ -246,7 +246,7 @@ func (n *Objects) CheckVolumes(p *ledger.Placement) error {
 	if len(p.Networks)+len(p.Volumes) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(n.Life, furnishTimeout)
+	ctx, cancel := context.WithTimeout(n.Life, prepareTimeout)
 	defer cancel()
 	if _, err := n.settleLost(ctx); err != nil {
 		return n.ReleaseBusy(p.ID, "host %s cannot tell which networks and volumes it has: %v", n.Cfg.Name, err)

@@ -15,9 +15,9 @@ type Objects struct {
 	*host.Host
 	Networks *networks.Networks
 
-	// Furnishing is held while networks and volumes of the cluster are created or removed. It guards nameless.
-	Furnishing host.Mutex
-	nameless   nameless
+	// Preparing is held while networks and volumes of the cluster are created or removed. It guards nameless.
+	Preparing host.Mutex
+	nameless  nameless
 
 	// inventoried says that this life of the agent has compared the ledger with an inventory of the engine, and
 	// has seen no reason since to do it again.
@@ -32,5 +32,5 @@ type Objects struct {
 
 // New returns the Objects of a host.
 func New(h *host.Host, n *networks.Networks) *Objects {
-	return &Objects{Host: h, Networks: n, Furnishing: make(host.Mutex, 1)}
+	return &Objects{Host: h, Networks: n, Preparing: make(host.Mutex, 1)}
 }

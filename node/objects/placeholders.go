@@ -15,7 +15,7 @@ import (
 )
 
 // A volume whose files are on another host is a placeholder here: see docs/dev/files.md. Placeholders are made and removed only
-// under Furnishing, after a look at the ledger. So a volume that has just arrived without files does not become one again.
+// under Preparing, after a look at the ledger. So a volume that has just arrived without files does not become one again.
 
 // labelsTimeout is how long a new placeholder waits for the labels that its volume has on another engine.
 const labelsTimeout = 2 * time.Second
@@ -27,10 +27,10 @@ func (n *Objects) needsPlaceholder(o *ledger.Object) bool {
 
 // EnsurePlaceholder gives the engine the placeholder of a volume that is on another host. Any other volume stays as it is.
 func (n *Objects) EnsurePlaceholder(ctx context.Context, name string) error {
-	if err := n.Furnishing.Acquire(ctx); err != nil {
+	if err := n.Preparing.Acquire(ctx); err != nil {
 		return err
 	}
-	defer n.Furnishing.Release()
+	defer n.Preparing.Release()
 	n.clear(ctx, ledger.Volume, name)
 	return n.ensurePlaceholder(ctx, name)
 }
@@ -86,7 +86,7 @@ func (n *Objects) createVolume(ctx context.Context, o *ledger.Object, like files
 
 // Receive makes the files of a volume's stage those of the volume, whose home this host must be by now. It may be repeated.
 func (n *Objects) Receive(ctx context.Context, o *ledger.Object, stage string) error {
-	if err := n.Furnishing.Acquire(ctx); err != nil { // also waits for a call that has seen the former home
+	if err := n.Preparing.Acquire(ctx); err != nil { // also waits for a call that has seen the former home
 		return err
 	}
 	var like files.VolumeFacts
@@ -94,7 +94,7 @@ func (n *Objects) Receive(ctx context.Context, o *ledger.Object, stage string) e
 		like = *staged.Volume
 	}
 	err := n.createVolume(ctx, o, like)
-	n.Furnishing.Release()
+	n.Preparing.Release()
 	if err != nil {
 		return err
 	}
@@ -131,10 +131,10 @@ func (n *Objects) SetStrandedAside(ctx context.Context) (err error) {
 	if len(ledger.See(n.Cfg.Log, list)) == 0 {
 		return nil
 	}
-	if err := n.Furnishing.Acquire(ctx); err != nil { // so no files are installed meanwhile
+	if err := n.Preparing.Acquire(ctx); err != nil { // so no files are installed meanwhile
 		return err
 	}
-	defer n.Furnishing.Release()
+	defer n.Preparing.Release()
 	for _, o := range ledger.See(n.Cfg.Log, list) {
 		err = errors.Join(err, n.Cfg.Files.SetAside(ctx, o.Name))
 	}
@@ -146,10 +146,10 @@ func (n *Objects) SettlePlaceholders(ctx context.Context, listed map[string]file
 	if len(listed) == 0 {
 		return nil
 	}
-	if err := n.Furnishing.Acquire(ctx); err != nil {
+	if err := n.Preparing.Acquire(ctx); err != nil {
 		return err
 	}
-	defer n.Furnishing.Release()
+	defer n.Preparing.Release()
 	awaited := ledger.See(n.Cfg.Log, n.findAwaited)[ledger.Volume]
 	for name, p := range listed {
 		if p.Sealed == 0 {

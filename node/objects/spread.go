@@ -64,7 +64,7 @@ func (n *Objects) PrepareNetworks(p *ledger.Placement) error {
 		return nil
 	}
 	if networks := (&ledger.Placement{Networks: p.Networks}); len(n.lacking(networks)) > 0 { // it has come back from a move that failed
-		if err := n.Furnish(networks); err != nil {
+		if err := n.Prepare(networks); err != nil {
 			n.Log.Warn("a container may not reach the others on its networks", "container", p.Name, "err", err)
 		}
 	}

@@ -25,7 +25,7 @@ func (n *Runners) act(r *runner, l *Look, action Action) {
 		}
 	}
 	switch action {
-	case FinishStop, StopMember, StopPreempted, StopFrozen, StopOwed, StopUnfilled, Shelve:
+	case FinishStop, StopMember, StopPreempted, StopFrozen, StopOwed, StopUnfilled, Retire:
 		n.beside(r, Stopping, try)
 	case CopyMost, CopyRest, Arrive:
 		n.beside(r, Moving, try)
@@ -54,8 +54,8 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 		return n.recordStop(r)
 	case UndoStop:
 		return n.undoStop(p)
-	case Sight:
-		return n.sight(l)
+	case ReportState:
+		return n.reportState(l)
 	case ConfirmStop:
 		return n.proposeStop(ledger.Stop{Placement: p.ID, Run: p.Run, Done: true})
 	case Inspect:
@@ -115,8 +115,8 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 		return n.stopOwed(r, p, c)
 	case StopUnfilled:
 		return n.stopWithoutFiles(p)
-	case Shelve:
-		return n.shelve(*l.Displaced, l.Interrupted)
+	case Retire:
+		return n.retireDisplaced(*l.Displaced, l.Interrupted)
 	case Sweep:
 		return n.keepSweeping(r)
 	case CopyMost:

@@ -103,8 +103,8 @@ func (n *Runners) begin(p *ledger.Placement) error {
 	return err
 }
 
-// errUnfurnished marks a failure that is not the fault of the container: its next round gets another network.
-var errUnfurnished = errors.New("its network is not on the host")
+// errUnprepared marks a failure that is not the fault of the container: its next round gets another network.
+var errUnprepared = errors.New("its network is not on the host")
 
 // readyMember prepares the member of a gang, and records that.
 func (n *Runners) readyMember(r *runner, p *ledger.Placement, c *engine.Details) error {
@@ -122,8 +122,8 @@ func (n *Runners) readyMember(r *runner, p *ledger.Placement, c *engine.Details)
 
 // prepareMember returns when the container was last started.
 func (n *Runners) prepareMember(r *runner, p *ledger.Placement) (started string, err error) {
-	if err := n.Objects.Furnish(&ledger.Placement{Networks: p.Networks}); err != nil {
-		return "", fmt.Errorf("%w: %w", errUnfurnished, err)
+	if err := n.Objects.Prepare(&ledger.Placement{Networks: p.Networks}); err != nil {
+		return "", fmt.Errorf("%w: %w", errUnprepared, err)
 	}
 	id, err := n.readyDispatched(r, p)
 	if err != nil {
@@ -166,7 +166,7 @@ func (n *Runners) notStarted(p *ledger.Placement, before *engine.Details, why er
 	// now, or gives them in another way.
 	refusal := ledger.RefusalIn(why)
 	isBusy := refusal != nil && refusal.Code == ledger.Busy
-	again := isBusy || errors.Is(why, errUnfurnished) || (!isGone && n.Creator.LacksSupply(p))
+	again := isBusy || errors.Is(why, errUnprepared) || (!isGone && n.Creator.LacksSupply(p))
 	if again {
 		clock.Sleep(n.Life, host.RetryEvery) // it may be dispatched to the same place at once
 	}

@@ -235,8 +235,8 @@ func (l *Look) stopLapsesAt() time.Time {
 	return l.Memory.StopSeen.Add(StopWithin)
 }
 
-func (l *Look) isSightDue() bool {
-	return l.Placement != nil && l.Container != nil && l.Placement.IsSightDue(l.sighting())
+func (l *Look) isStateReportDue() bool {
+	return l.Placement != nil && l.Container != nil && l.Placement.IsStateReportDue(l.stateReport())
 }
 
 // mayRepair reports whether the placement has a container here that no move is working on.

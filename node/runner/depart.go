@@ -14,10 +14,10 @@ import (
 // host, or was created after its reservation had ended. If the container was used all the same,
 // RemoveMoved removes nothing, and returns what it found.
 func (n *Runners) RemoveMoved(ctx context.Context, container string) (what string, err error) {
-	if err := n.Objects.Furnishing.Acquire(ctx); err != nil { // a move and a reconciliation may both remove it
+	if err := n.Objects.Preparing.Acquire(ctx); err != nil { // a move and a reconciliation may both remove it
 		return "", err
 	}
-	defer n.Objects.Furnishing.Release()
+	defer n.Objects.Preparing.Release()
 	what, err = n.Cfg.Engine.Discard(ctx, container, n.movesByItself, n.leftHere)
 	if what != "" || err != nil && !engine.IsNotFound(err) {
 		return what, err

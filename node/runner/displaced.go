@@ -10,12 +10,12 @@ import (
 	"ddocker/node/host"
 )
 
-// shelve stops a container that was given up or whose copy has taken its place, and gives it another name. Its files stay as they are.
-// A failover whose new container has never started is taken back instead.
-func (n *Runners) shelve(d ledger.Displaced, interrupted bool) error {
+// retireDisplaced stops a container that was given up or whose copy has taken its place, and gives it another name. Its
+// files stay as they are. A failover whose new container has never started is taken back instead.
+func (n *Runners) retireDisplaced(d ledger.Displaced, interrupted bool) error {
 	defer n.Kick() // enlists it
 	if d.Former != nil {
-		if _, err := n.Record(ledger.Command{Shelve: &ledger.Shelve{Node: n.Cfg.ID, Container: d.Container, Resume: true}}); err != nil {
+		if _, err := n.Record(ledger.Command{Retire: &ledger.Retire{Node: n.Cfg.ID, Container: d.Container, Resume: true}}); err != nil {
 			return err
 		}
 	}
@@ -25,7 +25,7 @@ func (n *Runners) shelve(d ledger.Displaced, interrupted bool) error {
 	due, owner, name := false, "", n.NameWithHost(d.Name)
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		now := l.DisplacedAs(d.Container)
-		due, owner = now != nil && now.Shelved.IsZero(), l.OutsiderOwners()[d.Container]
+		due, owner = now != nil && now.Retired.IsZero(), l.OutsiderOwners()[d.Container]
 	})
 	has, err := n.Cfg.Engine.Details(n.Life, d.Container)
 	if err != nil || !due {
@@ -35,24 +35,24 @@ func (n *Runners) shelve(d ledger.Displaced, interrupted bool) error {
 		err = n.withSpace(true, func() error { return n.setRestart(d.Container, "") })
 	}
 	err = errors.Join(err, n.disconnect(d.Container))
-	n.Cfg.Crash.At(crash.ShelveFound)
+	n.Cfg.Crash.At(crash.RetireFound)
 	if has.Running || has.Restart != "" { // its policy may have started it since
 		err = errors.Join(err, n.Cfg.Engine.Interrupt(n.Life, d.Container, prolongGrace(n.allowanceOf(owner), &has)))
 	}
 	if err != nil {
 		return err
 	}
-	n.Cfg.Crash.At(crash.ShelveStopped)
+	n.Cfg.Crash.At(crash.RetireStopped)
 	if name, err = n.renameDisplaced(d.Container, name); err != nil {
 		return fmt.Errorf("rename the old container %s: %w", d.Name, err)
 	}
-	n.Cfg.Crash.At(crash.ShelveRenamed)
+	n.Cfg.Crash.At(crash.RetireRenamed)
 	n.Log.Warn("a container is back that was given up or started elsewhere: it stays, stopped and renamed", "container", name)
-	shelve := &ledger.Shelve{Node: n.Cfg.ID, Container: d.Container}
+	retire := &ledger.Retire{Node: n.Cfg.ID, Container: d.Container}
 	if !has.Running && !interrupted && n.Placement(d.Placement).FailsOver() {
-		shelve.End = &ledger.End{Code: has.ExitCode, At: has.Finished.UTC()}
+		retire.End = &ledger.End{Code: has.ExitCode, At: has.Finished.UTC()}
 	}
-	_, err = n.Record(ledger.Command{Shelve: shelve})
+	_, err = n.Record(ledger.Command{Retire: retire})
 	return err
 }
 

@@ -37,8 +37,8 @@ type Takeover struct {
 	Volumes []ledger.MountedVolume
 }
 
-// sighting returns what the look shows of a container that fails over.
-func (l *Look) sighting() ledger.Sighting {
+// stateReport returns what the look shows of a container that fails over.
+func (l *Look) stateReport() ledger.StateReport {
 	seen, c := l.Placement.Seen, l.Container
 	// The cluster changes a container that does not run, and changes it back before a start.
 	if seen.Runs, seen.Paused = c.Running, c.Paused; c.Running || c.Started != "" && seen.Setup == "" {
@@ -47,10 +47,10 @@ func (l *Look) sighting() ledger.Sighting {
 	return seen
 }
 
-func (n *Runners) sight(l *Look) error {
+func (n *Runners) reportState(l *Look) error {
 	p := l.Placement
-	sight := &ledger.Sight{Placement: p.ID, Node: n.Cfg.ID, Container: p.Container, Sighting: l.sighting(), Interrupted: l.Interrupted}
-	return n.proposeBriefly(ledger.Command{Sight: sight})
+	report := &ledger.ReportState{Placement: p.ID, Node: n.Cfg.ID, Container: p.Container, StateReport: l.stateReport(), Interrupted: l.Interrupted}
+	return n.proposeBriefly(ledger.Command{ReportState: report})
 }
 
 // preventFailover records a stop before the removal of a container that fails over. A host that is cut off must not acknowledge
@@ -229,7 +229,7 @@ func (n *Runners) announceSuccessors() {
 			if p == nil || p.Node != n.Cfg.ID || len(p.Endpoints) == 0 {
 				continue
 			}
-			if d.Holds != nil && n.Cfg.Peers.Alive(d.Node) || time.Since(d.Shelved).Abs() < announceFor {
+			if d.Holds != nil && n.Cfg.Peers.Alive(d.Node) || time.Since(d.Retired).Abs() < announceFor {
 				successors = append(successors, p.Container)
 			}
 		}

@@ -13,10 +13,10 @@ import (
 func TestTheLedgerLearnsOfAPauseAndOfItsEnd(t *testing.T) {
 	for _, paused := range []bool{true, false} {
 		p := &ledger.Placement{ID: "p", Node: "here", Container: "c", Failover: time.Minute, Backup: &ledger.Backup{}}
-		p.Seen = ledger.Sighting{Runs: true, Paused: !paused, Setup: "first"}
+		p.Seen = ledger.StateReport{Runs: true, Paused: !paused, Setup: "first"}
 		l := &Look{Node: "here", Now: noon, Current: true, Placement: p, Container: &engine.Details{Running: true, Paused: paused, Setup: "first"}}
-		if Next(l) != Sight || l.sighting().Paused != paused {
-			t.Errorf("paused %t: action %d with %+v", paused, Next(l), l.sighting())
+		if Next(l) != ReportState || l.stateReport().Paused != paused {
+			t.Errorf("paused %t: action %d with %+v", paused, Next(l), l.stateReport())
 		}
 	}
 }
@@ -38,7 +38,7 @@ func TestAStandbyDoesNotWatchAContainerThatWillNotRun(t *testing.T) {
 	}
 	do(ledger.Command{Reserve: &ledger.Reserve{Placement: "p", Name: "db", Candidates: []string{"dead"}, Failover: time.Minute, Backup: time.Hour}})
 	do(ledger.Command{Confirm: &ledger.Confirm{Placement: "p", Container: "c"}})
-	do(ledger.Command{Sight: &ledger.Sight{Placement: "p", Node: "dead", Container: "c", Sighting: ledger.Sighting{Runs: true, Setup: "first"}}})
+	do(ledger.Command{ReportState: &ledger.ReportState{Placement: "p", Node: "dead", Container: "c", StateReport: ledger.StateReport{Runs: true, Setup: "first"}}})
 	do(ledger.Command{Entrust: &ledger.Entrust{Placement: "p", Node: "dead", Keeper: "here"}})
 	do(ledger.Command{Deposit: &ledger.Deposit{Placement: "p", Keeper: l.NextStage(l.Placement("p").Backup), Copy: &ledger.Copy{Setup: "first"}}})
 	do(ledger.Command{Remove: &ledger.Remove{Node: "dead"}})

@@ -27,7 +27,7 @@ type Look struct {
 	// HasNeighbour says that another container runs on its GPU. It is set only for a container above its share.
 	HasNeighbour bool
 
-	// Displaced is set for a container without a placement that was given up or started elsewhere, until it is shelved.
+	// Displaced is set for a container without a placement that was given up or started elsewhere, until it is retired.
 	Displaced *ledger.Displaced
 	// Remnants are what the placement's moves have left on this host.
 	Remnants []ledger.Remnant
@@ -151,7 +151,7 @@ func (l *Look) read(lg *ledger.Ledger, key string) {
 			l.Remnants = append(l.Remnants, remnant)
 		}
 	}
-	if d := lg.DisplacedAs(key); d != nil && d.Shelved.IsZero() && !d.IsOwn(lg.PlacementOf(key)) {
+	if d := lg.DisplacedAs(key); d != nil && d.Retired.IsZero() && !d.IsOwn(lg.PlacementOf(key)) {
 		l.Displaced = new(*d)
 	}
 	if p.IsMigrating() && p.Migration.Early && !p.Rests() {

@@ -217,7 +217,7 @@ func (old *stagedContainer) prepare() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := n.Objects.Furnish(p); err != nil {
+	if err := n.Objects.Prepare(p); err != nil {
 		return nil, err
 	}
 	if err := n.Networks.Join(n.Life, p.ID); err != nil && !p.Apart {

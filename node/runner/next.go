@@ -21,7 +21,7 @@ const (
 	Expire      // begin the stop of a member that has reached its time limit
 	RecordStop  // propose a user's stop
 	UndoStop    // propose that the container runs in spite of its stop
-	Sight       // propose what has become of a container that fails over
+	ReportState // propose what has become of a container that fails over
 	ConfirmStop // propose that a stop from this host's absence is carried out
 	Inspect     // ask the engine again for a container that it has not shown
 
@@ -56,7 +56,7 @@ const (
 	StopFrozen    // stop a container for its move
 	StopOwed      // stop a container that its user has stopped while this host was away
 	StopUnfilled  // stop a container that runs without the files of a volume
-	Shelve        // stop and rename a container that was given up or started elsewhere
+	Retire        // stop and rename a container that was given up or started elsewhere
 	Sweep         // remove what a move has left on this host
 	CopyMost      // copy the files while the container may run
 	CopyRest      // copy what has changed
@@ -113,7 +113,7 @@ func findDue(l *Look) Action {
 
 	// The container runs and must not. It loses its restart policy first, or the engine could start it again.
 	case l.Displaced != nil && l.Container != nil:
-		return Shelve
+		return Retire
 	case l.LacksFiles && l.runs():
 		return StopUnfilled
 	case l.owesStop() && l.runs():
@@ -132,14 +132,14 @@ func findDue(l *Look) Action {
 		return StopFrozen
 
 	// The ledger differs from what has happened.
-	case l.Interrupted && l.isSightDue(): // it may start again, so it keeps its place
-		return Sight
+	case l.Interrupted && l.isStateReportDue(): // it may start again, so it keeps its place
+		return ReportState
 	case l.isRestDue():
 		return Rest
 	case l.hasOutlivedStop():
 		return UndoStop
-	case l.isSightDue():
-		return Sight
+	case l.isStateReportDue():
+		return ReportState
 
 	// The container differs from what the placement needs.
 	case l.hasLeftover():

@@ -301,7 +301,7 @@ func walkFailovers(t *testing.T, counts []int) {
 			return
 		}
 		action, isWrong := Next(l), l.Container.Running != l.Placement.Seen.Runs
-		if counts[action]++; action == Sight && !isWrong || action == Nothing && isWrong && l.Memory.Tasks != Stopping {
+		if counts[action]++; action == ReportState && !isWrong || action == Nothing && isWrong && l.Memory.Tasks != Stopping {
 			t.Errorf("action %d for %+v, which was seen as %+v", action, l.Container, l.Placement.Seen)
 		}
 	})

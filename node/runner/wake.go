@@ -15,7 +15,7 @@ import (
 // NoteEvent tells a runner what has happened to its container.
 func (n *Runners) NoteEvent(e engine.Event) {
 	if e.Container != "" || e.Kind == "container" && slices.Contains([]string{"update", "pause", "unpause"}, e.Action) {
-		if p := n.PlacementOf(cmp.Or(e.Container, e.ID)); p.FailsOver() { // its sighting may have changed
+		if p := n.PlacementOf(cmp.Or(e.Container, e.ID)); p.FailsOver() { // its state report may have changed
 			n.tell(p.ID, func(*Memory) {})
 		}
 	}
@@ -175,7 +175,7 @@ func (n *Runners) NoteLeftover(placement, container string) {
 	n.tell(placement, func(m *Memory) { m.Leftover = container })
 }
 
-// NoteDisplaced makes the runner of a container shelve it, because it was given up or started elsewhere.
+// NoteDisplaced makes the runner of a container retire it, because it was given up or started elsewhere.
 func (n *Runners) NoteDisplaced(container string) { n.tell(container, func(*Memory) {}) }
 
 // Changing returns the placements whose containers may have been recreated since they were read from the ledger, or are

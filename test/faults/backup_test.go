@@ -31,7 +31,7 @@ func TestABackupSurvivesEveryStep(t *testing.T) {
 			v.crashKeeper(keeper, step, "now")
 		})
 	}
-	for _, step := range []crash.Step{crash.ShelveFound, crash.ShelveStopped, crash.ShelveRenamed} {
+	for _, step := range []crash.Step{crash.RetireFound, crash.RetireStopped, crash.RetireRenamed} {
 		v.play(string(step), func() { v.replaceByCopy(step) })
 	}
 	v.play(string(crash.BackupDropping), func() {
@@ -86,19 +86,19 @@ func (v *traveller) replaceByCopy(step crash.Step) {
 	v.awaitDeath(old, step)
 	v.Host(old).StartAgent(v.t)
 	v.whole(3)
-	shelved := "nb-on-" + v.Host(old).Name()
+	retired := "nb-on-" + v.Host(old).Name()
 	lab.Eventually(v.t, settled, func() error {
-		if got := v.ask("inspect", "-f", "{{.State.Running}} {{.HostConfig.RestartPolicy.Name}}", shelved); got.Stdout != "false no\n" {
-			return fmt.Errorf("%s: %+v", shelved, got)
+		if got := v.ask("inspect", "-f", "{{.State.Running}} {{.HostConfig.RestartPolicy.Name}}", retired); got.Stdout != "false no\n" {
+			return fmt.Errorf("%s: %+v", retired, got)
 		}
 		return nil
 	})
 	if diff := specimen.Compare(v.want, v.fingerprint()); diff != "" {
 		v.t.Error(diff)
 	}
-	if !strings.Contains(v.Host(old).Docker(v.t, "cp", shelved+":/named/newer", "-"), "newer\n") {
+	if !strings.Contains(v.Host(old).Docker(v.t, "cp", retired+":/named/newer", "-"), "newer\n") {
 		v.t.Error("the old container has lost what it wrote after the backup")
 	}
-	v.Host(old).Docker(v.t, "rm", "-v", shelved)
+	v.Host(old).Docker(v.t, "rm", "-v", retired)
 	v.docker(asked, "volume", "rm", "named-on-"+v.Host(old).Name())
 }

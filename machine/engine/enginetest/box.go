@@ -120,7 +120,7 @@ func (t *Twin) create(c call) reply {
 	if req.NetworkingConfig != nil {
 		endpoints = req.NetworkingConfig.EndpointsConfig
 	}
-	t.furnish(b, endpoints)
+	t.prepare(b, endpoints)
 	if r := t.refuseDangling(b.places); r != nil { // an engine does so if the image has the path
 		return *r
 	}

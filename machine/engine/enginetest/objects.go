@@ -268,9 +268,9 @@ func (t *Twin) pruneVolumes(call) reply {
 	return reply{http.StatusOK, volume.PruneReport{VolumesDeleted: gone}}
 }
 
-// furnish connects a new container to its networks and mounts its volumes. If a network does not
+// prepare connects a new container to its networks and mounts its volumes. If a network does not
 // exist, the container's start fails.
-func (t *Twin) furnish(b *box, endpoints map[string]*network.EndpointSettings) {
+func (t *Twin) prepare(b *box, endpoints map[string]*network.EndpointSettings) {
 	b.on, b.asked = map[string]bool{}, map[string]*network.EndpointSettings{}
 	maps.Copy(b.asked, endpoints)
 	refs := []string{"bridge"}
