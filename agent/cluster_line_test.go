@@ -121,7 +121,7 @@ func TestARequestForAWholeHostDoesNotStarveBehindSmallOnes(t *testing.T) {
 			time.Sleep(5 * time.Second)
 		}
 		if h.placement("short").Rests() {
-			t.Error("the kept host is not lent to a container that ends before")
+			t.Error("the reserved host is not lent to a container that ends before")
 		}
 		remove("short")
 		err := h.ask(http.MethodGet, "/ddocker/why/endless", &why)

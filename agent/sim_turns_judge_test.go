@@ -34,7 +34,7 @@ func (r *rivalry) judge() {
 		r.wrong("when all is quiet, %s", wrong)
 	}
 	r.judgePlaces()
-	r.judgeKept()
+	r.judgeReserved()
 	r.setPhase(phaseClosing)
 	for _, owed := range r.await(2*jobsWithin, r.listOwed) {
 		r.wrong("%s", owed)
@@ -124,7 +124,7 @@ func (r *rivalry) isNeglected(w *tenant) bool {
 	mustGo := func(p *ledger.Placement) bool { return r.mustMakeWay(r.find(p.Name), w) }
 	lacksCapacity := func(node string) bool {
 		capacity := countCapacity(r.log.book, node, mustGo)
-		if r.isKeptFrom(w, node) {
+		if r.isReservedAgainst(w, node) {
 			capacity -= countCapacity(r.log.book, node, func(*ledger.Placement) bool { return false })
 		}
 		return capacity < w.gpus
@@ -153,9 +153,9 @@ func (r *rivalry) mustMakeWay(t, w *tenant) bool {
 		(sleeps && rules.Idle > 0 || over && rules.Time > 0 && t.owner != w.owner && own != ledger.ReasonTime)
 }
 
-// judgeKept reports containers that are gone or have another owner unasked. It removes those that hold a place for a
+// judgeReserved reports containers that are gone or have another owner unasked. It removes those that hold a place for a
 // start which has failed.
-func (r *rivalry) judgeKept() {
+func (r *rivalry) judgeReserved() {
 	for _, t := range r.tenants {
 		var excused, unstarted bool
 		r.change(func() {

@@ -265,7 +265,7 @@ func runsAlready(entry []byte) bool {
 	return json.Unmarshal(entry, &c) == nil && c.Wake != nil && c.Wake.Runs
 }
 
-// listBarred returns, for each container that is spare or would be beyond its owner's share, the nodes that are kept for
+// listBarred returns, for each container that is spare or would be beyond its owner's share, the nodes that are reserved for
 // other users' waiters within theirs. No program of this family has a --time with which it could fill a gap.
 func (r *rivalry) listBarred() map[*tenant]map[string]*tenant {
 	barred := map[*tenant]map[string]*tenant{}
@@ -282,7 +282,7 @@ func (r *rivalry) listBarred() map[*tenant]map[string]*tenant {
 			if barred[t] == nil {
 				barred[t] = map[string]*tenant{}
 			}
-			for _, node := range p.QueueEntry.Kept() {
+			for _, node := range p.QueueEntry.ReservedNodes() {
 				barred[t][node] = w
 			}
 		}
@@ -290,16 +290,16 @@ func (r *rivalry) listBarred() map[*tenant]map[string]*tenant {
 	return barred
 }
 
-// isKeptFrom reports whether a waiter must leave the free GPUs of a node to another one, because its owner holds and
+// isReservedAgainst reports whether a waiter must leave the free GPUs of a node to another one, because its owner holds and
 // waits for more than the share.
-func (r *rivalry) isKeptFrom(w *tenant, node string) bool {
+func (r *rivalry) isReservedAgainst(w *tenant, node string) bool {
 	asked, isKept := 0, false
 	for _, t := range r.tenants {
 		p := r.placeOf(t)
 		if t.owner == w.owner && (r.countsForShare(t, nil) || p.Waits() && !t.spare) {
 			asked += t.gpus
 		}
-		isKept = isKept || t != w && p.Waits() && slices.Contains(p.QueueEntry.Kept(), node)
+		isKept = isKept || t != w && p.Waits() && slices.Contains(p.QueueEntry.ReservedNodes(), node)
 	}
 	return isKept && asked > r.plan.Rules[r.version()].shareOf(w.owner)
 }
@@ -403,11 +403,11 @@ func (r *rivalry) whyUnjust(t *tenant, victims []*tenant) string {
 }
 
 // isInTheWay reports whether a container or its gang holds GPUs of a node that a waiter needs, beside the others for
-// which capacity is being freed there, or the host is kept.
+// which capacity is being freed there, or the host is reserved.
 func (r *rivalry) isInTheWay(t, w *tenant, node string) bool {
 	needed := w.gpus
 	for _, other := range r.tenants {
-		if p := r.placeOf(other); other != w && p.Waits() && slices.Contains(slices.Concat(p.QueueEntry.Earmarked, p.QueueEntry.Kept()), node) {
+		if p := r.placeOf(other); other != w && p.Waits() && slices.Contains(slices.Concat(p.QueueEntry.Earmarked, p.QueueEntry.ReservedNodes()), node) {
 			needed += other.gpus
 		}
 	}

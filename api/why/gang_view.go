@@ -124,7 +124,7 @@ func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, r
 		row.FitsAt = new(slices.MaxFunc([]time.Time{fitTimes[p.Gang().Size-1], now}, time.Time.Compare))
 	}
 	var kept []string
-	for _, node := range p.QueueEntry.Kept() {
+	for _, node := range p.QueueEntry.ReservedNodes() {
 		kept = append(kept, l.NodeName(node))
 	}
 	if slices.Sort(kept); len(kept) > 0 {

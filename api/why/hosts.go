@@ -15,7 +15,7 @@ import (
 
 // reasons says for each host what it lacks. P is nil for a new container.
 func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, may map[string]bool, now time.Time) []protocol.HostReason {
-	list, asks, kept := []protocol.HostReason{}, cmp.Or(l.EntryOf(p), r.Draft()), l.KeptHosts()
+	list, asks, reserved := []protocol.HostReason{}, cmp.Or(l.EntryOf(p), r.Draft()), l.ReservedHosts()
 	ahead := l.Ahead(asks.ID, now)
 	rulesOut, refusal := findExclusions(l, r, p, may)
 	for _, host := range l.Hosts() {
@@ -78,7 +78,7 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 					one.Reason, one.FitsAt = "it is "+describeSkip(p), &retry
 				}
 			}
-			if first := kept.For(h.ID, asks, &r.Request, now); first.IsEarmarked() {
+			if first := reserved.For(h.ID, asks, &r.Request, now); first.IsEarmarked() {
 				one.Reason, one.FitsAt = "reserved for "+shownName(first, sees)+", for which containers are being preempted", nil
 			} else if first != nil {
 				one.Reason, one.FitsAt = "reserved for "+shownName(first, sees)+", which is queued"+describeYielding(l, first, asks), nil

@@ -8,8 +8,8 @@ import (
 // describeBound says against which containers the hosts of an entry are reserved, in words that follow "reserved for it".
 // It returns "" if that is all.
 func describeBound(l *ledger.Ledger, w *ledger.Placement) string {
-	switch kept := l.KeptHosts(); {
-	case w.QueueEntry.Soft && (kept.HasQuota(w.CountsFor()) || kept.HasQuota(settings.Everybody)):
+	switch reserved := l.ReservedHosts(); {
+	case w.QueueEntry.Soft && (reserved.HasQuota(w.CountsFor()) || reserved.HasQuota(settings.Everybody)):
 		return " against users who ask for more than their quota"
 	case w.QueueEntry.Soft:
 		return " against users whose jobs ask for more GPUs"
@@ -19,9 +19,9 @@ func describeBound(l *ledger.Ledger, w *ledger.Placement) string {
 	return ""
 }
 
-// explainKept returns a sentence each about the GPUs and the host that are reserved for a queue entry, or "". The hosts
+// explainReservedHosts returns a sentence each about the GPUs and the host that are reserved for a queue entry, or "". The hosts
 // of a gang are named with its needs.
-func explainKept(l *ledger.Ledger, w *ledger.Placement) (says string) {
+func explainReservedHosts(l *ledger.Ledger, w *ledger.Placement) (says string) {
 	if gpus := describeReserved(l, w); gpus != "" {
 		says = " " + gpus + "."
 	}
@@ -39,7 +39,7 @@ func describeYielding(l *ledger.Ledger, w, p *ledger.Placement) string {
 		return ""
 	case p.Spare:
 		return "; this container is spare"
-	case l.KeptHosts().HasQuota(p.CountsFor()):
+	case l.ReservedHosts().HasQuota(p.CountsFor()):
 		return "; this container's owner holds and asks for more GPUs than the quota"
 	}
 	return "; this job's owner holds and asks for more GPUs"

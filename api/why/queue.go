@@ -58,7 +58,7 @@ func (a *Explainer) QueueFor(c *fleet.Call, queue []Waiter) []protocol.Waiting {
 func (a *Explainer) Queue() []Waiter {
 	rows := []Waiter{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		q := queueView{Explainer: a, ledger: l, now: time.Now(), gate: l.Gate(), kept: l.KeptHosts(), outlooks: map[string]outlook{}}
+		q := queueView{Explainer: a, ledger: l, now: time.Now(), gate: l.Gate(), reserved: l.ReservedHosts(), outlooks: map[string]outlook{}}
 		q.jobs = sync.OnceValue(func() *jobsView { return a.viewJobs(l, func(string) bool { return true }) })
 		queued, standings := l.Queue(q.now), status.NewStandings(l, nil, q.now)
 		q.reserving = slices.DeleteFunc(slices.Clone(queued), func(p *ledger.Placement) bool { return p.QueueEntry.Host == "" })
@@ -93,7 +93,7 @@ type queueView struct {
 	ledger    *ledger.Ledger
 	now       time.Time
 	gate      *ledger.Gate
-	kept      *ledger.KeptHosts
+	reserved  *ledger.ReservedHosts
 	reserving []*ledger.Placement // those for which a host is reserved
 	jobs      func() *jobsView
 	outlooks  map[string]outlook // many ask for the same
@@ -150,7 +150,7 @@ func (q *queueView) findOutlook(p *ledger.Placement) outlook {
 		key += hosts[0].ID
 	}
 	for _, w := range q.reserving {
-		key += fmt.Sprint(l.Node(w.QueueEntry.Host) != nil && q.kept.Binds(w, p, w.QueueEntry.Host))
+		key += fmt.Sprint(l.Node(w.QueueEntry.Host) != nil && q.reserved.Binds(w, p, w.QueueEntry.Host))
 	}
 	skipsFreeHosts := len(p.Tried) > 0 || len(p.Avoids) > 0 || len(hosts) == 0
 	hasOwnHosts := p.IsEarmarked() || p.QueueEntry.Roam != nil || p.QueueEntry.Host != ""
@@ -158,7 +158,7 @@ func (q *queueView) findOutlook(p *ledger.Placement) outlook {
 		key += p.ID
 	}
 	if _, isKnown := q.outlooks[key]; !isKnown {
-		q.outlooks[key] = q.outlookOf(l, asRoaming(p), hosts, excluded, q.kept, q.now)
+		q.outlooks[key] = q.outlookOf(l, asRoaming(p), hosts, excluded, q.reserved, q.now)
 	}
 	return q.outlooks[key]
 }
@@ -183,7 +183,7 @@ func describeSkip(p *ledger.Placement) string {
 }
 
 // outlookOf returns when one of the hosts should have capacity for a container in the queue, and what they lack.
-func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sched.Host, excluded []ledger.Exclusion, kept *ledger.KeptHosts, now time.Time) outlook {
+func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sched.Host, excluded []ledger.Exclusion, reserved *ledger.ReservedHosts, now time.Time) outlook {
 	all := outlook{whole: aboutToStart, why: waitReasons{aboutToStart, aboutToStart}}
 	noFit := sched.NoFit{Request: new(l.CrowdOf(p).Restrict(p.Request))}
 	if len(hosts)+len(excluded) == 0 {
@@ -199,7 +199,7 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 			noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Unschedulable, What: "down"})
 		} else if shortage, ok := sched.Fit(h, &p.Request); !ok {
 			noFit.Shortages = append(noFit.Shortages, shortage)
-		} else if kept.For(h.ID, p, &p.Request, now) != nil {
+		} else if reserved.For(h.ID, p, &p.Request, now) != nil {
 			noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Unschedulable, What: "reserved for another queued container"})
 			continue
 		} else if retry := l.RetryAt(p, h.ID, now); !retry.IsZero() {
@@ -224,7 +224,7 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 	return all
 }
 
-// whyWaiting says why a container waits that cannot be dispatched, or for which a host or a GPU is kept.
+// whyWaiting says why a container waits that cannot be dispatched, or for which a host or a GPU is reserved.
 func (a *Explainer) whyWaiting(l *ledger.Ledger, p *ledger.Placement, lacks string) string {
 	kept := l.Node(p.QueueEntry.Host)
 	switch {

@@ -146,10 +146,10 @@ func explainPosition(l *ledger.Ledger, p *ledger.Placement, now time.Time, sees 
 	p = l.EntryOf(p)
 	at := slices.IndexFunc(queued, func(w *ledger.Placement) bool { return w.ID == p.ID })
 	if at <= 0 {
-		return "It is next in the queue." + explainKept(l, p)
+		return "It is next in the queue." + explainReservedHosts(l, p)
 	}
 	before := queued[at-1]
-	return fmt.Sprintf("It is %s in the queue, after %s, which %s.", ledger.Ordinal(at+1), shownName(before, sees), l.WhyBefore(before, p, now)) + explainKept(l, p)
+	return fmt.Sprintf("It is %s in the queue, after %s, which %s.", ledger.Ordinal(at+1), shownName(before, sees), l.WhyBefore(before, p, now)) + explainReservedHosts(l, p)
 }
 
 // shownName returns the name of a container, if the caller may see it.

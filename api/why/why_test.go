@@ -131,7 +131,7 @@ func TestWhySaysWhenStoppedContainersAreInTheWay(t *testing.T) {
 	})
 }
 
-func TestTheQueueDoesNotPromiseAHostThatIsKeptForAnother(t *testing.T) {
+func TestTheQueueDoesNotPromiseAHostThatIsReservedForAnother(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.PlugGPUs()
 		h := w.Hosts[0]

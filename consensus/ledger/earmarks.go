@@ -109,17 +109,17 @@ type Vacancy struct {
 	end, sure *layout
 }
 
-// WidestVacancy is [Ledger.Vacancy] as if the node were kept for no entry.
+// WidestVacancy is [Ledger.Vacancy] as if the node were reserved for no entry.
 func (l *Ledger) WidestVacancy(node string, w *Placement) Vacancy {
 	n := l.nodes[node]
 	return Vacancy{l.layOut(n, w.ID, true, nil), l.layOut(n, w.ID, false, nil)}
 }
 
-// Vacancy returns the Vacancy of a node, which must exist, for the entry w. The free GPUs of a host that is kept
+// Vacancy returns the Vacancy of a node, which must exist, for the entry w. The free GPUs of a host that is reserved
 // against w are not a part of it.
 func (l *Ledger) Vacancy(node string, w *Placement) Vacancy {
 	n, v := l.nodes[node], l.WidestVacancy(node, w)
-	if slices.ContainsFunc(l.listUnder(&l.keptOn, node), func(k *Placement) bool { return l.countWanted(k) > 0 && l.KeptHosts().Binds(k, w, node) }) {
+	if slices.ContainsFunc(l.listUnder(&l.keptOn, node), func(k *Placement) bool { return l.countWanted(k) > 0 && l.ReservedHosts().Binds(k, w, node) }) {
 		var kept sched.Grant
 		for _, g := range n.host.GPUs {
 			if !n.host.Held.HasGPU(g.UUID) {

@@ -130,7 +130,7 @@ func (l *Ledger) ProtectionOf(p *Placement, now time.Time) Protection {
 
 // EstimateProtection is ProtectionOf for a look at many placements. It leaves out steps that read the whole ledger and
 // hardly ever find a gap, such as capacity for those in the queue, who get it within moments, and names for the container's own volumes.
-// It must not ask [KeptHosts]: those depend on the states of jobs, which depend on this.
+// It must not ask [ReservedHosts]: those depend on the states of jobs, which depend on this.
 func (l *Ledger) EstimateProtection(p *Placement, now time.Time) Protection {
 	is, _ := l.planFailover(p, now, true)
 	is.Volumes = nil

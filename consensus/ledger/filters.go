@@ -10,7 +10,7 @@ import (
 // This file has the rules that keep a container off a host. Creates, the queue, preemption, moves, backups and "ddocker why" all
 // read them through an [Eligibility].
 //
-// Two other questions follow for an eligible host. Whether resources are free there is decided by [sched.Fit], [KeptHosts] and
+// Two other questions follow for an eligible host. Whether resources are free there is decided by [sched.Fit], [ReservedHosts] and
 // the hard limit. Whether the host answers and can get the image is known only to the proposer.
 
 // filter is a rule for hosts, which both checks and explains. It holds for every purpose, unless it says otherwise.

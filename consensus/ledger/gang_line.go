@@ -175,7 +175,7 @@ func completeMatch(nodes []string, may [][]*sched.Host, suits func(member int, n
 }
 
 // findPlaces returns the nodes and the grants that the members would get beside the rooms, by rank.
-func (l *Ledger) findPlaces(members []*Placement, capacities map[string]*ahead, kept *KeptHosts, now time.Time, may func(*Placement, string) bool) (nodes []string, grants []*sched.Grant) {
+func (l *Ledger) findPlaces(members []*Placement, capacities map[string]*ahead, reserved *ReservedHosts, now time.Time, may func(*Placement, string) bool) (nodes []string, grants []*sched.Grant) {
 	type place struct{ placement, node string }
 	offers := map[place]*sched.Grant{}
 	full := map[string]bool{} // members differ only in their ports
@@ -188,7 +188,7 @@ func (l *Ledger) findPlaces(members []*Placement, capacities map[string]*ahead, 
 			h = at.host
 		}
 		shortage, fits := sched.Fit(h, &r)
-		if !fits || kept.For(node, members[0], &r, now) != nil || slices.ContainsFunc(members, func(m *Placement) bool { return m.failed(node, now) }) {
+		if !fits || reserved.For(node, members[0], &r, now) != nil || slices.ContainsFunc(members, func(m *Placement) bool { return m.failed(node, now) }) {
 			full[node] = fits || shortage.Kind != sched.NoPort
 			return false
 		}
@@ -202,8 +202,8 @@ func (l *Ledger) findPlaces(members []*Placement, capacities map[string]*ahead, 
 }
 
 // settleAll is settle for the gang whose entry in the queue is w. It returns the node of rank 0, or "".
-func (l *Ledger) settleAll(w *Placement, capacities map[string]*ahead, kept *KeptHosts, now time.Time, may func(*Placement, string) bool) string {
-	nodes, grants := l.findPlaces(l.Mates(w), capacities, kept, now, may)
+func (l *Ledger) settleAll(w *Placement, capacities map[string]*ahead, reserved *ReservedHosts, now time.Time, may func(*Placement, string) bool) string {
+	nodes, grants := l.findPlaces(l.Mates(w), capacities, reserved, now, may)
 	if slices.Contains(nodes, "") {
 		return ""
 	}
@@ -216,14 +216,14 @@ func (l *Ledger) settleAll(w *Placement, capacities map[string]*ahead, kept *Kep
 // CountFitting returns how many members of a waiting gang would find a host now, if may allows it.
 func (l *Ledger) CountFitting(p *Placement, now time.Time, may func(node string) bool) int {
 	members := l.Mates(p)
-	nodes, _ := l.findPlaces(members, l.aheadOf(members[0].ID, now), l.KeptHosts(), now, func(_ *Placement, node string) bool { return may(node) })
+	nodes, _ := l.findPlaces(members, l.aheadOf(members[0].ID, now), l.ReservedHosts(), now, func(_ *Placement, node string) bool { return may(node) })
 	return len(slices.DeleteFunc(nodes, func(node string) bool { return node == "" }))
 }
 
 // dispatchGang gives all members of a whole gang their places, or none.
 func (l *Ledger) dispatchGang(c *Dispatch, members []*Placement, before map[string]*ahead) Result {
 	first := members[0]
-	nodes, grants := l.findPlaces(members, before, l.KeptHosts(), l.at, func(_ *Placement, node string) bool { return slices.Contains(c.Candidates, node) })
+	nodes, grants := l.findPlaces(members, before, l.ReservedHosts(), l.at, func(_ *Placement, node string) bool { return slices.Contains(c.Candidates, node) })
 	if slices.Contains(nodes, "") {
 		return Result{Refusal: &Refusal{Code: Full, Prospect: Later, Message: fmt.Sprintf("job %s needs free resources on %d hosts", first.Job.Name, len(members))}}
 	}

@@ -8,22 +8,22 @@ import (
 	"ddocker/settings"
 )
 
-// The leader keeps hosts for queue entries, so that small containers do not take each GPU as it becomes free.
+// The leader reserves hosts for queue entries, so that small containers do not take each GPU as it becomes free.
 // This file decides which containers must stay off such a host.
 
-// KeptHosts applies the kept hosts to requests. It is valid as long as its ledger does not change. It counts the
-// users' GPUs once, and only if a request meets a kept host.
-type KeptHosts struct {
+// ReservedHosts applies the reserved hosts to requests. It is valid as long as its ledger does not change. It counts the
+// users' GPUs once, and only if a request meets a reserved host.
+type ReservedHosts struct {
 	ledger *Ledger
 	quotas *Quotas
 	held   map[string]sched.GPUCount // GPUs by account, spare ones included; nil until count has run
 	queued map[string]sched.GPUCount // GPUs that would count for an owner's quota if all queued containers had capacity
 }
 
-// KeptHosts returns the KeptHosts of the present state.
-func (l *Ledger) KeptHosts() *KeptHosts { return &KeptHosts{ledger: l} }
+// ReservedHosts returns the ReservedHosts of the present state.
+func (l *Ledger) ReservedHosts() *ReservedHosts { return &ReservedHosts{ledger: l} }
 
-func (k *KeptHosts) count() {
+func (k *ReservedHosts) count() {
 	if k.held != nil {
 		return
 	}
@@ -39,9 +39,9 @@ func (k *KeptHosts) count() {
 }
 
 // For returns the other queue entry because of which p must not run on the node with the request r, or nil. P may
-// run there if it ends in time, or takes nothing that the entry lacks. Capacity that is earmarked is kept against all, and
-// a host that is kept is open for those for which a container there has made way.
-func (k *KeptHosts) For(node string, p *Placement, r *sched.Request, now time.Time) *Placement {
+// run there if it ends in time, or takes nothing that the entry lacks. Capacity that is earmarked is reserved against all, and
+// a host that is reserved is open for those for which a container there has made way.
+func (k *ReservedHosts) For(node string, p *Placement, r *sched.Request, now time.Time) *Placement {
 	l := k.ledger
 	if w := l.findEarmark(l.nodes[node], p, r); w != nil || p.IsEarmarked() && slices.Contains(p.QueueEntry.Earmarked, node) && !p.QueueEntry.Freed.IsZero() {
 		return w
@@ -71,8 +71,8 @@ func (l *Ledger) isHarmless(n *Node, w *Placement, r *sched.Request) bool {
 	return slices.Equal(shortages, sched.Shortages(&with, &wants))
 }
 
-// Binds reports whether p must respect that the node is kept for the entry w. P may be a draft, or may move or resize.
-func (k *KeptHosts) Binds(w, p *Placement, node string) bool {
+// Binds reports whether p must respect that the node is reserved for the entry w. P may be a draft, or may move or resize.
+func (k *ReservedHosts) Binds(w, p *Placement, node string) bool {
 	if w.ID == p.ID || !k.ledger.KeepsJobRepairs() {
 		return w.ID != p.ID
 	}
@@ -88,12 +88,12 @@ func (k *KeptHosts) Binds(w, p *Placement, node string) bool {
 	return fits && w.Gang() == nil && !isPutBefore(p, w)
 }
 
-// Yields reports whether p must stay off the node if that is kept softly for the entry w: see [QueueEntry.Soft].
+// Yields reports whether p must stay off the node if that is reserved softly for the entry w: see [QueueEntry.Soft].
 //
 // The owner's queued containers count, too. A sweep's owner drops within her quota whenever a member ends, and the next
 // member would take that place for ever. Between users without a quota, the measure is what w's owner would hold, and
 // only jobs yield.
-func (k *KeptHosts) Yields(p, w *Placement, node string) bool {
+func (k *ReservedHosts) Yields(p, w *Placement, node string) bool {
 	k.count()
 	wanted, gone := k.countOn(p, node), k.listReplaced(p)
 	hasThem := func(old *Placement) bool { return old.Node == node && old.Grant.CountGPUs() >= wanted }
@@ -127,7 +127,7 @@ func isPutBefore(p, w *Placement) bool {
 }
 
 // countOn returns how many GPUs a container, with its gang, would get on hosts like the node.
-func (k *KeptHosts) countOn(p *Placement, node string) sched.GPUCount {
+func (k *ReservedHosts) countOn(p *Placement, node string) sched.GPUCount {
 	if !p.Request.AllGPUs && p.Waits() {
 		return k.ledger.countWanted(p)
 	}
@@ -135,7 +135,7 @@ func (k *KeptHosts) countOn(p *Placement, node string) sched.GPUCount {
 }
 
 // listReplaced returns the placements whose GPUs are given back when p gets its place: its own if it moves.
-func (k *KeptHosts) listReplaced(p *Placement) (gone []*Placement) {
+func (k *ReservedHosts) listReplaced(p *Placement) (gone []*Placement) {
 	for _, id := range []string{p.ID, p.Replaces} {
 		if old := k.ledger.placements[id]; old != nil && !old.Rests() {
 			gone = append(gone, old)
@@ -145,12 +145,12 @@ func (k *KeptHosts) listReplaced(p *Placement) (gone []*Placement) {
 }
 
 // HasQuota reports whether the settings limit the GPUs that a user can count on.
-func (k *KeptHosts) HasQuota(user string) bool {
+func (k *ReservedHosts) HasQuota(user string) bool {
 	return k.ledger.settings.Limits.Of(user).GPUs != settings.Unlimited
 }
 
 // Held returns how many GPUs a user's containers hold, as the order of the queue counts them.
-func (k *KeptHosts) Held(user string) sched.GPUCount {
+func (k *ReservedHosts) Held(user string) sched.GPUCount {
 	k.count()
 	return k.held[user]
 }

@@ -60,7 +60,7 @@ type Ledger struct {
 	urged      uint64            // see Urged; not part of the replicated state
 	displaced  []Displaced       // oldest first; replaced, never modified
 
-	keptOn, earmarkedOn index // queue entries, by the nodes that are kept or earmarked for them
+	keptOn, earmarkedOn index // queue entries, by the nodes that are reserved or earmarked for them
 	reserved            index // queue entries, by the UUIDs of the GPUs that are reserved for them
 	leavingFor          index // the placements in leaving, by the entry for which they make way
 

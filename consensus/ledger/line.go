@@ -33,12 +33,12 @@ type QueueEntry struct {
 	// Away says that it cannot be dispatched, because the host that has its container does not answer, or
 	// because no host with capacity can get its image.
 	Away bool `json:"away,omitempty"`
-	// Host is the node that is kept for it, until the time when it should have capacity there.
+	// Host is the node that is reserved for it, until the time when it should have capacity there.
 	Host  string    `json:"host,omitempty"`
 	Until time.Time `json:"until,omitzero"`
-	// More are the other nodes that are kept for a gang.
+	// More are the other nodes that are reserved for a gang.
 	More []string `json:"more,omitempty"`
-	// Soft says that these nodes are kept only against users who want more than their quota: see [KeptHosts.Yields].
+	// Soft says that these nodes are reserved only against users who want more than their quota: see [ReservedHosts.Yields].
 	Soft bool `json:"soft,omitempty"`
 	// GPUs are the UUIDs of the GPUs that are reserved for it against shares.
 	GPUs []string `json:"gpus,omitempty"`
@@ -54,8 +54,8 @@ type QueueEntry struct {
 	Declined bool `json:"declined,omitempty"`
 }
 
-// Kept returns the nodes that are kept for the container.
-func (t *QueueEntry) Kept() []string {
+// ReservedNodes returns the nodes that are reserved for the container.
+func (t *QueueEntry) ReservedNodes() []string {
 	if t.Host == "" {
 		return nil
 	}
@@ -270,7 +270,7 @@ type ahead struct {
 // aheadOf returns the nodes on which containers in the queue before the given one fit now. An empty
 // placement stands behind all.
 func (l *Ledger) aheadOf(placement string, now time.Time) map[string]*ahead {
-	capacities, gate, kept, seen := map[string]*ahead{}, l.GateAt(now), l.KeptHosts(), 0
+	capacities, gate, reserved, seen := map[string]*ahead{}, l.GateAt(now), l.ReservedHosts(), 0
 	for _, w := range l.Queue(now) {
 		if w.ID == placement || seen == maxAhead {
 			break
@@ -278,7 +278,7 @@ func (l *Ledger) aheadOf(placement string, now time.Time) map[string]*ahead {
 		if gate.Bar(w) != BarNone {
 			continue
 		}
-		if seen++; !w.QueueEntry.Away && l.settle(w, capacities, kept, now, func(string) bool { return true }) != "" {
+		if seen++; !w.QueueEntry.Away && l.settle(w, capacities, reserved, now, func(string) bool { return true }) != "" {
 			gate.pass(w)
 		}
 	}
@@ -287,9 +287,9 @@ func (l *Ledger) aheadOf(placement string, now time.Time) map[string]*ahead {
 
 // settle adds a queued container to the rooms, on the first host that may take it and has capacity. It
 // returns that node, or "".
-func (l *Ledger) settle(w *Placement, capacities map[string]*ahead, kept *KeptHosts, now time.Time, may func(node string) bool) (node string) {
+func (l *Ledger) settle(w *Placement, capacities map[string]*ahead, reserved *ReservedHosts, now time.Time, may func(node string) bool) (node string) {
 	if w.Gang() != nil {
-		return l.settleAll(w, capacities, kept, now, func(_ *Placement, node string) bool { return may(node) })
+		return l.settleAll(w, capacities, reserved, now, func(_ *Placement, node string) bool { return may(node) })
 	}
 	eligible := l.Eligibility(w, ForQueue)
 	crowd := eligible.Crowd()
@@ -309,7 +309,7 @@ func (l *Ledger) settle(w *Placement, capacities map[string]*ahead, kept *KeptHo
 		}
 		r := w.next(h.ID)
 		g, _, ok := sched.Allocate(h, &r, l.settings.StartPort, nil)
-		if !ok || !may(h.ID) || kept.For(h.ID, w, &r, now) != nil || l.CheckHardLimit(w, h.ID, g) != nil {
+		if !ok || !may(h.ID) || reserved.For(h.ID, w, &r, now) != nil || l.CheckHardLimit(w, h.ID, g) != nil {
 			continue
 		}
 		l.takeAhead(capacities, h.ID, w, g)
@@ -337,7 +337,7 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 	queue = l.Queue(now)
 	nodes = make([]string, len(queue))
 	fitting := map[sched.Demand][]*sched.Host{} // many ask for the same, and rooms only get smaller
-	gate, kept := l.GateAt(now), l.KeptHosts()
+	gate, reserved := l.GateAt(now), l.ReservedHosts()
 	for i, w := range queue {
 		if gate.Bar(w) != BarNone {
 			continue
@@ -355,14 +355,14 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 			_, fits := sched.Fit(h, &r)
 			return !fits
 		})
-		// A whole sweep may wait beside the free GPUs of a kept host, and must not search all hosts for each member.
-		if !slices.ContainsFunc(fitting[key], func(h *sched.Host) bool { return kept.For(h.ID, w, new(w.next(h.ID)), now) == nil }) {
+		// A whole sweep may wait beside the free GPUs of a reserved host, and must not search all hosts for each member.
+		if !slices.ContainsFunc(fitting[key], func(h *sched.Host) bool { return reserved.For(h.ID, w, new(w.next(h.ID)), now) == nil }) {
 			continue
 		}
 		if w.Gang() != nil {
-			nodes[i] = l.settleAll(w, capacities, kept, now, may)
+			nodes[i] = l.settleAll(w, capacities, reserved, now, may)
 		} else {
-			nodes[i] = l.settle(w, capacities, kept, now, func(node string) bool { return may(w, node) })
+			nodes[i] = l.settle(w, capacities, reserved, now, func(node string) bool { return may(w, node) })
 		}
 		if nodes[i] != "" {
 			gate.pass(w)
@@ -386,9 +386,9 @@ func (p *Placement) next(node string) sched.Request {
 	return r
 }
 
-// isKept reports whether p must not run on the node with the request r: see [KeptHosts.For].
+// isKept reports whether p must not run on the node with the request r: see [ReservedHosts.For].
 func (l *Ledger) isKept(node string, p *Placement, r *sched.Request, now time.Time) bool {
-	return l.KeptHosts().For(node, p, r, now) != nil
+	return l.ReservedHosts().For(node, p, r, now) != nil
 }
 
 // inQueue returns why a request finds no free capacity on a node although the node itself has it, or nil.

@@ -147,12 +147,12 @@ func (l *Ledger) siftCandidates(c *Reserve, eligible *Eligibility) (startable, q
 // if there is no free capacity; noFit then gets what the nodes lack, and overLimit is set if a node was passed over for the hard limit.
 func (l *Ledger) allocate(c *Reserve, nodes []*Node, noFit *sched.NoFit, now time.Time) (on *Node, replaces string, grant *sched.Grant, overLimit *Refusal) {
 	before := l.aheadOf("", now)
-	draft, kept := c.Draft(), l.KeptHosts()
+	draft, reserved := c.Draft(), l.ReservedHosts()
 	for _, sparing := range []bool{true, false} {
 		for _, n := range nodes {
 			host, replaces := l.vacated(n, c)
 			if replaces == "" {
-				if kept.For(n.Node, draft, &c.Request, now) != nil {
+				if reserved.For(n.Node, draft, &c.Request, now) != nil {
 					if !sparing {
 						noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: n.Name, Kind: sched.Unschedulable, What: keptWords})
 					}

@@ -148,7 +148,7 @@ func (l *Ledger) DueAt(entry string) (due time.Time) {
 	return due
 }
 
-// notePreemption keeps the indexes of preemption and of kept hosts, after a placement was added, changed or released.
+// notePreemption keeps the indexes of preemption and of reserved hosts, after a placement was added, changed or released.
 func (l *Ledger) notePreemption(id string) {
 	delete(l.earmarks, id)
 	delete(l.leaving, id)
@@ -165,7 +165,7 @@ func (l *Ledger) notePreemption(id string) {
 		l.leavingFor.set(id, p.Preemption.For)
 	}
 	if p.isInQueue() {
-		l.keptOn.set(id, p.QueueEntry.Kept()...)
+		l.keptOn.set(id, p.QueueEntry.ReservedNodes()...)
 	}
 }
 

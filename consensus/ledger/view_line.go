@@ -159,7 +159,7 @@ func (l *Ledger) CheckHardLimitOf(c *Reserve, now time.Time, nodes []string) *Re
 func (l *Ledger) FindHostAgain(p *Placement, c *Reserve, now time.Time, nodes []string) string {
 	asks := *p
 	asks.Request, asks.Time, asks.QueueEntry = c.Request, c.Time, cmp.Or(p.QueueEntry, &QueueEntry{Stays: true, Rank: now})
-	return l.settle(&asks, l.aheadOf(p.ID, now), l.KeptHosts(), now, func(node string) bool { return slices.Contains(nodes, node) })
+	return l.settle(&asks, l.aheadOf(p.ID, now), l.ReservedHosts(), now, func(node string) bool { return slices.Contains(nodes, node) })
 }
 
 // Ahead returns, by node, the queued containers that are about to get a place there, before the given one

@@ -27,9 +27,9 @@ type prospect struct {
 	lacks int64
 }
 
-// chooseKeptForGang is chooseKept with a host for each member, sorted, or with none. Until is when the last of them
+// chooseReservedForGang is chooseReserved with a host for each member, sorted, or with none. Until is when the last of them
 // should have capacity. It is zero if that is not known.
-func (f Facts) chooseKeptForGang(l *ledger.Ledger, p *ledger.Placement, soft *softPlan, now time.Time) (nodes []string, until time.Time) {
+func (f Facts) chooseReservedForGang(l *ledger.Ledger, p *ledger.Placement, soft *softPlan, now time.Time) (nodes []string, until time.Time) {
 	var list []prospect
 	for _, h := range l.Hosts() {
 		if h.Unschedulable != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) || !l.RetryAt(p, h.ID, now).IsZero() || !soft.isOpen(p, h.ID) {

@@ -161,8 +161,8 @@ func (w *lab) step(verb string, args []string) {
 	case "first":
 		w.must(ledger.Command{First: &ledger.First{Placement: p.ID, All: len(args) > 1}})
 	case "kept":
-		if !slices.Equal(p.QueueEntry.Kept(), args[1:]) {
-			w.t.Fatalf("kept %s: it has %s", args, p.QueueEntry.Kept())
+		if !slices.Equal(p.QueueEntry.ReservedNodes(), args[1:]) {
+			w.t.Fatalf("reserved %s: it has %s", args, p.QueueEntry.ReservedNodes())
 		}
 	case "gpus":
 		if !slices.Equal(p.QueueEntry.GPUs, args[1:]) {
@@ -191,7 +191,7 @@ func (w *lab) step(verb string, args []string) {
 	}
 }
 
-// expect applies a command, which a kept host must refuse if the step says so.
+// expect applies a command, which a reserved host must refuse if the step says so.
 func (w *lab) expect(c ledger.Command, args []string) {
 	if !slices.Contains(args, "refused") {
 		w.must(c)

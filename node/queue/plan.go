@@ -8,8 +8,8 @@ import (
 	"ddocker/sched"
 )
 
-// keepWithin is how soon a host must have capacity to be kept for a container, and how long a container must have waited
-// until a host is kept for it in any case.
+// keepWithin is how soon a host must have capacity to be reserved for a container, and how long a container must have waited
+// until a host is reserved for it in any case.
 const keepWithin = 24 * time.Hour
 
 // dispatchPause is how long after a dispatch that has failed on a host no container is dispatched there. Another container
@@ -51,11 +51,11 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 		switch {
 		case i != first || nodes[i] != "" || stuck || p.IsEarmarked():
 		case p.Gang() != nil: // also if it is away: beside an empty host that is down, it is so before it has enough others
-			if kept, until := hosts.chooseKeptForGang(l, p, soft, now); len(kept) > 0 {
-				arrange.Host, arrange.More, arrange.Until = kept[0], kept[1:], until
+			if reserved, until := hosts.chooseReservedForGang(l, p, soft, now); len(reserved) > 0 {
+				arrange.Host, arrange.More, arrange.Until = reserved[0], reserved[1:], until
 			}
 		case !away:
-			arrange.Host, arrange.Until = hosts.chooseKept(l, p, soft, now)
+			arrange.Host, arrange.Until = hosts.chooseReserved(l, p, soft, now)
 		}
 		if soft.complete(arrange, p); isNews(arrange, p.QueueEntry) {
 			commands = append(commands, ledger.Command{Arrange: arrange})
@@ -105,10 +105,10 @@ func (f Facts) mayDispatch(l *ledger.Ledger, p *ledger.Placement, node string) b
 	return node == p.Node || h.HasImage(p.ImageID) || f.CanMove(l, p.ImageID)
 }
 
-// chooseKept returns the host that should be kept for the first in the queue, and until when: the one where
+// chooseReserved returns the host that should be reserved for the first in the queue, and until when: the one where
 // all that is in its way ends first, within a day. Once it has waited for a day, the one that it lacks
 // least will do.
-func (f Facts) chooseKept(l *ledger.Ledger, p *ledger.Placement, soft *softPlan, now time.Time) (node string, until time.Time) {
+func (f Facts) chooseReserved(l *ledger.Ledger, p *ledger.Placement, soft *softPlan, now time.Time) (node string, until time.Time) {
 	least := int64(-1)
 	for _, h := range l.MayTake(p) {
 		if !f.mayDispatch(l, p, h.ID) || h.Unschedulable != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) || !soft.isOpen(p, h.ID) {

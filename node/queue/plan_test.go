@@ -131,7 +131,7 @@ func TestPlanForAGang(t *testing.T) {
 	}
 }
 
-func TestNoHostsAreKeptForAGangThatMustSkipOne(t *testing.T) {
+func TestNoHostsAreReservedForAGangThatMustSkipOne(t *testing.T) {
 	rank := func(rank int, on string) ledger.Reserve {
 		return ledger.Reserve{Name: fmt.Sprint("g", rank), Candidates: []string{on}, Job: &ledger.Job{Name: "g", Index: rank + 1, Gang: &ledger.Gang{Size: 2}}}
 	}

@@ -113,7 +113,7 @@ func (s *softPlan) judgeGPUs(w *ledger.Placement, h *sched.Host) (emptying, bool
 	stays := map[string]stay{}
 	for _, p := range placed {
 		stays[p.ID] = s.judgeStay(p, w)
-		if p.EndsAt().After(s.now) && s.now.Sub(w.QueueEntry.Since) >= keepWithin { // no host is kept while its capacity is more than a day away
+		if p.EndsAt().After(s.now) && s.now.Sub(w.QueueEntry.Since) >= keepWithin { // no host is reserved while its capacity is more than a day away
 			stays[p.ID] = min(stays[p.ID], stayServes)
 		}
 		if heir := s.l.WaiterOf(p); heir != nil && heir.ID != w.ID && heir.Request.Share() > 0 {

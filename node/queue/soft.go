@@ -12,22 +12,22 @@ import (
 // maxSoftTries is for how many queue entries hosts are compared in one plan, so that its time stays linear.
 const maxSoftTries = 16
 
-// softPlan has the hosts that are kept softly: see [ledger.QueueEntry.Soft].
+// softPlan has the hosts that are reserved softly: see [ledger.QueueEntry.Soft].
 type softPlan struct {
 	Facts
-	l      *ledger.Ledger
-	now    time.Time
-	quotas *ledger.Quotas
-	kept   *ledger.KeptHosts
-	nodes  map[string][]string          // by entry, sorted
-	takers map[string]*ledger.Placement // entries by node
+	l        *ledger.Ledger
+	now      time.Time
+	quotas   *ledger.Quotas
+	reserved *ledger.ReservedHosts
+	nodes    map[string][]string          // by entry, sorted
+	takers   map[string]*ledger.Placement // entries by node
 }
 
-// planSoft keeps hosts for the first entry within its owner's quota that is large and can be helped. Entries that have
+// planSoft reserves hosts for the first entry within its owner's quota that is large and can be helped. Entries that have
 // hosts already keep them wherever they stand: a sweep comes first again when it has drained. FitsOn is as Ledger.Next
 // returns it.
 func (f Facts) planSoft(l *ledger.Ledger, queue []*ledger.Placement, fitsOn []string, now time.Time) *softPlan {
-	s := &softPlan{Facts: f, l: l, now: now, quotas: l.Quotas(), kept: l.KeptHosts(), nodes: map[string][]string{}, takers: map[string]*ledger.Placement{}}
+	s := &softPlan{Facts: f, l: l, now: now, quotas: l.Quotas(), reserved: l.ReservedHosts(), nodes: map[string][]string{}, takers: map[string]*ledger.Placement{}}
 	if !l.KeepsJobRepairs() {
 		return s
 	}
@@ -75,14 +75,14 @@ func nameKind(p *ledger.Placement) string {
 // wouldOvertake reports whether a host for p would hold up an entry before it whose owner has no more GPUs.
 func (s *softPlan) wouldOvertake(p *ledger.Placement, before []*ledger.Placement) bool {
 	return slices.ContainsFunc(before, func(b *ledger.Placement) bool {
-		return s.kept.Held(b.CountsFor()) <= s.kept.Held(p.CountsFor()) && s.kept.Yields(b, p, b.Node)
+		return s.reserved.Held(b.CountsFor()) <= s.reserved.Held(p.CountsFor()) && s.reserved.Yields(b, p, b.Node)
 	})
 }
 
-// isOpen reports whether the node may be kept for p against all. Two entries must not keep each other off one host.
+// isOpen reports whether the node may be reserved for p against all. Two entries must not keep each other off one host.
 func (s *softPlan) isOpen(p *ledger.Placement, node string) bool {
 	w := s.takers[node]
-	return w == nil || !s.kept.Binds(w, p, node)
+	return w == nil || !s.reserved.Binds(w, p, node)
 }
 
 // stay is how long a running container is likely to be in the way.
@@ -93,7 +93,7 @@ const (
 	stayEnds             // a job, or a container whose time ends within a day
 	stayUnknown
 	stayServes // it has published ports
-	stayLasts  // a host that is kept because of it would only idle
+	stayLasts  // a host that is reserved because of it would only idle
 )
 
 // judgeStay returns the stay of a container that is in the way of the entry w.
@@ -132,7 +132,7 @@ func isOfSweep(p *ledger.Placement) bool { return p.Job != nil && p.Job.Index > 
 type drain struct {
 	node    string
 	longest stay           // of the containers that must go, and at least stayEnds
-	changes int            // 1 unless the host is kept for the entry already
+	changes int            // 1 unless the host is reserved for the entry already
 	singles sched.GPUCount // GPUs that other containers than a sweep's members must give back; those tend to run longer
 	awaited sched.GPUCount // GPUs that are neither free nor preemptible
 }
@@ -140,7 +140,7 @@ type drain struct {
 // judgeDrain returns false if keeping the host would not help the entry w.
 func (s *softPlan) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) {
 	d, r := drain{node: h.ID, longest: stayEnds, changes: 1}, w.Request
-	if slices.Contains(w.QueueEntry.Kept(), h.ID) {
+	if slices.Contains(w.QueueEntry.ReservedNodes(), h.ID) {
 		d.changes = 0
 	}
 	r.Host, r.Only, r.Ports = "", nil, nil // MayTake has decided where it may run
@@ -223,7 +223,7 @@ func (s *softPlan) keep(w *ledger.Placement) bool {
 }
 
 // complete gives an arrangement the entry's soft hosts, unless it has hosts with a known time. They replace those
-// that are kept against all after a day's wait, so that the entry does not lose what has drained.
+// that are reserved against all after a day's wait, so that the entry does not lose what has drained.
 func (s *softPlan) complete(arrange *ledger.Arrange, p *ledger.Placement) {
 	nodes := s.nodes[p.ID]
 	if nodes == nil || !arrange.Until.IsZero() {

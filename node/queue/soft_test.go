@@ -20,7 +20,7 @@ const (
 	oneHost = quotaOf4 + "add db rich b 4 compose;"
 )
 
-func TestHostsThatAreKeptAtOnce(t *testing.T) {
+func TestHostsThatAreReservedAtOnce(t *testing.T) {
 	const big = "add big bob any 4 job;"
 	var (
 		starved = sixGPUs + addSweep(12, "") + big
@@ -73,21 +73,21 @@ func TestHostsThatAreKeptAtOnce(t *testing.T) {
 }
 
 func TestARequestBeyondItsQuotaKeepsNothingFromOneWithin(t *testing.T) {
-	const kept = `limits {"*": {"gpus": 3}, "rich": {"gpus": "none"}}; add db rich b 3 compose; add old carol a 1; end old; add runs carol b 1;` +
+	const reserved = `limits {"*": {"gpus": 3}, "rich": {"gpus": "none"}}; add db rich b 3 compose; add old carol a 1; end old; add runs carol b 1;` +
 		"add long bob a 2 time=8h; add big bob any 4; kept big a;"
 	for name, story := range map[string]string{
-		"at a create":             kept + "add nb carol a 1 now; want nb=runs",
-		"at a start":              kept + "wake old; want old=runs",
-		"at a move":               kept + "move runs a",
-		"in the queue":            kept + "start old; want old=runs",
-		"but from one beyond":     kept + "add more bob a 2 now refused; add sp carol a 1 spare now refused",
-		"or when it is put first": kept + "first big all; add nb carol a 1 now refused",
+		"at a create":             reserved + "add nb carol a 1 now; want nb=runs",
+		"at a start":              reserved + "wake old; want old=runs",
+		"at a move":               reserved + "move runs a",
+		"in the queue":            reserved + "start old; want old=runs",
+		"but from one beyond":     reserved + "add more bob a 2 now refused; add sp carol a 1 spare now refused",
+		"or when it is put first": reserved + "first big all; add nb carol a 1 now refused",
 	} {
 		t.Run(name, func(t *testing.T) { newLab(t).play(story) })
 	}
-	t.Run("until level 21 it does", func(t *testing.T) { newLabAt(t, 21).play(kept + "add nb carol a 1 now refused") })
+	t.Run("until level 21 it does", func(t *testing.T) { newLabAt(t, 21).play(reserved + "add nb carol a 1 now refused") })
 }
 
-func TestUntilLevel21NoHostIsKeptAtOnce(t *testing.T) {
+func TestUntilLevel21NoHostIsReservedAtOnce(t *testing.T) {
 	newLabAt(t, 21).play(sixGPUs + addSweep(12, "") + "add big bob any 4 job; kept big; none; end s1; want s7=runs")
 }

@@ -116,7 +116,7 @@ func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placeme
 				continue
 			}
 			asked[h.ID] = true
-			// If a single container has capacity and is not dispatched, the host is kept for another one.
+			// If a single container has capacity and is not dispatched, the host is reserved for another one.
 			if o, ok := find(w, m, h.ID); ok && (o.cost > 0 || len(entrants) > 1 || p.isVacating(h.ID, w)) {
 				offers = append(offers, o)
 			}

@@ -62,7 +62,7 @@ type account struct {
 	overdue, overdueAtAll time.Duration
 	pushed                map[*task]int // how often these have made way for it since its owner has last started it
 	capacityFreed         bool          // others have made way for its present wait or run
-	keptBefore            []string      // see [lab.noteKept]
+	reservedBefore        []string      // see [lab.noteReserved]
 }
 
 // countGPUs returns how many GPUs count for the quota of a user in tasks with these states.
@@ -150,8 +150,8 @@ func (l *lab) checkStop(t *task, reason ledger.Reason, w *task) {
 	}
 }
 
-// checkStart holds the start of t against the hosts that are kept: none that is spare or beyond its owner's quota
-// starts on a host that is kept for a waiter within a quota.
+// checkStart holds the start of t against the hosts that are reserved: none that is spare or beyond its owner's quota
+// starts on a host that is reserved for a waiter within a quota.
 func (l *lab) checkStart(t *task) {
 	if !l.Limits || t.capacityFreed || !t.spare && l.countGPUs(t.owner, running)+t.count() <= sched.WholeGPUs(l.Quota) {
 		return
@@ -160,18 +160,18 @@ func (l *lab) checkStart(t *task) {
 		if w.state != waiting || w.owner == t.owner || w.spare || l.countGPUs(w.owner, running)+w.count() > sched.WholeGPUs(l.Quota) {
 			continue
 		}
-		if p := l.Placement(w.ids[0]); p.Waits() && slices.ContainsFunc(w.keptBefore, func(node string) bool {
-			return slices.Contains(t.nodes, node) && slices.Contains(p.QueueEntry.Kept(), node)
+		if p := l.Placement(w.ids[0]); p.Waits() && slices.ContainsFunc(w.reservedBefore, func(node string) bool {
+			return slices.Contains(t.nodes, node) && slices.Contains(p.QueueEntry.ReservedNodes(), node)
 		}) {
 			l.failf("%s starts beyond its owner's quota on a host that is kept for %s", t.name, w.name)
 		}
 	}
 }
 
-// noteKept records the hosts that are kept at the beginning of a step. One that is chosen later may follow a start.
-func (l *lab) noteKept(t *task) {
-	if t.keptBefore = nil; t.state == waiting {
-		t.keptBefore = l.Placement(t.ids[0]).QueueEntry.Kept()
+// noteReserved records the hosts that are reserved at the beginning of a step. One that is chosen later may follow a start.
+func (l *lab) noteReserved(t *task) {
+	if t.reservedBefore = nil; t.state == waiting {
+		t.reservedBefore = l.Placement(t.ids[0]).QueueEntry.ReservedNodes()
 	}
 }
 
@@ -186,7 +186,7 @@ func (l *lab) noteAnswer(t *task) {
 // promise has three exceptions:
 //   - When a notice is answered, the count begins again: the next sleeper has a right to a whole notice.
 //   - Capacity that is being made for another waiter does not count, and fills the quota of that waiter's owner. Nor do the
-//     free GPUs of a host that is kept softly for another waiter, if the owner asks for more than the quota.
+//     free GPUs of a host that is reserved softly for another waiter, if the owner asks for more than the quota.
 //   - A job that is in the queue because it slept itself does not count.
 func (l *lab) checkPromise() {
 	if !l.HasQueue() {
@@ -208,14 +208,14 @@ func (l *lab) checkPromise() {
 			coming[w.Owner] += len(w.Request.GPUs)
 		}
 	}
-	keptFor, asked := map[string]*task{}, map[string]int{} // by node; by owner
+	reservedFor, asked := map[string]*task{}, map[string]int{} // by node; by owner
 	for _, t := range l.tasks {
 		if (t.state == waiting || t.state == running) && !t.spare {
 			asked[t.owner] += t.gpus * t.hosts
 		}
 		if t.state == waiting && l.Placement(t.ids[0]).QueueEntry.Soft {
-			for _, node := range l.Placement(t.ids[0]).QueueEntry.Kept() {
-				keptFor[node] = t
+			for _, node := range l.Placement(t.ids[0]).QueueEntry.ReservedNodes() {
+				reservedFor[node] = t
 			}
 		}
 	}
@@ -236,7 +236,7 @@ func (l *lab) checkPromise() {
 			if slices.Contains(earmarked, node) {
 				return free[node] - promised[node] + t.gpus
 			}
-			if w := keptFor[node]; w != nil && w != t && asked[t.owner] > l.Quota {
+			if w := reservedFor[node]; w != nil && w != t && asked[t.owner] > l.Quota {
 				return -promised[node]
 			}
 			return free[node] - promised[node]

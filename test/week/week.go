@@ -83,7 +83,7 @@ func Play(config Config) Result {
 	for ; l.now < time.Duration(config.Days)*day && len(l.faults) == 0; l.now += step {
 		before := l.accepted
 		for _, t := range slices.Clone(l.tasks) {
-			l.noteKept(t)
+			l.noteReserved(t)
 			l.live(t)
 		}
 		for ; len(coming) > 0 && coming[0].submitted <= l.now; coming = coming[1:] {
@@ -230,7 +230,7 @@ func (l *lab) settle() {
 	l.failf("the leader does not come to rest")
 }
 
-// dispatchNext applies the leader's plan for the queue. One command may change the order or keep a host, so the ledger may
+// dispatchNext applies the leader's plan for the queue. One command may change the order or reserve a host, so the ledger may
 // refuse a dispatch that follows it. The next plan then has the right one.
 func (l *lab) dispatchNext() {
 	for i, command := range queue.Plan(l.Ledger, l.clock(), allWell()) {
