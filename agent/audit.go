@@ -19,7 +19,7 @@ const (
 	dirAdmitted = "admitted"
 )
 
-// recordPreemption writes to the audit log that a container is stopped to make way.
+// recordPreemption writes to the audit log that a container is stopped by a preemption.
 func (a *agent) recordPreemption(p *ledger.Placement) {
 	args := url.Values{"reason": {string(p.Preemption.Reason)}, "owner": {p.Owner}, "for": {p.Preemption.Name}, "user": {p.Preemption.Owner}}
 	a.recordStop(p, "limits", args)

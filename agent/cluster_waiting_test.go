@@ -153,7 +153,7 @@ func TestAContainerThatIsStoppedWhileItIsCarriedNeverRuns(t *testing.T) {
 	})
 }
 
-func TestAContainerThatHasJustEndedMakesWayForACreateOrAStart(t *testing.T) {
+func TestAContainerThatHasJustEndedYieldsForACreateOrAStart(t *testing.T) {
 	inCluster(t, 1, func(t *testing.T, w *world) {
 		h := w.hosts[0]
 		h.twin.SetListLag(time.Minute)
@@ -184,7 +184,7 @@ func TestARestartKeepsItsPlaceAlthoughAnotherContainerWaits(t *testing.T) {
 }
 
 // An engine that shuts down ends such a container, too, and must start it again.
-func TestAContainerWithARestartPolicyMakesWayAtOnceOnlyIfAUserHasStoppedIt(t *testing.T) {
+func TestAContainerWithARestartPolicyYieldsAtOnceOnlyIfAUserHasStoppedIt(t *testing.T) {
 	withWaiter(t, func(t *testing.T, w *world, h, _ *member) {
 		for _, name := range []string{"fill-n1", "fill-n2"} {
 			always := container.UpdateConfig{RestartPolicy: container.RestartPolicy{Name: container.RestartPolicyAlways}}

@@ -18,7 +18,7 @@ func quickTests() []func(*testing.T) {
 		TestContainersInTheQueueRunAsSoonAsThereIsCapacity,
 		TestRequestsWorkWhileAContainerWaitsAndIsCarried,
 		TestARestartKeepsItsPlaceAlthoughAnotherContainerWaits,
-		TestAContainerWithARestartPolicyMakesWayAtOnceOnlyIfAUserHasStoppedIt,
+		TestAContainerWithARestartPolicyYieldsAtOnceOnlyIfAUserHasStoppedIt,
 		TestASweepAndItsSuccessorRunWithoutAClientAndThroughTheLossOfALeader,
 		TestAFailedJobIsRetriedUnlessAUserHasStoppedIt,
 		TestAGangWaitsAsOneRunsOnItsOwnNetworkAndLeavesNothing,

@@ -17,7 +17,7 @@ import (
 const (
 	// lookWithin is how old a holder's last look may be when its request to stop a container reaches the engine.
 	lookWithin = 100 * time.Millisecond
-	// quietWithin is how long a whole cluster may take until all have made way who must. A waiter for which a container
+	// quietWithin is how long a whole cluster may take until all due preemptions are done. A waiter for which a container
 	// has ended in vain gets no other for a minute.
 	quietWithin = 150 * time.Second
 )
@@ -66,7 +66,7 @@ func (r *rivalry) judge() {
 	r.judgeReplicas()
 }
 
-// findRevenge returns how soon a container that waits because it has made way after a notice could give one to its
+// findRevenge returns how soon a container that waits because it has been preempted after a notice could give one to its
 // successor, or 0 if none waits so.
 func (r *rivalry) findRevenge() time.Duration {
 	r.lock.Lock()
@@ -90,7 +90,7 @@ func (r *rivalry) await(within time.Duration, list func() []string) []string {
 	}
 }
 
-// listUnsettled returns the notices, stops and earmarks, and the waiters for which others should make way.
+// listUnsettled returns the notices, stops and earmarks, and the waiters for which others should be preempted.
 func (r *rivalry) listUnsettled() (open []string) {
 	r.lock.Lock()
 	defer r.lock.Unlock()
@@ -106,7 +106,7 @@ func (r *rivalry) listUnsettled() (open []string) {
 	return open
 }
 
-// isNeglected reports whether a waiter would have capacity if all containers made way for it that may.
+// isNeglected reports whether a waiter would have capacity if all containers were preempted for it that may.
 func (r *rivalry) isNeglected(w *tenant) bool {
 	if r.plan.Rules[r.version()].None || !r.isWithinShare(w, nil) || slices.ContainsFunc(w.gang, func(m *tenant) bool {
 		p := r.placeOf(m) // none is stopped for an hour after a failed start
@@ -121,7 +121,7 @@ func (r *rivalry) isNeglected(w *tenant) bool {
 			nodes = append(nodes, r.placeOf(m).Node)
 		}
 	}
-	mustGo := func(p *ledger.Placement) bool { return r.mustMakeWay(r.find(p.Name), w) }
+	mustGo := func(p *ledger.Placement) bool { return r.mustBePreempted(r.find(p.Name), w) }
 	lacksCapacity := func(node string) bool {
 		capacity := countCapacity(r.log.book, node, mustGo)
 		if r.isReservedAgainst(w, node) {
@@ -132,8 +132,8 @@ func (r *rivalry) isNeglected(w *tenant) bool {
 	return len(slices.DeleteFunc(slices.Clone(nodes), lacksCapacity)) >= len(w.gang)
 }
 
-// mustMakeWay reports whether a container must make way for a waiter, now or as soon as it has slept long enough.
-func (r *rivalry) mustMakeWay(t, w *tenant) bool {
+// mustBePreempted reports whether a container must be preempted for a waiter, now or as soon as it has slept long enough.
+func (r *rivalry) mustBePreempted(t, w *tenant) bool {
 	rules, kept, sleeps, over := r.plan.Rules[r.version()], false, true, true
 	for _, m := range t.gang {
 		p := r.placeOf(m)
@@ -149,7 +149,7 @@ func (r *rivalry) mustMakeWay(t, w *tenant) bool {
 	if p := r.placeOf(w); p.WasPreempted() {
 		own = p.Preemption.Reason
 	}
-	return t.spare || t.owner != w.owner && r.isBeyondShare(t, nil) || !kept && own != ledger.ReasonAsleep &&
+	return t.spare || t.owner != w.owner && r.isOverQuota(t, nil) || !kept && own != ledger.ReasonAsleep &&
 		(sleeps && rules.Idle > 0 || over && rules.Time > 0 && t.owner != w.owner && own != ledger.ReasonTime)
 }
 

@@ -32,7 +32,7 @@ type place struct {
 	notice, grace     time.Duration // the least that the rules have promised since
 	waited            bool          // it has waited in the queue
 	verdicts          []*verdict
-	halts             []time.Duration // when its gang's round ended for another reason than to make way
+	halts             []time.Duration // when its gang's round ended for another reason than a preemption
 	owed              []span          // from a user's stop that has not reached the holder, until the holder has carried it out
 }
 
@@ -265,7 +265,7 @@ func runsAlready(entry []byte) bool {
 	return json.Unmarshal(entry, &c) == nil && c.Wake != nil && c.Wake.Runs
 }
 
-// listBarred returns, for each container that is spare or would be beyond its owner's share, the nodes that are reserved for
+// listBarred returns, for each container that is spare or would be over its owner's quota, the nodes that are reserved for
 // other users' waiters within theirs. No program of this family has a --time with which it could fill a gap.
 func (r *rivalry) listBarred() map[*tenant]map[string]*tenant {
 	barred := map[*tenant]map[string]*tenant{}
@@ -347,9 +347,9 @@ func (r *rivalry) isWithinShare(w *tenant, victims []*tenant) bool {
 	return !w.spare && taken <= r.plan.Rules[r.version()].shareOf(w.owner)
 }
 
-// isBeyondShare reports whether a container or its gang does not fit into its owner's share beside the older ones and
-// those that never make way.
-func (r *rivalry) isBeyondShare(v *tenant, victims []*tenant) bool {
+// isOverQuota reports whether a container or its gang does not fit into its owner's share beside the older ones and
+// those that are never preempted.
+func (r *rivalry) isOverQuota(v *tenant, victims []*tenant) bool {
 	taken := 0
 	for _, t := range r.tenants {
 		older := slices.ContainsFunc(v.gang, func(m *tenant) bool { return r.placeOf(t).since <= r.placeOf(m).since })
@@ -380,7 +380,7 @@ func (r *rivalry) whyUnjust(t *tenant, victims []*tenant) string {
 		return fmt.Sprintf("%v before its notice is over", v.due-v.from)
 	case v.reason == ledger.ReasonSpare && !t.spare:
 		return "although it is not spare"
-	case v.reason == ledger.ReasonQuota && !r.isBeyondShare(t, victims):
+	case v.reason == ledger.ReasonQuota && !r.isOverQuota(t, victims):
 		return "although it is within its owner's share"
 	case v.reason == ledger.ReasonTime && (rules.Time == 0 || v.stamp-p.since < rules.Time):
 		return "although it is within its time"

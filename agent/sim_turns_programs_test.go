@@ -56,7 +56,7 @@ const (
 type tenant struct {
 	name, owner string
 	gpus        int
-	// Exempt says why it must never make way, if so.
+	// Exempt says why it must never be preempted, if so.
 	exempt       string
 	spare, waits bool
 	job          string    // or ""

@@ -129,7 +129,7 @@ func (u *rival) drawTenant(name string, gpus int) *tenant {
 		linger: oneOf(u.rng, 0, 0, between(u.rng, 0.1, 1.9), never), code: oneOf(u.rng, 0, 0, 143), stopTimeout: oneOf(u.rng, 0, 0, 0, 0, 4*time.Second),
 	}
 	u.change(func() {
-		if len(u.tenants) == 0 { // so that one can make way
+		if len(u.tenants) == 0 { // so that one can be preempted
 			t.habit, t.lasts = habitSleeps, time.Minute
 		}
 	})
@@ -192,7 +192,7 @@ func (u *rival) addOne(gpus int, waits bool) {
 	}
 }
 
-// removable is why a container with --rm never makes way.
+// removable is why a container with --rm is never preempted.
 const removable = "would be removed at its end"
 
 func (u *rival) submitGang() {

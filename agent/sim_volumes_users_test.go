@@ -236,7 +236,7 @@ func (u *keeper) comeBack(v *stash) {
 	u.run(terms{Size: oneOf(u.rng, sizeGPU, sizeMemory), Always: u.rng.IntN(6) == 0}, u.withSecond(v)...)
 }
 
-// submit submits a pipeline, a job that fails once, or one that makes way.
+// submit submits a pipeline, a job that fails once, or one that is preempted.
 func (u *keeper) submit(v *stash) {
 	u.leave(v)
 	switch u.rng.IntN(3) {

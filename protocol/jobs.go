@@ -91,7 +91,7 @@ type Job struct {
 	Members []Member  `json:",omitempty"` // by Index
 	// Code is the name of the [CodeImage] that members have got last. Only [PathJob] has it, with [FeatureNewCode].
 	Code string `json:",omitempty"`
-	// Stop is that of the first member that must make way, or else of the first that has done so and waits. StopOf is
+	// Stop is that of the first member that must be preempted, or else of the first that has done so and waits. StopOf is
 	// that member's name, unless the members run together.
 	Stop   *Stop  `json:",omitempty"`
 	StopOf string `json:",omitempty"`

@@ -14,7 +14,7 @@ type Notice struct {
 	Job, Host string `json:",omitempty"`
 	// Text is one line of plain text for that user. A time in it is counted from the answer.
 	Text string
-	// Due is when the container of a [NoticeMakeWay] or a [NoticeDrain] is stopped, and Keep says that [PathKeep] answers it.
+	// Due is when the container of a [NoticePreempting] or a [NoticeDrain] is stopped, and Keep says that [PathKeep] answers it.
 	Due  time.Time `json:",omitzero"`
 	Keep bool      `json:",omitempty"`
 }
@@ -25,8 +25,8 @@ type NoticeEvent string
 // The events. The last two are for administrators.
 const (
 	NoticeDispatched  NoticeEvent = "turn"     // it has waited in the queue, and runs
-	NoticeMakeWay     NoticeEvent = "make-way" // it will be stopped for another container
-	NoticeMadeWay     NoticeEvent = "made-way"
+	NoticePreempting  NoticeEvent = "make-way" // it will be stopped for another container
+	NoticePreempted   NoticeEvent = "made-way"
 	NoticeDone        NoticeEvent = "done" // a job has ended, and no member has failed
 	NoticeFailed      NoticeEvent = "failed"
 	NoticeBlocked     NoticeEvent = "blocked"       // a job cannot start without a user's help
@@ -47,4 +47,4 @@ const (
 )
 
 // WarnsOfStop reports whether the event comes before the cluster stops a container.
-func (e NoticeEvent) WarnsOfStop() bool { return e == NoticeMakeWay || e == NoticeDrain }
+func (e NoticeEvent) WarnsOfStop() bool { return e == NoticePreempting || e == NoticeDrain }

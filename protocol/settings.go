@@ -18,7 +18,7 @@ type ServiceType struct {
 // Trial says what settings would do if they were applied now.
 type Trial struct {
 	Limited bool // they have limits
-	// Touched are the containers that would have a reason to make way, by owner and name. Those with a Stop would be
+	// Touched are the containers that would have a reason to be preempted, by owner and name. Those with a Stop would be
 	// asked at once.
 	Touched []Touched
 	// Silent are the hosts whose containers are left out, because they do not answer or are too old.

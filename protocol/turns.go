@@ -10,7 +10,7 @@ type Activity struct {
 	AutoRemove bool `json:",omitempty"`
 }
 
-// Reason is why a container makes way.
+// Reason is why a container is preempted.
 type Reason string
 
 // The reasons.
@@ -21,12 +21,12 @@ const (
 	ReasonTime   Reason = "time" // it is over its time
 )
 
-// Standing has the figures that decide whether a container makes way. The members of a job over several hosts all
+// Standing has the figures that decide whether a container is preempted. The members of a job over several hosts all
 // have those of the job.
 type Standing struct {
 	// AsleepSince is zero while it works, for a pause of less than a minute, and if it is not known.
 	AsleepSince time.Time `json:"AsleepSince,omitzero"`
-	// Reasons are those for which it would make way if somebody waited for its place, the one that counts first.
+	// Reasons are those for which it would be preempted if somebody waited for its place, the one that counts first.
 	Reasons []Reason `json:",omitempty"`
 	// SleepsAt is when its sleep becomes such a reason, and OverAt when its time does. They are zero for never,
 	// and SleepsAt also without AsleepSince.
@@ -37,13 +37,13 @@ type Standing struct {
 	KeptUntil time.Time `json:",omitzero"`
 	// Stop is set from its notice until it is started again.
 	Stop *Stop `json:",omitempty"`
-	// Exempt says why it never makes way.
+	// Exempt says why it is never preempted.
 	Exempt Exemption `json:",omitempty"`
 	// Eviction is set while a drain waits for it, or cannot move it.
 	Eviction *Eviction `json:",omitempty"`
 }
 
-// Exemption is why a container never makes way.
+// Exemption is why a container is never preempted.
 type Exemption string
 
 // The exemptions. Only [PathKeep] answers with the last two.
@@ -55,7 +55,7 @@ const (
 	ExemptNoLimits   Exemption = "no-limits"
 )
 
-// Prospect says who makes way for a container in the queue, or why none does.
+// Prospect says who is preempted for a container in the queue, or why none is.
 type Prospect struct {
 	// Leaving get SIGTERM at At, or have got it then.
 	Leaving []Leaver  `json:",omitempty"`
@@ -63,21 +63,21 @@ type Prospect struct {
 	// From At on, Latest is when they are killed whatever their stop timeouts are. Ends is the end of their grace, and Latest
 	// once that is over.
 	Ends, Latest time.Time `json:",omitzero"`
-	// None makes way for one that would be Beyond its owner's share, or is Spare.
-	Beyond bool `json:"Beyond,omitempty"`
-	Spare  bool `json:",omitempty"`
-	// MadeWay is set if it waits in the queue because it has made way itself.
-	MadeWay *Stop `json:"MadeWay,omitempty"`
+	// None is preempted for one that would be OverQuota, or is Spare.
+	OverQuota bool `json:"Beyond,omitempty"`
+	Spare     bool `json:",omitempty"`
+	// WasPreempted is set if it waits in the queue because it has been preempted itself.
+	WasPreempted *Stop `json:"MadeWay,omitempty"`
 }
 
-// Leaver is a container, or a job over several hosts, that makes way. If the caller may not see it, its Name is empty
+// Leaver is a container, or a job over several hosts, that is preempted. If the caller may not see it, its Name is empty
 // and its User "somebody".
 type Leaver struct {
 	Name, User string
 	Reason     Reason
 }
 
-// Stop says that a container must make way, or has done so.
+// Stop says that a container must be preempted, or has been.
 type Stop struct {
 	Stage  StopStage
 	Reason Reason

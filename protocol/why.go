@@ -18,7 +18,7 @@ type Explanation struct {
 	Hosts   []HostReason
 	// Networks has the hosts of those of its networks that span several, by the networks' names.
 	Networks map[string][]string `json:",omitempty"`
-	// Standing is that of a container that runs or has made way, Prospect that of one in the queue.
+	// Standing is that of a container that runs or has been preempted, Prospect that of one in the queue.
 	Standing *Standing `json:",omitempty"`
 	Prospect *Prospect `json:",omitempty"`
 	Failover *Failover `json:",omitempty"`

@@ -68,7 +68,7 @@ type Settings struct {
 	NetworkPort uint16 `json:",omitempty"`
 	// NetworkPlain says that their packets travel without encryption and authentication.
 	NetworkPlain bool `json:",omitempty"`
-	// Limits say when containers make way for others.
+	// Limits say when containers are preempted for others.
 	Limits Limits `json:",omitzero"`
 	// Notify has the addresses of webhooks for notices. They are secrets.
 	Notify []string `json:",omitempty"`

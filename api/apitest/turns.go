@@ -38,7 +38,7 @@ func (w *World) RunAs(user, name, body string) {
 	time.Sleep(time.Second)
 }
 
-// GiveNotice does once what a leader would do so that containers make way.
+// GiveNotice does once what a leader would do so that containers are preempted.
 func (w *World) GiveNotice() {
 	w.Helper()
 	h, seen := w.Hosts[0], map[string]map[string]protocol.Activity{}

@@ -22,7 +22,7 @@ const (
 )
 
 // keep renews the clocks of a container, or of a job's running members. It answers with the standing that is closest
-// to making way.
+// to preemption.
 func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) error {
 	var lasts time.Duration
 	if text, valid := c.URL.Query().Get("for"), true; text != "" {

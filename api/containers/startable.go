@@ -22,7 +22,7 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// Before others make way for a container, its files are searched for what its start needs. Only what is surely
+// Before others are preempted for a container, its files are searched for what its start needs. Only what is surely
 // missing counts.
 
 const (

@@ -13,7 +13,7 @@ import (
 	"ddocker/protocol"
 )
 
-// What lists, creates and starts say about making way.
+// What lists, creates and starts say about preemption.
 
 // preemptionFigures has the standings of placements and the prospects of those in the queue, by their IDs, as a caller may see them.
 // Only ddocker's own commands get them, and the failovers of containers.
@@ -80,14 +80,14 @@ func (a *Containers) AskHolders(ctx context.Context, list []*ledger.Placement) s
 	return a.AskRunning(ctx, func(node string) bool { return nodes[node] })
 }
 
-// AsWaiter returns a reservation as far as it decides who would make way for it. It lacks the ports.
+// AsWaiter returns a reservation as far as it decides who would be preempted for it. It lacks the ports.
 func AsWaiter(r *ledger.Reserve) *ledger.Placement {
 	w := r.Draft()
 	w.Request.Ports = nil
 	return w
 }
 
-// adviseWaiting adds to the refusal of a create that others would make way for the container, if that is so.
+// adviseWaiting adds to the refusal of a create that others would be preempted for the container, if that is so.
 func (a *Containers) adviseWaiting(ctx context.Context, r *ledger.Reserve, err error) error {
 	w := AsWaiter(r)
 	if !LacksCapacity(err) || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
@@ -96,11 +96,11 @@ func (a *Containers) adviseWaiting(ctx context.Context, r *ledger.Reserve, err e
 	}) {
 		return err
 	}
-	running, hasWay := a.AskRunning(ctx, fleet.EveryNode), false
+	running, fitsByPreemption := a.AskRunning(ctx, fleet.EveryNode), false
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		hasWay = status.NewStandings(l, running, time.Now()).HasWay(w, listOpenHosts(l, r))
+		fitsByPreemption = status.NewStandings(l, running, time.Now()).FitsByPreemption(w, listOpenHosts(l, r))
 	})
-	if !hasWay {
+	if !fitsByPreemption {
 		return err
 	}
 	return ledger.RefusalIn(err).Between("", "; if it were queued, other containers would be preempted for it")
@@ -124,8 +124,8 @@ func describeQuota(l *ledger.Ledger, p *ledger.Placement) string {
 	quotas := l.Quotas()
 	has, quota := quotas.HeldBeside(p), quotas.GPUs(p.CountsFor())
 	overQuota := quotas.Held(p.CountsFor()) > quota
-	keepsGPUs := l.NeverMakesWay(p) && len(p.Grant.GPUs) > 0
-	beyond := quotas.IsBeyond(p) || (keepsGPUs && overQuota)
+	keepsGPUs := l.NeverPreempted(p) && len(p.Grant.GPUs) > 0
+	isOver := quotas.IsOverQuota(p) || (keepsGPUs && overQuota)
 	switch {
 	case p.Waits() && l.Gate().Bar(p) == ledger.BarLimit:
 		return l.Gate().CheckHardLimit(p).Message
@@ -133,7 +133,7 @@ func describeQuota(l *ledger.Ledger, p *ledger.Placement) string {
 		return "this container will not be preempted despite --spare: with --rm, a stop would delete its files"
 	case p.Spare && l.IsComposed(p):
 		return "this container will not be preempted despite --spare: it is part of a compose project"
-	case p.Spare, p.Waits() && (quotas.Covers(p) || p.Gang() == nil && l.Gate().Bar(p) != ledger.BarNone), !p.Waits() && !beyond:
+	case p.Spare, p.Waits() && (quotas.Covers(p) || p.Gang() == nil && l.Gate().Bar(p) != ledger.BarNone), !p.Waits() && !isOver:
 		return ""
 	}
 	head := fmt.Sprintf("%s's GPU quota is used up (%s of %s allocated)", p.CountsFor(), has, quota)
@@ -150,11 +150,11 @@ func describeQuota(l *ledger.Ledger, p *ledger.Placement) string {
 		subject = "any member of job " + p.Job.Name + " over the quota"
 	}
 	switch {
-	case p.Waits() && l.NeverMakesWay(p):
+	case p.Waits() && l.NeverPreempted(p):
 		return head + ": " + subject + " waits for free GPUs instead of preempting other users"
 	case p.Waits(): // a gang waits also if there is free capacity
 		return head + ": " + subject + " waits for free GPUs instead of preempting other users, and can be preempted once it runs"
-	case l.NeverMakesWay(p):
+	case l.NeverPreempted(p):
 		return head + ": this container cannot be preempted and counts against the quota first, so " + p.CountsFor() + "'s older containers can be preempted"
 	}
 	return head + ": " + subject + " can be preempted when someone is queued for its GPUs"

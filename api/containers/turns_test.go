@@ -128,7 +128,7 @@ func TestASpareContainerReturnsAlsoAfterAStopAndAStartInItsPlace(t *testing.T) {
 	})
 }
 
-func TestWhatNeverMakesWayFillsTheShareAndIsNotKept(t *testing.T) {
+func TestWhatIsNeverPreemptedFillsTheShareAndIsNotKept(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.SetLimits(settings.Limit{GPUs: new(1.0)})
 		h := w.Hosts[0]
@@ -199,7 +199,7 @@ func TestAKeepTakesBackTheNoticesOfAJobsMembers(t *testing.T) {
 	})
 }
 
-func TestAJobThatHasMadeWayWaitsAndHasNotFailed(t *testing.T) {
+func TestAJobThatWasPreemptedWaitsAndHasNotFailed(t *testing.T) {
 	for kind, labels := range map[string]string{"sweep": "", "gang": `,"ddocker.job.nodes":"1"`} {
 		t.Run(kind, func(t *testing.T) {
 			apitest.InWorld(t, 2, func(w *apitest.World) {
@@ -223,7 +223,7 @@ func TestAJobThatHasMadeWayWaitsAndHasNotFailed(t *testing.T) {
 				if m := job.Members[0]; job.Waits != 1 || job.Stop.Stage != protocol.StopStopped || m.ExitCode != nil || m.Retried != 0 {
 					t.Errorf("the job is %s", wire.Raw(job))
 				}
-				if is := get[[]protocol.Waiting](w, protocol.PathQueue)[1].Prospect; !is.Beyond || is.MadeWay.For != "train" {
+				if is := get[[]protocol.Waiting](w, protocol.PathQueue)[1].Prospect; !is.OverQuota || is.WasPreempted.For != "train" {
 					t.Errorf("in the queue it has %s", wire.Raw(is))
 				}
 				w.As("alice", ledger.Admin)
@@ -236,7 +236,7 @@ func TestAJobThatHasMadeWayWaitsAndHasNotFailed(t *testing.T) {
 	}
 }
 
-func TestWhoGoesBeyondTheShareIsTold(t *testing.T) {
+func TestWhoGoesOverQuotaIsTold(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.SetLimits(settings.Limit{GPUs: new(1.0)})
 		h := w.Hosts[0]
@@ -250,15 +250,15 @@ func TestWhoGoesBeyondTheShareIsTold(t *testing.T) {
 			t.Errorf("within the share: %q", got)
 		}
 		time.Sleep(time.Second)
-		const beyond = "bob's GPU quota is used up (1 of 1 allocated): this container can be preempted when someone is queued for its GPUs"
-		w.WantWords(warnings("second", singleGPU), beyond)
-		if got := h.Want(http.StatusNoContent, "", wire.Post, "/containers/second/start", "").Header.Get(protocol.HeaderWarning); got != url.PathEscape(beyond) {
+		const overQuota = "bob's GPU quota is used up (1 of 1 allocated): this container can be preempted when someone is queued for its GPUs"
+		w.WantWords(warnings("second", singleGPU), overQuota)
+		if got := h.Want(http.StatusNoContent, "", wire.Post, "/containers/second/start", "").Header.Get(protocol.HeaderWarning); got != url.PathEscape(overQuota) {
 			t.Errorf("its start says %q", got)
 		}
 		w.WantWords(warnings("third", oneWaiting), "bob is over the GPU quota (2 allocated, quota 1): this container waits for free GPUs instead of preempting other users, and can be preempted once it runs")
 		h.Want(http.StatusCreated, "will not be preempted despite --spare", wire.Post, "/containers/create", `{"Image":"busybox","Labels":{"ddocker.spare":""},"HostConfig":{"AutoRemove":true}}`)
 		if got := h.Want(http.StatusServiceUnavailable, "", wire.Post, "/containers/create", singleGPU).Body; strings.Contains(got, "preempted") {
-			t.Errorf("a refusal beyond the share says %s", got)
+			t.Errorf("a refusal over the quota says %s", got)
 		}
 	})
 }

@@ -65,7 +65,7 @@ type Config struct {
 	// Caller returns the user who sent a request. If the user is refused, the error says why, in
 	// words for people.
 	Caller func(r *http.Request) (Caller, error)
-	// PlanPreemption returns what the leader would propose next so that containers make way, and false if nothing. Seen has
+	// PlanPreemption returns what the leader would propose next so that containers are preempted, and false if nothing. Seen has
 	// the hosts' activities by node.
 	PlanPreemption func(l *ledger.Ledger, now time.Time, seen map[string]map[string]protocol.Activity) (ledger.Command, bool)
 	// Checks returns what is wrong in the cluster: at the last looks of its hosts, or now.

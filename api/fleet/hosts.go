@@ -343,7 +343,7 @@ func (h *Hosts) Each(ctx context.Context, path string, query url.Values) []Answe
 
 // AwaitConnecting delays a question that probably needs a new connection while many others are
 // being made. A thousand handshakes at once would all be late, and their hosts count as silent. The
-// caller calls done when it has the answer; a silent host makes way for the next before that.
+// caller calls done when it has the answer; a silent host yields to the next before that.
 func (h *Hosts) AwaitConnecting(ctx context.Context, id string) (done func()) {
 	h.Mu.Lock()
 	connected := time.Since(h.Heard[id]) < time.Minute

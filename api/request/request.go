@@ -149,7 +149,7 @@ func (spec *Spec) Request(s settings.Settings) (typeName string, r sched.Request
 }
 
 // Patience returns what the labels say about the queue: whether the container waits for capacity, how
-// long it needs, and whether it makes way.
+// long it needs, and whether it is preempted.
 func (spec *Spec) Patience() (wait bool, need time.Duration, spare bool, err error) {
 	if wait, err = spec.flag(protocol.LabelWait); err != nil {
 		return

@@ -144,7 +144,7 @@ func (v *Standings) stopOf(p *ledger.Placement) *protocol.Stop {
 	return stop
 }
 
-// Prospect returns who makes way for a queue entry, or why none does. It is nil if there is nothing to say.
+// Prospect returns who is preempted for a queue entry, or why none is. It is nil if there is nothing to say.
 func (v *Standings) Prospect(w *ledger.Placement) *protocol.Prospect {
 	var is protocol.Prospect
 	if w.IsEarmarked() {
@@ -159,9 +159,9 @@ func (v *Standings) Prospect(w *ledger.Placement) *protocol.Prospect {
 		}
 	}
 	if !v.quotas.Covers(w) {
-		is.Spare, is.Beyond = w.Spare, !w.Spare
+		is.Spare, is.OverQuota = w.Spare, !w.Spare
 	}
-	if is.MadeWay = v.stopOf(w); is.MadeWay == nil && len(is.Leaving) == 0 && !is.Spare && !is.Beyond {
+	if is.WasPreempted = v.stopOf(w); is.WasPreempted == nil && len(is.Leaving) == 0 && !is.Spare && !is.OverQuota {
 		return nil
 	}
 	return &is
@@ -206,7 +206,7 @@ func HideProspect(is *protocol.Prospect, sees func(owner string) bool) *protocol
 		return nil
 	}
 	seen := *is
-	seen.MadeWay, seen.Leaving = HideStop(is.MadeWay, sees), slices.Clone(is.Leaving)
+	seen.WasPreempted, seen.Leaving = HideStop(is.WasPreempted, sees), slices.Clone(is.Leaving)
 	for i := range seen.Leaving {
 		if one := &seen.Leaving[i]; !sees(one.User) {
 			one.Name, one.User = "", sched.Somebody
@@ -215,9 +215,9 @@ func HideProspect(is *protocol.Prospect, sees func(owner string) bool) *protocol
 	return &seen
 }
 
-// HasWay reports whether there would be capacity for a container that lacks it, on enough of the nodes, if all made way
-// that have a reason to. W waits in the queue, or has no ID and no ports. Others in the queue may come first.
-func (v *Standings) HasWay(w *ledger.Placement, nodes []string) bool {
+// FitsByPreemption reports whether there would be capacity for a container that lacks it, on enough of the nodes, if all were
+// preempted for which there is a reason. W waits in the queue, or has no ID and no ports. Others in the queue may come first.
+func (v *Standings) FitsByPreemption(w *ledger.Placement, nodes []string) bool {
 	gone := func(p *ledger.Placement) bool {
 		s := v.Of(p)
 		return s != nil && slices.ContainsFunc(s.Reasons, func(r protocol.Reason) bool { return ledger.MayPreempt(w, p, ledger.Reason(r)) })

@@ -11,8 +11,8 @@ import (
 	"ddocker/protocol"
 )
 
-// explainPreemption adds to an explanation how close those in the way are to making way. If w waits, or is a reservation
-// from [containers.AsWaiter], it also adds who makes way for it, or why none does.
+// explainPreemption adds to an explanation how close those in the way are to preemption. If w waits, or is a reservation
+// from [containers.AsWaiter], it also adds who is preempted for it, or why none is.
 func (a *Explainer) explainPreemption(c *fleet.Call, x *protocol.Explanation, w *ledger.Placement) {
 	var nodes []string // those that lack only capacity
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -45,8 +45,8 @@ func (a *Explainer) explainPreemption(c *fleet.Call, x *protocol.Explanation, w 
 				}
 			}
 		} else if quotas := l.Quotas(); quotas != nil && quotas.Covers(w) && len(nodes) > 0 && !w.IsEarmarked() {
-			hasWay := view.HasWay(w, slices.DeleteFunc(nodes, func(node string) bool { return w.HasFailedOn(node, time.Now()) }))
-			x.Says += explainWay(l, w, hasWay && (w.ID == "" || !w.HasFailedAfterStop(time.Now())))
+			fitsByPreemption := view.FitsByPreemption(w, slices.DeleteFunc(nodes, func(node string) bool { return w.HasFailedOn(node, time.Now()) }))
+			x.Says += explainNoPreemption(l, w, fitsByPreemption && (w.ID == "" || !w.HasFailedAfterStop(time.Now())))
 		}
 	})
 }
@@ -64,18 +64,18 @@ func chooseFitTime(fitsAt *time.Time, is *protocol.Prospect) *time.Time {
 
 const tooFewToPreempt = "too few containers are idle, past their time limit, spare or over quota"
 
-// explainWay returns a sentence about a container within its owner's quota for which none is making way.
-func explainWay(l *ledger.Ledger, w *ledger.Placement, hasWay bool) string {
+// explainNoPreemption returns a sentence about a container within its owner's quota for which none is being preempted.
+func explainNoPreemption(l *ledger.Ledger, w *ledger.Placement, fitsByPreemption bool) string {
 	switch {
-	case hasWay && w.ID == "":
+	case fitsByPreemption && w.ID == "":
 		return " Other containers would be preempted for it."
-	case hasWay:
+	case fitsByPreemption:
 		return " Other containers can be preempted for it, unless those ahead of it in the queue need the same resources."
 	}
 	return " Nothing can be preempted for it now: " + cmp.Or(findHindrance(l, w, time.Now()), tooFewToPreempt) + "."
 }
 
-// findHindrance returns why fewer containers make way for this one than for others within their quotas, or "".
+// findHindrance returns why fewer containers are preempted for this one than for others within their quotas, or "".
 func findHindrance(l *ledger.Ledger, w *ledger.Placement, now time.Time) string {
 	if w.Waits() && w.HasFailedAfterStop(now) {
 		return "it failed to start after an earlier preemption, so nothing is preempted for it for an hour"
@@ -94,9 +94,9 @@ func findHindrance(l *ledger.Ledger, w *ledger.Placement, now time.Time) string 
 	return ""
 }
 
-// noteUnaided adds to a row of the queue why none makes way for an entry within its owner's quota that lacks capacity.
+// noteUnaided adds to a row of the queue why none is preempted for an entry within its owner's quota that lacks capacity.
 func noteUnaided(l *ledger.Ledger, w *ledger.Placement, row *Waiter, now time.Time) {
-	if is := row.Prospect; l.Settings().Limits == nil || w.IsEarmarked() || w.QueueEntry.Away || is != nil && (is.Beyond || is.Spare) {
+	if is := row.Prospect; l.Settings().Limits == nil || w.IsEarmarked() || w.QueueEntry.Away || is != nil && (is.OverQuota || is.Spare) {
 		return
 	}
 	more := "; nothing can be preempted for it: " + cmp.Or(findHindrance(l, w, now), tooFewToPreempt)

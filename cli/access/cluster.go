@@ -29,7 +29,7 @@ type Cluster struct {
 	Open func(ctx context.Context, path string, query url.Values) (Stream, error)
 	// Describe turns an error into the sentence that the user reads.
 	Describe func(error) string
-	// ExplainStop returns a line if the container is making way or has done so, and otherwise "". It may be nil.
+	// ExplainStop returns a line if the container is being preempted or has been, and otherwise "". It may be nil.
 	ExplainStop func(ctx context.Context, container string) string
 	// Lasting reports whether the cluster has refused for a reason that waiting does not change.
 	Lasting func(error) bool

@@ -110,15 +110,15 @@ func ExplainProspect(is *protocol.Prospect, name string, now time.Time) string {
 		return ""
 	}
 	var says []string
-	if is.MadeWay != nil {
-		says = append(says, explainStop(is.MadeWay, name, now))
+	if is.WasPreempted != nil {
+		says = append(says, explainStop(is.WasPreempted, name, now))
 	}
 	switch {
 	case len(is.Leaving) > 0:
 		says = append(says, "To free resources for "+name+", "+Plain.describeLeaving(is, now)+".")
 	case is.Spare:
 		says = append(says, "Nothing is preempted for "+name+", because it is spare.")
-	case is.Beyond:
+	case is.OverQuota:
 		says = append(says, name+" would put its owner over the GPU quota, so only the owner's own idle containers can be preempted for it.")
 	}
 	return strings.Join(says, " ")

@@ -9,7 +9,7 @@ import (
 	"ddocker/protocol"
 )
 
-// shownLeavers is the largest number of containers that are named as making way for one in the queue.
+// shownLeavers is the largest number of containers that are named as being preempted for one in the queue.
 const shownLeavers = 3
 
 // Words is a vocabulary for the short phrases of tables. Whole sentences are always plain.
@@ -187,15 +187,15 @@ func (w Words) DescribeProspect(is *protocol.Prospect, now time.Time) string {
 		return ""
 	}
 	var words []string
-	if is.MadeWay != nil && len(is.Leaving) == 0 {
-		words = append(words, w.DescribeStop(is.MadeWay, now))
+	if is.WasPreempted != nil && len(is.Leaving) == 0 {
+		words = append(words, w.DescribeStop(is.WasPreempted, now))
 	}
 	switch {
 	case len(is.Leaving) > 0:
 		words = append(words, w.describeLeaving(is, now))
 	case is.Spare:
 		words = append(words, w.Choose("it is spare, so nothing is preempted for it", "it is spare, so none makes way for it"))
-	case is.Beyond:
+	case is.OverQuota:
 		words = append(words, w.Choose("it would put its owner over quota, so nothing is preempted for it", "it is beyond its owner's share, so none makes way for it"))
 	}
 	return strings.Join(words, "; ")

@@ -92,7 +92,7 @@ func NewPreemptionFields(s *protocol.Standing, is *protocol.Prospect) Preemption
 	f := PreemptionFields{PreemptReasons: []string{}, IdleSinceTime: KnownTime(s.AsleepSince), TimeLimitTime: KnownTime(s.OverAt), KeptUntilTime: KnownTime(s.KeptUntil)}
 	reasons, stop := s.Reasons, s.Stop
 	if stop == nil && is != nil {
-		stop = is.MadeWay
+		stop = is.WasPreempted
 	}
 	if stop != nil {
 		f.PreemptTime, f.IsPreempted = KnownTime(stop.At), stop.Stage != protocol.StopNoticed

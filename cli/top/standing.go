@@ -11,7 +11,7 @@ import (
 	"ddocker/protocol"
 )
 
-// rankUrgency returns a number that is the higher the closer a container is to making way. S may be nil.
+// rankUrgency returns a number that is the higher the closer a container is to preemption. S may be nil.
 func rankUrgency(s *protocol.Standing) int {
 	switch {
 	case s == nil:
@@ -36,7 +36,7 @@ func findStanding(h *protocol.NowHost, name string) *protocol.Standing {
 	return nil
 }
 
-// noteJobs returns, by the names of jobs, the note of the member that is closest to making way.
+// noteJobs returns, by the names of jobs, the note of the member that is closest to preemption.
 func (p *Picture) noteJobs() map[string]string {
 	closest := map[string]protocol.NowContainer{}
 	for _, h := range p.Hosts {

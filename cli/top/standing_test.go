@@ -9,7 +9,7 @@ import (
 	"ddocker/protocol"
 )
 
-func TestEveryListShowsWhoMakesWay(t *testing.T) {
+func TestEveryListShowsWhoIsPreempted(t *testing.T) {
 	at := func(hour, minute int) time.Time { return time.Date(2026, 1, 1, hour, minute, 0, 0, time.Local) }
 	noticed := &protocol.Stop{Stage: protocol.StopNoticed, Reason: protocol.ReasonAsleep, At: at(12, 15), For: "\033[2J", User: "bob"}
 	stopped := &protocol.Stop{Stage: protocol.StopStopped, Reason: protocol.ReasonShare, At: at(11, 0)}
@@ -17,7 +17,7 @@ func TestEveryListShowsWhoMakesWay(t *testing.T) {
 		Time: at(12, 0), User: "alice",
 		Queue: []protocol.Waiting{
 			{Name: "train", User: "bob", Since: at(9, 0), Why: "full", Prospect: &protocol.Prospect{At: at(12, 15), Leaving: []protocol.Leaver{{Name: "nb", User: "alice"}}}},
-			{Name: "more", User: "bob", Since: at(9, 0), Why: "full", Prospect: &protocol.Prospect{Beyond: true}},
+			{Name: "more", User: "bob", Since: at(9, 0), Why: "full", Prospect: &protocol.Prospect{OverQuota: true}},
 		},
 		Jobs: []protocol.Job{{Name: "lr", Runs: 2, Stop: stopped, StopOf: "lr-3"}, {Name: "once", Waits: 1, Stop: stopped, StopOf: "once"}},
 		Hosts: []protocol.NowHost{{

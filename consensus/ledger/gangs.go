@@ -72,7 +72,7 @@ const (
 	OutcomeSilent  OutcomeKind = "silent"  // its machine does not answer
 	OutcomeStopped OutcomeKind = "stopped" // by a user
 	OutcomeAgain   OutcomeKind = "again"   // nothing has run: the gang returns to its place in the queue
-	// OutcomePreempted says that the gang makes way for another container, and then waits in the queue again.
+	// OutcomePreempted says that the gang is preempted for another container, and then waits in the queue again.
 	OutcomePreempted OutcomeKind = "preempted"
 	// OutcomeExpired says that the member has reached the time limit. All that still ran have failed, and use no retry.
 	OutcomeExpired OutcomeKind = "expired"

@@ -182,7 +182,7 @@ func TestTheNetworkOfAGangHasAnAddressAndABlockForEachMember(t *testing.T) {
 	}
 }
 
-func TestMembersMakeWayForOneThatFewerHostsMayTake(t *testing.T) {
+func TestMembersYieldForOneThatFewerHostsMayTake(t *testing.T) {
 	for level, wantStart := range map[int]bool{level22: false, level23: true} {
 		l, g := manyHosts(4), Gang{Size: 3}
 		l.survey(&Survey{Node: "n2", Userspace: true})
@@ -204,7 +204,7 @@ func TestMembersMakeWayForOneThatFewerHostsMayTake(t *testing.T) {
 		}
 		must(t, l, Command{Dispatch: &Dispatch{Placement: first.ID, Candidates: l.NodeIDs()}})
 		consistent(t, l)
-		for rank, want := range []string{"n3", "n1", "n0"} { // only one member makes way, to the fast host
+		for rank, want := range []string{"n3", "n1", "n0"} { // only one member is preempted, to the fast host
 			if p := l.Mates(first)[rank]; !p.Dispatched() || p.Node != want {
 				t.Errorf("rank %d is %v on %s, want it dispatched to %s", rank, p.State(), p.Node, want)
 			}

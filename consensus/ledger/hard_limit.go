@@ -24,7 +24,7 @@ func (c *Reserve) Draft() *Placement {
 
 // hasHardLimit reports whether the GPUs of a placement count for a hard limit.
 func (l *Ledger) hasHardLimit(p *Placement) bool {
-	return l.settings.Limits != nil && l.NeverMakesWay(p) && l.findHardLimit(p) != NoLimit
+	return l.settings.Limits != nil && l.NeverPreempted(p) && l.findHardLimit(p) != NoLimit
 }
 
 func (l *Ledger) findHardLimit(p *Placement) sched.GPUCount {
@@ -47,7 +47,7 @@ func (l *Ledger) findExemptGPUs(owner, but string) *exemptGPUs {
 func (l *Ledger) sumExemptGPUs(placements iter.Seq[*Placement], owner, but string) *exemptGPUs {
 	has := &exemptGPUs{held: gpuSet{}}
 	for p := range placements {
-		if p.CountsFor() != owner || p.ID == but || !l.NeverMakesWay(p) {
+		if p.CountsFor() != owner || p.ID == but || !l.NeverPreempted(p) {
 			continue
 		}
 		if p.IsEarmarked() {
@@ -179,7 +179,7 @@ func (g *Gate) exemptOf(owner string) *exemptGPUs {
 		// With an account for each student, a search for each owner would take quadratic time.
 		g.exempt, g.exempted = map[string]*exemptGPUs{}, map[string][]*Placement{}
 		for _, p := range g.ledger.placements {
-			if g.ledger.NeverMakesWay(p) {
+			if g.ledger.NeverPreempted(p) {
 				g.exempted[p.CountsFor()] = append(g.exempted[p.CountsFor()], p)
 			}
 		}

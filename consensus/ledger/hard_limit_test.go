@@ -118,8 +118,8 @@ func TestHardLimitsAndJobsWithComposesLabelNeedLevel16(t *testing.T) {
 	}
 	l, job := New(), &Placement{Job: &Job{Name: "j"}, Labels: map[string]string{labelProject: "x"}}
 	for _, level := range []int{level15, level16} {
-		if l.raise(&Raise{level}); l.NeverMakesWay(job) != (level == level15) {
-			t.Errorf("at level %d it is exempt: %t", level, l.NeverMakesWay(job))
+		if l.raise(&Raise{level}); l.NeverPreempted(job) != (level == level15) {
+			t.Errorf("at level %d it is exempt: %t", level, l.NeverPreempted(job))
 		}
 	}
 }

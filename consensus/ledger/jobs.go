@@ -76,7 +76,7 @@ const (
 	CauseGPU    Cause = "gpu"    // one of its GPUs was lost, or has had a fatal error
 	CauseEngine Cause = "engine" // its engine has ended it, or has forgotten its start; the code may be 0
 	CauseGang   Cause = "gang"   // its gang's round was ending already
-	// CausePreempted says that it has made way for another container. The code may be 0.
+	// CausePreempted says that it has been preempted for another container. The code may be 0.
 	CausePreempted Cause = "preempted"
 	// CauseTimeLimit says that it was stopped at its job's TimeLimit. The code may be 0.
 	CauseTimeLimit Cause = "time-limit"

@@ -40,7 +40,7 @@ func (k *ReservedHosts) count() {
 
 // For returns the other queue entry because of which p must not run on the node with the request r, or nil. P may
 // run there if it ends in time, or takes nothing that the entry lacks. Capacity that is earmarked is reserved against all, and
-// a host that is reserved is open for those for which a container there has made way.
+// a host that is reserved is open for those for which a container there has been preempted.
 func (k *ReservedHosts) For(node string, p *Placement, r *sched.Request, now time.Time) *Placement {
 	l := k.ledger
 	if w := l.findEarmark(l.nodes[node], p, r); w != nil || p.IsEarmarked() && slices.Contains(p.QueueEntry.Earmarked, node) && !p.QueueEntry.Freed.IsZero() {

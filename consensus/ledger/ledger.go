@@ -62,7 +62,7 @@ type Ledger struct {
 
 	keptOn, earmarkedOn index // queue entries, by the nodes that are reserved or earmarked for them
 	reserved            index // queue entries, by the UUIDs of the GPUs that are reserved for them
-	leavingFor          index // the placements in leaving, by the entry for which they make way
+	leavingFor          index // the placements in leaving, by the entry for which they are preempted
 
 	copiedTo  index // placements by the nodes that have their copies
 	apart     index // for a Crowd: placements with anti-affinities by their owner, and other replicas by their service
@@ -213,7 +213,7 @@ type Placement struct {
 	Tried []Try `json:"tried,omitempty"`
 	// Given is the leader's time when it last got another owner. The label of its container may name a former one.
 	Given time.Time `json:"given,omitzero"`
-	// Preemption is set if it must make way, or has done so. Kept is its owner's answer.
+	// Preemption is set if it must be preempted, or has been. Kept is its owner's answer.
 	Preemption *Preemption `json:"preemption,omitempty"`
 	Kept       *Kept       `json:"kept,omitempty"`
 	// Migration is set while it moves with its files, and Migrated says how that has last ended.

@@ -52,7 +52,7 @@ const level12 = 12
 // level13 is the first level at which networks and jobs can spread over several hosts.
 const level13 = 13
 
-// level14 is the first level at which containers make way for others, and at which there are webhooks.
+// level14 is the first level at which containers are preempted for others, and at which there are webhooks.
 const level14 = 14
 
 // level15 is the first level at which containers move with their files, and have backups.
@@ -83,7 +83,7 @@ const level21 = 21
 const level22 = 22
 
 // level23 is the first level at which containers have shares of GPUs and count for accounts, and at which quotas have fractions.
-// The members of a gang make way for each other from this level on: see [completeMatch].
+// The members of a gang yield to each other from this level on: see [completeMatch].
 const level23 = 23
 
 // level24 is the first level at which a restored volume always gets the name of the volume that it replaces, a failover

@@ -198,7 +198,7 @@ func (a *rank) compare(b *rank) int {
 }
 
 // Queue returns the containers in the queue, the next one first: those of the owner whose containers hold
-// the fewest GPUs, and among equals the one that has waited longest. With limits, what is beyond a quota comes last.
+// the fewest GPUs, and among equals the one that has waited longest. With limits, what is over a quota comes last.
 func (l *Ledger) Queue(now time.Time) []*Placement {
 	if len(l.waiting) == 0 {
 		return nil

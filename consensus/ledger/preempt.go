@@ -14,7 +14,7 @@ const agreedFor = 10 * time.Second
 // calmAfterFailure is how long no container is stopped for a queue entry after a try has failed.
 const calmAfterFailure = time.Hour
 
-// Preemption says that a container must make way, or has done so. It stays until the container is started again.
+// Preemption says that a container must be preempted, or has been. It stays until the container is started again.
 // Like a Placement, it is never modified.
 type Preemption struct {
 	Stage  StopStage `json:"stage"`
@@ -113,7 +113,7 @@ func (p *Placement) WasPreempted() bool { return p.isAt(StageStopped) }
 // Leaving returns the placements that are noticed or stopping, sorted by ID.
 func (l *Ledger) Leaving() []*Placement { return l.listIndexed(l.leaving) }
 
-// HasPreemptions reports whether any container must make way, or has done so and was not started since.
+// HasPreemptions reports whether any container must be preempted, or has been and was not started since.
 func (l *Ledger) HasPreemptions() bool {
 	for _, p := range l.placements {
 		if p.Preemption != nil {
@@ -123,7 +123,7 @@ func (l *Ledger) HasPreemptions() bool {
 	return false
 }
 
-// LeavingFor returns those of Leaving that make way for a queue entry.
+// LeavingFor returns those of Leaving that are preempted for a queue entry.
 func (l *Ledger) LeavingFor(entry string) []*Placement { return l.listUnder(&l.leavingFor, entry) }
 
 // NoticedFor returns those of LeavingFor whose stop is not decided yet.
@@ -139,7 +139,7 @@ func (l *Ledger) WaiterOf(p *Placement) *Placement {
 	return nil
 }
 
-// DueAt returns when the containers that make way for a queue entry get their signal: all at once, after the
+// DueAt returns when the containers that are preempted for a queue entry get their signal: all at once, after the
 // last notice. It is zero if there are none.
 func (l *Ledger) DueAt(entry string) (due time.Time) {
 	for _, p := range l.LeavingFor(entry) {
@@ -187,8 +187,8 @@ func (l *Ledger) changeQueueEntry(id string, change func(*QueueEntry)) {
 
 // MayPreempt reports whether a container may be preempted for a queue entry, if the reason applies.
 //
-// An entry that is in the queue because it has made way does not get its place back in the same manner: two jobs that
-// run too long, or sleep, would stop each other for ever. Nor does it stop the one for which it has made way because
+// An entry that is in the queue because it has been preempted does not get its place back in the same manner: two jobs that
+// run too long, or sleep, would stop each other for ever. Nor does it stop the one for which it has been preempted because
 // of a quota: that was within its own when it was promised the place.
 func MayPreempt(w, p *Placement, r Reason) bool {
 	var own Reason
@@ -206,13 +206,13 @@ func MayPreempt(w, p *Placement, r Reason) bool {
 	return true
 }
 
-// HasFailedAfterStop reports whether containers have made way for a queue entry a while ago, and it did not
+// HasFailedAfterStop reports whether containers have been preempted for a queue entry a while ago, and it did not
 // start all the same. No others go for it then.
 func (p *Placement) HasFailedAfterStop(now time.Time) bool {
 	return p.Why != "" && now.Sub(p.QueueEntry.Freed).Abs() < calmAfterFailure
 }
 
-// HasFailedOn reports whether a node could not make the container a while ago. None makes way for it there then.
+// HasFailedOn reports whether a node could not make the container a while ago. None is preempted for it there then.
 func (p *Placement) HasFailedOn(node string, now time.Time) bool {
 	return slices.ContainsFunc(p.Tried, func(t Try) bool { return t.Node == node && now.Sub(t.At) < calmAfterFailure })
 }
@@ -232,7 +232,7 @@ func (l *Ledger) isDue(quotas *Quotas, w *Placement, v Victim) bool {
 		MayPreempt(w, p, v.Reason) && quotas.Applies(v.Reason, p, v.Asleep, l.at)
 }
 
-// mayGetCapacity reports whether the victims may make way for a queue entry.
+// mayGetCapacity reports whether the victims may be preempted for a queue entry.
 func (l *Ledger) mayGetCapacity(quotas *Quotas, w *Placement, victims []*Placement) bool {
 	return quotas != nil && w.isInQueue() && quotas.CoversAfter(w, victims) && l.Gate().Bar(w) == BarNone
 }
@@ -386,7 +386,7 @@ func (l *Ledger) endPreempted(p *Placement) {
 	l.noteFreed(p.Preemption)
 }
 
-// returnIfInVain puts a container that rests in the queue again if it has made way in vain. P is about to replace its placement.
+// returnIfInVain puts a container that rests in the queue again if it has been preempted in vain. P is about to replace its placement.
 func (l *Ledger) returnIfInVain(p *Placement) {
 	if p.WasPreempted() && p.Preemption.InVain && p.QueueEntry == nil && !p.Stopped {
 		p.QueueEntry = &QueueEntry{Since: l.at.UTC(), Rank: p.Created, Stays: true}
@@ -402,7 +402,7 @@ func (l *Ledger) hasFoundNoCommand(p *Placement, end *End) bool {
 	return end != nil && (end.Code == 126 || end.Code == 127) && p.Waited > 0 && l.at.Sub(p.Woke) < failsWithin
 }
 
-// returnVictims brings back those that have made way for a placement during its latest wait, because it could not start. It
+// returnVictims brings back those that have been preempted for a placement during its latest wait, because it could not start. It
 // may have been released since. Jobs and spare containers return in any case.
 func (l *Ledger) returnVictims(id string) {
 	var since time.Time

@@ -36,9 +36,9 @@ func (l *Ledger) IsComposed(p *Placement) bool {
 	return p.Project != "" || p.Labels[labelProject] != ""
 }
 
-// NeverMakesWay reports whether the container is a part of a compose project, or would be removed at its end. Those
+// NeverPreempted reports whether the container is a part of a compose project, or would be removed at its end. Those
 // fill their owner's quota first, also if they are spare.
-func (l *Ledger) NeverMakesWay(p *Placement) bool { return l.IsComposed(p) || p.AutoRemove }
+func (l *Ledger) NeverPreempted(p *Placement) bool { return l.IsComposed(p) || p.AutoRemove }
 
 // AccountName returns the account of a placement, which may be nil.
 func (p *Placement) AccountName() string {
@@ -81,11 +81,11 @@ func later(a, b time.Time) time.Time {
 type Quotas struct {
 	ledger *Ledger
 	limits settings.Limits
-	// All of these leave out spare containers that can make way, and those that are being stopped.
+	// All of these leave out spare containers that can be preempted, and those that are being stopped.
 	held      map[string]sched.GPUCount // GPUs by account
 	holders   map[string][]*Placement   // of those GPUs, by account
 	earmarked map[string]sched.GPUCount // GPUs that containers in the queue are about to add, by account
-	beyond    map[string]bool           // by placement; nil until it is needed
+	overQuota map[string]bool           // by placement; nil until it is needed
 }
 
 // Quotas returns the Quotas of the present state, or nil if the settings have no limits.
@@ -95,7 +95,7 @@ func (l *Ledger) Quotas() *Quotas {
 	}
 	s := &Quotas{ledger: l, limits: l.settings.Limits, held: map[string]sched.GPUCount{}, holders: map[string][]*Placement{}, earmarked: map[string]sched.GPUCount{}}
 	for _, p := range l.placements {
-		if len(p.Grant.GPUs) > 0 && (!p.Spare || l.NeverMakesWay(p)) && !p.IsStopping() {
+		if len(p.Grant.GPUs) > 0 && (!p.Spare || l.NeverPreempted(p)) && !p.IsStopping() {
 			s.holders[p.CountsFor()] = append(s.holders[p.CountsFor()], p)
 		}
 	}
@@ -204,7 +204,7 @@ func (s *Quotas) Of(user string) settings.Allowance {
 // GPUs returns the quota of an account, or [NoLimit].
 func (s *Quotas) GPUs(account string) sched.GPUCount { return CountLimit(s.Of(account).GPUs) }
 
-// LongestGrace returns how long a container that must make way has after SIGTERM at most, whatever its stop timeout is.
+// LongestGrace returns how long a container that must be preempted has after SIGTERM at most, whatever its stop timeout is.
 func (s *Quotas) LongestGrace(p *Placement) time.Duration {
 	return max(p.Preemption.Grace, s.Of(p.CountsFor()).MaxGrace)
 }
@@ -234,7 +234,7 @@ func (s *Quotas) Holders(user string) []*Placement {
 }
 
 // Covers reports whether a queue entry would be within its owner's quota, when those have gone that have a
-// notice for it. Only for such an entry do others make way. Without limits all are.
+// notice for it. Only for such an entry are others preempted. Without limits all are.
 func (s *Quotas) Covers(w *Placement) bool {
 	if s != nil && w.IsEarmarked() {
 		return s.CoversAfter(w, s.ledger.NoticedFor(w.ID))
@@ -259,34 +259,34 @@ func (s *Quotas) CoversGPUs(w *Placement, wanted sched.GPUCount, gone []*Placeme
 	return !w.Spare && (wanted == 0 || taken+wanted <= quota)
 }
 
-// IsBeyond reports whether a container runs on more than its owner's quota. Those that never make way fill that
+// IsOverQuota reports whether a container runs on more than its owner's quota. Those that are never preempted fill that
 // first, and then the oldest.
-func (s *Quotas) IsBeyond(p *Placement) bool {
+func (s *Quotas) IsOverQuota(p *Placement) bool {
 	if s == nil {
 		return false
 	}
-	if s.beyond == nil {
-		s.beyond = map[string]bool{}
+	if s.overQuota == nil {
+		s.overQuota = map[string]bool{}
 		for owner, holders := range s.holders {
 			if quota := s.GPUs(owner); s.held[owner] > quota {
-				s.markBeyond(holders, quota)
+				s.markOverQuota(holders, quota)
 			}
 		}
 	}
-	return s.beyond[p.ID]
+	return s.overQuota[p.ID]
 }
 
-func (s *Quotas) markBeyond(holders []*Placement, quota sched.GPUCount) {
+func (s *Quotas) markOverQuota(holders []*Placement, quota sched.GPUCount) {
 	yes := map[bool]int{true: 1}
 	slices.SortFunc(holders, func(a, b *Placement) int {
-		return cmp.Or(yes[s.ledger.NeverMakesWay(b)]-yes[s.ledger.NeverMakesWay(a)], a.HeldSince().Compare(b.HeldSince()), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(yes[s.ledger.NeverPreempted(b)]-yes[s.ledger.NeverPreempted(a)], a.HeldSince().Compare(b.HeldSince()), cmp.Compare(a.ID, b.ID))
 	})
 	gpus, isOver := gpuSet{}, false
 	for _, p := range holders {
 		if s.ledger.addGPUs(gpus, p, p.Node, &p.Grant); isOver || gpus.sum() > quota {
 			isOver = true
 			for _, m := range s.ledger.Together(p) {
-				s.beyond[m.ID] = true
+				s.overQuota[m.ID] = true
 			}
 		}
 	}
@@ -334,7 +334,7 @@ func (s *Quotas) Applies(r Reason, p *Placement, asleep time.Duration, now time.
 	case ReasonSpare:
 		return p.Spare
 	case ReasonQuota:
-		return s.IsBeyond(p)
+		return s.IsOverQuota(p)
 	case ReasonAsleep:
 		from = s.SleepsAt(p, asleep, now)
 	case ReasonTime:
@@ -348,7 +348,7 @@ func (s *Quotas) Reasons(p *Placement, asleep time.Duration, now time.Time) []Re
 	return slices.DeleteFunc([]Reason{ReasonSpare, ReasonQuota, ReasonAsleep, ReasonTime}, func(r Reason) bool { return !s.Applies(r, p, asleep, now) })
 }
 
-// Together returns the placements that make way together with this one: the members of its gang that have their
+// Together returns the placements that are preempted together with this one: the members of its gang that have their
 // places, or itself.
 func (l *Ledger) Together(p *Placement) []*Placement {
 	if p.Gang() == nil {

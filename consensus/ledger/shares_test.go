@@ -149,7 +149,7 @@ func TestSharesCountForTheirAccountsUntilTheyAreGivenAway(t *testing.T) {
 		create(t, l, r)
 	}
 	q := l.Quotas()
-	if q.Held("alice") != 0 || q.IsBeyond(l.Placement("lee1")) || q.IsBeyond(l.Placement("kim1")) || !q.IsBeyond(l.Placement("kim2")) {
+	if q.Held("alice") != 0 || q.IsOverQuota(l.Placement("lee1")) || q.IsOverQuota(l.Placement("kim1")) || !q.IsOverQuota(l.Placement("kim2")) {
 		t.Errorf("alice holds %s, kim %s and lee %s", q.Held("alice"), q.Held("kim"), q.Held("lee"))
 	}
 	const want = `which is 0.5 for kim; such containers already hold 0.5, and this one asks for 0.25 more: see "ddocker ps --filter label=ddocker.account='kim'"`

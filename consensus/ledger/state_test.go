@@ -133,7 +133,7 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		begin := "register n1 gpu1 cores=0-3 memory=8; register n2 gpu2 cores=0-3 memory=8; configure buffer=0:0; observe n1; observe n2; reserve filler filler on=n1 cpu=4000;"
 		s.ledger.raise(&Raise{Version})
 		for step := range strings.SplitSeq(strings.TrimSuffix(begin+life[0], ";"), ";") {
-			if words := strings.Fields(step); words[0] == "stopping" { // the first makes way for the second
+			if words := strings.Fields(step); words[0] == "stopping" { // the first is preempted for the second
 				s.ledger.setPreemption(words[1], &Preemption{Stage: StageStopping, For: words[2], At: s.at})
 			} else if result := s.run(words); !strings.HasPrefix(result, "ok") {
 				t.Fatalf("%s: %s: %s", life[0], step, result)
@@ -257,7 +257,7 @@ func drawStep(t *rapid.T, l *Ledger) Command {
 	return Command{Release: &Release{Placement: id, Expired: flag("expired")}}
 }
 
-// drawPreemption draws the next step by which a spare container makes way, if there is one.
+// drawPreemption draws the next step by which a spare container is preempted, if there is one.
 func drawPreemption(t *rapid.T, l *Ledger, p *Placement) (Command, bool) {
 	seen, queue := []Victim{{Placement: p.ID, Woke: p.Woke, Reason: ReasonSpare}}, l.Queue(start())
 	switch {

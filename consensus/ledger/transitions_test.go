@@ -17,11 +17,11 @@ func stateTransitions() []transition[State] {
 		{"Reserve", StateNone, StateDispatched}, // a job that finds capacity
 
 		{"Rest", StateHolding, StateResting},    // the container has ended
-		{"Rest", StateHolding, StateWaiting},    // a job has failed and is retried, or it or a spare container has made way
+		{"Rest", StateHolding, StateWaiting},    // a job has failed and is retried, or it or a spare container has been preempted
 		{"Rest", StateWaiting, StateResting},    // with Quit
 		{"Rest", StateDispatched, StateResting}, // the container did not start
 		{"Rest", StateDispatched, StateWaiting}, // the same, with Again
-		{"Rest", StateResting, StateWaiting},    // it has made way for one that could not start
+		{"Rest", StateResting, StateWaiting},    // it has been preempted for one that could not start
 
 		{"Stop", StateWaiting, StateResting},
 		{"Stop", StateDispatched, StateHolding}, // after the switch of a migration

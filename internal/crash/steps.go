@@ -42,7 +42,7 @@ const (
 	QueueStarted      Step = "turn.started"     // it runs, and the ledger takes it for one in the queue
 )
 
-// Steps of a container that makes way for one in the queue.
+// Steps of a container that is preempted for one in the queue.
 const (
 	PreemptNoticed Step = "preempt.noticed" // leader: a notice is in the log, or taken back
 	PreemptLooked  Step = "preempt.looked"  // holder: the notice is over and it has looked once more, the ledger does not know

@@ -163,7 +163,7 @@ type Config struct {
 	// HasLeader reports whether another node can read the ledger, or is too old to tell. Tests may leave it nil.
 	HasLeader func(ctx context.Context, node string) bool
 	// Activities asks a node, also this one, about its running containers of the cluster, by their IDs. Preempted
-	// writes to the audit log that a container is stopped to make way. Both are needed only with limits.
+	// writes to the audit log that a container is stopped by a preemption. Both are needed only with limits.
 	Activities func(ctx context.Context, node string) (map[string]protocol.Activity, error)
 	Preempted  func(*ledger.Placement)
 	// Expired writes to the audit log that a member is stopped at its time limit.

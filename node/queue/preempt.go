@@ -49,7 +49,7 @@ type planner struct {
 	hopeful map[sched.Demand]map[string]bool
 }
 
-// PlanPreemption returns the next command that the leader should propose so that containers make way, and false if all
+// PlanPreemption returns the next command that the leader should propose so that containers are preempted, and false if all
 // is as it should be. The caller asks again when the ledger shows that command.
 func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activities) (ledger.Command, bool) {
 	p := &planner{Facts: hosts, l: l, now: now, seen: seen, quotas: l.Quotas(), gate: l.GateAt(now), dispatching: map[string]bool{}, hopeful: map[sched.Demand]map[string]bool{}}
@@ -114,7 +114,7 @@ func (p *planner) findCapacityForNext(queue []*ledger.Placement) *ledger.Preempt
 }
 
 // findHopeful returns the nodes on which a queue entry without an earmark would have capacity, ports aside, if all
-// went that may make way for anyone. In a full cluster those are few, and the same for many entries.
+// went that may be preempted for anyone. In a full cluster those are few, and the same for many entries.
 func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
 	demand := w.Request.Demand()
 	if nodes, known := p.hopeful[demand]; known || len(p.hopeful) == maxSought {
@@ -133,13 +133,13 @@ func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
 	return nodes
 }
 
-// mayGetCapacity reports whether others should make way for a queue entry.
+// mayGetCapacity reports whether others should be preempted for a queue entry.
 func (p *planner) mayGetCapacity(w *ledger.Placement) bool {
 	return p.quotas != nil && (p.quotas.Covers(w) || p.quotas.CoversAfter(w, p.findSleepers(w.CountsFor()))) && p.gate.Bar(w) == ledger.BarNone && w.IsMade() && !p.isServed(w) &&
 		!w.HasFailedAfterStop(p.now)
 }
 
-// findSleepers returns the containers that count for a user's quota and have slept long enough to make way.
+// findSleepers returns the containers that count for a user's quota and have slept long enough to be preempted.
 func (p *planner) findSleepers(user string) []*ledger.Placement {
 	if _, known := p.sleepers[user]; !known {
 		p.sleepers[user] = slices.DeleteFunc(slices.Clone(p.quotas.Holders(user)), func(v *ledger.Placement) bool {

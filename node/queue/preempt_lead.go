@@ -87,7 +87,7 @@ func (n *Leader) facts() Facts {
 	return Facts{Alive: n.Cfg.Peers.Alive, CanMove: n.Images.CanMove}
 }
 
-// askActivities asks the hosts that hold anything about their containers, if any may have to make way.
+// askActivities asks the hosts that hold anything about their containers, if any may have to be preempted.
 func (n *Leader) askActivities() Activities {
 	var nodes []string
 	n.Cfg.Log.View(func(l *ledger.Ledger) {

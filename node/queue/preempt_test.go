@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestWhoMakesWay(t *testing.T) {
+func TestWhoIsPreempted(t *testing.T) {
 	const (
 		fullB   = "add b1 rich b 4;"
 		oneLeft = fullB + "add a1 rich a 3;"
@@ -134,7 +134,7 @@ func TestEveryNoticeComesToAnEnd(t *testing.T) {
 			for _, entry := range w.l.Earmarked() {
 				for _, p := range w.l.NoticedFor(entry.ID) {
 					if w.l.Placement(p.ID) == p && w.yield(entry.ID, p.Node) != nil {
-						t.Fatalf("seed %d: %s cannot make way for %s after: %s", seed, p.ID, entry.ID, strings.Join(story, "; "))
+						t.Fatalf("seed %d: %s cannot be preempted for %s after: %s", seed, p.ID, entry.ID, strings.Join(story, "; "))
 					}
 					w.lead()
 				}

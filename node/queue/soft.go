@@ -105,7 +105,7 @@ func (s *softPlan) judgeStay(p, w *ledger.Placement) stay {
 		return stayUnknown
 	}
 	preempts := func(r ledger.Reason) bool { return ledger.MayPreempt(w, p, r) }
-	if !s.l.NeverMakesWay(p) && slices.ContainsFunc(s.quotas.Reasons(p, 0, s.now), preempts) {
+	if !s.l.NeverPreempted(p) && slices.ContainsFunc(s.quotas.Reasons(p, 0, s.now), preempts) {
 		return stayPreemptible
 	}
 	end, isOld := p.EndsAt(), s.now.Sub(p.HeldSince()) >= keepWithin

@@ -15,7 +15,7 @@ func addSweep(members int, more string) (story string) {
 
 const (
 	quotaOf4 = `limits {"*": {"gpus": 4}, "rich": {"gpus": "none"}};`
-	// With two GPUs of b taken for good, s1 to s4 run on a, and s5 and s6 on b beyond alice's quota.
+	// With two GPUs of b taken for good, s1 to s4 run on a, and s5 and s6 on b over alice's quota.
 	sixGPUs = quotaOf4 + "add db rich b 2 compose;"
 	oneHost = quotaOf4 + "add db rich b 4 compose;"
 )
@@ -72,7 +72,7 @@ func TestHostsThatAreReservedAtOnce(t *testing.T) {
 	}
 }
 
-func TestARequestBeyondItsQuotaKeepsNothingFromOneWithin(t *testing.T) {
+func TestARequestOverQuotaKeepsNothingFromOneWithin(t *testing.T) {
 	const reserved = `limits {"*": {"gpus": 3}, "rich": {"gpus": "none"}}; add db rich b 3 compose; add old carol a 1; end old; add runs carol b 1;` +
 		"add long bob a 2 time=8h; add big bob any 4; kept big a;"
 	for name, story := range map[string]string{

@@ -9,7 +9,7 @@ import (
 	"ddocker/sched"
 )
 
-// rank says which containers make way first, among choices that stop equally many.
+// rank says which containers are preempted first, among choices that stop equally many.
 type rank uint8
 
 const (
@@ -20,7 +20,7 @@ const (
 	rankTime
 )
 
-// candidate is a container that may make way, or all members of a gang.
+// candidate is a container that may be preempted, or all members of a gang.
 type candidate struct {
 	victims []ledger.Victim
 	rank    rank
@@ -125,7 +125,7 @@ func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placeme
 	return offers
 }
 
-// mayTakeAll reports whether others make way for a queue entry that asks for all GPUs, and would get this many.
+// mayTakeAll reports whether others are preempted for a queue entry that asks for all GPUs, and would get this many.
 func (p *planner) mayTakeAll(w *ledger.Placement, gpus sched.GPUCount) bool {
 	return p.quotas.CoversGPUs(w, gpus, p.findSleepers(w.CountsFor())) && p.gate.CheckHardLimitFor(w, gpus) == nil
 }
@@ -175,7 +175,7 @@ func (p *planner) findOffer(w, m *ledger.Placement, node string) (offer, bool) {
 	return o, ok
 }
 
-// findCandidate returns why a container, with its gang, may make way for a queue entry, or nil.
+// findCandidate returns why a container, with its gang, may be preempted for a queue entry, or nil.
 func (p *planner) findCandidate(w, v *ledger.Placement) *candidate {
 	together := p.l.Together(v)
 	victims := make([]ledger.Victim, len(together))

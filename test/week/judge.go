@@ -58,10 +58,10 @@ type Wait struct {
 // account is what the judge remembers of a task.
 type account struct {
 	wait                  Wait
-	after                 ledger.Reason // why it has made way, if that has put it in the queue
+	after                 ledger.Reason // why it has been preempted, if that has put it in the queue
 	overdue, overdueAtAll time.Duration
-	pushed                map[*task]int // how often these have made way for it since its owner has last started it
-	capacityFreed         bool          // others have made way for its present wait or run
+	pushed                map[*task]int // how often these have been preempted for it since its owner has last started it
+	capacityFreed         bool          // others have been preempted for its present wait or run
 	reservedBefore        []string      // see [lab.noteReserved]
 }
 
@@ -150,7 +150,7 @@ func (l *lab) checkStop(t *task, reason ledger.Reason, w *task) {
 	}
 }
 
-// checkStart holds the start of t against the hosts that are reserved: none that is spare or beyond its owner's quota
+// checkStart holds the start of t against the hosts that are reserved: none that is spare or over its owner's quota
 // starts on a host that is reserved for a waiter within a quota.
 func (l *lab) checkStart(t *task) {
 	if !l.Limits || t.capacityFreed || !t.spare && l.countGPUs(t.owner, running)+t.count() <= sched.WholeGPUs(l.Quota) {

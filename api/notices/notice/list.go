@@ -39,7 +39,7 @@ func List(l *ledger.Ledger, ended []protocol.Job, r Reader, now time.Time) (list
 		for _, p := range l.Placed(node) {
 			if r.Gets(p.Owner) && (p.Job == nil || !hasEnded[p.Job.Name]) {
 				s := status.OfPlacement(l, p)
-				list = append(list, slices.Concat(tellDispatched(l, p), tellMakeWay(l, p, r, now), tellMadeWay(&s, r), tellFailure(&s), tellBackupFailure(l, p, now), tellFailover(l, &s))...)
+				list = append(list, slices.Concat(tellDispatched(l, p), tellPreempting(l, p, r, now), tellPreempted(&s, r), tellFailure(&s), tellBackupFailure(l, p, now), tellFailover(l, &s))...)
 			}
 		}
 	}
@@ -79,8 +79,8 @@ func tellDispatched(l *ledger.Ledger, p *ledger.Placement) []Notice {
 	return tellOwner(p, protocol.NoticeDispatched, p.Woke, say("%s has started on %s after %s in the queue", p.Name, l.Node(p.Node).Name, waited))
 }
 
-// tellMakeWay tells of a stop that is to come. One that comes without notice is told when it is over.
-func tellMakeWay(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) []Notice {
+// tellPreempting tells of a stop that is to come. One that comes without notice is told when it is over.
+func tellPreempting(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) []Notice {
 	if !p.IsNoticed() || l.WaiterOf(p) == nil || l.Together(p)[0] != p {
 		return nil
 	}
@@ -96,13 +96,13 @@ func tellMakeWay(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time)
 	if by.Reason.NeedsNotice() {
 		text = text.then(". To keep it running: %s", advice.Command("ddocker keep "+p.NameInQueue()))
 	}
-	told := tellOwner(p, protocol.NoticeMakeWay, by.At, text)
+	told := tellOwner(p, protocol.NoticePreempting, by.At, text)
 	told[0].Due, told[0].Keep = due, by.Reason.NeedsNotice()
 	return told
 }
 
-// tellMadeWay tells of a stop that is over. A gang's is over when it waits in the queue again.
-func tellMadeWay(s *status.Status, r Reader) []Notice {
+// tellPreempted tells of a stop that is over. A gang's is over when it waits in the queue again.
+func tellPreempted(s *status.Status, r Reader) []Notice {
 	p := s.Placement
 	if !p.WasPreempted() || s.StoppedByUser {
 		return nil
@@ -118,9 +118,9 @@ func tellMadeWay(s *status.Status, r Reader) []Notice {
 	}
 	text := say("%s was preempted for %s, because it %s. Its files are kept", p.NameInQueue(), sayWaiter(by, r), sayFormerReason(by.Reason))
 	if p.HasQueueEntry() {
-		return tellOwner(p, protocol.NoticeMadeWay, at, text.then(", and it is back in the queue"))
+		return tellOwner(p, protocol.NoticePreempted, at, text.then(", and it is back in the queue"))
 	}
-	return tellOwner(p, protocol.NoticeMadeWay, at, text.then(". To start it again: %s", advice.Command("ddocker start --wait "+p.Name)))
+	return tellOwner(p, protocol.NoticePreempted, at, text.then(". To start it again: %s", advice.Command("ddocker start --wait "+p.Name)))
 }
 
 func sayWaiter(by *ledger.Preemption, r Reader) Text {

@@ -211,7 +211,7 @@ func TestASleeperIsWarnedAndToldHowToStartAgain(t *testing.T) {
 	s.wantNews(`made-way nb: nb was preempted for another user's container, because it was idle. Its files are kept. To start it again: "ddocker start --wait nb"`)
 }
 
-func TestAGangMakesWayAndEndsAsOne(t *testing.T) {
+func TestAGangIsPreemptedAndEndsAsOne(t *testing.T) {
 	s := newSite(t)
 	s.addGang(1)
 	s.run("g-0", "g-1")

@@ -180,7 +180,7 @@ func TestABurstIsMergedWithItsWarningsFirst(t *testing.T) {
 		for i := range 500 {
 			list = append(list, makeNotice("bob", fmt.Sprint("n", i)))
 		}
-		list[7].Event = protocol.NoticeMakeWay
+		list[7].Event = protocol.NoticePreempting
 		c.set(list...)
 		seconds, texts := c.after(time.Minute)
 		all := strings.Join(texts, "\n")

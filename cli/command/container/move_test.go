@@ -167,11 +167,11 @@ func TestTheProgressOfAMove(t *testing.T) {
 }
 
 func TestStartGivesOneReasonOnce(t *testing.T) {
-	const beyond = "kim would have 4 GPUs"
+	const overQuota = "kim would have 4 GPUs"
 	g := clitest.NewAgent(t)
-	g.Refuses("POST /containers/nb/start", protocol.KindFull, beyond)
-	g.Refuses("POST "+nbMove, protocol.KindFull, beyond)
-	if got := g.Runs(t, "", "start", "--move", "nb"); got.Code != 1 || strings.Count(got.Stderr, beyond) != 1 {
+	g.Refuses("POST /containers/nb/start", protocol.KindFull, overQuota)
+	g.Refuses("POST "+nbMove, protocol.KindFull, overQuota)
+	if got := g.Runs(t, "", "start", "--move", "nb"); got.Code != 1 || strings.Count(got.Stderr, overQuota) != 1 {
 		t.Errorf("%+v", got)
 	}
 }

@@ -18,7 +18,7 @@ const stopTime = time.Second
 // noteJoined records the container whose streams the command has joined.
 func noteJoined(a *command.App, container string) { a.Joined.Store(&container) }
 
-// ShowStop says so if the command's session has ended because its container makes way, and then returns the container's
+// ShowStop says so if the command's session has ended because its container is preempted, and then returns the container's
 // name. A script whose command has succeeded is spared the question.
 func ShowStop(ctx context.Context, a *command.App, exitCode int) (name string) {
 	container := a.Joined.Load()
@@ -36,7 +36,7 @@ func ShowStop(ctx context.Context, a *command.App, exitCode int) (name string) {
 	return name
 }
 
-// explainStop returns a line that says that a container is making way or has done so, and the container's name. Both
+// explainStop returns a line that says that a container is being preempted or has been, and the container's name. Both
 // are empty if that is not so, or not known.
 func explainStop(ctx context.Context, c *apiclient.Connection, container string) (line, name string) {
 	ctx, cancel := context.WithTimeout(ctx, stopTime)
@@ -49,7 +49,7 @@ func explainStop(ctx context.Context, c *apiclient.Connection, container string)
 	if x.Standing != nil {
 		stop = x.Standing.Stop
 	} else if x.Prospect != nil {
-		stop = x.Prospect.MadeWay
+		stop = x.Prospect.WasPreempted
 	}
 	if stop == nil || stop.Stage == protocol.StopNoticed {
 		return "", ""

@@ -26,7 +26,7 @@ func TestAnOlderAgentGetsNoSettingsFromADryRun(t *testing.T) {
 	}
 }
 
-func TestCommandsSayWhoMakesWay(t *testing.T) {
+func TestCommandsSayWhoIsPreempted(t *testing.T) {
 	g := clitest.NewAgent(t)
 	stop := &protocol.Stop{Stage: protocol.StopNoticed, Reason: protocol.ReasonAsleep, At: clitest.FarAhead, For: "train", User: "alice"}
 	noticed := protocol.Standing{AsleepSince: clitest.LongAgo, Reasons: []protocol.Reason{protocol.ReasonAsleep}, Stop: stop}
@@ -41,7 +41,7 @@ func TestCommandsSayWhoMakesWay(t *testing.T) {
 			row("kept", "Up", protocol.ContainerExtra{Until: &clitest.LongAgo, Standing: &protocol.Standing{Kept: 2, KeptUntil: clitest.FarAhead}}),
 			row("train", "Created", protocol.ContainerExtra{Waits: 1, Prospect: prospect}),
 		},
-		protocol.PathQueue:   []protocol.Waiting{{Name: "train", Prospect: prospect}, {Name: "more", Why: "no room", Prospect: &protocol.Prospect{Beyond: true}}},
+		protocol.PathQueue:   []protocol.Waiting{{Name: "train", Prospect: prospect}, {Name: "more", Why: "no room", Prospect: &protocol.Prospect{OverQuota: true}}},
 		"/ddocker/why/nb":    protocol.Explanation{Name: "nb", Standing: &noticed},
 		"/ddocker/why/train": protocol.Explanation{Name: "train", Prospect: prospect, Hosts: []protocol.HostReason{{InWay: []protocol.InWay{{Name: "db", Standing: &protocol.Standing{Exempt: protocol.ExemptCompose}}}}}},
 		protocol.PathJobs:    []protocol.Job{{Name: "lr", Stop: stop, StopOf: "lr-3"}},
@@ -121,7 +121,7 @@ func TestTheLogsOfAJobAreFollowedThroughItsStop(t *testing.T) {
 	}
 }
 
-func TestAWaitNamesAllThatMakeWay(t *testing.T) {
+func TestAWaitNamesAllThatArePreempted(t *testing.T) {
 	g := clitest.NewAgent(t)
 	away := &protocol.Standing{Stop: &protocol.Stop{Stage: protocol.StopStopped, Reason: protocol.ReasonSpare, At: clitest.LongAgo}}
 	var looks atomic.Int32 // at the second job, which the first one outlasts

@@ -248,7 +248,7 @@ func describeNote(c *apiclient.ContainerSummary, w queuetext.Words, now time.Tim
 	words = append(words, w.ListTerms(c.Ddocker.Until, c.Ddocker.Spare, c.Ddocker.Standing, now)...)
 	if is := c.Ddocker.Prospect; is != nil && len(is.Leaving) > 0 {
 		words = append(words, w.DescribeProspect(is, now))
-	} else if is != nil && is.Beyond && (is.MadeWay == nil || is.MadeWay.Reason != protocol.ReasonShare) {
+	} else if is != nil && is.OverQuota && (is.WasPreempted == nil || is.WasPreempted.Reason != protocol.ReasonShare) {
 		words = append(words, w.DescribeReason(protocol.ReasonShare))
 	}
 	words = append(words, noteFailover(c.Ddocker.Failover, now)...)

@@ -83,7 +83,7 @@ func NewWaitingRow(w *protocol.Waiting, position int, words queuetext.Words, now
 		Nodes: w.Nodes, SizeFields: table.NewSizeFields(w.Size), Preempts: []string{},
 	}
 	if is := w.Prospect; is != nil {
-		row.IsOverQuota, row.IsSpare = is.Beyond, is.Spare
+		row.IsOverQuota, row.IsSpare = is.OverQuota, is.Spare
 		for _, one := range is.Leaving {
 			row.Preempts = append(row.Preempts, table.Dash(one.Name))
 		}

@@ -68,7 +68,7 @@ func newJobsWait(a *command.App) *cobra.Command {
 	return c
 }
 
-// awaitJobs tells the ends of jobs in the order of their names. It watches the next ones meanwhile, which may make way.
+// awaitJobs tells the ends of jobs in the order of their names. It watches the next ones meanwhile, which may be preempted.
 func awaitJobs(ctx context.Context, a *command.App, cluster *apiclient.Connection, names []string, l table.Listing) error {
 	shared := *a
 	shared.Stderr = console.LockedWriter{Out: a.Stderr, Mu: new(sync.Mutex)}
@@ -106,7 +106,7 @@ func awaitJobs(ctx context.Context, a *command.App, cluster *apiclient.Connectio
 	return exitWith(code)
 }
 
-// listStops returns a job once for each of its members that must make way or has done so, with that member's Stop.
+// listStops returns a job once for each of its members that must be preempted or has been, with that member's Stop.
 func listStops(job *protocol.Job) (stops []protocol.Job) {
 	for _, m := range job.Members {
 		if job.StopOf != "" && m.Standing != nil && m.Standing.Stop != nil && (m.State == protocol.JobRuns || m.State == protocol.JobWaits) {

@@ -94,7 +94,7 @@ func takesNotices(a *command.App, c *cobra.Command) bool {
 }
 
 // ShowNotices prints the user's new notices after a command. It asks only an agent that the command has reached, and
-// is silent about every failure. Stopped is a container of which the user has just read that it has made way, or "".
+// is silent about every failure. Stopped is a container of which the user has just read that it has been preempted, or "".
 func ShowNotices(ctx context.Context, a *command.App, c *cobra.Command, stopped string) {
 	if ctx.Err() != nil || !takesNotices(a, c) {
 		return
@@ -110,7 +110,7 @@ func ShowNotices(ctx context.Context, a *command.App, c *cobra.Command, stopped 
 		return
 	}
 	_, told := formatNotices(list, time.Now())
-	lines, _ := formatNotices(slices.DeleteFunc(list, func(n protocol.Notice) bool { return n.Event == protocol.NoticeMadeWay && n.Container == stopped }), time.Now())
+	lines, _ := formatNotices(slices.DeleteFunc(list, func(n protocol.Notice) bool { return n.Event == protocol.NoticePreempted && n.Container == stopped }), time.Now())
 	if c.Name() != "notices" { // it has listed them
 		fmt.Fprint(a.Stderr, lines)
 	}

@@ -10,7 +10,7 @@ import (
 
 func TestManyNoticesAreCounted(t *testing.T) {
 	now := time.Now()
-	list := []protocol.Notice{{ID: "w", Event: protocol.NoticeMakeWay, User: "bob", At: now.Add(-100 * time.Hour), Due: now, Text: "warning"}}
+	list := []protocol.Notice{{ID: "w", Event: protocol.NoticePreempting, User: "bob", At: now.Add(-100 * time.Hour), Due: now, Text: "warning"}}
 	for i := range 7 {
 		list = append(list, protocol.Notice{ID: fmt.Sprint(i), User: "bob", At: now.Add(time.Duration(i-6) * 24 * time.Hour), Text: fmt.Sprint("n", i)})
 	}

@@ -1,4 +1,4 @@
-// Words for how close a container is to making way, and for who makes way for one in the queue. They are those of
+// Words for how close a container is to preemption, and for who is preempted for one in the queue. They are those of
 // package cli/queuetext. A standing is undefined if there is nothing to say, and with an older agent.
 import { clock, facts, minutesSince, until } from './parts.js';
 import { state } from './state.js';
@@ -10,7 +10,7 @@ const describeReason = reason => ({ share: 'over quota', time: 'past its time li
 const describeDue = time => (minutesSince(time) >= 0 ? 'now' : 'at ' + clock(time));
 const nameContainer = (name, user) => (!name ? 'a container of ' + user : user ? `${name} (${user})` : name);
 
-// isPressing reports whether it must make way, or would have to if somebody waited.
+// isPressing reports whether it must be preempted, or would have to if somebody waited.
 export const isPressing = s => (s?.Stop ? s.Stop.Stage !== 'stopped' : s?.Reasons?.length > 0);
 
 function describeStop(stop) {
@@ -45,7 +45,7 @@ export function explainOutlook(s) {
   return s.OverAt ? `It reaches its time limit at ${clock(s.OverAt)}, and can be preempted after that.` : '';
 }
 
-// describeProspect says who makes way for a container in the queue and when, or why none does.
+// describeProspect says who is preempted for a container in the queue and when, or why none does.
 export function describeProspect(is) {
   if (!is?.Leaving) {
     return is && facts(is.MadeWay && describeStop(is.MadeWay),
@@ -57,7 +57,7 @@ export function describeProspect(is) {
   return (names.length ? `${names.join(', ')} and ${last}` : last) + ' will be preempted ' + (is.Latest ? `by ${clock(is.Latest)} at the latest` : describeDue(is.At));
 }
 
-// findClosest returns the member of a job that is closest to making way, as {Name, Standing}.
+// findClosest returns the member of a job that is closest to preemption, as {Name, Standing}.
 export function findClosest(job) {
   const rank = s => (isPressing(s) ? (s.Stop ? 5 : 4) : s.Stop ? 3 : s.AsleepSince ? 2 : s.Kept ? 1 : 0);
   const members = job.Runs ? state.now.Hosts.flatMap(host => host.Containers.filter(c => c.Job === job.Name && c.Standing)) : [];
