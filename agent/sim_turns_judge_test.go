@@ -74,7 +74,7 @@ func (r *rivalry) findRevenge() time.Duration {
 	rules := r.plan.Rules[r.version()]
 	if !slices.ContainsFunc(r.tenants, func(t *tenant) bool {
 		v := r.lastVerdict(t)
-		return r.placeOf(t).Waits() && v != nil && (v.reason == ledger.ReasonAsleep || v.reason == ledger.ReasonTime)
+		return r.placeOf(t).Waits() && v != nil && (v.reason == ledger.ReasonIdle || v.reason == ledger.ReasonTime)
 	}) {
 		return 0
 	}
@@ -132,9 +132,9 @@ func (r *rivalry) isNeglected(w *tenant) bool {
 	return len(slices.DeleteFunc(slices.Clone(nodes), lacksCapacity)) >= len(w.gang)
 }
 
-// mustBePreempted reports whether a container must be preempted for a waiter, now or as soon as it has slept long enough.
+// mustBePreempted reports whether a container must be preempted for a waiter, now or as soon as it has been idle long enough.
 func (r *rivalry) mustBePreempted(t, w *tenant) bool {
-	rules, kept, sleeps, over := r.plan.Rules[r.version()], false, true, true
+	rules, kept, idles, over := r.plan.Rules[r.version()], false, true, true
 	for _, m := range t.gang {
 		p := r.placeOf(m)
 		if kept = kept || len(m.keeps) > 0 && (m.keeps[len(m.keeps)-1].to > p.since || p.Placement != nil && p.Kept != nil); !holds(p.Placement) {
@@ -143,14 +143,14 @@ func (r *rivalry) mustBePreempted(t, w *tenant) bool {
 		if m.running() == nil || m.exempt != "" {
 			return false
 		}
-		sleeps, over = sleeps && !m.running().working, over && r.now()-p.since >= rules.Time
+		idles, over = idles && !m.running().working, over && r.now()-p.since >= rules.Time
 	}
 	var own ledger.Reason
 	if p := r.placeOf(w); p.WasPreempted() {
 		own = p.Preemption.Reason
 	}
-	return t.spare || t.owner != w.owner && r.isOverQuota(t, nil) || !kept && own != ledger.ReasonAsleep &&
-		(sleeps && rules.Idle > 0 || over && rules.Time > 0 && t.owner != w.owner && own != ledger.ReasonTime)
+	return t.spare || t.owner != w.owner && r.isOverQuota(t, nil) || !kept && own != ledger.ReasonIdle &&
+		(idles && rules.Idle > 0 || over && rules.Time > 0 && t.owner != w.owner && own != ledger.ReasonTime)
 }
 
 // judgeReserved reports containers that are gone or have another owner unasked. It removes those that hold a place for a
@@ -343,7 +343,7 @@ func (r *rivalry) judgeSignals(t *tenant, run *stay) (wrong []string) {
 // whyOutdated says what has spoken against a verdict when its first signal was sent, or returns "".
 func (r *rivalry) whyOutdated(t *tenant, run *stay, v *verdict, s term) string {
 	rules := r.plan.Rules[v.version]
-	if limit, slow := map[ledger.Reason]time.Duration{ledger.ReasonAsleep: rules.Idle, ledger.ReasonTime: rules.Time}[v.reason]; slow {
+	if limit, slow := map[ledger.Reason]time.Duration{ledger.ReasonIdle: rules.Idle, ledger.ReasonTime: rules.Time}[v.reason]; slow {
 		for _, m := range t.gang {
 			for _, k := range m.keeps {
 				jumped := r.findSpell(func(s *spell) bool { return s.kind == clockJump && s.overlaps(k.from, k.to) }) != nil
@@ -369,7 +369,7 @@ func (r *rivalry) whyOutdated(t *tenant, run *stay, v *verdict, s term) string {
 		return request.from > v.from && request.to < looked && !w.hasRequest((*tenant).listStarts, func(s span) bool { return s.to > request.from })
 	}
 	switch {
-	case v.reason == ledger.ReasonAsleep && !r.hasSlept(t, idle, looked, s.from):
+	case v.reason == ledger.ReasonIdle && !r.hasIdled(t, idle, looked, s.from):
 		return "it did not sleep"
 	case w.hasRequest((*tenant).listStops, left):
 		return w.name + " was stopped and waited no more"

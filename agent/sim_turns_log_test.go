@@ -211,7 +211,7 @@ func (r *rivalry) track(t *tenant, was, now *ledger.Placement) {
 		r.count("notices taken back")
 	case now.IsStopping() && !was.IsStopping():
 		v := &verdict{span: span{r.log.at, never}, stamp: max(r.log.at, r.log.stamp), reason: now.Preemption.Reason, version: r.version(), due: p.noticed, grace: p.grace}
-		if v.reason == ledger.ReasonAsleep || v.reason == ledger.ReasonTime {
+		if v.reason == ledger.ReasonIdle || v.reason == ledger.ReasonTime {
 			v.due += p.notice
 		}
 		if w := r.log.book.Placement(now.Preemption.For); w != nil {
@@ -384,7 +384,7 @@ func (r *rivalry) whyUnjust(t *tenant, victims []*tenant) string {
 		return "although it is within its owner's share"
 	case v.reason == ledger.ReasonTime && (rules.Time == 0 || v.stamp-p.since < rules.Time):
 		return "although it is within its time"
-	case v.reason == ledger.ReasonAsleep && !r.hasSlept(t, rules.Idle, v.due, v.from):
+	case v.reason == ledger.ReasonIdle && !r.hasIdled(t, rules.Idle, v.due, v.from):
 		return "although it has not slept since its notice was over"
 	case (v.reason == ledger.ReasonQuota || v.reason == ledger.ReasonTime) && t.owner == w.owner:
 		return "which has the same owner"
@@ -436,21 +436,21 @@ func (r *rivalry) lastVerdict(w *tenant) (last *verdict) {
 // isInPreemption reports whether a waiter takes a place in the manner in which it has lost its own.
 func (r *rivalry) isInPreemption(w *tenant, v *verdict) bool {
 	own := r.lastVerdict(w)
-	return own != nil && (v.reason == ledger.ReasonAsleep && own.reason == ledger.ReasonAsleep ||
-		v.reason == ledger.ReasonTime && (own.reason == ledger.ReasonTime || own.reason == ledger.ReasonAsleep))
+	return own != nil && (v.reason == ledger.ReasonIdle && own.reason == ledger.ReasonIdle ||
+		v.reason == ledger.ReasonTime && (own.reason == ledger.ReasonTime || own.reason == ledger.ReasonIdle))
 }
 
-// hasSlept reports whether there was a moment in a time at which a container had done no work for the time idle, and
+// hasIdled reports whether there was a moment in a time at which a container had done no work for the time idle, and
 // its GPUs were readable.
-func (r *rivalry) hasSlept(t *tenant, idle, from, to time.Duration) bool {
-	awake := slices.Clone(t.work)
+func (r *rivalry) hasIdled(t *tenant, idle, from, to time.Duration) bool {
+	active := slices.Clone(t.work)
 	for _, s := range r.spells {
 		if s.kind == blind && slices.ContainsFunc(t.stays, func(run *stay) bool { return run.host == s.host && run.overlaps(from, to) }) {
-			awake = append(awake, span{s.from, s.to - readEvery})
+			active = append(active, span{s.from, s.to - readEvery})
 		}
 	}
-	sleepsAt := func(at time.Duration) bool {
-		return from <= at && at <= to && !slices.ContainsFunc(awake, func(s span) bool { return s.from < at && s.to > at-idle })
+	idleAt := func(at time.Duration) bool {
+		return from <= at && at <= to && !slices.ContainsFunc(active, func(s span) bool { return s.from < at && s.to > at-idle })
 	}
-	return idle > 0 && (sleepsAt(from) || slices.ContainsFunc(awake, func(s span) bool { return s.to < to && sleepsAt(s.to+idle) }))
+	return idle > 0 && (idleAt(from) || slices.ContainsFunc(active, func(s span) bool { return s.to < to && idleAt(s.to+idle) }))
 }

@@ -47,7 +47,7 @@ type spell struct {
 type phase uint8
 
 const (
-	phaseBusy    phase = iota // they work, sleep and end as they like
+	phaseBusy    phase = iota // they work, idle and end as they like
 	phaseQuiet                // each goes on with what it does
 	phaseClosing              // they end at once
 )
@@ -83,9 +83,9 @@ type tenant struct {
 type habit uint8
 
 const (
-	habitWorks  habit = iota
-	habitSleeps       // after a moment of work
-	habitDozes        // it wakes from time to time
+	habitWorks habit = iota
+	habitIdles       // after a moment of work
+	habitDozes       // it wakes from time to time
 )
 
 // keeping is a request to keep a container.
@@ -220,7 +220,7 @@ func (r *rivalry) exit(t *tenant, run *stay, how ending) {
 }
 
 // A host learns of a kernel at once. It learns of work on two cores within cpuSeen, because a container may use half a
-// second of CPU time in its sleep, and a reading may be a second old. It may miss the last cpuMissed of that work.
+// second of CPU time while it is idle, and a reading may be a second old. It may miss the last cpuMissed of that work.
 // GPUs are read at least every readEvery.
 const (
 	cpuSeen   = 1300 * time.Millisecond
@@ -249,7 +249,7 @@ func (r *rivalry) alternate(t *tenant, run *stay) {
 			r.runKernels(run, true)
 		}
 		r.note(-3, "%s works: %t, on %v cores", t.name, run.working, cores)
-		if t.habit == habitDozes || t.habit == habitSleeps && run.working {
+		if t.habit == habitDozes || t.habit == habitIdles && run.working {
 			time.AfterFunc(next, func() { r.alternate(t, run) })
 		}
 	})
@@ -291,7 +291,7 @@ func (r *rivalry) noteFault(f *fault, ends bool) {
 		return
 	}
 	r.change(func() {
-		if first := r.tenants[0].running(); f.Kind == blind && !ends && first != nil { // it sleeps
+		if first := r.tenants[0].running(); f.Kind == blind && !ends && first != nil { // it is idle
 			f.Host = slices.Index(r.machines, first.host)
 		}
 		m, step := r.machines[f.Host], 1

@@ -83,7 +83,7 @@ func (r *rivalry) fill() {
 
 // runOutsider runs a container that sleeps on the first GPU of a machine, without its agent.
 func (r *rivalry) runOutsider(m *simHost) {
-	t, gpu := &tenant{name: "outsider", gpus: 1, exempt: "was made outside", habit: habitSleeps}, gpus(m.member, 1)
+	t, gpu := &tenant{name: "outsider", gpus: 1, exempt: "was made outside", habit: habitIdles}, gpus(m.member, 1)
 	t.gang = []*tenant{t}
 	r.change(func() { r.tenants = append(r.tenants, t) })
 	hc := &container.HostConfig{}
@@ -125,12 +125,12 @@ func (r *rivalry) record(to *[]span, who int, what string, send func() error) {
 // drawTenant returns a container with a random program.
 func (u *rival) drawTenant(name string, gpus int) *tenant {
 	t := &tenant{
-		name: name, owner: u.name, gpus: gpus, made: never, habit: oneOf(u.rng, habitWorks, habitSleeps, habitSleeps, habitDozes), lasts: between(u.rng, 6, 30),
+		name: name, owner: u.name, gpus: gpus, made: never, habit: oneOf(u.rng, habitWorks, habitIdles, habitIdles, habitDozes), lasts: between(u.rng, 6, 30),
 		linger: oneOf(u.rng, 0, 0, between(u.rng, 0.1, 1.9), never), code: oneOf(u.rng, 0, 0, 143), stopTimeout: oneOf(u.rng, 0, 0, 0, 0, 4*time.Second),
 	}
 	u.change(func() {
 		if len(u.tenants) == 0 { // so that one can be preempted
-			t.habit, t.lasts = habitSleeps, time.Minute
+			t.habit, t.lasts = habitIdles, time.Minute
 		}
 	})
 	t.gang = []*tenant{t}

@@ -4,8 +4,8 @@ import "time"
 
 // Activity is what a host says about a running container of the cluster.
 type Activity struct {
-	// Asleep is for how long it has done no work. It is 0 while it works, and if a reading is missing.
-	Asleep time.Duration `json:"Asleep,omitempty"`
+	// Idle is for how long it has done no work. It is 0 while it works, and if a reading is missing.
+	Idle time.Duration `json:"Asleep,omitempty"`
 	// AutoRemove says that its engine would remove it at its end. It is never preempted.
 	AutoRemove bool `json:",omitempty"`
 }
@@ -15,23 +15,23 @@ type Reason string
 
 // The reasons.
 const (
-	ReasonSpare  Reason = "spare"
-	ReasonShare  Reason = "share" // it runs on more GPUs than its owner can count on
-	ReasonAsleep Reason = "asleep"
-	ReasonTime   Reason = "time" // it is over its time
+	ReasonSpare Reason = "spare"
+	ReasonShare Reason = "share" // it runs on more GPUs than its owner can count on
+	ReasonIdle  Reason = "asleep"
+	ReasonTime  Reason = "time" // it is over its time
 )
 
 // Standing has the figures that decide whether a container is preempted. The members of a job over several hosts all
 // have those of the job.
 type Standing struct {
-	// AsleepSince is zero while it works, for a pause of less than a minute, and if it is not known.
-	AsleepSince time.Time `json:"AsleepSince,omitzero"`
+	// IdleSince is zero while it works, for a pause of less than a minute, and if it is not known.
+	IdleSince time.Time `json:"AsleepSince,omitzero"`
 	// Reasons are those for which it would be preempted if somebody waited for its place, the one that counts first.
 	Reasons []Reason `json:",omitempty"`
-	// SleepsAt is when its sleep becomes such a reason, and OverAt when its time does. They are zero for never,
-	// and SleepsAt also without AsleepSince.
-	SleepsAt time.Time `json:"SleepsAt,omitzero"`
-	OverAt   time.Time `json:",omitzero"`
+	// IdleAt is when its idle time becomes such a reason, and OverAt when its time does. They are zero for never,
+	// and IdleAt also without IdleSince.
+	IdleAt time.Time `json:"SleepsAt,omitzero"`
+	OverAt time.Time `json:",omitzero"`
 	// Kept is how often its owner has kept it in this run, and KeptUntil the time that was given.
 	Kept      int       `json:",omitempty"`
 	KeptUntil time.Time `json:",omitzero"`

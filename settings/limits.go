@@ -56,7 +56,7 @@ type Limit struct {
 type Allowance struct {
 	// GPUs is the user's quota, or [Unlimited].
 	GPUs float64
-	// Time is how long a container may run, and Idle how long it may sleep, before it can be preempted.
+	// Time is how long a container may run, and Idle how long it may be idle, before it can be preempted.
 	// 0 is for ever.
 	Time, Idle time.Duration
 	// Notice is the time from that request to SIGTERM, and Grace from then to SIGKILL.

@@ -35,8 +35,8 @@ const (
 	// shortPatience is how long a picture waits for a host that has recent readings. A later answer goes
 	// into the next picture.
 	shortPatience = 300 * time.Millisecond
-	// sameSleep is how far two answers may differ about the start of a sleep and still mean the same: each takes its time.
-	sameSleep = 15 * time.Second
+	// sameIdleness is how far two answers may differ about the start of an idle time and still mean the same: each takes its time.
+	sameIdleness = 15 * time.Second
 )
 
 // painter makes the pictures. It works only while somebody looks.
@@ -228,8 +228,8 @@ func (h *watchedHost) take(said hostAnswer) {
 	h.said, h.answer, h.changed, h.running = said, nil, true, status.Runs{}
 	h.running.Add(said.Activities, said.at)
 	for id, run := range h.running {
-		if was := before[id].AsleepSince; run.AsleepSince.Sub(was).Abs() < sameSleep {
-			run.AsleepSince = was
+		if was := before[id].IdleSince; run.IdleSince.Sub(was).Abs() < sameIdleness {
+			run.IdleSince = was
 			h.running[id] = run
 		}
 	}

@@ -255,7 +255,7 @@ func TestNowShowsTheViewersContainersAtOnceInALargeCluster(t *testing.T) {
 	})
 }
 
-func TestASleepThatGoesOnIsNoNewsUntilItIsAReason(t *testing.T) {
+func TestIdlenessThatGoesOnIsNoNewsUntilItIsAReason(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.SetLimits(settings.Limit{Idle: 3 * time.Minute})
 		h := w.Hosts[0]
@@ -273,7 +273,7 @@ func TestASleepThatGoesOnIsNoNewsUntilItIsAReason(t *testing.T) {
 				continue
 			}
 			brief, nb := now.Hosts[0].Containers[0].Standing, now.Hosts[0].Containers[1].Standing
-			if brief == nil || brief.Exempt != protocol.ExemptAutoRemove || !brief.AsleepSince.IsZero() {
+			if brief == nil || brief.Exempt != protocol.ExemptAutoRemove || !brief.IdleSince.IsZero() {
 				t.Fatalf("the container with --rm has %+v", brief)
 			}
 			if nb != nil {

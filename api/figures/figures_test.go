@@ -70,7 +70,7 @@ func TestUsageAddsUpTheHostsAndNamesTheMissing(t *testing.T) {
 	})
 }
 
-func TestHoursAndMetricOfSleepAreThoseOfTheContainer(t *testing.T) {
+func TestHoursAndMetricOfIdlenessAreThoseOfTheContainer(t *testing.T) {
 	afterTenMinutes(t, func(w *apitest.World) {
 		h := w.Hosts[0]
 		w.As("bob", "member")
@@ -85,8 +85,8 @@ func TestHoursAndMetricOfSleepAreThoseOfTheContainer(t *testing.T) {
 		time.Sleep(5*time.Minute + 5*time.Second)
 		wantMetrics(w, h, nil, metric+"30")
 		answer := apitest.Read[protocol.Usage](w, w.Hosts[2].Want(http.StatusOK, "", wire.Get, "/ddocker/usage?user=bob", ""))
-		if len(answer.Rows) != 1 || int(answer.Rows[0].Asleep/60+0.5) != 10 {
-			w.Errorf("two GPUs have slept for five minutes: %+v", answer)
+		if len(answer.Rows) != 1 || int(answer.Rows[0].Idle/60+0.5) != 10 {
+			w.Errorf("two GPUs have been idle for five minutes: %+v", answer)
 		}
 	})
 }

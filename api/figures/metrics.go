@@ -125,7 +125,7 @@ func (s *scrape) share(g *usage.GPU, meter *usage.Meter) {
 		add("share_used_bytes", "Memory of the GPU that a container with a share uses.", float64(used))
 	}
 	if _, known := g.Utilization(); known && s.sees(g.Owner) {
-		add("share_asleep_seconds", "For how long a container with a share has been idle.", meter.Asleep(g).Seconds())
+		add("share_asleep_seconds", "For how long a container with a share has been idle.", meter.Idle(g).Seconds())
 	}
 }
 
@@ -143,7 +143,7 @@ func (s *scrape) gpu(g *usage.GPU, meter *usage.Meter) {
 	}
 	if percent, known := g.Utilization(); known {
 		add("utilization_ratio", "Part of the latest sample in which a kernel ran, from 0 to 1.", float64(percent)/100)
-		add("asleep_seconds", "For how long the container that holds the GPU has been idle.", meter.Asleep(g).Seconds())
+		add("asleep_seconds", "For how long the container that holds the GPU has been idle.", meter.Idle(g).Seconds())
 	}
 	if r.Memory > 0 && r.Used != gpu.Unread {
 		add("memory_bytes", "Memory of the GPU.", float64(r.Memory))

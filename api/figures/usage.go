@@ -107,7 +107,7 @@ func (a figures) readCopies(ctx context.Context, ask url.Values, hosts []fleet.H
 
 func seconds(rows []protocol.UsageRow) (sum float64) {
 	for _, r := range rows {
-		sum += r.Held + r.Waited + r.Free + r.Asleep
+		sum += r.Held + r.Waited + r.Free + r.Idle
 	}
 	return sum
 }

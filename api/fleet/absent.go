@@ -106,7 +106,7 @@ func (a *Fleet) askHolder(ctx context.Context, node, path string, query url.Valu
 		}
 		a.Hosts.restore(node)
 	}
-	ctx, awake := a.whileAwake(ctx, node)
+	ctx, awake := a.whileActive(ctx, node)
 	defer awake()
 	answer, err := a.Request(ctx, http.MethodGet, node, path, query, nil) // unlike Do, it leaves the API's version to the client
 	if err != nil {

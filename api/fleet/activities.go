@@ -12,7 +12,7 @@ import (
 	"ddocker/protocol"
 )
 
-// Activities asks a node which of its containers run and sleep, by their IDs. It is the figure that decides who is preempted.
+// Activities asks a node which of its containers run and are idle, by their IDs. It is the figure that decides who is preempted.
 func (a *Fleet) Activities(ctx context.Context, node string) (running map[string]protocol.Activity, err error) {
 	body, err := a.Hosts.Get(ctx, node, local.PathActivities, nil)
 	if err == nil {

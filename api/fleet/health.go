@@ -70,9 +70,9 @@ func (a *Fleet) Hangs(ctx context.Context, node string) bool {
 	return !a.pings(ctx, node)
 }
 
-// whileAwake returns a context that ends early if a request takes a while and the node's engine then answers no
+// whileActive returns a context that ends early if a request takes a while and the node's engine then answers no
 // ping. The caller calls done at the end of the request.
-func (a *Fleet) whileAwake(ctx context.Context, node string) (_ context.Context, done func()) {
+func (a *Fleet) whileActive(ctx context.Context, node string) (_ context.Context, done func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	look := time.AfterFunc(Patience, func() {
 		soon, end := context.WithTimeout(ctx, PingLateness)
@@ -88,8 +88,8 @@ func (a *Fleet) whileAwake(ctx context.Context, node string) (_ context.Context,
 	}
 }
 
-// Awake returns an error if the node's engine is known not to answer.
-func (a *Fleet) Awake(ctx context.Context, node string) error {
+// KeepActive returns an error if the node's engine is known not to answer.
+func (a *Fleet) KeepActive(ctx context.Context, node string) error {
 	switch {
 	case a.Gone(node):
 		return fmt.Errorf("host %s does not answer: see \"ddocker nodes\"", a.Hosts.Name(node))

@@ -72,7 +72,7 @@ func (a *Fleet) Settle(ctx context.Context, nodes []string, index uint64) map[st
 			if a.Silent(ctx, node, Patience) {
 				return
 			}
-			ctx, done := a.whileAwake(ctx, node)
+			ctx, done := a.whileActive(ctx, node)
 			defer done()
 			var steps []engine.RemovedImage
 			body, err := a.Hosts.Do(ctx, http.MethodPost, node, local.PathSettle, query)

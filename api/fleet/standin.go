@@ -87,7 +87,7 @@ func (a *Fleet) pings(ctx context.Context, node string) bool {
 // SendToAny passes the request to the engine of [Fleet.WorkingHost].
 func (a *Fleet) SendToAny(w http.ResponseWriter, c *Call) error {
 	node := a.WorkingHost(c.Context())
-	if err := a.Awake(c.Context(), node); err != nil {
+	if err := a.KeepActive(c.Context(), node); err != nil {
 		return err
 	}
 	a.Send(w, c, node, c.Ref)

@@ -71,7 +71,7 @@ func (a *Images) patienceLeft(node string, began time.Time) time.Duration {
 func (a *Images) awaitEngine(ctx context.Context, nodes ...string) (err error) {
 	for began := time.Now(); ; {
 		for _, node := range nodes {
-			if err = a.Awake(ctx, node); err == nil {
+			if err = a.KeepActive(ctx, node); err == nil {
 				return nil
 			}
 		}

@@ -51,15 +51,15 @@ func (n notebook) activities() map[string]protocol.Activity {
 	return running
 }
 
-// want checks for how long the notebook has slept. A look may have seen its work two seconds late.
-func (n notebook) want(what string, asleep time.Duration) {
+// want checks for how long the notebook has been idle. A look may have seen its work two seconds late.
+func (n notebook) want(what string, idle time.Duration) {
 	n.Helper()
-	if got, runs := n.activities()[n.id]; !runs || got.Asleep > asleep || got.Asleep < asleep-2*time.Second {
-		n.Errorf("%s: runs %t, asleep for %s, want %s", what, runs, got.Asleep, asleep)
+	if got, runs := n.activities()[n.id]; !runs || got.Idle > idle || got.Idle < idle-2*time.Second {
+		n.Errorf("%s: runs %t, idle for %s, want %s", what, runs, got.Idle, idle)
 	}
 }
 
-func TestSleepEndsWithWorkAndWithAMissingReading(t *testing.T) {
+func TestIdlenessEndsWithWorkAndWithAMissingReading(t *testing.T) {
 	withNotebook(t, func(n notebook) {
 		cpu := func(cores float64) func() { return func() { n.on.Twin.UseCPU(n.id, cores) } }
 		kernels := func(percent int) func() { return func() { n.on.Machine.SetUtilization("GPU-n1", percent) } }
@@ -100,13 +100,13 @@ func TestOnlyRunningContainersHaveAnActivity(t *testing.T) {
 		}
 		n.do("stop")
 		time.Sleep(4 * time.Second)
-		if got := n.activities(); len(got) != 1 || got[plain].Asleep != 4*time.Second {
+		if got := n.activities(); len(got) != 1 || got[plain].Idle != 4*time.Second {
 			n.Errorf("one without GPUs is left: %+v", got)
 		}
 	})
 }
 
-func TestAnEngineThatHangsAddsNoSleep(t *testing.T) {
+func TestAnEngineThatHangsAddsNoIdleness(t *testing.T) {
 	withNotebook(t, func(n notebook) {
 		time.Sleep(5 * time.Minute)
 		n.on.Twin.Hang()
@@ -116,8 +116,8 @@ func TestAnEngineThatHangsAddsNoSleep(t *testing.T) {
 		}
 		n.on.Twin.Unhang()
 		time.Sleep(time.Minute)
-		if got := n.activities()[n.id].Asleep; got > 6*time.Minute || got < 50*time.Second {
-			n.Errorf("asleep for %s", got)
+		if got := n.activities()[n.id].Idle; got > 6*time.Minute || got < 50*time.Second {
+			n.Errorf("idle for %s", got)
 		}
 	})
 }
@@ -160,9 +160,9 @@ func TestKeysAndTransfersWakeAndKeepAlivesDoNot(t *testing.T) {
 			{"a look at it", func() { n.Hosts[1].Want(http.StatusOK, "", wire.Get, "/containers/nb/json", "") }, false},
 		} {
 			time.Sleep(time.Minute)
-			want := n.activities()[n.id].Asleep
+			want := n.activities()[n.id].Idle
 			if want < 50*time.Second {
-				n.Fatalf("asleep for %s before %s", want, step.what)
+				n.Fatalf("idle for %s before %s", want, step.what)
 			}
 			if step.do(); step.wakes {
 				want = 0

@@ -159,7 +159,7 @@ type Config struct {
 	GPUs func() gpu.State
 	// Audit records who did what through this node.
 	Audit *audit.Log
-	// Usage knows which containers sleep, and counts who held this machine's GPUs.
+	// Usage knows which containers are idle, and counts who held this machine's GPUs.
 	Usage *usage.Meter
 	// Accounts has this machine's users.
 	Accounts *accounts.Book

@@ -15,7 +15,7 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// A user who types in a container or moves files keeps it awake. A connection that is only open does not, and
+// A user who types in a container or moves files keeps it active. A connection that is only open does not, and
 // neither do the messages with which programs keep it so.
 
 const (

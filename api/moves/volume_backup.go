@@ -174,7 +174,7 @@ func (a *Moves) endVolumeBackup(w http.ResponseWriter, c *fleet.Call, v backedUp
 
 // isVolumeShown reports whether a volume's home has the files of which the backup is a copy, or is getting them.
 func (a *Moves) isVolumeShown(ctx context.Context, v ledger.VolumeRecord) bool {
-	if !v.Is(ledger.Present) || a.Awake(ctx, v.Home) != nil {
+	if !v.Is(ledger.Present) || a.KeepActive(ctx, v.Home) != nil {
 		return false
 	}
 	facts, err := a.Cfg.Files.ExamineVolume(ctx, v.Home, v.Name, -1)

@@ -40,7 +40,7 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 	}
 	if _, err := a.Cfg.Files.StagedOn(c.Context(), has.Node, has.Stage); errors.Is(err, files.ErrIncomplete) {
 		return conflict("host %s has lost the backup of volume %s", a.Hosts.Name(has.Node), v.name)
-	} else if err != nil || a.Awake(c.Context(), has.Node) != nil {
+	} else if err != nil || a.KeepActive(c.Context(), has.Node) != nil {
 		return a.refuseSilentVolumeKeeper(v, has.Node)
 	}
 	var plan *ledger.RestorePlan

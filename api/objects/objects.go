@@ -154,7 +154,7 @@ func (a *Objects) hidden(kind ledger.Kind, name, node string) (hidden bool) {
 
 // checkAnswers returns an error if the node on which the object is cannot be asked.
 func (a *Objects) checkAnswers(ctx context.Context, kind ledger.Kind, ref, node string) error {
-	err := a.Awake(ctx, node)
+	err := a.KeepActive(ctx, node)
 	if err == nil {
 		return nil
 	}

@@ -14,8 +14,8 @@ const shortestSleep = time.Minute
 
 // Run is what a host has said about a running container.
 type Run struct {
-	AsleepSince time.Time // zero while it works
-	AutoRemove  bool
+	IdleSince  time.Time // zero while it works
+	AutoRemove bool
 }
 
 // Runs has the runs by the IDs of their containers. It lacks those of hosts that have not answered.
@@ -25,8 +25,8 @@ type Runs map[string]Run
 func (r Runs) Add(activities map[string]protocol.Activity, at time.Time) {
 	for id, a := range activities {
 		run := Run{AutoRemove: a.AutoRemove}
-		if a.Asleep > 0 {
-			run.AsleepSince = at.Add(-a.Asleep).UTC()
+		if a.Idle > 0 {
+			run.IdleSince = at.Add(-a.Idle).UTC()
 		}
 		r[id] = run
 	}
@@ -74,7 +74,7 @@ func (v *Standings) Of(p *ledger.Placement) *protocol.Standing {
 	if v.quotas != nil && p.State() == ledger.StateHolding && !p.IsStopping() {
 		v.addClocks(s, p)
 	}
-	if s.Stop == nil && eviction == nil && s.Kept == 0 && s.Exempt == "" && len(s.Reasons) == 0 && s.AsleepSince.IsZero() && s.OverAt.IsZero() {
+	if s.Stop == nil && eviction == nil && s.Kept == 0 && s.Exempt == "" && len(s.Reasons) == 0 && s.IdleSince.IsZero() && s.OverAt.IsZero() {
 		return nil
 	}
 	return s
@@ -93,7 +93,7 @@ func (v *Standings) addClocks(s *protocol.Standing, p *ledger.Placement) {
 		if run.AutoRemove {
 			s.Exempt = protocol.ExemptAutoRemove
 		}
-		since, works = later(since, run.AsleepSince), works || run.AsleepSince.IsZero()
+		since, works = later(since, run.IdleSince), works || run.IdleSince.IsZero()
 	}
 	switch {
 	case !p.Occupies() && p.Gang() == nil:
@@ -102,21 +102,21 @@ func (v *Standings) addClocks(s *protocol.Standing, p *ledger.Placement) {
 	case v.ledger.IsComposed(p):
 		s.Exempt = protocol.ExemptCompose
 	}
-	var asleep time.Duration
+	var idleFor time.Duration
 	if !works {
-		asleep = v.now.Sub(since)
+		idleFor = v.now.Sub(since)
 	}
-	if idle := v.quotas.Of(p.CountsFor()).Idle; asleep >= shortestSleep || idle > 0 && asleep >= idle {
-		s.AsleepSince = since.Truncate(time.Second)
+	if idle := v.quotas.Of(p.CountsFor()).Idle; idleFor >= shortestSleep || idle > 0 && idleFor >= idle {
+		s.IdleSince = since.Truncate(time.Second)
 	}
 	if s.Exempt != "" {
 		return
 	}
-	reasons := v.quotas.Reasons(p, asleep, v.now)
+	reasons := v.quotas.Reasons(p, idleFor, v.now)
 	for _, m := range together {
-		reasons = slices.DeleteFunc(reasons, func(r ledger.Reason) bool { return !v.quotas.Applies(r, m, asleep, v.now) })
-		if s.OverAt = later(s.OverAt, v.quotas.OverAt(m)); !s.AsleepSince.IsZero() {
-			s.SleepsAt = later(s.SleepsAt, v.quotas.SleepsAt(m, asleep, v.now).UTC().Truncate(time.Second))
+		reasons = slices.DeleteFunc(reasons, func(r ledger.Reason) bool { return !v.quotas.Applies(r, m, idleFor, v.now) })
+		if s.OverAt = later(s.OverAt, v.quotas.OverAt(m)); !s.IdleSince.IsZero() {
+			s.IdleAt = later(s.IdleAt, v.quotas.IdleAt(m, idleFor, v.now).UTC().Truncate(time.Second))
 		}
 	}
 	for _, r := range reasons {

@@ -32,17 +32,17 @@ func TestAStandingHasOnlyReasonsThatCanStopTheContainer(t *testing.T) {
 		}
 		time.Sleep(time.Until(time.Now().Add(time.Second).Truncate(time.Second)))
 		in := func(d time.Duration) time.Time { return time.Now().Add(d).UTC() }
-		long := &protocol.Activity{Asleep: 2 * time.Hour}
+		long := &protocol.Activity{Idle: 2 * time.Hour}
 		check("at work", "nb", &protocol.Activity{}, nil)
-		check("in a pause", "nb", &protocol.Activity{Asleep: 30 * time.Second}, nil)
+		check("in a pause", "nb", &protocol.Activity{Idle: 30 * time.Second}, nil)
 		check("without an answer", "nb", nil, nil)
-		check("asleep", "nb", &protocol.Activity{Asleep: 20 * time.Minute}, &protocol.Standing{AsleepSince: in(-20 * time.Minute), SleepsAt: in(40 * time.Minute)})
-		check("long asleep", "nb", long, &protocol.Standing{AsleepSince: in(-2 * time.Hour), SleepsAt: in(-time.Hour), Reasons: []protocol.Reason{protocol.ReasonAsleep}})
-		check("with --rm", "nb", &protocol.Activity{Asleep: 2 * time.Hour, AutoRemove: true}, &protocol.Standing{AsleepSince: in(-2 * time.Hour), Exempt: protocol.ExemptAutoRemove})
-		check("of compose", "db", long, &protocol.Standing{AsleepSince: in(-2 * time.Hour), Exempt: protocol.ExemptCompose})
+		check("asleep", "nb", &protocol.Activity{Idle: 20 * time.Minute}, &protocol.Standing{IdleSince: in(-20 * time.Minute), IdleAt: in(40 * time.Minute)})
+		check("long asleep", "nb", long, &protocol.Standing{IdleSince: in(-2 * time.Hour), IdleAt: in(-time.Hour), Reasons: []protocol.Reason{protocol.ReasonIdle}})
+		check("with --rm", "nb", &protocol.Activity{Idle: 2 * time.Hour, AutoRemove: true}, &protocol.Standing{IdleSince: in(-2 * time.Hour), Exempt: protocol.ExemptAutoRemove})
+		check("of compose", "db", long, &protocol.Standing{IdleSince: in(-2 * time.Hour), Exempt: protocol.ExemptCompose})
 		check("without resources", "tiny", long, &protocol.Standing{Exempt: protocol.ExemptSmall})
 		w.Hosts[0].Want(http.StatusOK, "", wire.Post, "/ddocker/keep/nb", "")
-		check("kept", "nb", long, &protocol.Standing{AsleepSince: in(-2 * time.Hour), SleepsAt: in(time.Hour), Kept: 1})
+		check("kept", "nb", long, &protocol.Standing{IdleSince: in(-2 * time.Hour), IdleAt: in(time.Hour), Kept: 1})
 		w.Configure(settings.Default())
 		check("without limits", "nb", long, nil)
 	})

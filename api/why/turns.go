@@ -86,7 +86,7 @@ func findHindrance(l *ledger.Ledger, w *ledger.Placement, now time.Time) string 
 		}
 	}
 	switch {
-	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonAsleep:
+	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonIdle:
 		return "it was itself preempted for being idle, so it can only preempt containers that are spare or over quota"
 	case w.WasPreempted() && w.Preemption.Reason == ledger.ReasonTime:
 		return "it was itself preempted for passing its time limit, so it cannot preempt others for passing theirs"

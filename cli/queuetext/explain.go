@@ -17,8 +17,8 @@ func Explain(s *protocol.Standing, name string, now time.Time) string {
 	if e := s.Eviction; e != nil && !e.Stays { // the agent says why it stays
 		says = append(says, explainEviction(e, name, now))
 	}
-	if !s.AsleepSince.IsZero() {
-		says = append(says, name+" has been idle since "+FormatClock(s.AsleepSince, now)+".")
+	if !s.IdleSince.IsZero() {
+		says = append(says, name+" has been idle since "+FormatClock(s.IdleSince, now)+".")
 	}
 	if s.Kept > 0 {
 		says = append(says, "It was "+describeKept(s, now)+` with "ddocker keep".`)
@@ -40,8 +40,8 @@ func ExplainOutlook(s *protocol.Standing, name string, now time.Time) string {
 		return fmt.Sprintf(`%s is %s, so it is preempted without notice when another container needs its resources. "ddocker keep" cannot prevent that.`, name, explainReason(s.Reasons[0]))
 	case len(s.Reasons) > 0:
 		return fmt.Sprintf(`%s is %s, so it is preempted, after a notice, when another container needs its resources. If you still need it, run "ddocker keep %[1]s".`, name, explainReason(s.Reasons[0]))
-	case !s.SleepsAt.IsZero() && (s.OverAt.IsZero() || s.SleepsAt.Before(s.OverAt)):
-		return "If " + name + " stays idle, it can be preempted from " + FormatClock(s.SleepsAt, now) + "."
+	case !s.IdleAt.IsZero() && (s.OverAt.IsZero() || s.IdleAt.Before(s.OverAt)):
+		return "If " + name + " stays idle, it can be preempted from " + FormatClock(s.IdleAt, now) + "."
 	case !s.OverAt.IsZero():
 		return name + " reaches its time limit at " + FormatClock(s.OverAt, now) + ", and can be preempted after that."
 	}
@@ -50,7 +50,7 @@ func ExplainOutlook(s *protocol.Standing, name string, now time.Time) string {
 
 // NeedsNotice reports whether the owner is asked before a stop for this reason, so that a keep can answer.
 func NeedsNotice(r protocol.Reason) bool {
-	return r == protocol.ReasonAsleep || r == protocol.ReasonTime
+	return r == protocol.ReasonIdle || r == protocol.ReasonTime
 }
 
 func explainReason(r protocol.Reason) string {

@@ -67,7 +67,7 @@ func (w Words) DescribeReason(r protocol.Reason) string {
 		return w.Choose("over quota", "beyond share")
 	case protocol.ReasonTime:
 		return w.Choose("past its time limit", "over its time")
-	case protocol.ReasonAsleep:
+	case protocol.ReasonIdle:
 		return w.Choose("idle", "asleep")
 	}
 	return string(r)
@@ -128,20 +128,20 @@ func (w Words) ListNotes(s *protocol.Standing, now time.Time) (notes []string) {
 	if s.Eviction != nil {
 		notes = append(notes, DescribeEviction(s.Eviction, now))
 	}
-	since := " since " + FormatClock(s.AsleepSince, now)
+	since := " since " + FormatClock(s.IdleSince, now)
 	switch stop := s.Stop; {
-	case stop != nil && stop.Reason == protocol.ReasonAsleep && !s.AsleepSince.IsZero():
+	case stop != nil && stop.Reason == protocol.ReasonIdle && !s.IdleSince.IsZero():
 		return append(notes, w.DescribeStop(stop, now)+since)
 	case stop != nil:
 		return append(notes, w.DescribeStop(stop, now))
 	}
 	for _, r := range s.Reasons {
-		if r != protocol.ReasonAsleep {
+		if r != protocol.ReasonIdle {
 			notes = append(notes, w.DescribeReason(r))
 		}
 	}
-	if !s.AsleepSince.IsZero() {
-		notes = append(notes, w.DescribeReason(protocol.ReasonAsleep)+since)
+	if !s.IdleSince.IsZero() {
+		notes = append(notes, w.DescribeReason(protocol.ReasonIdle)+since)
 	}
 	if s.Kept > 0 {
 		notes = append(notes, describeKept(s, now))

@@ -89,7 +89,7 @@ type PreemptionFields struct {
 // NewPreemptionFields takes the standing of a container that runs, or the prospect of a queued one. Both may be nil.
 func NewPreemptionFields(s *protocol.Standing, is *protocol.Prospect) PreemptionFields {
 	s = cmp.Or(s, &protocol.Standing{})
-	f := PreemptionFields{PreemptReasons: []string{}, IdleSinceTime: KnownTime(s.AsleepSince), TimeLimitTime: KnownTime(s.OverAt), KeptUntilTime: KnownTime(s.KeptUntil)}
+	f := PreemptionFields{PreemptReasons: []string{}, IdleSinceTime: KnownTime(s.IdleSince), TimeLimitTime: KnownTime(s.OverAt), KeptUntilTime: KnownTime(s.KeptUntil)}
 	reasons, stop := s.Reasons, s.Stop
 	if stop == nil && is != nil {
 		stop = is.WasPreempted
@@ -100,7 +100,7 @@ func NewPreemptionFields(s *protocol.Standing, is *protocol.Prospect) Preemption
 			reasons = append([]protocol.Reason{stop.Reason}, reasons...)
 		}
 	}
-	names := map[protocol.Reason]string{protocol.ReasonAsleep: "idle", protocol.ReasonShare: "quota"}
+	names := map[protocol.Reason]string{protocol.ReasonIdle: "idle", protocol.ReasonShare: "quota"}
 	for _, r := range reasons {
 		f.PreemptReasons = append(f.PreemptReasons, cmp.Or(names[r], string(r)))
 	}

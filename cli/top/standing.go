@@ -22,7 +22,7 @@ func rankUrgency(s *protocol.Standing) int {
 		return 4
 	case s.Stop != nil:
 		return 3
-	case !s.AsleepSince.IsZero():
+	case !s.IdleSince.IsZero():
 		return 2
 	}
 	return min(s.Kept, 1)

@@ -11,7 +11,7 @@ import (
 
 func TestEveryListShowsWhoIsPreempted(t *testing.T) {
 	at := func(hour, minute int) time.Time { return time.Date(2026, 1, 1, hour, minute, 0, 0, time.Local) }
-	noticed := &protocol.Stop{Stage: protocol.StopNoticed, Reason: protocol.ReasonAsleep, At: at(12, 15), For: "\033[2J", User: "bob"}
+	noticed := &protocol.Stop{Stage: protocol.StopNoticed, Reason: protocol.ReasonIdle, At: at(12, 15), For: "\033[2J", User: "bob"}
 	stopped := &protocol.Stop{Stage: protocol.StopStopped, Reason: protocol.ReasonShare, At: at(11, 0)}
 	p := Picture{Now: protocol.Now{
 		Time: at(12, 0), User: "alice",
@@ -24,7 +24,7 @@ func TestEveryListShowsWhoIsPreempted(t *testing.T) {
 			Name: "h",
 			GPUs: []protocol.NowGPU{{Container: "nb"}, {Container: "long", Until: at(10, 0)}},
 			Containers: []protocol.NowContainer{
-				{Name: "nb", Owner: "alice", Status: "Up", Standing: &protocol.Standing{AsleepSince: at(9, 30), Stop: noticed}},
+				{Name: "nb", Owner: "alice", Status: "Up", Standing: &protocol.Standing{IdleSince: at(9, 30), Stop: noticed}},
 				{Name: "long", Owner: "alice", Standing: &protocol.Standing{Kept: 2, OverAt: at(20, 0)}},
 				{Name: "old", Owner: "alice", Standing: &protocol.Standing{Stop: stopped}},
 				{Name: "lr-1", Job: "lr", Standing: &protocol.Standing{Kept: 1}},

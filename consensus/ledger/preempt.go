@@ -61,13 +61,13 @@ type Preempt struct {
 	Victims []Victim `json:"victims,omitempty"`
 }
 
-// Victim is a container as its holder has seen it, in the run that Run and Woke name: see [Rest]. It has done no work for the time Asleep.
+// Victim is a container as its holder has seen it, in the run that Run and Woke name: see [Rest]. It has done no work for the time Idle.
 type Victim struct {
 	Placement string        `json:"placement"`
 	Run       uint64        `json:"run,omitempty"`
 	Woke      time.Time     `json:"woke,omitzero"`
 	Reason    Reason        `json:"reason"`
-	Asleep    time.Duration `json:"asleep,omitempty"`
+	Idle      time.Duration `json:"asleep,omitempty"`
 }
 
 // Yield says that the notices for a queue entry are over, and how the node's containers are now. At is that of
@@ -87,7 +87,7 @@ type Reprieve struct {
 	Node      string `json:"node,omitempty"`
 }
 
-// Keep says that a container is needed. Its time and its sleep count from now on, and neither is a reason to preempt it
+// Keep says that a container is needed. Its time and its idle time count from now on, and neither is a reason to preempt it
 // for the time For. It holds for all members of a gang.
 type Keep struct {
 	Placement string        `json:"placement"`
@@ -188,7 +188,7 @@ func (l *Ledger) changeQueueEntry(id string, change func(*QueueEntry)) {
 // MayPreempt reports whether a container may be preempted for a queue entry, if the reason applies.
 //
 // An entry that is in the queue because it has been preempted does not get its place back in the same manner: two jobs that
-// run too long, or sleep, would stop each other for ever. Nor does it stop the one for which it has been preempted because
+// run too long, or are idle, would stop each other for ever. Nor does it stop the one for which it has been preempted because
 // of a quota: that was within its own when it was promised the place.
 func MayPreempt(w, p *Placement, r Reason) bool {
 	var own Reason
@@ -198,8 +198,8 @@ func MayPreempt(w, p *Placement, r Reason) bool {
 	switch r {
 	case ReasonQuota:
 		return p.CountsFor() != w.CountsFor() && (own == "" || w.Preemption.Name != p.NameInQueue()) && w.WantsGPUs()
-	case ReasonAsleep:
-		return own != ReasonAsleep
+	case ReasonIdle:
+		return own != ReasonIdle
 	case ReasonTime:
 		return p.CountsFor() != w.CountsFor() && !own.NeedsNotice()
 	}
@@ -229,7 +229,7 @@ func (p *Placement) NameInQueue() string {
 func (l *Ledger) isDue(quotas *Quotas, w *Placement, v Victim) bool {
 	p := l.placements[v.Placement]
 	return p != nil && p.isRun(v.Run, v.Woke) && !p.IsStopping() && (p.Gang() == nil || p.Gang().Outcome == nil) &&
-		MayPreempt(w, p, v.Reason) && quotas.Applies(v.Reason, p, v.Asleep, l.at)
+		MayPreempt(w, p, v.Reason) && quotas.Applies(v.Reason, p, v.Idle, l.at)
 }
 
 // mayGetCapacity reports whether the victims may be preempted for a queue entry.
@@ -317,11 +317,11 @@ func (l *Ledger) yield(c *Yield) Result {
 	}
 	all := true
 	for _, p := range noticed {
-		seen := Victim{Placement: p.ID, Run: p.Run, Woke: p.Woke, Reason: p.Preemption.Reason, Asleep: quotas.Of(p.CountsFor()).Idle}
+		seen := Victim{Placement: p.ID, Run: p.Run, Woke: p.Woke, Reason: p.Preemption.Reason, Idle: quotas.Of(p.CountsFor()).Idle}
 		if at := slices.IndexFunc(c.Victims, func(v Victim) bool { return v.Placement == p.ID }); p.Node == c.Node && at < 0 {
 			return l.refuseOutdated(c.For)
 		} else if p.Node == c.Node {
-			seen.Run, seen.Woke, seen.Asleep = c.Victims[at].Run, c.Victims[at].Woke, c.Victims[at].Asleep
+			seen.Run, seen.Woke, seen.Idle = c.Victims[at].Run, c.Victims[at].Woke, c.Victims[at].Idle
 		} else if l.at.Sub(p.Preemption.Agreed).Abs() > agreedFor {
 			all = false
 		}

@@ -15,14 +15,14 @@ type Reason string
 
 // The reasons. The last two come with a notice.
 const (
-	ReasonSpare  Reason = "spare"  // its owner has said so
-	ReasonQuota  Reason = "share"  // it runs on more GPUs than its owner can count on
-	ReasonAsleep Reason = "asleep" // it has done no work for as long as the limit idle says
-	ReasonTime   Reason = "time"   // it is over its time
+	ReasonSpare Reason = "spare"  // its owner has said so
+	ReasonQuota Reason = "share"  // it runs on more GPUs than its owner can count on
+	ReasonIdle  Reason = "asleep" // it has done no work for as long as the limit idle says
+	ReasonTime  Reason = "time"   // it is over its time
 )
 
 // NeedsNotice reports whether the owner has time to answer before the container is stopped.
-func (r Reason) NeedsNotice() bool { return r == ReasonAsleep || r == ReasonTime }
+func (r Reason) NeedsNotice() bool { return r == ReasonIdle || r == ReasonTime }
 
 // labelProject is the label that compose gives to the containers of a project.
 const labelProject = "com.docker.compose.project"
@@ -122,7 +122,7 @@ func (s *Quotas) countHeld(owner string, gone []*Placement) sched.GPUCount {
 	return gpus.sum()
 }
 
-// countAdded returns how many more GPUs an owner has when an earmarked entry runs: its own sleepers may go for it.
+// countAdded returns how many more GPUs an owner has when an earmarked entry runs: its own idle containers may go for it.
 func (s *Quotas) countAdded(w *Placement) sched.GPUCount {
 	return max(0, s.ledger.countWanted(w)+s.countHeld(w.CountsFor(), s.ledger.NoticedFor(w.ID))-s.held[w.CountsFor()])
 }
@@ -310,22 +310,22 @@ func (s *Quotas) OverAt(p *Placement) time.Time {
 	return p.HeldSince().Add(limit)
 }
 
-// SleepsAt returns from when a container counts as a sleeper if it does no more work, or zero for never. It has
-// done none for the time asleep.
-func (s *Quotas) SleepsAt(p *Placement, asleep time.Duration, now time.Time) time.Time {
+// IdleAt returns from when a container counts as idle if it does no more work, or zero for never. It has
+// done none for the time idle.
+func (s *Quotas) IdleAt(p *Placement, idleFor time.Duration, now time.Time) time.Time {
 	idle := s.Of(p.CountsFor()).Idle
 	if idle == 0 {
 		return time.Time{}
 	}
-	at := now.Add(idle - asleep)
+	at := now.Add(idle - idleFor)
 	if k := p.Kept; k != nil {
 		return later(at, later(k.At.Add(idle), k.Until))
 	}
 	return at
 }
 
-// Applies reports whether a container may be preempted for the reason. It has done no work for the time asleep.
-func (s *Quotas) Applies(r Reason, p *Placement, asleep time.Duration, now time.Time) bool {
+// Applies reports whether a container may be preempted for the reason. It has done no work for the time idle.
+func (s *Quotas) Applies(r Reason, p *Placement, idle time.Duration, now time.Time) bool {
 	if s == nil || p.State() != StateHolding || !p.IsMade() || s.ledger.IsComposed(p) || p.IsMigrating() {
 		return false
 	}
@@ -335,8 +335,8 @@ func (s *Quotas) Applies(r Reason, p *Placement, asleep time.Duration, now time.
 		return p.Spare
 	case ReasonQuota:
 		return s.IsOverQuota(p)
-	case ReasonAsleep:
-		from = s.SleepsAt(p, asleep, now)
+	case ReasonIdle:
+		from = s.IdleAt(p, idle, now)
 	case ReasonTime:
 		from = s.OverAt(p)
 	}
@@ -344,8 +344,8 @@ func (s *Quotas) Applies(r Reason, p *Placement, asleep time.Duration, now time.
 }
 
 // Reasons returns all for which a container may be preempted, the one that counts first.
-func (s *Quotas) Reasons(p *Placement, asleep time.Duration, now time.Time) []Reason {
-	return slices.DeleteFunc([]Reason{ReasonSpare, ReasonQuota, ReasonAsleep, ReasonTime}, func(r Reason) bool { return !s.Applies(r, p, asleep, now) })
+func (s *Quotas) Reasons(p *Placement, idle time.Duration, now time.Time) []Reason {
+	return slices.DeleteFunc([]Reason{ReasonSpare, ReasonQuota, ReasonIdle, ReasonTime}, func(r Reason) bool { return !s.Applies(r, p, idle, now) })
 }
 
 // Together returns the placements that are preempted together with this one: the members of its gang that have their

@@ -28,8 +28,8 @@ type gpuWatch struct {
 type gpuPast struct {
 	seen   time.Time
 	bursts int
-	// awake is when a kernel ran last, or when that was last unknown.
-	awake time.Time
+	// active is when a kernel ran last, or when that was last unknown.
+	active time.Time
 	// unattributed is the same, without the kernels of which the driver has named the process.
 	unattributed time.Time
 	// idle is since when no process has used it and no kernel has run; zero while it is in use.
@@ -51,7 +51,7 @@ func (w *gpuWatch) note(gpus []gpu.GPU, now time.Time) {
 			w.gpus[g.UUID] = past
 		}
 		if g.Utilization != 0 || g.Bursts != past.bursts || past.missed {
-			if past.awake = now; !g.ByProcess || past.missed {
+			if past.active = now; !g.ByProcess || past.missed {
 				past.unattributed = now
 			}
 		}
@@ -68,9 +68,9 @@ func isInUse(g *gpu.GPU) bool {
 	return g.Utilization > 0 || slices.ContainsFunc(g.Processes, func(p gpu.Process) bool { return !p.Bystander() })
 }
 
-// lastAwake returns when one of the holder's GPUs last ran a kernel, or may have. For a share, the kernels of known
+// lastActive returns when one of the holder's GPUs last ran a kernel, or may have. For a share, the kernels of known
 // processes are left out. Now is the time of the latest reading.
-func (w *gpuWatch) lastAwake(h *holder, now time.Time) (last time.Time) {
+func (w *gpuWatch) lastActive(h *holder, now time.Time) (last time.Time) {
 	for _, uuid := range h.gpus {
 		past := w.gpus[uuid]
 		if past == nil || past.missed {
@@ -79,7 +79,7 @@ func (w *gpuWatch) lastAwake(h *holder, now time.Time) (last time.Time) {
 		if h.shares {
 			return past.unattributed
 		}
-		last = later(last, past.awake)
+		last = later(last, past.active)
 	}
 	return last
 }

@@ -3,7 +3,7 @@ package usage
 import "time"
 
 const (
-	// coreShare is the part of a core that a container may use in its sleep: a twentieth.
+	// coreShare is the part of a core that a container may use while it is idle: a twentieth.
 	coreShare = 20
 	// maxCredit is how much of that share it can save up. It covers the ticks of a server that waits for
 	// requests, and not a computation of a second.
@@ -15,27 +15,27 @@ type cpuWatch struct {
 	read   time.Time // of the latest reading; zero if that has failed
 	used   time.Duration
 	credit time.Duration
-	// awake is the time of the last reading that showed work, or that showed nothing.
-	awake time.Time
+	// active is the time of the last reading that showed work, or that showed nothing.
+	active time.Time
 }
 
 // note takes a reading.
 func (w *cpuWatch) note(used time.Duration, err error, now time.Time) {
 	if err != nil {
-		*w = cpuWatch{awake: now}
+		*w = cpuWatch{active: now}
 		return
 	}
 	credit := w.credit + now.Sub(w.read)/coreShare - (used - w.used)
 	if w.read.IsZero() || used < w.used || credit <= 0 {
-		w.awake, credit = now, 0
+		w.active, credit = now, 0
 	}
 	w.read, w.used, w.credit = now, used, min(credit, maxCredit)
 }
 
-// lastAwake returns when the container last worked. That is now if the latest reading does not show it asleep.
-func (w *cpuWatch) lastAwake(now time.Time) time.Time {
-	if !w.read.After(w.awake) {
+// lastActive returns when the container last worked. That is now if the latest reading does not show it idle.
+func (w *cpuWatch) lastActive(now time.Time) time.Time {
+	if !w.read.After(w.active) {
 		return now
 	}
-	return w.awake
+	return w.active
 }

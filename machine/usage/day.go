@@ -21,7 +21,7 @@ const (
 	held   = "held"
 	unread = "unread" // the part of held without a utilization
 	worked = "worked"
-	asleep = "asleep" // the part of held in which the container slept
+	idle   = "asleep" // the part of held in which the container was idle
 	waited = "waited"
 	free   = "free"
 )
@@ -68,8 +68,8 @@ func (d *day) count(m Moment, at int, lasted time.Duration) {
 // countHeld adds the time of a GPU's holder. For a share that is a fraction of the time that has passed.
 func (d *day) countHeld(g *GPU, at int, ms int64) {
 	d.add(subject{held, g.User, g.Model}, at, ms)
-	if g.asleep > 0 {
-		d.add(subject{asleep, g.User, g.Model}, at, ms)
+	if g.idle > 0 {
+		d.add(subject{idle, g.User, g.Model}, at, ms)
 	}
 	if percent, known := g.Utilization(); known {
 		d.add(subject{worked, g.User, g.Model}, at, ms*int64(percent)/100)
@@ -144,8 +144,8 @@ func (s Sums) addKind(g protocol.UsageGroup, kind string, seconds float64) {
 		s.Add(protocol.UsageRow{UsageGroup: g, Measured: -seconds})
 	case worked:
 		s.Add(protocol.UsageRow{UsageGroup: g, Worked: seconds})
-	case asleep:
-		s.Add(protocol.UsageRow{UsageGroup: g, Asleep: seconds})
+	case idle:
+		s.Add(protocol.UsageRow{UsageGroup: g, Idle: seconds})
 	case waited:
 		s.Add(protocol.UsageRow{UsageGroup: g, Waited: seconds})
 	case free:

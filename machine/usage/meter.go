@@ -64,7 +64,7 @@ func NewMeter(dir, node string, view func(func(*ledger.Ledger)), gpus func() gpu
 func (m *Meter) Moment() (now Moment) {
 	state := m.gpus()
 	m.view(func(l *ledger.Ledger) { now = join(l, m.node, state) })
-	m.markSleepers(&now)
+	m.markIdle(&now)
 	return now
 }
 
@@ -137,11 +137,11 @@ func (m *Meter) note(err error) {
 	m.trouble = err
 }
 
-// Asleep returns for how long the holder of a GPU of a [Meter.Moment] has done no work. Of a holder that is no
+// Idle returns for how long the holder of a GPU of a [Meter.Moment] has done no work. Of a holder that is no
 // running container of the cluster, only the kernels are known, as far as Run has seen them.
-func (m *Meter) Asleep(g *GPU) time.Duration {
+func (m *Meter) Idle(g *GPU) time.Duration {
 	if g.runs {
-		return g.asleep
+		return g.idle
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

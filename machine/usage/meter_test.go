@@ -174,15 +174,15 @@ func TestHoursOutlastADiskThatTakesNothing(t *testing.T) {
 	})
 }
 
-func TestSleepEndsWithAKernelOrAnotherHolder(t *testing.T) {
+func TestIdlenessEndsWithAKernelOrAnotherHolder(t *testing.T) {
 	onMachine(t, func(h *machine) {
 		for _, step := range []struct {
 			GPU
 			want time.Duration
 		}{{newGPU("T4", "al", 0), 58}, {newGPU("T4", "al", 0), 118}, {newGPU("T4", "bob", 0), 58}, {newGPU("T4", "bob", 1), 0}, {newGPU("T4", "", 0), 0}} {
 			h.pass(time.Minute, nil, step.GPU)
-			if got := h.meter.Asleep(&step.GPU); got != step.want*time.Second {
-				t.Errorf("%+v: asleep for %s", step, got)
+			if got := h.meter.Idle(&step.GPU); got != step.want*time.Second {
+				t.Errorf("%+v: idle for %s", step, got)
 			}
 		}
 	})

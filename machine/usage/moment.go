@@ -30,10 +30,10 @@ type GPU struct {
 	Free    bool
 	Reading *gpu.GPU // nil if the driver does not show it
 
-	open   bool          // it is shared, and may take more shares
-	id     string        // of Container, if it is the cluster's
-	runs   bool          // that container runs
-	asleep time.Duration // and has done no work for so long
+	open bool          // it is shared, and may take more shares
+	id   string        // of Container, if it is the cluster's
+	runs bool          // that container runs
+	idle time.Duration // and has done no work for so long
 }
 
 // Waiter is a container in the queue. It is counted by the host that has it meanwhile.

@@ -24,7 +24,7 @@ func (s Sums) Add(r protocol.UsageRow) {
 	was := s[r.UsageGroup]
 	s[r.UsageGroup] = protocol.UsageRow{
 		UsageGroup: r.UsageGroup, Held: was.Held + r.Held, Measured: was.Measured + r.Measured, Worked: was.Worked + r.Worked,
-		Waited: was.Waited + r.Waited, Free: was.Free + r.Free, Asleep: was.Asleep + r.Asleep,
+		Waited: was.Waited + r.Waited, Free: was.Free + r.Free, Idle: was.Idle + r.Idle,
 	}
 }
 

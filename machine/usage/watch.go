@@ -18,7 +18,7 @@ import (
 const (
 	// freshFor is how old a look may be that answers a question.
 	freshFor = time.Second
-	// maxBlind is the longest time between two looks after which sleep goes on.
+	// maxBlind is the longest time between two looks after which idle time goes on.
 	maxBlind = 10 * time.Second
 	// readsALook is about how many containers have their CPU time read at one look, while there are no questions.
 	// The kernel keeps the sums, so nothing is missed. maxUnread bounds the time between two readings of one.
@@ -92,7 +92,7 @@ func newWatch(node string, view func(func(*ledger.Ledger)), gpus func() gpu.Stat
 	}
 }
 
-// Watch follows the GPUs and the containers until ctx ends. Without it, no container sleeps.
+// Watch follows the GPUs and the containers until ctx ends. Without it, no container is idle.
 func (w *watch) Watch(ctx context.Context) {
 	defer w.helpers.Wait()
 	w.helpers.Go(func() { w.keepPinging(ctx) })
@@ -252,7 +252,7 @@ func (w *watch) inspect(ctx context.Context, id string, h *holder) {
 	}
 }
 
-// keepPinging takes the time in which the engine does not answer out of all sleep.
+// keepPinging takes the time in which the engine does not answer out of all idle time.
 func (w *watch) keepPinging(ctx context.Context) {
 	for last := time.Now(); clock.Tick(ctx, pingEvery); last = time.Now() {
 		w.mu.Lock()
@@ -262,7 +262,7 @@ func (w *watch) keepPinging(ctx context.Context) {
 		w.mu.Lock()
 		if now := time.Now(); silent || w.silent {
 			for _, h := range w.holders {
-				h.touched = now.Add(-max(0, w.asleep(h, now)-now.Sub(last)))
+				h.touched = now.Add(-max(0, w.idle(h, now)-now.Sub(last)))
 			}
 		}
 		w.silent = silent
@@ -289,7 +289,7 @@ func (w *watch) Notice(e engine.Event) {
 	}
 }
 
-// NoticeGap records that events of the engine were missed. All sleep begins again.
+// NoticeGap records that events of the engine were missed. All idle time begins again.
 func (w *watch) NoticeGap() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -299,7 +299,7 @@ func (w *watch) NoticeGap() {
 	}
 }
 
-// Touch ends the sleep of the container with this whole ID: a user has pressed a key in it, or moves files.
+// Touch ends the idle time of the container with this whole ID: a user has pressed a key in it, or moves files.
 func (w *watch) Touch(container string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -308,13 +308,13 @@ func (w *watch) Touch(container string) {
 	}
 }
 
-// asleep is the one answer to how long a container has done no work. The caller must hold mu.
-func (w *watch) asleep(h *holder, now time.Time) time.Duration {
-	awake := later(h.touched, later(h.cpu.lastAwake(now), w.gpuWatch.lastAwake(h, now)))
-	if h.run == nil || !w.looked.After(awake) || now.Sub(w.looked) > maxBlind {
+// idle is the one answer to how long a container has done no work. The caller must hold mu.
+func (w *watch) idle(h *holder, now time.Time) time.Duration {
+	active := later(h.touched, later(h.cpu.lastActive(now), w.gpuWatch.lastActive(h, now)))
+	if h.run == nil || !w.looked.After(active) || now.Sub(w.looked) > maxBlind {
 		return 0
 	}
-	return now.Sub(awake)
+	return now.Sub(active)
 }
 
 // Activities returns what each running container of the cluster does, by its ID. The readings are at most a second
@@ -336,7 +336,7 @@ func (w *watch) Activities(ctx context.Context) (map[string]protocol.Activity, e
 	running, now := map[string]protocol.Activity{}, time.Now()
 	for id, h := range w.holders {
 		if h.run != nil {
-			running[id] = protocol.Activity{Asleep: w.asleep(h, now), AutoRemove: h.run.AutoRemove}
+			running[id] = protocol.Activity{Idle: w.idle(h, now), AutoRemove: h.run.AutoRemove}
 		}
 	}
 	return running, nil
@@ -393,15 +393,15 @@ func (w *watch) LastHour(uuid string) []byte {
 	return nil
 }
 
-// markSleepers sets Asleep of the GPUs whose holder is a running container of the cluster. A shared GPU sleeps while all
+// markIdle sets Idle of the GPUs whose holder is a running container of the cluster. A shared GPU is idle while all
 // its running shares do.
-func (w *watch) markSleepers(m *Moment) {
+func (w *watch) markIdle(m *Moment) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
 	mark := func(g *GPU) {
 		if h := w.holders[g.id]; h != nil && h.run != nil {
-			g.asleep, g.runs = w.asleep(h, now), true
+			g.idle, g.runs = w.idle(h, now), true
 		}
 	}
 	for i := range m.GPUs {
@@ -409,8 +409,8 @@ func (w *watch) markSleepers(m *Moment) {
 		mark(g)
 		for j := range g.Shares {
 			s := &g.Shares[j]
-			if mark(s); s.runs && (!g.runs || s.asleep < g.asleep) {
-				g.asleep, g.runs = s.asleep, true
+			if mark(s); s.runs && (!g.runs || s.idle < g.idle) {
+				g.idle, g.runs = s.idle, true
 			}
 		}
 	}

@@ -46,12 +46,12 @@ func TestIdleIsSinceWhenNothingRan(t *testing.T) {
 	}
 }
 
-func TestTicksAreSleepAndACellIsWork(t *testing.T) {
+func TestTicksAreIdlenessAndACellIsWork(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
-		what  string
-		used  func(second int) time.Duration // in the two seconds before
-		awake int                            // the last second of ten minutes that shows work
+		what   string
+		used   func(second int) time.Duration // in the two seconds before
+		active int                            // the last second of ten minutes that shows work
 	}{
 		{"a heavy start", func(s int) time.Duration { return map[int]time.Duration{2: time.Minute}[s] }, 2},
 		{"a server's ticks", func(s int) time.Duration { return 10*ms + map[int]time.Duration{0: 400 * ms}[s%30] }, 0},
@@ -67,8 +67,8 @@ func TestTicksAreSleepAndACellIsWork(t *testing.T) {
 			used += c.used(second)
 			w.note(used, nil, start.Add(time.Duration(second)*time.Second))
 		}
-		if got := int(w.awake.Sub(start).Seconds()); got != c.awake {
-			t.Errorf("%s: awake at %d s, want %d", c.what, got, c.awake)
+		if got := int(w.active.Sub(start).Seconds()); got != c.active {
+			t.Errorf("%s: awake at %d s, want %d", c.what, got, c.active)
 		}
 	}
 }
@@ -82,7 +82,7 @@ type restingEngine struct {
 func (*restingEngine) LastKey(*engine.Run) time.Time                { return time.Time{} }
 func (e *restingEngine) CPUTime(*engine.Run) (time.Duration, error) { e.readings++; return 0, nil }
 
-func TestAFrozenAgentAndAShortKernelEndASleep(t *testing.T) {
+func TestAFrozenAgentAndAShortKernelEndIdleness(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatch("", nil, nil, new(restingEngine))
 		h := &holder{tenure: tenure{gpus: []string{"a"}}, run: new(engine.Run)}
@@ -94,14 +94,14 @@ func TestAFrozenAgentAndAShortKernelEndASleep(t *testing.T) {
 		}{{0, 0, 0}, {2, 0, 2}, {2, 0, 4}, {2, 1, 0}, {2, 1, 2}, {20, 1, 0}, {2, 1, 2}} {
 			time.Sleep(step.after * time.Second)
 			w.look(nil, []gpu.GPU{{UUID: "a", Bursts: step.bursts}}, 0)
-			if got := w.asleep(h, time.Now()); got != step.want*time.Second {
-				t.Errorf("step %d: asleep for %s, want %d s", i, got, step.want)
+			if got := w.idle(h, time.Now()); got != step.want*time.Second {
+				t.Errorf("step %d: idle for %s, want %d s", i, got, step.want)
 			}
 		}
 	})
 }
 
-func TestManyContainersAreReadSeldomAndStillSleep(t *testing.T) {
+func TestManyContainersAreReadSeldomAndStillIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := new(restingEngine)
 		w := newWatch("", nil, nil, e)
@@ -113,8 +113,8 @@ func TestManyContainersAreReadSeldomAndStillSleep(t *testing.T) {
 			time.Sleep(lookEvery)
 			w.look(nil, nil, w.restingAge())
 		}
-		if got := w.asleep(w.holders["7"], time.Now()); e.readings > looks*(readsALook+1) || got != (looks-1)*lookEvery {
-			t.Errorf("%d readings, asleep for %s", e.readings, got)
+		if got := w.idle(w.holders["7"], time.Now()); e.readings > looks*(readsALook+1) || got != (looks-1)*lookEvery {
+			t.Errorf("%d readings, idle for %s", e.readings, got)
 		}
 	})
 }

@@ -21,7 +21,7 @@ type lab struct {
 	t            *testing.T
 	l            *ledger.Ledger
 	now          time.Time
-	asleep       map[string]time.Duration // by container
+	idle         map[string]time.Duration // by container
 	removed      map[string]bool          // made with --rm
 	failing      map[string]bool
 	down, silent map[string]bool // by node
@@ -32,7 +32,7 @@ const usualLimits = `{"*": {"gpus": 2, "time": "72h", "idle": "2h"}, "hog": {"gp
 func newLab(t *testing.T) *lab { return newLabAt(t, ledger.Version) }
 
 func newLabAt(t *testing.T, level int) *lab {
-	w := &lab{t: t, l: ledger.New(), now: noon, asleep: map[string]time.Duration{}, removed: map[string]bool{}, failing: map[string]bool{}, down: map[string]bool{}, silent: map[string]bool{}}
+	w := &lab{t: t, l: ledger.New(), now: noon, idle: map[string]time.Duration{}, removed: map[string]bool{}, failing: map[string]bool{}, down: map[string]bool{}, silent: map[string]bool{}}
 	w.must(ledger.Command{Raise: &ledger.Raise{To: level}})
 	w.limit(usualLimits)
 	for _, node := range []string{"a", "b"} {
@@ -125,7 +125,7 @@ func (w *lab) step(verb string, args []string) {
 	case "add":
 		w.add(args)
 	case "sleep":
-		w.asleep[args[0]] = length(1)
+		w.idle[args[0]] = length(1)
 	case "pass":
 		w.now = w.now.Add(length(0))
 	case "keep":
@@ -147,7 +147,7 @@ func (w *lab) step(verb string, args []string) {
 	case "stop":
 		w.must(ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Quit: true, Stop: true}})
 	case "end":
-		delete(w.asleep, p.ID)
+		delete(w.idle, p.ID)
 		code, _ := strconv.Atoi(args[len(args)-1]) // 0 if there is none
 		w.must(ledger.Command{Rest: &ledger.Rest{Placement: p.ID, Node: p.Node, Container: p.Container, Woke: p.Woke, End: &ledger.End{At: w.now, Code: code}}})
 	case "start":
@@ -275,7 +275,7 @@ func (w *lab) yield(entry, node string) *ledger.Refusal {
 	yield := &ledger.Yield{For: entry, Node: node, At: ledger.NewestNotice(noticed)}
 	for _, p := range noticed {
 		if p.Node == node {
-			yield.Victims = append(yield.Victims, ledger.Victim{Placement: p.ID, Woke: p.Woke, Asleep: w.asleep[p.ID]})
+			yield.Victims = append(yield.Victims, ledger.Victim{Placement: p.ID, Woke: p.Woke, Idle: w.idle[p.ID]})
 		}
 	}
 	return w.apply(ledger.Command{Yield: yield})
@@ -291,7 +291,7 @@ func (w *lab) lead() {
 			for _, p := range w.l.Placed(node) {
 				switch g := p.Gang(); {
 				case p.State() == ledger.StateHolding:
-					running[p.Container] = protocol.Activity{Asleep: w.asleep[p.ID], AutoRemove: w.removed[p.ID]}
+					running[p.Container] = protocol.Activity{Idle: w.idle[p.ID], AutoRemove: w.removed[p.ID]}
 				case !p.Dispatched(), g != nil && g.Phase == ledger.PhaseReady:
 				case !p.IsMade():
 					commands = append(commands, ledger.Command{Confirm: &ledger.Confirm{Placement: p.ID, Container: fmt.Sprint("id ", w.l.Index(), p.ID)}})

@@ -43,8 +43,8 @@ type planner struct {
 	dispatching map[string]bool
 	// stuck has the nodes with a container that does not end although it was killed.
 	stuck map[string]bool
-	// sleepers has the answers of findSleepers.
-	sleepers map[string][]*ledger.Placement
+	// idlers has the answers of findIdle.
+	idlers map[string][]*ledger.Placement
 	// hopeful has the answers of findHopeful.
 	hopeful map[sched.Demand]map[string]bool
 }
@@ -53,7 +53,7 @@ type planner struct {
 // is as it should be. The caller asks again when the ledger shows that command.
 func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activities) (ledger.Command, bool) {
 	p := &planner{Facts: hosts, l: l, now: now, seen: seen, quotas: l.Quotas(), gate: l.GateAt(now), dispatching: map[string]bool{}, hopeful: map[sched.Demand]map[string]bool{}}
-	p.stuck, p.sleepers = map[string]bool{}, map[string][]*ledger.Placement{}
+	p.stuck, p.idlers = map[string]bool{}, map[string][]*ledger.Placement{}
 	for _, v := range l.Leaving() {
 		if v.IsStopping() && now.Sub(v.Preemption.At) > p.quotas.LongestGrace(v)+killWithin {
 			p.stuck[v.Node] = true
@@ -124,7 +124,7 @@ func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
 	bare.Request.Ports = nil
 	for _, h := range p.l.Hosts() {
 		if p.l.WidestVacancy(h.ID, w).Fits(&bare, func(v *ledger.Placement) bool {
-			return v.IsNoticed() || len(p.quotas.Reasons(v, p.seen[v.Node][v.Container].Asleep, p.now)) > 0
+			return v.IsNoticed() || len(p.quotas.Reasons(v, p.seen[v.Node][v.Container].Idle, p.now)) > 0
 		}) {
 			nodes[h.ID] = true
 		}
@@ -135,18 +135,18 @@ func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
 
 // mayGetCapacity reports whether others should be preempted for a queue entry.
 func (p *planner) mayGetCapacity(w *ledger.Placement) bool {
-	return p.quotas != nil && (p.quotas.Covers(w) || p.quotas.CoversAfter(w, p.findSleepers(w.CountsFor()))) && p.gate.Bar(w) == ledger.BarNone && w.IsMade() && !p.isServed(w) &&
+	return p.quotas != nil && (p.quotas.Covers(w) || p.quotas.CoversAfter(w, p.findIdle(w.CountsFor()))) && p.gate.Bar(w) == ledger.BarNone && w.IsMade() && !p.isServed(w) &&
 		!w.HasFailedAfterStop(p.now)
 }
 
-// findSleepers returns the containers that count for a user's quota and have slept long enough to be preempted.
-func (p *planner) findSleepers(user string) []*ledger.Placement {
-	if _, known := p.sleepers[user]; !known {
-		p.sleepers[user] = slices.DeleteFunc(slices.Clone(p.quotas.Holders(user)), func(v *ledger.Placement) bool {
-			return !p.quotas.Applies(ledger.ReasonAsleep, v, p.seen[v.Node][v.Container].Asleep, p.now)
+// findIdle returns the containers that count for a user's quota and have been idle long enough to be preempted.
+func (p *planner) findIdle(user string) []*ledger.Placement {
+	if _, known := p.idlers[user]; !known {
+		p.idlers[user] = slices.DeleteFunc(slices.Clone(p.quotas.Holders(user)), func(v *ledger.Placement) bool {
+			return !p.quotas.Applies(ledger.ReasonIdle, v, p.seen[v.Node][v.Container].Idle, p.now)
 		})
 	}
-	return p.sleepers[user]
+	return p.idlers[user]
 }
 
 // isServed reports whether containers are being stopped for a queue entry, or have just ended for it.
@@ -183,14 +183,14 @@ func (p *planner) isOpen(node string) bool {
 // isStillDue reports whether a notice should run on. One answer that is missing does not end it: the holder looks
 // itself before it stops anything.
 func (p *planner) isStillDue(w, v *ledger.Placement) bool {
-	asleep, reason := p.quotas.Of(v.CountsFor()).Idle, v.Preemption.Reason
+	idle, reason := p.quotas.Of(v.CountsFor()).Idle, v.Preemption.Reason
 	if running, answered := p.seen[v.Node]; answered {
 		activity, runs := running[v.Container]
-		if asleep = activity.Asleep; !runs {
+		if idle = activity.Idle; !runs {
 			return false
 		}
 	}
-	return p.isOpen(v.Node) && !hasOutcome(v) && ledger.MayPreempt(w, v, reason) && p.quotas.Applies(reason, v, asleep, p.now)
+	return p.isOpen(v.Node) && !hasOutcome(v) && ledger.MayPreempt(w, v, reason) && p.quotas.Applies(reason, v, idle, p.now)
 }
 
 func hasOutcome(p *ledger.Placement) bool { return p.Gang() != nil && p.Gang().Outcome != nil }

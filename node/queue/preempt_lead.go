@@ -13,7 +13,7 @@ import (
 	"ddocker/protocol"
 )
 
-// The leader's part of a preemption: it asks the hosts who sleeps, and proposes what package queue decides.
+// The leader's part of a preemption: it asks the hosts who is idle, and proposes what package queue decides.
 
 const (
 	// preemptEvery is how often the leader does so while somebody waits. Each host that it asks adds askPause.

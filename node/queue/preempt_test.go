@@ -13,14 +13,14 @@ func TestWhoIsPreempted(t *testing.T) {
 		fullB   = "add b1 rich b 4;"
 		oneLeft = fullB + "add a1 rich a 3;"
 		twoLeft = fullB + "add a1 rich a 2;"
-		sleeper = oneLeft + "add nb bob a 1; sleep nb 3h;"
-		noticed = sleeper + "add w alice any 1;"
+		idler   = oneLeft + "add nb bob a 1; sleep nb 3h;"
+		noticed = idler + "add w alice any 1;"
 		two     = twoLeft + "add nb bob a 1; add nb2 carol a 1; sleep nb 3h; sleep nb2 3h;"
 		hard    = `limits {"*": {"gpus": 2, "hard_gpus": 1, "idle": "2h"}, "rich": {"gpus": "none"}};`
 		gang    = "add a1 rich a 3; add b1 rich b 3; add g bob any 1 gang;"
 	)
 	for name, story := range map[string]string{
-		"nothing while no container waits":                     sleeper + "pass 100h; none",
+		"nothing while no container waits":                     idler + "pass 100h; none",
 		"nothing without limits":                               oneLeft + "add s bob a 1 spare; limits; pass 100h; add w alice any 1; none",
 		"nothing that works within its time":                   oneLeft + "add nb bob a 1; sleep nb 119m; add w alice any 1; none",
 		"a sleeper, and then it rests":                         noticed + "want nb=asleep/w/15; pass 15m; yield w a; want nb=stopping; end nb; want nb=rests w=runs; none",
@@ -40,11 +40,11 @@ func TestWhoIsPreempted(t *testing.T) {
 		"a stop by its owner stays":                            oneLeft + "add s bob a 1 spare; add w alice any 1; yield w a; stop s; end s; want s=rests",
 		"the newest is beyond the share":                       twoLeft + "add h1 hog a 1 job; add h2 hog a 1 job; add w alice any 1; want h1=runs h2=share/w/0; yield w a; end h2; want h2=waits w=runs; add w2 carol any 1; none; rm w; want w2=runs h2=waits",
 		"freed room is kept beside another notice":             fullB + "add a1 rich a 1; add big carol a 2; add j bob a 1 job; sleep j 3h; add w alice any 1; sleep big 3h; add w2 carol any 1; want j=asleep/w/15 big=asleep/w2/15; yield w a; end j; want w=runs j=waits",
-		"not for a waiter beyond its share":                    sleeper + "add w hog any 2; none",
-		"not for a spare waiter":                               sleeper + "add w alice any 1 spare; none",
+		"not for a waiter beyond its share":                    idler + "add w hog any 2; none",
+		"not for a spare waiter":                               idler + "add w alice any 1 spare; none",
 		"not for more than a share in all":                     two + "add w hog any 1; add w2 hog any 1; want nb2=asleep/w/15 nb=runs",
 		"not for more than --parallel":                         two + "add w alice any 1 member=sw; add w2 alice any 1 member=sw; want nb2=asleep/w/15 nb=runs",
-		"not if the room would not do":                         sleeper + "add w alice any 2; none",
+		"not if the room would not do":                         idler + "add w alice any 2; none",
 		"not if memory would still be short":                   fullB + "add a1 rich a 3 mem=6; add nb bob a 1; sleep nb 3h; add w alice any 1 mem=4; none",
 		"a share is not about memory":                          "add b1 rich b 0 mem=8; add h1 hog a 1; add h2 hog a 1 mem=8; add w alice any 0 mem=1; none",
 		"a sleeper without a card":                             "add b1 rich b 0 mem=8; add nb bob a 0 mem=8; sleep nb 3h; add w alice any 0 mem=1; want nb=asleep/w/15",
@@ -61,13 +61,13 @@ func TestWhoIsPreempted(t *testing.T) {
 		"not after its owner's stop":                           noticed + "yield w a; end nb; stop nb; end w 127; want nb=rests",
 		"not for another failure":                              noticed + "yield w a; end nb; end w 1; want nb=rests; fail w; start w; want nb=rests w=rests",
 		"a job, whatever its labels say":                       twoLeft + "add j hog a 2 job compose; add w alice any 1; want j=share/w/0",
-		"not for a waiter at its hard limit":                   hard + sleeper + "rm b1; add r alice b 1 rm; add b2 rich b 3; add w alice any 1 rm; none; rm r; want w=runs",
+		"not for a waiter at its hard limit":                   hard + idler + "rm b1; add r alice b 1 rm; add b2 rich b 3; add w alice any 1 rm; none; rm r; want w=runs",
 		"not for more than the hard limit in all":              hard + two + "add w alice any 1 rm; add w2 alice any 1 compose; want nb2=asleep/w/15 nb=runs",
 		"the hard limit queues, and holds no other up":         hard + "add r alice a 1 rm; add r2 alice a 1 compose; add r3 alice a 1 rm; add n alice a 1; add x bob a 1 rm; want r2=waits n=runs x=runs; rm r; want r2=runs r3=waits",
 		"a stop that takes longer than max_grace":              "limits {\"*\": {\"idle\": \"2h\", \"max_grace\": \"10m\"}}; add a1 rich a 3; add nb bob a 1; add b1 rich b 3; add nb2 carol b 1; sleep nb 3h; add w alice any 1; yield w a; sleep nb2 3h; pass 14m; want nb2=runs; pass 2m; want nb2=asleep/w/15",
 		"not compose":                                          oneLeft + "add nb bob a 1 compose; sleep nb 3h; add w alice any 1; none",
 		"not what would be removed":                            oneLeft + "add nb bob a 1 rm spare; sleep nb 3h; add w alice any 1; none",
-		"not on a host that does not say":                      sleeper + "silent a; add w alice any 1; none",
+		"not on a host that does not say":                      idler + "silent a; add w alice any 1; none",
 		"beside an empty host that is down":                    "add a1 rich a 3; add nb bob a 1; add w alice a 1; down b; sleep nb 3h; want nb=asleep/w/15",
 		"the fewest":                                           fullB + "add big dave a 2 spare; add nb bob a 1; add nb2 carol a 1; sleep nb 3h; sleep nb2 3h; add w alice any 2; want big=spare/w/0 nb=runs nb2=runs",
 		"on the host where they are fewest":                    "add a1 rich a 2; add s1 bob a 1 spare; add s2 bob a 1 spare; add b1 rich b 2; add nb carol b 2; sleep nb 3h; add w alice any 2; want nb=asleep/w/15 s1=runs s2=runs",
@@ -123,7 +123,7 @@ func TestEveryNoticeComesToAnEnd(t *testing.T) {
 			do("add %s %s any %s %s %s", name, pick("al", "bo", "cy", "di", "hog", "rich"), pick("0", "1", "1", "1", "2", "2"),
 				pick("", "", "job", "job", "spare", "gang"), pick("", "", "mem=2", "mem=5"))
 			if random.IntN(2) == 0 {
-				w.asleep[name], w.asleep[name+"0"], w.asleep[name+"1"] = 3*time.Hour, 3*time.Hour, 3*time.Hour
+				w.idle[name], w.idle[name+"0"], w.idle[name+"1"] = 3*time.Hour, 3*time.Hour, 3*time.Hour
 			}
 		}
 		for round := 0; len(w.l.Earmarked())+len(w.l.Leaving()) > 0; round++ {

@@ -14,7 +14,7 @@ type rank uint8
 
 const (
 	rankNoticed rank = iota // its notice runs already
-	rankAsleep
+	rankIdle
 	rankSpare
 	rankQuota
 	rankTime
@@ -127,7 +127,7 @@ func (p *planner) listOffers(w *ledger.Placement, find func(w, m *ledger.Placeme
 
 // mayTakeAll reports whether others are preempted for a queue entry that asks for all GPUs, and would get this many.
 func (p *planner) mayTakeAll(w *ledger.Placement, gpus sched.GPUCount) bool {
-	return p.quotas.CoversGPUs(w, gpus, p.findSleepers(w.CountsFor())) && p.gate.CheckHardLimitFor(w, gpus) == nil
+	return p.quotas.CoversGPUs(w, gpus, p.findIdle(w.CountsFor())) && p.gate.CheckHardLimitFor(w, gpus) == nil
 }
 
 // hasFailedOn reports whether a node could not make one of the containers a while ago.
@@ -144,9 +144,9 @@ func (p *planner) findOfferBeside(w, m *ledger.Placement, node string) (offer, b
 func (p *planner) findOffer(w, m *ledger.Placement, node string) (offer, bool) {
 	vacancy := p.l.Vacancy(node, w)
 	var candidates []*candidate
-	covered := p.quotas.CoversAfter(w, nil) // otherwise only its owner's sleepers go for it
+	covered := p.quotas.CoversAfter(w, nil) // otherwise only its owner's idle containers go for it
 	for _, v := range p.l.Placed(node) {
-		if v.State() == ledger.StateHolding && !vacancy.Leaves(v) && (covered || slices.Contains(p.findSleepers(w.CountsFor()), v)) {
+		if v.State() == ledger.StateHolding && !vacancy.Leaves(v) && (covered || slices.Contains(p.findIdle(w.CountsFor()), v)) {
 			if c := p.findCandidate(w, v); c != nil {
 				candidates = append(candidates, c)
 			}
@@ -184,11 +184,11 @@ func (p *planner) findCandidate(w, v *ledger.Placement) *candidate {
 		if !runs || activity.AutoRemove || !p.isOpen(m.Node) || hasOutcome(m) {
 			return nil
 		}
-		victims[i] = ledger.Victim{Placement: m.ID, Run: m.Run, Woke: m.Woke, Asleep: activity.Asleep}
+		victims[i] = ledger.Victim{Placement: m.ID, Run: m.Run, Woke: m.Woke, Idle: activity.Idle}
 	}
 	applies := func(r ledger.Reason) bool {
 		for i, m := range together {
-			if !ledger.MayPreempt(w, m, r) || !p.quotas.Applies(r, m, victims[i].Asleep, p.now) {
+			if !ledger.MayPreempt(w, m, r) || !p.quotas.Applies(r, m, victims[i].Idle, p.now) {
 				return false
 			}
 		}
@@ -203,15 +203,15 @@ func (p *planner) findCandidate(w, v *ledger.Placement) *candidate {
 		reason, c.rank = ledger.ReasonQuota, rankQuota
 	case v.IsNoticed() && applies(v.Preemption.Reason):
 		reason, c.rank = v.Preemption.Reason, rankNoticed
-	case applies(ledger.ReasonAsleep):
-		reason, c.rank = ledger.ReasonAsleep, rankAsleep
+	case applies(ledger.ReasonIdle):
+		reason, c.rank = ledger.ReasonIdle, rankIdle
 	case applies(ledger.ReasonTime):
 		reason, c.rank = ledger.ReasonTime, rankTime
 	default:
 		return nil
 	}
-	if applies(ledger.ReasonAsleep) {
-		c.rank = min(c.rank, rankAsleep)
+	if applies(ledger.ReasonIdle) {
+		c.rank = min(c.rank, rankIdle)
 	}
 	for i := range victims {
 		victims[i].Reason = reason

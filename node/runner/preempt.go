@@ -98,7 +98,7 @@ func (n *Runners) yield(entry string) error {
 		if err != nil || !has.Running || has.AutoRemove {
 			return err
 		}
-		yield.Victims = append(yield.Victims, ledger.Victim{Placement: p.ID, Run: p.Run, Woke: p.Woke, Reason: p.Preemption.Reason, Asleep: running[p.Container].Asleep})
+		yield.Victims = append(yield.Victims, ledger.Victim{Placement: p.ID, Run: p.Run, Woke: p.Woke, Reason: p.Preemption.Reason, Idle: running[p.Container].Idle})
 	}
 	n.Cfg.Crash.At(crash.PreemptLooked)
 	_, err = n.Record(ledger.Command{Yield: yield})
@@ -125,7 +125,7 @@ func (n *Runners) isStillDue(p *ledger.Placement) (due bool) {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		quotas, reason := l.Quotas(), p.Preemption.Reason
 		due = err == nil && quotas != nil && l.WaiterOf(p) != nil &&
-			(reason == ledger.ReasonQuota || quotas.Applies(reason, p, running[p.Container].Asleep, later(time.Now(), p.Preemption.At)))
+			(reason == ledger.ReasonQuota || quotas.Applies(reason, p, running[p.Container].Idle, later(time.Now(), p.Preemption.At)))
 	})
 	return due
 }

@@ -89,7 +89,7 @@ func (b *bench) week(ctx context.Context) error {
 			return 100 * float64(unserved) / float64(len(minutes.values))
 		})
 	}
-	for _, reason := range []ledger.Reason{ledger.ReasonSpare, ledger.ReasonQuota, ledger.ReasonAsleep, ledger.ReasonTime} {
+	for _, reason := range []ledger.Reason{ledger.ReasonSpare, ledger.ReasonQuota, ledger.ReasonIdle, ledger.ReasonTime} {
 		stops := with.sample("stops", func(r *week.Result) float64 { return float64(r.Stops[reason]) })
 		b.report("  with limits: stops for the reason "+string(reason), stops.median(), "%.0f", stops.String())
 	}

@@ -23,7 +23,7 @@ type Crowd struct {
 
 // NewCrowd returns a crowd of the size times 50 hosts with 8 GPUs, 1,000 containers in the queue and, with limits, 30
 // earmarks. Each GPU has a container, and each user two of them. Those in the queue are other users', and want one GPU or
-// two. One container on each earmarked host sleeps.
+// two. One container on each earmarked host is idle.
 func NewCrowd(size int, limits bool) (*Crowd, error) {
 	c := &Crowd{cluster: newCluster(50*size, crowdGPUs, ledger.Version), seen: queue.Activities{}}
 	for h, node := range c.nodes {
@@ -41,10 +41,10 @@ func NewCrowd(size int, limits bool) (*Crowd, error) {
 	if c.now += idle; limits {
 		c.setLimits(usualQuota)
 		for h, node := range c.nodes[:30*size] {
-			sleeper := c.Placement(fmt.Sprint("runs-", h, "-0"))
-			c.seen[node][sleeper.Container] = protocol.Activity{Asleep: idle}
+			idler := c.Placement(fmt.Sprint("runs-", h, "-0"))
+			c.seen[node][idler.Container] = protocol.Activity{Idle: idle}
 			c.apply(ledger.Command{Preempt: &ledger.Preempt{
-				For: fmt.Sprint("waits-", 2*h), Nodes: []string{node}, Victims: []ledger.Victim{{Placement: sleeper.ID, Reason: ledger.ReasonAsleep, Asleep: idle}},
+				For: fmt.Sprint("waits-", 2*h), Nodes: []string{node}, Victims: []ledger.Victim{{Placement: idler.ID, Reason: ledger.ReasonIdle, Idle: idle}},
 			}})
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"ddocker/sched"
 )
 
-// Promise is how long a container within its owner's quota may wait while GPUs sleep.
+// Promise is how long a container within its owner's quota may wait while GPUs are idle.
 const Promise = notice + grace
 
 // Result is what has happened in a week.
@@ -21,7 +21,7 @@ type Result struct {
 	Stops       map[ledger.Reason]int
 	// InTime is how many of the jobs for the deadline have ended before it.
 	InTime int
-	// Overdue is the longest that a container within its owner's quota has waited at a stretch while sleeping GPUs would
+	// Overdue is the longest that a container within its owner's quota has waited at a stretch while idle GPUs would
 	// have given it capacity. OverdueAtAll is the same without the exceptions of [lab.checkPromise].
 	Overdue, OverdueAtAll time.Duration
 	// Faults are the rules that were broken. The week ends with the step that has the first one.
@@ -99,7 +99,7 @@ func (l *lab) countFree() map[string]int {
 	return free
 }
 
-func (l *lab) sleepsAt(t *task) time.Duration { return max(t.worked+idle, t.kept+idle, t.keptUntil) }
+func (l *lab) idleAt(t *task) time.Duration { return max(t.worked+idle, t.kept+idle, t.keptUntil) }
 
 func (l *lab) overAt(t *task) time.Duration {
 	return max(t.started+timeLimit, t.kept+timeLimit, t.keptUntil)
@@ -136,10 +136,10 @@ func (l *lab) checkStop(t *task, reason ledger.Reason, w *task) {
 	}
 	told := t.noticed > 0 && l.now-t.noticed >= notice
 	if !map[ledger.Reason]bool{
-		ledger.ReasonSpare:  t.spare,
-		ledger.ReasonQuota:  l.countGPUs(t.owner, running) > sched.WholeGPUs(l.Quota),
-		ledger.ReasonAsleep: told && l.now-notice >= l.sleepsAt(t),
-		ledger.ReasonTime:   told && l.now-notice >= l.overAt(t),
+		ledger.ReasonSpare: t.spare,
+		ledger.ReasonQuota: l.countGPUs(t.owner, running) > sched.WholeGPUs(l.Quota),
+		ledger.ReasonIdle:  told && l.now-notice >= l.idleAt(t),
+		ledger.ReasonTime:  told && l.now-notice >= l.overAt(t),
 	}[reason] {
 		l.failf("%s is stopped for the reason %s, which does not hold", t.name, reason)
 	}
@@ -182,23 +182,23 @@ func (l *lab) noteAnswer(t *task) {
 	}
 }
 
-// checkPromise adds a step for those who wait within their quotas while sleeping GPUs would give them capacity. The
+// checkPromise adds a step for those who wait within their quotas while idle GPUs would give them capacity. The
 // promise has three exceptions:
-//   - When a notice is answered, the count begins again: the next sleeper has a right to a whole notice.
+//   - When a notice is answered, the count begins again: the next idle container has a right to a whole notice.
 //   - Capacity that is being made for another waiter does not count, and fills the quota of that waiter's owner. Nor do the
 //     free GPUs of a host that is reserved softly for another waiter, if the owner asks for more than the quota.
-//   - A job that is in the queue because it slept itself does not count.
+//   - A job that is in the queue because it was idle itself does not count.
 func (l *lab) checkPromise() {
 	if !l.HasQueue() {
 		return
 	}
-	free, asleep, promised, held := l.countFree(), map[string]int{}, map[string]int{}, map[string]int{}
+	free, idle, promised, held := l.countFree(), map[string]int{}, map[string]int{}, map[string]int{}
 	for _, t := range l.tasks {
 		if t.state == running && !t.spare {
 			held[t.owner] += t.gpus * t.hosts
 		}
-		for rank := 0; t.state >= running && l.now >= l.sleepsAt(t) && rank < t.hosts; rank++ {
-			asleep[t.nodes[rank]] += t.gpus
+		for rank := 0; t.state >= running && l.now >= l.idleAt(t) && rank < t.hosts; rank++ {
+			idle[t.nodes[rank]] += t.gpus
 		}
 	}
 	coming := map[string]int{} // by owner
@@ -227,12 +227,12 @@ func (l *lab) checkPromise() {
 		if within {
 			t.wait.Entitled += step
 		}
-		if t.overdueAtAll += step; !within || !l.hasCapacity(t, asleep, func(node string) int { return free[node] }) {
+		if t.overdueAtAll += step; !within || !l.hasCapacity(t, idle, func(node string) int { return free[node] }) {
 			t.overdueAtAll = 0
 		}
 		earmarked := l.Placement(t.ids[0]).QueueEntry.Earmarked
 		filled := earmarked == nil && held[t.owner]+coming[t.owner]+t.gpus*t.hosts > l.Quota
-		if t.overdue += step; t.overdueAtAll == 0 || filled || t.after == ledger.ReasonAsleep || !l.hasCapacity(t, asleep, func(node string) int {
+		if t.overdue += step; t.overdueAtAll == 0 || filled || t.after == ledger.ReasonIdle || !l.hasCapacity(t, idle, func(node string) int {
 			if slices.Contains(earmarked, node) {
 				return free[node] - promised[node] + t.gpus
 			}
@@ -247,17 +247,17 @@ func (l *lab) checkPromise() {
 	}
 }
 
-// hasCapacity reports whether sleeping GPUs, with the free ones, would give a task capacity. Once it has run, it needs the
+// hasCapacity reports whether idle GPUs, with the free ones, would give a task capacity. Once it has run, it needs the
 // hosts that have its files.
-func (l *lab) hasCapacity(t *task, asleep map[string]int, free func(node string) int) bool {
-	nodes, fitting, sleepers := t.nodes, 0, 0
+func (l *lab) hasCapacity(t *task, idle map[string]int, free func(node string) int) bool {
+	nodes, fitting, idlers := t.nodes, 0, 0
 	if nodes == nil {
 		nodes = l.cluster.nodes
 	}
 	for _, node := range nodes {
-		if asleep[node]+free(node) >= t.gpus {
-			fitting, sleepers = fitting+1, sleepers+asleep[node]
+		if idle[node]+free(node) >= t.gpus {
+			fitting, idlers = fitting+1, idlers+idle[node]
 		}
 	}
-	return fitting >= t.hosts && sleepers > 0
+	return fitting >= t.hosts && idlers > 0
 }

@@ -42,7 +42,7 @@ type request struct {
 	submitted, work time.Duration
 	checkpoints     time.Duration // the work from one to the next
 	saves           bool          // it writes one at SIGTERM, too
-	hangs           time.Duration // how long it sleeps at its end, until its owner removes it
+	hangs           time.Duration // how long it is idle at its end, until its owner removes it
 	sweep           string
 	index           int // in the sweep
 	spare, urgent   bool

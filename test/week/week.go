@@ -120,8 +120,8 @@ func (l *lab) works(t *task) bool {
 	return t.state == running && (t.done < t.work || l.isIn(t.sessions))
 }
 
-// asleep returns for how long a task that has its place has done no work.
-func (l *lab) asleep(t *task) time.Duration { return l.now - t.worked }
+// idle returns for how long a task that has its place has done no work.
+func (l *lab) idle(t *task) time.Duration { return l.now - t.worked }
 
 // live does what a container and its owner do at the beginning of a step.
 func (l *lab) live(t *task) {
@@ -132,7 +132,7 @@ func (l *lab) live(t *task) {
 		}
 		t.worked = l.now
 	}
-	if t.state == running && (l.now == l.sleepsAt(t) || l.now == l.overAt(t)) {
+	if t.state == running && (l.now == l.idleAt(t) || l.now == l.overAt(t)) {
 		l.looks[l.now] = true
 	}
 	if t.state == stopping && l.now-t.since >= min(t.ends, grace) {
@@ -247,7 +247,7 @@ func (l *lab) listActivities() queue.Activities {
 	}
 	for _, t := range l.tasks {
 		for rank := 0; t.state >= running && rank < t.hosts; rank++ {
-			seen[t.nodes[rank]][l.Placement(t.ids[rank]).Container] = protocol.Activity{Asleep: l.asleep(t)}
+			seen[t.nodes[rank]][l.Placement(t.ids[rank]).Container] = protocol.Activity{Idle: l.idle(t)}
 		}
 	}
 	return seen
@@ -290,7 +290,7 @@ func (l *lab) yield() {
 			yield := &ledger.Yield{For: w.ID, Node: node, At: ledger.NewestNotice(noticed)}
 			for _, p := range noticed {
 				if p.Node == node {
-					yield.Victims = append(yield.Victims, ledger.Victim{Placement: p.ID, Woke: p.Woke, Reason: p.Preemption.Reason, Asleep: l.asleep(l.named[p.ID])})
+					yield.Victims = append(yield.Victims, ledger.Victim{Placement: p.ID, Woke: p.Woke, Reason: p.Preemption.Reason, Idle: l.idle(l.named[p.ID])})
 				}
 			}
 			if yield.Victims == nil {

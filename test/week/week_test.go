@@ -13,17 +13,17 @@ func TestTurnsAreFair(t *testing.T) {
 			t.Errorf("seed %d: %s", seed, fault)
 		}
 		if r.Overdue > Promise {
-			t.Errorf("seed %d: a container within its quota waits for %s while GPUs sleep", seed, r.Overdue)
+			t.Errorf("seed %d: a container within its quota waits for %s while GPUs are idle", seed, r.Overdue)
 		}
-		if r.Stops[ledger.ReasonAsleep] == 0 || r.Stops[ledger.ReasonQuota] == 0 || r.Overdue == 0 {
-			t.Errorf("seed %d tries too little: the stops are %v, and the longest wait for a sleeper is %s", seed, r.Stops, r.Overdue)
+		if r.Stops[ledger.ReasonIdle] == 0 || r.Stops[ledger.ReasonQuota] == 0 || r.Overdue == 0 {
+			t.Errorf("seed %d tries too little: the stops are %v, and the longest wait for an idle container is %s", seed, r.Stops, r.Overdue)
 		}
 	}
 }
 
-func TestWithoutLimitsSleepersStay(t *testing.T) {
+func TestWithoutLimitsIdleContainersStay(t *testing.T) {
 	if r := Play(Config{Days: 2, Hosts: 3, Sweep: 10}); len(r.Faults)+len(r.Stops) > 0 || r.Overdue <= Promise {
-		t.Errorf("the faults are %q, the stops %v, and the longest wait for a sleeper is %s", r.Faults, r.Stops, r.Overdue)
+		t.Errorf("the faults are %q, the stops %v, and the longest wait for an idle container is %s", r.Faults, r.Stops, r.Overdue)
 	}
 }
 

@@ -135,13 +135,13 @@ func sayWaiter(by *ledger.Preemption, r Reader) Text {
 
 func sayReason(r ledger.Reason) Text {
 	return say(map[ledger.Reason]string{
-		ledger.ReasonSpare: "is spare", ledger.ReasonQuota: "is over your GPU quota", ledger.ReasonAsleep: "is idle", ledger.ReasonTime: "is past its time limit",
+		ledger.ReasonSpare: "is spare", ledger.ReasonQuota: "is over your GPU quota", ledger.ReasonIdle: "is idle", ledger.ReasonTime: "is past its time limit",
 	}[r])
 }
 
 func sayFormerReason(r ledger.Reason) Text {
 	return say(map[ledger.Reason]string{
-		ledger.ReasonSpare: "is spare", ledger.ReasonQuota: "was over your GPU quota", ledger.ReasonAsleep: "was idle", ledger.ReasonTime: "was past its time limit",
+		ledger.ReasonSpare: "is spare", ledger.ReasonQuota: "was over your GPU quota", ledger.ReasonIdle: "was idle", ledger.ReasonTime: "was past its time limit",
 	}[r])
 }
 

@@ -94,14 +94,14 @@ func (s *site) stop(name string) {
 	s.do(ledger.Command{Rest: &ledger.Rest{Placement: name, Quit: true, Stop: true}})
 }
 
-func (s *site) asleep(name string) []ledger.Victim {
-	return []ledger.Victim{{Placement: name, Woke: s.Placement(name).Woke, Reason: ledger.ReasonAsleep, Asleep: 2 * time.Hour}}
+func (s *site) idle(name string) []ledger.Victim {
+	return []ledger.Victim{{Placement: name, Woke: s.Placement(name).Woke, Reason: ledger.ReasonIdle, Idle: 2 * time.Hour}}
 }
 
 func (s *site) yield(name string) {
 	s.Helper()
 	p := s.Placement(name)
-	s.do(ledger.Command{Yield: &ledger.Yield{For: p.Preemption.For, Node: p.Node, At: p.Preemption.At, Victims: s.asleep(name)}})
+	s.do(ledger.Command{Yield: &ledger.Yield{For: p.Preemption.For, Node: p.Node, At: p.Preemption.At, Victims: s.idle(name)}})
 }
 
 // list returns bob's notices.
@@ -187,11 +187,11 @@ func TestASweepHasNotEndedWhileItIsSubmittedOrWhenItsOwnerStopsIt(t *testing.T) 
 	s.wantNews()
 }
 
-func TestASleeperIsWarnedAndToldHowToStartAgain(t *testing.T) {
+func TestAnIdleContainerIsWarnedAndToldHowToStartAgain(t *testing.T) {
 	s := newSite(t)
 	s.add("nb", "bob", "a", nil)
 	s.add("train", "alice", "a", nil)
-	preempt := ledger.Command{Preempt: &ledger.Preempt{For: "train", Nodes: []string{"a"}, Victims: s.asleep("nb")}}
+	preempt := ledger.Command{Preempt: &ledger.Preempt{For: "train", Nodes: []string{"a"}, Victims: s.idle("nb")}}
 	s.do(preempt)
 	due := s.now.Add(15 * time.Minute)
 	s.pass(time.Minute)
@@ -216,7 +216,7 @@ func TestAGangIsPreemptedAndEndsAsOne(t *testing.T) {
 	s.addGang(1)
 	s.run("g-0", "g-1")
 	s.add("train", "alice", "a", nil)
-	s.do(ledger.Command{Preempt: &ledger.Preempt{For: "train", Nodes: []string{"a"}, Victims: append(s.asleep("g-0"), s.asleep("g-1")...)}})
+	s.do(ledger.Command{Preempt: &ledger.Preempt{For: "train", Nodes: []string{"a"}, Victims: append(s.idle("g-0"), s.idle("g-1")...)}})
 	s.wantNews(`make-way g: g is idle and will be preempted for train of alice: it stops in 15 min, and what is only in memory is lost. To keep it running: "ddocker keep g"`)
 	s.pass(15 * time.Minute)
 	s.yield("g-0")

@@ -28,8 +28,8 @@ func TestAnOlderAgentGetsNoSettingsFromADryRun(t *testing.T) {
 
 func TestCommandsSayWhoIsPreempted(t *testing.T) {
 	g := clitest.NewAgent(t)
-	stop := &protocol.Stop{Stage: protocol.StopNoticed, Reason: protocol.ReasonAsleep, At: clitest.FarAhead, For: "train", User: "alice"}
-	noticed := protocol.Standing{AsleepSince: clitest.LongAgo, Reasons: []protocol.Reason{protocol.ReasonAsleep}, Stop: stop}
+	stop := &protocol.Stop{Stage: protocol.StopNoticed, Reason: protocol.ReasonIdle, At: clitest.FarAhead, For: "train", User: "alice"}
+	noticed := protocol.Standing{IdleSince: clitest.LongAgo, Reasons: []protocol.Reason{protocol.ReasonIdle}, Stop: stop}
 	stopped := &protocol.Standing{Stop: &protocol.Stop{Stage: protocol.StopStopped, Reason: protocol.ReasonShare, At: clitest.LongAgo}}
 	prospect := &protocol.Prospect{Leaving: []protocol.Leaver{{Name: "nb", User: "bob"}, {User: "somebody"}}, At: clitest.FarAhead}
 	row := func(name, status string, x protocol.ContainerExtra) any {

@@ -32,7 +32,7 @@ func listRows(a *protocol.Usage, groups []string) (rows []usageRow) {
 			r.User, r.Model, r.Host, r.Day,
 			hourWords(r.Held), "-", waitWords(r.Waited), hourWords(r.Free),
 			hours(r.Held), hours(r.Measured), hours(r.Worked), hours(r.Waited), hours(r.Free),
-			hourWords(r.Asleep), hours(r.Asleep), missing,
+			hourWords(r.Idle), hours(r.Idle), missing,
 		}
 		if row.MeasuredHours > 0 {
 			row.AtWork = fmt.Sprintf("%.0f%%", 100*r.Worked/r.Measured)
