@@ -120,7 +120,7 @@ func (s *saved) named(name string) *member {
 	return s.hosts[slices.IndexFunc(s.hosts, func(h *member) bool { return h.name == name })]
 }
 
-func (s *saved) keeper() *member { return s.named(s.backup().Host) }
+func (s *saved) backupHost() *member { return s.named(s.backup().Host) }
 
 // wantStages waits until these machines have one stage each, and the others none.
 func (s *saved) wantStages(on ...*member) {
@@ -188,7 +188,7 @@ func (s *saved) wantBoth(files string) {
 
 func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		keeper, ports := s.keeper(), s.entry.placement("nb").Grant.Ports
+		backupHost, ports := s.backupHost(), s.entry.placement("nb").Grant.Ports
 		s.wantError(s.call(http.MethodPost, protocol.PathRestoreContainer, "copy=1", nil), "n4 is up and has container nb")
 		s.wantError(s.entry.send(s.soon(), "bob", http.MethodGet, protocol.FillPath(protocol.PathBackup, "nb"), nil, nil), "belongs to kim")
 		s.write(s.far, s.old, "after the copy")
@@ -196,10 +196,10 @@ func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 		s.eventually("a start names the copy", func() bool { return strings.Contains(fmt.Sprint(s.start()), "ddocker start --from-backup nb") })
 		time.Sleep(2 * time.Second)
 		offer, err := s.restore()
-		if s.must(err); offer.From != "n4" || offer.To != keeper.name || offer.Since.IsZero() || !slices.Equal(offer.Empty, []string{"sets"}) {
+		if s.must(err); offer.From != "n4" || offer.To != backupHost.name || offer.Since.IsZero() || !slices.Equal(offer.Empty, []string{"sets"}) {
 			t.Errorf("the offer is %+v", offer)
 		}
-		s.wantRestored(keeper, "first")
+		s.wantRestored(backupHost, "first")
 		if now := s.entry.placement(s.old).Grant.Ports; !slices.Equal(now, ports) {
 			t.Errorf("it has the ports %v, and had %v", now, ports)
 		}
@@ -211,8 +211,8 @@ func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 		})
 		s.far.twin.Break("update", "")
 		s.wantBoth("after the copy")
-		s.wantRestored(keeper, "first")
-		s.wantStages(s.keeper())
+		s.wantRestored(backupHost, "first")
+		s.wantStages(s.backupHost())
 
 		kim := s.entry.dockerOf("kim")
 		s.wantError(kim.ContainerStart(s.soon(), s.old, container.StartOptions{}), `start the new container with "ddocker start nb"`)
@@ -222,7 +222,7 @@ func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 		if _, err := s.far.engine().VolumeInspect(s.soon(), "data"); err == nil {
 			t.Error("the old volume has stayed")
 		}
-		s.wantRestored(keeper, "first")
+		s.wantRestored(backupHost, "first")
 		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
 		s.wantStages()
 	})
@@ -230,7 +230,7 @@ func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 
 func TestTheCopyOutlivesTheRemovalOfItsHostWhichJoinsAgain(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		keeper := s.keeper()
+		backupHost := s.backupHost()
 		s.write(s.far, s.old, "after the copy")
 		s.far.stop()
 		s.hosts = s.hosts[:3]
@@ -240,25 +240,25 @@ func TestTheCopyOutlivesTheRemovalOfItsHostWhichJoinsAgain(t *testing.T) {
 		s.wantError(s.start(), "ddocker start --from-backup nb")
 		s.wantError(s.entry.send(s.soon(), "bob", http.MethodGet, protocol.FillPath(protocol.PathRestoreContainer, "nb"), nil, nil), "belongs to kim")
 
-		keeper.twin.Break("create", "the engine is tired")
+		backupHost.twin.Break("create", "the engine is tired")
 		_, err := s.restore()
 		s.wantError(err, "the engine is tired")
-		keeper.twin.Break("create", "")
+		backupHost.twin.Break("create", "")
 		offer, err := s.restore()
 		if s.must(err); !offer.Lost {
 			t.Errorf("the offer is %+v", offer)
 		}
-		s.wantRestored(keeper, "first")
+		s.wantRestored(backupHost, "first")
 		s.far.twin.Restart()
 		s.rejoin(s.far, s.entry, s.entry.token())
 		s.wantBoth("after the copy")
-		s.wantRestored(keeper, "first")
+		s.wantRestored(backupHost, "first")
 	})
 }
 
 func TestAnEngineWithoutItsDataTakesNoCopy(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		keeper := s.keeper()
+		backupHost := s.backupHost()
 		disk := s.far.twin.SwapDisk(nil)
 		s.call(http.MethodPost, protocol.PathBackup, "now=1", nil) // it fails, or the container is lost already
 		s.eventually("nb is lost", func() bool { return s.entry.placement("nb") == nil })
@@ -267,7 +267,7 @@ func TestAnEngineWithoutItsDataTakesNoCopy(t *testing.T) {
 		time.Sleep(sweptWithin)
 		_, err := s.restore()
 		s.must(err)
-		s.wantRestored(keeper, "first")
+		s.wantRestored(backupHost, "first")
 		s.far.twin.SwapDisk(disk)
 		s.wantBoth("first")
 	})
@@ -275,7 +275,7 @@ func TestAnEngineWithoutItsDataTakesNoCopy(t *testing.T) {
 
 func TestAnotherHostGetsTheCopyBeforeTheOldOneGoes(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		first := s.keeper()
+		first := s.backupHost()
 		second := s.hosts[3-slices.Index(s.hosts, first)]
 		s.entry.mustPost("/ddocker/nodes/" + first.name + "/drain")
 		s.wantStages(second)
@@ -304,7 +304,7 @@ func TestAnotherHostGetsTheCopyBeforeTheOldOneGoes(t *testing.T) {
 
 func TestAHostThatLeavesKeepsOnlyTheCopiesThatMayBeTheLast(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		first := s.keeper()
+		first := s.backupHost()
 		first.mustPost("/ddocker/leave")
 		if s.must(s.awaitEnd(first)); len(s.stagesOn(first)) > 0 {
 			t.Errorf("it keeps %v", s.stagesOn(first))
@@ -313,35 +313,35 @@ func TestAHostThatLeavesKeepsOnlyTheCopiesThatMayBeTheLast(t *testing.T) {
 		s.whole()
 		s.copyNow()
 
-		keeper := s.keeper()
+		backupHost := s.backupHost()
 		s.far.twin.SwapDisk(nil)
 		s.eventually("nb is lost", func() bool { return s.entry.placement("nb") == nil })
-		s.wantError(keeper.post("/ddocker/leave", nil), "backups of containers that no reachable host has (nb)")
-		keeper.mustPost("/ddocker/leave?force=1")
-		s.must(s.awaitEnd(keeper))
-		s.rejoin(keeper, s.entry, s.entry.token())
+		s.wantError(backupHost.post("/ddocker/leave", nil), "backups of containers that no reachable host has (nb)")
+		backupHost.mustPost("/ddocker/leave?force=1")
+		s.must(s.awaitEnd(backupHost))
+		s.rejoin(backupHost, s.entry, s.entry.token())
 		time.Sleep(sweptWithin)
-		s.wantStages(keeper)
+		s.wantStages(backupHost)
 		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb", container.RemoveOptions{}))
 		_, err := s.restore()
 		s.must(err)
-		s.wantRestored(keeper, "first")
+		s.wantRestored(backupHost, "first")
 	})
 }
 
 func TestAClusterThatIsFoundedAgainLeavesTheOldCopiesOnTheDisks(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		keeper := s.keeper()
+		backupHost := s.backupHost()
 		for _, h := range s.hosts {
 			h.stop()
 		}
-		s.must(os.RemoveAll(keeper.data))
-		s.hosts, keeper.stores = []*member{keeper}, consensus.NewStoresOn(&consensus.Disk{})
-		keeper.start()
+		s.must(os.RemoveAll(backupHost.data))
+		s.hosts, backupHost.stores = []*member{backupHost}, consensus.NewStoresOn(&consensus.Disk{})
+		backupHost.start()
 		time.Sleep(2 * sweptWithin)
-		copies, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+keeper.name, "ddocker-stages", "backup-*", "*", "volume-*", "work"))
+		copies, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+backupHost.name, "ddocker-stages", "backup-*", "*", "volume-*", "work"))
 		if len(copies) != 1 {
-			t.Errorf("the keeper has %q", copies)
+			t.Errorf("the backup host has %q", copies)
 		}
 	})
 }
@@ -369,30 +369,30 @@ func TestWhateverDiesAtAStepOfABackupOneWholeCopyStays(t *testing.T) {
 		for _, step := range ownSteps("backup") {
 			last = string(step)
 			s.write(s.far, s.old, last)
-			keeper := s.keeper()
+			backupHost := s.backupHost()
 			dead := s.crashAt(step, 1, s.hosts[1], s.hosts[2])
-			s.entry.mustPost("/ddocker/nodes/" + keeper.name + "/drain")
+			s.entry.mustPost("/ddocker/nodes/" + backupHost.name + "/drain")
 			s.awaitDeath(step, dead)
-			s.wantStages(s.hosts[3-slices.Index(s.hosts, keeper)])
+			s.wantStages(s.hosts[3-slices.Index(s.hosts, backupHost)])
 			s.whole()
-			s.entry.mustPost("/ddocker/nodes/" + keeper.name + "/activate")
+			s.entry.mustPost("/ddocker/nodes/" + backupHost.name + "/activate")
 		}
-		keeper := s.keeper()
+		backupHost := s.backupHost()
 		s.far.kill()
 		for _, step := range []crash.Step{crash.MigrateMade, crash.MigrateInstalled} {
 			var offer protocol.RestoreOffer
 			s.eventually("the copy is offered", func() bool { return s.call(http.MethodGet, protocol.PathRestoreContainer, "", &offer) == nil })
-			dead := keeper.crashAt(step, 1)
+			dead := backupHost.crashAt(step, 1)
 			go s.call(http.MethodPost, protocol.PathRestoreContainer, fmt.Sprint("copy=", offer.Copy), nil)
 			s.awaitDeath(step, dead)
 			s.eventually("nb is back where it was", func() bool { return s.entry.placement("nb").Container == s.old })
 		}
-		dead := keeper.crashAt(crash.MigrateArrived, 1)
+		dead := backupHost.crashAt(crash.MigrateArrived, 1)
 		go s.restore()
 		s.awaitDeath(crash.MigrateArrived, dead)
 		s.eventually("nb has arrived", func() bool { p := s.entry.placement("nb"); return p.Container != s.old && !p.IsMigrating() })
 		s.eventually("it starts", func() bool { return s.start() == nil })
-		s.wantRestored(keeper, last)
+		s.wantRestored(backupHost, last)
 
 		s.write(s.far, s.old, "after the copy")
 		for _, step := range ownSteps("shelve") {

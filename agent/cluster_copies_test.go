@@ -97,7 +97,7 @@ func TestAFailoverFromTheConsistentCopyNamesTheNewerOne(t *testing.T) {
 
 func TestTheLastConsistentCopyStaysBesideAnInconsistentOne(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		first, keeper := s.backup(), s.keeper()
+		first, backupHost := s.backup(), s.backupHost()
 		if first.Consistency != protocol.Consistent || first.Sound != nil {
 			t.Fatalf("the copy of an idle container is %+v", first)
 		}
@@ -116,18 +116,18 @@ func TestTheLastConsistentCopyStaysBesideAnInconsistentOne(t *testing.T) {
 				s.copyNow()
 				wantBoth(text)
 			}
-			s.entry.mustPost("/ddocker/nodes/" + keeper.name + "/drain")
-			s.eventually("another host has the newest copy", func() bool { return s.keeper() != keeper })
+			s.entry.mustPost("/ddocker/nodes/" + backupHost.name + "/drain")
+			s.eventually("another host has the newest copy", func() bool { return s.backupHost() != backupHost })
 		})
-		s.wantStages(keeper, s.keeper())
+		s.wantStages(backupHost, s.backupHost())
 		wantBoth("third")
-		s.wantError(keeper.post("/ddocker/leave", nil), "the last consistent backups of containers (nb)")
+		s.wantError(backupHost.post("/ddocker/leave", nil), "the last consistent backups of containers (nb)")
 
 		s.copyNow()
 		if is := s.backup(); is.Consistency != protocol.Consistent || is.Sound != nil {
 			t.Errorf("after the container has come to rest: %+v", is)
 		}
-		s.wantStages(s.keeper())
+		s.wantStages(s.backupHost())
 	})
 }
 
@@ -138,7 +138,7 @@ func TestARestoreKeepsTheCopyThatItDoesNotTake(t *testing.T) {
 
 func restoreBothCopies(t *testing.T, consistent bool) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		keeper, taken, other := s.keeper(), "second", "first"
+		backupHost, taken, other := s.backupHost(), "second", "first"
 		if consistent {
 			taken, other = other, taken
 		}
@@ -156,9 +156,9 @@ func restoreBothCopies(t *testing.T, consistent bool) {
 			t.Fatalf("the offer is %+v with %+v", offer, offer.Other)
 		}
 		s.must(s.call(http.MethodPost, protocol.PathRestoreContainer, fmt.Sprint("copy=", offer.Copy), nil))
-		s.wantRestored(keeper, taken)
+		s.wantRestored(backupHost, taken)
 		restored := s.entry.placement("nb").Container
-		s.must(os.WriteFile(filepath.Join(filepath.Dir(s.paths(keeper, restored)[1]), "unchanged"), []byte("overwritten"), 0o600))
+		s.must(os.WriteFile(filepath.Join(filepath.Dir(s.paths(backupHost, restored)[1]), "unchanged"), []byte("overwritten"), 0o600))
 		time.Sleep(sweptWithin)
 
 		var list []protocol.ListedBackup
@@ -179,51 +179,51 @@ func restoreBothCopies(t *testing.T, consistent bool) {
 		}
 		s.must(s.entry.send(s.soon(), "kim", http.MethodPost, fmt.Sprint(path, "?copy=", offer.Copy), nil, nil))
 		s.must(kim.ContainerStart(s.soon(), id, container.StartOptions{}))
-		s.wantFiles(keeper, s.entry.placement("nb").Container, other)
-		s.wantFiles(keeper, restored, taken)
+		s.wantFiles(backupHost, s.entry.placement("nb").Container, other)
+		s.wantFiles(backupHost, restored, taken)
 	})
 }
 
 func TestARestoreWithoutSpaceForBothCopiesDiscardsOneOnlyOnRequest(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		keeper := s.keeper()
+		backupHost := s.backupHost()
 		s.write(s.far, s.old, "second")
 		s.whileBusy(s.far, s.old, s.copyNow)
 		s.loseDisk()
-		keeper.disks.SetFull(true)
+		backupHost.disks.SetFull(true)
 		offer, err := s.restore()
 		s.wantError(err, "--discard-other-copy")
 		s.wantInBackup("nb", "/data/work&consistent=1", "first")
 		s.eventually("the restore succeeds", func() bool {
 			return s.call(http.MethodPost, protocol.PathRestoreContainer, fmt.Sprint("discard=1&copy=", offer.Copy), nil) == nil
 		})
-		s.wantRestored(keeper, "second")
-		s.wantStages(s.hosts[3-slices.Index(s.hosts, keeper)])
+		s.wantRestored(backupHost, "second")
+		s.wantStages(s.hosts[3-slices.Index(s.hosts, backupHost)])
 	})
 }
 
-func TestAKeeperNoticesWhatItHasLost(t *testing.T) {
+func TestABackupHostNoticesWhatItHasLost(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		first := s.keeper()
+		first := s.backupHost()
 		s.wantStages(first)
 		s.must(os.RemoveAll(s.stagesOn(first)[0]))
 		time.Sleep(sweptWithin)
 		s.wantInBackup("nb", "/data/work", "first")
-		keeper := s.hosts[3-slices.Index(s.hosts, first)] // whose disk has lost nothing
-		s.wantStages(keeper)
+		backupHost := s.hosts[3-slices.Index(s.hosts, first)] // whose disk has lost nothing
+		s.wantStages(backupHost)
 
 		s.loseDisk()
-		stage := s.stagesOn(keeper)[0]
+		stage := s.stagesOn(backupHost)[0]
 		s.must(os.Rename(stage, filepath.Join(s.dir, "unplugged")))
 		time.Sleep(sweptWithin)
-		if is := s.backup(); is.Host != "" || !strings.Contains(is.Why, "the copy on host "+keeper.name+" is missing") {
+		if is := s.backup(); is.Host != "" || !strings.Contains(is.Why, "the copy on host "+backupHost.name+" is missing") {
 			t.Errorf("without its files: %+v", is)
 		}
 		s.must(os.Rename(filepath.Join(s.dir, "unplugged"), stage))
 		files, _ := filepath.Glob(filepath.Join(stage, "*", "volume-*", "work"))
 		s.must(os.Remove(files[0]))
 		time.Sleep(sweptWithin)
-		if is := s.backup(); is.Host != keeper.name || !is.Damaged {
+		if is := s.backup(); is.Host != backupHost.name || !is.Damaged {
 			t.Errorf("with most of its files back: %+v", is)
 		}
 		s.wantInBackup("nb", "/work", "first")
@@ -267,8 +267,8 @@ func TestABackupLosesAVolumeThatIsGivenAway(t *testing.T) {
 			s.wantError(err, "a volume of another user")
 			s.copyNow()
 		}
-		s.wantStages(s.keeper())
-		if volumes, _ := filepath.Glob(filepath.Join(s.stagesOn(s.keeper())[0], "*", "volume-*")); len(volumes) > 0 {
+		s.wantStages(s.backupHost())
+		if volumes, _ := filepath.Glob(filepath.Join(s.stagesOn(s.backupHost())[0], "*", "volume-*")); len(volumes) > 0 {
 			t.Errorf("the copy has %q", volumes)
 		}
 		s.entry.mustPost(protocol.PathChown + "?to=kim&kind=volume&names=data")

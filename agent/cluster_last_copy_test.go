@@ -43,7 +43,7 @@ func (s *saved) listBackups(user string) (rows []string) {
 
 func TestALastCopyGoesOnlyByARequestThatSaysSo(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		keeper := s.keeper()
+		backupHost := s.backupHost()
 		s.split(s.far)
 		s.wantError(s.call(http.MethodDelete, protocol.PathBackup, "", nil), "ddocker backup nb off --force")
 		s.net.Heal()
@@ -54,7 +54,7 @@ func TestALastCopyGoesOnlyByARequestThatSaysSo(t *testing.T) {
 		s.wantError(s.call(http.MethodDelete, protocol.PathBackup, "", nil), "ddocker backup nb off --force")
 		s.wantError(s.entry.send(s.soon(), "bob", http.MethodDelete, protocol.FillPath(protocol.PathBackup, "nb")+"?force=1", nil, nil), "No such container")
 		time.Sleep(sweptWithin)
-		s.wantStages(keeper)
+		s.wantStages(backupHost)
 		if kims, bobs := s.listBackups("kim"), s.listBackups("bob"); !slices.Equal(kims, []string{"nb removed"}) || len(bobs) > 0 {
 			t.Errorf("kim sees %q, and bob %q", kims, bobs)
 		}
@@ -65,7 +65,7 @@ func TestALastCopyGoesOnlyByARequestThatSaysSo(t *testing.T) {
 
 func TestARestoreWorksAfterNewerOnesHaveTakenAllNames(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		keeper, kim, had := s.keeper(), s.entry.dockerOf("kim"), s.entry.placement("nb").Endpoint("front").Addresses[0]
+		backupHost, kim, had := s.backupHost(), s.entry.dockerOf("kim"), s.entry.placement("nb").Endpoint("front").Addresses[0]
 		s.loseDisk()
 		s.must(kim.ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
 		s.must(kim.VolumeRemove(s.soon(), "data", true))
@@ -77,8 +77,8 @@ func TestARestoreWorksAfterNewerOnesHaveTakenAllNames(t *testing.T) {
 			s.must(err)
 			return made.ID
 		}
-		newer := create("nb", map[string]string{protocol.LabelNode: keeper.name, protocol.LabelBackup: "1h"})
-		s.write(keeper, newer, "newer")
+		newer := create("nb", map[string]string{protocol.LabelNode: backupHost.name, protocol.LabelBackup: "1h"})
+		s.write(backupHost, newer, "newer")
 		s.copyNow()
 
 		var offer protocol.RestoreOffer
@@ -92,9 +92,9 @@ func TestARestoreWorksAfterNewerOnesHaveTakenAllNames(t *testing.T) {
 		s.must(err)
 		s.must(s.start())
 		restored := s.entry.placement("nb").Container
-		s.wantFiles(keeper, restored, "first")
-		s.wantFiles(keeper, newer, "newer")
-		in, err := keeper.engine().ContainerInspect(s.soon(), restored)
+		s.wantFiles(backupHost, restored, "first")
+		s.wantFiles(backupHost, newer, "newer")
+		in, err := backupHost.engine().ContainerInspect(s.soon(), restored)
 		s.must(err)
 		if has := in.NetworkSettings.Networks["front"].IPAMConfig; has == nil || has.IPv4Address == had.String() {
 			t.Errorf("nb has the address %+v on the recreated network, and had %v", has, had)
@@ -104,7 +104,7 @@ func TestARestoreWorksAfterNewerOnesHaveTakenAllNames(t *testing.T) {
 			in, err := kim.ContainerInspect(s.soon(), id)
 			s.must(err)
 			at := slices.IndexFunc(in.Mounts, func(m container.MountPoint) bool { return m.Destination == "/data" })
-			return in.Mounts[at].Name, s.paths(keeper, id)[1]
+			return in.Mounts[at].Name, s.paths(backupHost, id)[1]
 		}
 		_, want := mounted(restored)
 		if called, directory := mounted(create("next", nil)); called != "data" || directory != want {
@@ -118,20 +118,20 @@ func TestARestoreWorksAfterNewerOnesHaveTakenAllNames(t *testing.T) {
 
 func TestARestoreHandsOutNoVolumeOfAnotherUser(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		keeper := s.keeper()
+		backupHost := s.backupHost()
 		s.loseDisk()
 		s.entry.mustPost(protocol.PathChown + "?to=bob&kind=volume&names=data")
 		s.wantError(s.call(http.MethodGet, protocol.PathRestoreContainer, "", nil), "volume data, which belongs to another user")
 		s.entry.mustPost(protocol.PathChown + "?to=kim&kind=volume&names=data")
 		_, err := s.restore()
 		s.must(err)
-		s.wantRestored(keeper, "first")
+		s.wantRestored(backupHost, "first")
 	})
 }
 
 func TestARestoreHasTheRestartPolicyOfTheLastUpdate(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		keeper, before := s.keeper(), s.backup().At
+		backupHost, before := s.backupHost(), s.backup().At
 		time.Sleep(time.Second)
 		_, err := s.entry.dockerOf("kim").ContainerUpdate(s.soon(), "nb", container.UpdateConfig{RestartPolicy: container.RestartPolicy{Name: "unless-stopped"}})
 		s.must(err)
@@ -140,7 +140,7 @@ func TestARestoreHasTheRestartPolicyOfTheLastUpdate(t *testing.T) {
 		_, err = s.restore()
 		s.must(err)
 		s.must(s.start())
-		in, err := keeper.engine().ContainerInspect(s.soon(), "nb")
+		in, err := backupHost.engine().ContainerInspect(s.soon(), "nb")
 		if s.must(err); in.HostConfig.RestartPolicy.Name != "unless-stopped" {
 			t.Errorf("nb has the policy %+v", in.HostConfig.RestartPolicy)
 		}
@@ -149,23 +149,23 @@ func TestARestoreHasTheRestartPolicyOfTheLastUpdate(t *testing.T) {
 
 func TestTheFilesOfALastCopyOutliveALostClusterAndTheRestoreOfItsSnapshot(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		keeper := s.keeper()
+		backupHost := s.backupHost()
 		s.loseDisk()
 		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
 		snapshot := s.entry.save()
 		for _, h := range s.hosts {
 			h.stop()
 		}
-		s.must(os.RemoveAll(keeper.data))
-		s.hosts, keeper.stores = []*member{keeper}, consensus.NewStoresOn(&consensus.Disk{})
-		keeper.start()
+		s.must(os.RemoveAll(backupHost.data))
+		s.hosts, backupHost.stores = []*member{backupHost}, consensus.NewStoresOn(&consensus.Disk{})
+		backupHost.start()
 		time.Sleep(sweptWithin)
-		keeper.restore(snapshot)
+		backupHost.restore(snapshot)
 		time.Sleep(2 * sweptWithin)
 
-		s.wantError(keeper.ask(http.MethodGet, protocol.FillPath(protocol.PathRestoreContainer, "nb"), nil), "no other host has a backup") // the record of its stage is lost
-		if copies, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+keeper.name, "ddocker-stages", "backup-*", "*", "volume-*", "work")); len(copies) != 1 {
-			t.Errorf("the keeper has %q", copies)
+		s.wantError(backupHost.ask(http.MethodGet, protocol.FillPath(protocol.PathRestoreContainer, "nb"), nil), "no other host has a backup") // the record of its stage is lost
+		if copies, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+backupHost.name, "ddocker-stages", "backup-*", "*", "volume-*", "work")); len(copies) != 1 {
+			t.Errorf("the backup host has %q", copies)
 		}
 	})
 }
@@ -206,7 +206,7 @@ func TestALostJobHasRunAndNamesItsCopy(t *testing.T) {
 
 func TestACopyOutlivesARemovalOnTheHostsOwnEngine(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		keeper := s.keeper()
+		backupHost := s.backupHost()
 		s.write(s.far, s.old, "newer")
 		s.must(s.far.engine().ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
 		time.Sleep(sweptWithin)
@@ -218,7 +218,7 @@ func TestACopyOutlivesARemovalOnTheHostsOwnEngine(t *testing.T) {
 			t.Errorf("the offer is %+v", offer)
 		}
 		s.must(s.start())
-		s.wantFiles(keeper, s.entry.placement("nb").Container, "first")
+		s.wantFiles(backupHost, s.entry.placement("nb").Container, "first")
 
 		s.copyNow()
 		s.remove("kim", "nb")
@@ -226,7 +226,7 @@ func TestACopyOutlivesARemovalOnTheHostsOwnEngine(t *testing.T) {
 		if rows := s.listBackups("kim"); len(rows) > 0 {
 			t.Errorf("after kim's own removal she has the backups %q", rows)
 		}
-		s.wantInVolume("data", keeper, "first")
+		s.wantInVolume("data", backupHost, "first")
 		s.wantInVolume("data-on-n4", s.far, "newer")
 	})
 }

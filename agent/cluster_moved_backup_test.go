@@ -16,21 +16,21 @@ import (
 	"ddocker/protocol"
 )
 
-// leaveBackedUp stops nb, and moves its volume to its keeper or to the host that has no part in the backup yet.
-func (s storeroom) leaveBackedUp(toKeeper bool) (keeper, home *member) {
-	keeper = s.keeper()
-	home = s.hosts[1+slices.IndexFunc(s.hosts[1:], func(h *member) bool { return (h == keeper) == toKeeper })]
+// leaveBackedUp stops nb, and moves its volume to its backup host or to the host that has no part in the backup yet.
+func (s storeroom) leaveBackedUp(toBackupHost bool) (backupHost, home *member) {
+	backupHost = s.backupHost()
+	home = s.hosts[1+slices.IndexFunc(s.hosts[1:], func(h *member) bool { return (h == backupHost) == toBackupHost })]
 	s.must(s.entry.dockerOf("kim").ContainerStop(s.soon(), "nb", container.StopOptions{}))
 	s.moveData("kim", s.far, home)
-	return keeper, home
+	return backupHost, home
 }
 
 func TestARestoredContainerMountsItsVolumeThatHasMoved(t *testing.T) {
-	for name, toKeeper := range map[string]bool{"to a third host": false, "to the keeper": true} {
+	for name, toBackupHost := range map[string]bool{"to a third host": false, "to the keeper": true} {
 		t.Run(name, func(t *testing.T) {
 			withBackup(t, func(t *testing.T, saved *saved) {
 				s := storeroom{saved}
-				keeper, home := s.leaveBackedUp(toKeeper)
+				backupHost, home := s.leaveBackedUp(toBackupHost)
 				if is := s.backup(); !is.Suspended || *is.Awaits != (protocol.VolumeMove{Volume: "data", From: home.name, To: s.far.name}) {
 					t.Errorf("the backup is %+v", is)
 				}
@@ -40,7 +40,7 @@ func TestARestoredContainerMountsItsVolumeThatHasMoved(t *testing.T) {
 					t.Errorf("the offer is %+v", offer)
 				}
 				s.must(s.start())
-				paths := s.paths(keeper, s.entry.placement("nb").Container)
+				paths := s.paths(backupHost, s.entry.placement("nb").Container)
 				s.wantThesis(paths[0], "first")
 				s.wantThesis(paths[1], "data")
 
@@ -50,7 +50,7 @@ func TestARestoredContainerMountsItsVolumeThatHasMoved(t *testing.T) {
 					t.Errorf("the backup is %+v", s.backup())
 				}
 				s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb-on-n4", container.RemoveOptions{RemoveVolumes: true}))
-				s.wantOn(keeper, "data")
+				s.wantOn(backupHost, "data")
 			})
 		})
 	}
@@ -59,7 +59,7 @@ func TestARestoredContainerMountsItsVolumeThatHasMoved(t *testing.T) {
 func TestARestoredContainerGetsTheCopyOfAVolumeWhoseNewHostIsDead(t *testing.T) {
 	withBackup(t, func(t *testing.T, saved *saved) {
 		s := storeroom{saved}
-		keeper, home := s.leaveBackedUp(false)
+		backupHost, home := s.leaveBackedUp(false)
 		s.must(s.entry.configure(s.soon(), `{"volume_backup": "24h"}`))
 		s.far.kill()
 		_, err := s.entry.inside().node.Record(ledger.Command{Remove: &ledger.Remove{Node: s.entry.placement("nb").Node}}) // for the quorum
@@ -76,7 +76,7 @@ func TestARestoredContainerGetsTheCopyOfAVolumeWhoseNewHostIsDead(t *testing.T) 
 				t.Errorf("the setting has given volume %s no backup", name)
 			}
 		}
-		s.wantFiles(keeper, s.entry.placement("nb").Container, "first")
+		s.wantFiles(backupHost, s.entry.placement("nb").Container, "first")
 	})
 }
 
@@ -89,19 +89,19 @@ func TestAVolumeWithoutABackupIsNotRestored(t *testing.T) {
 
 func TestARestoreSaysThatItWaitsForDiskSpace(t *testing.T) {
 	withVolumeBackup(t, func(t *testing.T, s *saved) {
-		keeper := s.copyHome()
+		backupHost := s.copyHome()
 		s.whileChanging(s.thesis(s.far, "nb")+".tmp", func() { s.must(s.aboutHome("kim", http.MethodPost, protocol.PathVolumeBackup, "now=1", nil)) })
 		s.far.kill()
 		var offer protocol.RestoreOffer
 		s.eventually("the copy is offered", func() bool { return s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", &offer) == nil })
-		fill := sync.OnceFunc(func() { keeper.disks.SetFull(true) })
+		fill := sync.OnceFunc(func() { backupHost.disks.SetFull(true) })
 		s.setOnStep(func(_ *member, at crash.Step) {
 			if at == crash.TransferSwitched {
 				fill()
 			}
 		})
 		for _, method := range []string{http.MethodPost, http.MethodGet} {
-			s.wantError(s.aboutHome("kim", method, protocol.PathVolumeRestore, fmt.Sprint("copy=", offer.Copy), nil), "the disk of host "+keeper.name+" is full")
+			s.wantError(s.aboutHome("kim", method, protocol.PathVolumeRestore, fmt.Sprint("copy=", offer.Copy), nil), "the disk of host "+backupHost.name+" is full")
 		}
 		var list struct {
 			Volumes []struct{ Ddocker protocol.ObjectFacts }
@@ -113,12 +113,12 @@ func TestARestoreSaysThatItWaitsForDiskSpace(t *testing.T) {
 				moves = append(moves, m.String())
 			}
 		}
-		if want := "volume home is waiting for disk space on " + keeper.name; !slices.Equal(moves, []string{want}) {
+		if want := "volume home is waiting for disk space on " + backupHost.name; !slices.Equal(moves, []string{want}) {
 			t.Errorf("the list of volumes says %q, want %q", moves, want)
 		}
-		keeper.disks.SetFull(false)
+		backupHost.disks.SetFull(false)
 		s.must(s.runAtHome("nb", "", "off"))
-		s.wantThesis(s.thesis(keeper, "nb"), "first")
+		s.wantThesis(s.thesis(backupHost, "nb"), "first")
 	})
 }
 

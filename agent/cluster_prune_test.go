@@ -34,13 +34,13 @@ func (s *saved) wantRemovalsTold(words ...string) {
 
 func TestAContainerIsRestoredAfterAnAdministratorsPrune(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		kim, keeper := s.entry.dockerOf("kim"), s.keeper()
+		kim, backupHost := s.entry.dockerOf("kim"), s.backupHost()
 		s.must(kim.ContainerStop(s.soon(), "nb", container.StopOptions{}))
 		s.pruneAll()
 		s.wantRemovalsTold("container nb on n4 was removed by", `"ddocker start --from-backup nb"`, "The backup of container nb has its files", "There is no backup of it")
 		s.world.must(s.restore())
 		s.eventually("nb runs", func() bool { return s.start() == nil })
-		s.wantFiles(keeper, "nb", "first")
+		s.wantFiles(backupHost, "nb", "first")
 		if told := s.notices("kim", protocol.NoticeRemoved); strings.Contains(told, "volume data") {
 			t.Errorf("after the restore kim is told: %s", told)
 		}

@@ -55,12 +55,12 @@ func TestAVolumeThatComesBackLeavesItsNameToTheRestoredOne(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withBackup(t, func(t *testing.T, s *saved) {
-				keeper, user := s.keeper(), s.entry.dockerOf(c.user)
+				backupHost, user := s.backupHost(), s.entry.dockerOf(c.user)
 				s.write(s.far, s.old, "old")
 				disk := s.loseDisk()
 				s.remove("kim", "nb")
 				s.must(s.entry.dockerOf("kim").VolumeRemove(s.soon(), "data", true))
-				host := keeper
+				host := backupHost
 				if c.onEmptyDisk {
 					host = s.far
 				}
@@ -73,13 +73,13 @@ func TestAVolumeThatComesBackLeavesItsNameToTheRestoredOne(t *testing.T) {
 
 				s.far.twin.SwapDisk(disk)
 				s.wantBoth("old")
-				s.wantInVolume("data", keeper, "first")
+				s.wantInVolume("data", backupHost, "first")
 				s.remove("kim", "nb-on-n4")
 				if c.late != "" {
 					s.must(user.VolumeRemove(s.soon(), c.late, false))
 				}
 				time.Sleep(sweptWithin)
-				s.wantInVolume("data", keeper, "first")
+				s.wantInVolume("data", backupHost, "first")
 				s.wantInVolume("data-on-n4", s.far, "old")
 			})
 		})
@@ -88,7 +88,7 @@ func TestAVolumeThatComesBackLeavesItsNameToTheRestoredOne(t *testing.T) {
 
 func TestARemovedServiceThatComesBackIsSafeFromComposeAndPrunes(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		keeper, kim := s.keeper(), s.entry.dockerOf("kim")
+		backupHost, kim := s.backupHost(), s.entry.dockerOf("kim")
 		labels := map[string]string{wire.LabelProject: "shop", "com.docker.compose.service": "db", "com.docker.compose.container-number": "1"}
 		old, unmounted := s.createWith("kim", "db", "rows", s.far, labels), s.createWith("kim", "once", "notes", s.far, nil)
 		s.write(s.far, old, "old")
@@ -100,9 +100,9 @@ func TestARemovedServiceThatComesBackIsSafeFromComposeAndPrunes(t *testing.T) {
 		}
 		s.must(kim.VolumeRemove(s.soon(), "rows", true))
 		s.must(kim.VolumeRemove(s.soon(), "notes", true))
-		newer := s.createWith("kim", "db", "rows", keeper, labels)
-		s.write(keeper, newer, "new")
-		s.createWith("kim", "writer", "notes", keeper, nil)
+		newer := s.createWith("kim", "db", "rows", backupHost, labels)
+		s.write(backupHost, newer, "new")
+		s.createWith("kim", "writer", "notes", backupHost, nil)
 
 		s.far.twin.SwapDisk(disk)
 		s.eventually("kim has a notice", func() bool { return strings.Contains(s.notices("kim", protocol.NoticeBoth), "db-"+old[:12]) })
@@ -115,7 +115,7 @@ func TestARemovedServiceThatComesBackIsSafeFromComposeAndPrunes(t *testing.T) {
 		s.must(err)
 		s.wantFiles(s.far, old, "old")
 		s.remove("kim", old)
-		s.wantInVolume("rows", keeper, "new")
+		s.wantInVolume("rows", backupHost, "new")
 		s.wantInVolume("rows-on-n4", s.far, "old")
 		time.Sleep(2 * sweptWithin)
 		s.wantInVolume("notes-on-n4", s.far, "old notes")
@@ -124,23 +124,23 @@ func TestARemovedServiceThatComesBackIsSafeFromComposeAndPrunes(t *testing.T) {
 
 func TestAContainerThatComesBackDisplacedLeavesItsCopyAside(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		keeper, disk := s.keeper(), s.loseDisk()
+		backupHost, disk := s.backupHost(), s.loseDisk()
 		s.remove("kim", "nb")
 		s.must(s.entry.dockerOf("kim").VolumeRemove(s.soon(), "data", true))
-		s.write(keeper, s.createWith("kim", "nb", "data", keeper, nil), "new")
+		s.write(backupHost, s.createWith("kim", "nb", "data", backupHost, nil), "new")
 
 		s.far.twin.SwapDisk(disk)
 		s.eventually("kim has a notice", func() bool { return strings.Contains(s.notices("kim", protocol.NoticeBoth), "nb-"+s.old[:12]) })
 		time.Sleep(2 * sweptWithin)
 		var list []protocol.ListedBackup
 		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.PathBackups, nil, &list))
-		if len(list) != 1 || list[0].State != protocol.BackupRemoved || list[0].ID == s.old || list[0].Host != keeper.name || list[0].Why != "" {
+		if len(list) != 1 || list[0].State != protocol.BackupRemoved || list[0].ID == s.old || list[0].Host != backupHost.name || list[0].Why != "" {
 			t.Fatalf("the backups are %+v", list)
 		}
 		s.remove("kim", s.old)
 		time.Sleep(sweptWithin)
-		s.wantStages(keeper)
-		s.wantInVolume("data", keeper, "new")
+		s.wantStages(backupHost)
+		s.wantInVolume("data", backupHost, "new")
 	})
 }
 
@@ -164,12 +164,12 @@ func TestANetworkThatComesBackGoesWithTheNewerOneOfItsName(t *testing.T) {
 	for name, removesOld := range map[string]bool{"the old container is removed": true, "the old container stays": false} {
 		t.Run(name, func(t *testing.T) {
 			withBackup(t, func(t *testing.T, s *saved) {
-				keeper, kim := s.keeper(), s.entry.dockerOf("kim")
+				backupHost, kim := s.backupHost(), s.entry.dockerOf("kim")
 				up := func() {
 					t.Helper()
 					_, err := kim.NetworkCreate(s.soon(), "front", network.CreateOptions{})
 					s.must(err)
-					config := &container.Config{Image: busybox, Env: []string{"constraint:node==" + keeper.name}}
+					config := &container.Config{Image: busybox, Env: []string{"constraint:node==" + backupHost.name}}
 					_, err = kim.ContainerCreate(s.soon(), config, &container.HostConfig{NetworkMode: "front"}, nil, nil, "nb")
 					s.must(err)
 					s.must(s.start())

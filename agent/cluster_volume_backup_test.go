@@ -145,18 +145,18 @@ func TestChownCallsRestoredVolumesAsListsDo(t *testing.T) {
 	})
 }
 
-func TestABackupStaysWithAVolumeThatMovesToItsKeeper(t *testing.T) {
+func TestABackupStaysWithAVolumeThatMovesToItsBackupHost(t *testing.T) {
 	withVolumeBackup(t, func(t *testing.T, s *saved) {
-		keeper := s.copyHome()
+		backupHost := s.copyHome()
 		s.removeUsersOfHome()
-		if plan, err := (storeroom{s}).move("kim", http.MethodPost, "home", `{"dryRun":true}`); err != nil || plan.To == keeper.name {
-			t.Errorf("without a host it would move to %q, and %s has its backup: %v", plan.To, keeper.name, err)
+		if plan, err := (storeroom{s}).move("kim", http.MethodPost, "home", `{"dryRun":true}`); err != nil || plan.To == backupHost.name {
+			t.Errorf("without a host it would move to %q, and %s has its backup: %v", plan.To, backupHost.name, err)
 		}
-		_, _, err := s.entry.inside().Log.Propose(s.soon(), ledger.Command{StartTransfer: &ledger.StartTransfer{Volumes: []string{"home"}, To: keeper.inside().ID.NodeID()}})
+		_, _, err := s.entry.inside().Log.Propose(s.soon(), ledger.Command{StartTransfer: &ledger.StartTransfer{Volumes: []string{"home"}, To: backupHost.inside().ID.NodeID()}})
 		s.must(err)
 		s.eventually("another host has the copy", func() bool {
 			var is protocol.Backup
-			return s.aboutHome("kim", http.MethodGet, protocol.PathVolumeBackup, "", &is) == nil && is.Host != keeper.name && is.Host != ""
+			return s.aboutHome("kim", http.MethodGet, protocol.PathVolumeBackup, "", &is) == nil && is.Host != backupHost.name && is.Host != ""
 		})
 		var list []protocol.ListedBackup
 		if s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.PathVolumeBackups, nil, &list)); len(list) != 1 {
@@ -185,12 +185,12 @@ func TestTheCopyOfAVolumeThatPlainDockerHasRemovedIsRestored(t *testing.T) {
 
 func TestARestoreNeedsSpaceForTheOtherCopyAndOutlivesACrash(t *testing.T) {
 	withVolumeBackup(t, func(t *testing.T, s *saved) {
-		keeper := s.copyHome()
-		s.must(os.RemoveAll(s.stagesOn(keeper)[0]))
+		backupHost := s.copyHome()
+		s.must(os.RemoveAll(s.stagesOn(backupHost)[0]))
 		s.eventually("a wiped copy is made again", func() bool {
 			return slices.ContainsFunc(s.hosts, func(h *member) bool { return len(s.stagesOn(h)) > 0 })
 		})
-		keeper = s.copyHome()
+		backupHost = s.copyHome()
 		s.whileChanging(s.thesis(s.far, "nb")+".tmp", func() { s.must(s.aboutHome("kim", http.MethodPost, protocol.PathVolumeBackup, "now=1", nil)) })
 		s.removeUsersOfHome()
 		s.must(s.far.engine().VolumeRemove(s.soon(), "home", false))
@@ -198,17 +198,17 @@ func TestARestoreNeedsSpaceForTheOtherCopyAndOutlivesACrash(t *testing.T) {
 		var offer protocol.RestoreOffer
 		s.eventually("the copy is offered", func() bool { return s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", &offer) == nil })
 		query := fmt.Sprint("copy=", offer.Copy)
-		keeper.disks.SetFull(true)
+		backupHost.disks.SetFull(true)
 		s.wantError(s.aboutHome("kim", http.MethodPost, protocol.PathVolumeRestore, query, nil), "--discard-other-copy")
-		keeper.disks.SetFull(false)
+		backupHost.disks.SetFull(false)
 
-		dead := keeper.crashAt(crash.TransferInstalled, 1)
+		dead := backupHost.crashAt(crash.TransferInstalled, 1)
 		s.aboutHome("kim", http.MethodPost, protocol.PathVolumeRestore, query+"&discard=1", nil) // its host dies
 		s.awaitDeath(crash.TransferInstalled, dead)
 		s.whole()
 		s.must(s.runAtHome("nb", "", "off"))
 		s.wantStages(s.copyHome())
-		s.wantThesis(s.thesis(keeper, "nb"), "first")
+		s.wantThesis(s.thesis(backupHost, "nb"), "first")
 	})
 }
 

@@ -91,15 +91,15 @@ func TestARestoredVolumeGetsTheNameThoughAnotherContainerMountsTheOriginal(t *te
 	for name, labels := range map[string]map[string]string{"compose run": {protocol.LabelOneOff: "True"}, "sidecar": nil} {
 		t.Run(name, func(t *testing.T) {
 			withBackup(t, func(t *testing.T, s *saved) {
-				keeper := s.keeper()
+				backupHost := s.backupHost()
 				s.write(s.far, s.createWith("kim", "other", "data", s.far, labels), "before the outage")
 				s.split(s.far)
 				_, err := s.restore()
 				s.must(err)
-				s.write(keeper, s.entry.placement("nb").Container, "after the restore")
+				s.write(backupHost, s.entry.placement("nb").Container, "after the restore")
 				s.net.Heal()
 				time.Sleep(sweptWithin)
-				s.wantInVolume("data", keeper, "after the restore")
+				s.wantInVolume("data", backupHost, "after the restore")
 				s.wantInVolume("data-on-n4", s.far, "before the outage")
 			})
 		})

@@ -324,7 +324,7 @@ func (d *depot) moveCancelled(l *lodger, p *ledger.Placement, to *simHost) {
 			continue
 		}
 		if o.Transferred.Reason == ledger.AbortCancelled && o.Transferred.At.After(p.QueueEntry.Since) {
-			owner := d.newKeeper(slices.Index(simUsers(), v.owner), 300)
+			owner := d.newVolumeUser(slices.Index(simUsers(), v.owner), 300)
 			owner.request(http.MethodPost, "/ddocker/volumes/"+v.name+"/move", protocol.VolumeMoveRequest{Host: to.name}, nil)
 		}
 	}
@@ -334,7 +334,7 @@ func (d *depot) moveCancelled(l *lodger, p *ledger.Placement, to *simHost) {
 func (d *depot) listUnusable() (wrong []string) {
 	began := d.now()
 	for _, v := range d.stashes {
-		u := d.newKeeper(slices.Index(simUsers(), v.owner), 200)
+		u := d.newVolumeUser(slices.Index(simUsers(), v.owner), 200)
 		var has volume.ListResponse
 		u.request(http.MethodGet, "/volumes", nil, &has)
 		for _, seen := range has.Volumes {

@@ -169,11 +169,11 @@ func (d *depot) findJourney(m *simHost) (volume string, source, target *simHost)
 
 // meddle sends a request of a volume's owner, and waits a moment for its answer.
 func (d *depot) meddle(kind, volume string) {
-	var u *keeper
+	var u *volumeUser
 	var v *stash
 	d.change(func() {
 		v = cmp.Or(d.findStash(volume), d.stashes[0])
-		u = d.newKeeper(slices.Index(simUsers(), v.owner), d.rng.Uint64())
+		u = d.newVolumeUser(slices.Index(simUsers(), v.owner), d.rng.Uint64())
 	})
 	do := u.cancelMove
 	if kind == meddled {
@@ -205,7 +205,7 @@ func playLease(t *testing.T, seeds *[]uint64) {
 func (d *depot) playVolumes() {
 	defer d.report()
 	d.change(func() { d.rng = rand.New(rand.NewPCG(d.plan.Seed, 17)) })
-	first, second, other := d.newKeeper(0), d.newKeeper(0, 100), d.newKeeper(1)
+	first, second, other := d.newVolumeUser(0), d.newVolumeUser(0, 100), d.newVolumeUser(1)
 	v := first.addStash()
 	oneOf(first.rng, second, other).addStash()
 	d.count("crashes planned at " + string(d.plan.Crash.Step))
@@ -213,7 +213,7 @@ func (d *depot) playVolumes() {
 	d.resumePrograms()
 	until := time.Now().Add(lodgeFor)
 	opened := d.meanwhile(func() { first.open(v) })
-	for _, u := range []*keeper{first, second, other} {
+	for _, u := range []*volumeUser{first, second, other} {
 		d.meanwhile(func() {
 			var headStart <-chan time.Time
 			if u == other || u == second && !slices.Contains(stepsOf("freeze"), d.plan.Crash.Step) { // a pause needs a writer
@@ -226,7 +226,7 @@ func (d *depot) playVolumes() {
 			u.act(until)
 		})
 	}
-	d.meanwhile(d.newKeeper(movers).administer)
+	d.meanwhile(d.newVolumeUser(movers).administer)
 	d.play()
 	d.awaitMishaps()
 	d.change(func() { d.busy, d.ambushes = false, nil })

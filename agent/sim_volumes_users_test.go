@@ -22,16 +22,18 @@ import (
 	"ddocker/protocol"
 )
 
-// keeper is a user with volumes. One user may be several of them, who act at the same time.
-type keeper struct {
+// volumeUser is a user with volumes. One user may be several of them, who act at the same time.
+type volumeUser struct {
 	*mover
 	depot *depot
 }
 
-func (d *depot) newKeeper(id int, salt ...uint64) *keeper { return &keeper{d.newMover(id, salt...), d} }
+func (d *depot) newVolumeUser(id int, salt ...uint64) *volumeUser {
+	return &volumeUser{d.newMover(id, salt...), d}
+}
 
 // act sends random requests about the user's volumes until the time is over, and at least one.
-func (u *keeper) act(until time.Time) {
+func (u *volumeUser) act(until time.Time) {
 	var all []func(*stash)
 	for _, a := range []struct {
 		weight int
@@ -52,7 +54,7 @@ func (u *keeper) act(until time.Time) {
 }
 
 // open does what leads to the step at which the schedule crashes a machine, up to three times.
-func (u *keeper) open(v *stash) {
+func (u *volumeUser) open(v *stash) {
 	if u.plan.Rescue != nil {
 		u.rescue(v, u.plan.Rescue)
 		return
@@ -66,7 +68,7 @@ func (u *keeper) open(v *stash) {
 	}
 }
 
-func (u *keeper) approach(v *stash, step crash.Step) {
+func (u *volumeUser) approach(v *stash, step crash.Step) {
 	switch way, _, _ := strings.Cut(string(step), "."); {
 	case way == "freeze":
 		u.askBackup(v, true)
@@ -83,7 +85,7 @@ func (u *keeper) approach(v *stash, step crash.Step) {
 }
 
 // listStashes returns the volumes that the user has not tried to remove.
-func (u *keeper) listStashes() (own []*stash) {
+func (u *volumeUser) listStashes() (own []*stash) {
 	u.change(func() {
 		own = slices.DeleteFunc(slices.Clone(u.depot.stashes), func(v *stash) bool { return v.owner != u.name || len(v.removals) > 0 })
 	})
@@ -91,7 +93,7 @@ func (u *keeper) listStashes() (own []*stash) {
 }
 
 // listLodgers returns the containers that the user believes to have with a volume, or without any if v is nil.
-func (u *keeper) listLodgers(v *stash) (own []*lodger) {
+func (u *volumeUser) listLodgers(v *stash) (own []*lodger) {
 	u.change(func() {
 		own = slices.DeleteFunc(slices.Clone(u.depot.lodgers), func(l *lodger) bool {
 			mounts := slices.Contains(l.stashes, v) || v == nil && len(l.stashes) == 0
@@ -102,7 +104,7 @@ func (u *keeper) listLodgers(v *stash) (own []*lodger) {
 }
 
 // withLodger returns an action for any container of a volume.
-func (u *keeper) withLodger(do func(*lodger)) func(*stash) {
+func (u *volumeUser) withLodger(do func(*lodger)) func(*stash) {
 	return func(v *stash) {
 		if own := u.listLodgers(v); len(own) > 0 {
 			do(oneOf(u.rng, own...))
@@ -111,7 +113,7 @@ func (u *keeper) withLodger(do func(*lodger)) func(*stash) {
 }
 
 // addStash makes a volume, and a container that runs with it. Nothing may be broken.
-func (u *keeper) addStash() *stash {
+func (u *volumeUser) addStash() *stash {
 	v := &stash{owner: u.name}
 	u.change(func() {
 		v.name = u.nextName("vol")
@@ -125,12 +127,12 @@ func (u *keeper) addStash() *stash {
 	return v
 }
 
-func (u *keeper) drawTerms() terms {
+func (u *volumeUser) drawTerms() terms {
 	return terms{Size: oneOf(u.rng, sizeUnlimited, sizeGPU, sizeGPU, sizeMemory), Always: u.rng.IntN(6) == 0}
 }
 
 // create sends the create of a container. Each volume is called as its owner calls it.
-func (u *keeper) create(t terms, stashes ...*stash) (*lodger, answer) {
+func (u *volumeUser) create(t terms, stashes ...*stash) (*lodger, answer) {
 	var names []string
 	for _, v := range stashes {
 		names = append(names, v.name)
@@ -138,7 +140,7 @@ func (u *keeper) create(t terms, stashes ...*stash) (*lodger, answer) {
 	return u.createWith(t, stashes, names)
 }
 
-func (u *keeper) createWith(t terms, stashes []*stash, names []string) (*lodger, answer) {
+func (u *volumeUser) createWith(t terms, stashes []*stash, names []string) (*lodger, answer) {
 	l := &lodger{owner: u.name, stashes: stashes, terms: t, made: never}
 	u.change(func() { l.name = u.nextName("box"); u.depot.lodgers = append(u.depot.lodgers, l) })
 	labels, host := map[string]string{}, &container.HostConfig{}
@@ -179,7 +181,7 @@ func (u *keeper) createWith(t terms, stashes []*stash, names []string) (*lodger,
 }
 
 // run creates and starts a container. Like JupyterHub, it removes one that does not start in time, and tries once more.
-func (u *keeper) run(t terms, stashes ...*stash) {
+func (u *volumeUser) run(t terms, stashes ...*stash) {
 	for range 2 {
 		l, got := u.create(t, stashes...)
 		if got == answerYes && t.Waits { // its start may wait for ever
@@ -193,7 +195,7 @@ func (u *keeper) run(t terms, stashes ...*stash) {
 }
 
 // withSecond returns the volume, and sometimes another one of its owner.
-func (u *keeper) withSecond(v *stash) []*stash {
+func (u *volumeUser) withSecond(v *stash) []*stash {
 	if own := u.listStashes(); len(own) > 0 && u.rng.IntN(3) == 0 {
 		return slices.Compact([]*stash{v, oneOf(u.rng, own...)})
 	}
@@ -201,7 +203,7 @@ func (u *keeper) withSecond(v *stash) []*stash {
 }
 
 // lodge runs one more container with a volume.
-func (u *keeper) lodge(v *stash) {
+func (u *volumeUser) lodge(v *stash) {
 	t := u.drawTerms()
 	if t.Waits = t.Size != sizeUnlimited && u.rng.IntN(2) == 0; u.rng.IntN(6) == 0 {
 		t.Host = oneOf(u.rng, u.machines...).name
@@ -210,7 +212,7 @@ func (u *keeper) lodge(v *stash) {
 }
 
 // leave stops or removes the containers that run with a volume.
-func (u *keeper) leave(v *stash) {
+func (u *volumeUser) leave(v *stash) {
 	for _, l := range u.listLodgers(v) {
 		var runs bool
 		if u.change(func() { runs = l.runs() && !l.Job }); runs {
@@ -220,24 +222,24 @@ func (u *keeper) leave(v *stash) {
 }
 
 // fill takes all the space of the host that has a volume, or waits for it.
-func (u *keeper) fill(v *stash, waits bool) {
+func (u *volumeUser) fill(v *stash, waits bool) {
 	if homes := u.depot.findHomes(v.name); len(homes) > 0 {
 		u.run(terms{Size: sizeHost, Host: homes[0].host.name, Waits: waits})
 	}
 }
 
 // makeRoom removes a container that fills a host.
-func (u *keeper) makeRoom(*stash) { u.withLodger(u.remove)(nil) }
+func (u *volumeUser) makeRoom(*stash) { u.withLodger(u.remove)(nil) }
 
 // comeBack is a user who goes away, and finds the volume's host full.
-func (u *keeper) comeBack(v *stash) {
+func (u *volumeUser) comeBack(v *stash) {
 	u.leave(v)
 	u.fill(v, false)
 	u.run(terms{Size: oneOf(u.rng, sizeGPU, sizeMemory), Always: u.rng.IntN(6) == 0}, u.withSecond(v)...)
 }
 
 // submit submits a pipeline, a job that fails once, or one that is preempted.
-func (u *keeper) submit(v *stash) {
+func (u *volumeUser) submit(v *stash) {
 	u.leave(v)
 	switch u.rng.IntN(3) {
 	case 0:
@@ -254,26 +256,26 @@ func (u *keeper) submit(v *stash) {
 	}
 }
 
-func (u *keeper) start(l *lodger) {
+func (u *volumeUser) start(l *lodger) {
 	if !l.Job {
 		u.post("/containers/" + l.name + "/start")()
 	}
 }
 
-func (u *keeper) stop(l *lodger) { u.record(u.post("/containers/"+l.name+"/stop"), &l.stops) }
+func (u *volumeUser) stop(l *lodger) { u.record(u.post("/containers/"+l.name+"/stop"), &l.stops) }
 
-func (u *keeper) restart(l *lodger) {
+func (u *volumeUser) restart(l *lodger) {
 	if !l.Job {
 		u.post("/containers/" + l.name + "/restart")()
 	}
 }
 
-func (u *keeper) remove(l *lodger) {
+func (u *volumeUser) remove(l *lodger) {
 	u.record(func() answer { return u.request(http.MethodDelete, "/containers/"+l.name+"?force=1", nil, nil) }, &l.removals)
 }
 
 // enqueue is "start --wait", with or without "--move".
-func (u *keeper) enqueue(l *lodger) {
+func (u *volumeUser) enqueue(l *lodger) {
 	switch {
 	case l.Job:
 	case u.rng.IntN(2) == 0:
@@ -283,13 +285,13 @@ func (u *keeper) enqueue(l *lodger) {
 	}
 }
 
-func (u *keeper) move(l *lodger) {
+func (u *volumeUser) move(l *lodger) {
 	u.request(http.MethodPost, movePath(l.name), protocol.MoveRequest{Host: oneOf(u.rng, "", oneOf(u.rng, u.machines...).name), Start: !l.Job && u.rng.IntN(3) == 0}, nil)
 }
 
 // startOutside starts a container with the engine of its host. It spares those whose GPU another container may have got, and
 // those that are being moved: the manual leaves both to the person who does so.
-func (u *keeper) startOutside(l *lodger) {
+func (u *volumeUser) startOutside(l *lodger) {
 	for _, e := range u.depot.listContainers(l.name) {
 		if p := e.host.placement(l.name); l.Job || l.Size == sizeGPU || p == nil || p.IsMigrating() || p.Container != e.ID {
 			continue
@@ -303,7 +305,7 @@ func (u *keeper) startOutside(l *lodger) {
 	}
 }
 
-func (u *keeper) copyIn(l *lodger) {
+func (u *volumeUser) copyIn(l *lodger) {
 	var name string
 	u.change(func() { name = u.nextName(recordPrefix) })
 	var packed bytes.Buffer
@@ -323,7 +325,7 @@ func (u *keeper) copyIn(l *lodger) {
 }
 
 // copyOut reads a volume through a container. A complete answer must have the records that were written before.
-func (u *keeper) copyOut(l *lodger) {
+func (u *volumeUser) copyOut(l *lodger) {
 	v := l.stashes[0]
 	var missing []string
 	u.change(func() { missing = v.lines[0].listRecords() })
@@ -350,19 +352,19 @@ func (u *keeper) copyOut(l *lodger) {
 	})
 }
 
-func (u *keeper) moveVolume(v *stash) {
+func (u *volumeUser) moveVolume(v *stash) {
 	if u.rng.IntN(2) == 0 {
 		u.leave(v)
 	}
 	u.request(http.MethodPost, "/ddocker/volumes/"+v.name+"/move", protocol.VolumeMoveRequest{Host: oneOf(u.rng, "", oneOf(u.rng, u.machines...).name)}, nil)
 }
 
-func (u *keeper) cancelMove(v *stash) {
+func (u *volumeUser) cancelMove(v *stash) {
 	u.request(http.MethodDelete, "/ddocker/volumes/"+v.name+"/move", nil, nil)
 }
 
 // removeVolume removes or prunes a volume, half of the time after its containers.
-func (u *keeper) removeVolume(v *stash) {
+func (u *volumeUser) removeVolume(v *stash) {
 	if u.rng.IntN(2) == 0 {
 		for _, l := range u.listLodgers(v) {
 			u.remove(l)
@@ -379,10 +381,10 @@ func (u *keeper) removeVolume(v *stash) {
 	u.record(u.post("/volumes/prune?filters="+url.QueryEscape(`{"all":["true"]}`)), lists...)
 }
 
-func (u *keeper) backUp(v *stash) { u.askBackup(v, u.rng.IntN(4) == 0) }
+func (u *volumeUser) backUp(v *stash) { u.askBackup(v, u.rng.IntN(4) == 0) }
 
 // askBackup asks for a copy of a volume now, and reports whether that was acknowledged.
-func (u *keeper) askBackup(v *stash, pause bool) (made bool) {
+func (u *volumeUser) askBackup(v *stash, pause bool) (made bool) {
 	var before []string
 	u.change(func() { before = v.lines[0].listRecords() })
 	query := url.Values{"every": {"24h"}, "now": {"1"}}
@@ -404,7 +406,7 @@ func (u *keeper) askBackup(v *stash, pause bool) (made bool) {
 }
 
 // rescue backs a volume up, lets a mishap befall its host, restores the copy, and uses it.
-func (u *keeper) rescue(v *stash, f *fault) {
+func (u *volumeUser) rescue(v *stash, f *fault) {
 	for try := 0; try < 3 && !u.askBackup(v, false); try++ {
 		time.Sleep(100 * time.Millisecond)
 	}

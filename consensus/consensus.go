@@ -17,13 +17,13 @@ import (
 // Consensus is this node's replica of the ledger and its connection to the leader. Its methods may
 // be called from any goroutine, even before Run.
 type Consensus struct {
-	cfg     Config
-	log     *slog.Logger
-	raftLog hclog.Logger
-	stores  *Stores
-	keeper  *keeper
-	fsm     *fsm
-	streams *streams
+	cfg          Config
+	log          *slog.Logger
+	raftLog      hclog.Logger
+	stores       *Stores
+	patientStore *patientStore
+	fsm          *fsm
+	streams      *streams
 
 	raft        atomic.Pointer[raft.Raft] // nil until Run
 	stopped     chan struct{}             // closed when Run ends
@@ -59,14 +59,14 @@ func Open(cfg Config) (*Consensus, error) {
 	streams := newStreams(cfg)
 	c := &Consensus{
 		cfg: cfg, log: cfg.Logger, raftLog: newRaftLogger(cfg.Logger),
-		fsm:         newFSM(cfg.Stores, cfg.Crash),
-		streams:     streams,
-		stores:      cfg.Stores,
-		keeper:      newKeeper(cfg.Stores, cfg.Logger, streams.isolate),
-		stopped:     make(chan struct{}),
-		readsUpTo:   ledger.Version,
-		leaderReads: make(chan struct{}, maxLeaderCalls),
-		leaderCalls: make(chan struct{}, maxLeaderCalls), memberLock: make(chan struct{}, 1),
+		fsm:          newFSM(cfg.Stores, cfg.Crash),
+		streams:      streams,
+		stores:       cfg.Stores,
+		patientStore: newPatientStore(cfg.Stores, cfg.Logger, streams.isolate),
+		stopped:      make(chan struct{}),
+		readsUpTo:    ledger.Version,
+		leaderReads:  make(chan struct{}, maxLeaderCalls),
+		leaderCalls:  make(chan struct{}, maxLeaderCalls), memberLock: make(chan struct{}, 1),
 	}
 	c.loadState()
 	c.fsm.learnConf(c.stores.lastConf())

@@ -65,7 +65,7 @@ func (c *Consensus) needsFeed() bool {
 		return false
 	}
 	_, leader := r.LeaderWithID()
-	return leader == "" || c.keeper.refusing.Load()
+	return leader == "" || c.patientStore.refusing.Load()
 }
 
 // feedLoop asks servers for commands while needsFeed returns true, until ctx ends.
@@ -78,7 +78,7 @@ func (c *Consensus) feedLoop(ctx context.Context) {
 		elected := c.elected.next()
 		o := c.raftView()
 		switch {
-		case o.Leader != "" && !c.keeper.refusing.Load():
+		case o.Leader != "" && !c.patientStore.refusing.Load():
 			since = time.Time{}
 			wait(ctx, elected, clock.Until(time.Second))
 			continue

@@ -59,7 +59,7 @@ func TestAVotersFullDiskKeepsNobodyFromWriting(t *testing.T) {
 					t.Error("the node with the full disk has ended")
 				}
 				c.within(10*time.Second, "the node with the full disk is fed", func() bool { return sick.value() == last })
-				// Without keeper, raft would panic here, because it cannot write the next leader's
+				// Without patientStore, raft would panic here, because it cannot write the next leader's
 				// term.
 				c.leader().handOver(c.leader().raft.Load())
 				c.eventually("there is another leader", func() bool { return c.leader() != nil && c.leader() != sick })

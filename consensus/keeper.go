@@ -13,7 +13,7 @@ import (
 // diskPause is the pause between two attempts to write on a full disk.
 const diskPause = time.Second
 
-// keeper wraps the stores in which raft keeps its log and its votes, and handles a disk that
+// patientStore wraps the stores in which raft keeps its log and its votes, and handles a disk that
 // refuses writes, most often because it is full. The node does not end: while entries are refused,
 // it is fed like a node without a leader. Two kinds of writes must not fail, because raft would
 // not repeat them correctly:
@@ -25,7 +25,7 @@ const diskPause = time.Second
 // In both cases the calling goroutine of raft blocks for ever, and this node's raft is cut off
 // from the others, so that it promises nothing more. When there is space again, the agent must
 // restart: see ErrRestartNeeded.
-type keeper struct {
+type patientStore struct {
 	raft.LogStore
 	raft.StableStore
 	log        *slog.Logger
@@ -38,15 +38,15 @@ type keeper struct {
 	spaceAgain chan struct{} // buffered; receives a value when there is space again and raft is blocked
 }
 
-func newKeeper(s *Stores, log *slog.Logger, isolate func()) *keeper {
-	return &keeper{LogStore: s.log, StableStore: s.stable, log: log, isolate: isolate, ended: make(chan struct{}), spaceAgain: make(chan struct{}, 1)}
+func newPatientStore(s *Stores, log *slog.Logger, isolate func()) *patientStore {
+	return &patientStore{LogStore: s.log, StableStore: s.stable, log: log, isolate: isolate, ended: make(chan struct{}), spaceAgain: make(chan struct{}, 1)}
 }
 
 // StoreLog implements raft.LogStore.
-func (k *keeper) StoreLog(entry *raft.Log) error { return k.StoreLogs([]*raft.Log{entry}) }
+func (k *patientStore) StoreLog(entry *raft.Log) error { return k.StoreLogs([]*raft.Log{entry}) }
 
 // StoreLogs implements raft.LogStore.
-func (k *keeper) StoreLogs(entries []*raft.Log) error {
+func (k *patientStore) StoreLogs(entries []*raft.Log) error {
 	err := k.note(k.LogStore.StoreLogs(entries))
 	if err == nil {
 		k.truncated.Store(false)
@@ -58,7 +58,7 @@ func (k *keeper) StoreLogs(entries []*raft.Log) error {
 }
 
 // DeleteRange implements raft.LogStore.
-func (k *keeper) DeleteRange(first, last uint64) error {
+func (k *patientStore) DeleteRange(first, last uint64) error {
 	end, err := k.LastIndex()
 	if err == nil {
 		err = k.note(k.LogStore.DeleteRange(first, last))
@@ -70,7 +70,7 @@ func (k *keeper) DeleteRange(first, last uint64) error {
 }
 
 // SetUint64 implements raft.StableStore.
-func (k *keeper) SetUint64(key []byte, value uint64) error {
+func (k *patientStore) SetUint64(key []byte, value uint64) error {
 	k.termMu.Lock()
 	err := k.note(k.StableStore.SetUint64(key, value))
 	k.termMu.Unlock()
@@ -81,7 +81,7 @@ func (k *keeper) SetUint64(key []byte, value uint64) error {
 }
 
 // halt never returns. It ends the calling goroutine, one of raft's, when raft ends.
-func (k *keeper) halt() {
+func (k *patientStore) halt() {
 	k.isolate()
 	t := time.NewTicker(diskPause)
 	defer t.Stop()
@@ -102,7 +102,7 @@ func (k *keeper) halt() {
 }
 
 // writable returns an error if a term cannot be written. It writes the current one again.
-func (k *keeper) writable() error {
+func (k *patientStore) writable() error {
 	k.termMu.Lock()
 	defer k.termMu.Unlock()
 	term, err := k.GetUint64(keyTerm)
@@ -113,7 +113,7 @@ func (k *keeper) writable() error {
 }
 
 // note logs when writes begin to fail and when they succeed again, once each. It returns err.
-func (k *keeper) note(err error) error {
+func (k *patientStore) note(err error) error {
 	switch refused := err != nil; {
 	case k.refusing.Swap(refused) == refused:
 	case refused:

@@ -17,14 +17,14 @@ func TestWhatRaftCouldNotKeepIsNotKeptLate(t *testing.T) {
 		}
 		return all
 	}
-	for what, keep := range map[string]func(k *keeper) error{
-		"a term":                             func(k *keeper) error { return k.SetUint64(keyTerm, 7) },
-		"entries in the place of other ones": func(k *keeper) error { return k.StoreLogs(entries(9, 2)) },
+	for what, keep := range map[string]func(k *patientStore) error{
+		"a term":                             func(k *patientStore) error { return k.SetUint64(keyTerm, 7) },
+		"entries in the place of other ones": func(k *patientStore) error { return k.StoreLogs(entries(9, 2)) },
 	} {
 		t.Run(what, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				disk := &Disk{}
-				k := newKeeper(NewStoresOn(disk), slog.New(slog.DiscardHandler), func() {})
+				k := newPatientStore(NewStoresOn(disk), slog.New(slog.DiscardHandler), func() {})
 				for _, err := range []error{k.SetUint64(keyTerm, 6), k.StoreLogs(entries(6, 1, 2, 3)), k.DeleteRange(2, 3)} {
 					if err != nil {
 						t.Fatal(err)
@@ -56,7 +56,7 @@ func TestWhatRaftCouldNotKeepIsNotKeptLate(t *testing.T) {
 // Entries that are only appended are refused. Raft sends them again.
 func TestEntriesThatFollowAreRefusedWhileThereIsNoSpace(t *testing.T) {
 	disk := &Disk{}
-	k := newKeeper(NewStoresOn(disk), slog.New(slog.DiscardHandler), func() {})
+	k := newPatientStore(NewStoresOn(disk), slog.New(slog.DiscardHandler), func() {})
 	disk.Fill(true)
 	if err := k.StoreLog(&raft.Log{Index: 1, Term: 1}); err == nil {
 		t.Error("an entry was written to a full disk")

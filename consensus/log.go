@@ -31,7 +31,7 @@ func (b bridge) Accept(_ string, level hclog.Level, msg string, args ...any) {
 }
 
 // expected reports whether raft logs msg as an error whenever a peer is away or no longer leads,
-// or whenever this host's disk is full, which keeper reports itself.
+// or whenever this host's disk is full, which patientStore reports itself.
 func expected(msg string) bool {
 	switch msg {
 	case "failed to appendEntries to",

@@ -26,9 +26,9 @@ func (c *Consensus) Run(ctx context.Context) error {
 		Timeout:                 rpcTimeout,
 		MsgpackUseNewTimeFormat: true,
 	}), c.stopped)
-	r, err := (*raft.Raft)(nil), c.keeper.writable()
+	r, err := (*raft.Raft)(nil), c.patientStore.writable()
 	if err == nil {
-		r, err = raft.NewRaft(c.raftConfig(), c.fsm, c.keeper, c.keeper, c.stores.snapshots, transport)
+		r, err = raft.NewRaft(c.raftConfig(), c.fsm, c.patientStore, c.patientStore, c.stores.snapshots, transport)
 	}
 	if err != nil {
 		c.streams.hangUp()
@@ -130,7 +130,7 @@ func (c *Consensus) saveOnStop(r *raft.Raft) {
 func (c *Consensus) stop(r *raft.Raft) error {
 	shutdown := r.Shutdown()
 	c.streams.hangUp() // raft's pending requests fail now instead of timing out
-	close(c.keeper.ended)
+	close(c.patientStore.ended)
 	if err := await(context.Background(), stopTimeout, func() raft.Future { return shutdown }); err != nil {
 		return fmt.Errorf("stop raft: %w", err)
 	}

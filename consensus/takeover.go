@@ -30,7 +30,7 @@ func (c *Consensus) vacancy(r *raft.Raft) *vacancy {
 	if r.State() == raft.Leader || c.electing.Load() || time.Since(r.LastContact()) < missedAfter {
 		return nil
 	}
-	return &vacancy{Last: r.LastIndex(), Stands: r.State() == raft.Follower && !c.keeper.refusing.Load()}
+	return &vacancy{Last: r.LastIndex(), Stands: r.State() == raft.Follower && !c.patientStore.refusing.Load()}
 }
 
 // yields reports whether another voter's hello lets this one start an election. Of those with the

@@ -85,7 +85,7 @@ func (c *Consensus) watch(ctx context.Context) error {
 	for {
 		select {
 		case <-time.After(clock.Until(time.Second)):
-		case <-c.keeper.spaceAgain:
+		case <-c.patientStore.spaceAgain:
 			return ErrRestartNeeded
 		case <-ctx.Done():
 			return nil
@@ -106,11 +106,11 @@ func (c *Consensus) stuck(ctx context.Context) bool {
 	if r.State() != raft.Leader {
 		return false
 	}
-	writes := c.keeper.writes.Load()
+	writes := c.patientStore.writes.Load()
 	err := c.commits.follow(ctx, func() raft.Future { return r.Barrier(attemptTimeout) })
 	if err == nil || ctx.Err() != nil || r.State() != raft.Leader {
 		return false
 	}
 	_, err = c.confirm()
-	return err == nil && (c.keeper.writes.Load() == writes || c.commits.stalled(time.Now().Add(-time.Minute)))
+	return err == nil && (c.patientStore.writes.Load() == writes || c.commits.stalled(time.Now().Add(-time.Minute)))
 }

@@ -45,12 +45,12 @@ func (l *backedUp) add(name string) {
 
 func (l *backedUp) begin(name string) {
 	l.do(ledger.Command{SetBackup: &ledger.SetBackup{Placement: name, Every: 6 * time.Hour}})
-	l.do(ledger.Command{Entrust: &ledger.Entrust{Placement: name, Node: "gpu1", Keeper: "gpu2"}})
+	l.do(ledger.Command{Entrust: &ledger.Entrust{Placement: name, Node: "gpu1", BackupHost: "gpu2"}})
 }
 
 // deposit records a copy, or with why a failure.
 func (l *backedUp) deposit(name, why string) {
-	d := ledger.Deposit{Placement: name, Keeper: l.NextStage(l.Placement(name).Backup), Why: why}
+	d := ledger.Deposit{Placement: name, BackupHost: l.NextStage(l.Placement(name).Backup), Why: why}
 	if why == "" {
 		d.Copy = &ledger.Copy{Volumes: []ledger.MountedVolume{{Name: name + "-data", At: "/data"}}}
 	}
@@ -90,7 +90,7 @@ func TestBackupsThatStayInconsistentAreNotes(t *testing.T) {
 	l.begin("db")
 	copyAfter := func(wait time.Duration, is protocol.Consistency) {
 		l.now = l.now.Add(wait)
-		l.do(ledger.Command{Deposit: &ledger.Deposit{Placement: "db", Keeper: l.NextStage(l.Placement("db").Backup), Copy: &ledger.Copy{Consistency: is}}})
+		l.do(ledger.Command{Deposit: &ledger.Deposit{Placement: "db", BackupHost: l.NextStage(l.Placement("db").Backup), Copy: &ledger.Copy{Consistency: is}}})
 		expect(t, "complaints", l.judge(), "")
 	}
 	const cause = ": its files change while they are copied $"

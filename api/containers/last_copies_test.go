@@ -18,9 +18,9 @@ func loseWithCopy(w *apitest.World) {
 	}
 	p := w.Placement("db")
 	w.Propose(ledger.Command{SetBackup: &ledger.SetBackup{Placement: p.ID, Every: 1 << 50}})
-	w.Hosts[1].Replica.Propose(w.Context(), ledger.Command{Entrust: &ledger.Entrust{Placement: p.ID, Node: p.Node, Keeper: w.Hosts[0].API.Cfg.Self}})
-	stage := ledger.See(w.Hosts[1].Replica, func(l *ledger.Ledger) ledger.Keeper { return l.NextStage(l.Placement(p.ID).Backup) })
-	w.Propose(ledger.Command{Deposit: &ledger.Deposit{Placement: p.ID, Keeper: stage, Copy: &ledger.Copy{Volumes: []ledger.MountedVolume{{Name: "db", At: "/data"}}}}})
+	w.Hosts[1].Replica.Propose(w.Context(), ledger.Command{Entrust: &ledger.Entrust{Placement: p.ID, Node: p.Node, BackupHost: w.Hosts[0].API.Cfg.Self}})
+	stage := ledger.See(w.Hosts[1].Replica, func(l *ledger.Ledger) ledger.BackupHost { return l.NextStage(l.Placement(p.ID).Backup) })
+	w.Propose(ledger.Command{Deposit: &ledger.Deposit{Placement: p.ID, BackupHost: stage, Copy: &ledger.Copy{Volumes: []ledger.MountedVolume{{Name: "db", At: "/data"}}}}})
 	w.Hosts[1].Fail()
 	w.Propose(ledger.Command{Remove: &ledger.Remove{Node: p.Node}})
 }

@@ -22,16 +22,16 @@ import (
 )
 
 // The days of each meter are kept by the live hosts that rank highest for it, beside the host that
-// counts them. Every host sends these keepers what they lack of all that it has. So the days of a
-// host that is gone move on when their keepers go, too.
+// counts them. Every host sends these backup hosts what they lack of all that it has. So the days of a
+// host that is gone move on when their backup hosts go, too.
 
 const (
-	keepers = 3
+	backupHosts = 3
 	// maxAsked bounds the hosts that are asked to keep one meter in one round.
-	maxAsked = 2 * keepers
+	maxAsked = 2 * backupHosts
 	// copyEvery bounds what is lost when a host dies for good.
 	copyEvery = time.Minute
-	// checkEvery is how often a host compares its copies with the keepers while the same hosts are alive.
+	// checkEvery is how often a host compares its copies with the backup hosts while the same hosts are alive.
 	checkEvery = 10 * time.Minute
 	// sendingTime is how long one host may take to store a year.
 	sendingTime = time.Minute
@@ -48,7 +48,7 @@ func Count(ctx context.Context, f *fleet.Fleet) {
 	copying.Wait()
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastWords)
 	defer cancel()
-	if err := a.spreadOwn(last, a.possibleKeepers()); err != nil {
+	if err := a.spreadOwn(last, a.possibleBackupHosts()); err != nil {
 		a.Log.Debug("last minute of usage not copied", "err", err)
 	}
 }
@@ -56,7 +56,7 @@ func Count(ctx context.Context, f *fleet.Fleet) {
 func (a figures) keepCopying(ctx context.Context) {
 	var before []string
 	for checked := time.Now(); clock.Tick(ctx, copyEvery); {
-		hosts := a.possibleKeepers()
+		hosts := a.possibleBackupHosts()
 		err := a.spreadOwn(ctx, hosts)
 		if !slices.Equal(hosts, before) || time.Since(checked) >= checkEvery {
 			err = errors.Join(err, a.spreadCopies(ctx, hosts))
@@ -72,7 +72,7 @@ func (a figures) keepCopying(ctx context.Context) {
 // may be on no other host.
 func HandOver(ctx context.Context, f *fleet.Fleet) error {
 	a := figures{f}
-	others := slices.DeleteFunc(a.possibleKeepers(), func(id string) bool { return id == a.Cfg.Self })
+	others := slices.DeleteFunc(a.possibleBackupHosts(), func(id string) bool { return id == a.Cfg.Self })
 	return errors.Join(a.spreadOwn(ctx, others), a.spreadCopies(ctx, others))
 }
 
@@ -90,7 +90,7 @@ func TakeOver(ctx context.Context, f *fleet.Fleet, node string) error {
 	return a.Cfg.Usage.Keep(ctx, records)
 }
 
-// Import stores the days of a backup on this host, and then tries to give them to their keepers.
+// Import stores the days of a backup on this host, and then tries to give them to their backup hosts.
 func Import(ctx context.Context, f *fleet.Fleet, records []usage.Record) error {
 	a := figures{f}
 	if err := a.Cfg.Usage.Keep(ctx, records); err != nil || len(records) == 0 {
@@ -98,14 +98,14 @@ func Import(ctx context.Context, f *fleet.Fleet, records []usage.Record) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, sendingTime)
 	defer cancel()
-	if err := a.spreadCopies(ctx, a.possibleKeepers()); err != nil {
+	if err := a.spreadCopies(ctx, a.possibleBackupHosts()); err != nil {
 		a.Log.Debug("restored usage not copied yet", "err", err)
 	}
 	return nil
 }
 
-// possibleKeepers returns the nodes that are alive and can keep copies.
-func (a figures) possibleKeepers() (ids []string) {
+// possibleBackupHosts returns the nodes that are alive and can keep copies.
+func (a figures) possibleBackupHosts() (ids []string) {
 	for _, n := range ledger.See(a.Cfg.Log, (*ledger.Ledger).Nodes) {
 		if n.KeepsUsage() && (n.Node == a.Cfg.Self || a.Cfg.Alive(n.Node)) {
 			ids = append(ids, n.Node)
@@ -130,9 +130,9 @@ func (a figures) spreadCopies(ctx context.Context, hosts []string) error {
 	return err
 }
 
-var errNoKeeper = errors.New("no other host that is up runs a ddocker new enough to keep copies")
+var errNoBackupHost = errors.New("no other host that is up runs a ddocker new enough to keep copies")
 
-// spread sends the keepers of a meter what they lack. A host that fails is replaced by the next in
+// spread sends the backup hosts of a meter what they lack. A host that fails is replaced by the next in
 // rank. This host drops its copy if enough hosts above it have everything. Spread fails if no other host has it.
 func (a figures) spread(ctx context.Context, meter string, hosts []string) error {
 	mine, err := a.Cfg.Usage.Totals(meter)
@@ -140,9 +140,9 @@ func (a figures) spread(ctx context.Context, meter string, hosts []string) error
 		return err
 	}
 	ranked := rank(meter, hosts)
-	others, self, failure := 0, 0, errNoKeeper
+	others, self, failure := 0, 0, errNoBackupHost
 	for _, node := range ranked[:min(len(ranked), maxAsked)] {
-		if others+self == keepers {
+		if others+self == backupHosts {
 			break
 		}
 		if node == a.Cfg.Self {
@@ -156,7 +156,7 @@ func (a figures) spread(ctx context.Context, meter string, hosts []string) error
 	switch {
 	case others == 0:
 		return failure
-	case others == keepers && slices.Contains(hosts, a.Cfg.Self):
+	case others == backupHosts && slices.Contains(hosts, a.Cfg.Self):
 		return a.Cfg.Usage.Drop(meter, mine)
 	}
 	return nil

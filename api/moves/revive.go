@@ -121,22 +121,22 @@ func (a *Moves) offerContainerRestore(c *fleet.Call, p *ledger.Placement, live [
 
 // checkContainerRestore asks the hosts what the ledger cannot know.
 func (a *Moves) checkContainerRestore(ctx context.Context, plan *ledger.ContainerRestorePlan) error {
-	p, keeper := &plan.Before.Placement, plan.Copy.Node
+	p, backupHost := &plan.Before.Placement, plan.Copy.Node
 	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(p.Node) != nil && (plan.Lost || !l.HasLastCopyOfVolume(p)) }) {
 		if _, err := a.Hosts.Get(ctx, p.Node, "/containers/"+p.Container+"/json", nil); err == nil {
 			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`host %s is up and has container %s, so its backup is not needed: use "ddocker start %s"`, plan.Before.Host, p.Name, p.Name)}
 		}
 	}
-	if _, err := a.Hosts.Get(ctx, keeper, "/_ping", nil); err != nil {
-		return a.refuseSilentKeeper(p, keeper)
+	if _, err := a.Hosts.Get(ctx, backupHost, "/_ping", nil); err != nil {
+		return a.refuseSilentBackupHost(p, backupHost)
 	}
 	for _, v := range plan.Moved {
-		_, err := a.Hosts.Get(ctx, keeper, "/volumes/"+v.Name, nil)
+		_, err := a.Hosts.Get(ctx, backupHost, "/volumes/"+v.Name, nil)
 		if err == nil {
-			return a.refuseKeepersVolume(ctx, p, keeper, v.Name)
+			return a.refuseBackupHostsVolume(ctx, p, backupHost, v.Name)
 		}
 		if refused, ok := errors.AsType[*wire.StatusError](err); !ok || refused.Status != http.StatusNotFound {
-			return a.refuseSilentKeeper(p, keeper)
+			return a.refuseSilentBackupHost(p, backupHost)
 		}
 	}
 	return nil
@@ -153,7 +153,7 @@ func (a *Moves) checkRestoredRights(c *fleet.Call, plan *ledger.ContainerRestore
 	}
 	name := plan.Before.Placement.Name
 	described, err := a.Cfg.Files.StagedOn(c.Context(), plan.Copy.Node, plan.Copy.Stage)
-	if errors.Is(err, files.ErrUnsupported) { // the keeper is older, and checks no rights anyway
+	if errors.Is(err, files.ErrUnsupported) { // the backup host is older, and checks no rights anyway
 		return nil
 	}
 	var in struct{ HostConfig map[string]json.RawMessage }
@@ -170,22 +170,23 @@ func (a *Moves) checkRestoredRights(c *fleet.Call, plan *ledger.ContainerRestore
 	return err
 }
 
-// refuseKeepersVolume refuses a restore whose keeper has a volume of a name that it needs. Another restore may just have made that.
-func (a *Moves) refuseKeepersVolume(ctx context.Context, p *ledger.Placement, keeper, volume string) error {
+// refuseBackupHostsVolume refuses a restore whose backup host has a volume of a name that it needs. Another restore may
+// just have made that.
+func (a *Moves) refuseBackupHostsVolume(ctx context.Context, p *ledger.Placement, backupHost, volume string) error {
 	if err := a.Cfg.Log.Read(ctx); err != nil {
 		return err
 	}
-	if now := a.placement(p.ID); now != nil && now.Node == keeper && slices.Contains(now.Volumes, volume) {
-		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`another request has just restored container %s on host %s: see "ddocker ps -a"`, p.Name, a.Hosts.Name(keeper))}
+	if now := a.placement(p.ID); now != nil && now.Node == backupHost && slices.Contains(now.Volumes, volume) {
+		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`another request has just restored container %s on host %s: see "ddocker ps -a"`, p.Name, a.Hosts.Name(backupHost))}
 	}
 	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("host %s has the backup of container %s, but also a different volume named %s: "+
-		"an admin must first save and remove that volume on that host", a.Hosts.Name(keeper), p.Name, volume)}
+		"an admin must first save and remove that volume on that host", a.Hosts.Name(backupHost), p.Name, volume)}
 }
 
-func (a *Moves) refuseSilentKeeper(p *ledger.Placement, keeper string) error {
+func (a *Moves) refuseSilentBackupHost(p *ledger.Placement, backupHost string) error {
 	return &wire.StatusError{
 		Status:  http.StatusServiceUnavailable,
-		Message: fmt.Sprintf(`the backup of container %s is on host %s, which does not answer: see "ddocker nodes"`, p.Name, a.Hosts.Name(keeper)),
+		Message: fmt.Sprintf(`the backup of container %s is on host %s, which does not answer: see "ddocker nodes"`, p.Name, a.Hosts.Name(backupHost)),
 	}
 }
 
@@ -214,7 +215,7 @@ func (a *Moves) carryOutContainerRestore(c *fleet.Call, p *ledger.Placement, liv
 	case now == nil:
 		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s was removed meanwhile", p.Name)}
 	case now.IsRestoring():
-		return a.refuseSilentKeeper(p, now.Node)
+		return a.refuseSilentBackupHost(p, now.Node)
 	case now.Migrated != nil && now.Migrated.Why != "":
 		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("the backup of container %s was not restored: %s", p.Name, now.Migrated.Why)}
 	}

@@ -113,7 +113,7 @@ func (a *Moves) inspectVolumeBackup(w http.ResponseWriter, _ *fleet.Call, v back
 		if f := v.Backup.Failure; f != nil {
 			is.Why = f.Why
 		} else if len(l.NodeIDs()) == 1 && v.Is(ledger.Present) { // the first try may not have failed yet
-			is.Failing, is.Why = time.Now(), ledger.NoVolumeKeeper
+			is.Failing, is.Why = time.Now(), ledger.NoVolumeBackupHost
 		}
 	})
 	wire.Reply(w, http.StatusOK, is)

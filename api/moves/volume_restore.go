@@ -41,7 +41,7 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 	if _, err := a.Cfg.Files.StagedOn(c.Context(), has.Node, has.Stage); errors.Is(err, files.ErrIncomplete) {
 		return conflict("host %s has lost the backup of volume %s", a.Hosts.Name(has.Node), v.name)
 	} else if err != nil || a.KeepActive(c.Context(), has.Node) != nil {
-		return a.refuseSilentVolumeKeeper(v, has.Node)
+		return a.refuseSilentVolumeBackupHost(v, has.Node)
 	}
 	var plan *ledger.RestorePlan
 	var offer *protocol.RestoreOffer
@@ -89,11 +89,11 @@ func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.Resto
 	return offer
 }
 
-// carryOutRestore begins a restore, and waits until the keeper has installed the files.
+// carryOutRestore begins a restore, and waits until the backup host has installed the files.
 func (a *Moves) carryOutRestore(c *fleet.Call, v backedUpVolume, plan *ledger.RestorePlan) error {
 	has, other := plan.Copy, plan.Other
 	restore := ledger.RestoreVolume{Stage: has.Stage, By: a.Who(c).Name, Discard: wire.ParseBool(c.URL.Query().Get(protocol.QueryDiscard))}
-	if other != nil && other.Node == has.Node && !restore.Discard { // the keeper must copy the other one, and would wait for capacity
+	if other != nil && other.Node == has.Node && !restore.Discard { // the backup host must copy the other one, and would wait for capacity
 		if err := a.Cfg.Files.CheckSpaceOn(c.Context(), has.Node, files.Size{Volumes: other.Bytes}); errors.Is(err, files.ErrNoSpace) {
 			return conflict("volume %s has two backups, and the restore cannot keep the other one (%s): free some disk space, or give that backup up with --discard-other-copy", v.name, err)
 		}
@@ -110,7 +110,7 @@ func (a *Moves) carryOutRestore(c *fleet.Call, v backedUpVolume, plan *ledger.Re
 		case now == nil || !now.IsRestoring() && now.Transferred != nil && now.Transferred.Why != "":
 			return true, conflict(`volume %s was not restored on host %s: see "ddocker volume backup" and "ddocker doctor"`, v.name, a.Hosts.Name(has.Node))
 		case now.IsRestoring() && a.Gone(now.Home):
-			return true, a.refuseSilentVolumeKeeper(v, now.Home)
+			return true, a.refuseSilentVolumeBackupHost(v, now.Home)
 		}
 		return !now.IsRestoring(), a.checkRestoreSpace(c, string(plan.Called), now)
 	})
@@ -124,9 +124,9 @@ func (a *Moves) checkRestoreSpace(c *fleet.Call, name string, o *ledger.Object) 
 	return nil
 }
 
-func (a *Moves) refuseSilentVolumeKeeper(v backedUpVolume, keeper string) error {
+func (a *Moves) refuseSilentVolumeBackupHost(v backedUpVolume, backupHost string) error {
 	return &wire.StatusError{
 		Status:  http.StatusServiceUnavailable,
-		Message: fmt.Sprintf(`the backup of volume %s is on host %s, which does not answer: see "ddocker nodes"`, v.name, a.Hosts.Name(keeper)),
+		Message: fmt.Sprintf(`the backup of volume %s is on host %s, which does not answer: see "ddocker nodes"`, v.name, a.Hosts.Name(backupHost)),
 	}
 }

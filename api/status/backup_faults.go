@@ -7,7 +7,7 @@ import (
 	"ddocker/protocol"
 )
 
-// copyPatience is how late a copy may be without a complaint. A keeper makes one copy at a time.
+// copyPatience is how late a copy may be without a complaint. A backup host makes one copy at a time.
 const copyPatience = time.Hour
 
 // BackupFault is a backup that does not protect its container or volume as it should.

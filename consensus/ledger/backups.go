@@ -10,7 +10,7 @@ import (
 	"ddocker/sched"
 )
 
-// A container with a backup has a copy of its files on another host, its keeper. The holder chooses the keeper, which
+// A container with a backup has a copy of its files on another host, its backup host. The holder chooses the backup host, which
 // renews the copy. The record is part of the placement, so it outlives the container's host among the lost ones. The same
 // commands serve volumes: see [Subject].
 
@@ -33,11 +33,11 @@ type Backup struct {
 	Began time.Time `json:"began,omitzero"`
 	// Asked is the log index at which a user has asked for a copy at once, until that is answered.
 	Asked uint64 `json:"asked,omitempty"`
-	// Keeper makes the next copy: see [Ledger.NextStage]. Copy is the last complete one, which may be elsewhere. While that
+	// BackupHost makes the next copy: see [Ledger.NextStage]. Copy is the last complete one, which may be elsewhere. While that
 	// is inconsistent, Sound is the last one that was not.
-	Keeper Keeper `json:"keeper,omitzero"`
-	Copy   *Copy  `json:"copy,omitempty"`
-	Sound  *Copy  `json:"sound,omitempty"`
+	BackupHost BackupHost `json:"keeper,omitzero"`
+	Copy       *Copy      `json:"copy,omitempty"`
+	Sound      *Copy      `json:"sound,omitempty"`
 	// Unused says that a restore has taken the container's other copy, or that the container is displaced: see [Ledger.setCopiesAside].
 	Unused bool `json:"unused,omitempty"`
 	// Failure is set if the last try has failed. Unfit are the nodes that could not keep a copy since the last success.
@@ -48,8 +48,8 @@ type Backup struct {
 	Directory Directory `json:"directory,omitzero"`
 }
 
-// Keeper is a node, and the name of the stage that has a copy there.
-type Keeper struct {
+// BackupHost is a node, and the name of the stage that has a copy there.
+type BackupHost struct {
 	Node  string `json:"node"`
 	Stage string `json:"stage"`
 }
@@ -78,27 +78,27 @@ type SetBackup struct {
 	Last   string `json:"last,omitempty"`
 }
 
-// Entrust names the keeper of a container's next copy, or says why there is none. Only the holder sends it.
+// Entrust names the backup host of a container's next copy, or says why there is none. Only the holder sends it.
 type Entrust struct {
-	Placement string `json:"placement"`
-	Volume    string `json:"volume,omitempty"`
-	Node      string `json:"node"`
-	Keeper    string `json:"keeper,omitempty"`
-	Why       string `json:"why,omitempty"`
+	Placement  string `json:"placement"`
+	Volume     string `json:"volume,omitempty"`
+	Node       string `json:"node"`
+	BackupHost string `json:"keeper,omitempty"`
+	Why        string `json:"why,omitempty"`
 }
 
-// Deposit records a complete copy, or why there is no new one. Only the keeper sends it.
+// Deposit records a complete copy, or why there is no new one. Only the backup host sends it.
 type Deposit struct {
 	Placement string `json:"placement"`
 	Volume    string `json:"volume,omitempty"`
-	Keeper
+	BackupHost
 	// Directory is the one from which a volume was copied.
 	Directory Directory `json:"directory,omitzero"`
-	// Asked is that of the Backup when the keeper began.
+	// Asked is that of the Backup when the backup host began.
 	Asked uint64 `json:"asked,omitempty"`
-	// Copy gets its Keeper, At and Index from the ledger.
+	// Copy gets its BackupHost, At and Index from the ledger.
 	Copy *Copy `json:"copy,omitempty"`
-	// Unfit says that another keeper may succeed.
+	// Unfit says that another backup host may succeed.
 	Why   string `json:"why,omitempty"`
 	Unfit bool   `json:"unfit,omitempty"`
 }
@@ -150,7 +150,7 @@ func (l *Ledger) BackedUp() []*Placement {
 // KeptOn returns the placements, also the lost ones, of which the node has a copy or is to make one.
 func (l *Ledger) KeptOn(node string) []*Placement {
 	has := func(p *Placement) bool { return l.CopyOn(p, node) != nil }
-	list := slices.DeleteFunc(l.BackedUp(), func(p *Placement) bool { return !has(p) && p.Backup.Keeper.Node != node })
+	list := slices.DeleteFunc(l.BackedUp(), func(p *Placement) bool { return !has(p) && p.Backup.BackupHost.Node != node })
 	for i := range l.lost {
 		if p := &l.lost[i].Placement; has(p) {
 			list = append(list, p)
@@ -173,7 +173,7 @@ func (l *Ledger) CopyOnImage(node, image string) (first *Placement) {
 	return first
 }
 
-// IsBackupDue reports whether a subject's keeper should make a copy now.
+// IsBackupDue reports whether a subject's backup host should make a copy now.
 func (l *Ledger) IsBackupDue(s Subject, now time.Time) bool {
 	b, c := s.Copying(), l.CopyOf(s)
 	p, _ := s.(*Placement)
@@ -188,17 +188,17 @@ func (l *Ledger) IsBackupDue(s Subject, now time.Time) bool {
 		return true
 	case l.CopiesAway(p, c): // it cannot run meanwhile
 		return false
-	case b.Failure != nil && (len(b.Unfit) == 0 || b.Keeper.Node == ""): // the successor of an unfit keeper begins at once
+	case b.Failure != nil && (len(b.Unfit) == 0 || b.BackupHost.Node == ""): // the successor of an unfit backup host begins at once
 		return now.Sub(b.Failure.At) >= pause
 	case p == nil:
-		return c == nil || c.Node != b.Keeper.Node || now.Sub(c.At) >= periodAfter(s, c)
+		return c == nil || c.Node != b.BackupHost.Node || now.Sub(c.At) >= periodAfter(s, c)
 	case p.Backup == nil:
 		return l.isBareCopyDue(p, now)
 	case l.ChecksCopies() && p.isRecreated(l.placements[p.Replaces]):
 		return now.Sub(p.Created) >= recreateWithin
 	case c == nil:
 		return !p.Waits() || p.QueueEntry.Stays // otherwise it has no files yet, and may be made elsewhere
-	case c.Node != b.Keeper.Node, l.lacksOwnVolume(p, c), p.FailsOver() && p.Seen.Runs && c.Setup != p.Seen.Setup:
+	case c.Node != b.BackupHost.Node, l.lacksOwnVolume(p, c), p.FailsOver() && p.Seen.Runs && c.Setup != p.Seen.Setup:
 		return true
 	case p.Job != nil && p.End != nil && c.At.Before(p.End.At): // the copy lacks its results
 		// The holder's clock may be ahead, and then no copy is new enough for a while.
@@ -297,28 +297,28 @@ func (l *Ledger) entrust(c *Entrust) Result {
 	if p.FailsOver() {
 		l.urged = l.index
 	}
-	if c.Keeper != "" && (c.Keeper == c.Node || l.nodes[c.Keeper] == nil) {
-		return refuse(Invalid, "node %s cannot keep a copy of %s %s", l.NodeName(c.Keeper), s.Thing().Kind, s.Thing().Name)
+	if c.BackupHost != "" && (c.BackupHost == c.Node || l.nodes[c.BackupHost] == nil) {
+		return refuse(Invalid, "node %s cannot keep a copy of %s %s", l.NodeName(c.BackupHost), s.Thing().Kind, s.Thing().Name)
 	}
 	return l.changeBackup(s, func(b *Backup) {
 		switch has := l.CopyOf(s); {
-		case c.Keeper == "":
-			b.Keeper, b.Unfit, b.Asked = Keeper{}, nil, 0
+		case c.BackupHost == "":
+			b.BackupHost, b.Unfit, b.Asked = BackupHost{}, nil, 0
 			b.noteFailure(c.Why, l.at)
-		case has != nil && has.Node == c.Keeper && !l.ChecksCopies():
-			b.Keeper = has.Keeper
-		case c.Keeper != b.Keeper.Node:
-			b.Keeper = l.newKeeper(c.Keeper, s)
+		case has != nil && has.Node == c.BackupHost && !l.ChecksCopies():
+			b.BackupHost = has.BackupHost
+		case c.BackupHost != b.BackupHost.Node:
+			b.BackupHost = l.newBackupHost(c.BackupHost, s)
 		}
 	})
 }
 
-func (l *Ledger) newKeeper(node string, s Subject) Keeper {
+func (l *Ledger) newBackupHost(node string, s Subject) BackupHost {
 	placement, volume := s.Keys()
 	if volume != "" {
-		return Keeper{node, fmt.Sprint(volumeBackupStage(volume), "-", l.index)}
+		return BackupHost{node, fmt.Sprint(volumeBackupStage(volume), "-", l.index)}
 	}
-	return Keeper{node, fmt.Sprint(BackupStages, placement, "-", l.index)}
+	return BackupHost{node, fmt.Sprint(BackupStages, placement, "-", l.index)}
 }
 
 // StagedPlacement returns the ID of the placement from which the stage of a backup was copied, or false for another stage.
@@ -330,7 +330,7 @@ func StagedPlacement(stage string) (id string, isBackup bool) {
 
 func (l *Ledger) deposit(c *Deposit) Result {
 	s := l.Subject(c.Placement, c.Volume)
-	if s == nil || s.Copying() == nil || l.NextStage(s.Copying()) != c.Keeper || s.IsRestoring() {
+	if s == nil || s.Copying() == nil || l.NextStage(s.Copying()) != c.BackupHost || s.IsRestoring() {
 		return Result{}
 	}
 	// A host deletes the files of a volume that has left, also in the middle of a pass.
@@ -349,11 +349,11 @@ func (l *Ledger) deposit(c *Deposit) Result {
 				b.Copy, b.Sound = nil, nil
 			}
 			made := *c.Copy
-			made.Keeper, made.At, made.Index = c.Keeper, l.at.UTC().Add(-made.Took), l.index
+			made.BackupHost, made.At, made.Index = c.BackupHost, l.at.UTC().Add(-made.Took), l.index
 			b.addCopy(&made)
 			b.Directory = c.Directory
 		} else if b.noteFailure(c.Why, l.at); c.Unfit {
-			b.Keeper, b.Unfit = Keeper{}, append(slices.Clip(b.Unfit), c.Node)
+			b.BackupHost, b.Unfit = BackupHost{}, append(slices.Clip(b.Unfit), c.Node)
 		} else {
 			b.Unfit = nil
 		}

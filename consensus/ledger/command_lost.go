@@ -89,7 +89,7 @@ type ForgetVolume struct {
 	Present bool `json:"present,omitempty"`
 }
 
-// ofLastCopies reports whether the command is about copies that outlive their containers or keepers.
+// ofLastCopies reports whether the command is about copies that outlive their containers or backup hosts.
 func (c *Command) ofLastCopies() bool {
 	switch {
 	case c.Adopt != nil:

@@ -15,13 +15,13 @@ import (
 
 // Copy is a complete copy of the files of a container or a volume.
 type Copy struct {
-	Keeper
+	BackupHost
 	// At is the leader's time when the copying began, and Index the log index at which it had ended.
 	At    time.Time     `json:"at,omitzero"`
 	Index uint64        `json:"index,omitempty"`
 	Took  time.Duration `json:"took,omitempty"`
 	Bytes int64         `json:"bytes"`
-	// Image is the ID of the image below the files, which the keeper has, too. Restart is the container's restart policy.
+	// Image is the ID of the image below the files, which the backup host has, too. Restart is the container's restart policy.
 	Image   string `json:"image"`
 	Restart string `json:"restart,omitempty"`
 	// Volumes are in the copy. Shared are those that are not, because others use or own them. Binds are the paths at which the
@@ -41,12 +41,12 @@ type Copy struct {
 	Loss    Loss                `json:"loss,omitempty"`
 	// Added are the named volumes that a recreate has added since. The container in the copy does not mount them.
 	Added []string `json:"added,omitempty"`
-	// Setup is that of the placement's [StateReport] when the keeper began.
+	// Setup is that of the placement's [StateReport] when the backup host began.
 	Setup string `json:"setup,omitempty"`
 	Lag   Lag    `json:"lag,omitzero"`
 }
 
-// Loss is what a keeper has found wrong with a copy. The copy stays in the ledger until a newer one replaces it: a disk may
+// Loss is what a backup host has found wrong with a copy. The copy stays in the ledger until a newer one replaces it: a disk may
 // come back, and a damaged copy may be all that is left.
 type Loss string
 
@@ -56,11 +56,11 @@ const (
 	CopyMissing Loss = "missing"
 )
 
-// Verify records what a keeper has found of a copy. Loss is empty if the copy is whole again. Only the keeper sends it.
+// Verify records what a backup host has found of a copy. Loss is empty if the copy is whole again. Only the backup host sends it.
 type Verify struct {
 	Placement string `json:"placement"`
 	Volume    string `json:"volume,omitempty"`
-	Keeper
+	BackupHost
 	Loss Loss `json:"loss,omitempty"`
 }
 
@@ -139,9 +139,9 @@ func (l *Ledger) CopyOn(s Subject, node string) *Copy {
 	return nil
 }
 
-// NextStage returns where the next copy of a backup goes. It is zero if the backup has no keeper.
-func (l *Ledger) NextStage(b *Backup) Keeper {
-	next := b.Keeper
+// NextStage returns where the next copy of a backup goes. It is zero if the backup has no backup host.
+func (l *Ledger) NextStage(b *Backup) BackupHost {
+	next := b.BackupHost
 	if next.Node != "" && l.ChecksCopies() {
 		var last uint64
 		if b.Copy != nil {
@@ -214,8 +214,8 @@ func (l *Ledger) verify(c *Verify) Result {
 			return
 		}
 		b.noteFailure(fmt.Sprintf("the copy on host %s is %s", l.NodeName(c.Node), c.Loss), l.at)
-		if b.Asked = l.index; b.Keeper.Node == c.Node { // its disk is suspect, so the holder chooses again
-			b.Keeper = Keeper{}
+		if b.Asked = l.index; b.BackupHost.Node == c.Node { // its disk is suspect, so the holder chooses again
+			b.BackupHost = BackupHost{}
 		}
 	}
 	switch old, _ := s.(*Placement); {
@@ -335,8 +335,8 @@ func (l *Ledger) passBackupOn(old *Placement) {
 		}
 		b.Every, b.Pause, b.Began = old.Backup.Every, old.Backup.Pause, old.Backup.Began
 	}
-	if node := old.Backup.Keeper.Node; node != "" {
-		b.Keeper = l.newKeeper(node, p)
+	if node := old.Backup.BackupHost.Node; node != "" {
+		b.BackupHost = l.newBackupHost(node, p)
 	}
 	b.Copy, b.Sound, b.Asked = old.Backup.Copy, old.Backup.Sound, l.index
 	p.followBackup()

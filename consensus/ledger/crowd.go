@@ -195,7 +195,7 @@ func (l *Ledger) crowdAmong(p *Placement, others iter.Seq[*Placement]) *Crowd {
 		}
 		keepsOut := func(a Avoid) bool { return !a.Soft && a.Matches(p) }
 		if b := q.Copying(); b != nil && q.Owner == p.Owner && slices.ContainsFunc(q.Avoids, keepsOut) {
-			c.counts[b.Keeper.Node]++ // there it would be in the way of a failover or a restore
+			c.counts[b.BackupHost.Node]++ // there it would be in the way of a failover or a restore
 		}
 	}
 	return c

@@ -18,9 +18,9 @@ func TestTheFirstBackupOfANewVolumeIsRenewedEarly(t *testing.T) {
 	} {
 		l := newBackedUpCluster(t)
 		l.create("home", labelledDaily)
-		l.do(Command{Entrust: &Entrust{Volume: "home", Node: "a", Keeper: "b"}})
+		l.do(Command{Entrust: &Entrust{Volume: "home", Node: "a", BackupHost: "b"}})
 		next := l.NextStage(l.Object(Volume, "home").Backup)
-		data, _ := Encode(Command{Deposit: &Deposit{Volume: "home", Keeper: next, Directory: Directory{"a", "1"}, Copy: &Copy{Bytes: c.bytes}}})
+		data, _ := Encode(Command{Deposit: &Deposit{Volume: "home", BackupHost: next, Directory: Directory{"a", "1"}, Copy: &Copy{Bytes: c.bytes}}})
 		l.Apply(l.Index()+1, start().Add(c.age), data)
 		o, due := l.Object(Volume, "home"), start().Add(c.age+c.want)
 		if l.IsBackupDue(o, due.Add(-time.Second)) || !l.IsBackupDue(o, due) {

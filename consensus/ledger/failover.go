@@ -9,8 +9,8 @@ import (
 	"ddocker/sched"
 )
 
-// A failover is a [RestoreContainer] that the keeper of the copy, the standby, proposes when the holder's machine has been silent. The
-// cluster then starts the new container. Whether the log accepts it is decided by [Ledger.ProtectionOf].
+// A failover is a [RestoreContainer] that the backup host of the copy, the standby, proposes when the holder's machine has
+// been silent. The cluster then starts the new container. Whether the log accepts it is decided by [Ledger.ProtectionOf].
 
 const (
 	// MaxFailovers is how often a container fails over within FailoverWindow. It may be what kills the machines.
@@ -147,7 +147,7 @@ func (l *Ledger) planFailover(p *Placement, now time.Time, isEstimate bool) (Pro
 		return Protection{Gap: GapForbidden, Detail: why}, nil
 	}
 	b := cmp.Or(p.Copying(), &Backup{})
-	is.Standby, is.Copy = b.Keeper.Node, l.StandbyCopy(p)
+	is.Standby, is.Copy = b.BackupHost.Node, l.StandbyCopy(p)
 	if until := p.failsOverFrom(); now.Before(until) {
 		return Protection{Gap: GapTooOften, Until: until}, nil
 	}
@@ -157,7 +157,7 @@ func (l *Ledger) planFailover(p *Placement, now time.Time, isEstimate bool) (Pro
 		return l.planFailoverTo(p, is, now, isEstimate)
 	case b.Failure != nil:
 		is.Gap, is.Detail = GapFailed, b.Failure.Why
-	case l.nodes[b.Keeper.Node] == nil || b.Keeper.Node == p.Node:
+	case l.nodes[b.BackupHost.Node] == nil || b.BackupHost.Node == p.Node:
 		is.Gap, is.Standby = GapNoStandby, ""
 	case len(l.KeptCopies(p)) == 0:
 		is.Gap = GapCopying

@@ -13,7 +13,7 @@ import (
 // KeepsLastCopies reports whether a copy outlives the removal of its lost container.
 func (l *Ledger) KeepsLastCopies() bool { return l.level >= level16 }
 
-// keepsCopy reports whether the record must stay because of its copy, whose keeper may be out of the cluster for now.
+// keepsCopy reports whether the record must stay because of its copy, whose backup host may be out of the cluster for now.
 func (l *Ledger) keepsCopy(lost *LostEntry) bool {
 	b := lost.Placement.Backup
 	return l.KeepsLastCopies() && b != nil && b.Copy != nil
@@ -137,7 +137,7 @@ func (l *Ledger) listLostVolumesIn(p *Placement) (list []*Object) {
 // HasLastCopyOfVolume reports whether a placement's copy has a volume that is lost, although the container may not be.
 func (l *Ledger) HasLastCopyOfVolume(p *Placement) bool { return len(l.listLostVolumesIn(p)) > 0 }
 
-// StrayCopies returns the stages of the copies whose keepers are not in the cluster. A host that joins again is another
+// StrayCopies returns the stages of the copies whose backup hosts are not in the cluster. A host that joins again is another
 // node, so it must [Adopt] them.
 func (l *Ledger) StrayCopies() (stages []string) {
 	for s := range l.SubjectsOrLost() {
@@ -151,7 +151,7 @@ func (l *Ledger) StrayCopies() (stages []string) {
 	return stages
 }
 
-// adoptCopies makes the node the keeper of the stray copies in these stages.
+// adoptCopies makes the node the backup host of the stray copies in these stages.
 func (l *Ledger) adoptCopies(node string, stages []string) {
 	adopt := func(p *Placement) *Placement {
 		for _, c := range p.Backup.Recorded() {

@@ -160,11 +160,11 @@ func (l *Ledger) noteQueueEntry(p *Placement) {
 	if delete(l.backedUp, p.ID); p.Copying() != nil {
 		l.backedUp[p.ID] = true
 	}
-	var keepers []string
+	var backupHosts []string
 	for _, c := range p.Copying().Recorded() {
-		keepers = append(keepers, c.Node)
+		backupHosts = append(backupHosts, c.Node)
 	}
-	l.copiedTo.set(p.ID, keepers...)
+	l.copiedTo.set(p.ID, backupHosts...)
 	l.notePreemption(p.ID)
 	l.noteReserved(p.ID)
 	l.noteSettled(p.ID)

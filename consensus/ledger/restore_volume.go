@@ -8,7 +8,7 @@ import (
 	"ddocker/protocol/advice"
 )
 
-// The copy of a volume becomes a new volume on its keeper, by a transfer that begins at the switch. The new volume gets the
+// The copy of a volume becomes a new volume on its backup host, by a transfer that begins at the switch. The new volume gets the
 // owner's name, and a private one on the engines. The old one is left as NAME-on-HOST, and so is a newer one that has the name.
 // No container goes on with those unasked. Most are given up, so that compose and other clients create them again, with the
 // restored files. The others are stopped: see outlastsRestore.
@@ -112,7 +112,7 @@ func (l *Ledger) restoreVolume(c *RestoreVolume) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	was, keeper := *plan.Of, plan.Copy.Node
+	was, backupHost := *plan.Of, plan.Copy.Node
 	if plan.Lost != nil {
 		l.dropLastCopy(c.Stage)
 	} else if old := l.chooseBackup(plan.Of, 0, nil); old.Transfer != nil && old.Transfer.Stage != TransferSwitched {
@@ -138,15 +138,15 @@ func (l *Ledger) restoreVolume(c *RestoreVolume) Result {
 	restore := Restore{Stage: c.Stage}
 	if plan.Other != nil && !c.Discard {
 		l.addLostObjects([]LostObject{l.asLastCopy(&was, plan.Other, nil)})
-		if plan.Other.Node == keeper {
+		if plan.Other.Node == backupHost {
 			restore.Other = plan.Other.Stage
 		}
 	}
 	name := l.findPrivateName(plan.Called, was.Owner)
 	o := &Object{
-		Kind: Volume, Name: name, ID: name, Owner: was.Owner, Home: keeper, Spec: renameSpec(was.Spec, name),
+		Kind: Volume, Name: name, ID: name, Owner: was.Owner, Home: backupHost, Spec: renameSpec(was.Spec, name),
 		Alias: plan.Called, Public: isPublic, Restored: true, Filled: true, Users: 1, Created: l.at.UTC(), Index: l.index,
-		Transfer: &Transfer{ID: l.index, Stage: TransferSwitched, To: keeper, Began: l.at.UTC(), By: c.By, Restore: &restore},
+		Transfer: &Transfer{ID: l.index, Stage: TransferSwitched, To: backupHost, Began: l.at.UTC(), By: c.By, Restore: &restore},
 		Backup:   was.Backup.withoutCopies(l.at),
 	}
 	o.Backup.Copy = plan.Copy // until its files are the volume's

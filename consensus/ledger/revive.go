@@ -9,11 +9,11 @@ import (
 	"ddocker/sched"
 )
 
-// The copy of a container whose host is dead is restored by a migration that begins at the switch, with the keeper as its
+// The copy of a container whose host is dead is restored by a migration that begins at the switch, with the backup host as its
 // target. The new container rests until it is started. The old one is displaced: it stays, as another container.
 
 // RestoreContainer makes the copy of a placement, which may be lost, its container. The proposer has checked that the old host does
-// not show the container, and that the keeper has no volume with a name of those in the copy.
+// not show the container, and that the backup host has no volume with a name of those in the copy.
 type RestoreContainer struct {
 	Placement string `json:"placement"`
 	// Copy is the Index of the copy that the user has agreed to.
@@ -146,10 +146,10 @@ func (l *Ledger) planContainerRestore(placement string, copy uint64, copiesOf fu
 	if refusal := l.checkContainerRestore(p, &plan); refusal != nil {
 		return nil, refusal
 	}
-	keeper := l.nodes[plan.Copy.Node]
-	place, shortage, ok := l.findRestorePlace(p, keeper, plan.Lost)
+	backupHost := l.nodes[plan.Copy.Node]
+	place, shortage, ok := l.findRestorePlace(p, backupHost, plan.Lost)
 	if !ok {
-		return nil, refuse(Conflict, "host %s has the backup of container %s, but cannot run it: %s", keeper.Name, p.Name, shortage.Nameless()).Refusal
+		return nil, refuse(Conflict, "host %s has the backup of container %s, but cannot run it: %s", backupHost.Name, p.Name, shortage.Nameless()).Refusal
 	}
 	for _, v := range slices.Concat(plan.Copy.Volumes, plan.Copy.Shared) {
 		if slices.Contains(live, v.Name) && l.mayMountLive(p, plan.Copy, v.Name) {
@@ -311,7 +311,7 @@ func (l *Ledger) renewEndpoints(p *Placement) (list []Endpoint) {
 	return list
 }
 
-// newPlacement returns the placement as it rests on its keeper, without a container.
+// newPlacement returns the placement as it rests on its backup host, without a container.
 func (plan *ContainerRestorePlan) newPlacement() *Placement {
 	p, without := plan.Before.Placement, slices.Concat(plan.Unnamed, plan.Empty)
 	p.Was = append(slices.Clone(p.Was), Instance{Node: p.Node, ID: p.Container})

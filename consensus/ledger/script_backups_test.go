@@ -32,9 +32,9 @@ func (s *script) runBackup(verb string, a args) string {
 			c.SetBackup.Every = time.Duration(a.number(a.word(1))) * time.Minute
 		}
 	case "entrust":
-		c.Entrust = &Entrust{Placement: p.ID, Node: p.Node, Keeper: a.key("to"), Why: a.key("why")}
+		c.Entrust = &Entrust{Placement: p.ID, Node: p.Node, BackupHost: a.key("to"), Why: a.key("why")}
 	case "deposit":
-		c.Deposit = &Deposit{Placement: p.ID, Keeper: s.ledger.NextStage(p.Copying()), Asked: p.Copying().Asked, Why: a.key("why"), Unfit: a.has("unfit")}
+		c.Deposit = &Deposit{Placement: p.ID, BackupHost: s.ledger.NextStage(p.Copying()), Asked: p.Copying().Asked, Why: a.key("why"), Unfit: a.has("unfit")}
 		if c.Deposit.Why == "" {
 			c.Deposit.Copy = &Copy{Image: imageID(a.key("image")), Volumes: mounted("vol"), Shared: mounted("shared"), Setup: p.Seen.Setup}
 			c.Deposit.Copy.Consistency = protocol.Consistency(a.key("is"))
@@ -47,7 +47,7 @@ func (s *script) runBackup(verb string, a args) string {
 	case "lag":
 		c.CountLag = &CountLag{Placement: p.ID, Node: p.Node}
 	case "failover":
-		has := cmp.Or(s.ledger.StandbyCopy(p), &Copy{Keeper: Keeper{Node: "none"}})
+		has := cmp.Or(s.ledger.StandbyCopy(p), &Copy{BackupHost: BackupHost{Node: "none"}})
 		c.RestoreContainer = &RestoreContainer{Placement: p.ID, Copy: has.Index, Standby: has.Node, Run: p.Run}
 		if a.key("run") != "" {
 			c.RestoreContainer.Run = a.run()
@@ -84,7 +84,7 @@ func backupState(b *strings.Builder, l *Ledger) {
 		if is == nil {
 			continue
 		}
-		fmt.Fprintf(b, "%s is copied every %v to %s", p.Name, is.Every, cmp.Or(l.NodeName(is.Keeper.Node), "no host"))
+		fmt.Fprintf(b, "%s is copied every %v to %s", p.Name, is.Every, cmp.Or(l.NodeName(is.BackupHost.Node), "no host"))
 		if c := l.CopyOf(p); c != nil {
 			fmt.Fprintf(b, "; %s has the copy of %s", l.NodeName(c.Node), c.At.Format(time.TimeOnly))
 		}
@@ -118,18 +118,18 @@ func drawBackup(t *rapid.T, l *Ledger, p *Placement, node string) Command {
 		return Command{Displace: &Displace{Placement: p.ID, Node: p.Node, Run: p.Run}}
 	case p.Backup == nil:
 		return Command{SetBackup: &SetBackup{Placement: p.ID, Every: time.Hour}}
-	case l.nodes[p.Backup.Keeper.Node] == nil || p.Backup.Keeper.Node == p.Node:
-		return Command{Entrust: &Entrust{Placement: p.ID, Node: p.Node, Keeper: node}}
+	case l.nodes[p.Backup.BackupHost.Node] == nil || p.Backup.BackupHost.Node == p.Node:
+		return Command{Entrust: &Entrust{Placement: p.ID, Node: p.Node, BackupHost: node}}
 	case l.CopyOf(p) == nil || p.Backup.Copy.Node == p.Node:
 		made := &Copy{}
-		for _, name := range p.Volumes { // as a keeper lists them
+		for _, name := range p.Volumes { // as a backup host lists them
 			if o := l.Object(Volume, name); o == nil || o.Cache {
 				continue
 			}
 			list := rapid.SampledFrom([]*[]MountedVolume{&made.Volumes, &made.Shared}).Draw(t, "copied or shared")
 			*list = append(*list, MountedVolume{Name: name, At: "/" + name})
 		}
-		return Command{Deposit: &Deposit{Placement: p.ID, Keeper: l.NextStage(p.Backup), Copy: made}}
+		return Command{Deposit: &Deposit{Placement: p.ID, BackupHost: l.NextStage(p.Backup), Copy: made}}
 	}
 	return Command{RestoreContainer: &RestoreContainer{Placement: p.ID, Copy: p.Backup.Copy.Index}}
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // A container that fails over and has no backup gets a bare copy: its inspection and its image, and its writable layer if
-// files were copied into it. Keepers make it like a backup. But it has a field of its own, so nothing offers it as one.
+// files were copied into it. Backup hosts make it like a backup. But it has a field of its own, so nothing offers it as one.
 
 // StateReport is what the holder has last seen of a container that fails over.
 type StateReport struct {
@@ -33,7 +33,7 @@ type ReportState struct {
 // FailsOver reports whether the user has asked for the failover of a placement, which may be nil, and has not given it up.
 func (p *Placement) FailsOver() bool { return p != nil && p.Failover != 0 && !p.Displaced }
 
-// Copying returns the record of the copies that keepers make of a placement: its backup, its bare copy, or nil.
+// Copying returns the record of the copies that backup hosts make of a placement: its backup, its bare copy, or nil.
 func (p *Placement) Copying() *Backup {
 	if p.Backup == nil && (p.FailsOver() || p.IsFailingOver()) { // a restore may displace it during its failover
 		return p.Bare
@@ -131,7 +131,7 @@ func (l *Ledger) CopiedOrLost() iter.Seq[*Placement] {
 // isBareCopyDue is [Ledger.IsBackupDue] for a bare copy, which does not age.
 func (l *Ledger) isBareCopyDue(p *Placement, now time.Time) bool {
 	c := l.StandbyCopy(p)
-	if c == nil || c.Node != p.Bare.Keeper.Node {
+	if c == nil || c.Node != p.Bare.BackupHost.Node {
 		return true
 	}
 	return !l.holders[c.Image][c.Node] && now.Sub(c.At) >= time.Minute // the image was removed with plain docker

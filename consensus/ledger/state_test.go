@@ -15,25 +15,25 @@ import (
 func TestEveryListedTransitionOccurs(t *testing.T) {
 	// Each life begins where n1 is full and n2 is free. Its steps are commands of script_test.go.
 	const (
-		reserved = "reserve p web on=n2 cpu=1000;"
-		holding  = reserved + "confirm p c;"
-		resting  = holding + "rest p c on=n2;"
-		waiting  = "reserve p web on=n1 cpu=1000 wait; confirm p c;"
-		called   = waiting + "release filler; call p on=n1;"
-		moving   = waiting + "call p on=n2;"
-		mate     = "reserve q g-0 on=n2 wait job=g/index=1/nodes=2/net=host; confirm q d;"
-		member   = "reserve p g-1 on=n2 wait job=g/index=2/nodes=2/net=host;"
-		runs     = holding + "release filler; migrate p to=n1;"
-		starts   = resting + "release filler; migrate p to=n1 start;"
-		roams    = waiting + "wake p on=n1 wait roam=n2; call p on=n2;"
-		keeper   = "register n3 gpu3 cores=0-3 memory=8;"
-		stray    = "raise 16; observe n2 outsider=c:web; chown kim kind=container key=c;"
-		copied   = "backup p 60; entrust p to=n3; deposit p; revive p;"
-		running  = keeper + "reserve p web on=n2 cpu=1000 failover; confirm p c; sight p;"
-		bare     = running + "entrust p to=n3; deposit p;"
-		saved    = running + "backup p 60; entrust p to=n3; deposit p;"
-		queued   = "rest p c on=n2; wake p on=n2 wait;"
-		gang     = mate + member + "confirm p c; release filler; call q on=n1,n2;"
+		reserved   = "reserve p web on=n2 cpu=1000;"
+		holding    = reserved + "confirm p c;"
+		resting    = holding + "rest p c on=n2;"
+		waiting    = "reserve p web on=n1 cpu=1000 wait; confirm p c;"
+		called     = waiting + "release filler; call p on=n1;"
+		moving     = waiting + "call p on=n2;"
+		mate       = "reserve q g-0 on=n2 wait job=g/index=1/nodes=2/net=host; confirm q d;"
+		member     = "reserve p g-1 on=n2 wait job=g/index=2/nodes=2/net=host;"
+		runs       = holding + "release filler; migrate p to=n1;"
+		starts     = resting + "release filler; migrate p to=n1 start;"
+		roams      = waiting + "wake p on=n1 wait roam=n2; call p on=n2;"
+		backupHost = "register n3 gpu3 cores=0-3 memory=8;"
+		stray      = "raise 16; observe n2 outsider=c:web; chown kim kind=container key=c;"
+		copied     = "backup p 60; entrust p to=n3; deposit p; revive p;"
+		running    = backupHost + "reserve p web on=n2 cpu=1000 failover; confirm p c; sight p;"
+		bare       = running + "entrust p to=n3; deposit p;"
+		saved      = running + "backup p 60; entrust p to=n3; deposit p;"
+		queued     = "rest p c on=n2; wake p on=n2 wait;"
+		gang       = mate + member + "confirm p c; release filler; call q on=n1,n2;"
 	)
 	var seen []string
 	for _, life := range [][2]string{
@@ -97,11 +97,11 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		{roams + "advanceto p done", "called made"},
 		{roams + "advanceto p switched; abort p", "waiting made"},
 		{roams + "advanceto p switched; rest p - quit stop; abort p", "resting made"},
-		{holding + keeper + copied + "advanceto p done", "resting made"},
-		{holding + keeper + copied + "abort p", "holding made"},
-		{waiting + keeper + copied + "abort p", "waiting made"},
-		{called + keeper + copied + "abort p", "called made"},
-		{holding + keeper + "backup p 60; entrust p to=n3; deposit p; remove n2; revive p; abort p", "none none"},
+		{holding + backupHost + copied + "advanceto p done", "resting made"},
+		{holding + backupHost + copied + "abort p", "holding made"},
+		{waiting + backupHost + copied + "abort p", "waiting made"},
+		{called + backupHost + copied + "abort p", "called made"},
+		{holding + backupHost + "backup p 60; entrust p to=n3; deposit p; remove n2; revive p; abort p", "none none"},
 		{reserved + "displace p", "none none"},
 		{holding + "displace p", "none none"},
 		{resting + "displace p", "none none"},

@@ -8,7 +8,7 @@ import (
 
 // Subject is what a backup copies: the container of a *[Placement], or the volume of an *[Object]. Either may be lost.
 type Subject interface {
-	// Copying returns the record of the copies that keepers make, or nil.
+	// Copying returns the record of the copies that backup hosts make, or nil.
 	Copying() *Backup
 	// Keys returns the fields Placement and Volume of the commands about the subject.
 	Keys() (placement, volume string)

@@ -37,8 +37,8 @@ func (b *Backup) IsOf(node, id string) bool {
 	return id != "" && (b == nil || b.Directory.Node != node || b.Directory.ID == id)
 }
 
-// NoVolumeKeeper says why no host has got the backup of a volume.
-const NoVolumeKeeper = `a backup needs another host that is up and not drained: see "ddocker nodes"`
+// NoVolumeBackupHost says why no host has got the backup of a volume.
+const NoVolumeBackupHost = `a backup needs another host that is up and not drained: see "ddocker nodes"`
 
 // ofVolumeBackups reports whether the command has something of the backups of volumes.
 func (c *Command) ofVolumeBackups() bool {
@@ -216,7 +216,7 @@ func (b *Backup) withoutCopies(began time.Time) *Backup {
 		return nil
 	}
 	now := *b
-	now.Began, now.Asked, now.Keeper, now.Directory = began.UTC(), 0, Keeper{}, Directory{}
+	now.Began, now.Asked, now.BackupHost, now.Directory = began.UTC(), 0, BackupHost{}, Directory{}
 	now.Copy, now.Sound, now.Failure, now.Unfit = nil, nil, nil, nil
 	return &now
 }

@@ -50,9 +50,9 @@ func (l backedUpCluster) create(name, spec string) {
 // copy lets b copy a volume from a directory of a, and returns the stage.
 func (l backedUpCluster) copy(name, directory string, is protocol.Consistency) string {
 	l.t.Helper()
-	l.do(Command{Entrust: &Entrust{Volume: name, Node: "a", Keeper: "b"}})
+	l.do(Command{Entrust: &Entrust{Volume: name, Node: "a", BackupHost: "b"}})
 	next := l.NextStage(l.Object(Volume, name).Backup)
-	l.do(Command{Deposit: &Deposit{Volume: name, Keeper: next, Directory: Directory{"a", directory}, Copy: &Copy{Consistency: is}}})
+	l.do(Command{Deposit: &Deposit{Volume: name, BackupHost: next, Directory: Directory{"a", directory}, Copy: &Copy{Consistency: is}}})
 	return next.Stage
 }
 

@@ -108,9 +108,9 @@ const (
 
 // Steps of a container's backup, and of the start of its copy. That has the steps of a migration from MigrateSwitched on, too.
 const (
-	BackupBegun    Step = "backup.begun"    // keeper: it has the image, and has copied nothing
-	BackupCopied   Step = "backup.copied"   // keeper: the copy is complete, the ledger does not know
-	BackupDropping Step = "backup.dropping" // former keeper: its copy is about to be removed
+	BackupBegun    Step = "backup.begun"    // backup host: it has the image, and has copied nothing
+	BackupCopied   Step = "backup.copied"   // backup host: the copy is complete, the ledger does not know
+	BackupDropping Step = "backup.dropping" // former backup host: its copy is about to be removed
 	RetireFound    Step = "shelve.found"    // old host: the displaced container has no restart policy, and may run
 	RetireStopped  Step = "shelve.stopped"  // old host: it is stopped, and has its old name
 	RetireRenamed  Step = "shelve.renamed"  // old host: it has its new name, the ledger does not know

@@ -1,4 +1,4 @@
-// Package backups keeps copies of other hosts' containers and volumes on this host, and chooses the keepers for this host's own.
+// Package backups keeps copies of other hosts' containers and volumes on this host, and chooses the backup hosts for this host's own.
 package backups
 
 import (

@@ -44,10 +44,10 @@ func (n *Backups) backUp(due ledger.Subject) (err error) {
 	}
 	deposit := ledger.Deposit{Asked: s.Copying().Asked}
 	deposit.Placement, deposit.Volume = s.Keys()
-	deposit.Keeper = ledger.See(n.Cfg.Log, func(l *ledger.Ledger) ledger.Keeper { return l.NextStage(s.Copying()) })
+	deposit.BackupHost = ledger.See(n.Cfg.Log, func(l *ledger.Ledger) ledger.BackupHost { return l.NextStage(s.Copying()) })
 	switch s := s.(type) {
 	case *ledger.Placement:
-		deposit.Copy, err = n.copyContainer(ctx, s, deposit.Keeper)
+		deposit.Copy, err = n.copyContainer(ctx, s, deposit.BackupHost)
 	case *ledger.Object:
 		err = n.copyVolume(ctx, s, &deposit)
 	}
@@ -115,7 +115,7 @@ func (n *Backups) pullCopy(ctx context.Context, s ledger.Subject, pass files.Pul
 	n.Cfg.Crash.At(crash.BackupCopied)
 	n.Log.Info("backup made", logSubject(s), "bytes", size.Bytes(), "received", pulled.Bytes, "consistent", pulled.Change == nil)
 	made.Took, made.Bytes = time.Since(began), size.Bytes()
-	if pass.Stage == s.Copying().Keeper.Stage { // the ledger keeps no verdict yet
+	if pass.Stage == s.Copying().BackupHost.Stage { // the ledger keeps no verdict yet
 		made.Omitted = nil
 		return nil
 	}
@@ -130,7 +130,7 @@ func (n *Backups) pullCopy(ctx context.Context, s ledger.Subject, pass files.Pul
 }
 
 // copyContainer makes a stage equal to a container.
-func (n *Backups) copyContainer(ctx context.Context, p *ledger.Placement, next ledger.Keeper) (*ledger.Copy, error) {
+func (n *Backups) copyContainer(ctx context.Context, p *ledger.Placement, next ledger.BackupHost) (*ledger.Copy, error) {
 	from := files.Source{Node: p.Node, Container: p.Container}
 	described, err := n.Cfg.Files.Describe(ctx, from)
 	if err != nil {

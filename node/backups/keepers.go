@@ -14,14 +14,14 @@ import (
 	"ddocker/sched"
 )
 
-// A holder chooses the keepers of its containers' and volumes' backups. A keeper makes one copy at a time: see copy.go.
+// A holder chooses the backup hosts of its containers' and volumes' backups. A backup host makes one copy at a time: see copy.go.
 
-// KeeperPatience is how long a keeper may be silent until another host gets the copy. A container that fails over is
+// BackupHostPatience is how long a backup host may be silent until another host gets the copy. A container that fails over is
 // unprotected meanwhile, so its backup waits only for a reboot, and its bare copy only for a restart of the agent.
 const (
-	KeeperPatience  = 10 * time.Minute
-	standbyPatience = 2 * time.Minute
-	barePatience    = 5 * time.Second
+	BackupHostPatience = 10 * time.Minute
+	standbyPatience    = 2 * time.Minute
+	barePatience       = 5 * time.Second
 )
 
 func patienceOf(s ledger.Subject) time.Duration {
@@ -31,7 +31,7 @@ func patienceOf(s ledger.Subject) time.Duration {
 	case p.FailsOver():
 		return standbyPatience
 	}
-	return KeeperPatience
+	return BackupHostPatience
 }
 
 // WatchBackups starts and ends this node's work on backups, in the background.
@@ -54,7 +54,7 @@ func (n *Backups) WatchBackups() {
 		}
 		list := n.listed.subjects
 		n.silent = findSilent(list, n.silent, n.Cfg.Peers.Alive, now)
-		entrusts = PlanKeepers(l, list, n.Cfg.ID, n.Cfg.Peers.Alive, n.silent, now)
+		entrusts = PlanBackupHosts(l, list, n.Cfg.ID, n.Cfg.Peers.Alive, n.silent, now)
 		due = n.findDueCopies(l, list, now)
 		lagging = n.findLagging(l, list, now)
 		for _, pass := range n.passes {
@@ -111,7 +111,7 @@ func findCalm(l *ledger.Ledger, list []ledger.Subject) calm {
 		if p, ok := s.(*ledger.Placement); ok && (p.Backup != nil || p.Bare.Failure != nil || l.StandbyCopy(p) == nil) {
 			return calm{}
 		}
-		is.hosts[s.Holder()], is.hosts[cmp.Or(s.Copying().Keeper.Node, s.Holder())] = true, true
+		is.hosts[s.Holder()], is.hosts[cmp.Or(s.Copying().BackupHost.Node, s.Holder())] = true, true
 	}
 	return is
 }
@@ -129,11 +129,11 @@ func (n *Backups) isStillCalm(index uint64, now time.Time) bool {
 	return true
 }
 
-// findSilent returns since when the holders and keepers of the subjects have not answered.
+// findSilent returns since when the holders and backup hosts of the subjects have not answered.
 func findSilent(list []ledger.Subject, before map[string]time.Time, alive func(string) bool, now time.Time) map[string]time.Time {
 	silent := map[string]time.Time{}
 	for _, s := range list {
-		for _, node := range []string{s.Holder(), s.Copying().Keeper.Node} {
+		for _, node := range []string{s.Holder(), s.Copying().BackupHost.Node} {
 			if node != "" && !alive(node) {
 				silent[node] = cmp.Or(before[node], now)
 			}
@@ -142,12 +142,12 @@ func findSilent(list []ledger.Subject, before map[string]time.Time, alive func(s
 	return silent
 }
 
-// PlanKeepers returns the changes of keepers that the subjects of a holder need. All is [ledger.Ledger.Subjects], and silent says
-// since when nodes have not answered.
-func PlanKeepers(l *ledger.Ledger, all []ledger.Subject, holder string, alive func(string) bool, silent map[string]time.Time, now time.Time) (list []ledger.Entrust) {
+// PlanBackupHosts returns the changes of backup hosts that the subjects of a holder need. All is [ledger.Ledger.Subjects],
+// and silent says since when nodes have not answered.
+func PlanBackupHosts(l *ledger.Ledger, all []ledger.Subject, holder string, alive func(string) bool, silent map[string]time.Time, now time.Time) (list []ledger.Entrust) {
 	kept := map[string]int{}
 	for _, s := range all {
-		kept[s.Copying().Keeper.Node]++
+		kept[s.Copying().BackupHost.Node]++
 	}
 	for _, s := range all {
 		if s.Holder() != holder || !l.CanCopy(s) {
@@ -161,16 +161,16 @@ func PlanKeepers(l *ledger.Ledger, all []ledger.Subject, holder string, alive fu
 			}
 			continue
 		}
-		since, away := silent[b.Keeper.Node]
+		since, away := silent[b.BackupHost.Node]
 		isAwaited := now.Sub(since) < patienceOf(s) && b.Asked == 0 && len(l.KeptCopies(s)) > 0
-		usable := l.Node(b.Keeper.Node) != nil && b.Keeper.Node != holder && (!away || isAwaited)
-		isPausing := b.Keeper.Node == "" && len(b.Unfit) == 0 && !l.IsBackupDue(s, now)
-		if isPausing || usable && mayRemainKeeper(l, s, l.Node(b.Keeper.Node)) {
+		usable := l.Node(b.BackupHost.Node) != nil && b.BackupHost.Node != holder && (!away || isAwaited)
+		isPausing := b.BackupHost.Node == "" && len(b.Unfit) == 0 && !l.IsBackupDue(s, now)
+		if isPausing || usable && mayRemainBackupHost(l, s, l.Node(b.BackupHost.Node)) {
 			continue
 		}
-		switch change.Keeper = chooseKeeper(l, s, alive, kept); {
-		case change.Keeper != "" && change.Keeper != b.Keeper.Node:
-			kept[change.Keeper]++
+		switch change.BackupHost = chooseBackupHost(l, s, alive, kept); {
+		case change.BackupHost != "" && change.BackupHost != b.BackupHost.Node:
+			kept[change.BackupHost]++
 		case usable:
 			continue
 		case len(b.Unfit) > 0:
@@ -178,7 +178,7 @@ func PlanKeepers(l *ledger.Ledger, all []ledger.Subject, holder string, alive fu
 		case laneOf(s) == laneBare:
 			continue // nothing has failed, and the next host that can run it gets the copy at once
 		case laneOf(s) == laneVolume:
-			change.Why = ledger.NoVolumeKeeper
+			change.Why = ledger.NoVolumeBackupHost
 		default:
 			change.Why = `a backup needs another available host that could run the container, with the same GPU model and size: see "ddocker nodes"`
 		}
@@ -187,8 +187,8 @@ func PlanKeepers(l *ledger.Ledger, all []ledger.Subject, holder string, alive fu
 	return list
 }
 
-// mayRemainKeeper reports whether a node could restore the copy of a subject, by a failover if that is asked for.
-func mayRemainKeeper(l *ledger.Ledger, s ledger.Subject, n *ledger.Node) bool {
+// mayRemainBackupHost reports whether a node could restore the copy of a subject, by a failover if that is asked for.
+func mayRemainBackupHost(l *ledger.Ledger, s ledger.Subject, n *ledger.Node) bool {
 	p, isContainer := s.(*ledger.Placement)
 	switch {
 	case p.FailsOver():
@@ -201,8 +201,8 @@ func mayRemainKeeper(l *ledger.Ledger, s ledger.Subject, n *ledger.Node) bool {
 	return l.Eligibility(p, ledger.ForBackup).Allows(n.Node) && l.Eligibility(p, ledger.ForRestore).Allows(n.Node)
 }
 
-// chooseKeeper returns the best keeper for a subject, or "". Kept counts the copies by node.
-func chooseKeeper(l *ledger.Ledger, s ledger.Subject, alive func(string) bool, kept map[string]int) (best string) {
+// chooseBackupHost returns the best backup host for a subject, or "". Kept counts the copies by node.
+func chooseBackupHost(l *ledger.Ledger, s ledger.Subject, alive func(string) bool, kept map[string]int) (best string) {
 	b := s.Copying()
 	p, isContainer := s.(*ledger.Placement)
 	var crowd *ledger.Crowd
@@ -218,7 +218,7 @@ func chooseKeeper(l *ledger.Ledger, s ledger.Subject, alive func(string) bool, k
 		hasLost := slices.ContainsFunc(b.Recorded(), func(c *ledger.Copy) bool { return c.Node == n.Node && c.Loss != "" })
 		cost := []int{unless(!hasLost), unless(l.CopyOn(s, n.Node) != nil)}
 		if isContainer {
-			cost = rateKeeper(l, p, crowd, n, cost)
+			cost = rateBackupHost(l, p, crowd, n, cost)
 		}
 		if cost == nil {
 			continue
@@ -230,9 +230,9 @@ func chooseKeeper(l *ledger.Ledger, s ledger.Subject, alive func(string) bool, k
 	return best
 }
 
-// rateKeeper adds to the cost of a node's copies what matters for the start of a container there. It returns nil if the node will
+// rateBackupHost adds to the cost of a node's copies what matters for the start of a container there. It returns nil if the node will
 // not do. A backup is worth having even on a host that the container's rules exclude.
-func rateKeeper(l *ledger.Ledger, p *ledger.Placement, crowd *ledger.Crowd, n *ledger.Node, ofCopies []int) []int {
+func rateBackupHost(l *ledger.Ledger, p *ledger.Placement, crowd *ledger.Crowd, n *ledger.Node, ofCopies []int) []int {
 	if !l.Eligibility(p, ledger.ForBackup).Allows(n.Node) {
 		return nil
 	}
@@ -261,11 +261,11 @@ func unless(good bool) int {
 
 func (n *Backups) entrust() error {
 	if err := n.ReadLedger(); err != nil {
-		return err // a replica that is catching up shows keepers that have been replaced
+		return err // a replica that is catching up shows backup hosts that have been replaced
 	}
 	n.mu.Lock()
 	list := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []ledger.Entrust {
-		return PlanKeepers(l, l.Subjects(), n.Cfg.ID, n.Cfg.Peers.Alive, n.silent, time.Now())
+		return PlanBackupHosts(l, l.Subjects(), n.Cfg.ID, n.Cfg.Peers.Alive, n.silent, time.Now())
 	})
 	n.mu.Unlock()
 	for i := range list {
@@ -305,7 +305,7 @@ var errOvertaken = errors.New("the backup was cancelled or is no longer needed")
 
 // mayCopy reports whether this node may go on with the copy of a subject, which may be nil by now.
 func (n *Backups) mayCopy(l *ledger.Ledger, now, began ledger.Subject) bool {
-	if now == nil || now.Copying() == nil || now.Copying().Keeper.Node != n.Cfg.ID {
+	if now == nil || now.Copying() == nil || now.Copying().BackupHost.Node != n.Cfg.ID {
 		return false
 	}
 	isWanted := now == began || l.NextStage(now.Copying()) == l.NextStage(began.Copying())
@@ -322,7 +322,7 @@ func (n *Backups) mayCopy(l *ledger.Ledger, now, began ledger.Subject) bool {
 func NeededStages(l *ledger.Ledger, node string) []string {
 	stages := []string{}
 	for s := range l.SubjectsOrLost() {
-		if b := s.Copying(); b.Keeper.Node == node && (l.Subject(s.Keys()) != nil || l.CopyOn(s, node) != nil) {
+		if b := s.Copying(); b.BackupHost.Node == node && (l.Subject(s.Keys()) != nil || l.CopyOn(s, node) != nil) {
 			stages = append(stages, l.NextStage(b).Stage)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"ddocker/sched"
 )
 
-func TestWhenAnotherKeeperIsChosenAndACopyIsDue(t *testing.T) {
+func TestWhenAnotherBackupHostIsChosenAndACopyIsDue(t *testing.T) {
 	l, began := ledger.New(), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	do := func(c ledger.Command) {
 		t.Helper()
@@ -27,11 +27,11 @@ func TestWhenAnotherKeeperIsChosenAndACopyIsDue(t *testing.T) {
 		Avoids: []ledger.Avoid{{Key: ledger.AvoidContainer, Value: "db"}}}})
 	do(ledger.Command{Confirm: &ledger.Confirm{Placement: "p", Container: "c"}})
 	silent := map[string]time.Time{}
-	wantKeeper := func(after time.Duration, want string) {
+	wantBackupHost := func(after time.Duration, want string) {
 		t.Helper()
 		got := "no change"
-		for _, e := range PlanKeepers(l, l.Subjects(), "a", func(node string) bool { return silent[node].IsZero() }, silent, began.Add(after)) {
-			got = e.Keeper
+		for _, e := range PlanBackupHosts(l, l.Subjects(), "a", func(node string) bool { return silent[node].IsZero() }, silent, began.Add(after)) {
+			got = e.BackupHost
 			do(ledger.Command{Entrust: &e})
 		}
 		if got != want {
@@ -45,31 +45,31 @@ func TestWhenAnotherKeeperIsChosenAndACopyIsDue(t *testing.T) {
 		}
 	}
 	deposit := func(d ledger.Deposit) {
-		d.Placement, d.Keeper = "p", l.NextStage(l.Placement("p").Backup)
+		d.Placement, d.BackupHost = "p", l.NextStage(l.Placement("p").Backup)
 		do(ledger.Command{Deposit: &d})
 	}
-	wantKeeper(0, "c")
+	wantBackupHost(0, "c")
 	deposit(ledger.Deposit{Copy: &ledger.Copy{Image: "sha256:aa"}})
 	wantDue(time.Minute)
 	do(ledger.Command{Observe: &ledger.Observe{Node: "c", Seen: l.Index()}}) // its image is gone
 	wantDue(15 * time.Minute)
 
 	silent["c"] = began
-	wantKeeper(KeeperPatience-time.Second, "no change")
-	wantKeeper(KeeperPatience, "d")
+	wantBackupHost(BackupHostPatience-time.Second, "no change")
+	wantBackupHost(BackupHostPatience, "d")
 	deposit(ledger.Deposit{Why: "full", Unfit: true})
-	wantKeeper(KeeperPatience, "")
-	wantKeeper(KeeperPatience, "no change")
+	wantBackupHost(BackupHostPatience, "")
+	wantBackupHost(BackupHostPatience, "no change")
 	if b := l.Placement("p").Backup; b.Failure.Why != "full" || b.Copy.Node != "c" {
 		t.Errorf("it is %+v", b)
 	}
 	delete(silent, "c")
 	wantDue(15 * time.Minute)
-	wantKeeper(15*time.Minute, "c")
+	wantBackupHost(15*time.Minute, "c")
 
 	do(ledger.Command{Reserve: &ledger.Reserve{Placement: "db", Name: "db", Candidates: []string{"c"}}})
 	if _, refusal := l.PlanContainerRestore("p", 0); refusal == nil || !strings.Contains(refusal.Message, "does not meet affinity:container!=db") {
 		t.Errorf("a restore beside db is refused with %v", refusal)
 	}
-	wantKeeper(15*time.Minute, "d")
+	wantBackupHost(15*time.Minute, "d")
 }

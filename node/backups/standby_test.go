@@ -33,15 +33,15 @@ func TestAStandbyMeetsTheRulesAndIsPreferablyInAnotherZoneAndWithoutAReplica(t *
 
 	silent := map[string]time.Time{}
 	plan := func() []ledger.Entrust {
-		return PlanKeepers(l, l.Subjects(), "a", func(node string) bool { return silent[node].IsZero() }, silent, now)
+		return PlanBackupHosts(l, l.Subjects(), "a", func(node string) bool { return silent[node].IsZero() }, silent, now)
 	}
 	for _, want := range []string{"e-best", "d-replica", "c-near"} {
 		list := plan()
-		if len(list) != 1 || list[0].Keeper != want {
+		if len(list) != 1 || list[0].BackupHost != want {
 			t.Fatalf("the changes are %+v, want %s", list, want)
 		}
 		do(ledger.Command{Entrust: &list[0]})
-		do(ledger.Command{Deposit: &ledger.Deposit{Placement: "p", Keeper: l.NextStage(l.Placement("p").Bare), Copy: &ledger.Copy{Image: "sha256:aa", Setup: "first"}}})
+		do(ledger.Command{Deposit: &ledger.Deposit{Placement: "p", BackupHost: l.NextStage(l.Placement("p").Bare), Copy: &ledger.Copy{Image: "sha256:aa", Setup: "first"}}})
 		if l.IsBackupDue(l.Placement("p"), now.Add(1000*time.Hour)) || findCalm(l, l.Subjects()).index == 0 || len(plan()) > 0 {
 			t.Errorf("at rest there is work for %+v", l.Placement("p").Bare)
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// A keeper spends a thousandth of its time on counting the files of a copy, but counts them at least once a day.
+	// A backup host spends a thousandth of its time on counting the files of a copy, but counts them at least once a day.
 	verifyShare = 1000
 	verifyEvery = 24 * time.Hour
 	// verifyBare is how often a bare copy is looked at. It is never a last copy, and there may be many.
@@ -64,7 +64,7 @@ func (n *Backups) recordLoss(c keptCopy, found error) error {
 		return nil
 	}
 	placement, volume := c.of.Keys()
-	command := ledger.Command{Verify: &ledger.Verify{Placement: placement, Volume: volume, Keeper: c.Keeper, Loss: loss}}
+	command := ledger.Command{Verify: &ledger.Verify{Placement: placement, Volume: volume, BackupHost: c.BackupHost, Loss: loss}}
 	if !ledger.See(n.Cfg.Log, (*ledger.Ledger).ChecksCopies) { // all that can be done is a new copy
 		if b := c.of.Copying(); n.Placement(placement) == nil || b.Asked != 0 || b.Failure != nil {
 			return nil

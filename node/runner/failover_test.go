@@ -39,8 +39,8 @@ func TestAStandbyDoesNotWatchAContainerThatWillNotRun(t *testing.T) {
 	do(ledger.Command{Reserve: &ledger.Reserve{Placement: "p", Name: "db", Candidates: []string{"dead"}, Failover: time.Minute, Backup: time.Hour}})
 	do(ledger.Command{Confirm: &ledger.Confirm{Placement: "p", Container: "c"}})
 	do(ledger.Command{ReportState: &ledger.ReportState{Placement: "p", Node: "dead", Container: "c", StateReport: ledger.StateReport{Runs: true, Setup: "first"}}})
-	do(ledger.Command{Entrust: &ledger.Entrust{Placement: "p", Node: "dead", Keeper: "here"}})
-	do(ledger.Command{Deposit: &ledger.Deposit{Placement: "p", Keeper: l.NextStage(l.Placement("p").Backup), Copy: &ledger.Copy{Setup: "first"}}})
+	do(ledger.Command{Entrust: &ledger.Entrust{Placement: "p", Node: "dead", BackupHost: "here"}})
+	do(ledger.Command{Deposit: &ledger.Deposit{Placement: "p", BackupHost: l.NextStage(l.Placement("p").Backup), Copy: &ledger.Copy{Setup: "first"}}})
 	do(ledger.Command{Remove: &ledger.Remove{Node: "dead"}})
 
 	n := &Runners{Host: &host.Host{Cfg: host.Config{ID: "here"}}}

@@ -37,7 +37,7 @@ func (b *bench) volumes(ctx context.Context, l *lab.Lab) error {
 		return err
 	}
 	m := b.newMover(c)
-	// The keeper of a backup is then the host to which the volume would move.
+	// The backup host of a backup is then the host to which the volume would move.
 	if err := m.ddocker(ctx, "node", "drain", c.agents[0].name); err != nil {
 		return err
 	}
@@ -205,18 +205,18 @@ func (m *mover) moveVolume(ctx context.Context) error {
 	return m.turnAround(ctx)
 }
 
-// backupCosts has the times of backups, the bytes of files that their keeper has received, and all that it has received.
+// backupCosts has the times of backups, the bytes of files that their backup host has received, and all that it has received.
 type backupCosts struct{ took, content, traffic sample }
 
-// backupEnd matches what a keeper logs after each backup.
+// backupEnd matches what a backup host logs after each backup.
 var backupEnd = regexp.MustCompile(`backup made.* received=(\d+)|backup failed.*`)
 
 // backUp asks for a backup of the volume, with a period or "now", and waits until the next target has made it.
 func (m *mover) backUp(ctx context.Context, when string, costs *backupCosts) error {
 	ctx, cancel := context.WithTimeout(ctx, movePatience)
 	defer cancel()
-	keeper := m.lab.Hosts()[slices.IndexFunc(m.lab.Hosts(), func(h *lab.Host) bool { return h.Name() == m.to })]
-	logged := len(keeper.AgentLog())
+	backupHost := m.lab.Hosts()[slices.IndexFunc(m.lab.Hosts(), func(h *lab.Host) bool { return h.Name() == m.to })]
+	logged := len(backupHost.AgentLog())
 	before, _, err := m.traffic(m.to)
 	if err != nil {
 		return err
@@ -227,7 +227,7 @@ func (m *mover) backUp(ctx context.Context, when string, costs *backupCosts) err
 			return err
 		}
 		return lab.Poll(ctx, func() error {
-			if end = backupEnd.FindStringSubmatch(keeper.AgentLog()[logged:]); end == nil {
+			if end = backupEnd.FindStringSubmatch(backupHost.AgentLog()[logged:]); end == nil {
 				return fmt.Errorf("%s has made no backup", m.to)
 			}
 			return nil

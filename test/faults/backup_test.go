@@ -17,7 +17,7 @@ import (
 	"ddocker/test/lab"
 )
 
-// TestABackupSurvivesEveryStep kills the keeper while it makes and removes a copy, and the old host when it comes back after
+// TestABackupSurvivesEveryStep kills the backup host while it makes and removes a copy, and the old host when it comes back after
 // the copy was started.
 func TestABackupSurvivesEveryStep(t *testing.T) {
 	t.Parallel()
@@ -26,22 +26,22 @@ func TestABackupSurvivesEveryStep(t *testing.T) {
 	v.Host(asked).DDocker(t, "backup", "nb", "24h")
 	for _, step := range []crash.Step{crash.BackupBegun, crash.BackupCopied} {
 		v.play(string(step), func() {
-			keeper := v.backUp()
+			backupHost := v.backUp()
 			v.change("echo " + string(step) + " >>/layer/steps")
-			v.crashKeeper(keeper, step, "now")
+			v.crashBackupHost(backupHost, step, "now")
 		})
 	}
 	for _, step := range []crash.Step{crash.RetireFound, crash.RetireStopped, crash.RetireRenamed} {
 		v.play(string(step), func() { v.replaceByCopy(step) })
 	}
 	v.play(string(crash.BackupDropping), func() {
-		v.crashKeeper(v.backUp(), crash.BackupDropping, "off")
+		v.crashBackupHost(v.backUp(), crash.BackupDropping, "off")
 		v.judged = time.Now() // a host that is cut off goes on running the container
 		v.checkOn(v.at)
 	})
 }
 
-// backUp renews the copy, and returns its keeper.
+// backUp renews the copy, and returns its backup host.
 func (v *traveller) backUp() int {
 	var is protocol.Backup
 	lab.Eventually(v.t, settled, func() error {
@@ -53,16 +53,16 @@ func (v *traveller) backUp() int {
 	return v.number(is.Host)
 }
 
-// crashKeeper types "ddocker backup nb" with a word, after which the keeper dies at the step and starts again.
-func (v *traveller) crashKeeper(keeper int, step crash.Step, word string) {
-	v.arm(keeper, step)
-	os.Remove(v.flag(keeper))
+// crashBackupHost types "ddocker backup nb" with a word, after which the backup host dies at the step and starts again.
+func (v *traveller) crashBackupHost(backupHost int, step crash.Step, word string) {
+	v.arm(backupHost, step)
+	os.Remove(v.flag(backupHost))
 	client := v.Host(v.at).Command(v.t.Context(), "ddocker", "backup", "nb", word)
 	if err := client.Start(); err != nil {
 		v.t.Fatal(err)
 	}
-	v.awaitDeath(keeper, step)
-	v.Host(keeper).StartAgent(v.t)
+	v.awaitDeath(backupHost, step)
+	v.Host(backupHost).StartAgent(v.t)
 	client.Wait() // it may have failed
 	v.whole(3)
 }
@@ -70,18 +70,18 @@ func (v *traveller) crashKeeper(keeper int, step crash.Step, word string) {
 // replaceByCopy cuts the container's host off and starts the copy. That host dies at the step when it is back.
 func (v *traveller) replaceByCopy(step crash.Step) {
 	v.change("echo " + string(step) + " >>/named/steps")
-	old, keeper := v.at, v.backUp()
+	old, backupHost := v.at, v.backUp()
 	v.docker(asked, "exec", "nb", "sh", "-c", "echo newer >/named/newer")
 	v.arm(old, step)
 	os.Remove(v.flag(old))
 	v.Host(old).Cut(v.t)
 	lab.Eventually(v.t, settled, func() error {
-		if got := v.Host(keeper).Run("ddocker", "start", "--from-backup", "nb"); got.Code != 0 {
+		if got := v.Host(backupHost).Run("ddocker", "start", "--from-backup", "nb"); got.Code != 0 {
 			return errors.New(got.Stderr)
 		}
 		return nil
 	})
-	v.at = keeper
+	v.at = backupHost
 	v.Host(old).Mend(v.t)
 	v.awaitDeath(old, step)
 	v.Host(old).StartAgent(v.t)

@@ -24,7 +24,7 @@ func TestBackupsAndVolumesOfAnOlderReleaseKeepWorking(t *testing.T) {
 	t.Setenv("DDOCKER_BIN", old)
 	l := lab.StartForTest(t, 3)
 	l.Cluster(t)
-	asked, keeper, holder := l.Host(1), l.Host(2), l.Host(3)
+	asked, backupHost, holder := l.Host(1), l.Host(2), l.Host(3)
 	asked.DDocker(t, "node", "drain", asked.Name())
 	for _, name := range []string{"early", "late", "renewed"} {
 		asked.DDocker(t, "run", "-d", "--init", "--name", name, "--label", "ddocker.node=h3", "--backup", "24h", "-v", name+":/data", "busybox", "sleep", "1d")
@@ -48,14 +48,14 @@ func TestBackupsAndVolumesOfAnOlderReleaseKeepWorking(t *testing.T) {
 	}
 	restore := func(name string) {
 		t.Helper()
-		wantSaid(keeper, name, "start", "--from-backup", name)
-		wantSaid(keeper, "layer\n"+name+"\n", "exec", name, "cat", "/file", "/data/file")
+		wantSaid(backupHost, name, "start", "--from-backup", name)
+		wantSaid(backupHost, "layer\n"+name+"\n", "exec", name, "cat", "/file", "/data/file")
 	}
 
-	upgradeHost(keeper)
-	wantSaid(keeper, "early\n", "cp", "--from-backup", "early:/data/file", "-")
-	wantSaid(keeper, "unverified", "backup", "renewed", "now") // from an old holder
-	checkVolumeStays(t, keeper)
+	upgradeHost(backupHost)
+	wantSaid(backupHost, "early\n", "cp", "--from-backup", "early:/data/file", "-")
+	wantSaid(backupHost, "unverified", "backup", "renewed", "now") // from an old holder
+	checkVolumeStays(t, backupHost)
 	holder.StopAgent(t)
 	restore("early")
 
@@ -67,9 +67,9 @@ func TestBackupsAndVolumesOfAnOlderReleaseKeepWorking(t *testing.T) {
 		}
 		return ""
 	})
-	checkVolumeMoves(t, keeper, old, current)
+	checkVolumeMoves(t, backupHost, old, current)
 	holder.StopAgent(t)
-	wantSaid(keeper, "unverified", "backup", "late")
+	wantSaid(backupHost, "unverified", "backup", "late")
 	restore("late")
 	t.Setenv("DDOCKER_BIN", old) // as a client
 	restore("renewed")

@@ -99,22 +99,22 @@ func (d *dockerFlags) ConfigFile() *configfile.ConfigFile {
 // Client returns a client that keeps a create. Completion uses it to list names.
 func (d *dockerFlags) Client() client.APIClient {
 	lists, _ := d.a.DockerClientOver(d.a.Transport()) // only options can make it fail
-	return requestKeeper{lists, d}
+	return requestBackupHost{lists, d}
 }
 
-// requestKeeper answers all that docker's create asks of a cluster.
-type requestKeeper struct {
+// requestBackupHost answers all that docker's create asks of a cluster.
+type requestBackupHost struct {
 	client.APIClient
 	flags *dockerFlags
 }
 
 // Ping returns the system for which paths are checked.
-func (requestKeeper) Ping(context.Context, client.PingOptions) (client.PingResult, error) {
+func (requestBackupHost) Ping(context.Context, client.PingOptions) (client.PingResult, error) {
 	return client.PingResult{OSType: "linux"}, nil
 }
 
 // ContainerCreate keeps the request, and ends docker's create with an error.
-func (k requestKeeper) ContainerCreate(_ context.Context, request client.ContainerCreateOptions) (client.ContainerCreateResult, error) {
+func (k requestBackupHost) ContainerCreate(_ context.Context, request client.ContainerCreateOptions) (client.ContainerCreateResult, error) {
 	k.flags.request = &request
 	return client.ContainerCreateResult{}, os.ErrClosed
 }
