@@ -110,7 +110,7 @@ func TestADrainHeedsACancelANewTimeAndItsEnd(t *testing.T) {
 			t.Helper()
 			time.Sleep(after)
 			if p := by.placement("nb"); p.IsMigrating() != want || p.Container != first || !slices.Contains(by.running(), "nb") {
-				t.Fatalf("%s: %+v, %+v, %+v", when, p.Migration, p.Migrated, p.Holdup)
+				t.Fatalf("%s: %+v, %+v, %+v", when, p.Migration, p.Migrated, p.DrainBlocker)
 			}
 		}
 		by.evacuate(from, 0)

@@ -20,7 +20,7 @@ func (o *mortal) queueFailovers(names ...string) map[string]string {
 	ids := map[string]string{}
 	for _, name := range names {
 		ids[name] = o.make(wanted{name: name, gpus: 1, labels: protocol.LabelJob + "=" + name})
-		o.wantGap(protectedWithin, name, ledger.GapNone)
+		o.wantBlocker(protectedWithin, name, ledger.FailoverBlockerNone)
 	}
 	for _, h := range o.others() {
 		o.entry.mustRun(wanted{name: "busy-" + h.name, on: h.name, gpus: 1})
@@ -34,7 +34,7 @@ func (o *mortal) queueFailovers(names ...string) map[string]string {
 // wantSame checks that a container, or a job's next attempt beside it, runs on the doomed machine, and that no other has its name.
 func (o *mortal) wantSame(name, id string) {
 	o.t.Helper()
-	o.wantGap(0, name, ledger.GapNone)
+	o.wantBlocker(0, name, ledger.FailoverBlockerNone)
 	p := o.entry.placement(name)
 	isNextAttempt := p.Job != nil && len(p.Was) > 0 && p.Was[len(p.Was)-1] == ledger.Instance{Node: p.Node, ID: id}
 	if o.runsOn(name) != o.doomed.name || p.Container != id && !isNextAttempt {
@@ -95,7 +95,7 @@ func TestAServiceThatWasStoppedOnItsCutOffHostStaysDownAfterAReboot(t *testing.T
 		for _, h := range o.others() {
 			o.entry.mustRun(wanted{name: "busy-" + h.name, on: h.name, gpus: 1})
 		}
-		o.wantGap(protectedWithin, "web", ledger.GapNone)
+		o.wantBlocker(protectedWithin, "web", ledger.FailoverBlockerNone)
 		o.split(o.doomed)
 		o.wantNoSuccessor(neverAfter, "web")
 		o.doomed.stop()
@@ -181,14 +181,14 @@ func TestAfterAQuickRebootAJobUsesNoRetryAndARestartPolicyWorks(t *testing.T) {
 		o.make(wanted{name: "train", labels: protocol.LabelJob + "=train&" + protocol.LabelJob + ".retries=1"})
 		o.protect(wanted{name: "web"})
 		o.must(o.entry.docker().ContainerUpdate(o.soon(), "web", container.UpdateConfig{RestartPolicy: container.RestartPolicy{Name: "always"}}))
-		o.wantGap(protectedWithin, "train", ledger.GapNone)
+		o.wantBlocker(protectedWithin, "train", ledger.FailoverBlockerNone)
 
 		o.doomed.stop()
 		o.doomed.twin.Reboot()
 		o.doomed.start()
 		time.Sleep(neverAfter)
 		for _, name := range []string{"train", "web"} {
-			if o.wantGap(0, name, ledger.GapNone); o.runsOn(name) != o.doomed.name {
+			if o.wantBlocker(0, name, ledger.FailoverBlockerNone); o.runsOn(name) != o.doomed.name {
 				t.Errorf("%s runs on %q", name, o.runsOn(name))
 			}
 		}

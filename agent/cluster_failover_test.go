@@ -75,7 +75,7 @@ func (o *mortal) protect(want wanted) string {
 func (o *mortal) startProtected(name string) {
 	o.t.Helper()
 	o.check(o.entry.docker().ContainerStart(o.soon(), name, container.StartOptions{}))
-	if o.wantGap(protectedWithin, name, ledger.GapNone); o.runsOn(name) != o.doomed.name {
+	if o.wantBlocker(protectedWithin, name, ledger.FailoverBlockerNone); o.runsOn(name) != o.doomed.name {
 		o.t.Fatalf("%s runs on %q", name, o.runsOn(name))
 	}
 }
@@ -86,10 +86,10 @@ func (o *mortal) protection(name string) (is ledger.Protection) {
 	return is
 }
 
-func (o *mortal) wantGap(after time.Duration, name string, want ledger.Gap) {
+func (o *mortal) wantBlocker(after time.Duration, name string, want ledger.FailoverBlocker) {
 	o.t.Helper()
-	if time.Sleep(after); o.protection(name).Gap != want {
-		o.t.Fatalf("after %v %s has %+v, want the gap %q", after, name, o.protection(name), want)
+	if time.Sleep(after); o.protection(name).Blocker != want {
+		o.t.Fatalf("after %v %s has %+v, want the blocker %q", after, name, o.protection(name), want)
 	}
 }
 
@@ -166,7 +166,7 @@ func TestAServiceFailsOverWithAllThatIsItsOwnAndNothingMovesBack(t *testing.T) {
 				o.must(docker.ContainerUpdate(o.soon(), "web", container.UpdateConfig{RestartPolicy: container.RestartPolicy{Name: "always"}}))
 				o.entry.mustCreateNetwork("back", network.CreateOptions{})
 				o.check(docker.NetworkConnect(o.soon(), "back", "web", nil))
-				o.wantGap(protectedWithin, "web", ledger.GapNone)
+				o.wantBlocker(protectedWithin, "web", ledger.FailoverBlockerNone)
 				was := o.entry.placement("web")
 				if err := o.entry.ask(http.MethodGet, protocol.FillPath(protocol.PathRestoreContainer, "web"), nil); err == nil || strings.Contains(string(o.entry.save()), "sesame") {
 					t.Errorf("the copy is offered as a backup, or the log has the secret: %v", err)
@@ -185,7 +185,7 @@ func TestAServiceFailsOverWithAllThatIsItsOwnAndNothingMovesBack(t *testing.T) {
 				} else if front.IPAMConfig.IPv4Address != was.Endpoint("front").Addresses[0].String() || !slices.Contains(front.Aliases, "all") {
 					t.Errorf("on its network it is %+v, and was %+v", front, was.Endpoints)
 				}
-				o.wantGap(protectedWithin, "web", ledger.GapNone)
+				o.wantBlocker(protectedWithin, "web", ledger.FailoverBlockerNone)
 
 				o.net.Heal()
 				if time.Sleep(neverAfter); o.runsOn("web") != on.name || o.runsOn("web-on-"+o.doomed.name) != "" {
@@ -263,7 +263,7 @@ func (o *mortal) fillStandby(name string) *member {
 func TestAJobFailsOverToAHostWithCapacityAndNeverSeemsToEnd(t *testing.T) {
 	withMortal(t, false, func(t *testing.T, o *mortal) {
 		o.make(wanted{name: "train", gpus: 1, labels: protocol.LabelJob + "=train&" + protocol.LabelJob + ".retries=1"})
-		o.wantGap(protectedWithin, "train", ledger.GapNone)
+		o.wantBlocker(protectedWithin, "train", ledger.FailoverBlockerNone)
 		o.entry.submit("report", 0, "after=train")
 		free := o.fillStandby("train")
 
@@ -313,26 +313,26 @@ func TestAContainerWithABackupFailsOverOnlyToCapacity(t *testing.T) {
 
 		o.split(o.doomed)
 		o.wantNoSuccessor(neverAfter, "db")
-		o.wantGap(0, "db", ledger.GapNoCapacity)
+		o.wantBlocker(0, "db", ledger.FailoverBlockerNoCapacity)
 		o.check(o.entry.docker().ContainerRemove(o.soon(), "other", container.RemoveOptions{Force: true}))
 		on, in := o.wantSuccessor(3*time.Second, "db")
 		if text, err := os.ReadFile(o.file(on, in.ID, "/data")); on != standby || string(text) != "rows" {
 			t.Errorf("db has %q on %s: %v", text, on.name, err)
 		}
-		o.wantGap(2*time.Second, "db", ledger.GapNone)
+		o.wantBlocker(2*time.Second, "db", ledger.FailoverBlockerNone)
 		o.check(o.entry.ask(http.MethodDelete, protocol.FillPath(protocol.PathBackup, "db"), nil))
-		o.wantGap(2*time.Second, "db", ledger.GapVolume)
+		o.wantBlocker(2*time.Second, "db", ledger.FailoverBlockerVolume)
 	})
 }
 
 func TestAStandbyIsReplacedSoonAndTakesOverFromARemovedHost(t *testing.T) {
 	withMortal(t, false, func(t *testing.T, o *mortal) {
 		o.make(wanted{name: "web", labels: protocol.LabelJob + "=web"})
-		o.wantGap(protectedWithin, "web", ledger.GapNone)
+		o.wantBlocker(protectedWithin, "web", ledger.FailoverBlockerNone)
 		first, second := o.standby("web")
 		wantStandby := func(after time.Duration, want *member) {
 			t.Helper()
-			if o.wantGap(after, "web", ledger.GapNone); o.protection("web").Standby != want.inside().ID.NodeID() {
+			if o.wantBlocker(after, "web", ledger.FailoverBlockerNone); o.protection("web").Standby != want.inside().ID.NodeID() {
 				t.Fatalf("after %v it is %+v, want %s", after, o.protection("web"), want.name)
 			}
 		}
@@ -405,7 +405,7 @@ func TestAStopOrRemovalWinsAtAnyMomentOfAFailover(t *testing.T) {
 			o.make(wanted{name: names[i]})
 			o.check(o.entry.docker().ContainerStart(o.soon(), names[i], container.StartOptions{}))
 		}
-		o.wantGap(protectedWithin, names[23], ledger.GapNone)
+		o.wantBlocker(protectedWithin, names[23], ledger.FailoverBlockerNone)
 		for _, h := range o.others() {
 			h.twin.SetLatency("create", time.Second/2)
 		}

@@ -185,14 +185,14 @@ func TestAnOutgrownContainerDoesNotFailOver(t *testing.T) {
 	inShareCluster(t, 3, func(t *testing.T, w *world, h *member) {
 		h.mustRun(wanted{name: "good", gpus: 1, share: 2, on: "n3"})
 		id := h.mustRun(wanted{name: "big", gpus: 1, share: 2, on: "=~n3", labels: protocol.LabelFailover + "=10s"})
-		gap := func() ledger.Gap {
-			return ledger.See(h.inside().Log, func(l *ledger.Ledger) ledger.Gap { return l.GapOfState(l.PlacementOf(id)) })
+		blocker := func() ledger.FailoverBlocker {
+			return ledger.See(h.inside().Log, func(l *ledger.Ledger) ledger.FailoverBlocker { return l.BlockerOfState(l.PlacementOf(id)) })
 		}
-		w.eventually("it would fail over", func() bool { return gap() == ledger.GapNone })
+		w.eventually("it would fail over", func() bool { return blocker() == ledger.FailoverBlockerNone })
 		w.hosts[2].useGPU(map[string]int{id: 3})
 		h.wantRunningAfter(8*time.Second, "good")
-		if gap() != ledger.GapEnded {
-			t.Errorf("its gap is %v", gap())
+		if blocker() != ledger.FailoverBlockerEnded {
+			t.Errorf("its blocker is %v", blocker())
 		}
 	})
 }

@@ -33,7 +33,7 @@ func TestAFailoverWaitsWhileTheOwnerLacksARight(t *testing.T) {
 			t.Errorf("the failover is %+v", is)
 		}
 		o.split(o.doomed)
-		if o.wantGap(neverAfter, "web", ledger.GapForbidden); len(o.entry.placement("web").Failovers) > 0 {
+		if o.wantBlocker(neverAfter, "web", ledger.FailoverBlockerForbidden); len(o.entry.placement("web").Failovers) > 0 {
 			t.Fatal("a failover was tried")
 		}
 		o.check(o.entry.configure(o.soon(), allowed))

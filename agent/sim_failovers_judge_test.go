@@ -117,7 +117,7 @@ func (g *siege) isQueued(w *ward) (queued bool) {
 func (g *siege) explain(w *ward) (why string) {
 	g.viewPlacement(w, func(l *ledger.Ledger, p *ledger.Placement) {
 		is := l.ProtectionOf(p, time.Now())
-		why = fmt.Sprintf("gap %q %s %s", is.Gap, is.Detail, p.Why)
+		why = fmt.Sprintf("gap %q %s %s", is.Blocker, is.Detail, p.Why)
 	})
 	return why
 }

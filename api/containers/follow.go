@@ -92,7 +92,7 @@ func (a *Containers) chooseFollowers(ctx context.Context, o *Order, may func(fle
 		}
 	})
 	slices.Sort(nodes)
-	r.Follow, r.Barred = namesIn(followers), a.FindHostsWithoutSpace(ctx, nodes, followers)
+	r.Follow, r.Excluded = namesIn(followers), a.FindHostsWithoutSpace(ctx, nodes, followers)
 	r.InUse = slices.ContainsFunc(followers, func(v fleet.Verdict) bool { return len(v.Running) > 0 })
 	r.Request.Prefer = slices.Clone(o.following.prefer)
 	cost := func(node string) int64 {

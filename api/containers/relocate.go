@@ -91,8 +91,8 @@ func (a *Containers) shift(ctx, life context.Context, group []*ledger.Placement,
 	beside := o.Reserve
 	beside.Request, beside.Spread, beside.Endpoints = next.wants(), false, nil
 	move := &ledger.Move{Beside: &beside, Candidates: a.findHostFor(mates, others, &beside.Request), Follow: namesIn(carried)}
-	barred := a.FindHostsWithoutSpace(ctx, move.Candidates, carried)
-	move.Candidates = slices.DeleteFunc(move.Candidates, func(node string) bool { return barred[node] != "" || o.Reserve.Barred[node] != "" })
+	excluded := a.FindHostsWithoutSpace(ctx, move.Candidates, carried)
+	move.Candidates = slices.DeleteFunc(move.Candidates, func(node string) bool { return excluded[node] != "" || o.Reserve.Excluded[node] != "" })
 	for _, p := range group {
 		move.Placements = append(move.Placements, p.ID)
 	}

@@ -127,13 +127,13 @@ func describeQuota(l *ledger.Ledger, p *ledger.Placement) string {
 	keepsGPUs := l.NeverPreempted(p) && len(p.Grant.GPUs) > 0
 	isOver := quotas.IsOverQuota(p) || (keepsGPUs && overQuota)
 	switch {
-	case p.Waits() && l.Gate().Bar(p) == ledger.BarLimit:
+	case p.Waits() && l.Gate().Blocker(p) == ledger.QueueBlockerLimit:
 		return l.Gate().CheckHardLimit(p).Message
 	case p.Spare && p.AutoRemove:
 		return "this container will not be preempted despite --spare: with --rm, a stop would delete its files"
 	case p.Spare && l.IsComposed(p):
 		return "this container will not be preempted despite --spare: it is part of a compose project"
-	case p.Spare, p.Waits() && (quotas.Covers(p) || p.Gang() == nil && l.Gate().Bar(p) != ledger.BarNone), !p.Waits() && !isOver:
+	case p.Spare, p.Waits() && (quotas.Covers(p) || p.Gang() == nil && l.Gate().Blocker(p) != ledger.QueueBlockerNone), !p.Waits() && !isOver:
 		return ""
 	}
 	head := fmt.Sprintf("%s's GPU quota is used up (%s of %s allocated)", p.CountsFor(), has, quota)

@@ -43,9 +43,9 @@ func findPhase(p *ledger.Placement, running map[string]bool) phase {
 // resident is a container of the drained host.
 type resident struct {
 	*ledger.Placement
-	phase  phase
-	holdup *ledger.Holdup // of this round; may be nil
-	last   attempt
+	phase   phase
+	blocker *ledger.DrainBlocker // of this round; may be nil
+	last    attempt
 }
 
 // verb is what is done with a resident.
@@ -87,7 +87,7 @@ func plan(e *ledger.Evacuation, residents []resident, now time.Time) (tasks []ta
 	for _, r := range residents {
 		t := task{r.Placement, verbMove, r.phase == phaseRunning, now}
 		switch {
-		case r.IsMigrating(), r.phase == phaseChanging, r.holdup.IsGivenUp():
+		case r.IsMigrating(), r.phase == phaseChanging, r.blocker.IsGivenUp():
 			continue
 		case !t.runs, e.IsDue(now):
 		case isNear && r.last.runs: // it has been examined, so its owner has a notice
@@ -107,7 +107,7 @@ func (r *resident) findNextTry(t task) (at time.Time) {
 	if r.last.verb == t.verb && r.last.runs == t.runs {
 		at = r.last.at.Add(pauseAfter(r.last.count))
 	}
-	if h := r.holdup; h != nil && h.Kind == ledger.HoldupFailed && h.At.Add(pauseAfter(h.Failures)).After(at) {
+	if h := r.blocker; h != nil && h.Kind == ledger.DrainBlockerFailed && h.At.Add(pauseAfter(h.Failures)).After(at) {
 		at = h.At.Add(pauseAfter(h.Failures))
 	}
 	return at
@@ -126,17 +126,17 @@ func isParked(p *ledger.Placement, e *ledger.Evacuation, now time.Time) bool {
 	return fleet.IsCopiedAhead(p, e, now) && p.Migration.Stage == ledger.MigrationCopied
 }
 
-// judge returns the holdup that follows from a task's outcome, or "" if there is none.
-func judge(e *ledger.Evacuation, t task, err error) ledger.HoldupKind {
+// judge returns the blocker that follows from a task's outcome, or "" if there is none.
+func judge(e *ledger.Evacuation, t task, err error) ledger.DrainBlockerKind {
 	refusal := ledger.RefusalIn(err)
 	status, _ := errors.AsType[*wire.StatusError](err)
 	switch {
 	case err == nil && t.verb != verbExamine:
 		return ""
 	case err == nil, t.runs && e.Due.IsZero() && refusal != nil && refusal.Prospect == ledger.Later: // once it rests, it needs no capacity
-		return ledger.HoldupRuns
+		return ledger.DrainBlockerRuns
 	case refusal != nil && refusal.Code == ledger.Full, status != nil && status.Kind == protocol.KindTied:
-		return ledger.HoldupRefused
+		return ledger.DrainBlockerRefused
 	}
-	return ledger.HoldupFailed
+	return ledger.DrainBlockerFailed
 }

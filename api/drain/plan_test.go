@@ -16,8 +16,8 @@ func TestPlan(t *testing.T) {
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	ago := func(d time.Duration) time.Time { return now.Add(-d) }
 	examined := func(bytes int64) attempt { return attempt{verbExamine, true, ago(time.Second), 1, bytes} }
-	failed := func(n int, since time.Duration) *ledger.Holdup {
-		return &ledger.Holdup{Kind: ledger.HoldupFailed, Failures: n, At: ago(since)}
+	failed := func(n int, since time.Duration) *ledger.DrainBlocker {
+		return &ledger.DrainBlocker{Kind: ledger.DrainBlockerFailed, Failures: n, At: ago(since)}
 	}
 	const never = -1
 	for name, c := range map[string]struct {
@@ -42,10 +42,10 @@ func TestPlan(t *testing.T) {
 		"refused once":                 {0, resident{last: attempt{verbMove, false, ago(10 * time.Second), 1, 0}}, verbMove},
 		"refused twice":                {0, resident{last: attempt{verbMove, false, ago(29 * time.Second), 2, 0}}, verbNone},
 		"refused for days":             {0, resident{last: attempt{verbMove, false, ago(longestPause), 999, 0}}, verbMove},
-		"failed before a restart":      {0, resident{holdup: failed(3, 89*time.Second)}, verbNone},
-		"failed a while ago":           {0, resident{holdup: failed(3, 90*time.Second)}, verbMove},
-		"keeps failing":                {0, resident{holdup: failed(ledger.MaxEvacuationTries, time.Hour)}, verbNone},
-		"cancelled":                    {0, resident{holdup: &ledger.Holdup{Kind: ledger.HoldupCancelled}}, verbNone},
+		"failed before a restart":      {0, resident{blocker: failed(3, 89*time.Second)}, verbNone},
+		"failed a while ago":           {0, resident{blocker: failed(3, 90*time.Second)}, verbMove},
+		"keeps failing":                {0, resident{blocker: failed(ledger.MaxEvacuationTries, time.Hour)}, verbNone},
+		"cancelled":                    {0, resident{blocker: &ledger.DrainBlocker{Kind: ledger.DrainBlockerCancelled}}, verbNone},
 	} {
 		e, got := &ledger.Evacuation{}, verbNone
 		if c.left != never {
@@ -91,16 +91,16 @@ func TestJudge(t *testing.T) {
 		e    *ledger.Evacuation
 		t    task
 		err  error
-		want ledger.HoldupKind
+		want ledger.DrainBlockerKind
 	}{
 		{open, move, nil, ""},
-		{open, examine, nil, ledger.HoldupRuns},
-		{open, examine, full, ledger.HoldupRuns},
-		{timed, examine, full, ledger.HoldupRefused},
-		{open, examine, tied, ledger.HoldupRefused},
-		{open, move, full, ledger.HoldupRefused},
-		{open, move, &ledger.Refusal{Code: ledger.Conflict}, ledger.HoldupFailed},
-		{open, move, errors.New("no answer"), ledger.HoldupFailed},
+		{open, examine, nil, ledger.DrainBlockerRuns},
+		{open, examine, full, ledger.DrainBlockerRuns},
+		{timed, examine, full, ledger.DrainBlockerRefused},
+		{open, examine, tied, ledger.DrainBlockerRefused},
+		{open, move, full, ledger.DrainBlockerRefused},
+		{open, move, &ledger.Refusal{Code: ledger.Conflict}, ledger.DrainBlockerFailed},
+		{open, move, errors.New("no answer"), ledger.DrainBlockerFailed},
 	} {
 		if got := judge(c.e, c.t, c.err); got != c.want {
 			t.Errorf("%d: got %q, want %q", i, got, c.want)

@@ -170,7 +170,7 @@ func listEvacuees(l *ledger.Ledger, n *ledger.Node, running map[string]bool, now
 					one.To = to.Name
 				}
 			case node == n.Node:
-				one.State, one.Why = describeHoldup(l.HoldupOf(p).In(n.Evacuation))
+				one.State, one.Why = describeBlocker(l.DrainBlockerOf(p).In(n.Evacuation))
 				one.Old = p.Displaced && (p.Rests() || findPhase(p, running) == phaseStopped)
 			case m == nil || m.ID < n.Evacuation.ID || m.From != n.Name || m.Why != "":
 				continue
@@ -193,13 +193,13 @@ func listEvacuees(l *ledger.Ledger, n *ledger.Node, running map[string]bool, now
 	return list, resumed
 }
 
-func describeHoldup(h *ledger.Holdup) (protocol.EvacueeState, string) {
+func describeBlocker(h *ledger.DrainBlocker) (protocol.EvacueeState, string) {
 	switch {
 	case h == nil:
 		return protocol.EvacueeNext, ""
 	case h.Stays():
 		return protocol.EvacueeStays, h.Why.String()
-	case h.Kind == ledger.HoldupFailed:
+	case h.Kind == ledger.DrainBlockerFailed:
 		return protocol.EvacueeRetried, h.Why.String()
 	}
 	return protocol.EvacueeRuns, ""

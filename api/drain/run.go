@@ -102,7 +102,7 @@ func (r *round) run(ctx context.Context) {
 func (r *round) listResidents(ctx context.Context) (list []resident) {
 	r.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, p := range l.Placed(r.Cfg.Self) {
-			list = append(list, resident{Placement: p, holdup: l.HoldupOf(p).In(r.order), last: r.attempts[p.ID]})
+			list = append(list, resident{Placement: p, blocker: l.DrainBlockerOf(p).In(r.order), last: r.attempts[p.ID]})
 		}
 	})
 	var running map[string]bool
@@ -186,13 +186,13 @@ func (r *round) do(ctx context.Context, t task) outcome {
 	found := ledger.Detain{Placement: t.ID, Node: r.Cfg.Self, Round: r.order.Round, Kind: judge(r.order, t, err)}
 	isNews := false
 	r.Cfg.Log.View(func(l *ledger.Ledger) {
-		if refusal := ledger.RefusalIn(err); found.Kind != ledger.HoldupRuns && refusal != nil && refusal.Sentence != nil {
+		if refusal := ledger.RefusalIn(err); found.Kind != ledger.DrainBlockerRuns && refusal != nil && refusal.Sentence != nil {
 			found.Why = refusal.Sentence
-		} else if found.Kind != ledger.HoldupRuns && err != nil {
+		} else if found.Kind != ledger.DrainBlockerRuns && err != nil {
 			found.Why = fleet.ParseSentence(l, err.Error())
 		}
 		isOutdated := err != nil && l.Placement(t.ID) != t.Placement
-		isNews = found.Kind != "" && !isKnown(l.HoldupOf(t.Placement).In(r.order), &found) && !isOutdated
+		isNews = found.Kind != "" && !isKnown(l.DrainBlockerOf(t.Placement).In(r.order), &found) && !isOutdated
 	})
 	if isNews && ctx.Err() == nil {
 		if _, err := r.Decide(ctx, ledger.Command{Detain: &found}); err != nil && ctx.Err() == nil {
@@ -202,9 +202,9 @@ func (r *round) do(ctx context.Context, t task) outcome {
 	return outcome{t, bytes}
 }
 
-// isKnown reports whether a holdup, which may be nil, says what was found. Each failure counts.
-func isKnown(h *ledger.Holdup, found *ledger.Detain) bool {
-	return h != nil && h.Kind == found.Kind && found.Kind != ledger.HoldupFailed && slices.Equal(h.Why, found.Why)
+// isKnown reports whether a blocker, which may be nil, says what was found. Each failure counts.
+func isKnown(h *ledger.DrainBlocker, found *ledger.Detain) bool {
+	return h != nil && h.Kind == found.Kind && found.Kind != ledger.DrainBlockerFailed && slices.Equal(h.Why, found.Why)
 }
 
 // begin plans a container's move, and begins it unless the task only examines it. It returns how much travels.

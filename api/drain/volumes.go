@@ -46,8 +46,8 @@ func (r *round) moveVolumes(ctx context.Context) {
 	}
 	for {
 		for _, o := range ledger.See(r.Cfg.Log, func(l *ledger.Ledger) []*ledger.Object { return listIdle(l, r.Cfg.Self) }) {
-			volume := resident{holdup: o.Holdup.In(r.order), last: attempts[o.Name]}
-			if volume.holdup.IsGivenUp() || time.Now().Before(volume.findNextTry(task{verb: verbMove})) {
+			volume := resident{blocker: o.DrainBlocker.In(r.order), last: attempts[o.Name]}
+			if volume.blocker.IsGivenUp() || time.Now().Before(volume.findNextTry(task{verb: verbMove})) {
 				continue
 			}
 			for ledger.See(r.Cfg.Log, isBusy) {
@@ -86,14 +86,14 @@ func (r *round) detainVolume(ctx context.Context, o *ledger.Object, err error) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	found := ledger.Detain{Volume: o.Name, Node: r.Cfg.Self, Round: r.order.Round, Kind: ledger.HoldupFailed}
+	found := ledger.Detain{Volume: o.Name, Node: r.Cfg.Self, Round: r.order.Round, Kind: ledger.DrainBlockerFailed}
 	if status, _ := errors.AsType[*wire.StatusError](err); status != nil && status.Kind == protocol.KindTied {
-		found.Kind = ledger.HoldupTied
+		found.Kind = ledger.DrainBlockerTied
 	} else if ledger.RefusalIn(err) != nil {
-		found.Kind = ledger.HoldupRefused
+		found.Kind = ledger.DrainBlockerRefused
 	}
 	found.Why = ledger.See(r.Cfg.Log, func(l *ledger.Ledger) ledger.Sentence { return fleet.ParseSentence(l, err.Error()) })
-	if isKnown(o.Holdup.In(r.order), &found) {
+	if isKnown(o.DrainBlocker.In(r.order), &found) {
 		return
 	}
 	if _, err := r.Decide(ctx, ledger.Command{Detain: &found}); err != nil && ctx.Err() == nil {
@@ -108,8 +108,8 @@ func listMovingVolumes(l *ledger.Ledger, n *ledger.Node) (list []protocol.Evacue
 		list = append(list, protocol.Evacuee{Name: string(called.Of(o.Name)), User: o.Owner, State: state, To: to, Why: why})
 	}
 	for _, o := range listIdle(l, n.Node) {
-		if h := o.Holdup.In(n.Evacuation); h == nil || h.Kind != ledger.HoldupTied {
-			state, why := describeHoldup(h)
+		if h := o.DrainBlocker.In(n.Evacuation); h == nil || h.Kind != ledger.DrainBlockerTied {
+			state, why := describeBlocker(h)
 			add(o, state, "", why)
 		}
 	}

@@ -210,7 +210,7 @@ func (a *Fleet) examine(ctx context.Context, o *ledger.Object, limit int64, pati
 func (a *Fleet) FindHostsWithoutSpace(ctx context.Context, nodes []string, volumes []Verdict) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, lookPatience)
 	defer cancel()
-	barred := map[string]string{}
+	excluded := map[string]string{}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for _, node := range nodes {
@@ -222,12 +222,12 @@ func (a *Fleet) FindHostsWithoutSpace(ctx context.Context, nodes []string, volum
 			if err := a.Cfg.Files.CheckSpaceOn(ctx, node, size); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
-				barred[node] = fmt.Sprintf("it cannot take volume %s (%s)", strings.Join(names, ", "), strings.TrimPrefix(err.Error(), a.Hosts.Name(node)+": "))
+				excluded[node] = fmt.Sprintf("it cannot take volume %s (%s)", strings.Join(names, ", "), strings.TrimPrefix(err.Error(), a.Hosts.Name(node)+": "))
 			}
 		})
 	}
 	asking.Wait()
-	return barred
+	return excluded
 }
 
 // SumTravel returns the size and the names of those volumes that would have to be copied to the node.

@@ -76,7 +76,7 @@ func (r *round) decide(node string) {
 		if p.Job != nil {
 			k.job = p.Job.Name
 		}
-		if seen[k]++; seen[k] > window || gate.Bar(p) == ledger.BarAfter {
+		if seen[k]++; seen[k] > window || gate.Blocker(p) == ledger.QueueBlockerAfter {
 			r.setFollows(p, nil)
 		} else if p.IsMade() {
 			r.decideWaiter(p)

@@ -60,8 +60,8 @@ type planner struct {
 	staying []fleet.Verdict
 	bound   *fleet.Verdict
 
-	// Ties keep the container on its host. Bars forbid another size there, too. Each has its way out.
-	ties, bars []string
+	// Ties keep the container on its host. Blockers forbid another size there, too. Each has its way out.
+	ties, blockers []string
 	// unshared are the mounted paths that are on no network file system, and tie nothing.
 	unshared []string
 	// passed says why hosts are no candidates, besides what the ledger says.
@@ -100,8 +100,8 @@ func (a *Moves) PlanMove(ctx context.Context, placement string, by fleet.Caller,
 		return nil, err
 	}
 	switch {
-	case len(m.bars) > 0:
-		return nil, refuseTied(m.Name, "cannot be moved", m.nameVolumes(slices.Concat(m.bars, m.ties)))
+	case len(m.blockers) > 0:
+		return nil, refuseTied(m.Name, "cannot be moved", m.nameVolumes(slices.Concat(m.blockers, m.ties)))
 	case len(m.ties) > 0 && (!resized || target != ""):
 		return nil, refuseTied(m.Name, "cannot move away from host "+m.From, m.nameVolumes(m.ties))
 	case len(m.ties) > 0:

@@ -50,29 +50,29 @@ func (m *planner) addTie(format string, args ...any) {
 	}
 }
 
-func (m *planner) addBar(format string, args ...any) {
-	m.bars = append(m.bars, fmt.Sprintf(format, args...))
+func (m *planner) addBlocker(format string, args ...any) {
+	m.blockers = append(m.blockers, fmt.Sprintf(format, args...))
 }
 
 // findObstacles finds what forbids the move. If the container may leave, it also finds what keeps it on its host, which
 // volumes travel, and which hosts have its paths.
 func (m *planner) findObstacles(ctx context.Context, leaves bool) error {
 	if m.p.Gang() != nil {
-		m.addBar(`it is a member of job %s, which runs on several hosts at once (fetch its results and remove the job; submit it again if it has not finished)`, m.p.Job.Name)
+		m.addBlocker(`it is a member of job %s, which runs on several hosts at once (fetch its results and remove the job; submit it again if it has not finished)`, m.p.Job.Name)
 		return nil
 	}
 	if m.p.Displaced {
-		m.addBar(`it was given up or replaced (save its files with "ddocker cp %s:PATH .")`, m.Name)
+		m.addBlocker(`it was given up or replaced (save its files with "ddocker cp %s:PATH .")`, m.Name)
 		return nil
 	}
 	if why := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) string { return l.WhyForbidden(m.p) }); why != "" {
-		m.addBar(`%s (an admin can change that setting, or take the container over with "ddocker chown")`, why)
+		m.addBlocker(`%s (an admin can change that setting, or take the container over with "ddocker chown")`, why)
 	}
 	neighbours, err := m.listNeighbours(ctx)
 	if err != nil {
 		return err
 	}
-	if err := m.findBars(ctx, neighbours); err != nil || !leaves {
+	if err := m.findBlockers(ctx, neighbours); err != nil || !leaves {
 		return err
 	}
 	if err := m.examineTies(ctx); err != nil {
@@ -83,7 +83,7 @@ func (m *planner) findObstacles(ctx context.Context, leaves bool) error {
 	if err := errors.Join(m.examineVolumes(ctx, neighbours), m.examineRights()); err != nil {
 		return err
 	}
-	if len(m.bars)+len(m.ties) == 0 {
+	if len(m.blockers)+len(m.ties) == 0 {
 		m.examineStaying(ctx)
 	}
 	if err := m.examineMountPoints(ctx); err != nil {
@@ -95,29 +95,29 @@ func (m *planner) findObstacles(ctx context.Context, leaves bool) error {
 	return nil
 }
 
-// findBars finds the reasons why the container cannot be recreated anywhere.
-func (m *planner) findBars(ctx context.Context, neighbours []container.Summary) error {
+// findBlockers finds the reasons why the container cannot be recreated anywhere.
+func (m *planner) findBlockers(ctx context.Context, neighbours []container.Summary) error {
 	switch state := &m.inspection.State; {
 	case state.Running && m.spec.HostConfig.AutoRemove:
-		m.addBar(`it runs with --rm, so stopping it would delete its files (let it finish, or save it with "ddocker commit")`)
+		m.addBlocker(`it runs with --rm, so stopping it would delete its files (let it finish, or save it with "ddocker commit")`)
 	case state.Paused:
-		m.addBar(`it is paused, and its memory cannot be moved (run "ddocker unpause %[1]s" or "ddocker stop %[1]s" first)`, m.Name)
+		m.addBlocker(`it is paused, and its memory cannot be moved (run "ddocker unpause %[1]s" or "ddocker stop %[1]s" first)`, m.Name)
 	case state.Running && m.p.Rests():
-		m.addBar(`it was started with plain docker, so the cluster has allocated no resources to it (run "ddocker stop %s" first)`, m.Name)
+		m.addBlocker(`it was started with plain docker, so the cluster has allocated no resources to it (run "ddocker stop %s" first)`, m.Name)
 	case state.Dead || state.Status == container.StateRemoving:
-		m.addBar("it is being removed")
+		m.addBlocker("it is being removed")
 	}
 	if (m.Running || m.asked.Start || m.asked.Wait) && m.IsStartRefused(ctx, m.p.Node, m.p.Container) {
-		m.addBar(`it would not start again because of a mount, network or volume (see "ddocker why %s")`, m.Name)
+		m.addBlocker(`it would not start again because of a mount, network or volume (see "ddocker why %s")`, m.Name)
 	}
 	if _, err := m.askSource(ctx, "/images/"+m.inspection.Image+"/json"); isMissing(err) {
-		m.addBar(`its image %s does not exist any more ("ddocker export %s | ddocker import - IMAGE" saves its files)`, m.p.Image, m.Name)
+		m.addBlocker(`its image %s does not exist any more ("ddocker export %s | ddocker import - IMAGE" saves its files)`, m.p.Image, m.Name)
 	} else if err != nil {
 		return err
 	}
 	followers, err := m.findFollowers(ctx, neighbours)
 	for _, name := range followers {
-		m.addBar("%s shares a namespace, volumes or a link with it (recreate both, or leave them where they are)", name)
+		m.addBlocker("%s shares a namespace, volumes or a link with it (recreate both, or leave them where they are)", name)
 	}
 	return err
 }
@@ -340,7 +340,7 @@ func mayFollow(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object) bool {
 
 // examineMountPoints finds the file systems that the host has mounted inside the volumes that travel.
 func (m *planner) examineMountPoints(ctx context.Context) error {
-	if travelling, _ := m.listTravelling(); len(travelling) == 0 || len(m.bars)+len(m.ties) > 0 {
+	if travelling, _ := m.listTravelling(); len(travelling) == 0 || len(m.blockers)+len(m.ties) > 0 {
 		return nil
 	}
 	if err := m.measure(ctx); err != nil {

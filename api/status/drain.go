@@ -15,7 +15,7 @@ func DescribeOrder(e *ledger.Evacuation) *protocol.DrainOrder {
 
 // evictionOf returns nil unless a drain waits for the container, or cannot move it.
 func (v *Standings) evictionOf(p *ledger.Placement) *protocol.Eviction {
-	h := v.ledger.HoldupOf(p)
+	h := v.ledger.DrainBlockerOf(p)
 	if h == nil || p.IsFrozen() || !h.Stays() && p.Rests() {
 		return nil
 	}

@@ -70,14 +70,14 @@ func (e *explainer) tie() string {
 	if !e.Manages || e.Reach.IsDown() && !p.HasQueueEntry() {
 		return ""
 	}
-	holdup := l.HoldupOf(p)
-	if holdup.Stays() {
-		return fmt.Sprintf("Its host is drained, but it stays there: %s.", e.NameVolumes(holdup.Why.For(e.Sees)))
+	blocker := l.DrainBlockerOf(p)
+	if blocker.Stays() {
+		return fmt.Sprintf("Its host is drained, but it stays there: %s.", e.NameVolumes(blocker.Why.For(e.Sees)))
 	}
 	switch {
 	case p.Request.HostReason == "", p.Request.Host != e.Host, l.NodeCount() == 1:
 		return ""
-	case holdup != nil, p.Waits() && p.QueueEntry.Roam != nil: // it is about to leave
+	case blocker != nil, p.Waits() && p.QueueEntry.Roam != nil: // it is about to leave
 		return ""
 	case len(l.VolumesAway(p)) > 0 && !p.HasQueueEntry(): // it can move to its volume
 		return ""

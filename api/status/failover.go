@@ -26,8 +26,8 @@ func (v View) Failover(l *ledger.Ledger, p *ledger.Placement) *protocol.Failover
 	if n := l.Node(protection.Standby); n != nil {
 		is.Standby = n.Name
 	}
-	is.State, is.Why = explainGap(p, protection, is.Standby)
-	if protection.Gap == ledger.GapNoStandby && !v.hasPossibleStandby(l, p) {
+	is.State, is.Why = explainBlocker(p, protection, is.Standby)
+	if protection.Blocker == ledger.FailoverBlockerNoStandby && !v.hasPossibleStandby(l, p) {
 		is.State, is.Why = protocol.FailoverUnprotected, noPossibleStandby
 	}
 	machine := v.Machines.Of(p.Node)
@@ -50,50 +50,50 @@ func (v View) Failover(l *ledger.Ledger, p *ledger.Placement) *protocol.Failover
 	return is
 }
 
-// explainGap returns the state that follows from the ledger alone, and the reason for it.
-func explainGap(p *ledger.Placement, is ledger.Protection, standby string) (protocol.FailoverState, string) {
+// explainBlocker returns the state that follows from the ledger alone, and the reason for it.
+func explainBlocker(p *ledger.Placement, is ledger.Protection, standby string) (protocol.FailoverState, string) {
 	const idle, preparing, unprotected = protocol.FailoverIdle, protocol.FailoverPreparing, protocol.FailoverUnprotected
-	switch is.Gap {
-	case ledger.GapNone:
+	switch is.Blocker {
+	case ledger.FailoverBlockerNone:
 		return protocol.FailoverProtected, ""
-	case ledger.GapGivenUp:
+	case ledger.FailoverBlockerGivenUp:
 		return idle, "it was removed"
-	case ledger.GapLost:
+	case ledger.FailoverBlockerLost:
 		return idle, "it was lost although its machine did not die"
-	case ledger.GapStopped:
+	case ledger.FailoverBlockerStopped:
 		return idle, "it was stopped"
-	case ledger.GapUnstarted:
+	case ledger.FailoverBlockerUnstarted:
 		return idle, "it has not started yet"
-	case ledger.GapEnded:
+	case ledger.FailoverBlockerEnded:
 		return idle, "it has ended"
-	case ledger.GapPaused:
+	case ledger.FailoverBlockerPaused:
 		return idle, "it is paused"
-	case ledger.GapMoving:
+	case ledger.FailoverBlockerMoving:
 		return preparing, "it is moving"
-	case ledger.GapNoStandby:
+	case ledger.FailoverBlockerNoStandby:
 		return preparing, "no standby host is chosen yet"
-	case ledger.GapCopying:
+	case ledger.FailoverBlockerCopying:
 		return preparing, "its standby host " + standby + " has no copy of it yet"
-	case ledger.GapOutdated:
+	case ledger.FailoverBlockerOutdated:
 		return preparing, "the copy on its standby host " + standby + " is from before its last change"
-	case ledger.GapForbidden:
+	case ledger.FailoverBlockerForbidden:
 		return unprotected, is.Detail
-	case ledger.GapTooOften:
+	case ledger.FailoverBlockerTooOften:
 		return unprotected, fmt.Sprintf("it has failed over or was restarted %d times within a day, and may be what crashes the machines (failover resumes at %s)", ledger.MaxFailovers, FormatTime(is.Until))
-	case ledger.GapFailed:
+	case ledger.FailoverBlockerFailed:
 		return unprotected, "no standby host has a copy of it: " + is.Detail
-	case ledger.GapStale:
+	case ledger.FailoverBlockerStale:
 		return unprotected, fmt.Sprintf(`its backup of %s is more than two periods behind (renew the backup with "ddocker backup %s now"; %s)`, FormatTime(is.Copy.At), p.Name, adviseRestore(p))
-	case ledger.GapOvertaken:
+	case ledger.FailoverBlockerOvertaken:
 		return unprotected, fmt.Sprintf(`its last consistent backup, of %s, is behind two or more inconsistent ones (renew the backup with "ddocker backup %s now --pause"; %s)`, FormatTime(is.Copy.At), p.Name, adviseRestore(p))
-	case ledger.GapVolume:
+	case ledger.FailoverBlockerVolume:
 		if p.Backup == nil {
 			return unprotected, fmt.Sprintf(`its volume at %s would be empty on another host (turn backups on with "ddocker backup %s 1h")`, is.Detail, p.Name)
 		}
 		return unprotected, fmt.Sprintf(`its volume at %s is shared with another container, or is not in its backup (see "ddocker backup %s")`, is.Detail, p.Name)
-	case ledger.GapNoCapacity:
+	case ledger.FailoverBlockerNoCapacity:
 		return unprotected, "its standby host " + standby + " lacks free resources for it: " + is.Detail
-	case ledger.GapUnfit:
+	case ledger.FailoverBlockerUnfit:
 		return unprotected, "its standby host " + standby + " cannot run it: " + is.Detail
 	}
 	return unprotected, "it cannot leave its host: " + is.Detail

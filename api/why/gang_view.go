@@ -151,7 +151,7 @@ func (a *Explainer) explainGang(c *fleet.Call, p *ledger.Placement) (says string
 		job, _ := a.viewJobs(l, sees).describe(p.Job.Name)
 		says = fmt.Sprintf(" It is rank %d of job %s", p.Rank(), job.Name)
 		switch {
-		case p.Waits() && l.Gate().Bar(p) == ledger.BarNone:
+		case p.Waits() && l.Gate().Blocker(p) == ledger.QueueBlockerNone:
 			says += ": " + a.describeWaitingGang(l, l.EntryOf(p), protocol.Waiting{}, time.Now()).Why
 		case len(job.Hosts) > 0:
 			says += ", which spans the hosts " + strings.Join(job.Hosts, ", ")

@@ -255,7 +255,7 @@ func (v *jobsView) explainMember(s *status.Status, state protocol.JobState) stri
 	case protocol.JobFailed:
 		return v.explainFailure(s)
 	}
-	why := cmp.Or(s.Text(protocol.ConditionMoving, protocol.ConditionAwaitsFiles), v.explainBar(p), s.Text(protocol.ConditionUnreachable))
+	why := cmp.Or(s.Text(protocol.ConditionMoving, protocol.ConditionAwaitsFiles), v.explainBlocker(p), s.Text(protocol.ConditionUnreachable))
 	if why == "" && p.Waits() {
 		why = describeLeave(v.ledger, p, v.answers)
 	}
@@ -277,17 +277,17 @@ func (v *jobsView) explainFailure(s *status.Status) string {
 	return cmp.Or(s.Failure(), s.Text(protocol.ConditionPreempted, protocol.ConditionExitCode))
 }
 
-// explainBar says which other jobs a container waits for, or returns "" if it waits only for capacity.
-func (v *jobsView) explainBar(p *ledger.Placement) string {
+// explainBlocker says which other jobs a container waits for, or returns "" if it waits only for capacity.
+func (v *jobsView) explainBlocker(p *ledger.Placement) string {
 	if b := v.progress.Blocked(p); b != nil {
 		return b.String()
 	}
-	switch v.gate.Bar(p) {
-	case ledger.BarNone:
+	switch v.gate.Blocker(p) {
+	case ledger.QueueBlockerNone:
 		return ""
-	case ledger.BarMates:
+	case ledger.QueueBlockerMates:
 		return v.explainMates(p)
-	case ledger.BarParallel:
+	case ledger.QueueBlockerParallel:
 		return fmt.Sprintf("job %s runs only %d at a time", p.Job.Name, p.Job.Parallel)
 	}
 	var names []string

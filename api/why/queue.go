@@ -103,7 +103,7 @@ type queueView struct {
 func (q *queueView) explain(p *ledger.Placement, row protocol.Waiting) Waiter {
 	l := q.ledger
 	if p.Job != nil {
-		row.Blocked, row.Why = q.jobs().progress.Blocked(p), q.jobs().explainBar(p)
+		row.Blocked, row.Why = q.jobs().progress.Blocked(p), q.jobs().explainBlocker(p)
 	}
 	if over := q.gate.CheckHardLimit(p); over != nil && row.Blocked == nil {
 		row.Why = over.Message

@@ -41,11 +41,11 @@ func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *st
 			x.Says, x.Verdict = explainHardLimit(over), judgeHardLimit(over)
 			return
 		}
-		if bar := l.GateAt(now).Bar(p); p.Waits() && bar != ledger.BarNone {
-			if x.Says = "It waits for its job: "; bar == ledger.BarAfter {
+		if blocker := l.GateAt(now).Blocker(p); p.Waits() && blocker != ledger.QueueBlockerNone {
+			if x.Says = "It waits for its job: "; blocker == ledger.QueueBlockerAfter {
 				x.Says = "It depends on another job: it "
 			}
-			x.Says += a.viewJobs(l, sees).explainBar(p) + `. See "ddocker jobs".`
+			x.Says += a.viewJobs(l, sees).explainBlocker(p) + `. See "ddocker jobs".`
 			return
 		}
 		for _, mate := range l.Mates(p) {

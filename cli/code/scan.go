@@ -71,7 +71,7 @@ type scope struct {
 	git, own patterns // of git, and of IgnoreFile
 	repo     *repository
 	// ignored says that the directory is left out, but for files that git tracks or IgnoreFile includes.
-	// Barred says that IgnoreFile has left it out, and with it the tracked files.
+	// Excluded says that IgnoreFile has left it out, and with it the tracked files.
 	ignored, barred bool
 }
 

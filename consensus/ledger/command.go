@@ -240,8 +240,8 @@ type Reserve struct {
 	InUse bool `json:"inUse,omitempty"`
 	// Filled are those of Volumes that have files although no container has used them.
 	Filled []string `json:"filled,omitempty"`
-	// Barred says why nodes cannot take the volumes that follow. Only the proposer has it, and names no such candidate.
-	Barred map[string]string `json:"-"`
+	// Excluded says why nodes cannot take the volumes that follow. Only the proposer has it, and names no such candidate.
+	Excluded map[string]string `json:"-"`
 	// Project is the container's compose project, if the container uses networks or volumes.
 	Project string `json:"project,omitempty"`
 	// Replaces is the placement whose place this one takes over on the same host. What that one

@@ -161,7 +161,7 @@ func TestAJobHasNotEndedWhateverInterruptsIt(t *testing.T) {
 				}
 				l := s.ledger
 				state := l.Progress(l.at, nil).StateOf(l.Placement("p"))
-				if state != protocol.JobWaits && state != protocol.JobRuns || describeBlock(l, "s") != "" || l.Gate().Bar(l.Placement("y")) != BarAfter {
+				if state != protocol.JobWaits && state != protocol.JobRuns || describeBlock(l, "s") != "" || l.Gate().Blocker(l.Placement("y")) != QueueBlockerAfter {
 					t.Fatalf("seed %d: after %q of %q, the job is %s", seed, step, episode, state)
 				}
 			}
@@ -198,7 +198,7 @@ func TestTheStateOfALostMemberDoesNotDependOnItself(t *testing.T) {
 	s := playFailover(t, `reserve p run on=n1 cpu=1000 job=run wait failover; confirm p c; begin p on=n1; sight p; backup p 60; entrust p to=n2; deposit p;
 		reserve r report on=n3 job=report afterany=run wait; confirm r cr; reserve x x on=n2 cpu=1000;
 		reserve w large on=n2 cpu=4000 wait; confirm w cw; arrange w host=n2 until=60; remove n1`)
-	if l := s.ledger; l.Gate().Bar(l.Placement("r")) != BarAfter {
+	if l := s.ledger; l.Gate().Blocker(l.Placement("r")) != QueueBlockerAfter {
 		t.Error("a job starts although the one before it may still fail over")
 	}
 }

@@ -36,47 +36,49 @@ func (e *Evacuation) IsDue(now time.Time) bool {
 	return e != nil && !e.Due.IsZero() && !now.Before(e.Due)
 }
 
-// Holdup says why an evacuation has not moved a container or a volume. It is never modified.
-type Holdup struct {
+// DrainBlocker says why an evacuation has not moved a container or a volume. It is never modified.
+type DrainBlocker struct {
 	// Evacuation and Round are those in which it was found.
-	Evacuation uint64     `json:"evacuation"`
-	Round      uint64     `json:"round"`
-	Kind       HoldupKind `json:"kind"`
-	Why        Sentence   `json:"why,omitempty"`
+	Evacuation uint64           `json:"evacuation"`
+	Round      uint64           `json:"round"`
+	Kind       DrainBlockerKind `json:"kind"`
+	Why        Sentence         `json:"why,omitempty"`
 	// At is the leader's time since when it is of this kind, or that of the latest failure.
 	At time.Time `json:"at"`
 	// Failures counts those of the round.
 	Failures int `json:"failures,omitempty"`
 }
 
-// HoldupKind is the kind of a [Holdup].
-type HoldupKind string
+// DrainBlockerKind is the kind of a [DrainBlocker].
+type DrainBlockerKind string
 
 // The kinds.
 const (
-	HoldupRuns      HoldupKind = "runs"    // it may run on until the deadline
-	HoldupRefused   HoldupKind = "refused" // it is tied to its host, or no other one can take it
-	HoldupFailed    HoldupKind = "failed"
-	HoldupCancelled HoldupKind = "cancelled"
-	HoldupTied      HoldupKind = "tied" // a volume of its kind never moves, and the evacuation is complete without it
+	DrainBlockerRuns      DrainBlockerKind = "runs"    // it may run on until the deadline
+	DrainBlockerRefused   DrainBlockerKind = "refused" // it is tied to its host, or no other one can take it
+	DrainBlockerFailed    DrainBlockerKind = "failed"
+	DrainBlockerCancelled DrainBlockerKind = "cancelled"
+	DrainBlockerTied      DrainBlockerKind = "tied" // a volume of its kind never moves, and the evacuation is complete without it
 )
 
 // IsGivenUp reports whether the round makes no further try. H may be nil.
-func (h *Holdup) IsGivenUp() bool {
-	return h != nil && (h.Kind == HoldupCancelled || h.Failures >= MaxEvacuationTries)
+func (h *DrainBlocker) IsGivenUp() bool {
+	return h != nil && (h.Kind == DrainBlockerCancelled || h.Failures >= MaxEvacuationTries)
 }
 
 // Stays reports whether the container cannot go unless somebody acts. H may be nil.
-func (h *Holdup) Stays() bool { return h.IsGivenUp() || h != nil && h.Kind == HoldupRefused }
+func (h *DrainBlocker) Stays() bool {
+	return h.IsGivenUp() || h != nil && h.Kind == DrainBlockerRefused
+}
 
-// Detain records a [Holdup]. It changes nothing if the round is over, or the container migrates. Only the holder sends it.
+// Detain records a [DrainBlocker]. It changes nothing if the round is over, or the container migrates. Only the holder sends it.
 type Detain struct {
-	Placement string     `json:"placement"`
-	Volume    string     `json:"volume,omitempty"` // instead of Placement
-	Node      string     `json:"node"`
-	Round     uint64     `json:"round"`
-	Kind      HoldupKind `json:"kind"`
-	Why       Sentence   `json:"why,omitempty"`
+	Placement string           `json:"placement"`
+	Volume    string           `json:"volume,omitempty"` // instead of Placement
+	Node      string           `json:"node"`
+	Round     uint64           `json:"round"`
+	Kind      DrainBlockerKind `json:"kind"`
+	Why       Sentence         `json:"why,omitempty"`
 }
 
 // EvacuationOf returns that of the placement's node, or nil.
@@ -87,16 +89,16 @@ func (l *Ledger) EvacuationOf(p *Placement) *Evacuation {
 	return nil
 }
 
-// HoldupOf returns what the evacuation has last found about a placement, also in an earlier round, or nil.
-func (l *Ledger) HoldupOf(p *Placement) *Holdup {
-	if e, h := l.EvacuationOf(p), p.Holdup; h != nil && e != nil && h.Evacuation == e.ID {
+// DrainBlockerOf returns what the evacuation has last found about a placement, also in an earlier round, or nil.
+func (l *Ledger) DrainBlockerOf(p *Placement) *DrainBlocker {
+	if e, h := l.EvacuationOf(p), p.DrainBlocker; h != nil && e != nil && h.Evacuation == e.ID {
 		return h
 	}
 	return nil
 }
 
-// In returns the holdup if it was found in the present round of the evacuation, and otherwise nil. H may be nil.
-func (h *Holdup) In(e *Evacuation) *Holdup {
+// In returns the blocker if it was found in the present round of the evacuation, and otherwise nil. H may be nil.
+func (h *DrainBlocker) In(e *Evacuation) *DrainBlocker {
 	if h == nil || h.Round != e.Round {
 		return nil
 	}
@@ -147,7 +149,7 @@ func (l *Ledger) abortEvacuation(n *Node, onlyRunning bool, why string) {
 func (l *Ledger) detain(c *Detain) Result {
 	if old := l.Object(Volume, c.Volume); old != nil && old.Transfer == nil && old.Home == c.Node && l.isRound(c.Node, c.Round) {
 		o := *old
-		o.Holdup = l.nextHoldup(c.Node, o.Holdup, c.Kind, c.Why)
+		o.DrainBlocker = l.nextBlocker(c.Node, o.DrainBlocker, c.Kind, c.Why)
 		l.putVolume(&o)
 	}
 	old := l.placements[c.Placement]
@@ -155,7 +157,7 @@ func (l *Ledger) detain(c *Detain) Result {
 		return Result{}
 	}
 	p := *old
-	l.setHoldup(&p, c.Kind, c.Why)
+	l.setBlocker(&p, c.Kind, c.Why)
 	return l.replace(&p)
 }
 
@@ -165,23 +167,23 @@ func (l *Ledger) isRound(node string, round uint64) bool {
 	return n != nil && n.Evacuation != nil && n.Evacuation.Round == round
 }
 
-// setHoldup changes the copy of a placement, if its node is being evacuated.
-func (l *Ledger) setHoldup(p *Placement, kind HoldupKind, why Sentence) {
-	p.Holdup = l.nextHoldup(p.Node, p.Holdup, kind, why)
+// setBlocker changes the copy of a placement, if its node is being evacuated.
+func (l *Ledger) setBlocker(p *Placement, kind DrainBlockerKind, why Sentence) {
+	p.DrainBlocker = l.nextBlocker(p.Node, p.DrainBlocker, kind, why)
 }
 
-// nextHoldup returns the holdup that follows an old one, which may be nil. That stays unless the node is being evacuated.
-func (l *Ledger) nextHoldup(node string, old *Holdup, kind HoldupKind, why Sentence) *Holdup {
+// nextBlocker returns the blocker that follows an old one, which may be nil. That stays unless the node is being evacuated.
+func (l *Ledger) nextBlocker(node string, old *DrainBlocker, kind DrainBlockerKind, why Sentence) *DrainBlocker {
 	n := l.nodes[node]
 	if n == nil || n.Evacuation == nil {
 		return old
 	}
 	e := n.Evacuation
-	h := Holdup{Evacuation: e.ID, Round: e.Round, Kind: kind, Why: why, At: l.at.UTC()}
+	h := DrainBlocker{Evacuation: e.ID, Round: e.Round, Kind: kind, Why: why, At: l.at.UTC()}
 	if old.In(e) != nil {
 		h.Failures = old.Failures
 	}
-	if kind == HoldupFailed {
+	if kind == DrainBlockerFailed {
 		h.Failures++
 	} else if old != nil && old.Evacuation == e.ID && old.Kind == kind {
 		h.At = old.At
@@ -192,16 +194,16 @@ func (l *Ledger) nextHoldup(node string, old *Holdup, kind HoldupKind, why Sente
 // noteEvacuated records in the copy of a placement how its migration has ended. Why is as in [Migrated].
 func (l *Ledger) noteEvacuated(p *Placement, m *Migration, why string) {
 	if p.Migrated.Drain = m.Drain; why == "" {
-		p.Holdup = nil
+		p.DrainBlocker = nil
 	} else if m.Drain {
-		l.setHoldup(p, HoldupFailed, Sentence{{Words: why}})
+		l.setBlocker(p, DrainBlockerFailed, Sentence{{Words: why}})
 	}
 }
 
 // noteCancelled records that a user has aborted a placement's migration for a drain.
 func (l *Ledger) noteCancelled(id string) {
 	p := *l.placements[id]
-	l.setHoldup(&p, HoldupCancelled, Sentence{{Words: p.Migrated.Why}})
+	l.setBlocker(&p, DrainBlockerCancelled, Sentence{{Words: p.Migrated.Why}})
 	l.replace(&p)
 }
 
@@ -213,11 +215,11 @@ func (l *Ledger) noteVolumeEvacuated(o *Object, t *Transfer) {
 	}
 	switch {
 	case t.Drain && was.Reason == AbortFailed:
-		o.Holdup = l.nextHoldup(t.From, o.Holdup, HoldupFailed, Sentence{{Words: was.Why}})
+		o.DrainBlocker = l.nextBlocker(t.From, o.DrainBlocker, DrainBlockerFailed, Sentence{{Words: was.Why}})
 	case t.Drain && was.Reason == AbortCancelled:
-		o.Holdup = l.nextHoldup(t.From, o.Holdup, HoldupCancelled, Sentence{{Words: was.Why}})
+		o.DrainBlocker = l.nextBlocker(t.From, o.DrainBlocker, DrainBlockerCancelled, Sentence{{Words: was.Why}})
 	default:
-		o.Holdup = nil
+		o.DrainBlocker = nil
 	}
 }
 

@@ -34,8 +34,8 @@ func TestTheEndOfAnEvacuationAbortsOnlyWhatHasNotStopped(t *testing.T) {
 
 	must(t, l, Command{Drain: &Drain{Node: "a", Open: true}})
 	for name, want := range map[string]bool{"copied": false, "stopping": true, "own": true} {
-		if p := l.Placement(name); p.IsMigrating() != want || l.HoldupOf(p) != nil {
-			t.Errorf("%s has %+v and %+v", name, p.Migration, l.HoldupOf(p))
+		if p := l.Placement(name); p.IsMigrating() != want || l.DrainBlockerOf(p) != nil {
+			t.Errorf("%s has %+v and %+v", name, p.Migration, l.DrainBlockerOf(p))
 		}
 	}
 	if _, refusal := l.PlanMigration(move("late", order.Round), start()); refusal == nil {

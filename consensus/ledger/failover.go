@@ -78,47 +78,47 @@ func (p *Placement) failsOverFrom() time.Time {
 // IsFailingOver reports whether the standby of a placement, which may be nil, is creating its container.
 func (p *Placement) IsFailingOver() bool { return p.IsRestoring() && p.Migration.Restore.Failover }
 
-// Gap is why a container would not fail over if its machine died now.
-type Gap string
+// FailoverBlocker is why a container would not fail over if its machine died now.
+type FailoverBlocker string
 
-// The gaps. The first one that holds counts.
+// The blockers. The first one that holds counts.
 const (
-	GapNone       Gap = ""
-	GapOff        Gap = "off"       // its user has not asked for failover
-	GapGivenUp    Gap = "given-up"  // it is displaced, or was removed while it was lost
-	GapLost       Gap = "lost"      // its engine has lost it, or its host has left by itself: no machine has died
-	GapStopped    Gap = "stopped"   // by a user, or for good by a preemption
-	GapMoving     Gap = "moving"    // it is moving, or failing over already
-	GapUnstarted  Gap = "unstarted" // this container has never run
-	GapEnded      Gap = "ended"
-	GapPaused     Gap = "paused"
-	GapForbidden  Gap = "forbidden"  // see [Ledger.WhyForbidden]
-	GapTooOften   Gap = "too-often"  // see MaxFailovers
-	GapFailed     Gap = "failed"     // it has no usable copy, and the last try to make one has failed
-	GapNoStandby  Gap = "no-standby" // no host is chosen: none can run it, or it has only just started
-	GapCopying    Gap = "copying"    // the standby has no copy yet
-	GapOutdated   Gap = "outdated"   // the copy is from before an update, a change of networks, a move or a recreate
-	GapStale      Gap = "stale"      // the container has run for more than two periods since the copy
-	GapOvertaken  Gap = "overtaken"  // two or more inconsistent copies were made after the consistent one
-	GapVolume     Gap = "volume"     // a volume would be empty, or get another name
-	GapTied       Gap = "tied"       // it needs something that stays on its host
-	GapUnfit      Gap = "unfit"      // the standby cannot run it
-	GapNoCapacity Gap = "no-room"    // it has a backup, and the standby has no capacity for it now
+	FailoverBlockerNone       FailoverBlocker = ""
+	FailoverBlockerOff        FailoverBlocker = "off"       // its user has not asked for failover
+	FailoverBlockerGivenUp    FailoverBlocker = "given-up"  // it is displaced, or was removed while it was lost
+	FailoverBlockerLost       FailoverBlocker = "lost"      // its engine has lost it, or its host has left by itself: no machine has died
+	FailoverBlockerStopped    FailoverBlocker = "stopped"   // by a user, or for good by a preemption
+	FailoverBlockerMoving     FailoverBlocker = "moving"    // it is moving, or failing over already
+	FailoverBlockerUnstarted  FailoverBlocker = "unstarted" // this container has never run
+	FailoverBlockerEnded      FailoverBlocker = "ended"
+	FailoverBlockerPaused     FailoverBlocker = "paused"
+	FailoverBlockerForbidden  FailoverBlocker = "forbidden"  // see [Ledger.WhyForbidden]
+	FailoverBlockerTooOften   FailoverBlocker = "too-often"  // see MaxFailovers
+	FailoverBlockerFailed     FailoverBlocker = "failed"     // it has no usable copy, and the last try to make one has failed
+	FailoverBlockerNoStandby  FailoverBlocker = "no-standby" // no host is chosen: none can run it, or it has only just started
+	FailoverBlockerCopying    FailoverBlocker = "copying"    // the standby has no copy yet
+	FailoverBlockerOutdated   FailoverBlocker = "outdated"   // the copy is from before an update, a change of networks, a move or a recreate
+	FailoverBlockerStale      FailoverBlocker = "stale"      // the container has run for more than two periods since the copy
+	FailoverBlockerOvertaken  FailoverBlocker = "overtaken"  // two or more inconsistent copies were made after the consistent one
+	FailoverBlockerVolume     FailoverBlocker = "volume"     // a volume would be empty, or get another name
+	FailoverBlockerTied       FailoverBlocker = "tied"       // it needs something that stays on its host
+	FailoverBlockerUnfit      FailoverBlocker = "unfit"      // the standby cannot run it
+	FailoverBlockerNoCapacity FailoverBlocker = "no-room"    // it has a backup, and the standby has no capacity for it now
 )
 
 // Protection says whether a container would fail over. The ledger does not know whether the standby answers.
 type Protection struct {
-	Gap Gap
-	// Standby is the node that has the copy, or is to make it. It may be empty if there is a Gap.
+	Blocker FailoverBlocker
+	// Standby is the node that has the copy, or is to make it. It may be empty if there is a Blocker.
 	Standby string
-	// Copy is the one that would be started. It is set without a Gap, and from GapStale on.
+	// Copy is the one that would be started. It is set without a Blocker, and from FailoverBlockerStale on.
 	Copy *Copy
-	// Volumes would get their files from it, under these names. They are set without a Gap.
+	// Volumes would get their files from it, under these names. They are set without a Blocker.
 	Volumes []MountedVolume
-	// Detail is the path in the container for GapVolume. For GapForbidden, GapFailed, GapTied, GapUnfit and GapNoCapacity it has the
-	// reason in words.
+	// Detail is the path in the container for FailoverBlockerVolume. For FailoverBlockerForbidden, FailoverBlockerFailed,
+	// FailoverBlockerTied, FailoverBlockerUnfit and FailoverBlockerNoCapacity it has the reason in words.
 	Detail string
-	// Until is when GapTooOften ends.
+	// Until is when FailoverBlockerTooOften ends.
 	Until time.Time
 }
 
@@ -129,67 +129,67 @@ func (l *Ledger) ProtectionOf(p *Placement, now time.Time) Protection {
 }
 
 // EstimateProtection is ProtectionOf for a look at many placements. It leaves out steps that read the whole ledger and
-// hardly ever find a gap, such as capacity for those in the queue, who get it within moments, and names for the container's own volumes.
-// It must not ask [ReservedHosts]: those depend on the states of jobs, which depend on this.
+// hardly ever find a blocker, such as capacity for those in the queue, who get it within moments, and names for the
+// container's own volumes. It must not ask [ReservedHosts]: those depend on the states of jobs, which depend on this.
 func (l *Ledger) EstimateProtection(p *Placement, now time.Time) Protection {
 	is, _ := l.planFailover(p, now, true)
 	is.Volumes = nil
 	return is
 }
 
-// planFailover returns a plan unless there is a Gap.
+// planFailover returns a plan unless there is a Blocker.
 func (l *Ledger) planFailover(p *Placement, now time.Time, isEstimate bool) (Protection, *ContainerRestorePlan) {
-	is := Protection{Gap: l.GapOfState(p)}
-	if is.Gap != GapNone {
+	is := Protection{Blocker: l.BlockerOfState(p)}
+	if is.Blocker != FailoverBlockerNone {
 		return is, nil
 	}
 	if why := l.WhyForbidden(p); why != "" {
-		return Protection{Gap: GapForbidden, Detail: why}, nil
+		return Protection{Blocker: FailoverBlockerForbidden, Detail: why}, nil
 	}
 	b := cmp.Or(p.Copying(), &Backup{})
 	is.Standby, is.Copy = b.BackupHost.Node, l.StandbyCopy(p)
 	if until := p.failsOverFrom(); now.Before(until) {
-		return Protection{Gap: GapTooOften, Until: until}, nil
+		return Protection{Blocker: FailoverBlockerTooOften, Until: until}, nil
 	}
 	switch {
 	case is.Copy != nil:
 		is.Standby = is.Copy.Node
 		return l.planFailoverTo(p, is, now, isEstimate)
 	case b.Failure != nil:
-		is.Gap, is.Detail = GapFailed, b.Failure.Why
+		is.Blocker, is.Detail = FailoverBlockerFailed, b.Failure.Why
 	case l.nodes[b.BackupHost.Node] == nil || b.BackupHost.Node == p.Node:
-		is.Gap, is.Standby = GapNoStandby, ""
+		is.Blocker, is.Standby = FailoverBlockerNoStandby, ""
 	case len(l.KeptCopies(p)) == 0:
-		is.Gap = GapCopying
+		is.Blocker = FailoverBlockerCopying
 	default:
-		is.Gap = GapOutdated
+		is.Blocker = FailoverBlockerOutdated
 	}
 	return is, nil
 }
 
-// GapOfState returns the gap that the life of the container itself causes, if any. That is cheaper than [Ledger.ProtectionOf].
-func (l *Ledger) GapOfState(p *Placement) Gap {
+// BlockerOfState returns the blocker that the life of the container itself causes, if any. That is cheaper than [Ledger.ProtectionOf].
+func (l *Ledger) BlockerOfState(p *Placement) FailoverBlocker {
 	if p.Failover == 0 {
-		return GapOff
+		return FailoverBlockerOff
 	}
 	lost := cmp.Or(l.findLost(p.ID), &LostEntry{})
 	switch {
 	case p.Displaced, lost.Quiet:
-		return GapGivenUp
+		return FailoverBlockerGivenUp
 	case lost.Missing, lost.Left:
-		return GapLost
+		return FailoverBlockerLost
 	case !p.ShouldRun(), p.IsStopping() && p.Job == nil && !p.Spare:
-		return GapStopped
+		return FailoverBlockerStopped
 	case p.IsMigrating(), p.Presence() == PresenceMoving:
-		return GapMoving
+		return FailoverBlockerMoving
 	case p.Seen.Setup == "":
-		return GapUnstarted
+		return FailoverBlockerUnstarted
 	case !p.HasQueueEntry() && (p.Rests() || !p.Seen.Runs):
-		return GapEnded
+		return FailoverBlockerEnded
 	case p.Seen.Paused && !p.HasQueueEntry():
-		return GapPaused
+		return FailoverBlockerPaused
 	}
-	return GapNone
+	return FailoverBlockerNone
 }
 
 // StandbyCopy returns the copy that a failover would start, or nil. One host decides about a failover, so a consistent copy
@@ -208,30 +208,30 @@ func (l *Ledger) StandbyCopy(p *Placement) (chosen *Copy) {
 
 // planFailoverTo is planFailover for a placement whose standby has a copy.
 func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time, isEstimate bool) (Protection, *ContainerRestorePlan) {
-	gap := func(gap Gap, detail string) (Protection, *ContainerRestorePlan) {
-		is.Gap, is.Detail = gap, detail
+	blocker := func(blocker FailoverBlocker, detail string) (Protection, *ContainerRestorePlan) {
+		is.Blocker, is.Detail = blocker, detail
 		return is, nil
 	}
-	if behind := l.gapOfLag(p, is.Copy); behind != GapNone {
-		return gap(behind, "")
+	if behind := l.blockerOfLag(p, is.Copy); behind != FailoverBlockerNone {
+		return blocker(behind, "")
 	}
 	n := l.nodes[is.Standby]
 	plan, refusal := l.planContainerRestore(p.ID, is.Copy.Index, l.KeptCopies, isEstimate)
 	if refusal = cmp.Or(refusal, l.checkCopyOwner(p, is.Copy)); refusal != nil {
-		return gap(GapUnfit, refusal.Message)
+		return blocker(FailoverBlockerUnfit, refusal.Message)
 	}
 	if at := plan.findChangedVolume(); at != "" {
-		return gap(GapVolume, at)
+		return blocker(FailoverBlockerVolume, at)
 	}
 	if why := l.whyTiedDown(plan); why != "" {
-		return gap(GapTied, why)
+		return blocker(FailoverBlockerTied, why)
 	}
 	if x, isOut := l.Eligibility(p, ForStandby).RulesOut(n); isOut {
-		return gap(GapUnfit, x.Shortage().String())
+		return blocker(FailoverBlockerUnfit, x.Shortage().String())
 	}
 	if p.Backup != nil {
 		if why := l.planCapacity(plan, n, now, isEstimate); why != "" {
-			return gap(GapNoCapacity, why)
+			return blocker(FailoverBlockerNoCapacity, why)
 		}
 	}
 	is.Volumes = plan.Moved
@@ -291,7 +291,7 @@ func (l *Ledger) planCapacity(plan *ContainerRestorePlan, n *Node, now time.Time
 	}
 	refusal := l.CheckHardLimit(old, n.Node, grant)
 	if plan.Lost || old.Rests() {
-		refusal = cmp.Or(refusal, l.refuseBarred(old, nil))
+		refusal = cmp.Or(refusal, l.refuseBlocked(old, nil))
 	}
 	if refusal != nil {
 		return refusal.Message
@@ -307,8 +307,8 @@ func (l *Ledger) failOver(c *RestoreContainer) Result {
 	}
 	is, plan := l.planFailover(old, l.at, false)
 	switch {
-	case is.Gap != GapNone:
-		return refuse(Conflict, "container %s cannot fail over: %s", old.Name, is.Gap)
+	case is.Blocker != FailoverBlockerNone:
+		return refuse(Conflict, "container %s cannot fail over: %s", old.Name, is.Blocker)
 	case old.Run != c.Run || is.Standby != c.Standby || is.Copy.Index != c.Copy:
 		return refuse(Conflict, "container %s has changed since its failover was proposed", old.Name)
 	}

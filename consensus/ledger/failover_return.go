@@ -11,7 +11,7 @@ import (
 // restartInterrupted dispatches a container that has gone down with its machine, if it could have failed over. P is the copy that
 // replaces old. It keeps its grant, and its run, so that a stop that is under way counts.
 func (l *Ledger) restartInterrupted(old, p *Placement) {
-	if l.GapOfState(old) != GapNone || old.State() != StateHolding || old.IsStopping() || l.at.Before(old.failsOverFrom()) {
+	if l.BlockerOfState(old) != FailoverBlockerNone || old.State() != StateHolding || old.IsStopping() || l.at.Before(old.failsOverFrom()) {
 		return
 	}
 	now, host := l.at.UTC(), l.NodeName(p.Node)

@@ -43,56 +43,56 @@ func (s *script) all(steps string) *Placement {
 	return s.ledger.PlacementOrLost("p")
 }
 
-func TestTheLogAcceptsAFailoverExactlyIfThereIsNoGap(t *testing.T) {
+func TestTheLogAcceptsAFailoverExactlyIfThereIsNoBlocker(t *testing.T) {
 	const attempts = "failover p; abort p; sweep n2; failover p; abort p; sweep n2; failover p; abort p; sweep n2;"
-	for steps, want := range map[string]Gap{
-		copiedWeb:                               GapNone,
-		copiedWeb + fullN2:                      GapNone,
-		copiedWeb + "rename p shop":             GapNone,
-		copiedWeb + "remove n1":                 GapNone,
-		copiedDB:                                GapNone,
-		copiedDB + "remove n1":                  GapNone,
-		copiedJob:                               GapNone,
-		copiedWeb + attempts + "wait 1441":      GapNone,
-		"reserve p web on=n1; confirm p c":      GapOff,
-		createdWeb:                              GapUnstarted,
-		createdWeb + "backup p 60":              GapUnstarted,
-		runningWeb:                              GapNoStandby,
-		copiedWeb + "remove n2":                 GapNoStandby,
-		copiedWeb + "backup p 60":               GapNoStandby,
-		runningWeb + "entrust p to=n2":          GapCopying,
-		runningWeb + "entrust p why=full":       GapFailed,
-		copiedWeb + "sight p setup=updated":     GapOutdated,
-		copiedWeb + "stop p":                    GapStopped,
-		copiedWeb + "remove n1; stop p":         GapStopped,
-		copiedWeb + "sight p ended":             GapEnded,
-		copiedWeb + "sight p paused":            GapPaused,
-		copiedWeb + "sight p paused; sight p":   GapNone,
-		copiedWeb + "rest p c on=n1":            GapEnded,
-		copiedJob + "rest p c on=n1 exit=0":     GapEnded,
-		copiedWeb + "migrate p to=n3":           GapMoving,
-		copiedWeb + "remove n1; forget p":       GapGivenUp,
-		copiedWeb + "remove n1 left force":      GapLost,
-		copiedWeb + "miss n1 root=b p":          GapLost,
-		copiedWeb + attempts + "wait 1439":      GapTooOften,
-		copiedDB + fullN2:                       GapNoCapacity,
-		copiedDB + "drain n2 by=root":           GapNoCapacity,
-		copiedDB + "deposit p shared=data":      GapVolume,
-		copiedDB + "reserve q q on=n1 vol=data": GapVolume,
+	for steps, want := range map[string]FailoverBlocker{
+		copiedWeb:                               FailoverBlockerNone,
+		copiedWeb + fullN2:                      FailoverBlockerNone,
+		copiedWeb + "rename p shop":             FailoverBlockerNone,
+		copiedWeb + "remove n1":                 FailoverBlockerNone,
+		copiedDB:                                FailoverBlockerNone,
+		copiedDB + "remove n1":                  FailoverBlockerNone,
+		copiedJob:                               FailoverBlockerNone,
+		copiedWeb + attempts + "wait 1441":      FailoverBlockerNone,
+		"reserve p web on=n1; confirm p c":      FailoverBlockerOff,
+		createdWeb:                              FailoverBlockerUnstarted,
+		createdWeb + "backup p 60":              FailoverBlockerUnstarted,
+		runningWeb:                              FailoverBlockerNoStandby,
+		copiedWeb + "remove n2":                 FailoverBlockerNoStandby,
+		copiedWeb + "backup p 60":               FailoverBlockerNoStandby,
+		runningWeb + "entrust p to=n2":          FailoverBlockerCopying,
+		runningWeb + "entrust p why=full":       FailoverBlockerFailed,
+		copiedWeb + "sight p setup=updated":     FailoverBlockerOutdated,
+		copiedWeb + "stop p":                    FailoverBlockerStopped,
+		copiedWeb + "remove n1; stop p":         FailoverBlockerStopped,
+		copiedWeb + "sight p ended":             FailoverBlockerEnded,
+		copiedWeb + "sight p paused":            FailoverBlockerPaused,
+		copiedWeb + "sight p paused; sight p":   FailoverBlockerNone,
+		copiedWeb + "rest p c on=n1":            FailoverBlockerEnded,
+		copiedJob + "rest p c on=n1 exit=0":     FailoverBlockerEnded,
+		copiedWeb + "migrate p to=n3":           FailoverBlockerMoving,
+		copiedWeb + "remove n1; forget p":       FailoverBlockerGivenUp,
+		copiedWeb + "remove n1 left force":      FailoverBlockerLost,
+		copiedWeb + "miss n1 root=b p":          FailoverBlockerLost,
+		copiedWeb + attempts + "wait 1439":      FailoverBlockerTooOften,
+		copiedDB + fullN2:                       FailoverBlockerNoCapacity,
+		copiedDB + "drain n2 by=root":           FailoverBlockerNoCapacity,
+		copiedDB + "deposit p shared=data":      FailoverBlockerVolume,
+		copiedDB + "reserve q q on=n1 vol=data": FailoverBlockerVolume,
 
-		copiedJob + "sight p ended; rest p c on=n1 exit=1":                         GapNone, // it waits for its retry
-		copiedWeb + "remove n1; reserve q web on=n3":                               GapTied,
-		copiedWeb + "register n2 h2 cores=0 memory=8; limit p cpu=2000":            GapUnfit,
-		copiedWeb + "reserve q new on=n1 replaces=p":                               GapTied,
-		copiedDB + "backup p off; sight p; entrust p to=n2; deposit p shared=data": GapVolume,
+		copiedJob + "sight p ended; rest p c on=n1 exit=1":                         FailoverBlockerNone, // it waits for its retry
+		copiedWeb + "remove n1; reserve q web on=n3":                               FailoverBlockerTied,
+		copiedWeb + "register n2 h2 cores=0 memory=8; limit p cpu=2000":            FailoverBlockerUnfit,
+		copiedWeb + "reserve q new on=n1 replaces=p":                               FailoverBlockerTied,
+		copiedDB + "backup p off; sight p; entrust p to=n2; deposit p shared=data": FailoverBlockerVolume,
 	} {
 		s := playFailover(t, steps)
 		is := s.ledger.ProtectionOf(s.ledger.PlacementOrLost("p"), s.at)
-		if estimate := s.ledger.EstimateProtection(s.ledger.PlacementOrLost("p"), s.at); estimate.Gap != want {
+		if estimate := s.ledger.EstimateProtection(s.ledger.PlacementOrLost("p"), s.at); estimate.Blocker != want {
 			t.Errorf("%s: the estimate is %+v, want %q", steps, estimate, want)
 		}
 		result := s.run([]string{"failover", "p"})
-		if consistent(t, s.ledger); is.Gap != want || strings.HasPrefix(result, "ok") != (want == GapNone) {
+		if consistent(t, s.ledger); is.Blocker != want || strings.HasPrefix(result, "ok") != (want == FailoverBlockerNone) {
 			t.Errorf("%s: %+v, want %q; the log says %s", steps, is, want, result)
 		}
 	}
@@ -105,7 +105,7 @@ func TestAnEstimateCostsTheSameBesideManyVolumesAndALongQueue(t *testing.T) {
 			s.all(fmt.Sprintf("reserve q%d q%[1]d on=n1 vol=v%[1]d; reserve w%[1]d w%[1]d on=n1 cpu=4000 wait; confirm w%[1]d c%[1]d", i))
 		}
 		return testing.AllocsPerRun(5, func() {
-			if is := s.ledger.EstimateProtection(s.ledger.Placement("p"), s.at); is.Gap != GapNone {
+			if is := s.ledger.EstimateProtection(s.ledger.Placement("p"), s.at); is.Blocker != FailoverBlockerNone {
 				t.Fatalf("%+v", is)
 			}
 		})
@@ -199,8 +199,8 @@ func TestAFailoverEndsAlthoughARestoreDisplacesItsContainer(t *testing.T) {
 func TestABackupThatWasSetAsideFailsOverOnceItIsRestored(t *testing.T) {
 	s := playFailover(t, copiedDB+"displace p; shelve c on=n1")
 	aside := s.ledger.LastCopies()[0].Placement.ID
-	if gap := s.ledger.GapOfState(s.ledger.PlacementOrLost(aside)); gap != GapGivenUp {
-		t.Errorf("before its restore it has the gap %q", gap)
+	if blocker := s.ledger.BlockerOfState(s.ledger.PlacementOrLost(aside)); blocker != FailoverBlockerGivenUp {
+		t.Errorf("before its restore it has the blocker %q", blocker)
 	}
 	if s.all("revive " + aside + "; advanceto " + aside + " done new=d"); !s.ledger.Placement(aside).FailsOver() {
 		t.Errorf("it is %+v", s.ledger.Placement(aside))

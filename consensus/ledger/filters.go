@@ -231,7 +231,7 @@ func filterVolumeTargets(e *Eligibility) check {
 				return because("it has another volume with the name " + o.Name)
 			}
 		}
-		return because(e.create.Barred[n.Node])
+		return because(e.create.Excluded[n.Node])
 	}
 }
 

@@ -58,7 +58,7 @@ func (g *Progress) presentState(p *Placement) protocol.JobState {
 		return protocol.JobWaits
 	case p.Succeeded():
 		return protocol.JobDone
-	case lost && g.ledger.EstimateProtection(p, g.now).Gap == GapNone: // its standby is about to take it over
+	case lost && g.ledger.EstimateProtection(p, g.now).Blocker == FailoverBlockerNone: // its standby is about to take it over
 		return protocol.JobWaits
 	case lost && p.State() != StateResting:
 		return protocol.JobFailed

@@ -304,19 +304,19 @@ func (p *Placement) changeJob(change func(*Job)) {
 	}
 }
 
-// Bar is why a container gets no place, even if there is free capacity.
-type Bar uint8
+// QueueBlocker is why a container gets no place, even if there is free capacity.
+type QueueBlocker uint8
 
-// The bars.
+// The blockers.
 const (
-	BarNone     Bar = iota
-	BarAfter        // see Job.After
-	BarParallel     // see Job.Parallel
-	BarMates        // not all members of its gang are made and wait
-	BarLimit        // its owner's hard limit: see Gate.CheckHardLimit
+	QueueBlockerNone     QueueBlocker = iota
+	QueueBlockerAfter                 // see Job.After
+	QueueBlockerParallel              // see Job.Parallel
+	QueueBlockerMates                 // not all members of its gang are made and wait
+	QueueBlockerLimit                 // its owner's hard limit: see Gate.CheckHardLimit
 )
 
-// Gate tells the bars of many placements. It is valid as long as its ledger does not change.
+// Gate tells the blockers of many placements. It is valid as long as its ledger does not change.
 type Gate struct {
 	ledger *Ledger
 	placed map[string]int         // how many members have a place or an earmark, by job; nil until it is needed
@@ -334,22 +334,22 @@ func (l *Ledger) Gate() *Gate { return l.GateAt(l.at) }
 // GateAt is Gate for a time after the latest entry.
 func (l *Ledger) GateAt(now time.Time) *Gate { return &Gate{ledger: l, now: now} }
 
-// Bar returns what keeps a placement without a place from getting one.
-func (g *Gate) Bar(p *Placement) Bar {
+// Blocker returns what keeps a placement without a place from getting one.
+func (g *Gate) Blocker(p *Placement) QueueBlocker {
 	switch {
 	case g.CheckHardLimit(p) != nil:
-		return BarLimit
+		return QueueBlockerLimit
 	case p.Job == nil:
 	case p.Gang() != nil && !isWhole(g.ledger.Mates(p)):
-		return BarMates
+		return QueueBlockerMates
 	case len(p.Job.After) > 0 && g.isHeldBack(p):
-		return BarAfter
+		return QueueBlockerAfter
 	case p.Gang() != nil:
 	case p.IsEarmarked() && p.Job.Parallel > 0 && g.counts()[p.Job.Name] == p.Job.Parallel: // it is counted itself
 	case p.Job.Parallel > 0 && g.counts()[p.Job.Name] >= p.Job.Parallel:
-		return BarParallel
+		return QueueBlockerParallel
 	}
-	return BarNone
+	return QueueBlockerNone
 }
 
 // isHeldBack reports whether a member that has dependencies must wait for them.
@@ -393,16 +393,16 @@ func (l *Ledger) hasQueueForSlots(job *Job) bool {
 	return job != nil && job.Parallel > 0 && slices.ContainsFunc(l.Members(job.Name), (*Placement).Waits)
 }
 
-// refuseBarred refuses a place for a placement that has a bar, or would have one if those before it had their places.
+// refuseBlocked refuses a place for a placement that has a blocker, or would have one if those before it had their places.
 // The hard limit is left to the check of the grant, which is exact.
-func (l *Ledger) refuseBarred(p *Placement, before map[string]*ahead) *Refusal {
+func (l *Ledger) refuseBlocked(p *Placement, before map[string]*ahead) *Refusal {
 	gate := l.Gate()
 	for _, capacity := range before {
 		for _, other := range capacity.who {
 			gate.pass(other)
 		}
 	}
-	if bar := gate.Bar(p); bar == BarNone || bar == BarLimit {
+	if blocker := gate.Blocker(p); blocker == QueueBlockerNone || blocker == QueueBlockerLimit {
 		return nil
 	}
 	r := refuse(Full, `container %s must wait for other jobs: see "ddocker why %s"`, p.Name, p.Name).Refusal

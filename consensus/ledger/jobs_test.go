@@ -122,7 +122,7 @@ func TestANewMemberDoesNotPassOneThatWaitsForTheJobsLimit(t *testing.T) {
 		reserve b a-2 on=n1 job=a/index=2/parallel=1 wait; rest a ca on=n1 exit=0; reserve c a-3 on=n1 job=a/index=3/parallel=1 wait; c is waiting`)
 }
 
-func TestABarredJobKeepsNoCapacityFromOthers(t *testing.T) {
+func TestABlockedJobKeepsNoCapacityFromOthers(t *testing.T) {
 	playJobs(t, sweepRuns+`reserve r report on=n2 cpu=4000 job=report after=a wait; confirm r cr; reserve p web on=n2 cpu=4000; p is holding`)
 }
 

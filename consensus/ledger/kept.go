@@ -31,7 +31,7 @@ func (k *ReservedHosts) count() {
 	k.quotas, k.queued = l.Quotas(), map[string]sched.GPUCount{}
 	k.held, _ = l.sumHeld()
 	for _, w := range l.listIndexed(l.waiting) {
-		if !w.Spare && !w.IsEarmarked() && gate.Bar(w) == BarNone {
+		if !w.Spare && !w.IsEarmarked() && gate.Blocker(w) == QueueBlockerNone {
 			gate.pass(w)
 			k.queued[w.CountsFor()] += l.countWanted(w)
 		}

@@ -231,8 +231,8 @@ type Placement struct {
 	Failovers []Failover  `json:"failovers,omitempty"`
 	// Displaced says that another container has taken its place, with the same labels and names of volumes: see [Enlist].
 	Displaced bool `json:"displaced,omitempty"`
-	// Holdup may be of an evacuation that has ended: see [Ledger.HoldupOf].
-	Holdup *Holdup `json:"holdup,omitempty"`
+	// DrainBlocker may be of an evacuation that has ended: see [Ledger.DrainBlockerOf].
+	DrainBlocker *DrainBlocker `json:"holdup,omitempty"`
 }
 
 // Had reports whether the container is one that the placement had before it moved or was recreated.

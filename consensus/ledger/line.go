@@ -275,7 +275,7 @@ func (l *Ledger) aheadOf(placement string, now time.Time) map[string]*ahead {
 		if w.ID == placement || seen == maxAhead {
 			break
 		}
-		if gate.Bar(w) != BarNone {
+		if gate.Blocker(w) != QueueBlockerNone {
 			continue
 		}
 		if seen++; !w.QueueEntry.Away && l.settle(w, capacities, reserved, now, func(string) bool { return true }) != "" {
@@ -339,7 +339,7 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 	fitting := map[sched.Demand][]*sched.Host{} // many ask for the same, and rooms only get smaller
 	gate, reserved := l.GateAt(now), l.ReservedHosts()
 	for i, w := range queue {
-		if gate.Bar(w) != BarNone {
+		if gate.Blocker(w) != QueueBlockerNone {
 			continue
 		}
 		r := w.next("")
@@ -473,7 +473,7 @@ func (l *Ledger) dispatch(c *Dispatch) Result {
 		return refuse(Unknown, "the container is not queued, or is still being created (record %s)", c.Placement)
 	}
 	before := l.aheadOf(p.ID, l.at)
-	if refusal := l.refuseBarred(p, before); refusal != nil {
+	if refusal := l.refuseBlocked(p, before); refusal != nil {
 		return Result{Refusal: refusal}
 	}
 	if p.Gang() != nil {

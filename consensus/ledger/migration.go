@@ -387,8 +387,8 @@ func (l *Ledger) checkMigrate(p *Placement, c *Migrate) *Refusal {
 		return refuse(Conflict, "container %s is being made, started or stopped: try again in a moment", p.Name).Refusal
 	case c.Round != 0 && !l.isRound(p.Node, c.Round):
 		return refuse(Conflict, "the drain of host %s has changed", l.NodeName(p.Node)).Refusal
-	case c.Start && p.Rests() && l.refuseBarred(p, nil) != nil:
-		return l.refuseBarred(p, nil)
+	case c.Start && p.Rests() && l.refuseBlocked(p, nil) != nil:
+		return l.refuseBlocked(p, nil)
 	case len(l.migrating) >= maxMigrations:
 		return refuse(Conflict, "%d containers are moving, which is the maximum: try again later", maxMigrations).Refusal
 	}

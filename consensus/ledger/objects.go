@@ -60,8 +60,8 @@ type Object struct {
 	// Backup is set if another host is to keep a copy of a volume. NoBackup says that its owner wants none, whatever the settings say.
 	Backup   *Backup `json:"backup,omitempty"`
 	NoBackup bool    `json:"noBackup,omitempty"`
-	// Holdup says why an evacuation has not moved a volume.
-	Holdup *Holdup `json:"holdup,omitempty"`
+	// DrainBlocker says why an evacuation has not moved a volume.
+	DrainBlocker *DrainBlocker `json:"holdup,omitempty"`
 	// Vacated has, by the names of hosts, the latest transfer that has taken the volume from there up to its switch.
 	Vacated map[string]uint64 `json:"vacated,omitempty"`
 	// Stranded has the names of the hosts to which a transfer was aborted after its switch. They may have installed a copy.

@@ -86,7 +86,7 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 	}
 	if job != nil && job.Gang != nil {
 		fitting, open = nil, l.withoutMatesFirst(job, open)
-	} else if l.Gate().Bar(&Placement{Owner: c.Owner, Job: job}) != BarNone || l.hasQueueForSlots(job) || c.InUse {
+	} else if l.Gate().Blocker(&Placement{Owner: c.Owner, Job: job}) != QueueBlockerNone || l.hasQueueForSlots(job) || c.InUse {
 		fitting = nil
 	}
 	n, replaces, grant, overLimit := l.allocate(c, fitting, &noFit, at)

@@ -234,7 +234,7 @@ func (l *Ledger) isDue(quotas *Quotas, w *Placement, v Victim) bool {
 
 // mayGetCapacity reports whether the victims may be preempted for a queue entry.
 func (l *Ledger) mayGetCapacity(quotas *Quotas, w *Placement, victims []*Placement) bool {
-	return quotas != nil && w.isInQueue() && quotas.CoversAfter(w, victims) && l.Gate().Bar(w) == BarNone
+	return quotas != nil && w.isInQueue() && quotas.CoversAfter(w, victims) && l.Gate().Blocker(w) == QueueBlockerNone
 }
 
 // areWhole reports whether the placements have all members of their gangs.

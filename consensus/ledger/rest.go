@@ -296,7 +296,7 @@ func (l *Ledger) wake(c *Wake) Result {
 	if !ok {
 		return Result{Refusal: l.cannotWake(old, shortage)}
 	}
-	if refusal := cmp.Or(l.refuseBarred(old, nil), l.CheckHardLimit(old, old.Node, grant)); refusal != nil && !c.Runs {
+	if refusal := cmp.Or(l.refuseBlocked(old, nil), l.CheckHardLimit(old, old.Node, grant)); refusal != nil && !c.Runs {
 		return Result{Refusal: refusal}
 	}
 	p.changeJob(func(job *Job) { job.Body = "" })

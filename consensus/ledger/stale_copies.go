@@ -69,17 +69,17 @@ func (l *Ledger) countLag(c *CountLag) Result {
 	return l.replace(p)
 }
 
-// gapOfLag returns the gap that a stale copy causes, if any.
-func (l *Ledger) gapOfLag(p *Placement, c *Copy) Gap {
+// blockerOfLag returns the blocker that a stale copy causes, if any.
+func (l *Ledger) blockerOfLag(p *Placement, c *Copy) FailoverBlocker {
 	if !l.keepsLag(p) {
-		return GapNone
+		return FailoverBlockerNone
 	}
 	b := p.Backup
 	switch {
 	case c != b.Copy && !b.Copy.follows(c): // there have been two later copies or more
-		return GapOvertaken
+		return FailoverBlockerOvertaken
 	case c.Lag.Ran > stalePeriods*max(b.Every, 2*c.Took):
-		return GapStale
+		return FailoverBlockerStale
 	}
-	return GapNone
+	return FailoverBlockerNone
 }

@@ -16,27 +16,27 @@ func TestAStaleCopyDoesNotFailOver(t *testing.T) {
 	tooLong := hour + hour + "wait 6; lag p;"
 	for name, c := range map[string]struct {
 		steps string
-		want  Gap
+		want  FailoverBlocker
 	}{
-		"two periods":               {hour + hour, GapNone},
-		"more":                      {tooLong, GapStale},
-		"on a removed host":         {tooLong + "remove n1", GapStale},
-		"renewed":                   {tooLong + soundCopy, GapNone},
-		"renewed inconsistently":    {tooLong + tornCopy, GapStale},
-		"during an outage":          {hour + "wait 5000", GapNone},
-		"after an outage":           {hour + "wait 5000; lag p;" + tornCopy, GapNone},
-		"stopped meanwhile":         {"sight p ended;" + tooLong + "sight p; lag p", GapNone},
-		"paused meanwhile":          {"sight p paused;" + tooLong + "sight p; lag p", GapNone},
-		"one later copy":            {tornCopy, GapNone},
-		"two later copies":          {tornCopy + tornCopy, GapOvertaken},
-		"and then a consistent one": {tornCopy + tornCopy + soundCopy, GapNone},
+		"two periods":               {hour + hour, FailoverBlockerNone},
+		"more":                      {tooLong, FailoverBlockerStale},
+		"on a removed host":         {tooLong + "remove n1", FailoverBlockerStale},
+		"renewed":                   {tooLong + soundCopy, FailoverBlockerNone},
+		"renewed inconsistently":    {tooLong + tornCopy, FailoverBlockerStale},
+		"during an outage":          {hour + "wait 5000", FailoverBlockerNone},
+		"after an outage":           {hour + "wait 5000; lag p;" + tornCopy, FailoverBlockerNone},
+		"stopped meanwhile":         {"sight p ended;" + tooLong + "sight p; lag p", FailoverBlockerNone},
+		"paused meanwhile":          {"sight p paused;" + tooLong + "sight p; lag p", FailoverBlockerNone},
+		"one later copy":            {tornCopy, FailoverBlockerNone},
+		"two later copies":          {tornCopy + tornCopy, FailoverBlockerOvertaken},
+		"and then a consistent one": {tornCopy + tornCopy + soundCopy, FailoverBlockerNone},
 	} {
 		s := playFailover(t, copiedDB+soundCopy+c.steps)
-		gap := s.ledger.ProtectionOf(s.ledger.PlacementOrLost("p"), s.at).Gap
-		if result := s.run([]string{"failover", "p"}); gap != c.want || strings.HasPrefix(result, "ok") != (gap == GapNone) {
-			t.Errorf("%s: the gap is %q, want %q; the log says %s", name, gap, c.want, result)
+		blocker := s.ledger.ProtectionOf(s.ledger.PlacementOrLost("p"), s.at).Blocker
+		if result := s.run([]string{"failover", "p"}); blocker != c.want || strings.HasPrefix(result, "ok") != (blocker == FailoverBlockerNone) {
+			t.Errorf("%s: the blocker is %q, want %q; the log says %s", name, blocker, c.want, result)
 		}
-		if gap != GapNone {
+		if blocker != FailoverBlockerNone {
 			s.all("revive p")
 		}
 	}

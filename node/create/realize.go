@@ -192,7 +192,7 @@ func (n *Creator) prepare(p *ledger.Placement) error {
 	switch isUsable := n.GPUs.Unusable(p.Grant.GPUs) == nil; {
 	case len(p.Grant.GPUs) > 0 && isUsable && !p.Dispatched(): // see CheckSupply
 		n.GPUs.Verify(n.Life, 0) // the client can still be given another host
-	case !isUsable && p.Dispatched(): // the first trial may be under way, and a refusal would bar this host for a minute
+	case !isUsable && p.Dispatched(): // the first trial may be under way, and a refusal would exclude this host for a minute
 		n.GPUs.Verify(n.Life, gpus.AnyAge)
 	}
 	if why := n.GPUs.Unusable(p.Grant.GPUs); why != nil {

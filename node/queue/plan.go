@@ -39,7 +39,7 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 	}
 	gate, soft := l.GateAt(now), hosts.planSoft(l, queue, nodes, now)
 	starved, gpus := soft.planGPUs(queue, nodes)
-	first := slices.IndexFunc(queue, func(p *ledger.Placement) bool { return gate.Bar(p) == ledger.BarNone })
+	first := slices.IndexFunc(queue, func(p *ledger.Placement) bool { return gate.Blocker(p) == ledger.QueueBlockerNone })
 	for i, p := range queue {
 		// The ledger must not keep capacity for a container that cannot be dispatched there.
 		stuck := hosts.isStuck(l, p)

@@ -72,7 +72,7 @@ func TestPlan(t *testing.T) {
 	plain := ledger.Reserve{Name: "plain", Candidates: a}
 	portable := ledger.Reserve{Name: "job", Candidates: a, Job: &ledger.Job{Name: "job", Body: "{}"}}
 	unmade := ledger.Reserve{Name: "unmade", Candidates: a, Job: &ledger.Job{Name: "unmade", Body: "{}"}}
-	barred := ledger.Reserve{Name: "report", Candidates: a, Job: &ledger.Job{Name: "report", After: []ledger.Dependency{{Job: "first"}}}}
+	excluded := ledger.Reserve{Name: "report", Candidates: a, Job: &ledger.Job{Name: "report", After: []ledger.Dependency{{Job: "first"}}}}
 	for name, c := range map[string]struct {
 		reservations []ledger.Reserve
 		down         []string
@@ -84,8 +84,8 @@ func TestPlan(t *testing.T) {
 		"the host with room is down":            {[]ledger.Reserve{fillsA, plain}, b, false, "plain is away"},
 		"only a job leaves a host that is down": {[]ledger.Reserve{fillsA, plain, portable}, a, false, "plain is away, call job to [b]"},
 		"a create on a host that is down waits": {[]ledger.Reserve{fillsA, unmade, portable}, a, false, "unmade is away, call job to [b]"},
-		"a barred job is skipped":               {[]ledger.Reserve{fillsA, barred, plain}, nil, false, "call plain to [b]"},
-		"no host is kept for a barred job":      {[]ledger.Reserve{fillsA, fillsB, barred, plain}, nil, false, "keep a for plain"},
+		"a barred job is skipped":               {[]ledger.Reserve{fillsA, excluded, plain}, nil, false, "call plain to [b]"},
+		"no host is kept for a barred job":      {[]ledger.Reserve{fillsA, fillsB, excluded, plain}, nil, false, "keep a for plain"},
 	} {
 		facts := queue.Facts{
 			Alive:   func(node string) bool { return !slices.Contains(c.down, node) },

@@ -62,7 +62,7 @@ func (f Facts) planSoft(l *ledger.Ledger, queue []*ledger.Placement, fitsOn []st
 
 // hasClaim reports whether anything may be reserved for a queue entry.
 func (s *softPlan) hasClaim(p *ledger.Placement, gate *ledger.Gate) bool {
-	return !p.Spare && s.quotas.Covers(p) && gate.Bar(p) == ledger.BarNone && !s.isStuck(s.l, p)
+	return !p.Spare && s.quotas.Covers(p) && gate.Blocker(p) == ledger.QueueBlockerNone && !s.isStuck(s.l, p)
 }
 
 func nameKind(p *ledger.Placement) string {

@@ -84,7 +84,7 @@ func (n *Runners) mayFailOverHere(l *ledger.Ledger, p *ledger.Placement) bool {
 		return false
 	}
 	isDead := l.Node(p.Node) == nil || n.Cfg.Machines.Of(p.Node).State == silence.Silent
-	return isDead && l.GapOfState(p) == ledger.GapNone
+	return isDead && l.BlockerOfState(p) == ledger.FailoverBlockerNone
 }
 
 // findTakeover returns the failover of a placement that this host should propose, now or later, or nil.
@@ -94,7 +94,7 @@ func (n *Runners) findTakeover(placement string) (t *Takeover) {
 		if p = l.PlacementOrLost(placement); !n.mayFailOverHere(l, p) {
 			return
 		}
-		if is := l.ProtectionOf(p, time.Now()); is.Gap == ledger.GapNone && is.Standby == n.Cfg.ID {
+		if is := l.ProtectionOf(p, time.Now()); is.Blocker == ledger.FailoverBlockerNone && is.Standby == n.Cfg.ID {
 			t = &Takeover{RestoreContainer: ledger.RestoreContainer{Placement: p.ID, Copy: is.Copy.Index, Standby: n.Cfg.ID, Run: p.Run}, Volumes: is.Volumes}
 			if l.Node(p.Node) != nil {
 				t.Holder = p.Node

@@ -19,10 +19,10 @@ func listDrained(l *ledger.Ledger, r Reader, now time.Time) (list []Notice) {
 	places := map[string]int{} // in list, by topic
 	for _, node := range l.NodeIDs() {
 		for _, p := range l.Placed(node) {
-			if p.Holdup == nil && p.Migrated == nil || !r.Gets(p.Owner) {
+			if p.DrainBlocker == nil && p.Migrated == nil || !r.Gets(p.Owner) {
 				continue
 			}
-			for _, n := range append(tellMoved(p), tellHoldup(l, p, r, now)...) {
+			for _, n := range append(tellMoved(p), tellBlocker(l, p, r, now)...) {
 				if at, has := places[n.Topic]; !has {
 					places[n.Topic], list = len(list), append(list, n)
 				} else if n.At.Before(list[at].At) {
@@ -53,9 +53,9 @@ func tellMoved(p *ledger.Placement) []Notice {
 	return tellOfHost(p, m.From, protocol.NoticeMoved, m.At, say("has moved to %s with its files, because %s has drained %s", m.To, m.By, m.From))
 }
 
-func tellHoldup(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) []Notice {
-	h := l.HoldupOf(p)
-	if h == nil || h.Kind == ledger.HoldupCancelled || status.OfPlacement(l, p).Phase == status.Moving {
+func tellBlocker(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) []Notice {
+	h := l.DrainBlockerOf(p)
+	if h == nil || h.Kind == ledger.DrainBlockerCancelled || status.OfPlacement(l, p).Phase == status.Moving {
 		return nil
 	}
 	e, host, at := l.EvacuationOf(p), l.Node(p.Node).Name, h.At
@@ -72,7 +72,7 @@ func tellHoldup(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) 
 			}
 		}
 		return tellOfHost(p, host, protocol.NoticeNotMoved, at, text)
-	case h.Kind == ledger.HoldupFailed, p.Rests():
+	case h.Kind == ledger.DrainBlockerFailed, p.Rests():
 		return nil
 	case e.Due.IsZero():
 		return tellOfHost(p, host, protocol.NoticeDrain, latest(at, e.Since),
@@ -93,7 +93,7 @@ func listDrainedVolumes(l *ledger.Ledger, r Reader) (list []Notice) {
 	for _, o := range l.Objects(ledger.Volume) {
 		was := o.Transferred
 		hasMoved := was != nil && was.DrainedBy != "" && was.Why == "" && !o.IsLeft() // its name has gone to another volume since
-		if !hasMoved && o.Holdup == nil || !r.Gets(o.Owner) {
+		if !hasMoved && o.DrainBlocker == nil || !r.Gets(o.Owner) {
 			continue
 		}
 		name := string(l.VolumeNames(o.Owner).Of(o.Name))
@@ -103,9 +103,9 @@ func listDrainedVolumes(l *ledger.Ledger, r Reader) (list []Notice) {
 		if hasMoved {
 			tell(protocol.NoticeMoved, was.At, say("has moved to %s, because %s has drained %s", was.To, was.DrainedBy, was.From))
 		}
-		n, h := l.Node(o.Home), o.Holdup
+		n, h := l.Node(o.Home), o.DrainBlocker
 		isDrained := n != nil && n.Evacuation != nil && o.Transfer == nil
-		if isDrained && h.Stays() && h.Evacuation == n.Evacuation.ID && h.Kind != ledger.HoldupCancelled {
+		if isDrained && h.Stays() && h.Evacuation == n.Evacuation.ID && h.Kind != ledger.DrainBlockerCancelled {
 			tell(protocol.NoticeNotMoved, h.At, say("stays on %s, which %s has drained: %s", n.Name, n.Evacuation.By, strings.ReplaceAll(h.Why.For(r.Sees), o.Name, name)))
 		}
 	}

@@ -13,7 +13,7 @@ func TestADrainWarnsAgainOnlyForANewTimeAndShortlyBefore(t *testing.T) {
 	order := func(typed string, after time.Duration) (round uint64) {
 		s.do(ledger.Command{Drain: &ledger.Drain{Node: "a", By: "ann", Move: &ledger.Deadline{Due: s.now.Add(after + time.Second), Typed: typed}}})
 		round = s.Index()
-		s.do(ledger.Command{Detain: &ledger.Detain{Placement: "nb", Node: "a", Round: round, Kind: ledger.HoldupRuns}})
+		s.do(ledger.Command{Detain: &ledger.Detain{Placement: "nb", Node: "a", Round: round, Kind: ledger.DrainBlockerRuns}})
 		return round
 	}
 	warning := func(when string) string {
