@@ -169,11 +169,11 @@ func TestAHungEnginesReservationIsNotGivenAgain(t *testing.T) {
 }
 
 // Containers and processes outside the cluster are taken into account, and are never changed.
-func TestOutsidersAreSeenAndNeverTouched(t *testing.T) {
+func TestUnmanagedContainersAreSeenAndNeverTouched(t *testing.T) {
 	inCluster(t, 2, func(t *testing.T, w *world) {
 		h := w.hosts[1]
 		h.machine.listen(25000)
-		theirs := h.outsider("theirs", "25001", "0-1")
+		theirs := h.unmanaged("theirs", "25001", "0-1")
 		w.eventually("the outsider is known", func() bool {
 			state, _ := w.hosts[0].row("theirs")
 			return state == "running" && h.inside().ledgerHolds(h.name, port(25000), port(25001))
@@ -184,7 +184,7 @@ func TestOutsidersAreSeenAndNeverTouched(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := in.HostConfig.CpusetCpus; got != "2-3" && got != "2,3" {
-			t.Errorf("ours has cores %s beside an outsider on 0-1, want 2-3", got)
+			t.Errorf("ours has cores %s beside an unmanaged container on 0-1, want 2-3", got)
 		}
 		if got := hostPorts(w.hosts[0].placements()); len(got) != 2 || got[0] != 25002 || got[1] != 25003 {
 			t.Errorf("ours has ports %v, want 25002 and 25003: the ones before are taken", got)
@@ -209,7 +209,7 @@ func TestOutsidersAreSeenAndNeverTouched(t *testing.T) {
 		w.whole()
 		time.Sleep(2 * time.Minute)
 		if in, err := h.engine().ContainerInspect(w.soon(), theirs); err != nil || !in.State.Running || in.HostConfig.CpusetCpus != "0-1" {
-			t.Errorf("the outsider is now %+v, %v", in.State, err)
+			t.Errorf("the unmanaged container is now %+v, %v", in.State, err)
 		}
 		w.judge(map[string]string{"ours": id})
 	})

@@ -59,7 +59,7 @@ func (w *world) leftOfGangs() (wrong []string) {
 		list, _ := h.engine().NetworkList(w.soon(), network.ListOptions{}) // other judges find an engine that is down
 		for _, n := range list {
 			if ledger.IsJobNetwork(n.Name) && ledger.See(h.inside().Log, func(l *ledger.Ledger) bool {
-				return !ledger.HasRound(l.Mates(l.GangNamed(strings.TrimPrefix(n.Name, ledger.JobNetwork("")))))
+				return !ledger.HasRound(l.Peers(l.GangNamed(strings.TrimPrefix(n.Name, ledger.JobNetwork("")))))
 			}) {
 				wrong = append(wrong, h.name+" still has network "+n.Name)
 			}

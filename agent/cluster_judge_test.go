@@ -337,8 +337,8 @@ func (h *member) send(ctx context.Context, user, method, path string, body io.Re
 	return json.Unmarshal(text, into)
 }
 
-// outsider runs a container on h's engine without telling the agent.
-func (h *member) outsider(name, port, cores string) (id string) {
+// unmanaged runs a container on h's engine without telling the agent.
+func (h *member) unmanaged(name, port, cores string) (id string) {
 	h.of.t.Helper()
 	c := &container.Config{Image: busybox, ExposedPorts: nat.PortSet{"80/tcp": {}}}
 	hc := &container.HostConfig{PortBindings: nat.PortMap{"80/tcp": {{HostPort: port}}}}

@@ -42,7 +42,7 @@ func (h *member) trials(since time.Time) (n int) {
 	}
 }
 
-func TestAHostThatStartsNothingIsUnschedulableUntilItIsMended(t *testing.T) {
+func TestAHostThatStartsNothingIsUnschedulableUntilItIsRepaired(t *testing.T) {
 	for name, fault := range map[string]struct {
 		set    func(*enginetest.Twin, bool)
 		reason string

@@ -130,7 +130,7 @@ func (m *matrix) bystanders(outside bool) {
 	for _, h := range m.hosts {
 		name := "bystander-" + h.name
 		if outside {
-			h.outsider(name, "", "")
+			h.unmanaged(name, "", "")
 		} else {
 			m.made[name] = m.hosts[0].mustRun(wanted{name: name, on: h.name, ports: 1})
 		}

@@ -63,7 +63,7 @@ func CheckAlone(ctx context.Context, why string) ([]byte, error) {
 	f := &doctor.Facts{Name: cmp.Or(setting("DDOCKER_NAME"), name), Now: time.Now(), AgentDown: why, GPUs: gpu.State{Reason: gpu.NotRead, Fault: gpu.FaultNotRead}}
 	dataDir := cmp.Or(setting("DDOCKER_DATA_DIR"), defaultDataDir)
 	// The rules for hosts, such as an empty group docker, do not hold for a laptop.
-	if f.Outsider = outsider(dataDir, unitEnabled(ctx)); f.Outsider == "" {
+	if f.NonMember = unmanaged(dataDir, unitEnabled(ctx)); f.NonMember == "" {
 		if err := lookAlone(ctx, f, dataDir); err != nil {
 			return nil, err
 		}
@@ -77,8 +77,8 @@ func unitEnabled(ctx context.Context) bool {
 	return exec.CommandContext(ctx, "systemctl", "-q", "is-enabled", "ddocker.service").Run() == nil
 }
 
-// outsider returns why the agent should not simply be started on this machine, or "".
-func outsider(dataDir string, enabled bool) string {
+// unmanaged returns why the agent should not simply be started on this machine, or "".
+func unmanaged(dataDir string, enabled bool) string {
 	certificates := filepath.Join(dataDir, link.TLSDir)
 	var parted membership.Departure
 	if text, err := os.ReadFile(filepath.Join(dataDir, membership.FileParted)); err == nil && json.Unmarshal(text, &parted) == nil {

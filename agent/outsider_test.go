@@ -22,7 +22,7 @@ func TestDoctorStartsNoAgentOutsideACluster(t *testing.T) {
 		if err := errors.Join(os.MkdirAll(dir+"/tls", 0o700), os.WriteFile(dir+"/"+step.file, []byte("{}"), 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		if got := outsider(dir, step.enabled); !strings.Contains(got, step.want) || step.want == "" && got != "" {
+		if got := unmanaged(dir, step.enabled); !strings.Contains(got, step.want) || step.want == "" && got != "" {
 			t.Errorf("%+v: got %q", step, got)
 		}
 	}

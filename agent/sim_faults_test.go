@@ -197,7 +197,7 @@ func (s *simulation) end(f *fault) {
 	case hung:
 		h.twin.Unhang()
 	case emptyEngine:
-		s.mendEngine(h)
+		s.repairEngine(h)
 	case slowEngine:
 		s.slow(h, s.plan.Engine)
 	case diskFull:

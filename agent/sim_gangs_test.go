@@ -8,18 +8,18 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// mates returns the other members of a task's gang.
-func (t *task) mates() []*task {
+// peers returns the other members of a task's gang.
+func (t *task) peers() []*task {
 	if t.of.nodes == 0 {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(t.of.tasks), func(other *task) bool { return other == t })
 }
 
-// hangs reports whether a mate has failed during the run. The program then waits for it for ever, as a training does.
+// hangs reports whether a peer has failed during the run. The program then waits for it for ever, as a training does.
 func (t *task) hangs(r *run) bool {
-	return slices.ContainsFunc(t.mates(), func(mate *task) bool {
-		last := mate.lastRun()
+	return slices.ContainsFunc(t.peers(), func(peer *task) bool {
+		last := peer.lastRun()
 		return last != nil && last.ended != never && last.ended > r.began && last.code != 0
 	})
 }
@@ -38,11 +38,11 @@ func (t *task) starves() bool {
 	return t.isUntouched() && failed && rounds <= t.of.retries
 }
 
-// whyApart says why a run does not go with those of the task's mates, or returns "".
+// whyApart says why a run does not go with those of the task's peers, or returns "".
 func (t *task) whyApart(r *run) string {
-	for _, mate := range t.mates() {
-		if slices.ContainsFunc(mate.runs, func(o *run) bool { return o.host == r.host && o.began <= r.began && r.began < o.ended }) {
-			return "ran on the same host as " + mate.name
+	for _, peer := range t.peers() {
+		if slices.ContainsFunc(peer.runs, func(o *run) bool { return o.host == r.host && o.began <= r.began && r.began < o.ended }) {
+			return "ran on the same host as " + peer.name
 		}
 	}
 	return ""
@@ -53,12 +53,12 @@ func (t *task) whyApart(r *run) string {
 func findPartial(l *ledger.Ledger) (wrong []string) {
 	for _, node := range l.NodeIDs() {
 		for _, p := range l.GangsOn(node) {
-			mates := l.Mates(p)
+			peers := l.Peers(p)
 			lacks := func(m *ledger.Placement) bool { return m.Rests() && !m.HasFinished() }
-			if p.Gang().Outcome == nil && (len(mates) < p.Gang().Size || slices.ContainsFunc(mates, lacks)) {
+			if p.Gang().Outcome == nil && (len(peers) < p.Gang().Size || slices.ContainsFunc(peers, lacks)) {
 				wrong = append(wrong, fmt.Sprintf("after entry %d job %s holds a part of its places", l.Index(), p.Job.Name))
 			}
-			if p.Gang().Outcome == nil && !p.Dispatched() && slices.ContainsFunc(mates, func(m *ledger.Placement) bool { return !m.Gang().IsLaunched() }) {
+			if p.Gang().Outcome == nil && !p.Dispatched() && slices.ContainsFunc(peers, func(m *ledger.Placement) bool { return !m.Gang().IsLaunched() }) {
 				wrong = append(wrong, fmt.Sprintf("after entry %d %s runs before its mates are ready", l.Index(), p.Name))
 			}
 		}

@@ -145,7 +145,7 @@ func (s *simulation) undone() (wrong []string) {
 	s.batch.change(func() {
 		for _, job := range s.batch.sweeps {
 			for _, t := range job.tasks {
-				if last := t.lastRun(); last != nil && last.ended == never || t.isDue() && !s.wasDropped(t) && !slices.ContainsFunc(t.mates(), s.wasDropped) && !slices.ContainsFunc(t.predecessors(), s.mayBar) {
+				if last := t.lastRun(); last != nil && last.ended == never || t.isDue() && !s.wasDropped(t) && !slices.ContainsFunc(t.peers(), s.wasDropped) && !slices.ContainsFunc(t.predecessors(), s.mayBar) {
 					open = append(open, t)
 				}
 			}

@@ -198,8 +198,8 @@ func (c *submitter) stopMember() {
 
 func (c *submitter) stopTask(t *task) {
 	c.batch.change(func() {
-		for _, mate := range t.mates() {
-			mate.stops = append(mate.stops, request{c.history.now(), never})
+		for _, peer := range t.peers() {
+			peer.stops = append(peer.stops, request{c.history.now(), never})
 		}
 	})
 	c.record(&t.stops, "stop "+t.name, func(ctx context.Context, by *simHost) error {
@@ -233,8 +233,8 @@ func (c *submitter) retry() {
 	for _, m := range job.Members {
 		if m.State == protocol.JobFailed || m.State == protocol.JobStopped {
 			c.batch.change(func() {
-				for _, mate := range some.of.tasks[m.Index-1].mates() {
-					mate.joins = append(mate.joins, request{c.history.now(), never})
+				for _, peer := range some.of.tasks[m.Index-1].peers() {
+					peer.joins = append(peer.joins, request{c.history.now(), never})
 				}
 			})
 			c.record(&some.of.tasks[m.Index-1].joins, "retry "+m.Name, func(ctx context.Context, by *simHost) error { return by.joinQueue(ctx, m.Name) })

@@ -30,8 +30,8 @@ func (s *simulation) emptyEngine(h *simHost) {
 	s.disks.swaps++
 }
 
-// mendEngine restarts the engine with its data.
-func (s *simulation) mendEngine(h *simHost) {
+// repairEngine restarts the engine with its data.
+func (s *simulation) repairEngine(h *simHost) {
 	s.mu.Lock()
 	s.disks.discarded = h.twin.SwapDisk(s.disks.away).Contents()
 	s.disks.swaps++

@@ -56,7 +56,7 @@ func (r *rivalry) fill() {
 	rng, free := users[0].rng, slices.Clone(r.plan.GPUs)
 	if rng.IntN(8) == 0 {
 		free[0]--
-		r.runOutsider(r.machines[0])
+		r.runUnmanaged(r.machines[0])
 	}
 	if hosts := len(slices.DeleteFunc(slices.Clone(free), func(n int) bool { return n == 0 })); hosts >= 2 && rng.IntN(5) == 0 {
 		oneOf(rng, users...).submitGang()
@@ -81,8 +81,8 @@ func (r *rivalry) fill() {
 	r.change(func() { r.crowd = len(r.tenants) + maxWaiters })
 }
 
-// runOutsider runs a container that sleeps on the first GPU of a machine, without its agent.
-func (r *rivalry) runOutsider(m *simHost) {
+// runUnmanaged runs a container that sleeps on the first GPU of a machine, without its agent.
+func (r *rivalry) runUnmanaged(m *simHost) {
 	t, gpu := &tenant{name: "outsider", gpus: 1, exempt: "was made outside", habit: habitIdles}, gpus(m.member, 1)
 	t.gang = []*tenant{t}
 	r.change(func() { r.tenants = append(r.tenants, t) })

@@ -127,7 +127,7 @@ func TestNoRemedyDoesNeedlessHarm(t *testing.T) {
 		want string
 	}{
 		"member":                {Facts{AgentDown: "down"}, "agent: * $ systemctl restart ddocker"},
-		"laptop":                {Facts{AgentDown: "down", Outsider: "in no cluster"}, "agent: down; in no cluster $"},
+		"laptop":                {Facts{AgentDown: "down", NonMember: "in no cluster"}, "agent: down; in no cluster $"},
 		"silent engine":         {Facts{EngineSilent: true}, "engine: * $ timeout 60 docker * || systemctl restart docker"},
 		"slow mount":            {Facts{Fstab: fstab, Traits: broken("no answer in time")}, "mounts: * $"},
 		"stale mount":           {Facts{Fstab: fstab, Traits: broken("Stale file handle")}, "mounts: * $ umount -cl /a && mount /a"},

@@ -22,8 +22,8 @@ func agentDown(f *Facts) []complaint {
 	if f.AgentDown == "" {
 		return nil
 	}
-	if f.Outsider != "" { // an agent that starts here may found a second cluster
-		return one(f.AgentDown+"; "+f.Outsider, "", `to check an existing cluster, run "ddocker -H ssh://HOST doctor"; `+
+	if f.NonMember != "" { // an agent that starts here may found a second cluster
+		return one(f.AgentDown+"; "+f.NonMember, "", `to check an existing cluster, run "ddocker -H ssh://HOST doctor"; `+
 			`to create a cluster or add this machine to one, run "ddocker setup info.json"`)
 	}
 	return one(f.AgentDown+"; only this machine was checked, without its GPUs", restartAgent,

@@ -25,7 +25,7 @@ type Facts struct {
 	Webhooks []string
 
 	AgentDown    string // why the command line got no answer from the agent
-	Outsider     string `json:"Outsider"` // with AgentDown: why this machine does not count as a host of a cluster
+	NonMember    string `json:"Outsider"` // with AgentDown: why this machine does not count as a host of a cluster
 	Snap         bool   // the engine is that of Docker's snap
 	EngineSilent bool
 	EngineStalls bool   // it answers pings, but does not describe itself
@@ -43,7 +43,7 @@ type Facts struct {
 	SomeGiven    bool                 // that does not close all
 	NoToolkit    bool                 // that is because the toolkit is not installed
 	CDI          string               // why CDI does not work, if the GPUs are given in another way
-	Describe     string               // the command that mends the CDI specification, if that may be the cause
+	Describe     string               // the command that repairs the CDI specification, if that may be the cause
 	Unlinked     []string             // numbers of the GPUs' devices that /dev/char lacks
 	Denied       []survey.Container   // they run, and may not use their GPUs
 	Outdated     []survey.Container   // they run with device rules that their GPUs have outlived

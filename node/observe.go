@@ -83,14 +83,14 @@ func (n *Node) unknown() (unknown bool) {
 // observe reports to the cluster what differs from the ledger: the machine's state, the containers
 // outside the cluster with the GPUs that they hold, and the images from which the listed
 // containers were created. Then it makes the names of images agree.
-func (n *Node) observe(ctx context.Context, list, outsiders []engine.Container, gpus []sched.GPU) error {
+func (n *Node) observe(ctx context.Context, list, unmanaged []engine.Container, gpus []sched.GPU) error {
 	store := n.Cfg.Library.Name() // before Naming is taken, because it may take a while
 	have, listed, err := n.Images.TakeNamingToObserve(ctx)
 	if err != nil {
 		return err
 	}
 	defer n.Images.Naming.Release()
-	if err := n.reportAll(ctx, outsiders, gpus, have, store); err != nil {
+	if err := n.reportAll(ctx, unmanaged, gpus, have, store); err != nil {
 		return err
 	}
 	if err := n.recordSources(ctx, list, have); err != nil || !listed {
@@ -100,21 +100,21 @@ func (n *Node) observe(ctx context.Context, list, outsiders []engine.Container, 
 }
 
 // reportAll reports to the cluster everything that it should know of this machine.
-func (n *Node) reportAll(ctx context.Context, outsiders []engine.Container, gpus []sched.GPU, have *images.Stock, store string) error {
+func (n *Node) reportAll(ctx context.Context, unmanagedList []engine.Container, gpus []sched.GPU, have *images.Stock, store string) error {
 	files := n.GPUs.Files()
-	var theirs []ledger.Outsider
-	for i := range outsiders {
-		outsiders[i].GPUs = create.ReplaceGPUFiles(outsiders[i].GPUs, files)
-		o := outsider(&outsiders[i], gpus)
-		if outsiders[i].Fresh && outsiders[i].Placement != "" {
+	var theirs []ledger.UnmanagedContainer
+	for i := range unmanagedList {
+		unmanagedList[i].GPUs = create.ReplaceGPUFiles(unmanagedList[i].GPUs, files)
+		o := unmanaged(&unmanagedList[i], gpus)
+		if unmanagedList[i].Fresh && unmanagedList[i].Placement != "" {
 			// The engine finished this create after the host had left the cluster and joined again.
 			o.Grant.GPUs = slices.DeleteFunc(o.Grant.GPUs, n.isGranted)
 			o.Grant.Of = sched.ParentGPUs(gpus, o.Grant.GPUs)
 		}
-		o.ImageID = have.ID(outsiders[i].ImageID)
+		o.ImageID = have.ID(unmanagedList[i].ImageID)
 		theirs = append(theirs, o)
 	}
-	slices.SortFunc(theirs, func(a, b ledger.Outsider) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(theirs, func(a, b ledger.UnmanagedContainer) int { return strings.Compare(a.ID, b.ID) })
 	now, err := n.Ports.Outside(theirs)
 	if err != nil {
 		return err
@@ -158,11 +158,11 @@ func (n *Node) recordSources(ctx context.Context, list []engine.Container, have 
 	return nil
 }
 
-// outsider returns what a container outside the cluster holds. It does so even while it is stopped,
+// unmanaged returns what a container outside the cluster holds. It does so even while it is stopped,
 // because it may be started again at any time. Only GPUs are free when it ends: users leave many
 // stopped containers behind that had all GPUs of a host. Package gpus makes a GPU unavailable that is in use
 // again by such a container.
-func outsider(c *engine.Container, gpus []sched.GPU) ledger.Outsider {
+func unmanaged(c *engine.Container, gpus []sched.GPU) ledger.UnmanagedContainer {
 	g := sched.Grant{Cores: sched.CPUs(c.Cores...), Memory: c.Memory}
 	if c.Running || c.Fresh {
 		g.GPUs = create.MatchGPUs(c.GPUs, gpus)
@@ -175,7 +175,7 @@ func outsider(c *engine.Container, gpus []sched.GPU) ledger.Outsider {
 		b := sched.Binding{IP: p.IP, Host: p.Host, Container: p.Container, Proto: p.Proto}
 		g.Ports = append(g.Ports, b)
 	}
-	return ledger.Outsider{ID: c.ID, Name: c.Name, Image: c.Image, Created: c.Created.UTC(), Grant: g}
+	return ledger.UnmanagedContainer{ID: c.ID, Name: c.Name, Image: c.Image, Created: c.Created.UTC(), Grant: g}
 }
 
 // HasLostMount reports whether the machine certainly has no network file system at a mount point now.

@@ -238,7 +238,7 @@ func TestNothingIsPlacedOnAHostBeforeItHasToldWhatRunsThere(t *testing.T) {
 		_, _, err := w.Hosts[0].Place(w.Context(), w.Ask("web", sched.Request{Host: "n2", MilliCPU: sched.Core}))
 		nodetest.WantRefusal(t, err, ledger.Full, "n2 is just joining: it has not reported its containers yet")
 		h.Look()
-		nodetest.WantList(t, "outsiders", h.Outsiders(), "db")
+		nodetest.WantList(t, "outsiders", h.UnmanagedContainers(), "db")
 		p, _ := h.Create("web", sched.Request{MilliCPU: sched.Core})
 		if cores := w.Placement(p.ID).Grant.Cores.String(); cores != "2" {
 			t.Errorf("it got cores %s", cores)

@@ -128,10 +128,10 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	open, fresh := n.Creator.PendingPlacements(placed, time.Now())
 	maps.Copy(open, changing)
 	n.leaveRenamed(open, placed, list, time.Now())
-	steps, outsiders := Settle(placed, list, open, fresh, expired)
+	steps, unmanaged := Settle(placed, list, open, fresh, expired)
 	// What a failed migration has made must not get the placement's name. It is not Fresh while it is being removed.
-	outsiders = slices.DeleteFunc(outsiders, func(c engine.Container) bool { return !c.Running && arriving[c.Placement] == c.Name })
-	outsiders = append(outsiders, returned...)
+	unmanaged = slices.DeleteFunc(unmanaged, func(c engine.Container) bool { return !c.Running && arriving[c.Placement] == c.Name })
+	unmanaged = append(unmanaged, returned...)
 	n.GivingUp = released(steps)
 	n.Mu.Unlock()
 	if len(released(steps)) > 0 {
@@ -144,8 +144,8 @@ func (n *Node) Reconcile(ctx context.Context) error {
 			return err
 		}
 	}
-	outsiders, strayErr := n.Runners.SettleStrays(ctx, outsiders)
-	if err := n.observe(ctx, list, outsiders, gpus); err != nil {
+	unmanaged, strayErr := n.Runners.SettleStrays(ctx, unmanaged)
+	if err := n.observe(ctx, list, unmanaged, gpus); err != nil {
 		return err
 	}
 	if err := n.GPUs.Register(ctx, gpus); err != nil {
@@ -245,7 +245,7 @@ type Step struct {
 // Open has the placements whose create is under way, and fresh those whose container may still
 // appear. Expired has the placements that were released before a container was seen, and the IDs of
 // containers that have moved away.
-func Settle(placed []*ledger.Placement, list []engine.Container, open, fresh, expired map[string]bool) (steps []Step, outsiders []engine.Container) {
+func Settle(placed []*ledger.Placement, list []engine.Container, open, fresh, expired map[string]bool) (steps []Step, unmanaged []engine.Container) {
 	byID := map[string]*ledger.Placement{}
 	for _, p := range placed {
 		byID[p.ID] = p
@@ -268,7 +268,7 @@ func Settle(placed []*ledger.Placement, list []engine.Container, open, fresh, ex
 		case (expired[c.Placement] || expired[c.ID]) && !c.Running:
 			steps = append(steps, Step{why: "removing leftover container", name: c.Name, placement: c.Placement, Remove: c.ID})
 		default:
-			outsiders = append(outsiders, c)
+			unmanaged = append(unmanaged, c)
 		}
 	}
 	for _, p := range placed {
@@ -283,7 +283,7 @@ func Settle(placed []*ledger.Placement, list []engine.Container, open, fresh, ex
 			Command: ledger.Command{Release: &ledger.Release{Placement: p.ID, Node: p.Node, Expired: late, Unseen: p.IsMade()}},
 		})
 	}
-	return steps, outsiders
+	return steps, unmanaged
 }
 
 // asideContainers returns the placements whose containers have the names that they get while they are being replaced.

@@ -19,7 +19,7 @@ func TestContainersMadeWithPlainDockerAreSeen(t *testing.T) {
 		h := w.Hosts[0]
 		h.Run()
 		h.Outside("db", `{"Image":"busybox","HostConfig":{"CpusetCpus":"0-1","Memory":1073741824,"PortBindings":{"80/tcp":[{"HostPort":"8080"}]}}}`)
-		w.Within(3*time.Second, "it is observed", func() bool { return len(h.Outsiders()) == 1 })
+		w.Within(3*time.Second, "it is observed", func() bool { return len(h.UnmanagedContainers()) == 1 })
 		w.Log.Replica().View(func(l *ledger.Ledger) {
 			host := l.Host(h.ID)
 			if host.FreeMilliCPU() != 2*sched.Core || host.FreeMemory() != 15<<30 || !host.Held.HasPort(sched.Port{Number: 8080, Proto: "tcp"}) {
@@ -29,13 +29,13 @@ func TestContainersMadeWithPlainDockerAreSeen(t *testing.T) {
 	})
 }
 
-func TestContainerOfACommittedImageIsAnOutsider(t *testing.T) {
+func TestContainerOfACommittedImageIsUnmanaged(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
 		h := w.Hosts[0]
 		p, _ := h.Create("web", sched.Request{})
 		h.Outside("copy", `{"Image":"busybox","Labels":{"ddocker.placement":"`+p.ID+`"}}`)
 		h.Look()
-		nodetest.WantList(t, "outsiders", h.Outsiders(), "copy")
+		nodetest.WantList(t, "outsiders", h.UnmanagedContainers(), "copy")
 		if w.Placement(p.ID).Name != "web" {
 			t.Errorf("the placement is %+v", w.Placement(p.ID))
 		}
@@ -69,7 +69,7 @@ func TestRemovalThatNobodySawIsFoundWithinAMinute(t *testing.T) {
 	})
 }
 
-func TestNameOfARemovedOutsiderIsFreeAtOnce(t *testing.T) {
+func TestNameOfARemovedUnmanagedContainerIsFreeAtOnce(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
 		h := w.Hosts[0]
 		id := h.Outside("web", nodetest.Plain)
@@ -98,8 +98,8 @@ func TestReservationThatNobodyRealizesIsReleasedWithinAMinute(t *testing.T) {
 	})
 }
 
-// A container that is created while the engine lists its containers does not count as an outsider.
-func TestContainerPlacedDuringALookIsNoOutsider(t *testing.T) {
+// A container that is created while the engine lists its containers does not count as unmanaged.
+func TestContainerPlacedDuringALookIsNotUnmanaged(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
 		h := w.Hosts[0]
 		h.Twin.SetLatency(enginetest.Read, time.Second)
@@ -114,7 +114,7 @@ func TestContainerPlacedDuringALookIsNoOutsider(t *testing.T) {
 			t.Fatalf("got %d %v", status, err)
 		}
 		<-looked
-		nodetest.WantList(t, "outsiders", h.Outsiders())
+		nodetest.WantList(t, "outsiders", h.UnmanagedContainers())
 	})
 }
 
@@ -125,7 +125,7 @@ func TestAgentThatCrashedBetweenCreateAndConfirmConfirmsLater(t *testing.T) {
 		h.Outside("web", `{"Image":"busybox","Labels":{"ddocker.placement":"`+p.ID+`"}}`)
 		h.Run()
 		w.Within(host.Debounce, "it is confirmed", func() bool { return w.Placement(p.ID).Container != "" })
-		nodetest.WantList(t, "outsiders", h.Outsiders())
+		nodetest.WantList(t, "outsiders", h.UnmanagedContainers())
 	})
 }
 

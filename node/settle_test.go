@@ -45,7 +45,7 @@ func TestSettle(t *testing.T) {
 		list                 []engine.Container
 		open, fresh, expired map[string]bool
 		steps                []string
-		outsiders            []string
+		unmanaged            []string
 	}{
 		{name: "what agrees is left alone", placed: made, list: []engine.Container{box}},
 		{name: "a container that was made but not confirmed is confirmed", placed: reserved, list: []engine.Container{box}, steps: []string{"confirm p1=c1"}},
@@ -56,26 +56,26 @@ func TestSettle(t *testing.T) {
 		{name: "a reservation within its grace stays", placed: reserved, fresh: p1},
 		{name: "so does one whose create is open", placed: reserved, open: p1},
 		{name: "a container that came too late is removed", list: []engine.Container{box}, expired: p1, steps: []string{"remove c1"}},
-		{name: "unless somebody has started it", list: []engine.Container{running(box)}, expired: p1, outsiders: []string{"c1"}},
-		{name: "a container without a placement belongs to a user", list: []engine.Container{box}, outsiders: []string{"c1"}},
-		{name: "so does a container made with plain docker", list: []engine.Container{{ID: "c2", Name: "db"}}, outsiders: []string{"c2"}},
+		{name: "unless somebody has started it", list: []engine.Container{running(box)}, expired: p1, unmanaged: []string{"c1"}},
+		{name: "a container without a placement belongs to a user", list: []engine.Container{box}, unmanaged: []string{"c1"}},
+		{name: "so does a container made with plain docker", list: []engine.Container{{ID: "c2", Name: "db"}}, unmanaged: []string{"c2"}},
 		{name: "a container renamed on its host keeps its placement", placed: made, list: []engine.Container{named("www", box)}, steps: []string{"rename p1=www"}},
 		{name: "not while a call about it is open", placed: made, list: []engine.Container{named("www", box)}, open: p1},
 		{
 			name: "a container of a committed image has another's label and is an outsider", placed: made,
-			list: []engine.Container{box, {ID: "c2", Name: "copy", Placement: "p1"}}, outsiders: []string{"c2"},
+			list: []engine.Container{box, {ID: "c2", Name: "copy", Placement: "p1"}}, unmanaged: []string{"c2"},
 		},
 		{
 			name: "also while the other waits to be confirmed", placed: reserved,
-			list: []engine.Container{{ID: "c2", Name: "copy", Placement: "p1"}, box}, steps: []string{"confirm p1=c1"}, outsiders: []string{"c2"},
+			list: []engine.Container{{ID: "c2", Name: "copy", Placement: "p1"}, box}, steps: []string{"confirm p1=c1"}, unmanaged: []string{"c2"},
 		},
 		{
 			name: "also when the other has gone", placed: made,
-			list: []engine.Container{{ID: "c2", Name: "copy", Placement: "p1"}}, steps: []string{"release p1"}, outsiders: []string{"c2"},
+			list: []engine.Container{{ID: "c2", Name: "copy", Placement: "p1"}}, steps: []string{"release p1"}, unmanaged: []string{"c2"},
 		},
 		{
 			name: "a container renamed before it was confirmed is never taken for a late one", placed: reserved,
-			list: []engine.Container{named("www", box)}, steps: []string{"release p1"}, outsiders: []string{"c1"},
+			list: []engine.Container{named("www", box)}, steps: []string{"release p1"}, unmanaged: []string{"c1"},
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -83,13 +83,13 @@ func TestSettle(t *testing.T) {
 			if c.placed != nil {
 				placed = append(placed, c.placed)
 			}
-			steps, outsiders := node.Settle(placed, c.list, c.open, c.fresh, c.expired)
+			steps, unmanaged := node.Settle(placed, c.list, c.open, c.fresh, c.expired)
 			got := []string{}
-			for _, o := range outsiders {
+			for _, o := range unmanaged {
 				got = append(got, o.ID)
 			}
 			nodetest.WantList(t, "steps", words(steps), c.steps...)
-			nodetest.WantList(t, "outsiders", got, c.outsiders...)
+			nodetest.WantList(t, "outsiders", got, c.unmanaged...)
 		})
 	}
 }

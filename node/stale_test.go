@@ -26,7 +26,7 @@ func TestAReplicaThatLagsBehindIsNoReasonToReconcile(t *testing.T) {
 		if w.Placement(p.ID).Container == "" {
 			t.Error("the container is not confirmed")
 		}
-		nodetest.WantList(t, "outsiders", h.Outsiders())
+		nodetest.WantList(t, "outsiders", h.UnmanagedContainers())
 	})
 }
 

@@ -36,7 +36,7 @@ type NodeGPU struct {
 type NodeDetail struct {
 	Node
 	Placements []PlacedContainer // by name
-	Outsiders  []PlacedContainer `json:"Outsiders"` // containers that were made outside the cluster
+	Unmanaged  []PlacedContainer `json:"Outsiders"` // containers that were made outside the cluster
 }
 
 // PlacedContainer is a container on a node. Type says what it holds.

@@ -99,7 +99,7 @@ func TestWhoSharesIsLeftACore(t *testing.T) {
 	}
 }
 
-func TestABoundlessOutsiderLeavesNothingFree(t *testing.T) {
+func TestABoundlessUnmanagedContainerLeavesNothingFree(t *testing.T) {
 	h := testHost()
 	for range 3 {
 		h.Held.Add(&Grant{MilliCPU: math.MaxInt64, Memory: math.MaxInt64})
@@ -127,11 +127,11 @@ func TestFitAllocatesNothingWhereTheRequestFits(t *testing.T) {
 	}
 }
 
-func TestAnOutsiderNeedsNoCoreLeftToShare(t *testing.T) {
+func TestAnUnmanagedContainerNeedsNoCoreLeftToShare(t *testing.T) {
 	h := &Host{Name: "h", Cores: CPUs(0, 1)}
 	h.Held.AddOutside(&Grant{})
 	if shortage, ok := Fit(h, &Request{MilliCPU: 2 * Core}); !ok {
-		t.Errorf("not all cores are granted beside an outsider: %s", shortage)
+		t.Errorf("not all cores are granted beside an unmanaged container: %s", shortage)
 	}
 	h.Held.AddOutside(&Grant{Cores: CPUs(1), MilliCPU: 500, Memory: 7})
 	if h.Held.Containers != 2 || h.Held.Sharers != 0 || !h.Held.Cores.Equal(CPUs(1)) || h.Held.MilliCPU != 500 || h.Held.Memory != 7 {

@@ -39,7 +39,7 @@ func nameOwners(l *ledger.Ledger, node string, disks []doctor.Disk) {
 		mounters := map[string]string{} // by name of a volume
 		for i := range d.Containers {
 			c := &d.Containers[i]
-			if c.Owner = l.OutsiderOwners()[c.ID]; placed[c.ID] != nil {
+			if c.Owner = l.UnmanagedOwners()[c.ID]; placed[c.ID] != nil {
 				c.Name, c.Owner = placed[c.ID].Name, placed[c.ID].Owner
 			}
 			for _, name := range c.Volumes {

@@ -24,7 +24,7 @@ func (a *Cluster) showAccount(w http.ResponseWriter, c *fleet.Call) error {
 		gpus += g.CountGPUs()
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		given := l.OutsiderOwners()
+		given := l.UnmanagedOwners()
 		for _, n := range l.Nodes() {
 			for _, p := range l.Placed(n.Node) {
 				if p.CountsFor() == me.User && (p.Replaces == "" || l.Placement(p.Replaces) == nil) {

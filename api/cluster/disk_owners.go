@@ -107,7 +107,7 @@ func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host) (rows []protocol.Dis
 		owners[p.Container] = p.Owner
 	}
 	for _, box := range d.Containers {
-		owner, name := cmp.Or(owners[box.ID], l.OutsiderOwners()[box.ID]), cmp.Or(engine.OwnName(box.Names), ledger.Short(box.ID))
+		owner, name := cmp.Or(owners[box.ID], l.UnmanagedOwners()[box.ID]), cmp.Or(engine.OwnName(box.Names), ledger.Short(box.ID))
 		if p := l.PlacementOf(box.ID); p != nil && (p.IsMigrating() || l.HasRemnant(p.ID, on.ID)) {
 			owner, name = p.Owner, p.Name
 		}

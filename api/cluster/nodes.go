@@ -161,7 +161,7 @@ func (a *Cluster) inspectNode(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
-	d := protocol.NodeDetail{Outsiders: ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []protocol.PlacedContainer { return outsiderRows(l, n) })}
+	d := protocol.NodeDetail{Unmanaged: ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []protocol.PlacedContainer { return unmanagedRows(l, n) })}
 	var row nodeRow
 	roles := a.roles()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
@@ -174,7 +174,7 @@ func (a *Cluster) inspectNode(w http.ResponseWriter, c *fleet.Call) error {
 	d.Node = row.Node
 	sees := a.Visibility(c)
 	hides := func(r protocol.PlacedContainer) bool { return !sees(r.Owner) }
-	d.Placements, d.Outsiders = slices.DeleteFunc(d.Placements, hides), slices.DeleteFunc(d.Outsiders, hides)
+	d.Placements, d.Unmanaged = slices.DeleteFunc(d.Placements, hides), slices.DeleteFunc(d.Unmanaged, hides)
 	wire.Reply(w, http.StatusOK, d)
 	return nil
 }
@@ -189,13 +189,13 @@ func placementRows(l *ledger.Ledger, n *ledger.Node) []protocol.PlacedContainer 
 	return rows
 }
 
-// outsiderRows returns the node's containers that were made outside the cluster.
-func outsiderRows(l *ledger.Ledger, n *ledger.Node) []protocol.PlacedContainer {
+// unmanagedRows returns the node's containers that were made outside the cluster.
+func unmanagedRows(l *ledger.Ledger, n *ledger.Node) []protocol.PlacedContainer {
 	rows := []protocol.PlacedContainer{}
 	for i := range n.Observed.Containers {
 		o := &n.Observed.Containers[i]
 		if !l.IsFormer(o.ID) {
-			rows = append(rows, protocol.PlacedContainer{Name: o.Name, ID: o.ID, Owner: l.OutsiderOwners()[o.ID], Type: request.TypeWords(&o.Grant, nil)})
+			rows = append(rows, protocol.PlacedContainer{Name: o.Name, ID: o.ID, Owner: l.UnmanagedOwners()[o.ID], Type: request.TypeWords(&o.Grant, nil)})
 		}
 	}
 	return rows

@@ -26,7 +26,7 @@ import (
 type hostFacts struct {
 	node   *ledger.Node
 	placed []*ledger.Placement
-	given  map[string]string // see ledger.Ledger.OutsiderOwners
+	given  map[string]string // see ledger.Ledger.UnmanagedOwners
 	buffer sched.Buffer
 	role   string
 	gone   bool
@@ -35,7 +35,8 @@ type hostFacts struct {
 	// running is from said, and standings are those of placed, by their IDs.
 	running   status.Runs
 	standings map[string]*protocol.Standing
-	// statuses are those of placed, without the members of jobs that hold nothing. Formers are the outsiders that have moved away.
+	// statuses are those of placed, without the members of jobs that hold nothing. Formers are the unmanaged containers that
+	// have moved away.
 	statuses []status.Status
 	formers  map[string]bool
 }

@@ -114,7 +114,7 @@ func TestNowDoesNotRepeatWhatHasEnded(t *testing.T) {
 		w.Hosts[1].CreateOutside("outsider")
 		submit(w, "new", 1, 2)
 		if listed := readings(); len(listed) != 2 {
-			w.Errorf("the host lists %v, not new-1 and the outsider", listed)
+			w.Errorf("the host lists %v, not new-1 and the unmanaged container", listed)
 		}
 		now := lookAt(w, "jobs=1")
 		if same := lookAt(w, "jobs=1&since="+now.Stamp); !same.JobsPartial || same.Jobs != nil || same.Queue != nil {

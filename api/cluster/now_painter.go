@@ -166,7 +166,7 @@ func (p *painter) readLedger() {
 				continue
 			}
 			h.node, h.role, h.gone, h.buffer = n, roles[n.Node], p.Gone(n.Node), capacity.Buffer
-			h.placed, h.given, h.row = l.Placed(n.Node), l.OutsiderOwners(), p.nodeRow(l, n, roles)
+			h.placed, h.given, h.row = l.Placed(n.Node), l.UnmanagedOwners(), p.nodeRow(l, n, roles)
 			h.changed, h.urgent = true, 1
 			if h.part != nil {
 				h.urgent = afterNews
@@ -262,6 +262,6 @@ func (p *painter) readStatuses(ledgerChanged bool) {
 
 // sameOwners reports whether the node's containers from outside the cluster still have these owners.
 func sameOwners(l *ledger.Ledger, n *ledger.Node, before map[string]string) bool {
-	now := l.OutsiderOwners()
-	return !slices.ContainsFunc(n.Observed.Containers, func(o ledger.Outsider) bool { return now[o.ID] != before[o.ID] })
+	now := l.UnmanagedOwners()
+	return !slices.ContainsFunc(n.Observed.Containers, func(o ledger.UnmanagedContainer) bool { return now[o.ID] != before[o.ID] })
 }

@@ -66,13 +66,13 @@ func (a *Containers) absentRows(on fleet.Answer, known *Holdings, f wire.Filters
 			add(s, factsOf(p, id), p.Image, p.Created.Unix(), x)
 		}
 	}
-	for i := range known.outsiders {
-		o := &known.outsiders[i]
+	for i := range known.unmanaged {
+		o := &known.unmanaged[i]
 		if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsFormer(o.ID) }) {
 			continue
 		}
 		is := &wire.Facts{ID: o.ID, Name: o.Name, ImageID: o.ImageID, Ports: o.Grant.Ports}
-		add(status.Status{Phase: status.Unreachable}, is, o.Image, o.Created.Unix(), known.outsider(o.ID, &o.Grant))
+		add(status.Status{Phase: status.Unreachable}, is, o.Image, o.Created.Unix(), known.describeUnmanaged(o.ID, &o.Grant))
 	}
 	return rows
 }

@@ -207,7 +207,7 @@ func (a *Containers) rename(w http.ResponseWriter, c *fleet.Call) error {
 		}
 	}
 	if t.Placement == nil {
-		return a.renameOutsider(w, c, t, name)
+		return a.renameUnmanaged(w, c, t, name)
 	}
 	if _, err := a.Decide(c.Context(), ledger.Command{Rename: &ledger.Rename{Placement: t.Placement.ID, Name: name}}); err != nil {
 		var taken *ledger.Refusal
@@ -234,10 +234,10 @@ func (a *Containers) rename(w http.ResponseWriter, c *fleet.Call) error {
 	return nil
 }
 
-// renameOutsider renames a container that was made outside the cluster. The engine alone renames
+// renameUnmanaged renames a container that was made outside the cluster. The engine alone renames
 // it, as the ledger has only the host's report of it. The new name must be free in the cluster all
 // the same.
-func (a *Containers) renameOutsider(w http.ResponseWriter, c *fleet.Call, t ledger.Target, name string) error {
+func (a *Containers) renameUnmanaged(w http.ResponseWriter, c *fleet.Call, t ledger.Target, name string) error {
 	taken := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.NameTaken(name) })
 	if taken != nil && name != t.Name {
 		return taken

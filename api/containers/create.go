@@ -402,7 +402,7 @@ func (a *Containers) addWarnings(c *fleet.Call, answer *wire.Recorder, p *ledger
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		on, here := l.Node(p.Node), l.Host(a.Cfg.Self)
 		if p.Gang() != nil {
-			return // it always waits for its mates
+			return // it always waits for its peers
 		}
 		if p.Waits() {
 			warnings = append(warnings, protocol.QueuedWarning(p.Name, ledger.Ordinal(l.Position(p, time.Now())), c.UserAgent()))

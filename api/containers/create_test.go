@@ -186,7 +186,7 @@ func TestANameIsFreeAsSoonAsPlainDockerHasRemovedItsContainer(t *testing.T) {
 		w.Hosts[1].CreateOutside("there")
 		var told ledger.Observe
 		w.Hosts[0].Replica.View(func(l *ledger.Ledger) { told = l.Node("id-n2").Observed })
-		told.Containers = append(slices.Clone(told.Containers), ledger.Outsider{ID: strings.Repeat("1", 64), Name: "gone"})
+		told.Containers = append(slices.Clone(told.Containers), ledger.UnmanagedContainer{ID: strings.Repeat("1", 64), Name: "gone"})
 		w.Propose(ledger.Command{Observe: &told}) // as if the host had not reported the removal yet
 		w.Hosts[0].Want(http.StatusConflict, "already in use", wire.Post, "/containers/create?name=there", apitest.Busybox)
 		w.Hosts[0].Create("gone", apitest.Busybox)

@@ -242,7 +242,7 @@ func explainStay(v fleet.Verdict, o *Order) string {
 		return fmt.Sprintf(`%s: move it first with "ddocker volume move %s %s"`, v.Why, name, cmp.Or(o.Reserve.Request.Host, "HOST"))
 	case v.Stay == fleet.StayForeign:
 		return fmt.Sprintf(`%s: its owner or an administrator can run "ddocker volume move %s HOST"`, v.Why, name)
-	case o.isKeptByMate(v):
+	case o.isKeptByPeer(v):
 		return "another service mounts volume " + name
 	case v.Stay == fleet.StayRunning, v.Stay == fleet.StayPinned && v.Pin.Kind == ledger.PinUser:
 		return fmt.Sprintf(`%s, so it cannot move: see "ddocker ps -a --filter volume=%s"`, v.Why, name)
@@ -250,7 +250,7 @@ func explainStay(v fleet.Verdict, o *Order) string {
 	return v.Why
 }
 
-func (o *Order) isKeptByMate(v fleet.Verdict) bool {
+func (o *Order) isKeptByPeer(v fleet.Verdict) bool {
 	return v.Stay == fleet.StayPinned && v.Pin.Kind == ledger.PinUser && o.Reserve.DraftForVolumes().SharesProjectWith(v.Pin.Placement)
 }
 
@@ -259,8 +259,8 @@ func (o *Order) listSharers(l *ledger.Ledger) (sharers []*ledger.Placement, runs
 	whole := o.Reserve
 	whole.Replaces = "" // until it is replaced, that container keeps the volume from the others
 	for _, v := range o.following.verdicts {
-		if o.isKeptByMate(v) || o.isFollowedBy(v) && len(l.ListMates(&o.Reserve, v.Volume)) > 0 {
-			sharers, runs = append(sharers, l.ListMates(&whole, v.Volume)...), runs || len(v.Running) > 0
+		if o.isKeptByPeer(v) || o.isFollowedBy(v) && len(l.ListPeers(&o.Reserve, v.Volume)) > 0 {
+			sharers, runs = append(sharers, l.ListPeers(&whole, v.Volume)...), runs || len(v.Running) > 0
 		}
 	}
 	return sharers, runs

@@ -62,7 +62,7 @@ func (a *Containers) stopGang(c *fleet.Call, p *ledger.Placement, wait bool) err
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), patience+endSlack)
 	defer cancel()
-	a.AwaitMates(ctx, p, func(m *ledger.Placement) bool { return m.Rests() || !a.Hosts.Answers(m.Node) }) // the caller looks again
+	a.AwaitPeers(ctx, p, func(m *ledger.Placement) bool { return m.Rests() || !a.Hosts.Answers(m.Node) }) // the caller looks again
 	return nil
 }
 
@@ -115,7 +115,7 @@ func (a *Containers) startGang(c *fleet.Call, t ledger.Target) error {
 // checkHostsOpen refuses to put a queued gang that would wait for a host which takes no containers.
 func (a *Containers) checkHostsOpen(p *ledger.Placement) (err error) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, m := range l.Mates(p) {
+		for _, m := range l.Peers(p) {
 			if n := l.Node(m.Node); m.Gang().Bound && n.Drained != "" {
 				err = &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`job %s cannot start again while host %s, which has %s, is drained: see "ddocker nodes"`, p.Job.Name, n.Name, m.Name)}
 			}
@@ -136,11 +136,11 @@ func (a *Containers) AdmitClusterStart(ctx context.Context, container string) (d
 	return nil, &ledger.Refusal{Code: ledger.Conflict, Message: err.Error()}
 }
 
-// writeHostfile copies the list of its mates into a container of this host, if it is a member of a gang.
+// writeHostfile copies the list of its peers into a container of this host, if it is a member of a gang.
 func (a *Containers) writeHostfile(ctx context.Context, container string) {
 	var text bytes.Buffer
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, m := range l.Mates(l.PlacementOf(container)) {
+		for _, m := range l.Peers(l.PlacementOf(container)) {
 			fmt.Fprintf(&text, "%s slots=%d\n", ledger.MemberHostName(m.Job.Name, m.Rank()), max(1, len(m.Place().GPUs)))
 		}
 	})

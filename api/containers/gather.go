@@ -75,7 +75,7 @@ func (a *Containers) gather(ctx context.Context, s *scattered) error {
 			byNode[t.Node] = append(byNode[t.Node], t)
 		}
 	}
-	groups := map[string][]*mate{} // by node; nil for those that must stay
+	groups := map[string][]*peer{} // by node; nil for those that must stay
 	for node, targets := range byNode {
 		groups[node] = a.movable(ctx, targets)
 	}
@@ -96,8 +96,8 @@ func (a *Containers) gather(ctx context.Context, s *scattered) error {
 
 // bring moves groups to a node that has capacity for them and for the request. An error means that it is
 // unknown whether a group moves.
-func (a *Containers) bring(ctx context.Context, groups [][]*mate, node string, r *sched.Request) (moved bool, err error) {
-	if slices.ContainsFunc(groups, func(group []*mate) bool {
+func (a *Containers) bring(ctx context.Context, groups [][]*peer, node string, r *sched.Request) (moved bool, err error) {
+	if slices.ContainsFunc(groups, func(group []*peer) bool {
 		return group == nil || len(a.findHostFor(group, []ledger.Hold{{Node: node}}, r)) == 0
 	}) {
 		return false, nil
@@ -121,7 +121,7 @@ func (a *Containers) bring(ctx context.Context, groups [][]*mate, node string, r
 }
 
 // movable returns containers of one host as a group that can move, or nil if a move could lose something.
-func (a *Containers) movable(ctx context.Context, targets []ledger.Target) (group []*mate) {
+func (a *Containers) movable(ctx context.Context, targets []ledger.Target) (group []*peer) {
 	for _, t := range targets {
 		if !t.Placement.IsMade() || t.Placement.QueueEntry != nil || !a.Hosts.Answers(t.Node) {
 			return nil
@@ -131,19 +131,19 @@ func (a *Containers) movable(ctx context.Context, targets []ledger.Target) (grou
 			a.Log.Debug("companion not moved", "container", t.Name, "err", err)
 			return nil
 		}
-		group = append(group, &mate{Placement: t.Placement, body: body})
+		group = append(group, &peer{Placement: t.Placement, body: body})
 	}
 	a.findShares(group)
-	if slices.ContainsFunc(group, func(m *mate) bool { return m.tied }) || a.hasFollowers(ctx, group) {
+	if slices.ContainsFunc(group, func(m *peer) bool { return m.tied }) || a.hasFollowers(ctx, group) {
 		return nil
 	}
 	return group
 }
 
 // hasFollowers reports whether another container of the cluster uses one of the group, or may do so.
-func (a *Containers) hasFollowers(ctx context.Context, group []*mate) bool {
+func (a *Containers) hasFollowers(ctx context.Context, group []*peer) bool {
 	inGroup := func(p *ledger.Placement) bool {
-		return p != nil && slices.ContainsFunc(group, func(m *mate) bool { return m.ID == p.ID })
+		return p != nil && slices.ContainsFunc(group, func(m *peer) bool { return m.ID == p.ID })
 	}
 	for _, p := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Placed(group[0].Node) }) {
 		if inGroup(p) || p.Request.Host == "" { // a follower is restricted to its host

@@ -135,8 +135,8 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 type Holdings struct {
 	Log       ledger.Viewer
 	Placed    map[string]*ledger.Placement // by container, or the placement's own ID
-	outsiders []ledger.Outsider
-	given     map[string]string // owners of outsiders, by container
+	unmanaged []ledger.UnmanagedContainer
+	given     map[string]string // owners of unmanaged containers, by container
 	index     map[string]string // indexes of the host's GPUs, by UUID
 	positions Positions
 	busy      map[string]int     // utilization of the GPUs in percent, by UUID
@@ -152,8 +152,8 @@ func (a *Containers) ReadPositions() Positions {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for i, p := range l.Queue(time.Now()) {
 			positions[p.ID] = i + 1
-			for _, mate := range l.Mates(p) {
-				positions[mate.ID] = i + 1
+			for _, peer := range l.Peers(p) {
+				positions[peer.ID] = i + 1
 			}
 		}
 	})
@@ -164,19 +164,19 @@ func (a *Containers) ReadPositions() Positions {
 func (a *Containers) holdings(node string, positions Positions, figures *preemptionFigures) *Holdings {
 	held := &Holdings{Log: a.Cfg.Log, Placed: map[string]*ledger.Placement{}, positions: positions, figures: figures}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		held.given = l.OutsiderOwners()
+		held.given = l.UnmanagedOwners()
 		for _, p := range l.Placed(node) {
 			held.Placed[cmp.Or(p.Container, p.ID)] = p
 		}
 		if n := l.Node(node); n != nil {
-			held.outsiders, held.index = n.Observed.Containers, gpus.Indexes(l.Host(node).GPUs)
+			held.unmanaged, held.index = n.Observed.Containers, gpus.Indexes(l.Host(node).GPUs)
 		}
 		for _, p := range l.Migrating() {
 			if p.Source() == node && !p.IsMade() && !p.IsRestoring() {
 				held.Placed[p.Migration.Other.Container] = p
 			}
 		}
-		for _, o := range held.outsiders { // it may be on its way to another host, or have arrived there
+		for _, o := range held.unmanaged { // it may be on its way to another host, or have arrived there
 			if p := l.PlacementOf(o.ID); p.Dispatched() && p.Presence() == ledger.PresenceMoving {
 				held.Placed[o.ID] = p
 			}
@@ -219,8 +219,8 @@ func (h *Holdings) format(l *ledger.Ledger, s *status.Status) protocol.Container
 	return x
 }
 
-// outsider returns what the cluster adds to the row of a container that was made outside it.
-func (h *Holdings) outsider(id string, g *sched.Grant) protocol.ContainerExtra {
+// describeUnmanaged returns what the cluster adds to the row of a container that was made outside it.
+func (h *Holdings) describeUnmanaged(id string, g *sched.Grant) protocol.ContainerExtra {
 	return protocol.ContainerExtra{
 		Type: request.TypeWords(g, nil), Size: new(request.CountGranted(g)), Owner: h.given[id], Ports: request.PortWords(g),
 		GPUs: gpus.GrantedGPUs(g.GPUs, h.index, h.busy),
@@ -248,8 +248,8 @@ func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, positions Positi
 	}
 	known.busy = local.ReadLoads(one.Header)
 	held := map[string]*sched.Grant{}
-	for i := range known.outsiders {
-		held[known.outsiders[i].ID] = &known.outsiders[i].Grant
+	for i := range known.unmanaged {
+		held[known.unmanaged[i].ID] = &known.unmanaged[i].Grant
 	}
 	rows := make([]containerRow, 0, len(list))
 	ids, ip := a.objects.ClientNetworkIDs(one.ID), a.onlyAddress(one.ID)
@@ -313,7 +313,7 @@ func CompleteRow(r []byte, on fleet.Host, known *Holdings, held map[string]*sche
 			image = wire.Raw(p.Image)
 		}
 	} else if g := held[done.id]; g != nil {
-		x = known.outsider(done.id, g)
+		x = known.describeUnmanaged(done.id, g)
 	} else {
 		x.Ports = request.ListedPorts(ports)
 	}

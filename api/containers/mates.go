@@ -13,9 +13,9 @@ import (
 	"ddocker/sched"
 )
 
-// mate is a container of a group that moves to another host, or the new container for which the
+// peer is a container of a group that moves to another host, or the new container for which the
 // group moves.
-type mate struct {
+type peer struct {
 	*ledger.Placement
 	body []byte   // recreates the container
 	with []string // IDs of the group's placements whose containers it shares something with
@@ -23,7 +23,7 @@ type mate struct {
 }
 
 // findShares finds out which containers of a group share something with each other.
-func (a *Containers) findShares(group []*mate) {
+func (a *Containers) findShares(group []*peer) {
 	for _, m := range group {
 		m.findShares(a, group)
 	}
@@ -31,7 +31,7 @@ func (a *Containers) findShares(group []*mate) {
 
 // findShares finds the containers of the group that m shares something with. It makes m's body
 // refer to them by name, because their IDs change with the move.
-func (m *mate) findShares(a *Containers, group []*mate) {
+func (m *peer) findShares(a *Containers, group []*peer) {
 	var top, host wire.Row
 	var spec request.Spec
 	if json.Unmarshal(m.body, &spec) != nil || json.Unmarshal(m.body, &top) != nil || json.Unmarshal(top["HostConfig"], &host) != nil {
@@ -42,7 +42,7 @@ func (m *mate) findShares(a *Containers, group []*mate) {
 		name := ref
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
 			t, refusal := l.Resolve(ref)
-			if refusal != nil || t.Placement == nil || !slices.ContainsFunc(group, func(g *mate) bool { return g.ID == t.Placement.ID }) {
+			if refusal != nil || t.Placement == nil || !slices.ContainsFunc(group, func(g *peer) bool { return g.ID == t.Placement.ID }) {
 				m.tied = true
 				return
 			}
@@ -73,12 +73,12 @@ func (m *mate) findShares(a *Containers, group []*mate) {
 }
 
 // free reports whether the container is tied to its host only by containers that move with it.
-func (m *mate) free() bool {
+func (m *peer) free() bool {
 	return len(m.with) > 0 && !m.tied && !m.Apart && m.Request.FollowsCompanion()
 }
 
 // wants returns what the container needs from the host to which the group moves.
-func (m *mate) wants() sched.Request {
+func (m *peer) wants() sched.Request {
 	r := m.Request
 	if m.free() {
 		r.Host, r.HostReason = "", ""
@@ -88,13 +88,13 @@ func (m *mate) wants() sched.Request {
 
 // carryAll makes the containers of a group that has moved. Each is made after the containers that
 // it refers to.
-func (a *Containers) carryAll(ctx context.Context, group []*mate, index uint64) {
+func (a *Containers) carryAll(ctx context.Context, group []*peer, index uint64) {
 	made := map[string]bool{}
 	for len(group) > 0 {
-		ready := func(m *mate) bool {
+		ready := func(m *peer) bool {
 			return !slices.ContainsFunc(m.with, func(id string) bool { return id != m.ID && !made[id] })
 		}
-		now := slices.DeleteFunc(slices.Clone(group), func(m *mate) bool { return !ready(m) })
+		now := slices.DeleteFunc(slices.Clone(group), func(m *peer) bool { return !ready(m) })
 		if len(now) == 0 {
 			now = group // they refer to each other in a circle
 		}
@@ -108,6 +108,6 @@ func (a *Containers) carryAll(ctx context.Context, group []*mate, index uint64) 
 			})
 		}
 		carrying.Wait()
-		group = slices.DeleteFunc(slices.Clone(group), func(m *mate) bool { return made[m.ID] })
+		group = slices.DeleteFunc(slices.Clone(group), func(m *peer) bool { return made[m.ID] })
 	}
 }

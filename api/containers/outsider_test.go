@@ -31,7 +31,7 @@ func requestGPUs(fields string) string {
 	return `"HostConfig":{"DeviceRequests":[{"Capabilities":[["gpu"]],` + fields + `}]}`
 }
 
-func TestAnOutsiderDoesNotStartOnAnotherUsersGPU(t *testing.T) {
+func TestAnUnmanagedContainerDoesNotStartOnAnotherUsersGPU(t *testing.T) {
 	for name, fields := range map[string]string{
 		"index":    requestGPUs(`"DeviceIDs":["0"]`),
 		"UUID":     requestGPUs(`"DeviceIDs":["GPU-n1"]`),
@@ -64,7 +64,7 @@ func TestAnOutsiderDoesNotStartOnAnotherUsersGPU(t *testing.T) {
 	}
 }
 
-func TestAnOutsiderTakesAGPUThatHasJustBecomeFree(t *testing.T) {
+func TestAnUnmanagedContainerTakesAGPUThatHasJustBecomeFree(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		h := w.Hosts[0]
 		w.SetLimits(settings.Limit{GPUs: new(8.0)})

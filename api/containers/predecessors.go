@@ -84,7 +84,7 @@ func (a *Containers) readOldMounts(ctx context.Context, d ledger.Record, at stri
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if !d.Since.IsZero() {
 			old, _ = l.Resolve(d.Container) // its host may be out of the cluster
-		} else if next, _ := l.Resolve(ledger.NameWithHost(nameRecreate(d.Container, d.Name), d.Host)); next.Owner() == l.OutsiderOwners()[d.Container] {
+		} else if next, _ := l.Resolve(ledger.NameWithHost(nameRecreate(d.Container, d.Name), d.Host)); next.Owner() == l.UnmanagedOwners()[d.Container] {
 			old = next // compose had already removed the predecessor there
 		}
 		if slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool { return n.Name == d.Host }) {

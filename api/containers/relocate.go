@@ -72,25 +72,25 @@ func (a *Containers) relocate(ctx context.Context, o *Order, full error) error {
 // moves the group to any host that has capacity for all. An error means that it is unknown whether the
 // group moves.
 func (a *Containers) shift(ctx, life context.Context, group []*ledger.Placement, others []ledger.Hold, o *Order) (moved bool, err error) {
-	mates := make([]*mate, len(group))
+	peers := make([]*peer, len(group))
 	for i, p := range group {
 		body, err := a.unstarted(ctx, p)
 		if err != nil {
 			a.Log.Debug("project not moved", "container", p.Name, "err", err)
 			return false, nil
 		}
-		mates[i] = &mate{Placement: p, body: body}
+		peers[i] = &peer{Placement: p, body: body}
 	}
 	carried, mayLeave := a.findCarried(ctx, group, o)
 	if !mayLeave {
 		return false, nil
 	}
-	a.findShares(mates)
-	next := &mate{Placement: &ledger.Placement{Node: group[0].Node, Request: o.Reserve.Request, Apart: o.Reserve.Apart}, body: o.body}
-	next.findShares(a, mates)
+	a.findShares(peers)
+	next := &peer{Placement: &ledger.Placement{Node: group[0].Node, Request: o.Reserve.Request, Apart: o.Reserve.Apart}, body: o.body}
+	next.findShares(a, peers)
 	beside := o.Reserve
 	beside.Request, beside.Spread, beside.Endpoints = next.wants(), false, nil
-	move := &ledger.Move{Beside: &beside, Candidates: a.findHostFor(mates, others, &beside.Request), Follow: namesIn(carried)}
+	move := &ledger.Move{Beside: &beside, Candidates: a.findHostFor(peers, others, &beside.Request), Follow: namesIn(carried)}
 	excluded := a.FindHostsWithoutSpace(ctx, move.Candidates, carried)
 	move.Candidates = slices.DeleteFunc(move.Candidates, func(node string) bool { return excluded[node] != "" || o.Reserve.Excluded[node] != "" })
 	for _, p := range group {
@@ -106,7 +106,7 @@ func (a *Containers) shift(ctx, life context.Context, group []*ledger.Placement,
 		return false, nil
 	}
 	o.following.carried = append(o.following.carried, carried...)
-	a.carryAll(life, mates, index)
+	a.carryAll(life, peers, index)
 	if next.free() {
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
 			if p := l.Placement(next.with[0]); p != nil {
@@ -168,13 +168,13 @@ func (a *Containers) settledHolds(ctx context.Context, o *Order) (holds []ledger
 
 // findHostFor returns the hosts that may take the whole group, best first. If the order is tied to
 // other hosts as well, only those are considered.
-func (a *Containers) findHostFor(group []*mate, others []ledger.Hold, next *sched.Request) (nodes []string) {
+func (a *Containers) findHostFor(group []*peer, others []ledger.Hold, next *sched.Request) (nodes []string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		hosts := slices.DeleteFunc(slices.Clone(l.Hosts()), func(h *sched.Host) bool {
 			if h.ID == group[0].Node || !a.Hosts.Answers(h.ID) || len(others) > 0 && !slices.ContainsFunc(others, func(o ledger.Hold) bool { return o.Node == h.ID }) {
 				return true
 			}
-			return slices.ContainsFunc(group, func(m *mate) bool {
+			return slices.ContainsFunc(group, func(m *peer) bool {
 				r := m.wants()
 				_, ok := r.Admits(h)
 				return !ok

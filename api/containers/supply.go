@@ -149,7 +149,7 @@ func (a *Containers) moveToGPUs(ctx context.Context, placement string) (ledger.T
 	wants := *p
 	wants.Request.Only = slices.Clone(p.Request.Only)
 	a.Require(ctx, &wants.Request, spec.Needs(false)) // it keeps the runtime that its host has given it
-	candidates := a.findHostFor([]*mate{{Placement: &wants}}, nil, &wants.Request)
+	candidates := a.findHostFor([]*peer{{Placement: &wants}}, nil, &wants.Request)
 	if len(candidates) == 0 {
 		return ledger.Target{}, false
 	}

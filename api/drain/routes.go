@@ -187,7 +187,7 @@ func listEvacuees(l *ledger.Ledger, n *ledger.Node, running map[string]bool, now
 			list = append(list, one)
 		}
 	}
-	for _, t := range l.Outsiders(n.Node) {
+	for _, t := range l.UnmanagedContainers(n.Node) {
 		list = append(list, protocol.Evacuee{Name: t.Name, User: t.GivenTo, State: protocol.EvacueeStays, Why: "it was made outside the cluster"})
 	}
 	return list, resumed

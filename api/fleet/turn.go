@@ -192,11 +192,11 @@ func (a *Fleet) AwaitLedger(ctx context.Context, done func(*ledger.Ledger) bool)
 	return a.watch(ctx, "", func(*ledger.Placement) (bool, error) { return ledger.See(a.Cfg.Log, done), nil })
 }
 
-// AwaitMates waits until done is true for all members of a placement's gang.
-func (a *Fleet) AwaitMates(ctx context.Context, p *ledger.Placement, done func(*ledger.Placement) bool) error {
+// AwaitPeers waits until done is true for all members of a placement's gang.
+func (a *Fleet) AwaitPeers(ctx context.Context, p *ledger.Placement, done func(*ledger.Placement) bool) error {
 	return a.watch(ctx, p.ID, func(*ledger.Placement) (bool, error) {
-		mates := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Mates(p) })
-		return !slices.ContainsFunc(mates, func(m *ledger.Placement) bool { return !done(m) }), nil
+		peers := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Peers(p) })
+		return !slices.ContainsFunc(peers, func(m *ledger.Placement) bool { return !done(m) }), nil
 	})
 }
 

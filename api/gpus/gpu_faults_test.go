@@ -133,7 +133,7 @@ func TestAContainerThatReadsABadSpecificationIsRecreated(t *testing.T) {
 	}
 }
 
-func TestWithoutAHookABadSpecificationClosesTheGPUsUntilItIsMended(t *testing.T) {
+func TestWithoutAHookABadSpecificationClosesTheGPUsUntilItIsRepaired(t *testing.T) {
 	for name, spoil := range specFaults() {
 		for _, kit := range []enginetest.Toolkit{enginetest.CDI, enginetest.ModeCDI} {
 			t.Run(fmt.Sprint(name, " ", kit), func(t *testing.T) {

@@ -35,7 +35,7 @@ func gpusOf(l *ledger.Ledger, node string) *knownGPUs {
 	}
 	for i := range n.Observed.Containers {
 		o := &n.Observed.Containers[i]
-		k.add(&protocol.CardHolder{ID: o.ID, Name: o.Name, Owner: l.OutsiderOwners()[o.ID]}, &o.Grant)
+		k.add(&protocol.CardHolder{ID: o.ID, Name: o.Name, Owner: l.UnmanagedOwners()[o.ID]}, &o.Grant)
 	}
 	for _, p := range l.Placed(node) {
 		k.add(&protocol.CardHolder{ID: p.Container, Name: p.Name, Owner: p.Owner, Account: p.Account}, &p.Grant)

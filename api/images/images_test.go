@@ -202,7 +202,7 @@ func TestHostsTellTheirStore(t *testing.T) {
 
 // The image of a committed container has the labels of its placement, and so has a container that
 // plain docker creates from the image.
-func TestContainerOfACommittedImageOutsideTheClusterIsAnOutsider(t *testing.T) {
+func TestContainerOfACommittedImageOutsideTheClusterIsUnmanaged(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		h := w.Hosts[0]
 		h.Create("web", apitest.BodyOn("n1"))

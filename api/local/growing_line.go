@@ -79,7 +79,7 @@ func (g *growingLine) settle(text []byte) []byte {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	ends := bytes.HasSuffix(text, []byte("\n"))
-	text = g.mendCharacters(text, !ends && len(text) >= entrySize)
+	text = g.repairCharacters(text, !ends && len(text) >= entrySize)
 	if start := findOverlap(text, g.ahead); len(g.ahead) > 0 && (start == 0 || start > 0 && g.ahead[0] == '\r') {
 		sent := min(len(text)-start, len(g.ahead))
 		text, g.ahead = text[start+sent:], g.ahead[sent:]
@@ -114,9 +114,9 @@ func (g *growingLine) skipSeen(text []byte) bool {
 	return true
 }
 
-// mendCharacters moves a character that was cut between two entries into the second. The log has lost its bytes. If the
+// repairCharacters moves a character that was cut between two entries into the second. The log has lost its bytes. If the
 // attach lacks them too, a progress bar does without the character, and other text gets one mark.
-func (g *growingLine) mendCharacters(text []byte, isFull bool) []byte {
+func (g *growingLine) repairCharacters(text []byte, isFull bool) []byte {
 	wasCut := g.cut
 	if g.cut = isFull && bytes.HasSuffix(text, []byte(lostByte)); g.cut {
 		text = bytes.TrimRight(text, lostByte)

@@ -186,7 +186,7 @@ func (l *Local) admitCopy(r *http.Request, container string) error {
 func (l *Local) findRuled(ctx context.Context, container string) (p *ledger.Placement, err error) {
 	owner := ""
 	l.Cfg.Log.View(func(lg *ledger.Ledger) {
-		if p, owner = lg.PlacementOf(container), lg.OutsiderOwners()[container]; p != nil && (p.Container != container || p.Node != l.Cfg.Self) {
+		if p, owner = lg.PlacementOf(container), lg.UnmanagedOwners()[container]; p != nil && (p.Container != container || p.Node != l.Cfg.Self) {
 			p = nil
 		}
 	})

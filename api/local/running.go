@@ -191,7 +191,7 @@ func (l *Local) RunningContainers(ctx context.Context) (ids []string, err error)
 	for _, p := range ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) []*ledger.Placement { return lg.Placed(l.Cfg.Self) }) {
 		placed[p.Container] = true
 	}
-	given := ledger.See(l.Cfg.Log, (*ledger.Ledger).OutsiderOwners)
+	given := ledger.See(l.Cfg.Log, (*ledger.Ledger).UnmanagedOwners)
 	first := !admitted.has(fileComplete, "") // see foundRunning
 	for _, c := range list {
 		exists[c.ID] = true

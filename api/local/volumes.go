@@ -115,7 +115,7 @@ func (l *Local) findMakers(ctx context.Context, names []string) (map[string]stri
 	owners, oldest := map[string]string{}, map[string]time.Time{}
 	l.Cfg.Log.View(func(lg *ledger.Ledger) {
 		for _, c := range list { // newest first
-			owner, created := lg.OutsiderOwners()[c.ID], time.Unix(c.Created, 0)
+			owner, created := lg.UnmanagedOwners()[c.ID], time.Unix(c.Created, 0)
 			if p := lg.PlacementOf(c.ID); p != nil {
 				owner, created = p.Owner, p.Created // also if it was recreated since
 			}

@@ -99,13 +99,13 @@ func (m *planner) refuseHosts(refusal *ledger.Refusal, left []string, only strin
 // namePortHolders says which other containers have one of the container's ports on these hosts. The ledger names only the port.
 func (m *planner) namePortHolders(nodes []string) (reasons []string) {
 	for _, node := range nodes {
-		var others []ledger.Outsider
+		var others []ledger.UnmanagedContainer
 		m.Cfg.Log.View(func(l *ledger.Ledger) {
 			if n := l.Node(node); n != nil {
 				others = slices.Clone(n.Observed.Containers)
 			}
 			for _, p := range l.Placed(node) {
-				others = append(others, ledger.Outsider{ID: p.Container, Name: p.Name, Grant: p.Grant})
+				others = append(others, ledger.UnmanagedContainer{ID: p.Container, Name: p.Name, Grant: p.Grant})
 			}
 		})
 		var own sched.Held

@@ -134,7 +134,7 @@ func (p *plan) reportThings(l *ledger.Ledger) {
 	for _, lost := range p.things.Containers {
 		if was := &lost.Placement; remembered[was.ID] || l.Placement(was.ID) != nil {
 			note(ledger.KindContainer, p.present[was.ID])
-		} else if l.OutsiderOwners()[was.Container] == "" {
+		} else if l.UnmanagedOwners()[was.Container] == "" {
 			forgotten = append(forgotten, was.Name)
 		}
 	}

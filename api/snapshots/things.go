@@ -41,7 +41,7 @@ func (p *plan) restoreThings() {
 	p.restoreObjects(all.Objects)
 	p.restoreImages(all.Images)
 	for id, owner := range all.Given {
-		if !p.own && p.now.OutsiderOwners()[id] == "" && p.now.PlacementOf(id) == nil {
+		if !p.own && p.now.UnmanagedOwners()[id] == "" && p.now.PlacementOf(id) == nil {
 			p.things.Given[id] = owner
 		}
 	}
@@ -88,7 +88,7 @@ func (p *plan) restoreContainers(saved []ledger.LostEntry) {
 		if at < 0 {
 			was.QueueEntry = nil // it may have had its turn, and must not run again
 			unseen = append(unseen, lost)
-		} else if p.sameDisk[lost.Host] = true; p.now.OutsiderOwners()[same[at].ID] == "" {
+		} else if p.sameDisk[lost.Host] = true; p.now.UnmanagedOwners()[same[at].ID] == "" {
 			p.things.Containers, p.present[was.ID] = append(p.things.Containers, p.update(lost, same[at])), true
 		}
 	}
@@ -117,7 +117,7 @@ func (p *plan) update(lost ledger.LostEntry, c *container.Summary) ledger.LostEn
 		was.QueueEntry = nil
 	}
 	seen := p.nodeNamed(lost.Host).Observed.Containers
-	if at := slices.IndexFunc(seen, func(o ledger.Outsider) bool { return o.ID == c.ID }); at >= 0 && c.State == container.StateRunning {
+	if at := slices.IndexFunc(seen, func(o ledger.UnmanagedContainer) bool { return o.ID == c.ID }); at >= 0 && c.State == container.StateRunning {
 		place := withActual(*was.Place(), &seen[at].Grant)
 		for _, gpu := range p.nodeNamed(lost.Host).Capacity.GPUs {
 			if !place.Share.IsZero() && gpu.UUID == place.GPUs[0] {
@@ -205,7 +205,7 @@ func (p *plan) restoreImages(saved []ledger.LostImage) {
 // name. A volume or network that no ledger knows goes along, if only containers of that user use it.
 func (p *plan) trustLabels() {
 	owners := maps.Clone(p.things.Given)
-	maps.Copy(owners, p.now.OutsiderOwners())
+	maps.Copy(owners, p.now.UnmanagedOwners())
 	for _, lost := range p.things.Containers {
 		owners[lost.Placement.Container] = cmp.Or(lost.Placement.Owner, noUser)
 	}

@@ -58,7 +58,7 @@ func (c cluster) remembered() string {
 	for _, i := range c.LostImages() {
 		add(false, i.Name, i.Owner)
 	}
-	for id, owner := range c.OutsiderOwners() {
+	for id, owner := range c.UnmanagedOwners() {
 		add(false, id, owner)
 	}
 	return strings.Join(list, ", ")

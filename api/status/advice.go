@@ -73,8 +73,8 @@ func adviseLost(l *ledger.Ledger, lost ledger.Record, ref string) string {
 	if restore := l.AdviseRestore(p); restore != "" {
 		return "; " + restore
 	}
-	if mate := l.FindCopyInProject(p); mate != nil { // compose shows only its first error
-		return fmt.Sprintf(`; container %s of its project has a backup: %s. This container has no backup: "ddocker rm %s" forgets it`, mate.Name, l.AdviseRestore(mate), ref)
+	if peer := l.FindCopyInProject(p); peer != nil { // compose shows only its first error
+		return fmt.Sprintf(`; container %s of its project has a backup: %s. This container has no backup: "ddocker rm %s" forgets it`, peer.Name, l.AdviseRestore(peer), ref)
 	}
 	if ledger.ServiceOf(p.Labels) != "" && lost.Loss != ledger.MissingFromEngine {
 		return "; " + NameGiveUp(p)

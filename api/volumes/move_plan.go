@@ -172,9 +172,9 @@ func (a *Volumes) chooseTarget(ctx context.Context, o *ledger.Object, v fleet.Ve
 func rankHosts(l *ledger.Ledger, o *ledger.Object, hosts []*sched.Host) (ids []string) {
 	users, project, hasProject := l.UsersOf(o), wire.ProjectOf(o.Spec), map[string]bool{}
 	if project != "" {
-		for _, mate := range l.Objects(ledger.Volume) {
-			if mate.Owner == o.Owner && !mate.Cache && wire.ProjectOf(mate.Spec) == project {
-				hasProject[mate.Destination()] = true
+		for _, peer := range l.Objects(ledger.Volume) {
+			if peer.Owner == o.Owner && !peer.Cache && wire.ProjectOf(peer.Spec) == project {
+				hasProject[peer.Destination()] = true
 			}
 		}
 	}

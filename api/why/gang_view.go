@@ -59,16 +59,16 @@ func (v *jobsView) describeGang(job *protocol.Job, members []protocol.Member) {
 	}
 }
 
-// explainMates says why a gang is not whole.
-func (v *jobsView) explainMates(p *ledger.Placement) string {
-	mates := v.ledger.Mates(p)
-	if len(mates) == 0 {
+// explainPeers says why a gang is not whole.
+func (v *jobsView) explainPeers(p *ledger.Placement) string {
+	peers := v.ledger.Peers(p)
+	if len(peers) == 0 {
 		return "its members are gone"
 	}
-	if rank := ledger.MissingRank(mates); rank >= 0 {
+	if rank := ledger.MissingRank(peers); rank >= 0 {
 		return fmt.Sprintf("lacks %s: the same submit with --name %s adds it", protocol.RankName(p.Job.Name, rank), p.Job.Name)
 	}
-	if ledger.HasRound(mates) {
+	if ledger.HasRound(peers) {
 		return "its other members are ending"
 	}
 	return "its members are being made"
@@ -82,7 +82,7 @@ func (a *Explainer) explainCapacity(l *ledger.Ledger, p *ledger.Placement, now t
 	case capacity == size:
 		return aboutToStart
 	case p.Gang().Bound:
-		needs = "it needs the hosts that have its files, " + joinHosts(l, l.Mates(p))
+		needs = "it needs the hosts that have its files, " + joinHosts(l, l.Peers(p))
 	case size == 1:
 		needs = "it needs 1 host"
 	}
@@ -106,7 +106,7 @@ func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, r
 	row.Why = a.explainCapacity(l, p, now)
 	var fitTimes []time.Time
 	eligible := map[string]bool{}
-	for _, m := range l.Mates(p) {
+	for _, m := range l.Peers(p) {
 		for _, h := range l.MayTake(m) {
 			eligible[h.ID] = true
 		}
@@ -130,7 +130,7 @@ func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, r
 	if slices.Sort(kept); len(kept) > 0 {
 		row.Why += "; reserved for it" + describeBound(l, p) + ": " + strings.Join(kept, ", ")
 	}
-	for _, m := range l.Mates(p) {
+	for _, m := range l.Peers(p) {
 		if !a.Hosts.Answers(m.Node) && m.NeedsItsHost() {
 			row.Why = "host " + l.NodeName(m.Node) + ", which has one of its members, does not answer"
 		}

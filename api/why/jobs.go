@@ -285,8 +285,8 @@ func (v *jobsView) explainBlocker(p *ledger.Placement) string {
 	switch v.gate.Blocker(p) {
 	case ledger.QueueBlockerNone:
 		return ""
-	case ledger.QueueBlockerMates:
-		return v.explainMates(p)
+	case ledger.QueueBlockerPeers:
+		return v.explainPeers(p)
 	case ledger.QueueBlockerParallel:
 		return fmt.Sprintf("job %s runs only %d at a time", p.Job.Name, p.Job.Parallel)
 	}

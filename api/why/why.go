@@ -19,7 +19,7 @@ func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *st
 	r, way := reservationOf(asRoaming(p)), a.findWayOut(c, p)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		may := map[string]bool{p.Node: true}
-		for _, m := range l.Mates(p) {
+		for _, m := range l.Peers(p) {
 			may[m.Node] = true
 		}
 		if p.QueueEntry != nil {
@@ -48,8 +48,8 @@ func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *st
 			x.Says += a.viewJobs(l, sees).explainBlocker(p) + `. See "ddocker jobs".`
 			return
 		}
-		for _, mate := range l.Mates(p) {
-			may[mate.Node] = may[mate.Node] || p.Waits()
+		for _, peer := range l.Peers(p) {
+			may[peer.Node] = may[peer.Node] || p.Waits()
 		}
 		if x.Hosts = a.reasons(sees, l, anywhere, p, way.open(l, may), now); never(x.Hosts) {
 			x.Verdict = protocol.VerdictNever

@@ -8,7 +8,7 @@ import (
 	"github.com/docker/docker/api/types/versions"
 )
 
-// lacks says what keeps an agent from running on a new host, and the command that mends it.
+// lacks says what keeps an agent from running on a new host, and the command that repairs it.
 func (f facts) lacks() string {
 	switch {
 	case !f.systemd:

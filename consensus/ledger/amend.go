@@ -16,12 +16,12 @@ type Amend struct {
 	Unschedulable string `json:"closed,omitempty"`
 	Store         string `json:"store,omitempty"`
 
-	Containers edit[Outsider]       `json:"containers,omitzero"`
-	Ports      edit[sched.Socket]   `json:"ports,omitzero"`
-	Addresses  edit[string]         `json:"addresses,omitzero"`
-	GPUs       edit[UnavailableGPU] `json:"cards,omitzero"`
-	Images     edit[Holding]        `json:"holdings,omitzero"`
-	Mounts     edit[Mount]          `json:"mounts,omitzero"`
+	Containers edit[UnmanagedContainer] `json:"containers,omitzero"`
+	Ports      edit[sched.Socket]       `json:"ports,omitzero"`
+	Addresses  edit[string]             `json:"addresses,omitzero"`
+	GPUs       edit[UnavailableGPU]     `json:"cards,omitzero"`
+	Images     edit[Holding]            `json:"holdings,omitzero"`
+	Mounts     edit[Mount]              `json:"mounts,omitzero"`
 }
 
 // Report returns the command that makes o the node's observation: an Amend where the ledger can

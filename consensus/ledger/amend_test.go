@@ -37,7 +37,7 @@ func TestAnAmendHasTheEffectOfTheWholeObservation(t *testing.T) {
 	for round := range 300 {
 		o := Observe{
 			Node: node, Seen: whole.Index() - r.Uint64N(3), Unschedulable: []string{"", "full"}[r.IntN(2)], Store: fmt.Sprint(r.IntN(2)),
-			Containers: someOf(r, func(s string) Outsider { return Outsider{ID: s, Created: start()} }),
+			Containers: someOf(r, func(s string) UnmanagedContainer { return UnmanagedContainer{ID: s, Created: start()} }),
 			Ports:      someOf(r, func(s string) sched.Socket { return sched.Socket{Number: uint16(s[0]), Proto: "tcp"} }),
 			Addresses:  someOf(r, func(s string) string { return "10.0.0." + s }),
 			GPUs:       someOf(r, func(s string) UnavailableGPU { return UnavailableGPU{UUID: s} }),

@@ -128,7 +128,7 @@ func (g *Progress) findObstacle(job, owner string, index int) *protocol.Blocked 
 func (g *Progress) chooseSpeaker(members []*Placement, owner string) *Placement {
 	weigh := func(p *Placement) int {
 		state := g.StateOf(p)
-		if p.Owner != owner || state == protocol.JobFailed && g.isLost(p) { // its mates may wait, but in vain
+		if p.Owner != owner || state == protocol.JobFailed && g.isLost(p) { // its peers may wait, but in vain
 			return 4
 		}
 		return map[protocol.JobState]int{protocol.JobRuns: 5, protocol.JobWaits: 3, protocol.JobFailed: 2, protocol.JobStopped: 1}[state]

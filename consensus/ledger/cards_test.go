@@ -127,7 +127,7 @@ func TestAGPUAndItsPartsAreNeverHeldByTwoAfterAnyHistory(tb *testing.T) {
 					if whole := wholeOf(g.GPUs[0]); whole != "" {
 						g.Of = []string{whole}
 					}
-					o.Containers = []Outsider{{ID: "o", Name: "train", Grant: g}}
+					o.Containers = []UnmanagedContainer{{ID: "o", Name: "train", Grant: g}}
 				}
 				r.command(t, Command{Observe: &o})
 			},

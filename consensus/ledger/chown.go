@@ -60,12 +60,12 @@ func (l *Ledger) planChown(c *Chown) (g gift, refusal *Refusal) {
 	g.things = slices.DeleteFunc(g.things, func(b Belonging) bool { return b.Owner == c.To })
 	g.things = slices.Compact(sortBelongings(append(g.things, l.anonymousVolumes(g.things)...)))
 	g.objects = map[objectKey]*Object{}
-	found, outsiders := 0, 0
+	found, unmanaged := 0, 0
 	for _, b := range g.things {
 		key := objectKey{b.Kind, b.Key}
 		switch at := c.Found[b.Key]; {
 		case b.Outside && b.Owner == "":
-			outsiders++
+			unmanaged++
 		case b.Kind != Network && b.Kind != Volume:
 		case l.objects[key] != nil:
 			o := *l.objects[key]
@@ -82,7 +82,7 @@ func (l *Ledger) planChown(c *Chown) (g gift, refusal *Refusal) {
 	if found > 0 && len(l.objects)+found > maxObjects {
 		return gift{}, refuse(Conflict, "the cluster already has %d networks and volumes, which is the maximum: remove some", maxObjects).Refusal
 	}
-	if outsiders > 0 && len(l.presentGiven())+outsiders > maxGiven {
+	if unmanaged > 0 && len(l.presentGiven())+unmanaged > maxGiven {
 		return gift{}, refuse(Conflict, "at most %d containers that were made outside the cluster can have an owner", maxGiven).Refusal
 	}
 	if refusal := l.keepVolumeNames(c, g); refusal != nil {
@@ -272,7 +272,7 @@ func (l *Ledger) chownLost(c *Chown, g gift, at time.Time) {
 // others are kept until their space is needed, because their engine may have them again.
 func (l *Ledger) presentGiven() map[string]string {
 	present := map[string]string{}
-	for t := range l.outsiders("") {
+	for t := range l.unmanagedContainers("") {
 		if t.GivenTo != "" {
 			present[t.Container] = t.GivenTo
 		}

@@ -171,9 +171,9 @@ type Capacity struct {
 type Observe struct {
 	Node string `json:"node"`
 	// Unschedulable says why the node accepts no new containers. Empty if it does.
-	Unschedulable string         `json:"closed,omitempty"`
-	Containers    []Outsider     `json:"containers,omitempty"`
-	Ports         []sched.Socket `json:"ports,omitempty"` // sockets on which processes listen
+	Unschedulable string               `json:"closed,omitempty"`
+	Containers    []UnmanagedContainer `json:"containers,omitempty"`
+	Ports         []sched.Socket       `json:"ports,omitempty"` // sockets on which processes listen
 	// Addresses are the machine's own IP addresses, which no other machine has, sorted.
 	Addresses []string `json:"addresses,omitempty"`
 	// GPUs lists those that must not be granted.
@@ -201,9 +201,9 @@ func (c UnavailableGPU) Unavailability() sched.Unavailability {
 	return sched.ParseUnavailability(cmp.Or(c.Why, "closed by its host"))
 }
 
-// Outsider is a container that was not created through the cluster. What it holds counts as taken.
+// UnmanagedContainer is a container that was not created through the cluster. What it holds counts as taken.
 // The cluster never changes it.
-type Outsider struct {
+type UnmanagedContainer struct {
 	ID      string      `json:"id"`
 	Name    string      `json:"name"`
 	Image   string      `json:"image"`

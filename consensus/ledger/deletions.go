@@ -78,7 +78,7 @@ func (l *Ledger) DescribeDeletion(kind Kind, key string) *Deletion {
 		p := &lost.Placement
 		d.Name, d.Owner, d.Host, d.Container, backup = p.Name, p.Owner, lost.Host, p.Container, l.CopyOf(p)
 	} else if l.given[key] != "" {
-		for t := range l.outsiders("") {
+		for t := range l.unmanagedContainers("") {
 			if t.Container == key && l.NodeName(t.Node) > d.Host { // the order is random, and cloned machines share IDs
 				d.Name, d.Owner, d.Host, d.Container = t.Name, t.GivenTo, l.NodeName(t.Node), key
 			}
@@ -156,7 +156,7 @@ func (l *Ledger) listEndangered(c *Command) (list []*Deletion) {
 		if c.Amend != nil {
 			node = c.Amend.Node
 		}
-		for t := range l.outsiders(node) {
+		for t := range l.unmanagedContainers(node) {
 			if t.GivenTo != "" && l.DisplacedAs(t.Container) == nil {
 				add(KindContainer, t.Container, "")
 			}

@@ -53,7 +53,7 @@ func TestADeletionIsRecordedUnlessTheOwnerHasAskedForIt(t *testing.T) {
 func TestTheDeletionOfAGivenContainerIsRecordedUnlessItsOwnerHasAnnouncedIt(t *testing.T) {
 	l := sharing(t, settings.Limit{}, 1)
 	l.level = level24
-	must(t, l, Command{Observe: &Observe{Node: "n1", Containers: []Outsider{{ID: "a", Name: "own"}, {ID: "b", Name: "taken"}, {ID: "c", Name: "nobodys"}}}})
+	must(t, l, Command{Observe: &Observe{Node: "n1", Containers: []UnmanagedContainer{{ID: "a", Name: "own"}, {ID: "b", Name: "taken"}, {ID: "c", Name: "nobodys"}}}})
 	l.give("a", "kim")
 	l.give("b", "kim")
 	must(t, l, Command{Announce: &Announce{Kind: KindContainer, Key: "a", By: "kim"}})

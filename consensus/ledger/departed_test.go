@@ -96,12 +96,12 @@ func TestAReservationThatIsLostIsFoundByItsNameAndID(t *testing.T) {
 			t.Errorf("%s is %+v", ref, lost)
 		}
 	}
-	for _, o := range []Outsider{{ID: "c1", Name: "other", Created: start()}, {ID: "c1", Name: "web", Created: start().Add(1)}} {
-		if must(t, l, Command{Observe: &Observe{Node: "n1", Containers: []Outsider{o}}}); len(l.Records(Lost)) != 1 {
+	for _, o := range []UnmanagedContainer{{ID: "c1", Name: "other", Created: start()}, {ID: "c1", Name: "web", Created: start().Add(1)}} {
+		if must(t, l, Command{Observe: &Observe{Node: "n1", Containers: []UnmanagedContainer{o}}}); len(l.Records(Lost)) != 1 {
 			t.Errorf("%+v is taken for the lost container", o)
 		}
 	}
-	must(t, l, Command{Observe: &Observe{Node: "n1", Containers: []Outsider{{ID: "c1", Name: "web", Created: start().Add(-1)}}}})
+	must(t, l, Command{Observe: &Observe{Node: "n1", Containers: []UnmanagedContainer{{ID: "c1", Name: "web", Created: start().Add(-1)}}}})
 	if len(l.Records(Lost)) != 0 {
 		t.Error("the container is still lost though its machine has joined again")
 	}

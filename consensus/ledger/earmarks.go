@@ -28,7 +28,7 @@ func (l *Ledger) Entrants(w *Placement) []*Placement {
 	if w.Gang() == nil {
 		return []*Placement{w}
 	}
-	return l.Mates(w)
+	return l.Peers(w)
 }
 
 // layout is a node without some containers that leave, and with other queue entries in their capacity.

@@ -75,7 +75,7 @@ func (l *Ledger) RefuseStray(c *Enlist) *Refusal {
 		return refuse(Unknown, "node %s is not in the cluster", c.Node).Refusal
 	}
 	n := *l.nodes[c.Node]
-	n.Observed.Containers = except(n.Observed.Containers, func(o *Outsider) bool { return o.ID == c.Container })
+	n.Observed.Containers = except(n.Observed.Containers, func(o *UnmanagedContainer) bool { return o.ID == c.Container })
 	r := sched.Request{MilliCPU: c.Place.MilliCPU, Cores: c.Place.Cores, Memory: c.Place.Memory}
 	for _, uuid := range c.Place.GPUs {
 		r.GPUs = append(r.GPUs, sched.GPURequest{UUID: uuid, Share: c.Place.Share.Bytes})

@@ -105,8 +105,10 @@ func (h *DrainBlocker) In(e *Evacuation) *DrainBlocker {
 	return h
 }
 
-// Outsiders returns the containers of a node that the cluster did not create.
-func (l *Ledger) Outsiders(node string) []Target { return slices.Collect(l.outsiders(node)) }
+// UnmanagedContainers returns the containers of a node that the cluster did not create.
+func (l *Ledger) UnmanagedContainers(node string) []Target {
+	return slices.Collect(l.unmanagedContainers(node))
+}
 
 // nextEvacuation returns the evacuation that a node has after a Drain. It aborts the migrations that are not wanted
 // any more, unless their containers are being stopped.

@@ -98,8 +98,8 @@ func (l *Ledger) keepsVolumeFrom(o *Object, q, p *Placement) bool {
 
 // SharesProjectWith reports whether p, which may be nil, and q are services of one compose project that are meant to run together.
 func (p *Placement) SharesProjectWith(q *Placement) bool {
-	isMate := p.isService() && q.isService() && q.Project == p.Project && q.Owner == p.Owner
-	return isMate && q.ID != p.Replaces && q.ID != p.Recreates
+	isPeer := p.isService() && q.isService() && q.Project == p.Project && q.Owner == p.Owner
+	return isPeer && q.ID != p.Replaces && q.ID != p.Recreates
 }
 
 // isService reports whether "compose up" starts the container. P may be nil.
@@ -107,19 +107,19 @@ func (p *Placement) isService() bool {
 	return p != nil && p.Project != "" && !p.Displaced && p.Labels[protocol.LabelOneOff] != "True"
 }
 
-// ListMates returns the other services of a reservation's project that mount a volume.
-func (l *Ledger) ListMates(c *Reserve, o *Object) []*Placement {
+// ListPeers returns the other services of a reservation's project that mount a volume.
+func (l *Ledger) ListPeers(c *Reserve, o *Object) []*Placement {
 	p := c.DraftForVolumes()
 	return slices.DeleteFunc(l.UsersOf(o), func(q *Placement) bool { return !p.SharesProjectWith(q) })
 }
 
-// findMateTie returns the node of the services that a volume has left behind, and why it ties a new one, or "". Compose starts
+// findPeerTie returns the node of the services that a volume has left behind, and why it ties a new one, or "". Compose starts
 // them together, so the volume has to come back.
-func (l *Ledger) findMateTie(o *Object, c *Reserve) (node, why string) {
+func (l *Ledger) findPeerTie(o *Object, c *Reserve) (node, why string) {
 	if !o.Filled || c.Apart {
 		return "", ""
 	}
-	for _, q := range l.ListMates(c, o) {
+	for _, q := range l.ListPeers(c, o) {
 		if q.Node == o.Destination() {
 			return "", ""
 		}

@@ -18,8 +18,8 @@ func (p *Placement) isInQueue() bool {
 
 // EntryOf returns the placement that waits in the queue for p: rank 0 of its gang, or p itself.
 func (l *Ledger) EntryOf(p *Placement) *Placement {
-	if mates := l.Mates(p); len(mates) > 0 {
-		return mates[0]
+	if peers := l.Peers(p); len(peers) > 0 {
+		return peers[0]
 	}
 	return p
 }
@@ -82,13 +82,13 @@ func whyNeverMember(c *Reserve, eligible *Eligibility, n *Node) string {
 // maxReasons is for how many hosts CheckGang says why.
 const maxReasons = 5
 
-// withoutMatesFirst sorts the nodes on which a new member can be made. One that has no other member may keep it.
-func (l *Ledger) withoutMatesFirst(job *Job, nodes []*Node) []*Node {
-	mates := l.gangMembers(job.Name)
-	hasMate := func(n *Node) bool {
-		return slices.ContainsFunc(mates, func(p *Placement) bool { return p.Node == n.Node })
+// withoutPeersFirst sorts the nodes on which a new member can be made. One that has no other member may keep it.
+func (l *Ledger) withoutPeersFirst(job *Job, nodes []*Node) []*Node {
+	peers := l.gangMembers(job.Name)
+	hasPeer := func(n *Node) bool {
+		return slices.ContainsFunc(peers, func(p *Placement) bool { return p.Node == n.Node })
 	}
-	return slices.Concat(slices.DeleteFunc(slices.Clone(nodes), hasMate), slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return !hasMate(n) }))
+	return slices.Concat(slices.DeleteFunc(slices.Clone(nodes), hasPeer), slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return !hasPeer(n) }))
 }
 
 // MatchHosts gives as many members as it can a host of their own for which fits is true, and returns the nodes by
@@ -203,7 +203,7 @@ func (l *Ledger) findPlaces(members []*Placement, capacities map[string]*ahead, 
 
 // settleAll is settle for the gang whose entry in the queue is w. It returns the node of rank 0, or "".
 func (l *Ledger) settleAll(w *Placement, capacities map[string]*ahead, reserved *ReservedHosts, now time.Time, may func(*Placement, string) bool) string {
-	nodes, grants := l.findPlaces(l.Mates(w), capacities, reserved, now, may)
+	nodes, grants := l.findPlaces(l.Peers(w), capacities, reserved, now, may)
 	if slices.Contains(nodes, "") {
 		return ""
 	}
@@ -215,7 +215,7 @@ func (l *Ledger) settleAll(w *Placement, capacities map[string]*ahead, reserved 
 
 // CountFitting returns how many members of a waiting gang would find a host now, if may allows it.
 func (l *Ledger) CountFitting(p *Placement, now time.Time, may func(node string) bool) int {
-	members := l.Mates(p)
+	members := l.Peers(p)
 	nodes, _ := l.findPlaces(members, l.aheadOf(members[0].ID, now), l.ReservedHosts(), now, func(_ *Placement, node string) bool { return may(node) })
 	return len(slices.DeleteFunc(nodes, func(node string) bool { return node == "" }))
 }

@@ -127,8 +127,8 @@ func (p *Placement) HasFinished() bool {
 	return p.Rests() && p.End != nil && p.End.Code == 0 && p.End.Cause == ""
 }
 
-// Mates returns the members of the placement's gang, sorted by rank. It returns none if it has no gang.
-func (l *Ledger) Mates(p *Placement) []*Placement {
+// Peers returns the members of the placement's gang, sorted by rank. It returns none if it has no gang.
+func (l *Ledger) Peers(p *Placement) []*Placement {
 	if p.Gang() == nil {
 		return nil
 	}
@@ -274,7 +274,7 @@ func (l *Ledger) setOutcome(job string, outcome *Outcome) {
 
 // wakeGang puts a gang in the queue. No member gets a place by itself.
 func (l *Ledger) wakeGang(p *Placement, c *Wake) Result {
-	members := l.Mates(p)
+	members := l.Peers(p)
 	switch missing := MissingRank(members); {
 	case !c.Wait:
 		return Result{Refusal: &Refusal{Code: Full, Prospect: Later, Message: "container " + p.Name + " starts only with the other members of job " + p.Job.Name}}

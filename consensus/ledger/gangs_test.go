@@ -205,7 +205,7 @@ func TestMembersYieldForOneThatFewerHostsMayTake(t *testing.T) {
 		must(t, l, Command{Dispatch: &Dispatch{Placement: first.ID, Candidates: l.NodeIDs()}})
 		consistent(t, l)
 		for rank, want := range []string{"n3", "n1", "n0"} { // only one member is preempted, to the fast host
-			if p := l.Mates(first)[rank]; !p.Dispatched() || p.Node != want {
+			if p := l.Peers(first)[rank]; !p.Dispatched() || p.Node != want {
 				t.Errorf("rank %d is %v on %s, want it dispatched to %s", rank, p.State(), p.Node, want)
 			}
 		}

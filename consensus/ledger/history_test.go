@@ -209,7 +209,7 @@ func drawObserve(t *rapid.T) Command {
 				g.Of = []string{wholeOf(g.GPUs[0])}
 			}
 		}
-		o.Containers = append(o.Containers, Outsider{ID: pool(t, "container", "c", 9), Name: pool(t, "name", "web", 6), Grant: g})
+		o.Containers = append(o.Containers, UnmanagedContainer{ID: pool(t, "container", "c", 9), Name: pool(t, "name", "web", 6), Grant: g})
 	}
 	for range rapid.IntRange(0, 2).Draw(t, "listeners") {
 		o.Ports = append(o.Ports, sched.Socket{Number: rapid.Uint16Range(25000, 25005).Draw(t, "port"), Proto: "tcp", IP: drawIP(t)})

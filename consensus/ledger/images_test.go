@@ -175,7 +175,7 @@ func TestTheOldestEvictionsOfANodeAreForgotten(t *testing.T) {
 func TestAnImagesUserIsTheFirstContainerByHostAndName(t *testing.T) {
 	l := twoHosts(t)
 	must(t, l, Command{Observe: &Observe{Node: "n2", Images: []Holding{has("sha256:a", "web:1")},
-		Containers: []Outsider{{ID: "x1", Name: "a", ImageID: "sha256:a"}, {ID: "x2", Name: "b", ImageID: "sha256:b"}}}})
+		Containers: []UnmanagedContainer{{ID: "x1", Name: "a", ImageID: "sha256:a"}, {ID: "x2", Name: "b", ImageID: "sha256:b"}}}})
 	for i, name := range []string{"d", "c", "e"} {
 		c := place(fmt.Sprint("p", i), name, sched.Request{Host: "gpu2"})
 		c.Reserve.Image, c.Reserve.ImageID = "web:1", "sha256:a"

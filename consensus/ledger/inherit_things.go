@@ -102,7 +102,7 @@ func (l *Ledger) inheritContainers(list []LostEntry, given map[string]string) {
 				l.setSettling(p, settleTime)
 			}
 			all = append(all, lost)
-		case p.IsMade() && l.listsOutsider(lost.Host, p.Container):
+		case p.IsMade() && l.listsUnmanaged(lost.Host, p.Container):
 			all[i].Placement.Container = p.Container
 		}
 	}
@@ -121,9 +121,9 @@ func (l *Ledger) inheritContainers(list []LostEntry, given map[string]string) {
 	}
 }
 
-func (l *Ledger) listsOutsider(host, container string) bool {
+func (l *Ledger) listsUnmanaged(host, container string) bool {
 	n := l.NodeNamed(host)
-	return n != nil && slices.ContainsFunc(n.Observed.Containers, func(o Outsider) bool { return o.ID == container })
+	return n != nil && slices.ContainsFunc(n.Observed.Containers, func(o UnmanagedContainer) bool { return o.ID == container })
 }
 
 // inheritObjects remembers the instances that the ledger does not know.

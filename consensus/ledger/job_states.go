@@ -95,7 +95,7 @@ func (g *Progress) stateInGang(p *Placement) protocol.JobState {
 	return protocol.JobStopped
 }
 
-// awaitsNextRound reports whether a gang's member waits in the queue again when its mates have ended.
+// awaitsNextRound reports whether a gang's member waits in the queue again when its peers have ended.
 func (p *Placement) awaitsNextRound() bool {
 	o := p.Gang().Outcome
 	if o == nil || p.Gang().Phase == "" || p.Stopped {

@@ -215,8 +215,8 @@ func (l *Ledger) noteGivenUp(gone *Placement) {
 		return
 	}
 	l.changeJobs(func(p *Placement) *Job {
-		isMate := p.Job != nil && p.Job.Name == gone.Job.Name && p.Owner == gone.Owner && p.Job.Index != gone.Job.Index
-		if !isMate || slices.Contains(p.Job.GivenUp, gone.Job.Index) {
+		isPeer := p.Job != nil && p.Job.Name == gone.Job.Name && p.Owner == gone.Owner && p.Job.Index != gone.Job.Index
+		if !isPeer || slices.Contains(p.Job.GivenUp, gone.Job.Index) {
 			return p.Job
 		}
 		job := *p.Job
@@ -312,7 +312,7 @@ const (
 	QueueBlockerNone     QueueBlocker = iota
 	QueueBlockerAfter                 // see Job.After
 	QueueBlockerParallel              // see Job.Parallel
-	QueueBlockerMates                 // not all members of its gang are made and wait
+	QueueBlockerPeers                 // not all members of its gang are made and wait
 	QueueBlockerLimit                 // its owner's hard limit: see Gate.CheckHardLimit
 )
 
@@ -340,8 +340,8 @@ func (g *Gate) Blocker(p *Placement) QueueBlocker {
 	case g.CheckHardLimit(p) != nil:
 		return QueueBlockerLimit
 	case p.Job == nil:
-	case p.Gang() != nil && !isWhole(g.ledger.Mates(p)):
-		return QueueBlockerMates
+	case p.Gang() != nil && !isWhole(g.ledger.Peers(p)):
+		return QueueBlockerPeers
 	case len(p.Job.After) > 0 && g.isHeldBack(p):
 		return QueueBlockerAfter
 	case p.Gang() != nil:

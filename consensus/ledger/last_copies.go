@@ -96,10 +96,10 @@ func (l *Ledger) AdviseVolumeRestore(name string) string {
 // FindCopyInProject returns a lost placement with a copy that is listed, and in the same compose project as p, or nil.
 func (l *Ledger) FindCopyInProject(p *Placement) *Placement {
 	for _, lost := range l.LastCopies() {
-		mate := lost.Placement
-		isMate := p.Project != "" && mate.Project == p.Project && mate.Owner == p.Owner
-		if isMate && lost.Is(Lost) && l.CopyOf(mate) != nil {
-			return mate
+		peer := lost.Placement
+		isPeer := p.Project != "" && peer.Project == p.Project && peer.Owner == p.Owner
+		if isPeer && lost.Is(Lost) && l.CopyOf(peer) != nil {
+			return peer
 		}
 	}
 	return nil

@@ -76,7 +76,7 @@ type Ledger struct {
 
 	jobsChanged bool // by the entry; not part of the replicated state
 
-	given        map[string]string // see OutsiderOwners; replaced, never modified
+	given        map[string]string // see UnmanagedOwners; replaced, never modified
 	removedGifts []removedGift     // oldest first; not part of the replicated state
 	lostObjects  []LostObject      // oldest first; replaced, never modified
 	lostImages   []LostImage       // likewise

@@ -79,7 +79,7 @@ func (p *Placement) failed(node string, now time.Time) bool {
 // RetryAt returns when a container in the queue, or its gang, may be dispatched to a node again on which it has failed. It is
 // zero if that is so now.
 func (l *Ledger) RetryAt(p *Placement, node string, now time.Time) (at time.Time) {
-	for _, m := range append(l.Mates(p), p) {
+	for _, m := range append(l.Peers(p), p) {
 		for _, t := range m.Tried {
 			if end := t.At.Add(m.RetryPause()); t.Node == node && end.After(now) && end.After(at) {
 				at = end
@@ -477,7 +477,7 @@ func (l *Ledger) dispatch(c *Dispatch) Result {
 		return Result{Refusal: refusal}
 	}
 	if p.Gang() != nil {
-		return l.dispatchGang(c, l.Mates(p), before)
+		return l.dispatchGang(c, l.Peers(p), before)
 	}
 	noFit := sched.NoFit{Request: &p.Request}
 	for _, h := range l.MayTake(p) {

@@ -207,7 +207,7 @@ func (l *Ledger) NameHeld(name string) bool { return l.names[name] != "" }
 // adoptContainer makes a lost placement one of the node.
 func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {
 	n := *l.nodes[node]
-	n.Observed.Containers = except(n.Observed.Containers, func(o *Outsider) bool { return o.ID == r.Container })
+	n.Observed.Containers = except(n.Observed.Containers, func(o *UnmanagedContainer) bool { return o.ID == r.Container })
 	l.revise(&n)
 	l.putNode(&n)
 

@@ -44,7 +44,7 @@ func (l *Ledger) mayLeaveVolume(p *Placement, o *Object) bool {
 type meeting struct {
 	homes []string     // the nodes that have or get the volumes
 	gone  []string     // the other schedulable nodes that have or get such a service
-	mates []*Placement // the services that are still beside the placement
+	peers []*Placement // the services that are still beside the placement
 }
 
 func (l *Ledger) findMeeting(p *Placement, volumes []MountedVolume) (m meeting) {
@@ -60,7 +60,7 @@ func (l *Ledger) findMeeting(p *Placement, volumes []MountedVolume) (m meeting) 
 			switch h := l.Host(at); {
 			case q.ID == p.ID, !p.SharesProjectWith(q):
 			case at == p.Node:
-				m.mates = append(m.mates, q)
+				m.peers = append(m.peers, q)
 			case h != nil && h.Unschedulable == "":
 				m.gone = append(m.gone, at)
 			}
@@ -77,7 +77,7 @@ func (l *Ledger) rankForMeeting(m meeting) func(a, b string) int {
 		switch {
 		case slices.Contains(m.homes, node), slices.Contains(m.gone, node):
 			return 0
-		case slices.ContainsFunc(m.mates, func(q *Placement) bool { return !l.CouldHold(node, &Reserve{Request: q.Request}) }):
+		case slices.ContainsFunc(m.peers, func(q *Placement) bool { return !l.CouldHold(node, &Reserve{Request: q.Request}) }):
 			return 2
 		}
 		return 1

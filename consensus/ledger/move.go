@@ -153,7 +153,7 @@ func (l *Ledger) relocate(old *Placement, to *Node, g sched.Grant) {
 	delete(n.held, old.ID)
 	delete(l.containers, old.Container)
 	if l.level >= level6 {
-		n.Observed.Containers = append(slices.Clip(n.Observed.Containers), Outsider{
+		n.Observed.Containers = append(slices.Clip(n.Observed.Containers), UnmanagedContainer{
 			ID: old.Container, Name: old.Name, Image: old.Image, ImageID: old.ImageID, Created: old.Created, Grant: old.Grant,
 		})
 	}
@@ -181,12 +181,12 @@ func (l *Ledger) moveHomes(p *Placement, from string) {
 // withMoving returns the containers on the node that are not the cluster's: those that it reports
 // (said), and those that are moving away and do not exist elsewhere yet. The node may have looked
 // before the move, when the latter still belonged to the cluster.
-func (l *Ledger) withMoving(old *Node, said []Outsider) []Outsider {
+func (l *Ledger) withMoving(old *Node, said []UnmanagedContainer) []UnmanagedContainer {
 	if l.level < level6 {
 		return said
 	}
 	for _, o := range old.Observed.Containers {
-		if !slices.ContainsFunc(said, func(s Outsider) bool { return s.ID == o.ID }) && l.isMoving(old.Node, o.ID) {
+		if !slices.ContainsFunc(said, func(s UnmanagedContainer) bool { return s.ID == o.ID }) && l.isMoving(old.Node, o.ID) {
 			said = append(slices.Clip(said), o)
 		}
 	}

@@ -59,14 +59,14 @@ func TestWhatHasMovedHoldsItsOldPlaceUntilItsOldHostSpeaks(t *testing.T) {
 
 // A host may report what it saw before the move, when the container still belonged to the cluster.
 func TestAnObservationOfBeforeTheMoveDoesNotFreeTheOldPlace(t *testing.T) {
-	other := Outsider{ID: "o", Name: "other"}
+	other := UnmanagedContainer{ID: "o", Name: "other"}
 	l := onTheMove(t, 6)
-	for _, seen := range [][]Outsider{nil, {other}, {{ID: "c1", Name: "web", Grant: l.Node("n1").Observed.Containers[0].Grant}, other}} {
+	for _, seen := range [][]UnmanagedContainer{nil, {other}, {{ID: "c1", Name: "web", Grant: l.Node("n1").Observed.Containers[0].Grant}, other}} {
 		must(t, l, Command{Observe: &Observe{Node: "n1", Containers: seen}})
 		wantTaken(t, l, "on the move", true)
 	}
 	must(t, l, Command{Confirm: &Confirm{Placement: "p1", Container: "c2"}})
-	must(t, l, Command{Observe: &Observe{Node: "n1", Containers: []Outsider{other}}})
+	must(t, l, Command{Observe: &Observe{Node: "n1", Containers: []UnmanagedContainer{other}}})
 	wantTaken(t, l, "moved", false)
 	if have := l.Node("n1").Observed.Containers; len(have) != 1 || have[0].ID != "o" {
 		t.Errorf("the containers outside the cluster are %+v", have)

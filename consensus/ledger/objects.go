@@ -426,7 +426,7 @@ func (l *Ledger) RequiredHome(c *Reserve) (node, why string, refusal *Refusal) {
 		} else if at, why := l.findVolumeTie(o, c); at != "" {
 			all = append(all, tie{at, why})
 		}
-		if at, why := l.findMateTie(o, c); at != "" {
+		if at, why := l.findPeerTie(o, c); at != "" {
 			all = append(all, tie{at, why})
 		}
 	}

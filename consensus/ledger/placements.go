@@ -85,7 +85,7 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 		noFit.Shortages = append(noFit.Shortages, x.Shortage())
 	}
 	if job != nil && job.Gang != nil {
-		fitting, open = nil, l.withoutMatesFirst(job, open)
+		fitting, open = nil, l.withoutPeersFirst(job, open)
 	} else if l.Gate().Blocker(&Placement{Owner: c.Owner, Job: job}) != QueueBlockerNone || l.hasQueueForSlots(job) || c.InUse {
 		fitting = nil
 	}

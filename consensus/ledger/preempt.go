@@ -410,8 +410,8 @@ func (l *Ledger) returnVictims(id string) {
 		if since = w.Woke.Add(-w.Waited); w.QueueEntry != nil {
 			since = w.QueueEntry.Since
 		}
-		if mates := l.Mates(w); len(mates) > 0 {
-			id = mates[0].ID
+		if peers := l.Peers(w); len(peers) > 0 {
+			id = peers[0].ID
 		}
 	}
 	victims := map[string]bool{}

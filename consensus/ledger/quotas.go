@@ -354,5 +354,5 @@ func (l *Ledger) Together(p *Placement) []*Placement {
 	if p.Gang() == nil {
 		return []*Placement{p}
 	}
-	return slices.DeleteFunc(l.Mates(p), (*Placement).Rests)
+	return slices.DeleteFunc(l.Peers(p), (*Placement).Rests)
 }

@@ -41,7 +41,7 @@ func (l *Ledger) recode(c *Recode) Result {
 	}
 	members := []*Placement{p}
 	if p.Gang() != nil {
-		members = l.Mates(p)
+		members = l.Peers(p)
 	}
 	for _, m := range members {
 		if !m.Rests() {

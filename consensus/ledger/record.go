@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The ledger stores a container in up to four lists: placements, a node's outsiders, lost entries and displaced containers.
+// The ledger stores a container in up to four lists: placements, a node's unmanaged containers, lost entries and displaced containers.
 // Readers get a [Record] instead, which is derived from all of them and is never stored.
 
 // Lifecycle says whether a container or volume is still in service, and what has become of it otherwise. Each value is one
@@ -174,7 +174,7 @@ func (l *Ledger) findRetired(d *Displaced) Record {
 		return l.Record(TargetOf(p))
 	}
 	if n := l.NodeNamed(d.Host); n != nil {
-		for t := range l.outsiders(n.Node) {
+		for t := range l.unmanagedContainers(n.Node) {
 			if t.Container == d.Container {
 				return l.Record(t)
 			}

@@ -154,7 +154,7 @@ func (l *Ledger) removeInstance(o *Object, node string) {
 // is not younger than the loss. From level 12 on, the node adopts them instead.
 func (l *Ledger) forgetFound(c *Observe) {
 	back := func(p LostEntry) bool {
-		return slices.ContainsFunc(c.Containers, func(o Outsider) bool {
+		return slices.ContainsFunc(c.Containers, func(o UnmanagedContainer) bool {
 			if p.Placement.Container == "" {
 				return o.Name == p.Placement.Name && !o.Created.After(p.At)
 			}

@@ -11,7 +11,7 @@ func TestResolveFindsTheContainerThatAPersonMeans(t *testing.T) {
 	must(t, l, place("p1", "web", sched.Request{}))
 	must(t, l, Command{Confirm: &Confirm{Placement: "p1", Container: "abc111"}})
 	must(t, l, place("p2", "new", sched.Request{}))
-	must(t, l, Command{Observe: &Observe{Node: "n2", Containers: []Outsider{
+	must(t, l, Command{Observe: &Observe{Node: "n2", Containers: []UnmanagedContainer{
 		{ID: "abc222", Name: "db"}, {ID: "def333", Name: "abc111"}, {ID: "fff444", Name: "ab"},
 	}}})
 	for ref, want := range map[string]string{

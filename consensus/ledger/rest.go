@@ -223,7 +223,7 @@ func (l *Ledger) sendBack(old *Placement, c *Rest) Result {
 	l.putNode(from)
 	p.Node, p.Container, p.Was, p.Why = was.Node, was.ID, slices.Clone(p.Was[:len(p.Was)-1]), c.Why
 	to := *l.nodes[was.Node]
-	to.Observed.Containers = slices.DeleteFunc(slices.Clone(to.Observed.Containers), func(o Outsider) bool { return o.ID == was.ID })
+	to.Observed.Containers = slices.DeleteFunc(slices.Clone(to.Observed.Containers), func(o UnmanagedContainer) bool { return o.ID == was.ID })
 	l.revise(&to)
 	l.putNode(&to)
 	p.Endpoints = l.keptEndpoints(p)

@@ -392,7 +392,7 @@ func (a args) observe() *Observe {
 			g.GPUs = []string{f[4]}
 			g.Of = sched.ParentGPUs([]sched.GPU{{UUID: f[4], Of: wholeOf(f[4])}}, g.GPUs)
 		}
-		o.Containers = append(o.Containers, Outsider{ID: f[0], Name: f[1], Image: "debian", ImageID: imageID(f[5]), Grant: g})
+		o.Containers = append(o.Containers, UnmanagedContainer{ID: f[0], Name: f[1], Image: "debian", ImageID: imageID(f[5]), Grant: g})
 	}
 	return o
 }

@@ -114,7 +114,7 @@ func (c *Command) ofLevel23() bool {
 	case c.Inherit != nil:
 		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return lost.Placement.ofLevel23() })
 	case c.Observe != nil:
-		return slices.ContainsFunc(c.Observe.Containers, func(o Outsider) bool { return !o.Grant.Share.IsZero() })
+		return slices.ContainsFunc(c.Observe.Containers, func(o UnmanagedContainer) bool { return !o.Grant.Share.IsZero() })
 	case c.Rest != nil:
 		return c.Rest.End != nil && c.Rest.End.Cause == CauseShare
 	case c.Arrange != nil:

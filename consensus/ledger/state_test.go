@@ -21,7 +21,7 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		waiting    = "reserve p web on=n1 cpu=1000 wait; confirm p c;"
 		called     = waiting + "release filler; call p on=n1;"
 		moving     = waiting + "call p on=n2;"
-		mate       = "reserve q g-0 on=n2 wait job=g/index=1/nodes=2/net=host; confirm q d;"
+		peer       = "reserve q g-0 on=n2 wait job=g/index=1/nodes=2/net=host; confirm q d;"
 		member     = "reserve p g-1 on=n2 wait job=g/index=2/nodes=2/net=host;"
 		runs       = holding + "release filler; migrate p to=n1;"
 		starts     = resting + "release filler; migrate p to=n1 start;"
@@ -33,7 +33,7 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		bare       = running + "entrust p to=n3; deposit p;"
 		saved      = running + "backup p 60; entrust p to=n3; deposit p;"
 		queued     = "rest p c on=n2; wake p on=n2 wait;"
-		gang       = mate + member + "confirm p c; release filler; call q on=n1,n2;"
+		gang       = peer + member + "confirm p c; release filler; call q on=n1,n2;"
 	)
 	var seen []string
 	for _, life := range [][2]string{
@@ -124,8 +124,8 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		{saved + "remove n2; failover p; abort p", "none none"},
 		{gang + "halt q again", "waiting made"},
 		{gang + "halt q stopped", "resting made"},
-		{mate + member + "halt q stopped", "resting reserved"},
-		{mate + "halt q stopped;" + member, "resting reserved"},
+		{peer + member + "halt q stopped", "resting reserved"},
+		{peer + "halt q stopped;" + member, "resting reserved"},
 		{"reserve p g-0 on=n2 wait job=g/index=1/nodes=2/net=host/retries=1; confirm p c; reserve q g-1 on=n1 wait job=g/index=2/nodes=2/net=host/retries=1; confirm q d; release filler;" +
 			"call p on=n1,n2; ready p on=n2; ready q on=n1; begin p on=n2; begin q on=n1; rest p c on=n2 exit=1; rest q d on=n1 exit=1", "waiting made"},
 	} {

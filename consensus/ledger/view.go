@@ -141,7 +141,7 @@ func (l *Ledger) Resolve(ref string) (Target, *Refusal) {
 		}
 		named = append(named, t)
 	}
-	for t := range l.outsiders(only) {
+	for t := range l.unmanagedContainers(only) {
 		switch {
 		case only == "" && l.isLeftover(t):
 		case t.Container == ref:
@@ -202,13 +202,13 @@ func (l *Ledger) targets(node string) iter.Seq[Target] {
 				}
 			}
 		}
-		l.outsiders(node)(yield)
+		l.unmanagedContainers(node)(yield)
 	}
 }
 
-// outsiders iterates over the containers that the cluster did not create, or over those of one
+// unmanagedContainers iterates over the containers that the cluster did not create, or over those of one
 // node.
-func (l *Ledger) outsiders(node string) iter.Seq[Target] {
+func (l *Ledger) unmanagedContainers(node string) iter.Seq[Target] {
 	return func(yield func(Target) bool) {
 		for _, n := range l.nodes {
 			if node != "" && n.Node != node {

@@ -111,6 +111,6 @@ func (t Target) Owner() string {
 	return t.GivenTo
 }
 
-// OutsiderOwners returns the owners of containers that were made outside the cluster, by their IDs. The map
+// UnmanagedOwners returns the owners of containers that were made outside the cluster, by their IDs. The map
 // never changes.
-func (l *Ledger) OutsiderOwners() map[string]string { return l.given }
+func (l *Ledger) UnmanagedOwners() map[string]string { return l.given }

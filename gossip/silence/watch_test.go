@@ -238,7 +238,7 @@ func TestAProbeIsFresh(t *testing.T) {
 		}
 		l.net.Heal()
 		if v := by.Probe(l.Context(), of.id); v.State == Silent || by.Of(of.id).State == Silent {
-			l.Errorf("right after the mend: %+v", v)
+			l.Errorf("right after the repair: %+v", v)
 		}
 	})
 }

@@ -99,7 +99,7 @@ func TestUnchangedContainersCostOneList(t *testing.T) {
 	})
 }
 
-func TestUpdateByAnOutsiderIsSeenAtOnceWhileWatchingAndInAMinuteOtherwise(t *testing.T) {
+func TestUpdateOutsideTheClusterIsSeenAtOnceWhileWatchingAndInAMinuteOtherwise(t *testing.T) {
 	inBubble(t, func(t *testing.T, _ *enginetest.Twin, _ *wire, e *engine.Engine) {
 		id := create(t, t.Context(), e, "web", `{"Image":"busybox:latest"}`)
 		cores := func() []int {

@@ -56,7 +56,7 @@ func join(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
 		m.GPUs = append(m.GPUs, device)
 	}
 	for _, o := range n.Observed.Containers {
-		owner := cmp.Or(l.OutsiderOwners()[o.ID], Outside)
+		owner := cmp.Or(l.UnmanagedOwners()[o.ID], Outside)
 		m.hold(&o.Grant, owner, owner, o.Name, "")
 	}
 	for _, p := range l.Placed(node) {

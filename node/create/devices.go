@@ -32,7 +32,7 @@ func (n *Creator) gpusOf(container string) (uuids []string) {
 	}
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		if m := l.Node(n.Cfg.ID); m != nil {
-			if at := slices.IndexFunc(m.Observed.Containers, func(o ledger.Outsider) bool { return o.ID == container }); at >= 0 {
+			if at := slices.IndexFunc(m.Observed.Containers, func(o ledger.UnmanagedContainer) bool { return o.ID == container }); at >= 0 {
 				uuids = m.Observed.Containers[at].Grant.GPUs
 			}
 		}

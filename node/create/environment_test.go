@@ -50,7 +50,7 @@ func TestFilesOfTheGrantedGPUsAreGivenToWhoeverNamesTheDriver(t *testing.T) {
 	}
 }
 
-func TestOutsidersHoldTheGPUsWhoseFilesTheyHave(t *testing.T) {
+func TestUnmanagedContainersHoldTheGPUsWhoseFilesTheyHave(t *testing.T) {
 	files := map[string]string{"/dev/nvidia0": "GPU-b"}
 	nodetest.WantList(t, "cards", create.ReplaceGPUFiles([]string{"/dev/nvidia0", "/dev/nvidia7", "1"}, files), "GPU-b", "1")
 }

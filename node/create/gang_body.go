@@ -65,7 +65,7 @@ func MakeLayout(l *ledger.Ledger, p *ledger.Placement, device string) Layout {
 	y := Layout{Variables: map[string]string{}, GPUs: len(p.Place().GPUs)}
 	if p.OnHostNetwork() {
 		y.Hosts = map[string]string{}
-		for _, m := range l.Mates(p) {
+		for _, m := range l.Peers(p) {
 			at, _ := netip.ParseAddrPort(l.Node(m.Node).Address) // agents advertise no names
 			if granted := m.Place().Ports; at.IsValid() && len(granted) > 0 {
 				y.Hosts[ledger.MemberHostName(m.Job.Name, m.Rank())], ports[m.Rank()] = at.Addr().Unmap().String(), int(granted[len(granted)-1].Host)
@@ -100,8 +100,8 @@ func (y Layout) hash() string {
 	return fmt.Sprintf("%.8x", sha256.Sum256(text))
 }
 
-// HasLayout reports whether a container knows its mates as they are now. That is true for one without a gang, and
-// once the round is launched: a mate may be gone by then.
+// HasLayout reports whether a container knows its peers as they are now. That is true for one without a gang, and
+// once the round is launched: a peer may be gone by then.
 func (n *Creator) HasLayout(p *ledger.Placement, has *engine.Details) bool {
 	return p.Gang() == nil || p.Gang().IsLaunched() || strings.HasPrefix(has.Layout, n.layoutOf(p).hash())
 }

@@ -38,7 +38,7 @@ func readsCDI(runtime string) bool {
 }
 
 // CheckSupply is judgeSupply for the present state of the host. It makes a trial first where a failed start could not
-// be undone, or where a fault is known and may have been mended. Its error is a refusal with the code Busy.
+// be undone, or where a fault is known and may have been repaired. Its error is a refusal with the code Busy.
 func (n *Creator) CheckSupply(p *ledger.Placement, has engine.Details) (again bool, err error) {
 	if len(p.Grant.GPUs) == 0 {
 		return false, nil

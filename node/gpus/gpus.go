@@ -363,7 +363,7 @@ func (n *Inventory) Registered() (gpus []sched.GPU, ok bool) {
 }
 
 // Register registers the GPUs, if others are registered. They must be those among which the GPUs of
-// the last observation's outsiders were looked up. So the ledger knows who holds a GPU, and why it
+// the last observation's unmanaged containers were looked up. So the ledger knows who holds a GPU, and why it
 // is unavailable, before it can grant it.
 func (n *Inventory) Register(ctx context.Context, gpus []sched.GPU) error {
 	if registered, ok := n.Registered(); !ok || !n.mayPlug(registered, gpus) {

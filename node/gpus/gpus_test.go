@@ -548,7 +548,7 @@ func TestSeveralMIGDevicesInOneContainerAreWarnedOf(t *testing.T) {
 	}, "MIG-a", "MIG-b", "GPU-c", "GPU-d", "MIG-e")
 }
 
-func TestOutsidersHoldTheGPUsThatTheyName(t *testing.T) {
+func TestUnmanagedContainersHoldTheGPUsThatTheyName(t *testing.T) {
 	for asked, want := range map[string]string{
 		`{"Count":-1,"Capabilities":[["gpu"]]}`:            "GPU-a GPU-b",
 		`{"Count":1,"Capabilities":[["gpu"]]}`:             "GPU-a",
@@ -571,7 +571,7 @@ func TestOutsidersHoldTheGPUsThatTheyName(t *testing.T) {
 	}
 }
 
-func TestOutsiderThatHasEndedHoldsNoGPU(t *testing.T) {
+func TestUnmanagedContainerThatHasEndedHoldsNoGPU(t *testing.T) {
 	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		id := h.Outside("theirs", `{"Image":"busybox:latest","HostConfig":{"DeviceRequests":[{"Count":-1,"Capabilities":[["gpu"]]}]}}`)
 		holds := func(when, want string) {

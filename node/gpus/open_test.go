@@ -53,7 +53,7 @@ func TestGPUInUseIsNeverOpenWhenItComes(t *testing.T) {
 }
 
 // A container outside the cluster holds its GPU even before it runs.
-func TestGPUOfAnOutsiderIsHeldWhenItComes(t *testing.T) {
+func TestGPUOfAnUnmanagedContainerIsHeldWhenItComes(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
 		h := w.Hosts[0]
 		h.Outside("theirs", `{"Image":"busybox:latest","HostConfig":{"DeviceRequests":[{"Count":-1,"Capabilities":[["gpu"]]}]}}`)

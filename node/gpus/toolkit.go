@@ -186,12 +186,12 @@ type ToolkitFaults struct {
 	All, Missing bool
 	// CDI says why CDI does not work, although the GPUs are given in another way.
 	CDI string
-	// Remedy is the command that mends the CDI specification, if that may be the cause.
+	// Remedy is the command that repairs the CDI specification, if that may be the cause.
 	Remedy string
 }
 
 // FindToolkitFaults checks the specification, and repeats a trial that has found a fault, because its cause may
-// have been mended. If ctx ends before that, the previous result counts.
+// have been repaired. If ctx ends before that, the previous result counts.
 func (n *Inventory) FindToolkitFaults(ctx context.Context) ToolkitFaults {
 	n.CheckSpecification(ctx)
 	if n.toolkitFaults() != (ToolkitFaults{}) {

@@ -60,7 +60,7 @@ const (
 // hasResult reports whether a trial has had any outcome, even a failure.
 func (t *trial) hasResult() bool { return t.way != engine.NoWay || t.refusal != nil || t.err != "" }
 
-// mayChange reports whether the trial has found a fault that may be mended without a restart of the engine.
+// mayChange reports whether the trial has found a fault that may be repaired without a restart of the engine.
 func (t *trial) mayChange() bool {
 	return t.err != "" || t.refusal != nil && !t.refusal.Lasting || len(t.refused) > 0 || t.aliasFault != ""
 }

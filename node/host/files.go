@@ -79,7 +79,7 @@ func PartsOf(m *ledger.Migration) (parts files.Parts) {
 	return parts
 }
 
-// finalError is a failure of a migration that another try would not mend.
+// finalError is a failure of a migration that another try would not repair.
 type finalError struct{ error }
 
 // Final marks an error as one that [IsFinal].

@@ -69,7 +69,7 @@ func (n *Networks) Prepare(ctx context.Context, placement string) error {
 			n.Log.Debug("the names of a container do not answer on other hosts yet", "container", p.Name, "err", err)
 		}
 	}
-	if !p.Dispatched() || p.Apart || p.Gang() != nil && p.Gang().IsLaunched() { // a mate may have finished already
+	if !p.Dispatched() || p.Apart || p.Gang() != nil && p.Gang().IsLaunched() { // a peer may have finished already
 		first = nil
 	}
 	return n.tell(ctx, spread, first)

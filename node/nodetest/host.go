@@ -93,8 +93,8 @@ func (h *Host) Known() ledger.Observe {
 	return ledger.See(h.W.Log.Replica(), func(l *ledger.Ledger) ledger.Observe { return l.Node(h.ID).Observed })
 }
 
-// Outsiders returns the names of the containers here that the cluster knows as outsiders.
-func (h *Host) Outsiders() []string {
+// UnmanagedContainers returns the names of the containers here that the cluster knows as unmanaged.
+func (h *Host) UnmanagedContainers() []string {
 	names := []string{}
 	for _, o := range h.Known().Containers {
 		names = append(names, o.Name)

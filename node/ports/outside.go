@@ -29,8 +29,8 @@ func (n *Ports) ReportPorts() {
 
 // Outside returns the ports on which processes listen that belong to no container, this machine's
 // addresses, and its network file systems, as far as the ledger stores them. The containers are those of the cluster,
-// the outsiders that the ledger has for this node, and theirs.
-func (n *Ports) Outside(theirs []ledger.Outsider) (o ledger.Observe, err error) {
+// the unmanaged containers that the ledger has for this node, and theirs.
+func (n *Ports) Outside(theirs []ledger.UnmanagedContainer) (o ledger.Observe, err error) {
 	listening, addresses, err := n.listening()
 	if err != nil {
 		return o, err

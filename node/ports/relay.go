@@ -90,9 +90,9 @@ func (n *Ports) ForwardPorts() (missing int) {
 	return missing
 }
 
-// trackOutsiders records which ports containers outside the cluster have on the node, and which
+// trackUnmanaged records which ports containers outside the cluster have on the node, and which
 // ones they had until recently.
-func (r *ForwardedPorts) trackOutsiders(n *ledger.Node, before *ForwardedPorts, now time.Time) {
+func (r *ForwardedPorts) trackUnmanaged(n *ledger.Node, before *ForwardedPorts, now time.Time) {
 	r.outside, r.left = map[sched.Port]bool{}, map[sched.Port]time.Time{}
 	for _, o := range n.Observed.Containers {
 		for _, b := range o.Grant.Ports {
@@ -128,7 +128,7 @@ func ComputeForwarded(l *ledger.Ledger, self string, machines silence.Machines, 
 		first, rest = nil, nil
 	}
 	r.Kept, r.served = rest, served(l.Node(self), before.served, first)
-	r.trackOutsiders(l.Node(self), before, now)
+	r.trackUnmanaged(l.Node(self), before, now)
 	var had sched.Held
 	for s := range r.served {
 		had.AddSocket(s)

@@ -96,7 +96,7 @@ var relayTable = map[string]struct {
 	},
 	"one that a container outside the cluster has here": {
 		made: []bindings{{on: "n2", ports: []sched.PortRequest{web}}},
-		observed: map[string]ledger.Observe{"n1": {Containers: []ledger.Outsider{
+		observed: map[string]ledger.Observe{"n1": {Containers: []ledger.UnmanagedContainer{
 			{ID: "o", Name: "o", Grant: sched.Grant{Ports: []sched.Binding{{Host: 8080, Container: 80, Proto: "tcp"}}}},
 		}}},
 		want: "8080/tcp n2 closed",

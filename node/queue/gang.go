@@ -11,7 +11,7 @@ import (
 
 // listCandidates returns the nodes that can really take a member of the gang. The ledger chooses among them.
 func (f Facts) listCandidates(l *ledger.Ledger, p *ledger.Placement) (nodes []string) {
-	members := l.Mates(p)
+	members := l.Peers(p)
 	for _, h := range l.Hosts() {
 		if slices.ContainsFunc(members, func(m *ledger.Placement) bool { return f.mayDispatch(l, m, h.ID) }) {
 			nodes = append(nodes, h.ID)

@@ -79,7 +79,7 @@ func isNews(a *ledger.Arrange, t *ledger.QueueEntry) bool {
 // isStuck reports whether a queue entry cannot be dispatched anywhere, because a host that it needs is silent.
 func (f Facts) isStuck(l *ledger.Ledger, p *ledger.Placement) bool {
 	stranded := func(p *ledger.Placement) bool { return !f.canCarry(p) }
-	return stranded(p) || slices.ContainsFunc(l.Mates(p), stranded)
+	return stranded(p) || slices.ContainsFunc(l.Peers(p), stranded)
 }
 
 // canCarry reports whether another host can learn how to make the placement's container.

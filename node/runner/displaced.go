@@ -25,7 +25,7 @@ func (n *Runners) retireDisplaced(d ledger.Displaced, interrupted bool) error {
 	due, owner, name := false, "", n.NameWithHost(d.Name)
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		now := l.DisplacedAs(d.Container)
-		due, owner = now != nil && now.Retired.IsZero(), l.OutsiderOwners()[d.Container]
+		due, owner = now != nil && now.Retired.IsZero(), l.UnmanagedOwners()[d.Container]
 	})
 	has, err := n.Cfg.Engine.Details(n.Life, d.Container)
 	if err != nil || !due {

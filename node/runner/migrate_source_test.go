@@ -174,7 +174,7 @@ func TestASourceKeepsAnOldContainerOnlyIfItHasRunSince(t *testing.T) {
 			}
 			time.Sleep(2 * time.Minute)
 			nodetest.WantList(t, "the source", h.Has(), want...)
-			nodetest.WantList(t, "made outside", h.Outsiders(), want...)
+			nodetest.WantList(t, "made outside", h.UnmanagedContainers(), want...)
 		})
 	}
 }

@@ -14,8 +14,8 @@ import (
 // A container that was made without the cluster has no placement, and its GPUs are free while it is stopped. It cannot get
 // other GPUs, so it starts only if no other user holds those that it names.
 
-// admitOutsider returns the GPUs that a container without a placement takes with its start, or an error if another user holds one.
-func (n *Runners) admitOutsider(ctx context.Context, container string, restart bool) (gpus []string, err error) {
+// admitUnmanaged returns the GPUs that a container without a placement takes with its start, or an error if another user holds one.
+func (n *Runners) admitUnmanaged(ctx context.Context, container string, restart bool) (gpus []string, err error) {
 	has, err := n.Cfg.Engine.Details(ctx, container)
 	switch {
 	case engine.IsNotFound(err): // the engine words the refusal
@@ -46,7 +46,7 @@ func (n *Runners) admitOutsider(ctx context.Context, container string, restart b
 	match := func(asked []string) []string { return create.MatchGPUs(create.ReplaceGPUFiles(asked, files), devices) }
 	var taken []string
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		owner := l.OutsiderOwners()[container]
+		owner := l.UnmanagedOwners()[container]
 		taken = l.GPUsOfOthers(n.Cfg.ID, owner)
 		for _, other := range running {
 			if t, _ := l.Resolve(other.ID); other.ID != container && t.Owner() != owner {
@@ -65,15 +65,15 @@ func (n *Runners) admitOutsider(ctx context.Context, container string, restart b
 	return gpus, nil
 }
 
-// reportOutsider records the GPUs of such a container after its start, so that the next create does not get them. A reconciliation
+// reportUnmanaged records the GPUs of such a container after its start, so that the next create does not get them. A reconciliation
 // follows, which corrects the record if the start or this report has failed.
-func (n *Runners) reportOutsider(container string, gpus []string) {
+func (n *Runners) reportUnmanaged(container string, gpus []string) {
 	defer n.Kick()
 	ctx, cancel := context.WithTimeout(n.Life, leaderPatience)
 	defer cancel()
 	devices, _ := n.GPUs.Registered()
 	n.AmendObservation(ctx, func(o *ledger.Observe) {
-		if at := slices.IndexFunc(o.Containers, func(c ledger.Outsider) bool { return c.ID == container }); at >= 0 {
+		if at := slices.IndexFunc(o.Containers, func(c ledger.UnmanagedContainer) bool { return c.ID == container }); at >= 0 {
 			o.Containers = slices.Clone(o.Containers)
 			o.Containers[at].Grant.GPUs, o.Containers[at].Grant.Of = gpus, sched.ParentGPUs(devices, gpus)
 		}

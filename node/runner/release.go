@@ -44,7 +44,7 @@ func (n *Runners) releaseContainer(ctx context.Context, container string, releas
 		p = n.unseenPlacement(container)
 	}
 	if p == nil {
-		return n.forgetOutsider(ctx, container)
+		return n.forgetUnmanaged(ctx, container)
 	}
 	release.Placement, release.Node = p.ID, n.Cfg.ID
 	_, _, err := n.Cfg.Log.Propose(ctx, ledger.Command{Release: &release})
@@ -75,11 +75,11 @@ func (n *Runners) unseenPlacement(container string) *ledger.Placement {
 	return nil
 }
 
-// forgetOutsider reports that a container outside the cluster is gone, so that its name is free at
+// forgetUnmanaged reports that a container outside the cluster is gone, so that its name is free at
 // once. The next reconciliation frees the rest of what it held.
-func (n *Runners) forgetOutsider(ctx context.Context, container string) error {
+func (n *Runners) forgetUnmanaged(ctx context.Context, container string) error {
 	n.Kick()
 	return n.AmendObservation(ctx, func(o *ledger.Observe) {
-		o.Containers = slices.DeleteFunc(slices.Clone(o.Containers), func(c ledger.Outsider) bool { return c.ID == container })
+		o.Containers = slices.DeleteFunc(slices.Clone(o.Containers), func(c ledger.UnmanagedContainer) bool { return c.ID == container })
 	})
 }

@@ -164,7 +164,7 @@ func (n *Runners) startInTurn(ctx context.Context, r *runner, container string, 
 	if p != nil {
 		container, err = n.readyForUser(ctx, r, p, behind)
 	} else {
-		outsideGPUs, err = n.admitOutsider(ctx, container, restart)
+		outsideGPUs, err = n.admitUnmanaged(ctx, container, restart)
 	}
 	if err != nil {
 		return "", false, err
@@ -173,7 +173,7 @@ func (n *Runners) startInTurn(ctx context.Context, r *runner, container string, 
 	defer n.remember(r, func(m *Memory) { m.Restarting = false })
 	send(container)
 	if len(outsideGPUs) > 0 {
-		n.reportOutsider(container, outsideGPUs)
+		n.reportUnmanaged(container, outsideGPUs)
 	}
 	return container, false, nil
 }

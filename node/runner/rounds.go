@@ -68,7 +68,7 @@ func (n *Runners) withRound(p *ledger.Placement, do func(*round)) {
 // watchRounds tells the ledger and the other holders of the rounds that must end.
 func (n *Runners) watchRounds() {
 	for _, p := range ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.GangsOn(n.Cfg.ID) }) {
-		if halt := n.watchMates(p); halt != nil {
+		if halt := n.watchPeers(p); halt != nil {
 			n.spreadHalt(p, halt)
 		}
 	}
@@ -81,12 +81,12 @@ func (n *Runners) spreadHalt(p *ledger.Placement, halt *ledger.Halt) {
 	}
 }
 
-// watchMates returns why this node knows that the round of a member must end, or nil.
-func (n *Runners) watchMates(p *ledger.Placement) (halt *ledger.Halt) {
-	mates := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Mates(p) })
+// watchPeers returns why this node knows that the round of a member must end, or nil.
+func (n *Runners) watchPeers(p *ledger.Placement) (halt *ledger.Halt) {
+	peers := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Peers(p) })
 	launched, now := p.Gang().IsLaunched(), time.Now()
 	n.withRound(p, func(r *round) {
-		for _, m := range mates {
+		for _, m := range peers {
 			if m.Rests() || m.Node == n.Cfg.ID || n.Cfg.Peers.Alive(m.Node) {
 				delete(r.absences, m.Node)
 			} else if r.absences[m.Node].IsZero() {
@@ -110,13 +110,13 @@ func (n *Runners) watchMates(p *ledger.Placement) (halt *ledger.Halt) {
 
 // HearHalt takes the message of another holder that a round ends.
 func (n *Runners) HearHalt(halt ledger.Halt) {
-	var mates []*ledger.Placement
+	var peers []*ledger.Placement
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		if member := l.Placement(halt.Placement); halt.IsOf(member) {
-			mates = l.Mates(member)
+			peers = l.Peers(member)
 		}
 	})
-	for _, p := range mates {
+	for _, p := range peers {
 		if p.Node == n.Cfg.ID && !p.Rests() {
 			n.noteHalt(p, halt, false)
 		}
@@ -139,7 +139,7 @@ func (n *Runners) tellHalt(p *ledger.Placement) (failed error) {
 	ctx, cancel := context.WithTimeout(n.Life, tellTimeout)
 	defer cancel()
 	var telling sync.WaitGroup
-	for _, m := range ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Mates(p) }) {
+	for _, m := range ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Peers(p) }) {
 		n.withRound(p, func(r *round) {
 			if halt := r.halt; r.found && !r.told[m.Node] && m.Node != n.Cfg.ID && !m.Rests() {
 				telling.Go(func() {

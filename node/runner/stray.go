@@ -19,16 +19,16 @@ import (
 
 // isStray reports whether a container without a placement was made by the cluster, and has an owner.
 func (n *Runners) isStray(ctx context.Context, container string) (bool, error) {
-	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) string { return l.OutsiderOwners()[container] }) == "" {
+	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) string { return l.UnmanagedOwners()[container] }) == "" {
 		return false, nil
 	}
 	return n.Cfg.Engine.IsMadeByCluster(ctx, container)
 }
 
-// SettleStrays gives placements to the strays among the outsiders, and returns the outsiders that remain. Of those, a stopped
-// stray holds nothing. The error is no reason to stop a reconciliation.
-func (n *Runners) SettleStrays(ctx context.Context, outsiders []engine.Container) (left []engine.Container, failed error) {
-	for _, c := range outsiders {
+// SettleStrays gives placements to the strays among the unmanaged containers, and returns the unmanaged containers that
+// remain. Of those, a stopped stray holds nothing. The error is no reason to stop a reconciliation.
+func (n *Runners) SettleStrays(ctx context.Context, unmanaged []engine.Container) (left []engine.Container, failed error) {
+	for _, c := range unmanaged {
 		stray, err := n.isStray(ctx, c.ID)
 		if stray && n.mayEnlist(c.ID) {
 			if err = n.enlist(c.ID); err == nil {

@@ -24,11 +24,11 @@ func (s *soak) faults() []fault {
 			return s.between(ctx, seconds(r, 0, 8), []string{"halt", host, signal}, []string{"agent", host})
 		}
 	}
-	pair := func(breaks, mends string, least, most int) func(context.Context, *rand.Rand) error {
+	pair := func(breaks, repairs string, least, most int) func(context.Context, *rand.Rand) error {
 		return func(ctx context.Context, r *rand.Rand) error {
 			two := r.Perm(3)
 			a, b := fmt.Sprint(1+two[0]), fmt.Sprint(1+two[1])
-			return s.between(ctx, seconds(r, least, most), []string{breaks, a, b}, []string{mends, a, b})
+			return s.between(ctx, seconds(r, least, most), []string{breaks, a, b}, []string{repairs, a, b})
 		}
 	}
 	engineRestarts := func(signal string) func(context.Context, *rand.Rand) error {
@@ -84,12 +84,12 @@ func (s *soak) breakThings(ctx context.Context, random *rand.Rand, long time.Dur
 }
 
 // between breaks something, waits, and repairs it, even if ctx ends meanwhile.
-func (s *soak) between(ctx context.Context, long time.Duration, breaks, mends []string) error {
+func (s *soak) between(ctx context.Context, long time.Duration, breaks, repairs []string) error {
 	if err := s.script(breaks...); err != nil {
 		return err
 	}
 	pause(ctx, long)
-	return s.script(mends...)
+	return s.script(repairs...)
 }
 
 func (s *soak) script(args ...string) error {

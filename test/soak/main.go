@@ -132,9 +132,9 @@ func (s *soak) periods(ctx context.Context, long time.Duration) error {
 	for ctx.Err() == nil && time.Since(s.began) < long {
 		s.load.open()
 		s.breakThings(ctx, random, length)
-		mended := time.Now()
+		repaired := time.Now()
 		s.load.close()
-		s.quiet(ctx, mended)
+		s.quiet(ctx, repaired)
 	}
 	end()
 	s.load.open()

@@ -57,14 +57,14 @@ func (s *soak) follow(ctx context.Context) {
 	}
 }
 
-// quiet judges and measures the cluster while it has no load. mended is when the last fault was
+// quiet judges and measures the cluster while it has no load. repaired is when the last fault was
 // repaired. The time in which clients wait for their last answers and drained hosts are activated
 // counts towards the time that the nodes take to agree.
-func (s *soak) quiet(ctx context.Context, mended time.Time) {
-	limited, cancel := context.WithDeadline(ctx, mended.Add(agreement))
+func (s *soak) quiet(ctx context.Context, repaired time.Time) {
+	limited, cancel := context.WithDeadline(ctx, repaired.Add(agreement))
 	s.activate(ctx)
 	_, err := s.judge.WaitForAgreement(limited)
-	took := time.Since(mended)
+	took := time.Since(repaired)
 	if cancel(); ctx.Err() != nil {
 		return
 	}

@@ -127,7 +127,7 @@ func (s *site) killAt(flags, line string, hostsToo bool) {
 func TestSetupSaysWhatIsInTheWay(t *testing.T) {
 	s := newSite(t)
 	h1, h2, h3 := s.hosts[0], s.hosts[1], s.hosts[2]
-	mend := func(h *machine, out string) { h.sh(regexp.MustCompile(`: (sudo .*)`).FindStringSubmatch(out)[1]) }
+	repair := func(h *machine, out string) { h.sh(regexp.MustCompile(`: (sudo .*)`).FindStringSubmatch(out)[1]) }
 
 	s.shows(s.sh("setsid -w ddocker setup /info.json || true"), "no terminal: pass the password with --password-stdin")
 	s.setup("</etc/hostname", 1, "sudo does not accept the password")
@@ -154,18 +154,18 @@ func TestSetupSaysWhatIsInTheWay(t *testing.T) {
 	t.Log("remedies work as they are printed")
 	s.list("h1", "h2")
 	h2.sh("systemctl stop docker.socket docker")
-	mend(h2, s.setup("", 1, "Engine does not answer"))
+	repair(h2, s.setup("", 1, "Engine does not answer"))
 	h1.sh("iptables -A INPUT -p tcp --dport 7722 -j DROP; systemctl stop ddocker.socket ddocker")
-	mend(h1, s.setup("", 1, "h1 +started its agent", "open the port on h1"))
+	repair(h1, s.setup("", 1, "h1 +started its agent", "open the port on h1"))
 	h2.sh("iptables -A INPUT -p udp --dport 7722 -j DROP")
-	mend(h2, s.setup("", 1, "from h1 over UDP; open the port on h2"))
+	repair(h2, s.setup("", 1, "from h1 over UDP; open the port on h2"))
 	h2.sh("mount -t tmpfs -o size=1m tmpfs /var/cache")
 	s.setup("", 1, "h2 +failed: copy ddocker")
 	h2.sh("umount /var/cache; echo DDOCKER_LOG_LEVEL=loud >>/etc/default/ddocker")
 	s.setup("", 1, "the agent does not start.*loud")
 	h2.sh("sed -i /loud/d /etc/default/ddocker")
 	s.list("h1", "h2", "h3")
-	mend(h3, s.setup("", 1, "h2 +joined", "h3 .* in another cluster"))
+	repair(h3, s.setup("", 1, "h2 +joined", "h3 .* in another cluster"))
 	h1.sh("systemctl stop ssh")
 	s.setup("", 1, "h3 +joined", "not done on h1")
 	s.isOneCluster()

@@ -116,12 +116,12 @@ func outliveAgents(s site) {
 	s.killAgent(g1)
 	s.awaitCluster()
 	const cut = "for p in tcp udp; do iptables %s INPUT -s %s -p $p -m multiport --ports 7722 -j DROP %s; done"
-	mend := fmt.Sprintf(cut, "-D", g1.address(), "|| true")
-	s.root(g2).afterwards(mend)
+	repair := fmt.Sprintf(cut, "-D", g1.address(), "|| true")
+	s.root(g2).afterwards(repair)
 	s.root(g2).must(fmt.Sprintf(cut, "-I", g1.address(), ""))
 	boss.until("DDOCKER_HOST="+g2.address()+" "+doctor, "^g2 leader ")
 	s.killAgent(g2)
-	s.root(g2).must(mend)
+	s.root(g2).must(repair)
 	s.awaitCluster()
 
 	alice.must("ddocker exec on-g1 touch /tmp/stop; ddocker exec on-g2 touch /tmp/stop")

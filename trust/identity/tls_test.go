@@ -44,7 +44,7 @@ func TestNodesReachEachOtherByEveryProtocol(t *testing.T) {
 	}
 }
 
-func TestInternalProtocolsAreClosedToOutsiders(t *testing.T) {
+func TestInternalProtocolsAreClosedToStrangers(t *testing.T) {
 	ca := newCluster(t)
 	server, foreigner := newNode(t, ca), newNode(t, newCluster(t))
 	ln := loopback(t)

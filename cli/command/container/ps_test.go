@@ -118,10 +118,10 @@ func TestImagesHasOneRowForEveryName(t *testing.T) {
 func TestPsSaysWhoseContainersAreWhereTheyAreSeveralUsers(t *testing.T) {
 	const alices = `{"Id":"01","Names":["/abc"],"Image":"i","Created":1590766539,"State":"running","Ddocker":{"Node":"h1","Type":"-","Owner":"alice"}}`
 	const bobs = `{"Id":"02","Names":["/def"],"Image":"i","Created":1590766539,"State":"running","Ddocker":{"Node":"h2","Type":"-","Owner":"bob"}}`
-	const outsider = `{"Id":"03","Names":["/ghi"],"Image":"i","Created":1590766539,"State":"exited","Ddocker":{"Node":"h2","Type":"-"}}`
+	const unmanagedContainer = `{"Id":"03","Names":["/ghi"],"Image":"i","Created":1590766539,"State":"exited","Ddocker":{"Node":"h2","Type":"-"}}`
 	for list, header := range map[string]string{
-		alices + "," + outsider:              "NAME   PORT   IMAGE   CREATED             HOST   TYPE   RUNNING\n",
-		alices + "," + bobs + "," + outsider: "NAME   PORT   IMAGE   CREATED             HOST   TYPE   RUNNING   USER\n",
+		alices + "," + unmanagedContainer:              "NAME   PORT   IMAGE   CREATED             HOST   TYPE   RUNNING\n",
+		alices + "," + bobs + "," + unmanagedContainer: "NAME   PORT   IMAGE   CREATED             HOST   TYPE   RUNNING   USER\n",
 	} {
 		g := clitest.NewAgent(t)
 		g.Answers("GET /containers/json", http.StatusOK, "["+list+"]")
