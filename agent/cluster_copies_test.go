@@ -98,14 +98,14 @@ func TestAFailoverFromTheConsistentCopyNamesTheNewerOne(t *testing.T) {
 func TestTheLastConsistentCopyStaysBesideAnInconsistentOne(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		first, backupHost := s.backup(), s.backupHost()
-		if first.Consistency != protocol.Consistent || first.Sound != nil {
+		if first.Consistency != protocol.Consistent || first.LastConsistent != nil {
 			t.Fatalf("the copy of an idle container is %+v", first)
 		}
 		wantBoth := func(newest string) {
 			t.Helper()
 			is := s.backup()
-			if is.Consistency != protocol.Inconsistent || is.Changed != "counter in /data" || is.Sound == nil || *is.Sound != first.Copy {
-				t.Fatalf("the backup is %+v with %+v", is, is.Sound)
+			if is.Consistency != protocol.Inconsistent || is.Changed != "counter in /data" || is.LastConsistent == nil || *is.LastConsistent != first.Copy {
+				t.Fatalf("the backup is %+v with %+v", is, is.LastConsistent)
 			}
 			s.wantInBackup("nb", "/data/work", newest)
 			s.wantInBackup("nb", "/data/work&consistent=1", "first")
@@ -124,7 +124,7 @@ func TestTheLastConsistentCopyStaysBesideAnInconsistentOne(t *testing.T) {
 		s.wantError(backupHost.post("/ddocker/leave", nil), "the last consistent backups of containers (nb)")
 
 		s.copyNow()
-		if is := s.backup(); is.Consistency != protocol.Consistent || is.Sound != nil {
+		if is := s.backup(); is.Consistency != protocol.Consistent || is.LastConsistent != nil {
 			t.Errorf("after the container has come to rest: %+v", is)
 		}
 		s.wantStages(s.backupHost())
@@ -320,8 +320,8 @@ func TestAServiceKeepsItsCopiesWhenComposeRecreatesIt(t *testing.T) {
 			s.wantInBackup("nb", "/data/work", "first")
 			s.eventually("the new container is copied", func() bool { return s.backup().Copy != first })
 		})
-		if is := s.backup(); len(is.Omitted) > 0 || is.Sound == nil || *is.Sound != first {
-			t.Errorf("the backup is %+v with %+v", is, is.Sound)
+		if is := s.backup(); len(is.Omitted) > 0 || is.LastConsistent == nil || *is.LastConsistent != first {
+			t.Errorf("the backup is %+v with %+v", is, is.LastConsistent)
 		}
 		s.loseDisk()
 		s.must(errors.Join(kim.ContainerStop(s.soon(), next, container.StopOptions{}), kim.ContainerRemove(s.soon(), next, container.RemoveOptions{Force: true}))) // compose down

@@ -133,7 +133,7 @@ func TestAJobThatCouldNotStartIsRetriedWithItsFiles(t *testing.T) {
 		w.exit("first", 0)
 		w.eventually("its start has failed", func() bool { return !h.placement("fit-1").HasQueueEntry() })
 		h.mustRun(wanted{name: "second", gpus: 1})
-		if h.mustPost("/ddocker/queue/fit-1/join"); !h.placement("fit-1").MayRoamUnasked() {
+		if h.mustPost("/ddocker/queue/fit-1/join"); !h.placement("fit-1").MayRelocateUnasked() {
 			t.Errorf("another host would recreate it, without its files: %+v", h.placement("fit-1").QueueEntry)
 		}
 	})

@@ -90,7 +90,7 @@ func (c *caravan) judgeStart(t *traveller, run *trip) {
 
 // judgeSignal judges a SIGTERM.
 func (c *caravan) judgeSignal(t *traveller, run *trip) {
-	asked := slices.ContainsFunc(t.requests, func(w *moveRequest) bool { return !w.roams && (w.id != 0 || !w.failed) })
+	asked := slices.ContainsFunc(t.requests, func(w *moveRequest) bool { return !w.relocates && (w.id != 0 || !w.failed) })
 	due := slices.ContainsFunc(c.orders, func(o *order) bool { return o.host == run.host && o.due <= c.now() })
 	if !asked && !due && !hasAny(t.stops, run.from) && len(t.removals) == 0 {
 		c.wrong("%s is stopped unasked on %s", t.name, run.host.name)
@@ -112,7 +112,7 @@ func (c *caravan) judgePlace(t *traveller, on *simHost) {
 	switch open = slices.DeleteFunc(open, func(w *moveRequest) bool { return w.to != "" && w.to != on.name }); {
 	case len(open) == 0:
 		c.wrong("%s has moved unasked from %s to %s", t.name, from.name, on.name)
-	case len(open) == 1 && !open[0].roams:
+	case len(open) == 1 && !open[0].relocates:
 		open[0].seen = true
 	}
 }
@@ -468,7 +468,7 @@ func (c *caravan) countMoves() {
 						kind = "starts of a backup"
 					case m.Drain:
 						kind = "moves of a drain"
-					case old.QueueEntry != nil && old.QueueEntry.Roam != nil:
+					case old.QueueEntry != nil && old.QueueEntry.Relocation != nil:
 						kind = "moves from the line"
 					case old.Source() == old.Target():
 						kind = "moves on one host"

@@ -93,8 +93,8 @@ type moveRequest struct {
 	// id is that of the move, if the request was acknowledged.
 	id     uint64
 	memory int64 // the new size, or 0
-	// roams says that the container moves only while it waits, and restores that its copy takes its place.
-	roams, restores bool
+	// relocates says that the container moves only while it waits, and restores that its copy takes its place.
+	relocates, restores bool
 	// The owner was told that the move is done, or that it was refused, cancelled or has failed. Seen says that the container
 	// has appeared on its target since.
 	done, failed, seen bool

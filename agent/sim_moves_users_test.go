@@ -298,7 +298,7 @@ func (u *mover) resize(t *traveller) {
 }
 
 func (u *mover) askMove(t *traveller, ask protocol.MoveRequest) *moveRequest {
-	w := &moveRequest{to: ask.Host, roams: ask.Wait, failed: ask.DryRun}
+	w := &moveRequest{to: ask.Host, relocates: ask.Wait, failed: ask.DryRun}
 	if ask.Memory != nil {
 		w.memory = *ask.Memory
 	}
@@ -313,7 +313,7 @@ func (u *mover) askMove(t *traveller, ask protocol.MoveRequest) *moveRequest {
 		if got == answerYes && ask.Host != "" && plan.To != ask.Host {
 			u.wrong("%s was to move to %s, and moves to %s", t.name, ask.Host, plan.To)
 		}
-		if w.failed = w.failed || got == answerNo || plan.Stays; got == answerYes && !w.roams {
+		if w.failed = w.failed || got == answerNo || plan.Stays; got == answerYes && !w.relocates {
 			w.id, w.to = plan.ID, plan.To
 		}
 	})

@@ -42,10 +42,10 @@ type Backup struct {
 	NoPause NoPause       `json:",omitempty"`
 	// Copy is the last complete one. Its Host is empty if there is none.
 	Copy
-	// Changed names files that changed while they were copied; it is not in lists. Sound is the last copy that was not
+	// Changed names files that changed while they were copied; it is not in lists. LastConsistent is the last copy that was not
 	// inconsistent, if this one is.
-	Changed string `json:",omitempty"`
-	Sound   *Copy  `json:"Sound,omitempty"`
+	Changed        string `json:",omitempty"`
+	LastConsistent *Copy  `json:"Sound,omitempty"`
 	// Omitted is all that the copy lacks; it is not in lists. Lacks has the paths of the shared volumes and of the directories
 	// of the host among that.
 	Omitted []Omission `json:",omitempty"`

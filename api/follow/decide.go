@@ -65,7 +65,7 @@ func (r *round) decide(node string) {
 		return
 	}
 	waiters := r.l.SelectOn(node, func(p *ledger.Placement) bool {
-		return p.MayRoamUnasked() || len(p.Volumes) > 0 && p.Waits() && !p.IsMigrating()
+		return p.MayRelocateUnasked() || len(p.Volumes) > 0 && p.Waits() && !p.IsMigrating()
 	})
 	slices.SortFunc(waiters, func(a, b *ledger.Placement) int {
 		return cmp.Or(cmp.Compare(b.QueueEntry.First, a.QueueEntry.First), a.QueueEntry.Rank.Compare(b.QueueEntry.Rank), cmp.Compare(a.ID, b.ID))
@@ -107,14 +107,14 @@ func (r *round) decideWaiter(p *ledger.Placement) {
 		r.setFollows(p, names)
 	}
 	switch s := (subject{placement: p.ID}); {
-	case !p.MayRoamUnasked() || len(hosts) == 0:
+	case !p.MayRelocateUnasked() || len(hosts) == 0:
 	case (stays || isUnknown) && len(away) == 0: // a shared volume ties it for a while; only a plan that has succeeded is kept
 		r.needed[s] = r.known[s].move != nil
 	default:
 		for _, o := range away {
 			hosts = append(hosts, o.Destination())
 		}
-		r.decideRoam(p, hosts)
+		r.decideRelocation(p, hosts)
 	}
 }
 
@@ -167,8 +167,8 @@ func (r *round) setFollows(p *ledger.Placement, volumes []string) {
 	r.commands = append(r.commands, ledger.Command{AllowFollow: &ledger.AllowFollow{Placements: []string{p.ID}, Volumes: volumes, Off: off}})
 }
 
-// decideRoam gives a job its permission before another host has capacity. Otherwise newer containers would always get it first.
-func (r *round) decideRoam(p *ledger.Placement, hosts []string) {
+// decideRelocation gives a job its permission before another host has capacity. Otherwise newer containers would always get it first.
+func (r *round) decideRelocation(p *ledger.Placement, hosts []string) {
 	if r.l.CouldWake(p) && r.now.Sub(p.QueueEntry.Since).Abs() < moveOverhead { // most are dispatched on their own host by then
 		return
 	}
@@ -179,19 +179,19 @@ func (r *round) decideRoam(p *ledger.Placement, hosts []string) {
 	if !known || f.move == nil && !f.isTied {
 		return
 	}
-	allow := &ledger.AllowRoam{Placement: p.ID, Container: p.Container, Since: p.QueueEntry.Since}
+	allow := &ledger.AllowRelocation{Placement: p.ID, Container: p.Container, Since: p.QueueEntry.Since}
 	if f.move != nil {
 		m := &f.move.Migrate
 		if at, may := ResumeAt(r.l, p, f.move); may && !r.now.Before(at) {
-			allow.Roam = &ledger.Roam{Nodes: slices.Sorted(slices.Values(m.Candidates)), Request: m.Request, By: m.By, Volumes: m.Volumes}
+			allow.Relocation = &ledger.Relocation{Nodes: slices.Sorted(slices.Values(m.Candidates)), Request: m.Request, By: m.By, Volumes: m.Volumes}
 		}
 	}
-	if !isSameRoam(p.QueueEntry.Roam, allow.Roam) {
-		r.commands = append(r.commands, ledger.Command{AllowRoam: allow})
+	if !isSameRelocation(p.QueueEntry.Relocation, allow.Relocation) {
+		r.commands = append(r.commands, ledger.Command{AllowRelocation: allow})
 	}
 }
 
-func isSameRoam(a, b *ledger.Roam) bool {
+func isSameRelocation(a, b *ledger.Relocation) bool {
 	if a == nil || b == nil {
 		return a == b
 	}

@@ -96,7 +96,7 @@ func TestTheVolumeOfASweepIsExaminedOnceAndFollowsAfterTheTimeOfItsCopy(t *testi
 	w.wantFollowing(0, 0)
 }
 
-func TestAJobRoamsAfterTheTimeOfItsCopyAndOnlyInThatTurn(t *testing.T) {
+func TestAJobRelocatesAfterTheTimeOfItsCopyAndOnlyInThatTurn(t *testing.T) {
 	w := newLab(t)
 	w.create("train", &ledger.Job{Name: "train"})
 	w.apply(ledger.Command{Confirm: &ledger.Confirm{Placement: "train", Container: "c-train", Written: true}})
@@ -108,7 +108,7 @@ func TestAJobRoamsAfterTheTimeOfItsCopyAndOnlyInThatTurn(t *testing.T) {
 	move.Bytes = 5e9
 	w.known[q.subject] = finding{of: q.of, hosts: q.hosts, move: move}
 	if r := w.decideAfter(98 * time.Second); len(r.commands) != 0 {
-		t.Fatal("it roams too early")
+		t.Fatal("it relocates too early")
 	}
 	allow := w.decideAfter(time.Second).commands
 	if hosts := w.l.MayTake(w.l.Placement("train")); len(hosts) != 2 || hosts[0].ID != "a" {
@@ -119,7 +119,7 @@ func TestAJobRoamsAfterTheTimeOfItsCopyAndOnlyInThatTurn(t *testing.T) {
 		t.Fatal("a late permission has queued a stopped job")
 	}
 	w.apply(ledger.Command{Wake: &ledger.Wake{Placement: "train", Node: "a", Wait: true}})
-	if w.apply(allow...); w.l.Placement("train").RoamsUnasked() {
+	if w.apply(allow...); w.l.Placement("train").RelocatesUnasked() {
 		t.Error("the permission holds for a later wait")
 	}
 }

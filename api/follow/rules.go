@@ -24,7 +24,7 @@ func copyTime(bytes int64) time.Duration {
 func ResumeAt(l *ledger.Ledger, p *ledger.Placement, move *moves.PlannedMove) (time.Time, bool) {
 	takesVolume := slices.ContainsFunc(p.Volumes, func(name string) bool { return slices.Contains(move.Volumes, name) })
 	switch {
-	case !l.KeepsTransfers(), !p.MayRoamUnasked(), move.NamesHost, takesVolume && l.Settings().FollowLimit() == 0:
+	case !l.KeepsTransfers(), !p.MayRelocateUnasked(), move.NamesHost, takesVolume && l.Settings().FollowLimit() == 0:
 		return time.Time{}, false
 	case !l.CouldWake(p):
 		return time.Time{}, true
@@ -102,7 +102,7 @@ func couldRunOn(l *ledger.Ledger, p *ledger.Placement, node string) bool {
 }
 
 func mayLeave(p *ledger.Placement) bool {
-	return !p.WaitsWithFiles() || p.MayRoamUnasked() || p.QueueEntry.Roam != nil
+	return !p.WaitsWithFiles() || p.MayRelocateUnasked() || p.QueueEntry.Relocation != nil
 }
 
 // isOpenFor reports whether the node takes containers, and could take this container if its files were there.

@@ -117,7 +117,7 @@ func (a *Moves) BeginMove(ctx context.Context, plan *PlannedMove) error {
 // joinQueueForAny puts a resting container in the queue for its own host and for the candidates of a move.
 func (a *Moves) joinQueueForAny(ctx context.Context, p *ledger.Placement, m *ledger.Migrate, start bool) error {
 	wake := &ledger.Wake{Placement: p.ID, Node: p.Node, Wait: true, Start: ledger.StartDue}
-	if wake.Roam = (&ledger.Roam{Nodes: m.Candidates, Request: m.Request, By: m.By, Volumes: m.Volumes}); start {
+	if wake.Relocation = (&ledger.Relocation{Nodes: m.Candidates, Request: m.Request, By: m.By, Volumes: m.Volumes}); start {
 		wake.Start = ledger.StartArrived
 	}
 	_, err := a.Decide(ctx, ledger.Command{Wake: wake})

@@ -198,7 +198,7 @@ func (a *Moves) carryOutContainerRestore(c *fleet.Call, p *ledger.Placement, liv
 	}
 	if !p.IsRestoring() {
 		restoreContainer := ledger.RestoreContainer{Placement: p.ID, Copy: agreed, By: a.Who(c).Name, Live: live}
-		restoreContainer.Discard = p.Backup.Sound != nil && wire.ParseBool(c.URL.Query().Get(protocol.QueryDiscard))
+		restoreContainer.Discard = p.Backup.LastConsistent != nil && wire.ParseBool(c.URL.Query().Get(protocol.QueryDiscard))
 		if _, err := a.Decide(c.Context(), ledger.Command{RestoreContainer: &restoreContainer}); err != nil {
 			return err
 		}

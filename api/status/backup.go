@@ -23,7 +23,7 @@ func DescribeBackup(l *ledger.Ledger, s ledger.Subject) *protocol.Backup {
 			is.Lacks, is.LacksVolume = append(is.Lacks, v.At), true
 		}
 		if len(all) > 1 {
-			is.Sound = new(DescribeCopy(l, s, all[1]))
+			is.LastConsistent = new(DescribeCopy(l, s, all[1]))
 		}
 	}
 	if f := b.Failure; f != nil {

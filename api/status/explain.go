@@ -77,7 +77,7 @@ func (e *explainer) tie() string {
 	switch {
 	case p.Request.HostReason == "", p.Request.Host != e.Host, l.NodeCount() == 1:
 		return ""
-	case blocker != nil, p.Waits() && p.QueueEntry.Roam != nil: // it is about to leave
+	case blocker != nil, p.Waits() && p.QueueEntry.Relocation != nil: // it is about to leave
 		return ""
 	case len(l.VolumesAway(p)) > 0 && !p.HasQueueEntry(): // it can move to its volume
 		return ""

@@ -52,7 +52,7 @@ func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) 
 		return way
 	}
 	patience := tiePatience
-	if p.MayRoamUnasked() && p.QueueEntry.Roam == nil {
+	if p.MayRelocateUnasked() && p.QueueEntry.Relocation == nil {
 		patience = measurePatience
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), patience)
@@ -66,7 +66,7 @@ func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) 
 	switch way.exists = !follow.IsTied(err); {
 	case !way.exists && !isTied && a.hasPassingTie(c, p):
 		way.exists = true
-	case p.IsDoneJob(), p.Waits() && p.QueueEntry.Roam != nil:
+	case p.IsDoneJob(), p.Waits() && p.QueueEntry.Relocation != nil:
 	case !way.exists:
 		way.says += " " + status.Capitalize(err.Error()) + "."
 	case way.isStuck, !a.Hosts.Answers(p.Node):
@@ -138,7 +138,7 @@ func (a *Explainer) findVolumesWay(c *fleet.Call, p *ledger.Placement, volumes [
 // adviseVolumeMove returns the end of a sentence with the command that moves a volume for a container in the queue, or "".
 func (a *Explainer) adviseVolumeMove(p *ledger.Placement, o *ledger.Object) (words string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		h := follow.ChooseHost(l, asRoaming(p), o, a.Hosts.Answers)
+		h := follow.ChooseHost(l, asRelocating(p), o, a.Hosts.Answers)
 		if h == nil {
 			return
 		}

@@ -21,7 +21,7 @@ func findExclusions(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, re
 	ignored := ledger.RuleFiles | ledger.RuleVolumes
 	if p.Waits() {
 		moved.QueueEntry = new(*p.QueueEntry)
-		moved.QueueEntry.Roam = nil // so that the constraints of r count
+		moved.QueueEntry.Relocation = nil // so that the constraints of r count
 	} else {
 		ignored |= ledger.RuleAntiAffinity | ledger.RuleAddress // they do not prevent a plain start
 	}

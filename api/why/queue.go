@@ -153,12 +153,12 @@ func (q *queueView) findOutlook(p *ledger.Placement) outlook {
 		key += fmt.Sprint(l.Node(w.QueueEntry.Host) != nil && q.reserved.Binds(w, p, w.QueueEntry.Host))
 	}
 	skipsFreeHosts := len(p.Tried) > 0 || len(p.Avoids) > 0 || len(hosts) == 0
-	hasOwnHosts := p.IsEarmarked() || p.QueueEntry.Roam != nil || p.QueueEntry.Host != ""
+	hasOwnHosts := p.IsEarmarked() || p.QueueEntry.Relocation != nil || p.QueueEntry.Host != ""
 	if skipsFreeHosts || hasOwnHosts {
 		key += p.ID
 	}
 	if _, isKnown := q.outlooks[key]; !isKnown {
-		q.outlooks[key] = q.outlookOf(l, asRoaming(p), hosts, excluded, q.reserved, q.now)
+		q.outlooks[key] = q.outlookOf(l, asRelocating(p), hosts, excluded, q.reserved, q.now)
 	}
 	return q.outlooks[key]
 }
@@ -240,8 +240,8 @@ func (a *Explainer) whyWaiting(l *ledger.Ledger, p *ledger.Placement, lacks stri
 	return lacks
 }
 
-// roamWords say that a queued container may leave with its files.
-const roamWords = "it moves with its files to the first host that has free resources"
+// relocationWords say that a queued container may leave with its files.
+const relocationWords = "it moves with its files to the first host that has free resources"
 
 // findAwaitedVolume returns a volume that keeps a container in the queue from hosts with capacity, or nil. IsDown says that the volume's
 // host does not answer, so that no host can take the container.
@@ -273,8 +273,8 @@ func describeLeave(l *ledger.Ledger, p *ledger.Placement, answers func(node stri
 		return "its volume stays on host " + l.NodeName(o.Home) + ", because the move was cancelled"
 	case o != nil:
 		return "its volume is on host " + l.NodeName(o.Home)
-	case p.QueueEntry.Roam != nil:
-		return roamWords
+	case p.QueueEntry.Relocation != nil:
+		return relocationWords
 	case p.QueueEntry.Declined:
 		return "it waits only for host " + l.NodeName(p.Node) + ", because its move was cancelled"
 	case p.QueueEntry.Follows:
@@ -283,9 +283,9 @@ func describeLeave(l *ledger.Ledger, p *ledger.Placement, answers func(node stri
 	return ""
 }
 
-// asRoaming returns a container in the queue with what it asks of any host.
-func asRoaming(p *ledger.Placement) *ledger.Placement {
-	if !p.Waits() || p.QueueEntry.Roam == nil {
+// asRelocating returns a container in the queue with what it asks of any host.
+func asRelocating(p *ledger.Placement) *ledger.Placement {
+	if !p.Waits() || p.QueueEntry.Relocation == nil {
 		return p
 	}
 	anywhere := *p

@@ -16,7 +16,7 @@ import (
 // explainResting says where a container that holds no resources could run.
 func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *status.Status) {
 	p, now, sees := s.Placement, time.Now(), a.Visibility(c)
-	r, way := reservationOf(asRoaming(p)), a.findWayOut(c, p)
+	r, way := reservationOf(asRelocating(p)), a.findWayOut(c, p)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		may := map[string]bool{p.Node: true}
 		for _, m := range l.Peers(p) {
@@ -63,8 +63,8 @@ func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *st
 		default:
 			x.Says = explainPosition(l, p, now, sees) + explainShared(l, &r.Request, may)
 		}
-		if x.Says += explainLastMove(l, p); p.Waits() && p.QueueEntry.Roam != nil && awaited == nil {
-			x.Says += " It can run on any host: " + roamWords + "."
+		if x.Says += explainLastMove(l, p); p.Waits() && p.QueueEntry.Relocation != nil && awaited == nil {
+			x.Says += " It can run on any host: " + relocationWords + "."
 		}
 		explainNetworks(x, l, p, sees)
 		if p.Gang() == nil && !isDown {

@@ -34,10 +34,10 @@ type Backup struct {
 	// Asked is the log index at which a user has asked for a copy at once, until that is answered.
 	Asked uint64 `json:"asked,omitempty"`
 	// BackupHost makes the next copy: see [Ledger.NextStage]. Copy is the last complete one, which may be elsewhere. While that
-	// is inconsistent, Sound is the last one that was not.
-	BackupHost BackupHost `json:"keeper,omitzero"`
-	Copy       *Copy      `json:"copy,omitempty"`
-	Sound      *Copy      `json:"sound,omitempty"`
+	// is inconsistent, LastConsistent is the last one that was not.
+	BackupHost     BackupHost `json:"keeper,omitzero"`
+	Copy           *Copy      `json:"copy,omitempty"`
+	LastConsistent *Copy      `json:"sound,omitempty"`
 	// Unused says that a restore has taken the container's other copy, or that the container is displaced: see [Ledger.setCopiesAside].
 	Unused bool `json:"unused,omitempty"`
 	// Failure is set if the last try has failed. Unfit are the nodes that could not keep a copy since the last success.
@@ -346,7 +346,7 @@ func (l *Ledger) deposit(c *Deposit) Result {
 		if c.Copy != nil {
 			if isVolume && !b.IsOf(c.Directory.Node, c.Directory.ID) {
 				l.keepLastCopy(o)
-				b.Copy, b.Sound = nil, nil
+				b.Copy, b.LastConsistent = nil, nil
 			}
 			made := *c.Copy
 			made.BackupHost, made.At, made.Index = c.BackupHost, l.at.UTC().Add(-made.Took), l.index

@@ -82,7 +82,7 @@ type Command struct {
 	AdvanceTransfer *AdvanceTransfer `json:"advanceTransfer,omitempty"`
 	AbortTransfer   *AbortTransfer   `json:"abortTransfer,omitempty"`
 	AllowFollow     *AllowFollow     `json:"allowFollow,omitempty"`
-	AllowRoam       *AllowRoam       `json:"allowRoam,omitempty"`
+	AllowRelocation *AllowRelocation `json:"allowRoam,omitempty"`
 
 	RestoreVolume *RestoreVolume `json:"restoreVolume,omitempty"`
 

@@ -79,7 +79,7 @@ func (b *Backup) Recorded() []*Copy {
 	if b == nil {
 		return nil
 	}
-	return slices.DeleteFunc([]*Copy{b.Copy, b.Sound}, func(c *Copy) bool { return c == nil })
+	return slices.DeleteFunc([]*Copy{b.Copy, b.LastConsistent}, func(c *Copy) bool { return c == nil })
 }
 
 // inStage returns the copy that the backup, which may be nil, has in a stage, or nil.
@@ -164,9 +164,9 @@ func (c *Copy) follows(earlier *Copy) bool {
 func (b *Backup) addCopy(made *Copy) {
 	switch {
 	case made.Consistency != protocol.Inconsistent:
-		b.Sound = nil
+		b.LastConsistent = nil
 	case b.Copy != nil && b.Copy.Consistency != protocol.Inconsistent:
-		b.Sound = b.Copy
+		b.LastConsistent = b.Copy
 	}
 	b.Copy, b.Failure, b.Unfit = made, nil, nil
 }
@@ -181,7 +181,7 @@ func (p *Placement) withCopy(stage string, change func(*Backup, *Copy)) *Placeme
 
 // changeCopy changes the copy in a stage, and reports whether there is one. The backup must not be the ledger's own.
 func (b *Backup) changeCopy(stage string, change func(*Backup, *Copy)) bool {
-	for _, has := range []**Copy{&b.Copy, &b.Sound} {
+	for _, has := range []**Copy{&b.Copy, &b.LastConsistent} {
 		if *has != nil && (*has).Stage == stage {
 			*has = new(**has)
 			change(b, *has)
@@ -230,13 +230,13 @@ func (l *Ledger) verify(c *Verify) Result {
 }
 
 // restoring returns the backup of a placement while one of its copies is restored: that one is Copy, and the other one
-// Sound, unless it is discarded.
+// LastConsistent, unless it is discarded.
 func (b *Backup) restoring(chosen *Copy, discard bool) *Backup {
 	now := *b
-	now.Copy, now.Sound, now.Unused = chosen, nil, false
+	now.Copy, now.LastConsistent, now.Unused = chosen, nil, false
 	for _, c := range b.Recorded() {
 		if c != chosen && !discard {
-			now.Sound = c
+			now.LastConsistent = c
 		}
 	}
 	return &now
@@ -245,8 +245,8 @@ func (b *Backup) restoring(chosen *Copy, discard bool) *Backup {
 // keepUnusedCopy keeps the copy that a restore has not taken, as the backup of a removed container with an ID of its own. Only
 // when the restored container runs can its owner tell whether the choice was right.
 func (l *Ledger) keepUnusedCopy(p *Placement) {
-	if p.Backup != nil && p.Backup.Sound != nil {
-		l.setCopiesAside(p.Migration.Restore.Before, p.Owner, Backup{Every: p.Backup.Every, Copy: p.Backup.Sound})
+	if p.Backup != nil && p.Backup.LastConsistent != nil {
+		l.setCopiesAside(p.Migration.Restore.Before, p.Owner, Backup{Every: p.Backup.Every, Copy: p.Backup.LastConsistent})
 	}
 }
 
@@ -338,7 +338,7 @@ func (l *Ledger) passBackupOn(old *Placement) {
 	if node := old.Backup.BackupHost.Node; node != "" {
 		b.BackupHost = l.newBackupHost(node, p)
 	}
-	b.Copy, b.Sound, b.Asked = old.Backup.Copy, old.Backup.Sound, l.index
+	b.Copy, b.LastConsistent, b.Asked = old.Backup.Copy, old.Backup.LastConsistent, l.index
 	p.followBackup()
 	added := except(p.Volumes, func(name *string) bool { return slices.Contains(old.Volumes, *name) || anonymous.MatchString(*name) })
 	for _, c := range b.Recorded() {

@@ -89,7 +89,7 @@ type activeCheck struct {
 
 // Eligibility returns the eligibility of hosts for an existing container.
 func (l *Ledger) Eligibility(p *Placement, purpose Purpose) *Eligibility {
-	if purpose == ForQueue && p.QueueEntry != nil && p.QueueEntry.Roam != nil {
+	if purpose == ForQueue && p.QueueEntry != nil && p.QueueEntry.Relocation != nil {
 		purpose = forQueuedMove
 	}
 	return &Eligibility{ledger: l, purpose: purpose, placement: p}

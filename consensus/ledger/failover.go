@@ -334,10 +334,10 @@ func (l *Ledger) orderStart(p *Placement, plan *ContainerRestorePlan) {
 	if !p.Written && len(p.Volumes) == 0 {
 		return
 	}
-	p.QueueEntry.Roam = &Roam{Request: p.Request} // only a move takes files along, or lets a volume have some
+	p.QueueEntry.Relocation = &Relocation{Request: p.Request} // only a move takes files along, or lets a volume have some
 	for _, h := range l.hosts {
 		if _, admitted := p.Request.Admits(h); admitted {
-			p.QueueEntry.Roam.Nodes = append(p.QueueEntry.Roam.Nodes, h.ID)
+			p.QueueEntry.Relocation.Nodes = append(p.QueueEntry.Relocation.Nodes, h.ID)
 		}
 	}
 }

@@ -117,7 +117,7 @@ func filterTies(e *Eligibility) check {
 		return allowOnly(nil, why)
 	}
 	if e.purpose == forQueuedMove {
-		return allowOnly(e.placement.QueueEntry.Roam.Nodes, "the container's files cannot move there")
+		return allowOnly(e.placement.QueueEntry.Relocation.Nodes, "the container's files cannot move there")
 	}
 	return nil
 }

@@ -239,7 +239,7 @@ func (l *Ledger) bringVolumes(p *Placement) {
 func (l *Ledger) MayGetVolumes(p *Placement, node string) bool {
 	return !slices.ContainsFunc(p.Volumes, func(name string) bool {
 		o := l.Object(Volume, name)
-		isCarried := node != p.Node && p.QueueEntry.Roam.carries(name) && l.Travels(p, name)
+		isCarried := node != p.Node && p.QueueEntry.Relocation.carries(name) && l.Travels(p, name)
 		if !o.IsAwayFrom(node) || o.Destination() == node || isCarried {
 			return false
 		}
@@ -249,7 +249,7 @@ func (l *Ledger) MayGetVolumes(p *Placement, node string) bool {
 }
 
 // carries reports whether a volume would move with its container. R may be nil.
-func (r *Roam) carries(volume string) bool { return r != nil && hasVolume(r.Volumes, volume) }
+func (r *Relocation) carries(volume string) bool { return r != nil && hasVolume(r.Volumes, volume) }
 
 func hasVolume(list []MountedVolume, name string) bool {
 	return slices.ContainsFunc(list, func(v MountedVolume) bool { return v.Name == name })

@@ -42,7 +42,7 @@ func (p *Placement) forgetMigrations() {
 	p.Bare, p.Seen = nil, StateReport{} // its host may join again long after its standby
 	if p.Migration, p.Migrated = nil, nil; p.HasQueueEntry() {
 		entry := *p.QueueEntry
-		entry.Roam, entry.Follows, entry.Soft, entry.GPUs = nil, false, false, nil
+		entry.Relocation, entry.Follows, entry.Soft, entry.GPUs = nil, false, false, nil
 		p.QueueEntry = &entry
 	}
 }

@@ -229,7 +229,7 @@ func sinceOfFields(c *Command) int {
 		return level16
 	case c.Drain != nil && (c.Drain.Move != nil || c.Drain.Stay):
 		return level15
-	case c.Wake != nil && c.Wake.Roam != nil, c.ofBackups():
+	case c.Wake != nil && c.Wake.Relocation != nil, c.ofBackups():
 		return level15
 	case c.Configure != nil && c.Configure.SetsPreemption():
 		return level14

@@ -261,7 +261,7 @@ func TestAReservationDoesWithoutMountsThatNotAllWouldKeep(t *testing.T) {
 func TestAVolumeThatStaysBehindNeedsVersion21(t *testing.T) {
 	for _, stays := range []bool{false, true} {
 		volumes := []MountedVolume{{Name: "data", Stays: stays}}
-		for _, c := range []Command{{Migrate: &Migrate{Volumes: volumes}}, {Wake: &Wake{Roam: &Roam{Volumes: volumes}}}} {
+		for _, c := range []Command{{Migrate: &Migrate{Volumes: volumes}}, {Wake: &Wake{Relocation: &Relocation{Volumes: volumes}}}} {
 			if (c.Since() == level21) != stays {
 				t.Errorf("%+v needs version %d", volumes, c.Since())
 			}

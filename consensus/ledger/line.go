@@ -46,11 +46,11 @@ type QueueEntry struct {
 	// when a container was last stopped for it, or ended.
 	Earmarked []string  `json:"earmarked,omitempty"`
 	Freed     time.Time `json:"freed,omitzero"`
-	// Roam is set if it may leave with its files.
-	Roam *Roam `json:"roam,omitempty"`
+	// Relocation is set if it may leave with its files.
+	Relocation *Relocation `json:"roam,omitempty"`
 	// Follows says that its volumes that are Filled may move to the host to which it is dispatched.
 	Follows bool `json:"follows,omitempty"`
-	// Declined says that a user has cancelled its move, so that it gets no [AllowRoam].
+	// Declined says that a user has cancelled its move, so that it gets no [AllowRelocation].
 	Declined bool `json:"declined,omitempty"`
 }
 
@@ -497,8 +497,8 @@ func (l *Ledger) dispatch(c *Dispatch) Result {
 		if refusal := l.CheckHardLimit(p, n.Node, grant); refusal != nil {
 			return Result{Refusal: refusal}
 		}
-		if p.QueueEntry.Roam != nil && n.Node != p.Node {
-			return l.roam(p, n, grant)
+		if p.QueueEntry.Relocation != nil && n.Node != p.Node {
+			return l.beginRelocation(p, n, grant)
 		}
 		dispatched := l.grantDispatched(p, n, grant)
 		l.bringVolumes(dispatched.Placement)

@@ -198,7 +198,7 @@ func (l *Ledger) dropLostObjects(refs []LostRef) {
 			continue
 		}
 		if o, b := &lost.Object, lost.Object.Backup; l.Object(Volume, o.Name).BackupRecord().inStage(b.Copy.Stage) == nil {
-			copies = append(copies, l.asLastCopy(o, b.Copy, b.Sound))
+			copies = append(copies, l.asLastCopy(o, b.Copy, b.LastConsistent))
 		}
 	}
 	if kept := except(l.lostObjects, func(o *LostObject) bool { return drop[o.Ref()] }); len(kept) < len(l.lostObjects) {

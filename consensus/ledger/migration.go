@@ -123,14 +123,14 @@ type Migrate struct {
 	Round uint64 `json:"round,omitempty"`
 }
 
-// Roam lets a queued container be dispatched to other nodes, to which it then migrates.
-type Roam struct {
+// Relocation lets a queued container be dispatched to other nodes, to which it then migrates.
+type Relocation struct {
 	Nodes []string `json:"nodes"`
 	// The others are as in Migrate.
 	Request sched.Request   `json:"request"`
 	By      string          `json:"by,omitempty"`
 	Volumes []MountedVolume `json:"volumes,omitempty"`
-	// Unasked says that it comes from an [AllowRoam].
+	// Unasked says that it comes from an [AllowRelocation].
 	Unasked bool `json:"unasked,omitempty"`
 }
 
@@ -422,8 +422,8 @@ func (p *Placement) resized(r sched.Request) *Placement {
 // requestOn returns what a resting placement asks of a node, or with "" of any, ports aside.
 func (p *Placement) requestOn(node string) sched.Request {
 	r := p.Request
-	if p.Waits() && p.QueueEntry.Roam != nil && node != p.Node {
-		r = p.roamingRequest()
+	if p.Waits() && p.QueueEntry.Relocation != nil && node != p.Node {
+		r = p.relocationRequest()
 	}
 	r.Host, r.HostReason, r.Only, r.Ports = "", "", nil, nil // rules have led it to its node, or to the nodes of MayTake
 	return r
@@ -479,16 +479,16 @@ func (l *Ledger) beginMigration(old *Placement, m Migration) Result {
 		p.Preemption = nil
 	}
 	if old.Waits() {
-		p.QueueEntry = &QueueEntry{Since: old.QueueEntry.Since, Rank: old.QueueEntry.Rank, First: old.QueueEntry.First, Stays: old.QueueEntry.Stays, Roam: old.QueueEntry.Roam, Declined: old.QueueEntry.Declined}
+		p.QueueEntry = &QueueEntry{Since: old.QueueEntry.Since, Rank: old.QueueEntry.Rank, First: old.QueueEntry.First, Stays: old.QueueEntry.Stays, Relocation: old.QueueEntry.Relocation, Declined: old.QueueEntry.Declined}
 	}
 	done := l.replace(&p)
 	l.putNode(l.nodes[m.Other.Node])
 	return done
 }
 
-// roam begins the migration of a queued container that is granted a place on another node.
-func (l *Ledger) roam(p *Placement, n *Node, grant *sched.Grant) Result {
-	terms := p.QueueEntry.Roam
-	to := Side{Node: n.Node, Type: p.Type, Request: p.resized(p.roamingRequest()).Request, Place: *grant, Holds: true}
+// beginRelocation begins the migration of a queued container that is granted a place on another node.
+func (l *Ledger) beginRelocation(p *Placement, n *Node, grant *sched.Grant) Result {
+	terms := p.QueueEntry.Relocation
+	to := Side{Node: n.Node, Type: p.Type, Request: p.resized(p.relocationRequest()).Request, Place: *grant, Holds: true}
 	return l.beginMigration(p, Migration{By: terms.By, Other: to, Volumes: terms.Volumes, Start: true})
 }

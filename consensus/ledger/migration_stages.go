@@ -98,9 +98,9 @@ func (l *Ledger) proceed(c *Proceed) Result {
 			l.addRemnant(Remnant{Node: m.Other.Node, Container: m.Other.Container, Started: m.Started}, p)
 		}
 		l.forgetOldest(p)
-		if p.Waits() && p.QueueEntry.Roam != nil && m.Restore == nil { // its terms were for the old container
+		if p.Waits() && p.QueueEntry.Relocation != nil && m.Restore == nil { // its terms were for the old container
 			entry := *p.QueueEntry
-			entry.Roam, p.QueueEntry = nil, &entry
+			entry.Relocation, p.QueueEntry = nil, &entry
 		}
 		if m.Start && !m.Ran && !p.HasQueueEntry() {
 			p.changeJob((*Job).beginAgain) // as by a Wake
@@ -196,7 +196,7 @@ func (l *Ledger) abortAsked(c *Abort) Result {
 			l.noteCancelled(p.ID)
 		}
 		if c.Cancel { // otherwise it would be dispatched away again
-			l.changeQueueEntry(p.ID, func(t *QueueEntry) { t.Roam, t.Declined = nil, l.KeepsTransfers() })
+			l.changeQueueEntry(p.ID, func(t *QueueEntry) { t.Relocation, t.Declined = nil, l.KeepsTransfers() })
 		}
 	}
 	return Result{}
@@ -226,7 +226,7 @@ func (l *Ledger) abort(old *Placement, why string) {
 	}
 	p.noteTry(m.Other.Node, l.at)
 	l.endMigration(p, m.Ran, why)
-	if old.RoamsUnasked() {
+	if old.RelocatesUnasked() {
 		l.returnVictims(old.ID)
 	}
 }
@@ -344,8 +344,8 @@ func (l *Ledger) restMigrating(old *Placement, c *Rest) (done bool) {
 // wakeMigrating returns the placement with which a Wake goes on, or the refusal. A container may get a place on its source if
 // it has one on its target. One that runs without that stays where it is.
 func (l *Ledger) wakeMigrating(old *Placement, c *Wake) (*Placement, *Refusal) {
-	if c.Roam != nil {
-		if err := c.Roam.Request.Check(); err != nil {
+	if c.Relocation != nil {
+		if err := c.Relocation.Request.Check(); err != nil {
 			return nil, refuse(Invalid, "invalid request for container %s: %v", old.Name, err).Refusal
 		}
 	}

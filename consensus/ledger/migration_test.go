@@ -33,7 +33,7 @@ func drawMigration(t *rapid.T, l *Ledger, p *Placement) Command {
 	case verb > 9 && len(l.remnants) > 0:
 		return Command{Sweep: &Sweep{Node: l.remnants[0].Node, Migration: l.remnants[0].Migration, Kept: verb == 11}}
 	case verb > 7:
-		return Command{Wake: &Wake{Placement: p.ID, Node: p.Node, Wait: true, Roam: &Roam{Nodes: l.NodeIDs(), Request: size, Volumes: volumes}}}
+		return Command{Wake: &Wake{Placement: p.ID, Node: p.Node, Wait: true, Relocation: &Relocation{Nodes: l.NodeIDs(), Request: size, Volumes: volumes}}}
 	}
 	return Command{Migrate: &Migrate{Placement: p.ID, Container: p.Container, Candidates: []string{node}, Request: size, Volumes: volumes, Start: verb%2 == 1}}
 }
@@ -161,7 +161,7 @@ func TestMigrationsNeedLevel15(t *testing.T) {
 	l := twoHosts(t)
 	l.raise(&Raise{level15 - 1})
 	for _, c := range []Command{
-		{Migrate: &Migrate{}}, {Proceed: &Proceed{Node: "n1"}}, {Abort: &Abort{}}, {Sweep: &Sweep{Node: "n1"}}, {Wake: &Wake{Wait: true, Roam: &Roam{}}},
+		{Migrate: &Migrate{}}, {Proceed: &Proceed{Node: "n1"}}, {Abort: &Abort{}}, {Sweep: &Sweep{Node: "n1"}}, {Wake: &Wake{Wait: true, Relocation: &Relocation{}}},
 	} {
 		if c.Since() != level15 || l.MayPropose("n1", &c) == nil {
 			t.Errorf("%v has version %d, and is refused: %v", verbsOf(&c), c.Since(), l.MayPropose("n1", &c))
@@ -178,11 +178,11 @@ func TestAnotherClusterInheritsNothingOfMigrations(t *testing.T) {
 		"reserve q db on=n1 cpu=1000 wait; confirm q d; wake q on=n1 wait roam=n2")
 	things := s.ledger.AllAsLost()
 	for _, lost := range things.Containers {
-		if p := lost.Placement; p.Migration != nil || p.Migrated != nil || p.HasQueueEntry() && p.QueueEntry.Roam != nil {
+		if p := lost.Placement; p.Migration != nil || p.Migrated != nil || p.HasQueueEntry() && p.QueueEntry.Relocation != nil {
 			t.Errorf("it gets %+v", p)
 		}
 	}
-	if len(things.Containers) != 2 || !s.ledger.Placement("p").IsMigrating() || s.ledger.Placement("q").QueueEntry.Roam == nil {
+	if len(things.Containers) != 2 || !s.ledger.Placement("p").IsMigrating() || s.ledger.Placement("q").QueueEntry.Relocation == nil {
 		t.Errorf("it gets %+v, and leaves %+v", things.Containers, s.ledger.Placed("n1"))
 	}
 }

@@ -63,8 +63,8 @@ type Wake struct {
 	Runs bool `json:"runs,omitempty"`
 	// Start, with Wait, is as in Placement.
 	Start ClientStart `json:"start,omitempty"`
-	// Roam, with Wait, is as in QueueEntry.
-	Roam *Roam `json:"roam,omitempty"`
+	// Relocation, with Wait, is as in QueueEntry.
+	Relocation *Relocation `json:"roam,omitempty"`
 }
 
 // maxWas is how many earlier containers of a placement are remembered.
@@ -265,8 +265,8 @@ func (l *Ledger) wake(c *Wake) Result {
 		return Result{Placement: old}
 	}
 	if old.Waits() && c.Wait {
-		if c.Roam != nil && old.Gang() == nil {
-			l.changeQueueEntry(old.ID, func(t *QueueEntry) { t.Roam = c.Roam })
+		if c.Relocation != nil && old.Gang() == nil {
+			l.changeQueueEntry(old.ID, func(t *QueueEntry) { t.Relocation = c.Relocation })
 		}
 		return Result{Placement: l.placements[old.ID]}
 	}
@@ -289,8 +289,8 @@ func (l *Ledger) wake(c *Wake) Result {
 	if refusal := l.checkCouldWait(old, old.Node, old.Last); c.Wait && refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	if c.Wait && (c.Roam != nil || l.CouldWake(old) || ok && l.KeepsJobs()) { // also on a drained host: its holder starts it only if it has a queue entry
-		p.QueueEntry = &QueueEntry{Since: l.at.UTC(), Rank: l.at.UTC(), Stays: !c.Fresh, Roam: c.Roam}
+	if c.Wait && (c.Relocation != nil || l.CouldWake(old) || ok && l.KeepsJobs()) { // also on a drained host: its holder starts it only if it has a queue entry
+		p.QueueEntry = &QueueEntry{Since: l.at.UTC(), Rank: l.at.UTC(), Stays: !c.Fresh, Relocation: c.Relocation}
 		return l.replace(&p)
 	}
 	if !ok {

@@ -51,7 +51,7 @@ var rights = []struct {
 	{"the volume does not move after all", Command{AbortTransfer: &AbortTransfer{}}, true, true},
 	{"volumes may follow a queued container", Command{AllowFollow: &AllowFollow{Placements: []string{"p"}}}, true, true},
 	{"a member gets new code", Command{Recode: &Recode{Placement: "p"}}, true, true},
-	{"a queued job may leave its host", Command{AllowRoam: &AllowRoam{Placement: "p"}}, true, true},
+	{"a queued job may leave its host", Command{AllowRelocation: &AllowRelocation{Placement: "p"}}, true, true},
 	{"it is to have a backup", Command{SetBackup: &SetBackup{Placement: "p"}}, true, true},
 	{"a has chosen its keeper", Command{Entrust: &Entrust{Placement: "p", Node: "a"}}, true, false},
 	{"a has a copy", Command{Deposit: &Deposit{Placement: "p", BackupHost: BackupHost{Node: "a"}}}, true, false},

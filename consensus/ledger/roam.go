@@ -13,51 +13,51 @@ import (
 // retryCopyAfter replaces retryAfter for a container whose next try would copy its files again, unasked. The copy of a volume resumes.
 const retryCopyAfter = 10 * time.Minute
 
-// AllowRoam sets the unasked [QueueEntry.Roam] of a job, or takes it back if Roam is nil. It changes nothing unless the same container
-// still has the queue entry that began at Since. Any node may propose it.
-type AllowRoam struct {
-	Placement string    `json:"placement"`
-	Container string    `json:"container"`
-	Since     time.Time `json:"since"`
-	Roam      *Roam     `json:"roam,omitempty"`
+// AllowRelocation sets the unasked [QueueEntry.Relocation] of a job, or takes it back if Relocation is nil. It changes
+// nothing unless the same container still has the queue entry that began at Since. Any node may propose it.
+type AllowRelocation struct {
+	Placement  string      `json:"placement"`
+	Container  string      `json:"container"`
+	Since      time.Time   `json:"since"`
+	Relocation *Relocation `json:"roam,omitempty"`
 }
 
 // WaitsWithFiles reports whether the placement waits, and its container can leave its host only by a migration.
 func (p *Placement) WaitsWithFiles() bool { return p.Waits() && (p.QueueEntry.Stays || p.Written) }
 
-// MayRoamUnasked reports whether the placement is a job in the queue about whose host no user has decided during this wait.
-func (p *Placement) MayRoamUnasked() bool {
+// MayRelocateUnasked reports whether the placement is a job in the queue about whose host no user has decided during this wait.
+func (p *Placement) MayRelocateUnasked() bool {
 	if !p.WaitsWithFiles() || p.Job == nil || p.Gang() != nil || p.IsMigrating() {
 		return false
 	}
-	return !p.QueueEntry.Declined && (p.QueueEntry.Roam == nil || p.QueueEntry.Roam.Unasked)
+	return !p.QueueEntry.Declined && (p.QueueEntry.Relocation == nil || p.QueueEntry.Relocation.Unasked)
 }
 
-// RoamsUnasked reports whether the placement has a Roam from [AllowRoam].
-func (p *Placement) RoamsUnasked() bool {
-	return p.HasQueueEntry() && p.QueueEntry.Roam != nil && p.QueueEntry.Roam.Unasked
+// RelocatesUnasked reports whether the placement has a Relocation from [AllowRelocation].
+func (p *Placement) RelocatesUnasked() bool {
+	return p.HasQueueEntry() && p.QueueEntry.Relocation != nil && p.QueueEntry.Relocation.Unasked
 }
 
-func (l *Ledger) allowRoam(c *AllowRoam) Result {
-	p, roam := l.placements[c.Placement], c.Roam
-	if !p.MayRoamUnasked() || p.Container != c.Container || !p.QueueEntry.Since.Equal(c.Since) {
+func (l *Ledger) allowRelocation(c *AllowRelocation) Result {
+	p, relocation := l.placements[c.Placement], c.Relocation
+	if !p.MayRelocateUnasked() || p.Container != c.Container || !p.QueueEntry.Since.Equal(c.Since) {
 		return Result{}
 	}
-	if roam != nil {
-		if err := roam.Request.Check(); err != nil {
+	if relocation != nil {
+		if err := relocation.Request.Check(); err != nil {
 			return refuse(Invalid, "invalid request for container %s: %v", p.Name, err)
 		}
-		roam = new(*roam)
-		roam.Unasked = true
+		relocation = new(*relocation)
+		relocation.Unasked = true
 	}
-	l.changeQueueEntry(p.ID, func(t *QueueEntry) { t.Roam = roam })
+	l.changeQueueEntry(p.ID, func(t *QueueEntry) { t.Relocation = relocation })
 	return Result{}
 }
 
-// roamingRequest returns what a placement with a Roam asks of other nodes. An unasked move must not undo a later update.
-func (p *Placement) roamingRequest() sched.Request {
-	r := p.QueueEntry.Roam.Request
-	if p.RoamsUnasked() {
+// relocationRequest returns what a placement with a Relocation asks of other nodes. An unasked move must not undo a later update.
+func (p *Placement) relocationRequest() sched.Request {
+	r := p.QueueEntry.Relocation.Request
+	if p.RelocatesUnasked() {
 		r.MilliCPU, r.Cores, r.Memory = p.Request.MilliCPU, p.Request.Cores, p.Request.Memory
 	}
 	return r
@@ -65,7 +65,7 @@ func (p *Placement) roamingRequest() sched.Request {
 
 // RetryPause returns how long the placement is not dispatched to a node again on which it has failed.
 func (p *Placement) RetryPause() time.Duration {
-	if p.RoamsUnasked() {
+	if p.RelocatesUnasked() {
 		return retryCopyAfter
 	}
 	return retryAfter

@@ -169,7 +169,7 @@ func (s *script) run(words []string) string {
 		c.Rest.Woke = s.ledger.Placement(c.Rest.Placement).Woke
 	}
 	if a.key("roam") != "" {
-		c.Wake.Roam = &Roam{Nodes: strings.Split(a.key("roam"), ","), Request: a.sizeOf(s.ledger.Placement(c.Wake.Placement))}
+		c.Wake.Relocation = &Relocation{Nodes: strings.Split(a.key("roam"), ","), Request: a.sizeOf(s.ledger.Placement(c.Wake.Placement))}
 	}
 	if c.Ready != nil {
 		c.Ready.Woke = s.ledger.Placement(c.Ready.Placement).Woke

@@ -65,7 +65,7 @@ func (l *Ledger) compareFor(c *Reserve, crowd *Crowd, a, b *Node) int {
 // packFirst puts the hosts first on which a queue entry would join a shared GPU, unless its files would have to
 // move for that.
 func packFirst(w *Placement, hosts []*sched.Host, capacities map[string]*ahead) []*sched.Host {
-	if w.Request.Share() == 0 || w.QueueEntry.Roam != nil || w.QueueEntry.Follows {
+	if w.Request.Share() == 0 || w.QueueEntry.Relocation != nil || w.QueueEntry.Follows {
 		return hosts
 	}
 	slack := make(map[*sched.Host]int64, len(hosts))
@@ -108,7 +108,7 @@ func (c *Command) ofLevel23() bool {
 	case c.Migrate != nil:
 		return c.Migrate.Request.Share() > 0
 	case c.Wake != nil:
-		return c.Wake.Roam != nil && c.Wake.Roam.Request.Share() > 0
+		return c.Wake.Relocation != nil && c.Wake.Relocation.Request.Share() > 0
 	case c.Enlist != nil:
 		return c.Enlist.Request.Share() > 0
 	case c.Inherit != nil:

@@ -165,7 +165,7 @@ func TestSharesAndAccountsNeedLevel23(t *testing.T) {
 	r := share("nb", 2)
 	for _, c := range []Command{
 		{Reserve: r}, {Reserve: &Reserve{Account: "kim"}}, {Move: &Move{Beside: r}}, {Migrate: &Migrate{Request: r.Request}},
-		{Wake: &Wake{Roam: &Roam{Request: r.Request}}}, {Enlist: &Enlist{Request: r.Request}}, {Arrange: &Arrange{GPUs: []string{"GPU-a"}}},
+		{Wake: &Wake{Relocation: &Relocation{Request: r.Request}}}, {Enlist: &Enlist{Request: r.Request}}, {Arrange: &Arrange{GPUs: []string{"GPU-a"}}},
 		registerSharing("n1", 1), {Inherit: &Inherit{Things: Things{Containers: []LostEntry{{Placement: *r.Draft()}}}}},
 		{Configure: &settings.Settings{Limits: settings.Limits{"kim": {GPUs: new(0.5)}}}},
 	} {

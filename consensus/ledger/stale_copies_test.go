@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	soundCopy = "deposit p vol=data is=consistent;"
-	tornCopy  = "deposit p vol=data is=inconsistent;"
+	consistentCopy = "deposit p vol=data is=consistent;"
+	tornCopy       = "deposit p vol=data is=inconsistent;"
 )
 
 func TestAStaleCopyDoesNotFailOver(t *testing.T) {
@@ -21,7 +21,7 @@ func TestAStaleCopyDoesNotFailOver(t *testing.T) {
 		"two periods":               {hour + hour, FailoverBlockerNone},
 		"more":                      {tooLong, FailoverBlockerStale},
 		"on a removed host":         {tooLong + "remove n1", FailoverBlockerStale},
-		"renewed":                   {tooLong + soundCopy, FailoverBlockerNone},
+		"renewed":                   {tooLong + consistentCopy, FailoverBlockerNone},
 		"renewed inconsistently":    {tooLong + tornCopy, FailoverBlockerStale},
 		"during an outage":          {hour + "wait 5000", FailoverBlockerNone},
 		"after an outage":           {hour + "wait 5000; lag p;" + tornCopy, FailoverBlockerNone},
@@ -29,9 +29,9 @@ func TestAStaleCopyDoesNotFailOver(t *testing.T) {
 		"paused meanwhile":          {"sight p paused;" + tooLong + "sight p; lag p", FailoverBlockerNone},
 		"one later copy":            {tornCopy, FailoverBlockerNone},
 		"two later copies":          {tornCopy + tornCopy, FailoverBlockerOvertaken},
-		"and then a consistent one": {tornCopy + tornCopy + soundCopy, FailoverBlockerNone},
+		"and then a consistent one": {tornCopy + tornCopy + consistentCopy, FailoverBlockerNone},
 	} {
-		s := playFailover(t, copiedDB+soundCopy+c.steps)
+		s := playFailover(t, copiedDB+consistentCopy+c.steps)
 		blocker := s.ledger.ProtectionOf(s.ledger.PlacementOrLost("p"), s.at).Blocker
 		if result := s.run([]string{"failover", "p"}); blocker != c.want || strings.HasPrefix(result, "ok") != (blocker == FailoverBlockerNone) {
 			t.Errorf("%s: the blocker is %q, want %q; the log says %s", name, blocker, c.want, result)
@@ -43,7 +43,7 @@ func TestAStaleCopyDoesNotFailOver(t *testing.T) {
 }
 
 func TestAnOlderLogFailsOverFromAStaleCopy(t *testing.T) {
-	s := playFailover(t, copiedDB+soundCopy+tornCopy+tornCopy)
+	s := playFailover(t, copiedDB+consistentCopy+tornCopy+tornCopy)
 	s.ledger.level = level23
 	if !s.all("failover p").IsFailingOver() {
 		t.Error("the entry has another effect than it had")
@@ -53,7 +53,7 @@ func TestAnOlderLogFailsOverFromAStaleCopy(t *testing.T) {
 func TestTheFirstCopiesOfAContainerAreRenewedEarly(t *testing.T) {
 	s := playFailover(t, copiedDB)
 	for _, minutes := range []time.Duration{1, 1, 2, 4, 8, 16, 32, 60, 60} {
-		p := s.all(soundCopy)
+		p := s.all(consistentCopy)
 		if got := periodAfter(p, p.Backup.Copy); got != minutes*time.Minute {
 			t.Fatalf("the copy of %v serves for %v, want %d minutes", s.at, got, minutes)
 		}

@@ -25,7 +25,7 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		member     = "reserve p g-1 on=n2 wait job=g/index=2/nodes=2/net=host;"
 		runs       = holding + "release filler; migrate p to=n1;"
 		starts     = resting + "release filler; migrate p to=n1 start;"
-		roams      = waiting + "wake p on=n1 wait roam=n2; call p on=n2;"
+		relocates  = waiting + "wake p on=n1 wait roam=n2; call p on=n2;"
 		backupHost = "register n3 gpu3 cores=0-3 memory=8;"
 		stray      = "raise 16; observe n2 outsider=c:web; chown kim kind=container key=c;"
 		copied     = "backup p 60; entrust p to=n3; deposit p; revive p;"
@@ -53,7 +53,7 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		{waiting, "waiting made"},
 		{waiting + "rest p - quit", "resting made"},
 		{waiting + "stop p", "resting made"},
-		{roams + "advanceto p switched; stop p run=1; advanceto p done", "holding made"},
+		{relocates + "advanceto p switched; stop p run=1; advanceto p done", "holding made"},
 		{runs + "advanceto p arrived ran; abort p", "called made"},
 		{waiting + "release filler; wake p on=n1 runs", "holding made"},
 		{waiting + "move p to=n2", "called moving"},
@@ -94,9 +94,9 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		{runs + "advanceto p stopped ran; remove n2; adopt n1 p:c:web", "waiting made"},
 		{starts + "advanceto p switched", "holding moving"},
 		{starts + "advanceto p switched; abort p", "resting made"},
-		{roams + "advanceto p done", "called made"},
-		{roams + "advanceto p switched; abort p", "waiting made"},
-		{roams + "advanceto p switched; rest p - quit stop; abort p", "resting made"},
+		{relocates + "advanceto p done", "called made"},
+		{relocates + "advanceto p switched; abort p", "waiting made"},
+		{relocates + "advanceto p switched; rest p - quit stop; abort p", "resting made"},
 		{holding + backupHost + copied + "advanceto p done", "resting made"},
 		{holding + backupHost + copied + "abort p", "holding made"},
 		{waiting + backupHost + copied + "abort p", "waiting made"},

@@ -128,8 +128,8 @@ func (c *Command) ofTransfers() bool {
 	if c.Migrate != nil {
 		return slices.ContainsFunc(c.Migrate.Volumes, stays)
 	}
-	if c.Wake != nil && c.Wake.Roam != nil {
-		return slices.ContainsFunc(c.Wake.Roam.Volumes, stays)
+	if c.Wake != nil && c.Wake.Relocation != nil {
+		return slices.ContainsFunc(c.Wake.Relocation.Volumes, stays)
 	}
 	return false
 }

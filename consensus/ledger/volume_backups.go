@@ -217,7 +217,7 @@ func (b *Backup) withoutCopies(began time.Time) *Backup {
 	}
 	now := *b
 	now.Began, now.Asked, now.BackupHost, now.Directory = began.UTC(), 0, BackupHost{}, Directory{}
-	now.Copy, now.Sound, now.Failure, now.Unfit = nil, nil, nil, nil
+	now.Copy, now.LastConsistent, now.Failure, now.Unfit = nil, nil, nil, nil
 	return &now
 }
 
@@ -233,17 +233,17 @@ func (b *Backup) moved() *Backup {
 
 // asLastCopy returns the record of copies whose volume is gone. It has no host and a name of its own, so no engine's volume
 // is taken for it.
-func (l *Ledger) asLastCopy(o *Object, newest, sound *Copy) LostObject {
+func (l *Ledger) asLastCopy(o *Object, newest, consistent *Copy) LostObject {
 	kept := Object{Kind: Volume, Name: newest.ID(), Owner: o.Owner, Spec: o.Spec, Alias: cmp.Or(o.Formerly, o.Called())}
 	kept.Public, kept.Backup = o.isPublic(kept.Alias), o.Backup.withoutCopies(o.Backup.Began)
-	kept.Backup.Copy, kept.Backup.Sound = newest, sound
+	kept.Backup.Copy, kept.Backup.LastConsistent = newest, consistent
 	return LostObject{Object: kept, At: l.at.UTC(), Quiet: true}
 }
 
 // keepLastCopy keeps the copies of a volume whose files have gone although no user has removed it through the cluster.
 func (l *Ledger) keepLastCopy(o *Object) {
 	if b := o.Backup; b != nil && b.Copy != nil {
-		l.addLostObjects([]LostObject{l.asLastCopy(o, b.Copy, b.Sound)})
+		l.addLostObjects([]LostObject{l.asLastCopy(o, b.Copy, b.LastConsistent)})
 	}
 }
 

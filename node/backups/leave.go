@@ -45,7 +45,7 @@ func (n *Backups) FindLastCopies(ctx context.Context, force bool) (stages []stri
 	names, busy := map[ledger.Kind][]string{}, map[ledger.Kind][]string{}
 	for i, c := range copied {
 		is := c.of.Thing()
-		if shown[i] && c.Copy == c.of.Copying().Sound && c.Loss != ledger.CopyMissing && c.Node == n.Cfg.ID {
+		if shown[i] && c.Copy == c.of.Copying().LastConsistent && c.Loss != ledger.CopyMissing && c.Node == n.Cfg.ID {
 			stages, busy[is.Kind] = append(stages, c.Stage), append(busy[is.Kind], is.Name)
 		}
 		if shown[i] {

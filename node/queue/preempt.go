@@ -95,7 +95,7 @@ func (p *planner) findCapacityForNext(queue []*ledger.Placement) *ledger.Preempt
 	}
 	sought := map[kind]bool{}
 	for _, w := range queue {
-		k := kind{w.ID, w.Node, w.QueueEntry.Stays && !w.RoamsUnasked(), w.WasPreempted(), w.QueueEntry.Follows}
+		k := kind{w.ID, w.Node, w.QueueEntry.Stays && !w.RelocatesUnasked(), w.WasPreempted(), w.QueueEntry.Follows}
 		if w.Job != nil {
 			k.name = w.Job.Name
 		}

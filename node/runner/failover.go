@@ -80,7 +80,7 @@ func (n *Runners) mayFailOverHere(l *ledger.Ledger, p *ledger.Placement) bool {
 		return false
 	}
 	isHere := func(c *ledger.Copy) bool { return c != nil && c.Node == n.Cfg.ID }
-	if b := p.Copying(); !isHere(b.Copy) && !isHere(b.Sound) {
+	if b := p.Copying(); !isHere(b.Copy) && !isHere(b.LastConsistent) {
 		return false
 	}
 	isDead := l.Node(p.Node) == nil || n.Cfg.Machines.Of(p.Node).State == silence.Silent

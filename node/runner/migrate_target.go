@@ -303,10 +303,10 @@ func (n *Runners) finishMigration(p *ledger.Placement, m *migration) error {
 
 // keepOtherCopy separates the copy that a restore does not take from the one that it does.
 func (n *Runners) keepOtherCopy(ctx context.Context, p *ledger.Placement) error {
-	if !p.IsRestoring() || p.Backup == nil || p.Backup.Sound == nil || p.Backup.Sound.Node != n.Cfg.ID {
+	if !p.IsRestoring() || p.Backup == nil || p.Backup.LastConsistent == nil || p.Backup.LastConsistent.Node != n.Cfg.ID {
 		return nil
 	}
-	if err := n.Cfg.Files.Unshare(ctx, p.Backup.Sound.Stage); err != nil {
+	if err := n.Cfg.Files.Unshare(ctx, p.Backup.LastConsistent.Stage); err != nil {
 		return fmt.Errorf("keep the backup's other copy (free some disk space, or give that copy up with --discard-other-copy): %w", err)
 	}
 	return nil

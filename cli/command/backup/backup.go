@@ -183,7 +183,7 @@ func judgeCopy(kind Kind, name string, is *protocol.Backup, now time.Time) (line
 		lines = append(lines, "The backup is unverified: an older ddocker did not check whether files changed while they were copied.")
 	case is.Consistency == protocol.Inconsistent:
 		kept := "There is no consistent backup."
-		if c := is.Sound; c != nil {
+		if c := is.LastConsistent; c != nil {
 			kept = fmt.Sprintf("%s also keeps %s, %s, which is %s.", c.Host, DescribeCopy(c.At, now), table.DiskSize(c.Bytes), RateCopy(c.Consistency, c.Damaged))
 			if c.AtHome {
 				kept += " " + name + " is on the same host, so a disk failure there would destroy both."

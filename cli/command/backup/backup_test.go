@@ -154,7 +154,7 @@ func TestBackupSaysHowFarItsCopiesCanBeTrusted(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("/ddocker/containers/db/backup", http.StatusOK, clitest.AsJSON(protocol.Backup{
 		Every: "24h", Copy: protocol.Copy{Host: "gpu3", At: clitest.LongAgo, Consistency: protocol.Inconsistent, Damaged: true}, Changed: "bank.db in /data",
-		Sound: &protocol.Copy{Host: "gpu2", At: clitest.LongAgo, Consistency: protocol.Consistent, AtHome: true}, Omitted: []protocol.Omission{{Path: "/hf", Why: protocol.OmitCache}},
+		LastConsistent: &protocol.Copy{Host: "gpu2", At: clitest.LongAgo, Consistency: protocol.Consistent, AtHome: true}, Omitted: []protocol.Omission{{Path: "/hf", Why: protocol.OmitCache}},
 	}))
 	clitest.WantWords(t, g.Runs(t, "", "backup", "db").Stdout, "The backup is damaged", "The backup is inconsistent: bank.db in /data changed", "gpu2 also keeps the backup",
 		"db is on the same host", "Not in the backup: /hf (a cache")

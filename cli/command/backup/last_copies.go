@@ -53,7 +53,7 @@ func newBackupRow(b *protocol.ListedBackup, words queuetext.Words) backupRow {
 	if b.Host != "" {
 		row.Host, row.Age, row.Size = b.Host, strings.ToLower(units.HumanDuration(time.Since(b.At))), table.DiskSize(b.Bytes)
 	}
-	if c := b.Sound; c != nil {
+	if c := b.LastConsistent; c != nil {
 		row.LastConsistent = &olderBackup{c.Host, c.At, c.Bytes, c.Damaged}
 	}
 	notes := Note(&protocol.ContainerExtra{Backup: &b.Backup}, words, time.Now())
