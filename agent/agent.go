@@ -20,9 +20,9 @@ import (
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
 	"ddocker/api"
-	"ddocker/api/figures"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/metrics"
 	"ddocker/api/notices/webhook"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
@@ -327,7 +327,7 @@ func (a *agent) run(ctx context.Context) error {
 	for _, socket := range sockets {
 		serve(accepting, server{readListener{socket}, a.gate.handler(a.api), a.withLocalUser, clients, true})
 	}
-	all.Go(func() error { figures.Count(ctx, a.api.Fleet); return nil })
+	all.Go(func() error { metrics.Count(ctx, a.api.Fleet); return nil })
 	serve(ctx, server{readListener{public}, a.gate.handler(a.publicHandler()), a.WithCaller, clients, false})
 	all.Go(func() error { return a.members.FinishFounding(ctx) })
 	all.Go(func() error { return a.members.AwaitRemoval(ctx) })

@@ -21,7 +21,7 @@ import (
 	"ddocker/agent/membership"
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
-	"ddocker/doctor/look"
+	"ddocker/doctor/probe"
 	"ddocker/machine/engine"
 	"ddocker/machine/gpu"
 	"ddocker/protocol"
@@ -29,7 +29,7 @@ import (
 )
 
 func (a *agent) buildCheckup() {
-	var m *look.Machine
+	var m *probe.Machine
 	if a.Cfg.Machine == nil {
 		m = lookAt(a.engine, a.Cfg.DataDir)
 		m.Address = netip.MustParseAddrPort(a.Cfg.Advertise).Addr()
@@ -38,8 +38,8 @@ func (a *agent) buildCheckup() {
 	a.checkup.Webhooks = func() []string { return a.api.Notices.WebhookFailures() }
 }
 
-func lookAt(e *engine.Engine, dataDir string) *look.Machine {
-	return &look.Machine{
+func lookAt(e *engine.Engine, dataDir string) *probe.Machine {
+	return &probe.Machine{
 		Engine: e, DataDir: dataDir, Since: time.Now(), NetworkTypes: networkTypes,
 		Describe: func(m *mountinfo.Info) ledger.Mount { return mountAt(m, true) },
 	}
@@ -48,9 +48,9 @@ func lookAt(e *engine.Engine, dataDir string) *look.Machine {
 // deviceCommand returns the hidden command that tries devices with the rights of a container.
 func deviceCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: look.DeviceCommand + " CONTAINER PID FILE...", Hidden: true, Args: cobra.MinimumNArgs(3), SilenceUsage: true,
+		Use: probe.DeviceCommand + " CONTAINER PID FILE...", Hidden: true, Args: cobra.MinimumNArgs(3), SilenceUsage: true,
 		RunE: func(c *cobra.Command, args []string) error {
-			return look.DeviceChild(c.OutOrStdout(), args[0], args[1], args[2:])
+			return probe.DeviceChild(c.OutOrStdout(), args[0], args[1], args[2:])
 		},
 	}
 }

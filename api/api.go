@@ -9,11 +9,11 @@ import (
 	"ddocker/api/cluster"
 	"ddocker/api/containers"
 	"ddocker/api/drain"
-	"ddocker/api/figures"
 	"ddocker/api/fleet"
 	"ddocker/api/follow"
 	"ddocker/api/gpus"
 	"ddocker/api/images"
+	"ddocker/api/metrics"
 	"ddocker/api/moves"
 	"ddocker/api/notices"
 	"ddocker/api/objects"
@@ -98,7 +98,7 @@ func (a *API) Run(ctx context.Context) error {
 
 // routes returns the whole table.
 func (a *API) routes() []fleet.Route {
-	return slices.Concat(a.Cluster.EngineRoutes(), a.Containers.Routes(), a.Moves.Routes(), a.Volumes.Routes(), a.Why.Routes(), a.Streams.Routes(), a.Images.Routes(), a.Objects.Routes(), a.Cluster.SwarmRoutes(), a.Drains.Routes(), a.Cluster.Routes(), a.Notices.Routes(), snapshots.Routes(a.Fleet), figures.Routes(a.Fleet))
+	return slices.Concat(a.Cluster.EngineRoutes(), a.Containers.Routes(), a.Moves.Routes(), a.Volumes.Routes(), a.Why.Routes(), a.Streams.Routes(), a.Images.Routes(), a.Objects.Routes(), a.Cluster.SwarmRoutes(), a.Drains.Routes(), a.Cluster.Routes(), a.Notices.Routes(), snapshots.Routes(a.Fleet), metrics.Routes(a.Fleet))
 }
 
 // ServeHTTP finds the row for a client's request, checks the caller's right, and calls the verb.

@@ -105,7 +105,7 @@ func findSites(t *testing.T) (sites []site) {
 
 // knowsUsers matches the packages that handle things of users. A plain error of theirs counts as a refusal, because
 // clients get it with the status 503. The other packages only make errors about their arguments and their host.
-var knowsUsers = regexp.MustCompile(`^(node|api/(gpus|cluster|containers|figures|fleet|images|local|moves|objects|streams|why))(/|$)`)
+var knowsUsers = regexp.MustCompile(`^(node|api/(gpus|cluster|containers|metrics|fleet|images|local|moves|objects|streams|why))(/|$)`)
 
 // siteAt returns the site that a node is, or nil.
 func siteAt(pkg string, n ast.Node) *site {

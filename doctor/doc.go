@@ -1,6 +1,6 @@
 // Package doctor judges what is wrong with hosts and with the cluster, and says what ends it.
 //
-// It only decides: package look gathers the [Facts] of a machine, and package checkup those of the
+// It only decides: package probe gathers the [Facts] of a machine, and package checkup those of the
 // network and the ledger. Each host judges its own facts with [JudgeHost], and hands out a [Report].
 // What shows only when hosts are compared is judged from their reports, by [JudgeCluster].
 //

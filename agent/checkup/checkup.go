@@ -11,7 +11,7 @@ import (
 	"ddocker/agent/link"
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
-	"ddocker/doctor/look"
+	"ddocker/doctor/probe"
 	"ddocker/internal/clock"
 	"ddocker/machine/engine"
 	"ddocker/network/firewall"
@@ -40,7 +40,7 @@ type Checkup struct {
 	networks   *networks.Networks
 	mesh       *mesh.Mesh
 	startFault func() string
-	machine    *look.Machine
+	machine    *probe.Machine
 	born       time.Time
 
 	looking host.Mutex // held during a look; guards round
@@ -56,7 +56,7 @@ type result struct {
 
 // New returns a Checkup that has not looked yet. StartFault returns why the engine starts no containers, or "".
 // Mesh and machine are nil if the machine is simulated.
-func New(links *link.Links, inventory *gpus.Inventory, networks *networks.Networks, mesh *mesh.Mesh, startFault func() string, machine *look.Machine) *Checkup {
+func New(links *link.Links, inventory *gpus.Inventory, networks *networks.Networks, mesh *mesh.Mesh, startFault func() string, machine *probe.Machine) *Checkup {
 	c := &Checkup{links: links, gpus: inventory, networks: networks, mesh: mesh, startFault: startFault, machine: machine, born: time.Now(), looking: make(host.Mutex, 1)}
 	c.last.Store(&result{own: protocol.Checks{Names: doctor.Names(), Complaints: []protocol.Complaint{}}})
 	return c

@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"time"
 
-	"ddocker/api/figures"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/metrics"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -81,7 +81,7 @@ func (a *Cluster) leave(w http.ResponseWriter, c *fleet.Call) error {
 	d := a.departing(n)
 	ctx, cancel := context.WithTimeout(c.Context(), handOverTime)
 	defer cancel()
-	uncopied := figures.HandOver(ctx, a.Fleet)
+	uncopied := metrics.HandOver(ctx, a.Fleet)
 	if err := a.Cfg.Members.Leave(c.Context(), a.Who(c).Name, wire.ParseBool(c.URL.Query().Get("force"))); err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (a *Cluster) removeNode(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), handOverTime)
 	defer cancel()
-	if err := figures.TakeOver(ctx, a.Fleet, n.Node); err != nil {
+	if err := metrics.TakeOver(ctx, a.Fleet, n.Node); err != nil {
 		a.Log.Debug("last hours of a removed host not copied", "host", n.Name, "err", err)
 	}
 	d := a.departing(n)

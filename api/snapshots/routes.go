@@ -11,8 +11,8 @@ import (
 	"net/http"
 	"slices"
 
-	"ddocker/api/figures"
 	"ddocker/api/fleet"
+	"ddocker/api/metrics"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/usage"
@@ -66,7 +66,7 @@ func (a snapshots) save(w http.ResponseWriter, c *fleet.Call) error {
 	case old >= 0:
 		missing = []protocol.MissingUsage{{Host: nodes[old].Name, Why: "runs an older ddocker, so the snapshot contains no GPU-hours at all: upgrade it"}}
 	default:
-		days, missing = figures.Collect(c.Context(), a.Fleet, MaxSize-text.Len())
+		days, missing = metrics.Collect(c.Context(), a.Fleet, MaxSize-text.Len())
 	}
 	for _, m := range slices.Compact(missing) {
 		w.Header().Add(protocol.HeaderMissing, m.Host+" "+m.Why)
@@ -129,7 +129,7 @@ func (a snapshots) bringBack(ctx context.Context, saved *ledger.Ledger, days []u
 	if err := a.handOutThings(ctx, p); err != nil {
 		return nil, fmt.Errorf(partly, err)
 	}
-	if err := figures.Import(ctx, a.Fleet, days); err != nil {
+	if err := metrics.Import(ctx, a.Fleet, days); err != nil {
 		return nil, fmt.Errorf("everything except the GPU-hours was restored, so restore the snapshot again: store the GPU-hours on host %s: %w", a.Cfg.Name, err)
 	}
 	p.did("GPU-hours", cmp.Or(count(usage.CountMeters(days), "host"), "none in the snapshot"))

@@ -144,7 +144,7 @@ var layers = map[string]int{
 	"api/snapshots":         11,
 	"api/images":            11,
 	"api/gpus":              10,
-	"api/figures":           10,
+	"api/metrics":           10,
 	"api/objects":           10,
 	"api/streams":           10,
 	"api/fleet":             9,

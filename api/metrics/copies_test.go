@@ -1,4 +1,4 @@
-package figures_test
+package metrics_test
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ddocker/api/apitest"
-	"ddocker/api/figures"
+	"ddocker/api/metrics"
 	"ddocker/api/wire"
 	"ddocker/protocol"
 )
@@ -27,7 +27,7 @@ func counting(t *testing.T, n int, play func(w *apitest.World, stop func())) {
 			if i == 0 {
 				ctx = first
 			}
-			meters.Go(func() { figures.Count(ctx, h.API.Fleet) })
+			meters.Go(func() { metrics.Count(ctx, h.API.Fleet) })
 		}
 		play(w, stop)
 	})

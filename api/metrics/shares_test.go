@@ -1,4 +1,4 @@
-package figures_test
+package metrics_test
 
 import (
 	"fmt"
