@@ -12,7 +12,7 @@ import (
 )
 
 // An engine cannot change the GPUs or the host of a container. So a placement gets a new one, in the one sequence of
-// recreate: beside the old one (remake.go), for one that has never run on another host (carry.go), or with files that have
+// recreate: beside the old one (recreate_beside.go), for one that has never run on another host (carry.go), or with files that have
 // travelled (migrate_target.go).
 
 // predecessor is the container whose place a new one takes. It stays whole until the new one is confirmed.
