@@ -20,23 +20,20 @@
 // The proposer suggests hosts, and the ledger decides: a Reserve names candidates, and Apply takes
 // the first one that fits at that moment, by the rules of package sched.
 //
-// The files by subject:
+// The state machine is in ledger.go, and in the files about commands, verbs, levels, snapshots and refusals.
+// Most other file names begin with their subject:
 //
-//	the machine        ledger, command, verbs, level, level16, rights, memory, snapshot, restore, refusal, sentence
-//	placements         placements, state, rest, stop, policy, limits, ports, cards, published, mounts
-//	rules for hosts    filters, eligibility, crowd
-//	the queue          line, roam, client_start, jobs, gangs, gang_line, gang_network
-//	quotas             quotas, hard_limit, preempt, earmarks
-//	shares of GPUs     shares
-//	moves              move, migration, migration_stages, remnants, aside, evacuation
-//	volumes that move  transfers, follow
-//	backups            backups, copies, last_copies, revive, revive_volumes, displaced, enlist, superseded,
-//	                   subjects, volume_backups, restore_volume
-//	giving up          give_up, left_volumes
-//	failover           failover, standby
-//	what is lost       lost, lost_objects, lost_images, remove, inherit, inherit_things
-//	images             images, names, holdings, claims, removals, evictions, find_image, code_images
-//	networks, volumes  objects, span, spread, subnets, endpoints, volume_kinds, volume_names, volume_owner
-//	hosts and users    nodes, amend, departing, users, logins, tokens, rotation, chown
-//	reading            see, view, view_line, view_images, view_objects, view_owners
+//	container  placements, their states, limits and ports
+//	queue      the order of waiting containers, quotas and preemption
+//	job        sweeps, gangs and dependencies
+//	gpu        which node has a GPU, and shares of its memory
+//	move       migrations and evacuations
+//	backup     copies of containers and volumes, and their restores
+//	failover   standby hosts, and when they take over
+//	image      names of images, and the nodes that have them
+//	object     what networks, volumes and projects have in common
+//	volume     names, owners and transfers of volumes
+//	network    subnets and addresses
+//	node       hosts, join tokens and secrets
+//	user       users, logins and owners
 package ledger

@@ -10,7 +10,7 @@ import (
 )
 
 // applyChecked applies an entry, and fails if it changes a placement's state or presence in a way that
-// transitions_test.go does not list. It also returns the transitions that the entry has made.
+// container_transitions_test.go does not list. It also returns the transitions that the entry has made.
 func applyChecked(t fataler, l *Ledger, index uint64, at time.Time, data []byte) (Result, []string) {
 	t.Helper()
 	before := maps.Clone(l.placements)

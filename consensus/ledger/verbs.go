@@ -12,7 +12,7 @@ type verb[T any] struct {
 	apply func(*Ledger, *T) Result
 	// since is the level that introduced the verb. Fields that came later are in [sinceOfFields].
 	since int
-	// from returns the nodes that alone may propose the verb, or none if every node may: see rights.go.
+	// from returns the nodes that alone may propose the verb, or none if every node may: see command_rights.go.
 	from func(*Ledger, *T) []string
 	// needsID says that a late copy of the command would undo or repeat what was decided after it. needsIDIf says so
 	// for only some commands.
