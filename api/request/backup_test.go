@@ -1,8 +1,10 @@
-package request
+package request_test
 
 import (
 	"strings"
 	"testing"
+
+	"ddocker/api/request"
 )
 
 func TestTheLabelOfABackup(t *testing.T) {
@@ -12,12 +14,12 @@ func TestTheLabelOfABackup(t *testing.T) {
 		`"1d"},"HostConfig":{"AutoRemove":true}`: "with --rm", `"1d","ddocker.job.nodes":"2"}`: "a multi-node job",
 		`"1d","com.docker.compose.oneoff":"True"},"HostConfig":{"AutoRemove":true}`: "off", `"1d","com.docker.compose.oneoff":"False"}`: "24h",
 	} {
-		spec, err := Read([]byte(`{"Image":"x","Labels":{"ddocker.backup":` + body + `}`))
+		spec, err := request.Read([]byte(`{"Image":"x","Labels":{"ddocker.backup":` + body + `}`))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if every, err := spec.Backup(); err == nil && FormatBackup(every) != want || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %s, %v", body, FormatBackup(every), err)
+		if every, err := spec.Backup(); err == nil && request.FormatBackup(every) != want || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %s, %v", body, request.FormatBackup(every), err)
 		}
 	}
 }

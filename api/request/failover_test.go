@@ -1,8 +1,10 @@
-package request
+package request_test
 
 import (
 	"strings"
 	"testing"
+
+	"ddocker/api/request"
 )
 
 func TestTheLabelOfFailover(t *testing.T) {
@@ -17,7 +19,7 @@ func TestTheLabelOfFailover(t *testing.T) {
 		`"true","ddocker.job.nodes":"2"}`:                                             "a multi-node job",
 		`"true","com.docker.compose.oneoff":"True"},"HostConfig":{"AutoRemove":true}`: "0s",
 	} {
-		spec, err := Read([]byte(`{"Image":"x","Labels":{"ddocker.failover":` + body + `}`))
+		spec, err := request.Read([]byte(`{"Image":"x","Labels":{"ddocker.failover":` + body + `}`))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -28,7 +30,7 @@ func TestTheLabelOfFailover(t *testing.T) {
 }
 
 func TestTheVolumesOfAnImageCountUnlessAMountCoversThem(t *testing.T) {
-	spec, err := Read([]byte(`{"Image":"x","Volumes":{"/own":{}},"HostConfig":{"Binds":["db:/named/:ro","/srv:/bound","/short"],
+	spec, err := request.Read([]byte(`{"Image":"x","Volumes":{"/own":{}},"HostConfig":{"Binds":["db:/named/:ro","/srv:/bound","/short"],
 		"Tmpfs":{"/memory":""},"Mounts":[{"Type":"tmpfs","Target":"/mounted"}]}}`))
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package request
+package request_test
 
 import (
 	"encoding/json"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"ddocker/api/request"
 	"ddocker/consensus/ledger"
 )
 
@@ -34,7 +35,7 @@ func TestOnlyAPlainBridgeWithFreeAddressesCanSpread(t *testing.T) {
 		`{"IPAM":{"Config":[{"Subnet":"10.5.0.0/24"},{"Subnet":"10.6.0.0/24"}]}}`:      string(ledger.ConfinedAddresses),
 		`{"IPAM":{"Config":[{"Subnet":"10.5.0.0/24","AuxiliaryAddresses":{"a":""}}]}}`: string(ledger.ConfinedAddresses),
 	} {
-		subnets, confined, err := Subnets([]byte(body))
+		subnets, confined, err := request.Subnets([]byte(body))
 		var words []string
 		for _, s := range subnets {
 			word := s.Prefix.String()
@@ -64,7 +65,7 @@ func TestAnEndpointHasTheNamesAndAddressesThatWereAskedFor(t *testing.T) {
 		`{"IPAMConfig":{"IPv4Address":"10.5.0"}}`:              `invalid address "10.5.0" on network shop`,
 		`{"Aliases":["a"` + strings.Repeat(`,"a"`, 256) + `]}`: "a container can have 256 aliases and links on network shop, not 257",
 	} {
-		e, err := Endpoint("shop", json.RawMessage(settings), "box")
+		e, err := request.Endpoint("shop", json.RawMessage(settings), "box")
 		got := fmt.Sprint(e.Asked, e.Aliases)
 		if err != nil {
 			got = err.Error()

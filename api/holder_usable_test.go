@@ -1,4 +1,4 @@
-package local_test
+package api_test
 
 import (
 	"io/fs"
@@ -48,11 +48,11 @@ func TestADirectoryThatRootMayNotEnterIsRefusedForEverybody(t *testing.T) {
 		"a member": func(w *apitest.World, root string) string {
 			w.AllowBinds(root)
 			w.As("bob", ledger.Member)
-			return binds(root + "/bob/work:/w")
+			return bodyWithBinds(root + "/bob/work:/w")
 		},
 		"an admin without bind_roots": func(w *apitest.World, root string) string {
 			w.As("alice", ledger.Admin)
-			return binds(root + "/bob/work:/w")
+			return bodyWithBinds(root + "/bob/work:/w")
 		},
 		"--mount": func(w *apitest.World, root string) string {
 			return `{"Image":"busybox","HostConfig":{"Mounts":[{"Type":"bind","Source":"` + root + `/bob/work","Target":"/w"}]}}`
@@ -64,7 +64,7 @@ func TestADirectoryThatRootMayNotEnterIsRefusedForEverybody(t *testing.T) {
 		},
 		"a volume": func(w *apitest.World, root string) string {
 			w.Hosts[0].Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"vol","DriverOpts":{"type":"none","o":"bind","device":"`+root+`/bob/work"}}`)
-			return binds("vol:/w")
+			return bodyWithBinds("vol:/w")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -85,7 +85,7 @@ func TestADirectoryThatRootMayNotEnterIsRefusedForEverybody(t *testing.T) {
 				h.Want(http.StatusForbidden, reason, wire.Post, "/containers/job/start", "")
 				h.Want(http.StatusNoContent, "", wire.Del, "/containers/job", "")
 				h.Want(http.StatusForbidden, reason, wire.Post, "/containers/create?name=second", body)
-				h.Create("advised", binds(root+"/bob:/w"))
+				h.Create("advised", bodyWithBinds(root+"/bob:/w"))
 			})
 		})
 	}
@@ -103,19 +103,19 @@ func TestTheAdviceForAClosedDirectoryCanBeFollowed(t *testing.T) {
 		h := w.Hosts[0]
 		squashRoot(h, root)
 		h.API.Local.IsRoot = false // the engine may get in all the same
-		h.Create("admins", binds(root+"/alice/keys:/w"))
+		h.Create("admins", bodyWithBinds(root+"/alice/keys:/w"))
 		h.API.Local.IsRoot = true
 
 		w.AllowBinds(root + "/our lab")
 		w.As("bob", ledger.Member)
 		const create = "/containers/create?name=job"
-		h.Want(http.StatusForbidden, `root_squash: its owner can let root in with \"chmod o+x '`+root+`/our lab'\"`, wire.Post, create, binds(root+"/our lab/bob/work:/w"))
-		h.Want(http.StatusForbidden, "or what it links to, is not among the host paths", wire.Post, create, binds(root+"/our lab/bob/keys:/w"))
+		h.Want(http.StatusForbidden, `root_squash: its owner can let root in with \"chmod o+x '`+root+`/our lab'\"`, wire.Post, create, bodyWithBinds(root+"/our lab/bob/work:/w"))
+		h.Want(http.StatusForbidden, "or what it links to, is not among the host paths", wire.Post, create, bodyWithBinds(root+"/our lab/bob/keys:/w"))
 
 		h.API.Local.EvalSymlinks = func(path string) (string, error) {
 			return "", &fs.PathError{Op: "lstat", Path: path, Err: syscall.EACCES}
 		}
-		h.Want(http.StatusForbidden, "allow_root", wire.Post, create, binds(root+"/our lab/bob/work:/w"))
+		h.Want(http.StatusForbidden, "allow_root", wire.Post, create, bodyWithBinds(root+"/our lab/bob/work:/w"))
 	})
 }
 
@@ -136,7 +136,7 @@ func TestAStartIsRefusedInTimeWhileTheFileServerIsOff(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 			w.AllowBinds(root)
 			w.As(user, role)
-			h.Create("job", binds(root+"/bob/work:/w"))
+			h.Create("job", bodyWithBinds(root+"/bob/work:/w"))
 			h.Want(http.StatusNoContent, "", wire.Post, "/containers/job/start", "")
 			off.Store(true)
 			began := time.Now()

@@ -1,4 +1,4 @@
-package local_test
+package api_test
 
 import (
 	"context"
@@ -38,8 +38,8 @@ func point(t *testing.T, from, to string) {
 	}
 }
 
-// binds returns the body of a create on n1 with these binds.
-func binds(list ...string) string {
+// bodyWithBinds returns the body of a create on n1 with these binds.
+func bodyWithBinds(list ...string) string {
 	return `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{"Binds":["` + strings.Join(list, `","`) + `"]}}`
 }
 
@@ -49,26 +49,26 @@ func TestUsersMountWhatIsBelowTheirRoots(t *testing.T) {
 		h := w.Hosts[0]
 		w.AllowBinds(root)
 		w.As("bob", ledger.Member)
-		h.Create("mine", binds(root+"/bob:/home/bob"))
+		h.Create("mine", bodyWithBinds(root+"/bob:/home/bob"))
 		h.Want(204, "", wire.Post, "/containers/mine/start", "")
-		h.Create("later", binds(root+"/bob/is/made/by/the/engine:/x"))
-		h.Want(403, "bind_roots", wire.Post, "/containers/create?name=evil", binds(root+"/alice:/x"))
-		h.Want(403, "bind_roots", wire.Post, "/containers/create?name=evil", binds(root+"/bob/../alice:/x"))
+		h.Create("later", bodyWithBinds(root+"/bob/is/made/by/the/engine:/x"))
+		h.Want(403, "bind_roots", wire.Post, "/containers/create?name=evil", bodyWithBinds(root+"/alice:/x"))
+		h.Want(403, "bind_roots", wire.Post, "/containers/create?name=evil", bodyWithBinds(root+"/bob/../alice:/x"))
 
 		point(t, root+"/bob/inside", root+"/bob/work")
-		h.Create("inside", binds(root+"/bob/inside:/x"))
+		h.Create("inside", bodyWithBinds(root+"/bob/inside:/x"))
 		for name, to := range map[string]string{"link": root + "/alice", "up": "../alice/keys", "all": "/"} {
 			point(t, root+"/bob/"+name, to)
-			h.Want(403, "mount on host n1: "+root+"/bob/"+name+", or what it links to, is not among the host paths", wire.Post, "/containers/create?name=evil", binds(root+"/bob/"+name+":/x"))
-			h.Want(403, "", wire.Post, "/containers/create?name=evil", binds(root+"/bob/"+name+"/etc/new:/x"))
+			h.Want(403, "mount on host n1: "+root+"/bob/"+name+", or what it links to, is not among the host paths", wire.Post, "/containers/create?name=evil", bodyWithBinds(root+"/bob/"+name+":/x"))
+			h.Want(403, "", wire.Post, "/containers/create?name=evil", bodyWithBinds(root+"/bob/"+name+"/etc/new:/x"))
 			h.Want(403, "", wire.Post, "/containers/create?name=evil", `{"Image":"busybox","HostConfig":{"Mounts":[{"Type":"bind","Source":"`+root+`/bob/`+name+`","Target":"/x"}]}}`)
 		}
 		point(t, root+"/bob/nowhere", root+"/alice/new")
-		h.Want(403, "or what it links to, is not among the host paths", wire.Post, "/containers/create?name=evil", binds(root+"/bob/nowhere:/x"))
+		h.Want(403, "or what it links to, is not among the host paths", wire.Post, "/containers/create?name=evil", bodyWithBinds(root+"/bob/nowhere:/x"))
 		point(t, root+"/bob/early", root+"/bob/not-yet")
-		h.Want(403, "the target of a link must exist on that host", wire.Post, "/containers/create?name=evil", binds(root+"/bob/early:/x"))
+		h.Want(403, "the target of a link must exist on that host", wire.Post, "/containers/create?name=evil", bodyWithBinds(root+"/bob/early:/x"))
 		point(t, root+"/bob/ring", root+"/bob/ring")
-		h.Want(403, "or what it links to, is not among the host paths", wire.Post, "/containers/create?name=evil", binds(root+"/bob/ring:/x"))
+		h.Want(403, "or what it links to, is not among the host paths", wire.Post, "/containers/create?name=evil", bodyWithBinds(root+"/bob/ring:/x"))
 		if p := w.Placement("evil"); p != nil {
 			t.Errorf("the refused container holds %+v", p)
 		}
@@ -81,7 +81,7 @@ func TestMountsAreLookedAtAgainAtEveryStart(t *testing.T) {
 		h, other := w.Hosts[0], w.Hosts[1] // requests also come through another host
 		w.AllowBinds(root)
 		w.As("bob", ledger.Member)
-		h.Create("web", binds(root+"/bob/work:/work"))
+		h.Create("web", bodyWithBinds(root+"/bob/work:/work"))
 		h.Create("heir", `{"Image":"busybox","HostConfig":{"VolumesFrom":["web"]}}`)
 		other.Want(204, "", wire.Post, "/containers/web/start", "")
 		other.Want(204, "", wire.Post, "/containers/web/stop", "")
@@ -107,8 +107,8 @@ func TestMountsAreLookedAtAgainAtEveryCopy(t *testing.T) {
 		w.As("bob", ledger.Member)
 		link, file := root+"/bob/link", string(apitest.TarOf(t, "file", "x"))
 		point(t, link, "work")
-		h.Create("stopped", binds(link+":/work"))
-		h.Create("running", binds(link+":/work"))
+		h.Create("stopped", bodyWithBinds(link+":/work"))
+		h.Create("running", bodyWithBinds(link+":/work"))
 		h.Want(204, "", wire.Post, "/containers/running/start", "")
 		h.Create("heir", `{"Image":"busybox","HostConfig":{"VolumesFrom":["stopped"]}}`)
 		for _, name := range []string{"stopped", "running", "heir"} {
@@ -134,10 +134,10 @@ func TestWhatTheAdministratorGivesToAllIsMounted(t *testing.T) {
 		h.Create("typed", `{"Image":"busybox","Labels":{"ddocker.type":"0"}}`)
 		apitest.WantList(t, "binds", h.Inspect("typed").HostConfig.Binds, root+"/sets:/sets", "/var/run/docker.sock:/var/run/docker.sock", "common:/common")
 		h.Want(204, "", wire.Post, "/containers/typed/start", "")
-		h.Want(403, "bind_roots", wire.Post, "/containers/create?name=evil", binds(root+"/sets:/sets"))
-		h.Want(403, "bind_roots", wire.Post, "/containers/create?name=evil", binds("/var/run/docker.sock:/var/run/docker.sock"))
+		h.Want(403, "bind_roots", wire.Post, "/containers/create?name=evil", bodyWithBinds(root+"/sets:/sets"))
+		h.Want(403, "bind_roots", wire.Post, "/containers/create?name=evil", bodyWithBinds("/var/run/docker.sock:/var/run/docker.sock"))
 		h.Want(204, "", wire.Del, "/containers/typed?force=1", "")
-		h.Create("own", binds("common:/x"))
+		h.Create("own", bodyWithBinds("common:/x"))
 		apitest.WantList(t, "volumes", h.ObjectNames(), "common", "common--bob")
 	})
 }
@@ -159,9 +159,9 @@ func TestAContainerThatItsEngineStartsByItselfIsLookedAtToo(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
 		w.AllowBinds(root)
-		h.Create("hers", binds("/etc:/x"))
+		h.Create("hers", bodyWithBinds("/etc:/x"))
 		w.As("bob", ledger.Member)
-		h.Create("web", binds(root+"/bob/work:/work"))
+		h.Create("web", bodyWithBinds(root+"/bob/work:/work"))
 		running := func(name string) bool {
 			return apitest.Read[struct{ State struct{ Running bool } }](w, h.Want(200, "", wire.Get, "/containers/"+name+"/json", "")).State.Running
 		}

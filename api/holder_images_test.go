@@ -1,4 +1,4 @@
-package local_test
+package api_test
 
 import (
 	"context"

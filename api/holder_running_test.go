@@ -1,4 +1,4 @@
-package local_test
+package api_test
 
 import (
 	"context"
@@ -60,7 +60,7 @@ func withJob(t *testing.T, play func(j *job)) {
 		w.AllowBinds(root)
 		w.As("bob", ledger.Member)
 		point(t, j.link, "work")
-		j.host.Create("job", binds(j.link+":/w"))
+		j.host.Create("job", bodyWithBinds(j.link+":/w"))
 		play(j)
 	})
 }
@@ -188,7 +188,7 @@ func TestAPathThatCannotBeExaminedKillsNothing(t *testing.T) {
 		withJob(t, func(j *job) {
 			closeDir(t, j.root+"/bob")
 			j.set(func() { j.fault, j.hangs = c.fault, c.hangs })
-			j.host.Want(c.status, strings.ReplaceAll(c.words, "ROOT", j.root), wire.Post, "/containers/create?name=second", binds(j.link+":/w"))
+			j.host.Want(c.status, strings.ReplaceAll(c.words, "ROOT", j.root), wire.Post, "/containers/create?name=second", bodyWithBinds(j.link+":/w"))
 			j.startUnseen()
 			time.Sleep(time.Hour)
 			j.wantRunning(true, c.words)
