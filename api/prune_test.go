@@ -140,3 +140,19 @@ func TestAnOwnerIsToldOfAnAdministratorsRemovals(t *testing.T) {
 		apitest.WantList(t, "carol's notices", readRemovals(w, "carol"))
 	})
 }
+
+func TestAPruneSparesALabVolumeThatIsNoLongerACache(t *testing.T) {
+	for listed, want := range map[string]int{"editor": http.StatusNotFound, "other": http.StatusOK} {
+		withPrunables(t, "all", func(w *apitest.World, h *apitest.Host) {
+			s := ledger.See(h.Replica, (*ledger.Ledger).Settings)
+			s.Options, s.Caches = []string{"-v editor:/editor"}, []string{"editor"}
+			w.Configure(s)
+			h.Create("once", apitest.BodyWithVolume("editor"))
+			h.Want(http.StatusNoContent, "", wire.Del, "/containers/once", "")
+			s.Caches = []string{listed}
+			w.Configure(s)
+			h.Want(http.StatusOK, "", wire.Post, "/volumes/prune?filters="+url.QueryEscape(`{"all":["true"]}`), "")
+			h.Want(want, "", wire.Get, "/volumes/editor", "")
+		})
+	}
+}

@@ -65,9 +65,8 @@ func (a *Containers) sendStart(w http.ResponseWriter, c *fleet.Call, t ledger.Ta
 		if p := a.Refresh(t).Placement; a.hasLostVolume(p) {
 			if _, err := a.JoinQueue(c.Context(), p, ledger.StartArrived); err != nil {
 				return a.CallVolumes(c).InError(err)
-			} else {
-				w.WriteHeader(http.StatusNoContent)
 			}
+			w.WriteHeader(http.StatusNoContent)
 			return nil
 		}
 	}

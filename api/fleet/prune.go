@@ -114,9 +114,8 @@ func (a *Fleet) Prune(w http.ResponseWriter, c *Call, p Pruner) error {
 		if !slices.Contains(p.Filters, key) {
 			if c.Version != "" && versions.LessThan(c.Version, "1.42") { // as Docker 20.10 spells it
 				return wire.Refusef(http.StatusBadRequest, "Invalid filter '%s'", key)
-			} else {
-				return wire.Refusef(http.StatusBadRequest, "invalid filter '%s'", key)
 			}
+			return wire.Refusef(http.StatusBadRequest, "invalid filter '%s'", key)
 		}
 	}
 	until, err := PruneUntil(s.Filters["until"])

@@ -24,7 +24,7 @@ const recordOverhead = 100
 // Collect returns the days of all meters for a backup, each from the host that has the most of it.
 // Their lines have at most space bytes. Missing names the hosts of which hours may be left out.
 func Collect(ctx context.Context, f *fleet.Fleet, space int) (all []usage.Record, missing []protocol.MissingUsage) {
-	a := figures{f}
+	a := server{f}
 	hosts := a.Hosts.All()
 	lists, failures := make([]local.Meters, len(hosts)), make([]error, len(hosts))
 	var asking sync.WaitGroup
@@ -67,12 +67,12 @@ func encodedSize(records []usage.Record) (size int) {
 	return size
 }
 
-func (a figures) readMeters(ctx context.Context, node string) (list local.Meters, err error) {
+func (a server) readMeters(ctx context.Context, node string) (list local.Meters, err error) {
 	err = a.readIfUp(ctx, node, local.PathUsageMeters, nil, &list)
 	return list, err
 }
 
-func (a figures) readDays(ctx context.Context, node string, ask url.Values) ([]usage.Record, error) {
+func (a server) readDays(ctx context.Context, node string, ask url.Values) ([]usage.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, readingTime)
 	defer cancel()
 	body, err := a.Hosts.Do(ctx, http.MethodGet, node, local.PathUsageDays, ask)

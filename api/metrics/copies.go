@@ -22,16 +22,16 @@ import (
 )
 
 // The days of each meter are kept by the live hosts that rank highest for it, beside the host that
-// counts them. Every host sends these backup hosts what they lack of all that it has. So the days of a
-// host that is gone move on when their backup hosts go, too.
+// counts them. Every host sends these replicas what they lack of all that it has. So the days of a
+// host that is gone move on when their replicas go, too.
 
 const (
-	backupHosts = 3
+	replicas = 3
 	// maxAsked bounds the hosts that are asked to keep one meter in one round.
-	maxAsked = 2 * backupHosts
+	maxAsked = 2 * replicas
 	// copyEvery bounds what is lost when a host dies for good.
 	copyEvery = time.Minute
-	// checkEvery is how often a host compares its copies with the backup hosts while the same hosts are alive.
+	// checkEvery is how often a host compares its copies with the replicas while the same hosts are alive.
 	checkEvery = 10 * time.Minute
 	// sendingTime is how long one host may take to store a year.
 	sendingTime = time.Minute
@@ -41,22 +41,22 @@ const (
 
 // Count runs this host's meter, and keeps copies of its days on other hosts, until ctx ends.
 func Count(ctx context.Context, f *fleet.Fleet) {
-	a := figures{f}
+	a := server{f}
 	var copying sync.WaitGroup
 	copying.Go(func() { a.keepCopying(ctx) })
 	a.Cfg.Usage.Run(ctx)
 	copying.Wait()
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastWords)
 	defer cancel()
-	if err := a.spreadOwn(last, a.possibleBackupHosts()); err != nil {
+	if err := a.spreadOwn(last, a.possibleReplicas()); err != nil {
 		a.Log.Debug("last minute of usage not copied", "err", err)
 	}
 }
 
-func (a figures) keepCopying(ctx context.Context) {
+func (a server) keepCopying(ctx context.Context) {
 	var before []string
 	for checked := time.Now(); clock.Tick(ctx, copyEvery); {
-		hosts := a.possibleBackupHosts()
+		hosts := a.possibleReplicas()
 		err := a.spreadOwn(ctx, hosts)
 		if !slices.Equal(hosts, before) || time.Since(checked) >= checkEvery {
 			err = errors.Join(err, a.spreadCopies(ctx, hosts))
@@ -71,14 +71,14 @@ func (a figures) keepCopying(ctx context.Context) {
 // HandOver gives all days that this host has to other hosts, because it leaves. After an error, some
 // may be on no other host.
 func HandOver(ctx context.Context, f *fleet.Fleet) error {
-	a := figures{f}
-	others := slices.DeleteFunc(a.possibleBackupHosts(), func(id string) bool { return id == a.Cfg.Self })
+	a := server{f}
+	others := slices.DeleteFunc(a.possibleReplicas(), func(id string) bool { return id == a.Cfg.Self })
 	return errors.Join(a.spreadOwn(ctx, others), a.spreadCopies(ctx, others))
 }
 
 // TakeOver fetches the last days of a node that is about to be removed, if it still answers.
 func TakeOver(ctx context.Context, f *fleet.Fleet, node string) error {
-	a := figures{f}
+	a := server{f}
 	list, err := a.readMeters(ctx, node)
 	if err != nil || list.Own == "" {
 		return err
@@ -90,22 +90,22 @@ func TakeOver(ctx context.Context, f *fleet.Fleet, node string) error {
 	return a.Cfg.Usage.Keep(ctx, records)
 }
 
-// Import stores the days of a backup on this host, and then tries to give them to their backup hosts.
+// Import stores the days of a backup on this host, and then tries to give them to their replicas.
 func Import(ctx context.Context, f *fleet.Fleet, records []usage.Record) error {
-	a := figures{f}
+	a := server{f}
 	if err := a.Cfg.Usage.Keep(ctx, records); err != nil || len(records) == 0 {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, sendingTime)
 	defer cancel()
-	if err := a.spreadCopies(ctx, a.possibleBackupHosts()); err != nil {
+	if err := a.spreadCopies(ctx, a.possibleReplicas()); err != nil {
 		a.Log.Debug("restored usage not copied yet", "err", err)
 	}
 	return nil
 }
 
-// possibleBackupHosts returns the nodes that are alive and can keep copies.
-func (a figures) possibleBackupHosts() (ids []string) {
+// possibleReplicas returns the nodes that are alive and can keep copies.
+func (a server) possibleReplicas() (ids []string) {
 	for _, n := range ledger.See(a.Cfg.Log, (*ledger.Ledger).Nodes) {
 		if n.KeepsUsage() && (n.Node == a.Cfg.Self || a.Cfg.Alive(n.Node)) {
 			ids = append(ids, n.Node)
@@ -114,7 +114,7 @@ func (a figures) possibleBackupHosts() (ids []string) {
 	return ids
 }
 
-func (a figures) spreadOwn(ctx context.Context, hosts []string) error {
+func (a server) spreadOwn(ctx context.Context, hosts []string) error {
 	id, err := a.Cfg.Usage.EnsureID()
 	if id == "" {
 		return err
@@ -122,7 +122,7 @@ func (a figures) spreadOwn(ctx context.Context, hosts []string) error {
 	return a.spread(ctx, id, hosts)
 }
 
-func (a figures) spreadCopies(ctx context.Context, hosts []string) error {
+func (a server) spreadCopies(ctx context.Context, hosts []string) error {
 	ids, err := a.Cfg.Usage.Copies()
 	for _, id := range ids {
 		err = cmp.Or(a.spread(ctx, id, hosts), err)
@@ -130,19 +130,19 @@ func (a figures) spreadCopies(ctx context.Context, hosts []string) error {
 	return err
 }
 
-var errNoBackupHost = errors.New("no other host that is up runs a ddocker new enough to keep copies")
+var errNoReplica = errors.New("no other host that is up runs a ddocker new enough to keep copies")
 
-// spread sends the backup hosts of a meter what they lack. A host that fails is replaced by the next in
+// spread sends the replicas of a meter what they lack. A host that fails is replaced by the next in
 // rank. This host drops its copy if enough hosts above it have everything. Spread fails if no other host has it.
-func (a figures) spread(ctx context.Context, meter string, hosts []string) error {
+func (a server) spread(ctx context.Context, meter string, hosts []string) error {
 	mine, err := a.Cfg.Usage.Totals(meter)
 	if err != nil {
 		return err
 	}
 	ranked := rank(meter, hosts)
-	others, self, failure := 0, 0, errNoBackupHost
+	others, self, failure := 0, 0, errNoReplica
 	for _, node := range ranked[:min(len(ranked), maxAsked)] {
-		if others+self == backupHosts {
+		if others+self == replicas {
 			break
 		}
 		if node == a.Cfg.Self {
@@ -156,7 +156,7 @@ func (a figures) spread(ctx context.Context, meter string, hosts []string) error
 	switch {
 	case others == 0:
 		return failure
-	case others == backupHosts && slices.Contains(hosts, a.Cfg.Self):
+	case others == replicas && slices.Contains(hosts, a.Cfg.Self):
 		return a.Cfg.Usage.Drop(meter, mine)
 	}
 	return nil
@@ -173,7 +173,7 @@ func rank(meter string, hosts []string) []string {
 }
 
 // send gives a node the days of a meter that it lacks.
-func (a figures) send(ctx context.Context, node, meter string, mine usage.Totals) error {
+func (a server) send(ctx context.Context, node, meter string, mine usage.Totals) error {
 	var theirs usage.Totals
 	if err := a.read(ctx, node, local.PathUsageTotals, url.Values{local.QueryMeter: {meter}}, &theirs); err != nil {
 		return err

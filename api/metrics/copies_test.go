@@ -46,7 +46,7 @@ func freeSeconds(w *apitest.World) (seconds float64, warnings int) {
 	return seconds, len(answer.Missing)
 }
 
-func TestHoursOutliveTheirHostAndAllItsBackupHosts(t *testing.T) {
+func TestHoursOutliveTheirHostAndAllItsReplicas(t *testing.T) {
 	counting(t, 6, func(w *apitest.World, stop func()) {
 		time.Sleep(5*time.Minute + 20*time.Second)
 		stop()

@@ -27,7 +27,7 @@ type scrape struct {
 }
 
 // metrics answers from memory. It asks neither the engine nor another host.
-func (a figures) metrics(w http.ResponseWriter, c *fleet.Call) error {
+func (a server) metrics(w http.ResponseWriter, c *fleet.Call) error {
 	s := &scrape{prometheus.NewRegistry(), map[string]*prometheus.GaugeVec{}, a.Cfg.Name, a.Visibility(c)}
 	s.registry.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	s.add("build_info", "Always 1; the label has the agent's version.", 1, "version", a.Cfg.Version)
@@ -70,7 +70,7 @@ func (s *scrape) add(name, help string, value float64, pairs ...string) {
 
 // membership adds who is up. Only the few voters tell of other hosts: if all did, the series would
 // grow with the square of the cluster.
-func (a figures) membership(s *scrape) {
+func (a server) membership(s *scrape) {
 	status := a.Cfg.Raft.Status()
 	s.add("raft_has_leader", "Whether this host knows a leader. Without one, no container can be created.", truth(status.Leader != ""))
 	votes := slices.Contains(status.Voters, a.Cfg.Self)

@@ -6,11 +6,11 @@ import (
 	"ddocker/protocol"
 )
 
-type figures struct{ *fleet.Fleet }
+type server struct{ *fleet.Fleet }
 
 // Routes returns the routes of usage and metrics.
 func Routes(f *fleet.Fleet) []fleet.Route {
-	a := figures{f}
+	a := server{f}
 	return []fleet.Route{
 		{Method: wire.Get, Path: protocol.PathUsage, May: fleet.Lists, Verb: a.usage},
 		{Method: wire.Get, Path: "/metrics", May: fleet.Lists, Verb: a.metrics},

@@ -16,7 +16,7 @@ type targetGroup struct {
 
 // targets lists all hosts, also those that are down: Prometheus is to notice that. The instance is
 // the host's name, so that its series go on when its address changes.
-func (a figures) targets(w http.ResponseWriter, _ *fleet.Call) error {
+func (a server) targets(w http.ResponseWriter, _ *fleet.Call) error {
 	var groups []targetGroup
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, n := range l.Nodes() {

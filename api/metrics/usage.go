@@ -26,7 +26,7 @@ import (
 const readingTime = 8 * time.Second
 
 // usage adds up what the meters of all hosts have counted.
-func (a figures) usage(w http.ResponseWriter, c *fleet.Call) error {
+func (a server) usage(w http.ResponseWriter, c *fleet.Call) error {
 	ask := c.URL.Query()
 	q, err := usage.ParseQuery(ask, time.Now())
 	if err != nil {
@@ -72,7 +72,7 @@ const maxReading = 16
 
 // readCopies returns the rows of the meters that have not answered for themselves in parts, which has
 // the answer of each host. Of the copies of a meter, the one with the most hours counts.
-func (a figures) readCopies(ctx context.Context, ask url.Values, hosts []fleet.Host, parts []local.Counted) []local.Counted {
+func (a server) readCopies(ctx context.Context, ask url.Values, hosts []fleet.Host, parts []local.Counted) []local.Counted {
 	holders := map[string][]fleet.Host{}
 	for i, part := range parts {
 		for _, meter := range part.Copies {
@@ -114,7 +114,7 @@ func seconds(rows []protocol.UsageRow) (sum float64) {
 
 // readIfUp asks one host. Unlike Hosts.Each, it also asks a host whose engine hangs, and does not
 // take a host for silent in other lists because it reads for long.
-func (a figures) readIfUp(ctx context.Context, node, path string, ask url.Values, into any) error {
+func (a server) readIfUp(ctx context.Context, node, path string, ask url.Values, into any) error {
 	if a.Gone(node) || !a.Reachable(node) {
 		return fleet.ErrSilent
 	}
@@ -128,7 +128,7 @@ func (a figures) readIfUp(ctx context.Context, node, path string, ask url.Values
 	return a.read(ctx, node, path, ask, into)
 }
 
-func (a figures) read(ctx context.Context, node, path string, ask url.Values, into any) error {
+func (a server) read(ctx context.Context, node, path string, ask url.Values, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, readingTime)
 	defer cancel()
 	body, err := a.Hosts.Do(ctx, http.MethodGet, node, path, ask)

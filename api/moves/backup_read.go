@@ -42,10 +42,7 @@ func (a *Moves) readBackup(w http.ResponseWriter, c *fleet.Call) error {
 			x.Volumes = append(x.Volumes, v.At)
 		}
 	})
-	if err := a.sendCopy(w, c, p.Thing(), has, x, omitted); err != nil {
-		return err
-	}
-	return nil
+	return a.sendCopy(w, c, p.Thing(), has, x, omitted)
 }
 
 // sendCopy answers with the path in a copy that the call names, unless it returns an error.

@@ -183,7 +183,7 @@ func (a *Objects) findLabVolumes(c *fleet.Call) map[string]bool {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, name := range names {
 			volume := l.FindVolume(l.AdminVolumeNames(), name)
-			volumes[volume] = !l.IsCache(volume)
+			volumes[volume] = !l.IsDisposable(volume)
 		}
 	})
 	return volumes

@@ -47,7 +47,7 @@ func Read(r io.Reader) (*ledger.Ledger, []usage.Record, error) {
 	return saved, days, nil
 }
 
-// save sends the present ledger, whose bytes are the same on all hosts. With the parameter usage the GPU-hours
+// save sends the present ledger. With the parameter usage the GPU-hours
 // follow, if all hosts could read such a file.
 func (a snapshots) save(w http.ResponseWriter, c *fleet.Call) error {
 	var text bytes.Buffer

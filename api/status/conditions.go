@@ -94,8 +94,8 @@ func checkNoHost(s *Status, l *ledger.Ledger) protocol.Condition {
 	if s.Phase != Queued || own == nil {
 		return protocol.Condition{}
 	}
-	// These rules only choose among hosts, or are an ordinary part of a wait.
-	const ordinary = ledger.RuleFiles | ledger.RuleRequest | ledger.RuleAddress | ledger.RuleVolumes | ledger.RuleAntiAffinity
+	// These rules only choose among hosts, or are an ordinary part of a wait. The last two also read all containers.
+	const ordinary = ledger.RuleFiles | ledger.RuleRequest | ledger.RuleAddress | ledger.RuleVolumes | ledger.RuleAntiAffinity | ledger.RulePorts
 	x, isOut := l.Eligibility(s.Placement, ledger.ForQueue).Ignoring(ordinary).RulesOut(own)
 	if !isOut || len(l.MayTake(s.Placement)) > 0 {
 		return protocol.Condition{}
@@ -126,6 +126,9 @@ func (e *explainer) old(protocol.Condition) string {
 }
 
 func checkForbidden(s *Status, l *ledger.Ledger) protocol.Condition {
+	if s.Phase == Lost || s.Placement.IsDoneJob() {
+		return protocol.Condition{}
+	}
 	if !s.IsStartRefused && l.CheckPrivileges(s.Placement) == nil {
 		return protocol.Condition{}
 	}

@@ -101,7 +101,6 @@ func (a *Streams) events(w http.ResponseWriter, c *fleet.Call) error {
 		a.Log.Info("event stream closed", "reason", errSlow)
 	}
 	panic(http.ErrAbortHandler) // so that the client does not take this for the regular end
-	return nil
 }
 
 // eventStream reads the parameters of the request.

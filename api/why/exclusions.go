@@ -38,7 +38,7 @@ func findExclusions(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placement, re
 // isConfinement reports whether something on its own host keeps an existing container from another host.
 func isConfinement(x ledger.Exclusion, p *ledger.Placement) bool {
 	if x.Rule == ledger.RuleRequest && x.Shortage().Kind == sched.OtherHost {
-		return p.Request.HostReason != "" // only the owner may read that reason: see explainHost
+		return p.Request.HostReason != "" // only the owner may read that reason
 	}
 	return x.Rule.Is(ledger.RuleFiles | ledger.RuleVolumes)
 }

@@ -80,7 +80,7 @@ func (a *Explainer) Queue() []Waiter {
 
 // addNotes adds a container's conditions to its reason, for those who see the container.
 func (w *Waiter) addNotes(conditions []protocol.Condition) {
-	isInReason := func(c protocol.Condition) bool { return c.Code == protocol.ConditionNoHost }
+	isInReason := func(c protocol.Condition) bool { return c.Code == protocol.ConditionNoHost && w.Nodes == 0 } // a gang's only counts hosts
 	for _, note := range protocol.ListNotes(slices.DeleteFunc(conditions, isInReason)) {
 		w.Why += "; " + note
 		w.why.owner += "; " + note

@@ -61,7 +61,7 @@ type App struct {
 	Tried string // certificates of a login that is still being tested; empty: none
 
 	Command       string // the name of the command that runs
-	LeavesInQueue bool   `json:"LeavesInLine"` // run has --wait and --detach
+	LeavesInQueue bool   // run has --wait and --detach
 	OnlyShows     bool   // a command of docker's draws no conclusions from an inspection: see AcceptUnreachable
 
 	dialed   *atomic.Bool                  // the command has turned to an agent

@@ -96,7 +96,7 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 	if grant == nil && c.Wait {
 		if n, last, entry, overLimit = l.stand(c, open, at.UTC()); last != nil {
 			grant = &sched.Grant{Ports: chosenPorts(&c.Request, last, false)}
-		} else {
+		} else if len(open) > 0 || !slices.ContainsFunc(excluded, func(x Exclusion) bool { return x.Severity == Temporary }) {
 			noFit, prospect = *l.tooSmall(c, open, excluded), Unfit
 		}
 	}

@@ -46,7 +46,7 @@ var filters = []filter{
 	{prepare: filterVolumeTargets, severity: Lasting, except: ^forCreate},
 
 	// A container that moves or is restored may stay stopped. [Ledger.grantOn] checks its ports when it gets resources.
-	{prepare: filterForwardedPorts, severity: Temporary, rule: rulePorts, except: ForMove | copyPurposes, since: level25, earlier: ^forRegroup},
+	{prepare: filterForwardedPorts, severity: Temporary, rule: RulePorts, except: ForMove | copyPurposes, since: level25, earlier: ^forRegroup},
 
 	{prepare: filterAddress, severity: Queueable, rule: RuleAddress, except: ^queuePurposes},
 	// After a move or a restore, the volumes follow when the container starts.
@@ -65,8 +65,8 @@ const (
 	RuleAddress                       // the container that it replaces still has its address
 	RuleVolumes                       // its volumes cannot come to the host now
 	RuleAntiAffinity                  // the host has a container that it must avoid
+	RulePorts                         // the host forwards one of its ports
 	ruleGang
-	rulePorts
 )
 
 // Is reports whether the rule is one of these.

@@ -99,7 +99,7 @@ func (l *Ledger) MatchHosts(members []*Placement, fits func(p *Placement, node s
 	may := make([][]*sched.Host, len(members))
 	eligible := make([]*Eligibility, len(members))
 	for i, p := range members {
-		eligible[i] = l.Eligibility(p, ForQueue).Ignoring(rulePorts) // the grant checks them
+		eligible[i] = l.Eligibility(p, ForQueue).Ignoring(RulePorts) // the grant checks them
 		// A member whose own host does not suit the gang must not choose before the other members have got theirs.
 		may[i] = eligible[i].Ignoring(ruleGang).rankedQueueHosts()
 	}

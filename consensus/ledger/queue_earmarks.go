@@ -168,7 +168,7 @@ func (l *Ledger) fitsAll(w *Placement, nodes []string, fits func(Vacancy, *Place
 		if n == nil || !p.Waits() || !p.IsMade() {
 			return false
 		}
-		eligible := l.Eligibility(p, ForQueue).Ignoring(rulePorts) // a Vacancy checks them
+		eligible := l.Eligibility(p, ForQueue).Ignoring(RulePorts) // a Vacancy checks them
 		if !eligible.Allows(n.Node) || !fits(l.Vacancy(n.Node, w), p) {
 			return false
 		}

@@ -98,14 +98,14 @@ func (t Target) Key() string {
 // Record returns the record of a container that is present.
 func (l *Ledger) Record(t Target) Record {
 	r := Record{Target: t, Lifecycle: InService, Host: l.NodeName(t.Node)}
-	if t.Placement == nil {
+	switch {
+	case t.Placement == nil:
 		r.Lifecycle = Unmanaged
-	}
-	if l.IsDisplaced(t.Container) {
+	case t.Placement.Displaced:
 		r.Lifecycle = Replaced
 	}
 	if d := l.DisplacedEntry(t); d != nil {
-		r.Since, r.Past = d.Retired, l.pastOf(d)
+		r.Lifecycle, r.Since, r.Past = Replaced, d.Retired, l.pastOf(d)
 		if d.GivenUp {
 			r.Lifecycle = GivenUp
 		}

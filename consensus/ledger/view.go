@@ -37,7 +37,6 @@ func (l *Ledger) Host(node string) *sched.Host {
 func (l *Ledger) Node(id string) *Node { return l.nodes[id] }
 
 // NodeNamed returns the node with the name or the ID, or nil.
-// NodeName returns the name of a node, also after it has left, or else its ID.
 func (l *Ledger) NodeNamed(ref string) *Node {
 	for _, n := range l.nodes {
 		if n.Name == ref {

@@ -13,11 +13,16 @@ func (l *Ledger) IsCache(name string) bool {
 	if o != nil && o.Cache {
 		return true
 	}
+	return l.listsCache(name) && (o == nil || l.mayBecomeCache(o))
+}
+
+// IsDisposable reports whether a volume is a cache that the settings still list. An administrator may have taken a cache off
+// that list to keep its files.
+func (l *Ledger) IsDisposable(name string) bool { return l.listsCache(name) && l.IsCache(name) }
+
+func (l *Ledger) listsCache(name string) bool {
 	plain, _, _ := strings.Cut(name, "--") // see PrivateVolume
-	if !slices.Contains(l.settings.CacheVolumes(), plain) {
-		return false
-	}
-	return o == nil || l.mayBecomeCache(o)
+	return slices.Contains(l.settings.CacheVolumes(), plain)
 }
 
 // mayBecomeCache reports whether other hosts can create their own instances of a volume. A placeholder would be in the way.
@@ -43,8 +48,8 @@ func (l *Ledger) mayHavePlaceholder(o *Object) bool {
 		}
 	}
 	for i := range l.displaced {
-		if d := &l.displaced[i]; slices.Contains(d.Volumes, o.Name) {
-			nodes = append(nodes, d.Node)
+		if d := &l.displaced[i]; slices.Contains(d.Volumes, o.Name) && d.Host != l.NodeName(o.Home) {
+			return true
 		}
 	}
 	return slices.ContainsFunc(nodes, func(node string) bool { return node != o.Home })

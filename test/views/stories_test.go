@@ -121,14 +121,15 @@ func TestQueueAndPreemption(t *testing.T) {
 
 func TestQueuedInVain(t *testing.T) {
 	record(t, func(r *recorder) {
-		const port = `"PortBindings":{"80/tcp":[{"HostPort":"8080"}]}`
-		r.Allow("cap-add=SYS_PTRACE")
+		r.Allow(settings.AllowRDMA)
 		r.SetVisibility("own")
+		r.watched = []string{"train-0"}
+		r.Propose(ledger.Command{Survey: &ledger.Survey{Node: r.n2.ID, RDMA: true}})
 		r.run(other, "rival", onN2, gpu)
-		r.create(owner, "web", onN2+waits, gpu+`,"CapAdd":["SYS_PTRACE"],`+port)
-		r.As(other.user, other.role)
-		r.n2.Create("proxy", `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{`+port+`}}`)
-		r.step("its host forwards its port to another user")
+		const gang = `,"ddocker.job":"train","ddocker.job.index":"1","ddocker.job.nodes":"1","ddocker.job.rdma":"true"`
+		r.create(owner, "train-0", onN2+gang, gpu)
+		r.Propose(ledger.Command{Survey: &ledger.Survey{Node: r.n2.ID}})
+		r.step("its host has lost its RDMA port")
 		r.Allow()
 		r.SetVisibility("own")
 		r.step("its right is withdrawn")

@@ -99,22 +99,22 @@ func (d *dockerFlags) ConfigFile() *configfile.ConfigFile {
 // Client returns a client that keeps a create. Completion uses it to list names.
 func (d *dockerFlags) Client() client.APIClient {
 	lists, _ := d.a.DockerClientOver(d.a.Transport()) // only options can make it fail
-	return requestBackupHost{lists, d}
+	return requestRecorder{lists, d}
 }
 
-// requestBackupHost answers all that docker's create asks of a cluster.
-type requestBackupHost struct {
+// requestRecorder answers all that docker's create asks of a cluster.
+type requestRecorder struct {
 	client.APIClient
 	flags *dockerFlags
 }
 
 // Ping returns the system for which paths are checked.
-func (requestBackupHost) Ping(context.Context, client.PingOptions) (client.PingResult, error) {
+func (requestRecorder) Ping(context.Context, client.PingOptions) (client.PingResult, error) {
 	return client.PingResult{OSType: "linux"}, nil
 }
 
 // ContainerCreate keeps the request, and ends docker's create with an error.
-func (k requestBackupHost) ContainerCreate(_ context.Context, request client.ContainerCreateOptions) (client.ContainerCreateResult, error) {
+func (k requestRecorder) ContainerCreate(_ context.Context, request client.ContainerCreateOptions) (client.ContainerCreateResult, error) {
 	k.flags.request = &request
 	return client.ContainerCreateResult{}, os.ErrClosed
 }

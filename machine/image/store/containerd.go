@@ -226,7 +226,7 @@ func (c *Containerd) EngineID(ctx context.Context, configID string) (string, err
 }
 
 func (c *Containerd) find(ctx context.Context, configID string) (engineID string, found contents, err error) {
-	if !c.has(configID) { // even a partial image has its configuration
+	if c.lacks(configID) { // even a partial image has its configuration
 		return "", contents{}, fmt.Errorf("%w: %s", image.ErrNotFound, configID)
 	}
 	c.mu.Lock()
@@ -333,6 +333,15 @@ func (c *Containerd) reading(ctx context.Context, configID string) (contents, er
 
 func (c *Containerd) whole(its contents) bool {
 	return !slices.ContainsFunc(its.blobs, func(d descriptor) bool { return !c.holds(d) })
+}
+
+// lacks reports whether the store is known not to have a blob.
+func (c *Containerd) lacks(digest string) bool {
+	path, err := c.blob(digest)
+	if err == nil {
+		_, err = os.Stat(path)
+	}
+	return errors.Is(err, os.ErrNotExist)
 }
 
 // has reports whether the store has a blob of any size.
