@@ -217,3 +217,17 @@ func TestAMoveDoesNotCarryAnAnonymousVolumeThatWasGivenAway(t *testing.T) {
 		o.wantFiles(volume)
 	})
 }
+
+func TestAPruneSparesTheOriginalVolumeOfAContainerThatWasLostAndRestored(t *testing.T) {
+	withOwned(t, ledger.Version, "carol", func(o *owned) {
+		o.do(wire.Post, "/ddocker/containers/diary/backup?every=24h&now=1", "")
+		comeBack := o.lose()
+		offer := apitest.Read[struct{ Copy uint64 }](o.World, o.do(wire.Get, "/ddocker/containers/diary/revive", ""))
+		o.do(wire.Post, fmt.Sprint("/ddocker/containers/diary/revive?copy=", offer.Copy), "")
+		comeBack()
+		o.do(wire.Del, "/containers/diary-on-n2", "")
+		o.Settle()
+		o.do(wire.Post, "/volumes/prune?filters="+url.QueryEscape(`{"all":["true"]}`), "")
+		o.wantFiles("pages-on-n2")
+	})
+}

@@ -575,3 +575,20 @@ func TestTheOwnerHearsOfTheVolumeThatAnAdministratorRemovesWithAnOldContainer(t 
 		s.h.Want(http.StatusOK, "volume rows-on-n2 on n2 was removed by alice", wire.Get, protocol.PathNotices, "")
 	})
 }
+
+func TestTheNameOfAnAbsentContainerNeverMeansTheStartOfAnotherID(t *testing.T) {
+	withShop(t, "", func(s *shop) {
+		s.RunAs("carol", "bystander", apitest.BodyOn("n1"))
+		id := s.Placement("bystander").Container
+		name := id[:2]
+		s.do(wire.Post, "/containers/db/rename?name=old", "") // the ID may begin with db
+		s.do(wire.Post, "/containers/old/rename?name="+name, "")
+		s.far.FailAndSettle()
+		s.Propose(ledger.Command{Remove: &ledger.Remove{Node: s.far.ID, Force: true}})
+		s.h.Want(http.StatusOK, `"Status":"lost"`, wire.Get, "/containers/"+name+"/json", "")
+		s.h.Want(http.StatusNotFound, "it was on host n2", wire.Post, "/containers/"+name+"/kill", "")
+		s.do(wire.Del, "/containers/"+name+"?force=1", "")
+		s.do(wire.Del, "/containers/"+name+"?force=1&v=1", "") // what the service's next create advises
+		s.h.Want(http.StatusOK, `"Running":true`, wire.Get, "/containers/"+id[:5]+"/json", "")
+	})
+}

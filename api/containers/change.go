@@ -62,7 +62,7 @@ func (a *Containers) start(w http.ResponseWriter, c *fleet.Call) error {
 			return err
 		}
 	}
-	if err := cmp.Or(checkOldID(c.Ref, c.Container), a.checkLostVolumes(t.Placement), a.checkAddress(c.Context(), t.Placement)); err != nil {
+	if err := cmp.Or(a.checkOldID(c.Ref, c.Container), a.checkLostVolumes(t.Placement), a.checkAddress(c.Context(), t.Placement)); err != nil {
 		return err
 	}
 	c = c.WithBody(nil)

@@ -48,8 +48,8 @@ func (a *Containers) warnOfAliases(h http.Header, t ledger.Record) {
 
 // checkOldID refuses to start a displaced container by its ID while its successor exists. A script that has kept the ID means
 // that one, and would make both run.
-func checkOldID(ref string, t ledger.Record) error {
-	next := t.Past.Successor
+func (a *Containers) checkOldID(ref string, t ledger.Record) error {
+	next := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(t.Past.Successor) })
 	if next == nil || ref == t.Name || !strings.HasPrefix(t.Past.Container, ref) {
 		return nil
 	}

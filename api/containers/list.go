@@ -201,7 +201,7 @@ func (h *Holdings) format(l *ledger.Ledger, s *status.Status) protocol.Container
 	x := protocol.ContainerExtra{
 		Type: request.TypeWords(p.Place(), p.Request.GPUs), Size: new(request.CountGranted(p.Place())), Owner: p.Owner, Account: p.Account,
 		Ports: request.PortWords(&p.Grant), GPUs: gpus.GrantedGPUs(p.Grant.GPUs, h.index, h.busy), Waits: h.positions[p.ID], Spare: p.Spare,
-		Old: s.Is(ledger.Old), MovesTo: s.MovesTo, Why: s.StartFailure(), Failure: s.Failure(), Backup: status.DescribeBackup(l, p),
+		Old: s.Has(protocol.ConditionOld), MovesTo: s.MovesTo, Why: s.StartFailure(), Failure: s.Failure(), Backup: status.DescribeBackup(l, p),
 	}
 	if x.Why != "" && l.Settings().Visibility == "own" {
 		x.Why = fleet.Nameless(x.Why)

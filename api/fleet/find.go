@@ -83,6 +83,9 @@ func (a *Fleet) searchHosts(ctx context.Context, ref string, refusal *ledger.Ref
 		}
 		if one.Err == nil && json.Unmarshal(one.Body, &found) == nil && found.ID != "" {
 			t := ledger.Target{Node: one.ID, Container: found.ID, Name: strings.TrimPrefix(found.Name, "/")}
+			if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsMistaken(ref, t) }) {
+				continue
+			}
 			if a.Record(t).Past.Name == ref {
 				continue // its host has not renamed it yet
 			}

@@ -155,6 +155,7 @@ func (a *Objects) listUnusedVolumes(c *fleet.Call, s *fleet.PruneScope) (unused 
 			case uses[one.ID].volumes[v.Name], labs[v.Name], a.isNeededElsewhere(f.Object, s):
 			case isUnsure && a.Who(c).Admin(), a.checkLostUsers(ledger.Volume, f) != nil:
 			case slices.Contains(old[one.ID], v.Name), a.hidden(ledger.Volume, v.Name, one.ID):
+			case ledger.IsNameWithHost(v.Name, one.Name): // an old volume that its host has renamed has no other mark
 			default:
 				if f.Object == nil {
 					owner = uses[one.ID].heirs[v.Name]

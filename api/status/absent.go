@@ -74,6 +74,8 @@ func (e *explainer) unreachable(c protocol.Condition) string {
 		says = "It is not running, and is unreachable"
 	case p.StopOwed:
 		says = "It is stopped when its host is back. Until then it may still be running"
+	case e.StoppedByUser:
+		says = "It was stopped, and is unreachable"
 	}
 	says += ", because " + c.Text + ` (see "ddocker nodes").`
 	for _, clause := range []string{e.view.AdviseRestore(e.ledger, e.Record), e.view.AdviseGiveUp(e.ledger, e.Target)} {

@@ -108,7 +108,7 @@ func (e *explainer) noHost(protocol.Condition) string {
 }
 
 func checkOld(s *Status, _ *ledger.Ledger) protocol.Condition {
-	if !s.Is(ledger.Old) {
+	if !s.Is(ledger.Old) && !s.Placement.Displaced { // the latter also holds while it is lost
 		return protocol.Condition{}
 	}
 	return protocol.Condition{Code: protocol.ConditionOld, Text: "given up or replaced, keeps its files"}
@@ -139,6 +139,10 @@ func (e *explainer) forbidden(protocol.Condition) string {
 	if !e.Manages {
 		return ""
 	}
+	const killed = "If a restart policy starts such a container, the host kills it (exit code 137)."
+	if why := e.ledger.WhyForbidden(e.Placement); why != "" {
+		return fmt.Sprintf(`Host %s refuses its next start, and it cannot be moved or restored, because %s: an admin can change that setting. %s`, e.Host, why, killed)
+	}
 	return fmt.Sprintf(`It has a privilege, mount, network or volume that its owner may not use, so host %s refuses its next start: `+
-		`"ddocker start %s" names the cause. If a restart policy starts such a container, the host kills it (exit code 137).`, e.Host, e.Name)
+		`"ddocker start %s" names the cause. %s`, e.Host, e.Name, killed)
 }

@@ -79,6 +79,9 @@ func explainBlocker(p *ledger.Placement, is ledger.Protection, standby string) (
 	case ledger.FailoverBlockerForbidden:
 		return unprotected, is.Detail
 	case ledger.FailoverBlockerTooOften:
+		if p.LastFailover().Why != "" {
+			return unprotected, fmt.Sprintf("its last attempt has failed, and it gets only %d within a day (failover resumes at %s)", ledger.MaxFailovers, FormatTime(is.Until))
+		}
 		return unprotected, fmt.Sprintf("it has failed over or was restarted %d times within a day, and may be what crashes the machines (failover resumes at %s)", ledger.MaxFailovers, FormatTime(is.Until))
 	case ledger.FailoverBlockerFailed:
 		return unprotected, "no standby host has a copy of it: " + is.Detail

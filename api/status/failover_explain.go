@@ -89,8 +89,8 @@ func (e *explainer) lastFailover(last *protocol.FailedOver) string {
 		says += fmt.Sprintf(" A newer, inconsistent backup was kept: read it with %s.", advice.ReadBackup(ref))
 	}
 	for _, old := range e.ledger.Records(ledger.Stranded | ledger.Replaced) {
-		switch next := old.Past.Successor; {
-		case next == nil, next.ID != e.Key(), old.Host != last.From:
+		switch {
+		case old.Past.Successor != e.Key(), old.Host != last.From:
 		case old.Is(ledger.Stranded):
 			return says + " The old container stays on " + old.Host + ", and is stopped when that host is back."
 		case old.Placement != nil && old.Owner() == e.Owner():

@@ -190,9 +190,11 @@ func markMoves(l *ledger.Ledger, hosts []protocol.HostReason, takes func(node st
 
 // explainLastMove returns a sentence about the latest move of a job, which may have happened unasked, or "".
 func explainLastMove(l *ledger.Ledger, p *ledger.Placement) string {
-	was := p.Migrated
+	was, failover := p.Migrated, status.LastFailover(p)
 	switch {
 	case was == nil || was.From == was.To || p.Job == nil || !l.KeepsTransfers():
+		return ""
+	case was.Why == "" && failover != nil && failover.From == was.From: // that has left its files behind
 		return ""
 	case was.Why == "":
 		return fmt.Sprintf(" It has moved from host %s to host %s with its files.", was.From, was.To)

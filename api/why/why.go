@@ -115,7 +115,7 @@ func (a *Explainer) explainStopped(l *ledger.Ledger, s *status.Status, now time.
 	switch {
 	case s.Has(protocol.ConditionStartFailed):
 		return ""
-	case s.Is(ledger.Old):
+	case s.Is(ledger.Old), s.Has(protocol.ConditionForbidden):
 		return where + "."
 	case !l.CouldHold(p.Node, reservationOf(p)), h.Unschedulable == "" && !l.CouldWake(p):
 		return where + ", which could not take it even if it were empty."

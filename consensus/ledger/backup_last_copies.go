@@ -32,7 +32,7 @@ func (l *Ledger) LastCopies() (list []Record) {
 // LastCopiesNamed returns those of [Ledger.LastCopies] that have the name or the ID.
 func (l *Ledger) LastCopiesNamed(ref string) (list []Record) {
 	for lost := range l.newestLost() {
-		if lost.isNamed(ref) && len(lost.Placement.Backup.Recorded()) > 0 {
+		if l.means(ref, lost) && len(lost.Placement.Backup.Recorded()) > 0 {
 			list = append(list, lost.Record())
 		}
 	}

@@ -14,6 +14,12 @@ func NameWithHost[Name ~string](name Name, host string) Name {
 	return name + "-on-" + Name(unfitName.ReplaceAllString(host, "-"))
 }
 
+// IsNameWithHost reports whether a name is a result of [NameWithHost] for the host, which may have got a number.
+func IsNameWithHost(name, host string) bool {
+	suffix := NameWithHost("", host)
+	return strings.HasSuffix(name, suffix) || strings.HasSuffix(strings.TrimRight(name, "0123456789"), suffix+"-")
+}
+
 // Called returns what the volume's owner calls it, unless another of the owner's has that name.
 func (o *Object) Called() VolumeName { return o.wantedName(volumeSuffix(o.Owner)) }
 

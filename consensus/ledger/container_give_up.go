@@ -145,7 +145,7 @@ func (l *Ledger) Predecessors(yield func(r Record, service string) bool) {
 		} else if lost, refusal := l.Find(d.Container, Lost); refusal == nil {
 			owner = lost.Owner()
 		}
-		if owner != "" && !yield(l.recordOfDisplaced(d, Predecessor, owner), d.Service) { // without an owner it was removed
+		if owner != "" && !yield(d.record(Predecessor, owner), d.Service) { // without an owner it was removed
 			return
 		}
 	}

@@ -70,8 +70,8 @@ type Past struct {
 	// Name and Container are the name and the ID that it had then, and Volumes those that it still mounts.
 	Name, Container string
 	Volumes         []string
-	// Successor has taken its place, with a backup from the time Copied. Both may be zero.
-	Successor *Placement
+	// Successor is the ID of the placement that has taken its place, with a backup from the time Copied. Both may be zero.
+	Successor string
 	Copied    time.Time
 	// End is set if the container had already ended when it failed over.
 	End *End
@@ -105,7 +105,7 @@ func (l *Ledger) Record(t Target) Record {
 		r.Lifecycle = Replaced
 	}
 	if d := l.DisplacedEntry(t); d != nil {
-		r.Lifecycle, r.Since, r.Past = Replaced, d.Retired, l.pastOf(d)
+		r.Lifecycle, r.Since, r.Past = Replaced, d.Retired, d.past()
 		if d.GivenUp {
 			r.Lifecycle = GivenUp
 		}
@@ -113,17 +113,17 @@ func (l *Ledger) Record(t Target) Record {
 	return r
 }
 
-func (l *Ledger) pastOf(d *Displaced) Past {
+func (d *Displaced) past() Past {
 	return Past{
 		Name: d.Name, Container: d.Container, Volumes: d.Volumes,
-		Successor: l.placements[d.Placement], Copied: d.Copied, End: d.End, AwaitsHeir: d.Service != "",
+		Successor: d.Placement, Copied: d.Copied, End: d.End, AwaitsHeir: d.Service != "",
 	}
 }
 
-// recordOfDisplaced returns the record of a displaced container under its former name.
-func (l *Ledger) recordOfDisplaced(d *Displaced, as Lifecycle, owner string) Record {
+// record returns the record of a displaced container under its former name.
+func (d *Displaced) record(as Lifecycle, owner string) Record {
 	t := Target{Container: d.Container, Name: d.Name, GivenTo: owner}
-	return Record{Target: t, Lifecycle: as, Host: d.Host, Since: d.Retired, Past: l.pastOf(d)}
+	return Record{Target: t, Lifecycle: as, Host: d.Host, Since: d.Retired, Past: d.past()}
 }
 
 func (p *LostEntry) lifecycle() Lifecycle {
@@ -156,7 +156,7 @@ func (l *Ledger) Records(among Lifecycle) (list []Record) {
 	for i := range l.displaced {
 		d := &l.displaced[i]
 		if d.Retired.IsZero() && Stranded.Is(among) {
-			list = append(list, l.recordOfDisplaced(d, Stranded, l.given[d.Container]))
+			list = append(list, d.record(Stranded, l.given[d.Container]))
 		}
 		if d.Retired.IsZero() || !Old.Is(among) {
 			continue
@@ -188,24 +188,50 @@ func (l *Ledger) findRetired(d *Displaced) Record {
 func (l *Ledger) Find(ref string, among Lifecycle) (Record, *Refusal) {
 	refusal := NoSuchContainer(ref)
 	if Present.Is(among) {
-		var t Target
-		if t, refusal = l.resolveListed(ref); refusal == nil {
-			return l.Record(t), nil
-		}
-		if refusal.Code != Unknown {
-			return Record{}, refusal
+		t, unresolved := l.resolveListed(ref)
+		switch {
+		case unresolved == nil:
+			if !l.IsMistaken(ref, t) {
+				return l.Record(t), nil
+			}
+		case unresolved.Code != Unknown:
+			return Record{}, unresolved
+		default:
+			refusal = unresolved
 		}
 	}
 	for lost := range l.newestLost() {
-		if lost.lifecycle().Is(among) && lost.isNamed(ref) {
+		if lost.lifecycle().Is(among) && l.means(ref, lost) {
 			return lost.Record(), nil
 		}
 	}
 	if d := l.DisplacedAs(ref); d != nil && d.Retired.IsZero() && Stranded.Is(among) {
-		return l.recordOfDisplaced(d, Stranded, l.given[ref]), nil
+		return d.record(Stranded, l.given[ref]), nil
 	}
 	return Record{}, refusal
 }
+
+// IsMistaken reports whether a container was found by chance: its ID begins with a name such as "db", which belongs to a
+// container that no host shows. Advice about that container uses its name, and must not hit another.
+func (l *Ledger) IsMistaken(ref string, found Target) bool {
+	if found.Name == ref || len(ref) >= shortLength || strings.Trim(ref, "0123456789abcdef") != "" {
+		return false
+	}
+	for lost := range l.newestLost() {
+		if lost.Placement.Name == ref && (!lost.Quiet || l.keepsCopy(lost)) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(l.displaced, func(d Displaced) bool { return d.Name == ref })
+}
+
+// means reports whether a name or ID selects a lost or removed container.
+func (l *Ledger) means(ref string, lost *LostEntry) bool {
+	return lost.isNamed(ref) && !l.IsMistaken(ref, TargetOf(&lost.Placement))
+}
+
+// shortLength is that of the IDs in lists. So many digits are no chance.
+const shortLength = 12
 
 // Has reports whether [Ledger.Find] finds a container.
 func (l *Ledger) Has(ref string, among Lifecycle) bool {

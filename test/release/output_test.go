@@ -25,7 +25,7 @@ func readViews(t *testing.T, h *lab.Host, client string) string {
 	t.Setenv("DDOCKER_BIN", client)
 	var all strings.Builder
 	for _, line := range []string{
-		"ps", "ps -a", "ps -a --format json", "queue", "jobs -a", "jobs fit", "backup", "volume ls", "notices",
+		"ps", "ps -a", "ps -a --format json", "queue", "jobs", "jobs fit", "backup", "volume ls", "notices",
 		"why web", "why crashed", "why queued", "why fit", "why plot", "why nothing",
 		"inspect web", "inspect crashed", "inspect queued", "inspect nothing", "volume inspect pages", "logs fit", "port web",
 	} {

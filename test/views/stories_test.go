@@ -220,6 +220,15 @@ func TestGivenUp(t *testing.T) {
 	})
 }
 
+func TestStoppedBeforeItsHostDies(t *testing.T) {
+	record(t, func(r *recorder) {
+		r.run(owner, "web", onN2, "")
+		r.do(owner, "POST /containers/web/stop", "")
+		r.unplug()
+		r.step("it had no resources to give back")
+	})
+}
+
 func TestRestoredFromItsBackup(t *testing.T) {
 	record(t, func(r *recorder) {
 		r.run(owner, "web", onN2, gpu+volume)
@@ -289,6 +298,10 @@ func TestFailover(t *testing.T) {
 		r.plugIn()
 		time.Sleep(10 * time.Minute)
 		r.step("the host is back")
+		r.n1.Twin.SwapDisk(nil)
+		r.step("the new container is lost")
+		r.n2.Twin.SwapDisk(nil)
+		r.step("the old one, too")
 	})
 }
 

@@ -49,7 +49,7 @@ func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 		} else if !isStopped {
 			text = say("host %s is back with the old %s, which a newer container has replaced. The old one is named %s", old.Host, past.Name, old.Name)
 		}
-		if p := past.Successor; p != nil && r.Sees(p.Owner) {
+		if p := l.Placement(past.Successor); p != nil && r.Sees(p.Owner) {
 			origin, last := say("was restored from a backup, and is missing what was written after that backup"), status.LastFailover(p)
 			hasFailedOver := last != nil && last.From == old.Host
 			if hasFailedOver && last.Backup.IsZero() {
@@ -62,7 +62,7 @@ func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 		}
 		if past.AwaitsHeir {
 			text = text.then(". Its compose service has no new container yet: before you remove anything, run %s, which takes its volumes over", advice.Command("docker compose up -d"))
-		} else if old.Is(ledger.GivenUp) || !past.Copied.IsZero() && past.Successor == nil { // compose may have recreated its successor
+		} else if old.Is(ledger.GivenUp) || !past.Copied.IsZero() && l.Placement(past.Successor) == nil { // compose may have recreated its successor
 			text = text.then(". It was given up or replaced, so its files may exist nowhere else")
 		}
 		text = text.then(". Nothing was overwritten. Get files from the old container with %s, and when you no longer need it: %s",
