@@ -1,7 +1,7 @@
 # make demo      a cluster of three hosts on this machine, to play with
 # make quick     after each edit: the tests of the changed packages, and fifteen of whole clusters
 # make test-packages  all tests that need neither root nor an engine
-# make test      every package's tests but the slow ones of whole clusters, and the main job on real engines; installs what it needs
+# make test      the tests of all packages but the SLOW ones, and the main job on real engines; installs what it needs
 # make check     formatting, vet, staticcheck, the house rules
 # make test-all  every suite of SUITES that has not passed on this tree yet; docs/dev/testing.md describes them
 # make bench     all measurements, with the flags in BENCH
@@ -38,8 +38,8 @@ SCHEDULES := ^TestSimulation
 # The slowest tests outside agent, which let much time pass or have much data. The race detector makes them five times
 # slower, and the other tests run the same code.
 LONG    := HoldsNoMoreAfterAnHour|EightReceiversAtOnce|WhatAThousandHostsCost|ALargeNumberOfLayers|TwinAndRealEngine
-# Tests that play every route of the API in every state.
-ROUTES  := ^TestNoRoute
+# The packages of test-slow: whole clusters in virtual time, every route in every state, and the tests of our tools for testing.
+SLOW    := $(addprefix ddocker/,agent api machine/engine/enginetest test/bench test/house test/lab test/mutants test/sim test/soak)
 # Tests that measure time. They run alone.
 TIMED   := ^TestTimedScripts$$
 # The main job: what a cluster's users do all day.
@@ -51,11 +51,11 @@ SERIAL  := ddocker $(addprefix ddocker/,sched settings api/notices/notice node/q
 # The build tags of the suites that have a target of their own.
 TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training services jupyterhub moves shares
 # What .ci/run runs: one lane mostly computes, and the other one mostly waits for engines. What computes is nice.
-CI_SUITES := test-timed -- test test-clusters check sim test-race-short -- test-release test-lab test-web
+CI_SUITES := test-timed -- test test-slow check sim test-race-short -- test-release test-lab test-web
 # What "make test-all" adds mostly waits, so it runs in three lanes.
 # All that use bin/ddocker share one, because test-systemd builds it anew.
 # test-vm runs alone: a guest without a core to itself misses the agent's deadlines.
-SUITES    := test test-clusters check test-timed sim test-release test-web test-race test-lab-race test-bench test-vm \
+SUITES    := test test-slow check test-timed sim test-release test-web test-race test-lab-race test-bench test-vm \
   -- test-metrics test-doctor test-editors test-training test-services test-sshd test-systemd \
   -- test-faults test-first-day test-first-release test-engines test-shares test-wine test-jupyterhub \
   -- test-docker test-moves mutants
@@ -110,22 +110,20 @@ test-packages:
 
 # with-engine.sh gives the tests of single packages a real engine. With CI set, a test without its
 # engine fails instead of being skipped.
-test test-clusters test-race test-race-short test-lab test-lab-race test-timed: export CI := 1
-test: override DDOCKER_ENGINES := installed
+test test-slow test-race test-race-short test-lab test-lab-race test-timed: export CI := 1
+test test-slow: override DDOCKER_ENGINES := installed
 # The main job mostly waits, so it runs beside the packages, which are nice. The program is compiled first, or both
 # would compile it. The pipe between them carries nothing: unlike &, it passes Ctrl-C to both and fails if either fails.
+test: FAST = $$(go list ./... | grep -vxFf <(printf '%s\n' $(SLOW) $(LABS)))
 test: tools
 	nice -n 5 go build -o /dev/null .
-	@{ { $(GOTEST) -count=1 -run '$(MAIN)' ./test/e2e && \
-	  nice -n 5 $(LESS_GC) $(GOTEST) -count=1 -cpu 1 -short -skip '$(SCHEDULES)' ./agent; } >&3 3>&- | \
-	  test/lab/with-engine.sh nice -n 5 $(LESS_GC) $(GOTEST) -count=1 -cpu 1 -skip '$(ROUTES)' \
-	    $$(go list ./... | grep -vxE 'ddocker/(agent|test/e2e|test/docker)') 3>&-; \
-	} 3>&1 | $(call progress,$(call except,ddocker/test/docker))
+	@{ $(GOTEST) -count=1 -run '$(MAIN)' ./test/e2e >&3 3>&- | \
+	  test/lab/with-engine.sh nice -n 5 $(LESS_GC) $(GOTEST) -count=1 -cpu 1 -p $$(($$(nproc) + 2)) $(FAST) 3>&-; \
+	} 3>&1 | $(call progress,./test/e2e $(FAST))
 
-# The whole clusters in virtual time of which "make test" runs only a few.
-test-clusters:
-	@nice -n 5 $(LESS_GC) $(call gotest,-count=1 -cpu 1 -skip '$(STEPS)|$(SCHEDULES)',./agent)
-	@nice -n 5 $(LESS_GC) $(call gotest,-count=1 -cpu 1 -run '$(ROUTES)',./api)
+# sim and check run the tests that this skips.
+test-slow: tools
+	@test/lab/with-engine.sh nice -n 5 $(LESS_GC) $(call gotest,-count=1 -cpu 1 -skip '$(STEPS)|$(SCHEDULES)|^TestHouse',$(SLOW))
 
 test-all:
 	@test/suites.sh --resume $(SUITES)
