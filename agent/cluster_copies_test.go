@@ -77,7 +77,9 @@ func (s *saved) stagesOn(h *member) []string {
 }
 
 func TestAFailoverFromTheConsistentCopyNamesTheNewerOne(t *testing.T) {
-	withProtected(t, map[string]string{protocol.LabelFailover: "30s", protocol.LabelBackup: "1h"}, []string{"data:/data"}, func(s *saved) {
+	// A paused pass may fit between two writes, and then the copy is consistent.
+	labels := map[string]string{protocol.LabelFailover: "30s", protocol.LabelBackup: "1h", protocol.LabelBackupPause: "false"}
+	withProtected(t, labels, []string{"data:/data"}, func(s *saved) {
 		old := s.entry.placement("nb").Container
 		s.write(s.far, old, "first")
 		s.copyNow()
