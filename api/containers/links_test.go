@@ -46,3 +46,10 @@ func TestALinkIsRemovedByItsNames(t *testing.T) {
 		}
 	})
 }
+
+func TestAnUnknownLinkIsRefusedInTheEnginesWords(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		w.Hosts[0].Create("web", apitest.Busybox)
+		w.Hosts[0].Want(http.StatusNotFound, `"No such container: web/db"`, wire.Del, "/containers/web/db?link=1", "")
+	})
+}

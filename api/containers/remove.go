@@ -18,6 +18,9 @@ import (
 // findToRemove is the [fleet.Route.Find] of a removal. With "v", a name that no listed container has may be a predecessor's.
 func (a *Containers) findToRemove(c *fleet.Call) (ledger.Record, error) {
 	found, err := a.FindListed(c)
+	if _, _, isLink := linkNamed(c); isLink && wire.IsUnknown(err) { // the part before the slash is no host
+		return found, ledger.NoSuchContainer(c.Ref)
+	}
 	if !wire.IsUnknown(err) || !wire.ParseBool(c.URL.Query().Get("v")) {
 		return found, err
 	}

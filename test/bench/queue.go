@@ -9,20 +9,18 @@ import (
 	"ddocker/sched"
 )
 
-const (
-	queueHosts   = 50
-	queueWaiting = 500
-)
+const queueHosts = 50
 
 // queue measures what the leader does each second while many containers wait for GPUs, and how long users
 // wait for an answer about them.
 func (b *bench) queue(ctx context.Context) error {
-	f, err := newFleet(ctx, queueHosts, gpusPerHost)
+	hosts, queued := b.size(queueHosts, 10), b.size(500, 50)
+	f, err := newFleet(ctx, hosts, gpusPerHost)
 	if err != nil {
 		return err
 	}
 	defer f.stop()
-	if err := f.enqueue(ctx, queueWaiting); err != nil {
+	if err := f.enqueue(ctx, queued); err != nil {
 		return err
 	}
 	var next, queue, why, ps sample
@@ -32,11 +30,11 @@ func (b *bench) queue(ctx context.Context) error {
 			l.Next(began, func(*ledger.Placement, string) bool { return true })
 			next.add(time.Since(began))
 		})
-		if err := f.list(&queue, "/ddocker/queue", `"Wants":`, queueWaiting); err != nil {
+		if err := f.list(&queue, "/ddocker/queue", `"Wants":`, queued); err != nil {
 			return err
 		}
 		// That container is not on the asked host, which has no node here.
-		if err := f.list(&why, "/ddocker/why/waits-402", `"Lacks":`, queueHosts); err != nil {
+		if err := f.list(&why, fmt.Sprint("/ddocker/why/waits-", queued*4/5+2), `"Lacks":`, hosts); err != nil {
 			return err
 		}
 		if err := f.ps(&ps); err != nil {
@@ -46,7 +44,7 @@ func (b *bench) queue(ctx context.Context) error {
 			next, queue, why, ps = sample{}, sample{}, sample{}, sample{}
 		}
 	}
-	of := fmt.Sprintf("%d queued containers, %d hosts", queueWaiting, queueHosts)
+	of := fmt.Sprintf("%d queued containers, %d hosts", queued, hosts)
 	b.report("order and estimates, "+of, next.median(), "%.2f ms", next.String())
 	b.report("  ddocker queue", queue.median(), "%.2f ms", queue.String())
 	b.ratio("ddocker why ÷ docker ps -a, "+of, why, ps, 1.5)
