@@ -69,11 +69,9 @@ func (l *Ledger) DisplacedAs(container string) *Displaced {
 	return nil
 }
 
-// IsDisplaced reports whether the container with this full ID is one that a successor has replaced, with or without a
-// placement of its own.
+// IsDisplaced reports whether the container with this full ID was replaced or given up, with or without a placement of its own.
 func (l *Ledger) IsDisplaced(container string) bool {
-	p := l.PlacementOf(container)
-	return p != nil && p.Displaced || l.DisplacedAs(container) != nil
+	return l.Record(Target{Container: container, Placement: l.PlacementOf(container)}).Is(Old)
 }
 
 // DisplacedIDs returns the containers for which IsDisplaced is true. Some may have been removed.
