@@ -79,7 +79,7 @@ func tellDispatched(l *ledger.Ledger, p *ledger.Placement) []Notice {
 	return tellOwner(p, protocol.NoticeDispatched, p.Woke, say("%s has started on %s after %s in the queue", p.Name, l.Node(p.Node).Name, waited))
 }
 
-// tellPreempting tells of a stop that is to come. One that comes without notice is told when it is over.
+// tellPreempting warns of a coming stop. A stop without a warning gets its notice when it is over.
 func tellPreempting(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) []Notice {
 	if !p.IsNoticed() || l.WaiterOf(p) == nil || l.Together(p)[0] != p {
 		return nil
