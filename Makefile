@@ -38,8 +38,10 @@ SCHEDULES := ^TestSimulation
 # The slowest tests outside agent, which let much time pass or have much data. The race detector makes them five times
 # slower, and the other tests run the same code.
 LONG    := HoldsNoMoreAfterAnHour|EightReceiversAtOnce|WhatAThousandHostsCost|ALargeNumberOfLayers|TwinAndRealEngine
-# The packages of test-slow: whole clusters in virtual time, every route in every state, and the tests of our tools for testing.
-SLOW    := $(addprefix ddocker/,agent api machine/engine/enginetest test/bench test/house test/lab test/mutants test/sim test/soak)
+# The packages of test-slow: whole clusters and random histories in virtual time, large copies, and our tools for testing.
+# A package with tests both inside and outside it is slow, too: Go compiles all that lies between it and apitest once more.
+SLOW    := $(addprefix ddocker/,agent api api/admission api/images consensus machine/image node/gpus \
+  machine/engine/enginetest test/bench test/house test/lab test/mutants test/sim test/soak)
 # Tests that measure time. They run alone.
 TIMED   := ^TestTimedScripts$$
 # The main job: what a cluster's users do all day.

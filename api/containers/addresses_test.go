@@ -29,3 +29,14 @@ func sameJSON(t *testing.T, got []byte, want string) bool {
 	}
 	return reflect.DeepEqual(a, b)
 }
+
+func TestLabelsGetTheHostOnce(t *testing.T) {
+	for labels, want := range map[string]string{
+		``: `{"ddocker.node":"h1"}`, `null`: `{"ddocker.node":"h1"}`, `{}`: `{"ddocker.node":"h1"}`,
+		`{"ddocker.node":"h9","a":"b"}`: `{"a":"b","ddocker.node":"h1"}`,
+	} {
+		if got := string(withHostLabel([]byte(labels), "h1")); got != want {
+			t.Errorf("%s becomes %s", labels, got)
+		}
+	}
+}

@@ -324,7 +324,7 @@ func CompleteRow(r []byte, on fleet.Host, known *Holdings, held map[string]*sche
 	if image != nil {
 		out.Add([]byte(`"Image":`), image)
 	}
-	out.Add([]byte(`"Labels":`), WithHostLabel(withAccountLabel(labels, x.Account), on.Name))
+	out.Add([]byte(`"Labels":`), withHostLabel(withAccountLabel(labels, x.Account), on.Name))
 	out.Add([]byte(`"Ddocker":`), wire.Raw(x))
 	out.WriteByte('}')
 	if done.Data = out.Bytes(); p != nil && len(p.Endpoints) > 0 {
@@ -333,8 +333,8 @@ func CompleteRow(r []byte, on fleet.Host, known *Holdings, held map[string]*sche
 	return done
 }
 
-// WithHostLabel returns the labels, a JSON object, with the label that names the host.
-func WithHostLabel(labels []byte, on string) []byte {
+// withHostLabel returns the labels, a JSON object, with the label that names the host.
+func withHostLabel(labels []byte, on string) []byte {
 	const name = `"` + protocol.LabelNode + `"`
 	var out wire.Joined
 	out.WriteByte('{')

@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"testing"
 
-	"ddocker/api/containers"
 	"ddocker/api/wire"
 )
 
@@ -64,15 +63,4 @@ func FuzzMembersAreThoseOfTheDecoder(f *testing.F) {
 			}
 		}
 	})
-}
-
-func TestLabelsGetTheHostOnce(t *testing.T) {
-	for labels, want := range map[string]string{
-		``: `{"ddocker.node":"h1"}`, `null`: `{"ddocker.node":"h1"}`, `{}`: `{"ddocker.node":"h1"}`,
-		`{"ddocker.node":"h9","a":"b"}`: `{"a":"b","ddocker.node":"h1"}`,
-	} {
-		if got := string(containers.WithHostLabel([]byte(labels), "h1")); got != want {
-			t.Errorf("%s becomes %s", labels, got)
-		}
-	}
 }

@@ -9,14 +9,15 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// commandGuess is what users of Slurm, kubectl or docker type, and how that is done here.
-type commandGuess struct {
-	typed  string // commands without the program's name, separated by commas
-	advice string
+// CommandGuess is what users of Slurm, kubectl or docker type, and how that is done here.
+type CommandGuess struct {
+	Typed  string // commands without the program's name, separated by commas
+	Advice string
 }
 
-func commandGuesses() []commandGuess {
-	return []commandGuess{
+// CommandGuesses returns the commands of other tools that get advice.
+func CommandGuesses() []CommandGuess {
+	return []CommandGuess{
 		{"sbatch,qsub,bsub,batch,sweep,launch,apply", `To queue a job or a sweep, use "ddocker submit IMAGE COMMAND".`},
 		{"srun,salloc", `For an interactive session, use "ddocker run -it --gpus 1 --wait IMAGE". For a batch job, use "ddocker submit IMAGE COMMAND".`},
 		{"squeue,qstat,bjobs", `"ddocker queue" lists what is queued, "ddocker ps" what is running, and "ddocker jobs" the submitted jobs.`},
@@ -62,9 +63,9 @@ func synonyms() [][]string {
 func UnknownCommand(c *cobra.Command, typed string) string {
 	text := "unknown command: " + c.CommandPath() + " " + typed
 	path := strings.TrimSpace(CommandWords(c) + " " + typed)
-	for _, guess := range commandGuesses() {
-		if slices.Contains(strings.Split(guess.typed, ","), path) {
-			return text + "\n" + guess.advice
+	for _, guess := range CommandGuesses() {
+		if slices.Contains(strings.Split(guess.Typed, ","), path) {
+			return text + "\n" + guess.Advice
 		}
 	}
 	if meant := meantCommands(c, typed); len(meant) > 0 {
@@ -93,16 +94,17 @@ func meantCommands(c *cobra.Command, typed string) (meant []string) {
 	return nearest(typed, names)
 }
 
-// flagGuess is a flag of another tool, and how its purpose is served here.
-type flagGuess struct {
-	typed  string // separated by spaces
-	beside string // the advice is for commands that have this flag
-	advice string
+// FlagGuess is a flag of another tool, and how its purpose is served here.
+type FlagGuess struct {
+	Typed  string // separated by spaces
+	Beside string // the advice is for commands that have this flag
+	Advice string
 }
 
-func flagGuesses() []flagGuess {
+// FlagGuesses returns the flags of other tools that get advice.
+func FlagGuesses() []FlagGuess {
 	const starts = "entrypoint" // the commands that start containers
-	return []flagGuess{
+	return []FlagGuess{
 		{"--gpu --gres -G --gpus-per-node --gpus-per-task --num-gpus --constraint -C", "gpus", "Ask for GPUs with --gpus 2, or for a model with --gpus 2:A100."},
 		{"--mem --mem-per-cpu --mem-per-gpu --ram", "memory", "Ask for memory with --memory 16g."},
 		{"--cpu --cores --cpus-per-task --cpus-per-gpu --num-cpus", "cpus", "Ask for CPU cores with --cpus 4."},
@@ -138,9 +140,9 @@ func adviseFlag(c *cobra.Command, unknown *pflag.NotExistError) string {
 	name, _, _ := strings.Cut(cmp.Or(unknown.GetSpecifiedShortnames(), unknown.GetSpecifiedName()), "=")
 	spellings := []string{"--" + name, "-" + unknown.GetSpecifiedName()}
 	for _, typed := range spellings {
-		for _, guess := range flagGuesses() {
-			if c.Flags().Lookup(guess.beside) != nil && slices.Contains(strings.Fields(guess.typed), typed) {
-				return guess.advice
+		for _, guess := range FlagGuesses() {
+			if c.Flags().Lookup(guess.Beside) != nil && slices.Contains(strings.Fields(guess.Typed), typed) {
+				return guess.Advice
 			}
 		}
 	}

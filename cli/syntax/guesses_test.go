@@ -13,19 +13,19 @@ import (
 func TestAdviceIsForWhatIsMissingAndNamesWhatExists(t *testing.T) {
 	root := clitest.WholeTree()
 	for _, guess := range syntax.CommandGuesses() {
-		clitest.WantRealCommands(t, root, guess.Advice())
-		for typed := range strings.SplitSeq(guess.Typed(), ",") {
+		clitest.WantRealCommands(t, root, guess.Advice)
+		for typed := range strings.SplitSeq(guess.Typed, ",") {
 			if _, rest, _ := root.Find(strings.Fields(typed)); len(rest) == 0 {
 				t.Errorf("%q is a command", typed)
 			}
 		}
 	}
 	for _, guess := range syntax.FlagGuesses() {
-		clitest.WantRealCommands(t, root, guess.Advice())
+		clitest.WantRealCommands(t, root, guess.Advice)
 		applies := false
-		syntax.Visit(root, func(c *cobra.Command) { applies = applies || c.Flag(guess.Beside()) != nil })
+		syntax.Visit(root, func(c *cobra.Command) { applies = applies || c.Flag(guess.Beside) != nil })
 		if !applies {
-			t.Errorf("no command has --%s", guess.Beside())
+			t.Errorf("no command has --%s", guess.Beside)
 		}
 	}
 }

@@ -1,8 +1,10 @@
-package syntax
+package syntax_test
 
 import (
 	"testing"
 	"time"
+
+	"ddocker/cli/syntax"
 )
 
 func TestDeadlinesAreReadAsPeopleTypeThem(t *testing.T) {
@@ -19,7 +21,7 @@ func TestDeadlinesAreReadAsPeopleTypeThem(t *testing.T) {
 		"2026-04-01 18:00": "2026-04-01T18:00:00+02:00", "2026-04-01T18:00:00Z": "2026-04-01T18:00:00Z",
 		"": "", "18": "", "25:00": "", "-2h": "", "2h1d": "", "2026-04-01": "", "soon": "", "99999999999h": "",
 	} {
-		if got, err := ParseDeadline(text, now); (err != nil) != (want == "") || err == nil && got.Format(time.RFC3339) != want {
+		if got, err := syntax.ParseDeadline(text, now); (err != nil) != (want == "") || err == nil && got.Format(time.RFC3339) != want {
 			t.Errorf("%q: got %s, %v; want %q", text, got, err, want)
 		}
 	}
