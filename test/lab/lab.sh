@@ -4,6 +4,7 @@
 #
 #   lab.sh up N            start hosts h1..hN at 10.88.0.1..N, each with an engine
 #   lab.sh image           load the small image busybox:latest into every engine
+#   lab.sh used [N]        like up and image, and give h1 to h3 a past: used.sh describes it
 #   lab.sh agents          create one cluster of all hosts: h1 founds it, the others join
 #   lab.sh agent I [FLAG…] start ddocker agent on host I, with additional flags
 #   lab.sh halt I [SIG]    send SIG (TERM) to host I's agent and wait until it has ended
@@ -24,6 +25,8 @@
 #   lab.sh restart I [SIG] end host I's engine with SIG (TERM), and start it again
 #   lab.sh poweroff I      shut host I down as systemd would: agent, engine, then its network
 #   lab.sh poweron I       start it again: network, engine, then its agent
+#   lab.sh reboot I        like poweroff and poweron, but start no agent, and lose what a
+#                          boot loses in /run/cdi
 #   lab.sh live I          let host I's containers outlive its engine (live-restore)
 #   lab.sh small I SIZE    put the data of host I's agent on a disk of SIZE (8m), in
 #                          memory; only before the agent's first start
@@ -71,6 +74,7 @@ newest=$(realpath -m "${DDOCKER_ENGINES:-$here/../../bin/engines}")
 patience=30 # seconds that an engine or an agent may take to start or to end
 
 . "$here/gpus.sh"
+. "$here/used.sh"
 
 settle() { # read the settings of a lab that is up
   if [ -e "$lab/net" ]; then net=$(<"$lab/net"); fi
@@ -267,7 +271,7 @@ agent() {
     { tail -5 "$dir/agent.log" >&2; die "the agent of h$i did not start"; }
 }
 answers_or_ended() {
-  docker -H "unix://$lab/h$1/ddocker.sock" version || { [ -s "$lab/h$1/agent.pid" ] && gone "$1" agent; }
+  [ ! -L "$lab/h$1/ddocker.sock" ] && docker -H "unix://$lab/h$1/ddocker.sock" version || { [ -s "$lab/h$1/agent.pid" ] && gone "$1" agent; }
 }
 
 agents() {
@@ -307,6 +311,12 @@ poweroff() {
   in_net switch ip link set "v$1" down
 }
 poweron() { mend "$1"; restart "$1"; agent "$1"; }
+reboot() {
+  poweroff "$1"
+  find "$lab/h$1/cdi" -type f ! -name nvidia.yaml -delete 2>/dev/null || true # the toolkit writes its own file at boot
+  mend "$1"
+  restart "$1"
+}
 
 live() {
   sed -i 's/^{"live-restore": true, /{/; s/^{/{"live-restore": true, /; s/, }$/}/' "$lab/h$1/daemon.json"
@@ -424,13 +434,16 @@ small_disk() { # small_disk I: mount the disk that DDOCKER_LAB_DISKS has for hos
   for disk in ${DDOCKER_LAB_DISKS:-}; do
     case $disk in "h$1="*) ;; *) continue ;; esac
     mkdir -p "$lab/h$1/data"
-    in_box "h$1" mount -nt tmpfs -o "size=${disk#*=}" tmpfs "$lab/h$1/data"
+    has_small_disk "$1" || in_box "h$1" mount -nt tmpfs -o "size=${disk#*=}" small-disk "$lab/h$1/data"
   done
 }
+# An engine mounts its directory on itself, so a mount point there proves nothing.
+has_small_disk() { in_box "h$1" grep -q "^small-disk $lab/h$1/data " /proc/mounts; }
 
 settle
 case "${1:-}" in
   up | agent | move | hold | cdi) [ $# -ge 2 ] || die "$1 needs a number"; "$@" ;;
+  used) "$@" ;;
   build-toolkit) build_toolkit ;;
   image | agents | clean | down) "$1" ;;
   halt) halt "$2" "${3:-TERM}" ;;
@@ -446,7 +459,7 @@ case "${1:-}" in
   deafen) deafen "$2" "$3" -I ;;
   hear) deafen "$2" "$3" -D ;;
   restart) restart "$2" "${3:-TERM}" ;;
-  live | poweroff | poweron) "$1" "$2" ;;
+  live | poweroff | poweron | reboot) "$1" "$2" ;;
   small) small "$2" "$3" ;;
   fill) fill "$2" ;;
   empty) in_box "h$2" rm -f "$lab/h$2/state/ballast" ;;
