@@ -100,6 +100,9 @@ func buildOrRejoin(ctx context.Context, cfg link.Config) (*agent, error) {
 		if err := dismantleLeft(&cfg); err != nil {
 			cfg.Logger.Warn("cannot remove the devices of multi-host networks", "err", err)
 		}
+		if _, err := handBackOffline(ctx, &cfg); err != nil {
+			cfg.Logger.Error(notHandedBack, "err", err)
+		}
 	}
 	return a, err
 }
@@ -296,6 +299,9 @@ func (p clusterPeers) Bring(ctx context.Context, id, imageID, name string) error
 
 // run runs all parts of the agent until ctx ends or one of them fails.
 func (a *agent) run(ctx context.Context) error {
+	if err := a.plainHost().Undo(); err != nil {
+		return errors.Join(err, a.Cfg.Stores.Close())
+	}
 	sockets := []net.Listener{a.Cfg.Listener}
 	if a.Cfg.Listener == nil {
 		a.gate.dir = upgradeDir
@@ -364,8 +370,7 @@ func (a *agent) run(ctx context.Context) error {
 	}
 	err = errors.Join(err, a.audit.Close(), a.endMesh())
 	if p := membership.AsDeparture(err); p != nil {
-		defer a.dropStages(context.WithoutCancel(ctx), p.Left)
-		return membership.FinishDeparture(&a.Cfg, p)
+		return a.depart(context.WithoutCancel(ctx), p)
 	}
 	if errors.Is(err, context.Canceled) {
 		return nil

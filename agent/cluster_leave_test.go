@@ -121,7 +121,7 @@ func TestAHostLeavesForGoodWithinTwoSecondsAndMayComeBack(t *testing.T) {
 				}
 				made["new"] = stay[0].mustRun(wanted{name: "new", port: "8080"}) // the port is free again
 				w.judge(made)
-				if left := slices.DeleteFunc(listFiles(leaves.data), func(name string) bool { return name == dirUsage || name == dirAdmitted }); !slices.Equal(left, []string{dirAudit, membership.FileParted}) {
+				if left := slices.DeleteFunc(listFiles(leaves.data), func(name string) bool { return name == dirUsage || name == dirAdmitted }); !slices.Equal(left, []string{dirAudit, "handback.json", membership.FileParted}) {
 					t.Errorf("these files are left: %q", left)
 				}
 				leaves.start()

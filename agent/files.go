@@ -71,8 +71,6 @@ func (m keepingMember) Leave(ctx context.Context, by string, force bool) error {
 // dropStages removes what a host that is out of its cluster has of other hosts' containers. All stays unless it has left
 // by itself, in this life of the agent.
 func (a *agent) dropStages(ctx context.Context, left bool) {
-	for a.files.FreeBallast(ctx) {
-	}
 	a.node.Volumes.SettleAfterLeaving(ctx, left)
 	last := a.lastCopies.Load()
 	stages, err := a.files.Stages()

@@ -1,15 +1,12 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"sync"
 	"time"
-
-	"github.com/spf13/cobra"
 
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
@@ -64,21 +61,6 @@ func dismantleLeft(cfg *link.Config) error {
 	}
 	devices, server := newMesh(cfg), names.New(names.Config{Logger: cfg.Logger})
 	return errors.Join(dismantle(host.Spreading{Mesh: devices, Names: server}), server.Close(), devices.Close())
-}
-
-// dismantleCommand returns the hidden command with which packages and setup clean up after a stopped agent. An agent
-// that starts again recreates everything.
-func dismantleCommand() *cobra.Command {
-	var cfg link.Config
-	c := &cobra.Command{
-		Use: "dismantle", Short: "Remove this machine's devices for multi-host networks", Hidden: true, Args: cobra.NoArgs, SilenceUsage: true,
-		RunE: func(*cobra.Command, []string) error {
-			cfg.Socket = cmp.Or(cfg.Socket, setting("DDOCKER_SOCKET"), defaultSocket)
-			return dismantleLeft(&cfg)
-		},
-	}
-	c.Flags().StringVar(&cfg.Socket, "socket", "", "`path` of the agent's unix socket")
-	return c
 }
 
 type networksMessage struct {

@@ -9,7 +9,7 @@ import (
 
 // addHostOnly adds the commands that a client lacks, so that each says where it runs.
 func addHostOnly(root *cobra.Command) {
-	for _, path := range []string{"agent", "setup", "raft recover", "raft snapshot inspect"} {
+	for _, path := range []string{"agent", "dismantle", "setup", "raft recover", "raft snapshot inspect"} {
 		words := strings.Fields(path)
 		parent, _, _ := root.Find(words[:len(words)-1])
 		parent.AddCommand(&cobra.Command{

@@ -88,8 +88,8 @@ installed() {
 removing() {
   if hidden; then return; fi
   if systemd_runs; then units stop ddocker.socket ddocker.service || true; fi
-  # The devices of networks that spread outlive a stopped agent.
-  [ -n "$(running_agent)" ] || /usr/bin/ddocker dismantle || echo "The devices of multi-host networks stay until the next boot." >&2
+  [ -n "$(running_agent)" ] || /usr/bin/ddocker dismantle ||
+    echo 'Plain docker may not start all containers. To repair that, install ddocker again and run "ddocker dismantle".' >&2
   rm -f /etc/systemd/system/*.wants/ddocker.service /etc/systemd/system/*.wants/ddocker.socket
 }
 

@@ -57,4 +57,6 @@ type Departure struct {
 	// CopiedVolumes is Copied for Volumes.
 	CopiedVolumes []string `json:",omitempty"`
 	Warnings      []string `json:",omitempty"`
+	// HandsBack says that the host makes its containers work with plain docker when it leaves. Older releases do not.
+	HandsBack bool `json:",omitempty"`
 }

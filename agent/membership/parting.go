@@ -46,7 +46,7 @@ func (p *Departure) Error() string {
 	if !p.Left {
 		how = fmt.Sprintf("host %s was removed from the cluster by %s", p.Name, p.By)
 	}
-	return fmt.Sprintf(`%s at %s; its containers were not changed. To create a new cluster, use an empty --data-dir. To join again (no cleanup is needed), run "ddocker token" on a host of the cluster, then run here: ddocker agent --join %s --token TOKEN`,
+	return fmt.Sprintf(`%s at %s; its containers stay in its Docker. To create a new cluster, use an empty --data-dir. To join again (no cleanup is needed), run "ddocker token" on a host of the cluster, then run here: ddocker agent --join %s --token TOKEN`,
 		how, p.At.UTC().Format(time.RFC3339), cmp.Or(p.Host, "HOST"))
 }
 

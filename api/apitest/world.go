@@ -307,6 +307,9 @@ func (r *fakeRaft) Snapshot(context.Context) error {
 // fakeMembers are the members of a cluster that never change.
 type fakeMembers struct{ h *Host }
 
+// WarnOfLeave has no warnings.
+func (fakeMembers) WarnOfLeave(context.Context) []string { return nil }
+
 func (fakeMembers) Leave(context.Context, string, bool) error {
 	return errors.New("hosts of a test do not leave")
 }

@@ -62,12 +62,14 @@ func (a *Cluster) self() (*ledger.Node, error) {
 }
 
 // inspectLeave shows what the cluster would lose with this node.
-func (a *Cluster) inspectLeave(w http.ResponseWriter, _ *fleet.Call) error {
+func (a *Cluster) inspectLeave(w http.ResponseWriter, c *fleet.Call) error {
 	n, err := a.self()
 	if err != nil {
 		return err
 	}
-	wire.Reply(w, http.StatusOK, a.departing(n))
+	d := a.departing(n)
+	d.HandsBack, d.Warnings = true, a.Cfg.Members.WarnOfLeave(c.Context())
+	wire.Reply(w, http.StatusOK, d)
 	return nil
 }
 

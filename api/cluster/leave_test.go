@@ -44,7 +44,7 @@ func TestOnlyAdminsHaveHostsLeave(t *testing.T) {
 			{bob, wire.Post, "/ddocker/leave?force=1", http.StatusForbidden, "bob"},
 			{bob, wire.Del, "/ddocker/nodes/n2?force=1", http.StatusForbidden, "bob"},
 			{bob, wire.Del, "/ddocker/nodes/n9", http.StatusForbidden, "bob"}, // bob does not even learn whether it exists
-			{alice, wire.Get, "/ddocker/leave", http.StatusOK, `{"Node":"n1","Role":"leader","Containers":[],"Networks":[],"Volumes":[],"Images":[]}`},
+			{alice, wire.Get, "/ddocker/leave", http.StatusOK, `{"Node":"n1","Role":"leader","Containers":[],"Networks":[],"Volumes":[],"Images":[],"HandsBack":true}`},
 			{alice, wire.Post, "/ddocker/leave", http.StatusConflict, "host n1 holds db"},
 			{alice, wire.Post, "/ddocker/leave?force=1", http.StatusOK, `{"Node":"n1"`},
 			{alice, wire.Del, "/ddocker/nodes/n1?force=1", http.StatusConflict, `to take it out of the cluster, run \"ddocker leave\" on it`},

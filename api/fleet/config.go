@@ -27,6 +27,8 @@ type Members interface {
 	// when that is decided, and the agent stops soon after. With force, the node leaves although it
 	// holds containers.
 	Leave(ctx context.Context, by string, force bool) error
+	// WarnOfLeave names what plain docker could not do with this node's containers, each with its remedy.
+	WarnOfLeave(ctx context.Context) []string
 	// RootCerts returns the certificates by which clients recognize this cluster's hosts, as PEM.
 	RootCerts() []byte
 	// NewToken makes a join token. text is what a person types, and hash is the hash of its secret.

@@ -109,7 +109,7 @@ func (l *Ledger) mayRemove(c *Remove) *Refusal {
 	case n == nil:
 		return &Refusal{Code: Unknown, Message: fmt.Sprintf("node %s is not in the cluster", c.Node)}
 	case len(l.nodes) == 1:
-		return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s is the only host of the cluster: to end the cluster, stop its agent and move the agent's data directory away; Docker keeps the containers and volumes", n.Name)}
+		return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s is the only host of the cluster: to end the cluster, stop its agent, run \"ddocker dismantle\", and move the agent's data directory away; Docker keeps the containers and volumes", n.Name)}
 	}
 	var names []string
 	for _, p := range n.held {

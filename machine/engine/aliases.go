@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -77,6 +79,28 @@ func (e *Engine) ChangeAliases(ctx context.Context, driver cdi.Driver, change fu
 		return left, err
 	}
 	return left, e.awaitDevice(ctx, proof)
+}
+
+// MakeAliasesLast lets the engine start containers without an agent, also after a reboot. An alias keeps its present GPUs. One
+// that means nothing now gets those that are given here.
+func (e *Engine) MakeAliasesLast(ctx context.Context, gpus map[string][]string) error {
+	dirs, err := e.aliasDirs(ctx)
+	if len(dirs) == 0 || len(gpus) == 0 {
+		return err
+	}
+	present, lasting, sample := dirs.Read(), maps.Clone(gpus), ""
+	for alias := range lasting {
+		if means, ok := present[alias]; ok {
+			lasting[alias] = means.GPUs
+		}
+		sample = lasting[alias][0]
+	}
+	hook, _ := exec.LookPath("nvidia-container-runtime-hook") // empty if there is none
+	// After a failed trial the hook is the better guess: it works again as soon as the driver or the disk is repaired.
+	if way, err := e.GPUs(ctx, sample); err == nil && !way.CallsHook() {
+		hook = ""
+	}
+	return dirs.WriteLasting(lasting, hook)
 }
 
 // awaitDevice returns when the engine lists a CDI device.

@@ -45,6 +45,7 @@ type Config struct {
 
 // Engine is a client of one Docker Engine.
 type Engine struct {
+	socket    string
 	dial      func(ctx context.Context) (net.Conn, error)
 	local     bool // dial goes to a unix socket of this machine
 	remote    bool // dial goes to a TCP address
@@ -78,20 +79,22 @@ type Engine struct {
 // New returns a client of the engine in cfg. It does not connect, as the engine may not be running
 // yet. It fails only if Host is invalid.
 func New(cfg Config) (*Engine, error) {
-	dial, local := cfg.Dial, false
+	dial, local, path := cfg.Dial, false, ""
 	if dial == nil {
 		host := cmp.Or(cfg.Host, "unix:///var/run/docker.sock")
 		var err error
 		if dial, err = dialer(host); err != nil {
 			return nil, err
 		}
-		local = strings.HasPrefix(host, "unix://")
+		if rest, ok := strings.CutPrefix(host, "unix://"); ok {
+			local, path = true, rest
+		}
 	}
 	log := cfg.Logger
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	e := &Engine{dial: dial, local: local, remote: cfg.Dial == nil && !local, log: log, root: "/", cpuTime: cfg.CPUTime, aliasing: make(chan struct{}, 1), doubts: make(chan struct{}, 1)}
+	e := &Engine{dial: dial, local: local, socket: path, remote: cfg.Dial == nil && !local, log: log, root: "/", cpuTime: cfg.CPUTime, aliasing: make(chan struct{}, 1), doubts: make(chan struct{}, 1)}
 	e.pauses.over, e.pauses.requests = map[string]chan struct{}{}, map[string]int{}
 	if e.freeze = cfg.Freeze; e.freeze == nil {
 		e.freeze = e.freezeGroups

@@ -48,6 +48,9 @@ const (
 // ReadsCDI reports whether the way gives what NVIDIA's CDI specification says. Other ways that GPUs returns ask the driver.
 func (m GPUMethod) ReadsCDI() bool { return m == ByCDI || m == ByRuntimeCDI || m == ByAlias }
 
+// CallsHook reports whether a way that GPUs has returned is NVIDIA's hook.
+func (m GPUMethod) CallsHook() bool { return m == ByHook || m == ByRequest }
+
 // DriverHook is the device driver of ByHook.
 const DriverHook = "nvidia.runtime-hook"
 

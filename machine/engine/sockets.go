@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -54,6 +55,22 @@ func (e *Engine) RenewSocket(ctx context.Context, socket string) error {
 	}
 	return errors.Join(faults...)
 }
+
+// IsMounted reports whether a container, running or not, mounts this path of the machine.
+func (e *Engine) IsMounted(ctx context.Context, path string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	c, err := e.docker(ctx)
+	if err != nil {
+		return false, err
+	}
+	list, err := c.ContainerList(ctx, container.ListOptions{All: true})
+	isPath := func(m container.MountPoint) bool { return m.Type == mount.TypeBind && m.Source == path }
+	return slices.ContainsFunc(list, func(s container.Summary) bool { return slices.ContainsFunc(s.Mounts, isPath) }), err
+}
+
+// Socket returns the path of the engine's unix socket, or "" if the engine is reached in another way.
+func (e *Engine) Socket() string { return e.socket }
 
 // remount replaces a socket in the mount namespace of a process with the socket that is now at that
 // path on this machine.

@@ -130,6 +130,7 @@ var layers = map[string]int{
 	"":                      19,
 	"agent":                 18,
 	"agent/membership":      15,
+	"agent/handback":        15,
 	"agent/checkup":         15,
 	"agent/link":            14,
 	"api":                   17,

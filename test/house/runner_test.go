@@ -13,8 +13,9 @@ var lifeCalls = []string{"Start", "Stop", "Terminate", "Interrupt", "Rename", "R
 
 // beforePlacement has the calls outside package runner, by file. No placement has their containers.
 var beforePlacement = map[string]string{
-	"node/create/realize.go": "Remove", // a first create that has failed
-	"node/objects/lost.go":   "Rename", // a container that is back, before it is adopted
+	"node/create/realize.go":     "Remove",     // a first create that has failed
+	"node/objects/lost.go":       "Rename",     // a container that is back, before it is adopted
+	"agent/handback/handback.go": "SetRestart", // the agent has ended
 }
 
 // runnerViolations returns where a file of the program changes a container without its runner.

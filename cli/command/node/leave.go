@@ -15,30 +15,44 @@ import (
 	"ddocker/cli/command/completion"
 	"ddocker/cli/console"
 	"ddocker/cli/syntax"
+	"ddocker/cli/table"
 	"ddocker/protocol"
 	"ddocker/protocol/advice"
 )
 
 // NewLeave returns the command "ddocker leave".
 func NewLeave(a *command.App) *cobra.Command {
-	force := false
+	var o leaveOptions
 	c := &cobra.Command{
 		Use:   "leave [OPTIONS]",
 		Short: "Permanently remove this host from the cluster",
 		Long: "Permanently remove this host, or the host named with -H, from the cluster.\n\n" +
-			"The host hands over its vote and any data that other hosts need. Then its agent exits, and its identity, keys and log are deleted. Docker is not touched.\n\n" +
+			"The host hands over its vote and any data that other hosts need. Then its agent exits, and its identity, keys and log are deleted. " +
+			"Plain docker can start its containers afterwards, with their GPUs and restart policies. Warnings name the exceptions first.\n\n" +
 			"The command fails while the host has containers: move them first with \"ddocker node drain HOST --move\". " +
 			"With --force they keep running outside the cluster, and are listed as lost. " +
 			"If the host joins again, its containers, volumes, networks and images return to their owners.",
 		Args:              syntax.Arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(c *cobra.Command, _ []string) error { return runLeave(c.Context(), a, force) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			if o.format != "" && !o.dryRun {
+				return syntax.UsageError{Command: c, Code: 125, Message: "--format needs --dry-run"}
+			}
+			return runLeave(c.Context(), a, o)
+		},
 	}
-	c.Flags().BoolVarP(&force, "force", "f", false, "Leave even with containers; they keep running outside the cluster")
+	c.Flags().BoolVarP(&o.force, "force", "f", false, "Leave even with containers; they keep running outside the cluster")
+	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "Only show what would be done")
+	o.format.Flag(c)
 	return c
 }
 
-func runLeave(ctx context.Context, a *command.App, force bool) error {
+type leaveOptions struct {
+	force, dryRun bool
+	format        table.AnswerFormat
+}
+
+func runLeave(ctx context.Context, a *command.App, o leaveOptions) error {
 	cluster, err := a.Connect()
 	if err != nil {
 		return err
@@ -47,15 +61,30 @@ func runLeave(ctx context.Context, a *command.App, force bool) error {
 	if err := cluster.Get(ctx, protocol.PathLeave, nil, &d); err != nil {
 		return err
 	}
+	if !d.HandsBack && len(d.Containers) > 0 {
+		d.Warnings = append(d.Warnings, fmt.Sprintf("host %s has an older release, so its containers may lose their GPUs and restart policies: upgrade it first", d.Node))
+	}
+	if o.format != "" {
+		return o.format.Print(a.Stdout, d)
+	}
 	printDeparture(a, d)
-	if err := cluster.Decode(ctx, http.MethodPost, protocol.PathLeave, apiclient.Forced(force), &d); err != nil {
+	printWarnings(a, d)
+	if o.dryRun {
+		return nil
+	}
+	d.Warnings = nil
+	if err := cluster.Decode(ctx, http.MethodPost, protocol.PathLeave, apiclient.Forced(o.force), &d); err != nil {
 		return err
 	}
+	printWarnings(a, d)
+	fmt.Fprintln(a.Stdout, d.Node)
+	return nil
+}
+
+func printWarnings(a *command.App, d protocol.Departure) {
 	for _, warning := range d.Warnings {
 		a.Warn(console.OneLine(warning))
 	}
-	fmt.Fprintln(a.Stdout, d.Node)
-	return nil
 }
 
 func newNodeRm(a *command.App) *cobra.Command {

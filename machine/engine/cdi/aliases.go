@@ -51,7 +51,7 @@ type Aliases map[string]Alias
 // ones take precedence, and the aliases are in the last one.
 type Dirs []string
 
-// Read returns the aliases. There are none if the file is missing, as after a reboot, or damaged.
+// Read returns the aliases. If the file is missing, as after a reboot, or damaged, there are only the lasting ones.
 func (d Dirs) Read() Aliases {
 	all := Aliases{}
 	for alias, noted := range d.written().Annotations {
@@ -59,11 +59,16 @@ func (d Dirs) Read() Aliases {
 		mib, _ := strconv.ParseInt(limit, 10, 64) // most have none
 		all[alias] = Alias{strings.Split(uuids, ","), mib}
 	}
+	if len(all) == 0 {
+		return d.readLasting()
+	}
 	return all
 }
 
-func (d Dirs) written() (spec specs.Spec) {
-	text, err := os.ReadFile(filepath.Join(d[len(d)-1], file))
+func (d Dirs) written() specs.Spec { return readSpec(filepath.Join(d[len(d)-1], file)) }
+
+func readSpec(path string) (spec specs.Spec) {
+	text, err := os.ReadFile(path)
 	if err != nil || json.Unmarshal(text, &spec) != nil {
 		return specs.Spec{}
 	}
@@ -78,12 +83,17 @@ func (d Dirs) written() (spec specs.Spec) {
 // Engines read the file a moment later. They have done so when they list the device named by proof,
 // which is empty if there is no alias.
 func (d Dirs) Write(all Aliases, driver Driver) (proof string, left map[string]error, err error) {
+	defer func() {
+		if err == nil {
+			err = d.dropLasting()
+		}
+	}()
 	toolkit := d.load()
 	cache := toolkit.cache
 	spec, left := compose(toolkit, all, driver)
-	old := d.written()
+	old, had := d.written(), d.Read()
 	for alias, means := range all {
-		if had, _, _ := strings.Cut(old.Annotations[alias], ";"); left[alias] == nil || had == strings.Join(means.GPUs, ",") {
+		if left[alias] == nil || slices.Equal(had[alias].GPUs, means.GPUs) {
 			spec.Annotations[alias] = means.String()
 		}
 	}

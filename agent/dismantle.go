@@ -1,0 +1,157 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ddocker/agent/handback"
+	"ddocker/agent/link"
+	"ddocker/agent/membership"
+	"ddocker/consensus"
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+	"ddocker/machine/files"
+	"ddocker/trust/identity"
+)
+
+const dismantleHelp = `Hand this machine's containers back to plain docker, after its agent has stopped.
+
+Plain docker can then start them with their GPUs and restart policies, also after a
+reboot. The devices of multi-host networks are removed. No container is stopped, and no
+file of a user is deleted. To undo this, start the agent again.
+
+"ddocker leave", "ddocker setup --uninstall" and removing the package do this for you.`
+
+func dismantleCommand() *cobra.Command {
+	cfg := link.Config{Logger: slog.New(slog.DiscardHandler)}
+	c := &cobra.Command{
+		Use: "dismantle [OPTIONS]", Short: "Hand containers back to plain docker", Long: dismantleHelp, Args: cobra.NoArgs, SilenceUsage: true,
+		Example: "  sudo systemctl disable --now --no-reload ddocker.socket ddocker\n  sudo ddocker dismantle",
+		RunE: func(c *cobra.Command, _ []string) error {
+			cfg.Socket = cmp.Or(cfg.Socket, setting("DDOCKER_SOCKET"), defaultSocket)
+			cfg.DataDir = cmp.Or(cfg.DataDir, setting("DDOCKER_DATA_DIR"), defaultDataDir)
+			cfg.DockerHost = cmp.Or(cfg.DockerHost, setting("DDOCKER_DOCKER_HOST"), setting("DOCKER_HOST"))
+			if err := removeDeadSocket(cfg.Socket); err != nil {
+				return err
+			}
+			if !link.FileExists(cfg.DataDir, link.TLSDir) && !link.FileExists(cfg.DataDir, membership.FileParted) {
+				fmt.Fprintf(c.ErrOrStderr(), "No agent's data is in %s, so no container is changed. If an agent has run here, use its user and its --data-dir.\n", cfg.DataDir)
+				return dismantleLeft(&cfg)
+			}
+			warnings, err := handBackOffline(c.Context(), &cfg)
+			for _, warning := range warnings {
+				fmt.Fprintln(c.ErrOrStderr(), "WARNING: "+warning)
+			}
+			if err != nil {
+				err = fmt.Errorf(`%w; fix that, and run "ddocker dismantle" again`, err)
+			}
+			return errors.Join(err, dismantleLeft(&cfg))
+		},
+	}
+	c.Flags().StringVar(&cfg.Socket, "socket", "", "the agent's socket `path`")
+	c.Flags().StringVar(&cfg.DataDir, "data-dir", "", "the agent's data `directory`")
+	c.Flags().StringVar(&cfg.DockerHost, "docker-host", "", "the Docker Engine's `address`")
+	return c
+}
+
+// removeDeadSocket removes what a killed agent or a stopped ddocker.socket has left. It fails if either still listens.
+func removeDeadSocket(path string) error {
+	if info, err := os.Lstat(path); err != nil || info.Mode().Type() != fs.ModeSocket {
+		return nil
+	}
+	c, err := net.DialTimeout("unix", path, time.Second)
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return os.Remove(path)
+	} else if err != nil {
+		return err
+	}
+	c.Close()
+	return fmt.Errorf(`an agent listens on %s: stop it first, under systemd with "sudo systemctl stop ddocker.socket ddocker"`, path)
+}
+
+// handBackOffline hands the containers back without an agent, by the saved plan or else by the ledger on the disk.
+func handBackOffline(ctx context.Context, cfg *link.Config) (warnings []string, err error) {
+	e, err := engine.New(engine.Config{Host: cfg.DockerHost, Dial: cfg.DialEngine})
+	if err != nil {
+		return nil, err
+	}
+	defer e.Close()
+	disk := files.New(files.Config{Disks: files.EngineDisks{Engine: e}, Ballast: cfg.Disks == nil, Logger: cfg.Logger})
+	for disk.FreeBallast(ctx) { // first, because the disk may be full
+	}
+	host := handback.Host{Engine: e, DataDir: cfg.DataDir, Socket: cfg.Socket}
+	plan, saved := host.Load()
+	if !saved && link.FileExists(cfg.DataDir, link.TLSDir) {
+		l, node, err := readStoredLedger(cfg)
+		if err != nil {
+			return nil, err
+		}
+		plan, warnings = handback.NewPlan(l, node), handback.ListWarnings(l, node)
+	}
+	return warnings, host.Run(ctx, plan)
+}
+
+// readStoredLedger returns the ledger and the ID of a node whose agent does not run.
+func readStoredLedger(cfg *link.Config) (l *ledger.Ledger, node string, err error) {
+	id, err := identity.Load(filepath.Join(cfg.DataDir, link.TLSDir))
+	if err != nil {
+		return nil, "", err
+	}
+	stores := cfg.Stores
+	if stores == nil {
+		if stores, err = consensus.OpenStores(filepath.Join(cfg.DataDir, membership.DirRaft), cfg.Logger); err != nil {
+			return nil, "", errors.Join(err, setAsideIdentity(cfg.DataDir, err))
+		}
+		defer stores.Close()
+	}
+	stored, err := consensus.Examine(stores)
+	if err != nil {
+		return nil, "", err
+	}
+	return stored.Ledger, id.NodeID(), nil
+}
+
+func (a *agent) plainHost() handback.Host {
+	return handback.Host{Engine: a.engine, DataDir: a.Cfg.DataDir, Socket: a.Cfg.Socket}
+}
+
+// depart ends the membership of an agent whose parts have ended. A runner would take the restart policies away again.
+func (a *agent) depart(ctx context.Context, p *membership.Departure) error {
+	for a.files.FreeBallast(ctx) {
+	}
+	plan := ledger.See(a.Log, func(l *ledger.Ledger) handback.Plan { return handback.NewPlan(l, a.ID.NodeID()) })
+	unsaved := a.plainHost().Save(plan)
+	err := membership.FinishDeparture(&a.Cfg, p)
+	if failed := a.plainHost().Run(ctx, plan); failed != nil {
+		a.Cfg.Logger.Error(notHandedBack, "err", errors.Join(failed, unsaved))
+	}
+	a.dropStages(ctx, p.Left)
+	return err
+}
+
+const notHandedBack = `plain docker may not start all containers yet: fix the cause, and run "ddocker dismantle"`
+
+// WarnOfLeave names what plain docker could not do with this host's containers.
+func (m keepingMember) WarnOfLeave(ctx context.Context) []string {
+	a := m.agent
+	warnings := ledger.See(a.Log, func(l *ledger.Ledger) []string { return handback.ListWarnings(l, a.ID.NodeID()) })
+	list, err := a.engine.Containers(ctx)
+	if err != nil {
+		return append(warnings, fmt.Sprintf(`the Docker Engine of %s does not answer: when it does, run "ddocker dismantle" there, or containers may lack GPUs and restart policies`, a.Cfg.Name))
+	}
+	if way, _ := a.node.GPUs.Access(0); way != engine.NoWay && !way.CallsHook() {
+		warnings = append(warnings, handback.WarnOfCopiedAliases(list)...)
+	}
+	return warnings
+}

@@ -1,0 +1,89 @@
+package handback
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+)
+
+// maxNames is how many containers a warning names. A sweep has thousands.
+const maxNames = 10
+
+// ListWarnings names what plain docker cannot do with the containers and volumes of a node, each with its remedy.
+func ListWarnings(l *ledger.Ledger, node string) (warnings []string) {
+	concerned := map[string][]string{}
+	volumes := l.AdminVolumeNames()
+	for _, p := range l.Placed(node) {
+		for _, problem := range listProblems(l, p, volumes) {
+			concerned[problem] = append(concerned[problem], p.Name)
+		}
+	}
+	for _, problem := range slices.Sorted(maps.Keys(concerned)) {
+		warnings = append(warnings, nameContainers(concerned[problem])+" "+problem)
+	}
+	for _, o := range l.Transferring() {
+		if o.Transfer.From == node {
+			warnings = append(warnings, fmt.Sprintf(`volume %s is moving, and may be usable on neither host: first wait until "ddocker volume ls" shows no move`, volumes.Of(o.Name)))
+		}
+	}
+	return warnings
+}
+
+// listProblems returns the ends of sentences about one or several containers.
+func listProblems(l *ledger.Ledger, p *ledger.Placement, volumes ledger.VolumeNames) (problems []string) {
+	add := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
+	switch {
+	case p.IsMigrating():
+		add(`would stay in the middle of a move, perhaps stopped and renamed: first wait until "ddocker ps -a" shows no move`)
+	case p.Gang() != nil:
+		add(`cannot run without the other hosts of the job: first let the job end, and run "ddocker jobs fetch %s"`, p.Job.Name)
+	case p.Waits():
+		add(`will not get a turn in the queue: run "docker start NAME" on %s when there is room`, l.NodeName(p.Node))
+	}
+	for _, o := range l.VolumesAway(p) {
+		if o.Transfer == nil {
+			add(`cannot start, because the files of volume %[1]s are on %[2]s: first run "ddocker move NAME %[2]s" or "ddocker volume move %[1]s %[3]s"`,
+				volumes.Of(o.Name), l.NodeName(o.Home), l.NodeName(p.Node))
+		}
+	}
+	for _, name := range p.Networks {
+		o := l.Object(ledger.Network, name)
+		if o == nil || o.Span == nil || ledger.IsJobNetwork(name) {
+			continue
+		}
+		if len(o.On) > 1 {
+			add(`will not reach other hosts' containers on network %s: first bring them to one host with "ddocker move NAME HOST"`, name)
+		}
+	}
+	return problems
+}
+
+// WarnOfCopiedAliases is ListWarnings for the containers of a host on which NVIDIA's hook does not work.
+func WarnOfCopiedAliases(list []engine.Container) []string {
+	var names []string
+	for _, c := range list {
+		if c.Alias != "" {
+			names = append(names, c.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{nameContainers(names) + ` will start only until the NVIDIA driver or the GPUs change, because this host's toolkit offers only CDI: ` +
+		`then run "docker commit NAME IMAGE", and "docker run --volumes-from NAME --device nvidia.com/gpu=0 IMAGE"`}
+}
+
+func nameContainers(names []string) string {
+	slices.Sort(names)
+	switch {
+	case len(names) == 1:
+		return "container " + names[0]
+	case len(names) > maxNames:
+		return fmt.Sprintf("containers %s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
+	}
+	return "containers " + strings.Join(names, ", ")
+}
