@@ -63,6 +63,7 @@ type facts struct {
 	hasGPUHardware, toolkit bool   // NVIDIA's GPUs are on the bus; its toolkit is installed
 	gpus                    string // the models that the driver names, with commas
 	driverFault             string // what nvidia-smi says, if it is there and fails
+	inventory               inventory
 
 	snap      bool   // the engine is that of Docker's snap
 	snapNames string // how the snap names GPUs
@@ -81,6 +82,7 @@ type facts struct {
 	installed, running     string // SHA-256 of the program on disk, and of the one that systemd runs
 	clients                clientFacts
 	enabled                bool
+	handsBack              bool   // its program can hand containers back to plain docker
 	joins                  string // DDOCKER_JOIN
 	cluster, id            string // empty unless it is a member
 	parted                 bool   // it was a member
@@ -106,6 +108,7 @@ func parseFacts(text string) (facts, error) {
 		installed: m["installed"], running: m["running"], enabled: m["enabled"] != "", joins: m["join"],
 		parted: m["parted"] != "", clients: clientFacts{m["clients-version"], m["clients-sum"], m["clients-package"]},
 		snap: m["snap"] != "", snapNames: m["snap-names"], exposed: findExposed(m),
+		inventory: parseInventory(m["inventory"]), handsBack: m["hands-back"] != "",
 		units: unitFacts{
 			held: m["held"] != "", stale: m["stale"] != "", sum: m["units"], socketActive: m["socket"] != "", managerReloads: m["manager-reloads"] != "",
 		},

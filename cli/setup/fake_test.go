@@ -19,6 +19,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"ddocker/protocol"
 )
 
 // site is a set of fake hosts. Each speaks the protocol of host.sh over pipes, and keeps in memory what
@@ -68,6 +70,8 @@ type fakeHost struct {
 	config                     string
 	variables                  []string
 	enabled, parted, paused    bool
+	warnings                   []string
+	handedBack                 bool
 	knocked                    string
 }
 
@@ -284,7 +288,18 @@ func (s *site) step(h *fakeHost, step string, args []string) (said string, err e
 		}
 		s.members = slices.DeleteFunc(s.members, func(m *fakeHost) bool { return m == h })
 		h.id, h.certificate, h.running, h.enabled, h.parted = "", "", "", false, true
+	case "preview":
+		text, err := json.Marshal(protocol.Departure{Warnings: h.warnings})
+		return string(text), err
+	case "stop":
+		h.running, h.enabled = "", false
 	case "dismantle":
+		h.handedBack = h.running == ""
+	case "uninstall":
+		if slices.ContainsFunc(s.hosts, func(o *fakeHost) bool { return !o.off && !o.handedBack }) {
+			s.t.Errorf("%s loses its program before all containers are handed back", h.name)
+		}
+		h.installed = ""
 	case "forget":
 		s.members = slices.DeleteFunc(s.members, func(m *fakeHost) bool { return m.id == args[2] })
 	default:
@@ -333,7 +348,7 @@ func (s *site) facts(h *fakeHost) string {
 	add(h.clients != "", "clients-version="+h.clients)
 	add(h.clientKind == "deb", "clients-package=deb")
 	add(h.parted, "parted={}")
-	add(h.installed != "", "version="+h.installed, "installed=sum of "+h.installed)
+	add(h.installed != "", "version="+h.installed, "installed=sum of "+h.installed, "hands-back=yes")
 	add(h.running != "", "listening=yes", "running=sum of "+h.running, "nodes="+s.nodes())
 	add(h.running != "", "held=yes", "socket=yes", "units=the units")
 	return strings.Join(append(facts, h.more...), "\n")

@@ -36,7 +36,8 @@ locate() {
   data=$(setting data-dir /var/lib/ddocker)
 }
 
-engine() { timeout 20 docker -H "$(setting docker-host unix:///var/run/docker.sock)" "$@"; }
+engine_address() { setting docker-host unix:///var/run/docker.sock; }
+engine() { timeout 20 docker -H "$(engine_address)" "$@"; }
 
 # A reload of systemd takes the GPUs from some containers: see reload.go, which foresees each one.
 stale() {
@@ -67,6 +68,7 @@ step_look() { # NAME_IN_THE_FILE PORT
   if has apt-get; then fact format deb; elif has rpm; then fact format rpm; fi
   has dockerd && fact dockerd yes
   fact docker "$(engine version -f '{{.Server.Version}}')"
+  fact inventory "$(engine ps -aq | wc -l) $(engine volume ls -q | wc -l) $(engine images -q | sort -u | wc -l)"
   if [ "$(command -v docker)" = /snap/bin/docker ] && ! has dockerd || systemctl -q is-active snap.docker.dockerd.service; then
     fact snap yes
     fact snap-names "$(timeout 20 snap get docker nvidia-support.cdi.device-name-strategy)"
@@ -155,6 +157,7 @@ look_at_agent() {
   [ "${program##*/}" = ddocker ] && [ -x "$program" ] || return
   fact version "$("$program" --version | cut -d' ' -f3)"
   fact built "$(grep -aom1 'vcs\.time=[0-9][0-9TZ:-]*' "$program" | cut -d= -f2)"
+  "$program" dismantle --help | grep -qe --data-dir && fact hands-back yes
   fact installed "$(sum "$program")"
   dpkg-query -L ddocker | grep -qFx "$program" && fact package deb
   has rpm && rpm --quiet -qf "$program" && fact package rpm
@@ -268,13 +271,28 @@ switch_off() {
 
 step_forget() { step_ddocker node rm "$@" >/dev/null; }
 step_dismantle() { # an agent that runs does this when it learns of its removal
-  [ "$(unit ActiveState)" = active ] || ! "$program" dismantle --help >/dev/null 2>&1 || "$program" dismantle --socket "$socket"
+  [ "$(unit ActiveState)" != active ] && "$program" dismantle --help &>/dev/null || return 0
+  step_stop
+  DDOCKER_DATA_DIR=$data DDOCKER_DOCKER_HOST=$(engine_address) "$program" dismantle --socket "$socket" # older programs lack those flags
+}
+step_preview() { step_ddocker leave --dry-run --format json; }
+step_stop() { [ "$(unit LoadState)" != loaded ] || switch_off; }
+step_uninstall() { # the program goes last, so that an interrupted step is repeated
+  local package share=${program%/bin/ddocker}/share
+  for package in ddocker-clients ddocker; do
+    if dpkg-query -s $package &>/dev/null; then dpkg -r $package &>$run/said || die "$(cat $run/said)"; fi
+    if has rpm && rpm --quiet -q $package; then rpm -e $package &>$run/said || die "$(cat $run/said)"; fi
+  done
+  rm -rf $laptops
+  rmdir ${laptops%/*} 2>/dev/null || true
+  rm -f "$share"/man/man1/ddocker{,-*}.1 "$share"/{bash-completion/completions/ddocker,zsh/site-functions/_ddocker,fish/vendor_completions.d/ddocker.fish} \
+    /etc/systemd/system/ddocker.{service,socket} "$program"
 }
 step_leave() {
   step_ddocker leave "$@" >/dev/null
   local end=$((SECONDS + 20))
   while [ -e "$data/tls" ] && [ $SECONDS -lt $end ]; do sleep 0.1; done # the agent deletes its keys
-  [ "$(unit LoadState)" != loaded ] || switch_off
+  step_stop
 }
 
 clients() { awk -v path="$socket" '$8 == path && $6 == "03" && $7 != 0 {print $7}' /proc/net/unix; }

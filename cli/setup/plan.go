@@ -10,14 +10,15 @@ import (
 type action int
 
 const (
-	keep    action = iota // nothing, and that is as wanted
-	refuse                // nothing, because something is in the way
-	found                 // found the cluster
-	join                  // join it
-	start                 // start the agent of a member
-	upgrade               // restart it with this release
-	leave                 // let it leave
-	forget                // have another host remove it
+	keep      action = iota // nothing, and that is as wanted
+	refuse                  // nothing, because something is in the way
+	found                   // found the cluster
+	join                    // join it
+	start                   // start the agent of a member
+	upgrade                 // restart it with this release
+	leave                   // let it leave
+	forget                  // have another host remove it
+	uninstall               // stop its agent, and remove the program
 )
 
 // target is a host with all that one run knows of it.
@@ -32,6 +33,7 @@ type target struct {
 	kind   string // what to install first; empty: nothing
 	// clientKind is the kind of the clients for laptops to install last; empty: none.
 	clientKind string
+	warnings   []string // what the action will break
 
 	did    string // the result in words
 	failed bool
@@ -127,7 +129,7 @@ func decide(all []*target, r *release, upgrading bool) (*target, error) {
 
 func (t *target) leaveCommand() string {
 	if len(t.nodes) == 1 { // the last host cannot leave
-		return fmt.Sprintf("sudo systemctl stop 'ddocker.*' && %s", t.setAsideCommand())
+		return fmt.Sprintf("sudo systemctl stop 'ddocker.*' && sudo ddocker dismantle && %s", t.setAsideCommand())
 	}
 	return "sudo ddocker leave"
 }

@@ -43,6 +43,8 @@ type unitFacts struct {
 func (t *target) reloads(r *release) bool {
 	u := t.units
 	switch {
+	case t.action == uninstall:
+		return t.packaged != "" && u.managerReloads
 	case !slices.Contains([]action{found, join, start, upgrade}, t.action):
 		return false
 	case u.stale, t.action == upgrade && !u.socketActive: // see take_socket

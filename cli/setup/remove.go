@@ -32,6 +32,9 @@ func (r *run) remove(ctx context.Context) error {
 		r.look(ctx, t)
 	}
 	id, err := t.planRemoval(sponsor, r.Force)
+	if t.action == leave && r.Force {
+		t.askForWarnings(ctx)
+	}
 	if agreed, err := r.propose(ctx, []*target{t}, err); !agreed {
 		return err
 	}
@@ -44,15 +47,15 @@ func (r *run) remove(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("remove %s: %w", t, err)
 	}
-	if t.action == forget && t.unseen == nil && t.installed != "" {
+	if t.unseen == nil && t.installed != "" {
 		if _, err := t.do(ctx, "dismantle"); err != nil {
-			r.say(t, `devices of multi-host networks may remain until the next boot; "sudo ddocker dismantle" on that host removes them: %v`, err)
+			r.say(t, `plain docker may not start all containers until "sudo ddocker dismantle" succeeds there: %v`, err)
 		}
 	}
 	if said != "" {
 		r.say(t, "%s", lastLines(said))
 	}
-	fmt.Fprintf(r.Tables, "%s is out of the cluster. Its containers, images and programs are as they were.\n", t)
+	fmt.Fprintf(r.Tables, "%s is out of the cluster. Its containers, images and programs stay.\n", t)
 	if listed {
 		entries := slices.DeleteFunc(slices.Clone(r.all), func(o *target) bool { return o != t && !t.sameMachine(o) })
 		fmt.Fprintf(r.Tables, "Take %s out of %s, or the next setup lets it join again.\n", names(entries), r.File)

@@ -21,13 +21,14 @@ const atOnce = 8
 
 // Options say what Run does.
 type Options struct {
-	File    string // name of info.json
-	Text    []byte // its content
-	Hosts   []Host // its hosts, the master first
-	Upgrade bool
-	Remove  string // a host
-	Force   bool   // remove it even if it has containers
-	DryRun  bool
+	File      string // name of info.json
+	Text      []byte // its content
+	Hosts     []Host // its hosts, the master first
+	Upgrade   bool
+	Remove    string // a host
+	Uninstall bool
+	Force     bool // remove it even if it has containers; uninstall even if hosts are left out
+	DryRun    bool
 	// PrintPlan, unless it is nil, prints each host of the plan in place of the table.
 	PrintPlan func(PlanRow) error
 	Packages  string // a directory of "make packages", or empty
@@ -83,6 +84,9 @@ func (r *run) perform(ctx context.Context) (err error) {
 	each(r.all, func(t *target) error { r.look(ctx, t); return nil })
 	if r.Remove != "" {
 		return r.remove(ctx)
+	}
+	if r.Uninstall {
+		return r.uninstall(ctx)
 	}
 	r.sponsor, err = decide(r.all, r.release, r.Upgrade)
 	if err == nil {
@@ -162,12 +166,17 @@ func (r *run) propose(ctx context.Context, hosts []*target, obstacle error) (boo
 	if err := r.showPlan(hosts); err != nil {
 		return false, err
 	}
+	r.explainExisting(hosts)
+	builds := r.Remove == "" && !r.Uninstall
 	for _, t := range hosts {
-		if lack := t.gpusLack(); lack != "" && r.Remove == "" {
+		if lack := t.gpusLack(); lack != "" && builds {
 			r.say(t, "%s", lack)
 		}
+		for _, warning := range t.warnings {
+			r.say(t, "WARNING: %s", warning)
+		}
 	}
-	harmless := r.Remove == ""
+	harmless := builds
 	for _, t := range hosts {
 		if warning := t.reloadWarning(r.release); warning != "" && obstacle == nil {
 			r.say(t, "%s", warning)
@@ -178,7 +187,7 @@ func (r *run) propose(ctx context.Context, hosts []*target, obstacle error) (boo
 		return false, obstacle
 	}
 	if len(those(hosts, keep, refuse)) == len(hosts) && first(hosts, getsClients) == nil {
-		if r.outcome() == nil {
+		if r.outcome() == nil && !r.Uninstall {
 			fmt.Fprintln(r.Progress, `Nothing to do. Changed settings take effect with "ddocker config apply".`)
 		}
 		return false, nil

@@ -185,6 +185,12 @@ func TestSetupRemovesHosts(t *testing.T) {
 	s.isOneCluster()
 	s.setup("", 0, "Nothing to do")
 
+	t.Log("the cluster is uninstalled, and comes back")
+	s.setup("--uninstall", 0, "h1 +uninstalled", "h3 +uninstalled")
+	h3.shows(h3.sh("docker ps; echo files: $(find /usr/local/bin /usr/local/share /etc/systemd/system -name '*ddocker*' ! -type d | wc -l)"), "job", "files: 0")
+	s.setup("", 0, "h3 +started")
+	s.isOneCluster()
+
 	t.Log("h3 is reinstalled")
 	h3.wipe()
 	s.setup("", 1, "--remove h3 first")

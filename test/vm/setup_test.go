@@ -52,6 +52,11 @@ func setUpCluster(s site) {
 	boss.must(setupBy("today", ""), "^g2 +joined")
 	s.onBoth("dpkg -S /usr/bin/ddocker; test ! -e /usr/local/bin/ddocker; systemctl is-enabled ddocker ddocker.socket")
 	s.root(g2).must(countReloads, exactly(reloads))
+	s.admitUsers()
+}
+
+// admitUsers logs the users in on their laptops, and waits for the cluster.
+func (s site) admitUsers() {
 	for user, role := range map[string]string{"boss": "admin", "alice": "user", "bob": "user"} {
 		s.laptop(user).must(fmt.Sprintf("rm -rf .ddocker .docker; ssh root@g1 ddocker user add %s --role %s -o - | ddocker login -", user, role))
 	}

@@ -48,6 +48,7 @@ func listSteps() []step {
 		{name: "reboot-both", play: rebootBoth},
 		{name: "power-cut-one", play: cutPowerOfOne},
 		{name: "power-cut-both", play: cutPowerOfBoth},
+		{name: "uninstall", play: uninstallFromUsedMachines}, // it leaves no cluster
 	}
 }
 

@@ -27,21 +27,23 @@ func NewSetup(a *command.App) *cobra.Command {
 	var format table.AnswerFormat
 	c := &cobra.Command{
 		Use:   "setup [OPTIONS] FILE",
-		Short: "Create, extend or upgrade a cluster over ssh",
+		Short: "Create, extend, upgrade or uninstall a cluster over ssh",
 		Long: "Create a cluster from the machines in info.json: install ddocker on them, start the cluster on the \"master\", " +
 			"and join the \"workers\" to it. Setup checks all hosts first, shows its plan, and asks for confirmation once.\n\n" +
 			"Run setup again after an interruption, or after adding hosts to the file. That changes neither the existing hosts nor the " +
 			"cluster's settings: to change those, use \"ddocker config apply\".\n\n" +
 			"Setup uses this machine's ssh, with its keys and ~/.ssh/config. The \"user\" of each host must be root or able to use sudo.",
 		Example: "  ddocker config template > info.json\n  ddocker setup info.json\n" +
-			"  ddocker setup --upgrade info.json\n  ddocker setup --remove HOST info.json",
+			"  ddocker setup --upgrade info.json\n  ddocker setup --remove HOST info.json\n  ddocker setup --uninstall info.json",
 		Args: syntax.Arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
 			case c.Flags().Changed("remove") && (o.Remove == "" || o.Upgrade):
 				return syntax.UsageError{Command: c, Code: 125, Message: "--remove needs a host, and cannot be combined with --upgrade"}
-			case o.Force && o.Remove == "":
-				return syntax.UsageError{Command: c, Code: 125, Message: "--force needs --remove"}
+			case o.Uninstall && (o.Remove != "" || o.Upgrade):
+				return syntax.UsageError{Command: c, Code: 125, Message: "--uninstall cannot be combined with --remove or --upgrade"}
+			case o.Force && o.Remove == "" && !o.Uninstall:
+				return syntax.UsageError{Command: c, Code: 125, Message: "--force needs --remove or --uninstall"}
 			case piped && !yes && !o.DryRun:
 				return syntax.UsageError{Command: c, Code: 125, Message: "--password-stdin needs --yes"}
 			case format != "" && !o.DryRun:
@@ -58,7 +60,8 @@ func NewSetup(a *command.App) *cobra.Command {
 	f := c.Flags()
 	f.BoolVar(&o.Upgrade, "upgrade", false, "Upgrade the hosts to this program's version, one at a time")
 	f.StringVar(&o.Remove, "remove", "", "Remove this `host` from the cluster")
-	f.BoolVarP(&o.Force, "force", "f", false, "With --remove: remove the host even if it has containers. They keep running outside the cluster")
+	f.BoolVar(&o.Uninstall, "uninstall", false, "Take ddocker off all hosts. Containers keep running")
+	f.BoolVarP(&o.Force, "force", "f", false, "Remove a host even with containers; uninstall even if hosts are missing")
 	f.StringVar(&o.Packages, "packages", "", "Install the packages in this `directory`, from \"make packages\"")
 	f.BoolVar(&o.DryRun, "dry-run", false, "Only show what would be done")
 	format.Flag(c)
