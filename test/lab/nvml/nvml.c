@@ -8,6 +8,7 @@
 //	driver VERSION                550.54.15
 //	cuda VERSION                  12.4
 //	gpu [uuid= mem= used= util= temp= power= numa= bus= xid= recovery=ACTION fault=ERROR] [model=NAME to the end of the line]
+//	gpu [reserved=]               the driver's part of mem, beside used; both default to the model's: see sizes
 //	gpu [brand=NAME arch=8.6]     as images name them: tesla, geforce, nvidia ...; without them by the model, and 6.1
 //	gpu [bursts=N samples=ERROR]  each new N is a kernel that only the driver's samples show; ERROR 3: it keeps none
 //	gpu [mode=N unified=1]        its nvmlComputeMode_t, 3 is "exclusive process"; it has no memory of its own
@@ -44,7 +45,7 @@ struct card {
 	int lost, xid, recovery, numa, temp, power, util, bursts, samples;
 	int mode, unified, limits;
 	unsigned bus;
-	unsigned long long mem, used;
+	unsigned long long mem, reserved, used;
 	char uuid[80], model[96];
 	char brand[16], arch[16];
 };
@@ -97,6 +98,43 @@ static long long number(const char *line, const char *key, long long otherwise) 
 
 static int within(long long n, int most) { return n < 0 ? 0 : n >= most ? most - 1 : (int)n; }
 
+// sizes has the total and the reserved MiB of real GPUs, by the end of the model's name, from public output of "nvidia-smi -q".
+// The reserve also depends on the driver, whose version follows each entry.
+static const struct size {
+	const char *model;
+	int mem, reserved;
+} sizes[] = {
+	// github.com/influxdata/telegraf, plugins/inputs/nvidia_smi/testdata
+	{"RTX 3060", 12288, 368},       // 570
+	{"RTX 3080", 10240, 397},       // 595
+	{"RTX 3090", 24576, 316},       // 525
+	{"Tesla T4", 15360, 388},       // 515
+	{"A10G", 23028, 435},           // 515
+	{"A100-SXM4-80GB", 81920, 869}, // 535
+	// github.com/utkuozdemir/nvidia_gpu_exporter, internal/captures
+	{"RTX 2080 SUPER", 8192, 408},            // 595
+	{"RTX 4080 SUPER", 16376, 434},           // 595
+	{"L40S", 46068, 609},                     // 595
+	{"H100 80GB HBM3", 81559, 479},           // 590
+	{"H100 80GB HBM3 MIG 1g.10gb", 9984, 0},  // 590
+	{"H100 80GB HBM3 MIG 2g.20gb", 20096, 0}, // 590
+	{"H100 80GB HBM3 MIG 3g.40gb", 40448, 0}, // 590
+	{"H200", 143771, 614},                    // 590
+	{"H200 MIG 1g.18gb", 16384, 0},           // 590
+	{"H200 MIG 2g.35gb", 33280, 0},           // 590
+	// the notes "NCCL 4x4090 Baseline" of May 2026, on GitHub
+	{"RTX 4090", 24564, 484}, // 580
+	// All other models have the size of a TITAN Xp, whose reserve these sources lack.
+	{"", 12288, 0},
+};
+
+static const struct size *size_of(const char *model) {
+	for (const struct size *s = sizes;; s++) {
+		size_t have = strlen(model), want = strlen(s->model);
+		if (have >= want && !strcmp(model + have - want, s->model)) return s;
+	}
+}
+
 static void read_card(const char *line, int gpu, int mig) {
 	char host[32] = "host", bus[32];
 	gethostname(host, sizeof host - 1);
@@ -109,7 +147,8 @@ static void read_card(const char *line, int gpu, int mig) {
 	if (!value(line, "brand", c->brand, sizeof c->brand))
 		strcpy(c->brand, strstr(c->model, "TITAN") ? "titan" : strstr(c->model, "GeForce") ? "geforce" : strstr(c->model, "Tesla") ? "tesla" : "nvidia");
 	if (!value(line, "arch", c->arch, sizeof c->arch)) strcpy(c->arch, "6.1");
-	c->mem = (unsigned long long)number(line, "mem", 12288) << 20;
+	c->mem = (unsigned long long)number(line, "mem", size_of(c->model)->mem) << 20;
+	c->reserved = (unsigned long long)number(line, "reserved", size_of(c->model)->reserved) << 20;
 	c->used = (unsigned long long)number(line, "used", 0) << 20;
 	c->util = (int)number(line, "util", 0);
 	c->bursts = (int)number(line, "bursts", 0);
@@ -272,11 +311,25 @@ nvmlReturn_t nvmlDeviceGetMemoryAffinity(nvmlDevice_t d, unsigned words, unsigne
 	return NVML_SUCCESS;
 }
 
+static unsigned long long free_memory(const struct card *c) { return c->mem > c->reserved + c->used ? c->mem - c->reserved - c->used : 0; }
+
+// Drivers before 510 leave their reserve out of the total. Later ones count it as used, except in version 2 of the call.
+static int reports_reserve(void) { return atoi(m.driver) >= 510; }
+
 nvmlReturn_t nvmlDeviceGetMemoryInfo(nvmlDevice_t d, nvmlMemory_t *to) {
 	FIND(d);
 	if (CARD(d)->unified) return NVML_ERROR_NOT_SUPPORTED;
-	*to = (nvmlMemory_t){.total = CARD(d)->mem, .used = CARD(d)->used};
-	to->free = to->total - to->used;
+	*to = (nvmlMemory_t){.total = CARD(d)->mem - (reports_reserve() ? 0 : CARD(d)->reserved), .free = free_memory(CARD(d))};
+	to->used = to->total - to->free;
+	return NVML_SUCCESS;
+}
+
+nvmlReturn_t nvmlDeviceGetMemoryInfo_v2(nvmlDevice_t d, nvmlMemory_v2_t *to) {
+	FIND(d);
+	if (!reports_reserve()) return NVML_ERROR_FUNCTION_NOT_FOUND;
+	if (to->version != nvmlMemory_v2) return NVML_ERROR_ARGUMENT_VERSION_MISMATCH;
+	if (CARD(d)->unified) return NVML_ERROR_NOT_SUPPORTED;
+	*to = (nvmlMemory_v2_t){.version = nvmlMemory_v2, .total = CARD(d)->mem, .reserved = CARD(d)->reserved, .used = CARD(d)->used, .free = free_memory(CARD(d))};
 	return NVML_SUCCESS;
 }
 
