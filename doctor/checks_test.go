@@ -45,6 +45,10 @@ func TestOneHost(t *testing.T) {
 		return Facts{GPUs: device, Unlinked: []string{"195:0"}, Engine: survey.Info{Runc: version, CgroupDriver: driver}}
 	}
 	closed := func(g gpu.GPU) Facts { return Facts{GPUs: gpu.State{Known: true, GPUs: []gpu.GPU{g}}} }
+	leaked := func(openers ...Opener) Facts {
+		return Facts{GPUs: device, Leaks: []Leak{{gpu.GPU{Index: "0", Memory: 12288 << 20, Used: 11409 << 20}, openers}}}
+	}
+	worker := Opener{gpu.Process{PID: 7, Command: "python", User: "root", Container: "c"}, "nb", "bob"}
 	late, good := Path{Timed: true, Ahead: -2 * time.Minute}, Path{Timed: true, Ahead: time.Second}
 	for name, c := range map[string]struct {
 		Facts
@@ -57,6 +61,8 @@ func TestOneHost(t *testing.T) {
 		"only the cause":         {Facts{GPUs: gpu.State{Known: true, GPUs: []gpu.GPU{{Unavailable: gpu.Upgraded, Fault: gpu.FaultUpgraded}}}, Toolkit: sched.ParseUnavailability("withheld: no driver")}, "driver: * $ reboot"},
 		"bus":                    {Facts{GPUs: device, Bus: []BusGPU{{"0000:3b:00.0", "nvidia", false}, {"0000:01:00.0", "nouveau", true}, {"0000:5e:00.0", "nvidia", true}}}, "cards: the GPU at 0000:5e:00.0 * $ reboot"},
 		"no module for CUDA":     {closed(gpu.GPU{Unavailable: gpu.NoUVM, Fault: gpu.FaultNoUVM}), "driver: * nvidia-uvm is not loaded $ modprobe nvidia-uvm"},
+		"leak":                   {leaked(worker), "cards: GPU 0 is busy: 11409 of its 12288 MiB * python (pid 7, root) in container nb (bob) $ ps -f -p 7"},
+		"leak without a process": {leaked(), "cards: GPU 0 is busy: * no other process that has the GPU open $"},
 		"card gone":              {Facts{GPUs: device, Registered: []sched.GPU{{UUID: "MIG-x", Of: "GPU-a"}, {UUID: "GPU-b"}}}, "cards: GPU-b * is lost: *"},
 		"toolkit":                {Facts{GPUs: device, Toolkit: sched.ParseUnavailability("withheld: no driver"), NoToolkit: true, Engine: survey.Info{System: "Rocky Linux 9"}}, "toolkit: * $ dnf install *"},
 		"card without CDI":       {Facts{GPUs: device, Toolkit: sched.ParseUnavailability("withheld: unresolvable CDI devices"), Describe: "mend it"}, "toolkit: its GPUs are * $ mend it"},

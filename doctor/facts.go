@@ -38,6 +38,7 @@ type Facts struct {
 	GPUs         gpu.State
 	Registered   []sched.GPU // the GPUs that the ledger has for this host
 	Bus          []BusGPU
+	Leaks        []Leak
 	Unsupported  string               // "WSL" or "Jetson", if the machine is one
 	Toolkit      sched.Unavailability // why the engine's trial or the CDI specification makes GPUs unavailable
 	SomeGiven    bool                 // that does not close all
@@ -99,6 +100,19 @@ type Kill struct {
 	survey.Container
 	At   time.Time
 	Gone bool // it was removed at its end, as with --rm
+}
+
+// Leak is a GPU that is busy because of memory that none of its processes accounts for.
+type Leak struct {
+	GPU     gpu.GPU
+	Openers []Opener
+}
+
+// Opener is a process that has a GPU's device file open although the driver does not list it.
+type Opener struct {
+	gpu.Process
+	// ContainerName and Owner describe its container, if the cluster knows that.
+	ContainerName, Owner string
 }
 
 // BusGPU is an NVIDIA GPU on the PCI bus that is not set aside for virtual machines.

@@ -1,11 +1,14 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
+	"ddocker/consensus/ledger"
 	"ddocker/machine/gpu"
 )
 
@@ -72,6 +75,9 @@ func gpuFaults(f *Facts) (found []complaint) {
 		}
 	}
 	found = slices.Compact(found) // the MIG devices of one GPU
+	for _, leak := range f.Leaks {
+		found = append(found, leakFault(leak))
+	}
 	if why := f.GPUs.Reason; f.GPUs.Fault == gpu.FaultNoParts {
 		return append(found, one(why, "", `create MIG devices with "nvidia-smi mig -cgi PROFILE -C", or turn MIG off`)...)
 	} else if why != "" {
@@ -101,6 +107,34 @@ func gpuFaults(f *Facts) (found []complaint) {
 		found = append(found, one(which+" the driver does not show it", "reboot", advice)...)
 	}
 	return found
+}
+
+// leakFault proposes no kill, because an open device file does not prove that a process holds the memory.
+func leakFault(leak Leak) complaint {
+	g := &leak.GPU
+	problem := fmt.Sprintf("GPU %s is busy: %d of its %d MiB are in use by no process that the driver lists", g.Index, g.Unexplained()>>20, g.Memory>>20)
+	if len(leak.Openers) == 0 {
+		whole, _, _ := strings.Cut(g.Index, ":")
+		return complaint{
+			Problem: problem + ", and the agent sees no other process that has the GPU open",
+			Advice: `look for one with "fuser -v /dev/nvidia*" as root; if there is none, drain the host, run "nvidia-smi --gpu-reset -i ` + whole +
+				`" once its GPUs are idle, and activate the host`,
+		}
+	}
+	var openers, pids []string
+	for _, p := range leak.Openers {
+		where := "outside any container"
+		if p.Container != "" {
+			where = "in container " + withOwner(cmp.Or(p.ContainerName, ledger.Short(p.Container)), p.Owner)
+		}
+		openers = append(openers, fmt.Sprintf("%s (pid %d, %s) %s", p.Command, p.PID, p.User, where))
+		pids = append(pids, strconv.Itoa(p.PID))
+	}
+	return complaint{
+		Problem: problem + "; the GPU is held open by " + some(openers),
+		Command: shell("ps", "-f", "-p", strings.Join(pids, ",")),
+		Advice:  "these may be workers of a program that was killed: ask their owners to end those that they no longer need",
+	}
 }
 
 func toolkitFaults(f *Facts) []complaint {

@@ -40,6 +40,11 @@ type GPU struct {
 	Of string `json:",omitempty"`
 	// Memory is in bytes.
 	Memory int64 `json:",omitempty"`
+	// Nominal is the size under which the GPU is sold, in bytes, if that is more than Memory.
+	Nominal int64 `json:",omitempty"`
+	// Overhead is how many bytes of Memory no share can get, if that is more than [MinOverhead]: the driver's reserve,
+	// a desktop's memory and small leaks, as the host measures them.
+	Overhead int64 `json:",omitempty"`
 	// Near are the cores in the GPU's NUMA node; empty: unknown.
 	Near CPUSet `json:",omitzero"`
 	// Far has the distances to all GPUs of the host, in their order, from 0 (the same GPU) to 6

@@ -136,8 +136,11 @@ func (w *GPURequest) takes(g *GPU) bool {
 // matchesGPU reports whether the GPU has the UUID, the index and the memory that the request asks
 // for.
 func (w *GPURequest) matchesGPU(g *GPU) bool {
-	return (w.UUID == "" || w.UUID == g.UUID) && (w.Index == "" || w.Index == g.Index) && w.Memory <= g.Memory
+	return (w.UUID == "" || w.UUID == g.UUID) && (w.Index == "" || w.Index == g.Index) && g.HasSize(w.Memory)
 }
+
+// HasSize reports whether the GPU satisfies a request for a GPU of at least this many bytes.
+func (g *GPU) HasSize(bytes int64) bool { return bytes <= max(g.Memory, g.Nominal) }
 
 // matchesModel reports whether the GPU has the model and the profile that the request asks for. A MIG
 // device only matches a request that asks for one: by profile, UUID or index, or by a model that

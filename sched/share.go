@@ -12,8 +12,8 @@ import (
 const (
 	// MinShare is the smallest share, in bytes. Each process needs some hundred MiB for its CUDA context alone.
 	MinShare = 1 << 30
-	// driverReserve is the memory of a GPU that is left to the driver, in bytes.
-	driverReserve = 512 << 20
+	// MinOverhead is how many bytes of a GPU are kept from shares even if its host measures less.
+	MinOverhead = 512 << 20
 	// wholeGPU is how many bytes of a GPU count as held if a container has the GPU to itself.
 	wholeGPU = math.MaxInt64
 )
@@ -62,7 +62,11 @@ func (g *GPU) Shareable() int64 {
 	if g.WhyUnshared() != "" {
 		return 0
 	}
-	return max(0, g.Memory-driverReserve)
+	return max(0, g.Memory-g.overhead())
+}
+
+func (g *GPU) overhead() int64 {
+	return max(MinOverhead, g.Overhead)
 }
 
 // GPUCount is a number of GPUs in fixed point. Integers keep sums the same on all replicas.
@@ -124,7 +128,7 @@ func (h *Held) Shared(uuid string) int64 {
 
 // Admits reports whether a GPU has capacity for a share that was granted earlier.
 func (h *Held) Admits(uuid string, s Share) bool {
-	return s.Bytes <= s.Total-driverReserve-h.gpus[uuid]
+	return s.Bytes <= s.Total-MinOverhead-h.gpus[uuid]
 }
 
 // CountOnce takes out what two added grants have in common, if only one of their containers can run: the smaller share of one GPU.
@@ -167,7 +171,7 @@ func (h *Host) findSpot(w *GPURequest, first bool) spot {
 	for i := range h.GPUs {
 		g := &h.GPUs[i]
 		held := h.Held.gpus[g.UUID]
-		s := spot{gpu: i, shared: held > 0, left: g.Memory - driverReserve - w.Share - min(held, g.Memory)}
+		s := spot{gpu: i, shared: held > 0, left: g.Memory - g.overhead() - w.Share - min(held, g.Memory)}
 		if s.left < 0 || !s.isTighter(best) || !g.isOpenFor(w) {
 			continue
 		}

@@ -45,6 +45,11 @@ func BusyWithProcess(process string) Unavailability {
 	return Unavailability{GPUBusy, usedBy, process, outside}
 }
 
+// BusyWithLeak returns the reason for a GPU on which no known process accounts for much of the used memory.
+func BusyWithLeak() Unavailability {
+	return Unavailability{GPUBusy, usedBy, `an unknown process that holds its memory (see "ddocker doctor")`, ""}
+}
+
 // IsZero reports whether the GPU is open.
 func (c Unavailability) IsZero() bool { return c.Fault == GPUOpen }
 

@@ -132,6 +132,11 @@ func (c *Checkup) gather(ctx context.Context, others []*doctor.Host) *doctor.Fac
 		CertificateEnd: c.links.ID.NotAfter(), CertificateLife: c.links.Cfg.CertificateLife, Unread: map[string]string{},
 	}
 	f.Registered, _ = c.gpus.Registered()
+	for _, g := range f.GPUs.GPUs {
+		if g.SeemsLeaked() && c.gpus.HasLeak(g.UUID) { // the reading may be newer than the verdict
+			f.Leaks = append(f.Leaks, doctor.Leak{GPU: g})
+		}
+	}
 	f.GuardsRelays, f.Webhooks = true, c.Webhooks()
 	var all sync.WaitGroup
 	var unread error

@@ -17,6 +17,11 @@ func (c *Checkup) correctOwners(f *doctor.Facts) {
 			}
 		}
 		nameOwners(l, c.gpus.Cfg.ID, f.Disks)
+		for _, leak := range f.Leaks {
+			for i := range leak.Openers {
+				nameContainer(l, c.gpus.Cfg.ID, &leak.Openers[i])
+			}
+		}
 		for i := range f.Denied {
 			correct(&f.Denied[i])
 		}
@@ -27,6 +32,22 @@ func (c *Checkup) correctOwners(f *doctor.Facts) {
 			correct(&f.Kills[i].Container)
 		}
 	})
+}
+
+// nameContainer adds the name and the owner of the container in which a process of a node runs.
+func nameContainer(l *ledger.Ledger, node string, opener *doctor.Opener) {
+	if opener.Container == "" || l.Node(node) == nil {
+		return
+	}
+	if p := l.PlacementOf(opener.Container); p != nil {
+		opener.ContainerName, opener.Owner = p.Name, p.Owner
+		return
+	}
+	for _, o := range l.Node(node).Observed.Containers {
+		if o.ID == opener.Container {
+			opener.ContainerName, opener.Owner = o.Name, l.UnmanagedOwners()[o.ID]
+		}
+	}
 }
 
 // nameOwners gives what fills a node's disks the owners that the ledger has.

@@ -108,7 +108,7 @@ func Matches(r *sched.Request, g *sched.GPU) bool {
 	}
 	return r.AllGPUs || slices.ContainsFunc(r.GPUs, func(w sched.GPURequest) bool {
 		return (w.UUID == "" || w.UUID == g.UUID || w.UUID == g.Of) && (w.Index == "" || w.Index == g.Index) &&
-			(w.Model == "" || sched.SameModel(g.Model, w.Model))
+			(w.Model == "" || sched.SameModel(g.Model, w.Model)) && g.HasSize(w.Memory)
 	})
 }
 

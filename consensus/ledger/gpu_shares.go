@@ -124,3 +124,12 @@ func (c *Command) ofLevel23() bool {
 	}
 	return c.Configure != nil && c.Configure.SetsShares()
 }
+
+// KeepsGPUSizes reports whether all nodes read [sched.GPU.Nominal] and [sched.GPU.Overhead].
+func (l *Ledger) KeepsGPUSizes() bool { return l.level >= level26 }
+
+// hasGPUSizes reports whether the command registers a GPU with a nominal size or an overhead.
+func (c *Command) hasGPUSizes() bool {
+	hasSizes := func(gpu sched.GPU) bool { return gpu.Nominal != 0 || gpu.Overhead != 0 }
+	return c.Register != nil && slices.ContainsFunc(c.Register.Capacity.GPUs, hasSizes)
+}

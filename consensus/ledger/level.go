@@ -94,6 +94,9 @@ const level24 = 24
 // volume that has moved can become a cache.
 const level25 = 25
 
+// level26 is the first level at which GPUs have a nominal size and a measured overhead.
+const level26 = 26
+
 // KeepsShares reports whether the ledger is at level 23.
 func (l *Ledger) KeepsShares() bool { return l.level >= level23 }
 
@@ -207,6 +210,8 @@ func sinceOfFields(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return c.Raise.To
+	case c.hasGPUSizes():
+		return level26
 	case c.ofLags(), c.hasPrivileges(), c.ofImageMounts():
 		return level24
 	case c.Configure != nil && c.Configure.AdminPrune != "":

@@ -14,8 +14,8 @@ import (
 	"ddocker/machine/gpu"
 )
 
-// gpuFiles reads what /sys and /dev have of the GPUs.
-func gpuFiles(state gpu.State) part {
+// gpuFiles reads what /sys and /dev have of the GPUs, and adds the openers to the leaks.
+func gpuFiles(state gpu.State, leaks []doctor.Leak) part {
 	return func(context.Context) (func(*doctor.Facts), error) {
 		var bus []doctor.BusGPU
 		for _, dir := range gpu.OnBus("/sys") {
@@ -33,7 +33,16 @@ func gpuFiles(state gpu.State) part {
 				}
 			}
 		}
-		return func(f *doctor.Facts) { f.Bus, f.Unlinked = bus, unlinked }, nil
+		for i := range leaks {
+			openers, err := state.FindOpeners("/proc", &leaks[i].GPU)
+			if err != nil {
+				return nil, err
+			}
+			for _, p := range openers {
+				leaks[i].Openers = append(leaks[i].Openers, doctor.Opener{Process: p})
+			}
+		}
+		return func(f *doctor.Facts) { f.Bus, f.Unlinked, f.Leaks = bus, unlinked, leaks }, nil
 	}
 }
 

@@ -45,13 +45,13 @@ const (
 // changes nothing. It may return both that function and an error.
 type part func(context.Context) (func(*doctor.Facts), error)
 
-// Gather adds the machine's facts to f, which has GPUs and EngineSilent already. Elsewhere are the paths
+// Gather adds the machine's facts to f, which has GPUs, Leaks and EngineSilent already. Elsewhere are the paths
 // of other hosts' network directories. It returns within five seconds.
 func (m *Machine) Gather(ctx context.Context, f *doctor.Facts, elsewhere []string) {
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
 	parts := map[string]part{ // by the check that needs them
-		"cards": gpuFiles(f.GPUs), "driver-updates": selfUpdating(f.GPUs.Driver), "disk": m.disks(!f.EngineSilent),
+		"cards": gpuFiles(f.GPUs, slices.Clone(f.Leaks)), "driver-updates": selfUpdating(f.GPUs.Driver), "disk": m.disks(!f.EngineSilent),
 		"mounts": m.mounts(elsewhere), "user-ids": users, "mtu": m.network, "versions": replaced, "toolkit": platform(f.GPUs.GPUs),
 	}
 	if m.Address.IsValid() { // without an agent there are no relays

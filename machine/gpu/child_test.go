@@ -55,7 +55,7 @@ func TestTheChildWritesEveryGPUAtEachInterval(t *testing.T) {
 		}
 		said := reports(t, out.String())[0]
 		want := report{Driver: "550.54.15", CUDA: "12.4", GPUs: []GPU{
-			{UUID: "GPU-a", Index: "0", Bus: busAt(1), NUMA: Unread, Far: []int{Self, Bridge}, Model: "NVIDIA TITAN Xp", Memory: 12 << 30, Used: 3 << 30, Utilization: 42, Bursts: 1, Temperature: 70, Power: 250_000},
+			{UUID: "GPU-a", Index: "0", Bus: busAt(1), NUMA: Unread, Far: []int{Self, Bridge}, Model: "NVIDIA TITAN Xp", Memory: 12 << 30, Used: 3 << 30, Reserved: 1 << 28, Utilization: 42, Bursts: 1, Temperature: 70, Power: 250_000},
 			{UUID: "GPU-b", Index: "1", Bus: busAt(2), NUMA: Unread, Far: []int{Bridge, Self}, Model: "NVIDIA TITAN Xp", Utilization: Unread, Temperature: Unread, Power: Unread},
 		}}
 		if !reflect.DeepEqual(said, want) {

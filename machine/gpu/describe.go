@@ -36,6 +36,8 @@ func (d *driver) describe(devices []device, n int) {
 		d.describeKind(whole, &gpu)
 		gpu.Bus = gpus[v.gpu].bus
 		gpu.NUMA = d.numa(whole, gpu.Bus, v.index)
+		node, ret := ask(d, "nvmlDeviceGetNumaNodeId", v.index, whole.GetNumaNodeId)
+		gpu.KernelManaged = ret == nvml.SUCCESS && int32(node) > 0 // node 0 is a CPU's, and -1 is none
 		d.facts[v.uuid] = gpu
 	}
 	d.far = d.measure(gpus)

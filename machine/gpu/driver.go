@@ -260,9 +260,9 @@ func (d *driver) sample(v device, gpu *GPU) nvml.Return {
 		}
 	}
 	if ok(ret) {
-		gpu.Memory, gpu.Used = int64(memory.Total), int64(memory.Used)
+		gpu.Memory, gpu.Used, gpu.Reserved = int64(memory.Total), int64(memory.Used), int64(memory.Reserved)
 		last := d.facts[v.uuid]
-		last.Memory, last.Used, last.Unified = gpu.Memory, gpu.Used, gpu.Unified
+		last.Memory, last.Used, last.Reserved, last.Unified = gpu.Memory, gpu.Used, gpu.Reserved, gpu.Unified
 		d.facts[v.uuid] = last
 	}
 	heat := v.Device
@@ -289,11 +289,11 @@ func (d *driver) sample(v device, gpu *GPU) nvml.Return {
 	return lost
 }
 
-// memory returns the GPU's total and used memory. The newer function does not count what the
-// driver reserves for itself.
-func (d *driver) memory(v device) (nvml.Memory, nvml.Return) {
+// memory returns the GPU's memory. The older function does not report the driver's reserve separately.
+func (d *driver) memory(v device) (nvml.Memory_v2, nvml.Return) {
 	if m, ret := ask(d, "nvmlDeviceGetMemoryInfo_v2", v.index, v.GetMemoryInfo_v2); ret == nvml.SUCCESS {
-		return nvml.Memory{Total: m.Total, Used: m.Used}, ret
+		return m, ret
 	}
-	return ask(d, "nvmlDeviceGetMemoryInfo", v.index, v.GetMemoryInfo)
+	m, ret := ask(d, "nvmlDeviceGetMemoryInfo", v.index, v.GetMemoryInfo)
+	return nvml.Memory_v2{Total: m.Total, Used: m.Used}, ret
 }

@@ -42,6 +42,10 @@ type GPU struct {
 	// Memory and Used are in bytes. If Memory is 0, both are unknown.
 	Memory int64 `json:"memory"`
 	Used   int64 `json:"used"`
+	// Reserved is how many bytes of Memory the driver keeps for itself. They are not part of Used.
+	Reserved int64 `json:"reserved,omitempty"`
+	// KernelManaged says that the GPU's memory is a NUMA node of the machine, as on a GH200. Used then includes caches.
+	KernelManaged bool `json:"kernelManaged,omitempty"`
 	// Utilization is the share of the last sample during which a kernel ran, 0 to 100 per cent, or
 	// Unread.
 	Utilization int `json:"utilization"`

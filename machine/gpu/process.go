@@ -108,7 +108,7 @@ func (p *procs) process(pid int) (Process, bool) {
 }
 
 // memory returns the machine's memory. What programs can still get counts as free.
-func (p *procs) memory() (m nvml.Memory, err error) {
+func (p *procs) memory() (m nvml.Memory_v2, err error) {
 	text, err := os.ReadFile(filepath.Join(p.root, "meminfo"))
 	if err != nil {
 		return m, err

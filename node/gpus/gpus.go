@@ -30,7 +30,7 @@ type Inventory struct {
 func New(h *host.Host) *Inventory {
 	return &Inventory{Host: h, trying: make(host.Mutex, 1), checking: make(host.Mutex, 1), gpus: gpuMemory{
 		unavailable: map[string]*unavailability{}, doubts: map[string]doubt{}, gone: map[string]time.Time{}, warned: map[string]string{},
-		unlimited: map[string]bool{},
+		unlimited: map[string]bool{}, watches: map[string]*memoryWatch{},
 	}}
 }
 
@@ -73,6 +73,7 @@ type gpuMemory struct {
 	known       bool                       // everything about the GPUs has been known in this life of the agent
 	unavailable map[string]*unavailability // by UUID
 	doubts      map[string]doubt           // by UUID
+	watches     map[string]*memoryWatch    // by UUID
 	gone        map[string]time.Time       // when a registered GPU was first missing from the driver, by UUID
 	warned      map[string]string          // the container of which the log warned, by UUID
 	plugged     time.Time                  // when the registered GPUs were last changed
@@ -118,13 +119,20 @@ type gpuView struct {
 	placed     map[string]bool            // IDs of those that are the cluster's own
 	holders    map[string]map[string]bool // IDs of the containers that were given a GPU, by its UUID
 	shared     map[string]bool            // UUIDs of the GPUs of which a placement has or had a share
+	sharers    map[string]bool            // IDs of the containers that have a share
 }
 
 // viewGPUs reads the ledger first, so that the state of the GPUs is not older.
 func (n *Inventory) viewGPUs() *gpuView {
-	v := &gpuView{names: map[string]string{}, placed: map[string]bool{}, holders: map[string]map[string]bool{}, shared: map[string]bool{}}
+	v := &gpuView{
+		names: map[string]string{}, placed: map[string]bool{}, holders: map[string]map[string]bool{},
+		shared: map[string]bool{}, sharers: map[string]bool{},
+	}
 	hold := func(container, name string, g *sched.Grant) {
 		v.names[container] = name
+		if !g.Share.IsZero() {
+			v.sharers[container] = true
+		}
 		for _, uuid := range g.GPUs {
 			if v.holders[uuid] == nil {
 				v.holders[uuid] = map[string]bool{}
@@ -205,6 +213,7 @@ func (n *Inventory) Unavailable() []ledger.UnavailableGPU {
 	v, now := n.viewGPUs(), time.Now()
 	n.gpus.mu.Lock()
 	defer n.gpus.mu.Unlock()
+	n.gpus.watchMemory(v, now)
 	return n.gpus.settle(n.reasons(v, now), n.gpus.knows(v.state), now)
 }
 
@@ -217,7 +226,8 @@ func (n *Inventory) reasons(v *gpuView, now time.Time) map[string]reason {
 		shown[g.UUID] = true
 		registered := hasGPU(v.registered, g.UUID)
 		who, doubtful := n.judgeUse(g.UUID, v.foreign(g), now) // also for GPUs that are unavailable for another reason
-		was := n.gpus.unavailable[g.UUID]
+		was, leak := n.gpus.unavailable[g.UUID], n.gpus.watches[g.UUID].leak
+		doubtful = doubtful || leak == leakSuspected
 		if g.Unavailable != "" {
 			why[g.UUID] = reason{sched.Unavailability{Fault: sched.GPUWithheld, Why: g.Unavailable}, g.Fault == gpu.FaultNoUVM}
 		} else if tried := n.gpus.notGiven(g.UUID); !tried.IsZero() {
@@ -228,6 +238,8 @@ func (n *Inventory) reasons(v *gpuView, now time.Time) map[string]reason {
 			why[g.UUID] = reason{Unavailability: who}
 		} else if both := v.taken(g.UUID); both != "" {
 			why[g.UUID] = reason{Unavailability: sched.BusyWithContainer(both)}
+		} else if leak == leakConfirmed {
+			why[g.UUID] = reason{Unavailability: sched.BusyWithLeak(), temporary: true}
 		} else if doubtful && (!registered || !n.gpus.known || was != nil && was.early) { // a doubtful use does not change whether a GPU is available
 			why[g.UUID] = unknownForNow("it is not known yet who uses it")
 		}
@@ -386,27 +398,36 @@ func (n *Inventory) Register(ctx context.Context, gpus []sched.GPU) error {
 // unavailable. It stays, at the end of the list, until no container holds it and it has been missing for
 // LostFor.
 func (n *Inventory) ToRegister(known []sched.GPU) []sched.GPU {
-	state, t := n.Cfg.Machine.GPUs(), n.Cfg.Machine.Topology()
+	v := n.viewGPUs()
+	state, t := v.state, n.Cfg.Machine.Topology()
 	if !state.Known {
 		return known
 	}
-	held, keepsTraits, keepsShares := map[string]bool{}, false, false
+	held, keepsTraits, keepsShares, keepsSizes := map[string]bool{}, false, false, false
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		keepsTraits, keepsShares = l.KeepsTraits(), l.KeepsShares()
+		keepsTraits, keepsShares, keepsSizes = l.KeepsTraits(), l.KeepsShares(), l.KeepsGPUSizes()
 		for _, g := range known {
 			held[g.UUID] = l.Host(n.Cfg.ID).Held.HasGPU(g.UUID)
 		}
 	})
 	n.gpus.mu.Lock()
 	defer n.gpus.mu.Unlock()
+	n.gpus.watchMemory(v, time.Now())
 	given := n.gpus.trial.way != engine.NoWay
 	out := gpus(state.GPUs, t, func(g *gpu.GPU) bool { return given || hasGPU(known, g.UUID) })
 	if keepsTraits {
 		addTraits(out, &state)
 	}
 	for _, g := range state.GPUs {
-		if at := slices.IndexFunc(out, func(s sched.GPU) bool { return s.UUID == g.UUID }); keepsShares && at >= 0 && g.Profile == "" {
+		at := slices.IndexFunc(out, func(s sched.GPU) bool { return s.UUID == g.UUID })
+		if at < 0 {
+			continue
+		}
+		if keepsShares && g.Profile == "" {
 			out[at].Sharing = n.gpus.sharingOf(&g)
+		}
+		if keepsSizes {
+			n.gpus.addSizes(&out[at], &g)
 		}
 	}
 	for _, g := range known {
@@ -419,7 +440,8 @@ func (n *Inventory) ToRegister(known []sched.GPU) []sched.GPU {
 		case time.Since(since) >= LostFor && !held[g.UUID]:
 			continue
 		}
-		out = append(out, sched.GPU{UUID: g.UUID, Model: g.Model, Profile: g.Profile, Of: g.Of, Memory: g.Memory, Traits: g.Traits, Sharing: g.Sharing})
+		g.Index, g.Near, g.Far = "", sched.CPUSet{}, nil
+		out = append(out, g)
 	}
 	maps.DeleteFunc(n.gpus.gone, func(uuid string, _ time.Time) bool { return !hasGPU(known, uuid) })
 	for i := range out { // a GPU that the driver does not show is far from all others

@@ -19,7 +19,7 @@ func TestPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := lab.StartForTest(t, 3, "h2=installed")
-	const titan, a100 = "gpu mem=12288 util=0 model=NVIDIA TITAN Xp", "gpu mem=81920 used=60000 util=93 model=NVIDIA A100-SXM4-80GB"
+	const titan, a100 = "gpu mem=12288 util=0 model=NVIDIA TITAN Xp", "gpu mem=81920 used=6000 util=93 model=NVIDIA A100-SXM4-80GB"
 	l.Host(1).GPUs(t, titan, titan, titan)
 	l.Host(3).GPUs(t, a100, a100)
 	l.Cluster(t)

@@ -1,0 +1,133 @@
+package gpus
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"ddocker/machine/gpu"
+	"ddocker/sched"
+)
+
+// This file follows the GPU memory that no container was granted. A leak makes a GPU busy. All else is overhead, which only
+// leaves less for shares.
+
+const (
+	// SettleFor is how long such memory must stay in use before it counts. A driver needs a moment to clean up after a process.
+	SettleFor = 10 * time.Second
+	// overheadStep is the size to which overhead is rounded up, in bytes. Each change costs a command in the log.
+	overheadStep = 128 << 20
+)
+
+// leakState says whether a GPU's memory counts as leaked.
+type leakState uint8
+
+const (
+	noLeak        leakState = iota
+	leakSuspected           // for less than SettleFor
+	leakExcused             // the holder of the whole GPU computes, and the driver counts managed memory for no process
+	leakConfirmed           // until the memory is free, even if a container was given the GPU meanwhile
+)
+
+// memoryWatch is what the readings so far show of one GPU's memory.
+type memoryWatch struct {
+	leak      leakState
+	leakSince time.Time
+	// overhead is in bytes. All readings since changedSince were on one side of it, and nearest is the one that differed least.
+	overhead, nearest int64
+	changedSince      time.Time
+}
+
+// watchMemory adds a reading of all GPUs. The caller must hold mu.
+func (c *gpuMemory) watchMemory(v *gpuView, now time.Time) {
+	for i := range v.state.GPUs {
+		g := &v.state.GPUs[i]
+		w, overhead := c.watches[g.UUID], v.measureOverhead(g)
+		if w == nil {
+			w = &memoryWatch{overhead: overhead, nearest: overhead}
+			c.watches[g.UUID] = w
+		}
+		w.followLeak(g.SeemsLeaked(), v.isUsedWhole(g), now)
+		w.followOverhead(overhead, now)
+	}
+	maps.DeleteFunc(c.watches, func(uuid string, _ *memoryWatch) bool {
+		return !slices.ContainsFunc(v.state.GPUs, func(g gpu.GPU) bool { return g.UUID == uuid })
+	})
+}
+
+// followLeak keeps counting time while a leak is excused. Otherwise jobs that fail one after the other would hide it.
+func (w *memoryWatch) followLeak(seemsLeaked, isUsedWhole bool, now time.Time) {
+	if w.leak == noLeak {
+		w.leakSince = now
+	}
+	switch {
+	case !seemsLeaked:
+		w.leak = noLeak
+	case w.leak == leakConfirmed:
+	case isUsedWhole:
+		w.leak = leakExcused
+	case now.Sub(w.leakSince) < SettleFor:
+		w.leak = leakSuspected
+	default:
+		w.leak = leakConfirmed
+	}
+}
+
+// followOverhead raises the overhead to what has lasted for SettleFor, and lowers it after ReopenAfter.
+func (w *memoryWatch) followOverhead(reading int64, now time.Time) {
+	wait := SettleFor
+	switch {
+	case reading > w.overhead && w.nearest > w.overhead:
+		w.nearest = min(w.nearest, reading)
+	case reading < w.overhead && w.nearest < w.overhead:
+		w.nearest, wait = max(w.nearest, reading), ReopenAfter
+	default:
+		w.nearest, w.changedSince = reading, now
+	}
+	if now.Sub(w.changedSince) >= wait {
+		w.overhead = w.nearest
+	}
+}
+
+// isHolder reports whether a process belongs to a container that was given the GPU.
+func (v *gpuView) isHolder(g *gpu.GPU, p gpu.Process) bool {
+	return p.Container != "" && v.holders[g.UUID][p.Container]
+}
+
+// isUsedWhole reports whether a container that has the GPU to itself has a process on it.
+func (v *gpuView) isUsedWhole(g *gpu.GPU) bool {
+	return slices.ContainsFunc(g.Processes, func(p gpu.Process) bool { return v.isHolder(g, p) && !v.sharers[p.Container] })
+}
+
+// measureOverhead returns how many bytes of the GPU no share could get. It leaves out what makes the GPU busy or held, so that
+// shares queue for such a GPU and are not refused as too large.
+func (v *gpuView) measureOverhead(g *gpu.GPU) int64 {
+	bytes := g.Reserved
+	if !g.SeemsLeaked() && !v.isUsedWhole(g) {
+		bytes += g.Unexplained()
+	}
+	for _, p := range g.Processes {
+		if p.Bystander() && !v.isHolder(g, p) {
+			bytes += max(0, p.Memory)
+		}
+	}
+	return (bytes + overheadStep - 1) / overheadStep * overheadStep
+}
+
+// addSizes sets the nominal size and the overhead of a GPU that is to be registered. The caller must hold mu.
+func (c *gpuMemory) addSizes(to *sched.GPU, g *gpu.GPU) {
+	if nominal := g.Nominal(); nominal > g.Memory {
+		to.Nominal = nominal
+	}
+	if overhead := c.watches[g.UUID].overhead; overhead > sched.MinOverhead && to.WhyUnshared() == "" {
+		to.Overhead = overhead
+	}
+}
+
+// HasLeak reports whether a GPU is busy because of memory that no process accounts for.
+func (n *Inventory) HasLeak(uuid string) bool {
+	n.gpus.mu.Lock()
+	defer n.gpus.mu.Unlock()
+	w := n.gpus.watches[uuid]
+	return w != nil && w.leak == leakConfirmed
+}
