@@ -47,7 +47,7 @@ func BusyWithProcess(process string) Unavailability {
 
 // BusyWithLeak returns the reason for a GPU on which no known process accounts for much of the used memory.
 func BusyWithLeak() Unavailability {
-	return Unavailability{GPUBusy, usedBy, `an unknown process that holds its memory (see "ddocker doctor")`, ""}
+	return Unavailability{GPUBusy, usedBy, `an unknown process that holds its memory, see "ddocker doctor"`, ""}
 }
 
 // IsZero reports whether the GPU is open.

@@ -114,6 +114,7 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 	later = append(later, "Reserve.Excluded", "Move.Beside.Excluded")                                                                                         // not in the JSON
 	later = append(later, "Reserve.Pause", "Move.Beside.Pause", "Reserve.VolumePauses", "Move.Beside.VolumePauses")                                           // see sinceOfFields
 	later = append(later, "Reserve.Account", "Reserve.Request.GPUs.Share", "Register.Capacity.GPUs.Sharing", "Configure.Types.Share")                         // see sinceOfFields
+	later = append(later, "Register.Capacity.GPUs.Nominal", "Register.Capacity.GPUs.Overhead")                                                                // see sinceOfFields
 	later = append(later, "Configure.AdminPrune")                                                                                                             // see sinceOfFields
 	for _, field := range []string{"Words", "Paths", "User"} {                                                                                                // see sinceOfFields
 		later = append(later, "Reserve.Privileges."+field, "Move.Beside.Privileges."+field)
