@@ -1,3 +1,5 @@
+# make           builds bin/ddocker
+# make install   as root: installs the program, its units and its manual pages; needs no Go after "make"
 # make demo      a cluster of three hosts on this machine, to play with
 # make quick     after each edit: the tests of the changed packages, and fifteen of whole clusters
 # make test-packages  all tests that need neither root nor an engine
@@ -18,8 +20,9 @@ export GORACE := atexit_sleep_ms=0
 export DDOCKER_BIN := $(CURDIR)/bin/ddocker
 export DDOCKER_ENGINES ?= $(CURDIR)/bin/engines
 
-VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
-GO_LDFLAGS := -X main.version=$(VERSION) -X github.com/docker/cli/cli/version.Version=$(VERSION)
+# These two are evaluated only for a build, so that "sudo make install" runs no git in another user's clone.
+VERSION = $(shell cat RELEASE)$(addprefix +,$(shell git describe --exclude '*' --always --abbrev=8 --dirty 2>/dev/null))
+GO_LDFLAGS = -X main.version=$(VERSION) -X github.com/docker/cli/cli/version.Version=$(VERSION)
 PREFIX  ?= /usr/local
 LAB     := test/lab/lab.sh
 FUZZTIME ?= 60s
@@ -272,15 +275,25 @@ bench: engines
 	test/services/build.sh bin/services || echo "bench: the row failover needs Traefik" >&2
 	go run ./test/bench $(BENCH)
 
-demo: tools build
+# sudo takes Go's usual directory out of PATH.
+demo: export PATH := $(PATH):/usr/local/go/bin
+demo:
+	@test/lab/install.sh --demo
+	@$(MAKE) --no-print-directory build
 	@test/lab/demo.sh
 
 demo-down:
 	@$(LAB) down
 
-install: build
+SOURCES := $(filter-out bin/ docs/ test/,$(wildcard */ *.go)) go.mod go.sum RELEASE info_template.json
+IS_BUILT := { [ -x bin/ddocker ] && [ -z "$$(find $(SOURCES) -newer bin/ddocker -print -quit)" ]; }
+HAS_GO  := command -v go >/dev/null
+# In another user's clone, root installs that user's build if it is current: root has an empty build cache, and often no Go.
+install: $(shell if $(HAS_GO) && { [ -O . ] || ! $(IS_BUILT); }; then echo build; fi)
+	@$(HAS_GO) || $(IS_BUILT) || \
+	  { echo 'install: bin/ddocker is missing or older than its sources, and Go is not in PATH: run "make" without sudo first' >&2; exit 1; }
 	DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX)' packaging/install.sh bin/ddocker
-	if grep -qsxF '$(VERSION)' bin/clients/VERSION; then \
+	if grep -qsxF "$$(bin/ddocker --version | cut -d' ' -f3)" bin/clients/VERSION; then \
 	  install -d '$(DESTDIR)/usr/share/ddocker/clients'; cp -R --preserve=mode bin/clients '$(DESTDIR)/usr/share/ddocker'; fi
 
 ARCHS    ?= amd64 arm64

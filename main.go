@@ -18,9 +18,6 @@ import (
 	"ddocker/cli/platform"
 )
 
-// version is set by the linker.
-var version = "dev"
-
 //go:embed info_template.json
 var infoTemplate string
 
@@ -28,7 +25,7 @@ func main() {
 	stdin, stdout, stderr := term.StdStreams() // on Windows, this turns escape sequences on
 	env := command.Env{
 		Args: os.Args[1:], Stdin: stdin, Stdout: stdout, Stderr: stderr,
-		Getenv: os.Getenv, Version: version, Template: infoTemplate, System: platform.This,
+		Getenv: os.Getenv, Version: programVersion(), Template: infoTemplate, System: platform.This,
 	}
 	completeEnv(&env)
 	os.Exit(cli.Execute(context.Background(), env))

@@ -19,7 +19,7 @@ var embedded embed.FS
 func completeEnv(env *command.Env) {
 	env.Packaging, _ = fs.Sub(embedded, "packaging") // fails only for a name that is no path
 	env.ReadHosts, env.PauseFile = readHosts, setup.PauseFile
-	env.Extra, env.Offline, env.CheckAlone = agent.Commands(version), agent.OfflineCommands(), agent.CheckAlone
+	env.Extra, env.Offline, env.CheckAlone = agent.Commands(env.Version), agent.OfflineCommands(), agent.CheckAlone
 }
 
 // readHosts reads info.json as an agent does, so that setup finds mistakes before it changes a host.

@@ -12,10 +12,8 @@ trap 'rm -rf "$work"' EXIT
 nfpm=$PWD/bin/tools/nfpm
 [ -x "$nfpm" ] || GOBIN=${nfpm%/*} go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2
 
-# Package managers need versions that grow: the last tag, and the number of commits since.
-tag=$(git describe --tags --abbrev=0 --match 'v[0-9]*' 2>/dev/null || true)
-number=$(tr - '~' <<<"${tag#v}")
-export NUMBER=${NUMBER:-${number:-0}+$(git rev-list --count "${tag:+$tag..}HEAD" 2>/dev/null || echo 0)}
+# Package managers need versions that grow, so the release is followed by the number of commits and not by a hash.
+export NUMBER=${NUMBER:-$(<RELEASE)+$(git rev-list --count HEAD 2>/dev/null || echo 0)}
 export MAINTAINER=${MAINTAINER:-ddocker authors <ddocker@ddocker.invalid>}
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
 export ARCH GLIBC

@@ -22,9 +22,6 @@ echo "Two hosts get simulated GPUs. ddocker reads them like real ones."
 "$lab" gpus 2 'gpu mem=81920 model=NVIDIA A100-SXM4-80GB'
 "$lab" agents
 
-end=$((SECONDS + 30)) # a host offers its GPUs after a trial has shown that its engine can use them
-until [ "$("$lab" exec 1 ddocker nodes | grep -c 'TITAN\|A100')" = 2 ] || [ $SECONDS -ge $end ]; do sleep 0.5; done
-
 now=$(date +%H%M%S)
 on 1 ddocker nodes
 on 1 ddocker create --type 2 --ports 1 --image busybox:latest --name "hello-$now"
