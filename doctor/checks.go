@@ -45,6 +45,7 @@ var checks = []check{
 	{"docker-group", dockerGroup, nil},
 	{"engine-tcp", openEngine, nil},
 	{"user-rights", nil, riskySettings},
+	{"settings", nil, unmetSettings},
 	{"run-options", nil, optionsWithoutRun},
 	{"admin-prune", nil, unconfinedPrunes},
 	{"leader", nil, noLeader},

@@ -80,7 +80,7 @@ func noLeader(c *Cluster) []complaint {
 }
 
 // compareVersions orders hosts by the age of their programs, as far as that shows. Builds without a
-// tag have no order.
+// release number have no order.
 func compareVersions(a, b *Host) int {
 	numbers := func(h *Host) []int {
 		n := make([]int, 4) // as in v1.2.3-4-gabcdef

@@ -176,6 +176,8 @@ type Cluster struct {
 	Plain      bool // they are not encrypted
 	Pool       Pool
 	Settings   settings.Settings
+	// BlockingSettings and UnmetSettings describe what no host can satisfy. The former affect all users.
+	BlockingSettings, UnmetSettings []string
 }
 
 func (c *Cluster) reporting() []*Host {

@@ -8,7 +8,7 @@ func optionsWithoutRun(c *Cluster) []complaint {
 	return []complaint{{
 		Note:    true,
 		Problem: `"ddocker run" does not get the lab's additional_options, although "ddocker create" and "ddocker submit" do`,
-		Advice: `add "options_for_run": true to the output of "ddocker config show", and apply that with "ddocker config apply". ` +
+		Advice: `add "options_for_run": true with "ddocker config edit". ` +
 			`Scripts that use "ddocker run" then get these mounts and variables, too. To keep things as they are and hide this note, set it to false`,
 	}}
 }

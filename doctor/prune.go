@@ -8,7 +8,7 @@ func unconfinedPrunes(c *Cluster) []complaint {
 	return []complaint{{
 		Note:    true,
 		Problem: `an administrator's prune also removes the stopped containers and unused volumes of all other users`,
-		Advice: `add "admin_prune": "own" to the output of "ddocker config show", and apply that with "ddocker config apply". ` +
+		Advice: `add "admin_prune": "own" with "ddocker config edit". ` +
 			`Such a prune then needs --all-users. To keep things as they are and hide this note, set it to "all"`,
 	}}
 }

@@ -53,7 +53,7 @@ func riskySettings(c *Cluster) (found []complaint) {
 		if writable {
 			verb = "read and change"
 		}
-		x := complaint{Advice: fmt.Sprintf(`remove it from %q in the output of "ddocker config show", and apply the result with "ddocker config apply"; existing containers keep it`, field)}
+		x := complaint{Advice: fmt.Sprintf(`remove it from %q with "ddocker config edit"; existing containers keep it`, field)}
 		switch is {
 		case exposesNothing:
 			return

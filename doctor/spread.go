@@ -52,7 +52,7 @@ type Pool struct {
 const (
 	checkSpreadHost, checkSpreadPort = "network-host", "network-port"
 
-	anotherPool = `set "network_pool" in info.json to a range that your site does not use, such as "10.200.0.0/14", and run "ddocker config apply info.json"`
+	anotherPool = `set "network_pool" to a range that your site does not use, such as "10.200.0.0/14", with "ddocker config edit"`
 )
 
 // noteUnless makes notes of the complaints, unless they are urgent.

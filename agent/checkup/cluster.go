@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ddocker/agent/link"
+	"ddocker/api/request"
 	"ddocker/api/status"
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
@@ -140,6 +141,10 @@ func (c *Checkup) cluster() *doctor.Cluster {
 	slices.SortFunc(hosts, func(a, b *doctor.Host) int { return cmp.Compare(a.Name, b.Name) })
 	cluster := &doctor.Cluster{Self: self, Hosts: hosts, Leader: raft.Leader != "", Publishes: ledger.See(c.links.Log, hasRelayedPorts)}
 	cluster.Settings = ledger.See(c.links.Log, (*ledger.Ledger).Settings)
-	c.links.Log.View(func(l *ledger.Ledger) { describeSpread(l, cluster) })
+	c.links.Log.View(func(l *ledger.Ledger) {
+		describeSpread(l, cluster)
+		unmet := request.FindUnmetSettings(l, cluster.Settings)
+		cluster.BlockingSettings, cluster.UnmetSettings = unmet.Blocking, unmet.Others
+	})
 	return cluster
 }

@@ -101,7 +101,8 @@ func play(l *ledger.Ledger, c ledger.Command, at time.Time) error {
 
 // warnOfSettings returns the warnings of a file, and of what does not fit this cluster.
 func (a *Cluster) warnOfSettings(s *request.SettingsFile) []string {
-	warnings := slices.Concat(s.Warnings, absentModels(s.Types, ledger.See(a.Cfg.Log, gpuModels)))
+	unmet := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) request.UnmetSettings { return request.FindUnmetSettings(l, s.Settings) })
+	warnings := slices.Concat(s.Warnings, unmet.Warnings())
 	strangers, accounts := 0, ledger.See(a.Cfg.Log, findAccounts)
 	for _, user := range slices.Sorted(maps.Keys(s.Limits)) {
 		if user == settings.Everybody || accounts[user] {

@@ -113,6 +113,15 @@ func (spec *Spec) KeptLabels() map[string]string {
 	return kept
 }
 
+// typeRequest returns what a host must have for a container of a type.
+func typeRequest(t settings.Type) sched.Request {
+	r := sched.Request{MilliCPU: int64(t.Cores) * sched.Core, Memory: t.Memory}
+	for _, model := range t.GPUs {
+		r.GPUs = append(r.GPUs, sched.GPURequest{Model: sched.PlainModel(model), Share: t.Share})
+	}
+	return r
+}
+
 // Request turns the spec into what a host must have, and returns the name of the instance type.
 // What the body asks for takes precedence over the type.
 func (spec *Spec) Request(s settings.Settings) (typeName string, r sched.Request, err error) {
@@ -121,10 +130,7 @@ func (spec *Spec) Request(s settings.Settings) (typeName string, r sched.Request
 		if err != nil {
 			return "", r, err
 		}
-		typeName, r.MilliCPU, r.Memory = t.Name, int64(t.Cores)*sched.Core, t.Memory
-		for _, model := range t.GPUs {
-			r.GPUs = append(r.GPUs, sched.GPURequest{Model: sched.PlainModel(model), Share: t.Share})
-		}
+		typeName, r = t.Name, typeRequest(t)
 	}
 	h := &spec.HostConfig
 	if h.NanoCpus > 0 {

@@ -138,7 +138,7 @@ func TestRightsThatWereTakenStayTaken(t *testing.T) {
 		})
 		for range 2 {
 			c.wantWords(c.restore(saved), "removed, and stay removed: ann (admin), eve;", "stay without it: bob;", "and stay: kim",
-				`"privileged" in allow`, `"/home" in bind_roots`, `"--cap-add SYS_ADMIN" in additional_options`, `"all" in visibility`, "ddocker config apply")
+				`"privileged" in allow`, `"/home" in bind_roots`, `"--cap-add SYS_ADMIN" in additional_options`, `"all" in visibility`, "ddocker config edit")
 			c.want("bob, kim", "30000 [device=/dev/fuse] [/home/{user} /data] [--shm-size 8g -v /sets:/sets:ro --cap-drop MKNOD]own")
 		}
 	}

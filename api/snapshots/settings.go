@@ -73,7 +73,7 @@ func (p *plan) restoreSettings() {
 	if given := slices.Concat(words("allow", allow), words("bind_roots", roots)); len(given) > 0 {
 		p.did("Rights given", join(given))
 	}
-	p.warn(`these rights were revoked, and stay revoked: %s; to grant them again, add them to the output of "ddocker config show" and run "ddocker config apply"`, taken)
+	p.warn(`these rights were revoked, and stay revoked: %s; to grant them again, add them with "ddocker config edit"`, taken)
 }
 
 // restoreWebhooks returns the present webhooks, and those of the snapshot that were not removed: their readers would
@@ -90,7 +90,7 @@ func (p *plan) restoreWebhooks(saved, had, now []string) []string {
 			next = append(next, address)
 		}
 	}
-	p.warn(`these webhooks of the snapshot are not in "notify" now, and are not restored: %s; add them with "ddocker config apply"`, left)
+	p.warn(`these webhooks of the snapshot are not in "notify" now, and are not restored: %s; add them with "ddocker config edit"`, left)
 	return next
 }
 

@@ -35,8 +35,8 @@ func NewConfig(a *command.App) *cobra.Command {
 	var format table.AnswerFormat
 	show := &cobra.Command{
 		Use:               "show [OPTIONS]",
-		Short:             "Print the cluster's settings in the format of info.json",
-		Example:           "  ddocker config show > info.json",
+		Short:             "Print the cluster's settings as an info.json without hosts",
+		Example:           "  ddocker config show",
 		Args:              syntax.Arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return showConfig(c.Context(), a, format) },
@@ -68,7 +68,12 @@ func NewConfig(a *command.App) *cobra.Command {
 			return err
 		},
 	}
-	return syntax.NewGroup("config", "Show or change the cluster's settings", show, apply, template)
+	return syntax.NewGroup("config", "Show or change the cluster's settings", show, newConfigEdit(a), apply, template)
+}
+
+// fetchConfig returns the cluster's settings as the text of an info.json without hosts.
+func fetchConfig(ctx context.Context, cluster *apiclient.Connection) ([]byte, error) {
+	return cluster.Read(ctx, http.MethodGet, protocol.PathSettings, url.Values{"format": {"file"}}, nil)
 }
 
 func showConfig(ctx context.Context, a *command.App, format table.AnswerFormat) error {
@@ -76,7 +81,7 @@ func showConfig(ctx context.Context, a *command.App, format table.AnswerFormat) 
 	if err != nil {
 		return err
 	}
-	text, err := cluster.Read(ctx, http.MethodGet, protocol.PathSettings, url.Values{"format": {"file"}}, nil)
+	text, err := fetchConfig(ctx, cluster)
 	if err != nil {
 		return err
 	}
@@ -111,8 +116,7 @@ func applyConfig(ctx context.Context, a *command.App, file string, dryRun bool, 
 		path = protocol.PathTrial
 	}
 	answer, err := cluster.Read(ctx, http.MethodPost, path, url.Values{"name": {file}}, text)
-	var refusal *apiclient.APIError
-	if errors.As(err, &refusal) && refusal.Status == http.StatusBadRequest {
+	if hasStatus(err, http.StatusBadRequest) {
 		return fmt.Errorf("nothing was changed, because %s has mistakes:\n%w", file, err)
 	}
 	if dryRun && apiclient.RefusalKind(err) == protocol.KindNoRoute {
@@ -132,6 +136,12 @@ func applyConfig(ctx context.Context, a *command.App, file string, dryRun bool, 
 	}
 	fmt.Fprintln(a.Stderr, `Applied the settings to the whole cluster. "ddocker config show" prints them.`)
 	return nil
+}
+
+// hasStatus reports whether err is the agent's refusal with this HTTP status.
+func hasStatus(err error, status int) bool {
+	refusal, ok := errors.AsType[*apiclient.APIError](err)
+	return ok && refusal.Status == status
 }
 
 // checkShares refuses settings with shares if the agent is too old for them. Only then does the client parse the file.
