@@ -61,6 +61,7 @@ type agent struct {
 	api     *api.API
 	audit   *audit.Log
 	gate    upgradeGate
+	ready   chan struct{} // closed by becomeReady
 
 	machines  *silence.Watch
 	relayGate *relay.Gate
@@ -133,7 +134,7 @@ func newAgent(ctx context.Context, cfg link.Config) (*agent, error) {
 		return nil, errors.Join(err, cfg.Stores.Close())
 	}
 	links := &link.Links{Cfg: cfg, ID: id, Peers: link.LoadPeers(cfg.DataDir)}
-	a := &agent{Links: links, members: membership.New(links)}
+	a := &agent{Links: links, members: membership.New(links), ready: make(chan struct{})}
 	if err := a.build(ctx); err != nil {
 		return nil, errors.Join(err, cfg.Stores.Close())
 	}
@@ -325,7 +326,7 @@ func (a *agent) run(ctx context.Context) error {
 	a.catchUp(ctx)
 	clients := a.newConnLimiter(capacity)
 	for _, socket := range sockets {
-		serve(accepting, server{readListener{socket}, a.gate.handler(a.api), a.withLocalUser, clients, true})
+		serve(accepting, server{readListener{socket}, a.gate.handler(http.HandlerFunc(a.serveClient)), a.withLocalUser, clients, true})
 	}
 	all.Go(func() error { metrics.Count(ctx, a.api.Fleet); return nil })
 	serve(ctx, server{readListener{public}, a.gate.handler(a.publicHandler()), a.WithCaller, clients, false})
@@ -350,6 +351,7 @@ func (a *agent) run(ctx context.Context) error {
 	if a.Cfg.Listener == nil { // the agent has a process of its own
 		all.Go(func() error { a.renewSocket(ctx); return nil })
 	}
+	a.becomeReady(ctx)
 	a.Cfg.Logger.Info("agent started", "node", a.Cfg.Name, "address", a.Cfg.Advertise, "version", a.Cfg.Version)
 	daemon.SdNotify(false, daemon.SdNotifyReady)
 	<-ctx.Done()
@@ -387,7 +389,7 @@ func (a *agent) catchUp(ctx context.Context) {
 }
 
 const (
-	// catchUpTimeout is how long clients wait after the start of the agent, at most.
+	// catchUpTimeout is how long clients wait for the log after the start of the agent, at most.
 	catchUpTimeout = 3 * time.Second
 	// peersPause is how often the ledger is checked for removed nodes.
 	peersPause = time.Second

@@ -29,15 +29,16 @@ Remote clients use the Docker API on this port, with a certificate of the
 cluster. Local users in the group "ddocker" use the unix socket. Multi-host
 networks also need UDP port 7723.
 
+Without root, the data and the socket are in ~/.local/state/ddocker/HOSTNAME,
+and the user administers the cluster that the agent creates.
+
 Every flag can also be set in the environment: DDOCKER_DATA_DIR sets --data-dir.`
 
 const agentExamples = `  # the first machine
-  sudo ddocker agent --config info.json
+  sudo ddocker agent
 
   # every other machine; the token is printed by "ddocker token" on the first
   sudo ddocker agent --join gpu1 --token ddt1-...`
-
-const defaultDataDir, defaultSocket = "/var/lib/ddocker", "/run/ddocker/ddocker.sock"
 
 // Commands returns the commands that run the agent and its parts. Version is that of ddocker.
 func Commands(version string) []*cobra.Command {
@@ -83,6 +84,12 @@ func agentCommand(version string) *cobra.Command {
 				return err
 			}
 			systemd.Protect()
+			if os.Geteuid() != 0 {
+				if err := prepareWithoutRoot(&cfg); err != nil {
+					refuseClients(err)
+					return err
+				}
+			}
 			if err := freezer.ThawAll(freezer.Notes); err != nil {
 				cfg.Logger.Error("containers that were paused for a backup may still be frozen", "err", err)
 			}
@@ -100,16 +107,18 @@ func agentCommand(version string) *cobra.Command {
 	host, _ := os.Hostname() // without a host name, the user has to set --name
 	host, _, _ = strings.Cut(host, ".")
 	f := c.Flags()
-	f.StringVar(&cfg.DataDir, "data-dir", defaultDataDir, "keep certificates and the cluster's state in this `directory`")
+	f.StringVar(&cfg.DataDir, "data-dir", defaultDataDir(), "keep certificates and the cluster's state in this `directory`")
 	f.StringVar(&cfg.Listen, "listen", ":"+link.DefaultPort, "listen on this `address`, TCP and UDP")
 	f.StringVar(&cfg.Advertise, "advertise", "", "`address` at which other hosts reach this host (default: this machine's address, with the port of --listen)")
-	f.StringVar(&cfg.Socket, "socket", defaultSocket, "serve local clients on this unix socket `path`")
+	f.StringVar(&cfg.Socket, "socket", defaultSocket(), "serve local clients on this unix socket `path`")
 	f.StringVar(&cfg.InfoFile, "config", "", "`info.json` with the settings for a new cluster, and with hosts to try when rejoining")
 	f.StringVar(&cfg.DockerHost, "docker-host", "", "`address` of this machine's Docker Engine (default: DOCKER_HOST, or unix:///var/run/docker.sock)")
 	f.StringVar(&cfg.Name, "name", host, "`name` of this host, unique in the cluster")
 	f.StringVar(&cfg.Join, "join", "", "join the cluster of this `host[:port]`")
 	f.StringVar(&cfg.Token, "token", "", "join `token`, as \"ddocker token\" prints it")
 	f.StringVar(&level, "log-level", "info", "lowest level of messages to log: debug, info, warn or error")
+	// The manual pages must not name the home of the user who builds them.
+	f.Lookup("data-dir").DefValue, f.Lookup("socket").DefValue = systemDataDir, systemSocket
 	return c
 }
 

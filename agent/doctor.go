@@ -61,7 +61,7 @@ func CheckAlone(ctx context.Context, why string) ([]byte, error) {
 	name, _ := os.Hostname() // it only labels the result
 	name, _, _ = strings.Cut(name, ".")
 	f := &doctor.Facts{Name: cmp.Or(setting("DDOCKER_NAME"), name), Now: time.Now(), AgentDown: why, GPUs: gpu.State{Reason: gpu.NotRead, Fault: gpu.FaultNotRead}}
-	dataDir := cmp.Or(setting("DDOCKER_DATA_DIR"), defaultDataDir)
+	dataDir := cmp.Or(setting("DDOCKER_DATA_DIR"), systemDataDir)
 	// The rules for hosts, such as an empty group docker, do not hold for a laptop.
 	if f.NonMember = unmanaged(dataDir, unitEnabled(ctx)); f.NonMember == "" {
 		if err := lookAlone(ctx, f, dataDir); err != nil {

@@ -73,7 +73,7 @@ func dismantleCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "dismantle", Short: "Remove this machine's devices for multi-host networks", Hidden: true, Args: cobra.NoArgs, SilenceUsage: true,
 		RunE: func(*cobra.Command, []string) error {
-			cfg.Socket = cmp.Or(cfg.Socket, setting("DDOCKER_SOCKET"), defaultSocket)
+			cfg.Socket = cmp.Or(cfg.Socket, setting("DDOCKER_SOCKET"), defaultSocket())
 			return dismantleLeft(&cfg)
 		},
 	}

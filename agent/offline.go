@@ -116,7 +116,8 @@ func recoverCommand() *cobra.Command {
 			return r.Run(c.Context())
 		},
 	}
-	c.Flags().StringVar(&dir, "data-dir", "/var/lib/ddocker", "the agent's data `directory`")
+	c.Flags().StringVar(&dir, "data-dir", defaultDataDir(), "the agent's data `directory`")
+	c.Flag("data-dir").DefValue = systemDataDir // as for the agent
 	c.Flags().BoolVarP(&r.Yes, "yes", "y", false, "do not prompt for confirmation")
 	c.Flags().BoolVar(&r.Force, "force", false, "recover even if another voter answers")
 	return c

@@ -82,7 +82,7 @@ func (a *agent) publicHandler() http.Handler {
 		open := map[string]http.HandlerFunc{"/ddocker/join": join, membership.PathHello: a.members.HelloHandler}[r.URL.Path]
 		if open == nil || r.Method != http.MethodPost {
 			defer a.watchKey(r)()
-			a.api.ServeHTTP(w, r)
+			a.serveClient(w, r)
 			return
 		}
 		// This client is not identified yet, so do not wait long for its request.

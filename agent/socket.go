@@ -148,6 +148,9 @@ func allowGroup(path string, book *accounts.Book) error {
 	if err == nil {
 		err = os.Chown(path, -1, gid)
 	}
+	if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
+		return os.Chmod(path, 0o600) // the agent's user is not in the group
+	}
 	if err != nil {
 		return fmt.Errorf("give %s to group %s: %w", path, socketGroup, err)
 	}

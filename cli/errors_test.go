@@ -43,7 +43,7 @@ func TestAnAgentThatIsNotThereIsToldOnce(t *testing.T) {
 		r.Stderr = strings.TrimPrefix(r.Stderr, "Start to create\n")
 		const want = "Error: cannot reach the ddocker agent at unix:///nosuch.sock: is it running? " +
 			`If this machine is not one of the cluster's hosts, log in with "ddocker login ssh://HOST". ` +
-			`On a host, start the agent with "sudo systemctl start ddocker". To create a cluster, use "ddocker setup"` + "\n"
+			`On a host, start the agent with "sudo systemctl start ddocker". To create a cluster, use "ddocker agent" or "ddocker setup"` + "\n"
 		if r.Code == 0 || r.Stdout != "" || r.Stderr != want {
 			t.Errorf("%s: exit code %d, stdout %q, stderr:\n%s\nwant:\n%s", args, r.Code, r.Stdout, r.Stderr, want)
 		}

@@ -47,6 +47,8 @@ type Config struct {
 	ReadFirewall    func(context.Context) (*firewall.Host, error)
 	Spreading       host.Spreading // counts only with Machine
 
+	User          string         // who runs the agent; empty for root
+	IsFirstStart  bool           // DataDir had no identity
 	Settings      *settings.File // from InfoFile
 	AddressFinder *addressFinder // has found Advertise; nil if the user has set it
 }
@@ -63,6 +65,7 @@ var NodeName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9.-]{0,62}$`)
 // a minute for the machine's address.
 func (cfg *Config) Complete(ctx context.Context) (err error) {
 	cfg.CertificateLife = cmp.Or(cfg.CertificateLife, CertificateLife)
+	cfg.IsFirstStart = !FileExists(cfg.DataDir, TLSDir)
 	if !NodeName.MatchString(cfg.Name) {
 		return fmt.Errorf("--name %q: a node's name has 1 to 63 letters, digits, dots and dashes, and begins with a letter or digit", cfg.Name)
 	}
@@ -72,7 +75,7 @@ func (cfg *Config) Complete(ctx context.Context) (err error) {
 			return fmt.Errorf("--listen %q: %w", cfg.Listen, err)
 		}
 		cfg.AddressFinder = newAddressFinder(cfg.Logger)
-		host, err := cfg.AddressFinder.ownAddress(ctx, cfg.KnownPeers(), FileExists(cfg.DataDir, TLSDir))
+		host, err := cfg.AddressFinder.ownAddress(ctx, cfg.KnownPeers(), !cfg.IsFirstStart)
 		if err != nil {
 			return err
 		}

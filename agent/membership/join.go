@@ -184,8 +184,8 @@ func askToJoin(ctx context.Context, n link.Network, addr string, config *tls.Con
 	return link.Post(ctx, transport, "https://node.ddocker.internal/ddocker/join", request, reply)
 }
 
-// FinishFounding writes the first entries of a new cluster's log: the log's version and the
-// settings. It does nothing if the cluster is founded already.
+// FinishFounding writes the first entries of a new cluster's log: the log's version, the settings and,
+// without root, the administrator. It does nothing if the cluster is founded already.
 func (a *Membership) FinishFounding(ctx context.Context) error {
 	marker := filepath.Join(a.Cfg.DataDir, fileFounding)
 	if _, err := os.Stat(marker); errors.Is(err, fs.ErrNotExist) {
@@ -204,6 +204,13 @@ func (a *Membership) FinishFounding(ctx context.Context) error {
 	if err := ledger.ExceptRefusal(err); err != nil {
 		return fmt.Errorf("save the cluster's first settings: %w", err)
 	}
+	if a.Cfg.User != "" {
+		admin := ledger.AddUser{Name: a.Cfg.User, Role: ledger.Admin, By: a.Cfg.User}
+		_, _, err = a.Log.Propose(ctx, ledger.Command{ID: "founder", AddUser: &admin})
+		if err := ledger.ExceptRefusal(err); err != nil {
+			return fmt.Errorf("make %s the cluster's administrator: %w", a.Cfg.User, err)
+		}
+	}
 	if err := os.Remove(marker); err != nil {
 		return err
 	}
@@ -212,10 +219,13 @@ func (a *Membership) FinishFounding(ctx context.Context) error {
 	return nil
 }
 
+// IsFounding reports whether [Membership.FinishFounding] still has work to do.
+func (a *Membership) IsFounding() bool { return link.FileExists(a.Cfg.DataDir, fileFounding) }
+
 // FoundLog makes this node the first voter of a new cluster. It does nothing if no founding is
 // under way, or if there is a log already.
 func (a *Membership) FoundLog(ctx context.Context) error {
-	if _, err := os.Stat(filepath.Join(a.Cfg.DataDir, fileFounding)); err != nil || !a.Log.Fresh() {
+	if !a.IsFounding() || !a.Log.Fresh() {
 		return nil
 	}
 	return a.Log.Found(ctx)

@@ -133,7 +133,7 @@ func (e Endpoint) explain(err error) string {
 			`"sudo usermod -aG ddocker $USER" and log in again`, e)
 	case errors.Is(err, fs.ErrNotExist): // on a new machine, a start founds a cluster
 		return sentence + `is it running? If this machine is not one of the cluster's hosts, log in with "ddocker login ssh://HOST". ` +
-			`On a host, start the agent with "sudo systemctl start ddocker". To create a cluster, use "ddocker setup"`
+			`On a host, start the agent with "sudo systemctl start ddocker". To create a cluster, use "ddocker agent" or "ddocker setup"`
 	case errors.Is(err, platform.ErrRefused):
 		return sentence + `is it running? Start it` + e.there() + ` with "sudo systemctl start ddocker"`
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):

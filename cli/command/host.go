@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/docker/cli/cli/connhelper/ssh"
+
+	"ddocker/protocol/home"
 )
 
 const (
@@ -29,19 +31,32 @@ type Endpoint struct {
 func (e Endpoint) String() string { return e.Network + "://" + e.address }
 
 // Hosts returns the agents to try, in order. They come from the first of these that is set: -H,
-// DDOCKER_HOST, DOCKER_HOST, the user's login, the socket of this machine's agent.
+// DDOCKER_HOST, DOCKER_HOST, the user's login, an agent that the user runs without root, this machine's agent.
 func (a *App) Hosts() ([]Endpoint, error) {
 	docker := a.Getenv("DOCKER_HOST")
 	if a.System.IsForeign() && (strings.HasPrefix(docker, "unix://") || strings.HasPrefix(docker, "npipe://")) {
 		docker = "" // the laptop's own engine, such as Docker Desktop's
 	}
 	list := cmp.Or(a.Host, a.Getenv("DDOCKER_HOST"), docker, a.LoggedIn())
+	if own := home.Socket(a.Getenv); list == "" && isListening(own) {
+		return []Endpoint{{"unix", own}}, nil
+	}
 	if list == "" && a.ClientOnly {
 		if _, err := os.Stat(defaultSocket); errors.Is(err, fs.ErrNotExist) {
 			return nil, errors.New(`you are not logged in to a cluster: run "ddocker login ssh://HOST" with one of its hosts, or "ddocker login FILE"`)
 		}
 	}
 	return ParseHosts(cmp.Or(list, defaultSocket))
+}
+
+// isListening reports whether a unix socket accepts connections. An agent that was killed leaves its socket's file behind.
+func isListening(socket string) bool {
+	conn, err := net.DialTimeout("unix", socket, dialTimeout)
+	if err != nil {
+		return false
+	}
+	conn.Close()
+	return true
 }
 
 // ParseHosts parses a comma-separated list of agents, as -H takes it.

@@ -102,7 +102,7 @@ type reader struct {
 	machines map[string]*lab.Host
 }
 
-// notebookImage makes jupyter/base-notebook from busybox. Its web server has the name and port of
+// notebookImage makes the image "notebook" from busybox. Its web server has the name and port of
 // Jupyter, writes the file in which Jupyter tells its token, and ends at SIGTERM. Busybox finds its
 // applet in the last part of the name, and "ddocker forward" the program in the first word.
 const notebookImage = `
@@ -117,7 +117,7 @@ trap 'exit 0' TERM
 wait
 END
 chmod +x bin/start-notebook
-tar -c . | ddocker import -c 'ENV JUPYTER_RUNTIME_DIR=/' -c 'CMD ["/bin/start-notebook"]' - jupyter/base-notebook
+tar -c . | ddocker import -c 'ENV JUPYTER_RUNTIME_DIR=/' -c 'CMD ["/bin/start-notebook"]' - notebook
 `
 
 // setUp does what the blocks of sh do on real machines.
