@@ -38,3 +38,18 @@ func TestCommandReferenceIsUpToDate(t *testing.T) {
 		t.Errorf("%s is out of date (%v): run go test . -run TestCommandReference -update", page, err)
 	}
 }
+
+func TestSharedOptionsAreDefinedOnce(t *testing.T) {
+	_, shared, found := strings.Cut(cli.Reference(hostEnv()), "\n## Shared options\n")
+	if !found {
+		t.Fatal("the page has no shared options")
+	}
+	seen := map[string]bool{}
+	for line := range strings.Lines(shared) {
+		name, _, _ := strings.Cut(line, ":")
+		if seen[name] {
+			t.Errorf("%s is defined twice", name)
+		}
+		seen[name] = true
+	}
+}
