@@ -13,7 +13,7 @@ import (
 var release string
 
 // version is set by the linker in builds of the Makefile.
-var version string
+var version = ""
 
 // programVersion returns the release and the commit, such as "1.0.0+480ab257". The result must be one word that suits a
 // file name, because the setup of every release reads it from --version and looks for packages by it.
