@@ -28,7 +28,7 @@ const (
 //
 // The container ends with its first process. So if the engine's signal may end that, it comes after the others have
 // ended: at the latest after half of the grace for a program that handles it, and else at the end. The workers of a launcher
-// have the whole grace.
+// and the program of a wrapper have the whole grace.
 func (e *Engine) Terminate(ctx context.Context, id string, grace time.Duration, done Signalled, note func(Signalled)) error {
 	return e.stopAll(ctx, id, grace, untilEnded, done, note)
 }

@@ -1,7 +1,6 @@
 package inside
 
 import (
-	"path"
 	"slices"
 	"strings"
 
@@ -26,19 +25,12 @@ const (
 )
 
 func (p *process) launcher() launcher {
-	name := p.program
-	if strings.HasPrefix(name, "python") { // its script or module
-		args := strings.Fields(p.command)[1:]
-		if at := slices.IndexFunc(args, func(arg string) bool { return !strings.HasPrefix(arg, "-") }); at >= 0 {
-			name = path.Base(args[at])
-		}
-	}
-	switch name {
+	switch p.name() {
 	case "torchrun", "torch.distributed.run", "torch.distributed.launch", "accelerate", "accelerate-launch", "accelerate.commands.launch",
 		"deepspeed", "deepspeed.launcher.launch":
 		return pollingLauncher
 	}
-	switch name, _, _ = strings.Cut(p.program, "."); name { // as in mpirun.openmpi
+	switch name, _, _ := strings.Cut(p.program, "."); name { // as in mpirun.openmpi
 	case "mpirun", "mpiexec", "orterun", "prterun", "prte":
 		return mpiLauncher
 	case "orted", "prted", "hydra_pmi_proxy":
@@ -48,10 +40,13 @@ func (p *process) launcher() launcher {
 }
 
 // findLaunchers returns the launchers that must end by themselves: those with a worker that gets the signal, and those that work
-// for another host, where a worker may get it.
+// for another host, where a worker may get it. The wrapper of a signalled program counts as its launcher.
 func findLaunchers(all, signalled []*process, signal unix.Signal) (found []*process) {
 	t := newTree(all, signal)
 	for _, p := range all {
+		if t.isWrapper(p) && t.endsWithAny(p, signalled) {
+			found = append(found, p)
+		}
 		kind := p.launcher()
 		if kind == noLauncher {
 			continue

@@ -46,7 +46,7 @@ func FindUnreached(id string, first int, signal unix.Signal) *Unreached {
 			}
 		}
 	}
-	if !u.HasLaunchers() {
+	if len(u.polling) == 0 {
 		resumeLaunchers(id, all)
 	}
 	return u
@@ -67,7 +67,7 @@ func resumeLaunchers(id string, all []*process) {
 	}
 }
 
-// HasLaunchers reports whether a launcher such as torchrun or mpirun must be left alone until it has ended.
+// HasLaunchers reports whether a launcher such as torchrun, or a wrapper, must be left alone until it has ended.
 func (u *Unreached) HasLaunchers() bool { return len(u.launchers) > 0 }
 
 // IsEmpty reports whether there is nothing to wait for.

@@ -109,6 +109,11 @@ func (t tree) findHandlers(p *process) (found []*process) {
 	if !p.handles(t.signal) {
 		return t.findBelow(p)
 	}
+	if t.isWrapper(p) || t.wouldSignalMamba(p) {
+		if found = t.findBelow(p); found != nil {
+			return found
+		}
+	}
 	// A server of terminals would hang up on their programs, and a launcher would kill its workers too soon.
 	if found = t.findInDanger(p); found != nil {
 		return found

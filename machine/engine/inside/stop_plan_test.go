@@ -1,6 +1,7 @@
 package inside
 
 import (
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -15,7 +16,7 @@ func parseProcesses(text string) (all []*process) {
 	var above []*process
 	for i, line := range strings.Split(text, "\n") {
 		command := strings.Trim(line, " !*@+&")
-		p := &process{pid: 100 + i, group: 100 + i, command: command, program: strings.Fields(command)[0], isInit: i == 0}
+		p := &process{pid: 100 + i, group: 100 + i, command: command, program: path.Base(strings.Fields(command)[0]), isInit: i == 0}
 		if above = above[:len(line)-len(strings.TrimLeft(line, " "))]; len(above) > 0 {
 			parent := above[len(above)-1]
 			p.parent, p.group, p.terminal = parent.pid, parent.group, parent.terminal
@@ -49,7 +50,7 @@ func TestTheStopSignalGoesToTheNearestHandlers(t *testing.T) {
 		{"below a shell, with a pipe", "sh -c\n python train!\n  python train!\n tee log", []int{1}, Dropped},
 		{"loaders of one without a handler", "sh -c\n python train\n  python train!", nil, Dropped},
 		{"below a launcher", "bash run.sh\n bash run.sh\n  conda run\n   python a!\n   python b!", []int{3, 4}, Dropped},
-		{"a launcher that handles it", "sh -c\n uv run!\n  python train!+", []int{1}, Dropped},
+		{"a wrapper that handles it", "sh -c\n uv run!\n  python train!+", []int{2}, Dropped},
 		{"a shell with a trap that passes it on", "sh run.sh!\n python train!&", nil, Handled},
 		{"a shell whose trap must wait", "sh run.sh!\n python train!\n  python train!", []int{1}, Handled},
 		{"bash with a trap for EXIT", "bash run.sh*\n python train!", []int{1}, Fatal},
@@ -85,7 +86,16 @@ func TestTheWorkersOfALauncherGetTheSignalAndTheLauncherIsAwaited(t *testing.T) 
 		{"torchrun with loaders", "python3.12 /bin/torchrun a!\n python -u a!+\n  python -u a!\n python -u a!+", []int{1, 3}, []int{0}},
 		{"as a module, below a shell", "sh -c\n python -m torch.distributed.run a!\n  python a!+", []int{2}, []int{1}},
 		{"below a trap that would pass it on", "bash run.sh!\n python /bin/accelerate launch!&\n  python a!+", []int{2}, []int{1}},
-		{"below timeout", "timeout 9h!\n python torchrun!\n  python a!+", []int{2}, []int{1}},
+		{"below timeout", "timeout 9h!\n python torchrun!\n  python a!+", []int{2}, []int{0, 1}},
+		{"micromamba", "micromamba run -p /env python a!\n python a!\n  python a!", []int{1}, []int{0}},
+		{"nested wrappers and a task", "tini\n timeout -k 1 9h pixi run fit!\n  pixi run fit!\n   python a!", []int{3}, []int{1, 2}},
+		{"an unknown wrapper of a script", "envrun -q fit --lr 1!\n /env/python3 /env/fit --lr 1!", []int{1}, []int{0}},
+		{"an unknown wrapper with a shell", "python envrun python a!\n bash /tmp/x\n  /env/python a!", []int{2}, []int{0}},
+		{"a trap that would signal mamba", "bash run.sh!\n mamba run python a!&\n  python a!", []int{2}, []int{1}},
+		{"a wrapped program without a handler", "sh -c\n timeout 9h python a!\n  python a", []int{1}, nil},
+		{"a wrapped server of terminals", "uv run jupyter!\n jupyter!\n  bash*@\n   python a!+", []int{3}, nil},
+		{"a training that wraps a tool", "sh -c\n python a!\n  timeout 9 rsync!\n   rsync!", []int{1}, nil},
+		{"a training that starts its ranks", "python -W ignore a --lr 1!\n python /code/a --lr 1!", nil, nil},
 		{"workers behind scripts", "python torchrun!\n bash w.sh+\n  python a!", []int{2}, []int{0}},
 		{"workers without a handler", "sh -c\n python torchrun!\n  python a+\n   python a!", []int{1}, nil},
 		{"DeepSpeed", "python /bin/deepspeed a\n python -u -m deepspeed.launcher.launch!\n  python -u a!\n  python -u a!", []int{2, 3}, []int{0, 1}},
