@@ -17,6 +17,8 @@ type Run struct {
 	Container string // ID
 	// AutoRemove says that the engine removes the container at its end.
 	AutoRemove bool
+	// HealthCheck is the command of its health check, as [Event.StartedCommand] returns it, or "".
+	HealthCheck string
 
 	counter string // the file with its CPU time; empty if none was found
 	root    string // its files, as its first process sees them; empty likewise
@@ -42,7 +44,7 @@ func (e *Engine) FindRun(ctx context.Context, id string) (*Run, error) {
 	case in.State == nil || !in.State.Running:
 		return nil, nil
 	}
-	run := &Run{Container: id, AutoRemove: in.HostConfig != nil && in.HostConfig.AutoRemove}
+	run := &Run{Container: id, AutoRemove: in.HostConfig != nil && in.HostConfig.AutoRemove, HealthCheck: healthCommand(in.Config)}
 	if e.local {
 		groups := string(process{e.root, in.State.Pid}.read("cgroup"))
 		run.pid, run.counter = in.State.Pid, findCounter(e.root, groups, id)

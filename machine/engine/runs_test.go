@@ -1,6 +1,12 @@
 package engine
 
 import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -22,5 +28,31 @@ func TestCPUTimeIsThatOfTheContainersOwnCgroup(t *testing.T) {
 		if (err != nil) != (c.text == "") || err == nil && used != 1500*time.Millisecond {
 			t.Errorf("%s: got %s, %v", c.name, used, err)
 		}
+	}
+}
+
+func TestTreeTimesIncludeChildrenAndNestedCgroups(t *testing.T) {
+	e := &Engine{root: t.TempDir()}
+	put := func(name, text string) {
+		path := filepath.Join(e.root, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	start := func(pid, parent, ignored int) {
+		put(fmt.Sprint("proc/", pid, "/stat"), fmt.Sprintf("%d (a) b) S %d %s10 20 30 40 %s%d 0", pid, parent, strings.Repeat("0 ", 9), strings.Repeat("0 ", 15), ignored))
+	}
+	put("group/cgroup.procs", "20\n99\n") // 99 has ended
+	put("group/init.scope/cgroup.procs", "10\n11\n12\n")
+	for pid, parent := range map[int]int{10: 5, 11: 10, 12: 11, 20: 5} {
+		start(pid, parent, 0)
+	}
+	run := &Run{pid: 10, counter: filepath.Join(e.root, "group/cpu.stat")}
+	if got := e.TreeTimes(run); !maps.Equal(got, TreeTimes{10: 3 * time.Second, 20: time.Second}) {
+		t.Errorf("got %v", got)
+	}
+	start(11, 10, 1<<16)
+	if got := e.TreeTimes(run); got != nil {
+		t.Errorf("got %v, although a process ignores SIGCHLD", got)
 	}
 }

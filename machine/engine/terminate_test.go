@@ -3,12 +3,15 @@ package engine_test
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -34,7 +37,7 @@ func onReal(t *testing.T, test func(t *testing.T, e *engine.Engine)) {
 		own, _ := os.Readlink("/proc/self/ns/pid")
 		if theirs, _ := os.Readlink("/proc/" + pid + "/ns/pid"); theirs != own {
 			program, _ := os.Executable()
-			again := exec.Command("nsenter", "--target", pid, "--pid", "--mount", program, "-test.run", "^"+t.Name()+"$", "-test.v")
+			again := exec.Command("nsenter", "--target", pid, "--pid", "--mount", "--cgroup", program, "-test.run", "^"+t.Name()+"$", "-test.v")
 			again.Env = append(os.Environ(), "DDOCKER_TEST_ENGINES="+host)
 			if out, err := again.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
 				t.Errorf("%v\n%s", err, out)
@@ -100,6 +103,9 @@ func TestATrainingHearsTheStopSignalOnceWhereverItRuns(t *testing.T) {
 			{name: "below a shell, with --stop-signal", config: `"Cmd":["sh","-c","sh /out/train USR1; true"],"StopSignal":"usr1"`},
 			{name: "below a shell, with --init, paused", config: shell, host: `"Init":true,`, paused: true},
 			{name: "below a trap that must wait", config: `"Cmd":["sh","-c","trap true TERM; sh /out/train TERM; true"]`},
+			// Busybox finds its applet in the last part of the name, and the agent the program in the first word.
+			{name: "below a wrapper that would kill it", config: `"Cmd":["sh","-c",
+				"exec -a 'wrapper /sh' /bin/sh -c 'trap \"kill -9 -1\" TERM; \"$@\" & wait' run sh /out/train TERM"]`},
 			{name: "in exec, with --init", config: `"Cmd":["sleep","9999"]`, host: `"Init":true,`, exec: `["sh","/out/train","TERM"]`},
 			// With Terminate, the first process of these two would let the hour pass.
 			{name: "interrupted in exec", config: `"Cmd":["sleep","9999"]`, exec: `["sh","/out/train","TERM"]`, soon: true},
@@ -165,5 +171,33 @@ func TestARunTellsItsCPUTimeUntilItEnds(t *testing.T) {
 			t.Errorf("it still runs: %+v, %v", again, err)
 		}
 		await(t, ctx, "it has no CPU time", func() bool { _, err := e.CPUTime(run); return err != nil })
+	})
+}
+
+func TestAHealthCheckIsAnnouncedAndHasItsOwnTree(t *testing.T) {
+	onReal(t, func(t *testing.T, e *engine.Engine) {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		var commands sync.Map // by container
+		go e.Watch(ctx, func(event engine.Event) {
+			if command, ok := event.StartedCommand(); ok {
+				commands.Store(event.ID, command)
+			}
+		})
+		for _, form := range []string{`"CMD-SHELL"`, `"CMD","sh","-c"`} {
+			id := create(t, ctx, e, "", `{"Image":"busybox","Cmd":["sleep","999"],"HostConfig":{"NetworkMode":"none"},
+				"Healthcheck":{"Interval":100000000,"Test":[`+form+`,"while :; do :; done & wait"]}}`)
+			mustPost(t, ctx, e, "/containers/"+id+"/start", "")
+			run, err := e.FindRun(ctx, id)
+			if err != nil || run == nil {
+				t.Fatal(run, err)
+			}
+			await(t, ctx, "an event names the check", func() bool { command, _ := commands.Load(id); return command == run.HealthCheck })
+			await(t, ctx, "only the check has worked", func() bool {
+				times := slices.Sorted(maps.Values(e.TreeTimes(run)))
+				return len(times) == 2 && times[1] > times[0]+100*time.Millisecond
+			})
+			mustPost(t, ctx, e, "/containers/"+id+"/kill", "")
+		}
 	})
 }

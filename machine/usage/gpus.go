@@ -50,6 +50,9 @@ func (w *gpuWatch) note(gpus []gpu.GPU, now time.Time) {
 			past = &gpuPast{missed: true, bursts: g.Bursts}
 			w.gpus[g.UUID] = past
 		}
+		if onlyDesktopDraws(&g) {
+			g.Utilization, past.bursts = 0, g.Bursts
+		}
 		if g.Utilization != 0 || g.Bursts != past.bursts || past.missed {
 			if past.active = now; !g.ByProcess || past.missed {
 				past.unattributed = now
@@ -64,8 +67,24 @@ func (w *gpuWatch) note(gpus []gpu.GPU, now time.Time) {
 	}
 }
 
+// onlyDesktopDraws reports whether the host's desktop explains the GPU's utilization: the GPU has no other process, or the
+// driver says that no other has worked.
+func onlyDesktopDraws(g *gpu.GPU) bool {
+	if g.Utilization == gpu.Unread || len(g.Processes) == 0 {
+		return false
+	}
+	for _, p := range g.Processes {
+		isDesktop := p.Container == "" && p.Bystander() && (p.Desktop || p.Graphics)
+		mayHaveWorked := !g.ByProcess || p.Utilization > 0
+		if mayHaveWorked && !isDesktop {
+			return false
+		}
+	}
+	return true
+}
+
 func isInUse(g *gpu.GPU) bool {
-	return g.Utilization > 0 || slices.ContainsFunc(g.Processes, func(p gpu.Process) bool { return !p.Bystander() })
+	return g.Utilization > 0 && !onlyDesktopDraws(g) || slices.ContainsFunc(g.Processes, func(p gpu.Process) bool { return !p.Bystander() })
 }
 
 // lastActive returns when one of the holder's GPUs last ran a kernel, or may have. For a share, the kernels of known

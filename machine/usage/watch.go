@@ -39,6 +39,7 @@ type Engine interface {
 	Ping(ctx context.Context) error
 	FindRun(ctx context.Context, container string) (*engine.Run, error)
 	CPUTime(*engine.Run) (time.Duration, error)
+	TreeTimes(*engine.Run) engine.TreeTimes
 	LastKey(*engine.Run) time.Time
 	FollowMemory(ctx context.Context, run *engine.Run, needed func(bytes int64))
 }
@@ -73,10 +74,11 @@ type tenure struct {
 // holder is a container of the cluster that has its place on this host.
 type holder struct {
 	tenure
-	since time.Time   // when it got its GPUs, or was last started
-	run   *engine.Run // nil if it does not run, or has not been inspected
-	cpu   cpuWatch
-	peak  *peakWatch // nil unless it is a member of a job
+	since  time.Time   // when it got its GPUs, or was last started
+	run    *engine.Run // nil if it does not run, or has not been inspected
+	cpu    cpuWatch
+	checks checkFilter
+	peak   *peakWatch // nil unless it is a member of a job
 	// touched is when a user last did something in it. Key is the last answer of [Engine.LastKey].
 	touched, key time.Time
 	// inspected is closed after its first inspection. The next begins at due, unless one is under way.
@@ -187,6 +189,9 @@ func (w *watch) readRun(h *holder, now time.Time) {
 	if err != nil && !h.cpu.read.IsZero() {
 		h.due = now // it may have ended
 	}
+	if err == nil && h.run.HealthCheck != "" {
+		used = h.checks.note(used, w.engine.TreeTimes(h.run), now)
+	}
 	h.cpu.note(used, err, now)
 	if key := w.engine.LastKey(h.run); !key.Equal(h.key) { // only the change counts, because the wall clock may jump
 		h.touched, h.key = now, key
@@ -272,6 +277,10 @@ func (w *watch) keepPinging(ctx context.Context) {
 
 // Notice takes an event of the engine. It does not block.
 func (w *watch) Notice(e engine.Event) {
+	if command, ok := e.StartedCommand(); ok {
+		w.noticeExec(e.ID, command)
+		return
+	}
 	if e.Kind != "container" || e.Action != "start" && e.Action != "die" {
 		return
 	}
@@ -286,6 +295,14 @@ func (w *watch) Notice(e engine.Event) {
 	default:
 		w.holders[e.ID] = newHolder(h.tenure, h.peak != nil)
 		w.wakeInspector()
+	}
+}
+
+func (w *watch) noticeExec(container, command string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if h := w.holders[container]; h != nil && (h.run == nil || command != h.run.HealthCheck) {
+		h.checks.lastExec = time.Now()
 	}
 }
 

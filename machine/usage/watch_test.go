@@ -118,3 +118,28 @@ func TestManyContainersAreReadSeldomAndStillIdle(t *testing.T) {
 		}
 	})
 }
+
+func TestADesktopsDrawingIsNoWork(t *testing.T) {
+	desktop := gpu.Process{Graphics: true, Utilization: 9}
+	for _, c := range []struct {
+		name             string
+		processes        []gpu.Process
+		byProcess, works bool
+	}{
+		{"a desktop alone", []gpu.Process{desktop}, false, false},
+		{"beside an unused context", []gpu.Process{desktop, {Container: "nb"}}, true, false},
+		{"beside a training", []gpu.Process{desktop, {Container: "nb", Utilization: 1}}, true, true},
+		{"the driver names no process", []gpu.Process{desktop, {Container: "nb"}}, false, true},
+		{"the container draws", []gpu.Process{{Container: "nb", Graphics: true, Utilization: 9}}, true, true},
+		{"MPS works for its client", []gpu.Process{desktop, {Command: "nvidia-cuda-mps", Utilization: 9}}, true, true},
+	} {
+		w, now := newWatch("", nil, nil, nil).gpuWatch, time.Now()
+		for bursts := range 3 {
+			now = now.Add(lookEvery)
+			w.note([]gpu.GPU{{UUID: "a", Utilization: 9, Bursts: bursts, ByProcess: c.byProcess, Processes: c.processes}}, now)
+		}
+		if works := w.lastActive(&holder{tenure: tenure{gpus: []string{"a"}}}, now).Equal(now); works != c.works {
+			t.Errorf("%s: works is %t", c.name, works)
+		}
+	}
+}
