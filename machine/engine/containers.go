@@ -145,11 +145,12 @@ type Details struct {
 	// HasStopTimeout tells a --stop-timeout of 0 from none.
 	HasStopTimeout bool
 	// Started is when it was last started, as the engine writes it; "" if never.
-	Started string
-	Running bool
-	Paused  bool
-	Layout  string // label LabelLayout
-	Code    string // label LabelCode
+	Started  string
+	Running  bool
+	Paused   bool
+	Layout   string   // label LabelLayout
+	Code     string   // label LabelCode
+	ForShare []string // label LabelShareVariables
 	// Setup is a hash of its ID and of what a user can change: limits, restart policy and networks.
 	Setup string
 	// Failure says why its last start failed.
@@ -212,6 +213,7 @@ func (e *Engine) Details(ctx context.Context, id string) (f Details, err error) 
 	f = Details{Cores: d.cores, GPUs: d.gpus, Alias: d.alias, Rules: d.rules, Ports: d.ports, Restart: d.restart, Attended: in.Config != nil && in.Config.AttachStdout}
 	if in.Config != nil {
 		f.Layout, f.Code = in.Config.Labels[LabelLayout], in.Config.Labels[LabelCode]
+		f.ForShare = strings.Fields(in.Config.Labels[LabelShareVariables])
 		if in.Config.StopTimeout != nil {
 			f.StopTimeout, f.HasStopTimeout = *in.Config.StopTimeout, true
 		}

@@ -13,11 +13,36 @@ import (
 	"ddocker/sched"
 )
 
-// The limit of a share is in the container's alias, where no commit finds it. The body only keeps other values away from
-// NVIDIA's hook.
+// The limit of a share is in the container's alias, where no commit finds it. The body keeps other values away from
+// NVIDIA's hook, and tells programs the size.
 
-// growVariables keep TensorFlow and JAX from taking most of a GPU at their start.
-var growVariables = []string{"TF_FORCE_GPU_ALLOW_GROWTH=true", "XLA_PYTHON_CLIENT_PREALLOCATE=false"}
+const (
+	variableShareSize     = "DDOCKER_GPU_SHARE_MIB"
+	variableShareFraction = "DDOCKER_GPU_SHARE_FRACTION"
+	// contextMemory is left for the CUDA context and libraries, which frameworks do not count in their limits. It is in bytes.
+	contextMemory = 768 << 20
+)
+
+// poolFraction returns the part of the GPU's memory that a framework may allocate within a share, rounded down.
+func poolFraction(s sched.Share) string {
+	pool := s.Bytes - min(contextMemory, s.Bytes/2)
+	return fmt.Sprintf("0.%03d", pool*1000/max(s.Total, s.Bytes, 1))
+}
+
+// frameworkVariables keep TensorFlow and JAX from taking most of a GPU at their start, and JAX within its share. TensorFlow
+// has no variable for a limit. Env has the variables of the user and the image, which win.
+func frameworkVariables(s sched.Share, env []string) []string {
+	variables := []string{"TF_FORCE_GPU_ALLOW_GROWTH=true", "XLA_PYTHON_CLIENT_PREALLOCATE=false"}
+	if !setsVariable(env, "XLA_CLIENT_MEM_FRACTION") { // the newer name: JAX fails if both are set
+		variables = append(variables, "XLA_PYTHON_CLIENT_MEM_FRACTION="+poolFraction(s))
+	}
+	return slices.DeleteFunc(variables, func(variable string) bool { return setsVariable(env, nameOf(variable)) })
+}
+
+// hasOutdatedFraction reports whether a container's variables were written for a GPU of another size.
+func hasOutdatedFraction(has engine.Details, s sched.Share) bool {
+	return !s.IsZero() && setsVariable(has.ForShare, variableShareFraction) && !slices.Contains(has.ForShare, variableShareFraction+"="+poolFraction(s))
+}
 
 // isLimitable reports whether a container of this placement has its share enforced if it gets an alias.
 func (n *Creator) isLimitable(p *ledger.Placement) bool {
@@ -54,14 +79,14 @@ func (n *Creator) writeShare(body []byte, p *ledger.Placement, enforced bool) ([
 				written = append(written, name) // without a value, an engine unsets the image's variable
 			}
 		}
-		for _, variable := range growVariables {
-			if name := nameOf(variable); !enforced && !setsVariable(slices.Concat(env, image.Env), name) {
-				env, written = dropVariables(env, name), append(written, variable)
-			}
+		written = append(written, fmt.Sprintf("%s=%d", variableShareSize, share>>20), variableShareFraction+"="+poolFraction(p.Grant.Share))
+		if !enforced {
+			written = append(written, frameworkVariables(p.Grant.Share, slices.Concat(env, image.Env))...)
 		}
-		if len(written) > 0 {
-			labels[engine.LabelShareVariables] = strings.Join(written, " ")
+		for _, variable := range written {
+			env = dropVariables(env, nameOf(variable))
 		}
+		labels[engine.LabelShareVariables] = strings.Join(written, " ")
 		return append(env, written...)
 	})
 }

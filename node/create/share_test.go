@@ -55,8 +55,27 @@ func TestSharesAreWatchedWhereTheyCannotBeEnforced(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		nodetest.WantList(t, "variables", ofShares(made.Env), "NVIDIA_GPU_MEMORY_REQUEST", "TF_FORCE_GPU_ALLOW_GROWTH=true", "XLA_PYTHON_CLIENT_PREALLOCATE=true")
-		nodetest.WantList(t, "of a commit", commit("nb", "saved:1", ""), "NVIDIA_GPU_MEMORY_REQUEST=9", "TF_FORCE_GPU_ALLOW_GROWTH", "XLA_PYTHON_CLIENT_PREALLOCATE=true")
+		nodetest.WantList(t, "variables", ofShares(made.Env), "DDOCKER_GPU_SHARE_FRACTION=0.052", "DDOCKER_GPU_SHARE_MIB=2048",
+			"NVIDIA_GPU_MEMORY_REQUEST", "TF_FORCE_GPU_ALLOW_GROWTH=true", "XLA_PYTHON_CLIENT_MEM_FRACTION=0.052", "XLA_PYTHON_CLIENT_PREALLOCATE=true")
+		nodetest.WantList(t, "of a commit", commit("nb", "saved:1", ""), "DDOCKER_GPU_SHARE_FRACTION", "DDOCKER_GPU_SHARE_MIB",
+			"NVIDIA_GPU_MEMORY_REQUEST=9", "TF_FORCE_GPU_ALLOW_GROWTH", "XLA_PYTHON_CLIENT_MEM_FRACTION", "XLA_PYTHON_CLIENT_PREALLOCATE=true")
+
+		stopped, err := h.Docker.Details(h.W.Context(), "nb")
+		if err != nil {
+			t.Fatal(err)
+		}
+		stopped.Running = false
+		for total, want := range map[int64]bool{24 << 30: false, 48 << 30: true} {
+			next := *p
+			next.Grant.Share.Total = total
+			if again, err := h.Creator.CheckSupply(&next, stopped); again != want || err != nil {
+				t.Errorf("on a GPU of %d GiB: recreated is %t, %v", total>>30, again, err)
+			}
+		}
+		own, err := h.Creator.CompleteBody([]byte(`{"Image":"greedy:1","Env":["XLA_CLIENT_MEM_FRACTION=.01"]}`), p, sched.CPUSet{}, create.GPUAccess{}, "")
+		if err != nil || strings.Contains(string(own), "XLA_PYTHON_CLIENT_MEM_FRACTION") {
+			t.Errorf("beside the user's fraction: %s %v", own, err)
+		}
 
 		whole := *p
 		whole.Request, whole.Grant.Share = nodetest.GPUs(1), sched.Share{}
@@ -72,6 +91,6 @@ func TestSharesAreWatchedWhereTheyCannotBeEnforced(t *testing.T) {
 // ofShares returns the variables that matter for shares, sorted.
 func ofShares(env []string) []string {
 	return slices.DeleteFunc(slices.Sorted(slices.Values(env)), func(v string) bool {
-		return !strings.HasPrefix(v, "NVIDIA_GPU_") && !strings.HasPrefix(v, "TF_") && !strings.HasPrefix(v, "XLA_")
+		return !strings.Contains(v, "_GPU_") && !strings.HasPrefix(v, "TF_") && !strings.HasPrefix(v, "XLA_")
 	})
 }

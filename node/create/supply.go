@@ -53,6 +53,7 @@ func (n *Creator) CheckSupply(p *ledger.Placement, has engine.Details) (again bo
 	if refusal != "" {
 		return false, host.Busy("container %s cannot get its GPUs on host %s: %s", p.Name, n.Cfg.Name, refusal)
 	}
+	again = again || !has.Running && hasOutdatedFraction(has, p.Grant.Share)
 	mayGetAlias := has.Alias == "" && !has.Running && !n.Cfg.Engine.GivesVisibleGPUs(has.Runtime)
 	return again || mayGetAlias && n.isLimitable(p), nil
 }
