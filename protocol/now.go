@@ -77,6 +77,8 @@ type NowGPU struct {
 	Container string    `json:",omitempty"`
 	Owner     string    `json:",omitempty"`
 	Until     time.Time `json:",omitzero"` // when the holder ends, as its owner says
+	// Reserved says that the GPU is reserved for a queued container, so new shares may not get its free memory.
+	Reserved bool `json:",omitempty"`
 	CardShares
 }
 

@@ -243,7 +243,7 @@ func (f *hostFacts) gpus() (list []protocol.NowGPU, unavailable []sched.Unavaila
 			c.GPUReading = f.said.GPUs[at]
 		}
 		c.UUID, c.Index, c.Model, c.Profile, c.Memory = g.UUID, g.Index, g.Model, g.Profile, g.Memory
-		c.FreeForShares = g.FreeForShares
+		c.FreeForShares, c.Reserved = g.FreeForShares, g.Reserved
 		list, unavailable = append(list, c), append(unavailable, f.row.unavailable[i])
 	}
 	for _, r := range f.said.GPUs {

@@ -55,7 +55,8 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 	if err != nil {
 		return wire.Refusef(http.StatusBadRequest, "invalid filter: %s", err)
 	}
-	nodes, owners, accounts := f.TakeLabel(protocol.LabelNode), f.TakeOwner(), f.TakeAccount()
+	nodes := append(f.TakeLabel(protocol.LabelNode), f.TakeHosts()...)
+	owners, accounts := f.TakeOwner(), f.TakeAccount()
 	a.objects.ResolveNetworkFilter(f)
 	a.images.ResolveAncestorFilter(f)
 	a.TranslateVolumeFilter(c, f)

@@ -76,6 +76,7 @@ func TestListIsFiltered(t *testing.T) {
 		for filter, want := range map[string]string{
 			`{"name":["web"]}`:                              "web on n1",
 			`{"label":{"ddocker.node=n2":true}}`:            "db on n2",
+			`{"node":["n2","n9"]}`:                          "db on n2",
 			`{"label":["ddocker.node=n2"],"name":["web"]}`:  "",
 			`{"label":["ddocker.placement"],"name":["db"]}`: "db on n2",
 		} {

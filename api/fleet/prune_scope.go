@@ -78,12 +78,14 @@ func (a *Fleet) ReadPrune(w http.ResponseWriter, c *Call) (*PruneScope, error) {
 	default:
 		s.reach = reachAll
 	}
-	for _, name := range asked.Nodes {
+	filtered := f.TakeHosts()
+	for _, name := range slices.Concat(asked.Nodes, filtered) {
 		if !slices.ContainsFunc(s.hosts, func(h Host) bool { return h.Name == name }) {
 			return nil, wire.Invalid(`there is no host %q: see "ddocker nodes"`, name)
 		}
 	}
 	s.limitHosts(asked.Nodes)
+	s.limitHosts(filtered)
 	return s, nil
 }
 

@@ -227,3 +227,18 @@ func TestPruneIsOfTheWholeCluster(t *testing.T) {
 		}
 	})
 }
+
+func TestTheFilterNodeLimitsVolumesAndPrunes(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		h := w.Hosts[0]
+		for _, node := range []string{"n1", "n2"} {
+			h.Create("on-"+node, `{"Image":"busybox","Labels":{"ddocker.node":"`+node+`"},"HostConfig":{"Binds":["of-`+node+`:/v"]}}`)
+		}
+		if list := h.Want(200, "of-n2", wire.Get, `/volumes?filters={"node":["n2"]}`, ""); strings.Contains(list.Body, "of-n1") {
+			t.Error(list)
+		}
+		h.Want(400, "there is no host", wire.Post, `/containers/prune?filters={"node":[""]}`, "")
+		h.Want(200, "", wire.Post, `/containers/prune?filters={"host":["n2"]}`, "")
+		apitest.WantList(t, "left", h.ContainerNames(), "on-n1")
+	})
+}

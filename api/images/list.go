@@ -37,10 +37,16 @@ type ListedImage struct {
 // name stands for another image on some host, it is listed as name@host. For hosts that do not
 // answer, the ledger's knowledge is used.
 func (a *Images) listImages(w http.ResponseWriter, c *fleet.Call) error {
-	images, err := a.ListAll(c, c.URL.Query())
+	query := c.URL.Query()
+	hosts := wire.TakeHostFilter(query)
+	images, err := a.ListAll(c, query)
 	if err != nil {
 		return err
 	}
+	images = slices.DeleteFunc(images, func(i *ListedImage) bool {
+		has := slices.Concat(i.extra.Hosts, i.extra.Away)
+		return len(hosts) > 0 && !slices.ContainsFunc(hosts, func(host string) bool { return slices.Contains(has, host) })
+	})
 	images = a.VisibleImages(c, images)
 	rows, users := make([]wire.Row, len(images)), a.ImageUsers(c)
 	for n, i := range images {

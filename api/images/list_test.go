@@ -94,6 +94,7 @@ func TestImagesAreFilteredAsOneHostsAre(t *testing.T) {
 			`{"reference":["mine:*"]}`:                    {"mine:2 on n2"},
 			`{"reference":["docker.io/library/mine"]}`:    {"mine:2 on n2"},
 			`{"reference":["docker.io/library/mine:*"]}`:  {"mine:2 on n2"},
+			`{"node":["n1"]}`:                             {"busybox:latest on n1,n2"},
 			`{"reference":["none"]}`:                      {},
 		} {
 			apitest.WantList(t, filter, apitest.FormatImages(h.Images(filter)), want...)

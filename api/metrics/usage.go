@@ -56,7 +56,7 @@ func (a server) usage(w http.ResponseWriter, c *fleet.Call) error {
 		})
 	}
 	asking.Wait()
-	sums, missing := usage.Sums{}, []protocol.MissingUsage{}
+	sums, missing := protocol.UsageSums{}, []protocol.MissingUsage{}
 	for _, part := range append(parts, a.readCopies(c.Context(), ask, hosts, parts)...) {
 		for _, r := range part.Rows {
 			sums.Add(r)

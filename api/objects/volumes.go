@@ -14,6 +14,7 @@ import (
 	"ddocker/api/request"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // createVolume takes the volume's name in the ledger and creates the volume on a host. Like Docker,
@@ -130,6 +131,7 @@ func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) error {
 	names := a.CallVolumes(c)
 	c, owners := takeOwnerFilter(c)
 	c, hasName := takeNameFilter(c)
+	c, isOnHost := takeHostFilter(c)
 	rows, warnings, err := a.askVolumes(c)
 	if err != nil {
 		return err
@@ -147,9 +149,19 @@ func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
-	rows = slices.DeleteFunc(append(rows, lost...), func(r wire.Row) bool { return !hasName(r) })
+	rows = slices.DeleteFunc(append(rows, lost...), func(r wire.Row) bool { return !hasName(r) || !isOnHost(r) })
 	wire.Reply(w, http.StatusOK, map[string]any{"Volumes": rows, "Warnings": append(warnings, told...)})
 	return nil
+}
+
+// takeHostFilter returns the call of a list without the filter "node", and that filter for described rows.
+func takeHostFilter(c *fleet.Call) (*fleet.Call, func(wire.Row) bool) {
+	query := c.URL.Query()
+	hosts := wire.TakeHostFilter(query)
+	return c.WithQuery(query), func(r wire.Row) bool {
+		var about protocol.ObjectFacts
+		return len(hosts) == 0 || json.Unmarshal(r["Ddocker"], &about) == nil && slices.Contains(hosts, about.Node)
+	}
 }
 
 // takeNameFilter returns the call of a list without the filter "name", and that filter. Engines do not know the caller's names.

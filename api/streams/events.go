@@ -128,8 +128,7 @@ func (a *Streams) eventStream(c *fleet.Call) (*eventStream, error) {
 	if err != nil {
 		return nil, wire.Invalid("invalid filter: %s", err)
 	}
-	s.nodes = append(f.TakeLabel(protocol.LabelNode), f["node"]...)
-	delete(f, "node")
+	s.nodes = append(f.TakeLabel(protocol.LabelNode), f.TakeHosts()...)
 	a.TranslateVolumeFilter(c, f)
 	s.owners, s.accounts = f.TakeOwner(), f.TakeAccount()
 	s.filters, s.compose = f.String(), f.NamesCompose()

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -66,6 +67,24 @@ func (f Filters) TakeLabel(name string) (values []string) {
 		delete(f, "label")
 	}
 	return values
+}
+
+// TakeHosts removes the filter "node" and its synonym "host", and returns the names of their hosts.
+func (f Filters) TakeHosts() []string {
+	names := slices.Concat(f["node"], f["host"])
+	delete(f, "node")
+	delete(f, "host")
+	return names
+}
+
+// TakeHostFilter is [Filters.TakeHosts] for the filters of a query.
+func TakeHostFilter(query url.Values) []string {
+	f, _ := ParseFilters(query.Get("filters")) // what cannot be read stays, and is refused later
+	names := f.TakeHosts()
+	if len(names) > 0 {
+		query.Set("filters", f.String())
+	}
+	return names
 }
 
 // Facts are what the cluster knows about a container, a network or a volume whose host does not

@@ -169,6 +169,12 @@ func cutMiddle(text string, width int) string {
 // unbroken matches a word. A short text in quotes counts as one, because it is a command that someone may copy.
 var unbroken = regexp.MustCompile(`(?:"[^" ][^"]{0,50}"|[^ ])+`)
 
+// FoldAfter is [FoldWords] for text to the right of a lead, which only the first line has.
+func FoldAfter(lead, text string, width int) string {
+	indent := strings.Repeat(" ", runewidth.StringWidth(lead))
+	return lead + strings.TrimPrefix(FoldWords(text, indent, width), indent)
+}
+
 // FoldWords breaks text between words into lines of at most width characters, which begin with indent. With the width 0
 // there is only one line.
 func FoldWords(text, indent string, width int) string {

@@ -80,7 +80,7 @@ func (p *Picture) free() string {
 			if stateOn(&g, &h) == protocol.GPUFree {
 				n++
 			}
-			if gpus[shortModel(&g)] = n; len(g.Shares) > 0 && h.State == "alive" {
+			if gpus[shortModel(&g)] = n; len(g.Shares) > 0 && !g.Reserved && h.State == "alive" {
 				share = max(share, g.FreeForShares)
 			}
 		}

@@ -111,7 +111,7 @@ func (d *day) total() (ms int64) {
 }
 
 // sum adds what the query selects of the day that begins at midnight.
-func (d *day) sum(into Sums, q *Query, midnight time.Time) {
+func (d *day) sum(into protocol.UsageSums, q *Query, midnight time.Time) {
 	quarters := map[string][]int{} // by the caller's day
 	for i := range int(wholeDay / quarter) {
 		if at := midnight.Add(time.Duration(i) * quarter); q.covers(at) {
@@ -130,13 +130,13 @@ func (d *day) sum(into Sums, q *Query, midnight time.Time) {
 				if q.By("host") {
 					g.Host = d.Host
 				}
-				into.addKind(g, t.Kind, float64(ms)/1000)
+				addKind(into, g, t.Kind, float64(ms)/1000)
 			}
 		}
 	}
 }
 
-func (s Sums) addKind(g protocol.UsageGroup, kind string, seconds float64) {
+func addKind(s protocol.UsageSums, g protocol.UsageGroup, kind string, seconds float64) {
 	switch kind {
 	case held:
 		s.Add(protocol.UsageRow{UsageGroup: g, Held: seconds, Measured: seconds})

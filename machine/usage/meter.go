@@ -173,7 +173,7 @@ func (s shelf) report(ctx context.Context, q Query, days map[time.Time]*day) ([]
 	stored, failed := s.days()
 	all := slices.AppendSeq(stored, maps.Keys(days))
 	slices.SortFunc(all, time.Time.Compare)
-	sums := Sums{}
+	sums := protocol.UsageSums{}
 	for _, midnight := range slices.Compact(all) {
 		if !midnight.Before(q.Until) || !midnight.Add(wholeDay).After(q.Since) || ctx.Err() != nil {
 			continue

@@ -139,7 +139,7 @@ func TestOldDaysGoButAWrongClockDoesNotRemoveTheYear(t *testing.T) {
 }
 
 func TestADayIsBoundedAndLosesNoTime(t *testing.T) {
-	d, sums := &day{}, Sums{}
+	d, sums := &day{}, protocol.UsageSums{}
 	for i := range 2000 {
 		d.count(Moment{GPUs: []GPU{newGPU("T4", fmt.Sprint("user", i), 50)}}, 0, time.Second)
 	}

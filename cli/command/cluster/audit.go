@@ -54,7 +54,7 @@ func NewAudit(a *command.App) *cobra.Command {
 			"The audit log records every change, every denied request, and every request that read the contents of a container or image. " +
 			"A preemption is recorded under the user \"(cluster)\". Administrators see all entries. Users see their own requests, and the preemptions of their containers.\n\n" +
 			"A request that takes longer than a second has two entries: the first with the result \"open\", the second when it ends. " +
-			"Each host keeps its newest 64 MiB of entries.",
+			"A pipe gets the exact requests, with their status codes and durations. Each host keeps its newest 64 MiB of entries.",
 		Example: "  ddocker audit --since 1h --user alice\n" +
 			"  ddocker audit --user '(cluster)' --format json",
 		Args:              syntax.Arguments(0, 0),
@@ -98,10 +98,14 @@ func runAudit(ctx context.Context, a *command.App, o *auditOptions) error {
 	if len(missing) > 0 {
 		fmt.Fprintf(a.Stderr, "The entries of these hosts are missing because they do not answer: %s\n", strings.Join(missing, ", "))
 	}
-	if !o.json && o.format == "" {
+	width := console.TerminalWidth(a.Stdout)
+	switch {
+	case o.json, o.format != "":
+	case width > 0:
+		fmt.Fprintf(a.Stdout, auditLead+"ACTION\n", "TIME", "USER", "HOST")
+	default:
 		fmt.Fprintf(a.Stdout, auditColumns, "TIME", "HOST", "USER", "FROM", "RESULT", "TOOK", "REQUEST")
 	}
-	words := table.Listing{}.Words(a.Stdout)
 	lines, received := bufio.NewScanner(answer.Body), 0
 	lines.Buffer(nil, 1<<20)
 	for ; lines.Scan(); received++ {
@@ -116,7 +120,7 @@ func runAudit(ctx context.Context, a *command.App, o *auditOptions) error {
 		case o.json:
 			_, err = fmt.Fprintf(a.Stdout, "%s\n", lines.Bytes())
 		default:
-			err = writeDeed(a.Stdout, &entry, words)
+			err = writeDeed(a.Stdout, &entry, width)
 		}
 		if err != nil {
 			return err
@@ -163,16 +167,20 @@ func askAudit(ctx context.Context, a *command.App, o *auditOptions) (answer *htt
 	return answer, limit, err
 }
 
-// auditColumns formats one line for people. The widths are fixed because later lines are not known
+// auditColumns formats one line for a pipe. The widths are fixed because later lines are not known
 // yet.
 const auditColumns = "%-19s  %-12s  %-12s  %-21s  %-6s  %-7s  %s\n"
 
-func writeDeed(w io.Writer, d *protocol.AuditEntry, words queuetext.Words) error {
+func writeDeed(w io.Writer, d *protocol.AuditEntry, width int) error {
 	if d.Lost > 0 {
 		fmt.Fprintf(w, "(host %s lost %s before this one)\n", d.Node, console.Count(d.Lost, "record"))
 	}
+	if width > 0 {
+		_, err := fmt.Fprintln(w, formatAuditLines(d, width))
+		return err
+	}
 	_, err := fmt.Fprintf(w, auditColumns, d.Time.Local().Format(time.DateTime), d.Node, cmp.Or(d.User, "-"), d.From,
-		auditResult(d), (time.Duration(d.Millis) * time.Millisecond).String(), console.OneLine(auditRequest(d, words)))
+		auditResult(d), (time.Duration(d.Millis) * time.Millisecond).String(), console.OneLine(auditRequest(d, queuetext.Stable)))
 	return err
 }
 
@@ -196,6 +204,9 @@ func auditRequest(d *protocol.AuditEntry, words queuetext.Words) string {
 	}
 	if args, err := url.ParseQuery(d.Args); err == nil && d.User == protocol.ClusterUser && d.From == protocol.FromTimeLimit {
 		return fmt.Sprintf("stop of %s: time limit of %s reached", d.Object, args.Get("limit"))
+	}
+	if words == queuetext.Plain {
+		return describeAction(d) + describeOutcome(d)
 	}
 	path := strings.Replace(d.Route, "{}", d.Object, 1)
 	text := d.Method + " " + path

@@ -33,3 +33,13 @@ func TestAuditLeavesOutNothingInSilence(t *testing.T) {
 	})
 	old.Runs(t, "", "audit", "--format", "{{.User}}").Wants(t, 1, strings.Repeat("bob\n", cluster.OldAuditTail), "older entries are missing")
 }
+
+func TestAuditShowsActionsOnATerminalAndRequestsInAPipe(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers(protocol.PathAudit, http.StatusOK, `{"method":"POST","route":"/containers/create","object":"nb","args":"name=nb","status":201}
+{"method":"PUT","route":"/containers/{}/archive","object":"nb","args":"path=%2Ftmp","from":"10.0.0.7:4000","status":200}
+{"method":"POST","route":"/images/prune","args":"filters={%22node%22:{%22h2%22:true}}","status":200}
+{"method":"DELETE","route":"/volumes/{}","object":"data","status":403,"error":"not yours"}`)
+	clitest.WantWords(t, g.ShowsOnTerminal(t, "audit"), "ACTION", "image prune node=h2\n", "create nb\n", "cp to nb path=/tmp, from 10.0.0.7\n", "volume rm data: DENIED: not yours")
+	clitest.WantWords(t, g.Runs(t, "", "audit").Stdout, "REQUEST", "PUT /containers/nb/archive?path=%2Ftmp")
+}

@@ -57,7 +57,8 @@ func NewCommit(a *command.App) *cobra.Command {
 }
 
 func runCommit(ctx context.Context, a *command.App, name string, o container.CommitOptions, hasSecrets bool) error {
-	if _, tag := image.SplitTag(o.Reference); tag == "" {
+	typed := o.Reference
+	if _, tag := image.SplitTag(typed); tag == "" {
 		o.Reference += ":" + time.Now().Format(stamp)
 		if _, err := image.ParseName(o.Reference); err != nil {
 			return err
@@ -80,5 +81,8 @@ func runCommit(ctx context.Context, a *command.App, name string, o container.Com
 	}
 	a.PassWarning(head.Header)
 	fmt.Fprintln(a.Stdout, done.ID)
+	if o.Reference != typed {
+		fmt.Fprintf(a.Stderr, "Run the image as %s. To run it without that tag:\n  ddocker tag %[1]s %s\n", o.Reference, typed)
+	}
 	return nil
 }

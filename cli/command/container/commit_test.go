@@ -32,7 +32,7 @@ func TestCommitRefusesANameThatExists(t *testing.T) {
 func TestCommitWithoutATagTakesTheTime(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("POST /commit", http.StatusCreated, `{"Id":"sha256:0123"}`)
-	g.Runs(t, "", "commit", "abc", "free").Wants(t, 0, "sha256:0123\n", "Committing to free:20")
+	g.Runs(t, "", "commit", "abc", "free").Wants(t, 0, "sha256:0123\n", "Committing to free:20", "ddocker tag free:20")
 	if got := strings.Join(g.Changes(), ""); !regexp.MustCompile(`%2Ffree&tag=\d{8}-\d{6}$`).MatchString(got) {
 		t.Errorf("it did %s", got)
 	}

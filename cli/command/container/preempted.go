@@ -9,6 +9,7 @@ import (
 	"ddocker/cli/command"
 	"ddocker/cli/console"
 	"ddocker/cli/queuetext"
+	"ddocker/cli/table"
 	"ddocker/protocol"
 )
 
@@ -31,7 +32,7 @@ func ShowStop(ctx context.Context, a *command.App, exitCode int) (name string) {
 	}
 	line, name := explainStop(ctx, cluster, *container)
 	if line != "" {
-		fmt.Fprintln(a.Stderr, "! "+line)
+		fmt.Fprintln(a.Stderr, table.FoldAfter("! ", line, console.TerminalWidth(a.Stderr)))
 	}
 	return name
 }

@@ -18,9 +18,9 @@ import (
 
 type psOptions struct {
 	table.Listing
-	owner       table.OwnerFlags
-	all, latest bool
-	last        int
+	owner             table.OwnerFlags
+	all, latest, size bool
+	last              int
 }
 
 // NewPs returns the command "ddocker ps".
@@ -42,6 +42,7 @@ func NewPs(a *command.App) *cobra.Command {
 			".Host .User .GPU .Note .IsRunning .ExitCode.",
 		Example: "  ddocker ps -a --mine\n" +
 			"  ddocker ps --user alice\n" +
+			"  ddocker ps -a --size --filter node=gpu2\n" +
 			"  ddocker ps --filter name=train --format '{{.Names}} {{.Host}}'",
 		Args:              syntax.Arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -50,6 +51,7 @@ func NewPs(a *command.App) *cobra.Command {
 	c.Flags().BoolVarP(&o.all, "all", "a", false, "Show all containers (default shows just running)")
 	c.Flags().BoolVarP(&o.latest, "latest", "l", false, "Show the latest created container (includes all states)")
 	c.Flags().IntVarP(&o.last, "last", "n", -1, "Show n last created containers (includes all states)")
+	c.Flags().BoolVarP(&o.size, "size", "s", false, "Show the size of the files that each container has written outside volumes")
 	o.Flags(c, "Only display container IDs")
 	o.owner.Add(c, "containers")
 	o.FilterFlag(c)
@@ -98,6 +100,11 @@ func runPs(ctx context.Context, a *command.App, o *psOptions) error {
 		t.Columns += "\t{{.Note}}"
 	}
 	table.AddAccounts(&t, rows, func(r Row) string { return r.Account })
+	if o.size {
+		const cell = `{{if or .IsUnreachable .IsLost}}-{{else}}{{.Size}}{{end}}`
+		t.Columns += "\t{{.Size}}"
+		t.Screen = slices.Insert(t.Screen, len(t.Screen)-1, table.Column{Title: "SIZE", Cell: cell}) // NOTE stays last
+	}
 	return table.Write(a.Stdout, t, o.Listing, rows)
 }
 
@@ -115,7 +122,7 @@ func (o *psOptions) query() (url.Values, error) {
 	if o.all {
 		query.Set("all", "1")
 	}
-	if strings.Contains(o.Format, ".Size") {
+	if o.size || strings.Contains(o.Format, ".Size") {
 		query.Set("size", "1")
 	}
 	return query, nil

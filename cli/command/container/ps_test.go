@@ -1,6 +1,7 @@
 package container_test
 
 import (
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -129,4 +130,12 @@ func TestPsSaysWhoseContainersAreWhereTheyAreSeveralUsers(t *testing.T) {
 			t.Errorf("got\n%s\nwant\n%s", got, header)
 		}
 	}
+}
+
+func TestPsShowsSizes(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("GET /containers/json", http.StatusOK, `[{"Names":["/nb"],"SizeRw":2500000}]`)
+	clitest.WantWords(t, g.Runs(t, "", "ps", "--size").Stdout, "SIZE", "2.5MB")
+	clitest.WantWords(t, g.ShowsOnTerminal(t, "ps", "-s"), "SIZE", "2.5MB")
+	clitest.WantWords(t, fmt.Sprint(g.Asked), "size=1")
 }

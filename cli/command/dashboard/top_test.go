@@ -177,3 +177,10 @@ func TestTopOpensASweep(t *testing.T) {
 	u.Types("q")
 	u.LeavesWith(0)
 }
+
+func TestAReservedSharedGPUIsNotFreeNow(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("GET /ddocker/now", http.StatusOK, `{"Stamp":"1","Hosts":[{"State":"alive","Cards":[
+		{"State":"held","Shares":[{}],"FreeForShares":8589934592,"Reserved":true},{"State":"held","Shares":[{}],"FreeForShares":2147483648}]}]}`)
+	clitest.WantWords(t, g.Runs(t, "", "top").Stdout, "2 GiB on a shared GPU")
+}

@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"regexp"
@@ -19,9 +20,9 @@ type request struct {
 // Groups returns the fields of a usageRow that By names, in its order.
 func (r *request) Groups() (fields []string, err error) {
 	for _, word := range r.By {
-		field := map[string]string{"user": "User", "model": "Model", "host": "Host", "day": "Day"}[strings.ToLower(strings.TrimSpace(word))]
+		field := map[string]string{"user": "User", "model": "Model", "host": "Host", "day": "Day", "month": "Month"}[strings.ToLower(strings.TrimSpace(word))]
 		if field == "" {
-			return nil, fmt.Errorf("invalid --by %q: use user, model, host or day, or several with commas", word)
+			return nil, fmt.Errorf("invalid --by %q: use user, model, host, day or month, or several with commas", word)
 		}
 		if !slices.Contains(fields, field) {
 			fields = append(fields, field)
@@ -35,8 +36,14 @@ func (r *request) Groups() (fields []string, err error) {
 
 // Query returns the parameters of /ddocker/usage. Dates and days are those of now's time zone.
 func (r *request) Query(groups []string, now time.Time) (url.Values, error) {
+	since := r.Since
+	if at := slices.Index(groups, "Month"); at >= 0 { // agents report days, which sumMonths adds up
+		groups = slices.Clone(groups)
+		groups[at] = "Day"
+		since = cmp.Or(since, fmt.Sprintf("%d-%d", now.Year()-1, now.Month()))
+	}
 	query := url.Values{"by": {strings.ToLower(strings.Join(groups, ","))}, "user": {r.User}}
-	for _, flag := range [][2]string{{"since", r.Since}, {"until", r.Until}} {
+	for _, flag := range [][2]string{{"since", since}, {"until", r.Until}} {
 		at, ok := moment(flag[1], now.Location())
 		if !ok {
 			return nil, fmt.Errorf("invalid --%s %q: use a time ago such as 12h, 30d or 4w, or a date such as 2006-01, 2006-01-02 or 2006-01-02T15:04", flag[0], flag[1])

@@ -17,6 +17,7 @@ import (
 // usageRow is one row as templates and --format json see it: first in words, then in numbers.
 type usageRow struct {
 	User, Model, Host, Day                                        string
+	Month                                                         string `json:",omitempty"`
 	Hours, AtWork, Waited, Free                                   string
 	HeldHours, MeasuredHours, WorkedHours, WaitedHours, FreeHours float64
 	Asleep                                                        string
@@ -27,12 +28,19 @@ type usageRow struct {
 // listRows returns the rows.
 func listRows(a *protocol.Usage, groups []string) (rows []usageRow) {
 	missing := ListHosts(a.Missing)
-	for _, r := range a.Rows {
+	sums, byMonth, byDay := a.Rows, slices.Contains(groups, "Month"), slices.Contains(groups, "Day")
+	if byMonth && !byDay {
+		sums = sumMonths(sums)
+	}
+	for _, r := range sums {
 		row := usageRow{
-			r.User, r.Model, r.Host, r.Day,
+			r.User, r.Model, r.Host, r.Day, "",
 			hourWords(r.Held), "-", waitWords(r.Waited), hourWords(r.Free),
 			hours(r.Held), hours(r.Measured), hours(r.Worked), hours(r.Waited), hours(r.Free),
 			hourWords(r.Idle), hours(r.Idle), missing,
+		}
+		if byMonth {
+			row.Month = monthOf(r.Day)
 		}
 		if row.MeasuredHours > 0 {
 			row.AtWork = fmt.Sprintf("%.0f%%", 100*r.Worked/r.Measured)
@@ -47,6 +55,18 @@ func listRows(a *protocol.Usage, groups []string) (rows []usageRow) {
 	}
 	return rows
 }
+
+// sumMonths adds up the days of each month, under its first day.
+func sumMonths(days []protocol.UsageRow) []protocol.UsageRow {
+	sums := protocol.UsageSums{}
+	for _, r := range days {
+		r.Day = monthOf(r.Day) + "-01"
+		sums.Add(r)
+	}
+	return sums.Rows()
+}
+
+func monthOf(day string) string { return day[:min(len(day), len("2006-01"))] }
 
 // ListHosts returns the names of the hosts that a sum lacks.
 func ListHosts(missing []protocol.MissingUsage) (names []string) {
@@ -88,7 +108,7 @@ func writeCSV(w io.Writer, groups []string, rows []usageRow) error {
 	for _, r := range rows {
 		var record []string
 		for _, field := range groups {
-			record = append(record, asText(map[string]string{"User": r.User, "Model": r.Model, "Host": r.Host, "Day": r.Day}[field]))
+			record = append(record, asText(map[string]string{"User": r.User, "Model": r.Model, "Host": r.Host, "Day": r.Day, "Month": r.Month}[field]))
 		}
 		for _, n := range []float64{r.HeldHours, r.MeasuredHours, r.WorkedHours, r.WaitedHours, r.FreeHours, r.AsleepHours} {
 			record = append(record, strconv.FormatFloat(n, 'f', 4, 64))

@@ -24,11 +24,11 @@ func NewCommand(a *command.App) *cobra.Command {
 	r, o := &request{}, &table.Listing{}
 	c := &cobra.Command{
 		Use:   "usage [OPTIONS]",
-		Short: "Show GPU-hours by user, model, host or day",
+		Short: "Show GPU-hours by user, model, host, day or month",
 		Long: "Show who held GPUs for how long, in the last seven days or up to a year back.\n\n" +
 			"AT WORK is the part of that time in which the GPU was computing. WAITED is the total time that containers spent in the queue. " +
 			"IDLE (ASLEEP in a pipe) is the GPU-hours of idle containers. Dates are in this machine's time zone.\n\n" +
-			"Templates for --format can use .User .Model .Host .Day .Hours .AtWork .Waited .Free .Asleep, and " +
+			"Templates for --format can use .User .Model .Host .Day .Month .Hours .AtWork .Waited .Free .Asleep, and " +
 			"the numbers .HeldHours .MeasuredHours .WorkedHours .WaitedHours .FreeHours .AsleepHours.",
 		Example: "  ddocker usage --since 30d --by model\n" +
 			"  ddocker usage --since 2026-11 --until 2026-12 --by day,user --format csv",
@@ -36,12 +36,12 @@ func NewCommand(a *command.App) *cobra.Command {
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return gpuHours(c.Context(), a, r, *o) },
 	}
-	c.Flags().StringVar(&r.Since, "since", "", "Start of the period: 12h or 30d (ago), or 2006-01-02 (default: 7 days before its end)")
+	c.Flags().StringVar(&r.Since, "since", "", "Start of the period: 12h or 30d (ago), or 2006-01-02 (default: 7 days before its end; a year by month)")
 	c.Flags().StringVar(&r.Until, "until", "", "End of the period, written like --since (default: now)")
-	c.Flags().StringSliceVar(&r.By, "by", nil, "Group by user (default), model, host or day; combine with commas")
+	c.Flags().StringSliceVar(&r.By, "by", nil, "Group by user (default), model, host, day or month; combine with commas")
 	c.Flags().StringVarP(&r.User, "user", "u", "", "Count only this user")
 	c.Flags().StringVar(&o.Format, "format", "", "Format output: 'table', 'table TEMPLATE', 'csv', 'json', or a Go template")
-	c.RegisterFlagCompletionFunc("by", cobra.FixedCompletions([]string{"user", "model", "host", "day"}, cobra.ShellCompDirectiveNoFileComp))
+	c.RegisterFlagCompletionFunc("by", cobra.FixedCompletions([]string{"user", "model", "host", "day", "month"}, cobra.ShellCompDirectiveNoFileComp))
 	return c
 }
 
@@ -80,7 +80,7 @@ func gpuHours(ctx context.Context, a *command.App, r *request, o table.Listing) 
 		return writeCSV(a.Stdout, groups, rows)
 	}
 	t := table.Layout{
-		Titles: table.Titles{"User": "USER", "Model": "MODEL", "Host": "HOST", "Day": "DAY", "Hours": "GPU-HOURS", "AtWork": "AT WORK", "Waited": "WAITED", "Free": "FREE",
+		Titles: table.Titles{"User": "USER", "Model": "MODEL", "Host": "HOST", "Day": "DAY", "Month": "MONTH", "Hours": "GPU-HOURS", "AtWork": "AT WORK", "Waited": "WAITED", "Free": "FREE",
 			"HeldHours": "HELD", "MeasuredHours": "MEASURED", "WorkedHours": "WORKED", "WaitedHours": "WAITED", "FreeHours": "FREE",
 			"Asleep": "ASLEEP", "AsleepHours": "ASLEEP"},
 	}

@@ -1,6 +1,7 @@
 package usage_test
 
 import (
+	"fmt"
 	"net/http"
 	"testing"
 
@@ -41,4 +42,13 @@ func TestUsageSaysWhatIsWrong(t *testing.T) {
 	g = clitest.NewAgent(t)
 	g.Answers("GET /ddocker/usage", http.StatusOK, `{"Rows":[]}`)
 	g.Runs(t, "", "usage", "-u", "alcie", "--format", "json").Wants(t, 0, "", "No usage was recorded for alcie")
+}
+
+func TestUsageByMonthAddsUpDays(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("GET /ddocker/usage", http.StatusOK, `{"Rows":[{"User":"bob","Day":"2026-11-02","Held":3600},
+		{"User":"bob","Day":"2026-11-30","Held":7200},{"User":"bob","Day":"2026-12-01","Held":3600}]}`)
+	g.Runs(t, "", "usage", "--by", "month,user", "--format", "{{.Month}} {{.User}} {{.HeldHours}}").Wants(t, 0, "2026-11 bob 3\n2026-12 bob 1\n")
+	clitest.WantWords(t, fmt.Sprint(g.Asked), "by=day%2Cuser", "-01T00")
+	clitest.WantWords(t, g.Runs(t, "", "usage", "--by", "month", "--format", "csv").Stdout, "month,held_hours", "2026-11,3.0000")
 }

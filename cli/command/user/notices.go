@@ -109,8 +109,9 @@ func ShowNotices(ctx context.Context, a *command.App, c *cobra.Command, stopped 
 	if cluster.Get(asking, protocol.PathUnseen, nil, &list) != nil || len(list) == 0 {
 		return
 	}
-	_, told := formatNotices(list, time.Now())
-	lines, _ := formatNotices(slices.DeleteFunc(list, func(n protocol.Notice) bool { return n.Event == protocol.NoticePreempted && n.Container == stopped }), time.Now())
+	_, told := formatNotices(list, time.Now(), 0)
+	list = slices.DeleteFunc(list, func(n protocol.Notice) bool { return n.Event == protocol.NoticePreempted && n.Container == stopped })
+	lines, _ := formatNotices(list, time.Now(), console.TerminalWidth(a.Stderr))
 	if c.Name() != "notices" { // it has listed them
 		fmt.Fprint(a.Stderr, lines)
 	}
@@ -122,7 +123,7 @@ func ShowNotices(ctx context.Context, a *command.App, c *cobra.Command, stopped 
 
 // formatNotices returns the lines for a list that has the oldest first, and the IDs of those that are done with. It
 // prefers warnings of a stop, and then the newest. The others are counted.
-func formatNotices(list []protocol.Notice, now time.Time) (lines string, told []string) {
+func formatNotices(list []protocol.Notice, now time.Time, width int) (lines string, told []string) {
 	var warnings, others []protocol.Notice
 	for _, n := range list {
 		if told = append(told, n.ID); n.Event.WarnsOfStop() {
@@ -142,7 +143,7 @@ func formatNotices(list []protocol.Notice, now time.Time) (lines string, told []
 		if n.User != "" && n.Due.IsZero() && now.Sub(n.At) >= freshTime {
 			age = strings.ToLower(units.HumanDuration(now.Sub(n.At))) + " ago: "
 		}
-		fmt.Fprintf(&b, "! %s%s\n", age, console.OneLine(n.Text))
+		fmt.Fprintln(&b, table.FoldAfter("! ", age+console.OneLine(n.Text), width))
 	}
 	return b.String(), told
 }

@@ -23,7 +23,7 @@ function free() {
   return section('free', 'Free now', null, h('ul.figures',
     listModels().map(m =>
       figure(m.name, m.free, facts(`of ${m.all}`, m.left >= 2 ** 30 && `${shareGiB(m.left)} GiB on a shared one`, !m.free && m.next < Infinity && 'next about ' + clock(m.next)), m.free > 0 && 'some')),
-    figure('cores', rounded(sum(open, host => host.FreeMilliCPU) / 1000), `${gib(sum(open, host => host.FreeMemory))} GiB on ${count(open.length, 'host')}`)));
+    figure('cores', rounded(sum(open, host => host.FreeMilliCPU) / 1000), `${gib(sum(open, host => host.FreeMemory))} GiB of memory on ${count(open.length, 'host')}`)));
 }
 
 function line(fold) {
@@ -108,7 +108,7 @@ class Racks {
     const describe = c => c.Name + (c.Owner && ` (${facts(c.Account ?? c.Owner, note(c.Standing))})`);
     return (cards.length + cardless.length > 0 || matches()) && h('div.rack', { key: host.Name },
       h('div', h('h3', host.Name), host.State === 'alive'
-        ? h('p.soft', `${count(rounded(host.FreeMilliCPU / 1000), 'core')}, ${gib(host.FreeMemory)} GiB free`) : badge(host.State)),
+        ? h('p.soft', `${count(rounded(host.FreeMilliCPU / 1000), 'core')}, ${gib(host.FreeMemory)} GiB of memory free`) : badge(host.State)),
       h('div.stack', facts(host.Reason, host.Note) && h('p.soft', facts(host.Reason, host.Note)),
         cards.length > 0 && h('ul.tiles', cards.map(card => tile(card, host))),
         others.length > 0 ? h('p.soft', 'Without a GPU: ', others.slice(0, shortList).map(describe).join(', '),

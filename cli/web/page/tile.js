@@ -21,7 +21,7 @@ export function listModels() {
       models.set(m.name, m);
       m.all++;
       if (available(card, host)) m.free++;
-      if (card.Shares && host.State === 'alive') m.left = Math.max(m.left, card.FreeForShares ?? 0);
+      if (card.Shares && !card.Reserved && host.State === 'alive') m.left = Math.max(m.left, card.FreeForShares ?? 0);
       const ends = host.State === 'alive' ? [card.Until, findStanding(card, host)?.Stop?.At] : [];
       m.next = Math.min(m.next, ...ends.filter(time => minutesSince(time) < 0).map(time => new Date(time)));
     }
@@ -41,7 +41,7 @@ export function tile(card, host) {
   return h('li.tile', { key: card.UUID, class: card.Shares ? 'shared' : kind, vars: { hue: hue(holder?.Account ?? card.Owner) }, title: sensors },
     h('p.soft', h('span', facts(card.Index, model(card))), memory ? h('span', memory) : null),
     h('p.title', holder && manages(holder.Owner) ? h('a.name', { href: addressOf(holder, host) }, title) : h('b', title), kind !== 'free' && card.Utilization !== undefined && h('b', card.Utilization + '%')),
-    card.Shares && [card.Shares.map(share => shareLines(share, host)), h('p.soft', `${shareGiB(card.FreeForShares ?? 0)} GiB free`, h('span', unused))],
+    card.Shares && [card.Shares.map(share => shareLines(share, host)), h('p.soft', `${shareGiB(card.FreeForShares ?? 0)} GiB ${card.Reserved ? 'reserved for the queue' : 'free'}`, h('span', unused))],
     held && !card.Shares && h('p.soft', person(holder?.Account ?? card.Owner ?? (card.Container ? 'outside the cluster' : 'somebody')),
       h('span', unused || describeTime(standing, card.Until))),
     note(standing) && h('p.note', { class: isPressing(standing) ? 'wait' : 'soft' }, note(standing)),
