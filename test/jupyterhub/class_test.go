@@ -119,7 +119,8 @@ func prepareClass(t *testing.T) *class {
 }
 
 func (c *class) deploy(t *testing.T) {
-	c.want(t, strings.NewReplacer("IMAGE", "notebook", "unix:///run/ddocker/ddocker.sock", c.Host(1).Agent()).Replace(c.blocks["sh"][0]), "")
+	const pull = "ddocker pull IMAGE\n" // the lab has no registry, and has built the image
+	c.want(t, strings.NewReplacer(pull, "", "IMAGE", "notebook", "unix:///run/ddocker/ddocker.sock", c.Host(1).Agent()).Replace(c.blocks["sh"][0]), "")
 	if c.findHost(t, "class-hub") != "h3" {
 		c.want(t, "ddocker move class-hub-1 h3", "")
 	}

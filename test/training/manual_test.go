@@ -70,7 +70,7 @@ func typeManual(t *testing.T, alice *lab.Laptop, tools, code string) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			alice.Want(t, `for job in $(`+list+`); do ddocker jobs rm -f $job; done`, "")
-			recipe := regexp.MustCompile(`IMAGE|pytorch/pytorch`).ReplaceAllString(readRecipe(t, page, c.after, c.gpus), c.flags+" "+c.image)
+			recipe := strings.ReplaceAll(readRecipe(t, page, c.after, c.gpus), "IMAGE", c.flags+" "+c.image)
 			typed := alice.Start(t, fmt.Sprintf("cd $(mktemp -d -p ~); cp -r %[1]s/bin .; cp %[1]s/%[2]s train.py\n%[3]s"+
 				"job=$(%[4]s); ddocker logs -f $job || true; ddocker jobs wait $job", code, c.script, recipe, list))
 			exit, said := typed.Wait(t), typed.Output()
