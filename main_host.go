@@ -18,6 +18,7 @@ var embedded embed.FS
 // completeEnv adds the agent, and what setup needs to install this program on other hosts.
 func completeEnv(env *command.Env) {
 	env.Packaging, _ = fs.Sub(embedded, "packaging") // fails only for a name that is no path
+	env.ReportAlone = agent.ReportAlone
 	env.ReadHosts, env.PauseFile = readHosts, setup.PauseFile
 	env.Extra, env.Offline, env.CheckAlone = agent.Commands(version), agent.OfflineCommands(), agent.CheckAlone
 }

@@ -26,6 +26,7 @@ import (
 	"ddocker/api/notices/webhook"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
+	"ddocker/doctor/selftest"
 	"ddocker/gossip"
 	"ddocker/gossip/silence"
 	"ddocker/internal/clock"
@@ -58,6 +59,7 @@ type agent struct {
 	files   *files.Store
 	node    *node.Node
 	checkup *checkup.Checkup
+	tester  *selftest.Tester
 	api     *api.API
 	audit   *audit.Log
 	gate    upgradeGate
@@ -269,6 +271,7 @@ func (a *agent) buildNode() {
 		Peer:  func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
 		Alive: a.Alive, Machines: a.machines, Caller: a.caller, NoticesFile: filepath.Join(a.Cfg.DataDir, membership.FileNotices),
 		PlanPreemption: a.node.PlanPreemption, Files: a.files, ExecsDir: filepath.Join(a.Cfg.DataDir, membership.DirExecs),
+		TestGPUs: a.testGPUs, HostReport: a.reportHost,
 	})
 }
 
@@ -317,6 +320,7 @@ func (a *agent) run(ctx context.Context) error {
 	all.Go(func() error { return a.api.Run(ctx) })
 	if a.gpus != nil {
 		all.Go(func() error { return a.gpus.Run(ctx) })
+		all.Go(func() error { a.sweepGPUTests(ctx); return nil })
 	}
 	serve := func(ctx context.Context, way server) { all.Go(func() error { return a.serve(ctx, way) }) }
 	public, capacity := a.Port.Listener(identity.ProtoHTTP), limitsOf(a.Cfg.MaxFiles)

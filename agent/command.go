@@ -3,6 +3,7 @@ package agent
 import (
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
+	"ddocker/doctor/report"
 	"ddocker/internal/systemd"
 	"ddocker/machine/freezer"
 	"ddocker/machine/gpu"
@@ -41,7 +43,7 @@ const defaultDataDir, defaultSocket = "/var/lib/ddocker", "/run/ddocker/ddocker.
 
 // Commands returns the commands that run the agent and its parts. Version is that of ddocker.
 func Commands(version string) []*cobra.Command {
-	return []*cobra.Command{agentCommand(version), nvmlCommand(), freezeCommand(), deviceCommand(), dismantleCommand()}
+	return []*cobra.Command{agentCommand(version), nvmlCommand(), freezeCommand(), deviceCommand(), cudaCommand(), recordCommand(), dismantleCommand()}
 }
 
 // nvmlCommand returns the hidden command that the agent runs to read GPUs. NVIDIA's library may
@@ -77,7 +79,8 @@ func agentCommand(version string) *cobra.Command {
 			if err := l.UnmarshalText([]byte(level)); err != nil {
 				return fmt.Errorf("--log-level %q: must be debug, info, warn or error", level)
 			}
-			cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: l}))
+			recent := &report.Log{Dir: cfg.DataDir}
+			cfg.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(recent, os.Stderr), &slog.HandlerOptions{Level: l}))
 			cfg.Net, cfg.RelayNet = link.NodeNetwork(), link.RelayNetwork()
 			if cfg.Crash, err = crashPoint(os.Getenv(crashVariable)); err != nil {
 				return err
@@ -87,6 +90,9 @@ func agentCommand(version string) *cobra.Command {
 				cfg.Logger.Error("containers that were paused for a backup may still be frozen", "err", err)
 			}
 			err = runAgent(c.Context(), cfg)
+			if err != nil {
+				slog.New(slog.NewTextHandler(recent, nil)).Error("the agent has ended", "err", err)
+			}
 			// If the agent did not get as far as its stored sockets, the engine must answer in containers.
 			names.New(names.Config{Logger: cfg.Logger}).Close()
 			var left *membership.Departure

@@ -19,11 +19,15 @@ import (
 	"ddocker/agent/checkup"
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
+	"ddocker/api/fleet"
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
 	"ddocker/doctor/probe"
+	"ddocker/doctor/report"
+	"ddocker/doctor/selftest"
 	"ddocker/machine/engine"
 	"ddocker/machine/gpu"
+	"ddocker/machine/gpu/cuda"
 	"ddocker/protocol"
 	"ddocker/trust/identity"
 )
@@ -36,6 +40,20 @@ func (a *agent) buildCheckup() {
 	}
 	a.checkup = checkup.New(a.Links, a.node.GPUs, a.node.Networks, a.mesh, a.node.StartFault, m)
 	a.checkup.Webhooks = func() []string { return a.api.Notices.WebhookFailures() }
+	a.tester = selftest.New(a.Cfg.Name, a.engine, a.node.Cfg.Machine.GPUs)
+}
+
+func (a *agent) testGPUs(ctx context.Context, by fleet.Caller) []protocol.GPUStep {
+	return a.tester.Test(ctx, a.api.As(by))
+}
+
+func (a *agent) sweepGPUTests(ctx context.Context) {
+	a.tester.Run(ctx, a.api.As(fleet.Caller{Name: root, Role: ledger.Admin, From: a.Cfg.Name}))
+}
+
+func (a *agent) reportHost(ctx context.Context) protocol.HostReport {
+	host := report.Host{Name: a.Cfg.Name, Version: a.Cfg.Version, DataDir: a.Cfg.DataDir, Engine: a.engine, GPUs: a.node.Cfg.Machine.GPUs().GPUs}
+	return host.Gather(ctx)
 }
 
 func lookAt(e *engine.Engine, dataDir string) *probe.Machine {
@@ -55,13 +73,51 @@ func deviceCommand() *cobra.Command {
 	}
 }
 
+// cudaCommand returns the hidden command that runs in the containers of a GPU test.
+func cudaCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: cuda.Command + " TASK", Hidden: true, Args: cobra.ExactArgs(1), SilenceUsage: true,
+		RunE: func(c *cobra.Command, args []string) error {
+			var task cuda.Task
+			if err := json.Unmarshal([]byte(args[0]), &task); err != nil {
+				return err
+			}
+			return cuda.Run(c.Context(), task, "/dev", c.OutOrStdout())
+		},
+	}
+}
+
+// recordCommand returns the hidden command that records NVML's answers for a report.
+func recordCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: gpu.RecordCommand, Hidden: true, Args: cobra.NoArgs, SilenceUsage: true,
+		RunE: func(c *cobra.Command, _ []string) error { return gpu.Record(c.Context(), c.OutOrStdout()) },
+	}
+}
+
+// ReportAlone returns this machine's part of a bug report while its agent does not answer.
+func ReportAlone(ctx context.Context, version string) protocol.HostReport {
+	name, dataDir := findAgentSettings()
+	e, err := openEngineAlone()
+	if err != nil {
+		return protocol.HostReport{Name: name, Missing: []string{err.Error()}}
+	}
+	defer e.Close()
+	return report.Host{Name: name, Version: version, DataDir: dataDir, Engine: e}.Gather(ctx)
+}
+
+// findAgentSettings returns the name and the data directory that this machine's agent would have.
+func findAgentSettings() (name, dataDir string) {
+	name, _ = os.Hostname() // it only labels the result
+	name, _, _ = strings.Cut(name, ".")
+	return cmp.Or(setting("DDOCKER_NAME"), name), cmp.Or(setting("DDOCKER_DATA_DIR"), defaultDataDir)
+}
+
 // CheckAlone checks this machine while its agent does not answer, for the reason why. It returns what
 // the route of the checks would.
 func CheckAlone(ctx context.Context, why string) ([]byte, error) {
-	name, _ := os.Hostname() // it only labels the result
-	name, _, _ = strings.Cut(name, ".")
-	f := &doctor.Facts{Name: cmp.Or(setting("DDOCKER_NAME"), name), Now: time.Now(), AgentDown: why, GPUs: gpu.State{Reason: gpu.NotRead, Fault: gpu.FaultNotRead}}
-	dataDir := cmp.Or(setting("DDOCKER_DATA_DIR"), defaultDataDir)
+	name, dataDir := findAgentSettings()
+	f := &doctor.Facts{Name: name, Now: time.Now(), AgentDown: why, GPUs: gpu.State{Reason: gpu.NotRead, Fault: gpu.FaultNotRead}}
 	// The rules for hosts, such as an empty group docker, do not hold for a laptop.
 	if f.NonMember = unmanaged(dataDir, unitEnabled(ctx)); f.NonMember == "" {
 		if err := lookAlone(ctx, f, dataDir); err != nil {
@@ -95,13 +151,17 @@ func unmanaged(dataDir string, enabled bool) string {
 	return "this machine is in no cluster: " + dataDir + " has no certificate"
 }
 
-// lookAlone adds the facts that need no agent.
-func lookAlone(ctx context.Context, f *doctor.Facts, dataDir string) error {
+func openEngineAlone() (*engine.Engine, error) {
 	address := cmp.Or(setting("DDOCKER_DOCKER_HOST"), setting("DOCKER_HOST"))
 	if strings.HasSuffix(address, "/ddocker.sock") { // the user's docker is set to the cluster
 		address = ""
 	}
-	e, err := engine.New(engine.Config{Host: address})
+	return engine.New(engine.Config{Host: address})
+}
+
+// lookAlone adds the facts that need no agent.
+func lookAlone(ctx context.Context, f *doctor.Facts, dataDir string) error {
+	e, err := openEngineAlone()
 	if err != nil {
 		return err
 	}

@@ -104,6 +104,13 @@ func (a *API) routes() []fleet.Route {
 // ServeHTTP finds the row for a client's request, checks the caller's right, and calls the verb.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.serve(w, r, a.Cfg.Caller, false) }
 
+// As returns a handler for the requests that the agent itself makes for a caller.
+func (a *API) As(caller fleet.Caller) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		a.serve(w, r, func(*http.Request) (fleet.Caller, error) { return caller, nil }, false)
+	})
+}
+
 func (a *API) serve(w http.ResponseWriter, r *http.Request, identify func(*http.Request) (fleet.Caller, error), handedOver bool) {
 	version, path := wire.SplitVersion(r.URL.Path)
 	if wire.IsGRPC(r) {

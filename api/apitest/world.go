@@ -187,6 +187,10 @@ func (w *World) Add(name string) {
 		},
 		Version: "test", Raft: w.Raft, Members: fakeMembers{h}, Files: store,
 		Peer: w.Peer, Alive: gossiped{w}.Alive, Machines: w.Machines, Caller: w.caller, PlanPreemption: h.Node.PlanPreemption,
+		TestGPUs: func(_ context.Context, by fleet.Caller) []protocol.GPUStep {
+			return []protocol.GPUStep{{Host: h.ID, Detail: by.Name}}
+		},
+		HostReport: func(context.Context) protocol.HostReport { return protocol.HostReport{Name: h.ID} },
 		Checks: func(context.Context, bool) protocol.Checks {
 			return protocol.Checks{Complaints: []protocol.Complaint{}}
 		},

@@ -33,6 +33,8 @@ func (a *Cluster) Routes() []fleet.Route {
 		{Method: wire.Post, Path: protocol.PathNodeLabels, May: fleet.Admins, Verb: a.labelNode},
 		{Method: wire.Del, Path: protocol.PathNode, May: fleet.Admins, Verb: a.removeNode},
 		{Method: wire.Get, Path: protocol.PathChecks, May: fleet.Admins, Verb: a.showChecks},
+		{Method: wire.Post, Path: protocol.PathGPUTest, May: fleet.Admins, Verb: a.testGPUs},
+		{Method: wire.Get, Path: protocol.PathHostReport, May: fleet.Admins, Verb: a.showHostReport},
 		{Method: wire.Get, Path: protocol.PathLeave, May: fleet.Admins, Verb: a.inspectLeave},
 		{Method: wire.Post, Path: protocol.PathLeave, May: fleet.Admins, Verb: a.leave},
 		{Method: wire.Get, Path: protocol.PathSettings, May: fleet.Open, Verb: a.showSettings},

@@ -73,6 +73,10 @@ type Config struct {
 	// OwnChecks returns what this host found at its last look. It does not block. Tests may leave it
 	// nil.
 	OwnChecks func() protocol.Checks
+	// TestGPUs tests this host's free GPUs with containers of the caller.
+	TestGPUs func(context.Context, Caller) []protocol.GPUStep
+	// HostReport returns this host's part of a bug report.
+	HostReport func(context.Context) protocol.HostReport
 	// NoticesFile remembers what has been told. Tests may leave it empty.
 	NoticesFile string
 	// ExecsDir remembers the exec sessions whose streams are open. Tests may leave it empty.

@@ -11,6 +11,7 @@ import (
 
 	"ddocker/cli/platform"
 	"ddocker/cli/setup"
+	"ddocker/protocol"
 )
 
 // Env is everything that the command line takes from its environment. The fields before Extra are
@@ -50,6 +51,8 @@ type Env struct {
 	// CheckAlone is optional, too. It checks this machine while its agent does not answer, for the
 	// reason why, and returns what /ddocker/checks would.
 	CheckAlone func(ctx context.Context, why string) ([]byte, error)
+	// ReportAlone must be set with CheckAlone. It returns this machine's part of a bug report.
+	ReportAlone func(ctx context.Context, version string) protocol.HostReport
 	// NoticeTime, unless it is zero, replaces the time limit of the request for notices. Tests set it.
 	NoticeTime time.Duration
 }

@@ -2,6 +2,7 @@ package gpu
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -39,6 +40,8 @@ type driver struct {
 	// dev is the directory of device files, "/dev"; empty: none is made. Files has their names, by number.
 	dev   string
 	files map[string]string
+	// recording gets each answer of the library, unless it is nil.
+	recording *json.Encoder
 }
 
 // device is a GPU with its handle in NVML.
@@ -75,10 +78,12 @@ func (c *call) String() string {
 
 // ask calls a function of the library for a GPU. A function that the library lacks must not be
 // called, because that would end the process. ask then returns ERROR_FUNCTION_NOT_FOUND.
-func ask[T any](d *driver, function, gpu string, f func() (T, nvml.Return)) (T, nvml.Return) {
+func ask[T any](d *driver, function, gpu string, f func() (T, nvml.Return)) (value T, ret nvml.Return) {
+	if d.recording != nil {
+		defer func() { d.record(function, gpu, value, ret) }()
+	}
 	if !d.hasFunction(function) {
-		var none T
-		return none, nvml.ERROR_FUNCTION_NOT_FOUND
+		return value, nvml.ERROR_FUNCTION_NOT_FOUND
 	}
 	d.current.Store(&call{function, gpu})
 	return f()

@@ -19,9 +19,9 @@ toolkit=$(realpath -m "$toolkit")
 
 build_toolkit() { "$here/nvidia/build.sh" "$toolkit"; }
 
-build_driver() { # NVML is built with NVIDIA's own header; libcuda is empty
+build_driver() { # NVML is built with NVIDIA's own header
   [ ! -e "$lab/libnvidia-ml.so.1" ] || return 0
-  cc -shared -fPIC -Wl,-soname,libcuda.so.1 -o "$lab/libcuda.$$" -x c /dev/null
+  cc -shared -fPIC -O1 -Wl,-soname,libcuda.so.1 -o "$lab/libcuda.$$" "$here/cuda/cuda.c"
   cc -shared -fPIC -O1 -Wl,-soname,libnvidia-ml.so.1 -o "$lab/nvml.$$" "$here/nvml/nvml.c" \
     -I "$(cd "$here" && go list -m -f '{{.Dir}}' github.com/NVIDIA/go-nvml)/pkg/nvml"
   mv "$lab/libcuda.$$" "$lab/libcuda.so.1" # other hosts may get their cards at the same time
@@ -40,6 +40,7 @@ on_host() {
 
 gpus() {
   local i=$1 dir=$lab/h$1 boot=; shift
+  if [ "${1:-}" = --report ]; then replay_gpus "$i" "${@:2}"; return; fi
   build_driver
   [ -e "$dir/gpus" ] || boot=yes
   mkdir -p "$dir"/{bin,lib,cdi}
@@ -54,6 +55,18 @@ gpus() {
   [ -n "$boot" ] || return 0
   on_host "$i" load_driver
   if [ "$(<"$dir/kind")" = installed ]; then toolkit "$i" hook; else toolkit "$i" current; fi
+}
+
+# replay_gpus I FILE [HOST]: give host I the GPUs in a report of doctor. A sleep stands in for each process.
+replay_gpus() {
+  local i=$1 text name lines; shift
+  text=$(/usr/bin/python3 "$here/nvidia/replay.py" "$@")
+  for name in $(grep -o 'pid=recorded-[0-9]*' <<<"$text" | cut -d= -f2 | sort -u); do
+    signal "$i" "$name" 0 || run "$i" "$name" sleep infinity
+    text=${text//"pid=$name "/"pid=$(<"$lab/h$i/$name.pid") "}
+  done
+  mapfile -t lines <<<"$text"
+  gpus "$i" "${lines[@]}"
 }
 
 toolkit() {

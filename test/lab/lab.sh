@@ -32,6 +32,8 @@
 #   lab.sh gpus I LINE…    give host I these simulated GPUs; nvml/nvml.c describes LINE:
 #                          'gpu model=TITAN Xp' 'process pid=7 gpu=0' …; the first time
 #                          before the agent's first start, later at any time
+#   lab.sh gpus I --report FILE [HOST]
+#                          give it the GPUs of a host in a file of "ddocker doctor --report"
 #   lab.sh toolkit I KIND  give that host another kind of NVIDIA's toolkit; gpus.sh describes
 #                          them: current, hook, cdi, csv, none
 #   lab.sh cdi I [FILE]    let nvidia-ctk describe the GPUs again, in FILE of that host

@@ -27,17 +27,32 @@ const doctorHelp = "Check all hosts, and show what is wrong and how to fix it.\n
 	"The checks cover GPUs and drivers, Docker, disks, memory, clocks, the network, network directories, users, and the cluster itself. " +
 	"Doctor changes nothing. Run a line that begins with $ as root on the host in that row.\n\n" +
 	"If there are problems, the exit code is 1. Notes are advice, and do not change the exit code. " +
-	"In a pipe and with --format, notes are shown only with --notes, so a healthy cluster prints nothing."
+	"In a pipe and with --format, notes are shown only with --notes, so a healthy cluster prints nothing.\n\n" +
+	"With --gpus, doctor instead runs a small CUDA program in a container on each free GPU. It pulls nothing, and preempts nobody. " +
+	"The exit code is 1 if a step fails, or if no GPU could be tested.\n\n" +
+	"With --report, doctor gathers versions, checks, settings, recent logs and the GPU driver's answers, without secrets."
 
 // NewDoctor returns the command "ddocker doctor".
 func NewDoctor(a *command.App) *cobra.Command {
 	l, notes := &table.Listing{}, false
+	var gpus bool
+	var reportFile string
+	var nodes []string
 	c := &cobra.Command{
 		Use: "doctor [OPTIONS]", Short: "Find problems on all hosts, and show how to fix them", Long: doctorHelp,
-		Example:           "  ddocker doctor\n  ddocker doctor --format '{{.Host}} {{.Check}}: {{.Command}}'",
+		Example:           "  ddocker doctor\n  ddocker doctor --format '{{.Host}} {{.Check}}: {{.Command}}'\n  ddocker doctor --gpus --node gpu1\n  ddocker doctor --report report.json",
 		Args:              syntax.Arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, _ []string) error {
+			switch {
+			case c.Flags().Changed("report"):
+				return runReport(c.Context(), a, *l, reportFile, nodes, gpus)
+			case gpus:
+				_, err := runGPUTest(c.Context(), a, *l, nodes, a.Stdout)
+				return err
+			case len(nodes) > 0:
+				return errors.New("--node needs --gpus or --report: the other checks always cover all hosts")
+			}
 			if !c.Flags().Changed("notes") {
 				notes = a.ConsoleSize() != nil && !c.Flags().Changed("format")
 			}
@@ -45,6 +60,9 @@ func NewDoctor(a *command.App) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&notes, "notes", false, "Also show advice (the default on a terminal)")
+	c.Flags().BoolVar(&gpus, "gpus", false, "Test free GPUs with CUDA")
+	c.Flags().StringVar(&reportFile, "report", "", "Write a bug report to `file`")
+	c.Flags().StringSliceVar(&nodes, "node", nil, "Test or report only these `hosts`")
 	l.FormatFlag(c)
 	return c
 }

@@ -12,26 +12,26 @@ export FAKE_NVML=/run/lab/host/gpus
 
 make_node() { [ -e "$1" ] || mknod -m 666 "$1" c "$2" "$3" || [ -e "$1" ]; } # the agent makes some, too
 
-# list_cards FILE prints "UUID GPU MIG MODEL" for each GPU of a file for nvml.c. MIG is - for a whole GPU.
+# list_cards FILE prints "UUID GPU MIG BUS MODEL" for each GPU of a file for nvml.c. MIG is - for a whole GPU.
 list_cards() {
   awk -v host="$HOSTNAME" '
     function value(key, rest, otherwise) { return match($0, " " key "=" rest) ? substr($0, RSTART + length(key) + 2, RLENGTH - length(key) - 2) : otherwise }
-    /^gpu/ { n = gpus++; print value("uuid", "[^ ]*", "GPU-" host "-" n), n, "-", value("model", ".*", "NVIDIA TITAN Xp") }
-    /^mig/ { n = value("gpu", "[^ ]*", gpus - 1); m = migs[n]++; print value("uuid", "[^ ]*", "MIG-" host "-" n "-" m), n, m, value("model", ".*", "MIG") }' "$1"
+    /^gpu/ { n = gpus++; bus[n] = value("bus", "[^ ]*", sprintf("%x", 59 + n)); print value("uuid", "[^ ]*", "GPU-" host "-" n), n, "-", bus[n], value("model", ".*", "NVIDIA TITAN Xp") }
+    /^mig/ { n = value("gpu", "[^ ]*", gpus - 1); m = migs[n]++; print value("uuid", "[^ ]*", "MIG-" host "-" n "-" m), n, m, bus[n], value("model", ".*", "MIG") }' "$1"
 }
 
 # show_cards FILE creates the device files of these GPUs. It writes /run/lab/cards, with a line "UUID INDEX
 # FILE…" for each card, and an nvidia-smi that lists the cards whose files it sees, in a container too:
-# as with -L, or with --query-gpu=uuid only their UUIDs.
+# as with -L, or with --query-gpu=uuid only their UUIDs. Its comments are for ../cuda/cuda.c.
 show_cards() {
-  local uuid gpu mig model minor right rights files
+  local uuid gpu mig bus model minor right rights files
   mkdir -p /proc/driver/nvidia{,-caps} /dev/nvidia-caps
   cat >/run/lab/smi.new <<'SMI'
 #!/bin/sh
 card() { [ ! -e "$1" ] || case $query in --query-gpu=uuid) echo "$2" ;; *) echo "$3 (UUID: $2)" ;; esac; }
 query=$1
 SMI
-  while read -r uuid gpu mig model; do
+  while read -r uuid gpu mig bus model; do
     make_node "/dev/nvidia$gpu" 195 "$gpu"
     files=("/dev/nvidia$gpu")
     if [ "$mig" = - ]; then
@@ -50,7 +50,9 @@ SMI
       model="  $model Device $mig:"
     fi
     printf 'card %q %q %q\n' "${files[-1]}" "$uuid" "$model" >>/run/lab/smi.new
+    echo "# device ${files[-1]} $uuid $gpu ${mig/-/-1} $bus" >>/run/lab/smi.new
   done < <(list_cards "$1") >/run/lab/cards.new 3>/proc/driver/nvidia-caps/mig-minors
+  sed -n 's/^libcuda /# &/p' "$1" >>/run/lab/smi.new
   mv /run/lab/cards.new /run/lab/cards
   cat /run/lab/smi.new >/run/lab/nvidia-smi # in place, because containers have it mounted
   chmod +x /run/lab/nvidia-smi

@@ -155,6 +155,8 @@ static void read_line(const char *line) {
 // file returns the name of the file. CDI hooks run without the engine's environment, so they get that of a host of the lab.
 static const char *file(void) { return getenv("FAKE_NVML") ?: "/run/lab/host/gpus"; }
 
+#include "cuda_processes.h"
+
 // look reads the file, and then hangs, exits or fails as the file says.
 static nvmlReturn_t look(void) {
 	char line[512];
@@ -168,6 +170,7 @@ static nvmlReturn_t look(void) {
 		while (fgets(line, sizeof line, f)) read_line(line);
 		fclose(f);
 	} while (m.hang);
+	add_cuda_processes();
 	if (m.quit) {
 		fprintf(stderr, "symbol lookup error: undefined symbol: nvmlFake\n");
 		_exit(m.quit);

@@ -1,0 +1,3 @@
+// Package bugreport is the file of "ddocker doctor --report". It alone decides what is too secret for that file, so the
+// answers of older agents are covered too.
+package bugreport
