@@ -140,6 +140,7 @@ func (l *Ledger) findVolumeCalled(called VolumeName, owner string, names VolumeN
 func (o *Object) rename(name, owner string) {
 	o.Name, o.ID, o.Owner, o.Spec, o.Stays, o.Restored = name, name, owner, renameSpec(o.Spec, name), false, true
 	o.Filled, o.Transfer, o.Transferred, o.Vacated, o.Stranded = false, nil, nil, nil, nil
+	o.Namesakes = nil
 }
 
 // renameSpec returns the body of a volume's create with another name.

@@ -12,7 +12,7 @@ import (
 )
 
 // Version is the newest version of commands and snapshots that this ddocker reads.
-const Version = 25
+const Version = 26
 
 // Command is one entry of the log: a version, a request ID, and exactly one verb. Each verb has a row in verbs.go.
 type Command struct {
@@ -73,6 +73,8 @@ type Command struct {
 	Chown     *Chown             `json:"chown,omitempty"`
 	Survey    *Survey            `json:"survey,omitempty"`
 	Mute      *Mute              `json:"mute,omitempty"`
+
+	ReportNamesake *ReportNamesake `json:"reportNamesake,omitempty"`
 
 	Unblock     *Unblock     `json:"unblock,omitempty"`
 	CountClient *CountClient `json:"countClient,omitempty"`

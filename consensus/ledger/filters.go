@@ -170,7 +170,11 @@ func filterSize(e *Eligibility) check {
 
 // filterNamesakes excludes hosts on which the container would get another user's network or volume.
 func filterNamesakes(e *Eligibility) check {
-	if len(e.ledger.lostObjects) == 0 {
+	hasNamesakes := func(name string) bool {
+		o := e.ledger.Object(Volume, name)
+		return o != nil && len(o.Namesakes) > 0
+	}
+	if len(e.ledger.lostObjects) == 0 && !slices.ContainsFunc(e.placement.Volumes, hasNamesakes) {
 		return nil
 	}
 	keys := objectKeysOf(e.placement.Networks, e.placement.Volumes, "")

@@ -94,6 +94,9 @@ const level24 = 24
 // volume that has moved can become a cache.
 const level25 = 25
 
+// level26 is the first level at which a named volume from outside the cluster moves once it has an owner.
+const level26 = 26
+
 // KeepsShares reports whether the ledger is at level 23.
 func (l *Ledger) KeepsShares() bool { return l.level >= level23 }
 

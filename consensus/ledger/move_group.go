@@ -91,7 +91,7 @@ func (l *Ledger) checkMove(group []*Placement, placeholders bool, follow ...stri
 		}
 		for _, key := range p.objectKeys() {
 			o := l.objects[key]
-			if o != nil && o.Stays {
+			if o != nil && l.NeverMoves(o) {
 				return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s %s cannot move away from host %s: it was made there with plain docker", key.kind, key.name, l.NodeName(p.Node))}
 			}
 			if o == nil || o.Cache || l.mayLeave(p, o) {
@@ -100,7 +100,7 @@ func (l *Ledger) checkMove(group []*Placement, placeholders bool, follow ...stri
 			if o.Filled && placeholders || o.Kind == Volume && slices.Contains(follow, o.Name) {
 				continue
 			}
-			wasUsed := o.Filled || o.Kind == Volume && o.Users != users.count(key)
+			wasUsed := o.Filled || o.Stays || o.Kind == Volume && o.Users != users.count(key)
 			if wasUsed || l.uses[key][p.Node] != users.count(key) {
 				return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s %s cannot move away from host %s: other containers use it, or have used it", key.kind, key.name, l.NodeName(p.Node))}
 			}

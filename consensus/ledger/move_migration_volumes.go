@@ -26,7 +26,7 @@ func (l *Ledger) SplitVolumes(p *Placement, volumes []MountedVolume) (travelling
 // Only the engine knows whether one without limits runs.
 func (l *Ledger) mayLeaveVolume(p *Placement, o *Object) bool {
 	isTravelling := p.IsMigrating() && hasVolume(p.Migration.Volumes, o.Name)
-	if !l.KeepsTransfers() || o.Stays || isTravelling {
+	if !l.KeepsTransfers() || l.NeverMoves(o) || isTravelling {
 		return false
 	}
 	if o.IsAwayFrom(p.Node) {

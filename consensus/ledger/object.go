@@ -42,8 +42,10 @@ type Object struct {
 	// Cache says that a volume contains only what tools can fetch again. It ties no container to a
 	// host: each host has an instance of its own.
 	Cache bool `json:"cache,omitempty"`
-	// Stays says that it was made outside the cluster and given to a user. It cannot be made on another host.
+	// Stays says that it was made outside the cluster and given to a user. See [Ledger.NeverMoves].
 	Stays bool `json:"stays,omitempty"`
+	// Namesakes has the names of the hosts that have reported an unmanaged volume with this volume's name.
+	Namesakes []string `json:"namesakes,omitempty"`
 	// Alias is what the owner calls a volume that was given to it, if the name does not tell: see VolumeNames.
 	Alias VolumeName `json:"alias,omitempty"`
 	// Restored says that a restore or a move has made it, because the name of the original was in use.

@@ -116,7 +116,7 @@ func (l *Ledger) hasNamesake(n *Node, keys ...objectKey) bool {
 			}
 		}
 	}
-	return false
+	return l.hasReportedNamesake(n, keys)
 }
 
 // isOf reports whether the instance may belong to the object that has its name now.
@@ -140,6 +140,7 @@ func (l *Ledger) instanceRecord(o *Object, n *Node) (LostObject, bool) {
 	}
 	was := *o
 	was.On, was.Transfer = []Instance{i}, nil
+	was.Namesakes = nil // hosts report them again
 	return LostObject{Object: was, Host: n.Name, Storage: n.Storage, At: l.at.UTC(), Quiet: o.IsLeft()}, here && !l.isOfJob(o.Kind, o.Name)
 }
 

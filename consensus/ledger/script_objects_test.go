@@ -8,6 +8,8 @@ func (a args) objectCommand(verb string, c *Command) {
 		c.Define = &Define{Kind: Kind(a.word(0)), Name: a.word(1), Home: a.key("home"), Owner: a.key("owner"), Subnets: a.subnets()}
 	case "made":
 		c.Made = &Made{Kind: Kind(a.word(0)), Name: a.word(1), Node: a.key("on"), ID: a.word(2), Found: a.has("found")}
+	case "namesake":
+		c.ReportNamesake = &ReportNamesake{Node: a.key("on"), Volume: a.word(0), Exists: !a.has("gone")}
 	case "unmade":
 		c.Unmade = &Unmade{Kind(a.word(0)), a.word(1), a.key("on"), a.word(2)}
 	case "undefine":

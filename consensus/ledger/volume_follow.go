@@ -24,7 +24,7 @@ type PinKind uint8
 // The kinds of pins.
 const (
 	PinCache    PinKind = iota + 1 // each host has its own
-	PinOutside                     // it was made with plain docker
+	PinOutside                     // see [Ledger.NeverMoves]
 	PinUser                        // Placement has a place, or belongs to the same compose project
 	PinMoving                      // it is on its way to Node, for Placement if that is set
 	PinNamesake                    // Node has another volume of its name
@@ -56,7 +56,7 @@ func (l *Ledger) FindPin(o *Object, to string, p *Placement, with ...*Placement)
 		return &Pin{Kind: PinMoving, Node: t.To, Placement: l.placements[t.For]}
 	case o.Home == to:
 		return nil
-	case o.Stays:
+	case l.NeverMoves(o):
 		return &Pin{Kind: PinOutside, Node: o.Home}
 	case l.isVolumeMigrating(o.Name):
 		return &Pin{Kind: PinMoving, Node: o.Home}
@@ -207,7 +207,7 @@ func (l *Ledger) MovesOnlyWithFiles(o *Object) bool {
 	if o == nil || o.Cache || !l.KeepsTransfers() {
 		return false
 	}
-	return o.Filled || o.Users > l.uses.count(o.key())
+	return o.Filled || l.IsAdoptedVolume(o) || o.Users > l.uses.count(o.key())
 }
 
 // IsTiedBesideVolumes reports whether a container could not leave its host even if the other users of its volumes stopped.
