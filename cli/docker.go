@@ -22,6 +22,7 @@ import (
 	"ddocker/cli/command/image"
 	"ddocker/cli/command/job"
 	"ddocker/cli/command/login"
+	"ddocker/cli/command/network"
 	"ddocker/cli/command/system"
 	"ddocker/cli/command/volume"
 	"ddocker/cli/console"
@@ -93,6 +94,9 @@ func addDocker(a *command.App, root *cobra.Command) {
 	login.ExtendLogin(a, all["login"])
 	login.ExtendLogout(a, all["logout"])
 	dashboard.ExtendTop(a, all["top"])
+	if ls, _, err := all["network"].Find([]string{"ls"}); err == nil {
+		network.ExtendList(a, docker, ls)
+	}
 	volume.Extend(a, docker, all["volume"], all["cp"])
 	for _, group := range []string{"system", "container", "network", "volume", "image", "builder"} {
 		if prune, _, err := all[group].Find([]string{"prune"}); err == nil {

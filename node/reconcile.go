@@ -169,7 +169,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	}
 	n.Creator.SettleDevices(ctx, placed, list)
 	n.sweepFiles(ctx)
-	return cmp.Or(n.Creator.MovePinned(ctx), lostErr, surveyErr, strayErr)
+	return cmp.Or(n.Creator.MovePinned(ctx), n.Objects.ReportNamesakes(ctx), lostErr, surveyErr, strayErr)
 }
 
 // planAbsent returns the steps that free what displaced containers hold which the engine no longer has.

@@ -4,6 +4,8 @@ package protocol
 type ObjectFacts struct {
 	// Node is the name of its home.
 	Node, Owner string
+	// Unmanaged says that the cluster has not created it, and that no chown has given it an owner.
+	Unmanaged bool `json:",omitempty"`
 	// Hosts are the hosts on which containers use a network, sorted.
 	Hosts []string `json:",omitempty"`
 	// Confined says why a network cannot spread over several hosts.

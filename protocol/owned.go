@@ -3,7 +3,7 @@ package protocol
 // Things is the answer of the routes about owners.
 type Things struct {
 	Things   []Thing
-	Warnings []string `json:",omitzero"` // of a chown
+	Warnings []string `json:",omitzero"`
 }
 
 // Thing is a container, volume, network or image in the answers about owners.

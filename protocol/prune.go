@@ -31,6 +31,8 @@ type PrunePlan struct {
 	Things []Prunable
 	// Spared counts the things of other users that the setting admin_prune keeps.
 	Spared int `json:",omitempty"`
+	// Warnings say what else the prune skips.
+	Warnings []string `json:",omitempty"`
 	// Away are the hosts that do not answer.
 	Away []string `json:",omitempty"`
 }

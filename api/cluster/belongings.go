@@ -19,7 +19,7 @@ func (a *Cluster) showBelongings(w http.ResponseWriter, c *fleet.Call) error {
 		return err
 	}
 	things := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []ledger.Belonging { return l.Belongings(c.Ref) })
-	wire.Reply(w, http.StatusOK, protocol.Things{Things: a.thingRows(things, c.Ref)})
+	wire.Reply(w, http.StatusOK, protocol.Things{Things: a.thingRows(things, c.Ref), Warnings: a.warnOfOwnerless(c.Context())})
 	return nil
 }
 

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"slices"
 	"strings"
@@ -25,29 +24,31 @@ func (a *Cluster) chown(w http.ResponseWriter, c *fleet.Call) error {
 	if err == nil {
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
 			var refusal *ledger.Refusal
-			if things, refusal = l.PlanChown(command); refusal != nil {
+			if things, refusal = l.PlanChown(&command.Chown); refusal != nil {
 				err = refusal
 			}
 		})
 	}
 	warnings := []string{}
 	if err == nil && c.Method == wire.Post {
-		_, err = a.Decide(c.Context(), ledger.Command{Chown: command})
+		warnings, err = a.carryOutChown(c.Context(), command)
 	}
 	if err != nil {
 		return err
 	}
 	if c.Method == wire.Post {
 		warnings = append(append(warnings, a.splitWarnings(command.To, things)...), a.containerWarnings(c, command.To, things)...)
+		warnings = append(warnings, a.warnOfAdopted(c.Context(), command, things)...)
 	}
 	wire.Reply(w, http.StatusOK, protocol.Things{Things: a.thingRows(things, command.To), Warnings: warnings})
 	return nil
 }
 
 // readChown returns the command that a request asks for.
-func (a *Cluster) readChown(c *fleet.Call) (*ledger.Chown, error) {
+func (a *Cluster) readChown(c *fleet.Call) (*chownPlan, error) {
 	query := c.URL.Query()
-	command := &ledger.Chown{To: query.Get("to"), From: query.Get("from"), Kind: ledger.Kind(query.Get("kind")), Rename: wire.ParseBool(query.Get("rename"))}
+	command := &chownPlan{}
+	command.Chown = ledger.Chown{To: query.Get("to"), From: query.Get("from"), Kind: ledger.Kind(query.Get("kind")), Rename: wire.ParseBool(query.Get("rename"))}
 	names, from := query["names"], command.From
 	c.Audit.On(command.To)
 	if len(names) == 0 && from == "" {
@@ -72,7 +73,7 @@ func (a *Cluster) readChown(c *fleet.Call) (*ledger.Chown, error) {
 		}
 		command.Keys = append(command.Keys, keys...)
 	}
-	return command, a.checkOwner(command, from)
+	return command, a.checkOwner(&command.Chown, from)
 }
 
 // checkOwner returns an error if one of the things that the command names is not the user's. Without a user, any
@@ -93,8 +94,8 @@ func (a *Cluster) checkOwner(command *ledger.Chown, user string) error {
 
 // keysOf returns the ledger's keys for a name or an ID of the command's kind. It adds to the command what is found
 // on a host. If from is a user, the name of a volume is that user's, and otherwise the caller's.
-func (a *Cluster) keysOf(c *fleet.Call, command *ledger.Chown, from, ref string) ([]string, error) {
-	ctx := c.Context()
+func (a *Cluster) keysOf(c *fleet.Call, command *chownPlan, from, ref string) ([]string, error) {
+	ctx, typed := c.Context(), ref
 	switch command.Kind {
 	case ledger.KindContainer:
 		key, err := a.containerKey(ctx, ref)
@@ -128,19 +129,16 @@ func (a *Cluster) keysOf(c *fleet.Call, command *ledger.Chown, from, ref string)
 	if err != nil {
 		return nil, err
 	}
+	if from == "" {
+		if err := a.objects.CheckUnambiguous(c, command.Kind, typed, f); err != nil {
+			return nil, err
+		}
+	}
 	if f.Object != nil {
 		return []string{f.Object.Name}, nil
 	}
-	var is struct{ Name string }
-	body, err := a.Hosts.Get(ctx, f.Node, "/"+string(command.Kind)+"s/"+f.ID, nil)
-	if err == nil {
-		err = json.Unmarshal(body, &is)
-	}
-	if command.Kind == ledger.Network && slices.Contains(wire.Predefined, is.Name) {
-		return nil, wire.Invalid("network %s is part of every host, and cannot have an owner", is.Name)
-	}
-	command.Found[is.Name] = ledger.Instance{Node: f.Node, ID: f.ID}
-	return []string{is.Name}, err
+	key, err := a.addUnmanaged(ctx, command, f)
+	return []string{key}, err
 }
 
 func (a *Cluster) containerKey(ctx context.Context, ref string) (string, error) {

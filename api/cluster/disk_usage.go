@@ -97,9 +97,6 @@ func (a *Cluster) diskUsage(w http.ResponseWriter, c *fleet.Call) error {
 		all.containers[i] = names.InContainer(r)
 	}
 	a.objects.DescribeVolumes(c, all.volumes)
-	for _, r := range all.volumes {
-		names.InVolume(r)
-	}
 	answer := a.tellUsage(c, &all, kinds, version)
 	if wire.ParseBool(c.URL.Query().Get(protocol.QueryOwners)) {
 		answer["Ddocker"] = a.disksByOwner(c, answers)

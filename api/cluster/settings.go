@@ -73,7 +73,7 @@ func (a *Cluster) applySettings(w http.ResponseWriter, c *fleet.Call) error {
 	if _, err := a.Decide(c.Context(), ledger.Command{Configure: &s.Settings}); err != nil {
 		return err
 	}
-	s.Warnings = a.warnOfSettings(s)
+	s.Warnings = append(a.warnOfSettings(s), a.warnOfSkipped(c.Context(), &s.Settings)...)
 	wire.Reply(w, http.StatusOK, struct {
 		settings.Settings
 		Warnings []string `json:",omitempty"`

@@ -171,6 +171,8 @@ type Order struct {
 	hasOldVolumes bool
 	// previous is the name of the member of its sweep that must be placed first, or empty.
 	previous string
+	// volumeRefs has what the engines' names of volumes in the body stand for: that name, or HOST/NAME.
+	volumeRefs map[string]string
 	// warnings are about the body.
 	warnings []string
 
@@ -311,6 +313,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err := a.chooseImage(c, o); err != nil {
 		return nil, err
 	}
+	o.warnings = append(o.warnings, a.warnOfLocalImage(c, spec.Image)...)
 	if err := a.mountImages(c, spec, o); err != nil {
 		return nil, err
 	}

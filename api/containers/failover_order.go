@@ -113,7 +113,7 @@ func judgeVolume(l *ledger.Ledger, v request.VolumeRequest, r *ledger.Reserve) s
 	case backing == ledger.BackingMount:
 		return ""
 	case !isAnonymous && !slices.Contains(r.Volumes, v.Name):
-		return `was created with plain docker, so no backup has it (copy its files into a volume from "ddocker volume create")`
+		return `was created with plain docker, so no backup has it (an admin can give it an owner with "ddocker chown USER volume HOST/NAME")`
 	case len(others) > 0:
 		return "is used by another container too, so no backup has it (give each container its own volume, or use a network file system)"
 	case r.Backup == 0:

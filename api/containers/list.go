@@ -55,6 +55,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 	if err != nil {
 		return wire.Refusef(http.StatusBadRequest, "invalid filter: %s", err)
 	}
+	a.TranslateHostFilters(f)
 	nodes, owners, accounts := f.TakeLabel(protocol.LabelNode), f.TakeOwner(), f.TakeAccount()
 	a.objects.ResolveNetworkFilter(f)
 	a.images.ResolveAncestorFilter(f)

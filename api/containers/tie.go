@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,9 +22,10 @@ import (
 // places the container where those of the cluster are. Those that were made outside the cluster
 // restrict the container to their host here.
 func (a *Containers) tie(ctx context.Context, spec *request.Spec, o *Order) error {
-	names := map[string]string{} // names of networks, by the client's references to them
+	names := map[string]string{}     // names of networks, by the client's references to them
+	unmanaged := map[string]string{} // likewise, for those that the ledger does not have
 	for _, ref := range spec.Networks() {
-		f, err := a.objects.FindObject(ctx, ledger.Network, ref)
+		f, err := a.findUsed(ctx, ledger.Network, ref, o)
 		if wire.IsUnknown(err) {
 			continue // the engine refuses it
 		}
@@ -37,11 +39,14 @@ func (a *Containers) tie(ctx context.Context, spec *request.Spec, o *Order) erro
 			a.RequireFor(ctx, &o.Reserve.Request, ledger.Network, f.Object.Spec)
 			names[ref] = f.Object.Name
 			o.Reserve.Networks = append(o.Reserve.Networks, f.Object.Name)
+		} else if host, _ := a.CutNode(ref); host != nil {
+			unmanaged[ref] = f.Name
 		}
 	}
 	for _, name := range spec.Volumes() {
-		f, err := a.objects.FindObject(ctx, ledger.Volume, name)
-		if err != nil && !wire.IsUnknown(err) {
+		ref := cmp.Or(o.volumeRefs[name], name)
+		f, err := a.findUsed(ctx, ledger.Volume, ref, o)
+		if err != nil && (!wire.IsUnknown(err) || ref != name) {
 			return err
 		}
 		if err != nil {
@@ -87,6 +92,7 @@ func (a *Containers) tie(ctx context.Context, spec *request.Spec, o *Order) erro
 	if err := a.askEndpoints(spec, o, names); err != nil {
 		return err
 	}
+	maps.Copy(names, unmanaged)
 	return o.callNetworks(names)
 }
 

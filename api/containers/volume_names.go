@@ -27,6 +27,7 @@ func (a *Containers) resolveVolumes(c *fleet.Call, top map[string]json.RawMessag
 	var refused error
 	err := request.RenameSources(top, func(m request.Mount) (volume string) {
 		name := ledger.VolumeName(m.Source)
+		host, _ := a.CutNode(m.Source)
 		switch {
 		case !m.IsVolume() || refused != nil:
 			return m.Source
@@ -34,9 +35,15 @@ func (a *Containers) resolveVolumes(c *fleet.Call, top map[string]json.RawMessag
 			var isLabs bool
 			if volume, isLabs = a.objects.OptionVolume(ctx, who.Name, name); isLabs {
 				o.Reserve.LabVolumes = append(o.Reserve.LabVolumes, volume)
-				refused = a.checkLabVolume(who, name, volume)
+				refused = cmp.Or(a.checkLabVolume(who, name, volume), o.noteVolume(volume, volume))
 				return volume
 			}
+		case host != nil:
+			volume, refused = a.resolveOnHost(c, name, o)
+			if refused == nil && who.Admin() && !m.ReadOnly {
+				refused = a.checkAccountWrites(o.Reserve.Account, volume, "")
+			}
+			return volume
 		case who.Admin():
 			volume = a.objects.VolumeToCreate(ctx, who, name)
 			if !m.ReadOnly {
@@ -46,6 +53,7 @@ func (a *Containers) resolveVolumes(c *fleet.Call, top map[string]json.RawMessag
 			volume = a.objects.VolumeToCreate(ctx, who, name)
 			refused = a.objects.CheckObjectUse(c, ledger.Volume, volume)
 		}
+		refused = cmp.Or(refused, o.noteVolume(volume, volume))
 		if warning := a.objects.WarnOfNamesake(c, name, volume); warning != "" && !slices.Contains(o.warnings, warning) {
 			o.warnings = append(o.warnings, warning)
 		}

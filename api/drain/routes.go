@@ -139,7 +139,7 @@ func (a *Drains) listRest(ctx context.Context, node string) (volumes, backups []
 			}
 		}
 		for _, v := range unused.Volumes {
-			if l.Object(ledger.Volume, v.Name) == nil {
+			if l.Object(ledger.Volume, v.Name) == nil || l.IsNamesake(ledger.Volume, v.Name, node) {
 				volumes = append(volumes, protocol.Belonging{Name: v.Name})
 			}
 		}
@@ -188,7 +188,7 @@ func listEvacuees(l *ledger.Ledger, n *ledger.Node, running map[string]bool, now
 		}
 	}
 	for _, t := range l.UnmanagedContainers(n.Node) {
-		list = append(list, protocol.Evacuee{Name: t.Name, User: t.GivenTo, State: protocol.EvacueeStays, Why: "it was made outside the cluster"})
+		list = append(list, protocol.Evacuee{Name: t.Name, User: t.GivenTo, State: protocol.EvacueeStays, Why: `it was made outside the cluster (use "ddocker commit" to save it as an image that any host can run)`})
 	}
 	return list, resumed
 }

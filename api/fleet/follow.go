@@ -37,6 +37,7 @@ const (
 	StayOff                     // the setting volume_follow is off
 	StayForeign                 // it does not belong to the container's owner
 	StayUnreachable             // its host does not answer, or could not examine it
+	StayKept                    // see [ledger.Ledger.IsKeptBy]
 	StayPinned                  // see [Verdict.Pin]
 	StayRunning                 // a running container mounts it
 	StayTooLarge                // it exceeds [VolumeAsk.Limit]
@@ -122,7 +123,9 @@ func (a *Fleet) JudgeVolume(ctx context.Context, ask VolumeAsk) Verdict {
 	if err == nil {
 		v.Size, v.Size.Remap = facts.Size, &facts.Remap
 	}
+	isKept := false
 	for _, c := range facts.Users {
+		isKept = isKept || ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsKeptBy(v.Volume, c.ID) })
 		if c.Running {
 			v.Running = append(v.Running, c.ID)
 		}
@@ -138,6 +141,8 @@ func (a *Fleet) JudgeVolume(ctx context.Context, ask VolumeAsk) Verdict {
 		return v.stays(StayUnreachable, "host %s does not have the files of volume %s at the moment", host, name)
 	case facts.HasMounts:
 		return v.stays(StayUnsupported, "host %s has mounted a file system inside volume %s", host, name)
+	case isKept:
+		return v.stays(StayKept, `volume %s stays on host %s until the containers that mount it are recreated through the cluster (see "ddocker ps -a --filter volume=%[1]s")`, name, host)
 	case len(v.Running) > 0:
 		return v.stays(StayRunning, "volume %s is in use on host %s", name, host)
 	case facts.TooLarge:

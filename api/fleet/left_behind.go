@@ -63,7 +63,7 @@ func (a *Fleet) adviseMeeting(p *ledger.Placement, v *Verdict) string {
 	}
 	bring := fmt.Sprintf(`"ddocker volume move %s %s" brings the volume to the container`, v.Volume.Name, a.Hosts.Name(p.Node))
 	switch {
-	case v.Stay == StayUnsupported, v.Stay == StayPinned && (v.Pin.Kind == ledger.PinOutside || v.Pin.Kind == ledger.PinNamesake):
+	case v.Stay == StayUnsupported, v.Stay == StayKept, v.Stay == StayPinned && (v.Pin.Kind == ledger.PinOutside || v.Pin.Kind == ledger.PinNamesake):
 		ways = append(ways, fmt.Sprintf(`"ddocker cp %s:PATH ." reads the files of both`, p.Name))
 	case v.Stay == StayPinned, v.Stay == StayRunning:
 		ways = append(ways, "once the volume is idle, "+bring)

@@ -9,6 +9,7 @@ import (
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // CallVolumes returns the caller's names of its volumes, where they differ from those of the engines.
@@ -24,9 +25,36 @@ func (c Caller) VolumeNames(l *ledger.Ledger) ledger.VolumeNames {
 	return l.VolumeNames(c.Name)
 }
 
-// FindVolume is [ledger.Ledger.FindVolume] for a name in the caller's request.
-func (a *Fleet) FindVolume(c *Call, name ledger.VolumeName) string {
-	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.FindVolume(a.Who(c).VolumeNames(l), name) })
+// FindVolume is [ledger.Ledger.FindVolume] for a name in the caller's request. HOST/NAME stays as it is, unless the caller's
+// volume NAME is on that host.
+func (a *Fleet) FindVolume(c *Call, ref ledger.VolumeName) string {
+	sees := a.Visibility(c)
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string {
+		host, name := l.CutNode(string(ref))
+		volume := l.FindVolume(a.Who(c).VolumeNames(l), ledger.VolumeName(name))
+		if v := l.VolumeRecord(volume); host == nil || v.Host == host.Name && sees(v.Owner) {
+			return volume
+		}
+		return string(ref)
+	})
+}
+
+// CutNode is [ledger.Ledger.CutNode] on this node's replica.
+func (a *Fleet) CutNode(ref string) (n *ledger.Node, name string) {
+	a.Cfg.Log.View(func(l *ledger.Ledger) { n, name = l.CutNode(ref) })
+	return n, name
+}
+
+// TranslateHostFilters turns a single HOST/NAME in the filter "volume" or "network" into filters for that name and that host.
+func (a *Fleet) TranslateHostFilters(f wire.Filters) {
+	for _, key := range []string{"volume", "network"} {
+		if len(f[key]) != 1 {
+			continue
+		}
+		if host, name := a.CutNode(f[key][0]); host != nil {
+			f[key][0], f["label"] = name, append(f["label"], protocol.LabelNode+"="+host.Name)
+		}
+	}
 }
 
 // TranslateVolumeFilter gives the filter "volume" the engines' names.

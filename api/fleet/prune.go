@@ -17,6 +17,7 @@ import (
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
 	"ddocker/protocol"
 )
 
@@ -134,6 +135,8 @@ func (a *Fleet) Prune(w http.ResponseWriter, c *Call, p Pruner) error {
 			held++
 		case s.Choose(thing):
 			chosen[one.Host.ID] = append(chosen[one.Host.ID], one)
+		case one.Owner == "" && !a.Who(c).Admin() && a.SeesOf(c, "") && !engine.AnonymousName.MatchString(one.Name):
+			s.Warn(`what was created outside the cluster is skipped while it has no owner: an admin can give it to you with "ddocker chown"`)
 		}
 	}
 	if s.DryRun {

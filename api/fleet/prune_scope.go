@@ -128,6 +128,13 @@ func (s *PruneScope) Choose(t protocol.Prunable) bool {
 	return false
 }
 
+// Warn tells the caller once what the prune skips.
+func (s *PruneScope) Warn(warning string) {
+	if !slices.Contains(s.plan.Warnings, warning) {
+		s.plan.Warnings = append(s.plan.Warnings, warning)
+	}
+}
+
 // Read decodes a host's list, and reports whether the prune can go on there.
 func (s *PruneScope) Read(from Answer, list any) bool {
 	if s.Excludes(from.Name) {
@@ -147,6 +154,9 @@ func (s *PruneScope) ReplyPlan(w http.ResponseWriter) { wire.Reply(w, http.Statu
 func (s *PruneScope) WarnOfUnpruned(w http.ResponseWriter) {
 	if s.plan.Spared > 0 {
 		wire.Warn(w.Header(), "the setting admin_prune has kept what belongs to other users: to list that, add --all-users --dry-run")
+	}
+	if len(s.plan.Warnings) > 0 && s.only == nil {
+		wire.Warn(w.Header(), strings.Join(s.plan.Warnings, "; "))
 	}
 	if len(s.plan.Away) > 0 && s.only == nil {
 		wire.Warn(w.Header(), fmt.Sprintf(`hosts that do not answer were skipped (%s): see "ddocker nodes"`, strings.Join(s.plan.Away, ", ")))

@@ -90,6 +90,10 @@ type Node interface {
 	// RemoveLeftover makes this node's engine remove what is left of a network or a volume that was
 	// removed from the cluster.
 	RemoveLeftover(ctx context.Context, kind ledger.Kind, name string) error
+	// ReportNamesakes tells the ledger which unmanaged volumes of this node have the names of adopted volumes.
+	ReportNamesakes(ctx context.Context) error
+	// RenameUnmanagedVolume gives a new name to a volume that no container mounts.
+	RenameUnmanagedVolume(ctx context.Context, name, to string) error
 }
 
 // Images carries out on this node what the cluster decided about images.

@@ -178,6 +178,12 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case PathPrepare:
 		l.prepare(w, r)
 		return
+	case PathNamesakes:
+		l.reportNamesakes(w, r)
+		return
+	case PathRenameVolume:
+		l.renameVolume(w, r)
+		return
 	case PathClear:
 		l.clearUp(w, r)
 		return

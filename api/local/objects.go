@@ -16,6 +16,10 @@ const (
 	// PathClear makes a node's engine remove what is left of a network or a volume that was removed
 	// from the cluster.
 	PathClear = "/ddocker/local/clear"
+	// PathNamesakes makes a node report its namesakes of volumes now.
+	PathNamesakes = "/ddocker/local/namesakes"
+	// PathRenameVolume gives the unmanaged volume "name" the name "to".
+	PathRenameVolume = "/ddocker/local/rename-volume"
 	// PathWritten asks what somebody has put into volumes, or into a container that never ran.
 	// PathDepart removes such a container, unless there is something in it.
 	PathWritten = "/ddocker/local/written"
@@ -55,6 +59,20 @@ func (l *Local) clearUp(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.WriteHeader(http.StatusNoContent)
+}
+
+func (l *Local) reportNamesakes(w http.ResponseWriter, r *http.Request) {
+	l.catchUp(r.Context(), r.URL.Query().Get(wire.QueryIndex))
+	if err := l.Cfg.Node.ReportNamesakes(r.Context()); err != nil {
+		wire.FailWith(w, err)
+	}
+}
+
+func (l *Local) renameVolume(w http.ResponseWriter, r *http.Request) {
+	query := r.URL.Query()
+	if err := l.Cfg.Node.RenameUnmanagedVolume(r.Context(), query.Get("name"), query.Get("to")); err != nil {
+		wire.FailWith(w, err)
+	}
 }
 
 // written answers what would be lost with a container or with volumes of this engine. With depart,

@@ -54,7 +54,7 @@ func (a *Moves) meansEarlier(c *fleet.Call, t ledger.Target) bool {
 // requireManaged returns the placement of a container, or the refusal of a backup if there is none.
 func requireManaged(t ledger.Record) (*ledger.Placement, error) {
 	if t.Placement == nil {
-		return nil, wire.Refusef(http.StatusConflict, "container %s was created outside the cluster, so it cannot be backed up", t.Name)
+		return nil, wire.Refusef(http.StatusConflict, `container %s was created outside the cluster, so it cannot be backed up: "ddocker commit" saves its own files, and "ddocker volume backup" its volumes`, t.Name)
 	}
 	return t.Placement, nil
 }

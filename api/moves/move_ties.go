@@ -296,9 +296,10 @@ func (m *planner) examineVolumes(ctx context.Context, neighbours []container.Sum
 		sharers := slices.DeleteFunc(slices.Clone(neighbours), func(c container.Summary) bool {
 			return !slices.ContainsFunc(c.Mounts, func(p container.MountPoint) bool { return p.Type == mount.TypeVolume && p.Name == name })
 		})
-		user, follows, stays := -1, false, false
+		user, follows, stays, isUnrecorded := -1, false, false, false
 		m.Cfg.Log.View(func(l *ledger.Ledger) {
-			follows = mayFollow(l, m.p, o)
+			follows = mayFollow(l, m.p, o) && !slices.ContainsFunc(sharers, func(c container.Summary) bool { return l.IsKeptBy(o, c.ID) })
+			isUnrecorded = o != nil && (l.IsKeptBy(o, m.p.Container) || l.IsNamesake(ledger.Volume, name, m.p.Node))
 			user = slices.IndexFunc(sharers, func(c container.Summary) bool { return !isStopped(c.State) || !follows && !l.IsDisplaced(c.ID) })
 			// Otherwise the source would keep a writable copy. One that an old container keeps gets another name.
 			stays = follows && len(sharers) > 0 && l.NameOldUser(m.p.Node, name) == ""
@@ -313,6 +314,8 @@ func (m *planner) examineVolumes(ctx context.Context, neighbours []container.Sum
 		case backing == ledger.BackingMount && !hasSpec && !m.spec.Describes(name):
 			m.addTie("volume %s was created on that host with plain docker, so no other host knows its options (recreate the volume and the container with ddocker)", name)
 		case backing == ledger.BackingMount: // the target mounts it, too
+		case isUnrecorded:
+			m.addTie(`it has mounted volume %s while that had no owner (recreate the container after a "ddocker chown" of the volume)`, name)
 		case user >= 0 && follows:
 			m.addTie("%s uses volume %s, too, and is running (stop it first)", m.nameListed(&sharers[user]), name)
 		case user >= 0:
@@ -332,7 +335,7 @@ func isStopped(state container.ContainerState) bool {
 
 // mayFollow reports whether a volume of p, which may be nil, can move by itself while the containers that mount it are stopped.
 func mayFollow(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object) bool {
-	if !l.KeepsTransfers() || o == nil || o.Stays {
+	if !l.KeepsTransfers() || o == nil || l.NeverMoves(o) {
 		return false
 	}
 	return slices.Contains(p.Volumes, o.Name) && (o.Home == p.Node || o.Filled)

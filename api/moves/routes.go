@@ -3,6 +3,7 @@ package moves
 import (
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
+	"ddocker/api/objects"
 	"ddocker/api/wire"
 	"ddocker/protocol"
 )
@@ -11,11 +12,12 @@ import (
 type Moves struct {
 	*fleet.Fleet
 	containers *containers.Containers
+	objects    *objects.Objects
 }
 
 // New returns a Moves that chooses hosts by the same rules as the creates of c.
-func New(f *fleet.Fleet, c *containers.Containers) *Moves {
-	return &Moves{Fleet: f, containers: c}
+func New(f *fleet.Fleet, c *containers.Containers, o *objects.Objects) *Moves {
+	return &Moves{Fleet: f, containers: c, objects: o}
 }
 
 // Routes returns the routes of moves and backups.

@@ -62,11 +62,25 @@ func (a *Moves) findVolume(c *fleet.Call) (v backedUpVolume, err error) {
 	})
 	switch {
 	case len(earlier) == 0:
+		if v.Object == nil && a.Visibility(c)("") {
+			return v, cmp.Or(a.refuseUnmanagedVolume(c.Context(), volume), err)
+		}
 		return v, err
 	case slices.ContainsFunc(earlier, func(v backedUpVolume) bool { return v.Owner != earlier[0].Owner }):
 		return v, wire.Invalid(`several users have a backup of a removed volume %s: use its ID from "ddocker volume backup"`, c.Ref)
 	}
 	return earlier[0], nil
+}
+
+// refuseUnmanagedVolume says why a volume without an owner has no backup. It returns nil if there is no such volume.
+func (a *Moves) refuseUnmanagedVolume(ctx context.Context, ref string) error {
+	f, err := a.objects.FindObject(ctx, ledger.Volume, ref)
+	if wire.IsUnknown(err) || f.Object != nil {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return wire.Refusef(http.StatusNotFound, `volume %s has no backups, because the cluster has not created it: an admin can give it an owner with "ddocker chown USER volume %s/%[1]s"`, f.Name, a.Hosts.Name(f.Node))
 }
 
 // withVolume returns a verb that finds its volume first.

@@ -103,18 +103,20 @@ func (a *Objects) correctDangling(c *fleet.Call, rows []wire.Row) []wire.Row {
 	return append(rows, slices.DeleteFunc(unused, func(r wire.Row) bool { return !isNeeded(r) })...)
 }
 
-// DescribeVolumes adds to the rows of volumes what only the cluster knows: their hosts, owners and moves, and in a disk
-// usage the containers on other hosts.
+// DescribeVolumes adds to the rows of volumes what only the cluster knows: the caller's names, hosts, owners and moves,
+// and in a disk usage the containers on other hosts.
 func (a *Objects) DescribeVolumes(c *fleet.Call, rows []wire.Row) {
 	volumes := make([]*ledger.Object, len(rows))
 	for i, r := range rows {
 		volumes[i] = a.RowObject(ledger.Volume, r)
 	}
-	moves := a.DescribeTransfers(c.Context(), volumes, a.CallVolumes(c))
+	names := a.CallVolumes(c)
+	moves := a.DescribeTransfers(c.Context(), volumes, names)
 	for i, o := range volumes {
 		if o == nil {
 			continue
 		}
+		names.InVolume(rows[i])
 		about := a.factsOf(o)
 		move, isMoving := moves[o.Name]
 		if isMoving {

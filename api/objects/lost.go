@@ -37,7 +37,13 @@ func (a *Objects) locateVolume(c *fleet.Call) (Found, error) {
 	if c.Volume.Is(ledger.Lost) {
 		return Found{}, cmp.Or[error](a.refuseLost(ledger.Volume, c.Ref), &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(ledger.Volume, c.Ref)})
 	}
-	return Found{Node: c.Volume.Node, ID: c.Ref, Object: c.Volume.Object}, nil
+	return a.locate(c.Ref, c.Volume), nil
+}
+
+// locate returns where a present volume is. Ref is the engines' name, or HOST/NAME.
+func (a *Objects) locate(ref string, v ledger.VolumeRecord) Found {
+	_, name := a.CutNode(ref)
+	return Found{Node: v.Node, ID: name, Object: v.Object}
 }
 
 // forgetVolume gives up the lost volume of a call.

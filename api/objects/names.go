@@ -21,10 +21,22 @@ func (a *Objects) ResolveVolume(c *fleet.Call, name ledger.VolumeName) (string, 
 	} else if c.Method != wire.Get || c.IsFromCompose() {
 		a.ReadSoon(c.Context())
 	}
-	if volume := a.FindVolume(c, name); volume != "" && !a.isForeignToCompose(c, volume) {
+	if volume := a.FindAnyVolume(c, name); volume != "" && !a.isForeignToCompose(c, volume) {
 		return volume, nil
 	}
 	return "", &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(ledger.Volume, string(name))}
+}
+
+// FindAnyVolume is [fleet.Fleet.FindVolume] for the requests that also serve unmanaged volumes. A restored volume may be beside
+// an unmanaged volume of its name. To admins, HOST/NAME then means the unmanaged volume, which has no other name.
+func (a *Objects) FindAnyVolume(c *fleet.Call, ref ledger.VolumeName) string {
+	volume := a.FindVolume(c, ref)
+	if host, name := a.CutNode(string(ref)); host != nil && volume != name && a.Who(c).Admin() {
+		if _, err := a.FindObject(c.Context(), ledger.Volume, string(ref)); !wire.IsUnknown(err) {
+			return string(ref)
+		}
+	}
+	return volume
 }
 
 // VolumeToCreate returns the engines' name of a volume that is created if it does not exist. If the name belongs to someone

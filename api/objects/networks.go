@@ -147,7 +147,7 @@ func (a *Objects) networkRows(one fleet.Answer, c *fleet.Call, predefined string
 		var is struct{ Name, ID string }
 		json.Unmarshal(wire.Raw(r), &is) // cannot fail: the row was just decoded
 		switch {
-		case slices.Contains(wire.Predefined, is.Name) && one.ID != predefined, a.hidden(ledger.Network, is.Name, one.ID):
+		case slices.Contains(wire.Predefined, is.Name) && one.ID != predefined, !a.admitRow(ledger.Network, r, one.ID):
 			continue
 		}
 		a.ownID(r, is.Name, one.ID)
@@ -270,6 +270,9 @@ func (a *Objects) removeNetwork(w http.ResponseWriter, c *fleet.Call) error {
 	if wire.IsUnknown(err) && wire.ParseBool(c.URL.Query().Get("force")) {
 		w.WriteHeader(http.StatusNoContent)
 		return nil
+	}
+	if err == nil {
+		err = a.CheckUnambiguous(c, ledger.Network, c.Ref, f)
 	}
 	if err != nil {
 		return err

@@ -31,6 +31,9 @@ type Found struct {
 	Node   string
 	ID     string         // the engine's ID
 	Object *ledger.Object // nil if it was made with plain docker
+	// Name is set if Object is nil. IsAmbiguous says that other hosts than this node have the name too.
+	Name        string
+	IsAmbiguous bool
 	// IsMissing says that the engine has turned out not to have it.
 	IsMissing bool
 }
@@ -55,7 +58,7 @@ func (a *Objects) FindObject(ctx context.Context, kind ledger.Kind, ref string) 
 
 func (a *Objects) findObject(ctx context.Context, kind ledger.Kind, ref string) (Found, error) {
 	if kind == ledger.Network && slices.Contains(wire.Predefined, ref) {
-		return Found{Node: a.WorkingHost(ctx), ID: ref}, nil
+		return Found{Node: a.WorkingHost(ctx), ID: ref, Name: ref}, nil
 	}
 	f, err := a.lookUp(kind, ref)
 	if f.ID == "" && a.Cfg.Log.Read(ctx) == nil {
@@ -97,38 +100,6 @@ func (a *Objects) lookUp(kind ledger.Kind, ref string) (f Found, err error) {
 	return f, err
 }
 
-// askObject asks all hosts for an object that the ledger does not know. If several hosts have one,
-// it takes this node's, or refuses the name as ambiguous.
-func (a *Objects) askObject(ctx context.Context, kind ledger.Kind, ref string) (Found, error) {
-	unknown := &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(kind, ref)}
-	if !wire.Reference.MatchString(ref) && (kind != ledger.Network || !fleet.NetworkName(ref)) {
-		return Found{}, unknown
-	}
-	var list []Found
-	var where []string
-	for _, one := range a.Hosts.Each(ctx, pathOf(kind, ref), nil) {
-		var is struct{ ID, Name string }
-		if one.Err != nil || json.Unmarshal(one.Body, &is) != nil || a.hidden(kind, is.Name, one.ID) {
-			continue
-		}
-		if kind == ledger.Volume {
-			is.ID = is.Name
-		}
-		f := Found{Node: one.ID, ID: is.ID}
-		if one.ID == a.Cfg.Self {
-			return f, nil
-		}
-		list, where = append(list, f), append(where, one.Name)
-	}
-	switch len(list) {
-	case 0:
-		return Found{}, unknown
-	case 1:
-		return list[0], nil
-	}
-	return Found{}, wire.Invalid("%s %s is on several hosts (%s): run the command on one of them", kind, ref, strings.Join(where, ", "))
-}
-
 // noSuch returns Docker's words for an unknown object.
 func noSuch(kind ledger.Kind, ref string) string {
 	if kind == ledger.Network {
@@ -137,9 +108,8 @@ func noSuch(kind ledger.Kind, ref string) string {
 	return "get " + ref + ": no such volume"
 }
 
-// hidden reports whether a node's object with this name must not be shown, because it is a further
-// instance of an object whose home is elsewhere, a leftover of one that was removed, or a namesake of a
-// lost volume.
+// hidden reports whether a bare name does not lead to a node's network or volume, because the cluster's object of that name
+// has another home, was removed, or is lost.
 func (a *Objects) hidden(kind ledger.Kind, name, node string) (hidden bool) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		o := l.Object(kind, name)
@@ -331,6 +301,9 @@ func (a *Objects) removeObject(w http.ResponseWriter, c *fleet.Call, kind ledger
 	answer, err := a.dropObject(context.WithoutCancel(c.Context()), c, kind, f, c.URL.Query())
 	if err != nil {
 		return err
+	}
+	if kind == ledger.Volume && f.Object == nil && a.OwnerOfObject(kind, f.ID) != "" {
+		a.RefreshNamesakes(c.Context())
 	}
 	if kind == ledger.Volume { // only a refusal has a body
 		refusal := a.CallVolumes(c).InText(answer.Body.String())

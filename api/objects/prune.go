@@ -124,6 +124,9 @@ func (a *Objects) listUnusedNetworks(c *fleet.Call, s *fleet.PruneScope) (unused
 			f, owner := a.findListed(ledger.Network, n.Name, n.ID, one.ID)
 			isPermanent := n.ConfigOnly || n.Ingress || slices.Contains(wire.Predefined, n.Name)
 			isUsed := needed[n.Name] || uses[one.ID].networks[n.Name] || a.isNeededElsewhere(f.Object, s)
+			if !isPermanent && !uses[one.ID].networks[n.Name] {
+				a.warnOfSpared(s, ledger.Network, n.Name, one.Host)
+			}
 			if isPermanent || isUsed || a.hidden(ledger.Network, n.Name, one.ID) {
 				continue
 			}
@@ -150,6 +153,9 @@ func (a *Objects) listUnusedVolumes(c *fleet.Call, s *fleet.PruneScope) (unused 
 		sizes := sync.OnceValue(func() map[string]int64 { return a.volumeSizes(c.Context(), one.ID) })
 		for _, v := range list.Volumes {
 			f, owner := a.findListed(ledger.Volume, v.Name, v.Name, one.ID)
+			if takes(v.Name, v.Labels) && !uses[one.ID].volumes[v.Name] {
+				a.warnOfSpared(s, ledger.Volume, v.Name, one.Host)
+			}
 			switch {
 			case !takes(v.Name, v.Labels), v.Driver != "local", len(v.Options) > 0:
 			case uses[one.ID].volumes[v.Name], labs[v.Name], a.isNeededElsewhere(f.Object, s):
@@ -176,6 +182,13 @@ func (a *Objects) listUnusedVolumes(c *fleet.Call, s *fleet.PruneScope) (unused 
 		}
 	}
 	return unused
+}
+
+// warnOfSpared says that a prune skips an unused network or volume if that is a namesake.
+func (a *Objects) warnOfSpared(s *fleet.PruneScope, kind ledger.Kind, name string, on fleet.Host) {
+	if s.TakesOwnerless() && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsNamesake(kind, name, on.ID) }) {
+		s.Warn(fmt.Sprintf(`%s %s/%s is skipped, because the cluster has another %[1]s of that name: see "ddocker %[1]s inspect %s/%s"`, kind, on.Name, name))
+	}
 }
 
 // findLabVolumes returns the volumes that additional_options share among users, except caches.

@@ -36,7 +36,7 @@ func (a *Objects) IdentifyVolume(ctx context.Context, name string, v ledger.Volu
 	if !v.Is(ledger.Unmanaged) {
 		return t, nil
 	}
-	owner, err := a.ownerOfVolume(ctx, Found{Node: v.Node, ID: name})
+	owner, err := a.ownerOfVolume(ctx, a.locate(name, v))
 	t.Owners = []string{owner}
 	return t, err
 }
@@ -71,6 +71,9 @@ func (a *Objects) CheckObjectUse(c *fleet.Call, kind ledger.Kind, ref string) er
 func (a *Objects) RowObject(kind ledger.Kind, r wire.Row) (o *ledger.Object) {
 	var name string
 	json.Unmarshal(r["Name"], &name) // an empty name matches no object
+	if isMarkedUnmanaged(r) {
+		return nil
+	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) { o = l.Object(kind, name) })
 	return o
 }
@@ -135,6 +138,12 @@ func (a *Objects) MaySeeObject(c *fleet.Call, kind ledger.Kind, r wire.Row) bool
 		return true
 	}
 	owner := a.OwnerOfObject(kind, name)
+	if isMarkedUnmanaged(r) {
+		if owner != "" && c.IsFromCompose() { // compose would take a namesake for a part of its project
+			return false
+		}
+		owner = ""
+	}
 	return a.Visibility(c)(owner)
 }
 

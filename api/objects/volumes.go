@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/docker/docker/api/types/filters"
 
@@ -98,9 +99,11 @@ func (a *Objects) answerVolume(w http.ResponseWriter, c *fleet.Call, answer *wir
 	}
 	var r wire.Row
 	if answer.Status/100 == 2 && json.Unmarshal(answer.Body.Bytes(), &r) == nil {
+		if c.Volume.Is(ledger.Unmanaged) {
+			a.markUnmanaged(r, c.Volume.Node)
+		}
 		a.labelOwner(ledger.Volume, r, nil)
 		a.DescribeVolumes(c, []wire.Row{r})
-		a.CallVolumes(c).InVolume(r)
 		answer.Body.Reset()
 		answer.Body.Write(wire.Raw(r))
 	}
@@ -140,9 +143,6 @@ func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) error {
 		return !isSeen || a.hideFromCompose(c, r) || !a.labelOwner(ledger.Volume, r, owners)
 	})
 	a.DescribeVolumes(c, rows)
-	for _, r := range rows {
-		names.InVolume(r)
-	}
 	lost, told, err := a.lostVolumeRows(c, owners)
 	if err != nil {
 		return err
@@ -205,11 +205,7 @@ func (a *Objects) volumeRows(one fleet.Answer, c *fleet.Call) (rows []wire.Row, 
 // VisibleVolumes returns a host's volumes without those that must not be shown, because the cluster
 // has the volume on another host or has removed it.
 func (a *Objects) VisibleVolumes(node string, list []wire.Row) []wire.Row {
-	return slices.DeleteFunc(list, func(r wire.Row) bool {
-		var name string
-		json.Unmarshal(r["Name"], &name) // an empty name is not hidden
-		return a.hidden(ledger.Volume, name, node)
-	})
+	return slices.DeleteFunc(list, func(r wire.Row) bool { return !a.admitRow(ledger.Volume, r, node) })
 }
 
 func (a *Objects) inspectVolume(w http.ResponseWriter, c *fleet.Call) error {
@@ -230,10 +226,17 @@ func (a *Objects) removeVolume(w http.ResponseWriter, c *fleet.Call) error {
 	if err := a.checkComposeRemoval(c); err != nil {
 		return err
 	}
+	f := a.locate(c.Ref, c.Volume)
+	if !c.Volume.Is(ledger.Lost) {
+		_, typed, _ := strings.Cut(c.URL.Path, "/volumes/")
+		if err := a.CheckUnambiguous(c, ledger.Volume, typed, f); err != nil {
+			return err
+		}
+	}
 	return a.WhileAnnounced(c, ledger.Volume, c.Ref, func() error {
 		if c.Volume.Is(ledger.Lost) {
 			return a.forgetVolume(w, c)
 		}
-		return a.removeObject(w, c, ledger.Volume, Found{Node: c.Volume.Node, ID: c.Ref, Object: c.Volume.Object})
+		return a.removeObject(w, c, ledger.Volume, f)
 	})
 }

@@ -128,6 +128,7 @@ func (a *Streams) eventStream(c *fleet.Call) (*eventStream, error) {
 	if err != nil {
 		return nil, wire.Invalid("invalid filter: %s", err)
 	}
+	a.TranslateHostFilters(f)
 	s.nodes = append(f.TakeLabel(protocol.LabelNode), f["node"]...)
 	delete(f, "node")
 	a.TranslateVolumeFilter(c, f)

@@ -72,7 +72,7 @@ func (a *Volumes) findMovable(ctx context.Context, name string) (*ledger.Object,
 	a.ReadSoon(ctx)
 	f, err := a.Objects.FindObject(ctx, ledger.Volume, name)
 	if err == nil && f.Object == nil {
-		err = refuseUnmanaged(name, a.Hosts.Name(f.Node))
+		err = refuseUnmanaged(f.Name, a.Hosts.Name(f.Node))
 	}
 	return f.Object, err
 }

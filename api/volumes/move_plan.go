@@ -87,7 +87,7 @@ func refuseUnmanaged(name, host string) error {
 	if engine.AnonymousName.MatchString(name) {
 		return refuseTied(fmt.Sprintf(`volume %s is anonymous, and moves only with its container: see "ddocker ps -a --filter volume=%[1]s" and "ddocker move --help"`, name))
 	}
-	return refuseTied(fmt.Sprintf("volume %s was made on host %s with plain docker, and stays there: copy its files into a new volume", name, host))
+	return refuseTied(fmt.Sprintf(`volume %s was made on host %s with plain docker, and stays there until an admin gives it an owner with "ddocker chown USER volume %[2]s/%[1]s"`, name, host))
 }
 
 // refuseStay says why a volume cannot leave its host, and how to go on.
@@ -99,6 +99,8 @@ func (a *Volumes) refuseStay(c *fleet.Call, o *ledger.Object, v fleet.Verdict, h
 		return refuseTied(why)
 	case v.Stay == fleet.StayUnsupported, isPinnedBy(ledger.PinOutside):
 		return refuseTied(why + ": to use its files on another host, copy them into a new volume")
+	case v.Stay == fleet.StayKept:
+		return &ledger.Refusal{Code: ledger.Conflict, Message: v.Why}
 	case v.Stay == fleet.StayUnreachable:
 		return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: why + `: see "ddocker nodes"` + a.CallVolumes(c).InText(a.Objects.AdviseVolume(o.Name))}
 	case v.Stay == fleet.StayRunning, isPinnedBy(ledger.PinUser):
@@ -149,6 +151,8 @@ func (a *Volumes) chooseTarget(ctx context.Context, o *ledger.Object, v fleet.Ve
 				passed = append(passed, h.Name+" does not answer")
 			case h.Unschedulable != "":
 				passed = append(passed, h.Name+" takes nothing new ("+h.Unschedulable+")")
+			case slices.Contains(o.Namesakes, h.Name):
+				passed = append(passed, fmt.Sprintf(`host %s has another volume with the name %s, which an admin can rename with "ddocker chown --rename USER volume %[1]s/%s"`, h.Name, o.Name))
 			case pin != nil:
 				passed = append(passed, l.ExplainPin(o, pin))
 			default:

@@ -28,7 +28,7 @@ func (n *Objects) KeepAnonymous(ctx context.Context, owners map[string]string) e
 	return err
 }
 
-// giveVolume records a volume of this engine that the ledger does not have as the owner's. It stays on this host.
+// giveVolume records a volume of this engine that the ledger does not have as the owner's.
 func (n *Objects) giveVolume(name, owner string) error {
 	found := map[string]ledger.Instance{name: {Node: n.Cfg.ID, ID: name}}
 	_, err := n.Record(ledger.Command{Chown: &ledger.Chown{To: owner, Kind: ledger.Volume, Keys: []string{name}, Found: found, Rename: true}})
@@ -150,7 +150,7 @@ func (n *Objects) renameVolume(ctx context.Context, name, owner string) error {
 func (n *Objects) refuseNamesake(name string) error {
 	old := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) string { return l.NameOldUser(n.Cfg.ID, name) })
 	if old == "" {
-		return fmt.Errorf("host %s has a different volume named %s, which only plain docker on that host shows: an admin must save its files and remove it there", n.Cfg.Name, name)
+		return fmt.Errorf(`host %s has a different volume named %s: an admin must save its files and remove it there, or rename it if "ddocker volume ls" shows it: see "ddocker chown --help"`, n.Cfg.Name, name)
 	}
 	return fmt.Errorf(`host %s has a different volume named %s, which belongs to the old container %s: save that container's own files with "ddocker cp %s:PATH .", and remove it with "ddocker rm %s", which keeps the volume as %s`,
 		n.Cfg.Name, name, old, old, old, n.NameWithHost(name))

@@ -45,6 +45,9 @@ func (n *Objects) ensurePlaceholder(ctx context.Context, name string) error {
 	if !n.needsPlaceholder(o) {
 		return nil
 	}
+	if err := n.checkNoUnmanagedUser(ctx, o); err != nil {
+		return err
+	}
 	err := n.Cfg.Files.MakePlaceholder(ctx, name)
 	if engine.IsNotFound(err) {
 		var facts files.VolumeFacts

@@ -3,6 +3,7 @@ package volumes
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 
 	"ddocker/consensus/ledger"
@@ -151,11 +152,28 @@ func (n *Volumes) advance(j *job, from ledger.TransferStage) {
 func (n *Volumes) seal(j *job, o *ledger.Object) error {
 	ctx, cancel := context.WithTimeout(j.ctx, host.MovePatience) // it waits for a start or a cp
 	defer cancel()
+	if err := n.checkNotKept(ctx, o); err != nil {
+		return err
+	}
 	if err := n.Cfg.Files.Seal(ctx, o.Name, j.transfer); err != nil {
 		return err
 	}
 	n.Cfg.Crash.At(crash.TransferSealed)
 	return nil
+}
+
+// checkNotKept returns [files.ErrInUse] if a container could not start again without the volume: see [ledger.Ledger.IsKeptBy].
+func (n *Volumes) checkNotKept(ctx context.Context, o *ledger.Object) error {
+	if !o.Stays {
+		return nil
+	}
+	facts, err := n.Cfg.Files.ExamineVolume(ctx, n.Cfg.ID, o.Name, -1)
+	for _, user := range facts.Users {
+		if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsKeptBy(o, user.ID) }) {
+			return fmt.Errorf("volume %s on %s: %w", o.Name, n.Cfg.Name, files.ErrInUse)
+		}
+	}
+	return err
 }
 
 // copyFiles pulls the sealed files. It measures them meanwhile, so that the walk does not delay the first byte.

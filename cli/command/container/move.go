@@ -236,6 +236,9 @@ func (m *Mover) moveOrFollow(ctx context.Context, r protocol.MoveRequest) error 
 	if err != nil {
 		return err
 	}
+	if err := m.dropHost(ctx); err != nil {
+		return err
+	}
 	if !now.Stage.IsUnderWay() || r.DryRun || r.Host != "" && r.Host != now.To {
 		return m.move(ctx, r)
 	}
@@ -252,6 +255,23 @@ func (m *Mover) moveOrFollow(ctx context.Context, r protocol.MoveRequest) error 
 	if r.Start {
 		return m.start(ctx)
 	}
+	return nil
+}
+
+// dropHost replaces HOST/NAME by a name that still holds after the move. A container's bare name may be ambiguous.
+func (m *Mover) dropHost(ctx context.Context) error {
+	_, name, hasHost := strings.Cut(m.Name, "/")
+	if !hasHost {
+		return nil
+	}
+	if !m.OfVolume {
+		var inspected struct{ ID string }
+		if err := m.Cluster.Get(ctx, "/containers/"+m.Name+"/json", nil, &inspected); err != nil {
+			return err
+		}
+		name = table.ShortID(inspected.ID)
+	}
+	m.Name = name
 	return nil
 }
 

@@ -294,7 +294,11 @@ func concludeDrains(a *command.App, all []protocol.Evacuation) error {
 			}
 		}
 		printBelongings(a, old, "Containers that were given up or replaced stay on "+e.Host, "They are stopped, and keep their files.")
-		printBelongings(a, unused, "Volumes that stay on "+e.Host, "They keep their files.")
+		fate := "They keep their files."
+		if slices.ContainsFunc(unused, func(b protocol.Belonging) bool { return b.User == "" }) {
+			fate += ` A named volume from outside the cluster moves after "ddocker chown USER volume HOST/NAME".`
+		}
+		printBelongings(a, unused, "Volumes that stay on "+e.Host, fate)
 		printBelongings(a, e.Backups, "Backups are still on "+e.Host, `They move to other hosts where possible: see "ddocker backup" and "ddocker volume backup".`)
 	}
 	var failure error

@@ -38,7 +38,7 @@ func TestADrainTellsWhatHasNotStartedAndWhatElseStays(t *testing.T) {
 	g.Runs(t, "", "node", "drain", "h1", "--move").Wants(t, 1, `h1 is drained, and its containers move when they have stopped.
 nb (bob) has moved to h2, but did not start again: no such device?h2 has no containers left.
 h1 has no containers left.
-Volumes that stay on h1: sets (bob), plain. They keep their files.
+Volumes that stay on h1: sets (bob), plain. They keep their files. A named volume from outside the cluster moves after "ddocker chown USER volume HOST/NAME".
 Backups are still on h1: db (eve). They move to other hosts where possible: see "ddocker backup" and "ddocker volume backup".
 `, `moved but did not restart: nb. To retry, run "ddocker start nb"`)
 }

@@ -192,12 +192,16 @@ func keysByPath(steps []pruneStep) map[string][]string {
 }
 
 func warnOfUnpruned(a *command.App, steps []pruneStep) {
-	var away, spared []string
+	var away, spared, warnings []string
 	for _, step := range steps {
 		away = append(away, step.plan.Away...)
+		warnings = append(warnings, step.plan.Warnings...)
 		if step.plan.Spared > 0 {
 			spared = append(spared, console.Count(step.plan.Spared, step.noun))
 		}
+	}
+	for _, warning := range slices.Compact(warnings) {
+		a.Warn(console.OneLine(warning))
 	}
 	if len(away) > 0 {
 		a.Warn(fmt.Sprintf(`hosts that do not answer are skipped (%s): see "ddocker nodes"`, joinDistinct(away)))

@@ -33,6 +33,7 @@ func NewChown(a *command.App) *cobra.Command {
 		Long: "Change the owner of containers, volumes, networks or images. Only administrators can do this. If any object is refused, nothing changes. " +
 			"It also works for objects without an owner, and on hosts that are down. Running containers keep running.\n\n" +
 			"With --from, give away everything that this user owns, or only one kind, or only the named objects.\n\n" +
+			"If several hosts have a name from before the cluster, write HOST/NAME. The second volume of that name needs --rename, and becomes NAME--USER on its host.\n\n" +
 			"Volumes keep their names. A container's anonymous volumes go with it, but its named volumes and networks do not. " +
 			"Give those to the new owner too, or the container cannot start.",
 		Example: "  ddocker chown USER --from OTHER\n  ddocker chown USER container NAME\n  ddocker chown USER volume NAME --from OTHER",

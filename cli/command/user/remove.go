@@ -76,6 +76,9 @@ func removeUser(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 	if unlisted != nil {
 		a.Warn(fmt.Sprintf("cannot list what %s leaves behind (%s): see \"ddocker ps -a\" and \"ddocker queue\"", name, command.Describe(unlisted)))
 	}
+	for _, warning := range has.Warnings {
+		a.Warn(console.OneLine(warning))
+	}
 	left := has.Things
 	if waited := slices.DeleteFunc(slices.Clone(left), func(t protocol.Thing) bool { return !t.Waits }); len(waited) > 0 {
 		fmt.Fprintf(a.Stderr, "Removed from the queue: %s\n", listThings(waited))

@@ -56,7 +56,7 @@ func extendVolumeList(a *command.App, docker dockercommand.Cli, c *cobra.Command
 			}
 			rows = append(rows, v.volumeRow)
 		}
-		slices.SortFunc(rows, func(x, y volumeRow) int { return sortorder.NaturalCompare(x.Name, y.Name) })
+		slices.SortStableFunc(rows, func(x, y volumeRow) int { return sortorder.NaturalCompare(x.Name, y.Name) })
 		return table.Write(a.Stdout, table.Layout{
 			Columns: "{{.Driver}}\t{{.Name}}", MinWidth: 10, Titles: table.Titles{"Name": "VOLUME NAME"},
 			Screen: []table.Column{
