@@ -3,6 +3,7 @@ package agent
 import (
 	"net/http"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,7 +16,7 @@ import (
 
 // storeOutside creates the volume home with a host's own engine.
 func (s storeroom) storeOutside(h *member, text string) {
-	_, err := h.engine().VolumeCreate(s.soon(), volume.CreateOptions{Name: "home"})
+	_, err := h.engine().VolumeCreate(s.soon(), volume.CreateOptions{Name: "home", Labels: map[string]string{"of": h.name}})
 	s.must(err)
 	s.must(os.WriteFile(s.fileOf(h, "home"), []byte(text), 0o600))
 }
@@ -63,6 +64,15 @@ func TestAnAdoptedVolumeMovesWithoutHarmToOldContainersAndNamesakes(t *testing.T
 		_, err = s.move("bob", http.MethodPost, "home", `{"host":"n3"}`)
 		s.must(err)
 		s.wantOn(s.far, "home--bob")
+
+		s.createWith("kim", "nb", "home", nil, nil)
+		time.Sleep(sweptWithin)
+		s.must(s.entry.send(s.soon(), "kim", http.MethodPost, protocol.FillPath(protocol.PathMove, "nb"), strings.NewReader(`{"host":"n1"}`), nil))
+		time.Sleep(sweptWithin)
+		s.wantOn(s.entry, "home")
+		if is, err := s.entry.engine().VolumeInspect(s.soon(), "home"); is.Labels["of"] != "n3" {
+			t.Errorf("after a move with its container, the volume has the labels %v: %v", is.Labels, err)
+		}
 	})
 }
 

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -74,6 +75,22 @@ func (a *Cluster) whyNoRename(ctx context.Context, plan *chownPlan, f objects.Fo
 	return ""
 }
 
+// readSpecs returns how other hosts create the plan's unmanaged volumes with their labels, by which compose knows them.
+func (a *Cluster) readSpecs(ctx context.Context, plan *chownPlan) map[string]json.RawMessage {
+	if plan.Kind != ledger.Volume {
+		return nil
+	}
+	specs := map[string]json.RawMessage{}
+	for name, at := range plan.Found {
+		facts, err := a.Cfg.Files.ExamineVolume(ctx, at.Node, name, -1) // fails for a volume that cannot move
+		spec := wire.Raw(map[string]any{"Name": name, "Labels": facts.Labels, "DriverOpts": facts.Options})
+		if err == nil && len(facts.Labels) > 0 && len(spec) <= objects.MaxSpec {
+			specs[name] = spec
+		}
+	}
+	return specs
+}
+
 // carryOutChown returns a warning for each volume that it has renamed. An error names those volumes too.
 func (a *Cluster) carryOutChown(ctx context.Context, plan *chownPlan) (warnings []string, err error) {
 	warnings = []string{}
@@ -88,6 +105,7 @@ func (a *Cluster) carryOutChown(ctx context.Context, plan *chownPlan) (warnings 
 		warnings = append(warnings, fmt.Sprintf("volume %s/%s was renamed to %s", host, r.from, r.to))
 	}
 	if err == nil {
+		plan.Specs = a.readSpecs(ctx, plan)
 		_, err = a.Decide(ctx, ledger.Command{Chown: &plan.Chown})
 	}
 	if err != nil && len(warnings) > 0 {

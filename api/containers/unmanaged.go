@@ -62,5 +62,5 @@ func (a *Containers) warnOfLocalImage(c *fleet.Call, ref string) []string {
 	if !differs || !a.Visibility(c)("") {
 		return nil
 	}
-	return []string{fmt.Sprintf(`host %s has its own image %s, and the container gets the cluster's: for the host's own, write %[2]s@%[1]s, see "ddocker images"`, a.Cfg.Name, ref)}
+	return []string{fmt.Sprintf(`host %s has its own image %s, and the container gets the cluster's: to use the host's own, name it with "ddocker tag %[2]s@%[1]s NAME"`, a.Cfg.Name, ref)}
 }

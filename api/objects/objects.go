@@ -23,8 +23,8 @@ import (
 	"ddocker/sched"
 )
 
-// maxSpec bounds the description of a network or volume, in bytes, because every node keeps it.
-const maxSpec = 64 << 10
+// MaxSpec bounds the description of a network or volume, in bytes, because every node keeps it.
+const MaxSpec = 64 << 10
 
 // Found is a network or volume and the node on which it was found.
 type Found struct {
@@ -139,8 +139,8 @@ func (a *Objects) checkAnswers(ctx context.Context, kind ledger.Kind, ref, node 
 // host's engine refuses it. One with a driver of its own goes to this node first. A volume that stands for a directory which the hosts do not share is
 // created on this node. The first container that uses an object may still move it.
 func (a *Objects) createObject(c *fleet.Call, kind ledger.Kind, name string, body []byte) (*wire.Recorder, error) {
-	if len(body) > maxSpec {
-		return nil, wire.Invalid("the description of %s %s has %d bytes: at most %d are allowed", kind, name, len(body), maxSpec)
+	if len(body) > MaxSpec {
+		return nil, wire.Invalid("the description of %s %s has %d bytes: at most %d are allowed", kind, name, len(body), MaxSpec)
 	}
 	var r sched.Request
 	refusals := fleet.Refusals{IsUnmet: a.RequireFor(c.Context(), &r, kind, body)}

@@ -210,6 +210,8 @@ func sinceOfFields(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return c.Raise.To
+	case c.Chown != nil && len(c.Chown.Specs) > 0:
+		return level26
 	case c.ofLags(), c.hasPrivileges(), c.ofImageMounts():
 		return level24
 	case c.Configure != nil && c.Configure.AdminPrune != "":
@@ -314,6 +316,11 @@ func (c Command) At(level int) Command {
 		r := *c.Reserve
 		r.LabVolumes = nil
 		c.Reserve = &r
+	}
+	if c.Chown != nil && level < level26 {
+		chown := *c.Chown
+		chown.Specs = nil
+		c.Chown = &chown
 	}
 	if c.Undefine != nil && level < level24 {
 		u := *c.Undefine

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"cmp"
+	"encoding/json"
 	"maps"
 	"regexp"
 	"slices"
@@ -21,6 +22,8 @@ type Chown struct {
 	Keys []string `json:"keys,omitempty"`
 	// Found has the instances of those networks or volumes among Keys that were made outside the cluster.
 	Found map[string]Instance `json:"found,omitempty"`
+	// Specs has the [Object.Spec] of those volumes among Found that have labels to keep when they move.
+	Specs map[string]json.RawMessage `json:"specs,omitempty"`
 	// Rename lets To call a volume NAME--OWNER if To has one of its name. Otherwise that is refused.
 	Rename bool `json:"rename,omitempty"`
 }
@@ -76,7 +79,7 @@ func (l *Ledger) planChown(c *Chown) (g gift, refusal *Refusal) {
 		default:
 			found++
 			at.Found = true
-			g.objects[key] = &Object{Kind: b.Kind, Name: b.Key, ID: at.ID, Home: at.Node, On: []Instance{at}, Stays: true, Created: l.at.UTC(), Index: l.index}
+			g.objects[key] = &Object{Kind: b.Kind, Name: b.Key, ID: at.ID, Home: at.Node, On: []Instance{at}, Spec: c.Specs[b.Key], Stays: true, Created: l.at.UTC(), Index: l.index}
 		}
 	}
 	if found > 0 && len(l.objects)+found > maxObjects {
