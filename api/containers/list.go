@@ -55,6 +55,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 	if err != nil {
 		return wire.Refusef(http.StatusBadRequest, "invalid filter: %s", err)
 	}
+	a.TranslateHostFilters(f)
 	nodes := append(f.TakeLabel(protocol.LabelNode), f.TakeHosts()...)
 	owners, accounts := f.TakeOwner(), f.TakeAccount()
 	a.objects.ResolveNetworkFilter(f)

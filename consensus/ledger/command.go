@@ -74,6 +74,8 @@ type Command struct {
 	Survey    *Survey            `json:"survey,omitempty"`
 	Mute      *Mute              `json:"mute,omitempty"`
 
+	ReportNamesake *ReportNamesake `json:"reportNamesake,omitempty"`
+
 	Unblock     *Unblock     `json:"unblock,omitempty"`
 	CountClient *CountClient `json:"countClient,omitempty"`
 	ExpectStart *ExpectStart `json:"expectStart,omitempty"`

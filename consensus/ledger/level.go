@@ -94,7 +94,8 @@ const level24 = 24
 // volume that has moved can become a cache.
 const level25 = 25
 
-// level26 is the first level at which GPUs have a nominal size and a measured overhead.
+// level26 is the first level at which GPUs have a nominal size and a measured overhead, and a named volume from outside the
+// cluster moves once it has an owner.
 const level26 = 26
 
 // KeepsShares reports whether the ledger is at level 23.
@@ -210,7 +211,7 @@ func sinceOfFields(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return c.Raise.To
-	case c.hasGPUSizes():
+	case c.hasGPUSizes(), c.Chown != nil && len(c.Chown.Specs) > 0:
 		return level26
 	case c.ofLags(), c.hasPrivileges(), c.ofImageMounts():
 		return level24
@@ -316,6 +317,11 @@ func (c Command) At(level int) Command {
 		r := *c.Reserve
 		r.LabVolumes = nil
 		c.Reserve = &r
+	}
+	if c.Chown != nil && level < level26 {
+		chown := *c.Chown
+		chown.Specs = nil
+		c.Chown = &chown
 	}
 	if c.Undefine != nil && level < level24 {
 		u := *c.Undefine
