@@ -48,6 +48,7 @@ func TestAnOwnerHasNoRightToANamesake(t *testing.T) {
 	withTwins(t, func(w *apitest.World, n1, n2 *apitest.Host) {
 		chown(w, http.StatusOK, "", "to=bob&kind=volume&names=n1/old")
 		w.As("bob", ledger.Member)
+		apitest.WantList(t, "the volumes that bob may take for his", n2.Volumes(), "old")
 		n2.Want(http.StatusForbidden, "no user", wire.Del, "/volumes/n2/old", "")
 		n2.Want(http.StatusForbidden, "no user", wire.Post, "/containers/create", apitest.BodyWithVolume("n2/old"))
 		w.As("alice", ledger.Admin)
@@ -93,5 +94,15 @@ func TestWhatSkipsUnmanagedThingsSaysSo(t *testing.T) {
 		n1.Want(http.StatusConflict, "chown USER volume n2/old", wire.Post, protocol.FillPath(protocol.PathVolumeMove, "n2/old"), "")
 		w.As("bob", ledger.Member)
 		n1.Want(http.StatusOK, "ddocker chown", wire.Post, protocol.PathPruneNetworks, `{"DryRun":true}`)
+	})
+}
+
+func TestANameStaysAmbiguousWhileTheOtherHostIsDown(t *testing.T) {
+	withTwins(t, func(w *apitest.World, n1, n2 *apitest.Host) {
+		chown(w, http.StatusOK, "", "to=bob&kind=volume&names=n1/old")
+		w.Propose(ledger.Command{ReportNamesake: &ledger.ReportNamesake{Node: n2.ID, Volume: "old", Exists: true}})
+		n2.FailAndSettle()
+		n1.Want(http.StatusBadRequest, "n1/old or n2/old", wire.Del, "/volumes/old", "")
+		n1.Want(http.StatusNoContent, "", wire.Del, "/volumes/n1/old", "")
 	})
 }

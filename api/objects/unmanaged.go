@@ -94,6 +94,12 @@ func (a *Objects) CheckUnambiguous(c *fleet.Call, kind ledger.Kind, typed string
 	choices := a.FindUnmanaged(c.Context(), kind, typed)
 	if f.Object != nil { // a name such as db may begin the ID of another network
 		choices = append(slices.DeleteFunc(choices, func(other Found) bool { return other.Name != typed }), f)
+		for _, name := range f.Object.Namesakes { // a host that does not answer may still have its volume
+			n := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Node { return l.NodeNamed(name) })
+			if n != nil && a.checkAnswers(c.Context(), kind, typed, n.Node) != nil {
+				choices = append(choices, Found{Node: n.Node})
+			}
+		}
 	}
 	if len(choices) > 1 {
 		return a.refuseAmbiguous(kind, typed, choices)

@@ -139,7 +139,8 @@ func (a *Objects) MaySeeObject(c *fleet.Call, kind ledger.Kind, r wire.Row) bool
 	}
 	owner := a.OwnerOfObject(kind, name)
 	if isMarkedUnmanaged(r) {
-		if owner != "" && c.IsFromCompose() { // compose would take a namesake for a part of its project
+		// Users and compose would take a namesake for their own, and their rm of that name would hit their own.
+		if owner != "" && (c.IsFromCompose() || !a.Who(c).Admin()) {
 			return false
 		}
 		owner = ""
