@@ -41,11 +41,11 @@ func dismantleCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			cfg.Socket = cmp.Or(cfg.Socket, setting("DDOCKER_SOCKET"), defaultSocket())
 			cfg.DataDir = cmp.Or(cfg.DataDir, setting("DDOCKER_DATA_DIR"), defaultDataDir())
-			cfg.DockerHost = cmp.Or(cfg.DockerHost, setting("DDOCKER_DOCKER_HOST"), setting("DOCKER_HOST"))
+			cfg.DockerHost = cmp.Or(cfg.DockerHost, findEngineAddress())
 			if err := removeDeadSocket(cfg.Socket); err != nil {
 				return err
 			}
-			if !link.FileExists(cfg.DataDir, link.TLSDir) && !link.FileExists(cfg.DataDir, membership.FileParted) {
+			if !link.FileExists(cfg.DataDir, membership.DirRaft) && !link.FileExists(cfg.DataDir, membership.FileParted) {
 				fmt.Fprintf(c.ErrOrStderr(), "No agent's data is in %s, so no container is changed. If an agent has run here, use its user and its --data-dir.\n", cfg.DataDir)
 				return dismantleLeft(&cfg)
 			}
@@ -92,7 +92,11 @@ func handBackOffline(ctx context.Context, cfg *link.Config) (warnings []string, 
 	}
 	host := handback.Host{Engine: e, DataDir: cfg.DataDir, Socket: cfg.Socket}
 	plan, saved := host.Load()
-	if !saved && link.FileExists(cfg.DataDir, link.TLSDir) {
+	switch {
+	case saved:
+	case !link.FileExists(cfg.DataDir, link.TLSDir): // the log was damaged, or an older release has left the cluster
+		warnings = []string{`this host has no record of its stopped containers' restart policies: set them with "docker update --restart POLICY NAME"`}
+	default:
 		l, node, err := readStoredLedger(cfg)
 		if err != nil {
 			return nil, err
@@ -149,6 +153,10 @@ func (m keepingMember) WarnOfLeave(ctx context.Context) []string {
 	list, err := a.engine.Containers(ctx)
 	if err != nil {
 		return append(warnings, fmt.Sprintf(`the Docker Engine of %s does not answer: when it does, run "ddocker dismantle" there, or containers may lack GPUs and restart policies`, a.Cfg.Name))
+	}
+	if mounted, _ := a.engine.IsMounted(ctx, a.Cfg.Socket); mounted { // the engine has just answered
+		warnings = append(warnings, fmt.Sprintf(`containers mount %s, so that path will lead to this host's own Docker, without the cluster's rights. `+
+			`Under systemd and without setup, finish with "sudo systemctl disable --now --no-reload ddocker.socket" and "sudo ddocker dismantle"`, a.Cfg.Socket))
 	}
 	if way, _ := a.node.GPUs.Access(0); way != engine.NoWay && !way.CallsHook() {
 		warnings = append(warnings, handback.WarnOfCopiedAliases(list)...)

@@ -98,7 +98,7 @@ func recordCommand() *cobra.Command {
 // ReportAlone returns this machine's part of a bug report while its agent does not answer.
 func ReportAlone(ctx context.Context, version string) protocol.HostReport {
 	name, dataDir := findAgentSettings(defaultDataDir())
-	e, err := openEngineAlone()
+	e, err := engine.New(engine.Config{Host: findEngineAddress()})
 	if err != nil {
 		return protocol.HostReport{Name: name, Missing: []string{err.Error()}}
 	}
@@ -151,17 +151,18 @@ func unmanaged(dataDir string, enabled bool) string {
 	return "this machine is in no cluster: " + dataDir + " has no certificate"
 }
 
-func openEngineAlone() (*engine.Engine, error) {
+// findEngineAddress returns the address of this machine's engine for a command that runs without the agent.
+func findEngineAddress() string {
 	address := cmp.Or(setting("DDOCKER_DOCKER_HOST"), setting("DOCKER_HOST"))
 	if strings.HasSuffix(address, "/ddocker.sock") { // the user's docker is set to the cluster
-		address = ""
+		return ""
 	}
-	return engine.New(engine.Config{Host: address})
+	return address
 }
 
 // lookAlone adds the facts that need no agent.
 func lookAlone(ctx context.Context, f *doctor.Facts, dataDir string) error {
-	e, err := openEngineAlone()
+	e, err := engine.New(engine.Config{Host: findEngineAddress()})
 	if err != nil {
 		return err
 	}

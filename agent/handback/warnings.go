@@ -40,9 +40,9 @@ func listProblems(l *ledger.Ledger, p *ledger.Placement, volumes ledger.VolumeNa
 	case p.IsMigrating():
 		add(`would stay in the middle of a move, perhaps stopped and renamed: first wait until "ddocker ps -a" shows no move`)
 	case p.Gang() != nil:
-		add(`cannot run without the other hosts of the job: first let the job end, and run "ddocker jobs fetch %s"`, p.Job.Name)
+		add(`cannot run without the other hosts of the job: first let the job end, and run "ddocker jobs fetch %s PATH"`, p.Job.Name)
 	case p.Waits():
-		add(`will not get a turn in the queue: run "docker start NAME" on %s when there is room`, l.NodeName(p.Node))
+		add(`will not get a turn in the queue: run "docker start NAME" on %s when its resources are free`, l.NodeName(p.Node))
 	}
 	for _, o := range l.VolumesAway(p) {
 		if o.Transfer == nil {

@@ -64,7 +64,7 @@ func planUninstall(all []*target, force bool) error {
 		case t.running == "" && t.listening:
 			t.plan(refuse, "stay as it is: its agent was not started by ddocker.service. Stop the agent, and run setup again")
 		case t.installed == "":
-			t.plan(keep, "stay as it is: ddocker is not installed")
+			t.plan(keep, "stay as it is: nothing is installed")
 		case t.cluster != "" && !t.handsBack:
 			t.plan(refuse, "stay as it is: %s", tooOldToHandBack)
 		default:

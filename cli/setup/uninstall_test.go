@@ -19,7 +19,7 @@ func TestAnUninstallWarnsFirstAndSetupUndoesIt(t *testing.T) {
 		s.wantMembers("a=v1 b=v1 c=v1")
 		s.succeeds(Options{Uninstall: true}, "c uninstalled ddocker")
 		s.wantUninstalled("a", "b", "c")
-		s.succeeds(Options{Uninstall: true}, "ddocker is not installed")
+		s.succeeds(Options{Uninstall: true}, "nothing is installed")
 		s.wantNoSteps()
 		s.succeeds(Options{Version: "v2"})
 		s.wantMembers("a=v2 b=v2 c=v2")

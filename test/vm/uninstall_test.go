@@ -29,7 +29,7 @@ func uninstallFromUsedMachines(s site) {
 		s.root(g).until("docker inspect -f '{{.HostConfig.RestartPolicy.Name}}' "+user, "^no$")
 	}
 
-	boss.must(setupBy("today", "--uninstall"), "^g1 +uninstalled", "^g2 +uninstalled", "!WARNING")
+	boss.must(setupBy("today", "--uninstall"), "^g1 +uninstalled", "^g2 +uninstalled", "^g1: WARNING: containers mount", "!cannot start")
 	s.onBoth("test ! -e /usr/bin/ddocker; dpkg -P ddocker; test ! -e /var/lib/ddocker; docker ps --format '{{.Names}}'", "^old$", "^proxy-g")
 	s.here().must("test/vm/vm.sh halt 2; test/vm/vm.sh halt 1; test/vm/vm.sh up 1 2")
 	for g, user := range owners {

@@ -11,7 +11,8 @@ import (
 const departureOfGPU2 = `{"Node":"gpu2","Role":"leader","Containers":[{"Name":"web","ID":"1"},{"Name":"db","ID":"2"}],"Networks":["net"],"Volumes":[],"Images":["a:latest"],"Backups":["nb"]}`
 
 func TestLeaveListsWhatLeavesBeforeItAsks(t *testing.T) {
-	const list = "Containers on gpu2 only: web, db\nNetworks on gpu2 only: net\nImages on gpu2 only: a:latest\nBackups on gpu2 only: nb\n"
+	const list = "Containers on gpu2 only: web, db\nNetworks on gpu2 only: net\nImages on gpu2 only: a:latest\nBackups on gpu2 only: nb\n" +
+		"WARNING: host gpu2 has an older release, so its containers may lose their GPUs and restart policies: upgrade it first\n"
 	g := clitest.NewAgent(t)
 	g.Answers("GET /ddocker/leave", http.StatusOK, departureOfGPU2)
 	g.HandleFunc("POST /ddocker/leave", func(w http.ResponseWriter, r *http.Request) {
@@ -24,6 +25,7 @@ func TestLeaveListsWhatLeavesBeforeItAsks(t *testing.T) {
 	})
 	g.Runs(t, "", "leave").Wants(t, 1, "", list+"Error: host gpu2 holds web and db\n")
 	g.Runs(t, "", "leave", "--force").Wants(t, 0, "gpu2\n", list)
+	g.Runs(t, "", "leave", "--dry-run").Wants(t, 0, "", list)
 	g.Runs(t, "", "leave", "-f").Wants(t, 0, "gpu2\n", list)
 	if got := g.Runs(t, "", "leave", "gpu2"); got.Code == 0 {
 		t.Errorf("with a name: %+v", got)
