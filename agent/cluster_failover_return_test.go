@@ -15,7 +15,7 @@ import (
 // queueFailovers cuts the doomed machine off while the others have no free GPU, and returns the IDs of its jobs with these names.
 // That machine has one more GPU than they need.
 func (o *mortal) queueFailovers(names ...string) map[string]string {
-	o.doomed.plug(gpus(o.doomed, len(names)+1)...)
+	o.doomed.plug(gpuUUIDs(o.doomed, len(names)+1)...)
 	time.Sleep(time.Minute)
 	ids := map[string]string{}
 	for _, name := range names {
@@ -88,7 +88,7 @@ func TestAQueuedFailoverIsTakenBackAfterARebootAndAnEndBeforeItCounts(t *testing
 
 func TestAServiceThatWasStoppedOnItsCutOffHostStaysDownAfterAReboot(t *testing.T) {
 	withMortal(t, false, func(t *testing.T, o *mortal) {
-		o.doomed.plug(gpus(o.doomed, 2)...)
+		o.doomed.plug(gpuUUIDs(o.doomed, 2)...)
 		time.Sleep(time.Minute)
 		old := o.protect(wanted{name: "web", gpus: 1})
 		o.must(o.entry.docker().ContainerUpdate(o.soon(), "web", container.UpdateConfig{RestartPolicy: container.RestartPolicy{Name: "unless-stopped"}}))

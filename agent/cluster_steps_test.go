@@ -85,7 +85,7 @@ func TestWhateverDiesAtWhicheverStepNothingIsLostAndNothingLeft(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, of.machines, func(t *testing.T, w *world) {
 				for _, h := range w.hosts {
-					h.plug(gpus(h, 24)...)
+					h.plug(gpuUUIDs(h, 24)...)
 				}
 				m := newMatrix(w, false)
 				m.way = of
@@ -111,7 +111,7 @@ func TestWhateverDiesAtWhicheverStepNothingIsLostAndNothingLeft(t *testing.T) {
 	}
 }
 
-func gpus(h *member, n int) (uuids []string) {
+func gpuUUIDs(h *member, n int) (uuids []string) {
 	for i := range n {
 		uuids = append(uuids, fmt.Sprintf("GPU-%s-%d", h.name, i))
 	}

@@ -86,7 +86,7 @@ func (g *siege) findWard(name string) *ward {
 
 // equip gives a machine its GPUs, and its containers their programs.
 func (g *siege) equip(m *simHost, devices int) {
-	m.plug(gpus(m.member, devices)...)
+	m.plug(gpuUUIDs(m.member, devices)...)
 	m.twin.Watch(func(e enginetest.Transition) {
 		g.change(func() {
 			switch w := g.findWard(e.Name); {

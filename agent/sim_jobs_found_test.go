@@ -237,7 +237,7 @@ func TestAContainerFromTheQueueStartsAgainWhileTheLeadersClockIsBehind(t *testin
 	inWorld(t, 0, func(t *testing.T, w *world) {
 		h, disk := w.add(), &consensus.Disk{}
 		h.stores = consensus.NewStoresOn(disk)
-		h.plug(gpus(h, 1)...)
+		h.plug(gpuUUIDs(h, 1)...)
 		h.start()
 		w.whole()
 		runs := func(name string) func() bool {

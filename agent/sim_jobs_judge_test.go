@@ -71,7 +71,7 @@ func (s *simulation) countRuns() (n int) {
 func (s *simulation) whyForbidden(t *task, i int) string {
 	r, joins := t.runs[i], t.joins
 	if t.repeated && t.removed != never { // one of its two creates may take effect after the removal has freed the name
-		joins = append(slices.Clip(joins), request{sent: t.removed, acked: never})
+		joins = append(slices.Clip(joins), requestTimes{sent: t.removed, acked: never})
 	}
 	asked := 1
 	for _, join := range joins {
@@ -83,7 +83,7 @@ func (s *simulation) whyForbidden(t *task, i int) string {
 		return "ran more often than it was asked to"
 	}
 	for _, stop := range t.stops {
-		if stop.acked < r.ended && !slices.ContainsFunc(joins, func(join request) bool { return join.acked > stop.sent && join.sent < r.began }) {
+		if stop.acked < r.ended && !slices.ContainsFunc(joins, func(join requestTimes) bool { return join.acked > stop.sent && join.sent < r.began }) {
 			return "ran after its stop was acknowledged"
 		}
 	}
@@ -172,8 +172,8 @@ func (t *task) lastRun() *run {
 
 // isWanted reports whether no stop may have been the last word of the clients.
 func (t *task) isWanted() bool {
-	return !slices.ContainsFunc(t.stops, func(stop request) bool {
-		return !slices.ContainsFunc(t.joins, func(join request) bool { return join.sent > stop.acked && join.acked != never })
+	return !slices.ContainsFunc(t.stops, func(stop requestTimes) bool {
+		return !slices.ContainsFunc(t.joins, func(join requestTimes) bool { return join.sent > stop.acked && join.acked != never })
 	})
 }
 
@@ -185,7 +185,7 @@ func (t *task) isDue() bool {
 		return t.starves()
 	case t.made == never || t.removed != never || !t.isWanted():
 		return false
-	case last == nil || slices.ContainsFunc(t.joins, func(join request) bool { return join.acked != never && join.sent > last.ended }):
+	case last == nil || slices.ContainsFunc(t.joins, func(join requestTimes) bool { return join.acked != never && join.sent > last.ended }):
 		return true
 	}
 	return !last.succeeded() && len(t.runs) <= t.of.retries

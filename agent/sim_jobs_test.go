@@ -50,13 +50,13 @@ type task struct {
 	// made is when the cluster has promised to run it, and removed when a client first tried to remove it.
 	made, removed int64
 	repeated      bool // its create was sent again
-	stops, joins  []request
+	stops, joins  []requestTimes
 	runs          []*run
 }
 
-// request has the times at which a request was sent and acknowledged. One without an acknowledgement may take effect at
+// requestTimes has the times at which a request was sent and acknowledged. One without an acknowledgement may take effect at
 // any time.
-type request struct{ sent, acked int64 }
+type requestTimes struct{ sent, acked int64 }
 
 // run is a container's life from a start to the next end, as its engine saw it.
 type run struct {
@@ -199,7 +199,7 @@ func (c *submitter) stopMember() {
 func (c *submitter) stopTask(t *task) {
 	c.batch.change(func() {
 		for _, peer := range t.peers() {
-			peer.stops = append(peer.stops, request{c.history.now(), never})
+			peer.stops = append(peer.stops, requestTimes{c.history.now(), never})
 		}
 	})
 	c.record(&t.stops, "stop "+t.name, func(ctx context.Context, by *simHost) error {
@@ -209,10 +209,10 @@ func (c *submitter) stopTask(t *task) {
 }
 
 // record sends a request to any machine, and adds it to a list.
-func (c *submitter) record(to *[]request, what string, send func(context.Context, *simHost) error) {
+func (c *submitter) record(to *[]requestTimes, what string, send func(context.Context, *simHost) error) {
 	ctx, cancel := c.patience()
 	defer cancel()
-	by, r := c.any(), request{c.history.now(), never}
+	by, r := c.any(), requestTimes{c.history.now(), never}
 	err := send(ctx, by)
 	if c.note(c.id, "%s by %s: %v", what, by.name, err); err == nil {
 		r.acked = c.history.now()
@@ -234,7 +234,7 @@ func (c *submitter) retry() {
 		if m.State == protocol.JobFailed || m.State == protocol.JobStopped {
 			c.batch.change(func() {
 				for _, peer := range some.of.tasks[m.Index-1].peers() {
-					peer.joins = append(peer.joins, request{c.history.now(), never})
+					peer.joins = append(peer.joins, requestTimes{c.history.now(), never})
 				}
 			})
 			c.record(&some.of.tasks[m.Index-1].joins, "retry "+m.Name, func(ctx context.Context, by *simHost) error { return by.joinQueue(ctx, m.Name) })
@@ -270,7 +270,7 @@ func (c *submitter) removeMember() {
 	inQueue := by.placement(t.name).HasQueueEntry()
 	c.batch.change(func() {
 		if t.removed = min(t.removed, c.history.now()); inQueue { // the removal begins with a stop
-			t.stops = append(t.stops, request{c.history.now(), never})
+			t.stops = append(t.stops, requestTimes{c.history.now(), never})
 		}
 	})
 	err := by.docker().ContainerRemove(ctx, t.name, container.RemoveOptions{Force: true})
@@ -296,7 +296,7 @@ func (c *submitter) startLate() {
 			c.stopTask(t)
 		}
 		time.Sleep(time.Duration(c.rng.IntN(8000)) * time.Millisecond)
-		var starts []request
+		var starts []requestTimes
 		c.record(&starts, "late start of "+t.name, func(ctx context.Context, by *simHost) error {
 			ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // it may have no capacity for a long time
 			defer cancel()
@@ -308,7 +308,7 @@ func (c *submitter) startLate() {
 		c.batch.change(func() {
 			t.made = min(t.made, starts[0].acked)
 			if t.asksAgain(outs) {
-				t.joins = []request{{starts[0].sent, never}}
+				t.joins = []requestTimes{{starts[0].sent, never}}
 			}
 		})
 	})
@@ -318,7 +318,7 @@ func (c *submitter) startLate() {
 // container is back from an absence and not adopted yet.
 func (t *task) asksAgain(outs []absence) bool {
 	return slices.ContainsFunc(t.runs, func(r *run) bool {
-		return slices.ContainsFunc(t.stops, func(stop request) bool { return r.began < stop.acked }) ||
+		return slices.ContainsFunc(t.stops, func(stop requestTimes) bool { return r.began < stop.acked }) ||
 			slices.ContainsFunc(outs, func(o absence) bool { return o.host == r.host && t.made < o.at })
 	})
 }

@@ -152,7 +152,7 @@ func (t *traveller) dirs() []string {
 
 // equip gives a machine its GPUs, and its containers their programs.
 func (c *caravan) equip(m *simHost, devices int) {
-	m.plug(gpus(m.member, devices)...)
+	m.plug(gpuUUIDs(m.member, devices)...)
 	m.twin.Watch(func(e enginetest.Transition) {
 		c.change(func() {
 			switch t := c.find(e.Name); {

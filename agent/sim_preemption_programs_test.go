@@ -155,7 +155,7 @@ func (t *tenant) running() *stay {
 
 // equip gives a machine its GPUs, and its containers their programs.
 func (r *rivalry) equip(m *simHost, devices int) {
-	m.plug(gpus(m.member, devices)...)
+	m.plug(gpuUUIDs(m.member, devices)...)
 	m.twin.Watch(func(c enginetest.Transition) {
 		r.change(func() {
 			switch t := r.find(c.Name); {

@@ -83,7 +83,7 @@ func (r *rivalry) fill() {
 
 // runUnmanaged runs a container that sleeps on the first GPU of a machine, without its agent.
 func (r *rivalry) runUnmanaged(m *simHost) {
-	t, gpu := &tenant{name: "outsider", gpus: 1, exempt: "was made outside", habit: habitIdles}, gpus(m.member, 1)
+	t, gpu := &tenant{name: "outsider", gpus: 1, exempt: "was made outside", habit: habitIdles}, gpuUUIDs(m.member, 1)
 	t.gang = []*tenant{t}
 	r.change(func() { r.tenants = append(r.tenants, t) })
 	hc := &container.HostConfig{}

@@ -78,34 +78,34 @@ func (d *depot) judgeStart(l *lodger, run *visit, at *mounted, dir string) bool 
 	return len(lost) == 0
 }
 
-// home is a directory in which an engine would let a container write.
-type home struct {
+// homeVolume is a directory in which an engine would let a container write.
+type homeVolume struct {
 	engine.Volume
 	host *simHost
 }
 
-func (h home) String() string { return h.host.name }
+func (h homeVolume) String() string { return h.host.name }
 
-func (h home) isWritten() bool {
+func (h homeVolume) isWritten() bool {
 	return slices.ContainsFunc(h.Users, func(u engine.VolumeUser) bool { return u.Running })
 }
 
 // isUnused reports whether the directory has no files and no user's container, as a volume has before it becomes a placeholder.
-func (h home) isUnused() bool {
+func (h homeVolume) isUnused() bool {
 	files, _ := os.ReadDir(h.Dir)
 	return len(files) == 0 && !slices.ContainsFunc(h.Users, func(u engine.VolumeUser) bool { return lodgerName.MatchString(u.Name) })
 }
 
 // findHomes returns the real directories of the volumes with this name on the engines, without unused ones.
-func (d *depot) findHomes(name string) (homes []home) {
+func (d *depot) findHomes(name string) (homes []homeVolume) {
 	for _, m := range d.machines {
 		var hidden bool
 		if d.change(func() { hidden = d.hidden[m] }); hidden {
 			continue
 		}
 		v, _ := m.disks.Volume(context.Background(), name) // without the volume, Dir is empty
-		if info, err := os.Lstat(v.Dir); err == nil && info.IsDir() && !(home{v, m}).isUnused() {
-			homes = append(homes, home{v, m})
+		if info, err := os.Lstat(v.Dir); err == nil && info.IsDir() && !(homeVolume{v, m}).isUnused() {
+			homes = append(homes, homeVolume{v, m})
 		}
 	}
 	return homes
@@ -130,13 +130,13 @@ func (d *depot) judgeWriters() {
 	for _, n := range d.listLines() {
 		homes := d.findHomes(n.name)
 		if len(homes) > 1 {
-			homes = slices.DeleteFunc(homes, func(h home) bool { return !h.isWritten() && d.isStranded(n.name, h.host) })
+			homes = slices.DeleteFunc(homes, func(h homeVolume) bool { return !h.isWritten() && d.isStranded(n.name, h.host) })
 		}
 		carried := len(homes) > 1 && d.isCarried(n.name)
 		d.change(func() {
 			n.carried = carried || n.carried && (len(homes) > 1 || len(d.hidden) > 0)
 			if n.carried {
-				homes = slices.DeleteFunc(homes, func(h home) bool { return !h.isWritten() })
+				homes = slices.DeleteFunc(homes, func(h homeVolume) bool { return !h.isWritten() })
 			}
 			if len(homes) > 1 && len(d.outcome.Wrong) == 0 {
 				d.wrong("%s is writable on two hosts: %v", n.name, homes)

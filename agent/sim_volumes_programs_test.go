@@ -143,7 +143,7 @@ func (l *lodger) runs() bool {
 
 // equip gives a machine its GPUs, and its containers their programs.
 func (d *depot) equip(m *simHost, devices int) {
-	m.plug(gpus(m.member, devices)...)
+	m.plug(gpuUUIDs(m.member, devices)...)
 	m.twin.Watch(func(e enginetest.Transition) {
 		d.change(func() {
 			switch l := d.findLodger(e.Name); {
