@@ -186,10 +186,7 @@ step_install() { # deb, rpm, program or clients
         die "its package is newer, and setup does not downgrade"
       unless_locked dpkg -i $stage/ddocker
       ;;
-    rpm) # some versions would wait for the lock without end
-      ! lslocks -rno COMMAND,PID,PATH 2>/dev/null | grep '/\.rpm\.lock$' >$run/said || locked "$(cat $run/said)"
-      unless_locked rpm -U --replacepkgs $stage/ddocker
-      ;;
+    rpm) rpm_unless_locked -U --replacepkgs $stage/ddocker ;;
     program) DDOCKER_NOTE_MARK='ddocker-setup:note ' PREFIX=${program%/bin/ddocker} sh $stage/install.sh $stage/ddocker ;;
     clients) # the directory appears whole or not at all
       (cd $stage && sha256sum --quiet -c SHA256SUMS)
@@ -210,6 +207,10 @@ unless_locked() {
   "$@" &>$run/said && return
   ! grep -qE "$lock_words" $run/said || locked "$(grep -Em1 "$lock_words" $run/said)"
   die "$(cat $run/said)"
+}
+rpm_unless_locked() { # some versions would wait for the lock without end
+  ! lslocks -rno COMMAND,PID,PATH 2>/dev/null | grep '/\.rpm\.lock$' >$run/said || locked "$(cat $run/said)"
+  unless_locked rpm "$@"
 }
 lock_words='^dpkg: error: .* locked by |create transaction lock on .*temporarily unavailable'
 
@@ -280,8 +281,8 @@ step_stop() { [ "$(unit LoadState)" != loaded ] || switch_off; }
 step_uninstall() { # the program goes last, so that an interrupted step is repeated
   local package share=${program%/bin/ddocker}/share
   for package in ddocker-clients ddocker; do
-    if dpkg-query -s $package &>/dev/null; then dpkg -r $package &>$run/said || die "$(cat $run/said)"; fi
-    if has rpm && rpm --quiet -q $package; then rpm -e $package &>$run/said || die "$(cat $run/said)"; fi
+    if dpkg-query -s $package &>/dev/null; then unless_locked dpkg -r $package; fi
+    if has rpm && rpm --quiet -q $package; then rpm_unless_locked -e $package; fi
   done
   rm -rf $laptops
   rmdir ${laptops%/*} 2>/dev/null || true

@@ -50,7 +50,7 @@ func (r *run) deliver(ctx context.Context, t *target, what, kind string, archive
 		return fmt.Errorf("copy ddocker to /var/cache: %w", err)
 	}
 	r.say(t, "installing")
-	said, err := r.installWhenUnlocked(ctx, t, kind)
+	said, err := r.doWhenUnlocked(ctx, t, "install", kind)
 	for line := range strings.Lines(said) {
 		if note, ok := strings.CutPrefix(line, noteMark); ok {
 			r.say(t, "%s", strings.TrimSpace(note))
@@ -59,12 +59,12 @@ func (r *run) deliver(ctx context.Context, t *target, what, kind string, archive
 	return err
 }
 
-// installWhenUnlocked runs the step "install" until no other program uses the package manager, as
+// doWhenUnlocked repeats a step until no other program uses the package manager, as
 // unattended-upgrades does.
-func (r *run) installWhenUnlocked(ctx context.Context, t *target, kind string) (string, error) {
+func (r *run) doWhenUnlocked(ctx context.Context, t *target, step string, args ...string) (string, error) {
 	end := time.Now().Add(lockPatience)
 	for try := 0; ; try++ {
-		said, err := t.do(ctx, "install", kind)
+		said, err := t.do(ctx, step, args...)
 		why, locked := strings.CutPrefix(said, lockedMark)
 		switch {
 		case !locked:

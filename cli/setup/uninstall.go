@@ -38,7 +38,7 @@ func (r *run) uninstall(ctx context.Context) error {
 }
 
 func (r *run) doUninstallStep(ctx context.Context, t *target, step string) error {
-	said, err := t.do(ctx, step)
+	said, err := r.doWhenUnlocked(ctx, t, step)
 	if err != nil {
 		return fmt.Errorf("%s on %s: %w", step, t, err)
 	}
