@@ -97,7 +97,7 @@ func recordCommand() *cobra.Command {
 
 // ReportAlone returns this machine's part of a bug report while its agent does not answer.
 func ReportAlone(ctx context.Context, version string) protocol.HostReport {
-	name, dataDir := findAgentSettings(defaultDataDir())
+	name, dataDir := findAgentSettings()
 	e, err := engine.New(engine.Config{Host: findEngineAddress()})
 	if err != nil {
 		return protocol.HostReport{Name: name, Missing: []string{err.Error()}}
@@ -107,7 +107,11 @@ func ReportAlone(ctx context.Context, version string) protocol.HostReport {
 }
 
 // findAgentSettings returns the name and the data directory that this machine's agent would have.
-func findAgentSettings(usualDir string) (name, dataDir string) {
+func findAgentSettings() (name, dataDir string) {
+	usualDir := defaultDataDir()
+	if !link.FileExists(usualDir, link.TLSDir) { // this user runs no agent of their own
+		usualDir = systemDataDir
+	}
 	name, _ = os.Hostname() // it only labels the result
 	name, _, _ = strings.Cut(name, ".")
 	return cmp.Or(setting("DDOCKER_NAME"), name), cmp.Or(setting("DDOCKER_DATA_DIR"), usualDir)
@@ -116,7 +120,7 @@ func findAgentSettings(usualDir string) (name, dataDir string) {
 // CheckAlone checks this machine while its agent does not answer, for the reason why. It returns what
 // the route of the checks would.
 func CheckAlone(ctx context.Context, why string) ([]byte, error) {
-	name, dataDir := findAgentSettings(systemDataDir)
+	name, dataDir := findAgentSettings()
 	f := &doctor.Facts{Name: name, Now: time.Now(), AgentDown: why, GPUs: gpu.State{Reason: gpu.NotRead, Fault: gpu.FaultNotRead}}
 	// The rules for hosts, such as an empty group docker, do not hold for a laptop.
 	if f.NonMember = unmanaged(dataDir, unitEnabled(ctx)); f.NonMember == "" {
