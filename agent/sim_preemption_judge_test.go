@@ -279,6 +279,10 @@ func (r *rivalry) isAskedFor(t *tenant, run *stay, s term) bool {
 	if slices.ContainsFunc(r.placeOf(t).owed, func(owed span) bool { return owed.overlaps(s.from, s.to) }) {
 		return true
 	}
+	// Only a container that was given up still runs after its rm has been acknowledged. Its host stops it when it returns.
+	if slices.ContainsFunc(t.removals, func(rm span) bool { return rm.to <= s.from }) {
+		return true
+	}
 	if len(t.gang) == 1 {
 		isDuring := func(request span) bool { return request.overlaps(s.from, s.to) }
 		isForRestart := s.grace == 0 && slices.ContainsFunc(t.kills, isDuring) // a job is stopped, and then recreated
