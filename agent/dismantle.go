@@ -53,6 +53,9 @@ func dismantleCommand() *cobra.Command {
 			for _, warning := range warnings {
 				fmt.Fprintln(c.ErrOrStderr(), "WARNING: "+warning)
 			}
+			if len(warnings) > 0 {
+				fmt.Fprintln(c.ErrOrStderr(), `For advice that needs "ddocker", start the agents again, and dismantle afterwards.`)
+			}
 			if err != nil {
 				err = fmt.Errorf(`%w; fix that, and run "ddocker dismantle" again`, err)
 			}
@@ -139,6 +142,8 @@ func (a *agent) depart(ctx context.Context, p *membership.Departure) error {
 	err := membership.FinishDeparture(&a.Cfg, p)
 	if failed := a.plainHost().Run(ctx, plan); failed != nil {
 		a.Cfg.Logger.Error(notHandedBack, "err", errors.Join(failed, unsaved))
+	} else {
+		a.Cfg.Logger.Info("the containers are handed back to plain docker")
 	}
 	a.dropStages(ctx, p.Left)
 	return err

@@ -59,4 +59,6 @@ type Departure struct {
 	Warnings      []string `json:",omitempty"`
 	// HandsBack says that the host makes its containers work with plain docker when it leaves. Older releases do not.
 	HandsBack bool `json:",omitempty"`
+	// Moving is how many of the cluster's containers and volumes are on their way to another host.
+	Moving int `json:",omitempty"`
 }

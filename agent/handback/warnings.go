@@ -26,11 +26,45 @@ func ListWarnings(l *ledger.Ledger, node string) (warnings []string) {
 		warnings = append(warnings, nameContainers(concerned[problem])+" "+problem)
 	}
 	for _, o := range l.Transferring() {
-		if o.Transfer.From == node {
-			warnings = append(warnings, fmt.Sprintf(`volume %s is moving, and may be usable on neither host: first wait until "ddocker volume ls" shows no move`, volumes.Of(o.Name)))
+		if t := o.Transfer; t.From != "" && (t.From == node || t.To == node) {
+			warnings = append(warnings, fmt.Sprintf(`volume %s is moving, and may be usable on neither host: first wait until "ddocker volume ls" shows no move. `+
+				`Until then its files are on %s, in "_data.sealed-%d" beside its mount point`, volumes.Of(o.Name), l.NodeName(t.From), t.ID))
 		}
 	}
-	return warnings
+	return append(warnings, warnOfVolumeNames(l, node)...)
+}
+
+// warnOfVolumeNames tells by which names plain docker knows a node's volumes. After a restore, the usual name leads to the old files.
+func warnOfVolumeNames(l *ledger.Ledger, node string) []string {
+	var differing []string
+	byOwner := map[string]ledger.VolumeNames{}
+	for _, o := range l.Objects(ledger.Volume) {
+		if o.Home != node {
+			continue
+		}
+		if byOwner[o.Owner] == nil {
+			byOwner[o.Owner] = l.VolumeNames(o.Owner)
+		}
+		if called := byOwner[o.Owner][o.Name]; called != "" {
+			differing = append(differing, fmt.Sprintf("%s for %s's %s", o.Name, o.Owner, called))
+		}
+	}
+	if len(differing) == 0 {
+		return nil
+	}
+	return []string{"plain docker has other names for some volumes: in new containers, write " + strings.Join(differing, ", ")}
+}
+
+// sharesGPUAtBoot reports whether an engine would start a stopped container on a GPU that another container has, or also gets then.
+func sharesGPUAtBoot(l *ledger.Ledger, p *ledger.Placement) bool {
+	startsAtBoot := func(p *ledger.Placement) bool { return p.Rests() && p.Restart == "always" && !p.Displaced }
+	if !startsAtBoot(p) {
+		return false
+	}
+	isOwnGPU := func(uuid string) bool { return slices.Contains(p.Place().GPUs, uuid) }
+	return slices.ContainsFunc(l.Placed(p.Node), func(other *ledger.Placement) bool {
+		return other != p && (!other.Rests() || startsAtBoot(other)) && slices.ContainsFunc(other.Place().GPUs, isOwnGPU)
+	})
 }
 
 // listProblems returns the ends of sentences about one or several containers.
@@ -43,6 +77,9 @@ func listProblems(l *ledger.Ledger, p *ledger.Placement, volumes ledger.VolumeNa
 		add(`cannot run without the other hosts of the job: first let the job end, and run "ddocker jobs fetch %s PATH"`, p.Job.Name)
 	case p.Waits():
 		add(`will not get a turn in the queue: run "docker start NAME" on %s when its resources are free`, l.NodeName(p.Node))
+	}
+	if sharesGPUAtBoot(l, p) {
+		add(`will start at the next boot on a GPU that another container uses: to prevent that, run "docker update --restart no NAME" on %s afterwards`, l.NodeName(p.Node))
 	}
 	for _, o := range l.VolumesAway(p) {
 		if o.Transfer == nil {

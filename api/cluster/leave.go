@@ -69,6 +69,7 @@ func (a *Cluster) inspectLeave(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	d := a.departing(n)
 	d.HandsBack, d.Warnings = true, a.Cfg.Members.WarnOfLeave(c.Context())
+	d.Moving = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) int { return len(l.Migrating()) + len(l.Transferring()) })
 	wire.Reply(w, http.StatusOK, d)
 	return nil
 }

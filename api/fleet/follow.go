@@ -142,7 +142,7 @@ func (a *Fleet) JudgeVolume(ctx context.Context, ask VolumeAsk) Verdict {
 	case facts.HasMounts:
 		return v.stays(StayUnsupported, "host %s has mounted a file system inside volume %s", host, name)
 	case isKept:
-		return v.stays(StayKept, `volume %s stays on host %s until the containers that mount it are recreated through the cluster (see "ddocker ps -a --filter volume=%[2]s/%[1]s")`, name, host)
+		return v.stays(StayKept, `volume %s stays on host %s until the containers that mount it are recreated through the cluster (an admin sees them all with "ddocker ps -a --filter volume=%[2]s/%[1]s")`, name, host)
 	case len(v.Running) > 0:
 		return v.stays(StayRunning, "volume %s is in use on host %s", name, host)
 	case facts.TooLarge:

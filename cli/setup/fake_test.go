@@ -71,6 +71,7 @@ type fakeHost struct {
 	variables                  []string
 	enabled, parted, paused    bool
 	warnings                   []string
+	moving                     int
 	handedBack                 bool
 	knocked                    string
 }
@@ -289,7 +290,7 @@ func (s *site) step(h *fakeHost, step string, args []string) (said string, err e
 		s.members = slices.DeleteFunc(s.members, func(m *fakeHost) bool { return m == h })
 		h.id, h.certificate, h.running, h.enabled, h.parted = "", "", "", false, true
 	case "preview":
-		text, err := json.Marshal(protocol.Departure{Warnings: h.warnings})
+		text, err := json.Marshal(protocol.Departure{Warnings: h.warnings, Moving: h.moving})
 		return string(text), err
 	case "stop":
 		h.running, h.enabled = "", false

@@ -61,10 +61,10 @@ func (r *run) deliver(ctx context.Context, t *target, what, kind string, archive
 
 // doWhenUnlocked repeats a step until no other program uses the package manager, as
 // unattended-upgrades does.
-func (r *run) doWhenUnlocked(ctx context.Context, t *target, step string, args ...string) (string, error) {
+func (r *run) doWhenUnlocked(ctx context.Context, t *target, step ...string) (string, error) {
 	end := time.Now().Add(lockPatience)
 	for try := 0; ; try++ {
-		said, err := t.do(ctx, step, args...)
+		said, err := t.do(ctx, step...)
 		why, locked := strings.CutPrefix(said, lockedMark)
 		switch {
 		case !locked:

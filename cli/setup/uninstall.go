@@ -1,8 +1,10 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +18,9 @@ func (r *run) uninstall(ctx context.Context) error {
 	obstacle := planUninstall(r.all, r.Force)
 	hosts := those(r.all, uninstall)
 	each(hosts, func(t *target) error { t.askForWarnings(ctx); return nil })
+	if !r.Force && first(hosts, func(t *target) bool { return t.seesMoves }) != nil {
+		obstacle = cmp.Or(obstacle, errors.New(`nothing was changed, because containers or volumes are moving: wait until "ddocker ps -a" and "ddocker volume ls" show no move`))
+	}
 	if agreed, err := r.propose(ctx, r.all, obstacle); !agreed {
 		if err != nil {
 			return err
@@ -104,7 +109,7 @@ func (t *target) askForWarnings(ctx context.Context) {
 	if err == nil {
 		err = json.Unmarshal([]byte(said), &d)
 	}
-	if t.warnings = d.Warnings; err != nil {
+	if t.warnings, t.seesMoves = d.Warnings, d.Moving > 0; err != nil {
 		t.warnings = []string{"its containers could not be checked: " + err.Error()}
 	}
 }

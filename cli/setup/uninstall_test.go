@@ -16,6 +16,9 @@ func TestAnUninstallWarnsFirstAndSetupUndoesIt(t *testing.T) {
 		s.host("b").warnings = []string{"container nb cannot start"}
 		s.succeeds(Options{Uninstall: true, DryRun: true}, "b: WARNING: container nb cannot start")
 		s.succeeds(Options{Remove: "b", Force: true, DryRun: true}, "b: WARNING: container nb cannot start")
+		s.host("b").moving = 1
+		s.refuses(Options{Uninstall: true}, "volumes are moving")
+		s.host("b").moving = 0
 		s.wantMembers("a=v1 b=v1 c=v1")
 		s.succeeds(Options{Uninstall: true}, "c uninstalled ddocker")
 		s.wantUninstalled("a", "b", "c")
