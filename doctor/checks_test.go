@@ -63,6 +63,7 @@ func TestOneHost(t *testing.T) {
 		"no module for CUDA":     {closed(gpu.GPU{Unavailable: gpu.NoUVM, Fault: gpu.FaultNoUVM}), "driver: * nvidia-uvm is not loaded $ modprobe nvidia-uvm"},
 		"leak":                   {leaked(worker), "cards: GPU 0 is busy: 11409 of its 12288 MiB * python (pid 7, root) in container nb (bob) $ ps -f -p 7"},
 		"leak without a process": {leaked(), "cards: GPU 0 is busy: * no other process that has the GPU open $"},
+		"CDI without root":       {Facts{GPUs: device, WithoutRoot: true, CDI: "permission denied", Describe: "mend it"}, "toolkit: an agent without root * GPUs $"},
 		"card gone":              {Facts{GPUs: device, Registered: []sched.GPU{{UUID: "MIG-x", Of: "GPU-a"}, {UUID: "GPU-b"}}}, "cards: GPU-b * is lost: *"},
 		"toolkit":                {Facts{GPUs: device, Toolkit: sched.ParseUnavailability("withheld: no driver"), NoToolkit: true, Engine: survey.Info{System: "Rocky Linux 9"}}, "toolkit: * $ dnf install *"},
 		"card without CDI":       {Facts{GPUs: device, Toolkit: sched.ParseUnavailability("withheld: unresolvable CDI devices"), Describe: "mend it"}, "toolkit: its GPUs are * $ mend it"},

@@ -26,6 +26,7 @@ type Facts struct {
 
 	AgentDown    string // why the command line got no answer from the agent
 	NonMember    string `json:"Outsider"` // with AgentDown: why this machine does not count as a host of a cluster
+	WithoutRoot  bool   // the checks run as an ordinary user
 	Snap         bool   // the engine is that of Docker's snap
 	EngineSilent bool
 	EngineStalls bool   // it answers pings, but does not describe itself

@@ -156,6 +156,12 @@ func toolkitFaults(f *Facts) []complaint {
 		return one(closed, f.Describe, ifItStays)
 	case !f.Toolkit.IsZero():
 		return one(closed, "", `this may be temporary: run "ddocker doctor" again to repeat the test; if it persists, read "journalctl -u docker" and "nvidia-container-cli info"`)
+	case f.CDI != "" && f.WithoutRoot:
+		return []complaint{{
+			Note:    true,
+			Problem: "an agent without root cannot write CDI specifications, so a container is recreated whenever it gets different GPUs",
+			Advice:  "the container keeps its name and files; only an agent that runs as root avoids this",
+		}}
 	case f.CDI != "":
 		return one("CDI does not work, so a container is recreated whenever it gets different GPUs: "+f.CDI, f.Describe, ifItStays)
 	}

@@ -50,6 +50,7 @@ type part func(context.Context) (func(*doctor.Facts), error)
 func (m *Machine) Gather(ctx context.Context, f *doctor.Facts, elsewhere []string) {
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
+	f.WithoutRoot = os.Geteuid() != 0
 	parts := map[string]part{ // by the check that needs them
 		"cards": gpuFiles(f.GPUs, slices.Clone(f.Leaks)), "driver-updates": selfUpdating(f.GPUs.Driver), "disk": m.disks(!f.EngineSilent),
 		"mounts": m.mounts(elsewhere), "user-ids": users, "mtu": m.network, "versions": replaced, "toolkit": platform(f.GPUs.GPUs),
