@@ -260,7 +260,7 @@ func (r *run) checkReleased(id string, busy gpu.GPU) error {
 		return pending("the removed container still has a process on the GPU")
 	case len(g.Processes) > 0:
 		return nil
-	case !g.Unified && g.Used >= max(busy.Used, kernelMemory):
+	case !g.Unified && !g.KernelManaged && g.Used >= max(busy.Used, kernelMemory):
 		return pending(fmt.Sprintf("%d MiB are still in use without a process", g.Used/mib))
 	case g.Utilization > restingUtilization:
 		return pending(fmt.Sprintf("the utilization is still %d %% without a process", g.Utilization))

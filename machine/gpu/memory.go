@@ -10,6 +10,9 @@ import (
 
 const gib = 1 << 30
 
+// MinLeak is how many unexplained bytes never count as a leak, however small the GPU is.
+const MinLeak = gib
+
 // profileSize matches the size in the name of a MIG profile.
 var profileSize = regexp.MustCompile(`\.(\d+)gb`)
 
@@ -57,5 +60,5 @@ func (g *GPU) SeemsLeaked() bool {
 		}
 	}
 	buffers := min(2*desktop, 2*gib) // the driver counts a compositor's buffers for no process
-	return g.Unexplained() > max(gib, g.Memory/10+buffers)
+	return g.Unexplained() > max(MinLeak, g.Memory/10+buffers)
 }

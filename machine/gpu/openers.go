@@ -15,7 +15,7 @@ func (s *State) FindOpeners(proc string, g *GPU) ([]Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	procs, file := newProcs(proc), g.deviceFile()
+	procs, file := newProcs(proc), g.DeviceFile()
 	ownProgram, _ := os.Readlink(filepath.Join(proc, "self", "exe"))
 	var found []Process
 	for _, entry := range entries {
@@ -41,11 +41,11 @@ func (s *State) hasProcess(pid int) bool {
 	})
 }
 
-// deviceFile returns the device file of the GPU, or of the GPU that a MIG device is cut from. It is empty if unknown.
-func (g *GPU) deviceFile() string {
+// DeviceFile returns the device file of the GPU, or of the GPU that a MIG device is cut from. It is empty if unknown.
+func (g *GPU) DeviceFile() string {
 	const major, modeset, control = "195:", "254", "255"
 	for _, number := range g.Numbers {
-		if minor, ok := strings.CutPrefix(number, major); ok && minor != modeset && minor != control {
+		if minor, ok := strings.CutPrefix(number, major); ok && g.Node == "" && minor != modeset && minor != control {
 			return "/dev/nvidia" + minor
 		}
 	}

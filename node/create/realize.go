@@ -189,6 +189,7 @@ func (n *Creator) prepare(p *ledger.Placement) error {
 	if why := n.Unenforced(&p.Grant); why != "" {
 		return n.ReleaseBusy(p.ID, "%s: %s", n.Cfg.Name, why)
 	}
+	n.GPUs.AwaitMemory(n.Life, p.Grant.GPUs)
 	switch isUsable := n.GPUs.Unusable(p.Grant.GPUs) == nil; {
 	case len(p.Grant.GPUs) > 0 && isUsable && !p.Dispatched(): // see CheckSupply
 		n.GPUs.Verify(n.Life, 0) // the client can still be given another host

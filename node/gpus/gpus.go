@@ -100,14 +100,14 @@ type use struct {
 	why       sched.Unavailability
 	doubt     time.Duration // how long it must last before it counts
 	container string        // the container's name, if it is the cluster's own
-	leaver    string        // on a shared GPU, the ID of the container that may have just ended
+	leaver    string        // the ID of the container that may have just ended
 }
 
 // doubt is since when a GPU has been in a use that may not count. Kind is that of the use: how
 // long it must last before it counts.
 type doubt struct {
 	kind   time.Duration
-	leaver string // as in use: shares may end one after the other for a long time
+	leaver string // as in use: containers may end one after the other for a long time
 	since  time.Time
 }
 
@@ -120,13 +120,14 @@ type gpuView struct {
 	holders    map[string]map[string]bool // IDs of the containers that were given a GPU, by its UUID
 	shared     map[string]bool            // UUIDs of the GPUs of which a placement has or had a share
 	sharers    map[string]bool            // IDs of the containers that have a share
+	granted    map[string]bool            // IDs of the cluster's containers that have or had any GPU
 }
 
 // viewGPUs reads the ledger first, so that the state of the GPUs is not older.
 func (n *Inventory) viewGPUs() *gpuView {
 	v := &gpuView{
 		names: map[string]string{}, placed: map[string]bool{}, holders: map[string]map[string]bool{},
-		shared: map[string]bool{}, sharers: map[string]bool{},
+		shared: map[string]bool{}, sharers: map[string]bool{}, granted: map[string]bool{},
 	}
 	hold := func(container, name string, g *sched.Grant) {
 		v.names[container] = name
@@ -153,6 +154,7 @@ func (n *Inventory) viewGPUs() *gpuView {
 		for _, p := range l.Placed(n.Cfg.ID) {
 			hold(p.Container, p.Name, &p.Grant) // under "" where it is not confirmed yet
 			v.placed[p.Container] = true
+			v.granted[p.Container] = len(p.Place().GPUs) > 0
 			if place := p.Place(); !place.Share.IsZero() {
 				v.shared[place.GPUs[0]] = true
 			}
@@ -180,7 +182,7 @@ func (v *gpuView) foreign(g *gpu.GPU) use {
 			if v.placed[p.Container] {
 				u.container = name
 			}
-			if v.shared[g.UUID] {
+			if v.shared[g.UUID] || v.granted[p.Container] { // the reading may be older than the container's end
 				u.doubt, u.leaver = DoubtFor, p.Container
 			}
 			return u

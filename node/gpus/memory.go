@@ -1,10 +1,12 @@
 package gpus
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"time"
 
+	"ddocker/internal/clock"
 	"ddocker/machine/gpu"
 	"ddocker/sched"
 )
@@ -15,6 +17,8 @@ import (
 const (
 	// SettleFor is how long such memory must stay in use before it counts. A driver needs a moment to clean up after a process.
 	SettleFor = 10 * time.Second
+	// verdictWait bounds [Inventory.AwaitMemory], which looks again after each verdictPause.
+	verdictWait, verdictPause = SettleFor + DoubtFor, 100 * time.Millisecond
 	// overheadStep is the size to which overhead is rounded up, in bytes. Each change costs a command in the log.
 	overheadStep = 128 << 20
 )
@@ -122,6 +126,38 @@ func (c *gpuMemory) addSizes(to *sched.GPU, g *gpu.GPU) {
 	if overhead := c.watches[g.UUID].overhead; overhead > sched.MinOverhead && to.WhyUnshared() == "" {
 		to.Overhead = overhead
 	}
+}
+
+// AwaitMemory waits until it is known whether these GPUs have leaked memory. A GPU can be granted before that, and a
+// queue of jobs would then fail on it one after the other.
+func (n *Inventory) AwaitMemory(ctx context.Context, uuids []string) {
+	if len(uuids) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, verdictWait)
+	defer cancel()
+	asked := time.Now()
+	for n.isMemoryInDoubt(uuids, asked) && clock.Sleep(ctx, verdictPause) {
+	}
+}
+
+// isMemoryInDoubt reports whether a leak is suspected, or a reading from before asked still shows a GPU's previous holder.
+func (n *Inventory) isMemoryInDoubt(uuids []string, asked time.Time) bool {
+	v := n.viewGPUs()
+	n.gpus.mu.Lock()
+	defer n.gpus.mu.Unlock()
+	n.gpus.watchMemory(v, time.Now())
+	mayHaveEnded := func(p gpu.Process) bool { return p.Container != "" && !v.sharers[p.Container] && !p.Bystander() }
+	for _, g := range v.state.GPUs {
+		if !slices.Contains(uuids, g.UUID) {
+			continue
+		}
+		isOutdated := !v.state.At.After(asked) && slices.ContainsFunc(g.Processes, mayHaveEnded)
+		if isOutdated && g.Used > gpu.MinLeak || n.gpus.watches[g.UUID].leak == leakSuspected {
+			return true
+		}
+	}
+	return false
 }
 
 // HasLeak reports whether a GPU is busy because of memory that no process accounts for.

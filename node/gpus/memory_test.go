@@ -47,6 +47,16 @@ func TestFullGPUIsBusyFromTheStartUntilItsMemoryIsFree(t *testing.T) {
 	})
 }
 
+func TestACreateIsRefusedAGPUWhoseMemoryHasJustLeaked(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
+		plugL40S(h, 40000, 0)
+		p, index := h.Reserve("train", nodetest.GPUs(1))
+		_, _, err := h.Realize(h.W.Context(), p.ID, index, "", []byte(nodetest.Plain))
+		nodetest.WantRefusal(t, err, ledger.Busy, "holds its memory")
+		h.WantUnavailable(0, leaked)
+	}, "GPU-a")
+}
+
 func TestADriversCleanUpChangesNothing(t *testing.T) {
 	nodetest.WithGPUs(t, func(h *nodetest.Host) {
 		plugL40S(h, 0, settled)

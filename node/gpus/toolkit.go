@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"ddocker/machine/engine"
@@ -38,20 +37,10 @@ func (n *Inventory) Driver() cdi.Driver {
 	if len(state.GPUs) > 0 {
 		n.gpus.spec.driver = cdi.Driver{Version: state.Driver, GPUs: map[string]string{}}
 		for i := range state.GPUs {
-			n.gpus.spec.driver.GPUs[state.GPUs[i].UUID] = deviceFile(&state.GPUs[i])
+			n.gpus.spec.driver.GPUs[state.GPUs[i].UUID] = state.GPUs[i].DeviceFile()
 		}
 	}
 	return n.gpus.spec.driver
-}
-
-// deviceFile returns the device file of a GPU, or of the GPU of a MIG device, or "".
-func deviceFile(g *gpu.GPU) string {
-	for _, number := range g.Numbers {
-		if minor, ok := strings.CutPrefix(number, "195:"); ok && g.Node == "" && minor != "254" && minor != "255" { // these two are the driver's own
-			return "/dev/nvidia" + minor
-		}
-	}
-	return g.Node
 }
 
 // CheckSpecification compares NVIDIA's CDI specification with the driver and the host's files. A change makes a

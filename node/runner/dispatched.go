@@ -50,6 +50,11 @@ func (n *Runners) readyDispatched(r *runner, p *ledger.Placement) (id string, er
 	if taken := n.Ports.BusyPorts(p); taken != "" {
 		return "", fmt.Errorf("port %s of host %s is in use by a process of the host", taken, n.Cfg.Name)
 	}
+	n.GPUs.AwaitMemory(n.Life, p.Grant.GPUs)
+	if slices.ContainsFunc(p.Grant.GPUs, n.GPUs.HasLeak) {
+		n.GPUs.Report(n.Life) // so that the queue chooses another GPU
+		return "", host.Busy(`a GPU of host %s has leaked memory: see "ddocker doctor"`, n.Cfg.Name)
+	}
 	if err := n.returnPolicy(p); err != nil {
 		return "", err
 	}

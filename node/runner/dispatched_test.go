@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/machine/gpu"
+	"ddocker/node/gpus"
 	"ddocker/node/nodetest"
 	"ddocker/sched"
 )
@@ -46,6 +48,41 @@ func TestAJobFromTheQueueRunsOnce(t *testing.T) {
 		h.Replica.Before(nil)
 		h.W.Within(time.Minute, "it has left the line", func() bool { return h.W.Placement("waiter").QueueEntry == nil })
 	}, "GPU-a")
+}
+
+// The queue hands the GPU over while the latest reading still shows its previous holder.
+func TestAQueuedContainerWaitsForThePreviousHoldersMemory(t *testing.T) {
+	for _, leakedFor := range []time.Duration{0, 5 * time.Second, time.Minute} {
+		resting(t, func(h *nodetest.Host) {
+			plug := func(used int64, by ...gpu.Process) {
+				g := nodetest.GPU("GPU-a", 0, by...)
+				g.Memory, g.Used = 12<<30, used
+				h.Machine.Plug(g)
+			}
+			holder, id := waiting(h)
+			begun(h, holder)
+			plug(11<<30, gpu.Process{PID: 7, Container: holder, Memory: 11 << 30})
+			time.Sleep(time.Until(h.Machine.GPUs().At.Add(time.Minute))) // the next reading is two seconds away
+			stop(h, holder)
+			time.Sleep(time.Second)
+			h.GPUs.Report(h.W.Context())
+			h.WantUnavailable(0)
+			dispatch := ledger.Command{Dispatch: &ledger.Dispatch{Placement: "waiter", Candidates: []string{h.ID}}}
+			h.W.Propose(dispatch)
+			time.Sleep(time.Second / 2)
+			plug(11 << 30)
+			time.Sleep(leakedFor)
+			if runs(h, id) {
+				t.Errorf("the container runs on memory that has been leaked for %v", leakedFor)
+			}
+			plug(0)
+			if leakedFor > gpus.SettleFor { // the container is back in the queue
+				h.WantUnavailable(3 * time.Second)
+				h.W.Propose(dispatch)
+			}
+			h.W.Within(time.Second, "the container runs", func() bool { return runs(h, id) })
+		}, "GPU-a")
+	}
 }
 
 func TestAWaitingContainerCannotBeStartedBeforeItsTurn(t *testing.T) {
