@@ -74,7 +74,7 @@ func (a *Containers) stopTarget(w http.ResponseWriter, c *fleet.Call, t ledger.T
 		return a.stopUnrecorded(w, c, a.Refresh(t), err)
 	case err != nil:
 		return err
-	case left:
+	case left && !a.runsUngranted(c.Context(), t):
 		a.autoRemove(context.WithoutCancel(c.Context()), t)
 		w.WriteHeader(http.StatusNoContent)
 	default:
@@ -215,6 +215,17 @@ func (a *Containers) noteStop(ctx context.Context, t ledger.Target) {
 	if _, _, err := a.TakeStart(ctx, t); err != nil {
 		a.Log.Warn("could not record that a container is stopped", "container", t.Name, "err", err)
 	}
+}
+
+// runsUngranted reports whether a container without resources runs nevertheless, because plain docker has started it.
+func (a *Containers) runsUngranted(ctx context.Context, t ledger.Target) bool {
+	if t = a.Refresh(t); !a.Hosts.Answers(t.Node) {
+		return false
+	}
+	var in struct{ State struct{ Running bool } }
+	body, err := a.Hosts.Get(ctx, t.Node, "/containers/"+t.Container+"/json", nil)
+	runs := err == nil && json.Unmarshal(body, &in) == nil && in.State.Running
+	return runs && a.Refresh(t).Placement.State() == ledger.StateResting
 }
 
 // autoRemove removes a container that has left the queue or was refused a start, if it was made with --rm. Its engine
