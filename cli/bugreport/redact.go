@@ -72,7 +72,7 @@ func (r *Report) redactSettings() (webhooks, values []string) {
 	json.Unmarshal(r.Settings["Options"], &options)
 	for i, address := range notify {
 		if u, err := url.Parse(address); err == nil {
-			webhooks = append(webhooks, u.RequestURI(), u.Host)
+			webhooks = append(webhooks, u.RequestURI(), u.Host, u.Hostname())
 		}
 		notify[i] = hidden
 	}
