@@ -41,6 +41,7 @@ SCHEDULES := ^TestSimulation
 # The slowest tests outside agent, which let much time pass or have much data. The race detector makes them five times
 # slower, and the other tests run the same code.
 LONG    := HoldsNoMoreAfterAnHour|EightReceiversAtOnce|WhatAThousandHostsCost|ALargeNumberOfLayers|TwinAndRealEngine
+LONG    := $(LONG)|AChainHoldsAcrossSmallLayers|AFlippedByteIsNeverBelieved|NoDamageEndsTheProcess
 # The packages of test-slow: whole clusters and random histories in virtual time, large copies, and our tools for testing.
 # A package with tests both inside and outside it is slow, too: Go compiles all that lies between it and apitest once more.
 SLOW    := $(addprefix ddocker/,agent api api/admission api/images consensus machine/image node/gpus \
@@ -53,10 +54,13 @@ MAIN    := ^TestTutorial$$|^TestScripts$$/^(manual|day|seed|docker|images|users|
 LABS    := ddocker/test/e2e ddocker/test/docker ddocker/test/lab
 # Packages that start no goroutine, so that the race detector has nothing to find.
 SERIAL  := ddocker $(addprefix ddocker/,sched settings api/notices/notice node/queue api/admission api/request test/docs test/house test/week)
+# Our programs for testing. Only test-race runs their own tests with the race detector.
+TOOLS   := $(addprefix ddocker/test/,bench crossvet mutants progress sim soak)
 # The build tags of the suites that have a target of their own.
 TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training services jupyterhub moves shares
 # What .ci/run runs: one lane mostly computes, and the other one mostly waits for engines. What computes is nice.
-CI_SUITES := test-timed -- test test-slow check sim test-race-short -- test-release test-lab test-web
+# test-web starts when either lane has ended.
+CI_SUITES := test-timed -- test test-slow check sim test-race-short -- test-release test-lab -- test-web
 # What "make test-all" adds mostly waits, so it runs in three lanes.
 # All that use bin/ddocker share one, because test-systemd builds it anew.
 # test-vm runs alone: a guest without a core to itself misses the agent's deadlines.
@@ -77,6 +81,13 @@ gotest = $(GOTEST) $(1) $(2) | $(call progress,$(2))
 # debug data needs a quarter less time. Linters and the tests of packages gain, too. The lab's agents keep the usual GOGC.
 LESS_GC := env GOGC=400
 export GOFLAGS += -trimpath -gcflags=all=-dwarf=false '-toolexec=$(LESS_GC)'
+# Without inlining, the compiler needs a third less time. Tests spend most of theirs in the libraries, which keep it.
+# The simulator keeps it too, so that the command that it prints after a failure builds the same program.
+ifdef DDOCKER_NO_INLINING
+ifneq ($(MAKECMDGOALS),sim)
+GOFLAGS += '-gcflags=ddocker/...=-dwarf=false -l'
+endif
+endif
 
 .PHONY: build clients tools engines quick test-packages test-all ci test-lab test-race-short $(filter-out --,$(SUITES)) fuzz soak bench demo demo-down install packages man clean
 
@@ -96,9 +107,9 @@ engines: tools
 
 check: tools
 	@out=$$(gofmt -l .); [ -z "$$out" ] || { echo "gofmt would change: $$out"; exit 1; }
-	go vet -tags "$(TAGS)" ./...
-	go run ./test/crossvet darwin-arm64 windows-amd64 linux-arm64
-	$(LESS_GC) go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags "$(TAGS)" ./...
+	nice -n 5 go vet -tags "$(TAGS)" ./...
+	nice -n 5 go run ./test/crossvet darwin-arm64 windows-amd64 linux-arm64
+	nice -n 5 $(LESS_GC) go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags "$(TAGS)" ./...
 	go test -count=1 -vet=off -run '^TestHouse' ./test/house
 
 # -short leaves fifteen tests of agent, so an edit in agent itself goes without that flag.
@@ -137,8 +148,10 @@ test-all:
 ci: export RAPID_SEED := 1
 # With Go's own runtime, a schedule runs differently each time. sim plays the same seeds.
 ci: export UNREPLAYED := |$(SCHEDULES)
+# CI starts with an empty build cache.
+ci: export DDOCKER_NO_INLINING := 1
 ci:
-	@test/suites.sh $(CI_SUITES)
+	@test/suites.sh --lanes 2 $(CI_SUITES)
 
 # Each package gets one processor: with two, timers of one synctest bubble that fire at once can crash
 # Go's race detector with SIGSEGV because both use the bubble's context (timer.unlockAndRun, at least
@@ -148,7 +161,7 @@ test-race: engines
 
 # The quick clusters of agent run the code of api, node and the ledger.
 test-race-short: engines
-	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -short -race -cpu 1 -p 2 -skip '$(STEPS)|$(LONG)$(UNREPLAYED)',$(call except,$(LABS) $(SERIAL) $$(go list ./api/... ./node/... ./consensus/ledger)))
+	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -short -race -cpu 1 -p 2 -skip '$(STEPS)|$(LONG)$(UNREPLAYED)',$(call except,$(LABS) $(SERIAL) $(TOOLS) $$(go list ./api/... ./node/... ./consensus/ledger)))
 
 test-lab: engines
 	@$(call gotest,-count=1 -p 1 -skip '$(TIMED)',./test/e2e ./test/docker)

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# suites [--resume] TARGET… [-- TARGET…]…: makes each target, also after one has failed, and ends with the
+# suites [--lanes N] [--resume] TARGET… [-- TARGET…]…: makes each target, also after one has failed, and ends with the
 # failed tests, a line for each target and the count of all tests. Those before the first -- run alone.
 # Each further list is a lane, and the lanes run beside each other. What a target prints is kept in
 # bin/logs/TARGET.log.
+# With --lanes, only N lanes run at a time, and the next starts when one has ended.
 # With --resume, a target that has passed on a work tree with the same content is not made again. bin/passed has their logs.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -15,6 +16,9 @@ tree() (
   export GIT_INDEX_FILE=$dir/index
   git add -A && git write-tree
 )
+
+at_once=0
+if [ "${1-}" = --lanes ]; then at_once=$2; shift 2; fi
 
 passed=
 if [ "${1-}" = --resume ]; then
@@ -62,7 +66,7 @@ IFS=/ read -ra lanes <<<"$(sed 's| -- |/|g' <<<" $*")"
   run ${lanes[0]}
   # Unlike commands in the background, those of xargs end with Ctrl-C.
   export -f run count tree; export logs passed
-  printf '%s\n' "${lanes[@]:1}" | xargs -r -P 0 -L 1 bash -o pipefail -c 'run "$@"' lane
+  printf '%s\n' "${lanes[@]:1}" | xargs -r -P "$at_once" -L 1 bash -o pipefail -c 'run "$@"' lane
 }
 
 echo

@@ -32,6 +32,7 @@ func TestSuitesGoOnWhereTheyStoppedOnTheSameTree(t *testing.T) {
 		{"after a failure", "", "--resume", "failed b"},
 		{"after a commit of the same content", "commit; rm bin/b.fails", "--resume", "b"},
 		{"without the flag", "", "", "a b c"},
+		{"with a limit on lanes", "", "--lanes 1", "a b c"},
 		{"when all have passed", "", "--resume", ""},
 		{"with an untracked file", "touch new", "--resume", "a b c"},
 		{"with an edit during b", "echo >>Makefile; touch bin/b.edits", "--resume", "a b c"},
