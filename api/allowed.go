@@ -6,7 +6,7 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// resolve sets the container or the volume of a call.
+// resolve sets the container, the volume or the images of a call.
 func (a *API) resolve(c *fleet.Call) (err error) {
 	switch c.Row.May & fleet.OfWhat {
 	case fleet.OfContainer:
@@ -26,6 +26,8 @@ func (a *API) resolve(c *fleet.Call) (err error) {
 		if c.Volume, err = a.Objects.FindVolumeRecord(c.Context(), c.Ref); err != nil {
 			return a.CallVolumes(c).InError(err)
 		}
+	case fleet.OfImage:
+		a.Images.ResolveCall(c)
 	}
 	return err
 }

@@ -108,7 +108,7 @@ func (a *Cluster) keysOf(c *fleet.Call, command *chownPlan, from, ref string) ([
 		}
 		return []string{key}, err
 	case ledger.KindImage:
-		return a.imageKeys(ref)
+		return a.imageKeys(a.images.ResolveHostPrefix(c, ref))
 	case ledger.Volume:
 		name := ledger.VolumeName(ref)
 		if o := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.OwnVolume(from, name) }); o != nil && from != "" {

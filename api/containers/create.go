@@ -223,6 +223,9 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err != nil {
 		return nil, err
 	}
+	if ref, _ := wire.StringField(top, "Image"); ref != "" {
+		top["Image"] = wire.Raw(a.images.ResolveHostPrefix(c, ref))
+	}
 	if err := a.usable(c, top); err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ type Right uint8
 const (
 	OfContainer Right = iota + 1
 	OfSession         // of exec
-	ofImage
+	OfImage
 	OfNetwork
 	OfVolume
 
@@ -45,8 +45,8 @@ const (
 	OwnContainer = Owns | OfContainer
 	SeeSession   = Sees | OfSession
 	OwnSession   = Owns | OfSession
-	SeeImage     = Sees | ofImage
-	OwnImage     = Owns | ofImage
+	SeeImage     = Sees | OfImage
+	OwnImage     = Owns | OfImage
 	SeeNetwork   = Sees | OfNetwork
 	OwnNetwork   = Owns | OfNetwork
 	SeeVolume    = Sees | OfVolume

@@ -50,6 +50,7 @@ func (a *Images) readCodeImage(c *fleet.Call) (*codeImage, error) {
 		return nil, &wire.StatusError{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf(
 			"the code directory is too large: the limit is %s, and it has %s: list the files that jobs do not need in .ddockerignore", units.HumanSize(MaxCodeLayer), units.HumanSize(float64(size)))}
 	}
+	ref = a.ResolveHostPrefix(c, ref)
 	base, err := a.FindPublished(c.Context(), ref)
 	if err == nil && !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasMemberWithCode(user, base.ID) }) {
 		err = a.checkRuns(c, ref)

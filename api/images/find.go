@@ -30,6 +30,48 @@ func (a *Images) FindImage(ctx context.Context, ref string) (ledger.FoundImage, 
 	return found, err
 }
 
+// ResolveHostPrefix turns HOST/NAME into NAME@HOST if that host has such an image, the caller may see it, and no image is
+// really called HOST/NAME. It returns other references unchanged. The ledger and older hosts know only NAME@HOST.
+func (a *Images) ResolveHostPrefix(c *fleet.Call, ref string) string {
+	host, name := a.CutNode(ref)
+	if host == nil {
+		return ref
+	}
+	local := name + "@" + host.Name
+	if image, err := a.IdentifyImage(c.Context(), local); err != nil || a.May(c, fleet.Sees, &image) != nil {
+		return ref
+	}
+	if _, err := a.IdentifyImage(c.Context(), ref); !wire.IsUnknown(err) {
+		return ref
+	}
+	return local
+}
+
+// ResolveCall applies [Images.ResolveHostPrefix] to the images that a call names.
+func (a *Images) ResolveCall(c *fleet.Call) {
+	switch c.Row.Path {
+	case fleet.PathPush: // the name says where the image goes
+	case fleet.PathSave:
+		query := c.URL.Query()
+		for i, ref := range query["names"] {
+			query["names"][i] = a.resolveSaved(c, ref)
+		}
+		c.URL.RawQuery = query.Encode()
+	case fleet.PathSaveOne:
+		c.Ref = a.resolveSaved(c, c.Ref)
+	default:
+		c.Ref = a.ResolveHostPrefix(c, c.Ref)
+	}
+}
+
+// resolveSaved is [Images.ResolveHostPrefix] for a save, which also takes the name of a whole repository.
+func (a *Images) resolveSaved(c *fleet.Call, ref string) string {
+	if len(a.repository(ref)) > 0 {
+		return ref
+	}
+	return a.ResolveHostPrefix(c, ref)
+}
+
 // FindInLedger finds an image in the ledger. It reads the newest state before it says that there is
 // none.
 func (a *Images) FindInLedger(ctx context.Context, ref string) (ledger.FoundImage, error) {

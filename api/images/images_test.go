@@ -50,13 +50,39 @@ func TestTagIsTheClustersAndOnEveryHostThatHasTheImage(t *testing.T) {
 	})
 }
 
+func TestHostPrefixReachesAnImageUnlessAnotherHasThatName(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		n1, n2 := w.Hosts[0], w.Hosts[1]
+		first := n1.Twin.AddLayered("app:1", []byte("first"))
+		w.Settle()
+		second := n2.Twin.AddLayered("app:1", []byte("second"))
+		w.Settle()
+		n1.Want(http.StatusNotFound, "No such image: n2/none", wire.Get, "/images/n2/none/json", "")
+		n1.Want(http.StatusOK, "second", wire.Get, "/images/get?names=n2/app:1", "")
+		n1.Want(http.StatusOK, "does not exist locally", wire.Post, "/images/n2/app/push?tag=1", "")
+		n1.Create("old", `{"Image":"n2/app:1","Labels":{"ddocker.node":"n2"}}`)
+		if got := w.Placement("old").ImageID; got != second {
+			t.Errorf("the container has image %s, want %s", got, second)
+		}
+		n1.Want(http.StatusNoContent, "", wire.Del, "/containers/old", "")
+
+		n1.Want(http.StatusCreated, "", wire.Post, "/images/app:1/tag?repo=n2/app&tag=1", "")
+		n1.Want(http.StatusOK, first, wire.Get, "/images/n2/app:1/json", "")
+		n1.Want(http.StatusOK, `"Untagged":"n2/app:1"`, wire.Del, "/images/n2/app:1", "")
+		n1.Want(http.StatusOK, second, wire.Del, "/images/n2/app:1", "")
+		n1.Want(http.StatusOK, first, wire.Get, "/images/app:1/json", "")
+		w.As("bob", ledger.Member)
+		n1.Want(http.StatusForbidden, "", wire.Del, "/images/n1/app:1", "")
+	})
+}
+
 func TestNamesakeIsReachedByItsHost(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		first := w.Hosts[0].Twin.AddLayered("app:1", []byte("first"))
 		w.Settle()
 		second := w.Hosts[1].Twin.AddLayered("app:1", []byte("second"))
 		w.Settle()
-		for ref, want := range map[string]string{"app:1": first, "app:1@n2": second, "app:1@id-n2": second, "app:1@n1": first} {
+		for ref, want := range map[string]string{"app:1": first, "app:1@n2": second, "app:1@id-n2": second, "app:1@n1": first, "n2/app:1": second, "n1/app:1": first} {
 			for _, h := range w.Hosts {
 				if got := apitest.Read[struct{ ID string }](w, h.Want(http.StatusOK, "", wire.Get, "/images/"+ref+"/json", "")); got.ID != want {
 					t.Errorf("%s is %s, want %s", ref, got.ID, want)
