@@ -80,6 +80,15 @@ func TestACreateChoosesAmongThingsOfOneName(t *testing.T) {
 		if got := n1.Want(http.StatusOK, "by-volume", wire.Get, `/containers/json?all=1&filters={"volume":["n2/old"]}`, ""); strings.Contains(got.Body, "bare") {
 			t.Errorf("the users of n2/old are %s", got.Body)
 		}
+		for _, other := range []string{`"node":["n1"]`, `"network":["n1/bridge"]`} {
+			got := n1.Want(http.StatusOK, "", wire.Get, `/containers/json?all=1&filters={"volume":["n2/old"],`+other+`}`, "")
+			if len(apitest.Read[[]wire.Row](w, got)) > 0 {
+				t.Errorf("the users of n2/old with %s are %s", other, got.Body)
+			}
+		}
+		if got := n1.Want(http.StatusOK, `"of":"n2"`, wire.Get, `/networks?filters={"node":["n2"]}`, ""); strings.Contains(got.Body, `"of":"n1"`) {
+			t.Errorf("the networks of n2 are %s", got.Body)
+		}
 	})
 }
 

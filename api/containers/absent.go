@@ -83,7 +83,7 @@ func (a *Containers) lostRows(q *listQuery) (rows []containerRow) {
 	for _, lost := range a.Records(ledger.Lost) {
 		p := lost.Placement
 		is := factsOf(p, lost.ID())
-		if !q.admitsHost(lost.Host) || !q.filters.MayMatch(is) || !q.sees(p.Owner) {
+		if !q.nodes.Admits(lost.Host) || !q.filters.MayMatch(is) || !q.sees(p.Owner) {
 			continue
 		}
 		x := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) protocol.ContainerExtra {

@@ -55,8 +55,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 	if err != nil {
 		return wire.Refusef(http.StatusBadRequest, "invalid filter: %s", err)
 	}
-	a.TranslateHostFilters(f)
-	nodes := append(f.TakeLabel(protocol.LabelNode), f.TakeHosts()...)
+	nodes := a.TakeHostFilter(f)
 	owners, accounts := f.TakeOwner(), f.TakeAccount()
 	a.objects.ResolveNetworkFilter(f)
 	a.images.ResolveAncestorFilter(f)
@@ -80,7 +79,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 	figures := awaitFigures()
 	q := &listQuery{f, limit > 0 || wire.ParseBool(query.Get("all")), nodes, sees, a.ReadPositions(), figures}
 	for _, one := range answers {
-		if !q.admitsHost(one.Name) {
+		if !q.nodes.Admits(one.Name) {
 			continue
 		}
 		list, err := a.HostRows(one, f, q.positions, figures)

@@ -132,15 +132,11 @@ func (a *Containers) widenForMoves(f wire.Filters) {
 type listQuery struct {
 	filters wire.Filters
 	all     bool
-	nodes   []string
+	nodes   fleet.HostFilter
 	sees    func(owner string) bool
 
 	positions Positions // for those rows
 	figures   *preemptionFigures
-}
-
-func (q *listQuery) admitsHost(name string) bool {
-	return len(q.nodes) == 0 || slices.Contains(q.nodes, name)
 }
 
 // admitsState reports whether the filters let a container in this state through.
@@ -223,7 +219,7 @@ func (a *Containers) movingRow(before *ledger.Placement, q *listQuery) (_ contai
 		return containerRow{}, false
 	case !s.Resumes && !wantsStopped, !q.admitsState(state), !q.admitsEnd(p.EndBeforeMove()):
 		return containerRow{}, false
-	case !q.admitsHost(x.Node), !q.filters.MayMatch(is):
+	case !q.nodes.Admits(x.Node), !q.filters.MayMatch(is):
 		return containerRow{}, false
 	}
 	row := bareRow(is, p.Image, p.Created.Unix(), x)

@@ -45,16 +45,35 @@ func (a *Fleet) CutNode(ref string) (n *ledger.Node, name string) {
 	return n, name
 }
 
-// TranslateHostFilters turns a single HOST/NAME in the filter "volume" or "network" into filters for that name and that host.
-func (a *Fleet) TranslateHostFilters(f wire.Filters) {
+// HostFilter selects hosts. It has a list of names or IDs for each filter, and a host must be in all lists.
+type HostFilter [][]string
+
+// Admits reports whether the filter selects the host that is known by these names.
+func (f HostFilter) Admits(names ...string) bool {
+	for _, wanted := range f {
+		if !slices.ContainsFunc(names, func(name string) bool { return slices.Contains(wanted, name) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// TakeHostFilter removes what selects hosts from f: the filter "node", the host's label, and the HOST of a single HOST/NAME
+// in the filter "volume" or "network".
+func (a *Fleet) TakeHostFilter(f wire.Filters) (hosts HostFilter) {
+	if names := append(f.TakeLabel(protocol.LabelNode), f.TakeHosts()...); len(names) > 0 {
+		hosts = append(hosts, names)
+	}
 	for _, key := range []string{"volume", "network"} {
 		if len(f[key]) != 1 {
 			continue
 		}
 		if host, name := a.CutNode(f[key][0]); host != nil {
-			f[key][0], f["label"] = name, append(f["label"], protocol.LabelNode+"="+host.Name)
+			f[key][0] = name
+			hosts = append(hosts, []string{host.Name})
 		}
 	}
+	return hosts
 }
 
 // TranslateVolumeFilter gives the filter "volume" the engines' names.

@@ -105,6 +105,7 @@ func (a *Objects) sendBody(w http.ResponseWriter, c *fleet.Call, node, path stri
 func (a *Objects) listNetworks(w http.ResponseWriter, c *fleet.Call) error {
 	rows := []wire.Row{}
 	c, owners := takeOwnerFilter(c)
+	c, isOnHost := takeHostFilter(c)
 	answers := a.Hosts.Each(c.Context(), c.EnginePath(""), c.URL.Query())
 	predefined := "" // the host whose networks of that kind are listed
 	for _, id := range append([]string{a.Cfg.Self}, a.StandIns()...) {
@@ -127,6 +128,10 @@ func (a *Objects) listNetworks(w http.ResponseWriter, c *fleet.Call) error {
 			}
 		}
 	}
+	rows = slices.DeleteFunc(rows, func(r wire.Row) bool {
+		name, _ := wire.StringField(r, "Name")
+		return !isOnHost(r) && !slices.Contains(wire.Predefined, name)
+	})
 	wire.Reply(w, http.StatusOK, rows)
 	return nil
 }

@@ -159,8 +159,11 @@ func takeHostFilter(c *fleet.Call) (*fleet.Call, func(wire.Row) bool) {
 	query := c.URL.Query()
 	hosts := wire.TakeHostFilter(query)
 	return c.WithQuery(query), func(r wire.Row) bool {
+		if len(hosts) == 0 {
+			return true
+		}
 		var about protocol.ObjectFacts
-		return len(hosts) == 0 || json.Unmarshal(r["Ddocker"], &about) == nil && slices.Contains(hosts, about.Node)
+		return json.Unmarshal(r["Ddocker"], &about) == nil && fleet.HostFilter{hosts}.Admits(append(about.Hosts, about.Node)...)
 	}
 }
 

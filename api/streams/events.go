@@ -47,9 +47,9 @@ type eventStream struct {
 	filters          string       // as engines read them
 	wants            filters.Args // the same, for the events that no engine sends
 	compose          bool         // they select by one of compose's labels
-	nodes            []string     // names or IDs of the selected hosts; empty selects all
-	since            time.Time    // zero: only new events
-	until            time.Time    // zero: no end
+	nodes            fleet.HostFilter
+	since            time.Time // zero: only new events
+	until            time.Time // zero: no end
 	began            time.Time
 
 	cut      context.CancelCauseFunc
@@ -128,8 +128,7 @@ func (a *Streams) eventStream(c *fleet.Call) (*eventStream, error) {
 	if err != nil {
 		return nil, wire.Invalid("invalid filter: %s", err)
 	}
-	a.TranslateHostFilters(f)
-	s.nodes = append(f.TakeLabel(protocol.LabelNode), f.TakeHosts()...)
+	s.nodes = a.TakeHostFilter(f)
 	a.TranslateVolumeFilter(c, f)
 	s.owners, s.accounts = f.TakeOwner(), f.TakeAccount()
 	s.filters, s.compose = f.String(), f.NamesCompose()
@@ -171,7 +170,7 @@ func (s *eventStream) begin(ctx context.Context) (past []arrival, open int, err 
 // start starts feeds for the selected hosts that have none, and returns how many it started.
 func (s *eventStream) start(ctx context.Context, since time.Time) (started int) {
 	for _, h := range s.api.Hosts.All() {
-		if s.feeds[h.ID] != nil || len(s.nodes) > 0 && !slices.Contains(s.nodes, h.Name) && !slices.Contains(s.nodes, h.ID) {
+		if s.feeds[h.ID] != nil || !s.nodes.Admits(h.Name, h.ID) {
 			continue
 		}
 		started++

@@ -40,6 +40,7 @@ type Row struct {
 type jobsOptions struct {
 	table.Listing
 	owner table.OwnerFlags
+	hosts []string // of --filter node=
 }
 
 // NewJobs returns the command "ddocker jobs".
@@ -62,7 +63,7 @@ func NewJobs(a *command.App) *cobra.Command {
 	}
 	o.Flags(c, "Only display names")
 	o.TruncFlag(c)
-	o.owner.AddWithFilter(c, "jobs")
+	o.owner.AddWithFilter(c, "jobs", &o.hosts)
 	c.SetFlagErrorFunc(func(failed *cobra.Command, err error) error {
 		if failed == c && c.Flags().Arg(0) == "logs" {
 			return syntax.UsageError{Command: c, Code: 125, Message: `"ddocker jobs logs" takes no options: use "ddocker logs [OPTIONS] NAME"`}
@@ -128,6 +129,25 @@ func NewRow(j *protocol.Job, w queuetext.Words) Row {
 	}
 }
 
+// selectsHostOf reports whether --filter node= lets a member through. A queued member has no host yet.
+func (o *jobsOptions) selectsHostOf(m protocol.Member) bool {
+	return len(o.hosts) == 0 || m.State != protocol.JobWaits && slices.Contains(o.hosts, m.Host)
+}
+
+// selectByHost returns the jobs that have a member on a selected host. It asks for each job, because the list has no members.
+func (o *jobsOptions) selectByHost(ctx context.Context, cluster *apiclient.Connection, jobs []protocol.Job) (selected []protocol.Job, err error) {
+	for _, listed := range jobs {
+		job, err := cluster.Job(ctx, listed.Name)
+		if err != nil && !errdefs.IsNotFound(err) {
+			return nil, err
+		}
+		if slices.ContainsFunc(job.Members, o.selectsHostOf) {
+			selected = append(selected, listed)
+		}
+	}
+	return selected, nil
+}
+
 func listJobs(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *jobsOptions) error {
 	user, err := o.owner.Choose(ctx, cluster)
 	if err != nil {
@@ -138,6 +158,11 @@ func listJobs(ctx context.Context, a *command.App, cluster *apiclient.Connection
 		return err
 	}
 	all = slices.DeleteFunc(all, func(j protocol.Job) bool { return !o.owner.Selects(user, j.User, j.Account) })
+	if len(o.hosts) > 0 {
+		if all, err = o.selectByHost(ctx, cluster, all); err != nil {
+			return err
+		}
+	}
 	rows, words := make([]Row, len(all)), o.Words(a.Stdout)
 	severalOwners := slices.ContainsFunc(all, func(j protocol.Job) bool { return j.User != all[0].User })
 	for i, j := range all {

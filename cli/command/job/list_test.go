@@ -33,6 +33,8 @@ lr-3   lr=3     runs      h1     -       -
 lr-4   lr=4     waits     -      -       -
 lr-5   lr=5     stopped   h1     -       -
 `)
+	g.Runs(t, "", "jobs", "-q", "--filter", "node=h2").Wants(t, 0, "lr\n")
+	g.Runs(t, "", "jobs", "-q", "--filter", "node=h1", "lr").Wants(t, 0, "lr-1\nlr-3\nlr-5\n")
 	g.Runs(t, "", "jobs", "-q").Wants(t, 0, "lr\nold\nnew\nhis\n")
 	g.Runs(t, "", "jobs", "new", "--format", "json").Wants(t, 0,
 		`{"Name":"new","ID":"","Host":"-","Index":0,"Values":"-","State":"failed","ExitCode":3,"Retried":0,"Time":"-","Note":"-","Job":"new","User":"ann",`+

@@ -129,6 +129,7 @@ func listMembers(ctx context.Context, a *command.App, cluster *apiclient.Connect
 	} else if job.HasGivenUp() {
 		a.Warn(console.OneLine(job.Note))
 	}
+	job.Members = slices.DeleteFunc(job.Members, func(m protocol.Member) bool { return !o.selectsHostOf(m) })
 	t := table.Layout{
 		Columns: "{{.Name}}\t{{.Values}}\t{{.State}}\t{{.Host}}\t{{.Time}}\t{{.WholeNote}}",
 		Quiet:   "{{.Name}}",

@@ -66,7 +66,7 @@ func NewQueue(a *command.App) *cobra.Command {
 	}
 	o.Flags(c, "Only display names")
 	o.TruncFlag(c)
-	owner.AddWithFilter(c, "containers")
+	owner.AddWithFilter(c, "containers", nil) // a queued container has no host yet
 	c.AddCommand(newQueueFirst(a))
 	return c
 }
