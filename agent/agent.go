@@ -31,6 +31,7 @@ import (
 	"ddocker/gossip/silence"
 	"ddocker/internal/clock"
 	"ddocker/machine/accounts"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/files"
 	"ddocker/machine/gpu"
@@ -58,6 +59,7 @@ type agent struct {
 	mover   *image.Mover
 	files   *files.Store
 	node    *node.Node
+	disks   *disk.Monitor
 	checkup *checkup.Checkup
 	tester  *selftest.Tester
 	api     *api.API
@@ -241,7 +243,7 @@ func (a *agent) buildNode() {
 		ID: a.ID.NodeID(), Name: a.Cfg.Name, Address: a.Cfg.Advertise, Version: a.Cfg.Version, Key: a.ID.Key(),
 		Log: a.Log, Changed: a.Log.Changed, Engine: a.engine, Peers: clusterPeers{a}, Machine: m, OutgoingPorts: outgoing, ReportLoad: a.Gossip.SetLoad, Logger: a.Cfg.Logger,
 		Started:  func(ctx context.Context, container string) { a.api.Containers.CheckStarted(ctx, container) },
-		Watching: func() { a.api.Containers.CheckAgain(); meter.NoticeGap() },
+		Watching: func() { a.api.Containers.CheckAgain(); meter.NoticeGap(); a.disks.NoteRestart() },
 		Event:    func(e engine.Event) { a.checkup.Notice(e); meter.Notice(e) },
 		Peak:     meter.Peak,
 		About:    func(ctx context.Context) string { return a.api.Hosts.About(ctx) },
@@ -257,7 +259,7 @@ func (a *agent) buildNode() {
 		TellHalt: a.tellHalt, Machines: a.machines, Preempted: a.recordPreemption, Expired: a.recordExpiry, FailedOver: a.recordFailover, StopsFile: filepath.Join(a.Cfg.DataDir, membership.FileStops),
 		WhyUnstartable: func(ctx context.Context, p *ledger.Placement) string { return a.api.Containers.WhyUnstartable(ctx, p) },
 		Relay:          a.buildRelay(), Spreading: spreading,
-		Images: a.mover, Library: a.library, Disk: imageEngine{a.engine}.disk,
+		Images: a.mover, Library: a.library, Disks: a.disks, Disk: imageEngine{a.engine}.disk,
 		Files: a.files, HasLeader: a.hasLeader,
 		Crash: a.Cfg.Crash,
 	})

@@ -11,6 +11,7 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
+	"ddocker/machine/disk"
 	"ddocker/machine/files"
 )
 
@@ -23,6 +24,7 @@ func (a *agent) buildFiles() {
 	if disks == nil {
 		disks = files.EngineDisks{Engine: a.engine}
 	}
+	a.disks = disk.NewMonitor(disks)
 	a.files = files.New(files.Config{
 		Self: a.ID.NodeID(), Name: a.Cfg.Name, Dir: filepath.Join(a.Cfg.DataDir, dirStages),
 		Inspect: a.engine.Inspect, ImageID: a.library.ConfigID, Disks: disks, Ballast: a.Cfg.Disks == nil,

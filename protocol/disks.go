@@ -30,3 +30,19 @@ type LogRow struct {
 func (r DiskRow) Total() int64 {
 	return r.Containers + r.Logs + r.Volumes + r.Images + r.BuildCache + r.Backups
 }
+
+// DiskShortage is what a full disk lacks. It is empty for a disk that is not full.
+type DiskShortage string
+
+// The shortages.
+const (
+	ShortOfSpace  DiskShortage = "space"
+	ShortOfInodes DiskShortage = "inodes"
+)
+
+// HostDisk is the fullest of the disks that a host's Docker Engine uses.
+type HostDisk struct {
+	Free, Total int64 // bytes; both are 0 if they are unknown
+	// Full is set while the host takes no new work.
+	Full DiskShortage `json:",omitempty"`
+}

@@ -9,7 +9,8 @@ type Node struct {
 	Driver, CUDA       string // versions of NVIDIA's driver and of the newest CUDA that it supports; empty: unknown
 	Cores              int
 	FreeMilliCPU       int64
-	Memory, FreeMemory int64 // bytes
+	Memory, FreeMemory int64    // bytes
+	Disk               HostDisk `json:",omitzero"`
 	GPUs               []NodeGPU
 	Containers         int
 	Reason             string // why it takes no new containers, or does not offer its GPUs

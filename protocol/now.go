@@ -61,6 +61,7 @@ type NowHost struct {
 	Cores                  int
 	FreeMilliCPU           int64
 	Memory, FreeMemory     int64    // bytes
+	Disk                   HostDisk `json:",omitzero"`
 	GPUs                   []NowGPU `json:"Cards"`
 	// Containers are sorted by name. Members of jobs are left out while they wait, and when they have ended.
 	Containers []NowContainer

@@ -17,8 +17,11 @@ func (s Settings) Format() []byte {
 	var b bytes.Buffer
 	b.WriteString("{\n")
 	block(&b, `"type": {`, "}", formatTypes(s.Types))
-	fmt.Fprintf(&b, "  \"buffer\": {\n    \"cpu\": %d,\n    \"mem\": %s\n  },\n\n",
-		s.Buffer.Cores, formatGiB(s.Buffer.Memory))
+	fmt.Fprintf(&b, "  \"buffer\": {\n    \"cpu\": %d,\n    \"mem\": %s", s.Buffer.Cores, formatGiB(s.Buffer.Memory))
+	if s.Buffer.Disk != nil {
+		fmt.Fprintf(&b, ",\n    \"disk\": %s", formatGiB(*s.Buffer.Disk))
+	}
+	b.WriteString("\n  },\n\n")
 	fmt.Fprintf(&b, "  \"start_port_num\": %d,\n\n", s.StartPort)
 	fmt.Fprintf(&b, "  \"image_replicas\": %d,\n  \"image_disk_percent\": %d,\n\n", s.ImageReplicas, s.ImageDisk)
 	fmt.Fprintf(&b, "  \"visibility\": %s,\n", quote(cmp.Or(s.Visibility, VisibleAll)))

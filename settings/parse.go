@@ -238,6 +238,7 @@ func (r *reader) buffer(c cursor) (b Buffer) {
 	c.fields(
 		field{"cpu", func(c cursor) { b.Cores = int(c.whole(0, maxCores)) }},
 		field{"mem", func(c cursor) { b.Memory = c.gib(0) }},
+		field{"disk", func(c cursor) { b.Disk = new(c.gib(0)) }},
 	)
 	return b
 }

@@ -121,6 +121,8 @@ type Buffer struct {
 	Cores int
 	// Memory is in bytes.
 	Memory int64
+	// Disk is the free space below which a host takes no new work, in bytes. Nil means a share of each disk, and 0 no limit.
+	Disk *int64 `json:",omitempty"`
 }
 
 // Default returns the settings of a cluster without a settings file: no types, no buffer, no

@@ -24,6 +24,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/gossip"
 	"ddocker/machine/accounts"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/enginetest"
 	"ddocker/machine/files"
@@ -151,7 +152,7 @@ func (w *World) Add(name string) {
 	h.Disks = filestest.NewDisks(h.Twin, w.TempDir())
 	store := files.New(files.Config{Self: h.ID, Name: name, Dir: w.TempDir(), Inspect: h.Docker.Inspect, ImageID: library.ConfigID, Disks: h.Disks, Peer: w.Peer})
 	h.Node = node.New(host.Config{
-		Files: store, Crash: h.pause,
+		Files: store, Disks: disk.NewMonitor(h.Disks), Crash: h.pause,
 		ID: h.ID, Name: name, Address: h.ID + ":7000", Version: "test", Log: h.Replica, Engine: h.Docker,
 		Images: mover, Library: library, Disk: func() (free, total int64, err error) { return 1 << 40, 2 << 40, nil },
 		Changed: h.Replica.Changed, Relay: relay.New(relay.Config{

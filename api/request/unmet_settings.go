@@ -28,9 +28,10 @@ func FindUnmetSettings(l *ledger.Ledger, s settings.Settings) (u UnmetSettings) 
 	var hosts []*sched.Host
 	var mostCores int
 	var mostMemory int64
+	buffer := sched.Buffer{Cores: s.Buffer.Cores, Memory: s.Buffer.Memory}
 	for _, n := range l.Nodes() {
 		has := n.Capacity
-		hosts = append(hosts, &sched.Host{ID: n.Node, Name: n.Name, Cores: has.Cores, Memory: has.Memory, GPUs: has.GPUs, Buffer: sched.Buffer(s.Buffer)})
+		hosts = append(hosts, &sched.Host{ID: n.Node, Name: n.Name, Cores: has.Cores, Memory: has.Memory, GPUs: has.GPUs, Buffer: buffer})
 		mostCores, mostMemory = max(mostCores, has.Cores.Count()), max(mostMemory, has.Memory)
 	}
 	if len(hosts) == 0 {

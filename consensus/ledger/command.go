@@ -12,7 +12,7 @@ import (
 )
 
 // Version is the newest version of commands and snapshots that this ddocker reads.
-const Version = 26
+const Version = 27
 
 // Command is one entry of the log: a version, a request ID, and exactly one verb. Each verb has a row in verbs.go.
 type Command struct {
@@ -75,6 +75,7 @@ type Command struct {
 	Mute      *Mute              `json:"mute,omitempty"`
 
 	ReportNamesake *ReportNamesake `json:"reportNamesake,omitempty"`
+	ReportDisk     *ReportDisk     `json:"reportDisk,omitempty"`
 
 	Unblock     *Unblock     `json:"unblock,omitempty"`
 	CountClient *CountClient `json:"countClient,omitempty"`

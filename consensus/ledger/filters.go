@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -48,6 +49,8 @@ var filters = []filter{
 	// A container that moves or is restored may stay stopped. [Ledger.grantOn] checks its ports when it gets resources.
 	{prepare: filterForwardedPorts, severity: Temporary, rule: RulePorts, except: ForMove | copyPurposes, since: level25, earlier: ^forRegroup},
 
+	// A backup is refused by its size instead, so that a host keeps the copies that it has.
+	{prepare: filterDisk, severity: Queueable, rule: RuleDisk, except: ForBackup | ForRestore, since: level27},
 	{prepare: filterAddress, severity: Queueable, rule: RuleAddress, except: ^queuePurposes},
 	// After a move or a restore, the volumes follow when the container starts.
 	{prepare: filterVolumes, severity: Queueable, rule: RuleVolumes, except: ForMove | copyPurposes},
@@ -66,6 +69,7 @@ const (
 	RuleVolumes                       // its volumes cannot come to the host now
 	RuleAntiAffinity                  // the host has a container that it must avoid
 	RulePorts                         // the host forwards one of its ports
+	RuleDisk                          // the host's disk is full
 	ruleGang
 )
 
@@ -251,6 +255,22 @@ func filterForwardedPorts(e *Eligibility) check {
 		taken = e.ledger.forwardersOf(e.placement)
 	}
 	return func(n *Node) objection { return lacking(taken[n.Node]) }
+}
+
+// filterDisk keeps new work off hosts whose disk is full. Owners can still start and resize the containers that have their
+// files there, so that they can clean up.
+func filterDisk(e *Eligibility) check {
+	p := e.placement
+	hasFilesThere := p.QueueEntry == nil || p.QueueEntry.Stays
+	return func(n *Node) objection {
+		switch {
+		case n.FullDisk == nil, n.Node == p.Node && hasFilesThere && p.Job == nil:
+			return objection{}
+		case n.FullDisk.Shortage == protocol.ShortOfInodes:
+			return because("its disk is full (too few inodes)")
+		}
+		return because("its disk is full")
+	}
 }
 
 // filterAddress excludes all hosts while the container shares its address with the container that it replaces.

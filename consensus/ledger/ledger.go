@@ -103,6 +103,8 @@ type Node struct {
 	Storage Storage
 	// Survey is nil until the node has sent one.
 	Survey *Survey
+	// FullDisk is nil while the node has room.
+	FullDisk *FullDisk
 	// evicted are the copies of images that the node was allowed to remove since it last listed
 	// its images, each with the log index of the permission, oldest first. Replaced, never
 	// modified.

@@ -98,6 +98,12 @@ const level25 = 25
 // cluster moves once it has an owner.
 const level26 = 26
 
+// level27 is the first level at which a host with a full disk takes no new work.
+const level27 = 27
+
+// KeepsDisks reports whether the ledger is at level 27.
+func (l *Ledger) KeepsDisks() bool { return l.level >= level27 }
+
 // KeepsShares reports whether the ledger is at level 23.
 func (l *Ledger) KeepsShares() bool { return l.level >= level23 }
 
@@ -211,6 +217,8 @@ func sinceOfFields(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return c.Raise.To
+	case c.Configure != nil && c.Configure.Buffer.Disk != nil:
+		return level27
 	case c.hasGPUSizes(), c.Chown != nil && len(c.Chown.Specs) > 0:
 		return level26
 	case c.ofLags(), c.hasPrivileges(), c.ofImageMounts():

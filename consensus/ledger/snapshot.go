@@ -68,6 +68,7 @@ type nodeRecord struct {
 	Survey   *Survey           `json:"survey,omitempty"`
 
 	Evacuation *Evacuation `json:"evacuation,omitempty"`
+	FullDisk   *FullDisk   `json:"fullDisk,omitempty"`
 }
 
 // Snapshot returns the present state. It copies pointers to the records, not the records
@@ -103,7 +104,7 @@ func (s Snapshot) WriteTo(w io.Writer) (int64, error) {
 	out := json.NewEncoder(buffered)
 	err := out.Encode(s.head)
 	for _, n := range s.nodes {
-		err = errors.Join(err, out.Encode(nodeRecord{n.Register, n.Observed, n.evicted, n.Drained, n.Labels, n.Vote, n.revision, n.Storage, n.Survey, n.Evacuation}))
+		err = errors.Join(err, out.Encode(nodeRecord{n.Register, n.Observed, n.evicted, n.Drained, n.Labels, n.Vote, n.revision, n.Storage, n.Survey, n.Evacuation, n.FullDisk}))
 	}
 	for _, p := range s.placements {
 		err = errors.Join(err, out.Encode(p))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/docker/go-units"
 
+	"ddocker/machine/disk"
 	"ddocker/machine/files/tree"
 )
 
@@ -72,7 +73,7 @@ func (s *Size) add(p part, bytes, files int64) {
 	}
 }
 
-func (s *Store) checkSpace(space Space, bytes, files int64) error {
+func (s *Store) checkSpace(space disk.Space, bytes, files int64) error {
 	need, spare := bytes+files*tree.FileSpace, space.Free-min(space.Total/20, reservedBytes)
 	spareFiles := space.FreeFiles - min(space.TotalFiles/20, reservedFiles)
 	switch {

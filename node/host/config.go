@@ -8,6 +8,7 @@ import (
 	"ddocker/gossip"
 	"ddocker/gossip/silence"
 	"ddocker/internal/crash"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/gpu"
 	"ddocker/machine/image"
@@ -134,6 +135,8 @@ type Config struct {
 	// Relay answers on this host's ports for containers on other hosts. It is closed when Run ends.
 	Relay *relay.Relay
 	Spreading
+	// Disks measures the engine's file systems.
+	Disks *disk.Monitor
 	// Disk returns the free and the total bytes of the disk with the engine's images. If it fails,
 	// nothing is removed to make room.
 	Disk func() (free, total int64, err error)

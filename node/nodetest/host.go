@@ -11,6 +11,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/gossip"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/enginetest"
 	"ddocker/machine/image"
@@ -31,7 +32,7 @@ type Host struct {
 	Replica *Replica
 	net     *vnet.Host
 	dir     string // for the mover's journal
-	Disk    disk
+	Disk    fakeDisk
 	Blind   bool          // the engine does not say where its images are
 	Slow    time.Duration // how long a Blind engine takes to answer
 	Looks   atomic.Int32  // how often a Blind engine was asked for that
@@ -47,7 +48,7 @@ func (h *Host) Live() {
 		ID: h.ID, Name: h.ID[len("id-"):], Address: h.ID + ":7000", Version: "test",
 		Log: h.Replica, Engine: h.Docker, Peers: Peers{h.W}, Machine: h.Machine, Machines: h.W.Machines,
 		Changed: h.Replica.Changed, Relay: relay.New(relay.Config{Network: h.net, Address: h.W.address, Gate: OpenGate{}, Logger: slog.New(slog.NewTextHandler(&h.diary, nil))}),
-		Images: h.Mover, Library: library, Disk: h.Disk.space,
+		Images: h.Mover, Library: library, Disks: disk.NewMonitor(&h.Disk), Disk: h.Disk.space,
 		ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.NewTextHandler(&h.diary, nil)),
 		AdmitStart: func(context.Context, string) (func(), error) { return func() {}, nil }, StopsFile: filepath.Join(h.dir, "stops.json"),
 	})

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/image"
 	"ddocker/machine/image/store"
@@ -72,20 +73,31 @@ func unknownImage(err error) error {
 	return err
 }
 
-// disk is the space that a host reports.
-type disk struct {
+// fakeDisk is the space that a host reports.
+type fakeDisk struct {
 	mu          sync.Mutex // guards what follows
 	free, total int64
 }
 
 // Set sets the free and the total bytes.
-func (d *disk) Set(free, total int64) {
+func (d *fakeDisk) Set(free, total int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.free, d.total = free, total
 }
 
-func (d *disk) space() (free, total int64, err error) {
+// DataDirs implements [disk.Source].
+func (d *fakeDisk) DataDirs(context.Context) ([]disk.Dir, error) {
+	return []disk.Dir{{Path: "/var/lib/docker", HasImages: true}}, nil
+}
+
+// Space implements [disk.Source].
+func (d *fakeDisk) Space(string) (disk.Space, error) {
+	free, total, err := d.space()
+	return disk.Space{Free: free, Total: total}, err
+}
+
+func (d *fakeDisk) space() (free, total int64, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.free, d.total, nil

@@ -182,6 +182,7 @@ var layers = map[string]int{
 	"consensus/ledger":      3,
 	"machine/engine/inside": 2,
 	"machine/freezer":       2,
+	"machine/disk":          2,
 	"machine/accounts":      2,
 	"network/firewall":      2,
 	"trust/audit":           3,

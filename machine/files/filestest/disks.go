@@ -11,9 +11,9 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/enginetest"
-	"ddocker/machine/files"
 )
 
 // Disks is the [files.Disks] of a Twin. It makes no directory before one is asked for, and syncs nothing.
@@ -94,13 +94,18 @@ func (d *Disks) VolumeDirs(ctx context.Context) (map[string]string, error) {
 	return d.twin.VolumeDirs(), ctx.Err()
 }
 
+// DataDirs implements [files.Disks].
+func (d *Disks) DataDirs(context.Context) ([]disk.Dir, error) {
+	return []disk.Dir{{Path: d.dir, HasImages: true}}, nil
+}
+
 // Space implements [files.Disks].
-func (d *Disks) Space(string) (files.Space, error) {
+func (d *Disks) Space(string) (disk.Space, error) {
 	const total = 1 << 40
 	if d.full.Load() {
-		return files.Space{Total: total}, nil
+		return disk.Space{Total: total}, nil
 	}
-	return files.Space{Free: total, Total: total}, nil
+	return disk.Space{Free: total, Total: total}, nil
 }
 
 // Sync implements [files.Disks].

@@ -1,0 +1,60 @@
+package host
+
+import (
+	"context"
+
+	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
+	"ddocker/machine/disk"
+	"ddocker/protocol"
+)
+
+// measureEvery is a multiple of SampleEvery, so that the agent wakes up no more often.
+const measureEvery = 2 * SampleEvery
+
+// WatchDisks closes and opens this host by its free space, until ctx ends.
+func (n *Host) WatchDisks(ctx context.Context) {
+	for {
+		if err := n.Cfg.Disks.Locate(ctx); err == nil || len(n.Cfg.Disks.Read()) > 0 {
+			n.ReportDisks(ctx)
+		}
+		if !clock.Tick(ctx, measureEvery) {
+			return
+		}
+	}
+}
+
+// ReportDisks measures the disks now, and returns what they lack. If that is news, it first tells the ledger.
+func (n *Host) ReportDisks(ctx context.Context) (now protocol.DiskShortage) {
+	var self *ledger.Node
+	var rule disk.Rule
+	var mayReport bool
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		self, rule, mayReport = l.Node(n.Cfg.ID), disk.Rule{Buffer: l.Settings().Buffer.Disk}, l.KeepsDisks()
+	})
+	var full disk.Disk
+	for _, d := range n.Cfg.Disks.Read() {
+		if now = rule.Shortage(d.Space, self.DiskShortage()); now != "" {
+			full = d
+			break
+		}
+	}
+	if self == nil || !mayReport || now == self.DiskShortage() {
+		return now
+	}
+	ctx, cancel := context.WithTimeout(ctx, ProposeTimeout)
+	defer cancel()
+	_, index, err := n.Cfg.Log.Propose(ctx, ledger.Command{ReportDisk: &ledger.ReportDisk{Node: n.Cfg.ID, Shortage: now}})
+	if err == nil {
+		err = n.Cfg.Log.Wait(ctx, index)
+	}
+	switch {
+	case err != nil:
+		n.Log.Debug("the state of the disks is not reported yet", "err", err)
+	case now == "":
+		n.Log.Info("the disks have room again")
+	default:
+		n.Log.Warn("this host takes no new work: a disk is full", "path", full.Path, "lacks", now, "free", full.Free)
+	}
+	return now
+}
