@@ -60,6 +60,7 @@ type agent struct {
 	files   *files.Store
 	node    *node.Node
 	disks   *disk.Monitor
+	room    *disk.Room
 	checkup *checkup.Checkup
 	tester  *selftest.Tester
 	api     *api.API
@@ -186,8 +187,9 @@ func (a *agent) build(ctx context.Context) (err error) {
 	if err := errors.Join(a.buildGossip(udp), a.buildLog()); err != nil {
 		return errors.Join(err, tcp.Close(), udp.Close())
 	}
+	disks := a.buildDisks()
 	a.buildImages()
-	a.buildFiles()
+	a.buildFiles(disks)
 	a.buildNode()
 	return a.members.FoundLog(ctx)
 }
@@ -259,7 +261,7 @@ func (a *agent) buildNode() {
 		TellHalt: a.tellHalt, Machines: a.machines, Preempted: a.recordPreemption, Expired: a.recordExpiry, FailedOver: a.recordFailover, StopsFile: filepath.Join(a.Cfg.DataDir, membership.FileStops),
 		WhyUnstartable: func(ctx context.Context, p *ledger.Placement) string { return a.api.Containers.WhyUnstartable(ctx, p) },
 		Relay:          a.buildRelay(), Spreading: spreading,
-		Images: a.mover, Library: a.library, Disks: a.disks, Disk: imageEngine{a.engine}.disk,
+		Images: a.mover, Library: a.library, Disks: a.disks, Room: a.room,
 		Files: a.files, HasLeader: a.hasLeader,
 		Crash: a.Cfg.Crash,
 	})
@@ -299,8 +301,8 @@ func (p clusterPeers) HasImage(ctx context.Context, id, ref string) bool {
 }
 
 // Bring makes a node copy an image to itself.
-func (p clusterPeers) Bring(ctx context.Context, id, imageID, name string) error {
-	return p.api.Images.CopyImage(ctx, id, imageID, name)
+func (p clusterPeers) Bring(ctx context.Context, id, imageID, name string, purpose disk.Purpose) error {
+	return p.api.Images.CopyImageFor(ctx, id, imageID, name, purpose)
 }
 
 // run runs all parts of the agent until ctx ends or one of them fails.

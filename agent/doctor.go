@@ -40,6 +40,7 @@ func (a *agent) buildCheckup() {
 	}
 	a.checkup = checkup.New(a.Links, a.node.GPUs, a.node.Networks, a.mesh, a.node.StartFault, m)
 	a.checkup.Webhooks = func() []string { return a.api.Notices.WebhookFailures() }
+	a.checkup.Uncopied = a.node.Images.ListUncopied
 	a.tester = selftest.New(a.Cfg.Name, a.engine, a.node.Cfg.Machine.GPUs)
 }
 

@@ -13,21 +13,28 @@ import (
 	"ddocker/agent/membership"
 	"ddocker/machine/disk"
 	"ddocker/machine/files"
+	"ddocker/node/host"
 )
 
 // dirStages is the directory in which the agent records the copies of containers' files that this host has.
 const dirStages = "stages"
 
-// buildFiles builds the part that copies the files of containers between hosts.
-func (a *agent) buildFiles() {
+// buildDisks builds the parts that measure the engine's disks, and returns the disks.
+func (a *agent) buildDisks() files.Disks {
 	disks := a.Cfg.Disks
 	if disks == nil {
 		disks = files.EngineDisks{Engine: a.engine}
 	}
 	a.disks = disk.NewMonitor(disks)
+	a.room = host.NewRoom(a.disks, a.Log)
+	return disks
+}
+
+// buildFiles builds the part that copies the files of containers between hosts.
+func (a *agent) buildFiles(disks files.Disks) {
 	a.files = files.New(files.Config{
 		Self: a.ID.NodeID(), Name: a.Cfg.Name, Dir: filepath.Join(a.Cfg.DataDir, dirStages),
-		Inspect: a.engine.Inspect, ImageID: a.library.ConfigID, Disks: disks, Ballast: a.Cfg.Disks == nil,
+		Inspect: a.engine.Inspect, ImageID: a.library.ConfigID, Disks: disks, Room: a.room, Ballast: a.Cfg.Disks == nil,
 		Peer:  func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
 		Crash: a.Cfg.Crash, Logger: a.Cfg.Logger, IsForeign: func(stage string) bool { return a.node.IsForeignStage(stage) },
 		Pauser: a.engine,

@@ -2,13 +2,10 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"path/filepath"
-
-	"golang.org/x/sys/unix"
 
 	"ddocker/agent/link"
 	"ddocker/machine/engine"
@@ -28,7 +25,7 @@ func (a *agent) buildImages() {
 		Self: a.ID.NodeID(), Engine: own, Backend: a.library, Dir: filepath.Join(a.Cfg.DataDir, dirImages),
 		Peer:   func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
 		From:   func(r *http.Request) string { return link.CallerNode(r.Context()) },
-		Disk:   own.disk,
+		Room:   a.room,
 		Remove: own.remove,
 		Logger: a.Cfg.Logger,
 		Crash:  a.Cfg.Crash,
@@ -84,20 +81,4 @@ func (e imageEngine) root(ctx context.Context) (store.Root, error) {
 		r.Dir = "" // the directory is on another machine
 	}
 	return store.Root{Dir: r.Dir, Driver: r.Driver, Containerd: r.Containerd}, nil
-}
-
-// disk returns the free and the total space on the disk with the engine's images, in bytes.
-func (e imageEngine) disk() (free, total int64, err error) {
-	r, err := e.root(context.Background())
-	if err != nil {
-		return 0, 0, err
-	}
-	if r.Dir == "" {
-		return 0, 0, errors.New("the Docker Engine's disk is on another machine")
-	}
-	var s unix.Statfs_t
-	if err := unix.Statfs(r.Dir, &s); err != nil {
-		return 0, 0, fmt.Errorf("read the free space of %s: %w", r.Dir, err)
-	}
-	return int64(s.Bavail) * s.Bsize, int64(s.Blocks) * s.Bsize, nil
 }

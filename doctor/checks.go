@@ -30,6 +30,7 @@ var checks = []check{
 	{"card-access", lostAccess, nil},
 	{"disk", fullDisks, nil},
 	{"inodes", fewInodes, nil},
+	{"copies", uncopiedImages, nil},
 	{"memory", memoryKills, nil},
 	{"clock", wrongClock, nil},
 	{"port", nil, closedPorts},

@@ -7,6 +7,7 @@ import (
 
 	"ddocker/api/status"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine/survey"
 	"ddocker/machine/gpu"
 	"ddocker/protocol"
@@ -23,6 +24,8 @@ type Facts struct {
 	Unread map[string]string
 	// Webhooks says for each address of "notify" why this host cannot send to it. Most are empty.
 	Webhooks []string
+	// Uncopied are the names of this host's images for whose copies no other host has room.
+	Uncopied map[disk.Purpose][]string
 
 	AgentDown    string // why the command line got no answer from the agent
 	NonMember    string `json:"Outsider"` // with AgentDown: why this machine does not count as a host of a cluster

@@ -91,6 +91,7 @@ func TestMistakesAreReportedWithTheirPlace(t *testing.T) {
 		{"copies without end", `{"image_replicas":101}`, "i:1:19: /image_replicas: must be from 1 to 100"},
 		{"half a copy", `{"image_replicas":1.5}`, "i:1:19: /image_replicas: must be a whole number"},
 		{"disk over-full", `{"image_disk_percent":101}`, "i:1:23: /image_disk_percent: must be from 1 to 100"},
+		{"buffer as text", `{"buffer":{"disk":"5%"}}`, "i:1:19: /buffer/disk: must be a number, not a string"},
 		{"disk as text", `{"image_disk_percent":"85%"}`, "i:1:23: /image_disk_percent: must be a number, not a string"},
 		{"slip in images", `{"image_replica":2}`, "i:1:2: /image_replica: unknown field (did you mean image_replicas?)"},
 		{"half seen", `{"visibility":"some"}`, `i:1:15: /visibility: must be "all" or "own"`},
@@ -222,7 +223,7 @@ func TestSettingsOfAnOlderVersionHaveTheDefaultImages(t *testing.T) {
 func TestFormatReadsWell(t *testing.T) {
 	s := settings.Settings{
 		Types:         []settings.Type{{"big & \"fast\"", 4, gib * 3 / 2, []string{"A", "A"}, 0}, {"small", 1, gib, nil, 0}},
-		Buffer:        settings.Buffer{Cores: 1, Memory: gib / 4},
+		Buffer:        settings.Buffer{Cores: 1, Memory: gib / 4, Disk: new(int64(0))},
 		StartPort:     25000,
 		Options:       []string{"-v /a:/a"},
 		ImageReplicas: 3,
@@ -239,7 +240,8 @@ func TestFormatReadsWell(t *testing.T) {
 
   "buffer": {
     "cpu": 1,
-    "mem": 0.25
+    "mem": 0.25,
+    "disk": 0
   },
 
   "start_port_num": 25000,
@@ -301,7 +303,7 @@ func drawSettings(t *rapid.T) settings.Settings {
 	byName := func(t settings.Type) string { return t.Name }
 	return settings.Settings{
 		Types:     none(rapid.SliceOfNDistinct(typ, 0, 4, byName).Draw(t, "types")),
-		Buffer:    settings.Buffer{Cores: rapid.IntRange(0, 9).Draw(t, "cores"), Memory: memory.Draw(t, "memory")},
+		Buffer:    settings.Buffer{Cores: rapid.IntRange(0, 9).Draw(t, "cores"), Memory: memory.Draw(t, "memory"), Disk: rapid.Ptr(memory, true).Draw(t, "disk")},
 		StartPort: rapid.Uint16Range(1, 65535).Draw(t, "port"),
 		Options:   none(rapid.SliceOfN(rapid.String(), 0, 4).Draw(t, "options")),
 

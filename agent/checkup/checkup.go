@@ -13,6 +13,7 @@ import (
 	"ddocker/doctor"
 	"ddocker/doctor/probe"
 	"ddocker/internal/clock"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/network/firewall"
 	"ddocker/network/mesh"
@@ -34,6 +35,8 @@ const (
 type Checkup struct {
 	// Webhooks returns [doctor.Facts.Webhooks]. It must be set before the first look.
 	Webhooks func() []string
+	// Uncopied returns [doctor.Facts.Uncopied], and must be set likewise.
+	Uncopied func() map[disk.Purpose][]string
 
 	links      *link.Links
 	gpus       *gpus.Inventory
@@ -137,7 +140,7 @@ func (c *Checkup) gather(ctx context.Context, others []*doctor.Host) *doctor.Fac
 			f.Leaks = append(f.Leaks, doctor.Leak{GPU: g})
 		}
 	}
-	f.GuardsRelays, f.Webhooks = true, c.Webhooks()
+	f.GuardsRelays, f.Webhooks, f.Uncopied = true, c.Webhooks(), c.Uncopied()
 	var all sync.WaitGroup
 	var unread error
 	var rules *firewall.Host

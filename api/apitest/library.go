@@ -8,20 +8,21 @@ import (
 	"net/http"
 
 	"ddocker/api/local"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/image"
 	"ddocker/machine/image/store"
 )
 
 // images returns what carries images from and to the host's engine.
-func (w *World) images(h *Host) (*image.Mover, *store.Library) {
+func (w *World) images(h *Host, room *disk.Room) (*image.Mover, *store.Library) {
 	own := imageEngine{h.Docker}
 	quiet := slog.New(slog.DiscardHandler)
 	library := store.NewLibrary(store.LibraryConfig{Engine: own, Logger: quiet, Root: func(ctx context.Context) (store.Root, error) {
 		return store.Root{Driver: "twin"}, nil
 	}})
 	return image.New(image.Config{
-		Self: h.ID, Engine: own, Backend: library, Dir: w.TempDir(), Logger: quiet,
+		Self: h.ID, Engine: own, Backend: library, Dir: w.TempDir(), Room: room, Logger: quiet,
 		Peer: func(id string) http.RoundTripper { return signed{w.Peer(id), h.ID} },
 		From: func(r *http.Request) string { return r.Header.Get("From-Node") },
 		Remove: func(ctx context.Context, id string) error {
@@ -80,7 +81,7 @@ type SlowImages struct {
 }
 
 // Bring waits for the result.
-func (s SlowImages) Bring(ctx context.Context, _, _ string, _ func(image.Progress)) error {
+func (s SlowImages) Bring(ctx context.Context, _, _ string, _ disk.Purpose, _ func(image.Progress)) error {
 	select {
 	case err := <-s.Ended:
 		return err

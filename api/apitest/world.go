@@ -147,14 +147,16 @@ func (w *World) Add(name string) {
 	if h.Audit, err = audit.Open(w.TempDir()); err != nil {
 		w.Fatal(err)
 	}
-	mover, library := w.images(h)
 	meter := usage.NewMeter(w.TempDir(), h.ID, h.Replica.View, h.Machine.GPUs, h.Docker, slog.New(slog.DiscardHandler)) // counts hours only if a test runs it
 	h.Disks = filestest.NewDisks(h.Twin, w.TempDir())
-	store := files.New(files.Config{Self: h.ID, Name: name, Dir: w.TempDir(), Inspect: h.Docker.Inspect, ImageID: library.ConfigID, Disks: h.Disks, Peer: w.Peer})
+	disks := disk.NewMonitor(h.Disks)
+	room := host.NewRoom(disks, h.Replica)
+	mover, library := w.images(h, room)
+	store := files.New(files.Config{Self: h.ID, Name: name, Dir: w.TempDir(), Inspect: h.Docker.Inspect, ImageID: library.ConfigID, Disks: h.Disks, Room: room, Peer: w.Peer})
 	h.Node = node.New(host.Config{
-		Files: store, Disks: disk.NewMonitor(h.Disks), Crash: h.pause,
+		Files: store, Disks: disks, Crash: h.pause,
 		ID: h.ID, Name: name, Address: h.ID + ":7000", Version: "test", Log: h.Replica, Engine: h.Docker,
-		Images: mover, Library: library, Disk: func() (free, total int64, err error) { return 1 << 40, 2 << 40, nil },
+		Images: mover, Library: library, Room: room,
 		Changed: h.Replica.Changed, Relay: relay.New(relay.Config{
 			Network: w.net.Boot(fmt.Sprintf("10.0.0.%d", len(w.Hosts)+1)), Logger: slog.New(slog.DiscardHandler),
 			Address: func(string) (string, bool) { return "", false }, Gate: nodetest.OpenGate{},
@@ -280,8 +282,8 @@ func (g gossiped) Alive(id string) bool {
 
 func (g gossiped) Load(string) sched.Load { return sched.Load{} }
 
-func (g gossiped) Bring(ctx context.Context, id, image, name string) error {
-	return g.w.Host("id-n1").API.Images.CopyImage(ctx, id, image, name)
+func (g gossiped) Bring(ctx context.Context, id, image, name string, purpose disk.Purpose) error {
+	return g.w.Host("id-n1").API.Images.CopyImageFor(ctx, id, image, name, purpose)
 }
 
 func (g gossiped) HasImage(ctx context.Context, id, ref string) bool {

@@ -2,6 +2,7 @@ package images
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,6 +17,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
+	"ddocker/machine/disk"
 	"ddocker/machine/image"
 )
 
@@ -29,11 +31,16 @@ var errBrokeOff = errors.New("the connection ended")
 // empty, the image gets that name there. CopyImage returns when the image is there, however long
 // that takes, but gives up if the node reports nothing for BringSilence.
 func (a *Images) CopyImage(ctx context.Context, node, id, name string) error {
-	return a.bring(ctx, node, id, name, func(image.Progress) {})
+	return a.CopyImageFor(ctx, node, id, name, disk.ForImage)
 }
 
-// bring is CopyImage with reports of its progress.
-func (a *Images) bring(ctx context.Context, node, id, name string, report func(image.Progress)) error {
+// CopyImageFor is CopyImage for any purpose. The error wraps an *image.NoSpaceError if the node has no room for that purpose.
+func (a *Images) CopyImageFor(ctx context.Context, node, id, name string, purpose disk.Purpose) error {
+	return a.bring(ctx, node, id, name, purpose, func(image.Progress) {})
+}
+
+// bring is CopyImageFor with reports of its progress.
+func (a *Images) bring(ctx context.Context, node, id, name string, purpose disk.Purpose, report func(image.Progress)) error {
 	if err := a.awaitEngine(ctx, node); err != nil {
 		return err
 	}
@@ -44,13 +51,13 @@ func (a *Images) bring(ctx context.Context, node, id, name string, report func(i
 	watching.Go(func() { a.watchEngine(ctx, node, cancel) })
 	var err error
 	if node == a.Cfg.Self {
-		err = a.Cfg.Images.Bring(ctx, id, name, report)
+		err = a.Cfg.Images.Bring(ctx, id, name, purpose, report)
 	} else {
 		watchdog := time.AfterFunc(BringSilence, func() {
 			cancel(fmt.Errorf("host %s stopped responding while it fetched image %s", a.Hosts.Name(node), ledger.Short(id)))
 		})
 		defer watchdog.Stop()
-		err = a.bringThere(ctx, node, a.bringQuery(id, name), func(p image.Progress) {
+		err = a.bringThere(ctx, node, a.bringQuery(id, name, purpose), func(p image.Progress) {
 			watchdog.Reset(BringSilence)
 			if p.Status != "" {
 				report(p)
@@ -65,9 +72,9 @@ func (a *Images) bring(ctx context.Context, node, id, name string, report func(i
 
 // bringQuery returns the query that asks a node to fetch an image. It contains the index of the
 // log, because the node's own ledger may not know the image yet.
-func (a *Images) bringQuery(id, name string) url.Values {
+func (a *Images) bringQuery(id, name string, purpose disk.Purpose) url.Values {
 	index := ledger.See(a.Cfg.Log, (*ledger.Ledger).Index)
-	return url.Values{"id": {id}, "name": {name}, wire.QueryIndex: {strconv.FormatUint(index, 10)}}
+	return url.Values{"id": {id}, "name": {name}, "purpose": {string(purpose)}, wire.QueryIndex: {strconv.FormatUint(index, 10)}}
 }
 
 // watchEngine cancels a transfer to a node whose engine is dead. It returns when ctx ends.
@@ -102,6 +109,8 @@ func (a *Images) bringThere(ctx context.Context, node string, query url.Values, 
 			return fmt.Errorf("read the report of host %s about image %s: %w", a.Hosts.Name(node), query.Get("id"), err)
 		}
 		switch {
+		case line.NoSpace != nil:
+			return fmt.Errorf("copy image %s to host %s: %w", cmp.Or(query.Get("name"), ledger.Short(query.Get("id"))), a.Hosts.Name(node), line.NoSpace)
 		case line.Error != "":
 			return errors.New(line.Error)
 		case line.Done:

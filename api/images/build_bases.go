@@ -17,7 +17,6 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/consensus/ledger"
-	"ddocker/machine/image"
 )
 
 const (
@@ -135,7 +134,7 @@ func (a *Images) bringBase(ctx context.Context, node, ref string) {
 	if id == "" {
 		return
 	}
-	if err := a.bring(ctx, node, id, name, func(image.Progress) {}); err != nil {
+	if err := a.CopyImage(ctx, node, id, name); err != nil {
 		a.Log.Warn("cannot fetch the base image of a build", "image", name, "err", err)
 	}
 }

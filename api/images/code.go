@@ -14,6 +14,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/files"
 	"ddocker/machine/image"
 	"ddocker/protocol"
 )
@@ -84,7 +85,7 @@ func (a *Images) findCode(w http.ResponseWriter, c *fleet.Call) error {
 	code, err := a.readCodeImage(c)
 	if err == nil && !a.hasCode(c, code.Name) {
 		code.Name = ""
-		_, err = a.chooseCodeHost(c, code.base) // refuse before the upload
+		_, err = a.listCodeHosts(c, code.base) // refuse before the upload
 	}
 	if err != nil {
 		return err
@@ -93,33 +94,53 @@ func (a *Images) findCode(w http.ResponseWriter, c *fleet.Call) error {
 	return nil
 }
 
-// hasCode reports whether the name is the caller's, and a host confirms that it has the image.
+// hasCode reports whether the name is the caller's, and a host confirms that it has the image. It renews the name, so that
+// the image stays until the caller has created its containers.
 func (a *Images) hasCode(c *fleet.Call, name string) bool {
 	i := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Image { return l.Image(name) })
 	if i == nil || i.ID == "" || i.Owner != a.Who(c).Name {
 		return false
 	}
 	_, err := a.copyOf(c.Context(), ledger.FoundImage{ID: i.ID, Name: name}, name)
+	if err == nil && ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsDisks) {
+		_, err = a.Decide(c.Context(), ledger.Command{NameImage: &ledger.NameImage{Image: ledger.Image{Name: name, ID: i.ID}, Renew: true}})
+	}
 	return err == nil
 }
 
-// chooseCodeHost returns a node that has the base and can add a layer to it: this one, if possible.
-func (a *Images) chooseCodeHost(c *fleet.Call, base ledger.FoundImage) (string, error) {
+// listCodeHosts returns at least one host that has the base and can add a layer to it, this host first.
+func (a *Images) listCodeHosts(c *fleet.Call, base ledger.FoundImage) ([]imageCopy, error) {
 	ref := c.URL.Query().Get("fromImage")
 	list, err := a.Copies(c.Context(), base, ref)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	able := slices.DeleteFunc(slices.Clone(list), func(one imageCopy) bool {
 		n := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Node { return l.Node(one.ID) })
 		return one.ID != a.Cfg.Self && (n == nil || n.Speaks < firstWithCode)
 	})
 	if len(able) == 0 {
-		return "", &wire.StatusError{Status: http.StatusConflict, Message: fmt.Sprintf(
+		return nil, &wire.StatusError{Status: http.StatusConflict, Message: fmt.Sprintf(
 			`image %s is on host %s, whose ddocker is too old to add a directory to it: an admin can upgrade it with "ddocker setup --upgrade"`, ref, list[0].Name)}
 	}
-	open := slices.IndexFunc(able, func(one imageCopy) bool { return !a.Unschedulable(one.ID) })
-	return able[max(0, open)].ID, nil
+	return able, nil
+}
+
+// chooseCodeHost returns the node that makes the image. It prefers open hosts, and of these a host with room.
+func (a *Images) chooseCodeHost(c *fleet.Call, code *codeImage) (string, error) {
+	able, err := a.listCodeHosts(c, code.base)
+	if err != nil {
+		return "", err
+	}
+	open := slices.DeleteFunc(slices.Clone(able), func(one imageCopy) bool { return a.Unschedulable(one.ID) })
+	if len(open) == 0 {
+		return able[0].ID, nil
+	}
+	size := files.Size{Layer: image.SpaceFactor * code.extension.Size}
+	roomy := slices.IndexFunc(open, func(one imageCopy) bool {
+		return !errors.Is(a.Cfg.Files.CheckSpaceOn(c.Context(), one.ID, size), files.ErrNoSpace)
+	})
+	return open[max(0, roomy)].ID, nil
 }
 
 // addCode makes the image of the layer in the body, on a host that has the base.
@@ -127,7 +148,7 @@ func (a *Images) addCode(w http.ResponseWriter, c *fleet.Call) error {
 	code, err := a.readCodeImage(c)
 	node := a.Cfg.Self
 	if err == nil && !c.HandedOver {
-		node, err = a.chooseCodeHost(c, code.base)
+		node, err = a.chooseCodeHost(c, code)
 	}
 	if err == nil {
 		err = a.awaitEngine(c.Context(), node)

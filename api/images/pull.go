@@ -17,6 +17,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
 	"ddocker/machine/image"
 )
 
@@ -148,7 +149,7 @@ func (a *Images) pullKnown(c *fleet.Call, ref named.NamedTagged, found ledger.Fo
 		end = "Status: Downloaded newer image for " + found.Name
 		bars := streamformatter.NewJSONProgressOutput(out, false)
 		err := wire.Follow(func(report func(image.Progress)) error {
-			return a.bring(c.Context(), node, found.ID, found.Name, report)
+			return a.bring(c.Context(), node, found.ID, found.Name, disk.ForImage, report)
 		}, func(list []image.Progress) { wire.WriteLayers(bars, list) })
 		if err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
 	"ddocker/machine/image"
 	"ddocker/protocol"
 )
@@ -65,7 +66,7 @@ func (a *Images) replicateTo(c *fleet.Call, found ledger.FoundImage, to fleet.Ho
 		return errors.New("it does not answer: see \"ddocker nodes\"")
 	}
 	return wire.Follow(func(report func(image.Progress)) error {
-		return a.bring(c.Context(), to.ID, found.ID, found.Name, report)
+		return a.bring(c.Context(), to.ID, found.ID, found.Name, disk.ForImage, report)
 	}, func(list []image.Progress) {
 		for _, p := range list {
 			out.WriteHost(protocol.HostMessage{

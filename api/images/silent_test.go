@@ -14,6 +14,7 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
 	"ddocker/machine/image"
 	"ddocker/settings"
 )
@@ -103,7 +104,7 @@ type seenImages struct {
 	index uint64
 }
 
-func (s *seenImages) Bring(context.Context, string, string, func(image.Progress)) error {
+func (s *seenImages) Bring(context.Context, string, string, disk.Purpose, func(image.Progress)) error {
 	s.on.Replica.View(func(l *ledger.Ledger) { s.index = l.Index() })
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/machine/accounts"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/files"
 	"ddocker/machine/gpu"
@@ -107,7 +108,7 @@ type Images interface {
 	CommitFiles(container string) (id string, err error)
 	// Bring makes sure that this node has the image with the ID, under the name if that is not
 	// empty. Any goroutine may call report until Bring returns.
-	Bring(ctx context.Context, id, name string, report func(image.Progress)) error
+	Bring(ctx context.Context, id, name string, purpose disk.Purpose, report func(image.Progress)) error
 	// Extend makes an image without a name: see [image.Mover.Extend].
 	Extend(ctx context.Context, e image.Extension) (id string, err error)
 	// CompareCode compares the files of a member on this host with the directory that was sent.

@@ -3,6 +3,7 @@ package local
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/image"
 )
@@ -35,6 +37,8 @@ type BringLine struct {
 	image.Progress
 	Done  bool   `json:"done,omitempty"`
 	Error string `json:"error,omitempty"`
+	// NoSpace is set with Error if the image does not fit.
+	NoSpace *image.NoSpaceError `json:"noSpace,omitempty"`
 }
 
 // bring fetches an image to this node and reports the progress, as lines of JSON.
@@ -47,7 +51,7 @@ func (l *Local) bring(w http.ResponseWriter, r *http.Request) {
 	flush.Flush()
 	l.catchUp(r.Context(), query.Get(wire.QueryIndex))
 	err := wire.Follow(func(report func(image.Progress)) error {
-		return l.Cfg.Images.Bring(r.Context(), query.Get("id"), query.Get("name"), report)
+		return l.Cfg.Images.Bring(r.Context(), query.Get("id"), query.Get("name"), disk.Purpose(query.Get("purpose")), report)
 	}, func(news []image.Progress) {
 		if len(news) == 0 && time.Since(last) >= Heartbeat {
 			news = []image.Progress{{}}
@@ -63,6 +67,7 @@ func (l *Local) bring(w http.ResponseWriter, r *http.Request) {
 	end := BringLine{Done: err == nil}
 	if err != nil {
 		end.Error = err.Error()
+		end.NoSpace, _ = errors.AsType[*image.NoSpaceError](err)
 	}
 	lines.Encode(end)
 }

@@ -239,7 +239,7 @@ func (m *planner) checkDisk(ctx context.Context, node string) error {
 	defer cancel()
 	size := *m.size
 	if size.Layer += m.lackedImageBytes(node); node == m.p.Node {
-		size.Volumes = 0
+		size.Volumes, size.IsLocal = 0, true
 	}
 	following, _ := fleet.SumTravel(m.staying, node)
 	size.Volumes, size.Files, size.Remap = size.Volumes+following.Volumes, size.Files+following.Files, following.Remap

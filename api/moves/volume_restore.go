@@ -94,7 +94,7 @@ func (a *Moves) carryOutRestore(c *fleet.Call, v backedUpVolume, plan *ledger.Re
 	has, other := plan.Copy, plan.Other
 	restore := ledger.RestoreVolume{Stage: has.Stage, By: a.Who(c).Name, Discard: wire.ParseBool(c.URL.Query().Get(protocol.QueryDiscard))}
 	if other != nil && other.Node == has.Node && !restore.Discard { // the backup host must copy the other one, and would wait for capacity
-		if err := a.Cfg.Files.CheckSpaceOn(c.Context(), has.Node, files.Size{Volumes: other.Bytes}); errors.Is(err, files.ErrNoSpace) {
+		if err := a.Cfg.Files.CheckSpaceOn(c.Context(), has.Node, files.Size{Volumes: other.Bytes, IsLocal: true}); errors.Is(err, files.ErrNoSpace) {
 			return conflict("volume %s has two backups, and the restore cannot keep the other one (%s): free some disk space, or give that backup up with --discard-other-copy", v.name, err)
 		}
 	}

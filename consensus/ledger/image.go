@@ -20,7 +20,7 @@ type Image struct {
 	Layers []Layer `json:"layers,omitempty"`
 	// Node is where the image was made or is being made.
 	Node    string    `json:"node,omitempty"`
-	Created time.Time `json:"created"` // the leader's time when the name was taken
+	Created time.Time `json:"created"` // the leader's time when the name was taken or renewed
 	// Claim is the ID of the claim while the image is being made, then empty.
 	Claim string `json:"claim,omitempty"`
 	// Commit is copied from the claim.

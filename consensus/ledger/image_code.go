@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"time"
 
 	"ddocker/protocol"
 )
@@ -32,3 +33,50 @@ func (l *Ledger) CodeName(owner, content string) string {
 
 // IsCodeName reports whether a name has the form of [Ledger.CodeName].
 func IsCodeName(name string) bool { return codeName.MatchString(name) }
+
+// CodeUses returns the IDs of the images that containers, lost containers and backups need. Each has the leader's time when
+// a container that exists was last given the image, or the zero time.
+func (l *Ledger) CodeUses() map[string]time.Time {
+	uses := map[string]time.Time{}
+	use := func(id string, at time.Time) {
+		if !at.Before(uses[id]) {
+			uses[id] = at
+		}
+	}
+	useAll := func(p *Placement) {
+		var made time.Time
+		if p.IsMade() {
+			made = p.Created
+		}
+		use(p.ImageID, made)
+		if code := p.Code(); code != nil {
+			use(code.ImageID, code.Given)
+		}
+		if named := l.images[p.Image]; named != nil { // a recreated container may have an image of its own files
+			use(named.ID, made)
+		}
+		for _, id := range p.Mounted {
+			use(id, made)
+		}
+	}
+	for _, p := range l.placements {
+		useAll(p)
+	}
+	for i := range l.lost {
+		if !l.lost[i].Quiet {
+			useAll(&l.lost[i].Placement)
+		}
+	}
+	for p := range l.CopiedOrLost() {
+		for _, c := range l.KeptCopies(p) {
+			useAll(p)
+			use(c.Image, time.Time{})
+		}
+	}
+	for _, n := range l.nodes {
+		for i := range n.Observed.Containers {
+			use(n.Observed.Containers[i].ImageID, time.Time{})
+		}
+	}
+	return uses
+}

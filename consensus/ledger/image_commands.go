@@ -1,5 +1,7 @@
 package ledger
 
+import "time"
+
 // MaxMerge is how many images of one Merge are used. The rest is ignored: the node sends it in
 // another Merge.
 const MaxMerge = 256
@@ -28,6 +30,8 @@ type NameImage struct {
 	// must be free. Builds use it, so that a name stands for what was built last. Was may be the
 	// image itself, which then gets an owner if it has none.
 	Was string `json:"was,omitempty"`
+	// Renew sets Created anew for a name that the image must already have. A submit protects its code with that.
+	Renew bool `json:"renew,omitempty"`
 }
 
 // Merge gives names to images that a node already had by itself, at most MaxMerge of them. It
@@ -49,6 +53,8 @@ type Unname struct {
 	ID   string `json:"id"`
 	// Force permits removing the last name of an image that containers use.
 	Force bool `json:"force,omitempty"`
+	// Created, unless it is zero, must be that of the name. So a name stays if it was renewed meanwhile.
+	Created time.Time `json:"created,omitzero"`
 }
 
 // Evict permits a node to remove its copy of an image. It is refused unless as many other nodes

@@ -2,22 +2,34 @@ package ledger
 
 import "slices"
 
-func (l *Ledger) evict(c *Evict) Result {
+func (l *Ledger) refuseEviction(c *Evict) Result {
 	if !l.holders[c.ID][c.Node] {
 		return refuse(Unknown, "No such image on host %s: %s", l.NodeName(c.Node), c.ID)
 	}
 	if least := l.settings.ImageReplicas; len(l.holders[c.ID])-1 < least {
 		return refuse(Conflict, "image %s would be left on fewer than %d hosts", Short(c.ID), least)
 	}
-	n := *l.nodes[c.Node]
-	if user := l.imageUserOn(&n, c.ID); user != "" {
+	if user := l.imageUserOn(l.nodes[c.Node], c.ID); user != "" {
 		return refuse(Conflict, "container %s is using image %s", user, Short(c.ID))
 	}
+	return Result{}
+}
+
+func (l *Ledger) evict(c *Evict) Result {
+	if refused := l.refuseEviction(c); refused.Refusal != nil {
+		return refused
+	}
+	n := *l.nodes[c.Node]
 	evicted := append(slices.Clone(n.evicted), Holding{ID: c.ID, Index: l.index})
 	n.evicted = evicted[max(0, len(evicted)-maxEvicted):]
 	l.nodes[n.Node] = &n
 	l.setHoldings(n.Node, slices.DeleteFunc(slices.Clone(n.Observed.Images), func(h Holding) bool { return h.ID == c.ID }))
 	return Result{}
+}
+
+// NeedsCopy reports whether a node has an image, and would be refused an [Evict].
+func (l *Ledger) NeedsCopy(node, id string) bool {
+	return l.holders[id][node] && l.refuseEviction(&Evict{Node: node, ID: id}).Refusal != nil
 }
 
 // evictedSince returns the copies that the node was allowed to remove after log index seen.

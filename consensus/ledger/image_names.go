@@ -18,8 +18,14 @@ func (l *Ledger) nameImage(c *NameImage) Result {
 		return Result{Refusal: l.imageTaken(old)}
 	}
 	// A name ends when its last copy does. A name without any copy would never end.
-	if l.nodes[i.Node] == nil && len(l.holders[i.ID]) == 0 {
+	if l.nodes[i.Node] == nil && len(l.holders[i.ID]) == 0 || c.Renew && old == nil {
 		return refuse(Unknown, "No such image: %s", i.ID)
+	}
+	if c.Renew {
+		renewed := *old
+		renewed.Created = l.at.UTC()
+		l.images[i.Name] = &renewed
+		return Result{Image: &renewed}
 	}
 	if old != nil && old.ID == i.ID && c.Was == i.ID && old.Owner == "" { // the node published the name before it knew who built the image
 		mine := *old
@@ -104,7 +110,8 @@ func (l *Ledger) dropName(i *Image) {
 
 func (l *Ledger) unname(c *Unname) Result {
 	i := l.images[c.Name]
-	if i == nil || i.ID != c.ID || c.ID == "" {
+	isRenewed := i != nil && !c.Created.IsZero() && !c.Created.Equal(i.Created)
+	if i == nil || i.ID != c.ID || c.ID == "" || isRenewed {
 		return refuse(Unknown, "No such image: %s", c.Name)
 	}
 	force := c.Force

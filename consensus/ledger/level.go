@@ -217,6 +217,8 @@ func sinceOfFields(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return c.Raise.To
+	case c.NameImage != nil && c.NameImage.Renew, c.Unname != nil && !c.Unname.Created.IsZero():
+		return level27
 	case c.Configure != nil && c.Configure.Buffer.Disk != nil:
 		return level27
 	case c.hasGPUSizes(), c.Chown != nil && len(c.Chown.Specs) > 0:

@@ -1,13 +1,19 @@
 package disk
 
-import "ddocker/protocol"
+import (
+	"cmp"
+	"math"
+
+	"ddocker/protocol"
+)
 
 // maxDefaultBuffer bounds the buffer of a large disk, in bytes, unless the settings name one.
 const maxDefaultBuffer = 20 << 30
 
 // Rule says how much of a disk must stay free. The zero value has the default buffer.
 type Rule struct {
-	Buffer *int64 // the setting buffer.disk
+	Buffer       *int64 // the setting buffer.disk
+	ImagePercent int    // the setting image_disk_percent; 0 is no limit
 }
 
 // Mark is an amount of free space.
@@ -47,4 +53,65 @@ func (r Rule) Shortage(s Space, was protocol.DiskShortage) protocol.DiskShortage
 		return protocol.ShortOfInodes
 	}
 	return ""
+}
+
+// Purpose says why ddocker writes to a disk. Hosts send these values to each other.
+type Purpose string
+
+// The purposes, from the most urgent to the least. An unknown purpose counts as ForImage.
+const (
+	ForLocal   Purpose = "local"   // a start, resize or restore with files that the host already has
+	ForCode    Purpose = "code"    // a submitted directory, without its base image
+	ForImage   Purpose = "image"   // an image that a container needs or a user asks for
+	ForFiles   Purpose = "files"   // a backup, or a container or volume from another host
+	ForReplica Purpose = "replica" // an unasked copy of an image that was made or run through the cluster
+	ForUnused  Purpose = "unused"  // an unasked copy of any other image
+)
+
+const (
+	// However small the buffer is, copies leave a twentieth of a disk to the engine, up to these amounts.
+	reservedBytes = 2 << 30
+	reservedFiles = 100_000
+	// unusedShare is the part of image_disk_percent up to which unused images are copied.
+	unusedShare = 0.7
+)
+
+// floor returns the free space that a write must leave.
+func (r Rule) floor(purpose Purpose, s Space) Mark {
+	reserve := Mark{Bytes: min(s.Total/20, reservedBytes), Files: min(s.TotalFiles/20, reservedFiles)}
+	tight, ample := reserve.atLeast(r.FullBelow(s)), reserve.atLeast(r.OpensAt(s))
+	imageShare := float64(cmp.Or(r.ImagePercent, 100)) / 100
+	switch {
+	case purpose == ForLocal, purpose == ForCode && r.Shortage(s, "") != "": // a job can be queued while all hosts are full
+		return Mark{Bytes: reserve.Bytes / 10, Files: reserve.Files / 10}
+	case purpose == ForFiles:
+		return ample
+	case purpose == ForReplica:
+		return ample.atLeast(s.freeAt(imageShare))
+	case purpose == ForUnused:
+		return ample.atLeast(s.freeAt(imageShare * unusedShare))
+	}
+	return tight
+}
+
+// Usable returns how much may be written to a disk for a purpose. An amount is negative if the disk is already fuller than that
+// purpose allows, and unlimited if the file system does not count it.
+func (r Rule) Usable(purpose Purpose, s Space) Mark {
+	floor, usable := r.floor(purpose, s), Mark{Bytes: math.MaxInt64, Files: math.MaxInt64}
+	if s.Total > 0 {
+		usable.Bytes = s.Free - floor.Bytes
+	}
+	if s.TotalFiles > 0 {
+		usable.Files = s.FreeFiles - floor.Files
+	}
+	return usable
+}
+
+func (m Mark) atLeast(other Mark) Mark {
+	return Mark{Bytes: max(m.Bytes, other.Bytes), Files: max(m.Files, other.Files)}
+}
+
+// freeAt returns what is free when a share of the disk is used.
+func (s Space) freeAt(share float64) Mark {
+	return Mark{Bytes: int64(float64(s.Total) * (1 - share)), Files: int64(float64(s.TotalFiles) * (1 - share))}
 }

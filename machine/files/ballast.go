@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 )
 
@@ -43,7 +44,7 @@ func (s *Store) makeBallast(ctx context.Context) error {
 		return err
 	}
 	dir := filepath.Join(storage.Data, dirBallast)
-	if err = s.checkSpace(space, ballastPieces*ballastPiece, ballastPieces); err == nil {
+	if err = s.checkSpace(disk.ForLocal, space, ballastPieces*ballastPiece, ballastPieces); err == nil {
 		err = makeDir(dir)
 	}
 	for i := 0; i < ballastPieces && err == nil; i++ {

@@ -37,6 +37,8 @@ type Size struct {
 	Mounts []string `json:"mounts,omitempty"`
 	// Remap, if it is set, is that of the files' host. A host with another [engine.Storage.Remap] has no space for them.
 	Remap *string `json:"remap,omitempty"`
+	// IsLocal says that the files are copied within their host, which a full host allows too.
+	IsLocal bool `json:"local,omitempty"`
 }
 
 // Bytes returns the size of all parts.

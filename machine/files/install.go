@@ -15,6 +15,7 @@ import (
 
 	"ddocker/internal/crash"
 	"ddocker/internal/durable"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/files/tree"
 )
@@ -180,7 +181,7 @@ func (w swap) exchange() error {
 func (s *Store) copyTree(ctx context.Context, w swap, from, to string) error {
 	index := w.saved() + ".index"
 	os.Remove(index) // of another copy
-	if err := tree.Copy(ctx, tree.Source{Dir: from}, tree.Target{Dir: to, Index: index, CheckSpace: s.watchSpace(to)}); err != nil {
+	if err := tree.Copy(ctx, tree.Source{Dir: from}, tree.Target{Dir: to, Index: index, CheckSpace: s.watchSpace(disk.ForLocal, to)}); err != nil {
 		return err
 	}
 	return s.cfg.Disks.Sync(ctx, to)
@@ -211,7 +212,7 @@ func (s *Store) PassLayer(ctx context.Context, from, to string) error {
 	if err = tree.Clone(ctx, source, made.Layer); errors.Is(err, unix.EXDEV) || errors.Is(err, unix.EMLINK) { // the first with project quotas
 		index := made.Layer + ".index"
 		defer os.Remove(index)
-		err = tree.Copy(ctx, source, tree.Target{Dir: made.Layer, Index: index, CheckSpace: s.watchSpace(made.Layer)})
+		err = tree.Copy(ctx, source, tree.Target{Dir: made.Layer, Index: index, CheckSpace: s.watchSpace(disk.ForLocal, made.Layer)})
 	}
 	if err != nil {
 		return s.classify(err)

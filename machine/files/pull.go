@@ -204,7 +204,7 @@ func (in *intake) receive(ctx context.Context, basis *record) (outcomes, error) 
 	began, seen := time.Now(), make(outcomes, len(parts))
 	for i, p := range parts {
 		target := tree.Target{Dir: in.r.path(in.generation, p), Index: in.r.index(in.generation, p), Origin: container, Report: in.report, Outcome: &seen[i]}
-		target.CheckSpace = in.watchSpace(target.Dir)
+		target.CheckSpace = in.watchSpace(purposeOf(in.pass.From.Node == in.cfg.Self), target.Dir)
 		if basis != nil {
 			target.Basis, target.BasisIndex = basis.path(basis.Generation, p), basis.index(basis.Generation, p)
 		}

@@ -10,12 +10,6 @@ import (
 	"ddocker/machine/files/tree"
 )
 
-// A stage leaves a twentieth of a disk to the engine, but no more than this.
-const (
-	reservedBytes = 2 << 30
-	reservedFiles = 100_000
-)
-
 // CheckSpace returns an error unless this host can install files, and has space for a stage of that size. What the stage
 // has already counts as space. Stage may be empty.
 func (s *Store) CheckSpace(ctx context.Context, stage string, size Size) error {
@@ -34,14 +28,15 @@ func (s *Store) CheckSpace(ctx context.Context, stage string, size Size) error {
 	if err != nil {
 		return err
 	}
+	purpose := purposeOf(size.IsLocal)
 	check := func(size Size) error {
 		if layers.Device == data.Device {
-			return s.checkSpace(data, size.Bytes(), size.Files)
+			return s.checkSpace(purpose, data, size.Bytes(), size.Files)
 		}
-		if err := s.checkSpace(layers, size.Layer, size.Files); err != nil || size.Volumes == 0 {
+		if err := s.checkSpace(purpose, layers, size.Layer, size.Files); err != nil || size.Volumes == 0 {
 			return err
 		}
-		return s.checkSpace(data, size.Volumes, size.Files)
+		return s.checkSpace(purpose, data, size.Volumes, size.Files)
 	}
 	if err = check(size); err == nil || stage == "" {
 		return err
@@ -73,27 +68,33 @@ func (s *Size) add(p part, bytes, files int64) {
 	}
 }
 
-func (s *Store) checkSpace(space disk.Space, bytes, files int64) error {
-	need, spare := bytes+files*tree.FileSpace, space.Free-min(space.Total/20, reservedBytes)
-	spareFiles := space.FreeFiles - min(space.TotalFiles/20, reservedFiles)
+func purposeOf(isLocal bool) disk.Purpose {
+	if isLocal {
+		return disk.ForLocal
+	}
+	return disk.ForFiles
+}
+
+func (s *Store) checkSpace(purpose disk.Purpose, space disk.Space, bytes, files int64) error {
+	need, usable := bytes+files*tree.FileSpace, s.cfg.Room.Usable(purpose, space)
 	switch {
-	case spare < 0:
+	case usable.Bytes < 0:
 		return fmt.Errorf("%s: %w: the last %s are reserved for Docker", s.cfg.Name, ErrNoSpace, units.HumanSize(float64(space.Free)))
-	case need > spare:
-		return fmt.Errorf("%s: %w: the files need %s, and only %s can be used", s.cfg.Name, ErrNoSpace, units.HumanSize(float64(need)), units.HumanSize(float64(spare)))
-	case space.TotalFiles > 0 && files > spareFiles:
-		return fmt.Errorf("%s: %w: it has inodes for only %d more files", s.cfg.Name, ErrNoSpace, max(spareFiles, 0))
+	case need > usable.Bytes:
+		return fmt.Errorf("%s: %w: the files need %s, and only %s can be used", s.cfg.Name, ErrNoSpace, units.HumanSize(float64(need)), units.HumanSize(float64(usable.Bytes)))
+	case files > usable.Files:
+		return fmt.Errorf("%s: %w: it has inodes for only %d more files", s.cfg.Name, ErrNoSpace, max(usable.Files, 0))
 	}
 	return nil
 }
 
-// watchSpace returns a function that fails once the disk of a directory has only the engine's reserve left.
-func (s *Store) watchSpace(dir string) func() error {
+// watchSpace returns a function that fails once the disk of a directory has no room left for the purpose.
+func (s *Store) watchSpace(purpose disk.Purpose, dir string) func() error {
 	return func() error {
 		space, err := s.cfg.Disks.Space(dir)
 		if err != nil {
 			return err
 		}
-		return s.checkSpace(space, 0, 0)
+		return s.checkSpace(purpose, space, 0, 0)
 	}
 }

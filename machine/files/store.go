@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ddocker/internal/crash"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/files/tree"
 )
@@ -28,6 +29,8 @@ type Config struct {
 	Inspect func(ctx context.Context, container string) ([]byte, error)
 	ImageID func(ctx context.Context, engineID string) (string, error)
 	Disks   Disks
+	// Room says how much may be written. If it is nil, the default rule holds.
+	Room *disk.Room
 	// CheckPause returns an error unless a pass may pause these containers, which are all that can write to this host's files.
 	CheckPause func(ctx context.Context, from Source, writers []string) error
 	Pauser     Pauser
@@ -56,6 +59,9 @@ type Store struct {
 // New returns a store. It does nothing until it is called.
 func New(cfg Config) *Store {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	if cfg.Room == nil {
+		cfg.Room = disk.NewRoom(disk.NewMonitor(cfg.Disks), func() disk.Rule { return disk.Rule{} })
+	}
 	return &Store{cfg: cfg, busy: map[string]chan struct{}{}, holds: map[string]*hold{}}
 }
 

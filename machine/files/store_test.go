@@ -394,7 +394,8 @@ func TestAStageThatHasLostItsRecordIsListedAndDropped(t *testing.T) {
 
 func TestSpaceIsCheckedWithAReserve(t *testing.T) {
 	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
-		const spare = 1<<40 - 2<<30
+		const spare = 1<<40 - 30<<30
+		must(t, w.to.CheckSpaceOn(ctx, w.pass.From.Node, files.Size{Layer: 1<<40 - 1<<30, IsLocal: true}))
 		must(t, w.to.CheckSpaceOn(ctx, w.pass.From.Node, files.Size{Layer: spare}))
 		must(t, w.to.CheckSpaceOn(ctx, w.pass.From.Node, files.Size{Remap: new("")}))
 		checkIs(t, w.to.CheckSpaceOn(ctx, w.pass.From.Node, files.Size{Remap: new("100000.100000")}), files.ErrUnsupported)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"ddocker/machine/disk"
 	"ddocker/machine/files/tree"
 )
 
@@ -40,7 +41,7 @@ func (s *Store) Unshare(ctx context.Context, stage string) error {
 func (s *Store) copyGeneration(ctx context.Context, r *record) error {
 	for _, p := range partsOf(r.Volumes) {
 		to := tree.Target{Dir: r.path(r.Generation+1, p), Index: r.index(r.Generation+1, p)}
-		to.CheckSpace = s.watchSpace(to.Dir)
+		to.CheckSpace = s.watchSpace(disk.ForLocal, to.Dir)
 		if err := os.MkdirAll(filepath.Dir(to.Dir), 0o700); err != nil {
 			return err
 		}

@@ -8,12 +8,15 @@ import (
 	"time"
 
 	"ddocker/internal/crash"
+	"ddocker/machine/disk"
 )
 
 // Request is a request for one image.
 type Request struct {
 	// ID is the image's ID, the digest of its configuration.
 	ID string
+	// Purpose decides how full the image may make the disk.
+	Purpose disk.Purpose
 	// Holders returns the IDs of the nodes that may have the image, best first. It is called
 	// again before each attempt.
 	Holders func() []string
@@ -43,7 +46,10 @@ func (m *Mover) Bring(ctx context.Context, want Request) error {
 			return err
 		}
 		if c != nil {
-			return m.accompany(ctx, f, c)
+			err := m.accompany(ctx, f, c)
+			if !IsNoSpace(err) || f.purpose == want.Purpose { // otherwise this caller may be allowed more
+				return err
+			}
 		}
 		select {
 		case <-f.done:
@@ -55,11 +61,12 @@ func (m *Mover) Bring(ctx context.Context, want Request) error {
 
 // flight is the transfer of one image to this host, or the cleanup after an interrupted one.
 type flight struct {
-	id     string
-	news   board
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	done   chan struct{} // closed at the end
+	id      string
+	purpose disk.Purpose // that of the first caller
+	news    board
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	done    chan struct{} // closed at the end
 
 	// These fields are guarded by Mover.mu.
 	callers []*caller
@@ -95,6 +102,7 @@ func (m *Mover) join(want Request) (*flight, *caller, error) {
 	c := &caller{want: want}
 	if f == nil {
 		f = newFlight(want.ID)
+		f.purpose = want.Purpose
 		m.flights[want.ID] = f
 		m.calls.Go(func() { m.fly(f) })
 	}

@@ -44,15 +44,17 @@ func (m *Mover) attempt(f *flight, r *roster) (author string, err error) {
 			f.news.step(l.DiffID, StatusExists, 0)
 		}
 	}
-	if err := m.space(missing); err != nil {
+	space, err := m.allow(f.ctx, im.ID, missing, f.purpose)
+	if err != nil {
 		return author, err
 	}
+	defer space.release()
 	if err := m.journal.write(record{ID: im.ID, Loading: true, Used: time.Now()}); err != nil {
 		return author, fmt.Errorf("record the load of image %s: %w", short(im.ID), err)
 	}
 	m.cfg.Crash.At(crash.ImageNoted)
 	t := &transfer{Mover: m, flight: f, roster: r, image: im, author: author, verified: map[string]bool{}}
-	err = t.load(missing)
+	err = t.load(missing, space)
 	if err == nil {
 		err = m.check(f.ctx, im)
 	}
@@ -69,25 +71,9 @@ func (m *Mover) attempt(f *flight, r *roster) (author string, err error) {
 	return author, nil
 }
 
-// space returns a *NoSpaceError if less than twice the size of the missing layers is free: an
-// engine may keep a layer's tar until it has unpacked it.
-func (m *Mover) space(missing []Layer) error {
-	need := int64(0)
-	for _, l := range missing {
-		need += 2 * l.Size
-	}
-	if m.cfg.Disk == nil || need == 0 {
-		return nil
-	}
-	if free, _, err := m.cfg.Disk(); err == nil && free < need {
-		return &NoSpaceError{Need: need, Free: free}
-	}
-	return nil
-}
-
 // load streams the missing layers into the engine. If a layer cannot be fetched, the archive
 // breaks off, and the engine discards all of it.
-func (t *transfer) load(missing []Layer) error {
+func (t *transfer) load(missing []Layer, space *allowance) error {
 	ctx, cancel := context.WithCancel(t.flight.ctx)
 	defer cancel()
 	archive, w := io.Pipe()
@@ -97,7 +83,7 @@ func (t *transfer) load(missing []Layer) error {
 		w.CloseWithError(err)
 		packed <- err
 	}()
-	loadErr := t.cfg.Engine.Load(ctx, archive)
+	loadErr := space.load(ctx, archive)
 	archive.CloseWithError(errArchiveClosed)
 	cancel() // the engine has read enough, or failed: fetch no more layers
 	packErr := <-packed
@@ -114,15 +100,6 @@ func (t *transfer) outcome(missing []Layer, loadErr, packErr error) error {
 		return t.err
 	case packErr != nil && !closed:
 		return fmt.Errorf("pack image %s for the engine: %w", short(t.image.ID), packErr)
-	case loadErr != nil && fullDisk(loadErr):
-		full := &NoSpaceError{}
-		for _, l := range missing {
-			full.Need += 2 * l.Size
-		}
-		if t.cfg.Disk != nil {
-			full.Free, _, _ = t.cfg.Disk() // only for the message
-		}
-		return fmt.Errorf("load image %s: %w (%w)", short(t.image.ID), loadErr, full)
 	case loadErr != nil:
 		return fmt.Errorf("load image %s: %w", short(t.image.ID), loadErr)
 	}

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ddocker/machine/disk"
 	"ddocker/machine/image"
 	"ddocker/machine/image/imagetest"
 )
@@ -240,7 +241,7 @@ func TestADiskWithoutSpaceIsSeenBefore(t *testing.T) {
 		w := newWorld(t)
 		a := w.host("a")
 		b := w.host("b", func(c *image.Config) {
-			c.Disk = func() (free, total int64, err error) { return 2*mib - 1, 100 * mib, nil }
+			c.Room = roomOn(disk.Space{Free: 7*mib - 1, Total: 100 * mib})
 			c.Engine = engine{c.Engine.(*imagetest.Store), func(context.Context, io.Reader) error {
 				t.Error("the image is loaded although it does not fit")
 				return nil
@@ -248,7 +249,7 @@ func TestADiskWithoutSpaceIsSeenBefore(t *testing.T) {
 		})
 		id := a.Add(noise(1, mib))
 		var full *image.NoSpaceError
-		if err := b.mover.Bring(t.Context(), b.want(id, "a")); !errors.As(err, &full) || full.Need != 2*mib || full.Free != 2*mib-1 {
+		if err := b.mover.Bring(t.Context(), b.want(id, "a")); !errors.As(err, &full) || full.Need != 2*mib || full.Usable != 2*mib-1 {
 			t.Errorf("got %v", err)
 		}
 		w.empty(b)
@@ -339,4 +340,15 @@ func TestProgressIsToldInDockersWords(t *testing.T) {
 			t.Errorf("the progress went up to %d bytes", most)
 		}
 	})
+}
+
+type fixedDisk disk.Space
+
+func (fixedDisk) DataDirs(context.Context) ([]disk.Dir, error) {
+	return []disk.Dir{{HasImages: true}}, nil
+}
+func (d fixedDisk) Space(string) (disk.Space, error) { return disk.Space(d), nil }
+
+func roomOn(s disk.Space) *disk.Room {
+	return disk.NewRoom(disk.NewMonitor(fixedDisk(s)), func() disk.Rule { return disk.Rule{} })
 }

@@ -7,6 +7,9 @@ import (
 	"syscall"
 
 	units "github.com/docker/go-units"
+
+	"ddocker/machine/disk"
+	"ddocker/protocol"
 )
 
 var (
@@ -20,14 +23,29 @@ var (
 	errArchiveClosed = errors.New("the engine has stopped reading the archive")
 )
 
-// NoSpaceError means that the missing layers of an image do not fit on the disk of this host's
-// engine. Both sizes are in bytes.
-type NoSpaceError struct{ Need, Free int64 }
+// NoSpaceError means that the missing layers of an image do not fit on the disk of this host's engine.
+type NoSpaceError struct {
+	Need      int64 // bytes
+	disk.Lack       // zero if the engine has run out of space during the load
+}
 
-// Error names both sizes.
+// Error says what the disk lacks.
 func (e *NoSpaceError) Error() string {
-	return fmt.Sprintf(`Docker's disk has %s free, but copying the image needs %s: see "ddocker images" for what can be removed`,
-		units.HumanSize(float64(e.Free)), units.HumanSize(float64(e.Need)))
+	const advice = `: see "ddocker system df -v" for what can be removed`
+	size := func(bytes int64) string { return units.HumanSize(float64(bytes)) }
+	switch e.Shortage {
+	case protocol.ShortOfInodes:
+		return "Docker's disk has too few inodes for the files of the image" + advice
+	case protocol.ShortOfSpace:
+		return fmt.Sprintf("Docker's disk has %s free, of which %s can be used, but copying the image needs %s", size(e.Free), size(e.Usable), size(e.Need)) + advice
+	}
+	return "Docker's disk is full, and copying the image needs " + size(e.Need) + advice
+}
+
+// IsNoSpace reports whether an error wraps a *NoSpaceError.
+func IsNoSpace(err error) bool {
+	_, is := errors.AsType[*NoSpaceError](err)
+	return is
 }
 
 // UnavailableError means that no node could send an image.

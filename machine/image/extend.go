@@ -11,6 +11,8 @@ import (
 	"slices"
 
 	"github.com/opencontainers/go-digest"
+
+	"ddocker/machine/disk"
 )
 
 // ErrWrongLayer means that the content of an [Extension] does not have its size and digest.
@@ -46,9 +48,11 @@ func (m *Mover) Extend(ctx context.Context, e Extension) (id string, err error) 
 	if !slices.Contains(missing, top) {
 		missing = append(missing, top) // to know the digest of another user's layer is not enough to get it
 	}
-	if err := m.space(missing); err != nil {
+	space, err := m.allow(ctx, im.ID, missing, disk.ForCode)
+	if err != nil {
 		return "", err
 	}
+	defer space.release()
 	archive, w := io.Pipe()
 	packed := make(chan error, 1)
 	go func() {
@@ -61,7 +65,7 @@ func (m *Mover) Extend(ctx context.Context, e Extension) (id string, err error) 
 		w.CloseWithError(err)
 		packed <- err
 	}()
-	err = m.cfg.Engine.Load(ctx, archive)
+	err = space.load(ctx, archive)
 	archive.CloseWithError(errArchiveClosed)
 	switch failed := <-packed; {
 	case errors.Is(failed, errArchiveClosed) && err != nil:

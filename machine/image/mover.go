@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ddocker/internal/crash"
+	"ddocker/machine/disk"
 )
 
 const (
@@ -38,9 +39,8 @@ type Config struct {
 	// From returns the ID of the node that sent a request to Handler, or "" if it is not known.
 	// Other nodes are never redirected to an unknown one.
 	From func(*http.Request) string
-	// Disk returns how much space is free on the disk of the engine's root directory, in bytes.
-	// If it is nil or fails, free space is not checked before a transfer.
-	Disk func() (free, total int64, err error)
+	// Room says whether an image fits. If it is nil, free space is not checked.
+	Room *disk.Room
 	// Remove removes an image by the engine's ID. It must fail if the image has a name.
 	Remove func(ctx context.Context, id string) error
 	// Logger defaults to slog.Default.
@@ -66,6 +66,8 @@ type Mover struct {
 	flows   map[part]*flow
 	stopped bool
 	calls   sync.WaitGroup // running flights; Add is called only with mu held and stopped not set
+	// refusedFiles has, by image, how many files were too many. A retry then fails before it fetches them again.
+	refusedFiles map[string]int64
 }
 
 // part identifies one layer of one image.
@@ -79,7 +81,7 @@ func New(cfg Config) *Mover {
 	m := &Mover{
 		cfg: cfg, journal: journal{dir: cfg.Dir, crash: cfg.Crash},
 		slots: make(chan struct{}, loadsAtOnce), serving: make(chan struct{}, mostStreams),
-		flights: map[string]*flight{}, flows: map[part]*flow{},
+		flights: map[string]*flight{}, flows: map[part]*flow{}, refusedFiles: map[string]int64{},
 	}
 	m.rings.New = func() any { b := make([]byte, windowSize); return &b }
 	m.chunks.New = func() any { b := make([]byte, chunkSize); return &b }

@@ -168,7 +168,13 @@ func PlanBackupHosts(l *ledger.Ledger, all []ledger.Subject, holder string, aliv
 		if isPausing || usable && mayRemainBackupHost(l, s, l.Node(b.BackupHost.Node)) {
 			continue
 		}
-		switch change.BackupHost = chooseBackupHost(l, s, alive, kept); {
+		best := chooseBackupHost(l, s, alive, kept)
+		// A user who asks for a copy may just have cleaned up. So the full host measures again, and refuses by itself.
+		hasOnlyFull := l.Node(best).DiskShortage() != "" && b.Asked == 0
+		if !hasOnlyFull {
+			change.BackupHost = best
+		}
+		switch {
 		case change.BackupHost != "" && change.BackupHost != b.BackupHost.Node:
 			kept[change.BackupHost]++
 		case usable:
@@ -177,6 +183,8 @@ func PlanBackupHosts(l *ledger.Ledger, all []ledger.Subject, holder string, aliv
 			change.Why = b.Failure.Why
 		case laneOf(s) == laneBare:
 			continue // nothing has failed, and the next host that can run it gets the copy at once
+		case hasOnlyFull:
+			change.Why = `not enough disk space on the hosts that could keep the backup: see "ddocker system df"`
 		case laneOf(s) == laneVolume:
 			change.Why = ledger.NoVolumeBackupHost
 		default:
@@ -201,7 +209,7 @@ func mayRemainBackupHost(l *ledger.Ledger, s ledger.Subject, n *ledger.Node) boo
 	return l.Eligibility(p, ledger.ForBackup).Allows(n.Node) && l.Eligibility(p, ledger.ForRestore).Allows(n.Node)
 }
 
-// chooseBackupHost returns the best backup host for a subject, or "". Kept counts the copies by node.
+// chooseBackupHost returns the best backup host for a subject, or "". Full hosts come last. Kept counts the copies by node.
 func chooseBackupHost(l *ledger.Ledger, s ledger.Subject, alive func(string) bool, kept map[string]int) (best string) {
 	b := s.Copying()
 	p, isContainer := s.(*ledger.Placement)
@@ -223,7 +231,8 @@ func chooseBackupHost(l *ledger.Ledger, s ledger.Subject, alive func(string) boo
 		if cost == nil {
 			continue
 		}
-		if cost = append(cost, kept[n.Node]); best == "" || slices.Compare(cost, least) < 0 {
+		cost = slices.Concat([]int{unless(n.DiskShortage() == "")}, cost, []int{kept[n.Node]})
+		if best == "" || slices.Compare(cost, least) < 0 {
 			best, least = n.Node, cost
 		}
 	}

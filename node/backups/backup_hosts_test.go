@@ -1,11 +1,13 @@
 package backups
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -71,5 +73,20 @@ func TestWhenAnotherBackupHostIsChosenAndACopyIsDue(t *testing.T) {
 	if _, refusal := l.PlanContainerRestore("p", 0); refusal == nil || !strings.Contains(refusal.Message, "does not meet affinity:container!=db") {
 		t.Errorf("a restore beside db is refused with %v", refusal)
 	}
+	setDisk := func(node string, lacks protocol.DiskShortage) {
+		do(ledger.Command{ID: fmt.Sprint(l.Index()), ReportDisk: &ledger.ReportDisk{Node: node, Shortage: lacks}})
+	}
+	setDisk("c", protocol.ShortOfSpace)
+	setDisk("d", protocol.ShortOfSpace)
+	wantBackupHost(15*time.Minute, "no change")
+	silent["c"] = began
+	wantBackupHost(15*time.Minute, "")
+	if b := l.Placement("p").Backup; !strings.Contains(b.Failure.Why, "disk space") || b.Copy.Node != "c" {
+		t.Errorf("with full disks it is %+v", b)
+	}
+	delete(silent, "c")
+	setDisk("c", "")
+	wantBackupHost(15*time.Minute, "c")
+	setDisk("d", "")
 	wantBackupHost(15*time.Minute, "d")
 }

@@ -45,8 +45,8 @@ type Peers interface {
 	HasImage(ctx context.Context, node, ref string) bool
 	// Bring asks the node to fetch the image with this ID, and to give it the cluster's name. It
 	// returns when the node has done so or ctx ends, and fails soon if the transfer makes no
-	// progress.
-	Bring(ctx context.Context, node, id, name string) error
+	// progress. The node refuses with an *image.NoSpaceError if it has no room for that purpose.
+	Bring(ctx context.Context, node, id, name string, purpose disk.Purpose) error
 }
 
 // Formers asks the former host of a container that has never run, in ways that every supported release answers.
@@ -137,9 +137,8 @@ type Config struct {
 	Spreading
 	// Disks measures the engine's file systems.
 	Disks *disk.Monitor
-	// Disk returns the free and the total bytes of the disk with the engine's images. If it fails,
-	// nothing is removed to make room.
-	Disk func() (free, total int64, err error)
+	// Room says how full copies may make them.
+	Room *disk.Room
 	// Started is called with each container that the engine starts, no matter who asked for it.
 	Started func(ctx context.Context, container string)
 	// Watching is called whenever the node begins to watch the engine's events: it has missed those before. It

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
 	"ddocker/machine/files"
 	"ddocker/machine/image"
 	"ddocker/protocol"
@@ -88,6 +89,13 @@ func Final(err error) error { return finalError{err} }
 // IsFinal reports whether another try of a copy would fail as well.
 func IsFinal(err error) bool {
 	_, final := errors.AsType[finalError](err)
-	_, full := errors.AsType[*image.NoSpaceError](err)
-	return final || full || errors.Is(err, files.ErrNoSpace) || errors.Is(err, files.ErrUnsupported)
+	return final || image.IsNoSpace(err) || errors.Is(err, files.ErrNoSpace) || errors.Is(err, files.ErrUnsupported)
+}
+
+// NewRoom returns the room on a host's disks under the cluster's current settings.
+func NewRoom(disks *disk.Monitor, log Log) *disk.Room {
+	return disk.NewRoom(disks, func() disk.Rule {
+		s := ledger.See(log, (*ledger.Ledger).Settings)
+		return disk.Rule{Buffer: s.Buffer.Disk, ImagePercent: s.ImageDisk}
+	})
 }

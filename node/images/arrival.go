@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
 	"ddocker/machine/image"
 )
 
@@ -18,8 +19,8 @@ func (n *Images) ProvideFrom(ctx context.Context, p *ledger.Placement, id, from 
 		return p.Image, err
 	}
 	if name := n.clusterName(p); name != "" && id == p.ImageID {
-		err = n.Bring(ctx, id, name, nil)
-	} else if err = n.Cfg.Images.Bring(ctx, image.Request{ID: id, Holders: func() []string { return n.holdersWith(id, from) }}); err != nil {
+		err = n.Bring(ctx, id, name, disk.ForImage, nil)
+	} else if err = n.Cfg.Images.Bring(ctx, image.Request{ID: id, Purpose: disk.ForImage, Holders: func() []string { return n.holdersWith(id, from) }}); err != nil {
 		err = fmt.Errorf("copy image %s to host %s: %w", ledger.Short(id), n.Cfg.Name, err)
 	}
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/image"
 	"ddocker/node/host"
@@ -24,12 +25,23 @@ import (
 // If the name was removed in the meantime, Bring removes the image again and returns a
 // *ledger.Refusal. Among the other errors are *image.NoSpaceError and *image.UnavailableError. What
 // comes is always a copy, which may be removed when the disk is full.
-func (n *Images) Bring(ctx context.Context, id, name string, report func(image.Progress)) error {
+func (n *Images) Bring(ctx context.Context, id, name string, purpose disk.Purpose, report func(image.Progress)) error {
 	if err := n.catchUp(ctx, id); err != nil {
 		return err
 	}
+	var missing int64
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		missing = l.Missing(id)(n.Cfg.ID)
+		purpose = n.refinePurpose(l, l.Image(name), purpose, missing)
+	})
+	if purpose == disk.ForReplica || purpose == disk.ForUnused { // the source asks again and again, so a refusal must be cheap
+		if err := n.Cfg.Images.CheckSpace(ctx, id, missing, purpose); err != nil {
+			return fmt.Errorf("copy image %s to host %s: %w", name, n.Cfg.Name, err)
+		}
+	}
 	err := n.Cfg.Images.Bring(ctx, image.Request{
 		ID:      id,
+		Purpose: purpose,
 		Holders: func() []string { return n.holders(id) },
 		Keep:    func(ctx context.Context) error { return n.keep(ctx, id, name) },
 		Report:  report,
@@ -44,6 +56,21 @@ func (n *Images) Bring(ctx context.Context, id, name string, report func(image.P
 		err = &namedError{n.whoFailed(failed), failed}
 	}
 	return fmt.Errorf("copy image %s to host %s: %w", cmp.Or(name, ledger.Short(id)), n.Cfg.Name, err)
+}
+
+// refinePurpose returns the purpose by which this host judges a copy of which it lacks some bytes. The image may be nil.
+//
+// An older host states no purpose. Its request counts as unasked if the image lacks a copy, but never as that of an unused
+// image, because a user may be waiting for it.
+func (n *Images) refinePurpose(l *ledger.Ledger, i *ledger.Image, stated disk.Purpose, missing int64) disk.Purpose {
+	switch {
+	case i == nil:
+	case stated == "" && !l.HasCopies(i.ID, l.Settings().ImageReplicas, n.Cfg.Peers.Alive):
+		return disk.ForReplica
+	case stated == disk.ForImage && ledger.IsCodeName(i.Name) && missing <= codeSize(i):
+		return disk.ForCode
+	}
+	return cmp.Or(stated, disk.ForImage)
 }
 
 // catchUp reads the newest state of the ledger if no host is known to have the image: the node that
@@ -174,12 +201,12 @@ func (n *Images) Provide(p *ledger.Placement) (ref string, err error) {
 	if p.ImageID == "" {
 		return "", nil // only its name is known
 	}
-	n.Cfg.Images.Used(p.ImageID)
+	n.noteUse(p.ImageID)
 	n.awaitEviction(p.ImageID)
 	means, err := n.Resolve(n.Life, p.Image)
 	if err == nil && means != p.ImageID {
 		if err := n.bringFor(p); err != nil {
-			if _, full := errors.AsType[*image.NoSpaceError](err); full {
+			if image.IsNoSpace(err) {
 				return "", n.ReleaseBusy(p.ID, "%v", err)
 			}
 			n.Release(p.ID)
@@ -228,7 +255,7 @@ func (n *Images) bringFor(p *ledger.Placement) error {
 	limit := BringAtLeast + time.Duration(missing/slowestRate)*time.Second
 	ctx, cancel := context.WithTimeoutCause(n.Life, limit, fmt.Errorf("it did not arrive within %v", limit))
 	defer cancel()
-	return n.Bring(ctx, p.ImageID, n.clusterName(p), nil)
+	return n.Bring(ctx, p.ImageID, n.clusterName(p), disk.ForImage, nil)
 }
 
 // closeSilent tells the cluster that the engine does not answer. Reconcile makes the host schedulable again.

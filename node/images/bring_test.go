@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
 	"ddocker/machine/image"
 	"ddocker/node/host"
 	"ddocker/node/images"
@@ -145,7 +146,7 @@ func TestHolderThatHasItNoMoreIsNamed(t *testing.T) {
 		if _, err := w.Hosts[0].Docker.RemoveImage(w.Context(), id, true); err != nil {
 			t.Fatal(err)
 		}
-		err := w.Hosts[1].Images.Bring(w.Context(), id, "web:1", nil)
+		err := w.Hosts[1].Images.Bring(w.Context(), id, "web:1", disk.ForImage, nil)
 		if err == nil || !nodetest.Contains(err.Error(), "copy image web:1 to host n2: no host could provide image") || !nodetest.Contains(err.Error(), "host n1: ") {
 			t.Errorf("got %v", err)
 		}
@@ -207,7 +208,7 @@ func TestImageWhoseNameGoesWhileItComesIsNotKept(t *testing.T) {
 				once.Do(func() { w.Unname("web:1", false) })
 			}
 		})
-		err := h.Images.Bring(w.Context(), id, "web:1", nil)
+		err := h.Images.Bring(w.Context(), id, "web:1", disk.ForImage, nil)
 		nodetest.WantRefusal(t, err, ledger.Unknown, "No such image: web:1")
 		for range 2 {
 			h.Look()
@@ -227,7 +228,7 @@ func TestNameThatGoesWhileItIsGivenGoesHereToo(t *testing.T) {
 	nodetest.InWorld(t, 2, func(w *nodetest.World) {
 		id := w.Hosts[0].Publish("web:1", "code")
 		h := w.Hosts[1]
-		if err := h.Images.Bring(w.Context(), id, "web:1", nil); err != nil {
+		if err := h.Images.Bring(w.Context(), id, "web:1", disk.ForImage, nil); err != nil {
 			t.Fatal(err)
 		}
 		w.Unname("web:1", false) // as if before the tag: n2 had already reported the image
@@ -250,7 +251,7 @@ func TestHostThatToldOfAnImageTooEarlyLooksAgain(t *testing.T) {
 				h.Docker.RemoveImage(w.Context(), id, true)
 			}
 		})
-		if err := h.Images.Bring(w.Context(), id, "", nil); err == nil {
+		if err := h.Images.Bring(w.Context(), id, "", disk.ForImage, nil); err == nil {
 			t.Fatal("an image that is gone was named")
 		}
 		if len(h.Wake) != 1 {
@@ -326,7 +327,7 @@ func TestImageThatIsHereOnlyGetsItsName(t *testing.T) {
 		id := h.Publish("web:1", "code")
 		w.Propose(ledger.Command{NameImage: &ledger.NameImage{Image: ledger.Image{Name: "web:2", ID: id, Node: h.ID}}})
 		told := 0
-		if err := h.Images.Bring(w.Context(), id, "web:2", func(p image.Progress) {
+		if err := h.Images.Bring(w.Context(), id, "web:2", disk.ForImage, func(p image.Progress) {
 			if p.Status == image.StatusDownloading {
 				told++
 			}

@@ -1,6 +1,7 @@
 package images_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"ddocker/node/images"
 	"ddocker/node/nodetest"
 	"ddocker/sched"
+	"ddocker/settings"
 )
 
 func TestCodeIsRemovedAfterAWeekWithoutContainers(t *testing.T) {
@@ -16,13 +18,12 @@ func TestCodeIsRemovedAfterAWeekWithoutContainers(t *testing.T) {
 		h := w.Hosts[0]
 		h.Publish(unused, "a")
 		usedID, otherID := h.Publish(used, "b"), h.Publish(other, "c")
-		var idle images.IdleCode
+		var cache images.CodeCache
 		now := time.Now()
 		pass := func(d time.Duration, left ...string) {
 			t.Helper()
-			var err error
 			now = now.Add(d)
-			if idle, err = h.Images.ExpireCode(w.Context(), idle, now); err != nil {
+			if err := h.Images.ExpireCode(w.Context(), &cache, now); err != nil {
 				t.Fatal(err)
 			}
 			var names []string
@@ -45,4 +46,66 @@ func TestCodeIsRemovedAfterAWeekWithoutContainers(t *testing.T) {
 		h.Look()
 		h.WantTag(other, otherID)
 	})
+}
+
+func TestCodeGoesWithItsLastContainer(t *testing.T) {
+	nodetest.InWorld(t, 2, func(w *nodetest.World) {
+		w.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
+		h := w.Hosts[0]
+		name := func(i int) string { return fmt.Sprintf("code.ddocker/bob:%016d", i) }
+		var containers []string
+		for i := range 7 {
+			time.Sleep(time.Second)
+			h.Publish(name(i), name(i))
+			if i > 0 { // the first submit has not created its container yet
+				p, index := h.From(name(i), fmt.Sprint("job", i), sched.Request{Host: "n1"})
+				h.Makes(p, index)
+				containers = append(containers, w.Placement(p.ID).Container)
+			}
+		}
+		want := func(after time.Duration, want string) {
+			t.Helper()
+			time.Sleep(after)
+			for _, h := range w.Hosts {
+				got, tags := "", h.Tags()
+				for i := range 7 {
+					if tags[name(i)] != "" {
+						got += fmt.Sprint(i)
+					}
+				}
+				if got != want {
+					t.Fatalf("%s has the code %q, want %q", h.ID, got, want)
+				}
+			}
+		}
+		h.Run()
+		w.Hosts[1].Run()
+		want(time.Minute, "0123456")
+		for _, id := range containers[1:] {
+			if err := h.Docker.Remove(w.Context(), id, true, false); err != nil {
+				t.Fatal(err)
+			}
+		}
+		want(8*time.Second, "013456")
+
+		planned := ledger.See(h.Replica, func(l *ledger.Ledger) *ledger.Image { return l.Image(name(3)) })
+		w.Propose(ledger.Command{NameImage: &ledger.NameImage{Image: ledger.Image{Name: planned.Name, ID: planned.ID}, Renew: true}})
+		_, _, err := h.Replica.Propose(w.Context(), ledger.Command{Unname: &ledger.Unname{Name: planned.Name, ID: planned.ID, Created: planned.Created}})
+		nodetest.WantRefusal(t, err, ledger.Unknown, "No such image")
+		w.Hosts[1].Disk.Set(1, 1<<40)
+		want(10*time.Second, "013")
+		want(images.SubmitPatience+time.Minute, "1")
+	})
+}
+
+func TestFieldsAboutDisksNeedLevel27(t *testing.T) {
+	for i, c := range []ledger.Command{
+		{NameImage: &ledger.NameImage{Renew: true}},
+		{Unname: &ledger.Unname{Created: time.Unix(1, 0)}},
+		{Configure: &settings.Settings{Buffer: settings.Buffer{Disk: new(int64(0))}}},
+	} {
+		if got := c.Since(); got != 27 {
+			t.Errorf("command %d needs level %d", i, got)
+		}
+	}
 }

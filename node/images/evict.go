@@ -10,6 +10,7 @@ import (
 	"ddocker/internal/clock"
 	"ddocker/machine/engine"
 	"ddocker/machine/image"
+	"ddocker/node/host"
 )
 
 const evictEvery = time.Minute
@@ -19,14 +20,29 @@ const evictEvery = time.Minute
 // by a pull or by replicate. What this engine pulled from a registry, built, loaded or committed
 // itself is not a copy. It also removes the images of submitted directories that are no longer used.
 func (n *Images) EvictLoop(ctx context.Context) {
-	var idle IdleCode
-	for clock.Sleep(ctx, evictEvery) {
-		err := n.EvictCopies(ctx)
-		if err != nil && ctx.Err() == nil {
-			n.Log.Warn("could not remove copies of images", "err", err)
-		}
-		if idle, err = n.ExpireCode(ctx, idle, time.Now()); err != nil && ctx.Err() == nil {
+	var code CodeCache
+	var wasFull bool
+	evicted := time.Now()
+	for clock.Sleep(ctx, host.LookEvery) {
+		changed := n.Cfg.Changed()
+		if err := n.ExpireCode(ctx, &code, time.Now()); err != nil && ctx.Err() == nil {
 			n.Log.Warn("could not remove the image of a submitted directory", "err", err)
+		}
+		isFull := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(n.Cfg.ID).DiskShortage() != "" })
+		if isFull && !wasFull || time.Since(evicted) >= evictEvery {
+			if err := n.EvictCopies(ctx); err != nil && ctx.Err() == nil {
+				n.Log.Warn("could not remove copies of images", "err", err)
+			}
+			evicted = time.Now()
+		}
+		wasFull = isFull
+		if code.isSettling {
+			continue
+		}
+		select {
+		case <-changed:
+		case <-time.After(evictEvery - host.LookEvery - time.Since(evicted)):
+		case <-ctx.Done():
 		}
 	}
 }
@@ -34,30 +50,23 @@ func (n *Images) EvictLoop(ctx context.Context) {
 // EvictCopies removes copies until the disk is empty enough, the least recently used first. The
 // ledger allows it only for copies that no container here uses and that enough other hosts have.
 func (n *Images) EvictCopies(ctx context.Context) error {
-	if !n.diskFull() {
+	if !n.Cfg.Room.IsCrowded(ctx) {
 		return nil
 	}
 	copies := n.Cfg.Images.Copies()
 	slices.SortFunc(copies, func(a, b image.Copy) int { return a.Used.Compare(b.Used) })
 	for _, c := range copies {
+		if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.NeedsCopy(n.Cfg.ID, c.ID) }) {
+			continue // a refusal would be an entry of the log
+		}
 		if err := n.evict(ctx, c.ID); err != nil {
 			return err
 		}
-		if !n.diskFull() {
+		if !n.Cfg.Room.IsCrowded(ctx) {
 			return nil
 		}
 	}
 	return nil
-}
-
-// diskFull reports whether the disk with the engine's images is fuller than it should be.
-func (n *Images) diskFull() bool {
-	free, total, err := n.Cfg.Disk()
-	if err != nil || total <= 0 {
-		return false
-	}
-	most := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) int { return l.Settings().ImageDisk })
-	return (total-free)/max(1, total/100) > int64(most)
 }
 
 // evict removes one copy if the ledger allows it. A create with this image has reserved its place

@@ -18,6 +18,8 @@ type Images struct {
 	*host.Host
 	// copying wakes CopyLoop.
 	copying chan struct{}
+	// copies are the unasked copies that this host sends to others.
+	copies *copies
 	// Naming is held while the images are listed and the list is acted on. If Telling is needed
 	// too, Naming is taken first.
 	Naming host.Mutex
@@ -46,7 +48,7 @@ type Images struct {
 // New returns Images that have not been listed yet.
 func New(h *host.Host) *Images {
 	return &Images{
-		Host: h, copying: make(chan struct{}, 1), Naming: make(host.Mutex, 1), pulling: map[string]bool{},
+		Host: h, copies: NewCopies(), copying: make(chan struct{}, 1), Naming: make(host.Mutex, 1), pulling: map[string]bool{},
 		committing: map[string]*host.Call{}, Fetching: map[string]errand{}, identities: map[string]identity{}, evicting: map[string]chan struct{}{},
 	}
 }

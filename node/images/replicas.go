@@ -3,6 +3,7 @@ package images
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -10,6 +11,9 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
+	"ddocker/machine/disk"
+	"ddocker/machine/image"
+	"ddocker/protocol"
 )
 
 const (
@@ -18,37 +22,94 @@ const (
 	watchEvery = 2 * time.Second
 )
 
-// PlanCopy returns a copy that this node should start, if there is one. Of the live hosts that have
-// an image, the one with the lowest ID acts. It asks the live host that lacks the fewest bytes of
-// it, except hosts that must not be asked yet. Copies that are under way count.
-func PlanCopy(l *ledger.Ledger, node string, alive func(node string) bool, c *copies) (Replica, bool) {
-	wanted, self := l.Settings().ImageReplicas, l.Node(node)
+// shortfall is an image that too few live hosts have.
+type shortfall struct {
+	Replica                // without a target
+	lacks   int            // copies
+	targets []*ledger.Node // the open hosts without the image, by name; their disks may be full
+}
+
+func (s shortfall) to(target string) Replica {
+	s.Target = target
+	return s.Replica
+}
+
+// findShortfalls returns the images that a node should copy, the unused ones last. Of the live hosts that have an image, the
+// host with the lowest ID acts.
+func findShortfalls(l *ledger.Ledger, node string, alive func(node string) bool, c *copies) []shortfall {
+	wanted, self := min(l.Settings().ImageReplicas, l.NodeCount()), l.Node(node)
 	if self == nil {
-		return Replica{}, false
+		return nil
 	}
-	for _, i := range l.Images() {
-		if !self.HasImage(i.ID) || l.HasCopies(i.ID, wanted, alive) {
+	scarce := slices.DeleteFunc(l.Images(), func(i *ledger.Image) bool {
+		return !self.HasImage(i.ID) || l.HasCopies(i.ID, wanted, alive) || l.ImageNames(i.ID)[0] != i.Name
+	})
+	if len(scarce) == 0 {
+		return nil
+	}
+	live, placed := slices.DeleteFunc(l.Nodes(), func(m *ledger.Node) bool { return !alive(m.Node) }), l.Placed(node)
+	found := map[disk.Purpose][]shortfall{}
+	for _, i := range scarce {
+		on := liveHolders(l, i.ID, alive)
+		targets := slices.DeleteFunc(slices.Clone(live), func(m *ledger.Node) bool { return slices.Contains(on, m.Node) || m.Unschedulable() != "" })
+		if len(on) > 0 && on[0] == node && len(targets) > 0 {
+			r := Replica{ID: i.ID, Name: i.Name, Purpose: c.purposeOf(l, i.ID, placed)}
+			found[r.Purpose] = append(found[r.Purpose], shortfall{r, wanted - len(on), targets})
+		}
+	}
+	return append(found[disk.ForReplica], found[disk.ForUnused]...)
+}
+
+func liveHolders(l *ledger.Ledger, id string, alive func(node string) bool) []string {
+	return slices.DeleteFunc(l.ImageHolders(id), func(node string) bool { return !alive(node) })
+}
+
+// PlanCopy returns a copy that this node should start, if there is one. It asks the live host that lacks the fewest bytes of
+// the image, except hosts that are full or must not be asked yet. Copies that are under way count.
+func PlanCopy(l *ledger.Ledger, node string, alive func(node string) bool, c *copies) (Replica, bool) {
+	for _, s := range findShortfalls(l, node, alive, c) {
+		targets := slices.DeleteFunc(s.targets, func(m *ledger.Node) bool { return m.DiskShortage() != "" || c.putOff(s.to(m.Node)) })
+		if len(targets) == 0 || c.coming(s.ID) >= s.lacks {
 			continue
 		}
-		live := slices.DeleteFunc(l.Nodes(), func(m *ledger.Node) bool { return !alive(m.Node) })
-		on := slices.DeleteFunc(l.ImageHolders(i.ID), func(m string) bool { return !alive(m) })
-		if len(on) == 0 || on[0] != node || len(on)+c.coming(i.ID) >= min(wanted, len(live)) {
-			continue
-		}
-		var targets []Replica // by name
-		for _, m := range live {
-			r := Replica{i.ID, i.Name, m.Node}
-			if !slices.Contains(on, m.Node) && m.Unschedulable() == "" && !c.putOff(r) {
-				targets = append(targets, r)
-			}
-		}
-		if len(targets) == 0 {
-			continue
-		}
-		missing := l.Missing(i.ID) // once for all targets, because it looks at all images
-		return slices.MinFunc(targets, func(a, b Replica) int { return cmp.Compare(missing(a.Target), missing(b.Target)) }), true
+		missing := l.Missing(s.ID) // once for all targets, because it looks at all images
+		best := slices.MinFunc(targets, func(a, b *ledger.Node) int { return cmp.Compare(missing(a.Node), missing(b.Node)) })
+		return s.to(best.Node), true
 	}
 	return Replica{}, false
+}
+
+// noteNoSpace records that a target has no room for a copy, and so for no larger copy with that purpose.
+func (n *Images) noteNoSpace(r Replica, shortage protocol.DiskShortage) {
+	refused := []Replica{r}
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if shortage != protocol.ShortOfSpace { // a larger image may have fewer files
+			return
+		}
+		size := l.Missing(r.ID)(r.Target)
+		for _, s := range findShortfalls(l, n.Cfg.ID, n.Cfg.Peers.Alive, n.copies) {
+			if s.Purpose == r.Purpose && l.Missing(s.ID)(r.Target) >= size {
+				refused = append(refused, s.to(r.Target))
+			}
+		}
+	})
+	n.copies.refuse(refused)
+}
+
+// ListUncopied returns the names of this host's images that lack a copy because no other host has room for it.
+func (n *Images) ListUncopied() map[disk.Purpose][]string {
+	names := map[disk.Purpose][]string{}
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, s := range findShortfalls(l, n.Cfg.ID, n.Cfg.Peers.Alive, n.copies) {
+			mayHaveRoom := func(m *ledger.Node) bool {
+				return m.DiskShortage() == "" && !n.copies.wasRefused(s.to(m.Node), refusalLife)
+			}
+			if !slices.ContainsFunc(s.targets, mayHaveRoom) {
+				names[s.Purpose] = append(names[s.Purpose], s.Name)
+			}
+		}
+	})
+	return names
 }
 
 // wakeCopyLoop makes CopyLoop look for missing copies. It never blocks.
@@ -64,7 +125,7 @@ func (n *Images) wakeCopyLoop() {
 func (n *Images) CopyLoop(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	c, ended := NewCopies(), make(chan Replica, copiesAtOnce)
+	c, ended := n.copies, make(chan Replica, copiesAtOnce)
 	for ctx.Err() == nil {
 		for r, found := n.nextCopy(c); found; r, found = n.nextCopy(c) {
 			c.Begin(r)
@@ -107,7 +168,11 @@ func (n *Images) makeCopy(ctx context.Context, r Replica) {
 			}
 		}
 	})
-	err := n.Cfg.Peers.Bring(making, r.Target, r.ID, r.Name)
+	err := n.Cfg.Peers.Bring(making, r.Target, r.ID, r.Name, r.Purpose)
+	if full, ok := errors.AsType[*image.NoSpaceError](err); ok {
+		n.noteNoSpace(r, full.Shortage) // doctor reports it
+		return
+	}
 	if err == nil {
 		err = n.Cfg.Log.Read(making)
 	}

@@ -1,10 +1,14 @@
 package images_test
 
 import (
+	"context"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
+	"ddocker/machine/image"
 	"ddocker/node/nodetest"
 	"ddocker/sched"
 )
@@ -144,16 +148,65 @@ func TestCopyThatWasNotUsedForLongestGoesFirst(t *testing.T) {
 		time.Sleep(time.Hour)
 		h.Mover.Used(old)
 		h.Disk.Set(1, 100)
-		h.Cfg.Disk = func() (int64, int64, error) { // until one image has gone
-			if len(h.Tags()) < 3 {
-				return 50, 100, nil
+		h.Disk.Before = func() {
+			if len(h.Tags()) < 3 { // one image has gone
+				h.Disk.Set(50, 100)
 			}
-			return 1, 100, nil
 		}
 		if err := h.Images.EvictCopies(w.Context()); err != nil {
 			t.Fatal(err)
 		}
 		h.WantTag("old:1", old)
 		h.WantTag("fresh:1", "")
+	})
+}
+
+func TestUnusedImagesAreCopiedOnlyWhileThereIsPlenty(t *testing.T) {
+	nodetest.InWorld(t, 2, func(w *nodetest.World) {
+		from, to := w.Hosts[0], w.Hosts[1]
+		var asked atomic.Int32
+		w.Asking = func(context.Context, string) error { asked.Add(1); return nil }
+		a, b, c := from.Publish("a:1", "a"), from.Publish("b:1", "b"), from.Publish("c:1", "c")
+		to.Disk.Set(10<<30, 100<<30)
+		if err := to.Images.Bring(w.Context(), a, "a:1", "", nil); !image.IsNoSpace(err) {
+			t.Errorf("an older host's copy above the limit: %v", err)
+		}
+		to.Disk.Set(30<<30, 100<<30)
+		from.Run()
+		time.Sleep(time.Minute)
+		entries := w.Log.Len()
+		time.Sleep(8 * time.Minute)
+		if asked.Load() > 5 || w.Log.Len() != entries {
+			t.Errorf("%d requests and %d log entries at rest", asked.Load(), w.Log.Len()-entries)
+		}
+		from.WantWarnings()
+		nodetest.WantList(t, "uncopied", from.Images.ListUncopied()[disk.ForUnused], "a:1", "b:1", "c:1")
+		from.Makes(from.From("b:1", "box", sched.Request{Host: "n1"}))
+		w.Within(10*time.Second, "the used image is copied", func() bool { return len(w.Holders(b)) == 2 })
+		nodetest.WantList(t, "holders", w.Holders(a), "n1")
+		to.Disk.Set(50<<30, 100<<30)
+		w.Within(3*time.Minute, "all are copied", func() bool { return len(w.Holders(a))+len(w.Holders(c)) == 4 })
+	})
+}
+
+func TestHostEvictsAsSoonAsItIsFull(t *testing.T) {
+	nodetest.InWorld(t, 3, func(w *nodetest.World) {
+		w.Propose(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
+		spare, used := w.Hosts[0].Publish("a:1", "a"), w.Hosts[0].Publish("b:1", "b")
+		for _, h := range w.Hosts[1:] {
+			h.BringImage(spare, "a:1")
+			h.BringImage(used, "b:1")
+		}
+		h := w.Hosts[2]
+		h.Makes(h.From("b:1", "box", sched.Request{Host: "n3"}))
+		h.Run()
+		h.Disk.Set(1, 1<<40)
+		w.Within(10*time.Second, "the spare copy goes", func() bool { return len(w.Holders(spare)) == 2 })
+		time.Sleep(2 * time.Minute)
+		entries := w.Log.Len()
+		time.Sleep(3 * time.Minute)
+		if more := w.Log.Len() - entries; more > 0 {
+			t.Errorf("%d log entries at rest", more)
+		}
 	})
 }

@@ -43,12 +43,14 @@ type Host struct {
 
 // Live starts a life of the host's agent in which it does nothing by itself.
 func (h *Host) Live() {
-	library := h.buildImages()
+	disks := disk.NewMonitor(&h.Disk)
+	room := host.NewRoom(disks, h.Replica)
+	library := h.buildImages(room)
 	h.Node = node.New(host.Config{
 		ID: h.ID, Name: h.ID[len("id-"):], Address: h.ID + ":7000", Version: "test",
 		Log: h.Replica, Engine: h.Docker, Peers: Peers{h.W}, Machine: h.Machine, Machines: h.W.Machines,
 		Changed: h.Replica.Changed, Relay: relay.New(relay.Config{Network: h.net, Address: h.W.address, Gate: OpenGate{}, Logger: slog.New(slog.NewTextHandler(&h.diary, nil))}),
-		Images: h.Mover, Library: library, Disks: disk.NewMonitor(&h.Disk), Disk: h.Disk.space,
+		Images: h.Mover, Library: library, Disks: disks, Room: room,
 		ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.NewTextHandler(&h.diary, nil)),
 		AdmitStart: func(context.Context, string) (func(), error) { return func() {}, nil }, StopsFile: filepath.Join(h.dir, "stops.json"),
 	})

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
 	"ddocker/node/images"
 )
 
@@ -24,7 +25,7 @@ func (h *Host) Publish(name string, layers ...string) (id string) {
 // BringImage makes the host bring an image, and fails the test if that fails.
 func (h *Host) BringImage(id, name string) {
 	h.W.Helper()
-	if err := h.Images.Bring(h.W.Context(), id, name, nil); err != nil {
+	if err := h.Images.Bring(h.W.Context(), id, name, disk.ForImage, nil); err != nil {
 		h.W.Fatal(err)
 	}
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // buildImages creates what a life of the host's agent needs to move images.
-func (h *Host) buildImages() *store.Library {
+func (h *Host) buildImages(room *disk.Room) *store.Library {
 	own := imageEngine{h.Docker}
 	if h.Disk.total == 0 {
 		h.Disk.Set(1<<40, 2<<40)
@@ -32,7 +32,7 @@ func (h *Host) buildImages() *store.Library {
 		return store.Root{Driver: r.Driver, Containerd: r.Containerd}, err
 	}})
 	h.Mover = image.New(image.Config{
-		Self: h.ID, Engine: own, Backend: library, Dir: h.dir, Disk: h.Disk.space, Remove: own.remove,
+		Self: h.ID, Engine: own, Backend: library, Dir: h.dir, Room: room, Remove: own.remove,
 		Peer:   func(id string) http.RoundTripper { return wire{h.W, h.ID, id} },
 		From:   func(r *http.Request) string { return r.Header.Get("From") },
 		Logger: slog.New(slog.DiscardHandler),
@@ -75,6 +75,8 @@ func unknownImage(err error) error {
 
 // fakeDisk is the space that a host reports.
 type fakeDisk struct {
+	Before func() // is called before each reading, unless it is nil
+
 	mu          sync.Mutex // guards what follows
 	free, total int64
 }
@@ -93,14 +95,12 @@ func (d *fakeDisk) DataDirs(context.Context) ([]disk.Dir, error) {
 
 // Space implements [disk.Source].
 func (d *fakeDisk) Space(string) (disk.Space, error) {
-	free, total, err := d.space()
-	return disk.Space{Free: free, Total: total}, err
-}
-
-func (d *fakeDisk) space() (free, total int64, err error) {
+	if d.Before != nil {
+		d.Before()
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.free, d.total, nil
+	return disk.Space{Free: d.free, Total: d.total}, nil
 }
 
 // wire carries requests from one host's mover to another's.

@@ -13,6 +13,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/gossip/silence"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/enginetest"
 	"ddocker/sched"
@@ -171,7 +172,7 @@ func (p Peers) HasImage(ctx context.Context, id, ref string) bool {
 }
 
 // Bring makes the host bring the image.
-func (p Peers) Bring(ctx context.Context, id, imageID, name string) error {
+func (p Peers) Bring(ctx context.Context, id, imageID, name string, purpose disk.Purpose) error {
 	if !p.Alive(id) {
 		return ErrUnplugged
 	}
@@ -181,7 +182,7 @@ func (p Peers) Bring(ctx context.Context, id, imageID, name string) error {
 		}
 	}
 	done := make(chan error, 1)
-	go func() { done <- p.Host(id).Images.Bring(ctx, imageID, name, nil) }()
+	go func() { done <- p.Host(id).Images.Bring(ctx, imageID, name, purpose, nil) }()
 	select {
 	case err := <-done:
 		return err

@@ -54,6 +54,7 @@ func (n *Runners) copyMost(p *ledger.Placement, m *migration) error {
 			return err
 		}
 	}
+	size.IsLocal = from.Node == n.Cfg.ID
 	if err := n.Cfg.Files.CheckSpace(m.ctx, StageName(m.id), size); err != nil {
 		return err
 	}

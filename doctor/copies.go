@@ -1,0 +1,20 @@
+package doctor
+
+import "ddocker/machine/disk"
+
+// uncopiedImages names the images that lack a copy for want of space. Unused images get only a note, because they are as safe
+// as they were without the cluster.
+func uncopiedImages(f *Facts) (found []complaint) {
+	if names := f.Uncopied[disk.ForReplica]; len(names) > 0 {
+		found = one("no other host has the disk space for a copy of these images: "+some(names), "",
+			`free some space on another host, or raise "image_disk_percent"; "ddocker system df" shows the disks`)
+	}
+	if names := f.Uncopied[disk.ForUnused]; len(names) > 0 {
+		found = append(found, complaint{
+			Problem: "no other host has plenty of disk space, so these unused images get no second copy: " + some(names),
+			Advice:  `to copy an image anyway, run "ddocker image replicate ` + names[0] + `"`,
+			Note:    true,
+		})
+	}
+	return found
+}

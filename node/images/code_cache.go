@@ -1,0 +1,137 @@
+package images
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/node/host"
+)
+
+const (
+	// The cluster keeps the code that was submitted last, within these limits, so that the same files need no second upload.
+	cachedCodeBytes  = 32_000_000
+	cachedCodeImages = 4
+	// CodeLife is how long cached code stays after its last container.
+	CodeLife = 7 * 24 * time.Hour
+	// SubmitPatience is how long code waits for the first container of its submit, whose host may have to fetch a large base.
+	SubmitPatience = time.Hour
+	// codeSettles is how long code must be without containers, so that it outlasts the replacement of its only container.
+	codeSettles = 2 * time.Second
+)
+
+// CodeCache decides when the images of submitted directories go. Every node has its own, which begins empty with the agent.
+// That can only delay a removal.
+type CodeCache struct {
+	seen       map[string]codeState // by name
+	isSettling bool                 // a removal may become due within codeSettles
+	removal    uint64               // log index of the last removal for which Reconcile was woken
+}
+
+// codeState is what a node has seen of an image since its latest submit.
+type codeState struct {
+	submitted    time.Time // the leader's time
+	awaitedUntil time.Time // zero once the submit has created a container
+	idleSince    time.Time // zero while the image is needed
+}
+
+// codeSize returns the bytes of the directory in a code image. An unknown size is too large for the cache.
+func codeSize(i *ledger.Image) int64 {
+	if len(i.Layers) == 0 {
+		return cachedCodeBytes + 1
+	}
+	return i.Layers[len(i.Layers)-1].Size
+}
+
+// findIdle updates the states, and returns the code that nothing needs, the latest submit first.
+func (c *CodeCache) findIdle(l *ledger.Ledger, now time.Time) (idle []*ledger.Image) {
+	before := c.seen
+	c.seen, c.isSettling = map[string]codeState{}, false
+	all := slices.DeleteFunc(l.Images(), func(i *ledger.Image) bool { return i.ID == "" || !ledger.IsCodeName(i.Name) })
+	if len(all) == 0 {
+		return nil
+	}
+	uses := l.CodeUses()
+	for _, i := range all {
+		state, known := before[i.Name]
+		if !known || !state.submitted.Equal(i.Created) {
+			state = codeState{submitted: i.Created, awaitedUntil: now.Add(SubmitPatience)}
+		}
+		given, isNeeded := uses[i.ID]
+		if isNeeded && !given.Before(i.Created) {
+			state.awaitedUntil = time.Time{}
+		}
+		state.idleSince = cmp.Or(state.idleSince, now)
+		switch {
+		case isNeeded:
+			state.idleSince = time.Time{}
+		case now.Before(state.awaitedUntil):
+		case now.Sub(state.idleSince) < codeSettles:
+			c.isSettling = true
+		default:
+			idle = append(idle, i)
+		}
+		c.seen[i.Name] = state
+	}
+	slices.SortStableFunc(idle, func(a, b *ledger.Image) int { return b.Created.Compare(a.Created) })
+	return idle
+}
+
+// plan returns the removals that are due. Older hosts do not renew the code that they promise to a submit, so only age counts
+// until all hosts are upgraded.
+func (c *CodeCache) plan(l *ledger.Ledger, now time.Time) (due []ledger.Unname) {
+	var bytes, count int64
+	for _, i := range c.findIdle(l, now) {
+		isOld := now.Sub(c.seen[i.Name].idleSince) >= CodeLife
+		isOnFullHost := slices.ContainsFunc(l.ImageHolders(i.ID), func(node string) bool { return l.Node(node).DiskShortage() != "" })
+		fits := count < cachedCodeImages && bytes+codeSize(i) <= cachedCodeBytes
+		switch {
+		case l.KeepsDisks() && (isOld || isOnFullHost || !fits):
+			due = append(due, ledger.Unname{Name: i.Name, ID: i.ID, Created: i.Created})
+		case isOld:
+			due = append(due, ledger.Unname{Name: i.Name, ID: i.ID})
+		default:
+			bytes, count = bytes+codeSize(i), count+1
+		}
+	}
+	return due
+}
+
+// lastCodeRemoval returns the log index of the latest removal of code that this host has yet to carry out, or 0.
+func (n *Images) lastCodeRemoval(l *ledger.Ledger) (index uint64) {
+	for _, r := range l.Removals(n.Cfg.ID) {
+		if ledger.IsCodeName(r.Name) {
+			index = max(index, r.Index)
+		}
+	}
+	return index
+}
+
+// ExpireCode removes from the cluster the code that is due and whose first live holder is this host. The ledger refuses if a
+// container or a submit has come meanwhile.
+func (n *Images) ExpireCode(ctx context.Context, c *CodeCache, now time.Time) error {
+	if index := ledger.See(n.Cfg.Log, n.lastCodeRemoval); index > c.removal {
+		c.removal = index
+		n.Kick()
+	}
+	due := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []ledger.Unname {
+		return slices.DeleteFunc(c.plan(l, now), func(u ledger.Unname) bool {
+			return slices.Index(liveHolders(l, u.ID, n.Cfg.Peers.Alive), n.Cfg.ID) != 0
+		})
+	})
+	ctx, cancel := context.WithTimeout(ctx, host.ProposeTimeout)
+	defer cancel()
+	for _, u := range due {
+		_, _, err := n.Cfg.Log.Propose(ctx, ledger.Command{Unname: &u})
+		if err == nil {
+			n.Log.Info("unused image of a submitted directory removed", "name", u.Name)
+		} else if ledger.RefusalIn(err) == nil {
+			return fmt.Errorf("remove image %s: %w", u.Name, err)
+		}
+		delete(c.seen, u.Name)
+	}
+	return nil
+}
