@@ -133,7 +133,8 @@ func (a *Images) notePulled(name string, err error) error {
 // that name already, the pull works without a leader.
 func (a *Images) pullKnown(c *fleet.Call, ref named.NamedTagged, found ledger.FoundImage, out *wire.Messages) error {
 	node, why := a.pullTarget(found.Name), ""
-	if told, _ := a.PullHints.Take(PullKey(found.Name)); told == "" || a.hasNamed(c.Context(), node, found) {
+	told, _ := a.PullHints.Take(PullKey(found.Name))
+	if told == "" || a.hasNamed(c.Context(), node, found) {
 		done, kept, err := a.pullNewer(c, ref, found, out)
 		if done || err != nil {
 			return err
@@ -151,7 +152,9 @@ func (a *Images) pullKnown(c *fleet.Call, ref named.NamedTagged, found ledger.Fo
 		err := wire.Follow(func(report func(image.Progress)) error {
 			return a.bring(c.Context(), node, found.ID, found.Name, disk.ForImage, report)
 		}, func(list []image.Progress) { wire.WriteLayers(bars, list) })
-		if err != nil {
+		if told != "" && image.IsNoSpace(err) { // the create comes again, and then tries other hosts
+			why = "it does not fit on host " + a.Hosts.Name(node)
+		} else if err != nil {
 			return err
 		}
 	}
