@@ -33,6 +33,7 @@ import (
 	"ddocker/machine/accounts"
 	"ddocker/machine/disk"
 	"ddocker/machine/engine"
+	"ddocker/machine/engine/survey"
 	"ddocker/machine/files"
 	"ddocker/machine/gpu"
 	"ddocker/machine/image"
@@ -263,7 +264,8 @@ func (a *agent) buildNode() {
 		Files: a.files, HasLeader: a.hasLeader,
 		Crash: a.Cfg.Crash,
 	})
-	a.buildCheckup()
+	contents := survey.NewContents(a.engine, a.disks)
+	a.buildCheckup(contents)
 	a.api = api.New(fleet.Config{
 		Config: local.Config{
 			Self: a.ID.NodeID(), Name: a.Cfg.Name, Log: a.Log, Engine: a.engine, Socket: a.Cfg.Socket,
@@ -277,7 +279,7 @@ func (a *agent) buildNode() {
 		Peer:  func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
 		Alive: a.Alive, Machines: a.machines, Caller: a.caller, NoticesFile: filepath.Join(a.Cfg.DataDir, membership.FileNotices),
 		PlanPreemption: a.node.PlanPreemption, Files: a.files, ExecsDir: filepath.Join(a.Cfg.DataDir, membership.DirExecs),
-		TestGPUs: a.testGPUs, HostReport: a.reportHost,
+		TestGPUs: a.testGPUs, HostReport: a.reportHost, Contents: contents, Load: a.Gossip.Load,
 	})
 }
 

@@ -25,21 +25,25 @@ import (
 	"ddocker/doctor/probe"
 	"ddocker/doctor/report"
 	"ddocker/doctor/selftest"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
+	"ddocker/machine/engine/survey"
+	"ddocker/machine/files"
 	"ddocker/machine/gpu"
 	"ddocker/machine/gpu/cuda"
 	"ddocker/protocol"
 	"ddocker/trust/identity"
 )
 
-func (a *agent) buildCheckup() {
+func (a *agent) buildCheckup(contents *survey.Contents) {
 	var m *probe.Machine
 	if a.Cfg.Machine == nil {
-		m = lookAt(a.engine, a.Cfg.DataDir)
+		m = lookAt(a.engine, contents, a.Cfg.DataDir)
 		m.Address = netip.MustParseAddrPort(a.Cfg.Advertise).Addr()
 	}
 	a.checkup = checkup.New(a.Links, a.node.GPUs, a.node.Networks, a.mesh, a.node.StartFault, m)
 	a.checkup.Webhooks = func() []string { return a.api.Notices.WebhookFailures() }
+	a.checkup.SumByOwner = func(found survey.Content) []protocol.DiskRow { return a.api.Cluster.SumByOwner(found) }
 	a.tester = selftest.New(a.Cfg.Name, a.engine, a.node.Cfg.Machine.GPUs)
 }
 
@@ -56,9 +60,9 @@ func (a *agent) reportHost(ctx context.Context) protocol.HostReport {
 	return host.Gather(ctx)
 }
 
-func lookAt(e *engine.Engine, dataDir string) *probe.Machine {
+func lookAt(e *engine.Engine, contents *survey.Contents, dataDir string) *probe.Machine {
 	return &probe.Machine{
-		Engine: e, DataDir: dataDir, Since: time.Now(), NetworkTypes: networkTypes,
+		Engine: e, Contents: contents, DataDir: dataDir, Since: time.Now(), NetworkTypes: networkTypes,
 		Describe: func(m *mountinfo.Info) ledger.Mount { return mountAt(m, true) },
 	}
 }
@@ -173,7 +177,8 @@ func lookAlone(ctx context.Context, f *doctor.Facts, dataDir string) error {
 	defer e.Close()
 	privileged := os.Geteuid() == 0
 	f.EngineSilent = !privileged || e.Ping(ctx) != nil
-	lookAt(e, dataDir).Gather(ctx, f, nil)
+	contents := survey.NewContents(e, disk.NewMonitor(files.EngineDisks{Engine: e}))
+	lookAt(e, contents, dataDir).Gather(ctx, f, nil)
 	if !privileged {
 		f.EngineSilent, f.AgentDown = false, f.AgentDown+"; the Docker Engine is checked only with sudo"
 	}

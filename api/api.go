@@ -58,7 +58,7 @@ func New(cfg fleet.Config) *API {
 	a.Streams.RecallExecs()
 	a.Cluster = cluster.New(f, a.GPUs, a.Containers, a.Images, a.Objects, a.Streams, a.Why)
 	a.Drains = &drain.Drains{Fleet: f, Moves: a.Moves, Volumes: a.Volumes}
-	a.Notices = notices.New(f, a.Why)
+	a.Notices = notices.New(f, a.Why, a.Cluster.SumByOwner)
 	a.Table = a.routes()
 	return a
 }
@@ -71,11 +71,14 @@ func (a *API) ForNodes() http.Handler {
 			a.serve(w, asked, func(*http.Request) (fleet.Caller, error) { return caller, nil }, true)
 			return
 		}
-		if r.URL.Path == notices.PathMarks {
+		switch r.URL.Path {
+		case notices.PathMarks:
 			a.Notices.ServeMarks(w, r)
-			return
+		case notices.PathFullDisk:
+			a.Notices.ServeFullDisk(w, r)
+		default:
+			a.Local.ServeHTTP(w, r)
 		}
-		a.Local.ServeHTTP(w, r)
 	})
 }
 

@@ -28,7 +28,7 @@ func TestNoExampleOfTheHelpHarmsOthersWhenAnAdministratorPastesIt(t *testing.T) 
 	root, seen := NewRoot(&command.App{Env: command.Env{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }}}), 0
 	syntax.Visit(root, func(c *cobra.Command) {
 		for line := range strings.Lines(c.Example) {
-			ownOnly := strings.Contains(line, "jobs prune") || strings.Contains(line, "--dry-run")
+			ownOnly := strings.Contains(line, "jobs prune") && !strings.Contains(line, "--all-users") || strings.Contains(line, "--dry-run")
 			if !disruptive.MatchString(line) || ownOnly {
 				continue
 			}

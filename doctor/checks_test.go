@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine/survey"
 	"ddocker/machine/gpu"
+	"ddocker/protocol"
 	"ddocker/sched"
 	"ddocker/settings"
 )
@@ -75,13 +77,21 @@ func TestOneHost(t *testing.T) {
 		"old runc":               {runc("1.0.0~rc93", "cgroupfs"), "runc: *"},
 		"an outsider's access":   {Facts{Denied: []survey.Container{{Name: "x"}}}, "card-access: x * $ docker restart x"},
 		"outdated rules":         {Facts{Outdated: []survey.Container{nb}}, "card-access: nb (bob) has device rules * $"},
-		"a large disk":           {Facts{Disks: []Disk{{Used: 19e12, Free: 1e12}}}, ""},
-		"a stopped container":    {full([]survey.Container{nb}), "disk: * 95% full*; stopped containers use 10B: nb (bob) 10B; by owner: bob 10B $"},
+		"a large disk":           {Facts{Disks: []Disk{{Space: disk.Space{Total: 20e12, Free: 1e12}}}}, ""},
+		"a closed host": {
+			Facts{Disks: []Disk{{Engine: true, Space: disk.Space{Total: 100, Free: 40}, ToFree: disk.Mark{Bytes: 35}, Owners: []protocol.DiskRow{{Images: 30}, {Owner: "bob", Backups: 20}}}}},
+			"disk: * takes no new work until 35B are freed; by owner: no owner 30B, bob 20B; images use 30B: *; backups use 20B: bob 20B $",
+		},
+		"other programs' files": {
+			Facts{Disks: []Disk{{Engine: true, Space: disk.Space{Total: 100}, Content: survey.Content{IsComplete: true}, Owners: []protocol.DiskRow{{Volumes: 7}}}}},
+			"disk: *; other files use 93B $",
+		},
+		"a stopped container": {full([]survey.Container{nb}), "disk: * 95% full*; stopped containers use 10B: nb (bob) 10B $"},
 		"logs and volumes": {
 			full([]survey.Container{nb, {Name: "job", Owner: "eve", Running: true, Size: 2000, Logs: 9000}, {Name: "out", Logs: 500}}, survey.Volume{Name: "data", Owner: "bob", Size: 3000}),
-			"disk: *; logs use 9.5kB: job (eve) 9kB, out 500B; volumes use 3kB: data (bob) 3kB; running containers use 2kB: job (eve) 2kB; by owner: eve 11kB, bob 3.01kB, no owner 500B $",
+			"disk: *; logs use 9.5kB: job (eve) 9kB, out 500B; volumes use 3kB: data (bob) 3kB; running containers use 2kB: job (eve) 2kB $",
 		},
-		"inodes":               {Facts{Disks: []Disk{{UsedInodes: 99, FreeInodes: 1}}}, "inodes: *"},
+		"inodes":               {Facts{Disks: []Disk{{Space: disk.Space{TotalFiles: 1000, FreeFiles: 1}, ToFree: disk.Mark{Files: 14}}}}, "inodes: * until 14 files are removed $"},
 		"kill":                 {Facts{Kills: []Kill{{nb, now, false}}}, "memory: nb (bob) * $ ddocker update --memory 2048m * && ddocker start nb"},
 		"kill with --rm":       {Facts{Kills: []Kill{{nb, now, true}}}, "memory: * was removed because of --rm $"},
 		"old kills":            {Facts{Kills: []Kill{{nb, now.Add(-25 * time.Hour), false}, {nb, now.Add(-2 * time.Hour), true}}}, ""},
@@ -227,7 +237,7 @@ func TestTheManualHasEveryCheck(t *testing.T) {
 
 // full returns the facts of a host whose engine has a full disk.
 func full(containers []survey.Container, volumes ...survey.Volume) Facts {
-	return Facts{Disks: []Disk{{Engine: true, Used: 95, Free: 5, Containers: containers, Volumes: volumes}}}
+	return Facts{Disks: []Disk{{Engine: true, Space: disk.Space{Total: 100, Free: 5}, Content: survey.Content{Containers: containers, Volumes: volumes}}}}
 }
 
 func TestTheRemedyForLargeLogsIsALimit(t *testing.T) {

@@ -50,12 +50,18 @@ func fullDisks(f *Facts) (found []complaint) {
 			continue
 		}
 		c := complaint{
-			Problem: fmt.Sprintf("%s is %d%% full, %s are free", d.title(), 100*d.Used/(d.Used+d.Free), size(d.Free)),
+			Problem: fmt.Sprintf("%s is %d%% full, %s are free", d.title(), 100*(d.Total-d.Free)/d.Total, size(d.Free)),
 			Advice:  "enlarge the disk, or remove other programs' files from it; do not remove any of the agent's files",
 		}
-		if d.Engine {
-			kept, logs := d.describeContent()
-			c.Problem += kept
+		if d.ToFree.Bytes > 0 {
+			c.Problem += "; the host takes no new work until " + size(d.ToFree.Bytes) + " are freed"
+		}
+		kept, logs := d.describeContent()
+		c.Problem += kept
+		if other := d.otherBytes(); other > (d.Total-d.Free)/2 {
+			c.Problem += "; other files use " + size(other)
+			c.Advice += `; "du -xh -d 2" finds large directories, and "ddocker system df -v" shows what each user stores`
+		} else if d.Engine {
 			c.Advice = `ask the owners to remove what they no longer need, or enlarge the disk; "ddocker system df -v" shows what each user stores`
 			if logs {
 				c.Advice += fmt.Sprintf(limitLogs, f.engineSetup().settings)
@@ -70,11 +76,9 @@ func fullDisks(f *Facts) (found []complaint) {
 // among them. It leaves out a kind that has less than a hundredth of the largest one's bytes.
 func (d Disk) describeContent() (text string, hasLogs bool) {
 	logs, running, stopped, volumes := &heap{words: "logs use"}, &heap{words: "running containers use"}, &heap{words: "stopped containers use"}, &heap{words: "volumes use"}
-	owners := map[string]int64{}
 	add := func(to *heap, what survey.Container, bytes int64) {
 		if bytes > 0 {
 			to.portions = append(to.portions, portion{owned(what), bytes})
-			owners[cmp.Or(what.Owner, "no owner")] += bytes
 		}
 	}
 	for _, c := range d.Containers {
@@ -88,10 +92,18 @@ func (d Disk) describeContent() (text string, hasLogs bool) {
 	for _, v := range d.Volumes {
 		add(volumes, survey.Container{Name: shortName(v.Name), Owner: v.Owner}, v.Size)
 	}
-	if len(owners) == 0 {
-		return "", false
+	images, backups, builds, owners := &heap{words: "images use"}, &heap{words: "backups use"}, &heap{words: "the build cache uses"}, &heap{}
+	for _, row := range d.Owners {
+		owner := survey.Container{Name: cmp.Or(row.Owner, "no owner")}
+		add(images, owner, row.Images)
+		add(backups, owner, row.Backups)
+		add(builds, owner, row.BuildCache)
+		add(owners, owner, row.Total())
 	}
-	heaps := []*heap{logs, running, stopped, volumes}
+	if len(owners.portions) > 0 { // first, because a long problem loses its end
+		text = "; by owner: " + owners.largest()
+	}
+	heaps := []*heap{logs, running, stopped, volumes, images, backups, builds}
 	slices.SortStableFunc(heaps, func(a, b *heap) int { return cmp.Compare(b.bytes(), a.bytes()) })
 	for _, h := range heaps {
 		if h.bytes() > heaps[0].bytes()/100 {
@@ -99,11 +111,33 @@ func (d Disk) describeContent() (text string, hasLogs bool) {
 			hasLogs = hasLogs || h == logs
 		}
 	}
-	var all heap
-	for owner, bytes := range owners {
-		all.portions = append(all.portions, portion{owner, bytes})
+	return text, hasLogs
+}
+
+// otherBytes returns what is neither Docker's nor a backup, or 0 if that is unknown.
+func (d Disk) otherBytes() int64 {
+	if !d.IsComplete || d.Owners == nil {
+		return 0
 	}
-	return text + "; by owner: " + all.largest(), hasLogs
+	other := d.Total - d.Free
+	for _, row := range d.Owners {
+		other -= row.Total()
+	}
+	return other
+}
+
+func fewInodes(f *Facts) (found []complaint) {
+	for _, d := range f.Disks {
+		if d.FreeFiles >= d.TotalFiles/10 {
+			continue
+		}
+		problem := fmt.Sprintf("%s has inodes for only %d more files, of %d", d.title(), d.FreeFiles, d.TotalFiles)
+		if d.ToFree.Files > 0 {
+			problem += fmt.Sprintf("; the host takes no new work until %d files are removed", d.ToFree.Files)
+		}
+		found = append(found, one(problem, "", `ask the owners to remove files that they no longer need; "du --inodes -x -d 3" counts them by directory`)...)
+	}
+	return found
 }
 
 // shortName shortens the name of an anonymous volume.

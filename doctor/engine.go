@@ -10,6 +10,7 @@ import (
 	"github.com/docker/go-units"
 
 	"ddocker/node/host"
+	"ddocker/protocol"
 )
 
 func engineFaults(f *Facts) []complaint {
@@ -35,8 +36,8 @@ func engineFaults(f *Facts) []complaint {
 // plenty is free space that is enough on a disk of any size, in bytes.
 const plenty = 100 * units.GB
 
-// Tight reports whether the disk is more than 90 per cent full, and has not plenty of space.
-func (d Disk) Tight() bool { return d.Used/9 > d.Free && d.Free < plenty }
+// Tight reports whether the disk closes its host for lack of space, or is more than 90 per cent full and has not plenty.
+func (d Disk) Tight() bool { return d.ToFree.Bytes > 0 || d.Free < min(d.Total/10, plenty) }
 
 func (d Disk) title() string {
 	if d.Engine {
@@ -45,17 +46,7 @@ func (d Disk) title() string {
 	return "the disk of the agent (" + d.Path + ")"
 }
 
-func size(bytes int64) string { return units.HumanSizeWithPrecision(float64(bytes), 3) }
-
-func fewInodes(f *Facts) (found []complaint) {
-	for _, d := range f.Disks {
-		if d.UsedInodes/9 > d.FreeInodes {
-			found = append(found, one(fmt.Sprintf("%s has inodes for only %d more files, of %d", d.title(), d.FreeInodes, d.UsedInodes+d.FreeInodes),
-				"", `ask the owners to remove files that they no longer need; "du --inodes -x -d 3" counts them by directory`)...)
-		}
-	}
-	return found
-}
+func size(bytes int64) string { return protocol.FormatDiskSize(bytes) }
 
 func memoryKills(f *Facts) (found []complaint) {
 	for _, k := range f.Kills {

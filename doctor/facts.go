@@ -7,6 +7,7 @@ import (
 
 	"ddocker/api/status"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine/survey"
 	"ddocker/machine/gpu"
 	"ddocker/protocol"
@@ -18,6 +19,8 @@ import (
 type Facts struct {
 	Name string
 	Now  time.Time
+	// IsRequested says that somebody waits for this look.
+	IsRequested bool
 	Traits
 	// Unread says why the facts of a check are missing, by its name.
 	Unread map[string]string
@@ -34,6 +37,8 @@ type Facts struct {
 	Engine       survey.Info
 	EngineFiles  map[string]string // the file that sets each of Engine.Open, if it was found
 	Disks        []Disk
+	DiskRule     disk.Rule
+	FullDisk     ledger.FullDisk // zero while the host is open
 	Kills        []Kill
 
 	GPUs         gpu.State
@@ -87,13 +92,14 @@ type Traits struct {
 
 // Disk is a file system on which the engine or the agent keeps its data.
 type Disk struct {
-	Path                   string
-	Engine                 bool
-	Used, Free             int64 // bytes
-	UsedInodes, FreeInodes int64
-	// Containers and Volumes have the bytes that they keep on this disk. They are read only if it is tight.
-	Containers []survey.Container
-	Volumes    []survey.Volume
+	Path   string
+	Engine bool
+	disk.Space
+	// ToFree is how much must be removed from this disk until the host takes work again.
+	ToFree disk.Mark
+	// Content is read only if the disk is tight. Owners sums it up, and needs the agent.
+	survey.Content
+	Owners []protocol.DiskRow
 }
 
 // Kill is a container in which the kernel killed a process for lack of memory.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"ddocker/machine/disk"
 	"ddocker/machine/engine/survey"
 	"ddocker/machine/gpu"
 	"ddocker/sched"
@@ -20,7 +21,7 @@ func TestRemediesForTheSnapNameNothingThatItLacks(t *testing.T) {
 		"no start": {StartFault: "no bridge"},
 		"toolkit":  {GPUs: device, Toolkit: sched.ParseUnavailability("withheld: no driver")},
 		"open":     {Engine: survey.Info{Open: []string{open}}, EngineFiles: map[string]string{open: SnapSettings}},
-		"logs":     {Disks: []Disk{{Used: 95, Free: 5, Engine: true, Containers: []survey.Container{{Name: "job", Logs: 90}}}}},
+		"logs":     {Disks: []Disk{{Space: disk.Space{Total: 100, Free: 5}, Engine: true, Content: survey.Content{Containers: []survey.Container{{Name: "job", Logs: 90}}}}}},
 	} {
 		f.Snap = true
 		found := JudgeHost(&f)

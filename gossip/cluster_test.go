@@ -278,7 +278,7 @@ func TestLoadsReachAllAndThoseWhoJoinLater(t *testing.T) {
 		l := newLab(t)
 		all := l.startAll(8)
 		want := Load{FreeMilliCPU: 7500, FreeMemoryMiB: 64 << 10, FreeGPUs: 2, CPUPercent: 93,
-			MemoryPercent: 41, Containers: 12, AppliedIndex: 1 << 40}
+			MemoryPercent: 41, Containers: 12, DiskMiB: 1 << 20}
 		all[3].SetLoad(want)
 		has := func(n *node) bool { got, ok := n.Load("n4"); return ok && got == want }
 		l.within(settled, "all know the load of n4", func() bool { return everyone(all, has) })

@@ -3,15 +3,15 @@ package gossip
 import (
 	"cmp"
 	"context"
+	"math"
 	"time"
 )
 
 // Load is how busy a node says it is.
 //
-// The other nodes read only CPUPercent and MemoryPercent: placement prefers hosts that are less
-// busy, and takes everything else from the ledger. The remaining fields are part of the wire
-// format. Of these, a change of FreeMilliCPU, FreeMemoryMiB, FreeGPUs or Containers makes a node
-// send its load earlier; AppliedIndex has no effect.
+// Placement reads only CPUPercent and MemoryPercent, to prefer hosts that are less busy, and takes
+// everything else from the ledger. Lists of hosts show the disk. The remaining fields are part of
+// the wire format, and their changes make a node send its load earlier.
 type Load struct {
 	FreeMilliCPU  uint32 // thousandths of a core that are not reserved
 	FreeMemoryMiB uint32 // memory that is not reserved
@@ -19,20 +19,36 @@ type Load struct {
 	CPUPercent    uint8  // use of all cores, 0 to 100
 	MemoryPercent uint8  // use of memory, 0 to 100
 	Containers    uint16 // containers that the host holds
-	AppliedIndex  uint64 // the last index of the raft log that the node has applied
+	// DiskMiB and FreeDiskMiB describe the fullest disk. Older releases ignore these eight bytes, and send
+	// an index of the log in them, which leaves DiskMiB at 0.
+	DiskMiB, FreeDiskMiB uint32
+}
+
+// SetDisk sets the size of the disk from bytes.
+func (l *Load) SetDisk(free, total int64) {
+	l.FreeDiskMiB, l.DiskMiB = uint32(min(free>>20, math.MaxUint32)), uint32(min(total>>20, math.MaxUint32))
+}
+
+// Disk returns the size of the disk in bytes. Both are 0 if the node does not tell.
+func (l Load) Disk() (free, total int64) {
+	if l.DiskMiB == 0 {
+		return 0, 0
+	}
+	return int64(l.FreeDiskMiB) << 20, int64(l.DiskMiB) << 20
 }
 
 // differs reports whether two loads are so far apart that it matters to other nodes. A use that
 // wavers around a round number does not.
 func (l Load) differs(o Load) bool {
 	apart := func(a, b uint8) bool { return max(a, b)-min(a, b) >= 10 }
+	moreDisk, lessDisk := max(l.FreeDiskMiB, o.FreeDiskMiB), min(l.FreeDiskMiB, o.FreeDiskMiB)
 	return l.FreeMilliCPU/500 != o.FreeMilliCPU/500 || l.FreeMemoryMiB/512 != o.FreeMemoryMiB/512 ||
-		l.FreeGPUs != o.FreeGPUs || l.Containers != o.Containers ||
+		l.FreeGPUs != o.FreeGPUs || l.Containers != o.Containers || moreDisk-lessDisk > 1+moreDisk/10 ||
 		apart(l.CPUPercent, o.CPUPercent) || apart(l.MemoryPercent, o.MemoryPercent)
 }
 
 // SetLoad replaces this node's load. A change of half a core, 512 MiB, a GPU, ten per cent of use
-// or a container is sent at once, but at most every 2 s. Above 20 nodes it must last a while first,
+// or of the free disk, or a container is sent at once, but at most every 2 s. Above 20 nodes it must last a while first,
 // and above 40 it is sent less often. A smaller change is sent with the next heartbeat. Before the
 // first call the node has no load.
 func (g *Gossip) SetLoad(l Load) {

@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math"
 	"testing"
 	"testing/synctest"
@@ -11,7 +12,7 @@ import (
 func someRecord(id string, epoch uint64, seq uint32) record {
 	return record{recordVersion, keyOf(id), epoch, seq, Load{
 		FreeMilliCPU: math.MaxUint32, FreeMemoryMiB: 2, FreeGPUs: 3, CPUPercent: 4,
-		MemoryPercent: 5, Containers: 6, AppliedIndex: math.MaxUint64,
+		MemoryPercent: 5, Containers: 6, DiskMiB: math.MaxUint32, FreeDiskMiB: 7,
 	}}
 }
 
@@ -93,7 +94,7 @@ func TestTheBoardIsBounded(t *testing.T) {
 }
 
 func TestWhenALoadIsDue(t *testing.T) {
-	base := Load{FreeMilliCPU: 1000, FreeMemoryMiB: 1024, CPUPercent: 50, MemoryPercent: 50}
+	base := Load{FreeMilliCPU: 1000, FreeMemoryMiB: 1024, CPUPercent: 50, MemoryPercent: 50, FreeDiskMiB: 1000}
 	for _, c := range []struct {
 		name   string
 		nodes  int
@@ -103,7 +104,8 @@ func TestWhenALoadIsDue(t *testing.T) {
 		{"nothing changed among many", 300, func(*Load) {}, 100 * heartbeat},
 		{"the use wavers", 3, func(l *Load) { l.CPUPercent -= 9 }, heartbeat},
 		{"nothing changed", 3, func(*Load) {}, heartbeat},
-		{"little changed", 3, func(l *Load) { l.CPUPercent, l.FreeMemoryMiB, l.AppliedIndex = 54, 1100, 9 }, heartbeat},
+		{"little changed", 3, func(l *Load) { l.CPUPercent, l.FreeMemoryMiB, l.FreeDiskMiB = 54, 1100, 950 }, heartbeat},
+		{"the disk fills", 3, func(l *Load) { l.FreeDiskMiB = 850 }, 2 * time.Second},
 		{"a container more", 3, func(l *Load) { l.Containers++ }, 2 * time.Second},
 		{"a GPU more", 40, func(l *Load) { l.FreeGPUs++ }, 2 * time.Second},
 		{"ten percent more", 3, func(l *Load) { l.CPUPercent += 10 }, 2 * time.Second},
@@ -166,4 +168,12 @@ func FuzzHostileBytesNeverPanic(f *testing.F) {
 		}
 		decodeMeta(b)
 	})
+}
+
+func TestTheLogIndexOfAnOlderReleaseIsNoDisk(t *testing.T) {
+	old := binary.BigEndian.AppendUint64(someRecord("n1", 7, 8).encode(nil)[:35], 4e9)
+	r, err := decodeRecord(old)
+	if free, total := r.Load.Disk(); err != nil || free != 0 || total != 0 {
+		t.Errorf("%d of %d bytes are free: %v", free, total, err)
+	}
 }

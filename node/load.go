@@ -3,6 +3,7 @@ package node
 import (
 	"ddocker/consensus/ledger"
 	"ddocker/gossip"
+	"ddocker/machine/disk"
 )
 
 // load returns what this node tells the others about its load.
@@ -10,7 +11,8 @@ func (n *Node) load() gossip.Load {
 	cpu, memory := n.Cfg.Machine.Usage()
 	l := gossip.Load{CPUPercent: uint8(cpu), MemoryPercent: uint8(memory)}
 	n.Cfg.Log.View(func(led *ledger.Ledger) {
-		l.AppliedIndex = led.Index()
+		fullest := disk.Rule{Buffer: led.Settings().Buffer.Disk}.Fullest(n.Cfg.Disks.Last(), led.Node(n.Cfg.ID).DiskShortage())
+		l.SetDisk(fullest.Free, fullest.Total)
 		h := led.Host(n.Cfg.ID)
 		if h == nil {
 			return

@@ -21,7 +21,8 @@ const (
 	FeatureAfterAny    Feature = "after-any"    // LabelJobAfterAny
 	FeatureShares      Feature = "shares"       // OptionShare, also in a type, and quotas with fractions
 	FeatureAccounts    Feature = "accounts"     // LabelAccount
+	FeatureExpectOwner Feature = "expect-owner" // QueryOwner
 )
 
 // Features is the value of [HeaderFeatures] in this release.
-const Features = string(FeatureAccounts + "," + FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause + "," + FeatureShares)
+const Features = string(FeatureAccounts + "," + FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause + "," + FeatureShares + "," + FeatureExpectOwner)

@@ -42,6 +42,7 @@ const (
 	NoticeUnprotected NoticeEvent = "unprotected"     // it runs, and would not fail over
 	NoticeNoFailover  NoticeEvent = "not-failed-over" // its machine has been silent for the delay
 	NoticeRemoved     NoticeEvent = "removed"         // a container or volume has gone without its owner's command
+	NoticeDiskFull    NoticeEvent = "disk-full"       // the user is among the largest owners of a full disk
 	NoticeHostDown    NoticeEvent = "host-down"
 	NoticeDoctor      NoticeEvent = "doctor"
 )

@@ -14,6 +14,7 @@ import (
 	"ddocker/doctor/probe"
 	"ddocker/internal/clock"
 	"ddocker/machine/engine"
+	"ddocker/machine/engine/survey"
 	"ddocker/network/firewall"
 	"ddocker/network/mesh"
 	"ddocker/node/gpus"
@@ -34,6 +35,8 @@ const (
 type Checkup struct {
 	// Webhooks returns [doctor.Facts.Webhooks]. It must be set before the first look.
 	Webhooks func() []string
+	// SumByOwner returns [doctor.Disk.Owners], likewise.
+	SumByOwner func(survey.Content) []protocol.DiskRow
 
 	links      *link.Links
 	gpus       *gpus.Inventory
@@ -69,7 +72,7 @@ func (c *Checkup) Run(ctx context.Context) {
 		pause += rand.N(lookEvery) // many hosts that start together must not all try the network at once
 	}
 	for ; clock.Sleep(ctx, pause); pause = lookEvery {
-		c.look(ctx)
+		c.look(ctx, false)
 	}
 }
 
@@ -93,7 +96,7 @@ func (c *Checkup) Notice(e engine.Event) {
 }
 
 // look replaces the last result, unless ctx ends first. Callers that come during a look share it.
-func (c *Checkup) look(ctx context.Context) {
+func (c *Checkup) look(ctx context.Context, isRequested bool) {
 	before := c.last.Load()
 	if c.looking.Acquire(ctx) != nil {
 		return
@@ -103,12 +106,17 @@ func (c *Checkup) look(ctx context.Context) {
 		return
 	}
 	cluster := c.cluster()
-	f := c.gather(ctx, neighbours(cluster, c.round))
+	f := c.gather(ctx, neighbours(cluster, c.round), isRequested)
 	if ctx.Err() != nil {
 		return
 	}
 	c.round++
 	c.correctOwners(f)
+	for i, d := range f.Disks {
+		if d.Engine && d.Tight() {
+			f.Disks[i].Owners = c.SumByOwner(d.Content)
+		}
+	}
 	now := &result{report: doctor.Report{Traits: f.Traits, Looked: f.Now, Paths: f.Paths}}
 	now.report.Complaints, now.report.Notes = doctor.SplitNotes(doctor.JudgeHost(f))
 	cluster.Self.Report = &now.report
@@ -126,11 +134,18 @@ func (c *Checkup) look(ctx context.Context) {
 }
 
 // gather returns the facts of this host, and gives each of the others the traits that it has told.
-func (c *Checkup) gather(ctx context.Context, others []*doctor.Host) *doctor.Facts {
+func (c *Checkup) gather(ctx context.Context, others []*doctor.Host, isRequested bool) *doctor.Facts {
 	f := &doctor.Facts{
 		Name: c.links.Cfg.Name, Now: time.Now(), GPUs: c.gpus.Cfg.Machine.GPUs(), Paths: make([]doctor.Path, len(others)),
 		CertificateEnd: c.links.ID.NotAfter(), CertificateLife: c.links.Cfg.CertificateLife, Unread: map[string]string{},
 	}
+	f.IsRequested = isRequested
+	c.links.Log.View(func(l *ledger.Ledger) {
+		f.DiskRule.Buffer = l.Settings().Buffer.Disk
+		if self := l.Node(c.gpus.Cfg.ID); self.DiskShortage() != "" {
+			f.FullDisk = *self.FullDisk
+		}
+	})
 	f.Registered, _ = c.gpus.Registered()
 	for _, g := range f.GPUs.GPUs {
 		if g.SeemsLeaked() && c.gpus.HasLeak(g.UUID) { // the reading may be newer than the verdict

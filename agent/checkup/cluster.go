@@ -43,7 +43,7 @@ type Question struct {
 // Report returns the report of this host's last look. Before the first one, Looked is zero.
 func (c *Checkup) Report(ctx context.Context, q Question) (*doctor.Report, error) {
 	if q.Now {
-		c.look(ctx)
+		c.look(ctx, true)
 	}
 	r := c.last.Load().report
 	r.Age, r.Uptime = time.Since(r.Looked), time.Since(c.born)

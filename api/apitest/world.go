@@ -27,6 +27,7 @@ import (
 	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/enginetest"
+	"ddocker/machine/engine/survey"
 	"ddocker/machine/files"
 	"ddocker/machine/files/filestest"
 	"ddocker/machine/usage"
@@ -75,6 +76,7 @@ type Host struct {
 	Audit   *audit.Log
 	Disks   *filestest.Disks
 
+	load       atomic.Pointer[gossip.Load]
 	engineDead atomic.Bool // see KillEngine
 	pauses     sync.Map    // by crash.Step: see PauseAt
 }
@@ -175,7 +177,7 @@ func (w *World) Add(name string) {
 		WhyUnstartable: func(ctx context.Context, p *ledger.Placement) string { return h.API.Containers.WhyUnstartable(ctx, p) },
 		Leads:          func() bool { return name == "n1" && w.Led.Load() },
 		Preempted:      func(*ledger.Placement) {}, Expired: func(*ledger.Placement) {}, StopsFile: filepath.Join(w.TempDir(), "stops.json"),
-		Peers: gossiped{w}, Formers: silentFormers{}, Machines: w.Machines, Machine: h.Machine, ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.DiscardHandler),
+		Peers: gossiped{w}, Formers: silentFormers{}, Machines: w.Machines, Machine: h.Machine, ReportLoad: func(l gossip.Load) { h.load.Store(&l) }, Logger: slog.New(slog.DiscardHandler),
 	})
 	h.API = api.New(fleet.Config{
 		Config: local.Config{
@@ -191,6 +193,7 @@ func (w *World) Add(name string) {
 		TestGPUs: func(_ context.Context, by fleet.Caller) []protocol.GPUStep {
 			return []protocol.GPUStep{{Host: h.ID, Detail: by.Name}}
 		},
+		Contents: survey.NewContents(h.Docker, h.Node.Cfg.Disks), Load: w.findLoad,
 		HostReport: func(context.Context) protocol.HostReport { return protocol.HostReport{Name: h.ID} },
 		Checks: func(context.Context, bool) protocol.Checks {
 			return protocol.Checks{Complaints: []protocol.Complaint{}}
@@ -276,6 +279,17 @@ func (g gossiped) Alive(id string) bool {
 	g.w.Mu.Lock()
 	defer g.w.Mu.Unlock()
 	return !g.w.Down[id]
+}
+
+func (w *World) findLoad(id string) (gossip.Load, bool) {
+	w.Mu.Lock()
+	defer w.Mu.Unlock()
+	for _, h := range w.Hosts {
+		if l := h.load.Load(); h.ID == id && l != nil && !w.Down[id] {
+			return *l, true
+		}
+	}
+	return gossip.Load{}, false
 }
 
 func (g gossiped) Load(string) sched.Load { return sched.Load{} }

@@ -91,7 +91,7 @@ func (a *Cluster) nodeRow(l *ledger.Ledger, n *ledger.Node, roles map[string]str
 		ID: n.Node, Name: n.Name, Address: n.Address, State: "alive", Role: cmp.Or(roles[n.Node], string(consensus.Reading)),
 		Version: n.Version, Engine: n.Engine, Cores: h.Cores.Count(), FreeMilliCPU: h.FreeMilliCPU(),
 		Memory: h.Memory, FreeMemory: h.FreeMemory(), GPUs: []protocol.NodeGPU{}, Containers: h.Held.Containers, Reason: h.Unschedulable,
-		Store: n.Observed.Store, Labels: map[string]string{}, Order: status.DescribeOrder(n.Evacuation),
+		Store: n.Observed.Store, Labels: map[string]string{}, Order: status.DescribeOrder(n.Evacuation), Disk: a.describeDisk(n),
 	}}
 	maps.Copy(r.Labels, n.Labels)
 	switch {
@@ -102,6 +102,9 @@ func (a *Cluster) nodeRow(l *ledger.Ledger, n *ledger.Node, roles map[string]str
 	case n.Drained != "":
 		r.State = "drained"
 	}
+	if r.State != "down" {
+		r.Reason = joinReasons(r.Reason, explainShortage(r.Disk.Full))
+	}
 	r.nameless = r.Reason
 	for _, unavailable := range withheld(n) {
 		r.Reason = joinReasons(r.Reason, unavailable.gpus+" "+unavailable.why.String())
@@ -111,7 +114,7 @@ func (a *Cluster) nodeRow(l *ledger.Ledger, n *ledger.Node, roles map[string]str
 		r.Driver, r.CUDA = cmp.Or(r.Driver, gpu.Traits.Driver), cmp.Or(r.CUDA, gpu.Traits.CUDA)
 		one := protocol.NodeGPU{
 			UUID: gpu.UUID, Index: gpu.Index, Model: gpu.Model, Profile: gpu.Profile, Memory: gpu.Memory,
-			Free: gpu.Unavailable.IsZero() && !h.Held.HasGPU(gpu.UUID), Closed: gpu.Unavailable.String(),
+			Free: gpu.Unavailable.IsZero() && !h.Held.HasGPU(gpu.UUID) && n.FullDisk == nil, Closed: gpu.Unavailable.String(),
 			Shared: h.Held.Shared(gpu.UUID), FreeForShares: h.FreeForShares(&gpu), Reserved: gpu.Reserved > 0, WhyUnshared: gpu.WhyUnshared(),
 		}
 		if one.WhyUnshared == "" {
@@ -120,6 +123,26 @@ func (a *Cluster) nodeRow(l *ledger.Ledger, n *ledger.Node, roles map[string]str
 		r.GPUs, r.unavailable = append(r.GPUs, one), append(r.unavailable, gpu.Unavailable)
 	}
 	return r
+}
+
+// describeDisk asks no host: the ledger knows whether a disk is full, and gossip has its figures.
+func (a *Cluster) describeDisk(n *ledger.Node) protocol.HostDisk {
+	d := protocol.HostDisk{Full: n.DiskShortage()}
+	if a.Cfg.Load != nil {
+		load, _ := a.Cfg.Load(n.Node) // zero if it is unknown
+		d.Free, d.Total = load.Disk()
+	}
+	return d
+}
+
+func explainShortage(shortage protocol.DiskShortage) string {
+	switch shortage {
+	case "":
+		return ""
+	case protocol.ShortOfInodes:
+		return "disk full (too few inodes), takes no new work"
+	}
+	return `disk full, takes no new work: see "ddocker system df -v"`
 }
 
 // joinReasons joins those of the reasons that are not empty.

@@ -8,6 +8,7 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 func TestADrainedNodeTakesNothingNewAndKeepsWhatItHas(t *testing.T) {
@@ -55,6 +56,25 @@ func TestTokensAreListedAndRevoked(t *testing.T) {
 		h.Want(http.StatusNotFound, "No such token: aaaa1", wire.Del, "/ddocker/tokens/aaaa1", "")
 		for _, bad := range []string{"life=0s", "life=x", "life=9999h", "uses=0", "uses=x", "uses=99999"} {
 			h.Want(http.StatusBadRequest, "of a token: it must be from 1", wire.Post, "/ddocker/tokens?"+bad, "")
+		}
+	})
+}
+
+func TestAFullHostIsAliveWithAReasonAndNoFreeGPU(t *testing.T) {
+	apitest.InWorld(t, 3, func(w *apitest.World) {
+		w.PlugGPUs()
+		for _, want := range []protocol.HostDisk{{Total: 1 << 40, Full: protocol.ShortOfSpace}, {Total: 1 << 40, Free: 1 << 40}} {
+			isOpen := want.Full == ""
+			w.Hosts[1].Disks.SetFull(!isOpen)
+			time.Sleep(10 * time.Second)
+			n := apitest.Read[protocol.Node](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/ddocker/nodes/n2", ""))
+			if n.Disk != want || n.State != "alive" || (n.Reason == "") != isOpen || n.GPUs[0].Free != isOpen {
+				t.Errorf("the node is %+v", n)
+			}
+			h := apitest.Read[protocol.Now](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, protocol.PathNow, "")).Hosts[1]
+			if h.Disk != want || h.Reason != n.Reason {
+				t.Errorf("the picture has %+v", h)
+			}
 		}
 	})
 }

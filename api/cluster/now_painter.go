@@ -161,6 +161,9 @@ func (p *painter) readLedger() {
 				h = &watchedHost{}
 			}
 			p.hosts = append(p.hosts, h)
+			if disk := p.describeDisk(n); disk != h.row.Disk {
+				h.row.Disk, h.changed = disk, true
+			}
 			if h.node == n && h.role == roles[n.Node] && h.gone == p.Gone(n.Node) &&
 				(l.Index() == p.index || h.buffer == capacity.Buffer && l.StillPlaced(n.Node, h.placed) && sameOwners(l, n, h.given) && unavailableAlike(capacity.GPUs, h.row.unavailable)) {
 				continue

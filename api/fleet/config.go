@@ -8,7 +8,9 @@ import (
 	"ddocker/api/local"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
+	"ddocker/gossip"
 	"ddocker/gossip/silence"
+	"ddocker/machine/engine/survey"
 	"ddocker/machine/files"
 	"ddocker/protocol"
 )
@@ -62,6 +64,10 @@ type Config struct {
 	Peer func(node string) http.RoundTripper
 	// Alive reports whether gossip takes the node for alive.
 	Alive func(node string) bool
+	// Load returns what gossip knows of a node. Tests may leave it nil.
+	Load func(node string) (gossip.Load, bool)
+	// Contents has this host's disks and what fills them.
+	Contents *survey.Contents
 	// Machines tells whether the machines of other nodes answer, with or without their agents. Tests may leave it nil.
 	Machines silence.Machines
 	// Caller returns the user who sent a request. If the user is refused, the error says why, in

@@ -12,6 +12,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/status"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
 	"ddocker/machine/gpu"
 	"ddocker/machine/usage"
 	"ddocker/protocol"
@@ -37,6 +38,7 @@ func (a server) metrics(w http.ResponseWriter, c *fleet.Call) error {
 		s.space(l, a.Cfg.Self)
 		s.failovers(l, a.Cfg.Self, standbys)
 	})
+	s.disks(a.Cfg.Contents.Disks.Last())
 	moment := a.Cfg.Usage.Moment()
 	for i := range moment.GPUs {
 		s.gpu(&moment.GPUs[i], a.Cfg.Usage)
@@ -87,10 +89,21 @@ func (s *scrape) space(l *ledger.Ledger, node string) {
 		return
 	}
 	s.add("node_drained", "Whether an administrator has drained the host, so that it takes no new containers.", truth(n.Drained != ""))
+	s.add("node_disk_full", "Whether the host takes no new work for lack of disk space or inodes.", truth(n.FullDisk != nil))
 	s.add("node_cores", "Cores that the host offers.", float64(h.Cores.Count()))
 	s.add("node_free_cores", "Cores that no container holds.", float64(h.FreeMilliCPU())/1000)
 	s.add("node_memory_bytes", "Memory that the host offers.", float64(h.Memory))
 	s.add("node_free_memory_bytes", "Memory that no container holds.", float64(h.FreeMemory()))
+}
+
+// disks adds each file system of the engine.
+func (s *scrape) disks(all []disk.Disk) {
+	for _, d := range all {
+		s.add("node_disk_bytes", "Size of a disk that Docker uses.", float64(d.Total), "path", d.Path)
+		s.add("node_free_disk_bytes", "Free space on the disk.", float64(d.Free), "path", d.Path)
+		s.add("node_disk_inodes", "Inodes of the disk; 0 if it has no fixed number.", float64(d.TotalFiles), "path", d.Path)
+		s.add("node_free_disk_inodes", "Free inodes of the disk.", float64(d.FreeFiles), "path", d.Path)
+	}
 }
 
 // failovers adds the host's containers that have failover, if there are any.

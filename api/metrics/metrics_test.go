@@ -138,7 +138,11 @@ func TestMetricsSayWhoHoldsAndWhoWaits(t *testing.T) {
 		w.Hosts[1].Want(http.StatusOK, `{"targets":["id-n3:7000"],"labels":{"instance":"n3"}}`, wire.Get, "/ddocker/metrics/hosts", "")
 		w.As("alice", "admin")
 		w.Hosts[1].Want(http.StatusNoContent, "", wire.Post, "/ddocker/nodes/n2/drain", "")
-		wantMetrics(w, w.Hosts[1], nil, spare+"0", `ddocker_node_drained{host="n2"} 1`)
+		wantMetrics(w, w.Hosts[1], nil, spare+"0", `ddocker_node_drained{host="n2"} 1`, `ddocker_node_disk_full{host="n2"} 0`)
+		w.Hosts[1].Want(http.StatusNoContent, "", wire.Post, "/ddocker/nodes/n2/activate", "")
+		w.Hosts[1].Disks.SetFull(true)
+		time.Sleep(10 * time.Second)
+		wantMetrics(w, w.Hosts[1], nil, spare+"0", `ddocker_node_disk_full{host="n2"} 1`, `ddocker_node_free_disk_bytes{host="n2",path=`)
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/durable"
+	"ddocker/machine/engine/survey"
 	"ddocker/protocol"
 )
 
@@ -25,13 +26,15 @@ const maxListed = 200
 // Board has this node's notices. It is safe for concurrent use.
 type Board struct {
 	*fleet.Fleet
-	jobs *why.Explainer
+	jobs       *why.Explainer
+	sumByOwner func(survey.Content) []protocol.DiskRow
 
-	saving   sync.Mutex // held while the file is written
-	mu       sync.Mutex // guards the fields below
-	memory   memory
-	asked    time.Time // when an administrator last wanted the list
-	failures []string  // see WebhookFailures; replaced, never modified
+	saving    sync.Mutex // held while the file is written
+	mu        sync.Mutex // guards the fields below
+	memory    memory
+	asked     time.Time                   // when an administrator last wanted the list
+	failures  []string                    // see WebhookFailures; replaced, never modified
+	fullDisks map[string]*notice.FullDisk // by node
 }
 
 // memory is the content of the file. Without it, notices are told once more.
@@ -43,8 +46,8 @@ type memory struct {
 }
 
 // New returns a Board. Before Run it has no notices for administrators, and sends none.
-func New(f *fleet.Fleet, jobs *why.Explainer) *Board {
-	b := &Board{Fleet: f, jobs: jobs}
+func New(f *fleet.Fleet, jobs *why.Explainer, sumByOwner func(survey.Content) []protocol.DiskRow) *Board {
+	b := &Board{Fleet: f, jobs: jobs, sumByOwner: sumByOwner, fullDisks: map[string]*notice.FullDisk{}}
 	text, err := os.ReadFile(f.Cfg.NoticesFile)
 	if err == nil {
 		err = json.Unmarshal(text, &b.memory)
@@ -113,6 +116,7 @@ func (b *Board) list(r notice.Reader) []notice.Notice {
 		list = append(list, b.memory.Troubles.List(now)...)
 	}
 	b.mu.Unlock()
+	list = append(list, b.listFullDisks(r, now)...)
 	notice.Sort(list)
 	return list
 }

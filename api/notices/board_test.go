@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/notices"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/engine/survey"
 	"ddocker/protocol"
 	"ddocker/settings"
 )
@@ -95,7 +98,7 @@ func TestARestartRepeatsNothingAndLosesNothing(t *testing.T) {
 			ctx, cancel := context.WithTimeout(w.Context(), d)
 			defer cancel()
 			got := &chat{}
-			notices.New(&fleet.Fleet{Cfg: cfg, Log: cfg.Logger}, h.API.Why).Run(ctx, got)
+			notices.New(&fleet.Fleet{Cfg: cfg, Log: cfg.Logger}, h.API.Why, h.API.Cluster.SumByOwner).Run(ctx, got)
 			if !slices.EqualFunc(got.bodies, want, strings.Contains) {
 				t.Errorf("got %q, want %q", got.bodies, want)
 			}
@@ -115,5 +118,40 @@ func TestARestartRepeatsNothingAndLosesNothing(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		runAgent(2*time.Minute, "job `train` is done")
 		runAgent(time.Minute)
+	})
+}
+
+func TestTheLargestOwnersOfAFullDiskAreToldOncePerEpisode(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		asked, full, questions := w.Hosts[0], w.Hosts[1], new(atomic.Int32)
+		full.API.Notices = notices.New(full.API.Fleet, full.API.Why, func(survey.Content) []protocol.DiskRow { // a twin reports no sizes
+			questions.Add(1)
+			return []protocol.DiskRow{{Host: "n2", Images: 5e11}, {Host: "n2", Owner: "bob", Volumes: 4e10}, {Host: "n2", Owner: "eve", Logs: 3e10}}
+		})
+		s, got := settings.Default(), &chat{}
+		s.Notify = []string{"https://chat.invalid/x"}
+		w.Configure(s)
+		ctx, cancel := context.WithCancel(w.Context())
+		var running sync.WaitGroup
+		running.Go(func() { asked.API.Notices.Run(ctx, got) })
+		want := func(user, text string) {
+			w.As(user, ledger.Member)
+			asked.Want(http.StatusOK, text, http.MethodGet, protocol.PathUnseen, "")
+		}
+		for range 2 {
+			full.Disks.SetFull(true)
+			time.Sleep(20 * time.Second)
+			want("bob", "Of its 1.1TB, you use 40GB in volumes.")
+			want("eve", "[]")
+			time.Sleep(time.Minute)
+			full.Disks.SetFull(false)
+			time.Sleep(5 * time.Second)
+			want("bob", "[]")
+		}
+		cancel()
+		running.Wait()
+		if questions.Load() != 2 || len(got.bodies) != 2 {
+			t.Errorf("%d questions, and the messages %q", questions.Load(), got.bodies)
+		}
 	})
 }

@@ -22,7 +22,7 @@ const (
 	adminStay = time.Hour
 )
 
-// Run follows hosts and checks, and feeds the webhooks while this node leads, until ctx ends. The ledger must have
+// Run follows hosts, disks and checks, and feeds the webhooks while this node leads, until ctx ends. The ledger must have
 // caught up: an address that appears in it later counts as new.
 func (b *Board) Run(ctx context.Context, transport http.RoundTripper) {
 	var running sync.WaitGroup
@@ -31,12 +31,14 @@ func (b *Board) Run(ctx context.Context, transport http.RoundTripper) {
 	var checked, exposed time.Time
 	for clock.Tick(ctx, watchEvery) {
 		now, silent := time.Now(), map[string]bool{}
-		for _, n := range ledger.See(b.Cfg.Log, (*ledger.Ledger).Nodes) {
+		nodes := ledger.See(b.Cfg.Log, (*ledger.Ledger).Nodes)
+		for _, n := range nodes {
 			if !b.Cfg.Alive(n.Node) {
 				silent[n.Name] = true
 			}
 		}
 		b.remember(func(m *memory) bool { return m.Troubles.NoteHosts(silent, now) })
+		b.followFullDisks(ctx, nodes)
 		if now.Sub(exposed) >= exposeEvery {
 			exposed = now
 			found := b.findExposures(func(string) bool { return true })

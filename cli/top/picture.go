@@ -46,9 +46,12 @@ func (p Picture) after(old Picture) Picture {
 }
 
 // stateOn returns the GPU's state, or its host's if only that keeps it from being had.
-func stateOn(g *protocol.NowGPU, h *protocol.NowHost) string {
+func (p *Picture) stateOn(g *protocol.NowGPU, h *protocol.NowHost) string {
 	if g.State == protocol.GPUFree && h.State != "alive" {
 		return h.State
+	}
+	if g.State == protocol.GPUFree && h.Disk.Full != "" {
+		return p.words.Choose("disk full", "unready")
 	}
 	if g.State == protocol.GPUHeld && len(g.Shares) > 0 {
 		return "shared"
@@ -72,15 +75,16 @@ func (p *Picture) summary() []string {
 func (p *Picture) free() string {
 	gpus, milli, share := map[string]int{}, int64(0), int64(0)
 	for _, h := range p.Hosts {
-		if h.State == "alive" {
+		takesWork := h.State == "alive" && h.Disk.Full == ""
+		if takesWork {
 			milli += h.FreeMilliCPU
 		}
 		for _, g := range h.GPUs {
 			n := gpus[shortModel(&g)]
-			if stateOn(&g, &h) == protocol.GPUFree {
+			if p.stateOn(&g, &h) == protocol.GPUFree {
 				n++
 			}
-			if gpus[shortModel(&g)] = n; len(g.Shares) > 0 && !g.Reserved && h.State == "alive" {
+			if gpus[shortModel(&g)] = n; len(g.Shares) > 0 && !g.Reserved && takesWork {
 				share = max(share, g.FreeForShares)
 			}
 		}
@@ -147,6 +151,9 @@ func (p *Picture) health() string {
 		if h.State != "alive" {
 			others += ", " + h.Name + " " + h.State
 			continue
+		}
+		if h.Disk.Full != "" {
+			others += ", disk full on " + h.Name
 		}
 		if alive++; h.Note != "" {
 			others += ", no readings from " + h.Name

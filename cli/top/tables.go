@@ -34,7 +34,7 @@ func tables(w queuetext.Words) [4]table {
 		{"GPUs", titles("HOST,GPU,MODEL,STATE,USER,CONTAINER,UTIL,MEMORY,LAST HOUR,TEMP,POWER,UNTIL,NOTE"), gpuRows},
 		{"Queue", titles("#,NAME,USER,WANTS,WAITED," + w.Choose("STARTS", "ROOM") + ",WHY IT WAITS"), queueRows},
 		{"Containers", titles("NAME,USER,HOST,STATE,TYPE,IMAGE,PORTS,STATUS"), containerRows},
-		{"Hosts", titles("HOST,STATE,ROLE,FREE GPUS,FREE CORES,FREE MEMORY,VERSION,NOTE"), hostRows},
+		{"Hosts", titles("HOST,STATE,ROLE,FREE GPUS,FREE CORES,FREE MEMORY," + w.Choose("FREE DISK,", "") + "VERSION,NOTE"), hostRows},
 	}
 }
 
@@ -54,7 +54,7 @@ func gpuRows(p *Picture, levels []rune) (rows [][]cell) {
 				g.Container = count(len(g.Shares), "share") + ", " + protocol.FormatGiB(g.FreeForShares) + " GiB free"
 			}
 			rows = append(rows, []cell{
-				word(h.Name), word(g.Index), word(shortModel(&g)), word(stateOn(&g, &h)), word(g.Owner), word(g.Container),
+				word(h.Name), word(g.Index), word(shortModel(&g)), word(p.stateOn(&g, &h)), word(g.Owner), word(g.Container),
 				reading(g.Utilization, 1, "%"), memory, lastHour(g.Hour, levels), reading(g.Temperature, 1, "C"), reading(g.Power, 1000, "W"),
 				p.clock(g.Until), word(joinNotes(p.words.Note(standing, p.Time), cmp.Or(g.Reason, h.Note))),
 			})
@@ -123,15 +123,21 @@ func hostRows(p *Picture, _ []rune) (rows [][]cell) {
 	for _, h := range p.Hosts {
 		free := 0.0
 		for _, g := range h.GPUs {
-			if stateOn(&g, &h) == protocol.GPUFree {
+			if p.stateOn(&g, &h) == protocol.GPUFree {
 				free++
 			}
 		}
-		rows = append(rows, []cell{
+		if p.words == queuetext.Plain && h.State == "alive" && h.Disk.Full != "" {
+			h.State = "disk full"
+		}
+		row := []cell{
 			word(h.Name), word(h.State), word(h.Role), {text: fmt.Sprintf("%g/%d", free, len(h.GPUs)), rank: -free},
 			{text: fmt.Sprintf("%g/%d", float64(h.FreeMilliCPU)/1000, h.Cores), rank: -float64(h.FreeMilliCPU)}, gigabytes(h.FreeMemory, h.Memory),
-			word(h.Version), word(joinNotes(h.Reason, h.Note)),
-		})
+		}
+		if p.words == queuetext.Plain {
+			row = append(row, cell{text: h.Disk.FormatSpace(), rank: -float64(h.Disk.Free)})
+		}
+		rows = append(rows, append(row, word(h.Version), word(joinNotes(h.Reason, h.Note))))
 	}
 	return rows
 }

@@ -3,7 +3,6 @@ package probe
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -11,9 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"ddocker/doctor"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine/survey"
 )
 
@@ -40,49 +38,36 @@ func isSnap() bool {
 	return runs == nil || err != nil && exists("/var/snap/docker/current")
 }
 
-func (m *Machine) disks(engineAnswers bool) part {
+// disks reads the disks of the engine and of the agent.
+func (m *Machine) disks(f *doctor.Facts) part {
+	engineAnswers, rule := !f.EngineSilent, f.DiskRule
+	q := survey.Question{Shortage: f.FullDisk.Shortage, FullSince: f.FullDisk.Since}
+	if f.IsRequested {
+		q.RepeatWithin = stepTime
+	}
 	return func(ctx context.Context) (func(*doctor.Facts), error) {
 		var err error
+		monitor := m.Contents.Disks
 		if engineAnswers {
-			err = m.findEngineDirs(ctx)
+			err = monitor.Locate(ctx)
 		}
 		measuring, cancel := context.WithTimeout(ctx, stepTime)
 		defer cancel()
 		var disks []doctor.Disk
-		seen := map[uint64]bool{}
-		dirs := slices.Concat(m.engineDirs, []string{m.DataDir})
-		for i, dir := range dirs {
-			var file unix.Stat_t
-			var s unix.Statfs_t
-			switch fault := errors.Join(unix.Stat(dir, &file), unix.Statfs(dir, &s)); {
-			case errors.Is(fault, fs.ErrNotExist):
-			case fault != nil:
-				err = fmt.Errorf("read the free space of %s: %w", dir, fault)
-			case !seen[file.Dev]:
-				seen[file.Dev] = true
-				d := doctor.Disk{
-					Path: dir, Engine: i < len(m.engineDirs), Used: int64(s.Blocks-s.Bfree) * s.Bsize, Free: int64(s.Bavail) * s.Bsize,
-					UsedInodes: int64(s.Files - s.Ffree), FreeInodes: int64(s.Ffree),
-				}
-				if d.Engine && d.Tight() {
-					m.addContent(measuring, &d, file.Dev, engineAnswers)
-				}
-				disks = append(disks, d)
+		for _, q.Disk = range monitor.Read() {
+			d := doctor.Disk{Path: q.Disk.Path, Engine: true, Space: q.Disk.Space, ToFree: rule.ToFree(q.Disk.Space, q.Shortage)}
+			if d.Tight() {
+				d.Content, _ = m.Contents.Read(measuring, q) // after a timeout the complaint is only shorter
 			}
+			disks = append(disks, d)
 		}
-		return func(f *doctor.Facts) { f.Disks, f.DataDirs = disks, dirs }, err
+		switch own, fault := disk.Measure(m.DataDir); {
+		case errors.Is(fault, fs.ErrNotExist):
+		case fault != nil:
+			err = fault
+		case !slices.ContainsFunc(disks, func(d doctor.Disk) bool { return d.Device == own.Device }):
+			disks = append(disks, doctor.Disk{Path: m.DataDir, Space: own})
+		}
+		return func(f *doctor.Facts) { f.Disks, f.DataDirs = disks, append(monitor.Paths(), m.DataDir) }, err
 	}
-}
-
-// findEngineDirs updates engineDirs. They are remembered because a full disk may stop the engine.
-func (m *Machine) findEngineDirs(ctx context.Context) error {
-	root, err := m.Engine.Root(ctx)
-	if err != nil || !root.Local {
-		return err
-	}
-	m.engineDirs = []string{root.Dir}
-	if root.Containerd && !exists(filepath.Join(root.Dir, "containerd/daemon")) { // it uses the machine's containerd
-		m.engineDirs = []string{"/var/lib/containerd", root.Dir}
-	}
-	return nil
 }

@@ -17,22 +17,22 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
 	"ddocker/machine/engine"
+	"ddocker/machine/engine/survey"
 )
 
 // Machine looks at the machine on which the program runs, one look at a time.
 type Machine struct {
-	Engine  *engine.Engine
-	DataDir string     // the agent's
-	Address netip.Addr // likewise; may be zero
-	Since   time.Time  // from when on Notice gets the engine's events
+	Engine   *engine.Engine
+	Contents *survey.Contents
+	DataDir  string     // the agent's
+	Address  netip.Addr // likewise; may be zero
+	Since    time.Time  // from when on Notice gets the engine's events
 	// NetworkTypes are the types of network file systems, and Describe returns one as the ledger has it.
 	NetworkTypes []string
 	Describe     func(*mountinfo.Info) ledger.Mount
 
 	running sync.Map // the keys name the calls of within that have not returned
 	kills   kills
-	// engineDirs are where the engine keeps its data. Only disks uses them.
-	engineDirs []string
 }
 
 const (
@@ -45,14 +45,14 @@ const (
 // changes nothing. It may return both that function and an error.
 type part func(context.Context) (func(*doctor.Facts), error)
 
-// Gather adds the machine's facts to f, which has GPUs, Leaks and EngineSilent already. Elsewhere are the paths
+// Gather adds the machine's facts to f, which has those of the agent already. Elsewhere are the paths
 // of other hosts' network directories. It returns within five seconds.
 func (m *Machine) Gather(ctx context.Context, f *doctor.Facts, elsewhere []string) {
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
 	f.WithoutRoot = os.Geteuid() != 0
 	parts := map[string]part{ // by the check that needs them
-		"cards": gpuFiles(f.GPUs, slices.Clone(f.Leaks)), "driver-updates": selfUpdating(f.GPUs.Driver), "disk": m.disks(!f.EngineSilent),
+		"cards": gpuFiles(f.GPUs, slices.Clone(f.Leaks)), "driver-updates": selfUpdating(f.GPUs.Driver), "disk": m.disks(f),
 		"mounts": m.mounts(elsewhere), "user-ids": users, "mtu": m.network, "versions": replaced, "toolkit": platform(f.GPUs.GPUs),
 	}
 	if m.Address.IsValid() { // without an agent there are no relays

@@ -30,6 +30,7 @@ type Monitor struct {
 	source    Source
 	dirs      atomic.Pointer[[]Dir]
 	isCurrent atomic.Bool
+	last      atomic.Pointer[[]Disk]
 }
 
 // NewMonitor returns a monitor that knows no disk until its first [Monitor.Locate].
@@ -69,5 +70,6 @@ func (m *Monitor) Read() (disks []Disk) {
 			disks = append(disks, Disk{dir, space})
 		}
 	}
+	m.last.Store(new(slices.Clone(disks)))
 	return disks
 }

@@ -46,7 +46,7 @@ func join(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
 		return m
 	}
 	for _, g := range h.GPUs {
-		device := GPU{UUID: g.UUID, Index: g.Index, Model: modelName(g.Model), Free: g.Unavailable.IsZero() && h.Unschedulable == ""}
+		device := GPU{UUID: g.UUID, Index: g.Index, Model: modelName(g.Model), Free: g.Unavailable.IsZero() && h.Unschedulable == "" && n.FullDisk == nil}
 		if g.Unavailable.Fault == sched.GPUBusy {
 			device.User = Outside
 		}

@@ -77,7 +77,7 @@ var varying = regexp.MustCompile(strings.Join([]string{
 	`\b[0-9a-f]{64}\b|\b[0-9a-f]{48}\b`, // IDs, Jupyter's token
 	`\b[\d.]+:7722\b`,                   // addresses of hosts
 	`\b(\d+[sm])+\b`,                    // ages
-	`\b\d+/\d+ +[\d.]+/\d+G`,            // cores and memory of hosts
+	`\b\d+/\d+ +[\d.]+/\d+G( +[\d.]+[MGT]B/[\d.]+[MGT]B)?`, // cores, memory and disks of hosts
 }, "|"))
 
 // steady returns output without the values that may vary, and without the widths of columns.

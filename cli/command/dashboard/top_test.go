@@ -184,3 +184,11 @@ func TestAReservedSharedGPUIsNotFreeNow(t *testing.T) {
 		{"State":"held","Shares":[{}],"FreeForShares":8589934592,"Reserved":true},{"State":"held","Shares":[{}],"FreeForShares":2147483648}]}]}`)
 	clitest.WantWords(t, g.Runs(t, "", "top").Stdout, "2 GiB on a shared GPU")
 }
+
+func TestNothingIsFreeNowOnAFullHost(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("GET /ddocker/now", http.StatusOK, `{"Hosts":[{"Name":"h1","State":"alive","FreeMilliCPU":8000,"Disk":{"Full":"space"},"Cards":[{"Model":"T4","State":"free"}]}]}`)
+	if out := g.Runs(t, "", "top").Stdout; !strings.HasPrefix(out, "Free now  0 T4, 0 cores") || !strings.Contains(out, "disk full on h1") {
+		t.Error(out)
+	}
+}

@@ -1,21 +1,15 @@
 package job
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/command/completion"
-	"ddocker/cli/command/system"
-	"ddocker/cli/console"
 	"ddocker/cli/syntax"
-	"ddocker/cli/table"
 	"ddocker/protocol"
 )
 
@@ -77,81 +71,4 @@ func newJobsRm(a *command.App) *cobra.Command {
 	c.Flags().BoolVarP(&o.Force, "force", "f", false, "Also remove queued and running members")
 	c.Flags().BoolVarP(&o.Volumes, "volumes", "v", false, "Remove the members' anonymous volumes")
 	return c
-}
-
-func newJobsPrune(a *command.App) *cobra.Command {
-	older, force := "", false
-	var preview *system.PrunePreview
-	c := &cobra.Command{
-		Use:               "prune [OPTIONS]",
-		Short:             "Remove your ended jobs, with their logs and files",
-		Long:              "Remove your ended jobs, with their logs and files. A job stays while a queued job runs after it.",
-		Example:           "  ddocker jobs prune --older 14d",
-		Args:              syntax.Arguments(0, 0),
-		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(c *cobra.Command, _ []string) error {
-			age, isValid := protocol.ParseDuration(older)
-			if c.Flags().Changed("older") && !isValid {
-				return command.ExitError{Code: 125, Err: fmt.Errorf("invalid --older %q: write a time such as 12h or 14d", older)}
-			}
-			if err := preview.Check(c); err != nil {
-				return err
-			}
-			return pruneJobs(c.Context(), a, age, force, preview)
-		},
-	}
-	preview = system.AddPrunePreview(c)
-	c.Flags().StringVar(&older, "older", "", "Only jobs that ended longer ago than this, such as 14d")
-	c.Flags().BoolVarP(&force, "force", "f", false, "Do not prompt for confirmation")
-	return c
-}
-
-// pruneJobs removes only the caller's jobs, also for an administrator.
-func pruneJobs(ctx context.Context, a *command.App, age time.Duration, force bool, preview *system.PrunePreview) error {
-	cluster, err := a.Connect()
-	if err != nil {
-		return err
-	}
-	all, err := cluster.Jobs(ctx)
-	if err != nil {
-		return err
-	}
-	var now protocol.Now
-	if err := cluster.Get(ctx, protocol.PathNow, nil, &now); err != nil {
-		return err
-	}
-	isOld := func(j *protocol.Job) bool {
-		return j.User == now.User && j.HasEnded() && (age == 0 || !j.Ended.IsZero() && now.Time.Sub(j.Ended) >= age)
-	}
-	var names []string
-	for i := range all {
-		if j := &all[i]; isOld(j) && len(j.AwaitedBy) > 0 {
-			fmt.Fprintf(a.Stderr, "Job %s is kept, because it is needed by %s.\n", j.Name, strings.Join(j.AwaitedBy, ", "))
-		} else if isOld(j) {
-			names = append(names, all[i].Name)
-		}
-	}
-	if len(names) == 0 {
-		fmt.Fprintln(a.Stderr, "You have no ended jobs to remove.")
-		return nil
-	}
-	if preview.IsAsked {
-		rows := make([]struct{ Name string }, len(names))
-		for i, name := range names {
-			rows[i].Name = name
-		}
-		return table.Write(a.Stdout, table.Layout{Columns: "{{.Name}}"}, table.Listing{Format: cmp.Or(preview.Format, "{{.Name}}")}, rows)
-	}
-	if !force {
-		fmt.Fprintf(a.Stderr, "WARNING! This will remove the logs and files of %s: %s.\n", console.Count(len(names), "job"), strings.Join(names, ", "))
-		if yes, err := a.AskToContinue(ctx, "--force"); !yes {
-			return err
-		}
-	}
-	return changeJobs(ctx, a, names, func(ctx context.Context, cluster *apiclient.Connection, job *protocol.Job) error {
-		if !isOld(job) || len(job.AwaitedBy) > 0 {
-			return fmt.Errorf("job %s was not removed, because it has been retried meanwhile, or another job now runs after it", job.Name)
-		}
-		return cluster.RemoveJob(ctx, job, &apiclient.RmOptions{})
-	})
 }

@@ -26,6 +26,7 @@ type Row struct {
 	Cards      []protocol.NodeGPU
 	Containers string
 	Cores      string
+	Disk       string
 	Driver     string
 	Engine     string
 	GPUs       string
@@ -45,6 +46,8 @@ type Row struct {
 	CoresTotal, GPUsFree, GPUsTotal   int
 	GPUsShared                        int `json:",omitempty"`
 	MemoryFreeBytes, MemoryTotalBytes int64
+	DiskFreeBytes, DiskTotalBytes     int64
+	IsDiskFull                        bool
 	Labels                            map[string]string
 }
 
@@ -54,14 +57,14 @@ func NewNodes(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "nodes [OPTIONS]",
 		Short: "List the hosts of the cluster",
-		Long: "List the hosts of the cluster. Cores, memory and GPUs are shown as free/total.\n\n" +
+		Long: "List the hosts of the cluster. Cores, memory, disk and GPUs are shown as free/total.\n\n" +
 			"REASON says why a host takes no new containers, or why one of its GPUs is unavailable.\n" +
 			"With --verbose, STORE says how ddocker reads images from the host's Docker Engine, DRIVER\n" +
 			"is the version of NVIDIA's driver, and CUDA the newest CUDA that the driver supports. SHARES\n" +
 			"says whether shares of a GPU are enforced or watched, and what each GPU has free for them.\n\n" +
 			"On a terminal the table is fitted to the width. --no-trunc shows all columns in full.\n\n" +
 			"Templates for --format can use the fields that --format json shows, such as .Name .State\n" +
-			".GPUsFree .CoresFree .Version.",
+			".GPUsFree .CoresFree .DiskFreeBytes .IsDiskFull.",
 		Example: "  ddocker nodes\n" +
 			"  ddocker nvidia-smi $(ddocker nodes -q)",
 		Args:              syntax.Arguments(0, 0),
@@ -120,16 +123,17 @@ func nodeTable() table.Layout {
 		Quiet:   "{{.Name}}",
 		Screen: []table.Column{
 			{Title: "NAME", Cell: "{{.Name}}"},
-			{Title: "ADDRESS", Cell: "{{.Address}}", Drop: 6},
+			{Title: "ADDRESS", Cell: "{{.Address}}", Drop: 7},
 			{Title: "STATE", Cell: "{{.State}}"},
-			{Title: "ROLE", Cell: "{{.Role}}", Drop: 5},
-			{Title: "FREE CORES", Cell: "{{.Cores}}", Drop: 3},
-			{Title: "FREE MEMORY", Cell: "{{.Memory}}", Drop: 4},
+			{Title: "ROLE", Cell: "{{.Role}}", Drop: 6},
+			{Title: "FREE CORES", Cell: "{{.Cores}}", Drop: 4},
+			{Title: "FREE MEMORY", Cell: "{{.Memory}}", Drop: 5},
+			{Title: "FREE DISK", Cell: "{{.Disk}}", Optional: true, Drop: 3},
 			{Title: "FREE GPUS", Cell: "{{.GPUs}}", Optional: true, Drop: 2},
 			{Title: "REASON", Cell: "{{.Reason}}", Optional: true, Prose: true},
 		},
 		Titles: table.Titles{
-			"Address": "ADDRESS", "Cards": "CARDS", "Containers": "CONTAINERS", "Cores": "CORES", "Engine": "ENGINE",
+			"Address": "ADDRESS", "Cards": "CARDS", "Containers": "CONTAINERS", "Cores": "CORES", "Disk": "DISK", "Engine": "ENGINE",
 			"GPUs": "GPUS", "ID": "ID", "Memory": "MEMORY", "Name": "NAME", "Reason": "REASON",
 			"Role": "ROLE", "Shares": "SHARES", "State": "STATE", "Store": "STORE", "Driver": "DRIVER", "CUDA": "CUDA", "Version": "VERSION",
 		},
@@ -144,6 +148,7 @@ func NewRow(n protocol.Node, w queuetext.Words) Row {
 		Containers: strconv.Itoa(n.Containers),
 		Cores:      strconv.FormatFloat(table.Cores(n.FreeMilliCPU), 'f', -1, 64) + "/" + strconv.Itoa(n.Cores),
 		CUDA:       table.Dash(n.CUDA),
+		Disk:       n.Disk.FormatSpace(),
 		Driver:     table.Dash(n.Driver),
 		Engine:     n.Engine,
 		GPUs:       countModels(n),
@@ -159,6 +164,7 @@ func NewRow(n protocol.Node, w queuetext.Words) Row {
 
 		IsAlive: n.State == "alive", ContainerCount: n.Containers, CoresFree: table.Cores(n.FreeMilliCPU), CoresTotal: n.Cores,
 		GPUsTotal: len(n.GPUs), MemoryFreeBytes: n.FreeMemory, MemoryTotalBytes: n.Memory, Labels: n.Labels,
+		DiskFreeBytes: n.Disk.Free, DiskTotalBytes: n.Disk.Total, IsDiskFull: n.Disk.Full != "",
 	}
 	for _, gpu := range n.GPUs {
 		if gpu.Free {
@@ -172,6 +178,9 @@ func NewRow(n protocol.Node, w queuetext.Words) Row {
 	}
 	if w == queuetext.Plain {
 		row.Memory, row.GPUs = table.BriefMemory(n.FreeMemory, n.Memory), strings.ReplaceAll(row.GPUs, "GeForce ", "")
+	}
+	if w == queuetext.Plain && row.IsAlive && row.IsDiskFull {
+		row.State = "disk full"
 	}
 	if w == queuetext.Plain && n.State == "down" { // nothing is free there, whatever its containers hold
 		row.Cores, row.Memory = "-", "-"

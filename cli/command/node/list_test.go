@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"ddocker/cli/clitest"
@@ -46,4 +47,16 @@ func TestVerboseNodesShowTheirDrivers(t *testing.T) {
 	g.Runs(t, "", "nodes", "--verbose").Wants(t, 0, ""+
 		"NAME   ADDRESS   STATE   ROLE    CORES   MEMORY   GPUS   STORE      DRIVER      CUDA\n"+
 		"h1     a         alive   voter   0/0     0B/0B    -      overlay2   550.54.15   12.4\n")
+}
+
+func TestOnlyATerminalGetsAColumnAndAStateForTheDisk(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("GET /ddocker/nodes", http.StatusOK, `[{"Name":"h1","Address":"a","State":"alive","Role":"voter","Disk":{"Free":999900000,"Total":2000000000000,"Full":"space"}}]`)
+	g.Runs(t, "", "nodes").Wants(t, 0, ""+
+		"NAME   ADDRESS   STATE   ROLE    CORES   MEMORY   GPUS\n"+
+		"h1     a         alive   voter   0/0     0B/0B    -\n")
+	g.Runs(t, "", "nodes", "--format", "{{.IsDiskFull}} {{.DiskFreeBytes}}").Wants(t, 0, "true 999900000\n")
+	if screen := g.ShowsOnTerminal(t, "nodes"); !strings.Contains(screen, "disk full") || !strings.Contains(screen, "1GB/2TB") {
+		t.Error(screen)
+	}
 }

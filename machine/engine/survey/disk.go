@@ -9,10 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/docker/docker/api/types"
-	"github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/api/types/filters"
-
 	"ddocker/machine/engine"
 )
 
@@ -76,41 +72,4 @@ func EngineLogs(ctx context.Context, e *engine.Engine) (map[string]int64, error)
 		return nil, fmt.Errorf("%s is on another machine than the agent", root.Dir)
 	}
 	return Logs(root.Dir)
-}
-
-// All returns all containers, without their sizes.
-func All(ctx context.Context, e *engine.Engine) ([]Container, error) {
-	return list(ctx, e, container.ListOptions{All: true})
-}
-
-// Measured returns the containers in one of the states, with their sizes. The engine reads all their
-// directories for that.
-func Measured(ctx context.Context, e *engine.Engine, states ...string) ([]Container, error) {
-	which := filters.NewArgs()
-	for _, state := range states {
-		which.Add("status", state)
-	}
-	return list(ctx, e, container.ListOptions{All: true, Size: true, Filters: which})
-}
-
-// Volume is a volume of the engine.
-type Volume struct {
-	Name  string
-	Owner string // not set here: engines do not know it
-	Size  int64  // bytes; 0 if its driver does not say
-}
-
-// Volumes returns the volumes with their sizes. The engine reads all their directories for that.
-func Volumes(ctx context.Context, e *engine.Engine) (all []Volume, err error) {
-	c, err := e.Client(ctx)
-	if err != nil {
-		return nil, err
-	}
-	used, err := c.DiskUsage(ctx, types.DiskUsageOptions{Types: []types.DiskUsageObject{types.VolumeObject}})
-	for _, v := range used.Volumes {
-		if v.UsageData != nil {
-			all = append(all, Volume{Name: v.Name, Size: max(0, v.UsageData.Size)})
-		}
-	}
-	return all, err
 }

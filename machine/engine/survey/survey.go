@@ -53,8 +53,9 @@ func Describe(ctx context.Context, e *engine.Engine) (Info, error) {
 type Container struct {
 	ID, Name, Owner string
 	Placed          bool     // the cluster made it
-	Size            int64    // bytes that it has written; only from Measured
-	Logs            int64    // bytes of its log; not set here: see Logs
+	Size            int64    // bytes that it has written; only in a Content
+	Logs            int64    // bytes of its log; likewise
+	Files           int64    // how many it has written; only in a Content, if inodes are short
 	Volumes         []string // the names of its volumes; not from Inspect
 	Running         bool
 

@@ -1,0 +1,232 @@
+package job
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/command/completion"
+	"ddocker/cli/command/system"
+	"ddocker/cli/console"
+	"ddocker/cli/syntax"
+	"ddocker/cli/table"
+	"ddocker/protocol"
+)
+
+// pruner is one run of "jobs prune".
+type pruner struct {
+	*command.App
+	age             time.Duration
+	force, allUsers bool
+	nodes           []string
+	preview         *system.PrunePreview
+
+	cluster *apiclient.Connection
+	now     protocol.Now
+}
+
+// prunedJob is a row of the dry run.
+type prunedJob struct {
+	Name, Owner, Host string
+	Members           int
+
+	ids map[string]string // of the members that go, by name
+}
+
+func newJobsPrune(a *command.App) *cobra.Command {
+	p, older := &pruner{App: a}, ""
+	c := &cobra.Command{
+		Use:   "prune [OPTIONS]",
+		Short: "Remove your ended jobs, with their logs and files",
+		Long: "Remove your ended jobs, with their logs and files. A job stays while a queued job runs after it.\n" +
+			"Members on hosts that are down stay, too.",
+		Example:           "  ddocker jobs prune --older 14d\n  ddocker jobs prune --all-users --older 30d --dry-run",
+		Args:              syntax.Arguments(0, 0),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(c *cobra.Command, _ []string) error {
+			age, isValid := protocol.ParseDuration(older)
+			if c.Flags().Changed("older") && !isValid {
+				return command.ExitError{Code: 125, Err: fmt.Errorf("invalid --older %q: write a time such as 12h or 14d", older)}
+			}
+			if p.allUsers && older == "" {
+				return syntax.UsageError{Command: c, Code: 125, Message: "--all-users needs --older, such as --older 30d"}
+			}
+			if err := p.preview.Check(c); err != nil {
+				return err
+			}
+			p.age = age
+			return p.run(c.Context())
+		},
+	}
+	p.preview = system.AddPrunePreview(c)
+	c.Flags().StringVar(&older, "older", "", "Only jobs that ended longer ago than this, such as 14d")
+	c.Flags().BoolVar(&p.allUsers, "all-users", false, "Also remove other users' jobs (administrators only; needs --older)")
+	c.Flags().StringArrayVar(&p.nodes, "node", nil, "Only remove the members on this `host`")
+	c.RegisterFlagCompletionFunc("node", completion.Names(a, 0, completion.NodeNames))
+	c.Flags().BoolVarP(&p.force, "force", "f", false, "Do not prompt for confirmation")
+	return c
+}
+
+func (p *pruner) run(ctx context.Context) (err error) {
+	if p.cluster, err = p.Connect(); err != nil {
+		return err
+	}
+	plan, err := p.plan(ctx)
+	switch {
+	case err != nil:
+		return err
+	case len(plan) == 0 && p.allUsers:
+		fmt.Fprintln(p.Stderr, "There are no ended jobs to remove.")
+		return nil
+	case len(plan) == 0:
+		fmt.Fprintln(p.Stderr, "You have no ended jobs to remove.")
+		return nil
+	case p.preview.IsAsked:
+		return p.writePlan(plan)
+	}
+	var names []string
+	byOwner := map[string][]string{}
+	for _, j := range plan {
+		names, byOwner[j.Owner] = append(names, j.Name), append(byOwner[j.Owner], j.Name)
+	}
+	if !p.force {
+		for _, owner := range slices.Sorted(maps.Keys(byOwner)) {
+			what := console.Count(len(byOwner[owner]), "job")
+			if p.allUsers {
+				what += " of " + owner
+			}
+			if len(p.nodes) > 0 {
+				what += " on " + strings.Join(p.nodes, ", ")
+			}
+			fmt.Fprintf(p.Stderr, "WARNING! This will remove the logs and files of %s: %s.\n", what, strings.Join(byOwner[owner], ", "))
+		}
+		if yes, err := p.AskToContinue(ctx, "--force"); !yes {
+			return err
+		}
+	}
+	return p.Each(ctx, names, func(name string) error { return p.remove(ctx, plan[slices.Index(names, name)]) })
+}
+
+func (p *pruner) isOld(j *protocol.Job) bool {
+	isOldEnough := p.age == 0 || !j.Ended.IsZero() && p.now.Time.Sub(j.Ended) >= p.age
+	return (p.allUsers || j.User == p.now.User) && j.HasEnded() && isOldEnough
+}
+
+// plan returns what goes, and says what is kept although it is old.
+func (p *pruner) plan(ctx context.Context) (plan []prunedJob, err error) {
+	all, err := p.cluster.Jobs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.cluster.Get(ctx, protocol.PathNow, nil, &p.now); err != nil {
+		return nil, err
+	}
+	if err := p.checkScope(ctx); err != nil {
+		return nil, err
+	}
+	for _, j := range all {
+		if !p.isOld(&j) {
+			continue
+		}
+		if len(j.AwaitedBy) > 0 {
+			fmt.Fprintf(p.Stderr, "Job %s is kept, because it is needed by %s.\n", j.Name, strings.Join(j.AwaitedBy, ", "))
+			continue
+		}
+		whole, err := p.cluster.Job(ctx, j.Name)
+		if err != nil && !errdefs.IsNotFound(err) {
+			return nil, err
+		}
+		if row := p.chooseMembers(&whole); row.Members > 0 {
+			plan = append(plan, row)
+		}
+	}
+	return plan, nil
+}
+
+func (p *pruner) checkScope(ctx context.Context) error {
+	for _, name := range p.nodes {
+		if p.hostState(name) == "" {
+			return fmt.Errorf(`there is no host %q: see "ddocker nodes"`, name)
+		}
+	}
+	switch {
+	case !p.allUsers:
+		return nil
+	case !p.now.Admin:
+		return errors.New("only administrators can prune the jobs of all users: without --all-users, you prune your own")
+	}
+	return apiclient.RequireFeature(ctx, p.cluster.Creator, protocol.FeatureExpectOwner, "--all-users")
+}
+
+// hostState returns "" for a host that is not in the cluster.
+func (p *pruner) hostState(name string) string {
+	for i := range p.now.Hosts {
+		if h := &p.now.Hosts[i]; h.Name == name {
+			return h.State
+		}
+	}
+	return ""
+}
+
+func (p *pruner) chooseMembers(j *protocol.Job) prunedJob {
+	ids, hosts, down := map[string]string{}, map[string]bool{}, map[string]int{}
+	for _, m := range j.Members {
+		switch {
+		case len(p.nodes) > 0 && !slices.Contains(p.nodes, m.Host):
+		case p.hostState(m.Host) == "down":
+			down[m.Host]++
+		default:
+			ids[m.Name], hosts[m.Host] = m.ID, true
+		}
+	}
+	for _, host := range slices.Sorted(maps.Keys(down)) {
+		fmt.Fprintf(p.Stderr, "Job %s keeps %s, because host %s is down.\n", j.Name, console.Count(down[host], "member"), host)
+	}
+	return prunedJob{Name: j.Name, Owner: j.User, Host: table.Dash(strings.Join(slices.Sorted(maps.Keys(hosts)), ",")), Members: len(ids), ids: ids}
+}
+
+func (p *pruner) writePlan(plan []prunedJob) error {
+	layout, listing := table.Layout{Columns: "{{.Name}}\t{{.Owner}}\t{{.Members}}\t{{.Host}}"}, p.preview.Listing
+	if !p.allUsers && listing.FitsTo(p.Stdout) == 0 { // scripts read a list of names
+		layout.Columns, listing.Format = "{{.Name}}", cmp.Or(listing.Format, "{{.Name}}")
+	}
+	return table.Write(p.Stdout, layout, listing, plan)
+}
+
+// remove takes no more than the plan has. With the expected owner, the agent gives up nothing on a host that has just gone down.
+func (p *pruner) remove(ctx context.Context, planned prunedJob) error {
+	j, err := p.cluster.Job(ctx, planned.Name)
+	if errdefs.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, m := range j.Members {
+		if id, isPlanned := planned.ids[m.Name]; isPlanned && id == m.ID {
+			names = append(names, m.Name)
+		}
+	}
+	if !p.isOld(&j) || len(j.AwaitedBy) > 0 || len(names) == 0 {
+		return fmt.Errorf("job %s was not removed, because it has been retried meanwhile, or another job now runs after it", j.Name)
+	}
+	err = apiclient.ChangeMembers(names, func(name string) error {
+		return p.cluster.Delete(ctx, "/containers/"+name, url.Values{protocol.QueryOwner: {planned.Owner}})
+	})
+	if err == nil {
+		fmt.Fprintln(p.Stdout, j.Name)
+	}
+	return err
+}
