@@ -186,6 +186,11 @@ func (n *Node) HasLostMount(path string) bool {
 
 // reportLoad reports the machine's load to the other nodes until ctx ends.
 func (n *Node) reportLoad(ctx context.Context) {
+	brief, cancel := context.WithTimeout(ctx, host.SampleEvery)
+	defer cancel()
+	if n.Cfg.Disks.Locate(brief) == nil { // a large cluster would pass on a second load only minutes later
+		n.Cfg.Disks.Read()
+	}
 	for {
 		n.Cfg.ReportLoad(n.load())
 		if !clock.Tick(ctx, host.SampleEvery) {

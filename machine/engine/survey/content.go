@@ -64,7 +64,9 @@ func (s *Contents) measure(ctx context.Context, q Question, publish func(Content
 		found.Containers = append(found.Containers, Container{ID: id, Name: id[:min(len(id), 12)], Logs: logs[id]})
 	}
 	publish(found)
-	all, err := list(ctx, s.engine, container.ListOptions{All: true})
+	listing, cancel := context.WithTimeout(ctx, listTime)
+	defer cancel()
+	all, err := list(listing, s.engine, container.ListOptions{All: true})
 	if err != nil {
 		return
 	}

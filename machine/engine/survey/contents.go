@@ -12,8 +12,12 @@ import (
 	"ddocker/protocol"
 )
 
-// measureTime limits the measurement of one disk, which may read millions of directories.
-const measureTime = 15 * time.Minute
+const (
+	// measureTime limits the measurement of one disk, which may read millions of directories.
+	measureTime = 15 * time.Minute
+	// listTime is how long the engine may take to list its containers, and how long a measurement without them is used.
+	listTime = 30 * time.Second
+)
 
 // Contents measures what fills the engine's disks, and remembers that while a disk is steady. It is safe for concurrent use.
 type Contents struct {
@@ -40,6 +44,7 @@ type measurement struct {
 	Question
 	found atomic.Pointer[Content]
 	done  chan struct{}
+	began time.Time
 	took  time.Duration // set before done is closed
 }
 
@@ -66,16 +71,15 @@ func (s *Contents) start(ctx context.Context, q Question) *measurement {
 	if old := s.latest[q.Disk.Device]; old != nil && old.answers(q) {
 		return old
 	}
-	m := &measurement{Question: q, done: make(chan struct{})}
+	m := &measurement{Question: q, began: time.Now(), done: make(chan struct{})}
 	m.found.Store(&Content{})
 	s.latest[q.Disk.Device] = m
 	go func() {
 		defer close(m.done)
 		ctx, cancel := context.WithTimeout(ctx, measureTime)
 		defer cancel()
-		began := time.Now()
 		s.measure(ctx, q, func(found Content) { m.found.Store(new(found.clone())) })
-		m.took = time.Since(began)
+		m.took = time.Since(m.began)
 	}()
 	return m
 }
@@ -87,10 +91,13 @@ func (m *measurement) answers(q Question) bool {
 	default:
 		return true // one walk at a time
 	}
+	if !m.found.Load().EngineAnswered && time.Since(m.began) > m.took+listTime {
+		return false
+	}
 	isNear := func(a, b, total int64) bool { return max(a, b)-min(a, b) <= total/100 }
 	was, now := m.Disk, q.Disk
 	isSteady := isNear(was.Free, now.Free, now.Total) && isNear(was.FreeFiles, now.FreeFiles, now.TotalFiles)
-	return (isSteady || q.IsOnce) && m.isOfEpisode(q) && m.found.Load().EngineAnswered && m.took >= q.RepeatWithin
+	return (isSteady || q.IsOnce) && m.isOfEpisode(q) && m.took >= q.RepeatWithin
 }
 
 func (m *measurement) isOfEpisode(q Question) bool {

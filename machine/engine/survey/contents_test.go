@@ -34,7 +34,6 @@ func TestASteadyDiskIsWalkedOnce(t *testing.T) {
 	}
 	defer listener.Close()
 	go http.Serve(listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Api-Version", "1.44")
 		switch path.Base(r.URL.Path) {
 		case "json":
 			fmt.Fprint(w, "[]")
@@ -44,7 +43,7 @@ func TestASteadyDiskIsWalkedOnce(t *testing.T) {
 		case "df":
 			http.Error(w, "no space left on device", http.StatusInternalServerError)
 		default:
-			fmt.Fprint(w, "{}")
+			fmt.Fprint(w, `{"ApiVersion":"1.44"}`)
 		}
 	}))
 	monitor := disk.NewMonitor(oneDisk(volume))
