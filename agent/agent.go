@@ -171,7 +171,11 @@ func (a *agent) build(ctx context.Context) (err error) {
 		return errors.Join(err, a.audit.Close())
 	}
 	a.Transport = a.NewTransport()
-	if a.engine, err = engine.New(engine.Config{Host: a.Cfg.DockerHost, Dial: a.Cfg.DialEngine, CPUTime: a.Cfg.CPUTime, Freeze: a.Cfg.Freeze, Logger: a.Cfg.Logger}); err != nil {
+	a.engine, err = engine.New(engine.Config{
+		Host: a.Cfg.DockerHost, Dial: a.Cfg.DialEngine, CPUTime: a.Cfg.CPUTime, Freeze: a.Cfg.Freeze, Logger: a.Cfg.Logger,
+		MakeRoom: func() { a.files.MakeRoom() },
+	})
+	if err != nil {
 		return err
 	}
 	tcp, err := link.BatchedNetwork{Network: a.Cfg.Net, Pieces: &a.Buffers}.Listen(a.Cfg.Listen)

@@ -16,6 +16,10 @@ import (
 	"ddocker/internal/durable"
 )
 
+// logReserve is the space that is allocated ahead of the log, in bytes. On a full disk, the node needs it to record that its
+// host is full and what the owners remove.
+const logReserve = 8 << 20
+
 // errDamage marks errors that mean a damaged log: entries or votes that are missing or unreadable,
 // and panics of bolt.
 var errDamage = errors.New("unreadable log")
@@ -44,9 +48,10 @@ func openBolt(path string, covered uint64) (store summed, err error) {
 			store, err = summed{}, fmt.Errorf("%w: %v", errDamage, p)
 		}
 	}()
-	if err := rewrite(path); err != nil {
+	if err := rewrite(path); err != nil && !durable.IsDiskFull(err) {
 		return summed{}, err
 	}
+	store.path = path
 	store.BoltStore, err = raftboltdb.New(raftboltdb.Options{
 		Path: path, BoltOptions: boltOptions(), MsgpackUseNewTimeFormat: true,
 	})
@@ -61,7 +66,8 @@ func openBolt(path string, covered uint64) (store summed, err error) {
 
 // rewrite copies the contents of the log into a new file that replaces the old one. When bolt
 // opens a file for writing, it looks for free pages in a goroutine of its own, where a panic
-// cannot be recovered. So a file that may be damaged is only ever opened for reading.
+// cannot be recovered. So a file that may be damaged is only opened for reading, unless it has passed the
+// checks and the disk has no room for a copy.
 func rewrite(path string) error {
 	info, err := os.Stat(path)
 	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
@@ -109,7 +115,8 @@ func walk(tx *bbolt.Tx) error {
 	})
 }
 
-// copyTo copies all that db holds into a new file, and syncs it.
+// copyTo copies all that db holds into a new file, and syncs it. The copy must have a reserve of its own, because
+// another writer may take the space that the old file frees.
 func copyTo(path string, db *bbolt.DB) error {
 	fresh, err := bbolt.Open(path, 0o600, boltOptions())
 	if err != nil {
@@ -117,7 +124,13 @@ func copyTo(path string, db *bbolt.DB) error {
 	}
 	defer fresh.Close()
 	const perTransaction = 1 << 20 // bytes
-	return bbolt.Compact(fresh, db, perTransaction)
+	if err := bbolt.Compact(fresh, db, perTransaction); err != nil {
+		return err
+	}
+	if err := durable.Reserve(path, logReserve); durable.IsDiskFull(err) { // some file systems cannot reserve at all
+		return err
+	}
+	return nil
 }
 
 func boltOptions() *bbolt.Options {

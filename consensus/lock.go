@@ -30,11 +30,12 @@ func claim(f *os.File, dir string) error {
 	if errors.Is(err, syscall.EWOULDBLOCK) {
 		return fmt.Errorf("another agent runs on %s (pid %s)", dir, owner(f))
 	}
+	pid := strconv.Itoa(os.Getpid()) + "\n"
 	if err == nil {
-		err = f.Truncate(0)
+		_, err = f.WriteAt([]byte(pid), 0)
 	}
-	if err == nil {
-		_, err = f.WriteAt([]byte(strconv.Itoa(os.Getpid())+"\n"), 0)
+	if err == nil { // last, so that the file keeps its block on a full disk
+		err = f.Truncate(int64(len(pid)))
 	}
 	if err != nil {
 		return fmt.Errorf("lock data directory: %w", err)

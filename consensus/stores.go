@@ -17,6 +17,7 @@ const (
 	logFile       = "raft.db"
 	snapshotsDir  = "snapshots" // the name is raft's
 	fedFile       = "fed"       // the saved ledger of a reader
+	spareFile     = "spare"     // empty: see openSnapshots
 	keepSnapshots = 3
 	cachedEntries = 512
 )
@@ -94,7 +95,7 @@ func OpenStores(dir string, logger *slog.Logger) (*Stores, error) {
 func (s *Stores) Close() error { return s.close() }
 
 func openFiles(dir string, logger hclog.Logger) (*Stores, error) {
-	snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, keepSnapshots, logger)
+	snapshots, err := openSnapshots(dir, logger)
 	if err != nil {
 		return nil, fmt.Errorf("open snapshots: %w", err)
 	}
@@ -114,6 +115,18 @@ func openFiles(dir string, logger hclog.Logger) (*Stores, error) {
 		return nil, errors.Join(err, bolt.Close())
 	}
 	return &Stores{log: cached, stable: bolt, snapshots: snapshots, fed: fedOnDisk(filepath.Join(dir, fedFile)), close: bolt.Close}, nil
+}
+
+// openSnapshots also works on a disk without free inodes. Raft tests the directory by creating a file, so a spare file holds
+// an inode from one start to the next.
+func openSnapshots(dir string, logger hclog.Logger) (*raft.FileSnapshotStore, error) {
+	unfinished, _ := filepath.Glob(filepath.Join(dir, snapshotsDir, "*.tmp")) // raft leaves them behind on a full disk
+	spare := filepath.Join(dir, spareFile)
+	for _, path := range append(unfinished, spare) {
+		os.RemoveAll(path)
+	}
+	defer os.WriteFile(spare, nil, 0o600)
+	return raft.NewFileSnapshotStoreWithLogger(dir, keepSnapshots, logger)
 }
 
 // setAside moves the log and the snapshots into a new directory in dir, and returns a

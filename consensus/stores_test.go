@@ -159,7 +159,9 @@ func TestNoDamageEndsTheProcess(t *testing.T) {
 	const page = 4096
 	pages := len(whole) / page
 	for trial := range 80 {
-		dir, b := t.TempDir(), slices.Clone(whole)
+		os.RemoveAll(dir) // each log has a reserve
+		dir = t.TempDir()
+		b := slices.Clone(whole)
 		at := rng.IntN(pages) * page
 		switch trial % 4 {
 		case 0:
@@ -201,7 +203,9 @@ func TestAFlippedByteIsNeverBelieved(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	told, metaPages := 0, 2*os.Getpagesize() // bolt takes damage there for a write that was torn by a crash
 	for trial := range 300 {
-		dir, b := t.TempDir(), slices.Clone(whole)
+		os.RemoveAll(dir) // each log has a reserve
+		dir = t.TempDir()
+		b := slices.Clone(whole)
 		var flipped []int
 		for range 1 + trial%3 {
 			at := metaPages + rng.IntN(len(b)-metaPages)

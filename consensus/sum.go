@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"ddocker/internal/durable"
 )
 
 // Bolt notices when the structure of its pages is damaged, but not when a single byte of a value
@@ -20,7 +22,10 @@ import (
 const sumMark = 0xc5
 
 // summed stores the log and the votes with their checksums.
-type summed struct{ *raftboltdb.BoltStore }
+type summed struct {
+	*raftboltdb.BoltStore
+	path string
+}
 
 // StoreLog implements raft.LogStore.
 func (s summed) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
@@ -33,6 +38,7 @@ func (s summed) StoreLogs(entries []*raft.Log) error {
 		with.Extensions = sumOf(e)
 		kept[i] = &with
 	}
+	durable.Reserve(s.path, logReserve) // after an error, the entries use what is left of the reserve
 	return s.BoltStore.StoreLogs(kept)
 }
 

@@ -39,6 +39,8 @@ type Config struct {
 	CPUTime func(container string) (time.Duration, error)
 	// Freeze replaces the control groups in [Engine.Pause], likewise.
 	Freeze func(ctx context.Context, ids []string) (thaw func() error, err error)
+	// MakeRoom is called before each request that must work on a full disk. It may be nil.
+	MakeRoom func()
 	// Logger gets a message when the engine was upgraded. Nil discards the log.
 	Logger *slog.Logger
 }
@@ -54,6 +56,7 @@ type Engine struct {
 	root      string                                                                 // directory with /proc and /sys; "/" in production
 	cpuTime   func(container string) (time.Duration, error)                          // see Config
 	freeze    func(ctx context.Context, ids []string) (thaw func() error, err error) // see Config
+	makeRoom  func()                                                                 // see Config
 	pauses    pauses
 	inspected inspectCache
 	aliasing  chan struct{} // has an entry while the aliases of GPUs are changed
@@ -96,6 +99,7 @@ func New(cfg Config) (*Engine, error) {
 	}
 	e := &Engine{dial: dial, local: local, socket: path, remote: cfg.Dial == nil && !local, log: log, root: "/", cpuTime: cfg.CPUTime, aliasing: make(chan struct{}, 1), doubts: make(chan struct{}, 1)}
 	e.pauses.over, e.pauses.requests = map[string]chan struct{}{}, map[string]int{}
+	e.makeRoom = cfg.MakeRoom
 	if e.freeze = cfg.Freeze; e.freeze == nil {
 		e.freeze = e.freezeGroups
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"regexp"
 	"strconv"
 	"time"
 
@@ -32,6 +33,9 @@ func (rt roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 	out := req.WithContext(req.Context()) // a shallow copy: the caller's request stays as it is
 	out.URL, out.Host = &to, "docker"
 	defer rt.e.admitRequest(req)()
+	if rt.e.makeRoom != nil && isCleanUp(req) {
+		rt.e.makeRoom()
+	}
 	ended := rt.e.watchRequest(req)
 	resp, err := rt.e.send(out)
 	ended(resp)
@@ -46,6 +50,15 @@ func (rt roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	return resp, nil
+}
+
+// cleaningUp matches the requests with which owners save and remove their files.
+var cleaningUp = regexp.MustCompile(`^DELETE |^(GET|HEAD) .*/(archive|export)$|^POST .*/containers/[^/]+/(start|restart|stop|kill)$`)
+
+// isCleanUp reports whether a request must work on a full disk. The engine writes a little for each, and a second attempt
+// would come too late: an engine that fails to remove an image has already forgotten its name.
+func isCleanUp(req *http.Request) bool {
+	return req.Context().Value(trialKey{}) == nil && cleaningUp.MatchString(req.Method+" "+req.URL.Path)
 }
 
 // AwaySuffix ends the target of the dangling link that stands for a volume whose files are on another host.

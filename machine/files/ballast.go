@@ -12,12 +12,14 @@ import (
 	"ddocker/machine/engine"
 )
 
-// An engine whose disk is full can neither rename a container nor change its restart policy, and a move needs both. So some
-// files hold space for that. There are several, because what has filled the disk takes each piece that is freed.
+// An engine whose disk is full cannot start or rename a container, read its files, or remove an image. So some files hold
+// space and inodes for that. There are several pieces, because what has filled the disk takes each piece that is freed.
 const (
-	dirBallast    = "ddocker-ballast"
-	ballastPieces = 8
-	ballastPiece  = 512 << 10 // bytes
+	dirBallast     = "ddocker-ballast"
+	ballastPieces  = 8
+	ballastPiece   = 512 << 10 // bytes
+	pieceInodes    = 24        // empty files beside each piece
+	piecesForMoves = 2         // which [Store.MakeRoom] leaves
 )
 
 // KeepBallast makes the pieces that are missing, unless the disk is nearly full. It costs nothing while all are there.
@@ -34,30 +36,59 @@ func (s *Store) KeepBallast(ctx context.Context) error {
 }
 
 func (s *Store) makeBallast(ctx context.Context) error {
-	storage, err := s.cfg.Disks.Storage(ctx)
+	root, err := s.locateEngine(ctx)
 	if err != nil {
 		return err
 	}
-	space, err := s.cfg.Disks.Space(storage.Data)
+	space, err := s.cfg.Disks.Space(root)
 	if err != nil {
 		return err
 	}
-	dir := filepath.Join(storage.Data, dirBallast)
+	dir := filepath.Join(root, dirBallast)
 	if err = s.checkSpace(space, ballastPieces*ballastPiece, ballastPieces); err == nil {
 		err = makeDir(dir)
 	}
 	for i := 0; i < ballastPieces && err == nil; i++ {
-		err = allocate(filepath.Join(dir, strconv.Itoa(i)), ballastPiece)
+		err = makePiece(filepath.Join(dir, strconv.Itoa(i)))
 	}
 	return err
 }
 
-func allocate(path string, size int64) error {
+// locateEngine returns the engine's data directory. It asks the engine only once.
+func (s *Store) locateEngine(ctx context.Context) (string, error) {
+	if root := s.engineDir.Load(); root != nil {
+		return *root, nil
+	}
+	storage, err := s.cfg.Disks.Storage(ctx)
+	if err == nil {
+		s.engineDir.Store(&storage.Data)
+	}
+	return storage.Data, err
+}
+
+func makePiece(path string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
-	return errors.Join(os.NewSyscallError("fallocate", unix.Fallocate(int(f.Fd()), 0, 0, size)), f.Close())
+	err = errors.Join(os.NewSyscallError("fallocate", unix.Fallocate(int(f.Fd()), 0, 0, ballastPiece)), f.Close())
+	for i := 0; i < pieceInodes && err == nil; i++ {
+		err = os.WriteFile(path+"."+strconv.Itoa(i), nil, 0o600)
+	}
+	return err
+}
+
+// MakeRoom frees a piece of the ballast if the engine's disk has next to no space or inodes. It sends no request to the engine.
+func (s *Store) MakeRoom() {
+	root := s.engineDir.Load()
+	if root == nil {
+		return
+	}
+	space, err := s.cfg.Disks.Space(*root)
+	lacksInodes := space.TotalFiles > 0 && space.FreeFiles < pieceInodes/2
+	if err == nil && (space.Free < ballastPiece/4 || lacksInodes) {
+		s.freePiece(*root, ballastPieces-piecesForMoves)
+	}
 }
 
 // FreeBallast removes one piece, and reports whether there was one.
@@ -65,17 +96,24 @@ func (s *Store) FreeBallast(ctx context.Context) bool {
 	if !s.cfg.Ballast {
 		return false
 	}
-	storage, err := s.cfg.Disks.Storage(ctx)
-	if err != nil {
-		return false
-	}
-	dir := filepath.Join(storage.Data, dirBallast)
+	root, err := s.locateEngine(ctx)
+	return err == nil && s.freePiece(root, ballastPieces)
+}
+
+// freePiece removes a piece whose number is below the limit, and reports whether there was one.
+func (s *Store) freePiece(root string, limit int) bool {
+	dir := filepath.Join(root, dirBallast)
 	defer os.Remove(dir) // if it is empty
-	for i := range ballastPieces {
-		if os.Remove(filepath.Join(dir, strconv.Itoa(i))) == nil {
-			s.ballasted.Store(false)
-			return true
+	for piece := range limit {
+		path := filepath.Join(dir, strconv.Itoa(piece))
+		if os.Remove(path) != nil {
+			continue
 		}
+		for i := range pieceInodes {
+			os.Remove(path + "." + strconv.Itoa(i)) // a piece of an older release has none
+		}
+		s.ballasted.Store(false)
+		return true
 	}
 	return false
 }

@@ -47,6 +47,8 @@ type Store struct {
 	cfg Config
 	// searched says that recordOrphans has succeeded, ballasted that no piece of the ballast is missing.
 	searched, ballasted atomic.Bool
+	// engineDir is the directory with the ballast, or nil until the engine has named it.
+	engineDir atomic.Pointer[string]
 
 	mu    sync.Mutex               // guards busy and holds
 	busy  map[string]chan struct{} // by stage; closed when its turn is over

@@ -458,6 +458,17 @@ func TestBallastIsFreedInPiecesAndRenewedOnlyWithSpace(t *testing.T) {
 			}
 			w.from.SetFull(false)
 		}
+		for isFull, want := range map[bool]int{false: 8, true: 2} {
+			w.from.SetFull(false)
+			must(t, w.from.KeepBallast(ctx))
+			w.from.SetFull(isFull)
+			for range 10 {
+				w.from.MakeRoom()
+			}
+			if pieces := free(); pieces != want {
+				t.Errorf("full: %v; clean-ups leave %d pieces, want %d", isFull, pieces, want)
+			}
+		}
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 )
 
@@ -42,8 +43,8 @@ func (n *Creator) StartsLoop(ctx context.Context) {
 	}
 }
 
-// TryStarts makes a trial, and reports whether the host is unschedulable because it starts no containers. If so, it
-// has told the cluster.
+// TryStarts makes a trial, and reports whether the host starts no containers. If so, it has told the cluster that the
+// host is unschedulable, or that its disk is full.
 func (n *Creator) TryStarts(ctx context.Context) (closed bool) {
 	if n.starts.trying.Acquire(ctx) != nil {
 		return false
@@ -59,6 +60,14 @@ func (n *Creator) TryStarts(ctx context.Context) (closed bool) {
 			n.GPUs.SweepTrials()
 			n.starts.sweeping.Store(false)
 		})
+	}
+	// The measurements open a full host again, so it needs no more trials. An earlier fault of another kind stays.
+	if fault != "" && (was == "" || engine.LacksSpace(was)) && n.ConfirmFullDisk(ctx) {
+		n.starts.fault.Store(new(""))
+		if was != "" {
+			n.Kick()
+		}
+		return true
 	}
 	if fault = host.ShortenFault(fault); err != nil || host.SameFault(fault, was) {
 		fault = was // the log gets no new entry

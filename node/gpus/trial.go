@@ -40,9 +40,11 @@ type schedule struct {
 	settled bool
 	// doubted says that a start has failed, or a specification has changed, since the last trial began.
 	doubted bool
-	begun   int       // how many trials have begun
-	ended   time.Time // of the last one
-	next    time.Time // no trial begins in the background before
+	// needsRoom says that the last trial met a full disk, and so showed nothing.
+	needsRoom bool
+	begun     int       // how many trials have begun
+	ended     time.Time // of the last one
+	next      time.Time // no trial begins in the background before
 }
 
 const (
@@ -65,10 +67,20 @@ func (t *trial) mayChange() bool {
 	return t.err != "" || t.refusal != nil && !t.refusal.Lasting || len(t.refused) > 0 || t.aliasFault != ""
 }
 
+// lackedSpace reports whether the engine has refused any part of the trial for lack of space.
+func (t *trial) lackedSpace() bool {
+	messages := append(slices.Collect(maps.Values(t.refused)), t.err, t.aliasFault)
+	if t.refusal != nil {
+		messages = append(messages, t.refusal.Said)
+	}
+	return slices.ContainsFunc(messages, engine.LacksSpace)
+}
+
 // tryGPUs starts a trial in the background, if there is a GPU and a trial is due. The previous
 // result stays valid until the engine has answered.
 func (n *Inventory) tryGPUs() {
 	none := len(n.Cfg.Machine.GPUs().GPUs) == 0
+	isFull := n.IsDiskFull()
 	n.noticeFailure()
 	n.gpus.mu.Lock()
 	s := &n.gpus.schedule
@@ -76,6 +88,9 @@ func (n *Inventory) tryGPUs() {
 		s.next = time.Time{} // when GPUs come back, their driver may have been reloaded
 	}
 	due := !none && (!s.settled || s.doubted || n.gpus.trial.mayChange()) && !time.Now().Before(s.next)
+	if s.needsRoom {
+		due = !none && !isFull
+	}
 	n.gpus.mu.Unlock()
 	if due && len(n.trying) == 0 {
 		n.startTrial()
@@ -165,12 +180,16 @@ func (n *Inventory) runTrial() {
 			n.Go(n.SweepTrials)
 		}
 	}
+	needsRoom := now.lackedSpace() && n.ConfirmFullDisk(n.Life)
+	if needsRoom {
+		now = before
+	}
 	n.gpus.mu.Lock()
-	n.gpus.trial, s.ended = now, time.Now()
+	n.gpus.trial, s.ended, s.needsRoom = now, time.Now(), needsRoom
 	if s.settled {
 		s.next = s.ended.Add(min(firstTrialPause*time.Duration(max(now.failed, 1)), lastTrialPause))
 	}
-	if silent != nil || now.err != "" {
+	if silent != nil || now.err != "" || needsRoom {
 		s.settled, s.doubted = s.settled && was.settled, true
 	}
 	n.gpus.mu.Unlock()

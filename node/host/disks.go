@@ -58,3 +58,13 @@ func (n *Host) ReportDisks(ctx context.Context) (now protocol.DiskShortage) {
 	}
 	return now
 }
+
+// ConfirmFullDisk measures the disks now, and reports whether one is full and the ledger says so.
+func (n *Host) ConfirmFullDisk(ctx context.Context) bool {
+	return n.ReportDisks(ctx) != "" && n.IsDiskFull()
+}
+
+// IsDiskFull reports whether the ledger says that a disk of this host is full.
+func (n *Host) IsDiskFull() bool {
+	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(n.Cfg.ID).DiskShortage() != "" })
+}

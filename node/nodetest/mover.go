@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ddocker/machine/disk"
@@ -75,6 +76,8 @@ func unknownImage(err error) error {
 
 // fakeDisk is the space that a host reports.
 type fakeDisk struct {
+	Lookups atomic.Int32 // calls of DataDirs
+
 	mu          sync.Mutex // guards what follows
 	free, total int64
 }
@@ -88,6 +91,7 @@ func (d *fakeDisk) Set(free, total int64) {
 
 // DataDirs implements [disk.Source].
 func (d *fakeDisk) DataDirs(context.Context) ([]disk.Dir, error) {
+	d.Lookups.Add(1)
 	return []disk.Dir{{Path: "/var/lib/docker", HasImages: true}}, nil
 }
 

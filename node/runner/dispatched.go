@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -77,7 +78,7 @@ func (n *Runners) noteDispatch(r *runner, p *ledger.Placement, has *engine.Detai
 func (n *Runners) startDispatched(r *runner, p *ledger.Placement, c *engine.Details) error {
 	id, err := n.readyDispatched(r, p)
 	if err == nil && c.AutoRemove && n.Creator.TryStarts(n.Life) { // a failed start would leave nothing to queue again
-		err = errors.New(n.Creator.UnschedulableForStarts())
+		err = errors.New(cmp.Or(n.Creator.UnschedulableForStarts(), "its disk is full"))
 	}
 	if err != nil {
 		return n.notStarted(p, c, err)

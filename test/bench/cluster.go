@@ -17,6 +17,7 @@ import (
 
 	"github.com/docker/docker/client"
 
+	"ddocker/protocol"
 	"ddocker/test/lab"
 )
 
@@ -162,7 +163,10 @@ func leaderFirst(ctx context.Context, agents []*site) error {
 }
 
 // node is a node in the answer of /ddocker/nodes.
-type node struct{ Name, State, Role, Reason string }
+type node struct {
+	Name, State, Role, Reason string
+	Disk                      protocol.HostDisk
+}
 
 func (s *site) nodes(ctx context.Context) (map[string]node, error) {
 	body, err := s.ask(ctx, http.MethodGet, "/ddocker/nodes", nil)

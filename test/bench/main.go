@@ -112,6 +112,7 @@ const (
 	rowMoves    = "moves"
 	rowVolume   = "volume"
 	rowFailover = "failover"
+	rowDisk     = "disk"
 	rowEnded    = "ended"
 	rowWeek     = "week"
 	rowTurns    = "turns"
@@ -121,7 +122,7 @@ var (
 	onThree    = []string{rowRest, rowCreate, rowStop, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
-		[]string{rowScrape, rowSubmit, rowJobs, rowMoves, rowVolume, rowFailover, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowQueue, rowEnded, rowWeek, rowTurns})
+		[]string{rowScrape, rowSubmit, rowJobs, rowMoves, rowVolume, rowFailover, rowDisk, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowQueue, rowEnded, rowWeek, rowTurns})
 )
 
 // size returns the size of a job: the small one if the run only shows that the rows work.
@@ -235,6 +236,7 @@ func (b *bench) onLab(ctx context.Context) (err error) {
 		alone(rowMoves, 5, b.migrations),
 		alone(rowVolume, 3, b.volumes),
 		alone(rowFailover, 6, b.failover),
+		alone(rowDisk, 3, b.disk),
 	}, func(u use) bool { return !slices.ContainsFunc(u.rows, b.wants) })
 	if len(uses) == 0 {
 		return nil

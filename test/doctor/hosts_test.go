@@ -15,7 +15,7 @@ func disks(w ward) {
 	w.sh(1, `ddocker run -d --name chatty -e constraint:node==h3 busybox sh -c 'busybox yes $(busybox printf %04000d 0) | busybox head -n 46000'; ddocker wait chatty`)
 	w.played(`h3 disk the disk of the Docker Engine .* logs use 18.MB: chatty \(root\)`, "", func() { w.sh(1, "ddocker rm chatty") })
 
-	w.sh(3, "fallocate -l 59M $H/state/ballast")
+	w.sh(3, "fallocate -l $(($(stat -fc %a*%S $H/state) - 4*1024*1024)) $H/state/ballast")
 	w.played("h3 disk the disk of the agent", "", func() { w.sh(3, "rm $H/state/ballast") })
 
 	w.sh(3, "mount -o remount,nr_inodes=1000 $H/state; touch $H/state/ballast{1..910}")

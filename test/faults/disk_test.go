@@ -19,7 +19,8 @@ import (
 
 // TestAFullDataDirectory fills the disk with the data of an agent, first of a follower and then
 // of the leader. Both must keep working, containers must be created there as elsewhere, and no
-// vote may be lost. An agent that is started on a full disk must name the problem.
+// vote may be lost. An agent that is started on a full disk must name the problem. The disks are too small for
+// the reserve of the log, so the agents behave as if it were used up.
 func TestAFullDataDirectory(t *testing.T) {
 	w := raise(t, func(l *lab.Lab) {
 		for _, h := range l.Hosts() {

@@ -30,7 +30,10 @@
 #   lab.sh live I          let host I's containers outlive its engine (live-restore)
 #   lab.sh small I SIZE    put the data of host I's agent on a disk of SIZE (8m), in
 #                          memory; only before the agent's first start
-#   lab.sh fill I          fill that disk completely
+#   lab.sh disk I SIZE [ext4]
+#                          like small, but the engine starts anew on the same disk, until
+#                          clean; before used and gpus. ext4 needs a loop device
+#   lab.sh fill I [inodes] take the last byte, or the last inode, of either disk
 #   lab.sh empty I         undo fill
 #   lab.sh gpus I LINE…    give host I these simulated GPUs; nvml/nvml.c describes LINE:
 #                          'gpu model=TITAN Xp' 'process pid=7 gpu=0' …; the first time
@@ -297,11 +300,14 @@ halt() {
 }
 
 # restart ends and starts an engine. Its containerd ends with it, a moment later.
-restart() {
+restart() { stop_engine "$@"; resume_engine "$1"; }
+stop_engine() {
   signal "$1" dockerd CONT || true
   signal "$1" dockerd "${2:-TERM}" && await "the end of h$1's engine" gone "$1" dockerd
   await "the end of h$1's containerd" no_containerd "$1"
   rm -f "$lab/h$1/exec/dockerd.pid"
+}
+resume_engine() {
   start_engine "$1"
   await "the engine of h$1" docker -H "$(engine "$1")" version
 }
@@ -331,9 +337,40 @@ small() {
   mkdir -p "$lab/h$1/state"
   in_box "h$1" mount -nt tmpfs -o "size=$2,mode=700" tmpfs "$lab/h$1/state"
 }
-fill() { # in ever smaller pieces, because a tmpfs grows by whole pages
-  in_box "h$1" sh -c "for bs in 65536 4096 512 1; do dd if=/dev/zero bs=\$bs 2>/dev/null; done >$lab/h$1/state/ballast; true"
+
+disk() {
+  local dir=$lab/h$1 inodes=5000
+  stop_engine "$1"
+  mkdir -p "$dir"/{disk,state}
+  if [ "${3:-}" = ext4 ]; then
+    in_box "h$1" sh -ec "mkfs.ext4 -q -b 4096 -N $inodes /run/disk $2 >/dev/null; mount -no loop /run/disk $dir/disk; rm /run/disk"
+  else
+    in_box "h$1" mount -nt tmpfs -o "size=$2,nr_inodes=$inodes" small-disk "$dir/disk"
+  fi
+  in_box "h$1" sh -ec "cd $dir; for part in data state; do mkdir -m 700 disk/\$part; mount -n --bind disk/\$part \$part; done"
+  resume_engine "$1"
+  docker -H "$(engine "$1")" load -qi "$lab/busybox.tar" >/dev/null
 }
+remove_disk() {
+  [ -d "$lab/h$1/disk" ] || return 0
+  empty "$1"
+  await "the removal of h$1's containers" remove_containers "$1"
+  stop_engine "$1"
+  in_box "h$1" umount -nl "$lab/h$1"/{data,state,disk}
+  rmdir "$lab/h$1/disk"
+  resume_engine "$1"
+}
+
+fill() {
+  local dir=$lab/h$1/state
+  in_box "h$1" mountpoint -q "$dir" || die "h$1 has no small disk: lab.sh disk $1 SIZE"
+  if [ "${2:-}" = inodes ]; then
+    in_box "h$1" sh -c "seq -f $dir/ballast-$RANDOM-%.0f \$(stat -fc %d $dir) | xargs -r touch 2>/dev/null; true"
+  else # in ever smaller pieces, because a file grows by whole blocks
+    in_box "h$1" sh -c "for bs in 65536 4096 512 1; do dd if=/dev/zero bs=\$bs count=65536 2>/dev/null; sync -f $dir; done >>$dir/ballast; true"
+  fi
+}
+empty() { in_box "h$1" find "$lab/h$1/state" -maxdepth 1 -name 'ballast*' -delete; }
 
 # deafen I J -I|-D: add or delete the rule that drops what host I receives from J
 deafen() { in_net "h$1" iptables "$3" INPUT -s "$(address "$2")" -j DROP; }
@@ -345,6 +382,7 @@ bare() { # reset host I to its state after up and image
   local d; d="docker -H $(engine "$1")"
   signal "$1" dockerd CONT || true
   signal "$1" agent KILL && await "the end of h$1's agent" gone "$1" agent
+  remove_disk "$1"
   await "the removal of h$1's containers" remove_containers "$1" # the engine may still be removing one for the agent
   $d network prune -f >/dev/null
   $d volume ls -q | xargs -r $d volume rm -f >/dev/null
@@ -462,9 +500,7 @@ case "${1:-}" in
   hear) deafen "$2" "$3" -D ;;
   restart) restart "$2" "${3:-TERM}" ;;
   live | poweroff | poweron | reboot) "$1" "$2" ;;
-  small) small "$2" "$3" ;;
-  fill) fill "$2" ;;
-  empty) in_box "h$2" rm -f "$lab/h$2/state/ballast" ;;
+  small | disk | fill | empty) "$@" ;;
   engine) signal "$2" dockerd "$3" ;;
   *) sed -n '2,/^set/s/^# \{0,1\}//p' "$0"; exit 2 ;;
 esac

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"ddocker/internal/durable"
 	"ddocker/protocol"
 )
 
@@ -21,6 +22,7 @@ import (
 const (
 	maxFile  = 8 << 20 // bytes; a new file is started before this size is exceeded
 	maxFiles = 8
+	reserve  = 1 << 20 // bytes that are allocated ahead, so that the clean-up of a full disk is recorded
 	// maxText limits each text of an entry, in bytes, as clients choose the texts.
 	maxText = 512
 )
@@ -116,6 +118,7 @@ func (l *Log) open(number int) error {
 	if err != nil {
 		return errors.Join(err, file.Close())
 	}
+	durable.Reserve(file.Name(), reserve) // each entry tries again
 	if l.file != nil {
 		err = l.file.Close()
 	}
@@ -168,6 +171,7 @@ func (l *Log) write(e protocol.AuditEntry) error {
 			return err
 		}
 	}
+	durable.Reserve(l.file.Name(), reserve) // after an error, the entry uses what is left of the reserve
 	n, err := l.file.Write(line)
 	l.size += int64(n)
 	if n > 0 {
