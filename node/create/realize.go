@@ -244,6 +244,9 @@ func (n *Creator) create(p *ledger.Placement, version string, body []byte, liste
 	n.Objects.NoteLeftVolumes(p)
 	var refused struct{ Message string }
 	if json.Unmarshal(reply, &refused) == nil && engine.LacksSpace(refused.Message) {
+		if n.ConfirmFullDisk(n.Life) { // the next try then chooses another host
+			refused.Message = `its disk is full (see "ddocker system df -v"): ` + refused.Message
+		}
 		status, reply, err = 0, nil, n.ReleaseBusy(p.ID, "host %s: %s", n.Cfg.Name, refused.Message)
 	} else {
 		n.Release(p.ID)

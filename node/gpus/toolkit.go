@@ -116,6 +116,8 @@ func (c *gpuMemory) notGiven(uuid string) reason {
 		return reason{sched.Unavailability{Fault: sched.GPUWithheld, Why: why}, true}
 	case t.err != "" && (t.way == engine.NoWay || t.failed > 1):
 		return unknownForNow("the Docker Engine could not be tested for GPUs: " + t.err)
+	case t.way == engine.NoWay && c.schedule.needsRoom:
+		return unknownForNow("the disk is too full to test the Docker Engine for GPUs")
 	case t.way == engine.NoWay:
 		return lasting(sched.GPUUnknown, "the Docker Engine is being tested for GPUs")
 	}

@@ -11,6 +11,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/cdi"
 	"ddocker/machine/gpu"
@@ -76,11 +77,17 @@ func (t *trial) lackedSpace() bool {
 	return slices.ContainsFunc(messages, engine.LacksSpace)
 }
 
+// lacksRoomForTrial has a far lower mark than a full disk, because owners need the GPUs to start their containers there.
+func lacksRoomForTrial(d disk.Disk) bool {
+	return d.Free < 1<<20 || d.TotalFiles > 0 && d.FreeFiles < 100
+}
+
 // tryGPUs starts a trial in the background, if there is a GPU and a trial is due. The previous
 // result stays valid until the engine has answered.
 func (n *Inventory) tryGPUs() {
 	none := len(n.Cfg.Machine.GPUs().GPUs) == 0
 	isFull := n.IsDiskFull()
+	isExhausted := isFull && slices.ContainsFunc(n.Cfg.Disks.Read(), lacksRoomForTrial)
 	n.noticeFailure()
 	n.gpus.mu.Lock()
 	s := &n.gpus.schedule
@@ -88,8 +95,11 @@ func (n *Inventory) tryGPUs() {
 		s.next = time.Time{} // when GPUs come back, their driver may have been reloaded
 	}
 	due := !none && (!s.settled || s.doubted || n.gpus.trial.mayChange()) && !time.Now().Before(s.next)
-	if s.needsRoom {
-		due = !none && !isFull
+	switch {
+	case s.needsRoom && isExhausted:
+		due = false
+	case s.needsRoom && !isFull: // the GPUs return with the host
+		due = !none
 	}
 	n.gpus.mu.Unlock()
 	if due && len(n.trying) == 0 {

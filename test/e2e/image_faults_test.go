@@ -144,11 +144,17 @@ func TestAFullDiskTakesNoImage(t *testing.T) {
 		two.Run("docker", "run", "--name", "filler", "busybox", "dd", "if=/dev/zero", "of=/full", "bs=64k")
 		two.Mend(t)
 		r := <-creating
-		if r.Code == 0 || !strings.Contains(r.Stderr, "no space left on device") || !strings.Contains(r.Stderr, "h2") {
+		if r.Code == 0 || !strings.Contains(r.Stderr, "disk is full") || !strings.Contains(r.Stderr, "h2") {
 			t.Errorf("exit code %d: %s", r.Code, r.Stderr)
 		}
 		two.Docker(t, "rm", "-f", "filler")
 		clean(t, l, two)
+		lab.Eventually(t, 15*time.Second, func() error {
+			if nodes := two.DDocker(t, "nodes"); strings.Contains(nodes, "disk full") {
+				return fmt.Errorf("h2 has not opened again:\n%s", nodes)
+			}
+			return nil
+		})
 		if r := two.Run(createOn(two, two, "small")...); r.Code != 0 {
 			t.Errorf("after freeing capacity: exit code %d: %s", r.Code, r.Stderr)
 		}

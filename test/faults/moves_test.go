@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"ddocker/internal/crash"
 	"ddocker/test/lab"
@@ -178,22 +179,36 @@ func TestAMoveMeetsAFullDisk(t *testing.T) {
 		}
 	}
 	fill := func() { inside("cat /dev/zero >" + filler + "; true") }
+	awaitDisk := func(isFull bool) {
+		lab.Eventually(v.t, 15*time.Second, func() error {
+			for _, h := range v.Hosts() {
+				if nodes := h.DDocker(v.t, "nodes"); strings.Contains(nodes, "disk full") != isFull {
+					return fmt.Errorf("want a full disk: %v, but %s shows:\n%s", isFull, h.Name(), nodes)
+				}
+			}
+			return nil
+		})
+	}
 	for _, when := range []string{"before", "in the first pass", "in the last pass"} {
 		v.play("the target's "+when, func() {
 			var wait func() lab.Result
+			want := "disk space"
 			if when == "before" {
 				fill()
+				awaitDisk(true)
+				want = "disk is full"
 				_, wait = v.beginMove(3)
 			} else {
 				_, wait = v.beginSlowMove(3, when == "in the last pass")
 				fill()
 			}
-			if got := wait(); got.Code == 0 || !strings.Contains(got.Stderr, "h3") || !strings.Contains(got.Stderr, "disk space") {
+			if got := wait(); got.Code == 0 || !strings.Contains(got.Stderr, "h3") || !strings.Contains(got.Stderr, want) {
 				v.t.Errorf("want an error about the capacity on h3: %+v", got)
 			}
 			small.Mend(v.t)
 			v.checkOn(2)
 			inside("rm " + filler)
+			awaitDisk(false)
 		})
 	}
 	v.play("the source's", func() {
