@@ -173,7 +173,7 @@ func (a *agent) build(ctx context.Context) (err error) {
 	a.Transport = a.NewTransport()
 	a.engine, err = engine.New(engine.Config{
 		Host: a.Cfg.DockerHost, Dial: a.Cfg.DialEngine, CPUTime: a.Cfg.CPUTime, Freeze: a.Cfg.Freeze, Logger: a.Cfg.Logger,
-		MakeRoom: func() { a.files.MakeRoom() },
+		MakeRoom: func(ctx context.Context) { a.files.MakeRoom(ctx) },
 	})
 	if err != nil {
 		return err

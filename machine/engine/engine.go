@@ -40,7 +40,7 @@ type Config struct {
 	// Freeze replaces the control groups in [Engine.Pause], likewise.
 	Freeze func(ctx context.Context, ids []string) (thaw func() error, err error)
 	// MakeRoom is called before each request that must work on a full disk. It may be nil.
-	MakeRoom func()
+	MakeRoom func(context.Context)
 	// Logger gets a message when the engine was upgraded. Nil discards the log.
 	Logger *slog.Logger
 }
@@ -56,7 +56,7 @@ type Engine struct {
 	root      string                                                                 // directory with /proc and /sys; "/" in production
 	cpuTime   func(container string) (time.Duration, error)                          // see Config
 	freeze    func(ctx context.Context, ids []string) (thaw func() error, err error) // see Config
-	makeRoom  func()                                                                 // see Config
+	makeRoom  func(context.Context)                                                  // see Config
 	pauses    pauses
 	inspected inspectCache
 	aliasing  chan struct{} // has an entry while the aliases of GPUs are changed

@@ -34,7 +34,7 @@ func (rt roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 	out.URL, out.Host = &to, "docker"
 	defer rt.e.admitRequest(req)()
 	if rt.e.makeRoom != nil && isCleanUp(req) {
-		rt.e.makeRoom()
+		rt.e.makeRoom(req.Context())
 	}
 	ended := rt.e.watchRequest(req)
 	resp, err := rt.e.send(out)

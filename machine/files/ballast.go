@@ -78,8 +78,11 @@ func makePiece(path string) error {
 	return err
 }
 
-// MakeRoom frees a piece of the ballast if the engine's disk has next to no space or inodes. It sends no request to the engine.
-func (s *Store) MakeRoom() {
+// MakeRoom frees a piece of the ballast if the engine's disk has next to no space or inodes.
+func (s *Store) MakeRoom(ctx context.Context) {
+	if s.cfg.Ballast && !s.ballasted.Load() {
+		s.locateEngine(ctx) // the agent may have just started; after an error there is nothing to free
+	}
 	root := s.engineDir.Load()
 	if root == nil {
 		return

@@ -463,7 +463,7 @@ func TestBallastIsFreedInPiecesAndRenewedOnlyWithSpace(t *testing.T) {
 			must(t, w.from.KeepBallast(ctx))
 			w.from.SetFull(isFull)
 			for range 10 {
-				w.from.MakeRoom()
+				w.from.MakeRoom(ctx)
 			}
 			if pieces := free(); pieces != want {
 				t.Errorf("full: %v; clean-ups leave %d pieces, want %d", isFull, pieces, want)
