@@ -11,6 +11,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/cdi"
 	"ddocker/machine/gpu"
@@ -40,9 +41,11 @@ type schedule struct {
 	settled bool
 	// doubted says that a start has failed, or a specification has changed, since the last trial began.
 	doubted bool
-	begun   int       // how many trials have begun
-	ended   time.Time // of the last one
-	next    time.Time // no trial begins in the background before
+	// needsRoom says that the last trial met a full disk, and so showed nothing.
+	needsRoom bool
+	begun     int       // how many trials have begun
+	ended     time.Time // of the last one
+	next      time.Time // no trial begins in the background before
 }
 
 const (
@@ -65,10 +68,26 @@ func (t *trial) mayChange() bool {
 	return t.err != "" || t.refusal != nil && !t.refusal.Lasting || len(t.refused) > 0 || t.aliasFault != ""
 }
 
+// lackedSpace reports whether the engine has refused any part of the trial for lack of space.
+func (t *trial) lackedSpace() bool {
+	messages := append(slices.Collect(maps.Values(t.refused)), t.err, t.aliasFault)
+	if t.refusal != nil {
+		messages = append(messages, t.refusal.Said)
+	}
+	return slices.ContainsFunc(messages, engine.LacksSpace)
+}
+
+// lacksRoomForTrial has a far lower mark than a full disk, because owners need the GPUs to start their containers there.
+func lacksRoomForTrial(d disk.Disk) bool {
+	return d.Free < 1<<20 || d.TotalFiles > 0 && d.FreeFiles < 100
+}
+
 // tryGPUs starts a trial in the background, if there is a GPU and a trial is due. The previous
 // result stays valid until the engine has answered.
 func (n *Inventory) tryGPUs() {
 	none := len(n.Cfg.Machine.GPUs().GPUs) == 0
+	isFull := n.IsDiskFull()
+	isExhausted := isFull && slices.ContainsFunc(n.Cfg.Disks.Read(), lacksRoomForTrial)
 	n.noticeFailure()
 	n.gpus.mu.Lock()
 	s := &n.gpus.schedule
@@ -76,6 +95,12 @@ func (n *Inventory) tryGPUs() {
 		s.next = time.Time{} // when GPUs come back, their driver may have been reloaded
 	}
 	due := !none && (!s.settled || s.doubted || n.gpus.trial.mayChange()) && !time.Now().Before(s.next)
+	switch {
+	case s.needsRoom && isExhausted:
+		due = false
+	case s.needsRoom && !isFull: // the GPUs return with the host
+		due = !none
+	}
 	n.gpus.mu.Unlock()
 	if due && len(n.trying) == 0 {
 		n.startTrial()
@@ -165,12 +190,16 @@ func (n *Inventory) runTrial() {
 			n.Go(n.SweepTrials)
 		}
 	}
+	needsRoom := now.lackedSpace() && n.ConfirmFullDisk(n.Life)
+	if needsRoom {
+		now = before
+	}
 	n.gpus.mu.Lock()
-	n.gpus.trial, s.ended = now, time.Now()
+	n.gpus.trial, s.ended, s.needsRoom = now, time.Now(), needsRoom
 	if s.settled {
 		s.next = s.ended.Add(min(firstTrialPause*time.Duration(max(now.failed, 1)), lastTrialPause))
 	}
-	if silent != nil || now.err != "" {
+	if silent != nil || now.err != "" || needsRoom {
 		s.settled, s.doubted = s.settled && was.settled, true
 	}
 	n.gpus.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ddocker/machine/disk"
@@ -75,7 +76,8 @@ func unknownImage(err error) error {
 
 // fakeDisk is the space that a host reports.
 type fakeDisk struct {
-	Before func() // is called before each reading, unless it is nil
+	Before  func()       // is called before each reading, unless it is nil
+	Lookups atomic.Int32 // calls of DataDirs
 
 	mu          sync.Mutex // guards what follows
 	free, total int64
@@ -90,6 +92,7 @@ func (d *fakeDisk) Set(free, total int64) {
 
 // DataDirs implements [disk.Source].
 func (d *fakeDisk) DataDirs(context.Context) ([]disk.Dir, error) {
+	d.Lookups.Add(1)
 	return []disk.Dir{{Path: "/var/lib/docker", HasImages: true}}, nil
 }
 
