@@ -43,6 +43,7 @@ func TestEachPurposeHasItsRoom(t *testing.T) {
 	}{
 		{ForUnused, nil, 500, 95}, {ForReplica, nil, 500, 350}, {ForFiles, nil, 500, 470},
 		{ForImage, nil, 500, 480}, {ForCode, nil, 500, 480}, {"unknown", nil, 500, 480},
+		{ForUnused, nil, 200, 0}, {ForUnused, nil, 100, -50},
 		{ForImage, nil, 10, -10}, {ForCode, nil, 10, 10}, {ForLocal, nil, 10, 10},
 		{ForFiles, new(int64(0)), 500, 498}, {ForReplica, new(int64(200 * gib)), 500, 200},
 	} {

@@ -89,7 +89,9 @@ func (r Rule) floor(purpose Purpose, s Space) Mark {
 	case purpose == ForReplica:
 		return ample.atLeast(s.freeAt(imageShare))
 	case purpose == ForUnused:
-		return ample.atLeast(s.freeAt(imageShare * unusedShare))
+		plenty := s.freeAt(imageShare * unusedShare)
+		plenty.Bytes = min(plenty.Bytes, s.Free-s.Free/1000) // a thousand times an image's size is plenty on any disk
+		return r.floor(ForReplica, s).atLeast(plenty)
 	}
 	return tight
 }

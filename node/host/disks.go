@@ -52,7 +52,7 @@ func (n *Host) ReportDisks(ctx context.Context) (now protocol.DiskShortage) {
 	case err != nil:
 		n.Log.Debug("the state of the disks is not reported yet", "err", err)
 	case now == "":
-		n.Log.Info("the disks have room again")
+		n.Log.Info("the disks have free space again")
 	default:
 		n.Log.Warn("this host takes no new work: a disk is full", "path", full.Path, "lacks", now, "free", full.Free)
 	}

@@ -28,7 +28,7 @@ func (n *Images) EvictLoop(ctx context.Context) {
 		if err := n.ExpireCode(ctx, &code, time.Now()); err != nil && ctx.Err() == nil {
 			n.Log.Warn("could not remove the image of a submitted directory", "err", err)
 		}
-		isFull := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(n.Cfg.ID).DiskShortage() != "" })
+		isFull := n.IsDiskFull()
 		if isFull && !wasFull || time.Since(evicted) >= evictEvery {
 			if err := n.EvictCopies(ctx); err != nil && ctx.Err() == nil {
 				n.Log.Warn("could not remove copies of images", "err", err)

@@ -171,7 +171,7 @@ func TestUnusedImagesAreCopiedOnlyWhileThereIsPlenty(t *testing.T) {
 		if err := to.Images.Bring(w.Context(), a, "a:1", "", nil); !image.IsNoSpace(err) {
 			t.Errorf("an older host's copy above the limit: %v", err)
 		}
-		to.Disk.Set(30<<30, 100<<30)
+		to.Disk.Set(300<<10, 1000<<10)
 		from.Run()
 		time.Sleep(time.Minute)
 		entries := w.Log.Len()
