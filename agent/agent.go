@@ -272,6 +272,7 @@ func (a *agent) buildNode() {
 			AdmittedDir: filepath.Join(a.Cfg.DataDir, dirAdmitted),
 			SSHDir:      "/etc/ssh",
 			Usage:       meter,
+			Disks:       a.disks,
 		},
 		Version: a.Cfg.Version, Raft: a.Log, Members: keepingMember{a.members, a}, Checks: a.checkup.All, OwnChecks: a.checkup.Own,
 		Peer:  func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },

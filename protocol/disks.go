@@ -1,7 +1,12 @@
 package protocol
 
+import "time"
+
 // QueryOwners makes GET /system/df add the field Ddocker to its answer, which is a [Disks].
 const QueryOwners = "ddocker.owners"
+
+// QueryItems, beside [QueryOwners], asks for [Disks.Items].
+const QueryItems = "ddocker.items"
 
 // Disks says who keeps how much on which host, as far as the caller may see it.
 type Disks struct {
@@ -9,6 +14,61 @@ type Disks struct {
 	Logs []LogRow  // largest first
 	// Missing are the hosts whose bytes are not in the rows, or not all of them.
 	Missing []MissingUsage
+	// Space has at least one entry for each host. An older agent sends neither Space nor Items.
+	Space []DiskSpace `json:",omitempty"`
+	Items []DiskItem  `json:",omitempty"` // largest first
+}
+
+// DiskSpace is a file system that a host's Docker Engine uses.
+type DiskSpace struct {
+	Host, Path              string
+	Free, Total             int64 // bytes
+	FreeInodes, TotalInodes int64
+	// Shortage is what this file system lacks. Closed says that the host takes no new work, because one of its disks is full.
+	Shortage DiskShortage `json:",omitempty"`
+	Closed   bool         `json:",omitempty"`
+	// Missing says why the host has no figures, in the form of [MissingUsage.Why].
+	Missing string `json:",omitempty"`
+}
+
+// ItemKind is the kind of a [DiskItem].
+type ItemKind string
+
+// The kinds of items.
+const (
+	ItemContainer    ItemKind = "container"
+	ItemJob          ItemKind = "job"
+	ItemVolume       ItemKind = "volume"
+	ItemImage        ItemKind = "image"
+	ItemBackup       ItemKind = "backup"
+	ItemVolumeBackup ItemKind = "volume backup"
+)
+
+// DiskItem is something that takes disk space, and is removed as a whole.
+type DiskItem struct {
+	Kind ItemKind
+	// ID is unique within the kind. Name is what the caller calls the item; for an image, all the names that its owner has given.
+	ID, Name, Owner string
+	// Sizes has the bytes by host, with logs, or -1 if they are unknown. Shared are the further bytes of an image that other images have, too.
+	Sizes  map[string]int64
+	Shared int64 `json:",omitempty"`
+	// LastUsed is when a backup was made, or else the latest end among the item's existing containers. Unknown times are zero.
+	Created, LastUsed time.Time `json:",omitzero"`
+	// InUse says that one of its containers is running, queued or moving.
+	InUse bool `json:",omitempty"`
+	// NeededBy describes a container or job that keeps the item from being removed.
+	NeededBy string `json:",omitempty"`
+	// Removals are the paths, with queries, of the DELETE requests that remove this item and no later one of its name.
+	// There are none if the item is in use or needed, or if the caller may not remove it.
+	Removals []string `json:",omitempty"`
+}
+
+// Total returns the known bytes of the item on all hosts.
+func (i DiskItem) Total() (bytes int64) {
+	for _, size := range i.Sizes {
+		bytes += max(0, size)
+	}
+	return bytes
 }
 
 // DiskRow has the bytes that one owner keeps on one host. The row without an owner has the build cache, the

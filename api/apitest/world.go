@@ -184,6 +184,7 @@ func (w *World) Add(name string) {
 			Accounts: accounts.Open(filepath.Join(w.TempDir(), "accounts.json"), w.directory(), slog.New(slog.DiscardHandler)),
 			GPUs:     h.Machine.GPUs, Audit: h.Audit, Logger: slog.New(slog.DiscardHandler),
 			Usage:       meter,
+			Disks:       h.Node.Cfg.Disks,
 			AdmittedDir: w.TempDir(),
 		},
 		Version: "test", Raft: w.Raft, Members: fakeMembers{h}, Files: store,

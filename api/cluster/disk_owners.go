@@ -19,8 +19,10 @@ import (
 	"ddocker/protocol"
 )
 
-// logsTimeout is how long a host may take to look at the log files of its containers.
-const logsTimeout = 15 * time.Second
+// factsTimeout is how long a host may take for what its engine's answer lacks, such as the sizes of logs.
+const factsTimeout = 15 * time.Second
+
+var errOlderHost = errors.New("the host runs an older ddocker")
 
 // hostDisk is what one engine keeps. Sizes are in bytes; -1 means that the engine does not know one.
 type hostDisk struct {
@@ -28,30 +30,41 @@ type hostDisk struct {
 	Images     []struct {
 		ID               string
 		Size, SharedSize int64
+		Created          int64
+		RepoTags         []string
 	}
 	Containers []struct {
-		ID     string
-		Names  []string
-		SizeRw int64
-		Mounts []struct{ Name string }
+		ID             string
+		Names          []string
+		SizeRw         int64
+		Created        int64
+		State, ImageID string
+		Mounts         []struct{ Name string }
 	}
 	Volumes []struct {
-		Name      string
-		UsageData struct{ Size int64 }
+		Name, CreatedAt string
+		UsageData       struct{ Size int64 }
 	}
 	BuildCache []struct {
 		Size   int64
 		Shared bool // with an image
 	}
-	logs map[string]int64 // by container ID
+	logs  map[string]int64     // by container ID
+	ended map[string]time.Time // see local.PathEndTimes
 }
 
 // disksByOwner gives the bytes in the engines' answers to their owners, and adds the logs.
 func (a *Cluster) disksByOwner(c *fleet.Call, answers []fleet.Answer) protocol.Disks {
 	disks, missing := make([]hostDisk, len(answers)), make([]string, len(answers))
+	wantsItems := wire.ParseBool(c.URL.Query().Get(protocol.QueryItems))
 	var asking sync.WaitGroup
 	for i, one := range answers {
-		asking.Go(func() { disks[i], missing[i] = a.readDisk(c.Context(), one) })
+		asking.Go(func() {
+			disks[i], missing[i] = a.readDisk(c.Context(), one)
+			if wantsItems && one.Err == nil {
+				a.readFromHost(c.Context(), one.ID, local.PathEndTimes, &disks[i].ended) // after an error the times are unknown
+			}
+		})
 	}
 	asking.Wait()
 	all, sees := protocol.Disks{Rows: []protocol.DiskRow{}, Logs: []protocol.LogRow{}, Missing: []protocol.MissingUsage{}}, a.Visibility(c)
@@ -67,6 +80,9 @@ func (a *Cluster) disksByOwner(c *fleet.Call, answers []fleet.Answer) protocol.D
 	all.Rows = slices.DeleteFunc(all.Rows, func(r protocol.DiskRow) bool { return !sees(r.Owner) })
 	all.Logs = slices.DeleteFunc(all.Logs, func(r protocol.LogRow) bool { return !sees(r.Owner) })
 	slices.SortStableFunc(all.Logs, func(x, y protocol.LogRow) int { return cmp.Compare(y.Size, x.Size) })
+	if wantsItems {
+		all.Items = a.listItems(c, answers, disks)
+	}
 	return all
 }
 
@@ -80,17 +96,48 @@ func (a *Cluster) readDisk(ctx context.Context, one fleet.Answer) (d hostDisk, m
 	if one.Err != nil || json.Unmarshal(one.Body, &d) != nil {
 		return hostDisk{}, "does not answer"
 	}
-	ctx, cancel := context.WithTimeout(ctx, logsTimeout)
-	defer cancel()
-	body, err := a.Hosts.Do(ctx, wire.Get, one.ID, local.PathLogSizes, nil)
-	if refusal, answered := errors.AsType[*wire.StatusError](err); answered && refusal.Status == http.StatusNotFound {
+	err := a.readFromHost(ctx, one.ID, local.PathLogSizes, &d.logs)
+	if errors.Is(err, errOlderHost) {
 		return d, "runs an older ddocker, which does not count logs: upgrade it"
 	}
-	if err != nil || json.Unmarshal(body, &d.logs) != nil {
+	if err != nil {
 		a.Log.Warn("disk usage leaves out the logs of a host", "host", one.Name, "err", err)
 		return d, `could not measure its logs: run "journalctl -u ddocker" on host ` + a.Cfg.Name + " to see why"
 	}
 	return d, ""
+}
+
+// readFromHost decodes a host's answer to a local route.
+func (a *Cluster) readFromHost(ctx context.Context, node, path string, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
+	defer cancel()
+	body, err := a.Hosts.Do(ctx, wire.Get, node, path, nil)
+	if refusal, answered := errors.AsType[*wire.StatusError](err); answered && refusal.Status == http.StatusNotFound {
+		return errOlderHost
+	}
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(body, into)
+}
+
+// findStored returns the placement for which a container of the node takes space, or nil.
+func findStored(l *ledger.Ledger, node, container string) *ledger.Placement {
+	p := l.PlacementOf(container)
+	if p != nil && (p.Node == node && p.Container == container || p.IsMigrating() || l.HasRemnant(p.ID, node)) {
+		return p
+	}
+	return nil
+}
+
+// isPlaceholder reports whether the files of a node's volume are on another host. Engines count the link that stands for them.
+func isPlaceholder(l *ledger.Ledger, node, volume string) bool {
+	o := l.Object(ledger.Volume, volume)
+	if !o.IsAwayFrom(node) {
+		return false
+	}
+	i, _ := o.Instance(node)
+	return !i.Found
 }
 
 // byOwner returns a row for each owner who keeps something on the host, and one for each log.
@@ -102,13 +149,10 @@ func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host) (rows []protocol.Dis
 		}
 		return sums[owner]
 	}
-	owners, mounters := map[string]string{}, map[string]string{} // by container ID, and by name of a volume
-	for _, p := range l.Placed(on.ID) {
-		owners[p.Container] = p.Owner
-	}
+	owners, mounters := l.UnmanagedOwners(), map[string]string{} // by container ID, and by name of a volume
 	for _, box := range d.Containers {
-		owner, name := cmp.Or(owners[box.ID], l.UnmanagedOwners()[box.ID]), cmp.Or(engine.OwnName(box.Names), ledger.Short(box.ID))
-		if p := l.PlacementOf(box.ID); p != nil && (p.IsMigrating() || l.HasRemnant(p.ID, on.ID)) {
+		owner, name := owners[box.ID], cmp.Or(engine.OwnName(box.Names), ledger.Short(box.ID))
+		if p := findStored(l, on.ID, box.ID); p != nil {
 			owner, name = p.Owner, p.Name
 		}
 		of(owner).Containers += max(0, box.SizeRw)
@@ -121,10 +165,8 @@ func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host) (rows []protocol.Dis
 		}
 	}
 	for _, v := range d.Volumes {
-		if o := l.Object(ledger.Volume, v.Name); o.IsAwayFrom(on.ID) {
-			if i, _ := o.Instance(on.ID); !i.Found {
-				continue // engines count the link of a placeholder
-			}
+		if isPlaceholder(l, on.ID, v.Name) {
+			continue
 		}
 		of(l.VolumeOwner(on.ID, v.Name, mounters[v.Name])).Volumes += max(0, v.UsageData.Size)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	"ddocker/api/apitest"
@@ -18,11 +19,11 @@ func disksOf(w *apitest.World) protocol.Disks {
 	return apitest.Read[struct{ Ddocker protocol.Disks }](w, w.Hosts[0].Want(http.StatusOK, "", wire.Get, "/system/df?ddocker.owners=1", "")).Ddocker
 }
 
-// answerLogs replaces what other hosts answer when the first one asks for their logs.
+// answerLogs replaces what other hosts answer when the first one asks for their logs, and what n2 answers about its space.
 func answerLogs(w *apitest.World, answer func(node string, w http.ResponseWriter)) {
 	w.Hosts[0].API.Cfg.Peer = func(node string) http.RoundTripper {
 		return apitest.RoundTripFunc(func(r *http.Request) (*http.Response, error) {
-			if r.URL.Path != local.PathLogSizes {
+			if r.URL.Path != local.PathLogSizes && (r.URL.Path != local.PathDiskSpace || node != "id-n2") {
 				return w.Peer(node).RoundTrip(r)
 			}
 			out := &wire.Recorder{Headers: http.Header{}}
@@ -92,6 +93,9 @@ func TestDiskUsageNamesTheHostsThatItLacks(t *testing.T) {
 			{Host: "n3", Why: "does not answer"},
 		}
 		got := disksOf(w)
+		if s := got.Space; len(s) != 4 || !strings.Contains(s[1].Missing, "older ddocker") || s[2].Missing != "does not answer" || s[3].Free != 1<<40 {
+			t.Errorf("the free space is %+v", s)
+		}
 		if !slices.Equal(got.Missing, want) || !slices.ContainsFunc(got.Rows, func(r protocol.DiskRow) bool { return r.Host == "n2" && r.Images > 0 }) {
 			t.Errorf("got %+v", got)
 		}

@@ -99,7 +99,9 @@ func (a *Cluster) diskUsage(w http.ResponseWriter, c *fleet.Call) error {
 	a.objects.DescribeVolumes(c, all.volumes)
 	answer := a.tellUsage(c, &all, kinds, version)
 	if wire.ParseBool(c.URL.Query().Get(protocol.QueryOwners)) {
-		answer["Ddocker"] = a.disksByOwner(c, answers)
+		disks := a.disksByOwner(c, answers)
+		disks.Space = a.listSpace(c.Context())
+		answer["Ddocker"] = disks
 	}
 	wire.Reply(w, http.StatusOK, answer)
 	return nil
@@ -193,9 +195,14 @@ func usedContainers(list []json.RawMessage) usageSum {
 			SizeRw int64
 		}
 		json.Unmarshal(one, &is) // a missing size counts as 0
-		sum.add(is.SizeRw, slices.Contains([]string{"running", "paused", "restarting"}, is.State))
+		sum.add(is.SizeRw, isActive(is.State))
 	}
 	return sum
+}
+
+// isActive reports whether a container in one of an engine's states has processes.
+func isActive(state string) bool {
+	return state == "running" || state == "paused" || state == "restarting"
 }
 
 func usedVolumes(list []wire.Row) usageSum {

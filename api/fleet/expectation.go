@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -29,7 +30,24 @@ func (e Expectation) check(t *Thing) error {
 	isOthers := len(t.Owners) == 0 || slices.ContainsFunc(t.Owners, func(owner string) bool { return owner != e.Owner })
 	wrongOwner, wrongThing := e.Owner != "" && isOthers, e.Identity != "" && e.Identity != t.Identity
 	if wrongOwner || wrongThing {
-		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("%s was not deleted, because it was replaced or given away meanwhile: repeat the command", t.Name)}
+		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("%s was not deleted, because it was used, replaced or given away meanwhile: repeat the command", t.Name)}
 	}
 	return nil
 }
+
+// UnmanagedIdentity is the [Thing.Identity] of every container and volume that was made outside the cluster.
+const UnmanagedIdentity = "unmanaged"
+
+// ContainerIdentity returns the [Thing.Identity] of a container, which changes when it is queued or gets another run. P may be nil.
+func ContainerIdentity(p *ledger.Placement) string {
+	switch {
+	case p == nil:
+		return UnmanagedIdentity
+	case p.HasQueueEntry():
+		return ""
+	}
+	return fmt.Sprintf("%s@%d", p.ID, p.Run)
+}
+
+// ImageIdentity returns the [Thing.Identity] of an image, with the names that a reference to it includes.
+func ImageIdentity(id string, names ...string) string { return id + "@" + strings.Join(names, ",") }

@@ -74,6 +74,7 @@ func (a *Images) IdentifyImage(ctx context.Context, ref string) (fleet.Thing, er
 		if found.Name != "" && found.Node == "" {
 			names = []string{found.Name}
 		}
+		t.Identity = fleet.ImageIdentity(found.ID, names...)
 		t.Shared = len(names) == 0 && strings.TrimPrefix(ref, "sha256:") == strings.TrimPrefix(found.ID, "sha256:")
 		for _, name := range names {
 			if i := l.Image(name); i != nil {

@@ -8,6 +8,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/machine/accounts"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/files"
 	"ddocker/machine/gpu"
@@ -165,6 +166,8 @@ type Config struct {
 	Audit *audit.Log
 	// Usage knows which containers are idle, and counts who held this machine's GPUs.
 	Usage *usage.Meter
+	// Disks measures the engine's file systems.
+	Disks *disk.Monitor
 	// Accounts has this machine's users.
 	Accounts *accounts.Book
 	// SSHDir has the keys of this machine's sshd. It may be empty.

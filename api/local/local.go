@@ -169,6 +169,12 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case PathLogSizes:
 		l.logSizes(w, r)
 		return
+	case PathDiskSpace:
+		l.diskSpace(w)
+		return
+	case PathEndTimes:
+		l.endTimes(w, r)
+		return
 	case PathMembers:
 		l.members(w, r)
 		return

@@ -37,7 +37,7 @@ func (a *Objects) IdentifyVolume(ctx context.Context, name string, v ledger.Volu
 		return t, nil
 	}
 	owner, err := a.ownerOfVolume(ctx, a.locate(name, v))
-	t.Owners = []string{owner}
+	t.Owners, t.Identity = []string{owner}, fleet.UnmanagedIdentity
 	return t, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -55,31 +56,36 @@ type JobForm struct {
 // api returns all that the page can ask for.
 func (s *Server) api() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
-		"GET /api/ddocker/now":                        s.pass,
-		"GET /api/ddocker/account":                    s.pass,
-		"GET /api/ddocker/usage":                      s.pass,
-		"GET /api/ddocker/checks":                     s.pass,
-		"GET /api/ddocker/raft":                       s.pass,
-		"GET /api/ddocker/settings":                   s.pass,
-		"GET /api/ddocker/why/{name}":                 s.pass,
-		"GET /api/ddocker/jobs/{name}":                s.pass,
-		"GET /api/ddocker/notices":                    s.pass,
-		"POST /api/ddocker/keep/{name}":               s.pass,
-		"POST /api/ddocker/queue/{name}/join":         s.pass,
-		"GET /api/images/json":                        s.pass,
-		"POST /api/ddocker/nodes/{name}/drain":        s.pass,
-		"POST /api/ddocker/nodes/{name}/activate":     s.pass,
-		"GET /api/ddocker/nodes/{name}/evacuation":    s.pass,
-		"POST /api/ddocker/nodes/{name}/evacuation":   s.pass,
-		"DELETE /api/ddocker/nodes/{name}/evacuation": s.pass,
-		"GET /api/ddocker/containers/{name}/move":     s.pass,
-		"DELETE /api/ddocker/containers/{name}/move":  s.pass,
-		"GET /api/ddocker/containers/{name}/backup":   s.pass,
-		"POST /api/containers/{name}/start":           s.pass,
-		"POST /api/containers/{name}/stop":            s.pass,
-		"DELETE /api/containers/{name}":               s.pass,
+		"GET /api/ddocker/now":                         s.pass,
+		"GET /api/ddocker/account":                     s.pass,
+		"GET /api/ddocker/usage":                       s.pass,
+		"GET /api/ddocker/checks":                      s.pass,
+		"GET /api/ddocker/raft":                        s.pass,
+		"GET /api/ddocker/settings":                    s.pass,
+		"GET /api/ddocker/why/{name}":                  s.pass,
+		"GET /api/ddocker/jobs/{name}":                 s.pass,
+		"GET /api/ddocker/notices":                     s.pass,
+		"POST /api/ddocker/keep/{name}":                s.pass,
+		"POST /api/ddocker/queue/{name}/join":          s.pass,
+		"GET /api/images/json":                         s.pass,
+		"POST /api/ddocker/nodes/{name}/drain":         s.pass,
+		"POST /api/ddocker/nodes/{name}/activate":      s.pass,
+		"GET /api/ddocker/nodes/{name}/evacuation":     s.pass,
+		"POST /api/ddocker/nodes/{name}/evacuation":    s.pass,
+		"DELETE /api/ddocker/nodes/{name}/evacuation":  s.pass,
+		"GET /api/ddocker/containers/{name}/move":      s.pass,
+		"DELETE /api/ddocker/containers/{name}/move":   s.pass,
+		"GET /api/ddocker/containers/{name}/backup":    s.pass,
+		"POST /api/containers/{name}/start":            s.pass,
+		"POST /api/containers/{name}/stop":             s.pass,
+		"DELETE /api/containers/{name...}":             s.pass,
+		"DELETE /api/volumes/{name...}":                s.pass,
+		"DELETE /api/images/{name...}":                 s.pass,
+		"DELETE /api/ddocker/containers/{name}/backup": s.pass,
+		"DELETE /api/ddocker/volumes/{name}/backup":    s.pass,
 
 		"GET /api/details/{name}":         s.details,
+		"GET /api/storage":                s.storage,
 		"POST /api/why":                   s.why,
 		"POST /api/create":                s.create,
 		"POST /api/move/{name}":           s.move,
@@ -157,6 +163,21 @@ func (s *Server) details(w http.ResponseWriter, r *http.Request) {
 		limits.NanoCPUs = limits.CPUQuota * (1e9 / cmp.Or(limits.CPUPeriod, 100_000))
 	}
 	s.answer(w, details{append([]string{is.Path}, is.Args...), is.Config.WorkingDir, is.Mounts, limits.CpusetCpus, limits.NanoCPUs, limits.Memory}, err)
+}
+
+// storage answers with the cluster's part of "system df -v". Engines walk through their files for it, which can take minutes.
+func (s *Server) storage(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
+	defer cancel()
+	answer, err := s.Send(ctx, http.MethodGet, "/system/df", url.Values{protocol.QueryOwners: {"1"}, protocol.QueryItems: {"1"}})
+	if err != nil {
+		s.answer(w, nil, err)
+		return
+	}
+	defer answer.Body.Close()
+	var used struct{ Ddocker protocol.Disks }
+	err = json.NewDecoder(answer.Body).Decode(&used)
+	s.answer(w, used.Ddocker, err)
 }
 
 func (s *Server) why(w http.ResponseWriter, r *http.Request) {

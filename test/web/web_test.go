@@ -18,6 +18,7 @@ func TestPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Setenv("DDOCKER_LAB_DISKS", "h1=200m")
 	l := lab.StartForTest(t, 3, "h2=installed")
 	const titan, a100 = "gpu mem=12288 util=0 model=NVIDIA TITAN Xp", "gpu mem=81920 used=6000 util=93 model=NVIDIA A100-SXM4-80GB"
 	l.Host(1).GPUs(t, titan, titan, titan)

@@ -34,19 +34,22 @@ type diskRow struct {
 func ExtendDiskUsage(a *command.App, c *cobra.Command) {
 	var by []string
 	c.Short = "Show disk usage, also by owner and host"
-	c.Long = "Show docker's totals for the whole cluster, then the usage of each owner on each host, including logs. " +
-		"With --by, show only the second table. With --format but no --by, show only docker's totals.\n\n" +
-		"With --by, templates can use .Host .Owner .Containers .Logs .Volumes .Images .BuildCache .Backups .Total, " +
-		"and each size as a number, such as .LogsBytes."
+	c.Long = "Show docker's totals for the whole cluster, then the usage of each owner on each host, including logs, and the free space. " +
+		"With -v, also list the containers, jobs, volumes, images and backups, largest first. " +
+		"With --by, show only one table. With --format but no --by, show only docker's totals.\n\n" +
+		"By owner or host, templates can use .Host .Owner .Containers .Logs .Volumes .Images .BuildCache .Backups .Total, " +
+		"and each size as a number, such as .LogsBytes. By disk or item, --format json shows the fields."
 	c.Example = "  ddocker system df\n  ddocker system df --by owner --format '{{.Owner}} {{.TotalBytes}}'"
-	c.Flags().StringSliceVar(&by, "by", nil, "Group by owner, host or owner,host")
-	c.RegisterFlagCompletionFunc("by", cobra.FixedCompletions([]string{"owner", "host"}, cobra.ShellCompDirectiveNoFileComp))
+	c.Flags().StringSliceVar(&by, "by", nil, "Group by owner, host or owner,host, or list by disk or item")
+	c.RegisterFlagCompletionFunc("by", cobra.FixedCompletions([]string{"owner", "host", "disk", "item"}, cobra.ShellCompDirectiveNoFileComp))
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		verbose, _ := c.Flags().GetBool("verbose") // docker has defined both
 		format, _ := c.Flags().GetString("format")
 		for i, word := range by {
-			if by[i] = strings.ToLower(strings.TrimSpace(word)); by[i] != "owner" && by[i] != "host" {
-				return fmt.Errorf("invalid --by %q: use owner, host or owner,host", word)
+			by[i] = strings.ToLower(strings.TrimSpace(word))
+			isList := len(by) == 1 && (by[i] == "disk" || by[i] == "item")
+			if !isList && by[i] != "owner" && by[i] != "host" {
+				return fmt.Errorf("invalid --by %q: use owner, host, owner,host, disk or item", word)
 			}
 		}
 		return diskUsage(c.Context(), a, verbose, format, by)
@@ -54,7 +57,8 @@ func ExtendDiskUsage(a *command.App, c *cobra.Command) {
 }
 
 func diskUsage(ctx context.Context, a *command.App, verbose bool, format string, by []string) error {
-	used, owned, err := askDiskUsage(ctx, a, verbose)
+	byDisk, byItem := slices.Contains(by, "disk"), slices.Contains(by, "item")
+	used, owned, err := askDiskUsage(ctx, a, verbose, byItem || verbose && format == "")
 	if err != nil {
 		return err
 	}
@@ -69,12 +73,24 @@ func diskUsage(ctx context.Context, a *command.App, verbose bool, format string,
 	case format == "":
 		fmt.Fprintln(a.Stderr, "WARNING: "+older)
 	}
-	if len(by) > 0 {
+	const noSpace = "the agent is an older ddocker, which reports neither free space nor single items: upgrade it, or ask another host with -H"
+	hasSpace := owned != nil && owned.Space != nil
+	switch {
+	case (byDisk || byItem) && !hasSpace:
+		return fmt.Errorf("--by: %s", noSpace)
+	case byDisk:
+		return writeSpace(a, owned.Space, format)
+	case byItem:
+		return writeItems(a, owned.Items, format)
+	case len(by) > 0:
 		return writeDisks(a, owned, by, format)
 	}
+	// Docker's lists are too wide for a terminal, where the items replace them.
+	width := table.Listing{Format: format}.FitsTo(a.Stdout)
+	showsLists := verbose && (width == 0 || !hasSpace)
 	sums := formatter.DiskUsageContext{
-		Context: formatter.Context{Output: a.Stdout, Format: formatter.NewDiskUsageFormat(cmp.Or(format, formatter.TableFormatKey), verbose)},
-		Verbose: verbose, ImageDiskUsage: used.Images, BuildCacheDiskUsage: used.BuildCache, ContainerDiskUsage: used.Containers, VolumeDiskUsage: used.Volumes,
+		Context: formatter.Context{Output: a.Stdout, Format: formatter.NewDiskUsageFormat(cmp.Or(format, formatter.TableFormatKey), showsLists)},
+		Verbose: showsLists, ImageDiskUsage: used.Images, BuildCacheDiskUsage: used.BuildCache, ContainerDiskUsage: used.Containers, VolumeDiskUsage: used.Volumes,
 	}
 	if err := sums.Write(); err != nil || format != "" || owned == nil {
 		return err
@@ -86,13 +102,29 @@ func diskUsage(ctx context.Context, a *command.App, verbose bool, format string,
 		}
 	}
 	fmt.Fprintln(a.Stdout)
-	return writeDisks(a, owned, []string{"host", "owner"}, "")
+	if err := writeDisks(a, owned, []string{"host", "owner"}, ""); err != nil {
+		return err
+	}
+	if !hasSpace {
+		fmt.Fprintln(a.Stderr, "WARNING: "+noSpace)
+		return nil
+	}
+	fmt.Fprintln(a.Stdout)
+	if err := writeSpace(a, owned.Space, ""); err != nil || !verbose {
+		return err
+	}
+	fmt.Fprintln(a.Stdout)
+	if err := writeItems(a, owned.Items, ""); err != nil {
+		return err
+	}
+	_, err = fmt.Fprint(a.Stdout, removalAdvice)
+	return err
 }
 
 // askDiskUsage gets both answers with one request, because engines read all their directories for each.
 // Owned is nil if the agent does not count by owner.
-func askDiskUsage(ctx context.Context, a *command.App, verbose bool) (used client.DiskUsageResult, owned *protocol.Disks, err error) {
-	tap := &diskTap{RoundTripper: a.Transport()}
+func askDiskUsage(ctx context.Context, a *command.App, verbose, wantsItems bool) (used client.DiskUsageResult, owned *protocol.Disks, err error) {
+	tap := &diskTap{RoundTripper: a.Transport(), wantsItems: wantsItems}
 	docker, err := a.DockerClientOver(tap, client.WithAPIVersion(a.Getenv("DOCKER_API_VERSION")))
 	if err != nil {
 		return used, nil, err
@@ -106,6 +138,7 @@ func askDiskUsage(ctx context.Context, a *command.App, verbose bool) (used clien
 type diskTap struct {
 	http.RoundTripper `json:"-"`
 	Ddocker           *protocol.Disks
+	wantsItems        bool
 }
 
 // RoundTrip sends the request.
@@ -116,6 +149,9 @@ func (t *diskTap) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	query := r.URL.Query()
 	query.Set(protocol.QueryOwners, "1")
+	if t.wantsItems {
+		query.Set(protocol.QueryItems, "1")
+	}
 	r.URL.RawQuery = query.Encode()
 	answer, err := t.RoundTripper.RoundTrip(r)
 	if err != nil {
@@ -180,6 +216,13 @@ func writeDisks(a *command.App, owned *protocol.Disks, by []string, format strin
 	}
 	if slices.Contains(by, "host") {
 		t.Columns = "{{.Host}}\t" + t.Columns
+	}
+	t.Screen = []table.Column{
+		{Title: "HOST", Cell: "{{.Host}}", Optional: true}, {Title: "OWNER", Cell: `{{or .Owner "-"}}`, Optional: !slices.Contains(by, "owner")},
+		{Title: "CONTAINERS", Cell: "{{.Containers}}"}, {Title: "LOGS", Cell: "{{.Logs}}", Drop: 1},
+		{Title: "VOLUMES", Cell: "{{.Volumes}}"}, {Title: "IMAGES", Cell: "{{.Images}}"},
+		{Title: "BUILD CACHE", Cell: "{{.BuildCache}}", Drop: 2},
+		{Title: "BACKUPS", Cell: "{{if .BackupsBytes}}{{.Backups}}{{else}}-{{end}}", Optional: true}, {Title: "TOTAL", Cell: "{{.Total}}"},
 	}
 	return table.Write(a.Stdout, t, table.Listing{Format: format}, rows)
 }

@@ -46,3 +46,28 @@ func TestDiskUsageOfAnOlderAgent(t *testing.T) {
 	g.Runs(t, "", "system", "df").Wants(t, 0, dockersSums, "older ddocker")
 	g.Runs(t, "", "system", "df", "--by", "owner").Wants(t, 1, "", "older ddocker")
 }
+
+func TestDiskUsageListsSpaceAndItems(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("GET /system/df", http.StatusOK, `{"Ddocker":{
+		"Rows":[{"Host":"gpu-server-1","Owner":"alexandra","Containers":123400,"Logs":123400,"Volumes":123400,"Images":123400,"Backups":123400}],
+		"Space":[{"Host":"h1","Path":"/d","Free":5000,"Total":9000,"FreeInodes":3,"TotalInodes":900,"Shortage":"inodes","Closed":true},{"Host":"h2","Missing":"does not answer"}],
+		"Items":[{"Kind":"job","Name":"lr","Owner":"bob","InUse":true,"Sizes":{"h1":3000,"h2":-1}},{"Kind":"volume","Name":"data","Sizes":{"h1":2000}}]}}`)
+	clitest.WantWords(t, g.Types(t, "system df -v").Stdout, "Images space usage", "ddocker volume rm NAME", `
+HOST   PATH   SIZE      FREE      STATUS
+h1     /d     9kB       5kB       full (3 of 900 inodes free); host takes no new work
+h2     -      unknown   unknown   does not answer
+
+NAME   KIND     HOST   OWNER   SIZE      LAST USED   CREATED
+lr     job      h1     bob     3kB       in use      unknown
+data   volume   h1     -       2kB       unknown     unknown
+lr     job      h2     bob     unknown   in use      unknown
+`)
+	g.Runs(t, "", "system", "df", "--by", "disk", "--format", "{{json .FreeBytes}}").Wants(t, 0, "5000\nnull\n")
+	g.Runs(t, "", "system", "df", "--by", "item", "--format", "{{.SizeBytes}}").Wants(t, 0, "3000\n2000\n-1\n")
+	for line := range strings.SplitSeq(g.ShowsOnTerminal(t, "system", "df", "-v"), "\n") {
+		if len(line) > 80 {
+			t.Errorf("too wide: %s", line)
+		}
+	}
+}

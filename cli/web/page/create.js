@@ -2,7 +2,7 @@
 import { ask, steps } from './api.js';
 import { h } from './dom.js';
 import { fieldsOf, rowsOf } from './fields.js';
-import { count, empty, facts, gib, problem, section, sum } from './parts.js';
+import { count, empty, facts, gib, hostState, isOpen, problem, section, sum } from './parts.js';
 import { quota } from './quota.js';
 import { recent, redraw, state, tell } from './state.js';
 import { listModels } from './tile.js';
@@ -96,7 +96,7 @@ export function createPage() {
           field('Name', 'Name', { required: true, pattern: '[a-zA-Z0-9][a-zA-Z0-9_.\\-]+', title: 'Two or more letters, digits and _ . -' })),
         h('datalist', { id: 'images' }, images.map(value => h('option', { value }))),
         field('Command (optional)', 'Command', { placeholder: "The image's default" }),
-        h('div.fields', select('Host', 'Host', [['', 'Any host'], ...state.now.Hosts.map(host => [host.Name, host.Name + (host.State === 'alive' ? '' : ` (${host.State})`)])]),
+        h('div.fields', select('Host', 'Host', [['', 'Any host'], ...state.now.Hosts.map(host => [host.Name, host.Name + (isOpen(host) ? '' : ` (${hostState(host)})`)])]),
           field('Time needed (optional)', 'Time', { placeholder: 'such as 8h or 3d' })),
         h('div.stack', { onchange: finish, onclick: finish },
           volumes.view('Volumes', 'Files in a volume outlast the container. Give a name such as work, which is created if needed, or a path on the hosts such as /datasets.'),

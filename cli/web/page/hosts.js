@@ -1,7 +1,7 @@
 // All hosts with their state and its reasons.
 import { ask } from './api.js';
 import { h } from './dom.js';
-import { badge, bar, count, empty, facts, gib, rounded, section, table } from './parts.js';
+import { badge, bar, count, empty, facts, gib, hostState, isOpen, rounded, section, size, table } from './parts.js';
 import { describeOrder } from './standing.js';
 import { state, tell } from './state.js';
 import { available } from './tile.js';
@@ -19,10 +19,11 @@ function row(host) {
   return [
     host.Name,
     [h('b', host.Name), h('p.soft', facts(host.Address, host.Version))],
-    [badge(host.State), h('p.soft', facts(host.Reason, describeOrder(host.Order), host.Note))],
+    [badge(hostState(host)), h('p.soft', facts(host.Reason, describeOrder(host.Order), host.Note))],
     share(host.Cards.filter(card => available(card, host)).length, host.Cards.length),
     share(rounded(host.FreeMilliCPU / 1000), host.Cores),
     share(gib(host.FreeMemory), gib(host.Memory), ' GiB'),
+    host.Disk?.Total > 0 ? [h('span.when', `${size(host.Disk.Free)} of ${size(host.Disk.Total)}`), bar(host.Disk.Free, host.Disk.Total)] : '–',
     state.now.Admin && drainButtons(host),
   ];
 }
@@ -33,8 +34,8 @@ export function hostsPage(name) {
     const { Hosts } = state.now;
     const rows = Hosts.filter(host => !name || host.Name === name).map(row);
     const aside = name ? h('a', { href: '#/hosts' }, 'All hosts')
-      : h('span.soft', `${Hosts.filter(host => host.State === 'alive').length} of ${count(Hosts.length, 'host')} available for new containers`);
-    return section('hosts', title, aside, rows.length ? h('div.panel', table(['Host', 'State', 'Free GPUs', 'Free cores', 'Free memory', ''], rows)) : empty(`There is no host ${name}.`));
+      : h('span.soft', `${Hosts.filter(isOpen).length} of ${count(Hosts.length, 'host')} available for new containers`);
+    return section('hosts', title, aside, rows.length ? h('div.panel', table(['Host', 'State', 'Free GPUs', 'Free cores', 'Free memory', 'Free disk', ''], rows)) : empty(`There is no host ${name}.`));
   }
 
   const title = name ? 'Host ' + name : 'Hosts';

@@ -13,9 +13,10 @@ import { overviewPage } from './overview.js';
 import { clock, empty, sentence } from './parts.js';
 import { dropUnseenServices } from './services.js';
 import { follow, state, tell } from './state.js';
+import { storagePage } from './storage.js';
 
 const pages = new Map([['new', createPage], ['hosts', hostsPage], ['cluster', clusterPage], ['container', containerPage], ['job', jobPage],
-  ['move', movePage], ['drain', drainPage]]);
+  ['move', movePage], ['drain', drainPage], ['storage', storagePage]]);
 const main = document.querySelector('main');
 const news = document.getElementById('news');
 let page;
@@ -25,7 +26,7 @@ function header() {
   return [
     h('h1', h('img', { src: 'icon.svg', alt: '' }), 'ddocker'),
     state.now && [
-      h('nav', link('#/', 'Overview'), link('#/hosts', 'Hosts'), state.now.Admin && link('#/cluster', 'Cluster')),
+      h('nav', link('#/', 'Overview'), link('#/hosts', 'Hosts'), link('#/storage', 'Storage'), state.now.Admin && link('#/cluster', 'Cluster')),
       h('span.me', state.now.User),
       link('#/new', 'New container', 'button primary'),
     ],

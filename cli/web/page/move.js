@@ -3,7 +3,7 @@ import { containerRow } from './actions.js';
 import { ask } from './api.js';
 import { h } from './dom.js';
 import { fieldsOf } from './fields.js';
-import { bar, clock, count, empty, facts, problem, section, sentence, size } from './parts.js';
+import { bar, clock, count, empty, facts, isOpen, problem, section, sentence, size } from './parts.js';
 import { recent, redraw, state, watch } from './state.js';
 
 export function movePage(name = 'without a name') {
@@ -46,7 +46,7 @@ export function movePage(name = 'without a name') {
   }
 
   function choices(c) {
-    const hosts = state.now.Hosts.filter(host => host.State === 'alive' || host.Name === form.Host);
+    const hosts = state.now.Hosts.filter(host => isOpen(host) || host.Name === form.Host || host.Name === c?.host.Name && host.State === 'alive');
     const types = recent('/ddocker/settings', 10).value?.Types ?? [];
     return section('move', 'Move ' + name, null, h('form.panel', { oninput, onsubmit },
       select('To', 'Host', [['', 'The best host'], ...hosts.map(host => [host.Name, host.Name + (host.Name === c?.host.Name ? ' (current host)' : '')])]),

@@ -3,7 +3,7 @@ import { containerRow } from './actions.js';
 import { h } from './dom.js';
 import { hasEnded, jobRow, progress } from './jobs.js';
 import { keeping, standingLine } from './keep.js';
-import { badge, clock, count, empty, facts, folder, gib, hue, nameState, person, problem, room, rounded, section, shareGiB, since, sum } from './parts.js';
+import { badge, clock, count, empty, facts, folder, gib, hostState, hue, isOpen, nameState, person, problem, room, rounded, section, shareGiB, since, size, sum } from './parts.js';
 import { quota } from './quota.js';
 import { describeProspect, isPressing, note } from './standing.js';
 import { recent, redraw, state } from './state.js';
@@ -18,7 +18,7 @@ export function overviewPage() {
 }
 
 function free() {
-  const open = state.now.Hosts.filter(host => host.State === 'alive');
+  const open = state.now.Hosts.filter(isOpen);
   const figure = (name, n, detail, kind) => h('li.panel', { key: name, class: kind }, h('strong', n), h('div', h('b', name), h('p.soft', detail)));
   return section('free', 'Free now', null, h('ul.figures',
     listModels().map(m =>
@@ -107,8 +107,9 @@ class Racks {
     const [pressing, others] = [cardless.filter(c => isPressing(c.Standing)), cardless.filter(c => !isPressing(c.Standing))];
     const describe = c => c.Name + (c.Owner && ` (${facts(c.Account ?? c.Owner, note(c.Standing))})`);
     return (cards.length + cardless.length > 0 || matches()) && h('div.rack', { key: host.Name },
-      h('div', h('h3', host.Name), host.State === 'alive'
-        ? h('p.soft', `${count(rounded(host.FreeMilliCPU / 1000), 'core')}, ${gib(host.FreeMemory)} GiB of memory free`) : badge(host.State)),
+      h('div', h('h3', host.Name), isOpen(host)
+        ? [h('p.soft', `${count(rounded(host.FreeMilliCPU / 1000), 'core')} free`), h('p.soft', `${gib(host.FreeMemory)} GiB of memory free`)] : badge(hostState(host)),
+        host.Disk?.Total > 0 && h('p.soft', h('a', { href: '#/storage/' + host.Name }, `${size(host.Disk.Free)} of disk free`))),
       h('div.stack', facts(host.Reason, host.Note) && h('p.soft', facts(host.Reason, host.Note)),
         cards.length > 0 && h('ul.tiles', cards.map(card => tile(card, host))),
         others.length > 0 ? h('p.soft', 'Without a GPU: ', others.slice(0, shortList).map(describe).join(', '),

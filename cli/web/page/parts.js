@@ -45,10 +45,14 @@ export function hue(user = '') {
 export const person = user => h('span.person', { vars: { hue: hue(user) } }, user === state.now.User ? 'you' : user);
 
 const moods = { running: 'good', alive: 'good', done: 'good', failed: 'bad', blocked: 'bad', waiting: 'wait', starting: 'wait', moving: 'wait', drained: 'wait', paused: 'wait', restarting: 'wait', down: 'bad', unready: 'bad', dead: 'bad', lost: 'bad',
-  moved: 'good', moves: 'wait', retried: 'wait', stays: 'bad' };
+  moved: 'good', moves: 'wait', retried: 'wait', stays: 'bad', 'disk full': 'bad' };
 const stateWords = { waiting: 'queued', runs: 'running', moves: 'moving', retried: 'to be retried', stays: 'cannot move' };
 export const nameState = value => stateWords[value] ?? value;
 export const badge = value => h('span.badge', { class: moods[value] }, nameState(value));
+
+// hostState is 'alive' only for a host that takes new work.
+export const hostState = host => (host.State === 'alive' && host.Disk?.Full ? 'disk full' : host.State);
+export const isOpen = host => hostState(host) === 'alive';
 
 // addressOf returns the page of a container. That of another user has its host: outside the cluster, names can repeat.
 export function addressOf(c, host = c.host) {

@@ -1,11 +1,11 @@
 // A GPU as a tile. Its state is a word and a kind of border; colour only repeats it.
 import { h } from './dom.js';
 import { keepButtons, mayKeep } from './keep.js';
-import { addressOf, count, facts, gib, hue, minutesSince, model, person, shareGiB, shareUse, since, sum } from './parts.js';
+import { addressOf, count, facts, gib, hue, isOpen, minutesSince, model, person, shareGiB, shareUse, since, sum } from './parts.js';
 import { describeTime, isPressing, note } from './standing.js';
 import { manages, state } from './state.js';
 
-export const available = (card, host) => card.State === 'free' && host.State === 'alive';
+export const available = (card, host) => card.State === 'free' && isOpen(host);
 
 const findHolder = (card, host) => host.Containers.find(c => c.Name === card.Container);
 export const findStanding = (card, host) => findHolder(card, host)?.Standing;
@@ -21,8 +21,8 @@ export function listModels() {
       models.set(m.name, m);
       m.all++;
       if (available(card, host)) m.free++;
-      if (card.Shares && !card.Reserved && host.State === 'alive') m.left = Math.max(m.left, card.FreeForShares ?? 0);
-      const ends = host.State === 'alive' ? [card.Until, findStanding(card, host)?.Stop?.At] : [];
+      if (card.Shares && !card.Reserved && isOpen(host)) m.left = Math.max(m.left, card.FreeForShares ?? 0);
+      const ends = isOpen(host) ? [card.Until, findStanding(card, host)?.Stop?.At] : [];
       m.next = Math.min(m.next, ...ends.filter(time => minutesSince(time) < 0).map(time => new Date(time)));
     }
   }

@@ -1,0 +1,46 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"ddocker/api/fleet"
+	"ddocker/api/local"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+// listSpace returns the file systems of all hosts.
+func (a *Cluster) listSpace(ctx context.Context) []protocol.DiskSpace {
+	hosts := a.Hosts.All()
+	lists := make([][]protocol.DiskSpace, len(hosts))
+	var asking sync.WaitGroup
+	for i, host := range hosts {
+		asking.Go(func() { lists[i] = a.readSpace(ctx, host) })
+	}
+	asking.Wait()
+	return slices.Concat(lists...)
+}
+
+// readSpace returns the file systems of a host, or one entry that says why they are missing.
+func (a *Cluster) readSpace(ctx context.Context, host fleet.Host) (list []protocol.DiskSpace) {
+	err := fleet.ErrSilent
+	if a.Cfg.Alive(host.ID) { // its engine need not answer
+		err = a.readFromHost(ctx, host.ID, local.PathDiskSpace, &list)
+	}
+	switch {
+	case errors.Is(err, errOlderHost):
+		list = []protocol.DiskSpace{{Missing: "runs an older ddocker, which does not report free space: upgrade it"}}
+	case err != nil:
+		list = []protocol.DiskSpace{{Missing: "does not answer"}}
+	case len(list) == 0:
+		list = []protocol.DiskSpace{{Missing: "cannot measure its disks"}}
+	}
+	isClosed := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(host.ID).DiskShortage() != "" })
+	for i := range list {
+		list[i].Host, list[i].Closed = host.Name, isClosed
+	}
+	return list
+}

@@ -1,0 +1,152 @@
+// What takes the disk space, and its removal. Hosts walk through their files for the answer, so it is never polled.
+import { ask } from './api.js';
+import { diskRow } from './disks.js';
+import { h } from './dom.js';
+import { badge, clock, count, empty, facts, person, problem, section, since, size, sum } from './parts.js';
+import { manages, redraw, state, tell } from './state.js';
+
+const pageLength = 50; // rows before "Show more"
+const removalsAtOnce = 8;
+
+const endsBackup = 'The copy is deleted, and no new ones are made.';
+const consequences = {
+  container: 'Its files and its log are deleted.',
+  job: 'The files and logs of all its members are deleted.',
+  volume: 'Its files are deleted.',
+  image: 'It is removed from all hosts.',
+  backup: endsBackup,
+  'volume backup': endsBackup,
+};
+
+const hostsOf = item => Object.keys(item.Sizes).join(', ');
+
+// checkJob keeps all members of a job that has changed. The agent would refuse only those that have changed themselves.
+async function checkJob(item) {
+  const job = await ask('GET', '/ddocker/jobs/' + item.Name);
+  const endedLater = job.Members.filter(member => new Date(member.Ended) > new Date(item.LastUsed ?? 0));
+  const isListed = member => item.Removals.some(path => path.includes(member.ID)); // a lost member is not
+  if (job.Waits + job.Runs > 0 || endedLater.some(isListed)) {
+    throw new Error(`job ${item.Name} was not removed, because it has been started again meanwhile`);
+  }
+  if (job.AwaitedBy?.length) throw new Error(`job ${item.Name} was not removed, because it is needed by ${job.AwaitedBy.join(', ')}`);
+}
+
+// sendRemovals leaves in the item what is still to do, so that a second try goes on from there.
+async function sendRemovals(item) {
+  while (item.Removals.length) {
+    const paths = item.Removals.splice(0, item.Kind === 'job' ? removalsAtOnce : 1);
+    const outcomes = await Promise.allSettled(paths.map(path => ask('DELETE', path)));
+    item.Removals.push(...paths.filter((_, i) => outcomes[i].reason));
+    const refused = outcomes.find(outcome => outcome.reason);
+    if (refused) throw refused.reason;
+  }
+}
+
+async function remove(item) {
+  const owner = item.Owner === state.now.User ? `you (${item.Owner})` : item.Owner || 'no user';
+  if (item.isPending || !confirm(`Remove ${item.Kind} ${item.Name} on ${hostsOf(item)}? It belongs to ${owner}. ${consequences[item.Kind]}`)) return;
+  Object.assign(item, { isPending: true, refusal: '' });
+  tell('');
+  try {
+    if (item.Kind === 'job') await checkJob(item);
+    await sendRemovals(item);
+    item.isRemoved = true;
+    tell(`Removed ${item.Kind} ${item.Name}. Refresh to measure the disks again.`, { good: true });
+  } catch (error) {
+    Object.assign(item, { isPending: false, refusal: error.message });
+    redraw();
+  }
+}
+
+function describeAge(item) {
+  const created = item.Created && `created ${since(item.Created)} ago`;
+  if (item.InUse || item.Kind.endsWith('backup')) return created;
+  return facts(created, item.LastUsed ? `last used ${since(item.LastUsed)} ago` : 'last use unknown');
+}
+
+function itemRow({ item, bytes }) {
+  const label = `Remove ${item.Kind} ${item.Name}`;
+  return h('li', { key: item.Kind + item.ID, 'data-item': `${item.Kind} ${item.Name}` },
+    h('div.grow', h('b', item.Name), ' ', badge(item.Kind), ' ', state.now.Admin && (item.Owner ? person(item.Owner) : badge('no owner')),
+      h('p.soft', facts(hostsOf(item), describeAge(item), item.Shared && `shares another ${size(item.Shared)}`, item.NeededBy && 'needed by ' + item.NeededBy))),
+    h('span.when', bytes < 0 ? 'size unknown' : size(bytes)),
+    h('div.action', item.Removals
+      ? h('button', { onclick: () => remove(item), 'aria-label': label, 'aria-disabled': item.isPending }, item.isPending ? 'Removing…' : 'Remove')
+      : h('span.soft', item.InUse ? 'in use' : 'needed')),
+    problem(item.refusal));
+}
+
+// bytesOn returns an item's size on one host or on all, or -1.
+function bytesOn(item, host) {
+  const known = (host ? [item.Sizes[host]] : Object.values(item.Sizes)).filter(bytes => bytes >= 0);
+  return known.length ? sum(known, bytes => bytes) : -1;
+}
+
+// storagePage begins with the items of all hosts, or of the one with this name.
+export function storagePage(firstHost = '') {
+  const filter = { host: firstHost, kind: '', words: '' }, leaving = new AbortController();
+  let answer, measuredAt, error, isMeasuring, shown = pageLength;
+
+  async function measure() {
+    if (isMeasuring) return;
+    isMeasuring = true;
+    try {
+      const next = await ask('GET', '/storage', { signal: leaving.signal });
+      if (!next.Space) throw new Error('the agent is an older ddocker, which does not list what is stored: upgrade it');
+      [answer, measuredAt, error] = [next, new Date(), ''];
+    } catch (refusal) {
+      error = refusal.message;
+    }
+    isMeasuring = false;
+    redraw();
+  }
+
+  function refresh() {
+    measure();
+    tell('');
+  }
+
+  function show(rows) {
+    shown = rows;
+    redraw();
+  }
+
+  function filters(hosts) {
+    const set = field => event => {
+      filter[field] = event.target.value;
+      show(pageLength);
+    };
+    const select = (field, values) => h('select', { 'aria-label': 'Filter by ' + field, oninput: set(field) },
+      ['', ...values].map(value => h('option', { value, selected: value === filter[field] }, value || `All ${field}s`)));
+    return h('div.buttons', select('kind', Object.keys(consequences)), select('host', hosts),
+      h('input', { type: 'search', placeholder: state.now.Admin ? 'Search: name, user…' : 'Search by name', 'aria-label': 'Search items', oninput: set('words') }));
+  }
+
+  function matches(item) {
+    if (filter.kind && item.Kind !== filter.kind || filter.host && !Object.hasOwn(item.Sizes, filter.host)) return false;
+    return filter.words.toLowerCase().split(' ').every(word => `${item.Name} ${item.Owner}`.toLowerCase().includes(word));
+  }
+
+  function items(hosts) {
+    const all = (answer.Items ?? []).filter(item => manages(item.Owner) && !item.isRemoved);
+    const rows = all.filter(matches).map(item => ({ item, bytes: bytesOn(item, filter.host) })).sort((a, b) => b.bytes - a.bytes);
+    const total = h('span.soft.grow', facts(count(rows.length, 'item'), size(sum(rows, row => Math.max(0, row.bytes)))));
+    const more = rows.length > shown && h('li', { key: ' more' }, h('button', { onclick: () => show(shown + pageLength) }, 'Show more'));
+    return section('items', state.now.Admin ? "Everybody's files" : 'Your files', [total, filters(hosts)],
+      rows.length ? h('ul.rows.panel', rows.slice(0, shown).map(itemRow), more) : empty(all.length ? 'Nothing matches.' : 'No files were found.'));
+  }
+
+  function view() {
+    const hosts = [...new Set(answer?.Space.map(disk => disk.Host))];
+    const aside = [h('span.soft.grow', answer && 'Measured at ' + clock(measuredAt)),
+      h('button', { onclick: refresh, 'aria-disabled': isMeasuring }, isMeasuring ? 'Measuring…' : 'Refresh')];
+    return [
+      section('disks', 'Disks', aside, problem(error),
+        answer ? h('div.panel', hosts.map(host => diskRow(host, answer))) : isMeasuring && empty('The hosts are measuring their files…')),
+      answer && items(hosts),
+    ];
+  }
+
+  measure();
+  return { title: 'Storage', view, leave: () => leaving.abort() };
+}
