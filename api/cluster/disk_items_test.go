@@ -69,6 +69,7 @@ func TestAJobThatRunsAgainOutlivesItsRemoval(t *testing.T) {
 			}
 			if w.Placement("lr-1").Waits() {
 				dispatch(w, "lr-1")
+				w.Settle()
 			}
 			exit(w, "lr-1", 1)
 		}

@@ -5,9 +5,10 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/docker/docker/api/types/container"
+
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/machine/engine/survey"
 )
 
 // PathEndTimes returns when a node's stopped containers have ended, by their IDs. It leaves out the times that the ledger
@@ -15,7 +16,11 @@ import (
 const PathEndTimes = "/ddocker/local/end-times"
 
 func (l *Local) endTimes(w http.ResponseWriter, r *http.Request) {
-	all, err := survey.All(r.Context(), l.Cfg.Engine)
+	var all []container.Summary
+	docker, err := l.Cfg.Engine.Client(r.Context())
+	if err == nil {
+		all, err = docker.ContainerList(r.Context(), container.ListOptions{All: true})
+	}
 	if err != nil {
 		wire.Fail(w, http.StatusInternalServerError, "%s", err)
 		return
@@ -23,7 +28,7 @@ func (l *Local) endTimes(w http.ResponseWriter, r *http.Request) {
 	times := map[string]time.Time{}
 	for _, c := range all {
 		p := ledger.See(l.Cfg.Log, func(state *ledger.Ledger) *ledger.Placement { return state.PlacementOf(c.ID) })
-		if c.Running || p != nil && p.End != nil { // sweeps have thousands of members
+		if c.State == "running" || p != nil && p.End != nil { // sweeps have thousands of members
 			continue
 		}
 		var in struct {
