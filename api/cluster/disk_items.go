@@ -171,7 +171,7 @@ func (s *itemList) addVolumes(d *hostDisk, on fleet.Host, users map[string][]*pr
 		part.Removals = []string{formatRemoval("/volumes/"+part.ID, part.Owner, fleet.UnmanagedIdentity)}
 		if o := s.ledger.Object(ledger.Volume, v.Name); o != nil && !s.ledger.IsNamesake(ledger.Volume, v.Name, on.ID) {
 			part.ID, part.Name, part.Owner = o.Identity(), string(s.volumeNames.Of(o.Name)), o.Owner
-			part.Created, part.InUse = o.Created, o.Transfer != nil
+			part.Created, part.InUse = cmp.Or(o.Created, part.Created), o.Transfer != nil
 			part.Removals = []string{formatRemoval("/volumes/"+part.Name, o.Owner, o.Identity())}
 		}
 		s.noteUsers(s.add(part, on.Name, v.UsageData.Size), mounters)

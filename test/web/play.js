@@ -436,7 +436,7 @@ const plays = {
     member('rm', '-f', 'nb');
     member('submit', '--name', 'grid', '--no-code', '--each', 'i=1,2', '-l', 'ddocker.node=h2', 'busybox', 'sh', '-c', 'exit $(({i} - 1))');
     ddocker('run', '--rm', ...onH1, '-v', 'data:/v', ...fill('/v/f', 40));
-    member('run', '--name', 'draft', '-l', 'ddocker.node=h2', '-v', 'drafts:/v', ...fill('/f', 3));
+    member('run', '--name', 'draft', '-l', 'ddocker.node=h2', '-v', 'drafts:/v', ...fill('/f', 1));
     member('commit', 'draft', 'team/env:1');
     member('volume', 'backup', 'drafts', '24h');
     member('volume', 'backup', 'drafts', 'now');
@@ -453,7 +453,7 @@ const plays = {
     alice.on('request', r => { walks += r.url().endsWith('/api/storage'); });
     await click(alice, 'Storage');
     await see(alice, '[data-host=h1]', /disk full.*of 210 MB free.*you 1\d\d MB.*root 42 MB/);
-    await see(alice, '#items li:first-child', /^data volume h1.*last use unknown1\d\d MB/);
+    await see(alice, '#items li:first-child', /^data volume h1 · created .* ago · last use unknown1\d\d MB/);
     await see(alice, '[data-item="volume drafts"]', /last used .* ago · needed by container draft/);
     assert.equal(await alice.locator('[data-item="volume data"], [data-item="volume old"], [data-item="container site"] button').count(), 1);
     await click(carol, 'Storage');

@@ -31,8 +31,8 @@ function dismiss(list) {
 }
 
 // findSubject returns the name and the page of what a notice is about, if that still exists.
-function findSubject({ Container, Job, Host }) {
-  if (Host) return [Host, '#/hosts/' + Host];
+function findSubject({ Container, Job, Host, Event }) {
+  if (Host) return [Host, (Event === 'disk-full' ? '#/storage/' : '#/hosts/') + Host];
   const container = !Job && state.mine.find(c => c.Name === Container);
   if (container) return [Container, addressOf(container)];
   const job = Job ?? Container; // an older agent sends no Job
