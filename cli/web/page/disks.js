@@ -34,6 +34,6 @@ export function diskRow(host, { Space, Rows, Missing }) {
     h('div', h('h3', host, ' ', all[0].Closed && badge('disk full')), disks.map(describe)),
     h('div.stack', disks.length > 0 && h('div.disk', parts.filter(part => part.bytes > 0).map(paint)),
       parts.length > 0 && h('ul.legend', parts.map(part => h('li', paint(part), part.name, ' ', h('b', size(part.bytes))))),
-      all[0].Closed && h('p.soft', `${host} takes no new work until it has room again.`),
+      all[0].Closed && h('p.soft', `${host} takes no new work until some space is freed.`),
       [...gaps].map(why => why && h('p.note.wait', `Incomplete: host ${host} ${why}.`))));
 }
