@@ -147,7 +147,7 @@ func (n *Node) couldHold(c *ledger.Reserve, i images.Located) (ids []string, unf
 		usable, shortages := n.usable(l, &asks, i, ledger.Temporary)
 		usable, away := rotated(usable), spreadPenalties(l, c)
 		slices.SortStableFunc(usable, func(a, b *sched.Host) int {
-			return cmp.Or(crowd.Compare(a.ID, b.ID), cmp.Compare(away(a.ID), away(b.ID)))
+			return cmp.Or(l.CompareDisks(a.ID, b.ID), crowd.Compare(a.ID, b.ID), cmp.Compare(away(a.ID), away(b.ID)))
 		})
 		for _, h := range usable {
 			if shortage, fits := l.CouldStand(h.ID, &asks); !fits {

@@ -28,6 +28,7 @@ const (
 	ConditionPreempted    ConditionCode = "preempted"
 	ConditionOutOfMemory  ConditionCode = "out-of-memory"
 	ConditionGPULost      ConditionCode = "gpu-lost"
+	ConditionDiskFull     ConditionCode = "disk-full"
 	ConditionTimeLimit    ConditionCode = "time-limit"
 	ConditionEndedWithJob ConditionCode = "ended-with-job"
 	ConditionInterrupted  ConditionCode = "interrupted"

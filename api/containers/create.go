@@ -64,6 +64,7 @@ func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) error {
 func (a *Containers) createOrdered(w http.ResponseWriter, c *fleet.Call, order *Order) error {
 	order.following.spread = order.Reserve.Spread
 	a.awaitPrevious(c.Context(), order)
+	a.untieFromFullDisk(c.Context(), order)
 	for try := 1; ; try++ {
 		answer, err := a.createOnce(c, order)
 		again := answer != nil && answer.Headers.Get(wire.HeaderBusy) != ""
@@ -306,6 +307,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
+	o.Reserve.Maintenance = isMaintenance(&o.Reserve, len(typedMounts)+len(spec.HostConfig.VolumesFrom) > 0)
 	if err := a.CheckShare(&o.Reserve.Request); err != nil {
 		return nil, err
 	}

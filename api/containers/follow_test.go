@@ -278,3 +278,22 @@ func TestAServiceTakesItsVolumeFromAStoppedOneWithoutLimits(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyACleanUpRunsBesideItsVolumeOnAFullDisk(t *testing.T) {
+	const rm = `,"AutoRemove":true`
+	for name, c := range map[string]struct {
+		labels, host string
+		stays        bool
+	}{"clean-up": {"", rm, true}, "plain": {"", "", false}, "queued": {waits, rm, false}} {
+		t.Run(name, func(t *testing.T) {
+			withDataOnN3(t, func(w *apitest.World, h *apitest.Host) {
+				w.Hosts[2].Disks.SetFull(true)
+				time.Sleep(15 * time.Second)
+				h.Create("user", withVolumes("data", c.labels, c.host))
+				if node := wantTogether(w, "user"); (node == "id-n3") != c.stays {
+					t.Errorf("it runs on %s", node)
+				}
+			})
+		})
+	}
+}

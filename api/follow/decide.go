@@ -169,7 +169,7 @@ func (r *round) setFollows(p *ledger.Placement, volumes []string) {
 
 // decideRelocation gives a job its permission before another host has capacity. Otherwise newer containers would always get it first.
 func (r *round) decideRelocation(p *ledger.Placement, hosts []string) {
-	if r.l.CouldWake(p) && r.now.Sub(p.QueueEntry.Since).Abs() < moveOverhead { // most are dispatched on their own host by then
+	if suitsOwnHost(r.l, p) && r.now.Sub(p.QueueEntry.Since).Abs() < moveOverhead { // most are dispatched on their own host by then
 		return
 	}
 	s := subject{placement: p.ID}

@@ -26,10 +26,15 @@ func ResumeAt(l *ledger.Ledger, p *ledger.Placement, move *moves.PlannedMove) (t
 	switch {
 	case !l.KeepsTransfers(), !p.MayRelocateUnasked(), move.NamesHost, takesVolume && l.Settings().FollowLimit() == 0:
 		return time.Time{}, false
-	case !l.CouldWake(p):
+	case !suitsOwnHost(l, p):
 		return time.Time{}, true
 	}
 	return p.QueueEntry.Since.Add(moveOverhead + copyTime(move.Bytes+move.ImageBytes)), true
+}
+
+// suitsOwnHost reports whether a queued container only lacks free resources on the host that has its files.
+func suitsOwnHost(l *ledger.Ledger, p *ledger.Placement) bool {
+	return l.CouldWake(p) && !l.IsKeptOffByDisk(p, p.Node) && !p.HasFailedOnFullDisk()
 }
 
 // ListVolumes returns the volumes that must follow a queued container to its own host, or to another that it may get to.
@@ -107,7 +112,7 @@ func mayLeave(p *ledger.Placement) bool {
 
 // isOpenFor reports whether the node takes containers, and could take this container if its files were there.
 func isOpenFor(l *ledger.Ledger, p *ledger.Placement, node string) bool {
-	if l.Host(node).Unschedulable != "" || !l.CouldHold(node, &ledger.Reserve{Request: p.Request}) {
+	if l.Host(node).Unschedulable != "" || l.IsKeptOffByDisk(p, node) || !l.CouldHold(node, &ledger.Reserve{Request: p.Request}) {
 		return false
 	}
 	return l.Eligibility(p, ledger.ForMove).AtLeast(ledger.Lasting).Ignoring(ledger.RuleFiles).Allows(node)

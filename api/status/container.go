@@ -1,6 +1,8 @@
 package status
 
 import (
+	"time"
+
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/consensus/ledger"
@@ -37,7 +39,8 @@ func (f *Facts) SetEngineState(state container.State) {
 	if state.Status != container.StateExited {
 		return
 	}
-	f.EngineEnd = &ledger.End{Code: state.ExitCode}
+	finished, _ := time.Parse(time.RFC3339Nano, state.FinishedAt) // zero if it is unknown
+	f.EngineEnd = &ledger.End{Code: state.ExitCode, At: finished}
 	if state.OOMKilled {
 		f.EngineEnd.Cause = ledger.CauseMemory
 	}
@@ -81,7 +84,7 @@ type Status struct {
 
 // Of returns the status of a container.
 func Of(l *ledger.Ledger, f Facts) Status {
-	s, p := Status{Facts: f, End: findEnd(f)}, f.Placement
+	s, p := Status{Facts: f, End: findEnd(l, f)}, f.Placement
 	if p != nil {
 		s.IsInactive = p.Rests() || p.Stopped || p.Muted
 		s.StoppedByUser, s.Resumes = p.Stopped, resumes(f)
@@ -104,12 +107,17 @@ func OfPlacement(l *ledger.Ledger, p *ledger.Placement) Status {
 // IsDown reports whether the container's host or engine does not answer.
 func (r Reach) IsDown() bool { return r == EngineDown || r == HostDown }
 
-func findEnd(f Facts) *ledger.End {
+// diskReportDelay is how long a host may take to report that its disk is full.
+const diskReportDelay = 15 * time.Second
+
+func findEnd(l *ledger.Ledger, f Facts) *ledger.End {
 	switch p := f.Placement; {
 	case p != nil && p.End != nil:
 		return p.End
 	case f.EngineState == container.StateCreated:
 		return p.EndBeforeMove()
+	case p != nil && f.EngineEnd != nil:
+		return l.BlameDisk(p, f.EngineEnd, f.EngineEnd.At.Add(diskReportDelay))
 	}
 	return f.EngineEnd
 }

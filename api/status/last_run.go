@@ -45,6 +45,8 @@ func describeEnd(end *ledger.End) protocol.Condition {
 		return protocol.Condition{Code: protocol.ConditionInterrupted, Text: "interrupted by its Docker Engine"}
 	}
 	switch {
+	case end.FullDisk != "":
+		return protocol.Condition{Code: protocol.ConditionDiskFull, Text: "the disk of " + end.FullDisk + " was full"}
 	case end.Code != 0:
 		return protocol.Condition{Code: protocol.ConditionExitCode, Text: "exit code " + strconv.Itoa(end.Code)}
 	case end.Starved: // that may have been the training before a pipe, or a helper that the program did not need
@@ -93,6 +95,9 @@ func (e *explainer) lastRun(c protocol.Condition) string {
 	what := "It has"
 	if p.HasQueueEntry() || e.Has(protocol.ConditionAwaitsFiles) {
 		what = "Its previous run"
+	}
+	if c.Code == protocol.ConditionDiskFull {
+		return fmt.Sprintf(`%s ended with exit code %d while %s: see "ddocker logs %s" and "ddocker system df -v".`, what, end.Code, c.Text, p.Name)
 	}
 	return fmt.Sprintf(`%s ended with exit code %d: see "ddocker logs %s".`, what, end.Code, p.Name)
 }

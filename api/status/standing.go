@@ -227,7 +227,7 @@ func (v *Standings) FitsByPreemption(w *ledger.Placement, nodes []string) bool {
 		needed = g.Size
 	}
 	for _, node := range nodes {
-		if v.ledger.Node(node) == nil {
+		if v.ledger.Node(node) == nil || v.ledger.HasFullDisk(node) {
 			continue
 		}
 		if capacity := v.ledger.Vacancy(node, w); capacity.Fits(w, gone) {

@@ -105,16 +105,24 @@ func joinHosts(l *ledger.Ledger, members []*ledger.Placement) string {
 func (a *Explainer) describeWaitingGang(l *ledger.Ledger, p *ledger.Placement, row protocol.Waiting, now time.Time) Waiter {
 	row.Why = a.explainCapacity(l, p, now)
 	var fitTimes []time.Time
-	eligible := map[string]bool{}
+	eligible, full := map[string]bool{}, map[string]bool{}
 	for _, m := range l.Peers(p) {
 		for _, h := range l.MayTake(m) {
 			eligible[h.ID] = true
 		}
+		for x := range l.QueueExclusions(m) {
+			if x.Rule == ledger.RuleDisk {
+				full[x.Shortage().Host] = true
+			}
+		}
 	}
 	for _, h := range l.Hosts() {
+		if full[h.Name] {
+			row.Why += "; the disk of " + h.Name + " is full"
+		}
 		at, known := l.FitsAt(p, h.ID, now)
 		if retry := l.RetryAt(p, h.ID, now); retry.After(at) {
-			at, row.Why = retry, row.Why+"; "+h.Name+" is "+describeSkip(p)
+			at, row.Why = retry, row.Why+"; "+h.Name+" is "+describeSkip(p, h.ID)
 		}
 		if known && eligible[h.ID] && a.Hosts.Answers(h.ID) {
 			fitTimes = append(fitTimes, at)

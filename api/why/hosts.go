@@ -75,7 +75,7 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 			if p.Waits() && one.Lacks == "-" {
 				isCancelled := p.QueueEntry.Declined && p.QueueEntry.Relocation == nil && h.ID != p.Node // then no further try comes
 				if retry := l.RetryAt(p, h.ID, now); !retry.IsZero() && !isCancelled {
-					one.Reason, one.FitsAt = "it is "+describeSkip(p), &retry
+					one.Reason, one.FitsAt = "it is "+describeSkip(p, h.ID), &retry
 				}
 			}
 			if first := reserved.For(h.ID, asks, &r.Request, now); first.IsEarmarked() {

@@ -274,7 +274,7 @@ func (v *jobsView) explainFailure(s *status.Status) string {
 	if why := s.StartFailure(); why != "" {
 		return "could not start: " + fleet.ParseSentence(v.ledger, why).For(v.sees)
 	}
-	return cmp.Or(s.Failure(), s.Text(protocol.ConditionPreempted, protocol.ConditionExitCode))
+	return cmp.Or(s.Failure(), s.Text(protocol.ConditionPreempted, protocol.ConditionDiskFull, protocol.ConditionExitCode))
 }
 
 // explainBlocker says which other jobs a container waits for, or returns "" if it waits only for capacity.

@@ -175,7 +175,10 @@ type outlook struct {
 const aboutToStart = "resources are free: it is about to start"
 
 // describeSkip returns what follows "HOST is" while a container waits to be tried there again: see [ledger.Ledger.RetryAt].
-func describeSkip(p *ledger.Placement) string {
+func describeSkip(p *ledger.Placement, node string) string {
+	if node == p.Node && p.HasFailedOnFullDisk() {
+		return "skipped for a while, because its disk was full during the last run"
+	}
 	if pause := p.RetryPause(); pause > time.Minute {
 		return fmt.Sprintf("skipped for %.0f minutes, because it could not take this container and its files", pause.Minutes())
 	}
@@ -203,7 +206,7 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 			noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Unschedulable, What: "reserved for another queued container"})
 			continue
 		} else if retry := l.RetryAt(p, h.ID, now); !retry.IsZero() {
-			noFit.Shortages, at = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Unschedulable, What: describeSkip(p)}), retry
+			noFit.Shortages, at = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Unschedulable, What: describeSkip(p, h.ID)}), retry
 		}
 		if known && a.Hosts.Answers(h.ID) && (all.fitsAt == nil || at.Before(*all.fitsAt)) {
 			all.fitsAt = &at

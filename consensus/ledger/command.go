@@ -277,6 +277,8 @@ type Reserve struct {
 	Spare bool          `json:"spare,omitempty"`
 	// AutoRemove is as in Placement.
 	AutoRemove bool `json:"autoRemove,omitempty"`
+	// Maintenance says that the container may be meant to read or delete files, so a full disk does not keep it from their host.
+	Maintenance bool `json:"maintenance,omitempty"`
 	// Job makes it a member of a job. Start is as in Placement, and counts only if it gets a QueueEntry.
 	Job   *Job        `json:"job,omitempty"`
 	Start ClientStart `json:"start,omitempty"`

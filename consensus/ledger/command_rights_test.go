@@ -43,6 +43,7 @@ var rights = []struct {
 	{"it moves with its files", Command{Migrate: &Migrate{Placement: "p"}}, true, true},
 	{"a has done its part of that", Command{Proceed: &Proceed{Placement: "p", Node: "a"}}, true, false},
 	{"it does not move after all", Command{Abort: &Abort{Placement: "p"}}, true, true},
+	{"a has a full disk", Command{ReportDisk: &ReportDisk{Node: "a"}}, true, false},
 	{"a has a namesake", Command{ReportNamesake: &ReportNamesake{Node: "a"}}, true, false},
 	{"a has removed what was left", Command{Sweep: &Sweep{Node: "a"}}, true, false},
 	{"a volume is restored", Command{RestoreVolume: &RestoreVolume{Stage: "s"}}, true, true},

@@ -165,7 +165,7 @@ func (l *Ledger) rest(c *Rest) Result {
 		return l.sendBack(old, c)
 	}
 	p := old.resting()
-	p.Restart, p.Why, p.End = l.policyAfterRest(old, c), c.Why, c.End
+	p.Restart, p.Why, p.End = l.policyAfterRest(old, c), c.Why, l.BlameDisk(old, c.End, l.at)
 	if !c.Again || p.Stopped {
 		p.QueueEntry = nil
 	}
@@ -175,6 +175,7 @@ func (l *Ledger) rest(c *Rest) Result {
 	if p.Job != nil && p.End != nil {
 		l.endJob(p)
 	}
+	l.leaveFullDisk(p)
 	l.publish(old)
 	done := l.replace(p)
 	l.putNode(l.nodes[p.Node])

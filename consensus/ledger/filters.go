@@ -257,20 +257,32 @@ func filterForwardedPorts(e *Eligibility) check {
 	return func(n *Node) objection { return lacking(taken[n.Node]) }
 }
 
-// filterDisk keeps new work off hosts whose disk is full. Owners can still start and resize the containers that have their
-// files there, so that they can clean up.
+// filterDisk keeps new work off hosts whose disk is full.
 func filterDisk(e *Eligibility) check {
-	p := e.placement
-	hasFilesThere := p.QueueEntry == nil || p.QueueEntry.Stays
 	return func(n *Node) objection {
 		switch {
-		case n.FullDisk == nil, n.Node == p.Node && hasFilesThere && p.Job == nil:
+		case n.FullDisk == nil, e.needsFilesOn(n):
 			return objection{}
 		case n.FullDisk.Shortage == protocol.ShortOfInodes:
-			return because("its disk is full (too few inodes)")
+			return because(`its disk is full, with too few inodes (see "ddocker system df -v")`)
 		}
-		return because("its disk is full")
+		return because(`its disk is full (see "ddocker system df -v")`)
 	}
+}
+
+// needsFilesOn reports whether the container is its owner's way to files on the node, and so is not new work there.
+func (e *Eligibility) needsFilesOn(n *Node) bool {
+	p := e.placement
+	switch {
+	case e.purpose == forCreate:
+		isOnlyHost := e.home == n.Node || p.Request.Host == n.Name || p.Request.Host == n.Node
+		return e.create.Maintenance && isOnlyHost
+	case n.Node != p.Node:
+		return false
+	case e.purpose == ForMove: // a resize
+		return true
+	}
+	return p.Job == nil && (p.QueueEntry == nil || p.QueueEntry.Stays)
 }
 
 // filterAddress excludes all hosts while the container shares its address with the container that it replaces.

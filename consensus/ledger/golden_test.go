@@ -105,6 +105,9 @@ func state(l *Ledger) string {
 				fmt.Fprintf(&b, "%s's card %s is closed: %s\n", n.Name, g.UUID, g.Unavailable)
 			}
 		}
+		if n.FullDisk != nil {
+			fmt.Fprintf(&b, "%s lacks %s since %s\n", n.Name, n.FullDisk.Shortage, n.FullDisk.Since.Format(time.TimeOnly))
+		}
 		if len(n.Labels) > 0 {
 			fmt.Fprintf(&b, "%s has labels %v\n", n.Name, n.Labels)
 		}
@@ -158,6 +161,9 @@ func placementWords(l *Ledger, p *Placement) string {
 	}
 	if p.QueueEntry != nil {
 		words += fmt.Sprintf(", in line since %s", p.QueueEntry.Since.Format(time.TimeOnly))
+	}
+	if p.HasFailedOnFullDisk() {
+		words += ", failed on the full disk of " + p.End.FullDisk
 	}
 	if p.Why != "" {
 		words += ", not started: " + p.Why

@@ -8,9 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/sched"
-
 	"pgregory.net/rapid"
+
+	"ddocker/protocol"
+	"ddocker/sched"
 )
 
 // replicas are two ledgers that get the same random history. From time to time, one of them is
@@ -323,6 +324,10 @@ func drawNode(t *rapid.T) Command {
 	if rapid.Bool().Draw(t, "label") {
 		value := rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "zone")
 		return Command{LabelNode: &LabelNode{Node: node, Labels: map[string]string{"zone": value}}}
+	}
+	if rapid.Bool().Draw(t, "disk") {
+		shortage := rapid.SampledFrom([]protocol.DiskShortage{"", protocol.ShortOfSpace, protocol.ShortOfInodes}).Draw(t, "shortage")
+		return Command{ReportDisk: &ReportDisk{Node: node, Shortage: shortage}}
 	}
 	return Command{Drain: &Drain{Node: node, Open: rapid.Bool().Draw(t, "open"), By: rapid.SampledFrom([]string{"", "alice"}).Draw(t, "by")}}
 }

@@ -53,6 +53,8 @@ type End struct {
 	// Starved says that the kernel has killed a process of a job's member at the memory limit, although the code is 0.
 	Starved bool `json:"starved,omitempty"`
 	Peak    Peak `json:"peak,omitzero"` // of a job's member
+	// FullDisk is the name of the host if its disk was full when the run failed. The ledger sets it: see [Ledger.BlameDisk].
+	FullDisk string `json:"fullDisk,omitempty"`
 	// Limit is the job's TimeLimit, and Spent how much of it is used with this run, by the holder's clock.
 	Limit time.Duration `json:"limit,omitempty"`
 	Spent time.Duration `json:"spent,omitempty"`

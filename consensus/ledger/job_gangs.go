@@ -71,7 +71,7 @@ const (
 	OutcomeGone    OutcomeKind = "gone"    // it was removed, or lost with its host
 	OutcomeSilent  OutcomeKind = "silent"  // its machine does not answer
 	OutcomeStopped OutcomeKind = "stopped" // by a user
-	OutcomeAgain   OutcomeKind = "again"   // nothing has run: the gang returns to its place in the queue
+	OutcomeAgain   OutcomeKind = "again"   // the member could not start yet: the gang returns to its place in the queue
 	// OutcomePreempted says that the gang is preempted for another container, and then waits in the queue again.
 	OutcomePreempted OutcomeKind = "preempted"
 	// OutcomeExpired says that the member has reached the time limit. All that still ran have failed, and use no retry.
@@ -395,7 +395,7 @@ func (l *Ledger) settleDispatched(job string, members []*Placement) {
 
 // settleLaunched gives a round its outcome, and closes it when no member has a place any more.
 func (l *Ledger) settleLaunched(job string, members []*Placement) {
-	outcome := cmp.Or(sharedOutcome(members), findOutcome(members))
+	outcome := cmp.Or(sharedOutcome(members), l.findOutcome(members))
 	if outcome == nil {
 		return
 	}
@@ -416,8 +416,8 @@ func (l *Ledger) settleLaunched(job string, members []*Placement) {
 			l.noteSuccess(&Placement{Owner: first.Owner, Job: &Job{Name: job, Index: rank + 1}})
 		}
 	case outcome.Kind == OutcomeStopped, outcome.Kind == OutcomeExpired, slices.ContainsFunc(members, isStopped), MissingRank(members) >= 0:
-	case outcome.Kind == OutcomeAgain && first.QueueEntry != nil:
-		l.enqueueGang(job, *first.QueueEntry)
+	case outcome.Kind == OutcomeAgain && members[outcome.Rank].QueueEntry != nil:
+		l.enqueueGang(job, *members[outcome.Rank].QueueEntry)
 	case outcome.Kind == OutcomePreempted:
 		at := max(0, slices.IndexFunc(members, (*Placement).WasPreempted)) // rank 0 may have finished before
 		l.changeGang(job, func(p *Placement, _ *Gang) { p.Preemption = members[at].Preemption })
@@ -429,7 +429,7 @@ func (l *Ledger) settleLaunched(job string, members []*Placement) {
 }
 
 // findOutcome returns the outcome that follows from the members of a launched round, or nil if it goes on.
-func findOutcome(members []*Placement) *Outcome {
+func (l *Ledger) findOutcome(members []*Placement) *Outcome {
 	if rank := MissingRank(members); rank >= 0 {
 		return &Outcome{Kind: OutcomeGone, Rank: rank}
 	}
@@ -443,8 +443,8 @@ func findOutcome(members []*Placement) *Outcome {
 			}
 		case p.HasTimedOut():
 			return &Outcome{Kind: OutcomeExpired, Rank: p.Rank()}
-		case g.Size == 1 && p.Waits():
-			return &Outcome{Kind: OutcomeAgain}
+		case p.Waits() && (g.Size == 1 || l.HasFullDisk(p.Node)): // it could not start, through no fault of its own
+			return &Outcome{Kind: OutcomeAgain, Rank: p.Rank()}
 		case g.Size > 1 || !p.LacksEnd(): // otherwise its holder is about to tell
 			return &Outcome{Kind: OutcomeFailed, Rank: p.Rank()}
 		}

@@ -102,7 +102,7 @@ func (p *Placement) awaitsNextRound() bool {
 		return false
 	}
 	isRetried := o.Kind == OutcomeSilent || o.Kind == OutcomeFailed && !p.HasOutgrown()
-	return o.Kind == OutcomePreempted || isRetried && p.Job.Retried < p.Job.Retries
+	return o.Kind == OutcomePreempted || o.Kind == OutcomeAgain || isRetried && p.Job.Retried < p.Job.Retries
 }
 
 // IsFailure reports whether a round has an outcome for which one member is to blame. O may be nil.

@@ -105,6 +105,8 @@ type Node struct {
 	Survey *Survey
 	// FullDisk is nil while the node has room.
 	FullDisk *FullDisk
+	// diskFreed is the leader's time when the node last reported that it has room again.
+	diskFreed time.Time
 	// evicted are the copies of images that the node was allowed to remove since it last listed
 	// its images, each with the log index of the permission, oldest first. Replaced, never
 	// modified.

@@ -217,7 +217,7 @@ func sinceOfFields(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return c.Raise.To
-	case c.Configure != nil && c.Configure.Buffer.Disk != nil:
+	case c.ofDisks():
 		return level27
 	case c.hasGPUSizes(), c.Chown != nil && len(c.Chown.Specs) > 0:
 		return level26
@@ -324,6 +324,11 @@ func (c Command) At(level int) Command {
 	if c.Reserve != nil && level < level24 {
 		r := *c.Reserve
 		r.LabVolumes = nil
+		c.Reserve = &r
+	}
+	if c.Reserve != nil && level < level27 {
+		r := *c.Reserve
+		r.Maintenance = false
 		c.Reserve = &r
 	}
 	if c.Chown != nil && level < level26 {

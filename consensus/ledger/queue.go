@@ -405,6 +405,7 @@ func (l *Ledger) inQueue(n *Node, r *sched.Request, at *ahead) *sched.Shortage {
 // stand puts a queued reservation that finds no free capacity now. Its container is made on the first
 // candidate that could hold it if it were empty.
 func (l *Ledger) stand(c *Reserve, nodes []*Node, now time.Time) (on *Node, last *sched.Grant, entry *QueueEntry, overLimit *Refusal) {
+	nodes = slices.SortedStableFunc(slices.Values(nodes), func(a, b *Node) int { return l.CompareDisks(a.Node, b.Node) })
 	for _, n := range nodes {
 		if grant, _, ok := sched.Allocate(emptied(n), &c.Request, l.settings.StartPort, l.ports.next); ok {
 			if overLimit = l.checkCouldWait(c.Draft(), n.Node, grant); overLimit != nil {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"ddocker/protocol"
 	"ddocker/sched"
 	"ddocker/settings"
 )
@@ -17,7 +18,7 @@ import (
 //
 //	register NODE NAME [cores=LIST] [memory=N] [card=UUID:MODEL[/index=N][/mem=N][/mig=PROFILE][/of=UUID][/near=LIST][/far=N,N…]]… [numa=LIST]… [physical=LIST]… [keep]
 //	observe NODE [closed=WORD] [shut=UUID:WHY]… [port=N/PROTO]… [outsider=ID:NAME:CORES:MEMORY:GPU:IMAGE]… [has=IMAGE[,NAME…]]… [late=N]
-//	reserve PLACEMENT NAME on=NODE[,NODE…] [cpu=THOUSANDTHS] [cores=LIST] [memory=N] [gpu=MODEL[/uuid=U][/index=N][/mem=N][/mig=PROFILE]]… [gpus=all] [port=[HOST:]CONTAINER/PROTO]… [host=NAME] [from=REF:IMAGE] [net=NAME]… [vol=NAME]… [project=NAME] [replaces=PLACEMENT] [apart] [spread] [ip=NETWORK@ADDRESS]… [wait] [time=MINUTES] [spare] [job=NAME[/index=N][/retries=N][/parallel=N][/nodes=N[/net=WORD][/mpi][/rdma]]] [after=JOB]… [start=due] [failover]
+//	reserve PLACEMENT NAME on=NODE[,NODE…] [cpu=THOUSANDTHS] [cores=LIST] [memory=N] [gpu=MODEL[/uuid=U][/index=N][/mem=N][/mig=PROFILE]]… [gpus=all] [port=[HOST:]CONTAINER/PROTO]… [host=NAME] [from=REF:IMAGE] [net=NAME]… [vol=NAME]… [project=NAME] [replaces=PLACEMENT] [apart] [spread] [ip=NETWORK@ADDRESS]… [wait] [time=MINUTES] [spare] [job=NAME[/index=N][/retries=N][/parallel=N][/nodes=N[/net=WORD][/mpi][/rdma]]] [after=JOB]… [start=due] [failover] [maintenance]
 //	confirm PLACEMENT CONTAINER [from=IMAGE] [on=NODE]
 //	release PLACEMENT [expired] [unseen] [on=NODE]
 //	rename PLACEMENT NAME
@@ -39,6 +40,7 @@ import (
 //	use HASH
 //	revoke HASH
 //	drain NODE [by=WORD] [open]
+//	disk NODE [lacks=SHORTAGE]
 //	label NODE KEY=VALUE…
 //	remove NODE [by=WORD] [left] [force]
 //	forget PLACEMENT
@@ -245,7 +247,7 @@ func (a args) command(verb string) Command {
 			Networks: a.keys["net"], Volumes: a.keys["vol"], Project: a.key("project"), Replaces: a.key("replaces"), Apart: a.has("apart"), Asked: a.key("asked"), Owner: a.key("owner"),
 			Wait: a.has("wait"), Time: time.Duration(a.number(a.key("time"))) * time.Minute, Spare: a.has("spare"),
 			Job: a.job(), Start: ClientStart(a.key("start")),
-			Spread: a.has("spread"), Endpoints: a.endpoints(),
+			Spread: a.has("spread"), Endpoints: a.endpoints(), Maintenance: a.has("maintenance"),
 		}
 		if a.has("failover") {
 			c.Reserve.Failover, c.Reserve.UsualDelay = UsualDelay(false, a.job() != nil), true
@@ -299,6 +301,8 @@ func (a args) command(verb string) Command {
 		c.Configure = a.settings()
 	case "drain":
 		c.Drain = &Drain{Node: a.word(0), By: a.key("by"), Open: a.has("open")}
+	case "disk":
+		c.ReportDisk = &ReportDisk{Node: a.word(0), Shortage: protocol.DiskShortage(a.key("lacks"))}
 	case "label":
 		c.LabelNode = &LabelNode{Node: a.word(0), Labels: map[string]string{}}
 		for key, values := range a.keys {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"time"
 
 	"ddocker/settings"
 )
@@ -69,6 +70,7 @@ type nodeRecord struct {
 
 	Evacuation *Evacuation `json:"evacuation,omitempty"`
 	FullDisk   *FullDisk   `json:"fullDisk,omitempty"`
+	DiskFreed  time.Time   `json:"diskFreed,omitzero"`
 }
 
 // Snapshot returns the present state. It copies pointers to the records, not the records
@@ -104,7 +106,7 @@ func (s Snapshot) WriteTo(w io.Writer) (int64, error) {
 	out := json.NewEncoder(buffered)
 	err := out.Encode(s.head)
 	for _, n := range s.nodes {
-		err = errors.Join(err, out.Encode(nodeRecord{n.Register, n.Observed, n.evicted, n.Drained, n.Labels, n.Vote, n.revision, n.Storage, n.Survey, n.Evacuation, n.FullDisk}))
+		err = errors.Join(err, out.Encode(nodeRecord{n.Register, n.Observed, n.evicted, n.Drained, n.Labels, n.Vote, n.revision, n.Storage, n.Survey, n.Evacuation, n.FullDisk, n.diskFreed}))
 	}
 	for _, p := range s.placements {
 		err = errors.Join(err, out.Encode(p))

@@ -138,7 +138,8 @@ func (l *Ledger) readNode(in *json.Decoder) error {
 	}
 	n := *l.nodes[r.Register.Node]
 	n.Observed, n.evicted, n.Drained, n.Labels, n.Vote = r.Observed, r.Evicted, r.Drained, r.Labels, r.Vote
-	n.Storage, n.Survey, n.Evacuation, n.FullDisk = r.Storage, r.Survey, r.Evacuation, r.FullDisk
+	n.Storage, n.Survey, n.Evacuation = r.Storage, r.Survey, r.Evacuation
+	n.FullDisk, n.diskFreed = r.FullDisk, r.DiskFreed
 	l.putNode(&n)
 	l.setHoldings(n.Node, sortHoldings(r.Observed.Images))
 	l.nodes[n.Node].revision = r.Revision

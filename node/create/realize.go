@@ -244,6 +244,7 @@ func (n *Creator) create(p *ledger.Placement, version string, body []byte, liste
 	n.Objects.NoteLeftVolumes(p)
 	var refused struct{ Message string }
 	if json.Unmarshal(reply, &refused) == nil && engine.LacksSpace(refused.Message) {
+		n.ReportDisks(n.Life) // so that the next try chooses another host
 		status, reply, err = 0, nil, n.ReleaseBusy(p.ID, "host %s: %s", n.Cfg.Name, refused.Message)
 	} else {
 		n.Release(p.ID)

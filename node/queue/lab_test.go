@@ -134,6 +134,8 @@ func (w *lab) step(verb string, args []string) {
 		w.limit(strings.Join(args, " "))
 	case "down":
 		w.down[args[0]] = true
+	case "fill":
+		w.must(ledger.Command{ReportDisk: &ledger.ReportDisk{Node: args[0], Shortage: protocol.ShortOfSpace}})
 	case "drain":
 		w.must(ledger.Command{Drain: &ledger.Drain{Node: args[0], By: "root"}})
 	case "fail":

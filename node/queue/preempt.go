@@ -177,7 +177,7 @@ func (p *planner) isSound(w *ledger.Placement) bool {
 
 // isOpen reports whether capacity can be freed on a node. A container that is stopped there must be able to return.
 func (p *planner) isOpen(node string) bool {
-	return p.Alive(node) && p.l.Host(node).Unschedulable == "" && !p.stuck[node]
+	return p.Alive(node) && p.l.Host(node).Unschedulable == "" && !p.l.HasFullDisk(node) && !p.stuck[node]
 }
 
 // isStillDue reports whether a notice should run on. One answer that is missing does not end it: the holder looks

@@ -44,11 +44,19 @@ func (old *unusedContainer) isOutOfReach() bool {
 	return old.p.IsPortable() && !old.n.Cfg.Formers.Answers(old.was.Node)
 }
 
+// isOnFullDisk reports whether the former host lacks the space to examine the old container, and can be treated as out of reach.
+func (old *unusedContainer) isOnFullDisk(err error) bool {
+	return err != nil && engine.LacksSpace(err.Error()) && old.p.IsPortable()
+}
+
 func (old *unusedContainer) readBody() ([]byte, error) {
 	if old.isOutOfReach() {
 		return []byte(old.p.Job.Body), nil
 	}
 	inspection, err := old.n.Cfg.Formers.InspectUnused(old.n.Life, old.p.Name, old.was)
+	if old.isOnFullDisk(err) {
+		return []byte(old.p.Job.Body), nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -132,6 +140,9 @@ func (old *unusedContainer) leave(id string) error {
 	if used { // it stays, as a container made outside the cluster, and the new one goes
 		_, kept := old.n.RemoveMoved(old.n.Life, id)
 		return errors.Join(err, kept)
+	}
+	if old.isOnFullDisk(err) {
+		return nil
 	}
 	return err // a host that does not answer removes it when it is back
 }

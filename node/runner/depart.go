@@ -18,7 +18,10 @@ func (n *Runners) RemoveMoved(ctx context.Context, container string) (what strin
 		return "", err
 	}
 	defer n.Objects.Preparing.Release()
-	what, err = n.Cfg.Engine.Discard(ctx, container, n.movesByItself, n.leftHere)
+	err = n.withSpace(true, func() (err error) {
+		what, err = n.Cfg.Engine.Discard(ctx, container, n.movesByItself, n.leftHere)
+		return err
+	})
 	if what != "" || err != nil && !engine.IsNotFound(err) {
 		return what, err
 	}
@@ -48,7 +51,11 @@ func (n *Runners) ExamineForMove(ctx context.Context, container string) (what st
 		return "", err
 	}
 	defer n.release(r)
-	if what, err = n.Cfg.Engine.FindChanges(ctx, container, n.movesByItself); what == "" && err == nil && n.PlacementOf(container) != nil {
+	err = n.withSpace(true, func() (err error) {
+		what, err = n.Cfg.Engine.FindChanges(ctx, container, n.movesByItself)
+		return err
+	})
+	if what == "" && err == nil && n.PlacementOf(container) != nil {
 		n.remember(r, func(m *Memory) { m.Examined = true })
 	}
 	return what, err

@@ -24,7 +24,7 @@ func (n *Runners) carryDispatched(p *ledger.Placement) error {
 		return errors.New("the container is not confirmed yet")
 	}
 	if err := n.carry(p); err != nil {
-		return n.sendBack(p, err, !isHopeless(err) || n.Creator.TryStarts(n.Life))
+		return n.sendBack(p, err, n.mustWaitForDisk(p) || !isHopeless(err) || n.Creator.TryStarts(n.Life))
 	}
 	n.Cfg.Crash.At(crash.QueueCarried)
 	return nil
@@ -175,6 +175,7 @@ func (n *Runners) notStarted(p *ledger.Placement, before *engine.Details, why er
 	if again {
 		clock.Sleep(n.Life, host.RetryEvery) // it may be dispatched to the same place at once
 	}
+	again = again || n.mustWaitForDisk(p)
 	again = again || n.Creator.TryStarts(n.Life) // nor is a host that starts nothing, which is closed by now
 	defer n.Kick()                               // finds the container that uses its GPUs
 	return n.sendBack(p, why, again)

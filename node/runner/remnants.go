@@ -86,7 +86,7 @@ func (n *Runners) removeOld(r ledger.Remnant) (kept bool, err error) {
 		return true, nil
 	}
 	if err == nil {
-		err = n.Cfg.Engine.Remove(n.Life, r.Container, false, false)
+		err = n.withSpace(true, func() error { return n.Cfg.Engine.Remove(n.Life, r.Container, false, false) })
 	}
 	if engine.IsNotFound(err) {
 		return false, nil

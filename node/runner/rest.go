@@ -33,6 +33,11 @@ func (n *Runners) rest(r *runner, l *Look) error {
 	if err := n.recordHalt(p, l.Memory.Halt); err != nil {
 		return err
 	}
+	if c.ExitCode != 0 || p.IsStopping() { // it may be queued again, and must not return to a full disk
+		if err := n.recordFullDisk(); err != nil {
+			return err
+		}
+	}
 	if err := n.giveBack(p, c.Restart, end); err != nil {
 		return err
 	}

@@ -154,6 +154,8 @@ func tellFailure(s *status.Status) []Notice {
 		return tellOwner(p, protocol.NoticeFailed, p.Woke, say("%s left the queue but could not start. See %s", p.Name, why))
 	case s.Has(protocol.ConditionOutOfMemory):
 		return tellOwner(p, protocol.NoticeMemory, p.End.At, say("%s has run out of memory. See %s", p.Name, why))
+	case s.Has(protocol.ConditionDiskFull):
+		return tellOwner(p, protocol.NoticeFailed, p.End.At, say("%s has failed: %s. See %s", p.Name, s.Text(protocol.ConditionDiskFull), why))
 	case s.Has(protocol.ConditionGPULost):
 		return tellOwner(p, protocol.NoticeFailed, p.End.At, say("%s has lost its GPU. See %s", p.Name, why))
 	}
