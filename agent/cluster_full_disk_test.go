@@ -6,6 +6,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -66,7 +67,7 @@ func TestAMemberThatFailedOnAFullDiskSaysSoAndIsRetriedElsewhere(t *testing.T) {
 		w.exit("train", 1)
 		note := "the disk of " + full.name + " was full"
 		h.wantJob(10*time.Second, "train", "failed: "+note)
-		w.wantSaid(h.get("/containers/json?all=1"), note)
+		w.wantSaid(h.get(protocol.FillPath(protocol.PathWhy, "train")), note)
 		h.mustPost("/ddocker/queue/train/join")
 		w.wantAttempt("train", 2, "a")
 		w.wantCheckpoint("train")
@@ -90,8 +91,9 @@ func TestARetryLeavesTheDiskThatItsProgramHasFilledAndFreed(t *testing.T) {
 func TestAStartOnAFullDiskLeavesAMemberInTheQueue(t *testing.T) {
 	inCluster(t, 1, func(t *testing.T, w *world) {
 		h := w.hosts[0]
+		var hasFailed atomic.Bool
 		h.twin.RefuseIf(func(r *http.Request) string {
-			if path.Base(r.URL.Path) != "start" {
+			if path.Base(r.URL.Path) != "start" || hasFailed.Swap(true) {
 				return ""
 			}
 			h.disks.SetFull(true)
@@ -106,7 +108,7 @@ func TestAStartOnAFullDiskLeavesAMemberInTheQueue(t *testing.T) {
 		_, err := h.create(w.soon(), wanted{name: "plain", on: h.name, remove: true})
 		w.wantSaid(fmt.Sprint(err), "n1", reason)
 		h.setFull(false)
-		h.wantJob(15*time.Second, "sweep", "runs", "runs")
+		h.wantJob(15*time.Second, "sweep", "runs", "waits") // the host has only one GPU
 	})
 }
 

@@ -259,6 +259,9 @@ func (v *jobsView) explainMember(s *status.Status, state protocol.JobState) stri
 	if why == "" && p.Waits() {
 		why = describeLeave(v.ledger, p, v.answers)
 	}
+	if full := s.Text(protocol.ConditionDiskFull); full != "" && why != "" {
+		return full + "; " + why
+	}
 	return cmp.Or(why, notes)
 }
 
