@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/protocol"
 )
@@ -190,6 +191,18 @@ func (c *caravan) awaitAmbushes(trap <-chan *member) bool {
 	return c.heal(time.Second)
 }
 
+// awaitRoom checks that all hosts open again in time after their disks were freed.
+func (c *caravan) awaitRoom() {
+	isAnyFull := func(l *ledger.Ledger) bool { return slices.ContainsFunc(l.NodeIDs(), l.HasFullDisk) }
+	seesFull := func(h *simHost) bool { return ledger.See(h.inside().Log, isAnyFull) }
+	for end := time.Now().Add(15 * time.Second); slices.ContainsFunc(c.up(), seesFull); time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(end) {
+			c.wrong("a host is still closed 15 s after its disk was freed")
+			return
+		}
+	}
+}
+
 // pass moves a container to the next host or gives it another size, lets the faults happen, and judges the cluster.
 func (u *mover) pass(t *traveller, resizes bool, faults []fault) {
 	from := t.host
@@ -210,6 +223,7 @@ func (u *mover) pass(t *traveller, resizes bool, faults []fault) {
 	if !u.awaitAmbushes(dead) {
 		return
 	}
+	u.awaitRoom()
 	u.judge()
 	// A cancel is in time until the new container is confirmed, and a short cut only delays a move.
 	order := stepsOf("migrate")

@@ -167,6 +167,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	if n.Creator.SettleAliases(ctx, list) {
 		n.Runners.RepeatStarts(list)
 	}
+	n.Runners.CorrectList(list)
 	n.Creator.SettleDevices(ctx, placed, list)
 	n.sweepFiles(ctx)
 	return cmp.Or(n.Creator.MovePinned(ctx), n.Objects.ReportNamesakes(ctx), lostErr, surveyErr, strayErr)
