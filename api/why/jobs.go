@@ -259,6 +259,9 @@ func (v *jobsView) explainMember(s *status.Status, state protocol.JobState) stri
 	if why == "" && p.Waits() {
 		why = describeLeave(v.ledger, p, v.answers)
 	}
+	if full := s.Text(protocol.ConditionDiskFull); full != "" && why != "" {
+		return full + "; " + why
+	}
 	return cmp.Or(why, notes)
 }
 
@@ -274,7 +277,7 @@ func (v *jobsView) explainFailure(s *status.Status) string {
 	if why := s.StartFailure(); why != "" {
 		return "could not start: " + fleet.ParseSentence(v.ledger, why).For(v.sees)
 	}
-	return cmp.Or(s.Failure(), s.Text(protocol.ConditionPreempted, protocol.ConditionExitCode))
+	return cmp.Or(s.Failure(), s.Text(protocol.ConditionPreempted, protocol.ConditionDiskFull, protocol.ConditionExitCode))
 }
 
 // explainBlocker says which other jobs a container waits for, or returns "" if it waits only for capacity.
