@@ -59,6 +59,7 @@ var all = []any{
 	protocol.DiskRow{},
 	protocol.DiskSpace{},
 	protocol.Disks{},
+	protocol.HostDisk{},
 	protocol.DrainOrder{},
 	protocol.Evacuation{},
 	protocol.Evacuee{},

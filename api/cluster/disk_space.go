@@ -38,7 +38,7 @@ func (a *Cluster) readSpace(ctx context.Context, host fleet.Host) (list []protoc
 	case len(list) == 0:
 		list = []protocol.DiskSpace{{Missing: "cannot measure its disks"}}
 	}
-	isClosed := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(host.ID).DiskShortage() != "" })
+	isClosed := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasFullDisk(host.ID) })
 	for i := range list {
 		list[i].Host, list[i].Closed = host.Name, isClosed
 	}

@@ -151,7 +151,7 @@ func (a *Volumes) chooseTarget(ctx context.Context, o *ledger.Object, v fleet.Ve
 				passed = append(passed, h.Name+" does not answer")
 			case h.Unschedulable != "":
 				passed = append(passed, h.Name+" takes nothing new ("+h.Unschedulable+")")
-			case l.Node(h.ID).DiskShortage() != "":
+			case l.HasFullDisk(h.ID):
 				passed = append(passed, h.Name+" takes nothing new (its disk is full)")
 			case slices.Contains(o.Namesakes, h.Name):
 				passed = append(passed, fmt.Sprintf(`host %s has another volume with the name %s, which an admin can rename with "ddocker chown --rename USER volume %[1]s/%s"`, h.Name, o.Name))

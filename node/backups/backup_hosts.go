@@ -170,7 +170,7 @@ func PlanBackupHosts(l *ledger.Ledger, all []ledger.Subject, holder string, aliv
 		}
 		best := chooseBackupHost(l, s, alive, kept)
 		// A user who asks for a copy may just have cleaned up. So the full host measures again, and refuses by itself.
-		hasOnlyFull := l.Node(best).DiskShortage() != "" && b.Asked == 0
+		hasOnlyFull := l.HasFullDisk(best) && b.Asked == 0
 		if !hasOnlyFull {
 			change.BackupHost = best
 		}

@@ -66,5 +66,5 @@ func (n *Host) ConfirmFullDisk(ctx context.Context) bool {
 
 // IsDiskFull reports whether the ledger says that a disk of this host is full.
 func (n *Host) IsDiskFull() bool {
-	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(n.Cfg.ID).DiskShortage() != "" })
+	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasFullDisk(n.Cfg.ID) })
 }

@@ -86,7 +86,7 @@ func (c *CodeCache) plan(l *ledger.Ledger, now time.Time) (due []ledger.Unname) 
 	var bytes, count int64
 	for _, i := range c.findIdle(l, now) {
 		isOld := now.Sub(c.seen[i.Name].idleSince) >= CodeLife
-		isOnFullHost := slices.ContainsFunc(l.ImageHolders(i.ID), func(node string) bool { return l.Node(node).DiskShortage() != "" })
+		isOnFullHost := slices.ContainsFunc(l.ImageHolders(i.ID), l.HasFullDisk)
 		fits := count < cachedCodeImages && bytes+codeSize(i) <= cachedCodeBytes
 		switch {
 		case l.KeepsDisks() && (isOld || isOnFullHost || !fits):

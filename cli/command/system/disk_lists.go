@@ -88,6 +88,9 @@ func writeItems(a *command.App, items []protocol.DiskItem, format string) error 
 		}
 		for _, host := range table.SortedKeys(item.Sizes) {
 			row.Host, row.SizeBytes, row.Size = host, item.Sizes[host], unknown
+			if item.ID == host+"/"+item.Name { // a volume from outside the cluster: its bare name may mean the reader's own
+				row.Name = item.ID
+			}
 			if row.SizeBytes >= 0 {
 				row.Size = table.DiskSize(row.SizeBytes)
 			}
