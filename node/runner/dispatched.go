@@ -78,7 +78,7 @@ func (n *Runners) noteDispatch(r *runner, p *ledger.Placement, has *engine.Detai
 func (n *Runners) startDispatched(r *runner, p *ledger.Placement, c *engine.Details) error {
 	id, err := n.readyDispatched(r, p)
 	if err == nil && c.AutoRemove && n.Creator.TryStarts(n.Life) { // a failed start would leave nothing to queue again
-		err = errors.New(cmp.Or(n.Creator.UnschedulableForStarts(), "its disk is full"))
+		err = errors.New(cmp.Or(n.Creator.UnschedulableForStarts(), "the disk of host "+n.Cfg.Name+` is full: see "ddocker system df -v"`))
 	}
 	if err != nil {
 		return n.notStarted(p, c, err)
@@ -169,16 +169,19 @@ func (n *Runners) notStarted(p *ledger.Placement, before *engine.Details, why er
 		return why // a reconciliation finds out whether the engine has started without its data
 	}
 	// These are not the container's fault: see checkUnused. A host that did not give the GPUs has made them unavailable by
-	// now, or gives them in another way.
+	// now, or gives them in another way. That takes a recreate, which would fail again on a full disk.
 	refusal := ledger.RefusalIn(why)
 	isBusy := refusal != nil && refusal.Code == ledger.Busy
-	again := isBusy || errors.Is(why, errUnprepared) || (!isGone && n.Creator.LacksSupply(p))
+	again := isBusy || errors.Is(why, errUnprepared) || (!isGone && !n.IsDiskFull() && n.Creator.LacksSupply(p))
 	if again {
 		clock.Sleep(n.Life, host.RetryEvery) // it may be dispatched to the same place at once
 	}
 	again = again || n.mustWaitForDisk(p)
-	again = again || n.Creator.TryStarts(n.Life) // nor is a host that starts nothing, which is closed by now
-	defer n.Kick()                               // finds the container that uses its GPUs
+	if !again && n.Creator.TryStarts(n.Life) {
+		// Only a host that now keeps the container off lets it wait. Otherwise it would be dispatched here again and again.
+		again = n.Creator.StartFault() != "" || n.mustWaitForDisk(p)
+	}
+	defer n.Kick() // finds the container that uses its GPUs
 	return n.sendBack(p, why, again)
 }
 
