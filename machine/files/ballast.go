@@ -55,11 +55,8 @@ func (s *Store) makeBallast(ctx context.Context) error {
 	return err
 }
 
-// locateEngine returns the engine's data directory. It asks the engine only once.
+// locateEngine returns the engine's data directory. It asks each time, because an administrator may have moved the directory.
 func (s *Store) locateEngine(ctx context.Context) (string, error) {
-	if root := s.engineDir.Load(); root != nil {
-		return *root, nil
-	}
 	storage, err := s.cfg.Disks.Storage(ctx)
 	if err == nil {
 		s.engineDir.Store(&storage.Data)
@@ -81,7 +78,7 @@ func makePiece(path string) error {
 
 // MakeRoom frees a piece of the ballast if the engine's disk has next to no space or inodes.
 func (s *Store) MakeRoom(ctx context.Context) {
-	if s.cfg.Ballast && !s.ballasted.Load() {
+	if s.cfg.Ballast && !s.ballasted.Load() && s.engineDir.Load() == nil {
 		s.locateEngine(ctx) // the agent may have just started; after an error there is nothing to free
 	}
 	root := s.engineDir.Load()

@@ -15,9 +15,7 @@ const measureEvery = 2 * SampleEvery
 // WatchDisks closes and opens this host by its free space, until ctx ends.
 func (n *Host) WatchDisks(ctx context.Context) {
 	for {
-		if err := n.Cfg.Disks.Locate(ctx); err == nil || len(n.Cfg.Disks.Read()) > 0 {
-			n.ReportDisks(ctx)
-		}
+		n.ReportDisks(ctx)
 		if !clock.Tick(ctx, measureEvery) {
 			return
 		}
@@ -25,20 +23,18 @@ func (n *Host) WatchDisks(ctx context.Context) {
 }
 
 // ReportDisks measures the disks now, and returns what they lack. If that is news, it first tells the ledger.
-func (n *Host) ReportDisks(ctx context.Context) (now protocol.DiskShortage) {
+func (n *Host) ReportDisks(ctx context.Context) protocol.DiskShortage {
+	if n.Cfg.Disks.Locate(ctx) != nil && len(n.Cfg.Disks.Read()) == 0 {
+		return "" // nothing was measured, so a full host stays closed
+	}
 	var self *ledger.Node
 	var rule disk.Rule
 	var mayReport bool
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		self, rule, mayReport = l.Node(n.Cfg.ID), disk.Rule{Buffer: l.Settings().Buffer.Disk}, l.KeepsDisks()
 	})
-	var full disk.Disk
-	for _, d := range n.Cfg.Disks.Read() {
-		if now = rule.Shortage(d.Space, self.DiskShortage()); now != "" {
-			full = d
-			break
-		}
-	}
+	full := rule.Fullest(n.Cfg.Disks.Read(), self.DiskShortage())
+	now := rule.Shortage(full.Space, self.DiskShortage())
 	if self == nil || !mayReport || now == self.DiskShortage() {
 		return now
 	}

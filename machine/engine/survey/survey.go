@@ -105,7 +105,6 @@ func list(ctx context.Context, e *engine.Engine, which container.ListOptions) (a
 		// Its other names are those of links, such as /web/db.
 		if own := slices.IndexFunc(s.Names, func(name string) bool { return strings.Count(name, "/") == 1 }); own >= 0 {
 			found := named(s.ID, s.Names[own], s.Labels)
-			found.Size = s.SizeRw
 			found.Running = slices.Contains([]string{container.StateRunning, container.StatePaused, container.StateRestarting}, s.State)
 			for _, m := range s.Mounts {
 				if m.Name != "" {
