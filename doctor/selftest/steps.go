@@ -145,6 +145,8 @@ func (r *run) findFree(ctx context.Context, uuid string) (offer protocol.NodeGPU
 		return offer, err
 	case node.State != "alive":
 		return offer, skip("the host is " + node.State)
+	case node.Disk.Full != "":
+		return offer, skip(`the host's disk is full, see "ddocker system df -v"`)
 	case at < 0:
 		return offer, skip(cmp.Or(node.Reason, "the GPU is not offered to the cluster yet"))
 	}
