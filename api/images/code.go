@@ -136,11 +136,15 @@ func (a *Images) chooseCodeHost(c *fleet.Call, code *codeImage) (string, error) 
 	if len(open) == 0 {
 		return able[0].ID, nil
 	}
-	size := files.Size{Layer: image.SpaceFactor * code.extension.Size}
-	roomy := slices.IndexFunc(open, func(one imageCopy) bool {
-		return !errors.Is(a.Cfg.Files.CheckSpaceOn(c.Context(), one.ID, size), files.ErrNoSpace)
-	})
-	return open[max(0, roomy)].ID, nil
+	for _, mayBeFull := range []bool{false, true} { // a job can be queued while all hosts are full
+		size := files.Size{Layer: image.SpaceFactor * code.extension.Size, IsLocal: mayBeFull}
+		for _, one := range open {
+			if !errors.Is(a.Cfg.Files.CheckSpaceOn(c.Context(), one.ID, size), files.ErrNoSpace) {
+				return one.ID, nil
+			}
+		}
+	}
+	return open[0].ID, nil
 }
 
 // addCode makes the image of the layer in the body, on a host that has the base.

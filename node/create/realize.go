@@ -219,6 +219,9 @@ func (n *Creator) create(p *ledger.Placement, version string, body []byte, liste
 	if err != nil {
 		return 0, nil, n.ReleaseBusy(p.ID, "%v", err)
 	}
+	if p.AutoRemove && !p.HasQueueEntry() && n.IsDiskFull() { // see [ledger.Reserve.Maintenance]
+		n.Cfg.Files.MakeRoom(n.Life)
+	}
 	n.Cfg.Crash.At(crash.CreateMaking)
 	status, reply, err = n.Cfg.Engine.Create(n.Life, p.Name, version, body, platform...)
 	done()

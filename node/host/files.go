@@ -70,6 +70,8 @@ type Files interface {
 	// KeepBallast holds a little space on the engine's disk. FreeBallast gives some of it back, and reports whether it could.
 	KeepBallast(ctx context.Context) error
 	FreeBallast(ctx context.Context) bool
+	// MakeRoom frees some ballast only if the disk has next to no space.
+	MakeRoom(ctx context.Context)
 }
 
 // PartsOf returns what a migration copies.

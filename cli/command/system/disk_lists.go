@@ -52,6 +52,24 @@ func writeSpace(a *command.App, disks []protocol.DiskSpace, format string) error
 	}, table.Listing{Format: format}, rows)
 }
 
+// warnOfOtherFiles names the full hosts on which the tables explain less than half of the used space.
+func warnOfOtherFiles(a *command.App, owned *protocol.Disks) {
+	used, listed := map[string]int64{}, map[string]int64{}
+	for _, d := range owned.Space {
+		if d.Shortage == protocol.ShortOfSpace {
+			used[d.Host] += d.Total - d.Free
+		}
+	}
+	for _, row := range owned.Rows {
+		listed[row.Host] += row.Total()
+	}
+	for _, host := range table.SortedKeys(used) {
+		if other := used[host] - listed[host]; other > listed[host] {
+			a.Warn(fmt.Sprintf(`%s on host %s are not in these tables, such as files outside Docker: an administrator sees more in "ddocker doctor"`, table.DiskSize(other), host))
+		}
+	}
+}
+
 func describeSpace(d protocol.DiskSpace) string {
 	status := cmp.Or(d.Missing, "ok")
 	switch d.Shortage {

@@ -110,8 +110,11 @@ func diskUsage(ctx context.Context, a *command.App, verbose bool, format string,
 		return nil
 	}
 	fmt.Fprintln(a.Stdout)
-	if err := writeSpace(a, owned.Space, ""); err != nil || !verbose {
+	if err := writeSpace(a, owned.Space, ""); err != nil {
 		return err
+	}
+	if warnOfOtherFiles(a, owned); !verbose {
+		return nil
 	}
 	fmt.Fprintln(a.Stdout)
 	if err := writeItems(a, owned.Items, ""); err != nil {

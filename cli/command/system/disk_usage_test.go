@@ -71,3 +71,9 @@ lr     job      h2     bob     unknown   in use      unknown
 		}
 	}
 }
+
+func TestDiskUsageSaysWhatItDoesNotList(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("GET /system/df", http.StatusOK, `{"Ddocker":{"Rows":[{"Host":"h1","Volumes":1000}],"Space":[{"Host":"h1","Total":9000,"Shortage":"space"}]}}`)
+	clitest.WantWords(t, g.Types(t, "system df").Stderr, "8kB on host h1 are not in these tables")
+}
