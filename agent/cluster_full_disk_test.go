@@ -14,11 +14,11 @@ import (
 	"ddocker/protocol"
 )
 
-// setFull fills a host's disk to the last byte, or frees it. Renames and removals still work, as they do with the ballast.
+// setFull fills a host's disk to the last byte, or frees it. A writer has taken the ballast, so only removals work.
 func (h *member) setFull(isFull bool) {
 	h.disks.SetFull(isFull)
 	h.twin.RefuseIf(func(r *http.Request) string {
-		if isFull && slices.Contains([]string{"create", "start", "changes"}, path.Base(r.URL.Path)) {
+		if isFull && slices.Contains([]string{"create", "start", "changes", "rename"}, path.Base(r.URL.Path)) {
 			return "no space left on device"
 		}
 		return ""

@@ -97,7 +97,7 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 	case Freeze:
 		return n.freeze(r, p, c)
 	case SetAside:
-		return n.setAside(p)
+		return n.setAside(p, c)
 	case ConfirmFrozen:
 		return n.confirmFrozen(p, c)
 	case FinishMove:

@@ -46,9 +46,15 @@ func (n *Runners) stopFrozen(p *ledger.Placement, has *engine.Details) error {
 	return n.Cfg.Engine.Interrupt(n.Life, p.Container, grace)
 }
 
-func (n *Runners) setAside(p *ledger.Placement) error {
+func (n *Runners) setAside(p *ledger.Placement, has *engine.Details) error {
 	n.Cfg.Crash.At(crash.MigrateStopped)
-	return n.withSpace(true, func() error { return n.Cfg.Engine.Rename(n.Life, p.Container, host.AsideName(p, p.Container)) })
+	// A queued job does not start without a leader, so it can leave without the name. Many retries would use up the ballast.
+	needsName := p.Job == nil || !p.HasQueueEntry()
+	err := n.withSpace(needsName, func() error { return n.Cfg.Engine.Rename(n.Life, p.Container, host.AsideName(p, p.Container)) })
+	if !needsName && err != nil && engine.LacksSpace(err.Error()) {
+		return n.confirmFrozen(p, has)
+	}
+	return err
 }
 
 // confirmFrozen records that the container has ended, and how.
