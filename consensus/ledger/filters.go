@@ -49,8 +49,8 @@ var filters = []filter{
 	// A container that moves or is restored may stay stopped. [Ledger.grantOn] checks its ports when it gets resources.
 	{prepare: filterForwardedPorts, severity: Temporary, rule: RulePorts, except: ForMove | copyPurposes, since: level25, earlier: ^forRegroup},
 
-	// A backup is refused by its size instead, so that a host keeps the copies that it has.
-	{prepare: filterDisk, severity: Queueable, rule: RuleDisk, except: ForBackup | ForRestore, since: level27},
+	// A backup is refused by its size instead. A host keeps the copies that it has, which may be the only way to start a container.
+	{prepare: filterDisk, severity: Queueable, rule: RuleDisk, except: copyPurposes, since: level27},
 	{prepare: filterAddress, severity: Queueable, rule: RuleAddress, except: ^queuePurposes},
 	// After a move or a restore, the volumes follow when the container starts.
 	{prepare: filterVolumes, severity: Queueable, rule: RuleVolumes, except: ForMove | copyPurposes},

@@ -200,7 +200,7 @@ func mayRemainBackupHost(l *ledger.Ledger, s ledger.Subject, n *ledger.Node) boo
 	p, isContainer := s.(*ledger.Placement)
 	switch {
 	case p.FailsOver():
-		return n.Unschedulable() == "" && l.Eligibility(p, ledger.ForStandby).Allows(n.Node)
+		return n.Unschedulable() == "" && n.FullDisk == nil && l.Eligibility(p, ledger.ForStandby).Allows(n.Node)
 	case n.Unschedulable() != "":
 		return n.Drained == "" && s.Copying().Failure == nil // its trouble may pass before the next copy is due
 	case !isContainer:
