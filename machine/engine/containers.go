@@ -48,6 +48,8 @@ type Container struct {
 	Networks []string // names of its networks, also if it does not run; sorted
 	// NetworkIDs has their IDs by name, from its first start on. A stopped container keeps that of a removed network.
 	NetworkIDs map[string]string
+	// IsMislisted says that it runs although the engine lists it as ended, as after a restart on a disk without a free byte.
+	IsMislisted bool
 }
 
 // Port is a port of the host that is forwarded to a container.
@@ -290,7 +292,10 @@ func (e *Engine) demand(ctx context.Context, c *client.Client, s container.Summa
 	if err != nil {
 		return demand{}, fmt.Errorf("inspect container %s: %w", s.ID, err)
 	}
-	e.inspected.put(s.ID, inspection{s.State, asked, d}, generation)
+	d.isMislisted = s.State == container.StateExited && d.restart != "" && in.State != nil && in.State.Running
+	if !d.isMislisted {
+		e.inspected.put(s.ID, inspection{s.State, asked, d}, generation)
+	}
 	return d, nil
 }
 

@@ -24,6 +24,8 @@ type demand struct {
 	rules    []string // see Container.Rules
 	restart  string   // see Container.Restart
 	ports    []Port   // those with a fixed host port; the engine chooses the others at the start
+
+	isMislisted bool // see Container
 }
 
 // demandOf returns the demand in an inspection. Nvidia reports whether a runtime is NVIDIA's.
@@ -145,6 +147,8 @@ func describe(s container.Summary, d demand) Container {
 	switch s.State {
 	case container.StateCreated:
 		c.Fresh = true
+	case container.StateExited:
+		c.Running, c.IsMislisted = d.isMislisted, d.isMislisted
 	case container.StateRunning, container.StatePaused:
 		c.Running, c.Ports = true, portsBound(s.Ports)
 	case container.StateRestarting: // its ports are free until it runs again: keep the requested ones

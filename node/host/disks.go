@@ -47,11 +47,13 @@ func (n *Host) ReportDisks(ctx context.Context) protocol.DiskShortage {
 	switch {
 	case err != nil:
 		n.Log.Debug("the state of the disks is not reported yet", "err", err)
+		return now
 	case now == "":
 		n.Log.Info("the disks have free space again")
 	default:
 		n.Log.Warn("this host takes no new work: a disk is full", "path", full.Path, "lacks", now, "free", full.Free)
 	}
+	n.Kick() // renews the ballast, and corrects the engine's list
 	return now
 }
 

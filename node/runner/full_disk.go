@@ -22,30 +22,34 @@ func (n *Runners) mustWaitForDisk(p *ledger.Placement) bool {
 	return n.recordFullDisk() != nil || ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsKeptOffByDisk(p, n.Cfg.ID) })
 }
 
-// CorrectList makes the engine list the resting containers as ended. If a container ends while the disk has no byte left, the engine
-// lists it as running until its next change, and so its GPUs and volumes seem to be in use.
+// CorrectList makes the engine list the cluster's containers as they are. If a container ends or starts while the disk has no
+// byte left, the engine lists the earlier state until the container's next change.
 func (n *Runners) CorrectList(list []engine.Container) {
+	wasFull := n.wasDiskFull.Swap(n.IsDiskFull())
 	for _, c := range list {
-		if !c.Running || !n.PlacementOf(c.ID).Rests() {
+		if !c.Running {
+			continue
+		}
+		if p := n.PlacementOf(c.ID); p == nil || !p.Rests() && !c.IsMislisted && !wasFull {
 			continue
 		}
 		n.Go(func() {
-			if err := n.saveEnd(c.ID); err != nil {
-				n.Log.Debug("the engine may list an ended container as running", "container", c.Name, "err", err)
+			if err := n.saveState(c); err != nil {
+				n.Log.Debug("the engine may list an outdated state", "container", c.Name, "err", err)
 			}
 		})
 	}
 }
 
-// saveEnd makes the engine save the state of a container that has ended, by an update that changes nothing.
-func (n *Runners) saveEnd(container string) error {
-	r, container, err := n.take(n.Life, container)
+// saveState makes the engine save the state of a container that it lists wrongly, by an update that changes nothing.
+func (n *Runners) saveState(listed engine.Container) error {
+	r, container, err := n.take(n.Life, listed.ID)
 	if err != nil {
 		return err
 	}
 	defer n.release(r)
 	has, err := n.Cfg.Engine.Details(n.Life, container)
-	if err != nil || has.Running {
+	if err != nil || has.Running != listed.IsMislisted {
 		return err
 	}
 	return n.setRestart(container, has.Restart)

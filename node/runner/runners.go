@@ -2,6 +2,7 @@ package runner
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -30,6 +31,8 @@ type Runners struct {
 	hadQueue        bool
 	heldStopped     bool // by the settings, when last seen
 	announced       time.Time
+
+	wasDiskFull atomic.Bool // at the last CorrectList
 
 	saving sync.Mutex // held while the notes are written
 
