@@ -3,8 +3,11 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
+
+	"github.com/docker/go-units"
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
@@ -43,4 +46,18 @@ func (a *Cluster) readSpace(ctx context.Context, host fleet.Host) (list []protoc
 		list[i].Host, list[i].Closed = host.Name, isClosed
 	}
 	return list
+}
+
+// warnOfDiskBuffer names the hosts that a value of buffer.disk would close.
+func (a *Cluster) warnOfDiskBuffer(buffer *int64) []string {
+	var closed []string
+	for _, n := range ledger.See(a.Cfg.Log, (*ledger.Ledger).Nodes) {
+		if d := a.describeDisk(n); buffer != nil && d.Total > 0 && d.Free < *buffer {
+			closed = append(closed, n.Name)
+		}
+	}
+	if len(closed) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf(`"buffer" asks for %s of free disk space, so these hosts take no new work: %s`, units.BytesSize(float64(*buffer)), nameFirst(closed))}
 }

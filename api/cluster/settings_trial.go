@@ -103,7 +103,7 @@ func play(l *ledger.Ledger, c ledger.Command, at time.Time) error {
 // warnOfSettings returns the warnings of a file, and of what does not fit this cluster.
 func (a *Cluster) warnOfSettings(s *request.SettingsFile) []string {
 	unmet := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) request.UnmetSettings { return request.FindUnmetSettings(l, s.Settings) })
-	warnings := slices.Concat(s.Warnings, unmet.Warnings())
+	warnings := slices.Concat(s.Warnings, unmet.Warnings(), a.warnOfDiskBuffer(s.Buffer.Disk))
 	strangers, accounts := 0, ledger.See(a.Cfg.Log, findAccounts)
 	for _, user := range slices.Sorted(maps.Keys(s.Limits)) {
 		if user == settings.Everybody || accounts[user] {

@@ -29,12 +29,16 @@ func (b *Board) Run(ctx context.Context, transport http.RoundTripper) {
 	defer running.Wait()
 	running.Go(func() { b.feedWebhooks(ctx, transport) })
 	var checked, exposed time.Time
+	var wereFull int
 	for clock.Tick(ctx, watchEvery) {
-		now, silent := time.Now(), map[string]bool{}
+		now, silent, areFull := time.Now(), map[string]bool{}, 0
 		nodes := ledger.See(b.Cfg.Log, (*ledger.Ledger).Nodes)
 		for _, n := range nodes {
 			if !b.Cfg.Alive(n.Node) {
 				silent[n.Name] = true
+			}
+			if n.FullDisk != nil {
+				areFull++
 			}
 		}
 		b.remember(func(m *memory) bool { return m.Troubles.NoteHosts(silent, now) })
@@ -44,9 +48,11 @@ func (b *Board) Run(ctx context.Context, transport http.RoundTripper) {
 			found := b.findExposures(func(string) bool { return true })
 			b.remember(func(m *memory) bool { return m.Troubles.NoteExposures(found, now) })
 		}
-		if round := now.Truncate(checkEvery); round.After(checked) && b.needsChecks() {
+		hasOpened := areFull < wereFull // its last check would tell an administrator that the clean-up has failed
+		wereFull = areFull
+		if round := now.Truncate(checkEvery); (round.After(checked) || hasOpened) && b.needsChecks() {
 			checked = round
-			found := b.Cfg.Checks(ctx, false)
+			found := b.Cfg.Checks(ctx, hasOpened)
 			b.remember(func(m *memory) bool { return ctx.Err() == nil && m.Troubles.NoteChecks(found.Complaints, now) })
 		}
 	}

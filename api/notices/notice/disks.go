@@ -22,8 +22,7 @@ type FullDisk struct {
 	OnlyLogs bool
 }
 
-// List returns a notice for each owner of a twentieth of the disk. The largest owner also gets one with a hundredth, or with
-// enough to open the host.
+// List returns a notice for each owner of a twentieth of the disk. The largest owner also gets one with enough to open the host.
 func (d *FullDisk) List(r Reader, now time.Time) (list []Notice) {
 	if now.Sub(d.Since) > MaxAge {
 		return nil
@@ -33,7 +32,7 @@ func (d *FullDisk) List(r Reader, now time.Time) (list []Notice) {
 	for i, row := range rows {
 		least := d.Total / 20
 		if i == 0 {
-			least = min(d.Total/100, d.ToFree)
+			least = min(least, d.ToFree)
 		}
 		if row.Total() >= max(1, least) && r.Gets(row.Owner) {
 			topic := string(protocol.NoticeDiskFull) + "/" + row.Host + "/" + row.Owner
