@@ -144,7 +144,7 @@ func TestAFullDiskTakesNoImage(t *testing.T) {
 		two.Run("docker", "run", "--name", "filler", "busybox", "dd", "if=/dev/zero", "of=/full", "bs=64k")
 		two.Mend(t)
 		r := <-creating
-		if r.Code == 0 || !strings.Contains(r.Stderr, "disk is full") || !strings.Contains(r.Stderr, "h2") {
+		if r.Code == 0 || !strings.Contains(r.Stderr, "does not fit on host h2") || !strings.Contains(r.Stderr, "system df -v") {
 			t.Errorf("exit code %d: %s", r.Code, r.Stderr)
 		}
 		two.Docker(t, "rm", "-f", "filler")
