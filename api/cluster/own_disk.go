@@ -29,6 +29,13 @@ func (a *Cluster) SumByOwner(found survey.Content) []protocol.DiskRow {
 	json.Unmarshal(wire.Raw(answer), &d) // hostDisk is a part of that type
 	sums := []protocol.DiskRow{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for i, image := range d.Images { // with containerd's store, the engine has other IDs than the cluster
+			for _, tag := range image.RepoTags {
+				if found, unknown := l.FindImage(tag + "@" + a.Cfg.Name); unknown == nil {
+					d.Images[i].ID = found.ID
+				}
+			}
+		}
 		rows, _ := d.byOwner(l, fleet.Host{ID: a.Cfg.Self, Name: a.Cfg.Name})
 		for _, row := range rows {
 			if !found.HasBackups {
