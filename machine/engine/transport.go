@@ -52,8 +52,8 @@ func (rt roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// cleaningUp matches the requests with which owners save and remove their files.
-var cleaningUp = regexp.MustCompile(`^DELETE |^(GET|HEAD) .*/(archive|export)$|^POST .*/containers/[^/]+/(start|restart|stop|kill)$`)
+// cleaningUp matches the requests with which owners save and remove their files, except those that need no space.
+var cleaningUp = regexp.MustCompile(`^DELETE .*/images/|^(GET|HEAD) .*/(archive|export)$|^POST .*/containers/[^/]+/(start|restart)$`)
 
 // isCleanUp reports whether a request must work on a full disk. The engine writes a little for each, and a second attempt
 // would come too late: an engine that fails to remove an image has already forgotten its name.

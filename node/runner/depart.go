@@ -18,7 +18,7 @@ func (n *Runners) RemoveMoved(ctx context.Context, container string) (what strin
 		return "", err
 	}
 	defer n.Objects.Preparing.Release()
-	err = n.withSpace(true, func() (err error) {
+	err = n.withSpace(n.holdsUpQueue(container), func() (err error) {
 		what, err = n.Cfg.Engine.Discard(ctx, container, n.movesByItself, n.leftHere)
 		return err
 	})
@@ -26,6 +26,12 @@ func (n *Runners) RemoveMoved(ctx context.Context, container string) (what strin
 		return what, err
 	}
 	return "", n.Removed(ctx, container)
+}
+
+// holdsUpQueue reports whether a queued container can start on another host only after this host has examined it.
+func (n *Runners) holdsUpQueue(container string) bool {
+	p := n.PlacementOf(container)
+	return p.HasQueueEntry() && !p.IsPortable()
 }
 
 // movesByItself reports whether the ledger sees to the files of a volume when its container is recreated elsewhere.
@@ -51,7 +57,7 @@ func (n *Runners) ExamineForMove(ctx context.Context, container string) (what st
 		return "", err
 	}
 	defer n.release(r)
-	err = n.withSpace(true, func() (err error) {
+	err = n.withSpace(n.holdsUpQueue(container), func() (err error) {
 		what, err = n.Cfg.Engine.FindChanges(ctx, container, n.movesByItself)
 		return err
 	})
