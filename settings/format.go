@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 
@@ -91,7 +92,11 @@ func formatTypes(types []Type) []string {
 // formatGiB converts bytes to GiB. The division by a power of two is exact, so the shortest decimal
 // number reads back to the same number of bytes.
 func formatGiB(n int64) string {
-	return strconv.FormatFloat(float64(n)/gib, 'f', -1, 64)
+	size := float64(n) / gib
+	if short := math.Round(size*1000) / 1000; int64(math.Round(short*gib)) == n { // as it was typed
+		size = short
+	}
+	return strconv.FormatFloat(size, 'f', -1, 64)
 }
 
 func quoteAll(texts []string) []string {
