@@ -11,7 +11,6 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
-	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/cdi"
 	"ddocker/machine/gpu"
@@ -77,17 +76,12 @@ func (t *trial) lackedSpace() bool {
 	return slices.ContainsFunc(messages, engine.LacksSpace)
 }
 
-// lacksRoomForTrial has a far lower mark than a full disk, because owners need the GPUs to start their containers there.
-func lacksRoomForTrial(d disk.Disk) bool {
-	return d.Free < 1<<20 || d.TotalFiles > 0 && d.FreeFiles < 100
-}
-
 // tryGPUs starts a trial in the background, if there is a GPU and a trial is due. The previous
 // result stays valid until the engine has answered.
 func (n *Inventory) tryGPUs() {
 	none := len(n.Cfg.Machine.GPUs().GPUs) == 0
 	isFull := n.IsDiskFull()
-	isExhausted := isFull && slices.ContainsFunc(n.Cfg.Disks.Read(), lacksRoomForTrial)
+	isExhausted := isFull && n.IsDiskExhausted()
 	n.noticeFailure()
 	n.gpus.mu.Lock()
 	s := &n.gpus.schedule

@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"slices"
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
@@ -65,4 +66,11 @@ func (n *Host) ConfirmFullDisk(ctx context.Context) bool {
 // IsDiskFull reports whether the ledger says that a disk of this host is full.
 func (n *Host) IsDiskFull() bool {
 	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasFullDisk(n.Cfg.ID) })
+}
+
+// IsDiskExhausted reports whether a disk is so full now that the engine may fail at any request.
+func (n *Host) IsDiskExhausted() bool {
+	return slices.ContainsFunc(n.Cfg.Disks.Read(), func(d disk.Disk) bool {
+		return d.Total > 0 && d.Free < min(1<<20, d.Total/100) || d.TotalFiles > 0 && d.FreeFiles < 100
+	})
 }

@@ -18,20 +18,14 @@ func (n *Runners) RemoveMoved(ctx context.Context, container string) (what strin
 		return "", err
 	}
 	defer n.Objects.Preparing.Release()
-	err = n.withSpace(n.holdsUpQueue(container), func() (err error) {
-		what, err = n.Cfg.Engine.Discard(ctx, container, n.movesByItself, n.leftHere)
-		return err
-	})
+	if err := n.makeRoomToExamine(ctx, container); err != nil {
+		return "", err
+	}
+	what, err = n.Cfg.Engine.Discard(ctx, container, n.movesByItself, n.leftHere)
 	if what != "" || err != nil && !engine.IsNotFound(err) {
 		return what, err
 	}
 	return "", n.Removed(ctx, container)
-}
-
-// holdsUpQueue reports whether a queued container can start on another host only after this host has examined it.
-func (n *Runners) holdsUpQueue(container string) bool {
-	p := n.PlacementOf(container)
-	return p.HasQueueEntry() && !p.IsPortable()
 }
 
 // movesByItself reports whether the ledger sees to the files of a volume when its container is recreated elsewhere.
@@ -57,10 +51,10 @@ func (n *Runners) ExamineForMove(ctx context.Context, container string) (what st
 		return "", err
 	}
 	defer n.release(r)
-	err = n.withSpace(n.holdsUpQueue(container), func() (err error) {
-		what, err = n.Cfg.Engine.FindChanges(ctx, container, n.movesByItself)
-		return err
-	})
+	if err := n.makeRoomToExamine(ctx, container); err != nil {
+		return "", err
+	}
+	what, err = n.Cfg.Engine.FindChanges(ctx, container, n.movesByItself)
 	if what == "" && err == nil && n.PlacementOf(container) != nil {
 		n.remember(r, func(m *Memory) { m.Examined = true })
 	}

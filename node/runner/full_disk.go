@@ -1,7 +1,9 @@
 package runner
 
 import (
+	"context"
 	"fmt"
+	"syscall"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
@@ -53,4 +55,17 @@ func (n *Runners) saveState(listed engine.Container) error {
 		return err
 	}
 	return n.setRestart(container, has.Restart)
+}
+
+// makeRoomToExamine returns an error if the engine has no space to list a container's changes. It must not try: with containerd's
+// store, a container whose mount has failed cannot be examined again until the engine restarts.
+func (n *Runners) makeRoomToExamine(ctx context.Context, container string) error {
+	if !n.IsDiskExhausted() {
+		return nil
+	}
+	if p := n.PlacementOf(container); p.HasQueueEntry() && !p.IsPortable() { // no other host can start it before that
+		n.Cfg.Files.MakeRoom(ctx)
+		return nil
+	}
+	return fmt.Errorf("host %s: %w", n.Cfg.Name, syscall.ENOSPC)
 }
