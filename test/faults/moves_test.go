@@ -197,7 +197,7 @@ func TestAMoveMeetsAFullDisk(t *testing.T) {
 				fill()
 				awaitDisk(true)
 				want = "disk is full"
-				_, wait = v.beginMove(3)
+				wait = func() lab.Result { return v.Host(1).Run("ddocker", "move", "nb", "h3") }
 			} else {
 				_, wait = v.beginSlowMove(3, when == "in the last pass")
 				fill()

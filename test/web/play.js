@@ -484,7 +484,7 @@ const plays = {
     await see(alice, '[data-item="volume drafts"] button');
     await remove(alice, 'job grid');
     const left = ddocker('system', 'df', '--by', 'item', '--format', '{{.Kind}} {{.Name}} {{.Host}}').split('\n');
-    assert.deepEqual(left.filter(line => /data|old|grid|env|backup|draft/.test(line)).sort(), ['volume data h1', 'volume drafts h2', 'volume old h2']);
+    assert.deepEqual(left.filter(line => /data|old|grid|env|backup|draft/.test(line)).sort(), ['volume data h1', 'volume drafts h2', 'volume h2/old h2']);
   },
 
   async 'thousands of items stay text, and can be searched'(alice) {
