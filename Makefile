@@ -159,9 +159,9 @@ ci:
 test-race: engines
 	@test/lab/with-engine.sh $(call gotest,-count=1 -race -cpu 1 -p 2 -skip '$(STEPS)',$(call except,$(LABS) $(SERIAL)))
 
-# The quick clusters of agent run the code of api, node and the ledger.
+# The quick clusters of agent run the code of api, node, consensus and the twin of the engine.
 test-race-short: engines
-	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -short -race -cpu 1 -p 2 -skip '$(STEPS)|$(LONG)$(UNREPLAYED)',$(call except,$(LABS) $(SERIAL) $(TOOLS) $$(go list ./api/... ./node/... ./consensus/ledger)))
+	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -short -race -cpu 1 -p 2 -skip '$(STEPS)|$(LONG)$(UNREPLAYED)',$(call except,$(LABS) $(SERIAL) $(TOOLS) $$(go list ./api/... ./node/... ./consensus/... ./test/views ./machine/engine/enginetest)))
 
 test-lab: engines
 	@$(call gotest,-count=1 -p 1 -skip '$(TIMED)',./test/e2e ./test/docker)
