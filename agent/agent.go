@@ -31,6 +31,7 @@ import (
 	"ddocker/gossip/silence"
 	"ddocker/internal/clock"
 	"ddocker/machine/accounts"
+	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/survey"
@@ -59,6 +60,7 @@ type agent struct {
 	library *store.Library
 	mover   *image.Mover
 	files   *files.Store
+	data    *dataset.Store
 	node    *node.Node
 	disks   *disk.Monitor
 	room    *disk.Room
@@ -267,7 +269,10 @@ func (a *agent) buildNode() {
 		WhyUnstartable: func(ctx context.Context, p *ledger.Placement) string { return a.api.Containers.WhyUnstartable(ctx, p) },
 		Relay:          a.buildRelay(), Spreading: spreading,
 		Images: a.mover, Library: a.library, Disks: a.disks, Room: a.room,
-		Files: a.files, HasLeader: a.hasLeader,
+		Files: a.files, Datasets: a.data, HasLeader: a.hasLeader,
+		BringDataset: func(ctx context.Context, node, id string, purpose disk.Purpose) error {
+			return a.api.BringDataset(ctx, node, id, purpose)
+		},
 		Crash: a.Cfg.Crash,
 	})
 	contents := survey.NewContents(a.engine, a.disks)
@@ -276,6 +281,7 @@ func (a *agent) buildNode() {
 		Config: local.Config{
 			Self: a.ID.NodeID(), Name: a.Cfg.Name, Log: a.Log, Engine: a.engine, Socket: a.Cfg.Socket,
 			Node: a.node, Images: a.node.Images, ImageIDs: a.library, Accounts: a.accounts,
+			Datasets: a.node.Datasets, DatasetStore: a.data,
 			SMI: smi, GPUs: m.GPUs, Audit: a.audit, Logger: a.Cfg.Logger, Crash: a.Cfg.Crash,
 			AdmittedDir: filepath.Join(a.Cfg.DataDir, dirAdmitted),
 			SSHDir:      "/etc/ssh",

@@ -11,6 +11,7 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/agent/membership"
+	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
 	"ddocker/machine/files"
 	"ddocker/node/host"
@@ -30,13 +31,14 @@ func (a *agent) buildDisks() files.Disks {
 	return disks
 }
 
-// buildFiles builds the part that copies the files of containers between hosts.
+// buildFiles builds the parts that copy datasets and the files of containers between hosts.
 func (a *agent) buildFiles(disks files.Disks) {
+	peer := func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} }
+	a.data = dataset.New(dataset.Config{Self: a.ID.NodeID(), Name: a.Cfg.Name, Disks: disks, Room: a.room, Peer: peer, Crash: a.Cfg.Crash, Logger: a.Cfg.Logger})
 	a.files = files.New(files.Config{
 		Self: a.ID.NodeID(), Name: a.Cfg.Name, Dir: filepath.Join(a.Cfg.DataDir, dirStages),
 		Inspect: a.engine.Inspect, ImageID: a.library.ConfigID, Disks: disks, Room: a.room, Ballast: a.Cfg.Disks == nil,
-		Peer:  func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
-		Crash: a.Cfg.Crash, Logger: a.Cfg.Logger, IsForeign: func(stage string) bool { return a.node.IsForeignStage(stage) },
+		Peer: peer, Crash: a.Cfg.Crash, Logger: a.Cfg.Logger, IsForeign: func(stage string) bool { return a.node.IsForeignStage(stage) },
 		Pauser: a.engine,
 		CheckPause: func(ctx context.Context, from files.Source, writers []string) error {
 			return a.node.CheckPause(ctx, from, writers)

@@ -50,6 +50,7 @@ func (a *agent) rpcHandler() http.Handler {
 	mux.HandleFunc("POST "+checkup.PathEcho, serveJSON(a.checkup.Echo))
 	mux.Handle("/rpc/image/", a.mover.Handler())
 	mux.Handle("/rpc/files/", a.files.Handler())
+	mux.Handle("/rpc/dataset/", a.data.Handler())
 	mux.Handle("/", a.api.ForNodes())
 	return mux
 }

@@ -12,6 +12,7 @@ import (
 	"ddocker/machine/engine"
 	"ddocker/node/backups"
 	"ddocker/node/create"
+	"ddocker/node/datasets"
 	"ddocker/node/gpus"
 	"ddocker/node/host"
 	"ddocker/node/images"
@@ -35,6 +36,7 @@ type Node struct {
 	*runner.Runners
 	GPUs     *gpus.Inventory
 	Images   *images.Images
+	Datasets *datasets.Datasets
 	Networks *networks.Networks
 
 	// registered is when [Node.Register] last made the ledger's entry of this machine agree with it.
@@ -49,10 +51,10 @@ type Node struct {
 // New returns a Node that does nothing in the background until [Node.Run] is called.
 func New(cfg host.Config) *Node {
 	h := host.New(cfg)
-	n := &Node{Host: h, GPUs: gpus.New(h), Images: images.New(h), Networks: networks.New(h), Ports: ports.New(h), kept: map[string]bool{}}
+	n := &Node{Host: h, GPUs: gpus.New(h), Images: images.New(h), Datasets: datasets.New(h), Networks: networks.New(h), Ports: ports.New(h), kept: map[string]bool{}}
 	n.Objects = objects.New(h, n.Networks)
 	n.Volumes = volumes.New(h, n.Objects)
-	n.Creator = create.New(n.GPUs, n.Images, n.Objects, n.Ports)
+	n.Creator = create.New(n.GPUs, n.Images, n.Datasets, n.Objects, n.Ports)
 	n.Backups = backups.New(h, n.Images, n.Objects)
 	n.Leader = &queue.Leader{Host: h, Images: n.Images}
 	n.Runners = runner.New(n.Creator)
@@ -75,6 +77,7 @@ func (n *Node) Run(ctx context.Context) error {
 	running.Go(func() { n.followLedger(ctx) })
 	running.Go(func() { n.Images.CopyLoop(ctx) })
 	running.Go(func() { n.Images.EvictLoop(ctx) })
+	running.Go(func() { n.Datasets.Run(ctx) })
 	running.Go(func() { n.Ports.RelayLoop(ctx) })
 	running.Go(func() { n.Networks.Run(ctx) })
 	running.Go(func() { n.Volumes.EndLoans(ctx) })

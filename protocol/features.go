@@ -22,7 +22,8 @@ const (
 	FeatureShares      Feature = "shares"       // OptionShare, also in a type, and quotas with fractions
 	FeatureAccounts    Feature = "accounts"     // LabelAccount
 	FeatureExpectOwner Feature = "expect-owner" // QueryOwner
+	FeatureDatasets    Feature = "datasets"     // LabelData and LabelJobOutput
 )
 
 // Features is the value of [HeaderFeatures] in this release.
-const Features = string(FeatureAccounts + "," + FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause + "," + FeatureShares + "," + FeatureExpectOwner)
+const Features = string(FeatureAccounts + "," + FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause + "," + FeatureShares + "," + FeatureExpectOwner + "," + FeatureDatasets)

@@ -24,6 +24,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/gossip"
 	"ddocker/machine/accounts"
+	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/enginetest"
@@ -155,8 +156,12 @@ func (w *World) Add(name string) {
 	room := host.NewRoom(disks, h.Replica)
 	mover, library := w.images(h, room)
 	store := files.New(files.Config{Self: h.ID, Name: name, Dir: w.TempDir(), Inspect: h.Docker.Inspect, ImageID: library.ConfigID, Disks: h.Disks, Room: room, Peer: w.Peer})
+	data := dataset.New(dataset.Config{Self: h.ID, Name: name, Disks: h.Disks, Room: room, Peer: w.Peer, Crash: h.pause, Logger: slog.New(slog.DiscardHandler)})
 	h.Node = node.New(host.Config{
-		Files: store, Disks: disks, Crash: h.pause,
+		Files: store, Disks: disks, Crash: h.pause, Datasets: data,
+		BringDataset: func(ctx context.Context, node, id string, purpose disk.Purpose) error {
+			return h.API.BringDataset(ctx, node, id, purpose)
+		},
 		ID: h.ID, Name: name, Address: h.ID + ":7000", Version: "test", Log: h.Replica, Engine: h.Docker,
 		Images: mover, Library: library, Room: room,
 		Changed: h.Replica.Changed, Relay: relay.New(relay.Config{
@@ -184,6 +189,7 @@ func (w *World) Add(name string) {
 	h.API = api.New(fleet.Config{
 		Config: local.Config{
 			Self: h.ID, Name: name, Log: h.Replica, Node: h.Node, Engine: h.Docker, Images: h.Node.Images, ImageIDs: library,
+			Datasets: h.Node.Datasets, DatasetStore: data,
 			SMI:      func(context.Context, []string) (string, error) { return "cards of " + name, nil },
 			Accounts: accounts.Open(filepath.Join(w.TempDir(), "accounts.json"), w.directory(), slog.New(slog.DiscardHandler)),
 			GPUs:     h.Machine.GPUs, Audit: h.Audit, Logger: slog.New(slog.DiscardHandler),
@@ -209,6 +215,7 @@ func (w *World) Add(name string) {
 	local := http.NewServeMux()
 	local.Handle("/rpc/image/", mover.Handler())
 	local.Handle("/rpc/files/", store.Handler())
+	local.Handle("/rpc/dataset/", data.Handler())
 	local.Handle("/", h.API.ForNodes())
 	h.Peers = serve(ctx, &running, local)
 	w.Cleanup(func() {

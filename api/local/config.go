@@ -8,6 +8,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/machine/accounts"
+	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/files"
@@ -151,11 +152,13 @@ type ImageIDs interface {
 // Config has what this package needs to answer other nodes.
 type Config struct {
 	// Self is this node's ID, and Name the name that people use.
-	Self, Name string
-	Log        Log
-	Node       Node
-	Images     Images
-	Engine     *engine.Engine
+	Self, Name   string
+	Log          Log
+	Node         Node
+	Images       Images
+	Datasets     Datasets
+	DatasetStore *dataset.Store
+	Engine       *engine.Engine
 	// ImageIDs may be nil if the engine identifies images as the cluster does.
 	ImageIDs ImageIDs
 	// SMI returns the output of nvidia-smi on this machine for these arguments.

@@ -12,7 +12,7 @@ import (
 )
 
 // Version is the newest version of commands and snapshots that this ddocker reads.
-const Version = 27
+const Version = 28
 
 // Command is one entry of the log: a version, a request ID, and exactly one verb. Each verb has a row in verbs.go.
 type Command struct {
@@ -76,6 +76,11 @@ type Command struct {
 
 	ReportNamesake *ReportNamesake `json:"reportNamesake,omitempty"`
 	ReportDisk     *ReportDisk     `json:"reportDisk,omitempty"`
+
+	AddDataset    *AddDataset    `json:"addDataset,omitempty"`
+	RemoveDataset *RemoveDataset `json:"removeDataset,omitempty"`
+	ReportCopy    *ReportCopy    `json:"reportCopy,omitempty"`
+	EvictCopy     *EvictCopy     `json:"evictCopy,omitempty"`
 
 	Unblock     *Unblock     `json:"unblock,omitempty"`
 	CountClient *CountClient `json:"countClient,omitempty"`
@@ -265,6 +270,8 @@ type Reserve struct {
 	Mounted []string `json:"mounted,omitempty"`
 	// ImageMounts says which mount has which of them, from level 24 on.
 	ImageMounts []ImageMount `json:"imageMounts,omitempty"`
+	// Data are the datasets that it mounts.
+	Data []DataMount `json:"data,omitempty"`
 	// Asked is the node that received the request. Published ports that the request names also
 	// answer on that node's address: see Answering.
 	Asked string `json:"asked,omitempty"`

@@ -72,6 +72,9 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 	if r := l.imageChanged(c); r != nil {
 		return nil, r
 	}
+	if r := l.checkData(c.Data); r != nil {
+		return nil, r
+	}
 	if r := l.volumesMissing(c); r != nil {
 		return nil, r
 	}
@@ -115,7 +118,7 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 		Request: c.Request, Grant: *grant, Created: at.UTC(), Networks: c.Networks, Volumes: c.Volumes, Project: c.Project, Apart: c.Apart,
 		Asked: c.Asked, Replaces: replaces, Mounted: c.Mounted, ImageMounts: c.ImageMounts, Labels: c.Labels, Endpoints: endpoints,
 		Last: last, QueueEntry: entry, Time: c.Time, Spare: c.Spare, AutoRemove: c.AutoRemove, Patient: c.Wait, Job: job, Backup: newBackup(c.Backup, c.Pause),
-		Failover: c.Failover, UsualDelay: c.UsualDelay, Avoids: c.Avoids, Privileges: c.Privileges,
+		Failover: c.Failover, UsualDelay: c.UsualDelay, Avoids: c.Avoids, Privileges: c.Privileges, Data: c.Data,
 	}, nil
 }
 
@@ -401,6 +404,7 @@ func (l *Ledger) release(c *Release) Result {
 		delete(l.migrating, p.ID)
 		delete(l.backedUp, p.ID)
 		l.copiedTo.set(p.ID)
+		l.mounting.set(p.ID)
 		l.noteMember(p)
 		l.notePreemption(p.ID)
 		l.noteReserved(p.ID)

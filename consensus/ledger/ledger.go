@@ -72,6 +72,10 @@ type Ledger struct {
 	gangs   map[string]map[string]bool // IDs of the members, by job
 	touched []string                   // the gangs that the entry has changed; not part of the replicated state
 
+	datasets map[string]*Dataset // by ID
+	versions index               // of datasets by their name, without the removed ones
+	mounting index               // placements by the IDs of their datasets
+
 	announced, deletions []Deletion // oldest first; replaced, never modified
 
 	jobsChanged bool // by the entry; not part of the replicated state
@@ -171,6 +175,8 @@ type Placement struct {
 	Mounted []string `json:"mounted,omitempty"`
 	// ImageMounts says which mount has which of them, from level 24 on.
 	ImageMounts []ImageMount `json:"imageMounts,omitempty"`
+	// Data are the datasets that it mounts.
+	Data []DataMount `json:"data,omitempty"`
 	// Labels are those of the Reserve.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Last is set while the placement rests: see Rest. It is the grant that it had, while Grant has
@@ -270,6 +276,7 @@ func New() *Ledger {
 		migrating:  map[string]bool{},
 		transfers:  map[string]bool{},
 		backedUp:   map[string]bool{},
+		datasets:   map[string]*Dataset{},
 		gangs:      map[string]map[string]bool{},
 	}
 }

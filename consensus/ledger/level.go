@@ -101,6 +101,9 @@ const level26 = 26
 // level27 is the first level at which a host with a full disk takes no new work.
 const level27 = 27
 
+// level28 is the first level with datasets, and at which a queued container waits for its data without a grant.
+const level28 = 28
+
 // KeepsDisks reports whether the ledger is at level 27.
 func (l *Ledger) KeepsDisks() bool { return l.level >= level27 }
 
@@ -217,6 +220,8 @@ func sinceOfFields(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return c.Raise.To
+	case c.ofDataMounts():
+		return level28
 	case c.ofDisks():
 		return level27
 	case c.hasGPUSizes(), c.Chown != nil && len(c.Chown.Specs) > 0:

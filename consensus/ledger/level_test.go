@@ -133,6 +133,9 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 	for _, at := range []string{"Reserve.ImageMounts", "Move.Beside.ImageMounts"} {
 		later = append(later, fields(at, reflect.TypeFor[ImageMount]())...) // see sinceOfFields
 	}
+	for _, at := range []string{"Reserve.Data", "Move.Beside.Data"} {
+		later = append(later, fields(at, reflect.TypeFor[DataMount]())...) // see sinceOfFields
+	}
 	for _, name := range fields("Job", reflect.TypeFor[Job]()) {
 		later = append(later, "Reserve."+name, "Move.Beside."+name) // see since; not stored
 	}

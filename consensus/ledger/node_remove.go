@@ -84,6 +84,9 @@ func (l *Ledger) deleteNode(n *Node) {
 	l.dropHost(n)
 	none := Node{Register: Register{Node: n.Node}, host: n.host, claims: n.claims}
 	l.updateClaims(&none)
+	for _, d := range l.DatasetsOn(n.Node) {
+		l.dropDatasetCopy(*d, n.Node)
+	}
 	delete(l.nodes, n.Node)
 	l.forgetLost(had)
 }

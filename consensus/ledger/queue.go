@@ -165,6 +165,7 @@ func (l *Ledger) noteQueueEntry(p *Placement) {
 		backupHosts = append(backupHosts, c.Node)
 	}
 	l.copiedTo.set(p.ID, backupHosts...)
+	l.noteMounts(p)
 	l.notePreemption(p.ID)
 	l.noteReserved(p.ID)
 	l.noteSettled(p.ID)

@@ -55,6 +55,7 @@ type head struct {
 	Deletions   []Deletion   `json:"deletions,omitempty"`
 	LostObjects []LostObject `json:"lostObjects,omitempty"`
 	LostImages  []LostImage  `json:"lostImages,omitempty"`
+	Datasets    []*Dataset   `json:"datasets,omitempty"`
 }
 
 type nodeRecord struct {
@@ -94,6 +95,7 @@ func (l *Ledger) Snapshot() Snapshot {
 		Users: l.Users(), Lost: l.lost, Gone: l.gone, Rotations: l.rotations, Spilled: l.spilled,
 		Given: l.given, Remnants: l.remnants, Displaced: l.displaced, Outgrown: l.outgrown,
 		LostObjects: l.lostObjects, LostImages: l.lostImages, Announced: l.announced, Deletions: l.deletions,
+		Datasets: l.allDatasets(),
 	}
 	return s
 }

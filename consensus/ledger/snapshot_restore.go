@@ -121,6 +121,12 @@ func (l *Ledger) readRecords(in *json.Decoder, h *head) error {
 			return err
 		}
 	}
+	for _, d := range h.Datasets {
+		if d == nil || d.ID == "" || slices.ContainsFunc(d.Nodes, func(node string) bool { return l.nodes[node] == nil }) {
+			return errors.New("a dataset has no ID, or is on an unknown node")
+		}
+		l.putDataset(d)
+	}
 	l.gone = h.Gone
 	return nil
 }

@@ -105,6 +105,12 @@ var verbs = []verbRow{
 	verb[Survey]{apply: (*Ledger).survey, since: level13, from: itsNode[Survey], needsID: true},
 	verb[Mute]{apply: (*Ledger).mute, since: level13, from: itsNode[Mute], needsID: true},
 
+	// Datasets.
+	verb[AddDataset]{apply: (*Ledger).addDataset, since: level28, from: itsNode[AddDataset], needsID: true},
+	verb[RemoveDataset]{apply: (*Ledger).removeDatasets, since: level28, from: anyNode[RemoveDataset], needsID: true},
+	verb[ReportCopy]{apply: (*Ledger).reportCopy, since: level28, from: itsNode[ReportCopy], needsID: true},
+	verb[EvictCopy]{apply: (*Ledger).evictCopy, since: level28, from: itsNode[EvictCopy], needsID: true},
+
 	// What was lost and may come back.
 	verb[Miss]{apply: (*Ledger).miss, since: level12, from: itsNode[Miss], needsID: true},
 	verb[Adopt]{apply: (*Ledger).adopt, since: level12, from: itsNode[Adopt], needsID: true},

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"ddocker/machine/engine"
+	"ddocker/node/datasets"
 	"ddocker/node/gpus"
 	"ddocker/node/host"
 	"ddocker/node/images"
@@ -19,6 +20,7 @@ type Creator struct {
 	*host.Host
 	GPUs     *gpus.Inventory
 	Images   *images.Images
+	Datasets *datasets.Datasets
 	Networks *networks.Networks
 	Objects  *objects.Objects
 	Ports    *ports.Ports
@@ -37,9 +39,9 @@ type Creator struct {
 }
 
 // New returns the Creator of a host.
-func New(c *gpus.Inventory, i *images.Images, o *objects.Objects, p *ports.Ports) *Creator {
+func New(c *gpus.Inventory, i *images.Images, d *datasets.Datasets, o *objects.Objects, p *ports.Ports) *Creator {
 	return &Creator{
-		Host: o.Host, GPUs: c, Images: i, Networks: o.Networks, Objects: o, Ports: p,
+		Host: o.Host, GPUs: c, Images: i, Datasets: d, Networks: o.Networks, Objects: o, Ports: p,
 		pinning: make(host.Mutex, 1), starts: starts{trying: make(host.Mutex, 1)}, listed: map[string]string{},
 	}
 }

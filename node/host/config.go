@@ -8,6 +8,7 @@ import (
 	"ddocker/gossip"
 	"ddocker/gossip/silence"
 	"ddocker/internal/crash"
+	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/gpu"
@@ -132,6 +133,9 @@ type Config struct {
 	Library *store.Library
 	// Files copies the files of containers that move.
 	Files Files
+	// Datasets has this host's copies. BringDataset makes any node fetch one, and returns when the ledger knows of it.
+	Datasets     *dataset.Store
+	BringDataset func(ctx context.Context, node, id string, purpose disk.Purpose) error
 	// Relay answers on this host's ports for containers on other hosts. It is closed when Run ends.
 	Relay *relay.Relay
 	Spreading

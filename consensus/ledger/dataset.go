@@ -1,0 +1,205 @@
+package ledger
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"ddocker/protocol"
+)
+
+// maxDatasets bounds the versions of all datasets together.
+const maxDatasets = 20_000
+
+// Dataset is one version of a dataset. All versions of a name have one owner. Like a Placement, it is never modified.
+type Dataset struct {
+	ID      string    `json:"id"`
+	Name    string    `json:"name"`
+	Number  int       `json:"number"`
+	Owner   string    `json:"owner,omitempty"`
+	Created time.Time `json:"created"`
+	// Content is zero while the version is pending. It never changes afterwards.
+	Content protocol.DatasetContent `json:"content,omitzero"`
+	// Nodes have a whole copy. They are sorted.
+	Nodes []string `json:"nodes,omitempty"`
+	// Used is the leader's time when a container that mounts the version last got resources.
+	Used time.Time `json:"used,omitzero"`
+	// Output is set if a job makes the version.
+	Output *Output `json:"output,omitempty"`
+	// Highest is the number of a later version that was removed. A number is not reused while its dataset exists.
+	Highest int `json:"highest,omitempty"`
+	// Removed says that the version has no name any more. The record stays until all Nodes have deleted their copies.
+	Removed bool `json:"removed,omitempty"`
+}
+
+// Ref returns NAME@VERSION.
+func (d *Dataset) Ref() protocol.DatasetRef {
+	return protocol.DatasetRef{Name: d.Name, Version: d.Number}
+}
+
+// IsPending reports whether the version has no files yet, because it is a job's output.
+func (d *Dataset) IsPending() bool { return d.Content.Digest == "" }
+
+// IsOn reports whether a node has a whole copy. The version may be nil.
+func (d *Dataset) IsOn(node string) bool {
+	if d == nil {
+		return false
+	}
+	_, has := slices.BinarySearch(d.Nodes, node)
+	return has
+}
+
+// KeepsDatasets reports whether the ledger is at level 28.
+func (l *Ledger) KeepsDatasets() bool { return l.level >= level28 }
+
+// Dataset returns the version with an ID, or nil if it is unknown or removed.
+func (l *Ledger) Dataset(id string) *Dataset {
+	if d := l.datasets[id]; d != nil && !d.Removed {
+		return d
+	}
+	return nil
+}
+
+// Datasets returns all versions that are not removed, sorted by name and number.
+func (l *Ledger) Datasets() []*Dataset {
+	return slices.DeleteFunc(l.allDatasets(), func(d *Dataset) bool { return d.Removed })
+}
+
+func (l *Ledger) allDatasets() []*Dataset {
+	return slices.SortedFunc(maps.Values(l.datasets), byVersion)
+}
+
+func byVersion(a, b *Dataset) int {
+	return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Number, b.Number), cmp.Compare(a.ID, b.ID))
+}
+
+// Versions returns the versions of a dataset, oldest first.
+func (l *Ledger) Versions(name string) (versions []*Dataset) {
+	for _, id := range l.versions.ids[name] {
+		versions = append(versions, l.datasets[id])
+	}
+	slices.SortFunc(versions, byVersion)
+	return versions
+}
+
+// FindDataset returns the version that a reference means, or nil. A name alone means the newest version that has files, or else
+// the newest pending one.
+func (l *Ledger) FindDataset(ref protocol.DatasetRef) *Dataset {
+	var pending *Dataset
+	for _, d := range slices.Backward(l.Versions(ref.Name)) {
+		switch {
+		case ref.Version == d.Number, ref.Version == 0 && !d.IsPending():
+			return d
+		case ref.Version == 0:
+			pending = cmp.Or(pending, d)
+		}
+	}
+	return pending
+}
+
+func (l *Ledger) putDataset(d *Dataset) {
+	l.datasets[d.ID] = d
+	if !d.Removed {
+		l.versions.set(d.ID, d.Name)
+		return
+	}
+	l.versions.set(d.ID)
+	if len(d.Nodes) == 0 {
+		delete(l.datasets, d.ID)
+	}
+}
+
+// AddDataset records a version whose first copy is durable on a node. Only that node sends it. If the ID is that of a pending
+// version, that version gets the content, and Name and Owner are empty.
+type AddDataset struct {
+	Node    string                  `json:"node"`
+	ID      string                  `json:"id"`
+	Name    string                  `json:"name,omitempty"`
+	Owner   string                  `json:"owner,omitempty"`
+	Content protocol.DatasetContent `json:"content"`
+}
+
+func (l *Ledger) addDataset(c *AddDataset) Result {
+	old := l.datasets[c.ID]
+	var added Dataset
+	switch {
+	case l.nodes[c.Node] == nil:
+		return refuse(Unknown, "node %s is not in the cluster", c.Node)
+	case c.ID == "" || c.Content.Digest == "":
+		return refuse(Invalid, "a version of a dataset needs an ID and a digest")
+	case old == nil && c.Name == "", old != nil && old.Removed:
+		return refuse(Unknown, datasetGoneWords, c.ID)
+	case old == nil:
+		if refusal := l.CheckNewVersion(c.Name, c.Owner); refusal != nil {
+			return Result{Refusal: refusal}
+		}
+		added = l.nextVersion(c.ID, c.Name, c.Owner)
+	case old.IsPending():
+		added = *old
+	case old.Content == c.Content:
+		return l.reportCopy(&ReportCopy{Node: c.Node, ID: c.ID})
+	default:
+		return refuse(Conflict, "dataset %s already has other files", old.Ref())
+	}
+	added.Content, added.Nodes, added.Created = c.Content, []string{c.Node}, l.at.UTC()
+	l.putDataset(&added)
+	return Result{}
+}
+
+const datasetGoneWords = "the dataset has been removed in the meantime (record %s)"
+
+// CheckNewVersion returns why an owner cannot add a version to a dataset, which need not exist, or nil.
+func (l *Ledger) CheckNewVersion(name, owner string) *Refusal {
+	if err := protocol.CheckDatasetName(name); err != nil {
+		return refuse(Invalid, "%v", err).Refusal
+	}
+	if ids := l.versions.ids[name]; len(ids) > 0 && l.datasets[ids[0]].Owner != owner {
+		return refuse(Conflict, "dataset %s belongs to another user: choose another name", name).Refusal
+	}
+	if len(l.versions.keys) >= maxDatasets {
+		return refuse(Conflict, `the cluster has %d versions of datasets, which is the maximum: see "ddocker dataset ls"`, maxDatasets).Refusal
+	}
+	return nil
+}
+
+// nextVersion returns a pending version with the dataset's next number.
+func (l *Ledger) nextVersion(id, name, owner string) Dataset {
+	next := Dataset{ID: id, Name: name, Number: 1, Owner: owner, Created: l.at.UTC()}
+	for _, d := range l.Versions(name) {
+		next.Number = max(next.Number, d.Number+1, d.Highest+1)
+	}
+	return next
+}
+
+// RemoveDataset removes versions: all of them, or none if a container needs one. Any node may propose it.
+type RemoveDataset struct {
+	IDs []string `json:"ids"`
+}
+
+func (l *Ledger) removeDatasets(c *RemoveDataset) Result {
+	for _, id := range c.IDs {
+		for _, p := range l.Mounting(id) {
+			if d := l.Dataset(id); d != nil && p.NeedsData() {
+				return Result{Refusal: Refuse(Conflict, Sentencef("dataset %s is in use by %s: try again when that has ended",
+					d.Ref().String(), NameContainer("container "+p.Name, p.Owner)))}
+			}
+		}
+	}
+	for _, id := range c.IDs {
+		if d := l.Dataset(id); d != nil {
+			l.removeDataset(*d)
+		}
+	}
+	return Result{}
+}
+
+func (l *Ledger) removeDataset(d Dataset) {
+	d.Removed = true
+	l.putDataset(&d)
+	if others := l.Versions(d.Name); len(others) > 0 {
+		newest := *others[len(others)-1]
+		newest.Highest = max(newest.Highest, d.Highest, d.Number)
+		l.putDataset(&newest)
+	}
+}

@@ -1,0 +1,63 @@
+package ledger
+
+import (
+	"slices"
+
+	"ddocker/protocol"
+)
+
+// DataMount is a version of a dataset that a container mounts. Name and Number are for messages, since the version may be removed.
+type DataMount struct {
+	ID     string `json:"id"`
+	Name   string `json:"name"`
+	Number int    `json:"number"`
+	Target string `json:"target"`
+}
+
+// Ref returns NAME@VERSION.
+func (m DataMount) Ref() protocol.DatasetRef {
+	return protocol.DatasetRef{Name: m.Name, Version: m.Number}
+}
+
+// Mounting returns the placements that mount a version, sorted by ID.
+func (l *Ledger) Mounting(id string) []*Placement { return l.listUnder(&l.mounting, id) }
+
+// NeedsData reports whether the container keeps its datasets from being removed or evicted. An ended container does not.
+func (p *Placement) NeedsData() bool { return !p.Rests() || p.HasQueueEntry() || p.IsMigrating() }
+
+// noteMounts indexes the datasets of a new or changed placement, and records their use.
+func (l *Ledger) noteMounts(p *Placement) {
+	var ids []string
+	for _, m := range p.Data {
+		ids = append(ids, m.ID)
+		if d := l.Dataset(m.ID); d != nil && !p.Rests() && p.HeldSince().After(d.Used) {
+			used := *d
+			used.Used = p.HeldSince()
+			l.putDataset(&used)
+		}
+	}
+	if !slices.Equal(ids, l.mounting.keys[p.ID]) {
+		l.mounting.set(p.ID, ids...)
+	}
+}
+
+// checkData refuses mounts of versions that no longer exist.
+func (l *Ledger) checkData(mounts []DataMount) *Refusal {
+	for _, m := range mounts {
+		if l.Dataset(m.ID) == nil { // on Unknown, docker would pull the container's image
+			return refuse(Invalid, `dataset %s has been removed: see "ddocker dataset ls"`, m.Ref()).Refusal
+		}
+	}
+	return nil
+}
+
+// ofDataMounts reports whether the command has a [DataMount].
+func (c *Command) ofDataMounts() bool {
+	switch {
+	case c.Inherit != nil:
+		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return len(lost.Placement.Data) > 0 })
+	case c.Move != nil && c.Move.Beside != nil:
+		return len(c.Move.Beside.Data) > 0
+	}
+	return c.Reserve != nil && len(c.Reserve.Data) > 0
+}
