@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"ddocker/consensus/ledger"
 	"ddocker/machine/disk"
 	"ddocker/protocol"
 )
@@ -18,5 +17,3 @@ func (a *Fleet) BringDataset(ctx context.Context, node, id string, purpose disk.
 // ListFetches asks all live hosts which datasets and images they fetch. It does not wait long for a host.
 func (a *Fleet) ListFetches(ctx context.Context) []protocol.Fetch { return nil }
 
-// SeesDataset reports whether a caller may list, read and mount a version, which may be nil.
-func SeesDataset(l *ledger.Ledger, caller Caller, d *ledger.Dataset) bool { return false }

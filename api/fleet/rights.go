@@ -138,6 +138,14 @@ func Common(l *ledger.Ledger, owner string) bool {
 	return owner == "" || l.RoleOf(owner) == ledger.Admin
 }
 
+// SeesDataset reports whether a caller may list, read and mount a version, which may be nil. The rule is that of images.
+func SeesDataset(l *ledger.Ledger, caller Caller, d *ledger.Dataset) bool {
+	if d == nil {
+		return false
+	}
+	return l.Settings().Visibility != "own" || caller.Manages(d.Owner) || Common(l, d.Owner)
+}
+
 // OwnerOfObject returns the owner of a network or a volume, or "" if it has none.
 func (a *Fleet) OwnerOfObject(kind ledger.Kind, name string) (owner string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {

@@ -1,0 +1,37 @@
+package protocol
+
+// The routes of one dataset.
+const (
+	// PathDataset removes NAME@VERSION, or all versions of NAME, by DELETE. The answer is a [DatasetRemoval]. If the parameter
+	// "id" is given, once or several times, only those versions are removed.
+	PathDataset = "/ddocker/datasets/{}"
+	// PathDatasetArchive returns the parameter "path" of NAME or NAME@VERSION as one of Docker's archives.
+	PathDatasetArchive = "/ddocker/datasets/{}/archive"
+	// PathDatasetDraft uploads a new version. Both methods take its size as the parameters "bytes" and "files". GET chooses a
+	// host, names it in [HeaderDraftHost], and lists the files that it has already. PUT takes that name as the parameter "host",
+	// and the stream of package filestream. It answers with a [DatasetEvent] on each line, also while the client is sending.
+	PathDatasetDraft = "/ddocker/datasets/{}/draft"
+	// PathContainerDataset and PathVolumeDataset make a version of the dataset "name" from a container's "path", or from a
+	// volume, by POST. They answer with a [DatasetEvent] on each line.
+	PathContainerDataset = "/ddocker/containers/{}/dataset"
+	PathVolumeDataset    = "/ddocker/volumes/{}/dataset"
+)
+
+// HeaderDraftHost is the name of the host that receives an upload.
+const HeaderDraftHost = "Ddocker-Draft-Host"
+
+// DatasetEvent reports on a version that is being made. Only the last event has Created or Error.
+type DatasetEvent struct {
+	// Done and Total are bytes. Total is 0 if it is unknown.
+	Done    int64    `json:"done,omitempty"`
+	Total   int64    `json:"total,omitempty"`
+	Created *Dataset `json:"created,omitempty"`
+	Error   string   `json:"error,omitempty"`
+}
+
+// DatasetRemoval is the result of removing versions.
+type DatasetRemoval struct {
+	// Removed has NAME@VERSION of each.
+	Removed  []string `json:"removed"`
+	Warnings []string `json:"warnings,omitempty"`
+}
