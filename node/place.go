@@ -66,6 +66,32 @@ func (n *Node) Place(ctx context.Context, c ledger.Reserve) (*ledger.Placement, 
 	return nil, 0, refusal
 }
 
+// ChooseForData returns the nodes on which a new container could start now if they had its datasets, best first. It returns nil
+// if the container can start where its datasets are, or fits nowhere.
+func (n *Node) ChooseForData(ctx context.Context, c ledger.Reserve) []string {
+	if len(c.Data) == 0 || len(n.listStartable(c)) > 0 {
+		return nil
+	}
+	// A copy takes long, so only the newest state may ask for one. Without a leader, Place fails too.
+	if n.Cfg.Log.Read(ctx) != nil || len(n.listStartable(c)) > 0 {
+		return nil
+	}
+	c.Data = nil
+	return n.listStartable(c)
+}
+
+// listStartable returns those of the best hosts on which the ledger would grant a reservation now.
+func (n *Node) listStartable(c ledger.Reserve) []string {
+	found, refusal := n.Images.Find(&c)
+	if refusal != nil {
+		return nil
+	}
+	nodes, _ := n.rank(&c, found)
+	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []string {
+		return slices.DeleteFunc(nodes, func(node string) bool { return l.FindHostFor(&c, time.Now(), []string{node}) == "" })
+	})
+}
+
 // nameFree refuses a container name that is taken. Place calls it first, so that the user hears
 // about the name and not about a full cluster. The ledger still decides in the end.
 func (n *Node) nameFree(ctx context.Context, name string) error {
@@ -146,10 +172,14 @@ func (n *Node) couldHold(c *ledger.Reserve, i images.Located) (ids []string, unf
 		}
 		usable, shortages := n.usable(l, &asks, i, ledger.Temporary)
 		usable, away := rotated(usable), spreadPenalties(l, c)
+		lacks := findLacks(l, c, usable)
 		slices.SortStableFunc(usable, func(a, b *sched.Host) int {
-			return cmp.Or(l.CompareDisks(a.ID, b.ID), crowd.Compare(a.ID, b.ID), cmp.Compare(away(a.ID), away(b.ID)))
+			return cmp.Or(l.CompareDisks(a.ID, b.ID), crowd.Compare(a.ID, b.ID), cmp.Compare(away(a.ID), away(b.ID)), cmp.Compare(lacks[a.ID], lacks[b.ID]))
 		})
 		for _, h := range usable {
+			if c.Job != nil && len(ids) > 0 && lacks[h.ID] == lacksImage && lacks[ids[0]] != lacksImage {
+				continue // the ledger would spread a gang to this host, and the submit would wait for the copy
+			}
 			if shortage, fits := l.CouldStand(h.ID, &asks); !fits {
 				unfit.Shortages = append(unfit.Shortages, shortage)
 			} else if ids = append(ids, h.ID); len(ids) == countCandidates(c) {
@@ -162,6 +192,31 @@ func (n *Node) couldHold(c *ledger.Reserve, i images.Located) (ids []string, unf
 		}
 	})
 	return ids, unfit
+}
+
+// lack says which inputs of a container are not on a host. A container can be created without its datasets, but not without its images.
+type lack uint8
+
+const (
+	lacksDataset lack = iota + 1
+	lacksImage
+)
+
+// findLacks returns the worst lack of each host for a container that is about to be queued.
+func findLacks(l *ledger.Ledger, c *ledger.Reserve, hosts []*sched.Host) map[string]lack {
+	lacks := map[string]lack{}
+	for _, in := range l.InputsOf(&ledger.Placement{Request: c.Request, Data: c.Data, ImageID: c.ImageID, Mounted: c.Mounted}) {
+		for _, h := range hosts {
+			switch {
+			case in.IsOn(h.ID):
+			case in.IsImage:
+				lacks[h.ID] = lacksImage
+			default:
+				lacks[h.ID] = lacksDataset
+			}
+		}
+	}
+	return lacks
 }
 
 // rank returns the live hosts that have the image or can fetch it, best first. It uses hosts that

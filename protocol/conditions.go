@@ -19,8 +19,9 @@ const (
 	ConditionAwaitsFiles ConditionCode = "awaits-files"
 	ConditionVolumeAway  ConditionCode = "volume-away"
 	ConditionOldVolume   ConditionCode = "old-volume"
-	ConditionForbidden   ConditionCode = "forbidden" // it needs a right that its owner has lost
-	ConditionNoHost      ConditionCode = "no-host"   // it is queued, and rules exclude every host
+	ConditionForbidden   ConditionCode = "forbidden"   // it needs a right that its owner has lost
+	ConditionNoHost      ConditionCode = "no-host"     // it is queued, and rules exclude every host
+	ConditionAwaitsData  ConditionCode = "awaits-data" // it is queued, and no suitable host has its dataset or large image
 	ConditionOverShare   ConditionCode = "over-share"
 
 	// These say how its last run has ended.

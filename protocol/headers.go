@@ -10,6 +10,10 @@ const HeaderStarts = "Ddocker-Starts"
 // HeaderWaits comes with the answer to a create. It is "true" if the container waits in the queue, otherwise "false".
 const HeaderWaits = "Ddocker-Waits"
 
+// HeaderAwaitsCopy comes with the answer to a create. It is "true" if the container is queued, and a host with free resources lacks
+// only its datasets or images.
+const HeaderAwaitsCopy = "Ddocker-Awaits-Copy"
+
 // HeaderWarning comes with the answer to a commit, a start, a stop or a removal, which have no place for a warning. It is escaped
 // like a path. With a create it repeats the one of its warnings that is about the owner's share.
 const HeaderWarning = "Ddocker-Warning"

@@ -33,6 +33,9 @@ type Node interface {
 	// HasLostMount reports whether the machine certainly has no network file system at a mount point now.
 	HasLostMount(path string) bool
 	Place(ctx context.Context, c ledger.Reserve) (*ledger.Placement, uint64, error)
+	// ChooseForData returns the nodes that lack only the datasets of a new container, best first. It returns nil if the container
+	// can start now where its datasets are, or fits nowhere.
+	ChooseForData(ctx context.Context, c ledger.Reserve) []string
 	Kick()
 	Abandon(ctx context.Context, placement string) error
 	Realize(ctx context.Context, placement string, index uint64, version string, body []byte, platform ...string) (status int, reply []byte, err error)
@@ -110,6 +113,8 @@ type Images interface {
 	// Bring makes sure that this node has the image with the ID, under the name if that is not
 	// empty. Any goroutine may call report until Bring returns.
 	Bring(ctx context.Context, id, name string, purpose disk.Purpose, report func(image.Progress)) error
+	// Fetches returns the images that are arriving here, and those whose last copy has failed.
+	Fetches() []protocol.Fetch
 	// Extend makes an image without a name: see [image.Mover.Extend].
 	Extend(ctx context.Context, e image.Extension) (id string, err error)
 	// CompareCode compares the files of a member on this host with the directory that was sent.

@@ -196,6 +196,11 @@ func (l *Ledger) MayTake(p *Placement) []*sched.Host {
 	return l.Eligibility(p, ForQueue).rankedQueueHosts()
 }
 
+// MayTakeAfterCopy is [Ledger.MayTake] as if all hosts had the container's [Inputs].
+func (l *Ledger) MayTakeAfterCopy(p *Placement) []*sched.Host {
+	return l.Eligibility(p, ForQueue).Ignoring(RuleData).rankedQueueHosts()
+}
+
 func (e *Eligibility) rankedQueueHosts() []*sched.Host { return e.Crowd().sort(e.queueHosts()) }
 
 // queueHosts is [Ledger.MayTake] without the order by the crowd.

@@ -56,10 +56,12 @@ var filters = []filter{
 	{prepare: filterVolumes, severity: Queueable, rule: RuleVolumes, except: ForMove | copyPurposes},
 	{prepare: filterAntiAffinity, severity: Queueable, rule: RuleAntiAffinity, except: ForBackup},
 	{prepare: filterServices, severity: Queueable, except: ^ForMove},
+	// This is last, so a host that it excludes lacks nothing else. Moves, restores and failovers fetch their inputs themselves.
+	{prepare: filterData, severity: Queueable, rule: RuleData, except: ^(forCreate | queuePurposes), since: level28},
 }
 
 // Rule names filters. Rules are bits, so that a caller can name several.
-type Rule uint8
+type Rule uint16
 
 // The rules that callers tell apart.
 const (
@@ -70,6 +72,7 @@ const (
 	RuleAntiAffinity                  // the host has a container that it must avoid
 	RulePorts                         // the host forwards one of its ports
 	RuleDisk                          // the host's disk is full
+	RuleData                          // the host lacks one of its [Inputs]
 	ruleGang
 )
 
@@ -358,4 +361,24 @@ func filterServices(e *Eligibility) check {
 		return nil
 	}
 	return allowOnly(nodes, fmt.Sprintf("another service that mounts its volume is on host %s", e.ledger.NodeName(nodes[0])))
+}
+
+// filterData excludes hosts on which the container would hold its resources during a long copy.
+func filterData(e *Eligibility) check {
+	inputs := e.ledger.InputsOf(e.placement)
+	if e.purpose == forCreate {
+		inputs = e.ledger.InputsOfNew(e.create)
+	}
+	if len(inputs) == 0 {
+		return nil
+	}
+	return func(n *Node) objection {
+		switch lacking := inputs.FirstLacking(n.Node); {
+		case lacking == nil:
+			return objection{}
+		case lacking.IsImage:
+			return because("it has no copy of the image yet")
+		}
+		return because("it has no copy of the dataset yet")
+	}
 }

@@ -12,12 +12,16 @@ func (l *Ledger) setHoldings(node string, list []Holding) {
 		if l.holders[h.ID] == nil {
 			l.holders[h.ID] = map[string]bool{}
 		}
-		l.holders[h.ID][node] = true
+		if !l.holders[h.ID][node] {
+			l.holders[h.ID][node] = true
+			l.countLayers(h.ID, node, 1)
+		}
 	}
 	for _, h := range n.Observed.Images {
-		if FindHolding(list, h.ID) != nil {
+		if FindHolding(list, h.ID) != nil || !l.holders[h.ID][node] {
 			continue
 		}
+		l.countLayers(h.ID, node, -1)
 		if delete(l.holders[h.ID], node); len(l.holders[h.ID]) == 0 {
 			delete(l.holders, h.ID)
 		}

@@ -96,16 +96,13 @@ func (l *Ledger) setImage(i Image, at time.Time) *Image {
 func (l *Ledger) addName(i *Image) {
 	names := l.named[i.ID]
 	if at, ok := slices.BinarySearch(names, i.Name); !ok {
-		l.named[i.ID] = slices.Insert(slices.Clone(names), at, i.Name)
+		l.setNames(i.ID, slices.Insert(slices.Clone(names), at, i.Name))
 	}
 }
 
 func (l *Ledger) dropName(i *Image) {
+	l.setNames(i.ID, slices.DeleteFunc(slices.Clone(l.named[i.ID]), func(n string) bool { return n == i.Name }))
 	delete(l.images, i.Name)
-	names := slices.DeleteFunc(slices.Clone(l.named[i.ID]), func(n string) bool { return n == i.Name })
-	if l.named[i.ID] = names; len(names) == 0 {
-		delete(l.named, i.ID)
-	}
 }
 
 func (l *Ledger) unname(c *Unname) Result {

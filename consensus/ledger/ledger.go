@@ -35,6 +35,7 @@ type Ledger struct {
 	images     map[string]*Image          // by name
 	named      map[string][]string        // names by image ID, sorted
 	holders    map[string]map[string]bool // nodes that have the image, by image ID
+	layerUses  map[string]map[string]int  // how many images have a layer, by chain ID and node
 	removals   []Removal                  // oldest first; appended to or replaced, never modified
 	objects    map[objectKey]*Object
 	uses       uses       // of the objects
@@ -264,6 +265,7 @@ func New() *Ledger {
 		images:     map[string]*Image{},
 		named:      map[string][]string{},
 		holders:    map[string]map[string]bool{},
+		layerUses:  map[string]map[string]int{},
 		memos:      memory{byID: map[string]memo{}},
 		objects:    map[objectKey]*Object{},
 		uses:       uses{},

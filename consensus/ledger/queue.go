@@ -338,6 +338,7 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 	queue = l.Queue(now)
 	nodes = make([]string, len(queue))
 	fitting := map[sched.Demand][]*sched.Host{} // many ask for the same, and rooms only get smaller
+	uncopied := map[Need]bool{}                 // none of the fitting hosts has the inputs
 	gate, reserved := l.GateAt(now), l.ReservedHosts()
 	for i, w := range queue {
 		if gate.Blocker(w) != QueueBlockerNone {
@@ -345,7 +346,12 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 		}
 		r := w.next("")
 		r.Ports = nil
-		key := r.Demand()
+		inputs := l.InputsOf(w)
+		need := inputs.Need(&r)
+		if uncopied[need] {
+			continue
+		}
+		key := need.demand
 		if _, known := fitting[key]; !known {
 			fitting[key] = slices.Clone(l.hosts)
 		}
@@ -356,6 +362,10 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 			_, fits := sched.Fit(h, &r)
 			return !fits
 		})
+		if !slices.ContainsFunc(fitting[key], func(h *sched.Host) bool { return inputs.AreOn(h.ID) }) {
+			uncopied[need] = true
+			continue
+		}
 		// A whole sweep may wait beside the free GPUs of a reserved host, and must not search all hosts for each member.
 		if !slices.ContainsFunc(fitting[key], func(h *sched.Host) bool { return reserved.For(h.ID, w, new(w.next(h.ID)), now) == nil }) {
 			continue

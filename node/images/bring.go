@@ -39,21 +39,27 @@ func (n *Images) Bring(ctx context.Context, id, name string, purpose disk.Purpos
 			return fmt.Errorf("copy image %s to host %s: %w", name, n.Cfg.Name, err)
 		}
 	}
+	fetch := n.fetches.begin(id, missing)
 	err := n.Cfg.Images.Bring(ctx, image.Request{
 		ID:      id,
 		Purpose: purpose,
 		Holders: func() []string { return n.holders(id) },
 		Keep:    func(ctx context.Context) error { return n.keep(ctx, id, name) },
-		Report:  report,
+		Report: func(p image.Progress) {
+			if n.fetches.advance(fetch, p); report != nil {
+				report(p)
+			}
+		},
 	})
+	if failed, ok := errors.AsType[*image.UnavailableError](err); ok {
+		err = &namedError{n.whoFailed(failed), failed}
+	}
+	n.fetches.end(ctx, fetch, err)
 	if err == nil {
 		return nil
 	}
 	if refusal, ok := errors.AsType[*ledger.Refusal](err); ok {
 		return refusal
-	}
-	if failed, ok := errors.AsType[*image.UnavailableError](err); ok {
-		err = &namedError{n.whoFailed(failed), failed}
 	}
 	return fmt.Errorf("copy image %s to host %s: %w", cmp.Or(name, ledger.Short(id)), n.Cfg.Name, err)
 }

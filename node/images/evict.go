@@ -53,7 +53,8 @@ func (n *Images) EvictCopies(ctx context.Context) error {
 	if !n.Cfg.Room.IsCrowded(ctx) {
 		return nil
 	}
-	copies := n.Cfg.Images.Copies()
+	awaited := ledger.See(n.Cfg.Log, n.listAwaited)
+	copies := slices.DeleteFunc(n.Cfg.Images.Copies(), func(c image.Copy) bool { return awaited[c.ID] })
 	slices.SortFunc(copies, func(a, b image.Copy) int { return a.Used.Compare(b.Used) })
 	for _, c := range copies {
 		if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.NeedsCopy(n.Cfg.ID, c.ID) }) {
@@ -67,6 +68,19 @@ func (n *Images) EvictCopies(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// listAwaited returns the IDs of the inputs of the queued containers that could run here. The leader would have them copied again.
+func (n *Images) listAwaited(l *ledger.Ledger) map[string]bool {
+	awaited := map[string]bool{}
+	for _, p := range l.Queue(time.Now()) {
+		if l.CouldHold(n.Cfg.ID, &ledger.Reserve{Request: p.Request}) && l.Eligibility(p, ledger.ForQueue).Ignoring(ledger.RuleData).Allows(n.Cfg.ID) {
+			for _, in := range l.InputsOf(p) {
+				awaited[in.ID] = true
+			}
+		}
+	}
+	return awaited
 }
 
 // evict removes one copy if the ledger allows it. A create with this image has reserved its place

@@ -20,6 +20,8 @@ type Images struct {
 	copying chan struct{}
 	// copies are the unasked copies that this host sends to others.
 	copies *copies
+	// fetches are the copies that come here.
+	fetches fetches
 	// Naming is held while the images are listed and the list is acted on. If Telling is needed
 	// too, Naming is taken first.
 	Naming host.Mutex

@@ -72,7 +72,7 @@ func PlanCopy(l *ledger.Ledger, node string, alive func(node string) bool, c *co
 		if len(targets) == 0 || c.coming(s.ID) >= s.lacks {
 			continue
 		}
-		missing := l.Missing(s.ID) // once for all targets, because it looks at all images
+		missing := l.Missing(s.ID)
 		best := slices.MinFunc(targets, func(a, b *ledger.Node) int { return cmp.Compare(missing(a.Node), missing(b.Node)) })
 		return s.to(best.Node), true
 	}
