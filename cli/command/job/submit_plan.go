@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"ddocker/cli/code"
 	"ddocker/cli/command"
@@ -66,7 +67,7 @@ func writePlan(a *command.App, o *submitOptions, points []batch.Point, tree *cod
 	var rows []row
 	for at, m := range plan.Members {
 		for i, word := range m.Command {
-			if word == "" || strings.ContainsAny(word, " \t\n\"'") {
+			if word == "" || strings.ContainsAny(word, ` "'`) || strings.ContainsFunc(word, unicode.IsControl) {
 				m.Command[i] = strconv.Quote(word)
 			}
 		}

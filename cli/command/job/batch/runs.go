@@ -52,7 +52,8 @@ func ReadRuns(file []byte, wanted []string) (runs []Point, warnings []string, er
 	}
 	text = markdown.ReplaceAllString(strings.TrimPrefix(text, "\ufeff"), "")
 	var rows []row
-	if jsonStart.MatchString(text) {
+	isJSON := jsonStart.MatchString(text)
+	if isJSON {
 		rows, err = readObjects(text)
 	} else {
 		rows, warnings, err = readTable(text, wanted)
@@ -70,8 +71,11 @@ func ReadRuns(file []byte, wanted []string) (runs []Point, warnings []string, er
 		return nil, nil, err
 	}
 	for _, r := range rows[1:] {
-		if at := slices.IndexFunc(r.cells, hasControl); at >= 0 {
-			return nil, nil, fmt.Errorf("line %d: the value of %s has a line break, a tab or another control character: remove it", r.line, names[at])
+		if at := slices.IndexFunc(r.cells, hasNUL); at >= 0 {
+			return nil, nil, fmt.Errorf("line %d: the value of %s has a NUL character, which no argument or variable can have: remove it", r.line, names[at])
+		}
+		if at := slices.IndexFunc(r.cells, hasControl); at >= 0 && !isJSON { // in a table, it mostly comes from a stray quote
+			return nil, nil, fmt.Errorf("line %d: the value of %s has a line break, a tab or another control character: remove it, or list the runs as JSON lines", r.line, names[at])
 		}
 		runs = append(runs, Point{len(runs) + 1, names, r.cells})
 	}
@@ -84,6 +88,8 @@ func ReadRuns(file []byte, wanted []string) (runs []Point, warnings []string, er
 func isNested(value string) bool {
 	return strings.HasPrefix(value, "[") || strings.HasPrefix(value, "{")
 }
+
+func hasNUL(value string) bool { return strings.ContainsRune(value, 0) }
 
 func hasControl(value string) bool { return strings.ContainsFunc(value, unicode.IsControl) }
 

@@ -2,11 +2,14 @@ package batch
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"strings"
 	"testing"
 
 	"golang.org/x/text/encoding/unicode"
+
+	"ddocker/protocol"
 )
 
 const (
@@ -86,6 +89,7 @@ func TestAmbiguousRunsAreRefused(t *testing.T) {
 		"lr,n\n1,\"a\nb\"\n":               "line break",
 		"lr,n\n1,caf\xe9\n":                "UTF-8",
 		"PK\x03\x04":                       "workbook",
+		`{"lr": "\u0000"}`:                 "NUL",
 		`{"lr": null}`:                     "is null",
 		`{"lr": 1, "lr": 2}`:               "twice",
 		`{'lr': 1}`:                        "line 1: invalid JSON",
@@ -135,5 +139,16 @@ func TestDamagedRunsAreRefusedOrWhole(t *testing.T) {
 				t.Fatalf("%q gives %#v", file, p)
 			}
 		}
+	}
+}
+
+func TestJSONLinesTakeControlCharacters(t *testing.T) {
+	runs, _, err := ReadRuns([]byte(`{"prompt": "Q\r\n\tA\u001b"}`), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	label := runs[0].String()
+	if got := maps.Collect(protocol.ParseValues(label))["prompt"]; got != "Q\r\n\tA\x1b" || hasControl(label) {
+		t.Errorf("the label %q has the value %q", label, got)
 	}
 }

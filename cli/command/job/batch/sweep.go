@@ -76,7 +76,7 @@ func Expand(runs []Point, arguments []string) ([]Point, error) {
 // parseValues reads values and ranges that are separated by commas. A value in double quotes is taken as it is.
 func parseValues(list string) (values []string, err error) {
 	if !utf8.ValidString(list) || strings.ContainsFunc(list, unicode.IsControl) {
-		return nil, errors.New("the values have a line break or another control character: separate them by commas")
+		return nil, errors.New("the values have a line break or another control character: separate them by commas, or give such text to --runs as JSON lines")
 	}
 	for more := true; more; {
 		m := listItem.FindStringSubmatch(list) // it matches every text
@@ -136,7 +136,7 @@ func appendRange(values []string, first, last, by string) []string {
 func (p Point) String() string {
 	pairs := make([]string, len(p.Names))
 	for i, value := range p.Values {
-		if value == "" || strings.ContainsAny(value, ` "`) {
+		if value == "" || strings.ContainsAny(value, ` "`) || hasControl(value) {
 			value = strconv.Quote(value)
 		}
 		pairs[i] = p.Names[i] + "=" + value
