@@ -191,3 +191,9 @@ func (j *Job) IsForeign() bool { return j.Own != nil && !*j.Own }
 func ValueVariable(name string) string {
 	return "DDOCKER_VALUE_" + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(name))
 }
+
+// The first member of a sweep has these labels, because it chooses the host for the volumes that all members share.
+const (
+	LabelSweepSize    = "ddocker.job.size"        // the number of members
+	LabelSweepVolumes = "ddocker.job.own-volumes" // its volumes that no other member mounts, between commas
+)

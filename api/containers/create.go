@@ -64,6 +64,7 @@ func (a *Containers) create(w http.ResponseWriter, c *fleet.Call) error {
 func (a *Containers) createOrdered(w http.ResponseWriter, c *fleet.Call, order *Order) error {
 	order.following.spread = order.Reserve.Spread
 	a.awaitPrevious(c.Context(), order)
+	a.rankSweepHosts(c.Context(), order)
 	a.untieFromFullDisk(c.Context(), order)
 	for try := 1; ; try++ {
 		answer, err := a.createOnce(c, order)
@@ -174,9 +175,12 @@ type Order struct {
 	previous string
 	// volumeRefs has what the engines' names of volumes in the body stand for: that name, or HOST/NAME.
 	volumeRefs map[string]string
+	// typedVolumes has the client's own words for them. It lacks those of additional_options.
+	typedVolumes map[string]string
 	// warnings are about the body.
 	warnings []string
 
+	sweep     *sweep
 	following following
 	last      attempt
 	refusals  fleet.Refusals
@@ -351,7 +355,7 @@ func (a *Containers) chooseHosts(c *fleet.Call, rules []request.Rule, spec *requ
 	a.requireOfGPUs(ctx, o)
 	a.RequirePaths(ctx, r, spec.Devices())
 	a.PreferPlatform(ctx, o)
-	return a.pin(ctx, spec, overlay, o)
+	return a.pin(ctx, rules, spec, overlay, o)
 }
 
 // createOnce reserves a place and asks its holder to make the container.
@@ -385,7 +389,7 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 	}
 	if err == nil && answer.Status == http.StatusCreated {
 		answer.Headers.Set(protocol.HeaderWaits, strconv.FormatBool(p.Waits()))
-		a.addWarnings(c, answer, p, slices.Concat(o.warnings, a.warnOfVolumes(c, o, p), a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfStandby(p), a.warnOfConditions(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
+		a.addWarnings(c, answer, p, slices.Concat(o.warnings, a.warnOfVolumes(c, o, p), a.warnOfSweep(o, p), a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfStandby(p), a.warnOfConditions(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
 	}
 	return answer, err
 }

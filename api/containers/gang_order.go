@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -53,7 +54,7 @@ func (a *Containers) orderGang(c *fleet.Call, spec *request.Spec, job *ledger.Jo
 	if g.Network == ledger.GangOwnNetwork && len(spec.Networks()) > 0 {
 		return wire.Invalid("job %s cannot be on the default network and another one: name only the other", job.Name)
 	}
-	if err := a.checkUntied(job, r); err != nil {
+	if err := a.checkUntied(job, o); err != nil {
 		return err
 	}
 	r.Job, r.Apart = job, false
@@ -76,10 +77,12 @@ func (a *Containers) explainConfined(networks []string) string {
 }
 
 // checkUntied refuses a gang whose members would all be tied to one host.
-func (a *Containers) checkUntied(job *ledger.Job, r *ledger.Reserve) error {
+func (a *Containers) checkUntied(job *ledger.Job, o *Order) error {
+	r := &o.Reserve
 	why := a.explainConfined(r.Networks)
 	if at := slices.IndexFunc(r.Volumes, func(name string) bool { return !slices.Contains(r.Caches, name) }); at >= 0 {
-		why = "volume " + r.Volumes[at] + " is on one host only: mount a directory that all hosts share"
+		name := cmp.Or(o.typedVolumes[r.Volumes[at]], r.Volumes[at])
+		why = "volume " + name + " is on one host only: mount a directory that all hosts share, or " + adviseDataset(name)
 	} else if r.Request.Host != "" {
 		why = strings.TrimSuffix("it is tied to host "+r.Request.Host+": "+r.Request.HostReason, ": ")
 	} else if why != "" {

@@ -73,7 +73,7 @@ func (a *Containers) place(ctx context.Context, o *Order) (*ledger.Placement, ui
 		}
 	}
 	o.Reserve.Placement = identity.NewID()
-	p, index, err := a.Cfg.Node.Place(ctx, o.Reserve)
+	p, index, err := a.reserve(ctx, o)
 	var refusal *ledger.Refusal
 	switch {
 	case o.retry == "" || again:

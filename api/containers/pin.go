@@ -17,7 +17,7 @@ import (
 
 // pin restricts a container to the one host that has what it depends on: other containers,
 // addresses, files that are not known to be on every host, networks and volumes.
-func (a *Containers) pin(ctx context.Context, spec *request.Spec, overlay *options.Overlay, o *Order) error {
+func (a *Containers) pin(ctx context.Context, rules []request.Rule, spec *request.Spec, overlay *options.Overlay, o *Order) error {
 	r := &o.Reserve.Request
 	chosen := r.Host != "" // by the client
 	o.Reserve.Apart = chosen || len(r.Only) > 0 || slices.ContainsFunc(o.Reserve.Avoids, func(a ledger.Avoid) bool { return !a.Soft })
@@ -30,10 +30,15 @@ func (a *Containers) pin(ctx context.Context, spec *request.Spec, overlay *optio
 		return err
 	}
 	var tie string // why only one host has the files
-	if chosen {
+	switch {
+	case chosen:
 		o.origin = ""
-	} else if tie, err = a.pinShared(ctx, spec.HostPaths(), shared.Sources(), o); err != nil {
-		return err
+	case o.origin == "" && slices.ContainsFunc(rules, func(rule request.Rule) bool { return rule.ListsHosts() }):
+		// The paths are those of whichever host takes the container.
+	default:
+		if tie, err = a.pinShared(ctx, spec.HostPaths(), shared.Sources(), o); err != nil {
+			return err
+		}
 	}
 	var meet []string // where the companions could meet
 	switch {
@@ -65,6 +70,7 @@ func (a *Containers) pin(ctx context.Context, spec *request.Spec, overlay *optio
 	if err := a.pinAddress(o); err != nil {
 		return err
 	}
+	o.sweep = a.readSweep(spec, o)
 	return a.tie(ctx, spec, o)
 }
 

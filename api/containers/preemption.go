@@ -133,6 +133,8 @@ func describeQuota(l *ledger.Ledger, p *ledger.Placement) string {
 		return "this container will not be preempted despite --spare: with --rm, a stop would delete its files"
 	case p.Spare && l.IsComposed(p):
 		return "this container will not be preempted despite --spare: it is part of a compose project"
+	case p.Waits() && l.ListConfined(p) != nil: // it waits for the host of its volume, whatever the quota
+		return ""
 	case p.Spare, p.Waits() && (quotas.Covers(p) || p.Gang() == nil && l.Gate().Blocker(p) != ledger.QueueBlockerNone), !p.Waits() && !isOver:
 		return ""
 	}

@@ -25,7 +25,7 @@ func (a *Containers) resolveVolumes(c *fleet.Call, top map[string]json.RawMessag
 	ctx, who := c.Context(), a.Who(c)
 	a.ReadSoon(ctx) // a name may just have passed to a restored volume
 	var refused error
-	err := request.RenameSources(top, func(m request.Mount) (volume string) {
+	resolve := func(m request.Mount) (volume string) {
 		name := ledger.VolumeName(m.Source)
 		host, _ := a.CutNode(m.Source)
 		switch {
@@ -58,6 +58,14 @@ func (a *Containers) resolveVolumes(c *fleet.Call, top map[string]json.RawMessag
 			o.warnings = append(o.warnings, warning)
 		}
 		return volume
+	}
+	o.typedVolumes = map[string]string{}
+	err := request.RenameSources(top, func(m request.Mount) string {
+		source := resolve(m)
+		if m.IsVolume() && slices.Contains(typed, m) {
+			o.typedVolumes[source] = m.Source
+		}
+		return source
 	})
 	return cmp.Or(err, refused)
 }

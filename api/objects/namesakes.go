@@ -73,7 +73,8 @@ func describeNamesake(l *ledger.Ledger, who fleet.Caller, sees func(owner string
 		case o.Owner == who.Name && (isNamesake || o.Formerly == name):
 			return fmt.Sprintf("your earlier volume of that name is now called %s", who.VolumeNames(l).Of(o.Name))
 		case isNamesake && words == "":
-			words = fmt.Sprintf(`the other volume of that name belongs to %s, and each user has their own volumes, see "ddocker volume ls"`, cmp.Or(o.Owner, "no user"))
+			words = fmt.Sprintf(`the other volume of that name belongs to %s, and each user has their own volumes. `+
+				`Its owner can share the files with "ddocker dataset create NAME --volume %s", which you mount with --data NAME:/PATH`, cmp.Or(o.Owner, "no user"), name)
 		}
 	}
 	return words

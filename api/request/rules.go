@@ -66,6 +66,14 @@ func (r *Rule) Exact() bool { return !r.Not && !r.Soft && !strings.ContainsAny(r
 // NamesHost reports whether the rule asks for one host by its exact name.
 func (r *Rule) NamesHost() bool { return r.Kind == Constraint && r.Key == "node" && r.Exact() }
 
+// hostList matches the value that --node sends for several hosts.
+var hostList = regexp.MustCompile(`^/\^\(([\w|-]|\\.)+\)\$/$`)
+
+// ListsHosts reports whether the rule asks for any of several hosts by their exact names.
+func (r *Rule) ListsHosts() bool {
+	return r.Kind == Constraint && r.Key == "node" && !r.Not && !r.Soft && hostList.MatchString(r.Value)
+}
+
 // Matches reports whether the rule's value matches one of the words.
 func (r *Rule) Matches(words ...string) bool {
 	return slices.ContainsFunc(words, r.pattern.MatchString)

@@ -161,8 +161,15 @@ func (l *Ledger) admitJob(c *Reserve) (*Job, *Refusal) {
 // rankMember returns the rank of a new member in the queue. Clients create several at once, but they run by their indexes.
 func (l *Ledger) rankMember(job *Job, rank time.Time) time.Time {
 	for _, p := range l.Members(job.Name) {
-		if p.Waits() && !p.QueueEntry.Stays && p.Job.Index > job.Index {
-			return p.QueueEntry.Rank.Add(time.Duration(job.Index - p.Job.Index))
+		if !p.Waits() || p.QueueEntry.Stays {
+			continue
+		}
+		beside := p.QueueEntry.Rank.Add(time.Duration(job.Index - p.Job.Index))
+		if p.Job.Index > job.Index {
+			return beside
+		}
+		if beside.After(rank) && l.level >= level28 { // raft gives all entries of a batch the same time
+			rank = beside
 		}
 	}
 	return rank

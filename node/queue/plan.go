@@ -68,7 +68,7 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 			commands = append(commands, ledger.Command{Dispatch: dispatch})
 		}
 	}
-	return commands
+	return hosts.steerSweeps(l, commands, now)
 }
 
 func isNews(a *ledger.Arrange, t *ledger.QueueEntry) bool {

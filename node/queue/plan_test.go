@@ -158,3 +158,24 @@ func TestNobodyIsDispatchedToAHostForAWhileAfterAStartHasFailedThere(t *testing.
 		}
 	}
 }
+
+func TestMembersOfOneBatchOfTheLogAreQueuedInTheirOrder(t *testing.T) {
+	a := []string{"a"}
+	l := build(t, ledger.Reserve{Name: "fills-a", Candidates: a})
+	for _, index := range []int{1, 2, 5, 4, 3, 6} {
+		id := fmt.Sprint("p", 9-index)
+		r := ledger.Reserve{Placement: id, Name: id, Candidates: a, Wait: true, Request: sched.Request{Memory: 8}, Job: &ledger.Job{Name: "fit", Index: index}}
+		data, err := ledger.Encode(ledger.Command{Reserve: &r})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.Apply(l.Index()+1, noon.Add(time.Second), data)
+	}
+	var order []int
+	for _, p := range l.Queue(noon) {
+		order = append(order, p.Job.Index)
+	}
+	if !slices.Equal(order, []int{1, 2, 3, 4, 5, 6}) {
+		t.Errorf("the order is %v", order)
+	}
+}

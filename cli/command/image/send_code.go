@@ -83,7 +83,7 @@ func CheckCodeSize(ctx context.Context, a *command.App, tree *code.Tree) error {
 	for _, part := range tree.Largest(5) {
 		fmt.Fprintf(a.Stderr, "%10s  %q\n", FormatCodeSize(part.Bytes), part.Path)
 	}
-	const advice = "list the files that jobs do not need in " + code.IgnoreFile + ", and mount data with -v"
+	const advice = "list the files that jobs do not need in " + code.IgnoreFile + `, and send data once with "ddocker dataset create NAME DIR", to mount it with --data NAME:/PATH`
 	if tree.Bytes > maxCode {
 		return fmt.Errorf("nothing was sent, because the limit is %s: %s", FormatCodeSize(maxCode), advice)
 	}

@@ -27,7 +27,11 @@ func createMembers(ctx context.Context, a *command.App, cluster *apiclient.Conne
 	mayLackVolumes := false
 	made, waiting, warned, shown := 0, 0, false, console.IsTerminal(a.Stderr) && len(points) > apiclient.AtOnce
 	create := func(ctx context.Context, p batch.Point) error {
-		created, err := container.Create(ctx, cluster, o.memberRequest(p))
+		request := o.memberRequest(p)
+		if p.Index == 1 && o.nodes == 0 {
+			o.template().DescribeSweep(points, request.Config.Labels)
+		}
+		created, err := container.Create(ctx, cluster, request)
 		if err != nil {
 			return err
 		}

@@ -4,9 +4,12 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/moby/moby/api/types/container"
+
+	"ddocker/protocol"
 )
 
 var (
@@ -62,6 +65,30 @@ func (t Template) Fill(p Point) (*container.Config, *container.HostConfig) {
 		}
 		return "{" + name + "}"
 	})
+}
+
+// DescribeSweep adds to the labels of the first point what the cluster must know about the others.
+func (t Template) DescribeSweep(points []Point, labels map[string]string) {
+	labels[protocol.LabelSweepSize] = strconv.Itoa(len(points))
+	own := t.listVolumes(points[0])
+	for _, p := range points[1:] {
+		own = slices.DeleteFunc(own, func(name string) bool { return slices.Contains(t.listVolumes(p), name) })
+	}
+	if len(own) > 0 {
+		labels[protocol.LabelSweepVolumes] = strings.Join(own, ",")
+	}
+}
+
+func (t Template) listVolumes(p Point) (names []string) {
+	_, h := t.Fill(p)
+	for _, bind := range h.Binds {
+		source, _, _ := strings.Cut(bind, ":")
+		names = append(names, source)
+	}
+	for _, m := range h.Mounts {
+		names = append(names, m.Source)
+	}
+	return slices.DeleteFunc(names, func(source string) bool { return strings.HasPrefix(source, "/") })
 }
 
 // replace returns copies in which each {name} is replaced by its value.

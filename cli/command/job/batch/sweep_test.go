@@ -106,3 +106,17 @@ func TestWhatLooksLikeAMistakeGetsAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestTheFirstMemberNamesTheVolumesThatItDoesNotShare(t *testing.T) {
+	points, err := Expand(nil, []string{"a=1,2", "b=1,2"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var template Template
+	template.HostConfig.Binds = []string{"data:/data", "fold{a}:/fold", "out{a}{b}:/out", "/logs/{a}{b}:/logs"}
+	labels := map[string]string{}
+	template.DescribeSweep(points, labels)
+	if labels[protocol.LabelSweepSize] != "4" || labels[protocol.LabelSweepVolumes] != "out11" {
+		t.Errorf("got %v", labels)
+	}
+}
