@@ -95,17 +95,19 @@ func (d Disk) describeContent() (text string, hasLogs bool) {
 		add(volumes, survey.Container{Name: shortName(v.Name), Owner: v.Owner}, v.Size)
 	}
 	images, backups, builds, owners := &heap{words: "images use"}, &heap{words: "backups use"}, &heap{words: "the build cache uses"}, &heap{}
+	datasets := &heap{words: "datasets use"}
 	for _, row := range d.Owners {
 		owner := survey.Container{Name: cmp.Or(row.Owner, "no owner")}
 		add(images, owner, row.Images)
 		add(backups, owner, row.Backups)
+		add(datasets, owner, row.Datasets)
 		add(builds, owner, row.BuildCache)
 		add(owners, owner, row.Total())
 	}
 	if len(owners.portions) > 0 { // first, because a long problem loses its end
 		text = "; by owner: " + owners.largest()
 	}
-	heaps := []*heap{logs, running, stopped, volumes, images, backups, builds}
+	heaps := []*heap{logs, running, stopped, volumes, images, datasets, backups, builds}
 	slices.SortStableFunc(heaps, func(a, b *heap) int { return cmp.Compare(b.bytes(), a.bytes()) })
 	for _, h := range heaps {
 		if h.bytes() > heaps[0].bytes()/100 {
@@ -116,7 +118,7 @@ func (d Disk) describeContent() (text string, hasLogs bool) {
 	return text, hasLogs
 }
 
-// otherBytes returns what is neither Docker's nor a backup, or 0 if that is unknown.
+// otherBytes returns what is neither Docker's nor a backup or dataset, or 0 if that is unknown.
 func (d Disk) otherBytes() int64 {
 	if !d.IsComplete || d.Owners == nil {
 		return 0

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ddocker/api/request"
 	"ddocker/api/status"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/disk"
@@ -201,6 +202,9 @@ type Cluster struct {
 	Settings   settings.Settings
 	// BlockingSettings and UnmetSettings describe what no host can satisfy. The former affect all users.
 	BlockingSettings, UnmetSettings []string
+	OptionTies                      []request.OptionTie
+	Datasets                        []*ledger.Dataset
+	Now                             time.Time
 }
 
 func (c *Cluster) reporting() []*Host {

@@ -9,5 +9,8 @@ func unmetSettings(c *Cluster) (found []complaint) {
 	for _, problem := range c.UnmetSettings {
 		found = append(found, complaint{Note: true, Problem: problem, Advice: advice})
 	}
+	for _, tie := range c.OptionTies {
+		found = append(found, complaint{Note: true, Problem: tie.Problem, Advice: tie.Advice})
+	}
 	return found
 }

@@ -40,6 +40,7 @@ const (
 	ItemJob          ItemKind = "job"
 	ItemVolume       ItemKind = "volume"
 	ItemImage        ItemKind = "image"
+	ItemDataset      ItemKind = "dataset"
 	ItemBackup       ItemKind = "backup"
 	ItemVolumeBackup ItemKind = "volume backup"
 )
@@ -52,6 +53,8 @@ type DiskItem struct {
 	// Sizes has the bytes by host, with logs, or -1 if they are unknown. Shared are the further bytes of an image that other images have, too.
 	Sizes  map[string]int64
 	Shared int64 `json:",omitempty"`
+	// Versions are those of a dataset, oldest first.
+	Versions []int `json:",omitempty"`
 	// LastUsed is when a backup was made, or else the latest end among the item's existing containers. Unknown times are zero.
 	Created, LastUsed time.Time `json:",omitzero"`
 	// InUse says that one of its containers is running, queued or moving.
@@ -78,6 +81,8 @@ type DiskRow struct {
 	Containers, Logs, Volumes, Images, BuildCache int64
 	// Backups are the copies of containers that are on other hosts.
 	Backups int64 `json:",omitempty"`
+	// Datasets counts a file once, even if several versions have it.
+	Datasets int64 `json:",omitempty"`
 }
 
 // LogRow has the bytes of one container's log.
@@ -88,7 +93,7 @@ type LogRow struct {
 
 // Total returns the sum of the row.
 func (r DiskRow) Total() int64 {
-	return r.Containers + r.Logs + r.Volumes + r.Images + r.BuildCache + r.Backups
+	return r.Containers + r.Logs + r.Volumes + r.Images + r.BuildCache + r.Backups + r.Datasets
 }
 
 // DiskShortage is what a full disk lacks. It is empty for a disk that is not full.

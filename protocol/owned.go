@@ -6,7 +6,7 @@ type Things struct {
 	Warnings []string `json:",omitzero"`
 }
 
-// Thing is a container, volume, network or image in the answers about owners.
+// Thing is a container, volume, network, image or dataset in the answers about owners.
 type Thing struct {
 	Kind       string
 	Name, Host string

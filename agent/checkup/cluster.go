@@ -139,12 +139,13 @@ func (c *Checkup) cluster() *doctor.Cluster {
 		h.Alive, h.Voter = c.links.Alive(h.ID), slices.Contains(raft.Voters, h.ID)
 	}
 	slices.SortFunc(hosts, func(a, b *doctor.Host) int { return cmp.Compare(a.Name, b.Name) })
-	cluster := &doctor.Cluster{Self: self, Hosts: hosts, Leader: raft.Leader != "", Publishes: ledger.See(c.links.Log, hasRelayedPorts)}
+	cluster := &doctor.Cluster{Now: view.Now, Self: self, Hosts: hosts, Leader: raft.Leader != "", Publishes: ledger.See(c.links.Log, hasRelayedPorts)}
 	cluster.Settings = ledger.See(c.links.Log, (*ledger.Ledger).Settings)
 	c.links.Log.View(func(l *ledger.Ledger) {
 		describeSpread(l, cluster)
 		unmet := request.FindUnmetSettings(l, cluster.Settings)
 		cluster.BlockingSettings, cluster.UnmetSettings = unmet.Blocking, unmet.Others
+		cluster.OptionTies, cluster.Datasets = request.FindOptionTies(l, cluster.Settings), l.Datasets()
 	})
 	return cluster
 }

@@ -6,7 +6,6 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/options"
 	"ddocker/api/request"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -52,20 +51,9 @@ func (a *Cluster) thingRows(things []ledger.Belonging, owner string) []protocol.
 	return rows
 }
 
-// readSharedRequest returns what additional_options give to the containers of all users. It needs none of the caller's
-// variables, which may be missing.
-func readSharedRequest(lines []string) *request.Spec {
-	if overlay, err := options.Parse(lines); err == nil {
-		if shared, err := request.FromOptions(overlay); err == nil {
-			return shared
-		}
-	}
-	return &request.Spec{} // no container can be created with them
-}
-
 // findShared returns a function that reports whether additional_options give a network or volume to a user's colleagues, too.
 func (a *Cluster) findShared(user string) func(*ledger.Ledger, ledger.Kind, string) bool {
-	networks := readSharedRequest(ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Options).Networks()
+	networks := request.ReadSharedOptions(ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Options).Networks()
 	volumes := local.OptionVolumes{Lab: a.Local.OptionVolumes(user).Lab}
 	return func(l *ledger.Ledger, kind ledger.Kind, name string) bool {
 		if kind == ledger.Volume {

@@ -52,7 +52,7 @@ func (a *Cluster) readChown(c *fleet.Call) (*chownPlan, error) {
 	names, from := query["names"], command.From
 	c.Audit.On(command.To)
 	if len(names) == 0 && from == "" {
-		return nil, wire.Invalid("name the containers, volumes, networks or images that should change owner, or name their current owner with --from")
+		return nil, wire.Invalid("name the containers, volumes, networks, images or datasets that should change owner, or name their current owner with --from")
 	}
 	if err := a.Cfg.Log.Read(c.Context()); err != nil {
 		return nil, err
@@ -109,6 +109,11 @@ func (a *Cluster) keysOf(c *fleet.Call, command *chownPlan, from, ref string) ([
 		return []string{key}, err
 	case ledger.KindImage:
 		return a.imageKeys(a.images.ResolveHostPrefix(c, ref))
+	case ledger.KindDataset:
+		if name, _, hasVersion := strings.Cut(ref, "@"); hasVersion {
+			return nil, wire.Invalid("all versions of a dataset have one owner: write %s without a version", name)
+		}
+		return []string{ref}, nil
 	case ledger.Volume:
 		name := ledger.VolumeName(ref)
 		if o := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.OwnVolume(from, name) }); o != nil && from != "" {

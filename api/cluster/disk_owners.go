@@ -49,8 +49,9 @@ type hostDisk struct {
 		Size   int64
 		Shared bool // with an image
 	}
-	logs  map[string]int64     // by container ID
-	ended map[string]time.Time // see local.PathEndTimes
+	logs     map[string]int64     // by container ID
+	datasets map[string]int64     // by name
+	ended    map[string]time.Time // see local.PathEndTimes
 }
 
 // disksByOwner gives the bytes in the engines' answers to their owners, and adds the logs.
@@ -86,7 +87,7 @@ func (a *Cluster) disksByOwner(c *fleet.Call, answers []fleet.Answer) protocol.D
 	return all
 }
 
-// readDisk reads an engine's answer and asks its host for the logs. Missing says what the result lacks, as
+// readDisk reads an engine's answer and asks its host for the logs and datasets. Missing says what the result lacks, as
 // protocol.MissingUsage does.
 func (a *Cluster) readDisk(ctx context.Context, one fleet.Answer) (d hostDisk, missing string) {
 	if refusal, answered := errors.AsType[*wire.StatusError](one.Err); answered {
@@ -103,6 +104,10 @@ func (a *Cluster) readDisk(ctx context.Context, one fleet.Answer) (d hostDisk, m
 	if err != nil {
 		a.Log.Warn("disk usage leaves out the logs of a host", "host", one.Name, "err", err)
 		return d, `could not measure its logs: run "journalctl -u ddocker" on host ` + a.Cfg.Name + " to see why"
+	}
+	if d.datasets, err = a.measureDatasets(ctx, one.ID); err != nil {
+		a.Log.Warn("disk usage leaves out the datasets of a host", "host", one.Name, "err", err)
+		return d, "could not measure its datasets: try again"
 	}
 	return d, ""
 }
@@ -172,6 +177,13 @@ func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host) (rows []protocol.Dis
 	}
 	for _, s := range fleet.ListCopiesOn(l, on.ID) {
 		of(s.Thing().Owner).Backups += l.CopyOn(s, on.ID).Bytes
+	}
+	for name, size := range d.datasets {
+		owner := "" // it is removed, or its first upload has not ended
+		if newest := l.FindDataset(protocol.DatasetRef{Name: name}); newest != nil {
+			owner = newest.Owner
+		}
+		of(owner).Datasets += size
 	}
 	for owner, size := range d.imagesByOwner(l) {
 		of(owner).Images += size

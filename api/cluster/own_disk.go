@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"encoding/json"
 
 	"github.com/docker/docker/api/types/container"
@@ -27,6 +28,9 @@ func (a *Cluster) SumByOwner(found survey.Content) []protocol.DiskRow {
 		answer.Volumes = append(answer.Volumes, &volume.Volume{Name: v.Name, UsageData: &volume.UsageData{Size: v.Size}})
 	}
 	json.Unmarshal(wire.Raw(answer), &d) // hostDisk is a part of that type
+	if found.HasBackups {                // datasets are beside them
+		d.datasets, _ = a.measureDatasets(context.Background(), a.Cfg.Self) // after an error they count as other files
+	}
 	sums := []protocol.DiskRow{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for i, image := range d.Images { // with containerd's store, the engine has other IDs than the cluster

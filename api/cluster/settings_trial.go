@@ -104,6 +104,9 @@ func play(l *ledger.Ledger, c ledger.Command, at time.Time) error {
 func (a *Cluster) warnOfSettings(s *request.SettingsFile) []string {
 	unmet := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) request.UnmetSettings { return request.FindUnmetSettings(l, s.Settings) })
 	warnings := slices.Concat(s.Warnings, unmet.Warnings(), a.warnOfDiskBuffer(s.Buffer.Disk))
+	for _, tie := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []request.OptionTie { return request.FindOptionTies(l, s.Settings) }) {
+		warnings = append(warnings, tie.Problem+": "+tie.Advice)
+	}
 	strangers, accounts := 0, ledger.See(a.Cfg.Log, findAccounts)
 	for _, user := range slices.Sorted(maps.Keys(s.Limits)) {
 		if user == settings.Everybody || accounts[user] {

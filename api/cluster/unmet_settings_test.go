@@ -40,6 +40,9 @@ func TestSettingsThatNoHostCanSatisfyGetAWarning(t *testing.T) {
 			`{"type": {"part": [1, 1, "share=40g"]}}`:                         `type "part" cannot be used`,
 			`{"buffer": {"cpu": 999, "mem": 0}}`:                              "leaves no cores",
 			`{"buffer": {"cpu": 0, "mem": 9999}}`:                             "leaves no memory",
+			`{"additional_options": ["-v sets:/sets:ro"]}`:                    "dataset create NAME --volume sets",
+			`{"additional_options": ["-v home-$USER:/home"]}`:                 "",
+			`{"additional_options": ["-v hf:/hf"], "caches": ["hf"]}`:         "",
 			`{"image_replicas": 3}`:                                           "asks for 3 hosts",
 		} {
 			answer := w.Hosts[0].Want(http.StatusOK, "", wire.Post, "/ddocker/settings", file)

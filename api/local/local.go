@@ -169,6 +169,9 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case PathLogSizes:
 		l.logSizes(w, r)
 		return
+	case PathDatasetSizes:
+		l.datasetSizes(w, r)
+		return
 	case PathDiskSpace:
 		l.diskSpace(w)
 		return

@@ -3,7 +3,6 @@ package local
 import (
 	"slices"
 
-	"ddocker/api/options"
 	"ddocker/api/request"
 	"ddocker/consensus/ledger"
 )
@@ -14,41 +13,10 @@ type OptionVolumes struct {
 	Personal, Lab []ledger.VolumeName
 }
 
-// OptionVolumes returns those of a user. Options that cannot be read give none, and refuse every create.
+// OptionVolumes returns those of a user.
 func (l *Local) OptionVolumes(user string) (found OptionVolumes) {
 	lines := ledger.See(l.Cfg.Log, (*ledger.Ledger).Settings).Options
-	listVolumes := func(identitySuffix string) []string {
-		overlay, err := options.ParseFor(lines, func(name string, _ bool) (string, bool) {
-			value, isKnown := l.UserVariable(user, name)
-			switch {
-			case !isKnown:
-				return "0", true
-			case name == "GID":
-				return value, true
-			}
-			return value + identitySuffix, true
-		})
-		if err != nil {
-			return nil
-		}
-		spec, err := request.FromOptions(overlay)
-		if err != nil {
-			return nil
-		}
-		return spec.Volumes()
-	}
-	own := listVolumes("")
-	if len(own) == 0 {
-		return found
-	}
-	colleagues := listVolumes("0")
-	for _, name := range own {
-		if slices.Contains(colleagues, name) {
-			found.Lab = append(found.Lab, ledger.VolumeName(name))
-		} else {
-			found.Personal = append(found.Personal, ledger.VolumeName(name))
-		}
-	}
+	found.Lab, found.Personal = request.SplitOptionVolumes(lines, func(name string, _ bool) (string, bool) { return l.UserVariable(user, name) })
 	return found
 }
 

@@ -58,7 +58,7 @@ type field struct {
 
 // Parse parses lines of flags, with example values for variables. Use it to check lines before
 // there is a user. See [ParseFor].
-func Parse(lines []string) (*Overlay, error) { return ParseFor(lines, exampleValue) }
+func Parse(lines []string) (*Overlay, error) { return ParseFor(lines, ExampleValue) }
 
 // ParseFor parses lines of flags for one user, whose variables it looks up with variables. It
 // splits a line like a shell does, with quotes, backslashes and variables such as $USER. If a line

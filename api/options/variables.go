@@ -14,8 +14,8 @@ import (
 // ok is false if there is no value that may be used here.
 type Variables func(name string, plain bool) (value string, ok bool)
 
-// exampleValue returns example values, for checking lines before a container is created.
-func exampleValue(name string, _ bool) (string, bool) {
+// ExampleValue returns example values, for checking lines before a container is created.
+func ExampleValue(name string, _ bool) (string, bool) {
 	switch name {
 	case "HOME", "PWD":
 		return "/home/user", true

@@ -80,6 +80,7 @@ func (s *Server) api() map[string]http.HandlerFunc {
 		"POST /api/containers/{name}/stop":             s.pass,
 		"DELETE /api/containers/{name...}":             s.pass,
 		"DELETE /api/volumes/{name...}":                s.pass,
+		"DELETE /api/ddocker/datasets/{name}":          s.pass,
 		"DELETE /api/images/{name...}":                 s.pass,
 		"DELETE /api/ddocker/containers/{name}/backup": s.pass,
 		"DELETE /api/ddocker/volumes/{name}/backup":    s.pass,

@@ -25,7 +25,7 @@ type Announce struct {
 	Withdraw bool `json:"withdraw,omitempty"`
 }
 
-// Deletion records, for a notice, a container or volume that has gone without its owner's command.
+// Deletion records, for a notice, a container, volume or dataset version that has gone without its owner's command.
 type Deletion struct {
 	Kind  Kind      `json:"kind"`
 	Key   string    `json:"key"`
@@ -185,6 +185,13 @@ func (l *Ledger) settleDeletions(c *Command, endangered []*Deletion) {
 	}
 	if len(l.deletions) == 0 {
 		l.deletions = nil
+	}
+}
+
+// noteDatasetDeletion records that a user has removed a version, unless that user is its owner.
+func (l *Ledger) noteDatasetDeletion(d *Dataset, by string) {
+	if by != "" && by != d.Owner {
+		l.addDeletion(Deletion{Kind: KindDataset, Key: d.ID, Name: d.Ref().String(), Owner: d.Owner, By: by})
 	}
 }
 

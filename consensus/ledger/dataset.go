@@ -175,6 +175,8 @@ func (l *Ledger) nextVersion(id, name, owner string) Dataset {
 // RemoveDataset removes versions: all of them, or none if a container needs one. Any node may propose it.
 type RemoveDataset struct {
 	IDs []string `json:"ids"`
+	// By is the user who asks for it. Another owner gets a notice.
+	By string `json:"by,omitempty"`
 }
 
 func (l *Ledger) removeDatasets(c *RemoveDataset) Result {
@@ -189,6 +191,7 @@ func (l *Ledger) removeDatasets(c *RemoveDataset) Result {
 	for _, id := range c.IDs {
 		if d := l.Dataset(id); d != nil {
 			l.removeDataset(*d)
+			l.noteDatasetDeletion(d, c.By)
 		}
 	}
 	return Result{}

@@ -222,6 +222,8 @@ func sinceOfFields(c *Command) int {
 		return c.Raise.To
 	case c.ofDataMounts():
 		return level28
+	case c.Chown != nil && c.Chown.Kind == KindDataset:
+		return level28
 	case c.ofDisks():
 		return level27
 	case c.hasGPUSizes(), c.Chown != nil && len(c.Chown.Specs) > 0:

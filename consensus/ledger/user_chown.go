@@ -55,7 +55,7 @@ func (l *Ledger) planChown(c *Chown) (g gift, refusal *Refusal) {
 	case !settings.ValidUser(c.To) || c.To == unnamedUser:
 		return g, invalidUser(c.To).Refusal
 	case !slices.Contains(OwnedKinds(), c.Kind) && (c.Kind != "" || c.From == ""):
-		return g, refuse(Invalid, "invalid kind %q: use container, volume, network or image", c.Kind).Refusal
+		return g, refuse(Invalid, "invalid kind %q: use container, volume, network, image or dataset", c.Kind).Refusal
 	}
 	if g.things, refusal = l.selectThings(c); refusal != nil {
 		return gift{}, refusal
@@ -203,6 +203,12 @@ func (l *Ledger) chown(c *Chown) Result {
 			i := *l.images[b.Key]
 			i.Owner = c.To
 			l.images[b.Key] = &i
+		case b.Kind == KindDataset:
+			for _, old := range l.Versions(b.Key) {
+				d := *old
+				d.Owner = c.To
+				l.putDataset(&d)
+			}
 		case b.Kind != KindContainer, b.Lost:
 		case b.Outside:
 			if given == nil || len(given) >= maxGiven && given[b.Key] == "" {

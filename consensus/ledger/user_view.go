@@ -11,10 +11,11 @@ import (
 const (
 	KindContainer Kind = "container"
 	KindImage     Kind = "image"
+	KindDataset   Kind = "dataset"
 )
 
 // OwnedKinds returns the kinds of things that have an owner, those that use others first.
-func OwnedKinds() []Kind { return []Kind{KindContainer, Volume, Network, KindImage} }
+func OwnedKinds() []Kind { return []Kind{KindContainer, Volume, Network, KindImage, KindDataset} }
 
 // Belonging is a thing that can have an owner.
 type Belonging struct {
@@ -23,7 +24,7 @@ type Belonging struct {
 	Key   string
 	Name  string
 	Owner string
-	Host  string // the name of its host; empty for an image
+	Host  string // the name of its host; empty for an image or dataset
 	// Container is a container's ID. If it has none yet, its name stands in.
 	Container string
 	// Outside marks a container that was made outside the cluster, and Lost a container or volume that is lost.
@@ -56,6 +57,11 @@ func (l *Ledger) things() iter.Seq[Belonging] {
 		}
 		for _, lost := range l.LostVolumes() {
 			if o := lost.Object; !yield(Belonging{Kind: Volume, Key: o.Name, Name: o.Name, Owner: o.Owner, Host: lost.Host, Lost: true}) {
+				return
+			}
+		}
+		for name, ids := range l.versions.ids {
+			if !yield(Belonging{Kind: KindDataset, Key: name, Name: name, Owner: l.datasets[ids[0]].Owner}) {
 				return
 			}
 		}

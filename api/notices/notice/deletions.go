@@ -39,7 +39,7 @@ type loss struct {
 	wayBack Text
 }
 
-// listDeletions tells owners of the containers and volumes that have gone without their command.
+// listDeletions tells owners of the containers, volumes and datasets that have gone without their command.
 func listDeletions(l *ledger.Ledger, r Reader, now time.Time) (list []Notice) {
 	type likeness struct {
 		owner, by string
@@ -194,10 +194,13 @@ func tellLosses(all []loss, mayBeMore bool) Notice {
 	for i := range all {
 		names, hosts = append(names, all[i].Name), append(hosts, all[i].Host)
 	}
-	on := sayNames(slices.Compact(slices.Sorted(slices.Values(hosts))))
-	what, wayBack := say("%s %s on %s was", first.Kind, first.Name, on), first.wayBack
+	on := say(" on %s", sayNames(slices.Compact(slices.Sorted(slices.Values(hosts)))))
+	if first.Kind == ledger.KindDataset {
+		on = say("")
+	}
+	what, wayBack := say("%s %s%s was", first.Kind, first.Name, on), first.wayBack
 	if len(all) > 1 {
-		what = say("%d of your %ss on %s (%s) were", len(all), first.Kind, on, sayNames(names))
+		what = say("%d of your %ss%s (%s) were", len(all), first.Kind, on, sayNames(names))
 		if mayBeMore {
 			what = say("at least %s", what)
 		}

@@ -22,6 +22,7 @@ To remove what you no longer need, with its files on all hosts:
   job             ddocker jobs rm NAME
   volume          ddocker volume rm NAME
   image           ddocker rmi NAME
+  dataset         ddocker dataset rm NAME
   backup          ddocker backup NAME off
   volume backup   ddocker volume backup NAME off
 `

@@ -24,10 +24,10 @@ import (
 
 // diskRow is a row of the table by owner and host.
 type diskRow struct {
-	Host, Owner                                                                                      string
-	Containers, Logs, Volumes, Images, BuildCache, Backups, Total                                    string
-	ContainersBytes, LogsBytes, VolumesBytes, ImagesBytes, BuildCacheBytes, BackupsBytes, TotalBytes int64
-	MissingHosts                                                                                     []string `json:",omitempty"` // whose bytes are not counted, the same in each row
+	Host, Owner                                                                                                     string
+	Containers, Logs, Volumes, Images, BuildCache, Backups, Datasets, Total                                         string
+	ContainersBytes, LogsBytes, VolumesBytes, ImagesBytes, BuildCacheBytes, BackupsBytes, DatasetsBytes, TotalBytes int64
+	MissingHosts                                                                                                    []string `json:",omitempty"` // whose bytes are not counted, the same in each row
 }
 
 // ExtendDiskUsage adds the bytes of each owner and host to docker's "system df".
@@ -35,9 +35,9 @@ func ExtendDiskUsage(a *command.App, c *cobra.Command) {
 	var by []string
 	c.Short = "Show disk usage, also by owner and host"
 	c.Long = "Show docker's totals for the whole cluster, then the usage of each owner on each host, including logs, and the free space. " +
-		"With -v, also list the containers, jobs, volumes, images and backups, largest first. " +
+		"With -v, also list the containers, jobs, volumes, images, datasets and backups, largest first. " +
 		"With --by, show only one table. With --format but no --by, show only docker's totals.\n\n" +
-		"By owner or host, templates can use .Host .Owner .Containers .Logs .Volumes .Images .BuildCache .Backups .Total, " +
+		"By owner or host, templates can use .Host .Owner .Containers .Logs .Volumes .Images .BuildCache .Backups .Datasets .Total, " +
 		"and each size as a number, such as .LogsBytes. By disk or item, --format json shows the fields."
 	c.Example = "  ddocker system df\n  ddocker system df --by owner --format '{{.Owner}} {{.TotalBytes}}'"
 	c.Flags().StringSliceVar(&by, "by", nil, "Group by owner, host or owner,host, or list by disk or item")
@@ -188,6 +188,7 @@ func sumDisks(rows []protocol.DiskRow, by []string) (sums []protocol.DiskRow) {
 		s := &sums[at[key]]
 		s.Containers, s.Logs, s.Volumes, s.Images, s.BuildCache = s.Containers+r.Containers, s.Logs+r.Logs, s.Volumes+r.Volumes, s.Images+r.Images, s.BuildCache+r.BuildCache
 		s.Backups += r.Backups
+		s.Datasets += r.Datasets
 	}
 	slices.SortFunc(sums, func(x, y protocol.DiskRow) int {
 		return cmp.Or(cmp.Compare(x.Host, y.Host), cmp.Compare(y.Total(), x.Total()), cmp.Compare(x.Owner, y.Owner))
@@ -200,19 +201,22 @@ func writeDisks(a *command.App, owned *protocol.Disks, by []string, format strin
 	for _, s := range sumDisks(owned.Rows, by) {
 		rows = append(rows, diskRow{
 			console.OneLine(s.Host), console.OneLine(s.Owner),
-			table.DiskSize(s.Containers), table.DiskSize(s.Logs), table.DiskSize(s.Volumes), table.DiskSize(s.Images), table.DiskSize(s.BuildCache), table.DiskSize(s.Backups), table.DiskSize(s.Total()),
-			s.Containers, s.Logs, s.Volumes, s.Images, s.BuildCache, s.Backups, s.Total(), usage.ListHosts(owned.Missing),
+			table.DiskSize(s.Containers), table.DiskSize(s.Logs), table.DiskSize(s.Volumes), table.DiskSize(s.Images), table.DiskSize(s.BuildCache), table.DiskSize(s.Backups), table.DiskSize(s.Datasets), table.DiskSize(s.Total()),
+			s.Containers, s.Logs, s.Volumes, s.Images, s.BuildCache, s.Backups, s.Datasets, s.Total(), usage.ListHosts(owned.Missing),
 		})
 	}
 	t := table.Layout{
 		Columns: "{{.Containers}}\t{{.Logs}}\t{{.Volumes}}\t{{.Images}}\t{{.BuildCache}}\t{{.Total}}",
 		Titles:  table.Titles{"Host": "HOST", "Owner": "OWNER"},
 	}
-	for field, title := range (table.Titles{"Containers": "CONTAINERS", "Logs": "LOGS", "Volumes": "VOLUMES", "Images": "IMAGES", "BuildCache": "BUILD CACHE", "Backups": "BACKUPS", "Total": "TOTAL"}) {
+	for field, title := range (table.Titles{"Containers": "CONTAINERS", "Logs": "LOGS", "Volumes": "VOLUMES", "Images": "IMAGES", "BuildCache": "BUILD CACHE", "Backups": "BACKUPS", "Datasets": "DATASETS", "Total": "TOTAL"}) {
 		t.Titles[field], t.Titles[field+"Bytes"] = title, title
 	}
 	if slices.ContainsFunc(owned.Rows, func(r protocol.DiskRow) bool { return r.Backups > 0 }) {
 		t.Columns = strings.Replace(t.Columns, "{{.Total}}", "{{.Backups}}\t{{.Total}}", 1)
+	}
+	if slices.ContainsFunc(owned.Rows, func(r protocol.DiskRow) bool { return r.Datasets > 0 }) {
+		t.Columns += "\t{{.Datasets}}" // scripts count the other columns
 	}
 	if slices.Contains(by, "owner") {
 		t.Columns = `{{or .Owner "-"}}` + "\t" + t.Columns
@@ -225,6 +229,7 @@ func writeDisks(a *command.App, owned *protocol.Disks, by []string, format strin
 		{Title: "CONTAINERS", Cell: "{{.Containers}}"}, {Title: "LOGS", Cell: "{{.Logs}}", Drop: 1},
 		{Title: "VOLUMES", Cell: "{{.Volumes}}"}, {Title: "IMAGES", Cell: "{{.Images}}"},
 		{Title: "BUILD CACHE", Cell: "{{.BuildCache}}", Drop: 2},
+		{Title: "DATASETS", Cell: "{{if .DatasetsBytes}}{{.Datasets}}{{else}}-{{end}}", Optional: true},
 		{Title: "BACKUPS", Cell: "{{if .BackupsBytes}}{{.Backups}}{{else}}-{{end}}", Optional: true}, {Title: "TOTAL", Cell: "{{.Total}}"},
 	}
 	return table.Write(a.Stdout, t, table.Listing{Format: format}, rows)

@@ -20,7 +20,7 @@ import (
 )
 
 // ownedKinds returns the kinds of things that have an owner.
-func ownedKinds() []string { return []string{"container", "volume", "network", "image"} }
+func ownedKinds() []string { return []string{"container", "volume", "network", "image", "dataset"} }
 
 const renameUsage = "Rename a volume to NAME--OLD if the new owner has that name"
 
@@ -28,13 +28,13 @@ const renameUsage = "Rename a volume to NAME--OLD if the new owner has that name
 func NewChown(a *command.App) *cobra.Command {
 	from, rename := "", false
 	c := &cobra.Command{
-		Use:   "chown [OPTIONS] USER [container|volume|network|image [NAME...]]",
-		Short: "Give containers, volumes, networks or images to a user",
-		Long: "Change the owner of containers, volumes, networks or images. Only administrators can do this. If any object is refused, nothing changes. " +
+		Use:   "chown [OPTIONS] USER [container|volume|network|image|dataset [NAME...]]",
+		Short: "Give containers, volumes and other objects to a user",
+		Long: "Change the owner of containers, volumes, networks, images or datasets. Only administrators can do this. If any object is refused, nothing changes. " +
 			"It also works for objects without an owner, and on hosts that are down. Running containers keep running.\n\n" +
 			"With --from, give away everything that this user owns, or only one kind, or only the named objects.\n\n" +
 			"If several hosts have a name from before the cluster, write HOST/NAME. The second volume of that name needs --rename, and becomes NAME--USER on its host.\n\n" +
-			"Volumes keep their names. A container's anonymous volumes go with it, but its named volumes and networks do not. " +
+			"A dataset goes with all its versions. Volumes keep their names. A container's anonymous volumes go with it, but its named volumes and networks do not. " +
 			"Give those to the new owner too, or the container cannot start.",
 		Example: "  ddocker chown USER --from OTHER\n  ddocker chown USER container NAME\n  ddocker chown USER volume NAME --from OTHER",
 		Args:    syntax.Arguments(1, -1),
@@ -56,7 +56,7 @@ func NewChown(a *command.App) *cobra.Command {
 			if len(args) > 1 {
 				kind := strings.TrimSuffix(args[1], "s")
 				if !slices.Contains(ownedKinds(), kind) {
-					return syntax.UsageError{Command: c, Code: 1, Message: fmt.Sprintf("invalid kind %q: use container, volume, network or image", args[1])}
+					return syntax.UsageError{Command: c, Code: 1, Message: fmt.Sprintf("invalid kind %q: use container, volume, network, image or dataset", args[1])}
 				}
 				query["kind"], query["names"] = []string{kind}, args[2:]
 			}

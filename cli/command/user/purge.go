@@ -63,6 +63,8 @@ func purgeThings(ctx context.Context, a *command.App, cluster *apiclient.Connect
 func purgeThing(ctx context.Context, cluster *apiclient.Connection, user string, t protocol.Thing) error {
 	ref, query := t.Ref, url.Values{protocol.QueryOwner: {user}, protocol.QueryIdentity: {t.Identity}}
 	switch t.Kind {
+	case "dataset":
+		return cluster.Delete(ctx, protocol.FillPath(protocol.PathDataset, ref), query)
 	case "volume":
 		ref = t.Name
 	case "container":

@@ -53,7 +53,7 @@ func newUserRemove(a *command.App) *cobra.Command {
 	}
 	c.Flags().StringVar(&o.to, "to", "", "Give everything that they own to this user")
 	c.Flags().BoolVar(&o.rename, "rename", false, renameUsage)
-	c.Flags().BoolVar(&o.purge, "purge", false, "Permanently delete their containers (even running), backups, volumes, networks and images")
+	c.Flags().BoolVar(&o.purge, "purge", false, "Permanently delete their containers (even running), backups, volumes, networks, images and datasets")
 	c.RegisterFlagCompletionFunc("to", completion.Names(a, 0, userNames))
 	return c
 }

@@ -5,7 +5,7 @@ import { state } from './state.js';
 
 const mostOwners = 6; // with a part of their own, besides the user
 
-const totalOf = row => row.Containers + row.Logs + row.Volumes + row.Images + row.BuildCache + (row.Backups ?? 0);
+const totalOf = row => row.Containers + row.Logs + row.Volumes + row.Images + row.BuildCache + (row.Backups ?? 0) + (row.Datasets ?? 0);
 
 // listParts divides the used bytes. What Docker does not count, or the user may not see, is "everything else".
 function listParts(rows, used) {

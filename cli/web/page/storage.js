@@ -14,11 +14,12 @@ const consequences = {
   job: 'The files and logs of all its members are deleted.',
   volume: 'Its files are deleted.',
   image: 'It is removed from all hosts.',
+  dataset: 'All its versions are deleted.',
   backup: endsBackup,
   'volume backup': endsBackup,
 };
 
-const hostsOf = item => Object.keys(item.Sizes).join(', ');
+const hostsOf = item => Object.keys(item.Sizes).join(', ') || 'no host';
 
 // checkJob keeps all members of a job that has changed. The agent would refuse only those that have changed themselves.
 async function checkJob(item) {
@@ -58,6 +59,11 @@ async function remove(item) {
   }
 }
 
+function describeVersions({ Versions }) {
+  if (!Versions) return '';
+  return Versions.length > 1 ? `${Versions.length} versions, from ${Versions[0]} to ${Versions.at(-1)}` : `version ${Versions[0]}`;
+}
+
 function describeAge(item) {
   const created = item.Created && `created ${since(item.Created)} ago`;
   if (item.InUse || item.Kind.endsWith('backup')) return created;
@@ -68,7 +74,7 @@ function itemRow({ item, bytes }) {
   const label = `Remove ${item.Kind} ${item.Name}`;
   return h('li', { key: item.Kind + item.ID, 'data-item': `${item.Kind} ${item.Name}` },
     h('div.grow', h('b', item.Name), ' ', badge(item.Kind), ' ', state.now.Admin && (item.Owner ? person(item.Owner) : badge('no owner')),
-      h('p.soft', facts(hostsOf(item), describeAge(item), item.Shared && `shares another ${size(item.Shared)}`, item.NeededBy && 'needed by ' + item.NeededBy))),
+      h('p.soft', facts(describeVersions(item), hostsOf(item), describeAge(item), item.Shared && `shares another ${size(item.Shared)}`, item.NeededBy && 'needed by ' + item.NeededBy))),
     h('span.when', bytes < 0 ? 'size unknown' : size(bytes)),
     h('div.action', item.Removals
       ? h('button', { onclick: () => remove(item), 'aria-label': label, 'aria-disabled': item.isPending }, item.isPending ? 'Removing…' : 'Remove')

@@ -1,0 +1,58 @@
+package cluster
+
+import (
+	"context"
+	"net/url"
+
+	"ddocker/api/fleet"
+	"ddocker/api/local"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+// measureDatasets returns the bytes of a node's datasets by name. In a cluster without datasets, it asks nothing.
+func (a *Cluster) measureDatasets(ctx context.Context, node string) (sizes map[string]int64, err error) {
+	if len(ledger.See(a.Cfg.Log, (*ledger.Ledger).Datasets)) > 0 {
+		err = a.readFromHost(ctx, node, local.PathDatasetSizes, &sizes)
+	}
+	return sizes, err
+}
+
+// addDatasets adds one item for all versions of a dataset, because they share files. Disks are in the order of the answers.
+func (s *itemList) addDatasets(answers []fleet.Answer, disks []hostDisk) {
+	for _, d := range s.ledger.Datasets() {
+		key := itemKey{protocol.ItemDataset, d.Name}
+		if s.items[key] == nil {
+			s.items[key] = s.describeDataset(d.Name)
+		}
+		sizes := s.items[key].Sizes
+		for i, one := range answers {
+			if size, isMeasured := disks[i].datasets[d.Name]; isMeasured {
+				sizes[one.Name] = size
+			} else if d.IsOn(one.ID) {
+				sizes[one.Name] = unknownSize
+			}
+		}
+	}
+}
+
+// describeDataset returns an item without sizes. Its removal spares versions that are added later.
+func (s *itemList) describeDataset(name string) *protocol.DiskItem {
+	item := &protocol.DiskItem{Kind: protocol.ItemDataset, ID: name, Name: name, Sizes: map[string]int64{}}
+	var ids []string
+	for _, d := range s.ledger.Versions(name) {
+		item.Owner, item.Created = d.Owner, d.Created
+		item.Versions, ids = append(item.Versions, d.Number), append(ids, d.ID)
+		noteUse(item, &protocol.DiskItem{LastUsed: d.Used})
+		for _, p := range s.ledger.Mounting(d.ID) {
+			if p.NeedsData() {
+				user := describePlacement(p)
+				user.InUse = true
+				s.noteUsers(item, []*protocol.DiskItem{&user})
+			}
+		}
+	}
+	query := url.Values{protocol.QueryOwner: {item.Owner}, "id": ids}
+	item.Removals = []string{protocol.FillPath(protocol.PathDataset, name) + "?" + query.Encode()}
+	return item
+}
