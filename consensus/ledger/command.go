@@ -82,6 +82,8 @@ type Command struct {
 	ReportCopy    *ReportCopy    `json:"reportCopy,omitempty"`
 	EvictCopy     *EvictCopy     `json:"evictCopy,omitempty"`
 
+	InheritDatasets *InheritDatasets `json:"inheritDatasets,omitempty"`
+
 	Unblock     *Unblock     `json:"unblock,omitempty"`
 	CountClient *CountClient `json:"countClient,omitempty"`
 	ExpectStart *ExpectStart `json:"expectStart,omitempty"`

@@ -23,13 +23,15 @@ type Dataset struct {
 	Content protocol.DatasetContent `json:"content,omitzero"`
 	// Nodes have a whole copy. They are sorted.
 	Nodes []string `json:"nodes,omitempty"`
+	// Damaged have a copy that has failed a check. It does not count, but its other files can be read. They are sorted.
+	Damaged []string `json:"damaged,omitempty"`
 	// Used is the leader's time when a container that mounts the version last got resources.
 	Used time.Time `json:"used,omitzero"`
 	// Output is set if a job makes the version.
 	Output *Output `json:"output,omitempty"`
 	// Highest is the number of a later version that was removed. A number is not reused while its dataset exists.
 	Highest int `json:"highest,omitempty"`
-	// Removed says that the version has no name any more. The record stays until all Nodes have deleted their copies.
+	// Removed says that the version has no name any more. The record stays until all nodes have deleted their copies.
 	Removed bool `json:"removed,omitempty"`
 }
 
@@ -65,6 +67,9 @@ func (l *Ledger) Dataset(id string) *Dataset {
 func (l *Ledger) Datasets() []*Dataset {
 	return slices.DeleteFunc(l.allDatasets(), func(d *Dataset) bool { return d.Removed })
 }
+
+// DatasetRecords returns all versions, including removed ones, by ID.
+func (l *Ledger) DatasetRecords() map[string]*Dataset { return maps.Clone(l.datasets) }
 
 func (l *Ledger) allDatasets() []*Dataset {
 	return slices.SortedFunc(maps.Values(l.datasets), byVersion)
@@ -105,7 +110,7 @@ func (l *Ledger) putDataset(d *Dataset) {
 		return
 	}
 	l.versions.set(d.ID)
-	if len(d.Nodes) == 0 {
+	if len(d.Nodes)+len(d.Damaged) == 0 {
 		delete(l.datasets, d.ID)
 	}
 }
@@ -205,4 +210,22 @@ func (l *Ledger) removeDataset(d Dataset) {
 		newest.Highest = max(newest.Highest, d.Highest, d.Number)
 		l.putDataset(&newest)
 	}
+}
+
+// InheritDatasets records versions from a snapshot, without copies: the nodes report those. It skips a version whose ID or number
+// is taken, or whose name is another user's. Any node may propose it.
+type InheritDatasets struct {
+	Versions []Dataset `json:"versions"`
+}
+
+func (l *Ledger) inheritDatasets(c *InheritDatasets) Result {
+	for _, d := range c.Versions {
+		isValid := d.ID != "" && d.Number > 0 && !d.IsPending()
+		isTaken := l.datasets[d.ID] != nil || l.FindDataset(d.Ref()) != nil
+		if isValid && !isTaken && l.CheckNewVersion(d.Name, d.Owner) == nil {
+			d.Nodes, d.Damaged = nil, nil
+			l.putDataset(&d)
+		}
+	}
+	return Result{}
 }

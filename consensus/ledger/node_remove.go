@@ -84,8 +84,8 @@ func (l *Ledger) deleteNode(n *Node) {
 	l.dropHost(n)
 	none := Node{Register: Register{Node: n.Node}, host: n.host, claims: n.claims}
 	l.updateClaims(&none)
-	for _, d := range l.DatasetsOn(n.Node) {
-		l.dropDatasetCopy(*d, n.Node)
+	for _, d := range l.allDatasets() {
+		l.setCopyState(*d, n.Node, NoCopy)
 	}
 	delete(l.nodes, n.Node)
 	l.forgetLost(had)
@@ -103,7 +103,7 @@ func (l *Ledger) inheritLeftovers(n *Node) {
 }
 
 // mayRemove refuses to remove the last node, and refuses to let a node leave while it holds
-// placements.
+// placements or the last copy of a dataset.
 func (l *Ledger) mayRemove(c *Remove) *Refusal {
 	n := l.nodes[c.Node]
 	switch {
@@ -124,7 +124,7 @@ func (l *Ledger) mayRemove(c *Remove) *Refusal {
 		return &Refusal{Code: Conflict, Message: fmt.Sprintf("host %s still has the containers %s: move them with \"ddocker node drain %[1]s --move\", or leave with --force, and they keep running outside the cluster", n.Name, joinNames(names))}
 	}
 	if c.Left && !c.Force {
-		return l.refuseLeaveInTransfer(n)
+		return cmp.Or(l.refuseLeaveInTransfer(n), RefuseLastDatasets(n.Name, l.OnlyDatasets(n.Node)))
 	}
 	return nil
 }

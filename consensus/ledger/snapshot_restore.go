@@ -122,7 +122,7 @@ func (l *Ledger) readRecords(in *json.Decoder, h *head) error {
 		}
 	}
 	for _, d := range h.Datasets {
-		if d == nil || d.ID == "" || slices.ContainsFunc(d.Nodes, func(node string) bool { return l.nodes[node] == nil }) {
+		if d == nil || d.ID == "" || slices.ContainsFunc(slices.Concat(d.Nodes, d.Damaged), func(node string) bool { return l.nodes[node] == nil }) {
 			return errors.New("a dataset has no ID, or is on an unknown node")
 		}
 		l.putDataset(d)

@@ -108,6 +108,7 @@ var verbs = []verbRow{
 	// Datasets.
 	verb[AddDataset]{apply: (*Ledger).addDataset, since: level28, from: itsNode[AddDataset], needsID: true},
 	verb[RemoveDataset]{apply: (*Ledger).removeDatasets, since: level28, from: anyNode[RemoveDataset], needsID: true},
+	verb[InheritDatasets]{apply: (*Ledger).inheritDatasets, since: level28, from: anyNode[InheritDatasets], needsID: true},
 	verb[ReportCopy]{apply: (*Ledger).reportCopy, since: level28, from: itsNode[ReportCopy], needsID: true},
 	verb[EvictCopy]{apply: (*Ledger).evictCopy, since: level28, from: itsNode[EvictCopy], needsID: true},
 
