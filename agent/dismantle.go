@@ -29,7 +29,8 @@ const dismantleHelp = `Hand this machine's containers back to plain docker, afte
 
 Plain docker can then start them with their GPUs and restart policies, also after a
 reboot. The devices of multi-host networks are removed. No container is stopped, and no
-file of a user is deleted. To undo this, start the agent again.
+file of a user is deleted, except copies of datasets that two other hosts keep. To undo
+this, start the agent again.
 
 "ddocker leave", "ddocker setup --uninstall" and removing the package do this for you.`
 
@@ -55,6 +56,9 @@ func dismantleCommand() *cobra.Command {
 			}
 			if len(warnings) > 0 {
 				fmt.Fprintln(c.ErrOrStderr(), `For advice that needs "ddocker", start the agents again, and dismantle afterwards.`)
+			}
+			if err == nil {
+				err = dropDatasetsOffline(c.Context(), &cfg, c.ErrOrStderr())
 			}
 			if err != nil {
 				err = fmt.Errorf(`%w; fix that, and run "ddocker dismantle" again`, err)
@@ -146,6 +150,7 @@ func (a *agent) depart(ctx context.Context, p *membership.Departure) error {
 		a.Cfg.Logger.Info("the containers are handed back to plain docker")
 	}
 	a.dropStages(ctx, p.Left)
+	a.dropDatasets(ctx)
 	return err
 }
 
@@ -162,6 +167,9 @@ func (m keepingMember) WarnOfLeave(ctx context.Context) []string {
 	if mounted, _ := a.engine.IsMounted(ctx, a.Cfg.Socket); mounted { // the engine has just answered
 		warnings = append(warnings, fmt.Sprintf(`containers mount %s, so that path will lead to this host's own Docker, without the cluster's rights. `+
 			`Under systemd and without setup, finish with "sudo systemctl disable --now --no-reload ddocker.socket" and "sudo ddocker dismantle"`, a.Cfg.Socket))
+	}
+	if kept := a.node.Datasets.WarnOfLeave(ctx); kept != "" {
+		warnings = append(warnings, kept)
 	}
 	if way, _ := a.node.GPUs.Access(0); way != engine.NoWay && !way.CallsHook() {
 		warnings = append(warnings, handback.WarnOfCopiedAliases(list)...)

@@ -71,6 +71,9 @@ func (m keepingMember) Leave(ctx context.Context, by string, force bool) error {
 		return err
 	}
 	m.agent.lastCopies.Store(&last)
+	if err := m.agent.node.Datasets.PrepareLeave(ctx, force); err != nil {
+		return err
+	}
 	if force {
 		if err := m.agent.node.Volumes.KeepLeaving(); err != nil {
 			return err

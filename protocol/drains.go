@@ -31,6 +31,8 @@ type Evacuation struct {
 	Containers []Evacuee // by name
 	// IdleVolumes leave without a container, by name. Those that can never move are only among Volumes.
 	IdleVolumes []Evacuee `json:",omitempty"`
+	// Datasets are the versions that the host has, as NAME@VERSION. They count as moved when other hosts have copies.
+	Datasets []Evacuee `json:",omitempty"`
 	// Volumes are those that only the host has and no container uses. Backups are the containers whose copy it has. Both are
 	// missing while containers are under way.
 	Volumes, Backups []Belonging `json:",omitempty"`
@@ -65,9 +67,9 @@ const (
 // IsUnderWay reports whether the drain still has work with the container.
 func (c Evacuee) IsUnderWay() bool { return c.State != EvacueeMoved && c.State != EvacueeStays }
 
-// IsUnderWay reports whether the drain still has work with a container or a volume.
+// IsUnderWay reports whether the drain still has work with a container, a volume or a dataset.
 func (e *Evacuation) IsUnderWay() bool {
-	return slices.ContainsFunc(e.Containers, Evacuee.IsUnderWay) || slices.ContainsFunc(e.IdleVolumes, Evacuee.IsUnderWay)
+	return slices.ContainsFunc(slices.Concat(e.Containers, e.IdleVolumes, e.Datasets), Evacuee.IsUnderWay)
 }
 
 // Eviction says what a [DrainOrder] means for a container that runs, or cannot go.

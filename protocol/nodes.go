@@ -53,6 +53,7 @@ type Departure struct {
 	Networks   []string          // those that no other host has
 	Volumes    []string          // likewise, with their data
 	Images     []string          // names of images that no other host has
+	Datasets   []string          `json:",omitempty"` // likewise, as NAME@VERSION
 	Backups    []string          `json:",omitempty"` // names of the containers, also lost ones, whose copy it has
 	Copied     []string          `json:",omitempty"` // names of those of its containers that have a copy on another host
 	// CopiedVolumes is Copied for Volumes.

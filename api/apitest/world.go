@@ -159,6 +159,8 @@ func (w *World) Add(name string) {
 	data := dataset.New(dataset.Config{Self: h.ID, Name: name, Disks: h.Disks, Room: room, Peer: w.Peer, Crash: h.pause, Logger: slog.New(slog.DiscardHandler)})
 	h.Node = node.New(host.Config{
 		Files: store, Disks: disks, Crash: h.pause, Datasets: data,
+		DatasetsFile: filepath.Join(w.TempDir(), "datasets.json"),
+		CheckDataset: func(ctx context.Context, node, id string) error { return h.API.CheckDataset(ctx, node, id) },
 		BringDataset: func(ctx context.Context, node, id string, purpose disk.Purpose) error {
 			return h.API.BringDataset(ctx, node, id, purpose)
 		},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"ddocker/api/fleet"
@@ -45,6 +46,7 @@ func (a *Cluster) departing(n *ledger.Node) protocol.Departure {
 			}
 		}
 		d.Images = append(d.Images, l.OnlyImages(n.Node)...)
+		d.Datasets = l.OnlyDatasets(n.Node)
 		for _, s := range fleet.ListCopiesOn(l, n.Node) {
 			d.Backups = append(d.Backups, s.Thing().Title())
 		}
@@ -99,13 +101,14 @@ func (a *Cluster) leave(w http.ResponseWriter, c *fleet.Call) error {
 
 // removeNode removes another node, one that will not come back.
 func (a *Cluster) removeNode(w http.ResponseWriter, c *fleet.Call) error {
+	force := wire.ParseBool(c.URL.Query().Get("force"))
 	n, err := a.FindNode(c)
 	switch {
 	case err != nil:
 		return err
 	case n.Node == a.Cfg.Self:
 		return wire.Refusef(http.StatusConflict, "host %s cannot remove itself: to take it out of the cluster, run \"ddocker leave\" on it", n.Name)
-	case !wire.ParseBool(c.URL.Query().Get("force")) && a.isUp(c, n.Node):
+	case !force && a.isUp(c, n.Node):
 		return wire.Refusef(http.StatusConflict, "host %s is up: run \"ddocker leave\" on it, or remove it with --force", n.Name)
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), handOverTime)
@@ -114,6 +117,9 @@ func (a *Cluster) removeNode(w http.ResponseWriter, c *fleet.Call) error {
 		a.Log.Debug("last hours of a removed host not copied", "host", n.Name, "err", err)
 	}
 	d := a.departing(n)
+	if refusal := ledger.RefuseLastDatasets(n.Name, slices.Clone(d.Datasets)); refusal != nil && !force {
+		return refusal
+	}
 	if _, err := a.Decide(c.Context(), ledger.Command{Remove: &ledger.Remove{Node: n.Node, By: a.Who(c).Name}}); err != nil {
 		return err
 	}

@@ -99,6 +99,7 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) error {
 		e.Containers, resumed = listEvacuees(l, n, running, time.Now())
 		e.IdleVolumes = listMovingVolumes(l, n)
 	})
+	e.Datasets = a.listDatasets(c.Context(), n.Node)
 	isOver := !slices.ContainsFunc(e.Containers, protocol.Evacuee.IsUnderWay)
 	var asking errgroup.Group
 	asking.SetLimit(maxAsked)

@@ -142,6 +142,9 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case PathActivities:
 		l.activities(w, r)
 		return
+	case PathBringDataset, PathCheckDataset, PathDatasetCopies, PathFetches:
+		l.serveDatasets(w, r, path)
+		return
 	case PathBring:
 		l.bring(w, r)
 		return

@@ -126,6 +126,9 @@ func (a snapshots) bringBack(ctx context.Context, saved *ledger.Ledger, days []u
 			return nil, fmt.Errorf(partly, err)
 		}
 	}
+	if err := a.restoreDatasets(ctx, p); err != nil { // before the containers that mount them
+		return nil, fmt.Errorf(partly, err)
+	}
 	if err := a.handOutThings(ctx, p); err != nil {
 		return nil, fmt.Errorf(partly, err)
 	}

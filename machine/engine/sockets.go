@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -58,15 +57,30 @@ func (e *Engine) RenewSocket(ctx context.Context, socket string) error {
 
 // IsMounted reports whether a container, running or not, mounts this path of the machine.
 func (e *Engine) IsMounted(ctx context.Context, path string) (bool, error) {
+	sources, err := e.BindSources(ctx)
+	_, isMounted := sources[path]
+	return isMounted, err
+}
+
+// BindSources returns the paths of the machine that containers mount, and for each path whether such a container runs.
+func (e *Engine) BindSources(ctx context.Context) (map[string]bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	c, err := e.docker(ctx)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	list, err := c.ContainerList(ctx, container.ListOptions{All: true})
-	isPath := func(m container.MountPoint) bool { return m.Type == mount.TypeBind && m.Source == path }
-	return slices.ContainsFunc(list, func(s container.Summary) bool { return slices.ContainsFunc(s.Mounts, isPath) }), err
+	sources := map[string]bool{}
+	for _, s := range list {
+		runs := s.State == container.StateRunning || s.State == container.StatePaused || s.State == container.StateRestarting
+		for _, m := range s.Mounts {
+			if m.Type == mount.TypeBind {
+				sources[m.Source] = sources[m.Source] || runs
+			}
+		}
+	}
+	return sources, err
 }
 
 // Socket returns the path of the engine's unix socket, or "" if the engine is reached in another way.

@@ -1,39 +1,216 @@
-// Package datasets keeps this host's copies of datasets in agreement with the ledger.
 package datasets
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 	"ddocker/machine/dataset"
-	"ddocker/machine/disk"
 	"ddocker/node/host"
-	"ddocker/protocol"
+)
+
+const (
+	// A look at the ledger is followed by lookPause, and lookPauseEach for each version. That bounds the cost in a busy cluster.
+	lookPause     = 50 * time.Millisecond
+	lookPauseEach = 100 * time.Microsecond
+	// publishPatience is how long a new version waits for a leader.
+	publishPatience = time.Minute
 )
 
 // Datasets has the datasets of one host.
-type Datasets struct{ *host.Host }
+type Datasets struct {
+	*host.Host
+	store    *dataset.Store
+	evicting host.Mutex
+
+	mu        sync.Mutex               // guards what follows; the keys are IDs of versions
+	locked    map[string]chan struct{} // closed by unlock
+	fetches   map[string]*fetch        // those under way, and those that have failed
+	provided  map[string]time.Time     // when a caller last relied on the copy
+	confirmed map[string][]string      // the other holders that have answered [Datasets.PrepareLeave]
+}
 
 // New returns the Datasets of a host.
-func New(h *host.Host) *Datasets { return &Datasets{h} }
+func New(h *host.Host) *Datasets {
+	return &Datasets{
+		Host: h, store: h.Cfg.Datasets, evicting: make(host.Mutex, 1),
+		locked: map[string]chan struct{}{}, fetches: map[string]*fetch{}, provided: map[string]time.Time{},
+	}
+}
 
 // Run keeps two copies of each version, and deletes what is removed or spare, until ctx ends.
-func (n *Datasets) Run(ctx context.Context) {}
-
-// Provide returns when this host has a whole copy of a version, and its replica of the ledger says so. It evicts spare copies to make room.
-// Simultaneous calls share one fetch, which goes on for a while if ctx ends.
-func (n *Datasets) Provide(ctx context.Context, id string, purpose disk.Purpose) error {
-	return errors.ErrUnsupported
+func (n *Datasets) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	r := newReplicator(n)
+	running.Go(func() { r.run(ctx) })
+	running.Go(func() { n.reconcileLoop(ctx) })
+	running.Go(func() { n.upkeepLoop(ctx) })
+	running.Wait()
+	n.noteSpare(r.wasJustUp)
 }
 
-// Check is [dataset.Store.Check]. A copy that fails no longer counts in the ledger.
-func (n *Datasets) Check(ctx context.Context, id string) error { return errors.ErrUnsupported }
+// follow calls look with all versions after changes of the ledger, and regularly. It only waits while the cluster has no datasets.
+func (n *Datasets) follow(ctx context.Context, every time.Duration, look func(records map[string]*ledger.Dataset)) {
+	for ctx.Err() == nil {
+		changed := n.Cfg.Changed()
+		var tick <-chan time.Time
+		if records := ledger.See(n.Cfg.Log, (*ledger.Ledger).DatasetRecords); len(records) > 0 {
+			look(records)
+			clock.Sleep(ctx, lookPause+time.Duration(len(records))*lookPauseEach)
+			tick = time.After(clock.Until(every))
+		}
+		select {
+		case <-changed:
+		case <-tick:
+		case <-ctx.Done():
+		}
+	}
+}
 
-// Publish commits a draft and records it. It sets the command's Node and Content.
+// Check is [dataset.Store.Check] for a copy that the ledger counts. A copy that fails no longer counts.
+func (n *Datasets) Check(ctx context.Context, id string) error {
+	err := n.checkCounted(ctx, id)
+	if err == nil || n.tryLock(id) != nil { // the holder of the lock reports the copy
+		return err
+	}
+	defer n.unlock(id)
+	if d := n.find(id); d != nil && !d.IsPending() {
+		return n.checkAndReport(ctx, d)
+	}
+	return err
+}
+
+func (n *Datasets) checkCounted(ctx context.Context, id string) error {
+	d := n.find(id)
+	if !d.IsOn(n.Cfg.ID) {
+		return fmt.Errorf("%w on host %s", dataset.ErrMissing, n.Cfg.Name)
+	}
+	return n.store.Check(ctx, versionOf(d))
+}
+
+// checkAndReport tells the ledger the result of a check, if that is news. It returns nil if the copy is whole and counts.
+func (n *Datasets) checkAndReport(ctx context.Context, d *ledger.Dataset) error {
+	state := ledger.WholeCopy
+	err := n.store.Check(ctx, versionOf(d))
+	switch {
+	case errors.Is(err, dataset.ErrMissing):
+		state = ledger.NoCopy
+	case errors.Is(err, dataset.ErrDamaged):
+		state = ledger.DamagedCopy
+	case err != nil:
+		return err // it proves nothing about the copy
+	}
+	if state == d.StateOn(n.Cfg.ID) {
+		return err
+	}
+	if err != nil {
+		n.Log.Warn("a copy of a dataset no longer counts", "dataset", d.Ref(), "err", err)
+	}
+	return cmp.Or(err, n.report(d.ID, state))
+}
+
+func (n *Datasets) report(id string, state ledger.CopyState) error {
+	c := ledger.ReportCopy{Node: n.Cfg.ID, ID: id, Gone: state == ledger.NoCopy, Damaged: state == ledger.DamagedCopy}
+	_, err := n.Record(ledger.Command{ReportCopy: &c})
+	return err
+}
+
+// Publish commits a draft and records it. It sets the command's Node and Content. If an earlier try has recorded the ID,
+// Publish returns that version.
 func (n *Datasets) Publish(ctx context.Context, draft *dataset.Draft, c ledger.AddDataset) (*ledger.Dataset, error) {
-	return nil, errors.ErrUnsupported
+	if err := n.lock(ctx, c.ID); err != nil {
+		return nil, err
+	}
+	defer n.unlock(c.ID)
+	if err := awaitLeader(ctx, n.ReadLedger); err != nil {
+		return nil, err
+	}
+	if d := n.find(c.ID); d != nil && !d.IsPending() {
+		return d, draft.Discard(ctx)
+	}
+	if err := n.store.Remove(ctx, c.ID); err != nil { // an earlier try may have committed its draft
+		return nil, err
+	}
+	v, err := draft.Commit(ctx, c.ID)
+	if err != nil {
+		return nil, err
+	}
+	c.Node, c.Content = n.Cfg.ID, v.Content
+	err = awaitLeader(n.Life, func() error {
+		_, err := n.Record(ledger.Command{AddDataset: &c})
+		return err
+	})
+	if ledger.ExceptRefusal(err) != nil {
+		return nil, fmt.Errorf(`host %s has the files of dataset %s, but the cluster has not confirmed the version: %w; if "ddocker dataset ls" lacks it, try again`, n.Cfg.Name, v.Name, err)
+	}
+	if d := n.find(c.ID); err == nil && d != nil {
+		return d, nil
+	}
+	n.warn(n.Life, "cannot delete the files of a refused dataset", n.store.Remove(n.Life, c.ID))
+	return nil, cmp.Or(err, errRemoved)
 }
 
-// Fetches returns the copies that are arriving here, and those whose last try has failed.
-func (n *Datasets) Fetches() []protocol.Fetch { return nil }
+// awaitLeader repeats a request to the log until that is answered, for publishPatience at most.
+func awaitLeader(ctx context.Context, request func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, publishPatience)
+	defer cancel()
+	for {
+		if err := request(); ledger.ExceptRefusal(err) == nil || !clock.Sleep(ctx, host.RetryEvery) {
+			return err
+		}
+	}
+}
+
+// tryLock locks a version and returns nil, or returns a channel that is closed when the version is unlocked.
+func (n *Datasets) tryLock(id string) (busy <-chan struct{}) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if busy = n.locked[id]; busy == nil {
+		n.locked[id] = make(chan struct{})
+	}
+	return busy
+}
+
+func (n *Datasets) lock(ctx context.Context, id string) error {
+	for busy := n.tryLock(id); busy != nil; busy = n.tryLock(id) {
+		select {
+		case <-busy:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+func (n *Datasets) unlock(id string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	close(n.locked[id])
+	delete(n.locked, id)
+}
+
+func (n *Datasets) find(id string) *ledger.Dataset {
+	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *ledger.Dataset { return l.Dataset(id) })
+}
+
+// liveOthers returns the nodes of a list that are alive, without this node.
+func (n *Datasets) liveOthers(nodes []string) []string {
+	return slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return node == n.Cfg.ID || !n.Cfg.Peers.Alive(node) })
+}
+
+// warn logs the error of background work, unless that work was cancelled.
+func (n *Datasets) warn(ctx context.Context, message string, err error) {
+	if err != nil && ctx.Err() == nil {
+		n.Log.Warn(message, "err", err)
+	}
+}
+
+func versionOf(d *ledger.Dataset) dataset.Version {
+	return dataset.Version{ID: d.ID, Name: d.Name, Content: d.Content}
+}

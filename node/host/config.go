@@ -136,6 +136,10 @@ type Config struct {
 	// Datasets has this host's copies. BringDataset makes any node fetch one, and returns when the ledger knows of it.
 	Datasets     *dataset.Store
 	BringDataset func(ctx context.Context, node, id string, purpose disk.Purpose) error
+	// CheckDataset asks another node whether its copy is whole now.
+	CheckDataset func(ctx context.Context, node, id string) error
+	// DatasetsFile keeps the notes on copies of datasets.
+	DatasetsFile string
 	// Relay answers on this host's ports for containers on other hosts. It is closed when Run ends.
 	Relay *relay.Relay
 	Spreading

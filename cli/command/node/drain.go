@@ -46,7 +46,7 @@ func newNodeDrain(a *command.App) *cobra.Command {
 		Use:   "drain [OPTIONS] NAME [NAME...]",
 		Short: "Stop placing containers on hosts, and optionally move theirs away",
 		Long: "Stop placing new containers on hosts. Running containers keep running, and volumes stay until a container needs them elsewhere.\n\n" +
-			"With --move, stopped and queued containers move to other hosts with their files, and so do idle volumes. The owners of running containers get a notice. " +
+			"With --move, stopped and queued containers move to other hosts with their files, and so do idle volumes. Datasets are copied. The owners of running containers get a notice. " +
 			"A running container moves when it stops; at the time of --by it is stopped, moved and restarted. " +
 			"The command waits until the hosts are empty. It fails, with a list, if a container or volume cannot move, or a container does not restart.\n\n" +
 			"The drain continues if you interrupt the command; \"ddocker node activate\" or --cancel ends it. " +
@@ -138,19 +138,19 @@ func evacuate(ctx context.Context, a *command.App, hosts []string, o drainOption
 
 // drainRow is the state of one host's drain, as --format sees it.
 type drainRow struct {
-	Host                string
-	IsDone, IsReachable bool
-	DueTime             time.Time `json:",omitzero"`
-	Containers          []protocol.Evacuee
-	IdleVolumes         []protocol.Evacuee   `json:",omitempty"`
-	Volumes, Backups    []protocol.Belonging `json:",omitempty"`
+	Host                  string
+	IsDone, IsReachable   bool
+	DueTime               time.Time `json:",omitzero"`
+	Containers            []protocol.Evacuee
+	IdleVolumes, Datasets []protocol.Evacuee   `json:",omitempty"`
+	Volumes, Backups      []protocol.Belonging `json:",omitempty"`
 }
 
 func newDrainRow(e *protocol.Evacuation) drainRow {
-	row := drainRow{Host: e.Host, IsReachable: !e.Silent, Containers: append([]protocol.Evacuee{}, e.Containers...), IdleVolumes: e.IdleVolumes, Volumes: e.Volumes, Backups: e.Backups}
+	row := drainRow{Host: e.Host, IsReachable: !e.Silent, Containers: append([]protocol.Evacuee{}, e.Containers...), IdleVolumes: e.IdleVolumes, Datasets: e.Datasets, Volumes: e.Volumes, Backups: e.Backups}
 	if e.Order != nil {
 		row.DueTime = e.Order.Due
-		row.IsDone = !slices.ContainsFunc(listEvacuees(e), func(c protocol.Evacuee) bool { return c.State != protocol.EvacueeMoved })
+		row.IsDone = !slices.ContainsFunc(append(listEvacuees(e), e.Datasets...), func(c protocol.Evacuee) bool { return c.State != protocol.EvacueeMoved })
 	}
 	return row
 }
@@ -205,6 +205,7 @@ func followDrains(ctx context.Context, a *command.App, cluster *apiclient.Connec
 		}
 		for i := range all {
 			printEvacuees(a, &all[i], said, waits)
+			printDatasets(a, &all[i], said)
 		}
 		if !waits {
 			return concludeDrains(a, all)
@@ -265,12 +266,28 @@ func printEvacuees(a *command.App, e *protocol.Evacuation, said map[string]strin
 	}
 }
 
+// printDatasets is printEvacuees for datasets, which are copied and not moved.
+func printDatasets(a *command.App, e *protocol.Evacuation, said map[string]string) {
+	words := map[protocol.EvacueeState]string{
+		protocol.EvacueeNext:  "waits for a copy on another host",
+		protocol.EvacueeMoves: "is being copied to ",
+		protocol.EvacueeMoved: "is also on ",
+	}
+	for _, d := range e.Datasets {
+		name := "dataset " + d.Name
+		if news := words[d.State] + d.To; news != "" && news != said[name] {
+			said[name] = news
+			fmt.Fprintln(a.Stdout, console.OneLine(queuetext.NameContainer(name, d.User)+" "+news))
+		}
+	}
+}
+
 // concludeDrains says what is left on the hosts. It fails if that is a container or a volume that could move, or if a container has not started again.
 func concludeDrains(a *command.App, all []protocol.Evacuation) error {
 	type row struct{ Name, User, Host, Reason string }
 	var rows []row
 	var unstarted []string
-	volumes := 0
+	volumes, datasets := 0, 0
 	for _, e := range all {
 		before := len(rows)
 		var old []protocol.Belonging
@@ -291,6 +308,12 @@ func concludeDrains(a *command.App, all []protocol.Evacuation) error {
 			if v.State == protocol.EvacueeStays {
 				rows, volumes = append(rows, row{"volume " + moves.ShortenVolume(v.Name), table.Dash(v.User), e.Host, v.Why}), volumes+1
 				unused = slices.DeleteFunc(slices.Clone(unused), func(b protocol.Belonging) bool { return b.Name == v.Name })
+			}
+		}
+		for _, d := range e.Datasets {
+			if d.State == protocol.EvacueeStays {
+				rows = append(rows, row{"dataset " + d.Name, table.Dash(d.User), e.Host, d.Why})
+				datasets++
 			}
 		}
 		printBelongings(a, old, "Containers that were given up or replaced stay on "+e.Host, "They are stopped, and keep their files.")
@@ -316,12 +339,16 @@ func concludeDrains(a *command.App, all []protocol.Evacuation) error {
 	if err := table.Write(a.Stdout, t, table.Listing{}, rows); err != nil {
 		return err
 	}
-	if volumes == len(rows) {
-		return fmt.Errorf("%s cannot move. The files are safe on the host. To retry now, run the command again", console.Count(volumes, "volume"))
+	containers := len(rows) - volumes - datasets
+	var counts []string
+	for i, count := range []int{containers, volumes, datasets} {
+		if count > 0 {
+			counts = append(counts, console.Count(count, []string{"container", "volume", "dataset"}[i]))
+		}
 	}
-	what := console.Count(len(rows)-volumes, "container")
-	if volumes > 0 {
-		what += " and " + console.Count(volumes, "volume")
+	what := strings.Join(counts, " and ")
+	if containers == 0 {
+		return fmt.Errorf("%s cannot move. The files are safe on the host. To retry now, run the command again", what)
 	}
 	return fmt.Errorf("%s cannot move. The files are safe on the host: before you update the machine, stop what is left, and start it afterwards. "+
 		"A stop deletes a container that runs with --rm, so ask its owner first. "+

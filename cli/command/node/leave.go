@@ -29,9 +29,9 @@ func NewLeave(a *command.App) *cobra.Command {
 		Long: "Permanently remove this host, or the host named with -H, from the cluster.\n\n" +
 			"The host hands over its vote and any data that other hosts need. Then its agent exits, and its identity, keys and log are deleted. " +
 			"Plain docker can start its containers afterwards, with their GPUs and restart policies. Warnings name the exceptions first.\n\n" +
-			"The command fails while the host has containers: move them first with \"ddocker node drain HOST --move\". " +
-			"With --force they keep running outside the cluster, and are listed as lost. " +
-			"If the host joins again, its containers, volumes, networks and images return to their owners.",
+			"The command fails while the host has containers or the last copy of a dataset: move them first with \"ddocker node drain HOST --move\". " +
+			"With --force the containers keep running outside the cluster, and are listed as lost. " +
+			"If the host joins again, its containers, volumes, networks, images and datasets return to their owners.",
 		Args:              syntax.Arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -98,7 +98,7 @@ func newNodeRm(a *command.App) *cobra.Command {
 			"\"ddocker rm\" and \"docker compose down\" remove a container from the list, and keep its backup. " +
 			"The names of lost volumes stay taken until you run \"ddocker volume rm\".\n\n" +
 			"Users need not wait for this command: they can give up a container on a dead host with \"ddocker rm -f\".\n\n" +
-			"The command fails for a host that is up: run \"ddocker leave\" on that host, or use --force.",
+			"The command fails for a host that is up: run \"ddocker leave\" on that host, or use --force. A host with the last copy of a dataset needs --force too.",
 		Example:           "  ddocker node rm HOST",
 		Args:              syntax.Arguments(1, -1),
 		ValidArgsFunction: completion.Names(a, 0, completion.NodeNames),
@@ -142,7 +142,7 @@ func printDeparture(a *command.App, d protocol.Departure) {
 	for _, of := range []struct {
 		what  string
 		names []string
-	}{{"Containers", containers}, {"Networks", d.Networks}, {"Volumes", volumes}, {"Images", d.Images}, {"Backups", d.Backups}} {
+	}{{"Containers", containers}, {"Networks", d.Networks}, {"Volumes", volumes}, {"Images", d.Images}, {"Datasets", d.Datasets}, {"Backups", d.Backups}} {
 		if len(of.names) > 0 {
 			fmt.Fprintf(a.Stderr, "%s on %s only: %s\n", of.what, d.Node, console.OneLine(strings.Join(of.names, ", ")))
 		}

@@ -1,0 +1,178 @@
+package datasets
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
+	"ddocker/machine/dataset"
+	"ddocker/machine/disk"
+	"ddocker/machine/engine"
+	"ddocker/node/host"
+)
+
+// action brings the disk and the ledger into agreement on one version. Quick actions come first.
+type action uint8
+
+const (
+	actionNone action = iota
+	actionReport
+	actionRepair
+	actionDelete
+)
+
+// decide compares a version with this host's copy. Either may be nil. See [ageUnknown] for copies without a version.
+func decide(d *ledger.Dataset, c *dataset.Copy, self string) action {
+	if d == nil || d.IsPending() {
+		return actionNone
+	}
+	has, counted := ledger.WholeCopy, d.StateOn(self)
+	if c == nil {
+		has = ledger.NoCopy
+	} else if c.IsDamaged || c.Content != d.Content {
+		has = ledger.DamagedCopy
+	}
+	switch {
+	case has == ledger.NoCopy && counted == ledger.NoCopy:
+		return actionNone
+	case d.Removed:
+		return actionDelete
+	case has != counted:
+		return actionReport
+	case has == ledger.DamagedCopy && len(d.Nodes) > 0:
+		return actionRepair
+	}
+	return actionNone
+}
+
+// reconcileLoop reconciles every minute, and at once when the ledger has news for this host.
+func (n *Datasets) reconcileLoop(ctx context.Context) {
+	var seen map[string]*ledger.Dataset
+	var due time.Time
+	var wasFull bool
+	isSame := func(a, b *ledger.Dataset) bool {
+		return a.Removed == b.Removed && a.StateOn(n.Cfg.ID) == b.StateOn(n.Cfg.ID)
+	}
+	n.follow(ctx, host.ObserveEvery, func(records map[string]*ledger.Dataset) {
+		isFull := n.IsDiskFull()
+		if time.Now().Before(due) && isFull == wasFull && maps.EqualFunc(seen, records, isSame) {
+			return
+		}
+		seen, wasFull = records, isFull
+		due = time.Now().Add(clock.Until(host.ReconcileEvery))
+		if err := n.reconcile(ctx, records); err != nil {
+			n.Log.Debug("datasets not reconciled yet", "err", err)
+			due = time.Now().Add(host.RetryEvery)
+		}
+		n.relieveDisk(ctx)
+	})
+}
+
+// reconcile may decide on outdated facts, because a removal is final, and the other actions check the copy again.
+func (n *Datasets) reconcile(ctx context.Context, records map[string]*ledger.Dataset) error {
+	list, err := n.store.List(ctx)
+	if err != nil {
+		return err
+	}
+	copies := map[string]*dataset.Copy{}
+	for _, c := range list {
+		copies[c.ID] = &c
+	}
+	due := map[action][]*ledger.Dataset{}
+	for _, id := range slices.Sorted(maps.Keys(records)) {
+		next := decide(records[id], copies[id], n.Cfg.ID)
+		due[next] = append(due[next], records[id])
+	}
+	for _, d := range due[actionReport] {
+		err = errors.Join(err, n.Check(ctx, d.ID))
+	}
+	for _, d := range due[actionRepair] {
+		n.startFetch(d, disk.ForFiles)
+	}
+	for _, d := range due[actionDelete] {
+		err = errors.Join(err, n.deleteRemoved(ctx, d.ID))
+	}
+	return err
+}
+
+var errInUse = errors.New("the copy is in use")
+
+func (n *Datasets) deleteRemoved(ctx context.Context, id string) error {
+	if n.tryLock(id) != nil {
+		return errInUse
+	}
+	defer n.unlock(id)
+	if err := n.deleteCopy(ctx, id); err != nil {
+		return err
+	}
+	return n.report(id, ledger.NoCopy)
+}
+
+// deleteCopy deletes a copy unless a container runs on it. The ledger does not know of a start with plain docker.
+func (n *Datasets) deleteCopy(ctx context.Context, id string) error {
+	uses, err := findUses(ctx, n.store, n.Cfg.Engine)
+	if err != nil {
+		return err
+	}
+	if uses[id] == usedByRunning {
+		return errInUse
+	}
+	return n.store.Remove(ctx, id)
+}
+
+// use says which of the engine's containers mount a copy.
+type use uint8
+
+const (
+	unused use = iota
+	usedByStopped
+	usedByRunning
+)
+
+// findUses returns the use of each copy, by ID.
+func findUses(ctx context.Context, store *dataset.Store, e *engine.Engine) (map[string]use, error) {
+	copies, err := store.List(ctx)
+	if err != nil || len(copies) == 0 {
+		return nil, err
+	}
+	root, err := store.Root(ctx)
+	if err != nil {
+		return nil, err
+	}
+	sources, err := e.BindSources(ctx)
+	if err != nil {
+		return nil, err
+	}
+	byDir := map[string]use{}
+	for source, runs := range sources {
+		if !strings.HasPrefix(source, root) { // other paths may be on a file server that hangs
+			continue
+		}
+		if dir := resolve(source); runs {
+			byDir[dir] = usedByRunning
+		} else {
+			byDir[dir] = max(byDir[dir], usedByStopped)
+		}
+	}
+	uses := map[string]use{}
+	for _, c := range copies {
+		dir, err := store.Dir(ctx, c.ID)
+		if err != nil {
+			return nil, err
+		}
+		uses[c.ID] = byDir[resolve(dir)]
+	}
+	return uses, nil
+}
+
+func resolve(path string) string {
+	resolved, _ := filepath.EvalSymlinks(path) // empty after an error
+	return cmp.Or(resolved, path)
+}
