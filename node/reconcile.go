@@ -82,6 +82,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 		return err
 	}
 	changing := n.Runners.Changing(placed)
+	n.Creator.SweepDataLinks(ctx, placed, list)
 	known := map[string]bool{}
 	for _, p := range placed {
 		known[p.ID] = true

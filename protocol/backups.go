@@ -170,6 +170,8 @@ type RestoreOffer struct {
 	Live []string `json:",omitempty"`
 	// Outdated are the volumes whose own backups are newer than the copy, by their names after the restore.
 	Outdated []string `json:",omitempty"`
+	// Data has the datasets that host To must fetch first, in the form of [LabelData]: see [QueryDataOnly].
+	Data string `json:",omitempty"`
 	// Done says that the container is a job that has succeeded.
 	Done bool `json:",omitempty"`
 	// Bytes is the size of a volume's copy.

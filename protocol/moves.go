@@ -57,11 +57,16 @@ type MovePlan struct {
 	Files      int64    `json:"files"`
 	ImageBytes int64    `json:"imageBytes,omitempty"`
 	Volumes    []string `json:"volumes,omitempty"`
+	// DataBytes is the size of the datasets that the target fetches first.
+	DataBytes int64 `json:"dataBytes,omitempty"`
 	// Behind are the stopped containers that stay where a volume was.
 	Behind []string `json:"behind,omitempty"`
 	// Warnings say what will be different on the target.
 	Warnings []string `json:"warnings,omitempty"`
 }
+
+// TotalBytes returns all that the move copies.
+func (p *MovePlan) TotalBytes() int64 { return p.Bytes + p.ImageBytes + p.DataBytes }
 
 // MoveStage is how far a move has come.
 type MoveStage string
@@ -90,6 +95,8 @@ type Move struct {
 	// Received is how many bytes of files the target has got so far, and Bytes how many it expects; 0 if that is not known yet.
 	Received int64 `json:"received,omitempty"`
 	Bytes    int64 `json:"bytes,omitempty"`
+	// Dataset is set while the target fetches that version. Received and Bytes are then the dataset's.
+	Dataset string `json:"dataset,omitempty"`
 	// Silent are the hosts that it waits for, because they do not answer.
 	Silent []string `json:"silent,omitempty"`
 	// Early says that a drain copies the container ahead, and lets it run until its time.
@@ -109,7 +116,7 @@ type Move struct {
 	Waits     bool       `json:"waits,omitempty"`
 	Unstarted string     `json:"unstarted,omitempty"`
 	GPUs      []NamedGPU `json:"gpus,omitempty"`
-	// Fetches says that a volume of the container is moving to its host, or has just arrived. Its start takes longer then.
+	// Fetches says that a volume or dataset is on its way to the container's host, or has just arrived. Its start takes longer then.
 	Fetches bool `json:"fetches,omitempty"`
 	// Succeeded says that Unstarted is only about an early exit with code 0.
 	Succeeded bool `json:"succeeded,omitempty"`

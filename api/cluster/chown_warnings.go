@@ -99,7 +99,8 @@ func (a *Cluster) containerWarnings(c *fleet.Call, owner string, things []ledger
 				warnings = append(warnings, fmt.Sprintf("container %s has the secrets %.200q, which %s can now read: its previous owner may want to revoke them", names[r.ID], strings.Join(secrets, ","), owner))
 			}
 			for _, m := range r.Mounts {
-				if names[r.ID] != "" && m.Type == admission.MountBind && m.Source != a.Cfg.Socket && !request.BelowAny(m.Source, allowed) {
+				isHostPath := m.Type == admission.MountBind && m.Source != a.Cfg.Socket && !engine.IsDataLink(m.Source)
+				if names[r.ID] != "" && isHostPath && !request.BelowAny(m.Source, allowed) {
 					warnings = append(warnings, fmt.Sprintf("container %s mounts %s, which is not in \"bind_roots\" for %s: it cannot start again; see \"ddocker config show\"", names[r.ID], m.Source, owner))
 				}
 			}

@@ -87,6 +87,9 @@ func (a *Containers) createOrdered(w http.ResponseWriter, c *fleet.Call, order *
 			a.FreePlaces(c.Context(), &order.Reserve)
 			try--
 			continue
+		case isFull(err) && a.fetchData(c.Context(), order):
+			try--
+			continue
 		case isFull(err):
 			if try < fleet.Tries {
 				err = a.relocate(c.Context(), order, err)
@@ -104,7 +107,7 @@ func (a *Containers) createOrdered(w http.ResponseWriter, c *fleet.Call, order *
 				continue
 			}
 			err = a.gpus.AddHolders(c, &order.Reserve.Request, a.CallVolumes(c).InRefusal(a.explainStays(c, order, err)))
-			err = a.addModels(&order.Reserve.Request, err)
+			err = order.fetching.explain(a.addModels(&order.Reserve.Request, err))
 			return a.adviseWaiting(c.Context(), order.asQueued(), err)
 		case err != nil:
 			return a.CallVolumes(c).InRefusal(err)
@@ -182,6 +185,7 @@ type Order struct {
 
 	sweep     *sweep
 	following following
+	fetching fetching
 	last      attempt
 	refusals  fleet.Refusals
 }
@@ -265,6 +269,9 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
+	if _, isSet := spec.Labels[protocol.LabelData]; isSet {
+		top["Labels"] = withDataLabel(top["Labels"], nil)
+	}
 	if err := spec.CheckSecrets(); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
@@ -337,7 +344,10 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 			return nil, err
 		}
 	}
-	if err := a.orderJob(c, spec, o); err != nil || !o.Reserve.Wait {
+	if err := a.orderJob(c, spec, o); err != nil {
+		return nil, err
+	}
+	if err := a.orderData(c, spec, &o.Reserve); err != nil || !o.Reserve.Wait {
 		return o, err
 	}
 	o.Reserve.Start = expectStart(c, spec)

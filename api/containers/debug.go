@@ -114,6 +114,7 @@ func (a *Containers) orderCopy(c *fleet.Call, t ledger.Target, inspection []byte
 		return nil, err
 	}
 	a.inheritRules(&o.Reserve, t)
+	a.inheritData(o, t.Placement)
 	o.Reserve.Maintenance = true
 	if p, r := t.Placement, &o.Reserve.Request; p != nil && len(size.GPUs) == 0 { // the inspection names the GPUs that it had last
 		r.GPUs, r.AllGPUs = p.Request.GPUs, p.Request.AllGPUs

@@ -325,7 +325,7 @@ func CompleteRow(r []byte, on fleet.Host, known *Holdings, held map[string]*sche
 	if image != nil {
 		out.Add([]byte(`"Image":`), image)
 	}
-	out.Add([]byte(`"Labels":`), withHostLabel(withAccountLabel(labels, x.Account), on.Name))
+	out.Add([]byte(`"Labels":`), withHostLabel(withAccountLabel(withDataLabel(labels, p), x.Account), on.Name))
 	out.Add([]byte(`"Ddocker":`), wire.Raw(x))
 	out.WriteByte('}')
 	if done.Data = out.Bytes(); p != nil && len(p.Endpoints) > 0 {

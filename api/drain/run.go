@@ -215,7 +215,7 @@ func (r *round) begin(ctx context.Context, t task) (bytes int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if bytes = move.Bytes + move.ImageBytes; t.verb == verbExamine || move.Running && !t.runs {
+	if bytes = move.TotalBytes(); t.verb == verbExamine || move.Running && !t.runs {
 		return bytes, nil
 	}
 	move.Migrate.Round, move.Migrate.Early = r.order.Round, t.runs

@@ -302,7 +302,11 @@ func (a *Fleet) AwaitStart(ctx context.Context, t ledger.Target) (ledger.Target,
 // will run.
 func (a *Fleet) Readied(ctx context.Context, p *ledger.Placement) (ledger.Target, error) {
 	t := ledger.TargetOf(p)
-	answer, err := a.Request(ctx, wire.Post, p.Node, local.PathReady, url.Values{"container": {p.Container}}, nil)
+	request := a.Request
+	if len(p.Data) > 0 { // the holder may fetch them first, and gives up when that makes no progress
+		request = a.requestPatiently
+	}
+	answer, err := request(ctx, wire.Post, p.Node, local.PathReady, url.Values{"container": {p.Container}}, nil)
 	if err != nil {
 		return t, err
 	}

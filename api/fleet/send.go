@@ -52,6 +52,11 @@ func (a *Fleet) Here(w http.ResponseWriter, c *Call) { a.Send(w, c, a.Cfg.Self, 
 func (a *Fleet) Request(ctx context.Context, method, node, path string, query url.Values, body []byte) (*wire.Recorder, error) {
 	ctx, cancel := context.WithTimeout(ctx, takeTimeout)
 	defer cancel()
+	return a.requestPatiently(ctx, method, node, path, query, body)
+}
+
+// requestPatiently is Request without a deadline of its own.
+func (a *Fleet) requestPatiently(ctx context.Context, method, node, path string, query url.Values, body []byte) (*wire.Recorder, error) {
 	u := url.URL{Scheme: "http", Host: "ddocker", Path: path, RawQuery: query.Encode()}
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), strings.NewReader(string(body)))
 	if err != nil {

@@ -29,7 +29,7 @@ func ResumeAt(l *ledger.Ledger, p *ledger.Placement, move *moves.PlannedMove) (t
 	case !suitsOwnHost(l, p):
 		return time.Time{}, true
 	}
-	return p.QueueEntry.Since.Add(moveOverhead + copyTime(move.Bytes+move.ImageBytes)), true
+	return p.QueueEntry.Since.Add(moveOverhead + copyTime(move.TotalBytes())), true
 }
 
 // suitsOwnHost reports whether a queued container only lacks free resources on the host that has its files.

@@ -59,6 +59,8 @@ type Node interface {
 	ListVolumes(ctx context.Context, container string) ([]string, error)
 	LendVolumes(ctx context.Context, names []string, inspection []byte) (done func(), err error)
 	FetchVolumes(ctx context.Context, container string, names []string) error
+	// LendData is LendVolumes for datasets, which are named by their paths in the container. Done may be called repeatedly.
+	LendData(ctx context.Context, links map[string]engine.DataLink) (empty []string, done func(), err error)
 	// CheckUnstopped returns an error if a user has stopped a container since it was made ready.
 	CheckUnstopped(container string) error
 	// FreeUnstarted frees the place of a container that has never run, unless its start is under way.

@@ -22,7 +22,8 @@ import (
 
 // copyFiles serves the archive route of a container. Pass hands the request to the engine.
 func (l *Local) copyFiles(w http.ResponseWriter, r *http.Request, container string, pass func(http.ResponseWriter)) error {
-	if err := l.admitCopy(r, container); err != nil {
+	links, err := l.admitCopy(r, container)
+	if err != nil {
 		return err
 	}
 	l.watchUpload(r, container)
@@ -31,12 +32,12 @@ func (l *Local) copyFiles(w http.ResponseWriter, r *http.Request, container stri
 	if err != nil {
 		return err
 	}
-	if len(names) == 0 {
+	if len(names) == 0 && len(links) == 0 {
 		pass(w)
 		return nil
 	}
 	for {
-		needed, err := l.copyWithVolumes(w, r, container, names, pass)
+		needed, err := l.copyWithVolumes(w, r, container, names, links, pass)
 		if len(needed) == 0 {
 			return err
 		}
@@ -47,14 +48,14 @@ func (l *Local) copyFiles(w http.ResponseWriter, r *http.Request, container stri
 		if err := l.Cfg.Node.FetchVolumes(ctx, container, needed); err != nil {
 			return err
 		}
-		if err := l.admitCopy(r, container); err != nil { // a volume may have got another owner meanwhile, or the container a successor
+		if _, err := l.admitCopy(r, container); err != nil { // a volume may have got another owner meanwhile, or the container a successor
 			return err
 		}
 	}
 }
 
 // copyWithVolumes answers the request, or returns the volumes that must come to this host first.
-func (l *Local) copyWithVolumes(w http.ResponseWriter, r *http.Request, container string, names []string, pass func(http.ResponseWriter)) (needed []string, err error) {
+func (l *Local) copyWithVolumes(w http.ResponseWriter, r *http.Request, container string, names []string, links dataLinks, pass func(http.ResponseWriter)) (needed []string, err error) {
 	var inspection json.RawMessage
 	if err := l.Inspect(r.Context(), container, &inspection); err != nil {
 		return nil, err
@@ -64,12 +65,23 @@ func (l *Local) copyWithVolumes(w http.ResponseWriter, r *http.Request, containe
 		return nil, err
 	}
 	defer done()
+	empty, returnData, err := l.Cfg.Node.LendData(r.Context(), links)
+	if err != nil {
+		return nil, err
+	}
+	defer returnData()
 	t, err := l.readTree(r.Context(), container, names, inspection)
 	if err != nil {
 		return nil, err
 	}
 	asked := r.URL.Query().Get("path")
+	if err := t.checkOutsideData(asked, empty, links); err != nil {
+		return nil, err
+	}
 	if len(t.listAwayBelow("/")) == 0 || asked == "" {
+		if len(empty) > 0 { // an engine that answers has mounted everything, and a download may take long
+			w = &AfterSuccess{ResponseWriter: w, Then: func() error { returnData(); return nil }}
+		}
 		pass(w)
 		return nil, nil
 	}

@@ -134,14 +134,15 @@ func (l *Local) CheckPrivileges(p *ledger.Placement) error {
 
 // AdmitStart returns an error if the privileges, mounts or networks of a container that is about to start are not allowed, or cannot be used.
 func (l *Local) AdmitStart(ctx context.Context, container string) error {
-	return l.admitUse(ctx, container, true)
+	_, err := l.admitUse(ctx, container, true)
+	return err
 }
 
-// admitUse is AdmitStart, or without starts its part for a copy.
-func (l *Local) admitUse(ctx context.Context, container string, starts bool) error {
+// admitUse is AdmitStart, or without starts its part for a copy. It returns the container's datasets.
+func (l *Local) admitUse(ctx context.Context, container string, starts bool) (dataLinks, error) {
 	p, err := l.findRuled(ctx, container)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var has struct {
 		mounts
@@ -149,7 +150,11 @@ func (l *Local) admitUse(ctx context.Context, container string, starts bool) err
 		NetworkSettings struct{ Networks map[string]struct{} }
 	}
 	if err := l.Inspect(ctx, container, &has); err != nil && p != nil && l.gateFor(p.RulesUser()) != nil {
-		return err
+		return nil, err
+	}
+	links, err := l.takeDataLinks(ctx, p, &has.mounts)
+	if err != nil {
+		return nil, err
 	}
 	if starts && p != nil { // the engine joins networks by name, and that of a removed one may be another user's by now
 		joining := *p
@@ -159,7 +164,7 @@ func (l *Local) admitUse(ctx context.Context, container string, starts bool) err
 		}
 		p = &joining
 	}
-	return l.admitContainer(ctx, p, &has.mounts, starts)
+	return links, l.admitContainer(ctx, p, &has.mounts, starts)
 }
 
 // checkServers returns the first refusal of checkServer.
@@ -174,11 +179,12 @@ func (l *Local) checkServers(ctx context.Context, found []resolvedPath) error {
 
 // admitCopy returns an error if files may not be copied into or out of a container. For each copy an engine
 // mounts the container's paths again, also while it runs, so a link may lead elsewhere than at its start.
-func (l *Local) admitCopy(r *http.Request, container string) error {
-	if err := l.admitUse(r.Context(), container, false); err != nil || r.Method != http.MethodPut {
-		return err
+func (l *Local) admitCopy(r *http.Request, container string) (dataLinks, error) {
+	links, err := l.admitUse(r.Context(), container, false)
+	if err != nil || r.Method != http.MethodPut {
+		return links, err
 	}
-	return l.Cfg.Node.KeepHere(r.Context(), container)
+	return links, l.Cfg.Node.KeepHere(r.Context(), container)
 }
 
 // findRuled returns the placement whose rules hold for a container of this node. For a stray that has none yet (see

@@ -73,6 +73,9 @@ func (l *Local) JudgeRun(ctx context.Context, container string, current bool) (v
 		return nil, err
 	}
 	if g != nil {
+		if _, err := l.takeDataLinks(ctx, p, &run.mounts); err != nil {
+			return nil, err
+		}
 		own := l.withoutShared(run.paths(), shared)
 		if admitted.has(fileComplete, "") && !admitted.has(container, foundRunning+run.State.StartedAt) && !run.beganAsStray(p) {
 			if verdict = l.checkObjects(ctx, p, shared, &run.mounts); verdict != nil && !isForbidden(verdict) {

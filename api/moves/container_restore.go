@@ -25,7 +25,13 @@ func (a *Moves) restoreContainer(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	live := a.findLiveVolumes(c.Context(), p)
 	offer, err := a.offerContainerRestore(c, p, live)
-	if err == nil && c.Method == wire.Post {
+	if err == nil && c.Method == wire.Post && offer.Data != "" {
+		if err := a.bringToBackupHost(c.Context(), p, offer.To); err != nil {
+			return err
+		}
+		offer, err = a.offerContainerRestore(c, p, live) // the old host may be back by now
+	}
+	if err == nil && c.Method == wire.Post && !c.URL.Query().Has(protocol.QueryDataOnly) {
 		err = a.carryOutContainerRestore(c, p, live)
 	}
 	if err != nil {
@@ -83,6 +89,7 @@ func (a *Moves) offerContainerRestore(c *fleet.Call, p *ledger.Placement, live [
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		offer.Consistency, offer.Damaged, offer.Omitted = plan.Copy.Consistency, plan.Copy.Loss == ledger.CopyDamaged, plan.Copy.Omitted
+		offer.Data = ledger.FormatData(l.DataToFetch(p.Data, plan.Copy.Node))
 		for _, v := range plan.Copy.Volumes {
 			if slices.Contains(plan.Live, v) {
 				continue

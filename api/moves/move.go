@@ -223,6 +223,9 @@ func (a *Moves) DescribeMove(ctx context.Context, p *ledger.Placement) protocol.
 			}
 		}
 	})
+	if name, _ := a.findFetch(ctx, p, p.Node); name != "" {
+		m.Fetches = true
+	}
 	if p.IsMigrating() {
 		m.ID, m.By, m.From, m.To = p.Migration.ID, p.Migration.By, a.Hosts.Name(p.Source()), a.Hosts.Name(p.Target())
 		m.Silent = a.listSilent(p)
@@ -241,6 +244,9 @@ func (a *Moves) DescribeMove(ctx context.Context, p *ledger.Placement) protocol.
 		var progress local.Progress
 		if body, err := a.Hosts.Get(ctx, p.Target(), local.PathProgress, url.Values{local.QueryPlacement: {p.ID}}); err == nil && json.Unmarshal(body, &progress) == nil {
 			m.Received, m.Bytes = progress.Received, progress.Bytes
+		}
+		if name, fetch := a.findFetch(ctx, p, p.Target()); name != "" {
+			m.Dataset, m.Received, m.Bytes = name, fetch.Done, fetch.Total
 		}
 	case m.Stage.IsUnderWay():
 	case p.WasResumed() && !p.Waits() && p.Why == "":

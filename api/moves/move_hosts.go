@@ -233,7 +233,7 @@ func (m *planner) measure(ctx context.Context) error {
 	return m.explainSource(err)
 }
 
-// checkDisk returns an error that begins with the host's name, unless the host has capacity for the files and the image.
+// checkDisk returns an error that begins with the host's name, unless the host has capacity for the files, image and datasets.
 func (m *planner) checkDisk(ctx context.Context, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, diskPatience)
 	defer cancel()
@@ -243,6 +243,8 @@ func (m *planner) checkDisk(ctx context.Context, node string) error {
 	}
 	following, _ := fleet.SumTravel(m.staying, node)
 	size.Volumes, size.Files, size.Remap = size.Volumes+following.Volumes, size.Files+following.Files, following.Remap
+	_, forData := m.measureData(node)
+	size.Volumes += forData
 	err := m.Cfg.Files.CheckSpaceOn(ctx, node, size)
 	if err == nil || errors.Is(err, files.ErrNoSpace) || errors.Is(err, files.ErrUnsupported) {
 		return err

@@ -151,7 +151,10 @@ func (m *planner) readPlacement(ctx context.Context, id string) (err error) {
 func (m *planner) inspect(ctx context.Context) error {
 	body, err := m.askSource(ctx, "/containers/"+m.p.Container+"/json")
 	if err == nil {
-		err = errors.Join(json.Unmarshal(body, &m.inspection), json.Unmarshal(body, &m.spec))
+		err = json.Unmarshal(body, &m.inspection)
+	}
+	if err == nil {
+		err = json.Unmarshal(wire.Edit(body, "HostConfig/Mounts", engine.WithoutDataBinds), &m.spec)
 	}
 	if err != nil {
 		return err
@@ -273,6 +276,7 @@ func (m *planner) nameVolumes(reasons []string) (named []string) {
 func (m *planner) complete() {
 	to, r := m.Migrate.Candidates[0], &m.Migrate.Request
 	m.Bytes, m.Files, m.ImageBytes = m.size.Bytes(), m.size.Files, m.lackedImageBytes(to)
+	m.DataBytes, _ = m.measureData(to)
 	if !m.asked.Wait {
 		m.To = m.Hosts.Name(to)
 	}

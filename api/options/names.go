@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"ddocker/protocol"
 )
 
 // nameOf returns the name of an element in the list at a path. Two elements with the same name
@@ -86,6 +88,10 @@ func isTarget(at string) bool { return slices.Contains(targetPaths(), at) }
 // targets returns all paths in the container at which the body itself mounts something.
 func targets(body object) (map[string]bool, error) {
 	taken := make(map[string]bool)
+	datasets, _ := protocol.ParseDataLabel(member(body["Labels"], protocol.LabelData)) // the create refuses a wrong label
+	for _, d := range datasets {
+		taken[d.Target] = true
+	}
 	for _, p := range targetPaths() {
 		raw, err := lookup(body, p)
 		if err != nil {

@@ -70,6 +70,9 @@ func (spec *Spec) MountedVolumes(ofImage map[string]struct{}) (list []VolumeRequ
 		driver := m.VolumeOptions.DriverConfig
 		mount(VolumeRequest{m.Source, m.Target, driver.Name, driver.Options}, m.Type == "volume")
 	}
+	for _, d := range spec.Data {
+		mount(VolumeRequest{At: d.Target}, false)
+	}
 	for at := range h.Tmpfs {
 		mount(VolumeRequest{At: at}, false)
 	}
@@ -80,6 +83,23 @@ func (spec *Spec) MountedVolumes(ofImage map[string]struct{}) (list []VolumeRequ
 	}
 	slices.SortFunc(list, func(x, y VolumeRequest) int { return strings.Compare(x.At, y.At) })
 	return list
+}
+
+// Targets returns the paths in the container at which the body mounts something, except VolumePaths: those give way to any mount.
+func (spec *Spec) Targets() []string {
+	h := &spec.HostConfig
+	targets := slices.Sorted(maps.Keys(h.Tmpfs))
+	for _, b := range h.Binds {
+		parts := strings.Split(b, ":")
+		targets = append(targets, parts[min(1, len(parts)-1)])
+	}
+	for _, m := range h.Mounts {
+		targets = append(targets, m.Target)
+	}
+	for i := range targets {
+		targets[i] = path.Clean(targets[i])
+	}
+	return targets
 }
 
 // Describes reports whether the container's own mounts have the options with which the volume is made.

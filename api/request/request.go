@@ -43,6 +43,9 @@ type Spec struct {
 		devicesBeside
 	}
 	NetworkingConfig struct{ EndpointsConfig map[string]json.RawMessage }
+
+	// Data is what [protocol.LabelData] says.
+	Data []protocol.DataRequest `json:"-"`
 }
 
 // MountRequest is what a create mounts of the host: a path or a volume, and where.
@@ -76,6 +79,10 @@ func Read(body []byte) (*Spec, error) {
 	}
 	if spec.Memory != 0 || spec.MemorySwap != 0 || spec.CpusetCpus+spec.Cpuset != "" {
 		return nil, fmt.Errorf("limits of memory and cores belong in HostConfig, not beside it")
+	}
+	var err error
+	if spec.Data, err = protocol.ParseDataLabel(spec.Labels[protocol.LabelData]); err != nil {
+		return nil, err
 	}
 	return &spec, nil
 }

@@ -53,6 +53,11 @@ func WithAccount(labels map[string]string, account string) map[string]string {
 	return withLabel(labels, protocol.LabelAccount, account)
 }
 
+// WithData is [WithAccount] for [protocol.LabelData].
+func WithData(labels map[string]string, data string) map[string]string {
+	return withLabel(labels, protocol.LabelData, data)
+}
+
 func withLabel(labels map[string]string, key, value string) map[string]string {
 	with := map[string]string{}
 	maps.Copy(with, labels)

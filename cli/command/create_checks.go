@@ -29,6 +29,9 @@ func (c checkedClient) Check(ctx context.Context, request client.ContainerCreate
 	if delay, set := request.Config.Labels[protocol.LabelFailover]; err == nil && set && delay != "false" {
 		err = apiclient.RequireFeature(ctx, c, protocol.FeatureFailover, "--failover")
 	}
+	if err == nil && request.Config.Labels[protocol.LabelData] != "" {
+		err = apiclient.RequireFeature(ctx, c, protocol.FeatureDatasets, "--data")
+	}
 	if _, set := request.Config.Labels[protocol.LabelAccount]; err == nil && set {
 		err = apiclient.RequireFeature(ctx, c, protocol.FeatureAccounts, "the label "+protocol.LabelAccount)
 	}

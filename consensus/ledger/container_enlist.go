@@ -22,6 +22,7 @@ type Enlist struct {
 	Place    sched.Grant   `json:"place"`
 	Networks []string      `json:"networks,omitempty"`
 	Volumes  []string      `json:"volumes,omitempty"`
+	Data []DataMount `json:"data,omitempty"`
 	// Project is its compose project. AutoRemove and Displaced are as in Placement.
 	Project    string `json:"project,omitempty"`
 	AutoRemove bool   `json:"autoRemove,omitempty"`
@@ -56,7 +57,7 @@ func (l *Ledger) enlist(c *Enlist) Result {
 	p := &Placement{
 		ID: c.Placement, Node: c.Node, Image: c.Image, Owner: l.given[c.Container], Request: c.Request, Last: &c.Place,
 		Created: l.at.UTC(), Given: l.at.UTC(), Written: true, Networks: c.Networks, AutoRemove: c.AutoRemove, Displaced: c.Displaced,
-		Volumes: except(c.Volumes, func(name *string) bool { return l.Object(Volume, *name) == nil }),
+		Volumes: except(c.Volumes, func(name *string) bool { return l.Object(Volume, *name) == nil }), Data: c.Data,
 	}
 	if c.Project != "" {
 		p.Labels = map[string]string{labelProject: c.Project}

@@ -78,7 +78,11 @@ func (l *Ledger) Rests() bool {
 
 // MayRest reports whether a placement, which may be nil, gives back what it holds when its container has ended.
 func (l *Ledger) MayRest(p *Placement) bool {
-	return p.State() == StateHolding && p.IsMade() && !p.IsFrozen() && (p.Job != nil || p.IsStopping() || l.Rests() && p.Occupies())
+	if p.State() != StateHolding || !p.IsMade() || p.IsFrozen() {
+		return false
+	}
+	holdsAnything := p.Occupies() || len(p.Data) > 0
+	return p.Job != nil || p.IsStopping() || l.Rests() && holdsAnything
 }
 
 // Occupies reports whether the placement holds something that another container may need.
@@ -270,6 +274,9 @@ func (l *Ledger) wake(c *Wake) Result {
 			l.changeQueueEntry(old.ID, func(t *QueueEntry) { t.Relocation = c.Relocation })
 		}
 		return Result{Placement: l.placements[old.ID]}
+	}
+	if refusal := l.CheckDataExists(old); refusal != nil && !c.Runs {
+		return Result{Refusal: refusal}
 	}
 	if old.Gang() != nil && (c.Wait || !c.Runs) {
 		return l.wakeGang(old, c)

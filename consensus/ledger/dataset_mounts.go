@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"slices"
+	"strings"
 
 	"ddocker/protocol"
 )
@@ -19,10 +20,57 @@ func (m DataMount) Ref() protocol.DatasetRef {
 	return protocol.DatasetRef{Name: m.Name, Version: m.Number}
 }
 
+// FormatData returns mounts in the form of [protocol.LabelData].
+func FormatData(mounts []DataMount) string {
+	var entries []string
+	for _, m := range mounts {
+		entries = append(entries, m.Ref().String()+":"+m.Target)
+	}
+	return strings.Join(entries, ",")
+}
+
+// MountAt returns the mount of the version at a path.
+func (d *Dataset) MountAt(target string) DataMount {
+	return DataMount{ID: d.ID, Name: d.Name, Number: d.Number, Target: target}
+}
+
+// DataToFetch returns one mount for each version that a node lacks and another node has.
+func (l *Ledger) DataToFetch(mounts []DataMount, node string) (lacking []DataMount) {
+	for _, m := range mounts {
+		d := l.Dataset(m.ID)
+		isListed := slices.ContainsFunc(lacking, func(other DataMount) bool { return other.ID == m.ID })
+		if d != nil && len(d.Nodes) > 0 && !d.IsOn(node) && !isListed {
+			lacking = append(lacking, m)
+		}
+	}
+	return lacking
+}
+
+// IsStandbyOn reports whether the container may fail over to a node, or the node is being prepared for that.
+func (p *Placement) IsStandbyOn(node string) bool {
+	b := p.Copying()
+	if !p.FailsOver() || b == nil {
+		return false
+	}
+	return b.BackupHost.Node == node || slices.ContainsFunc(b.Recorded(), func(c *Copy) bool { return c.Node == node })
+}
+
+// CheckDataExists refuses the start of a container whose dataset has been removed.
+func (l *Ledger) CheckDataExists(p *Placement) *Refusal {
+	for _, m := range p.Data {
+		if l.Dataset(m.ID) == nil {
+			return refuse(Conflict, `container %s cannot start, because its dataset %s has been removed: create a new container with another version. `+
+				`"ddocker cp" and "ddocker commit" still read this container's own files`, p.Name, m.Ref()).Refusal
+		}
+	}
+	return nil
+}
+
 // Mounting returns the placements that mount a version, sorted by ID.
 func (l *Ledger) Mounting(id string) []*Placement { return l.listUnder(&l.mounting, id) }
 
-// NeedsData reports whether the container keeps its datasets from being removed or evicted. An ended container does not.
+// NeedsData reports whether the container keeps its datasets from being removed or evicted. An ended container does not once it
+// rests: see [Ledger.MayRest].
 func (p *Placement) NeedsData() bool { return !p.Rests() || p.HasQueueEntry() || p.IsMigrating() }
 
 // noteMounts indexes the datasets of a new or changed placement, and records their use.
@@ -56,6 +104,8 @@ func (c *Command) ofDataMounts() bool {
 	switch {
 	case c.Inherit != nil:
 		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return len(lost.Placement.Data) > 0 })
+	case c.Enlist != nil:
+		return len(c.Enlist.Data) > 0
 	case c.Move != nil && c.Move.Beside != nil:
 		return len(c.Move.Beside.Data) > 0
 	}

@@ -134,5 +134,7 @@ func (l *Ledger) isBareCopyDue(p *Placement, now time.Time) bool {
 	if c == nil || c.Node != p.Bare.BackupHost.Node {
 		return true
 	}
-	return !l.holders[c.Image][c.Node] && now.Sub(c.At) >= time.Minute // the image was removed with plain docker
+	// The image may have been removed with plain docker, or a dataset damaged.
+	isIncomplete := !l.holders[c.Image][c.Node] || len(l.DataToFetch(p.Data, c.Node)) > 0
+	return isIncomplete && now.Sub(c.At) >= time.Minute
 }

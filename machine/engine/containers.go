@@ -153,6 +153,7 @@ type Details struct {
 	Layout   string   // label LabelLayout
 	Code     string   // label LabelCode
 	ForShare []string // label LabelShareVariables
+	Data map[string]string // see FindDataBinds
 	// Setup is a hash of its ID and of what a user can change: limits, restart policy and networks.
 	Setup string
 	// Failure says why its last start failed.
@@ -220,7 +221,7 @@ func (e *Engine) Details(ctx context.Context, id string) (f Details, err error) 
 			f.StopTimeout, f.HasStopTimeout = *in.Config.StopTimeout, true
 		}
 	}
-	f.Name, f.Setup = strings.TrimPrefix(in.Name, "/"), setupOf(in)
+	f.Name, f.Setup, f.Data = strings.TrimPrefix(in.Name, "/"), setupOf(in), FindDataBinds(in.Mounts)
 	f.Created, _ = time.Parse(time.RFC3339Nano, in.Created) // engines always write it
 	f.AutoRemove = in.HostConfig != nil && in.HostConfig.AutoRemove
 	if err == nil && len(f.GPUs) > 0 {

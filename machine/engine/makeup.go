@@ -46,6 +46,7 @@ func ReadMakeup(inspection []byte) (Makeup, error) {
 	}
 	for _, m := range in.Mounts {
 		switch {
+		case IsDataLink(m.Source): // any host can fetch a dataset
 		case m.Type == mount.TypeBind:
 			has.Binds = append(has.Binds, m.Destination)
 		case m.Type == mount.TypeTmpfs:

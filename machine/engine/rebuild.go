@@ -53,6 +53,9 @@ func Rebuild(inspection []byte, restart string, beside bool) ([]byte, error) {
 	}
 	delete(in.HostConfig, "CpusetCpus")
 	dropGPUFiles(in.HostConfig)
+	if mounts := in.HostConfig["Mounts"]; mounts != nil {
+		in.HostConfig["Mounts"] = WithoutDataBinds(mounts)
+	}
 	if restart != "" {
 		in.HostConfig["RestartPolicy"] = encoded(ParseRestart(restart))
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/node/datasets"
 	"ddocker/node/host"
 	"ddocker/node/images"
 	"ddocker/node/objects"
@@ -16,6 +17,7 @@ import (
 type Backups struct {
 	*host.Host
 	Images  *images.Images
+	Datasets *datasets.Datasets
 	Objects *objects.Objects
 
 	// looked and displaced belong to WatchBackups.
@@ -61,6 +63,6 @@ type pass struct {
 }
 
 // New returns the Backups of a host.
-func New(h *host.Host, i *images.Images, o *objects.Objects) *Backups {
-	return &Backups{Host: h, Images: i, Objects: o, passes: map[lane]pass{}}
+func New(h *host.Host, i *images.Images, d *datasets.Datasets, o *objects.Objects) *Backups {
+	return &Backups{Host: h, Images: i, Datasets: d, Objects: o, passes: map[lane]pass{}}
 }

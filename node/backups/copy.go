@@ -150,6 +150,9 @@ func (n *Backups) copyContainer(ctx context.Context, p *ledger.Placement, next l
 		if err := n.bringMounted(ctx, p); err != nil {
 			return nil, err
 		}
+		if err := n.Datasets.ProvideFor(ctx, p); err != nil {
+			return nil, err
+		}
 	} else if len(p.ImageMounts) > 0 { // a restore needs these versions, but the files matter more
 		if err := n.bringMounted(ctx, p); err != nil {
 			n.Log.Warn("a backup lacks a mounted image", logSubject(p), "err", err)

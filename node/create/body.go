@@ -32,6 +32,9 @@ func (n *Creator) CompleteBody(body []byte, p *ledger.Placement, shared sched.CP
 	if err == nil {
 		body, err = engine.WriteAddresses(body, p.ChosenAddresses())
 	}
+	if err == nil && len(p.Data) > 0 {
+		body, err = n.writeData(body, p)
+	}
 	if err == nil && p.Gang() != nil {
 		body, err = n.layoutOf(p).Write(body)
 	}

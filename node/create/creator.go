@@ -5,6 +5,7 @@ package create
 import (
 	"sync/atomic"
 
+	"ddocker/machine/dataset"
 	"ddocker/machine/engine"
 	"ddocker/node/datasets"
 	"ddocker/node/gpus"
@@ -21,6 +22,7 @@ type Creator struct {
 	GPUs     *gpus.Inventory
 	Images   *images.Images
 	Datasets *datasets.Datasets
+	DataLinks *dataset.Links
 	Networks *networks.Networks
 	Objects  *objects.Objects
 	Ports    *ports.Ports
@@ -42,6 +44,7 @@ type Creator struct {
 func New(c *gpus.Inventory, i *images.Images, d *datasets.Datasets, o *objects.Objects, p *ports.Ports) *Creator {
 	return &Creator{
 		Host: o.Host, GPUs: c, Images: i, Datasets: d, Networks: o.Networks, Objects: o, Ports: p,
+		DataLinks: dataset.NewLinks(o.Host.Cfg.Datasets),
 		pinning: make(host.Mutex, 1), starts: starts{trying: make(host.Mutex, 1)}, listed: map[string]string{},
 	}
 }

@@ -46,7 +46,7 @@ func (n *Creator) LendVolumes(ctx context.Context, names []string, container []b
 	return done, nil
 }
 
-// LendForCreate is [Creator.LendVolumes] for the create of a placement's container. It first waits for the volumes that the
+// LendForCreate lends volumes and datasets for the create of a placement's container. It first waits for the volumes that the
 // engine may lack in a moment: it would make an empty one in their place.
 func (n *Creator) LendForCreate(p *ledger.Placement, body []byte) (done func(), err error) {
 	n.awaitEmpty(p)
@@ -62,7 +62,19 @@ func (n *Creator) LendForCreate(p *ledger.Placement, body []byte) (done func(), 
 			return nil, err
 		}
 	}
-	return n.LendVolumes(n.Life, p.Volumes, body)
+	returnVolumes, err := n.LendVolumes(n.Life, p.Volumes, body)
+	if err != nil {
+		return nil, err
+	}
+	_, returnData, err := n.LendData(n.Life, DataLinksOf(p))
+	if err != nil {
+		returnVolumes()
+		return nil, err
+	}
+	return func() {
+		returnData()
+		returnVolumes()
+	}, nil
 }
 
 // awaitEmpty waits for the empty volumes that are moving here. Only at the create does the engine give an empty volume the

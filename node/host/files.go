@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"ddocker/consensus/ledger"
+	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
 	"ddocker/machine/files"
 	"ddocker/machine/image"
@@ -91,7 +92,7 @@ func Final(err error) error { return finalError{err} }
 // IsFinal reports whether another try of a copy would fail as well.
 func IsFinal(err error) bool {
 	_, final := errors.AsType[finalError](err)
-	return final || image.IsNoSpace(err) || errors.Is(err, files.ErrNoSpace) || errors.Is(err, files.ErrUnsupported)
+	return final || image.IsNoSpace(err) || errors.Is(err, files.ErrNoSpace) || errors.Is(err, dataset.ErrNoSpace) || errors.Is(err, files.ErrUnsupported)
 }
 
 // NewRoom returns the room on a host's disks under the cluster's current settings.

@@ -173,6 +173,7 @@ func (n *Runners) notStarted(p *ledger.Placement, before *engine.Details, why er
 	refusal := ledger.RefusalIn(why)
 	isBusy := refusal != nil && refusal.Code == ledger.Busy
 	again := isBusy || errors.Is(why, errUnprepared) || (!isGone && !n.IsDiskFull() && n.Creator.LacksSupply(p))
+	again = again || n.hasLostData(p)
 	if again {
 		clock.Sleep(n.Life, host.RetryEvery) // it may be dispatched to the same place at once
 	}

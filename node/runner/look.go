@@ -37,7 +37,8 @@ type Look struct {
 	DrainDue time.Time
 	// These are the answers of the ledger's methods of the same names.
 	MayRest, MayUndoStop, KeepsJobs, KeepsRuns, HasQueue bool
-	// LacksFiles says that the container has only a placeholder of a volume, and FilesCome that a transfer is under way for it.
+	// LacksFiles says that the container has only a placeholder of a volume or dataset, and FilesCome that a transfer is under way
+	// for it.
 	LacksFiles, FilesCome bool
 	// PlaceWanted says that a request needs the place now.
 	PlaceWanted bool
@@ -125,6 +126,7 @@ func (n *Runners) look(ctx context.Context, r *runner) *Look {
 		}
 	}
 	l.HasNeighbour = l.runs() && l.Memory.Share.Above >= aboveFor && n.hasNeighbour(ctx, l.Placement)
+	l.LacksFiles = l.LacksFiles || l.runs() && n.runsOnLoan(ctx, l.Placement)
 	l.Takeover = n.findTakeover(r.key)
 	l.Now = time.Now()
 	tasks, stops := l.Memory.Tasks, l.Memory.Stops

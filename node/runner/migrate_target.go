@@ -54,6 +54,11 @@ func (n *Runners) copyMost(p *ledger.Placement, m *migration) error {
 			return err
 		}
 	}
+	if p.Migration.Other.Holds { // a container that stays stopped fetches its datasets at its next start
+		if err := n.Creator.Datasets.ProvideFor(m.ctx, p); err != nil {
+			return err
+		}
+	}
 	size.IsLocal = from.Node == n.Cfg.ID
 	if err := n.Cfg.Files.CheckSpace(m.ctx, StageName(m.id), size); err != nil {
 		return err

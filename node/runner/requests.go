@@ -77,6 +77,9 @@ func (n *Runners) recallOf(container string) Memory {
 // StartContainer prepares a container for a start or a restart, and calls send when the files of its volumes are here. Admit
 // may refuse the start. Send is not called if another request has started the container while this one waited for the files.
 func (n *Runners) StartContainer(ctx context.Context, container string, restart bool, admit func() error, send func(id string)) error {
+	if err := n.provideData(ctx, container); err != nil {
+		return err
+	}
 	err := n.startWithVolumes(ctx, container, restart, admit, send)
 	if errors.Is(err, errVolumesAway) {
 		return n.startAfterFetch(container, restart, admit, send)
@@ -100,6 +103,9 @@ var errHasRun = errors.New("the member has been started")
 // ReadyContainer prepares a container for a start that comes in another request, and returns the container that will run. It
 // asks for the volumes that are away, but does not wait for them.
 func (n *Runners) ReadyContainer(ctx context.Context, container string) (id string, err error) {
+	if err := n.provideData(ctx, container); err != nil {
+		return "", err
+	}
 	admit := func() error {
 		if p := n.resolvePlacement(container); n.hasRunOnPlace(ctx, p) {
 			id = p.Container

@@ -144,8 +144,11 @@ func isFull(err error) bool {
 	return refusal != nil && refusal.Code == ledger.Full
 }
 
-// finishReady prepares the networks of a container that has its place, and keeps it from resting before its start.
+// finishReady prepares the datasets and networks of a container that has its place, and keeps it from resting before its start.
 func (n *Runners) finishReady(r *runner, p *ledger.Placement) error {
+	if err := n.readyData(p); err != nil {
+		return err
+	}
 	if err := n.Objects.PrepareNetworks(p); err != nil {
 		return err
 	}
@@ -201,7 +204,7 @@ func (n *Runners) wakeAndEquip(r *runner, p *ledger.Placement) (id string, err e
 // equip makes sure that a container that is about to start has the cores and GPUs of its grant.
 // They may differ if it rested, also when the agent died in between.
 func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
-	if p.Grant.IsUnpinned() && len(p.Grant.GPUs) == 0 && !p.HasQueueEntry() && p.Job == nil {
+	if p.Grant.IsUnpinned() && len(p.Grant.GPUs) == 0 && len(p.Data) == 0 && !p.HasQueueEntry() && p.Job == nil {
 		return p.Container, nil
 	}
 	has, err := n.Cfg.Engine.Details(n.Life, p.Container)
@@ -230,7 +233,11 @@ func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 		if again, err = n.Creator.CheckSupply(p, has); err != nil {
 			return "", err
 		}
-		again = again || create.HasOthersAlias(has, p)
+		hasOtherData, err := n.hasOtherData(p, &has)
+		if err != nil {
+			return "", err
+		}
+		again = again || hasOtherData || create.HasOthersAlias(has, p)
 	}
 	fits := !again && hasGPUs(has, &p.Grant) && !engine.RulesOutdated(has.Rules, n.Creator.NumbersOf(p.Grant.GPUs))
 	if has.Alias != "" && !again && (fits || !has.Running) {

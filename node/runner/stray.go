@@ -96,6 +96,9 @@ func (n *Runners) describeStray(container string) (*ledger.Enlist, error) {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		successor := l.PlacementOrLost(c.Placement)
 		e.Request, e.Place = planStray(c, &has, successor)
+		if l.KeepsDatasets() {
+			e.Data = listStrayData(l, &has)
+		}
 		if h := l.Host(n.Cfg.ID); h != nil {
 			e.Place.Of = sched.ParentGPUs(h.GPUs, e.Place.GPUs)
 			restoreShare(e, c.Share(), h.GPUs)

@@ -320,6 +320,6 @@ func (n *Runners) FreeUnstarted(ctx context.Context, placement string) {
 
 // stopWithoutFiles kills a container that plain docker has started while a placeholder was lent. What it has written is kept apart.
 func (n *Runners) stopWithoutFiles(p *ledger.Placement) error {
-	n.Log.Error("stopping a container that was started outside the cluster while its volume is on another host", "container", p.Name)
+	n.Log.Error("stopping a container that was started outside the cluster while its volume or dataset is on another host", "container", p.Name)
 	return n.Cfg.Engine.Stop(n.Life, p.Container, new(0))
 }

@@ -21,6 +21,7 @@ import (
 	"ddocker/cli/command/image"
 	"ddocker/cli/console"
 	"ddocker/cli/table"
+	"ddocker/protocol"
 )
 
 // NewCreate returns the command "ddocker create".
@@ -130,6 +131,7 @@ func Launch(ctx context.Context, a *command.App, cluster *apiclient.Connection, 
 	}
 	var created Creation
 	err := image.WithImage(ctx, a, cluster, o.Image, o.Pull, func() (err error) {
+		defer watchData(ctx, a, o.Request.Config.Labels[protocol.LabelData])()
 		created, err = Create(ctx, cluster, o.CreateRequest())
 		if errdefs.IsConflict(err) && o.defaultName { // another container was made in the same second
 			o.Name += "_" + strings.ToLower(rand.Text()[:6])
@@ -196,12 +198,12 @@ type Creation struct {
 	Header http.Header
 }
 
-// Create finishes its request even if ctx is canceled meanwhile.
+// Create finishes its request even if ctx is canceled meanwhile, unless it waits for a dataset.
 func Create(ctx context.Context, c *apiclient.Connection, request client.ContainerCreateOptions) (Creation, error) {
 	if ctx.Err() != nil {
 		return Creation{}, context.Cause(ctx)
 	}
-	whole, cancel := context.WithTimeout(context.WithoutCancel(ctx), apiclient.ChangeTimeout)
+	whole, cancel := boundCreate(ctx, request.Config.Labels)
 	defer cancel()
 	var head apiclient.AnswerHead
 	created, err := c.Creator.ContainerCreate(head.Record(whole), request)

@@ -34,6 +34,7 @@ func addClusterFlags(a *command.App, c *cobra.Command, o *CreateOptions) {
 	f.StringVar(&o.Code.Dir, "code", o.Code.Dir, "Copy `DIR` to "+code.Dir+" in the container")
 	f.BoolVar(&o.Code.none, "no-code", false, "Send no directory")
 	f.BoolVar(&o.Code.Yes, "yes", false, "Send the directory even if it is over "+image.FormatCodeSize(image.LargeCode))
+	f.StringArrayVar(&o.data, "data", nil, "Mount a dataset read-only, as `NAME[@VERSION]:/PATH`")
 	f.StringArrayVar(&o.secrets, "secret", nil, secretUsage)
 	f.StringVar(&o.backup, "backup", "", backup.FlagUsage)
 	f.BoolFunc("pause", "With --backup: pause it for up to 5 seconds if consistency needs that (default with --failover; --pause=false turns it off)", func(text string) error {
@@ -92,7 +93,7 @@ func checkFailover(a *command.App, c *cobra.Command, o *CreateOptions) error {
 	return nil
 }
 
-// allLabels returns the labels for the cluster's flags, except those of secrets.
+// allLabels returns the labels for the cluster's flags, except those of secrets and datasets.
 func (o *CreateOptions) allLabels() map[string]string {
 	labels := map[string]string{}
 	for label, value := range map[string]string{

@@ -22,6 +22,7 @@ type CreateOptions struct {
 	Failover            string
 	pause               string   // "true", "false", or empty for the default
 	Hosts, secrets      []string // arguments of --node and --secret
+	data []string // arguments of --data
 	Ports, Image, Name  string
 	Code                CodeFlags
 	Command             []string
@@ -46,7 +47,7 @@ func ReadFlags(ctx context.Context, a *command.App, o *CreateOptions) (err error
 	if err := command.CheckExpansions(d.create.Flags()); err != nil {
 		return err
 	}
-	if err := errors.Join(o.checkPorts(), setSecrets(a, d.create.Flags(), o.secrets)); err != nil {
+	if err := errors.Join(o.checkPorts(), setData(d.create.Flags(), o.data), setSecrets(a, d.create.Flags(), o.secrets)); err != nil {
 		return err
 	}
 	o.Pull = image.ReadPullTerms(d.create.Flags())

@@ -47,7 +47,7 @@ type codeKey struct{}
 // prepareRun turns the cluster's flags into docker's.
 func prepareRun(a *command.App, c *cobra.Command, o *CreateOptions) error {
 	flags := c.Flags()
-	if err := errors.Join(o.checkPorts(), command.CheckExpansions(flags), setSecrets(a, flags, o.secrets)); err != nil {
+	if err := errors.Join(o.checkPorts(), setData(flags, o.data), command.CheckExpansions(flags), setSecrets(a, flags, o.secrets)); err != nil {
 		return err
 	}
 	if err := CheckNames(a, c, o); err != nil {
@@ -106,7 +106,9 @@ func (c *lineClient) ContainerCreate(ctx context.Context, request client.Contain
 // create names the flag --wait in a refusal for lack of capacity.
 func (c *lineClient) create(ctx context.Context, request client.ContainerCreateOptions) (client.ContainerCreateResult, error) {
 	var head apiclient.AnswerHead
+	stop := watchData(ctx, c.a, request.Config.Labels[protocol.LabelData])
 	created, err := c.APIClient.ContainerCreate(head.Record(ctx), request)
+	stop()
 	if apiclient.IsFull(head.WithKind(err)) {
 		return created, AdviseWait{err}
 	}

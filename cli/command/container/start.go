@@ -84,7 +84,7 @@ func runStart(ctx context.Context, a *command.App, o *startOptions, names []stri
 func startContainer(ctx context.Context, c *apiclient.Connection, name string, head *apiclient.AnswerHead) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	go func() { // a start has no deadline while it waits for a volume
+	go func() { // a start has no deadline while it waits for a volume or dataset
 		defer cancel(context.DeadlineExceeded)
 		for waits := true; waits; waits = c.AwaitsVolumes(ctx, name) {
 			select {
@@ -108,7 +108,8 @@ func startAttached(ctx context.Context, a *command.App, o *startOptions, names [
 	if err != nil {
 		return err
 	}
-	defer tellIfWaiting(ctx, a, cluster, names[0])()
+	stopTelling := tellIfWaiting(ctx, a, cluster, names[0])
+	defer stopTelling()
 	if o.Wait {
 		if err := awaitPlace(ctx, cluster, &o.Patience, names[0]); err != nil {
 			return err
@@ -126,6 +127,7 @@ func startAttached(ctx context.Context, a *command.App, o *startOptions, names [
 		s.conn.Close()
 		return err
 	}
+	stopTelling()
 	noteJoined(a, id)
 	if err := join(ctx, a, s); err != nil {
 		if errors.Is(err, errDetached) {

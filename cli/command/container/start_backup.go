@@ -65,12 +65,15 @@ func orFromBackup(ctx context.Context, a *command.App, o *startOptions, start fu
 		if err := agreeToCopy(ctx, a, p, o, &offer); err != nil {
 			return err
 		}
+		query.Set("copy", strconv.FormatUint(offer.Copy, 10))
+		if err := fetchForRestore(ctx, a, cluster, path, query, offer.Data); err != nil {
+			return err
+		}
 		if offer.Newer != "" {
 			if err := setAside(ctx, cluster, offer.Newer, nameNewer(&offer)); err != nil {
 				return fmt.Errorf("the backup was not restored, because the newer container %s could not be stopped and renamed: %w", offer.Name, err)
 			}
 		}
-		query.Set("copy", strconv.FormatUint(offer.Copy, 10))
 		if err := cluster.AwaitAnswer(ctx, path, query, nil, &offer); err != nil {
 			if offer.Newer != "" {
 				a.Warn("the newer container is still stopped, and is now named " + nameNewer(&offer))

@@ -101,7 +101,7 @@ func (s *starter) offerMove(ctx context.Context, refusal error) error {
 		if lacksVolume(refusal) { // the agent has said how the two come together
 			return refusal
 		}
-		err := fmt.Errorf(`%w. %s has enough free resources: "ddocker start --move %s" moves the container there (%s)`, refusal, plan.To, s.Name, moves.FormatSize(plan.Bytes+plan.ImageBytes))
+		err := fmt.Errorf(`%w. %s has enough free resources: "ddocker start --move %s" moves the container there (%s)`, refusal, plan.To, s.Name, moves.FormatSize(plan.TotalBytes()))
 		if apiclient.IsFull(refusal) {
 			return AdviseWait{err}
 		}
@@ -141,7 +141,7 @@ func (s *starter) askToMove(ctx context.Context, refusal error, plan *protocol.M
 	} else {
 		s.say(s.Name + " is on " + plan.From + ", which is drained.")
 	}
-	text := fmt.Sprintf("%s has enough free resources. Move the container there (%s)? (default: yes): ", plan.To, moves.FormatSize(plan.Bytes+plan.ImageBytes))
+	text := fmt.Sprintf("%s has enough free resources. Move the container there (%s)? (default: yes): ", plan.To, moves.FormatSize(plan.TotalBytes()))
 	return console.Ask(ctx, &console.Prompt{In: bufio.NewReader(s.App.Stdin), Out: s.Out, Typed: true}, console.Question{Text: text, Flag: "--move"}, console.YesOr(true))
 }
 

@@ -125,8 +125,14 @@ func (p *Patience) query() url.Values {
 	return query
 }
 
-// tellIfWaiting says after a moment that the container waits. The returned function ends that.
+// tellIfWaiting says after a moment that the container waits in the queue, or for a dataset. The returned function ends that.
 func tellIfWaiting(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string) (stop func()) {
-	later := time.AfterFunc(time.Second, func() { tellWaiting(ctx, a, cluster, name, name, a.Stderr) })
-	return func() { later.Stop() }
+	return inBackground(ctx, func(ctx context.Context) {
+		if tellWaiting(ctx, a, cluster, name, name, a.Stderr) || !awaitPoll(ctx) {
+			return
+		}
+		if is, err := cluster.Docker.ContainerInspect(ctx, name); err == nil && is.Config != nil {
+			showFetches(ctx, a, cluster, is.Config.Labels[protocol.LabelData])
+		}
+	})
 }

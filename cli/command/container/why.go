@@ -159,6 +159,11 @@ func TryCreate(ctx context.Context, c *apiclient.Connection, request client.Cont
 	if err := apiclient.CheckShare(ctx, c.Creator, request.HostConfig.DeviceRequests, apiclient.DeviceOptions); err != nil {
 		return err
 	}
+	if request.Config.Labels[protocol.LabelData] != "" {
+		if err := apiclient.RequireFeature(ctx, c.Creator, protocol.FeatureDatasets, "--data"); err != nil {
+			return err
+		}
+	}
 	body, err := json.Marshal(container.CreateRequest{Config: request.Config, HostConfig: request.HostConfig, NetworkingConfig: request.NetworkingConfig})
 	if err != nil {
 		return fmt.Errorf("write the request: %w", err)

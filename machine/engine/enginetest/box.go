@@ -120,6 +120,9 @@ func (t *Twin) create(c call) reply {
 	if req.NetworkingConfig != nil {
 		endpoints = req.NetworkingConfig.EndpointsConfig
 	}
+	if r := refuseMissingData(b); r != nil {
+		return *r
+	}
 	t.prepare(b, endpoints)
 	if r := t.refuseDangling(b.places); r != nil { // an engine does so if the image has the path
 		return *r

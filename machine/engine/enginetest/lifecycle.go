@@ -21,6 +21,9 @@ func (t *Twin) startBox(_ call, b *box) reply {
 	if b.running {
 		return reply{http.StatusNotModified, nil}
 	}
+	if r := refuseMissingData(b); r != nil {
+		return *r
+	}
 	if name := t.missing(b); name != "" {
 		return refuse(http.StatusNotFound, "network %s not found", name)
 	}

@@ -123,7 +123,7 @@ func (b *box) at(name string) (volume, rest string) {
 
 // putArchive is PUT /containers/{id}/archive.
 func (t *Twin) putArchive(c call, b *box) reply {
-	if r := t.refuseDangling(b.places); r != nil {
+	if r := t.refuseCopy(c, b); r != nil {
 		return *r
 	}
 	for name, data := range laid(c.body, c.FormValue("path")) {
@@ -143,7 +143,7 @@ func (t *Twin) putArchive(c call, b *box) reply {
 
 // getArchive is GET /containers/{id}/archive, for a directory whose path ends with "/.".
 func (t *Twin) getArchive(c call, b *box) reply {
-	if r := t.refuseDangling(b.places); r != nil {
+	if r := t.refuseCopy(c, b); r != nil {
 		return *r
 	}
 	dir := path.Clean("/" + c.FormValue("path"))
@@ -184,4 +184,26 @@ func (t *Twin) changes(_ call, b *box) reply {
 		list = append(list, container.FilesystemChange{Path: name, Kind: container.ChangeAdd})
 	}
 	return reply{http.StatusOK, list}
+}
+
+// refuseMissingData refuses a create or a start while the link to a dataset dangles. An engine checks every source in Mounts, but
+// the other paths of tests need not exist.
+func refuseMissingData(b *box) *reply {
+	for _, m := range b.host.Mounts {
+		if !strings.HasSuffix(m.Source, ".dataset") {
+			continue
+		}
+		if _, err := os.Stat(m.Source); err != nil {
+			return new(refuse(http.StatusBadRequest, `invalid mount config for type "bind": bind source path does not exist: %s`, m.Source))
+		}
+	}
+	return nil
+}
+
+// refuseCopy refuses a copy into or out of a container whose mounts do not all exist.
+func (t *Twin) refuseCopy(c call, b *box) *reply {
+	if refuseMissingData(b) != nil {
+		return new(refuse(http.StatusNotFound, "Could not find the file %s in container %s", c.FormValue("path"), b.id))
+	}
+	return t.refuseDangling(b.places)
 }

@@ -30,6 +30,7 @@ type Progress struct {
 	runs     bool
 
 	stage  protocol.MoveStage // of the last line
+	dataset string // likewise
 	shown  time.Time
 	silent time.Time // since when it waits for hosts; zero if it does not
 }
@@ -45,7 +46,7 @@ func (p *Progress) Show(m *protocol.Move, now time.Time) {
 	if p.bytes = cmp.Or(m.Bytes, p.bytes); p.shown.IsZero() {
 		p.shown = now
 	}
-	words, done, isNews := "", p.bytes, m.Stage != p.stage
+	words, done, isNews := "", p.bytes, m.Stage != p.stage || m.Dataset != p.dataset
 	if len(m.Silent) == 0 {
 		p.silent = time.Time{}
 	} else if p.silent.IsZero() {
@@ -54,6 +55,9 @@ func (p *Progress) Show(m *protocol.Move, now time.Time) {
 	switch {
 	case len(m.Silent) > 0:
 		words, done = DescribeSilence(m), 0
+	case m.Dataset != "":
+		words = fmt.Sprintf("copying dataset %s to %s: %s/%s", m.Dataset, m.To, FormatSize(m.Received), FormatSize(p.bytes))
+		done = min(m.Received, p.bytes)
 	case m.Stage == protocol.MoveSwitching && p.OfVolume:
 		words = "finishing on " + m.To
 	case m.Stage == protocol.MoveCopying && p.OfVolume:
@@ -77,7 +81,7 @@ func (p *Progress) Show(m *protocol.Move, now time.Time) {
 		fmt.Fprintf(p.out, "\r%s  %s\033[K", drawBar(done, p.bytes), words)
 	} else if isNews || now.Sub(p.shown) >= lineEvery {
 		fmt.Fprintf(p.out, "%s: %s\n", p.name, words)
-		p.stage, p.shown = m.Stage, now
+		p.stage, p.dataset, p.shown = m.Stage, m.Dataset, now
 	}
 }
 

@@ -63,6 +63,9 @@ func describeLoad(p *protocol.MovePlan) string {
 	if p.ImageBytes > 0 {
 		words += ", and " + FormatSize(p.ImageBytes) + " of its image"
 	}
+	if p.DataBytes > 0 {
+		words += ", and " + FormatSize(p.DataBytes) + " of datasets"
+	}
 	return words
 }
 

@@ -1,0 +1,66 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"ddocker/api/admission"
+	"ddocker/api/request"
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
+)
+
+// dataLinks has the datasets of a container, by their paths in it.
+type dataLinks = map[string]engine.DataLink
+
+// mountDataset takes the place of the type "bind" in [mounts], so that the rules for the host's paths skip a dataset.
+const mountDataset = "dataset"
+
+// takeDataLinks marks and returns the datasets among the mounts of an inspection. P may be nil. The body of a create must not
+// pass through here: only a holder may add such a bind.
+func (l *Local) takeDataLinks(ctx context.Context, p *ledger.Placement, has *mounts) (dataLinks, error) {
+	links := dataLinks{}
+	for i, m := range has.Mounts {
+		link, ok := engine.ParseDataLink(m.Source)
+		if !ok || m.Type != admission.MountBind {
+			continue
+		}
+		dir, err := l.Cfg.DatasetStore.LinkDir(ctx)
+		if err != nil {
+			return nil, err
+		}
+		// The engine's directory may have moved since the create. No user knows a placement's ID before then.
+		isOwn := p != nil && link.Placement == p.ID
+		if isOwn || filepath.Dir(m.Source) == dir {
+			links[m.Destination], has.Mounts[i].Type = link, mountDataset
+		}
+	}
+	return links, nil
+}
+
+// checkOutsideData refuses a path that leads into one of the empty directories that stand for datasets. The engine would answer
+// that there are no such files.
+func (t *tree) checkOutsideData(asked string, empty []string, links dataLinks) error {
+	if asked == "" || len(empty) == 0 {
+		return nil
+	}
+	defer clear(t.crossed)
+	at, err := t.resolve(asked, true)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		at = asked // the copy itself reports the error, unless the path is a link that need not be followed
+	}
+	for _, target := range empty {
+		if !request.BelowAny(at, []string{target}) {
+			continue
+		}
+		why := "a dataset that has been removed"
+		if d := ledger.See(t.Cfg.Log, func(l *ledger.Ledger) *ledger.Dataset { return l.Dataset(links[target].Version) }); d != nil {
+			why = fmt.Sprintf(`the read-only dataset %s, which is not on host %s: read it with "ddocker dataset cp %[1]s:PATH ."`, d.Ref(), t.Cfg.Name)
+		}
+		return &ledger.Refusal{Code: ledger.Conflict, Message: asked + " belongs to " + why}
+	}
+	return nil
+}

@@ -1,0 +1,57 @@
+package engine
+
+import (
+	"encoding/json"
+	"regexp"
+	"slices"
+
+	"github.com/docker/docker/api/types/container"
+)
+
+// DataLink names the symbolic link through which the containers of a placement mount a version of a dataset. Both fields are IDs.
+type DataLink struct{ Placement, Version string }
+
+var dataLinkPath = regexp.MustCompile(`/mounts/([\w-]+)\.([\w-]+)\.dataset$`)
+
+// Name returns the name of the link's file.
+func (l DataLink) Name() string { return l.Placement + "." + l.Version + ".dataset" }
+
+// ParseDataLink reads the source of a bind on any host. Users can imitate such a path, so the result must not give any right.
+func ParseDataLink(source string) (link DataLink, ok bool) {
+	match := dataLinkPath.FindStringSubmatch(source)
+	if match == nil {
+		return DataLink{}, false
+	}
+	return DataLink{match[1], match[2]}, true
+}
+
+// IsDataLink reports whether [ParseDataLink] accepts a source.
+func IsDataLink(source string) bool { return dataLinkPath.MatchString(source) }
+
+// FindDataBinds returns the sources of a container's datasets, by their paths in the container.
+func FindDataBinds(mounts []container.MountPoint) (sources map[string]string) {
+	for _, m := range mounts {
+		if !IsDataLink(m.Source) {
+			continue
+		}
+		if sources == nil {
+			sources = map[string]string{}
+		}
+		sources[m.Destination] = m.Source
+	}
+	return sources
+}
+
+// WithoutDataBinds returns the Mounts of a HostConfig without the datasets.
+func WithoutDataBinds(mounts []byte) []byte {
+	var all []json.RawMessage
+	json.Unmarshal(mounts, &all) // none, if it fails
+	own := slices.DeleteFunc(all, func(text json.RawMessage) bool {
+		var m struct{ Source string }
+		return json.Unmarshal(text, &m) == nil && IsDataLink(m.Source)
+	})
+	if len(own) == len(all) {
+		return mounts
+	}
+	return encoded(own)
+}
