@@ -58,8 +58,13 @@ var importRules = []rule{
 		why: "the arithmetic of placement needs nothing but the standard library",
 	},
 	{
-		packages: []string{"protocol"},
-		never:    []string{"..."}, but: []string{"std"},
+		packages: []string{"protocol/filestream"},
+		never:    []string{"..."}, but: []string{"std", "github.com/zeebo/xxh3"},
+		why: "every client has this package, and only its hash is too slow in the standard library",
+	},
+	{
+		packages: []string{"protocol"}, except: []string{"protocol/filestream"},
+		never: []string{"..."}, but: []string{"std"},
 		why: "what agent and clients agree on must bring nothing of the agent into a client",
 	},
 	{
