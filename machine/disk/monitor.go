@@ -14,6 +14,7 @@ type Dir struct {
 
 // Source is an engine's directories, or those of a test.
 type Source interface {
+	// DataDirs begins with the data directory.
 	DataDirs(context.Context) ([]Dir, error)
 	Space(dir string) (Space, error)
 }

@@ -41,6 +41,15 @@ func (r *Room) subtractClaims(usable Mark, device uint64) Mark {
 	return usable
 }
 
+// DataDir returns the engine's data directory, or "" for a remote engine. If the engine does not answer, its last directory counts.
+func (r *Room) DataDir(ctx context.Context) (string, error) {
+	err := r.monitor.Locate(ctx)
+	if dirs := *r.monitor.dirs.Load(); len(dirs) > 0 {
+		return dirs[0].Path, nil
+	}
+	return "", err
+}
+
 // IsCrowded reports whether a disk with images is fuller than unasked copies may make it.
 func (r *Room) IsCrowded(ctx context.Context) bool {
 	return slices.ContainsFunc(r.readImageDisks(ctx), func(d Disk) bool {

@@ -1,0 +1,189 @@
+package dataset
+
+import (
+	"archive/tar"
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"ddocker/protocol/filestream"
+)
+
+// tarEndSize is the number of zeros that end an archive. Package tar also accepts an archive that breaks off between members.
+const tarEndSize = 1024
+
+// AddArchive adds one of Docker's archives to the root of the draft, or to a new directory below it. If the first member is a directory,
+// its contents are added. Links must stay inside the archive. After an error the draft has nothing of this archive.
+func (d *Draft) AddArchive(ctx context.Context, below string, archive io.Reader) error {
+	if below != "" {
+		if err := (filestream.Entry{Kind: filestream.Directory, Path: below}).Check(); err != nil {
+			return err
+		}
+	}
+	if d.state != unpacked || below == "" {
+		if err := d.Discard(ctx); err != nil {
+			return err
+		}
+	}
+	d.state = unpacked
+	u := &unpacker{builder: d.builder, below: below}
+	err := u.unpack(ctx, archive)
+	if err != nil && (below == "" || d.files.remove(below) != nil) {
+		d.state = incomplete
+	}
+	return d.note(err)
+}
+
+// unpacker writes the members of one archive, which may come in any order.
+type unpacker struct {
+	*builder
+	below    string
+	written  *tree  // at below
+	top      string // the first member with a slash, if it is a directory with a name
+	hasLinks bool
+}
+
+func (u *unpacker) unpack(ctx context.Context, archive io.Reader) (err error) {
+	if u.below != "" {
+		if err := cmp.Or(u.makeDirs(ctx, path.Dir(u.below)), u.files.remove(u.below), u.makeDirs(ctx, u.below)); err != nil {
+			return err
+		}
+	}
+	if u.written, err = openTree(filepath.Join(u.files.dir, u.below)); err != nil {
+		return err
+	}
+	defer u.written.close()
+	counted := &io.LimitedReader{R: bufio.NewReaderSize(archive, 32<<10), N: 1 << 62}
+	in := tar.NewReader(counted)
+	for isFirst := true; err == nil; isFirst = false {
+		before := counted.N
+		header, unread := in.Next()
+		switch {
+		case unread == io.EOF && before-counted.N >= tarEndSize:
+			_, err := io.Copy(io.Discard, io.LimitReader(counted, 1<<20)) // the source may report a failure at its very end
+			return cmp.Or(err, u.checkLinks(ctx))
+		case unread == io.EOF:
+			return io.ErrUnexpectedEOF
+		case unread != nil:
+			return unread
+		case isFirst && header.Typeflag == tar.TypeDir:
+			u.top = strings.TrimPrefix(cleanName(header.Name)+"/", "./")
+		default:
+			err = cmp.Or(u.add(ctx, header, in), ctx.Err())
+		}
+	}
+	return err
+}
+
+func cleanName(name string) string { return path.Clean(strings.TrimLeft(name, "/")) }
+
+// locate returns the path of a member below the first one.
+func (u *unpacker) locate(name string) (string, error) {
+	inside, ok := strings.CutPrefix(cleanName(name), u.top)
+	if !ok {
+		return "", filestream.Invalidf("%.300q is outside the directory of the archive", name)
+	}
+	return inside, filestream.Entry{Kind: filestream.File, Path: inside}.Check()
+}
+
+func (u *unpacker) add(ctx context.Context, header *tar.Header, content io.Reader) error {
+	inside, err := u.locate(header.Name)
+	if err != nil {
+		return err
+	}
+	e := filestream.Entry{Path: path.Join(u.below, inside)}
+	switch header.Typeflag {
+	case tar.TypeDir:
+		e.Kind = filestream.Directory
+	case tar.TypeSymlink:
+		e.Kind, e.Target, u.hasLinks = filestream.Link, header.Linkname, true
+	case tar.TypeReg, tar.TypeGNUSparse, tar.TypeLink:
+		e.Kind, e.Size = filestream.KindOf(fs.FileMode(header.Mode).Perm()), header.Size
+	}
+	if err := e.Check(); err != nil {
+		return err
+	}
+	if err := u.makeDirs(ctx, path.Dir(e.Path)); err != nil {
+		return err
+	}
+	if header.Typeflag == tar.TypeLink {
+		return u.addHardLink(ctx, e, header.Linkname)
+	}
+	if !e.IsFile() {
+		return u.put(ctx, e)
+	}
+	var hasher filestream.Hasher
+	if err := u.write(ctx, u.files, e, content, &hasher); err != nil {
+		return err
+	}
+	e.Hash = hasher.Hash()
+	return u.settle(ctx, e)
+}
+
+func (u *unpacker) makeDirs(ctx context.Context, dir string) error {
+	if dir == "." {
+		return nil
+	}
+	err := u.files.enter(dir + "/")
+	if isAny(err, unix.ENOTDIR, unix.ELOOP) {
+		return filestream.Invalidf("the archive has files below %q, which is no directory", dir)
+	} else if err != unix.ENOENT {
+		return err
+	}
+	return cmp.Or(u.makeDirs(ctx, path.Dir(dir)), u.put(ctx, filestream.Entry{Kind: filestream.Directory, Path: dir}))
+}
+
+func (u *unpacker) addHardLink(ctx context.Context, e filestream.Entry, name string) error {
+	original, err := u.locate(name)
+	if err != nil {
+		return err
+	}
+	defer u.written.leaveParent() // a later member may replace that directory
+	info, err := u.written.stat(original)
+	if err != nil || info.Mode&unix.S_IFMT == unix.S_IFDIR {
+		return filestream.Invalidf("the hard link %q leads to no earlier file of the archive", e.Path)
+	}
+	if err := u.files.link(e.Path, u.written, original); !errors.Is(err, unix.EMLINK) {
+		return err
+	}
+	e.Size = info.Size
+	return u.duplicate(ctx, e, u.written, original)
+}
+
+func (u *unpacker) checkLinks(ctx context.Context) error {
+	if !u.hasLinks {
+		return nil
+	}
+	return filestream.Walk(ctx, u.written.dir, func(e filestream.Entry, _ fs.FileInfo) error { return u.written.checkLink(e) })
+}
+
+// listUnpacked writes the manifest. It reads the files again, because sorting their hashes would take memory for each.
+func (d *Draft) listUnpacked(ctx context.Context) (err error) {
+	d.content, err = writeManifest(d.at, func(add func(filestream.Entry) error) error {
+		return filestream.Walk(ctx, d.files.dir, func(e filestream.Entry, info fs.FileInfo) (err error) {
+			if e.IsFile() {
+				e.Hash, err = d.files.readChecked(ctx, io.Discard, e, info.ModTime().Unix())
+			}
+			return cmp.Or(err, add(e))
+		})
+	})
+	return err
+}
+
+// readChecked copies a file whose hash is not at hand, and checks it against the part of the hash that is in its time.
+func (t *tree) readChecked(ctx context.Context, w io.Writer, e filestream.Entry, modified int64) (filestream.Hash, error) {
+	var hasher filestream.Hasher
+	err := t.read(ctx, io.MultiWriter(&hasher, w), e.Path, 0, e.Size)
+	if e.Hash = hasher.Hash(); err == nil && timeOf(e).Sec != modified {
+		err = differs(e.Path)
+	}
+	return e.Hash, err
+}

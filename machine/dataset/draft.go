@@ -1,0 +1,154 @@
+package dataset
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"ddocker/machine/disk"
+	"ddocker/protocol"
+	"ddocker/protocol/filestream"
+)
+
+type draftState int
+
+const (
+	incomplete draftState = iota
+	received              // a whole stream, with its manifest
+	unpacked              // whole archives, without a manifest
+)
+
+// Draft is a version that is being made, either by one Receive or from archives. It is for one goroutine.
+// Its errors match [filestream.ErrInvalid] if the files themselves are at fault.
+type Draft struct {
+	*builder
+	name      string
+	state     draftState
+	content   protocol.DatasetContent
+	isUseless bool   // for another try
+	unlock    func() // nil once it is closed
+}
+
+func (s *Store) locateDraft(ctx context.Context, name, key string) (slot, error) {
+	return s.locate(ctx, dirDrafts, fmt.Sprintf("%.16x", sha256.Sum256([]byte(name+"\x00"+key))))
+}
+
+// HasDraft reports whether an upload is under way, or has left files.
+func (s *Store) HasDraft(ctx context.Context, name, key string) bool {
+	at, err := s.locateDraft(ctx, name, key)
+	return err == nil && !at.touched().IsZero()
+}
+
+// OpenDraft returns the draft of a dataset with what an interrupted try with the same key has left, or [ErrBusy].
+func (s *Store) OpenDraft(ctx context.Context, name, key string) (*Draft, error) {
+	at, err := s.locateDraft(ctx, name, key)
+	if err != nil {
+		return nil, err
+	}
+	unlock, busy := s.writing.try(at.key())
+	if busy != nil {
+		return nil, ErrBusy
+	}
+	b, err := s.openBuilder(ctx, at, name, disk.ForFiles)
+	if err != nil {
+		unlock()
+		return nil, err
+	}
+	return &Draft{builder: b, name: name, unlock: unlock}, nil
+}
+
+// CheckSpace returns [ErrNoSpace] unless a new version of this size may fit, beside the files that it can share.
+func (d *Draft) CheckSpace(ctx context.Context, size disk.Mark) error {
+	if len(d.bases) > 0 {
+		size.Bytes -= d.bases[0].Content.Bytes
+		size.Files -= d.bases[0].Content.Files
+	}
+	err := filestream.Walk(ctx, d.files.dir, func(e filestream.Entry, _ fs.FileInfo) error {
+		size.Bytes -= e.Size
+		size.Files--
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	err = d.reserve(disk.Mark{Bytes: max(size.Bytes, 0), Files: max(size.Files, 0)})
+	d.release(d.reserved) // a slow or silent client must not hold space
+	return d.note(err)
+}
+
+// note remembers whether the latest step has failed in a way that another try cannot continue.
+func (d *Draft) note(err error) error {
+	err = d.store.explainFull(err)
+	d.isUseless = isAny(err, ErrNoSpace, filestream.ErrInvalid)
+	return err
+}
+
+// Commit makes the draft a durable version. It replaces a copy with the same ID and other content.
+func (d *Draft) Commit(ctx context.Context, id string) (Version, error) {
+	if err := d.note(d.commit(ctx, id)); err != nil {
+		return Version{}, err
+	}
+	return Version{id, d.name, d.content}, nil
+}
+
+func (d *Draft) commit(ctx context.Context, id string) error {
+	s := d.store
+	final, err := s.locate(ctx, dirVersions, id)
+	if err == nil && d.state == unpacked {
+		err = d.listUnpacked(ctx)
+	}
+	switch {
+	case err != nil:
+		return err
+	case d.state == incomplete:
+		return errors.New("the files of the dataset have not all arrived")
+	case d.content.Files == 0:
+		return filestream.Invalidf("there are no files, and a dataset cannot be empty")
+	}
+	unlock, err := s.writing.lock(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	d.state = incomplete
+	c := Copy{Version: Version{id, d.name, d.content}, at: d.at}
+	if s.Check(ctx, c.Version) == nil {
+		return errors.Join(d.at.remove(), s.cfg.Disks.Sync(ctx, final.root()))
+	}
+	if err := d.tidy(ctx, c); err != nil {
+		return err
+	}
+	if err := s.removeCopy(final); err != nil {
+		return err
+	}
+	return s.publish(ctx, c)
+}
+
+// Discard deletes the draft's files. The draft can then be filled again.
+func (d *Draft) Discard(ctx context.Context) error {
+	d.state, d.hasLeftovers = incomplete, false
+	if !exists(d.files.dir) {
+		return nil
+	}
+	return filestream.Walk(context.WithoutCancel(ctx), d.files.dir, func(e filestream.Entry, _ fs.FileInfo) error {
+		if err := d.files.remove(e.Path); err != nil {
+			return err
+		}
+		return fs.SkipDir
+	})
+}
+
+// Close releases the draft. The files of an upload stay for the next try, unless they were refused or the disk was too small.
+func (d *Draft) Close() {
+	if d.unlock == nil {
+		return
+	}
+	d.close()
+	if d.isUseless || !d.hasLeftovers && d.state != received {
+		d.at.remove() // or else Sweep does
+	}
+	d.unlock()
+	d.unlock = nil
+}

@@ -1,0 +1,211 @@
+package dataset
+
+import (
+	"archive/tar"
+	"bytes"
+	"io"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ddocker/machine/disk"
+	"ddocker/protocol/filestream"
+)
+
+// Other releases read these files, and the ledger has their digests.
+func TestTheStoredFormatStays(t *testing.T) {
+	inWorld(t, func(w *world) {
+		h := w.addHost()
+		v, _ := h.create("v1", contents{"d/f": "", "l": "->d/f", "x": "#!" + strings.Repeat("x", 3000)})
+		for name, want := range map[string]string{
+			"manifest": "ddocker files 1\nd\x01df\x03d/f\x00\x00\x99\xaa\x06\xd3\x01G\x98\xd8`\x01\xc3$F\x8dI\x7f" +
+				"l\x01l\x03d/fx\x01x\xba\x17\x00\ts/ \u03c86S\v\xd6#\u5ad1\b\xe0e",
+			"version.json": `{"id":"v1","name":"data","content":{"digest":"sha256:3e77d1339a7de9f4cf8769acb229eb76610c26c3fa14ed019b852c526763cf45",` +
+				`"bytes":3002,"files":2},"arrived":"2000-01-01T00:00:00Z"}`,
+		} {
+			if got, _ := os.ReadFile(h.data + "/ddocker-datasets/versions/v1/whole/" + name); string(got) != want {
+				w.Errorf("%s is %+q", name, got)
+			}
+		}
+		if got := h.stat(v, "d/f").ModTime().Unix(); got != 946684800+0x99aa06d3>>3 {
+			w.Errorf("the time is %d", got)
+		}
+	})
+}
+
+func TestVersionsShareUnchangedFiles(t *testing.T) {
+	defer syscall.Umask(syscall.Umask(0o077))
+	inWorld(t, func(w *world) {
+		a, b, has := w.addHost(), w.addHost(), sample()
+		has["big"] = noise(1, 300_000)
+		v1, _ := a.create("v1", has)
+		w.must(b.fetch(v1, a))
+		has["a/b"] = "INNER"
+		v2, uploaded := a.create("v2", has)
+		a.sent.Store(0)
+		w.must(b.fetch(v2, a))
+		if uploaded != 5 || a.sent.Load() > 1000 {
+			w.Errorf("uploaded %d bytes, and copied %d", uploaded, a.sent.Load())
+		}
+		for _, h := range []*host{a, b} {
+			if usage, _ := h.Usage(w.Context()); usage["data"] != v1.Content.Bytes+5 || !os.SameFile(h.stat(v1, "big"), h.stat(v2, "big")) {
+				w.Errorf("%s shares nothing, or counts %v", h.id, usage)
+			}
+			w.must(h.Remove(w.Context(), "v1"))
+			w.mustFail(h.Check(w.Context(), v1), ErrMissing, h.id)
+			h.mustHave(v2, has)
+		}
+	})
+}
+
+func TestAnUploadResumes(t *testing.T) {
+	for _, hasPowerCut := range []bool{false, true} {
+		inWorld(t, func(w *world) {
+			h, big := w.addHost(), noise(1, 500_000)
+			_, _, err := h.upload("v1", contents{"a": "same", "b/c": "x", "d": "x", "gone": "x", "huge": big}, 400_000)
+			w.mustFail(err, io.ErrUnexpectedEOF, "")
+			if len(h.glob("versions/*")) > 0 || !h.HasDraft(w.Context(), "data", "user") {
+				w.Fatal("the store has", h.glob("*/*"))
+			}
+			if hasPowerCut {
+				w.must(os.WriteFile(h.glob("drafts/*/files/huge")[0], make([]byte, 300_000), 0))
+			}
+			if _, sent := h.create("v1", contents{"a": "same", "b": "x", "d/e": "x", "huge": big}); (sent > 101_000) != hasPowerCut {
+				w.Errorf("sent %d bytes", sent)
+			}
+		})
+	}
+}
+
+func TestAResumedUploadDoesNotAppendToASharedFile(t *testing.T) {
+	inWorld(t, func(w *world) {
+		h := w.addHost()
+		v1, _ := h.create("v1", contents{"log": "1"})
+		_, _, err := h.upload("v2", contents{"log": "1", "z": noise(1, 999)}, 500)
+		w.mustFail(err, io.ErrUnexpectedEOF, "")
+		h.create("v2", contents{"log": "12"})
+		h.mustHave(v1, contents{"log": "1"})
+	})
+}
+
+func TestDamageEntersNoNewVersion(t *testing.T) {
+	inWorld(t, func(w *world) {
+		h := w.addHost()
+		v1, _ := h.create("v1", sample())
+		h.rot(v1, "a/b")
+		h.rot(v1, "run")
+		_, _, err := h.upload("v2", sample(), 1<<20)
+		w.mustFail(err, ErrDamaged, `"a/b"`)
+		h.create("v2", sample())
+		w.must(h.fetch(v1)) // from the new version
+		h.mustHave(v1, sample())
+	})
+}
+
+func TestDraftsAreLockedSweptAndLimited(t *testing.T) {
+	inWorld(t, func(w *world) {
+		h, ctx := w.addHost(), w.Context()
+		sweep := func(want int) {
+			w.Helper()
+			if w.must(h.Sweep(ctx, time.Hour)); len(h.glob("*/*")) != want {
+				w.Fatal("the store has", h.glob("*/*"))
+			}
+		}
+		if sweep(0); len(h.glob("")) > 0 {
+			w.Error("an unused store has a directory")
+		}
+		h.upload("v1", sample(), 100)
+		d := h.openDraft()
+		_, err := h.OpenDraft(ctx, "data", "user")
+		w.mustFail(err, ErrBusy, "")
+		time.Sleep(time.Hour)
+		sweep(1)
+		d.Close()
+		sweep(1)
+		time.Sleep(time.Hour)
+		sweep(0)
+
+		h.inodes.Store(5)
+		d = h.openDraft()
+		w.mustFail(d.CheckSpace(ctx, disk.Mark{Files: 6}), ErrNoSpace, "inodes")
+		d.Close()
+		h.usable.Store(-1)
+		_, _, err = h.upload("v1", contents{"big": noise(1, spaceStep)}, 1<<30)
+		w.mustFail(err, ErrNoSpace, h.id)
+		sweep(0)
+	})
+}
+
+func TestBadStreamsAreRefused(t *testing.T) {
+	const dir, link = filestream.Directory, filestream.Link
+	inWorld(t, func(w *world) {
+		h := w.addHost()
+		for words, entries := range map[string][]filestream.Entry{
+			"not a path":            {{Kind: dir, Path: "../x"}},
+			`"a" after "a"`:         {{Kind: dir, Path: "a"}, {Kind: dir, Path: "a"}},
+			"without its directory": {{Kind: link, Path: "a", Target: "."}, {Kind: dir, Path: "a/b"}},
+			`"a" leads outside`:     {{Kind: link, Path: "a", Target: "b/.."}, {Kind: link, Path: "b", Target: "."}},
+			"damaged or gone":       {{Kind: filestream.File, Path: "a", Size: 1, Offset: 1}},
+		} {
+			var stream bytes.Buffer
+			out, d := filestream.NewWriter(&stream), h.openDraft()
+			for _, e := range entries {
+				out.Add(e)
+			}
+			out.Close()
+			w.mustFail(d.Receive(w.Context(), &stream), nil, words)
+			_, err := d.Commit(w.Context(), "v1")
+			w.mustFail(err, nil, "not all arrived")
+			d.Close()
+		}
+	})
+}
+
+// makeArchive takes members as a type flag of tar, a name, and the content or the target.
+func makeArchive(members ...string) *bytes.Buffer {
+	var archive bytes.Buffer
+	out := tar.NewWriter(&archive)
+	for _, member := range members {
+		name, text, _ := strings.Cut(member[2:], " ")
+		header := &tar.Header{Typeflag: member[0], Name: name, Linkname: text, Mode: 0o4600}
+		if header.Typeflag == tar.TypeReg {
+			header.Size, header.Linkname = int64(len(text)), ""
+		}
+		out.WriteHeader(header)
+		out.Write([]byte(text[:header.Size]))
+	}
+	out.Close()
+	return &archive
+}
+
+func TestArchivesMakeTheSameVersionAsADirectory(t *testing.T) {
+	inWorld(t, func(w *world) {
+		h, ctx := w.addHost(), w.Context()
+		has := contents{"m-2/z": "1", "m-2/d/a": "2", "m-2/h": "1", "m-2/l": "->d/a", "m-10/one": "3", "v/f": "4"}
+		v1, _ := h.create("v1", has)
+		d := h.openDraft()
+		defer d.Close()
+		w.must(d.AddArchive(ctx, "m-2", makeArchive("5 out/", "0 out/z 1", "0 out/d/a 2", "5 out/d/", "1 out/h out/z", "2 out/l d/a")))
+		w.must(d.AddArchive(ctx, "m-10", makeArchive("0 one 3")))
+		w.must(d.AddArchive(ctx, "v", makeArchive("5 /", "0 /f 4")))
+		for words, members := range map[string][]string{
+			"outside the directory": {"5 out/", "0 out/../x 1"},
+			"not a path":            {"5 ./", "1 h ../v/f"},
+			"no earlier file":       {"2 l ../v", "1 h l/f"},
+			"no directory":          {"2 l ../v", "0 l/x 1"},
+			`"l" leads outside`:     {"2 l ../v/f"},
+			`"h" leads outside`:     {"2 d/l ../x", "1 h d/l"},
+			"named pipe":            {"6 pipe"},
+		} {
+			w.mustFail(d.AddArchive(ctx, "bad", makeArchive(members...)), filestream.ErrInvalid, words)
+		}
+		w.mustFail(d.AddArchive(ctx, "cut", io.LimitReader(makeArchive("0 a 1", "0 b 2"), 1024)), io.ErrUnexpectedEOF, "")
+		v2, err := d.Commit(ctx, "v2")
+		w.must(err)
+		if h.mustHave(v2, has); v2.Content != v1.Content || !os.SameFile(h.stat(v1, "v/f"), h.stat(v2, "v/f")) {
+			w.Errorf("%v differs from %v, or shares nothing", v2, v1)
+		}
+	})
+}
