@@ -6,7 +6,7 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// resolve sets the container, the volume or the images of a call.
+// resolve sets the container, the volume, the dataset or the images of a call.
 func (a *API) resolve(c *fleet.Call) (err error) {
 	switch c.Row.May & fleet.OfWhat {
 	case fleet.OfContainer:
@@ -26,6 +26,8 @@ func (a *API) resolve(c *fleet.Call) (err error) {
 		if c.Volume, err = a.Objects.FindVolumeRecord(c.Context(), c.Ref); err != nil {
 			return a.CallVolumes(c).InError(err)
 		}
+	case fleet.OfDataset:
+		c.Datasets, err = a.Datasets.FindVersions(c, c.Ref)
 	case fleet.OfImage:
 		a.Images.ResolveCall(c)
 	}
@@ -40,6 +42,8 @@ func (a *API) subjects(c *fleet.Call, what fleet.Right) ([]fleet.Thing, error) {
 	case fleet.OfSession:
 		t, err := a.Streams.IdentifySession(c)
 		return []fleet.Thing{t}, err
+	case fleet.OfDataset: // resolve finds only what the caller sees
+		return []fleet.Thing{{Name: "dataset " + c.Ref, Owners: []string{c.Datasets[0].Owner}, Shared: true}}, nil
 	case fleet.OfNetwork:
 		t, err := a.Objects.IdentifyObject(c.Context(), ledger.Network, c.Ref)
 		return []fleet.Thing{t}, err

@@ -8,6 +8,7 @@ import (
 
 	"ddocker/api/cluster"
 	"ddocker/api/containers"
+	"ddocker/api/datasets"
 	"ddocker/api/drain"
 	"ddocker/api/fleet"
 	"ddocker/api/follow"
@@ -36,6 +37,7 @@ type API struct {
 	Containers *containers.Containers
 	Moves      *moves.Moves
 	Volumes    *volumes.Volumes
+Datasets *datasets.Datasets
 	Follow     *follow.Guide
 	Why        *why.Explainer
 	Cluster    *cluster.Cluster
@@ -52,6 +54,7 @@ func New(cfg fleet.Config) *API {
 	a.Containers = containers.New(f, a.GPUs, a.Images, a.Objects)
 	a.Moves = moves.New(f, a.Containers, a.Objects)
 	a.Volumes = &volumes.Volumes{Fleet: f, Objects: a.Objects, Containers: a.Containers}
+	a.Datasets = &datasets.Datasets{Fleet: f, Containers: a.Containers}
 	a.Follow = &follow.Guide{Fleet: f, Moves: a.Moves}
 	a.Why = why.New(f, a.GPUs, a.Containers, a.Images, a.Follow)
 	a.Streams.Prepare = a.Containers.Prepare
@@ -72,6 +75,8 @@ func (a *API) ForNodes() http.Handler {
 			return
 		}
 		switch r.URL.Path {
+		case datasets.PathHasDraft, datasets.PathSpace, datasets.PathImport:
+			a.Datasets.ServeNode(w, r)
 		case notices.PathMarks:
 			a.Notices.ServeMarks(w, r)
 		case notices.PathFullDisk:
@@ -101,7 +106,7 @@ func (a *API) Run(ctx context.Context) error {
 
 // routes returns the whole table.
 func (a *API) routes() []fleet.Route {
-	return slices.Concat(a.Cluster.EngineRoutes(), a.Containers.Routes(), a.Moves.Routes(), a.Volumes.Routes(), a.Why.Routes(), a.Streams.Routes(), a.Images.Routes(), a.Objects.Routes(), a.Cluster.SwarmRoutes(), a.Drains.Routes(), a.Cluster.Routes(), a.Notices.Routes(), snapshots.Routes(a.Fleet), metrics.Routes(a.Fleet))
+	return slices.Concat(a.Cluster.EngineRoutes(), a.Containers.Routes(), a.Moves.Routes(), a.Volumes.Routes(), a.Datasets.Routes(), a.Why.Routes(), a.Streams.Routes(), a.Images.Routes(), a.Objects.Routes(), a.Cluster.SwarmRoutes(), a.Drains.Routes(), a.Cluster.Routes(), a.Notices.Routes(), snapshots.Routes(a.Fleet), metrics.Routes(a.Fleet))
 }
 
 // ServeHTTP finds the row for a client's request, checks the caller's right, and calls the verb.

@@ -43,6 +43,7 @@ func containerRoutes() map[string]reach {
 		"HEAD /containers/{}/archive": binds | volumes,
 		"GET /containers/{}/archive":  binds | volumes,
 		"PUT /containers/{}/archive":  binds | volumes,
+		"POST " + protocol.PathContainerDataset: binds | volumes,
 		"POST /containers/{}/exec":    volumes,
 		"POST " + protocol.PathSFTP:   volumes,
 		volumesFrom:                   volumes,
@@ -170,6 +171,8 @@ func (o *owned) play(row *fleet.Route) apitest.Answer {
 		query, body = "path=/data", string(apitest.TarOf(o.T, "more", "x"))
 	case strings.HasSuffix(row.Path, "/exec"):
 		body = `{"Cmd":["true"]}`
+	case row.Path == protocol.PathContainerDataset:
+		query, body = "name=copy&path=/data", ""
 	case row.Path == protocol.PathSFTP:
 		body = ""
 	case row.Path == protocol.PathMove:

@@ -16,6 +16,7 @@ import (
 	"ddocker/cli/command/completion"
 	"ddocker/cli/command/container"
 	"ddocker/cli/command/dashboard"
+	"ddocker/cli/command/dataset"
 	"ddocker/cli/command/image"
 	"ddocker/cli/command/job"
 	"ddocker/cli/command/login"
@@ -89,7 +90,7 @@ func NewRoot(a *command.App) *cobra.Command {
 	addGroup(root, jobTitle, job.NewSubmit(a), job.NewJobs(a), job.NewQueue(a), container.NewWhy(a), container.NewKeep(a))
 	addGroup(root, clusterTitle, node.NewSMI(a), node.NewNodes(a), user.NewWhoami(a), usage.NewCommand(a), user.NewNotices(a), dashboard.NewWeb(a), system.NewVersion(a))
 	addGroup(root, imageTitle, image.NewImages(a), image.NewRmi(a), container.NewCommit(a), image.NewTag(a))
-	addGroup(root, storageTitle)
+	addGroup(root, storageTitle, dataset.NewCommand(a))
 	addGroup(root, clientTitle, login.NewContext(a), completion.NewCommand(), newMan(a), login.NewTunnel(a))
 	addGroup(root, adminTitle, cluster.NewDoctor(a), cluster.NewConfig(a), user.NewCommand(a), user.NewChown(a), cluster.NewAudit(a),
 		node.NewCommand(a), node.NewLeave(a), node.NewToken(a), cluster.NewCA(a), cluster.NewRaft(a))

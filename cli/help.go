@@ -60,7 +60,7 @@ const (
 	jobTitle       = "Jobs and the queue"
 	clusterTitle   = "The cluster"
 	imageTitle     = "Images"
-	storageTitle   = "Networks and volumes"
+	storageTitle   = "Datasets, networks and volumes"
 	clientTitle    = "This machine"
 	adminTitle     = "Administration"
 )

@@ -1,5 +1,7 @@
 package protocol
 
+import ("encoding/json";"io";"time")
+
 // The routes of one dataset.
 const (
 	// PathDataset removes NAME@VERSION, or all versions of NAME, by DELETE. The answer is a [DatasetRemoval]. If the parameter
@@ -22,11 +24,27 @@ const HeaderDraftHost = "Ddocker-Draft-Host"
 
 // DatasetEvent reports on a version that is being made. Only the last event has Created or Error.
 type DatasetEvent struct {
-	// Done and Total are bytes. Total is 0 if it is unknown.
+	// Done and Total are bytes of a container or volume. Total is 0 while the source is measured.
 	Done    int64    `json:"done,omitempty"`
 	Total   int64    `json:"total,omitempty"`
 	Created *Dataset `json:"created,omitempty"`
 	Error   string   `json:"error,omitempty"`
+	// Status is the HTTP status that fits the error.
+	Status int `json:"status,omitempty"`
+}
+
+// DatasetSilence is how long either side of an upload may send nothing before the other side gives up.
+const DatasetSilence = time.Minute
+
+// ReadDatasetEvents returns the last event of an answer, and calls report with each earlier one.
+func ReadDatasetEvents(answer io.Reader, report func(DatasetEvent)) (DatasetEvent, error) {
+	for events := json.NewDecoder(answer); ; {
+		var event DatasetEvent
+		if err := events.Decode(&event); err != nil || event.Created != nil || event.Error != "" {
+			return event, err
+		}
+		report(event)
+	}
 }
 
 // DatasetRemoval is the result of removing versions.

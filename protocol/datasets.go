@@ -15,7 +15,7 @@ const (
 	LabelJobOutput = "ddocker.job.output"
 )
 
-// PathDatasets lists each [Dataset] that the caller may see.
+// PathDatasets lists each [Dataset] that the caller may see. The parameter "name" selects NAME or NAME@VERSION.
 const PathDatasets = "/ddocker/datasets"
 
 // DatasetContent identifies the files of a version.
@@ -39,6 +39,8 @@ type Dataset struct {
 	Hosts   []string `json:"hosts"`
 	Down    []string `json:"down,omitempty"`
 	Fetches []Fetch  `json:"fetches,omitempty"`
+	// NoSecondCopy says why no other host can take a copy of a version that only one live host has.
+	NoSecondCopy string `json:"noSecondCopy,omitempty"`
 	// Job is set if the version is a job's output. Failure says why the output cannot be made.
 	Job     string `json:"job,omitempty"`
 	Failure string `json:"failure,omitempty"`

@@ -50,7 +50,7 @@ func TestEveryRowThatMayChangeSomethingIsRecorded(t *testing.T) {
 	silent := []string{"POST /containers/{}/resize", "POST /containers/{}/wait", "POST /exec/{}/resize", "POST /ddocker/why"}
 	shows := []string{
 		"GET /containers/{}/archive", "GET /containers/{}/attach/ws", "GET /containers/{}/export", "GET /containers/{}/logs", "GET /images/get", "GET /images/{}/get",
-		"GET /ddocker/containers/{}/backup-archive", "GET /ddocker/volumes/{}/backup-archive",
+		"GET /ddocker/containers/{}/backup-archive", "GET /ddocker/volumes/{}/backup-archive", "GET /ddocker/datasets/{}/archive",
 	}
 	for _, row := range apitest.Idle(t).Table {
 		name := row.Method + " " + row.Path

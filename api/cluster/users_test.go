@@ -58,6 +58,7 @@ func TestAnotherUserTouchesNothing(t *testing.T) {
 		apitest.InWorld(t, 2, func(w *apitest.World) {
 			w.SetVisibility(visibility)
 			session, _ := w.CreateSecrets()
+			w.Hosts[1].AddDataset("diary", "carol", map[string]string{"monday": "rain"})
 			w.As("bob", ledger.Member)
 			for _, row := range apitest.Idle(t).Table {
 				row.May = rightOf(&row)

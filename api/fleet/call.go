@@ -54,10 +54,11 @@ type Call struct {
 	Row     *Route
 	Ref     string // what stands in the path for {}
 	Caller  Caller
-	// Container or Volume is what the route is about. The router has checked the caller's right to that very thing, so a verb
+	// Container, Volume or Datasets is what the route is about. The router has checked the caller's right to that very thing, so a verb
 	// must not look up Ref again: the name may mean something else by then.
 	Container ledger.Record
 	Volume    ledger.VolumeRecord
+Datasets []*ledger.Dataset // the versions that Ref means, oldest first
 	checked   []string // IDs of the containers to which the caller's right was checked
 	Audit     *witness // writes its entry in the audit log
 

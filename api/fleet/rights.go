@@ -20,6 +20,7 @@ const (
 	OfImage
 	OfNetwork
 	OfVolume
+	OfDataset
 
 	OfWhat = 1<<4 - 1 // the mask of these values
 )
@@ -51,6 +52,8 @@ const (
 	OwnNetwork   = Owns | OfNetwork
 	SeeVolume    = Sees | OfVolume
 	OwnVolume    = Owns | OfVolume
+SeeDataset = Sees | OfDataset
+OwnDataset = Owns | OfDataset
 )
 
 // Who returns the caller of a call.

@@ -94,7 +94,7 @@ func (row *Route) flows() bool {
 	switch row.Path {
 	case "/build", "/session", PathGRPC, "/images/load", "/images/create", "/containers/{}/archive":
 		return true
-	case protocol.PathSnapshot:
+	case protocol.PathSnapshot, protocol.PathDatasetDraft:
 		return row.Method == wire.Put
 	case protocol.PathCode:
 		return row.Method == wire.Post
@@ -109,7 +109,8 @@ func (r *Route) Audited() bool {
 	switch r.Path {
 	case PathWait, "/containers/{}/resize", "/exec/{}/resize", protocol.PathWhyNew:
 		return false
-	case PathLogs, "/containers/{}/export", "/containers/{}/archive", protocol.PathBackupArchive, protocol.PathVolumeBackupArchive, "/containers/{}/attach/ws", "/images/get", "/images/{}/get":
+	case PathLogs, "/containers/{}/export", "/containers/{}/archive", protocol.PathBackupArchive, protocol.PathVolumeBackupArchive, protocol.PathDatasetArchive,
+"/containers/{}/attach/ws", "/images/get", "/images/{}/get":
 		return r.Method != wire.Head
 	}
 	return r.Method != wire.Get && r.Method != wire.Head

@@ -95,6 +95,15 @@ func (s *witness) With(args url.Values) {
 	s.entry.Args = args.Encode()
 }
 
+// Conclude notes the result of a request whose answer began before the result was known.
+func (s *witness) Conclude(status int, made, failure string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.entry.Status = status
+	s.words.Reset()
+	s.words.Write(wire.Raw(map[string]string{"name": made, "message": failure}))
+}
+
 // writeRunning writes an entry for a request that is still running. So the log has it even if this
 // agent dies before the end.
 func (s *witness) writeRunning() {

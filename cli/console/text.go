@@ -34,3 +34,13 @@ func Count(n int, noun string) string {
 	}
 	return fmt.Sprintf("%d %ss", n, noun)
 }
+
+// DrawBar returns a progress bar. Done must not be negative.
+func DrawBar(done, all int64) string {
+	const barWidth = 30
+	filled := 0
+	if all > 0 {
+		filled = int(float64(done) / float64(all) * barWidth)
+	}
+	return "[" + (strings.Repeat("=", filled) + ">" + strings.Repeat(" ", barWidth))[:barWidth] + "]"
+}

@@ -186,3 +186,23 @@ func TypeNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
 	}
 	return names, err
 }
+
+// VolumeNames lists the volumes.
+func VolumeNames(ctx context.Context, c *apiclient.Connection) (names []string, err error) {
+	var list struct{ Volumes []struct{ Name string } }
+	err = c.Get(ctx, "/volumes", nil, &list)
+	for _, v := range list.Volumes {
+		names = append(names, v.Name)
+	}
+	return names, err
+}
+
+// DatasetNames lists the datasets, without versions.
+func DatasetNames(ctx context.Context, c *apiclient.Connection) (names []string, err error) {
+	var list []protocol.Dataset
+	err = c.Get(ctx, protocol.PathDatasets, nil, &list)
+	for _, d := range list {
+		names = append(names, d.Name)
+	}
+	return slices.Compact(names), err
+}

@@ -42,7 +42,7 @@ func describeBackupAge(b *protocol.Backup) string {
 }
 
 func newVolumeBackup(a *command.App) *cobra.Command {
-	return backup.AddRun(a, backup.OfVolumes(), volumeNames, &cobra.Command{
+	return backup.AddRun(a, backup.OfVolumes(), completion.VolumeNames, &cobra.Command{
 		Use:   "backup [NAME [TIME | now | off]]",
 		Short: "List the backups of volumes, or back up a volume to another host",
 		Long: "With a TIME from 10m to 366d, back up the volume to another host at that interval, as the label ddocker.backup does for a new volume. " +
@@ -89,7 +89,7 @@ func newVolumeRestore(a *command.App) *cobra.Command {
 			"Queued containers, and jobs on other hosts, keep the old volume and leave the queue: submit them again under new names.",
 		Example:           "  ddocker volume restore home",
 		Args:              syntax.Named(1, 1, 1),
-		ValidArgsFunction: completion.Names(a, 1, volumeNames),
+		ValidArgsFunction: completion.Names(a, 1, completion.VolumeNames),
 		RunE: func(c *cobra.Command, args []string) error {
 			cluster, err := a.Connect()
 			if err != nil {

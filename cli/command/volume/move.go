@@ -23,7 +23,7 @@ func newVolumeMove(a *command.App) *cobra.Command {
 			"Ctrl-C cancels the move and leaves the volume where it was. If you lose the connection, the move continues: run the command again to follow it.",
 		Example:           "  ddocker volume move NAME HOST\n  ddocker volume move --dry-run NAME\n  ddocker volume move --cancel NAME",
 		Args:              syntax.Named(1, 2, 1),
-		ValidArgsFunction: completion.Move(a, volumeNames),
+		ValidArgsFunction: completion.Move(a, completion.VolumeNames),
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				r.Host = args[1]

@@ -1,12 +1,9 @@
 package volume
 
 import (
-	"context"
-
 	dockercommand "github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 
-	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 )
 
@@ -21,11 +18,3 @@ func Extend(a *command.App, docker dockercommand.Cli, volume, cp *cobra.Command)
 	volume.AddCommand(newVolumeMove(a), newVolumeBackup(a), newVolumeRestore(a), newVolumeCopy(a, cp))
 }
 
-func volumeNames(ctx context.Context, c *apiclient.Connection) (names []string, err error) {
-	var list struct{ Volumes []struct{ Name string } }
-	err = c.Get(ctx, "/volumes", nil, &list)
-	for _, v := range list.Volumes {
-		names = append(names, v.Name)
-	}
-	return names, err
-}

@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
+	"ddocker/cli/console"
 	"ddocker/protocol"
 )
 
 const (
-	barWidth = 30
 	// lineEvery is the time between two lines about the same stage, where there is no terminal.
 	lineEvery = 10 * time.Second
 	// patience is how long a move may wait for silent hosts. If either host answers, it has given up by then.
@@ -78,7 +77,7 @@ func (p *Progress) Show(m *protocol.Move, now time.Time) {
 		return
 	}
 	if p.terminal {
-		fmt.Fprintf(p.out, "\r%s  %s\033[K", drawBar(done, p.bytes), words)
+		fmt.Fprintf(p.out, "\r%s  %s\033[K", console.DrawBar(done, p.bytes), words)
 	} else if isNews || now.Sub(p.shown) >= lineEvery {
 		fmt.Fprintf(p.out, "%s: %s\n", p.name, words)
 		p.stage, p.dataset, p.shown = m.Stage, m.Dataset, now
@@ -97,10 +96,3 @@ func (p *Progress) End() {
 	}
 }
 
-func drawBar(done, all int64) string {
-	filled := 0
-	if all > 0 {
-		filled = int(float64(done) / float64(all) * barWidth)
-	}
-	return "[" + (strings.Repeat("=", filled) + ">" + strings.Repeat(" ", barWidth))[:barWidth] + "]"
-}

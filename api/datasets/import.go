@@ -1,0 +1,119 @@
+package datasets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"ddocker/api/fleet"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/machine/files"
+	"ddocker/protocol"
+)
+
+// importContainer makes a version from a path in a container. The container's host does the work.
+func (a *Datasets) importContainer(w http.ResponseWriter, c *fleet.Call) error {
+	v, err := a.admit(c, c.URL.Query().Get("name"))
+	if err != nil {
+		return err
+	}
+	path := c.URL.Query().Get("path")
+	if path == "" {
+		return wire.Invalid("the path is missing: write %s:PATH", c.Ref)
+	}
+	t, err := a.Reach(w, c, c.Container.Target)
+	if err != nil {
+		return err
+	}
+	if t.Node != a.Cfg.Self && !c.HandedOver {
+		a.HandOver(w, c, t.Node)
+		return nil
+	}
+	return a.importSource(c.Context(), w, v, source{
+		name: t.Name + ":" + path,
+		open: func() (io.ReadCloser, error) { return a.openPath(c.Context(), t, path) },
+	})
+}
+
+// importVolume makes a version from a whole volume. The volume's host does the work.
+func (a *Datasets) importVolume(w http.ResponseWriter, c *fleet.Call) error {
+	v, err := a.admit(c, c.URL.Query().Get("name"))
+	if err != nil {
+		return err
+	}
+	name, node := "volume "+a.CallVolumes(c).Of(c.Ref), c.Volume.Node
+	if c.Volume.Is(ledger.Lost) {
+		return wire.Refusef(http.StatusConflict, `%s was lost with host %s: see "ddocker doctor"`, name, c.Volume.Host)
+	}
+	if o := c.Volume.Object; o != nil && o.Transfer != nil {
+		node = o.ReadAt()
+	}
+	if err := a.KeepActive(c.Context(), node); err != nil {
+		return fmt.Errorf("cannot read %s: %w", name, err)
+	}
+	if node != a.Cfg.Self && !c.HandedOver {
+		a.HandOver(w, c, node)
+		return nil
+	}
+	_, volume := a.CutNode(c.Ref)
+	return a.importSource(c.Context(), w, v, source{name: name, open: func() (io.ReadCloser, error) {
+		archive, err := a.Cfg.Files.Read(c.Context(), node, files.Excerpt{Volume: volume, Path: "/."})
+		if errors.Is(err, files.ErrUnsupported) {
+			return nil, wire.Invalid("the agent cannot read %s directly: mount the volume in a container, and use CONTAINER:PATH as the source", name)
+		}
+		return archive, a.CallVolumes(c).InError(err)
+	}})
+}
+
+// importSource measures a source, chooses a host with room for it, and copies it there.
+func (a *Datasets) importSource(ctx context.Context, w http.ResponseWriter, v newVersion, from source) error {
+	archive, err := from.open()
+	if err != nil {
+		return err
+	}
+	answerEvents(w, func(p *progress) (*protocol.Dataset, error) {
+		first, err := from.measure(archive, p)
+		if err != nil {
+			return nil, err
+		}
+		v.size, v.isArchive = first.size, true
+		node, err := a.chooseHost(ctx, v)
+		if err != nil {
+			return nil, err
+		}
+		return from.copyUnchanged(first, p, func(archive io.Reader) (*protocol.Dataset, error) { return a.sendArchive(ctx, node, v, archive) })
+	})
+	return nil
+}
+
+// sendArchive makes a version on any node.
+func (a *Datasets) sendArchive(ctx context.Context, node string, v newVersion, archive io.Reader) (*protocol.Dataset, error) {
+	if node == a.Cfg.Self {
+		return a.receive(ctx, v, archive)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	silence := time.AfterFunc(protocol.DatasetSilence, cancel)
+	defer silence.Stop()
+	request, err := http.NewRequestWithContext(ctx, wire.Put, "http://ddocker"+PathImport+"?"+v.query().Encode(), archive)
+	if err != nil {
+		return nil, err
+	}
+	var last protocol.DatasetEvent
+	answer, err := a.Cfg.Peer(node).RoundTrip(request)
+	if err == nil {
+		defer answer.Body.Close()
+		last, err = protocol.ReadDatasetEvents(answer.Body, func(protocol.DatasetEvent) { silence.Reset(protocol.DatasetSilence) })
+	}
+	if err != nil {
+		return nil, fmt.Errorf(`the copy of dataset %s to host %s broke off (%v): see "ddocker dataset ls", and try again`, v.name, a.Hosts.Name(node), err)
+	}
+	if last.Error != "" {
+		return nil, &wire.StatusError{Status: last.Status, Message: last.Error}
+	}
+	return last.Created, nil
+}

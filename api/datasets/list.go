@@ -1,0 +1,121 @@
+package datasets
+
+import (
+	"fmt"
+"net/http"
+	"slices"
+	"strings"
+
+	"ddocker/api/fleet"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+// FindVersions returns the version NAME@VERSION, or all versions of NAME, if the caller sees them. The result is never empty.
+func (a *Datasets) FindVersions(c *fleet.Call, text string) ([]*ledger.Dataset, error) {
+	ref, err := protocol.ParseDatasetRef(text)
+	if err != nil {
+		return nil, wire.Invalid("%s", err)
+	}
+	a.ReadSoon(c.Context())
+	versions := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Dataset {
+		return slices.DeleteFunc(l.Versions(ref.Name), func(d *ledger.Dataset) bool {
+			return ref.Version != 0 && ref.Version != d.Number || !fleet.SeesDataset(l, c.Caller, d)
+		})
+	})
+	if len(versions) == 0 {
+		return nil, wire.Refusef(http.StatusNotFound, `No such dataset: %s: see "ddocker dataset ls"`, ref)
+	}
+	return versions, nil
+}
+
+func (a *Datasets) findListed(c *fleet.Call) ([]*ledger.Dataset, error) {
+	if query := c.URL.Query(); query.Has("name") {
+		return a.FindVersions(c, query.Get("name"))
+	}
+	a.ReadSoon(c.Context())
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Dataset {
+		return slices.DeleteFunc(l.Datasets(), func(d *ledger.Dataset) bool { return !fleet.SeesDataset(l, c.Caller, d) })
+	}), nil
+}
+
+func (a *Datasets) list(w http.ResponseWriter, c *fleet.Call) error {
+	versions, err := a.findListed(c)
+	if err != nil {
+		return err
+	}
+	fetches := map[string][]protocol.Fetch{}
+	if len(versions) > 0 {
+		for _, f := range a.ListFetches(c.Context()) {
+			fetches[f.ID] = append(fetches[f.ID], f)
+		}
+	}
+	list, sees := []*protocol.Dataset{}, a.Visibility(c)
+	for _, d := range versions {
+		row := a.describe(d, fetches[d.ID])
+		if d.Output != nil && sees(d.Owner) { // everybody sees an administrator's datasets, but not the jobs
+			row.Job, row.Failure = d.Output.Job, d.Output.Failure
+		}
+		list = append(list, row)
+	}
+	wire.Reply(w, http.StatusOK, list)
+	return nil
+}
+
+func (a *Datasets) describe(d *ledger.Dataset, fetches []protocol.Fetch) *protocol.Dataset {
+	row := &protocol.Dataset{
+		ID: d.ID, Name: d.Name, Version: d.Number, Owner: d.Owner, DatasetContent: d.Content, Created: d.Created, Used: d.Used, Hosts: []string{},
+	}
+	for _, node := range d.Nodes {
+		row.Hosts = append(row.Hosts, a.Hosts.Name(node))
+		if a.isDown(node) {
+			row.Down = append(row.Down, a.Hosts.Name(node))
+		}
+	}
+	slices.Sort(row.Hosts)
+	slices.Sort(row.Down)
+	row.Fetches = slices.DeleteFunc(fetches, func(f protocol.Fetch) bool { return slices.Contains(row.Hosts, f.Host) })
+	if len(row.Hosts)-len(row.Down) == 1 {
+		row.NoSecondCopy = a.explainSingleCopy(d, row.Fetches)
+	}
+	return row
+}
+
+func (a *Datasets) isDown(node string) bool {
+	return a.Gone(node) || a.IsMachineSilent(node) || !a.Reachable(node)
+}
+
+// explainSingleCopy says why each other host takes no copy. It returns "" if some host may take one.
+func (a *Datasets) explainSingleCopy(d *ledger.Dataset, fetches []protocol.Fetch) string {
+	var reasons []string
+	for _, n := range a.listCandidates(d.Name) {
+		fetch := slices.IndexFunc(fetches, func(f protocol.Fetch) bool { return f.Host == n.Name })
+		switch {
+		case a.isDown(n.ID):
+			reasons = append(reasons, n.Name+" is down")
+		case d.IsOn(n.ID):
+		case fetch >= 0 && fetches[fetch].NoSpace:
+			reasons = append(reasons, n.Name+" has too little disk space")
+		case fetch >= 0 && fetches[fetch].Failure != "":
+			reasons = append(reasons, "the copy to "+n.Name+" has failed: "+fetches[fetch].Failure)
+		case fetch < 0 && n.closed != "":
+			reasons = append(reasons, n.Name+" "+n.closed)
+		default:
+			return ""
+		}
+	}
+	if len(reasons) == 0 {
+		return "the cluster has no other host"
+	}
+	return joinFew(reasons, "; ")
+}
+
+// joinFew joins the first items of a list, and counts the others.
+func joinFew(items []string, separator string) string {
+	const few = 5
+	if len(items) <= few {
+		return strings.Join(items, separator)
+	}
+	return fmt.Sprintf("%s%sand %d more", strings.Join(items[:few], separator), separator, len(items)-few)
+}

@@ -1,0 +1,158 @@
+package datasets_test
+
+import (
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ddocker/api/apitest"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+	"ddocker/protocol/filestream"
+)
+
+const (
+	pathRows  = "/ddocker/datasets/rows"
+	pathDraft = pathRows + "/draft?bytes=1000000&files=10"
+	fileSize  = 100_000
+)
+
+func must(w *apitest.World, err error) {
+	if w.Helper(); err != nil {
+		w.Fatal(err)
+	}
+}
+
+func writeFiles(w *apitest.World) string {
+	dir, content, random := w.TempDir(), make([]byte, fileSize), rand.NewChaCha8([32]byte{})
+	for _, name := range "abcdefghij" {
+		random.Read(content)
+		must(w, os.WriteFile(filepath.Join(dir, string(name)), content, 0o644))
+	}
+	return dir
+}
+
+// prepare returns the host that is chosen for a directory, and what a client would send to that host.
+func prepare(w *apitest.World, asked *apitest.Host, dir string) (host, stream string) {
+	w.Helper()
+	known := asked.Want(http.StatusOK, "", wire.Get, pathDraft, "")
+	source, err := filestream.Scan(w.Context(), dir)
+	must(w, err)
+	var out strings.Builder
+	must(w, filestream.Send(w.Context(), &out, source, strings.NewReader(known.Body), nil))
+	return known.Header.Get(protocol.HeaderDraftHost), out.String()
+}
+
+// upload returns the last event of an upload whose body is what send writes.
+func upload(w *apitest.World, asked *apitest.Host, host string, send func(io.WriteCloser)) protocol.DatasetEvent {
+	w.Helper()
+	in, out := io.Pipe()
+	defer in.Close()
+	go send(out)
+	request, err := http.NewRequestWithContext(w.Context(), wire.Put, "http://ddocker"+pathDraft+"&host="+host, in)
+	must(w, err)
+	answer, err := asked.Client.RoundTrip(request)
+	must(w, err)
+	defer answer.Body.Close()
+	last, err := protocol.ReadDatasetEvents(answer.Body, func(protocol.DatasetEvent) {})
+	must(w, err)
+	return last
+}
+
+func TestAStalledUploadEndsAndResumesThroughAnyHost(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		dir := writeFiles(w)
+		host, whole := prepare(w, w.Hosts[1], dir)
+		last := upload(w, w.Hosts[1], host, func(out io.WriteCloser) { io.WriteString(out, whole[:8*fileSize]) })
+		w.WantWords(last.Error, "silent for a minute", "same command")
+		w.Hosts[0].Want(http.StatusOK, "[]", wire.Get, protocol.PathDatasets, "")
+
+		host, rest := prepare(w, w.Hosts[0], dir)
+		if host != "n2" || len(rest) > 4*fileSize {
+			t.Errorf("the second try sends %d bytes to %s", len(rest), host)
+		}
+		last = upload(w, w.Hosts[0], host, func(out io.WriteCloser) {
+			defer out.Close()
+			for piece := range slices.Chunk([]byte(rest), len(rest)/2+1) {
+				time.Sleep(protocol.DatasetSilence * 2 / 3)
+				out.Write(piece)
+			}
+		})
+		if last.Created == nil || last.Created.Bytes != 10*fileSize {
+			t.Fatalf("a slow upload ended with %+v", last)
+		}
+		w.Settle()
+		if !slices.ContainsFunc(w.Hosts[0].AuditEntries(""), func(e protocol.AuditEntry) bool { return e.Made == "rows@1" }) {
+			t.Error("the audit log lacks the new version")
+		}
+		w.Add("n3")
+		if host, changes := prepare(w, w.Hosts[2], dir); host == "n3" || len(changes) > fileSize/10 {
+			t.Errorf("an unchanged version sends %d bytes to %s", len(changes), host)
+		}
+	})
+}
+
+func TestAnUploadGoesOnlyToAHostWithRoom(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.Hosts[0].Disks.SetFull(true)
+		host, stream := prepare(w, w.Hosts[0], writeFiles(w))
+		if host != "n2" {
+			t.Errorf("chose %s", host)
+		}
+		w.Hosts[1].Disks.SetFull(true)
+		last := upload(w, w.Hosts[0], host, func(out io.WriteCloser) { io.WriteString(out, stream) })
+		w.WantWords(last.Error, "n2", "disk")
+		w.Hosts[0].Want(http.StatusInsufficientStorage, "no host can store dataset rows", wire.Get, pathDraft, "")
+	})
+}
+
+func TestOtherUsersReadADatasetButDoNotChangeIt(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		h := w.Hosts[0]
+		first := w.Hosts[1].AddDataset("rows", "carol", map[string]string{"a": "first"})
+		w.Hosts[1].AddDataset("rows", "carol", map[string]string{"a": "second"})
+		w.As("bob", ledger.Member)
+		h.Want(http.StatusOK, "second", wire.Get, pathRows+"/archive", "")
+		h.Want(http.StatusOK, "first", wire.Get, pathRows+"@1/archive?path=a/", "")
+		h.Want(http.StatusNotFound, "rows@2 has no file b", wire.Get, pathRows+"/archive?path=b", "")
+		h.Want(http.StatusConflict, "belongs to another user", wire.Get, pathDraft, "")
+		h.Want(http.StatusForbidden, "belongs to carol", wire.Del, pathRows, "")
+		w.SetVisibility("own")
+		h.Want(http.StatusOK, "[]\n", wire.Get, protocol.PathDatasets, "")
+
+		w.As("carol", ledger.Member)
+		h.Want(http.StatusOK, `["rows@1"]`, wire.Del, pathRows+"?id="+first.ID, "")
+		w.Hosts[1].FailAndSettle()
+		h.Want(http.StatusOK, `"down":["n2"]`, wire.Get, protocol.PathDatasets, "")
+		h.Want(http.StatusOK, "second", wire.Get, pathRows+"/archive", "")
+	})
+}
+
+func TestAVolumeOnAFullHostBecomesADatasetElsewhere(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		h, home := w.Hosts[0], w.Hosts[1]
+		h.Create("writer", `{"Image":"busybox","Labels":{"ddocker.node":"n2"},"HostConfig":{"Binds":["work:/data"]}}`)
+		volume, err := home.Disks.Volume(w.Context(), "work")
+		must(w, err)
+		must(w, os.WriteFile(filepath.Join(volume.Dir, "a"), []byte("content"), 0o600))
+		home.Disks.SetFull(true)
+		h.Want(http.StatusOK, `"hosts":["n1"]`, wire.Post, "/ddocker/volumes/work/dataset?name=rows", "")
+		h.Want(http.StatusOK, "content", wire.Get, pathRows+"/archive?path=a", "")
+		h.Want(http.StatusNotFound, "writer has no file /none", wire.Post, "/ddocker/containers/writer/dataset?name=rows&path=/none", "")
+		home.FailAndSettle()
+		h.Want(http.StatusServiceUnavailable, "n2", wire.Post, "/ddocker/volumes/work/dataset?name=rows", "")
+	})
+}
+
+func TestAnOlderLedgerRefusesBeforeTheUpload(t *testing.T) {
+	apitest.InWorldAt(t, 27, 1, func(w *apitest.World) {
+		w.Hosts[0].Want(http.StatusConflict, "datasets need this version of ddocker on all hosts", wire.Get, pathDraft, "")
+	})
+}

@@ -1,0 +1,172 @@
+package datasets
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"ddocker/api/fleet"
+	"ddocker/api/objects"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
+	"ddocker/machine/dataset"
+	"ddocker/machine/disk"
+	"ddocker/protocol"
+)
+
+const (
+	// statusBusy refuses a second upload of a dataset while the first is under way.
+	statusBusy = http.StatusLocked
+	// busyPatience is how long the second waits. The first may just have been interrupted.
+	busyPatience = 5 * time.Second
+)
+
+// newVersion describes a version that is about to be made.
+type newVersion struct {
+	name, owner string
+	size        disk.Mark
+	// isArchive says that the files come as a tar archive, which cannot be resumed.
+	isArchive bool
+}
+
+func (v newVersion) query() url.Values {
+	return url.Values{
+		"name": {v.name}, "owner": {v.owner}, "archive": {strconv.FormatBool(v.isArchive)},
+		"bytes": {strconv.FormatInt(v.size.Bytes, 10)}, "files": {strconv.FormatInt(v.size.Files, 10)},
+	}
+}
+
+func parseVersion(query url.Values) newVersion {
+	return newVersion{name: query.Get("name"), owner: query.Get("owner"), size: parseSize(query), isArchive: wire.ParseBool(query.Get("archive"))}
+}
+
+// parseSize ignores errors, because the size only chooses a host. The store checks the space again while it writes.
+func parseSize(query url.Values) disk.Mark {
+	bytes, _ := strconv.ParseUint(query.Get("bytes"), 10, 60)
+	files, _ := strconv.ParseUint(query.Get("files"), 10, 40)
+	return disk.Mark{Bytes: int64(bytes), Files: int64(files)}
+}
+
+// draftKey keeps the drafts of different users apart, and an archive from replacing an interrupted upload.
+func (v newVersion) draftKey() string {
+	if v.isArchive {
+		return "archive of " + v.owner
+	}
+	return "upload of " + v.owner
+}
+
+// admit returns the version that a call asks for, or the refusal that the ledger would give after the upload.
+func (a *Datasets) admit(c *fleet.Call, name string) (newVersion, error) {
+	v := newVersion{name: name, owner: c.Caller.Name, size: parseSize(c.URL.Query())}
+	if err := a.Cfg.Log.Read(c.Context()); err != nil {
+		return v, err
+	}
+	if err := a.Containers.CheckKeeps("datasets", (*ledger.Ledger).KeepsDatasets); err != nil {
+		return v, err
+	}
+	if refusal := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.CheckNewVersion(name, v.owner) }); refusal != nil {
+		return v, refusal
+	}
+	return v, nil
+}
+
+// prepareUpload chooses the receiving host, which answers with the files that it has.
+func (a *Datasets) prepareUpload(w http.ResponseWriter, c *fleet.Call) error {
+	v, err := a.admit(c, c.Ref)
+	if err != nil {
+		return err
+	}
+	if !c.HandedOver {
+		node, err := a.chooseHost(c.Context(), v)
+		if err != nil {
+			return err
+		}
+		if node != a.Cfg.Self {
+			a.HandOver(w, c, node)
+			return nil
+		}
+	}
+	draft, err := a.openDraft(c.Context(), v)
+	if err != nil {
+		return err
+	}
+	defer draft.Close()
+	w.Header().Set(protocol.HeaderDraftHost, a.Hosts.Name(a.Cfg.Self))
+	if err := draft.WriteKnown(c.Context(), watchedAnswer{w}); err != nil {
+		a.Log.Warn("cannot list the known files of a dataset", "dataset", v.name, "err", err)
+		panic(http.ErrAbortHandler) // the client must not take a part for the whole
+	}
+	return nil
+}
+
+// upload passes the client's files to the host that prepareUpload has chosen.
+func (a *Datasets) upload(w http.ResponseWriter, c *fleet.Call) error {
+	host := c.URL.Query().Get("host")
+	n := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Node { return l.NodeNamed(host) })
+	if n == nil {
+		return wire.Refusef(http.StatusNotFound, `No such node: %s: see "ddocker nodes"`, host)
+	}
+	if n.Node != a.Cfg.Self && !c.HandedOver {
+		a.HandOver(w, c, n.Node)
+		return nil
+	}
+	answerUpload(w, c.Request, func(body io.Reader) (*protocol.Dataset, error) {
+		v, err := a.admit(c, c.Ref)
+		if err != nil {
+			return nil, err
+		}
+		return a.receive(c.Context(), v, body)
+	})
+	return nil
+}
+
+func (a *Datasets) openDraft(ctx context.Context, v newVersion) (*dataset.Draft, error) {
+	for began := time.Now(); ; {
+		draft, err := a.Cfg.DatasetStore.OpenDraft(ctx, v.name, v.draftKey())
+		if !errors.Is(err, dataset.ErrBusy) {
+			return draft, err
+		}
+		if time.Since(began) > busyPatience || !clock.Sleep(ctx, busyPatience/50) {
+			return nil, wire.Refusef(statusBusy,
+				"host %s is already receiving dataset %s: try again when that upload has ended, or a minute after its connection broke", a.Cfg.Name, v.name)
+		}
+	}
+}
+
+// receive makes a version on this host.
+func (a *Datasets) receive(ctx context.Context, v newVersion, content io.Reader) (*protocol.Dataset, error) {
+	draft, err := a.openDraft(ctx, v)
+	if err != nil {
+		return nil, err
+	}
+	defer draft.Close()
+	if v.isArchive {
+		err = fillFromArchive(ctx, draft, content)
+	} else {
+		err = draft.Receive(ctx, content)
+	}
+	if err != nil {
+		return nil, err
+	}
+	d, err := a.Cfg.Datasets.Publish(ctx, draft, ledger.AddDataset{ID: objects.NewID(), Name: v.name, Owner: v.owner})
+	if err != nil {
+		return nil, err
+	}
+	return a.describe(d, nil), nil
+}
+
+func fillFromArchive(ctx context.Context, draft *dataset.Draft, archive io.Reader) error {
+	err := draft.AddArchive(ctx, "", archive)
+	if err == nil {
+		_, err = io.Copy(io.Discard, archive) // only the end of the stream says that the source has not changed
+	}
+	if err != nil {
+		draft.Discard(context.WithoutCancel(ctx)) // the store sweeps what stays
+	}
+	return err
+}

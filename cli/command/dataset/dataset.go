@@ -1,0 +1,40 @@
+package dataset
+
+import (
+	"context"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/syntax"
+	"ddocker/protocol"
+)
+
+// NewCommand returns the command "ddocker dataset".
+func NewCommand(a *command.App) *cobra.Command {
+	group := syntax.NewGroup("dataset", "Manage read-only data that containers can mount on any host", newCreate(a), newList(a), newCopy(a), newRemove(a))
+	group.Example = "  ddocker dataset create imagenet ./imagenet\n" +
+		"  ddocker run --data imagenet:/data ubuntu ls /data"
+	return group
+}
+
+// connect refuses an agent that knows no datasets.
+func connect(ctx context.Context, a *command.App) (*apiclient.Connection, error) {
+	cluster, err := a.Connect()
+	if err != nil {
+		return nil, err
+	}
+	return cluster, apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureDatasets, "datasets")
+}
+
+// listVersions returns the versions that NAME or NAME@VERSION means, or all versions without such an argument.
+func listVersions(ctx context.Context, cluster *apiclient.Connection, ref ...string) (list []protocol.Dataset, err error) {
+	err = cluster.Get(ctx, protocol.PathDatasets, url.Values{"name": ref}, &list)
+	return list, err
+}
+
+func refOf(d *protocol.Dataset) string {
+	return protocol.DatasetRef{Name: d.Name, Version: d.Version}.String()
+}

@@ -1,0 +1,95 @@
+package dataset_test
+
+import (
+	"archive/tar"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+
+	"ddocker/cli/clitest"
+)
+
+const rows = `"id":"x","name":"rows","version":2,"owner":"ann","digest":"d","bytes":2000,"files":3`
+
+func TestCreateSaysWhetherThereIsASecondCopy(t *testing.T) {
+	for _, c := range []struct {
+		listed, words string
+		code          int
+	}{
+		{`"hosts":["n1","n2"]`, "The second copy is complete", 0},
+		{`"hosts":["n1"],"noSecondCopy":"n2 is down"`, "has no second copy yet: n2 is down", 1},
+	} {
+		g := clitest.NewAgent(t)
+		g.Answers("POST /ddocker/containers/prep/dataset", http.StatusOK, `{"done":1} {"created":{`+rows+`,"hosts":["n1"]}}`)
+		g.Answers("GET /ddocker/datasets", http.StatusOK, `[{`+rows+`,`+c.listed+`}]`)
+		g.Types(t, "dataset create --wait rows prep:/out").Wants(t, c.code, "rows@2\n", "Stored 3 files (2kB) on n1", c.words)
+		g.Types(t, "dataset create -q rows prep:/out").Wants(t, 0, "rows@2\n")
+	}
+}
+
+func TestCreateExplainsItsFailures(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("POST /ddocker/volumes/full/dataset", http.StatusOK, `{"done":1} {"error":"no room on n1"}`)
+	g.Answers("POST /ddocker/volumes/cut/dataset", http.StatusOK, `{"done":1}`)
+	g.Types(t, "dataset create rows --volume full").Wants(t, 1, "", "Error: no room on n1")
+	g.Types(t, "dataset create rows --volume cut").Wants(t, 1, "", "broke off", "same command")
+	g.Types(t, "dataset create rows").Wants(t, 1, "", "one source")
+	g.Features = ""
+	g.Types(t, "dataset create rows .").Wants(t, 1, "", "too old for datasets")
+}
+
+func TestListShowsTheStateOfCopies(t *testing.T) {
+	for fields, want := range map[string]string{
+		`"hosts":["n1","n2"]`: "n1,n2|ready",
+		`"hosts":["n1","n2"],"down":["n1"],"fetches":[{"host":"n3","done":1,"total":4}]`: "n2,n1(down)|one copy only; copying to n3 (25%)",
+		`"hosts":[]`: "-|lost: no host has a whole copy",
+		`"digest":"","job":"prep"`: "-|waiting for job prep",
+	} {
+		g := clitest.NewAgent(t)
+		g.Answers("GET /ddocker/datasets", http.StatusOK, `[{`+rows+`,`+fields+`}]`)
+		g.Types(t, "dataset ls --format {{.Hosts}}|{{.Status}}").Wants(t, 0, want+"\n")
+		g.Types(t, "dataset ls -q --user bob").Wants(t, 0, "")
+	}
+}
+
+func TestCopyPutsFilesWhereDockerWould(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.HandleFunc("GET /ddocker/datasets/rows/archive", func(w http.ResponseWriter, r *http.Request) {
+		out, name := tar.NewWriter(w), "a.csv"
+		defer out.Close()
+		if !strings.Contains(r.FormValue("path"), name) {
+			out.WriteHeader(&tar.Header{Name: "dir/", Typeflag: tar.TypeDir})
+			name = "dir/a.csv"
+		}
+		out.WriteHeader(&tar.Header{Name: name, Size: 1})
+		io.WriteString(out, "x")
+	})
+	for line, want := range map[string]string{
+		"rows new": "new/a.csv", "rows:dir .": "dir/a.csv", "rows:dir/. .": "a.csv", "rows:dir new": "new/a.csv",
+		"rows:dir/a.csv .": "a.csv", "rows:dir/a.csv b": "b",
+	} {
+		t.Chdir(t.TempDir())
+		g.Types(t, "dataset cp "+line).Wants(t, 0, "")
+		if got, err := os.ReadFile(want); string(got) != "x" {
+			t.Errorf("%s: %q, %v", line, got, err)
+		}
+	}
+	g.Types(t, "dataset cp ./a.csv rows:/").Wants(t, 1, "", "read-only")
+}
+
+func TestRemoveAsksAboutSeveralVersions(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("GET /ddocker/datasets", http.StatusOK, `[{"id":"a"},{"id":"b"}]`)
+	g.Answers("DELETE /ddocker/datasets/rows", http.StatusOK, `{"removed":["rows@1","rows@2"]}`)
+	for _, answer := range []string{"n", "y"} {
+		user := g.SitsDown(t, "dataset", "rm", "rows")
+		user.WaitsFor("all 2 versions")
+		user.Types(answer + "\n")
+		user.LeavesWith(0)
+		if g.Received("DELETE /ddocker/datasets/rows?id=a&id=b") != (answer == "y") {
+			t.Errorf("after %q: %v", answer, g.Changes())
+		}
+	}
+}

@@ -1,0 +1,136 @@
+package dataset
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/command"
+	"ddocker/cli/command/completion"
+	"ddocker/cli/syntax"
+	"ddocker/cli/table"
+	"ddocker/protocol"
+)
+
+// row is a row of "dataset ls".
+type row struct {
+	Name                                         string
+	Version                                      int
+	Size, Files, Owner, Hosts, LastUsed, Status string
+	ID, Digest, Job                              string
+	SizeBytes, FileCount                         int64
+	// Copies counts the hosts that have the version and answer.
+	Copies                    int
+	CreatedTime, LastUsedTime *time.Time
+}
+
+func newList(a *command.App) *cobra.Command {
+	var listing table.Listing
+	var owners table.OwnerFlags
+	c := &cobra.Command{
+		Use:     "ls [OPTIONS] [NAME[@VERSION]]",
+		Aliases: []string{"list"},
+		Short:   "List datasets with their versions and copies",
+		Long: "List datasets with their versions and copies. Templates can use .Name .Version .Size .Files .Owner .Hosts .LastUsed .Status " +
+			".ID .Digest .Job .SizeBytes .FileCount .Copies .CreatedTime .LastUsedTime.",
+		Example:           "  ddocker dataset ls --mine\n  ddocker dataset ls --format json imagenet",
+		Args:              syntax.Arguments(0, 1),
+		ValidArgsFunction: completion.Names(a, 1, completion.DatasetNames),
+		RunE: func(c *cobra.Command, args []string) error {
+			cluster, err := connect(c.Context(), a)
+			if err != nil {
+				return err
+			}
+			user, err := owners.Choose(c.Context(), cluster)
+			if err != nil {
+				return err
+			}
+			list, err := listVersions(c.Context(), cluster, args...)
+			if err != nil {
+				return err
+			}
+			var rows []row
+			for _, d := range list {
+				if owners.Selects(user, d.Owner, "") {
+					rows = append(rows, newRow(&d))
+				}
+			}
+			return table.Write(a.Stdout, listLayout(), listing, rows)
+		},
+	}
+	listing.Flags(c, "Only print NAME@VERSION")
+	listing.TruncFlag(c)
+	owners.AddWithFilter(c, "datasets", nil)
+	return c
+}
+
+func listLayout() table.Layout {
+	return table.Layout{
+		Columns: "{{.Name}}\t{{.Version}}\t{{.Size}}\t{{.Files}}\t{{.Owner}}\t{{.Hosts}}\t{{.LastUsed}}\t{{.Status}}",
+		Quiet:   "{{.Name}}@{{.Version}}",
+		Titles:  table.Titles{"LastUsed": "LAST USED"},
+		Screen: []table.Column{
+			{Title: "NAME", Cell: "{{.Name}}"},
+			{Title: "VERSION", Cell: "{{.Version}}"},
+			{Title: "SIZE", Cell: "{{.Size}}"},
+			{Title: "FILES", Cell: "{{.Files}}", Drop: 3},
+			{Title: "OWNER", Cell: "{{.Owner}}", Cut: 12, Drop: 1},
+			{Title: "HOSTS", Cell: "{{.Hosts}}", Cut: 24},
+			{Title: "LAST USED", Cell: "{{.LastUsed}}", Drop: 2},
+			{Title: "STATUS", Cell: "{{.Status}}", Prose: true},
+		},
+	}
+}
+
+func newRow(d *protocol.Dataset) row {
+	hosts := listLive(d)
+	r := row{
+		Name: d.Name, Version: d.Version, Size: "-", Files: "-", Owner: table.Dash(d.Owner), LastUsed: "never", Status: describeStatus(d),
+		ID: d.ID, Digest: d.Digest, Job: d.Job, SizeBytes: d.Bytes, FileCount: d.Files, Copies: len(hosts),
+		CreatedTime: table.KnownTime(d.Created), LastUsedTime: table.KnownTime(d.Used),
+	}
+	for _, host := range d.Down {
+		hosts = append(hosts, host+"(down)")
+	}
+	r.Hosts = table.Dash(strings.Join(hosts, ","))
+	if d.Digest != "" {
+		r.Size, r.Files = table.DiskSize(d.Bytes), strconv.FormatInt(d.Files, 10)
+	}
+	if !d.Used.IsZero() {
+		r.LastUsed = table.BriefDuration(time.Since(d.Used)) + " ago"
+	}
+	return r
+}
+
+func describeStatus(d *protocol.Dataset) string {
+	status := "ready"
+	switch live := len(listLive(d)); {
+	case d.Failure != "":
+		return "failed: " + d.Failure
+	case d.Digest == "":
+		return "waiting for job " + cmp.Or(d.Job, "of "+d.Owner)
+	case len(d.Hosts) == 0:
+		return "lost: no host has a whole copy"
+	case live == 0:
+		return "unavailable: its hosts are down"
+	case d.NoSecondCopy != "":
+		return "one copy only: " + d.NoSecondCopy
+	case live == 1:
+		status = "one copy only"
+	}
+	for _, f := range d.Fetches {
+		switch {
+		case f.NoSpace:
+			status += "; " + f.Host + " has too little disk space"
+		case f.Failure != "":
+			status += "; the copy to " + f.Host + " has failed: " + f.Failure
+		default:
+			status += fmt.Sprintf("; copying to %s (%d%%)", f.Host, 100*f.Done/max(f.Total, 1))
+		}
+	}
+	return status
+}
