@@ -113,24 +113,31 @@ func (s *Store) listSlots(ctx context.Context, area string) (slots []slot, err e
 
 // makeSlot makes what is missing of a slot, and of the store.
 func (s *Store) makeSlot(ctx context.Context, at slot) error {
-	root, dataDir := at.root(), filepath.Dir(at.root())
-	if !exists(dataDir) {
+	root := at.root()
+	if !exists(filepath.Dir(root)) {
 		if _, err := s.cfg.Disks.Storage(ctx); err != nil { // it knows the reason
 			return s.refuseStorage(err)
 		}
 	}
-	var data unix.Stat_t
-	if err := cmp.Or(makeDir(root, 0o710), unix.Stat(dataDir, &data)); err != nil {
+	if err := makeRoot(root); err != nil {
 		return s.refuseStorage(err)
 	}
-	// With userns-remap, the runtime reaches the source of a mount as the owner or the group of the data directory.
-	os.Chown(root, int(data.Uid), int(data.Gid))
 	for _, dir := range []string{filepath.Join(root, dirVersions), filepath.Dir(string(at)), string(at), at.files()} {
 		if err := makeDir(dir, dirMode); err != nil {
 			return err
 		}
 	}
 	return at.touch()
+}
+
+func makeRoot(root string) error {
+	var data unix.Stat_t
+	if err := cmp.Or(makeDir(root, 0o710), unix.Stat(filepath.Dir(root), &data)); err != nil {
+		return err
+	}
+	// With userns-remap, the runtime reaches the source of a mount as the owner or the group of the data directory.
+	os.Chown(root, int(data.Uid), int(data.Gid))
+	return nil
 }
 
 func makeDir(path string, mode fs.FileMode) error {

@@ -1,6 +1,7 @@
 package dataset
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -54,7 +55,8 @@ func (l *Links) point(at linkPaths, target string) error {
 	if err == nil && filepath.Base(was) == filepath.Base(at.link) {
 		defer os.Remove(was) // an empty directory does no harm if it stays
 	}
-	if err := os.MkdirAll(filepath.Dir(at.link), 0o700); err != nil {
+	dir := filepath.Dir(at.link)
+	if err := cmp.Or(makeRoot(filepath.Dir(dir)), makeDir(dir, dirMode)); err != nil {
 		return err
 	}
 	if err := os.Remove(at.link); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -84,12 +86,12 @@ func (l *Links) Lend(ctx context.Context, link engine.DataLink) (end func(), err
 	if _, err := os.Stat(at.files); err == nil {
 		return nil, l.Connect(ctx, link)
 	}
-	storage, err := l.store.cfg.Disks.Storage(ctx)
+	root, err := l.store.Root(ctx)
 	if err != nil {
 		return nil, err
 	}
 	// An engine empties its tmp before it applies restart policies, so no loan outlives a reboot.
-	empty := filepath.Join(storage.Data, "tmp", link.Name())
+	empty := filepath.Join(filepath.Dir(root), "tmp", link.Name())
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := os.MkdirAll(empty, 0o755); err != nil {
