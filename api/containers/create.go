@@ -399,6 +399,9 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 	}
 	if err == nil && answer.Status == http.StatusCreated {
 		answer.Headers.Set(protocol.HeaderWaits, strconv.FormatBool(p.Waits()))
+		if a.awaitsCopy(p.ID) {
+			answer.Headers.Set(protocol.HeaderAwaitsCopy, "true")
+		}
 		a.addWarnings(c, answer, p, slices.Concat(o.warnings, a.warnOfVolumes(c, o, p), a.warnOfSweep(o, p), a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfStandby(p), a.warnOfConditions(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
 	}
 	return answer, err

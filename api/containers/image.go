@@ -132,3 +132,11 @@ func (a *Containers) toBring(p *ledger.Placement) (bytes int64) {
 func (a *Containers) FetchTime(p *ledger.Placement) time.Duration {
 	return time.Duration(a.toBring(p)/slowest) * time.Second
 }
+
+// awaitsCopy returns the value of [protocol.HeaderAwaitsCopy] for a placement.
+func (a *Containers) awaitsCopy(placement string) bool {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
+		p := l.Placement(placement)
+		return p.Waits() && l.FitsAfterCopy(p) && l.Gate().Blocker(p) == ledger.QueueBlockerNone
+	})
+}

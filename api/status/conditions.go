@@ -33,6 +33,7 @@ var rules = []rule{
 	{check: checkUnreachable, explain: (*explainer).unreachable},
 	{check: checkStartFailed, explain: (*explainer).startFailed, place: before},
 	{check: checkNoHost, explain: (*explainer).noHost},
+	{check: checkInputs, explain: (*explainer).inputs},
 	{check: checkOld, explain: (*explainer).old},
 	{check: checkVolumes, explain: (*explainer).volumes},
 	{check: checkOldVolume, explain: (*explainer).oldVolume},
@@ -96,8 +97,8 @@ func checkNoHost(s *Status, l *ledger.Ledger) protocol.Condition {
 	}
 	// These rules only choose among hosts, or are an ordinary part of a wait. The last two also read all containers.
 	const ordinary = ledger.RuleFiles | ledger.RuleRequest | ledger.RuleAddress | ledger.RuleVolumes | ledger.RuleAntiAffinity | ledger.RulePorts
-	x, isOut := l.Eligibility(s.Placement, ledger.ForQueue).Ignoring(ordinary).RulesOut(own)
-	if !isOut || len(l.MayTake(s.Placement)) > 0 {
+	x, isOut := l.Eligibility(s.Placement, ledger.ForQueue).Ignoring(ordinary | ledger.RuleData).RulesOut(own)
+	if !isOut || len(l.MayTakeAfterCopy(s.Placement)) > 0 {
 		return protocol.Condition{}
 	}
 	return protocol.Condition{Code: protocol.ConditionNoHost, Text: fmt.Sprintf("no host can take it (%s: %s)", s.Host, x.Reason())}

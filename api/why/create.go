@@ -55,6 +55,10 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) error {
 			x.Says = fmt.Sprintf("It would run now, on host %s.", x.Host)
 			return
 		}
+		if on := findHostAfterCopy(l, *r, now, a.answering(may)); on != "" {
+			x.Says = fmt.Sprintf("It would run on host %s, after its data has been copied there.", l.NodeName(on))
+			return
+		}
 		switch over := l.CheckHardLimitOf(r, now, a.answering(may)); {
 		case never(x.Hosts):
 			x.Says, x.Verdict = "No host could run it, even if the host were empty.", protocol.VerdictNever
@@ -79,6 +83,12 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) error {
 	return nil
 }
 
+// findHostAfterCopy returns a node that lacks only the inputs of a new container, or "".
+func findHostAfterCopy(l *ledger.Ledger, r ledger.Reserve, now time.Time, nodes []string) string {
+	r.Data, r.ImageID, r.Mounted = nil, "", nil
+	return l.FindHostFor(&r, now, nodes)
+}
+
 // checkCreate answers with the ledger's refusal of a reservation, or with an empty explanation.
 func (a *Explainer) checkCreate(w http.ResponseWriter, c *fleet.Call, r *ledger.Reserve) error {
 	for _, h := range a.Hosts.All() {
@@ -86,6 +96,7 @@ func (a *Explainer) checkCreate(w http.ResponseWriter, c *fleet.Call, r *ledger.
 			r.Candidates = append(r.Candidates, h.ID)
 		}
 	}
+	r.Data = nil // a create would fetch them
 	if refusal := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.CheckReserve(r, time.Now()) }); refusal != nil {
 		return a.CallVolumes(c).InRefusal(refusal)
 	}

@@ -68,7 +68,7 @@ func listQueueExclusions(l *ledger.Ledger, p *ledger.Placement, eligible []*sche
 	if len(eligible) == l.NodeCount() {
 		return nil
 	}
-	omitted := ledger.RuleVolumes | ledger.RuleAddress
+	omitted := ledger.RuleVolumes | ledger.RuleAddress | ledger.RuleData
 	if len(eligible) > 0 {
 		omitted |= ledger.RuleAntiAffinity
 	}

@@ -90,6 +90,9 @@ func (a *Explainer) explainCapacity(l *ledger.Ledger, p *ledger.Placement, now t
 	if has == "" {
 		has = fmt.Sprint(capacity, " have")
 	}
+	if l.FitsAfterCopy(p) {
+		has += " its data and"
+	}
 	return needs + ", and " + has + " enough free resources"
 }
 

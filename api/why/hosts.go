@@ -49,7 +49,7 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 			one.Reason = "it is just joining"
 		case closed != "" && (p == nil || p.Waits()): // a plain start works on an unschedulable host
 			one.Reason = closed
-		case isOut:
+		case isOut && x.Rule != ledger.RuleData:
 			one.Reason, one.OnlyCapacity = x.Reason(), x.Severity == ledger.Queueable
 		case whenEmpty.Kind == sched.NoPort:
 			one.Reason = "it " + whenEmpty.Predicate()
@@ -71,6 +71,9 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 					at = now
 				}
 				one.FitsAt = &at
+			}
+			if isOut && one.Lacks == "-" {
+				one.Reason, one.FitsAt = x.Reason(), nil
 			}
 			if p.Waits() && one.Lacks == "-" {
 				isCancelled := p.QueueEntry.Declined && p.QueueEntry.Relocation == nil && h.ID != p.Node // then no further try comes

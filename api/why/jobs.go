@@ -18,12 +18,14 @@ import (
 // createGap is how long a submit may take from one member of a sweep to the next. The first ones can have ended by then.
 const createGap = 3 * time.Second
 
-// listJobs lists the jobs that the caller sees. It asks no host.
+// listJobs lists the jobs that the caller sees.
 func (a *Explainer) listJobs(w http.ResponseWriter, c *fleet.Call) error {
 	if _, err := a.readJobs(c); err != nil {
 		return err
 	}
-	jobs, caller := a.Jobs(a.Visibility(c)), a.Who(c).Name
+	sees := a.Visibility(c)
+	notes := a.explainInputs(c.Context(), func(p *ledger.Placement) bool { return p.Job != nil && sees(p.Owner) })
+	jobs, caller := a.jobsWith(sees, notes), a.Who(c).Name
 	for i := range jobs {
 		jobs[i].Own = new(jobs[i].User == caller)
 	}
@@ -42,9 +44,14 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 		members := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Members(c.Ref) })
 		running = a.containers.AskHolders(c.Context(), members)
 	}
+	var notes inputNotes
+	wantsDetails := wire.ParseBool(c.URL.Query().Get(protocol.QueryDetails))
+	if wantsDetails {
+		notes = a.explainInputs(c.Context(), func(p *ledger.Placement) bool { return p.Job != nil && p.Job.Name == c.Ref && sees(p.Owner) })
+	}
 	job := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) protocol.Job {
 		view := a.viewJobs(l, sees)
-		view.standings = status.NewStandings(l, running, time.Now())
+		view.standings, view.inputs = status.NewStandings(l, running, time.Now()), notes
 		job, members := view.describe(c.Ref)
 		job.Members, job.Outdated, job.Code = members, !isCurrent, ledger.NewestCode(view.members[c.Ref])
 		job.MayGrow = slices.ContainsFunc(view.members[c.Ref], func(p *ledger.Placement) bool {
@@ -55,7 +62,7 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 	if len(job.Members) == 0 {
 		return wire.Refusef(http.StatusNotFound, `No such job: %s: see "ddocker jobs"`, c.Ref)
 	}
-	if wire.ParseBool(c.URL.Query().Get(protocol.QueryDetails)) {
+	if wantsDetails {
 		a.addDetails(c.Context(), job.Members)
 	}
 	job.Own = new(job.User == a.Who(c).Name)
@@ -68,11 +75,14 @@ func (a *Explainer) readJobs(c *fleet.Call) (isCurrent bool, err error) {
 	return a.ReadSoon(c.Context()), a.containers.CheckKeeps("jobs", (*ledger.Ledger).KeepsJobs)
 }
 
-// Jobs returns the jobs of the owners that one sees, oldest first, without their members.
-func (a *Explainer) Jobs(sees func(owner string) bool) []protocol.Job {
+// Jobs returns the jobs of the owners that one sees, oldest first, without their members. It asks no host.
+func (a *Explainer) Jobs(sees func(owner string) bool) []protocol.Job { return a.jobsWith(sees, nil) }
+
+func (a *Explainer) jobsWith(sees func(owner string) bool, notes inputNotes) []protocol.Job {
 	jobs := []protocol.Job{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		view := a.viewJobs(l, sees)
+		view.inputs = notes
 		for name := range view.members {
 			job, _ := view.describe(name)
 			jobs = append(jobs, job)
@@ -112,6 +122,7 @@ type jobsView struct {
 	members   map[string][]*ledger.Placement // by job, sorted by index
 	lost      map[*ledger.Placement]*ledger.Record
 	standings *status.Standings
+	inputs    inputNotes
 }
 
 func (a *Explainer) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *jobsView {
@@ -141,10 +152,14 @@ func (a *Explainer) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *jo
 func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.Member) {
 	job.Name = name
 	counts := map[protocol.JobState]*int{protocol.JobWaits: &job.Waits, protocol.JobRuns: &job.Runs, protocol.JobDone: &job.Done, protocol.JobFailed: &job.Failed, protocol.JobStopped: &job.Stopped}
-	var starved, unreachable string // notes about the first such member
+	var starved, unreachable, data string // notes about the first such member
 	for _, p := range v.members[name] {
 		s := v.statusOf(p)
+		s.Conditions = v.inputs.refine(p, s.Conditions)
 		m := v.describeMember(&s)
+		if m.Blocked == nil {
+			data = cmp.Or(data, s.Text(protocol.ConditionAwaitsData))
+		}
 		switch isOpen := m.State == protocol.JobRuns || m.State == protocol.JobWaits; {
 		case m.State == protocol.JobDone && m.OutOfMemory:
 			starved = cmp.Or(starved, m.Name+": "+m.Why)
@@ -184,7 +199,7 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 		job.Note = strings.TrimPrefix(job.Note+"; "+job.Blocked.String(), "; ")
 	}
 	job.AwaitedBy = v.awaiting[ledger.JobKey{Name: name, Owner: job.User}]
-	job.Note = cmp.Or(job.Note, starved, unreachable)
+	job.Note = cmp.Or(job.Note, starved, data, unreachable)
 	if job.Waits+job.Runs > 0 {
 		job.Ended = time.Time{}
 	}
@@ -257,7 +272,7 @@ func (v *jobsView) explainMember(s *status.Status, state protocol.JobState) stri
 	}
 	why := cmp.Or(s.Text(protocol.ConditionMoving, protocol.ConditionAwaitsFiles), v.explainBlocker(p), s.Text(protocol.ConditionUnreachable))
 	if why == "" && p.Waits() {
-		why = describeLeave(v.ledger, p, v.answers)
+		why = joinNotes(s.Text(protocol.ConditionAwaitsData), describeLeave(v.ledger, p, v.answers))
 	}
 	if full := s.Text(protocol.ConditionDiskFull); full != "" && why != "" {
 		return full + "; " + why

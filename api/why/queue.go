@@ -33,7 +33,9 @@ type waitReasons struct{ owner, others string }
 
 // listQueue lists the containers that wait for capacity, the next one first.
 func (a *Explainer) listQueue(w http.ResponseWriter, c *fleet.Call) error {
-	wire.Reply(w, http.StatusOK, a.QueueFor(c, a.Queue()))
+	sees := a.Visibility(c)
+	notes := a.explainInputs(c.Context(), func(p *ledger.Placement) bool { return sees(p.Owner) })
+	wire.Reply(w, http.StatusOK, a.QueueFor(c, a.queueWith(notes)))
 	return nil
 }
 
@@ -55,7 +57,10 @@ func (a *Explainer) QueueFor(c *fleet.Call, queue []Waiter) []protocol.Waiting {
 }
 
 // Queue returns everybody's containers that wait for capacity, the next one first.
-func (a *Explainer) Queue() []Waiter {
+// It asks no host.
+func (a *Explainer) Queue() []Waiter { return a.queueWith(nil) }
+
+func (a *Explainer) queueWith(notes inputNotes) []Waiter {
 	rows := []Waiter{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		q := queueView{Explainer: a, ledger: l, now: time.Now(), gate: l.Gate(), reserved: l.ReservedHosts(), outlooks: map[string]outlook{}}
@@ -70,7 +75,7 @@ func (a *Explainer) Queue() []Waiter {
 			if g := p.Gang(); g != nil {
 				row.Name, row.Nodes, row.Wants = p.Job.Name, g.Size, fmt.Sprintf("%d × (%s)", g.Size, row.Wants)
 			}
-			row.addNotes(status.OfPlacement(l, p).Conditions)
+			row.addNotes(notes.refine(p, status.OfPlacement(l, p).Conditions))
 			row.FitsAt = chooseFitTime(row.FitsAt, row.Prospect)
 			rows = append(rows, row)
 		}
@@ -143,9 +148,9 @@ func (q *queueView) explain(p *ledger.Placement, row protocol.Waiting) Waiter {
 // findOutlook is [Explainer.outlookOf], once for all containers that wait for the same.
 func (q *queueView) findOutlook(p *ledger.Placement) outlook {
 	l := q.ledger
-	hosts := l.MayTake(p)
+	hosts := l.MayTakeAfterCopy(p)
 	excluded := listQueueExclusions(l, p, hosts)
-	key := string(wire.Raw(p.Request)) + fmt.Sprint(p.Time, p.Volumes, p.QueueEntry.Follows, excluded)
+	key := string(wire.Raw(p.Request)) + fmt.Sprint(p.Time, p.Volumes, p.QueueEntry.Follows, excluded, l.InputsOf(p).Need(&p.Request))
 	if len(hosts) == 1 {
 		key += hosts[0].ID
 	}
@@ -174,6 +179,9 @@ type outlook struct {
 // aboutToStart is why a container waits that lacks nothing.
 const aboutToStart = "resources are free: it is about to start"
 
+// lacksCopy is why a container waits beside free resources.
+const lacksCopy = "a free host lacks its data"
+
 // describeSkip returns what follows "HOST is" while a container waits to be tried there again: see [ledger.Ledger.RetryAt].
 func describeSkip(p *ledger.Placement, node string) string {
 	if node == p.Node && p.HasFailedOnFullDisk() {
@@ -196,6 +204,7 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 		}
 		return outlook{lacks: true, whole: why, why: waitReasons{why, why}}
 	}
+	inputs, awaitsCopy := l.InputsOf(p), false
 	for _, h := range hosts {
 		at, known := l.FitsAt(p, h.ID, now)
 		if _, asked := p.Request.Admits(h); asked && a.Gone(h.ID) {
@@ -207,13 +216,19 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 			continue
 		} else if retry := l.RetryAt(p, h.ID, now); !retry.IsZero() {
 			noFit.Shortages, at = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Unschedulable, What: describeSkip(p, h.ID)}), retry
+		} else if !inputs.AreOn(h.ID) {
+			awaitsCopy = true
 		}
-		if known && a.Hosts.Answers(h.ID) && (all.fitsAt == nil || at.Before(*all.fitsAt)) {
+		if known && inputs.AreOn(h.ID) && a.Hosts.Answers(h.ID) && (all.fitsAt == nil || at.Before(*all.fitsAt)) {
 			all.fitsAt = &at
 		}
 	}
 	if all.fitsAt != nil && all.fitsAt.Before(now) {
 		all.fitsAt = &now // it only waits for those before it
+	}
+	if awaitsCopy {
+		all.whole, all.why = lacksCopy, waitReasons{lacksCopy, lacksCopy}
+		return all
 	}
 	if all.lacks = len(noFit.Shortages) >= len(hosts); all.lacks {
 		for _, x := range excluded {

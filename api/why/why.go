@@ -17,13 +17,14 @@ import (
 func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *status.Status) {
 	p, now, sees := s.Placement, time.Now(), a.Visibility(c)
 	r, way := reservationOf(asRelocating(p)), a.findWayOut(c, p)
+	notes := a.explainInputs(c.Context(), func(other *ledger.Placement) bool { return other.ID == p.ID })
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		may := map[string]bool{p.Node: true}
 		for _, m := range l.Peers(p) {
 			may[m.Node] = true
 		}
 		if p.QueueEntry != nil {
-			for _, h := range l.MayTake(p) {
+			for _, h := range l.MayTakeAfterCopy(p) {
 				may[h.ID] = true
 			}
 		}
@@ -65,6 +66,9 @@ func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *st
 		}
 		if x.Says += explainLastMove(l, p); p.Waits() && p.QueueEntry.Relocation != nil && awaited == nil {
 			x.Says += " It can run on any host: " + relocationWords + "."
+		}
+		if note := notes[p.ID]; note != "" {
+			x.Says += " Its data: " + note + "."
 		}
 		explainNetworks(x, l, p, sees)
 		if p.Gang() == nil && !isDown {

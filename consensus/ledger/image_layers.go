@@ -62,14 +62,12 @@ func (l *Ledger) countLayers(id, node string, change int) {
 	}
 }
 
-// setNames replaces the names of an image, through which its layers are known. Old and new names must all be in l.images.
-func (l *Ledger) setNames(id string, names []string) {
+// changeNames updates layerUses for a change to the names of an image, through which its layers are known.
+func (l *Ledger) changeNames(id string, change func()) {
 	for node := range l.holders[id] {
 		l.countLayers(id, node, -1)
 	}
-	if l.named[id] = names; len(names) == 0 {
-		delete(l.named, id)
-	}
+	change()
 	for node := range l.holders[id] {
 		l.countLayers(id, node, 1)
 	}

@@ -87,22 +87,29 @@ func (l *Ledger) setImage(i Image, at time.Time) *Image {
 	if len(i.Layers) == 0 {
 		i.Layers = l.layers(i.ID)
 	}
-	l.images[i.Name] = &i
 	l.addName(&i)
 	l.forgetRemoval(i.Name, i.ID)
 	return &i
 }
 
 func (l *Ledger) addName(i *Image) {
-	names := l.named[i.ID]
-	if at, ok := slices.BinarySearch(names, i.Name); !ok {
-		l.setNames(i.ID, slices.Insert(slices.Clone(names), at, i.Name))
-	}
+	l.changeNames(i.ID, func() {
+		l.images[i.Name] = i
+		names := l.named[i.ID]
+		if at, ok := slices.BinarySearch(names, i.Name); !ok {
+			l.named[i.ID] = slices.Insert(slices.Clone(names), at, i.Name)
+		}
+	})
 }
 
 func (l *Ledger) dropName(i *Image) {
-	l.setNames(i.ID, slices.DeleteFunc(slices.Clone(l.named[i.ID]), func(n string) bool { return n == i.Name }))
-	delete(l.images, i.Name)
+	l.changeNames(i.ID, func() {
+		delete(l.images, i.Name)
+		names := slices.DeleteFunc(slices.Clone(l.named[i.ID]), func(n string) bool { return n == i.Name })
+		if l.named[i.ID] = names; len(names) == 0 {
+			delete(l.named, i.ID)
+		}
+	})
 }
 
 func (l *Ledger) unname(c *Unname) Result {

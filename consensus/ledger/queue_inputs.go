@@ -136,6 +136,15 @@ func (l *Ledger) AwaitedInput(p *Placement) *Input {
 	return lacking
 }
 
+// FitsAfterCopy reports whether a host with free resources lacks only the inputs of a queued container.
+func (l *Ledger) FitsAfterCopy(p *Placement) bool {
+	inputs := l.InputsOf(p)
+	return len(inputs) > 0 && slices.ContainsFunc(l.MayTakeAfterCopy(p), func(h *sched.Host) bool {
+		_, fits := sched.Fit(h, p.RequestFor(h.ID))
+		return fits && !inputs.AreOn(h.ID)
+	})
+}
+
 // Admit reports whether a queue entry has no blocker, and then counts it as if it had its resources.
 func (g *Gate) Admit(p *Placement) bool {
 	if g.Blocker(p) != QueueBlockerNone {

@@ -18,24 +18,31 @@ import (
 
 // lab is a ledger with the hosts a and b of four GPUs each, its leader, and holders that do what a story says.
 type lab struct {
-	t            *testing.T
+	t            testing.TB
 	l            *ledger.Ledger
 	now          time.Time
 	idle         map[string]time.Duration // by container
 	removed      map[string]bool          // made with --rm
 	failing      map[string]bool
 	down, silent map[string]bool // by node
+	fetches      map[queue.Fetch]queue.FetchState
 }
 
 const usualLimits = `{"*": {"gpus": 2, "time": "72h", "idle": "2h"}, "hog": {"gpus": 1}, "rich": {"gpus": "none"}, "richer": {"gpus": "none"}}`
 
-func newLab(t *testing.T) *lab { return newLabAt(t, ledger.Version) }
+func newLab(t testing.TB) *lab { return newLabAt(t, ledger.Version) }
 
-func newLabAt(t *testing.T, level int) *lab {
+func newLabAt(t testing.TB, level int) *lab {
 	w := &lab{t: t, l: ledger.New(), now: noon, idle: map[string]time.Duration{}, removed: map[string]bool{}, failing: map[string]bool{}, down: map[string]bool{}, silent: map[string]bool{}}
 	w.must(ledger.Command{Raise: &ledger.Raise{To: level}})
 	w.limit(usualLimits)
-	for _, node := range []string{"a", "b"} {
+	w.fetches = map[queue.Fetch]queue.FetchState{}
+	w.addHosts("a", "b")
+	return w
+}
+
+func (w *lab) addHosts(nodes ...string) {
+	for _, node := range nodes {
 		has := ledger.Capacity{Cores: sched.CPUs(0, 1), Memory: 8}
 		for i := range 4 {
 			has.GPUs = append(has.GPUs, sched.GPU{UUID: fmt.Sprint("GPU-", node, i), Model: "A10", Memory: 24 << 30})
@@ -47,7 +54,6 @@ func newLabAt(t *testing.T, level int) *lab {
 		w.must(ledger.Command{Observe: &ledger.Observe{Node: node}})
 		w.must(ledger.Command{Survey: &ledger.Survey{Node: node}})
 	}
-	return w
 }
 
 func (w *lab) limit(limits string) {
@@ -189,7 +195,7 @@ func (w *lab) step(verb string, args []string) {
 			w.t.Fatalf("capacity is earmarked for %s", earmarked[0].ID)
 		}
 	default:
-		w.t.Fatalf("unknown step %s", verb)
+		w.stepWithInputs(verb, args)
 	}
 }
 
@@ -233,6 +239,12 @@ func (w *lab) add(args []string) {
 		r.Request.GPUs[0].Share = gibs << 30
 	}
 	r.Account = value("account")
+	if id := value("data"); id != "" {
+		r.Data = []ledger.DataMount{{ID: id, Name: id, Number: 1, Target: "/data"}}
+	}
+	if id := value("image"); id != "" {
+		r.Mounted = []string{id}
+	}
 	r.Request.Memory, _ = strconv.ParseInt(value("mem"), 10, 64)
 	r.Time, _ = protocol.ParseDuration(value("time"))
 	if w.removed[name] = has("rm"); args[2] != "any" {
@@ -285,7 +297,7 @@ func (w *lab) yield(entry, node string) *ledger.Refusal {
 
 // lead carries out what the leader proposes and what holders do with dispatched containers, until nothing is left.
 func (w *lab) lead() {
-	facts := queue.Facts{Alive: func(node string) bool { return !w.down[node] }, CanMove: func(*ledger.Ledger, string) bool { return true }}
+	facts := queue.Facts{Alive: func(node string) bool { return !w.down[node] }, CanMove: func(*ledger.Ledger, string) bool { return true }, Fetches: w.fetches}
 	for range 100 {
 		seen, commands := queue.Activities{}, queue.Plan(w.l, w.now, facts)
 		for _, node := range w.l.NodeIDs() {
@@ -308,6 +320,9 @@ func (w *lab) lead() {
 			if !w.down[node] && !w.silent[node] {
 				seen[node] = running
 			}
+		}
+		for _, f := range queue.PlanAllFetches(w.l, w.now, facts, seen) {
+			w.fetches[f] = queue.FetchRunning
 		}
 		if len(commands) > 0 {
 			w.must(commands[0])

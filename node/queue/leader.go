@@ -2,6 +2,7 @@ package queue
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -13,13 +14,23 @@ import (
 type Leader struct {
 	*host.Host
 	Images *images.Images
+
+	requests    requests
+	seen        atomic.Pointer[Activities] // the latest answers
+	plannedBusy time.Time                  // only DispatchNext uses it
 }
 
 // DispatchNext proposes what the leader has decided about the queue, and reports whether the ledger has accepted it all.
 func (n *Leader) DispatchNext(ctx context.Context) (accepted bool) {
 	facts := n.facts()
+	var fetches []Fetch
+	var commands []ledger.Command
+	n.Cfg.Log.View(func(l *ledger.Ledger) { fetches, commands = n.listFetches(l, facts), Plan(l, time.Now(), facts) })
+	for _, f := range fetches {
+		n.requestFetch(f)
+	}
 	accepted = true
-	for _, c := range ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []ledger.Command { return Plan(l, time.Now(), facts) }) {
+	for _, c := range commands {
 		soon, cancel := context.WithTimeout(ctx, host.ProposeTimeout)
 		_, _, err := n.Cfg.Log.Propose(soon, c)
 		cancel()

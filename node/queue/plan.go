@@ -22,6 +22,8 @@ type Facts struct {
 	Alive func(node string) bool
 	// CanMove reports whether other hosts can fetch the image with this ID now.
 	CanMove func(l *ledger.Ledger, image string) bool
+	// Fetches has the copies that the leader has asked for lately.
+	Fetches map[Fetch]FetchState
 }
 
 // Plan returns what the leader should propose for the containers in the queue, in this order.
@@ -39,7 +41,9 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 	}
 	gate, soft := l.GateAt(now), hosts.planSoft(l, queue, nodes, now)
 	starved, gpus := soft.planGPUs(queue, nodes)
-	first := slices.IndexFunc(queue, func(p *ledger.Placement) bool { return gate.Blocker(p) == ledger.QueueBlockerNone })
+	first := slices.IndexFunc(queue, func(p *ledger.Placement) bool {
+		return gate.Blocker(p) == ledger.QueueBlockerNone && !soft.awaitsCopy(p)
+	})
 	for i, p := range queue {
 		// The ledger must not keep capacity for a container that cannot be dispatched there.
 		stuck := hosts.isStuck(l, p)

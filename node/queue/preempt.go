@@ -49,9 +49,7 @@ type planner struct {
 	hopeful map[sched.Demand]map[string]bool
 }
 
-// PlanPreemption returns the next command that the leader should propose so that containers are preempted, and false if all
-// is as it should be. The caller asks again when the ledger shows that command.
-func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activities) (ledger.Command, bool) {
+func newPlanner(l *ledger.Ledger, now time.Time, hosts Facts, seen Activities) *planner {
 	p := &planner{Facts: hosts, l: l, now: now, seen: seen, quotas: l.Quotas(), gate: l.GateAt(now), dispatching: map[string]bool{}, hopeful: map[sched.Demand]map[string]bool{}}
 	p.stuck, p.idlers = map[string]bool{}, map[string][]*ledger.Placement{}
 	for _, v := range l.Leaving() {
@@ -59,6 +57,13 @@ func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activitie
 			p.stuck[v.Node] = true
 		}
 	}
+	return p
+}
+
+// PlanPreemption returns the next command that the leader should propose so that containers are preempted, and false if all
+// is as it should be. The caller asks again when the ledger shows that command.
+func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activities) (ledger.Command, bool) {
+	p := newPlanner(l, now, hosts, seen)
 	queue, nodes := l.Next(now, func(w *ledger.Placement, node string) bool { return hosts.mayDispatch(l, w, node) })
 	var unplaced []*ledger.Placement
 	for i, w := range queue {
@@ -76,6 +81,8 @@ func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activitie
 			return ledger.Command{Preempt: &ledger.Preempt{For: w.ID}}, true
 		}
 	}
+	seated := hosts.planFetches(l, queue, nodes, now).seated
+	unplaced = slices.DeleteFunc(unplaced, func(w *ledger.Placement) bool { return seated[w.ID] })
 	if first := p.findCapacityForNext(unplaced); first != nil {
 		return ledger.Command{Preempt: first}, true
 	}

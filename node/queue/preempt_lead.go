@@ -39,6 +39,7 @@ func (n *Leader) LeadPreemptions() {
 
 func (n *Leader) planPreemptions() error {
 	facts, seen := n.facts(), n.askActivities()
+	n.seen.Store(&seen)
 	defer clock.Sleep(n.Life, preemptEvery+time.Duration(len(seen))*askPause)
 	for asked, count := time.Now(), 0; count < maxPreemptions && time.Since(asked) < examineTimeout; count++ {
 		var next ledger.Command
@@ -84,7 +85,7 @@ func (n *Leader) PlanPreemption(l *ledger.Ledger, now time.Time, seen map[string
 
 // facts returns what this node knows of the others apart from the ledger.
 func (n *Leader) facts() Facts {
-	return Facts{Alive: n.Cfg.Peers.Alive, CanMove: n.Images.CanMove}
+	return Facts{Alive: n.Cfg.Peers.Alive, CanMove: n.Images.CanMove, Fetches: n.requests.states()}
 }
 
 // askActivities asks the hosts that hold anything about their containers, if any may have to be preempted.

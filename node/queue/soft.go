@@ -21,6 +21,7 @@ type softPlan struct {
 	reserved *ledger.ReservedHosts
 	nodes    map[string][]string          // by entry, sorted
 	takers   map[string]*ledger.Placement // entries by node
+	seated   map[string]bool              // as in fetchPlan
 }
 
 // planSoft reserves hosts for the first entry within its owner's quota that is large and can be helped. Entries that have
@@ -28,6 +29,7 @@ type softPlan struct {
 // returns it.
 func (f Facts) planSoft(l *ledger.Ledger, queue []*ledger.Placement, fitsOn []string, now time.Time) *softPlan {
 	s := &softPlan{Facts: f, l: l, now: now, quotas: l.Quotas(), reserved: l.ReservedHosts(), nodes: map[string][]string{}, takers: map[string]*ledger.Placement{}}
+	s.seated = f.planFetches(l, queue, fitsOn, now).seated
 	if !l.KeepsJobRepairs() {
 		return s
 	}
@@ -62,7 +64,12 @@ func (f Facts) planSoft(l *ledger.Ledger, queue []*ledger.Placement, fitsOn []st
 
 // hasClaim reports whether anything may be reserved for a queue entry.
 func (s *softPlan) hasClaim(p *ledger.Placement, gate *ledger.Gate) bool {
-	return !p.Spare && s.quotas.Covers(p) && gate.Blocker(p) == ledger.QueueBlockerNone && !s.isStuck(s.l, p)
+	return !p.Spare && s.quotas.Covers(p) && gate.Blocker(p) == ledger.QueueBlockerNone && !s.isStuck(s.l, p) && !s.awaitsCopy(p)
+}
+
+// awaitsCopy reports whether an entry waits for its inputs rather than for resources. A reserved host would idle in vain.
+func (s *softPlan) awaitsCopy(p *ledger.Placement) bool {
+	return s.seated[p.ID] || s.l.AwaitedInput(p) != nil
 }
 
 func nameKind(p *ledger.Placement) string {

@@ -23,8 +23,8 @@ func createMembers(ctx context.Context, a *command.App, cluster *apiclient.Conne
 		fmt.Fprintf(a.Stderr, "Job %[1]s was already submitted, so nothing was added. \"ddocker jobs retry %[1]s\" reruns its failed members.\n", o.Name)
 		return nil
 	}
-	var mu sync.Mutex // guards the five below, and standard error
-	mayLackVolumes := false
+	var mu sync.Mutex // guards the variables below, and standard error
+	mayLackVolumes, awaitsCopy := false, false
 	made, waiting, warned, shown := 0, 0, false, console.IsTerminal(a.Stderr) && len(points) > apiclient.AtOnce
 	create := func(ctx context.Context, p batch.Point) error {
 		request := o.memberRequest(p)
@@ -44,6 +44,7 @@ func createMembers(ctx context.Context, a *command.App, cluster *apiclient.Conne
 			a.PassWarning(created.Header)
 		}
 		warned = warned || created.Header.Get(protocol.HeaderWarning) != ""
+		awaitsCopy = awaitsCopy || created.Header.Get(protocol.HeaderAwaitsCopy) == "true"
 		if created.Waits {
 			waiting++
 		}
@@ -77,6 +78,9 @@ func createMembers(ctx context.Context, a *command.App, cluster *apiclient.Conne
 		fmt.Fprintf(a.Stderr, "Job %s starts when its volumes have arrived.\n", o.Name)
 	default:
 		fmt.Fprintf(a.Stderr, "Job %s is running.\n", o.Name)
+	}
+	if awaitsCopy && err == nil {
+		fmt.Fprintf(a.Stderr, "Free hosts need a copy of its data or image first: \"ddocker jobs %s\" shows the progress.\n", o.Name)
 	}
 	return err
 }
