@@ -89,14 +89,18 @@ func (a *Explainer) listLacked(l *ledger.Ledger, p *ledger.Placement) (list []la
 		if len(one.hosts) == 0 {
 			continue
 		}
-		holders := slices.Collect(in.Holders())
+		holders := slices.Sorted(in.Holders())
+		live := slices.DeleteFunc(slices.Clone(holders), func(node string) bool { return !a.Cfg.Alive(node) })
+		isOpen := func(node string) bool { return l.Host(node).Unschedulable == "" }
 		if text, advice := status.DescribeAbsence(p, &in); text != "" {
 			one.obstacle = text + ": " + advice
-		} else if !slices.ContainsFunc(holders, a.Cfg.Alive) {
+		} else if len(live) == 0 {
 			for i, node := range holders {
 				holders[i] = l.NodeName(node)
 			}
 			one.obstacle = fmt.Sprintf(`all hosts that have %s are down (%s): see "ddocker nodes"`, one.name, joinFirst(holders))
+		} else if in.IsImage && !slices.ContainsFunc(live, isOpen) {
+			one.obstacle = fmt.Sprintf(`%s is on host %s, which is %s: see "ddocker nodes"`, one.name, l.NodeName(live[0]), l.Host(live[0]).Unschedulable)
 		}
 		list = append(list, one)
 	}
@@ -121,10 +125,7 @@ func (in *lackedInput) describe(fetches []protocol.Fetch) (text string) {
 	if len(running) > 0 {
 		text = "copying " + in.name + " to " + joinFirst(running)
 	}
-	switch {
-	case first.NoSpace:
-		text = joinNotes(text, fmt.Sprintf("the disk of %s is too small for %s: %s", first.Host, in.name, first.Failure))
-	case first.Failure != "":
+	if len(failed) > 0 {
 		text = joinNotes(text, fmt.Sprintf("%s could not fetch %s: %s", first.Host, in.name, first.Failure))
 	}
 	if slices.Sort(failed); len(failed) > 1 {

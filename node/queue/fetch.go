@@ -54,6 +54,8 @@ type fetchPlan struct {
 	fitting   map[sched.Demand][]*sched.Host
 	targets   map[ledger.Need][]*target
 	hasSource map[string]bool // by input
+	// homes has the jobs of which a member is seated, with that node if a volume confines the job to one host.
+	homes map[string]string
 
 	fetches []Fetch
 	// seated has the entries that should start on free resources after a copy. Nothing is reserved or preempted for them.
@@ -75,7 +77,7 @@ func PlanFetches(l *ledger.Ledger, now time.Time, hosts Facts) []Fetch {
 func (f Facts) planFetches(l *ledger.Ledger, queue []*ledger.Placement, fitsOn []string, now time.Time) *fetchPlan {
 	s := &fetchPlan{
 		Facts: f, l: l, now: now, reserved: l.ReservedHosts(), hosts: map[string]*sched.Host{}, fitting: map[sched.Demand][]*sched.Host{},
-		targets: map[ledger.Need][]*target{}, hasSource: map[string]bool{}, seated: map[string]bool{},
+		targets: map[ledger.Need][]*target{}, hasSource: map[string]bool{}, homes: map[string]string{}, seated: map[string]bool{},
 	}
 	if !l.QueueHasInputs() {
 		return s
@@ -182,11 +184,12 @@ func (s *fetchPlan) canFetch(in *ledger.Input) bool {
 
 // choose returns the first target that suits each member of an entry, or nil if a member finds none.
 func (s *fetchPlan) choose(w *ledger.Placement, targets []*target, suits func(*target) bool) (chosen []*target) {
+	home := s.homes[nameKind(w)]
 	for _, m := range s.l.Entrants(w) {
 		eligible := s.l.Eligibility(m, ledger.ForQueue).Ignoring(ledger.RuleData)
 		at := slices.IndexFunc(targets, func(t *target) bool {
 			node := t.host.ID
-			if slices.Contains(chosen, t) || !eligible.Allows(node) || !suits(t) {
+			if home != "" && home != node || slices.Contains(chosen, t) || !eligible.Allows(node) || !suits(t) {
 				return false
 			}
 			return s.mayDispatch(s.l, m, node) && s.l.RetryAt(m, node, s.now).IsZero()
@@ -209,6 +212,11 @@ func (s *fetchPlan) seat(w *ledger.Placement, targets []*target) {
 }
 
 func (s *fetchPlan) take(h *sched.Host, w *ledger.Placement) {
+	if _, isKnown := s.homes[nameKind(w)]; !isKnown && isOfSweep(w) {
+		if s.homes[nameKind(w)] = ""; s.l.ListConfined(w) != nil {
+			s.homes[nameKind(w)] = h.ID
+		}
+	}
 	if grant, _, ok := sched.Allocate(h, w.RequestFor(h.ID), s.l.Settings().StartPort, nil); ok {
 		h.Held.Add(grant)
 	}
