@@ -127,6 +127,7 @@ func state(l *Ledger) string {
 	backupState(&b, l)
 	imageState(&b, l)
 	objectState(&b, l)
+	datasetState(&b, l)
 	goneState(&b, l)
 	lostState(&b, l)
 	rotationState(&b, l)

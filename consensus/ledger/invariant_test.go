@@ -171,6 +171,7 @@ func consistent(t fataler, l *Ledger) {
 	summed(t, l)
 	consistentObjects(t, l)
 	consistentImages(t, l)
+	consistentDatasets(t, l)
 	if len(l.memos.order) != len(l.memos.byID) || len(l.memos.order) > maxMemos || len(l.expired) > maxExpired {
 		t.Fatalf("%d and %d memos, %d expired", len(l.memos.order), len(l.memos.byID), len(l.expired))
 	}

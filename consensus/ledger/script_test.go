@@ -41,6 +41,11 @@ import (
 //	revoke HASH
 //	drain NODE [by=WORD] [open]
 //	disk NODE [lacks=SHORTAGE]
+//	dataset ID NAME on=NODE [owner=WORD] [digest=WORD]   reserve mounts it with data=ID
+//	undataset ID…
+//	hascopy NODE ID [gone] [damaged]
+//	evictcopy NODE ID [other=NODE]…
+//	inheritdata          from the saved ledger
 //	label NODE KEY=VALUE…
 //	remove NODE [by=WORD] [left] [force]
 //	forget PLACEMENT
@@ -134,6 +139,8 @@ func (s *script) run(words []string) string {
 		return s.runBackup(words[0], a)
 	case "transfer", "advancetransfer", "aborttransfer", "fate":
 		return s.runTransfer(words[0], a)
+	case "dataset", "undataset", "hascopy", "evictcopy", "inheritdata":
+		return s.runDataset(words[0], a)
 	case "found":
 		s.former, s.ledger = s.restarted(), New()
 		return "ok"
@@ -248,6 +255,9 @@ func (a args) command(verb string) Command {
 			Wait: a.has("wait"), Time: time.Duration(a.number(a.key("time"))) * time.Minute, Spare: a.has("spare"),
 			Job: a.job(), Start: ClientStart(a.key("start")),
 			Spread: a.has("spread"), Endpoints: a.endpoints(), Maintenance: a.has("maintenance"),
+		}
+		for _, id := range a.keys["data"] {
+			c.Reserve.Data = append(c.Reserve.Data, DataMount{ID: id, Name: id, Target: "/" + id})
 		}
 		if a.has("failover") {
 			c.Reserve.Failover, c.Reserve.UsualDelay = UsualDelay(false, a.job() != nil), true

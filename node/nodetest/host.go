@@ -24,21 +24,22 @@ import (
 // Host is one machine, with the present life of its agent.
 type Host struct {
 	*node.Node
-	W       *World
-	ID      string
-	Twin    *enginetest.Twin
-	Docker  *engine.Engine
-	Machine *Machine
-	Replica *Replica
-	net     *vnet.Host
-	dir     string // for the mover's journal
-	Disk    fakeDisk
-	Blind   bool          // the engine does not say where its images are
-	Slow    time.Duration // how long a Blind engine takes to answer
-	Looks   atomic.Int32  // how often a Blind engine was asked for that
-	Mover   *image.Mover
-	diary   diary
-	End     func() // ends the agent's life; may be called twice
+	W        *World
+	ID       string
+	Twin     *enginetest.Twin
+	Docker   *engine.Engine
+	Machine  *Machine
+	Replica  *Replica
+	net      *vnet.Host
+	dir      string // for the mover's journal
+	DataRoot string // the engine's data root, which has the datasets
+	Disk     fakeDisk
+	Blind    bool          // the engine does not say where its images are
+	Slow     time.Duration // how long a Blind engine takes to answer
+	Looks    atomic.Int32  // how often a Blind engine was asked for that
+	Mover    *image.Mover
+	diary    diary
+	End      func() // ends the agent's life; may be called twice
 }
 
 // Live starts a life of the host's agent in which it does nothing by itself.
@@ -51,6 +52,8 @@ func (h *Host) Live() {
 		Log: h.Replica, Engine: h.Docker, Peers: Peers{h.W}, Machine: h.Machine, Machines: h.W.Machines,
 		Changed: h.Replica.Changed, Relay: relay.New(relay.Config{Network: h.net, Address: h.W.address, Gate: OpenGate{}, Logger: slog.New(slog.NewTextHandler(&h.diary, nil))}),
 		Images: h.Mover, Library: library, Disks: disks, Room: room,
+		Datasets: h.buildDatasets(room), DatasetsFile: filepath.Join(h.dir, "datasets.json"),
+		BringDataset: h.bringDataset, CheckDataset: h.checkDataset,
 		ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.NewTextHandler(&h.diary, nil)),
 		AdmitStart: func(context.Context, string) (func(), error) { return func() {}, nil }, StopsFile: filepath.Join(h.dir, "stops.json"),
 	})

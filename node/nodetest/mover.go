@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -106,7 +107,7 @@ func (d *fakeDisk) Space(string) (disk.Space, error) {
 	return disk.Space{Free: d.free, Total: d.total}, nil
 }
 
-// wire carries requests from one host's mover to another's.
+// wire carries requests from one host's mover or store of datasets to another's.
 type wire struct {
 	w        *World
 	from, to string
@@ -122,7 +123,11 @@ func (c wire) RoundTrip(r *http.Request) (*http.Response, error) {
 	body, into := io.Pipe()
 	a := &answer{header: http.Header{}, into: into, begun: make(chan int, 1)}
 	go func() {
-		Peers{c.w}.Host(c.to).Mover.Handler().ServeHTTP(a, r)
+		if h := (Peers{c.w}).Host(c.to); strings.HasPrefix(r.URL.Path, "/rpc/dataset/") {
+			h.Cfg.Datasets.Handler().ServeHTTP(a, r)
+		} else {
+			h.Mover.Handler().ServeHTTP(a, r)
+		}
 		a.WriteHeader(http.StatusOK)
 		into.Close()
 	}()

@@ -33,7 +33,7 @@ type World struct {
 	Loads    map[string]sched.Load
 	made     int
 	// Asking, unless nil, is called with the ID of a host that is about to be asked for a copy of
-	// an image. If it fails, the host is not asked.
+	// an image or a dataset. If it fails, the host is not asked.
 	Asking func(ctx context.Context, id string) error
 }
 
@@ -70,6 +70,7 @@ func (w *World) Add(name string) *Host {
 func (w *World) Boot(name string) *Host {
 	w.Helper()
 	h := &Host{W: w, ID: "id-" + name, Machine: &Machine{}, Replica: w.Log.Replica(), dir: w.TempDir()}
+	h.DataRoot = w.TempDir()
 	h.net = w.net.Boot(w.IP(len(w.Hosts)))
 	h.Twin = enginetest.New(enginetest.Config{Name: name, GPUs: []string{"GPU-a"}})
 	h.Twin.AddImage(Busybox)

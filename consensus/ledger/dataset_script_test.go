@@ -1,0 +1,72 @@
+package ledger
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ddocker/protocol"
+)
+
+func (s *script) runDataset(verb string, a args) string {
+	var c Command
+	switch verb {
+	case "dataset":
+		content := protocol.DatasetContent{Digest: cmp.Or(a.key("digest"), a.word(0))}
+		c.AddDataset = &AddDataset{ID: a.word(0), Name: a.word(1), Node: a.key("on"), Owner: a.key("owner"), Content: content}
+	case "undataset":
+		c.RemoveDataset = &RemoveDataset{IDs: a.words}
+	case "hascopy":
+		c.ReportCopy = &ReportCopy{Node: a.word(0), ID: a.word(1), Gone: a.has("gone"), Damaged: a.has("damaged")}
+	case "evictcopy":
+		c.EvictCopy = &EvictCopy{Node: a.word(0), ID: a.word(1), Others: a.keys["other"]}
+	case "inheritdata":
+		c.InheritDatasets = &InheritDatasets{}
+		for _, d := range s.former.Datasets() {
+			c.InheritDatasets.Versions = append(c.InheritDatasets.Versions, *d)
+		}
+	}
+	data, err := Encode(c)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return s.apply(data)
+}
+
+func datasetState(b *strings.Builder, l *Ledger) {
+	for _, d := range l.allDatasets() {
+		fmt.Fprintf(b, "dataset %s: %s of %q on %v", d.ID, d.Ref(), d.Owner, d.Nodes)
+		if len(d.Damaged) > 0 {
+			fmt.Fprintf(b, ", damaged on %v", d.Damaged)
+		}
+		if !d.Used.IsZero() {
+			b.WriteString(", used at " + d.Used.Format(time.TimeOnly))
+		}
+		if d.Removed {
+			b.WriteString(", removed")
+		}
+		b.WriteString("\n")
+	}
+}
+
+// consistentDatasets compares the indexes of datasets with newly computed ones.
+func consistentDatasets(t fataler, l *Ledger) {
+	t.Helper()
+	var mounting, versions index
+	for _, p := range l.placements {
+		var ids []string
+		for _, m := range p.Data {
+			ids = append(ids, m.ID)
+		}
+		mounting.set(p.ID, ids...)
+	}
+	for _, d := range l.Datasets() {
+		versions.set(d.ID, d.Name)
+	}
+	if !maps.EqualFunc(mounting.ids, l.mounting.ids, slices.Equal) || !maps.EqualFunc(versions.ids, l.versions.ids, slices.Equal) {
+		t.Fatalf("the indexes of datasets have %v and %v, want %v and %v", l.mounting.ids, l.versions.ids, mounting.ids, versions.ids)
+	}
+}
