@@ -10,6 +10,7 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/machine/dataset"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/files"
 	"ddocker/node/datasets"
@@ -37,7 +38,9 @@ func dropDatasetsOffline(ctx context.Context, cfg *link.Config, warnings io.Writ
 		return err
 	}
 	defer e.Close()
-	store := dataset.New(dataset.Config{Disks: files.EngineDisks{Engine: e}, Logger: cfg.Logger})
+	disks := files.EngineDisks{Engine: e}
+	room := disk.NewRoom(disk.NewMonitor(disks), func() disk.Rule { return disk.Rule{} })
+	store := dataset.New(dataset.Config{Disks: disks, Room: room, Logger: cfg.Logger})
 	kept, err := datasets.DeleteSpare(ctx, store, e, filepath.Join(cfg.DataDir, fileDatasets))
 	if kept != "" {
 		fmt.Fprintln(warnings, "WARNING: "+kept)

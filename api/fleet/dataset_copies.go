@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"time"
 
 	"ddocker/api/local"
 	"ddocker/api/wire"
@@ -16,8 +17,11 @@ import (
 	"ddocker/protocol"
 )
 
-// datasetPatience is how long a node may take to answer about its copy of a dataset.
-const datasetPatience = 3 * local.Heartbeat
+// How long a node may take to answer about its copy of a dataset. A check may look at millions of files.
+const (
+	bringPatience = 3 * local.Heartbeat
+	checkPatience = time.Minute
+)
 
 // noSpaceError is another node's [dataset.ErrNoSpace], in that node's words.
 type noSpaceError struct{ error }
@@ -28,7 +32,7 @@ func (e noSpaceError) Unwrap() []error { return []error{e.error, dataset.ErrNoSp
 // [dataset.ErrNoSpace] if the node's disk is too small.
 func (a *Fleet) BringDataset(ctx context.Context, node, id string, purpose disk.Purpose) error {
 	for isDone := false; !isDone; {
-		answer, err := a.askAboutCopy(ctx, node, local.PathBringDataset, url.Values{"id": {id}, "purpose": {string(purpose)}})
+		answer, err := a.askAboutCopy(ctx, bringPatience, node, local.PathBringDataset, url.Values{"id": {id}, "purpose": {string(purpose)}})
 		if err != nil {
 			return err
 		}
@@ -42,12 +46,12 @@ func (a *Fleet) BringDataset(ctx context.Context, node, id string, purpose disk.
 
 // CheckDataset returns an error unless a node confirms that its copy of a version is whole.
 func (a *Fleet) CheckDataset(ctx context.Context, node, id string) error {
-	_, err := a.askAboutCopy(ctx, node, local.PathCheckDataset, url.Values{"id": {id}})
+	_, err := a.askAboutCopy(ctx, checkPatience, node, local.PathCheckDataset, url.Values{"id": {id}})
 	return err
 }
 
-func (a *Fleet) askAboutCopy(ctx context.Context, node, path string, query url.Values) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, datasetPatience)
+func (a *Fleet) askAboutCopy(ctx context.Context, patience time.Duration, node, path string, query url.Values) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	answer, err := a.Hosts.Do(ctx, http.MethodPost, node, path, query)
 	switch refusal, isRefusal := errors.AsType[*wire.StatusError](err); {

@@ -48,7 +48,7 @@ func (l *Local) serveDatasets(w http.ResponseWriter, r *http.Request, path strin
 	case PathDatasetCopies:
 		answer, err = l.Cfg.DatasetStore.List(r.Context())
 	case PathFetches:
-		answer = l.Cfg.Datasets.Fetches()
+		answer = append(l.Cfg.Datasets.Fetches(), l.Cfg.Images.Fetches()...)
 	}
 	switch {
 	case errors.Is(err, dataset.ErrNoSpace):

@@ -49,7 +49,7 @@ func (p *plan) planDatasets(now *ledger.Ledger, onDisk map[string][]dataset.Copy
 	known, saved := now.DatasetRecords(), p.saved.DatasetRecords()
 	found := map[string]dataset.Copy{} // the first copy of each version
 	for _, c := range slices.Concat(slices.Collect(maps.Values(onDisk))...) {
-		if other, ok := found[c.ID]; !ok || c.Arrived.Before(other.Arrived) {
+		if other, ok := found[c.ID]; c.Name != "" && (!ok || c.Arrived.Before(other.Arrived)) {
 			found[c.ID] = c
 		}
 	}

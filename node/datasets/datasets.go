@@ -199,6 +199,17 @@ func (n *Datasets) find(id string) *ledger.Dataset {
 	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *ledger.Dataset { return l.Dataset(id) })
 }
 
+// while returns a context that ends soon after a condition no longer holds.
+func (n *Datasets) while(ctx context.Context, holds func() bool) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	n.Go(func() {
+		defer cancel()
+		for clock.Tick(ctx, host.LookEvery) && holds() {
+		}
+	})
+	return ctx, cancel
+}
+
 // liveOthers returns the nodes of a list that are alive, without this node.
 func (n *Datasets) liveOthers(nodes []string) []string {
 	return slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return node == n.Cfg.ID || !n.Cfg.Peers.Alive(node) })

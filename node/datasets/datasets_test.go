@@ -14,6 +14,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
+	"ddocker/machine/engine"
 	"ddocker/node/datasets"
 	"ddocker/node/nodetest"
 	"ddocker/sched"
@@ -91,11 +92,14 @@ func (w lab) dir(h *nodetest.Host, d *ledger.Dataset) string {
 	return dir
 }
 
-func (w lab) wipe(h *nodetest.Host) { w.must(os.RemoveAll(h.DataRoot)) }
+func (w lab) wipe(h *nodetest.Host) { w.must(os.RemoveAll(h.Disk.Root)) }
 
 // mount makes a container with plain docker that mounts a copy.
 func (w lab) mount(h *nodetest.Host, d *ledger.Dataset) string {
-	return h.Outside("user", `{"Image":"busybox:latest","Cmd":["sleep","600"],"HostConfig":{"Mounts":[{"Type":"bind","Source":"`+w.dir(h, d)+`","Target":"/data"}]}}`)
+	link := engine.DataLink{Placement: "p1", Version: d.ID}
+	dir, err := h.Cfg.Datasets.LinkDir(w.Context())
+	w.must(errors.Join(err, dataset.NewLinks(h.Cfg.Datasets).Connect(w.Context(), link)))
+	return h.Outside("user", `{"Image":"busybox:latest","Cmd":["sleep","600"],"HostConfig":{"Mounts":[{"Type":"bind","Source":"`+filepath.Join(dir, link.Name())+`","Target":"/data"}]}}`)
 }
 
 func TestSecondCopyStartsAtOnceOnTheBestHost(t *testing.T) {
@@ -168,11 +172,11 @@ func TestCopyCountsAgainWhenItsDiskReturns(t *testing.T) {
 	inLab(t, func(w lab) {
 		d := w.add("images")
 		aside := filepath.Join(w.TempDir(), "aside")
-		w.must(os.Rename(w.n1.DataRoot, aside))
+		w.must(os.Rename(w.n1.Disk.Root, aside))
 		w.run(w.n1)
 		w.after(time.Second, d)
 		w.wipe(w.n1)
-		w.must(os.Rename(aside, w.n1.DataRoot))
+		w.must(os.Rename(aside, w.n1.Disk.Root))
 		w.after(70*time.Second, d, "n1", "n2")
 	})
 }

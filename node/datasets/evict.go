@@ -15,6 +15,9 @@ import (
 // provideGrace is the time that a caller of Provide has to get its grant. From then on the ledger protects the copy.
 const provideGrace = 10 * time.Second
 
+// blockSize is the most that a file takes beyond its content, in bytes.
+const blockSize = 4 << 10
+
 // listSpare returns the copies that the ledger would let a node evict, least recently used first.
 func listSpare(l *ledger.Ledger, self string, copies []dataset.Copy, live func(nodes []string) []string) (spare []dataset.Copy) {
 	used := map[string]time.Time{}
@@ -47,30 +50,24 @@ func estimateGain(copies, spare []dataset.Copy, usage map[string]int64) (gain di
 	for name, bytes := range going {
 		gain.Bytes += max(0, min(bytes, usage[name]-staying[name]))
 	}
+	gain.Bytes += gain.Files * blockSize
 	return gain
 }
 
-// usable returns what a purpose may write to the disk with the datasets, which has the engine's data root.
-func (n *Datasets) usable(purpose disk.Purpose) disk.Mark {
+// relieveDisk evicts spare copies while the disk is short.
+func (n *Datasets) relieveDisk(ctx context.Context) {
+	for n.isDiskShort() && n.evictOne(ctx, disk.Mark{}) {
+	}
+}
+
+// isDiskShort reports whether the disk of the engine's data root has less free space than a second copy must leave.
+func (n *Datasets) isDiskShort() bool {
 	disks := n.Cfg.Disks.Read()
 	if len(disks) == 0 {
-		return disk.Mark{}
+		return false
 	}
-	return n.Cfg.Room.Usable(purpose, disks[0].Space)
-}
-
-// relieveDisk evicts spare copies until the disk has the free space at which a full host opens.
-func (n *Datasets) relieveDisk(ctx context.Context) {
-	for {
-		if usable := n.usable(disk.ForFiles); usable.Bytes >= 0 && usable.Files >= 0 || !n.evictOne(ctx, disk.Mark{}) {
-			return
-		}
-	}
-}
-
-func (n *Datasets) makeRoom(ctx context.Context, d *ledger.Dataset, purpose disk.Purpose) bool {
-	usable := n.usable(purpose)
-	return n.evictOne(ctx, disk.Mark{Bytes: d.Content.Bytes - usable.Bytes, Files: d.Content.Files - usable.Files})
+	usable := n.Cfg.Room.Usable(disk.ForFiles, disks[0].Space)
+	return usable.Bytes < 0 || usable.Files < 0
 }
 
 // evictOne reports whether it has evicted a copy. It evicts none if all spare copies together would free less than is lacking.
@@ -98,7 +95,7 @@ func (n *Datasets) findEvictable(ctx context.Context, lacking disk.Mark) ([]data
 	if err != nil || len(spare) == 0 {
 		return nil, err
 	}
-	uses, err := findUses(ctx, n.store, n.Cfg.Engine)
+	uses, err := findUses(ctx, n.Cfg.Engine)
 	if err != nil {
 		return nil, err
 	}

@@ -11,15 +11,13 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/internal/clock"
 	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
-	"ddocker/node/host"
 	"ddocker/protocol"
 )
 
 const (
-	// fetchLinger is how long a fetch goes on without a caller. A new leader or a repeated command then finds it under way.
+	// fetchLinger is how long a fetch other than a repair goes on without a caller. A new leader or a repeated command then finds it under way.
 	fetchLinger = 5 * time.Minute
 	// failureLife is how long a failed fetch is shown. A host that still needs the copy tries again before that.
 	failureLife = 5 * time.Minute
@@ -116,16 +114,15 @@ func (n *Datasets) startFetch(d *ledger.Dataset, purpose disk.Purpose) *fetch {
 }
 
 func (n *Datasets) runFetch(id string, f *fetch) error {
-	ctx, cancel := context.WithCancel(n.Life)
-	defer cancel()
-	n.Go(func() {
-		defer cancel()
-		for wanted := time.Now(); time.Since(wanted) < fetchLinger && clock.Tick(ctx, host.LookEvery) && n.find(id) != nil; {
-			if f.callers.Load() > 0 {
-				wanted = time.Now()
-			}
+	wanted := time.Now()
+	ctx, cancel := n.while(n.Life, func() bool {
+		if f.callers.Load() > 0 {
+			wanted = time.Now()
 		}
+		d := n.find(id)
+		return d != nil && (time.Since(wanted) < fetchLinger || d.StateOn(n.Cfg.ID) == ledger.DamagedCopy)
 	})
+	defer cancel()
 	if err := n.lock(n.Life, id); err != nil {
 		return err
 	}
@@ -150,6 +147,9 @@ func (n *Datasets) copyHere(ctx context.Context, id string, f *fetch) error {
 	for {
 		d = cmp.Or(n.find(id), d)
 		from := n.liveOthers(d.Nodes)
+		if len(d.Nodes) == 0 && d.StateOn(n.Cfg.ID) == ledger.DamagedCopy {
+			from = n.liveOthers(d.Damaged) // their damage may be in other files
+		}
 		if len(from) == 0 {
 			return n.explainNoSource(d)
 		}
@@ -157,7 +157,7 @@ func (n *Datasets) copyHere(ctx context.Context, id string, f *fetch) error {
 		if err == nil {
 			return n.report(id, ledger.WholeCopy)
 		}
-		if !errors.Is(err, dataset.ErrNoSpace) || !n.makeRoom(ctx, d, f.purpose) {
+		if full, isFull := errors.AsType[*dataset.SpaceError](err); !isFull || !n.evictOne(ctx, full.Missing) {
 			return err
 		}
 	}

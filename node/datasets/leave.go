@@ -3,6 +3,7 @@ package datasets
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -76,10 +77,8 @@ func (n *Datasets) noteSpare(isUp func(node string) bool) {
 // DeleteSpare deletes the copies that an agent has just noted as spare at its end, unless a container mounts them. It returns a
 // sentence about the copies that stay, or "".
 func DeleteSpare(ctx context.Context, store *dataset.Store, e *engine.Engine, notesFile string) (string, error) {
-	uses, err := findUses(ctx, store, e)
-	if _, isOutOfReach := errors.AsType[*engine.OutOfReachError](err); isOutOfReach { // such a host never had a copy
-		return "", nil
-	} else if err != nil {
+	uses, err := findUses(ctx, e)
+	if err != nil {
 		return "", err
 	}
 	noted := readNotes(notesFile)
@@ -95,18 +94,26 @@ func DeleteSpare(ctx context.Context, store *dataset.Store, e *engine.Engine, no
 
 // WarnOfLeave returns a sentence about the copies that would stay after a leave, or "".
 func (n *Datasets) WarnOfLeave(ctx context.Context) string {
-	uses, _ := findUses(ctx, n.store, n.Cfg.Engine) // a silent engine has its own warning
+	uses := sync.OnceValue(func() map[string]use {
+		found, _ := findUses(ctx, n.Cfg.Engine) // a silent engine has its own warning
+		return found
+	})
 	return describeKept(ctx, n.store, func(id string) bool {
 		d := n.find(id)
-		return uses[id] != unused || d == nil || len(n.liveOthers(d.Nodes)) == 0
+		return uses()[id] != unused || d == nil || len(n.liveOthers(d.Nodes)) == 0
 	})
 }
 
 func describeKept(ctx context.Context, store *dataset.Store, stays func(id string) bool) string {
-	copies, _ := store.List(ctx) // the callers have just listed them
+	copies, _ := store.List(ctx) // what cannot be listed stays without a word
 	var places []string
 	for _, c := range copies {
-		if dir, err := store.Dir(ctx, c.ID); err == nil && stays(c.ID) {
+		dir, err := store.Dir(ctx, c.ID)
+		switch {
+		case err != nil, !stays(c.ID):
+		case c.IsDamaged: // its files are set aside
+			places = append(places, c.Name+" (damaged) below "+filepath.Dir(filepath.Dir(dir)))
+		default:
 			places = append(places, c.Name+" in "+dir)
 		}
 	}

@@ -117,7 +117,7 @@ func (n *Datasets) deleteRemoved(ctx context.Context, id string) error {
 
 // deleteCopy deletes a copy unless a container runs on it. The ledger does not know of a start with plain docker.
 func (n *Datasets) deleteCopy(ctx context.Context, id string) error {
-	uses, err := findUses(ctx, n.store, n.Cfg.Engine)
+	uses, err := findUses(ctx, n.Cfg.Engine)
 	if err != nil {
 		return err
 	}
@@ -137,42 +137,17 @@ const (
 )
 
 // findUses returns the use of each copy, by ID.
-func findUses(ctx context.Context, store *dataset.Store, e *engine.Engine) (map[string]use, error) {
-	copies, err := store.List(ctx)
-	if err != nil || len(copies) == 0 {
-		return nil, err
-	}
-	root, err := store.Root(ctx)
-	if err != nil {
-		return nil, err
-	}
+func findUses(ctx context.Context, e *engine.Engine) (map[string]use, error) {
 	sources, err := e.BindSources(ctx)
-	if err != nil {
-		return nil, err
-	}
-	byDir := map[string]use{}
-	for source, runs := range sources {
-		if !strings.HasPrefix(source, root) { // other paths may be on a file server that hangs
-			continue
-		}
-		if dir := resolve(source); runs {
-			byDir[dir] = usedByRunning
-		} else {
-			byDir[dir] = max(byDir[dir], usedByStopped)
-		}
-	}
 	uses := map[string]use{}
-	for _, c := range copies {
-		dir, err := store.Dir(ctx, c.ID)
-		if err != nil {
-			return nil, err
+	for source, runs := range sources {
+		switch link, isData := engine.ParseDataLink(source); {
+		case isData && runs:
+			uses[link.Version] = usedByRunning
+		case isData:
+			uses[link.Version] = max(uses[link.Version], usedByStopped)
 		}
-		uses[c.ID] = byDir[resolve(dir)]
 	}
-	return uses, nil
+	return uses, err
 }
 
-func resolve(path string) string {
-	resolved, _ := filepath.EvalSymlinks(path) // empty after an error
-	return cmp.Or(resolved, path)
-}

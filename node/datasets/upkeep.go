@@ -3,6 +3,8 @@ package datasets
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"maps"
 	"os"
 	"slices"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"ddocker/internal/clock"
 	"ddocker/internal/durable"
 	"ddocker/machine/dataset"
+	"ddocker/machine/disk"
 	"ddocker/node/host"
 )
 
@@ -52,6 +55,8 @@ func (s notes) save(file string) error {
 }
 
 func (n *Datasets) upkeepLoop(ctx context.Context) {
+	n.checkAll(ctx)
+	failed := map[string]time.Time{}
 	for clock.Sleep(ctx, time.Hour) {
 		copies, err := n.store.List(ctx)
 		if err != nil {
@@ -61,8 +66,18 @@ func (n *Datasets) upkeepLoop(ctx context.Context) {
 		n.warn(ctx, "cannot delete abandoned uploads of datasets", n.store.Sweep(ctx, draftLife))
 		if len(copies) > 0 && n.ReadLedger() == nil {
 			n.warn(ctx, "cannot delete unknown copies of datasets", n.expireUnknown(ctx, copies))
-			n.verifyOldest(ctx, copies)
+			n.verifyOldest(ctx, copies, failed)
 		}
+	}
+}
+
+// checkAll finds what has happened to the copies without the agent. It also spares a container the slow first check.
+func (n *Datasets) checkAll(ctx context.Context) {
+	if !clock.Sleep(ctx, host.ObserveEvery) { // the replica catches up first
+		return
+	}
+	for _, d := range ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Dataset { return l.DatasetsOn(n.Cfg.ID) }) {
+		n.Check(ctx, d.ID) // it reports what it finds
 	}
 }
 
@@ -99,7 +114,7 @@ func (n *Datasets) expireUnknown(ctx context.Context, copies []dataset.Copy) err
 	if err := (notes{Unknown: ages}).save(n.Cfg.DatasetsFile); err != nil || len(expired) == 0 {
 		return err
 	}
-	uses, err := findUses(ctx, n.store, n.Cfg.Engine)
+	uses, err := findUses(ctx, n.Cfg.Engine)
 	for _, id := range expired {
 		if err != nil || uses[id] != unused || n.tryLock(id) != nil {
 			continue
@@ -112,13 +127,36 @@ func (n *Datasets) expireUnknown(ctx context.Context, copies []dataset.Copy) err
 	return err
 }
 
-// verifyOldest reads the copies that are due. The store remembers the results, and the next reconciliation reports them.
-func (n *Datasets) verifyOldest(ctx context.Context, copies []dataset.Copy) {
+// verifyOldest reads the copies that are due, and damaged ones, whose files an administrator may have put back. Failed has the
+// recent failures by ID, which would otherwise be first every time.
+func (n *Datasets) verifyOldest(ctx context.Context, copies []dataset.Copy, failed map[string]time.Time) {
+	maps.DeleteFunc(failed, func(_ string, at time.Time) bool { return time.Since(at) >= 24*time.Hour })
 	slices.SortFunc(copies, func(a, b dataset.Copy) int { return a.Verified.Compare(b.Verified) })
 	began := time.Now()
 	for _, c := range copies {
-		if d := n.find(c.ID); d.StateOn(n.Cfg.ID) != ledger.NoCopy && time.Since(c.Verified).Abs() >= verifyEvery && time.Since(began) < verifyBudget {
-			n.warn(ctx, "a copy of a dataset has failed its verification", n.store.Verify(ctx, versionOf(d)))
+		isDue := c.IsDamaged || time.Since(c.Verified).Abs() >= verifyEvery
+		if !isDue || !failed[c.ID].IsZero() || time.Since(began) >= verifyBudget {
+			continue
+		}
+		if err := n.verify(ctx, c.ID); err != nil {
+			n.Log.Debug("copy of a dataset not verified", "dataset", c.Name, "id", c.ID, "err", err)
+			failed[c.ID] = time.Now()
 		}
 	}
+}
+
+// verify reads a copy. The store remembers the result, and the next reconciliation reports it.
+func (n *Datasets) verify(ctx context.Context, id string) error {
+	d := n.find(id)
+	state := d.StateOn(n.Cfg.ID)
+	if state == ledger.NoCopy {
+		return nil
+	}
+	ctx, cancel := n.while(ctx, func() bool { return n.find(id).StateOn(n.Cfg.ID) == state }) // a deletion or repair would wait
+	defer cancel()
+	err := n.store.Verify(ctx, versionOf(d))
+	if errors.Is(err, dataset.ErrDamaged) {
+		n.startFetch(d, disk.ForFiles) // also if all other copies are damaged
+	}
+	return err
 }

@@ -27,7 +27,7 @@ func (d datasetDisks) Space(dir string) (disk.Space, error) { return d.fake.Spac
 
 func (h *Host) buildDatasets(room *disk.Room) *dataset.Store {
 	return dataset.New(dataset.Config{
-		Self: h.ID, Name: h.ID[len("id-"):], Disks: datasetDisks{filestest.NewDisks(h.Twin, h.DataRoot), &h.Disk}, Room: room,
+		Self: h.ID, Name: h.ID[len("id-"):], Disks: datasetDisks{filestest.NewDisks(h.Twin, h.Disk.Root), &h.Disk}, Room: room,
 		Peer: func(id string) http.RoundTripper { return wire{h.W, h.ID, id} }, Logger: slog.New(slog.DiscardHandler),
 	})
 }

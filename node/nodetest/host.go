@@ -24,22 +24,21 @@ import (
 // Host is one machine, with the present life of its agent.
 type Host struct {
 	*node.Node
-	W        *World
-	ID       string
-	Twin     *enginetest.Twin
-	Docker   *engine.Engine
-	Machine  *Machine
-	Replica  *Replica
-	net      *vnet.Host
-	dir      string // for the mover's journal
-	DataRoot string // the engine's data root, which has the datasets
-	Disk     fakeDisk
-	Blind    bool          // the engine does not say where its images are
-	Slow     time.Duration // how long a Blind engine takes to answer
-	Looks    atomic.Int32  // how often a Blind engine was asked for that
-	Mover    *image.Mover
-	diary    diary
-	End      func() // ends the agent's life; may be called twice
+	W       *World
+	ID      string
+	Twin    *enginetest.Twin
+	Docker  *engine.Engine
+	Machine *Machine
+	Replica *Replica
+	net     *vnet.Host
+	dir     string // for the mover's journal
+	Disk    fakeDisk
+	Blind   bool          // the engine does not say where its images are
+	Slow    time.Duration // how long a Blind engine takes to answer
+	Looks   atomic.Int32  // how often a Blind engine was asked for that
+	Mover   *image.Mover
+	diary   diary
+	End     func() // ends the agent's life; may be called twice
 }
 
 // Live starts a life of the host's agent in which it does nothing by itself.

@@ -77,6 +77,7 @@ func unknownImage(err error) error {
 
 // fakeDisk is the space that a host reports.
 type fakeDisk struct {
+	Root    string       // the engine's data root, a real directory
 	Before  func()       // is called before each reading, unless it is nil
 	Lookups atomic.Int32 // calls of DataDirs
 
@@ -94,7 +95,7 @@ func (d *fakeDisk) Set(free, total int64) {
 // DataDirs implements [disk.Source].
 func (d *fakeDisk) DataDirs(context.Context) ([]disk.Dir, error) {
 	d.Lookups.Add(1)
-	return []disk.Dir{{Path: "/var/lib/docker", HasImages: true}}, nil
+	return []disk.Dir{{Path: d.Root, HasImages: true}}, nil
 }
 
 // Space implements [disk.Source].

@@ -70,7 +70,7 @@ func (w *World) Add(name string) *Host {
 func (w *World) Boot(name string) *Host {
 	w.Helper()
 	h := &Host{W: w, ID: "id-" + name, Machine: &Machine{}, Replica: w.Log.Replica(), dir: w.TempDir()}
-	h.DataRoot = w.TempDir()
+	h.Disk.Root = w.TempDir()
 	h.net = w.net.Boot(w.IP(len(w.Hosts)))
 	h.Twin = enginetest.New(enginetest.Config{Name: name, GPUs: []string{"GPU-a"}})
 	h.Twin.AddImage(Busybox)

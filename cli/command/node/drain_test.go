@@ -64,3 +64,15 @@ func TestTheFlagsOfADrain(t *testing.T) {
 		t.Errorf("sent %q", g.Changes())
 	}
 }
+
+func TestADrainFailsIfADatasetHasNoOtherCopy(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("POST /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"},"Datasets":[
+		{"Name":"a@1","User":"bob","State":"moved","To":"h2, h3"},{"Name":"b@1","User":"eve","State":"stays","Why":"full"}]}`)
+	g.Runs(t, "", "node", "drain", "h1", "--move").Wants(t, 1, `h1 is drained, and its containers move when they have stopped.
+dataset a@1 (bob) is also on h2, h3
+h1 has no containers left.
+CANNOT GO     USER   HOST   REASON
+dataset b@1   eve    h1     full
+`, "1 dataset cannot move")
+}
