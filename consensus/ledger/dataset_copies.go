@@ -152,8 +152,10 @@ func (p *Placement) needsDataOn(node string) bool {
 	switch {
 	case !p.NeedsData():
 		return false
-	case p.IsMigrating() && p.Migration.Other.Node == node:
+	case p.IsMigrating() && p.Migration.Other.Node == node, p.IsStandbyOn(node):
 		return true
+	case p.Waits() && p.Job != nil && len(p.Job.After) > 0: // the job before it may need the space for its own data
+		return false
 	}
 	return p.Node == node || p.Waits()
 }

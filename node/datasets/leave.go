@@ -3,10 +3,11 @@ package datasets
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"ddocker/consensus/ledger"

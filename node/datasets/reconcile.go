@@ -1,13 +1,10 @@
 package datasets
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -150,4 +147,3 @@ func findUses(ctx context.Context, e *engine.Engine) (map[string]use, error) {
 	}
 	return uses, err
 }
-
