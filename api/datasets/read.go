@@ -3,12 +3,9 @@ package datasets
 import (
 	"cmp"
 	"context"
-	"errors"
 	"io"
-	"io/fs"
 	"net/http"
 	"slices"
-"strings"
 
 	"github.com/containerd/errdefs"
 
@@ -39,13 +36,14 @@ func (a *Datasets) read(w http.ResponseWriter, c *fleet.Call) error {
 	return nil
 }
 
-// openAnyCopy tries the hosts that have a version, this host first.
+// openAnyCopy tries the hosts that have a version, this host first. Damaged copies come last, for the sake of their good files.
 func (a *Datasets) openAnyCopy(ctx context.Context, d *ledger.Dataset, path string) (io.ReadCloser, error) {
-	if len(d.Nodes) == 0 {
+	nodes := slices.SortedFunc(slices.Values(d.Nodes), func(x, y string) int { return prefer(x == a.Cfg.Self, y == a.Cfg.Self) })
+	if nodes = append(nodes, d.Damaged...); len(nodes) == 0 {
 		return nil, wire.Refusef(http.StatusConflict, `dataset %s is lost, because no host has a copy: see "ddocker doctor"`, d.Ref())
 	}
 	var reasons []string
-	for _, node := range slices.SortedFunc(slices.Values(d.Nodes), func(x, y string) int { return prefer(x == a.Cfg.Self, y == a.Cfg.Self) }) {
+	for _, node := range nodes {
 		if a.Gone(node) || a.Hosts.CheckAlive(ctx, node) != nil {
 			reasons = append(reasons, "host "+a.Hosts.Name(node)+" does not answer")
 			continue
@@ -54,8 +52,8 @@ func (a *Datasets) openAnyCopy(ctx context.Context, d *ledger.Dataset, path stri
 		if err == nil {
 			return archive, nil
 		}
-		if errors.Is(err, fs.ErrNotExist) || errdefs.IsNotFound(err) {
-			return nil, wire.Refusef(http.StatusNotFound, "dataset %s has no file %s", d.Ref(), strings.TrimRight(path, "/"))
+		if errdefs.IsNotFound(err) {
+			return nil, wire.Refusef(http.StatusNotFound, "dataset %s has no file %s", d.Ref(), path)
 		}
 		reasons = append(reasons, err.Error())
 	}

@@ -2,10 +2,10 @@ package datasets
 
 import (
 	"context"
-"fmt"
-"sync"
+	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
@@ -16,7 +16,7 @@ import (
 )
 
 func (a *Datasets) remove(w http.ResponseWriter, c *fleet.Call) error {
-	var command ledger.RemoveDataset
+	command := ledger.RemoveDataset{By: c.Caller.Name}
 	var result protocol.DatasetRemoval
 	only := c.URL.Query()["id"]
 	for _, d := range c.Datasets {

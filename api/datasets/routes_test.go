@@ -120,7 +120,7 @@ func TestOtherUsersReadADatasetButDoNotChangeIt(t *testing.T) {
 		w.Hosts[1].AddDataset("rows", "carol", map[string]string{"a": "second"})
 		w.As("bob", ledger.Member)
 		h.Want(http.StatusOK, "second", wire.Get, pathRows+"/archive", "")
-		h.Want(http.StatusOK, "first", wire.Get, pathRows+"@1/archive?path=a/", "")
+		h.Want(http.StatusOK, "first", wire.Get, pathRows+"@1/archive?path=a", "")
 		h.Want(http.StatusNotFound, "rows@2 has no file b", wire.Get, pathRows+"/archive?path=b", "")
 		h.Want(http.StatusConflict, "belongs to another user", wire.Get, pathDraft, "")
 		h.Want(http.StatusForbidden, "belongs to carol", wire.Del, pathRows, "")

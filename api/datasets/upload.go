@@ -145,12 +145,14 @@ func (a *Datasets) receive(ctx context.Context, v newVersion, content io.Reader)
 		return nil, err
 	}
 	defer draft.Close()
-	if v.isArchive {
-		err = fillFromArchive(ctx, draft, content)
-	} else {
+	if !v.isArchive {
 		err = draft.Receive(ctx, content)
+	} else if err = draft.AddArchive(ctx, "", content); err == nil {
+		_, err = io.Copy(io.Discard, content) // only the end of the stream says that the source has not changed
 	}
-	if err != nil {
+	if errors.Is(err, dataset.ErrDamaged) {
+		return nil, wire.Refusef(http.StatusPreconditionFailed, "%s: run the same command again", err)
+	} else if err != nil {
 		return nil, err
 	}
 	d, err := a.Cfg.Datasets.Publish(ctx, draft, ledger.AddDataset{ID: objects.NewID(), Name: v.name, Owner: v.owner})
@@ -158,15 +160,4 @@ func (a *Datasets) receive(ctx context.Context, v newVersion, content io.Reader)
 		return nil, err
 	}
 	return a.describe(d, nil), nil
-}
-
-func fillFromArchive(ctx context.Context, draft *dataset.Draft, archive io.Reader) error {
-	err := draft.AddArchive(ctx, "", archive)
-	if err == nil {
-		_, err = io.Copy(io.Discard, archive) // only the end of the stream says that the source has not changed
-	}
-	if err != nil {
-		draft.Discard(context.WithoutCancel(ctx)) // the store sweeps what stays
-	}
-	return err
 }

@@ -9,7 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"net"
-"net/http"
+	"net/http"
 	"net/url"
 	"os"
 	"path"
@@ -77,8 +77,10 @@ func (o *download) run(ctx context.Context, watch func(io.Reader) io.Reader) err
 	}
 	o.progress = newProgress(o.app.Stderr, o.quiet || o.destination == "-" || !console.IsTerminal(o.app.Stderr))
 	defer o.progress.clear()
-	explain := func(err error) error { return explainBreak(err, "the copy from dataset "+o.ref, `see "ddocker dataset ls", and try again`) }
-	query := url.Values{"path": {o.path + "/"}} // the slash follows a link
+	explain := func(err error) error {
+		return explainBreak(err, "the copy from dataset "+o.ref, `see "ddocker dataset ls", and try again`)
+	}
+	query := url.Values{"path": {o.path}}
 	answer, err := cluster.Send(ctx, http.MethodGet, protocol.FillPath(protocol.PathDatasetArchive, o.ref), query, nil)
 	if err != nil {
 		return explain(err)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-"io"
+	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -87,7 +87,11 @@ func (o *creation) makeVersion(ctx context.Context) (*protocol.Dataset, error) {
 		name, path, _ := strings.Cut(o.source, ":")
 		return o.importFrom(ctx, protocol.PathContainerDataset, name, url.Values{"name": {o.name}, "path": {path}})
 	}
-	return o.upload(ctx)
+	d, err := o.upload(ctx)
+	if refusal, ok := errors.AsType[*apiclient.APIError](err); ok && refusal.Status == http.StatusPreconditionFailed {
+		return o.upload(ctx) // a file that the host has listed as known was damaged
+	}
+	return d, err
 }
 
 // importFrom lets the cluster read a container or a volume.
