@@ -18,6 +18,7 @@ import (
 	"ddocker/api/moves"
 	"ddocker/api/notices"
 	"ddocker/api/objects"
+	"ddocker/api/outputs"
 	"ddocker/api/snapshots"
 	"ddocker/api/streams"
 	"ddocker/api/volumes"
@@ -43,6 +44,7 @@ Datasets *datasets.Datasets
 	Cluster    *cluster.Cluster
 	Drains     *drain.Drains
 	Notices    *notices.Board
+	Outputs    *outputs.Collector
 	Table      []fleet.Route // all routes; the first one that matches a request serves it
 }
 
@@ -62,6 +64,7 @@ func New(cfg fleet.Config) *API {
 	a.Cluster = cluster.New(f, a.GPUs, a.Containers, a.Images, a.Objects, a.Streams, a.Why)
 	a.Drains = &drain.Drains{Fleet: f, Moves: a.Moves, Volumes: a.Volumes}
 	a.Notices = notices.New(f, a.Why, a.Cluster.SumByOwner)
+	a.Outputs = &outputs.Collector{Fleet: f, As: a.As}
 	a.Table = a.routes()
 	return a
 }
@@ -99,6 +102,7 @@ func (a *API) Run(ctx context.Context) error {
 	running.Go(func() { a.Local.HangUpOrphans(ctx) })
 	running.Go(func() { a.Drains.Run(ctx) })
 	running.Go(func() { a.Follow.Run(ctx) })
+	running.Go(func() { a.Outputs.Run(ctx) })
 	running.Go(func() { a.Images.WatchStalls(ctx) })
 	a.Hosts.Run(ctx, &running)
 	return nil

@@ -17,7 +17,8 @@ const (
 	FateGivenUp  Fate = "given-up"
 	FateLost     Fate = "lost"
 	FateForeign  Fate = "other-owner"
-	FateCircular Fate = "circular" // it runs after a job that runs after it
+	FateCircular Fate = "circular"  // it runs after a job that runs after it
+	FateNoOutput Fate = "no-output" // its output, which the blocked member mounts, cannot be made
 )
 
 // Blocked says that a queued member cannot start without a user's help, because of a job that it runs after.
@@ -30,6 +31,8 @@ type Blocked struct {
 	// HasCode says that Cause runs on a submitted directory.
 	HasCode bool      `json:",omitempty"`
 	Since   time.Time `json:",omitzero"`
+	// Dataset is NAME@VERSION with FateNoOutput, and Failure says why that version cannot be made.
+	Dataset, Failure string `json:",omitempty"`
 }
 
 // DescribeFate returns the words that follow the name of Cause.
@@ -37,6 +40,7 @@ func (b *Blocked) DescribeFate() string {
 	return map[Fate]string{
 		FateFailed: "has failed", FateStopped: "was stopped", FateRemoved: "was removed", FateGivenUp: "was given up",
 		FateLost: "was lost with its host", FateForeign: "was given to another user", FateCircular: "waits for this job",
+		FateNoOutput: "could not make dataset " + b.Dataset + " (" + b.Failure + ")",
 	}[b.Fate]
 }
 
@@ -58,6 +62,12 @@ func (b *Blocked) ListRemedies(name string) (list []Remedy) {
 		list = append(list, Remedy{"ddocker jobs retry " + b.Job, "retries what has failed"})
 		if b.HasCode {
 			list = append(list, Remedy{"ddocker jobs retry --code " + b.Job, "does so with the current directory"})
+		}
+	case FateNoOutput:
+		return []Remedy{
+			{"ddocker jobs retry " + b.Job, "tries again"},
+			{"ddocker jobs unblock " + name, "takes a later version of the dataset, once you have created one"},
+			{"ddocker jobs stop " + name, "takes the blocked job out of the queue"},
 		}
 	case FateStopped:
 		list = append(list, Remedy{"ddocker jobs retry --stopped " + b.Job, "resumes what was stopped"})

@@ -103,6 +103,9 @@ type Job struct {
 	// MayGrow says that it is a sweep whose submit may still be adding members. Only [PathJob] has it and Outdated, which
 	// says that the agent could not reach the leader.
 	MayGrow, Outdated bool `json:",omitempty"`
+	// Output is set with [LabelJobOutput]. Inputs are the outputs that it reads from the jobs that it runs after.
+	Output *JobOutput `json:",omitempty"`
+	Inputs []JobInput `json:",omitempty"`
 }
 
 // Member is a container of a job.

@@ -24,6 +24,15 @@ func (a *Containers) unblock(w http.ResponseWriter, c *fleet.Call) error {
 	return a.DecideAndAcknowledge(w, c, ledger.Command{Unblock: unblock})
 }
 
+// retryOutput has the output of a member's job collected again.
+func (a *Containers) retryOutput(w http.ResponseWriter, c *fleet.Call) error {
+	p := c.Container.Placement
+	if p == nil || p.Job == nil || p.Job.Output == nil {
+		return wire.Refusef(http.StatusConflict, `container %s is not a member of a job with --output: see "ddocker jobs"`, c.Container.Name)
+	}
+	return a.DecideAndAcknowledge(w, c, ledger.Command{RetryOutput: &ledger.RetryOutput{Placement: p.ID}})
+}
+
 // warnOfBlocking returns a writer for the answer to a removal. After a success, it names the jobs that needed the container.
 func (a *Containers) warnOfBlocking(w http.ResponseWriter, c *fleet.Call) http.ResponseWriter {
 	jobs := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string { return l.ListBlockedWithout(c.Container.Placement) })

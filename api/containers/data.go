@@ -33,7 +33,9 @@ func (a *Containers) orderData(c *fleet.Call, spec *request.Spec, r *ledger.Rese
 		if a.Cfg.Log.View(func(l *ledger.Ledger) { d, err = findData(l, caller, r, asked.Ref) }); err != nil {
 			return err
 		}
-		r.Data, taken = append(r.Data, d.MountAt(asked.Target)), append(taken, asked.Target)
+		mount := d.MountAt(asked.Target)
+		mount.Pinned = asked.Ref.Version != 0
+		r.Data, taken = append(r.Data, mount), append(taken, asked.Target)
 	}
 	// The engine would pass on the other container's binds, whose data nothing would fetch or keep for this one.
 	for _, from := range slices.Backward(spec.HostConfig.VolumesFrom) {

@@ -81,6 +81,11 @@ func (a *Containers) orderJob(c *fleet.Call, spec *request.Spec, o *Order) error
 		o.Reserve.Project = ""
 		delete(o.Reserve.Labels, wire.LabelProject)
 	}
+	if job.Output != nil {
+		if err := a.CheckKeeps("jobs with --output", (*ledger.Ledger).KeepsDatasets); err != nil {
+			return err
+		}
+	}
 	if job.TimeLimit > 0 {
 		if err := a.CheckKeeps("time limits", (*ledger.Ledger).KeepsJobRepairs); err != nil {
 			return err

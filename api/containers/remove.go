@@ -44,6 +44,10 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) error
 	if r.Is(ledger.Predecessor) {
 		return a.DecideAndAcknowledge(w, c, ledger.Command{Displace: &ledger.Displace{Container: r.Container, Volumes: true}})
 	}
+	isNeeded := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasUncollectedOutput(l.PlacementOf(r.Container)) })
+	if isNeeded && !wire.ParseBool(c.URL.Query().Get("force")) {
+		return wire.Refusef(http.StatusConflict, `the output of container %s has not been collected, so only --force removes the container: see "ddocker jobs"`, r.Name)
+	}
 	w = a.warnOfBlocking(w, c)
 	return a.WhileAnnounced(c, ledger.KindContainer, r.Key(), func() error {
 		if r.Is(ledger.Lost) {

@@ -34,6 +34,7 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Post, Path: protocol.PathQueueJoin, May: fleet.OwnContainer, Verb: a.joinQueue},
 		{Method: wire.Post, Path: protocol.PathQueueFirst, May: fleet.OwnContainer, Verb: a.putFirst},
 		{Method: wire.Post, Path: protocol.PathUnblock, May: fleet.OwnContainer, Verb: a.unblock},
+		{Method: wire.Post, Path: protocol.PathRetryOutput, May: fleet.OwnContainer, Verb: a.retryOutput},
 		{Method: wire.Get, Path: protocol.PathQueueCode, May: fleet.OwnContainer, Verb: a.compareCode},
 		{Method: wire.Post, Path: protocol.PathQueueCode, May: fleet.OwnContainer, Verb: a.giveCode},
 		{Method: wire.Post, Path: protocol.PathKeep, May: fleet.OwnContainer, Verb: a.keep},

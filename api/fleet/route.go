@@ -96,7 +96,7 @@ func (row *Route) flows() bool {
 		return true
 	case protocol.PathSnapshot, protocol.PathDatasetDraft:
 		return row.Method == wire.Put
-	case protocol.PathCode:
+	case protocol.PathCode, protocol.PathFileChanges:
 		return row.Method == wire.Post
 	}
 	return false

@@ -247,6 +247,8 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		l.commit(w, r, version)
 	case r.Method == http.MethodPost && updatePath.MatchString(path):
 		l.update(w, r, version, updatePath.FindStringSubmatch(path)[1])
+	case fileChangesPath.MatchString(path):
+		l.sendFileChanges(w, r, fileChangesPath.FindStringSubmatch(path)[1])
 	case archivePath.MatchString(path):
 		if err := l.copyFiles(w, r, container, func(w http.ResponseWriter) { l.pass(w, r, version, path) }); err != nil {
 			wire.FailWith(w, err)

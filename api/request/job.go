@@ -21,7 +21,7 @@ var jobName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}$`)
 func (spec *Spec) Job() (*ledger.Job, error) {
 	name, member := spec.Labels[protocol.LabelJob]
 	if !member {
-		for _, label := range []string{protocol.LabelJobAfter, protocol.LabelJobAfterAny, protocol.LabelJobRetries, protocol.LabelJobParallel, protocol.LabelJobTimeLimit, protocol.LabelJobNodes} {
+		for _, label := range []string{protocol.LabelJobAfter, protocol.LabelJobAfterAny, protocol.LabelJobRetries, protocol.LabelJobParallel, protocol.LabelJobTimeLimit, protocol.LabelJobNodes, protocol.LabelJobOutput} {
 			if spec.Labels[label] != "" {
 				return nil, fmt.Errorf("label %s needs the label %s", label, protocol.LabelJob)
 			}
@@ -41,12 +41,13 @@ func (spec *Spec) Job() (*ledger.Job, error) {
 			return nil, err
 		}
 	}
-	var errs [5]error
+	var errs [6]error
 	job.Index, errs[0] = spec.count(protocol.LabelJobIndex, protocol.MaxMembers)
 	job.Retries, errs[1] = spec.count(protocol.LabelJobRetries, protocol.MaxRetries)
 	job.Parallel, errs[2] = spec.count(protocol.LabelJobParallel, protocol.MaxMembers)
 	job.After, errs[3] = spec.after()
 	job.Gang, errs[4] = spec.gang(job)
+	job.Output, errs[5] = spec.output(job)
 	if at := slices.IndexFunc(errs[:], func(err error) bool { return err != nil }); at >= 0 {
 		return nil, errs[at]
 	}
@@ -68,6 +69,27 @@ func (spec *Spec) gang(job *ledger.Job) (*ledger.Gang, error) {
 		return nil, fmt.Errorf("a job over several hosts needs the label %s, and %s from 1 to that number; it cannot have %s", protocol.LabelJobNodes, protocol.LabelJobIndex, protocol.LabelJobParallel)
 	}
 	return g, nil
+}
+
+// output returns what the labels say about the job's output, or nil if it has none.
+func (spec *Spec) output(job *ledger.Job) (o *ledger.JobOutput, err error) {
+	text := spec.Labels[protocol.LabelJobOutput]
+	if text == "" {
+		return nil, nil
+	}
+	o = &ledger.JobOutput{Size: 1}
+	if o.Dataset, o.Path, err = protocol.ParseOutput(text); err != nil {
+		return nil, err
+	}
+	if job.Gang != nil {
+		o.Size = job.Gang.Size
+	} else if job.Index > 0 {
+		o.Size, err = spec.count(protocol.LabelJobSize, protocol.MaxMembers)
+	}
+	if err == nil && job.Index > o.Size {
+		err = fmt.Errorf("a sweep with an output needs the label %s with its number of members", protocol.LabelJobSize)
+	}
+	return o, err
 }
 
 // count reads a label with a number from 0 to most. It is 0 if it is not set.

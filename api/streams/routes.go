@@ -30,6 +30,7 @@ func (a *Streams) Routes() []fleet.Route {
 		{Method: wire.Post, Path: fleet.PathExecStart, May: fleet.OwnSession, Verb: a.startExec},
 		{Method: wire.Post, Path: "/exec/{}/resize", May: fleet.OwnSession, Verb: a.exec},
 		{Method: wire.Get, Path: fleet.PathExec, May: fleet.SeeSession, Verb: a.exec},
+		{Method: wire.Post, Path: protocol.PathFileChanges, May: fleet.OwnContainer, Verb: a.fileChanges},
 		{Method: wire.Post, Path: protocol.PathDial, May: fleet.OwnContainer, Verb: a.containerWay},
 		{Method: wire.Post, Path: protocol.PathListen, May: fleet.OwnContainer, Verb: a.containerWay},
 		{Method: wire.Post, Path: protocol.PathAccept, May: fleet.OwnContainer, Verb: a.containerWay},

@@ -200,6 +200,7 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 	}
 	job.AwaitedBy = v.awaiting[ledger.JobKey{Name: name, Owner: job.User}]
 	job.Note = cmp.Or(job.Note, starved, data, unreachable)
+	v.describePipeline(&job)
 	if job.Waits+job.Runs > 0 {
 		job.Ended = time.Time{}
 	}

@@ -84,6 +84,9 @@ type Command struct {
 
 	InheritDatasets *InheritDatasets `json:"inheritDatasets,omitempty"`
 
+	FailOutput  *FailOutput  `json:"failOutput,omitempty"`
+	RetryOutput *RetryOutput `json:"retryOutput,omitempty"`
+
 	Unblock     *Unblock     `json:"unblock,omitempty"`
 	CountClient *CountClient `json:"countClient,omitempty"`
 	ExpectStart *ExpectStart `json:"expectStart,omitempty"`

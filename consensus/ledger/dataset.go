@@ -123,6 +123,8 @@ type AddDataset struct {
 	Name    string                  `json:"name,omitempty"`
 	Owner   string                  `json:"owner,omitempty"`
 	Content protocol.DatasetContent `json:"content"`
+	// Basis is that of the [Collection] of a pending version.
+	Basis string `json:"basis,omitempty"`
 }
 
 func (l *Ledger) addDataset(c *AddDataset) Result {
@@ -142,6 +144,9 @@ func (l *Ledger) addDataset(c *AddDataset) Result {
 		added = l.nextVersion(c.ID, c.Name, c.Owner)
 	case old.IsPending():
 		added = *old
+		if refusal := l.completeOutput(&added, c.Basis); refusal != nil {
+			return Result{Refusal: refusal}
+		}
 	case old.Content == c.Content:
 		return l.reportCopy(&ReportCopy{Node: c.Node, ID: c.ID})
 	default:

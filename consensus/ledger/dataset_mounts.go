@@ -13,6 +13,8 @@ type DataMount struct {
 	Name   string `json:"name"`
 	Number int    `json:"number"`
 	Target string `json:"target"`
+	// Pinned says that the user has named the version, so that the mount follows no job's output.
+	Pinned bool `json:"pinned,omitempty"`
 }
 
 // Ref returns NAME@VERSION.

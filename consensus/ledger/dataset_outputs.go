@@ -1,16 +1,259 @@
 package ledger
 
-import "ddocker/protocol"
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
 
-// Output says which job makes a version.
+// A job with an output has a pending version while any of its members is queued or running. When the job has ended, a host
+// collects the files. Its result counts only if the members are still as that host saw them: see [Collection.Basis].
+
+// Producer identifies a job that makes versions of a dataset.
+type Producer struct {
+	Dataset string `json:"dataset"`
+	Job     string `json:"job"`
+	// Submit tells jobs of one name apart. The ledger sets it to the log index of the first member's reservation.
+	Submit uint64 `json:"submit,omitempty"`
+}
+
+// JobOutput is the directory that a member contributes to its job's output.
+type JobOutput struct {
+	Producer
+	Path string `json:"path"`
+	Size int    `json:"size"` // the members that the job has when its submit is complete
+}
+
+// Output says which job makes a version. It is never modified.
 type Output struct {
-	Job string `json:"job"`
-	// Failure says why the pending version cannot be made.
+	// Job and Submit are as in [Producer].
+	Job    string `json:"job"`
+	Submit uint64 `json:"submit,omitempty"`
+	// Members of the job's Size have succeeded. Members is 0 while the version is pending.
+	Members int `json:"members,omitempty"`
+	Size    int `json:"size"`
+	// Gone says of each removed or lost member, by its index, whether it had succeeded.
+	Gone map[int]bool `json:"gone,omitempty"`
+
+	// Basis is that of the collection that has gone wrong. The fields below are forgotten when the job's members change.
+	Basis string `json:"basis,omitempty"`
+	// Failure says why the version cannot be made, since the leader's time Failed.
+	Failure string    `json:"failure,omitempty"`
+	Failed  time.Time `json:"failed,omitzero"`
+	// Unable are the nodes that could not store the files.
+	Unable []string `json:"unable,omitempty"`
+}
+
+func (o *Output) forgetFailure() { o.Basis, o.Failure, o.Failed, o.Unable = "", "", time.Time{}, nil }
+
+func (d *Dataset) producer() Producer { return Producer{d.Name, d.Output.Job, d.Output.Submit} }
+
+// output returns the output of a job, or nil. The job may be nil.
+func (j *Job) output() *JobOutput {
+	if j == nil {
+		return nil
+	}
+	return j.Output
+}
+
+func (j *Job) hasPipeline() bool { return j != nil && (j.Output != nil || len(j.Upstream) > 0) }
+
+// ofOutputs reports whether the command has a job that makes or follows an output.
+func (c *Command) ofOutputs() bool {
+	if c.Inherit != nil {
+		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return lost.Placement.Job.hasPipeline() })
+	}
+	return c.Reserve != nil && c.Reserve.Job.hasPipeline()
+}
+
+// OutputOf returns the newest version that a placement's job has made or is making, or nil. The placement may be nil.
+func (l *Ledger) OutputOf(p *Placement) *Dataset {
+	if p == nil || p.Job.output() == nil {
+		return nil
+	}
+	return l.findOutput(p.Job.Output.Producer)
+}
+
+func (l *Ledger) findOutput(by Producer) *Dataset {
+	for _, d := range slices.Backward(l.Versions(by.Dataset)) {
+		if d.Output != nil && d.producer() == by {
+			return d
+		}
+	}
+	return nil
+}
+
+// HasUncollectedOutput reports whether a pending version needs the files of a placement, which may be nil.
+func (l *Ledger) HasUncollectedOutput(p *Placement) bool {
+	d := l.OutputOf(p)
+	return d != nil && d.IsPending() && p.Succeeded()
+}
+
+// PendingOutputs returns the versions that wait for their jobs, sorted by name and number.
+func (l *Ledger) PendingOutputs() (pending []*Dataset) {
+	for _, d := range l.datasets {
+		if d.IsPending() && d.Output != nil {
+			pending = append(pending, d)
+		}
+	}
+	slices.SortFunc(pending, byVersion)
+	return pending
+}
+
+// admitOutput completes the output of a new member.
+func (l *Ledger) admitOutput(job *Job, owner string) *Refusal {
+	var others *JobOutput
+	if ids := l.members.ids[job.Name]; len(ids) > 0 {
+		others = l.placements[ids[0]].Job.Output
+		if own, other := cmp.Or(job.Output, &JobOutput{}), cmp.Or(others, &JobOutput{}); own.Dataset != other.Dataset || own.Size != other.Size {
+			return refuse(Conflict, "job %s exists with another output: choose another name for the job", job.Name).Refusal
+		}
+	}
+	if job.Output == nil {
+		return nil
+	}
+	job.Output = new(*job.Output)
+	job.Output.Job, job.Output.Submit = job.Name, l.index
+	if others != nil {
+		job.Output.Submit = others.Submit
+	}
+	return l.CheckNewVersion(job.Output.Dataset, owner)
+}
+
+func (l *Ledger) changeOutput(d Dataset, change func(*Output)) {
+	d.Output = new(*d.Output)
+	change(d.Output)
+	l.putDataset(&d)
+	l.jobsChanged = true
+}
+
+// noteMemberGone makes the output of a job remember a member that is being released.
+func (l *Ledger) noteMemberGone(p *Placement) {
+	if d := l.OutputOf(p); d != nil {
+		gone := map[int]bool{}
+		maps.Copy(gone, d.Output.Gone)
+		gone[p.Job.Index] = p.Succeeded()
+		l.changeOutput(*d, func(o *Output) { o.Gone = gone })
+	}
+}
+
+// settlePipelines updates the outputs and inputs of the jobs that an entry has changed.
+func (l *Ledger) settlePipelines(c *Command, result *Result) {
+	if len(l.touchedPipelines) == 0 {
+		return
+	}
+	for _, job := range slices.Compact(slices.Sorted(slices.Values(l.touchedPipelines))) {
+		if members := l.Members(job); len(members) > 0 && members[0].Job.Output != nil {
+			l.settleOutput(members, c.Reserve != nil || c.Wake != nil)
+		}
+		l.settleInputs(job)
+	}
+	if result.Placement != nil {
+		result.Placement = cmp.Or(l.placements[result.Placement.ID], result.Placement)
+	}
+}
+
+// settleOutput gives a job a pending version if it needs one. A version that a user has removed comes back only with a new start.
+func (l *Ledger) settleOutput(members []*Placement, isNewStart bool) {
+	isOpen := slices.ContainsFunc(members, func(p *Placement) bool { return p.State() != StateResting })
+	switch d := l.OutputOf(members[0]); {
+	case d == nil:
+		if isOpen && isNewStart {
+			l.reserveOutput(members[0]) // after a refusal, the job shows that its output was removed
+		}
+	case !d.IsPending():
+		if isOpen || len(listSucceeded(members)) > d.Output.Members { // a lost member may return with a success
+			l.reserveOutput(members[0])
+		}
+	case d.Output.Basis != "" && d.Output.Basis != l.basisOf(d):
+		l.changeOutput(*d, (*Output).forgetFailure)
+	}
+}
+
+// reserveOutput adds a pending version for a member's job, and points the job's dependents at it.
+func (l *Ledger) reserveOutput(p *Placement) *Refusal {
+	wanted, owner := p.Job.Output, p.Owner
+	output := &Output{Job: wanted.Job, Submit: wanted.Submit, Size: wanted.Size}
+	if previous := l.OutputOf(p); previous != nil {
+		owner, output.Gone = previous.Owner, previous.Output.Gone
+	} else if refusal := l.CheckNewVersion(wanted.Dataset, owner); refusal != nil {
+		return refusal
+	}
+	id := fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%s %d", p.ID, l.index)))
+	d := l.nextVersion(id, wanted.Dataset, owner)
+	d.Output, l.jobsChanged = output, true
+	l.putDataset(&d)
+	for _, job := range slices.Sorted(maps.Keys(l.members.ids)) {
+		l.settleInputs(job)
+	}
+	return nil
+}
+
+// checkBasis refuses the result of a collection that is outdated.
+func (l *Ledger) checkBasis(d *Dataset, basis string) *Refusal {
+	if d == nil || d.Output == nil || !d.IsPending() || basis != l.basisOf(d) {
+		return refuse(Conflict, "the job has changed while its output was being collected").Refusal
+	}
+	return nil
+}
+
+// completeOutput prepares the copy of a pending version for its content.
+func (l *Ledger) completeOutput(d *Dataset, basis string) *Refusal {
+	if d.Output == nil {
+		return nil
+	}
+	if refusal := l.checkBasis(d, basis); refusal != nil {
+		return refusal
+	}
+	d.Output = new(*d.Output)
+	d.Output.Members = len(listSucceeded(l.listProducing(d)))
+	d.Output.forgetFailure()
+	l.jobsChanged = true
+	return nil
+}
+
+// FailOutput says that a node cannot make a pending version. Only that node sends it.
+type FailOutput struct {
+	Node  string `json:"node"`
+	ID    string `json:"id"`
+	Basis string `json:"basis"`
+	// Failure is empty if another node is to try.
 	Failure string `json:"failure,omitempty"`
 }
 
-// FindDatasetFor returns the version that a reference means for a new container, or nil. All members of a job get the same
-// version, and a job that runs after another gets that job's output.
-func (l *Ledger) FindDatasetFor(c *Reserve, ref protocol.DatasetRef) *Dataset {
-	return l.FindDataset(ref)
+func (l *Ledger) failOutput(c *FailOutput) Result {
+	d := l.Dataset(c.ID)
+	if refusal := l.checkBasis(d, c.Basis); refusal != nil {
+		return Result{Refusal: refusal}
+	}
+	l.changeOutput(*d, func(o *Output) {
+		o.Basis = c.Basis
+		if c.Failure != "" {
+			o.Failure, o.Failed = c.Failure, l.at.UTC()
+		} else if !slices.Contains(o.Unable, c.Node) {
+			o.Unable = append(slices.Clip(o.Unable), c.Node)
+		}
+	})
+	return Result{}
+}
+
+// RetryOutput has the output of a member's job collected again, if it has failed or was removed. Any node may propose it.
+type RetryOutput struct {
+	Placement string `json:"placement"`
+}
+
+func (l *Ledger) retryOutput(c *RetryOutput) Result {
+	p := l.placements[c.Placement]
+	if p == nil || p.Job.output() == nil {
+		return refuse(Unknown, releasedWords, c.Placement)
+	}
+	d := l.OutputOf(p)
+	if d == nil {
+		return Result{Refusal: l.reserveOutput(p)}
+	}
+	l.changeOutput(*d, (*Output).forgetFailure)
+	return Result{}
 }

@@ -43,6 +43,10 @@ type Job struct {
 	Code *NewCode `json:"code,omitempty"`
 	// Gang is set if all members run at once, each on a host of its own. Index is then the rank plus one.
 	Gang *Gang `json:"gang,omitempty"`
+	// Output is set if the job's results become a dataset.
+	Output *JobOutput `json:"output,omitempty"`
+	// Upstream has the jobs with outputs that it runs after, also indirectly: one for each dataset. The ledger sets it.
+	Upstream []Producer `json:"upstream,omitempty"`
 }
 
 // End is how the last run of a container has ended.
@@ -153,6 +157,10 @@ func (l *Ledger) admitJob(c *Reserve) (*Job, *Refusal) {
 	}
 	job.After, job.GivenUp = nil, nil
 	if refusal := l.admitAfter(&job, c.Job.After, c.Owner); refusal != nil {
+		return nil, refusal
+	}
+	job.Upstream = l.listUpstream(c.Job.After, c.Owner)
+	if refusal := l.admitOutput(&job, c.Owner); refusal != nil {
 		return nil, refusal
 	}
 	return &job, nil

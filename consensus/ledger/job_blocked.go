@@ -28,6 +28,9 @@ func (g *Progress) Blocked(p *Placement) *protocol.Blocked {
 	}
 	shared := g.judge(p).blocked
 	if shared == nil {
+		shared = g.findMissingInput(p)
+	}
+	if shared == nil {
 		return nil
 	}
 	b := *shared
@@ -144,7 +147,7 @@ func (g *Progress) chooseSpeaker(members []*Placement, owner string) *Placement 
 func (l *Ledger) settleBlocked(result *Result) {
 	var dependents []*Placement
 	for id := range l.waiting {
-		if p := l.placements[id]; p.Job != nil && (len(p.Job.After) > 0 || !p.Job.Blocked.IsZero()) {
+		if p := l.placements[id]; p.Job != nil && (len(p.Job.After) > 0 || len(p.Data) > 0 || !p.Job.Blocked.IsZero()) {
 			dependents = append(dependents, p)
 		}
 	}

@@ -80,9 +80,12 @@ func (l *Ledger) unblock(c *Unblock) Result {
 	if named == nil || named.Job == nil {
 		return refuse(Unknown, releasedWords, c.Placement)
 	}
+	if refusal := l.unblockInputs(named); refusal != nil {
+		return Result{Refusal: refusal}
+	}
 	progress, freed := l.Progress(l.at, nil), map[string]*Job{}
 	for _, p := range progress.rosterOf(named.Job.Name, named.Owner).all { // in a circle, the order decides
-		if isMeant := p == named || c.All || p.Gang() != nil; isMeant && p.Owner == named.Owner && len(p.Job.After) > 0 {
+		if isMeant := p.ID == named.ID || c.All || p.Gang() != nil; isMeant && p.Owner == named.Owner && len(p.Job.After) > 0 {
 			job := *p.Job
 			job.After = progress.listUnderWay(p)
 			freed[p.ID] = &job

@@ -186,8 +186,12 @@ func (l *Ledger) noteMember(p *Placement) {
 	}
 	name := p.Job.Name
 	l.jobsChanged = true
+	if p.Job.hasPipeline() {
+		l.touchedPipelines = append(l.touchedPipelines, name)
+	}
 	if l.placements[p.ID] == nil {
 		l.members.set(p.ID)
+		l.noteMemberGone(p)
 	} else if l.members.keys[p.ID] == nil { // a member never changes its job
 		l.members.set(p.ID, name)
 	}

@@ -23,11 +23,13 @@ type Progress struct {
 	rosters  map[JobKey]*roster
 	waits    map[string]wait // the latest, by job: members mostly wait for the same
 	visiting map[string]bool // the jobs that are being judged
+
+	outputs map[string]*protocol.Blocked // see judgeOutput; by the version's ID
 }
 
 // Progress returns a Progress for the present state. IsSilent reports whether a node's machine is silent, and may be nil.
 func (l *Ledger) Progress(now time.Time, isSilent func(node string) bool) *Progress {
-	return &Progress{l, now, isSilent, map[JobKey]*roster{}, map[string]wait{}, map[string]bool{}}
+	return &Progress{l, now, isSilent, map[JobKey]*roster{}, map[string]wait{}, map[string]bool{}, map[string]*protocol.Blocked{}}
 }
 
 // StateOf returns the state of a job's member, which may be lost. Only a user changes a state that has ended, or the

@@ -79,7 +79,8 @@ type Ledger struct {
 
 	announced, deletions []Deletion // oldest first; replaced, never modified
 
-	jobsChanged bool // by the entry; not part of the replicated state
+	jobsChanged      bool     // by the entry; not part of the replicated state
+	touchedPipelines []string // likewise: the changed jobs that make or follow an output
 
 	given        map[string]string // see UnmanagedOwners; replaced, never modified
 	removedGifts []removedGift     // oldest first; not part of the replicated state
@@ -305,13 +306,14 @@ func (l *Ledger) Apply(index uint64, at time.Time, data []byte) Result {
 	if m, ok := l.memos.byID[c.ID]; ok && c.ID != "" {
 		return l.recall(m)
 	}
-	l.touched, l.jobsChanged = nil, false
+	l.touched, l.touchedPipelines, l.jobsChanged = nil, nil, false
 	endangered := l.listEndangered(&c)
 	result := l.apply(&c)
 	if result.Refusal == nil {
 		l.settleDeletions(&c, endangered)
 	}
 	l.settleGangs(&result)
+	l.settlePipelines(&c, &result)
 	if l.jobsChanged && l.KeepsJobRepairs() {
 		l.settleBlocked(&result)
 	}

@@ -220,7 +220,7 @@ func sinceOfFields(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return c.Raise.To
-	case c.ofDataMounts():
+	case c.ofDataMounts(), c.ofOutputs():
 		return level28
 	case c.Chown != nil && c.Chown.Kind == KindDataset:
 		return level28

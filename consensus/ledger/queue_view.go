@@ -20,7 +20,8 @@ func (l *Ledger) HasQueue() bool { return len(l.waiting) > 0 }
 
 // Unfinished returns the placements that no prune may take: those that move, those that the cluster is about to start or may retry,
 // and the members that have not succeeded in a job that has such placements: without those it would seem a success.
-// It also returns the members of the jobs in [Ledger.Awaiting], and the other containers that the cluster has stopped, and were neither started nor stopped since.
+// It also returns the members of the jobs in [Ledger.Awaiting] or with an uncollected output,
+// and the other containers that the cluster has stopped, and were neither started nor stopped since.
 func (l *Ledger) Unfinished() (unfinished []*Placement) {
 	active := map[string]bool{}
 	for _, p := range l.placements {
@@ -32,7 +33,7 @@ func (l *Ledger) Unfinished() (unfinished []*Placement) {
 	for _, p := range l.placements {
 		isNeeded := (p.IsStopping() || p.WasPreempted() || p.PresentExcess().IsStop()) && !p.Stopped
 		if p.Job != nil {
-			isNeeded = active[p.Job.Name] && !p.Succeeded() || len(awaiting[JobKey{p.Job.Name, p.Owner}]) > 0
+			isNeeded = active[p.Job.Name] && !p.Succeeded() || len(awaiting[JobKey{p.Job.Name, p.Owner}]) > 0 || l.HasUncollectedOutput(p)
 		}
 		if p.HasQueueEntry() || p.IsMigrating() || isNeeded {
 			unfinished = append(unfinished, p)

@@ -87,6 +87,18 @@ func tellEnd(l *ledger.Ledger, job *protocol.Job, now time.Time) []Notice {
 	return []Notice{n}
 }
 
+// listFailedOutputs tells of the outputs that cannot be made although members have succeeded.
+func listFailedOutputs(ended []protocol.Job) (list []Notice) {
+	for _, job := range ended {
+		if job.Done == 0 || !job.Output.Is(protocol.OutputFailed) {
+			continue
+		}
+		text := say("job %s: %s. See %s", job.Name, job.Output.String(), advice.Command("ddocker jobs "+job.Name))
+		list = append(list, Notice{Topic: "output/" + job.Name, Event: protocol.NoticeFailed, At: job.Output.Failed, User: job.User, Container: job.Name, Job: job.Name, Text: text})
+	}
+	return list
+}
+
 // tellBlocked tells of a job that cannot start without its owner's help.
 func tellBlocked(job *protocol.Job) Notice {
 	text, separator := say("job %s is blocked: it %s", job.Name, job.Blocked.String()), say(". ")

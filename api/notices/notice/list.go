@@ -26,6 +26,7 @@ type Reader struct {
 // blocked, with their members.
 func List(l *ledger.Ledger, ended []protocol.Job, r Reader, now time.Time) (list []Notice) {
 	list = slices.Concat(listDrained(l, r, now), listDrainedVolumes(l, r), listRestoredVolumes(l, r), listDeletions(l, r, now))
+	list = append(list, listFailedOutputs(ended)...)
 	hasEnded := make(map[string]bool, len(ended))
 	for i := range ended {
 		if ended[i].Blocked != nil {

@@ -65,10 +65,13 @@ func newJobsRm(a *command.App) *cobra.Command {
 		if !o.Force && !job.HasEnded() {
 			return fmt.Errorf(`job %[1]s has queued or running members, so nothing was removed: stop them first with "ddocker jobs stop %[1]s"`, job.Name)
 		}
+		if !o.Force && job.HasUncollectedOutput() {
+			return fmt.Errorf(`the output of job %[1]s has not been collected, so only --force removes the job: see "ddocker jobs %[1]s"`, job.Name)
+		}
 		defer tellBlockedBy(ctx, a, cluster, job, told)
 		return cluster.RemoveJob(ctx, job, o)
 	})
-	c.Flags().BoolVarP(&o.Force, "force", "f", false, "Also remove queued and running members")
+	c.Flags().BoolVarP(&o.Force, "force", "f", false, "Also remove queued and running members, and uncollected output")
 	c.Flags().BoolVarP(&o.Volumes, "volumes", "v", false, "Remove the members' anonymous volumes")
 	return c
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/docker/docker/api/types/container"
 	"github.com/spf13/cobra"
 
 	"ddocker/cli/apiclient"
@@ -18,12 +19,13 @@ import (
 )
 
 func newJobsFetch(a *command.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "fetch NAME PATH [DIRECTORY]",
+	follow := false
+	c := &cobra.Command{
+		Use:   "fetch [OPTIONS] NAME PATH [DIRECTORY]",
 		Short: "Copy files from each member to this machine",
 		Long: "Copy a file, or the content of a directory, from each member that has ever run to DIRECTORY/MEMBER on this " +
 			"machine. A relative PATH starts at the member's working directory. DIRECTORY defaults to the current directory. " +
-			"Files of the same name are replaced.\n\n" +
+			"Files of the same name are replaced. A volume that members share is copied once, for the first of them.\n\n" +
 			"NAME is a job, a member, or a pattern of members. PATH can be a pattern too, in which ** stands for any number " +
 			"of directories. Quote patterns.\n\n" +
 			"DIRECTORY/MEMBER.json gets the member's values, state, exit code, attempt and commit, and DIRECTORY/MEMBER.log its log.\n\n" +
@@ -37,10 +39,15 @@ func newJobsFetch(a *command.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			f := &fetcher{a: a, cluster: cluster, from: args[1], to: append(args, ".")[2]}
+			f := &fetcher{a: a, cluster: cluster, from: args[1], to: append(args, ".")[2], follow: follow, sources: map[mountedPath]*fetchSource{}}
+			if follow {
+				return f.followAll(c.Context(), args[0])
+			}
 			return f.fetchAll(c.Context(), args[0])
 		},
 	}
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "Keep fetching changes until the job has ended")
+	return c
 }
 
 // fetcher copies a path of members into a directory of this machine.
@@ -48,12 +55,18 @@ type fetcher struct {
 	a        *command.App
 	cluster  *apiclient.Connection
 	from, to string
+	follow   bool
+	sources  map[mountedPath]*fetchSource
 }
 
 // fetchedMember is the fetch of one member. The fields after done may be read once that is closed.
 type fetchedMember struct {
 	protocol.Member
 	job *protocol.Job
+	// These are set by locate, unless err is.
+	container container.InspectResponse
+	source    *fetchSource
+	located   int64 // the source's number of passes at that time
 
 	done     chan struct{}
 	hasPath  bool
@@ -62,7 +75,7 @@ type fetchedMember struct {
 }
 
 func (f *fetcher) fetchAll(ctx context.Context, name string) error {
-	members, names, err := f.listStarted(ctx, name)
+	members, err := f.listStarted(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -70,22 +83,36 @@ func (f *fetcher) fetchAll(ctx context.Context, name string) error {
 	var fetching sync.WaitGroup
 	defer fetching.Wait() // no unfinished file is left behind
 	defer cancel()
-	queue := make(chan *fetchedMember, len(names))
-	for _, name := range names {
-		queue <- members[name]
+	f.locate(ctx, members)
+	queue := make(chan *fetchedMember, len(members))
+	for _, m := range members {
+		queue <- m
 	}
 	close(queue)
 	for range apiclient.AtOnce {
 		fetching.Go(func() {
 			for m := range queue {
-				m.err = f.fetchMember(ctx, m)
+				if m.err == nil {
+					m.source.mu.Lock()
+					m.err = f.fetchMember(ctx, m)
+					m.source.mu.Unlock()
+				}
 				close(m.done)
 			}
 		})
 	}
-	var lacking []string
-	err = f.a.Each(ctx, names, func(name string) error {
-		m := members[name]
+	return f.report(ctx, name, members)
+}
+
+// report says what has come of each member, as soon as its fetch is done.
+func (f *fetcher) report(ctx context.Context, name string, members []*fetchedMember) error {
+	var names, lacking []string
+	for _, m := range members {
+		names = append(names, m.Name)
+	}
+	sharers := map[*fetchSource]int{}
+	err := f.a.Each(ctx, names, func(name string) error {
+		m := members[slices.Index(names, name)]
 		<-m.done
 		for _, warning := range m.warnings {
 			f.a.Warn(name + ": " + warning)
@@ -94,7 +121,12 @@ func (f *fetcher) fetchAll(ctx context.Context, name string) error {
 		case m.err != nil:
 			return fmt.Errorf("fetch from %s: %w", name, m.err)
 		case m.hasPath:
-			fmt.Fprintln(f.a.Stdout, filepath.Join(f.to, name))
+			sharers[m.source]++
+			if dir := filepath.Join(f.to, m.source.dir); sharers[m.source] == 1 {
+				fmt.Fprintln(f.a.Stdout, dir)
+			} else if sharers[m.source] == 2 {
+				fmt.Fprintf(f.a.Stderr, "Several members share %q, so it was copied once, to %s.\n", f.from, dir)
+			}
 		case m.State == protocol.JobDone && m.job.Nodes == 0: // a script must not take its results for complete
 			return fmt.Errorf("fetch from %s: it has succeeded, but has no %q", name, f.from)
 		default:
@@ -111,20 +143,19 @@ func (f *fetcher) fetchAll(ctx context.Context, name string) error {
 	return err
 }
 
-// listStarted returns the members that a name means and that have ever run, and their names in order. It warns of incomplete jobs.
-func (f *fetcher) listStarted(ctx context.Context, name string) (members map[string]*fetchedMember, names []string, err error) {
+// listStarted returns the members that a name means and that have ever run, in order. It warns of incomplete jobs.
+func (f *fetcher) listStarted(ctx context.Context, name string) (members []*fetchedMember, err error) {
 	all, err := matchMembers(ctx, f.cluster, name)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	members = map[string]*fetchedMember{}
 	for _, job := range all {
 		unstarted, requeued := job.Size(), 0
 		for _, m := range job.Members {
-			if hasRun := m.HasRun || m.State == protocol.JobDone || !m.Started.IsZero(); !hasRun { // older agents lack HasRun
+			if !hasRun(m) {
 				continue
 			}
-			members[m.Name], names = &fetchedMember{Member: m, job: &job, done: make(chan struct{})}, append(names, m.Name)
+			members = append(members, &fetchedMember{Member: m, job: &job, done: make(chan struct{})})
 			if unstarted--; m.State == protocol.JobWaits {
 				requeued++
 			}
@@ -133,14 +164,22 @@ func (f *fetcher) listStarted(ctx context.Context, name string) (members map[str
 		if requeued > 0 {
 			warning += fmt.Sprintf(", %d queued again", requeued)
 		}
-		if len(names) > 0 && job.Runs+unstarted+requeued > 0 {
+		if len(members) > 0 && job.Runs+unstarted+requeued > 0 {
 			f.a.Warn(warning)
 		}
 	}
-	if len(names) == 0 {
-		return nil, nil, fmt.Errorf(`no member of job %s has started: see "ddocker jobs %s"`, name, all[0].Name)
+	if len(members) == 0 {
+		return nil, refuseUnstarted(name, all[0].Name)
 	}
-	return members, names, nil
+	return members, nil
+}
+
+func hasRun(m protocol.Member) bool {
+	return m.HasRun || m.State == protocol.JobDone || !m.Started.IsZero() // older agents lack HasRun
+}
+
+func refuseUnstarted(name, job string) error {
+	return fmt.Errorf(`no member of job %s has started: see "ddocker jobs %s"`, name, job)
 }
 
 // matchMembers is jobOrMember, but also takes a pattern for the names of the caller's members. It returns at least one job.

@@ -26,24 +26,18 @@ import (
 )
 
 // fetchMember copies the path, the record and the log of one member. It is no error if the member lacks the path.
+// The caller holds the lock of the member's source.
 func (f *fetcher) fetchMember(ctx context.Context, m *fetchedMember) error {
-	config, err := f.cluster.ContainerConfig(ctx, m.Name)
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(f.to, 0o777); err != nil {
-		return err
-	}
-	root, err := os.OpenRoot(f.to)
+	root, err := f.openDirectory()
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	skipped, failed := f.fetchPath(ctx, m, config.WorkingDir, root)
+	skipped, failed := f.fetchSource(ctx, m, root)
 	if len(skipped) > 0 {
 		m.warnings = append(m.warnings, fmt.Sprintf("left out %s, such as %q: devices, links that lead outside the directory, and names that this system does not allow are not fetched", console.Count(len(skipped), "path"), skipped[0]))
 	}
-	stem, err := newRecord(m, config.Env).Save(root, func(file io.Writer) error { return f.copyWholeLog(ctx, m.Name, file) })
+	stem, err := newRecord(m, m.container.Config.Env).Save(root, func(file io.Writer) error { return f.copyWholeLog(ctx, m.Name, file) })
 	if stem != m.Name {
 		m.warnings = append(m.warnings, fmt.Sprintf("%[1]s.json or %[1]s.log is not from a fetch, so the values and the log are in %[2]s.json and %[2]s.log", m.Name, stem))
 	}
@@ -53,20 +47,34 @@ func (f *fetcher) fetchMember(ctx context.Context, m *fetchedMember) error {
 	return cmp.Or(failed, err)
 }
 
-// fetchPath copies the path, or else what matches it as a pattern, and sets m.hasPath.
-func (f *fetcher) fetchPath(ctx context.Context, m *fetchedMember, workingDir string, root *os.Root) (skipped []string, err error) {
-	resolve := func(name string) string {
-		if path.IsAbs(name) {
-			return path.Clean(name)
-		}
-		return path.Join("/", workingDir, name)
+func (f *fetcher) openDirectory() (*os.Root, error) {
+	if err := os.MkdirAll(f.to, 0o777); err != nil {
+		return nil, err
 	}
-	got, err := f.unpack(ctx, m.Name, resolve(f.from), batch.Selection{}, root)
+	return os.OpenRoot(f.to)
+}
+
+// fetchSource is fetchPath, unless the same files have been copied for another member since this one was located.
+func (f *fetcher) fetchSource(ctx context.Context, m *fetchedMember, root *os.Root) (skipped []string, err error) {
+	if m.source.fetched > m.located {
+		m.hasPath = m.source.hasPath
+		return nil, nil
+	}
+	pass := m.source.passes.Add(1)
+	if skipped, err = f.fetchPath(ctx, m, root); err == nil {
+		m.source.fetched, m.source.hasPath = pass, m.hasPath
+	}
+	return skipped, err
+}
+
+// fetchPath copies the path, or else what matches it as a pattern, and sets m.hasPath.
+func (f *fetcher) fetchPath(ctx context.Context, m *fetchedMember, root *os.Root) (skipped []string, err error) {
+	got, err := f.unpack(ctx, m, m.resolve(f.from), batch.Selection{}, root)
 	m.hasPath = err == nil
 	dir, pattern := batch.SplitPattern(f.from)
 	if errdefs.IsNotFound(err) && protocol.IsPattern(pattern) {
-		if got, err = f.unpack(ctx, m.Name, resolve(dir), batch.Selection{Pattern: pattern}, root); err == nil && got.Matches == 0 {
-			root.Remove(m.Name) // fails if an earlier fetch has put files there
+		if got, err = f.unpack(ctx, m, m.resolve(dir), batch.Selection{Pattern: pattern}, root); err == nil && got.Matches == 0 {
+			root.Remove(m.source.dir) // fails if an earlier fetch has put files there
 		}
 		m.hasPath = got.Matches > 0
 	}
@@ -74,7 +82,7 @@ func (f *fetcher) fetchPath(ctx context.Context, m *fetchedMember, workingDir st
 		return nil, nil
 	}
 	for _, link := range got.Links {
-		target, failed := f.unpack(ctx, m.Name, path.Join(resolve(dir), link), batch.Selection{As: link}, root)
+		target, failed := f.unpack(ctx, m, path.Join(m.resolve(dir), link), batch.Selection{As: link}, root)
 		if got.Skipped = append(got.Skipped, target.Skipped...); errdefs.IsNotFound(failed) {
 			got.Skipped = append(got.Skipped, link)
 		} else {
@@ -84,18 +92,18 @@ func (f *fetcher) fetchPath(ctx context.Context, m *fetchedMember, workingDir st
 	return got.Skipped, err
 }
 
-// unpack copies a path of a member into the member's directory in root, which it makes.
-func (f *fetcher) unpack(ctx context.Context, member, from string, s batch.Selection, root *os.Root) (got batch.Unpacked, err error) {
+// unpack copies a path of a member into its source's directory in root, which it makes.
+func (f *fetcher) unpack(ctx context.Context, m *fetchedMember, from string, s batch.Selection, root *os.Root) (got batch.Unpacked, err error) {
 	err = apiclient.Transfer(ctx, func(ctx context.Context, watch func(io.Reader) io.Reader) error {
-		archive, err := openArchive(ctx, f.cluster, member, from, s.Pattern)
+		archive, err := f.open(ctx, m, from, s, root)
 		if err != nil {
 			return err
 		}
 		defer archive.Close()
-		if err := root.MkdirAll(member, 0o777); err != nil {
+		if err := root.MkdirAll(m.source.dir, 0o777); err != nil {
 			return err
 		}
-		dir, err := root.OpenRoot(member)
+		dir, err := root.OpenRoot(m.source.dir)
 		if err != nil {
 			return err
 		}
@@ -104,6 +112,23 @@ func (f *fetcher) unpack(ctx context.Context, member, from string, s batch.Selec
 		return err
 	})
 	return got, err
+}
+
+// open returns the archive of a path. With --follow it has only the changes, and lasts while the member runs.
+func (f *fetcher) open(ctx context.Context, m *fetchedMember, from string, s batch.Selection, root *os.Root) (io.ReadCloser, error) {
+	if !f.follow || s.As != "" {
+		return openArchive(ctx, f.cluster, m.Name, from, s.Pattern)
+	}
+	known, _ := json.Marshal(batch.ListKnown(ctx, root, m.source.dir, s.Pattern)) // cannot fail: it has names and numbers
+	isLive := m.State == protocol.JobRuns
+	query := url.Values{"path": {from}, protocol.QueryMatch: {s.Pattern}, "follow": {strconv.FormatBool(isLive)}}
+	answer, err := f.cluster.Send(ctx, http.MethodPost, protocol.FillPath(protocol.PathFileChanges, m.Name), query, known)
+	if errdefs.IsNotFound(err) && !isLive { // the member's host may be too old for the route
+		return openArchive(ctx, f.cluster, m.Name, from, s.Pattern)
+	} else if err != nil {
+		return nil, err
+	}
+	return answer.Body, nil
 }
 
 // openArchive returns the archive of a path, or of its target if it is a link. With a pattern, the path must be a directory.

@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"ddocker/cli/clitest"
@@ -120,5 +121,75 @@ func TestFetchWritesTheValuesAndTheLogOfAFailedMember(t *testing.T) {
 	}
 	if log, err := os.ReadFile(filepath.Join(dir, "lr-2.log")); string(log) != "loss 1\n" {
 		t.Errorf("the log is %q, %v", log, err)
+	}
+}
+
+func TestFetchCopiesASharedVolumeOnce(t *testing.T) {
+	g, dir := resultsCluster(t), t.TempDir()
+	for _, member := range []string{"ddp-0", "ddp-1"} {
+		g.Answers("GET /containers/"+member+"/json", http.StatusOK, `{"Config":{"Tty":true},"HostConfig":{},"Mounts":[{"Name":"results","Destination":"/w"}]}`)
+	}
+	var copies atomic.Int32
+	for _, member := range []string{"ddp-0", "ddp-1"} {
+		g.HandleFunc("GET /containers/"+member+"/archive", func(w http.ResponseWriter, _ *http.Request) {
+			copies.Add(1)
+			w.Header().Set("X-Docker-Container-Path-Stat", "e30=")
+		})
+	}
+	g.Runs(t, "", "jobs", "fetch", "ddp", "/w/out", dir).Wants(t, 0, filepath.Join(dir, "ddp-0")+"\n", "copied once")
+	if _, err := os.Stat(filepath.Join(dir, "ddp-1.json")); err != nil || copies.Load() != 1 {
+		t.Errorf("%d copies, %v", copies.Load(), err)
+	}
+}
+
+func TestFetchFollowsAMemberThroughABrokenStreamAndAppendsInPlace(t *testing.T) {
+	g, dir := resultsCluster(t), t.TempDir()
+	os.Mkdir(filepath.Join(dir, "tb"), 0o777)
+	os.WriteFile(filepath.Join(dir, "tb", "events"), []byte("old "), 0o666)
+	kept, err := os.Open(filepath.Join(dir, "tb", "events"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kept.Close()
+	var requests atomic.Int32
+	g.HandleFunc("GET "+protocol.PathJobs+"/tb", func(w http.ResponseWriter, _ *http.Request) {
+		m := protocol.Member{Name: "tb", ID: "c", HasRun: true, State: protocol.JobRuns}
+		if requests.Load() >= 2 {
+			m.State = protocol.JobDone
+		}
+		json.NewEncoder(w).Encode(protocol.Job{Name: "tb", Members: []protocol.Member{m}})
+	})
+	g.Answers("GET /containers/tb/json", http.StatusOK, `{"Config":{"Tty":true},"State":{"Running":true}}`)
+	g.HandleFunc("POST "+protocol.FillPath(protocol.PathFileChanges, "tb"), func(w http.ResponseWriter, r *http.Request) {
+		var known map[string]protocol.KnownFile
+		json.NewDecoder(r.Body).Decode(&known)
+		n, has := requests.Add(1), known["events"].Size
+		tail := map[string]string{"true": "old live ", "false": "old live last"}[r.FormValue("follow")][has:]
+		archive := tar.NewWriter(w)
+		archive.WriteHeader(&tar.Header{Name: "events", Size: int64(len(tail)), PAXRecords: map[string]string{protocol.RecordOffset: fmt.Sprint(has)}})
+		if n == 1 {
+			tail = tail[:2]
+		}
+		io.WriteString(archive, tail)
+		archive.Close()
+	})
+	g.Runs(t, "", "jobs", "fetch", "--follow", "tb", "out", dir).Wants(t, 0, filepath.Join(dir, "tb")+"\n", "still trying")
+	if text, _ := io.ReadAll(kept); string(text) != "old live last" {
+		t.Errorf("the open file has %q", text)
+	}
+}
+
+func TestWaitEndsOnlyWhenTheOutputExistsOrHasFailed(t *testing.T) {
+	for code, last := range []protocol.JobOutput{{State: protocol.OutputReady}, {State: protocol.OutputFailed}} {
+		g := clitest.NewAgent(t)
+		var looks atomic.Int32
+		g.HandleFunc("GET "+protocol.PathJobs+"/prep", func(w http.ResponseWriter, _ *http.Request) {
+			job := protocol.Job{Name: "prep", Done: 1, Output: &last}
+			if looks.Add(1) == 1 {
+				job.Output = &protocol.JobOutput{State: protocol.OutputCollecting}
+			}
+			json.NewEncoder(w).Encode(job)
+		})
+		g.Runs(t, "", "jobs", "wait", "--format", "{{.Output.State}}", "prep").Wants(t, code, string(last.State)+"\n", "1 done")
 	}
 }

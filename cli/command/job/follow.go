@@ -69,8 +69,9 @@ func (f *follower) follow(ctx context.Context, name string) (*protocol.Job, erro
 	cancel()
 	f.readers.Wait()
 	f.endLines()
-	if err == nil && (job.Done < job.Size() || job.Size() > 1 || job.Note != "") {
+	if err == nil && (job.Done < job.Size() || job.Size() > 1 || job.Note != "" || job.Output != nil) {
 		fmt.Fprintln(f.a.Stderr, console.OneLine(batch.DescribeEnd(job)))
+		adviseOutput(f.a, job)
 		tellBlocked(f.a, job.Name, job.Blocked)
 	}
 	return job, err
@@ -90,7 +91,7 @@ func hasLog(m *protocol.Member) bool {
 // catchUp starts a reader for each member that may have more to show. It reports whether the job has ended, and then
 // returns when all is shown.
 func (f *follower) catchUp(ctx context.Context, job *protocol.Job) (complete bool) {
-	complete = job.IsAtRest()
+	complete = job.IsAtRest() && !job.AwaitsOutput()
 	for _, m := range job.Members {
 		if !hasLog(&m) {
 			continue

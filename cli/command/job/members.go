@@ -152,6 +152,8 @@ func listMembers(ctx context.Context, a *command.App, cluster *apiclient.Connect
 	}
 	if o.Format == "" && !o.Quiet && len(job.Members) > 0 {
 		defer tellBlocked(a, name, job.Blocked)
+		defer tellOutput(a, &job)
+		defer tellInputs(a, &job)
 	}
 	return table.Write(a.Stdout, t, o.Listing, newMemberRows(&job, o.Words(a.Stdout)))
 }

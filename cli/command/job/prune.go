@@ -143,6 +143,10 @@ func (p *pruner) plan(ctx context.Context) (plan []prunedJob, err error) {
 			fmt.Fprintf(p.Stderr, "Job %s is kept, because it is needed by %s.\n", j.Name, strings.Join(j.AwaitedBy, ", "))
 			continue
 		}
+		if j.HasUncollectedOutput() {
+			fmt.Fprintf(p.Stderr, "Job %s is kept, because its %s.\n", j.Name, console.OneLine(j.Output.String()))
+			continue
+		}
 		whole, err := p.cluster.Job(ctx, j.Name)
 		if err != nil && !errdefs.IsNotFound(err) {
 			return nil, err

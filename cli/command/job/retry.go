@@ -27,7 +27,8 @@ func newJobsRetry(a *command.App) *cobra.Command {
 	c := newJobsChange(a, "retry [OPTIONS]", "Queue the failed members again", func(ctx context.Context, cluster *apiclient.Connection, job *protocol.Job) error {
 		return runRetry(ctx, a, cluster, job, o)
 	})
-	c.Long = c.Short + ". Each member restarts with the files that it has written. NAME is a job, or one of its members.\n\n" +
+	c.Long = c.Short + ". Each member restarts with the files that it has written. NAME is a job, or one of its members. " +
+		"If only the job's --output has failed, it is collected again.\n\n" +
 		"With --code, these members and the queued ones get the directory as it is now. " +
 		"So do queued jobs from the same directory that run after this job. Running and done members keep their code."
 	c.PreRunE = func(c *cobra.Command, names []string) error {
@@ -53,6 +54,9 @@ func runRetry(ctx context.Context, a *command.App, cluster *apiclient.Connection
 	if job.Stopped > 0 && !o.stopped && job.FailedFirst == "" {
 		defer fmt.Fprintf(a.Stderr, "Add --stopped to also retry the %s that someone stopped.\n", console.Count(job.Stopped, "member"))
 	}
+	if len(names) == 0 && job.Done > 0 && job.Output.Is(protocol.OutputFailed, protocol.OutputRemoved) && !o.code.Sends() {
+		return retryOutput(ctx, a, cluster, job)
+	}
 	var missed error // of members that are lost, or have started meanwhile
 	if o.code.Sends() && len(names)+job.Waits > 0 {
 		sent, err := resendCode(ctx, a, cluster, job, o.code)
@@ -74,6 +78,7 @@ func runRetry(ctx context.Context, a *command.App, cluster *apiclient.Connection
 	switch {
 	case again > 0 && err == nil:
 		fmt.Fprintf(a.Stderr, "Queued %s of job %s again.\n", console.Count(again, "member"), job.Name)
+		tellInputs(a, job)
 	case again > 0, missed != nil, job.HasGivenUp():
 	case !o.code.Sends():
 		fmt.Fprintf(a.Stderr, "Job %s has no failed members.\n", job.Name)

@@ -32,6 +32,7 @@ type submitOptions struct {
 	after, afterAny   []string
 	retries, parallel uint
 	timeLimit         string
+	outputs           []string
 	dryRun, follow    bool
 	list              table.Listing
 	nodesFlags
@@ -74,6 +75,7 @@ func NewSubmit(a *command.App) *cobra.Command {
 	o.sweepFlags.addFlags(f)
 	f.StringSliceVar(&o.after, "after", nil, "Start only after this `JOB` has succeeded")
 	f.StringSliceVar(&o.afterAny, "after-any", nil, "Start after this `JOB` has ended, even unsuccessfully")
+	f.StringArrayVar(&o.outputs, "output", nil, "Keep a directory of results as a dataset: `NAME:PATH`")
 	f.UintVar(&o.retries, "retries", 0, "Restart a failed member up to `N` times")
 	f.UintVar(&o.parallel, "parallel", 0, "Run at most `N` members at once")
 	f.StringVar(&o.timeLimit, "time-limit", "", "Stop and fail a member after this `TIME`, such as 12h")
@@ -97,6 +99,9 @@ func checkSubmit(a *command.App, c *cobra.Command, o *submitOptions) error {
 		return err
 	}
 	if err := o.checkTimes(c.Flags().Changed("time-limit")); err != nil {
+		return err
+	}
+	if err := o.checkOutput(); err != nil {
 		return err
 	}
 	if o.list.Format != "" && !o.dryRun {
@@ -144,9 +149,15 @@ func runSubmit(ctx context.Context, a *command.App, o *submitOptions) error {
 	if err := container.ReadFlags(ctx, a, &o.CreateOptions); err != nil {
 		return err
 	}
+	if len(o.outputs) > 0 { // its path may have the sweep's values
+		o.Request.Config.Labels[protocol.LabelJobOutput] = o.outputs[0]
+	}
 	points, err := listPoints(a, o)
 	if err = errors.Join(err, o.check()); err != nil {
 		return err
+	}
+	if len(o.outputs) > 0 {
+		o.Request.Config.Labels[protocol.LabelJobSize] = strconv.Itoa(len(points))
 	}
 	tree, err := o.ScanCode(ctx, a.System)
 	if err != nil {

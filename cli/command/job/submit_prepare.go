@@ -27,6 +27,9 @@ func checkJob(ctx context.Context, cluster *apiclient.Connection, o *submitOptio
 	if err == nil && o.nodes > 0 {
 		err = apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureNodes, "--nodes")
 	}
+	if err == nil && len(o.outputs) > 0 {
+		err = apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureDatasets, "--output")
+	}
 	if err == nil && o.rank0 {
 		err = apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureRank0, "--end-with-rank0")
 	}

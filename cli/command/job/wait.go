@@ -41,6 +41,7 @@ type endedJob struct {
 	Row
 	ExitCode int
 	Members  []memberRow
+	Output   *protocol.JobOutput `json:",omitempty"`
 }
 
 func newJobsWait(a *command.App) *cobra.Command {
@@ -49,7 +50,7 @@ func newJobsWait(a *command.App) *cobra.Command {
 		Use:   "wait [OPTIONS] NAME [NAME...]",
 		Short: "Wait until jobs have ended",
 		Long: "Wait until no member of the jobs is queued or running, except those that are blocked by a job that they run after. The exit code is 0 if all members succeeded. " +
-			"Otherwise it is the exit code of the first member that failed, or 1.",
+			"Otherwise it is the exit code of the first member that failed, or 1. A job with --output ends when its dataset exists or has failed.",
 		Example:           "  ddocker jobs wait lr\n  ddocker jobs wait --format json lr",
 		Args:              syntax.Named(1, -1, -1),
 		ValidArgsFunction: completion.Names(a, 0, jobNames),
@@ -94,8 +95,9 @@ func awaitJobs(ctx context.Context, a *command.App, cluster *apiclient.Connectio
 		job.Name = names[i] // that of a member, if only a member was awaited
 		fmt.Fprintln(shared.Stderr, console.OneLine(batch.DescribeEnd(job)))
 		tellLastLines(ctx, &shared, cluster, job)
+		adviseOutput(&shared, job)
 		tellBlocked(&shared, job.Name, job.Blocked)
-		ended := endedJob{NewRow(job, queuetext.Stable), findExitCode(ctx, cluster, job), newMemberRows(job, queuetext.Stable)}
+		ended := endedJob{NewRow(job, queuetext.Stable), findExitCode(ctx, cluster, job), newMemberRows(job, queuetext.Stable), job.Output}
 		if code = cmp.Or(code, ended.ExitCode); l.IsPlain() {
 			continue
 		}
@@ -141,7 +143,7 @@ func exitWith(code int) error {
 	return command.ExitError{Code: code}
 }
 
-// awaitJob looks at a job until enough says so. Once the cluster has answered, it outlasts a restart of the agent.
+// awaitJob looks at a job until enough says so and its output is settled. Once the cluster has answered, it outlasts a restart of the agent.
 func awaitJob(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string, enough func(*protocol.Job) bool) (*protocol.Job, error) {
 	var answered time.Time
 	asked, told, toldStops := name, "", map[string]protocol.Stop{}
@@ -166,10 +168,10 @@ func awaitJob(ctx context.Context, a *command.App, cluster *apiclient.Connection
 				told = awaitsLeader
 				fmt.Fprintln(a.Stderr, name+": "+told)
 			}
-		case err == nil && enough(&job):
+		case err == nil && enough(&job) && !job.AwaitsOutput():
 			return &job, nil
 		case err == nil:
-			if answered = time.Now(); job.Runs+job.Failed == 0 && job.Note != "" && job.Note != told {
+			if answered = time.Now(); (job.Runs+job.Failed == 0 || job.AwaitsOutput()) && job.Note != "" && job.Note != told {
 				told = job.Note // the job before it may have failed
 				fmt.Fprintln(a.Stderr, name+": "+console.OneLine(told))
 			}

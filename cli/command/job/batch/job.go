@@ -8,14 +8,14 @@ import (
 	"ddocker/protocol"
 )
 
-// ExitCode returns 0 if all members are done. Otherwise it is the code of the first one that has failed, or 1.
+// ExitCode returns 0 if all members are done, and its output exists. Otherwise it is the code of the first one that has failed, or 1.
 func ExitCode(j *protocol.Job) int {
 	for _, m := range j.Members {
 		if m.State == protocol.JobFailed && m.ExitCode != nil && *m.ExitCode > 0 && *m.ExitCode < 256 {
 			return *m.ExitCode
 		}
 	}
-	if j.FailedFirst != "" {
+	if j.FailedFirst != "" || j.Output.Is(protocol.OutputFailed, protocol.OutputRemoved) {
 		return 1
 	}
 	return min(1, j.Size()-j.Done)
@@ -38,6 +38,9 @@ func DescribeEnd(j *protocol.Job) string {
 	text := j.Name + ": " + strings.Join(parts, ", ")
 	if j.Note != "" {
 		text += " (" + j.Note + ")"
+	}
+	if o := j.Output; o.Is(protocol.OutputReady) && o.Members == o.Size { // the note has the other cases
+		text += "; " + o.String()
 	}
 	return text
 }

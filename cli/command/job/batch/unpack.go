@@ -34,7 +34,7 @@ type Unpacked struct {
 
 // Unpack writes the archive of a path in a container into dir: the content of a directory, or the one file. Whatever
 // the archive has, it writes nothing outside dir. Files replace those of the same name, belong to the caller, and have
-// no special bits.
+// no special bits. The archive may be that of [protocol.PathFileChanges].
 func Unpack(archive io.Reader, dir *os.Root, system platform.System, s Selection) (u Unpacked, err error) {
 	in, top := tar.NewReader(archive), ""
 	relative := func(name string) string { return strings.TrimPrefix(path.Clean(name), top) }
@@ -57,6 +57,11 @@ func Unpack(archive io.Reader, dir *os.Root, system platform.System, s Selection
 			top = strings.TrimSuffix(path.Clean(h.Name), "/") + "/"
 			continue
 		}
+		if h.Typeflag == tar.TypeXGlobalHeader {
+			unchanged, _ := strconv.Atoi(h.PAXRecords[protocol.RecordUnchanged])
+			u.Matches += unchanged
+			continue
+		}
 		if !protocol.MatchPath(s.Pattern, relative(h.Name)) {
 			continue
 		}
@@ -66,6 +71,8 @@ func Unpack(archive io.Reader, dir *os.Root, system platform.System, s Selection
 			u.Skipped = append(u.Skipped, h.Name)
 		case h.Typeflag == tar.TypeDir:
 			err = dir.MkdirAll(name, 0o777)
+		case h.Typeflag == tar.TypeReg && h.PAXRecords[protocol.RecordOffset] != "":
+			err = appendTail(dir, name, h, in)
 		case h.Typeflag == tar.TypeReg:
 			err = replace(dir, name, func(temporary string) error { return unpackFile(dir, temporary, h, in) })
 		case h.Typeflag == tar.TypeLink && isLeftOut(relative(h.Linkname)),
@@ -122,9 +129,7 @@ func replace(dir *os.Root, name string, create func(temporary string) error) err
 	if err == nil {
 		err = dir.Rename(temporary, name)
 	}
-	if err != nil {
-		dir.Remove(temporary)
-	}
+	dir.Remove(temporary) // a rename leaves it if both names are hard links of one file
 	return err
 }
 

@@ -1,0 +1,46 @@
+package local
+
+import (
+	"archive/tar"
+	"net/http/httptest"
+)
+
+func TestOnlyChangesOfFilesAreReadAndSent(t *testing.T) {
+	answer := httptest.NewRecorder()
+	s, large := newChangeWriter(answer, ""), strings.Repeat("x", smallFile)
+	s.known = map[string]protocol.KnownFile{}
+	for _, step := range []struct {
+		what, content string
+		changed       time.Time
+		reads         int
+		sent          string // OFFSET+SIZE
+	}{
+		{"new", "abc", time.Unix(1, 0), 1, "+3"},
+		{"untouched", "abc", time.Unix(1, 0), 0, ""},
+		{"grown", "abcde", time.Unix(2, 0), 1, "3+2"},
+		{"rewritten and longer", "Abcdef", time.Unix(3, 0), 1, "+6"},
+		{"shorter", "Ab", time.Unix(4, 0), 1, "+2"},
+		{"the same in an archive", "Ab", time.Time{}, 1, ""},
+		{"rewritten in an archive", "AB", time.Time{}, 1, "+2"},
+		{"large and grown", "AB" + large, time.Time{}, 1, fmt.Sprint("2+", smallFile)},
+		{"large and rewritten", "ab" + large, time.Time{}, 2, fmt.Sprint("+", smallFile+2)},
+	} {
+		reads, sent := 0, ""
+		err := s.pass(func() error {
+			h := &tar.Header{Typeflag: tar.TypeReg, Name: "events", Size: int64(len(step.content)), ChangeTime: step.changed}
+			return s.visit(h, func() (io.ReadCloser, error) {
+				reads++
+				return io.NopCloser(strings.NewReader(step.content)), nil
+			})
+		})
+		wire.WalkArchive(answer.Body, func(h *tar.Header, _ io.Reader) error {
+			if h.Typeflag == tar.TypeReg {
+				sent += fmt.Sprint(h.PAXRecords[protocol.RecordOffset], "+", h.Size)
+			}
+			return nil
+		})
+		if err != nil || reads != step.reads || sent != step.sent {
+			t.Errorf("%s: read %d times, sent %q, %v", step.what, reads, sent, err)
+		}
+	}
+}

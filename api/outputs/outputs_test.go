@@ -1,0 +1,187 @@
+package outputs_test
+
+import "archive/tar"
+
+// pipeline drives jobs through the first host.
+type pipeline struct {
+	*apitest.World
+	h *apitest.Host
+}
+
+func inPipeline(t *testing.T, hosts int, play func(p pipeline)) {
+	apitest.InWorld(t, hosts, func(w *apitest.World) {
+		w.As("bob", "member")
+		play(pipeline{w, w.Hosts[0]})
+	})
+}
+
+// memberBody returns the create of a member with labels such as "job.after=prep".
+func memberBody(name string, labels ...string) string {
+	job, index, _ := strings.Cut(name, "-")
+	all := map[string]string{protocol.LabelJob: job, protocol.LabelJobIndex: index}
+	for _, label := range labels {
+		key, value, _ := strings.Cut(label, "=")
+		all["ddocker."+key] = value
+	}
+	return string(wire.Raw(map[string]any{"Image": "busybox", "WorkingDir": "/w", "Labels": all}))
+}
+
+func (p pipeline) submit(name string, labels ...string) {
+	p.Helper()
+	p.h.Create(name, memberBody(name, labels...))
+	time.Sleep(2 * time.Second)
+}
+
+// end makes a member write files, and exit.
+func (p pipeline) end(name string, code int, files ...string) {
+	host := p.Host(p.Placement(name).Node)
+	for _, file := range files {
+		host.DockerCopy(name, "/w/out", file)
+	}
+	host.Twin.Exit(name, code)
+	time.Sleep(5 * time.Second)
+}
+
+func (p pipeline) post(route, member string) {
+	p.Helper()
+	p.h.Want(http.StatusNoContent, "", wire.Post, protocol.FillPath(route, member), "")
+	time.Sleep(5 * time.Second)
+}
+
+func (p pipeline) wantJob(name string, words ...string) {
+	p.Helper()
+	p.WantWords(p.h.Want(http.StatusOK, "", wire.Get, protocol.FillPath(protocol.PathJob, name), "").Body, words...)
+}
+
+func (p pipeline) wantInput(member, ref string) {
+	p.Helper()
+	if got := p.Placement(member).Data[0].Ref().String(); got != ref {
+		p.Errorf("%s mounts %s, want %s", member, got, ref)
+	}
+}
+
+func (p pipeline) wantFiles(ref string, want ...string) {
+	p.Helper()
+	var got []string
+	archive := p.h.Want(http.StatusOK, "", wire.Get, protocol.FillPath(protocol.PathDatasetArchive, ref)+"?path=/", "").Body
+	wire.WalkArchive(strings.NewReader(archive), func(h *tar.Header, _ io.Reader) error {
+		if h.Typeflag == tar.TypeReg {
+			got = append(got, h.Name)
+		}
+		return nil
+	})
+	apitest.WantList(p.T, ref, got, want...)
+}
+
+func TestASweepsOutputWaitsForAllMembersAndFollowsARetry(t *testing.T) {
+	inPipeline(t, 1, func(p pipeline) {
+		p.submit("fit-1", "job.output=models:out", "job.size=2")
+		p.end("fit-1", 0, "a")
+		p.wantJob("fit", `"State":"pending"`)
+		p.h.Want(http.StatusConflict, "not been collected", wire.Del, "/containers/fit-1", "")
+		p.h.Want(http.StatusOK, "", wire.Post, "/containers/prune", "")
+		p.submit("fit-2", "job.output=models:out", "job.size=2")
+		p.submit("report", "job.after=fit", "data=models:/in")
+		p.submit("pinned", "job.after=fit", "data=models@1:/in")
+		p.end("fit-2", 1, "b")
+		p.wantJob("fit", "models@1 has only 1 of 2 members")
+		p.wantFiles("models@1", "fit-1/a")
+
+		p.post(protocol.PathQueueJoin, "fit-2")
+		p.end("fit-2", 0, "b")
+		p.wantFiles("models@2", "fit-1/a", "fit-2/b")
+		p.wantInput("report", "models@2")
+		p.wantInput("pinned", "models@1")
+		p.wantJob("report", `"Runs":1`)
+	})
+}
+
+func TestEachPipelineReadsItsOwnOutputs(t *testing.T) {
+	inPipeline(t, 1, func(p pipeline) {
+		p.h.AddDataset("set", "bob", map[string]string{"old": "x"})
+		p.submit("prep", "job.output=set:out", "data=set:/in")
+		p.submit("prep2", "job.output=set:out")
+		p.submit("fit-1", "job.after=prep", "data=set:/in")
+		p.submit("plain-1", "data=set:/in")
+		p.end("prep", 0, "a")
+		p.end("prep2", 0, "b")
+		p.submit("plain-2", "data=set:/in")
+		p.submit("report", "job.after=fit", "data=set:/in")
+		for member, ref := range map[string]string{"prep": "set@1", "fit-1": "set@2", "report": "set@2", "plain-2": "set@1"} {
+			p.wantInput(member, ref)
+		}
+
+		p.post(protocol.PathQueueJoin, "prep")
+		p.wantJob("fit", `"Dataset":"set@2","From":"prep","Newer":"set@4"`)
+		p.end("fit-1", 1)
+		p.wantInput("fit-1", "set@4")
+
+		p.As("eve", "member")
+		p.submit("other", "data=set:/in")
+		p.wantInput("other", "set@3")
+		p.h.Want(http.StatusConflict, "another user", wire.Post, "/containers/create", memberBody("thief", "job.output=set:out"))
+	})
+}
+
+func TestAFailedOutputBlocksItsReadersUntilItIsRepaired(t *testing.T) {
+	for name, repair := range map[string]func(p pipeline){
+		"collect again": func(p pipeline) {
+			p.h.DockerCopy("prep", "/w/out", "a")
+			p.post(protocol.PathRetryOutput, "prep")
+		},
+		"supply the files": func(p pipeline) {
+			p.h.AddDataset("set", "bob", map[string]string{"a": "x"})
+			p.post(protocol.PathUnblock, "fit")
+		},
+		"submit again": func(p pipeline) {
+			p.h.Want(http.StatusNoContent, "", wire.Del, "/containers/prep?force=1", "")
+			time.Sleep(2 * time.Second)
+			p.wantJob("fit", "job prep was removed")
+			p.submit("prep", "job.output=set:out")
+			p.end("prep", 0, "a")
+			if left := ledger.See(p.h.Replica, (*ledger.Ledger).PendingOutputs); len(left) > 0 {
+				p.Errorf("%s is still pending", left[0].Ref())
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inPipeline(t, 1, func(p pipeline) {
+				p.h.AddDataset("set", "bob", map[string]string{"stale": "x"})
+				p.submit("prep", "job.output=set:out")
+				p.submit("fit", "job.after=prep", "data=set:/in")
+				p.end("prep", 0)
+				p.wantJob("fit", `"Fate":"no-output"`, "prep:/w/out: no such file")
+				p.h.Want(http.StatusConflict, "cannot start without dataset set@2", wire.Post, protocol.FillPath(protocol.PathUnblock, "fit"), "")
+				repair(p)
+				p.wantJob("fit", `"Runs":1`)
+				p.wantFiles(p.Placement("fit").Data[0].Ref().String(), "a")
+			})
+		})
+	}
+}
+
+func TestAnOutputIsNotMadeWithoutASuccessfulMember(t *testing.T) {
+	inPipeline(t, 2, func(p pipeline) {
+		far := p.Hosts[1]
+		p.submit("fit-1", "job.output=models:out", "job.size=2", "node="+far.Name)
+		p.submit("fit-2", "job.output=models:out", "job.size=2", "node="+p.h.Name)
+		p.end("fit-1", 0, "a")
+		far.FailAndSettle()
+		p.end("fit-2", 0, "b")
+		p.wantJob("fit", "hosts that are down: "+far.Name)
+		outdated := ledger.See(p.h.Replica, func(l *ledger.Ledger) *ledger.AddDataset {
+			d := l.PendingOutputs()[0]
+			return &ledger.AddDataset{Node: p.h.ID, ID: d.ID, Content: protocol.DatasetContent{Digest: "d"}, Basis: l.Progress(time.Now(), nil).PlanCollection(d).Basis}
+		})
+		p.h.Want(http.StatusNoContent, "", wire.Del, "/containers/fit-2?force=1", "")
+		if _, err := p.h.API.Decide(p.Context(), ledger.Command{AddDataset: outdated}); err == nil {
+			t.Error("the ledger takes a collection from before the removal")
+		}
+		far.Return()
+		time.Sleep(10 * time.Second)
+		p.wantJob("fit", "lost 1 of its successful members")
+		p.submit("fit-2", "job.output=models:out", "job.size=2", "node="+p.h.Name)
+		p.end("fit-2", 0, "c")
+		p.wantFiles("models@1", "fit-1/a", "fit-2/c")
+	})
+}

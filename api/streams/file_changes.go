@@ -1,0 +1,20 @@
+package streams
+
+import "context"
+
+// fileChanges passes on the changes of a container's files. The stream gets no explanation when it breaks off, which would end up in a file.
+func (a *Streams) fileChanges(w http.ResponseWriter, c *fleet.Call) error {
+	t, err := a.Reach(w, c, c.Container.Target)
+	if err != nil {
+		return err
+	}
+	ctx, cut := context.WithCancelCause(c.Context())
+	defer cut(nil)
+	s := &Stream{api: a, Call: c, node: t.Node, Cancel: cut}
+	a.Open.Add(s)
+	defer a.Open.Remove(s)
+	out := *c
+	out.Request = c.WithContext(ctx)
+	a.Send(w, &out, t.Node, t.Container)
+	return nil
+}

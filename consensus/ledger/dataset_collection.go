@@ -1,0 +1,92 @@
+package ledger
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"time"
+
+	"ddocker/protocol"
+)
+
+// submitPatience is how long after its newest member a job's output waits for the members that the submit has yet to create.
+const submitPatience = 2 * time.Minute
+
+// Collection is what can be done about a pending version now. While its job goes on, it has neither Sources nor a Failure.
+type Collection struct {
+	// Basis changes whenever a member comes, goes, runs or moves.
+	Basis string
+	// Sources are the successful members, sorted by index.
+	Sources []*Placement
+	Failure string
+	// IsOrphan says that the job has been removed.
+	IsOrphan bool
+}
+
+// listProducing returns the members of the job that makes a version, also lost ones, sorted by index.
+func (l *Ledger) listProducing(d *Dataset) []*Placement {
+	members := l.withLost(d.Output.Job, d.Owner, l.Members(d.Output.Job))
+	slices.SortFunc(members, byIndex)
+	return slices.DeleteFunc(members, func(p *Placement) bool { return p.Job.Output == nil || p.Job.Output.Producer != d.producer() })
+}
+
+func listSucceeded(members []*Placement) []*Placement {
+	return slices.DeleteFunc(slices.Clone(members), func(p *Placement) bool { return !p.Succeeded() })
+}
+
+func (l *Ledger) basisOf(d *Dataset) string {
+	hash := sha256.New()
+	for _, p := range l.listProducing(d) {
+		fmt.Fprintln(hash, p.ID, p.Container, p.Run, p.Succeeded(), p.Owner == d.Owner, l.placements[p.ID] == nil)
+	}
+	return fmt.Sprintf("%.16x", hash.Sum(nil))
+}
+
+// PlanCollection judges the job of a pending version.
+func (g *Progress) PlanCollection(d *Dataset) Collection {
+	members := g.ledger.listProducing(d)
+	isOpen := func(p *Placement) bool {
+		state := g.StateOf(p)
+		return state == protocol.JobWaits || state == protocol.JobRuns
+	}
+	isNew := func(p *Placement) bool { return g.now.Sub(p.Created) < submitPatience }
+	if slices.ContainsFunc(members, isOpen) {
+		return Collection{}
+	}
+	c, done := Collection{Basis: g.ledger.basisOf(d)}, listSucceeded(members)
+	uncreated, gone := g.countMissing(d.Output, members)
+	switch {
+	case len(members) == 0:
+		c.Failure, c.IsOrphan = "job "+d.Output.Job+" was removed", true
+	case uncreated > 0 && slices.ContainsFunc(members, isNew):
+	case uncreated > 0:
+		c.Failure = fmt.Sprintf("the job lacks %d of its %d members: the same submit with --name %s adds them", uncreated, d.Output.Size, d.Output.Job)
+	case gone > 0:
+		c.Failure = fmt.Sprintf("the job has lost %d of its successful members: the same submit with --name %s runs removed members again", gone, d.Output.Job)
+	case len(done) == 0:
+		c.Failure = "no member has succeeded"
+	case slices.ContainsFunc(done, func(p *Placement) bool { return p.Owner != d.Owner }):
+		c.Failure = `the job and the dataset have different owners: see "ddocker chown --help"`
+	default:
+		c.Sources = done
+	}
+	return c
+}
+
+// countMissing counts the members that a job has never had, and the successful ones that were removed or lost.
+func (g *Progress) countMissing(o *Output, members []*Placement) (uncreated, gone int) {
+	listed := map[int]bool{}
+	for _, p := range members {
+		listed[p.Job.Index] = true
+		if g.isLost(p) && p.Succeeded() {
+			gone++
+		}
+	}
+	for index, hadSucceeded := range o.Gone {
+		if hadSucceeded && !listed[index] {
+			gone++
+		}
+		listed[index] = true
+	}
+	return o.Size - len(listed), gone
+}

@@ -1,0 +1,205 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+
+	"ddocker/protocol"
+)
+
+// maxUpstream bounds Job.Upstream in a long chain of jobs. The nearest are kept.
+const maxUpstream = 64
+
+// listUpstream returns the Job.Upstream of a new member. Of several jobs that write one dataset, the latest counts.
+func (l *Ledger) listUpstream(after []Dependency, owner string) (upstream []Producer) {
+	var all []Producer
+	for _, wanted := range after {
+		p := l.placements[l.names[wanted.Job]]
+		if ids := l.members.ids[wanted.Job]; len(ids) > 0 {
+			p = l.placements[ids[0]]
+		}
+		if p == nil || p.Job == nil || p.Owner != owner {
+			continue
+		}
+		all = append(all, p.Job.Upstream...)
+		if p.Job.Output != nil {
+			all = append(all, p.Job.Output.Producer)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Producer) int { return cmp.Compare(b.Submit, a.Submit) })
+	for _, by := range all {
+		if indexProducer(upstream, by.Dataset) < 0 && len(upstream) < maxUpstream {
+			upstream = append(upstream, by)
+		}
+	}
+	return upstream
+}
+
+func indexProducer(upstream []Producer, dataset string) int {
+	return slices.IndexFunc(upstream, func(by Producer) bool { return by.Dataset == dataset })
+}
+
+// FindDatasetFor returns the version that a reference means for a new container, or nil. All members of a job get the same
+// version, and a job that runs after another gets that job's output.
+func (l *Ledger) FindDatasetFor(c *Reserve, ref protocol.DatasetRef) *Dataset {
+	if c.Job == nil || ref.Version != 0 {
+		return l.FindDataset(ref)
+	}
+	for _, peer := range l.Members(c.Job.Name) {
+		for _, m := range peer.Data {
+			if m.Name == ref.Name && !m.Pinned && peer.Owner == c.Owner {
+				return l.Dataset(m.ID)
+			}
+		}
+	}
+	upstream := l.listUpstream(c.Job.After, c.Owner)
+	if at := indexProducer(upstream, ref.Name); at >= 0 {
+		return l.findInput(upstream[at], c.Owner, false)
+	}
+	d := l.FindDataset(ref)
+	if d != nil && d.IsPending() && d.Output != nil && d.Output.Job == c.Job.Name {
+		return nil // the job would wait for itself
+	}
+	return d
+}
+
+// findInput returns the newest version of a producer, or nil. A later job with the producer's name stands in if the producer has left
+// no files, or if the reader wants a repair. Otherwise that job belongs to another run of the pipeline.
+func (l *Ledger) findInput(by Producer, owner string, wantsRepair bool) *Dataset {
+	d := l.findOutput(by)
+	if d != nil && !d.IsPending() && !wantsRepair {
+		return d
+	}
+	for _, later := range slices.Backward(l.Versions(by.Dataset)) {
+		if later.Output != nil && later.Output.Job == by.Job && later.Output.Submit > by.Submit && later.Owner == owner {
+			return later
+		}
+	}
+	return d
+}
+
+// NewestInput returns the newest output of the job from which a member gets a mount, or nil if the mount follows no job.
+func (l *Ledger) NewestInput(p *Placement, m DataMount) *Dataset {
+	at := indexProducer(p.Job.Upstream, m.Name)
+	if at < 0 || m.Pinned {
+		return nil
+	}
+	by := p.Job.Upstream[at]
+	isAwaited := slices.ContainsFunc(p.Job.After, func(d Dependency) bool { return d.Job == by.Job })
+	return l.findInput(by, p.Owner, isAwaited || p.HasRun())
+}
+
+// settleInputs gives a job the newest outputs of the jobs that it runs after. All members change together, and only while each has
+// either failed or never run, so that no result mixes two versions.
+func (l *Ledger) settleInputs(job string) {
+	if ids := l.members.ids[job]; len(ids) == 0 || len(l.placements[ids[0]].Job.Upstream) == 0 {
+		return
+	}
+	members := l.Members(job)
+	if slices.ContainsFunc(l.withLost(job, members[0].Owner, members), (*Placement).keepsInputs) {
+		return
+	}
+	for _, member := range members {
+		for _, m := range l.placements[member.ID].Data {
+			old, newest := l.Dataset(m.ID), l.NewestInput(l.placements[member.ID], m)
+			if newest == nil || newest == old {
+				continue
+			}
+			if newest.Number > m.Number || old == nil && newest.IsPending() { // numbers begin again when all versions are gone
+				l.replaceInput(member, m.ID, newest)
+			}
+		}
+	}
+}
+
+// keepsInputs reports whether a member has results or checkpoints from its present inputs, or is about to.
+func (p *Placement) keepsInputs() bool {
+	if !p.Rests() || p.IsMigrating() {
+		return true
+	}
+	return p.HasRun() && (p.Succeeded() || p.Stopped || p.Waits())
+}
+
+// replaceInput makes all members of a member's job mount another version, unless they have named the old one by its number.
+func (l *Ledger) replaceInput(member *Placement, old string, d *Dataset) {
+	for _, peer := range l.withLost(member.Job.Name, member.Owner, l.Members(member.Job.Name)) {
+		p := *peer
+		p.Data = slices.Clone(p.Data)
+		for i, m := range p.Data {
+			if m.ID == old && !m.Pinned {
+				p.Data[i].ID, p.Data[i].Number = d.ID, d.Number
+			}
+		}
+		if at := indexProducer(p.Job.Upstream, d.Name); at >= 0 && d.Output != nil {
+			p.changeJob(func(job *Job) {
+				job.Upstream = slices.Clone(job.Upstream)
+				job.Upstream[at] = d.producer()
+			})
+		}
+		if l.placements[p.ID] != nil {
+			l.replace(&p)
+		} else {
+			l.changeLost(p.ID, func(lost *LostEntry) { lost.Placement = p })
+		}
+	}
+}
+
+// findMissingInput says why an output that a member mounts will not come by itself, or returns nil.
+func (g *Progress) findMissingInput(p *Placement) *protocol.Blocked {
+	for _, m := range p.Data {
+		if b := g.judgeOutput(g.ledger.Dataset(m.ID)); b != nil {
+			return b
+		}
+	}
+	return nil
+}
+
+// judgeOutput is findMissingInput for one version, which may be nil.
+func (g *Progress) judgeOutput(d *Dataset) *protocol.Blocked {
+	if d == nil || d.Output == nil || !d.IsPending() {
+		return nil
+	}
+	job := d.Output.Job
+	if d.Output.Failure != "" {
+		return &protocol.Blocked{Cause: job, Job: job, Fate: protocol.FateNoOutput, Dataset: d.Ref().String(), Failure: d.Output.Failure}
+	}
+	if b, isKnown := g.outputs[d.ID]; isKnown {
+		return b
+	}
+	g.outputs[d.ID] = &protocol.Blocked{Cause: job, Job: job, Fate: protocol.FateCircular} // if the search comes here again
+	var b *protocol.Blocked
+	for _, p := range g.ledger.listProducing(d) {
+		if b = g.Blocked(p); b != nil {
+			b.Via = job
+			break
+		}
+	}
+	g.outputs[d.ID] = b
+	return b
+}
+
+// unblockInputs replaces each output that will not come for a member's job by a later version. It never takes an earlier version,
+// which would be the stale result of another run.
+func (l *Ledger) unblockInputs(p *Placement) *Refusal {
+	progress, later := l.Progress(l.at, nil), map[string]*Dataset{}
+	for _, m := range p.Data {
+		d := l.Dataset(m.ID)
+		if progress.judgeOutput(d) == nil {
+			continue
+		}
+		if m.Pinned {
+			return refuse(Conflict, `job %s cannot start without dataset %s: see "ddocker dataset ls"`, p.Job.Name, d.Ref()).Refusal
+		}
+		later[d.ID] = l.FindDataset(protocol.DatasetRef{Name: d.Name})
+		if later[d.ID].IsPending() || later[d.ID].Number < d.Number {
+			return refuse(Conflict, `job %s cannot start without dataset %s: repair job %s, or supply the files with "ddocker dataset create %s DIRECTORY" and repeat this`,
+				p.Job.Name, d.Ref(), d.Output.Job, d.Name).Refusal
+		}
+	}
+	for _, m := range p.Data {
+		if d := later[m.ID]; d != nil {
+			l.replaceInput(p, m.ID, d)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,26 @@
+package protocol
+
+import (
+	"hash"
+	"hash/crc64"
+)
+
+// PathFileChanges takes a POST with a [KnownFile] for each name, and answers with a tar archive of what differs below the container's
+// "path". Its first entry is the directory "./". [QueryMatch] applies. With "follow", changes keep coming while the container runs,
+// and the path need not exist yet. It needs [FeatureDatasets].
+const PathFileChanges = "/ddocker/containers/{}/file-changes"
+
+// The PAX records of that archive. Global headers also come without a record that matters, to show that the host is at work.
+const (
+	RecordOffset    = "DDOCKER.offset"    // the entry has only the file's content from this byte on
+	RecordUnchanged = "DDOCKER.unchanged" // in a global header: how many more files the client has already
+)
+
+// KnownFile is a regular file that a client has.
+type KnownFile struct {
+	Size int64  `json:"size"`
+	Sum  uint64 `json:"sum,string"` // by [NewFileSum]
+}
+
+// NewFileSum returns the checksum of a [KnownFile]. CRC-32 would miss changes in checkpoints, whose records end with their own CRC-32.
+func NewFileSum() hash.Hash64 { return crc64.New(crc64.MakeTable(crc64.ECMA)) }
