@@ -38,15 +38,16 @@ const (
 // containerRoutes has a row for each route whose right is about a container or a session.
 func containerRoutes() map[string]reach {
 	return map[string]reach{
-		"POST /containers/{}/start":   binds | volumes | capacity,
-		"POST /containers/{}/restart": binds | volumes | capacity,
-		"HEAD /containers/{}/archive": binds | volumes,
-		"GET /containers/{}/archive":  binds | volumes,
-		"PUT /containers/{}/archive":  binds | volumes,
+		"POST /containers/{}/start":             binds | volumes | capacity,
+		"POST /containers/{}/restart":           binds | volumes | capacity,
+		"HEAD /containers/{}/archive":           binds | volumes,
+		"GET /containers/{}/archive":            binds | volumes,
+		"PUT /containers/{}/archive":            binds | volumes,
 		"POST " + protocol.PathContainerDataset: binds | volumes,
-		"POST /containers/{}/exec":    volumes,
-		"POST " + protocol.PathSFTP:   volumes,
-		volumesFrom:                   volumes,
+		"POST " + protocol.PathFileChanges:      binds | volumes,
+		"POST /containers/{}/exec":              volumes,
+		"POST " + protocol.PathSFTP:             volumes,
+		volumesFrom:                             volumes,
 
 		// These leave mounts out, or lead to a start only by the routes above. The test sees that none starts the container.
 		"GET /containers/{}/json": nothing, "GET /containers/{}/top": nothing, "GET /containers/{}/stats": nothing,
@@ -58,7 +59,8 @@ func containerRoutes() map[string]reach {
 		"POST /exec/{}/start": nothing, "POST /exec/{}/resize": nothing, "GET /exec/{}/json": nothing, "POST " + protocol.PathSignals: nothing,
 		"POST " + protocol.PathQueueAwait: nothing, "POST " + protocol.PathQueueJoin: nothing, "POST " + protocol.PathQueueFirst: nothing,
 		"GET " + protocol.PathQueueCode: nothing, "POST " + protocol.PathQueueCode: nothing, "POST " + protocol.PathKeep: nothing, "POST " + protocol.PathUnblock: nothing, "GET " + protocol.PathWhy: nothing,
-		"GET " + protocol.PathMove: nothing, "POST " + protocol.PathMove: nothing, "DELETE " + protocol.PathMove: nothing,
+		"POST " + protocol.PathRetryOutput: nothing,
+		"GET " + protocol.PathMove:         nothing, "POST " + protocol.PathMove: nothing, "DELETE " + protocol.PathMove: nothing,
 		"GET " + protocol.PathBackup: nothing, "POST " + protocol.PathBackup: nothing, "DELETE " + protocol.PathBackup: nothing,
 		"GET " + protocol.PathRestoreContainer: nothing, "POST " + protocol.PathRestoreContainer: nothing,
 		"POST " + protocol.PathDial: nothing, "POST " + protocol.PathListen: nothing, "POST " + protocol.PathAccept: nothing,
@@ -173,6 +175,8 @@ func (o *owned) play(row *fleet.Route) apitest.Answer {
 		body = `{"Cmd":["true"]}`
 	case row.Path == protocol.PathContainerDataset:
 		query, body = "name=copy&path=/data", ""
+	case row.Path == protocol.PathFileChanges:
+		query = "path=/data"
 	case row.Path == protocol.PathSFTP:
 		body = ""
 	case row.Path == protocol.PathMove:

@@ -2,12 +2,11 @@ package protocol
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 	"unicode"
 )
-
-// LabelJobSize is the number of members that a sweep will have. [LabelJobOutput] needs it.
-const LabelJobSize = "ddocker.job.size"
 
 // PathRetryOutput collects a job's output again, if that has failed or was removed. It takes a POST for any member.
 const PathRetryOutput = "/ddocker/queue/{}/output"

@@ -1,6 +1,16 @@
 package local
 
-import "archive/tar"
+import (
+	"archive/tar"
+	"bytes"
+	"cmp"
+	"io"
+	"net/http"
+	"strconv"
+	"time"
+
+	"ddocker/protocol"
+)
 
 const (
 	// smallFile is the size up to which a file is read as a whole before it is compared.

@@ -2,7 +2,15 @@ package local
 
 import (
 	"archive/tar"
+	"fmt"
+	"io"
 	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"ddocker/api/wire"
+	"ddocker/protocol"
 )
 
 func TestOnlyChangesOfFilesAreReadAndSent(t *testing.T) {

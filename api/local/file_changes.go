@@ -2,8 +2,20 @@ package local
 
 import (
 	"archive/tar"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"path"
+	"regexp"
+	"strings"
+	"time"
 
+	"ddocker/api/wire"
 	"ddocker/internal/clock"
+	"ddocker/protocol"
 )
 
 const (

@@ -2,8 +2,20 @@ package outputs
 
 import (
 	"archive/tar"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"path"
+	"time"
 
+	"ddocker/api/fleet"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
 	"ddocker/machine/dataset"
+	"ddocker/protocol"
 	"ddocker/protocol/filestream"
 )
 

@@ -1,6 +1,18 @@
 package outputs_test
 
-import "archive/tar"
+import (
+	"archive/tar"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"ddocker/api/apitest"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
 
 // pipeline drives jobs through the first host.
 type pipeline struct {
@@ -163,12 +175,12 @@ func TestAFailedOutputBlocksItsReadersUntilItIsRepaired(t *testing.T) {
 func TestAnOutputIsNotMadeWithoutASuccessfulMember(t *testing.T) {
 	inPipeline(t, 2, func(p pipeline) {
 		far := p.Hosts[1]
-		p.submit("fit-1", "job.output=models:out", "job.size=2", "node="+far.Name)
-		p.submit("fit-2", "job.output=models:out", "job.size=2", "node="+p.h.Name)
+		p.submit("fit-1", "job.output=models:out", "job.size=2", "node="+far.API.Cfg.Name)
+		p.submit("fit-2", "job.output=models:out", "job.size=2", "node="+p.h.API.Cfg.Name)
 		p.end("fit-1", 0, "a")
 		far.FailAndSettle()
 		p.end("fit-2", 0, "b")
-		p.wantJob("fit", "hosts that are down: "+far.Name)
+		p.wantJob("fit", "hosts that are down: "+far.API.Cfg.Name)
 		outdated := ledger.See(p.h.Replica, func(l *ledger.Ledger) *ledger.AddDataset {
 			d := l.PendingOutputs()[0]
 			return &ledger.AddDataset{Node: p.h.ID, ID: d.ID, Content: protocol.DatasetContent{Digest: "d"}, Basis: l.Progress(time.Now(), nil).PlanCollection(d).Basis}
@@ -180,7 +192,7 @@ func TestAnOutputIsNotMadeWithoutASuccessfulMember(t *testing.T) {
 		far.Return()
 		time.Sleep(10 * time.Second)
 		p.wantJob("fit", "lost 1 of its successful members")
-		p.submit("fit-2", "job.output=models:out", "job.size=2", "node="+p.h.Name)
+		p.submit("fit-2", "job.output=models:out", "job.size=2", "node="+p.h.API.Cfg.Name)
 		p.end("fit-2", 0, "c")
 		p.wantFiles("models@1", "fit-1/a", "fit-2/c")
 	})

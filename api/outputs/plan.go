@@ -1,6 +1,13 @@
 package outputs
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+
+	"ddocker/api/fleet"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
 
 // task is the work of this host on a pending version.
 type task struct {

@@ -1,8 +1,18 @@
 package outputs
 
 import (
-	"ddocker/internal/clock"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
 	"sync/atomic"
+	"time"
+
+	"ddocker/api/fleet"
+	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 )
 
 const (

@@ -84,10 +84,10 @@ func (spec *Spec) output(job *ledger.Job) (o *ledger.JobOutput, err error) {
 	if job.Gang != nil {
 		o.Size = job.Gang.Size
 	} else if job.Index > 0 {
-		o.Size, err = spec.count(protocol.LabelJobSize, protocol.MaxMembers)
+		o.Size, err = spec.count(protocol.LabelSweepSize, protocol.MaxMembers)
 	}
 	if err == nil && job.Index > o.Size {
-		err = fmt.Errorf("a sweep with an output needs the label %s with its number of members", protocol.LabelJobSize)
+		err = fmt.Errorf("a sweep with an output needs the label %s with its number of members", protocol.LabelSweepSize)
 	}
 	return o, err
 }

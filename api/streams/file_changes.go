@@ -1,6 +1,11 @@
 package streams
 
-import "context"
+import (
+	"context"
+	"net/http"
+
+	"ddocker/api/fleet"
+)
 
 // fileChanges passes on the changes of a container's files. The stream gets no explanation when it breaks off, which would end up in a file.
 func (a *Streams) fileChanges(w http.ResponseWriter, c *fleet.Call) error {

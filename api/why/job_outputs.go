@@ -1,6 +1,12 @@
 package why
 
-import "slices"
+import (
+	"slices"
+	"strings"
+
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
 
 // describePipeline adds the inputs and the output to a job whose members are counted. An output that is not simply ready gets a note.
 func (v *jobsView) describePipeline(job *protocol.Job) {

@@ -2,7 +2,14 @@ package wire
 
 import (
 	"archive/tar"
+	"context"
 	"encoding/base64"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
 )
 
 // OpenArchive asks a handler of Docker's API in this process for the archive of a container's path, or of its target if it is a link.

@@ -1,6 +1,11 @@
 package wire
 
-import "io"
+import (
+	"context"
+	"io"
+	"net/http"
+	"sync"
+)
 
 // streamFrom calls a handler of this process, and returns its answer as soon as that begins.
 func streamFrom(handler http.Handler, r *http.Request) *http.Response {

@@ -1,7 +1,16 @@
 package job
 
 import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
 	"io/fs"
+	"net/http"
+	"os"
+	"slices"
+	"sync"
+	"time"
 
 	"github.com/containerd/errdefs"
 
@@ -9,6 +18,7 @@ import (
 	"ddocker/cli/command"
 	"ddocker/cli/command/job/batch"
 	"ddocker/cli/console"
+	"ddocker/protocol"
 )
 
 // A running member has one stream of changes, which is one request in the audit log. After each of its runs comes a pass that

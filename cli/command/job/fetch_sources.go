@@ -1,6 +1,13 @@
 package job
 
 import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/docker/docker/api/types/mount"
@@ -8,6 +15,7 @@ import (
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command/job/batch"
+	"ddocker/protocol"
 )
 
 // mountedPath tells where the fetched path really is: in a member's own files, or in a volume or directory of a host. The host

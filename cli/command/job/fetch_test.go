@@ -3,6 +3,7 @@ package job_test
 import (
 	"archive/tar"
 	"encoding/json"
+	"fmt"
 	"io"
 	"io/fs"
 	"net/http"

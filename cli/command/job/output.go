@@ -1,9 +1,15 @@
 package job
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/console"
+	"ddocker/protocol"
 )
 
 // checkOutput refuses an --output that the cluster would refuse.

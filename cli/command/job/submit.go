@@ -156,9 +156,6 @@ func runSubmit(ctx context.Context, a *command.App, o *submitOptions) error {
 	if err = errors.Join(err, o.check()); err != nil {
 		return err
 	}
-	if len(o.outputs) > 0 {
-		o.Request.Config.Labels[protocol.LabelJobSize] = strconv.Itoa(len(points))
-	}
 	tree, err := o.ScanCode(ctx, a.System)
 	if err != nil {
 		return err

@@ -2,9 +2,12 @@ package inside
 
 import (
 	"archive/tar"
+	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"syscall"
+	"time"
 )
 
 // Walk calls visit for the directories, links and regular files below a directory, or for one file, with the rights of the container's

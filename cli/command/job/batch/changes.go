@@ -2,7 +2,15 @@ package batch
 
 import (
 	"archive/tar"
+	"context"
+	"errors"
+	"io"
 	"io/fs"
+	"os"
+	"strconv"
+	"strings"
+
+	"ddocker/protocol"
 )
 
 var errChangedHere = errors.New("the local file has changed meanwhile")
