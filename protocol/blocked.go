@@ -31,7 +31,7 @@ type Blocked struct {
 	// HasCode says that Cause runs on a submitted directory.
 	HasCode bool      `json:",omitempty"`
 	Since   time.Time `json:",omitzero"`
-	// Dataset is NAME@VERSION with FateNoOutput, and Failure says why that version cannot be made.
+	// Dataset is NAME@VERSION with FateNoOutput, and Failure says why that version cannot be made. Job is empty if it is another user's.
 	Dataset, Failure string `json:",omitempty"`
 }
 
@@ -57,6 +57,7 @@ type Remedy struct{ Command, Effect string }
 
 // ListRemedies returns the commands that help the blocked job or member with this name. None of them deletes anything.
 func (b *Blocked) ListRemedies(name string) (list []Remedy) {
+	unblock := Remedy{"ddocker jobs unblock " + name, "lets the blocked job start anyway"}
 	switch b.Fate {
 	case FateFailed:
 		list = append(list, Remedy{"ddocker jobs retry " + b.Job, "retries what has failed"})
@@ -64,15 +65,14 @@ func (b *Blocked) ListRemedies(name string) (list []Remedy) {
 			list = append(list, Remedy{"ddocker jobs retry --code " + b.Job, "does so with the current directory"})
 		}
 	case FateNoOutput:
-		return []Remedy{
-			{"ddocker jobs retry " + b.Job, "tries again"},
-			{"ddocker jobs unblock " + name, "takes a later version of the dataset, once you have created one"},
-			{"ddocker jobs stop " + name, "takes the blocked job out of the queue"},
+		if b.Job != "" {
+			list = append(list, Remedy{"ddocker jobs retry " + b.Job, "tries again"})
 		}
+		unblock.Effect = "gives the blocked job a later version, once there is one"
 	case FateStopped:
 		list = append(list, Remedy{"ddocker jobs retry --stopped " + b.Job, "resumes what was stopped"})
 	}
-	return append(list, Remedy{"ddocker jobs unblock " + name, "lets the blocked job start anyway"}, Remedy{"ddocker jobs stop " + name, "takes it out of the queue"})
+	return append(list, unblock, Remedy{"ddocker jobs stop " + name, "takes it out of the queue"})
 }
 
 // Explain returns a sentence with the cause and the remedies for the job or member with this name, without a full stop.

@@ -44,6 +44,8 @@ type Dataset struct {
 	// Job is set if the version is a job's output. Failure says why the output cannot be made.
 	Job     string `json:"job,omitempty"`
 	Failure string `json:"failure,omitempty"`
+	// MissingMembers of that job have not succeeded, so the version lacks their files.
+	MissingMembers int `json:"missingMembers,omitempty"`
 }
 
 // Fetch is a copy of a dataset or an image that is on its way to a host, or that has recently failed there.

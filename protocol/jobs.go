@@ -197,6 +197,6 @@ func ValueVariable(name string) string {
 
 // The first member of a sweep has these labels, because it chooses the host for the volumes that all members share.
 const (
-	LabelSweepSize    = "ddocker.job.size"        // the number of members
+	LabelSweepSize    = "ddocker.job.size"        // the number of members; with [LabelJobOutput], all members have it
 	LabelSweepVolumes = "ddocker.job.own-volumes" // its volumes that no other member mounts, between commas
 )

@@ -185,7 +185,7 @@ type Order struct {
 
 	sweep     *sweep
 	following following
-	fetching fetching
+	fetching  fetching
 	last      attempt
 	refusals  fleet.Refusals
 }
@@ -402,7 +402,7 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 		if a.awaitsCopy(p.ID) {
 			answer.Headers.Set(protocol.HeaderAwaitsCopy, "true")
 		}
-		a.addWarnings(c, answer, p, slices.Concat(o.warnings, a.warnOfVolumes(c, o, p), a.warnOfSweep(o, p), a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfStandby(p), a.warnOfConditions(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
+		a.addWarnings(c, answer, p, slices.Concat(o.warnings, a.warnOfVolumes(c, o, p), a.warnOfSweep(o, p), a.warnOfPartialData(p), a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfStandby(p), a.warnOfConditions(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
 	}
 	return answer, err
 }

@@ -50,6 +50,16 @@ func (a *Containers) orderData(c *fleet.Call, spec *request.Spec, r *ledger.Rese
 	return checkDataTargets(r.Data, taken)
 }
 
+// warnOfPartialData names the mounted outputs of sweeps in which members have not succeeded.
+func (a *Containers) warnOfPartialData(p *ledger.Placement) (warnings []string) {
+	for _, m := range p.Data {
+		if missing := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) int { return l.Dataset(m.ID).MissingMembers() }); missing > 0 {
+			warnings = append(warnings, fmt.Sprintf(`dataset %s lacks the files of %d of its job's members: see "ddocker dataset ls"`, m.Ref(), missing))
+		}
+	}
+	return warnings
+}
+
 // dataOf returns the datasets of a placement, which may be nil.
 func dataOf(p *ledger.Placement) []ledger.DataMount {
 	if p == nil {

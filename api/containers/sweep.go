@@ -26,7 +26,7 @@ type sweep struct {
 // readSweep returns the sweep that an order begins, or nil if no volume confines it, or something else does already.
 func (a *Containers) readSweep(spec *request.Spec, o *Order) *sweep {
 	size, _ := strconv.Atoi(spec.Labels[protocol.LabelSweepSize]) // it is only a hint
-	if size < 2 || spec.Labels[protocol.LabelJob] == "" || o.Reserve.Request.Host != "" {
+	if size < 2 || spec.Labels[protocol.LabelJobIndex] != "1" || spec.Labels[protocol.LabelJobNodes] != "" || spec.Labels[protocol.LabelJob] == "" || o.Reserve.Request.Host != "" {
 		return nil
 	}
 	own := strings.Split(spec.Labels[protocol.LabelSweepVolumes], ",")

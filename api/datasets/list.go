@@ -2,7 +2,7 @@ package datasets
 
 import (
 	"fmt"
-"net/http"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -54,6 +54,7 @@ func (a *Datasets) list(w http.ResponseWriter, c *fleet.Call) error {
 	list, sees := []*protocol.Dataset{}, a.Visibility(c)
 	for _, d := range versions {
 		row := a.describe(d, fetches[d.ID])
+		row.MissingMembers = d.MissingMembers()
 		if d.Output != nil && sees(d.Owner) { // everybody sees an administrator's datasets, but not the jobs
 			row.Job, row.Failure = d.Output.Job, d.Output.Failure
 		}

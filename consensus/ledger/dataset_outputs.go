@@ -51,6 +51,14 @@ func (o *Output) forgetFailure() { o.Basis, o.Failure, o.Failed, o.Unable = "", 
 
 func (d *Dataset) producer() Producer { return Producer{d.Name, d.Output.Job, d.Output.Submit} }
 
+// MissingMembers counts the members whose files a finished output lacks, because they have not succeeded. The version may be nil.
+func (d *Dataset) MissingMembers() int {
+	if d == nil || d.Output == nil || d.IsPending() {
+		return 0
+	}
+	return d.Output.Size - d.Output.Members
+}
+
 // output returns the output of a job, or nil. The job may be nil.
 func (j *Job) output() *JobOutput {
 	if j == nil {

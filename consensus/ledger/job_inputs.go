@@ -147,8 +147,11 @@ func (l *Ledger) replaceInput(member *Placement, old string, d *Dataset) {
 // findMissingInput says why an output that a member mounts will not come by itself, or returns nil.
 func (g *Progress) findMissingInput(p *Placement) *protocol.Blocked {
 	for _, m := range p.Data {
-		if b := g.judgeOutput(g.ledger.Dataset(m.ID)); b != nil {
+		d := g.ledger.Dataset(m.ID)
+		if b := g.judgeOutput(d); b != nil && d.Owner == p.Owner {
 			return b
+		} else if b != nil { // the member's owner may not see that job
+			return &protocol.Blocked{Cause: "another user's job", Fate: protocol.FateNoOutput, Dataset: m.Ref().String(), Failure: "only that user can repair it"}
 		}
 	}
 	return nil
@@ -192,8 +195,8 @@ func (l *Ledger) unblockInputs(p *Placement) *Refusal {
 		}
 		later[d.ID] = l.FindDataset(protocol.DatasetRef{Name: d.Name})
 		if later[d.ID].IsPending() || later[d.ID].Number < d.Number {
-			return refuse(Conflict, `job %s cannot start without dataset %s: repair job %s, or supply the files with "ddocker dataset create %s DIRECTORY" and repeat this`,
-				p.Job.Name, d.Ref(), d.Output.Job, d.Name).Refusal
+			return refuse(Conflict, `job %s cannot start without dataset %s: repair the job that makes it, or supply the files with "ddocker dataset create %s DIRECTORY" and repeat this`,
+				p.Job.Name, d.Ref(), d.Name).Refusal
 		}
 	}
 	for _, m := range p.Data {

@@ -18,11 +18,11 @@ import (
 
 // row is a row of "dataset ls".
 type row struct {
-	Name                                         string
-	Version                                      int
+	Name                                        string
+	Version                                     int
 	Size, Files, Owner, Hosts, LastUsed, Status string
-	ID, Digest, Job                              string
-	SizeBytes, FileCount                         int64
+	ID, Digest, Job                             string
+	SizeBytes, FileCount                        int64
 	// Copies counts the hosts that have the version and answer.
 	Copies                    int
 	CreatedTime, LastUsedTime *time.Time
@@ -131,6 +131,9 @@ func describeStatus(d *protocol.Dataset) string {
 		default:
 			status += fmt.Sprintf("; copying to %s (%d%%)", f.Host, 100*f.Done/max(f.Total, 1))
 		}
+	}
+	if d.MissingMembers > 0 {
+		status += fmt.Sprintf("; lacks %d of its job's members", d.MissingMembers)
 	}
 	return status
 }

@@ -156,6 +156,9 @@ func runSubmit(ctx context.Context, a *command.App, o *submitOptions) error {
 	if err = errors.Join(err, o.check()); err != nil {
 		return err
 	}
+	if len(o.outputs) > 0 {
+		o.Request.Config.Labels[protocol.LabelSweepSize] = strconv.Itoa(len(points))
+	}
 	tree, err := o.ScanCode(ctx, a.System)
 	if err != nil {
 		return err
