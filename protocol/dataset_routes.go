@@ -1,6 +1,10 @@
 package protocol
 
-import ("encoding/json";"io";"time")
+import (
+	"encoding/json"
+	"io"
+	"time"
+)
 
 // The routes of one dataset.
 const (
@@ -12,6 +16,7 @@ const (
 	// PathDatasetDraft uploads a new version. Both methods take its size as the parameters "bytes" and "files". GET chooses a
 	// host, names it in [HeaderDraftHost], and lists the files that it has already. PUT takes that name as the parameter "host",
 	// and the stream of package filestream. It answers with a [DatasetEvent] on each line, also while the client is sending.
+	// After an event with status 412 a second try may succeed. After 507 it may if GET has that host in the parameter "too-small".
 	PathDatasetDraft = "/ddocker/datasets/{}/draft"
 	// PathContainerDataset and PathVolumeDataset make a version of the dataset "name" from a container's "path", or from a
 	// volume, by POST. They answer with a [DatasetEvent] on each line.

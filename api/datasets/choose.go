@@ -4,14 +4,16 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"net/http"
 	"slices"
-"sync"
-"fmt"
+	"sync"
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/dataset"
 	"ddocker/protocol"
 )
 
@@ -47,7 +49,8 @@ func (a *Datasets) listCandidates(name string) (list []candidate) {
 }
 
 // chooseHost returns the node that receives a version. Among the open hosts with room, that is the one that lacks the least.
-func (a *Datasets) chooseHost(ctx context.Context, v newVersion) (string, error) {
+// TooSmall names the hosts that have run out of space in earlier tries: how much a version shares with older ones shows only then.
+func (a *Datasets) chooseHost(ctx context.Context, v newVersion, tooSmall []string) (string, error) {
 	candidates, hasDraft := a.listCandidates(v.name), a.findDrafts(ctx, v)
 	slices.SortStableFunc(candidates, func(x, y candidate) int {
 		return cmp.Or(
@@ -59,6 +62,10 @@ func (a *Datasets) chooseHost(ctx context.Context, v newVersion) (string, error)
 	})
 	var reasons []string
 	for _, n := range candidates {
+		if slices.Contains(tooSmall, n.Name) {
+			reasons = append(reasons, "host "+n.Name+" has too little disk space")
+			continue
+		}
 		if a.Gone(n.ID) || a.Silent(ctx, n.ID, fleet.Patience) || a.Hangs(ctx, n.ID) {
 			reasons = append(reasons, "host "+n.Name+" does not answer")
 			continue
@@ -111,12 +118,7 @@ func (a *Datasets) checkSpace(ctx context.Context, node string, v newVersion) er
 	ctx, cancel := context.WithTimeout(ctx, protocol.DatasetSilence)
 	defer cancel()
 	if node == a.Cfg.Self {
-		draft, err := a.openDraft(ctx, v)
-		if err != nil {
-			return err
-		}
-		defer draft.Close()
-		return draft.CheckSpace(ctx, v.size)
+		return a.makeRoom(ctx, v)
 	}
 	err := a.Hosts.CheckAlive(ctx, node)
 	if err == nil {
@@ -126,4 +128,19 @@ func (a *Datasets) checkSpace(ctx context.Context, node string, v newVersion) er
 		return fmt.Errorf("host %s does not answer", a.Hosts.Name(node))
 	}
 	return err
+}
+
+// makeRoom evicts spare copies of datasets from this host, if that lets the version fit.
+func (a *Datasets) makeRoom(ctx context.Context, v newVersion) error {
+	for {
+		draft, err := a.openDraft(ctx, v)
+		if err != nil {
+			return err
+		}
+		err = draft.CheckSpace(ctx, v.size)
+		draft.Close()
+		if full, isFull := errors.AsType[*dataset.SpaceError](err); !isFull || !a.Cfg.Datasets.EvictOne(ctx, full.Missing) {
+			return err
+		}
+	}
 }

@@ -35,7 +35,13 @@ func (a *Datasets) importContainer(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	return a.importSource(c.Context(), w, v, source{
 		name: t.Name + ":" + path,
-		open: func() (io.ReadCloser, error) { return a.openPath(c.Context(), t, path) },
+		open: func() (io.ReadCloser, error) {
+			archive, err := wire.OpenArchive(c.Context(), a.Local, t.Container, path)
+			if wire.StatusFor(err) == http.StatusNotFound {
+				return nil, wire.Refusef(http.StatusNotFound, "container %s has no file %s", t.Name, path)
+			}
+			return archive, err
+		},
 	})
 }
 
@@ -81,11 +87,18 @@ func (a *Datasets) importSource(ctx context.Context, w http.ResponseWriter, v ne
 			return nil, err
 		}
 		v.size, v.isArchive = first.size, true
-		node, err := a.chooseHost(ctx, v)
-		if err != nil {
-			return nil, err
+		var tooSmall []string
+		for {
+			node, err := a.chooseHost(ctx, v, tooSmall)
+			if err != nil {
+				return nil, err
+			}
+			d, err := from.copyUnchanged(first, p, func(archive io.Reader) (*protocol.Dataset, error) { return a.sendArchive(ctx, node, v, archive) })
+			if wire.StatusFor(err) != http.StatusInsufficientStorage {
+				return d, err
+			}
+			tooSmall = append(tooSmall, a.Hosts.Name(node))
 		}
-		return from.copyUnchanged(first, p, func(archive io.Reader) (*protocol.Dataset, error) { return a.sendArchive(ctx, node, v, archive) })
 	})
 	return nil
 }

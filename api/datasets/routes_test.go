@@ -106,6 +106,7 @@ func TestAnUploadGoesOnlyToAHostWithRoom(t *testing.T) {
 		if host != "n2" {
 			t.Errorf("chose %s", host)
 		}
+		w.Hosts[0].Want(http.StatusInsufficientStorage, "n2 has too little", wire.Get, pathDraft+"&too-small=n2", "")
 		w.Hosts[1].Disks.SetFull(true)
 		last := upload(w, w.Hosts[0], host, func(out io.WriteCloser) { io.WriteString(out, stream) })
 		w.WantWords(last.Error, "n2", "disk")

@@ -82,7 +82,7 @@ func (a *Datasets) prepareUpload(w http.ResponseWriter, c *fleet.Call) error {
 		return err
 	}
 	if !c.HandedOver {
-		node, err := a.chooseHost(c.Context(), v)
+		node, err := a.chooseHost(c.Context(), v, c.URL.Query()["too-small"])
 		if err != nil {
 			return err
 		}
@@ -150,9 +150,12 @@ func (a *Datasets) receive(ctx context.Context, v newVersion, content io.Reader)
 	} else if err = draft.AddArchive(ctx, "", content); err == nil {
 		_, err = io.Copy(io.Discard, content) // only the end of the stream says that the source has not changed
 	}
-	if errors.Is(err, dataset.ErrDamaged) {
+	switch {
+	case errors.Is(err, dataset.ErrNoSpace):
+		return nil, wire.Refusef(http.StatusInsufficientStorage, "%s", err)
+	case errors.Is(err, dataset.ErrDamaged):
 		return nil, wire.Refusef(http.StatusPreconditionFailed, "%s: run the same command again", err)
-	} else if err != nil {
+	case err != nil:
 		return nil, err
 	}
 	d, err := a.Cfg.Datasets.Publish(ctx, draft, ledger.AddDataset{ID: objects.NewID(), Name: v.name, Owner: v.owner})

@@ -56,7 +56,7 @@ func estimateGain(copies, spare []dataset.Copy, usage map[string]int64) (gain di
 
 // relieveDisk evicts spare copies while the disk is short.
 func (n *Datasets) relieveDisk(ctx context.Context) {
-	for n.isDiskShort() && n.evictOne(ctx, disk.Mark{}) {
+	for n.isDiskShort() && n.EvictOne(ctx, disk.Mark{}) {
 	}
 }
 
@@ -70,8 +70,8 @@ func (n *Datasets) isDiskShort() bool {
 	return usable.Bytes < 0 || usable.Files < 0
 }
 
-// evictOne reports whether it has evicted a copy. It evicts none if all spare copies together would free less than is lacking.
-func (n *Datasets) evictOne(ctx context.Context, lacking disk.Mark) bool {
+// EvictOne reports whether it has evicted a copy. It evicts none if all spare copies together would free less than is lacking.
+func (n *Datasets) EvictOne(ctx context.Context, lacking disk.Mark) bool {
 	if n.evicting.Acquire(ctx) != nil {
 		return false
 	}

@@ -157,7 +157,7 @@ func (n *Datasets) copyHere(ctx context.Context, id string, f *fetch) error {
 		if err == nil {
 			return n.report(id, ledger.WholeCopy)
 		}
-		if full, isFull := errors.AsType[*dataset.SpaceError](err); !isFull || !n.evictOne(ctx, full.Missing) {
+		if full, isFull := errors.AsType[*dataset.SpaceError](err); !isFull || !n.EvictOne(ctx, full.Missing) {
 			return err
 		}
 	}

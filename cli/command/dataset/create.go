@@ -87,11 +87,7 @@ func (o *creation) makeVersion(ctx context.Context) (*protocol.Dataset, error) {
 		name, path, _ := strings.Cut(o.source, ":")
 		return o.importFrom(ctx, protocol.PathContainerDataset, name, url.Values{"name": {o.name}, "path": {path}})
 	}
-	d, err := o.upload(ctx)
-	if refusal, ok := errors.AsType[*apiclient.APIError](err); ok && refusal.Status == http.StatusPreconditionFailed {
-		return o.upload(ctx) // a file that the host has listed as known was damaged
-	}
-	return d, err
+	return o.upload(ctx)
 }
 
 // importFrom lets the cluster read a container or a volume.

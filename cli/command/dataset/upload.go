@@ -18,17 +18,40 @@ import (
 	"ddocker/protocol/filestream"
 )
 
-const adviseResume = "run the same command again to resume"
+const (
+	adviseResume = "run the same command again to resume"
+	maxTries     = 5
+)
 
 // upload sends a directory or file of this machine.
 func (o *creation) upload(ctx context.Context) (*protocol.Dataset, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	o.progress.show("Listing the files", 0, 0)
 	source, err := filestream.Scan(ctx, o.source)
 	if err != nil {
 		return nil, err
 	}
+	query := url.Values{"bytes": {strconv.FormatInt(source.Bytes, 10)}, "files": {strconv.FormatInt(source.Files, 10)}}
+	for tries := 1; ; tries++ {
+		query.Del("host")
+		d, err := o.tryUpload(ctx, source, query)
+		switch refusal, isRefused := errors.AsType[*apiclient.APIError](err); {
+		case !isRefused, !query.Has("host"), tries == maxTries:
+			return d, err
+		case refusal.Status == http.StatusInsufficientStorage:
+			o.progress.say("Host %s has run out of disk space. Looking for another host.", query.Get("host"))
+			query.Add("too-small", query.Get("host"))
+		case refusal.Status == http.StatusPreconditionFailed:
+			o.progress.say("An older version on host %s has a damaged file. Trying again.", query.Get("host"))
+		default:
+			return nil, err
+		}
+	}
+}
+
+// tryUpload sends the source to one host, whose name it adds to the query.
+func (o *creation) tryUpload(ctx context.Context, source *filestream.Source, query url.Values) (*protocol.Dataset, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	known, err := os.CreateTemp("", "ddocker-known-") // the list may have millions of files
 	if err != nil {
 		return nil, err
@@ -38,7 +61,6 @@ func (o *creation) upload(ctx context.Context) (*protocol.Dataset, error) {
 	}
 	defer known.Close()
 	path := protocol.FillPath(protocol.PathDatasetDraft, o.name)
-	query := url.Values{"bytes": {strconv.FormatInt(source.Bytes, 10)}, "files": {strconv.FormatInt(source.Files, 10)}}
 	host, err := o.prepareUpload(ctx, path, query, known)
 	if err != nil {
 		return nil, err
