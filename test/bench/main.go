@@ -26,6 +26,8 @@ type bench struct {
 	hosts     int    // agents of the row crowd
 	moveMB    int    // size of the container of the row moves, and of the volume of the row volume
 	peakMB    int    // size of the larger volume for whose copies that row measures memory
+	dataMB    int    // size of the dataset of the rows data and data-growth
+	dataFiles int    // number of its files
 	before    string // the earlier commit, for the rows that compare with one
 	beforeBin string // its program, in the directory of its source; see [bench.buildBefore]
 	want      []string
@@ -49,6 +51,8 @@ func main() {
 	flag.IntVar(&b.hosts, "hosts", 100, "run this many `agents` for the row crowd")
 	flag.IntVar(&b.moveMB, "move-mb", 2000, "give the container of the row moves, and the volume of the row volume, this many `MB`; the disk needs seven times as much")
 	flag.IntVar(&b.peakMB, "peak-mb", 2000, "in the row volume, compare the memory for this many `MB` with that for a tenth; the disk needs twice as much")
+	flag.IntVar(&b.dataMB, "data-mb", 2000, "give the dataset of the rows data and data-growth this many `MB`; the disk needs four times and twice as much")
+	flag.IntVar(&b.dataFiles, "data-files", 20_000, "divide that dataset into this many `files`")
 	flag.StringVar(&b.before, "before", "f36cac6d", "compare the rows rest, config, scale and volume with this `commit`")
 	strict := flag.Bool("strict", false, "exit with an error if a target is missed")
 	flag.Parse()
@@ -111,6 +115,9 @@ const (
 	rowJobs     = "jobs"
 	rowMoves    = "moves"
 	rowVolume   = "volume"
+	rowData     = "data"
+	rowDataFan  = "data-fan"
+	rowGrowth   = "data-growth"
 	rowFailover = "failover"
 	rowDisk     = "disk"
 	rowEnded    = "ended"
@@ -122,7 +129,8 @@ var (
 	onThree    = []string{rowRest, rowCreate, rowStop, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
-		[]string{rowScrape, rowSubmit, rowJobs, rowMoves, rowVolume, rowFailover, rowDisk, rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowQueue, rowEnded, rowWeek, rowTurns})
+		[]string{rowScrape, rowSubmit, rowJobs, rowMoves, rowVolume, rowData, rowDataFan, rowGrowth, rowFailover, rowDisk},
+		[]string{rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowQueue, rowEnded, rowWeek, rowTurns})
 )
 
 // size returns the size of a job: the small one if the run only shows that the rows work.
@@ -235,6 +243,9 @@ func (b *bench) onLab(ctx context.Context) (err error) {
 		{[]string{rowSubmit, rowJobs}, 3, b.onDesk},
 		alone(rowMoves, 5, b.migrations),
 		alone(rowVolume, 3, b.volumes),
+		alone(rowData, 4, b.data),
+		alone(rowDataFan, 1+b.receivers(), b.dataFan),
+		alone(rowGrowth, 4, b.dataGrowth),
 		alone(rowFailover, 6, b.failover),
 		alone(rowDisk, 3, b.disk),
 	}, func(u use) bool { return !slices.ContainsFunc(u.rows, b.wants) })
