@@ -2,7 +2,7 @@
 # build DIR: puts into DIR what the tests of this directory need, unless it is there:
 #
 #   debian.tar  the files of an image: Debian with Open MPI, mpi4py and an sshd
-#   torch/      PyTorch's newest CPU build, for torchrun
+#   torch/      PyTorch's newest CPU build, for torchrun, and TensorBoard
 #   launchers/  accelerate, Lightning, Ray and JAX, with the PyTorch that they agree on
 #   mpi4/ mpi5/ Open MPI 4 and 5 with mpi4py
 #
@@ -17,7 +17,7 @@ cd "$dir"
 create() { # DIRECTORY PROGRAM PACKAGE…
   [ -x "$1/bin/$2" ] || micromamba create -qy -p "$dir/$1" -c conda-forge python=3.12 "${@:3}"
 }
-create torch torchrun pytorch-cpu 'libblas=*=*openblas'
+create torch tensorboard pytorch-cpu 'libblas=*=*openblas' tensorboard
 create launchers ray pytorch-cpu 'libblas=*=*openblas' accelerate lightning ray-core jax 'jaxlib=*=cpu*'
 create mpi4 mpirun openmpi=4 mpi4py
 create mpi5 mpirun openmpi=5 mpi4py

@@ -4,7 +4,6 @@ package training
 
 import (
 	"fmt"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -13,14 +12,7 @@ import (
 
 // Each checkpoint takes longer than its launcher would allow, and the stop ends with the last one.
 func TestWorkersHaveTheWholeGrace(t *testing.T) {
-	tools, err := filepath.EvalSymlinks("../../bin/training")
-	if err == nil {
-		tools, err = filepath.Abs(tools)
-	}
-	code, _ := filepath.Abs("testdata")
-	if err != nil {
-		t.Fatal(err)
-	}
+	tools, code := findTools(t)
 	l := lab.StartForTest(t, 2, "h1=overlay2", "h2=installed")
 	l.Cluster(t)
 	alice := l.Host(1).NewLaptop(t, "alice")

@@ -11,16 +11,23 @@ import (
 	"ddocker/test/lab"
 )
 
-// A user on a laptop trains over two hosts, one with the newest engine and one with the oldest.
-func TestTraining(t *testing.T) {
+// findTools returns the absolute paths of what build.sh has installed, and of the scripts.
+func findTools(t *testing.T) (tools, code string) {
+	t.Helper()
 	tools, err := filepath.EvalSymlinks("../../bin/training")
 	if err == nil {
 		tools, err = filepath.Abs(tools)
 	}
-	code, _ := filepath.Abs("testdata")
+	code, _ = filepath.Abs("testdata")
 	if err != nil {
 		t.Fatal(err)
 	}
+	return tools, code
+}
+
+// A user on a laptop trains over two hosts, one with the newest engine and one with the oldest.
+func TestTraining(t *testing.T) {
+	tools, code := findTools(t)
 	l := lab.StartForTest(t, 2, "h1=overlay2", "h2=installed")
 	for _, h := range l.Hosts() {
 		h.GPUs(t, "gpu", "gpu")
