@@ -27,6 +27,7 @@ import (
 	"ddocker/internal/crash"
 	"ddocker/machine/accounts"
 	"ddocker/machine/engine/enginetest"
+	"ddocker/machine/files"
 	"ddocker/machine/files/filestest"
 	"ddocker/machine/gpu"
 	"ddocker/sched"
@@ -69,6 +70,7 @@ type member struct {
 	stores     *consensus.Stores
 	twin       *enginetest.Twin
 	disks      *filestest.Disks // has the files of the twin's containers
+	agentDisks files.Disks      // the same, unless a test has wrapped them
 	machine    *fakeMachine
 	kernel     *kernel
 
@@ -156,6 +158,7 @@ func (w *world) add() *member {
 	h.data = w.dir + "/" + h.name
 	h.twin = enginetest.New(enginetest.Config{Name: h.name})
 	h.disks = filestest.NewDisks(h.twin, w.dir+"/engine-"+h.name)
+	h.agentDisks = h.disks
 	h.plug("GPU-" + h.name)
 	h.twin.AddImage(busybox)
 	ip := fmt.Sprintf("10.1.0.%d", number)
@@ -229,7 +232,7 @@ func (h *member) start(change ...func(*link.Config)) {
 		Net:    life, RelayNet: life, Stores: stores, Machine: h.machine, Listener: socket, PeerUser: func(net.Conn) (uint32, error) { return 0, nil },
 		CPUTime:    h.twin.CPUTime,
 		Freeze:     h.twin.Freeze,
-		Disks:      h.disks,
+		Disks:      h.agentDisks,
 		DialEngine: func(ctx context.Context) (net.Conn, error) { return life.Dial(ctx, h.engineAddr) },
 		Crash:      func(s crash.Step) { h.atStep(life, s) },
 		Spreading:  spreading,

@@ -48,6 +48,7 @@ func (s *simulation) play() {
 		s.note(-1, "%s %s: %+v", t.fault.Kind, what, *t.fault)
 		s.rivalry.noteFault(t.fault, t.ends)
 		s.caravan.noteFault(t.fault, t.ends)
+		s.library.noteFault(t.fault, t.ends)
 		cuts := t.fault.cuts()
 		if t.ends {
 			s.end(t.fault)

@@ -50,9 +50,10 @@ type simulation struct {
 	traps    map[*fault]<-chan *member
 	deaths   map[*fault]time.Time // when a machine was first found dead in the trap
 	rivalry  *rivalry             // nil unless the schedule is one of preemption
-	caravan  *caravan             // nil unless it is one of moves or volumes
+	caravan  *caravan             // nil unless it is one of moves, volumes or datasets
 	siege    *siege               // nil unless it is one of failovers
 	depot    *depot               // nil unless it is one of volumes
+	library  *library             // nil unless it is one of datasets
 
 	mu         sync.Mutex // guards the fields below
 	works      []*work
@@ -89,7 +90,7 @@ type outcome struct {
 	CreateAfter []float64      // seconds from the death of a leader until another host has created a container
 	Listed      []float64      // seconds that live agents took for a list
 	Alone       []float64      // the same while no machine reached another
-	Counts      map[string]int // of what has happened in a schedule of preemption, moves, failovers or volumes
+	Counts      map[string]int // of what has happened in a schedule, unless it is a general one
 	Wrong       []string
 }
 
@@ -108,6 +109,8 @@ func (s *simulation) more() *simHost {
 	switch {
 	case s.rivalry != nil:
 		s.rivalry.equip(m, s.plan.GPUs[len(s.machines)])
+	case s.library != nil:
+		s.library.equip(m, s.plan.GPUs[len(s.machines)])
 	case s.depot != nil:
 		s.depot.equip(m, s.plan.GPUs[len(s.machines)])
 	case s.caravan != nil:

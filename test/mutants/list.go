@@ -35,10 +35,11 @@ const (
 	moves     = "moves"
 	failovers = "failovers"
 	volumes   = "volumes"
+	datasets  = "datasets"
 )
 
 func (c *catcher) isSimulator() bool {
-	return slices.Contains([]string{simulator, turns, moves, failovers, volumes}, c.where)
+	return slices.Contains([]string{simulator, turns, moves, failovers, volumes, datasets}, c.where)
 }
 
 // edit replaces lines of a file.

@@ -98,22 +98,33 @@ func (s *sum) slow() error {
 // enoughFailovers is how many schedules of failovers must reach each of the events that they are for.
 const enoughFailovers = 40
 
+// enoughDatasets is the same for datasets.
+const enoughDatasets = 40
+
 // enoughVolumes is how many schedules of volumes must have a crash at each of their steps.
 const enoughVolumes = 200
 
-// unreached returns an error if the schedules of failovers or volumes have passed because too little has happened in them.
+// unreached returns an error if schedules have passed because too little has happened in them.
 func (s *sum) unreached() error {
 	for _, event := range slices.Sorted(maps.Keys(s.counts)) {
 		if step, ok := strings.CutPrefix(event, "crashes planned at "); ok && s.played["volumes"] >= enoughVolumes && s.counts["crashes at "+step] == 0 {
 			return fmt.Errorf("%d schedules of volumes had no crash at %s", s.played["volumes"], step)
 		}
 	}
-	missing := slices.DeleteFunc([]string{
-		"failovers from the image", "failovers from a backup", "failovers of a job", "containers given up",
-		"containers that ran twice for a while", "old containers on hosts that came back",
-	}, func(event string) bool { return s.counts[event] > 0 })
-	if n := s.played["failovers"]; n >= enoughFailovers && len(missing) > 0 {
-		return fmt.Errorf("%d schedules of failovers had no %s", n, strings.Join(missing, ", and no "))
+	return cmp.Or(
+		s.checkEvents("failovers", enoughFailovers, "failovers from the image", "failovers from a backup", "failovers of a job", "containers given up",
+			"containers that ran twice for a while", "old containers on hosts that came back"),
+		s.checkEvents("datasets", enoughDatasets, "copies of datasets fetched", "copies of datasets evicted", "copies of datasets damaged",
+			"mishaps in a fetch of a dataset", "mishaps in a sync of a dataset", "starts with a dataset after a move",
+			"starts with a dataset, of sweeps", "starts with a dataset, of gangs", "starts with a dataset, of a pipeline's next step"),
+	)
+}
+
+// checkEvents returns an error if enough schedules of a family were played, and an event has never happened.
+func (s *sum) checkEvents(family string, enough int, events ...string) error {
+	missing := slices.DeleteFunc(events, func(event string) bool { return s.counts[event] > 0 })
+	if n := s.played[family]; n >= enough && len(missing) > 0 {
+		return fmt.Errorf("%d schedules of %s had no %s", n, family, strings.Join(missing, ", and no "))
 	}
 	return nil
 }

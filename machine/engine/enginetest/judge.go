@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+
+	"github.com/docker/docker/api/types/mount"
 )
 
 // judge records the cores, GPUs and ports that b, which is running, shares with another running
@@ -73,6 +75,7 @@ type Transition struct {
 	Running  bool
 	Code     int      // of an end
 	GPUs     []string // UUIDs, of a start
+	Mounts   []mount.Mount
 }
 
 // Watch makes the engine call see at each start and each end of a container, with its lock held.
@@ -84,6 +87,6 @@ func (t *Twin) Watch(see func(Transition)) {
 
 func (t *Twin) report(b *box) {
 	if t.watch != nil {
-		t.watch(Transition{b.id, b.name, b.running, b.exit, slices.Clone(b.gpus)})
+		t.watch(Transition{b.id, b.name, b.running, b.exit, slices.Clone(b.gpus), slices.Clone(b.host.Mounts)})
 	}
 }
