@@ -172,6 +172,7 @@ func TestAMoveMeetsAFullDisk(t *testing.T) {
 	t.Setenv("DDOCKER_LAB_DISKS", "h3=100m")
 	v := newTraveller(t) // without specimens: an older kernel's tmpfs lacks extended attributes
 	small := v.Host(3)
+	v.full = small.Name()
 	filler := filepath.Join(v.Dir, "h3", "data", "filler")
 	inside := func(script string) {
 		if err := v.Do("inside", "3", "sh", "-c", script); err != nil {

@@ -38,6 +38,7 @@ type traveller struct {
 	at      int       // the number of its host
 	want    []string  // the fingerprint of its trees
 	judged  time.Time // until when its runs are known not to overlap
+	full    string    // see [judge.Judge.Full]
 }
 
 // newTraveller starts a lab, and the container on h2.
@@ -151,6 +152,7 @@ func (v *traveller) checkOn(host int) {
 func (v *traveller) check() {
 	v.t.Helper()
 	j, began := judge.New(v.Lab), time.Now()
+	j.Full = v.full
 	var last error
 	lab.Eventually(v.t, settled, func() (err error) {
 		defer func() { last = cmp.Or(err, last) }()

@@ -25,6 +25,9 @@ const (
 
 // Judge judges the cluster of one lab.
 type Judge struct {
+	// Full names the host whose disk the test has filled, if any. Nodes may report that, but no other problem.
+	Full string
+
 	hosts   []*lab.Host
 	engines []*Client
 	agents  []*Client
@@ -173,7 +176,7 @@ func (j *Judge) Agree(ctx context.Context) error {
 	leader := ""
 	for i, agent := range j.agents {
 		name := j.hosts[i].Name()
-		leads, err := agent.healthy(ctx, len(j.hosts))
+		leads, err := agent.healthy(ctx, len(j.hosts), j.Full)
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
@@ -200,7 +203,7 @@ func (j *Judge) Agree(ctx context.Context) error {
 
 // healthy returns the leader that a node reports. It returns an error if the node reports a
 // problem with another node or with its log.
-func (s *Client) healthy(ctx context.Context, hosts int) (leader string, err error) {
+func (s *Client) healthy(ctx context.Context, hosts int, full string) (leader string, err error) {
 	var nodes []node
 	var raft struct {
 		Leader          string
@@ -211,7 +214,8 @@ func (s *Client) healthy(ctx context.Context, hosts int) (leader string, err err
 		return "", err
 	}
 	for _, n := range nodes {
-		if n.State != "alive" || n.Reason != "" {
+		isExpected := n.Reason == "" || n.Name == full && n.Reason == `disk full, takes no new work: see "ddocker system df -v"`
+		if n.State != "alive" || !isExpected {
 			return "", fmt.Errorf("it reports %s as %s %s", n.Name, n.State, n.Reason)
 		}
 	}
