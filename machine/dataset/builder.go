@@ -69,6 +69,7 @@ func (s *Store) openBuilder(ctx context.Context, at slot, name string, purpose d
 func (b *builder) close() {
 	b.release(b.reserved)
 	b.at.touch()
+	b.scratch.remove(incoming)
 	b.files.close()
 	b.scratch.close()
 	for _, basis := range b.bases {
