@@ -34,7 +34,7 @@ func (a *agent) buildDisks() files.Disks {
 // buildFiles builds the parts that copy datasets and the files of containers between hosts.
 func (a *agent) buildFiles(disks files.Disks) {
 	peer := func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} }
-	a.data = dataset.New(dataset.Config{Self: a.ID.NodeID(), Name: a.Cfg.Name, Disks: disks, Room: a.room, Peer: peer, Crash: a.Cfg.Crash, Logger: a.Cfg.Logger})
+	a.data = dataset.New(dataset.Config{Self: a.ID.NodeID(), Name: a.Cfg.Name, Disks: disks, Room: a.room, Peer: peer, Logger: a.Cfg.Logger})
 	a.files = files.New(files.Config{
 		Self: a.ID.NodeID(), Name: a.Cfg.Name, Dir: filepath.Join(a.Cfg.DataDir, dirStages),
 		Inspect: a.engine.Inspect, ImageID: a.library.ConfigID, Disks: disks, Room: a.room, Ballast: a.Cfg.Disks == nil,

@@ -156,7 +156,7 @@ func (w *World) Add(name string) {
 	room := host.NewRoom(disks, h.Replica)
 	mover, library := w.images(h, room)
 	store := files.New(files.Config{Self: h.ID, Name: name, Dir: w.TempDir(), Inspect: h.Docker.Inspect, ImageID: library.ConfigID, Disks: h.Disks, Room: room, Peer: w.Peer})
-	data := dataset.New(dataset.Config{Self: h.ID, Name: name, Disks: h.Disks, Room: room, Peer: w.Peer, Crash: h.pause, Logger: slog.New(slog.DiscardHandler)})
+	data := dataset.New(dataset.Config{Self: h.ID, Name: name, Disks: h.Disks, Room: room, Peer: w.Peer, Logger: slog.New(slog.DiscardHandler)})
 	h.Node = node.New(host.Config{
 		Files: store, Disks: disks, Crash: h.pause, Datasets: data,
 		DatasetsFile: filepath.Join(w.TempDir(), "datasets.json"),

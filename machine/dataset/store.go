@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"sync"
 
-	"ddocker/internal/crash"
 	"ddocker/machine/disk"
 	"ddocker/machine/files"
 	"ddocker/protocol"
@@ -21,7 +20,7 @@ var (
 	ErrBusy    = errors.New("another upload of the dataset is under way")
 )
 
-// Config configures a Store. Room and Crash may be nil.
+// Config configures a Store.
 type Config struct {
 	// Self is this node's ID. Name is its name, for errors.
 	Self, Name string
@@ -29,7 +28,6 @@ type Config struct {
 	Room       *disk.Room
 	// Peer returns the way to the [Store.Handler] of another node.
 	Peer   func(node string) http.RoundTripper
-	Crash  crash.Point
 	Logger *slog.Logger
 }
 
@@ -55,9 +53,6 @@ type Store struct {
 
 // New returns a store. It does nothing until it is called.
 func New(cfg Config) *Store {
-	if cfg.Room == nil {
-		cfg.Room = disk.NewRoom(disk.NewMonitor(cfg.Disks), func() disk.Rule { return disk.Rule{} })
-	}
 	return &Store{cfg: cfg, arrivals: map[string]*arrival{}, rosters: map[string][]*source{}}
 }
 

@@ -89,6 +89,7 @@ func (w *world) addHost() *host {
 	h.inodes.Store(1 << 40)
 	h.Store = New(Config{
 		Self: h.id, Name: h.id, Disks: h, Logger: slog.New(slog.DiscardHandler),
+		Room: disk.NewRoom(disk.NewMonitor(h), func() disk.Rule { return disk.Rule{} }),
 		Peer: func(node string) http.RoundTripper {
 			return &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
 				return h.machine.Dial(w.Context(), node+":80")
