@@ -60,8 +60,8 @@ TOOLS   := $(addprefix ddocker/test/,bench crossvet mutants progress sim soak)
 # The build tags of the suites that have a target of their own.
 TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training services jupyterhub moves shares
 # What .ci/run runs: one lane mostly computes, and the other one mostly waits for engines. What computes is nice.
-# test-web starts when either lane has ended.
-CI_SUITES := test-timed -- test test-slow check sim test-race-short -- test-release test-lab -- test-web
+# test-release and test-web each start when a lane has ended.
+CI_SUITES := test-timed -- test test-slow check sim test-race-short -- test-lab -- test-release -- test-web
 # What "make test-all" adds mostly waits, so it runs in three lanes.
 # All that use bin/ddocker share one, because test-systemd builds it anew.
 # test-vm runs alone: a guest without a core to itself misses the agent's deadlines.
@@ -161,8 +161,9 @@ test-race: engines
 	@test/lab/with-engine.sh $(call gotest,-count=1 -race -cpu 1 -p 2 -skip '$(STEPS)',$(call except,$(LABS) $(SERIAL)))
 
 # The quick clusters of agent run the code of api, node, consensus and the twin of the engine.
+# cli is left to test-race, because it takes minutes to compile.
 test-race-short: engines
-	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -short -race -cpu 1 -p 2 -skip '$(STEPS)|$(LONG)$(UNREPLAYED)',$(call except,$(LABS) $(SERIAL) $(TOOLS) $$(go list ./api/... ./node/... ./consensus/... ./test/views ./machine/engine/enginetest)))
+	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -short -race -cpu 1 -p 2 -skip '$(STEPS)|$(LONG)$(UNREPLAYED)',$(call except,$(LABS) $(SERIAL) $(TOOLS) $$(go list ./api/... ./node/... ./consensus/... ./cli/... ./test/views ./machine/engine/enginetest)))
 
 test-lab: engines
 	@$(call gotest,-count=1 -p 1 -skip '$(TIMED)',./test/e2e ./test/docker)
