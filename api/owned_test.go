@@ -385,7 +385,11 @@ func TestNoRouteLetsAnOwnerPastTheRules(t *testing.T) {
 							if containerRoutes()[keyOf(&row)]&change.closes == 0 {
 								continue
 							}
-							if got := o.play(&row); got.Status > 0 && got.Status < http.StatusBadRequest || row.Method != wire.Head && !strings.Contains(got.Body, refusal) {
+							want := refusal
+							if row.Path == protocol.PathContainerDataset && want != "" && !ledger.See(o.Hosts[0].Replica, (*ledger.Ledger).KeepsDatasets) {
+								want = "datasets need this version"
+							}
+							if got := o.play(&row); got.Status > 0 && got.Status < http.StatusBadRequest || row.Method != wire.Head && !strings.Contains(got.Body, want) {
 								t.Errorf("%s: %d %s", keyOf(&row), got.Status, got.Body)
 							}
 						}

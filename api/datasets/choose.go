@@ -94,7 +94,9 @@ func prefer(x, y bool) int {
 func (a *Datasets) findDrafts(ctx context.Context, v newVersion) map[string]bool {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
-	found := map[string]bool{a.Cfg.Self: a.Cfg.DatasetStore.HasDraft(ctx, v.name, v.draftKey())}
+	soon, cancel := context.WithTimeout(ctx, fleet.Patience) // the store may ask this host's engine
+	defer cancel()
+	found := map[string]bool{a.Cfg.Self: a.Cfg.DatasetStore.HasDraft(soon, v.name, v.draftKey())}
 	for _, h := range a.Hosts.All() {
 		if h.ID == a.Cfg.Self || a.Gone(h.ID) {
 			continue

@@ -55,7 +55,7 @@ func (a *Datasets) openAnyCopy(ctx context.Context, d *ledger.Dataset, path stri
 		if errdefs.IsNotFound(err) {
 			return nil, wire.Refusef(http.StatusNotFound, "dataset %s has no file %s", d.Ref(), path)
 		}
-		reasons = append(reasons, err.Error())
+		reasons = append(reasons, "host "+a.Hosts.Name(node)+": "+err.Error())
 	}
 	return nil, wire.Refusef(http.StatusServiceUnavailable, `cannot read dataset %s: %s: see "ddocker nodes"`, d.Ref(), joinFew(reasons, "; "))
 }

@@ -20,8 +20,8 @@ import (
 
 const (
 	pathRows  = "/ddocker/datasets/rows"
-	pathDraft = pathRows + "/draft?bytes=1000000&files=10"
-	fileSize  = 100_000
+	pathDraft = pathRows + "/draft?bytes=4000000&files=10"
+	fileSize  = 400_000 // the store looks at the free space every 2 MiB
 )
 
 func must(w *apitest.World, err error) {

@@ -17,6 +17,7 @@ import (
 	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
 	"ddocker/protocol"
+	"ddocker/protocol/filestream"
 )
 
 const (
@@ -151,6 +152,8 @@ func (a *Datasets) receive(ctx context.Context, v newVersion, content io.Reader)
 		_, err = io.Copy(io.Discard, content) // only the end of the stream says that the source has not changed
 	}
 	switch {
+	case errors.Is(err, filestream.ErrInvalid):
+		return nil, wire.Invalid("%s", err)
 	case errors.Is(err, dataset.ErrNoSpace):
 		return nil, wire.Refusef(http.StatusInsufficientStorage, "%s", err)
 	case errors.Is(err, dataset.ErrDamaged):
