@@ -12,7 +12,6 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/gossip/silence"
 	"ddocker/machine/engine"
 	"ddocker/protocol"
 )
@@ -28,6 +27,7 @@ func withData(t *testing.T, play func(w dataWorld)) {
 	t.Helper()
 	apitest.InWorld(t, 3, func(world *apitest.World) {
 		w := dataWorld{World: world, n1: world.Hosts[0], second: world.Hosts[1], spare: world.Hosts[2]}
+		w.Led.Store(true)
 		w.id = w.n1.AddDataset("set", "carol", map[string]string{"f": "first"}).ID
 		w.Settle()
 		if w.has(w.spare) {
@@ -213,7 +213,6 @@ func TestAStandbyKeepsTheDataset(t *testing.T) {
 			t.Errorf("the standby has the dataset: %t; its eviction: %v", w.has(w.spare), refusal)
 		}
 		w.n1.Fail()
-		w.Machines.Set(w.n1.ID, silence.Silent)
 		time.Sleep(time.Minute)
 		w.wantRunning(w.spare)
 	})

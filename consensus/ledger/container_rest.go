@@ -81,8 +81,8 @@ func (l *Ledger) MayRest(p *Placement) bool {
 	if p.State() != StateHolding || !p.IsMade() || p.IsFrozen() {
 		return false
 	}
-	holdsAnything := p.Occupies() || len(p.Data) > 0
-	return p.Job != nil || p.IsStopping() || l.Rests() && holdsAnything
+	holdsOnlyData := len(p.Data) > 0 && !p.Occupies() // the setting "stopped" is about resources
+	return p.Job != nil || p.IsStopping() || holdsOnlyData || l.Rests() && p.Occupies()
 }
 
 // Occupies reports whether the placement holds something that another container may need.

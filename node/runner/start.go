@@ -33,7 +33,8 @@ func (n *Runners) findForStart(ctx context.Context, r *runner, container string)
 		isTooOld := l.Node(n.Cfg.ID) == nil // to have the settings
 		return l.Rests() || l.Settings().Limits != nil || isTooOld
 	})
-	if mayLosePlace || (p != nil && p.Job != nil) {
+	restsAlways := p != nil && (p.Job != nil || len(p.Data) > 0)
+	if mayLosePlace || restsAlways {
 		behind = n.CatchUp()
 	}
 	if err := n.CheckUnfrozen(container); err != nil {

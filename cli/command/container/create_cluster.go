@@ -48,6 +48,7 @@ func addClusterFlags(a *command.App, c *cobra.Command, o *CreateOptions) {
 	c.MarkFlagDirname("code")
 	c.RegisterFlagCompletionFunc("failover", cobra.FixedCompletions([]string{"10s", "2m", "10m"}, cobra.ShellCompDirectiveNoFileComp))
 	c.RegisterFlagCompletionFunc("type", completion.Names(a, 0, completion.TypeNames))
+	c.RegisterFlagCompletionFunc("data", completeData(a))
 	c.RegisterFlagCompletionFunc("node", completion.Names(a, 0, completion.NodeNames))
 	c.RegisterFlagCompletionFunc("gpus", completion.Names(a, 0, completion.GPURequests))
 	c.RegisterFlagCompletionFunc("image", completion.Names(a, 0, completion.ImageNames))

@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"github.com/docker/cli/opts"
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
+	"ddocker/cli/command/completion"
 	"ddocker/cli/command/container/moves"
 	"ddocker/cli/console"
 	"ddocker/protocol"
@@ -40,6 +42,14 @@ func setData(flags *pflag.FlagSet, entries []string) error {
 		entries = append([]string{typed}, entries...)
 	}
 	return labels.Set(protocol.LabelData + "=" + strings.Join(entries, ","))
+}
+
+// completeData offers the names of datasets for --data, and leaves the path to the user.
+func completeData(a *command.App) cobra.CompletionFunc {
+	return func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		names, directive := completion.Names(a, 0, completion.DatasetNames)(c, args, typed)
+		return names, directive | cobra.ShellCompDirectiveNoSpace
+	}
 }
 
 // boundCreate returns the context for the request of a create. A host may take hours to fetch datasets first, and the user must be
@@ -103,6 +113,16 @@ func showFetches(ctx context.Context, a *command.App, cluster *apiclient.Connect
 	}
 	if isShown {
 		progress.End()
+	}
+}
+
+// showFetchesOf is showFetches for a container. It waits a moment first, so that an ordinary start costs no further request.
+func showFetchesOf(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string) {
+	if !awaitPoll(ctx) {
+		return
+	}
+	if is, err := cluster.Docker.ContainerInspect(ctx, name); err == nil && is.Config != nil {
+		showFetches(ctx, a, cluster, is.Config.Labels[protocol.LabelData])
 	}
 }
 

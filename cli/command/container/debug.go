@@ -79,7 +79,7 @@ func runDebug(ctx context.Context, a *command.App, o *execOptions, size protocol
 		fmt.Fprintf(a.Stderr, "Copying %s. The copy is removed when you exit.\n", name)
 	}
 	copyName := SafeName(strings.TrimPrefix(name, "/")) + "-debug-" + strings.ToLower(rand.Text()[:6])
-	id, err := createCopy(ctx, cluster, name, copyName, size)
+	id, err := createCopy(ctx, a, cluster, name, copyName, size)
 	if err == nil || ctx.Err() != nil { // Ctrl-C may have crossed the answer
 		defer removeCopy(context.WithoutCancel(ctx), a, cluster, cmp.Or(id, copyName))
 	}
@@ -117,14 +117,16 @@ func findDebugged(ctx context.Context, c *apiclient.Connection, name string) (st
 	return name, err
 }
 
-func createCopy(ctx context.Context, c *apiclient.Connection, name, copyName string, size protocol.Size) (id string, err error) {
+func createCopy(ctx context.Context, a *command.App, c *apiclient.Connection, name, copyName string, size protocol.Size) (id string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, apiclient.ChangeTimeout)
 	defer cancel()
 	if err := apiclient.CheckShare(ctx, c.Creator, size.GPUs, apiclient.GPUOptions); err != nil {
 		return "", err
 	}
 	body, _ := json.Marshal(size) // numbers and strings always encode
+	stop := inBackground(ctx, func(ctx context.Context) { showFetchesOf(ctx, a, c, name) })
 	answer, err := c.Send(ctx, http.MethodPost, protocol.FillPath(protocol.PathDebug, name), url.Values{"name": {copyName}}, body)
+	stop()
 	switch apiclient.RefusalKind(err) {
 	case protocol.KindNoRoute:
 		return "", errors.New("the agent is too old for debug: " + apiclient.AdviseUpgrade)
@@ -135,8 +137,9 @@ func createCopy(ctx context.Context, c *apiclient.Connection, name, copyName str
 		return "", err
 	}
 	defer answer.Body.Close()
-	var created struct{ ID string }
+	var created Creation
 	err = json.NewDecoder(answer.Body).Decode(&created)
+	PassWarnings(a, created)
 	return created.ID, err
 }
 

@@ -128,11 +128,8 @@ func (p *Patience) query() url.Values {
 // tellIfWaiting says after a moment that the container waits in the queue, or for a dataset. The returned function ends that.
 func tellIfWaiting(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string) (stop func()) {
 	return inBackground(ctx, func(ctx context.Context) {
-		if tellWaiting(ctx, a, cluster, name, name, a.Stderr) || !awaitPoll(ctx) {
-			return
-		}
-		if is, err := cluster.Docker.ContainerInspect(ctx, name); err == nil && is.Config != nil {
-			showFetches(ctx, a, cluster, is.Config.Labels[protocol.LabelData])
+		if !tellWaiting(ctx, a, cluster, name, name, a.Stderr) {
+			showFetchesOf(ctx, a, cluster, name)
 		}
 	})
 }
