@@ -97,7 +97,12 @@ func (a *Cluster) readDisk(ctx context.Context, one fleet.Answer) (d hostDisk, m
 	if one.Err != nil || json.Unmarshal(one.Body, &d) != nil {
 		return hostDisk{}, "does not answer"
 	}
-	err := a.readFromHost(ctx, one.ID, local.PathLogSizes, &d.logs)
+	var err error
+	if d.datasets, err = a.measureDatasets(ctx, one.ID); err != nil {
+		a.Log.Warn("disk usage leaves out the datasets of a host", "host", one.Name, "err", err)
+		missing = "could not measure its datasets: try again"
+	}
+	err = a.readFromHost(ctx, one.ID, local.PathLogSizes, &d.logs)
 	if errors.Is(err, errOlderHost) {
 		return d, "runs an older ddocker, which does not count logs: upgrade it"
 	}
@@ -105,11 +110,7 @@ func (a *Cluster) readDisk(ctx context.Context, one fleet.Answer) (d hostDisk, m
 		a.Log.Warn("disk usage leaves out the logs of a host", "host", one.Name, "err", err)
 		return d, `could not measure its logs: run "journalctl -u ddocker" on host ` + a.Cfg.Name + " to see why"
 	}
-	if d.datasets, err = a.measureDatasets(ctx, one.ID); err != nil {
-		a.Log.Warn("disk usage leaves out the datasets of a host", "host", one.Name, "err", err)
-		return d, "could not measure its datasets: try again"
-	}
-	return d, ""
+	return d, missing
 }
 
 // readFromHost decodes a host's answer to a local route.
