@@ -20,7 +20,10 @@ import (
 const fileDatasets = "datasets.json"
 
 // dropDatasets deletes the spare copies of a host that is out of its cluster.
-func (a *agent) dropDatasets(ctx context.Context) {
+func (a *agent) dropDatasets(ctx context.Context, left bool) {
+	if left {
+		a.node.Datasets.NoteLeft()
+	}
 	daemon.SdNotify(false, "EXTEND_TIMEOUT_USEC=3600000000") // millions of files take longer than systemd waits
 	kept, err := datasets.DeleteSpare(ctx, a.data, a.engine, a.node.Cfg.DatasetsFile)
 	if err != nil {

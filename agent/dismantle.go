@@ -150,7 +150,7 @@ func (a *agent) depart(ctx context.Context, p *membership.Departure) error {
 		a.Cfg.Logger.Info("the containers are handed back to plain docker")
 	}
 	a.dropStages(ctx, p.Left)
-	a.dropDatasets(ctx)
+	a.dropDatasets(ctx, p.Left)
 	return err
 }
 

@@ -52,7 +52,7 @@ func (n *Datasets) Run(ctx context.Context) {
 	running.Go(func() { n.reconcileLoop(ctx) })
 	running.Go(func() { n.upkeepLoop(ctx) })
 	running.Wait()
-	n.noteSpare(r.wasJustUp)
+	n.noteSpare(func(l *ledger.Ledger) []string { return listSpareAfterStop(l, n.Cfg.ID, r.wasJustUp) })
 }
 
 // follow calls look with all versions after changes of the ledger, and regularly. It only waits while the cluster has no datasets.

@@ -171,6 +171,7 @@ func TestCopyIsMadeAgain(t *testing.T) {
 func TestCopyCountsAgainWhenItsDiskReturns(t *testing.T) {
 	inLab(t, func(w lab) {
 		d := w.add("images")
+		w.Die(w.n3.ID)
 		aside := filepath.Join(w.TempDir(), "aside")
 		w.must(os.Rename(w.n1.Disk.Root, aside))
 		w.run(w.n1)
@@ -333,8 +334,8 @@ func TestLeaveNeverDeletesTheLastCopy(t *testing.T) {
 			w.must(h.Datasets.PrepareLeave(w.Context(), true))
 		}
 		for _, h := range w.Hosts[:2] {
-			w.Propose(ledger.Command{Remove: &ledger.Remove{Node: h.ID, Left: true, Force: true}})
-			w.run(h)()
+			w.Propose(ledger.Command{Drain: &ledger.Drain{Node: h.ID, By: "root" + ledger.LeaveSuffix}})
+			h.Datasets.NoteLeft()
 		}
 		nodetest.WantList(t, "keepers", w.deleteSpare(d), "n2")
 	})

@@ -3,6 +3,7 @@ package datasets
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,9 @@ import (
 
 // spareLife is how long after the agent's end its list of spare copies is trusted.
 const spareLife = time.Hour
+
+// maxPlaces bounds the directories in one sentence.
+const maxPlaces = 5
 
 // PrepareLeave asks the other holders of this host's versions for their copies, since they do not answer after a leave.
 // Without force it refuses if a version has no other copy.
@@ -41,18 +45,36 @@ func (n *Datasets) PrepareLeave(ctx context.Context, force bool) error {
 	return nil
 }
 
-// listDispensable returns the IDs of the copies that a node may delete when its agent has ended for good.
-func listDispensable(l *ledger.Ledger, self string, confirmed map[string][]string, isUp func(node string) bool) (ids []string) {
-	if gone := l.GoneNode(self); gone != nil && gone.Left {
-		for _, id := range slices.Sorted(maps.Keys(confirmed)) {
-			// Of two hosts that leave together, the second finds that the first no longer counts.
-			if d := l.Dataset(id); d == nil || slices.ContainsFunc(confirmed[id], d.IsOn) {
-				ids = append(ids, id)
-			}
-		}
-		return ids
+// NoteLeft notes the copies as spare that other hosts have confirmed. It is called after Run, if this host has left by itself.
+func (n *Datasets) NoteLeft() {
+	n.mu.Lock()
+	confirmed := n.confirmed
+	n.mu.Unlock()
+	n.noteSpare(func(l *ledger.Ledger) []string { return listSpareAfterLeave(l, n.Cfg.ID, confirmed) })
+}
+
+// listSpareAfterLeave returns the IDs of the copies that a node may delete after its leave. Its replica may lack the removal, but
+// must show the drain with which the leave began. Then the second of two hosts that leave together knows of the first.
+func listSpareAfterLeave(l *ledger.Ledger, self string, confirmed map[string][]string) (ids []string) {
+	stays := func(node string) bool {
+		m := l.Node(node)
+		return m != nil && !strings.HasSuffix(m.Drained, ledger.LeaveSuffix)
 	}
-	// All hosts may be dismantled together, so a holder relies only on those before it.
+	if stays(self) {
+		return nil
+	}
+	for _, id := range slices.Sorted(maps.Keys(confirmed)) {
+		d := l.Dataset(id)
+		if d == nil || slices.ContainsFunc(confirmed[id], func(node string) bool { return d.IsOn(node) && stays(node) }) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// listSpareAfterStop returns the IDs of the copies that a node may delete if it is dismantled. All hosts may be dismantled
+// together, so a holder relies only on those before it.
+func listSpareAfterStop(l *ledger.Ledger, self string, isUp func(node string) bool) (ids []string) {
 	for _, d := range l.DatasetsOn(self) {
 		before := slices.DeleteFunc(l.LastingCopies(d), func(node string) bool { return node >= self || !isUp(node) })
 		if d.Removed || len(before) >= ledger.DatasetCopies {
@@ -63,12 +85,8 @@ func listDispensable(l *ledger.Ledger, self string, confirmed map[string][]strin
 }
 
 // noteSpare saves the list for [DeleteSpare]. The ledger on the disk cannot tell which holders are dead.
-func (n *Datasets) noteSpare(isUp func(node string) bool) {
-	n.mu.Lock()
-	confirmed := n.confirmed
-	n.mu.Unlock()
-	next := notes{Unknown: readNotes(n.Cfg.DatasetsFile).Unknown}
-	n.Cfg.Log.View(func(l *ledger.Ledger) { next.Spare = listDispensable(l, n.Cfg.ID, confirmed, isUp) })
+func (n *Datasets) noteSpare(list func(*ledger.Ledger) []string) {
+	next := notes{Unknown: readNotes(n.Cfg.DatasetsFile).Unknown, Spare: ledger.See(n.Cfg.Log, list)}
 	if len(next.Spare) > 0 {
 		next.Stopped = time.Now()
 	}
@@ -122,5 +140,8 @@ func describeKept(ctx context.Context, store *dataset.Store, stays func(id strin
 		return ""
 	}
 	slices.Sort(places)
+	if more := len(places) - maxPlaces; more > 0 {
+		places = append(places[:maxPlaces], fmt.Sprintf("and %d more beside them, whose names are in their version.json", more))
+	}
 	return "these datasets stay on this host, because containers mount them or they may be the last copies: " + strings.Join(places, ", ")
 }
