@@ -30,7 +30,7 @@ var checks = []check{
 	{"card-access", lostAccess, nil},
 	{"disk", fullDisks, nil},
 	{"inodes", fewInodes, nil},
-	{"copies", uncopiedImages, uncopiedDatasets},
+	{"copies", copiesOfHost, uncopiedDatasets},
 	{"memory", memoryKills, nil},
 	{"clock", wrongClock, nil},
 	{"port", nil, closedPorts},

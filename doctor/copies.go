@@ -2,6 +2,18 @@ package doctor
 
 import "ddocker/machine/disk"
 
+func copiesOfHost(f *Facts) []complaint {
+	found := uncopiedImages(f)
+	if len(f.UnknownDatasets) > 0 {
+		found = append(found, complaint{
+			Problem: "the cluster does not know these datasets on this host: " + some(f.UnknownDatasets),
+			Advice: `to bring a dataset back, restore a snapshot, or run "sudo ddocker dataset create NAME DIR" on this host; ` +
+				`otherwise it stays until root deletes its directory in "versions"`,
+		})
+	}
+	return found
+}
+
 // uncopiedImages names the images that lack a copy for want of space. Unused images get only a note, because they are as safe
 // as they were without the cluster.
 func uncopiedImages(f *Facts) (found []complaint) {

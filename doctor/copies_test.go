@@ -14,3 +14,10 @@ func TestOnlyUsedImagesWithoutACopyAreAComplaint(t *testing.T) {
 		t.Errorf("complaints %+v, notes %+v", complaints, notes)
 	}
 }
+
+func TestUnknownDatasetsAreNamed(t *testing.T) {
+	found := JudgeHost(&Facts{UnknownDatasets: []string{"images (8B) in /data"}})
+	if len(found) != 1 || !strings.HasSuffix(found[0].Problem, ": images (8B) in /data") {
+		t.Errorf("%+v", found)
+	}
+}

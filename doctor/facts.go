@@ -29,6 +29,8 @@ type Facts struct {
 	Webhooks []string
 	// Uncopied are the names of this host's images for whose copies no other host has room.
 	Uncopied map[disk.Purpose][]string
+	// UnknownDatasets describes the copies on this host that the ledger does not know.
+	UnknownDatasets []string
 
 	AgentDown    string // why the command line got no answer from the agent
 	NonMember    string `json:"Outsider"` // with AgentDown: why this machine does not count as a host of a cluster

@@ -38,6 +38,8 @@ type Checkup struct {
 	Webhooks func() []string
 	// Uncopied returns [doctor.Facts.Uncopied], and must be set likewise.
 	Uncopied func() map[disk.Purpose][]string
+	// UnknownDatasets returns [doctor.Facts.UnknownDatasets], likewise.
+	UnknownDatasets func(context.Context) []string
 	// SumByOwner returns [doctor.Disk.Owners], likewise.
 	SumByOwner func(survey.Content) []protocol.DiskRow
 
@@ -157,6 +159,7 @@ func (c *Checkup) gather(ctx context.Context, others []*doctor.Host, isRequested
 	}
 	f.GuardsRelays, f.Webhooks, f.Uncopied = true, c.Webhooks(), c.Uncopied()
 	var all sync.WaitGroup
+	all.Go(func() { f.UnknownDatasets = c.UnknownDatasets(ctx) })
 	var unread error
 	var rules *firewall.Host
 	var tunnels map[string]*doctor.Path

@@ -25,7 +25,7 @@ var rootEntry = filestream.Entry{Kind: filestream.Directory, Path: "."}
 // Check returns [ErrMissing] or [ErrDamaged] unless a container may start on the copy. It is quick enough for every start.
 // It corrects what needs no other copy: modes, times and added files.
 func (s *Store) Check(ctx context.Context, v Version) error {
-	unlock, err := s.checking.lock(ctx, v.Name)
+	unlock, err := s.checking.Lock(ctx, v.Name)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (s *Store) Verify(ctx context.Context, v Version) error {
 	if _, err := s.findCopy(ctx, v); err != nil { // a first fetch is not worth the wait
 		return err
 	}
-	unlock, err := s.writing.lock(ctx, v.ID)
+	unlock, err := s.writing.Lock(ctx, v.ID)
 	if err != nil {
 		return err
 	}

@@ -113,7 +113,7 @@ func (s *Store) Remove(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	unlock, err := s.writing.lock(ctx, id)
+	unlock, err := s.writing.Lock(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (s *Store) Sweep(ctx context.Context, idle time.Duration) (failure error) {
 			if time.Since(at.touched()) < idle {
 				continue
 			}
-			if unlock, busy := s.writing.try(at.key()); busy == nil {
+			if unlock, busy := s.writing.Try(at.key()); busy == nil {
 				failure = cmp.Or(failure, at.remove())
 				unlock()
 			}

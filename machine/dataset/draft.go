@@ -47,7 +47,7 @@ func (s *Store) OpenDraft(ctx context.Context, name, key string) (*Draft, error)
 	if err != nil {
 		return nil, err
 	}
-	unlock, busy := s.writing.try(at.key())
+	unlock, busy := s.writing.Try(at.key())
 	if busy != nil {
 		return nil, ErrBusy
 	}
@@ -107,7 +107,7 @@ func (d *Draft) commit(ctx context.Context, id string) error {
 	case d.content.Files == 0:
 		return filestream.Invalidf("there are no files, and a dataset cannot be empty")
 	}
-	unlock, err := s.writing.lock(ctx, id)
+	unlock, err := s.writing.Lock(ctx, id)
 	if err != nil {
 		return err
 	}

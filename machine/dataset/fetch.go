@@ -39,7 +39,7 @@ type Fetch struct {
 // fetched one after another, so that they can share files.
 func (s *Store) Fetch(ctx context.Context, f Fetch) error {
 	if s.Check(ctx, f.Version) != nil {
-		unlock, err := s.fetching.lock(ctx, f.Name)
+		unlock, err := s.fetching.Lock(ctx, f.Name)
 		if err != nil {
 			return err
 		}
@@ -49,7 +49,7 @@ func (s *Store) Fetch(ctx context.Context, f Fetch) error {
 	if err != nil {
 		return err
 	}
-	unlock, err := s.writing.lock(ctx, f.ID)
+	unlock, err := s.writing.Lock(ctx, f.ID)
 	if err != nil {
 		return err
 	}

@@ -1,12 +1,12 @@
 package dataset
 
 import (
-	"context"
 	"errors"
 	"log/slog"
 	"net/http"
 	"sync"
 
+	"ddocker/internal/keyed"
 	"ddocker/machine/disk"
 	"ddocker/machine/files"
 	"ddocker/protocol"
@@ -43,7 +43,7 @@ type Store struct {
 	cfg     Config
 	watches watches
 	// writing is by a version's ID or a draft's key. The others are by a dataset's name. They are taken in this order.
-	fetching, writing, checking locks
+	fetching, writing, checking keyed.Locks
 
 	mu       sync.Mutex           // guards the rest
 	reserved disk.Mark            // what the fetches have yet to write
@@ -54,33 +54,4 @@ type Store struct {
 // New returns a store. It does nothing until it is called.
 func New(cfg Config) *Store {
 	return &Store{cfg: cfg, arrivals: map[string]*arrival{}, rosters: map[string][]*source{}}
-}
-
-// locks has a lock for each key.
-type locks struct{ held sync.Map }
-
-// try takes a lock, or returns a channel that is closed when the lock is released.
-func (l *locks) try(key string) (unlock func(), busy chan struct{}) {
-	released := make(chan struct{})
-	if other, isHeld := l.held.LoadOrStore(key, released); isHeld {
-		return nil, other.(chan struct{})
-	}
-	return func() {
-		l.held.Delete(key)
-		close(released)
-	}, nil
-}
-
-func (l *locks) lock(ctx context.Context, key string) (unlock func(), err error) {
-	for {
-		unlock, busy := l.try(key)
-		if busy == nil {
-			return unlock, nil
-		}
-		select {
-		case <-busy:
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		}
-	}
 }

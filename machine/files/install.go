@@ -42,7 +42,7 @@ func (w swap) saved() string { return w.Staged + ".saved" }
 // volumes have. It returns when that is on the disk. After an error, call [Store.Retract] before the container is removed.
 // The volumes at the paths in without keep their own files.
 func (s *Store) Install(ctx context.Context, stage, container string, without ...string) error {
-	done, err := s.takeTurn(ctx, stage)
+	done, err := s.turns.Lock(ctx, stage)
 	if err != nil {
 		return err
 	}
@@ -268,7 +268,7 @@ func installLog(staged, target string) error {
 // Retract undoes as much of an Install as was done, also in an earlier life of the agent. It refuses while the container
 // runs. If that was removed with the files, the stage is incomplete afterwards.
 func (s *Store) Retract(ctx context.Context, stage string) error {
-	done, err := s.takeTurn(ctx, stage)
+	done, err := s.turns.Lock(ctx, stage)
 	if err != nil {
 		return err
 	}

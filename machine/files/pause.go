@@ -94,7 +94,7 @@ func (s *Store) pauseWriters(ctx context.Context, q question) (resume func() (ti
 		}
 	}
 	for _, id := range writers {
-		done, err := s.takeTurn(ctx, "pause of "+id) // no stage has such a name
+		done, err := s.turns.Lock(ctx, "pause of "+id) // no stage has such a name
 		if err != nil {
 			endTurns()
 			return nil, protocol.NoPauseRecent

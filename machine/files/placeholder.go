@@ -150,7 +150,7 @@ func volumeTurn(name string) string { return "volume " + name } // no stage has 
 // awaitVolume returns when nothing holds a volume, and keeps it so until done is called.
 func (s *Store) awaitVolume(ctx context.Context, name string) (done func(), err error) {
 	for {
-		if done, err = s.takeTurn(ctx, volumeTurn(name)); err != nil {
+		if done, err = s.turns.Lock(ctx, volumeTurn(name)); err != nil {
 			return nil, err
 		}
 		h := s.holdOf(name)
@@ -223,7 +223,7 @@ func (s *Store) holdAll(ctx context.Context, names []string, lend bool) (done fu
 
 // holdOne changes a hold only in the volume's turn, like release.
 func (s *Store) holdOne(ctx context.Context, name, subpath string, lend bool) error {
-	done, err := s.takeTurn(ctx, volumeTurn(name))
+	done, err := s.turns.Lock(ctx, volumeTurn(name))
 	if err != nil {
 		return err
 	}
@@ -258,7 +258,7 @@ func (s *Store) holdOne(ctx context.Context, name, subpath string, lend bool) er
 }
 
 func (s *Store) release(ctx context.Context, name string) {
-	done, _ := s.takeTurn(ctx, volumeTurn(name)) // ctx never ends
+	done, _ := s.turns.Lock(ctx, volumeTurn(name)) // ctx never ends
 	defer done()
 	h := s.holdOf(name)
 	if h.count--; h.count > 0 {

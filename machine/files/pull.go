@@ -17,7 +17,7 @@ import (
 // Pull makes a stage equal to the files of a container or a volume. It returns when the pass is on the disk. What a failed pass has
 // received is not sent again, unless it was atomic and has filled the disk.
 func (s *Store) Pull(ctx context.Context, pass Pull) (pulled Pulled, err error) {
-	done, err := s.takeTurn(ctx, pass.Stage)
+	done, err := s.turns.Lock(ctx, pass.Stage)
 	if err != nil {
 		return pulled, err
 	}

@@ -215,7 +215,7 @@ func (s *Store) Tidy(ctx context.Context, name string) error {
 // InstallVolume makes the files of a volume's stage those of a placeholder, or of an empty volume, and returns when that is on
 // the disk. It returns [ErrHasFiles] for any other volume. It may be repeated until the stage is dropped, and then changes nothing.
 func (s *Store) InstallVolume(ctx context.Context, stage, name string) error {
-	done, err := s.takeTurn(ctx, stage)
+	done, err := s.turns.Lock(ctx, stage)
 	if err != nil {
 		return err
 	}

@@ -228,7 +228,7 @@ func (s *Store) recordOrphans() (all bool) {
 				all = false
 				continue
 			}
-			done, err := s.takeTurn(ctx, stage)
+			done, err := s.turns.Lock(ctx, stage)
 			if err != nil {
 				return false
 			}
@@ -260,7 +260,7 @@ func (s *Store) Stages() (stages []string, err error) {
 
 // Drop removes a stage, but nothing that is installed. It is no error if there is none. It needs no space on the disk.
 func (s *Store) Drop(ctx context.Context, stage string) error {
-	done, err := s.takeTurn(ctx, stage)
+	done, err := s.turns.Lock(ctx, stage)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ddocker/internal/crash"
+	"ddocker/internal/keyed"
 	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/files/tree"
@@ -47,15 +48,15 @@ type Config struct {
 // Store has the stages of one host, and serves the files of its containers. Its methods may be called at the same time;
 // those that change one stage take turns.
 type Store struct {
-	cfg Config
+	cfg   Config
+	turns keyed.Locks // by stage
 	// searched says that recordOrphans has succeeded, ballasted that no piece of the ballast is missing.
 	searched, ballasted atomic.Bool
 	// engineDir is the directory with the ballast, or nil until the engine has named it.
 	engineDir atomic.Pointer[string]
 
-	mu    sync.Mutex               // guards busy and holds
-	busy  map[string]chan struct{} // by stage; closed when its turn is over
-	holds map[string]*hold         // by volume
+	mu    sync.Mutex       // guards holds
+	holds map[string]*hold // by volume
 }
 
 // New returns a store. It does nothing until it is called.
@@ -64,33 +65,7 @@ func New(cfg Config) *Store {
 	if cfg.Room == nil {
 		cfg.Room = disk.NewRoom(disk.NewMonitor(cfg.Disks), func() disk.Rule { return disk.Rule{} })
 	}
-	return &Store{cfg: cfg, busy: map[string]chan struct{}{}, holds: map[string]*hold{}}
-}
-
-// takeTurn waits until no other call changes a stage.
-func (s *Store) takeTurn(ctx context.Context, stage string) (done func(), err error) {
-	for ctx.Err() == nil {
-		s.mu.Lock()
-		over, taken := s.busy[stage]
-		if !taken {
-			over = make(chan struct{})
-			s.busy[stage] = over
-		}
-		s.mu.Unlock()
-		if !taken {
-			return func() {
-				s.mu.Lock()
-				defer s.mu.Unlock()
-				delete(s.busy, stage)
-				close(over)
-			}, nil
-		}
-		select {
-		case <-over:
-		case <-ctx.Done():
-		}
-	}
-	return nil, context.Cause(ctx)
+	return &Store{cfg: cfg, holds: map[string]*hold{}}
 }
 
 // reach reports a step, and returns an error if ctx has ended.

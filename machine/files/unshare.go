@@ -13,7 +13,7 @@ import (
 // Unshare gives a stage files of its own in place of those that it shares with another. Call it before that one is
 // installed, if this one is to stay: the container would write to the shared files. A stage that is not whole needs nothing.
 func (s *Store) Unshare(ctx context.Context, stage string) error {
-	done, err := s.takeTurn(ctx, stage)
+	done, err := s.turns.Lock(ctx, stage)
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ func (r *record) count(ctx context.Context, generation int, volumes []string) (s
 // Verify checks that a stage has as many files and bytes as its last pass has left. It returns [ErrIncomplete] if the stage
 // is gone, and [ErrDamaged] if the numbers differ. Other errors, such as [ErrUncounted], are no verdict. It reads no file, but looks at each.
 func (s *Store) Verify(ctx context.Context, stage string) error {
-	done, err := s.takeTurn(ctx, stage)
+	done, err := s.turns.Lock(ctx, stage)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
+	"ddocker/internal/keyed"
 	"ddocker/machine/dataset"
 	"ddocker/node/host"
 )
@@ -28,19 +29,19 @@ type Datasets struct {
 	*host.Host
 	store    *dataset.Store
 	evicting host.Mutex
+	locks    keyed.Locks // by ID
 
-	mu        sync.Mutex               // guards what follows; the keys are IDs of versions
-	locked    map[string]chan struct{} // closed by unlock
-	fetches   map[string]*fetch        // those under way, and those that have failed
-	provided  map[string]time.Time     // when a caller last relied on the copy
-	confirmed map[string][]string      // the other holders that have answered [Datasets.PrepareLeave]
+	mu        sync.Mutex           // guards what follows; the keys are IDs of versions
+	fetches   map[string]*fetch    // those under way, and those that have failed
+	provided  map[string]time.Time // when a caller last relied on the copy
+	confirmed map[string][]string  // the other holders that have answered [Datasets.PrepareLeave]
 }
 
 // New returns the Datasets of a host.
 func New(h *host.Host) *Datasets {
 	return &Datasets{
 		Host: h, store: h.Cfg.Datasets, evicting: make(host.Mutex, 1),
-		locked: map[string]chan struct{}{}, fetches: map[string]*fetch{}, provided: map[string]time.Time{},
+		fetches: map[string]*fetch{}, provided: map[string]time.Time{},
 	}
 }
 
@@ -76,10 +77,14 @@ func (n *Datasets) follow(ctx context.Context, every time.Duration, look func(re
 // Check is [dataset.Store.Check] for a copy that the ledger counts. A copy that fails no longer counts.
 func (n *Datasets) Check(ctx context.Context, id string) error {
 	err := n.checkCounted(ctx, id)
-	if err == nil || n.tryLock(id) != nil { // the holder of the lock reports the copy
+	if err == nil {
+		return nil
+	}
+	unlock, busy := n.locks.Try(id)
+	if busy != nil { // the holder of the lock reports the copy
 		return err
 	}
-	defer n.unlock(id)
+	defer unlock()
 	if d := n.find(id); d != nil && !d.IsPending() {
 		return n.checkAndReport(ctx, d)
 	}
@@ -124,10 +129,11 @@ func (n *Datasets) report(id string, state ledger.CopyState) error {
 // Publish commits a draft and records it. It sets the command's Node and Content. If an earlier try has recorded the ID,
 // Publish returns that version.
 func (n *Datasets) Publish(ctx context.Context, draft *dataset.Draft, c ledger.AddDataset) (*ledger.Dataset, error) {
-	if err := n.lock(ctx, c.ID); err != nil {
+	unlock, err := n.locks.Lock(ctx, c.ID)
+	if err != nil {
 		return nil, err
 	}
-	defer n.unlock(c.ID)
+	defer unlock()
 	if err := awaitLeader(ctx, n.ReadLedger); err != nil {
 		return nil, err
 	}
@@ -165,34 +171,6 @@ func awaitLeader(ctx context.Context, request func() error) error {
 			return err
 		}
 	}
-}
-
-// tryLock locks a version and returns nil, or returns a channel that is closed when the version is unlocked.
-func (n *Datasets) tryLock(id string) (busy <-chan struct{}) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if busy = n.locked[id]; busy == nil {
-		n.locked[id] = make(chan struct{})
-	}
-	return busy
-}
-
-func (n *Datasets) lock(ctx context.Context, id string) error {
-	for busy := n.tryLock(id); busy != nil; busy = n.tryLock(id) {
-		select {
-		case <-busy:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
-func (n *Datasets) unlock(id string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	close(n.locked[id])
-	delete(n.locked, id)
 }
 
 func (n *Datasets) find(id string) *ledger.Dataset {

@@ -220,7 +220,7 @@ func TestRemovedVersionIsDeletedButNotUnderARunningContainer(t *testing.T) {
 	})
 }
 
-func TestUnknownCopyStaysForThirtyDays(t *testing.T) {
+func TestUnknownCopyStaysUnlessItIsADuplicate(t *testing.T) {
 	inLab(t, func(w lab) {
 		for _, name := range []string{"lost", "repeated"} {
 			draft := w.n1.DraftDataset(name, content(name))
@@ -229,14 +229,11 @@ func TestUnknownCopyStaysForThirtyDays(t *testing.T) {
 			draft.Close()
 		}
 		w.add("repeated")
-		w.must(os.WriteFile(w.n1.Cfg.DatasetsFile, []byte(`{"unknown":{"lost":718}}`), 0o600))
 		w.run(w.n1)
-		if time.Sleep(121 * time.Minute); !w.has(w.n1, "lost") || w.has(w.n1, "repeated") {
+		if time.Sleep(61 * time.Minute); !w.has(w.n1, "lost") || w.has(w.n1, "repeated") {
 			t.Fatal("only the copy whose files a known version has should be deleted")
 		}
-		if time.Sleep(time.Hour); w.has(w.n1, "lost") {
-			t.Error("the copy is left")
-		}
+		nodetest.WantList(t, "unknown", w.n1.Datasets.ListUnknown(w.Context()), "lost (8B) in "+w.dir(w.n1, &ledger.Dataset{ID: "lost"}))
 	})
 }
 
@@ -298,16 +295,16 @@ func TestShortDiskEvictsOnlyWhatOthersConfirm(t *testing.T) {
 }
 
 // deleteSpare returns the hosts that keep a version when all are dismantled.
-func (w lab) deleteSpare(d *ledger.Dataset) (keepers []string) {
+func (w lab) deleteSpare(d *ledger.Dataset) (holders []string) {
 	for _, h := range w.Hosts {
 		said, err := datasets.DeleteSpare(w.Context(), h.Cfg.Datasets, h.Docker, h.Cfg.DatasetsFile)
 		if w.must(err); w.has(h, d.ID) {
-			if keepers = append(keepers, h.Cfg.Name); !strings.Contains(said, w.dir(h, d)) {
+			if holders = append(holders, h.Cfg.Name); !strings.Contains(said, w.dir(h, d)) {
 				w.Errorf("%s says %q", h.Cfg.Name, said)
 			}
 		}
 	}
-	return keepers
+	return holders
 }
 
 func TestDismantleKeepsTwoCopiesAndMountedOnes(t *testing.T) {
@@ -337,6 +334,6 @@ func TestLeaveNeverDeletesTheLastCopy(t *testing.T) {
 			w.Propose(ledger.Command{Drain: &ledger.Drain{Node: h.ID, By: "root" + ledger.LeaveSuffix}})
 			h.Datasets.NoteLeft()
 		}
-		nodetest.WantList(t, "keepers", w.deleteSpare(d), "n2")
+		nodetest.WantList(t, "holders", w.deleteSpare(d), "n2")
 	})
 }

@@ -110,10 +110,11 @@ func (n *Datasets) findEvictable(ctx context.Context, lacking disk.Mark) ([]data
 // evict deletes a copy if the ledger permits that. After a crash in between, the copy is reported again.
 func (n *Datasets) evict(ctx context.Context, id string) error {
 	clock.Sleep(ctx, n.graceLeft(id))
-	if n.tryLock(id) != nil {
+	unlock, busy := n.locks.Try(id)
+	if busy != nil {
 		return errInUse
 	}
-	defer n.unlock(id)
+	defer unlock()
 	d := n.find(id)
 	if d == nil || n.graceLeft(id) > 0 {
 		return errInUse

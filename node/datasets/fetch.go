@@ -71,7 +71,7 @@ func (n *Datasets) noteProvided(id string) (isLocked bool) {
 	defer n.mu.Unlock()
 	maps.DeleteFunc(n.provided, func(_ string, at time.Time) bool { return time.Since(at) > provideGrace })
 	n.provided[id] = time.Now()
-	return n.locked[id] != nil
+	return n.locks.IsHeld(id)
 }
 
 func (f *fetch) wait(ctx context.Context) error {
@@ -123,11 +123,12 @@ func (n *Datasets) runFetch(id string, f *fetch) error {
 		return d != nil && (time.Since(wanted) < fetchLinger || d.StateOn(n.Cfg.ID) == ledger.DamagedCopy)
 	})
 	defer cancel()
-	if err := n.lock(n.Life, id); err != nil {
+	unlock, err := n.locks.Lock(n.Life, id)
+	if err != nil {
 		return err
 	}
-	defer n.unlock(id)
-	err := n.copyHere(ctx, id, f)
+	defer unlock()
+	err = n.copyHere(ctx, id, f)
 	if err != nil && n.ReadLedger() == nil && n.find(id) == nil {
 		n.warn(n.Life, "cannot delete the files of a removed dataset", n.deleteCopy(n.Life, id))
 		return errRemoved

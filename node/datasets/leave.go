@@ -2,16 +2,21 @@ package datasets
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/docker/go-units"
+
 	"ddocker/consensus/ledger"
+	"ddocker/internal/durable"
 	"ddocker/machine/dataset"
 	"ddocker/machine/engine"
 )
@@ -84,13 +89,19 @@ func listSpareAfterStop(l *ledger.Ledger, self string, isUp func(node string) bo
 	return ids
 }
 
-// noteSpare saves the list for [DeleteSpare]. The ledger on the disk cannot tell which holders are dead.
+// spareNote is the content of [host.Config.DatasetsFile]. The ledger on the disk cannot tell which holders are dead.
+type spareNote struct {
+	Spare   []string  `json:"spare"` // IDs of versions
+	Stopped time.Time `json:"stopped"`
+}
+
+// noteSpare saves a list for [DeleteSpare].
 func (n *Datasets) noteSpare(list func(*ledger.Ledger) []string) {
-	next := notes{Unknown: readNotes(n.Cfg.DatasetsFile).Unknown, Spare: ledger.See(n.Cfg.Log, list)}
-	if len(next.Spare) > 0 {
-		next.Stopped = time.Now()
+	os.Remove(n.Cfg.DatasetsFile) // first, because the disk may be too full for a new list
+	if spare := ledger.See(n.Cfg.Log, list); len(spare) > 0 {
+		text, _ := json.Marshal(spareNote{spare, time.Now()})
+		n.warn(context.Background(), "cannot note the spare copies of datasets", durable.Write(n.Cfg.DatasetsFile, text))
 	}
-	n.warn(context.Background(), "cannot note the spare copies of datasets", next.save(n.Cfg.DatasetsFile))
 }
 
 // DeleteSpare deletes the copies that an agent has just noted as spare at its end, unless a container mounts them. It returns a
@@ -100,8 +111,9 @@ func DeleteSpare(ctx context.Context, store *dataset.Store, e *engine.Engine, no
 	if err != nil {
 		return "", err
 	}
-	noted := readNotes(notesFile)
-	isRecent := time.Since(noted.Stopped).Abs() < spareLife
+	var noted spareNote
+	text, _ := os.ReadFile(notesFile) // without the note, all copies stay
+	isRecent := json.Unmarshal(text, &noted) == nil && time.Since(noted.Stopped).Abs() < spareLife
 	err = store.Sweep(ctx, 0)
 	for _, id := range noted.Spare {
 		if isRecent && uses[id] == unused {
@@ -125,23 +137,26 @@ func (n *Datasets) WarnOfLeave(ctx context.Context) string {
 
 func describeKept(ctx context.Context, store *dataset.Store, stays func(id string) bool) string {
 	copies, _ := store.List(ctx) // what cannot be listed stays without a word
-	var places []string
-	for _, c := range copies {
-		dir, err := store.Dir(ctx, c.ID)
-		switch {
-		case err != nil, !stays(c.ID):
-		case c.IsDamaged: // its files are set aside
-			places = append(places, c.Name+" (damaged) below "+filepath.Dir(filepath.Dir(dir)))
-		default:
-			places = append(places, c.Name+" in "+dir)
-		}
-	}
+	places := describeCopies(ctx, store, slices.DeleteFunc(copies, func(c dataset.Copy) bool { return !stays(c.ID) }))
 	if len(places) == 0 {
 		return ""
 	}
-	slices.Sort(places)
 	if more := len(places) - maxPlaces; more > 0 {
 		places = append(places[:maxPlaces], fmt.Sprintf("and %d more beside them, whose names are in their version.json", more))
 	}
 	return "these datasets stay on this host, because containers mount them or they may be the last copies: " + strings.Join(places, ", ")
+}
+
+// describeCopies returns the name, size and directory of each copy, sorted.
+func describeCopies(ctx context.Context, store *dataset.Store, copies []dataset.Copy) (places []string) {
+	for _, c := range copies {
+		dir, _ := store.Dir(ctx, c.ID) // the store has just listed it
+		size := units.HumanSize(float64(c.Content.Bytes))
+		if c.IsDamaged { // its files are set aside
+			size, dir = size+", damaged", filepath.Dir(filepath.Dir(dir))
+		}
+		places = append(places, fmt.Sprintf("%s (%s) in %s", c.Name, size, dir))
+	}
+	slices.Sort(places)
+	return places
 }

@@ -25,7 +25,7 @@ const (
 	actionDelete
 )
 
-// decide compares a version with this host's copy. Either may be nil. See [ageUnknown] for copies without a version.
+// decide compares a version with this host's copy. Either may be nil. See [splitUnknown] for copies without a version.
 func decide(d *ledger.Dataset, c *dataset.Copy, self string) action {
 	if d == nil || d.IsPending() {
 		return actionNone
@@ -102,10 +102,11 @@ func (n *Datasets) reconcile(ctx context.Context, records map[string]*ledger.Dat
 var errInUse = errors.New("the copy is in use")
 
 func (n *Datasets) deleteRemoved(ctx context.Context, id string) error {
-	if n.tryLock(id) != nil {
+	unlock, busy := n.locks.Try(id)
+	if busy != nil {
 		return errInUse
 	}
-	defer n.unlock(id)
+	defer unlock()
 	if err := n.deleteCopy(ctx, id); err != nil {
 		return err
 	}

@@ -138,7 +138,7 @@ type Config struct {
 	BringDataset func(ctx context.Context, node, id string, purpose disk.Purpose) error
 	// CheckDataset asks another node whether its copy is whole now.
 	CheckDataset func(ctx context.Context, node, id string) error
-	// DatasetsFile keeps the notes on copies of datasets.
+	// DatasetsFile lists the spare copies when the agent has ended.
 	DatasetsFile string
 	// Relay answers on this host's ports for containers on other hosts. It is closed when Run ends.
 	Relay *relay.Relay

@@ -202,6 +202,7 @@ var layers = map[string]int{
 	"sched":                 1,
 	"settings":              2,
 	"internal/crash":        1,
+	"internal/keyed":        1,
 	"internal/clock":        1,
 	"internal/socket":       1,
 	"internal/systemd":      1,
