@@ -152,6 +152,13 @@ var plays = map[string]func(s *stage) refusal{
 		s.keepSecret(s.n1.Create("web", apitest.Busybox))
 		return s.asks(wire.Post, "/containers/create?name=web", apitest.Busybox)
 	},
+	"remove a dataset that is in use": func(s *stage) refusal {
+		s.n1.AddDataset("images", "bob", map[string]string{"a": "text"})
+		s.as("alice")
+		s.n1.Create("diary", `{"Image":"busybox","Labels":{"ddocker.data":"images:/data"}}`)
+		s.n1.Want(http.StatusNoContent, "", wire.Post, "/containers/diary/start", "")
+		return s.asks(wire.Del, protocol.PathDatasets+"/images", "")
+	},
 	"rename to the name of a container outside the cluster": func(s *stage) refusal {
 		s.keepSecret(s.n2.CreateOutside("web"))
 		return s.asks(wire.Post, "/containers/mine/rename?name=web", "")
