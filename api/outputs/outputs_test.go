@@ -38,10 +38,17 @@ func memberBody(name string, labels ...string) string {
 	return string(wire.Raw(map[string]any{"Image": "busybox", "WorkingDir": "/w", "Labels": all}))
 }
 
+// settle lets the hosts work, and does the leader's part for the queue.
+func (p pipeline) settle() {
+	time.Sleep(3 * time.Second)
+	p.h.Node.DispatchNext(p.Context())
+	time.Sleep(time.Second)
+}
+
 func (p pipeline) submit(name string, labels ...string) {
 	p.Helper()
 	p.h.Create(name, memberBody(name, labels...))
-	time.Sleep(2 * time.Second)
+	p.settle()
 }
 
 // end makes a member write files, and exit.
@@ -51,13 +58,13 @@ func (p pipeline) end(name string, code int, files ...string) {
 		host.DockerCopy(name, "/w/out", file)
 	}
 	host.Twin.Exit(name, code)
-	time.Sleep(5 * time.Second)
+	p.settle()
 }
 
 func (p pipeline) post(route, member string) {
 	p.Helper()
 	p.h.Want(http.StatusNoContent, "", wire.Post, protocol.FillPath(route, member), "")
-	time.Sleep(5 * time.Second)
+	p.settle()
 }
 
 func (p pipeline) wantJob(name string, words ...string) {
@@ -147,7 +154,7 @@ func TestAFailedOutputBlocksItsReadersUntilItIsRepaired(t *testing.T) {
 		},
 		"submit again": func(p pipeline) {
 			p.h.Want(http.StatusNoContent, "", wire.Del, "/containers/prep?force=1", "")
-			time.Sleep(2 * time.Second)
+			p.settle()
 			p.wantJob("fit", "job prep was removed")
 			p.submit("prep", "job.output=set:out")
 			p.end("prep", 0, "a")
