@@ -31,7 +31,7 @@ type Blocked struct {
 	// HasCode says that Cause runs on a submitted directory.
 	HasCode bool      `json:",omitempty"`
 	Since   time.Time `json:",omitzero"`
-	// Dataset is NAME@VERSION with FateNoOutput, and Failure says why that version cannot be made. Job is empty if it is another user's.
+	// Dataset is NAME@VERSION with FateNoOutput, and Failure says why that version cannot be made. Job is empty if it is gone, or another user's.
 	Dataset, Failure string `json:",omitempty"`
 }
 

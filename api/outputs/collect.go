@@ -1,8 +1,6 @@
 package outputs
 
 import (
-	"archive/tar"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,8 +12,6 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/machine/dataset"
-	"ddocker/protocol"
 	"ddocker/protocol/filestream"
 )
 
@@ -33,21 +29,27 @@ var errNoPath = errors.New("no such file or directory")
 // stallTimeout is how long a member's host may send nothing.
 const stallTimeout = 2 * time.Minute
 
-// collect makes the version from the files of the task's sources.
+// collect makes the version from the files of the task's sources. Ranks of a gang may lack the path, because often only rank 0 writes.
 func (a *Collector) collect(ctx context.Context, t task) error {
 	draft, err := a.Cfg.DatasetStore.OpenDraft(ctx, t.version.Name, t.version.ID)
 	if err != nil {
 		return err
 	}
 	defer draft.Close()
-	if t.Sources[0].Gang() != nil {
-		err = a.addRanks(ctx, t, draft)
-	} else {
-		err = a.addMembers(ctx, t, draft)
+	lacking := 0
+	for _, p := range t.Sources {
+		below := p.Name
+		if p.Job.Index == 0 {
+			below = ""
+		}
+		err := a.read(ctx, t.owner, p, func(archive io.Reader) error { return draft.AddArchive(ctx, below, archive) })
+		if errors.Is(err, errNoPath) && p.Gang() != nil && lacking+1 < len(t.Sources) {
+			lacking++
+		} else if err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		_, err = a.Cfg.Datasets.Publish(ctx, draft, ledger.AddDataset{ID: t.version.ID, Basis: t.Basis})
-	}
+	_, err = a.Cfg.Datasets.Publish(ctx, draft, ledger.AddDataset{ID: t.version.ID, Basis: t.Basis})
 	return err
 }
 
@@ -55,70 +57,6 @@ func (a *Collector) collect(ctx context.Context, t task) error {
 func isFaultOfHost(err error) bool {
 	_, isRefused := errors.AsType[*wire.StatusError](err)
 	return !isRefused && !mayPass(err) && !errors.Is(err, errNoPath) && !errors.Is(err, filestream.ErrInvalid)
-}
-
-// addMembers adds the files of a single job at the root, and those of a sweep below each member's name.
-func (a *Collector) addMembers(ctx context.Context, t task, draft *dataset.Draft) error {
-	for _, p := range t.Sources {
-		below := ""
-		if p.Job.Index > 0 {
-			below = protocol.MemberName(p.Job.Name, p.Job.Index)
-		}
-		if err := a.read(ctx, t.owner, p, func(archive io.Reader) error { return draft.AddArchive(ctx, below, archive) }); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// addRanks merges the files of a gang, as if its members had written to shared storage. That suits both a model that only rank 0
-// saves and a sharded checkpoint. Of files with the same name, the lowest rank's is taken.
-func (a *Collector) addRanks(ctx context.Context, t task, draft *dataset.Draft) error {
-	merged, to := io.Pipe()
-	added := make(chan error, 1)
-	go func() {
-		err := draft.AddArchive(ctx, "", merged)
-		merged.CloseWithError(err)
-		added <- err
-	}()
-	err := a.mergeRanks(ctx, t, tar.NewWriter(to))
-	to.CloseWithError(err)
-	return cmp.Or(err, <-added)
-}
-
-func (a *Collector) mergeRanks(ctx context.Context, t task, out *tar.Writer) error {
-	if err := out.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "output/", Mode: 0o755}); err != nil {
-		return err
-	}
-	var lacking []error
-	taken := map[string]bool{"output": true}
-	for _, p := range t.Sources {
-		err := a.read(ctx, t.owner, p, func(archive io.Reader) error {
-			return wire.WalkArchive(archive, func(h *tar.Header, content io.Reader) error {
-				if h.Name = path.Join("output", h.Name); taken[h.Name] {
-					return nil
-				}
-				taken[h.Name] = true
-				if h.Typeflag == tar.TypeLink {
-					h.Linkname = path.Join("output", h.Linkname)
-				}
-				if err := out.WriteHeader(h); err != nil {
-					return err
-				}
-				_, err := io.Copy(out, content)
-				return err
-			})
-		})
-		if errors.Is(err, errNoPath) {
-			lacking = append(lacking, err)
-		} else if err != nil {
-			return err
-		}
-	}
-	if len(lacking) == len(t.Sources) {
-		return lacking[0]
-	}
-	return out.Close()
 }
 
 // read hands the archive of a member's output to use. It asks the cluster's API, so the owner's rights apply as for a copy.

@@ -2,6 +2,7 @@ package outputs_test
 
 import (
 	"archive/tar"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -202,5 +203,20 @@ func TestAnOutputIsNotMadeWithoutASuccessfulMember(t *testing.T) {
 		p.submit("fit-2", "job.output=models:out", "job.size=2", "node="+p.h.API.Cfg.Name)
 		p.end("fit-2", 0, "c")
 		p.wantFiles("models@1", "fit-1/a", "fit-2/c")
+	})
+}
+
+func TestRanksWithoutThePathAreSkipped(t *testing.T) {
+	inPipeline(t, 2, func(p pipeline) {
+		p.As("alice", ledger.Admin)
+		for rank := range 2 {
+			name := protocol.RankName("ddp", rank)
+			body := memberBody(name, "job.output=model:out", "job.nodes=2", fmt.Sprint("job.index=", rank+1))
+			p.h.Create(name, `{"HostConfig":{"NetworkMode":"host"},`+body[1:])
+		}
+		p.settle()
+		p.end("ddp-1", 0)
+		p.end("ddp-0", 0, "a")
+		p.wantFiles("model", "ddp-0/a")
 	})
 }

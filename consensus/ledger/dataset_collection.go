@@ -57,7 +57,7 @@ func (g *Progress) PlanCollection(d *Dataset) Collection {
 	uncreated, gone := g.countMissing(d.Output, members)
 	switch {
 	case len(members) == 0:
-		c.Failure, c.IsOrphan = "job "+d.Output.Job+" was removed", true
+		c.Failure, c.IsOrphan = "job "+d.Output.Job+" was removed: submit it again under that name", true
 	case uncreated > 0 && slices.ContainsFunc(members, isNew):
 	case uncreated > 0:
 		c.Failure = fmt.Sprintf("the job lacks %d of its %d members: the same submit with --name %s adds them", uncreated, d.Output.Size, d.Output.Job)

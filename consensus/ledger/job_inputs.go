@@ -164,7 +164,11 @@ func (g *Progress) judgeOutput(d *Dataset) *protocol.Blocked {
 	}
 	job := d.Output.Job
 	if d.Output.Failure != "" {
-		return &protocol.Blocked{Cause: job, Job: job, Fate: protocol.FateNoOutput, Dataset: d.Ref().String(), Failure: d.Output.Failure}
+		b := &protocol.Blocked{Cause: job, Fate: protocol.FateNoOutput, Dataset: d.Ref().String(), Failure: d.Output.Failure}
+		if len(g.ledger.members.ids[job]) > 0 {
+			b.Job = job
+		}
+		return b
 	}
 	if b, isKnown := g.outputs[d.ID]; isKnown {
 		return b

@@ -63,6 +63,8 @@ func tellEnd(l *ledger.Ledger, job *protocol.Job, now time.Time) []Notice {
 		n.Event = protocol.NoticeFailed
 	}
 	switch {
+	case n.Event == protocol.NoticeDone && job.Output.Is(protocol.OutputFailed): // that has its own notice
+		return nil
 	case isSweep:
 		n.Text = say("sweep %s has ended: %s", job.Name, sayCounts(job, e.starved))
 	case job.Nodes > 0 && n.Event == protocol.NoticeDone:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"os"
@@ -217,6 +218,9 @@ func (f *fetchFollower) try(ctx context.Context, m *fetchedMember) error {
 	}
 	if _, err = f.unpack(ctx, m, m.resolve(dir), batch.Selection{Pattern: pattern}, root); errdefs.IsNotFound(err) {
 		return fmt.Errorf("%w. If host %s has an older ddocker, the files come when the member has ended", err, m.Host)
+	}
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return fmt.Errorf("the changes from host %s broke off", m.Host)
 	}
 	return err
 }
