@@ -53,7 +53,7 @@ func drawDatasets(seed uint64) schedule {
 			Down: between(rng, 0.1, oneOf(rng, 2.0, 2, 2, 15)),
 		})
 	}
-	if rng.IntN(3) == 0 {
+	if rng.IntN(2) == 0 {
 		s.Faults = append(s.Faults, fault{
 			Kind: oneOf(rng, shortDisk, shortDisks), Host: rng.IntN(s.Machines), At: between(rng, 0, 1), For: between(rng, 3, 16),
 			Nth: dataDiskSize/1000*oneOf(rng, 40, 50, 60, 75) + rng.IntN(30_000), // around the marks of a full disk

@@ -81,9 +81,9 @@ func (b *library) listVersions() (known []*dataVersion) {
 	return known
 }
 
-// act sends random requests until the time is over, and at least one. Half of them are about the newest version.
+// act sends random requests until the time is over, and at least two. Half of them are about the newest version.
 func (u *dataUser) act(until time.Time) {
-	for goesOn := true; goesOn; goesOn = time.Now().Before(until) {
+	for sent := 0; sent < 2 || time.Now().Before(until); sent++ {
 		if known := u.library.listVersions(); len(known) == 0 || u.rng.IntN(8) == 0 {
 			u.addVersion()
 		} else {
@@ -207,7 +207,7 @@ func (u *dataUser) submitPipeline(v *dataVersion) {
 	const members = 2
 	first, output := u.drawWorkload(kindSweep, v), &dataVersion{owner: u.name, files: fileSet{}}
 	u.change(func() { output.name = u.nextName("output") })
-	if !u.create(first, members, map[string]string{protocol.LabelJobOutput: output.name + ":/out"}) {
+	if !u.create(first, members, map[string]string{protocol.LabelJobOutput: output.name + ":/out", protocol.LabelSweepSize: fmt.Sprint(members)}) {
 		return
 	}
 	for i := range members {

@@ -17,7 +17,7 @@ cd "$dir"
 create() { # DIRECTORY PROGRAM PACKAGE…
   [ -x "$1/bin/$2" ] || micromamba create -qy -p "$dir/$1" -c conda-forge python=3.12 "${@:3}"
 }
-create torch tensorboard pytorch-cpu 'libblas=*=*openblas' tensorboard
+create torch tensorboard pytorch-cpu 'libblas=*=*openblas' tensorboard 'setuptools<81' # TensorBoard imports pkg_resources
 create launchers ray pytorch-cpu 'libblas=*=*openblas' accelerate lightning ray-core jax 'jaxlib=*=cpu*'
 create mpi4 mpirun openmpi=4 mpi4py
 create mpi5 mpirun openmpi=5 mpi4py

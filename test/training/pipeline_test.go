@@ -41,8 +41,7 @@ func TestPipelinesOverDatasets(t *testing.T) {
 	alice.Want(t, submit+"--name fit --after prep --data samples:/data --output models:out --gpus 1 --each lr=0.1,0.2,0.3,0.4 torch python train.py {lr} --stay", "")
 	alice.Want(t, submit+"--name report --after fit --data models:/in torch python report.py", "")
 	following := alice.Start(t, "ddocker jobs fetch --follow fit out runs")
-	board := alice.Start(t, tools+"/torch/bin/tensorboard --logdir runs --host 127.0.0.1 --port 0 --reload_interval 1 --load_fast false").
-		Expect(t, `http://127.0.0.1:\d+`)[0]
+	serving := alice.Start(t, tools+"/torch/bin/tensorboard --logdir runs --host 127.0.0.1 --port 0 --reload_interval 1 --load_fast false")
 
 	awaitCopy(t, l)
 	bob.Want(t, submit+"--name tune --data samples:/data --output tuned:out --gpus 1 --each lr=0.15,0.25 torch python train.py {lr}", "")
@@ -52,7 +51,7 @@ func TestPipelinesOverDatasets(t *testing.T) {
 		t.Logf("the %s %s dies", role, victim.Name())
 		victim.KillAgent(t)
 		witness := l.Hosts()[(slices.Index(l.Hosts(), victim)+1)%3]
-		awaitOutput(t, witness, `(?m)^`+victim.Name()+` (suspect|down|dead)`, "nodes", "--format", "{{.Name}} {{.State}}")
+		awaitOutput(t, witness, `(?m)^`+victim.Name()+` down`, "nodes", "--format", "{{.Name}} {{.State}}")
 		victim.StartAgent(t)
 	}
 
@@ -61,6 +60,7 @@ func TestPipelinesOverDatasets(t *testing.T) {
 	if slices.Sort(hosts); !slices.Equal(hosts, []string{"h1", "h2", "h2", "h3"}) {
 		t.Errorf("the sweep runs on %v", hosts)
 	}
+	board := serving.Expect(t, `http://127.0.0.1:\d+`)[0]
 	members := []string{"fit-1", "fit-2", "fit-3", "fit-4"}
 	for _, member := range members {
 		shown := awaitLosses(t, board, member, 2)
