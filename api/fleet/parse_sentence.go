@@ -17,7 +17,7 @@ var naming = regexp.MustCompile(`(?s)` + strings.Join([]string{
 	`parts of it are held by (?P<somebody>[\w.-]+)`,
 	`held by (?P<somebody>[\w.-]+)(?: as a whole| on host )`,
 	// Containers in the way, in Docker's words and in the cluster's.
-	`(?:is already in use by|is already allocated, for|is used by|is being used by|\(must (?:force|be forced)\) -) (?P<container>(?:running |stopped )?container "?[\w.-]+"?(?: on host [\w.-]*\w)?)`,
+	`(?:is (?:already )?in use by|is already allocated, for|is used by|is being used by|\(must (?:force|be forced)\) -) (?P<container>(?:running |stopped )?container "?[\w.-]+"?(?: on host [\w.-]*\w)?)`,
 	`volume is in use - \[(?P<containers>[^]]+)`,
 	`has active endpoints \((?P<endpoints>name:.*")`,
 	`is one of (?P<matches>[\w.-]+/[\w.-]+(?:, [\w.-]+/[\w.-]+)+)`,
