@@ -186,6 +186,14 @@ func optionOf(f *pflag.Flag) option {
 		text = "Format output: 'json', and usually a Go template; 'table TEMPLATE' for lists; 'csv' for `usage`"
 	case "quiet":
 		text = "Only display names or IDs"
+	case "mine":
+		text = "Only show your own"
+	case "pause":
+		text = "Pause writers for up to 5 seconds if a consistent backup needs that"
+	case "user":
+		if strings.HasPrefix(text, "Only show") {
+			text = "Only show those of this user or account"
+		}
 	}
 	text = aside.ReplaceAllString(text, "")
 	return option{optionNames([]*pflag.Flag{f}), strings.ReplaceAll(text, "<", `\<`)}
