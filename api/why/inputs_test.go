@@ -13,6 +13,14 @@ import (
 	"ddocker/protocol"
 )
 
+// fetching is a host's datasets with a copy that stands still.
+type fetching struct {
+	local.Datasets
+	fetch *protocol.Fetch
+}
+
+func (f fetching) Fetches() []protocol.Fetch { return []protocol.Fetch{*f.fetch} }
+
 func TestViewsSayWhatBecomesOfAnAwaitedDataset(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
 		w.SetVisibility("own")
@@ -40,11 +48,10 @@ func TestViewsSayWhatBecomesOfAnAwaitedDataset(t *testing.T) {
 		wantEverywhere(h, "waits for a copy of dataset secret@1")
 
 		fetch := protocol.Fetch{Host: name, ID: d.ID, Done: 5e8, Total: 2e9}
-		target.ReplaceAnswer(local.PathFetches, string(wire.Raw([]protocol.Fetch{fetch})))
+		target.API.Local.Cfg.Datasets = fetching{target.Node.Datasets, &fetch}
 		wantEverywhere(h, "copying dataset secret@1 to "+name+" (25% of 2GB)")
 
 		fetch.Failure = "not enough disk space"
-		target.ReplaceAnswer(local.PathFetches, string(wire.Raw([]protocol.Fetch{fetch})))
 		wantEverywhere(h, name+" could not fetch dataset secret@1: not enough disk space")
 
 		for _, other := range w.Hosts {

@@ -24,7 +24,7 @@ type fetches struct {
 type fetch struct {
 	protocol.Fetch
 	callers int
-	layers  map[string]int64 // received bytes
+	layers  map[string]image.Progress // the highest figures of each layer
 	ended   time.Time
 }
 
@@ -37,7 +37,7 @@ func (all *fetches) begin(id string, missing int64) *fetch {
 	}
 	all.expire()
 	if f := all.byID[id]; f == nil || f.callers == 0 {
-		all.byID[id] = &fetch{Fetch: protocol.Fetch{ID: id, Total: missing}, layers: map[string]int64{}}
+		all.byID[id] = &fetch{Fetch: protocol.Fetch{ID: id, Total: missing}, layers: map[string]image.Progress{}}
 	}
 	all.byID[id].callers++
 	return all.byID[id]
@@ -46,8 +46,14 @@ func (all *fetches) begin(id string, missing int64) *fetch {
 func (all *fetches) advance(f *fetch, p image.Progress) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if more := p.Current - f.layers[p.Layer]; more > 0 {
-		f.layers[p.Layer], f.Done = p.Current, min(f.Done+more, f.Total)
+	last := f.layers[p.Layer]
+	if p.Status == image.StatusDownloaded {
+		p.Current = last.Total
+	}
+	f.layers[p.Layer] = image.Progress{Current: max(last.Current, p.Current), Total: max(last.Total, p.Total)}
+	f.Done, f.Total = 0, 0 // the ledger's size was an estimate
+	for _, layer := range f.layers {
+		f.Done, f.Total = f.Done+layer.Current, f.Total+layer.Total
 	}
 }
 

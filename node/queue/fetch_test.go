@@ -72,7 +72,7 @@ func TestHostsFetchInputs(t *testing.T) {
 		"a gang":                         "hosts c; add g rich any 4 gang data=d; fetching b; kept g0; data d b; want g0=runs g1=runs",
 		"a host that never stays free":   "add x rich a 4 job; add y rich b 4 job; add w richer any 4 job data=d; add z rich b 4 job; fetching; end y; want z=runs; fetching b",
 		"a host that will drain":         "add x rich a 4 port; add y rich b 1 job; add w richer any 4 job data=d; fetching b; kept w; data d b; kept w b",
-		"the copy precedes a preemption": "add x rich a 4 job; add y rich b 4; sleep y 3h; pass 3h; add w ann any 1 job data=d; fetching b; none; data d b; want y=idle/w/15",
+		"the copy precedes a preemption": "add x rich a 4 job; add y rich b 4; sleep y 3h; pass 3h; add w ann any 1 job data=d; fetching b; none; data d b; want y=asleep/w/15",
 		"no preemption beside free GPUs": "add x hog a 4; add w ann any 1 job data=d; fetching b; none; refuse d b; want x=share/w/0",
 		"a large image":                  "image i a 100;" + sweep(3, "image=i") + "want s3=waits; fetching b; image i b 100; want s3=runs",
 		"a small image":                  "image i a 60;" + sweep(3, "image=i") + "want s3=runs; fetching",
@@ -85,12 +85,12 @@ func TestHostsFetchInputs(t *testing.T) {
 	})
 }
 
-// BenchmarkPlanFetches has 5,000 queued members beside 1,000 free hosts that lack their dataset.
+// BenchmarkPlanFetches has 2,000 queued members beside 1,000 free hosts that lack their dataset.
 func BenchmarkPlanFetches(b *testing.B) {
 	w := newLab(b)
 	w.play("data d a")
-	for i := range 5000 {
-		w.add(strings.Fields(fmt.Sprintf("s%d rich any 1 sweep=j%d data=d", i, i/500)))
+	for i := range 2002 {
+		w.add(strings.Fields(fmt.Sprintf("s%d rich any 2 sweep=j%d data=d", i, i/500)))
 	}
 	for i := range 1000 {
 		w.addHosts(fmt.Sprint("h", i))

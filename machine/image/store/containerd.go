@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -380,7 +381,7 @@ func (c *Containerd) Image(ctx context.Context, id string) (*image.Image, error)
 	return &im, nil
 }
 
-// Outline returns an image's layers with the sizes of their blobs, which may be compressed.
+// Outline returns an image's layers with estimates of their sizes, without decompressing them.
 func (c *Containerd) Outline(ctx context.Context, id string) ([]image.Layer, error) {
 	_, its, err := c.find(ctx, id)
 	if err != nil {
@@ -388,9 +389,30 @@ func (c *Containerd) Outline(ctx context.Context, id string) ([]image.Layer, err
 	}
 	layers := slices.Clone(its.image.Layers)
 	for i, d := range its.blobs {
-		layers[i].Size = d.Size
+		layers[i].Size = max(d.Size, c.readGzipSize(d))
 	}
 	return layers, nil
+}
+
+// readGzipSize returns the uncompressed size that ends a gzip blob, or 0. It is too low for 4 GiB or more, and for several streams.
+func (c *Containerd) readGzipSize(d descriptor) int64 {
+	path, err := c.blob(d.Digest)
+	if err != nil {
+		return 0
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return 0
+	}
+	defer f.Close()
+	var magic, size [4]byte
+	if _, err := f.ReadAt(magic[:], 0); err != nil || compression.Detect(magic[:]) != compression.Gzip {
+		return 0
+	}
+	if _, err := f.ReadAt(size[:], d.Size-int64(len(size))); err != nil {
+		return 0
+	}
+	return int64(binary.LittleEndian.Uint32(size[:]))
 }
 
 func (c *Containerd) size(ctx context.Context, d descriptor) (int64, error) {

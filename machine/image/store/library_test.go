@@ -83,8 +83,8 @@ func TestLibraryReadsContainerdsFiles(t *testing.T) {
 	}
 	layers, err := l.Outline(t.Context(), m.ID)
 	must(t, err)
-	if want := int64(len(gzipped(t, m.tars[m.Layers[0].Chain]))); layers[0].Size != want {
-		t.Errorf("the outline has a layer of %d bytes, want the blob's %d", layers[0].Size, want)
+	if want := m.Layers[0].Size; layers[0].Size != want {
+		t.Errorf("the outline has a layer of %d bytes, want the tar's %d", layers[0].Size, want)
 	}
 }
 
