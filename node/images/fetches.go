@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"ddocker/consensus/ledger"
 	"ddocker/machine/image"
 	"ddocker/protocol"
 )
@@ -57,13 +58,14 @@ func (all *fetches) advance(f *fetch, p image.Progress) {
 	}
 }
 
-// end records the result for one caller. A caller that has left knows of no failure.
+// end records the result for one caller. A caller that has left knows of no failure, and a refusal concerns only the caller's
+// name for the image, which may be private.
 func (all *fetches) end(ctx context.Context, f *fetch, err error) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	switch f.callers--; {
 	case f.callers > 0:
-	case err == nil, ctx.Err() != nil:
+	case err == nil, ctx.Err() != nil, ledger.RefusalIn(err) != nil:
 		delete(all.byID, f.ID)
 	default:
 		f.Failure, f.NoSpace, f.ended = err.Error(), image.IsNoSpace(err), time.Now()

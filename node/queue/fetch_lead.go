@@ -115,7 +115,9 @@ func (n *Leader) bring(ctx context.Context, f Fetch) error {
 	if !f.IsImage {
 		return n.Cfg.BringDataset(ctx, f.Node, f.ID, disk.ForImage)
 	}
-	if err := n.Cfg.Peers.Bring(ctx, f.Node, f.ID, "", disk.ForImage); err != nil {
+	// With a name, the host discards its copy if the image is removed meanwhile.
+	name := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) string { return l.OldestName(f.ID).Name })
+	if err := n.Cfg.Peers.Bring(ctx, f.Node, f.ID, name, disk.ForImage); err != nil {
 		return err
 	}
 	return n.Cfg.Log.Read(ctx)

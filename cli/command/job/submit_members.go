@@ -79,7 +79,7 @@ func createMembers(ctx context.Context, a *command.App, cluster *apiclient.Conne
 	default:
 		fmt.Fprintf(a.Stderr, "Job %s is running.\n", o.Name)
 	}
-	if awaitsCopy && err == nil {
+	if awaitsCopy && err == nil && o.nodes == 0 { // tellGang has named the copy
 		fmt.Fprintf(a.Stderr, "Free hosts need a copy of its data or image first: \"ddocker jobs %s\" shows the progress.\n", o.Name)
 	}
 	return err
