@@ -25,7 +25,7 @@ func newRemove(a *command.App) *cobra.Command {
 		Short:   "Remove datasets or single versions from all hosts",
 		Long: "Remove a version from all hosts. A name alone means all of its versions. " +
 			"A version cannot be removed while a running or queued container mounts it.",
-		Example:           "  ddocker dataset rm imagenet@1\n  ddocker dataset rm -f imagenet",
+		Example:           "  ddocker dataset rm NAME@1\n  ddocker dataset rm NAME",
 		Args:              syntax.Arguments(1, -1),
 		ValidArgsFunction: completion.Names(a, 0, completion.DatasetNames),
 		RunE: func(c *cobra.Command, args []string) error {
