@@ -24,6 +24,7 @@ type inputNotes map[string]string
 // lackedInput is an input that hosts lack on which a container could run.
 type lackedInput struct {
 	id, name string
+	isImage  bool
 	hosts    map[string]bool // by name
 	obstacle string          // why no host can fetch it
 }
@@ -78,7 +79,7 @@ func (a *Explainer) explainInputs(ctx context.Context, selects func(*ledger.Plac
 
 func (a *Explainer) listLacked(l *ledger.Ledger, p *ledger.Placement) (list []lackedInput) {
 	for _, in := range l.InputsOf(p) {
-		one := lackedInput{id: in.ID, name: status.NameInput(p, &in), hosts: map[string]bool{}}
+		one := lackedInput{id: in.ID, isImage: in.IsImage, name: status.NameInput(p, &in), hosts: map[string]bool{}}
 		for _, m := range l.Entrants(p) {
 			for _, h := range l.MayTakeAfterCopy(m) {
 				if !in.IsOn(h.ID) && l.CouldHold(h.ID, &ledger.Reserve{Request: m.Request}) {
@@ -127,6 +128,9 @@ func (in *lackedInput) describe(fetches []protocol.Fetch) (text string) {
 	}
 	if len(failed) > 0 {
 		text = joinNotes(text, fmt.Sprintf("%s could not fetch %s: %s", first.Host, in.name, first.Failure))
+	}
+	if first.NoSpace && !in.isImage { // an image's error has this advice
+		text += `: see "ddocker system df -v" for what can be removed`
 	}
 	if slices.Sort(failed); len(failed) > 1 {
 		text += "; the copy has also failed on " + joinFirst(failed[1:])
