@@ -126,6 +126,7 @@ func TestOtherUsersReadADatasetButDoNotChangeIt(t *testing.T) {
 		h.Want(http.StatusConflict, "belongs to another user", wire.Get, pathDraft, "")
 		h.Want(http.StatusForbidden, "belongs to carol", wire.Del, pathRows, "")
 		w.SetVisibility("own")
+		h.AddDataset("restored", "", map[string]string{"a": "private"})
 		h.Want(http.StatusOK, "[]\n", wire.Get, protocol.PathDatasets, "")
 
 		w.As("carol", ledger.Member)
