@@ -145,9 +145,13 @@ func (g *Progress) chooseSpeaker(members []*Placement, owner string) *Placement 
 
 // settleBlocked keeps Job.Blocked true after an entry that has changed a job.
 func (l *Ledger) settleBlocked(result *Result) {
+	isPending := func(m DataMount) bool {
+		d := l.Dataset(m.ID)
+		return d != nil && d.IsPending()
+	}
 	var dependents []*Placement
 	for id := range l.waiting {
-		if p := l.placements[id]; p.Job != nil && (len(p.Job.After) > 0 || len(p.Data) > 0 || !p.Job.Blocked.IsZero()) {
+		if p := l.placements[id]; p.Job != nil && (len(p.Job.After) > 0 || slices.ContainsFunc(p.Data, isPending) || !p.Job.Blocked.IsZero()) {
 			dependents = append(dependents, p)
 		}
 	}

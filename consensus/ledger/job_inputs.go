@@ -99,7 +99,7 @@ func (l *Ledger) settleInputs(job string) {
 	if slices.ContainsFunc(l.withLost(job, members[0].Owner, members), (*Placement).keepsInputs) {
 		return
 	}
-	for _, member := range members {
+	for _, member := range slices.CompactFunc(members, haveSameInputs) { // each search sorts all versions of a dataset
 		for _, m := range l.placements[member.ID].Data {
 			old, newest := l.Dataset(m.ID), l.NewestInput(l.placements[member.ID], m)
 			if newest == nil || newest == old {
@@ -110,6 +110,14 @@ func (l *Ledger) settleInputs(job string) {
 			}
 		}
 	}
+}
+
+// haveSameInputs reports whether [Ledger.NewestInput] has the same results for two members.
+func haveSameInputs(a, b *Placement) bool {
+	if a.Owner != b.Owner || a.HasRun() != b.HasRun() || !slices.Equal(a.Data, b.Data) {
+		return false
+	}
+	return slices.Equal(a.Job.Upstream, b.Job.Upstream) && slices.EqualFunc(a.Job.After, b.Job.After, Dependency.equal)
 }
 
 // keepsInputs reports whether a member has results or checkpoints from its present inputs, or is about to.
