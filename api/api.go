@@ -38,7 +38,7 @@ type API struct {
 	Containers *containers.Containers
 	Moves      *moves.Moves
 	Volumes    *volumes.Volumes
-Datasets *datasets.Datasets
+	Datasets   *datasets.Datasets
 	Follow     *follow.Guide
 	Why        *why.Explainer
 	Cluster    *cluster.Cluster

@@ -2,7 +2,7 @@ package datasets
 
 import (
 	"io"
-"net/http"
+	"net/http"
 
 	"ddocker/api/containers"
 	"ddocker/api/fleet"

@@ -21,9 +21,9 @@ func archiveOf(content string) []byte {
 
 func TestOnlyAnUnchangedSourceReachesItsEnd(t *testing.T) {
 	for want, second := range map[string][]byte{
-		"": archiveOf("abc"),
+		"":                                   archiveOf("abc"),
 		"volume v changed while it was read": archiveOf("abd"),
-		`cannot read volume v at "rows"`: archiveOf("abc")[:513],
+		`cannot read volume v at "rows"`:     archiveOf("abc")[:513],
 	} {
 		s := source{name: "volume v", open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(second)), nil }}
 		first, err := s.measure(io.NopCloser(bytes.NewReader(archiveOf("abc"))), new(progress))

@@ -58,9 +58,9 @@ type Call struct {
 	// must not look up Ref again: the name may mean something else by then.
 	Container ledger.Record
 	Volume    ledger.VolumeRecord
-Datasets []*ledger.Dataset // the versions that Ref means, oldest first
-	checked   []string // IDs of the containers to which the caller's right was checked
-	Audit     *witness // writes its entry in the audit log
+	Datasets  []*ledger.Dataset // the versions that Ref means, oldest first
+	checked   []string          // IDs of the containers to which the caller's right was checked
+	Audit     *witness          // writes its entry in the audit log
 
 	// Expects is what a DELETE says about its subject.
 	Expects Expectation

@@ -52,8 +52,8 @@ const (
 	OwnNetwork   = Owns | OfNetwork
 	SeeVolume    = Sees | OfVolume
 	OwnVolume    = Owns | OfVolume
-SeeDataset = Sees | OfDataset
-OwnDataset = Owns | OfDataset
+	SeeDataset   = Sees | OfDataset
+	OwnDataset   = Owns | OfDataset
 )
 
 // Who returns the caller of a call.

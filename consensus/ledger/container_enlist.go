@@ -22,7 +22,7 @@ type Enlist struct {
 	Place    sched.Grant   `json:"place"`
 	Networks []string      `json:"networks,omitempty"`
 	Volumes  []string      `json:"volumes,omitempty"`
-	Data []DataMount `json:"data,omitempty"`
+	Data     []DataMount   `json:"data,omitempty"`
 	// Project is its compose project. AutoRemove and Displaced are as in Placement.
 	Project    string `json:"project,omitempty"`
 	AutoRemove bool   `json:"autoRemove,omitempty"`

@@ -150,10 +150,10 @@ type Details struct {
 	Started  string
 	Running  bool
 	Paused   bool
-	Layout   string   // label LabelLayout
-	Code     string   // label LabelCode
-	ForShare []string // label LabelShareVariables
-	Data map[string]string // see FindDataBinds
+	Layout   string            // label LabelLayout
+	Code     string            // label LabelCode
+	ForShare []string          // label LabelShareVariables
+	Data     map[string]string // see FindDataBinds
 	// Setup is a hash of its ID and of what a user can change: limits, restart policy and networks.
 	Setup string
 	// Failure says why its last start failed.

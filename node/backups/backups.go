@@ -16,9 +16,9 @@ import (
 // Backups is what this life of the agent knows about backups beyond the ledger.
 type Backups struct {
 	*host.Host
-	Images  *images.Images
+	Images   *images.Images
 	Datasets *datasets.Datasets
-	Objects *objects.Objects
+	Objects  *objects.Objects
 
 	// looked and displaced belong to WatchBackups.
 	looked    time.Time

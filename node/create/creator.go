@@ -19,13 +19,13 @@ import (
 // Creator gives the containers of this host what the ledger has granted them.
 type Creator struct {
 	*host.Host
-	GPUs     *gpus.Inventory
-	Images   *images.Images
-	Datasets *datasets.Datasets
+	GPUs      *gpus.Inventory
+	Images    *images.Images
+	Datasets  *datasets.Datasets
 	DataLinks *dataset.Links
-	Networks *networks.Networks
-	Objects  *objects.Objects
-	Ports    *ports.Ports
+	Networks  *networks.Networks
+	Objects   *objects.Objects
+	Ports     *ports.Ports
 
 	pinning host.Mutex // held while containers are moved off pinned cores
 	starts  starts
@@ -45,6 +45,6 @@ func New(c *gpus.Inventory, i *images.Images, d *datasets.Datasets, o *objects.O
 	return &Creator{
 		Host: o.Host, GPUs: c, Images: i, Datasets: d, Networks: o.Networks, Objects: o, Ports: p,
 		DataLinks: dataset.NewLinks(o.Host.Cfg.Datasets),
-		pinning: make(host.Mutex, 1), starts: starts{trying: make(host.Mutex, 1)}, listed: map[string]string{},
+		pinning:   make(host.Mutex, 1), starts: starts{trying: make(host.Mutex, 1)}, listed: map[string]string{},
 	}
 }

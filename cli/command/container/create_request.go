@@ -22,7 +22,7 @@ type CreateOptions struct {
 	Failover            string
 	pause               string   // "true", "false", or empty for the default
 	Hosts, secrets      []string // arguments of --node and --secret
-	data []string // arguments of --data
+	data                []string // arguments of --data
 	Ports, Image, Name  string
 	Code                CodeFlags
 	Command             []string

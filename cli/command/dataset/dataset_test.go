@@ -44,7 +44,7 @@ func TestListShowsTheStateOfCopies(t *testing.T) {
 	for fields, want := range map[string]string{
 		`"hosts":["n1","n2"]`: "n1,n2|ready",
 		`"hosts":["n1","n2"],"down":["n1"],"fetches":[{"host":"n3","done":1,"total":4}]`: "n2,n1(down)|one copy only; copying to n3 (25%)",
-		`"hosts":[]`: "-|lost: no host has a whole copy",
+		`"hosts":[]`:               "-|lost: no host has a whole copy",
 		`"digest":"","job":"prep"`: "-|waiting for job prep",
 	} {
 		g := clitest.NewAgent(t)

@@ -17,4 +17,3 @@ func Extend(a *command.App, docker dockercommand.Cli, volume, cp *cobra.Command)
 	}
 	volume.AddCommand(newVolumeMove(a), newVolumeBackup(a), newVolumeRestore(a), newVolumeCopy(a, cp))
 }
-

@@ -28,10 +28,10 @@ type Progress struct {
 	bytes    int64
 	runs     bool
 
-	stage  protocol.MoveStage // of the last line
-	dataset string // likewise
-	shown  time.Time
-	silent time.Time // since when it waits for hosts; zero if it does not
+	stage   protocol.MoveStage // of the last line
+	dataset string             // likewise
+	shown   time.Time
+	silent  time.Time // since when it waits for hosts; zero if it does not
 }
 
 // NewProgress returns a Progress for the container with this name. Bytes are those of the plan, or 0, and runs says that the
@@ -95,4 +95,3 @@ func (p *Progress) End() {
 		fmt.Fprint(p.out, "\r\033[K")
 	}
 }
-
