@@ -116,6 +116,22 @@ func TestASweepsOutputWaitsForAllMembersAndFollowsARetry(t *testing.T) {
 	})
 }
 
+func TestAnEarlierOutputDoesNotStandInForARemovedOne(t *testing.T) {
+	inPipeline(t, 1, func(p pipeline) {
+		p.submit("fit-1", "job.output=models:out", "job.size=2")
+		p.submit("fit-2", "job.output=models:out", "job.size=2")
+		p.end("fit-1", 0, "a")
+		p.end("fit-2", 1)
+		p.post(protocol.PathQueueJoin, "fit-2")
+		p.end("fit-2", 0, "b")
+		p.h.Want(http.StatusOK, "", wire.Del, protocol.FillPath(protocol.PathDataset, "models@2"), "")
+		p.wantJob("fit", `"State":"removed"`)
+		p.h.Want(http.StatusBadRequest, "No such dataset", wire.Post, "/containers/create", memberBody("report", "job.after=fit", "data=models:/in"))
+		p.post(protocol.PathRetryOutput, "fit-1")
+		p.wantFiles("models@3", "fit-1/a", "fit-2/b")
+	})
+}
+
 func TestEachPipelineReadsItsOwnOutputs(t *testing.T) {
 	inPipeline(t, 1, func(p pipeline) {
 		p.h.AddDataset("set", "bob", map[string]string{"old": "x"})

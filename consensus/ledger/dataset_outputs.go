@@ -37,6 +37,8 @@ type Output struct {
 	Size    int `json:"size"`
 	// Gone says of each removed or lost member, by its index, whether it had succeeded.
 	Gone map[int]bool `json:"gone,omitempty"`
+	// Superseded says that the job has run again. The version is no longer the job's output, even if the later one is removed.
+	Superseded bool `json:"superseded,omitempty"`
 
 	// Basis is that of the collection that has gone wrong. The fields below are forgotten when the job's members change.
 	Basis string `json:"basis,omitempty"`
@@ -50,6 +52,8 @@ type Output struct {
 func (o *Output) forgetFailure() { o.Basis, o.Failure, o.Failed, o.Unable = "", "", time.Time{}, nil }
 
 func (d *Dataset) producer() Producer { return Producer{d.Name, d.Output.Job, d.Output.Submit} }
+
+func (d *Dataset) isCurrentOutput() bool { return d.Output != nil && !d.Output.Superseded }
 
 // MissingMembers counts the members whose files a finished output lacks, because they have not succeeded. The version may be nil.
 func (d *Dataset) MissingMembers() int {
@@ -87,7 +91,7 @@ func (l *Ledger) OutputOf(p *Placement) *Dataset {
 
 func (l *Ledger) findOutput(by Producer) *Dataset {
 	for _, d := range slices.Backward(l.Versions(by.Dataset)) {
-		if d.Output != nil && d.producer() == by {
+		if d.isCurrentOutput() && d.producer() == by {
 			return d
 		}
 	}
@@ -187,6 +191,7 @@ func (l *Ledger) reserveOutput(p *Placement) *Refusal {
 	output := &Output{Job: wanted.Job, Submit: wanted.Submit, Size: wanted.Size}
 	if previous := l.OutputOf(p); previous != nil {
 		owner, output.Gone = previous.Owner, previous.Output.Gone
+		l.changeOutput(*previous, func(o *Output) { o.Superseded = true })
 	} else if refusal := l.CheckNewVersion(wanted.Dataset, owner); refusal != nil {
 		return refusal
 	}

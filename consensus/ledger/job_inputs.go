@@ -71,7 +71,7 @@ func (l *Ledger) findInput(by Producer, owner string, wantsRepair bool) *Dataset
 		return d
 	}
 	for _, later := range slices.Backward(l.Versions(by.Dataset)) {
-		if later.Output != nil && later.Output.Job == by.Job && later.Output.Submit > by.Submit && later.Owner == owner {
+		if later.isCurrentOutput() && later.Output.Job == by.Job && later.Output.Submit > by.Submit && later.Owner == owner {
 			return later
 		}
 	}
