@@ -143,10 +143,11 @@ func (d *dataLab) readWork(ctx context.Context, job string, members int) (shares
 	var times []time.Time
 	for i := range members {
 		name := protocol.MemberName(job, i+1)
-		host, err := d.agents[0].holderOf(ctx, name)
+		member, err := d.agents[0].ContainerInspect(ctx, name)
 		if err != nil {
 			return nil, err
 		}
+		host := member.Config.Labels[protocol.LabelNode]
 		ran, err := d.engine[host].spanOf(ctx, name)
 		if err != nil {
 			return nil, err

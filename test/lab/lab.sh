@@ -50,7 +50,7 @@
 #   lab.sh run I NAME CMD… run CMD in the background of host I; hI/NAME.pid gets its ID
 #                          on that host, for "process pid="
 #   lab.sh kill I NAME     end it
-#   lab.sh clean           reset all hosts: no agent, container, network or volume, and no
+#   lab.sh clean           reset all hosts: no agent, container, network, volume or dataset, and no
 #                          image except busybox:latest
 #   lab.sh down            stop and remove everything
 #   lab.sh hold N          like up and image, in a free directory and network; print the
@@ -393,6 +393,7 @@ bare() { # reset host I to its state after up and image
   mend "$1"
   [ "$(address "$1")" = "$net.$1" ] || move "$1" "$1"
   remove_gpus "$1"
+  in_box "h$1" rm -rf "$lab/h$1/data/ddocker-datasets"
   rm -rf "$lab/h$1"/{state,agent.pid,ddocker.sock}
   : >"$lab/h$1/agent.log"
 }
