@@ -141,19 +141,16 @@ func (b *bench) sweepOverData(ctx context.Context, d *dataLab) error {
 func (d *dataLab) readWork(ctx context.Context, job string, members int) (shares []float64, err error) {
 	worked := map[string]time.Duration{}
 	var times []time.Time
-	for i := range members {
-		name := protocol.MemberName(job, i+1)
-		member, err := d.agents[0].ContainerInspect(ctx, name)
-		if err != nil {
-			return nil, err
+	for _, a := range d.agents {
+		for i := range members {
+			if ran, err := d.engine[a.name].spanOf(ctx, protocol.MemberName(job, i+1)); err == nil { // otherwise it has run elsewhere
+				worked[a.name] += ran.ended.Sub(ran.began)
+				times = append(times, ran.began, ran.ended)
+			}
 		}
-		host := member.Config.Labels[protocol.LabelNode]
-		ran, err := d.engine[host].spanOf(ctx, name)
-		if err != nil {
-			return nil, err
-		}
-		worked[host] += ran.ended.Sub(ran.began)
-		times = append(times, ran.began, ran.ended)
+	}
+	if runs := len(times) / 2; runs != members {
+		return nil, fmt.Errorf("the engines have run %d of %d members", runs, members)
 	}
 	whole := slices.MaxFunc(times, time.Time.Compare).Sub(slices.MinFunc(times, time.Time.Compare))
 	for _, a := range d.agents {
