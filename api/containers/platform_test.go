@@ -16,9 +16,9 @@ import (
 func TestAnImageOfAnotherPlatformIsRefusedAsTheEngineDoes(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		for i, node := range []string{"n1", "n2"} { // here, and elsewhere
-			path := fmt.Sprintf("/v1.41/containers/create?name=c%d&platform=", i)
+			path := fmt.Sprintf("/v1.41/containers/create?name=box%d&platform=", i)
 			w.Hosts[0].Want(http.StatusNotFound, "does not match the specified platform: wanted linux/arm64, actual: linux/amd64", wire.Post, path+"linux%2Farm64", apitest.BodyOn(node))
-			if w.Placement(fmt.Sprint("c", i)) != nil {
+			if w.Placement(fmt.Sprint("box", i)) != nil {
 				t.Errorf("a place on %s is still reserved", node)
 			}
 			w.Hosts[0].Want(http.StatusCreated, "", wire.Post, path+"linux%2Famd64", apitest.BodyOn(node))
