@@ -19,9 +19,10 @@ const (
 	ConditionAwaitsFiles ConditionCode = "awaits-files"
 	ConditionVolumeAway  ConditionCode = "volume-away"
 	ConditionOldVolume   ConditionCode = "old-volume"
-	ConditionForbidden   ConditionCode = "forbidden"   // it needs a right that its owner has lost
-	ConditionNoHost      ConditionCode = "no-host"     // it is queued, and rules exclude every host
-	ConditionAwaitsData  ConditionCode = "awaits-data" // it is queued, and no suitable host has its dataset or large image
+	ConditionForbidden   ConditionCode = "forbidden"    // it needs a right that its owner has lost
+	ConditionNoHost      ConditionCode = "no-host"      // it is queued, and rules exclude every host
+	ConditionAwaitsData  ConditionCode = "awaits-data"  // it is queued, and no suitable host has its dataset or large image
+	ConditionDataRemoved ConditionCode = "data-removed" // it cannot start, because its dataset has been removed
 	ConditionOverShare   ConditionCode = "over-share"
 
 	// These say how its last run has ended.

@@ -20,7 +20,7 @@ func (h *Host) AddDataset(name, owner string, files map[string]string) *ledger.D
 		h.w.Fatal(err)
 	}
 	defer draft.Close()
-	if err := draft.AddArchive(ctx, "", archiveDirectory(files)); err != nil {
+	if err := draft.AddArchive(ctx, "", "", archiveDirectory(files)); err != nil {
 		h.w.Fatal(err)
 	}
 	d, err := h.Node.Datasets.Publish(ctx, draft, ledger.AddDataset{ID: objects.NewID(), Name: name, Owner: owner})

@@ -31,6 +31,12 @@ func (a *Cluster) splitWarnings(owner string, things []ledger.Belonging) (warnin
 					p.Name, p.Owner, o.Kind, called[o.Kind].Of(o.Name), o.Owner))
 			}
 		}
+		for _, d := range l.PendingOutputs() {
+			if members := l.Members(d.Output.Job); len(members) > 0 && members[0].Owner != d.Owner {
+				warnings = append(warnings, fmt.Sprintf(`job %s of %s cannot write its output to dataset %s of %s until both have one owner: see "ddocker chown --help"`,
+					d.Output.Job, members[0].Owner, d.Name, d.Owner))
+			}
+		}
 		for _, b := range things {
 			if o := l.Object(b.Kind, b.Key); o != nil {
 				for _, p := range l.UsersOf(o) {

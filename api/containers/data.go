@@ -50,12 +50,19 @@ func (a *Containers) orderData(c *fleet.Call, spec *request.Spec, r *ledger.Rese
 	return checkDataTargets(r.Data, taken)
 }
 
-// warnOfPartialData names the mounted outputs of sweeps in which members have not succeeded.
+// warnOfPartialData names the mounted outputs of sweeps that lack members, or may come to lack them.
 func (a *Containers) warnOfPartialData(p *ledger.Placement) (warnings []string) {
 	for _, m := range p.Data {
-		if missing := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) int { return l.Dataset(m.ID).MissingMembers() }); missing > 0 {
-			warnings = append(warnings, fmt.Sprintf(`dataset %s lacks the files of %d of its job's members: see "ddocker dataset ls"`, m.Ref(), missing))
-		}
+		a.Cfg.Log.View(func(l *ledger.Ledger) {
+			d := l.Dataset(m.ID)
+			isUnfinished := d != nil && d.IsPending() && d.Output.Size > 1
+			isAwaited := p.Job != nil && slices.ContainsFunc(p.Job.Upstream, func(by ledger.Producer) bool { return by.Dataset == m.Name })
+			if missing := d.MissingMembers(); missing > 0 {
+				warnings = append(warnings, fmt.Sprintf(`dataset %s lacks the files of %d of its job's members: see "ddocker dataset ls"`, m.Ref(), missing))
+			} else if isUnfinished && !isAwaited {
+				warnings = append(warnings, fmt.Sprintf(`dataset %s will lack the files of members that fail: to wait for all of them, submit with --after`, m.Ref()))
+			}
+		})
 	}
 	return warnings
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path/filepath"
 	"time"
 
 	"ddocker/api/fleet"
@@ -33,6 +34,7 @@ func (a *Datasets) importContainer(w http.ResponseWriter, c *fleet.Call) error {
 		a.HandOver(w, c, t.Node)
 		return nil
 	}
+	v.origin = filepath.Join("/", path)
 	return a.importSource(c.Context(), w, v, source{
 		name: t.Name + ":" + path,
 		open: func() (io.ReadCloser, error) {

@@ -33,17 +33,21 @@ type newVersion struct {
 	size        disk.Mark
 	// isArchive says that the files come as a tar archive, which cannot be resumed.
 	isArchive bool
+	origin    string // of an archive: the path in the container
 }
 
 func (v newVersion) query() url.Values {
 	return url.Values{
-		"name": {v.name}, "owner": {v.owner}, "archive": {strconv.FormatBool(v.isArchive)},
+		"name": {v.name}, "owner": {v.owner}, "archive": {strconv.FormatBool(v.isArchive)}, "origin": {v.origin},
 		"bytes": {strconv.FormatInt(v.size.Bytes, 10)}, "files": {strconv.FormatInt(v.size.Files, 10)},
 	}
 }
 
 func parseVersion(query url.Values) newVersion {
-	return newVersion{name: query.Get("name"), owner: query.Get("owner"), size: parseSize(query), isArchive: wire.ParseBool(query.Get("archive"))}
+	return newVersion{
+		name: query.Get("name"), owner: query.Get("owner"), size: parseSize(query),
+		isArchive: wire.ParseBool(query.Get("archive")), origin: query.Get("origin"),
+	}
 }
 
 // parseSize ignores errors, because the size only chooses a host. The store checks the space again while it writes.
@@ -148,7 +152,7 @@ func (a *Datasets) receive(ctx context.Context, v newVersion, content io.Reader)
 	defer draft.Close()
 	if !v.isArchive {
 		err = draft.Receive(ctx, content)
-	} else if err = draft.AddArchive(ctx, "", content); err == nil {
+	} else if err = draft.AddArchive(ctx, "", v.origin, content); err == nil {
 		_, err = io.Copy(io.Discard, content) // only the end of the stream says that the source has not changed
 	}
 	switch {

@@ -131,6 +131,7 @@ func TestAnEndedContainerOutlivesItsDataset(t *testing.T) {
 		w.Settle()
 		w.n1.Want(http.StatusOK, "mine", wire.Get, "/containers/nb/archive?path=/out/.", "")
 		w.n1.Want(http.StatusConflict, "set@1 has been removed", wire.Post, "/containers/nb/start", "")
+		w.n1.Want(http.StatusOK, "It cannot start, because its dataset has been removed", wire.Get, protocol.FillPath(protocol.PathWhy, "nb"), "")
 		askMove(w.World, `{"host":"n1"}`)
 		if m := finishMove(w.World); m.Host != "n1" {
 			t.Errorf("the move without the dataset: %+v", m)

@@ -42,7 +42,7 @@ func (a *Collector) collect(ctx context.Context, t task) error {
 		if p.Job.Index == 0 {
 			below = ""
 		}
-		err := a.read(ctx, t.owner, p, func(archive io.Reader) error { return draft.AddArchive(ctx, below, archive) })
+		err := a.read(ctx, t.owner, p, func(at string, archive io.Reader) error { return draft.AddArchive(ctx, below, at, archive) })
 		if errors.Is(err, errNoPath) && p.Gang() != nil && lacking+1 < len(t.Sources) {
 			lacking++
 		} else if err != nil {
@@ -60,7 +60,7 @@ func isFaultOfHost(err error) bool {
 }
 
 // read hands the archive of a member's output to use. It asks the cluster's API, so the owner's rights apply as for a copy.
-func (a *Collector) read(ctx context.Context, owner fleet.Caller, p *ledger.Placement, use func(archive io.Reader) error) error {
+func (a *Collector) read(ctx context.Context, owner fleet.Caller, p *ledger.Placement, use func(at string, archive io.Reader) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	source := &watchedReader{stall: time.AfterFunc(stallTimeout, cancel)}
@@ -79,7 +79,7 @@ func (a *Collector) read(ctx context.Context, owner fleet.Caller, p *ledger.Plac
 	case err == nil:
 		defer archive.Close()
 		source.from = archive
-		if err = use(source); source.err != nil {
+		if err = use(at, source); source.err != nil {
 			err = passingError{source.err}
 		}
 	case isRefused && refusal.Status == http.StatusNotFound:

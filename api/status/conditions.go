@@ -34,6 +34,7 @@ var rules = []rule{
 	{check: checkStartFailed, explain: (*explainer).startFailed, place: before},
 	{check: checkNoHost, explain: (*explainer).noHost},
 	{check: checkInputs, explain: (*explainer).inputs},
+	{check: checkRemovedData, explain: (*explainer).removedData},
 	{check: checkOld, explain: (*explainer).old},
 	{check: checkVolumes, explain: (*explainer).volumes},
 	{check: checkOldVolume, explain: (*explainer).oldVolume},

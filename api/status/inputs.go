@@ -66,3 +66,14 @@ func checkInputs(s *Status, l *ledger.Ledger) protocol.Condition {
 func (e *explainer) inputs(protocol.Condition) string {
 	return "It holds no resources until a host has its data."
 }
+
+func checkRemovedData(s *Status, l *ledger.Ledger) protocol.Condition {
+	if p := s.Placement; s.Phase == Queued || p == nil || l.CheckDataExists(p) == nil || p.IsDoneJob() {
+		return protocol.Condition{}
+	}
+	return protocol.Condition{Code: protocol.ConditionDataRemoved, Text: "its dataset has been removed"}
+}
+
+func (e *explainer) removedData(protocol.Condition) string {
+	return `It cannot start, because its dataset has been removed. "ddocker cp" and "ddocker commit" still read its own files.`
+}

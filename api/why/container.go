@@ -33,7 +33,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) error
 	}
 	needsResources := false
 	switch {
-	case s.Phase == status.Lost:
+	case s.Phase == status.Lost, s.Has(protocol.ConditionDataRemoved):
 		x.Verdict = protocol.VerdictNever
 	case s.MovesTo != "":
 		if !p.Rests() {

@@ -156,7 +156,8 @@ func (l *Ledger) replaceInput(member *Placement, old string, d *Dataset) {
 func (g *Progress) findMissingInput(p *Placement) *protocol.Blocked {
 	for _, m := range p.Data {
 		d := g.ledger.Dataset(m.ID)
-		if b := g.judgeOutput(d); b != nil && d.Owner == p.Owner {
+		isOwn := func(producer *Placement) bool { return producer.Owner == p.Owner }
+		if b := g.judgeOutput(d); b != nil && (d.Owner == p.Owner || slices.ContainsFunc(g.ledger.listProducing(d), isOwn)) {
 			return b
 		} else if b != nil { // the member's owner may not see that job
 			return &protocol.Blocked{Cause: "another user's job", Fate: protocol.FateNoOutput, Dataset: m.Ref().String(), Failure: "only that user can repair it"}

@@ -21,8 +21,9 @@ import (
 const tarEndSize = 1024
 
 // AddArchive adds one of Docker's archives to the root of the draft, or to a new directory below it. If the first member is a directory,
-// its contents are added. Links must stay inside the archive. After an error the draft has nothing of this archive.
-func (d *Draft) AddArchive(ctx context.Context, below string, archive io.Reader) error {
+// its contents are added. Links must stay inside the archive. Origin is the absolute path that was archived, if that is known.
+// After an error the draft has nothing of this archive.
+func (d *Draft) AddArchive(ctx context.Context, below, origin string, archive io.Reader) error {
 	if below != "" {
 		if err := (filestream.Entry{Kind: filestream.Directory, Path: below}).Check(); err != nil {
 			return err
@@ -34,7 +35,7 @@ func (d *Draft) AddArchive(ctx context.Context, below string, archive io.Reader)
 		}
 	}
 	d.state = unpacked
-	u := &unpacker{builder: d.builder, below: below}
+	u := &unpacker{builder: d.builder, below: below, origin: origin}
 	err := u.unpack(ctx, archive)
 	if err != nil && (below == "" || d.files.remove(below) != nil) {
 		d.state = incomplete
@@ -46,6 +47,7 @@ func (d *Draft) AddArchive(ctx context.Context, below string, archive io.Reader)
 type unpacker struct {
 	*builder
 	below    string
+	origin   string
 	written  *tree  // at below
 	top      string // the first member with a slash, if it is a directory with a name
 	hasLinks bool
@@ -104,7 +106,7 @@ func (u *unpacker) add(ctx context.Context, header *tar.Header, content io.Reade
 	case tar.TypeDir:
 		e.Kind = filestream.Directory
 	case tar.TypeSymlink:
-		e.Kind, e.Target, u.hasLinks = filestream.Link, header.Linkname, true
+		e.Kind, e.Target, u.hasLinks = filestream.Link, filestream.Relocate(u.origin, inside, header.Linkname), true
 	case tar.TypeReg, tar.TypeGNUSparse, tar.TypeLink:
 		e.Kind, e.Size = filestream.KindOf(fs.FileMode(header.Mode).Perm()), header.Size
 	}

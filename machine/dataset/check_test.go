@@ -64,7 +64,7 @@ func TestALargeCopyIsWatchedWithTheVersionsThatShareItsFiles(t *testing.T) {
 			members = append(members, fmt.Sprintf("1 %d d/shared", i))
 		}
 		d := h.openDraft()
-		w.must(d.AddArchive(ctx, "", makeArchive(members...)))
+		w.must(d.AddArchive(ctx, "", "", makeArchive(members...)))
 		large, err := d.Commit(ctx, "large")
 		w.must(err)
 		d.Close()

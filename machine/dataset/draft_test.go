@@ -183,13 +183,13 @@ func makeArchive(members ...string) *bytes.Buffer {
 func TestArchivesMakeTheSameVersionAsADirectory(t *testing.T) {
 	inWorld(t, func(w *world) {
 		h, ctx := w.addHost(), w.Context()
-		has := contents{"m-2/z": "1", "m-2/d/a": "2", "m-2/h": "1", "m-2/l": "->d/a", "m-10/one": "3", "v/f": "4"}
+		has := contents{"m-2/z": "1", "m-2/d/a": "2", "m-2/h": "1", "m-2/l": "->d/a", "m-2/d/last": "->../z", "m-10/one": "3", "v/f": "4"}
 		v1, _ := h.create("v1", has)
 		d := h.openDraft()
 		defer d.Close()
-		w.must(d.AddArchive(ctx, "m-2", makeArchive("5 out/", "0 out/z 1", "0 out/d/a 2", "5 out/d/", "1 out/h out/z", "2 out/l d/a")))
-		w.must(d.AddArchive(ctx, "m-10", makeArchive("0 one 3")))
-		w.must(d.AddArchive(ctx, "v", makeArchive("5 /", "0 /f 4")))
+		w.must(d.AddArchive(ctx, "m-2", "/w/out", makeArchive("5 out/", "0 out/z 1", "0 out/d/a 2", "5 out/d/", "1 out/h out/z", "2 out/l d/a", "2 out/d/last /w/out/z")))
+		w.must(d.AddArchive(ctx, "m-10", "", makeArchive("0 one 3")))
+		w.must(d.AddArchive(ctx, "v", "", makeArchive("5 /", "0 /f 4")))
 		for words, members := range map[string][]string{
 			"outside the directory": {"5 out/", "0 out/../x 1"},
 			"not a path":            {"5 ./", "1 h ../v/f"},
@@ -197,11 +197,13 @@ func TestArchivesMakeTheSameVersionAsADirectory(t *testing.T) {
 			"no directory":          {"2 l ../v", "0 l/x 1"},
 			`"l" leads outside`:     {"2 l ../v/f"},
 			`"h" leads outside`:     {"2 d/l ../x", "1 h d/l"},
+			"absolute path":         {"2 l /w/outer"},
+			`"m" leads outside`:     {"2 m /w/out/../x"},
 			"named pipe":            {"6 pipe"},
 		} {
-			w.mustFail(d.AddArchive(ctx, "bad", makeArchive(members...)), filestream.ErrInvalid, words)
+			w.mustFail(d.AddArchive(ctx, "bad", "/w/out", makeArchive(members...)), filestream.ErrInvalid, words)
 		}
-		w.mustFail(d.AddArchive(ctx, "cut", io.LimitReader(makeArchive("0 a 1", "0 b 2"), 1024)), io.ErrUnexpectedEOF, "")
+		w.mustFail(d.AddArchive(ctx, "cut", "", io.LimitReader(makeArchive("0 a 1", "0 b 2"), 1024)), io.ErrUnexpectedEOF, "")
 		v2, err := d.Commit(ctx, "v2")
 		w.must(err)
 		if h.mustHave(v2, has); v2.Content != v1.Content || !os.SameFile(h.stat(v1, "v/f"), h.stat(v2, "v/f")) {

@@ -150,7 +150,9 @@ func (n *Backups) copyContainer(ctx context.Context, p *ledger.Placement, next l
 		if err := n.bringMounted(ctx, p); err != nil {
 			return nil, err
 		}
-		if err := n.Datasets.ProvideFor(ctx, p); err != nil {
+		err := n.Datasets.ProvideFor(ctx, p)
+		isFetchable := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.DataToFetch(p.Data, n.Cfg.ID)) > 0 })
+		if err != nil && isFetchable { // another standby may have room, but none could get a lost version
 			return nil, err
 		}
 	} else if len(p.ImageMounts) > 0 { // a restore needs these versions, but the files matter more

@@ -17,6 +17,7 @@ import (
 	"ddocker/machine/engine"
 	"ddocker/node/datasets"
 	"ddocker/node/nodetest"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -133,6 +134,11 @@ func TestCopyIsMadeAgain(t *testing.T) {
 			w.Propose(ledger.Command{Drain: &ledger.Drain{Node: w.n1.ID}})
 			w.after(time.Second, d, "n1", "n2", "n3")
 		},
+		"full": func(w lab, d *ledger.Dataset) {
+			w.n2.Disk.Set(0, 100<<30)
+			w.Propose(ledger.Command{ReportDisk: &ledger.ReportDisk{Node: w.n2.ID, Shortage: protocol.ShortOfSpace}})
+			w.after(70*time.Second, d, "n1", "n3")
+		},
 		"down": func(w lab, d *ledger.Dataset) {
 			w.Die(w.n1.ID)
 			w.after(9*time.Minute, d, "n1", "n2")
@@ -166,6 +172,18 @@ func TestCopyIsMadeAgain(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDamageIsRepairedWhenTheAgentStarts(t *testing.T) {
+	inLab(t, func(w lab) {
+		d := w.add("images", w.n2)
+		file := filepath.Join(w.dir(w.n2, d), "a")
+		w.must(os.Remove(file))
+		w.run(w.n2)
+		w.after(time.Second, d, "n1", "n2")
+		_, err := os.Stat(file)
+		w.must(err)
+	})
 }
 
 func TestCopyCountsAgainWhenItsDiskReturns(t *testing.T) {

@@ -62,6 +62,12 @@ func (n *Datasets) reconcileLoop(ctx context.Context) {
 		if time.Now().Before(due) && isFull == wasFull && maps.EqualFunc(seen, records, isSame) {
 			return
 		}
+		// A copy may have been damaged while the agent was down, and a restart policy may have started a container on it.
+		for _, id := range slices.Sorted(maps.Keys(records)) {
+			if records[id].IsOn(n.Cfg.ID) && !seen[id].IsOn(n.Cfg.ID) {
+				n.Check(ctx, id) // it reports what it finds
+			}
+		}
 		seen, wasFull = records, isFull
 		due = time.Now().Add(clock.Until(host.ReconcileEvery))
 		if err := n.reconcile(ctx, records); err != nil {

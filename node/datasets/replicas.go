@@ -53,8 +53,11 @@ func (o *outlook) chooseTarget(l *ledger.Ledger, d *ledger.Dataset, now time.Tim
 	if d.Removed || o.underWay[d.ID] || first < 0 || d.Nodes[first] != o.self {
 		return ""
 	}
-	isLost := func(node string) bool { return !o.isUp(node) && now.Sub(o.down[node]) >= downGrace }
-	if len(slices.DeleteFunc(l.LastingCopies(d), isLost)) >= ledger.DatasetCopies {
+	needsSuccessor := func(node string) bool {
+		isLost := !o.isUp(node) && now.Sub(o.down[node]) >= downGrace
+		return isLost || l.HasFullDisk(node) // a full host can then evict its copy
+	}
+	if len(slices.DeleteFunc(l.LastingCopies(d), needsSuccessor)) >= ledger.DatasetCopies {
 		return ""
 	}
 	targets := slices.DeleteFunc(l.CopyTargets(d, o.isUp), func(m *ledger.Node) bool {

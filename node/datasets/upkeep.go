@@ -11,7 +11,6 @@ import (
 	"ddocker/internal/clock"
 	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
-	"ddocker/node/host"
 )
 
 const (
@@ -23,7 +22,6 @@ const (
 )
 
 func (n *Datasets) upkeepLoop(ctx context.Context) {
-	n.checkAll(ctx)
 	failed := map[string]time.Time{}
 	for clock.Sleep(ctx, time.Hour) {
 		copies, err := n.store.List(ctx)
@@ -36,16 +34,6 @@ func (n *Datasets) upkeepLoop(ctx context.Context) {
 			n.warn(ctx, "cannot delete duplicate copies of datasets", n.deleteDuplicates(ctx, copies))
 			n.verifyOldest(ctx, copies, failed)
 		}
-	}
-}
-
-// checkAll finds what has happened to the copies without the agent. It also spares a container the slow first check.
-func (n *Datasets) checkAll(ctx context.Context) {
-	if !clock.Sleep(ctx, host.ObserveEvery) { // the replica catches up first
-		return
-	}
-	for _, d := range ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Dataset { return l.DatasetsOn(n.Cfg.ID) }) {
-		n.Check(ctx, d.ID) // it reports what it finds
 	}
 }
 

@@ -64,7 +64,7 @@ func (h *Host) DraftDataset(name string, files map[string]string) *dataset.Draft
 	}
 	draft, err := h.Cfg.Datasets.OpenDraft(h.W.Context(), name, "test")
 	if err == nil {
-		err = cmp.Or(w.Close(), draft.AddArchive(h.W.Context(), "", &archive))
+		err = cmp.Or(w.Close(), draft.AddArchive(h.W.Context(), "", "", &archive))
 	}
 	if err != nil {
 		h.W.Fatal(err)

@@ -1,6 +1,7 @@
 package filestream
 
 import (
+	"cmp"
 	"path"
 	"path/filepath"
 	"strings"
@@ -41,4 +42,13 @@ func Resolve(start string, readLink func(path string) (string, error)) (string, 
 		}
 	}
 	return at, nil
+}
+
+// Relocate makes the absolute target of a link relative if it is inside origin, the directory that the dataset is made from.
+// Training programs often write such a link to their last checkpoint.
+func Relocate(origin, link, target string) string {
+	if origin == "" || !IsWithin(target, origin) {
+		return target
+	}
+	return cmp.Or(strings.Repeat("../", strings.Count(link, "/"))+strings.TrimLeft(target[len(origin):], "/"), ".")
 }

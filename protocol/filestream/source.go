@@ -19,6 +19,7 @@ type Source struct {
 	Bytes, Files int64
 
 	root     string // without links
+	origin   string // the path as it was named, but absolute
 	fileName string // if the root is a file
 	// list is compressed to a few bytes for each file, and has stamps in the place of hashes.
 	list bytes.Buffer
@@ -33,7 +34,8 @@ func Scan(ctx context.Context, path string) (*Source, error) {
 	if KindOf(info.Mode()) == 0 {
 		return nil, Invalidf("%q is a socket, a pipe or a device: name a directory or a file", path)
 	}
-	s := &Source{}
+	origin, _ := filepath.Abs(path) // without it, absolute links are refused
+	s := &Source{origin: filepath.ToSlash(origin)}
 	if !info.IsDir() {
 		s.fileName = filepath.Base(path)
 	}
@@ -63,7 +65,7 @@ func (s *Source) checkUsable(e Entry, info fs.FileInfo) error {
 	if e.Kind == Link {
 		_, err := Resolve(e.Path, func(path string) (string, error) {
 			target, _ := os.Readlink(s.locate(path)) // the walk reports what cannot be read
-			return filepath.ToSlash(target), nil
+			return Relocate(s.origin, path, filepath.ToSlash(target)), nil
 		})
 		return err
 	}
@@ -90,6 +92,7 @@ func (s *Source) walk(ctx context.Context, visit func(Entry, fs.FileInfo) error)
 		if e.IsFile() {
 			e.Hash = stampOf(info)
 		}
+		e.Target = Relocate(s.origin, e.Path, e.Target)
 		return visit(e, info)
 	}
 	if s.fileName == "" {

@@ -80,7 +80,7 @@ func createMembers(ctx context.Context, a *command.App, cluster *apiclient.Conne
 		fmt.Fprintf(a.Stderr, "Job %s is running.\n", o.Name)
 	}
 	if awaitsCopy && err == nil && o.nodes == 0 { // tellGang has named the copy
-		fmt.Fprintf(a.Stderr, "Free hosts need a copy of its data or image first: \"ddocker jobs %s\" shows the progress.\n", o.Name)
+		fmt.Fprintf(a.Stderr, "Free hosts need a copy of its data or image first: \"ddocker jobs %s\" shows the progress, or what prevents the copy.\n", o.Name)
 	}
 	return err
 }
