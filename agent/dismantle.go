@@ -171,6 +171,12 @@ func (m keepingMember) WarnOfLeave(ctx context.Context) []string {
 	if kept := a.node.Datasets.WarnOfLeave(ctx); kept != "" {
 		warnings = append(warnings, kept)
 	}
+	for _, d := range ledger.See(a.Log, (*ledger.Ledger).Datasets) {
+		if d.IsOn(a.ID.NodeID()) && len(d.Nodes) == ledger.DatasetCopies {
+			warnings = append(warnings, fmt.Sprintf(`datasets such as %s will have only one copy until another host has fetched them: see "ddocker dataset ls"`, d.Ref()))
+			break
+		}
+	}
 	if way, _ := a.node.GPUs.Access(0); way != engine.NoWay && !way.CallsHook() {
 		warnings = append(warnings, handback.WarnOfCopiedAliases(list)...)
 	}

@@ -23,6 +23,10 @@ func (a *Datasets) remove(w http.ResponseWriter, c *fleet.Call) error {
 		if len(only) > 0 && !slices.Contains(only, d.ID) {
 			continue
 		}
+		// A purge or the page plans from a list of one user's things, and shows no warning.
+		if c.Expects.IsSet() && a.isMountedByOthers(d) {
+			return wire.Refusef(http.StatusConflict, `dataset %s is kept, because containers of other users mount it: an administrator can give it away with "ddocker chown USER dataset %s"`, d.Ref(), d.Name)
+		}
 		command.IDs = append(command.IDs, d.ID)
 		result.Removed = append(result.Removed, d.Ref().String())
 		if names := a.nameMounting(c, d); len(names) > 0 {
@@ -36,6 +40,12 @@ func (a *Datasets) remove(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	wire.Reply(w, http.StatusOK, result)
 	return nil
+}
+
+func (a *Datasets) isMountedByOthers(d *ledger.Dataset) bool {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
+		return slices.ContainsFunc(l.Mounting(d.ID), func(p *ledger.Placement) bool { return p.Owner != d.Owner })
+	})
 }
 
 // freeEnded lets the hosts report containers that have just ended. For some seconds, those would count as using the versions.

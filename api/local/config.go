@@ -21,6 +21,7 @@ import (
 
 // Log is the replicated ledger, as far as the API needs it.
 type Log interface {
+	Changed() <-chan struct{}
 	Propose(ctx context.Context, c ledger.Command) (ledger.Result, uint64, error)
 	Read(ctx context.Context) error
 	Wait(ctx context.Context, index uint64) error

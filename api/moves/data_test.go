@@ -127,6 +127,9 @@ func TestAnEndedContainerOutlivesItsDataset(t *testing.T) {
 		w.wantRunning(w.spare)
 
 		w.stop()
+		w.Propose(ledger.Command{ID: "give", Chown: &ledger.Chown{Kind: ledger.KindDataset, Keys: []string{"set"}, To: "dave"}})
+		w.As("alice", ledger.Admin)
+		w.n1.Want(http.StatusConflict, "containers of other users mount it", wire.Del, "/ddocker/datasets/set?expect-owner=dave", "")
 		w.Propose(ledger.Command{ID: "remove", RemoveDataset: &ledger.RemoveDataset{IDs: []string{w.id}}})
 		w.Settle()
 		w.n1.Want(http.StatusOK, "mine", wire.Get, "/containers/nb/archive?path=/out/.", "")

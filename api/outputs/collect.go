@@ -42,7 +42,11 @@ func (a *Collector) collect(ctx context.Context, t task) error {
 		if p.Job.Index == 0 {
 			below = ""
 		}
-		err := a.read(ctx, t.owner, p, func(at string, archive io.Reader) error { return draft.AddArchive(ctx, below, at, archive) })
+		var inputs []string // they may be mounted below the output
+		for _, m := range p.Data {
+			inputs = append(inputs, m.Target)
+		}
+		err := a.read(ctx, t.owner, p, func(at string, archive io.Reader) error { return draft.AddArchive(ctx, below, at, archive, inputs...) })
 		if errors.Is(err, errNoPath) && p.Gang() != nil && lacking+1 < len(t.Sources) {
 			lacking++
 		} else if err != nil {

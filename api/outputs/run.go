@@ -51,10 +51,12 @@ func (a *Collector) Run(ctx context.Context) {
 	begun := map[string]*work{}
 	for clock.Sleep(ctx, lookPause) {
 		maps.DeleteFunc(begun, func(_ string, w *work) bool { return w.done.Load() })
-		var tasks map[string]task // nil if no version is pending
-		var index uint64
+		var tasks map[string]task
+		var tick <-chan time.Time
+		changed := a.Cfg.Log.Changed()
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
-			if index = l.Index(); len(l.PendingOutputs()) > 0 {
+			if len(l.PendingOutputs()) > 0 { // they also depend on gossip and on the time
+				tick = time.After(lookEvery)
 				tasks = planTasks(l, l.Progress(time.Now(), a.IsMachineSilent), a.Cfg.Self, a.Gone)
 			}
 		})
@@ -75,18 +77,12 @@ func (a *Collector) Run(ctx context.Context) {
 				})
 			}
 		}
-		a.awaitChange(ctx, index, tasks != nil)
+		select {
+		case <-changed:
+		case <-tick:
+		case <-ctx.Done():
+		}
 	}
-}
-
-// awaitChange waits for the entry after an index. A pending version also depends on gossip and on the time.
-func (a *Collector) awaitChange(ctx context.Context, index uint64, hasPending bool) {
-	if hasPending {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, lookEvery)
-		defer cancel()
-	}
-	a.Cfg.Log.Wait(ctx, index+1) // after an error the next look comes all the same
 }
 
 // carryOut makes or removes the version, or records why not. If the ledger does not take the result, the task is planned again.

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -22,8 +23,8 @@ const tarEndSize = 1024
 
 // AddArchive adds one of Docker's archives to the root of the draft, or to a new directory below it. If the first member is a directory,
 // its contents are added. Links must stay inside the archive. Origin is the absolute path that was archived, if that is known.
-// After an error the draft has nothing of this archive.
-func (d *Draft) AddArchive(ctx context.Context, below, origin string, archive io.Reader) error {
+// The absolute paths in omit are left out. After an error the draft has nothing of this archive.
+func (d *Draft) AddArchive(ctx context.Context, below, origin string, archive io.Reader, omit ...string) error {
 	if below != "" {
 		if err := (filestream.Entry{Kind: filestream.Directory, Path: below}).Check(); err != nil {
 			return err
@@ -35,7 +36,7 @@ func (d *Draft) AddArchive(ctx context.Context, below, origin string, archive io
 		}
 	}
 	d.state = unpacked
-	u := &unpacker{builder: d.builder, below: below, origin: origin}
+	u := &unpacker{builder: d.builder, below: below, origin: origin, omit: omit}
 	err := u.unpack(ctx, archive)
 	if err != nil && (below == "" || d.files.remove(below) != nil) {
 		d.state = incomplete
@@ -48,6 +49,7 @@ type unpacker struct {
 	*builder
 	below    string
 	origin   string
+	omit     []string
 	written  *tree  // at below
 	top      string // the first member with a slash, if it is a directory with a name
 	hasLinks bool
@@ -100,6 +102,9 @@ func (u *unpacker) add(ctx context.Context, header *tar.Header, content io.Reade
 	inside, err := u.locate(header.Name)
 	if err != nil {
 		return err
+	}
+	if slices.ContainsFunc(u.omit, func(dir string) bool { return filestream.IsWithin(path.Join(u.origin, inside), dir) }) {
+		return nil
 	}
 	e := filestream.Entry{Path: path.Join(u.below, inside)}
 	switch header.Typeflag {

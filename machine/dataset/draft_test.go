@@ -189,7 +189,7 @@ func TestArchivesMakeTheSameVersionAsADirectory(t *testing.T) {
 		defer d.Close()
 		w.must(d.AddArchive(ctx, "m-2", "/w/out", makeArchive("5 out/", "0 out/z 1", "0 out/d/a 2", "5 out/d/", "1 out/h out/z", "2 out/l d/a", "2 out/d/last /w/out/z")))
 		w.must(d.AddArchive(ctx, "m-10", "", makeArchive("0 one 3")))
-		w.must(d.AddArchive(ctx, "v", "", makeArchive("5 /", "0 /f 4")))
+		w.must(d.AddArchive(ctx, "v", "/", makeArchive("5 /", "0 /f 4", "5 /data/", "0 /data/x 5"), "/data"))
 		for words, members := range map[string][]string{
 			"outside the directory": {"5 out/", "0 out/../x 1"},
 			"not a path":            {"5 ./", "1 h ../v/f"},

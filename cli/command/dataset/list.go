@@ -124,6 +124,7 @@ func describeStatus(d *protocol.Dataset) string {
 	}
 	for _, f := range d.Fetches {
 		switch {
+		case f.Failure != "" && len(listLive(d)) > 1: // it matters only to queued containers, which show it
 		case f.NoSpace:
 			status += "; " + f.Host + " has too little disk space"
 		case f.Failure != "":
