@@ -199,7 +199,6 @@ func (b *bench) dataGrowth(ctx context.Context, l *lab.Lab) error {
 	measure := func(files int, costs *dataCosts) error {
 		return runSteps(
 			func() error { return writeMany(d.source, 0, files, whole.fileBytes()) },
-			func() error { return d.tarDurably(ctx, costs) },
 			func() error { return errors.Join(d.upload(ctx, costs), os.RemoveAll(d.source)) },
 			func() error { return d.copyTo(ctx, 1, costs) },
 			func() error { return d.reset(ctx) },
@@ -213,7 +212,6 @@ func (b *bench) dataGrowth(ctx context.Context, l *lab.Lab) error {
 	}
 	b.ratio(fmt.Sprintf("links of 1 Gbit/s, dataset of %s ÷ a tenth of it: time of the create", whole), large.upload, small.upload, 0)
 	b.ratio("  of a copy to one host", large.copy, small.copy, 0)
-	b.ratio("  of tar and sync", large.tar, small.tar, 0)
 	b.ratio("  peak memory of the client", large.client, small.client, flat)
 	b.limited("  of an agent", large.agents.quantile(1)/small.agents.quantile(1), "%.2f×", flat, fmt.Sprintf("%s ÷ %s", large.agents, small.agents))
 	return nil
