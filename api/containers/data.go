@@ -21,7 +21,9 @@ import (
 // orderData adds datasets to a reservation that has its owner and its job.
 func (a *Containers) orderData(c *fleet.Call, spec *request.Spec, r *ledger.Reserve) error {
 	if len(spec.Data) > 0 {
-		a.ReadSoon(c.Context()) // a version may have been made through another node a moment ago
+		if err := a.Cfg.Log.Read(c.Context()); err != nil { // an outdated replica would choose an older version
+			return err
+		}
 		if err := a.CheckKeeps("datasets", (*ledger.Ledger).KeepsDatasets); err != nil {
 			return err
 		}

@@ -12,6 +12,9 @@ import (
 // maxDatasets bounds the versions of all datasets together.
 const maxDatasets = 20_000
 
+// maxRemoved is how many removed versions are remembered without a known copy. A host may have died before it could report one.
+const maxRemoved = 256
+
 // Dataset is one version of a dataset. All versions of a name have one owner. Like a Placement, it is never modified.
 type Dataset struct {
 	ID      string    `json:"id"`
@@ -31,7 +34,7 @@ type Dataset struct {
 	Output *Output `json:"output,omitempty"`
 	// Highest is the number of a later version that was removed. A number is not reused while its dataset exists.
 	Highest int `json:"highest,omitempty"`
-	// Removed says that the version has no name any more. The record stays until all nodes have deleted their copies.
+	// Removed says that the version has no name any more. The record tells the nodes to delete their copies.
 	Removed bool `json:"removed,omitempty"`
 }
 
@@ -110,7 +113,16 @@ func (l *Ledger) putDataset(d *Dataset) {
 		return
 	}
 	l.versions.set(d.ID)
-	if len(d.Nodes)+len(d.Damaged) == 0 {
+	if d.IsPending() {
+		delete(l.datasets, d.ID)
+	}
+}
+
+// forgetRemoved drops the oldest records beyond maxRemoved, of the removed versions that have no known copy.
+func (l *Ledger) forgetRemoved() {
+	empty := slices.DeleteFunc(l.allDatasets(), func(d *Dataset) bool { return !d.Removed || len(d.Nodes)+len(d.Damaged) > 0 })
+	slices.SortStableFunc(empty, func(a, b *Dataset) int { return a.Created.Compare(b.Created) })
+	for _, d := range empty[:max(0, len(empty)-maxRemoved)] {
 		delete(l.datasets, d.ID)
 	}
 }
@@ -204,6 +216,7 @@ func (l *Ledger) removeDatasets(c *RemoveDataset) Result {
 			l.noteDatasetDeletion(d, c.By)
 		}
 	}
+	l.forgetRemoved()
 	return Result{}
 }
 
