@@ -46,7 +46,11 @@ func (a *Collector) collect(ctx context.Context, t task) error {
 		for _, m := range p.Data {
 			inputs = append(inputs, m.Target)
 		}
-		err := a.read(ctx, t.owner, p, func(at string, archive io.Reader) error { return draft.AddArchive(ctx, below, at, archive, inputs...) })
+		add := func(at string, archive io.Reader) error { return draft.AddArchive(ctx, below, at, archive, inputs...) }
+		err := a.read(ctx, t.owner, p, add)
+		if errors.Is(err, errNoPath) && len(inputs) > 0 { // an engine says the same if an input is deleted just as the read begins
+			err = a.read(ctx, t.owner, p, add)
+		}
 		if errors.Is(err, errNoPath) && p.Gang() != nil && lacking+1 < len(t.Sources) {
 			lacking++
 		} else if err != nil {
