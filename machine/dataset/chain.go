@@ -73,7 +73,7 @@ type arrival struct {
 	path              string
 	offset            int64
 	isWhole, hasEnded bool
-	changed           chan struct{} // nil while nobody waits
+	changed           chan struct{} // nil unless a reader is waiting
 }
 
 // announce offers the files of a fetch to later ones, until it ends.

@@ -134,7 +134,7 @@ func (s *Store) removeCopy(at slot) error {
 	return cmp.Or(at.remove(), partial.remove())
 }
 
-// Sweep deletes the drafts and partial copies that nobody has worked on for a time.
+// Sweep deletes the drafts and partial copies that have been idle for the given time.
 func (s *Store) Sweep(ctx context.Context, idle time.Duration) (failure error) {
 	for _, area := range []string{dirDrafts, dirPartial} {
 		slots, err := s.listSlots(ctx, area)

@@ -24,7 +24,7 @@ const (
 		unix.IN_DELETE_SELF | unix.IN_MOVE_SELF | unix.IN_DONT_FOLLOW
 )
 
-// watch is an inotify instance on the directories of a dataset. Nobody reads it: any pending event ends it. It covers all
+// watch is an inotify instance on the directories of a dataset. Any pending event invalidates the watch. A watch covers all
 // versions, because a write to a shared file shows only in the directory through which the file was opened.
 type watch struct {
 	name        string

@@ -28,7 +28,7 @@ const (
 	FetchRetrying // it is running after a failure
 	fetchUnasked  // the zero value
 	FetchFailed   // it may be asked for again
-	FetchPaused   // it must not be asked for now
+	FetchPaused   // the leader waits before it asks again
 )
 
 func (s FetchState) isRunning() bool { return s == FetchRunning || s == FetchRetrying }
