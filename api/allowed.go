@@ -1,6 +1,9 @@
 package api
 
 import (
+	"fmt"
+	"strings"
+
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -27,6 +30,11 @@ func (a *API) resolve(c *fleet.Call) (err error) {
 			return a.CallVolumes(c).InError(err)
 		}
 	case fleet.OfDataset:
+		if !strings.Contains(c.Ref, "@") { // an outdated replica would take an older version for the newest
+			if err := a.Cfg.Log.Read(c.Context()); err != nil {
+				return fmt.Errorf("cannot tell which versions dataset %s has, so name a version, as in %[1]s@1: %w", c.Ref, err)
+			}
+		}
 		c.Datasets, err = a.Datasets.FindVersions(c, c.Ref)
 	case fleet.OfImage:
 		a.Images.ResolveCall(c)
