@@ -9,21 +9,22 @@ type Feature string
 
 // The features.
 const (
-	FeatureSecrets     Feature = "secrets"      // LabelSecrets, in a create and in a commit
-	FeatureUsageBackup Feature = "usage-backup" // the query "usage" of PathSnapshot
-	FeatureNodes       Feature = "nodes"        // LabelJobNodes
-	FeatureRank0       Feature = "rank0"        // LabelJobRank0
-	FeatureTimeLimit   Feature = "time-limit"   // LabelJobTimeLimit
-	FeatureBackup      Feature = "backup"       // LabelBackup
-	FeatureFailover    Feature = "failover"     // LabelFailover
-	FeatureNewCode     Feature = "new-code"     // Job.Code and PathQueueCode
-	FeaturePause       Feature = "pause"        // LabelBackupPause and QueryPause
-	FeatureAfterAny    Feature = "after-any"    // LabelJobAfterAny
-	FeatureShares      Feature = "shares"       // OptionShare, also in a type, and quotas with fractions
-	FeatureAccounts    Feature = "accounts"     // LabelAccount
-	FeatureExpectOwner Feature = "expect-owner" // QueryOwner
-	FeatureDatasets    Feature = "datasets"     // LabelData and LabelJobOutput
+	FeatureSecrets     Feature = "secrets"        // LabelSecrets, in a create and in a commit
+	FeatureUsageBackup Feature = "usage-backup"   // the query "usage" of PathSnapshot
+	FeatureNodes       Feature = "nodes"          // LabelJobNodes
+	FeatureRank0       Feature = "rank0"          // LabelJobRank0
+	FeatureTimeLimit   Feature = "time-limit"     // LabelJobTimeLimit
+	FeatureBackup      Feature = "backup"         // LabelBackup
+	FeatureFailover    Feature = "failover"       // LabelFailover
+	FeatureNewCode     Feature = "new-code"       // Job.Code and PathQueueCode
+	FeaturePause       Feature = "pause"          // LabelBackupPause and QueryPause
+	FeatureAfterAny    Feature = "after-any"      // LabelJobAfterAny
+	FeatureShares      Feature = "shares"         // OptionShare, also in a type, and quotas with fractions
+	FeatureAccounts    Feature = "accounts"       // LabelAccount
+	FeatureExpectOwner Feature = "expect-owner"   // QueryOwner
+	FeatureDatasets    Feature = "datasets"       // LabelData and LabelJobOutput
+	FeaturePoints      Feature = "restore-points" // LabelBackupKeep, QueryKeep and QueryAt
 )
 
 // Features is the value of [HeaderFeatures] in this release.
-const Features = string(FeatureAccounts + "," + FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause + "," + FeatureShares + "," + FeatureExpectOwner + "," + FeatureDatasets)
+const Features = string(FeatureAccounts + "," + FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause + "," + FeatureShares + "," + FeatureExpectOwner + "," + FeatureDatasets + "," + FeaturePoints)

@@ -56,6 +56,8 @@ type Settings struct {
 	VolumeFollow *int64 `json:",omitempty"`
 	// VolumeBackup is how often each named volume is copied to another host, unless its owner says otherwise; 0: never.
 	VolumeBackup time.Duration `json:",omitempty"`
+	// BackupKeep is how many periods a backup keeps unless its owner says otherwise; 0: [protocol.DefaultKeep].
+	BackupKeep int `json:",omitempty"`
 	// Stopped says what a container holds after it has ended: StoppedRests or StoppedHolds. Empty
 	// means that the file does not say; the cluster then keeps its rule.
 	Stopped string `json:",omitempty"`

@@ -38,6 +38,13 @@ type Backup struct {
 	BackupHost     BackupHost `json:"keeper,omitzero"`
 	Copy           *Copy      `json:"copy,omitempty"`
 	LastConsistent *Copy      `json:"sound,omitempty"`
+	// Older are the other restore points, newest first. Keep is how many periods they cover; with 0 the settings decide.
+	Older []*Copy `json:"older,omitempty"`
+	Keep  int     `json:"keep,omitempty"`
+	// Shortened is when a host last deleted restore points early, for lack of disk space.
+	Shortened time.Time `json:"shortened,omitzero"`
+	// ForContainers says that only the backups of containers have asked for this backup of a volume.
+	ForContainers bool `json:"forContainers,omitempty"`
 	// Unused says that a restore has taken the container's other copy, or that the container is displaced: see [Ledger.setCopiesAside].
 	Unused bool `json:"unused,omitempty"`
 	// Failure is set if the last try has failed. Unfit are the nodes that could not keep a copy since the last success.
@@ -72,6 +79,8 @@ type SetBackup struct {
 	Now       bool          `json:"now,omitempty"`
 	// Pause, unless it is nil, changes that of the Backup.
 	Pause *bool `json:"pause,omitempty"`
+	// Keep, unless it is 0, changes that of the Backup.
+	Keep int `json:"keep,omitempty"`
 	// Volume, here and in the other commands, names a volume in place of Placement. Last is the stage of a lost or removed
 	// volume's copy, which Off deletes.
 	Volume string `json:"volume,omitempty"`

@@ -30,6 +30,13 @@ type Copy struct {
 	Shared  []MountedVolume `json:"shared,omitempty"`
 	Binds   []string        `json:"binds,omitempty"`
 
+	// Named are the container's volumes that have backups of their own. From level 29 on, Volumes has only anonymous ones.
+	Named []MountedVolume `json:"named,omitempty"`
+	// Group is the same for the copies with this Index whose volumes must be restored together. It is 0 for a volume by itself.
+	Group int                `json:"group,omitempty"`
+	Cause protocol.CopyCause `json:"cause,omitempty"`
+	// Empty says that the volume had no files.
+	Empty bool `json:"empty,omitempty"`
 	// Consistency is empty for copies from below level 16. Changed names files that changed while they were copied.
 	Consistency protocol.Consistency `json:"consistency,omitempty"`
 	Changed     string               `json:"changed,omitempty"`

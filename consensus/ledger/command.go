@@ -12,7 +12,7 @@ import (
 )
 
 // Version is the newest version of commands and snapshots that this ddocker reads.
-const Version = 28
+const Version = 29
 
 // Command is one entry of the log: a version, a request ID, and exactly one verb. Each verb has a row in verbs.go.
 type Command struct {
@@ -301,6 +301,9 @@ type Reserve struct {
 	// Pause is that of its [Backup]. VolumePauses names those of VolumeBackups that may pause.
 	Pause        bool     `json:"pause,omitempty"`
 	VolumePauses []string `json:"volumePauses,omitempty"`
+	// Keep is that of its [Backup], and VolumeKeeps has those of VolumeBackups.
+	Keep        int            `json:"keep,omitempty"`
+	VolumeKeeps map[string]int `json:"volumeKeeps,omitempty"`
 	// Failover and UsualDelay are as in Placement.
 	Failover   time.Duration `json:"failover,omitempty"`
 	UsualDelay bool          `json:"usualDelay,omitempty"`

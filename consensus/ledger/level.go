@@ -104,6 +104,9 @@ const level27 = 27
 // level28 is the first level with datasets, and at which a queued container waits for its data without a grant.
 const level28 = 28
 
+// level29 is the first level at which backups have restore points, and a named volume is in no backup but its own.
+const level29 = 29
+
 // KeepsDisks reports whether the ledger is at level 27.
 func (l *Ledger) KeepsDisks() bool { return l.level >= level27 }
 
@@ -220,6 +223,8 @@ func sinceOfFields(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return c.Raise.To
+	case c.ofPoints():
+		return level29
 	case c.ofDataMounts(), c.ofOutputs():
 		return level28
 	case c.Chown != nil && c.Chown.Kind == KindDataset:

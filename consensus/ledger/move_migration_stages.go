@@ -21,6 +21,8 @@ type Proceed struct {
 	End     *End   `json:"end,omitempty"`
 	// Container is the new one, with MigrationArrived.
 	Container string `json:"container,omitempty"`
+	// Linked comes with MigrationDone. It says that the container has got the very files of the node's restore points.
+	Linked bool `json:"linked,omitempty"`
 }
 
 // Abort ends a migration, and gives the container back to its source. Once the container has arrived, only a failure can do

@@ -95,6 +95,8 @@ type AdvanceTransfer struct {
 	Transfer uint64        `json:"transfer"`
 	Node     string        `json:"node"`
 	To       TransferStage `json:"to"`
+	// Linked comes with TransferDone, and is as in [Proceed].
+	Linked bool `json:"linked,omitempty"`
 }
 
 // AbortTransfer ends a transfer before its switch. Any node may propose it. After the switch, only the target can, as

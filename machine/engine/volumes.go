@@ -24,6 +24,8 @@ type VolumeUser struct {
 	ID      string `json:"id"`
 	Name    string `json:"name"`
 	Running bool   `json:"running,omitempty"`
+	// Writes has all volumes that the container mounts writable, which may not include this one.
+	Writes []string `json:"writes,omitempty"`
 }
 
 // ErrMountedVolume means that a volume belongs to a plugin, or has a device. It comes with an [*OutOfReachError].

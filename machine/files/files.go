@@ -61,6 +61,9 @@ type Pull struct {
 	// Basis, unless it is empty, is another stage of this host with an earlier atomic pass. It stays as it is, and shares its
 	// unchanged files with this one.
 	Basis string
+	// Seeds take the place of Basis for the parts that they name. Unless the pass is atomic, call [Store.Separate] before the
+	// stage is installed.
+	Seeds Pieces
 	// Report, unless it is nil, is called with the bytes of files that this pass has received so far.
 	Report func(bytes int64)
 }
