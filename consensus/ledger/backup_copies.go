@@ -91,7 +91,7 @@ func (b *Backup) Recorded() []*Copy {
 
 // inStage returns the copy that the backup, which may be nil, has in a stage, or nil.
 func (b *Backup) inStage(stage string) *Copy {
-	for _, c := range b.Recorded() {
+	for _, c := range b.Points() {
 		if c.Stage == stage {
 			return c
 		}
@@ -109,7 +109,7 @@ func (l *Ledger) CopiesOf(s Subject) []*Copy {
 
 // KeptCopies is [Ledger.CopiesOf] with a bare copy.
 func (l *Ledger) KeptCopies(s Subject) []*Copy {
-	return slices.DeleteFunc(s.Copying().Recorded(), func(c *Copy) bool { return l.nodes[c.Node] == nil || c.Loss == CopyMissing })
+	return slices.DeleteFunc(s.Copying().Recorded(), l.isAbsent)
 }
 
 // CopyOf returns the first of [Ledger.CopiesOf], or nil.
@@ -188,7 +188,12 @@ func (p *Placement) withCopy(stage string, change func(*Backup, *Copy)) *Placeme
 
 // changeCopy changes the copy in a stage, and reports whether there is one. The backup must not be the ledger's own.
 func (b *Backup) changeCopy(stage string, change func(*Backup, *Copy)) bool {
-	for _, has := range []**Copy{&b.Copy, &b.LastConsistent} {
+	places := []**Copy{&b.Copy, &b.LastConsistent}
+	b.Older = slices.Clone(b.Older)
+	for i := range b.Older {
+		places = append(places, &b.Older[i])
+	}
+	for _, has := range places {
 		if *has != nil && (*has).Stage == stage {
 			*has = new(**has)
 			change(b, *has)

@@ -1,19 +1,70 @@
 package ledger
 
+import (
+	"cmp"
+	"slices"
+
+	"ddocker/protocol"
+)
+
+// From level 29 on, a backup keeps several copies, its restore points. Copies that one pass has made share their Index.
+
 // KeepsPoints reports whether the ledger is at level 29.
 func (l *Ledger) KeepsPoints() bool { return l.level >= level29 }
 
 // ofPoints reports whether the command needs [Ledger.KeepsPoints].
-func (c *Command) ofPoints() bool { return false }
+func (c *Command) ofPoints() bool {
+	switch {
+	case c.SetBackup != nil:
+		return c.SetBackup.Keep != 0
+	case c.Reserve != nil:
+		return c.Reserve.Keep != 0 || len(c.Reserve.VolumeKeeps) > 0
+	case c.Proceed != nil:
+		return c.Proceed.Linked
+	case c.AdvanceTransfer != nil:
+		return c.AdvanceTransfer.Linked
+	}
+	return false
+}
 
 // PointsOf returns the restore points of a subject that hosts of the cluster have, newest first. The subject may be lost.
-func (l *Ledger) PointsOf(s Subject) []*Copy { return nil }
+func (l *Ledger) PointsOf(s Subject) []*Copy {
+	return slices.DeleteFunc(s.BackupRecord().Points(), l.isAbsent)
+}
+
+// isAbsent reports whether no host of the cluster has a copy now.
+func (l *Ledger) isAbsent(c *Copy) bool { return l.nodes[c.Node] == nil || c.Loss == CopyMissing }
 
 // Points returns all copies that the backup names, newest first, also missing ones. The backup may be nil.
-func (b *Backup) Points() []*Copy { return nil }
+func (b *Backup) Points() []*Copy {
+	if b == nil || len(b.Older) == 0 {
+		return b.Recorded()
+	}
+	all := append(b.Recorded(), b.Older...)
+	slices.SortStableFunc(all, func(a, b *Copy) int { return cmp.Compare(b.Index, a.Index) })
+	return all
+}
+
+// setPoints replaces all copies by a list that has the newest first. The backup must not be the ledger's own.
+func (b *Backup) setPoints(points []*Copy) {
+	b.Copy, b.LastConsistent, b.Older = nil, nil, nil
+	consistent := slices.IndexFunc(points, func(c *Copy) bool { return c.Consistency != protocol.Inconsistent })
+	for i, c := range points {
+		switch i {
+		case 0:
+			b.Copy = c
+		case consistent:
+			b.LastConsistent = c
+		default:
+			b.Older = append(b.Older, c)
+		}
+	}
+}
 
 // KeepOf returns how many periods a backup keeps.
-func (l *Ledger) KeepOf(b *Backup) int { return 0 }
+func (l *Ledger) KeepOf(b *Backup) int {
+	return cmp.Or(b.Keep, l.settings.BackupKeep, protocol.DefaultKeep)
+}
 
 // Point is a restore point of a volume, which may be lost or removed.
 type Point struct {
@@ -21,11 +72,60 @@ type Point struct {
 	Copy *Copy
 }
 
-// GroupOf returns a volume's restore point with those that must be restored with it, sorted by the volumes' names.
-func (l *Ledger) GroupOf(p Point) []Point { return nil }
+// GroupOf returns a volume's restore point with those that must be restored with it, sorted by the volumes' names. It leaves
+// out volumes that have gone to another owner. A host of the cluster may not have each of the copies.
+func (l *Ledger) GroupOf(p Point) []Point {
+	group := []Point{p}
+	if p.Copy.Group == 0 {
+		return group
+	}
+	for s := range l.SubjectsOrLost() {
+		o, isVolume := s.(*Object)
+		if !isVolume || o.Owner != p.Of.Owner {
+			continue
+		}
+		for _, c := range o.Backup.Points() {
+			if c.Index == p.Copy.Index && c.Group == p.Copy.Group && c.Stage != p.Copy.Stage {
+				group = append(group, Point{o, c})
+			}
+		}
+	}
+	slices.SortFunc(group, func(a, b Point) int { return cmp.Compare(a.Of.Name, b.Of.Name) })
+	return group
+}
 
 // without returns the backup, which may be nil, without some of its restore points.
-func (b *Backup) without(drop func(*Copy) bool) *Backup { return nil }
+func (b *Backup) without(drop func(*Copy) bool) *Backup {
+	if !slices.ContainsFunc(b.Points(), drop) {
+		return b
+	}
+	now := *b
+	now.setPoints(slices.DeleteFunc(b.Points(), drop))
+	if now.Copy != b.Copy { // the next stage must not get the name of a deleted one
+		now.BackupHost = BackupHost{}
+	}
+	return &now
+}
 
 // useUpPoints deletes a subject's restore points on a node, because a container or volume has got their very files.
-func (l *Ledger) useUpPoints(s Subject, node string) {}
+func (l *Ledger) useUpPoints(s Subject, node string) {
+	l.deletePoints(s, func(c *Copy) bool { return c.Node == node })
+}
+
+// deletePoints deletes restore points in the ledger's present record of a subject, which may be lost.
+func (l *Ledger) deletePoints(s Subject, drop func(*Copy) bool) {
+	points := s.BackupRecord().Points()
+	at := slices.IndexFunc(points, drop)
+	if at < 0 {
+		return
+	}
+	placement, volume := s.Keys()
+	switch now := l.Subject(placement, volume); {
+	case now != nil && now.BackupRecord().inStage(points[at].Stage) != nil:
+		l.changeBackup(now, func(b *Backup) { *b = *b.without(drop) })
+	case volume != "":
+		l.changeLastCopy(points[at].Stage, func(b *Backup) *Backup { return b.without(drop) })
+	default:
+		l.changeLost(placement, func(lost *LostEntry) { lost.Placement.Backup = lost.Placement.Backup.without(drop) })
+	}
+}
