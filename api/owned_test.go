@@ -62,7 +62,7 @@ func containerRoutes() map[string]reach {
 		"POST " + protocol.PathRetryOutput: nothing,
 		"GET " + protocol.PathMove:         nothing, "POST " + protocol.PathMove: nothing, "DELETE " + protocol.PathMove: nothing,
 		"GET " + protocol.PathBackup: nothing, "POST " + protocol.PathBackup: nothing, "DELETE " + protocol.PathBackup: nothing,
-		"GET " + protocol.PathRestoreContainer: nothing, "POST " + protocol.PathRestoreContainer: nothing,
+		"GET " + protocol.PathRestoreContainer: nothing, "POST " + protocol.PathRestoreContainer: nothing, "POST " + protocol.PathFailOver: nothing,
 		"POST " + protocol.PathDial: nothing, "POST " + protocol.PathListen: nothing, "POST " + protocol.PathAccept: nothing,
 		"POST " + protocol.PathDebug: nothing, "POST " + protocol.PathPorts: nothing, "POST " + protocol.PathSessionLogin: nothing,
 

@@ -40,3 +40,7 @@ type FailedOver struct {
 	// Backup is the time of the backup whose files it got. It is zero if it was started from its image.
 	Backup time.Time `json:",omitzero"`
 }
+
+// PathFailOver takes a POST, which fails a container over at once if its machine is silent or hangs. It returns when the new
+// container exists, and the cluster then starts that.
+const PathFailOver = "/ddocker/containers/{}/failover"

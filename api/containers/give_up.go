@@ -72,6 +72,7 @@ func (a *Containers) giveUp(w http.ResponseWriter, c *fleet.Call) error {
 			return err
 		}
 		if elsewhere == nil {
+			a.WarnIfHung(w.Header(), p)
 			a.answerRemoved(w, p)
 			return nil
 		}

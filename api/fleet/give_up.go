@@ -3,24 +3,31 @@ package fleet
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"time"
 
+	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/gossip/silence"
 )
 
-// What is on a silent machine can be stopped and removed in the ledger alone: see [ledger.Displace]. That is refused while
-// only the agent is away, because the container then goes on serving.
+// What is on a silent machine can be stopped and removed in the ledger alone: see [ledger.Displace]. While only the agent or
+// the engine is away, the container may go on serving, so that is refused for the first minutes.
 
 // lastKnock is how long a request waits for a machine that is known to be silent.
 const lastKnock = 100 * time.Millisecond
 
-// MayGiveUpOn reports whether the node's machine is silent, and all nodes read the commands for that. It probes a machine
+// MayGiveUpOn reports whether the node's machine is silent or hangs, and all nodes read the commands for that. It probes a machine
 // whose agent has failed to answer.
 func (a *Fleet) MayGiveUpOn(ctx context.Context, node string) bool {
 	state := a.Cfg.Machines.Of(node).State
-	if state == silence.Answers && a.Hosts.Answers(node) || !ledger.See(a.Cfg.Log, (*ledger.Ledger).MayGiveUp) {
+	isWell := state == silence.Answers && a.Hosts.Answers(node) && !a.Unschedulable(node)
+	if isWell || !ledger.See(a.Cfg.Log, (*ledger.Ledger).MayGiveUp) {
 		return false
+	}
+	view := a.View()
+	if state != silence.Silent && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return view.IsHung(l, node) }) {
+		return a.Silent(ctx, node, PingLateness) && ctx.Err() == nil
 	}
 	if state == silence.Silent { // the machine may be back since the last probe, or this host's own cable
 		brief, cancel := context.WithTimeout(ctx, lastKnock)
@@ -59,4 +66,11 @@ func (a *Fleet) changeAbsent(ctx context.Context, p *ledger.Placement, c ledger.
 		err = fmt.Errorf("container %s is on host %s, which does not answer, and the cluster has not confirmed the change: %w", p.Name, a.Hosts.Name(p.Node), err)
 	}
 	return now, err
+}
+
+// WarnIfHung warns that a container which has been given up or replaced may still be running on a machine that answers.
+func (a *Fleet) WarnIfHung(h http.Header, p *ledger.Placement) {
+	if !p.Rests() && !a.IsMachineSilent(p.Node) {
+		wire.Warn(h, fmt.Sprintf("the machine of host %s still answers, so %s may be running there until its agent and Docker are back", a.Hosts.Name(p.Node), p.Name))
+	}
 }

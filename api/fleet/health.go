@@ -112,5 +112,5 @@ func (a *Fleet) refuseSilent(ctx context.Context, t ledger.Target) error {
 			"container %s is on host %s, which does not answer: see \"ddocker nodes\"%s%s", t.Name, host, a.AdviseCopy(t.Name), a.AdviseGiveUp(t))}
 	}
 	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf(
-		"container %s is on host %s, whose Docker Engine does not answer: see \"ddocker nodes\"%s", t.Name, host, a.AdviseCopy(t.Name))}
+		"container %s is on host %s, whose Docker Engine does not answer: see \"ddocker nodes\"%s%s", t.Name, host, a.AdviseCopy(t.Name), a.AdviseGiveUp(t))}
 }

@@ -26,6 +26,7 @@ func (a *Moves) Routes() []fleet.Route {
 		{Method: wire.Post, Path: protocol.PathMove, May: fleet.OwnContainer, Verb: a.moveContainer},
 		{Method: wire.Get, Path: protocol.PathMove, May: fleet.SeeContainer, Verb: a.showMove},
 		{Method: wire.Del, Path: protocol.PathMove, May: fleet.OwnContainer, Verb: a.cancelMove},
+		{Method: wire.Post, Path: protocol.PathFailOver, May: fleet.OwnContainer, Verb: a.failOver},
 		{Method: wire.Get, Path: protocol.PathBackups, May: fleet.Lists, Verb: a.listBackups},
 		{Method: wire.Get, Path: protocol.PathBackup, May: fleet.OwnContainer, Find: a.findBackedUp, Verb: a.inspectBackup},
 		{Method: wire.Post, Path: protocol.PathBackup, May: fleet.OwnContainer, Find: a.findBackedUp, Verb: a.setBackup},

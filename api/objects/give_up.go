@@ -10,7 +10,6 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/gossip/silence"
 )
 
 // A network on a silent machine is removed in the ledger, and its host removes it later. A volume is only given up: it stays
@@ -97,13 +96,14 @@ func (a *Objects) describeAbsentVolume(f Found) *wire.Recorder {
 
 // AdviseVolume returns the words that name the ways to the files of a volume whose host does not answer, or "".
 func (a *Objects) AdviseVolume(name string) (words string) {
+	view := a.View()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		o := l.Object(ledger.Volume, name)
 		if o == nil {
 			return
 		}
 		words = l.AdviseVolumeRestore(name)
-		if mayGiveUp(l, o) && a.Cfg.Machines.Of(o.Home).State == silence.Silent {
+		if mayGiveUp(l, o) && (a.IsMachineSilent(o.Home) || view.IsHung(l, o.Home)) {
 			words += "; the files of volume " + name + ` can be used again when its host is back. To go on with an empty volume, run "ddocker volume rm ` +
 				name + `" while the host is down, which deletes no files`
 		}

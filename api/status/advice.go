@@ -29,11 +29,12 @@ func (v View) AdviseRestore(l *ledger.Ledger, r ledger.Record) string {
 // AdviseGiveUp says how to get rid of a container whose host does not answer, or why that is not possible. It may return "".
 func (v View) AdviseGiveUp(l *ledger.Ledger, t ledger.Target) string {
 	p := t.Placement
-	switch machine := v.Machines.Of(t.Node).State; {
-	case p == nil, machine == silence.Answers:
+	machine, isHung := v.Machines.Of(t.Node).State, v.IsHung(l, t.Node)
+	switch {
+	case p == nil, machine == silence.Answers && !isHung:
 		return ""
-	case machine == silence.AgentAway:
-		return "; only its agent is away, so the container may be running: try again when the agent is back"
+	case machine == silence.AgentAway && !isHung:
+		return fmt.Sprintf("; only its agent is away, so the container may be running: try again when the agent is back, or has been away for %.0f minutes", HungAfter.Minutes())
 	case !l.MayGiveUp():
 		return "; it can only be stopped or removed without its host when all hosts are upgraded"
 	case v.WhyNoQuorum(p) != "":
@@ -42,7 +43,14 @@ func (v View) AdviseGiveUp(l *ledger.Ledger, t ledger.Target) string {
 	if is := v.Failover(l, p); is != nil && !is.Due.IsZero() {
 		return "; it will fail over by itself, or " + NameGiveUp(p)
 	}
-	return "; " + NameGiveUp(p) + adviseVolumeRestores(l, p)
+	words := "; "
+	if machine != silence.Silent {
+		words += "its machine still answers, so the container may be running. If the machine hangs, "
+		if l.KeepsPoints() && l.EstimateProtection(p, v.Now).Blocker == ledger.FailoverBlockerNone {
+			words += fmt.Sprintf(`"ddocker start --failover %s" starts it on its standby host, or `, p.Name)
+		}
+	}
+	return words + NameGiveUp(p) + adviseVolumeRestores(l, p)
 }
 
 // adviseVolumeRestores names the restores of those volumes on a container's host that have backups of their own.

@@ -106,6 +106,7 @@ type Command struct {
 	Deposit          *Deposit          `json:"deposit,omitempty"`
 	Verify           *Verify           `json:"verify,omitempty"`
 	ReportState      *ReportState      `json:"sight,omitempty"`
+	FailOver         *FailOver         `json:"failOver,omitempty"`
 	CountLag         *CountLag         `json:"countLag,omitempty"`
 	RestoreContainer *RestoreContainer `json:"revive,omitempty"`
 	Retire           *Retire           `json:"shelve,omitempty"`

@@ -65,6 +65,7 @@ var rights = []struct {
 	{"a has a copy", Command{Deposit: &Deposit{Placement: "p", BackupHost: BackupHost{Node: "a"}}}, true, false},
 	{"a has lost a copy", Command{Verify: &Verify{Placement: "p", BackupHost: BackupHost{Node: "a"}}}, true, false},
 	{"a has seen its container run", Command{ReportState: &ReportState{Placement: "p", Node: "a"}}, true, false},
+	{"a user fails a container over", Command{FailOver: &FailOver{Placement: "p"}}, true, true},
 	{"a knows that a container runs on", Command{CountLag: &CountLag{Placement: "p", Node: "a"}}, true, false},
 	{"a takes a container over", Command{RestoreContainer: &RestoreContainer{Placement: "p", Standby: "a"}}, true, false},
 	{"its copy is to start", Command{RestoreContainer: &RestoreContainer{Placement: "p"}}, true, true},

@@ -50,6 +50,11 @@ func (l *Ledger) observe(c *Observe) Result {
 	}
 	images := l.observeImages(old, c)
 	n := *old
+	if c.Unschedulable == "" {
+		n.Closed = time.Time{}
+	} else if n.Closed.IsZero() && l.level >= level29 {
+		n.Closed = l.at.UTC()
+	}
 	n.Observed = *c
 	n.Observed.Images = old.Observed.Images
 	n.Observed.Containers = l.withMoving(old, c.Containers)

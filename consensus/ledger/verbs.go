@@ -60,6 +60,7 @@ var verbs = []verbRow{
 	verb[Entrust]{apply: (*Ledger).entrust, since: level15, from: itsNode[Entrust], needsID: true},
 	verb[Deposit]{apply: (*Ledger).deposit, since: level15, from: itsNode[Deposit], needsID: true},
 	verb[ReportState]{apply: (*Ledger).reportState, since: level20, from: itsNode[ReportState], needsID: true},
+	verb[FailOver]{apply: (*Ledger).failOverByHand, since: level29, from: anyNode[FailOver], needsID: true},
 	verb[CountLag]{apply: (*Ledger).countLag, since: level24, from: itsNode[CountLag]},
 	verb[Verify]{apply: (*Ledger).verify, since: level16, from: itsNode[Verify], needsID: true},
 	verb[RestoreContainer]{apply: (*Ledger).restoreContainer, since: level15, from: proposersOfRestore, needsID: true},

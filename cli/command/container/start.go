@@ -20,7 +20,7 @@ type startOptions struct {
 	fromBackup          bool
 	consistent, discard bool // which copy of a backup is started, and whether the other one goes
 	detachKeys          string
-	move                bool
+	move, failover      bool
 	Patience
 }
 
@@ -41,6 +41,9 @@ func NewStart(a *command.App) *cobra.Command {
 			if (o.consistent || o.discard) && !o.fromBackup {
 				return errors.New("--consistent and --discard-other-copy need --from-backup")
 			}
+			if o.failover {
+				return failOver(c.Context(), a, args)
+			}
 			if o.attach || o.interactive {
 				if len(args) > 1 {
 					return errors.New("cannot attach to several containers at once: start them without -a and -i")
@@ -60,6 +63,10 @@ func NewStart(a *command.App) *cobra.Command {
 	c.Flags().BoolVar(&o.consistent, "consistent", false, consistentUsage)
 	c.Flags().BoolVar(&o.discard, "discard-other-copy", false, "With --from-backup: of two backups, delete the one that is not started")
 	c.Flags().StringVar(&o.detachKeys, "detach-keys", "", "Override the key sequence for detaching a container")
+	c.Flags().BoolVar(&o.failover, "failover", false, "Fail over now, if the machine is down or hangs. The old container may still be running")
+	for _, other := range []string{"attach", "interactive", "from-backup"} {
+		c.MarkFlagsMutuallyExclusive("failover", other)
+	}
 	return c
 }
 
