@@ -4,7 +4,7 @@ import "time"
 
 // The paths of a container's backup. They also take the name of a lost container, and of a removed one that has a copy.
 const (
-	// PathBackup answers with a [Backup]. A POST takes the queries "every", such as 24h, [QueryPause], and "now", which waits for a new
+	// PathBackup answers with a [Backup]. A POST takes the queries "every", such as 24h, [QueryPause], [QueryKeep], and "now", which waits for a new
 	// copy. A DELETE ends the backup; it needs the query "force" if the copy may be the last one of the container's files.
 	PathBackup = "/ddocker/containers/{}/backup"
 	// PathRestoreContainer answers with a [RestoreOffer]. A POST with its Copy as the query "copy" carries that out, and returns when the
@@ -59,6 +59,13 @@ type Backup struct {
 	// volume back; it is not in lists.
 	Suspended bool        `json:",omitempty"`
 	Awaits    *VolumeMove `json:",omitempty"`
+	// The rest is not in lists. Points are the restore points, newest first, and Keep is how many periods they cover. Shortened is
+	// when a host deleted some of those early, for lack of disk space.
+	Points    []Copy    `json:",omitempty"`
+	Keep      int       `json:",omitempty"`
+	Shortened time.Time `json:",omitzero"`
+	// Volumes are a container's named volumes, which have backups of their own.
+	Volumes []string `json:",omitempty"`
 }
 
 // Consistency says whether the files of a copy fit each other.
@@ -80,6 +87,9 @@ type Copy struct {
 	Damaged     bool        `json:",omitempty"`
 	// AtHome says that the container has moved to that host, so that one dead disk would take both.
 	AtHome bool `json:",omitempty"`
+	// Point is its number as a restore point: see [At].
+	Point uint64    `json:",omitempty"`
+	Cause CopyCause `json:",omitempty"`
 }
 
 // Omission is something of a container that a backup or a move does not copy. The ledger stores it.
@@ -104,6 +114,7 @@ const (
 	OmitImage   OmissionReason = "image"
 	OmitLog     OmissionReason = "log"
 	OmitMoved   OmissionReason = "moved"
+	OmitNoPoint OmissionReason = "no-point"
 	OmitAdded   OmissionReason = "added" // Path is the name of the volume
 )
 
@@ -127,6 +138,8 @@ func (o Omission) String() string {
 		why = "a file system that the host has mounted there"
 	case OmitMoved:
 		why = "a volume that has moved to another host"
+	case OmitNoPoint:
+		why = "a volume of which you have no restore point from that time"
 	case OmitAdded:
 		why = "a volume that was added to the service later"
 	case OmitLog:

@@ -34,6 +34,9 @@ func (s Settings) Format() []byte {
 	if s.VolumeFollow != nil {
 		fmt.Fprintf(&b, "  \"volume_follow\": %s,\n\n", quote(formatSize(*s.VolumeFollow)))
 	}
+	if s.BackupKeep != 0 {
+		fmt.Fprintf(&b, "  \"backup_keep\": %d,\n\n", s.BackupKeep)
+	}
 	if s.VolumeBackup != 0 {
 		fmt.Fprintf(&b, "  \"volume_backup\": %s,\n\n", quote(formatDuration(s.VolumeBackup)))
 	}

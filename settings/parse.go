@@ -129,6 +129,7 @@ func (r *reader) file(c cursor, f *File) {
 		}},
 		field{"volume_follow", func(c cursor) { f.VolumeFollow = new(c.size()) }},
 		field{"volume_backup", func(c cursor) { f.VolumeBackup = c.backupPeriod() }},
+		field{"backup_keep", func(c cursor) { f.BackupKeep = c.backupKeep() }},
 		field{"stopped", func(c cursor) { f.Stopped = r.stopped(c) }},
 		field{"relays", func(c cursor) { f.Relays = r.relays(c) }},
 		field{"network_pool", func(c cursor) { f.NetworkPool = r.pool(c) }},

@@ -101,3 +101,20 @@ func ParseBackupPeriod(text string) (time.Duration, bool) {
 	}
 	return period, true
 }
+
+func (c cursor) backupKeep() int {
+	keep, ok := ParseBackupKeep(c.word())
+	if !ok {
+		c.fail("must be a number of periods from 1 to %d, such as 7", protocol.MaxKeep)
+	}
+	return keep
+}
+
+// ParseBackupKeep reads how many periods a backup keeps. It returns 0 and false if that is not allowed.
+func ParseBackupKeep(text string) (int, bool) {
+	keep, err := strconv.Atoi(text)
+	if err != nil || keep < 1 || keep > protocol.MaxKeep {
+		return 0, false
+	}
+	return keep, true
+}

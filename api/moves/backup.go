@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"ddocker/api/fleet"
 	"ddocker/api/request"
@@ -38,18 +39,46 @@ func listOmitted(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) (list []
 	return list
 }
 
-// chooseCopy returns the copy of a subject that a call asks for.
+// readAt returns the restore point that a call asks for.
+func readAt(c *fleet.Call) (protocol.At, error) {
+	query := c.URL.Query()
+	text, consistent := query.Get(protocol.QueryAt), wire.ParseBool(query.Get(protocol.QueryConsistent))
+	switch {
+	case text == "":
+		return protocol.At{Consistent: consistent}, nil
+	case consistent:
+		return protocol.At{}, wire.Invalid("--at and --consistent both choose a restore point: leave out one of them")
+	}
+	at, err := protocol.ParseAt(text, time.Now())
+	if err != nil {
+		return at, wire.Invalid("%s", err)
+	}
+	return at, nil
+}
+
+// chooseCopy returns the copy of a subject that a call asks to restore.
 func (a *Moves) chooseCopy(c *fleet.Call, s ledger.Subject) (has *ledger.Copy, err error) {
+	at, err := readAt(c)
+	if err != nil {
+		return nil, err
+	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		var refusal *ledger.Refusal
-		if has, refusal = l.ChooseCopy(s, wire.ParseBool(c.URL.Query().Get(protocol.QueryConsistent))); refusal != nil {
-			if o, isVolume := s.(*ledger.Object); isVolume && l.CopyOf(o) == nil {
-				refusal = refusal.WithAdvice(l.AdviseVolumeRestore(o.Name))
-			}
-			err = refusal
-		}
+		has, refusal = l.SelectPoint(s, c.Ref, at)
+		err = adviseOtherBackup(l, s, refusal)
 	})
 	return has, err
+}
+
+// adviseOtherBackup returns a refusal, which may be nil, with the way to a container's backup that has the files of a volume.
+func adviseOtherBackup(l *ledger.Ledger, s ledger.Subject, refusal *ledger.Refusal) error {
+	if refusal == nil {
+		return nil
+	}
+	if o, isVolume := s.(*ledger.Object); isVolume && l.CopyOf(o) == nil {
+		return refusal.WithAdvice(l.AdviseVolumeRestore(o.Name))
+	}
+	return refusal
 }
 
 func (a *Moves) inspectBackup(w http.ResponseWriter, c *fleet.Call) error {

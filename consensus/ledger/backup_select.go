@@ -1,8 +1,123 @@
 package ledger
 
-import "ddocker/protocol"
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"ddocker/protocol"
+	"ddocker/protocol/advice"
+)
+
+// Title returns words such as "point 12 of 2026-03-04 12:00 UTC".
+func (c *Copy) Title() string {
+	return fmt.Sprintf("point %d of %s UTC", c.Index, c.At.UTC().Format("2006-01-02 15:04"))
+}
+
+// MatchPoints returns the restore points of a subject that a user's choice admits, newest first, or a refusal if there is none.
+func (l *Ledger) MatchPoints(s Subject, name string, at protocol.At) ([]*Copy, *Refusal) {
+	all, kind := l.PointsOf(s), s.Thing().Kind
+	if len(all) == 0 {
+		_, refusal := l.ChooseCopy(s, false)
+		return nil, refusal
+	}
+	points := slices.DeleteFunc(slices.Clone(all), func(c *Copy) bool {
+		isLater := !at.Before.IsZero() && c.At.After(at.Before)
+		return isLater || at.Point != 0 && c.Index != at.Point || at.Consistent && l.ConsistencyOf(s, c) == protocol.Inconsistent
+	})
+	see := advice.Command(BackupCommand(kind) + " " + name)
+	switch {
+	case len(points) > 0:
+		return points, nil
+	case at.Consistent:
+		return nil, refuse(Conflict, "every backup of %s %s is inconsistent: leave out --consistent to use the newest anyway", kind, name).Refusal
+	case at.Point != 0:
+		return nil, refuse(Conflict, "%s %s has no restore point %d: see %s", kind, name, at.Point, see).Refusal
+	}
+	return nil, refuse(Conflict, "%s %s has no restore point that old (the oldest is %s): see %s", kind, name, all[len(all)-1].Title(), see).Refusal
+}
 
 // SelectPoint returns the restore point of a subject that a user means. A refusal calls the subject by the name.
 func (l *Ledger) SelectPoint(s Subject, name string, at protocol.At) (*Copy, *Refusal) {
-	return nil, nil
+	points, refusal := l.MatchPoints(s, name, at)
+	if refusal != nil {
+		return nil, refusal
+	}
+	i := slices.IndexFunc(points, func(c *Copy) bool { return l.ConsistencyOf(s, c) != protocol.Inconsistent })
+	if i <= 0 || at.Latest || !l.KeepsPoints() {
+		return points[0], nil
+	}
+	flaw := l.whyOutdated(s, points[i], points[:i])
+	if flaw == "" {
+		return points[i], nil
+	}
+	restore := advice.Restore(name)
+	if s.Thing().Kind == Volume {
+		restore = advice.RestoreVolume(name)
+	}
+	return nil, refuse(Conflict, "choose a restore point of %s %s: %s restores %s, which is consistent but %s, and %s restores %s, whose files changed while they were copied",
+		s.Thing().Kind, name, restore.At(points[i].Index), points[i].Title(), flaw, restore.At(points[0].Index), points[0].Title()).Refusal
+}
+
+// whyOutdated says why a consistent point may be worse than the newer, inconsistent ones, or returns "".
+func (l *Ledger) whyOutdated(s Subject, c *Copy, newer []*Copy) string {
+	for _, part := range l.groupAt(s, c) {
+		hasFiles := func(later *Copy) bool { return !later.Empty && later.Index > c.Index && later.Index <= newer[0].Index }
+		if part.Copy.Empty && slices.ContainsFunc(l.PointsOf(part.Of), hasFiles) {
+			return "has no files in volume " + string(part.Of.Called())
+		}
+	}
+	periodic := except(newer, func(later **Copy) bool { return (*later).Cause != protocol.CausePeriod })
+	if len(periodic) >= min(2, l.KeepOf(s.BackupRecord())) { // a backup that keeps one period forgets the others
+		return "outdated"
+	}
+	return ""
+}
+
+// ConsistencyOf judges a subject's restore point together with the volumes that are restored with it.
+func (l *Ledger) ConsistencyOf(s Subject, c *Copy) protocol.Consistency {
+	if slices.ContainsFunc(l.groupAt(s, c), func(part Point) bool { return part.Copy.Consistency == protocol.Inconsistent }) {
+		return protocol.Inconsistent
+	}
+	return c.Consistency
+}
+
+// groupAt returns the points of the volumes that are restored with a subject's point.
+func (l *Ledger) groupAt(s Subject, c *Copy) (group []Point) {
+	if o, isVolume := s.(*Object); isVolume {
+		return l.GroupOf(Point{o, c})
+	}
+	for _, v := range c.Named {
+		if part, ok := l.NamedPoint(s.(*Placement), c, v.Name); ok && part.Copy.Index == c.Index && part.Copy.Group == c.Group {
+			group = append(group, part)
+		}
+	}
+	return group
+}
+
+// NamedPoint returns the restore point that has a volume of [Copy.Named] at the moment of a placement's copy, or else the last
+// one before. It returns false if the placement's owner has no such point.
+func (l *Ledger) NamedPoint(p *Placement, c *Copy, volume string) (found Point, ok bool) {
+	stages := volumeBackupStage(volume) // a restore passes the points on to another volume, and their stages keep their names
+	search := func(o *Object) {
+		if o.BackupRecord() == nil || o.Owner != p.Owner {
+			return
+		}
+		for _, point := range l.PointsOf(o) {
+			isOfVolume := o.Name == volume || point.Index == c.Index && strings.HasPrefix(point.Stage, stages)
+			if isOfVolume && point.Index <= c.Index && (!ok || point.Index > found.Copy.Index) {
+				found, ok = Point{o, point}, true
+			}
+		}
+	}
+	if search(l.Object(Volume, volume)); ok {
+		return found, true
+	}
+	for _, o := range l.BackedUpVolumes() {
+		search(o)
+	}
+	for _, lost := range l.LastVolumeCopies() {
+		search(lost.Object)
+	}
+	return found, ok
 }

@@ -1,11 +1,16 @@
 // Package advice spells the commands that lead to a backup. The ledger, the API, doctor and the command line all recommend them.
 package advice
 
+import "fmt"
+
 // Command is a command line that a user can type.
 type Command string
 
 // String returns the command in quotes, as sentences have it.
 func (c Command) String() string { return `"` + string(c) + `"` }
+
+// At returns the command for a restore point.
+func (c Command) At(point uint64) Command { return c + Command(fmt.Sprint(" --at ", point)) }
 
 // Restore replaces a container by its backup, and starts it.
 func Restore(container string) Command { return Command("ddocker start --from-backup " + container) }
