@@ -39,10 +39,6 @@ DATASETS ?= 3
 STEPS   := WhicheverStep|TestWhoeverDies
 # The simulator's schedules. sim plays their seeds, and more.
 SCHEDULES := ^TestSimulation
-# The slowest tests outside agent, which let much time pass or have much data. The race detector makes them five times
-# slower, and the other tests run the same code.
-LONG    := HoldsNoMoreAfterAnHour|EightReceiversAtOnce|WhatAThousandHostsCost|ALargeNumberOfLayers|TwinAndRealEngine
-LONG    := $(LONG)|AChainHoldsAcrossSmallLayers|AFlippedByteIsNeverBelieved|NoDamageEndsTheProcess
 # The packages of test-slow: whole clusters and random histories in virtual time, large copies, and our tools for testing.
 # A package with tests both inside and outside it is slow, too: Go compiles all that lies between it and apitest once more.
 SLOW    := $(addprefix ddocker/,agent api api/admission api/images consensus machine/image node/gpus \
@@ -55,13 +51,11 @@ MAIN    := ^TestTutorial$$|^TestScripts$$/^(manual|day|seed|docker|images|users|
 LABS    := ddocker/test/e2e ddocker/test/docker ddocker/test/lab
 # Packages that start no goroutine, so that the race detector has nothing to find.
 SERIAL  := ddocker $(addprefix ddocker/,sched settings api/notices/notice node/queue api/admission api/request test/docs test/house test/week)
-# Our programs for testing. Only test-race runs their own tests with the race detector.
-TOOLS   := $(addprefix ddocker/test/,bench crossvet mutants progress sim soak)
 # The build tags of the suites that have a target of their own.
 TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training services jupyterhub moves shares
 # What .ci/run runs: one lane mostly computes, and the other one mostly waits for engines. What computes is nice.
-# test-release and test-web each start when a lane has ended.
-CI_SUITES := test-timed -- test test-slow check sim test-race-short -- test-lab -- test-release -- test-web
+# test-release starts when a lane has ended.
+CI_SUITES := test-timed -- test test-slow check sim test-race-short -- test-lab -- test-release
 # What "make test-all" adds mostly waits, so it runs in three lanes.
 # All that use bin/ddocker share one, because test-systemd builds it anew.
 # test-vm runs alone: a guest without a core to itself misses the agent's deadlines.
@@ -160,10 +154,9 @@ ci:
 test-race: engines
 	@test/lab/with-engine.sh $(call gotest,-count=1 -race -cpu 1 -p 2 -skip '$(STEPS)',$(call except,$(LABS) $(SERIAL)))
 
-# The quick clusters of agent run the code of api, node, consensus and the twin of the engine.
-# cli is left to test-race, because it takes minutes to compile.
-test-race-short: engines
-	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -short -race -cpu 1 -p 2 -skip '$(STEPS)|$(LONG)$(UNREPLAYED)',$(call except,$(LABS) $(SERIAL) $(TOOLS) $$(go list ./api/... ./node/... ./consensus/... ./cli/... ./test/views ./machine/engine/enginetest)))
+# The quick clusters of agent run the code of nearly all other packages. Their own tests are left to test-race.
+test-race-short:
+	@nice -n 5 $(call gotest,-count=1 -short -race -cpu 1 -skip '$(STEPS)$(UNREPLAYED)',./agent)
 
 test-lab: engines
 	@$(call gotest,-count=1 -p 1 -skip '$(TIMED)',./test/e2e ./test/docker)
