@@ -64,7 +64,7 @@ type Backup struct {
 	Points    []Copy    `json:",omitempty"`
 	Keep      int       `json:",omitempty"`
 	Shortened time.Time `json:",omitzero"`
-	// Volumes are a container's named volumes, which have backups of their own.
+	// Volumes are the named volumes that a container writes. They have the same points.
 	Volumes []string `json:",omitempty"`
 }
 

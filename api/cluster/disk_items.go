@@ -225,7 +225,7 @@ func (s *itemList) addBackups(on fleet.Host) {
 			}
 		}
 		part.Removals = []string{formatRemoval(protocol.FillPath(path, part.ID), part.Owner, "")}
-		s.add(part, on.Name, kept.Bytes)
+		s.add(part, on.Name, sumPoints(s.ledger.PointsOf(subject), on.ID))
 	}
 }
 

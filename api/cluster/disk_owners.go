@@ -146,6 +146,18 @@ func isPlaceholder(l *ledger.Ledger, node, volume string) bool {
 	return !i.Found
 }
 
+// sumPoints returns the bytes that restore points take on a node. A file that they share counts once.
+func sumPoints(points []*ledger.Copy, node string) (sum int64) {
+	before := &ledger.Copy{}
+	for _, c := range slices.Backward(points) {
+		if c.Node == node { // a point that has gone since may have written the same files, so the size is the limit
+			sum += min(c.Bytes, max(0, c.Written-before.Written, c.Bytes-before.Bytes))
+			before = c
+		}
+	}
+	return sum
+}
+
 // byOwner returns a row for each owner who keeps something on the host, and one for each log.
 func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host) (rows []protocol.DiskRow, logs []protocol.LogRow) {
 	sums := map[string]*protocol.DiskRow{}
@@ -177,7 +189,7 @@ func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host) (rows []protocol.Dis
 		of(l.VolumeOwner(on.ID, v.Name, mounters[v.Name])).Volumes += max(0, v.UsageData.Size)
 	}
 	for _, s := range fleet.ListCopiesOn(l, on.ID) {
-		of(s.Thing().Owner).Backups += l.CopyOn(s, on.ID).Bytes
+		of(s.Thing().Owner).Backups += sumPoints(l.PointsOf(s), on.ID)
 	}
 	for name, size := range d.datasets {
 		owner := "" // it is removed, or its first upload has not ended

@@ -122,6 +122,9 @@ func (a *Cluster) warnOfSettings(s *request.SettingsFile) []string {
 	if stopped := cmp.Or(s.Stopped, ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Stopped); s.Limits != nil && stopped != settings.StoppedRests {
 		warnings = append(warnings, `stopped containers keep their GPUs and are never preempted, whatever "limits" says: set "stopped": "rest" to make them release their resources`)
 	}
+	if keep, was := cmp.Or(s.BackupKeep, protocol.DefaultKeep), ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).BackupKeep; keep < was {
+		warnings = append(warnings, fmt.Sprintf(`"backup_keep" falls from %d to %d, so the next backups delete older restore points`, was, keep))
+	}
 	isFromSettings := func(o *ledger.Object) bool { return o.Backup.Usual && o.Backup.Copy != nil }
 	if s.VolumeBackup == 0 && slices.ContainsFunc(ledger.See(a.Cfg.Log, (*ledger.Ledger).BackedUpVolumes), isFromSettings) {
 		warnings = append(warnings, `"volume_backup" is off or missing, so all backups that this setting has made are deleted an hour after it was turned off: `+

@@ -2,6 +2,7 @@ package containers
 
 import (
 	"encoding/json"
+	"strconv"
 
 	"ddocker/api/request"
 	"ddocker/api/wire"
@@ -18,6 +19,9 @@ func showBackup(inspection []byte, p *ledger.Placement) []byte {
 		}
 		if delete(labels, protocol.LabelBackup); p.Backup != nil {
 			labels[protocol.LabelBackup] = wire.Raw(request.FormatBackup(p.Backup.Every))
+		}
+		if delete(labels, protocol.LabelBackupKeep); p.Backup != nil && p.Backup.Keep > 0 {
+			labels[protocol.LabelBackupKeep] = wire.Raw(strconv.Itoa(p.Backup.Keep))
 		}
 		_, hasChosen := labels[protocol.LabelBackupPause]
 		if delete(labels, protocol.LabelBackupPause); p.Backup != nil && p.Backup.Pause {

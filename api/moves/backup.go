@@ -27,6 +27,11 @@ func listOmitted(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) (list []
 			list = append(list, protocol.Omission{Path: v.At, Why: protocol.OmitOthers})
 		}
 	}
+	for _, v := range c.Named {
+		if _, ok := l.NamedPoint(p, c, v.Name); !ok {
+			list = append(list, protocol.Omission{Path: v.At, Why: protocol.OmitNoPoint})
+		}
+	}
 	for _, name := range c.Added {
 		list = append(list, protocol.Omission{Path: name, Why: protocol.OmitAdded})
 	}
@@ -90,23 +95,23 @@ func (a *Moves) inspectBackup(w http.ResponseWriter, c *fleet.Call) error {
 }
 
 func (a *Moves) replyBackup(w http.ResponseWriter, call *fleet.Call, p *ledger.Placement) error {
+	if p.Backup == nil {
+		return wire.Refusef(http.StatusConflict, `container %s has no backup: turn backups on with "ddocker backup %s 24h"`, p.Name, p.Name)
+	}
 	var is *protocol.Backup
 	names := a.CallVolumes(call)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		is = status.DescribeBackup(l, p)
+		is = status.InspectBackup(l, p)
 		if c := l.CopyOf(p); c != nil {
-			is.Changed, is.Omitted = c.Changed, listOmitted(l, p, c)
+			is.Omitted = listOmitted(l, p, c)
+			for _, part := range l.GroupAt(p, c) {
+				is.Volumes = append(is.Volumes, names.Of(part.Of.Name))
+			}
 		}
 		if o := l.SuspendedBy(p); o != nil {
 			is.Awaits = &protocol.VolumeMove{Volume: names.Of(o.Name), From: l.Node(o.Destination()).Name, To: l.Node(p.Node).Name}
 		}
 	})
-	if is == nil {
-		return wire.Refusef(http.StatusConflict, `container %s has no backup: turn backups on with "ddocker backup %s 24h"`, p.Name, p.Name)
-	}
-	if f := p.Backup.Failure; f != nil {
-		is.Why = f.Why
-	}
 	wire.Reply(w, http.StatusOK, is)
 	return nil
 }
@@ -117,6 +122,9 @@ func readSetBackup(c *fleet.Call) (set ledger.SetBackup, err error) {
 	set.Now = wire.ParseBool(query.Get("now"))
 	if query.Has("every") {
 		set.Every, err = request.ParseBackup(query.Get("every"))
+	}
+	if err == nil && query.Has(protocol.QueryKeep) {
+		set.Keep, err = request.ParseKeep(query.Get(protocol.QueryKeep))
 	}
 	if err == nil && query.Has(protocol.QueryPause) {
 		set.Pause = new(bool)

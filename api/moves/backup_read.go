@@ -3,6 +3,7 @@ package moves
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -11,7 +12,6 @@ import (
 	"net/url"
 	"path"
 	"slices"
-	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
@@ -30,43 +30,100 @@ func (a *Moves) readBackup(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
-	has, err := a.chooseCopy(c, p)
+	return a.sendCopy(w, c, p)
+}
+
+// reading says where a restore point has a path.
+type reading struct {
+	files.Excerpt
+	has     *ledger.Copy // that of a named volume, if the path is in one
+	isOld   bool         // there is a newer point
+	omitted []protocol.Omission
+}
+
+func planReading(l *ledger.Ledger, s ledger.Subject, c *ledger.Copy, at string) reading {
+	r := reading{files.Excerpt{Stage: c.Stage, Path: at, Mounts: map[string]string{}}, c, c != l.CopyOf(s), c.Omitted}
+	p, isContainer := s.(*ledger.Placement)
+	if !isContainer {
+		return r
+	}
+	r.omitted = listOmitted(l, p, c)
+	for _, v := range l.OwnVolumesIn(p, c) {
+		r.Volumes = append(r.Volumes, v.At)
+	}
+	inside := "" // the deepest mount with the path decides which host is asked
+	for _, v := range slices.Concat(c.Volumes, c.Named) {
+		if len(v.At) > len(inside) && request.BelowAny(path.Clean("/"+at), []string{v.At}) {
+			inside = v.At
+		}
+	}
+	for _, v := range c.Named {
+		if part, ok := l.NamedPoint(p, c, v.Name); ok && v.At == inside {
+			r.has, r.isOld = part.Copy, part.Copy != l.CopyOf(part.Of)
+		}
+	}
+	if r.has.Node != c.Node {
+		r.Stage = r.has.Stage
+	}
+	for _, v := range c.Named {
+		if part, ok := l.NamedPoint(p, c, v.Name); ok && part.Copy.Node == r.has.Node {
+			r.Mounts[v.At], r.Volumes = part.Copy.Stage, append(r.Volumes, v.At)
+		} else if ok {
+			r.omitted = append(r.omitted, protocol.Omission{Path: v.At, Why: protocol.OmitMoved})
+		}
+	}
+	return r
+}
+
+// sendCopy answers with the path that a call names. Unless the call chooses a restore point, the newest with that path is read.
+func (a *Moves) sendCopy(w http.ResponseWriter, c *fleet.Call, s ledger.Subject) error {
+	at, err := readAt(c)
 	if err != nil {
 		return err
 	}
-	x := files.Excerpt{Stage: has.Stage}
-	var omitted []protocol.Omission
+	var readings []reading
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		omitted = listOmitted(l, p, has)
-		for _, v := range l.OwnVolumesIn(p, has) {
-			x.Volumes = append(x.Volumes, v.At)
+		points, refusal := l.MatchPoints(s, c.Ref, at)
+		err = adviseOtherBackup(l, s, refusal)
+		for _, point := range points {
+			readings = append(readings, planReading(l, s, point, c.URL.Query().Get("path")))
 		}
 	})
-	return a.sendCopy(w, c, p.Thing(), has, x, omitted)
+	for _, r := range readings {
+		r.isOld = r.isOld && at.Point == 0 // otherwise the user knows
+		failed := a.sendExcerpt(w, c, ledger.Belonging{Kind: s.Thing().Kind, Name: c.Ref}, r)
+		if refused, ok := errors.AsType[*wire.StatusError](failed); !ok || refused.Status != http.StatusNotFound || !at.IsZero() {
+			return failed
+		}
+		err = cmp.Or(err, failed)
+	}
+	return err
 }
 
-// sendCopy answers with the path in a copy that the call names, unless it returns an error.
-func (a *Moves) sendCopy(w http.ResponseWriter, c *fleet.Call, of ledger.Belonging, has *ledger.Copy, x files.Excerpt, omitted []protocol.Omission) error {
-	x.Path = c.URL.Query().Get("path")
-	if err := checkCopied(of, x, omitted); err != nil {
+// sendExcerpt answers with files of one restore point, unless it returns an error.
+func (a *Moves) sendExcerpt(w http.ResponseWriter, c *fleet.Call, of ledger.Belonging, r reading) error {
+	x, has := r.Excerpt, r.has
+	if err := checkCopied(of, x, r.omitted); err != nil {
 		return err
 	}
 	archive, err := a.Cfg.Files.Read(c.Context(), has.Node, x)
-	if err != nil {
-		return a.explainUnread(of, has, x.Path, err)
+	if errors.Is(err, errdefs.ErrNotFound) {
+		return refuseMissingPath(c, of, r)
+	} else if err != nil {
+		return a.explainUnread(of, has, err)
 	}
 	defer archive.Close()
 	var head bytes.Buffer
 	first, err := tar.NewReader(io.TeeReader(archive, &head)).Next()
 	if err != nil {
-		return a.explainUnread(of, has, x.Path, err)
+		return a.explainUnread(of, has, err)
 	}
 	w.Header().Set("X-Docker-Container-Path-Stat", encodePathStat(x.Path, first))
 	if c.Method == wire.Head {
 		return nil
 	}
 	w.Header().Set("Content-Type", "application/x-tar")
-	w.Header().Set(protocol.HeaderWarning, url.PathEscape(warnOfCopy(of, has, x, omitted)))
+	w.Header().Set(protocol.HeaderWarning, url.PathEscape(warnOfCopy(of, r)))
 	if _, err := io.Copy(w, io.MultiReader(&head, archive)); err != nil {
 		panic(http.ErrAbortHandler) // the client must not take a part for the whole
 	}
@@ -90,14 +147,18 @@ func checkCopied(of ledger.Belonging, x files.Excerpt, omitted []protocol.Omissi
 	return nil
 }
 
-func (a *Moves) explainUnread(of ledger.Belonging, has *ledger.Copy, at string, err error) error {
-	if errors.Is(err, errdefs.ErrNotFound) && of.Kind == ledger.Volume {
-		return &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf(
-			"the backup of volume %s has no file %s: the path begins at the volume, not at its mount point in a container", of.Name, at)}
-	} else if errors.Is(err, errdefs.ErrNotFound) {
-		return &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf(
-			"the backup of container %s has no file %s: a backup contains the volumes and what the container has written, but not the files of the image", of.Name, at)}
+func refuseMissingPath(c *fleet.Call, of ledger.Belonging, r reading) error {
+	searched, scope := "any restore point", "a backup does not include the files of the image"
+	if at, _ := readAt(c); !at.IsZero() {
+		searched = r.has.Title()
 	}
+	if of.Kind == ledger.Volume {
+		scope = "/ is the top of the volume"
+	}
+	return wire.Refusef(http.StatusNotFound, `the backup of %s %s has no file %s in %s (%s): "%s %[2]s" lists the points`, of.Kind, of.Name, r.Path, searched, scope, ledger.BackupCommand(of.Kind))
+}
+
+func (a *Moves) explainUnread(of ledger.Belonging, has *ledger.Copy, err error) error {
 	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf(
 		`cannot read the backup of %s %s on host %s (see "ddocker nodes" and "%s %s"): %s`, of.Kind, of.Name, a.Hosts.Name(has.Node), ledger.BackupCommand(of.Kind), of.Name, err)}
 }
@@ -111,20 +172,22 @@ func encodePathStat(at string, first *tar.Header) string {
 }
 
 // warnOfCopy returns what the reader of an excerpt should know, or "".
-func warnOfCopy(of ledger.Belonging, has *ledger.Copy, x files.Excerpt, omitted []protocol.Omission) string {
+func warnOfCopy(of ledger.Belonging, r reading) string {
 	below := func(o protocol.Omission) bool {
-		return o.Path != "" && request.BelowAny(o.Path, []string{path.Clean("/" + x.Path)})
+		return o.Path != "" && request.BelowAny(o.Path, []string{path.Clean("/" + r.Path)})
 	}
 	var flaw string
 	switch {
-	case has.Loss == ledger.CopyDamaged:
+	case r.has.Loss == ledger.CopyDamaged:
 		flaw = "is damaged"
-	case has.Consistency == protocol.Inconsistent:
+	case r.has.Consistency == protocol.Inconsistent:
 		flaw = "is inconsistent"
-	case slices.ContainsFunc(omitted, below):
+	case slices.ContainsFunc(r.omitted, below):
 		flaw = "does not include the mounts below this path"
+	case r.isOld:
+		flaw = "is not the newest"
 	default:
 		return ""
 	}
-	return fmt.Sprintf(`the backup of %s UTC %s: see "%s %s"`, has.At.Format(time.DateTime), flaw, ledger.BackupCommand(of.Kind), of.Name)
+	return fmt.Sprintf(`the files are from restore %s, which %s: see "%s %s"`, r.has.Title(), flaw, ledger.BackupCommand(of.Kind), of.Name)
 }

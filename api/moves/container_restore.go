@@ -168,7 +168,7 @@ func (a *Moves) checkRestoredRights(c *fleet.Call, plan *ledger.ContainerRestore
 		err = json.Unmarshal(described.Inspection, &in)
 	}
 	if err != nil {
-		return a.explainUnread(plan.Before.Placement.Thing(), plan.Copy, "/", err)
+		return a.explainUnread(plan.Before.Placement.Thing(), plan.Copy, err)
 	}
 	refused, err := a.findRefusedRights(c.Caller, c, in.HostConfig)
 	if len(refused) > 0 {

@@ -13,7 +13,6 @@ import (
 	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/machine/files"
 	"ddocker/protocol"
 	"ddocker/protocol/advice"
 )
@@ -120,13 +119,8 @@ func (a *Moves) inspectVolumeBackup(w http.ResponseWriter, _ *fleet.Call, v back
 	}
 	var is *protocol.Backup
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		is = status.DescribeBackup(l, v.Object)
-		if c := l.CopyOf(v.Object); c != nil {
-			is.Changed, is.Omitted = c.Changed, c.Omitted
-		}
-		if f := v.Backup.Failure; f != nil {
-			is.Why = f.Why
-		} else if len(l.NodeIDs()) == 1 && v.Is(ledger.Present) { // the first try may not have failed yet
+		is = status.InspectBackup(l, v.Object)
+		if v.Backup.Failure == nil && len(l.NodeIDs()) == 1 && v.Is(ledger.Present) { // the first try may not have failed yet
 			is.Failing, is.Why = time.Now(), ledger.NoVolumeBackupHost
 		}
 	})
@@ -200,9 +194,5 @@ func (a *Moves) isVolumeShown(ctx context.Context, v ledger.VolumeRecord) bool {
 
 // readVolumeBackup answers with files of a copy.
 func (a *Moves) readVolumeBackup(w http.ResponseWriter, c *fleet.Call, v backedUpVolume) error {
-	has, err := a.chooseCopy(c, v.Object)
-	if err != nil {
-		return err
-	}
-	return a.sendCopy(w, c, ledger.Belonging{Kind: ledger.Volume, Name: c.Ref}, has, files.Excerpt{Stage: has.Stage}, has.Omitted)
+	return a.sendCopy(w, c, v.Object)
 }

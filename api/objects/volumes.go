@@ -69,7 +69,7 @@ func (a *Objects) createVolume(w http.ResponseWriter, c *fleet.Call) error {
 func asksForBackup(name string, body []byte) (bool, error) {
 	var spec struct{ Labels map[string]string }
 	json.Unmarshal(body, &spec) // the engine refuses other labels
-	every, _, err := request.VolumeBackup(spec.Labels)
+	every, _, _, err := request.VolumeBackup(spec.Labels)
 	if err != nil {
 		return false, wire.Invalid("%s", err)
 	}

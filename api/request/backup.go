@@ -50,38 +50,63 @@ func ParsePause(text string) (bool, error) {
 	return pause, nil
 }
 
-// VolumeBackup reads the labels of a volume. The period is 0 for "off", and without the label.
-func VolumeBackup(labels map[string]string) (every time.Duration, pause bool, err error) {
-	if text, isSet := labels[protocol.LabelBackup]; isSet && text != "off" {
-		if every, err = ParseBackup(text); err != nil {
-			return 0, false, fmt.Errorf("the volume's label %s: %w, or off", protocol.LabelBackup, err)
-		}
+// ReadKeep returns how many periods the labels of a container or volume let its backup keep, or 0.
+func ReadKeep(labels map[string]string) (int, error) {
+	switch text, set := labels[protocol.LabelBackupKeep]; {
+	case !set || labels[protocol.LabelBackup] == "off":
+		return 0, nil
+	case labels[protocol.LabelBackup] == "":
+		return 0, errors.New("only a backup keeps restore points: add --backup 24h, which is the label ddocker.backup=24h, or leave out --keep (the label ddocker.backup.keep)")
+	default:
+		return ParseKeep(text)
 	}
-	pause, err = ReadPause(labels)
-	return every, pause, err
 }
 
-// VolumeBackups returns the periods that the labels in the container's mounts give to new volumes, by the volumes' names, and the
-// names of those that may pause.
-func (spec *Spec) VolumeBackups() (periods map[string]time.Duration, pauses []string, err error) {
-	periods = map[string]time.Duration{}
+// ParseKeep reads how many periods a backup keeps.
+func ParseKeep(text string) (int, error) {
+	keep, ok := settings.ParseBackupKeep(text)
+	if !ok {
+		return 0, fmt.Errorf("%q is not a number of periods to keep from 1 to %d: 7 keeps a week of daily backups", text, protocol.MaxKeep)
+	}
+	return keep, nil
+}
+
+// VolumeBackup reads the labels of a volume. The period is 0 for "off", and without the label.
+func VolumeBackup(labels map[string]string) (every time.Duration, pause bool, keep int, err error) {
+	if text, isSet := labels[protocol.LabelBackup]; isSet && text != "off" {
+		if every, err = ParseBackup(text); err != nil {
+			return 0, false, 0, fmt.Errorf("the volume's label %s: %w, or off", protocol.LabelBackup, err)
+		}
+	}
+	if pause, err = ReadPause(labels); err == nil {
+		keep, err = ReadKeep(labels)
+	}
+	return every, pause, keep, err
+}
+
+// AddVolumeBackups gives a reservation the backups that the labels in the container's mounts ask for new volumes.
+func (spec *Spec) AddVolumeBackups(r *ledger.Reserve) error {
+	r.VolumeBackups, r.VolumeKeeps = map[string]time.Duration{}, map[string]int{}
 	for _, m := range spec.HostConfig.Mounts {
 		driver, labels := m.VolumeOptions.DriverConfig, m.VolumeOptions.Labels
 		isPlain := m.Source != "" && ledger.BackingOf(driver.Name, driver.Options) == ledger.BackingDisk
-		every, pause, err := VolumeBackup(labels)
+		every, pause, keep, err := VolumeBackup(labels)
 		switch {
 		case err != nil:
-			return nil, nil, err
+			return err
 		case every > 0 && !isPlain:
-			return nil, nil, fmt.Errorf("the volume at %s can have no backup: that needs a name, the driver local and no device", m.Target)
+			return fmt.Errorf("the volume at %s can have no backup: that needs a name, the driver local and no device", m.Target)
 		case isPlain && labels[protocol.LabelBackup] != "":
-			periods[m.Source] = every
+			r.VolumeBackups[m.Source] = every
 		}
 		if pause {
-			pauses = append(pauses, m.Source)
+			r.VolumePauses = append(r.VolumePauses, m.Source)
+		}
+		if keep > 0 {
+			r.VolumeKeeps[m.Source] = keep
 		}
 	}
-	return periods, pauses, nil
+	return nil
 }
 
 // ParseBackup reads the time between two copies.

@@ -60,6 +60,7 @@ func (p *plan) restoreSettings() {
 		next.Stopped = settings.StoppedHolds // which is what no value means
 	}
 	next.VolumeBackup = cmp.Or(saved.VolumeBackup, now.VolumeBackup) // turning it off would delete backups
+	next.BackupKeep = max(saved.BackupKeep, now.BackupKeep)
 	next.AdminPrune = cmp.Or(now.AdminPrune, saved.AdminPrune)
 	next.Notify = p.restoreWebhooks(saved.Notify, had.Notify, now.Notify)
 	p.add(ledger.Command{Configure: &next})

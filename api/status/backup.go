@@ -3,6 +3,7 @@ package status
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"ddocker/api/request"
 	"ddocker/consensus/ledger"
@@ -35,12 +36,38 @@ func DescribeBackup(l *ledger.Ledger, s ledger.Subject) *protocol.Backup {
 	return is
 }
 
-// DescribeCopy returns what clients are told about one copy of a subject.
-func DescribeCopy(l *ledger.Ledger, s ledger.Subject, c *ledger.Copy) protocol.Copy {
-	return protocol.Copy{
-		Host: l.Node(c.Node).Name, At: c.At, Bytes: c.Bytes, Consistency: c.Consistency, Damaged: c.Loss == ledger.CopyDamaged,
-		AtHome: c.Node == s.Holder() && l.Subject(s.Keys()) != nil,
+// InspectBackup is [DescribeBackup] for the subject's owner. The subject must have a backup.
+func InspectBackup(l *ledger.Ledger, s ledger.Subject) *protocol.Backup {
+	is, b := DescribeBackup(l, s), s.BackupRecord()
+	if c := l.CopyOf(s); c != nil {
+		is.Changed, is.Omitted = c.Changed, c.Omitted
 	}
+	if b.Failure != nil {
+		is.Why = b.Failure.Why
+	}
+	if !l.KeepsPoints() {
+		return is
+	}
+	for _, c := range l.PointsOf(s) {
+		is.Points = append(is.Points, DescribeCopy(l, s, c))
+	}
+	if is.Keep = l.KeepOf(b); is.At.Sub(b.Shortened) < time.Duration(is.Keep)*b.Every { // after that, the points would have gone anyway
+		is.Shortened = b.Shortened
+	}
+	return is
+}
+
+// DescribeCopy returns what clients are told about one copy of a subject. That of a container includes its named volumes.
+func DescribeCopy(l *ledger.Ledger, s ledger.Subject, c *ledger.Copy) protocol.Copy {
+	is := protocol.Copy{
+		Host: l.Node(c.Node).Name, At: c.At, Bytes: c.Bytes, Consistency: c.Consistency, Damaged: c.Loss == ledger.CopyDamaged,
+		AtHome: c.Node == s.Holder() && l.Subject(s.Keys()) != nil, Point: c.Index, Cause: c.Cause,
+	}
+	for _, part := range l.NamedPoints(s, c) {
+		is.Bytes += part.Copy.Bytes
+		is.Damaged = is.Damaged || part.Copy.Loss == ledger.CopyDamaged
+	}
+	return is
 }
 
 func checkBackup(s *Status, l *ledger.Ledger) protocol.Condition {

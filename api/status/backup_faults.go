@@ -1,6 +1,7 @@
 package status
 
 import (
+	"slices"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -26,7 +27,7 @@ type BackupFault struct {
 // FindBackupFaults returns the backups that fail, are late, are suspended or stay inconsistent, by the nodes that have the originals.
 func FindBackupFaults(l *ledger.Ledger, now time.Time) map[string][]BackupFault {
 	faults := map[string][]BackupFault{}
-	called := l.AdminVolumeNames()
+	called, reported := l.AdminVolumeNames(), map[ledger.Subject]bool{} // containers come first
 	for _, s := range l.Subjects() {
 		b, is := s.BackupRecord(), s.Thing()
 		if b == nil || b.IsTurnedOff() {
@@ -49,11 +50,21 @@ func FindBackupFaults(l *ledger.Ledger, now time.Time) map[string][]BackupFault 
 		if o := l.SuspendedBy(p); o != nil {
 			fault.Away = string(called.Of(o.Name))
 		}
-		if late || fault.Failure != nil || fault.Inconsistent || fault.Away != "" {
+		isFaulty := late || fault.Failure != nil || fault.Inconsistent || fault.Away != ""
+		if isFaulty && !IsCopiedWith(l, s, func(p *ledger.Placement) bool { return reported[p] }) {
+			reported[s] = true
 			faults[s.Holder()] = append(faults[s.Holder()], fault)
 		}
 	}
 	return faults
+}
+
+// IsCopiedWith reports whether a subject is a volume that is copied in the pass of a matching container, and so shares its faults.
+func IsCopiedWith(l *ledger.Ledger, s ledger.Subject, matches func(*ledger.Placement) bool) bool {
+	o, isVolume := s.(*ledger.Object)
+	return isVolume && l.KeepsPoints() && slices.ContainsFunc(l.UsersOf(o), func(p *ledger.Placement) bool {
+		return p.Node == o.Home && p.Owner == o.Owner && matches(p)
+	})
 }
 
 // staysInconsistent reports whether a backup has gone a whole period without a consistent copy, and returns the time of the last one.

@@ -26,6 +26,9 @@ func (c checkedClient) Check(ctx context.Context, request client.ContainerCreate
 	if pause := request.Config.Labels[protocol.LabelBackupPause]; err == nil && pause != "" && pause != "false" {
 		err = apiclient.RequireFeature(ctx, c, protocol.FeaturePause, "--pause")
 	}
+	if err == nil && request.Config.Labels[protocol.LabelBackupKeep] != "" {
+		err = apiclient.RequireFeature(ctx, c, protocol.FeaturePoints, "--keep")
+	}
 	if delay, set := request.Config.Labels[protocol.LabelFailover]; err == nil && set && delay != "false" {
 		err = apiclient.RequireFeature(ctx, c, protocol.FeatureFailover, "--failover")
 	}

@@ -21,6 +21,8 @@ type Copy struct {
 	Index uint64        `json:"index,omitempty"`
 	Took  time.Duration `json:"took,omitempty"`
 	Bytes int64         `json:"bytes"`
+	// Written sums the bytes that this copy and all before it on its host have not shared with their bases.
+	Written int64 `json:"written,omitempty"`
 	// Image is the ID of the image below the files, which the backup host has, too. Restart is the container's restart policy.
 	Image   string `json:"image"`
 	Restart string `json:"restart,omitempty"`

@@ -61,7 +61,7 @@ func (l *Ledger) SelectPoint(s Subject, name string, at protocol.At) (*Copy, *Re
 
 // whyOutdated says why a consistent point may be worse than the newer, inconsistent ones, or returns "".
 func (l *Ledger) whyOutdated(s Subject, c *Copy, newer []*Copy) string {
-	for _, part := range l.groupAt(s, c) {
+	for _, part := range l.GroupAt(s, c) {
 		hasFiles := func(later *Copy) bool { return !later.Empty && later.Index > c.Index && later.Index <= newer[0].Index }
 		if part.Copy.Empty && slices.ContainsFunc(l.PointsOf(part.Of), hasFiles) {
 			return "has no files in volume " + string(part.Of.Called())
@@ -76,23 +76,28 @@ func (l *Ledger) whyOutdated(s Subject, c *Copy, newer []*Copy) string {
 
 // ConsistencyOf judges a subject's restore point together with the volumes that are restored with it.
 func (l *Ledger) ConsistencyOf(s Subject, c *Copy) protocol.Consistency {
-	if slices.ContainsFunc(l.groupAt(s, c), func(part Point) bool { return part.Copy.Consistency == protocol.Inconsistent }) {
+	if slices.ContainsFunc(l.GroupAt(s, c), func(part Point) bool { return part.Copy.Consistency == protocol.Inconsistent }) {
 		return protocol.Inconsistent
 	}
 	return c.Consistency
 }
 
-// groupAt returns the points of the volumes that are restored with a subject's point.
-func (l *Ledger) groupAt(s Subject, c *Copy) (group []Point) {
+// GroupAt returns the points of the volumes that are restored with a subject's point.
+func (l *Ledger) GroupAt(s Subject, c *Copy) []Point {
 	if o, isVolume := s.(*Object); isVolume {
 		return l.GroupOf(Point{o, c})
 	}
+	return slices.DeleteFunc(l.NamedPoints(s, c), func(part Point) bool { return part.Copy.Index != c.Index || part.Copy.Group != c.Group })
+}
+
+// NamedPoints returns [Ledger.NamedPoint] once for each named volume of a copy. The copy of a volume has none.
+func (l *Ledger) NamedPoints(s Subject, c *Copy) (list []Point) {
 	for _, v := range c.Named {
-		if part, ok := l.NamedPoint(s.(*Placement), c, v.Name); ok && part.Copy.Index == c.Index && part.Copy.Group == c.Group {
-			group = append(group, part)
+		if part, ok := l.NamedPoint(s.(*Placement), c, v.Name); ok && !slices.Contains(list, part) {
+			list = append(list, part)
 		}
 	}
-	return group
+	return list
 }
 
 // NamedPoint returns the restore point that has a volume of [Copy.Named] at the moment of a placement's copy, or else the last

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,6 +35,8 @@ type Excerpt struct {
 	Path string `json:"path"`
 	// MountedAt, unless it is empty, is where a container mounts that volume. Absolute links are then followed as it sees them.
 	MountedAt string `json:"mountedAt,omitempty"`
+	// Mounts has other stages of the node, each with one volume, by the paths at which they appear in this stage.
+	Mounts map[string]string `json:"mounts,omitempty"`
 	// Parts are those of the stage that may be read.
 	Parts
 }
@@ -143,7 +146,17 @@ func (s *Store) viewOf(ctx context.Context, x Excerpt) (view, error) {
 		return view{}, err
 	}
 	volumes := slices.DeleteFunc(slices.Clone(r.Volumes), func(at string) bool { return at != volumeRoot && !slices.Contains(x.Volumes, at) })
-	return view{"backup", fmt.Sprint(r.Generation), func(p part) string { return r.path(r.Generation, p) }, volumes, x.MountedAt}, nil
+	dirs := map[string]string{}
+	for at, stage := range x.Mounts {
+		mounted, err := s.readWhole(stage)
+		if err != nil {
+			return view{}, err
+		}
+		dirs[at] = mounted.path(mounted.Generation, partsOf(mounted.Volumes)[0])
+		volumes = append(slices.DeleteFunc(volumes, func(at string) bool { return at == volumeRoot }), at)
+	}
+	dirOf := func(p part) string { return cmp.Or(dirs[p.volume], r.path(r.Generation, p)) }
+	return view{"backup", fmt.Sprint(r.Generation, dirs), dirOf, volumes, x.MountedAt}, nil
 }
 
 // file returns the file at a clean, absolute path without links.

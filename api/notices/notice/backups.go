@@ -20,7 +20,7 @@ func tellBackupFailure(l *ledger.Ledger, s ledger.Subject, now time.Time) []Noti
 	}
 	f, is := b.Failure, s.Thing()
 	first := f.Since.Add(min(b.Every, backupPatience))
-	if f.At.Before(first) {
+	if f.At.Before(first) || status.IsCopiedWith(l, s, func(p *ledger.Placement) bool { return tellBackupFailure(l, p, now) != nil }) {
 		return nil
 	}
 	text := say("backups of %s have been failing for %s, and it has no backup", is.Title(), sayLength(now.Sub(f.Since)))

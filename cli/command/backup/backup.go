@@ -28,6 +28,10 @@ import (
 // FlagUsage is the help text of --backup.
 const FlagUsage = "Back up its files and volumes to another host this often, such as 24h"
 
+// ArgumentsHelp explains what the commands for containers and for volumes have in common.
+const ArgumentsHelp = "TIME is the period, from 10m to 366d. \"now\" makes a backup at once, and \"off\" stops the backups and deletes them. " +
+	"With only a NAME, list its restore points and the commands that use them. Without a NAME, list your backups."
+
 // Kind is what differs between the backups of containers and those of volumes.
 type Kind struct {
 	// idle completes "run this command while …".
@@ -45,14 +49,9 @@ func NewCommand(a *command.App) *cobra.Command {
 	return AddRun(a, OfContainers(), completion.ContainerNames, &cobra.Command{
 		Use:   "backup [NAME [TIME | now | off]]",
 		Short: "List backups, or back up a container to another host",
-		Long: "With a TIME from 10m to 366d, back up the container's files and unshared volumes to another host at that interval. " +
-			"\"now\" makes a backup at once and waits for it. \"off\" stops the backups and deletes them.\n\n" +
-			"If files keep changing during a backup, the backup is marked inconsistent, and the last consistent backup is kept too. " +
-			"With --pause, this and later backups pause the container for a moment instead.\n\n" +
-			"Without a NAME, list your backups. The backup of a lost container stays after \"ddocker rm\", until you use \"off\".\n\n" +
-			"If the container's host is dead, \"ddocker start --from-backup\" restores the container. \"ddocker cp --from-backup\" reads single files. " +
-			"To back up the cluster's settings and users, see \"ddocker raft snapshot\".",
-		Example: "  ddocker backup nb 24h\n  ddocker backup db 24h --pause\n  ddocker backup nb now\n  ddocker backup nb",
+		Long: "Back up a container's own files, and give each of your volumes that it mounts a backup. " + ArgumentsHelp +
+			"\n\nFor the cluster's settings and users, see \"ddocker raft snapshot\".",
+		Example: "  ddocker backup nb 24h --keep 7\n  ddocker backup db 1h --pause\n  ddocker backup nb now\n  ddocker backup nb",
 	})
 }
 
@@ -66,7 +65,7 @@ func AddRun(a *command.App, kind Kind, names completion.NameSource, c *cobra.Com
 		if err != nil {
 			return err
 		}
-		query, err := readPause(c, cluster, args)
+		query, err := readChanges(c, cluster, args)
 		switch {
 		case err != nil:
 		case len(args) == 0:
@@ -80,9 +79,25 @@ func AddRun(a *command.App, kind Kind, names completion.NameSource, c *cobra.Com
 	}
 	c.Flags().BoolVar(&force, "force", false, `With "off": delete even the last copy of the files`)
 	c.Flags().Bool("pause", false, pauseUsage)
+	c.Flags().String("keep", "", "Keep the restore points of the last `N` periods (default: 2, or the setting backup_keep)")
 	list.FormatFlag(c)
 	list.TruncFlag(c)
 	return c
+}
+
+// readChanges returns the query for the flags that change a backup. Each flag has the name of its query.
+func readChanges(c *cobra.Command, cluster *apiclient.Connection, args []string) (query url.Values, err error) {
+	query = url.Values{}
+	for name, feature := range map[string]protocol.Feature{protocol.QueryPause: protocol.FeaturePause, protocol.QueryKeep: protocol.FeaturePoints} {
+		if flag := c.Flag(name); flag.Changed && err == nil {
+			query.Set(name, flag.Value.String())
+			err = apiclient.RequireFeature(c.Context(), cluster.Creator, feature, "--"+name)
+		}
+	}
+	if len(query) > 0 && (len(args) == 0 || len(args) == 2 && args[1] == "off") {
+		return nil, errors.New(`--keep and --pause need a NAME, and do not go with "off": to end only the pauses, use --pause=false`)
+	}
+	return query, err
 }
 
 // ExplainOldAgent rewords the refusal of an agent that lacks such backups. Other errors stay as they are.
@@ -120,7 +135,7 @@ func backUp(ctx context.Context, a *command.App, cluster *apiclient.Connection, 
 	}
 	if l.IsPlain() {
 		writeBackup(a.Stdout, kind, name, &is, time.Now())
-		return nil
+		return writePoints(a.Stdout, kind, name, &is)
 	}
 	list, listed := []protocol.ListedBackup{}, protocol.ListedBackup{Name: name}
 	cluster.Get(ctx, kind.listPath, nil, &list) // an older agent has no such list

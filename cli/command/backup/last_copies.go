@@ -30,6 +30,9 @@ type backupRow struct {
 	Error, Changed string              `json:",omitempty"`
 	Omitted        []protocol.Omission `json:",omitempty"`
 	LastConsistent *olderBackup        `json:",omitempty"`
+	Points         []pointRow          `json:",omitempty"`
+	Keep           int                 `json:",omitempty"`
+	ShortenedTime  time.Time           `json:",omitzero"`
 }
 
 // olderBackup is kept beside an inconsistent backup.
@@ -45,7 +48,7 @@ func newBackupRow(b *protocol.ListedBackup, words queuetext.Words) backupRow {
 		Name: b.Name, ID: fmt.Sprintf("%.12s", b.ID), Owner: b.Owner, State: string(b.State), Every: b.Every, Host: "-", Age: "-", Size: "-",
 		FullID: b.ID, SizeBytes: b.Bytes, CreatedTime: b.At, FailingSinceTime: b.Failing,
 		IsConsistent: b.Consistency == protocol.Consistent, IsDamaged: b.Damaged, LacksVolume: b.LacksVolume,
-		Error: b.Why, Changed: b.Changed, Omitted: b.Omitted,
+		Error: b.Why, Changed: b.Changed, Omitted: b.Omitted, Points: newPointRows(b.Points), Keep: b.Keep, ShortenedTime: b.Shortened,
 	}
 	if every, ok := syntax.ParseLength(b.Every); ok {
 		row.EverySeconds = int64(every.Seconds())

@@ -1,30 +1,13 @@
 package backup
 
 import (
-	"errors"
 	"fmt"
-	"net/url"
 	"time"
 
-	"github.com/spf13/cobra"
-
-	"ddocker/cli/apiclient"
 	"ddocker/protocol"
 )
 
 const pauseUsage = "Pause writing containers for up to 5 seconds if a consistent backup needs that"
-
-// readPause returns the query for the --pause of a command that changes a backup. It is empty without the flag.
-func readPause(c *cobra.Command, cluster *apiclient.Connection, args []string) (url.Values, error) {
-	flag := c.Flags().Lookup("pause")
-	switch {
-	case !flag.Changed:
-		return url.Values{}, nil
-	case len(args) == 0 || len(args) == 2 && args[1] == "off":
-		return nil, errors.New(`--pause needs a NAME, and does not go with "off": end the pauses with --pause=false`)
-	}
-	return url.Values{protocol.QueryPause: {flag.Value.String()}}, apiclient.RequireFeature(c.Context(), cluster.Creator, protocol.FeaturePause, "--pause")
-}
 
 // describePause returns the lines about the pauses of a backup. Command is "ddocker backup NAME", or that for a volume.
 func describePause(command string, is *protocol.Backup) (lines []string) {

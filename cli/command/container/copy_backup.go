@@ -3,13 +3,16 @@ package container
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
 	"ddocker/cli/command/backup"
 	"ddocker/protocol"
 )
@@ -19,9 +22,11 @@ const consistentUsage = "With --from-backup: use the last consistent backup"
 // backupSource has the flags with which cp reads a backup in place of its container.
 type backupSource struct {
 	fromBackup, consistent bool
+	at                     backup.At
 
 	kind      backup.Kind
 	container string
+	query     url.Values           // chooses the restore point
 	head      apiclient.AnswerHead // of the last answer about the source
 }
 
@@ -29,22 +34,29 @@ type backupSource struct {
 type backupKey struct{}
 
 func (b *backupSource) addFlags(c *cobra.Command) {
-	c.Flags().BoolVar(&b.fromBackup, "from-backup", false, "Copy from the backup of the source")
+	c.Flags().BoolVar(&b.fromBackup, "from-backup", false, "Copy from the newest restore point that has the path")
 	c.Flags().BoolVar(&b.consistent, "consistent", false, consistentUsage)
+	b.at.AddFlag(c)
 }
 
 // reading returns the context for the requests that read the source. Container is empty for a path on this machine.
-func (b *backupSource) reading(ctx context.Context, container string) (context.Context, error) {
+func (b *backupSource) reading(ctx context.Context, a *command.App, container string) (context.Context, error) {
 	switch {
 	case b.consistent && !b.fromBackup:
 		return nil, errors.New("--consistent needs --from-backup")
+	case b.at.IsSet() && !b.fromBackup:
+		return nil, errors.New("--at needs --from-backup")
 	case !b.fromBackup:
 		return ctx, nil
 	case container == "":
 		return nil, errors.New("--from-backup reads a backup: write the source as CONTAINER:PATH")
 	}
-	b.container = container
-	return context.WithValue(b.head.Record(ctx), backupKey{}, b), nil
+	b.container, b.query = container, url.Values{protocol.QueryConsistent: {strconv.FormatBool(b.consistent)}}
+	cluster, err := a.Connect()
+	if err == nil {
+		err = b.at.AddTo(ctx, cluster, b.query)
+	}
+	return context.WithValue(b.head.Record(ctx), backupKey{}, b), err
 }
 
 // redirectToBackup sends a request for a container's archive to its backup, if its context says so. Docker's cp then does
@@ -52,7 +64,7 @@ func (b *backupSource) reading(ctx context.Context, container string) (context.C
 func redirectToBackup(r *http.Request) {
 	if b, ok := r.Context().Value(backupKey{}).(*backupSource); ok && strings.HasSuffix(r.URL.Path, "/archive") {
 		query := r.URL.Query()
-		query.Set(protocol.QueryConsistent, strconv.FormatBool(b.consistent))
+		maps.Copy(query, b.query)
 		r.URL.Path, r.URL.RawPath, r.URL.RawQuery = protocol.FillPath(b.kind.ArchivePath, b.container), "", query.Encode()
 	}
 }

@@ -37,6 +37,7 @@ func addClusterFlags(a *command.App, c *cobra.Command, o *CreateOptions) {
 	f.StringArrayVar(&o.data, "data", nil, "Mount a dataset read-only, as `NAME[@VERSION]:/PATH`")
 	f.StringArrayVar(&o.secrets, "secret", nil, secretUsage)
 	f.StringVar(&o.backup, "backup", "", backup.FlagUsage)
+	f.StringVar(&o.keep, "keep", "", "With --backup: keep the restore points of the last `N` periods")
 	f.BoolFunc("pause", "With --backup: pause it for up to 5 seconds if consistency needs that (default with --failover; --pause=false turns it off)", func(text string) error {
 		pause, err := strconv.ParseBool(text)
 		o.pause = strconv.FormatBool(pause)
@@ -99,7 +100,7 @@ func (o *CreateOptions) allLabels() map[string]string {
 	labels := map[string]string{}
 	for label, value := range map[string]string{
 		protocol.LabelType: o.ServiceType, protocol.LabelPorts: o.Ports, protocol.LabelBackup: o.backup, protocol.LabelNode: matchHosts(o.Hosts),
-		protocol.LabelFailover: o.Failover, protocol.LabelBackupPause: o.pause,
+		protocol.LabelFailover: o.Failover, protocol.LabelBackupPause: o.pause, protocol.LabelBackupKeep: o.keep,
 	} {
 		if value != "" {
 			labels[label] = value
@@ -141,10 +142,10 @@ func (o *CreateOptions) checkHosts(ctx context.Context, cluster *apiclient.Conne
 // checkTimes lets the agent, which has the rules for --time, --backup and --failover, refuse them in a dry run. Any other failure
 // is left for the create to report.
 func checkTimes(ctx context.Context, a *command.App, cluster apiclient.Connection, o *CreateOptions) error {
-	if o.Time == "" && o.backup == "" && o.Failover == "" && o.pause == "" {
+	if o.Time == "" && o.backup == "" && o.Failover == "" && o.pause == "" && o.keep == "" {
 		return nil
 	}
-	trial := &CreateOptions{Image: AnyImage, Ports: "0", backup: o.backup, pause: o.pause, Failover: o.Failover, Patience: o.Patience}
+	trial := &CreateOptions{Image: AnyImage, Ports: "0", backup: o.backup, pause: o.pause, keep: o.keep, Failover: o.Failover, Patience: o.Patience}
 	trial.Request.Config, trial.Request.HostConfig = &container.Config{}, &container.HostConfig{AutoRemove: o.Request.HostConfig.AutoRemove}
 	err := WhyNew(ctx, a, &cluster, trial, &protocol.Explanation{})
 	if refusal, ok := errors.AsType[*apiclient.APIError](err); ok && refusal.Status == http.StatusBadRequest {

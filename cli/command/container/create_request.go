@@ -19,7 +19,7 @@ import (
 type CreateOptions struct {
 	Patience
 	ServiceType, backup string
-	Failover            string
+	Failover, keep      string
 	pause               string   // "true", "false", or empty for the default
 	Hosts, secrets      []string // arguments of --node and --secret
 	data                []string // arguments of --data

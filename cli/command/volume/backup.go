@@ -43,15 +43,10 @@ func describeBackupAge(b *protocol.Backup) string {
 
 func newVolumeBackup(a *command.App) *cobra.Command {
 	return backup.AddRun(a, backup.OfVolumes(), completion.VolumeNames, &cobra.Command{
-		Use:   "backup [NAME [TIME | now | off]]",
-		Short: "List the backups of volumes, or back up a volume to another host",
-		Long: "With a TIME from 10m to 366d, back up the volume to another host at that interval, as the label ddocker.backup does for a new volume. " +
-			"\"now\" makes a backup at once and waits for it. \"off\" stops the backups and deletes them, also those of the setting volume_backup.\n\n" +
-			"If files change during a backup, the backup is marked inconsistent, and the last consistent backup is kept too. With --pause, the containers that write are paused for up to 5 seconds instead.\n\n" +
-			"Without a NAME, list your backups. Removing a volume deletes its backup, unless the volume is lost or its host is down. " +
-			"That backup stays until you use \"off\". If its name means a newer volume, use its ID.\n\n" +
-			"If the volume's host is dead, \"ddocker volume restore\" restores the volume. \"ddocker volume cp --from-backup\" reads single files.",
-		Example: "  ddocker volume backup home 24h\n  ddocker volume backup home now\n  ddocker volume backup",
+		Use:     "backup [NAME [TIME | now | off]]",
+		Short:   "List the backups of volumes, or back up a volume to another host",
+		Long:    backup.ArgumentsHelp + "\n\nRemoving a volume deletes its backup, unless the volume is lost or its host is down.",
+		Example: "  ddocker volume backup home 24h --keep 7\n  ddocker volume backup home now\n  ddocker volume backup home",
 	})
 }
 
@@ -60,7 +55,7 @@ func newVolumeCopy(a *command.App, cp *cobra.Command) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "cp --from-backup NAME:SRC_PATH DEST_PATH|CONTAINER:DEST_PATH|-",
 		Short:   "Copy files from a volume's backup",
-		Example: "  ddocker volume cp --from-backup home:/thesis.tex .\n  ddocker volume cp --from-backup home:/. - | tar -x",
+		Example: "  ddocker volume cp --from-backup home:/thesis.tex .\n  ddocker volume cp --from-backup --at yesterday home:/. - | tar -x",
 		Args:    syntax.Arguments(2, 2),
 		PreRunE: cp.PreRunE,
 		RunE: func(c *cobra.Command, args []string) error {

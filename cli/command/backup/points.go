@@ -1,0 +1,61 @@
+package backup
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"ddocker/cli/console"
+	"ddocker/cli/queuetext"
+	"ddocker/cli/table"
+	"ddocker/protocol"
+	"ddocker/protocol/advice"
+)
+
+// pointRow is a restore point, as templates and --format json see it.
+type pointRow struct {
+	Point                                    uint64
+	Time, Age, Host, Size, Consistent, Cause string
+	CreatedTime                              time.Time
+	SizeBytes                                int64
+	IsConsistent, IsDamaged                  bool
+}
+
+func newPointRows(points []protocol.Copy) (rows []pointRow) {
+	answers := map[string]string{string(protocol.Consistent): "yes", string(protocol.Inconsistent): "no"}
+	for _, c := range points {
+		rating := RateCopy(c.Consistency, c.Damaged)
+		rows = append(rows, pointRow{
+			Point: c.Point, Time: c.At.Local().Format(time.DateTime), Age: table.BriefDuration(time.Since(c.At)), Host: c.Host, Size: table.DiskSize(c.Bytes),
+			Consistent: cmp.Or(answers[rating], rating), Cause: table.Dash(string(c.Cause)),
+			CreatedTime: c.At, SizeBytes: c.Bytes, IsConsistent: c.Consistency == protocol.Consistent, IsDamaged: c.Damaged,
+		})
+	}
+	return rows
+}
+
+// writePoints lists the restore points of a backup, and the commands that use them.
+func writePoints(w io.Writer, kind Kind, name string, is *protocol.Backup) error {
+	rows := newPointRows(is.Points)
+	if len(rows) == 0 {
+		return nil
+	}
+	fmt.Fprintf(w, "\nRestore points are kept for %s (--keep):\n", console.Count(is.Keep, "period"))
+	err := table.Write(w, table.Layout{Columns: "{{.Point}}\t{{.Time}}\t{{.Age}}\t{{.Host}}\t{{.Size}}\t{{.Consistent}}\t{{.Cause}}"}, table.Listing{}, rows)
+	if !is.Shortened.IsZero() {
+		fmt.Fprintf(w, "Older points were deleted early (%s), because a disk was short of space.\n", queuetext.FormatClock(is.Shortened, time.Now()))
+	}
+	read, volumes := advice.ReadBackup(name), strings.Join(is.Volumes, " ")
+	if kind == OfVolumes() {
+		read, volumes = advice.ReadVolumeBackup(name), name
+	}
+	point := rows[max(0, slices.IndexFunc(rows, func(r pointRow) bool { return r.IsConsistent }))].Point
+	fmt.Fprintf(w, "\nTo get a file back: %s (--at chooses a point)\n", read)
+	if volumes != "" {
+		fmt.Fprintf(w, "To roll back: %s\n", advice.RestoreVolume(volumes).At(point))
+	}
+	return err
+}
