@@ -19,6 +19,7 @@ const (
 	ConditionAwaitsFiles ConditionCode = "awaits-files"
 	ConditionVolumeAway  ConditionCode = "volume-away"
 	ConditionOldVolume   ConditionCode = "old-volume"
+	ConditionRemount     ConditionCode = "remount"      // it must be recreated with a restored volume
 	ConditionForbidden   ConditionCode = "forbidden"    // it needs a right that its owner has lost
 	ConditionNoHost      ConditionCode = "no-host"      // it is queued, and rules exclude every host
 	ConditionAwaitsData  ConditionCode = "awaits-data"  // it is queued, and no suitable host has its dataset or large image

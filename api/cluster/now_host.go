@@ -216,7 +216,7 @@ func formatForPage(s *status.Status) protocol.NowContainer {
 		}
 	case status.Starting: // as a stopped container, it would invite a second start
 		c.State, c.Status = "starting", "Its turn has come"
-		if s.Resumes {
+		if s.Resumes && !s.Placement.WasStoppedForRemount() {
 			c.Status, c.Moving = "Moving", true
 		}
 	case status.Queued:

@@ -41,7 +41,7 @@ func (a *Containers) showMoves(node string, rows []containerRow) []containerRow 
 			if p == nil && isNextAttempt(l, node, row) {
 				continue
 			}
-			if p.IsMigrating() || p != nil && (p.Migrated != nil || p.Job != nil) {
+			if p.HidesRecreate() || p != nil && p.Job != nil {
 				if !showMoveInRow(l, p, node, &row) {
 					continue
 				}
@@ -53,7 +53,7 @@ func (a *Containers) showMoves(node string, rows []containerRow) []containerRow 
 	return shown
 }
 
-// isNextAttempt reports whether a row is that of a member's new container, which is not confirmed yet. The old one stands for it.
+// isNextAttempt reports whether a row is that of an unconfirmed container for an attempt or a remount. The old one stands for it.
 func isNextAttempt(l *ledger.Ledger, node string, row containerRow) bool {
 	if row.state != container.StateCreated {
 		return false
@@ -61,7 +61,7 @@ func isNextAttempt(l *ledger.Ledger, node string, row containerRow) bool {
 	var names []string
 	json.Unmarshal(wire.Field(row.Data, "Names"), &names) // it stays empty
 	p := l.Placement(wire.Label(wire.Field(row.Data, "Labels"), engine.LabelPlacement))
-	return p.IsMade() && p.Job != nil && p.Node == node && slices.Contains(names, "/"+p.Name)
+	return p.IsMade() && (p.Job != nil || p.NeedsRemount()) && p.Node == node && slices.Contains(names, "/"+p.Name)
 }
 
 // startingAfterMove is the status of a container between the end of its move and its start.
@@ -81,7 +81,7 @@ func showMoveInRow(l *ledger.Ledger, p *ledger.Placement, node string, row *cont
 			return false
 		}
 	}
-	if !p.IsMigrating() && p.Migrated == nil {
+	if !p.HidesRecreate() {
 		return true
 	}
 	s := status.Of(l, status.Facts{Record: l.Record(ledger.TargetOf(p)), EngineState: row.state})
@@ -97,6 +97,8 @@ func formatMove(s *status.Status, words string) string {
 	case s.Phase == status.Moving:
 		return "Moving to " + s.MovesTo
 	case s.State == s.EngineState:
+	case s.State == container.StateRestarting && s.Placement.WasStoppedForRemount():
+		words = "Restarting with its restored volume"
 	case s.State == container.StateRestarting:
 		words = startingAfterMove
 	case s.State == container.StateExited:
@@ -234,7 +236,7 @@ func (a *Containers) movingRow(before *ledger.Placement, q *listQuery) (_ contai
 // label by which the container was created on another one.
 func showMoveInInspection(text []byte, s status.Status) []byte {
 	p := s.Placement
-	if p == nil || !p.IsMigrating() && p.Migrated == nil {
+	if !p.HidesRecreate() {
 		return text
 	}
 	text = wire.Set(text, "Name", "/"+p.Name)

@@ -38,7 +38,8 @@ func (a *Fleet) findUnfetchable(ctx context.Context, p *ledger.Placement, names 
 		return leaving
 	}
 	for _, v := range a.JudgeVolumes(ctx, left, ask) {
-		if v.Stay != StayNone {
+		isOverLimit := v.Stay == StayTooLarge || v.Stay == StayUnmeasured || v.Stay == StayOff
+		if v.Stay != StayNone && !(isOverLimit && p.IsOwedVolume(v.Volume)) {
 			return &v
 		}
 	}

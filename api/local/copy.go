@@ -26,6 +26,9 @@ func (l *Local) copyFiles(w http.ResponseWriter, r *http.Request, container stri
 	if err != nil {
 		return err
 	}
+	if p := ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) *ledger.Placement { return lg.PlacementOf(container) }); p.NeedsRemount() {
+		return p.RefuseUntilRemounted()
+	}
 	l.watchUpload(r, container)
 	ctx := r.Context()
 	names, err := l.Cfg.Node.ListVolumes(ctx, container)

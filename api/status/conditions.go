@@ -36,6 +36,7 @@ var rules = []rule{
 	{check: checkInputs, explain: (*explainer).inputs},
 	{check: checkRemovedData, explain: (*explainer).removedData},
 	{check: checkOld, explain: (*explainer).old},
+	{check: checkRemount, explain: (*explainer).remount},
 	{check: checkVolumes, explain: (*explainer).volumes},
 	{check: checkOldVolume, explain: (*explainer).oldVolume},
 	{check: checkForbidden, explain: (*explainer).forbidden},

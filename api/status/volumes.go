@@ -9,6 +9,23 @@ import (
 	"ddocker/protocol"
 )
 
+func checkRemount(s *Status, _ *ledger.Ledger) protocol.Condition {
+	switch p := s.Placement; {
+	case !p.NeedsRemount():
+		return protocol.Condition{}
+	case p.Remount.Why != "":
+		return protocol.Condition{Code: protocol.ConditionRemount, Text: "could not get its restored volume"}
+	}
+	return protocol.Condition{Code: protocol.ConditionRemount, Text: "getting its restored volume"}
+}
+
+func (e *explainer) remount(protocol.Condition) string {
+	if why := e.Placement.Remount.Why; why != "" {
+		return fmt.Sprintf(`Host %s could not recreate it with its restored volume: %s. "ddocker start %s" tries again.`, e.Host, e.HideNames(e.ledger, why), e.Name)
+	}
+	return fmt.Sprintf("Its volume was restored, so host %s recreates it with its own files and log, and restarts it if it was running.", e.Host)
+}
+
 func checkVolumes(s *Status, l *ledger.Ledger) protocol.Condition {
 	away := l.VolumesAway(s.Placement)
 	switch {

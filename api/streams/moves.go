@@ -60,7 +60,7 @@ func (a *Streams) findSequel(c *fleet.Call, t ledger.Target) (ledger.Target, url
 	now = a.AwaitResumed(ctx, now)
 	p, until := now.Placement, query.Get("condition")
 	started := p.WasResumed() && !p.Woke.Equal(t.Placement.Woke) && (!p.Rests() || p.End != nil)
-	replaced := (p.Migrated != nil || p.Job != nil) && p.IsMade() && now.Container != t.Container
+	replaced := (p.HidesRecreate() || p.Job != nil) && p.IsMade() && now.Container != t.Container
 	switch {
 	case ctx.Err() != nil:
 	case c.Row.Path == fleet.PathLogs:
@@ -156,7 +156,7 @@ func (a *Streams) hideMove(event []byte) []byte {
 		}
 		return l.Placement(about[engine.LabelPlacement])
 	})
-	if p == nil || !p.IsMigrating() && p.Migrated == nil && p.Job == nil {
+	if p == nil || !p.HidesRecreate() && p.Job == nil {
 		return event
 	}
 	own, aside := ledger.CutAside(about["name"], e.Actor.ID)

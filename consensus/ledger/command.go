@@ -99,7 +99,8 @@ type Command struct {
 
 	RestoreVolume *RestoreVolume `json:"restoreVolume,omitempty"`
 
-	Recode *Recode `json:"recode,omitempty"`
+	Recode        *Recode        `json:"recode,omitempty"`
+	ReportRemount *ReportRemount `json:"reportRemount,omitempty"`
 
 	SetBackup        *SetBackup        `json:"setBackup,omitempty"`
 	Entrust          *Entrust          `json:"entrust,omitempty"`

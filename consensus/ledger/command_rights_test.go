@@ -49,6 +49,7 @@ var rights = []struct {
 	{"remove datasets", Command{RemoveDataset: &RemoveDataset{}}, true, true},
 	{"inherit datasets", Command{InheritDatasets: &InheritDatasets{}}, true, true},
 	{"a cannot collect an output", Command{FailOutput: &FailOutput{Node: "a"}}, true, false},
+	{"a has remounted a container", Command{ReportRemount: &ReportRemount{Node: "a"}}, true, false},
 	{"a has a full disk", Command{ReportDisk: &ReportDisk{Node: "a"}}, true, false},
 	{"a has a namesake", Command{ReportNamesake: &ReportNamesake{Node: "a"}}, true, false},
 	{"a has removed what was left", Command{Sweep: &Sweep{Node: "a"}}, true, false},

@@ -33,7 +33,7 @@ func (l *Ledger) setPolicy(c *Policy) Result {
 	switch {
 	case !c.Returned:
 		p.Restart = c.Restart
-	case old.State() != StateHolding, old.IsFrozen(), old.Run != c.Run, old.Restart != c.Restart:
+	case old.State() != StateHolding, old.IsFrozen(), old.NeedsRemount(), old.Run != c.Run, old.Restart != c.Restart:
 		return Result{} // the confirmation is late: the holder may have taken the policy again since
 	default:
 		p.Restart = ""

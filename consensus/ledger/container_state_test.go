@@ -122,6 +122,7 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		{saved + queued + "failover p; abort p", "waiting made"},
 		{saved + queued + "call p on=n2; failover p", "holding moving"},
 		{saved + "remove n2; failover p; abort p", "none none"},
+		{holding + `remounting p; raw {"v":29,"reportRemount":{"placement":"p","node":"n2","container":"c","runs":true}}`, "called made"},
 		{gang + "halt q again", "waiting made"},
 		{gang + "halt q stopped", "resting made"},
 		{peer + member + "halt q stopped", "resting reserved"},
@@ -135,6 +136,10 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		for step := range strings.SplitSeq(strings.TrimSuffix(begin+life[0], ";"), ";") {
 			if words := strings.Fields(step); words[0] == "stopping" { // the first is preempted for the second
 				s.ledger.setPreemption(words[1], &Preemption{Stage: StageStopping, For: words[2], At: s.at})
+			} else if words[0] == "remounting" {
+				p := *s.ledger.Placement(words[1])
+				p.Remount = &Remount{}
+				s.ledger.replace(&p)
 			} else if result := s.run(words); !strings.HasPrefix(result, "ok") {
 				t.Fatalf("%s: %s: %s", life[0], step, result)
 			}

@@ -70,6 +70,8 @@ func stateTransitions() []transition[State] {
 		{"Retire", StateWaiting, StateHolding},         // its failover is taken back
 		{"Retire", StateResting, StateHolding},
 
+		{"ReportRemount", StateHolding, StateDispatched}, // it is stopped, and restarts with restored volumes
+
 		{"Release", StateDispatched, StateWaiting}, // while it is moving: it returns to its former host
 		{"Release", StateDispatched, StateResting}, // the same, if it was stopped meanwhile
 		{"Release", StateHolding, StateNone},

@@ -15,7 +15,7 @@ func (l *Ledger) restartInterrupted(old, p *Placement) {
 		return
 	}
 	now, host := l.at.UTC(), l.NodeName(p.Node)
-	p.QueueEntry, p.Woke, p.Waited, p.Start, p.Preemption = &QueueEntry{Since: now, Rank: now, Stays: true}, now, 0, StartArrived, nil
+	p.dispatchInPlace(now)
 	p.Failovers = p.withFailover(Failover{At: now, From: host, To: host, Restarted: true})
 }
 

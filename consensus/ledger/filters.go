@@ -135,6 +135,9 @@ func (e *Eligibility) whyConfined() string {
 	if e.purpose == forQueuedMove && len(l.migrating) >= maxMigrations {
 		return "too many containers are moving"
 	}
+	if e.purpose == forQueuedMove && p.NeedsRemount() {
+		return "the container has not got its restored volume yet"
+	}
 	if e.purpose != ForQueue {
 		return l.WhyTied(p)
 	}

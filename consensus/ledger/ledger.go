@@ -240,11 +240,12 @@ type Placement struct {
 	Failover   time.Duration `json:"failover,omitempty"`
 	UsualDelay bool          `json:"usualDelay,omitempty"`
 	// Seen and Bare are what a failover needs: see [StateReport] and [Placement.Copying]. Failovers are the latest, oldest first.
-	Seen StateReport `json:"seen,omitzero"`
-	Bare *Backup     `json:"bare,omitempty"`
-	// Remount is set while the container still mounts volumes that Volumes no longer has.
+	Seen      StateReport `json:"seen,omitzero"`
+	Bare      *Backup     `json:"bare,omitempty"`
+	Failovers []Failover  `json:"failovers,omitempty"`
+	// Remount is set while the container may still mount volumes that Volumes no longer has.
 	Remount   *Remount   `json:"remount,omitempty"`
-	Failovers []Failover `json:"failovers,omitempty"`
+	Remounted *Remounted `json:"remounted,omitempty"`
 	// Displaced says that another container has taken its place, with the same labels and names of volumes: see [Enlist].
 	Displaced bool `json:"displaced,omitempty"`
 	// DrainBlocker may be of an evacuation that has ended: see [Ledger.DrainBlockerOf].

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -16,8 +17,8 @@ func (l *Ledger) move(c *Move) Result {
 		if p.Gang() != nil {
 			return refuse(Conflict, "container %s moves only with its job", p.Name)
 		}
-		if p.IsMigrating() {
-			return Result{Refusal: l.RefuseMigrating(p)}
+		if p.IsMigrating() || p.NeedsRemount() {
+			return Result{Refusal: cmp.Or(l.RefuseMigrating(p), p.RefuseUntilRemounted())}
 		}
 		if !p.IsMade() || len(group) > 0 && p.Node != group[0].Node || slices.Contains(group, p) {
 			return refuse(Unknown, "the containers to move are no longer on one host")

@@ -148,13 +148,19 @@ func (p *Placement) HasReached(stage MigrationStage) bool {
 // IsFrozen reports whether a migration is so far that the container must not be started or changed. P may be nil.
 func (p *Placement) IsFrozen() bool { return p.HasReached(MigrationStopping) }
 
-// WasResumed reports whether the placement, which may be nil, was last dispatched by the end of its migration, to be started.
+// WasResumed reports whether the placement, which may be nil, was last dispatched by the end of its migration, or for a remount.
 func (p *Placement) WasResumed() bool {
-	return p != nil && p.Migrated != nil && p.Woke.Equal(p.Migrated.At)
+	return p.WasStoppedForRemount() || p != nil && p.Migrated != nil && p.Woke.Equal(p.Migrated.At)
 }
 
-// IsPausedByMove reports whether the placement, which may be nil, has been stopped by a migration, or is about to be, and will
-// be started without a client.
+// HidesRecreate reports whether a move or a remount recreates the container, or has done so. Clients still see one container,
+// with its own name and past. P may be nil.
+func (p *Placement) HidesRecreate() bool {
+	return p != nil && (p.IsMigrating() || p.Migrated != nil || p.NeedsRemount() || p.Remounted != nil)
+}
+
+// IsPausedByMove reports whether the placement, which may be nil, has been stopped by a migration or remount, or is about to be,
+// and will be started without a client.
 func (p *Placement) IsPausedByMove() bool {
 	if p.IsFrozen() {
 		return p.Migration.Ran && p.ShouldRun()
@@ -165,18 +171,20 @@ func (p *Placement) IsPausedByMove() bool {
 // CheckUnpaused refuses a removal without force between the end of a container's migration and its start.
 func (l *Ledger) CheckUnpaused(container string) error {
 	if t, _ := l.Resolve(container); t.Placement.IsPausedByMove() && !t.Placement.IsFrozen() {
-		return refuse(Conflict, `cannot remove container %s on host %s: it is restarting after a move: first run "ddocker stop %s"`, t.Name, l.NodeName(t.Node), t.Name).Refusal
+		return refuse(Conflict, `cannot remove container %s on host %s: it is restarting after a move or restore: first run "ddocker stop %s"`, t.Name, l.NodeName(t.Node), t.Name).Refusal
 	}
 	return nil
 }
 
-// EndBeforeMove returns how a container has last ended that its engine has never started, because it has moved since. It returns
-// nil if that is not known. P may be nil.
+// EndBeforeMove returns how a container has last ended that its engine has never started, because of a move or remount since.
+// It returns nil if that is not known. P may be nil.
 func (p *Placement) EndBeforeMove() *End {
 	var before *End
 	switch {
 	case p == nil:
 		return nil
+	case p.Remounted != nil && (p.Migrated == nil || p.Remounted.At.After(p.Migrated.At)):
+		before = p.Remounted.End
 	case p.Migrated != nil:
 		before = p.Migrated.End
 	case !p.IsMigrating():
@@ -383,6 +391,8 @@ func (l *Ledger) checkMigrate(p *Placement, c *Migrate) *Refusal {
 		return refuse(Unknown, releasedWords, c.Placement).Refusal
 	case p.IsMigrating():
 		return l.RefuseMigrating(p)
+	case p.NeedsRemount():
+		return p.RefuseUntilRemounted()
 	case !p.IsMade() || p.Container != c.Container || p.Dispatched() || p.IsStopping():
 		return refuse(Conflict, "container %s is being made, started or stopped: try again in a moment", p.Name).Refusal
 	case c.Round != 0 && !l.isRound(p.Node, c.Round):

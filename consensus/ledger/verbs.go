@@ -101,6 +101,7 @@ var verbs = []verbRow{
 	verb[AllowFollow]{apply: (*Ledger).allowFollow, since: level21, from: anyNode[AllowFollow], needsID: true},
 	verb[ReportNamesake]{apply: (*Ledger).reportNamesake, since: level26, from: itsNode[ReportNamesake], needsID: true},
 	verb[ReportDisk]{apply: (*Ledger).reportDisk, since: level27, from: itsNode[ReportDisk], needsID: true},
+	verb[ReportRemount]{apply: (*Ledger).reportRemount, since: level29, from: itsNode[ReportRemount], needsID: true},
 	verb[Recode]{apply: (*Ledger).recode, since: level22, from: anyNode[Recode], needsID: true},
 	verb[AllowRelocation]{apply: (*Ledger).allowRelocation, since: level21, from: anyNode[AllowRelocation], needsID: true},
 	verb[Survey]{apply: (*Ledger).survey, since: level13, from: itsNode[Survey], needsID: true},

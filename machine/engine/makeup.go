@@ -78,6 +78,15 @@ func ReadMakeup(inspection []byte) (Makeup, error) {
 // ReplaceVolumes returns the body of a create with new names for the volumes in renamed, and with an anonymous volume in place
 // of each other named one that is not kept.
 func ReplaceVolumes(body []byte, renamed map[string]string, kept []string) ([]byte, error) {
+	return editVolumes(body, renamed, func(name string) bool { return slices.Contains(kept, name) })
+}
+
+// RenameVolumes is [ReplaceVolumes], but keeps all other volumes.
+func RenameVolumes(body []byte, renamed map[string]string) ([]byte, error) {
+	return editVolumes(body, renamed, func(string) bool { return true })
+}
+
+func editVolumes(body []byte, renamed map[string]string, isKept func(name string) bool) ([]byte, error) {
 	var top object
 	var parts struct {
 		Volumes    map[string]struct{}
@@ -89,8 +98,8 @@ func ReplaceVolumes(body []byte, renamed map[string]string, kept []string) ([]by
 			Mounts []object
 		}
 	}
-	if err := errors.Join(json.Unmarshal(body, &top), json.Unmarshal(body, &parts), json.Unmarshal(body, &asked)); err != nil {
-		return nil, err
+	if err := errors.Join(json.Unmarshal(body, &top), json.Unmarshal(body, &parts), json.Unmarshal(body, &asked)); err != nil || parts.HostConfig == nil {
+		return body, err
 	}
 	if parts.Volumes == nil {
 		parts.Volumes = map[string]struct{}{}
@@ -102,7 +111,7 @@ func ReplaceVolumes(body []byte, renamed map[string]string, kept []string) ([]by
 	}
 	binds := slices.DeleteFunc(asked.HostConfig.Binds, func(bind string) bool {
 		fields := strings.Split(bind, ":")
-		if len(fields) < 2 || strings.HasPrefix(bind, "/") || slices.Contains(kept, fields[0]) {
+		if len(fields) < 2 || strings.HasPrefix(bind, "/") || isKept(fields[0]) {
 			return false
 		}
 		parts.Volumes[fields[1]] = struct{}{}
@@ -115,7 +124,7 @@ func ReplaceVolumes(body []byte, renamed map[string]string, kept []string) ([]by
 		case string(m["Type"]) != quoted(string(mount.TypeVolume)):
 		case renamed[name] != "":
 			m["Source"] = encoded(renamed[name])
-		case !slices.Contains(kept, name):
+		case !isKept(name):
 			delete(m, "Source")
 		}
 	}

@@ -69,7 +69,7 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 	case RecordPolicy:
 		return n.recordPolicy(p, c.Restart)
 	case TakePolicy:
-		return n.withSpace(p.IsFrozen(), func() error { return n.setRestart(p.Container, "") })
+		return n.withSpace(p.IsFrozen() || p.NeedsRemount(), func() error { return n.setRestart(p.Container, "") })
 	case ReturnPolicy:
 		return n.setRestart(p.Container, p.Restart)
 	case ConfirmPolicy:
@@ -77,6 +77,8 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 
 	case RemoveLeftover:
 		return n.repair(r, p, "what is left of recreating a container is not removed yet", n.removeLeftover(r, l.Memory.Leftover))
+	case Remount:
+		return n.remount(r)
 	case RestoreName:
 		return n.repair(r, p, "container has not got its name back yet", n.Cfg.Engine.Rename(n.Life, p.Container, p.Name))
 

@@ -59,7 +59,7 @@ func (n *Runners) hasRunOnPlace(ctx context.Context, p *ledger.Placement) bool {
 	return err == nil && has.Started != "" && (!p.Dispatched() || l.wasStarted())
 }
 
-// prepareLayer reports whether the writable layer of a member can be passed on. It first records that the member has files: its
+// prepareLayer reports whether the writable layer of a container can be passed on. It first records that there are files: the
 // new container will look unused until its start.
 func (n *Runners) prepareLayer(p *ledger.Placement) (passes bool, err error) {
 	if !p.Written {

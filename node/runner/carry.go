@@ -65,6 +65,9 @@ func (old *unusedContainer) readBody() ([]byte, error) {
 
 func (old *unusedContainer) prepare() ([]byte, error) {
 	body, err := old.readBody()
+	if err == nil && old.p.NeedsRemount() {
+		body, err = engine.RenameVolumes(body, old.p.Remount.Volumes)
+	}
 	if err == nil {
 		body, err = old.n.admit(old.p, body)
 	}

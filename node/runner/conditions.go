@@ -122,7 +122,7 @@ func (l *Look) mustLosePolicy() bool {
 	if l.Container == nil || l.Container.Restart == "" {
 		return false
 	}
-	return l.isFreezing() || (l.hasEnded() && l.Placement.Rests())
+	return l.isFreezing() || l.isHeldForRemount() || (l.hasEnded() && l.Placement.Rests())
 }
 
 func (l *Look) ledgerHasPolicy() bool {
@@ -144,7 +144,7 @@ func (l *Look) restsAt() (at time.Time, rests bool) {
 	}
 	p, c, m := l.Placement, l.Container, &l.Memory
 	switch {
-	case p.IsStopping(), l.awaitsFreeze() && c.Started != "":
+	case p.IsStopping(), l.awaitsFreeze() && c.Started != "", p.NeedsRemount() && p.Job == nil && c.Started != "":
 		return l.Now, true
 	case l.keepsPlaceForVolumes():
 		return l.Now.Add(RestAfter), true // the next look
@@ -258,7 +258,7 @@ func (l *Look) isAside() bool {
 // isOwedPolicy reports whether the container has its place, and the ledger still owes it a restart policy.
 func (l *Look) isOwedPolicy() bool {
 	p := l.Placement
-	return p != nil && l.Container != nil && p.Restart != "" && !p.Rests() && !p.IsFrozen()
+	return p != nil && l.Container != nil && p.Restart != "" && !p.Rests() && !p.IsFrozen() && !l.isHeldForRemount()
 }
 
 // lacksPolicy is false for a dispatched container before its start. The start gives the policy back, and reports a failure.

@@ -83,7 +83,7 @@ func (n *Runners) startDispatched(r *runner, p *ledger.Placement, c *engine.Deta
 	if err != nil {
 		return n.notStarted(p, c, err)
 	}
-	if now := n.Placement(p.ID); !isSameRun(p, now) || !now.Dispatched() || !now.ShouldRun() {
+	if now := n.Placement(p.ID); !isSameRun(p, now) || !now.Dispatched() || !now.ShouldRun() || now.NeedsRemount() {
 		return nil // the preparation may have taken minutes
 	}
 	done, err := n.holdVolumes(id)

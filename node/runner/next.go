@@ -34,6 +34,7 @@ const (
 	ConfirmPolicy // propose that nothing is owed any more
 
 	RemoveLeftover // remove what an interrupted recreation has left
+	Remount        // recreate the container with restored volumes, or propose that it is stopped for that
 	RestoreName    // give the container its own name again
 
 	Recreate    // create the container that was dispatched here from another host
@@ -53,7 +54,7 @@ const (
 	FinishStop    // carry out the noted stop of a job's member
 	StopMember    // stop a member whose round is over
 	StopPreempted // stop a container that must free capacity
-	StopFrozen    // stop a container for its move
+	StopFrozen    // stop a container for its move or remount
 	StopOwed      // stop a container that its user has stopped while this host was away
 	StopUnfilled  // stop a container that runs without the files of a volume
 	Retire        // stop and rename a container that was given up or started elsewhere
@@ -128,7 +129,7 @@ func findDue(l *Look) Action {
 		return RecordPolicy
 	case l.mustLosePolicy():
 		return TakePolicy
-	case l.isFreezing() && l.runs():
+	case (l.isFreezing() || l.isHeldForRemount()) && l.runs():
 		return StopFrozen
 
 	// The ledger differs from what has happened.
@@ -158,6 +159,8 @@ func findDue(l *Look) Action {
 		return Sweep
 	case l.Placement.IsMigrating():
 		return findDueOfMove(l)
+	case l.isRemountDue():
+		return Remount
 	case l.isDispatched():
 		return findDueOfDispatch(l)
 	case l.Takeover != nil && !l.Now.Before(l.lastProbeAt()):
@@ -210,7 +213,7 @@ func findDueOfDispatch(l *Look) Action {
 		return Begin
 	case !p.ShouldRun(), gang != nil && gang.Outcome != nil:
 		return Dismiss
-	case l.Memory.Stops > 0, l.Memory.Tasks.has(Fetching), l.Now.Before(l.clientAwaitedUntil()):
+	case p.NeedsRemount(), l.Memory.Stops > 0, l.Memory.Tasks.has(Fetching), l.Now.Before(l.clientAwaitedUntil()):
 		return Nothing
 	}
 	return Start

@@ -260,6 +260,7 @@ func TestNoCombinationOfStatesBreaksAPromise(t *testing.T) {
 	walkFailovers(t, counts[:])
 	walkTimeLimits(t, counts[:])
 	walkShares(t, counts[:])
+	walkRemounts(t, counts[:])
 	for running, want := range map[bool]Action{true: StopOwed, false: ConfirmStop} {
 		l.Placement, l.Container = &ledger.Placement{Stopped: true, StopOwed: true}, &engine.Details{Running: running}
 		l.Memory, l.Current = Memory{}, true
@@ -275,6 +276,28 @@ func TestNoCombinationOfStatesBreaksAPromise(t *testing.T) {
 		t.Errorf("action %d is never due", at)
 	}
 	t.Log("looks by action: ", counts)
+}
+
+// walkRemounts adds the looks of a container that still mounts an old volume.
+func walkRemounts(t *testing.T, counts []int) {
+	p := &ledger.Placement{ID: "p", Name: "nb", Remount: &ledger.Remount{}}
+	l := &Look{Node: "here", Now: noon, KeepsJobs: true, Current: true, Placement: p}
+	l.Memory.Dispatch = &Dispatch{Started: "then"}
+	restarts := choice{2, func(l *Look, way int) bool {
+		p.Remounted = orNil(way == 1, &ledger.Remounted{})
+		return l.KeepsRuns && !p.IsMigrating() && (way == 0 || p.Dispatched() && p.Gang() == nil)
+	}}
+	walk(l, slices.Concat(placementChoices(), []choice{restarts}, hostChoices()[:3]), func(l *Look) {
+		action, c := Next(l), l.Container
+		switch counts[action]++; {
+		case action == Start, action == Begin && p.Remounted != nil:
+			t.Fatalf("%+v goes on with its old volume: %+v", p, c)
+		case action == StopFrozen && (p.Remounted == nil || c.Restart != ""):
+			t.Fatalf("%+v is stopped without a dispatch, or with its restart policy: %+v", p, c)
+		case action == Remount && !c.Running && (c.Restart != "" || l.MayRest && c.Started != ""):
+			t.Fatalf("%+v is recreated with its restart policy, or before the ledger has its end: %+v", p, c)
+		}
+	})
 }
 
 // walkShares adds the looks of a container above its share, on a replica that may be behind.

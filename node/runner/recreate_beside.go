@@ -16,6 +16,7 @@ import (
 // are taken and have no alias, it is recreated beside the old one, with its name, its volumes, and its files in an
 // image of their own. The old ID still leads to it. An engine also fixes the variables and the image, so the member of a job
 // is recreated for each attempt and for new code. Its files are passed on by hard links, which cost neither space nor a layer.
+// So are those of a container that gets restored volumes: see remount.go.
 
 // recreateBeside recreates the container of a placement with the GPUs that it is granted now. If that
 // fails, the old container is as before.
@@ -57,7 +58,7 @@ func (b *besideContainer) prepare() ([]byte, error) {
 	}
 	n.Log.Info("recreating a container with the resources that it was given", "container", p.Name)
 	body, err := b.makeBody(old)
-	if err != nil && p.Job == nil {
+	if err != nil && p.Job == nil && !p.NeedsRemount() {
 		err = fmt.Errorf("recreate container %s with other GPUs: %w", p.Name, err)
 	}
 	if err != nil {
@@ -139,6 +140,9 @@ func (b *besideContainer) makeBody(old *engine.Container) ([]byte, error) {
 		return nil, err
 	}
 	body, err := create.RebuildBody(inspection, p, true)
+	if err == nil && p.NeedsRemount() {
+		body, err = engine.RenameVolumes(body, p.Remount.Volumes)
+	}
 	if err == nil {
 		body, err = n.Creator.KeepMounted(p, body)
 	}
@@ -146,7 +150,7 @@ func (b *besideContainer) makeBody(old *engine.Container) ([]byte, error) {
 		return nil, err
 	}
 	hasFiles := !old.Fresh || p.Written
-	if hasFiles && p.Job != nil {
+	if hasFiles && (p.Job != nil || p.NeedsRemount()) {
 		if b.passesLayer, err = n.prepareLayer(p); err != nil {
 			return nil, err
 		}
@@ -175,5 +179,7 @@ func (b *besideContainer) makeBody(old *engine.Container) ([]byte, error) {
 	if granted == nil {
 		return nil, errors.New("the container was removed meanwhile")
 	}
-	return n.Creator.CompleteBody(body, granted, shared, n.Creator.GpuMeans(granted, cmp.Or(image, old.ImageID), body, gpus), image)
+	as := *granted // a container that rests is made with what it may get
+	as.Grant = *granted.Place()
+	return n.Creator.CompleteBody(body, &as, shared, n.Creator.GpuMeans(&as, cmp.Or(image, old.ImageID), body, gpus), image)
 }

@@ -166,6 +166,12 @@ func (n *Runners) startInTurn(ctx context.Context, r *runner, container string, 
 	if err := admit(); err != nil {
 		return "", false, err
 	}
+	if p.NeedsRemount() {
+		if err = n.remount(r); err == nil && n.Placement(p.ID).NeedsRemount() {
+			err = p.RefuseUntilRemounted()
+		}
+		return container, true, err
+	}
 	var outsideGPUs []string
 	if p != nil {
 		container, err = n.readyForUser(ctx, r, p, behind)

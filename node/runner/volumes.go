@@ -33,9 +33,9 @@ var (
 )
 
 // lacksVolumes reports whether a container cannot be running on the files of its volumes. At the first stage of a transfer from
-// its host it can, and then the transfer is aborted.
+// its host it can, and then the transfer is aborted. Before a remount it runs on its old volumes.
 func lacksVolumes(l *ledger.Ledger, p *ledger.Placement) bool {
-	return slices.ContainsFunc(l.VolumesAway(p), func(o *ledger.Object) bool {
+	return !p.NeedsRemount() && slices.ContainsFunc(l.VolumesAway(p), func(o *ledger.Object) bool {
 		return o.Home != p.Node || o.Transfer.Stage != ledger.TransferSealing
 	})
 }
@@ -265,7 +265,7 @@ func (n *Runners) fetchDispatched(p *ledger.Placement, container string) {
 		return
 	}
 	err = n.fetchVolumes(n.Life, container, names, func() error {
-		if now := n.Placement(p.ID); !isSameRun(p, now) || !now.Dispatched() || !now.ShouldRun() {
+		if now := n.Placement(p.ID); !isSameRun(p, now) || !now.Dispatched() || !now.ShouldRun() || !slices.Equal(now.Volumes, p.Volumes) {
 			return errOver
 		}
 		return nil
