@@ -142,3 +142,14 @@ func TestABackupThatWaitsForItsVolumeIsANote(t *testing.T) {
 	expect(t, "complaints", l.judge(), "")
 	expect(t, "notes", l.check().Notes, "gpu1 backups: db (kim) gets no new backups, because its volume db-data has moved to another host $")
 }
+
+func TestAVolumesFaultIsReportedOnlyIfItsContainerHasNone(t *testing.T) {
+	l := newBackedUp(t)
+	l.add("db")
+	l.begin("db")
+	l.do(ledger.Command{Entrust: &ledger.Entrust{Volume: "db-data", Node: "gpu1", Why: "no room"}})
+	const fails = " (kim) has been failing since 2026-01-01 00:00 UTC, and there is no complete backup yet: no room $"
+	expect(t, "the volume", l.judge(), "gpu1 backups: the backup of volume db-data"+fails)
+	l.deposit("db", "no room")
+	expect(t, "both", l.judge(), "gpu1 backups: the backup of db"+fails)
+}

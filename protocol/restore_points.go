@@ -41,7 +41,7 @@ type At struct {
 	Before time.Time
 	// Latest means the newest point, even if it is inconsistent.
 	Latest bool
-	// Consistent means the newest consistent point, however old it is: see [QueryConsistent].
+	// Consistent admits only consistent points, however old. It comes from [QueryConsistent], and is not part of the text.
 	Consistent bool
 }
 
@@ -49,13 +49,13 @@ type At struct {
 func (a At) IsZero() bool { return a == At{} }
 
 // ageUnit matches the units of an age in words.
-var ageUnit = regexp.MustCompile(`(?:(s)ec(?:ond)?|(m)in(?:ute)?|(h)our|(d)ay|(w)eek)s?| (?:ago|old)$`)
+var ageUnit = regexp.MustCompile(`(?:(s)ec(?:ond)?|(m)in(?:ute)?|(h)our|(d)ay)s?| (?:ago|old)$`)
 
 // ParseAt reads what a user has typed. Times without a zone are in that of now.
 func ParseAt(text string, now time.Time) (At, error) {
 	plain := strings.Join(strings.Fields(strings.ToLower(text)), " ")
-	if plain == "latest" || plain == "consistent" {
-		return At{Latest: plain == "latest", Consistent: plain == "consistent"}, nil
+	if plain == "latest" {
+		return At{Latest: true}, nil
 	}
 	if number, err := strconv.ParseUint(plain, 10, 64); err == nil && number > 0 {
 		return At{Point: number}, nil
@@ -63,10 +63,7 @@ func ParseAt(text string, now time.Time) (At, error) {
 	if exact, err := time.Parse(time.RFC3339, text); err == nil && !exact.IsZero() {
 		return At{Before: exact}, nil
 	}
-	short := ageUnit.ReplaceAllString(strings.NewReplacer("about an ", "1", "about a ", "1").Replace(plain), "$1$2$3$4$5")
-	if weeks, err := strconv.ParseUint(strings.TrimRight(short, " w"), 10, 16); err == nil && strings.HasSuffix(short, "w") {
-		short = fmt.Sprint(7*weeks, "d")
-	}
+	short := ageUnit.ReplaceAllString(strings.NewReplacer("about an ", "1", "about a ", "1").Replace(plain), "$1$2$3$4")
 	if age, ok := ParseDuration(short); ok && plain != "0" {
 		return At{Before: now.Add(-age)}, nil
 	}
@@ -118,9 +115,7 @@ func (a At) String() string {
 		return strconv.FormatUint(a.Point, 10)
 	case a.Latest:
 		return "latest"
-	case a.Consistent:
-		return "consistent"
-	case a.IsZero():
+	case a.Before.IsZero():
 		return ""
 	}
 	return a.Before.Format(time.RFC3339Nano)

@@ -47,9 +47,16 @@ func TestThePeriodOfVolumeBackups(t *testing.T) {
 	}
 }
 
+func TestThePeriodsThatBackupsKeep(t *testing.T) {
+	if got := reread(t, "backup_keep", "7").BackupKeep; got != 7 {
+		t.Errorf("7 is %d", got)
+	}
+}
+
 func TestMistakesInTheSettingsOfVolumesShowAnExample(t *testing.T) {
 	for field, values := range map[string][]string{
 		"volume_follow": {`20`, `"20"`, `"-1GB"`, `"1,5GB"`, `"GB"`, `"1001TB"`, `""`, `true`, `["20GB"]`},
+		"backup_keep":   {`0`, `101`, `1.5`, `"7d"`, `[]`},
 		"volume_backup": {`24`, `"9m"`, `"367d"`, `"daily"`, `true`, `{}`},
 	} {
 		for _, value := range values {

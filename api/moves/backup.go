@@ -28,8 +28,13 @@ func listOmitted(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) (list []
 		}
 	}
 	for _, v := range c.Named {
-		if _, ok := l.NamedPoint(p, c, v.Name); !ok {
+		part, ok := l.NamedPoint(p, c, v.Name)
+		if !ok {
 			list = append(list, protocol.Omission{Path: v.At, Why: protocol.OmitNoPoint})
+			continue
+		}
+		for _, o := range part.Copy.Omitted {
+			list = append(list, protocol.Omission{Path: v.At + o.Path, Why: o.Why})
 		}
 	}
 	for _, name := range c.Added {
@@ -45,19 +50,13 @@ func listOmitted(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) (list []
 }
 
 // readAt returns the restore point that a call asks for.
-func readAt(c *fleet.Call) (protocol.At, error) {
-	query := c.URL.Query()
-	text, consistent := query.Get(protocol.QueryAt), wire.ParseBool(query.Get(protocol.QueryConsistent))
-	switch {
-	case text == "":
-		return protocol.At{Consistent: consistent}, nil
-	case consistent:
-		return protocol.At{}, wire.Invalid("--at and --consistent both choose a restore point: leave out one of them")
+func readAt(c *fleet.Call) (at protocol.At, err error) {
+	if text := c.URL.Query().Get(protocol.QueryAt); text != "" {
+		if at, err = protocol.ParseAt(text, time.Now()); err != nil {
+			return at, wire.Invalid("%s", err)
+		}
 	}
-	at, err := protocol.ParseAt(text, time.Now())
-	if err != nil {
-		return at, wire.Invalid("%s", err)
-	}
+	at.Consistent = wire.ParseBool(c.URL.Query().Get(protocol.QueryConsistent))
 	return at, nil
 }
 
@@ -69,21 +68,11 @@ func (a *Moves) chooseCopy(c *fleet.Call, s ledger.Subject) (has *ledger.Copy, e
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		var refusal *ledger.Refusal
-		has, refusal = l.SelectPoint(s, c.Ref, at)
-		err = adviseOtherBackup(l, s, refusal)
+		if has, refusal = l.SelectPoint(s, c.Ref, at); refusal != nil {
+			err = refusal
+		}
 	})
 	return has, err
-}
-
-// adviseOtherBackup returns a refusal, which may be nil, with the way to a container's backup that has the files of a volume.
-func adviseOtherBackup(l *ledger.Ledger, s ledger.Subject, refusal *ledger.Refusal) error {
-	if refusal == nil {
-		return nil
-	}
-	if o, isVolume := s.(*ledger.Object); isVolume && l.CopyOf(o) == nil {
-		return refusal.WithAdvice(l.AdviseVolumeRestore(o.Name))
-	}
-	return refusal
 }
 
 func (a *Moves) inspectBackup(w http.ResponseWriter, c *fleet.Call) error {

@@ -51,15 +51,10 @@ func planReading(l *ledger.Ledger, s ledger.Subject, c *ledger.Copy, at string) 
 	for _, v := range l.OwnVolumesIn(p, c) {
 		r.Volumes = append(r.Volumes, v.At)
 	}
-	inside := "" // the deepest mount with the path decides which host is asked
-	for _, v := range slices.Concat(c.Volumes, c.Named) {
-		if len(v.At) > len(inside) && request.BelowAny(path.Clean("/"+at), []string{v.At}) {
-			inside = v.At
-		}
-	}
+	inside := "" // the deepest named volume with the path decides which host is asked
 	for _, v := range c.Named {
-		if part, ok := l.NamedPoint(p, c, v.Name); ok && v.At == inside {
-			r.has, r.isOld = part.Copy, part.Copy != l.CopyOf(part.Of)
+		if part, ok := l.NamedPoint(p, c, v.Name); ok && len(v.At) > len(inside) && request.BelowAny(path.Clean("/"+at), []string{v.At}) {
+			inside, r.has, r.isOld = v.At, part.Copy, part.Copy != l.CopyOf(part.Of)
 		}
 	}
 	if r.has.Node != c.Node {
@@ -84,13 +79,15 @@ func (a *Moves) sendCopy(w http.ResponseWriter, c *fleet.Call, s ledger.Subject)
 	var readings []reading
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		points, refusal := l.MatchPoints(s, c.Ref, at)
-		err = adviseOtherBackup(l, s, refusal)
+		if refusal != nil {
+			err = refusal
+		}
 		for _, point := range points {
 			readings = append(readings, planReading(l, s, point, c.URL.Query().Get("path")))
 		}
 	})
 	for _, r := range readings {
-		r.isOld = r.isOld && at.Point == 0 // otherwise the user knows
+		r.isOld = r.isOld && at.Point == 0 && !at.Consistent // otherwise the user knows
 		failed := a.sendExcerpt(w, c, ledger.Belonging{Kind: s.Thing().Kind, Name: c.Ref}, r)
 		if refused, ok := errors.AsType[*wire.StatusError](failed); !ok || refused.Status != http.StatusNotFound || !at.IsZero() {
 			return failed
@@ -148,7 +145,7 @@ func checkCopied(of ledger.Belonging, x files.Excerpt, omitted []protocol.Omissi
 }
 
 func refuseMissingPath(c *fleet.Call, of ledger.Belonging, r reading) error {
-	searched, scope := "any restore point", "a backup does not include the files of the image"
+	searched, scope := "any restore point", "a backup has what was written, not the files of the image"
 	if at, _ := readAt(c); !at.IsZero() {
 		searched = r.has.Title()
 	}

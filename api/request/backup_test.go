@@ -1,10 +1,12 @@
 package request_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"ddocker/api/request"
+	"ddocker/consensus/ledger"
 )
 
 func TestTheLabelOfABackup(t *testing.T) {
@@ -20,6 +22,22 @@ func TestTheLabelOfABackup(t *testing.T) {
 		}
 		if every, err := spec.Backup(); err == nil && request.FormatBackup(every) != want || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %s, %v", body, request.FormatBackup(every), err)
+		}
+	}
+}
+
+func TestTheLabelsOfAMountSayHowManyPeriodsToKeep(t *testing.T) {
+	for labels, want := range map[string]string{
+		`"7","ddocker.backup":"1d"`: "map[data:7] <nil>", `"7","ddocker.backup":"off"`: "map[] <nil>",
+		`"7"`: "add --backup", `"0","ddocker.backup":"1d"`: "from 1 to 100", `"7d","ddocker.backup":"1d"`: "from 1 to 100",
+	} {
+		spec, err := request.Read([]byte(`{"Image":"x","HostConfig":{"Mounts":[{"Type":"volume","Source":"data","Target":"/d","VolumeOptions":{"Labels":{"ddocker.backup.keep":` + labels + `}}}]}}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var r ledger.Reserve
+		if err := spec.AddVolumeBackups(&r); !strings.Contains(fmt.Sprint(r.VolumeKeeps, err), want) {
+			t.Errorf("%s: %v, %v", labels, r.VolumeKeeps, err)
 		}
 	}
 }

@@ -72,7 +72,7 @@ func staysInconsistent(l *ledger.Ledger, s ledger.Subject, now time.Time) (last 
 	if c := l.CopyOf(s); c == nil || c.Consistency != protocol.Inconsistent {
 		return time.Time{}, false
 	}
-	sound, _ := l.ChooseCopy(s, true) // the refusal says that there is none
+	sound, _ := l.SelectPoint(s, "", protocol.At{Consistent: true}) // the refusal says that there is none
 	if sound == nil {
 		return time.Time{}, now.Sub(s.BackupBegan()) > copyPatience
 	}

@@ -122,22 +122,6 @@ func (l *Ledger) CopyOf(s Subject) *Copy {
 	return nil
 }
 
-// ChooseCopy returns the newest copy of a subject, or the newest that is not inconsistent.
-func (l *Ledger) ChooseCopy(s Subject, consistent bool) (*Copy, *Refusal) {
-	all, is := l.CopiesOf(s), s.Thing()
-	switch at := slices.IndexFunc(all, func(c *Copy) bool { return !consistent || c.Consistency != protocol.Inconsistent }); {
-	case at >= 0:
-		return all[at], nil
-	case is.Kind == Volume && len(all) > 0:
-		return nil, refuse(Conflict, "the only backup of volume %s is inconsistent: leave out --consistent to use it anyway", is.Name).Refusal
-	case is.Kind == Volume:
-		return nil, refuse(Conflict, `no host has a backup of volume %s: see "ddocker volume backup"`, is.Name).Refusal
-	case len(all) > 0:
-		return nil, refuse(Conflict, "the only backup of container %s is inconsistent: leave out --consistent to use it anyway", is.Name).Refusal
-	}
-	return nil, refuse(Conflict, noBackupWords, is.Name).Refusal
-}
-
 // CopyOn returns the newest copy that a node has of a subject, or nil.
 func (l *Ledger) CopyOn(s Subject, node string) *Copy {
 	for _, c := range l.CopiesOf(s) {

@@ -17,20 +17,20 @@ func (c *Copy) Title() string {
 // MatchPoints returns the restore points of a subject that a user's choice admits, newest first, or a refusal if there is none.
 func (l *Ledger) MatchPoints(s Subject, name string, at protocol.At) ([]*Copy, *Refusal) {
 	all, kind := l.PointsOf(s), s.Thing().Kind
-	if len(all) == 0 {
-		_, refusal := l.ChooseCopy(s, false)
-		return nil, refusal
-	}
 	points := slices.DeleteFunc(slices.Clone(all), func(c *Copy) bool {
 		isLater := !at.Before.IsZero() && c.At.After(at.Before)
-		return isLater || at.Point != 0 && c.Index != at.Point || at.Consistent && l.ConsistencyOf(s, c) == protocol.Inconsistent
+		return isLater || at.Point != 0 && c.Index != at.Point || at.Consistent && c.Consistency == protocol.Inconsistent
 	})
 	see := advice.Command(BackupCommand(kind) + " " + name)
 	switch {
 	case len(points) > 0:
 		return points, nil
+	case len(all) == 0 && kind == Volume:
+		return nil, refuse(Conflict, `no host has a backup of volume %s: see "ddocker volume backup"`, name).Refusal.WithAdvice(l.AdviseVolumeRestore(s.Thing().Key))
+	case len(all) == 0:
+		return nil, refuse(Conflict, noBackupWords, name).Refusal
 	case at.Consistent:
-		return nil, refuse(Conflict, "every backup of %s %s is inconsistent: leave out --consistent to use the newest anyway", kind, name).Refusal
+		return nil, refuse(Conflict, "%s %s has no such backup that is consistent: leave out --consistent, or see %s", kind, name, see).Refusal
 	case at.Point != 0:
 		return nil, refuse(Conflict, "%s %s has no restore point %d: see %s", kind, name, at.Point, see).Refusal
 	}
@@ -43,12 +43,17 @@ func (l *Ledger) SelectPoint(s Subject, name string, at protocol.At) (*Copy, *Re
 	if refusal != nil {
 		return nil, refusal
 	}
-	i := slices.IndexFunc(points, func(c *Copy) bool { return l.ConsistencyOf(s, c) != protocol.Inconsistent })
+	i := slices.IndexFunc(points, func(c *Copy) bool { return c.Consistency != protocol.Inconsistent })
 	if i <= 0 || at.Latest || !l.KeepsPoints() {
 		return points[0], nil
 	}
-	flaw := l.whyOutdated(s, points[i], points[:i])
-	if flaw == "" {
+	isFilledSince := func(part Point) bool {
+		return part.Copy.Empty && slices.ContainsFunc(l.PointsOf(part.Of), func(c *Copy) bool { return !c.Empty && c.Index > part.Copy.Index })
+	}
+	flaw, periodic := "is outdated", except(points[:i], func(c **Copy) bool { return (*c).Cause != protocol.CausePeriod })
+	if slices.ContainsFunc(l.GroupAt(s, points[i]), isFilledSince) {
+		flaw = "has an empty volume"
+	} else if len(periodic) < min(2, l.KeepOf(s.BackupRecord())) { // a backup that keeps one period forgets the others
 		return points[i], nil
 	}
 	restore := advice.Restore(name)
@@ -57,29 +62,6 @@ func (l *Ledger) SelectPoint(s Subject, name string, at protocol.At) (*Copy, *Re
 	}
 	return nil, refuse(Conflict, "choose a restore point of %s %s: %s restores %s, which is consistent but %s, and %s restores %s, whose files changed while they were copied",
 		s.Thing().Kind, name, restore.At(points[i].Index), points[i].Title(), flaw, restore.At(points[0].Index), points[0].Title()).Refusal
-}
-
-// whyOutdated says why a consistent point may be worse than the newer, inconsistent ones, or returns "".
-func (l *Ledger) whyOutdated(s Subject, c *Copy, newer []*Copy) string {
-	for _, part := range l.GroupAt(s, c) {
-		hasFiles := func(later *Copy) bool { return !later.Empty && later.Index > c.Index && later.Index <= newer[0].Index }
-		if part.Copy.Empty && slices.ContainsFunc(l.PointsOf(part.Of), hasFiles) {
-			return "has no files in volume " + string(part.Of.Called())
-		}
-	}
-	periodic := except(newer, func(later **Copy) bool { return (*later).Cause != protocol.CausePeriod })
-	if len(periodic) >= min(2, l.KeepOf(s.BackupRecord())) { // a backup that keeps one period forgets the others
-		return "outdated"
-	}
-	return ""
-}
-
-// ConsistencyOf judges a subject's restore point together with the volumes that are restored with it.
-func (l *Ledger) ConsistencyOf(s Subject, c *Copy) protocol.Consistency {
-	if slices.ContainsFunc(l.GroupAt(s, c), func(part Point) bool { return part.Copy.Consistency == protocol.Inconsistent }) {
-		return protocol.Inconsistent
-	}
-	return c.Consistency
 }
 
 // GroupAt returns the points of the volumes that are restored with a subject's point.
@@ -105,12 +87,10 @@ func (l *Ledger) NamedPoints(s Subject, c *Copy) (list []Point) {
 func (l *Ledger) NamedPoint(p *Placement, c *Copy, volume string) (found Point, ok bool) {
 	stages := volumeBackupStage(volume) // a restore passes the points on to another volume, and their stages keep their names
 	search := func(o *Object) {
-		if o.BackupRecord() == nil || o.Owner != p.Owner {
-			return
-		}
 		for _, point := range l.PointsOf(o) {
 			isOfVolume := o.Name == volume || point.Index == c.Index && strings.HasPrefix(point.Stage, stages)
-			if isOfVolume && point.Index <= c.Index && (!ok || point.Index > found.Copy.Index) {
+			isNewer := !ok || point.Index > found.Copy.Index
+			if isOfVolume && o.Owner == p.Owner && point.Index <= c.Index && isNewer {
 				found, ok = Point{o, point}, true
 			}
 		}
@@ -118,11 +98,9 @@ func (l *Ledger) NamedPoint(p *Placement, c *Copy, volume string) (found Point, 
 	if search(l.Object(Volume, volume)); ok {
 		return found, true
 	}
-	for _, o := range l.BackedUpVolumes() {
+	for s := range l.SubjectsOrLost() {
+		o, _ := s.(*Object)
 		search(o)
-	}
-	for _, lost := range l.LastVolumeCopies() {
-		search(lost.Object)
 	}
 	return found, ok
 }

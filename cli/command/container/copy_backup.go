@@ -42,10 +42,8 @@ func (b *backupSource) addFlags(c *cobra.Command) {
 // reading returns the context for the requests that read the source. Container is empty for a path on this machine.
 func (b *backupSource) reading(ctx context.Context, a *command.App, container string) (context.Context, error) {
 	switch {
-	case b.consistent && !b.fromBackup:
-		return nil, errors.New("--consistent needs --from-backup")
-	case b.at.IsSet() && !b.fromBackup:
-		return nil, errors.New("--at needs --from-backup")
+	case (b.at.IsSet() || b.consistent) && !b.fromBackup:
+		return nil, errors.New("--at or --consistent needs --from-backup")
 	case !b.fromBackup:
 		return ctx, nil
 	case container == "":
