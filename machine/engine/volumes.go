@@ -58,13 +58,23 @@ func (e *Engine) Volume(ctx context.Context, name string) (Volume, error) {
 	}
 	v := Volume{Dir: in.Mountpoint, Labels: in.Labels, Options: in.Options, Remap: remapOf(info)}
 	for _, u := range users {
-		user := VolumeUser{ID: u.ID, Running: u.State == container.StateRunning || u.State == container.StatePaused || u.State == container.StateRestarting}
-		if len(u.Names) > 0 {
-			user.Name = strings.TrimPrefix(u.Names[0], "/")
-		}
-		v.Users = append(v.Users, user)
+		v.Users = append(v.Users, VolumeUserOf(u))
 	}
 	return v, nil
+}
+
+// VolumeUserOf describes a container of the engine's list.
+func VolumeUserOf(c container.Summary) VolumeUser {
+	user := VolumeUser{ID: c.ID, Running: c.State == container.StateRunning || c.State == container.StatePaused || c.State == container.StateRestarting}
+	if len(c.Names) > 0 {
+		user.Name = strings.TrimPrefix(c.Names[0], "/")
+	}
+	for _, m := range c.Mounts {
+		if m.RW && m.Name != "" {
+			user.Writes = append(user.Writes, m.Name)
+		}
+	}
+	return user
 }
 
 // VolumeDir returns the directory of a volume, or "" unless that exists on this machine's disk. It is much quicker than

@@ -22,6 +22,7 @@ type content map[string][]byte
 type place struct {
 	volume, at string
 	nameless   bool // an anonymous volume of this container
+	readOnly   bool
 }
 
 // tarball is a response body that is a tar.
@@ -34,12 +35,12 @@ func (b *box) mounts(volume string) bool {
 // mount creates and mounts a new container's volumes. A new volume gets the image's files at its
 // path.
 func (t *Twin) mount(b *box) {
-	add := func(name, at string, copies bool) {
+	add := func(name, at string, copies, readOnly bool) {
 		at = path.Clean(at)
 		if strings.HasPrefix(name, "/") || slices.ContainsFunc(b.places, func(p place) bool { return p.at == at }) {
 			return
 		}
-		p := place{volume: name, at: at, nameless: name == ""}
+		p := place{volume: name, at: at, nameless: name == "", readOnly: readOnly}
 		if p.nameless {
 			p.volume = newID()
 		}
@@ -53,25 +54,26 @@ func (t *Twin) mount(b *box) {
 	}
 	for _, bind := range b.host.Binds {
 		if parts := strings.Split(bind, ":"); len(parts) > 1 {
-			add(parts[0], parts[1], len(parts) < 3 || !strings.Contains(parts[2], "nocopy"))
+			add(parts[0], parts[1], len(parts) < 3 || !strings.Contains(parts[2], "nocopy"), len(parts) > 2 && slices.Contains(strings.Split(parts[2], ","), "ro"))
 		}
 	}
 	for _, m := range b.host.Mounts {
 		if m.Type == "volume" {
-			add(m.Source, m.Target, m.VolumeOptions == nil || !m.VolumeOptions.NoCopy)
+			add(m.Source, m.Target, m.VolumeOptions == nil || !m.VolumeOptions.NoCopy, m.ReadOnly)
 		}
 	}
 	for _, from := range b.host.VolumesFrom {
-		ref, _, _ := strings.Cut(from, ":")
+		ref, mode, _ := strings.Cut(from, ":")
 		if other, _ := t.lookup(ref); other != nil {
 			for _, p := range other.places {
 				p.nameless = false // it belongs to the other container
+				p.readOnly = p.readOnly || mode == "ro"
 				b.places = append(b.places, p)
 			}
 		}
 	}
 	for at := range b.config.Volumes {
-		add("", at, true)
+		add("", at, true, false)
 	}
 }
 

@@ -146,8 +146,7 @@ func (t *Twin) mountPoints(b *box) []container.MountPoint {
 		}
 	}
 	for _, p := range b.places {
-		rw := !slices.Contains(b.host.Binds, p.volume+":"+p.at+":ro")
-		points = append(points, container.MountPoint{Type: mount.TypeVolume, Name: p.volume, Source: t.objects.volumes[p.volume].Mountpoint, Destination: p.at, Driver: "local", RW: rw})
+		points = append(points, container.MountPoint{Type: mount.TypeVolume, Name: p.volume, Source: t.objects.volumes[p.volume].Mountpoint, Destination: p.at, Driver: "local", RW: !p.readOnly})
 	}
 	for _, from := range b.host.VolumesFrom {
 		ref, _, _ := strings.Cut(from, ":")

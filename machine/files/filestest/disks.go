@@ -79,7 +79,7 @@ func (d *Disks) Volume(ctx context.Context, name string) (engine.Volume, error) 
 	}
 	v := engine.Volume{Dir: has.Mountpoint, Labels: has.Labels, Options: has.Options}
 	for _, u := range users {
-		v.Users = append(v.Users, engine.VolumeUser{ID: u.ID, Name: u.Names[0][1:], Running: u.State == "running"})
+		v.Users = append(v.Users, engine.VolumeUserOf(u))
 	}
 	return v, nil
 }
