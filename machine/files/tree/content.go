@@ -3,6 +3,7 @@ package tree
 import (
 	"bufio"
 	"context"
+	"errors"
 	"io"
 
 	"github.com/cespare/xxhash/v2"
@@ -13,7 +14,8 @@ import (
 type want struct {
 	number  uint64 // of its record
 	name    string
-	fd      int
+	fd      int          // none while old is shared
+	names   []sharedName // of old, if it is shared
 	inode   uint64
 	old     int           // its former content: none, fd itself, or a file that other names still need
 	oldSize int64         // bytes
@@ -23,6 +25,9 @@ type want struct {
 }
 
 func (w *want) close() {
+	for _, n := range w.names {
+		closeAll(n.dir)
+	}
 	if closeAll(w.fd); w.old != w.fd {
 		closeAll(w.old)
 	}
@@ -42,11 +47,16 @@ func (r *receiver) wantFile(d *directory, e, has *entry) (inode uint64, err erro
 	const flags = unix.O_NOFOLLOW | unix.O_CLOEXEC
 	switch {
 	case has == nil:
-	case r.filling[has.id.Inode]: // a directory that changes may list a name twice
+	case r.filling[has.id.Inode] != nil: // a directory that changes may list a name twice
 		err = unix.Unlinkat(d.fd, e.name, 0)
 	case has.links == 1 && has.mode&0o200 != 0:
 		w.fd, err = unix.Openat(d.fd, e.name, unix.O_RDWR|flags, 0)
 		w.old = w.fd
+	case r.Share && has.looksLike(e) && r.claim(has):
+		w.inode, w.oldSize, w.compare = has.id.Inode, has.size, has.size
+		r.filling[w.inode] = w
+		w.old, err = unix.Openat(d.fd, e.name, unix.O_RDONLY|flags, 0)
+		return w.inode, errors.Join(err, w.addName(d, e.name))
 	default:
 		if w.old, err = unix.Openat(d.fd, e.name, unix.O_RDONLY|flags, 0); err == nil {
 			err = unix.Unlinkat(d.fd, e.name, 0)
@@ -62,7 +72,7 @@ func (r *receiver) wantFile(d *directory, e, has *entry) (inode uint64, err erro
 		return 0, err
 	}
 	made, err := statAt(w.fd, "")
-	w.inode, r.filling[made.id.Inode] = made.id.Inode, true
+	w.inode, r.filling[made.id.Inode] = made.id.Inode, w
 	return w.inode, err
 }
 
@@ -144,6 +154,16 @@ func (r *receiver) fill(w *want) error {
 	if same != w.data || size != w.oldSize {
 		r.outcome.Rewritten = w.name
 	}
+	if w.isShared() && same == w.data && size == w.oldSize && w.hasAttributes(e, r.buf) {
+		_, err := r.noteCopy(w.old, e, settled)
+		r.endWant(w)
+		return err
+	}
+	if w.isShared() {
+		if err := r.detach(w, end); err != nil {
+			return w.explain(err)
+		}
+	}
 	if dirty >= chunkSize {
 		unix.SyncFileRange(w.fd, 0, end, unix.SYNC_FILE_RANGE_WRITE)
 	}
@@ -153,16 +173,28 @@ func (r *receiver) fill(w *want) error {
 	if _, err := r.finish(w.fd, e, settled); err != nil {
 		return w.explain(err)
 	}
+	r.endWant(w)
+	return nil
+}
+
+func (r *receiver) endWant(w *want) {
 	w.close()
 	delete(r.filling, w.inode)
 	r.wants = r.wants[1:]
-	return nil
 }
 
 func (w *want) explain(err error) error { return explain("write a file named", []string{w.name}, err) }
 
 // writeRun puts bytes at an offset, after a hole that begins at end. It returns how many it has written.
 func (r *receiver) writeRun(w *want, kind byte, end, offset int64, run []byte) (written int64, err error) {
+	if w.isShared() {
+		if kind == saySame && w.hasHole(end, offset) {
+			return 0, nil
+		}
+		if err := r.detach(w, end); err != nil {
+			return 0, err
+		}
+	}
 	inPlace := w.old == w.fd
 	if inPlace && end < min(offset, w.oldSize) {
 		if err := unix.Fallocate(w.fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, end, offset-end); err != nil {
@@ -209,6 +241,10 @@ func (r *receiver) finish(fd int, e *entry, settled bool) (inode uint64, err err
 	if err := setMtime(fd, e.mtime); err != nil {
 		return 0, err
 	}
+	return r.noteCopy(fd, e, settled)
+}
+
+func (r *receiver) noteCopy(fd int, e *entry, settled bool) (inode uint64, err error) {
 	has, err := statAt(fd, "")
 	if err != nil {
 		return 0, err

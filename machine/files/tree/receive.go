@@ -25,6 +25,8 @@ type Target struct {
 	// Basis, unless it is empty, is an earlier copy on the same file system, which stays as it is. Unchanged files become
 	// hard links to its files. BasisIndex is its index.
 	Basis, BasisIndex string
+	// Share keeps such a link also if only a comparison shows that the file is unchanged. Index must be on Dir's file system.
+	Share bool
 	// CheckSpace is called before the first write and after every few megabytes; its error ends the pass. Report is called
 	// with the number of bytes of files that have just arrived. Both may be nil.
 	CheckSpace func() error
@@ -42,7 +44,8 @@ func Receive(ctx context.Context, conn io.ReadWriteCloser, target Target) (err e
 	defer cancel()
 	r := &receiver{
 		Target: target, ctx: ctx, in: decoder{in: bufio.NewReaderSize(conn, 32<<10)}, buf: make([]byte, chunkSize),
-		requests: make(chan request, window+1), filling: map[uint64]bool{}, unchecked: spaceStep,
+		requests: make(chan request, window+1), filling: map[uint64]*want{}, unchecked: spaceStep,
+		claimed: &table{path: target.Index + ".claimed"}, detached: map[uint64]bool{},
 		links: newLinks(target.Index + ".links"), seed: maphash.MakeSeed(), manyNames: &table{path: target.Index + ".names"},
 	}
 	defer r.close()
@@ -85,10 +88,13 @@ type receiver struct {
 
 	listed    uint64 // records so far
 	requests  chan request
-	wants     []*want         // that have no answer yet, in the order of their requests
-	unasked   int             // how many of the last ones are in no request yet
-	filling   map[uint64]bool // their inode numbers
-	unchecked int64           // bytes written since the space was checked
+	wants     []*want          // that have no answer yet, in the order of their requests
+	unasked   int              // how many of the last ones are in no request yet
+	filling   map[uint64]*want // by their inode numbers
+	unchecked int64            // bytes written since the space was checked
+
+	claimed  *table          // inode numbers: see claim
+	detached map[uint64]bool // the former inode numbers of detached copies
 
 	seed          maphash.Seed
 	namesInMemory int
@@ -123,6 +129,7 @@ func (r *receiver) close() {
 	}
 	r.links.close()
 	r.manyNames.discard()
+	r.claimed.discard()
 	r.index.close()
 	r.oldIndex.close()
 }
@@ -285,8 +292,13 @@ func borrow(d *directory, e *entry) (*entry, error) {
 }
 
 func (r *receiver) putLink(d *directory, name string, has *entry, first *place) error {
+	if w := r.filling[first.inode]; w != nil && w.isShared() {
+		if err := w.addName(d, name); err != nil {
+			return err
+		}
+	}
 	if has != nil {
-		if has.id.Inode == first.inode {
+		if has.id.Inode == first.inode && !r.detached[first.inode] {
 			return nil
 		}
 		if err := unix.Unlinkat(d.fd, name, 0); err != nil {
@@ -298,9 +310,9 @@ func (r *receiver) putLink(d *directory, name string, has *entry, first *place) 
 
 // putFile returns the inode number of the copy.
 func (r *receiver) putFile(d *directory, e, has *entry) (inode uint64, err error) {
-	if has != nil && !r.filling[has.id.Inode] {
+	if has != nil && r.filling[has.id.Inode] == nil {
 		stamp := r.stamp(e, has)
-		if old, err := r.oldIndex.get(has.id.Inode); err != nil || old == stamp {
+		if old, err := r.oldIndex.get(has.id.Inode); err != nil || old == stamp && (e.links == 1 || r.claim(has)) {
 			if err == nil && r.index != r.oldIndex {
 				err = r.index.put(has.id.Inode, stamp)
 			}

@@ -377,8 +377,10 @@ func TestRandomTreesArriveAfterRandomPasses(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng, p := rand.New(rand.NewPCG(seed, 0)), newPair(t)
 			p.target.spillNames = seed%3 == 0
+			p.target.Share = seed%4 != 0
 			p.pass(t)
 			for round := range 8 {
+				p.target.Origin = fmt.Sprint(round / 3)
 				var basis []string
 				if rng.IntN(3) == 0 {
 					basis = fingerprint(t, p.target.Dir)
