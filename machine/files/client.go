@@ -8,8 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
-	"strconv"
 	"time"
 )
 
@@ -91,29 +89,21 @@ func (s *Store) connect(ctx context.Context, node string, q question) (*stream, 
 }
 
 func (s *Store) connectHere(st *stream, _ string, q question) error {
-	dirs, err := s.locate(st.ctx, q)
+	sources, logDriver, err := s.locate(st.ctx, q)
 	if err != nil {
 		return err
 	}
 	here, there := net.Pipe()
 	context.AfterFunc(st.ctx, func() { here.Close() })
-	st.in, st.Writer, st.logDriver = here, here, dirs.Log.Driver
-	go s.send(st.ctx, there, dirs, q)
+	st.in, st.Writer, st.logDriver = here, here, logDriver
+	go s.send(st.ctx, there, sources, q)
 	return nil
 }
 
 func (s *Store) connectThere(st *stream, node string, q question) error {
 	body, requests := io.Pipe()
 	context.AfterFunc(st.ctx, func() { requests.CloseWithError(context.Cause(st.ctx)) })
-	query := url.Values{"container": {q.Container}, "volume": q.Volumes, "remap": {q.Remap}}
-	if q.Volume != "" {
-		query.Set("name", q.Volume)
-		query.Set("transfer", strconv.FormatUint(q.Transfer, 10))
-	}
-	if q.Pause {
-		query.Set("pause", "1")
-	}
-	req, err := http.NewRequestWithContext(st.ctx, http.MethodPost, "http://node"+pathSend+"?"+query.Encode(), body)
+	req, err := http.NewRequestWithContext(st.ctx, http.MethodPost, "http://node"+pathSend+"?"+q.encode(), body)
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"ddocker/internal/clock"
-	"ddocker/machine/files/tree"
 )
 
 const (
@@ -21,6 +20,8 @@ const (
 
 // Change is a sign that a stage is no state that its source ever had.
 type Change struct {
+	// Pass is the index of the pass of [Store.PullTogether] that has found the change.
+	Pass int
 	// Volume is the path of the volume in which files have changed while they were copied, or "" for the layer.
 	Volume string
 	// File is the last element of the name of one of them, if that is known.
@@ -38,14 +39,13 @@ func (c *Change) String() string {
 	return cmp.Or(c.File, "files") + " in " + c.Volume
 }
 
-// outcomes are those of one pass, in the order of partsOf.
-type outcomes []tree.Outcome
-
-// findChange compares two passes in a row. The log does not count: it only grows.
-func findChange(volumes []string, before, now outcomes) *Change {
-	for i, p := range partsOf(volumes) {
-		if p.name != partLog && !now[i].Confirms(before[i]) {
-			return &Change{Volume: p.volume, File: strings.ToValidUTF8(now[i].Rewritten, "?")}
+// findChange compares the last two passes. The log does not count: it only grows.
+func (g group) findChange() *Change {
+	for pass, in := range g {
+		for i, p := range partsOf(in.pass.Parts.Volumes) {
+			if p.name != partLog && !in.seen[i].Confirms(in.seenBefore[i]) {
+				return &Change{Pass: pass, Volume: p.volume, File: strings.ToValidUTF8(in.seen[i].Rewritten, "?")}
+			}
 		}
 	}
 	return nil
@@ -53,19 +53,18 @@ func findChange(volumes []string, before, now outcomes) *Change {
 
 // repeatUntilUnchanged repeats a pass until it confirms the one before it, or that seems hopeless. It returns what the last
 // repeat has found changed, or nil. Took is the time of the first pass.
-func repeatUntilUnchanged(ctx context.Context, volumes []string, last outcomes, took time.Duration, pass func() (outcomes, error)) (*Change, error) {
+func (g group) repeatUntilUnchanged(ctx context.Context, took time.Duration) (*Change, error) {
 	until := time.Now().Add(repeatFor)
 	for repeats := 1; clock.Sleep(ctx, tick); repeats++ {
 		began := time.Now()
-		now, err := pass()
-		if err != nil {
+		if err := g.each(ctx, (*intake).receive); err != nil {
 			return nil, err
 		}
-		change, converges := findChange(volumes, last, now), time.Since(began) <= took/2
+		change, converges := g.findChange(), time.Since(began) <= took/2
 		if change == nil || repeats == maxRepeats || !converges && time.Now().After(until) {
 			return change, nil
 		}
-		last, took = now, time.Since(began)
+		took = time.Since(began)
 	}
 	return nil, context.Cause(ctx)
 }

@@ -62,7 +62,7 @@ type Pull struct {
 	// unchanged files with this one.
 	Basis string
 	// Seeds take the place of Basis for the parts that they name. Unless the pass is atomic, call [Store.Separate] before the
-	// stage is installed.
+	// stage is installed. A seed that this host lacks is ignored.
 	Seeds Pieces
 	// Report, unless it is nil, is called with the bytes of files that this pass has received so far.
 	Report func(bytes int64)
@@ -76,6 +76,8 @@ type Pulled struct {
 	Change *Change
 	// Pause is zero unless one was asked for and needed.
 	Pause Pause
+	// Empty says that an atomic pass has found neither files nor directories.
+	Empty bool
 }
 
 // ErrNoSpace means that the disk of this host is too full for a stage.

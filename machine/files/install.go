@@ -116,8 +116,8 @@ func (r *record) plan(container string, volumes []string, dirs engine.Directorie
 	plan := &installation{Container: container}
 	for _, p := range partsOf(volumes) {
 		w := swap{Staged: r.path(r.Generation, p), Target: sourceOf(dirs, p).Dir}
-		if p.name == partLog || slices.ContainsFunc(plan.Swaps, func(o swap) bool { return o.Target == w.Target }) {
-			continue // the second if a volume is mounted twice
+		if p.name == partLog || p.name == partLayer && r.NoLayer || slices.ContainsFunc(plan.Swaps, func(o swap) bool { return o.Target == w.Target }) {
+			continue // the last if a volume is mounted twice
 		}
 		if w.StagedID, err = tree.Identify(w.Staged); err != nil {
 			return nil, err
@@ -208,17 +208,25 @@ func (s *Store) PassLayer(ctx context.Context, from, to string) error {
 	if err != nil {
 		return err
 	}
-	source := sourceOf(old, part{name: partLayer})
-	if err = tree.Clone(ctx, source, made.Layer); errors.Is(err, unix.EXDEV) || errors.Is(err, unix.EMLINK) { // the first with project quotas
-		index := made.Layer + ".index"
-		defer os.Remove(index)
-		err = tree.Copy(ctx, source, tree.Target{Dir: made.Layer, Index: index, CheckSpace: s.watchSpace(disk.ForLocal, made.Layer)})
-	}
-	if err != nil {
+	target := tree.Target{Dir: made.Layer, Index: made.Layer + ".index", CheckSpace: s.watchSpace(disk.ForLocal, made.Layer)}
+	defer os.Remove(target.Index)
+	if err := linkTree(ctx, sourceOf(old, part{name: partLayer}), target); err != nil {
 		return s.classify(err)
 	}
 	// The engine does not sync all that it has written for the container, and the old one is removed next.
 	return errors.Join(s.cfg.Disks.Sync(ctx, made.Layer), s.cfg.Disks.Sync(ctx, filepath.Dir(made.Log.Dir)))
+}
+
+// linkTree makes a target equal to a source by hard links, or by a copy if the file system refuses them.
+func linkTree(ctx context.Context, from tree.Source, to tree.Target) error {
+	if err := makeDir(to.Dir); err != nil {
+		return err
+	}
+	err := tree.Clone(ctx, from, to.Dir)
+	if errors.Is(err, unix.EXDEV) || errors.Is(err, unix.EMLINK) { // the first with project quotas
+		return tree.Copy(ctx, from, to)
+	}
+	return err
 }
 
 // PassLog gives a container that has never run the log of another one of this host, which has the same log driver. They share

@@ -12,7 +12,6 @@ import (
 
 	"ddocker/internal/clock"
 	"ddocker/internal/crash"
-	"ddocker/machine/engine"
 	"ddocker/machine/files/tree"
 	"ddocker/machine/freezer"
 	"ddocker/protocol"
@@ -39,14 +38,8 @@ type Pause struct {
 	Failure protocol.NoPause `json:"failure,omitempty"`
 }
 
-// withoutLog returns the parts of a paused pass. The log need not fit the other files, and would be read whole.
-func withoutLog(parts []part) []part {
-	return slices.DeleteFunc(parts, func(p part) bool { return p.name == partLog })
-}
-
 // sendPaused is send with the writers paused, if they can be. The receiver then asks for the verdict with one byte.
-func (s *Store) sendPaused(ctx context.Context, conn io.ReadWriter, dirs engine.Directories, q question) {
-	parts := withoutLog(partsOf(q.Volumes))
+func (s *Store) sendPaused(ctx context.Context, conn io.ReadWriter, sources []outgoing, q question) {
 	resume, failure := s.pauseWriters(ctx, q)
 	began := tree.Now()
 	if failure == nil {
@@ -54,14 +47,14 @@ func (s *Store) sendPaused(ctx context.Context, conn io.ReadWriter, dirs engine.
 		s.cfg.Crash.At(crash.FreezeBegun)
 		clock.Sleep(ctx, tick) // so a change after a file was read gets a later ctime
 	}
-	for _, p := range parts {
-		if tree.Send(conn, sourceOf(dirs, p)) != nil {
+	for _, source := range sources {
+		if tree.Send(conn, source()) != nil {
 			return
 		}
 	}
 	var verdict Pause
 	if failure == nil {
-		failure = checkUnchanged(ctx, dirs, parts, began)
+		failure = checkUnchanged(ctx, sources, began)
 		s.cfg.Crash.At(crash.FreezeRead)
 		var broken error
 		verdict.Took, broken = resume()
@@ -76,15 +69,32 @@ func (s *Store) sendPaused(ctx context.Context, conn io.ReadWriter, dirs engine.
 	}
 }
 
+// findWriters returns the sorted writers of all sources, if the backup of any source may pause them all.
+func (s *Store) findWriters(ctx context.Context, all []question) (writers []string, refusals error) {
+	for _, q := range all {
+		found, err := s.cfg.Pauser.FindWriters(ctx, q.Container, q.Volumes, q.Volume)
+		if err != nil {
+			return nil, err
+		}
+		writers = append(writers, found...)
+	}
+	writers = slices.Compact(slices.Sorted(slices.Values(writers)))
+	for _, q := range all {
+		err := s.cfg.CheckPause(ctx, Source{Node: s.cfg.Self, Container: q.Container, Volume: q.Volume}, writers)
+		if err == nil {
+			return writers, nil
+		}
+		refusals = errors.Join(refusals, err)
+	}
+	return nil, refusals
+}
+
 // pauseWriters pauses all containers that can write to the files, or none.
 func (s *Store) pauseWriters(ctx context.Context, q question) (resume func() (time.Duration, error), err error) {
 	ctx, cancel := context.WithTimeout(ctx, pausePatience)
 	defer cancel()
-	writers, err := s.cfg.Pauser.FindWriters(ctx, q.Container, q.Volumes, q.Volume)
+	writers, err := s.findWriters(ctx, q.all())
 	if err != nil {
-		return nil, err
-	}
-	if err := s.cfg.CheckPause(ctx, Source{Node: s.cfg.Self, Container: q.Container, Volume: q.Volume}, writers); err != nil {
 		return nil, err
 	}
 	var turns []func()
@@ -116,9 +126,9 @@ func (s *Store) pauseWriters(ctx context.Context, q question) (resume func() (ti
 }
 
 // checkUnchanged finds the writers that were not paused: a container that has started meanwhile, or a process of the host.
-func checkUnchanged(ctx context.Context, dirs engine.Directories, parts []part, since time.Time) error {
-	for _, p := range parts {
-		if changed, err := tree.HasChanged(ctx, sourceOf(dirs, p), since); err != nil {
+func checkUnchanged(ctx context.Context, sources []outgoing, since time.Time) error {
+	for _, source := range sources {
+		if changed, err := tree.HasChanged(ctx, source(), since); err != nil {
 			return err
 		} else if changed {
 			return protocol.NoPauseDisturbed
@@ -128,27 +138,32 @@ func checkUnchanged(ctx context.Context, dirs engine.Directories, parts []part, 
 }
 
 // receivePaused makes one more pass, during which the source pauses the writers, unless the last one was too slow for that.
-func (in *intake) receivePaused(ctx context.Context) error {
-	if in.reading > freezer.Limit {
-		in.pulled.Pause.Failure = protocol.NoPauseSlow
-		return nil
+func (g group) receivePaused(ctx context.Context) (verdict Pause, err error) {
+	var reading time.Duration
+	var asked []question
+	for _, in := range g {
+		reading += in.reading
+		asked = append(asked, in.question(true))
 	}
-	in.pausing = true
-	_, err := in.receive(ctx, nil)
-	if err == nil && in.pulled.Pause.Failure == "" {
-		in.pulled.Change = nil
+	if reading > freezer.Limit {
+		return Pause{Failure: protocol.NoPauseSlow}, nil
 	}
-	return err
-}
-
-// askVerdict ends a paused pass.
-func (in *intake) askVerdict(from *stream) error {
-	_, err := from.Write([]byte{'?'})
-	if err == nil {
-		err = json.NewDecoder(io.LimitReader(from, maxMessage)).Decode(&in.pulled.Pause)
+	asked[0].With = asked[1:]
+	from, err := g[0].connect(ctx, g[0].pass.From.Node, asked[0])
+	if err != nil {
+		return verdict, err
+	}
+	defer from.Close()
+	for i, in := range g {
+		if err := in.receiveParts(ctx, from, asked[i].parts()); err != nil {
+			return verdict, err
+		}
+	}
+	if _, err = from.Write([]byte{'?'}); err == nil {
+		err = json.NewDecoder(io.LimitReader(from, maxMessage)).Decode(&verdict)
 	}
 	if err != nil {
-		return fmt.Errorf("ask whether the files stood still while they were copied to %s: %w", in.cfg.Name, err)
+		return verdict, fmt.Errorf("ask whether the files stood still while they were copied to %s: %w", g[0].cfg.Name, err)
 	}
-	return nil
+	return verdict, nil
 }

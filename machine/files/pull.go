@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -16,48 +17,61 @@ import (
 
 // Pull makes a stage equal to the files of a container or a volume. It returns when the pass is on the disk. What a failed pass has
 // received is not sent again, unless it was atomic and has filled the disk.
-func (s *Store) Pull(ctx context.Context, pass Pull) (pulled Pulled, err error) {
-	done, err := s.turns.Lock(ctx, pass.Stage)
-	if err != nil {
-		return pulled, err
-	}
-	defer done()
-	err = s.pull(ctx, pass, &pulled)
-	return pulled, s.classify(err)
+func (s *Store) Pull(ctx context.Context, pass Pull) (Pulled, error) {
+	pulled, err := s.PullTogether(ctx, []Pull{pass})
+	return pulled[0], err
 }
 
-func (s *Store) pull(ctx context.Context, pass Pull, pulled *Pulled) error {
-	r, err := s.readRecord(pass.Stage)
+func (p Pull) volumes() []string {
+	if p.From.Volume != "" {
+		return []string{volumeRoot}
+	}
+	return p.Parts.Volumes
+}
+
+// sharesFiles reports whether unchanged files stay links to the basis. A container's move copies them at once: [Store.Separate]
+// loses the index, so the final pass would read every file.
+func (p Pull) sharesFiles() bool { return p.Atomic || p.From.Volume != "" }
+
+// begin checks the source and prepares the stage.
+func (in *intake) begin(ctx context.Context) (err error) {
+	if in.r, err = in.readRecord(in.pass.Stage); err != nil {
+		return err
+	}
+	if in.pass.From.Volume != "" { // InstallVolume has taken the files or none of them, so there is nothing to retract
+		in.r.Installation = nil
+	}
+	if in.r.Installation != nil {
+		return fmt.Errorf("stage %s on %s is installed in container %s", in.r.stage, in.cfg.Name, in.r.Installation.Container)
+	}
+	if _, in.before, err = in.describeSource(ctx, in.pass, nil); err != nil {
+		return err
+	}
+	in.pass.From.Container, in.pass.Parts.Volumes = in.before.ID, in.pass.volumes()
+	in.generation, err = in.beginPass(ctx, in.r, in.pass)
+	return err
+}
+
+// commit makes the received generation the one that counts.
+func (in *intake) commit(ctx context.Context) error {
+	r := in.r
+	description, _, err := in.describeSource(ctx, in.pass, &in.before)
 	if err != nil {
 		return err
 	}
-	if pass.From.Volume != "" { // InstallVolume has taken the files or none of them, so there is nothing to retract
-		pass.Parts, r.Installation = Parts{[]string{volumeRoot}}, nil
+	r.Generation, r.Volumes, r.LogDriver, r.Count = in.generation, in.pass.Parts.Volumes, in.logDriver, nil
+	if in.pass.Atomic {
+		count, err := r.count(ctx, r.Generation, r.Volumes)
+		if err != nil {
+			return err
+		}
+		r.Count, in.pulled.Empty = &count, count.Files == 0
 	}
-	if r.Installation != nil {
-		return fmt.Errorf("stage %s on %s is installed in container %s", r.stage, s.cfg.Name, r.Installation.Container)
-	}
-	_, before, err := s.describeSource(ctx, pass, nil)
-	if err != nil {
-		return err
-	}
-	pass.From.Container = before.ID
-	generation, err := s.beginPass(ctx, r, pass)
-	if err != nil {
-		return err
-	}
-	into := &intake{Store: s, r: r, generation: generation, pass: pass, pulled: pulled}
-	err = into.fill(ctx)
-	if generation != r.Generation && errors.Is(s.classify(err), ErrNoSpace) { // otherwise the disk would stay full, also for the next pass
-		err = errors.Join(err, r.prune(ctx))
-	}
-	if err != nil {
-		return err
-	}
-	description, _, err := s.describeSource(ctx, pass, &before)
-	if err != nil {
-		return err
-	}
+	return in.complete(ctx, r, description)
+}
+
+// complete records a stage as whole, once its files are on the disk.
+func (s *Store) complete(ctx context.Context, r *record, description Description) error {
 	for _, home := range r.homes() {
 		if !exists(home) { // a volume has nothing among the layers
 			continue
@@ -69,8 +83,7 @@ func (s *Store) pull(ctx context.Context, pass Pull, pulled *Pulled) error {
 	if err := s.reach(ctx, crash.MigrateReceived); err != nil {
 		return err
 	}
-	r.Generation, r.Volumes, r.LogDriver, r.Description, r.Whole = generation, pass.Parts.Volumes, into.logDriver, &description, true
-	r.Count = into.count
+	r.Description, r.Whole = &description, true
 	if err := s.writeRecord(r); err != nil {
 		return err
 	}
@@ -152,76 +165,81 @@ type intake struct {
 	pass       Pull
 	pulled     *Pulled
 
-	logDriver string
-	count     *tree.Count   // nil unless the pass is atomic
-	reading   time.Duration // of the latest pass, without the log
-	pausing   bool          // the pass asks for a pause
+	before           inspection // of the source, from the beginning
+	logDriver        string
+	seen, seenBefore []tree.Outcome // of the last two passes, in the order of the parts
+	reading          time.Duration  // of the latest pass, without the log
 }
 
-// fill receives the files, for an atomic pass repeatedly.
-func (in *intake) fill(ctx context.Context) error {
-	began := time.Now()
-	first, err := in.receive(ctx, in.findBasis())
-	if err != nil || !in.pass.Atomic {
-		return err
+// findBasis returns the record and the part that lend their unchanged files to a part of a pass, or nil.
+func (s *Store) findBasis(pass Pull, p part) (*record, part) {
+	seed := pass.Seeds[p.volume]
+	if r, err := s.readPart(seed.Stage, seed.part()); err == nil {
+		return r, seed.part()
 	}
-	repeat := func() (outcomes, error) { return in.receive(ctx, nil) }
-	if in.pulled.Change, err = repeatUntilUnchanged(ctx, in.pass.Parts.Volumes, first, time.Since(began), repeat); err != nil {
-		return err
-	}
-	if in.pulled.Change != nil && in.pass.Pause {
-		if err := in.receivePaused(ctx); err != nil {
-			return err
-		}
-	}
-	count, err := in.r.count(ctx, in.generation, in.pass.Parts.Volumes)
-	in.count = &count
-	return err
+	r, _ := s.readPart(pass.Basis, p) // without it, all files are sent
+	return r, p
 }
 
-// findBasis returns the record whose generation lends its unchanged files, or nil.
-func (in *intake) findBasis() *record {
-	if in.generation != in.r.Generation {
-		return in.r
+// setBasis gives a part its basis for the first pass. Later passes have an index of their own.
+func (in *intake) setBasis(target *tree.Target, p part) error {
+	if in.seenBefore != nil || !in.pass.Atomic && in.r.Description != nil {
+		return nil
 	}
-	if basis, err := in.readWhole(in.pass.Basis); err == nil && basis.Storage == in.r.Storage {
-		return basis
+	basis, lent := in.r, p
+	if in.generation == in.r.Generation {
+		basis, lent = in.findBasis(in.pass, p)
 	}
-	return nil // all files are sent
+	if basis == nil || basis.Storage != in.r.Storage {
+		return nil
+	}
+	target.Basis = basis.path(basis.Generation, lent)
+	if in.pass.Atomic { // a move compares every file, so that damage to a restore point never becomes live data
+		target.BasisIndex = basis.index(basis.Generation, lent)
+	}
+	if in.pass.Atomic || !target.Share || slices.Contains(in.r.Linked, p.name) {
+		return nil
+	}
+	in.r.Linked = append(in.r.Linked, p.name)
+	return in.writeRecord(in.r) // before the first link is made
 }
 
-// receive is one pass over all parts. Basis may be nil.
-func (in *intake) receive(ctx context.Context, basis *record) (outcomes, error) {
-	container, parts := in.pass.From.Container, partsOf(in.pass.Parts.Volumes)
-	from, err := in.connect(ctx, in.pass.From.Node, question{container, in.pass.From.Volume, in.pass.From.Transfer, in.pass.Parts, in.r.Storage.Remap, in.pausing})
+func (in *intake) question(pause bool) question {
+	from := in.pass.From
+	return question{Container: from.Container, Volume: from.Volume, Transfer: from.Transfer, Parts: in.pass.Parts, Remap: in.r.Storage.Remap, Pause: pause}
+}
+
+// receive is one pass over all parts.
+func (in *intake) receive(ctx context.Context) error {
+	q := in.question(false)
+	from, err := in.connect(ctx, in.pass.From.Node, q)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer from.Close()
-	if in.pausing {
-		parts = withoutLog(parts)
-	}
-	began, seen := time.Now(), make(outcomes, len(parts))
+	in.logDriver = from.logDriver
+	return in.receiveParts(ctx, from, q.parts())
+}
+
+func (in *intake) receiveParts(ctx context.Context, from *stream, parts []part) error {
+	container, began := in.pass.From.Container, time.Now()
+	in.seenBefore, in.seen = in.seen, make([]tree.Outcome, len(parts))
 	for i, p := range parts {
-		target := tree.Target{Dir: in.r.path(in.generation, p), Index: in.r.index(in.generation, p), Origin: container, Report: in.report, Outcome: &seen[i]}
-		target.CheckSpace = in.watchSpace(purposeOf(in.pass.From.Node == in.cfg.Self), target.Dir)
-		if basis != nil {
-			target.Basis, target.BasisIndex = basis.path(basis.Generation, p), basis.index(basis.Generation, p)
+		target := in.targetOf(in.r, in.generation, p, purposeOf(in.pass.From.Node == in.cfg.Self))
+		target.Origin, target.Share, target.Report, target.Outcome = container, in.pass.sharesFiles(), in.report, &in.seen[i]
+		if err := in.setBasis(&target, p); err != nil {
+			return err
 		}
 		if err := tree.Receive(ctx, from, target); err != nil && p.volume == volumeRoot {
-			return nil, fmt.Errorf("copy volume %s to %s: %w", in.pass.From.Volume, in.cfg.Name, err)
+			return fmt.Errorf("copy volume %s to %s: %w", in.pass.From.Volume, in.cfg.Name, err)
 		} else if err != nil {
-			return nil, fmt.Errorf("copy the files of container %.12s to %s: %w", container, in.cfg.Name, p.explain(err))
+			return fmt.Errorf("copy the files of container %.12s to %s: %w", container, in.cfg.Name, p.explain(err))
 		}
 		if p.name != partLog {
 			in.reading = time.Since(began)
 		}
 	}
-	in.logDriver = from.logDriver
-	if in.pausing {
-		return seen, in.askVerdict(from)
-	}
-	return seen, nil
+	return nil
 }
 
 func (in *intake) report(bytes int64) {

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -19,6 +21,7 @@ const (
 	pathSend     = "/rpc/files/send"
 	pathStaged   = "/rpc/files/staged"
 	pathVolume   = "/rpc/files/volume"
+	pathWhole    = "/rpc/files/whole"
 	pathRead     = "/rpc/files/read"
 
 	// headerLogDriver has the log driver of the container whose files are sent.
@@ -37,6 +40,47 @@ type question struct {
 	Parts
 	Remap string `json:"remap,omitempty"` // of the engine that is to get them
 	Pause bool   `json:"-"`               // see [Store.sendPaused]
+	// Part, if there is a Stage, is sent as a volume. With are sent afterwards, in the same pause.
+	Stage, Part string     `json:"-"`
+	With        []question `json:"-"`
+}
+
+// encode returns the query of pathSend.
+func (q question) encode() string {
+	query := url.Values{"container": {q.Container}, "volume": q.Volumes, "remap": {q.Remap}}
+	if q.Volume != "" {
+		query.Set("name", q.Volume)
+		query.Set("transfer", strconv.FormatUint(q.Transfer, 10))
+	}
+	if q.Stage != "" {
+		query.Set("stage", q.Stage)
+		query.Set("part", q.Part)
+	}
+	if q.Pause {
+		query.Set("pause", "1")
+	}
+	for _, other := range q.With {
+		query.Add("with", other.encode())
+	}
+	return query.Encode()
+}
+
+func decodeQuestion(text string) question {
+	query, _ := url.ParseQuery(text) // what is malformed names no files
+	q := question{Container: query.Get("container"), Volume: query.Get("name"), Parts: Parts{query["volume"]}, Remap: query.Get("remap"), Pause: query.Has("pause")}
+	q.Transfer, _ = strconv.ParseUint(query.Get("transfer"), 10, 64) // 0 without one
+	q.Stage, q.Part = query.Get("stage"), query.Get("part")
+	for _, other := range query["with"] {
+		q.With = append(q.With, decodeQuestion(other))
+	}
+	return q
+}
+
+func (q question) all() []question { return append([]question{q}, q.With...) }
+
+// parts returns the parts that are sent. A paused pass has no log, which need not fit the other files and would be read whole.
+func (q question) parts() []part {
+	return slices.DeleteFunc(partsOf(q.Volumes), func(p part) bool { return q.Pause && p.name == partLog })
 }
 
 // failure is the body of a reply with an error.
@@ -67,6 +111,7 @@ func (s *Store) Handler() http.Handler {
 		return struct{}{}, s.CheckSpace(ctx, "", size)
 	}))
 	mux.Handle("POST "+pathStaged, serveJSON(func(_ context.Context, stage string) (any, error) { return s.Staged(stage) }))
+	mux.Handle("POST "+pathWhole, serveJSON(func(ctx context.Context, stage string) (any, error) { return s.findWhole(ctx, s.cfg.Self, stage) }))
 	mux.HandleFunc("POST "+pathSend, s.serveFiles)
 	mux.HandleFunc("POST "+pathRead, s.serveExcerpt)
 	return mux
@@ -102,23 +147,21 @@ func refuse(w http.ResponseWriter, err error) {
 // serveFiles sends files. The bodies of request and reply are the two directions of one connection.
 func (s *Store) serveFiles(w http.ResponseWriter, r *http.Request) {
 	conn := servedConn{r.Body, w, http.NewResponseController(w)}
-	query := r.URL.Query()
-	q := question{Container: query.Get("container"), Volume: query.Get("name"), Parts: Parts{query["volume"]}, Remap: query.Get("remap"), Pause: query.Has("pause")}
-	q.Transfer, _ = strconv.ParseUint(query.Get("transfer"), 10, 64) // 0 without one
+	q := decodeQuestion(r.URL.RawQuery)
 	if err := conn.control.EnableFullDuplex(); err != nil {
 		refuse(w, err)
 		return
 	}
-	dirs, err := s.locate(r.Context(), q)
+	sources, logDriver, err := s.locate(r.Context(), q)
 	if err != nil {
 		refuse(w, err)
 		conn.control.Flush()
 		io.Copy(io.Discard, conn) // see send
 		return
 	}
-	w.Header().Set(headerLogDriver, dirs.Log.Driver)
+	w.Header().Set(headerLogDriver, logDriver)
 	conn.control.Flush()
-	s.send(r.Context(), conn, dirs, q)
+	s.send(r.Context(), conn, sources, q)
 }
 
 type servedConn struct {

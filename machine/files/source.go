@@ -82,13 +82,25 @@ func (p part) explain(err error) error {
 	return err
 }
 
-// locate returns the directories that another store wants to pull.
-func (s *Store) locate(ctx context.Context, q question) (engine.Directories, error) {
-	dirs, err := s.directories(ctx, q)
-	if err == nil {
-		err = checkRemap(dirs.Remap, q.Remap)
+// outgoing returns a tree when its turn comes: a log may appear or vanish until then.
+type outgoing func() tree.Source
+
+// locate returns the trees that another store wants to pull, and the log driver of their container.
+func (s *Store) locate(ctx context.Context, asked question) (sources []outgoing, logDriver string, err error) {
+	for _, q := range asked.all() {
+		dirs, err := s.directories(ctx, q)
+		if err == nil {
+			err = checkRemap(dirs.Remap, q.Remap)
+		}
+		if err != nil {
+			return nil, "", s.classify(err)
+		}
+		for _, p := range q.parts() {
+			sources = append(sources, func() tree.Source { return sourceOf(dirs, p) })
+		}
+		logDriver = dirs.Log.Driver
 	}
-	return dirs, s.classify(err)
+	return sources, logDriver, nil
 }
 
 func checkRemap(here, there string) error {
@@ -100,14 +112,14 @@ func checkRemap(here, there string) error {
 
 // send sends the parts, and tells the receiver of an error. Then it waits until that closes the connection, because
 // closing it here could lose the last bytes.
-func (s *Store) send(ctx context.Context, conn io.ReadWriter, dirs engine.Directories, q question) {
+func (s *Store) send(ctx context.Context, conn io.ReadWriter, sources []outgoing, q question) {
 	defer io.Copy(io.Discard, conn)
 	if q.Pause {
-		s.sendPaused(ctx, conn, dirs, q)
+		s.sendPaused(ctx, conn, sources, q)
 		return
 	}
-	for _, p := range partsOf(q.Volumes) {
-		if tree.Send(conn, sourceOf(dirs, p)) != nil {
+	for _, source := range sources {
+		if tree.Send(conn, source()) != nil {
 			break
 		}
 	}

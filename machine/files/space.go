@@ -1,8 +1,11 @@
 package files
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/docker/go-units"
 
@@ -42,14 +45,51 @@ func (s *Store) CheckSpace(ctx context.Context, stage string, size Size) error {
 		return err
 	}
 	r, unread := s.readRecord(stage)
-	if unread != nil || r.Installation != nil {
+	if unread != nil {
 		return err
 	}
 	for _, p := range partsOf(r.Volumes) {
-		has, _ := tree.Measure(ctx, tree.Source{Dir: r.path(r.Generation, p), Shared: true}) // a part may be missing
-		size.add(p, -has.Bytes, -has.Files)
+		size.subtract(ctx, r, p)
 	}
-	return check(Size{Layer: max(size.Layer, 0), Volumes: max(size.Volumes, 0), Files: max(size.Files, 0)})
+	return check(sumOf([]Size{size}))
+}
+
+// CheckSpaceFor is [Store.CheckSpace] for passes from one node, with a size for each. What they can link counts as space.
+func (s *Store) CheckSpaceFor(ctx context.Context, passes []Pull, sizes []Size) error {
+	if err := s.CheckSpace(ctx, "", sumOf(sizes)); !errors.Is(err, ErrNoSpace) {
+		return err
+	}
+	sizes = slices.Clone(sizes)
+	for i, pass := range passes {
+		for _, p := range partsOf(pass.volumes()) {
+			r, lent := s.findBasis(pass, p)
+			if r == nil || !pass.sharesFiles() {
+				r, _ = s.readRecord(pass.Stage) // an earlier pass may have left files
+				lent = p
+			}
+			sizes[i].subtract(ctx, r, lent)
+		}
+	}
+	return s.CheckSpace(ctx, "", sumOf(sizes))
+}
+
+// subtract takes off what a part of a stage has. The record may be nil.
+func (s *Size) subtract(ctx context.Context, r *record, p part) {
+	if r != nil && r.Generation > 0 && r.Installation == nil {
+		has, _ := tree.Measure(ctx, tree.Source{Dir: r.path(r.Generation, p), Shared: true}) // a part may be missing
+		s.add(p, -has.Bytes, -has.Files)
+	}
+}
+
+// sumOf adds sizes from one node. Negative numbers count as 0.
+func sumOf(sizes []Size) (sum Size) {
+	for _, size := range sizes {
+		sum.Layer += max(size.Layer, 0)
+		sum.Volumes += max(size.Volumes, 0)
+		sum.Files += max(size.Files, 0)
+		sum.Remap, sum.IsLocal = cmp.Or(sum.Remap, size.Remap), size.IsLocal
+	}
+	return sum
 }
 
 // CheckSpaceOn is [Store.CheckSpace] for a new stage on any node.

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"ddocker/internal/durable"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/files/tree"
 )
@@ -40,6 +41,10 @@ type record struct {
 	Installation *installation `json:"installation,omitempty"`
 	// Bare says that the stage has no directories: see [Store.Note].
 	Bare bool `json:"bare,omitempty"`
+	// NoLayer says that the stage was assembled from a bare stage, so that a container keeps its new layer.
+	NoLayer bool `json:"noLayer,omitempty"`
+	// Linked names the parts that share files with restore points. It is not set in a restore point itself.
+	Linked []string `json:"linked,omitempty"`
 	// Count is what an atomic pass has left in the directories. It is nil if that is not known.
 	Count *tree.Count `json:"count,omitempty"`
 }
@@ -82,6 +87,11 @@ func (r *record) path(generation int, p part) string {
 }
 
 func (r *record) index(generation int, p part) string { return r.path(generation, p) + ".index" }
+
+func (s *Store) targetOf(r *record, generation int, p part, purpose disk.Purpose) tree.Target {
+	dir := r.path(generation, p)
+	return tree.Target{Dir: dir, Index: r.index(generation, p), CheckSpace: s.watchSpace(purpose, dir)}
+}
 
 // hasParts reports whether the directories are there. They go when the engine's data is wiped.
 func (r *record) hasParts() bool {

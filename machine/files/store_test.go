@@ -37,8 +37,9 @@ type host struct {
 	server  *http.Server
 	storage func(*engine.Storage) // may change it
 	step    crash.Point
-	synced  []string // directories
-	located func()   // is called when the directories of a container are looked up
+	synced  []string   // directories
+	paused  [][]string // the writers of each pause
+	located func()     // is called when the directories of a container are looked up
 }
 
 func (h *host) Directories(ctx context.Context, container string, volumes []string) (engine.Directories, error) {
@@ -101,6 +102,7 @@ func newHost(t *testing.T, network *vnet.Net, ip string) *host {
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return machine.Dial(ctx, addr) }}
 	h.Store = files.New(files.Config{
 		Self: ip + ":1", Name: ip, Dir: h.dir + "/stages", Inspect: h.engine.Inspect, ImageID: sameID, Disks: h, Peer: reach(transport), Ballast: true,
+		Pauser: h, CheckPause: func(context.Context, files.Source, []string) error { return nil },
 		Crash: func(s crash.Step) { h.step.At(s) },
 	})
 	h.server = &http.Server{Handler: h.Handler()}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"ddocker/machine/disk"
 	"ddocker/machine/files/tree"
@@ -13,6 +14,29 @@ import (
 // Unshare gives a stage files of its own in place of those that it shares with another. Call it before that one is
 // installed, if this one is to stay: the container would write to the shared files. A stage that is not whole needs nothing.
 func (s *Store) Unshare(ctx context.Context, stage string) error {
+	return s.unshare(ctx, stage, func(r *record) []part { return partsOf(r.Volumes) })
+}
+
+// Separate gives a stage files of its own in place of those that it shares with restore points. If the disk has no room for
+// that, the stage stays linked, which is no error.
+func (s *Store) Separate(ctx context.Context, stage string) error {
+	err := s.unshare(ctx, stage, func(r *record) []part {
+		return slices.DeleteFunc(partsOf(r.Volumes), func(p part) bool { return !slices.Contains(r.Linked, p.name) })
+	})
+	if errors.Is(err, ErrNoSpace) {
+		return nil
+	}
+	return err
+}
+
+// IsLinked reports whether a stage, which may be installed, shares files with restore points. These must be given up before
+// anything writes to the files.
+func (s *Store) IsLinked(stage string) (bool, error) {
+	r, err := s.readRecord(stage)
+	return err == nil && len(r.Linked) > 0, err
+}
+
+func (s *Store) unshare(ctx context.Context, stage string, sharedParts func(*record) []part) error {
 	done, err := s.turns.Lock(ctx, stage)
 	if err != nil {
 		return err
@@ -21,31 +45,34 @@ func (s *Store) Unshare(ctx context.Context, stage string) error {
 	r, err := s.readWhole(stage)
 	if errors.Is(err, ErrIncomplete) {
 		return nil
-	} else if err != nil {
+	} else if err != nil || len(sharedParts(r)) == 0 {
 		return err
 	}
 	if err = r.prune(ctx); err == nil {
-		err = s.copyGeneration(ctx, r)
+		err = s.copyGeneration(ctx, r, sharedParts(r))
 	}
 	if err != nil {
 		return errors.Join(s.classify(err), r.prune(ctx))
 	}
-	r.Generation++
+	r.Generation, r.Linked = r.Generation+1, nil
 	if err := s.writeRecord(r); err != nil {
 		return err
 	}
 	return r.prune(ctx)
 }
 
-// copyGeneration returns when the next generation of a stage is on the disk, as a copy of the present one.
-func (s *Store) copyGeneration(ctx context.Context, r *record) error {
+// copyGeneration returns when the next generation of a stage is on the disk, with copies of the shared parts.
+func (s *Store) copyGeneration(ctx context.Context, r *record, shared []part) error {
 	for _, p := range partsOf(r.Volumes) {
-		to := tree.Target{Dir: r.path(r.Generation+1, p), Index: r.index(r.Generation+1, p)}
-		to.CheckSpace = s.watchSpace(disk.ForLocal, to.Dir)
+		to := s.targetOf(r, r.Generation+1, p, disk.ForLocal)
+		fill := linkTree
+		if slices.Contains(shared, p) {
+			fill = tree.Copy
+		}
 		if err := os.MkdirAll(filepath.Dir(to.Dir), 0o700); err != nil {
 			return err
 		}
-		if err := tree.Copy(ctx, tree.Source{Dir: r.path(r.Generation, p)}, to); err != nil {
+		if err := fill(ctx, tree.Source{Dir: r.path(r.Generation, p)}, to); err != nil {
 			return err
 		}
 	}

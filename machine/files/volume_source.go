@@ -112,8 +112,15 @@ func (s *Store) describeVolume(ctx context.Context, from Source, before *inspect
 	return Description{Volume: &facts}, inspection{ID: facts.Identity}, err
 }
 
-// directories returns those of the container or the volume that a question names. None is a placeholder.
+// directories returns those of the container, volume or piece that a question names. None is a placeholder.
 func (s *Store) directories(ctx context.Context, q question) (engine.Directories, error) {
+	if q.Stage != "" {
+		r, err := s.readPart(q.Stage, part{name: q.Part})
+		if err != nil {
+			return engine.Directories{}, err
+		}
+		return engine.Directories{Volumes: map[string]string{volumeRoot: r.path(r.Generation, part{name: q.Part})}, Remap: r.Storage.Remap}, nil
+	}
 	if q.Volume != "" {
 		facts, dir, err := s.findVolume(ctx, q.Volume)
 		if err == nil {
