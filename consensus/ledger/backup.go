@@ -33,6 +33,8 @@ type Backup struct {
 	Began time.Time `json:"began,omitzero"`
 	// Asked is the log index at which a user has asked for a copy at once, until that is answered.
 	Asked uint64 `json:"asked,omitempty"`
+	// Manual says that a [SetBackup] has set Asked, and not a repair or a recreate.
+	Manual bool `json:"manual,omitempty"`
 	// BackupHost makes the next copy: see [Ledger.NextStage]. Copy is the last complete one, which may be elsewhere. While that
 	// is inconsistent, LastConsistent is the last one that was not.
 	BackupHost     BackupHost `json:"keeper,omitzero"`
@@ -94,23 +96,10 @@ type Entrust struct {
 	Node       string `json:"node"`
 	BackupHost string `json:"keeper,omitempty"`
 	Why        string `json:"why,omitempty"`
+	// Mounted ends a volume's backup instead: see [Object.Mounted].
+	Mounted bool `json:"mounted,omitempty"`
 }
 
-// Deposit records a complete copy, or why there is no new one. Only the backup host sends it.
-type Deposit struct {
-	Placement string `json:"placement"`
-	Volume    string `json:"volume,omitempty"`
-	BackupHost
-	// Directory is the one from which a volume was copied.
-	Directory Directory `json:"directory,omitzero"`
-	// Asked is that of the Backup when the backup host began.
-	Asked uint64 `json:"asked,omitempty"`
-	// Copy gets its BackupHost, At and Index from the ledger.
-	Copy *Copy `json:"copy,omitempty"`
-	// Unfit says that another backup host may succeed.
-	Why   string `json:"why,omitempty"`
-	Unfit bool   `json:"unfit,omitempty"`
-}
 
 // ofBackups reports whether the command has something of the backups of containers.
 func (c *Command) ofBackups() bool {
@@ -132,11 +121,11 @@ func (c *Command) ofPauses() bool {
 }
 
 // newBackup returns the Backup of a new placement, which may be nil.
-func newBackup(every time.Duration, pause bool) *Backup {
+func newBackup(every time.Duration, pause bool, keep int) *Backup {
 	if every <= 0 {
 		return nil
 	}
-	return &Backup{Every: every, Pause: pause}
+	return &Backup{Every: every, Pause: pause, Keep: keep}
 }
 
 // BackupBegan returns since when the placement's present container should have a copy. It must have a Backup.
@@ -172,9 +161,9 @@ func (l *Ledger) KeptOn(node string) []*Placement {
 func (l *Ledger) CopyOnImage(node, image string) (first *Placement) {
 	for p := range l.CopiedOrLost() {
 		isMounted := slices.ContainsFunc(p.ImageMounts, func(m ImageMount) bool { return m.ID == image })
-		for _, c := range l.KeptCopies(p) {
+		for _, c := range p.Copying().Points() {
 			needsImage := c.Image == image || isMounted
-			if c.Node == node && needsImage && (first == nil || p.ID < first.ID) {
+			if c.Node == node && !l.isAbsent(c) && needsImage && (first == nil || p.ID < first.ID) {
 				first = p
 			}
 		}
@@ -222,7 +211,7 @@ func (l *Ledger) IsBackupDue(s Subject, now time.Time) bool {
 const firstPeriod = time.Minute
 
 // periodAfter returns how long a subject's copy serves. The first copy is made before the work has begun, and must not stand for
-// a whole period. So the time starts short, and doubles.
+// a whole period. So the time starts short, and doubles. An extra copy serves only for the rest of its period.
 func periodAfter(s Subject, c *Copy) time.Duration {
 	age := c.At.Sub(s.Copying().Began)
 	p, _ := s.(*Placement)
@@ -232,7 +221,8 @@ func periodAfter(s Subject, c *Copy) time.Duration {
 	if p.FailsOver() { // its start may come long after its create
 		age = min(age, c.At.Sub(p.Woke))
 	}
-	return max(min(s.Copying().Every, max(firstPeriod, age)), 2*c.Took)
+	rest := s.Copying().Every - max(c.At.Sub(cmp.Or(s.Copying().periodBegan(), c.At)), 0)
+	return max(min(rest, max(firstPeriod, age)), 2*c.Took)
 }
 
 // anywhere returns a request without what only its present host can give.
@@ -279,14 +269,18 @@ func (l *Ledger) setBackup(c *SetBackup) Result {
 	if c.Pause != nil {
 		b.Pause = *c.Pause
 	}
-	if c.Now {
-		b.Asked = l.index
+	if b.Keep = cmp.Or(c.Keep, b.Keep); c.Now {
+		b.Asked, b.Manual = l.index, l.KeepsPoints()
 	}
 	if c.Off {
 		p.Backup = nil
 	}
 	p.followBackup()
-	return l.replace(p)
+	result := l.replace(p)
+	if l.backUpVolumesOf(p); c.Off {
+		l.endVolumeBackups(old)
+	}
+	return result
 }
 
 func (l *Ledger) entrust(c *Entrust) Result {
@@ -295,10 +289,10 @@ func (l *Ledger) entrust(c *Entrust) Result {
 	if s == nil || s.Copying() == nil || s.Holder() != c.Node || p.IsMigrating() {
 		return Result{}
 	}
-	if old, ok := s.(*Object); ok && old.Backup.IsTurnedOff() {
-		if old.Backup.IsOver(l.at) && l.CanCopy(old) {
+	if old, ok := s.(*Object); ok && (old.Backup.IsTurnedOff() || c.Mounted) {
+		if old.Backup.IsOver(l.at) && l.CanCopy(old) || c.Mounted && old.Backup.Copy == nil {
 			o := *old
-			o.Backup = nil
+			o.Backup, o.Mounted = nil, c.Mounted
 			l.putVolume(&o)
 		}
 		return Result{}
@@ -309,10 +303,11 @@ func (l *Ledger) entrust(c *Entrust) Result {
 	if c.BackupHost != "" && (c.BackupHost == c.Node || l.nodes[c.BackupHost] == nil) {
 		return refuse(Invalid, "node %s cannot keep a copy of %s %s", l.NodeName(c.BackupHost), s.Thing().Kind, s.Thing().Name)
 	}
+	l.backUpVolumesOf(p) // the container may have been lost when the level was raised
 	return l.changeBackup(s, func(b *Backup) {
 		switch has := l.CopyOf(s); {
 		case c.BackupHost == "":
-			b.BackupHost, b.Unfit, b.Asked = BackupHost{}, nil, 0
+			b.BackupHost, b.Unfit, b.Asked, b.Manual = BackupHost{}, nil, 0, false
 			b.noteFailure(c.Why, l.at)
 		case has != nil && has.Node == c.BackupHost && !l.ChecksCopies():
 			b.BackupHost = has.BackupHost
@@ -337,37 +332,6 @@ func StagedPlacement(stage string) (id string, isBackup bool) {
 	return id, isBackup
 }
 
-func (l *Ledger) deposit(c *Deposit) Result {
-	s := l.Subject(c.Placement, c.Volume)
-	if s == nil || s.Copying() == nil || l.NextStage(s.Copying()) != c.BackupHost || s.IsRestoring() {
-		return Result{}
-	}
-	// A host deletes the files of a volume that has left, also in the middle of a pass.
-	p, _ := s.(*Placement)
-	o, isVolume := s.(*Object)
-	if isVolume && (!l.CanCopy(o) || o.Home != c.Directory.Node) || l.CopiesAway(p, c.Copy) {
-		return Result{}
-	}
-	return l.changeBackup(s, func(b *Backup) {
-		if b.Asked == c.Asked && !c.Unfit {
-			b.Asked = 0
-		}
-		if c.Copy != nil {
-			if isVolume && !b.IsOf(c.Directory.Node, c.Directory.ID) {
-				l.keepLastCopy(o)
-				b.Copy, b.LastConsistent = nil, nil
-			}
-			made := *c.Copy
-			made.BackupHost, made.At, made.Index = c.BackupHost, l.at.UTC().Add(-made.Took), l.index
-			b.addCopy(&made)
-			b.Directory = c.Directory
-		} else if b.noteFailure(c.Why, l.at); c.Unfit {
-			b.BackupHost, b.Unfit = BackupHost{}, append(slices.Clip(b.Unfit), c.Node)
-		} else {
-			b.Unfit = nil
-		}
-	})
-}
 
 func (b *Backup) noteFailure(why string, at time.Time) {
 	now := BackupFailure{Why: why, Since: at.UTC(), At: at.UTC()}

@@ -37,6 +37,8 @@ type Copy struct {
 	// Group is the same for the copies with this Index whose volumes must be restored together. It is 0 for a volume by itself.
 	Group int                `json:"group,omitempty"`
 	Cause protocol.CopyCause `json:"cause,omitempty"`
+	// Seed is a volume's name in a container's copy from below level 29, if the two copies may share files.
+	Seed string `json:"seed,omitempty"`
 	// Empty says that the volume had no files.
 	Empty bool `json:"empty,omitempty"`
 	// Consistency is empty for copies from below level 16. Changed names files that changed while they were copied.
@@ -124,7 +126,7 @@ func (l *Ledger) CopyOf(s Subject) *Copy {
 
 // CopyOn returns the newest copy that a node has of a subject, or nil.
 func (l *Ledger) CopyOn(s Subject, node string) *Copy {
-	for _, c := range l.CopiesOf(s) {
+	for _, c := range l.PointsOf(s) {
 		if c.Node == node {
 			return c
 		}
@@ -153,7 +155,7 @@ func (c *Copy) follows(earlier *Copy) bool {
 	return strings.HasSuffix(c.Stage, stageAfter(earlier.Index))
 }
 
-// addCopy makes a copy the newest. The backup must be one from withBackup.
+// addCopy makes a copy the newest, in a backup without restore points. The backup must be one from withBackup.
 func (b *Backup) addCopy(made *Copy) {
 	switch {
 	case made.Consistency != protocol.Inconsistent:
@@ -161,7 +163,7 @@ func (b *Backup) addCopy(made *Copy) {
 	case b.Copy != nil && b.Copy.Consistency != protocol.Inconsistent:
 		b.LastConsistent = b.Copy
 	}
-	b.Copy, b.Failure, b.Unfit = made, nil, nil
+	b.Copy = made
 }
 
 // withCopy returns the placement after a change of its copy in a stage, or p itself if it has none there.
@@ -205,7 +207,10 @@ func (l *Ledger) changeVolumeCopy(volume, stage string, change func(*Backup, *Co
 func (l *Ledger) verify(c *Verify) Result {
 	s := l.Subject(c.Placement, c.Volume)
 	mark := func(b *Backup, has *Copy) {
-		if has.Loss = c.Loss; c.Loss == "" {
+		if has.Loss = c.Loss; slices.Contains(b.Older, has) { // no new copy could replace it
+			return
+		}
+		if c.Loss == "" {
 			if s == nil { // no newer copy will end the failure
 				b.Failure = nil
 			}
@@ -287,6 +292,10 @@ func (l *Ledger) WhyOmitted(p *Placement, volume string) protocol.OmissionReason
 	case o == nil:
 	case o.Cache:
 		return protocol.OmitCache
+	case l.isBackedUpApart(volume):
+		if !o.belongsTo(p.Owner) {
+			return protocol.OmitOthers
+		}
 	case o.IsAwayFrom(p.Node) && !p.IsMigrating():
 		return protocol.OmitMoved
 	case o.Owner != "" && p.Owner != "" && o.Owner != p.Owner && l.RoleOf(p.Owner) != Admin:
@@ -331,16 +340,17 @@ func (l *Ledger) passBackupOn(old *Placement) {
 		if old.Backup.Began.IsZero() { // the label has left the compose file
 			return
 		}
-		b.Every, b.Pause, b.Began = old.Backup.Every, old.Backup.Pause, old.Backup.Began
+		b.Every, b.Pause, b.Began, b.Keep = old.Backup.Every, old.Backup.Pause, old.Backup.Began, old.Backup.Keep
 	}
 	if node := old.Backup.BackupHost.Node; node != "" {
 		b.BackupHost = l.newBackupHost(node, p)
 	}
-	b.Copy, b.LastConsistent, b.Asked = old.Backup.Copy, old.Backup.LastConsistent, l.index
+	b.Copy, b.LastConsistent, b.Older, b.Asked = old.Backup.Copy, old.Backup.LastConsistent, old.Backup.Older, l.index
 	p.followBackup()
 	added := except(p.Volumes, func(name *string) bool { return slices.Contains(old.Volumes, *name) || anonymous.MatchString(*name) })
-	for _, c := range b.Recorded() {
+	for _, c := range b.Points() {
 		p = p.withCopy(c.Stage, func(_ *Backup, c *Copy) { c.Added = slices.Concat(c.Added, added) })
 	}
 	l.replace(p)
+	l.backUpVolumesOf(p)
 }

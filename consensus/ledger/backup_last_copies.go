@@ -141,7 +141,7 @@ func (l *Ledger) HasLastCopyOfVolume(p *Placement) bool { return len(l.listLostV
 // node, so it must [Adopt] them.
 func (l *Ledger) StrayCopies() (stages []string) {
 	for s := range l.SubjectsOrLost() {
-		for _, c := range s.BackupRecord().Recorded() {
+		for _, c := range s.BackupRecord().Points() {
 			if l.nodes[c.Node] == nil {
 				stages = append(stages, c.Stage)
 			}
@@ -154,7 +154,7 @@ func (l *Ledger) StrayCopies() (stages []string) {
 // adoptCopies makes the node the backup host of the stray copies in these stages.
 func (l *Ledger) adoptCopies(node string, stages []string) {
 	adopt := func(p *Placement) *Placement {
-		for _, c := range p.Backup.Recorded() {
+		for _, c := range p.Backup.Points() {
 			if l.nodes[c.Node] == nil && slices.Contains(stages, c.Stage) {
 				p = p.withCopy(c.Stage, func(_ *Backup, c *Copy) { c.Node = node })
 			}
@@ -171,7 +171,7 @@ func (l *Ledger) adoptCopies(node string, stages []string) {
 		l.lost[i].Placement = *adopt(&l.lost[i].Placement)
 	}
 	for _, s := range slices.Collect(l.SubjectsOrLost()) { // the order does not matter
-		for _, c := range s.BackupRecord().Recorded() {
+		for _, c := range s.BackupRecord().Points() {
 			if _, volume := s.Keys(); volume != "" && l.nodes[c.Node] == nil && slices.Contains(stages, c.Stage) {
 				l.changeVolumeCopy(volume, c.Stage, func(_ *Backup, c *Copy) { c.Node = node })
 			}

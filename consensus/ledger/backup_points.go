@@ -15,6 +15,14 @@ func (l *Ledger) KeepsPoints() bool { return l.level >= level29 }
 // ofPoints reports whether the command needs [Ledger.KeepsPoints].
 func (c *Command) ofPoints() bool {
 	switch {
+	case c.Deposit != nil && c.Deposit.Copy != nil:
+		return len(c.Deposit.With)+len(c.Deposit.Copy.Named) > 0 || c.Deposit.Copy.Empty
+	case c.Configure != nil:
+ return c.Configure.BackupKeep != 0
+	case c.Entrust != nil:
+		return c.Entrust.Mounted
+	case c.Inherit != nil && c.Inherit.hasPoints():
+		return true
 	case c.SetBackup != nil:
 		return c.SetBackup.Keep != 0
 	case c.Reserve != nil:
@@ -25,6 +33,15 @@ func (c *Command) ofPoints() bool {
 		return c.AdvanceTransfer.Linked
 	}
 	return false
+}
+
+// hasPoints reports whether the records have backups that only level 29 can store.
+func (t *Things) hasPoints() bool {
+	isNew := func(b *Backup) bool {
+		return b != nil && (b.Keep != 0 || b.ForContainers || b.Manual || b.Copy != nil && b.Copy.Cause != "")
+	}
+	return slices.ContainsFunc(t.Containers, func(c LostEntry) bool { return isNew(c.Placement.Backup) }) ||
+		slices.ContainsFunc(t.Objects, func(o LostObject) bool { return isNew(o.Object.Backup) || o.Object.Mounted })
 }
 
 // PointsOf returns the restore points of a subject that hosts of the cluster have, newest first. The subject may be lost.
@@ -41,7 +58,12 @@ func (b *Backup) Points() []*Copy {
 		return b.Recorded()
 	}
 	all := append(b.Recorded(), b.Older...)
-	slices.SortStableFunc(all, func(a, b *Copy) int { return cmp.Compare(b.Index, a.Index) })
+	// Only LastConsistent can be out of order. The time decides, because a snapshot may have brought another cluster's indexes.
+	for i := 1; i+1 < len(all) && all[i] == b.LastConsistent && all[i+1].Consistency == protocol.Inconsistent; i++ {
+		if cmp.Or(all[i].At.Compare(all[i+1].At), cmp.Compare(all[i].Index, all[i+1].Index)) < 0 {
+			all[i], all[i+1] = all[i+1], all[i]
+		}
+	}
 	return all
 }
 
@@ -107,25 +129,39 @@ func (b *Backup) without(drop func(*Copy) bool) *Backup {
 	return &now
 }
 
-// useUpPoints deletes a subject's restore points on a node, because a container or volume has got their very files.
+// useUpPoints deletes a subject's restore points on a node, because a container or volume has got their very files. The points
+// of others go too if they share those files: see [Copy.Seed].
 func (l *Ledger) useUpPoints(s Subject, node string) {
-	l.deletePoints(s, func(c *Copy) bool { return c.Node == node })
+	used := slices.DeleteFunc(s.BackupRecord().Points(), func(c *Copy) bool { return c.Node != node })
+	isUsed := func(c *Copy) bool {
+		return c.Node == node && slices.ContainsFunc(used, func(u *Copy) bool {
+			return u.Stage == c.Stage || hasVolume(u.Volumes, c.Seed) || hasVolume(c.Volumes, u.Seed)
+		})
+	}
+	for _, other := range slices.Collect(l.SubjectsOrLost()) { // the order does not matter
+		l.deletePoints(other, isUsed)
+	}
 }
 
-// deletePoints deletes restore points in the ledger's present record of a subject, which may be lost.
+// deletePoints deletes restore points for lack of disk space, in the ledger's present record of a subject, which may be lost.
 func (l *Ledger) deletePoints(s Subject, drop func(*Copy) bool) {
 	points := s.BackupRecord().Points()
 	at := slices.IndexFunc(points, drop)
 	if at < 0 {
 		return
 	}
+	without := func(b *Backup) *Backup {
+		now := *b.without(drop)
+		now.Shortened = l.at.UTC()
+		return &now
+	}
 	placement, volume := s.Keys()
 	switch now := l.Subject(placement, volume); {
 	case now != nil && now.BackupRecord().inStage(points[at].Stage) != nil:
-		l.changeBackup(now, func(b *Backup) { *b = *b.without(drop) })
+		l.changeBackup(now, func(b *Backup) { *b = *without(b) })
 	case volume != "":
-		l.changeLastCopy(points[at].Stage, func(b *Backup) *Backup { return b.without(drop) })
+		l.changeLastCopy(points[at].Stage, without)
 	default:
-		l.changeLost(placement, func(lost *LostEntry) { lost.Placement.Backup = lost.Placement.Backup.without(drop) })
+		l.changeLost(placement, func(lost *LostEntry) { lost.Placement.Backup = without(lost.Placement.Backup) })
 	}
 }

@@ -131,7 +131,7 @@ func (l *Ledger) SubjectsOrLost() iter.Seq[Subject] {
 // CanCopy reports whether the holder has the subject's files, and no move is taking them elsewhere.
 func (l *Ledger) CanCopy(s Subject) bool {
 	if p, ok := s.(*Placement); ok {
-		return p.IsMade() && !p.IsMigrating()
+		return p.IsMade() && !p.IsMigrating() && !p.NeedsRemount()
 	}
 	o := s.(*Object)
 	_, isMade := o.Instance(o.Home)
@@ -140,14 +140,14 @@ func (l *Ledger) CanCopy(s Subject) bool {
 
 // CopiesAway reports whether a volume in the placement's copy has left its host. A new copy would lack those files.
 func (l *Ledger) CopiesAway(p *Placement, c *Copy) bool {
-	return c != nil && slices.ContainsFunc(l.VolumesAway(p), func(o *Object) bool { return hasVolume(c.Volumes, o.Name) })
+	return c != nil && slices.ContainsFunc(l.VolumesAway(p), func(o *Object) bool { return hasVolume(c.Volumes, o.Name) && !l.isBackedUpApart(o.Name) })
 }
 
 // SuspendedBy returns a volume in a container's copy that has left it and is not coming back, or nil. The container, which may be
 // nil or lost, gets no new copy meanwhile: see [Ledger.CopiesAway].
 func (l *Ledger) SuspendedBy(p *Placement) *Object {
 	for _, o := range l.VolumesAway(p) {
-		if c := l.CopyOf(p); c != nil && hasVolume(c.Volumes, o.Name) && o.Destination() != p.Node && l.placements[p.ID] != nil {
+		if c := l.CopyOf(p); l.CopiesAway(p, c) && hasVolume(c.Volumes, o.Name) && o.Destination() != p.Node && l.placements[p.ID] != nil {
 			return o
 		}
 	}

@@ -98,7 +98,7 @@ func (o *Object) WhyNoBackup() string {
 		return "it is a cache, and each host has its own"
 	case backing == BackingPlugin:
 		return "the plugin " + driver + " has its files"
-	case backing != BackingDisk:
+	case backing != BackingDisk, o.Mounted:
 		return "it is mounted from elsewhere"
 	}
 	return ""
@@ -116,12 +116,13 @@ func (b *Backup) IsOver(now time.Time) bool {
 	return b.IsTurnedOff() && (b.Copy == nil || now.Sub(b.Began) >= keepTurnedOff)
 }
 
-// settleBackup gives a volume the backup that its label or the settings ask for, unless its owner has chosen since.
+// settleBackup gives a volume the backup that its label, the settings or its containers ask for, unless its owner has chosen since.
 func (l *Ledger) settleBackup(name string) {
 	o := l.Object(Volume, name)
 	if o == nil || !l.KeepsTransfers() {
 		return
 	}
+	defer l.backUpForContainers(name)
 	if ownerHasChosen := o.NoBackup || o.Backup != nil && !o.Backup.Usual; ownerHasChosen {
 		return
 	}
@@ -146,6 +147,16 @@ func (l *Ledger) settleBackup(name string) {
 		now.Backup = &Backup{Every: usual, Usual: true, Began: l.at.UTC()}
 		l.putVolume(&now)
 	}
+	if keep, isValid := settings.ParseBackupKeep(spec.Labels[protocol.LabelBackupKeep]); isValid {
+	l.keepByLabel(name, keep)
+}
+}
+
+// keepByLabel sets how many periods a volume's backup keeps, unless its owner has done so.
+func (l *Ledger) keepByLabel(name string, keep int) {
+	if o := l.Object(Volume, name); o.Backup != nil && keep > 0 && l.KeepsPoints() {
+		l.changeBackup(o, func(b *Backup) { b.Keep = cmp.Or(b.Keep, keep) })
+	}
 }
 
 func (l *Ledger) settleBackups() {
@@ -164,7 +175,9 @@ func (l *Ledger) settleMountedBackups(c *Reserve) {
 		if every, isChosen := c.VolumeBackups[name]; isChosen && o.Index == l.index && !o.Cache {
 			l.chooseBackup(o, every, new(slices.Contains(c.VolumePauses, name)))
 		}
-		l.settleBackup(name)
+		if l.settleBackup(name); o.Index == l.index {
+			l.keepByLabel(name, c.VolumeKeeps[name])
+		}
 	}
 }
 
@@ -172,7 +185,7 @@ func (l *Ledger) settleMountedBackups(c *Reserve) {
 // [SetBackup]. It returns the changed volume.
 func (l *Ledger) chooseBackup(old *Object, every time.Duration, pause *bool) *Object {
 	o, b := *old, *cmp.Or(old.Backup, &Backup{Began: l.at.UTC()})
-	b.Every, b.Usual, b.Pause = every, false, *cmp.Or(pause, &b.Pause)
+	b.Every, b.Usual, b.ForContainers, b.Pause = every, false, false, *cmp.Or(pause, &b.Pause)
 	if o.Backup, o.NoBackup = &b, every == 0; o.NoBackup {
 		o.Backup = nil
 	}
@@ -192,6 +205,9 @@ func (l *Ledger) setVolumeBackup(c *SetBackup) Result {
 	case o.IsRestoring():
 		return refuse(Conflict, "volume %s is being restored: try again in a moment", o.Name)
 	case c.Off:
+		if askers := l.listAskers(o); len(askers) > 0 {
+			return refuse(Conflict, `the backup of container %s needs the backup of volume %s: see "ddocker backup %[1]s"`, askers[0].Name, o.Name)
+		}
 		l.chooseBackup(o, 0, nil)
 		return Result{}
 	case o.WhyNoBackup() != "":
@@ -200,12 +216,12 @@ func (l *Ledger) setVolumeBackup(c *SetBackup) Result {
 		o = l.chooseBackup(o, c.Every, c.Pause)
 	case o.Backup == nil || o.Backup.IsTurnedOff():
 		return refuse(Conflict, `volume %s has no backup: turn backups on with "ddocker volume backup %s 24h"`, o.Name, o.Name)
-	case c.Pause != nil && *c.Pause != o.Backup.Pause: // a backup from the settings never pauses, so it becomes the owner's own
+	case c.Pause != nil && *c.Pause != o.Backup.Pause, c.Keep != 0 && o.Backup.ForContainers: // it becomes the owner's own
 		o = l.chooseBackup(o, o.Backup.Every, c.Pause)
 	}
 	return l.changeBackup(o, func(b *Backup) {
-		if c.Now {
-			b.Asked = l.index
+		if b.Keep = cmp.Or(c.Keep, b.Keep); c.Now {
+			b.Asked, b.Manual = l.index, l.KeepsPoints()
 		}
 	})
 }
@@ -218,6 +234,7 @@ func (b *Backup) withoutCopies(began time.Time) *Backup {
 	now := *b
 	now.Began, now.Asked, now.BackupHost, now.Directory = began.UTC(), 0, BackupHost{}, Directory{}
 	now.Copy, now.LastConsistent, now.Failure, now.Unfit = nil, nil, nil, nil
+ now.Older, now.Manual, now.Shortened = nil, false, time.Time{}
 	return &now
 }
 
@@ -236,7 +253,7 @@ func (b *Backup) moved() *Backup {
 func (l *Ledger) asLastCopy(o *Object, newest, consistent *Copy) LostObject {
 	kept := Object{Kind: Volume, Name: newest.ID(), Owner: o.Owner, Spec: o.Spec, Alias: cmp.Or(o.Formerly, o.Called())}
 	kept.Public, kept.Backup = o.isPublic(kept.Alias), o.Backup.withoutCopies(o.Backup.Began)
-	kept.Backup.Copy, kept.Backup.LastConsistent = newest, consistent
+	kept.Backup.Copy, kept.Backup.LastConsistent, kept.Backup.Older = newest, consistent, o.Backup.Older
 	return LostObject{Object: kept, At: l.at.UTC(), Quiet: true}
 }
 

@@ -42,6 +42,7 @@ func (l *Ledger) reserve(c *Reserve) Result {
 	l.settleMountedBackups(c)
 	l.giveBlocks(p)
 	l.addPlacement(n, p)
+	l.backUpVolumesOf(p)
 	if !p.Rests() {
 		l.bringVolumes(p)
 	}
@@ -117,7 +118,7 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 		ID: c.Placement, Node: n.Node, Name: c.Name, Image: c.Image, ImageID: c.ImageID, Type: c.Type, Owner: c.Owner, Account: c.Account,
 		Request: c.Request, Grant: *grant, Created: at.UTC(), Networks: c.Networks, Volumes: c.Volumes, Project: c.Project, Apart: c.Apart,
 		Asked: c.Asked, Replaces: replaces, Mounted: c.Mounted, ImageMounts: c.ImageMounts, Labels: c.Labels, Endpoints: endpoints,
-		Last: last, QueueEntry: entry, Time: c.Time, Spare: c.Spare, AutoRemove: c.AutoRemove, Patient: c.Wait, Job: job, Backup: newBackup(c.Backup, c.Pause),
+		Last: last, QueueEntry: entry, Time: c.Time, Spare: c.Spare, AutoRemove: c.AutoRemove, Patient: c.Wait, Job: job, Backup: newBackup(c.Backup, c.Pause, c.Keep),
 		Failover: c.Failover, UsualDelay: c.UsualDelay, Avoids: c.Avoids, Privileges: c.Privileges, Data: c.Data,
 	}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -68,7 +69,7 @@ func (l *Ledger) CodeUses() map[string]time.Time {
 		}
 	}
 	for p := range l.CopiedOrLost() {
-		for _, c := range l.KeptCopies(p) {
+		for _, c := range slices.DeleteFunc(p.Copying().Points(), l.isAbsent) {
 			useAll(p)
 			use(c.Image, time.Time{})
 		}

@@ -435,7 +435,7 @@ func (l *Ledger) raise(c *Raise) Result {
 			l.putNode(n)
 		}
 	}
-	if crosses(level21) { // for the labels of older volumes
+	if crosses(level21) || crosses(level29) { // for the labels of older volumes, and for the backups of their containers
 		l.settleBackups()
 	}
 	return Result{}

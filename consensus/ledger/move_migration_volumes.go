@@ -162,15 +162,21 @@ func (l *Ledger) leaveOriginals(p *Placement) {
 		if was := l.Object(Volume, name); was != nil {
 			o := *was
 			o.Home = cmp.Or(l.findKeepingHost(was, p.Source(), p.Target()), o.Home)
+			if successor := l.Object(Volume, renamed[name]); successor != nil && l.KeepsPoints() {
+				heir := *successor
+				heir.Backup, o.Backup = o.Backup.moved(), nil
+				l.putVolume(&heir)
+			}
 			l.objects[o.key()] = &o
 		}
 		if successor := l.VolumeNamed(renamed[name]); successor != nil {
 			l.leaveVolume(name, successor.Called())
 		}
 	}
-	for _, c := range p.Backup.Recorded() {
+	for _, c := range p.Backup.Points() {
 		p.Backup = p.withCopy(c.Stage, func(_ *Backup, c *Copy) {
 			c.Volumes, c.Shared, c.Added = renameMounted(c.Volumes, renamed), renameMounted(c.Shared, renamed), renameAll(c.Added, renamed)
+ c.Named = renameMounted(c.Named, renamed)
 		}).Backup
 	}
 }

@@ -62,6 +62,8 @@ type Object struct {
 	// Backup is set if another host is to keep a copy of a volume. NoBackup says that its owner wants none, whatever the settings say.
 	Backup   *Backup `json:"backup,omitempty"`
 	NoBackup bool    `json:"noBackup,omitempty"`
+	// Mounted says that the home has found a plugin or a device behind a volume, which Spec does not show.
+	Mounted bool `json:"mounted,omitempty"`
 	// DrainBlocker says why an evacuation has not moved a volume.
 	DrainBlocker *DrainBlocker `json:"holdup,omitempty"`
 	// Vacated has, by the names of hosts, the latest transfer that has taken the volume from there up to its switch.

@@ -221,6 +221,7 @@ func (l *Ledger) chown(c *Chown) Result {
 			p.Privileges = l.privilegesAfterChown(&p)
 			p.Owner, p.Account, p.Given = c.To, "", l.at.UTC()
 			l.replace(&p)
+			l.backUpVolumesOf(&p)
 		}
 	}
 	l.given = given

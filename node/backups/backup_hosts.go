@@ -145,9 +145,14 @@ func findSilent(list []ledger.Subject, before map[string]time.Time, alive func(s
 // PlanBackupHosts returns the changes of backup hosts that the subjects of a holder need. All is [ledger.Ledger.Subjects],
 // and silent says since when nodes have not answered.
 func PlanBackupHosts(l *ledger.Ledger, all []ledger.Subject, holder string, alive func(string) bool, silent map[string]time.Time, now time.Time) (list []ledger.Entrust) {
-	kept := map[string]int{}
+	kept, near := map[string]int{}, map[string]string{} // near has, by volume, its backup host or that of a container
 	for _, s := range all {
-		kept[s.Copying().BackupHost.Node]++
+		node := s.Copying().BackupHost.Node
+		if kept[node]++; s.Holder() == holder {
+			for _, name := range volumesOf(l, s) {
+				near[name] = cmp.Or(near[name], node)
+			}
+		}
 	}
 	for _, s := range all {
 		if s.Holder() != holder || !l.CanCopy(s) {
@@ -168,7 +173,7 @@ func PlanBackupHosts(l *ledger.Ledger, all []ledger.Subject, holder string, aliv
 		if isPausing || usable && mayRemainBackupHost(l, s, l.Node(b.BackupHost.Node)) {
 			continue
 		}
-		best := chooseBackupHost(l, s, alive, kept)
+		best := chooseBackupHost(l, s, alive, kept, near)
 		// A user who asks for a copy may just have cleaned up. So the full host measures again, and refuses by itself.
 		hasOnlyFull := l.HasFullDisk(best) && b.Asked == 0
 		if !hasOnlyFull {
@@ -177,6 +182,9 @@ func PlanBackupHosts(l *ledger.Ledger, all []ledger.Subject, holder string, aliv
 		switch {
 		case change.BackupHost != "" && change.BackupHost != b.BackupHost.Node:
 			kept[change.BackupHost]++
+			for _, name := range volumesOf(l, s) {
+				near[name] = change.BackupHost
+			}
 		case usable:
 			continue
 		case len(b.Unfit) > 0:
@@ -195,6 +203,17 @@ func PlanBackupHosts(l *ledger.Ledger, all []ledger.Subject, holder string, aliv
 	return list
 }
 
+// volumesOf returns the volumes whose backups a subject's pass renews, as far as the ledger knows.
+func volumesOf(l *ledger.Ledger, s ledger.Subject) []string {
+	if p, ok := s.(*ledger.Placement); ok {
+		return slices.DeleteFunc(slices.Clone(p.Volumes), func(name string) bool {
+			return p.Backup == nil || !l.MayCopyWith(p, l.Object(ledger.Volume, name))
+		})
+	}
+	_, name := s.Keys()
+	return []string{name}
+}
+
 // mayRemainBackupHost reports whether a node could restore the copy of a subject, by a failover if that is asked for.
 func mayRemainBackupHost(l *ledger.Ledger, s ledger.Subject, n *ledger.Node) bool {
 	p, isContainer := s.(*ledger.Placement)
@@ -210,7 +229,7 @@ func mayRemainBackupHost(l *ledger.Ledger, s ledger.Subject, n *ledger.Node) boo
 }
 
 // chooseBackupHost returns the best backup host for a subject, or "". Full hosts come last. Kept counts the copies by node.
-func chooseBackupHost(l *ledger.Ledger, s ledger.Subject, alive func(string) bool, kept map[string]int) (best string) {
+func chooseBackupHost(l *ledger.Ledger, s ledger.Subject, alive func(string) bool, kept map[string]int, near map[string]string) (best string) {
 	b := s.Copying()
 	p, isContainer := s.(*ledger.Placement)
 	var crowd *ledger.Crowd
@@ -224,7 +243,8 @@ func chooseBackupHost(l *ledger.Ledger, s ledger.Subject, alive func(string) boo
 			continue
 		}
 		hasLost := slices.ContainsFunc(b.Recorded(), func(c *ledger.Copy) bool { return c.Node == n.Node && c.Loss != "" })
-		cost := []int{unless(!hasLost), unless(l.CopyOn(s, n.Node) != nil)}
+		isNear := l.KeepsPoints() && slices.ContainsFunc(volumesOf(l, s), func(name string) bool { return near[name] == n.Node })
+		cost := []int{unless(!hasLost), unless(isNear), unless(l.CopyOn(s, n.Node) != nil)}
 		if isContainer {
 			cost = rateBackupHost(l, p, crowd, n, cost)
 		}
@@ -280,7 +300,9 @@ func (n *Backups) entrust() error {
 	for i := range list {
 		command := ledger.Command{Entrust: &list[i]}
 		if volume := list[i].Volume; n.isMountedElsewhere(volume) {
+			if list[i].Mounted = true; !ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsPoints) {
 			command = ledger.Command{SetBackup: &ledger.SetBackup{Volume: volume, Off: true}}
+			}
 		}
 		if _, err := n.Record(command); err != nil {
 			return err
@@ -300,10 +322,17 @@ func (n *Backups) findDueCopies(l *ledger.Ledger, list []ledger.Subject, now tim
 		}
 		return []int64{int64(unless(s.Copying().Asked != 0)), last.Unix()}
 	}
-	due := map[lane]ledger.Subject{}
+	due, first, carriers := map[lane]ledger.Subject{}, map[lane][]int64{}, findCarriers(l, list, n.Cfg.ID)
 	for _, s := range list {
-		if first := due[laneOf(s)]; n.mayCopy(l, s, s) && l.IsBackupDue(s, now) && (first == nil || slices.Compare(order(s), order(first)) < 0) {
-			due[laneOf(s)] = s
+		if !n.mayCopy(l, s, s) || !l.IsBackupDue(s, now) {
+			continue
+		}
+		leader := s
+		if _, volume := s.Keys(); carriers[volume] != nil && n.mayCopy(l, carriers[volume], carriers[volume]) {
+			leader = carriers[volume]
+		}
+		if in := laneOf(leader); due[in] == nil || slices.Compare(order(s), first[in]) < 0 {
+			due[in], first[in] = leader, order(s)
 		}
 	}
 	return due
@@ -327,12 +356,13 @@ func (n *Backups) mayCopy(l *ledger.Ledger, now, began ledger.Subject) bool {
 	return now.Holder() == began.Holder() && l.CanCopy(now)
 }
 
-// NeededStages returns the stages of backups that a node must not remove, sorted. The result is not nil.
+// NeededStages returns the stages of backups that a node must not remove, sorted. The result is not nil. The stage of a
+// member without a name stands for all members of a pass that is not recorded yet.
 func NeededStages(l *ledger.Ledger, node string) []string {
 	stages := []string{}
 	for s := range l.SubjectsOrLost() {
 		if b := s.Copying(); b.BackupHost.Node == node && (l.Subject(s.Keys()) != nil || l.CopyOn(s, node) != nil) {
-			stages = append(stages, l.NextStage(b).Stage)
+			stages = append(stages, l.NextStage(b).Stage, ledger.MemberStage("", l.NextStage(b).Stage))
 		}
 	}
 	for _, c := range listCopies(l, node) {
@@ -345,6 +375,13 @@ func NeededStages(l *ledger.Ledger, node string) []string {
 	return slices.Compact(stages)
 }
 
+// isNeeded reports whether a result of NeededStages protects a stage.
+func isNeeded(needed []string, stage string) bool {
+	_, isListed := slices.BinarySearch(needed, stage)
+	_, isPending := slices.BinarySearch(needed, ledger.MemberStage("", ledger.LeadingStage(stage)))
+	return isListed || isPending
+}
+
 // keptCopy is a copy with its subject, which may be lost.
 type keptCopy struct {
 	*ledger.Copy
@@ -355,7 +392,7 @@ type keptCopy struct {
 // has gone counts for all.
 func listCopies(l *ledger.Ledger, node string) (list []keptCopy) {
 	for s := range l.SubjectsOrLost() {
-		for _, c := range s.Copying().Recorded() {
+		for _, c := range s.Copying().Points() {
 			if c.Node == node || l.Node(c.Node) == nil {
 				list = append(list, keptCopy{c, s})
 			}
@@ -370,7 +407,7 @@ func listCopies(l *ledger.Ledger, node string) (list []keptCopy) {
 func (n *Backups) IsForeignStage(stage string) bool {
 	return isBackupStage(stage) && ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
 		placement, _ := ledger.StagedPlacement(stage)
-		return !l.Placement(placement).IsMade() && !slices.Contains(NeededStages(l, n.Cfg.ID), stage)
+		return !l.Placement(placement).IsMade() && !isNeeded(NeededStages(l, n.Cfg.ID), stage)
 	})
 }
 
@@ -394,7 +431,7 @@ func (n *Backups) sweepBackups() error {
 		}
 	})
 	for _, stage := range stages {
-		if _, isNeeded := slices.BinarySearch(needed, stage); err == nil && !isNeeded {
+		if err == nil && !isNeeded(needed, stage) {
 			n.Cfg.Crash.At(crash.BackupDropping)
 			err = n.Cfg.Files.Drop(n.Life, stage)
 		}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/internal/crash"
 	"ddocker/machine/engine"
 	"ddocker/machine/files"
 	"ddocker/node/host"
@@ -45,12 +44,14 @@ func (n *Backups) backUp(due ledger.Subject) (err error) {
 	deposit := ledger.Deposit{Asked: s.Copying().Asked}
 	deposit.Placement, deposit.Volume = s.Keys()
 	deposit.BackupHost = ledger.See(n.Cfg.Log, func(l *ledger.Ledger) ledger.BackupHost { return l.NextStage(s.Copying()) })
+	leader := newMember(s, deposit.Stage)
 	switch s := s.(type) {
 	case *ledger.Placement:
-		deposit.Copy, err = n.copyContainer(ctx, s, deposit.BackupHost)
+		deposit.With, err = n.copyContainer(ctx, s, leader)
 	case *ledger.Object:
-		err = n.copyVolume(ctx, s, &deposit)
+		deposit.With, err = n.copyMembers(ctx, n.addVolumes(ctx, leader, []string{s.Name}), func() error { return nil })
 	}
+	deposit.Copy, deposit.Directory = leader.Copy, leader.Directory
 	n.mu.Lock()
 	delete(n.passes, laneOf(s))
 	n.swept = nil
@@ -59,7 +60,7 @@ func (n *Backups) backUp(due ledger.Subject) (err error) {
 		return context.Cause(ctx)
 	} else if err != nil {
 		n.Log.Warn("backup failed", logSubject(s), "err", err)
-		deposit.Why, deposit.Unfit = err.Error(), host.IsFinal(err)
+		deposit.Copy, deposit.Why, deposit.Unfit = nil, err.Error(), host.IsFinal(err)
 	}
 	_, err = n.Record(ledger.Command{Deposit: &deposit})
 	return err
@@ -74,63 +75,25 @@ func (n *Backups) beginPass(due ledger.Subject, cancel context.CancelCauseFunc) 
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		if s := l.Subject(due.Keys()); n.mayCopy(l, s, due) && l.IsBackupDue(s, time.Now()) {
+		if s := l.Subject(due.Keys()); n.mayCopy(l, s, due) && n.isPassDue(l, s) {
 			n.passes[laneOf(s)] = pass{s, cancel}
 		}
 	})
 	return n.passes[laneOf(due)].of
 }
 
-// findBasis returns the stage of this host's last copy of a subject, or next if there is none.
-func (n *Backups) findBasis(s ledger.Subject, next string) string {
-	if last := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *ledger.Copy { return l.CopyOn(s, n.Cfg.ID) }); last != nil {
-		return last.Stage
+// isPassDue reports whether a subject is due, or one of the volumes that it carries.
+func (n *Backups) isPassDue(l *ledger.Ledger, s ledger.Subject) bool {
+	for name := range findCarriers(l, []ledger.Subject{s}, n.Cfg.ID) {
+		if l.IsBackupDue(l.Object(ledger.Volume, name), time.Now()) {
+			return true
+		}
 	}
-	return next
+	return l.IsBackupDue(s, time.Now())
 }
 
-// pullCopy makes the pass of a backup, and notes its results in made. The copies that the ledger has stay as they are meanwhile.
-// It calls provide before and after the pass, for what the copy needs besides its files.
-func (n *Backups) pullCopy(ctx context.Context, s ledger.Subject, pass files.Pull, made *ledger.Copy, provide func() error) error {
-	began := time.Now()
-	size, err := n.Cfg.Files.Measure(ctx, pass.From, pass.Parts)
-	if err != nil {
-		return err
-	}
-	if err := n.Cfg.Files.CheckSpace(ctx, pass.Basis, size); err != nil {
-		return err
-	}
-	if err := provide(); err != nil {
-		return err
-	}
-	n.Cfg.Crash.At(crash.BackupBegun)
-	pass.Atomic, pass.Pause = true, s.Copying().Pause
-	pulled, err := n.Cfg.Files.Pull(ctx, pass)
-	if err != nil {
-		return err
-	}
-	if err := provide(); err != nil { // only a recorded copy protects its image
-		return err
-	}
-	n.Cfg.Crash.At(crash.BackupCopied)
-	n.Log.Info("backup made", logSubject(s), "bytes", size.Bytes(), "received", pulled.Bytes, "consistent", pulled.Change == nil)
-	made.Took, made.Bytes = time.Since(began), size.Bytes()
-	if pass.Stage == s.Copying().BackupHost.Stage { // the ledger keeps no verdict yet
-		made.Omitted = nil
-		return nil
-	}
-	for _, at := range size.Mounts {
-		made.Omitted = append(made.Omitted, protocol.Omission{Path: at, Why: protocol.OmitMounted})
-	}
-	made.Paused, made.NoPause = pulled.Pause.Took, pulled.Pause.Failure
-	if made.Consistency = protocol.Consistent; pulled.Change != nil {
-		made.Consistency, made.Changed = protocol.Inconsistent, pulled.Change.String()
-	}
-	return nil
-}
-
-// copyContainer makes a stage equal to a container.
-func (n *Backups) copyContainer(ctx context.Context, p *ledger.Placement, next ledger.BackupHost) (*ledger.Copy, error) {
+// copyContainer makes the leader's stage equal to a container, and returns the deposits of the volumes in its pass.
+func (n *Backups) copyContainer(ctx context.Context, p *ledger.Placement, leader *member) ([]ledger.MemberDeposit, error) {
 	from := files.Source{Node: p.Node, Container: p.Container}
 	described, err := n.Cfg.Files.Describe(ctx, from)
 	if err != nil {
@@ -160,12 +123,8 @@ func (n *Backups) copyContainer(ctx context.Context, p *ledger.Placement, next l
 			n.Log.Warn("a backup lacks a mounted image", logSubject(p), "err", err)
 		}
 	}
-	if p.Backup == nil {
-		made.Image = described.Image
-		if err := n.copyBare(ctx, p, next.Stage, described); err != nil {
-			return nil, err
-		}
-		return made, nil
+	if leader.Copy, made.Image = made, described.Image; p.Backup == nil {
+		return nil, n.copyBare(ctx, p, leader.pull.Stage, described)
 	}
 	keepNames := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []ledger.MountedVolume { // a restore gives the others private names
 		return slices.DeleteFunc(slices.Clone(made.Volumes), func(v ledger.MountedVolume) bool {
@@ -175,16 +134,12 @@ func (n *Backups) copyContainer(ctx context.Context, p *ledger.Placement, next l
 	if _, err := n.Objects.CheckNoNamesakes(keepNames); err != nil { // the start of the copy asks again
 		return nil, err
 	}
-	pass := files.Pull{Stage: next.Stage, Basis: n.findBasis(p, next.Stage), From: from, Parts: host.PartsOf(&ledger.Migration{Volumes: made.Volumes})}
-	err = n.pullCopy(ctx, p, pass, made, func() error {
+	leader.pull.From, leader.pull.Parts = from, host.PartsOf(&ledger.Migration{Volumes: made.Volumes})
+	n.Cfg.Log.View(func(l *ledger.Ledger) { leader.findBasis(l, n.Cfg.ID) })
+	return n.copyMembers(ctx, n.addVolumes(ctx, leader, slices.Clone(p.Volumes)), func() error {
 		_, err := n.Images.ProvideFrom(ctx, p, described.Image, p.Node)
 		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	made.Image = described.Image
-	return made, nil
 }
 
 // bringMounted fetches the images that a container mounts. Its host may be the only one that has them.
@@ -242,12 +197,14 @@ func PlanCopy(l *ledger.Ledger, p *ledger.Placement, has *engine.Makeup) (*ledge
 		switch {
 		case named && o == nil:
 			return nil, fmt.Errorf(`volume %s is missing on its host: see "ddocker doctor"`, v.Name)
-		case named && hasDevice(o):
+		case named && (hasDevice(o) || o.Mounted):
 			made.Omitted = append(made.Omitted, protocol.Omission{Path: at, Why: protocol.OmitRemote})
 		case why == protocol.OmitCache:
 			made.Omitted = append(made.Omitted, protocol.Omission{Path: at, Why: why})
 		case p.Backup == nil:
 			made.Shared = append(made.Shared, v)
+		case l.AsksForBackup(p, o):
+			made.Named = append(made.Named, v)
 		case why == "", why == protocol.OmitShared && p.Backup.Copy != nil && slices.Contains(p.Backup.Copy.Volumes, v):
 			made.Volumes = append(made.Volumes, v)
 		default:

@@ -3,40 +3,90 @@ package backups
 import (
 	"context"
 	"errors"
+	"slices"
+	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/machine/files"
 )
 
-// copyVolume makes the deposit's stage equal to a volume, and completes the deposit.
-func (n *Backups) copyVolume(ctx context.Context, o *ledger.Object, d *ledger.Deposit) error {
-	d.Directory.Node = o.Home
-	facts, err := n.Cfg.Files.ExamineVolume(ctx, o.Home, o.Name, -1)
-	if err != nil {
-		return err
-	}
-	pass := files.Pull{Stage: d.Stage, Basis: n.findBasis(o, d.Stage), From: files.Source{Node: o.Home, Volume: o.Name}}
-	if !o.Backup.IsOf(o.Home, facts.Identity) { // the ledger keeps the old copy apart
-		pass.Basis = d.Stage
-	}
-	made := &ledger.Copy{}
-	if err := n.pullCopy(ctx, o, pass, made, func() error { return nil }); err != nil {
-		return err
-	}
-	copied, err := n.Cfg.Files.Staged(d.Stage)
-	if err == nil {
-		d.Copy, d.Directory.ID = made, copied.Volume.Identity
-	}
-	return err
-}
-
-// isMountedElsewhere reports whether the settings have given a backup to a volume of this host that a plugin or a device has.
+// isMountedElsewhere reports whether the settings or a container have given a backup to a volume of this host that a plugin or a device has.
 // The ledger cannot tell that of a volume that a container has created.
 func (n *Backups) isMountedElsewhere(name string) bool {
-	if o := n.Objects.Object(ledger.Volume, name); o == nil || o.Backup == nil || !o.Backup.Usual || o.Backup.Copy != nil {
+	if o := n.Objects.Object(ledger.Volume, name); o == nil || o.Backup == nil || !(o.Backup.Usual || o.Backup.ForContainers) || o.Backup.Copy != nil {
 		return false
 	}
 	_, err := n.Cfg.Files.ExamineVolume(n.Life, n.Cfg.ID, name, -1)
 	return errors.Is(err, engine.ErrMountedVolume)
+}
+
+// addVolumes completes a pass with the named volumes, and with all that containers write together with them. Of these it takes
+// those that have a backup.
+func (n *Backups) addVolumes(ctx context.Context, leader *member, names []string) []*member {
+	all, seen := []*member{leader}, map[string]bool{}
+	for ; len(names) > 0; names = names[1:] {
+		if seen[names[0]] {
+			continue
+		}
+		name, m := names[0], leader
+		if seen[name] = true; name != leader.Volume {
+			o := n.Objects.Object(ledger.Volume, name)
+			if !ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayCopyWith(leader.of, o) }) {
+				continue
+			}
+			m = newMember(o, ledger.MemberStage(name, leader.pull.Stage))
+			all = append(all, m)
+		}
+		n.prepareVolume(ctx, m)
+		for _, writer := range m.writers {
+			names = append(names, writer.Writes...)
+		}
+	}
+	return all
+}
+
+// prepareVolume finds the writers of a volume, and what this host has of its files.
+func (n *Backups) prepareVolume(ctx context.Context, m *member) {
+	o := m.of.(*ledger.Object)
+	m.Directory.Node, m.pull.From = o.Home, files.Source{Node: o.Home, Volume: o.Name}
+	facts, err := n.Cfg.Files.ExamineVolume(ctx, o.Home, o.Name, -1)
+	m.writers = slices.DeleteFunc(facts.Users, func(u engine.VolumeUser) bool { return !slices.Contains(u.Writes, o.Name) })
+	if m.err = err; !o.Backup.IsOf(o.Home, facts.Identity) { // the ledger keeps the old copies apart
+		return
+	}
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if m.findBasis(l, n.Cfg.ID) {
+			return
+		}
+		for _, p := range l.UsersOf(o) {
+			if c := l.CopyOn(p, n.Cfg.ID); c != nil && l.AsksForBackup(p, o) {
+				if at := slices.IndexFunc(c.Volumes, func(v ledger.MountedVolume) bool { return v.Name == o.Name }); at >= 0 {
+					m.pull.Seeds, m.Copy.Seed = files.Pieces{files.WholeVolume: {Node: c.Node, Stage: c.Stage, Path: c.Volumes[at].At}}, o.Name
+				}
+			}
+		}
+	})
+}
+
+// findCarriers returns, by volume, a container whose pass on the node copies that volume too.
+func findCarriers(l *ledger.Ledger, list []ledger.Subject, node string) map[string]*ledger.Placement {
+	carriers := map[string]*ledger.Placement{}
+	for _, s := range list {
+		p, _ := s.(*ledger.Placement)
+		if b := p.BackupRecord(); b == nil || b.BackupHost.Node != node || b.Failure != nil {
+			continue
+		}
+		// A first copy may be put off, and must not hold up those of the volumes.
+		isWaiting := l.CopyOf(p) == nil && !l.IsBackupDue(p, time.Now())
+		if isWaiting || !l.CanCopy(p) || l.CopiesAway(p, l.CopyOf(p)) {
+			continue
+		}
+		for _, name := range p.Volumes {
+			if o := l.Object(ledger.Volume, name); carriers[name] == nil && l.MayCopyWith(p, o) && o.Backup.Failure == nil {
+				carriers[name] = p
+			}
+		}
+	}
+	return carriers
 }

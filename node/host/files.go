@@ -22,6 +22,8 @@ type Files interface {
 	CheckSpace(ctx context.Context, stage string, size files.Size) error
 	// Pull returns when the pass is on the disk.
 	Pull(ctx context.Context, pass files.Pull) (files.Pulled, error)
+	CheckSpaceFor(ctx context.Context, passes []files.Pull, sizes []files.Size) error
+	PullTogether(ctx context.Context, passes []files.Pull) ([]files.Pulled, error)
 	// Note makes a stage that has only the description of a container. Its Install does nothing.
 	Note(ctx context.Context, stage string, d files.Description) error
 	// Verify returns files.ErrIncomplete or files.ErrDamaged if a stage has lost all or some of its files.

@@ -1,0 +1,121 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ddocker/protocol"
+)
+
+// keptEarly is how many renewals of the first period a backup keeps.
+const keptEarly = 2
+
+// almost returns nine tenths of a time. The clocks of a backup host and of the leader differ a little.
+func almost(d time.Duration) time.Duration { return d - d/10 }
+
+// periodBegan returns the time of the newest periodic point, or zero. The copies of older releases count as periodic.
+func (b *Backup) periodBegan() time.Time {
+	for _, c := range b.Points() {
+		if c.Cause == "" || c.Cause == protocol.CausePeriod {
+			return c.At
+		}
+	}
+	return time.Time{}
+}
+
+// occasion says why a pass was made: a user has asked for one of its members, or periods of these lengths have ended.
+type occasion struct {
+	isManual bool
+	periods  []time.Duration
+}
+
+func (l *Ledger) findOccasion(pass []*Deposit) (is occasion) {
+	for _, d := range pass {
+		b := l.Subject(d.Placement, d.Volume).Copying()
+		is.isManual = is.isManual || b.Manual && d.Asked != 0
+		if d.Copy != nil && b.Copy != nil && l.at.Sub(b.periodBegan())-d.Copy.Took >= almost(b.Every) {
+			is.periods = append(is.periods, b.Every)
+		}
+	}
+	return is
+}
+
+// causeFor returns the cause of a subject's new copy. Members with equal periods fall into step, so that one pass serves all.
+func (is occasion) causeFor(s Subject, b *Backup, at time.Time) protocol.CopyCause {
+	switch {
+	case b.Copy == nil, slices.Contains(is.periods, b.Every) && at.Sub(b.periodBegan()) >= b.Every/2:
+		return protocol.CausePeriod
+	case is.isManual:
+		return protocol.CauseManual
+	case at.Sub(b.Copy.At) >= almost(periodAfter(s, b.Copy)):
+		return protocol.CauseEarly
+	}
+	return protocol.CauseOther
+}
+
+// wantedPoints returns the restore points that a subject's backup keeps for its own sake.
+func (l *Ledger) wantedPoints(s Subject) []*Copy {
+	b := s.BackupRecord()
+	keep, counts := l.KeepOf(b), map[protocol.CopyCause]int{}
+	wanted, reachesBack := b.Recorded(), false
+	for _, c := range b.Points() {
+		cause, age := cmp.Or(c.Cause, protocol.CausePeriod), b.Copy.At.Sub(c.At)
+		counts[cause]++
+		stays := age/time.Duration(keep) < b.Every
+		switch cause {
+		case protocol.CausePeriod: // a period that was cut short does not push yesterday's point out
+			stays = counts[cause] <= keep || counts[cause] <= 2*keep && !reachesBack
+			reachesBack = keep == 1 || age/time.Duration(keep-1) >= almost(b.Every)
+		case protocol.CauseManual:
+			stays = stays && counts[cause] <= keep
+		case protocol.CauseEarly:
+			stays = stays && counts[cause] <= keptEarly
+		default:
+			stays = false
+		}
+		if p, isContainer := s.(*Placement); stays || isContainer && l.hasOnlyCopyOfVolume(p, c) {
+			wanted = append(wanted, c)
+		}
+	}
+	return wanted
+}
+
+// hasOnlyCopyOfVolume reports whether a copy from below level 29 has a volume whose own backup has no copy yet.
+func (l *Ledger) hasOnlyCopyOfVolume(p *Placement, c *Copy) bool {
+	return slices.ContainsFunc(c.Volumes, func(v MountedVolume) bool {
+		b := l.copiedVolume(p, c, v.Name).BackupRecord()
+		return b != nil && b.Copy == nil && l.isBackedUpApart(v.Name)
+	})
+}
+
+// expirePoints deletes the points that the members of a pass no longer need. A volume also keeps its part of what a container
+// or its group keeps, but only up to MaxKeep such points: a thousand jobs may mount it.
+func (l *Ledger) expirePoints(owner string, pass []*Deposit) {
+	ofContainers, ofGroups := map[uint64]bool{}, map[uint64][]int{}
+	for s := range l.SubjectsOrLost() {
+		if s.BackupRecord() == nil || s.Thing().Owner != owner {
+			continue
+		}
+		for _, c := range l.wantedPoints(s) {
+			if len(c.Named) > 0 {
+				ofContainers[c.Index] = true
+			} else if c.Group != 0 {
+				ofGroups[c.Index] = append(ofGroups[c.Index], c.Group)
+			}
+		}
+	}
+	for _, d := range pass {
+		s := l.Subject(d.Placement, d.Volume)
+		kept, room := l.wantedPoints(s), protocol.MaxKeep
+		for _, c := range s.Copying().Older {
+			isPart := d.Volume != "" && (ofContainers[c.Index] || slices.Contains(ofGroups[c.Index], c.Group))
+			if isPart && room > 0 && !slices.Contains(kept, c) {
+				kept, room = append(kept, c), room-1
+			}
+		}
+		l.changeBackup(s, func(b *Backup) {
+			*b = *b.without(func(c *Copy) bool { return !slices.Contains(kept, c) })
+		})
+	}
+}
