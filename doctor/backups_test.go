@@ -19,9 +19,9 @@ type backedUp struct {
 	now time.Time
 }
 
-func newBackedUp(t *testing.T) *backedUp {
+func newBackedUp(t *testing.T, level int) *backedUp {
 	l := &backedUp{ledger.New(), t, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
-	l.do(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
+	l.do(ledger.Command{Raise: &ledger.Raise{To: level}})
 	for _, name := range []string{"gpu1", "gpu2"} {
 		l.do(ledger.Command{Register: &ledger.Register{Node: name, Name: name, Capacity: ledger.Capacity{Cores: sched.CPUs(0, 1, 2, 3), Memory: 64 << 30}}})
 	}
@@ -49,10 +49,18 @@ func (l *backedUp) begin(name string) {
 }
 
 // deposit records a copy, or with why a failure.
-func (l *backedUp) deposit(name, why string) {
+func (l *backedUp) deposit(name, why string) { l.depositAs(name, why, "") }
+
+func (l *backedUp) depositAs(name, why string, is protocol.Consistency) {
 	d := ledger.Deposit{Placement: name, BackupHost: l.NextStage(l.Placement(name).Backup), Why: why}
-	if why == "" {
-		d.Copy = &ledger.Copy{Volumes: []ledger.MountedVolume{{Name: name + "-data", At: "/data"}}}
+	volumes := []ledger.MountedVolume{{Name: name + "-data", At: "/data"}}
+	switch {
+	case why != "":
+	case l.KeepsPoints():
+		d.Copy = &ledger.Copy{Named: volumes, Consistency: is}
+		d.With = []ledger.MemberDeposit{{Volume: name + "-data", Directory: ledger.Directory{Node: "gpu1", ID: name}, Copy: &ledger.Copy{Consistency: is}}}
+	default:
+		d.Copy = &ledger.Copy{Volumes: volumes}
 	}
 	l.do(ledger.Command{Deposit: &d})
 }
@@ -65,7 +73,7 @@ func (l *backedUp) check() protocol.Checks {
 }
 
 func TestBackupsThatFailOrAreOverdueAreComplaints(t *testing.T) {
-	l := newBackedUp(t)
+	l := newBackedUp(t, ledger.Version)
 	l.add("db")
 	l.add("nb")
 	l.now = l.now.Add(24 * time.Hour)
@@ -85,12 +93,12 @@ func TestBackupsThatFailOrAreOverdueAreComplaints(t *testing.T) {
 }
 
 func TestBackupsThatStayInconsistentAreNotes(t *testing.T) {
-	l := newBackedUp(t)
+	l := newBackedUp(t, ledger.Version)
 	l.add("db")
 	l.begin("db")
 	copyAfter := func(wait time.Duration, is protocol.Consistency) {
 		l.now = l.now.Add(wait)
-		l.do(ledger.Command{Deposit: &ledger.Deposit{Placement: "db", BackupHost: l.NextStage(l.Placement("db").Backup), Copy: &ledger.Copy{Consistency: is}}})
+		l.depositAs("db", "", is)
 		expect(t, "complaints", l.judge(), "")
 	}
 	const cause = ": its files change while they are copied $"
@@ -117,7 +125,7 @@ func TestTheAdviceAfterADeadDiskRunsNoFinishedJobAgain(t *testing.T) {
 }
 
 func TestTheAdviceAfterADeadDiskGivesUpOnlyWhatHasNoBackup(t *testing.T) {
-	l, miss := newBackedUp(t), ledger.Miss{Node: "gpu1"}
+	l, miss := newBackedUp(t, 28), ledger.Miss{Node: "gpu1"}
 	for _, name := range []string{"db", "web"} {
 		l.add(name)
 		miss.Containers = append(miss.Containers, ledger.ContainerRef{Placement: name, Container: "id-" + name})
@@ -133,7 +141,7 @@ func TestTheAdviceAfterADeadDiskGivesUpOnlyWhatHasNoBackup(t *testing.T) {
 }
 
 func TestABackupThatWaitsForItsVolumeIsANote(t *testing.T) {
-	l := newBackedUp(t)
+	l := newBackedUp(t, 28)
 	l.add("db")
 	l.begin("db")
 	l.deposit("db", "")
@@ -144,7 +152,7 @@ func TestABackupThatWaitsForItsVolumeIsANote(t *testing.T) {
 }
 
 func TestAVolumesFaultIsReportedOnlyIfItsContainerHasNone(t *testing.T) {
-	l := newBackedUp(t)
+	l := newBackedUp(t, ledger.Version)
 	l.add("db")
 	l.begin("db")
 	l.do(ledger.Command{Entrust: &ledger.Entrust{Volume: "db-data", Node: "gpu1", Why: "no room"}})

@@ -293,7 +293,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if o.Reserve.Pause, err = request.ReadPause(spec.Labels); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
-	if o.Reserve.Keep, err = request.ReadKeep(spec.Labels); err != nil {
+	if o.Reserve.Keep, err = request.ParseKeep(spec.Labels[protocol.LabelBackupKeep]); err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
 	if err = spec.AddVolumeBackups(&o.Reserve); err != nil {

@@ -112,7 +112,7 @@ func readSetBackup(c *fleet.Call) (set ledger.SetBackup, err error) {
 	if query.Has("every") {
 		set.Every, err = request.ParseBackup(query.Get("every"))
 	}
-	if err == nil && query.Has(protocol.QueryKeep) {
+	if err == nil {
 		set.Keep, err = request.ParseKeep(query.Get(protocol.QueryKeep))
 	}
 	if err == nil && query.Has(protocol.QueryPause) {

@@ -15,6 +15,8 @@ import (
 // Backup returns how often the container's files are to be copied, or 0.
 func (spec *Spec) Backup() (time.Duration, error) {
 	switch text, set := spec.Labels[protocol.LabelBackup]; {
+	case !set && spec.Labels[protocol.LabelBackupKeep] != "":
+		return 0, errors.New("only a backup keeps restore points: add --backup 24h, which is the label ddocker.backup=24h, or leave out --keep (the label ddocker.backup.keep)")
 	case !set || text == "off":
 		return 0, nil
 	case spec.Labels[protocol.LabelOneOff] == "True": // "compose run" passes on the labels of the service
@@ -50,22 +52,10 @@ func ParsePause(text string) (bool, error) {
 	return pause, nil
 }
 
-// ReadKeep returns how many periods the labels of a container or volume let its backup keep, or 0.
-func ReadKeep(labels map[string]string) (int, error) {
-	switch text, set := labels[protocol.LabelBackupKeep]; {
-	case !set || labels[protocol.LabelBackup] == "off":
-		return 0, nil
-	case labels[protocol.LabelBackup] == "":
-		return 0, errors.New("only a backup keeps restore points: add --backup 24h, which is the label ddocker.backup=24h, or leave out --keep (the label ddocker.backup.keep)")
-	default:
-		return ParseKeep(text)
-	}
-}
-
-// ParseKeep reads how many periods a backup keeps.
+// ParseKeep reads how many periods a backup keeps. It returns 0 for "".
 func ParseKeep(text string) (int, error) {
 	keep, ok := settings.ParseBackupKeep(text)
-	if !ok {
+	if !ok && text != "" {
 		return 0, fmt.Errorf("%q is not a number of periods to keep from 1 to %d: 7 keeps a week of daily backups", text, protocol.MaxKeep)
 	}
 	return keep, nil
@@ -79,7 +69,7 @@ func VolumeBackup(labels map[string]string) (every time.Duration, pause bool, ke
 		}
 	}
 	if pause, err = ReadPause(labels); err == nil {
-		keep, err = ReadKeep(labels)
+		keep, err = ParseKeep(labels[protocol.LabelBackupKeep])
 	}
 	return every, pause, keep, err
 }

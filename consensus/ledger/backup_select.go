@@ -3,7 +3,6 @@ package ledger
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"ddocker/protocol"
 	"ddocker/protocol/advice"
@@ -48,7 +47,7 @@ func (l *Ledger) SelectPoint(s Subject, name string, at protocol.At) (*Copy, *Re
 		return points[0], nil
 	}
 	isFilledSince := func(part Point) bool {
-		return part.Copy.Empty && slices.ContainsFunc(l.PointsOf(part.Of), func(c *Copy) bool { return !c.Empty && c.Index > part.Copy.Index })
+		return part.Copy.Empty && slices.ContainsFunc(l.PointsOf(part.Of), func(c *Copy) bool { return !c.Empty && c.At.After(part.Copy.At) })
 	}
 	flaw, periodic := "is outdated", except(points[:i], func(c **Copy) bool { return (*c).Cause != protocol.CausePeriod })
 	if slices.ContainsFunc(l.GroupAt(s, points[i]), isFilledSince) {
@@ -84,23 +83,19 @@ func (l *Ledger) NamedPoints(s Subject, c *Copy) (list []Point) {
 
 // NamedPoint returns the restore point that has a volume of [Copy.Named] at the moment of a placement's copy, or else the last
 // one before. It returns false if the placement's owner has no such point.
-func (l *Ledger) NamedPoint(p *Placement, c *Copy, volume string) (found Point, ok bool) {
-	stages := volumeBackupStage(volume) // a restore passes the points on to another volume, and their stages keep their names
-	search := func(o *Object) {
-		for _, point := range l.PointsOf(o) {
-			isOfVolume := o.Name == volume || point.Index == c.Index && strings.HasPrefix(point.Stage, stages)
-			isNewer := !ok || point.Index > found.Copy.Index
-			if isOfVolume && o.Owner == p.Owner && point.Index <= c.Index && isNewer {
-				found, ok = Point{o, point}, true
+func (l *Ledger) NamedPoint(p *Placement, c *Copy, volume string) (Point, bool) {
+	o, stage := l.VolumeNamed(volume), MemberStage(volume, c.Stage)
+	if o.BackupRecord().inStage(stage) == nil { // a restore passes the points on to another volume
+		for s := range l.SubjectsOrLost() {
+			if heir, _ := s.(*Object); heir.BackupRecord().inStage(stage) != nil {
+				o = heir
 			}
 		}
 	}
-	if search(l.Object(Volume, volume)); ok {
-		return found, true
+	for _, point := range l.PointsOf(o) {
+		if o.belongsTo(p.Owner) && (point.Stage == stage || point.At.Before(c.At)) {
+			return Point{o, point}, true
+		}
 	}
-	for s := range l.SubjectsOrLost() {
-		o, _ := s.(*Object)
-		search(o)
-	}
-	return found, ok
+	return Point{}, false
 }

@@ -62,15 +62,14 @@ func TestAContainersPointFindsOnlyItsOwnersVolumeOfThatTime(t *testing.T) {
 	l := newBackedUpCluster(t)
 	l.create("data", labelledDaily)
 	stage := l.copy("data", "d1", protocol.Consistent)
-	moment := l.Index()
-	l.copy("data", "d1", protocol.Inconsistent)
-	if part, ok := l.NamedPoint(&Placement{Owner: "kim"}, &Copy{Index: moment}, "data"); !ok || part.Copy.Stage != stage {
+	later := start().Add(time.Hour)
+	if part, ok := l.NamedPoint(&Placement{Owner: "kim"}, &Copy{At: later}, "data"); !ok || part.Copy.Stage != stage {
 		t.Errorf("the owner gets %+v", part.Copy)
 	}
-	if _, ok := l.NamedPoint(&Placement{Owner: "lee"}, &Copy{Index: moment}, "data"); ok {
+	if _, ok := l.NamedPoint(&Placement{Owner: "lee"}, &Copy{At: later}, "data"); ok {
 		t.Error("another user gets the point")
 	}
-	if _, ok := l.NamedPoint(&Placement{Owner: "kim"}, &Copy{Index: moment - 1}, "data"); ok {
+	if _, ok := l.NamedPoint(&Placement{Owner: "kim"}, &Copy{At: start().Add(-time.Hour)}, "data"); ok {
 		t.Error("an earlier copy gets the point")
 	}
 }

@@ -70,8 +70,8 @@ type Pull struct {
 
 // Pulled is the result of a [Pull].
 type Pulled struct {
-	// Bytes are those of files that were received, also before an error.
-	Bytes int64
+	// Bytes are those of files that were received, also before an error. Unshared are those that an atomic pass has not linked.
+	Bytes, Unshared int64
 	// Change is nil if an atomic pass has left a state that the source had at one moment.
 	Change *Change
 	// Pause is zero unless one was asked for and needed.

@@ -10,7 +10,7 @@ import (
 )
 
 // count returns what a generation of the stage has on the disk.
-func (r *record) count(ctx context.Context, generation int, volumes []string) (sum tree.Count, err error) {
+func (r *record) count(ctx context.Context, generation int, volumes []string) (sum tree.Size, err error) {
 	for _, p := range partsOf(volumes) {
 		size, err := tree.Measure(ctx, tree.Source{Dir: r.path(generation, p)})
 		if err != nil {
@@ -18,6 +18,7 @@ func (r *record) count(ctx context.Context, generation int, volumes []string) (s
 		}
 		sum.Files += size.Files
 		sum.Length += size.Length
+		sum.Unshared += size.Unshared
 	}
 	return sum, nil
 }
@@ -40,7 +41,7 @@ func (s *Store) Verify(ctx context.Context, stage string) error {
 		return cmp.Or(err, ErrUncounted)
 	}
 	has, err := r.count(ctx, r.Generation, r.Volumes)
-	if err == nil && has != *r.Count {
+	if err == nil && has.Count != *r.Count {
 		return fmt.Errorf("stage %s on %s: %w: it has %d files with %d bytes, and had %d with %d", stage, s.cfg.Name, ErrDamaged, has.Files, has.Length, r.Count.Files, r.Count.Length)
 	}
 	return err

@@ -38,7 +38,7 @@ func newMember(s ledger.Subject, stage string) *member {
 func (m *member) findBasis(l *ledger.Ledger, node string) bool {
 	last := l.CopyOn(m.of, node)
 	if last != nil {
-		m.pull.Basis, m.Copy.Seed = last.Stage, last.Seed
+		m.pull.Basis, m.Copy.Seed, m.Copy.Written = last.Stage, last.Seed, last.Written
 	}
 	return last != nil
 }
@@ -171,9 +171,12 @@ func (n *Backups) noteResult(m *member, size files.Size, pulled files.Pulled) er
 	if made.Consistency = protocol.Consistent; pulled.Change != nil {
 		made.Consistency, made.Changed = protocol.Inconsistent, pulled.Change.String()
 	}
+	if ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsPoints) {
+		made.Written, made.Empty = made.Written+pulled.Unshared, pulled.Empty && m.Volume != ""
+	}
 	copied, err := n.Cfg.Files.Staged(m.pull.Stage)
 	if copied.Volume != nil {
-		m.Directory.ID, made.Empty = copied.Volume.Identity, pulled.Empty && ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsPoints)
+		m.Directory.ID = copied.Volume.Identity
 	}
 	return err
 }

@@ -214,6 +214,8 @@ type Size struct {
 	Count
 	// Bytes are those that a copy sends: no holes, and the content of a file with several names once.
 	Bytes int64
+	// Unshared are those of Bytes in files with one name.
+	Unshared int64
 	// Mounts are the paths of some of the mount points in it. A copy lacks what is mounted there.
 	Mounts []string
 }
@@ -237,6 +239,9 @@ func Measure(ctx context.Context, s Source) (size Size, err error) {
 		}
 		if handle == none {
 			continue
+		}
+		if e.links == 1 {
+			size.Unshared += min(e.size, e.allocated)
 		}
 		if size.Length += e.size; s.Shared {
 			e.links = 1
