@@ -152,7 +152,7 @@ func TestTheCommandLineAcceptsEveryPieceOfAdvice(t *testing.T) {
 
 func TestWrongAdviceIsFound(t *testing.T) {
 	root := wholeCommandLine()
-	for _, line := range []string{"revive web", "volume revive pages", "start --from-copy web", "rename web", "volume restore a b"} {
+	for _, line := range []string{"revive web", "volume revive pages", "start --from-copy web", "rename web", "volume backup a b c"} {
 		if parseAdvice(root, line) == nil {
 			t.Errorf("%q is accepted", line)
 		}

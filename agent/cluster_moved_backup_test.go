@@ -13,6 +13,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
+	"ddocker/node/volumes"
 	"ddocker/protocol"
 )
 
@@ -87,36 +88,24 @@ func TestAVolumeWithoutABackupIsNotRestored(t *testing.T) {
 	})
 }
 
-func TestARestoreSaysThatItWaitsForDiskSpace(t *testing.T) {
+func TestAFailedRestoreChangesNothing(t *testing.T) {
 	withVolumeBackup(t, func(t *testing.T, s *saved) {
 		backupHost := s.copyHome()
 		s.whileChanging(s.thesis(s.far, "nb")+".tmp", func() { s.must(s.aboutHome("kim", http.MethodPost, protocol.PathVolumeBackup, "now=1", nil)) })
 		s.far.kill()
 		var offer protocol.RestoreOffer
 		s.eventually("the copy is offered", func() bool { return s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", &offer) == nil })
-		fill := sync.OnceFunc(func() { backupHost.disks.SetFull(true) })
+		wipe := sync.OnceFunc(func() { backupHost.inside().node.Cfg.Files.Drop(t.Context(), volumes.StageName("home--kim")) })
 		s.setOnStep(func(_ *member, at crash.Step) {
 			if at == crash.TransferSwitched {
-				fill()
+				wipe()
 			}
 		})
-		for _, method := range []string{http.MethodPost, http.MethodGet} {
-			s.wantError(s.aboutHome("kim", method, protocol.PathVolumeRestore, fmt.Sprint("copy=", offer.Copy), nil), "the disk of host "+backupHost.name+" is full")
+		s.wantError(s.aboutHome("kim", http.MethodPost, protocol.PathVolumeRestore, fmt.Sprint("copy=", offer.Copy), nil), "nothing was restored")
+		time.Sleep(sweptWithin)
+		if (storeroom{s}).object("home").IsLeft() || (storeroom{s}).object("home--kim") != nil || s.restoreHome().Copy != offer.Copy {
+			t.Error("the failed restore has left a trace")
 		}
-		var list struct {
-			Volumes []struct{ Ddocker protocol.ObjectFacts }
-		}
-		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, "/volumes", nil, &list))
-		var moves []string
-		for _, v := range list.Volumes {
-			if m := v.Ddocker.Move; m != nil {
-				moves = append(moves, m.String())
-			}
-		}
-		if want := "volume home is waiting for disk space on " + backupHost.name; !slices.Equal(moves, []string{want}) {
-			t.Errorf("the list of volumes says %q, want %q", moves, want)
-		}
-		backupHost.disks.SetFull(false)
 		s.must(s.runAtHome("nb", "", "off"))
 		s.wantThesis(s.thesis(backupHost, "nb"), "first")
 	})
@@ -133,7 +122,7 @@ func TestTheOldVolumeGoesWithItsContainerAsByVolumeRm(t *testing.T) {
 		s.must(err)
 		var offer protocol.RestoreOffer
 		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.FillPath(protocol.PathVolumeRestore, "home-on-n3"), nil, &offer))
-		if !offer.Removed || !slices.Equal(offer.GivenUp, []string{"nb"}) {
+		if !offer.Removed || len(offer.Replaced) == 0 {
 			t.Errorf("the old volume would take the name without a question: %+v", offer)
 		}
 		s.net.Heal()
@@ -157,25 +146,25 @@ func TestTheOldVolumeStaysForAContainerOnAnotherHost(t *testing.T) {
 		s.removeUsersOfHome()
 		s.createWith("kim", "nb", "home", s.far, nil)
 		s.entry.mustRun(wanted{name: "fill", gpus: 1, on: s.entry.name})
+		s.split(s.far)
+		s.restoreHome()
+		s.net.Heal()
+		time.Sleep(sweptWithin)
 		config := &container.Config{Image: busybox, Labels: map[string]string{protocol.LabelNode: s.entry.name, protocol.LabelWait: "true"}}
-		options := &container.HostConfig{Binds: []string{"home:/home"}}
+		options := &container.HostConfig{Binds: []string{"home-on-n3:/home"}}
 		options.DeviceRequests = []container.DeviceRequest{{Count: -1, Capabilities: [][]string{{"gpu"}}}}
 		_, err := docker.ContainerCreate(s.soon(), config, options, nil, nil, "queued")
 		s.must(err)
-		s.split(s.far)
-		if offer := s.restoreHome(); !slices.Equal(offer.Kept, []string{"queued"}) {
-			t.Fatalf("the offer is %+v", offer)
-		}
-		s.net.Heal()
-		time.Sleep(sweptWithin)
 		s.must(docker.ContainerRemove(s.soon(), "nb-on-n3", container.RemoveOptions{RemoveVolumes: true}))
 		s.wantThesis(old, "first")
 	})
 }
 
-func TestAVolumeWithoutABackupOfItsOwnNamesThatOfItsContainer(t *testing.T) {
+func TestTheVolumeOfABackedUpContainerIsRestoredByItself(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		s.far.kill()
-		s.wantError(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.FillPath(protocol.PathVolumeRestore, "data"), nil, nil), "ddocker start --from-backup nb")
+		if done, err := s.choose("kim", "name=data"); err != nil || len(done.Volumes) != 1 {
+			t.Errorf("%+v, %v", done, err)
+		}
 	})
 }

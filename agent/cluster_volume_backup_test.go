@@ -206,8 +206,11 @@ func TestARestoreNeedsSpaceForTheOtherCopyAndOutlivesACrash(t *testing.T) {
 		s.aboutHome("kim", http.MethodPost, protocol.PathVolumeRestore, query+"&discard=1", nil) // its host dies
 		s.awaitDeath(crash.TransferInstalled, dead)
 		s.whole()
+		time.Sleep(3 * time.Minute) // until the host has given the extraction up
+		if (storeroom{s}).object("home--kim") != nil || s.restoreHome().Copy != offer.Copy {
+			t.Error("the interrupted restore has left a trace")
+		}
 		s.must(s.runAtHome("nb", "", "off"))
-		s.wantStages(s.copyHome())
 		s.wantThesis(s.thesis(backupHost, "nb"), "first")
 	})
 }

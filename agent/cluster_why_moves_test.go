@@ -85,14 +85,12 @@ func TestAJobWhoseVolumeIsOnADeadHostIsToldOfItsBackup(t *testing.T) {
 		s.entry.wantJob(5*time.Second, "fit", "waits: its volume is on host n3, which does not answer")
 		s.wantQueued("fit", "its volume is on host n3, which does not answer")
 		s.wantWhy("fit", `"ddocker volume restore data" restores its backup`, 0)
-		s.wantWhy("fit", "submit the job again under a new name", 0)
 
 		var offer protocol.RestoreOffer
 		restore := protocol.FillPath(protocol.PathVolumeRestore, "data")
 		s.must(s.entry.ask(http.MethodGet, restore, &offer))
 		s.must(s.entry.post(fmt.Sprint(restore, "?copy=", offer.Copy), nil))
-		s.wantWhy("fit", "It mounts the old volume data-on-n3, and not", 0)
-		s.entry.wantJob(time.Second, "fit", `stopped: it mounts an old volume: see "ddocker why fit"`)
+		s.entry.wantJob(30*time.Second, "fit", "runs")
 	})
 }
 

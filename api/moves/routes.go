@@ -43,6 +43,8 @@ func (a *Moves) Routes() []fleet.Route {
 		{Method: wire.Del, Path: protocol.PathVolumeBackup, May: fleet.Lists, Verb: a.withVolume(a.endVolumeBackup)},
 		{Method: wire.Head, Path: protocol.PathVolumeBackupArchive, May: fleet.Lists, Verb: a.withVolume(a.readVolumeBackup)},
 		{Method: wire.Get, Path: protocol.PathVolumeBackupArchive, May: fleet.Lists, Verb: a.withVolume(a.readVolumeBackup)},
+		{Method: wire.Get, Path: protocol.PathVolumeRestores, May: fleet.Lists, Verb: a.restoreVolumes},
+		{Method: wire.Post, Path: protocol.PathVolumeRestores, May: fleet.Lists, Verb: a.restoreVolumes},
 		{Method: wire.Get, Path: protocol.PathVolumeRestore, May: fleet.Lists, Verb: a.withVolume(a.restoreVolume)},
 		{Method: wire.Post, Path: protocol.PathVolumeRestore, May: fleet.Lists, Verb: a.withVolume(a.restoreVolume)},
 	}

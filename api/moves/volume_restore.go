@@ -2,6 +2,7 @@ package moves
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -25,11 +26,11 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 	if v.IsRestoring() {
 		return cmp.Or(a.checkRestoreSpace(c, v.name, v.Object), conflict(`volume %s is being restored on host %s: see "ddocker volume ls"`, v.name, a.Hosts.Name(v.Home)))
 	}
+	if ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsPoints) {
+		return a.CallVolumes(c).InRefusal(a.restoreForOlderClient(w, c, v))
+	}
 	if a.isVolumeShown(c.Context(), v.VolumeRecord) {
-		if len(v.Backup.Recorded()) == 0 {
-			return conflict("volume %s is present on host %s, so there is nothing to restore", v.name, a.Hosts.Name(v.Home))
-		}
-		return conflict(`volume %s is present on host %s, so its backup is not needed: to get single files back, use %s`, v.name, a.Hosts.Name(v.Home), advice.ReadVolumeBackup(v.name))
+		return a.refusePresent(v)
 	}
 	has, err := a.chooseCopy(c, v.Object)
 	if err != nil {
@@ -38,10 +39,8 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 	if c.Method == wire.Post && c.URL.Query().Get("copy") != strconv.FormatUint(has.Index, 10) {
 		return conflict(`the backup of volume %s has changed, or the query "copy" is not the Copy that a GET of this path returns: try again`, v.name)
 	}
-	if _, err := a.Cfg.Files.StagedOn(c.Context(), has.Node, has.Stage); errors.Is(err, files.ErrIncomplete) {
-		return conflict("host %s has lost the backup of volume %s", a.Hosts.Name(has.Node), v.name)
-	} else if err != nil || a.KeepActive(c.Context(), has.Node) != nil {
-		return a.refuseSilentVolumeBackupHost(v, has.Node)
+	if err := a.checkStaged(c.Context(), v.name, has); err != nil {
+		return err
 	}
 	var plan *ledger.RestorePlan
 	var offer *protocol.RestoreOffer
@@ -60,6 +59,77 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 		}
 	}
 	wire.Reply(w, http.StatusOK, offer)
+	return nil
+}
+
+// restoreForOlderClient is restoreVolumes for a client that expects one backup.
+func (a *Moves) restoreForOlderClient(w http.ResponseWriter, c *fleet.Call, v backedUpVolume) error {
+	p, err := a.newRestorePlan(c)
+	if err == nil {
+		err = cmp.Or(p.addNamed(v), p.listContainers())
+	}
+	if err != nil {
+		return err
+	}
+	name, _ := p.findHolder(v.Object)
+	offer := protocol.RestoreOffer{Name: string(name), From: v.Host, Since: v.Since, Lost: !v.Is(ledger.Present), Removed: v.Is(ledger.Removed | ledger.GivenUp)}
+	offer.To, offer.At, offer.GivenUp, offer.Replaced = v.Host, v.Naming.At, p.GivenUp, map[string]string{}
+	for _, part := range p.Volumes {
+		if part.From != "" {
+			return conflict("volume %s is present on host %s: upgrade this ddocker command to give the volume its name back", v.name, v.Host)
+		}
+		if part.Kept != "" {
+			offer.Replaced[part.Name] = part.Kept
+		}
+		if has := part.Copy; part.Name == offer.Name {
+			offer.Copy, offer.To, offer.At, offer.Bytes = has.Point, part.Host, has.At, has.Bytes
+			offer.Consistency, offer.Damaged, offer.Omitted = has.Consistency, has.Damaged, part.Omitted
+		}
+	}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, other := range l.CopiesOf(v.Object) {
+			if other.Index != offer.Copy {
+				offer.Other = new(status.DescribeCopy(l, v.Object, other))
+			}
+		}
+	})
+	if c.Method == wire.Post {
+		if p.deletesPoints { // such a client does not ask
+			return conflict("host %s has no room to restore volume %s and keep its other backups: free some disk space, or give them up with --discard-other-copy", offer.To, v.name)
+		}
+		if err := p.carryOut(c.URL.Query().Get("copy") == strconv.FormatUint(offer.Copy, 10)); err != nil {
+			return err
+		}
+	}
+	for _, sentence := range slices.Concat(p.Notes, p.Failures) {
+		wire.Warn(w.Header(), sentence)
+	}
+	wire.Reply(w, http.StatusOK, offer)
+	return nil
+}
+
+// refusePresent refuses to replace a volume that is well, because the user has not said by what.
+func (a *Moves) refusePresent(v backedUpVolume) error {
+	ways := advice.RestoreVolume("--from VOLUME "+v.name).String() + " gives its name to another volume"
+	if len(v.Backup.Recorded()) == 0 {
+		return conflict("volume %s is present on host %s, so there is nothing to restore: it has no backup, but %s", v.name, v.Host, ways)
+	}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if point, refusal := l.SelectPoint(v.Object, v.name, protocol.At{}); refusal == nil {
+			ways = fmt.Sprintf("%s goes back to %s, %s", advice.RestoreVolume(v.name).At(point.Index), point.Title(), ways)
+		}
+	})
+	return conflict(`volume %s is present on host %s, so choose what replaces it: %s, "ddocker volume backup %[1]s" lists the points for --at, and %[4]s gets single files back`,
+		v.name, v.Host, ways, advice.ReadVolumeBackup(v.name))
+}
+
+// checkStaged returns an error unless a host shows the copy of a volume.
+func (a *Moves) checkStaged(ctx context.Context, name string, has *ledger.Copy) error {
+	if _, err := a.Cfg.Files.StagedOn(ctx, has.Node, has.Stage); errors.Is(err, files.ErrIncomplete) {
+		return conflict("host %s has lost the backup of volume %s", a.Hosts.Name(has.Node), name)
+	} else if err != nil || a.KeepActive(ctx, has.Node) != nil {
+		return a.refuseSilentVolumeBackupHost(name, has.Node)
+	}
 	return nil
 }
 
@@ -110,7 +180,7 @@ func (a *Moves) carryOutRestore(c *fleet.Call, v backedUpVolume, plan *ledger.Re
 		case now == nil || !now.IsRestoring() && now.Transferred != nil && now.Transferred.Why != "":
 			return true, conflict(`volume %s was not restored on host %s: see "ddocker volume backup" and "ddocker doctor"`, v.name, a.Hosts.Name(has.Node))
 		case now.IsRestoring() && a.Gone(now.Home):
-			return true, a.refuseSilentVolumeBackupHost(v, now.Home)
+			return true, a.refuseSilentVolumeBackupHost(v.name, now.Home)
 		}
 		return !now.IsRestoring(), a.checkRestoreSpace(c, string(plan.Called), now)
 	})
@@ -124,9 +194,9 @@ func (a *Moves) checkRestoreSpace(c *fleet.Call, name string, o *ledger.Object) 
 	return nil
 }
 
-func (a *Moves) refuseSilentVolumeBackupHost(v backedUpVolume, backupHost string) error {
+func (a *Moves) refuseSilentVolumeBackupHost(name, backupHost string) error {
 	return &wire.StatusError{
 		Status:  http.StatusServiceUnavailable,
-		Message: fmt.Sprintf(`the backup of volume %s is on host %s, which does not answer: see "ddocker nodes"`, v.name, a.Hosts.Name(backupHost)),
+		Message: fmt.Sprintf(`the backup of volume %s is on host %s, which does not answer: see "ddocker nodes"`, name, a.Hosts.Name(backupHost)),
 	}
 }

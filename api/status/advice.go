@@ -55,6 +55,7 @@ func (v View) AdviseGiveUp(l *ledger.Ledger, t ledger.Target) string {
 
 // adviseVolumeRestores names the restores of those volumes on a container's host that have backups of their own.
 func adviseVolumeRestores(l *ledger.Ledger, p *ledger.Placement) (words string) {
+	all := ""
 	for _, name := range p.Volumes {
 		o := l.Object(ledger.Volume, name)
 		if c := l.CopyOf(o); c != nil && c.Node != p.Node && o.Home == p.Node && o.Owner == p.Owner {
@@ -63,9 +64,10 @@ func adviseVolumeRestores(l *ledger.Ledger, p *ledger.Placement) (words string) 
 				ref = ledger.Short(o.Backup.Copy.ID())
 			}
 			words += fmt.Sprintf("; if that host is dead, %s restores the volume from its backup", advice.RestoreVolume(ref))
+			all = l.AdviseHostRestore(o)
 		}
 	}
-	return words
+	return words + all
 }
 
 // NameGiveUp returns the words that name the command which gives a container up.
@@ -90,8 +92,8 @@ func adviseLost(l *ledger.Ledger, lost ledger.Record, ref string) string {
 	return ` ("ddocker rm ` + ref + `" forgets it)`
 }
 
-// AdviseVolume says how a container gets on without a volume whose host does not answer, or returns "". No container that mounts
-// the old volume gets the restored one.
+// AdviseVolume says how a container gets on without a volume whose host does not answer, or returns "". Only the owner's containers
+// get the restored volume, from level 29 on.
 func AdviseVolume(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object) string {
 	again := "create the container again under a new name"
 	if p.Job != nil {
@@ -101,7 +103,7 @@ func AdviseVolume(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object) strin
 		return ". To use the volume that has replaced it, " + again
 	}
 	restore := l.AdviseVolumeRestore(o.Name)
-	if restore == "" || p.Name == "" {
+	if restore == "" || p.Name == "" || l.KeepsPoints() && p.Owner == o.Owner && l.CopyOf(o) != nil {
 		return restore
 	}
 	return restore + ". After that, " + again

@@ -18,10 +18,11 @@ func (c *Command) ofPoints() bool {
 	case c.Deposit != nil && c.Deposit.Copy != nil:
 		return len(c.Deposit.With)+len(c.Deposit.Copy.Named) > 0 || c.Deposit.Copy.Empty
 	case c.Configure != nil:
- return c.Configure.BackupKeep != 0
+		return c.Configure.BackupKeep != 0
 	case c.Entrust != nil:
 		return c.Entrust.Mounted
-	case c.Inherit != nil && c.Inherit.hasPoints():
+	case c.Inherit != nil && c.Inherit.hasPoints(),
+		c.Inherit != nil && slices.ContainsFunc(c.Inherit.Objects, func(o LostObject) bool { return o.Object.Naming.Index != 0 }):
 		return true
 	case c.SetBackup != nil:
 		return c.SetBackup.Keep != 0

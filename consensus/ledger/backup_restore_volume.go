@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"slices"
 
+	"ddocker/protocol"
 	"ddocker/protocol/advice"
 )
 
-// The copy of a volume becomes a new volume on its backup host, by a transfer that begins at the switch. The new volume gets the
+// Below level 29, the copy of a volume becomes a new volume on its backup host, by a transfer that begins at the switch. The new volume gets the
 // owner's name, and a private one on the engines. The old one is left as NAME-on-HOST, and so is a newer one that has the name.
 // No container goes on with those unasked. Most are given up, so that compose and other clients create them again, with the
 // restored files. The others are stopped: see outlastsRestore.
@@ -27,6 +28,14 @@ type Restore struct {
 	Stage string `json:"stage"`
 	// Other is the stage of the copy that is not restored, if the same node has it. The two may share files.
 	Other string `json:"other,omitempty"`
+
+	// The rest is set from level 29 on. Node has the stage, and Why is the reason for an abort.
+	State Extraction `json:"state,omitempty"`
+	Node  string     `json:"node,omitempty"`
+	Bytes int64      `json:"bytes,omitempty"`
+	Why   string     `json:"why,omitempty"`
+	// Linked says that the volume is to get, or has got, the very files of its host's restore points.
+	Linked bool `json:"linked,omitempty"`
 }
 
 // RestorePlan is what a RestoreVolume would do.
@@ -108,6 +117,9 @@ func (p *Placement) outlastsRestore(old []*Object) bool {
 }
 
 func (l *Ledger) restoreVolume(c *RestoreVolume) Result {
+	if l.KeepsPoints() { // it would write to the files of other restore points
+		return refuse(Conflict, "the last host was upgraded meanwhile: repeat the restore")
+	}
 	plan, refusal := l.PlanRestore(c.Stage)
 	if refusal != nil {
 		return Result{Refusal: refusal}
@@ -161,5 +173,18 @@ func (l *Ledger) AdviseOwnBackup(o *Object) string {
 	if c == nil || o.IsRestoring() {
 		return ""
 	}
-	return fmt.Sprintf("%s restores its backup of %s UTC on host %s", advice.RestoreVolume(o.Name), c.At.Format("2006-01-02 15:04"), l.NodeName(c.Node))
+	usual, _ := l.SelectPoint(o, o.Name, protocol.At{}) // the restore explains a refusal
+	c = cmp.Or(usual, c)
+	return fmt.Sprintf("%s restores its backup of %s UTC on host %s", advice.RestoreVolume(o.Name), c.At.Format("2006-01-02 15:04"), l.NodeName(c.Node)) + l.AdviseHostRestore(o)
+}
+
+// AdviseHostRestore returns the words that name the restore of all volumes on a volume's host, or "" if its owner has no others.
+func (l *Ledger) AdviseHostRestore(o *Object) string {
+	isNeighbour := func(other *Object) bool {
+		return other.Name != o.Name && other.Home == o.Home && l.CopyOf(other) != nil
+	}
+	if !l.KeepsPoints() || !slices.ContainsFunc(l.volumesOf(o.Owner), isNeighbour) {
+		return ""
+	}
+	return fmt.Sprintf(" (%s restores all your volumes of that host)", advice.RestoreVolume("--host "+l.VolumeRecord(o.Name).Host))
 }

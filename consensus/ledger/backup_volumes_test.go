@@ -18,9 +18,11 @@ type backedUpCluster struct {
 	t *testing.T
 }
 
-func newBackedUpCluster(t *testing.T) backedUpCluster {
+func newBackedUpCluster(t *testing.T) backedUpCluster { return newBackedUpClusterAt(t, Version) }
+
+func newBackedUpClusterAt(t *testing.T, level int) backedUpCluster {
 	l := backedUpCluster{New(), t}
-	l.do(Command{Raise: &Raise{To: Version}})
+	l.do(Command{Raise: &Raise{To: level}})
 	for _, name := range []string{"a", "b", "c"} {
 		l.do(Command{Register: &Register{Node: name, Name: name, Capacity: Capacity{Cores: sched.CPUs(0, 1, 2, 3), Memory: 64 << 30}}})
 	}
@@ -149,7 +151,7 @@ func TestAGoodCopyIsNotReplacedByOneOfOtherFiles(t *testing.T) {
 
 func TestARestoredVolumeTakesTheNameAndKeepsTheBackup(t *testing.T) {
 	for _, isRemoved := range []bool{false, true} {
-		l := newBackedUpCluster(t)
+		l := newBackedUpClusterAt(t, level28)
 		l.create("home", labelledDaily)
 		l.do(Command{Reserve: &Reserve{Placement: "p", Name: "nb", Owner: "kim", Candidates: []string{"a"}, Volumes: []string{"home"}}})
 		l.do(Command{Confirm: &Confirm{Placement: "p", Container: "c1"}})
@@ -159,7 +161,7 @@ func TestARestoredVolumeTakesTheNameAndKeepsTheBackup(t *testing.T) {
 		}
 		l.do(Command{RestoreVolume: &RestoreVolume{Stage: sound}})
 		o := l.Object(Volume, "home--kim")
-		if *o.Transfer.Restore != (Restore{sound, newest}) || !o.IsAwayFrom("b") || l.AdminVolumeNames()[o.Name] != "home" {
+		if *o.Transfer.Restore != (Restore{Stage: sound, Other: newest}) || !o.IsAwayFrom("b") || l.AdminVolumeNames()[o.Name] != "home" {
 			t.Fatalf("the restored volume is %+v", o)
 		}
 		if old := l.LeftVolume("home"); old == nil || old.Alias != "home-on-a" || old.Backup != nil {
@@ -191,7 +193,7 @@ func TestAnotherClusterInheritsTheCopiesOfVolumes(t *testing.T) {
 }
 
 func TestARestoreOnlyStopsJobsOnOtherHostsAndQueuedContainers(t *testing.T) {
-	l := newBackedUpCluster(t)
+	l := newBackedUpClusterAt(t, level28)
 	l.create("home", labelledDaily)
 	home, stage := []string{"home"}, l.copy("home", "1", protocol.Consistent)
 	for _, c := range []Reserve{
@@ -220,7 +222,7 @@ func TestARestoreOnlyStopsJobsOnOtherHostsAndQueuedContainers(t *testing.T) {
 }
 
 func TestARestoreGivesUpTheContainersOfANewerVolumeOfTheName(t *testing.T) {
-	l := newBackedUpCluster(t)
+	l := newBackedUpClusterAt(t, level28)
 	l.create("home", labelledDaily)
 	stage := l.copy("home", "1", protocol.Consistent)
 	l.copy("home", "2", protocol.Consistent) // the engine has created the volume again

@@ -98,6 +98,8 @@ type Command struct {
 	AllowRelocation *AllowRelocation `json:"allowRoam,omitempty"`
 
 	RestoreVolume *RestoreVolume `json:"restoreVolume,omitempty"`
+	ExtractPoints *ExtractPoints `json:"extractPoints,omitempty"`
+	ChooseVolumes *ChooseVolumes `json:"chooseVolumes,omitempty"`
 
 	Recode        *Recode        `json:"recode,omitempty"`
 	ReportRemount *ReportRemount `json:"reportRemount,omitempty"`

@@ -53,6 +53,8 @@ var rights = []struct {
 	{"a has a full disk", Command{ReportDisk: &ReportDisk{Node: "a"}}, true, false},
 	{"a has a namesake", Command{ReportNamesake: &ReportNamesake{Node: "a"}}, true, false},
 	{"a has removed what was left", Command{Sweep: &Sweep{Node: "a"}}, true, false},
+	{"restore points are extracted", Command{ExtractPoints: &ExtractPoints{}}, true, true},
+	{"volumes get names", Command{ChooseVolumes: &ChooseVolumes{}}, true, true},
 	{"a volume is restored", Command{RestoreVolume: &RestoreVolume{Stage: "s"}}, true, true},
 	{"a volume is to move", Command{StartTransfer: &StartTransfer{To: "a"}}, true, true},
 	{"a has done its part of that move", Command{AdvanceTransfer: &AdvanceTransfer{Node: "a"}}, true, false},

@@ -246,6 +246,9 @@ func (l *Ledger) refuseChange(c *Command) *Refusal {
 }
 
 func (l *Ledger) refuseMigratingVolumes(names ...string) *Refusal {
+	if at := slices.IndexFunc(names, func(name string) bool { return l.Object(Volume, name).Extraction() != "" }); at >= 0 {
+		return l.RefuseTransferring(l.Object(Volume, names[at]))
+	}
 	if at := slices.IndexFunc(names, l.isVolumeMigrating); at >= 0 {
 		return refuse(Conflict, `volume %s is moving to another host with its container: see "ddocker ps -a --filter volume=%[1]s", and try again`, names[at]).Refusal
 	}

@@ -54,6 +54,7 @@ type Object struct {
 	// call a volume by its Alias.
 	Formerly VolumeName `json:"formerly,omitempty"`
 	Public   bool       `json:"public,omitempty"`
+	Naming   Naming     `json:"naming,omitzero"`
 	// Filled says that a volume has moved by itself or may have placeholders. Its home changes only together with its files.
 	Filled bool `json:"filled,omitempty"`
 	// Transfer is set while a volume moves by itself, and Transferred says how that has last ended.

@@ -65,6 +65,8 @@ var verbs = []verbRow{
 	verb[Verify]{apply: (*Ledger).verify, since: level16, from: itsNode[Verify], needsID: true},
 	verb[RestoreContainer]{apply: (*Ledger).restoreContainer, since: level15, from: proposersOfRestore, needsID: true},
 	verb[RestoreVolume]{apply: (*Ledger).restoreVolume, since: level21, from: anyNode[RestoreVolume], needsID: true},
+	verb[ExtractPoints]{apply: (*Ledger).extractPoints, since: level29, from: anyNode[ExtractPoints], needsID: true},
+	verb[ChooseVolumes]{apply: (*Ledger).chooseVolumes, since: level29, from: anyNode[ChooseVolumes], needsID: true},
 	verb[Displace]{apply: (*Ledger).giveUp, since: level20, from: anyNode[Displace], needsID: true},
 	verb[Retire]{apply: (*Ledger).retire, since: level15, from: itsNode[Retire]},
 	verb[Enlist]{apply: (*Ledger).enlist, since: level16, from: itsNode[Enlist]},

@@ -51,6 +51,9 @@ func (l *Ledger) leaveVolume(name string, called VolumeName) {
 	leave := func(o *Object) {
 		if o.Formerly != called {
 			o.Public, o.Formerly, o.Alias = o.isPublic(called), called, l.NameOnceLeft(o, called)
+			if l.KeepsPoints() {
+				o.Naming = Naming{Index: l.index, At: l.at.UTC()}
+			}
 		}
 	}
 	if old := l.Object(Volume, name); old != nil {

@@ -47,7 +47,7 @@ type Transfer struct {
 	For   string `json:"for,omitempty"`
 	By    string `json:"by,omitempty"`
 	Drain bool   `json:"drain,omitempty"`
-	// Restore is set if the files are those of a backup on To. From is empty then.
+	// Restore is set if the files are those of a backup. From is empty then.
 	Restore *Restore `json:"restore,omitempty"`
 }
 
@@ -281,6 +281,10 @@ func (l *Ledger) advanceTransfer(c *AdvanceTransfer) Result {
 	if c.Node != old.Transfer.Turn() {
 		return refuse(Invalid, "node %s cannot take the move of volume %s to the stage %s", l.NodeName(c.Node), c.Volume, c.To)
 	}
+	if old.Extraction() != "" {
+		l.advanceExtraction(old, c.Linked)
+		return Result{}
+	}
 	if c.To == TransferDone {
 		l.noteFetched(l.endTransfer(old, "", ""), c.Node)
 		return Result{}
@@ -308,6 +312,10 @@ func (l *Ledger) advanceTransfer(c *AdvanceTransfer) Result {
 func (l *Ledger) abortTransfer(c *AbortTransfer) Result {
 	o := l.findTransfer(c.Volume, c.Transfer)
 	if o == nil {
+		return Result{}
+	}
+	if o.Extraction() != "" {
+		l.abortExtractions(o.Index, c.Why)
 		return Result{}
 	}
 	if o.Transfer.Stage == TransferSwitched && c.Node != o.Transfer.To {

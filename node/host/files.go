@@ -30,6 +30,9 @@ type Files interface {
 	Verify(ctx context.Context, stage string) error
 	// Unshare gives a stage files of its own, so that it can stay when another copy of its container is installed.
 	Unshare(ctx context.Context, stage string) error
+	Assemble(ctx context.Context, a files.Assembly) error
+	Separate(ctx context.Context, stage string) error
+	IsLinked(stage string) (bool, error)
 	// Staged returns the container's description at the end of the stage's last complete pass.
 	Staged(stage string) (files.Description, error)
 	// Install makes the files of a stage those of a container that has never run, and returns when that is on the disk.

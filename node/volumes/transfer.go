@@ -97,10 +97,12 @@ func (n *Volumes) awaitOther(j *job, o *ledger.Object) error {
 // doStage repeats this host's work on a stage until the ledger shows another. It fails if that is hopeless.
 func (n *Volumes) doStage(j *job, o *ledger.Object) error {
 	t, work := o.Transfer, n.seal
-	switch t.Stage {
-	case ledger.TransferCopying:
+	switch {
+	case o.Extraction() != "":
+		work = n.extract
+	case t.Stage == ledger.TransferCopying:
 		work = n.copyFiles
-	case ledger.TransferSwitched:
+	case t.Stage == ledger.TransferSwitched:
 		work = n.install
 	}
 	var tries host.Tries
@@ -112,7 +114,10 @@ func (n *Volumes) doStage(j *job, o *ledger.Object) error {
 			return nil
 		}
 		isHopeless := tries.Fail(j.received.Load() > before) || isFinal(err)
-		if t.Restore != nil { // its abort gives the backup up
+		if isHopeless && o.Extraction() != "" {
+			return err
+		}
+		if t.Restore != nil { // below level 29 its abort gives the backup up
 			isHopeless = errors.Is(err, files.ErrIncomplete)
 			j.full.Store(errors.Is(err, files.ErrNoSpace) || engine.LacksSpace(err.Error()))
 		}
@@ -141,7 +146,7 @@ func (n *Volumes) isUninstalled(j *job, failure error) bool {
 
 // advance proposes the end of a stage until the ledger has it, or the transfer has ended.
 func (n *Volumes) advance(j *job, from ledger.TransferStage) {
-	c := ledger.AdvanceTransfer{Volume: j.volume, Transfer: j.transfer, Node: n.Cfg.ID, To: from.Next()}
+	c := ledger.AdvanceTransfer{Volume: j.volume, Transfer: j.transfer, Node: n.Cfg.ID, To: from.Next(), Linked: j.isLinked}
 	for n.isStillAt(j, from) {
 		if _, err := n.Record(ledger.Command{AdvanceTransfer: &c}); err != nil {
 			clock.Tick(j.ctx, host.LookEvery)
@@ -241,7 +246,7 @@ func (n *Volumes) install(j *job, o *ledger.Object) error {
 	j.received.Store(j.expected.Load()) // the stage may have had some of it
 	n.Cfg.Crash.At(crash.TransferSwitched)
 	stage, restore := StageName(o.Name), o.Transfer.Restore
-	if restore != nil {
+	if restore != nil && o.Extraction() == "" {
 		stage = restore.Stage
 	}
 	if restore != nil && restore.Other != "" {

@@ -44,6 +44,8 @@ type job struct {
 	admitted           atomic.Bool
 	// full says that the last try of a restore has failed for lack of disk space.
 	full atomic.Bool
+	// isLinked says that the installed files are shared with restore points.
+	isLinked bool
 }
 
 // New returns the Volumes of a host.

@@ -1,6 +1,8 @@
 package notice
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"ddocker/api/status"
@@ -65,6 +67,9 @@ func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 		} else if old.Is(ledger.GivenUp) || !past.Copied.IsZero() && l.Placement(past.Successor) == nil { // compose may have recreated its successor
 			text = text.then(". It was given up or replaced, so its files may exist nowhere else")
 		}
+		if back := adviseWayBack(l, old.Owner(), past.Volumes...); back != "" {
+			text = text.then(". To go back to the files in its volumes, which may be newer: %s", back)
+		}
 		text = text.then(". Nothing was overwritten. Get files from the old container with %s, and when you no longer need it: %s",
 			advice.Command("ddocker cp "+old.Name+":PATH ."), advice.Command("ddocker rm -v "+old.Name))
 		list = append(list, Notice{Topic: string(protocol.NoticeBoth) + "/" + past.Container, Event: protocol.NoticeBoth, At: old.Since, User: old.Owner(), Container: old.Name, Text: text})
@@ -72,16 +77,37 @@ func tellDisplaced(l *ledger.Ledger, r Reader) (list []Notice) {
 	return list
 }
 
+// adviseWayBack returns the command that gives the owner's kept volumes among these their names back, or "". It names one
+// volume of each group.
+func adviseWayBack(l *ledger.Ledger, owner string, volumes ...string) advice.Command {
+	var names []string
+	var along []*ledger.Object
+	for _, name := range volumes {
+		if o := l.Object(ledger.Volume, name); o.IsLeft() && o.Owner == owner && !slices.Contains(along, o) {
+			names, along = append(names, string(o.Called())), append(along, l.LeftWith(o)...)
+		}
+	}
+	if len(names) == 0 || !l.KeepsPoints() {
+		return ""
+	}
+	return advice.RestoreVolume(strings.Join(names, " "))
+}
+
 // listRestoredVolumes tells owners that a volume has gone back to its backup. An admin may have restored it.
 func listRestoredVolumes(l *ledger.Ledger, r Reader) (list []Notice) {
 	for _, o := range l.Objects(ledger.Volume) {
 		was := o.Transferred
 		isRestored := was != nil && was.From == "" && was.Why == ""
-		if !isRestored || !o.Restored || !r.Gets(o.Owner) {
+		if !isRestored || !o.Restored || o.IsLeft() || !r.Gets(o.Owner) {
 			continue
 		}
-		text := say("volume %s was restored from its backup on host %s, and is missing what was written after that backup", string(o.Called()), was.To).
-			then(". If a host still has the old volume, %s lists that volume under a name that ends with its host's", advice.Command("ddocker volume ls"))
+		text := say("volume %s was restored from its backup on host %s, and is missing what was written after that backup", string(o.Called()), was.To)
+		kept := l.LeftWith(o)
+		if i := slices.IndexFunc(kept, func(old *ledger.Object) bool { return old.Formerly == o.Called() }); i >= 0 {
+			text = text.then(". To go back to the old volume when host %s is up: %s", l.NodeName(kept[i].Home), adviseWayBack(l, o.Owner, kept[i].Name))
+		} else {
+			text = text.then(". If a host still has the old volume, %s lists that volume under a name that ends with its host's", advice.Command("ddocker volume ls"))
+		}
 		list = append(list, Notice{Topic: string(protocol.NoticeBoth) + "/volume/" + o.Name, Event: protocol.NoticeBoth, At: was.At, User: o.Owner, Text: text})
 	}
 	return list

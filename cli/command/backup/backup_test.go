@@ -188,3 +188,14 @@ func TestAVolumeRestoreGivesContainersUpOnlyOnAYes(t *testing.T) {
 	}
 	g.Runs(t, "", "volume", "restore", "--yes", "home").Wants(t, 0, "home is on gpu3 now.\n", "given up: nb", "on gpu3, 0B.")
 }
+
+func TestAVolumeRestoreAsksBeforeARestartAndNamesItsUndo(t *testing.T) {
+	g := clitest.NewAgent(t)
+	home := protocol.RestoredVolume{Name: "home", Host: "gpu2", Kept: "home-on-gpu2", Copy: protocol.Copy{Point: 7, At: clitest.LongAgo}}
+	g.Answers(protocol.PathVolumeRestores, http.StatusOK, clitest.AsJSON(protocol.VolumeRestore{Volumes: []protocol.RestoredVolume{home}, Restarted: []string{"nb"}}))
+	g.Runs(t, "", "volume", "restore", "home").Wants(t, 1, "", "old): point 7", "restarted with the restored files: nb", "give --yes")
+	if changes := g.Changes(); len(changes) > 0 {
+		t.Errorf("the agent got %q", changes)
+	}
+	g.Runs(t, "", "volume", "restore", "--yes", "home").Wants(t, 0, "home is on gpu2 now.\n", `"ddocker volume restore home-on-gpu2"`)
+}

@@ -1,0 +1,73 @@
+package agent
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+
+	"ddocker/protocol"
+)
+
+// choose carries out what the agent offers for a query.
+func (s *saved) choose(user, query string) (done protocol.VolumeRestore, err error) {
+	path := protocol.PathVolumeRestores + "?" + query
+	if err = s.entry.send(s.soon(), user, http.MethodGet, path, nil, &done); err == nil {
+		err = s.entry.send(s.soon(), user, http.MethodPost, path+"&plan="+done.Plan, nil, &done)
+	}
+	return done, err
+}
+
+func TestAPresentVolumeGoesBackToAPointAndForthAgain(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		s.must(os.WriteFile(s.thesis(s.far, "nb"), []byte("second"), 0o600))
+		s.must(s.entry.dockerOf("kim").ContainerStop(s.soon(), "twin", container.StopOptions{}))
+		_, err := s.choose("bob", "name=home&at=latest")
+		s.wantError(err, "belongs to kim")
+		_, err = s.choose("kim", "name=home")
+		s.wantError(err, `"ddocker volume restore home --at `)
+
+		query := "name=home&at=latest"
+		for _, want := range []string{"first", "second"} {
+			done, err := s.choose("kim", query)
+			if s.must(err); fmt.Sprint(done.Restarted, done.Stopped, done.GivenUp, done.Failures) != "[nb] [twin] [] []" {
+				t.Errorf("%s: %+v", query, done)
+			}
+			s.wantThesis(s.thesis(s.far, "nb"), want)
+			s.wantThesis(s.thesis(s.far, "twin"), want)
+			query = "name=" + done.Volumes[0].Kept
+		}
+	})
+}
+
+func TestAScriptRestoresTheVolumesOfAContainerOneAfterTheOther(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		docker, config := s.entry.dockerOf("kim"), &container.Config{Image: busybox, Labels: map[string]string{protocol.LabelBackup: "1h"}}
+		_, err := docker.ContainerCreate(s.soon(), config, &container.HostConfig{Binds: []string{"home:/home", "wal:/wal"}}, nil, nil, "db")
+		s.must(err)
+		s.must(docker.ContainerStart(s.soon(), "db", container.StartOptions{}))
+		s.copyHome()
+		s.split(s.far)
+		time.Sleep(20 * time.Second)
+		_, err = s.choose("bob", "host=n3")
+		s.wantError(err, "none of your volumes")
+		if done, err := s.choose("kim", "name=wal"); err != nil || len(done.Volumes) != 2 {
+			t.Fatalf("%+v, %v", done, err)
+		}
+		if offer := s.restoreHome(); len(offer.Replaced) > 0 {
+			t.Errorf("home was restored again: %+v", offer)
+		}
+		s.net.Heal()
+		time.Sleep(sweptWithin)
+		if told := s.notices("kim", protocol.NoticeBoth); !strings.Contains(told, `may be newer: "ddocker volume restore home-on-n3"`) {
+			t.Errorf("kim is told: %s", told)
+		}
+		if done, err := s.choose("kim", "name=home-on-n3"); err != nil || len(done.Volumes) != 2 {
+			t.Errorf("%+v, %v", done, err)
+		}
+	})
+}

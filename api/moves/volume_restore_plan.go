@@ -1,0 +1,298 @@
+package moves
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"ddocker/api/fleet"
+	"ddocker/api/status"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/machine/files"
+	"ddocker/protocol"
+	"ddocker/protocol/advice"
+)
+
+const (
+	// maxRestored is how many volumes one restore takes, apart from those that come along.
+	maxRestored = 256
+	// alongFor is how long a request for a volume counts as done by the restore of its group. Scripts name one after the other.
+	alongFor = time.Hour
+)
+
+// restorePlan decides which files the names in a request get. Its Volumes and the Choices of its command have the same order.
+type restorePlan struct {
+	protocol.VolumeRestore
+	a    *Moves
+	call *fleet.Call
+	at   protocol.At
+
+	extract       ledger.ExtractPoints
+	choose        ledger.ChooseVolumes
+	followers     []*ledger.Placement // are remounted
+	deletesPoints bool                // for lack of disk space
+}
+
+func (a *Moves) newRestorePlan(c *fleet.Call) (*restorePlan, error) {
+	at, err := readAt(c)
+	p := &restorePlan{a: a, call: c, at: at}
+	p.extract = ledger.ExtractPoints{Targets: map[string]string{}, By: a.Who(c).Name, Discard: p.has(protocol.QueryDiscard)}
+	return p, err
+}
+
+func (p *restorePlan) has(query string) bool { return wire.ParseBool(p.call.URL.Query().Get(query)) }
+
+func (p *restorePlan) namesPoint() bool { return p.call.URL.Query().Get(protocol.QueryAt) != "" }
+
+func (p *restorePlan) note(format string, args ...any) {
+	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
+}
+
+// find returns a volume that the caller may change.
+func (p *restorePlan) find(name string) (backedUpVolume, error) {
+	c := *p.call
+	c.Ref = name
+	return p.a.findVolume(&c)
+}
+
+// isWell reports whether a host has the files of a volume, which may be nil, lost or removed.
+func (p *restorePlan) isWell(o *ledger.Object) bool {
+	if o == nil {
+		return false
+	}
+	now := ledger.See(p.a.Cfg.Log, func(l *ledger.Ledger) ledger.VolumeRecord { return l.VolumeRecord(o.Name) })
+	return now.Identity() == o.Identity() && p.a.isVolumeShown(p.call.Context(), now)
+}
+
+// findHolder returns the last name of a volume, and the volume that has that name now, or nil.
+func (p *restorePlan) findHolder(o *ledger.Object) (name ledger.VolumeName, holder *ledger.Object) {
+	p.a.Cfg.Log.View(func(l *ledger.Ledger) {
+		name = l.LastName(o)
+		holder = l.OwnVolume(o.Owner, name)
+	})
+	return name, holder
+}
+
+// addRequested plans what the queries of [protocol.PathVolumeRestores] ask for.
+func (p *restorePlan) addRequested() error {
+	query := p.call.URL.Query()
+	names, from, host := query["name"], query.Get("from"), query.Get("host")
+	switch {
+	case (host == "") == (len(names) == 0), len(names) > maxRestored:
+		return wire.Invalid("name either 1 to %d volumes, or a dead host with --host", maxRestored)
+	case from != "" && (len(names) != 1 || !p.at.IsZero()):
+		return wire.Invalid(`--from takes one name and no restore point: write "ddocker volume restore --from VOLUME NAME"`)
+	case host != "":
+		return p.addHost(host)
+	}
+	for _, name := range names {
+		v, err := p.find(name)
+		if err == nil && from != "" {
+			source, err := p.find(from)
+			if err != nil {
+				return err
+			}
+			return p.addExisting(source.Object, v.Object)
+		}
+		if err == nil {
+			err = p.addNamed(v)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addHost plans the restore of the caller's volumes that a host does not show. A volume that is refused does not hold up the others.
+func (p *restorePlan) addHost(host string) error {
+	p.a.ReadSoon(p.call.Context())
+	for _, v := range p.a.listVolumes(p.call) {
+		if v.Host != host || !v.Is(ledger.InService|ledger.Lost) || p.isWell(v.Object) {
+			continue
+		}
+		if len(p.Volumes) >= maxRestored {
+			p.Failures = append(p.Failures, "host "+host+" has more volumes: repeat this command")
+			break
+		}
+		before := *p
+		before.extract.Targets = maps.Clone(p.extract.Targets)
+		if err := p.addNamed(v); err != nil {
+			*p = before
+			p.Failures = append(p.Failures, p.a.CallVolumes(p.call).InText(err.Error()))
+		}
+	}
+	if len(p.Volumes)+len(p.Failures) == 0 {
+		return conflict(`none of your volumes with a backup is lost or unreachable on host %s: see "ddocker volume backup"`, host)
+	}
+	return nil
+}
+
+// addNamed plans the restore of a volume that the user has named, with those that belong to it.
+func (p *restorePlan) addNamed(v backedUpVolume) (err error) {
+	isWell := p.isWell(v.Object)
+	if v.IsLeft() && isWell && !p.namesPoint() {
+		err = p.addExisting(v.Object, v.Object)
+		for _, o := range ledger.See(p.a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Object { return l.LeftWith(v.Object) }) {
+			if err == nil && !p.has("only") {
+				err = p.addExisting(o, o)
+			}
+		}
+		return err
+	}
+	point, group, err := p.selectPoint(v)
+	_, holder := p.findHolder(v.Object)
+	isUnneeded := isWell && !p.namesPoint()
+	cameAlong := holder != nil && holder.Naming.Along != 0 && time.Since(holder.Naming.At) < alongFor && !p.has("only") && p.isWell(holder)
+	switch {
+	case cameAlong && (isUnneeded || err == nil && point.Index == holder.Naming.Along):
+		p.note("Volume %s stays as it is: it has just been restored to point %d with another volume of its container.", v.name, holder.Naming.Along)
+		return nil
+	case isUnneeded:
+		return p.a.refusePresent(v)
+	case err != nil && v.IsLeft() && !isWell:
+		return conflict(`volume %s can get its name back when host %s has it again, and its backup cannot be used: %s`, v.name, v.Host, err)
+	case err != nil:
+		return err
+	}
+	for _, part := range group {
+		switch isAlong := part.Copy.Stage != point.Stage; {
+		case err != nil, isAlong && p.has("only"):
+		case isAlong && !p.namesPoint() && !v.IsLeft() && p.isWell(part.Of):
+			p.note("Volume %s belongs with %s, but is present and stays as it is: %s restores both.", part.Of.Called(), v.name, advice.RestoreVolume(v.name).At(point.Index))
+		default:
+			err = p.addPoint(part, isAlong)
+		}
+	}
+	return err
+}
+
+// selectPoint returns the restore point of a volume that the request means, and its group.
+func (p *restorePlan) selectPoint(v backedUpVolume) (point *ledger.Copy, group []ledger.Point, err error) {
+	p.a.Cfg.Log.View(func(l *ledger.Ledger) {
+		var refusal *ledger.Refusal
+		of := l.WithFormerPoints(v.Object)
+		point, refusal = l.SelectPoint(of, v.name, p.at)
+		if refusal != nil && !p.namesPoint() && p.call.Row.Path == protocol.PathVolumeRestore { // an older client has no --at, and asks by itself
+			point, refusal = l.SelectPoint(of, v.name, protocol.At{Latest: true, Consistent: p.at.Consistent})
+		}
+		if refusal != nil {
+			err = refusal
+		} else {
+			group = l.GroupOf(ledger.Point{Of: of, Copy: point})
+		}
+	})
+	return point, group, err
+}
+
+// addExisting plans that a volume gets the last name of another, or its own.
+func (p *restorePlan) addExisting(source, named *ledger.Object) error {
+	name, holder := p.findHolder(named)
+	choice := ledger.Choice{Owner: named.Owner, Name: name, Volume: source.Name, Replaces: holder.Identity()}
+	if refusal := ledger.See(p.a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.CheckChosen(choice) }); refusal != nil {
+		return refusal
+	}
+	v := protocol.RestoredVolume{From: p.a.CallVolumes(p.call).Of(source.Name), Host: p.a.Hosts.Name(source.Home)}
+	if !p.isWell(source) {
+		return conflict(`volume %s is on host %s, which does not show it: see "ddocker nodes", or restore other volumes without it with --only`, v.From, v.Host)
+	}
+	if source.IsLeft() {
+		v.Copy.At = source.Naming.At
+	}
+	return p.add(choice, holder, v)
+}
+
+// addPoint plans the extraction of a point: beside the present volume if possible, so that its containers find the files there.
+func (p *restorePlan) addPoint(from ledger.Point, isAlong bool) error {
+	a, ctx, node := p.a, p.call.Context(), from.Copy.Node
+	name, holder := p.findHolder(from.Of)
+	if err := a.checkStaged(ctx, string(name), from.Copy); err != nil {
+		return err
+	}
+	hasRoom := func(on string) bool {
+		return a.Cfg.Files.CheckSpaceOn(ctx, on, files.Size{Volumes: from.Copy.Bytes, IsLocal: on == from.Copy.Node}) == nil
+	}
+	if p.isWell(holder) && hasRoom(holder.Home) {
+		node = holder.Home
+	}
+	v := protocol.RestoredVolume{Host: a.Hosts.Name(node), Omitted: from.Copy.Omitted, IsRisky: holder != nil && holder.Identity() != from.Of.Identity()}
+	a.Cfg.Log.View(func(l *ledger.Ledger) { v.Copy = status.DescribeCopy(l, from.Of, from.Copy) })
+	if node == from.Copy.Node && !p.extract.Discard && len(from.Of.Backup.Points()) > 1 && !hasRoom(node) {
+		v.IsRisky, p.deletesPoints = true, true
+		p.note("Host %s has no room for a second copy of volume %s, so the volume's restore points there are deleted.", v.Host, name)
+	}
+	p.extract.Targets[from.Copy.Stage] = node
+	return p.add(ledger.Choice{Owner: from.Of.Owner, Name: name, Replaces: holder.Identity(), Along: isAlong}, holder, v)
+}
+
+func (p *restorePlan) add(choice ledger.Choice, holder *ledger.Object, v protocol.RestoredVolume) error {
+	if i := p.indexOf(choice.Owner, choice.Name); i >= 0 {
+		if p.Volumes[i].From != v.From || p.Volumes[i].Copy.Point != v.Copy.Point {
+			return conflict("volume %s would get two different states: choose one point with --at, or restore each volume with --only", choice.Name)
+		}
+		p.choose.Choices[i].Along = p.choose.Choices[i].Along && choice.Along
+		return nil
+	}
+	if v.Name = string(choice.Name); holder != nil {
+		p.a.Cfg.Log.View(func(l *ledger.Ledger) { v.Kept = string(l.NameOnceLeft(holder, choice.Name)) })
+		if !slices.Contains(p.choose.Dead, holder.Home) && !p.a.isUp(p.call.Context(), holder.Home) {
+			p.choose.Dead = append(p.choose.Dead, holder.Home)
+		}
+	}
+	p.Volumes, p.choose.Choices = append(p.Volumes, v), append(p.choose.Choices, choice)
+	return nil
+}
+
+func (p *restorePlan) indexOf(owner string, name ledger.VolumeName) int {
+	return slices.IndexFunc(p.choose.Choices, func(c ledger.Choice) bool { return c.Owner == owner && c.Name == name })
+}
+
+// isUp reports whether a node's engine answers, however late.
+func (a *Moves) isUp(ctx context.Context, node string) bool {
+	ctx, cancel := context.WithTimeout(ctx, fleet.PingLateness)
+	defer cancel()
+	if a.Gone(node) {
+		return false
+	}
+	_, err := a.Hosts.Do(ctx, wire.Get, node, "/_ping", nil)
+	return err == nil
+}
+
+// listContainers completes the plan with what becomes of the containers.
+func (p *restorePlan) listContainers() error {
+	p.followers, p.Restarted, p.Stopped, p.GivenUp = nil, nil, nil, nil
+	refusal := ledger.See(p.a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal {
+		var all []*ledger.Placement
+		for _, choice := range p.choose.Choices {
+			all = append(all, l.Followers(l.OwnVolume(choice.Owner, choice.Name))...)
+		}
+		slices.SortFunc(all, func(a, b *ledger.Placement) int { return cmp.Compare(a.Name, b.Name) })
+		for _, q := range slices.Compact(all) {
+			if p.choose.GivesUp(l, q) {
+				p.GivenUp = append(p.GivenUp, q.Name)
+			} else {
+				p.followers = append(p.followers, q)
+			}
+		}
+		return l.CheckFollowers(&p.choose)
+	})
+	if refusal != nil {
+		return refusal
+	}
+	for _, q := range p.followers {
+		var in struct{ State struct{ Running bool } }
+		if q.Rests() || p.a.ReadInspection(p.call.Context(), q.Node, q.Container, &in) == nil && !in.State.Running {
+			p.Stopped = append(p.Stopped, q.Name)
+		} else {
+			p.Restarted = append(p.Restarted, q.Name)
+		}
+	}
+	p.Notes = slices.Compact(slices.Sorted(slices.Values(p.Notes)))
+	p.Plan = fmt.Sprintf("%.8x", sha256.Sum256(wire.Raw([]any{p.choose.Choices, p.extract.Targets, p.Restarted, p.GivenUp})))
+	return nil
+}
