@@ -152,7 +152,7 @@ func (s *saved) wantRestored(on *member, files string) {
 		s.t.Errorf("nb mounts %+v", in.Mounts)
 	}
 	called := ledger.See(s.entry.inside().Log, func(l *ledger.Ledger) fleet.VolumeNames { return fleet.VolumeNames(l.VolumeNames("kim")) })
-	if p := s.entry.placement("nb"); p.Owner != "kim" || p.Container != in.ID || len(p.Volumes) != 1 || called.Of(p.Volumes[0]) != "data" {
+	if p := s.entry.placement("nb"); p.Owner != "kim" || p.Container != in.ID || len(p.Volumes) != 2 || called.Of(p.Volumes[0]) != "data" || called.Of(p.Volumes[1]) != "sets" {
 		s.t.Errorf("nb is placed as %+v", p)
 	}
 	s.wantFiles(on, in.ID, files)
@@ -196,7 +196,7 @@ func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 		s.eventually("a start names the copy", func() bool { return strings.Contains(fmt.Sprint(s.start()), "ddocker start --from-backup nb") })
 		time.Sleep(2 * time.Second)
 		offer, err := s.restore()
-		if s.must(err); offer.From != "n4" || offer.To != backupHost.name || offer.Since.IsZero() || !slices.Equal(offer.Empty, []string{"sets"}) {
+		if s.must(err); offer.From != "n4" || offer.To != backupHost.name || offer.Since.IsZero() || !slices.Equal(offer.GivenUp, []string{"reader"}) {
 			t.Errorf("the offer is %+v", offer)
 		}
 		s.wantRestored(backupHost, "first")

@@ -88,12 +88,12 @@ func TestAFailoverFromTheConsistentCopyNamesTheNewerOne(t *testing.T) {
 			s.copyNow()
 		})
 		s.split(s.far)
-		const advice = `A newer, inconsistent backup was kept: read it with "ddocker cp --from-backup `
+		const advice = `A newer, inconsistent backup was kept: read it with "ddocker cp --from-backup nb:PATH . --at `
 		s.awaitWhy(advice)
 		_, rest, _ := strings.Cut(s.explain("kim").Says, advice)
-		ref, _, _ := strings.Cut(rest, ":")
-		s.wantInBackup(ref, "/data/work", "second")
-		s.wantSaid(s.notices("kim", protocol.NoticeFailedOver), "ddocker cp --from-backup "+ref+":PATH .")
+		point, _, _ := strings.Cut(rest, `"`)
+		s.wantInBackup("nb", "/data/work&at="+point, "second")
+		s.wantSaid(s.notices("kim", protocol.NoticeFailedOver), advice+point)
 	})
 }
 
@@ -133,74 +133,41 @@ func TestTheLastConsistentCopyStaysBesideAnInconsistentOne(t *testing.T) {
 	})
 }
 
-func TestARestoreKeepsTheCopyThatItDoesNotTake(t *testing.T) {
-	t.Run("the newest", func(t *testing.T) { restoreBothCopies(t, false) })
-	t.Run("the consistent one", func(t *testing.T) { restoreBothCopies(t, true) })
-}
-
-func restoreBothCopies(t *testing.T, consistent bool) {
+func TestARestoreKeepsAllPointsAndAnotherCanFollow(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		backupHost, taken, other := s.backupHost(), "second", "first"
-		if consistent {
-			taken, other = other, taken
-		}
-		shared := filepath.Join(filepath.Dir(s.paths(s.far, s.old)[1]), "unchanged")
-		s.must(os.WriteFile(shared, []byte("in both"), 0o600))
-		time.Sleep(time.Second)
-		s.copyNow()
+		backupHost, first := s.backupHost(), s.backup().Point
 		s.write(s.far, s.old, "second")
 		s.whileBusy(s.far, s.old, s.copyNow)
+		second := fmt.Sprintf("at=%d&copy=%[1]d", s.backup().Point)
+		s.wantError(s.call(http.MethodPost, protocol.PathRestoreContainer, second, nil), "shares a volume with other containers")
 		s.loseDisk()
-
-		var offer protocol.RestoreOffer
-		s.must(s.call(http.MethodGet, protocol.PathRestoreContainer, fmt.Sprint("consistent=", consistent), &offer))
-		if offer.Other == nil || (offer.Consistency == protocol.Consistent) != consistent || offer.Other.Consistency == offer.Consistency {
-			t.Fatalf("the offer is %+v with %+v", offer, offer.Other)
-		}
-		s.must(s.call(http.MethodPost, protocol.PathRestoreContainer, fmt.Sprint("copy=", offer.Copy), nil))
-		s.wantRestored(backupHost, taken)
+		_, err := s.restore()
+		s.must(err)
+		s.wantRestored(backupHost, "first")
 		restored := s.entry.placement("nb").Container
-		s.must(os.WriteFile(filepath.Join(filepath.Dir(s.paths(backupHost, restored)[1]), "unchanged"), []byte("overwritten"), 0o600))
+		s.write(backupHost, restored, "third")
 		time.Sleep(sweptWithin)
-
-		var list []protocol.ListedBackup
-		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.PathBackups, nil, &list))
-		at := slices.IndexFunc(list, func(b protocol.ListedBackup) bool { return b.State == protocol.BackupRemoved })
-		if len(list) != 2 || at < 0 {
-			t.Fatalf("kim has the backups %+v", list)
-		}
-		id := list[at].ID[:12]
-		s.wantInBackup(id, "/data/work", other)
-		s.wantInBackup(id, "/data/unchanged", "in both")
+		s.wantInBackup("nb", fmt.Sprint("/data/work&at=", first), "first")
 		s.wantError(s.call(http.MethodGet, protocol.PathRestoreContainer, "earlier=1", nil), "its backup is not needed")
 
-		kim, path := s.entry.dockerOf("kim"), protocol.FillPath(protocol.PathRestoreContainer, id)
-		s.must(errors.Join(kim.ContainerStop(s.soon(), "nb", container.StopOptions{}), kim.ContainerRename(s.soon(), "nb", "nb-replaced")))
-		if s.must(s.entry.send(s.soon(), "kim", http.MethodGet, path, nil, &offer)); offer.Replaced["data"] != "data-replaced" {
+		var offer protocol.RestoreOffer
+		if s.must(s.call(http.MethodPost, protocol.PathRestoreContainer, second, &offer)); !offer.Present || offer.Consistency != protocol.Inconsistent {
 			t.Errorf("the second offer is %+v", offer)
 		}
-		s.must(s.entry.send(s.soon(), "kim", http.MethodPost, fmt.Sprint(path, "?copy=", offer.Copy), nil, nil))
-		s.must(kim.ContainerStart(s.soon(), id, container.StartOptions{}))
-		s.wantFiles(backupHost, s.entry.placement("nb").Container, other)
-		s.wantFiles(backupHost, restored, taken)
+		s.wantRestored(s.named(offer.To), "second")
+		s.wantFiles(backupHost, restored, "third")
 	})
 }
 
-func TestARestoreWithoutSpaceForBothCopiesDiscardsOneOnlyOnRequest(t *testing.T) {
+func TestARestoreWithoutSpaceUsesUpThePointsOfItsHost(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		backupHost := s.backupHost()
-		s.write(s.far, s.old, "second")
-		s.whileBusy(s.far, s.old, s.copyNow)
 		s.loseDisk()
 		backupHost.disks.SetFull(true)
-		offer, err := s.restore()
-		s.wantError(err, "--discard-other-copy")
-		s.wantInBackup("nb", "/data/work&consistent=1", "first")
-		s.eventually("the restore succeeds", func() bool {
-			return s.call(http.MethodPost, protocol.PathRestoreContainer, fmt.Sprint("discard=1&copy=", offer.Copy), nil) == nil
-		})
-		s.wantRestored(backupHost, "second")
-		s.wantStages(s.hosts[3-slices.Index(s.hosts, backupHost)])
+		_, err := s.restore()
+		s.must(err)
+		s.wantRestored(backupHost, "first")
+		s.eventually("no point shares files with the container", func() bool { return len(s.stagesOn(backupHost)) == 0 })
 	})
 }
 
@@ -333,7 +300,7 @@ func TestAServiceKeepsItsCopiesWhenComposeRecreatesIt(t *testing.T) {
 		if text, err := os.ReadFile(s.paths(s.named(offer.To), s.entry.placement("nb").Container)[1]); string(text) != "first" {
 			t.Errorf("the restored volume has %q: %v", text, err)
 		}
-		if has := s.entry.placement("nb").Volumes; !slices.Equal(has, []string{"data"}) {
+		if has := s.entry.placement("nb").Volumes; !slices.Equal(has, []string{"data--kim"}) {
 			t.Errorf("the restored container has the volumes %q", has)
 		}
 	})
@@ -365,20 +332,19 @@ func TestAnOldServiceIsStoppedAlsoIfItsSuccessorWasReplacedInTurn(t *testing.T) 
 		copyNow := func() {
 			s.must(s.entry.send(s.soon(), "kim", http.MethodPost, protocol.FillPath(protocol.PathBackup, "db")+"?now=1", nil, nil))
 		}
-		restore := func(ref string) {
+		restore := func(at string) {
 			var offer protocol.RestoreOffer
-			path := protocol.FillPath(protocol.PathRestoreContainer, ref)
+			path := protocol.FillPath(protocol.PathRestoreContainer, "db") + "?at=" + at
 			s.eventually("the copy is offered", func() bool { return s.entry.send(s.soon(), "kim", http.MethodGet, path, nil, &offer) == nil })
-			s.must(s.entry.send(s.soon(), "kim", http.MethodPost, fmt.Sprint(path, "?copy=", offer.Copy), nil, nil))
+			s.must(s.entry.send(s.soon(), "kim", http.MethodPost, fmt.Sprint(path, "&copy=", offer.Copy), nil, nil))
 		}
 		copyNow()
 		s.whileBusy(s.far, old, copyNow)
 		s.far.kill()
-		restore("db")
-		s.must(kim.ContainerRename(s.soon(), "db", "db-replaced"))
-		var list []protocol.ListedBackup
-		s.must(s.entry.send(s.soon(), "kim", http.MethodGet, protocol.PathBackups, nil, &list))
-		restore(list[slices.IndexFunc(list, func(b protocol.ListedBackup) bool { return b.State == protocol.BackupRemoved })].ID)
+		restore("")
+		successor := "db-on-" + s.entry.placement("db").Migrated.To
+		copyNow()
+		restore("latest")
 
 		s.far.start()
 		s.whole()
@@ -388,7 +354,7 @@ func TestAnOldServiceIsStoppedAlsoIfItsSuccessorWasReplacedInTurn(t *testing.T) 
 			return isFromEngine && in.ID == old && in.Name == "/db-on-n4" && !in.State.Running
 		})
 		s.remove("kim", old)
-		if s.entry.placement("db") == nil || s.entry.placement("db-replaced") == nil {
+		if s.entry.placement("db") == nil || s.entry.placement(successor) == nil {
 			t.Error("the removal of the old container took another one")
 		}
 	})

@@ -83,7 +83,7 @@ func TestARestoreWorksAfterNewerOnesHaveTakenAllNames(t *testing.T) {
 
 		var offer protocol.RestoreOffer
 		s.wantError(s.call(http.MethodGet, protocol.PathRestoreContainer, "", nil), "is up and has container nb")
-		if s.must(s.call(http.MethodGet, protocol.PathRestoreContainer, "earlier=1", &offer)); offer.Newer != newer || offer.Replaced["data"] != "data-replaced" {
+		if s.must(s.call(http.MethodGet, protocol.PathRestoreContainer, "earlier=1", &offer)); offer.Newer != newer || offer.Replaced["data"] != "data-on-"+backupHost.name {
 			t.Fatalf("the offer is %+v", offer)
 		}
 		s.wantError(s.call(http.MethodPost, protocol.PathRestoreContainer, fmt.Sprint("earlier=1&copy=", offer.Copy), nil), "ddocker rename")
@@ -110,7 +110,7 @@ func TestARestoreWorksAfterNewerOnesHaveTakenAllNames(t *testing.T) {
 		if called, directory := mounted(create("next", nil)); called != "data" || directory != want {
 			t.Errorf("a new container mounts %s at %s, want data at %s", called, directory, want)
 		}
-		if called, _ := mounted(newer); called != "data-replaced" {
+		if called, _ := mounted(newer); called != "data-on-"+backupHost.name {
 			t.Errorf("the newer container mounts %s", called)
 		}
 	})
@@ -121,7 +121,7 @@ func TestARestoreHandsOutNoVolumeOfAnotherUser(t *testing.T) {
 		backupHost := s.backupHost()
 		s.loseDisk()
 		s.entry.mustPost(protocol.PathChown + "?to=bob&kind=volume&names=data")
-		s.wantError(s.call(http.MethodGet, protocol.PathRestoreContainer, "", nil), "volume data, which belongs to another user")
+		s.wantError(s.call(http.MethodGet, protocol.PathRestoreContainer, "", nil), "its owner has no backup of that volume")
 		s.entry.mustPost(protocol.PathChown + "?to=kim&kind=volume&names=data")
 		_, err := s.restore()
 		s.must(err)
@@ -206,7 +206,6 @@ func TestALostJobHasRunAndNamesItsCopy(t *testing.T) {
 
 func TestACopyOutlivesARemovalOnTheHostsOwnEngine(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		backupHost := s.backupHost()
 		s.write(s.far, s.old, "newer")
 		s.must(s.far.engine().ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
 		time.Sleep(sweptWithin)
@@ -214,20 +213,18 @@ func TestACopyOutlivesARemovalOnTheHostsOwnEngine(t *testing.T) {
 			t.Fatalf("kim has the backups %q", rows)
 		}
 		offer, err := s.restore()
-		if s.must(err); offer.Replaced["data"] != "data-on-n4" {
+		if s.must(err); offer.To != s.far.name || !slices.Equal(offer.Live, []string{"data", "sets"}) {
 			t.Errorf("the offer is %+v", offer)
 		}
 		s.must(s.start())
-		s.wantFiles(backupHost, s.entry.placement("nb").Container, "first")
-
 		s.copyNow()
+		s.wantInBackup("nb", "/work", "first")
 		s.remove("kim", "nb")
 		time.Sleep(sweptWithin)
 		if rows := s.listBackups("kim"); len(rows) > 0 {
 			t.Errorf("after kim's own removal she has the backups %q", rows)
 		}
-		s.wantInVolume("data", backupHost, "first")
-		s.wantInVolume("data-on-n4", s.far, "newer")
+		s.wantInVolume("data", s.far, "newer")
 	})
 }
 

@@ -16,6 +16,8 @@ const (
 	QueryConsistent = "consistent"
 	// QueryDiscard makes a POST of PathRestoreContainer or PathVolumeRestore give up the copy that it does not restore.
 	QueryDiscard = "discard"
+	// QueryEmptyVolumes lets PathRestoreContainer replace the volumes that have neither a host nor a backup by empty ones.
+	QueryEmptyVolumes = "empty-volumes"
 )
 
 // The paths of volumes' backups, which work as those for containers. They also take the name or ID of a copy whose volume is gone.
@@ -179,8 +181,12 @@ type RestoreOffer struct {
 	// Replaced has the new names of newer volumes, whose names go to the restored ones. Beside has the names of the restored
 	// volumes that cannot have their old ones. Both are by the old names.
 	Replaced, Beside map[string]string `json:",omitempty"`
-	// Live are the volumes that have moved to a host that is up. The container mounts them, and not their files in the copy.
+	// Live are the volumes on hosts that are up. The container mounts them, and not their files in the copy.
 	Live []string `json:",omitempty"`
+	// Ages has the times of the volumes that get their files from another restore point than the container.
+	Ages map[string]time.Time `json:",omitempty"`
+	// Present says that host From is up and has the container, which the restore stops and renames.
+	Present bool `json:",omitempty"`
 	// Outdated are the volumes whose own backups are newer than the copy, by their names after the restore.
 	Outdated []string `json:",omitempty"`
 	// Data has the datasets that host To must fetch first, in the form of [LabelData]: see [QueryDataOnly].

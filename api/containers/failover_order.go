@@ -114,7 +114,9 @@ func judgeVolume(l *ledger.Ledger, v request.VolumeRequest, r *ledger.Reserve) s
 		return ""
 	case !isAnonymous && !slices.Contains(r.Volumes, v.Name):
 		return `was created with plain docker, so no backup has it (an admin can give it an owner with "ddocker chown USER volume HOST/NAME")`
-	case len(others) > 0:
+	case l.KeepsPoints() && o != nil && o.Owner != "" && o.Owner != r.Owner:
+		return "belongs to another user, so the container's backup would not cover it (use a volume of your own, a dataset, or a network file system)"
+	case len(others) > 0 && !l.KeepsPoints():
 		return "is used by another container too, so no backup has it (give each container its own volume, or use a network file system)"
 	case r.Backup == 0:
 		return "would be empty on another host (add --backup 1h, which is the label ddocker.backup=1h; if its files do not matter, mount a tmpfs there instead)"

@@ -30,14 +30,13 @@ func TestFailoverIsRefusedWhereTheContainerOrItsFilesWouldStayBehind(t *testing.
 			failingOver("", `"PortBindings":{"80/tcp":[{"HostIp":"192.0.2.7"}]}`):          "at address 192.0.2.7",
 			failingOver("", `"Binds":["data:/d"]`):                                         "the volume at /d would be empty",
 			failingOver("", `"Mounts":[{"Type":"volume","Target":"/d"}]`):                  "the volume at /d would be empty",
-			failingOver(backup, `"Binds":["used:/d"]`):                                     "used by another container",
 			failingOver(backup, `"Binds":["plugged:/d"],"VolumeDriver":"rclone"`):          "the plugin rclone",
 			`{"Image":"busybox","Labels":{"ddocker.failover":"true"},"Volumes":{"/d":{}}}`: "the volume at /d would be empty",
 		} {
 			h.Want(http.StatusBadRequest, want, wire.Post, "/containers/create", body)
 		}
 		for i, body := range []string{
-			failingOver(`,"ddocker.node":"n2"`, ""), failingOver(`,"ddocker.node":"/^(n1|n2)$/"`, ""), failingOver(backup, `"Binds":["data:/d"]`),
+			failingOver(`,"ddocker.node":"n2"`, ""), failingOver(`,"ddocker.node":"/^(n1|n2)$/"`, ""), failingOver(backup, `"Binds":["data:/d","used:/u"]`),
 			failingOver("", `"Binds":["nfs:/sets","/etc/localtime:/etc/localtime:ro"],"Tmpfs":{"/d":""}`),
 		} {
 			name := fmt.Sprint("fine", i)

@@ -1,6 +1,7 @@
 package moves
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,8 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"sync"
+	"time"
 
 	"ddocker/api/fleet"
 	"ddocker/api/status"
@@ -15,6 +18,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/machine/files"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // restoreContainer offers to replace a container by its copy, and with a POST does so.
@@ -23,16 +27,19 @@ func (a *Moves) restoreContainer(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
-	live := a.findLiveVolumes(c.Context(), p)
-	offer, err := a.offerContainerRestore(c, p, live)
+	order, err := a.orderContainerRestore(c, p)
+	if err != nil {
+		return err
+	}
+	offer, err := a.offerContainerRestore(c, p, order)
 	if err == nil && c.Method == wire.Post && offer.Data != "" {
 		if err := a.bringToBackupHost(c.Context(), p, offer.To); err != nil {
 			return err
 		}
-		offer, err = a.offerContainerRestore(c, p, live) // the old host may be back by now
+		offer, err = a.offerContainerRestore(c, p, order) // the old host may be back by now
 	}
 	if err == nil && c.Method == wire.Post && !c.URL.Query().Has(protocol.QueryDataOnly) {
-		err = a.carryOutContainerRestore(c, p, live)
+		err = a.carryOutContainerRestore(c, p, order)
 	}
 	if err != nil {
 		return err
@@ -41,34 +48,62 @@ func (a *Moves) restoreContainer(w http.ResponseWriter, c *fleet.Call) error {
 	return nil
 }
 
-// findLiveVolumes returns the volumes that have moved away from a placement, and whose hosts have their files now.
-func (a *Moves) findLiveVolumes(ctx context.Context, p *ledger.Placement) (live []string) {
-	for _, o := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Object { return l.VolumesAway(p) }) {
-		if a.isVolumeShown(ctx, ledger.VolumeRecord{Object: o, Lifecycle: ledger.InService}) {
-			live = append(live, o.Name)
-		}
-	}
-	return live
-}
-
-// offerContainerRestore says what a restore would do, or why there can be none. It also describes one that is under way.
-func (a *Moves) offerContainerRestore(c *fleet.Call, p *ledger.Placement, live []string) (*protocol.RestoreOffer, error) {
+// orderContainerRestore returns the command that a call asks for.
+func (a *Moves) orderContainerRestore(c *fleet.Call, p *ledger.Placement) (*ledger.RestoreContainer, error) {
+	query, order := c.URL.Query(), &ledger.RestoreContainer{Placement: p.ID, By: a.Who(c).Name}
 	if p.IsRestoring() && p.Backup != nil {
-		has := p.Backup.Copy
-		return &protocol.RestoreOffer{Name: p.Name, From: p.Migration.Restore.Before.Host, Lost: p.Migration.Restore.Lost, Copy: has.Index, To: a.Hosts.Name(has.Node), At: has.At}, nil
+		return order, nil
 	}
 	has, err := a.chooseCopy(c, p)
 	if err != nil {
 		return nil, err
 	}
-	index := has.Index
-	if agreed, err := strconv.ParseUint(c.URL.Query().Get("copy"), 10, 64); err == nil {
-		index = agreed
+	if order.Copy, err = strconv.ParseUint(query.Get("copy"), 10, 64); err != nil {
+		order.Copy = has.Index
+	}
+	var volumes []*ledger.Object
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		order.Discard = wire.ParseBool(query.Get(protocol.QueryDiscard)) && (l.KeepsPoints() || p.Backup.LastConsistent != nil)
+		if !l.KeepsPoints() {
+			volumes = l.VolumesAway(p)
+			return
+		}
+		order.Exact, order.AllowEmpty = query.Get(protocol.QueryAt) != "", wire.ParseBool(query.Get(protocol.QueryEmptyVolumes))
+		for _, v := range slices.Concat(has.Volumes, has.Named, has.Shared) {
+			if o, _ := l.MeantVolume(p, has, v.Name); l.Object(ledger.Volume, o.Name) == o {
+				volumes = append(volumes, o)
+			}
+		}
+	})
+	goesBack := order.Exact && c.Container.Is(ledger.Present)
+	skipsOwnHost := sync.OnceValue(func() bool { return goesBack || !a.answersPing(c.Context(), p.Node) }) // a hung host must not delay the answer
+	for _, o := range volumes {
+		if (o.Home != p.Node || !skipsOwnHost()) && a.isVolumeShown(c.Context(), ledger.VolumeRecord{Object: o, Lifecycle: ledger.InService}) {
+			order.Live = append(order.Live, o.Name)
+		}
+	}
+	return order, nil
+}
+
+func (a *Moves) answersPing(ctx context.Context, node string) bool {
+	_, err := a.Hosts.Get(ctx, node, "/_ping", nil)
+	return err == nil
+}
+
+// offerContainerRestore says what a restore would do, or why there can be none. It also describes one that is under way.
+func (a *Moves) offerContainerRestore(c *fleet.Call, p *ledger.Placement, order *ledger.RestoreContainer) (*protocol.RestoreOffer, error) {
+	if p.IsRestoring() && p.Backup != nil {
+		has := p.RestoredCopy()
+		return &protocol.RestoreOffer{Name: p.Name, From: p.Migration.Restore.Before.Host, Lost: p.Migration.Restore.Lost, Copy: has.Index, To: a.Hosts.Name(p.Node), At: has.At}, nil
 	}
 	var plan *ledger.ContainerRestorePlan
 	var refusal *ledger.Refusal
-	if a.Cfg.Log.View(func(l *ledger.Ledger) { plan, refusal = l.PlanContainerRestore(p.ID, index, live...) }); refusal != nil {
+	if a.Cfg.Log.View(func(l *ledger.Ledger) { plan, refusal = l.PlanContainerRestore(order) }); refusal != nil {
 		return nil, refusal
+	}
+	isPresent, err := a.checkOldContainer(c.Context(), plan, order)
+	if err != nil {
+		return nil, err
 	}
 	if err := a.checkContainerRestore(c.Context(), plan); err != nil {
 		return nil, err
@@ -84,12 +119,16 @@ func (a *Moves) offerContainerRestore(c *fleet.Call, p *ledger.Placement, live [
 		return list
 	}
 	offer := &protocol.RestoreOffer{
-		Name: plan.Name, From: plan.Before.Host, Since: plan.Before.At, Lost: plan.Lost, Copy: plan.Copy.Index, To: a.Hosts.Name(plan.Copy.Node), At: plan.Copy.At,
+		Name: plan.Name, From: plan.Before.Host, Since: plan.Before.At, Lost: plan.Lost, Copy: plan.Copy.Index, To: a.Hosts.Name(plan.Node), At: plan.Copy.At, Present: isPresent,
 		Empty: names(plan.Empty), Unnamed: names(plan.Unnamed), Live: names(plan.Live), Binds: plan.Copy.Binds, Replaced: plan.Replaced, Beside: plan.Beside,
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		offer.Consistency, offer.Damaged, offer.Omitted = plan.Copy.Consistency, plan.Copy.Loss == ledger.CopyDamaged, plan.Copy.Omitted
-		offer.Data = ledger.FormatData(l.DataToFetch(p.Data, plan.Copy.Node))
+		offer.Data = ledger.FormatData(l.DataToFetch(p.Data, plan.Node))
+		if plan.Point != nil {
+			describeRestoredVolumes(l, plan, offer)
+			return
+		}
 		for _, v := range plan.Copy.Volumes {
 			if slices.Contains(plan.Live, v) {
 				continue
@@ -126,16 +165,51 @@ func (a *Moves) offerContainerRestore(c *fleet.Call, p *ledger.Placement, live [
 	return offer, nil
 }
 
-// checkContainerRestore asks the hosts what the ledger cannot know.
-func (a *Moves) checkContainerRestore(ctx context.Context, plan *ledger.ContainerRestorePlan) error {
-	p, backupHost := &plan.Before.Placement, plan.Copy.Node
-	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(p.Node) != nil && (plan.Lost || !l.HasLastCopyOfVolume(p)) }) {
-		if _, err := a.Hosts.Get(ctx, p.Node, "/containers/"+p.Container+"/json", nil); err == nil {
-			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`host %s is up and has container %s, so its backup is not needed: use "ddocker start %s"`, plan.Before.Host, p.Name, p.Name)}
+// describeRestoredVolumes adds to an offer what the restore points of volumes mean for the container and its neighbours.
+func describeRestoredVolumes(l *ledger.Ledger, plan *ledger.ContainerRestorePlan, offer *protocol.RestoreOffer) {
+	offer.Ages = map[string]time.Time{}
+	for _, v := range plan.Volumes {
+		from := cmp.Or(v.From, plan.Copy)
+		if from.Index != plan.Copy.Index {
+			offer.Ages[string(v.Called)] = from.At
+		}
+		if from.Consistency == protocol.Inconsistent {
+			offer.Consistency = from.Consistency
+		}
+		offer.Damaged = offer.Damaged || from.Loss == ledger.CopyDamaged
+	}
+	for _, q := range l.ListNeighbours(plan) {
+		if p := &plan.Before.Placement; q.Owner == p.Owner && l.IsGivenUpWith(p, q) {
+			offer.GivenUp = append(offer.GivenUp, q.Name)
 		}
 	}
-	if _, err := a.Hosts.Get(ctx, backupHost, "/_ping", nil); err != nil {
-		return a.refuseSilentBackupHost(p, backupHost)
+}
+
+// checkOldContainer reports whether the container is well. Only a user who names a restore point may replace it then.
+func (a *Moves) checkOldContainer(ctx context.Context, plan *ledger.ContainerRestorePlan, order *ledger.RestoreContainer) (isPresent bool, err error) {
+	p := &plan.Before.Placement
+	var mayBeWell, isShared bool
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		mayBeWell, isShared = l.Node(p.Node) != nil && (plan.Lost || !l.HasLastCopyOfVolume(p)), len(l.ListNeighbours(plan)) > 0
+	})
+	switch {
+	case !mayBeWell || !a.isShown(ctx, p):
+		return false, nil
+	case !order.Exact:
+		return true, conflict(`host %s is up and has container %s, so its backup is not needed: use "ddocker start %[2]s", or add --at with a restore point from "ddocker backup %[2]s"`, plan.Before.Host, p.Name)
+	case isShared:
+		return true, conflict(`container %s shares a volume with other containers on host %s: %s restores that volume for all of them`, p.Name, plan.Before.Host, advice.RestoreVolume("VOLUME").At(plan.Copy.Index))
+	}
+	return true, nil
+}
+
+// checkContainerRestore asks the hosts what the ledger cannot know.
+func (a *Moves) checkContainerRestore(ctx context.Context, plan *ledger.ContainerRestorePlan) error {
+	p, backupHost := &plan.Before.Placement, plan.Node
+	for _, point := range slices.CompactFunc(plan.Points(), func(a, b *ledger.Copy) bool { return a.Node == b.Node }) {
+		if !a.answersPing(ctx, point.Node) {
+			return a.refuseSilentBackupHost(p, point.Node)
+		}
 	}
 	for _, v := range plan.Moved {
 		_, err := a.Hosts.Get(ctx, backupHost, "/volumes/"+v.Name, nil)
@@ -198,15 +272,12 @@ func (a *Moves) refuseSilentBackupHost(p *ledger.Placement, backupHost string) e
 }
 
 // carryOutContainerRestore begins a restore unless it is under way, and waits for its end.
-func (a *Moves) carryOutContainerRestore(c *fleet.Call, p *ledger.Placement, live []string) error {
-	agreed, err := strconv.ParseUint(c.URL.Query().Get("copy"), 10, 64)
-	if err != nil {
+func (a *Moves) carryOutContainerRestore(c *fleet.Call, p *ledger.Placement, order *ledger.RestoreContainer) error {
+	if _, err := strconv.ParseUint(c.URL.Query().Get("copy"), 10, 64); err != nil {
 		return wire.Invalid(`the query "copy" must be the backup's number, which a GET of this path returns as Copy`)
 	}
 	if !p.IsRestoring() {
-		restoreContainer := ledger.RestoreContainer{Placement: p.ID, Copy: agreed, By: a.Who(c).Name, Live: live}
-		restoreContainer.Discard = p.Backup.LastConsistent != nil && wire.ParseBool(c.URL.Query().Get(protocol.QueryDiscard))
-		if _, err := a.Decide(c.Context(), ledger.Command{RestoreContainer: &restoreContainer}); err != nil {
+		if _, err := a.Decide(c.Context(), ledger.Command{RestoreContainer: order}); err != nil {
 			return err
 		}
 	}

@@ -42,6 +42,8 @@ func (v View) Failover(l *ledger.Ledger, p *ledger.Placement) *protocol.Failover
 		is.State, is.Why = protocol.FailoverUnprotected, v.WhyNoQuorum(p)
 	case is.Standby != "" && !v.Alive(protection.Standby):
 		is.State, is.Why = protocol.FailoverUnprotected, "its standby host "+is.Standby+" does not answer"
+	case slices.ContainsFunc(protection.Needs, func(node string) bool { return !v.Alive(node) }):
+		is.State, is.Why = protocol.FailoverUnprotected, `a host with the files of its volumes does not answer (see "ddocker nodes")`
 	case isSilent && is.State == protocol.FailoverPreparing: // that needs its host
 		is.State = protocol.FailoverUnprotected
 	case isSilent:
@@ -93,7 +95,7 @@ func explainBlocker(p *ledger.Placement, is ledger.Protection, standby string) (
 		if p.Backup == nil {
 			return unprotected, fmt.Sprintf(`its volume at %s would be empty on another host (turn backups on with "ddocker backup %s 1h")`, is.Detail, p.Name)
 		}
-		return unprotected, fmt.Sprintf(`its volume at %s is shared with another container, or is not in its backup (see "ddocker backup %s")`, is.Detail, p.Name)
+		return unprotected, fmt.Sprintf(`its volume at %s has no complete backup on another host, or was replaced (see "ddocker backup %s")`, is.Detail, p.Name)
 	case ledger.FailoverBlockerNoCapacity:
 		return unprotected, "its standby host " + standby + " lacks free resources for it: " + is.Detail
 	case ledger.FailoverBlockerUnfit:
@@ -103,7 +105,7 @@ func explainBlocker(p *ledger.Placement, is ledger.Protection, standby string) (
 }
 
 func adviseRestore(p *ledger.Placement) string {
-	return fmt.Sprintf("if the host is dead, %s restores the newest backup", advice.Restore(p.Name))
+	return fmt.Sprintf("if the host is dead, %s restores a backup", advice.Restore(p.Name))
 }
 
 // WhyNoQuorum says why the cluster could not decide a failover without the placement's host, or returns "".

@@ -7,7 +7,6 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/gossip/silence"
 	"ddocker/protocol"
-	"ddocker/protocol/advice"
 )
 
 // FailoverFor is [View.Failover] for a single container, as a reader may see it.
@@ -85,8 +84,8 @@ func (e *explainer) lastFailover(last *protocol.FailedOver) string {
 		source = "its backup of " + FormatTime(last.Backup)
 	}
 	says := fmt.Sprintf("It failed over from host %s at %s, and was recreated from %s.", last.From, FormatTime(last.At), source)
-	if ref := e.ledger.FindNewerCopy(e.Placement, last.Backup, last.At); ref != "" {
-		says += fmt.Sprintf(" A newer, inconsistent backup was kept: read it with %s.", advice.ReadBackup(ref))
+	if read := e.ledger.AdviseNewerCopy(e.Placement, last.Backup, last.At); read != "" {
+		says += fmt.Sprintf(" A newer, inconsistent backup was kept: read it with %s.", read)
 	}
 	for _, old := range e.ledger.Records(ledger.Stranded | ledger.Replaced) {
 		switch {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // From level 16 on, each copy has a stage of its own, so the ledger alone decides which ones stay: the newest, and beside an
@@ -253,16 +254,19 @@ func (l *Ledger) keepUnusedCopy(p *Placement) {
 	}
 }
 
-// FindNewerCopy returns [Ledger.CopyRef] for the inconsistent copy that a placement's failover at a time has passed over, as long
-// as that copy is kept. Taken is the time of the copy that the failover has started. The result is "" if there is none.
-func (l *Ledger) FindNewerCopy(p *Placement, taken, at time.Time) string {
-	for i := 0; !taken.IsZero() && i < len(l.lost); i++ {
-		q := &l.lost[i].Placement
-		if !q.isUnusedCopy() || q.Owner != p.Owner || !q.LastFailover().At.Equal(at) {
-			continue
+// AdviseNewerCopy returns the command that reads the inconsistent copy that a placement's failover at a time has passed over, as
+// long as that copy is kept. Taken is the time of the copy that the failover has started. The result is "" if there is none.
+func (l *Ledger) AdviseNewerCopy(p *Placement, taken, at time.Time) advice.Command {
+	isNewer := func(c *Copy) bool { return c != nil && !taken.IsZero() && c.At.After(taken) && c.At.Before(at) }
+	for _, c := range l.PointsOf(p) {
+		if isNewer(c) && c.Consistency == protocol.Inconsistent {
+			return advice.ReadBackup(p.Name).At(c.Index)
 		}
-		if c := l.CopyOf(q); c != nil && c.At.After(taken) && c.At.Before(at) {
-			return l.CopyRef(q)
+	}
+	for i := range l.lost {
+		q := &l.lost[i].Placement
+		if q.isUnusedCopy() && q.Owner == p.Owner && q.LastFailover().At.Equal(at) && isNewer(l.CopyOf(q)) {
+			return advice.ReadBackup(l.CopyRef(q))
 		}
 	}
 	return ""

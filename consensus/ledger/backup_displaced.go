@@ -188,20 +188,23 @@ func (l *Ledger) LastingUsers(o *Object) []*Placement {
 	})
 }
 
-// displace records the old container of a restore that is done, and uses the copy up. P is a copy from withMigration.
+// displace records the old container of a restore that is done. P is a copy from withMigration.
 func (l *Ledger) displace(p *Placement) {
 	m, before := p.Migration, &p.Migration.Restore.Before
-	d := Displaced{Container: m.Other.Container, Placement: p.ID, Name: p.Name, Host: before.Host, Copied: p.Copying().Copy.At}
+	d := Displaced{Container: m.Other.Container, Placement: p.ID, Name: p.Name, Host: before.Host, Copied: p.RestoredCopy().At}
 	wasRunning := m.Other.Holds && !before.Placement.HasQueueEntry()
 	isFromImage := p.Backup == nil && len(m.Volumes) == 0
 	if m.Restore.Failover && wasRunning && isFromImage {
 		d.Former = &before.Placement
 	}
-	oldNames := map[string]string{}
+	oldNames, moved := map[string]string{}, m.Volumes
+	if m.Restore.Point != nil { // see passRestoredNames
+		moved = nil
+	}
 	for old, name := range m.Restore.Renamed {
 		oldNames[name] = old
 	}
-	for _, v := range m.Volumes {
+	for _, v := range moved {
 		d.Volumes = append(d.Volumes, cmp.Or(oldNames[v.Name], v.Name))
 		o := l.Object(Volume, v.Name)
 		if o == nil {
@@ -216,18 +219,22 @@ func (l *Ledger) displace(p *Placement) {
 	for _, name := range slices.Sorted(maps.Keys(m.Restore.Left)) {
 		l.leaveVolume(name, m.Restore.Left[name])
 	}
-	for _, v := range m.Volumes {
+	for _, v := range moved {
 		l.settleBackup(v.Name)
 	}
 	if l.MayGiveUp() { // it also mounts those that the copy lacks
-		d.Volumes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(d.Volumes, before.Placement.Volumes))))
+		d.Volumes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(d.Volumes, before.Placement.mountedVolumes()))))
 	}
 	l.addDisplaced(d)
 	if m.Other.Holds && l.MayGiveUp() {
 		l.holdPlace(d.Container, m.Other.Node, m.Other.Place)
 	}
 	l.give(d.Container, p.Owner)
-	if p.Backup != nil {
+	if m.Restore.Point != nil {
+		b := *p.Backup
+		b.BackupHost, b.Failure, b.Unfit, b.Asked, b.Unused = BackupHost{}, nil, nil, 0, false
+		p.Backup = &b
+	} else if p.Backup != nil {
 		p.Backup = &Backup{Every: p.Backup.Every, Pause: p.Backup.Pause, Began: p.Backup.Began}
 	}
 	if twin := l.FindComposeTwin(p); twin != nil && m.Restore.Lost && l.KeepsLastCopies() { // compose would remove either of the two
@@ -241,6 +248,13 @@ func (l *Ledger) displace(p *Placement) {
 		l.members.set(aside.ID)
 		l.replace(&aside)
 	}
+}
+
+// mountedVolumes returns the volumes that a placement's container has before its remount, if one is due.
+func (p *Placement) mountedVolumes() []string {
+	replaced := cmp.Or(p.Remount, &Remount{}).Volumes
+	isWanted := func(name *string) bool { return slices.Contains(slices.Collect(maps.Values(replaced)), *name) }
+	return slices.Concat(except(p.Volumes, isWanted), slices.Sorted(maps.Keys(replaced)))
 }
 
 // addDisplaced records a container as the newest. One that was given up may have a record already.

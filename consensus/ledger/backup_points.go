@@ -28,6 +28,8 @@ func (c *Command) ofPoints() bool {
 		return c.SetBackup.Keep != 0
 	case c.Reserve != nil:
 		return c.Reserve.Keep != 0 || len(c.Reserve.VolumeKeeps) > 0
+	case c.RestoreContainer != nil:
+		return c.RestoreContainer.Exact || c.RestoreContainer.AllowEmpty
 	case c.Proceed != nil:
 		return c.Proceed.Linked
 	case c.AdvanceTransfer != nil:

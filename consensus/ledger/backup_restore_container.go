@@ -19,9 +19,12 @@ type RestoreContainer struct {
 	// Copy is the Index of the copy that the user has agreed to.
 	Copy uint64 `json:"copy"`
 	By   string `json:"by,omitempty"`
-	// Discard gives up the placement's other copy, if it has two.
+	// Exact says that the volumes get their files of the copy's moment. AllowEmpty accepts empty ones for those without a backup.
+	Exact      bool `json:"exact,omitempty"`
+	AllowEmpty bool `json:"allowEmpty,omitempty"`
+	// Discard gives up the restore points on the container's new host, and below level 29 the placement's other copy.
 	Discard bool `json:"discard,omitempty"`
-	// Live are volumes that have left the container's host, and whose files the proposer has found: see mayMountLive.
+	// Live are volumes whose files the proposer has found: see isLive and mayMountLive.
 	Live []string `json:"live,omitempty"`
 	// Standby is set for a failover of the placement's Run. Only that node sends it.
 	Standby string `json:"standby,omitempty"`
@@ -45,15 +48,25 @@ type ContainerRestore struct {
 	Left VolumeNames `json:"left,omitempty"`
 	// Live are the volumes that the new container mounts as they are. It does not get the copy's older files of them.
 	Live []MountedVolume `json:"live,omitempty"`
+	// Point is the container's restore point, unless the restore uses a copy up: a bare one, or any below level 29. Volumes then
+	// take the place of Renamed, Aliases and Left. Discard is as in [RestoreContainer].
+	Point   *Copy            `json:"point,omitempty"`
+	Volumes []RestoredVolume `json:"volumes,omitempty"`
+	Discard bool             `json:"discard,omitempty"`
 }
 
 // IsRestoring reports whether the placement, which may be nil, has a Migration that restores its copy.
 func (p *Placement) IsRestoring() bool { return p.IsMigrating() && p.Migration.Restore != nil }
 
+// RestoredCopy returns the copy from which a placement is being restored.
+func (p *Placement) RestoredCopy() *Copy { return cmp.Or(p.Migration.Restore.Point, p.Copying().Copy) }
+
 // ContainerRestorePlan is what a RestoreContainer would do.
 type ContainerRestorePlan struct {
 	ContainerRestore
 	Copy *Copy
+	// Node gets the new container.
+	Node string
 	// Name is that of the new container. It is not the old one if another user's container has that.
 	Name string
 	// Newer is a container of the same owner that has the name by now. It must be renamed before the RestoreContainer.
@@ -64,26 +77,32 @@ type ContainerRestorePlan struct {
 	// Replaced has the new names of the volumes that give their names to restored ones. Beside has the names of restored
 	// volumes that cannot get their old ones. Both are by the owner's old names.
 	Replaced, Beside map[string]string
-	volumes          []Object // those of Moved, from level 16 on
+	volumes          []Object  // those of Moved from level 16 on, and those of Live with a Point
+	originals        []*Object // the volumes that give their names to those of Moved
+	dropped          []string  // the placement's volumes that it keeps only if they are in volumes
 	place            sched.Grant
 }
 
 // PlanContainerRestore returns what a RestoreContainer of the placement would do now, or its refusal. It also refuses what
-// the ledger must let pass below level 16, where replicas of an older release apply the same entries. Copy is the Index of
-// one of its copies; any other number means the newest. Live is that of the RestoreContainer.
-func (l *Ledger) PlanContainerRestore(placement string, copy uint64, live ...string) (*ContainerRestorePlan, *Refusal) {
-	plan, refusal := l.planContainerRestore(placement, copy, l.CopiesOf, false, live...)
+// the ledger must let pass below level 16, where replicas of an older release apply the same entries. An unknown Copy
+// means the newest.
+func (l *Ledger) PlanContainerRestore(c *RestoreContainer) (*ContainerRestorePlan, *Refusal) {
+	plan, refusal := l.planContainerRestore(c, l.PointsOf, false)
 	if refusal != nil {
 		return nil, refusal
 	}
 	p := &plan.Before.Placement
+	if plan.Point != nil && len(plan.Empty) > 0 && !c.AllowEmpty {
+		return nil, refuse(Conflict, `container %s was not restored, because no reachable host has its volume at %s, and its owner has no backup of that volume: `+
+			`wait for the volume's host (see "ddocker volume ls"), or go on with an empty volume with %s`, p.Name, plan.Empty[0].At, advice.Restore(l.CopyRef(p))+" --empty-volumes").Refusal
+	}
 	for _, v := range plan.Unnamed {
 		if o := l.VolumeNamed(v.Name); o != nil && o != l.copiedVolume(p, plan.Copy, v.Name) {
 			return nil, refuse(Conflict, `another volume has the name %s by now, so the restore of container %s needs the newest ddocker on all hosts: `+
 				`see "ddocker nodes", and upgrade or remove the older ones. The copy stays`, v.Name, p.Name).Refusal
 		}
 	}
-	if refusal := cmp.Or(l.checkCopyOwner(p, plan.Copy), l.checkRestoreHost(p, l.nodes[plan.Copy.Node])); refusal != nil {
+	if refusal := cmp.Or(l.checkCopyOwner(p, plan.Copy), l.checkRestoreHost(p, l.nodes[plan.Node])); refusal != nil {
 		return nil, refusal
 	}
 	return plan, nil
@@ -116,24 +135,24 @@ func (l *Ledger) checkCopyOwner(p *Placement, c *Copy) *Refusal {
 	return nil
 }
 
-func (l *Ledger) planContainerRestore(placement string, copy uint64, copiesOf func(Subject) []*Copy, isEstimate bool, live ...string) (*ContainerRestorePlan, *Refusal) {
+func (l *Ledger) planContainerRestore(c *RestoreContainer, copiesOf func(Subject) []*Copy, isEstimate bool) (*ContainerRestorePlan, *Refusal) {
 	plan := ContainerRestorePlan{Replaced: map[string]string{}, Beside: map[string]string{}}
 	plan.Renamed, plan.Aliases, plan.Left = map[string]string{}, VolumeNames{}, VolumeNames{}
-	if p := l.placements[placement]; p != nil {
+	if p := l.placements[c.Placement]; p != nil {
 		plan.Before = LostEntry{Placement: *p, Host: l.NodeName(p.Node)}
-	} else if lost := l.findLost(placement); lost != nil {
+	} else if lost := l.findLost(c.Placement); lost != nil {
 		plan.Before, plan.Lost = *lost, true
 	} else {
-		return nil, refuse(Unknown, releasedWords, placement).Refusal
+		return nil, refuse(Unknown, releasedWords, c.Placement).Refusal
 	}
 	p := &plan.Before.Placement
 	if plan.Lost {
 		p.Migration = nil
 	}
 	plan.Copy, plan.Name = l.CopyOf(p), p.Name
-	for _, c := range copiesOf(p) {
-		if c.Index == copy {
-			plan.Copy = c
+	for _, has := range copiesOf(p) {
+		if has.Index == c.Copy {
+			plan.Copy = has
 		}
 	}
 	if plan.Lost && l.KeepsLastCopies() && l.NameTaken(p.Name) != nil {
@@ -143,44 +162,62 @@ func (l *Ledger) planContainerRestore(placement string, copy uint64, copiesOf fu
 			plan.Name += "-" + Short(p.Container)
 		}
 	}
+	switch {
+	case p.IsMigrating():
+		return nil, l.RefuseMigrating(p)
+	case plan.Copy == nil:
+		return nil, refuse(Conflict, noBackupWords, p.Name).Refusal
+	case !l.KeepsPoints() || p.Backup == nil:
+		plan.Node = plan.Copy.Node
+		l.planCopiedVolumes(&plan, c.Live, isEstimate)
+	default:
+		if refusal := l.planPoints(&plan, c, isEstimate); refusal != nil {
+			return nil, refusal
+		}
+		plan.Node = l.chooseRestoreHost(&plan)
+	}
 	if refusal := l.checkContainerRestore(p, &plan); refusal != nil {
 		return nil, refusal
 	}
-	backupHost := l.nodes[plan.Copy.Node]
+	backupHost := l.nodes[plan.Node]
 	place, shortage, ok := l.findRestorePlace(p, backupHost, plan.Lost)
 	if !ok {
 		return nil, refuse(Conflict, "host %s has the backup of container %s, but cannot run it: %s", backupHost.Name, p.Name, shortage.Nameless()).Refusal
 	}
+	plan.place = *place
+	return &plan, nil
+}
+
+// planCopiedVolumes is planPoints for a restore that uses its copy up.
+func (l *Ledger) planCopiedVolumes(plan *ContainerRestorePlan, live []string, isEstimate bool) {
+	p := &plan.Before.Placement
 	for _, v := range slices.Concat(plan.Copy.Volumes, plan.Copy.Shared) {
 		if slices.Contains(live, v.Name) && l.mayMountLive(p, plan.Copy, v.Name) {
 			plan.Live = append(plan.Live, v)
 		}
 	}
 	isLive := func(v *MountedVolume) bool { return hasVolume(plan.Live, v.Name) }
-	plan.place, plan.Empty = *place, except(plan.Copy.Shared, isLive)
+	plan.Empty = except(plan.Copy.Shared, isLive)
 	for _, v := range except(plan.Copy.Volumes, isLive) {
 		switch {
-		case isEstimate && !plan.Lost && l.isStillOwn(&plan, v.Name): // it keeps the name by which its owner knows it
+		case isEstimate && !plan.Lost && l.isStillOwn(plan, v.Name): // it keeps the name by which its owner knows it
 		case l.KeepsLastCopies() && (slices.Contains(p.Volumes, v.Name) || !anonymous.MatchString(v.Name)):
-			l.planVolume(&plan, v)
+			l.planVolume(plan, v)
 		case !slices.Contains(p.Volumes, v.Name):
-		case l.isStillOwn(&plan, v.Name):
+		case l.isStillOwn(plan, v.Name):
 			plan.Moved = append(plan.Moved, v)
 		default:
 			plan.Unnamed = append(plan.Unnamed, v)
 		}
 	}
-	return &plan, nil
 }
 
 func (l *Ledger) checkContainerRestore(p *Placement, plan *ContainerRestorePlan) *Refusal {
 	switch {
-	case p.IsMigrating():
-		return l.RefuseMigrating(p)
-	case plan.Copy == nil || !plan.Lost && plan.Copy.Node == p.Node:
+	case !plan.Lost && plan.Node == p.Node:
 		return refuse(Conflict, noBackupWords, p.Name).Refusal
-	case !p.IsMade() || l.HasRemnant(p.ID, plan.Copy.Node):
-		return refuse(Conflict, "host %s is still busy with container %s: try again in a moment", l.NodeName(plan.Copy.Node), p.Name).Refusal
+	case !p.IsMade() || l.HasRemnant(p.ID, plan.Node):
+		return refuse(Conflict, "host %s is still busy with container %s: try again in a moment", l.NodeName(plan.Node), p.Name).Refusal
 	case plan.Lost && l.NameHeld(plan.Name) && plan.Newer == nil:
 		return RefuseNewer(plan.Name)
 	}
@@ -243,9 +280,9 @@ func (l *Ledger) restoreContainer(c *RestoreContainer) Result {
 	if c.Standby != "" {
 		return l.failOver(c)
 	}
-	plan, refusal := l.PlanContainerRestore(c.Placement, c.Copy, c.Live...)
+	plan, refusal := l.PlanContainerRestore(c)
 	if !l.KeepsLastCopies() {
-		plan, refusal = l.planContainerRestore(c.Placement, c.Copy, l.CopiesOf, false)
+		plan, refusal = l.planContainerRestore(c, l.CopiesOf, false)
 	}
 	if refusal != nil {
 		return Result{Refusal: refusal}
@@ -273,7 +310,7 @@ func (l *Ledger) beginContainerRestore(plan *ContainerRestorePlan, c *RestoreCon
 	} else {
 		l.beginRun(p)
 	}
-	if p.Backup != nil {
+	if p.Backup != nil && plan.Point == nil {
 		p.Backup = p.Backup.restoring(plan.Copy, c.Discard)
 	}
 	l.addRestoredVolumes(plan)
@@ -315,11 +352,12 @@ func (l *Ledger) renewEndpoints(p *Placement) (list []Endpoint) {
 func (plan *ContainerRestorePlan) newPlacement() *Placement {
 	p, without := plan.Before.Placement, slices.Concat(plan.Unnamed, plan.Empty)
 	p.Was = append(slices.Clone(p.Was), Instance{Node: p.Node, ID: p.Container})
-	p.Node, p.Container, p.Request, p.Grant, p.Written = plan.Copy.Node, "", anywhere(p.Request), plan.place, true
+	p.Node, p.Container, p.Request, p.Grant, p.Written = plan.Node, "", anywhere(p.Request), plan.place, true
 	p.QueueEntry, p.Preemption, p.Replaces, p.Start, p.Why, p.Restart = nil, nil, "", "", "", cmp.Or(p.Restart, plan.Copy.Restart)
-	p.Name, p.Seen, p.Clients = plan.Name, StateReport{}, 0
+	p.Name, p.Seen, p.Clients, p.Remount = plan.Name, StateReport{}, 0, nil
+	dropped := slices.Concat(plan.dropped, plan.Copy.Added)
 	p.Volumes = except(p.Volumes, func(name *string) bool {
-		return plan.Renamed[*name] != "" || slices.Contains(plan.Copy.Added, *name) || slices.ContainsFunc(without, func(v MountedVolume) bool { return v.Name == *name })
+		return plan.Renamed[*name] != "" || slices.Contains(dropped, *name) || hasVolume(without, *name)
 	})
 	for _, o := range plan.volumes {
 		if !slices.Contains(p.Volumes, o.Name) {
@@ -359,7 +397,11 @@ func (l *Ledger) settleDown(p *Placement, from string) {
 // abortContainerRestore leaves a placement as it was before, with its copy.
 func (l *Ledger) abortContainerRestore(now *Placement, why string) {
 	m, before := now.Migration, now.Migration.Restore.Before
-	l.addRemnant(Remnant{Node: now.Node, Stage: now.Copying().Copy.Stage}, now)
+	remnant := Remnant{Node: now.Node}
+	if m.Restore.Point == nil {
+		remnant.Stage = now.RestoredCopy().Stage
+	}
+	l.addRemnant(remnant, now)
 	if !l.GaveUp(now.ID, now.Node) { // its engine may make the container late
 		l.expired = newest(append(l.expired, now.ID+"@"+now.Node))
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 )
 
+// These rules hold below level 29.
 // By the time of a restore, the name of a volume in the copy may be in use: compose has created an empty volume, another
 // user has taken the name, or other containers mount the original. An engine cannot rename a volume. So the restored one
 // gets a private name on the engines, and aliases decide which of the two the owner's name means. No files are touched.
@@ -158,8 +159,11 @@ func renameSpec(spec json.RawMessage, name string) json.RawMessage {
 func (l *Ledger) addRestoredVolumes(plan *ContainerRestorePlan) {
 	for _, o := range plan.volumes {
 		if l.objects[o.key()] == nil {
+			o.Home = plan.Node
 			l.objects[o.key()] = &o
 			plan.Objects = append(plan.Objects, ObjectRef{o.Kind, o.Name, o.ID})
+		} else if hasVolume(plan.Live, o.Name) {
+			l.markFilled([]string{o.Name})
 		}
 	}
 }

@@ -78,8 +78,17 @@ func (l *Ledger) blockerOfLag(p *Placement, c *Copy) FailoverBlocker {
 	switch {
 	case c != b.Copy && !b.Copy.follows(c): // there have been two later copies or more
 		return FailoverBlockerOvertaken
-	case c.Lag.Ran > stalePeriods*max(b.Every, 2*c.Took):
+	case b.isStale(c, 0):
 		return FailoverBlockerStale
 	}
 	return FailoverBlockerNone
+}
+
+// isStale reports whether files are too far behind that are older than a container's copy by some time.
+func (b *Backup) isStale(c *Copy, older time.Duration) bool {
+	return c.Lag.Ran+older > stalePeriods*max(b.Every, 2*c.Took)
+}
+
+func (plan *ContainerRestorePlan) oldestPoint() *Copy {
+	return slices.MinFunc(plan.Points(), compareMoments)
 }

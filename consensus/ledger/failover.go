@@ -115,6 +115,8 @@ type Protection struct {
 	Copy *Copy
 	// Volumes would get their files from it, under these names. They are set without a Blocker.
 	Volumes []MountedVolume
+	// Needs are the nodes that have its files, and must answer.
+	Needs []string
 	// Detail is the path in the container for FailoverBlockerVolume. For FailoverBlockerForbidden, FailoverBlockerFailed,
 	// FailoverBlockerTied, FailoverBlockerUnfit and FailoverBlockerNoCapacity it has the reason in words.
 	Detail string
@@ -215,14 +217,18 @@ func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time, isEs
 	if behind := l.blockerOfLag(p, is.Copy); behind != FailoverBlockerNone {
 		return blocker(behind, "")
 	}
-	n := l.nodes[is.Standby]
-	plan, refusal := l.planContainerRestore(p.ID, is.Copy.Index, l.KeptCopies, isEstimate)
+	plan, refusal := l.planContainerRestore(&RestoreContainer{Placement: p.ID, Copy: is.Copy.Index, Standby: is.Standby}, l.KeptCopies, isEstimate)
 	if refusal = cmp.Or(refusal, l.checkCopyOwner(p, is.Copy)); refusal != nil {
 		return blocker(FailoverBlockerUnfit, refusal.Message)
 	}
 	if at := plan.findChangedVolume(); at != "" {
 		return blocker(FailoverBlockerVolume, at)
 	}
+	if oldest := plan.oldestPoint(); l.keepsLag(p) && p.Backup.isStale(is.Copy, is.Copy.At.Sub(oldest.At)) {
+		is.Copy = oldest
+		return blocker(FailoverBlockerStale, "")
+	}
+	n := l.nodes[plan.Node]
 	if why := l.whyTiedDown(plan); why != "" {
 		return blocker(FailoverBlockerTied, why)
 	}
@@ -235,16 +241,28 @@ func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time, isEs
 		}
 	}
 	is.Volumes = plan.Moved
+	for _, point := range plan.Points() {
+		is.Needs = append(is.Needs, point.Node)
+	}
+	for _, v := range plan.Live {
+		is.Needs = append(is.Needs, l.Object(Volume, v.Name).Home)
+	}
 	return is, plan
 }
 
-// findChangedVolume returns the path of a volume that the restore would leave empty or rename, or "".
+// findChangedVolume returns the path of a volume that the restore would leave empty or incomplete, or rename, or "".
 func (plan *ContainerRestorePlan) findChangedVolume() string {
 	if lacking := slices.Concat(plan.Empty, plan.Unnamed); len(lacking) > 0 {
 		return lacking[0].At
 	}
 	for _, v := range plan.Moved {
 		if plan.Aliases[v.Name] != "" {
+			return v.At
+		}
+	}
+	for _, v := range plan.Volumes {
+		isWhole := v.From.Loss == "" && (v.From == plan.Copy || len(v.From.Omitted) == 0)
+		if !isWhole || v.From.Node == plan.Before.Placement.Node || plan.Replaced[string(v.Called)] != "" {
 			return v.At
 		}
 	}
@@ -312,9 +330,9 @@ func (l *Ledger) failOver(c *RestoreContainer) Result {
 	case old.Run != c.Run || is.Standby != c.Standby || is.Copy.Index != c.Copy:
 		return refuse(Conflict, "container %s has changed since its failover was proposed", old.Name)
 	}
-	record := Failover{At: l.at.UTC(), From: plan.Before.Host, To: l.NodeName(c.Standby)}
+	record := Failover{At: l.at.UTC(), From: plan.Before.Host, To: l.NodeName(plan.Node)}
 	if old.Backup != nil {
-		record.Copied = is.Copy.At
+		record.Copied = plan.oldestPoint().At
 	}
 	plan.Failover = true
 	plan.Before.Placement.Failovers = old.withFailover(record) // an attempt that is aborted counts, too

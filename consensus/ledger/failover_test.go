@@ -78,7 +78,7 @@ func TestTheLogAcceptsAFailoverExactlyIfThereIsNoBlocker(t *testing.T) {
 		copiedDB + fullN2:                       FailoverBlockerNoCapacity,
 		copiedDB + "drain n2 by=root":           FailoverBlockerNoCapacity,
 		copiedDB + "deposit p shared=data":      FailoverBlockerVolume,
-		copiedDB + "reserve q q on=n1 vol=data": FailoverBlockerVolume,
+		copiedDB + "reserve q q on=n1 vol=data": FailoverBlockerNone,
 
 		copiedJob + "sight p ended; rest p c on=n1 exit=1":                         FailoverBlockerNone, // it waits for its retry
 		copiedWeb + "remove n1; reserve q web on=n3":                               FailoverBlockerTied,
@@ -131,7 +131,7 @@ func TestABareCopyIsNoBackup(t *testing.T) {
 		if l.StandbyCopy(p) == nil || l.CopyOf(p) != nil || len(l.BackedUp())+len(l.LastCopies())+len(l.KeptOn("n2")) > 0 {
 			t.Errorf("%s: it is %+v", steps, p)
 		}
-		if _, refusal := l.PlanContainerRestore("p", l.StandbyCopy(p).Index); refusal == nil {
+		if _, refusal := l.PlanContainerRestore(&RestoreContainer{Placement: "p", Copy: l.StandbyCopy(p).Index}); refusal == nil {
 			t.Errorf("%s: a user can restore it", steps)
 		}
 	}

@@ -90,7 +90,9 @@ func (l *Ledger) proceed(c *Proceed) Result {
 		p.Container, p.Written = c.Container, p.Written || m.Started != ""
 	case MigrationDone:
 		if m.Restore != nil {
-			l.keepUnusedCopy(p)
+			if m.Restore.Point == nil {
+				l.keepUnusedCopy(p)
+			}
 			l.displace(p)
 			l.setAliases(m.Restore.Aliases)
 			if l.endFailover(p); !m.Restore.Failover { // its client starts it next
@@ -108,6 +110,9 @@ func (l *Ledger) proceed(c *Proceed) Result {
 			p.changeJob((*Job).beginAgain) // as by a Wake
 		}
 		l.endMigration(p, m.Ran || m.Start, "")
+		if m.Restore != nil {
+			l.passRestoredNames(p, m.Restore, c.Linked)
+		}
 		return Result{}
 	}
 	l.replace(p)

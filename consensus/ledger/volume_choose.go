@@ -122,13 +122,9 @@ func (l *Ledger) chooseVolumes(c *ChooseVolumes) Result {
 	return Result{}
 }
 
-// passName makes the owner's name of the volume old, which may be lost, mean the volume chosen. The backup goes with the name,
-// and old is kept as NAME-on-HOST. The containers that mount old get chosen instead, but those for which giveUp is true.
-func (l *Ledger) passName(old, chosen *Object, giveUp func(*Placement) bool) {
-	l.giveName(l.LastName(old), old, chosen, giveUp)
-}
 
-// giveName is passName from whichever volume has the name now. Origin, which may be nil, is the volume that chosen is a copy of.
+// giveName makes an owner's name mean the volume chosen, and keeps the volume that had it as NAME-on-HOST. The backup and the
+// containers follow, but those for which giveUp is true. Origin, which may be nil, is the volume that chosen is a copy of.
 func (l *Ledger) giveName(name VolumeName, origin, chosen *Object, giveUp func(*Placement) bool) {
 	old, isPublic := l.OwnVolume(chosen.Owner, name), cmp.Or(origin, chosen).isPublic(name)
 	if old.Identity() == chosen.Identity() {

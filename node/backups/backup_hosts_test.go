@@ -70,7 +70,7 @@ func TestWhenAnotherBackupHostIsChosenAndACopyIsDue(t *testing.T) {
 	wantBackupHost(15*time.Minute, "c")
 
 	do(ledger.Command{Reserve: &ledger.Reserve{Placement: "db", Name: "db", Candidates: []string{"c"}}})
-	if _, refusal := l.PlanContainerRestore("p", 0); refusal == nil || !strings.Contains(refusal.Message, "does not meet affinity:container!=db") {
+	if _, refusal := l.PlanContainerRestore(&ledger.RestoreContainer{Placement: "p"}); refusal == nil || !strings.Contains(refusal.Message, "does not meet affinity:container!=db") {
 		t.Errorf("a restore beside db is refused with %v", refusal)
 	}
 	setDisk := func(node string, lacks protocol.DiskShortage) {

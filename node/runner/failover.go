@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -94,7 +95,9 @@ func (n *Runners) findTakeover(placement string) (t *Takeover) {
 		if p = l.PlacementOrLost(placement); !n.mayFailOverHere(l, p) {
 			return
 		}
-		if is := l.ProtectionOf(p, time.Now()); is.Blocker == ledger.FailoverBlockerNone && is.Standby == n.Cfg.ID {
+		is := l.ProtectionOf(p, time.Now())
+		isAway := func(node string) bool { return node != n.Cfg.ID && !n.Cfg.Peers.Alive(node) }
+		if is.Blocker == ledger.FailoverBlockerNone && is.Standby == n.Cfg.ID && !slices.ContainsFunc(is.Needs, isAway) {
 			t = &Takeover{RestoreContainer: ledger.RestoreContainer{Placement: p.ID, Copy: is.Copy.Index, Standby: n.Cfg.ID, Run: p.Run}, Volumes: is.Volumes}
 			if l.Node(p.Node) != nil {
 				t.Holder = p.Node
@@ -191,7 +194,7 @@ func (n *Runners) failOver(t *Takeover) error {
 		return err
 	}
 	if p := n.Placement(t.Placement); p != nil {
-		n.Log.Warn("container fails over to this host", "container", p.Name, "from", p.LastFailover().From)
+		n.Log.Warn("container fails over", "container", p.Name, "to", p.LastFailover().To, "from", p.LastFailover().From)
 		if n.Cfg.FailedOver != nil {
 			n.Cfg.FailedOver(p)
 		}

@@ -142,8 +142,8 @@ func (n *Runners) abortMigration(p *ledger.Placement, why error) error {
 
 // stageOf returns the name of the stage from which a migrating placement's new container gets its files.
 func stageOf(p *ledger.Placement) string {
-	if p.IsRestoring() {
-		return p.Copying().Copy.Stage
+	if p.IsRestoring() && p.Migration.Restore.Point == nil {
+		return p.RestoredCopy().Stage
 	}
 	return StageName(p.Migration.ID)
 }

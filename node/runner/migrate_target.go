@@ -212,11 +212,11 @@ func (*stagedContainer) leave(string) error { return nil }
 
 func (old *stagedContainer) prepare() ([]byte, error) {
 	n, p, m := old.n, old.p, old.m
-	described, err := n.Cfg.Files.Staged(stageOf(p))
-	if err != nil {
+	if err := n.stageBackup(p, m); err != nil {
 		return nil, err
 	}
-	if err := n.keepOtherCopy(m.ctx, p); err != nil {
+	described, err := n.Cfg.Files.Staged(stageOf(p))
+	if err != nil {
 		return nil, err
 	}
 	image, err := n.Images.ProvideFrom(m.ctx, p, described.Image, p.Source())
@@ -271,6 +271,9 @@ func renewVolumes(body, inspection []byte, p *ledger.Placement) ([]byte, error) 
 	}
 	arriving, renamed, kept := p.Migration.ArrivingVolumes(), map[string]string{}, slices.Clone(p.Volumes)
 	changes := p.IsRestoring()
+	if p.IsRestoring() {
+		arriving = append(arriving, p.Migration.Restore.Live...)
+	}
 	for _, m := range in.Mounts {
 		at := slices.IndexFunc(arriving, func(v ledger.MountedVolume) bool { return v.At == m.Destination })
 		isAnonymous := engine.AnonymousName.MatchString(m.Name) && !slices.Contains(p.Volumes, m.Name)
@@ -299,12 +302,41 @@ func (n *Runners) finishMigration(p *ledger.Placement, m *migration) error {
 	if err != nil {
 		return err
 	}
-	if err := n.proceed(p, ledger.Proceed{To: ledger.MigrationDone}); err != nil {
+	done := ledger.Proceed{To: ledger.MigrationDone}
+	if ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsPoints) {
+		if done.Linked, err = n.Cfg.Files.IsLinked(StageName(m.id)); err != nil {
+			return err
+		}
+	}
+	if err := n.proceed(p, done); err != nil {
 		return err
 	}
 	n.Log.Info("container has arrived", "container", p.Name, "from", n.HostName(p.Source()), "bytes", m.received.Load())
 	n.Cfg.Crash.At(crash.MigrateDone)
 	return nil
+}
+
+// stageBackup makes the stage of a restore ready to be installed. It does nothing for another migration.
+func (n *Runners) stageBackup(p *ledger.Placement, m *migration) error {
+	r := p.Migration.Restore
+	if r == nil || r.Point == nil {
+		return n.keepOtherCopy(m.ctx, p)
+	}
+	all := files.Assembly{Stage: stageOf(p), Node: r.Point.Node, Container: r.Point.Stage, Volumes: files.Pieces{}, Report: m.received.Store}
+	for _, v := range r.Volumes {
+		if v.From == nil {
+			continue
+		}
+		piece := files.Piece{Node: v.From.Node, Stage: v.From.Stage}
+		if piece.Stage == r.Point.Stage {
+			piece.Path = v.At
+		}
+		all.Volumes[v.At] = piece
+	}
+	if err := n.Cfg.Files.Assemble(m.ctx, all); err != nil || r.Discard {
+		return err
+	}
+	return n.Cfg.Files.Separate(m.ctx, all.Stage)
 }
 
 // keepOtherCopy separates the copy that a restore does not take from the one that it does.

@@ -39,8 +39,8 @@ func tellFailover(l *ledger.Ledger, s *status.Status) []Notice {
 	} else {
 		text = text.then(". It was restored from a backup that was %s old, and lacks what was written after that", sayLength(last.At.Sub(last.Backup)))
 	}
-	if ref := l.FindNewerCopy(p, last.Backup, last.At); ref != "" {
-		text = text.then(". A newer, inconsistent backup was kept: read it with %s", advice.ReadBackup(ref))
+	if read := l.AdviseNewerCopy(p, last.Backup, last.At); read != "" {
+		text = text.then(". A newer, inconsistent backup was kept: read it with %s", read)
 	}
 	return tellOwner(p, protocol.NoticeFailedOver, last.At, text.then(". See %s", advice.Command("ddocker why "+p.Name)))
 }

@@ -11,6 +11,7 @@ import (
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
+	"ddocker/cli/command/backup"
 	"ddocker/cli/command/completion"
 	"ddocker/cli/syntax"
 )
@@ -19,6 +20,8 @@ type startOptions struct {
 	attach, interactive bool
 	fromBackup          bool
 	consistent, discard bool // which copy of a backup is started, and whether the other one goes
+	at                  backup.At
+	emptyVolumes        bool
 	detachKeys          string
 	move, failover      bool
 	Patience
@@ -38,8 +41,8 @@ func NewStart(a *command.App) *cobra.Command {
 		Args:              syntax.Named(1, -1, -1),
 		ValidArgsFunction: completion.Names(a, 0, completion.StoppedNames),
 		RunE: func(c *cobra.Command, args []string) error {
-			if (o.consistent || o.discard) && !o.fromBackup {
-				return errors.New("--consistent and --discard-other-copy need --from-backup")
+			if (o.consistent || o.discard || o.at.IsSet() || o.emptyVolumes) && !o.fromBackup {
+				return errors.New("--at, --empty-volumes, --consistent and --discard-other-copy need --from-backup")
 			}
 			if o.failover {
 				return failOver(c.Context(), a, args)
@@ -61,7 +64,9 @@ func NewStart(a *command.App) *cobra.Command {
 	o.patienceFlags(c)
 	c.Flags().BoolVar(&o.fromBackup, "from-backup", false, fromBackupUsage)
 	c.Flags().BoolVar(&o.consistent, "consistent", false, consistentUsage)
-	c.Flags().BoolVar(&o.discard, "discard-other-copy", false, "With --from-backup: of two backups, delete the one that is not started")
+	c.Flags().BoolVar(&o.discard, "discard-other-copy", false, "With --from-backup: save time and disk space by using up the restore points on the new host")
+	c.Flags().BoolVar(&o.emptyVolumes, "empty-volumes", false, "With --from-backup: accept an empty volume for each one that has neither a host nor a backup")
+	o.at.AddFlag(c)
 	c.Flags().StringVar(&o.detachKeys, "detach-keys", "", "Override the key sequence for detaching a container")
 	c.Flags().BoolVar(&o.failover, "failover", false, "Fail over now, if the machine is down or hangs. The old container may still be running")
 	for _, other := range []string{"attach", "interactive", "from-backup"} {

@@ -43,6 +43,12 @@ func orFromBackup(ctx context.Context, a *command.App, o *startOptions, start fu
 		if o.consistent {
 			query.Set(protocol.QueryConsistent, "true")
 		}
+		if o.emptyVolumes {
+			query.Set(protocol.QueryEmptyVolumes, "true")
+		}
+		if err := o.at.AddTo(ctx, cluster, query); err != nil {
+			return err
+		}
 		if o.discard {
 			query.Set(protocol.QueryDiscard, "true")
 		}
@@ -84,7 +90,7 @@ func orFromBackup(ctx context.Context, a *command.App, o *startOptions, start fu
 			name = offer.Name
 		}
 		fate := " If " + offer.From + " comes back, the old container is stopped and kept under another name."
-		if offer.Removed {
+		if offer.Removed || offer.Present {
 			fate = ""
 		}
 		fmt.Fprintf(a.Stderr, "%s is on %s now.%s\n", offer.Name, offer.To, fate)
@@ -137,7 +143,10 @@ func agreeToCopy(ctx context.Context, a *command.App, p *console.Prompt, o *star
 	for _, gap := range ListGaps(offer) {
 		fmt.Fprintln(a.Stderr, console.OneLine(gap))
 	}
-	isHarmless := offer.Newer == "" && !offer.Done
+	for _, name := range offer.GivenUp {
+		fmt.Fprintln(a.Stderr, console.OneLine("Container "+name+` shares a restored volume and has no backup, so it is given up: create it again, as "docker compose up -d" does.`))
+	}
+	isHarmless := offer.Newer == "" && !offer.Done && !offer.Present
 	if o.fromBackup && (isHarmless || !console.IsTerminal(a.Stdin)) {
 		fmt.Fprintf(a.Stderr, "%s. Restoring %s.\n", fate, what)
 		return nil
@@ -152,6 +161,9 @@ func agreeToCopy(ctx context.Context, a *command.App, p *console.Prompt, o *star
 func describeFate(offer *protocol.RestoreOffer, now time.Time) string {
 	if offer.Removed {
 		return offer.Name + " on " + offer.From + " was removed"
+	}
+	if offer.Present {
+		return offer.Name + " will be stopped, and kept with its volumes under names that end in -on-" + offer.From
 	}
 	fate := offer.From + " does not answer"
 	if offer.Lost {
@@ -192,13 +204,16 @@ func ListGaps(offer *protocol.RestoreOffer) (gaps []string) {
 			". To use the newer files, create a container that mounts "+name+".")
 	}
 	for _, name := range offer.Live {
-		gaps = append(gaps, "Volume "+name+" has moved to a host that is up, so it is not restored. "+offer.Name+" mounts that volume, with its present files.")
+		gaps = append(gaps, "Volume "+name+" is on a host that is up, so it is not restored. "+offer.Name+" mounts that volume, with its present files.")
+	}
+	for _, name := range slices.Sorted(maps.Keys(offer.Ages)) {
+		gaps = append(gaps, "Volume "+name+" gets its files from "+backup.DescribeCopy(offer.Ages[name], time.Now())+".")
 	}
 	for _, name := range offer.Outdated {
 		gaps = append(gaps, fmt.Sprintf("A volume has a newer backup of its own, which this restore does not use. Afterwards, %s reads that backup.", advice.ReadVolumeBackup(name)))
 	}
 	for _, name := range offer.Empty {
-		gaps = append(gaps, "Volume "+name+" is shared with other containers and is not in the backup. "+offer.Name+" gets a new anonymous volume instead.")
+		gaps = append(gaps, "Volume "+name+" is not in the backup. "+offer.Name+" gets an empty volume instead.")
 	}
 	for _, name := range offer.Unnamed {
 		gaps = append(gaps, "Volume "+name+" is now shared with other containers. The files of "+offer.Name+" are restored to an anonymous volume.")
