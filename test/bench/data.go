@@ -61,7 +61,9 @@ func (b *bench) copyData(ctx context.Context, d *dataLab) error {
 			func() error { return d.tarDurably(ctx, first) },
 			func() error { return d.upload(ctx, first) },
 			func() error { return d.copyTo(ctx, 1, first) },
-			func() error { return errors.Join(d.count(ctx, &before), d.drainReceivers(ctx), d.changeFiles()) },
+			func() error {
+				return errors.Join(d.count(ctx, &before), d.drainReceivers(ctx), changeFiles(d.source, 0))
+			},
 			func() error { return d.upload(ctx, second) },
 			func() error { return d.copyTo(ctx, 1, second) },
 			func() error { return d.count(ctx, &after) },

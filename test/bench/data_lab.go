@@ -195,10 +195,10 @@ func (d *dataLab) copyTo(ctx context.Context, n int, costs *dataCosts) error {
 	return errors.Join(err, empty(ctx, d.agents[:1]))
 }
 
-// changeFiles gives every hundredth file of the source other content of the same size.
-func (d *dataLab) changeFiles() error {
-	files, err := filepath.Glob(d.source + "/*/*")
-	for i := 0; err == nil && i < len(files); i += 100 {
+// changeFiles gives every hundredth file in the subdirectories of dir, from the first on, other content of the same size.
+func changeFiles(dir string, first int) error {
+	files, err := filepath.Glob(dir + "/*/*")
+	for i := first; err == nil && i < len(files); i += 100 {
 		var content []byte
 		if content, err = os.ReadFile(files[i]); err == nil {
 			rand.Read(content)
@@ -219,9 +219,8 @@ func (d *dataLab) count(ctx context.Context, counts *[2]hostCounts) error {
 			return err
 		}
 		counts[i].traffic = received + sent
-		blocks, err := exec.CommandContext(ctx, "du", "-sB1", d.storeOf(d.agents[i].name)).Output()
-		if _, unread := fmt.Sscan(string(blocks), &counts[i].stored); err != nil || unread != nil {
-			return fmt.Errorf("measure the datasets of %s: %w", d.agents[i].name, errors.Join(err, unread))
+		if err := measureDisk(ctx, d.storeOf(d.agents[i].name), &counts[i].stored); err != nil {
+			return err
 		}
 	}
 	return nil

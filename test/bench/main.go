@@ -115,6 +115,7 @@ const (
 	rowJobs     = "jobs"
 	rowMoves    = "moves"
 	rowVolume   = "volume"
+	rowPoints   = "points"
 	rowData     = "data"
 	rowDataFan  = "data-fan"
 	rowGrowth   = "data-growth"
@@ -129,7 +130,7 @@ var (
 	onThree    = []string{rowRest, rowCreate, rowStop, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
-		[]string{rowScrape, rowSubmit, rowJobs, rowMoves, rowVolume, rowData, rowDataFan, rowGrowth, rowFailover, rowDisk},
+		[]string{rowScrape, rowSubmit, rowJobs, rowMoves, rowVolume, rowPoints, rowData, rowDataFan, rowGrowth, rowFailover, rowDisk},
 		[]string{rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowQueue, rowEnded, rowWeek, rowTurns})
 )
 
@@ -243,6 +244,7 @@ func (b *bench) onLab(ctx context.Context) (err error) {
 		{[]string{rowSubmit, rowJobs}, 3, b.onDesk},
 		alone(rowMoves, 5, b.migrations),
 		alone(rowVolume, 3, b.volumes),
+		alone(rowPoints, 3, b.points),
 		alone(rowData, 4, b.data),
 		alone(rowDataFan, 1+b.receivers(), b.dataFan),
 		alone(rowGrowth, 4, b.dataGrowth),
