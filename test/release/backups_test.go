@@ -121,3 +121,16 @@ func checkVolumeMoves(t *testing.T, h *lab.Host, old, current string) {
 		}
 	}
 }
+
+// leaveLastCopies backs up the container saved and the volume home. It then removes both with the host's own engine, so that no
+// later release can renew their copies.
+func leaveLastCopies(t *testing.T, h *lab.Host) {
+	t.Helper()
+	if r := h.Run("sh", "-ec", `ddocker run -d --name saved -l ddocker.node=$0 --backup 24h -v data:/data busybox sleep 1d
+		ddocker exec saved sh -c 'echo layer >/file; echo data >/data/file'; ddocker backup saved now
+		ddocker run --rm -l ddocker.node=$0 -v home:/home busybox sh -c 'echo thesis >/home/file'
+		ddocker volume backup home 24h; ddocker volume backup home now
+		docker rm -f saved; docker volume rm data home`, h.Name()); r.Code != 0 {
+		t.Fatal(r.Stdout, r.Stderr)
+	}
+}

@@ -55,6 +55,9 @@ func upgradeUnderWork(t *testing.T, release string) {
 	}
 	const describe = `ddocker inspect -f '{{.State.Status}} {{.HostConfig.RestartPolicy.Name}}' `
 
+	if release == lastRelease {
+		leaveLastCopies(t, h2)
+	}
 	h3.DDocker(t, "submit", "--no-code", "--name", "first", "--label", "ddocker.node=h3", "busybox", "sh", "-c", "echo ran; until [ -e /go ]; do sleep 0.1; done")
 	h3.DDocker(t, "submit", "--no-code", "--name", "second", "--after", "first", "busybox", "echo", "ran")
 	h3.DDocker(t, "submit", "--no-code", "--name", "spare", "--spare", "--gpus", "1", "busybox", "sh", "-c", slowToStop)
@@ -89,4 +92,9 @@ func upgradeUnderWork(t *testing.T, release string) {
 	wantSaid(h2, "exited no", describe+"nb")
 	h2.DDocker(t, "start", "nb")
 	wantSaid(h2, "running no", describe+"nb")
+	if release == lastRelease {
+		wantSaid(h2, "", "ddocker volume restore --yes --at latest home >&2")
+		wantSaid(h2, "saved", "ddocker start --from-backup saved | tail -n 1")
+		wantSaid(h2, "layer data thesis", "ddocker exec saved cat /file /data/file && ddocker run --rm -v home:/home busybox cat /home/file")
+	}
 }
