@@ -36,24 +36,17 @@ func TestAHostDiesUnderAProject(t *testing.T) {
 }
 
 func openShop(t *testing.T) *shop {
-	tools, err := filepath.Abs("../../bin/services")
-	if err != nil {
-		t.Fatal(err)
-	}
-	file, _ := filepath.Abs("testdata/compose.yaml") // it fails only as the first did
 	l := lab.StartForTest(t, 3, "h2=installed")
 	l.Cluster(t)
 	// Without WireGuard in the kernel, encrypted packets need the agent, which the story stops.
 	if r := l.Host(1).Run("sh", "-c", `ddocker config show | sed '1s/{/{"network_encryption": "off",/' | ddocker config apply -`); r.Code != 0 {
 		t.Fatal(r.Stderr)
 	}
-	proxy := l.Host(1).Address(t)
-	alice := &user{Laptop: l.Host(1).NewLaptop(t, "alice"), followed: map[string]bool{}}
-	alice.prelude = fmt.Sprintf(`export COMPOSE_FILE=%s COMPOSE_PROGRESS=plain PROXY_HOST=%s
+	proxy, alice := l.Host(1).Address(t), newUser(t, l)
+	alice.prelude += fmt.Sprintf(`export COMPOSE_FILE=$testdata/compose.yaml PROXY_HOST=%s
 		export LOGIN_CA=$(<.ddocker/ca.pem) LOGIN_CERT=$(<.ddocker/cert.pem) LOGIN_KEY=$(<.ddocker/key.pem)
-		`, file, proxy)
-	alice.want(t, `mkdir -p .docker/cli-plugins; ln -s `+tools+`/env/bin/docker-compose .docker/cli-plugins/`, "")
-	alice.want(t, `docker import -c 'ENTRYPOINT ["/bin/traefik"]' `+tools+`/traefik.tar traefik; docker import `+tools+`/redis.tar redis`, "")
+		`, proxy)
+	alice.want(t, `docker import -c 'ENTRYPOINT ["/bin/traefik"]' $tools/traefik.tar traefik; docker import $tools/redis.tar redis`, "")
 	return &shop{l, alice, "http://" + proxy + ":8080"}
 }
 

@@ -22,6 +22,19 @@ type user struct {
 	followed map[string]bool
 }
 
+// newUser returns alice, who asks h1 and has compose 5 and restic. Her scripts know the directories $tools and $testdata.
+func newUser(t *testing.T, l *lab.Lab) *user {
+	t.Helper()
+	root, err := lab.Root()
+	if err != nil {
+		t.Fatal(err)
+	}
+	u := &user{Laptop: l.Host(1).NewLaptop(t, "alice"), followed: map[string]bool{}}
+	u.prelude = fmt.Sprintf("tools=%s/bin/services testdata=%[1]s/test/services/testdata; export COMPOSE_PROGRESS=plain\n", root)
+	u.want(t, "mkdir -p .docker/cli-plugins; ln -s $tools/env/bin/docker-compose .docker/cli-plugins/; ln -s $tools/env/bin/restic bin/", "")
+	return u
+}
+
 var (
 	advised = regexp.MustCompile(`"((?:ddocker|docker) [^"\n]+)"`)
 	// readOnly matches the advice that is followed at once.

@@ -1,0 +1,45 @@
+//go:build services
+
+package services
+
+import (
+	"os"
+	"regexp"
+	"testing"
+
+	"ddocker/test/lab"
+)
+
+// The examples of the manual save a volume with restic, and restore it into a new cluster.
+func TestAVolumeOutlivesItsCluster(t *testing.T) {
+	page, err := os.ReadFile("../../docs/admin/offsite.md")
+	examples := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(string(page), -1)
+	if len(examples) != 3 {
+		t.Fatalf("the page has %d examples: %v", len(examples), err)
+	}
+	once, nightly, restore := examples[0], examples[1], examples[2]
+	l, repository := lab.StartForTest(t, 2), t.TempDir()
+	logIn := func() *user {
+		l.Cluster(t)
+		alice := newUser(t, l)
+		alice.prelude += "set -o pipefail; echo secret >password; export RESTIC_PASSWORD_FILE=password RESTIC_REPOSITORY=" + repository + "\n"
+		return alice
+	}
+	const inHome = "ddocker run --rm -v home:/v -w /v busybox sh -ec "
+	const describe = inHome + `'find . | sort | xargs stat -c "%N %A %u:%g %h"; md5sum work/*' 2>/dev/null`
+
+	alice := logIn()
+	alice.want(t, inHome+`'mkdir -m 750 work; head -c 3000000 /dev/urandom >work/model; ln work/model best; ln -s work/thesis .last; touch draft'`, "")
+	alice.want(t, once+nightly, `snapshot \w+ saved`)
+	alice.want(t, inHome+`'echo done >work/thesis; rm draft; chown -R 70:71 . work; chown -h 0:0 .last; chmod 700 .'`, "")
+	alice.want(t, nightly, `snapshot \w+ saved`)
+	original := alice.want(t, describe, `work/thesis -rw-r--r-- 70:71`)
+
+	if err := l.Clean(); err != nil {
+		t.Fatal(err)
+	}
+	alice = logIn()
+	alice.wantRefusal(t, nightly, `home`) // and it saves no empty snapshot
+	alice.want(t, restore, "")
+	alice.want(t, describe, "^"+regexp.QuoteMeta(original)+"$")
+}
