@@ -12,7 +12,7 @@ import (
 )
 
 // The judges of failovers take runs and containers from the engines, files from the disks, requests from the users, and silence
-// and quorum from the cables. The ledger tells them only who is queued.
+// and quorum from the cables. The ledger tells them only who is queued, and which volumes are kept.
 
 // judgeStart judges a run that begins. The caller must hold the lock.
 func (w *ward) judgeStart(run *wardRun) {
@@ -113,6 +113,18 @@ func (g *siege) isQueued(w *ward) (queued bool) {
 	return queued
 }
 
+// listKept returns the ward's volumes that have given up their name.
+func (g *siege) listKept(w *ward) (kept []*ledger.Object) {
+	g.viewPlacement(w, func(l *ledger.Ledger, _ *ledger.Placement) {
+		for _, o := range l.Objects(ledger.Volume) {
+			if o.IsLeft() && string(o.Formerly) == "data-of-"+w.name {
+				kept = append(kept, o)
+			}
+		}
+	})
+	return kept
+}
+
 // explain returns why the cluster does not fail a ward over, for a message.
 func (g *siege) explain(w *ward) (why string) {
 	g.viewPlacement(w, func(l *ledger.Ledger, p *ledger.Placement) {
@@ -153,6 +165,8 @@ func (g *siege) listUnsettled() (wrong []string) {
 				wrong = append(wrong, fmt.Sprintf("%v runs, although %s", running[0], w.whyHalted()))
 			case running[0].Name != "/"+w.name:
 				wrong = append(wrong, fmt.Sprintf("%v runs under another name", running[0]))
+			case slices.ContainsFunc(g.listKept(w), func(o *ledger.Object) bool { return o.Name == running[0].volume() }):
+				wrong = append(wrong, fmt.Sprintf("%v runs on a volume that was replaced", running[0]))
 			case w.Replica && replicas[running[0].host] != "" && g.expelled == nil: // a lost container comes back where it was
 				wrong = append(wrong, fmt.Sprintf("%v runs beside the replica %s", running[0], replicas[running[0].host]))
 			case w.Replica:
@@ -180,6 +194,7 @@ func (g *siege) judgeWards() {
 			g.count("old containers on hosts that came back")
 		}
 	}
+	g.judgePoints()
 	disks := g.findFiles()
 	g.change(func() {
 		for _, w := range g.wards {
@@ -195,6 +210,7 @@ func (g *siege) judgeWards() {
 // judgeCopies reports the backups that are gone. While a machine is away, nobody knows whether its disk still works, so its
 // files must be on a second one.
 func (g *siege) judgeCopies() {
+	g.judgePoints()
 	disks := g.findFiles()
 	g.change(func() {
 		for _, w := range g.wards {

@@ -158,6 +158,9 @@ func (g *siege) expel(victim, by *simHost) {
 
 // meetStep lets the fault that waits for a step befall the machine that reaches it.
 func (g *siege) meetStep(h *member, step crash.Step) {
+	if ofMoves(step) {
+		g.judgePoints()
+	}
 	var f *fault
 	g.change(func() {
 		if g.armed != nil && g.armed.Step == step {

@@ -99,6 +99,9 @@ func besiege(t *testing.T, plan schedule) {
 		g.playOutages()
 		if users.Wait(); g.heal(time.Second) {
 			g.judgeWards()
+			if len(g.outcome.Wrong) == 0 && slices.ContainsFunc(g.wards, (*ward).goBack) {
+				g.judgeWards()
+			}
 			g.judgeReplicas()
 		}
 		if len(g.outcome.Wrong) == 0 {

@@ -123,6 +123,7 @@ func (w *ward) runProgram(run *wardRun) {
 			g.wrong("%s starts on %s with an empty volume", w.name, run.host.name)
 		}
 		for _, dir := range w.dirs() {
+			os.WriteFile(filepath.Join(dirs[dir], "latest"), []byte(g.nextName("run")), 0o644) // in place, which must not reach a restore point
 			file := &write{name: g.nextName("file"), host: run.host, lasting: dir == inVolume && w.Volume == volumeNamed}
 			if os.WriteFile(filepath.Join(dirs[dir], file.name), []byte(file.name), 0o644) == nil { // or it was removed at once
 				w.writes = append(w.writes, file)
@@ -417,6 +418,31 @@ func (w *ward) restore() {
 		}
 	}
 	w.start()
+}
+
+// goBack gives a kept volume its name back, if the ward has one, and reports whether it has. The cluster must be whole.
+func (w *ward) goBack() bool {
+	g, kept := w.siege, w.siege.listKept(w)
+	if len(kept) == 0 {
+		return false
+	}
+	route := protocol.PathVolumeRestores + "?name=" + string(kept[0].Called())
+	for _, wrong := range g.await(func() []string { // gossip may still call a host dead for a moment
+		var offer protocol.VolumeRestore
+		if w.send(http.MethodGet, route, nil, &offer) != answerYes || len(offer.GivenUp) > 0 || w.send(http.MethodPost, route+"&plan="+offer.Plan, nil, &offer) != answerYes {
+			return []string{"the restore is refused"}
+		}
+		return offer.Failures
+	}) {
+		g.wrong("%s cannot go back to %s: %s", w.name, kept[0].Called(), wrong)
+	}
+	for _, e := range w.listContainers(g.listCopies(nil)) {
+		if e.State.Running && e.volume() != kept[0].Name {
+			g.wrong("%v has gone back to volume %s, and runs on %s", e, kept[0].Name, e.volume())
+		}
+	}
+	g.count("containers that went back to a kept volume")
+	return true
 }
 
 func (w *ward) move() {

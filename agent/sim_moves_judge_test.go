@@ -200,6 +200,7 @@ func (c *caravan) judge() {
 	}
 	c.outcome.Orphans = time.Since(began).Seconds()
 	c.countMoves()
+	c.judgePoints()
 	for _, t := range c.travellers {
 		if copies := copiesOf(t, all); len(copies) > 0 {
 			if !t.isRestored() || len(t.removals)+len(t.prunes) == 0 { // otherwise one of the two may be gone
@@ -265,8 +266,10 @@ func (c *caravan) listUnderWay() (open []string) {
 // listLeftovers returns the containers, volumes and stages that should be gone, and the containers that should run and do not.
 func (c *caravan) listLeftovers(all []exemplar) (wrong []string) {
 	spare, backups := map[string]int{}, 0 // how many removed containers have had a volume; "" stands for anonymous ones
+	hasVolumeBackup := false              // it outlives its container
 	c.change(func() {
 		for _, t := range c.travellers {
+			hasVolumeBackup = hasVolumeBackup || t.Backup && t.Volume == volumeNamed
 			copies := copiesOf(t, all)
 			running := slices.DeleteFunc(slices.Clone(copies), func(e exemplar) bool { return !e.State.Running })
 			gone := max(0, map[bool]int{false: 1, true: 2}[t.isRestored()]-len(copies))
@@ -307,7 +310,9 @@ func (c *caravan) listLeftovers(all []exemplar) (wrong []string) {
 			}
 		}
 		for _, stage := range m.listStages() {
-			if backups == 0 || !strings.HasPrefix(filepath.Base(stage), ledger.BackupStages) {
+			name := filepath.Base(stage)
+			isWanted := backups > 0 && strings.HasPrefix(name, ledger.BackupStages) || hasVolumeBackup && strings.HasPrefix(name, ledger.VolumeBackupStages)
+			if !isWanted {
 				wrong = append(wrong, fmt.Sprintf("stage %s is left on %s", filepath.Base(stage), m.name))
 			}
 		}
@@ -522,7 +527,7 @@ func (c *caravan) clear(keeps func(*traveller) bool) {
 		has, _ := docker.VolumeList(c.soon(), volume.ListOptions{})
 		for _, v := range has.Volumes {
 			if !slices.ContainsFunc(all, func(e exemplar) bool { return e.volume() == v.Name }) {
-				c.note(-1, "rm volume %s: %v", v.Name, docker.VolumeRemove(c.soon(), v.Name, false))
+				c.note(-1, "rm volume %s: %v", v.Name, c.removeVolume(v.Name))
 			}
 		}
 		for _, e := range all {
@@ -534,4 +539,15 @@ func (c *caravan) clear(keeps func(*traveller) bool) {
 	}) {
 		c.wrong("after the removals, %s", wrong)
 	}
+}
+
+// removeVolume removes a volume that the administrator has listed. One with a backup is removed by its owner, so that this goes too.
+func (c *caravan) removeVolume(name string) error {
+	by := c.machines[0]
+	for _, o := range ledger.See(by.inside().Log, (*ledger.Ledger).BackedUpVolumes) {
+		if o.Name == name && !o.IsLeft() || string(o.Called()) == name {
+			return by.dockerOf(o.Owner).VolumeRemove(c.soon(), string(o.Called()), false)
+		}
+	}
+	return by.docker().VolumeRemove(c.soon(), name, false)
 }

@@ -80,6 +80,7 @@ func (c *caravan) meetStep(h *member, step crash.Step) {
 	if !ofMoves(step) {
 		return
 	}
+	c.judgePoints()
 	var due []*fault
 	var dawdle time.Duration
 	c.change(func() {

@@ -241,12 +241,13 @@ func (c *caravan) nextName(prefix string) string {
 	return fmt.Sprintf("%s%05d", prefix, c.names)
 }
 
-// writeSome makes a program write a new file, and change another one without changing its size. With a backup it changes
-// none, because two containers may each have their own past. The caller must hold the lock.
+// writeSome makes a program write a new file, and change another one without changing its size. With a backup that
+// change is not recorded, because two containers may each have their own past. The caller must hold the lock.
 func (c *caravan) writeSome(t *traveller, run *trip, dir string) {
 	name := c.nextName("file")
-	if c.writeFile(t, run, dir+"/"+name, name); !t.Backup {
-		c.writeFile(t, run, dir+"/latest", name)
+	c.writeFile(t, run, dir+"/"+name, name)
+	if c.writeFile(t, run, dir+"/latest", name); t.Backup {
+		delete(t.files, dir+"/latest")
 	}
 	if run.spare == "" && !t.Backup {
 		run.spare = dir + "/" + name

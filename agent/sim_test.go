@@ -48,12 +48,13 @@ type simulation struct {
 	drains   []string // machines that may still be drained
 	outs     []absence
 	traps    map[*fault]<-chan *member
-	deaths   map[*fault]time.Time // when a machine was first found dead in the trap
-	rivalry  *rivalry             // nil unless the schedule is one of preemption
-	caravan  *caravan             // nil unless it is one of moves, volumes or datasets
-	siege    *siege               // nil unless it is one of failovers
-	depot    *depot               // nil unless it is one of volumes
-	library  *library             // nil unless it is one of datasets
+	points   map[pointID]seenPoint // the lock of the moves guards it
+	deaths   map[*fault]time.Time  // when a machine was first found dead in the trap
+	rivalry  *rivalry              // nil unless the schedule is one of preemption
+	caravan  *caravan              // nil unless it is one of moves, volumes or datasets
+	siege    *siege                // nil unless it is one of failovers
+	depot    *depot                // nil unless it is one of volumes
+	library  *library              // nil unless it is one of datasets
 
 	mu         sync.Mutex // guards the fields below
 	works      []*work
@@ -315,6 +316,7 @@ func newSimulation(w *world, plan schedule) *simulation {
 	s := &simulation{
 		world: w, images: map[string]string{}, used: map[string]bool{}, noImages: map[string]bool{}, swept: map[string]int64{}, reborn: map[string]bool{},
 		reinstalls: map[string]time.Time{}, births: map[string]time.Time{}, traps: map[*fault]<-chan *member{}, deaths: map[*fault]time.Time{},
+		points: map[pointID]seenPoint{},
 	}
 	s.history.began, s.mixed = time.Now(), true
 	s.batch.tasks, s.batch.rng = map[string]*task{}, rand.New(rand.NewPCG(plan.Seed, 8))

@@ -41,12 +41,11 @@ func (d *depot) findLineage(v *stash, name string) *lineage {
 	if at := slices.IndexFunc(v.lines, func(n *lineage) bool { return n.name == name }); at >= 0 {
 		return v.lines[at]
 	}
-	n, records := &lineage{name: name, files: map[string]string{}}, v.saved
-	if !v.restored {
-		records = v.lines[len(v.lines)-1].listRecords()
-	}
-	for _, record := range records {
-		n.files[record] = record
+	n := &lineage{name: name, files: map[string]string{}}
+	if maps.Copy(n.files, v.restoredFiles); !v.restored {
+		for _, record := range v.lines[len(v.lines)-1].listRecords() {
+			n.files[record] = record
+		}
 	}
 	v.lines = append(v.lines, n)
 	return n
@@ -66,6 +65,9 @@ func (d *depot) mayBeRemoved(v *stash) bool {
 func (d *depot) judgeStart(l *lodger, run *visit, at *mounted, dir string) bool {
 	if d.mayBeRemoved(at.stash) {
 		return false
+	}
+	if a := run.host.inside(); at.isReplaced() && !run.byEngine && a != nil && a.Log.Applied() >= at.chosenAt {
+		d.wrong("%s starts on %s with %s, which was replaced", l.name, run.host.name, at.line.name)
 	}
 	lost := at.line.listLost(dir)
 	if real, _ := filepath.EvalSymlinks(dir); run.byEngine && strings.Contains(real, ".lent-") {
@@ -208,6 +210,7 @@ func (d *depot) judge() {
 		{"when all is quiet", d.listUnquiet}, {"when the jobs have room", d.listUnfinished}, {"at the end", d.listUnusable}, {"after the removals", d.listUnremoved},
 	} {
 		d.note(-1, "the judge looks %s", phase.when)
+		d.judgePoints()
 		for _, wrong := range d.await(func() []string {
 			if len(d.outcome.Wrong) > 0 {
 				return nil
@@ -260,12 +263,12 @@ func (d *depot) listUnquiet() (wrong []string) {
 	if len(wrong) > 0 {
 		return wrong
 	}
-	return slices.Concat(d.left(), d.idle())
+	return slices.Concat(d.listOnReplaced(), d.left(), d.idle())
 }
 
 // mustRun reports whether a job has yet to reach its end. The caller must hold the lock.
 func (d *depot) mustRun(l *lodger) bool {
-	isGivenUp := slices.ContainsFunc(l.stashes, func(v *stash) bool { return v.restored || d.mayBeRemoved(v) })
+	isGivenUp := slices.ContainsFunc(l.stashes, func(v *stash) bool { return slices.Contains(v.givenUp, l.name) || d.mayBeRemoved(v) })
 	if !l.Job || l.made == never || len(l.stops)+len(l.removals) > 0 || isGivenUp {
 		return false
 	}

@@ -27,9 +27,9 @@ type stash struct {
 	name, owner string
 	// lines are the volumes that engines have had for it: the first one, and one more after a restore.
 	lines []*lineage
-	// saved are the records that its backup must have. Restored says that a restore was sent, and not refused.
-	saved    []string
-	restored bool
+	// saved are its acknowledged backups, oldest first.
+	saved []savedPoint
+	restoreState
 	// copied are the records of a cp that may have reached any of the lines.
 	copied   []string
 	removals []*span // also prunes; without those that were refused
@@ -49,6 +49,7 @@ type lineage struct {
 type lodger struct {
 	name, owner string
 	stashes     []*stash
+	names       []string // by which it mounts them
 	terms
 	made            time.Duration // when its create was acknowledged, or never
 	visits          []*visit
@@ -95,6 +96,8 @@ type mounted struct {
 	line  *lineage
 	root  *os.Root
 	spare string // a file that the next write deletes
+	// isByName is false if the container was created with a name such as NAME-on-HOST.
+	isByName bool
 }
 
 // mountPoints are where a container has its volumes.
@@ -178,6 +181,7 @@ func (d *depot) startProgram(l *lodger, run *visit) {
 		for i := 0; i < len(l.stashes) && run.isOpen(); i++ {
 			dir := has.Volumes[mountPoints()[i]]
 			at := &mounted{stash: l.stashes[i], line: d.findLineage(l.stashes[i], filepath.Base(filepath.Dir(dir)))}
+			at.isByName = l.names[i] == at.name
 			if d.judgeStart(l, run, at, dir) {
 				at.root = must(os.OpenRoot(dir))
 				run.mounts = append(run.mounts, at)

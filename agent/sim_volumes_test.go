@@ -40,6 +40,7 @@ func drawVolumes(seed uint64) schedule {
 	if rng.IntN(30) == 0 || isOfRestores && rng.IntN(4) == 0 {
 		s.Rescue = &fault{Kind: oneOf(rng, sourceDies, sourceReboots, sourceCut), Down: between(rng, 7, 12)}
 	}
+	s.RollsBack = s.Rescue == nil && (seed%6 == 2 || isOfRestores && seed%3 == 0)
 	if s.Rescue == nil && rng.IntN(10) == 0 {
 		s.Crash.Kind = lostDisk
 		return s // another fault could start its agent meanwhile
@@ -75,6 +76,7 @@ func (d *depot) meetStep(h *member, step crash.Step) {
 		return
 	}
 	d.judgeWriters()
+	d.judgePoints()
 	var due []*fault
 	var dawdle time.Duration
 	d.change(func() {

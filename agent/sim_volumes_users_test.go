@@ -59,6 +59,9 @@ func (u *volumeUser) open(v *stash) {
 		u.rescue(v, u.plan.Rescue)
 		return
 	}
+	if u.plan.RollsBack {
+		u.rollBack(v)
+	}
 	for try := 0; try < 3 && u.depot.isCrashDue(); try++ {
 		if try > 0 {
 			u.makeRoom(v)
@@ -141,7 +144,7 @@ func (u *volumeUser) create(t terms, stashes ...*stash) (*lodger, answer) {
 }
 
 func (u *volumeUser) createWith(t terms, stashes []*stash, names []string) (*lodger, answer) {
-	l := &lodger{owner: u.name, stashes: stashes, terms: t, made: never}
+	l := &lodger{owner: u.name, stashes: stashes, names: names, terms: t, made: never}
 	u.change(func() { l.name = u.nextName("box"); u.depot.lodgers = append(u.depot.lodgers, l) })
 	labels, host := map[string]string{}, &container.HostConfig{}
 	for i, name := range names {
@@ -383,8 +386,8 @@ func (u *volumeUser) removeVolume(v *stash) {
 
 func (u *volumeUser) backUp(v *stash) { u.askBackup(v, u.rng.IntN(4) == 0) }
 
-// askBackup asks for a copy of a volume now, and reports whether that was acknowledged.
-func (u *volumeUser) askBackup(v *stash, pause bool) (made bool) {
+// askBackup asks for a copy of a volume now, and returns the number of its restore point if that was acknowledged.
+func (u *volumeUser) askBackup(v *stash, pause bool) (point uint64) {
 	var before []string
 	u.change(func() { before = v.lines[0].listRecords() })
 	query := url.Values{"every": {"24h"}, "now": {"1"}}
@@ -394,40 +397,15 @@ func (u *volumeUser) askBackup(v *stash, pause bool) (made bool) {
 	}
 	var is protocol.Backup
 	got := u.request(http.MethodPost, "/ddocker/volumes/"+v.name+"/backup?"+query.Encode(), nil, &is)
-	if made = got == answerYes && is.Host != "" && is.Failing.IsZero(); made {
+	if got == answerYes && is.Host != "" && is.Failing.IsZero() {
 		u.count("backups of a volume")
 		u.change(func() {
-			if v.saved == nil && !v.restored { // a restore may take the last consistent copy, which is no older than the first
-				v.saved = before
+			if point = is.Point; !v.restored {
+				v.saved = append(v.saved, savedPoint{point, before})
 			}
 		})
 	}
-	return made
-}
-
-// rescue backs a volume up, lets a mishap befall its host, restores the copy, and uses it.
-func (u *volumeUser) rescue(v *stash, f *fault) {
-	for try := 0; try < 3 && !u.askBackup(v, false); try++ {
-		time.Sleep(100 * time.Millisecond)
-	}
-	homes := u.depot.findHomes(v.name)
-	if len(homes) == 0 {
-		return
-	}
-	u.note(-1, "%s: %s of %s, for %v", f.Kind, homes[0].host.name, v.name, f.Down)
-	u.strike(f, nil, homes[0].host, nil)
-	var offer protocol.RestoreOffer
-	by := oneOf(u.rng, slices.DeleteFunc(slices.Clone(u.machines), func(m *simHost) bool { return m == homes[0].host })...)
-	restore := "/ddocker/volumes/" + v.name + "/restore"
-	for end := time.Now().Add(f.Down); u.requestAt(by, f.Down, http.MethodGet, restore, nil, &offer) != answerYes; time.Sleep(500 * time.Millisecond) {
-		if time.Now().After(end) {
-			return
-		}
-	}
-	u.change(func() { v.restored = true })
-	got := u.requestAt(by, f.Down, http.MethodPost, fmt.Sprint(restore, "?copy=", offer.Copy), nil, nil)
-	u.change(func() { v.restored = got != answerNo })
-	u.run(terms{}, v)
+	return point
 }
 
 // countTransfers repeats the new part of the log, and counts how volumes have moved.

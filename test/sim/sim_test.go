@@ -50,7 +50,9 @@ func TestSchedulesOfFailoversMustReachTheirEvents(t *testing.T) {
 }
 
 func TestSchedulesOfVolumesMustReachTheirSteps(t *testing.T) {
-	s := sum{played: map[string]int{"volumes": enoughVolumes}, counts: map[string]int{"crashes planned at lend.begun": 9}}
+	s := sum{played: map[string]int{"volumes": enoughVolumes}, counts: map[string]int{
+		"crashes planned at lend.begun": 9, "restore points": 1, "volumes rolled back": 1, "restores of several volumes": 1, "kept volumes that got their name back": 1,
+	}}
 	if err := s.unreached(); err == nil || !strings.Contains(err.Error(), "no crash at lend.begun") {
 		t.Errorf("without a crash: %v", err)
 	}

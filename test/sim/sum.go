@@ -114,6 +114,7 @@ func (s *sum) unreached() error {
 	return cmp.Or(
 		s.checkEvents("failovers", enoughFailovers, "failovers from the image", "failovers from a backup", "failovers of a job", "containers given up",
 			"containers that ran twice for a while", "old containers on hosts that came back"),
+		s.checkEvents("volumes", enoughVolumes, "restore points", "volumes rolled back", "restores of several volumes", "kept volumes that got their name back"),
 		s.checkEvents("datasets", enoughDatasets, "copies of datasets fetched", "copies of datasets evicted", "copies of datasets damaged",
 			"mishaps in a fetch of a dataset", "mishaps in a sync of a dataset", "starts with a dataset after a move",
 			"starts with a dataset, of sweeps", "starts with a dataset, of gangs", "starts with a dataset, of a pipeline's next step"),
