@@ -1,7 +1,6 @@
 package filestream
 
 import (
-	"bytes"
 	"cmp"
 	"compress/flate"
 	"context"
@@ -22,8 +21,11 @@ type Source struct {
 	origin   string // the path as it was named, but absolute
 	fileName string // if the root is a file
 	// list is compressed to a few bytes for each file, and has stamps in the place of hashes.
-	list bytes.Buffer
+	list spool
 }
+
+// Close frees the space that a long list takes in the temporary directory.
+func (s *Source) Close() { s.list.close() }
 
 // Scan examines a directory or a single file without reading content. It refuses what a dataset cannot have.
 func Scan(ctx context.Context, path string) (*Source, error) {
@@ -52,6 +54,7 @@ func Scan(ctx context.Context, path string) (*Source, error) {
 		return cmp.Or(e.Check(), s.checkUsable(e, info), list.Add(e))
 	})
 	if err != nil {
+		s.Close()
 		return nil, err
 	}
 	if s.Files == 0 {
@@ -112,7 +115,7 @@ func stampOf(info fs.FileInfo) (stamp Hash) {
 	return stamp
 }
 
-func (s *Source) scanned() Entries { return ReadList(flate.NewReader(bytes.NewReader(s.list.Bytes()))) }
+func (s *Source) scanned() Entries { return ReadList(flate.NewReader(s.list.open())) }
 
 // checkUnchanged compares the source with its scan, and calls tick for each entry.
 func (s *Source) checkUnchanged(ctx context.Context, tick func() error) error {

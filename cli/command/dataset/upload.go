@@ -30,6 +30,7 @@ func (o *creation) upload(ctx context.Context) (*protocol.Dataset, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer source.Close()
 	query := url.Values{"bytes": {strconv.FormatInt(source.Bytes, 10)}, "files": {strconv.FormatInt(source.Files, 10)}}
 	for tries := 1; ; tries++ {
 		query.Del("host")
