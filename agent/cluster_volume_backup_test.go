@@ -244,3 +244,29 @@ func TestARemovalThatItsHostReportsFirstDeletesTheBackup(t *testing.T) {
 		s.wantStages()
 	})
 }
+
+func TestTheOldHomeKeepsItsFilesAsTheBackupAndFindsAChangedByte(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		backupHost := s.copyHome()
+		original, err := os.OpenFile(s.thesis(s.far, "nb"), os.O_RDWR, 0)
+		s.must(err)
+		defer original.Close()
+		s.removeUsersOfHome()
+		_, _, err = s.entry.inside().Log.Propose(s.soon(), ledger.Command{StartTransfer: &ledger.StartTransfer{Volumes: []string{"home"}, To: backupHost.inside().ID.NodeID()}})
+		s.must(err)
+		isOn := func(h *member) bool {
+			var is protocol.Backup
+			return s.aboutHome("kim", http.MethodGet, protocol.PathVolumeBackup, "", &is) == nil && is.Host == h.name && !is.Damaged
+		}
+		s.eventually("the old home has the copy", func() bool { return isOn(s.far) })
+		info, err := original.Stat()
+		s.must(err)
+		_, err = original.WriteAt([]byte("F"), 0)
+		s.must(err)
+		s.must(os.Chtimes(fmt.Sprint("/proc/self/fd/", original.Fd()), time.Time{}, info.ModTime()))
+		time.Sleep(2 * time.Minute)
+		if !slices.ContainsFunc(s.hosts, func(h *member) bool { return h != s.far && h != backupHost && isOn(h) }) {
+			t.Error("the third host has not replaced the damaged copy")
+		}
+	})
+}

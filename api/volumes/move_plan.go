@@ -55,11 +55,17 @@ func (a *Volumes) PlanMove(c *fleet.Call, name, host string) (plan PlannedMove, 
 	} else if v.Stay != fleet.StayNone {
 		return plan, a.refuseStay(c, o, v, host)
 	}
+	plan.Bytes, plan.Files = v.Size.Bytes(), v.Size.Files
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if only != nil && l.KeepsPoints() && l.CopyOn(o, only.Node) != nil { // only a named host gives up its restore points for room
+			v.Size.Volumes = max(0, v.Size.Volumes-l.CopyOn(o, only.Node).Bytes)
+		}
+	})
 	to, err := a.chooseTarget(ctx, o, v, only)
 	if err != nil {
 		return plan, err
 	}
-	plan.To, plan.Bytes, plan.Files = a.Hosts.Name(to), v.Size.Bytes(), v.Size.Files
+	plan.To = a.Hosts.Name(to)
 	plan.Start = ledger.StartTransfer{Volumes: []string{o.Name}, To: to, By: a.Who(c).Name}
 	sees := a.Visibility(c)
 	plan.Behind = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string { return listBehind(l, o, sees) })

@@ -108,6 +108,7 @@ type Command struct {
 	Entrust          *Entrust          `json:"entrust,omitempty"`
 	Deposit          *Deposit          `json:"deposit,omitempty"`
 	Verify           *Verify           `json:"verify,omitempty"`
+	Shorten          *Shorten          `json:"shorten,omitempty"`
 	ReportState      *ReportState      `json:"sight,omitempty"`
 	FailOver         *FailOver         `json:"failOver,omitempty"`
 	CountLag         *CountLag         `json:"countLag,omitempty"`

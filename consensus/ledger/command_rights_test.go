@@ -45,6 +45,7 @@ var rights = []struct {
 	{"it does not move after all", Command{Abort: &Abort{Placement: "p"}}, true, true},
 	{"a has made a dataset", Command{AddDataset: &AddDataset{Node: "a"}}, true, false},
 	{"a has a copy of a dataset", Command{ReportCopy: &ReportCopy{Node: "a"}}, true, false},
+	{"a deletes old restore points", Command{Shorten: &Shorten{Node: "a"}}, true, false},
 	{"a evicts a dataset", Command{EvictCopy: &EvictCopy{Node: "a"}}, true, false},
 	{"remove datasets", Command{RemoveDataset: &RemoveDataset{}}, true, true},
 	{"inherit datasets", Command{InheritDatasets: &InheritDatasets{}}, true, true},

@@ -112,6 +112,11 @@ func (l *Ledger) proceed(c *Proceed) Result {
 		l.endMigration(p, m.Ran || m.Start, "")
 		if m.Restore != nil {
 			l.passRestoredNames(p, m.Restore, c.Linked)
+			return Result{}
+		}
+		l.swapBackupHost(l.placements[p.ID], old.Source())
+		for _, v := range m.Volumes {
+			l.swapBackupHost(l.Object(Volume, v.Name), old.Source())
 		}
 		return Result{}
 	}

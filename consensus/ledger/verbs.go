@@ -63,6 +63,7 @@ var verbs = []verbRow{
 	verb[FailOver]{apply: (*Ledger).failOverByHand, since: level29, from: anyNode[FailOver], needsID: true},
 	verb[CountLag]{apply: (*Ledger).countLag, since: level24, from: itsNode[CountLag]},
 	verb[Verify]{apply: (*Ledger).verify, since: level16, from: itsNode[Verify], needsID: true},
+	verb[Shorten]{apply: (*Ledger).shorten, since: level29, from: itsNode[Shorten]},
 	verb[RestoreContainer]{apply: (*Ledger).restoreContainer, since: level15, from: proposersOfRestore, needsID: true},
 	verb[RestoreVolume]{apply: (*Ledger).restoreVolume, since: level21, from: anyNode[RestoreVolume], needsID: true},
 	verb[ExtractPoints]{apply: (*Ledger).extractPoints, since: level29, from: anyNode[ExtractPoints], needsID: true},

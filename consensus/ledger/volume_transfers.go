@@ -287,6 +287,10 @@ func (l *Ledger) advanceTransfer(c *AdvanceTransfer) Result {
 	}
 	if c.To == TransferDone {
 		l.noteFetched(l.endTransfer(old, "", ""), c.Node)
+		if c.Linked {
+			l.useUpPoints(old, c.Node)
+		}
+		l.swapBackupHost(l.Object(Volume, old.Name), old.Transfer.From)
 		return Result{}
 	}
 	t := *old.Transfer

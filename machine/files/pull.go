@@ -48,6 +48,7 @@ func (in *intake) begin(ctx context.Context) (err error) {
 		return err
 	}
 	in.pass.From.Container, in.pass.Parts.Volumes = in.before.ID, in.pass.volumes()
+	in.trusted = map[part]string{}
 	in.generation, err = in.beginPass(ctx, in.r, in.pass)
 	return err
 }
@@ -60,7 +61,12 @@ func (in *intake) commit(ctx context.Context) error {
 		return err
 	}
 	r.Generation, r.Volumes, r.LogDriver, r.Count = in.generation, in.pass.Parts.Volumes, in.logDriver, nil
-	if in.pass.Atomic {
+	if r.Damage = ""; in.pass.Atomic {
+		for _, p := range partsOf(r.Volumes) {
+			if err := tree.RecordChecksums(ctx, r.path(r.Generation, p), r.index(r.Generation, p), in.trusted[p]); err != nil {
+				return err
+			}
+		}
 		count, err := r.count(ctx, r.Generation, r.Volumes)
 		if err != nil {
 			return err
@@ -167,8 +173,9 @@ type intake struct {
 
 	before           inspection // of the source, from the beginning
 	logDriver        string
-	seen, seenBefore []tree.Outcome // of the last two passes, in the order of the parts
-	reading          time.Duration  // of the latest pass, without the log
+	trusted          map[part]string // the indexes by which files were linked without a comparison
+	seen, seenBefore []tree.Outcome  // of the last two passes, in the order of the parts
+	reading          time.Duration   // of the latest pass, without the log
 }
 
 // findBasis returns the record and the part that lend their unchanged files to a part of a pass, or nil.
@@ -194,8 +201,10 @@ func (in *intake) setBasis(target *tree.Target, p part) error {
 		return nil
 	}
 	target.Basis = basis.path(basis.Generation, lent)
-	if in.pass.Atomic { // a move compares every file, so that damage to a restore point never becomes live data
+	in.r.Checked = basis.Checked
+	if in.pass.Atomic && basis.Damage == "" { // a move compares every file too, so that damage never becomes live data
 		target.BasisIndex = basis.index(basis.Generation, lent)
+		in.trusted[p] = target.BasisIndex
 	}
 	if in.pass.Atomic || !target.Share || slices.Contains(in.r.Linked, p.name) {
 		return nil

@@ -119,9 +119,9 @@ func (s *Store) checkSpace(purpose disk.Purpose, space disk.Space, bytes, files 
 	need, usable := bytes+files*tree.FileSpace, s.cfg.Room.Usable(purpose, space)
 	switch {
 	case usable.Bytes < 0:
-		return fmt.Errorf("%s: %w: the last %s are reserved for Docker", s.cfg.Name, ErrNoSpace, units.HumanSize(float64(space.Free)))
+		return &SpaceError{need - usable.Bytes, fmt.Errorf("%s: %w: the last %s are reserved for Docker", s.cfg.Name, ErrNoSpace, units.HumanSize(float64(space.Free)))}
 	case need > usable.Bytes:
-		return fmt.Errorf("%s: %w: the files need %s, and only %s can be used", s.cfg.Name, ErrNoSpace, units.HumanSize(float64(need)), units.HumanSize(float64(usable.Bytes)))
+		return &SpaceError{need - usable.Bytes, fmt.Errorf("%s: %w: the files need %s, and only %s can be used", s.cfg.Name, ErrNoSpace, units.HumanSize(float64(need)), units.HumanSize(float64(usable.Bytes)))}
 	case files > usable.Files:
 		return fmt.Errorf("%s: %w: it has inodes for only %d more files", s.cfg.Name, ErrNoSpace, max(usable.Files, 0))
 	}
@@ -138,3 +138,12 @@ func (s *Store) watchSpace(purpose disk.Purpose, dir string) func() error {
 		return s.checkSpace(purpose, space, 0, 0)
 	}
 }
+
+// SpaceError is an [ErrNoSpace] of this host that says how many bytes are lacking at least.
+type SpaceError struct {
+	Lack int64
+	error
+}
+
+// Unwrap returns the error with the message.
+func (e *SpaceError) Unwrap() error { return e.error }

@@ -47,6 +47,9 @@ type record struct {
 	Linked []string `json:"linked,omitempty"`
 	// Count is what an atomic pass has left in the directories. It is nil if that is not known.
 	Count *tree.Count `json:"count,omitempty"`
+	// Damage is what [Store.CheckContent] has found. Checked adds up the shares of its slices, also those of earlier copies.
+	Damage  string  `json:"damage,omitempty"`
+	Checked float64 `json:"checked,omitempty"`
 }
 
 // part is one tree of a stage.

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ddocker/internal/durable"
 	"ddocker/machine/engine"
 	"ddocker/machine/files/tree"
 )
@@ -43,4 +44,35 @@ func (s *Store) EmptyVolume(ctx context.Context, name string) error {
 		return fmt.Errorf("%w: %w", ErrMounted, err)
 	}
 	return err
+}
+
+// KeepAsBasis moves the files of a volume that has left this host into a stage, from which a pass can borrow. It takes those
+// that are sealed for the transfer, or with 0 those of an unused volume. A stage that is whole stays as it is.
+func (s *Store) KeepAsBasis(ctx context.Context, stage, name string, transfer uint64) error {
+	done, err := s.turns.Lock(ctx, stage)
+	if err != nil {
+		return err
+	}
+	defer done()
+	r, err := s.readRecord(stage)
+	if err != nil || r.Whole && r.hasParts() {
+		return err
+	}
+	if _, err := s.beginPass(ctx, r, Pull{Parts: Parts{[]string{volumeRoot}}}); err != nil {
+		return err
+	}
+	r.Whole, r.Description = true, &Description{} // first, so that whoever misses the files finds the stage
+	if err := s.writeRecord(r); err != nil {
+		return err
+	}
+	kept := r.path(r.Generation, partsOf(r.Volumes)[0])
+	return s.changeVolume(ctx, name, func(v engine.Volume) error {
+		switch dir := volumeDir(v.Dir); {
+		case transfer != 0:
+			return durable.Replace(kept, dir.beside(suffixSealed, transfer))
+		case len(v.Users) > 0 || dir.isPlaceholder() || dir.hasMounts():
+			return s.volumeError(name, ErrInUse)
+		}
+		return errors.Join(makeDir(kept), swap{Staged: kept, Target: v.Dir}.exchange())
+	})
 }

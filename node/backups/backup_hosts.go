@@ -301,7 +301,7 @@ func (n *Backups) entrust() error {
 		command := ledger.Command{Entrust: &list[i]}
 		if volume := list[i].Volume; n.isMountedElsewhere(volume) {
 			if list[i].Mounted = true; !ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsPoints) {
-			command = ledger.Command{SetBackup: &ledger.SetBackup{Volume: volume, Off: true}}
+				command = ledger.Command{SetBackup: &ledger.SetBackup{Volume: volume, Off: true}}
 			}
 		}
 		if _, err := n.Record(command); err != nil {
@@ -353,7 +353,7 @@ func (n *Backups) mayCopy(l *ledger.Ledger, now, began ledger.Subject) bool {
 	if p, ok := now.(*ledger.Placement); ok {
 		return p.Container == began.(*ledger.Placement).Container && !p.IsFrozen() && !l.HasRemnant(p.ID, n.Cfg.ID)
 	}
-	return now.Holder() == began.Holder() && l.CanCopy(now)
+	return now.Holder() == began.Holder() && l.CanCopy(now) && !l.HasRemnantOf(now.Thing().Key, n.Cfg.ID)
 }
 
 // NeededStages returns the stages of backups that a node must not remove, sorted. The result is not nil. The stage of a
@@ -363,6 +363,9 @@ func NeededStages(l *ledger.Ledger, node string) []string {
 	for s := range l.SubjectsOrLost() {
 		if b := s.Copying(); b.BackupHost.Node == node && (l.Subject(s.Keys()) != nil || l.CopyOn(s, node) != nil) {
 			stages = append(stages, l.NextStage(b).Stage, ledger.MemberStage("", l.NextStage(b).Stage))
+			if _, volume := s.Keys(); l.HandoverStage(volume, node) != "" {
+				stages = append(stages, l.HandoverStage(volume, node))
+			}
 		}
 	}
 	for _, c := range listCopies(l, node) {

@@ -27,7 +27,7 @@ type Backups struct {
 	lagged    time.Time // when lags were last reported
 	calm      calm
 	listed    listing
-	// checks belongs to VerifyCopies. It says by stage when the files of a copy are counted next.
+	// checks belongs to VerifyCopies. It says by subject when its copies are checked next.
 	checks map[string]time.Time
 
 	mu     sync.Mutex
@@ -64,5 +64,5 @@ type pass struct {
 
 // New returns the Backups of a host.
 func New(h *host.Host, i *images.Images, d *datasets.Datasets, o *objects.Objects) *Backups {
-	return &Backups{Host: h, Images: i, Datasets: d, Objects: o, passes: map[lane]pass{}}
+	return &Backups{Host: h, Images: i, Datasets: d, Objects: o, passes: map[lane]pass{}, checks: map[string]time.Time{}}
 }

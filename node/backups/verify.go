@@ -2,6 +2,7 @@ package backups
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -11,37 +12,59 @@ import (
 )
 
 const (
-	// A backup host spends a thousandth of its time on counting the files of a copy, but counts them at least once a day.
+	// A backup host spends a thousandth of its time on checks, in equal parts for its backups, but checks a slice of each at least daily.
 	verifyShare = 1000
 	verifyEvery = 24 * time.Hour
 	// verifyBare is how often a bare copy is looked at. It is never a last copy, and there may be many.
 	verifyBare = time.Hour
+	// A backup is checked every minute if all of this host, at its speed, would take less than quickRound.
+	quickRound = 250 * time.Millisecond
 )
 
-// VerifyCopies tells the ledger which of the copies on this host have lost files, and which are whole again.
+// VerifyCopies tells the ledger which of the copies on this host are missing or damaged, and which are whole again.
 func (n *Backups) VerifyCopies() (err error) {
-	before, checks := n.checks, map[string]time.Time{}
+	backups := map[string][]keptCopy{}
 	for _, c := range ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []keptCopy { return listCopies(l, n.Cfg.ID) }) {
-		if c.Node != n.Cfg.ID || c.of.IsRestoring() {
-			continue
-		}
-		began := time.Now()
-		if began.Before(before[c.Stage]) && (laneOf(c.of) == laneBare || n.isStaged(c.Stage)) {
-			checks[c.Stage] = before[c.Stage]
-			continue
-		}
-		found := n.Cfg.Files.Verify(n.Life, c.Stage)
-		pause := min(verifyShare*time.Since(began), verifyEvery)
-		if laneOf(c.of) == laneBare {
-			pause = max(pause, verifyBare)
-		}
-		if failed := n.recordLoss(c, found); failed != nil {
-			err = errors.Join(err, failed)
-		} else if !errors.Is(found, files.ErrIncomplete) {
-			checks[c.Stage] = began.Add(pause)
+		if key := c.of.Thing().Key; c.Node == n.Cfg.ID && !c.of.IsRestoring() {
+			backups[key] = append(backups[key], c)
 		}
 	}
-	n.checks = checks
+	maps.DeleteFunc(n.checks, func(key string, _ time.Time) bool { return backups[key] == nil })
+	for _, key := range slices.Sorted(maps.Keys(backups)) {
+		copies, began := backups[key], time.Now()
+		isBare := laneOf(copies[0].of) == laneBare
+		hasChanged := func(c keptCopy) bool { return n.isStaged(c.Stage) == (c.Loss == ledger.CopyMissing) }
+		if began.Before(n.checks[key]) && (isBare || !slices.ContainsFunc(copies, hasChanged)) {
+			continue
+		}
+		failed := n.verifyBackup(copies)
+		round := time.Since(began) * time.Duration(len(backups))
+		pause := verifyShare * min(round, verifyEvery/verifyShare)
+		if isBare {
+			pause = max(pause, verifyBare)
+		} else if round < quickRound {
+			pause = min(pause, host.ReconcileEvery/2)
+		}
+		if err = errors.Join(err, failed); failed == nil {
+			n.checks[key] = began.Add(pause)
+		}
+	}
+	return err
+}
+
+// verifyBackup reads the next slice of one backup's copies, and counts their files.
+func (n *Backups) verifyBackup(copies []keptCopy) (err error) {
+	var stages []string
+	var bytes int64
+	for _, c := range copies {
+		stages, bytes = append(stages, c.Stage), max(bytes, c.Bytes)
+	}
+	if err := n.Cfg.Files.CheckContent(n.Life, stages, bytes); err != nil { // a copy may just have been replaced
+		n.Log.Debug("the content of a backup is not checked yet", logSubject(copies[0].of), "err", err)
+	}
+	for _, c := range copies {
+		err = errors.Join(err, n.recordLoss(c, n.Cfg.Files.Verify(n.Life, c.Stage)))
+	}
 	return err
 }
 

@@ -55,6 +55,10 @@ func (n *Backups) prepareVolume(ctx context.Context, m *member) {
 	if m.err = err; !o.Backup.IsOf(o.Home, facts.Identity) { // the ledger keeps the old copies apart
 		return
 	}
+	if stage := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) string { return l.HandoverStage(o.Name, n.Cfg.ID) }); stage != "" {
+		n.Objects.SettleSealed(ctx, o.Name) // fills that stage; after an error, the files are sent
+		m.pull.Seeds = files.Pieces{files.WholeVolume: {Node: n.Cfg.ID, Stage: stage}}
+	}
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		if m.findBasis(l, n.Cfg.ID) {
 			return

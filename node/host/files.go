@@ -28,6 +28,8 @@ type Files interface {
 	Note(ctx context.Context, stage string, d files.Description) error
 	// Verify returns files.ErrIncomplete or files.ErrDamaged if a stage has lost all or some of its files.
 	Verify(ctx context.Context, stage string) error
+	CheckContent(ctx context.Context, stages []string, bytes int64) error
+	KeepAsBasis(ctx context.Context, stage, name string, transfer uint64) error
 	// Unshare gives a stage files of its own, so that it can stay when another copy of its container is installed.
 	Unshare(ctx context.Context, stage string) error
 	Assemble(ctx context.Context, a files.Assembly) error
@@ -86,6 +88,30 @@ func PartsOf(m *ledger.Migration) (parts files.Parts) {
 		parts.Volumes = append(parts.Volumes, v.At)
 	}
 	return parts
+}
+
+// FindSeeds returns this host's newest restore points of volumes that are moving here.
+func (n *Host) FindSeeds(volumes ...ledger.MountedVolume) files.Pieces {
+	seeds := files.Pieces{}
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, v := range volumes {
+			if c := l.CopyOn(l.Object(ledger.Volume, v.Name), n.Cfg.ID); c != nil && l.KeepsPoints() {
+				seeds[v.At] = files.Piece{Node: c.Node, Stage: c.Stage}
+			}
+		}
+	})
+	return seeds
+}
+
+// OfferAsBasis gives the files of a volume that has left, which are about to be deleted, to its backup if that needs them.
+func (n *Host) OfferAsBasis(ctx context.Context, name string, transfer uint64) {
+	stage := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) string { return l.HandoverStage(name, n.Cfg.ID) })
+	if stage == "" {
+		return
+	}
+	if err := n.Cfg.Files.KeepAsBasis(ctx, stage, name, transfer); err != nil {
+		n.Log.Debug("the backup of a volume that has left will be sent in full", "volume", name, "err", err)
+	}
 }
 
 // finalError is a failure of a migration that another try would not repair.

@@ -123,6 +123,7 @@ func (n *Objects) CarryOutFate(ctx context.Context, name string, transfer uint64
 		return n.Cfg.Files.Unseal(ctx, name, transfer)
 	case ledger.FateDelete:
 		n.Cfg.Crash.At(crash.TransferDone)
+		n.OfferAsBasis(ctx, name, transfer)
 		return n.Cfg.Files.DropSealed(ctx, name, transfer)
 	}
 	return nil

@@ -90,7 +90,7 @@ func (n *Runners) pull(p *ledger.Placement, m *migration, final bool) (sent int6
 	before := m.received.Load()
 	pulled, err := n.Cfg.Files.Pull(m.ctx, files.Pull{
 		Stage: StageName(m.id), From: files.Source{Node: p.Node, Container: p.Container}, Parts: host.PartsOf(p.Migration), Final: final,
-		Report: func(bytes int64) { m.received.Store(before + bytes) },
+		Seeds: n.FindSeeds(p.Migration.Volumes...), Report: func(bytes int64) { m.received.Store(before + bytes) },
 	})
 	return pulled.Bytes, err
 }

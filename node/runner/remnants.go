@@ -130,6 +130,9 @@ func (n *Runners) removeVolumes(r ledger.Remnant) error {
 		if isHome() {
 			continue
 		}
+		if r.Container != "" { // an aborted restore may have left links to restore points
+			n.OfferAsBasis(n.Life, name, 0)
+		}
 		if err := n.Cfg.Files.EmptyVolume(n.Life, name); errors.Is(err, files.ErrMounted) {
 			n.Log.Warn("the volume of a container that has moved stays", "volume", name, "err", err)
 			continue

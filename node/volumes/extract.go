@@ -36,9 +36,6 @@ func (n *Volumes) extract(j *job, o *ledger.Object) (err error) {
 	if err == nil && !from.Linked {
 		err = n.Cfg.Files.Separate(j.ctx, stage)
 	}
-	if err == nil {
-		j.isLinked, err = n.Cfg.Files.IsLinked(stage)
-	}
 	if err != nil {
 		return err
 	}

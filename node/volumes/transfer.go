@@ -201,27 +201,40 @@ func (n *Volumes) copyFiles(j *job, o *ledger.Object) error {
 	var measuring sync.WaitGroup
 	defer measuring.Wait()
 	defer cancel(nil)
+	before := j.received.Load()
+	pass := files.Pull{
+		Stage: StageName(o.Name), From: files.Source{Node: o.Transfer.From, Volume: o.Name, Transfer: j.transfer},
+		Seeds: n.FindSeeds(ledger.MountedVolume{Name: o.Name, At: files.WholeVolume}), Report: func(bytes int64) { j.received.Store(before + bytes) },
+	}
 	if !j.admitted.Load() {
 		measuring.Go(func() {
-			if err := n.admit(ctx, j, o); errors.Is(err, files.ErrNoSpace) {
+			if err := n.admit(ctx, j, pass); errors.Is(err, files.ErrNoSpace) {
 				cancel(err)
 			}
 		})
 	}
-	from, before := files.Source{Node: o.Transfer.From, Volume: o.Name, Transfer: j.transfer}, j.received.Load()
-	if _, err := n.Cfg.Files.Pull(ctx, files.Pull{Stage: StageName(o.Name), From: from, Report: func(bytes int64) { j.received.Store(before + bytes) }}); err != nil {
+	if _, err := n.Cfg.Files.Pull(ctx, pass); err != nil {
 		if full := context.Cause(ctx); full != nil {
 			return full
 		}
 		return err
 	}
+	n.Log.Info("volume copied", "volume", o.Name, "received", j.received.Load())
 	n.Cfg.Crash.At(crash.TransferCopied)
-	return nil
+	if isLinked, err := n.Cfg.Files.IsLinked(pass.Stage); !isLinked {
+		return err
+	}
+	measuring.Wait()
+	borrowed := files.Size{Volumes: j.expected.Load() - j.received.Load()}
+	if errors.Is(n.Cfg.Files.CheckSpace(j.ctx, "", borrowed), files.ErrNoSpace) { // a second copy would close this host
+		return nil
+	}
+	return n.Cfg.Files.Separate(j.ctx, pass.Stage)
 }
 
 // admit measures a volume, and checks that the disk has space for it beside what the other copies will still bring.
-func (n *Volumes) admit(ctx context.Context, j *job, o *ledger.Object) error {
-	facts, err := n.Cfg.Files.ExamineVolume(ctx, o.Transfer.From, o.Name, 0)
+func (n *Volumes) admit(ctx context.Context, j *job, pass files.Pull) error {
+	facts, err := n.Cfg.Files.ExamineVolume(ctx, pass.From.Node, j.volume, 0)
 	if err != nil {
 		return err
 	}
@@ -237,12 +250,12 @@ func (n *Volumes) admit(ctx context.Context, j *job, o *ledger.Object) error {
 		}
 	}
 	n.mu.Unlock()
-	err = n.Cfg.Files.CheckSpace(ctx, StageName(o.Name), facts.Size)
+	err = n.Cfg.Files.CheckSpaceFor(ctx, []files.Pull{pass}, []files.Size{facts.Size})
 	j.admitted.Store(err == nil)
 	return err
 }
 
-func (n *Volumes) install(j *job, o *ledger.Object) error {
+func (n *Volumes) install(j *job, o *ledger.Object) (err error) {
 	j.received.Store(j.expected.Load()) // the stage may have had some of it
 	n.Cfg.Crash.At(crash.TransferSwitched)
 	stage, restore := StageName(o.Name), o.Transfer.Restore
@@ -253,6 +266,9 @@ func (n *Volumes) install(j *job, o *ledger.Object) error {
 		if err := n.Cfg.Files.Unshare(j.ctx, restore.Other); err != nil {
 			return err
 		}
+	}
+	if j.isLinked, err = n.Cfg.Files.IsLinked(stage); err != nil {
+		return err
 	}
 	if err := n.Objects.Receive(j.ctx, o, stage); err != nil {
 		return err

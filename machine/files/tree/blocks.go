@@ -6,10 +6,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readChunks calls each with the first size bytes of a file, without its holes. No chunk crosses a multiple of
+// readChunks calls each with the bytes of a file from at to size, without its holes. No chunk crosses a multiple of
 // chunkSize. It is no error if the file is shorter.
-func readChunks(fd int, size int64, buf []byte, each func(offset int64, chunk []byte) error) error {
-	for at := int64(0); at < size; {
+func readChunks(fd int, at, size int64, buf []byte, each func(offset int64, chunk []byte) error) error {
+	for at < size {
 		var end int64
 		start, err := unix.Seek(fd, at, unix.SEEK_DATA)
 		if err == nil {

@@ -16,20 +16,12 @@ func Now() time.Time {
 }
 
 // HasChanged reports whether a file or directory of a tree has a ctime after since. It reads no content.
-func HasChanged(ctx context.Context, s Source, since time.Time) (bool, error) {
-	w := newWalker(s)
-	defer w.close()
-	for ctx.Err() == nil {
-		e, handle, err := w.next()
-		if err == io.EOF {
-			return false, nil
-		} else if err != nil {
-			return false, err
+func HasChanged(ctx context.Context, s Source, since time.Time) (changed bool, err error) {
+	err = eachFile(ctx, s, func(_ *walker, e *entry, _ int) error {
+		if changed = time.Unix(e.ctime.Sec, int64(e.ctime.Nsec)).After(since); changed {
+			return io.EOF
 		}
-		closeAll(handle)
-		if e != nil && time.Unix(e.ctime.Sec, int64(e.ctime.Nsec)).After(since) {
-			return true, nil
-		}
-	}
-	return false, context.Cause(ctx)
+		return nil
+	})
+	return changed, err
 }

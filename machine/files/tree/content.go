@@ -93,7 +93,7 @@ func sendRequests(ctx context.Context, conn io.Writer, requests <-chan request) 
 			if w.compare > 0 && buf == nil {
 				buf = make([]byte, chunkSize)
 			}
-			readChunks(w.old, w.compare, buf, func(offset int64, chunk []byte) error {
+			readChunks(w.old, 0, w.compare, buf, func(offset int64, chunk []byte) error {
 				w.data += int64(len(chunk))
 				for at, block := range blocksOf(offset, chunk) {
 					if _, err := out.Write(appendSum(out.AvailableBuffer(), sum{len(block), at, xxhash.Sum64(block)})); err != nil {

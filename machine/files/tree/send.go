@@ -134,7 +134,7 @@ func (s *sender) sendFile(handle int) error {
 		s.out.WriteByte(0)
 	}
 	theirs := s.in.sum()
-	err = readChunks(fd, e.size, s.buf, func(offset int64, chunk []byte) error {
+	err = readChunks(fd, 0, e.size, s.buf, func(offset int64, chunk []byte) error {
 		start, kind := offset, byte(sayData)
 		for at, block := range blocksOf(offset, chunk) {
 			for theirs.length > 0 && theirs.offset < at {

@@ -59,7 +59,7 @@ func (r *receiver) detach(w *want, end int64) (err error) {
 		return err
 	}
 	r.detached[w.inode] = true
-	err = readChunks(w.old, end, make([]byte, chunkSize), func(offset int64, chunk []byte) error {
+	err = readChunks(w.old, 0, end, make([]byte, chunkSize), func(offset int64, chunk []byte) error {
 		return errors.Join(r.ctx.Err(), r.takeSpace(int64(len(chunk))), copyRange(w.old, w.fd, offset, chunk))
 	})
 	for i := 0; i < len(w.names) && err == nil; i++ {

@@ -254,3 +254,21 @@ func Measure(ctx context.Context, s Source) (size Size, err error) {
 	}
 	return Size{}, context.Cause(ctx)
 }
+
+// eachFile visits the files and directories of a tree, with the handles of [walker.next]. Visit ends the walk early with io.EOF.
+func eachFile(ctx context.Context, s Source, visit func(w *walker, e *entry, handle int) error) error {
+	w := newWalker(s)
+	defer w.close()
+	for ctx.Err() == nil {
+		e, handle, err := w.next()
+		if e != nil && err == nil {
+			err = visit(w, e, handle)
+		}
+		if closeAll(handle); err == io.EOF {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	return context.Cause(ctx)
+}
