@@ -100,7 +100,6 @@ type Entrust struct {
 	Mounted bool `json:"mounted,omitempty"`
 }
 
-
 // ofBackups reports whether the command has something of the backups of containers.
 func (c *Command) ofBackups() bool {
 	return c.Reserve != nil && c.Reserve.Backup != 0 ||
@@ -331,7 +330,6 @@ func StagedPlacement(stage string) (id string, isBackup bool) {
 	id, _, _ = strings.Cut(name, "-")
 	return id, isBackup
 }
-
 
 func (b *Backup) noteFailure(why string, at time.Time) {
 	now := BackupFailure{Why: why, Since: at.UTC(), At: at.UTC()}

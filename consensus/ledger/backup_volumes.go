@@ -148,8 +148,8 @@ func (l *Ledger) settleBackup(name string) {
 		l.putVolume(&now)
 	}
 	if keep, isValid := settings.ParseBackupKeep(spec.Labels[protocol.LabelBackupKeep]); isValid {
-	l.keepByLabel(name, keep)
-}
+		l.keepByLabel(name, keep)
+	}
 }
 
 // keepByLabel sets how many periods a volume's backup keeps, unless its owner has done so.
@@ -234,7 +234,7 @@ func (b *Backup) withoutCopies(began time.Time) *Backup {
 	now := *b
 	now.Began, now.Asked, now.BackupHost, now.Directory = began.UTC(), 0, BackupHost{}, Directory{}
 	now.Copy, now.LastConsistent, now.Failure, now.Unfit = nil, nil, nil, nil
- now.Older, now.Manual, now.Shortened = nil, false, time.Time{}
+	now.Older, now.Manual, now.Shortened = nil, false, time.Time{}
 	return &now
 }
 

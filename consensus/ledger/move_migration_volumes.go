@@ -176,7 +176,7 @@ func (l *Ledger) leaveOriginals(p *Placement) {
 	for _, c := range p.Backup.Points() {
 		p.Backup = p.withCopy(c.Stage, func(_ *Backup, c *Copy) {
 			c.Volumes, c.Shared, c.Added = renameMounted(c.Volumes, renamed), renameMounted(c.Shared, renamed), renameAll(c.Added, renamed)
- c.Named = renameMounted(c.Named, renamed)
+			c.Named = renameMounted(c.Named, renamed)
 		}).Backup
 	}
 }

@@ -122,7 +122,6 @@ func (l *Ledger) chooseVolumes(c *ChooseVolumes) Result {
 	return Result{}
 }
 
-
 // giveName makes an owner's name mean the volume chosen, and keeps the volume that had it as NAME-on-HOST. The backup and the
 // containers follow, but those for which giveUp is true. Origin, which may be nil, is the volume that chosen is a copy of.
 func (l *Ledger) giveName(name VolumeName, origin, chosen *Object, giveUp func(*Placement) bool) {
