@@ -122,13 +122,24 @@ func (s *saved) named(name string) *member {
 
 func (s *saved) backupHost() *member { return s.named(s.backup().Host) }
 
-// wantStages waits until these machines have one stage each, and the others none.
+// wantStages waits until just these machines have newest or last consistent copies, and each disk has just its restore points.
 func (s *saved) wantStages(on ...*member) {
 	s.t.Helper()
 	s.eventually("the stages are where they belong", func() bool {
+		points, newest := map[string][]string{}, map[string]bool{}
+		s.entry.inside().Log.View(func(l *ledger.Ledger) {
+			for subject := range l.SubjectsOrLost() {
+				for _, c := range subject.Copying().Points() {
+					if host := l.NodeName(c.Node); c.Loss != ledger.CopyMissing {
+						points[host] = append(points[host], filepath.Join(s.dir, "engine-"+host, "ddocker-stages", c.Stage))
+						newest[host] = newest[host] || !slices.Contains(subject.Copying().Older, c)
+					}
+				}
+			}
+		})
 		return !slices.ContainsFunc(s.up(), func(h *member) bool {
-			stages := s.stagesOn(h)
-			return len(stages) > 1 || len(stages) == 1 != slices.Contains(on, h)
+			slices.Sort(points[h.name])
+			return newest[h.name] != slices.Contains(on, h) || !slices.Equal(s.stagesOn(h), points[h.name])
 		})
 	})
 }
@@ -332,6 +343,8 @@ func TestAHostThatLeavesKeepsOnlyTheCopiesThatMayBeTheLast(t *testing.T) {
 func TestAClusterThatIsFoundedAgainLeavesTheOldCopiesOnTheDisks(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		backupHost := s.backupHost()
+		s.wantStages(backupHost)
+		before := s.stagesOn(backupHost)
 		for _, h := range s.hosts {
 			h.stop()
 		}
@@ -339,8 +352,8 @@ func TestAClusterThatIsFoundedAgainLeavesTheOldCopiesOnTheDisks(t *testing.T) {
 		s.hosts, backupHost.stores = []*member{backupHost}, consensus.NewStoresOn(&consensus.Disk{})
 		backupHost.start()
 		time.Sleep(2 * sweptWithin)
-		copies, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+backupHost.name, "ddocker-stages", "backup-*", "*", "volume-*", "work"))
-		if len(copies) != 1 {
+		copies, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+backupHost.name, "ddocker-stages", "*", "*", "volume", "work"))
+		if len(copies) == 0 || !slices.Equal(s.stagesOn(backupHost), before) {
 			t.Errorf("the backup host has %q", copies)
 		}
 	})

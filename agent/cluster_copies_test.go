@@ -241,7 +241,7 @@ func TestABackupLosesAVolumeThatIsGivenAway(t *testing.T) {
 			t.Errorf("the copy has %q", volumes)
 		}
 		s.entry.mustPost(protocol.PathChown + "?to=kim&kind=volume&names=data")
-		s.eventually("the volume is copied again", func() bool { return len(s.backup().Omitted) == 1 })
+		s.eventually("the volume is copied again", func() bool { return len(s.backup().Omitted) == 0 })
 	})
 }
 
@@ -254,17 +254,35 @@ func TestABackupNamesAllThatItLacks(t *testing.T) {
 		s.must(err)
 		var is protocol.Backup
 		s.must(s.entry.ask(http.MethodPost, protocol.FillPath(protocol.PathBackup, "nb")+"?now=1", &is))
-		want := []protocol.Omission{{Path: "/sets", Why: protocol.OmitShared}, {Path: "/scratch", Why: protocol.OmitMemory}, {Why: protocol.OmitLog}}
+		want := []protocol.Omission{{Path: "/sets", Why: protocol.OmitOthers}, {Path: "/scratch", Why: protocol.OmitMemory}, {Why: protocol.OmitLog}}
 		if !slices.Equal(is.Omitted, want) {
 			t.Errorf("the copy lacks %v", is.Omitted)
 		}
 	})
 }
 
-func TestAVolumeIsCopiedAsSoonAsItHasOneUser(t *testing.T) {
+func TestAContainersVolumesAreCopiedAtOneMomentAndABrokenOneIsLeftOut(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "reader", container.RemoveOptions{}))
-		s.eventually("the copy lacks nothing", func() bool { return len(s.backup().Omitted) == 0 })
+		backupOf := func(name string) *ledger.Backup { return storeroom{s}.object(name).Backup }
+		before := backupOf("data").Copy
+		s.must(s.entry.send(s.soon(), "kim", http.MethodPost, protocol.FillPath(protocol.PathVolumeBackup, "sets")+"?now=1", nil, nil))
+		whole := s.entry.placement("nb").Backup.Copy
+		for _, name := range []string{"data", "sets"} {
+			if c := backupOf(name).Copy; c.Index == before.Index || c.Index != whole.Index || c.Group == 0 || c.Group != whole.Group || c.Empty != (name == "sets") {
+				t.Errorf("volume %s has %+v, and its container %+v", name, c, whole)
+			}
+		}
+		sets, err := s.far.disks.Volume(s.soon(), "sets")
+		s.must(err)
+		s.must(errors.Join(os.Remove(sets.Dir), os.WriteFile(sets.Dir, nil, 0o600)))
+		s.call(http.MethodPost, protocol.PathBackup, "now=1", nil) // its results follow
+		if b := backupOf("data"); b.Copy.Consistency != protocol.Inconsistent || b.LastConsistent.Index != whole.Index || backupOf("sets").Failure == nil {
+			t.Errorf("data has %+v beside the broken %+v", b, backupOf("sets"))
+		}
+		s.must(errors.Join(os.Remove(sets.Dir), os.Mkdir(sets.Dir, 0o755)))
+		if s.copyNow(); backupOf("data").LastConsistent != nil || backupOf("sets").Failure != nil {
+			t.Errorf("data has %+v beside the repaired %+v", backupOf("data"), backupOf("sets"))
+		}
 	})
 }
 
