@@ -20,6 +20,7 @@ import (
 	"github.com/docker/docker/api/types/image"
 
 	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
 	"ddocker/protocol"
 )
@@ -254,7 +255,7 @@ func TestABackupNamesAllThatItLacks(t *testing.T) {
 		s.must(err)
 		var is protocol.Backup
 		s.must(s.entry.ask(http.MethodPost, protocol.FillPath(protocol.PathBackup, "nb")+"?now=1", &is))
-		want := []protocol.Omission{{Path: "/sets", Why: protocol.OmitOthers}, {Path: "/scratch", Why: protocol.OmitMemory}, {Why: protocol.OmitLog}}
+		want := []protocol.Omission{{Path: "/scratch", Why: protocol.OmitMemory}, {Why: protocol.OmitLog}}
 		if !slices.Equal(is.Omitted, want) {
 			t.Errorf("the copy lacks %v", is.Omitted)
 		}

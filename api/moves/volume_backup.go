@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -175,6 +176,14 @@ func (a *Moves) endVolumeBackup(w http.ResponseWriter, c *fleet.Call, v backedUp
 	}
 	_, err := a.Decide(c.Context(), ledger.Command{SetBackup: &set})
 	if err == nil {
+		askers := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.ListAskers(v.Object) })
+		if len(askers) > 0 && set.Last == "" {
+			user := "an admin's container"
+			if askers[0].Owner == v.Owner {
+				user = "container " + askers[0].Name
+			}
+			w.Header().Set(protocol.HeaderWarning, url.PathEscape(fmt.Sprintf(`volume %s keeps its backup as long as %s has one: see "ddocker backup"`, v.name, user)))
+		}
 		w.WriteHeader(http.StatusNoContent)
 	}
 	return a.CallVolumes(c).InRefusal(err)

@@ -49,7 +49,11 @@ func (l *Ledger) MayCopyWith(s Subject, o *Object) bool {
 	if !l.KeepsPoints() || o.BackupRecord() == nil || o.Backup.IsTurnedOff() {
 		return false
 	}
-	return o.Home == s.Holder() && o.belongsTo(s.Thing().Owner) && l.CanCopy(o)
+	isRelated := o.Owner == s.Thing().Owner
+	if p, isContainer := s.(*Placement); isContainer && !isRelated && l.mayBackUp(p.Owner, o) { // with the rest of a mounted volume's group
+		isRelated = slices.ContainsFunc(p.Volumes, func(name string) bool { return l.VolumeOwner(p.Node, name, p.Owner) == o.Owner })
+	}
+	return o.Home == s.Holder() && isRelated && l.CanCopy(o)
 }
 
 func (l *Ledger) deposit(c *Deposit) Result {
@@ -79,7 +83,7 @@ func (l *Ledger) deposit(c *Deposit) Result {
 		l.recordDeposit(d, occasion)
 	}
 	if l.KeepsPoints() && s.BackupRecord() != nil && c.Copy != nil {
-		l.expirePoints(s.Thing().Owner, all)
+		l.expirePoints(all)
 		l.backUpVolumesOf(p)
 	}
 	return Result{Placement: l.placements[c.Placement]}

@@ -10,19 +10,21 @@ func (l *Ledger) isBackedUpApart(volume string) bool {
 	return l.KeepsPoints() && !anonymous.MatchString(volume)
 }
 
-// belongsTo also holds for a volume from the time before volumes had owners.
-func (o *Object) belongsTo(owner string) bool { return o.Owner == owner || o.Owner == "" }
+// mayBackUp reports whether the backups of a user's containers may include a volume. Its points stay its owner's.
+func (l *Ledger) mayBackUp(user string, o *Object) bool {
+	return o.Owner == user || o.Owner == "" || user == "" || l.RoleOf(user) == Admin
+}
 
 // AsksForBackup reports whether a container's backup includes a backup of the volume, which may be nil.
 func (l *Ledger) AsksForBackup(p *Placement, o *Object) bool {
 	if o == nil || p.Backup == nil || !p.uses(o) {
 		return false
 	}
-	return o.belongsTo(p.Owner) && l.isBackedUpApart(o.Name) && o.WhyNoBackup() == ""
+	return l.mayBackUp(p.Owner, o) && l.isBackedUpApart(o.Name) && o.WhyNoBackup() == ""
 }
 
-// listAskers returns the containers in service that ask for a volume's backup.
-func (l *Ledger) listAskers(o *Object) []*Placement {
+// ListAskers returns the containers in service that ask for a volume's backup.
+func (l *Ledger) ListAskers(o *Object) []*Placement {
 	if o == nil || len(l.backedUp) == 0 {
 		return nil
 	}
@@ -39,14 +41,14 @@ func (l *Ledger) backUpVolumesOf(p *Placement) {
 // backUpForContainers gives a volume the most that any of its containers asks for, unless it has another backup.
 func (l *Ledger) backUpForContainers(name string) {
 	old := l.Object(Volume, name)
-	askers := l.listAskers(old)
+	askers := l.ListAskers(old)
 	if len(askers) == 0 || old.Backup != nil && !old.Backup.ForContainers && !old.Backup.IsTurnedOff() {
 		return
 	}
 	o, b := *old, *cmp.Or(old.Backup, &Backup{Began: l.at.UTC()})
 	b.Every, b.Keep, b.Pause, b.Usual, b.ForContainers = askers[0].Backup.Every, askers[0].Backup.Keep, false, false, true
 	for _, p := range askers {
-		b.Every, b.Pause = min(b.Every, p.Backup.Every), b.Pause || p.Backup.Pause
+		b.Every, b.Pause = min(b.Every, p.Backup.Every), b.Pause || p.Backup.Pause && p.Owner == o.Owner
 		if l.KeepOf(p.Backup) > l.KeepOf(&b) {
 			b.Keep = p.Backup.Keep
 		}

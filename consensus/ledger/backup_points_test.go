@@ -128,9 +128,11 @@ func TestContainersGiveTheirVolumesBackups(t *testing.T) {
 	want("data=1 own=24 site=1")
 	l.do(Command{SetBackup: &SetBackup{Placement: "web", Off: true}})
 	want("data=6 own=24")
-	if l.setBackup(&SetBackup{Volume: "data", Off: true}).Refusal == nil {
-		t.Error("a backup that a container needs was turned off")
-	}
+	l.do(Command{SetBackup: &SetBackup{Volume: "data", Off: true}})
+	l.do(Command{SetBackup: &SetBackup{Volume: "own", Off: true}})
+	want("data=6 own=6")
+	l.do(Command{Chown: &Chown{To: rootName, Kind: KindContainer, Keys: []string{"db"}}})
+	want("data=6 lees=6 own=6")
 	l.do(Command{Release: &Release{Placement: "db"}})
 	l.wantHours(l.Object(Volume, "data"), "18/period")
 }

@@ -91,10 +91,16 @@ func (l *Ledger) hasOnlyCopyOfVolume(p *Placement, c *Copy) bool {
 
 // expirePoints deletes the points that the members of a pass no longer need. A volume also keeps its part of what a container
 // or its group keeps, but only up to MaxKeep such points: a thousand jobs may mount it.
-func (l *Ledger) expirePoints(owner string, pass []*Deposit) {
+func (l *Ledger) expirePoints(pass []*Deposit) {
+	moments := map[uint64]bool{}
+	for _, d := range pass {
+		for _, c := range l.Subject(d.Placement, d.Volume).Copying().Older {
+			moments[c.Index] = true
+		}
+	}
 	ofContainers, ofGroups := map[uint64]bool{}, map[uint64][]int{}
 	for s := range l.SubjectsOrLost() {
-		if s.BackupRecord() == nil || s.Thing().Owner != owner {
+		if !slices.ContainsFunc(s.BackupRecord().Points(), func(c *Copy) bool { return moments[c.Index] }) {
 			continue
 		}
 		for _, c := range l.wantedPoints(s) {

@@ -204,10 +204,13 @@ func (l *Ledger) setVolumeBackup(c *SetBackup) Result {
 		return refuse(Unknown, "No such volume: %s", c.Volume)
 	case o.IsRestoring():
 		return refuse(Conflict, "volume %s is being restored: try again in a moment", o.Name)
+	case c.Off && o.Backup != nil && len(l.ListAskers(o)) > 0: // it goes on for them, with its points
+		now, b := *o, *o.Backup
+		now.NoBackup, now.Backup, b.ForContainers = true, &b, true
+		l.putVolume(&now)
+		l.backUpForContainers(o.Name)
+		return Result{}
 	case c.Off:
-		if askers := l.listAskers(o); len(askers) > 0 {
-			return refuse(Conflict, `the backup of container %s needs the backup of volume %s: see "ddocker backup %[1]s"`, askers[0].Name, o.Name)
-		}
 		l.chooseBackup(o, 0, nil)
 		return Result{}
 	case o.WhyNoBackup() != "":
