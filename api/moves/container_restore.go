@@ -101,9 +101,10 @@ func (a *Moves) offerContainerRestore(c *fleet.Call, p *ledger.Placement, order 
 	if a.Cfg.Log.View(func(l *ledger.Ledger) { plan, refusal = l.PlanContainerRestore(order) }); refusal != nil {
 		return nil, refusal
 	}
-	isPresent, err := a.checkOldContainer(c.Context(), plan, order)
-	if err != nil {
-		return nil, err
+	mayBeWell := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(p.Node) != nil && (plan.Lost || !l.HasLastCopyOfVolume(p)) })
+	isPresent, isShared := mayBeWell && a.isShown(c.Context(), &plan.Before.Placement), false
+	if isPresent && !order.Exact {
+		return nil, conflict(`host %s is up and has container %s, so its backup is not needed: use "ddocker start %[2]s", or add --at with a restore point from "ddocker backup %[2]s"`, plan.Before.Host, p.Name)
 	}
 	if err := a.checkContainerRestore(c.Context(), plan); err != nil {
 		return nil, err
@@ -126,7 +127,7 @@ func (a *Moves) offerContainerRestore(c *fleet.Call, p *ledger.Placement, order 
 		offer.Consistency, offer.Damaged, offer.Omitted = plan.Copy.Consistency, plan.Copy.Loss == ledger.CopyDamaged, plan.Copy.Omitted
 		offer.Data = ledger.FormatData(l.DataToFetch(p.Data, plan.Node))
 		if plan.Point != nil {
-			describeRestoredVolumes(l, plan, offer)
+			isShared = describeRestoredVolumes(l, plan, offer)
 			return
 		}
 		for _, v := range plan.Copy.Volumes {
@@ -147,6 +148,9 @@ func (a *Moves) offerContainerRestore(c *fleet.Call, p *ledger.Placement, order 
 			}
 		}
 	})
+	if isPresent && isShared {
+		return nil, conflict(`container %s shares a volume with other containers: %s restores that volume for all of them`, p.Name, advice.RestoreVolume("VOLUME").At(plan.Copy.Index))
+	}
 	offer.Done, offer.Removed = p.IsDoneJob(), plan.Lost && plan.Before.Record().Is(ledger.Removed)
 	if plan.Name != p.Name {
 		offer.Formerly = p.Name
@@ -166,7 +170,7 @@ func (a *Moves) offerContainerRestore(c *fleet.Call, p *ledger.Placement, order 
 }
 
 // describeRestoredVolumes adds to an offer what the restore points of volumes mean for the container and its neighbours.
-func describeRestoredVolumes(l *ledger.Ledger, plan *ledger.ContainerRestorePlan, offer *protocol.RestoreOffer) {
+func describeRestoredVolumes(l *ledger.Ledger, plan *ledger.ContainerRestorePlan, offer *protocol.RestoreOffer) (isShared bool) {
 	offer.Ages = map[string]time.Time{}
 	for _, v := range plan.Volumes {
 		from := cmp.Or(v.From, plan.Copy)
@@ -177,30 +181,14 @@ func describeRestoredVolumes(l *ledger.Ledger, plan *ledger.ContainerRestorePlan
 			offer.Consistency = from.Consistency
 		}
 		offer.Damaged = offer.Damaged || from.Loss == ledger.CopyDamaged
-	}
-	for _, q := range l.ListNeighbours(plan) {
-		if p := &plan.Before.Placement; q.Owner == p.Owner && l.IsGivenUpWith(p, q) {
-			offer.GivenUp = append(offer.GivenUp, q.Name)
+		for _, q := range l.Followers(v.Old) {
+			isShared = isShared || q.ID != plan.Before.Placement.ID
+			if l.IsGivenUpWith(&plan.Before.Placement, q) && !slices.Contains(offer.GivenUp, q.Name) {
+				offer.GivenUp = append(offer.GivenUp, q.Name)
+			}
 		}
 	}
-}
-
-// checkOldContainer reports whether the container is well. Only a user who names a restore point may replace it then.
-func (a *Moves) checkOldContainer(ctx context.Context, plan *ledger.ContainerRestorePlan, order *ledger.RestoreContainer) (isPresent bool, err error) {
-	p := &plan.Before.Placement
-	var mayBeWell, isShared bool
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		mayBeWell, isShared = l.Node(p.Node) != nil && (plan.Lost || !l.HasLastCopyOfVolume(p)), len(l.ListNeighbours(plan)) > 0
-	})
-	switch {
-	case !mayBeWell || !a.isShown(ctx, p):
-		return false, nil
-	case !order.Exact:
-		return true, conflict(`host %s is up and has container %s, so its backup is not needed: use "ddocker start %[2]s", or add --at with a restore point from "ddocker backup %[2]s"`, plan.Before.Host, p.Name)
-	case isShared:
-		return true, conflict(`container %s shares a volume with other containers on host %s: %s restores that volume for all of them`, p.Name, plan.Before.Host, advice.RestoreVolume("VOLUME").At(plan.Copy.Index))
-	}
-	return true, nil
+	return isShared
 }
 
 // checkContainerRestore asks the hosts what the ledger cannot know.

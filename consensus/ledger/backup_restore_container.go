@@ -77,9 +77,8 @@ type ContainerRestorePlan struct {
 	// Replaced has the new names of the volumes that give their names to restored ones. Beside has the names of restored
 	// volumes that cannot get their old ones. Both are by the owner's old names.
 	Replaced, Beside map[string]string
-	volumes          []Object  // those of Moved from level 16 on, and those of Live with a Point
-	originals        []*Object // the volumes that give their names to those of Moved
-	dropped          []string  // the placement's volumes that it keeps only if they are in volumes
+	volumes          []Object // those of Moved from level 16 on, and those of Live with a Point
+	dropped          []string // the placement's volumes that it keeps only if they are in volumes
 	place            sched.Grant
 }
 

@@ -3,7 +3,6 @@ package ledger
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"ddocker/protocol"
 )
@@ -16,9 +15,9 @@ type RestoredVolume struct {
 	MountedVolume
 	// From has the files. It may be the container's own restore point, and is nil for a volume that stays empty.
 	From *Copy `json:"from,omitempty"`
-	// Called is the owner's name for it, and Old the [Object.Identity] of the volume that it replaces.
+	// Called is the owner's name for it, and Old the volume that it replaces, without its backup.
 	Called VolumeName `json:"called,omitempty"`
-	Old    string     `json:"old,omitempty"`
+	Old    *Object    `json:"old,omitempty"`
 }
 
 // MeantVolume returns the volume that a name in a placement's copy means now, and what its owner calls it. That is the volume with
@@ -30,20 +29,11 @@ func (l *Ledger) MeantVolume(p *Placement, c *Copy, name string) (*Object, Volum
 		return was, was.Called()
 	}
 	called := cmp.Or(was.Formerly, was.Called())
-	isSuccessor := func(o *Object) bool {
-		return o.Restored || slices.ContainsFunc(o.Backup.Points(), func(point *Copy) bool { return compareMoments(point, c) <= 0 })
-	}
-	if holder := l.OwnVolume(was.Owner, called); holder != nil && (isSuccessor(holder) || holder.Index < c.Index) {
+	if holder := l.OwnVolume(was.Owner, called); holder != nil && (holder.Restored || holder.Naming.Index != 0 || holder.Index < c.Index) {
 		return holder, called
 	}
-	if l.CopyOf(was) == nil { // its backup may have gone to a successor that is given up or removed by now
-		for _, o := range l.listVolumesWithPoints() {
-			if o.Owner == was.Owner && cmp.Or(o.Formerly, o.Called()) == called && isSuccessor(o) {
-				return o, called
-			}
-		}
-	}
-	return was, called
+	heir, _ := l.NamedPoint(p, c, name) // the backup may have gone to a successor that is given up or removed by now
+	return cmp.Or(heir.Of, was), called
 }
 
 // compareMoments orders restore points by age. Their numbers alone would not do: a snapshot may have brought them from another log.
@@ -52,15 +42,6 @@ func compareMoments(a, b *Copy) int {
 		return 0
 	}
 	return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Index, b.Index))
-}
-
-// listVolumesWithPoints returns the volumes that have a restore point, also lost and removed ones.
-func (l *Ledger) listVolumesWithPoints() []*Object {
-	list := l.BackedUpVolumes()
-	for _, lost := range l.LastVolumeCopies() {
-		list = append(list, lost.Object)
-	}
-	return slices.DeleteFunc(list, func(o *Object) bool { return l.CopyOf(o) == nil })
 }
 
 // planPoints decides where each volume of a restored container gets its files. An estimate gives the new volumes no names.
@@ -93,20 +74,26 @@ func (l *Ledger) planPoints(plan *ContainerRestorePlan, c *RestoreContainer, isE
 		if l.isBeingReplaced(o) {
 			return refuse(Conflict, "volume %s of container %s is being restored: try again when that is done", called, p.Name).Refusal
 		}
-		from, refusal := own, (*Refusal)(nil)
-		if !isInside || !isExact {
-			from, refusal = l.choosePoint(o, called, own, isExact)
-		}
-		if refusal != nil {
-			return refusal
-		}
-		if from == nil {
+		var from *Copy
+		var refusal *Refusal
+		points := l.PointsOf(o)
+		switch at := slices.IndexFunc(points, func(c *Copy) bool { return compareMoments(c, own) <= 0 }); {
+		case isExact && isInside:
+			from = own
+		case isExact && at >= 0:
+			from = points[at]
+		case len(points) == 0:
 			plan.Empty = append(plan.Empty, v)
+		default:
+			if from, refusal = l.SelectPoint(o, string(called), protocol.At{}); refusal != nil {
+				return refusal
+			}
 		}
 		if !isEstimate || l.VolumeNamed(o.Name) != o {
 			v.Name = l.planNewVolume(plan, o, called)
 		}
-		plan.Moved, plan.Volumes = append(plan.Moved, v), append(plan.Volumes, RestoredVolume{v, from, called, o.Identity()})
+		old := &Object{Kind: Volume, Name: o.Name, Index: o.Index, Owner: o.Owner, Public: o.Public}
+		plan.Moved, plan.Volumes = append(plan.Moved, v), append(plan.Volumes, RestoredVolume{v, from, called, old})
 	}
 	return nil
 }
@@ -121,7 +108,7 @@ func (l *Ledger) isLive(o *Object, p *Placement, c *RestoreContainer) bool {
 
 // isBeingReplaced reports whether the restore of a container is filling the volume, or its successor.
 func (l *Ledger) isBeingReplaced(o *Object) bool {
-	replaces := func(v RestoredVolume) bool { return v.Old == o.Identity() || v.Name == o.Name }
+	replaces := func(v RestoredVolume) bool { return v.Old.Identity() == o.Identity() || v.Name == o.Name }
 	return slices.ContainsFunc(l.Migrating(), func(q *Placement) bool {
 		return q.IsRestoring() && slices.ContainsFunc(q.Migration.Restore.Volumes, replaces)
 	})
@@ -143,18 +130,6 @@ func (l *Ledger) mayUseNewerPoints(p *Placement, c *Copy) bool {
 	return true
 }
 
-// choosePoint returns the restore point of a volume that goes with a container's own, or nil if the volume has none.
-func (l *Ledger) choosePoint(o *Object, called VolumeName, own *Copy, isExact bool) (*Copy, *Refusal) {
-	points := l.PointsOf(o)
-	if len(points) == 0 {
-		return nil, nil
-	}
-	if at := slices.IndexFunc(points, func(c *Copy) bool { return compareMoments(c, own) <= 0 }); at >= 0 && isExact {
-		return points[at], nil
-	}
-	return l.SelectPoint(o, string(called), protocol.At{})
-}
-
 // planNewVolume adds the successor of a volume to a plan, and returns its name on the engines.
 func (l *Ledger) planNewVolume(plan *ContainerRestorePlan, old *Object, called VolumeName) string {
 	owner := cmp.Or(old.Owner, plan.Before.Placement.Owner)
@@ -165,15 +140,7 @@ func (l *Ledger) planNewVolume(plan *ContainerRestorePlan, old *Object, called V
 	if holder := l.OwnVolume(owner, called); holder != nil && holder != old {
 		plan.Replaced[string(called)] = string(l.NameOnceLeft(holder, called))
 	}
-	if l.VolumeNamed(old.Name) == old {
-		plan.originals = append(plan.originals, old)
-	}
 	return o.Name
-}
-
-// ListNeighbours returns the other containers that mount a volume that the plan replaces.
-func (l *Ledger) ListNeighbours(plan *ContainerRestorePlan) []*Placement {
-	return slices.DeleteFunc(l.listUsersOrLost(plan.originals), func(q *Placement) bool { return q.ID == plan.Before.Placement.ID || q.Displaced })
 }
 
 // chooseRestoreHost returns the node for a restored container. It joins the other users of its volumes, if it can run there.
@@ -210,15 +177,12 @@ func (l *Ledger) passRestoredNames(p *Placement, r *ContainerRestore, linked boo
 		if made == nil || slices.ContainsFunc(r.Volumes[:i], func(other RestoredVolume) bool { return other.Name == v.Name }) {
 			continue
 		}
-		old := l.findVolumeByIdentity(v.Old)
-		if holder := l.OwnVolume(made.Owner, v.Called); holder != nil && holder != old {
+		if holder := l.OwnVolume(made.Owner, v.Called); holder != nil && holder.Identity() != v.Old.Identity() {
 			l.leaveVolume(holder.Name, v.Called) // it keeps its containers and its backup
 		}
-		l.giveName(v.Called, old, made, func(q *Placement) bool { return l.IsGivenUpWith(&r.Before.Placement, q) })
-		for _, o := range l.listVolumesWithPoints() {
-			if linked && v.From != nil && v.From.Node == p.Node && o.Backup.inStage(v.From.Stage) != nil {
-				l.useUpPoints(o, p.Node)
-			}
+		l.giveName(v.Called, v.Old, made, func(q *Placement) bool { return l.IsGivenUpWith(&r.Before.Placement, q) })
+		if linked && v.From != nil && v.From.Node == p.Node {
+			l.useUpPoints(l.findPoint(v.From.Stage).Of, p.Node)
 		}
 	}
 	if linked {
@@ -230,16 +194,4 @@ func (l *Ledger) passRestoredNames(p *Placement, r *ContainerRestore, linked boo
 func (l *Ledger) IsGivenUpWith(p, q *Placement) bool {
 	mayStartAnywhere := q.Waits() && !q.WaitsWithFiles()
 	return q.Node == p.Node && l.CopyOf(q) == nil && !mayStartAnywhere
-}
-
-// findVolumeByIdentity returns a volume, which may be lost or removed, or nil.
-func (l *Ledger) findVolumeByIdentity(identity string) *Object {
-	name, _, _ := strings.Cut(identity, "@")
-	if o := l.VolumeNamed(name); o.Identity() == identity {
-		return o
-	}
-	if at := slices.IndexFunc(l.lostObjects, func(o LostObject) bool { return o.Object.Kind == Volume && o.Object.Identity() == identity }); at >= 0 {
-		return &l.lostObjects[at].Object
-	}
-	return nil
 }

@@ -88,7 +88,3 @@ func (l *Ledger) blockerOfLag(p *Placement, c *Copy) FailoverBlocker {
 func (b *Backup) isStale(c *Copy, older time.Duration) bool {
 	return c.Lag.Ran+older > stalePeriods*max(b.Every, 2*c.Took)
 }
-
-func (plan *ContainerRestorePlan) oldestPoint() *Copy {
-	return slices.MinFunc(plan.Points(), compareMoments)
-}

@@ -224,7 +224,7 @@ func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time, isEs
 	if at := plan.findChangedVolume(); at != "" {
 		return blocker(FailoverBlockerVolume, at)
 	}
-	if oldest := plan.oldestPoint(); l.keepsLag(p) && p.Backup.isStale(is.Copy, is.Copy.At.Sub(oldest.At)) {
+	if oldest := slices.MinFunc(plan.Points(), compareMoments); l.keepsLag(p) && p.Backup.isStale(is.Copy, is.Copy.At.Sub(oldest.At)) {
 		is.Copy = oldest
 		return blocker(FailoverBlockerStale, "")
 	}
@@ -332,7 +332,7 @@ func (l *Ledger) failOver(c *RestoreContainer) Result {
 	}
 	record := Failover{At: l.at.UTC(), From: plan.Before.Host, To: l.NodeName(plan.Node)}
 	if old.Backup != nil {
-		record.Copied = plan.oldestPoint().At
+		record.Copied = slices.MinFunc(plan.Points(), compareMoments).At
 	}
 	plan.Failover = true
 	plan.Before.Placement.Failovers = old.withFailover(record) // an attempt that is aborted counts, too
