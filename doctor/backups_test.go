@@ -125,7 +125,7 @@ func TestTheAdviceAfterADeadDiskRunsNoFinishedJobAgain(t *testing.T) {
 }
 
 func TestTheAdviceAfterADeadDiskGivesUpOnlyWhatHasNoBackup(t *testing.T) {
-	l, miss := newBackedUp(t, 28), ledger.Miss{Node: "gpu1"}
+	l, miss := newBackedUp(t, ledger.Version), ledger.Miss{Node: "gpu1"}
 	for _, name := range []string{"db", "web"} {
 		l.add(name)
 		miss.Containers = append(miss.Containers, ledger.ContainerRef{Placement: name, Container: "id-" + name})

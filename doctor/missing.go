@@ -32,17 +32,24 @@ func FindMissing(l *ledger.Ledger) map[string]Missing {
 	all, copies, called := map[string]Missing{}, l.CopiesByVolume(), l.AdminVolumeNames()
 	for host, lacks := range l.MissingByHost() {
 		var m Missing
+		restoredWith := map[*ledger.Object]*ledger.Placement{}
 		for i := range lacks.Containers {
 			p := lacks.Containers[i].Placement
 			thing := MissingThing{Name: p.Name, Owner: p.Owner, Ref: ledger.Short(lacks.Containers[i].ID())}
-			if l.CopyOf(p) != nil {
+			if c := l.CopyOf(p); c != nil {
 				thing.Backup, thing.Done = thing.Ref, p.IsDoneJob()
+				for _, part := range l.NamedPoints(p, c) {
+					restoredWith[part.Of] = p
+				}
 			}
 			m.Containers = append(m.Containers, thing)
 		}
 		for _, o := range lacks.Volumes {
 			name := string(called.Of(o.Name))
 			thing := MissingThing{Name: name, Owner: o.Owner, Ref: name, HasOwnBackup: l.CopyOf(o) != nil}
+			if p := restoredWith[o]; p != nil && !p.IsDoneJob() {
+				copies[o], thing.HasOwnBackup = p, false
+			}
 			if p := copies[o]; p != nil && !thing.HasOwnBackup {
 				thing.Backup, thing.Done = ledger.Short(p.Container), p.IsDoneJob()
 			}

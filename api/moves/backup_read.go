@@ -180,7 +180,7 @@ func warnOfCopy(of ledger.Belonging, r reading) string {
 	case r.has.Consistency == protocol.Inconsistent:
 		flaw = "is inconsistent"
 	case slices.ContainsFunc(r.omitted, below):
-		flaw = "does not include the mounts below this path"
+		flaw = "does not include " + r.omitted[slices.IndexFunc(r.omitted, below)].String()
 	case r.isOld:
 		flaw = "is not the newest"
 	default:

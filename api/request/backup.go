@@ -12,11 +12,13 @@ import (
 	"ddocker/settings"
 )
 
+var errKeepAlone = errors.New("only a backup keeps restore points: add --backup 24h, which is the label ddocker.backup=24h, or leave out --keep (the label ddocker.backup.keep)")
+
 // Backup returns how often the container's files are to be copied, or 0.
 func (spec *Spec) Backup() (time.Duration, error) {
 	switch text, set := spec.Labels[protocol.LabelBackup]; {
 	case !set && spec.Labels[protocol.LabelBackupKeep] != "":
-		return 0, errors.New("only a backup keeps restore points: add --backup 24h, which is the label ddocker.backup=24h, or leave out --keep (the label ddocker.backup.keep)")
+		return 0, errKeepAlone
 	case !set || text == "off":
 		return 0, nil
 	case spec.Labels[protocol.LabelOneOff] == "True": // "compose run" passes on the labels of the service
@@ -67,6 +69,8 @@ func VolumeBackup(labels map[string]string) (every time.Duration, pause bool, ke
 		if every, err = ParseBackup(text); err != nil {
 			return 0, false, 0, fmt.Errorf("the volume's label %s: %w, or off", protocol.LabelBackup, err)
 		}
+	} else if !isSet && labels[protocol.LabelBackupKeep] != "" { // a container's backup would override it
+		return 0, false, 0, errKeepAlone
 	}
 	if pause, err = ReadPause(labels); err == nil {
 		keep, err = ParseKeep(labels[protocol.LabelBackupKeep])
