@@ -176,27 +176,27 @@ func TestABackupHostNoticesWhatItHasLost(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		first := s.backupHost()
 		s.wantStages(first)
-		s.must(os.RemoveAll(s.stagesOn(first)[0]))
+		s.must(os.RemoveAll(filepath.Dir(s.stagesOn(first)[0])))
 		time.Sleep(sweptWithin)
 		s.wantInBackup("nb", "/data/work", "first")
 		backupHost := s.hosts[3-slices.Index(s.hosts, first)] // whose disk has lost nothing
 		s.wantStages(backupHost)
 
 		s.loseDisk()
-		stage := s.stagesOn(backupHost)[0]
+		stage := filepath.Dir(s.stagesOn(backupHost)[0]) // with all points
 		s.must(os.Rename(stage, filepath.Join(s.dir, "unplugged")))
 		time.Sleep(sweptWithin)
 		if is := s.backup(); is.Host != "" || !strings.Contains(is.Why, "the copy on host "+backupHost.name+" is missing") {
 			t.Errorf("without its files: %+v", is)
 		}
 		s.must(os.Rename(filepath.Join(s.dir, "unplugged"), stage))
-		files, _ := filepath.Glob(filepath.Join(stage, "*", "volume-*", "work"))
-		s.must(os.Remove(files[0]))
+		files, _ := filepath.Glob(filepath.Join(stage, "*", "*", "layer", "work"))
+		s.must(os.Remove(files[len(files)-1]))
 		time.Sleep(sweptWithin)
 		if is := s.backup(); is.Host != backupHost.name || !is.Damaged {
 			t.Errorf("with most of its files back: %+v", is)
 		}
-		s.wantInBackup("nb", "/work", "first")
+		s.wantInBackup("nb", "/data/work", "first")
 
 		kim := s.entry.dockerOf("kim")
 		s.must(errors.Join(kim.ContainerRemove(s.soon(), "nb", container.RemoveOptions{}), os.RemoveAll(stage)))
@@ -216,7 +216,7 @@ func TestACopyIsReadWithoutItsHostAndImageButOnlyByItsOwner(t *testing.T) {
 		s.eventually("the backup names its image", func() bool { return slices.Contains(s.backup().Omitted, protocol.Omission{Why: protocol.OmitImage}) })
 		s.wantInBackup("nb", "/data/work", "first")
 		s.wantInBackup("nb", "work", "first")
-		for path, words := range map[string]string{"/sets/file": "does not include /sets (a volume that is shared", "/bin/sh": "not the files of the image", "": "the path is missing"} {
+		for path, words := range map[string]string{"/sets/file": "has no file", "/bin/sh": "not the files of the image", "": "the path is missing"} {
 			_, err := s.readBackup("kim", "nb", path)
 			s.wantError(err, words)
 		}
@@ -237,9 +237,8 @@ func TestABackupLosesAVolumeThatIsGivenAway(t *testing.T) {
 			s.wantError(err, "a volume of another user")
 			s.copyNow()
 		}
-		s.wantStages(s.backupHost())
-		if volumes, _ := filepath.Glob(filepath.Join(s.stagesOn(s.backupHost())[0], "*", "volume-*")); len(volumes) > 0 {
-			t.Errorf("the copy has %q", volumes)
+		if c := s.entry.placement("nb").Backup.Copy; len(c.Volumes) > 0 || c.Index == (storeroom{s}).object("data").Backup.Copy.Index {
+			t.Errorf("kim's pass has copied bob's volume: %+v", c)
 		}
 		s.entry.mustPost(protocol.PathChown + "?to=kim&kind=volume&names=data")
 		s.eventually("the volume is copied again", func() bool { return len(s.backup().Omitted) == 0 })

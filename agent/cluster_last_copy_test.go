@@ -25,7 +25,7 @@ func (s *saved) loseDisk() *enginetest.Disk {
 	disk := s.far.twin.SwapDisk(nil)
 	s.eventually("nb and its volume are lost", func() bool {
 		_, err := s.entry.dockerOf("kim").VolumeInspect(s.soon(), "data")
-		return s.entry.placement("nb") == nil && strings.Contains(fmt.Sprint(err), `"ddocker start --from-backup nb"`)
+		return s.entry.placement("nb") == nil && strings.Contains(fmt.Sprint(err), `"ddocker volume restore data"`)
 	})
 	return disk
 }

@@ -194,6 +194,7 @@ func (c *Connection) Delete(ctx context.Context, path string, query url.Values) 
 	if err != nil {
 		return err
 	}
+	RecordHead(answer)
 	return answer.Body.Close()
 }
 

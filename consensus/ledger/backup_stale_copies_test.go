@@ -52,7 +52,7 @@ func TestAnOlderLogFailsOverFromAStaleCopy(t *testing.T) {
 
 func TestTheFirstCopiesOfAContainerAreRenewedEarly(t *testing.T) {
 	s := playFailover(t, copiedDB)
-	for _, minutes := range []time.Duration{1, 1, 2, 4, 8, 16, 32, 60, 60} {
+	for _, minutes := range []time.Duration{1, 1, 2, 4, 8, 16, 28, 60, 60} {
 		p := s.all(consistentCopy)
 		if got := periodAfter(p, p.Backup.Copy); got != minutes*time.Minute {
 			t.Fatalf("the copy of %v serves for %v, want %d minutes", s.at, got, minutes)

@@ -225,7 +225,7 @@ func TestOlderHostsInheritNothingThatTheyWouldDrop(t *testing.T) {
 		"define network front home=n1; reserve p db on=n1 net=front; confirm p c; backup p 60; entrust p to=n2; deposit p; displace p": true,
 	} {
 		c := Command{Inherit: &Inherit{Things: playFailover(t, steps).ledger.AllAsLost()}}
-		if (c.Since() == level20) != want {
+		if (c.Inherit.ofLevel20() && c.Since() >= level20) != want {
 			t.Errorf("%s: its snapshot needs level %d", steps, c.Since())
 		}
 	}

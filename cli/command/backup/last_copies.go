@@ -122,14 +122,16 @@ func TellLastCopies(ctx context.Context, a *command.App, cluster *apiclient.Conn
 // endBackup ends a backup. On a terminal it asks before it removes what may be the last copy.
 func endBackup(ctx context.Context, a *command.App, cluster *apiclient.Connection, kind Kind, name string, force bool, l table.Listing) error {
 	path := protocol.FillPath(kind.path, name)
-	err := cluster.Delete(ctx, path, apiclient.Forced(force))
+	var head apiclient.AnswerHead
+	err := cluster.Delete(head.Record(ctx), path, apiclient.Forced(force))
 	if apiclient.RefusalKind(err) == protocol.KindLastCopy && console.IsTerminal(a.Stdin) {
 		fmt.Fprintf(a.Stderr, "WARNING! This deletes what may be the last copy of the files of %s.\n", name)
 		if yes, _ := a.AskToContinue(ctx, "--force"); yes {
-			err = cluster.Delete(ctx, path, apiclient.Forced(true))
+			err = cluster.Delete(head.Record(ctx), path, apiclient.Forced(true))
 		}
 	}
-	if err == nil && l.IsPlain() {
+	a.PassWarning(head.Header)
+	if goesOn := head.Header.Get(protocol.HeaderWarning) != ""; err == nil && l.IsPlain() && !goesOn {
 		fmt.Fprintf(a.Stdout, "%s has no backup now.\n", name)
 	}
 	var x protocol.Explanation
