@@ -315,7 +315,7 @@ func (l *Look) isRemnantInTheWay() bool {
 func (l *Look) wasStarted() bool {
 	p, c, dispatch := l.Placement, l.Container, l.Memory.Dispatch
 	switch {
-	case c.Started == "":
+	case c.Started == "", p.NeedsRemount() && p.WasStoppedForRemount(): // a second remount stops it again
 		return false
 	case p.Gang() != nil:
 		return c.Started != p.Gang().Started

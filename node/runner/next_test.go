@@ -282,12 +282,12 @@ func TestNoCombinationOfStatesBreaksAPromise(t *testing.T) {
 func walkRemounts(t *testing.T, counts []int) {
 	p := &ledger.Placement{ID: "p", Name: "nb", Remount: &ledger.Remount{}}
 	l := &Look{Node: "here", Now: noon, KeepsJobs: true, Current: true, Placement: p}
-	l.Memory.Dispatch = &Dispatch{Started: "then"}
+	started := flag(func(l *Look, on bool) { l.Memory.Dispatch = orNil(on, &Dispatch{}) })
 	restarts := choice{2, func(l *Look, way int) bool {
 		p.Remounted = orNil(way == 1, &ledger.Remounted{})
 		return l.KeepsRuns && !p.IsMigrating() && (way == 0 || p.Dispatched() && p.Gang() == nil)
 	}}
-	walk(l, slices.Concat(placementChoices(), []choice{restarts}, hostChoices()[:3]), func(l *Look) {
+	walk(l, slices.Concat(placementChoices(), []choice{restarts, started}, hostChoices()[:3]), func(l *Look) {
 		action, c := Next(l), l.Container
 		switch counts[action]++; {
 		case action == Start, action == Begin && p.Remounted != nil:
