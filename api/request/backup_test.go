@@ -29,7 +29,7 @@ func TestTheLabelOfABackup(t *testing.T) {
 func TestTheLabelsOfAMountSayHowManyPeriodsToKeep(t *testing.T) {
 	for labels, want := range map[string]string{
 		`"7","ddocker.backup":"1d"`: "map[data:7] <nil>",
-		`"7"`:                       "map[data:7] <nil>", `"0","ddocker.backup":"1d"`: "from 1 to 100", `"7d","ddocker.backup":"1d"`: "from 1 to 100",
+		`"7"`:                       "add --backup", `"0","ddocker.backup":"1d"`: "from 1 to 100", `"7d","ddocker.backup":"1d"`: "from 1 to 100",
 	} {
 		spec, err := request.Read([]byte(`{"Image":"x","HostConfig":{"Mounts":[{"Type":"volume","Source":"data","Target":"/d","VolumeOptions":{"Labels":{"ddocker.backup.keep":` + labels + `}}}]}}`))
 		if err != nil {
