@@ -30,7 +30,7 @@ func listOmitted(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) (list []
 	for _, v := range c.Named {
 		part, ok := l.NamedPoint(p, c, v.Name)
 		if !ok {
-			list = append(list, protocol.Omission{Path: v.At, Why: protocol.OmitNoPoint})
+			list = append(list, protocol.Omission{Path: v.At, Why: cmp.Or(l.WhyOmitted(p, v.Name), protocol.OmitNoPoint)})
 			continue
 		}
 		for _, o := range part.Copy.Omitted {
