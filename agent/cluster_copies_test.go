@@ -350,19 +350,19 @@ func TestAnOldServiceIsStoppedAlsoIfItsSuccessorWasReplacedInTurn(t *testing.T) 
 		copyNow := func() {
 			s.must(s.entry.send(s.soon(), "kim", http.MethodPost, protocol.FillPath(protocol.PathBackup, "db")+"?now=1", nil, nil))
 		}
-		restore := func(at string) {
+		restore := func() {
 			var offer protocol.RestoreOffer
-			path := protocol.FillPath(protocol.PathRestoreContainer, "db") + "?at=" + at
+			path := protocol.FillPath(protocol.PathRestoreContainer, "db") + "?at=latest"
 			s.eventually("the copy is offered", func() bool { return s.entry.send(s.soon(), "kim", http.MethodGet, path, nil, &offer) == nil })
 			s.must(s.entry.send(s.soon(), "kim", http.MethodPost, fmt.Sprint(path, "&copy=", offer.Copy), nil, nil))
 		}
 		copyNow()
 		s.whileBusy(s.far, old, copyNow)
 		s.far.kill()
-		restore("")
+		restore()
 		successor := "db-on-" + s.entry.placement("db").Migrated.To
 		copyNow()
-		restore("latest")
+		restore()
 
 		s.far.start()
 		s.whole()

@@ -114,7 +114,7 @@ func judgeVolume(l *ledger.Ledger, v request.VolumeRequest, r *ledger.Reserve) s
 		return ""
 	case !isAnonymous && !slices.Contains(r.Volumes, v.Name):
 		return `was created with plain docker, so no backup has it (an admin can give it an owner with "ddocker chown USER volume HOST/NAME")`
-	case l.KeepsPoints() && o != nil && o.Owner != "" && o.Owner != r.Owner:
+	case l.KeepsPoints() && o != nil && !l.MayBackUp(r.Owner, o):
 		return "belongs to another user, so the container's backup would not cover it (use a volume of your own, a dataset, or a network file system)"
 	case len(others) > 0 && !l.KeepsPoints():
 		return "is used by another container too, so no backup has it (give each container its own volume, or use a network file system)"

@@ -68,14 +68,15 @@ func (a *Moves) orderContainerRestore(c *fleet.Call, p *ledger.Placement) (*ledg
 			volumes = l.VolumesAway(p)
 			return
 		}
-		order.Exact, order.AllowEmpty = query.Get(protocol.QueryAt) != "", wire.ParseBool(query.Get(protocol.QueryEmptyVolumes))
+		order.Exact = query.Get(protocol.QueryAt) != "" || wire.ParseBool(query.Get(protocol.QueryConsistent)) && has != l.CopyOf(p)
+		order.AllowEmpty = wire.ParseBool(query.Get(protocol.QueryEmptyVolumes))
 		for _, v := range slices.Concat(has.Volumes, has.Named, has.Shared) {
 			if o, _ := l.MeantVolume(p, has, v.Name); l.Object(ledger.Volume, o.Name) == o {
 				volumes = append(volumes, o)
 			}
 		}
 	})
-	goesBack := order.Exact && c.Container.Is(ledger.Present)
+	goesBack := query.Get(protocol.QueryAt) != "" && c.Container.Is(ledger.Present)
 	skipsOwnHost := sync.OnceValue(func() bool { return goesBack || !a.answersPing(c.Context(), p.Node) }) // a hung host must not delay the answer
 	for _, o := range volumes {
 		if (o.Home != p.Node || !skipsOwnHost()) && a.isVolumeShown(c.Context(), ledger.VolumeRecord{Object: o, Lifecycle: ledger.InService}) {
@@ -103,7 +104,7 @@ func (a *Moves) offerContainerRestore(c *fleet.Call, p *ledger.Placement, order 
 	}
 	mayBeWell := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(p.Node) != nil && (plan.Lost || !l.HasLastCopyOfVolume(p)) })
 	isPresent, isShared := mayBeWell && a.isShown(c.Context(), &plan.Before.Placement), false
-	if isPresent && !order.Exact {
+	if isPresent && (!order.Exact || c.URL.Query().Get(protocol.QueryAt) == "") {
 		return nil, conflict(`host %s is up and has container %s, so its backup is not needed: use "ddocker start %[2]s", or add --at with a restore point from "ddocker backup %[2]s"`, plan.Before.Host, p.Name)
 	}
 	if err := a.checkContainerRestore(c.Context(), plan); err != nil {

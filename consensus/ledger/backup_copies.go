@@ -296,10 +296,10 @@ func (l *Ledger) WhyOmitted(p *Placement, volume string) protocol.OmissionReason
 	case o == nil:
 	case o.Cache:
 		return protocol.OmitCache
-	case l.isBackedUpApart(volume) && l.mayBackUp(p.Owner, o):
+	case l.isBackedUpApart(volume) && l.MayBackUp(p.Owner, o):
 	case o.IsAwayFrom(p.Node) && !p.IsMigrating():
 		return protocol.OmitMoved
-	case !l.mayBackUp(p.Owner, o):
+	case !l.MayBackUp(p.Owner, o):
 		return protocol.OmitOthers
 	case len(l.LastingUsers(o)) > 1:
 		return protocol.OmitShared

@@ -50,7 +50,7 @@ func (l *Ledger) MayCopyWith(s Subject, o *Object) bool {
 		return false
 	}
 	isRelated := o.Owner == s.Thing().Owner
-	if p, isContainer := s.(*Placement); isContainer && !isRelated && l.mayBackUp(p.Owner, o) { // with the rest of a mounted volume's group
+	if p, isContainer := s.(*Placement); isContainer && !isRelated && l.MayBackUp(p.Owner, o) { // with the rest of a mounted volume's group
 		isRelated = slices.ContainsFunc(p.Volumes, func(name string) bool { return l.VolumeOwner(p.Node, name, p.Owner) == o.Owner })
 	}
 	return o.Home == s.Holder() && isRelated && l.CanCopy(o)

@@ -10,8 +10,8 @@ func (l *Ledger) isBackedUpApart(volume string) bool {
 	return l.KeepsPoints() && !anonymous.MatchString(volume)
 }
 
-// mayBackUp reports whether the backups of a user's containers may include a volume. Its points stay its owner's.
-func (l *Ledger) mayBackUp(user string, o *Object) bool {
+// MayBackUp reports whether the backups of a user's containers may include a volume. Its points stay its owner's.
+func (l *Ledger) MayBackUp(user string, o *Object) bool {
 	return o.Owner == user || o.Owner == "" || user == "" || l.RoleOf(user) == Admin
 }
 
@@ -20,7 +20,7 @@ func (l *Ledger) AsksForBackup(p *Placement, o *Object) bool {
 	if o == nil || p.Backup == nil || !p.uses(o) {
 		return false
 	}
-	return l.mayBackUp(p.Owner, o) && l.isBackedUpApart(o.Name) && o.WhyNoBackup() == ""
+	return l.MayBackUp(p.Owner, o) && l.isBackedUpApart(o.Name) && o.WhyNoBackup() == ""
 }
 
 // ListAskers returns the containers in service that ask for a volume's backup.

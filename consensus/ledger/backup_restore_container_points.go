@@ -61,7 +61,7 @@ func (l *Ledger) planPoints(plan *ContainerRestorePlan, c *RestoreContainer, isE
 			called = l.LastName(o)
 		}
 		plan.dropped = append(plan.dropped, v.Name, o.Name)
-		isOwn := o.Owner == p.Owner || o.Owner == "" || slices.Contains(own.Named, v) && l.mayBackUp(p.Owner, o) || isInside // see checkCopyOwner
+		isOwn := o.Owner == p.Owner || o.Owner == "" || slices.Contains(own.Named, v) && l.MayBackUp(p.Owner, o) || isInside // see checkCopyOwner
 		mayMount := (isOwn || p.uses(o)) && !(isInside && p.isUnusedCopy())
 		if mayMount && l.isLive(o, p, c) {
 			plan.Live, plan.volumes = append(plan.Live, MountedVolume{Name: o.Name, At: v.At}), append(plan.volumes, *o)

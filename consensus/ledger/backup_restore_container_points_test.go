@@ -125,3 +125,19 @@ func TestAStaleVolumeDoesNotFailOverWithAFreshContainer(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEmptyPointDoesNotFailOverInPlaceOfOneWithFiles(t *testing.T) {
+	s := playFailover(t, entrustedDB)
+	s.copyWithData("p", "data")
+	s.all("wait 1")
+	s.copyWithData("p", "data")
+	l, p := s.ledger, s.ledger.Placement("p")
+	for _, b := range []*Backup{p.Backup, l.Object(Volume, "data").Backup} {
+		points := b.Points()
+		points[0].Consistency, points[1].Empty = protocol.Inconsistent, true
+		b.setPoints(points)
+	}
+	if is := l.EstimateProtection(p, s.at); is.Blocker != FailoverBlockerOvertaken {
+		t.Errorf("the protection is %+v", is)
+	}
+}

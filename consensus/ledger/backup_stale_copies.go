@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"ddocker/protocol"
 )
 
 // A failover does not start a stale copy. A copy's age cannot decide that, because the age also grows during an outage and while
@@ -75,6 +77,11 @@ func (l *Ledger) blockerOfLag(p *Placement, c *Copy) FailoverBlocker {
 		return FailoverBlockerNone
 	}
 	b := p.Backup
+	if c != b.Copy && l.KeepsPoints() {
+		if _, undecided := l.SelectPoint(p, p.Name, protocol.At{}); undecided != nil { // only its owner can choose
+			return FailoverBlockerOvertaken
+		}
+	}
 	switch {
 	case c != b.Copy && !b.Copy.follows(c): // there have been two later copies or more
 		return FailoverBlockerOvertaken

@@ -99,7 +99,7 @@ const (
 	FailoverBlockerCopying    FailoverBlocker = "copying"    // the standby has no copy yet
 	FailoverBlockerOutdated   FailoverBlocker = "outdated"   // the copy is from before an update, a change of networks, a move or a recreate
 	FailoverBlockerStale      FailoverBlocker = "stale"      // the container has run for more than two periods since the copy
-	FailoverBlockerOvertaken  FailoverBlocker = "overtaken"  // two or more inconsistent copies were made after the consistent one
+	FailoverBlockerOvertaken  FailoverBlocker = "overtaken"  // two or more inconsistent copies were made after the consistent one, or that is empty
 	FailoverBlockerVolume     FailoverBlocker = "volume"     // a volume would be empty, or get another name
 	FailoverBlockerTied       FailoverBlocker = "tied"       // it needs something that stays on its host
 	FailoverBlockerUnfit      FailoverBlocker = "unfit"      // the standby cannot run it

@@ -179,8 +179,8 @@ func TestAFailoverWithABackupHoldsItsCapacityAndPrefersAConsistentCopy(t *testin
 		t.Errorf("its capacity is given away: %s", result)
 	}
 	p := s.all("advanceto p done new=d")
-	if !p.Dispatched() || !p.LastFailover().Copied.Equal(start()) || len(s.ledger.LastCopies()) != 1 {
-		t.Errorf("it is %+v, and %d other copies stay", p, len(s.ledger.LastCopies()))
+	if !p.Dispatched() || !p.LastFailover().Copied.Equal(start()) || len(s.ledger.CopiesOf(p)) != 2 {
+		t.Errorf("it is %+v, and %d copies stay", p, len(s.ledger.CopiesOf(p)))
 	}
 }
 

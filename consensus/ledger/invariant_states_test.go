@@ -45,6 +45,9 @@ func checkTransitions(c *Command, before, after map[string]*Placement) (changes 
 		if was.IsRestoring() && was.Migration.Restore.Lost && is == nil {
 			verbs = append([]string{"Abort"}, verbs...)
 		}
+		if done := c.Proceed; done != nil && done.To == MigrationDone && done.Placement != id && before[done.Placement].IsRestoring() {
+			verbs = append([]string{"Displace"}, verbs...) // the other users of its volumes are given up
+		}
 		if changes, err = addTransition(changes, stateTransitions(), verbs, was.State(), is.State()); err != nil {
 			return nil, fmt.Errorf("placement %s: %w", id, err)
 		}
