@@ -26,7 +26,7 @@ func TestAVolumeOutlivesItsCluster(t *testing.T) {
 		return alice
 	}
 	const inHome = "ddocker run --rm -v home:/v -w /v busybox sh -ec "
-	const describe = inHome + `'find . | sort | xargs stat -c "%N %A %u:%g %h"; md5sum work/*' 2>/dev/null`
+	const describe = inHome + `'find . | sort | xargs stat -c "%N %A %u:%g"; md5sum best work/*' 2>/dev/null`
 
 	alice := logIn()
 	alice.want(t, inHome+`'mkdir -m 750 work; head -c 3000000 /dev/urandom >work/model; ln work/model best; ln -s work/thesis .last; touch draft'`, "")

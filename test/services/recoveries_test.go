@@ -95,9 +95,10 @@ func (b *bank) restore(t *testing.T, out string) {
 }
 
 func (b *bank) deploy(t *testing.T) {
+	b.alice.want(t, "docker import $tools/postgres.tar postgres; docker run --rm -l ddocker.node=h3 postgres postgres -V", "PostgreSQL")
 	b.Host(1).DDocker(t, "node", "drain", "h1")
 	b.Host(1).DDocker(t, "node", "drain", "h2")
-	b.alice.want(t, "docker import $tools/postgres.tar postgres; docker compose up -d", "")
+	b.alice.want(t, "docker compose up -d", "")
 	b.Host(1).DDocker(t, "node", "activate", "h1")
 	b.Host(1).DDocker(t, "node", "activate", "h2")
 	b.alice.await(t, `sql "create table journal (id serial, entry text); create table payments (n int primary key, amount float)"`, "")
