@@ -30,8 +30,9 @@ pack() {
 
 # add_postgres adds what initdb needs, and the server's account with its directories.
 add_postgres() {
-  mkdir root/etc root/share
-  (cd env; cp -rL --parents -t ../root lib/{plpgsql,dict_snowball}.so share/{postgres.bki,*.sql,*.sample,sql_features.txt,extension/plpgsql*,timezonesets,tsearch_data})
+  mkdir -p root/etc "root$dir"
+  ln -s / "root$dir/env" # the programs know where they were installed
+  (cd env; cp -rL --parents -t ../root lib/{plpgsql,dict_snowball}.so share/{postgres.bki,*.sql,*.sample,sql_features.txt,extension/plpgsql*,timezonesets,zoneinfo/UTC,tsearch_data})
   cp "$(command -v busybox)" root/bin/sh
   echo postgres:x:70:70::/tmp:/bin/sh >root/etc/passwd
   install -d -o 70 -g 70 -m 700 root/{data,wal,tmp}

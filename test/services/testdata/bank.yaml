@@ -15,7 +15,7 @@ services:
         while sleep 1; do
           echo 'insert into payments select coalesce(max(n), 0) + 1, random() from payments \watch 0.02' | psql -q || true
         done &
-        exec postgres -c shared_buffers=4MB -c min_wal_size=2MB -c max_wal_size=4MB -c checkpoint_timeout=30
+        exec postgres -c listen_addresses= -c shared_buffers=4MB -c min_wal_size=2MB -c max_wal_size=4MB -c checkpoint_timeout=30
     volumes: ["data:/data", "wal:/wal"]
     labels: {ddocker.backup: 24h, ddocker.backup.pause: "true", ddocker.backup.keep: "7"}
     restart: always
