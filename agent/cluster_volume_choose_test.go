@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"ddocker/internal/crash"
 	"ddocker/protocol"
 )
 
@@ -41,6 +42,20 @@ func TestAPresentVolumeGoesBackToAPointAndForthAgain(t *testing.T) {
 			s.wantThesis(s.thesis(s.far, "twin"), want)
 			query = "name=" + done.Volumes[0].Kept
 		}
+	})
+}
+
+func TestACreateThatARestoreOvertakesDoesNotGetTheReplacedVolume(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		s.setOnStep(func(_ *member, step crash.Step) {
+			if step == crash.CreateAsked {
+				if _, err := s.choose("kim", "name=home&at=latest"); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+		_, err := s.entry.dockerOf("kim").ContainerCreate(s.soon(), &container.Config{Image: busybox}, &container.HostConfig{Binds: []string{"home:/home"}}, nil, nil, "late")
+		s.wantError(err, "has just been replaced")
 	})
 }
 

@@ -27,7 +27,7 @@ func (c *Command) ofPoints() bool {
 	case c.SetBackup != nil:
 		return c.SetBackup.Keep != 0
 	case c.Reserve != nil:
-		return c.Reserve.Keep != 0 || len(c.Reserve.VolumeKeeps) > 0
+		return c.Reserve.Keep != 0 || len(c.Reserve.VolumeKeeps) > 0 || c.Reserve.Resolved != 0
 	case c.RestoreContainer != nil:
 		return c.RestoreContainer.Exact || c.RestoreContainer.AllowEmpty
 	case c.Proceed != nil:

@@ -247,6 +247,8 @@ type Reserve struct {
 	// Networks and Volumes are the names of the networks and volumes that the container uses.
 	Networks []string `json:"networks,omitempty"`
 	Volumes  []string `json:"volumes,omitempty"`
+	// Resolved, unless it is 0, is the log index at which the proposer has turned the user's names into Volumes.
+	Resolved uint64 `json:"resolved,omitempty"`
 	// Caches are those of Volumes that may have an instance on each host, because tools fetch
 	// their contents again.
 	Caches []string `json:"caches,omitempty"`

@@ -60,7 +60,7 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 	if err := c.Request.Check(); err != nil {
 		return nil, refuse(Invalid, "invalid request for container %s: %v", c.Name, err).Refusal
 	}
-	if r := l.nameTaken(c.Name, ""); r != nil {
+	if r := cmp.Or(l.nameTaken(c.Name, ""), l.refuseStaleNames(c)); r != nil {
 		return nil, r
 	}
 	job, refusal := l.admitJob(c)

@@ -113,6 +113,7 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 	later = append(later, "Reserve.Filled", "Move.Beside.Filled", "Reserve.InUse", "Move.Beside.InUse", "Move.Follow")                                        // see sinceOfFields
 	later = append(later, "Reserve.Excluded", "Move.Beside.Excluded")                                                                                         // not in the JSON
 	later = append(later, "Reserve.Keep", "Move.Beside.Keep", "Reserve.VolumeKeeps", "Move.Beside.VolumeKeeps", "Configure.BackupKeep")                       // see sinceOfFields
+	later = append(later, "Reserve.Resolved", "Move.Beside.Resolved")                                                                                         // see sinceOfFields
 	later = append(later, "Reserve.Pause", "Move.Beside.Pause", "Reserve.VolumePauses", "Move.Beside.VolumePauses")                                           // see sinceOfFields
 	later = append(later, "Reserve.Account", "Reserve.Request.GPUs.Share", "Register.Capacity.GPUs.Sharing", "Configure.Types.Share")                         // see sinceOfFields
 	later = append(later, "Register.Capacity.GPUs.Nominal", "Register.Capacity.GPUs.Overhead")                                                                // see sinceOfFields

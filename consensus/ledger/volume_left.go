@@ -95,3 +95,14 @@ func (l *Ledger) inheritName(o *Object) {
 		o.Alias, o.Public = called, true
 	}
 }
+
+// refuseStaleNames refuses a reservation if a volume has given its name up since the proposer looked. The container would miss
+// the restore, and run on the replaced files.
+func (l *Ledger) refuseStaleNames(c *Reserve) *Refusal {
+	for _, name := range c.Volumes {
+		if o := l.Object(Volume, name); o.IsLeft() && c.Resolved != 0 && o.Naming.Index > c.Resolved {
+			return refuse(Conflict, "a volume of container %s has just been replaced: create the container again", c.Name).Refusal
+		}
+	}
+	return nil
+}
