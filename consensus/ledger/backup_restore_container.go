@@ -53,6 +53,8 @@ type ContainerRestore struct {
 	Point   *Copy            `json:"point,omitempty"`
 	Volumes []RestoredVolume `json:"volumes,omitempty"`
 	Discard bool             `json:"discard,omitempty"`
+	// SkipsNewer says that there are newer restore points, which only Discard may use up.
+	SkipsNewer bool `json:"skipsNewer,omitempty"`
 }
 
 // IsRestoring reports whether the placement, which may be nil, has a Migration that restores its copy.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // From level 29 on, a restored container mounts the volumes that live hosts have. Each other named volume is restored into a new
@@ -47,7 +48,7 @@ func compareMoments(a, b *Copy) int {
 // planPoints decides where each volume of a restored container gets its files. An estimate gives the new volumes no names.
 func (l *Ledger) planPoints(plan *ContainerRestorePlan, c *RestoreContainer, isEstimate bool) *Refusal {
 	p, own := &plan.Before.Placement, plan.Copy
-	plan.Point, plan.Discard = own, c.Discard
+	plan.Point, plan.Discard, plan.SkipsNewer = own, c.Discard, own != l.CopyOf(p)
 	plan.dropped = except(p.Volumes, func(name *string) bool { return !l.VolumeNamed(*name).IsLeft() })
 	isExact := c.Exact || isEstimate || !l.mayUseNewerPoints(p, own)
 	for _, v := range slices.Concat(own.Volumes, own.Named, own.Shared) {
@@ -94,6 +95,24 @@ func (l *Ledger) planPoints(plan *ContainerRestorePlan, c *RestoreContainer, isE
 		}
 		old := &Object{Kind: Volume, Name: o.Name, Index: o.Index, Owner: o.Owner, Public: o.Public}
 		plan.Moved, plan.Volumes = append(plan.Moved, v), append(plan.Volumes, RestoredVolume{v, from, called, old})
+		plan.SkipsNewer = plan.SkipsNewer || len(points) > 0 && compareMoments(points[0], from) > 0
+	}
+	if isEstimate {
+		return nil
+	}
+	return l.checkGroups(plan)
+}
+
+// checkGroups refuses a plan that would restore only a part of what was written together on the old host, or mix its moments.
+func (l *Ledger) checkGroups(plan *ContainerRestorePlan) *Refusal {
+	for _, v := range except(plan.Volumes, func(v *RestoredVolume) bool { return v.From == nil || v.From == plan.Copy }) {
+		for _, part := range l.GroupOf(Point{v.Old, v.From}) {
+			isStranded := part.Of.Home == plan.Before.Placement.Node && !hasVolume(plan.Live, part.Of.Name)
+			if isStranded && !slices.Contains(plan.Points(), part.Copy) {
+				return refuse(Conflict, "volume %s must be restored together with volume %s: first restore the container that writes both, or run %s",
+					v.Called, l.LastName(part.Of), advice.RestoreVolume(string(v.Called))).Refusal
+			}
+		}
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func (s *script) copyWithData(id string, with ...string) uint64 {
 	made := &Copy{Named: []MountedVolume{{Name: "data", At: "/data"}}, Setup: p.Seen.Setup, Consistency: protocol.Consistent}
 	c := &Deposit{Placement: id, BackupHost: s.ledger.NextStage(p.Backup), Copy: made}
 	for _, name := range with {
-		c.With = append(c.With, MemberDeposit{Volume: name, Directory: Directory{"n1", name}, Copy: &Copy{Consistency: protocol.Consistent}})
+		c.With = append(c.With, MemberDeposit{Volume: name, Directory: Directory{"n1", name}, Copy: &Copy{Consistency: protocol.Consistent, Group: len(with) - 1}})
 	}
 	s.propose(Command{Deposit: c})
 	return s.ledger.Index()
@@ -139,5 +139,13 @@ func TestAnEmptyPointDoesNotFailOverInPlaceOfOneWithFiles(t *testing.T) {
 	}
 	if is := l.EstimateProtection(p, s.at); is.Blocker != FailoverBlockerOvertaken {
 		t.Errorf("the protection is %+v", is)
+	}
+}
+
+func TestARestoreDoesNotSplitAGroup(t *testing.T) {
+	s := playFailover(t, entrustedDB+"reserve q writer on=n1 vol=data vol=wal; confirm q d; made volume wal wal on=n1; backup q 60")
+	s.copyWithData("p", "data", "wal")
+	if result := s.run([]string{"revive", "p"}); !strings.Contains(result, "together with volume wal") {
+		t.Error(result)
 	}
 }

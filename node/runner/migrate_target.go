@@ -336,7 +336,13 @@ func (n *Runners) stageBackup(p *ledger.Placement, m *migration) error {
 	if err := n.Cfg.Files.Assemble(m.ctx, all); err != nil || r.Discard {
 		return err
 	}
-	return n.Cfg.Files.Separate(m.ctx, all.Stage)
+	if err := n.Cfg.Files.Separate(m.ctx, all.Stage); err != nil || !r.SkipsNewer {
+		return err
+	}
+	if isLinked, err := n.Cfg.Files.IsLinked(all.Stage); !isLinked {
+		return err
+	}
+	return errors.New("the disk has no room to keep the newer restore points: free some space, or give them up with --discard-other-copy")
 }
 
 // keepOtherCopy separates the copy that a restore does not take from the one that it does.
