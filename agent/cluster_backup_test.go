@@ -130,7 +130,7 @@ func (s *saved) wantStages(on ...*member) {
 		s.entry.inside().Log.View(func(l *ledger.Ledger) {
 			for subject := range l.SubjectsOrLost() {
 				for _, c := range subject.Copying().Points() {
-					if host := l.NodeName(c.Node); c.Loss != ledger.CopyMissing {
+					if host := l.NodeName(c.Node); c.Loss != ledger.CopyMissing && l.Node(c.Node) != nil {
 						points[host] = append(points[host], filepath.Join(s.dir, "engine-"+host, "ddocker-stages", c.Stage))
 						newest[host] = newest[host] || !slices.Contains(subject.Copying().Older, c)
 					}

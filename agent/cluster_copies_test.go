@@ -194,7 +194,7 @@ func TestABackupHostNoticesWhatItHasLost(t *testing.T) {
 			t.Errorf("without its files: %+v", is)
 		}
 		s.must(os.Rename(filepath.Join(s.dir, "unplugged"), stage))
-		files, _ := filepath.Glob(filepath.Join(stage, "*", "*", "layer", "work"))
+		files, _ := filepath.Glob(filepath.Join(stage, "..", "layers", "ddocker-stages", "*", "*", "layer", "work"))
 		s.must(os.Remove(files[len(files)-1]))
 		time.Sleep(sweptWithin)
 		if is := s.backup(); is.Host != backupHost.name || !is.Damaged {
@@ -286,6 +286,11 @@ func TestAContainersVolumesAreCopiedAtOneMomentAndABrokenOneIsLeftOut(t *testing
 		s.must(errors.Join(os.Remove(sets.Dir), os.Mkdir(sets.Dir, 0o755)))
 		if s.copyNow(); backupOf("data").LastConsistent != nil || backupOf("sets").Failure != nil {
 			t.Errorf("data has %+v beside the repaired %+v", backupOf("data"), backupOf("sets"))
+		}
+		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
+		s.must(s.entry.send(s.soon(), "kim", http.MethodPost, protocol.FillPath(protocol.PathVolumeBackup, "data")+"?now=1", nil, nil))
+		if c := backupOf("sets").Copy; c.Index != backupOf("data").Copy.Index || c.Group == 0 {
+			t.Errorf("the group has ended with its container: %+v", c)
 		}
 	})
 }

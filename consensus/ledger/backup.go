@@ -276,7 +276,7 @@ func (l *Ledger) setBackup(c *SetBackup) Result {
 	}
 	p.followBackup()
 	result := l.replace(p)
-	if l.backUpVolumesOf(p); c.Off {
+	if l.changeVolumeBackups(p, old.Backup); c.Off {
 		l.endVolumeBackups(old)
 	}
 	return result

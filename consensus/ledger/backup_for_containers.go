@@ -38,7 +38,24 @@ func (l *Ledger) backUpVolumesOf(p *Placement) {
 	}
 }
 
-// backUpForContainers gives a volume the most that any of its containers asks for, unless it has another backup.
+// changeVolumeBackups is backUpVolumesOf after a change of a placement's backup, which may also shorten those of its volumes.
+func (l *Ledger) changeVolumeBackups(p *Placement, was *Backup) {
+	for _, name := range p.Volumes {
+		o := l.Object(Volume, name)
+		if l.AsksForBackup(p, o) && !p.Displaced && o.Backup.isCopiedFrom(was) {
+			l.changeBackup(o, func(b *Backup) { b.Every = 0 })
+		}
+	}
+	l.backUpVolumesOf(p)
+}
+
+// isCopiedFrom reports whether a volume's backup has its period from that of a container. Both may be nil.
+func (b *Backup) isCopiedFrom(c *Backup) bool {
+	return b != nil && c != nil && b.ForContainers && b.Every == c.Every && b.Keep == c.Keep
+}
+
+// backUpForContainers gives a volume the period of the container whose points reach back furthest, unless it has another
+// backup. It never shortens that time: the service that has asked for it may only be down.
 func (l *Ledger) backUpForContainers(name string) {
 	old := l.Object(Volume, name)
 	askers := l.ListAskers(old)
@@ -46,11 +63,11 @@ func (l *Ledger) backUpForContainers(name string) {
 		return
 	}
 	o, b := *old, *cmp.Or(old.Backup, &Backup{Began: l.at.UTC()})
-	b.Every, b.Keep, b.Pause, b.Usual, b.ForContainers = askers[0].Backup.Every, askers[0].Backup.Keep, false, false, true
+	reach := func(b *Backup) float64 { return b.Every.Hours() * float64(l.KeepOf(b)) }
+	b.Pause, b.Usual, b.ForContainers = false, false, true
 	for _, p := range askers {
-		b.Every, b.Pause = min(b.Every, p.Backup.Every), b.Pause || p.Backup.Pause && p.Owner == o.Owner
-		if l.KeepOf(p.Backup) > l.KeepOf(&b) {
-			b.Keep = p.Backup.Keep
+		if b.Pause = b.Pause || p.Backup.Pause && p.Owner == o.Owner; reach(p.Backup) > reach(&b) {
+			b.Every, b.Keep = p.Backup.Every, p.Backup.Keep
 		}
 	}
 	o.Backup = &b
@@ -62,7 +79,8 @@ func (l *Ledger) backUpForContainers(name string) {
 func (l *Ledger) endVolumeBackups(was *Placement) {
 	for _, name := range was.Volumes {
 		o := l.Object(Volume, name)
-		if !l.AsksForBackup(was, o) || o.Backup == nil || !o.Backup.ForContainers {
+		if !l.AsksForBackup(was, o) || !o.Backup.isCopiedFrom(was.Backup) {
+			l.backUpForContainers(name)
 			continue
 		}
 		l.changeBackup(o, func(b *Backup) {

@@ -125,7 +125,7 @@ func TestContainersGiveTheirVolumesBackups(t *testing.T) {
 	l.wantHours(l.Placement("db"), "18/period 12/period")
 
 	l.mount("web", time.Hour, "data", "site")
-	want("data=1 own=24 site=1")
+	want("data=6 own=24 site=1")
 	l.do(Command{SetBackup: &SetBackup{Placement: "web", Off: true}})
 	want("data=6 own=24")
 	l.do(Command{SetBackup: &SetBackup{Volume: "data", Off: true}})
@@ -135,4 +135,7 @@ func TestContainersGiveTheirVolumesBackups(t *testing.T) {
 	want("data=6 lees=6 own=6")
 	l.do(Command{Release: &Release{Placement: "db"}})
 	l.wantHours(l.Object(Volume, "data"), "18/period")
+	l.mount("look", time.Hour, "data", "tmp")
+	l.do(Command{SetBackup: &SetBackup{Placement: "look", Every: time.Hour / 2}})
+	want("data=6 lees=6 own=6 tmp=0.5")
 }

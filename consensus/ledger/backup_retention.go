@@ -33,7 +33,7 @@ type occasion struct {
 func (l *Ledger) findOccasion(pass []*Deposit) (is occasion) {
 	for _, d := range pass {
 		b := l.Subject(d.Placement, d.Volume).Copying()
-		is.isManual = is.isManual || b.Manual && d.Asked != 0
+		is.isManual = is.isManual || b.Manual && d.Asked == b.Asked
 		if d.Copy != nil && b.Copy != nil && l.at.Sub(b.periodBegan())-d.Copy.Took >= almost(b.Every) {
 			is.periods = append(is.periods, b.Every)
 		}

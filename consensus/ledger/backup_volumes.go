@@ -206,7 +206,7 @@ func (l *Ledger) setVolumeBackup(c *SetBackup) Result {
 		return refuse(Conflict, "volume %s is being restored: try again in a moment", o.Name)
 	case c.Off && o.Backup != nil && len(l.ListAskers(o)) > 0: // it goes on for them, with its points
 		now, b := *o, *o.Backup
-		now.NoBackup, now.Backup, b.ForContainers = true, &b, true
+		now.NoBackup, now.Backup, b.ForContainers, b.Every = true, &b, true, 0
 		l.putVolume(&now)
 		l.backUpForContainers(o.Name)
 		return Result{}

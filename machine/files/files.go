@@ -74,6 +74,8 @@ type Pulled struct {
 	Bytes, Unshared int64
 	// Change is nil if an atomic pass has left a state that the source had at one moment.
 	Change *Change
+	// OwnChange is Change without the other passes of [Store.PullTogether].
+	OwnChange *Change
 	// Pause is zero unless one was asked for and needed.
 	Pause Pause
 	// Empty says that an atomic pass has found neither files nor directories.

@@ -59,7 +59,7 @@ func TestAGroupIsRepeatedAndPausedAsOne(t *testing.T) {
 		}
 		w.beforeEachPass(func(pass int) { must(t, os.WriteFile(home+"/wal", fmt.Append(nil, pass), 0o600)) })
 		pulled, err = w.to.PullTogether(ctx, passes)
-		if change := pulled[0].Change; err != nil || change == nil || change.Pass != 1 || pulled[1].Empty {
+		if change := pulled[0].Change; err != nil || change == nil || change.Pass != 1 || pulled[0].OwnChange != nil || pulled[1].OwnChange == nil || pulled[1].Empty {
 			t.Fatalf("while the volume changes: %+v, %v", pulled, err)
 		}
 		passes[1].Pause = true

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -66,14 +67,23 @@ func (g group) fill(ctx context.Context) error {
 		return err
 	}
 	change, err := g.repeatUntilUnchanged(ctx, time.Since(began))
+	noteOwn := func() {
+		for i := 0; i < len(g) && change != nil && err == nil; i++ {
+			g[i].pulled.OwnChange = cmp.Or(g[i].pulled.OwnChange, g[i:i+1].findChange())
+		}
+	}
+	noteOwn()
 	var pause Pause
 	if change != nil && slices.ContainsFunc(g, func(in *intake) bool { return in.pass.Pause }) {
 		if pause, err = g.receivePaused(ctx); err == nil && pause.Failure == "" {
 			change = nil
 		}
 	}
+	noteOwn() // a pause that has failed was one more pass
 	for _, in := range g {
-		in.pulled.Change, in.pulled.Pause = change, pause
+		if in.pulled.Change, in.pulled.Pause = change, pause; change == nil {
+			in.pulled.OwnChange = nil
+		}
 	}
 	return err
 }

@@ -66,6 +66,7 @@ func (m *member) joins(other *member) bool {
 // copyMembers copies the leader and as many other members as it can, and returns the deposits of the others.
 func (n *Backups) copyMembers(ctx context.Context, all []*member, provide func() error) (others []ledger.MemberDeposit, err error) {
 	began := time.Now()
+	numberGroups(all)
 	isFailing := func(m *member) bool {
 		f := m.of.Copying().Failure
 		return f != nil && began.Sub(f.Since) >= splitAfter
@@ -77,7 +78,6 @@ func (n *Backups) copyMembers(ctx context.Context, all []*member, provide func()
 	if err != nil {
 		return nil, err
 	}
-	numberGroups(all)
 	took := time.Since(began)
 	for _, m := range all {
 		isLacking := func(other *member) bool { return other.err != nil && other.Copy.Group == m.Copy.Group }
@@ -141,8 +141,12 @@ func (n *Backups) pullMembers(ctx context.Context, all []*member, isTrial bool, 
 	}
 	n.Cfg.Crash.At(crash.BackupCopied)
 	for i, m := range all {
-		if c := pulled[i].Change; c != nil && c.Pass != i {
-			pulled[i].Change = &files.Change{File: c.File, Volume: m.nameOther(all[c.Pass])}
+		pulled[i].Change = pulled[i].OwnChange
+		for j, other := range all { // a volume that is only read has its own verdict
+			isInGroup := m.Copy.Group != 0 && other.Copy.Group == m.Copy.Group
+			if c := pulled[j].OwnChange; c != nil && isInGroup && pulled[i].Change == nil {
+				pulled[i].Change = &files.Change{File: c.File, Volume: m.nameOther(other)}
+			}
 		}
 		err = errors.Join(err, n.noteResult(m, sizes[i], pulled[i]))
 	}
@@ -167,9 +171,9 @@ func (n *Backups) noteResult(m *member, size files.Size, pulled files.Pulled) er
 	for _, at := range size.Mounts {
 		made.Omitted = append(made.Omitted, protocol.Omission{Path: at, Why: protocol.OmitMounted})
 	}
-	made.Paused, made.NoPause = pulled.Pause.Took, pulled.Pause.Failure
+	made.Paused = pulled.Pause.Took
 	if made.Consistency = protocol.Consistent; pulled.Change != nil {
-		made.Consistency, made.Changed = protocol.Inconsistent, pulled.Change.String()
+		made.Consistency, made.Changed, made.NoPause = protocol.Inconsistent, pulled.Change.String(), pulled.Pause.Failure
 	}
 	if ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsPoints) {
 		made.Written, made.Empty = made.Written+pulled.Unshared, pulled.Empty && m.Volume != ""

@@ -60,6 +60,13 @@ func (n *Backups) prepareVolume(ctx context.Context, m *member) {
 		m.pull.Seeds = files.Pieces{files.WholeVolume: {Node: n.Cfg.ID, Stage: stage}}
 	}
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if len(m.writers) == 0 && o.Backup.Copy != nil { // the group outlives "compose down"
+			last := engine.VolumeUser{ID: "removed"}
+			for _, part := range l.GroupOf(ledger.Point{Of: o, Copy: o.Backup.Copy}) {
+				last.Writes = append(last.Writes, part.Of.Name)
+			}
+			m.writers = append(m.writers, last)
+		}
 		if m.findBasis(l, n.Cfg.ID) {
 			return
 		}
