@@ -190,6 +190,18 @@ func optionOf(f *pflag.Flag) option {
 		text = "Only show your own"
 	case "pause":
 		text = "Pause writers for up to 5 seconds if a consistent backup needs that"
+	case "keep":
+		text = "How many periods a backup keeps"
+	case "consistent":
+		text = "Use the last consistent backup"
+	case "discard-other-copy":
+		text = "Save disk space by using up the restore points on the new host"
+	case "cpus":
+		text = "Number of CPUs"
+	case "memory":
+		text = "Memory limit"
+	case "dry-run":
+		text = "Only show what would be done"
 	case "user":
 		if strings.HasPrefix(text, "Only show") {
 			text = "Only show those of this user or account"

@@ -9,6 +9,7 @@ import (
 
 	"github.com/docker/go-units"
 
+	"ddocker/consensus/ledger"
 	"ddocker/node/host"
 	"ddocker/protocol"
 )
@@ -16,7 +17,7 @@ import (
 func engineFaults(f *Facts) []complaint {
 	e := f.engineSetup()
 	if f.EngineSilent {
-		return one(host.EngineSilent, "timeout 60 docker -c default ps -q || "+e.restart,
+		return one(ledger.EngineSilent, "timeout 60 docker -c default ps -q || "+e.restart,
 			`restarting Docker stops its containers, so this command first gives it a minute to answer; "`+e.log+`" says what happened`)
 	}
 	if f.EngineStalls {

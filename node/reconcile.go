@@ -59,7 +59,7 @@ const listEach = 50 * time.Millisecond
 // so a container that the engine does not list then is removed or lost. Only one call may run at a time.
 func (n *Node) Reconcile(ctx context.Context) error {
 	if err := n.Cfg.Engine.Ping(ctx); err != nil {
-		n.CloseToNew(ctx, host.EngineSilent)
+		n.CloseToNew(ctx, ledger.EngineSilent)
 		return err
 	}
 	if err := n.Register(ctx); err != nil {
@@ -78,7 +78,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	list, err := n.Cfg.Engine.Containers(listCtx)
 	cancel()
 	if err != nil {
-		n.CloseToNew(ctx, host.EngineSilent)
+		n.CloseToNew(ctx, ledger.EngineSilent)
 		return err
 	}
 	changing := n.Runners.Changing(placed)

@@ -19,5 +19,5 @@ func (v View) IsHung(l *ledger.Ledger, node string) bool {
 	}
 	isLong := func(since time.Time) bool { return !since.IsZero() && v.Now.Sub(since) >= HungAfter }
 	machine := v.Machines.Of(node)
-	return isLong(n.Closed) || machine.State == silence.AgentAway && isLong(machine.Since)
+	return isLong(n.EngineDown) || machine.State == silence.AgentAway && isLong(machine.Since)
 }

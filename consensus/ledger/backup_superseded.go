@@ -1,9 +1,6 @@
 package ledger
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // What was given up while it was lost may come back after a newer container or volume has taken its place. The newer one keeps
 // the name. The old container is displaced, and the old volume becomes NAME-on-HOST: by an alias if the engines' name is free,
@@ -95,7 +92,7 @@ func (l *Ledger) displaceReturned(lost *LostEntry, node string, r Returned) *Pla
 	}
 	l.setBackupAside(lost)
 	p.Displaced, p.Backup = true, nil
-	l.addDisplaced(Displaced{Container: p.Container, Name: p.Name, Host: l.NodeName(node), Volumes: slices.Clone(p.Volumes), Retired: l.at.UTC()})
+	l.addDisplaced(Displaced{Container: p.Container, Name: p.Name, Host: l.NodeName(node), Volumes: p.mountedVolumes(), Retired: l.at.UTC()})
 	return &p
 }
 

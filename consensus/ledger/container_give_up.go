@@ -92,7 +92,7 @@ func (l *Ledger) giveUpPlaced(p *Placement, volumes bool) {
 // leaveContainer displaces the container of a placement that has ended, and keeps its backup.
 func (l *Ledger) leaveContainer(lost LostEntry, volumes bool) {
 	p := &lost.Placement
-	d := Displaced{Container: p.Container, Name: p.Name, Host: lost.Host, Volumes: p.Volumes, GivenUp: true}
+	d := Displaced{Container: p.Container, Name: p.Name, Host: lost.Host, Volumes: p.mountedVolumes(), GivenUp: true}
 	if earlier := l.DisplacedEntry(Target{Container: p.Container, Placement: p}); earlier != nil {
 		d.Name, d.Volumes = earlier.Name, earlier.Volumes // it keeps the name that it has got
 		if l.KeepsTransfers() {

@@ -113,8 +113,8 @@ type Node struct {
 	FullDisk *FullDisk
 	// diskFreed is the leader's time when the node last reported that it has room again.
 	diskFreed time.Time
-	// Closed is the leader's time since which the node has reported itself unschedulable. It is zero below level 29.
-	Closed time.Time
+	// EngineDown is the leader's time since which the node has reported [EngineSilent]. It is zero below level 29.
+	EngineDown time.Time
 	// evicted are the copies of images that the node was allowed to remove since it last listed
 	// its images, each with the log index of the permission, oldest first. Replaced, never
 	// modified.

@@ -50,10 +50,10 @@ func (l *Ledger) observe(c *Observe) Result {
 	}
 	images := l.observeImages(old, c)
 	n := *old
-	if c.Unschedulable == "" {
-		n.Closed = time.Time{}
-	} else if n.Closed.IsZero() && l.level >= level29 {
-		n.Closed = l.at.UTC()
+	if c.Unschedulable != EngineSilent {
+		n.EngineDown = time.Time{}
+	} else if n.EngineDown.IsZero() && l.level >= level29 {
+		n.EngineDown = l.at.UTC()
 	}
 	n.Observed = *c
 	n.Observed.Images = old.Observed.Images
@@ -125,6 +125,9 @@ func (n *Node) Unschedulable() string {
 	}
 	return n.Observed.Unschedulable
 }
+
+// EngineSilent is the [Observe.Unschedulable] of a node whose engine does not answer. It is stored, so it must not change.
+const EngineSilent = "out of order: its Docker Engine does not answer"
 
 // unnamedUser stands for a user without a name. It is stored in the ledger, so it must not change.
 const unnamedUser = "somebody"

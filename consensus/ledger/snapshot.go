@@ -72,7 +72,7 @@ type nodeRecord struct {
 	Evacuation *Evacuation `json:"evacuation,omitempty"`
 	FullDisk   *FullDisk   `json:"fullDisk,omitempty"`
 	DiskFreed  time.Time   `json:"diskFreed,omitzero"`
-	Closed     time.Time   `json:"closedSince,omitzero"`
+	EngineDown time.Time   `json:"engineDown,omitzero"`
 }
 
 // Snapshot returns the present state. It copies pointers to the records, not the records
@@ -109,7 +109,7 @@ func (s Snapshot) WriteTo(w io.Writer) (int64, error) {
 	out := json.NewEncoder(buffered)
 	err := out.Encode(s.head)
 	for _, n := range s.nodes {
-		err = errors.Join(err, out.Encode(nodeRecord{n.Register, n.Observed, n.evicted, n.Drained, n.Labels, n.Vote, n.revision, n.Storage, n.Survey, n.Evacuation, n.FullDisk, n.diskFreed, n.Closed}))
+		err = errors.Join(err, out.Encode(nodeRecord{n.Register, n.Observed, n.evicted, n.Drained, n.Labels, n.Vote, n.revision, n.Storage, n.Survey, n.Evacuation, n.FullDisk, n.diskFreed, n.EngineDown}))
 	}
 	for _, p := range s.placements {
 		err = errors.Join(err, out.Encode(p))

@@ -145,7 +145,7 @@ func (l *Ledger) readNode(in *json.Decoder) error {
 	n := *l.nodes[r.Register.Node]
 	n.Observed, n.evicted, n.Drained, n.Labels, n.Vote = r.Observed, r.Evicted, r.Drained, r.Labels, r.Vote
 	n.Storage, n.Survey, n.Evacuation = r.Storage, r.Survey, r.Evacuation
-	n.FullDisk, n.diskFreed, n.Closed = r.FullDisk, r.DiskFreed, r.Closed
+	n.FullDisk, n.diskFreed, n.EngineDown = r.FullDisk, r.DiskFreed, r.EngineDown
 	l.putNode(&n)
 	l.setHoldings(n.Node, sortHoldings(r.Observed.Images))
 	l.nodes[n.Node].revision = r.Revision

@@ -139,7 +139,7 @@ func (n *Creator) PrepareCreate(id string, body []byte, listed bool) (*ReadyCrea
 	gpus := n.GpuMeans(&as, cmp.Or(image, p.Image), body, devices)
 	full, err := n.CompleteBody(body, &as, shared, gpus, image)
 	if engine.IsUnanswered(err) {
-		return nil, n.ReleaseBusy(id, "%s is %s: %v", n.Cfg.Name, host.EngineSilent, err)
+		return nil, n.ReleaseBusy(id, "%s is %s: %v", n.Cfg.Name, ledger.EngineSilent, err)
 	} else if err != nil {
 		n.Release(id)
 		return nil, &ledger.Refusal{Code: ledger.Invalid, Message: err.Error()}

@@ -117,7 +117,7 @@ func (r *replicator) beginDue(now time.Time) (due []replica) {
 	r.host.Cfg.Log.View(func(l *ledger.Ledger) {
 		down := map[string]time.Time{}
 		for _, m := range l.Nodes() {
-			if m.Node != r.self && !r.host.Cfg.Peers.Alive(m.Node) || m.Observed.Unschedulable == host.EngineSilent {
+			if m.Node != r.self && !r.host.Cfg.Peers.Alive(m.Node) || m.Observed.Unschedulable == ledger.EngineSilent {
 				down[m.Node] = cmp.Or(r.down[m.Node], now)
 			}
 		}

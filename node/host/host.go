@@ -86,9 +86,6 @@ const (
 	MovedGrace = 15 * time.Minute
 )
 
-// EngineSilent is why a host takes no containers while its engine does not answer.
-const EngineSilent = "out of order: its Docker Engine does not answer"
-
 // StartsNothing begins the reason why a host takes no containers while a trial container does not start there.
 // The engine's message follows.
 const StartsNothing = "out of order: its Docker Engine starts no containers: "

@@ -223,7 +223,7 @@ func (n *Images) Provide(p *ledger.Placement) (ref string, err error) {
 	}
 	switch {
 	case err != nil:
-		why := n.ReleaseBusy(p.ID, "%s is %s: %v", n.Cfg.Name, host.EngineSilent, err)
+		why := n.ReleaseBusy(p.ID, "%s is %s: %v", n.Cfg.Name, ledger.EngineSilent, err)
 		n.closeSilent()
 		return "", why
 	case means == p.ImageID:
@@ -268,7 +268,7 @@ func (n *Images) bringFor(p *ledger.Placement) error {
 func (n *Images) closeSilent() {
 	ctx, cancel := context.WithTimeout(n.Life, host.ProposeTimeout)
 	defer cancel()
-	n.CloseToNew(ctx, host.EngineSilent)
+	n.CloseToNew(ctx, ledger.EngineSilent)
 	n.Kick()
 }
 

@@ -23,7 +23,7 @@ func (n *Networks) NoteEngine(c engine.Capacity) {
 // lacksSurvey reports whether the ledger could have this node's first survey, and has not.
 func (n *Networks) lacksSurvey(l *ledger.Ledger) bool {
 	self := l.Node(n.Cfg.ID)
-	return self != nil && self.Survey == nil && self.Observed.Unschedulable != host.EngineSilent && l.MaySurvey()
+	return self != nil && self.Survey == nil && self.Observed.Unschedulable != ledger.EngineSilent && l.MaySurvey()
 }
 
 // Survey tells the cluster whether this host can take part, and which addresses it uses, if that has changed.
