@@ -17,7 +17,7 @@ func Now() time.Time {
 
 // HasChanged reports whether a file or directory of a tree has a ctime after since. It reads no content.
 func HasChanged(ctx context.Context, s Source, since time.Time) (changed bool, err error) {
-	err = eachFile(ctx, s, func(_ *walker, e *entry, _ int) error {
+	err = newWalker(s).each(ctx, func(e *entry, _ int) error {
 		if changed = time.Unix(e.ctime.Sec, int64(e.ctime.Nsec)).After(since); changed {
 			return io.EOF
 		}

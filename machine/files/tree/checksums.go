@@ -35,7 +35,8 @@ type segment struct {
 
 // eachSegment visits the segments of a tree. Buf is scratch space.
 func eachSegment(ctx context.Context, dir string, visit func(s segment, buf []byte) error) error {
-	return eachFile(ctx, Source{Dir: dir}, func(w *walker, e *entry, handle int) error {
+	w := newWalker(Source{Dir: dir})
+	return w.each(ctx, func(e *entry, handle int) error {
 		if e.is(unix.S_IFDIR) {
 			return nil
 		}

@@ -222,23 +222,14 @@ type Size struct {
 
 // Measure looks at each file of a tree. It fails for a tree that [Send] would refuse.
 func Measure(ctx context.Context, s Source) (size Size, err error) {
-	w := newWalker(s)
-	defer w.close()
-	total := 0.0
-	for size.Files = -1; ctx.Err() == nil; { // the root does not count
-		e, handle, err := w.next()
-		if err == io.EOF || s.Limit > 0 && total > float64(s.Limit+1) {
-			closeAll(handle)
-			size.Bytes, size.Mounts = int64(math.Round(total)), w.mounts
-			return size, nil
-		} else if err != nil {
-			return Size{}, err
+	total, w := 0.0, newWalker(s)
+	size.Files = -1 // the root does not count
+	err = w.each(ctx, func(e *entry, handle int) error {
+		if s.Limit > 0 && total > float64(s.Limit+1) {
+			return io.EOF
 		}
-		if e != nil {
-			size.Files++
-		}
-		if handle == none {
-			continue
+		if size.Files++; handle == none {
+			return nil
 		}
 		if e.links == 1 {
 			size.Unshared += min(e.size, e.allocated)
@@ -247,22 +238,20 @@ func Measure(ctx context.Context, s Source) (size Size, err error) {
 			e.links = 1
 		}
 		total += float64(min(e.size, e.allocated)) / float64(max(e.links, 1)) // each name has its share
-		_, err = w.readXattrs(handle)
-		if closeAll(handle); err != nil {
-			return Size{}, w.explain(e.name, err)
-		}
-	}
-	return Size{}, context.Cause(ctx)
+		_, err := w.readXattrs(handle)
+		return w.explain(e.name, err)
+	})
+	size.Bytes, size.Mounts = int64(math.Round(total)), w.mounts
+	return size, err
 }
 
-// eachFile visits the files and directories of a tree, with the handles of [walker.next]. Visit ends the walk early with io.EOF.
-func eachFile(ctx context.Context, s Source, visit func(w *walker, e *entry, handle int) error) error {
-	w := newWalker(s)
+// each visits all entries with the handles of [walker.next], and closes the walker. Visit ends the walk early with io.EOF.
+func (w *walker) each(ctx context.Context, visit func(e *entry, handle int) error) error {
 	defer w.close()
 	for ctx.Err() == nil {
 		e, handle, err := w.next()
 		if e != nil && err == nil {
-			err = visit(w, e, handle)
+			err = visit(e, handle)
 		}
 		if closeAll(handle); err == io.EOF {
 			return nil
