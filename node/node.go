@@ -53,9 +53,9 @@ func New(cfg host.Config) *Node {
 	h := host.New(cfg)
 	n := &Node{Host: h, GPUs: gpus.New(h), Images: images.New(h), Datasets: datasets.New(h), Networks: networks.New(h), Ports: ports.New(h), kept: map[string]bool{}}
 	n.Objects = objects.New(h, n.Networks)
-	n.Volumes = volumes.New(h, n.Objects)
 	n.Creator = create.New(n.GPUs, n.Images, n.Datasets, n.Objects, n.Ports)
 	n.Backups = backups.New(h, n.Images, n.Datasets, n.Objects)
+	n.Volumes = volumes.New(h, n.Objects, n.Backups.WithRoom)
 	n.Leader = &queue.Leader{Host: h, Images: n.Images}
 	n.Runners = runner.New(n.Creator)
 	return n

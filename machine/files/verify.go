@@ -53,10 +53,7 @@ func (s *Store) Verify(ctx context.Context, stage string) error {
 }
 
 // A check reads about sliceBytes, and more of a copy with many files, so that the walk does not take most of the time.
-const (
-	sliceBytes   = 256 << 20
-	slicePerFile = 16 << 10
-)
+const sliceBytes, slicePerFile = 256 << 20, 16 << 10
 
 // CheckContent compares the next slice of a backup's stages with their checksums, for [Store.Verify] to report. Bytes is the size
 // of the largest stage. It takes no turn while it reads.

@@ -11,11 +11,11 @@ import (
 
 // RelieveDisk deletes old restore points if that opens this host again, whose disk is full.
 func (n *Backups) RelieveDisk() error {
-	return n.withRoom(func() error { return n.Cfg.Files.CheckSpace(n.Life, "", files.Size{Volumes: 1}) })
+	return n.WithRoom(func() error { return n.Cfg.Files.CheckSpace(n.Life, "", files.Size{Volumes: 1}) })
 }
 
-// withRoom repeats work that lacks disk space, and deletes this host's oldest helpful restore point before each repeat.
-func (n *Backups) withRoom(work func() error) error {
+// WithRoom repeats work that lacks disk space, and deletes this host's oldest helpful restore point before each repeat.
+func (n *Backups) WithRoom(work func() error) error {
 	for {
 		err := work()
 		short, isShort := errors.AsType[*files.SpaceError](err)

@@ -83,7 +83,8 @@ func (n *Backups) recordLoss(c keptCopy, found error) error {
 	case found != nil:
 		return found
 	}
-	if loss == c.Loss {
+	isKept := func(l *ledger.Ledger) bool { return isNeeded(NeededStages(l, n.Cfg.ID), c.Stage) }
+	if loss == c.Loss || !ledger.See(n.Cfg.Log, isKept) { // the copy may have been deleted during its check
 		return nil
 	}
 	placement, volume := c.of.Keys()

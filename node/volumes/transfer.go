@@ -226,7 +226,8 @@ func (n *Volumes) copyFiles(j *job, o *ledger.Object) error {
 	}
 	measuring.Wait()
 	borrowed := files.Size{Volumes: j.expected.Load() - j.received.Load()}
-	if errors.Is(n.Cfg.Files.CheckSpace(j.ctx, "", borrowed), files.ErrNoSpace) { // a second copy would close this host
+	err := n.withRoom(func() error { return n.Cfg.Files.CheckSpace(j.ctx, "", borrowed) })
+	if errors.Is(err, files.ErrNoSpace) { // a second copy would close this host
 		return nil
 	}
 	return n.Cfg.Files.Separate(j.ctx, pass.Stage)
