@@ -163,7 +163,7 @@ func TestTheOldVolumeStaysForAContainerOnAnotherHost(t *testing.T) {
 func TestTheVolumeOfABackedUpContainerIsRestoredByItself(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		s.far.kill()
-		if done, err := s.choose("kim", "name=data"); err != nil || len(done.Volumes) != 1 {
+		if done, err := s.choose("kim", "name=data&only=1"); err != nil || len(done.Volumes) != 1 {
 			t.Errorf("%+v, %v", done, err)
 		}
 	})

@@ -76,6 +76,10 @@ func TestAScriptRestoresTheVolumesOfAContainerOneAfterTheOther(t *testing.T) {
 		if offer := s.restoreHome(); len(offer.Replaced) > 0 {
 			t.Errorf("home was restored again: %+v", offer)
 		}
+		_, err = s.choose("kim", "name=home-on-n3")
+		s.wantError(err, "repeat this when the host is back")
+		_, err = s.choose("kim", "name=wal")
+		s.wantError(err, `"ddocker volume restore wal --at `)
 		s.net.Heal()
 		time.Sleep(sweptWithin)
 		if told := s.notices("kim", protocol.NoticeBoth); !strings.Contains(told, `may be newer: "ddocker volume restore home-on-n3"`) {

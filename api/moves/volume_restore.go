@@ -27,7 +27,7 @@ func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVo
 		return cmp.Or(a.checkRestoreSpace(c, v.name, v.Object), conflict(`volume %s is being restored on host %s: see "ddocker volume ls"`, v.name, a.Hosts.Name(v.Home)))
 	}
 	if ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsPoints) {
-		return a.CallVolumes(c).InRefusal(a.restoreForOlderClient(w, c, v))
+		return a.restoreForOlderClient(w, c, v)
 	}
 	if a.isVolumeShown(c.Context(), v.VolumeRecord) {
 		return a.refusePresent(v)
@@ -87,6 +87,9 @@ func (a *Moves) restoreForOlderClient(w http.ResponseWriter, c *fleet.Call, v ba
 		}
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if has, _ := l.SelectPoint(v.Object, v.name, protocol.At{Point: v.Naming.Along}); has != nil && len(p.Volumes) == 0 {
+			offer.At, offer.Bytes = has.At, has.Bytes
+		}
 		for _, other := range l.CopiesOf(v.Object) {
 			if other.Index != offer.Copy {
 				offer.Other = new(status.DescribeCopy(l, v.Object, other))

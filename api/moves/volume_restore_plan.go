@@ -124,7 +124,7 @@ func (p *restorePlan) addHost(host string) error {
 		before.extract.Targets = maps.Clone(p.extract.Targets)
 		if err := p.addNamed(v); err != nil {
 			*p = before
-			p.Failures = append(p.Failures, p.a.CallVolumes(p.call).InText(err.Error()))
+			p.Failures = append(p.Failures, err.Error())
 		}
 	}
 	if len(p.Volumes)+len(p.Failures) == 0 {
@@ -150,15 +150,17 @@ func (p *restorePlan) addNamed(v backedUpVolume) (err error) {
 	isUnneeded := isWell && !p.namesPoint()
 	cameAlong := holder != nil && holder.Naming.Along != 0 && time.Since(holder.Naming.At) < alongFor && !p.has("only") && p.isWell(holder)
 	switch {
+	case v.IsLeft() && v.Naming.ByChoice && v.Backup == nil && !p.namesPoint(): // an undo must not end on older files
+		return conflict(`volume %s is on host %s, which does not show it: repeat this when the host is back (see "ddocker nodes")`, v.name, v.Host)
 	case cameAlong && (isUnneeded || err == nil && point.Index == holder.Naming.Along):
 		p.note("Volume %s stays as it is: it has just been restored to point %d with another volume of its container.", v.name, holder.Naming.Along)
 		return nil
 	case isUnneeded:
 		return p.a.refusePresent(v)
-	case err != nil && v.IsLeft() && !isWell:
-		return conflict(`volume %s can get its name back when host %s has it again, and its backup cannot be used: %s`, v.name, v.Host, err)
 	case err != nil:
 		return err
+	case v.IsLeft() && !isWell:
+		p.note("Host %s does not show volume %s, so this restores its backup, and not its newest files.", v.Host, v.name)
 	}
 	for _, part := range group {
 		switch isAlong := part.Copy.Stage != point.Stage; {
@@ -195,7 +197,7 @@ func (p *restorePlan) addExisting(source, named *ledger.Object) error {
 	name, holder := p.findHolder(named)
 	choice := ledger.Choice{Owner: named.Owner, Name: name, Volume: source.Name, Replaces: holder.Identity()}
 	if refusal := ledger.See(p.a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.CheckChosen(choice) }); refusal != nil {
-		return refusal
+		return p.a.CallVolumes(p.call).InRefusal(refusal)
 	}
 	v := protocol.RestoredVolume{From: p.a.CallVolumes(p.call).Of(source.Name), Host: p.a.Hosts.Name(source.Home)}
 	if !p.isWell(source) {

@@ -36,7 +36,7 @@ func (a *Moves) restoreVolumes(w http.ResponseWriter, c *fleet.Call) error {
 		err = p.carryOut(c.URL.Query().Get("plan") == p.Plan)
 	}
 	if err != nil {
-		return a.CallVolumes(c).InRefusal(err)
+		return err
 	}
 	wire.Reply(w, http.StatusOK, p.VolumeRestore)
 	return nil

@@ -33,6 +33,8 @@ type Naming struct {
 	At    time.Time `json:"at"`
 	// Along is the restore point that the volume has got with [Choice.Along], if any.
 	Along uint64 `json:"along,omitempty"`
+	// ByChoice says that the volume has given its name up in a [ChooseVolumes].
+	ByChoice bool `json:"byChoice,omitempty"`
 }
 
 // LastName returns what its owner calls a volume, or has called it before it was left or removed.
@@ -88,7 +90,7 @@ func (l *Ledger) CheckChosen(c Choice) *Refusal {
 	}
 	switch {
 	case o == nil, o.Owner != c.Owner, o.Identity() == c.Replaces:
-		return refuse(Conflict, `only another volume of the same owner can become volume %s: see "ddocker volume ls"`, c.Name).Refusal
+		return refuse(Conflict, `only another volume of the same owner can take that name: see "ddocker volume ls"`).Refusal
 	case o.Extraction() == ExtractionReady:
 		return nil
 	case o.WhyNoBackup() != "", anonymous.MatchString(o.Name) && !o.IsLeft():
@@ -114,7 +116,9 @@ func (l *Ledger) chooseVolumes(c *ChooseVolumes) Result {
 		if chosen.IsRestoring() {
 			from = l.endExtraction(chosen)
 		}
+		old := l.OwnVolume(choice.Owner, choice.Name)
 		l.giveName(choice.Name, from.Of, chosen, func(p *Placement) bool { return c.GivesUp(l, p) })
+		l.changeVolume(old, func(o *Object) { o.Naming.ByChoice = true })
 		if choice.Along && from.Copy != nil {
 			l.changeVolume(chosen, func(o *Object) { o.Naming.Along = from.Copy.Index })
 		}
