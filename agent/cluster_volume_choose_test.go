@@ -68,7 +68,7 @@ func TestAScriptRestoresTheVolumesOfAContainerOneAfterTheOther(t *testing.T) {
 		s.copyHome()
 		s.split(s.far)
 		time.Sleep(20 * time.Second)
-		_, err = s.choose("bob", "host=n3")
+		_, err = s.choose("bob", "node=n3")
 		s.wantError(err, "none of your volumes")
 		if done, err := s.choose("kim", "name=wal"); err != nil || len(done.Volumes) != 2 {
 			t.Fatalf("%+v, %v", done, err)

@@ -90,6 +90,7 @@ func TestAJobWhoseVolumeIsOnADeadHostIsToldOfItsBackup(t *testing.T) {
 		restore := protocol.FillPath(protocol.PathVolumeRestore, "data")
 		s.must(s.entry.ask(http.MethodGet, restore, &offer))
 		s.must(s.entry.post(fmt.Sprint(restore, "?copy=", offer.Copy), nil))
+		s.exit("fill-n1", 0)
 		s.entry.wantJob(30*time.Second, "fit", "runs")
 	})
 }

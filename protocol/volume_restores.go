@@ -1,6 +1,6 @@
 package protocol
 
-// PathVolumeRestores answers with a [VolumeRestore] for the queries "name", which may be repeated, "from", "host", "only", [QueryAt],
+// PathVolumeRestores answers with a [VolumeRestore] for the queries "name", which may be repeated, "from", "node", "only", [QueryAt],
 // [QueryConsistent] and [QueryDiscard]. A POST with its Plan as the query "plan" carries that out, and waits for the containers.
 const PathVolumeRestores = "/ddocker/volume-restores"
 
@@ -26,6 +26,6 @@ type RestoredVolume struct {
 	Omitted []Omission `json:",omitempty"`
 	// Kept is the new name of the volume that is replaced.
 	Kept string `json:",omitempty"`
-	// IsRisky says that a newer volume is replaced unasked, or that restore points are deleted.
+	// IsRisky says that the user should confirm: a newer volume is replaced, restore points are deleted, or a group is split.
 	IsRisky bool `json:",omitempty"`
 }

@@ -36,6 +36,7 @@ type restorePlan struct {
 	choose        ledger.ChooseVolumes
 	followers     []*ledger.Placement // are remounted
 	deletesPoints bool                // for lack of disk space
+mayLink []string // the stages whose volumes may use their restore points up
 }
 
 func (a *Moves) newRestorePlan(c *fleet.Call) (*restorePlan, error) {
@@ -81,10 +82,10 @@ func (p *restorePlan) findHolder(o *ledger.Object) (name ledger.VolumeName, hold
 // addRequested plans what the queries of [protocol.PathVolumeRestores] ask for.
 func (p *restorePlan) addRequested() error {
 	query := p.call.URL.Query()
-	names, from, host := query["name"], query.Get("from"), query.Get("host")
+	names, from, host := query["name"], query.Get("from"), query.Get("node")
 	switch {
 	case (host == "") == (len(names) == 0), len(names) > maxRestored:
-		return wire.Invalid("name either 1 to %d volumes, or a dead host with --host", maxRestored)
+		return wire.Invalid("name either 1 to %d volumes, or a dead host with --node", maxRestored)
 	case from != "" && (len(names) != 1 || !p.at.IsZero()):
 		return wire.Invalid(`--from takes one name and no restore point: write "ddocker volume restore --from VOLUME NAME"`)
 	case host != "":
@@ -213,19 +214,32 @@ func (p *restorePlan) addExisting(source, named *ledger.Object) error {
 func (p *restorePlan) addPoint(from ledger.Point, isAlong bool) error {
 	a, ctx, node := p.a, p.call.Context(), from.Copy.Node
 	name, holder := p.findHolder(from.Of)
+	if i := p.indexOf(from.Of.Owner, name); i >= 0 && p.extract.Targets[from.Copy.Stage] != "" {
+		planned := &p.choose.Choices[i]
+		planned.Along = planned.Along && isAlong
+		return nil
+	}
 	if err := a.checkStaged(ctx, string(name), from.Copy); err != nil {
 		return err
 	}
 	hasRoom := func(on string) bool {
-		return a.Cfg.Files.CheckSpaceOn(ctx, on, files.Size{Volumes: from.Copy.Bytes, IsLocal: on == from.Copy.Node}) == nil
+		size := files.Size{Volumes: from.Copy.Bytes, IsLocal: on == from.Copy.Node}
+		for _, other := range p.Volumes {
+			if other.Host == a.Hosts.Name(on) {
+				size.Volumes += other.Copy.Bytes
+			}
+		}
+		return a.Cfg.Files.CheckSpaceOn(ctx, on, size) == nil
 	}
 	if p.isWell(holder) && hasRoom(holder.Home) {
 		node = holder.Home
 	}
 	v := protocol.RestoredVolume{Host: a.Hosts.Name(node), Omitted: from.Copy.Omitted, IsRisky: holder != nil && holder.Identity() != from.Of.Identity()}
 	a.Cfg.Log.View(func(l *ledger.Ledger) { v.Copy = status.DescribeCopy(l, from.Of, from.Copy) })
-	if node == from.Copy.Node && !p.extract.Discard && len(from.Of.Backup.Points()) > 1 && !hasRoom(node) {
-		v.IsRisky, p.deletesPoints = true, true
+	if p.extract.Discard || len(from.Of.Backup.Points()) == 1 && !from.Of.IsLeft() {
+		p.mayLink = append(p.mayLink, from.Copy.Stage)
+	} else if node == from.Copy.Node && !hasRoom(node) {
+		v.IsRisky, p.deletesPoints, p.mayLink = true, true, append(p.mayLink, from.Copy.Stage)
 		p.note("Host %s has no room for a second copy of volume %s, so the volume's restore points there are deleted.", v.Host, name)
 	}
 	p.extract.Targets[from.Copy.Stage] = node
@@ -234,10 +248,9 @@ func (p *restorePlan) addPoint(from ledger.Point, isAlong bool) error {
 
 func (p *restorePlan) add(choice ledger.Choice, holder *ledger.Object, v protocol.RestoredVolume) error {
 	if i := p.indexOf(choice.Owner, choice.Name); i >= 0 {
-		if p.Volumes[i].From != v.From || p.Volumes[i].Copy.Point != v.Copy.Point {
+		if v.From == "" || v.From != p.Volumes[i].From {
 			return conflict("volume %s would get two different states: choose one point with --at, or restore each volume with --only", choice.Name)
 		}
-		p.choose.Choices[i].Along = p.choose.Choices[i].Along && choice.Along
 		return nil
 	}
 	if v.Name = string(choice.Name); holder != nil {
@@ -265,13 +278,28 @@ func (a *Moves) isUp(ctx context.Context, node string) bool {
 	return err == nil
 }
 
+// warnOfTwoMoments names the volumes that belong with a replaced volume now, and that the chosen point lacks.
+func (p *restorePlan) warnOfTwoMoments(l *ledger.Ledger, old *ledger.Object, v *protocol.RestoredVolume) {
+	if l.CopyOf(old) == nil || !p.namesPoint() || p.has("only") {
+		return
+	}
+	for _, part := range l.GroupOf(ledger.Point{Of: old, Copy: l.CopyOf(old)}) {
+		if name := l.LastName(part.Of); p.indexOf(old.Owner, name) < 0 {
+			v.IsRisky = true
+			p.note("Volume %s belongs with %s, but is not restored with this point, so their files may not fit each other.", name, v.Name)
+		}
+	}
+}
+
 // listContainers completes the plan with what becomes of the containers.
 func (p *restorePlan) listContainers() error {
 	p.followers, p.Restarted, p.Stopped, p.GivenUp = nil, nil, nil, nil
 	refusal := ledger.See(p.a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal {
 		var all []*ledger.Placement
-		for _, choice := range p.choose.Choices {
-			all = append(all, l.Followers(l.OwnVolume(choice.Owner, choice.Name))...)
+		for i, choice := range p.choose.Choices {
+			old := l.OwnVolume(choice.Owner, choice.Name)
+			p.warnOfTwoMoments(l, old, &p.Volumes[i])
+			all = append(all, l.Followers(old)...)
 		}
 		slices.SortFunc(all, func(a, b *ledger.Placement) int { return cmp.Compare(a.Name, b.Name) })
 		for _, q := range slices.Compact(all) {

@@ -65,7 +65,7 @@ func (p *restorePlan) carryOut(isAgreed bool) error {
 	if _, err := a.Decide(ctx, ledger.Command{ChooseVolumes: &p.choose}); err != nil {
 		return err
 	}
-	p.nameKept()
+	defer p.describeResult()
 	return p.awaitContainers()
 }
 
@@ -83,6 +83,8 @@ func (p *restorePlan) awaitExtractions(index uint64) error {
 				why = cmp.Or(o.Transfer.Restore.Why, "a volume has got another owner")
 			case p.a.Gone(o.Home):
 				why = "host " + l.NodeName(o.Home) + " does not answer"
+			case o.Transfer.Restore.Linked && !slices.Contains(p.mayLink, o.Transfer.Restore.Stage):
+				why = "host " + l.NodeName(o.Home) + " has no room beside the restore points, which --discard-other-copy gives up"
 			case o.Extraction() == ledger.ExtractionReady:
 				p.choose.Choices[i].Volume = o.Name
 				missing--
@@ -105,12 +107,13 @@ func (a *Moves) abortExtractions(ctx context.Context, index uint64) {
 	}
 }
 
-// nameKept calls the replaced volumes as the caller does, who may be an admin.
-func (p *restorePlan) nameKept() {
+// describeResult says where the volumes are by now, and calls the replaced ones as the caller does, who may be an admin.
+func (p *restorePlan) describeResult() {
 	names := p.a.CallVolumes(p.call)
 	p.Notes = nil
 	p.a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for i, choice := range p.choose.Choices {
+			p.Volumes[i].Host = cmp.Or(l.VolumeRecord(choice.Volume).Host, p.Volumes[i].Host)
 			name, _, _ := strings.Cut(choice.Replaces, "@")
 			if kept := l.Object(ledger.Volume, name); kept != nil {
 				if p.Volumes[i].Kept = names.Of(name); slices.ContainsFunc(l.UsersOf(kept), func(q *ledger.Placement) bool { return q.Owner != kept.Owner }) {

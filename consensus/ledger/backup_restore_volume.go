@@ -186,5 +186,5 @@ func (l *Ledger) AdviseHostRestore(o *Object) string {
 	if !l.KeepsPoints() || !slices.ContainsFunc(l.volumesOf(o.Owner), isNeighbour) {
 		return ""
 	}
-	return fmt.Sprintf(" (%s restores all your volumes of that host)", advice.RestoreVolume("--host "+l.VolumeRecord(o.Name).Host))
+	return fmt.Sprintf(" (%s restores all your volumes of that host)", advice.RestoreVolume("--node "+l.VolumeRecord(o.Name).Host))
 }

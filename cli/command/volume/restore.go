@@ -46,12 +46,12 @@ func newVolumeRestore(a *command.App) *cobra.Command {
 			"The volume that is replaced is kept as NAME-on-HOST. Restoring that name undoes the restore.\n\n" +
 			"Your containers go on with the restored volumes and their own files, and running containers are restarted. " +
 			"Containers on the dead host are given up: create them again, for example with \"docker compose up -d\". The command asks before it does either, so a script needs --yes.",
-		Example:           "  ddocker volume restore data --at yesterday\n  ddocker volume restore --host gpu2\n  ddocker volume restore data-on-gpu2",
+		Example:           "  ddocker volume restore data --at yesterday\n  ddocker volume restore --node gpu2\n  ddocker volume restore data-on-gpu2",
 		Args:              syntax.Named(0, -1, -1),
 		ValidArgsFunction: completion.Names(a, -1, completion.VolumeNames),
 		RunE: func(c *cobra.Command, names []string) error {
 			if (len(names) == 0) == (o.host == "") {
-				return errors.New(`name either volumes, or a dead host with --host: see "ddocker volume restore --help"`)
+				return errors.New(`name either volumes, or a dead host with --node: see "ddocker volume restore --help"`)
 			}
 			cluster, err := a.Connect()
 			if err != nil {
@@ -70,7 +70,7 @@ func newVolumeRestore(a *command.App) *cobra.Command {
 	}
 	o.at.AddFlag(c)
 	c.Flags().StringVar(&o.from, "from", "", "Give the name to this `VOLUME`, which loses its own")
-	c.Flags().StringVar(&o.host, "host", "", "Restore all your volumes of this dead `HOST`, or all users' for an admin")
+	c.Flags().StringVar(&o.host, "node", "", "Restore all your volumes of this dead `HOST`, or all users' for an admin")
 	c.Flags().BoolVar(&o.only, "only", false, "Leave the other volumes of the same container as they are")
 	c.Flags().BoolVar(&o.consistent, "consistent", false, "Use the last consistent backup")
 	c.Flags().BoolVar(&o.discard, "discard-other-copy", false, "Save disk space by deleting the restore points on the volume's new host")
@@ -80,7 +80,7 @@ func newVolumeRestore(a *command.App) *cobra.Command {
 
 func restoreVolumes(ctx context.Context, a *command.App, cluster *apiclient.Connection, names []string, o restoreOptions) error {
 	query := url.Values{
-		"name": names, "from": {o.from}, "host": {o.host}, "only": {strconv.FormatBool(o.only)},
+		"name": names, "from": {o.from}, "node": {o.host}, "only": {strconv.FormatBool(o.only)},
 		protocol.QueryConsistent: {strconv.FormatBool(o.consistent)}, protocol.QueryDiscard: {strconv.FormatBool(o.discard)},
 	}
 	if err := o.at.AddTo(ctx, cluster, query); err != nil {
