@@ -22,6 +22,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/machine/files"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // readBackup answers with files of a copy. It needs only the host that keeps the copy.
@@ -39,10 +40,11 @@ type reading struct {
 	has     *ledger.Copy // that of a named volume, if the path is in one
 	isOld   bool         // there is a newer point
 	omitted []protocol.Omission
+	volume  ledger.VolumeName // that named volume
 }
 
 func planReading(l *ledger.Ledger, s ledger.Subject, c *ledger.Copy, at string) reading {
-	r := reading{files.Excerpt{Stage: c.Stage, Path: at, Mounts: map[string]string{}}, c, c != l.CopyOf(s), c.Omitted}
+	r := reading{files.Excerpt{Stage: c.Stage, Path: at, Mounts: map[string]string{}}, c, c != l.CopyOf(s), c.Omitted, ""}
 	p, isContainer := s.(*ledger.Placement)
 	if !isContainer {
 		return r
@@ -55,6 +57,7 @@ func planReading(l *ledger.Ledger, s ledger.Subject, c *ledger.Copy, at string) 
 	for _, v := range c.Named {
 		if part, ok := l.NamedPoint(p, c, v.Name); ok && len(v.At) > len(inside) && request.BelowAny(path.Clean("/"+at), []string{v.At}) {
 			inside, r.has, r.isOld = v.At, part.Copy, part.Copy != l.CopyOf(part.Of)
+			r.volume = part.Of.Called()
 		}
 	}
 	if r.has.Node != c.Node {
@@ -151,6 +154,8 @@ func refuseMissingPath(c *fleet.Call, of ledger.Belonging, r reading) error {
 	}
 	if of.Kind == ledger.Volume {
 		scope = "/ is the top of the volume"
+	} else if r.volume != "" { // its backup may be older than the container
+		scope = fmt.Sprintf("%s searches all points of that volume", advice.ReadVolumeBackup(string(r.volume)))
 	}
 	return wire.Refusef(http.StatusNotFound, `the backup of %s %s has no file %s in %s (%s): "%s %[2]s" lists the points`, of.Kind, of.Name, r.Path, searched, scope, ledger.BackupCommand(of.Kind))
 }

@@ -93,7 +93,7 @@ func (l *Ledger) NamedPoint(p *Placement, c *Copy, volume string) (Point, bool) 
 		}
 	}
 	for _, point := range l.PointsOf(o) {
-		if l.MayBackUp(p.Owner, o) && (point.Stage == stage || point.At.Before(c.At)) {
+		if l.MayBackUp(p.Owner, o) && (point.Stage == stage || !point.At.After(c.At)) {
 			return Point{o, point}, true
 		}
 	}
