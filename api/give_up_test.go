@@ -158,7 +158,7 @@ func TestAServiceThatWasGivenUpGetsItsFilesWhenItsHostIsBack(t *testing.T) {
 					s.Error("the service has not got its files")
 				}
 				s.do(wire.Post, "/ddocker/containers/db/backup?every=24h&now=1", "")
-				if c := s.Placement("db").Backup.Copy; c == nil || len(c.Volumes) != 1 {
+				if c := s.Placement("db").Backup.Copy; c == nil || len(c.Volumes)+len(c.Named) != 1 {
 					s.Errorf("its backup is %+v", c)
 				}
 			})
