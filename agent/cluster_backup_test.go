@@ -235,6 +235,9 @@ func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 		}
 		s.wantRestored(backupHost, "first")
 		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
+		for _, name := range []string{"data", "sets"} { // their backups outlive the container
+			s.must(kim.VolumeRemove(s.soon(), name, false))
+		}
 		s.wantStages()
 	})
 }

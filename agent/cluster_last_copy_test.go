@@ -172,7 +172,7 @@ func TestTheFilesOfALastCopyOutliveALostClusterAndTheRestoreOfItsSnapshot(t *tes
 
 func TestRefusalsAboutAVolumeOnASilentHostNameItsBackup(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		const advice = `the backup of container nb has the files of volume data, and "ddocker start --from-backup nb"`
+		const advice = `"ddocker volume restore data" restores its backup`
 		kim := s.entry.dockerOf("kim")
 		s.far.kill()
 		time.Sleep(time.Minute)
@@ -183,9 +183,8 @@ func TestRefusalsAboutAVolumeOnASilentHostNameItsBackup(t *testing.T) {
 		s.wantError(kim.VolumeRemove(s.soon(), "data", true), advice)
 		_, err = kim.ContainerCreate(s.soon(), &container.Config{Image: busybox}, &container.HostConfig{Binds: []string{"data:/data"}}, nil, nil, "")
 		s.wantError(err, advice)
-		if _, err := kim.VolumeCreate(s.soon(), volume.CreateOptions{Name: "sets"}); err == nil || strings.Contains(err.Error(), "backup") {
-			t.Errorf("the shared volume is in no copy, and its create got: %v", err)
-		}
+		_, err = kim.VolumeCreate(s.soon(), volume.CreateOptions{Name: "sets"})
+		s.wantError(err, `"ddocker volume restore sets"`)
 	})
 }
 

@@ -31,8 +31,8 @@ func TestARestoredContainerMountsItsVolumeThatHasMoved(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withBackup(t, func(t *testing.T, saved *saved) {
 				s := storeroom{saved}
-				backupHost, home := s.leaveBackedUp(toBackupHost)
-				if is := s.backup(); !is.Suspended || *is.Awaits != (protocol.VolumeMove{Volume: "data", From: home.name, To: s.far.name}) {
+				backupHost, _ := s.leaveBackedUp(toBackupHost)
+				if is := s.backup(); is.Suspended {
 					t.Errorf("the backup is %+v", is)
 				}
 				s.split(s.far)
@@ -68,7 +68,7 @@ func TestARestoredContainerGetsTheCopyOfAVolumeWhoseNewHostIsDead(t *testing.T) 
 		time.Sleep(sweptWithin)
 		home.kill()
 		offer, err := s.restore()
-		if s.must(err); len(offer.Live) > 0 || offer.Replaced["data"] != "data-on-"+home.name {
+		if s.must(err); len(offer.Live) > 0 || !offer.Ages["data"].After(offer.At) {
 			t.Errorf("the offer is %+v", offer)
 		}
 		s.must(s.start())
@@ -77,7 +77,9 @@ func TestARestoredContainerGetsTheCopyOfAVolumeWhoseNewHostIsDead(t *testing.T) 
 				t.Errorf("the setting has given volume %s no backup", name)
 			}
 		}
-		s.wantFiles(backupHost, s.entry.placement("nb").Container, "first")
+		paths := s.paths(backupHost, s.entry.placement("nb").Container)
+		s.wantThesis(paths[0], "first")
+		s.wantThesis(paths[1], "data")
 	})
 }
 

@@ -37,7 +37,7 @@ func TestAContainerIsRestoredAfterAnAdministratorsPrune(t *testing.T) {
 		kim, backupHost := s.entry.dockerOf("kim"), s.backupHost()
 		s.must(kim.ContainerStop(s.soon(), "nb", container.StopOptions{}))
 		s.pruneAll()
-		s.wantRemovalsTold("container nb on n4 was removed by", `"ddocker start --from-backup nb"`, "The backup of container nb has its files", "There is no backup of it")
+		s.wantRemovalsTold("container nb on n4 was removed by", `"ddocker start --from-backup nb"`, `"ddocker volume restore data"`, "There is no backup of it")
 		s.world.must(s.restore())
 		s.eventually("nb runs", func() bool { return s.start() == nil })
 		s.wantFiles(backupHost, "nb", "first")
@@ -46,6 +46,9 @@ func TestAContainerIsRestoredAfterAnAdministratorsPrune(t *testing.T) {
 		}
 
 		s.must(kim.ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
+		for _, name := range []string{"data", "sets"} { // their backups outlive the container
+			s.must(kim.VolumeRemove(s.soon(), name, false))
+		}
 		time.Sleep(sweptWithin)
 		s.wantStages()
 		if told := s.notices("kim", protocol.NoticeRemoved); strings.Contains(told, "container nb") {

@@ -231,14 +231,14 @@ func TestAPruneSparesAnAnonymousVolumeThatWasGivenUp(t *testing.T) {
 }
 
 func TestTheBackupOfAServiceThatWasGivenUpIsRestoredWithItsNetwork(t *testing.T) {
-	for _, volume := range []string{"rows", ""} {
+	for volume, advice := range map[string]string{"rows": `ddocker volume restore rows\"`, "": `ddocker start --from-backup db\"`} {
 		t.Run("volume "+volume, func(t *testing.T) {
 			withShop(t, volume, func(s *shop) {
 				s.do(wire.Post, "/ddocker/containers/db/backup?every=24h&now=1", "")
 				s.far.FailAndSettle()
 				s.down("")
 				s.do(wire.Post, "/networks/create", `{"Name":"front"}`)
-				if got := s.h.Ask(wire.Post, "/containers/create?name=db", s.service("~n3", "")); !strings.Contains(got.Body, `ddocker start --from-backup db\"`) {
+				if got := s.h.Ask(wire.Post, "/containers/create?name=db", s.service("~n3", "")); !strings.Contains(got.Body, advice) {
 					s.Fatalf("the create is answered with %d %s", got.Status, got.Body)
 				}
 				s.do(wire.Del, "/networks/front", "")

@@ -124,15 +124,15 @@ func TestAContainerThatAnOlderReleaseHasRestoredIsBackedUpToItsOldHostAndMovesBa
 	})
 }
 
-func TestAVolumeThatARestoreHasLeftOutIsNotHeldByTheOldContainer(t *testing.T) {
+func TestARestoreKeepsASharedVolumeAndItsOtherUserOnTheOldHost(t *testing.T) {
 	withShop(t, "rows", func(s *shop) {
 		s.h.Create("reader", apitest.BodyWithVolume("rows"))
 		s.do(wire.Post, "/ddocker/containers/db/backup?every=24h&now=1", "")
 		s.far.FailAndSettle()
 		s.do(wire.Post, fmt.Sprint("/ddocker/containers/db/revive?copy=", s.Placement("db").Backup.Copy.Index), "")
 		s.comeBack()
-		s.do(wire.Del, "/containers/reader", "")
-		s.do(wire.Del, "/volumes/rows", "")
+		s.do(wire.Del, "/containers/reader-on-n2", "")
+		s.wantFiles("rows")
 		s.wantFiles("rows-on-n2")
 	})
 }
