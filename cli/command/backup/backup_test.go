@@ -56,7 +56,7 @@ func TestStartOffersTheCopyAndTakesItOnlyOnAYes(t *testing.T) {
 	for answer, code := range map[string]int{"\n": 1, "y\n": 0} {
 		g, restored := withDeadHost(t)
 		u := g.SitsDown(t, "start", "nb")
-		u.WaitsFor("Volume sets is shared with other containers and is not in the backup")
+		u.WaitsFor("Volume sets is not in the backup")
 		u.WaitsFor("gpu2 does not answer (since 4 Mar 12:00). Restore the backup from 4 Mar 12:00 (")
 		u.WaitsFor(" old) on gpu3? (default: no): ")
 		u.Types(answer)
@@ -68,7 +68,7 @@ func TestStartOffersTheCopyAndTakesItOnlyOnAYes(t *testing.T) {
 	if g.Runs(t, "y\n", "start", "nb").Wants(t, 1, "", `"ddocker start --from-backup nb" restores the backup from 4 Mar 12:00`); restored.Load() {
 		t.Error("the copy was taken without a terminal")
 	}
-	g.Runs(t, "", "start", "--from-backup", "nb").Wants(t, 0, "nb\n", "Volume sets is shared", "nb is on gpu3 now")
+	g.Runs(t, "", "start", "--from-backup", "nb").Wants(t, 0, "nb\n", "Volume sets is not in the backup", "nb is on gpu3 now")
 }
 
 func TestBackupListsTheCopiesOfRemovedContainersAndRemovesALastOneOnlyOnRequest(t *testing.T) {
