@@ -90,8 +90,11 @@ func TestAJobWhoseVolumeIsOnADeadHostIsToldOfItsBackup(t *testing.T) {
 		restore := protocol.FillPath(protocol.PathVolumeRestore, "data")
 		s.must(s.entry.ask(http.MethodGet, restore, &offer))
 		s.must(s.entry.post(fmt.Sprint(restore, "?copy=", offer.Copy), nil))
-		s.exit("fill-n1", 0)
+		s.exit("fill-"+offer.To, 0)
 		s.entry.wantJob(30*time.Second, "fit", "runs")
+		if in, err := s.entry.docker().ContainerInspect(s.soon(), "fit"); err != nil || in.Mounts[0].Name != "data" {
+			t.Errorf("the job mounts %+v: %v", in.Mounts, err)
+		}
 	})
 }
 

@@ -180,6 +180,10 @@ func TestBackupSaysThatAVolumeHasLeftItsContainer(t *testing.T) {
 
 func TestAVolumeRestoreGivesContainersUpOnlyOnAYes(t *testing.T) {
 	g := clitest.NewAgent(t)
+	g.HandleFunc(protocol.PathVolumeRestores, func(w http.ResponseWriter, _ *http.Request) { // an older agent
+		w.Header().Set(protocol.HeaderRefusal, string(protocol.KindNoRoute))
+		w.WriteHeader(http.StatusNotFound)
+	})
 	g.Answers("/ddocker/volumes/home/restore", http.StatusOK, clitest.AsJSON(protocol.RestoreOffer{Name: "home", Copy: 7, To: "gpu3", At: clitest.LongAgo, GivenUp: []string{"nb"}}))
 	g.Runs(t, "", "volume", "restore", "home").Wants(t, 1, "", "give --yes")
 	g.Runs(t, "n\n", "volume", "restore", "home").Wants(t, 1, "", "nothing was restored")
