@@ -140,7 +140,8 @@ func hasHeir(l *ledger.Ledger, d *loss, has *ownersBackups) bool {
 func findWayBack(l *ledger.Ledger, d *loss, has *ownersBackups) (remains, Text) {
 	if d.Kind == ledger.Volume && d.Stage != "" {
 		for _, o := range has.volumes {
-			if c := l.CopyOf(o); c != nil && c.Stage == d.Stage && !o.IsRestoring() {
+			isRestored := o.IsRestoring() || !o.IsLeft() && o.Naming.At.After(d.At)
+			if c := l.CopyOf(o); c != nil && c.Stage == d.Stage && !isRestored {
 				ref := d.Name
 				isNamesake := func(other *ledger.Object) bool {
 					return other != o && string(other.Called()) == d.Name
