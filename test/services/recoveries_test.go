@@ -146,7 +146,8 @@ func (b *bank) goBack(t *testing.T) {
 	b.restore(t, b.alice.want(t, notice, ""))
 	b.wantRows(t, b.newest)
 
-	b.alice.want(t, "docker compose down; docker compose up -d", "")
+	// The old container mounts the volumes that are in use again, so its removal must spare them.
+	b.alice.want(t, "docker compose down; "+findAdvice(t, b.alice.want(t, notice, ""), "ddocker rm -v")+"; docker compose up -d", "")
 	b.newest.journal += ",checked"
 	b.wantRows(t, b.newest)
 	b.backUp(t)

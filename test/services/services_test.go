@@ -110,6 +110,7 @@ func (s *shop) cutOff(t *testing.T) {
 	s.alice.wantRefusal(t, "docker compose up -d", `shop-redis-1 is on host h3`)
 	s.alice.follow(t, "ddocker rm -f shop-redis-1")
 	s.alice.wantRefusal(t, "docker compose up -d", `volume shop_data is on host h3`)
+	s.alice.follow(t, "ddocker volume restore shop_data")
 	s.alice.follow(t, "ddocker start --from-backup shop-redis-1")
 	s.alice.want(t, "docker compose up -d", "")
 	s.wantOrder(t, "first")
@@ -165,6 +166,7 @@ func (s *shop) remove(t *testing.T) {
 	s.alice.await(t, "docker compose exec -T redis redis-cli dbsize", `^0\n$`)
 	s.alice.want(t, "docker compose down -v", "")
 
+	s.alice.follow(t, "ddocker volume restore ") // by the backup's ID, which sorts first
 	s.alice.follow(t, "ddocker start --from-backup shop-redis-1")
 	s.alice.want(t, "docker compose up -d", "")
 	s.wantOrder(t, "second")

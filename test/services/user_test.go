@@ -39,6 +39,8 @@ var (
 	advised = regexp.MustCompile(`"((?:ddocker|docker) [^"\n]+)"`)
 	// readOnly matches the advice that is followed at once.
 	readOnly = regexp.MustCompile(`^d?docker (nodes|ps|why|logs|inspect|volume ls|doctor|notices)\b`)
+	// ofRecoveries matches the advice that TestFourRecoveriesOfADatabase follows. Each of these restores advises another, to undo it.
+	ofRecoveries = regexp.MustCompile(`^ddocker (cp --from-backup |volume restore \w+( --at |-on-))`)
 )
 
 // try runs a script, and returns its output and whether it has succeeded.
@@ -114,7 +116,7 @@ func (u *user) follow(t *testing.T, words string, pairs ...string) {
 func (u *user) wantAllFollowed(t *testing.T) {
 	t.Helper()
 	for command, followed := range u.followed {
-		if !followed {
+		if !followed && !ofRecoveries.MatchString(command) {
 			t.Errorf("the story does not follow the advice %q", command)
 		}
 	}
