@@ -429,7 +429,8 @@ func (w *ward) goBack() bool {
 	route := protocol.PathVolumeRestores + "?name=" + string(kept[0].Called())
 	for _, wrong := range g.await(func() []string { // gossip may still call a host dead for a moment
 		var offer protocol.VolumeRestore
-		if w.send(http.MethodGet, route, nil, &offer) != answerYes || len(offer.GivenUp) > 0 || w.send(http.MethodPost, route+"&plan="+offer.Plan, nil, &offer) != answerYes {
+		isOffered := w.send(http.MethodGet, route, nil, &offer) == answerYes && offer.Volumes[0].From != "" && len(offer.GivenUp) == 0
+		if !isOffered || w.send(http.MethodPost, route+"&plan="+offer.Plan, nil, &offer) != answerYes {
 			return []string{"the restore is refused"}
 		}
 		return offer.Failures

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"fmt"
 	"net/http"
 	"net/url"
 	"path"
@@ -68,14 +67,15 @@ func (u *volumeUser) makePoint(v *stash) (point uint64) {
 // rollBack restores a volume that is well, half of the time to a point that is not the newest.
 func (u *volumeUser) rollBack(v *stash) {
 	if own := u.listStashes(); len(own) > 1 { // they are then restored together
+		u.leave(own[1]) // so that it can follow
 		u.run(terms{}, own...)
 		u.askBackup(own[1], false)
 	}
-	point := u.makePoint(v)
+	at := protocol.At{Point: u.makePoint(v), Latest: true} // the latest, if no point was acknowledged
 	if u.rng.IntN(2) == 0 {
 		u.backUp(v)
 	}
-	if kept := u.restore(u.machines, 3*time.Second, url.Values{"name": {v.name}, protocol.QueryAt: {fmt.Sprint(point)}}); kept != "" {
+	if kept := u.restore(u.machines, 3*time.Second, url.Values{"name": {v.name}, protocol.QueryAt: {at.String()}}); kept != "" {
 		u.count("volumes rolled back")
 		u.goBack(kept, between(u.rng, 0, 0.5))
 	}
