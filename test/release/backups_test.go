@@ -46,9 +46,9 @@ func TestBackupsAndVolumesOfAnOlderReleaseKeepWorking(t *testing.T) {
 			return ""
 		})
 	}
-	restore := func(name string) {
+	restore := func(name string, flags ...string) {
 		t.Helper()
-		wantSaid(backupHost, name, "start", "--from-backup", name)
+		wantSaid(backupHost, name, append([]string{"start", "--from-backup", name}, flags...)...)
 		wantSaid(backupHost, "layer\n"+name+"\n", "exec", name, "cat", "/file", "/data/file")
 	}
 
@@ -62,15 +62,19 @@ func TestBackupsAndVolumesOfAnOlderReleaseKeepWorking(t *testing.T) {
 	holder.StartAgent(t)
 	upgradeHost(asked)
 	eventually(t, "the cluster verifies new copies", func() string {
-		if got := asked.Run("ddocker", "backup", "renewed", "now"); got.Code != 0 || strings.Contains(got.Stdout, "unverified") {
+		if got := asked.Run("ddocker", "backup", "renewed", "now"); got.Code != 0 || strings.Contains(got.Stdout, "backup is unverified") {
 			return got.Stdout + got.Stderr
 		}
 		return ""
 	})
 	checkVolumeMoves(t, backupHost, old, current)
 	holder.StopAgent(t)
-	wantSaid(backupHost, "unverified", "backup", "late")
-	restore("late")
+	listed := backupHost.DDocker(t, "backup", "late") // the upgrade may have added a point
+	point := regexp.MustCompile(`(?m)^(\d+) .* unverified`).FindStringSubmatch(listed)
+	if point == nil {
+		t.Fatal("the copy of the old release is gone: ", listed)
+	}
+	restore("late", "--at", point[1])
 	t.Setenv("DDOCKER_BIN", old) // as a client
 	restore("renewed")
 }
