@@ -14,7 +14,7 @@ import (
 
 func TestOwnersGiveUpOnAHungMachineAfterSomeMinutes(t *testing.T) {
 	for name, fault := range map[string]struct{ begin, end func(*member) }{
-		"agent":  {(*member).kill, func(h *member) { h.start() }},
+		"agent":  {(*member).stop, func(h *member) { h.start() }},
 		"engine": {func(h *member) { h.twin.Hang() }, func(h *member) { h.twin.Unhang() }},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -66,7 +66,11 @@ func (p *restorePlan) carryOut(isAgreed bool) error {
 		return err
 	}
 	defer p.describeResult()
-	return p.awaitContainers()
+	err := p.awaitContainers()
+	for i, choice := range p.choose.Choices { // a volume may have followed its containers
+		p.Volumes[i].Host = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.VolumeRecord(choice.Volume).Host })
+	}
+	return err
 }
 
 // awaitExtractions returns when the volumes are ready that the entry at an index has added, and puts them into the choices.

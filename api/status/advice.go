@@ -60,7 +60,9 @@ func adviseVolumeRestores(l *ledger.Ledger, p *ledger.Placement) (words string) 
 		o := l.Object(ledger.Volume, name)
 		if c := l.CopyOf(o); c != nil && c.Node != p.Node && o.Home == p.Node && o.Owner == p.Owner {
 			ref := o.Name
-			if o.Alias != "" { // that name may mean another volume to the reader
+			if o.Public {
+				ref = string(o.Called())
+			} else if o.Alias != "" { // that name may mean another volume to the reader
 				ref = ledger.Short(o.Backup.Copy.ID())
 			}
 			words += fmt.Sprintf("; if that host is dead, %s restores the volume from its backup", advice.RestoreVolume(ref))

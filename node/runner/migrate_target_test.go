@@ -50,6 +50,7 @@ func (*noFiles) Verify(context.Context, string) error                       { re
 func (*noFiles) Unshare(context.Context, string) error                      { return nil }
 func (f *noFiles) Staged(string) (files.Description, error)                 { return f.staged, nil }
 func (f *noFiles) Install(context.Context, string, string, ...string) error { return f.install() }
+func (*noFiles) IsLinked(string) (bool, error)                              { return false, nil }
 func (*noFiles) Retract(context.Context, string) error                      { return nil }
 func (*noFiles) KeepBallast(context.Context) error                          { return nil }
 func (*noFiles) Stages() ([]string, error)                                  { return nil, nil }

@@ -231,7 +231,7 @@ func (r *recorder) add(all answers, view string, text []byte) {
 
 // ignored matches the fields that say nothing about the state of a container or volume.
 var ignored = regexp.MustCompile(`/(I[dD]|Names?|Code|Image\w*|Created\w*|Command|Args|Path|Pid|Size|Type|Wants|Bytes|Driver|Scope|Mount\w+|` +
-	`\w*Config|NetworkSettings|GraphDriver|Labels|Platform)$|^page/(Time|Stamp|User|Admin|Line)$|` +
+	`\w*Config|NetworkSettings|GraphDriver|Labels|Platform)$|/Point$|^page/(Time|Stamp|User|Admin|Line)$|` +
 	`^page/Hosts/\w+/(Address|Version|Role|Cards|Cores|Disk|\w*Memory|FreeMilliCPU|State)$`)
 
 // flatten adds a JSON value without its empty and ignored fields. Elements of lists go by their names.

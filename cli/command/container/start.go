@@ -65,7 +65,7 @@ func NewStart(a *command.App) *cobra.Command {
 	c.Flags().BoolVar(&o.fromBackup, "from-backup", false, fromBackupUsage)
 	c.Flags().BoolVar(&o.consistent, "consistent", false, consistentUsage)
 	c.Flags().BoolVar(&o.discard, "discard-other-copy", false, "With --from-backup: save time and disk space by using up the restore points on the new host")
-	c.Flags().BoolVar(&o.emptyVolumes, "empty-volumes", false, "With --from-backup: accept an empty volume for each one that has neither a host nor a backup")
+	c.Flags().BoolVar(&o.emptyVolumes, "empty-volumes", false, "With --from-backup: accept empty volumes where no backup exists")
 	o.at.AddFlag(c)
 	c.Flags().StringVar(&o.detachKeys, "detach-keys", "", "Override the key sequence for detaching a container")
 	c.Flags().BoolVar(&o.failover, "failover", false, "Fail over now, if the machine is down or hangs. The old container may still be running")

@@ -70,8 +70,8 @@ func newVolumeRestore(a *command.App) *cobra.Command {
 	}
 	o.at.AddFlag(c)
 	c.Flags().StringVar(&o.from, "from", "", "Give the name to this `VOLUME`, which loses its own")
-	c.Flags().StringVar(&o.host, "node", "", "Restore all your volumes of this dead `HOST`, or all users' for an admin")
-	c.Flags().BoolVar(&o.only, "only", false, "Leave the other volumes of the same container as they are")
+	c.Flags().StringVar(&o.host, "node", "", "Restore all your volumes of this dead `HOST` (an admin restores all users')")
+	c.Flags().BoolVar(&o.only, "only", false, "Leave the container's other volumes alone")
 	c.Flags().BoolVar(&o.consistent, "consistent", false, "Use the last consistent backup")
 	c.Flags().BoolVar(&o.discard, "discard-other-copy", false, "Save disk space by deleting the restore points on the volume's new host")
 	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "Do not ask before containers are restarted or given up")
