@@ -13,9 +13,19 @@ import (
 )
 
 func TestOwnersGiveUpOnAHungMachineAfterSomeMinutes(t *testing.T) {
-	for name, fault := range map[string]struct{ begin, end func(*member) }{
-		"agent":  {(*member).stop, func(h *member) { h.start() }},
-		"engine": {func(h *member) { h.twin.Hang() }, func(h *member) { h.twin.Unhang() }},
+	for name, hang := range map[string]func(*member) (end func()){
+		"agent": func(h *member) func() {
+			h.stop()
+			kernel := h.of.net.Boot(h.ip) // refuses connections
+			return func() {
+				h.of.net.Kill(kernel)
+				h.start()
+			}
+		},
+		"engine": func(h *member) func() {
+			h.twin.Hang()
+			return h.twin.Unhang
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withMortal(t, false, func(t *testing.T, o *mortal) {
@@ -28,7 +38,7 @@ func TestOwnersGiveUpOnAHungMachineAfterSomeMinutes(t *testing.T) {
 					return o.entry.docker().ContainerRemove(o.soon(), "db", container.RemoveOptions{Force: force})
 				}
 
-				fault.begin(o.doomed)
+				end := hang(o.doomed)
 				time.Sleep(status.HungAfter / 2)
 				if err := failOver(); err == nil || !strings.Contains(err.Error(), "3 minutes") {
 					t.Fatalf("an early failover: %v", err)
@@ -41,7 +51,7 @@ func TestOwnersGiveUpOnAHungMachineAfterSomeMinutes(t *testing.T) {
 				o.check(failOver())
 				successor, _ := o.wantSuccessor(backWithin, "web")
 
-				fault.end(o.doomed)
+				end()
 				time.Sleep(2 * time.Minute)
 				if o.runsOn("web") != successor.name || o.runsOn("db") != "" || o.entry.placement("db-on-"+o.doomed.name) == nil {
 					t.Errorf("web runs on %q and db on %q, or the old db is not kept", o.runsOn("web"), o.runsOn("db"))

@@ -59,6 +59,9 @@ func TestALastCopyGoesOnlyByARequestThatSaysSo(t *testing.T) {
 			t.Errorf("kim sees %q, and bob %q", kims, bobs)
 		}
 		s.must(s.call(http.MethodDelete, protocol.PathBackup, "force=1", nil))
+		ofVolume := protocol.FillPath(protocol.PathVolumeBackup, "data")
+		s.wantError(s.entry.send(s.soon(), "kim", http.MethodDelete, ofVolume, nil, nil), "ddocker volume backup data off --force")
+		s.must(s.entry.send(s.soon(), "kim", http.MethodDelete, ofVolume+"?force=1", nil, nil))
 		s.wantStages()
 	})
 }
@@ -164,7 +167,7 @@ func TestTheFilesOfALastCopyOutliveALostClusterAndTheRestoreOfItsSnapshot(t *tes
 		time.Sleep(2 * sweptWithin)
 
 		s.wantError(backupHost.ask(http.MethodGet, protocol.FillPath(protocol.PathRestoreContainer, "nb"), nil), "no other host has a backup") // the record of its stage is lost
-		if copies, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+backupHost.name, "ddocker-stages", "backup-*", "*", "volume-*", "work")); len(copies) != 1 {
+		if copies, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+backupHost.name, "ddocker-stages", "kept-volume-*", "*", "volume", "work")); len(copies) != 1 {
 			t.Errorf("the backup host has %q", copies)
 		}
 	})

@@ -46,11 +46,11 @@ func TestAVolumeThatComesBackLeavesItsNameToTheRestoredOne(t *testing.T) {
 	for name, c := range map[string]struct {
 		user        string // who makes a newer volume of the name
 		onEmptyDisk bool
-		early       string // the name under which it is removed before the disk is back
-		late        string // or after the old container is gone
+		early       bool   // it is removed before the disk is back
+		late        string // or under this name after the old container is gone
 	}{
-		"the newer one is removed":       {user: "kim", early: "data-replaced"},
-		"it is on the empty disk":        {user: "kim", onEmptyDisk: true, late: "data-replaced"},
+		"the newer one is removed":       {user: "kim", early: true},
+		"it is on the empty disk":        {user: "kim", onEmptyDisk: true, late: "data-on-n4"},
 		"another user's is on that disk": {user: "bob", onEmptyDisk: true, late: "data"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -67,8 +67,8 @@ func TestAVolumeThatComesBackLeavesItsNameToTheRestoredOne(t *testing.T) {
 				s.remove(c.user, s.createWith(c.user, "newer", "data", host, nil))
 				_, err := s.restore()
 				s.must(err)
-				if c.early != "" {
-					s.must(user.VolumeRemove(s.soon(), c.early, false))
+				if c.early {
+					s.must(user.VolumeRemove(s.soon(), "data-on-"+host.name, false))
 				}
 
 				s.far.twin.SwapDisk(disk)

@@ -2,6 +2,7 @@ package protocol
 
 // PathVolumeRestores answers with a [VolumeRestore] for the queries "name", which may be repeated, "from", "node", "only", [QueryAt],
 // [QueryConsistent] and [QueryDiscard]. A POST with its Plan as the query "plan" carries that out, and waits for the containers.
+// With "yes", the plan stays the same when containers start or stop.
 const PathVolumeRestores = "/ddocker/volume-restores"
 
 // KindNoPoints is its refusal until all hosts are upgraded. [PathVolumeRestore] works meanwhile.

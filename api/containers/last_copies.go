@@ -63,11 +63,11 @@ func (a *Containers) addVolumeBackup(err error, volumes []string) error {
 	return err
 }
 
-// checkLostVolumes refuses the start of a container, which may have no placement, if only its copy has one of its volumes.
+// checkLostVolumes refuses the start of a container, which may have no placement, if only a backup has one of its volumes.
 // The engine would just say that there is no such volume.
 func (a *Containers) checkLostVolumes(p *ledger.Placement) (err error) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if !l.HasLastCopyOfVolume(p) {
+		if !l.NeedsVolumeRestore(p) {
 			return
 		}
 		for _, name := range p.Volumes {

@@ -59,6 +59,7 @@ func TestTheStartOfAContainerWithoutItsVolumeNamesTheBackup(t *testing.T) {
 		n2 := ledger.See(h.Replica, func(l *ledger.Ledger) *ledger.Node { return l.NodeNamed("n2") })
 		rows := ledger.ObjectRef{Kind: ledger.Volume, Name: "rows", ID: "rows"}
 		w.Propose(ledger.Command{Miss: &ledger.Miss{Node: n2.Node, Was: n2.Storage, Now: n2.Storage, Objects: []ledger.ObjectRef{rows}}})
-		h.Want(http.StatusConflict, "ddocker start --from-backup db", wire.Post, "/containers/db/start", "")
+		h.Want(http.StatusConflict, "ddocker volume restore rows", wire.Post, "/containers/db/start", "")
+		h.Want(http.StatusOK, `"To":"n1"`, wire.Get, protocol.FillPath(protocol.PathRestoreContainer, "db"), "")
 	})
 }

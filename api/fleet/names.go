@@ -92,8 +92,9 @@ func (names VolumeNames) Of(volume string) string {
 	return string(ledger.VolumeNames(names).Of(volume))
 }
 
-// volumeWord matches a word that may be the name of a volume.
-var volumeWord = regexp.MustCompile(`[a-zA-Z0-9_.-]+`)
+// volumeWord matches a word that may be the name of a volume. A container often has the name of its volume, so phrases about
+// containers match as a whole, and stay as they are.
+var volumeWord = regexp.MustCompile(`"ddocker (?:start|stop|move|rm|why|backup|cp) [^"]*"|container [\w.-]+|[a-zA-Z0-9_.-]+`)
 
 // InText changes the names in a message.
 func (names VolumeNames) InText(text string) string {

@@ -46,7 +46,7 @@ func (a *Moves) meansEarlier(c *fleet.Call, t ledger.Target) bool {
 		if l.CopyOf(p) == nil {
 			return false
 		}
-		return p.IsRestoring() || !a.Hosts.Answers(t.Node) || l.HasLastCopyOfVolume(p)
+		return p.IsRestoring() || !a.Hosts.Answers(t.Node) || l.NeedsVolumeRestore(p)
 	})
 	return !needsOwnCopy && wire.ParseBool(c.URL.Query().Get(protocol.QueryEarlier))
 }

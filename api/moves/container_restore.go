@@ -102,7 +102,7 @@ func (a *Moves) offerContainerRestore(c *fleet.Call, p *ledger.Placement, order 
 	if a.Cfg.Log.View(func(l *ledger.Ledger) { plan, refusal = l.PlanContainerRestore(order) }); refusal != nil {
 		return nil, refusal
 	}
-	mayBeWell := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(p.Node) != nil && (plan.Lost || !l.HasLastCopyOfVolume(p)) })
+	mayBeWell := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(p.Node) != nil && (plan.Lost || !l.NeedsVolumeRestore(p)) })
 	isPresent, isShared := mayBeWell && a.isShown(c.Context(), &plan.Before.Placement), false
 	if isPresent && (!order.Exact || c.URL.Query().Get(protocol.QueryAt) == "") {
 		return nil, conflict(`host %s is up and has container %s, so its backup is not needed: use "ddocker start %[2]s", or add --at with a restore point from "ddocker backup %[2]s"`, plan.Before.Host, p.Name)

@@ -98,7 +98,7 @@ func (a *Moves) restoreForOlderClient(w http.ResponseWriter, c *fleet.Call, v ba
 	})
 	if c.Method == wire.Post {
 		if p.deletesPoints { // such a client does not ask
-			return conflict("host %s has no room to restore volume %s and keep its other backups: free some disk space, or give them up with --discard-other-copy", offer.To, v.name)
+			return conflict("host %s lacks the disk space to restore volume %s and keep its other backups: free some disk space, or give them up with --discard-other-copy", offer.To, v.name)
 		}
 		if err := p.carryOut(c.URL.Query().Get("copy") == strconv.FormatUint(offer.Copy, 10)); err != nil {
 			return err

@@ -36,7 +36,7 @@ type restorePlan struct {
 	choose        ledger.ChooseVolumes
 	followers     []*ledger.Placement // are remounted
 	deletesPoints bool                // for lack of disk space
-mayLink []string // the stages whose volumes may use their restore points up
+	mayLink       []string            // the stages whose volumes may use their restore points up
 }
 
 func (a *Moves) newRestorePlan(c *fleet.Call) (*restorePlan, error) {
@@ -204,6 +204,15 @@ func (p *restorePlan) addExisting(source, named *ledger.Object) error {
 	if !p.isWell(source) {
 		return conflict(`volume %s is on host %s, which does not show it: see "ddocker nodes", or restore other volumes without it with --only`, v.From, v.Host)
 	}
+	facts, err := p.a.Cfg.Files.ExamineVolume(p.call.Context(), source.Home, source.Name, -1)
+	if err != nil {
+		return err
+	}
+	for _, user := range facts.Users {
+		if old := p.a.FindRecord(user.ID, ledger.Old); user.Running && old.Is(ledger.Old) && old.Owner() == source.Owner {
+			return conflict(`the old container %s is running on volume %s: first run "ddocker stop %[1]s"`, user.Name, v.From)
+		}
+	}
 	if source.IsLeft() {
 		v.Copy.At = source.Naming.At
 	}
@@ -240,7 +249,7 @@ func (p *restorePlan) addPoint(from ledger.Point, isAlong bool) error {
 		p.mayLink = append(p.mayLink, from.Copy.Stage)
 	} else if node == from.Copy.Node && !hasRoom(node) {
 		v.IsRisky, p.deletesPoints, p.mayLink = true, true, append(p.mayLink, from.Copy.Stage)
-		p.note("Host %s has no room for a second copy of volume %s, so the volume's restore points there are deleted.", v.Host, name)
+		p.note("Host %s lacks the disk space for a second copy of volume %s, so the volume's restore points there are deleted.", v.Host, name)
 	}
 	p.extract.Targets[from.Copy.Stage] = node
 	return p.add(ledger.Choice{Owner: from.Of.Owner, Name: name, Replaces: holder.Identity(), Along: isAlong}, holder, v)
@@ -258,6 +267,9 @@ func (p *restorePlan) add(choice ledger.Choice, holder *ledger.Object, v protoco
 		if !slices.Contains(p.choose.Dead, holder.Home) && !p.a.isUp(p.call.Context(), holder.Home) {
 			p.choose.Dead = append(p.choose.Dead, holder.Home)
 		}
+	}
+	if choice.Owner != p.extract.By && choice.Owner != "" {
+		p.note("Volume %s is that of user %s.", choice.Name, choice.Owner)
 	}
 	p.Volumes, p.choose.Choices = append(p.Volumes, v), append(p.choose.Choices, choice)
 	return nil
@@ -320,9 +332,16 @@ func (p *restorePlan) listContainers() error {
 			p.Stopped = append(p.Stopped, q.Name)
 		} else {
 			p.Restarted = append(p.Restarted, q.Name)
+			if err := p.checkRestart(q); err != nil {
+				return err
+			}
 		}
 	}
 	p.Notes = slices.Compact(slices.Sorted(slices.Values(p.Notes)))
-	p.Plan = fmt.Sprintf("%.8x", sha256.Sum256(wire.Raw([]any{p.choose.Choices, p.extract.Targets, p.Restarted, p.GivenUp})))
+	agreed := []any{p.choose.Choices, p.extract.Targets, p.GivenUp}
+	if !p.has("yes") {
+		agreed = append(agreed, p.Restarted)
+	}
+	p.Plan = fmt.Sprintf("%.8x", sha256.Sum256(wire.Raw(agreed)))
 	return nil
 }

@@ -66,11 +66,7 @@ func (p *restorePlan) carryOut(isAgreed bool) error {
 		return err
 	}
 	defer p.describeResult()
-	err := p.awaitContainers()
-	for i, choice := range p.choose.Choices { // a volume may have followed its containers
-		p.Volumes[i].Host = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.VolumeRecord(choice.Volume).Host })
-	}
-	return err
+	return p.awaitContainers()
 }
 
 // awaitExtractions returns when the volumes are ready that the entry at an index has added, and puts them into the choices.
@@ -88,7 +84,7 @@ func (p *restorePlan) awaitExtractions(index uint64) error {
 			case p.a.Gone(o.Home):
 				why = "host " + l.NodeName(o.Home) + " does not answer"
 			case o.Transfer.Restore.Linked && !slices.Contains(p.mayLink, o.Transfer.Restore.Stage):
-				why = "host " + l.NodeName(o.Home) + " has no room beside the restore points, which --discard-other-copy gives up"
+				why = "host " + l.NodeName(o.Home) + " lacks the disk space beside the restore points, which --discard-other-copy gives up"
 			case o.Extraction() == ledger.ExtractionReady:
 				p.choose.Choices[i].Volume = o.Name
 				missing--

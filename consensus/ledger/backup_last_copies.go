@@ -137,6 +137,15 @@ func (l *Ledger) listLostVolumesIn(p *Placement) (list []*Object) {
 // HasLastCopyOfVolume reports whether a placement's copy has a volume that is lost, although the container may not be.
 func (l *Ledger) HasLastCopyOfVolume(p *Placement) bool { return len(l.listLostVolumesIn(p)) > 0 }
 
+// NeedsVolumeRestore reports whether a placement, which may be nil, mounts a lost volume that any backup has.
+func (l *Ledger) NeedsVolumeRestore(p *Placement) bool {
+	isRestorable := func(name string) bool {
+		lost := l.LostVolume(name)
+		return lost != nil && lost.hasCopy()
+	}
+	return l.HasLastCopyOfVolume(p) || p != nil && slices.ContainsFunc(p.Volumes, isRestorable)
+}
+
 // StrayCopies returns the stages of the copies whose backup hosts are not in the cluster. A host that joins again is another
 // node, so it must [Adopt] them.
 func (l *Ledger) StrayCopies() (stages []string) {

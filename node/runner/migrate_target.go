@@ -342,7 +342,7 @@ func (n *Runners) stageBackup(p *ledger.Placement, m *migration) error {
 	if isLinked, err := n.Cfg.Files.IsLinked(all.Stage); !isLinked {
 		return err
 	}
-	return errors.New("the disk has no room to keep the newer restore points: free some space, or give them up with --discard-other-copy")
+	return errors.New("the disk is too full to keep the newer restore points: free some space, or give them up with --discard-other-copy")
 }
 
 // keepOtherCopy separates the copy that a restore does not take from the one that it does.

@@ -80,7 +80,7 @@ func newVolumeRestore(a *command.App) *cobra.Command {
 
 func restoreVolumes(ctx context.Context, a *command.App, cluster *apiclient.Connection, names []string, o restoreOptions) error {
 	query := url.Values{
-		"name": names, "from": {o.from}, "node": {o.host}, "only": {strconv.FormatBool(o.only)},
+		"name": names, "from": {o.from}, "node": {o.host}, "only": {strconv.FormatBool(o.only)}, "yes": {strconv.FormatBool(o.yes)},
 		protocol.QueryConsistent: {strconv.FormatBool(o.consistent)}, protocol.QueryDiscard: {strconv.FormatBool(o.discard)},
 	}
 	if err := o.at.AddTo(ctx, cluster, query); err != nil {
