@@ -317,6 +317,9 @@ func (p *restorePlan) listContainers() error {
 		for _, q := range slices.Compact(all) {
 			if p.choose.GivesUp(l, q) {
 				p.GivenUp = append(p.GivenUp, q.Name)
+				if l.Placement(q.ID) != nil && !q.Rests() && !p.a.IsMachineSilent(q.Node) {
+					p.note("The machine of host %s may only hang, so its containers may still be running.", l.NodeName(q.Node))
+				}
 			} else {
 				p.followers = append(p.followers, q)
 			}

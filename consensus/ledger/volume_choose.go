@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 )
@@ -35,6 +36,8 @@ type Naming struct {
 	Along uint64 `json:"along,omitempty"`
 	// ByChoice says that the volume has given its name up in a [ChooseVolumes].
 	ByChoice bool `json:"byChoice,omitempty"`
+	// Group tells the unrelated volumes of one ChooseVolumes apart, such as all those of a dead host.
+	Group string `json:"group,omitempty"`
 }
 
 // LastName returns what its owner calls a volume, or has called it before it was left or removed.
@@ -45,10 +48,10 @@ func (l *Ledger) LastName(o *Object) VolumeName {
 	return l.VolumeNames(o.Owner).Of(o.Name)
 }
 
-// LeftWith returns the owner's volumes that have given their names up in the entry of a volume's [Naming].
+// LeftWith returns the owner's volumes that have given their names up in the entry and group of a volume's [Naming].
 func (l *Ledger) LeftWith(named *Object) []*Object {
 	return slices.DeleteFunc(slices.SortedFunc(slices.Values(l.volumesOf(named.Owner)), compareAge), func(o *Object) bool {
-		return !o.IsLeft() || o.Naming.Index == 0 || o.Naming.Index != named.Naming.Index
+		return !o.IsLeft() || o.Naming.Index == 0 || o.Naming.Index != named.Naming.Index || o.Naming.Group != named.Naming.Group
 	})
 }
 
@@ -113,17 +116,31 @@ func (l *Ledger) chooseVolumes(c *ChooseVolumes) Result {
 	}
 	for _, choice := range c.Choices {
 		chosen, from := l.Object(Volume, choice.Volume), Point{}
+		group := cmp.Or(l.OwnVolume(choice.Owner, choice.Name).BackupRecord().groupName(), chosen.Naming.Group)
 		if chosen.IsRestoring() {
 			from = l.endExtraction(chosen)
 		}
 		old := l.OwnVolume(choice.Owner, choice.Name)
 		l.giveName(choice.Name, from.Of, chosen, func(p *Placement) bool { return c.GivesUp(l, p) })
-		l.changeVolume(old, func(o *Object) { o.Naming.ByChoice = true })
-		if choice.Along && from.Copy != nil {
-			l.changeVolume(chosen, func(o *Object) { o.Naming.Along = from.Copy.Index })
-		}
+		l.changeVolume(old, func(o *Object) { o.Naming.ByChoice, o.Naming.Group = true, group })
+		l.changeVolume(chosen, func(o *Object) {
+			if o.Naming.Group = group; choice.Along && from.Copy != nil {
+				o.Naming.Along = from.Copy.Index
+			}
+		})
 	}
 	return Result{}
+}
+
+// groupName is the same for the backups whose newest points belong together. It is empty without a point.
+func (b *Backup) groupName() string {
+	switch {
+	case b == nil, b.Copy == nil:
+		return ""
+	case b.Copy.Group == 0:
+		return b.Copy.Stage
+	}
+	return fmt.Sprint(b.Copy.Index, "/", b.Copy.Group)
 }
 
 // giveName makes an owner's name mean the volume chosen, and keeps the volume that had it as NAME-on-HOST. The backup and the

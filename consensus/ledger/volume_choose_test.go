@@ -75,3 +75,15 @@ func TestAChoiceIsRefusedAfterAChangeOfNameOrOwner(t *testing.T) {
 		}
 	}
 }
+
+func TestUnrelatedVolumesOfOneRestoreGoBackEachByItself(t *testing.T) {
+	l, home := withExtractedHome(t, false)
+	l.create("notes", labelledDaily)
+	l.do(Command{ExtractPoints: &ExtractPoints{Targets: map[string]string{l.copy("notes", "2", protocol.Consistent): "b"}}})
+	l.do(Command{AdvanceTransfer: &AdvanceTransfer{Volume: "notes--kim", Transfer: l.Index(), Node: "b", To: TransferDone}})
+	notes := Choice{Owner: "kim", Name: "notes", Volume: "notes--kim", Replaces: l.Object(Volume, "notes").Identity()}
+	l.do(Command{ChooseVolumes: &ChooseVolumes{Choices: []Choice{home, notes}}})
+	if along := l.LeftWith(l.Object(Volume, "home")); len(along) != 1 || along[0].Name != "home" {
+		t.Errorf("home goes back with %+v", along)
+	}
+}
