@@ -117,7 +117,8 @@ const (
 	OmitLog     OmissionReason = "log"
 	OmitMoved   OmissionReason = "moved"
 	OmitNoPoint OmissionReason = "no-point"
-	OmitAdded   OmissionReason = "added" // Path is the name of the volume
+	OmitPartner OmissionReason = "partner" // Path is the name of the volume
+	OmitAdded   OmissionReason = "added"   // Path is the name of the volume
 )
 
 // String returns words such as "/sets (a volume that other containers use, too)".
@@ -142,6 +143,8 @@ func (o Omission) String() string {
 		why = "a volume that has moved to another host"
 	case OmitNoPoint:
 		why = "a volume of which you have no restore point from that time"
+	case OmitPartner:
+		why = `a volume that the same container writes: for a database, also run "ddocker volume backup ` + o.Path + ` 24h"`
 	case OmitAdded:
 		why = "a volume that was added to the service later"
 	case OmitLog:

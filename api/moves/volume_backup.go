@@ -114,7 +114,7 @@ func (a *Moves) listVolumeBackups(w http.ResponseWriter, c *fleet.Call) error {
 	return nil
 }
 
-func (a *Moves) inspectVolumeBackup(w http.ResponseWriter, _ *fleet.Call, v backedUpVolume) error {
+func (a *Moves) inspectVolumeBackup(w http.ResponseWriter, c *fleet.Call, v backedUpVolume) error {
 	if v.Backup == nil {
 		return conflict(`volume %s has no backup: turn backups on with "ddocker volume backup %[1]s 24h"`, v.name)
 	}
@@ -125,8 +125,33 @@ func (a *Moves) inspectVolumeBackup(w http.ResponseWriter, _ *fleet.Call, v back
 			is.Failing, is.Why = time.Now(), ledger.NoVolumeBackupHost
 		}
 	})
+	for _, name := range a.listPartnersWithoutBackup(c, v.Object) {
+		is.Omitted = append(slices.Clip(is.Omitted), protocol.Omission{Path: name, Why: protocol.OmitPartner})
+	}
 	wire.Reply(w, http.StatusOK, is)
 	return nil
+}
+
+// listPartnersWithoutBackup returns the caller's names of the volumes that containers write together with o, and that could have a
+// backup but do not. It returns none if the host of o, which may be nil, does not answer.
+func (a *Moves) listPartnersWithoutBackup(c *fleet.Call, o *ledger.Object) (list []string) {
+	if o == nil || !a.Hosts.Answers(o.Home) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), fleet.PingLateness)
+	defer cancel()
+	facts, _ := a.Cfg.Files.ExamineVolume(ctx, o.Home, o.Name, -1)
+	names := a.CallVolumes(c)
+	for _, user := range facts.Users {
+		for _, name := range user.Writes {
+			other := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.Object(ledger.Volume, name) })
+			isPartner := other != nil && name != o.Name && other.Owner == o.Owner && slices.Contains(user.Writes, o.Name)
+			if isPartner && other.Backup == nil && !other.NoBackup && other.WhyNoBackup() == "" {
+				list = append(list, names.Of(name))
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(list)))
 }
 
 // setVolumeBackup begins or changes a backup, or asks for a copy and waits for it.

@@ -251,6 +251,10 @@ func (p *restorePlan) addPoint(from ledger.Point, isAlong bool) error {
 		v.IsRisky, p.deletesPoints, p.mayLink = true, true, append(p.mayLink, from.Copy.Stage)
 		p.note("Host %s lacks the disk space for a second copy of volume %s, so the volume's restore points there are deleted.", v.Host, name)
 	}
+	for _, partner := range a.listPartnersWithoutBackup(p.call, holder) {
+		v.IsRisky = v.IsRisky || !p.has("only")
+		p.note("Volume %s belongs with %s, but has no backup, so their files may not fit each other.", partner, name)
+	}
 	p.extract.Targets[from.Copy.Stage] = node
 	return p.add(ledger.Choice{Owner: from.Of.Owner, Name: name, Replaces: holder.Identity(), Along: isAlong}, holder, v)
 }
