@@ -48,10 +48,11 @@ func TestAVolumeThatComesBackLeavesItsNameToTheRestoredOne(t *testing.T) {
 		onEmptyDisk bool
 		early       bool   // it is removed before the disk is back
 		late        string // or under this name after the old container is gone
+		old         string // the name of the old volume at the end
 	}{
-		"the newer one is removed":       {user: "kim", early: true},
-		"it is on the empty disk":        {user: "kim", onEmptyDisk: true, late: "data-on-n4"},
-		"another user's is on that disk": {user: "bob", onEmptyDisk: true, late: "data"},
+		"the newer one is removed":       {user: "kim", early: true, old: "data-on-n4"},
+		"it is on the empty disk":        {user: "kim", onEmptyDisk: true, late: "data-on-n4", old: "data-on-n4-2"},
+		"another user's is on that disk": {user: "bob", onEmptyDisk: true, late: "data", old: "data-on-n4"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withBackup(t, func(t *testing.T, s *saved) {
@@ -76,11 +77,11 @@ func TestAVolumeThatComesBackLeavesItsNameToTheRestoredOne(t *testing.T) {
 				s.wantInVolume("data", backupHost, "first")
 				s.remove("kim", "nb-on-n4")
 				if c.late != "" {
-					s.must(user.VolumeRemove(s.soon(), c.late, false))
+					s.must(user.VolumeRemove(s.soon(), c.late, true))
 				}
 				time.Sleep(sweptWithin)
 				s.wantInVolume("data", backupHost, "first")
-				s.wantInVolume("data-on-n4", s.far, "old")
+				s.wantInVolume(c.old, s.far, "old")
 			})
 		})
 	}

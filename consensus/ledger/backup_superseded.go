@@ -30,6 +30,9 @@ func (l *Ledger) aliasReturned(lost *LostObject, node string) VolumeName {
 	if l.findVolumeCalled(o.Called(), o.Owner, names) == nil {
 		return o.Alias
 	}
+	if newer := l.LeftVolume(o.Name); newer != nil && l.KeepsPoints() {
+		names[o.Name] = newer.Alias // its owner was told this name, and may still remove it
+	}
 	return l.findAlias(NameWithHost(o.Called(), l.NodeName(node)), names)
 }
 
