@@ -59,9 +59,11 @@ func TestALastCopyGoesOnlyByARequestThatSaysSo(t *testing.T) {
 			t.Errorf("kim sees %q, and bob %q", kims, bobs)
 		}
 		s.must(s.call(http.MethodDelete, protocol.PathBackup, "force=1", nil))
-		ofVolume := protocol.FillPath(protocol.PathVolumeBackup, "data")
-		s.wantError(s.entry.send(s.soon(), "kim", http.MethodDelete, ofVolume, nil, nil), "ddocker volume backup data off --force")
-		s.must(s.entry.send(s.soon(), "kim", http.MethodDelete, ofVolume+"?force=1", nil, nil))
+		for _, volume := range []string{"data", "sets"} {
+			ofVolume := protocol.FillPath(protocol.PathVolumeBackup, volume)
+			s.wantError(s.entry.send(s.soon(), "kim", http.MethodDelete, ofVolume, nil, nil), "ddocker volume backup "+volume+" off --force")
+			s.must(s.entry.send(s.soon(), "kim", http.MethodDelete, ofVolume+"?force=1", nil, nil))
+		}
 		s.wantStages()
 	})
 }
