@@ -94,7 +94,7 @@ func (names VolumeNames) Of(volume string) string {
 
 // volumeWord matches a word that may be the name of a volume. A container often has the name of its volume, so phrases about
 // containers match as a whole, and stay as they are.
-var volumeWord = regexp.MustCompile(`"ddocker (?:start|stop|move|rm|why|backup|cp) [^"]*"|container [\w.-]+|[a-zA-Z0-9_.-]+`)
+var volumeWord = regexp.MustCompile(`"ddocker\s(?:start|stop|move|rm|why|backup|cp) [^"]*"|container [\w.-]+|[a-zA-Z0-9_.-]+`)
 
 // InText changes the names in a message.
 func (names VolumeNames) InText(text string) string {
