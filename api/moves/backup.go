@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"path"
 	"slices"
 	"time"
 
@@ -33,9 +34,7 @@ func listOmitted(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) (list []
 			list = append(list, protocol.Omission{Path: v.At, Why: cmp.Or(l.WhyOmitted(p, v.Name), protocol.OmitNoPoint)})
 			continue
 		}
-		for _, o := range part.Copy.Omitted {
-			list = append(list, protocol.Omission{Path: v.At + o.Path, Why: o.Why})
-		}
+		list = append(list, listOmittedBelow(v.At, part.Copy)...)
 	}
 	for _, name := range c.Added {
 		list = append(list, protocol.Omission{Path: name, Why: protocol.OmitAdded})
@@ -45,6 +44,14 @@ func listOmitted(l *ledger.Ledger, p *ledger.Placement, c *ledger.Copy) (list []
 	}
 	if list = append(list, c.Omitted...); len(l.ImageHolders(c.Image)) == 0 {
 		list = append(list, protocol.Omission{Why: protocol.OmitImage})
+	}
+	return list
+}
+
+// listOmittedBelow returns what a volume's copy lacks, with the paths of a container that mounts the volume.
+func listOmittedBelow(mount string, c *ledger.Copy) (list []protocol.Omission) {
+	for _, o := range c.Omitted {
+		list = append(list, protocol.Omission{Path: path.Join(mount, o.Path), Why: o.Why})
 	}
 	return list
 }

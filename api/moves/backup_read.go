@@ -44,7 +44,7 @@ type reading struct {
 }
 
 func planReading(l *ledger.Ledger, s ledger.Subject, c *ledger.Copy, at string) reading {
-	r := reading{files.Excerpt{Stage: c.Stage, Path: at, Mounts: map[string]string{}}, c, c != l.CopyOf(s), c.Omitted, ""}
+	r := reading{files.Excerpt{Stage: c.Stage, Path: at, Mounts: map[string]string{}}, c, c != l.CopyOf(s), listOmittedBelow("/", c), ""}
 	p, isContainer := s.(*ledger.Placement)
 	if !isContainer {
 		return r

@@ -182,6 +182,9 @@ func describeRestoredVolumes(l *ledger.Ledger, plan *ledger.ContainerRestorePlan
 			offer.Consistency = from.Consistency
 		}
 		offer.Damaged = offer.Damaged || from.Loss == ledger.CopyDamaged
+		if from != plan.Copy {
+			offer.Omitted = slices.Concat(offer.Omitted, listOmittedBelow(v.At, from))
+		}
 		for _, q := range l.Followers(v.Old) {
 			isShared = isShared || q.ID != plan.Before.Placement.ID
 			if l.IsGivenUpWith(&plan.Before.Placement, q) && !slices.Contains(offer.GivenUp, q.Name) {
