@@ -27,7 +27,7 @@ func readViews(t *testing.T, h *lab.Host, client string) string {
 	for _, line := range []string{
 		"ps", "ps -a", "ps -a --format json", "queue", "jobs", "jobs fit", "backup", "volume ls", "notices",
 		"why web", "why crashed", "why queued", "why fit", "why plot", "why nothing",
-		"inspect web", "inspect crashed", "inspect queued", "inspect nothing", "volume inspect pages", "logs fit", "port web",
+		"inspect web", "inspect crashed", "inspect queued", "inspect nothing", "volume inspect notes", "logs fit", "port web",
 	} {
 		r := h.Run(strings.Fields("ddocker " + line)...)
 		if (r.Code != 0) != strings.HasSuffix(line, "nothing") {
@@ -56,7 +56,7 @@ func TestTheLastReleasesClientPrintsTheSameAfterAnUpgrade(t *testing.T) {
 		"submit --no-code --name plot --after fit busybox true",
 		"run -d --name web --backup 24h -p 80 -v pages:/data busybox sleep 1d",
 		"backup web now",
-		"run -d --name holder --gpus 1 busybox sleep 1d",
+		"run -d --name holder --gpus 1 -v notes:/notes busybox sleep 1d",
 		"run -d --wait --name queued --gpus 1 busybox sleep 1d",
 		"wait crashed fit",
 	} {
@@ -78,4 +78,10 @@ func TestTheLastReleasesClientPrintsTheSameAfterAnUpgrade(t *testing.T) {
 			t.Errorf("%s", d)
 		}
 	}
+	eventually(t, "the volume of web has a backup of its own", func() string {
+		if out := h.DDocker(t, "volume", "inspect", "pages"); !strings.Contains(out, `"Every": "24h"`) {
+			return "the volume is: " + out
+		}
+		return ""
+	})
 }
