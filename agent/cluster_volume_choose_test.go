@@ -83,7 +83,7 @@ func TestAScriptRestoresTheVolumesOfAContainerOneAfterTheOther(t *testing.T) {
 		s.net.Heal()
 		time.Sleep(sweptWithin)
 		if told := s.notices("kim", protocol.NoticeBoth); !strings.Contains(told, `may be newer: "ddocker volume restore home-on-n3"`) {
-			t.Errorf("kim is told: %s", told)
+			t.Errorf("the notices do not advise restoring home-on-n3: %s", told)
 		}
 		if done, err := s.choose("kim", "name=home-on-n3"); err != nil || len(done.Volumes) != 2 {
 			t.Errorf("%+v, %v", done, err)

@@ -61,7 +61,8 @@ func (s *Store) KeepAsBasis(ctx context.Context, stage, name string, transfer ui
 	if _, err := s.beginPass(ctx, r, Pull{Parts: Parts{[]string{volumeRoot}}}); err != nil {
 		return err
 	}
-	r.Whole, r.Description = true, &Description{} // first, so that whoever misses the files finds the stage
+	// Write the record before moving the files, so that the stage exists as soon as they are gone from the volume.
+	r.Whole, r.Description = true, &Description{}
 	if err := s.writeRecord(r); err != nil {
 		return err
 	}
