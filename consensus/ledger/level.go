@@ -107,6 +107,13 @@ const level28 = 28
 // level29 is the first level at which backups have restore points, and a named volume is in no backup but its own.
 const level29 = 29
 
+// level30 is the first level at which a reservation binds all that is behind it in the queue, any container of a user over quota
+// can be preempted, a hard limit counts the GPUs that shares occupy, and a job can be updated.
+const level30 = 30
+
+// KeepsQueuePromises reports whether the ledger is at level 30.
+func (l *Ledger) KeepsQueuePromises() bool { return l.level >= level30 }
+
 // KeepsDisks reports whether the ledger is at level 27.
 func (l *Ledger) KeepsDisks() bool { return l.level >= level27 }
 
