@@ -1,0 +1,97 @@
+package promises
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Overtaking judges that later work does not keep the first request in the queue from a free GPU. Its zero value is ready for use.
+type Overtaking struct {
+	passed map[string]string // by container: the first request, from which its start took something
+}
+
+// Start records a start, and returns an error if it takes the room in which the first request could have started. The
+// cluster is as before the start.
+func (o *Overtaking) Start(c *Cluster, started *Work) error {
+	delete(o.passed, started.Name)
+	for later, first := range o.passed {
+		if first == started.Name {
+			delete(o.passed, later)
+		}
+	}
+	request := started
+	if at := slices.IndexFunc(c.Waiting, func(w *Work) bool { return w.Name == started.Name || w.Gang != "" && w.Gang == started.Gang }); at >= 0 {
+		request = c.Waiting[at]
+	}
+	first := c.First()
+	if first == nil || first.GPUs == 0 || !c.Precedes(first, request) {
+		return nil
+	}
+	if slices.Contains(request.Vacated, started.Host) { // the room is there only because of this request's quota
+		return nil
+	}
+	after := *c
+	after.Running = append(slices.Clone(c.Running), started)
+	if c.Fits(first) && !after.Fits(first) {
+		return fmt.Errorf("%s takes the room on %s in which %s, the first in the queue, could start", started.Name, started.Host, first.Name)
+	}
+	for _, h := range c.Hosts {
+		if h.Name == started.Host && c.takesFrom(first, started, h) && !c.mayPass(first, started, h) {
+			if o.passed == nil {
+				o.passed = map[string]string{}
+			}
+			o.passed[started.Name] = first.Name
+		}
+	}
+	return nil
+}
+
+// Check returns an error if the first request waits beside a free GPU only because of work that has passed it.
+func (o *Overtaking) Check(c *Cluster) error {
+	if len(o.passed) == 0 {
+		return nil
+	}
+	first := c.First()
+	if first == nil || c.Fits(first) {
+		return nil
+	}
+	later := filter(c.Running, func(r *Work) bool { return o.passed[r.Name] == first.Name })
+	if !c.Fits(first, later...) {
+		return nil
+	}
+	for _, h := range c.Hosts {
+		at := slices.IndexFunc(later, func(r *Work) bool { return r.Host == h.Name })
+		if at >= 0 && c.findRoom(first, h, nil).gpus > 0 && c.fitsOn(first, h, later) {
+			return fmt.Errorf("%s started after %s was first in the queue, and keeps it from a free GPU on %s", later[at].Name, first.Name, h.Name)
+		}
+	}
+	return nil
+}
+
+// takesFrom reports whether a start takes a GPU that the first request could use, or leaves it too few cores or too little memory.
+func (c *Cluster) takesFrom(first, started *Work, h Host) bool {
+	free := c.findRoom(first, h, nil)
+	takesGPU := slices.ContainsFunc(h.GPUs, func(g GPU) bool { return first.accepts(g) && slices.Contains(started.Held, g.ID) })
+	takesCores := started.Cores > 0 && free.cores-started.Cores < first.Cores
+	takesMemory := started.Memory > 0 && free.memory-started.Memory < first.Memory
+	return first.mayUse(h) && (takesGPU || takesCores || takesMemory)
+}
+
+// mayPass has the exceptions to the promise. Without them, one large request would make all hosts idle.
+func (c *Cluster) mayPass(first, started *Work, h Host) bool {
+	mayEndSooner := filter(c.Running, func(r *Work) bool { return r.Ends < started.Ends })
+	if started.Ends > 0 && !c.fitsOn(first, h, mayEndSooner) {
+		return true // it fills a gap
+	}
+	if first.Spare {
+		return true
+	}
+	if started.GPUs == 0 && c.findRoom(first, h, nil).gpus >= first.GPUs-1 {
+		return false
+	}
+	if promised := slices.Concat(first.Reserved, first.Vacated); len(promised) > 0 {
+		return !slices.Contains(promised, h.Name)
+	}
+	ending := filter(c.Running, func(r *Work) bool { return !r.Lasting })
+	return !c.fitsOn(first, h, ending) || !c.Fits(first, ending...)
+}
