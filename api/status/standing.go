@@ -230,7 +230,7 @@ func (v *Standings) FitsByPreemption(w *ledger.Placement, nodes []string) bool {
 		if v.ledger.Node(node) == nil || v.ledger.HasFullDisk(node) {
 			continue
 		}
-		if capacity := v.ledger.Vacancy(node, w); capacity.Fits(w, gone) {
+		if capacity := v.ledger.Vacancy(node, w); capacity.FitsByPreemption(w, v.quotas, gone) {
 			needed, helped = needed-1, helped || !capacity.Fits(w, func(*ledger.Placement) bool { return false })
 		}
 	}

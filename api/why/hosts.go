@@ -84,7 +84,7 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 			if first := reserved.For(h.ID, asks, &r.Request, now); first.IsEarmarked() {
 				one.Reason, one.FitsAt = "reserved for "+shownName(first, sees)+", for which containers are being preempted", nil
 			} else if first != nil {
-				one.Reason, one.FitsAt = "reserved for "+shownName(first, sees)+", which is queued"+describeYielding(l, first, asks), nil
+				one.Reason, one.FitsAt = "reserved for "+shownName(first, sees)+", which is queued"+describeClaim(first, h.ID), nil
 			}
 		}
 		list = append(list, one)

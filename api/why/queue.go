@@ -155,7 +155,7 @@ func (q *queueView) findOutlook(p *ledger.Placement) outlook {
 		key += hosts[0].ID
 	}
 	for _, w := range q.reserving {
-		key += fmt.Sprint(l.Node(w.QueueEntry.Host) != nil && q.reserved.Binds(w, p, w.QueueEntry.Host))
+		key += fmt.Sprint(l.Node(w.QueueEntry.Host) != nil && q.reserved.Binds(w, p, w.QueueEntry.Host, q.now))
 	}
 	skipsFreeHosts := len(p.Tried) > 0 || len(p.Avoids) > 0 || len(hosts) == 0
 	hasOwnHosts := p.IsEarmarked() || p.QueueEntry.Relocation != nil || p.QueueEntry.Host != ""

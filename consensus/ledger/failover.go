@@ -293,7 +293,7 @@ func (l *Ledger) planCapacity(plan *ContainerRestorePlan, n *Node, now time.Time
 	old, asks := &plan.Before.Placement, plan.newPlacement()
 	asks.Node = old.Node
 	r := asks.next(n.Node)
-	if !isEstimate && l.isKept(n.Node, asks, &r, now) {
+	if !isEstimate && l.isKeptFromFailover(n, asks, &r, now) {
 		return "host " + n.Name + " is reserved for a queued container"
 	}
 	var before *ahead

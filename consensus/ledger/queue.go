@@ -38,7 +38,8 @@ type QueueEntry struct {
 	Until time.Time `json:"until,omitzero"`
 	// More are the other nodes that are reserved for a gang.
 	More []string `json:"more,omitempty"`
-	// Soft says that these nodes are reserved only against users who want more than their quota: see [ReservedHosts.Yields].
+	// Soft says that the container does not keep its place in the queue for these nodes. Below level 30, they are then
+	// reserved only against users who want more than their quota.
 	Soft bool `json:"soft,omitempty"`
 	// GPUs are the UUIDs of the GPUs that are reserved for it against shares.
 	GPUs []string `json:"gpus,omitempty"`
@@ -176,91 +177,6 @@ func (l *Ledger) noteQueueEntry(p *Placement) {
 	}
 }
 
-// rank is what decides about a place in the queue. Lower ones come first.
-type rank struct {
-	first uint64    // as in QueueEntry; higher ones come first
-	extra bool      // it is not covered by its owner's quota: these come last
-	long  bool      // it has waited for longWait: these come first, by their time alone
-	plain bool      // it wants no GPU
-	held  int64     // the GPUs that the account's other containers hold; for a plain one, thousandths of cores
-	since time.Time // as QueueEntry.Rank
-	id    string
-}
-
-func (a *rank) compare(b *rank) int {
-	yes := func(is bool) int {
-		if is {
-			return 1
-		}
-		return 0
-	}
-	return cmp.Or(cmp.Compare(b.first, a.first), yes(a.extra)-yes(b.extra), yes(b.long)-yes(a.long), yes(a.plain)-yes(b.plain),
-		cmp.Compare(a.held, b.held), a.since.Compare(b.since), cmp.Compare(a.id, b.id))
-}
-
-// Queue returns the containers in the queue, the next one first: those of the owner whose containers hold
-// the fewest GPUs, and among equals the one that has waited longest. With limits, what is over a quota comes last.
-func (l *Ledger) Queue(now time.Time) []*Placement {
-	if len(l.waiting) == 0 {
-		return nil
-	}
-	gpus, cores := l.sumHeld()
-	quotas := l.Quotas()
-	ranks := make([]rank, 0, len(l.waiting))
-	for id := range l.waiting {
-		ranks = append(ranks, rankOf(l.placements[id], gpus, cores, quotas, now))
-	}
-	slices.SortFunc(ranks, func(a, b rank) int { return a.compare(&b) })
-	queue := make([]*Placement, len(ranks))
-	for i := range ranks {
-		queue[i] = l.placements[ranks[i].id]
-	}
-	return queue
-}
-
-func rankOf(p *Placement, gpus map[string]sched.GPUCount, cores map[string]int64, quotas *Quotas, now time.Time) rank {
-	r := rank{first: p.QueueEntry.First, extra: !quotas.Covers(p), since: p.QueueEntry.Rank, id: p.ID}
-	if r.long = now.Sub(p.QueueEntry.Since) >= longWait; !r.long {
-		r.plain = !p.WantsGPUs()
-		r.held = int64(gpus[p.CountsFor()])
-		if r.plain {
-			r.held = cores[p.CountsFor()]
-		}
-	}
-	return r
-}
-
-// WouldStand returns where a new container would wait in the queue, from 1.
-func (l *Ledger) WouldStand(c *Reserve, now time.Time) int {
-	gpus, cores := l.sumHeld()
-	quotas := l.Quotas()
-	asks := rankOf(&Placement{Owner: c.Owner, Account: c.Account, Request: c.Request, Spare: c.Spare, Job: c.Job, QueueEntry: &QueueEntry{Since: now, Rank: now}}, gpus, cores, quotas, now)
-	at := 1
-	for id := range l.waiting {
-		if r := rankOf(l.placements[id], gpus, cores, quotas, now); r.compare(&asks) < 0 {
-			at++
-		}
-	}
-	return at
-}
-
-// sumHeld returns how many GPUs, and thousandths of cores, the containers of each account hold.
-func (l *Ledger) sumHeld() (gpus map[string]sched.GPUCount, cores map[string]int64) {
-	gpus, cores = map[string]sched.GPUCount{}, map[string]int64{}
-	for _, p := range l.placements {
-		if p.Rests() {
-			continue
-		}
-		g, account := &p.Grant, p.CountsFor()
-		gpus[account] += p.countHeldGPUs()
-		if len(g.Of) > 0 { // MIG devices of one GPU count as one
-			gpus[account] -= sched.WholeGPUs(len(g.GPUs) - len(g.Of))
-		}
-		cores[account] += int64(g.Cores.Count())*sched.Core + g.MilliCPU
-	}
-	return gpus, cores
-}
-
 // ahead is the capacity on a node beside the places that containers in the queue are about to get.
 type ahead struct {
 	host *sched.Host   // as if those in the queue had their places already
@@ -339,6 +255,7 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 	nodes = make([]string, len(queue))
 	fitting := map[sched.Demand][]*sched.Host{} // many ask for the same, and rooms only get smaller
 	uncopied := map[Need]bool{}                 // none of the fitting hosts has the inputs
+	keptOff := map[sweepKey]bool{}              // all of the fitting hosts are reserved against an earlier member
 	gate, reserved := l.GateAt(now), l.ReservedHosts()
 	for i, w := range queue {
 		if gate.Blocker(w) != QueueBlockerNone {
@@ -348,7 +265,8 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 		r.Ports = nil
 		inputs := l.InputsOf(w)
 		need := inputs.Need(&r)
-		if uncopied[need] {
+		sweep, isAlike := w.sweepKey(need.demand)
+		if uncopied[need] || isAlike && keptOff[sweep] {
 			continue
 		}
 		key := need.demand
@@ -368,6 +286,7 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 		}
 		// A whole sweep may wait beside the free GPUs of a reserved host, and must not search all hosts for each member.
 		if !slices.ContainsFunc(fitting[key], func(h *sched.Host) bool { return reserved.For(h.ID, w, new(w.next(h.ID)), now) == nil }) {
+			keptOff[sweep] = true
 			continue
 		}
 		if w.Gang() != nil {
@@ -380,6 +299,21 @@ func (l *Ledger) Next(now time.Time, may func(p *Placement, node string) bool) (
 		}
 	}
 	return queue, nodes
+}
+
+// sweepKey is equal for queued members of a sweep that a reservation treats alike.
+type sweepKey struct {
+	job    string
+	demand sched.Demand
+	time   time.Duration
+}
+
+// sweepKey returns false if the queue entry must be judged by itself.
+func (p *Placement) sweepKey(demand sched.Demand) (sweepKey, bool) {
+	if p.Job == nil || p.IsEarmarked() || p.QueueEntry.Host != "" || len(p.Request.Ports) > 0 {
+		return sweepKey{}, false
+	}
+	return sweepKey{p.Job.Name, demand, p.Time}, true
 }
 
 // next returns what a queued container asks of the node now. On its own node it holds the ports that
@@ -615,6 +549,9 @@ func (l *Ledger) putFirst(c *First) Result {
 	for i, old := range own {
 		p, entry := *old, *old.QueueEntry
 		entry.Rank = ranks[i]
+		if l.KeepsQueuePromises() && old != chosen && entry.Host != "" {
+			entry.Soft = true
+		}
 		p.QueueEntry = &entry
 		l.replace(&p)
 	}

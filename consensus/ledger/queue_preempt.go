@@ -229,7 +229,7 @@ func (p *Placement) NameInQueue() string {
 func (l *Ledger) isDue(quotas *Quotas, w *Placement, v Victim) bool {
 	p := l.placements[v.Placement]
 	return p != nil && p.isRun(v.Run, v.Woke) && !p.IsStopping() && (p.Gang() == nil || p.Gang().Outcome == nil) &&
-		MayPreempt(w, p, v.Reason) && quotas.Applies(v.Reason, p, v.Idle, l.at)
+		quotas.Allows(w, p, v.Reason, v.Idle, l.at)
 }
 
 // mayGetCapacity reports whether the victims may be preempted for a queue entry.
@@ -265,14 +265,19 @@ func (l *Ledger) preempt(c *Preempt) Result {
 	if len(c.Nodes)+len(c.Victims) > 0 && (!l.mayGetCapacity(quotas, w, victims) || !l.areWhole(victims) || !l.FitsAfter(w, c.Nodes, victims)) {
 		return l.refuseOutdated(c.For)
 	}
+	if !quotas.LeavesQuotas(w, c.Victims) {
+		return l.refuseOutdated(c.For)
+	}
 	l.earmark(c.For, c.Nodes)
 	for _, v := range c.Victims {
 		p := l.placements[v.Placement]
 		limit := quotas.Of(p.CountsFor())
 		notice := Preemption{Stage: StageNoticed, Reason: v.Reason, For: w.ID, Name: w.NameInQueue(), Owner: w.Owner, At: l.at.UTC(), Grace: limit.Grace}
+		// An owner whose shares are within the quota, but scattered, does not expect a stop.
+		isScattered := v.Reason == ReasonQuota && l.KeepsQueuePromises() && quotas.Held(p.CountsFor()) <= quotas.GPUs(p.CountsFor())
 		if p.IsNoticed() && p.Preemption.Reason == v.Reason {
 			notice.At, notice.Notice = p.Preemption.At, p.Preemption.Notice
-		} else if v.Reason.NeedsNotice() {
+		} else if v.Reason.NeedsNotice() || isScattered {
 			notice.Notice = limit.Notice
 		}
 		l.setPreemption(p.ID, &notice)
@@ -313,6 +318,9 @@ func (l *Ledger) yield(c *Yield) Result {
 	}
 	noticed := l.NoticedFor(w.ID)
 	if len(noticed) == 0 || !NewestNotice(noticed).Equal(c.At) || !l.mayGetCapacity(quotas, w, noticed) || !l.HasJustEnoughCapacity(w) {
+		return l.refuseOutdated(c.For)
+	}
+	if !quotas.NoticesLeaveQuotas(w) {
 		return l.refuseOutdated(c.For)
 	}
 	all := true

@@ -85,6 +85,8 @@ type Quotas struct {
 	held      map[string]sched.GPUCount // GPUs by account
 	holders   map[string][]*Placement   // of those GPUs, by account
 	earmarked map[string]sched.GPUCount // GPUs that containers in the queue are about to add, by account
+	noticed   map[string][]*Placement   // holders that are about to go for a queue entry, by account
+	sharing   map[string]bool           // accounts that have a share
 	overQuota map[string]bool           // by placement; nil until it is needed
 }
 
@@ -94,9 +96,10 @@ func (l *Ledger) Quotas() *Quotas {
 		return nil
 	}
 	s := &Quotas{ledger: l, limits: l.settings.Limits, held: map[string]sched.GPUCount{}, holders: map[string][]*Placement{}, earmarked: map[string]sched.GPUCount{}}
+	s.noticed, s.sharing = map[string][]*Placement{}, map[string]bool{}
 	for _, p := range l.placements {
 		if len(p.Grant.GPUs) > 0 && (!p.Spare || l.NeverPreempted(p)) && !p.IsStopping() {
-			s.holders[p.CountsFor()] = append(s.holders[p.CountsFor()], p)
+			s.addHolder(p)
 		}
 	}
 	for owner := range s.holders {
@@ -106,6 +109,17 @@ func (l *Ledger) Quotas() *Quotas {
 		s.earmarked[l.placements[id].CountsFor()] += s.countAdded(l.placements[id])
 	}
 	return s
+}
+
+func (s *Quotas) addHolder(p *Placement) {
+	account := p.CountsFor()
+	s.holders[account] = append(s.holders[account], p)
+	if p.IsNoticed() && s.ledger.WaiterOf(p) != nil {
+		s.noticed[account] = append(s.noticed[account], p)
+	}
+	if !p.Grant.Share.IsZero() {
+		s.sharing[account] = true
+	}
 }
 
 // countHeld returns how many GPUs count for an owner's quota if some containers are gone.
@@ -326,7 +340,7 @@ func (s *Quotas) IdleAt(p *Placement, idleFor time.Duration, now time.Time) time
 
 // Applies reports whether a container may be preempted for the reason. It has done no work for the time idle.
 func (s *Quotas) Applies(r Reason, p *Placement, idle time.Duration, now time.Time) bool {
-	if s == nil || p.State() != StateHolding || !p.IsMade() || s.ledger.IsComposed(p) || p.IsMigrating() {
+	if s == nil || !s.canStop(p) {
 		return false
 	}
 	var from time.Time
@@ -341,6 +355,11 @@ func (s *Quotas) Applies(r Reason, p *Placement, idle time.Duration, now time.Ti
 		from = s.OverAt(p)
 	}
 	return !from.IsZero() && !from.After(now)
+}
+
+// canStop reports whether a container is in a state in which any reason can apply.
+func (s *Quotas) canStop(p *Placement) bool {
+	return p.State() == StateHolding && p.IsMade() && !s.ledger.IsComposed(p) && !p.IsMigrating()
 }
 
 // Reasons returns all for which a container may be preempted, the one that counts first.

@@ -1,45 +1,51 @@
 package ledger
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"ddocker/sched"
-	"ddocker/settings"
 )
 
 // The leader reserves hosts for queue entries, so that small containers do not take each GPU as it becomes free.
-// This file decides which containers must stay off such a host.
+// This file decides which containers must stay off such a host, and which must leave cores and memory beside a GPU.
+
+const (
+	// maxClaimants is how many different requests for GPUs are examined to find the first that could use a host.
+	maxClaimants = 16
+	// maxDelayTries bounds the search of [Ledger.couldDelay].
+	maxDelayTries = 128
+)
 
 // ReservedHosts applies the reserved hosts to requests. It is valid as long as its ledger does not change. It counts the
 // users' GPUs once, and only if a request meets a reserved host.
 type ReservedHosts struct {
 	ledger *Ledger
+	// These are computed at their first use.
+	order     *Order
+	claimants []*Eligibility // the first queue entries that ask for GPUs
+	delays    map[delayKey]bool
+
+	// These are used below level 30.
 	quotas *Quotas
 	held   map[string]sched.GPUCount // GPUs by account, spare ones included; nil until count has run
 	queued map[string]sched.GPUCount // GPUs that would count for an owner's quota if all queued containers had capacity
 }
 
-// ReservedHosts returns the ReservedHosts of the present state.
-func (l *Ledger) ReservedHosts() *ReservedHosts { return &ReservedHosts{ledger: l} }
+// delayKey is a question to [ReservedHosts.wouldDelay].
+type delayKey struct {
+	node, entry string
+	demand      sched.Demand
+}
 
-func (k *ReservedHosts) count() {
-	if k.held != nil {
-		return
-	}
-	l, gate := k.ledger, k.ledger.Gate()
-	k.quotas, k.queued = l.Quotas(), map[string]sched.GPUCount{}
-	k.held, _ = l.sumHeld()
-	for _, w := range l.listIndexed(l.waiting) {
-		if !w.Spare && !w.IsEarmarked() && gate.Blocker(w) == QueueBlockerNone {
-			gate.pass(w)
-			k.queued[w.CountsFor()] += l.countWanted(w)
-		}
-	}
+// ReservedHosts returns the ReservedHosts of the present state.
+func (l *Ledger) ReservedHosts() *ReservedHosts {
+	return &ReservedHosts{ledger: l, delays: map[delayKey]bool{}}
 }
 
 // For returns the other queue entry because of which p must not run on the node with the request r, or nil. P may
-// run there if it ends in time, or takes nothing that the entry lacks. Capacity that is earmarked is reserved against all, and
+// run there if it ends in time, or cannot delay the entry. Capacity that is earmarked is reserved against all, and
 // a host that is reserved is open for those for which a container there has been preempted.
 func (k *ReservedHosts) For(node string, p *Placement, r *sched.Request, now time.Time) *Placement {
 	l := k.ledger
@@ -48,82 +54,145 @@ func (k *ReservedHosts) For(node string, p *Placement, r *sched.Request, now tim
 	}
 	for _, w := range l.listUnder(&l.keptOn, node) {
 		endsInTime := p.Time > 0 && !now.Add(p.Time).After(w.QueueEntry.Until)
-		if !endsInTime && k.Binds(w, p, node) && !l.isHarmless(l.nodes[node], w, r) {
+		if !endsInTime && k.Binds(w, p, node, now) && k.wouldDelay(l.nodes[node], w, r) {
+			return w
+		}
+	}
+	return k.findCrowdedOut(l.nodes[node], p, r, now)
+}
+
+// Binds reports whether p is behind the entry w, and so must leave w what is reserved for w on the node. P may be a draft, or
+// may move or resize.
+func (k *ReservedHosts) Binds(w, p *Placement, node string, now time.Time) bool {
+	if !k.ledger.KeepsQueuePromises() {
+		return k.bindsUntil29(w, p, node)
+	}
+	wanted, gone := k.countOn(p, node), k.listReplaced(p)
+	staysInPlace := func(old *Placement) bool { return old.Node == node && old.Grant.CountGPUs() >= wanted }
+	if w.ID == p.ID || slices.ContainsFunc(gone, staysInPlace) {
+		return false
+	}
+	if k.order == nil {
+		k.order = k.ledger.OrderAt(now)
+	}
+	entry, asks := k.order.rankOf(w), k.order.rankOf(p)
+	if !k.ledger.waiting[p.ID] {
+		asks.extra = !k.order.quotas.CoversGPUs(p, wanted, gone)
+	}
+	// No quota bounds a sweep without GPUs, which could otherwise idle all GPUs while requests over quota wait.
+	if asks.plain && w.WantsGPUs() && asks.first <= entry.first && k.order.IsRepeat(p) {
+		return true
+	}
+	return entry.compare(&asks) < 0
+}
+
+// findCrowdedOut returns the queue entry that is next for a GPU of the node, if p would take the cores or memory that the entry needs.
+func (k *ReservedHosts) findCrowdedOut(n *Node, p *Placement, r *sched.Request, now time.Time) *Placement {
+	if !k.ledger.KeepsQueuePromises() || !k.ledger.HasQueue() || len(n.host.GPUs) == 0 {
+		return nil
+	}
+	// To hold such a container back would idle a GPU, too.
+	takesFreeGPU := r.WantsGPUs() && n.host.Slack(r) == sched.NoSlack
+	withoutGPUs := sched.Request{MilliCPU: r.MilliCPU, Cores: r.Cores, Memory: r.Memory}
+	if takesFreeGPU || withoutGPUs.Demand() == (sched.Demand{}) || len(k.listReplaced(p)) > 0 {
+		return nil
+	}
+	w := k.findNextForGPU(n, now)
+	if w == nil || slices.Contains(w.QueueEntry.ReservedNodes(), n.Node) {
+		return nil
+	}
+	if k.Binds(w, p, n.Node, now) && k.wouldDelay(n, w, &withoutGPUs) {
+		return w
+	}
+	return nil
+}
+
+// findNextForGPU returns the first queue entry that could run on the node, and lacks at most one GPU there.
+func (k *ReservedHosts) findNextForGPU(n *Node, now time.Time) *Placement {
+	if k.claimants == nil {
+		k.claimants = k.ledger.listClaimants(now)
+	}
+	for _, eligible := range k.claimants {
+		w := eligible.placement
+		r := w.next(n.Node)
+		if r.CountOn(n.host).RoundUp() > countFreeFor(n.host, &r)+1 || !eligible.Allows(n.Node) {
+			continue
+		}
+		if _, fits := sched.Fit(n.host, &r); fits && w.QueueEntry.Away { // the leader cannot dispatch it here
+			continue
+		}
+		if k.ledger.FitsWithout(w, n.Node, func(other *Placement) bool { return !k.ledger.IsService(other) }) {
 			return w
 		}
 	}
 	return nil
 }
 
-// isHarmless reports whether the waiting container w lacks no more on the node when it also runs r.
-func (l *Ledger) isHarmless(n *Node, w *Placement, r *sched.Request) bool {
-	wants, with := w.next(n.Node), *n.host
-	with.Held = n.host.Held.Clone()
-	g, _, ok := sched.Allocate(&with, r, l.settings.StartPort, nil)
-	if !ok {
-		return true // it has no capacity in any case
+// listClaimants returns the first queue entries that wait for GPUs, with one member of each sweep. The result is not nil.
+func (l *Ledger) listClaimants(now time.Time) []*Eligibility {
+	claimants, gate, listed := []*Eligibility{}, l.GateAt(now), map[sweepKey]bool{}
+	for _, w := range l.Queue(now) {
+		if !w.WantsGPUs() || w.Spare || w.Gang() != nil || gate.Blocker(w) != QueueBlockerNone {
+			continue
+		}
+		sweep, isAlike := w.sweepKey(w.Request.Demand())
+		if isAlike && listed[sweep] {
+			continue
+		}
+		listed[sweep] = !w.WaitsWithFiles()
+		claimants = append(claimants, l.Eligibility(w, ForQueue))
+		if len(claimants) == maxClaimants {
+			break
+		}
 	}
-	with.Held.Add(g)
-	shortages := sched.Shortages(n.host, &wants)
-	if !g.Share.IsZero() && slices.ContainsFunc(shortages, func(shortage sched.Shortage) bool { return shortage.Kind == sched.NoGPU }) {
-		return false // a shared GPU would never become free
-	}
-	return slices.Equal(shortages, sched.Shortages(&with, &wants))
+	return claimants
 }
 
-// Binds reports whether p must respect that the node is reserved for the entry w. P may be a draft, or may move or resize.
-func (k *ReservedHosts) Binds(w, p *Placement, node string) bool {
-	if w.ID == p.ID || !k.ledger.KeepsJobRepairs() {
-		return w.ID != p.ID
-	}
-	k.count()
-	if !k.quotas.Covers(w) && w.QueueEntry.First == 0 && k.quotas.CoversGPUs(p, k.countOn(p, node), k.listReplaced(p)) {
+// IsService reports whether a container is meant to run for ever.
+func (l *Ledger) IsService(p *Placement) bool { return l.IsComposed(p) || p.Failover != 0 }
+
+// wouldDelay reports whether the queue entry w might start later on the node if the request r ran there.
+func (k *ReservedHosts) wouldDelay(n *Node, w *Placement, r *sched.Request) bool {
+	l := k.ledger
+	if l.isHarmless(n, w, r) {
 		return false
 	}
-	if !w.QueueEntry.Soft || k.Yields(p, w, node) {
+	if !l.KeepsQueuePromises() {
 		return true
 	}
-	// The host has drained. The last members of the sweep, which come first now, must not take it after all.
-	_, fits := sched.Fit(k.ledger.nodes[node].host, new(w.next(node)))
-	return fits && w.Gang() == nil && !isPutBefore(p, w)
+	if len(r.Ports) > 0 { // a demand leaves them out
+		return l.couldDelay(n, w, r)
+	}
+	key := delayKey{n.Node, w.ID, r.Demand()}
+	if _, isKnown := k.delays[key]; !isKnown {
+		k.delays[key] = l.couldDelay(n, w, r)
+	}
+	return k.delays[key]
 }
 
-// Yields reports whether p must stay off the node if that is reserved softly for the entry w: see [QueueEntry.Soft].
-//
-// The owner's queued containers count, too. A sweep's owner drops within her quota whenever a member ends, and the next
-// member would take that place for ever. Between users without a quota, the measure is what w's owner would hold, and
-// only jobs yield.
-func (k *ReservedHosts) Yields(p, w *Placement, node string) bool {
-	k.count()
-	wanted, gone := k.countOn(p, node), k.listReplaced(p)
-	hasThem := func(old *Placement) bool { return old.Node == node && old.Grant.CountGPUs() >= wanted }
-	switch {
-	case isPutBefore(p, w), slices.ContainsFunc(gone, hasThem):
-		return false
-	case p.Spare || wanted == 0:
-		return p.Spare
-	}
-	coming := k.queued[p.CountsFor()]
-	if !k.ledger.waiting[p.ID] {
-		coming += wanted
-	}
-	if k.HasQuota(p.CountsFor()) {
-		asked := k.quotas.countHeld(p.CountsFor(), gone) + k.quotas.earmarked[p.CountsFor()] + coming
-		return asked > k.quotas.GPUs(p.CountsFor()) || !k.quotas.CoversGPUs(p, wanted, gone)
-	}
-	asksForMore := k.Held(p.CountsFor())+coming > k.Held(w.CountsFor())+k.ledger.countWanted(w)
-	return asksForMore && p.Job != nil && len(gone) == 0 && !k.HasQuota(w.CountsFor())
+// couldDelay reports whether some containers of the node could end so that w would fit, but not beside r. If there are too
+// many choices, it says yes. R must fit the node.
+func (l *Ledger) couldDelay(n *Node, w *Placement, r *sched.Request) bool {
+	grant, _, _ := sched.Allocate(n.host, r, l.settings.StartPort, nil)
+	running := l.SelectOn(n.Node, func(p *Placement) bool { return !p.Rests() && !l.IsService(p) })
+	// With the large containers first, the search ends sooner.
+	slices.SortFunc(running, func(a, b *Placement) int {
+		return cmp.Or(len(b.Grant.GPUs)-len(a.Grant.GPUs), cmp.Compare(b.Grant.Memory, a.Grant.Memory), cmp.Compare(a.ID, b.ID))
+	})
+	alone := &layout{ledger: l, node: n, leaves: noPlacement}
+	beside := &layout{ledger: l, node: n, leaves: noPlacement, took: []sched.Grant{*grant}}
+	ended, gaveUp := sched.Search(len(running), maxDelayTries,
+		func(chosen []bool) bool { return alone.fits(w, isChosen(running, chosen)) },
+		func(chosen []bool) bool { return !beside.fits(w, isChosen(running, chosen)) })
+	return ended != nil || gaveUp
 }
 
-// isPutBefore reports whether an administrator or the owner of both wants one queued container to start before another.
-func isPutBefore(p, w *Placement) bool {
-	if !p.Waits() {
-		return false
+// isChosen returns a function that reports whether a placement is one of those that a [sched.Search] has chosen from the list.
+func isChosen(list []*Placement, chosen []bool) func(*Placement) bool {
+	return func(p *Placement) bool {
+		i := slices.Index(list, p)
+		return i >= 0 && chosen[i]
 	}
-	if p.QueueEntry.First != w.QueueEntry.First {
-		return p.QueueEntry.First > w.QueueEntry.First
-	}
-	return p.CountsFor() == w.CountsFor() && p.QueueEntry.Rank.Before(w.QueueEntry.Rank)
 }
 
 // countOn returns how many GPUs a container, with its gang, would get on hosts like the node.
@@ -144,13 +213,26 @@ func (k *ReservedHosts) listReplaced(p *Placement) (gone []*Placement) {
 	return gone
 }
 
-// HasQuota reports whether the settings limit the GPUs that a user can count on.
-func (k *ReservedHosts) HasQuota(user string) bool {
-	return k.ledger.settings.Limits.Of(user).GPUs != settings.Unlimited
+// isHarmless reports whether the waiting container w lacks no more on the node when it also runs r.
+func (l *Ledger) isHarmless(n *Node, w *Placement, r *sched.Request) bool {
+	wants, with := w.next(n.Node), *n.host
+	with.Held = n.host.Held.Clone()
+	g, _, ok := sched.Allocate(&with, r, l.settings.StartPort, nil)
+	if !ok {
+		return true // it has no capacity in any case
+	}
+	with.Held.Add(g)
+	shortages := sched.Shortages(n.host, &wants)
+	if !g.Share.IsZero() && slices.ContainsFunc(shortages, func(shortage sched.Shortage) bool { return shortage.Kind == sched.NoGPU }) {
+		return false // a shared GPU would never become free
+	}
+	return slices.Equal(shortages, sched.Shortages(&with, &wants))
 }
 
-// Held returns how many GPUs a user's containers hold, as the order of the queue counts them.
-func (k *ReservedHosts) Held(user string) sched.GPUCount {
-	k.count()
-	return k.held[user]
+// isKeptFromFailover is [Ledger.isKept] for a failover. A service that was running is no later work, so only an earmark counts.
+func (l *Ledger) isKeptFromFailover(n *Node, p *Placement, r *sched.Request, now time.Time) bool {
+	if l.KeepsQueuePromises() {
+		return l.findEarmark(n, p, r) != nil
+	}
+	return l.isKept(n.Node, p, r, now)
 }

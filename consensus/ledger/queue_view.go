@@ -103,33 +103,6 @@ func (p *Placement) EndsAt() time.Time {
 	return p.HeldSince().Add(p.Time)
 }
 
-// WhyBefore says why one container waits in the queue before another one, in words that follow its name.
-func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
-	gpus, cores := l.sumHeld()
-	quotas := l.Quotas()
-	long := func(p *Placement) bool { return now.Sub(p.QueueEntry.Since) >= longWait }
-	plain := func(p *Placement) bool { return !p.WantsGPUs() }
-	switch {
-	case first.QueueEntry.First > second.QueueEntry.First:
-		return "was put first by an administrator"
-	case quotas.Covers(first) != quotas.Covers(second):
-		return "is within its owner's GPU quota"
-	case long(first):
-		return "has waited for more than a day"
-	case plain(first) != plain(second):
-		return "needs a GPU"
-	case !plain(first) && gpus[first.CountsFor()] < gpus[second.CountsFor()]:
-		return "belongs to a user who holds fewer GPUs"
-	case plain(first) && cores[first.CountsFor()] < cores[second.CountsFor()]:
-		return "belongs to a user who holds fewer cores"
-	case first.WasPreempted() && first.QueueEntry.Since.After(second.QueueEntry.Since):
-		return "was preempted, and has kept its place"
-	case first.CountsFor() == second.CountsFor() && first.QueueEntry.Since.After(second.QueueEntry.Since):
-		return "was put first by its owner"
-	}
-	return "has waited longer"
-}
-
 // FindHostFor returns the node on which a reservation would get a place now, or "". Only the given nodes
 // are considered.
 func (l *Ledger) FindHostFor(c *Reserve, now time.Time, nodes []string) string {

@@ -74,7 +74,7 @@ func (s *fetchPlan) seatOnBusy(alike []*ledger.Placement, targets []*target, p *
 	slices.SortStableFunc(targets, func(a, b *target) int { return cmp.Compare(chances[a], chances[b]) })
 	unseated := map[string]int{} // by job
 	for i, w := range alike {
-		if unseated[nameKind(w)] == maxSoftTries {
+		if unseated[nameKind(w)] == maxTries {
 			continue
 		}
 		isFirstOfJob := i == 0 || nameKind(w) != nameKind(alike[i-1])
@@ -96,9 +96,9 @@ func (p *planner) judgeChance(w *ledger.Placement, h *sched.Host) chance {
 			return chancePreempt
 		}
 	}
-	soft := softPlan{l: p.l, now: p.now, quotas: p.quotas}
+	judge := reserver{l: p.l, now: p.now, quotas: p.quotas}
 	fitsAfter := func(longest stay) bool {
-		return p.l.FitsWithout(w, h.ID, func(other *ledger.Placement) bool { return soft.judgeStay(other, w) <= longest })
+		return p.l.FitsWithout(w, h.ID, func(other *ledger.Placement) bool { return judge.judgeStay(other, w) <= longest })
 	}
 	switch {
 	case fitsAfter(stayEnds):

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/sched"
 )
 
 // keepWithin is how soon a host must have capacity to be reserved for a container, and how long a container must have waited
@@ -39,29 +38,20 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 	if slices.Contains(nodes, "") {
 		_, wanted = l.Next(now, func(_ *ledger.Placement, node string) bool { return !paused[node] })
 	}
-	gate, soft := l.GateAt(now), hosts.planSoft(l, queue, nodes, now)
-	starved, gpus := soft.planGPUs(queue, nodes)
-	first := slices.IndexFunc(queue, func(p *ledger.Placement) bool {
-		return gate.Blocker(p) == ledger.QueueBlockerNone && !soft.awaitsCopy(p)
-	})
+	reserver := hosts.newReserver(l, queue, nodes, now)
+	reservations := reserver.planHosts(queue, nodes)
+	starved, gpus := reserver.planGPUs(queue, nodes)
 	for i, p := range queue {
 		// The ledger must not keep capacity for a container that cannot be dispatched there.
-		stuck := hosts.isStuck(l, p)
-		away := stuck || nodes[i] == "" && wanted[i] != ""
+		away := hosts.isStuck(l, p) || nodes[i] == "" && wanted[i] != ""
 		arrange := &ledger.Arrange{Placement: p.ID, Away: away}
 		if p.ID == starved {
 			arrange.GPUs = gpus
 		}
-		switch {
-		case i != first || nodes[i] != "" || stuck || p.IsEarmarked():
-		case p.Gang() != nil: // also if it is away: beside an empty host that is down, it is so before it has enough others
-			if reserved, until := hosts.chooseReservedForGang(l, p, soft, now); len(reserved) > 0 {
-				arrange.Host, arrange.More, arrange.Until = reserved[0], reserved[1:], until
-			}
-		case !away:
-			arrange.Host, arrange.Until = hosts.chooseReserved(l, p, soft, now)
+		if r, has := reservations[p.ID]; has {
+			arrange.Host, arrange.More, arrange.Until, arrange.Soft = r.nodes[0], r.nodes[1:], r.until, r.soft
 		}
-		if soft.complete(arrange, p); isNews(arrange, p.QueueEntry) {
+		if isNews(arrange, p.QueueEntry) {
 			commands = append(commands, ledger.Command{Arrange: arrange})
 		}
 		if nodes[i] != "" && !away && p.IsMade() {
@@ -107,28 +97,4 @@ func (f Facts) mayDispatch(l *ledger.Ledger, p *ledger.Placement, node string) b
 		return false
 	}
 	return node == p.Node || h.HasImage(p.ImageID) || f.CanMove(l, p.ImageID)
-}
-
-// chooseReserved returns the host that should be reserved for the first in the queue, and until when: the one where
-// all that is in its way ends first, within a day. Once it has waited for a day, the one that it lacks
-// least will do.
-func (f Facts) chooseReserved(l *ledger.Ledger, p *ledger.Placement, soft *softPlan, now time.Time) (node string, until time.Time) {
-	least := int64(-1)
-	for _, h := range l.MayTake(p) {
-		if !f.mayDispatch(l, p, h.ID) || h.Unschedulable != "" || !l.CouldHold(h.ID, &ledger.Reserve{Request: p.Request}) || !soft.isOpen(p, h.ID) {
-			continue
-		}
-		at, known := l.FitsAt(p, h.ID, now)
-		switch {
-		case known && at.IsZero(): // it has capacity there, so something else is in its way, and the host would idle in vain
-		case known && at.Sub(now) < keepWithin && (until.IsZero() || at.Before(until)):
-			node, until = h.ID, at
-		case !known && until.IsZero() && now.Sub(p.QueueEntry.Since) >= keepWithin:
-			r := p.Request
-			if shortage, _ := sched.Fit(h, &r); least < 0 || shortage.Need-shortage.Free < least {
-				node, least = h.ID, shortage.Need-shortage.Free
-			}
-		}
-	}
-	return node, until.Truncate(time.Minute) // small changes are no news
 }

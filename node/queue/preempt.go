@@ -7,6 +7,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/sched"
+	"ddocker/settings"
 )
 
 const (
@@ -98,11 +99,12 @@ func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activitie
 func (p *planner) findCapacityForNext(queue []*ledger.Placement) *ledger.Preempt {
 	type kind struct { // the members of a sweep are alike
 		name, node              string
+		demand                  sched.Demand
 		stays, stopped, follows bool
 	}
 	sought := map[kind]bool{}
 	for _, w := range queue {
-		k := kind{w.ID, w.Node, w.QueueEntry.Stays && !w.RelocatesUnasked(), w.WasPreempted(), w.QueueEntry.Follows}
+		k := kind{w.ID, w.Node, w.Request.Demand(), w.QueueEntry.Stays && !w.RelocatesUnasked(), w.WasPreempted(), w.QueueEntry.Follows}
 		if w.Job != nil {
 			k.name = w.Job.Name
 		}
@@ -128,9 +130,9 @@ func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
 		return nodes
 	}
 	nodes, bare := map[string]bool{}, *w
-	bare.Request.Ports = nil
+	bare.Request.Ports, bare.Account = nil, settings.Everybody
 	for _, h := range p.l.Hosts() {
-		if p.l.WidestVacancy(h.ID, w).Fits(&bare, func(v *ledger.Placement) bool {
+		if p.l.WidestVacancy(h.ID, w).FitsByPreemption(&bare, p.quotas, func(v *ledger.Placement) bool {
 			return v.IsNoticed() || len(p.quotas.Reasons(v, p.seen[v.Node][v.Container].Idle, p.now)) > 0
 		}) {
 			nodes[h.ID] = true
@@ -177,7 +179,7 @@ func (p *planner) isSound(w *ledger.Placement) bool {
 		return true
 	}
 	noticed := p.l.NoticedFor(w.ID)
-	return p.mayGetCapacity(w) && p.quotas.Covers(w) && p.l.HasJustEnoughCapacity(w) &&
+	return p.mayGetCapacity(w) && p.quotas.Covers(w) && p.l.HasJustEnoughCapacity(w) && p.quotas.NoticesLeaveQuotas(w) &&
 		(len(noticed) > 0 || slices.ContainsFunc(nodes, func(node string) bool { return p.isVacating(node, w) })) &&
 		!slices.ContainsFunc(noticed, func(v *ledger.Placement) bool { return !p.isStillDue(w, v) })
 }
@@ -197,7 +199,7 @@ func (p *planner) isStillDue(w, v *ledger.Placement) bool {
 			return false
 		}
 	}
-	return p.isOpen(v.Node) && !hasOutcome(v) && ledger.MayPreempt(w, v, reason) && p.quotas.Applies(reason, v, idle, p.now)
+	return p.isOpen(v.Node) && !hasOutcome(v) && p.quotas.Allows(w, v, reason, idle, p.now)
 }
 
 func hasOutcome(p *ledger.Placement) bool { return p.Gang() != nil && p.Gang().Outcome != nil }

@@ -12,7 +12,7 @@ import (
 // planGPUs returns the queue entry for which GPUs are reserved against shares, and those GPUs. It is the entry that
 // has waited longest, because the order of the queue changes with every container that starts or ends. FitsOn is as
 // Ledger.Next returns it.
-func (s *softPlan) planGPUs(queue []*ledger.Placement, fitsOn []string) (entry string, uuids []string) {
+func (s *reserver) planGPUs(queue []*ledger.Placement, fitsOn []string) (entry string, uuids []string) {
 	if len(queue) == 0 || !s.l.KeepsShares() {
 		return "", nil
 	}
@@ -21,7 +21,7 @@ func (s *softPlan) planGPUs(queue []*ledger.Placement, fitsOn []string) (entry s
 	var waiting []*ledger.Placement
 	for i, w := range queue {
 		mayReserve := len(w.QueueEntry.GPUs) > 0 || hasShares && fitsOn[i] == ""
-		if mayReserve && w.WantsGPUs() && !isServed(w, jobs) && s.hasClaim(w, gate) {
+		if mayReserve && w.WantsGPUs() && !isServed(w, jobs) && s.quotas.Covers(w) && s.hasClaim(w, gate) {
 			waiting = append(waiting, w)
 		}
 	}
@@ -30,7 +30,7 @@ func (s *softPlan) planGPUs(queue []*ledger.Placement, fitsOn []string) (entry s
 	})
 	tried := map[string]bool{} // the members of a sweep are alike
 	for _, w := range waiting {
-		if tried[nameKind(w)] || len(tried) == maxSoftTries {
+		if tried[nameKind(w)] || len(tried) == maxTries {
 			continue
 		}
 		tried[nameKind(w)] = true
@@ -42,7 +42,7 @@ func (s *softPlan) planGPUs(queue []*ledger.Placement, fitsOn []string) (entry s
 }
 
 // surveyGrants reports whether any container has a share, and returns the jobs that hold GPUs, by account.
-func (s *softPlan) surveyGrants() (hasShares bool, jobs map[string][]*ledger.Placement) {
+func (s *reserver) surveyGrants() (hasShares bool, jobs map[string][]*ledger.Placement) {
 	jobs = map[string][]*ledger.Placement{}
 	for _, h := range s.l.Hosts() {
 		for _, p := range s.l.Placed(h.ID) {
@@ -82,7 +82,7 @@ func (e emptying) join(other emptying) emptying {
 }
 
 // chooseGPUs returns the GPUs that are likely to have capacity for an entry first, sorted. It returns nil if no reservation helps.
-func (s *softPlan) chooseGPUs(w *ledger.Placement) []string {
+func (s *reserver) chooseGPUs(w *ledger.Placement) []string {
 	members := s.l.Entrants(w)
 	if slices.ContainsFunc(members, func(m *ledger.Placement) bool { return m.Request.Share() != w.Request.Share() }) {
 		return nil // a member with a smaller share would be kept off its own gang's GPUs
@@ -108,7 +108,7 @@ func (s *softPlan) chooseGPUs(w *ledger.Placement) []string {
 }
 
 // judgeGPUs returns the best GPUs of a host for an entry, and false if emptying them would not let it start.
-func (s *softPlan) judgeGPUs(w *ledger.Placement, h *sched.Host) (emptying, bool) {
+func (s *reserver) judgeGPUs(w *ledger.Placement, h *sched.Host) (emptying, bool) {
 	placed := s.l.Placed(h.ID)
 	stays := map[string]stay{}
 	for _, p := range placed {
@@ -143,7 +143,7 @@ func (s *softPlan) judgeGPUs(w *ledger.Placement, h *sched.Host) (emptying, bool
 	return emptying{}, false
 }
 
-func (s *softPlan) judgeGPU(w *ledger.Placement, h *sched.Host, uuid string, placed []*ledger.Placement, stays map[string]stay) emptying {
+func (s *reserver) judgeGPU(w *ledger.Placement, h *sched.Host, uuid string, placed []*ledger.Placement, stays map[string]stay) emptying {
 	e := emptying{uuids: []string{uuid}}
 	if h.Held.HasGPU(uuid) && h.Held.Shared(uuid) == 0 {
 		e.whole = 1

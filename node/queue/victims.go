@@ -18,6 +18,7 @@ const (
 	rankSpare
 	rankQuota
 	rankTime
+	rankSurplus // only if no other choice is left
 )
 
 // candidate is a container that may be preempted, or all members of a gang.
@@ -35,11 +36,28 @@ func (c *candidate) compare(other *candidate) int {
 // offer is what it costs to free capacity on a node.
 type offer struct {
 	node   string
-	chosen []*candidate // the one that should go last is last
-	cost   int          // in containers
+	member *ledger.Placement // for which the capacity is
+	chosen []*candidate      // the one that should go last is last
+	cost   int               // in containers
+}
+
+func isSurplus(c *candidate) bool { return c.rank == rankSurplus }
+
+func listVictims(candidates []*candidate) (victims []ledger.Victim) {
+	for _, c := range candidates {
+		victims = append(victims, c.victims...)
+	}
+	return victims
 }
 
 func (o offer) compare(other offer) int {
+	takesSurplus := slices.ContainsFunc(o.chosen, isSurplus)
+	if takesSurplus != slices.ContainsFunc(other.chosen, isSurplus) {
+		if takesSurplus {
+			return 1
+		}
+		return -1
+	}
 	if o.cost != other.cost || o.cost == 0 {
 		return cmp.Compare(o.cost, other.cost)
 	}
@@ -65,7 +83,16 @@ func (p *planner) chooseOffers(w *ledger.Placement, offers []offer) *ledger.Pree
 	entrants := p.l.Entrants(w)
 	slices.SortStableFunc(offers, offer.compare)
 	best := map[string]offer{}
+	var taken []*candidate
 	for _, o := range offers {
+		// The members of a gang may have counted on the same surplus.
+		if !p.quotas.LeavesQuotas(w, listVictims(slices.Concat(taken, o.chosen))) {
+			var ok bool
+			if o, ok = p.findOfferAfter(w, o.member, o.node, taken); !ok {
+				continue
+			}
+		}
+		taken = append(taken, o.chosen...)
 		if best[o.node] = o; len(best) < len(entrants) {
 			continue
 		}
@@ -142,6 +169,11 @@ func (p *planner) findOfferBeside(w, m *ledger.Placement, node string) (offer, b
 
 // findOffer returns the fewest containers that must leave a node for m, which is the entry w or a member of its gang.
 func (p *planner) findOffer(w, m *ledger.Placement, node string) (offer, bool) {
+	return p.findOfferAfter(w, m, node, nil)
+}
+
+// findOfferAfter is findOffer if other members of the gang have taken some candidates already.
+func (p *planner) findOfferAfter(w, m *ledger.Placement, node string, taken []*candidate) (offer, bool) {
 	vacancy := p.l.Vacancy(node, w)
 	var candidates []*candidate
 	covered := p.quotas.CoversAfter(w, nil) // otherwise only its owner's idle containers go for it
@@ -153,6 +185,22 @@ func (p *planner) findOffer(w, m *ledger.Placement, node string) (offer, bool) {
 		}
 	}
 	slices.SortStableFunc(candidates, (*candidate).compare)
+	o, ok := offer{node: node, member: m}, false
+	leavesQuotas := func(chosen []*candidate) bool {
+		return p.quotas.LeavesQuotas(w, listVictims(slices.Concat(taken, chosen)))
+	}
+	if firstSurplus := slices.IndexFunc(candidates, isSurplus); firstSurplus >= 0 {
+		o.chosen, ok = chooseFewest(m, vacancy, candidates[:firstSurplus], leavesQuotas)
+	}
+	if !ok {
+		o.chosen, ok = chooseFewest(m, vacancy, candidates, leavesQuotas)
+	}
+	o.cost = len(listVictims(o.chosen))
+	return o, ok
+}
+
+// chooseFewest returns the fewest candidates that are allowed to go together, and make room for m.
+func chooseFewest(m *ledger.Placement, vacancy ledger.Vacancy, candidates []*candidate, allowed func([]*candidate) bool) ([]*candidate, bool) {
 	costs, index := make([]int, len(candidates)), map[string]int{}
 	for i, c := range candidates {
 		costs[i] = len(c.victims)
@@ -160,19 +208,22 @@ func (p *planner) findOffer(w, m *ledger.Placement, node string) (offer, bool) {
 			index[v.Placement] = i
 		}
 	}
-	chosen, ok := sched.Fewest(costs, func(chosen []bool) bool {
+	fits := func(chosen []bool) bool {
 		return vacancy.Fits(m, func(v *ledger.Placement) bool {
 			i, is := index[v.ID]
 			return is && chosen[i]
 		})
-	})
-	o := offer{node: node}
-	for i, goes := range chosen {
-		if goes {
-			o.chosen, o.cost = append(o.chosen, candidates[i]), o.cost+costs[i]
-		}
 	}
-	return o, ok
+	pick := func(chosen []bool) (picked []*candidate) {
+		for i, goes := range chosen {
+			if goes {
+				picked = append(picked, candidates[i])
+			}
+		}
+		return picked
+	}
+	chosen, ok := sched.Fewest(costs, fits, func(chosen []bool) bool { return allowed(pick(chosen)) })
+	return pick(chosen), ok
 }
 
 // findCandidate returns why a container, with its gang, may be preempted for a queue entry, or nil.
@@ -207,6 +258,8 @@ func (p *planner) findCandidate(w, v *ledger.Placement) *candidate {
 		reason, c.rank = ledger.ReasonIdle, rankIdle
 	case applies(ledger.ReasonTime):
 		reason, c.rank = ledger.ReasonTime, rankTime
+	case !slices.ContainsFunc(together, func(m *ledger.Placement) bool { return !p.quotas.IsSurplus(w, m) }):
+		reason, c.rank = ledger.ReasonQuota, rankSurplus
 	default:
 		return nil
 	}

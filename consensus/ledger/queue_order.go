@@ -1,0 +1,186 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ddocker/sched"
+)
+
+// rank is what decides about a place in the queue. Lower ones come first.
+type rank struct {
+	first uint64    // as in QueueEntry; higher ones come first
+	extra bool      // it is not covered by its owner's quota: these come last
+	leads bool      // GPUs stand free for it on its reserved host: it keeps its place
+	long  bool      // it has waited for longWait: these come first, by their time alone
+	plain bool      // it wants no GPU
+	held  int64     // the GPUs that the account's other containers hold; for a plain one, thousandths of cores
+	since time.Time // as QueueEntry.Rank
+	id    string
+}
+
+func (a *rank) compare(b *rank) int {
+	yes := func(is bool) int {
+		if is {
+			return 1
+		}
+		return 0
+	}
+	return cmp.Or(cmp.Compare(b.first, a.first), yes(a.extra)-yes(b.extra), yes(b.leads)-yes(a.leads), yes(b.long)-yes(a.long),
+		yes(a.plain)-yes(b.plain), cmp.Compare(a.held, b.held), a.since.Compare(b.since), cmp.Compare(a.id, b.id))
+}
+
+// Queue returns the containers in the queue, the next one first: those of the owner whose containers hold
+// the fewest GPUs, and among equals the one that has waited longest. With limits, what is over a quota comes last.
+func (l *Ledger) Queue(now time.Time) []*Placement {
+	if len(l.waiting) == 0 {
+		return nil
+	}
+	order := l.OrderAt(now)
+	ranks := make([]rank, 0, len(l.waiting))
+	for id := range l.waiting {
+		ranks = append(ranks, order.rankOf(l.placements[id]))
+	}
+	slices.SortFunc(ranks, func(a, b rank) int { return a.compare(&b) })
+	queue := make([]*Placement, len(ranks))
+	for i := range ranks {
+		queue[i] = l.placements[ranks[i].id]
+	}
+	return queue
+}
+
+// Order ranks containers for the queue. It is valid as long as its ledger does not change.
+type Order struct {
+	ledger *Ledger
+	now    time.Time
+	quotas *Quotas
+	gpus   map[string]sched.GPUCount // held, by account
+	cores  map[string]int64
+	runs   map[jobSize]bool // nil until it is needed
+}
+
+// jobSize is equal for the jobs of one account that ask for the same.
+type jobSize struct {
+	account string
+	demand  sched.Demand
+}
+
+// OrderAt returns the Order of the present state.
+func (l *Ledger) OrderAt(now time.Time) *Order {
+	o := &Order{ledger: l, now: now, quotas: l.Quotas()}
+	o.gpus, o.cores = l.sumHeld()
+	return o
+}
+
+// rankOf returns the rank of a container. If the container is not queued, that is the rank with which it would join the queue.
+func (o *Order) rankOf(p *Placement) rank {
+	r := rank{extra: !o.quotas.Covers(p), since: o.now.Add(time.Nanosecond), id: p.ID}
+	if entry := p.QueueEntry; entry != nil {
+		r.first, r.since, r.leads = entry.First, entry.Rank, o.leads(p)
+		r.long = o.now.Sub(entry.Since) >= longWait && !o.IsRepeat(p)
+	}
+	switch {
+	case r.long:
+	case p.WantsGPUs():
+		r.held = int64(o.gpus[p.CountsFor()])
+	default:
+		r.plain, r.held = true, o.cores[p.CountsFor()]
+	}
+	return r
+}
+
+// leads reports whether a queue entry keeps its place. Otherwise the user who has just given GPUs back for the entry
+// would come first, and take them again.
+func (o *Order) leads(w *Placement) bool {
+	if !o.ledger.KeepsQueuePromises() || w.QueueEntry.Soft {
+		return false
+	}
+	return slices.ContainsFunc(w.QueueEntry.ReservedNodes(), func(node string) bool {
+		n := o.ledger.nodes[node]
+		return n != nil && countFreeFor(n.host, &w.Request) > 0
+	})
+}
+
+// countFreeFor returns how many GPUs of a host are wholly free, and suit a request.
+func countFreeFor(h *sched.Host, r *sched.Request) (free int) {
+	for i := range h.GPUs {
+		if g := &h.GPUs[i]; g.Unavailable.IsZero() && !h.Held.HasGPU(g.UUID) && r.Takes(g) {
+			free++
+		}
+	}
+	return free
+}
+
+// IsRepeat reports whether a container is a job, and its account already runs a job of the same size, as in a sweep.
+// Such a job is not starving, however long it has been queued.
+func (o *Order) IsRepeat(p *Placement) bool {
+	if !o.ledger.KeepsQueuePromises() || p.Job == nil || p.Gang() != nil {
+		return false
+	}
+	if o.runs == nil {
+		o.runs = map[jobSize]bool{}
+		for _, other := range o.ledger.placements {
+			if other.Job != nil && !other.Rests() {
+				o.runs[jobSize{other.CountsFor(), other.Request.Demand()}] = true
+			}
+		}
+	}
+	return o.runs[jobSize{p.CountsFor(), p.Request.Demand()}]
+}
+
+// WouldStand returns where a new container would wait in the queue, from 1.
+func (l *Ledger) WouldStand(c *Reserve, now time.Time) int {
+	order := l.OrderAt(now)
+	asks, at := order.rankOf(c.Draft()), 1
+	for id := range l.waiting {
+		if r := order.rankOf(l.placements[id]); r.compare(&asks) < 0 {
+			at++
+		}
+	}
+	return at
+}
+
+// sumHeld returns how many GPUs, and thousandths of cores, the containers of each account hold.
+func (l *Ledger) sumHeld() (gpus map[string]sched.GPUCount, cores map[string]int64) {
+	gpus, cores = map[string]sched.GPUCount{}, map[string]int64{}
+	for _, p := range l.placements {
+		if p.Rests() {
+			continue
+		}
+		g, account := &p.Grant, p.CountsFor()
+		gpus[account] += p.countHeldGPUs()
+		if len(g.Of) > 0 { // MIG devices of one GPU count as one
+			gpus[account] -= sched.WholeGPUs(len(g.GPUs) - len(g.Of))
+		}
+		cores[account] += int64(g.Cores.Count())*sched.Core + g.MilliCPU
+	}
+	return gpus, cores
+}
+
+// WhyBefore says why one container waits in the queue before another one, in words that follow its name.
+func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
+	order := l.OrderAt(now)
+	a, b := order.rankOf(first), order.rankOf(second)
+	switch {
+	case a.first > b.first:
+		return "was put first by an administrator"
+	case a.extra != b.extra:
+		return "is within its owner's GPU quota"
+	case a.long:
+		return "has waited for more than a day"
+	case a.leads:
+		return "has a reserved host, where GPUs stand free for it"
+	case a.plain != b.plain:
+		return "needs a GPU"
+	case a.held < b.held && a.plain:
+		return "belongs to a user who holds fewer cores"
+	case a.held < b.held:
+		return "belongs to a user who holds fewer GPUs"
+	case first.WasPreempted() && first.QueueEntry.Since.After(second.QueueEntry.Since):
+		return "was preempted, and has kept its place"
+	case first.CountsFor() == second.CountsFor() && first.QueueEntry.Since.After(second.QueueEntry.Since):
+		return "was put first by its owner"
+	}
+	return "has waited longer"
+}

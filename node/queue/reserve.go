@@ -1,0 +1,272 @@
+package queue
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"ddocker/consensus/ledger"
+	"ddocker/sched"
+)
+
+// maxTries is for how many queue entries hosts are compared in one plan, so that its time stays linear.
+const maxTries = 16
+
+// reserver decides which hosts and GPUs are reserved for queue entries.
+type reserver struct {
+	Facts
+	l      *ledger.Ledger
+	now    time.Time
+	quotas *ledger.Quotas
+	seated map[string]bool // as in fetchPlan
+}
+
+// newReserver takes the queue and fitsOn as Ledger.Next returns them.
+func (f Facts) newReserver(l *ledger.Ledger, queue []*ledger.Placement, fitsOn []string, now time.Time) *reserver {
+	return &reserver{Facts: f, l: l, now: now, quotas: l.Quotas(), seated: f.planFetches(l, queue, fitsOn, now).seated}
+}
+
+// reservation has the fields of [ledger.QueueEntry] about reserved hosts.
+type reservation struct {
+	nodes []string // sorted
+	until time.Time
+	soft  bool
+}
+
+// planHosts returns the reservations by entry. The first entry that a reservation helps gets one.
+//
+// Entries that are about to start keep theirs: without it they would lose their place, and an owner may answer a notice.
+func (s *reserver) planHosts(queue []*ledger.Placement, fitsOn []string) map[string]reservation {
+	reservations, gate := map[string]reservation{}, s.l.GateAt(s.now)
+	order := sync.OnceValue(func() *ledger.Order { return s.l.OrderAt(s.now) })
+	tried := map[string]bool{}  // the members of a sweep are alike
+	hasFirst := map[bool]bool{} // by whether the entry is within its quota
+	for i, w := range queue {
+		if len(tried) == maxTries {
+			break
+		}
+		if !s.hasClaim(w, gate) {
+			continue
+		}
+		isWithin := s.quotas.Covers(w)
+		isFirst := !hasFirst[isWithin]
+		hasFirst[isWithin] = true
+		entry := w.QueueEntry
+		if fitsOn[i] != "" || w.IsEarmarked() {
+			if entry.Host != "" {
+				reservations[w.ID] = reservation{entry.ReservedNodes(), entry.Until, entry.Soft}
+			}
+			continue
+		}
+		if tried[nameKind(w)] {
+			continue
+		}
+		tried[nameKind(w)] = true
+		isRepeat := w.Job != nil && order().IsRepeat(w)
+		if isRepeat && !w.WantsGPUs() { // it yields to requests for GPUs, which must not yield to it in turn
+			continue
+		}
+		r := s.chooseHosts(w)
+		r.soft = !isFirst || isRepeat
+		if !s.l.KeepsQueuePromises() {
+			r = s.lowerToLevel(r, w, isWithin)
+		}
+		if r.nodes != nil {
+			reservations[w.ID] = r
+			break
+		}
+	}
+	return reservations
+}
+
+// lowerToLevel adapts a reservation to a ledger below level 30, where one that is not soft binds the entries ahead of it, too.
+func (s *reserver) lowerToLevel(r reservation, w *ledger.Placement, isWithinQuota bool) reservation {
+	if r.until.IsZero() && !s.hasWaitedLong(w) {
+		r.soft = true
+	}
+	if r.soft && (!s.l.KeepsJobRepairs() || !isWithinQuota) {
+		return reservation{}
+	}
+	return r
+}
+
+func (s *reserver) hasWaitedLong(w *ledger.Placement) bool {
+	return s.now.Sub(w.QueueEntry.Since) >= keepWithin
+}
+
+// hasClaim reports whether anything may be reserved for a queue entry.
+func (s *reserver) hasClaim(p *ledger.Placement, gate *ledger.Gate) bool {
+	return !p.Spare && gate.Blocker(p) == ledger.QueueBlockerNone && !s.isStuck(s.l, p) && !s.awaitsCopy(p)
+}
+
+// awaitsCopy reports whether an entry waits for its inputs rather than for resources. A reserved host would idle in vain.
+func (s *reserver) awaitsCopy(p *ledger.Placement) bool {
+	return s.seated[p.ID] || s.l.AwaitedInput(p) != nil
+}
+
+func nameKind(p *ledger.Placement) string {
+	if p.Job != nil {
+		return p.Job.Name
+	}
+	return p.ID
+}
+
+// stay is how long a running container is likely to be in the way.
+type stay uint8
+
+const (
+	stayPreemptible stay = iota
+	stayEnds             // a job, or a container whose time ends within a day
+	stayUnknown
+	stayServes // it has published ports
+	stayLasts  // a host that is reserved because of it would idle for long
+)
+
+// judgeStay returns the stay of a container that is in the way of the entry w.
+func (s *reserver) judgeStay(p, w *ledger.Placement) stay {
+	if heir := s.l.WaiterOf(p); heir != nil && heir.ID != w.ID { // that one will be in the way instead
+		if heir.Job != nil {
+			return stayEnds
+		}
+		return stayUnknown
+	}
+	preempts := func(r ledger.Reason) bool { return ledger.MayPreempt(w, p, r) }
+	if !s.l.NeverPreempted(p) && s.quotas.Covers(w) && slices.ContainsFunc(s.quotas.Reasons(p, 0, s.now), preempts) {
+		return stayPreemptible
+	}
+	end, isOld := p.EndsAt(), s.now.Sub(p.HeldSince()) >= keepWithin
+	switch {
+	case isOfSweep(p): // a sweep's --time is seldom more than a bound
+		return stayEnds
+	case end.After(s.now) && end.Sub(s.now) < keepWithin:
+		return stayEnds
+	case end.After(s.now), isOld:
+		return stayLasts
+	case p.Job != nil:
+		return stayEnds
+	case s.l.IsService(p):
+		return stayLasts
+	case len(p.Grant.Ports) > 0:
+		return stayServes
+	}
+	return stayUnknown
+}
+
+func isOfSweep(p *ledger.Placement) bool { return p.Job != nil && p.Job.Index > 0 && p.Gang() == nil }
+
+// drain is what an entry would wait for on a host.
+type drain struct {
+	node    string
+	longest stay           // of the containers that must go, and at least stayEnds
+	at      time.Time      // when the entry should fit; zero if that is not known
+	changes int            // 1 unless the host is reserved for the entry already
+	singles sched.GPUCount // GPUs that other containers than a sweep's members must give back; those tend to run longer
+	awaited sched.GPUCount // GPUs that are neither free nor preemptible
+}
+
+// judgeDrain returns false if keeping the host would not help the entry w.
+func (s *reserver) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) {
+	d, r := drain{node: h.ID, longest: stayEnds, changes: 1}, w.Request
+	if slices.Contains(w.QueueEntry.ReservedNodes(), h.ID) {
+		d.changes = 0
+	}
+	r.Host, r.Only, r.Ports = "", nil, nil // MayTake has decided where it may run
+	shortages, lacksOthers := sched.Shortages(h, &r), false
+	for _, shortage := range shortages {
+		switch {
+		case shortage.Kind != sched.NoGPU:
+			lacksOthers = true
+		case r.Share() > 0:
+			d.awaited = r.CountOn(h)
+		default:
+			d.awaited = sched.WholeGPUs(int(shortage.Need - shortage.Free))
+		}
+	}
+	// A single GPU goes to the first in the queue in any case, unless shares keep coming.
+	isSmall := !lacksOthers && len(r.GPUs) == 1 && !s.hasWaitedLong(w)
+	if w.Gang() == nil && isSmall {
+		return d, false
+	}
+	if at, isKnown := s.l.FitsAt(w, h.ID, s.now); isKnown {
+		if at.IsZero() && w.Gang() == nil { // it has capacity, so something else is in its way
+			return d, false
+		}
+		d.at = cmp.Or(at, s.now)
+	}
+	stays, members := map[string]stay{}, sched.GPUCount(0)
+	for _, p := range s.l.Placed(h.ID) {
+		if stays[p.ID] = s.judgeStay(p, w); stays[p.ID] == stayPreemptible {
+			d.awaited -= p.Grant.CountGPUs()
+		} else if isOfSweep(p) {
+			members += p.Grant.CountGPUs()
+		}
+	}
+	d.singles = max(0, d.awaited-members)
+	bearable := stayUnknown
+	if s.hasWaitedLong(w) {
+		bearable = stayLasts
+	} else if s.quotas == nil { // without limits, nothing makes a forgotten container leave
+		bearable = stayEnds
+	}
+	leaves := func(p *ledger.Placement) bool {
+		isEndless := stays[p.ID] == stayLasts && s.l.IsService(p)
+		return stays[p.ID] <= d.longest && !isEndless
+	}
+	for ; d.longest <= bearable; d.longest++ {
+		if s.l.FitsWithout(w, h.ID, leaves) {
+			return d, true
+		}
+	}
+	return d, false
+}
+
+// listUsable returns the hosts to which an entry, or a member of its gang, could be dispatched if they had capacity.
+func (s *reserver) listUsable(w *ledger.Placement) (hosts []*sched.Host) {
+	listed := map[string]bool{}
+	for _, m := range s.l.Entrants(w) {
+		for _, h := range s.l.MayTake(m) {
+			isOpen := h.Unschedulable == "" && s.l.RetryAt(w, h.ID, s.now).IsZero()
+			if !listed[h.ID] && isOpen && s.mayDispatch(s.l, m, h.ID) {
+				listed[h.ID], hosts = true, append(hosts, h)
+			}
+		}
+	}
+	return hosts
+}
+
+// chooseHosts returns the hosts that are likely to have capacity for an entry first, or none. The entry stays with its present
+// hosts unless others are surer to become free.
+func (s *reserver) chooseHosts(w *ledger.Placement) reservation {
+	var drains []drain
+	for _, h := range s.listUsable(w) {
+		if d, helps := s.judgeDrain(w, h); helps {
+			drains = append(drains, d)
+		}
+	}
+	wait := func(d drain) time.Duration {
+		if d.at.IsZero() {
+			return keepWithin
+		}
+		return min(keepWithin, d.at.Sub(s.now))
+	}
+	slices.SortStableFunc(drains, func(a, b drain) int {
+		return cmp.Or(cmp.Compare(a.longest, b.longest), cmp.Compare(wait(a), wait(b)), a.changes-b.changes,
+			cmp.Compare(a.singles, b.singles), cmp.Compare(a.awaited, b.awaited))
+	})
+	ranked := make([]string, len(drains))
+	for i, d := range drains {
+		ranked[i] = d.node
+	}
+	r := reservation{nodes: s.matchBest(s.l, w, ranked)}
+	for _, d := range drains {
+		switch {
+		case !slices.Contains(r.nodes, d.node):
+		case d.at.IsZero():
+			return reservation{nodes: r.nodes}
+		case d.at.After(r.until):
+			r.until = d.at.Truncate(time.Minute) // small changes are no news
+		}
+	}
+	return r
+}
