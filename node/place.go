@@ -234,6 +234,10 @@ func (n *Node) rank(c *ledger.Reserve, i images.Located) (ids []string, noFit *s
 			return sched.Pick(hosts, load, &c.Request, countCandidates(c))
 		}
 		usable, shortages := n.usable(l, &asks, i, ledger.Queueable)
+		isElsewhere := func(h *sched.Host) bool { return c.Request.Share() == 0 || l.Steer(h, c.Draft(), &c.Request) == h }
+		if own := slices.DeleteFunc(slices.Clone(usable), isElsewhere); len(own) > 0 { // the hard limit would refuse the other hosts
+			usable = own
+		}
 		fetching := rotated(slices.DeleteFunc(slices.Clone(usable), func(h *sched.Host) bool { return failed[h.ID] }))
 		var best []*sched.Host
 		var refused *sched.NoFit

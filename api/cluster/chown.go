@@ -39,6 +39,7 @@ func (a *Cluster) chown(w http.ResponseWriter, c *fleet.Call) error {
 	if c.Method == wire.Post {
 		warnings = append(append(warnings, a.splitWarnings(command.To, things)...), a.containerWarnings(c, command.To, things)...)
 		warnings = append(warnings, a.warnOfAdopted(c.Context(), command, things)...)
+		warnings = append(warnings, ledger.See(a.Cfg.Log, warnOfHardLimits)...)
 	}
 	wire.Reply(w, http.StatusOK, protocol.Things{Things: a.thingRows(things, command.To), Warnings: warnings})
 	return nil

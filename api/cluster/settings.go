@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"slices"
 
 	"ddocker/api/fleet"
 	"ddocker/api/request"
@@ -73,7 +74,7 @@ func (a *Cluster) applySettings(w http.ResponseWriter, c *fleet.Call) error {
 	if _, err := a.Decide(c.Context(), ledger.Command{Configure: &s.Settings}); err != nil {
 		return err
 	}
-	s.Warnings = append(a.warnOfSettings(s), a.warnOfSkipped(c.Context(), &s.Settings)...)
+	s.Warnings = slices.Concat(a.warnOfSettings(s), a.warnOfSkipped(c.Context(), &s.Settings), ledger.See(a.Cfg.Log, warnOfHardLimits))
 	wire.Reply(w, http.StatusOK, struct {
 		settings.Settings
 		Warnings []string `json:",omitempty"`

@@ -56,6 +56,7 @@ func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) error {
 	if err := cmp.Or(play(l, ledger.Command{Raise: &ledger.Raise{To: ledger.Version}}, now), play(l, configure, now)); err != nil {
 		return err
 	}
+	trial.Warnings = append(trial.Warnings, warnOfHardLimits(l)...)
 	for range maxTrialSteps {
 		if next, due := a.Cfg.PlanPreemption(l, now, seen); !due || play(l, next, now) != nil {
 			break
@@ -155,4 +156,19 @@ func findAccounts(l *ledger.Ledger) map[string]bool {
 		}
 	}
 	return accounts
+}
+
+// warnOfHardLimits names the containers of each account that is beyond its hard limit.
+func warnOfHardLimits(l *ledger.Ledger) (warnings []string) {
+	names := map[string][]string{} // by account
+	for _, node := range l.NodeIDs() {
+		for _, p := range l.SelectOn(node, l.IsBeyondHardLimit) {
+			names[p.CountsFor()] = append(names[p.CountsFor()], p.Name)
+		}
+	}
+	for _, account := range slices.Sorted(maps.Keys(names)) {
+		warnings = append(warnings, fmt.Sprintf(`the --rm and compose containers of %s are on more GPUs than "hard_gpus" allows, and are never preempted: ask their owner to stop some of %s`,
+			account, strings.Join(slices.Sorted(slices.Values(names[account])), ", ")))
+	}
+	return warnings
 }

@@ -168,7 +168,7 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, noFit *sched.NoFit, now tim
 					host = spared
 				}
 			}
-			grant, shortage, ok := l.allocateAsBefore(host, c)
+			grant, shortage, ok := l.allocateAsBefore(l.Steer(host, draft, &c.Request), c)
 			if ok && replaces != "" && l.hasHardLimit(draft) { // on other GPUs, the two would count twice
 				if over, fits := l.allocateOver(host, c, l.placements[replaces]); fits {
 					grant = over
@@ -409,6 +409,7 @@ func (l *Ledger) release(c *Release) Result {
 		l.noteMember(p)
 		l.notePreemption(p.ID)
 		l.noteReserved(p.ID)
+		l.exempt.set(p.ID)
 		l.noteSettled(p.ID)
 		delete(l.names, p.Name)
 		delete(l.containers, p.Container)

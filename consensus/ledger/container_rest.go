@@ -379,6 +379,7 @@ func (l *Ledger) grantOn(n *Node, p *Placement, before *ahead) (*sched.Grant, sc
 			host.Held.Add(&before.took[i])
 		}
 	}
+	host = l.Steer(host, p, &r)
 	if n.Node != p.Node {
 		host.Unschedulable = n.host.Unschedulable
 		return sched.Allocate(host, &r, l.settings.StartPort, nil)

@@ -307,7 +307,7 @@ func (l *Ledger) planCapacity(plan *ContainerRestorePlan, n *Node, now time.Time
 	if !ok {
 		return shortage.Nameless().String()
 	}
-	refusal := l.CheckHardLimit(old, n.Node, grant)
+	refusal := l.checkHardLimitOfAll([]*Placement{old}, n.Node, []sched.Grant{*grant}, old.Node)
 	if plan.Lost || old.Rests() {
 		refusal = cmp.Or(refusal, l.refuseBlocked(old, nil))
 	}

@@ -56,6 +56,7 @@ var filters = []filter{
 	{prepare: filterVolumes, severity: Queueable, rule: RuleVolumes, except: ForMove | copyPurposes},
 	{prepare: filterAntiAffinity, severity: Queueable, rule: RuleAntiAffinity, except: ForBackup},
 	{prepare: filterServices, severity: Queueable, except: ^ForMove},
+	{prepare: filterHardLimit, severity: Queueable, except: ^queuePurposes, since: level30},
 	// This is last, so a host that it excludes lacks nothing else. Moves, restores and failovers fetch their inputs themselves.
 	{prepare: filterData, severity: Queueable, rule: RuleData, except: ^(forCreate | queuePurposes), since: level28},
 }

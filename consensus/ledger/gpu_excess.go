@@ -88,6 +88,27 @@ func (p *Placement) PresentExcess() *Excess {
 // IsAboveShare reports whether the container runs on with more than its share.
 func (p *Placement) IsAboveShare() bool { return p.PresentExcess() != nil && !p.Excess.Stopped }
 
+// MustReturnGPU reports whether a container above its share must stop even without a neighbour: its account is beyond the hard limit,
+// and another account waits for the GPU. A stop may delete files, so only one container of an account must stop at a time.
+func (l *Ledger) MustReturnGPU(p *Placement, now time.Time) bool {
+	if !l.KeepsQueuePromises() || !l.HasQueue() || !l.IsBeyondHardLimit(p) {
+		return false
+	}
+	queue, nodes := l.Next(now, func(*Placement, string) bool { return true })
+	gate := l.GateAt(now)
+	for _, outgrown := range slices.DeleteFunc(l.listUnder(&l.exempt, p.CountsFor()), func(q *Placement) bool { return !q.IsAboveShare() }) {
+		node, leaves := outgrown.Node, func(q *Placement) bool { return q == outgrown }
+		for i, w := range queue {
+			isWaiting := nodes[i] == "" && !w.IsEarmarked() && gate.Blocker(w) == QueueBlockerNone
+			hasClaim := w.WantsGPUs() && !w.Spare && w.CountsFor() != p.CountsFor()
+			if isWaiting && hasClaim && l.FitsWithout(w, node, leaves) && !l.FitsWithout(w, node, noPlacement) && l.Eligibility(w, ForQueue).Allows(node) {
+				return outgrown.ID == p.ID
+			}
+		}
+	}
+	return false
+}
+
 // countHeldGPUs returns what the placement's grant counts in quotas and in the queue. A container above its share has made
 // the GPU unavailable to all others, and so counts with the whole GPU.
 func (p *Placement) countHeldGPUs() sched.GPUCount {

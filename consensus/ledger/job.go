@@ -338,8 +338,6 @@ type Gate struct {
 	ledger *Ledger
 	placed map[string]int         // how many members have a place or an earmark, by job; nil until it is needed
 	exempt map[string]*exemptGPUs // by owner; filled as needed
-	// exempted has the placements that are never preempted, by owner. It is made together with exempt.
-	exempted map[string][]*Placement
 
 	now      time.Time
 	progress *Progress // nil until it is needed

@@ -63,6 +63,7 @@ type Ledger struct {
 
 	keptOn, earmarkedOn index // queue entries, by the nodes that are reserved or earmarked for them
 	reserved            index // queue entries, by the UUIDs of the GPUs that are reserved for them
+	exempt              index // containers that are never preempted and have or await GPUs, by account
 	leavingFor          index // the placements in leaving, by the entry for which they are preempted
 
 	copiedTo  index // placements by the nodes that have their copies

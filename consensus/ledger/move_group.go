@@ -51,7 +51,7 @@ func (l *Ledger) move(c *Move) Result {
 			noFit.Shortages = append(noFit.Shortages, shortage)
 			continue
 		}
-		if l.checkHardLimitOfAll(group, id, grants) != nil {
+		if l.checkHardLimitOfAll(group, id, grants, "") != nil {
 			noFit.Shortages = append(noFit.Shortages, sched.RuledOut(n.Name, "its GPUs would exceed the owner's hard limit"))
 			continue
 		}
@@ -122,7 +122,7 @@ func (l *Ledger) allotAll(n *Node, group []*Placement, beside *Reserve) (grants 
 		r := p.Request
 		r.Host, r.HostReason = "", "" // the mover sees to it that the candidates include only hosts that the user accepts
 		r.Ports = keptPorts(p)
-		g, shortage, ok := sched.Allocate(&h, &r, l.settings.StartPort, nil)
+		g, shortage, ok := sched.Allocate(l.Steer(&h, p, &r), &r, l.settings.StartPort, nil)
 		if !ok {
 			return nil, shortage, false
 		}

@@ -169,6 +169,7 @@ func (l *Ledger) noteQueueEntry(p *Placement) {
 	l.noteMounts(p)
 	l.notePreemption(p.ID)
 	l.noteReserved(p.ID)
+	l.noteExempt(p)
 	l.noteSettled(p.ID)
 	if l.noteMember(p); p.isInQueue() {
 		l.waiting[p.ID] = true
@@ -225,7 +226,7 @@ func (l *Ledger) settle(w *Placement, capacities map[string]*ahead, reserved *Re
 			h = at.host
 		}
 		r := w.next(h.ID)
-		g, _, ok := sched.Allocate(h, &r, l.settings.StartPort, nil)
+		g, _, ok := sched.Allocate(l.Steer(h, w, &r), &r, l.settings.StartPort, nil)
 		if !ok || !may(h.ID) || reserved.For(h.ID, w, &r, now) != nil || l.CheckHardLimit(w, h.ID, g) != nil {
 			continue
 		}

@@ -211,7 +211,7 @@ func (l *Ledger) findUnseated(n *Node, p *Placement, r *sched.Request, noticed b
 	if len(seated) == 0 {
 		return nil
 	}
-	g, _, ok := sched.Allocate(n.host, r, l.settings.StartPort, nil)
+	g, _, ok := sched.Allocate(l.Steer(n.host, p, r), r, l.settings.StartPort, nil)
 	if p.Rests() && p.Node == n.Node { // it prefers the GPUs that it had
 		g, _, ok = l.grantOn(n, p, nil)
 	}

@@ -2,7 +2,6 @@ package ledger
 
 import (
 	"fmt"
-	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -38,16 +37,20 @@ type exemptGPUs struct {
 	promised sched.GPUCount
 }
 
-// findExemptGPUs returns what counts for an owner's hard limit, without the placement but.
-func (l *Ledger) findExemptGPUs(owner, but string) *exemptGPUs {
-	return l.sumExemptGPUs(maps.Values(l.placements), owner, but)
+// noteExempt keeps the index of exempt containers, after a placement was added or changed.
+func (l *Ledger) noteExempt(p *Placement) {
+	l.exempt.set(p.ID)
+	isExempt := p.AutoRemove || p.Job == nil && l.IsComposed(p) // an index must not depend on the level
+	if isExempt && (len(p.Grant.GPUs) > 0 || p.IsEarmarked() || p.Migration != nil) {
+		l.exempt.set(p.ID, p.CountsFor())
+	}
 }
 
-// sumExemptGPUs is findExemptGPUs for placements that include all of the owner's exempt ones.
-func (l *Ledger) sumExemptGPUs(placements iter.Seq[*Placement], owner, but string) *exemptGPUs {
+// findExemptGPUs returns what counts for an owner's hard limit, without the placement but.
+func (l *Ledger) findExemptGPUs(owner, but string) *exemptGPUs {
 	has := &exemptGPUs{held: gpuSet{}}
-	for p := range placements {
-		if p.CountsFor() != owner || p.ID == but || !l.NeverPreempted(p) {
+	for _, p := range l.listUnder(&l.exempt, owner) {
+		if p.ID == but {
 			continue
 		}
 		if p.IsEarmarked() {
@@ -79,11 +82,16 @@ func (l *Ledger) findHeldGPUs(p *Placement) gpuSet {
 // CheckHardLimit refuses a grant on a node, in place of what the placement holds, if the grant takes the owner beyond
 // the hard limit. A grant that adds nothing passes also after the limit was lowered, so a move or a recreate still works.
 func (l *Ledger) CheckHardLimit(p *Placement, node string, g *sched.Grant) *Refusal {
-	return l.checkHardLimitOfAll([]*Placement{p}, node, []sched.Grant{*g})
+	evacuated := ""
+	if from := l.nodes[p.Node]; from != nil && p.Node != node && from.host.Unschedulable != "" {
+		evacuated = p.Node
+	}
+	return l.checkHardLimitOfAll([]*Placement{p}, node, []sched.Grant{*g}, evacuated)
 }
 
-// checkHardLimitOfAll is CheckHardLimit for placements that get their grants together.
-func (l *Ledger) checkHardLimitOfAll(group []*Placement, node string, grants []sched.Grant) *Refusal {
+// checkHardLimitOfAll is CheckHardLimit for placements that get their grants together. Evacuated is the drained or failed node
+// that they leave, or "". Its GPUs are not in the footprint, or else neither of two shares of one GPU could leave first.
+func (l *Ledger) checkHardLimitOfAll(group []*Placement, node string, grants []sched.Grant, evacuated string) *Refusal {
 	added := map[string]sched.GPUCount{} // by owner: what earlier placements of the group have gained
 	for i, p := range group {
 		if len(grants[i].GPUs) == 0 || !l.hasHardLimit(p) {
@@ -99,6 +107,9 @@ func (l *Ledger) checkHardLimitOfAll(group []*Placement, node string, grants []s
 		beside := others.promised + added[p.CountsFor()]
 		if after.sum() > before.sum() && after.sum()+beside > l.findHardLimit(p) {
 			return l.refuseOverLimit(p, wanted.sum(), others.held.sum()+beside)
+		}
+		if refusal := l.checkFootprint(p, group, node, grants, evacuated); refusal != nil && l.KeepsQueuePromises() {
+			return refusal
 		}
 		added[p.CountsFor()] += max(0, after.sum()-before.sum())
 	}
@@ -131,22 +142,28 @@ func (l *Ledger) allocateOver(host *sched.Host, c *Reserve, old *Placement) (*sc
 	return grant, ok
 }
 
+const hardLimitWords = "containers with --rm or of a compose project are never preempted, so their GPUs have a hard limit, which is %s for %s"
+
 // refuseOverLimit returns the refusal of a placement that wants some GPUs while its owner's other exempt containers hold some.
 func (l *Ledger) refuseOverLimit(p *Placement, wanted, held sched.GPUCount) *Refusal {
 	limit := l.findHardLimit(p)
 	r := &Refusal{Code: Full, OverLimit: true, Prospect: Later}
-	head := fmt.Sprintf("containers with --rm or of a compose project are never preempted, so their GPUs have a hard limit, which is %s for %s", limit, p.CountsFor())
-	filter := "ddocker.owner=" + p.Owner
-	if p.Account != "" {
-		filter = "ddocker.account='" + strings.ReplaceAll(p.Account, "'", `'\''`) + "'" // for a shell
-	}
+	head := fmt.Sprintf(hardLimitWords, limit, p.CountsFor())
 	if wanted > limit {
 		r.Prospect = Unfit
 		r.Message = fmt.Sprintf(`%s; this container asks for %s: ask for fewer, or run it without --rm and compose, for example with "ddocker submit"`, head, wanted)
 	} else {
-		r.Message = fmt.Sprintf(`%s; such containers already hold %s, and this one asks for %s more: see "ddocker ps --filter label=%s"`, head, held, wanted, filter)
+		r.Message = fmt.Sprintf(`%s; such containers already hold %s, and this one asks for %s more: see "%s"`, head, held, wanted, p.listCommand())
 	}
 	return r
+}
+
+// listCommand returns the shell command that lists the containers of the placement's account.
+func (p *Placement) listCommand() string {
+	if p.Account == "" {
+		return "ddocker ps --filter label=ddocker.owner=" + p.Owner
+	}
+	return "ddocker ps --filter label=ddocker.account='" + strings.ReplaceAll(p.Account, "'", `'\''`) + "'"
 }
 
 // CheckHardLimit is [Ledger.CheckHardLimit] for a placement that has no grant yet, or a [Reserve.Draft].
@@ -169,23 +186,17 @@ func (g *Gate) CheckHardLimitFor(p *Placement, wanted sched.GPUCount) *Refusal {
 		held -= l.countWanted(p)
 	}
 	if held+wanted <= l.findHardLimit(p) {
-		return nil
+		return l.checkFootprintAhead(p, wanted)
 	}
 	return l.refuseOverLimit(p, wanted, held)
 }
 
 func (g *Gate) exemptOf(owner string) *exemptGPUs {
 	if g.exempt == nil {
-		// With an account for each student, a search for each owner would take quadratic time.
-		g.exempt, g.exempted = map[string]*exemptGPUs{}, map[string][]*Placement{}
-		for _, p := range g.ledger.placements {
-			if g.ledger.NeverPreempted(p) {
-				g.exempted[p.CountsFor()] = append(g.exempted[p.CountsFor()], p)
-			}
-		}
+		g.exempt = map[string]*exemptGPUs{}
 	}
 	if g.exempt[owner] == nil {
-		g.exempt[owner] = g.ledger.sumExemptGPUs(slices.Values(g.exempted[owner]), owner, "")
+		g.exempt[owner] = g.ledger.findExemptGPUs(owner, "")
 	}
 	return g.exempt[owner]
 }
@@ -197,4 +208,146 @@ func preferCurable(earlier, other *Refusal) *Refusal {
 		return earlier
 	}
 	return other
+}
+
+// footprint is the GPUs that an account's exempt containers are on. The smallest share keeps its GPU from every request for a whole
+// GPU, so the hard limit, rounded up, also bounds their number. At that number, a share can only join one of them.
+type footprint struct {
+	gpus gpuSet // each counts as a whole GPU
+	// pending counts the GPUs of earmarks and moves. No share may join those, because either can be cancelled.
+	pending int
+	limit   int
+}
+
+func (f *footprint) add(set gpuSet) {
+	for part := range set {
+		f.gpus[gpuPart{node: part.node, uuid: part.uuid}] = sched.OneGPU
+	}
+}
+
+func (f *footprint) mayGrowBy(gpus int) bool { return len(f.gpus)+f.pending+gpus <= f.limit }
+
+// narrow returns a copy of the host that has only the footprint's GPUs.
+func (f *footprint) narrow(h *sched.Host) *sched.Host {
+	narrowed := *h
+	narrowed.GPUs = except(h.GPUs, func(g *sched.GPU) bool { return f.gpus[gpuPart{node: h.ID, uuid: g.UUID}] == 0 })
+	return &narrowed
+}
+
+// findFootprint returns the footprint of p's account without some placements. The account must have a hard limit.
+func (l *Ledger) findFootprint(p *Placement, without ...*Placement) *footprint {
+	f := &footprint{gpus: gpuSet{}, limit: l.findHardLimit(p).RoundUp()}
+	isFailingOver := p.Waits() && p.Start == StartArrived && len(p.Failovers) > 0
+	for _, other := range l.listUnder(&l.exempt, p.CountsFor()) {
+		switch m := other.Migration; {
+		case slices.ContainsFunc(without, func(w *Placement) bool { return w.ID == other.ID }):
+		case isFailingOver && p.Failovers[len(p.Failovers)-1].From == l.NodeName(other.Node): // as evacuated in checkHardLimitOfAll
+		case other.IsEarmarked():
+			f.pending += l.countWanted(other).RoundUp()
+		case m != nil && m.Other.Holds && !slices.Equal(m.Other.Place.GPUs, other.Grant.GPUs):
+			f.pending += len(l.findHeldGPUs(other))
+		default:
+			f.add(l.findHeldGPUs(other))
+		}
+	}
+	return f
+}
+
+// checkFootprint is the footprint's part of checkHardLimitOfAll, for the account of p.
+func (l *Ledger) checkFootprint(p *Placement, group []*Placement, node string, grants []sched.Grant, evacuated string) *Refusal {
+	before, after := l.findFootprint(p, group...), l.findFootprint(p, group...)
+	for i, member := range group {
+		if member.CountsFor() != p.CountsFor() || !l.NeverPreempted(member) {
+			continue
+		}
+		if now := l.placements[member.ID]; now != nil {
+			before.add(l.findHeldGPUs(now))
+		}
+		wanted := gpuSet{}
+		l.addGPUs(wanted, member, node, &grants[i])
+		after.add(wanted)
+	}
+	grows := len(after.gpus) > len(before.gpus)
+	maps.DeleteFunc(after.gpus, func(part gpuPart, _ sched.GPUCount) bool { return part.node == evacuated })
+	if !grows || after.mayGrowBy(0) {
+		return nil
+	}
+	return l.refuseFootprint(p, l.findFootprint(p, group...))
+}
+
+// checkFootprintAhead is checkFootprint for a placement that has no grant yet, and wants so many GPUs.
+func (l *Ledger) checkFootprintAhead(p *Placement, wanted sched.GPUCount) *Refusal {
+	f := l.findFootprint(p, p)
+	if !l.KeepsQueuePromises() || f.mayGrowBy(wanted.RoundUp()) {
+		return nil
+	}
+	for part := range f.gpus {
+		h := l.nodes[part.node].host
+		_, mayRun := p.Request.Admits(h)
+		if p.Node != "" { // it is no draft
+			mayRun = l.Eligibility(p, ForQueue).AtLeast(Lasting).Allows(h.ID)
+		}
+		if mayRun && h.Unschedulable == "" && f.narrow(h).Slack(&p.Request) != sched.NoSlack {
+			return nil
+		}
+	}
+	return l.refuseFootprint(p, f)
+}
+
+func (l *Ledger) refuseFootprint(p *Placement, f *footprint) *Refusal {
+	var names []string
+	for part := range f.gpus {
+		h, name := l.nodes[part.node].host, part.uuid
+		if at := slices.IndexFunc(h.GPUs, func(g sched.GPU) bool { return g.UUID == part.uuid }); at >= 0 && h.GPUs[at].Index != "" {
+			name = "GPU " + h.GPUs[at].Index
+		}
+		names = append(names, name+" of host "+h.Name)
+	}
+	slices.Sort(names)
+	if f.pending > 0 {
+		names = append(names, fmt.Sprintf("%d× GPU for a move or a queued start", f.pending))
+	}
+	const format = hardLimitWords + `; such containers already use %s, and may not spread to more than %d× GPU, however small their shares are: ` +
+		`ask for a share that fits there, stop some of them (see "%s"), or run without --rm and compose`
+	message := fmt.Sprintf(format, l.findHardLimit(p), p.CountsFor(), strings.Join(names, ", "), f.limit, p.listCommand())
+	return &Refusal{Code: Full, OverLimit: true, Prospect: Later, Message: message}
+}
+
+// Steer returns the host with only the GPUs that the hard limit lets p's share join. It returns the host itself if the
+// share may take any GPU, or does not fit there. P may be a [Reserve.Draft].
+func (l *Ledger) Steer(h *sched.Host, p *Placement, r *sched.Request) *sched.Host {
+	if r.Share() == 0 || !l.KeepsQueuePromises() || !l.hasHardLimit(p) || l.findFootprint(p, p).mayGrowBy(1) {
+		return h
+	}
+	narrowed := l.findFootprint(p).narrow(h)
+	if _, fits := sched.Fit(narrowed, r); !fits {
+		return h
+	}
+	return narrowed
+}
+
+// filterHardLimit excludes the hosts on which the hard limit would refuse a queued share, so that nothing is preempted or reserved there.
+func filterHardLimit(e *Eligibility) check {
+	l, p := e.ledger, e.placement
+	if p.Request.Share() == 0 || !l.hasHardLimit(p) {
+		return nil
+	}
+	f, left := l.findFootprint(p, p), l.findHardLimit(p)-l.findExemptGPUs(p.CountsFor(), p.ID).held.sum()
+	return func(n *Node) objection {
+		r := p.requestOn(n.Node)
+		if r.CountOn(n.host) <= left && (f.mayGrowBy(1) || f.narrow(n.host).Slack(&r) != sched.NoSlack) {
+			return objection{}
+		}
+		return because("its GPUs would exceed the owner's hard limit")
+	}
+}
+
+// IsBeyondHardLimit reports whether a container has GPUs and is never preempted, and its account's such containers are on more
+// GPUs than the hard limit, rounded up. A lowered limit or a chown can cause that.
+func (l *Ledger) IsBeyondHardLimit(p *Placement) bool {
+	if len(p.Grant.GPUs) == 0 || !l.hasHardLimit(p) {
+		return false
+	}
+	f := l.findFootprint(p)
+	return len(f.gpus) > f.limit
 }

@@ -152,7 +152,7 @@ func (l *Look) restsAt() (at time.Time, rests bool) {
 		return l.restsEarlyAt(), true
 	}
 	at = cmp.Or(m.Died, m.Ended).Add(RestAfter)
-	if c.Started == "" && p.Job == nil {
+	if c.Started == "" && p.Job == nil && !l.OwesGPUs {
 		at = later(at, later(c.Created, p.Fetched).Add(StartWithin))
 	}
 	return at, true

@@ -26,6 +26,8 @@ type Look struct {
 	Interrupted bool
 	// HasNeighbour says that another container runs on its GPU. It is set only for a container above its share.
 	HasNeighbour bool
+	// OwesGPUs says that the queue has a claim to the GPUs of a container that is above its share, or has never started.
+	OwesGPUs bool
 
 	// Displaced is set for a container without a placement that was given up or started elsewhere, until it is retired.
 	Displaced *ledger.Displaced
@@ -126,6 +128,7 @@ func (n *Runners) look(ctx context.Context, r *runner) *Look {
 		}
 	}
 	l.HasNeighbour = l.runs() && l.Memory.Share.Above >= aboveFor && n.hasNeighbour(ctx, l.Placement)
+	l.OwesGPUs = l.Current && l.HasQueue && ledger.See(n.Cfg.Log, l.owesGPUs)
 	l.LacksFiles = l.LacksFiles || l.runs() && n.runsOnLoan(ctx, l.Placement)
 	l.Takeover = n.findTakeover(r.key)
 	l.Now = time.Now()
@@ -161,6 +164,15 @@ func (l *Look) read(lg *ledger.Ledger, key string) {
 			l.DrainDue = drain.Due
 		}
 	}
+}
+
+// owesGPUs returns the value of [Look.OwesGPUs]. Preemption reaches neither kind of container.
+func (l *Look) owesGPUs(lg *ledger.Ledger) bool {
+	p := l.Placement
+	if l.MayRest && l.hasEnded() && l.Container.Started == "" {
+		return p.WantsGPUs() && !lg.NeverPreempted(p) && len(lg.Quotas().Reasons(p, 0, time.Now())) > 0
+	}
+	return p.IsAboveShare() && lg.MustReturnGPU(p, time.Now())
 }
 
 // containerID returns the container that this host should have, or "".

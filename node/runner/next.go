@@ -14,7 +14,7 @@ const (
 	Nothing Action = iota // until a wake-up, or until [Look.NextLook]
 	CatchUp               // read the ledger, because this replica may be behind
 
-	StopOutgrown // stop a container that is above its share beside a neighbour
+	StopOutgrown // stop a container that is above its share, and in the way of a neighbour or the queue
 	RecordExcess // propose that it is above its share, was stopped for that, or is neither
 
 	NoteFailure // end the gang's round, because this member has failed
@@ -85,7 +85,7 @@ func worksWithoutLeader(l *Look, action Action) bool {
 func findDue(l *Look) Action {
 	switch {
 	// The neighbours cannot wait for the grace of another stop.
-	case l.isAboveShare() && l.HasNeighbour:
+	case l.isAboveShare() && (l.HasNeighbour || l.OwesGPUs):
 		return StopOutgrown
 
 	// The stop of a job's member goes on whatever else wants to stop it, so that its program gets one signal.

@@ -47,3 +47,16 @@ func TestAnExcessIsWithdrawnAlsoIfItsContainerRestsAlready(t *testing.T) {
 		t.Errorf("needs a runner: %v, action %d", needsRunner(p), Next(l))
 	}
 }
+
+func TestGPUsThatAreOwedToTheQueueAreReturned(t *testing.T) {
+	p := &ledger.Placement{Node: "here", Container: "c", Grant: sched.Grant{GPUs: []string{"GPU-a"}}}
+	for want, c := range map[Action]*engine.Details{StopOutgrown: {Running: true, Started: "then"}, Rest: {Created: noon.Add(-RestAfter)}} {
+		for _, owes := range []bool{false, true} {
+			l := &Look{Node: "here", Now: noon, Placement: p, Container: c, Current: true, MayRest: true, HasQueue: true, OwesGPUs: owes}
+			l.Memory.Ended, l.Memory.Share = c.Created, ShareUse{Above: aboveFor, Read: noon}
+			if got := Next(l); (got == want) != owes {
+				t.Errorf("owed: %t, running: %t: action %d", owes, c.Running, got)
+			}
+		}
+	}
+}

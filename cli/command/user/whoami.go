@@ -203,7 +203,7 @@ func (me *userSummary) describe() string {
 		line("GPU quota", "%g of %g used", gpus.QuotaUsed, *gpus.Quota)
 	}
 	if me.GPUHardLimit != nil {
-		line("Hard limit", "%g of %s used by --rm and compose containers", gpus.HardLimitUsed, countGPUs(*gpus.HardLimit))
+		line("Hard limit", "%g of %s used by --rm and compose containers, which must fit on %s", gpus.HardLimitUsed, countGPUs(*gpus.HardLimit), countGPUs(float64(*me.GPUHardLimit)))
 	}
 	if s := me.TimeLimitSeconds; s != nil {
 		line("Time limit", "a container can be preempted after running for %s", table.BriefDuration(time.Duration(*s)*time.Second))
