@@ -46,6 +46,8 @@ type wanted struct {
 	user            string // see admitUsers; "" for root
 	remove          bool   // as with --rm
 	stopTimeout     int    // in seconds, or 0
+	memory          int64
+	model, index    string // of its GPU, or ""
 }
 
 // create creates a container through h's agent, and returns its ID.
@@ -62,12 +64,20 @@ func (h *member) create(ctx context.Context, want wanted) (string, error) {
 		c.StopTimeout = &want.stopTimeout
 	}
 	hc := &container.HostConfig{AutoRemove: want.remove}
-	hc.NanoCPUs = int64(want.cpus * 1e9)
+	hc.NanoCPUs, hc.Memory = int64(want.cpus*1e9), want.memory
 	if want.env != "" {
 		c.Env = []string{want.env}
 	}
 	if want.gpus > 0 {
 		askForGPUs(c, hc, want.gpus, want.share)
+	}
+	if want.model != "" {
+		options := map[string]string{"model": want.model}
+		maps.Copy(options, hc.DeviceRequests[0].Options)
+		hc.DeviceRequests[0].Options = options
+	}
+	if want.index != "" {
+		hc.DeviceRequests[0].Count, hc.DeviceRequests[0].DeviceIDs = 0, []string{want.index}
 	}
 	if want.gpu != "" {
 		hc.DeviceRequests = []container.DeviceRequest{{DeviceIDs: []string{want.gpu}, Capabilities: [][]string{{"gpu"}}}}

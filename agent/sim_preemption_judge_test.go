@@ -12,6 +12,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
+	"ddocker/test/promises"
 )
 
 const (
@@ -106,34 +107,22 @@ func (r *rivalry) listUnsettled() (open []string) {
 	return open
 }
 
-// isNeglected reports whether a waiter would have capacity if all containers were preempted for it that may.
+// isNeglected reports whether a waiter would have capacity if containers were preempted for it that may.
 func (r *rivalry) isNeglected(w *tenant) bool {
-	if r.plan.Rules[r.version()].None || !r.isWithinShare(w, nil) || slices.ContainsFunc(w.gang, func(m *tenant) bool {
-		p := r.placeOf(m) // none is stopped for an hour after a failed start
-		return !p.Waits() || !p.IsMade() || p.Why != "" || len(p.Tried) > 0
-	}) {
+	c := r.describeCluster()
+	request := findWork(c.Waiting, w)
+	if request == nil || r.plan.Rules[r.version()].None || !r.isWithinShare(w, nil) || !r.isReady(w) {
 		return false
 	}
-	nodes := r.log.book.NodeIDs()
-	if r.placeOf(w).QueueEntry.Stays {
-		nodes = nil
-		for _, m := range w.gang {
-			nodes = append(nodes, r.placeOf(m).Node)
-		}
+	if request.Cores+request.Memory > 0 && c.Fits(request) && c.First() != request {
+		return false // the cores and memory are left to the first request
 	}
-	mustGo := func(p *ledger.Placement) bool { return r.mustBePreempted(r.find(p.Name), w) }
-	lacksCapacity := func(node string) bool {
-		capacity := countCapacity(r.log.book, node, mustGo)
-		if r.isReservedAgainst(w, node) {
-			capacity -= countCapacity(r.log.book, node, func(*ledger.Placement) bool { return false })
-		}
-		return capacity < w.gpus
-	}
-	return len(slices.DeleteFunc(slices.Clone(nodes), lacksCapacity)) >= len(w.gang)
+	mustGo := r.listWork(c, func(p *ledger.Placement) bool { return r.mustBePreempted(c, r.find(p.Name), w) })
+	return r.hasClaim(c, request) || c.SeenBy(request).Fits(request, mustGo...)
 }
 
 // mustBePreempted reports whether a container must be preempted for a waiter, now or as soon as it has been idle long enough.
-func (r *rivalry) mustBePreempted(t, w *tenant) bool {
+func (r *rivalry) mustBePreempted(c *promises.Cluster, t, w *tenant) bool {
 	rules, kept, idles, over := r.plan.Rules[r.version()], false, true, true
 	for _, m := range t.gang {
 		p := r.placeOf(m)
@@ -149,7 +138,7 @@ func (r *rivalry) mustBePreempted(t, w *tenant) bool {
 	if p := r.placeOf(w); p.WasPreempted() {
 		own = p.Preemption.Reason
 	}
-	return t.spare || t.owner != w.owner && r.isOverQuota(t, nil) || !kept && own != ledger.ReasonIdle &&
+	return t.spare || t.owner != w.owner && w.gpus > 0 && c.IsOverQuota(findWork(c.Running, t)) || !kept && own != ledger.ReasonIdle &&
 		(idles && rules.Idle > 0 || over && rules.Time > 0 && t.owner != w.owner && own != ledger.ReasonTime)
 }
 

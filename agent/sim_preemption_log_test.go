@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/test/promises"
 )
 
 // The log says when a notice was given and a stop decided, and who held and waited for what at that moment. Whether
@@ -17,11 +18,13 @@ const gossipLag = 10 * time.Second
 
 // replay is the log as far as it has been repeated.
 type replay struct {
-	book     *ledger.Ledger
-	at       time.Duration // the true time of the last entry
-	stamp    time.Duration // its time by the leader's clock
-	places   map[*tenant]*place
-	promises map[*tenant]*promise // by waiter
+	book       *ledger.Ledger
+	at         time.Duration // the true time of the last entry
+	stamp      time.Duration // its time by the leader's clock
+	places     map[*tenant]*place
+	promises   map[*tenant]*promise      // by waiter
+	claims     map[*tenant]time.Duration // by waiter: since when room must be made for it
+	overtaking promises.Overtaking
 }
 
 // place is what the log has said about a container.
@@ -64,7 +67,7 @@ func (r *rivalry) version() int { return int(r.log.book.Settings().StartPort) - 
 // follow repeats the entries of the log that are new. The caller must hold the lock.
 func (r *rivalry) follow() {
 	if r.log.book == nil {
-		r.log = replay{book: ledger.New(), places: map[*tenant]*place{}, promises: map[*tenant]*promise{}}
+		r.log = replay{book: ledger.New(), places: map[*tenant]*place{}, promises: map[*tenant]*promise{}, claims: map[*tenant]time.Duration{}}
 	}
 	var applied uint64
 	for _, h := range r.hosts {
@@ -95,7 +98,7 @@ func (r *rivalry) repeat(index uint64, at time.Time, data []byte) {
 	for w, p := range r.log.promises {
 		hadCapacity[w] = r.hasCapacity(w, p.nodes, (*ledger.Placement).IsStopping)
 	}
-	barred := r.listBarred()
+	barred, before := r.listBarred(), r.describeCluster()
 	for _, wrong := range slices.Concat(passed(l, index, at, data), findPartial(l)) { // passed applies it
 		r.wrong("%s", wrong)
 	}
@@ -118,6 +121,7 @@ func (r *rivalry) repeat(index uint64, at time.Time, data []byte) {
 		}
 	}
 	r.trackMemberStop(data)
+	r.judgePromises(index, before, granted, data)
 	for w, p := range r.log.promises {
 		if !r.placeOf(w).Waits() {
 			delete(r.log.promises, w)
@@ -163,7 +167,7 @@ func (r *rivalry) beginOwing(t *tenant) {
 	p := r.placeOf(t)
 	p.owed = append(p.owed, span{r.log.at, never})
 	r.count("stops for a silent host")
-	if r.findSpell(func(s *spell) bool { return s.kind != blind && s.overlaps(r.log.at-gossipLag, r.log.at) }) == nil {
+	if !r.wasDisturbed(r.log.at) {
 		r.wrong("the stop of %s was left to its host at %v, although all machines answered", t.name, r.log.at)
 	}
 }
@@ -245,9 +249,12 @@ func countCapacity(l *ledger.Ledger, node string, leaves func(*ledger.Placement)
 	return n
 }
 
-// hasCapacity reports whether each of the nodes has the GPUs for a waiter, or for a member of its gang.
+// hasCapacity reports whether each of the nodes has the resources for a waiter, or for a member of its gang.
 func (r *rivalry) hasCapacity(w *tenant, nodes []string, leaves func(*ledger.Placement) bool) bool {
-	return !slices.ContainsFunc(nodes, func(node string) bool { return countCapacity(r.log.book, node, leaves) < w.gpus })
+	c, request := r.describeCluster(), r.describeWaiting(w)
+	request.OnHosts = nodes
+	request.Nodes = len(nodes)
+	return c.Fits(request, r.listWork(c, leaves)...)
 }
 
 // mayBreak reports whether another container may take the capacity of a waiter. That is so if it runs already, or if the
@@ -256,8 +263,7 @@ func (r *rivalry) mayBreak(w *tenant, p *promise, entry []byte) bool {
 	if runsAlready(entry) {
 		return true
 	}
-	return !slices.Equal(r.placeOf(w).QueueEntry.Earmarked, p.nodes) && (p.version != r.version() || !r.isWithinShare(w, nil) ||
-		r.findSpell(func(s *spell) bool { return s.kind != blind && s.overlaps(p.since-gossipLag, r.log.at) }) != nil)
+	return !slices.Equal(r.placeOf(w).QueueEntry.Earmarked, p.nodes) && (p.version != r.version() || !r.isWithinShare(w, nil) || r.wasDisturbed(p.since))
 }
 
 func runsAlready(entry []byte) bool {
@@ -275,6 +281,9 @@ func (r *rivalry) listBarred() map[*tenant]map[string]*tenant {
 			continue
 		}
 		r.count("entries of the log with a kept host")
+		if w.needs != (needs{host: w.host}) {
+			continue // others may take the GPUs that it does not need, which judgePromises checks
+		}
 		for _, t := range r.tenants {
 			if t.owner == w.owner || t.gpus == 0 || r.placeOf(t.gang[0]).IsEarmarked() || r.isWithinShare(t, nil) {
 				continue
@@ -288,20 +297,6 @@ func (r *rivalry) listBarred() map[*tenant]map[string]*tenant {
 		}
 	}
 	return barred
-}
-
-// isReservedAgainst reports whether a waiter must leave the free GPUs of a node to another one, because its owner holds and
-// waits for more than the share.
-func (r *rivalry) isReservedAgainst(w *tenant, node string) bool {
-	asked, isKept := 0, false
-	for _, t := range r.tenants {
-		p := r.placeOf(t)
-		if t.owner == w.owner && (r.countsForShare(t, nil) || p.Waits() && !t.spare) {
-			asked += t.gpus
-		}
-		isKept = isKept || t != w && p.Waits() && slices.Contains(p.QueueEntry.ReservedNodes(), node)
-	}
-	return isKept && asked > r.plan.Rules[r.version()].shareOf(w.owner)
 }
 
 // findSpell returns a fault for which is reports true, or nil.
@@ -321,14 +316,14 @@ func (r *rivalry) countsForShare(t *tenant, victims []*tenant) bool {
 }
 
 // countAdded returns how many GPUs a waiter wants, less those of its owner's containers that go for it.
-func (r *rivalry) countAdded(w *tenant, victims []*tenant) int {
-	added := w.gpus * len(w.gang)
+func (r *rivalry) countAdded(w *tenant, victims []*tenant) float64 {
+	added := w.countGPUs() * float64(len(w.gang))
 	if r.placeOf(w).Placement == nil { // it is not created yet, or removed
 		return added
 	}
 	for _, t := range r.tenants {
 		if p := r.placeOf(t); t.owner == w.owner && r.countsForShare(t, victims) && p.Preemption != nil && p.Preemption.For == r.placeOf(w).ID {
-			added -= t.gpus
+			added -= t.countGPUs()
 		}
 	}
 	return added
@@ -339,25 +334,12 @@ func (r *rivalry) isWithinShare(w *tenant, victims []*tenant) bool {
 	taken := r.countAdded(w, victims)
 	for _, t := range r.tenants {
 		if t.owner == w.owner && r.countsForShare(t, victims) {
-			taken += t.gpus
+			taken += t.countGPUs()
 		} else if t.owner == w.owner && t != w && r.placeOf(t).IsEarmarked() {
 			taken += max(0, r.countAdded(t, victims))
 		}
 	}
-	return !w.spare && taken <= r.plan.Rules[r.version()].shareOf(w.owner)
-}
-
-// isOverQuota reports whether a container or its gang does not fit into its owner's share beside the older ones and
-// those that are never preempted.
-func (r *rivalry) isOverQuota(v *tenant, victims []*tenant) bool {
-	taken := 0
-	for _, t := range r.tenants {
-		older := slices.ContainsFunc(v.gang, func(m *tenant) bool { return r.placeOf(t).since <= r.placeOf(m).since })
-		if t.owner == v.owner && r.countsForShare(t, victims) && (older || t.exempt != "") {
-			taken += t.gpus
-		}
-	}
-	return !v.spare && taken > r.plan.Rules[r.version()].shareOf(v.owner)
+	return !w.spare && (w.gpus == 0 || taken <= r.plan.Rules[r.version()].shareOf(w.owner))
 }
 
 // whyUnjust says why the last entry should not have stopped a container, or returns "".
@@ -380,7 +362,7 @@ func (r *rivalry) whyUnjust(t *tenant, victims []*tenant) string {
 		return fmt.Sprintf("%v before its notice is over", v.due-v.from)
 	case v.reason == ledger.ReasonSpare && !t.spare:
 		return "although it is not spare"
-	case v.reason == ledger.ReasonQuota && !r.isOverQuota(t, victims):
+	case v.reason == ledger.ReasonQuota && !r.mayStop(t, w, victims):
 		return "although it is within its owner's share"
 	case v.reason == ledger.ReasonTime && (rules.Time == 0 || v.stamp-p.since < rules.Time):
 		return "although it is within its time"
@@ -405,13 +387,20 @@ func (r *rivalry) whyUnjust(t *tenant, victims []*tenant) string {
 // isInTheWay reports whether a container or its gang holds GPUs of a node that a waiter needs, beside the others for
 // which capacity is being freed there, or the host is reserved.
 func (r *rivalry) isInTheWay(t, w *tenant, node string) bool {
+	othersLeave := func(p *ledger.Placement) bool { return p.IsStopping() && !slices.Contains(t.gang, r.find(p.Name)) }
+	if !r.hasCapacity(w, []string{node}, othersLeave) {
+		return true
+	}
 	needed := w.gpus
 	for _, other := range r.tenants {
 		if p := r.placeOf(other); other != w && p.Waits() && slices.Contains(slices.Concat(p.QueueEntry.Earmarked, p.QueueEntry.ReservedNodes()), node) {
+			if r.plan.Mix != "" {
+				return true // unlike requests cannot be added up
+			}
 			needed += other.gpus
 		}
 	}
-	without := countCapacity(r.log.book, node, func(p *ledger.Placement) bool { return p.IsStopping() && !slices.Contains(t.gang, r.find(p.Name)) })
+	without := countCapacity(r.log.book, node, othersLeave)
 	return without < needed && without < countCapacity(r.log.book, node, (*ledger.Placement).IsStopping)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"ddocker/machine/engine/enginetest"
 	"ddocker/machine/gpu"
+	"ddocker/test/promises"
 )
 
 // span is a time in the history. As a request it is from sent to acknowledged; without an acknowledgement it may take
@@ -21,6 +22,7 @@ func (s span) overlaps(from, to time.Duration) bool { return s.from <= to && fro
 // rivalry is what a simulation of preemption knows: what users have asked, what programs have done, and what engines have seen.
 type rivalry struct {
 	*simulation
+	hostSize promises.Host
 
 	lock    sync.Mutex // guards all below, and what it refers to; engines take it with their own lock held
 	rng     *rand.Rand
@@ -56,6 +58,7 @@ const (
 type tenant struct {
 	name, owner string
 	gpus        int
+	needs
 	// Exempt says why it must never be preempted, if so.
 	exempt       string
 	spare, waits bool
@@ -145,6 +148,14 @@ func (r *rivalry) find(name string) *tenant {
 	return nil
 }
 
+// countGPUs returns what the container counts for in a quota.
+func (t *tenant) countGPUs() float64 {
+	if t.share > 0 {
+		return float64(t.share) / (gpuMemory >> 30)
+	}
+	return float64(t.gpus)
+}
+
 // running returns the present run, or nil.
 func (t *tenant) running() *stay {
 	if n := len(t.stays); n > 0 && t.stays[n-1].isOpen() {
@@ -156,6 +167,9 @@ func (t *tenant) running() *stay {
 // equip gives a machine its GPUs, and its containers their programs.
 func (r *rivalry) equip(m *simHost, devices int) {
 	m.plug(gpuUUIDs(m.member, devices)...)
+	if len(r.machines) < 2 {
+		plugRareModel(m)
+	}
 	m.twin.Watch(func(c enginetest.Transition) {
 		r.change(func() {
 			switch t := r.find(c.Name); {

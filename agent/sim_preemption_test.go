@@ -22,6 +22,7 @@ type rules struct {
 	At                        time.Duration // when the administrator applies it
 	None                      bool          // there are no limits
 	Share, Carols             int
+	Hard                      float64       // 0 for none
 	Time, Idle, Notice, Grace time.Duration // the first two are 0 for none
 }
 
@@ -34,15 +35,19 @@ func (r rules) format(version int) string {
 		return fmt.Sprintf(`{"start_port_num": %d}`, firstPort+version)
 	}
 	orNone := func(d time.Duration) string { return map[bool]string{true: "none", false: d.String()}[d == 0] }
-	return fmt.Sprintf(`{"start_port_num": %d, "limits": {"*": {"gpus": %d, "time": %q, "idle": %q, "notice": "%v", "grace": "%v"}, "carol": {"gpus": %d}}}`,
-		firstPort+version, r.Share, orNone(r.Time), orNone(r.Idle), r.Notice, r.Grace, r.Carols)
+	hard := `"none"`
+	if r.Hard > 0 {
+		hard = fmt.Sprint(r.Hard)
+	}
+	return fmt.Sprintf(`{"start_port_num": %d, "limits": {"*": {"gpus": %d, "hard_gpus": %s, "time": %q, "idle": %q, "notice": "%v", "grace": "%v"}, "carol": {"gpus": %d}}}`,
+		firstPort+version, r.Share, hard, orNone(r.Time), orNone(r.Idle), r.Notice, r.Grace, r.Carols)
 }
 
-func (r rules) shareOf(user string) int {
+func (r rules) shareOf(user string) float64 {
 	if user == "carol" {
-		return r.Carols
+		return float64(r.Carols)
 	}
-	return r.Share
+	return float64(r.Share)
 }
 
 // between returns a time from least to most seconds.
@@ -112,6 +117,9 @@ func drawPreemption(seed uint64) schedule {
 		s.Faults = append(s.Faults, f)
 	}
 	slices.SortStableFunc(s.Faults, func(a, b fault) int { return cmp.Compare(a.At, b.At) })
+	if seed%3 == 0 {
+		s.addMix(rng)
+	}
 	return s
 }
 
@@ -146,6 +154,7 @@ func (r *rivalry) clear() {
 		r.tenants, r.applied, r.works = nil, nil, nil
 		clear(r.spells)
 		clear(r.log.promises)
+		clear(r.log.claims)
 	})
 }
 

@@ -23,6 +23,8 @@ func simUsers() []string { return []string{"alice", "carol", "bob", "dave"} }
 const (
 	// userGrace is the longest grace of a user's stop. Limits give more, which tells their signals apart.
 	userGrace = time.Second
+	// longStopTimeout is the stop timeout of some containers. It is longer than any grace of the limits.
+	longStopTimeout = 4 * time.Second
 	// maxWaiters is how many containers are made after all GPUs are taken.
 	maxWaiters = 3
 )
@@ -45,7 +47,7 @@ func (u *rival) actions() []action {
 	return []action{{3, u.addWaiter}, {3, u.keepOne}, {2, u.stopOne}, {3, u.startOne}, {1, u.removeOne}, {5, func() { time.Sleep(2 * time.Second) }}}
 }
 
-// fill applies the first rules, and takes all GPUs.
+// fill applies the first rules, and takes all GPUs, or only some beside a sweep without GPUs.
 func (r *rivalry) fill() {
 	r.applyRules(0)
 	var users []*rival
@@ -54,14 +56,18 @@ func (r *rivalry) fill() {
 		users[id].rng = rand.New(rand.NewPCG(r.plan.Seed, uint64(30+id)))
 	}
 	rng, free := users[0].rng, slices.Clone(r.plan.GPUs)
-	if rng.IntN(8) == 0 {
+	users[0].beginMix()
+	if r.plan.Mix == mixHog {
+		users = users[:1]
+	}
+	if rng.IntN(8) == 0 && r.plan.Mix == "" {
 		free[0]--
 		r.runUnmanaged(r.machines[0])
 	}
-	if hosts := len(slices.DeleteFunc(slices.Clone(free), func(n int) bool { return n == 0 })); hosts >= 2 && rng.IntN(5) == 0 {
+	if hosts := len(slices.DeleteFunc(slices.Clone(free), func(n int) bool { return n == 0 })); hosts >= 2 && rng.IntN(5) == 0 && r.plan.Mix != mixShares {
 		oneOf(rng, users...).submitGang()
 		r.eventually("the first gang has its places", func() bool {
-			return !slices.ContainsFunc(r.hosts[0].placements(), (*ledger.Placement).Rests)
+			return !slices.ContainsFunc(r.hosts[0].placements(), func(p *ledger.Placement) bool { return p.Gang() != nil && p.Rests() })
 		})
 	}
 	for range 2 * len(free) * slices.Max(free) { // a create may fail
@@ -72,7 +78,7 @@ func (r *rivalry) fill() {
 				most = max(most, countCapacity(l, id, func(*ledger.Placement) bool { return false }))
 			}
 		})
-		if most == 0 {
+		if most == 0 || r.plan.Mix == mixSweep && rng.IntN(2) == 0 {
 			break
 		}
 		u := oneOf(rng, append(users, users[0])...)
@@ -126,7 +132,7 @@ func (r *rivalry) record(to *[]span, who int, what string, send func() error) {
 func (u *rival) drawTenant(name string, gpus int) *tenant {
 	t := &tenant{
 		name: name, owner: u.name, gpus: gpus, made: never, habit: oneOf(u.rng, habitWorks, habitIdles, habitIdles, habitDozes), lasts: between(u.rng, 6, 30),
-		linger: oneOf(u.rng, 0, 0, between(u.rng, 0.1, 1.9), never), code: oneOf(u.rng, 0, 0, 143), stopTimeout: oneOf(u.rng, 0, 0, 0, 0, 4*time.Second),
+		linger: oneOf(u.rng, 0, 0, between(u.rng, 0.1, 1.9), never), code: oneOf(u.rng, 0, 0, 143), stopTimeout: oneOf(u.rng, 0, 0, 0, 0, longStopTimeout),
 	}
 	u.change(func() {
 		if len(u.tenants) == 0 { // so that one can be preempted
@@ -157,6 +163,7 @@ func (u *rival) addWaiter() {
 // addOne creates a notebook, a job or a sweep.
 func (u *rival) addOne(gpus int, waits bool) {
 	t, labels := u.drawTenant(u.nextName(), gpus), url.Values{}
+	t.needs = u.drawNeeds(gpus, waits)
 	if t.spare = u.rng.IntN(8) == 0 && u.id < u.plan.Clients-1; t.spare {
 		labels.Set(protocol.LabelSpare, "")
 	}
@@ -177,10 +184,15 @@ func (u *rival) addOne(gpus int, waits bool) {
 	case kind == 6:
 		t.exempt = removable
 	case kind == 7 && !waits:
-		t.exempt = "is part of a compose project"
+		t.exempt = composed
 		labels.Set(wire.LabelProject, t.name)
 	}
 	t.waits = waits || u.rng.IntN(2) == 0 && t.exempt == ""
+	u.runTenant(t, labels)
+}
+
+// runTenant creates and starts a container that is not a job.
+func (u *rival) runTenant(t *tenant, labels url.Values) {
 	by := u.createTenant(t, wanted{labels: labels.Encode(), wait: t.waits, remove: t.exempt == removable})
 	if by == nil {
 		return
@@ -192,8 +204,11 @@ func (u *rival) addOne(gpus int, waits bool) {
 	}
 }
 
-// removable is why a container with --rm is never preempted.
-const removable = "would be removed at its end"
+// These say why a container is never preempted.
+const (
+	removable = "would be removed at its end"
+	composed  = "is part of a compose project"
+)
 
 func (u *rival) submitGang() {
 	job, spare := u.nextName(), u.rng.IntN(4) == 0
@@ -213,6 +228,7 @@ func (u *rival) submitGang() {
 func (u *rival) createTenant(t *tenant, want wanted) *simHost {
 	u.change(func() { u.tenants = append(u.tenants, t) })
 	want.name, want.gpus, want.user, want.stopTimeout = t.name, t.gpus, t.owner, int(t.stopTimeout/time.Second)
+	want.on, want.model, want.index, want.share, want.cpus, want.memory = t.host, t.model, t.index, t.share, t.cores, t.memory
 	by := u.anyUp()
 	_, err := by.create(u.soon(), want)
 	if u.note(u.id, "create %+v by %s: %v", want, by.name, err); err != nil {

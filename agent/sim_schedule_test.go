@@ -22,6 +22,8 @@ type schedule struct {
 	// GPUs are the GPUs of each machine, unless the schedule is a general one. Rules are the versions of the limits, in one of preemption.
 	GPUs  []int   `json:"Cards,omitempty"`
 	Rules []rules `json:",omitempty"`
+	// Mix is set in a mixed schedule of preemption.
+	Mix mix `json:",omitempty"`
 	// RollsBack says that a schedule of volumes begins with the restore of a volume that is well.
 	RollsBack bool `json:",omitempty"`
 	// Rescue befalls the host of a container that has a backup, in a schedule of moves, or that of a volume.

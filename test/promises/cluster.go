@@ -28,6 +28,7 @@ type Host struct {
 type GPU struct {
 	ID, Model string
 	Memory    int64
+	Overhead  int64 // the part of the memory that shares cannot get
 }
 
 // Limit has an account's limits in GPUs. Infinity stands for none.
@@ -94,7 +95,7 @@ func (c *Cluster) findRoom(w *Work, h Host, gone []*Work) room {
 		}
 	}
 	for _, g := range h.GPUs {
-		if w.accepts(g) && !slices.Contains(whole, g.ID) && used[g.ID]+w.Share <= g.Memory {
+		if w.accepts(g) && !slices.Contains(whole, g.ID) && used[g.ID]+w.Share <= g.Memory-g.Overhead {
 			free.gpus++
 		}
 	}

@@ -43,6 +43,7 @@ func (c *Cluster) FindVictims(w *Work) []*Work {
 	if c.Limits == nil || w.GPUs == 0 || !c.IsWithinQuota(w) || c.Fits(w) {
 		return nil
 	}
+	c = c.SeenBy(w)
 	candidates := filter(c.Running, func(r *Work) bool {
 		if r.NeverPreempted || r.Leaving {
 			return false
@@ -58,6 +59,24 @@ func (c *Cluster) FindVictims(w *Work) []*Work {
 		}
 	}
 	return nil
+}
+
+// SeenBy returns the cluster without the free GPUs that are promised to other requests: those that room is being made for,
+// and those that stand before w and have a reserved host.
+func (c *Cluster) SeenBy(w *Work) *Cluster {
+	seen := *c
+	seen.Hosts = slices.Clone(c.Hosts)
+	for i, h := range seen.Hosts {
+		isPromised := slices.ContainsFunc(c.Waiting, func(q *Work) bool {
+			return q.Name != w.Name && (slices.Contains(q.Vacated, h.Name) || slices.Contains(q.Reserved, h.Name) && c.Precedes(q, w))
+		})
+		if isPromised {
+			seen.Hosts[i].GPUs = filter(h.GPUs, func(g GPU) bool {
+				return slices.ContainsFunc(c.Running, func(r *Work) bool { return slices.Contains(r.Held, g.ID) })
+			})
+		}
+	}
+	return &seen
 }
 
 // search tries every way to add candidates to the chosen victims.
@@ -121,19 +140,4 @@ func (c *Cluster) countOccupied(account string, gone []*Work) (gpus float64) {
 		gpus += float64(own.Share) / float64(shared)
 	}
 	return gpus
-}
-
-// ExceedsHardLimit reports whether a start puts an account's never-preempted containers on more GPUs than its hard limit,
-// rounded up. The cluster is as before the start. Only starts are judged, because a lowered limit stops nothing.
-func (c *Cluster) ExceedsHardLimit(started *Work) bool {
-	kept := map[string]bool{}
-	for _, r := range c.Running {
-		if r.Account == started.Account && r.NeverPreempted {
-			for _, id := range r.Held {
-				kept[id] = true
-			}
-		}
-	}
-	added := filter(started.Held, func(id string) bool { return !kept[id] })
-	return started.NeverPreempted && len(added) > 0 && float64(len(kept)+len(added)) > math.Ceil(c.limitOf(started.Account).Hard)
 }

@@ -1,0 +1,80 @@
+package promises
+
+import (
+	"testing"
+	"time"
+)
+
+// newCluster returns two hosts with two GPUs each. Alice and bob have a quota of two.
+func newCluster(running ...*Work) *Cluster {
+	for i, w := range running {
+		w.Since = time.Duration(i)
+	}
+	return &Cluster{
+		Hosts: []Host{
+			{Name: "a", Memory: 10, GPUs: []GPU{{ID: "a0", Model: "titan", Memory: 12}, {ID: "a1", Model: "titan", Memory: 12}}},
+			{Name: "b", Memory: 10, GPUs: []GPU{{ID: "b0", Memory: 12}, {ID: "b1", Memory: 12}}},
+		},
+		Running: running,
+		Limits:  map[string]Limit{"alice": {Quota: 2, Hard: 0.5}, "bob": {Quota: 2}},
+	}
+}
+
+// onGPU returns a container of alice.
+func onGPU(id string) *Work {
+	return &Work{Name: id, Account: "alice", Request: Request{GPUs: 1}, Host: id[:1], Held: []string{id}}
+}
+
+func TestVictimsLeaveTheirOwnerTheQuota(t *testing.T) {
+	c := newCluster(onGPU("a0"), onGPU("a1"), onGPU("b0"))
+	w := &Work{Account: "bob", Request: Request{GPUs: 1, Model: "titan"}}
+	if victims := c.FindVictims(w); len(victims) != 1 || victims[0].Host != "a" || !c.MayStop(victims[0], w, victims) {
+		t.Errorf("the victims for one GPU are %v, want one of the two oldest", victims)
+	}
+	w.GPUs = 2
+	if c.FindVictims(w) != nil || c.MayStop(c.Running[0], w, c.Running[:2]) {
+		t.Error("alice may be left with one GPU")
+	}
+}
+
+func TestLaterWorkMustLeaveTheMemory(t *testing.T) {
+	for memory, isKept := range map[int64]bool{3: false, 4: true} {
+		c := newCluster(&Work{Name: "earlier", Account: "alice", Request: Request{Memory: 4}, Host: "a"})
+		c.Waiting = []*Work{{Name: "first", Account: "bob", Request: Request{GPUs: 1, Model: "titan", Memory: 7}}}
+		later := &Work{Name: "later", Account: "alice", Request: Request{Memory: memory}, Host: "a"}
+		var o Overtaking
+		if err := o.Start(c, later); err != nil {
+			t.Fatal(err)
+		}
+		c.Running = []*Work{later}
+		if err := o.Check(c); (err != nil) != isKept {
+			t.Errorf("later work with memory %d: %v", memory, err)
+		}
+	}
+}
+
+func TestLaterWorkMayUseHostsThatAreNotReserved(t *testing.T) {
+	for reserved, isKept := range map[string]bool{"a": true, "b": false} {
+		c := newCluster(onGPU("b0"), onGPU("a0"))
+		c.Waiting = []*Work{{Name: "first", Account: "bob", Request: Request{GPUs: 2}, Reserved: []string{reserved}}}
+		var o Overtaking
+		if err := o.Start(c, onGPU("a1")); err != nil {
+			t.Fatal(err)
+		}
+		c.Running[1] = onGPU("a1")
+		if err := o.Check(c); (err != nil) != isKept {
+			t.Errorf("with host %s reserved: %v", reserved, err)
+		}
+	}
+}
+
+func TestTheHardLimitCountsDistinctGPUs(t *testing.T) {
+	share := func(id string) *Work {
+		w := onGPU(id)
+		w.Share, w.NeverPreempted = 1, true
+		return w
+	}
+	if c := newCluster(share("a0")); c.ExceedsHardLimit(share("a0")) || !c.ExceedsHardLimit(share("a1")) {
+		t.Error("a limit of 0.5 must allow shares of exactly one GPU")
+	}
+}
