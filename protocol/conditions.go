@@ -22,6 +22,7 @@ const (
 	ConditionRemount     ConditionCode = "remount"      // it must be recreated with a restored volume
 	ConditionForbidden   ConditionCode = "forbidden"    // it needs a right that its owner has lost
 	ConditionNoHost      ConditionCode = "no-host"      // it is queued, and rules exclude every host
+	ConditionBlocked     ConditionCode = "blocked"      // it is queued, and waiting does not help
 	ConditionAwaitsData  ConditionCode = "awaits-data"  // it is queued, and no suitable host has its dataset or large image
 	ConditionDataRemoved ConditionCode = "data-removed" // it cannot start, because its dataset has been removed
 	ConditionOverShare   ConditionCode = "over-share"

@@ -214,6 +214,9 @@ func (h *Holdings) format(l *ledger.Ledger, s *status.Status) protocol.Container
 		return x
 	}
 	x.Conditions, x.Standing, x.Prospect = s.Conditions, h.figures.standings[p.ID], h.figures.prospects[p.ID]
+	if i := h.figures.impasses[p.ID]; i != nil {
+		x.Conditions = append(slices.Clip(x.Conditions), protocol.Condition{Code: protocol.ConditionBlocked, Text: "blocked: " + i.Reason})
+	}
 	if x.Failover = h.figures.view.Failover(l, p); x.Failover != nil {
 		x.Failover.Why = "" // other users read the list, too
 	}

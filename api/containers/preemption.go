@@ -21,6 +21,7 @@ type preemptionFigures struct {
 	standings map[string]*protocol.Standing
 	prospects map[string]*protocol.Prospect
 	view      status.View
+	impasses  map[string]*status.Impasse
 }
 
 // askFigures begins to ask the hosts, if the client is ddocker's own: others would not read the answer. Without
@@ -29,13 +30,14 @@ func (a *Containers) askFigures(c *fleet.Call) (await func() *preemptionFigures)
 	if !c.IsFromDdocker() {
 		return func() *preemptionFigures { return nil }
 	}
+	impasses := a.FindImpasses(c.Context(), func(*ledger.Placement) bool { return true })
 	if !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Settings().Limits != nil || l.HasPreemptions() }) {
-		return func() *preemptionFigures { return &preemptionFigures{view: a.View()} }
+		return func() *preemptionFigures { return &preemptionFigures{view: a.View(), impasses: impasses} }
 	}
 	answer, sees := make(chan status.Runs, 1), a.Visibility(c)
 	go func() { answer <- a.AskRunning(c.Context(), fleet.EveryNode) }()
 	return func() *preemptionFigures {
-		running, all := <-answer, &preemptionFigures{prospects: map[string]*protocol.Prospect{}, view: a.View()}
+		running, all := <-answer, &preemptionFigures{prospects: map[string]*protocol.Prospect{}, view: a.View(), impasses: impasses}
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
 			view := status.NewStandings(l, running, time.Now())
 			all.standings = view.All()
@@ -162,14 +164,20 @@ func describeQuota(l *ledger.Ledger, p *ledger.Placement) string {
 	return head + ": " + subject + " can be preempted when someone is queued for its GPUs"
 }
 
-// warnOfCreated is warnOfQuota for a create, whose reservation is at this index of the log.
+// warnOfCreated warns of the impasse or else the quota of a new container, whose reservation is at this index of the log.
 func (a *Containers) warnOfCreated(ctx context.Context, answer *wire.Recorder, p *ledger.Placement, index uint64) []string {
-	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits == nil {
+	mayBeBlocked := p.Waits() && (p.Job == nil || p.Job.Index <= 1) // the first member speaks for a sweep
+	if !mayBeBlocked && ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, fleet.Patience)
 	defer cancel()
 	a.Cfg.Log.Wait(ctx, index) // the container is made: it does without the warning
+	if mayBeBlocked {
+		if i := a.FindImpasses(ctx, func(w *ledger.Placement) bool { return w.ID == p.ID })[p.ID]; i != nil {
+			return []string{p.Name + " is " + i.String()}
+		}
+	}
 	if warning := a.warnOfQuota(answer.Headers, p); warning != "" {
 		return []string{warning}
 	}

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"context"
 	"time"
 
 	"ddocker/api/status"
@@ -56,4 +57,28 @@ func (a *Fleet) AdviseCopy(name string) string {
 func (a *Fleet) AdviseGiveUp(t ledger.Target) string {
 	view := a.View()
 	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return view.AdviseGiveUp(l, t) })
+}
+
+// FindImpasses returns the impasses of the wanted containers in the queue, by placement. It first assumes the worst of what
+// only hosts know, so an ordinary wait asks no host.
+func (a *Fleet) FindImpasses(ctx context.Context, wanted func(*ledger.Placement) bool) map[string]*status.Impasse {
+	judge := func(isSeen func(*ledger.Placement, bool) bool) map[string]*status.Impasse {
+		return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) map[string]*status.Impasse {
+			return status.ListImpasses(l, time.Now(), wanted, isSeen)
+		})
+	}
+	doubted := map[string]bool{}
+	worst := judge(func(p *ledger.Placement, _ bool) bool {
+		doubted[p.Node] = true
+		return true
+	})
+	if len(worst) == 0 || len(doubted) == 0 {
+		return worst
+	}
+	answers := map[string]map[string]protocol.Activity{}
+	a.AskActivities(ctx, func(node string) bool { return doubted[node] }, func(node string, running map[string]protocol.Activity) { answers[node] = running })
+	return judge(func(p *ledger.Placement, running bool) bool {
+		_, runs := answers[p.Node][p.Container]
+		return answers[p.Node] != nil && runs == running
+	})
 }

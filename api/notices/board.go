@@ -1,6 +1,7 @@
 package notices
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -95,11 +96,11 @@ func (b *Board) listFor(c *fleet.Call) []notice.Notice {
 		b.mu.Unlock()
 	}
 	gets := func(owner string) bool { return owner == "" && who.Admin() || owner != "" && owner == who.Name }
-	return b.list(notice.Reader{Gets: gets, Sees: b.Visibility(c)})
+	return b.list(c.Context(), notice.Reader{Gets: gets, Sees: b.Visibility(c)})
 }
 
-// list returns a reader's notices, oldest first. It asks no other node.
-func (b *Board) list(r notice.Reader) []notice.Notice {
+// list returns a reader's notices, oldest first.
+func (b *Board) list(ctx context.Context, r notice.Reader) []notice.Notice {
 	now := time.Now()
 	list := ledger.See(b.Cfg.Log, func(l *ledger.Ledger) []notice.Notice {
 		return notice.List(l, b.jobs.EndedJobs(l, r.Gets), r, now)
@@ -117,6 +118,7 @@ func (b *Board) list(r notice.Reader) []notice.Notice {
 	}
 	b.mu.Unlock()
 	list = append(list, b.listFullDisks(r, now)...)
+	list = append(list, notice.ListImpasses(b.FindImpasses(ctx, func(p *ledger.Placement) bool { return r.Gets(p.Owner) }))...)
 	notice.Sort(list)
 	return list
 }

@@ -34,7 +34,7 @@ type hook struct {
 func (b *Board) feedWebhooks(ctx context.Context, transport http.RoundTripper) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	hooks, list := map[string]*hook{}, b.shareList()
+	hooks, list := map[string]*hook{}, b.shareList(ctx)
 	led := time.Now() // when the cluster was last known to have a leader
 	b.remember(func(m *memory) (stopped bool) {
 		if stopped = !m.Stopped.IsZero(); stopped {
@@ -80,7 +80,7 @@ func (b *Board) feedWebhooks(ctx context.Context, transport http.RoundTripper) {
 }
 
 // shareList returns a function that gives all receivers the same list of everybody's notices.
-func (b *Board) shareList() func() []notice.Notice {
+func (b *Board) shareList(ctx context.Context) func() []notice.Notice {
 	var mu sync.Mutex
 	var list []notice.Notice
 	var index uint64
@@ -90,7 +90,7 @@ func (b *Board) shareList() func() []notice.Notice {
 		mu.Lock()
 		defer mu.Unlock()
 		if at, age := ledger.See(b.Cfg.Log, (*ledger.Ledger).Index), time.Since(made); age >= listLife || at != index && age >= listLife/10 {
-			index, made, list = at, time.Now(), b.list(notice.Reader{Gets: all, Sees: all})
+			index, made, list = at, time.Now(), b.list(ctx, notice.Reader{Gets: all, Sees: all})
 		}
 		return list
 	}

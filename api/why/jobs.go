@@ -2,6 +2,7 @@ package why
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -25,7 +26,7 @@ func (a *Explainer) listJobs(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	sees := a.Visibility(c)
 	notes := a.explainInputs(c.Context(), func(p *ledger.Placement) bool { return p.Job != nil && sees(p.Owner) })
-	jobs, caller := a.jobsWith(sees, notes), a.Who(c).Name
+	jobs, caller := a.jobsWith(c.Context(), sees, notes), a.Who(c).Name
 	for i := range jobs {
 		jobs[i].Own = new(jobs[i].User == caller)
 	}
@@ -49,9 +50,10 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 	if wantsDetails {
 		notes = a.explainInputs(c.Context(), func(p *ledger.Placement) bool { return p.Job != nil && p.Job.Name == c.Ref && sees(p.Owner) })
 	}
+	impasses := a.FindImpasses(c.Context(), func(p *ledger.Placement) bool { return p.Job != nil && p.Job.Name == c.Ref })
 	job := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) protocol.Job {
 		view := a.viewJobs(l, sees)
-		view.standings, view.inputs = status.NewStandings(l, running, time.Now()), notes
+		view.standings, view.inputs, view.impasses = status.NewStandings(l, running, time.Now()), notes, impasses
 		job, members := view.describe(c.Ref)
 		job.Members, job.Outdated, job.Code = members, !isCurrent, ledger.NewestCode(view.members[c.Ref])
 		job.MayGrow = slices.ContainsFunc(view.members[c.Ref], func(p *ledger.Placement) bool {
@@ -75,14 +77,16 @@ func (a *Explainer) readJobs(c *fleet.Call) (isCurrent bool, err error) {
 	return a.ReadSoon(c.Context()), a.containers.CheckKeeps("jobs", (*ledger.Ledger).KeepsJobs)
 }
 
-// Jobs returns the jobs of the owners that one sees, oldest first, without their members. It asks no host.
-func (a *Explainer) Jobs(sees func(owner string) bool) []protocol.Job { return a.jobsWith(sees, nil) }
+// Jobs returns the jobs of the owners that one sees, oldest first, without their members.
+func (a *Explainer) Jobs(sees func(owner string) bool) []protocol.Job {
+	return a.jobsWith(context.Background(), sees, nil)
+}
 
-func (a *Explainer) jobsWith(sees func(owner string) bool, notes inputNotes) []protocol.Job {
-	jobs := []protocol.Job{}
+func (a *Explainer) jobsWith(ctx context.Context, sees func(owner string) bool, notes inputNotes) []protocol.Job {
+	jobs, impasses := []protocol.Job{}, a.FindImpasses(ctx, func(p *ledger.Placement) bool { return p.Job != nil && sees(p.Owner) })
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		view := a.viewJobs(l, sees)
-		view.inputs = notes
+		view.inputs, view.impasses = notes, impasses
 		for name := range view.members {
 			job, _ := view.describe(name)
 			jobs = append(jobs, job)
@@ -123,6 +127,7 @@ type jobsView struct {
 	lost      map[*ledger.Placement]*ledger.Record
 	standings *status.Standings
 	inputs    inputNotes
+	impasses  map[string]*status.Impasse
 }
 
 func (a *Explainer) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *jobsView {
@@ -198,6 +203,9 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 	if job.Blocked != nil && !strings.Contains(job.Note, job.Blocked.String()) {
 		job.Note = strings.TrimPrefix(job.Note+"; "+job.Blocked.String(), "; ")
 	}
+	if at := slices.IndexFunc(members, func(m protocol.Member) bool { return m.NeedsHelp }); at >= 0 {
+		job.NeedsHelp, job.Note = true, joinNotes(strings.TrimSuffix(job.Note, members[at].Why), members[at].Why)
+	}
 	job.AwaitedBy = v.awaiting[ledger.JobKey{Name: name, Owner: job.User}]
 	job.Note = cmp.Or(job.Note, starved, data, unreachable)
 	v.describePipeline(&job)
@@ -253,6 +261,9 @@ func (v *jobsView) describeMember(s *status.Status) protocol.Member {
 	}
 	if p.Gang() != nil {
 		m.Why = v.explainInGang(p, m.State)
+	}
+	if i := v.impasses[p.ID]; i != nil && p.Waits() && m.Blocked == nil {
+		m.NeedsHelp, m.Why = true, i.String()
 	}
 	m.Why = cmp.Or(m.Why, v.explainMember(s, m.State))
 	return m

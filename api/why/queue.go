@@ -1,6 +1,7 @@
 package why
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -35,7 +36,7 @@ type waitReasons struct{ owner, others string }
 func (a *Explainer) listQueue(w http.ResponseWriter, c *fleet.Call) error {
 	sees := a.Visibility(c)
 	notes := a.explainInputs(c.Context(), func(p *ledger.Placement) bool { return sees(p.Owner) })
-	wire.Reply(w, http.StatusOK, a.QueueFor(c, a.queueWith(notes)))
+	wire.Reply(w, http.StatusOK, a.QueueFor(c, a.queueWith(c.Context(), notes)))
 	return nil
 }
 
@@ -45,7 +46,7 @@ func (a *Explainer) QueueFor(c *fleet.Call, queue []Waiter) []protocol.Waiting {
 	for i, w := range queue {
 		switch {
 		case !sees(w.User):
-			w.Name, w.ID, w.User, w.Account, w.Why, w.Blocked = "-", "", hidden, "", w.why.others, nil
+			w.Name, w.ID, w.User, w.Account, w.Why, w.Blocked, w.NeedsHelp = "-", "", hidden, "", w.why.others, nil, false
 		case onlyOwn:
 			w.Why = w.why.owner
 		}
@@ -57,11 +58,10 @@ func (a *Explainer) QueueFor(c *fleet.Call, queue []Waiter) []protocol.Waiting {
 }
 
 // Queue returns everybody's containers that wait for capacity, the next one first.
-// It asks no host.
-func (a *Explainer) Queue() []Waiter { return a.queueWith(nil) }
+func (a *Explainer) Queue() []Waiter { return a.queueWith(context.Background(), nil) }
 
-func (a *Explainer) queueWith(notes inputNotes) []Waiter {
-	rows := []Waiter{}
+func (a *Explainer) queueWith(ctx context.Context, notes inputNotes) []Waiter {
+	rows, impasses := []Waiter{}, a.FindImpasses(ctx, func(*ledger.Placement) bool { return true })
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		q := queueView{Explainer: a, ledger: l, now: time.Now(), gate: l.Gate(), reserved: l.ReservedHosts(), outlooks: map[string]outlook{}}
 		q.jobs = sync.OnceValue(func() *jobsView { return a.viewJobs(l, func(string) bool { return true }) })
@@ -74,6 +74,9 @@ func (a *Explainer) queueWith(notes inputNotes) []Waiter {
 			})
 			if g := p.Gang(); g != nil {
 				row.Name, row.Nodes, row.Wants = p.Job.Name, g.Size, fmt.Sprintf("%d × (%s)", g.Size, row.Wants)
+			}
+			if i := impasses[p.ID]; i != nil && row.Blocked == nil {
+				row.NeedsHelp, row.Why, row.why.owner, row.FitsAt = true, i.String(), i.String(), nil
 			}
 			row.addNotes(notes.refine(p, status.OfPlacement(l, p).Conditions))
 			row.FitsAt = chooseFitTime(row.FitsAt, row.Prospect)

@@ -17,7 +17,8 @@ import (
 func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *status.Status) {
 	p, now, sees := s.Placement, time.Now(), a.Visibility(c)
 	r, way := reservationOf(asRelocating(p)), a.findWayOut(c, p)
-	notes := a.explainInputs(c.Context(), func(other *ledger.Placement) bool { return other.ID == p.ID })
+	isAsked := func(other *ledger.Placement) bool { return other.ID == p.ID }
+	notes := a.explainInputs(c.Context(), isAsked)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		may := map[string]bool{p.Node: true}
 		for _, m := range l.Peers(p) {
@@ -78,7 +79,9 @@ func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *st
 			x.Change = a.change(l, r, p, may, now)
 		}
 	})
-	if x.Verdict != protocol.VerdictNow && len(x.Hosts) > 0 && a.ReadsEnv(c, s.Target) {
+	if i := a.FindImpasses(c.Context(), isAsked)[p.ID]; i != nil && x.Blocked == nil {
+		x.Says = "It is "+i.String()+". "+x.Says
+	} else if x.Verdict != protocol.VerdictNow && len(x.Hosts) > 0 && a.ReadsEnv(c, s.Target) {
 		x.Says += a.CallVolumes(c).InText(way.says)
 	}
 	explainUnsuited(x, &r.Request)

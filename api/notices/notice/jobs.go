@@ -2,6 +2,8 @@ package notice
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"time"
 
 	"ddocker/api/status"
@@ -108,6 +110,20 @@ func tellBlocked(job *protocol.Job) Notice {
 		text, separator = text.then("%s%s %s", separator, advice.Command(r.Command), say(r.Effect)), say("; ")
 	}
 	return Notice{Topic: "blocked/" + job.Name, Event: protocol.NoticeBlocked, At: job.Blocked.Since, User: job.User, Container: job.Name, Job: job.Name, Text: text}
+}
+
+// ListImpasses tells of the queued containers that waiting cannot help. The member that was queued first speaks for a job.
+func ListImpasses(impasses map[string]*status.Impasse) []Notice {
+	told := map[string]Notice{}
+	for _, i := range impasses {
+		n := tellOwner(i.Entry, protocol.NoticeBlocked, i.Entry.QueueEntry.Since, Text{})[0]
+		n.Container = cmp.Or(n.Job, n.Container)
+		n.Topic, n.Text = "impasse/"+n.Container, say("%s is blocked: %s: %s", n.Container, i.Reason, i.Advice)
+		if first, isTold := told[n.Topic]; !isTold || n.At.Before(first.At) {
+			told[n.Topic] = n
+		}
+	}
+	return slices.Collect(maps.Values(told))
 }
 
 func sayCounts(job *protocol.Job, starved int) Text {

@@ -84,7 +84,9 @@ func tellWaiting(ctx context.Context, a *command.App, cluster *apiclient.Connect
 		return false
 	}
 	words := fmt.Sprintf("%s is %s in the queue", name, console.Ordinal(position))
-	if is := w.Prospect; is != nil && (len(is.Leaving) > 0 || is.OverQuota) {
+	if is := w.Prospect; w.NeedsHelp {
+		words += `, and is blocked: "ddocker why ` + name + `" says what helps`
+	} else if is != nil && (len(is.Leaving) > 0 || is.OverQuota) {
 		words += ": " + queuetext.Plain.DescribeProspect(is, time.Now())
 	} else if w.FitsAt != nil && w.FitsAt.After(time.Now()) {
 		words += ", and should start at about " + queuetext.FormatClock(*w.FitsAt, time.Now())

@@ -35,6 +35,7 @@ type Row struct {
 	CreatedTime, EndedTime *time.Time
 	HostList               []string
 	Blocked                *protocol.Blocked `json:",omitempty"`
+	NeedsHelp                bool  `json:",omitempty"`
 }
 
 type jobsOptions struct {
@@ -123,7 +124,7 @@ func NewRow(j *protocol.Job, w queuetext.Words) Row {
 	return Row{
 		Name: j.Name, User: table.Dash(j.User), Account: j.Account, Waits: j.Waits, Runs: j.Runs, Done: j.Done, Failed: j.Failed, Stopped: j.Stopped,
 		Created: units.HumanDuration(time.Since(j.Created)) + " ago", CreatedAt: j.Created.Format(time.RFC3339),
-		Note: joinNotes(noteBlocked(j.Note, j.Blocked), w.DescribeJob(j, time.Now())), Blocked: j.Blocked, Hosts: strings.Join(j.Hosts, ","),
+		Note: joinNotes(noteBlocked(j.Note, j.Blocked), w.DescribeJob(j, time.Now())), Blocked: j.Blocked, NeedsHelp: j.NeedsHelp, Hosts: strings.Join(j.Hosts, ","),
 		MemberCount: j.Size(), Nodes: j.Nodes, HasEnded: j.HasEnded(), HasSucceeded: j.Done == j.Size() && j.FailedFirst == "",
 		CreatedTime: table.KnownTime(j.Created), EndedTime: table.KnownTime(j.Ended), HostList: append([]string{}, j.Hosts...),
 	}

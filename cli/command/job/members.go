@@ -38,6 +38,7 @@ type memberRow struct {
 	PeakMemory, PeakGPUMemory, LastLine           string
 	PeakMemoryBytes, PeakGPUMemoryBytes           *int64
 	Blocked                                       *protocol.Blocked `json:",omitempty"`
+	NeedsHelp                                       bool  `json:",omitempty"`
 	table.PreemptionFields
 }
 
@@ -106,7 +107,7 @@ func newMemberRows(job *protocol.Job, w queuetext.Words) []memberRow {
 		if m.FailedOver != nil {
 			failedOver = "failed over from " + m.FailedOver.From
 		}
-		row.Blocked = m.Blocked
+		row.Blocked, row.NeedsHelp = m.Blocked, m.NeedsHelp
 		row.Note = joinNotes(noteBlocked(m.Why, m.Blocked), w.Note(m.Standing, now), retried, failedOver)
 		rows[i] = row
 	}

@@ -40,7 +40,7 @@ func pickMember(whole *protocol.Job, name string) (job protocol.Job, has bool) {
 	}
 	m := &job.Members[0]
 	job.Note, job.Ended, job.AwaitedBy, job.Outdated = m.Why, m.Ended, whole.AwaitedBy, whole.Outdated
-	if job.Blocked = m.Blocked; m.Blocked != nil {
+	if job.Blocked, job.NeedsHelp = m.Blocked, m.NeedsHelp; m.Blocked != nil {
 		job.BlockedMembers = 1
 	}
 	return job, true

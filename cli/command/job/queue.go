@@ -37,6 +37,7 @@ type WaitingRow struct {
 	IsOverQuota, IsSpare bool
 	Preempts             []string          // the names of the containers that are preempted for it
 	Blocked              *protocol.Blocked `json:",omitempty"`
+	NeedsHelp              bool  `json:",omitempty"`
 }
 
 // NewQueue returns the command "ddocker queue".
@@ -78,7 +79,7 @@ func isListWord(arg string) bool { return arg == "ls" || arg == "list" }
 func NewWaitingRow(w *protocol.Waiting, position int, words queuetext.Words, now time.Time) WaitingRow {
 	row := WaitingRow{
 		Name: w.Name, ID: table.ShortID(w.ID), User: table.Dash(w.User), Account: w.Account, Wants: w.Wants, Position: position,
-		Waited: units.HumanDuration(now.Sub(w.Since)), Room: container.FitTimeWords(w.FitsAt, now), Why: noteBlocked(words.ExplainWait(w, now), w.Blocked), Blocked: w.Blocked,
+		Waited: units.HumanDuration(now.Sub(w.Since)), Room: container.FitTimeWords(w.FitsAt, now), Why: noteBlocked(words.ExplainWait(w, now), w.Blocked), Blocked: w.Blocked, NeedsHelp: w.NeedsHelp,
 		FullID: w.ID, QueuedTime: w.Since, WaitedSeconds: int64(max(0, now.Sub(w.Since)).Seconds()), StartTime: w.FitsAt,
 		Nodes: w.Nodes, SizeFields: table.NewSizeFields(w.Size), Preempts: []string{},
 	}

@@ -171,7 +171,7 @@ func awaitJob(ctx context.Context, a *command.App, cluster *apiclient.Connection
 		case err == nil && enough(&job) && !job.AwaitsOutput():
 			return &job, nil
 		case err == nil:
-			if answered = time.Now(); (job.Runs+job.Failed == 0 || job.AwaitsOutput()) && job.Note != "" && job.Note != told {
+			if answered = time.Now(); (job.Runs+job.Failed == 0 || job.AwaitsOutput() || job.NeedsHelp) && job.Note != "" && job.Note != told {
 				told = job.Note // the job before it may have failed
 				fmt.Fprintln(a.Stderr, name+": "+console.OneLine(told))
 			}

@@ -97,7 +97,7 @@ export function containerRow(c, { ports = true } = {}) {
     .replace(/([\d.]+)([kmgt]) mem\b/, (_, n, unit) => `${n} ${unit.toUpperCase()}iB`);
   const [waits, lost] = [c.State === 'waiting', c.State === 'lost'];
   return h('li', { key: href, 'data-name': c.Name },
-    h('div.grow', manages(c.Owner) ? h('a.name', { href }, c.Name) : h('b', c.Name), ' ', badge(c.Moving ? 'moving' : c.member?.Blocked ? 'blocked' : c.State), ' ',
+    h('div.grow', manages(c.Owner) ? h('a.name', { href }, c.Name) : h('b', c.Name), ' ', badge(c.Moving ? 'moving' : c.member?.Blocked || c.member?.NeedsHelp ? 'blocked' : c.State), ' ',
       (!own || c.Account) && !c.member && person(c.Account || c.Owner || 'outside the cluster'), c.member?.Values && h('p', c.member.Values),
       h('p.soft', facts(!waits && c.host.Name, type, c.Image, describeStatus(c), describeTime(c.Standing, c.Until), ...listNotes(c))), problem(c.Why),
       c.LastLine && h('p.soft', 'Last line: ', h('samp', c.LastLine))),

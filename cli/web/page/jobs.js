@@ -19,7 +19,7 @@ export const progress = job => [
     h('div.progress', { 'aria-hidden': 'true' }, shares(job).map(([word, n]) => h('span', { key: word, class: word, vars: { part: n } }))),
     h('p.soft', facts(...shares(job).map(([word, n]) => `${n} ${nameState(word)}`))),
   ],
-  job.Note && h('p.soft', { class: (job.Failed > 0 || job.FailedFirst || job.Blocked) && 'bad' }, job.Note),
+  job.Note && h('p.soft', { class: (job.Failed > 0 || job.FailedFirst || job.Blocked || job.NeedsHelp) && 'bad' }, job.Note),
 ];
 
 function describe(job, members) {
@@ -28,7 +28,7 @@ function describe(job, members) {
 }
 
 export function jobRow(job, { opens = true } = {}) {
-  const word = job.Runs ? 'running' : job.Blocked ? 'blocked' : job.Waits ? 'waiting' : job.Failed ? 'failed' : job.Stopped ? 'stopped' : 'done';
+  const word = job.Runs ? 'running' : job.Blocked || job.NeedsHelp ? 'blocked' : job.Waits ? 'waiting' : job.Failed ? 'failed' : job.Stopped ? 'stopped' : 'done';
   const members = sum(shares(job), ([, n]) => n);
   const closest = findClosest(job);
   return h('li', { key: ' ' + job.Name, 'data-job': job.Name },
@@ -51,7 +51,7 @@ function askDetails(job, member) {
 export function asContainer(job, member) {
   const host = state.now.Hosts.find(host => host.Name === member.Host) ?? { Name: member.Host, Address: '', Containers: [] };
   const placed = member.State === 'runs' && host.Containers.find(c => c.Name === member.Name);
-  const hasTrouble = member.State === 'failed' || member.OutOfMemory || member.Blocked;
+  const hasTrouble = member.State === 'failed' || member.OutOfMemory || member.Blocked || member.NeedsHelp;
   const time = member.State !== 'waits' && (member.Ended ? 'ended ' + clock(member.Ended) : member.Started && 'for ' + since(member.Started));
   const { LastLine, PeakMemory, PeakGPUMemory } = askDetails(job, member);
   return {
