@@ -2,6 +2,8 @@ package agent
 
 import (
 	"fmt"
+	"net/http"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -97,6 +99,21 @@ func TestAMemberFailsAtItsTimeLimitAlsoWithoutALeaderOrItsAgent(t *testing.T) {
 		h.wantJob(55*time.Second, "fit", "runs")
 		w.exit("fit", 0)
 		h.wantJob(2*time.Second, "fit", "done")
+	})
+}
+
+func TestAnExtendedLimitOutlivesTheAgentAndHoldsForAWholeGang(t *testing.T) {
+	inCluster(t, 2, func(t *testing.T, w *world) {
+		h, _ := w.runningGang("llm", "time-limit=30s")
+		var done protocol.JobUpdated
+		w.must(nil, h.send(t.Context(), "", http.MethodPost, "/ddocker/jobs/llm-1/update?time-limit=2m", strings.NewReader(`{"memory":1073741824}`), &done))
+		w.want("members that keep their size", fmt.Sprint(done.Started), "[llm-0 llm-1]")
+		time.Sleep(40 * time.Second)
+		h.kill()
+		h.start()
+		w.whole()
+		h.wantJob(20*time.Second, "llm", "runs", "runs")
+		h.wantJob(90*time.Second, "llm", "failed: time limit of 2m reached", "failed: time limit of 2m reached")
 	})
 }
 

@@ -11,3 +11,6 @@ type Size struct {
 	Memory   *int64       `json:"memory,omitempty"`
 	GPUs     []GPURequest `json:"gpus,omitempty"`
 }
+
+// IsSet reports whether the size says anything.
+func (s Size) IsSet() bool { return s.NanoCPUs != nil || s.Memory != nil || len(s.GPUs) > 0 }

@@ -142,6 +142,8 @@ var all = []any{
 	protocol.GPURequest{},
 	protocol.MovePlan{},
 	protocol.MoveRequest{},
+	protocol.JobUpdated{},
+	protocol.RunLimit{},
 	protocol.Move{},
 	protocol.NamedGPU{},
 }

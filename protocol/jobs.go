@@ -79,8 +79,8 @@ type Job struct {
 	// Note says why the first failed member has failed, such as "lr-4: out of memory". Without a failure it says
 	// what the job waits for, if that is another job.
 	Note string `json:",omitempty"`
-	// TimeLimit is how many seconds each member may run, or 0 for no limit.
-	TimeLimit int64 `json:",omitempty"`
+	// RunLimit is that of the member with the next deadline, or else of a queued member. A job that has ended has its oldest member's.
+	RunLimit
 	// Nodes is the number of members if they run together. Hosts are then their hosts by rank, once they have had
 	// places, and FailedFirst is the member because of which the others were stopped.
 	Nodes       int      `json:",omitempty"`
@@ -124,6 +124,7 @@ type Member struct {
 	NeedsHelp bool `json:",omitempty"` // it is blocked by what Why says, and starts when that is gone
 	// HasRun says that it has been started at some time. Started is only about its present or last run, and may be unset.
 	HasRun bool `json:",omitempty"`
+	RunLimit
 	// TimedOut says that its last run was stopped at the job's TimeLimit.
 	TimedOut bool `json:",omitempty"`
 	// Retried is how often the cluster has started it again after a failure.
@@ -202,3 +203,19 @@ const (
 	LabelSweepSize    = "ddocker.job.size"        // the number of members; with [LabelJobOutput], all members have it
 	LabelSweepVolumes = "ddocker.job.own-volumes" // its volumes that no other member mounts, between commas
 )
+
+// JobUpdated lists by name what an update has done to the members that are not done.
+type JobUpdated struct {
+	// Resized have the new size. Started keep the old size because they are running or moving, and Tied because their files
+	// are on a host that cannot hold the new size.
+	Resized, Started, Tied []string `json:",omitempty"`
+	Warnings               []string `json:",omitempty"`
+}
+
+// RunLimit is the time limit of a queued or running member.
+type RunLimit struct {
+	// TimeLimit is in seconds, or 0 for no limit.
+	TimeLimit int64 `json:",omitempty"`
+	// Deadline is the earliest time at which the limit stops a running member.
+	Deadline time.Time `json:",omitzero"`
+}

@@ -53,6 +53,7 @@ const (
 	PathWhyNew     = "/ddocker/why"                 // likewise, for the body of a create; with "check=1", only its refusal
 	PathJobs       = "/ddocker/jobs"                // a list of [Job], oldest first
 	PathJob        = "/ddocker/jobs/{}"             // a [Job] with its Members
+	PathJobUpdate  = "/ddocker/jobs/{}/update"      // a POST of a [Size], for a job or a member, answers with a [JobUpdated]
 	PathCode       = "/ddocker/code"                // [CodeImage]
 	PathReplicate  = "/ddocker/images/{}/replicate" // a [HostMessage] on each line
 )

@@ -41,6 +41,8 @@ type Standing struct {
 	Exempt Exemption `json:",omitempty"`
 	// Eviction is set while a drain waits for it, or cannot move it.
 	Eviction *Eviction `json:",omitempty"`
+	// RunLimit is only in the answer of [PathKeep]. A keep does not extend it.
+	RunLimit
 }
 
 // Exemption is why a container is never preempted.

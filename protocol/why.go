@@ -22,6 +22,7 @@ type Explanation struct {
 	Standing *Standing `json:",omitempty"`
 	Prospect *Prospect `json:",omitempty"`
 	Failover *Failover `json:",omitempty"`
+	RunLimit
 }
 
 // Verdict says when a container can run.

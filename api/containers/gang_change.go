@@ -26,11 +26,13 @@ import (
 var gangPaths = []string{fleet.PathStart, fleet.PathKill, "/containers/{}/stop", "/containers/{}/restart", protocol.PathWhy, protocol.PathQueueFirst, protocol.PathQueueJoin}
 
 // NameMember returns the reference of a call. If that is the name of a gang and of no container, it returns the
-// name of a member. A keep takes the name of any job.
+// name of a member. A keep and an update take the name of any job.
 func (a *Containers) NameMember(c *fleet.Call) string {
 	find := (*ledger.Ledger).GangNamed
 	if c.Row.Path == protocol.PathKeep {
 		find = findKeptMember
+	} else if c.Row.Path == protocol.PathJobUpdate {
+		find = func(l *ledger.Ledger, job string) *ledger.Placement { return cmp.Or(l.Members(job)...) }
 	} else if !slices.Contains(gangPaths, c.Row.Path) {
 		return c.Ref
 	}

@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"cmp"
 	"net/http"
 	"path"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ddocker/api/fleet"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -32,9 +34,11 @@ func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	t := c.Container.Target
 	a.ReadSoon(c.Context())
+	kept := a.listKept(c, cmp.Or(a.Refresh(t).Placement, t.Placement))
+	limit := status.NextLimit(kept...)
 	switch {
 	case ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits == nil:
-		wire.Reply(w, http.StatusOK, protocol.Standing{Exempt: protocol.ExemptNoLimits})
+		wire.Reply(w, http.StatusOK, protocol.Standing{Exempt: protocol.ExemptNoLimits, RunLimit: limit})
 		return nil
 	case t.Placement == nil:
 		wire.Reply(w, http.StatusOK, protocol.Standing{Exempt: protocol.ExemptOutside})
@@ -46,7 +50,6 @@ func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) error {
 		wire.Reply(w, http.StatusOK, protocol.Standing{Exempt: protocol.ExemptCompose})
 		return nil
 	}
-	kept := a.listKept(c, t.Placement)
 	var keeping errgroup.Group
 	keeping.SetLimit(maxKeeping)
 	for _, p := range kept {
@@ -67,13 +70,15 @@ func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) error {
 			closest = *s
 		}
 	}
+	closest.RunLimit = limit
+	status.EndAtDeadline(&closest, limit.Deadline)
 	wire.Reply(w, http.StatusOK, closest)
 	return nil
 }
 
 // listKept returns the placements that a keep means. If it names the job of p, these are the members that run.
 func (a *Containers) listKept(c *fleet.Call, p *ledger.Placement) []*ledger.Placement {
-	if p.Job == nil || p.Gang() != nil || path.Base(c.URL.Path) != p.Job.Name {
+	if p == nil || p.Job == nil || p.Gang() != nil || path.Base(c.URL.Path) != p.Job.Name {
 		return []*ledger.Placement{p}
 	}
 	c.Audit.On(p.Job.Name)

@@ -7,8 +7,11 @@ import (
 	"ddocker/api/admission"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/request"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+	"ddocker/sched"
 )
 
 // update asks the holder to change the limits of a container. Higher limits need free capacity on that
@@ -51,4 +54,38 @@ func (a *Containers) admitUpdate(c *fleet.Call, fields map[string]json.RawMessag
 		return nil
 	}
 	return g.Admit(admission.Admission{Check: admission.Swap, Fields: admission.ResourceRules()}, "", wire.Raw(fields))
+}
+
+// The least that engines accept.
+const (
+	leastMemory   = 6 << 20
+	leastNanoCPUs = 1e7
+)
+
+// ReadSize checks a new size for an existing container. It returns the request of the type, if one is named, with the size's GPUs.
+func (a *Containers) ReadSize(typeName string, size protocol.Size) (kind string, r sched.Request, err error) {
+	var spec request.Spec
+	if typeName != "" {
+		spec.Labels = map[string]string{protocol.LabelType: typeName}
+	}
+	for _, g := range size.GPUs {
+		if g.Count != 0 || len(g.Devices) > 0 || g.Options[protocol.OptionShare] != "" {
+			spec.HostConfig.DeviceRequests = append(spec.HostConfig.DeviceRequests, request.DeviceRequest{Count: g.Count, DeviceIDs: g.Devices, Options: g.Options, Capabilities: [][]string{{"gpu"}}})
+		}
+	}
+	kind, r, err = spec.Request(ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings))
+	if err == nil {
+		err = a.FindGPUs(&r)
+	}
+	switch {
+	case err != nil:
+		return "", r, wire.Invalid("%s", err)
+	case size.Memory != nil && *size.Memory != 0 && *size.Memory < leastMemory:
+		return "", r, wire.Invalid("a container needs at least 6MB of memory: write a size such as 16g, or 0 for no limit")
+	case size.NanoCPUs != nil && *size.NanoCPUs != 0 && *size.NanoCPUs < leastNanoCPUs:
+		return "", r, wire.Invalid("a container needs at least 0.01 cores: write a number such as 4, or 0 for no limit")
+	case len(size.GPUs) > 0 && len(spec.HostConfig.DeviceRequests) == 0:
+		r.GPUs = nil // also those of the type
+	}
+	return kind, r, nil
 }

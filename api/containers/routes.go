@@ -37,6 +37,7 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Post, Path: protocol.PathRetryOutput, May: fleet.OwnContainer, Verb: a.retryOutput},
 		{Method: wire.Get, Path: protocol.PathQueueCode, May: fleet.OwnContainer, Verb: a.compareCode},
 		{Method: wire.Post, Path: protocol.PathQueueCode, May: fleet.OwnContainer, Verb: a.giveCode},
+		{Method: wire.Post, Path: protocol.PathJobUpdate, May: fleet.OwnContainer, Verb: a.updateJob},
 		{Method: wire.Post, Path: protocol.PathKeep, May: fleet.OwnContainer, Verb: a.keep},
 		{Method: wire.Post, Path: protocol.PathDebug, May: fleet.OwnContainer, Verb: a.createCopy},
 		{Method: wire.Del, Path: "/containers/{}", May: fleet.OwnContainer, Find: a.findToRemove, Verb: a.removeContainer},

@@ -200,53 +200,24 @@ func (m *planner) findTarget() (string, error) {
 	return n.Node, nil
 }
 
-// The least that engines accept.
-const (
-	leastMemory   = 6 << 20
-	leastNanoCPUs = 1e7
-)
-
 // resize sets what the container asks of its next host, without any rule for hosts. It reports whether that is another size.
 func (m *planner) resize() (resized bool, err error) {
 	r, was := &m.asked, &m.p.Request
-	var spec request.Spec
-	if r.Type != "" {
-		spec.Labels = map[string]string{protocol.LabelType: r.Type}
+	kind, now, err := m.containers.ReadSize(r.Type, protocol.Size{NanoCPUs: r.NanoCPUs, Memory: r.Memory, GPUs: r.GPUs})
+	if err != nil {
+		return false, err
 	}
-	for _, g := range r.GPUs {
-		if g.Count != 0 || len(g.Devices) > 0 || g.Options[protocol.OptionShare] != "" {
-			spec.HostConfig.DeviceRequests = append(spec.HostConfig.DeviceRequests, request.DeviceRequest{Count: g.Count, DeviceIDs: g.Devices, Options: g.Options, Capabilities: [][]string{{"gpu"}}})
-		}
-	}
-	kind, now, err := spec.Request(ledger.See(m.Cfg.Log, (*ledger.Ledger).Settings))
-	if err == nil {
-		err = m.containers.FindGPUs(&now)
-	}
-	switch {
-	case err != nil:
-		return false, wire.Invalid("%s", err)
-	case r.Memory != nil && *r.Memory != 0 && *r.Memory < leastMemory:
-		return false, wire.Invalid("a container needs at least 6MB of memory: write a size such as 16g, or 0 for no limit")
-	case r.NanoCPUs != nil && *r.NanoCPUs != 0 && *r.NanoCPUs < leastNanoCPUs:
-		return false, wire.Invalid("a container needs at least 0.01 cores: write a number such as 4, or 0 for no limit")
-	case r.Type == "":
+	if r.Type == "" {
 		now.MilliCPU, now.Cores, now.Memory = was.MilliCPU, was.Cores, was.Memory
 	}
-	if r.NanoCPUs != nil {
-		now.MilliCPU, now.Cores = sched.Thousandths(*r.NanoCPUs), sched.CPUSet{}
-	}
-	if r.Memory != nil {
-		now.Memory = *r.Memory
-	}
+	now, _ = ledger.NewSize{NanoCPUs: r.NanoCPUs, Memory: r.Memory}.Resize(now)
 	if len(r.GPUs) == 0 && r.Type == "" {
 		now.GPUs, now.AllGPUs = was.GPUs, was.AllGPUs
-	} else if len(r.GPUs) > 0 && len(spec.HostConfig.DeviceRequests) == 0 {
-		now.GPUs = nil // also those of the type
 	}
 	if now.Ports = was.Ports; now.WantsGPUs() {
 		now.Requires = sched.ReadRequirements(m.inspection.Config.Env) // with the image's variables
 	}
-	resized = now.MilliCPU != was.MilliCPU || !now.Cores.Equal(was.Cores) || now.Memory != was.Memory || now.AllGPUs != was.AllGPUs || !slices.Equal(now.GPUs, was.GPUs)
+	resized = !ledger.IsSameSize(&now, was)
 	if m.Migrate.Request, m.Migrate.Type = now, kind; !resized && kind == "" {
 		m.Migrate.Type = m.p.Type
 	}

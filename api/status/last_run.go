@@ -82,7 +82,8 @@ func (e *explainer) lastRun(c protocol.Condition) string {
 	case c.Code == protocol.ConditionInterrupted:
 		return "It was interrupted by its Docker Engine, probably because Docker or the host restarted."
 	case c.Code == protocol.ConditionTimeLimit && p.Job != nil:
-		return fmt.Sprintf("It was stopped at its time limit of %s, and its next run gets that time again.", protocol.FormatDuration(end.Limit))
+		return fmt.Sprintf(`It was stopped at its time limit of %s. A retry gets the whole limit again, which "ddocker jobs update --time-limit TIME %s" changes.`,
+			protocol.FormatDuration(end.Limit), p.Name)
 	case end.Starved:
 		return "It ended with exit code 0, but one of its processes ran out of memory and was killed: it may need a higher --memory."
 	case end.Code == 0, c.Code == protocol.ConditionEndedWithJob:

@@ -74,6 +74,7 @@ func (v *Standings) Of(p *ledger.Placement) *protocol.Standing {
 	if v.quotas != nil && p.State() == ledger.StateHolding && !p.IsStopping() {
 		v.addClocks(s, p)
 	}
+	EndAtDeadline(s, p.Deadline())
 	if s.Stop == nil && eviction == nil && s.Kept == 0 && s.Exempt == "" && len(s.Reasons) == 0 && s.IdleSince.IsZero() && s.OverAt.IsZero() {
 		return nil
 	}
@@ -235,4 +236,31 @@ func (v *Standings) FitsByPreemption(w *ledger.Placement, nodes []string) bool {
 		}
 	}
 	return needed <= 0 && helped
+}
+
+// NextLimit returns the time limit of the member with the next deadline, or else of the first queued member with a limit.
+func NextLimit(members ...*ledger.Placement) (next protocol.RunLimit) {
+	for _, p := range members {
+		if p.TimeLimit() == 0 || p.State() == ledger.StateResting {
+			continue
+		}
+		at := p.Deadline()
+		if next.TimeLimit == 0 || !at.IsZero() && (next.Deadline.IsZero() || at.Before(next.Deadline)) {
+			next = protocol.RunLimit{TimeLimit: int64(p.TimeLimit() / time.Second), Deadline: at}
+		}
+	}
+	return next
+}
+
+// EndAtDeadline takes the times out of a standing that a member will not reach. The deadline may be zero.
+func EndAtDeadline(s *protocol.Standing, deadline time.Time) {
+	isTooLate := func(at time.Time) bool { return !deadline.IsZero() && at.After(deadline) }
+	if isTooLate(s.KeptUntil) {
+		s.KeptUntil = deadline
+	}
+	for _, at := range []*time.Time{&s.OverAt, &s.IdleAt} {
+		if isTooLate(*at) {
+			*at = time.Time{}
+		}
+	}
 }

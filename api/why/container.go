@@ -29,7 +29,7 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) error
 	s := a.StatusOf(facts)
 	x := protocol.Explanation{
 		Name: p.Name, Wants: describeWants(&p.Request), Size: new(request.CountRequested(&p.Request)), Hosts: []protocol.HostReason{},
-		Verdict: protocol.VerdictLater, Conditions: s.Conditions, Failover: a.DescribeFailover(c, p),
+		Verdict: protocol.VerdictLater, Conditions: s.Conditions, Failover: a.DescribeFailover(c, p), RunLimit: status.NextLimit(p),
 	}
 	needsResources := false
 	switch {

@@ -189,6 +189,9 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 		}
 		job.Ended = slices.MaxFunc([]time.Time{job.Ended, m.Ended, p.Created}, time.Time.Compare)
 	}
+	if !job.HasEnded() {
+		job.RunLimit = status.NextLimit(v.members[name]...)
+	}
 	if lacking := ledger.ListGivenUp(v.members[name]); len(lacking) > 0 {
 		job.Failed += len(lacking)
 		givenUp := fmt.Sprintf("%s was given up: the same submit with --name %s adds it again", protocol.MemberName(name, lacking[0]), name)
@@ -243,6 +246,7 @@ func (v *jobsView) describeMember(s *status.Status) protocol.Member {
 	}
 	m.TimedOut = m.State == protocol.JobFailed && p.HasTimedOut()
 	if s.Phase != status.Lost {
+		m.RunLimit = status.NextLimit(p)
 		m.Standing = status.HideStanding(v.standings.Of(p), v.sees)
 	}
 	isRequeuedRank := m.State == protocol.JobWaits && p.Gang() != nil && p.Gang().Bound // a queued gang has no End

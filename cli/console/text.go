@@ -44,3 +44,11 @@ func DrawBar(done, all int64) string {
 	}
 	return "[" + (strings.Repeat("=", filled) + ">" + strings.Repeat(" ", barWidth))[:barWidth] + "]"
 }
+
+// JoinFew lists the first names between commas, and counts the others.
+func JoinFew(shown int, names []string) string {
+	if more := len(names) - shown; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), more)
+	}
+	return strings.Join(names, ", ")
+}

@@ -123,3 +123,11 @@ func ExplainProspect(is *protocol.Prospect, name string, now time.Time) string {
 	}
 	return strings.Join(says, " ")
 }
+
+// ExplainLimit returns sentences about the time limit of the member or job with this name, or "" if it has none.
+func ExplainLimit(l protocol.RunLimit, name string, now time.Time) string {
+	if l.TimeLimit == 0 {
+		return ""
+	}
+	return fmt.Sprintf(`%s has a %s. Only "ddocker jobs update --time-limit TIME %[1]s" extends it.`, name, DescribeLimit(l, now))
+}

@@ -90,11 +90,13 @@ func (w Words) DescribeRecord(name, user string, s *protocol.Stop) string {
 	return fmt.Sprintf("%s %s for %s: %s", w.Choose("preempt", "stop"), NameContainer(name, user), nameWaiter(s), w.DescribeReason(s.Reason))
 }
 
-// DescribeJob returns words such as "lr-3 was preempted at 14:20 for train (alice): idle", or "" if no member is preempted.
+// DescribeJob returns words such as "lr-3 was preempted at 14:20 for train (alice): idle", or else the time limit, or "".
 func (w Words) DescribeJob(j *protocol.Job, now time.Time) string {
 	switch {
-	case j.Stop == nil:
+	case j.HasEnded() && j.Stop == nil:
 		return ""
+	case j.Stop == nil:
+		return DescribeLimit(j.RunLimit, now)
 	case j.StopOf == "", j.StopOf == j.Name:
 		return w.DescribeStop(j.Stop, now)
 	}
@@ -219,4 +221,16 @@ func (w Words) describeLeaving(is *protocol.Prospect, now time.Time) string {
 		when = "by " + FormatClock(is.Latest, now) + " at the latest"
 	}
 	return who + " " + w.Choose("will be preempted", verb) + " " + when
+}
+
+// DescribeLimit returns words such as "time limit of 12h (stops at 14:20)", or "" for no limit.
+func DescribeLimit(l protocol.RunLimit, now time.Time) string {
+	if l.TimeLimit == 0 {
+		return ""
+	}
+	words := "time limit of " + protocol.FormatDuration(time.Duration(l.TimeLimit)*time.Second)
+	if !l.Deadline.IsZero() {
+		words += " (stops " + formatDue(l.Deadline, now) + ")"
+	}
+	return words
 }

@@ -102,6 +102,7 @@ type Command struct {
 	ChooseVolumes *ChooseVolumes `json:"chooseVolumes,omitempty"`
 
 	Recode        *Recode        `json:"recode,omitempty"`
+	UpdateJob     *UpdateJob     `json:"updateJob,omitempty"`
 	ReportRemount *ReportRemount `json:"reportRemount,omitempty"`
 
 	SetBackup        *SetBackup        `json:"setBackup,omitempty"`

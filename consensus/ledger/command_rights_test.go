@@ -62,6 +62,7 @@ var rights = []struct {
 	{"a cannot put its files in place", Command{AbortTransfer: &AbortTransfer{Node: "a"}}, true, false},
 	{"the volume does not move after all", Command{AbortTransfer: &AbortTransfer{}}, true, true},
 	{"volumes may follow a queued container", Command{AllowFollow: &AllowFollow{Placements: []string{"p"}}}, true, true},
+	{"a job is updated", Command{UpdateJob: &UpdateJob{Placement: "p"}}, true, true},
 	{"a member gets new code", Command{Recode: &Recode{Placement: "p"}}, true, true},
 	{"a queued job may leave its host", Command{AllowRelocation: &AllowRelocation{Placement: "p"}}, true, true},
 	{"it is to have a backup", Command{SetBackup: &SetBackup{Placement: "p"}}, true, true},

@@ -297,7 +297,8 @@ func (l *Ledger) wake(c *Wake) Result {
 	if refusal := l.checkCouldWait(old, old.Node, old.Last); c.Wait && refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	if c.Wait && (c.Relocation != nil || l.CouldWake(old) || ok && l.KeepsJobs()) { // also on a drained host: its holder starts it only if it has a queue entry
+	mayLeave := c.Relocation != nil || c.Fresh && old.WasResized()       // the new size may fit only other hosts
+	if c.Wait && (mayLeave || l.CouldWake(old) || ok && l.KeepsJobs()) { // also on a drained host: its holder starts it only if it has a queue entry
 		p.QueueEntry = &QueueEntry{Since: l.at.UTC(), Rank: l.at.UTC(), Stays: !c.Fresh, Relocation: c.Relocation}
 		return l.replace(&p)
 	}

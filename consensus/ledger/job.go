@@ -41,6 +41,8 @@ type Job struct {
 	Starts int `json:"starts,omitempty"`
 	// Code is set once it has got new code: see [Recode].
 	Code *NewCode `json:"code,omitempty"`
+	// Resizes counts the changes of its size by [UpdateJob]. Its container may still have an earlier size.
+	Resizes int `json:"resizes,omitempty"`
 	// Gang is set if all members run at once, each on a host of its own. Index is then the rank plus one.
 	Gang *Gang `json:"gang,omitempty"`
 	// Output is set if the job's results become a dataset.

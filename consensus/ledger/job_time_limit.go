@@ -13,6 +13,26 @@ func (p *Placement) TimeLimit() time.Duration {
 	return p.Job.TimeLimit
 }
 
+// timeUsed returns how much of a time limit a queued or running member has used at most. Its holder counts from the
+// container's start, which follows the grant.
+func (p *Placement) timeUsed(now time.Time) time.Duration {
+	switch {
+	case p.State() == StateResting:
+		return 0
+	case p.HasQueueEntry(), p.IsFrozen():
+		return p.Job.Spent
+	}
+	return p.Job.Spent + now.Sub(p.HeldSince())
+}
+
+// Deadline returns the earliest time at which the time limit stops a running member, or zero.
+func (p *Placement) Deadline() time.Time {
+	if p.TimeLimit() == 0 || p.Rests() || p.IsFrozen() {
+		return time.Time{}
+	}
+	return p.HeldSince().Add(p.TimeLimit() - p.Job.Spent)
+}
+
 // HasTimedOut reports whether the container's last run was stopped at its time limit.
 func (p *Placement) HasTimedOut() bool { return p.End != nil && p.End.Cause == CauseTimeLimit }
 

@@ -57,8 +57,11 @@ func (l *Ledger) allowRelocation(c *AllowRelocation) Result {
 // relocationRequest returns what a placement with a Relocation asks of other nodes. An unasked move must not undo a later update.
 func (p *Placement) relocationRequest() sched.Request {
 	r := p.QueueEntry.Relocation.Request
-	if p.RelocatesUnasked() {
+	if p.RelocatesUnasked() || p.WasResized() {
 		r.MilliCPU, r.Cores, r.Memory = p.Request.MilliCPU, p.Request.Cores, p.Request.Memory
+	}
+	if p.WasResized() { // the move may have been planned before
+		r.GPUs, r.AllGPUs, r.Requires = p.Request.GPUs, p.Request.AllGPUs, p.Request.Requires
 	}
 	return r
 }

@@ -152,6 +152,7 @@ type Details struct {
 	Paused   bool
 	Layout   string            // label LabelLayout
 	Code     string            // label LabelCode
+	Resized  string            // label LabelResized
 	ForShare []string          // label LabelShareVariables
 	Data     map[string]string // see FindDataBinds
 	// Setup is a hash of its ID and of what a user can change: limits, restart policy and networks.
@@ -194,6 +195,9 @@ func (c *Container) Share() (bytes int64) {
 	return bytes
 }
 
+// LabelResized is on a member that was created after an update of its size. It has "PLACEMENT:N" for the Nth such update.
+const LabelResized = "ddocker.job.resized"
+
 // LabelCode is on a member that has got new code. It has the cluster's ID of that image.
 const LabelCode = "ddocker.job.code"
 
@@ -215,7 +219,7 @@ func (e *Engine) Details(ctx context.Context, id string) (f Details, err error) 
 	}
 	f = Details{Cores: d.cores, GPUs: d.gpus, Alias: d.alias, Rules: d.rules, Ports: d.ports, Restart: d.restart, Attended: in.Config != nil && in.Config.AttachStdout}
 	if in.Config != nil {
-		f.Layout, f.Code = in.Config.Labels[LabelLayout], in.Config.Labels[LabelCode]
+		f.Layout, f.Code, f.Resized = in.Config.Labels[LabelLayout], in.Config.Labels[LabelCode], in.Config.Labels[LabelResized]
 		f.ForShare = strings.Fields(in.Config.Labels[LabelShareVariables])
 		if in.Config.StopTimeout != nil {
 			f.StopTimeout, f.HasStopTimeout = *in.Config.StopTimeout, true

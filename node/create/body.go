@@ -23,6 +23,10 @@ func (n *Creator) CompleteBody(body []byte, p *ledger.Placement, shared sched.CP
 	if p.Job != nil { // first, because only the body of a recreation has the placement's label yet
 		body, err = n.writeMember(body, p, cmp.Or(image, p.Image))
 	}
+	if err == nil && p.WasResized() {
+		body, err = writeNewSize(body, p)
+		gpus.Hide = true // the body may name the GPUs of the earlier size
+	}
 	if err == nil {
 		body, err = WriteGrant(body, p, shared, gpus)
 	}
@@ -107,9 +111,7 @@ func writeImage(body []byte, image string) ([]byte, error) {
 
 func writeCPU(host host.Object, g *sched.Grant, shared sched.CPUSet) {
 	if !g.IsUnpinned() {
-		for _, quota := range []string{"NanoCpus", "CpuQuota", "CpuPeriod"} {
-			host.Remove(quota)
-		}
+		removeCPUQuota(host)
 		asked := ""
 		if err := host.Get("CpusetCpus", &asked); err != nil {
 			asked = ""

@@ -75,10 +75,13 @@ func Next(l *Look) Action {
 
 // worksWithoutLeader reports whether an action is right even if the replica is behind.
 func worksWithoutLeader(l *Look, action Action) bool {
+	if action == Expire || action == Nothing && !l.expiresAt().IsZero() { // after a restart the replica may lack an update of the limit
+		return l.WasCurrent
+	}
 	if action == StopMember { // after a reboot the replica goes through earlier rounds, and their outcomes
 		return l.WasCurrent || l.Memory.Halt != nil
 	}
-	return slices.Contains([]Action{Nothing, NoteFailure, RecordStop, Expire, FinishStop, StopOutgrown, RecordExcess}, action)
+	return slices.Contains([]Action{Nothing, NoteFailure, RecordStop, FinishStop, StopOutgrown, RecordExcess}, action)
 }
 
 // findDue returns the action of the first case that holds. So their order settles every conflict between features.

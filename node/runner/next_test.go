@@ -349,9 +349,10 @@ func walkTimeLimits(t *testing.T, counts []int) {
 		want    Action
 	}{
 		"within its limit":           {job: ledger.Job{TimeLimit: 2 * time.Hour}, current: true, want: Nothing},
-		"at its limit":               {job: ledger.Job{TimeLimit: time.Hour}, want: Expire},
+		"at its limit":               {job: ledger.Job{TimeLimit: time.Hour}, current: true, want: Expire},
+		"at a limit that may be old": {job: ledger.Job{TimeLimit: time.Hour}, want: CatchUp},
 		"with earlier runs":          {job: ledger.Job{TimeLimit: 2 * time.Hour, Spent: time.Hour}, current: true, want: Expire},
-		"with an outdated count":     {job: ledger.Job{TimeLimit: 2 * time.Hour, Spent: time.Hour}, want: Nothing},
+		"with an outdated count":     {job: ledger.Job{TimeLimit: 2 * time.Hour, Spent: time.Hour}, want: CatchUp},
 		"with a noted stop":          {job: ledger.Job{TimeLimit: time.Hour}, memory: Memory{Notes: Notes{Ending: &Ending{Started: started}}}, want: FinishStop},
 		"with an earlier run's stop": {memory: Memory{Notes: Notes{Ending: &Ending{Started: "before"}}}, want: Nothing},
 	} {

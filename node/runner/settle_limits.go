@@ -7,6 +7,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
+	"ddocker/node/create"
 	"ddocker/node/host"
 	"ddocker/sched"
 )
@@ -19,7 +20,7 @@ func (n *Runners) SettleLimits(placed []*ledger.Placement, list []engine.Contain
 	seen := map[string]host.Mismatch{}
 	for _, p := range placed {
 		at := slices.IndexFunc(list, func(c engine.Container) bool { return p.Container != "" && c.ID == p.Container })
-		if at < 0 || p.Rests() { // it gets its cores when it starts
+		if at < 0 || p.Rests() || create.HasOldSize(p, list[at].Labels[engine.LabelResized]) { // it gets its limits when it starts
 			continue
 		}
 		if _, more := actualLimits(p, &list[at]); !more || n.recallOf(p.Container).Updating {

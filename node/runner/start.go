@@ -238,7 +238,7 @@ func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 		if err != nil {
 			return "", err
 		}
-		again = again || hasOtherData || create.HasOthersAlias(has, p)
+		again = again || hasOtherData || create.HasOthersAlias(has, p) || create.HasOldSize(p, has.Resized)
 	}
 	fits := !again && hasGPUs(has, &p.Grant) && !engine.RulesOutdated(has.Rules, n.Creator.NumbersOf(p.Grant.GPUs))
 	if has.Alias != "" && !again && (fits || !has.Running) {

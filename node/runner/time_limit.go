@@ -16,11 +16,7 @@ func (l *Look) expiresAt() time.Time {
 	if p.IsStopping() || p.IsFrozen() || l.isRoundOver() {
 		return time.Time{}
 	}
-	left := p.TimeLimit()
-	if l.WasCurrent { // before, the replica may show what an earlier attempt has spent
-		left -= p.Job.Spent
-	}
-	return l.Container.StartedAt().Add(left)
+	return l.Container.StartedAt().Add(p.TimeLimit() - p.Job.Spent)
 }
 
 func (l *Look) isOverdue() bool {

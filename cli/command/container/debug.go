@@ -27,7 +27,7 @@ const anyShell = "[ -x /bin/bash ] && exec /bin/bash; exec /bin/sh"
 
 // NewDebug returns the command "ddocker debug".
 func NewDebug(a *command.App) *cobra.Command {
-	var size sizeFlags
+	var size SizeFlags
 	o := &execOptions{}
 	c := &cobra.Command{
 		Use:   "debug [OPTIONS] CONTAINER [COMMAND] [ARG...]",
@@ -40,7 +40,7 @@ func NewDebug(a *command.App) *cobra.Command {
 		Args:              syntax.Named(1, -1, 1),
 		ValidArgsFunction: completion.Names(a, 1, completion.StoppedNames),
 		RunE: func(c *cobra.Command, args []string) error {
-			request, err := size.read(c)
+			request, err := size.Read(c)
 			if err != nil {
 				return err
 			}
@@ -49,7 +49,7 @@ func NewDebug(a *command.App) *cobra.Command {
 	}
 	f := c.Flags()
 	f.SetInterspersed(false)
-	size.add(c)
+	size.Add(c)
 	o.addProcessFlags(f)
 	f.BoolVarP(&o.interactive, "interactive", "i", false, "Has no effect: the command always reads standard input")
 	f.BoolVarP(&o.tty, "tty", "t", false, "Allocate a pseudo-TTY (default: on a terminal)")

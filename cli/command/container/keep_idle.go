@@ -36,10 +36,9 @@ func NewKeep(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "keep [OPTIONS] NAME [NAME...] [TIME]",
 		Short: "Keep an idle or long-running container from being preempted",
-		Long: "Say that you still need a running container, or all running members of a job. This resets the idle time and the " +
-			"time limit, and cancels a pending preemption. With a TIME from 1m to 30d, the container is not preempted for either " +
-			"reason for at least that long.\n\n" +
-			"Other users see how often a container was kept. A container that is spare, or over its owner's GPU quota, can be preempted anyway.",
+		Long: "Reset the idle time and running time of a container, or of a job's running members, and cancel a pending preemption. " +
+			"With a TIME from 1m to 30d, neither causes a preemption for that long. Other users see how often you keep.\n\n" +
+			"A container can still be preempted if it is spare or its owner is over quota, and a job still ends at its --time-limit.",
 		Example:           "  ddocker keep nb\n  ddocker keep nb train 8h",
 		Args:              syntax.Named(1, -1, -1),
 		ValidArgsFunction: completion.Names(a, 0, keepableNames),
@@ -81,6 +80,7 @@ func runKeep(ctx context.Context, a *command.App, cluster *apiclient.Connection,
 	if says += ". " + queuetext.ExplainOutlook(&s, name, now); s.Exempt != "" {
 		says = name + " does not need to be kept: it is never preempted, because " + queuetext.DescribeExemption(s.Exempt) + "."
 	}
+	says = strings.TrimSpace(says) + " " + queuetext.ExplainLimit(s.RunLimit, name, now)
 	if says = console.OneLine(strings.TrimSpace(says)); !l.IsPlain() {
 		return table.Write(a.Stdout, table.Layout{}, l, []keptRow{{name, says, s.Kept, s.Exempt != "", table.NewPreemptionFields(&s, nil)}})
 	}

@@ -36,26 +36,28 @@ const (
 
 type moveOptions struct {
 	protocol.MoveRequest
-	size   sizeFlags
+	size   SizeFlags
 	cancel bool
 	format table.AnswerFormat
 }
 
-// sizeFlags give a container, or its copy, other resources than it has.
-type sizeFlags struct {
+// SizeFlags give a container, or its copy, other resources than it has.
+type SizeFlags struct {
 	cpus   opts.NanoCPUs
 	memory opts.MemBytes
 	gpus   []string
 }
 
-func (o *sizeFlags) add(c *cobra.Command) {
+// Add adds the flags to a command.
+func (o *SizeFlags) Add(c *cobra.Command) {
 	f := c.Flags()
 	f.StringArrayVar(&o.gpus, "gpus", nil, gpusUsage+". 0 or 'none' for no GPUs")
 	f.Var(amountFlag{&o.cpus}, "cpus", "Number of CPUs; 0 for no limit")
 	f.VarP(amountFlag{&o.memory}, "memory", "m", "Memory limit; 0 for no limit")
 }
 
-func (o *sizeFlags) read(c *cobra.Command) (size protocol.Size, err error) {
+// Read returns what the given flags say.
+func (o *SizeFlags) Read(c *cobra.Command) (size protocol.Size, err error) {
 	if c.Flag("cpus").Changed {
 		size.NanoCPUs = new(o.cpus.Value())
 	}
@@ -94,7 +96,7 @@ func NewMove(a *command.App) *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	o.size.add(c)
+	o.size.Add(c)
 	f.StringVar(&o.Type, "type", "", "Service type (name or number), which sets cores, memory and GPUs")
 	f.BoolVar(&o.Start, "start", false, "Start a stopped container after the move")
 	f.BoolVar(&o.DryRun, "dry-run", false, "Only show the target host and how much would be copied")
@@ -111,7 +113,7 @@ func (o *moveOptions) read(c *cobra.Command, args []string) error {
 			return syntax.UsageError{Command: c, Code: 1, Message: "the name of the host is empty"}
 		}
 	}
-	size, err := o.size.read(c)
+	size, err := o.size.Read(c)
 	if err != nil {
 		return err
 	}

@@ -188,6 +188,9 @@ func writeWhy(a *command.App, x *protocol.Explanation, job *protocol.Job, l tabl
 	if more := cmp.Or(queuetext.Explain(x.Standing, name, now), queuetext.ExplainProspect(x.Prospect, name, now)); more != "" {
 		says = append(says, more)
 	}
+	if x.TimeLimit > 0 {
+		says = append(says, queuetext.ExplainLimit(x.RunLimit, name, now))
+	}
 	answer.Explanation = strings.Join(says, " ")
 	rows := make([]whyRow, len(x.Hosts))
 	for i, h := range x.Hosts {

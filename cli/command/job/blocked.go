@@ -9,47 +9,23 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/console"
-	"ddocker/cli/syntax"
 	"ddocker/protocol"
 )
-
-// unblockWord is a subcommand that is younger than jobs, so a job may have it as its name.
-const unblockWord = "unblock"
 
 func newJobsUnblock(a *command.App) *cobra.Command {
 	change := func(ctx context.Context, cluster *apiclient.Connection, job *protocol.Job) error {
 		return unblockJob(ctx, a, cluster, job)
 	}
-	c := newJobsChange(a, unblockWord, "Let jobs start although their dependencies have failed", change)
+	c := newJobsChange(a, "unblock", "Let jobs start although their dependencies have failed", change)
 	c.Long = c.Short + ". A job still waits for the members that are queued or running, and then starts however they end, " +
 		"as with \"submit --after-any\". NAME is a job, or one of its members."
 	c.Example = "  ddocker jobs unblock report"
-
-	o, unblock := &jobsOptions{}, c.RunE
-	o.Flags(c, "Only display names")
-	o.TruncFlag(c)
-	c.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = true }) // for the job of this name
-	c.Args = syntax.Named(0, -1, -1)
-	c.RunE = func(c *cobra.Command, names []string) error {
-		if len(names) > 0 && hasOwnFlags(c) {
-			return syntax.UsageError{Command: c, Code: 125, Message: `"ddocker jobs unblock NAME" takes no options`}
-		}
-		if len(names) > 0 {
-			return unblock(c, names)
-		}
-		if err := runJobs(a, c, o, []string{unblockWord}); !errdefs.IsNotFound(err) {
-			return err
-		}
-		return syntax.UsageError{Command: c, Code: 1, Message: "name a job: ddocker jobs unblock NAME"}
-	}
-	return c
+	return orJobOfThatName(a, c)
 }
 
 func unblockJob(ctx context.Context, a *command.App, cluster *apiclient.Connection, job *protocol.Job) error {

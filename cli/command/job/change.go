@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
@@ -73,5 +75,30 @@ func newJobsRm(a *command.App) *cobra.Command {
 	})
 	c.Flags().BoolVarP(&o.Force, "force", "f", false, "Also remove queued and running members, and uncollected output")
 	c.Flags().BoolVarP(&o.Volumes, "volumes", "v", false, "Remove the members' anonymous volumes")
+	return c
+}
+
+// orJobOfThatName is for a subcommand that is younger than jobs, so that a job may have its name. Without arguments, the
+// command lists that job.
+func orJobOfThatName(a *command.App, c *cobra.Command) *cobra.Command {
+	o, listing, run := &jobsOptions{}, &cobra.Command{}, c.RunE
+	o.Flags(listing, "Only display names")
+	o.TruncFlag(listing)
+	listing.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = true })
+	c.Flags().AddFlagSet(listing.Flags())
+	c.Args = syntax.Named(0, -1, -1)
+	c.RunE = func(c *cobra.Command, names []string) error {
+		switch lists := hasOwnFlags(listing); {
+		case len(names) > 0 && lists:
+			return syntax.UsageError{Command: c, Code: 125, Message: `"ddocker jobs ` + c.Name() + ` NAME" takes no options for lists`}
+		case len(names) > 0:
+			return run(c, names)
+		case lists || !hasOwnFlags(c):
+			if err := runJobs(a, c, o, []string{c.Name()}); !errdefs.IsNotFound(err) {
+				return err
+			}
+		}
+		return syntax.UsageError{Command: c, Code: 1, Message: "name a job: ddocker jobs " + c.Name() + " NAME"}
+	}
 	return c
 }

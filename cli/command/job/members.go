@@ -33,6 +33,8 @@ type memberRow struct {
 	SweptValues                                   map[string]string
 	IsQueued, IsRunning, HasFailed, IsOutOfMemory bool
 	HasTimedOut                                   bool
+	TimeLimitSeconds                              int64      `json:",omitempty"`
+	DeadlineTime                                  *time.Time `json:",omitempty"`
 	StartedTime, EndedTime                        *time.Time
 	RunSeconds                                    *float64
 	PeakMemory, PeakGPUMemory, LastLine           string
@@ -108,7 +110,8 @@ func newMemberRows(job *protocol.Job, w queuetext.Words) []memberRow {
 			failedOver = "failed over from " + m.FailedOver.From
 		}
 		row.Blocked, row.NeedsHelp = m.Blocked, m.NeedsHelp
-		row.Note = joinNotes(noteBlocked(m.Why, m.Blocked), w.Note(m.Standing, now), retried, failedOver)
+		row.TimeLimitSeconds, row.DeadlineTime = m.TimeLimit, table.KnownTime(m.Deadline)
+		row.Note = joinNotes(noteBlocked(m.Why, m.Blocked), w.Note(m.Standing, now), retried, failedOver, queuetext.DescribeLimit(m.RunLimit, now))
 		rows[i] = row
 	}
 	return rows

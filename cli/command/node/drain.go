@@ -326,7 +326,7 @@ func concludeDrains(a *command.App, all []protocol.Evacuation) error {
 	}
 	var failure error
 	if len(unstarted) > 0 {
-		failure = fmt.Errorf(`these containers moved but did not restart: %s. To retry, run "ddocker start %s"`, joinFew(unstarted), unstarted[0])
+		failure = fmt.Errorf(`these containers moved but did not restart: %s. To retry, run "ddocker start %s"`, console.JoinFew(shownNames, unstarted), unstarted[0])
 	}
 	if len(rows) == 0 {
 		return failure
@@ -362,13 +362,6 @@ func printBelongings(a *command.App, list []protocol.Belonging, before, after st
 		names = append(names, queuetext.NameContainer(moves.ShortenVolume(one.Name), one.User))
 	}
 	if len(names) > 0 {
-		fmt.Fprintln(a.Stdout, console.OneLine(before+": "+joinFew(names)+". "+after))
+		fmt.Fprintln(a.Stdout, console.OneLine(before+": "+console.JoinFew(shownNames, names)+". "+after))
 	}
-}
-
-func joinFew(names []string) string {
-	if more := len(names) - shownNames; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:shownNames], ", "), more)
-	}
-	return strings.Join(names, ", ")
 }

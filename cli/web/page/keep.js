@@ -19,7 +19,8 @@ async function keep(name, time) {
   tell('');
   try {
     const s = await ask('POST', `/ddocker/keep/${encodeURIComponent(name)}?` + new URLSearchParams({ for: time }));
-    const done = `${name} is kept${s.KeptUntil ? ' until ' + clock(s.KeptUntil) : ': its idle time and its time limit count from now'}.`;
+    const done = `${name} is kept${s.KeptUntil ? ' until ' + clock(s.KeptUntil) : ': its idle time and its running time count from now'}.`
+      + (s.Deadline ? ` Its --time-limit still stops it at ${clock(s.Deadline)}: extend that with "ddocker jobs update --time-limit TIME ${name}".` : '');
     tell(isPressing(s) ? `${done} It can still be preempted: ${note(s)}.` : done, { good: true });
     setTimeout(() => state.notice === done && tell(''), 60_000); // it must not stand beside the next notice
     await new Promise(resolve => setTimeout(resolve, 3000)); // until the picture has it

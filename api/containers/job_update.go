@@ -1,0 +1,110 @@
+package containers
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ddocker/api/fleet"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+	"ddocker/sched"
+)
+
+// updateJob changes a submitted job, or one of its members.
+func (a *Containers) updateJob(w http.ResponseWriter, c *fleet.Call) error {
+	p := c.Container.Placement
+	if p == nil || p.Job == nil {
+		return wire.Refusef(http.StatusConflict, `container %s is not a member of a job: see "ddocker jobs"`, c.Container.Name)
+	}
+	if err := a.CheckKeeps("updates of jobs", (*ledger.Ledger).KeepsQueuePromises); err != nil {
+		return err
+	}
+	update, err := a.readUpdate(w, c, p)
+	if err != nil {
+		return err
+	}
+	before := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Members(p.Job.Name) })
+	before = slices.DeleteFunc(before, func(m *ledger.Placement) bool { return !update.Covers(p, m) || m.Succeeded() })
+	if _, err := a.Decide(c.Context(), ledger.Command{UpdateJob: update}); err != nil {
+		return a.CallVolumes(c).InRefusal(a.addModels(cmp.Or(update.GPUs, &p.Request), err))
+	}
+	wire.Reply(w, http.StatusOK, ledger.See(a.Cfg.Log, func(l *ledger.Ledger) protocol.JobUpdated { return a.describeUpdate(l, update, before) }))
+	return nil
+}
+
+// readUpdate returns the command for a call that names the member p, or its job.
+func (a *Containers) readUpdate(w http.ResponseWriter, c *fleet.Call, p *ledger.Placement) (*ledger.UpdateJob, error) {
+	var size protocol.Size
+	if err := json.NewDecoder(http.MaxBytesReader(w, c.Body, wire.MaxBody)).Decode(&size); err != nil {
+		return nil, wire.Invalid("read the request: %s", err)
+	}
+	name := path.Base(path.Dir(c.URL.Path))
+	update := &ledger.UpdateJob{Placement: p.ID, All: name == p.Job.Name, NewSize: ledger.NewSize{NanoCPUs: size.NanoCPUs, Memory: size.Memory}}
+	c.Audit.On(name)
+	args := c.URL.Query()
+	if text := args.Get("time-limit"); args.Has("time-limit") {
+		limit, err := protocol.ParseTimeLimit(text)
+		if err != nil && text != "0" && text != "none" {
+			return nil, wire.Invalid("invalid --time-limit: %s, or none", err)
+		}
+		update.TimeLimit = &limit
+	}
+	if args.Has("parallel") {
+		n, err := strconv.ParseUint(args.Get("parallel"), 10, 64)
+		if err != nil || p.Gang() != nil || !update.All {
+			return nil, wire.Invalid("--parallel needs a number, and the name of a whole job without --nodes")
+		}
+		update.Parallel = new(int(min(n, protocol.MaxMembers)))
+	}
+	_, gpus, err := a.ReadSize("", size)
+	if err != nil {
+		return nil, err
+	}
+	if len(size.GPUs) > 0 {
+		update.GPUs = &gpus
+	}
+	if gpus.WantsGPUs() {
+		var in struct{ Config struct{ Env []string } }
+		if !a.Hosts.Answers(p.Node) || a.Inspect(c.Context(), p.Node, p.Container, &in) != nil {
+			in.Config.Env = a.images.ImageConfig(c.Context(), p.Image).Env
+		}
+		gpus.Requires = sched.ReadRequirements(in.Config.Env)
+	}
+	args.Set("size", strings.Trim(string(wire.Raw(size)), "{}"))
+	c.Audit.With(args)
+	return update, nil
+}
+
+// describeUpdate says what has become of the members, which are given as they were before the update.
+func (a *Containers) describeUpdate(l *ledger.Ledger, update *ledger.UpdateJob, before []*ledger.Placement) (done protocol.JobUpdated) {
+	if update.GPUs != nil {
+		done.Warnings = update.GPUs.WarnOfShare(update.GPUs.SharingOn(l.Hosts()), false)
+	}
+	for _, old := range before {
+		p := cmp.Or(l.Placement(old.ID), old)
+		switch _, differs := update.Resize(p.Request); {
+		case !differs:
+			done.Resized = append(done.Resized, p.Name)
+		case l.MayResize(p):
+			done.Tied = append(done.Tied, p.Name)
+		default:
+			done.Started = append(done.Started, p.Name)
+		}
+		switch deadline := old.Deadline(); {
+		case update.TimeLimit == nil, p.Rests():
+		case !a.Cfg.Alive(p.Node):
+			done.Warnings = append(done.Warnings, fmt.Sprintf("%s keeps its old time limit until host %s answers again", p.Name, l.NodeName(p.Node)))
+		case !deadline.IsZero() && deadline.Before(time.Now()):
+			done.Warnings = append(done.Warnings, fmt.Sprintf(`%s has reached its old time limit, and may be stopping: then run "ddocker jobs retry %[1]s"`, p.Name))
+		}
+	}
+	return done
+}
