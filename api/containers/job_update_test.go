@@ -69,3 +69,13 @@ func TestAnUpdateNeedsLevel30(t *testing.T) {
 		updateJob(w.Hosts[0], http.StatusConflict, "need this version of ddocker on all hosts", "fit", "parallel=2", "")
 	})
 }
+
+func TestAKeepWarnsEvenTheOldestContainerOfAUserOverQuota(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.SetLimits(settings.Limit{GPUs: new(1.0)})
+		w.RunAs("bob", "old", apitest.BodyWithGPUs(1, "", ""))
+		time.Sleep(time.Second)
+		w.RunAs("bob", "new", apitest.BodyWithGPUs(1, "", ""))
+		w.Hosts[0].Want(http.StatusOK, `"Reasons":["share"]`, wire.Post, "/ddocker/keep/old?for=8h", "")
+	})
+}

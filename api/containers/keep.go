@@ -70,6 +70,9 @@ func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) error {
 			closest = *s
 		}
 	}
+	if len(closest.Reasons) == 0 && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return isOwnerOverQuota(l, t.Placement) }) {
+		closest.Reasons = []protocol.Reason{protocol.ReasonShare}
+	}
 	closest.RunLimit = limit
 	status.EndAtDeadline(&closest, limit.Deadline)
 	wire.Reply(w, http.StatusOK, closest)
@@ -86,6 +89,12 @@ func (a *Containers) listKept(c *fleet.Call, p *ledger.Placement) []*ledger.Plac
 	return slices.DeleteFunc(members, func(m *ledger.Placement) bool {
 		return m.ID != p.ID && (!mayBeKept(m) || m.Owner != p.Owner && !a.Who(c).Admin())
 	})
+}
+
+// isOwnerOverQuota reports whether a container may be preempted in place of its owner's newer containers.
+func isOwnerOverQuota(l *ledger.Ledger, p *ledger.Placement) bool {
+	quotas := l.Quotas()
+	return quotas != nil && l.KeepsQueuePromises() && p.WantsGPUs() && quotas.Held(p.CountsFor()) > quotas.GPUs(p.CountsFor())
 }
 
 func mayBeKept(p *ledger.Placement) bool { return !p.Rests() && !p.IsStopping() }

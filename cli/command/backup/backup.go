@@ -48,7 +48,7 @@ func OfContainers() Kind {
 func NewCommand(a *command.App) *cobra.Command {
 	return AddRun(a, OfContainers(), completion.ContainerNames, &cobra.Command{
 		Use:   "backup [NAME [TIME | now | off]]",
-		Short: "List backups, or back up a container to another host",
+		Short: "List backups, or back up a container",
 		Long: "Back up a container's own files, and give each of your volumes that it mounts a backup. " + ArgumentsHelp +
 			"\n\nFor the cluster's settings and users, see \"ddocker raft snapshot\".",
 		Example: "  ddocker backup nb 24h --keep 7\n  ddocker backup db 1h --pause\n  ddocker backup nb now\n  ddocker backup nb",

@@ -45,7 +45,7 @@ func NewConfig(a *command.App) *cobra.Command {
 	dryRun := false
 	apply := &cobra.Command{
 		Use:     "apply [OPTIONS] FILE",
-		Short:   "Apply the settings in a file, or from standard input (-)",
+		Short:   "Apply settings from a file or standard input (-)",
 		Example: "  ddocker config apply --dry-run info.json\n  ddocker config apply info.json",
 		Args:    syntax.Arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -39,7 +39,7 @@ func NewDoctor(a *command.App) *cobra.Command {
 	var reportFile string
 	var nodes []string
 	c := &cobra.Command{
-		Use: "doctor [OPTIONS]", Short: "Find problems on all hosts, and show how to fix them", Long: doctorHelp,
+		Use: "doctor [OPTIONS]", Short: "Find problems on all hosts, and suggest fixes", Long: doctorHelp,
 		Example:           "  ddocker doctor\n  ddocker doctor --format '{{.Host}} {{.Check}}: {{.Command}}'\n  ddocker doctor --gpus --node gpu1\n  ddocker doctor --report report.json",
 		Args:              syntax.Arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,

@@ -28,7 +28,7 @@ func ExtendCopy(a *command.App, docker dockercommand.Cli, c *cobra.Command) {
 	c.Use = "cp [OPTIONS] CONTAINER:SRC_PATH DEST_PATH|-\n" +
 		"        ddocker cp [OPTIONS] SRC_PATH|- CONTAINER:DEST_PATH\n" +
 		"        ddocker cp [OPTIONS] CONTAINER:SRC_PATH CONTAINER:DEST_PATH"
-	c.Short = "Copy files/folders between containers, or between a container and this machine"
+	c.Short = "Copy files to, from or between containers"
 	c.Long = strings.Replace(c.Long, "Copy files/folders between a container and the local filesystem", c.Short, 1)
 	var fromBackup backupSource
 	fromBackup.addFlags(c)

@@ -29,7 +29,7 @@ func NewExec(a *command.App) *cobra.Command {
 	o := &execOptions{}
 	c := &cobra.Command{
 		Use:   "exec [OPTIONS] CONTAINER [COMMAND] [ARG...]",
-		Short: "Open a shell in a running container, or execute a command in it",
+		Short: "Open a shell, or run a command, in a container",
 		Long: "Execute a command in a running container, on any host of the cluster.\n\n" +
 			"Without a command, start an interactive /bin/bash.",
 		Example: "  ddocker exec abc\n" +

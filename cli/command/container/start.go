@@ -60,7 +60,7 @@ func NewStart(a *command.App) *cobra.Command {
 	}
 	c.Flags().BoolVarP(&o.attach, "attach", "a", false, "Attach STDOUT/STDERR")
 	c.Flags().BoolVarP(&o.interactive, "interactive", "i", false, "Attach container's STDIN")
-	c.Flags().BoolVar(&o.move, "move", false, "Move the container with its files if its host is full or drained, or lacks its volume. With --wait, take the first host that frees up")
+	c.Flags().BoolVar(&o.move, "move", false, "Move the container if its host is full, drained or lacks its volume. With --wait, take the first host that frees up")
 	o.patienceFlags(c)
 	c.Flags().BoolVar(&o.fromBackup, "from-backup", false, fromBackupUsage)
 	c.Flags().BoolVar(&o.consistent, "consistent", false, consistentUsage)

@@ -23,7 +23,7 @@ import (
 	"ddocker/protocol/advice"
 )
 
-const fromBackupUsage = "Restore a container from its backup, if it is lost or its host is dead"
+const fromBackupUsage = "Restore the backup if the container or its host is lost"
 
 // orFromBackup returns a function that starts a container with start, and offers its copy if that fails because its host is dead.
 func orFromBackup(ctx context.Context, a *command.App, o *startOptions, start func(name string) error) func(name string) error {

@@ -37,7 +37,7 @@ type WaitingRow struct {
 	IsOverQuota, IsSpare bool
 	Preempts             []string          // the names of the containers that are preempted for it
 	Blocked              *protocol.Blocked `json:",omitempty"`
-	NeedsHelp              bool  `json:",omitempty"`
+	NeedsHelp            bool              `json:",omitempty"`
 }
 
 // NewQueue returns the command "ddocker queue".
@@ -45,7 +45,7 @@ func NewQueue(a *command.App) *cobra.Command {
 	o, owner := &table.Listing{}, &table.OwnerFlags{}
 	c := &cobra.Command{
 		Use:   "queue [OPTIONS]",
-		Short: "List the queued containers, the next one first",
+		Short: "List the queued containers in order",
 		Long: "List the containers that wait for free resources. Each starts by itself when it can.\n\n" +
 			"The user whose containers have the fewest GPUs goes first, and among equals the container\n" +
 			"that has waited longest. After a day in the queue, only the waiting time counts. In a\n" +

@@ -104,7 +104,7 @@ func newNodeRm(a *command.App) *cobra.Command {
 		ValidArgsFunction: completion.Names(a, 0, completion.NodeNames),
 		RunE:              func(c *cobra.Command, args []string) error { return nodeRm(c.Context(), a, force, args) },
 	}
-	c.Flags().BoolVarP(&force, "force", "f", false, "Also remove hosts that are up: their containers keep running outside the cluster")
+	c.Flags().BoolVarP(&force, "force", "f", false, "Also remove running hosts; their containers continue outside the cluster")
 	return c
 }
 

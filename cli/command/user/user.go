@@ -35,7 +35,7 @@ func NewCommand(a *command.App) *cobra.Command {
 	role, out, life := "user", "", 365*24*time.Hour
 	add := &cobra.Command{
 		Use:   "add [OPTIONS] NAME",
-		Short: "Add a user, or create another login file for a user",
+		Short: "Add a user, or create another login file",
 		Long: "Add a user, and write a login file that works from any machine. The file is a docker context with a client certificate. " +
 			"Anyone who has the file can act as the user, until you run \"ddocker user rm\" or \"ddocker user keys revoke\".\n\n" +
 			"If the user exists already, the command only creates another certificate.",

@@ -34,7 +34,7 @@ func describeBackupAge(b *protocol.Backup) string {
 func newVolumeBackup(a *command.App) *cobra.Command {
 	return backup.AddRun(a, backup.OfVolumes(), completion.VolumeNames, &cobra.Command{
 		Use:     "backup [NAME [TIME | now | off]]",
-		Short:   "List the backups of volumes, or back up a volume to another host",
+		Short:   "List volume backups, or back up a volume",
 		Long:    backup.ArgumentsHelp + "\n\nRemoving a volume deletes its backup, unless the volume is lost or its host is down.",
 		Example: "  ddocker volume backup home 24h --keep 7\n  ddocker volume backup home now\n  ddocker volume backup home",
 	})
