@@ -182,7 +182,8 @@ func (l *Ledger) Trim(w *Placement, nodes []string, victims []*Placement) []*Pla
 	for _, p := range slices.Backward(victims) {
 		together := l.Together(p)
 		others := slices.DeleteFunc(slices.Clone(victims), func(v *Placement) bool { return slices.Contains(together, v) })
-		if l.fitsWithout(w, nodes, others) {
+		makesRoomInQuota := l.KeepsQueuePromises() && p.CountsFor() == w.CountsFor() && !l.Quotas().CoversAfter(w, others)
+		if !makesRoomInQuota && l.fitsWithout(w, nodes, others) {
 			victims = others
 		}
 	}

@@ -184,3 +184,13 @@ func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 	}
 	return "has waited longer"
 }
+
+// YieldsToGPUs reports whether a container must leave room for requests for GPUs even if it is ahead of them. No quota bounds a sweep
+// without GPUs, which could otherwise idle all GPUs while requests over quota wait.
+func (o *Order) YieldsToGPUs(p *Placement) bool {
+	if !o.ledger.KeepsQueuePromises() || p.WantsGPUs() || p.Job == nil || p.Gang() != nil {
+		return false
+	}
+	r := o.rankOf(p)
+	return r.first == 0 && !r.long && (p.Job.Index > 1 || o.IsRepeat(p))
+}

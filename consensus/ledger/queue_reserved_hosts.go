@@ -79,11 +79,7 @@ func (k *ReservedHosts) Binds(w, p *Placement, node string, now time.Time) bool 
 	if !k.ledger.waiting[p.ID] {
 		asks.extra = !k.order.quotas.CoversGPUs(p, wanted, gone)
 	}
-	// No quota bounds a sweep without GPUs, which could otherwise idle all GPUs while requests over quota wait.
-	if asks.plain && w.WantsGPUs() && asks.first <= entry.first && k.order.IsRepeat(p) {
-		return true
-	}
-	return entry.compare(&asks) < 0
+	return entry.compare(&asks) < 0 || w.WantsGPUs() && k.order.YieldsToGPUs(p)
 }
 
 // findCrowdedOut returns the queue entry that is next for a GPU of the node, if p would take the cores or memory that the entry needs.

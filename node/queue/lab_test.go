@@ -2,6 +2,7 @@ package queue_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -298,6 +299,7 @@ func (w *lab) yield(entry, node string) *ledger.Refusal {
 // lead carries out what the leader proposes and what holders do with dispatched containers, until nothing is left.
 func (w *lab) lead() {
 	facts := queue.Facts{Alive: func(node string) bool { return !w.down[node] }, CanMove: func(*ledger.Ledger, string) bool { return true }, Fetches: w.fetches}
+	var proposed []ledger.Command
 	for range 100 {
 		seen, commands := queue.Activities{}, queue.Plan(w.l, w.now, facts)
 		for _, node := range w.l.NodeIDs() {
@@ -326,11 +328,14 @@ func (w *lab) lead() {
 		}
 		if len(commands) > 0 {
 			w.must(commands[0])
+			proposed = append(proposed, commands[0])
 		} else if next, due := queue.PlanPreemption(w.l, w.now, facts, seen); due {
 			w.must(next)
+			proposed = append(proposed, next)
 		} else {
 			return
 		}
 	}
-	w.t.Fatal("the leader does not come to rest")
+	last, _ := json.Marshal(proposed[90:]) // apply has encoded them
+	w.t.Fatalf("the leader does not come to rest: %s", last)
 }

@@ -58,6 +58,8 @@ func describe(commands []ledger.Command) string {
 			words = append(words, fmt.Sprint("call ", c.Dispatch.Placement, " to ", c.Dispatch.Candidates))
 		case c.Arrange.Away && c.Arrange.Host == "":
 			words = append(words, c.Arrange.Placement+" is away")
+		case c.Arrange.Away && len(c.Arrange.More) == 0:
+			words = append(words, c.Arrange.Placement+" is away and keeps "+c.Arrange.Host)
 		default:
 			words = append(words, "keep "+c.Arrange.Host+strings.Join(c.Arrange.More, "")+" for "+c.Arrange.Placement)
 		}
@@ -80,8 +82,8 @@ func TestPlan(t *testing.T) {
 		want         string
 	}{
 		"one place goes to the first":           {[]ledger.Reserve{fillsA, plain, portable}, nil, false, "call plain to [b]"},
-		"no host with room gets the image":      {[]ledger.Reserve{fillsA, plain}, nil, true, "plain is away"},
-		"the host with room is down":            {[]ledger.Reserve{fillsA, plain}, b, false, "plain is away"},
+		"no host with room gets the image":      {[]ledger.Reserve{fillsA, plain}, nil, true, "plain is away and keeps a"},
+		"the host with room is down":            {[]ledger.Reserve{fillsA, plain}, b, false, "plain is away and keeps a"},
 		"only a job leaves a host that is down": {[]ledger.Reserve{fillsA, plain, portable}, a, false, "plain is away, call job to [b]"},
 		"a create on a host that is down waits": {[]ledger.Reserve{fillsA, unmade, portable}, a, false, "unmade is away, call job to [b]"},
 		"a barred job is skipped":               {[]ledger.Reserve{fillsA, excluded, plain}, nil, false, "call plain to [b]"},

@@ -63,12 +63,11 @@ func (s *reserver) planHosts(queue []*ledger.Placement, fitsOn []string) map[str
 			continue
 		}
 		tried[nameKind(w)] = true
-		isRepeat := w.Job != nil && order().IsRepeat(w)
-		if isRepeat && !w.WantsGPUs() { // it yields to requests for GPUs, which must not yield to it in turn
+		if w.Job != nil && order().YieldsToGPUs(w) { // two entries must not keep each other off one host
 			continue
 		}
 		r := s.chooseHosts(w)
-		r.soft = !isFirst || isRepeat
+		r.soft = !isFirst || w.Job != nil && order().IsRepeat(w)
 		if !s.l.KeepsQueuePromises() {
 			r = s.lowerToLevel(r, w, isWithin)
 		}

@@ -80,17 +80,27 @@ func (p *planner) findCapacity(w *ledger.Placement) *ledger.Preempt {
 
 // chooseOffers takes the cheapest offers that give each member of an entry a node.
 func (p *planner) chooseOffers(w *ledger.Placement, offers []offer) *ledger.Preempt {
-	entrants := p.l.Entrants(w)
 	slices.SortStableFunc(offers, offer.compare)
-	best := map[string]offer{}
+	preempt, outbid := p.takeOffers(w, offers)
+	if preempt == nil && len(outbid) > 0 { // the other hosts may have other victims
+		preempt, _ = p.takeOffers(w, slices.Concat(outbid, offers))
+	}
+	return preempt
+}
+
+// takeOffers takes offers in their order until each member has a node. It also returns the offers that failed because
+// earlier offers had used up the surplus of their victims' owners.
+func (p *planner) takeOffers(w *ledger.Placement, offers []offer) (preempt *ledger.Preempt, outbid []offer) {
+	entrants, best := p.l.Entrants(w), map[string]offer{}
 	var taken []*candidate
 	for _, o := range offers {
-		// The members of a gang may have counted on the same surplus.
 		if !p.quotas.LeavesQuotas(w, listVictims(slices.Concat(taken, o.chosen))) {
-			var ok bool
-			if o, ok = p.findOfferAfter(w, o.member, o.node, taken); !ok {
+			other, ok := p.findOfferAfter(w, o.member, o.node, taken)
+			if !ok {
+				outbid = append(outbid, o)
 				continue
 			}
+			o = other
 		}
 		taken = append(taken, o.chosen...)
 		if best[o.node] = o; len(best) < len(entrants) {
@@ -106,9 +116,9 @@ func (p *planner) chooseOffers(w *ledger.Placement, offers []offer) *ledger.Pree
 		for _, node := range nodes {
 			chosen = append(chosen, best[node].chosen...)
 		}
-		return p.trim(w, nodes, chosen)
+		return p.trim(w, nodes, chosen), outbid
 	}
-	return nil
+	return nil, outbid
 }
 
 // trim leaves out the candidates that need not go, because a gang on one node frees capacity on another one, too.
