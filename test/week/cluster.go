@@ -2,6 +2,7 @@ package week
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -13,54 +14,79 @@ import (
 // The limits, where there are any.
 const (
 	usualQuota = 2
+	hardLimit  = 1
 	timeLimit  = 72 * time.Hour
 	idle       = 2 * time.Hour
 	notice     = settings.DefaultNotice
 	grace      = settings.DefaultGrace
 )
 
+// What each host has beside its GPUs.
+const (
+	hostCores  = 32
+	hostMemory = 256 << 30
+)
+
+type gpuModel string
+
+const (
+	rtx3090 gpuModel = "NVIDIA GeForce RTX 3090"
+	a40     gpuModel = "NVIDIA A40"
+	a100    gpuModel = "NVIDIA A100"
+)
+
+func (m gpuModel) memory() int64 {
+	return map[gpuModel]int64{rtx3090: 24 << 30, a40: 48 << 30, a100: 80 << 30}[m]
+}
+
 // cluster is a ledger with a clock.
 type cluster struct {
 	*ledger.Ledger
 	now      time.Duration
 	nodes    []string
-	accepted int // commands
-	// faults are the commands that the ledger has refused, and the rules that were broken.
+	gpus     map[string][]sched.GPU // by node
+	accepted int                    // commands
+	// faults are the commands that the ledger has refused, and whatever else keeps the model from going on.
 	faults []string
 }
 
-func newCluster(hosts, gpus, level int) *cluster {
-	c := &cluster{Ledger: ledger.New()}
-	c.apply(ledger.Command{Raise: &ledger.Raise{To: level}})
-	for i := range hosts {
-		node, has := fmt.Sprintf("h%03d", i), ledger.Capacity{Memory: 512 << 30}
-		for core := range 32 {
+// newCluster returns a cluster with a host for each list of GPUs.
+func newCluster(hosts [][]gpuModel) *cluster {
+	c := &cluster{Ledger: ledger.New(), gpus: map[string][]sched.GPU{}}
+	c.apply(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
+	for i, models := range hosts {
+		node, has := fmt.Sprintf("h%03d", i), ledger.Capacity{Memory: hostMemory}
+		for core := range hostCores {
 			has.Cores = has.Cores.Union(sched.CPUs(core))
 		}
-		for g := range gpus {
-			has.GPUs = append(has.GPUs, sched.GPU{UUID: fmt.Sprintf("GPU-%s-%d", node, g), Index: fmt.Sprint(g), Model: "NVIDIA A40", Memory: gpuMemory})
-			if c.KeepsShares() {
-				has.GPUs[g].Sharing = sched.SharingWatched
-			}
+		for g, model := range models {
+			has.GPUs = append(has.GPUs, sched.GPU{
+				UUID: fmt.Sprintf("GPU-%s-%d", node, g), Index: fmt.Sprint(g), Model: string(model), Memory: model.memory(), Sharing: sched.SharingWatched,
+			})
 		}
 		c.apply(ledger.Command{Register: &ledger.Register{Node: node, Name: node, Speaks: ledger.Version, Capacity: has}})
 		c.apply(ledger.Command{Observe: &ledger.Observe{Node: node}})
 		c.apply(ledger.Command{Survey: &ledger.Survey{Node: node}})
-		c.nodes = append(c.nodes, node)
+		c.nodes, c.gpus[node] = append(c.nodes, node), has.GPUs
 	}
 	return c
 }
 
 func (c *cluster) setLimits(quota int) {
 	set := settings.Default()
-	set.Limits = settings.Limits{settings.Everybody: {GPUs: new(float64(quota)), Time: timeLimit, Idle: idle}}
+	set.Limits = settings.Limits{settings.Everybody: {GPUs: new(float64(quota)), HardGPUs: new(float64(hardLimit)), Time: timeLimit, Idle: idle}}
 	c.apply(ledger.Command{Configure: &set})
 }
 
 func (c *cluster) clock() time.Time { return time.Date(2026, 1, 5, 0, 0, 0, 0, time.UTC).Add(c.now) }
 
+// stampf formats a message that begins with the time.
+func (c *cluster) stampf(format string, args ...any) string {
+	return c.clock().Format("Mon 15:04: ") + fmt.Sprintf(format, args...)
+}
+
 func (c *cluster) failf(format string, args ...any) {
-	c.faults = append(c.faults, c.clock().Format("Mon 15:04: ")+fmt.Sprintf(format, args...))
+	c.faults = append(c.faults, c.stampf(format, args...))
 }
 
 // try applies a command that the ledger may refuse.
@@ -87,10 +113,26 @@ func (c *cluster) confirm(id string) {
 	c.apply(ledger.Command{Confirm: &ledger.Confirm{Placement: id, Container: fmt.Sprint(id, "@", c.Index())}})
 }
 
-func newReserve(name, owner string, gpus int, candidates []string) *ledger.Reserve {
+// size is what a container asks of its host.
+type size struct {
+	gpus   int
+	gpu    sched.GPURequest // each of them
+	cores  int
+	memory int64
+}
+
+func newReserve(name, owner string, s size, candidates []string) *ledger.Reserve {
 	return &ledger.Reserve{
 		Placement: name, Name: name, Image: "pytorch", Owner: owner, Wait: true, Candidates: candidates,
-		Request: sched.Request{GPUs: make([]sched.GPURequest, gpus)},
+		Request: sched.Request{GPUs: slices.Repeat([]sched.GPURequest{s.gpu}, s.gpus), MilliCPU: int64(s.cores) * sched.Core, Memory: s.memory},
+	}
+}
+
+// applyPlanned applies the command with this index in the leader's plan. One command may change the order or reserve a host, so
+// the ledger may refuse a dispatch that follows it. The next plan then has the right one.
+func (c *cluster) applyPlanned(index int, command ledger.Command) {
+	if err := c.try(command); err != nil && (index == 0 || command.Dispatch == nil) {
+		c.failf("the ledger refuses %v", err)
 	}
 }
 

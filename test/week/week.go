@@ -9,6 +9,8 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/node/queue"
 	"ddocker/protocol"
+	"ddocker/sched"
+	"ddocker/test/promises"
 )
 
 const (
@@ -22,14 +24,11 @@ const (
 // Config says which week is played.
 type Config struct {
 	Seed   uint64
-	Limits bool // {"*": {"gpus": 2, "time": "72h", "idle": "2h"}}
+	Limits bool // {"*": {"gpus": 2, "hard_gpus": 1, "time": "72h", "idle": "2h"}}
 	Days   int  // how many of its seven
-	Hosts  int  // with four GPUs each
+	Hosts  int  // how many of its five, and at least two
 	Sweep  int  // how many jobs each of the hog's two sweeps has
 	Quota  int  // each user's GPU quota, if it is not 2
-	Level  int  // of the ledger, for the rules of an earlier release; 0 for today's
-	// Share is how many bytes of a GPU the notebooks with one GPU ask for; 0 for all of it.
-	Share int64
 }
 
 // state is what a task does.
@@ -49,6 +48,7 @@ type task struct {
 	state state
 	since time.Duration // when that state began
 	nodes []string      // where it runs or has run, by rank
+	held  []sched.GPU   // its GPUs there
 
 	started, worked time.Duration // when its present run began, and when it last did any work
 	done            time.Duration // how much of a job's work
@@ -57,7 +57,8 @@ type task struct {
 	noticed         time.Duration // when it got its present notice; 0 without one
 	kept, keptUntil time.Duration
 
-	account
+	wait wait // the present or last one
+	record
 }
 
 // lab is one week under way.
@@ -65,16 +66,25 @@ type lab struct {
 	*cluster
 	Config
 	Result
-	tasks []*task          // those that may still do something
-	named map[string]*task // by placement
+	tasks   []*task          // those that may still do something
+	backlog []*task          // see [lab.submit]
+	named   map[string]*task // by placement
 	// looks has the steps in which something may matter to the leader although the ledger does not change.
 	looks map[time.Duration]bool
+
+	datasets   map[string]*dataset // by name
+	transfers  []transfer
+	overtaking promises.Overtaking
+	unusedNow  [obstacles]int // see [lab.countUnused]
 }
 
 // Play plays a week. The same Config gives the same Result.
 func Play(config Config) Result {
-	config.Quota, config.Level = cmp.Or(config.Quota, usualQuota), cmp.Or(config.Level, ledger.Version)
-	l := &lab{cluster: newCluster(config.Hosts, gpusPerHost, config.Level), Config: config, named: map[string]*task{}, looks: map[time.Duration]bool{}}
+	config.Quota = cmp.Or(config.Quota, usualQuota)
+	l := &lab{
+		cluster: newCluster(listHosts()[:config.Hosts]), Config: config, Result: Result{Stops: map[ledger.Reason]int{}},
+		named: map[string]*task{}, looks: map[time.Duration]bool{}, datasets: map[string]*dataset{},
+	}
 	if config.Limits {
 		l.setLimits(config.Quota)
 	}
@@ -82,31 +92,29 @@ func Play(config Config) Result {
 	slices.SortStableFunc(coming, func(a, b *request) int { return cmp.Compare(a.submitted, b.submitted) })
 	for ; l.now < time.Duration(config.Days)*day && len(l.faults) == 0; l.now += step {
 		before := l.accepted
+		l.endCopies()
 		for _, t := range slices.Clone(l.tasks) {
-			l.noteReserved(t)
 			l.live(t)
 		}
 		for ; len(coming) > 0 && coming[0].submitted <= l.now; coming = coming[1:] {
-			t := &task{request: coming[0]}
-			if !t.isJob() && t.gpus == 1 {
-				t.share = config.Share
-			}
-			if l.tasks = append(l.tasks, t); t.isJob() {
-				l.create(t)
-			}
+			l.submit(coming[0])
 		}
 		if l.accepted != before || l.looks[l.now] || l.now%lookEvery == 0 {
 			l.settle()
+			l.refill()
+			l.checkQueue()
+			l.unusedNow = l.countUnused()
 		}
-		if config.Share == 0 { // the promise counts whole GPUs
-			l.checkPromise()
-		}
+		l.countOverdue()
 		l.work()
 	}
 	for _, t := range l.tasks {
 		if t.state == waiting {
-			l.endWait(t, false)
+			l.endWait(t)
 		}
+	}
+	for _, t := range l.backlog {
+		l.waits = append(l.waits, wait{request: t.request, took: l.now - t.submitted})
 	}
 	l.Capacity, l.Faults = l.now*time.Duration(config.Hosts*gpusPerHost), l.faults
 	return l.Result
@@ -123,6 +131,12 @@ func (l *lab) works(t *task) bool {
 // idle returns for how long a task that has its place has done no work.
 func (l *lab) idle(t *task) time.Duration { return l.now - t.worked }
 
+func (l *lab) idleAt(t *task) time.Duration { return max(t.worked+idle, t.kept+idle, t.keptUntil) }
+
+func (l *lab) overAt(t *task) time.Duration {
+	return max(t.started+timeLimit, t.kept+timeLimit, t.keptUntil)
+}
+
 // live does what a container and its owner do at the beginning of a step.
 func (l *lab) live(t *task) {
 	if l.works(t) {
@@ -138,10 +152,10 @@ func (l *lab) live(t *task) {
 	if t.state == stopping && l.now-t.since >= min(t.ends, grace) {
 		l.endStop(t)
 	}
-	if t.isJob() {
-		l.liveJob(t)
-	} else {
+	if t.kind == notebook {
 		l.liveNotebook(t)
+	} else {
+		l.liveJob(t)
 	}
 }
 
@@ -154,7 +168,7 @@ func (l *lab) liveJob(t *task) {
 		return
 	}
 	if t.state == waiting {
-		l.endWait(t, false)
+		l.endWait(t)
 	}
 	for _, id := range t.ids {
 		l.apply(ledger.Command{Release: &ledger.Release{Placement: id}})
@@ -171,8 +185,9 @@ func (l *lab) liveNotebook(t *task) {
 	case t.state == absent && l.isIn(t.sessions):
 		l.beginWait(t, "")
 		l.apply(ledger.Command{Wake: &ledger.Wake{Placement: t.name, Node: l.Placement(t.name).Node, Wait: true, Fresh: t.nodes == nil}})
+		l.start(t, l.describeQueued(t))
 	case t.state == waiting && !present: // its owner goes home
-		l.endWait(t, false)
+		l.endWait(t)
 		l.apply(ledger.Command{Rest: &ledger.Rest{Placement: t.name, Quit: true}})
 		t.state = absent
 	case t.state == running && !present && t.tidy:
@@ -186,11 +201,11 @@ func (l *lab) liveNotebook(t *task) {
 
 // create reserves and makes a task's containers. The host with the fewest free GPUs is tried first.
 func (l *lab) create(t *task) {
-	nodes := slices.SortedStableFunc(slices.Values(l.cluster.nodes), func(a, b string) int { return l.Host(a).FreeGPUs("") - l.Host(b).FreeGPUs("") })
+	nodes := slices.SortedStableFunc(slices.Values(l.nodes), func(a, b string) int { return l.Host(a).FreeGPUs("") - l.Host(b).FreeGPUs("") })
 	l.beginWait(t, "")
 	for rank := range t.hosts {
-		r := newReserve(t.name, t.owner, t.gpus, nodes)
-		r.Request.GPUs[0].Share = t.share
+		r := newReserve(t.name, t.owner, t.size, nodes)
+		r.Data, r.AutoRemove = l.mount(t.data), t.kind == evaluation
 		if r.Spare = t.spare; t.hosts > 1 {
 			r.Name = fmt.Sprint(t.name, "-", rank)
 			r.Placement, r.Job = r.Name, &ledger.Job{Name: t.name, Index: rank + 1, Gang: &ledger.Gang{Size: t.hosts}}
@@ -201,7 +216,7 @@ func (l *lab) create(t *task) {
 		l.confirm(r.Placement)
 		t.ids, l.named[r.Placement] = append(t.ids, r.Placement), t
 	}
-	l.start(t)
+	l.start(t, l.describeQueued(t))
 }
 
 // settle lets the leader and the holders act until they have nothing left to do.
@@ -209,16 +224,14 @@ func (l *lab) settle() {
 	for range maxRounds {
 		before := l.accepted
 		if l.HasQueue() {
+			l.beginCopies()
 			l.dispatchNext()
-		}
-		for _, t := range l.tasks {
-			l.start(t)
 		}
 		if l.accepted != before {
 			continue
 		}
 		if l.HasQueue() && l.Limits || len(l.Leaving()) > 0 {
-			if command, due := queue.PlanPreemption(l.Ledger, l.clock(), allWell(), l.listActivities()); due {
+			if command, due := queue.PlanPreemption(l.Ledger, l.clock(), l.facts(), l.listActivities()); due {
 				l.apply(command)
 			}
 		}
@@ -230,37 +243,46 @@ func (l *lab) settle() {
 	l.failf("the leader does not come to rest")
 }
 
-// dispatchNext applies the leader's plan for the queue. One command may change the order or reserve a host, so the ledger may
-// refuse a dispatch that follows it. The next plan then has the right one.
+// dispatchNext carries out the leader's plan for the queue.
 func (l *lab) dispatchNext() {
-	for i, command := range queue.Plan(l.Ledger, l.clock(), allWell()) {
-		if err := l.try(command); err != nil && (i == 0 || command.Dispatch == nil) {
-			l.failf("the ledger refuses %v", err)
+	for i, command := range queue.Plan(l.Ledger, l.clock(), l.facts()) {
+		if command.Dispatch == nil {
+			l.applyPlanned(i, command)
+			continue
 		}
+		t := l.named[command.Dispatch.Placement]
+		request := l.describeQueued(t) // the dispatch ends its reservation
+		l.applyPlanned(i, command)
+		l.start(t, request)
 	}
 }
 
 func (l *lab) listActivities() queue.Activities {
 	seen := queue.Activities{}
-	for _, node := range l.cluster.nodes {
+	for _, node := range l.nodes {
 		seen[node] = map[string]protocol.Activity{}
 	}
 	for _, t := range l.tasks {
 		for rank := 0; t.state >= running && rank < t.hosts; rank++ {
-			seen[t.nodes[rank]][l.Placement(t.ids[rank]).Container] = protocol.Activity{Idle: l.idle(t)}
+			seen[t.nodes[rank]][l.Placement(t.ids[rank]).Container] = protocol.Activity{Idle: l.idle(t), AutoRemove: t.kind == evaluation}
 		}
 	}
 	return seen
 }
 
-// start starts a task if it has got its place.
-func (l *lab) start(t *task) {
+// start starts a task if it has got its place for the request.
+func (l *lab) start(t *task, request *promises.Work) {
 	if t.state != waiting || l.Placement(t.ids[0]).Rests() {
 		return
 	}
-	t.nodes = nil
+	t.nodes, t.held = nil, nil
 	for _, id := range t.ids {
 		p := l.Placement(id)
+		for _, g := range l.gpus[p.Node] {
+			if slices.Contains(p.Grant.GPUs, g.UUID) {
+				t.held = append(t.held, g)
+			}
+		}
 		if t.nodes = append(t.nodes, p.Node); !p.IsMade() {
 			l.confirm(id)
 			l.apply(ledger.Command{Observe: &ledger.Observe{Node: p.Was[len(p.Was)-1].Node}}) // the old container is gone
@@ -272,9 +294,10 @@ func (l *lab) start(t *task) {
 	for rank, id := range t.ids {
 		l.apply(ledger.Command{Begin: &ledger.Begin{Placement: id, Node: t.nodes[rank]}})
 	}
-	l.checkStart(t)
-	l.endWait(t, true)
-	t.state, t.started, t.worked, t.kept, t.keptUntil = running, l.now, l.now, 0, 0
+	t.started, t.worked, t.kept, t.keptUntil = l.now, l.now, 0, 0
+	l.checkStart(t, request)
+	l.endWait(t)
+	t.state = running
 }
 
 // yield is the holders' part of a preemption: they agree when all notices for a waiter are over, and send SIGTERM.
@@ -286,7 +309,7 @@ func (l *lab) yield() {
 		}) {
 			continue
 		}
-		for _, node := range l.cluster.nodes {
+		for _, node := range l.nodes {
 			yield := &ledger.Yield{For: w.ID, Node: node, At: ledger.NewestNotice(noticed)}
 			for _, p := range noticed {
 				if p.Node == node {
@@ -357,28 +380,24 @@ func (l *lab) rest(t *task) {
 
 // work lets the step pass. A shared GPU counts once.
 func (l *lab) work() {
-	works := map[string]bool{} // by the GPUs that are held
+	atWork := make([]string, 0, len(l.nodes)*gpusPerHost)
 	for _, t := range l.tasks {
-		if t.state < running {
-			continue
-		}
-		for _, id := range t.ids {
-			for _, uuid := range l.Placement(id).Grant.GPUs {
-				works[uuid] = works[uuid] || l.works(t)
-			}
-		}
 		if !l.works(t) {
 			continue
 		}
-		if t.worked = l.now + step; t.isJob() {
-			t.done += step
-		} else {
+		for _, g := range t.held {
+			if !slices.Contains(atWork, g.UUID) {
+				atWork = append(atWork, g.UUID)
+			}
+		}
+		if t.worked = l.now + step; t.kind == notebook {
 			l.InNotebooks += step
+		} else {
+			t.done += step
 		}
 	}
-	for _, isAtWork := range works {
-		if l.Held += step; isAtWork {
-			l.Worked += step
-		}
+	l.Worked += time.Duration(len(atWork)) * step
+	for o, gpus := range l.unusedNow {
+		l.unused[o] += time.Duration(gpus) * step
 	}
 }
