@@ -1,6 +1,7 @@
 package sched
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -274,9 +275,28 @@ type Demand struct {
 func (r *Request) Demand() Demand {
 	d := Demand{milliCPU: r.MilliCPU, memory: r.Memory, gpus: len(r.GPUs), allGPUs: r.AllGPUs}
 	if r.Cores.Count() > 0 || len(r.Requires) > 0 || slices.ContainsFunc(r.GPUs, func(w GPURequest) bool { return w != GPURequest{} }) {
-		d.particulars = fmt.Sprintf("%v %#v %q", r.Cores, r.GPUs, r.Requires)
+		d.particulars = r.encodeParticulars()
 	}
 	return d
+}
+
+// encodeParticulars must be quick, because a plan asks for the demand of each container.
+func (r *Request) encodeParticulars() string {
+	b := make([]byte, 0, 128)
+	add := func(texts ...string) {
+		for _, text := range texts {
+			b = append(binary.AppendVarint(b, int64(len(text))), text...)
+		}
+	}
+	add(r.Cores.String())
+	for _, w := range r.GPUs {
+		add(w.Model, w.UUID, w.Index, w.Profile)
+		b = binary.AppendVarint(binary.AppendVarint(b, w.Memory), w.Share)
+	}
+	for _, requirement := range r.Requires {
+		b = fmt.Appendf(b, "%q", requirement)
+	}
+	return string(b)
 }
 
 // WantsGPUs reports whether the request asks for any GPU, or a share of one.

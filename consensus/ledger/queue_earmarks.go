@@ -119,6 +119,9 @@ func (l *Ledger) WidestVacancy(node string, w *Placement) Vacancy {
 // against w are not a part of it.
 func (l *Ledger) Vacancy(node string, w *Placement) Vacancy {
 	n, v := l.nodes[node], l.WidestVacancy(node, w)
+	if l.KeepsQueuePromises() && !w.WantsGPUs() {
+		return v
+	}
 	if slices.ContainsFunc(l.listUnder(&l.keptOn, node), func(k *Placement) bool { return l.countWanted(k) > 0 && l.ReservedHosts().Binds(k, w, node, l.at) }) {
 		var kept sched.Grant
 		for _, g := range n.host.GPUs {

@@ -58,7 +58,7 @@ type fetchPlan struct {
 	homes map[string]string
 
 	fetches []Fetch
-	// seated has the entries that should start on free resources after a copy. Nothing is reserved or preempted for them.
+	// seated has the entries that should start on free resources after a copy. Nothing is reserved for them.
 	seated map[string]bool
 	// unseated are the entries with inputs that find no free resources.
 	unseated []*ledger.Placement

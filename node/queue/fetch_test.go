@@ -73,6 +73,7 @@ func TestHostsFetchInputs(t *testing.T) {
 		"a host that never stays free":   "add x rich a 4 job; add y rich b 4 job; add w richer any 4 job data=d; add z rich b 4 job; fetching; end y; want z=runs; fetching b",
 		"a host that will drain":         "add x rich a 4 port; add y rich b 1 job; add w richer any 4 job data=d; fetching b; kept w; data d b; kept w b",
 		"the copy precedes a preemption": "add x rich a 4 job; add y rich b 4; sleep y 3h; pass 3h; add w ann any 1 job data=d; fetching b; none; data d b; want y=asleep/w/15",
+		"a slow copy is not awaited":     "add x hog a 4; add w ann any 1 job data=d; pass 14m; none; pass 2m; want x=share/w/0",
 		"no preemption beside free GPUs": "add x hog a 4; add w ann any 1 job data=d; fetching b; none; refuse d b; want x=share/w/0",
 		"a large image":                  "image i a 100;" + sweep(3, "image=i") + "want s3=waits; fetching b; image i b 100; want s3=runs",
 		"a small image":                  "image i a 60;" + sweep(3, "image=i") + "want s3=runs; fetching",

@@ -83,8 +83,7 @@ func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activitie
 		}
 	}
 	seated := hosts.planFetches(l, queue, nodes, now).seated
-	unplaced = slices.DeleteFunc(unplaced, func(w *ledger.Placement) bool { return seated[w.ID] })
-	if first := p.findCapacityForNext(unplaced); first != nil {
+	if first := p.findCapacityForNext(unplaced, seated); first != nil {
 		return ledger.Command{Preempt: first}, true
 	}
 	for _, v := range l.Leaving() {
@@ -95,16 +94,19 @@ func PlanPreemption(l *ledger.Ledger, now time.Time, hosts Facts, seen Activitie
 	return ledger.Command{}, false
 }
 
-// findCapacityForNext returns how to free capacity for the first queue entry for which that is possible, or nil.
-func (p *planner) findCapacityForNext(queue []*ledger.Placement) *ledger.Preempt {
+// findCapacityForNext returns how to free capacity for the first queue entry for which that is possible, or nil. Seated is as in
+// fetchPlan.
+func (p *planner) findCapacityForNext(queue []*ledger.Placement, seated map[string]bool) *ledger.Preempt {
 	type kind struct { // the members of a sweep are alike
-		name, node              string
-		demand                  sched.Demand
-		stays, stopped, follows bool
+		name, node                          string
+		demand                              sched.Demand
+		stays, stopped, follows, awaitsCopy bool
 	}
 	sought := map[kind]bool{}
 	for _, w := range queue {
-		k := kind{w.ID, w.Node, w.Request.Demand(), w.QueueEntry.Stays && !w.RelocatesUnasked(), w.WasPreempted(), w.QueueEntry.Follows}
+		// A copy to a free host stops no work, so it gets as long as a notice would take.
+		awaitsCopy := seated[w.ID] && p.now.Sub(w.QueueEntry.Since) < p.quotas.Of(w.CountsFor()).Notice
+		k := kind{w.ID, w.Node, w.Request.Demand(), w.QueueEntry.Stays && !w.RelocatesUnasked(), w.WasPreempted(), w.QueueEntry.Follows, awaitsCopy}
 		if w.Job != nil {
 			k.name = w.Job.Name
 		}
@@ -114,13 +116,15 @@ func (p *planner) findCapacityForNext(queue []*ledger.Placement) *ledger.Preempt
 		if nodes := p.findHopeful(w); len(nodes) < len(p.l.Entrants(w)) || k.stays && !nodes[w.Node] {
 			continue
 		}
-		if found := p.findCapacity(w); found != nil {
+		if found := p.findCapacity(w); found != nil && (!awaitsCopy || slices.ContainsFunc(found.Victims, needsNotice)) {
 			return found
 		}
 		sought[k] = true
 	}
 	return nil
 }
+
+func needsNotice(v ledger.Victim) bool { return v.Reason.NeedsNotice() }
 
 // findHopeful returns the nodes on which a queue entry without an earmark would have capacity, ports aside, if all
 // went that may be preempted for anyone. In a full cluster those are few, and the same for many entries.

@@ -23,6 +23,7 @@ func TestVictimsAreChosenByWhatTheRequestNeeds(t *testing.T) {
 		"also if the newest goes first":      overByOne + "add w alice b 1; add w2 carol a 1; want n=share/w/0 o2=runs",
 		"nor do the members of a gang":       overByOne + "add w alice any 1 gang; none",
 		"a gang takes from two owners":       oldestOnA + "add c1 carol b 2; add c2 carol b 1; add n bob b 1; add w alice any 1 gang; want o2=share/w0/0 c2=share/w0/0 n=runs",
+		"no second notice if others can go":  "add db rich b 4 compose; add nb bob a 1; add nb2 bob a 1; add h hog a 2; sleep nb 3h; sleep nb2 3h; add w alice any 1; keep nb2; want h=share/w/0 nb=runs",
 		"not when the surplus has ended":     overByOne + "add w alice a 1; end n; none",
 		"the container that has the memory":  "add db rich b 4 compose; add o bob a 1 mem=6; add m bob a 1; add n bob a 1; add w alice any 1 mem=4; want o=share/w/0 n=runs",
 		"not for a request without GPUs":     "add db rich b 0 mem=8; add o bob a 1 mem=6; add n bob a 2; add w alice any 0 mem=4; none",

@@ -13,18 +13,23 @@ import (
 // maxTries is for how many queue entries hosts are compared in one plan, so that its time stays linear.
 const maxTries = 16
 
+// forgottenAfter is how long a container that is no job must have run until no reservation waits for its end.
+const forgottenAfter = 3 * 24 * time.Hour
+
 // reserver decides which hosts and GPUs are reserved for queue entries.
 type reserver struct {
 	Facts
 	l      *ledger.Ledger
 	now    time.Time
 	quotas *ledger.Quotas
+	order  func() *ledger.Order
 	seated map[string]bool // as in fetchPlan
 }
 
 // newReserver takes the queue and fitsOn as Ledger.Next returns them.
 func (f Facts) newReserver(l *ledger.Ledger, queue []*ledger.Placement, fitsOn []string, now time.Time) *reserver {
-	return &reserver{Facts: f, l: l, now: now, quotas: l.Quotas(), seated: f.planFetches(l, queue, fitsOn, now).seated}
+	order := sync.OnceValue(func() *ledger.Order { return l.OrderAt(now) })
+	return &reserver{Facts: f, order: order, l: l, now: now, quotas: l.Quotas(), seated: f.planFetches(l, queue, fitsOn, now).seated}
 }
 
 // reservation has the fields of [ledger.QueueEntry] about reserved hosts.
@@ -39,7 +44,6 @@ type reservation struct {
 // Entries that are about to start keep theirs: without it they would lose their place, and an owner may answer a notice.
 func (s *reserver) planHosts(queue []*ledger.Placement, fitsOn []string) map[string]reservation {
 	reservations, gate := map[string]reservation{}, s.l.GateAt(s.now)
-	order := sync.OnceValue(func() *ledger.Order { return s.l.OrderAt(s.now) })
 	tried := map[string]bool{}  // the members of a sweep are alike
 	hasFirst := map[bool]bool{} // by whether the entry is within its quota
 	for i, w := range queue {
@@ -63,11 +67,11 @@ func (s *reserver) planHosts(queue []*ledger.Placement, fitsOn []string) map[str
 			continue
 		}
 		tried[nameKind(w)] = true
-		if w.Job != nil && order().YieldsToGPUs(w) { // two entries must not keep each other off one host
+		if w.Job != nil && s.order().YieldsToGPUs(w) { // two entries must not keep each other off one host
 			continue
 		}
 		r := s.chooseHosts(w)
-		r.soft = !isFirst || w.Job != nil && order().IsRepeat(w)
+		r.soft = !isFirst || w.Job != nil && s.order().IsRepeat(w)
 		if !s.l.KeepsQueuePromises() {
 			r = s.lowerToLevel(r, w, isWithin)
 		}
@@ -91,7 +95,7 @@ func (s *reserver) lowerToLevel(r reservation, w *ledger.Placement, isWithinQuot
 }
 
 func (s *reserver) hasWaitedLong(w *ledger.Placement) bool {
-	return s.now.Sub(w.QueueEntry.Since) >= keepWithin
+	return s.now.Sub(w.QueueEntry.Since) >= keepWithin && !s.order().IsRepeat(w)
 }
 
 // hasClaim reports whether anything may be reserved for a queue entry.
@@ -124,12 +128,18 @@ const (
 
 // judgeStay returns the stay of a container that is in the way of the entry w.
 func (s *reserver) judgeStay(p, w *ledger.Placement) stay {
-	if heir := s.l.WaiterOf(p); heir != nil && heir.ID != w.ID { // that one will be in the way instead
-		if heir.Job != nil {
-			return stayEnds
-		}
-		return stayUnknown
+	own, heir := s.judgeOwnStay(p, w), s.l.WaiterOf(p)
+	// The heir will be in the way instead. A notice must not attract a reservation, which might end that notice.
+	switch {
+	case heir == nil || heir.ID == w.ID:
+		return own
+	case heir.Job != nil:
+		return max(own, stayEnds)
 	}
+	return max(own, stayUnknown)
+}
+
+func (s *reserver) judgeOwnStay(p, w *ledger.Placement) stay {
 	preempts := func(r ledger.Reason) bool { return ledger.MayPreempt(w, p, r) }
 	if !s.l.NeverPreempted(p) && s.quotas.Covers(w) && slices.ContainsFunc(s.quotas.Reasons(p, 0, s.now), preempts) {
 		return stayPreemptible
@@ -205,11 +215,12 @@ func (s *reserver) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 	bearable := stayUnknown
 	if s.hasWaitedLong(w) {
 		bearable = stayLasts
-	} else if s.quotas == nil { // without limits, nothing makes a forgotten container leave
+	} else if s.quotas == nil || !s.quotas.Covers(w) { // nothing makes a forgotten container leave
 		bearable = stayEnds
 	}
 	leaves := func(p *ledger.Placement) bool {
-		isEndless := stays[p.ID] == stayLasts && s.l.IsService(p)
+		isForgotten := p.Job == nil && !p.EndsAt().After(s.now) && s.now.Sub(p.HeldSince()) >= forgottenAfter
+		isEndless := stays[p.ID] == stayLasts && (s.l.IsService(p) || isForgotten)
 		return stays[p.ID] <= d.longest && !isEndless
 	}
 	for ; d.longest <= bearable; d.longest++ {

@@ -48,6 +48,7 @@ func TestHostsThatAreReservedAtOnce(t *testing.T) {
 		"and an owner's own":                        oneHost + "add j dave a 3 job;" + big + "add small bob any 1; want small=waits; first small; want small=runs",
 		"not beside a service":                      quotaOf4 + "add db rich b 1 compose; add web carol a 1 port;" + addSweep(12, "") + big + "kept big; end s1; want s7=runs",
 		"not beside what has run for a day":         oneHost + "add nb carol a 1; pass 25h;" + addSweep(12, "") + big + "kept big",
+		"after a day, until that seems forgotten":   oneHost + "add nb carol a 1; pass 25h;" + big + "pass 25h; kept big a; pass 25h; kept big",
 		"not beside what runs for days":             oneHost + "add j carol a 1 job time=72h;" + addSweep(12, "") + big + "kept big",
 		"beside a container that may end":           oneHost + "add nb carol a 1;" + addSweep(12, "") + big + "kept big a",
 		"but rather where only jobs run":            quotaOf4 + "add nb carol a 1; add j dave b 4 job;" + big + "kept big b",

@@ -75,6 +75,11 @@ func (p *planner) findCapacity(w *ledger.Placement) *ledger.Preempt {
 			return beside
 		}
 	}
+	if w.IsEarmarked() { // it has waited for a notice already
+		if quick := p.chooseOffers(w, p.listOffers(w, p.findQuickOffer)); quick != nil {
+			return quick
+		}
+	}
 	return p.chooseOffers(w, p.listOffers(w, p.findOffer))
 }
 
@@ -95,7 +100,7 @@ func (p *planner) takeOffers(w *ledger.Placement, offers []offer) (preempt *ledg
 	var taken []*candidate
 	for _, o := range offers {
 		if !p.quotas.LeavesQuotas(w, listVictims(slices.Concat(taken, o.chosen))) {
-			other, ok := p.findOfferAfter(w, o.member, o.node, taken)
+			other, ok := p.makeOffer(w, o.member, o.node, p.listCandidatesOn(w, o.node), taken)
 			if !ok {
 				outbid = append(outbid, o)
 				continue
@@ -179,12 +184,18 @@ func (p *planner) findOfferBeside(w, m *ledger.Placement, node string) (offer, b
 
 // findOffer returns the fewest containers that must leave a node for m, which is the entry w or a member of its gang.
 func (p *planner) findOffer(w, m *ledger.Placement, node string) (offer, bool) {
-	return p.findOfferAfter(w, m, node, nil)
+	return p.makeOffer(w, m, node, p.listCandidatesOn(w, node), nil)
 }
 
-// findOfferAfter is findOffer if other members of the gang have taken some candidates already.
-func (p *planner) findOfferAfter(w, m *ledger.Placement, node string, taken []*candidate) (offer, bool) {
-	vacancy := p.l.Vacancy(node, w)
+// findQuickOffer is findOffer without the containers that would need a new notice.
+func (p *planner) findQuickOffer(w, m *ledger.Placement, node string) (offer, bool) {
+	needsNewNotice := func(c *candidate) bool { return c.rank != rankNoticed && needsNotice(c.victims[0]) }
+	return p.makeOffer(w, m, node, slices.DeleteFunc(p.listCandidatesOn(w, node), needsNewNotice), nil)
+}
+
+// listCandidatesOn returns what may be preempted on a node for a queue entry, the first to go first.
+func (p *planner) listCandidatesOn(w *ledger.Placement, node string) []*candidate {
+	vacancy := p.l.WidestVacancy(node, w)
 	var candidates []*candidate
 	covered := p.quotas.CoversAfter(w, nil) // otherwise only its owner's idle containers go for it
 	for _, v := range p.l.Placed(node) {
@@ -195,6 +206,12 @@ func (p *planner) findOfferAfter(w, m *ledger.Placement, node string, taken []*c
 		}
 	}
 	slices.SortStableFunc(candidates, (*candidate).compare)
+	return candidates
+}
+
+// makeOffer chooses among the candidates of a node. Taken are those that go for other members of the gang.
+func (p *planner) makeOffer(w, m *ledger.Placement, node string, candidates, taken []*candidate) (offer, bool) {
+	vacancy := p.l.Vacancy(node, w)
 	o, ok := offer{node: node, member: m}, false
 	leavesQuotas := func(chosen []*candidate) bool {
 		return p.quotas.LeavesQuotas(w, listVictims(slices.Concat(taken, chosen)))
