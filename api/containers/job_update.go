@@ -8,7 +8,6 @@ import (
 	"path"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"ddocker/api/fleet"
@@ -78,7 +77,9 @@ func (a *Containers) readUpdate(w http.ResponseWriter, c *fleet.Call, p *ledger.
 		}
 		gpus.Requires = sched.ReadRequirements(in.Config.Env)
 	}
-	args.Set("size", strings.Trim(string(wire.Raw(size)), "{}"))
+	if r, _ := update.Resize(p.Request); size.IsSet() {
+		args.Set("size", r.String())
+	}
 	c.Audit.With(args)
 	return update, nil
 }

@@ -54,7 +54,7 @@ func TestAResizedMemberKeepsItsRankAndLosesItsEarmark(t *testing.T) {
 		h.Create("fit", apitest.BodyWithGPUs(2, `,"ddocker.job":"fit"`, ""))
 		w.GiveNotice()
 		was := w.Placement("fit")
-		updateJob(h, http.StatusConflict, "", "fit", "time-limit=1h", `"gpus":[{"count":9}]`)
+		updateJob(h, http.StatusServiceUnavailable, "has only 2× GPU", "fit", "time-limit=1h", `"gpus":[{"count":9}]`)
 		updateJob(h, http.StatusOK, `"Resized":["fit"]`, "fit", "", `"memory":1073741824`)
 		p := w.Placement("fit")
 		if !was.IsEarmarked() || p.IsEarmarked() || !p.QueueEntry.Rank.Equal(was.QueueEntry.Rank) || p.Request.Memory != 1<<30 || p.TimeLimit() != 0 {
