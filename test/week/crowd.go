@@ -132,6 +132,9 @@ func (c *Crowd) complete(queued []ledger.Placement, scale int, limits bool) erro
 		for i, command := range queue.Plan(c.Ledger, c.clock(), allWell()) {
 			c.applyPlanned(i, command)
 		}
+		if command, due := queue.PlanPreemption(c.Ledger, c.clock(), allWell(), c.seen); due {
+			c.apply(command)
+		}
 		if c.accepted == before {
 			break
 		}

@@ -14,7 +14,7 @@ func (l *lab) describe() *promises.Cluster {
 	for _, node := range l.nodes {
 		host := promises.Host{Name: node, Cores: hostCores, Memory: hostMemory}
 		for _, g := range l.gpus[node] {
-			host.GPUs = append(host.GPUs, promises.GPU{ID: g.UUID, Model: g.Model, Memory: g.Memory})
+			host.GPUs = append(host.GPUs, promises.GPU{ID: g.UUID, Model: g.Model, Memory: g.Memory, Overhead: sched.MinOverhead})
 		}
 		c.Hosts = append(c.Hosts, host)
 	}
@@ -42,7 +42,8 @@ func (l *lab) describe() *promises.Cluster {
 	return c
 }
 
-// isAtHardLimit reports whether a task may open no further GPU, because the hard limit is one.
+// isAtHardLimit reports whether a task may open no further GPU, because the hard limit is one. It then waits for its
+// owner's other containers, and has no claim on those of other users.
 func (l *lab) isAtHardLimit(t *task) bool {
 	return l.Limits && t.kind == evaluation && slices.ContainsFunc(l.tasks, func(other *task) bool {
 		return other.kind == evaluation && other.owner == t.owner && other.state >= running
