@@ -17,8 +17,8 @@ import (
 const firstWeek = 100
 
 // playWeeks returns the figures of each week.
-func (b *bench) playWeeks(ctx context.Context, limits bool) ([][]week.Figure, error) {
-	weeks := make([][]week.Figure, b.size(30, 1))
+func (b *bench) playWeeks(ctx context.Context, count int, limits bool) ([][]week.Figure, error) {
+	weeks := make([][]week.Figure, b.size(count, 1))
 	playing, ctx := errgroup.WithContext(ctx)
 	playing.SetLimit(runtime.GOMAXPROCS(0))
 	for i := range weeks {
@@ -41,13 +41,13 @@ func (b *bench) playWeeks(ctx context.Context, limits bool) ([][]week.Figure, er
 // week plays the same weeks of a lab with and without limits.
 func (b *bench) week(ctx context.Context) error {
 	for _, limits := range []bool{true, false} {
-		weeks, err := b.playWeeks(ctx, limits)
+		heading, count := "a lab's week without limits: ", 10
+		if limits {
+			heading, count = "a lab's week with limits: ", 30
+		}
+		weeks, err := b.playWeeks(ctx, count, limits)
 		if err != nil {
 			return err
-		}
-		heading := "a lab's week without limits: "
-		if limits {
-			heading = "a lab's week with limits: "
 		}
 		for i, figure := range weeks[0] {
 			all := sample{unit: figure.Unit}

@@ -47,8 +47,9 @@ type Work struct {
 	Name, Account string
 	Request
 	Since          time.Duration // when it started or, if queued, when it got its place in the queue
+	Requeued       time.Duration // when a preemption put it back in its old place in the queue
 	Ends           time.Duration // by its --time; 0 if unknown
-	Spare          bool
+	Job, Spare     bool
 	NeverPreempted bool
 
 	// These describe a running container.
@@ -63,6 +64,7 @@ type Work struct {
 	OnGPUs   []string // the GPUs that it can use; nil for all
 	Nodes    int      // how many hosts a gang needs
 	Reserved []string // the hosts that users are told are reserved for it
+	Behind   bool     // those hosts were reserved while another request was first
 	Vacated  []string // the hosts on which containers are preempted for it
 }
 

@@ -10,12 +10,12 @@ const day = 24 * time.Hour
 // rank returns what orders the queue, as the manual lists it. Lower values come first.
 func (c *Cluster) rank(w *Work) []float64 {
 	own := filter(c.Running, func(r *Work) bool { return r.Account == w.Account })
-	repeats := slices.ContainsFunc(own, func(r *Work) bool { return r.Request == w.Request })
+	repeats := w.Job && w.Nodes <= 1 && slices.ContainsFunc(own, func(r *Work) bool { return r.Job && r.Request == w.Request })
 	isCovered := (c.Limits == nil || c.IsWithinQuota(w)) && (w.GPUs > 0 || !repeats)
-	keepsPlace := !repeats && w.GPUs > 0 && slices.ContainsFunc(c.Hosts, func(h Host) bool {
+	keepsPlace := !repeats && !w.Behind && w.GPUs > 0 && slices.ContainsFunc(c.Hosts, func(h Host) bool {
 		return slices.Contains(w.Reserved, h.Name) && c.findRoom(w, h, nil).gpus > 0
 	})
-	if !repeats && c.Now-w.Since >= day {
+	if !repeats && c.Now-max(w.Since, w.Requeued) >= day {
 		return []float64{firstIf(isCovered), firstIf(keepsPlace), firstIf(true), float64(w.Since)}
 	}
 	return []float64{firstIf(isCovered), firstIf(keepsPlace), firstIf(false), firstIf(w.GPUs > 0), c.sum(own), float64(w.Since)}

@@ -52,7 +52,7 @@ func (l *lab) isAtHardLimit(t *task) bool {
 
 func (t *task) describe(rank int) *promises.Work {
 	w := &promises.Work{
-		Name: t.ids[rank], Account: t.owner, Spare: t.spare, NeverPreempted: t.kind == evaluation,
+		Name: t.ids[rank], Account: t.owner, Job: t.isJob(), Spare: t.spare, NeverPreempted: t.kind == evaluation,
 		Request: promises.Request{Cores: int64(t.cores), Memory: t.memory, GPUs: t.gpus, Model: t.gpu.Model, Share: t.gpu.Share},
 	}
 	if t.hosts > 1 {
@@ -79,7 +79,7 @@ func (l *lab) describeQueued(t *task) *promises.Work {
 	w := t.describe(0)
 	w.Nodes, w.Since = t.hosts, t.since
 	if t.isJob() { // a preempted job keeps its place
-		w.Since = t.submitted
+		w.Since, w.Requeued = t.submitted, t.since
 	}
 	for _, node := range l.nodes {
 		if t.data.isOn(node) && (t.nodes == nil || slices.Contains(t.nodes, node)) {
@@ -92,7 +92,7 @@ func (l *lab) describeQueued(t *task) *promises.Work {
 		}
 	}
 	if entry := l.Placement(t.ids[0]).QueueEntry; entry != nil {
-		w.Reserved, w.Vacated = entry.ReservedNodes(), entry.Earmarked
+		w.Reserved, w.Behind, w.Vacated = entry.ReservedNodes(), entry.Soft, entry.Earmarked
 	}
 	return w
 }

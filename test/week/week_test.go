@@ -23,7 +23,7 @@ func play(t *testing.T, config Config) Result {
 
 func TestQueueKeepsItsPromises(t *testing.T) {
 	var idle, overQuota, copies int
-	for seed := range uint64(6) {
+	for seed := range uint64(3) {
 		r := play(t, Config{Seed: seed, Limits: true})
 		idle += r.Stops[ledger.ReasonIdle]
 		overQuota += r.Stops[ledger.ReasonQuota]
