@@ -35,6 +35,7 @@ func (r *rivalry) judge() {
 		r.wrong("when all is quiet, %s", wrong)
 	}
 	r.judgePlaces()
+	r.change(r.judgeBlocked)
 	r.judgeReserved()
 	r.setPhase(phaseClosing)
 	for _, owed := range r.await(2*jobsWithin, r.listOwed) {

@@ -1,8 +1,13 @@
 package agent
 
 import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -126,4 +131,18 @@ func (u *rival) drawNeeds(gpus int, waits bool) (n needs) {
 		n.host = ""
 	}
 	return n
+}
+
+// resizeJob changes the memory of a job's queued members, as "jobs update" does.
+func (u *rival) resizeJob() {
+	isQueuedJob := func(p *ledger.Placement) bool { return p.Waits() && p.Job != nil }
+	u.act(isQueuedJob, func(ctx context.Context, by *simHost, t *tenant) {
+		size, _ := json.Marshal(protocol.Size{Memory: new(u.hostSize.Memory / oneOf[int64](u.rng, 2, 4))})
+		var updated protocol.JobUpdated
+		err := by.send(ctx, u.name, http.MethodPost, "/ddocker/jobs/"+cmp.Or(t.job, t.name)+"/update", bytes.NewReader(size), &updated)
+		u.note(u.id, "update the job of %s to %s by %s: %+v, %v", t.name, size, by.name, updated, err)
+		if len(updated.Resized) > 0 {
+			u.count("jobs resized in the queue")
+		}
+	})
 }

@@ -65,7 +65,7 @@ func (r *rivalry) describeCluster(victims ...*tenant) *promises.Cluster {
 func (r *rivalry) describeWork(t *tenant) *promises.Work {
 	asked := r.placeOf(t).Request // its owner may have changed the size
 	w := &promises.Work{
-		Name: t.name, Account: t.owner, Spare: t.spare, NeverPreempted: t.exempt != "",
+		Name: t.name, Account: t.owner, Job: t.job != "", Spare: t.spare, NeverPreempted: t.exempt != "",
 		Request: promises.Request{Cores: asked.MilliCPU, Memory: asked.Memory, GPUs: t.gpus, Model: t.model, Share: int64(t.share) << 30},
 	}
 	if len(t.gang) > 1 {
@@ -84,7 +84,7 @@ func (r *rivalry) describeRunning(t *tenant) *promises.Work {
 func (r *rivalry) describeWaiting(t *tenant) *promises.Work {
 	w, entry := r.describeWork(t), r.placeOf(t).QueueEntry
 	w.Nodes, w.Since = len(t.gang), entry.Rank.Sub(r.history.began)
-	w.Reserved, w.Vacated = entry.ReservedNodes(), entry.Earmarked
+	w.Reserved, w.Behind, w.Vacated = entry.ReservedNodes(), entry.Soft, entry.Earmarked
 	for _, m := range t.gang {
 		if p := r.placeOf(m); p.Placement != nil && (entry.Stays || t.host != "") {
 			w.OnHosts = append(w.OnHosts, p.Node)
@@ -188,4 +188,33 @@ func (r *rivalry) judgePromises(index uint64, before *promises.Cluster, granted 
 		r.count("entries of the log with cores or memory left to a GPU request")
 	}
 	r.judgeClaims(after)
+}
+
+// judgeBlocked reports the waiters that only the end of a service or an unmanaged container would help, unless they are
+// blocked with its name. It also reports blocked waiters that the end of some jobs would help.
+func (r *rivalry) judgeBlocked() {
+	r.follow()
+	c := r.describeCluster()
+	isSeen := func(p *ledger.Placement, running bool) bool { return (r.find(p.Name).running() != nil) == running }
+	impasses := r.log.book.Impasses(time.Now(), isSeen)
+	jobs := r.listWork(c, func(p *ledger.Placement) bool { return p.Job != nil })
+	mayEnd := r.listWork(c, func(p *ledger.Placement) bool { return r.find(p.Name).exempt != composed || isSeen(p, false) })
+	for _, w := range c.Waiting {
+		t := r.find(w.Name)
+		if !r.isReady(t) {
+			continue
+		}
+		if w.Job && w.Nodes == 1 && t.host == "" {
+			w.OnHosts = nil // it will move with its files
+		}
+		switch impasse := impasses.Of(r.placeOf(t).Placement); {
+		case impasse != nil && c.Fits(w, jobs...):
+			r.wrong("%s is shown as blocked, although it waits only for jobs", t.name)
+		case c.Fits(w, mayEnd...):
+		case impasse == nil || len(impasse.Holders) == 0:
+			r.wrong("the wait of %s has no end, and no container is named as the cause", t.name)
+		default:
+			r.count("waits that are blocked with a name")
+		}
+	}
 }

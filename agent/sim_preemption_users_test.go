@@ -44,7 +44,11 @@ func (r *rivalry) newUser(id int) *rival {
 }
 
 func (u *rival) actions() []action {
-	return []action{{3, u.addWaiter}, {3, u.keepOne}, {2, u.stopOne}, {3, u.startOne}, {1, u.removeOne}, {5, func() { time.Sleep(2 * time.Second) }}}
+	all := []action{{3, u.addWaiter}, {3, u.keepOne}, {2, u.stopOne}, {3, u.startOne}, {1, u.removeOne}, {5, func() { time.Sleep(2 * time.Second) }}}
+	if u.plan.Mix != "" {
+		all = append(all, action{3, u.resizeJob})
+	}
+	return all
 }
 
 // fill applies the first rules, and takes all GPUs, or only some beside a sweep without GPUs.

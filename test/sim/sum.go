@@ -116,7 +116,7 @@ func (s *sum) unreached() error {
 	}
 	return cmp.Or(
 		s.checkEvents("turns", enoughTurns, "requests with a claim to their quota", "stops of an older container of a user over quota",
-			"entries of the log with cores or memory left to a GPU request"),
+			"entries of the log with cores or memory left to a GPU request", "jobs resized in the queue"),
 		s.checkEvents("failovers", enoughFailovers, "failovers from the image", "failovers from a backup", "failovers of a job", "containers given up",
 			"containers that ran twice for a while", "old containers on hosts that came back"),
 		s.checkEvents("volumes", enoughVolumes, "restore points", "volumes rolled back", "restores of several volumes", "kept volumes that got their name back"),
