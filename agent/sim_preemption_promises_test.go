@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 	"ddocker/test/promises"
 )
@@ -70,6 +71,8 @@ func (r *rivalry) describeWork(t *tenant) *promises.Work {
 	}
 	if len(t.gang) > 1 {
 		w.Gang = t.job
+	} else if w.Job {
+		w.Sweeps = t.name != protocol.MemberName(t.job, 1)
 	}
 	return w
 }
@@ -85,6 +88,7 @@ func (r *rivalry) describeWaiting(t *tenant) *promises.Work {
 	w, entry := r.describeWork(t), r.placeOf(t).QueueEntry
 	w.Nodes, w.Since = len(t.gang), entry.Rank.Sub(r.history.began)
 	w.Reserved, w.Behind, w.Vacated = entry.ReservedNodes(), entry.Soft, entry.Earmarked
+	w.Draining = entry.GPUs
 	for _, m := range t.gang {
 		if p := r.placeOf(m); p.Placement != nil && (entry.Stays || t.host != "") {
 			w.OnHosts = append(w.OnHosts, p.Node)

@@ -50,6 +50,7 @@ type Work struct {
 	Requeued       time.Duration // when a preemption put it back in its old place in the queue
 	Ends           time.Duration // by its --time; 0 if unknown
 	Job, Spare     bool
+	Sweeps         bool // it is a member of a sweep, and not the first
 	NeverPreempted bool
 
 	// These describe a running container.
@@ -65,6 +66,7 @@ type Work struct {
 	Nodes    int      // how many hosts a gang needs
 	Reserved []string // the hosts that users are told are reserved for it
 	Behind   bool     // those hosts were reserved while another request was first
+	Draining []string // the GPUs that are reserved for it against smaller shares
 	Vacated  []string // the hosts on which containers are preempted for it
 }
 

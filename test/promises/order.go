@@ -11,7 +11,8 @@ const day = 24 * time.Hour
 func (c *Cluster) rank(w *Work) []float64 {
 	own := filter(c.Running, func(r *Work) bool { return r.Account == w.Account })
 	repeats := w.Job && w.Nodes <= 1 && slices.ContainsFunc(own, func(r *Work) bool { return r.Job && r.Request == w.Request })
-	isCovered := (c.Limits == nil || c.IsWithinQuota(w)) && (w.GPUs > 0 || !repeats)
+	yields := w.GPUs == 0 && (repeats || w.Sweeps)
+	isCovered := (c.Limits == nil || c.IsWithinQuota(w)) && !yields
 	keepsPlace := !repeats && !w.Behind && w.GPUs > 0 && slices.ContainsFunc(c.Hosts, func(h Host) bool {
 		return slices.Contains(w.Reserved, h.Name) && c.findRoom(w, h, nil).gpus > 0
 	})

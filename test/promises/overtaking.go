@@ -30,6 +30,9 @@ func (o *Overtaking) Start(c *Cluster, started *Work) error {
 	if slices.Contains(request.Vacated, started.Host) { // the room is there only because of this request's quota
 		return nil
 	}
+	if first.Spare && started.GPUs == 0 && !started.Spare { // a sweep does not yield to spare requests
+		return nil
+	}
 	after := *c
 	after.Running = append(slices.Clone(c.Running), started)
 	if c.Fits(first) && !after.Fits(first) {
@@ -92,6 +95,7 @@ func (c *Cluster) mayPass(first, started *Work, h Host) bool {
 	if promised := slices.Concat(first.Reserved, first.Vacated); len(promised) > 0 {
 		return !slices.Contains(promised, h.Name)
 	}
-	ending := filter(c.Running, func(r *Work) bool { return !r.Lasting })
+	isWithinQuota := c.IsWithinQuota(first)
+	ending := filter(c.Running, func(r *Work) bool { return !r.Lasting && (isWithinQuota || r.Job || r.Ends > 0) })
 	return !c.fitsOn(first, h, ending) || !c.Fits(first, ending...)
 }

@@ -62,7 +62,7 @@ func (c *Cluster) FindVictims(w *Work) []*Work {
 }
 
 // SeenBy returns the cluster without the free GPUs that are promised to other requests: those that room is being made for,
-// and those that stand before w and have a reserved host.
+// and those that stand before w and have a reserved host. A share also does not see the GPUs that are reserved for a larger request.
 func (c *Cluster) SeenBy(w *Work) *Cluster {
 	seen := *c
 	seen.Hosts = slices.Clone(c.Hosts)
@@ -74,6 +74,11 @@ func (c *Cluster) SeenBy(w *Work) *Cluster {
 			seen.Hosts[i].GPUs = filter(h.GPUs, func(g GPU) bool {
 				return slices.ContainsFunc(c.Running, func(r *Work) bool { return slices.Contains(r.Held, g.ID) })
 			})
+		}
+		for _, q := range c.Waiting {
+			if w.Share > 0 && (q.Share == 0 || q.Share > w.Share) {
+				seen.Hosts[i].GPUs = filter(seen.Hosts[i].GPUs, func(g GPU) bool { return !slices.Contains(q.Draining, g.ID) })
+			}
 		}
 	}
 	return &seen
