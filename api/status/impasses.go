@@ -45,8 +45,7 @@ func ListImpasses(l *ledger.Ledger, now time.Time, wanted func(*ledger.Placement
 }
 
 func (i *Impasse) write(l *ledger.Ledger) (reason, advice string) {
-	host := l.NodeName(i.Node)
-	free := "ddocker stop %s"
+	host, free := l.NodeName(i.Node), "ddocker stop %s"
 	if !l.Rests() { // a stop frees nothing
 		free = map[sched.Kind]string{sched.NoCores: "ddocker move --cpus 0 %s", sched.NoMemory: "ddocker move -m 0 %s", sched.NoPort: "ddocker move %s", sched.NoShared: "ddocker move %s"}[i.Shortage.Kind]
 		free = cmp.Or(free, "ddocker move --gpus 0 %s")
@@ -55,7 +54,11 @@ func (i *Impasse) write(l *ledger.Ledger) (reason, advice string) {
 	case ledger.ImpasseDrained:
 		return "it needs host " + host + ", which is drained", i.advise("", "ddocker node activate "+host)
 	case ledger.ImpasseAntiAffinity:
-		return i.blame("its anti-affinity keeps it off host "+host+", which has ", "ddocker move %s")
+		reason, advice = i.blame("host "+i.Shortage.String()+" because of ", "ddocker move %s")
+		if p := i.Holders[0]; l.NodeCount() == 1 || p.StaysApart() || l.WhyTied(p) != "" { // a move may find no host
+			advice = "run it without that rule"
+		}
+		return reason, advice
 	case ledger.ImpasseResources:
 		return i.blame(fmt.Sprintf("no host becomes free by itself, and %s lacks %s because of ", host, i.Shortage.Missing()), free)
 	case ledger.ImpasseHardLimit:
@@ -67,7 +70,7 @@ func (i *Impasse) write(l *ledger.Ledger) (reason, advice string) {
 		return i.writeVolume(l, host)
 	}
 	reason, advice = "no host could run it, even if the host were empty", `see "ddocker nodes", and ask an administrator`
-	if g := i.Entry.Gang(); g != nil {
+	if g := i.Entry.Gang(); g != nil && g.Size > 1 {
 		reason = fmt.Sprintf("fewer than %d hosts could run its members", g.Size)
 	} else if job := i.Entry.Job; job != nil && i.Shortage.Kind >= sched.TooSmall {
 		advice = fmt.Sprintf(`ask for less with "ddocker jobs update %s" and --gpus, --cpus or -m`, job.Name)
@@ -79,13 +82,12 @@ func (i *Impasse) write(l *ledger.Ledger) (reason, advice string) {
 }
 
 func (i *Impasse) writeVolume(l *ledger.Ledger, host string) (reason, advice string) {
-	o := i.Volume
-	name := cmp.Or(string(l.VolumeNames(i.Entry.Owner)[o.Name]), o.Name)
+	o, p := i.Volume, cmp.Or(i.Holders...)
+	name, command := cmp.Or(string(l.VolumeNames(i.Entry.Owner)[o.Name]), o.Name), "ddocker stop %s"
 	reason = fmt.Sprintf("it cannot run on host %s, where volume %s ", l.NodeName(o.Home), name)
 	if i.Kind == ledger.ImpasseVolumeStays {
 		return reason + "stays until a user moves it", i.advise(o.Owner, "ddocker volume move "+name+" "+host)
 	}
-	p, command := i.Holders[0], "ddocker stop %s"
 	if _, fits := sched.Fit(l.Host(i.Node), &p.Request); fits && len(i.Holders) == 1 && p.Owner == o.Owner && l.WhyTied(p) == "" {
 		command = "ddocker move %s " + host
 	}

@@ -95,7 +95,7 @@ func TestServicesBlockByPortAntiAffinityAndHardLimit(t *testing.T) {
 		w.RunAs("bob", "llm", apitest.BodyWithGPUs(1, ofCompose, port))
 		for _, c := range []struct{ name, body, want string }{
 			{"port", apitest.BodyWithGPUs(1, patient, port), `8080/tcp because of llm: run "ddocker stop llm"`},
-			{"apart", strings.Replace(queuedBody(1), "{", `{"Env":["affinity:container!=llm"],`, 1), "keeps it off host n1, which has llm"},
+			{"apart", strings.Replace(queuedBody(1), "{", `{"Env":["affinity:container!=llm"],`, 1), "n1 does not meet affinity:container!=llm because of llm"},
 			{"second", apitest.BodyWithGPUs(1, patient+ofCompose, ""), `is used up by llm: run "ddocker stop llm"`},
 		} {
 			w.Hosts[0].Create(c.name, c.body)

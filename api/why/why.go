@@ -61,7 +61,7 @@ func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *st
 		case s.Phase != status.Queued:
 			x.Says = a.explainStopped(l, s, now) + explainShared(l, &r.Request, may)
 		case never(x.Hosts):
-			x.Says = "It is queued, but cannot run until the hosts or the settings change: no host could run it, even if the host were empty."
+			x.Says = "It is queued, but cannot run until the hosts or the settings change."
 		default:
 			x.Says = explainPosition(l, p, now, sees) + explainShared(l, &r.Request, may)
 		}
@@ -80,7 +80,7 @@ func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *st
 		}
 	})
 	if i := a.FindImpasses(c.Context(), isAsked)[p.ID]; i != nil && x.Blocked == nil {
-		x.Says = "It is "+i.String()+". "+x.Says
+		x.Says = "It is " + i.String() + ". " + x.Says
 	} else if x.Verdict != protocol.VerdictNow && len(x.Hosts) > 0 && a.ReadsEnv(c, s.Target) {
 		x.Says += a.CallVolumes(c).InText(way.says)
 	}

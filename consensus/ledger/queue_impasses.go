@@ -26,11 +26,10 @@ const (
 
 // Impasse is why waiting cannot give a queued container a host. It is only shown: Apply and the queue never read it.
 type Impasse struct {
-	Kind ImpasseKind
-	// Node is the host that comes closest to taking the container, and Shortage is what that host lacks.
-	Node      string
-	Shortage  sched.Shortage
-	Holders   []*Placement // in the way; a container of the host's own Docker has no ID
+	Kind      ImpasseKind
+	Node      string         // the host that comes closest to taking the container
+	Shortage  sched.Shortage // of that host
+	Holders   []*Placement   // in the way; a container of the host's own Docker has no ID
 	Volume    *Object
 	CouldMove bool // another host would do if the container took its files along
 }
@@ -42,6 +41,7 @@ type Impasses struct {
 	now    time.Time
 	gate   *Gate
 	quotas *Quotas
+	held   map[string]sched.GPUCount // by account
 	// isSeen reports whether a container is known to be running, or to be stopped. The ledger does not know that of all.
 	isSeen   func(p *Placement, running bool) bool
 	verdicts map[string]*Impasse // by kind of request
@@ -49,7 +49,8 @@ type Impasses struct {
 
 // Impasses returns the Impasses of the present state.
 func (l *Ledger) Impasses(now time.Time, isSeen func(p *Placement, running bool) bool) *Impasses {
-	return &Impasses{l, now, l.GateAt(now), l.Quotas(), isSeen, map[string]*Impasse{}}
+	held, _ := l.sumHeld()
+	return &Impasses{l, now, l.GateAt(now), l.Quotas(), held, isSeen, map[string]*Impasse{}}
 }
 
 // Of returns the impasse of a queue entry, or nil. Entries that ask for the same share the result.
@@ -59,7 +60,10 @@ func (s *Impasses) Of(w *Placement) *Impasse {
 		return nil
 	}
 	if w.Gang() == nil && !w.WaitsWithFiles() {
-		kind = fmt.Sprintln(w.Owner, w.Account, blocker, r.Demand(), r.Host, r.Only, r.Ports, w.objectKeys(), w.Avoids)
+		kind = fmt.Sprintln(blocker, r.Demand(), r.Host, r.Only, r.Ports, w.objectKeys(), w.Avoids)
+	}
+	if blocker == QueueBlockerLimit || len(w.Volumes)+len(w.Avoids) > 0 || s.held[w.CountsFor()] > 0 { // the owner matters
+		kind += w.Owner + "/" + w.Account
 	}
 	if _, isKnown := s.verdicts[kind]; !isKnown {
 		found, taken := s.judgeHardLimit(w), map[string]bool{}
@@ -81,18 +85,15 @@ func (s *Impasses) judgeHardLimit(w *Placement) *Impasse {
 		}
 		return len(holders) < len(all) && held.sum()+l.countWanted(w) <= l.findHardLimit(w)
 	}
-	holders := slices.DeleteFunc(slices.Clone(all), func(p *Placement) bool { return !s.holdsForGood(p) })
+	holders := slices.DeleteFunc(slices.Clone(all), func(p *Placement) bool { return !fitsBeside(nil) || !s.holdsForGood(p) }) // none if w alone is too large
 	if s.gate.CheckHardLimit(w) == nil || fitsBeside(holders) {
 		return nil
 	}
 	return &Impasse{Kind: ImpasseHardLimit, Holders: findInWay(w, holders, fitsBeside)}
 }
 
-// findInWay returns the holders that must go for w, if possible those of its owner. They are none if even all are too few.
+// findInWay returns the holders that must go for w, if possible those of its owner.
 func findInWay(w *Placement, holders []*Placement, fitsBeside func([]*Placement) bool) (inWay []*Placement) {
-	if !fitsBeside(nil) {
-		return nil
-	}
 	isOwn := map[string]int{w.Owner: 1}
 	ownLast := func(a, b *Placement) int { return cmp.Or(isOwn[a.Owner]-isOwn[b.Owner], cmp.Compare(a.Name, b.Name)) }
 	var staying []*Placement
@@ -155,7 +156,8 @@ func (s *Impasses) judgeHost(p *Placement, n *Node, eligible *Eligibility) *Impa
 		return isOut && (q.State() == StateResting || s.holdsForGood(q) || s.hasNoEnd(q) && s.isSeen(q, false))
 	})
 	if len(avoided) > 0 {
-		return &Impasse{Kind: ImpasseAntiAffinity, Holders: avoided}
+		rule, _ := l.crowdAmong(p, slices.Values(avoided)).RulesOut(n.Node)
+		return &Impasse{Kind: ImpasseAntiAffinity, Shortage: rule, Holders: avoided}
 	}
 	holders := l.SelectOn(n.Node, s.holdsForGood)
 	for _, c := range n.Observed.Containers {
@@ -171,8 +173,7 @@ func (s *Impasses) judgeHost(p *Placement, n *Node, eligible *Eligibility) *Impa
 		if goesAlong || o.Home == n.Node || o.Transfer != nil || o.Backing() != BackingDisk {
 			continue
 		}
-		users := l.SelectOn(o.Home, func(q *Placement) bool { return s.hasNoEnd(q) && q.uses(o) && s.isSeen(q, true) })
-		if len(users) > 0 {
+		if users := l.SelectOn(o.Home, func(q *Placement) bool { return s.hasNoEnd(q) && q.uses(o) && s.isSeen(q, true) }); len(users) > 0 {
 			return &Impasse{Kind: ImpasseVolumeInUse, Volume: o, Holders: users}
 		}
 		if o.WasCancelledFor(p) || o.Owner != p.Owner || l.settings.FollowLimit() == 0 {
@@ -204,12 +205,9 @@ func (s *Impasses) hasNoEnd(p *Placement) bool {
 
 // holdsForGood reports whether only a user can free a container's resources. A running notebook is expected to end.
 func (s *Impasses) holdsForGood(p *Placement) bool {
-	if !s.hasNoEnd(p) {
-		return false
-	}
 	l, account := s.ledger, p.CountsFor()
 	isOver := s.quotas.Held(account) > s.quotas.GPUs(account)
 	mayBePreempted := s.quotas != nil && (p.Spare || isOver || s.quotas.Of(account).Idle > 0 || !s.quotas.OverAt(p).IsZero())
 	isService := l.IsComposed(p) && p.Labels[protocol.LabelOneOff] != "True" || p.Failover != 0 && !mayBePreempted
-	return isService || l.IsBeyondHardLimit(p) || !l.Rests() && p.Occupies() && s.isSeen(p, false)
+	return s.hasNoEnd(p) && (isService || l.IsBeyondHardLimit(p) || !l.Rests() && p.Occupies() && s.isSeen(p, false))
 }
