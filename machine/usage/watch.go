@@ -85,6 +85,8 @@ type holder struct {
 	inspected chan struct{}
 	due       time.Time
 	busy      bool
+	// hasDied asks for an inspection once activities are wanted: a container between two restarts must stay preemptible.
+	hasDied bool
 }
 
 func newWatch(node string, view func(func(*ledger.Ledger)), gpus func() gpu.State, e Engine) *watch {
@@ -291,7 +293,7 @@ func (w *watch) Notice(e engine.Event) {
 	switch h := w.holders[e.ID]; {
 	case h == nil:
 	case e.Action == "die":
-		w.holders[e.ID] = &holder{tenure: h.tenure, since: h.since, peak: h.peak, due: time.Now().Add(inspectEvery)}
+		w.holders[e.ID] = &holder{tenure: h.tenure, since: h.since, peak: h.peak, hasDied: true, due: time.Now().Add(inspectEvery)}
 	default:
 		w.holders[e.ID] = newHolder(h.tenure, h.peak != nil)
 		w.wakeInspector()
@@ -335,7 +337,7 @@ func (w *watch) idle(h *holder, now time.Time) time.Duration {
 }
 
 // Activities returns what each running container of the cluster does, by its ID. The readings are at most a second
-// old. The engine is asked only about containers that have just started.
+// old. The engine is asked only about containers that have just started or ended.
 func (w *watch) Activities(ctx context.Context) (map[string]protocol.Activity, error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectPatience)
 	defer cancel()
@@ -366,6 +368,10 @@ func (w *watch) refresh() (pending []chan struct{}) {
 	defer w.mu.Unlock()
 	w.look(placed, gpus, freshFor)
 	for _, h := range w.holders {
+		if h.hasDied {
+			h.hasDied, h.due = false, time.Now()
+			w.wakeInspector()
+		}
 		if h.due.IsZero() {
 			pending = append(pending, h.inspected)
 		}

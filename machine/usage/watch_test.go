@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/machine/gpu"
 )
@@ -141,5 +142,17 @@ func TestADesktopsDrawingIsNoWork(t *testing.T) {
 		if works := w.lastActive(&holder{tenure: tenure{gpus: []string{"a"}}}, now).Equal(now); works != c.works {
 			t.Errorf("%s: works is %t", c.name, works)
 		}
+	}
+}
+
+func TestAContainerThatHasDiedIsInspectedOnceActivitiesAreWanted(t *testing.T) {
+	w := newWatch("", func(func(*ledger.Ledger)) {}, func() gpu.State { return gpu.State{} }, new(restingEngine))
+	w.holders["loop"] = &holder{run: new(engine.Run)}
+	w.Notice(engine.Event{Kind: "container", Action: "die", ID: "loop"})
+	for _, want := range []string{"", "loop"} {
+		if due, _ := w.takeDue(); due != want {
+			t.Errorf("%q is inspected, want %q", due, want)
+		}
+		w.refresh()
 	}
 }
