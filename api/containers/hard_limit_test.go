@@ -74,3 +74,15 @@ func TestASlowRestartDoesNotDelayAPreemption(t *testing.T) {
 		}
 	})
 }
+
+func TestAnAdministratorIsWarnedOfContainersBeyondTheHardLimit(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		const lower, warning = `{"limits":{"*":{"hard_gpus":1}}}`, "ask their owner to stop some of large"
+		w.SetLimits(settings.Limit{HardGPUs: new(2.0)})
+		w.RunAs("bob", "large", apitest.BodyWithGPUs(2, "", `,"AutoRemove":true`))
+		w.As("root", ledger.Admin)
+		for _, path := range []string{protocol.PathTrial, protocol.PathSettings, protocol.PathChown + "?to=root&kind=container&names=large"} {
+			w.Hosts[0].Want(http.StatusOK, warning, wire.Post, path, lower)
+		}
+	})
+}

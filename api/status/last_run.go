@@ -73,7 +73,7 @@ func (e *explainer) lastRun(c protocol.Condition) string {
 		if excess.IsStop() {
 			return fmt.Sprintf(`It was stopped, because it used %s beside another container: %s "%s".`, excess.Describe(), words, typed)
 		}
-		return fmt.Sprintf(`It uses %s, and will be stopped if another container runs on that GPU: %s "%s".`, excess.Describe(), words, typed)
+		return fmt.Sprintf(`It uses %s, and will be stopped if another container runs on that GPU, or waits for it while the owner is beyond the hard limit: %s "%s".`, excess.Describe(), words, typed)
 	}
 	if p.IsStopping() || p.WasPreempted() { // its exit code means nothing
 		return ""

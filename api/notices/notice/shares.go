@@ -38,7 +38,7 @@ func listExcesses(l *ledger.Ledger, r Reader, hasEnded map[string]bool) (list []
 // sayExcess describes an excess. P is nil if the container is gone.
 func sayExcess(e *ledger.Excess, name string, p *ledger.Placement) Text {
 	words, typed := e.Remedy(p)
-	format := "%s uses %s, and will be stopped if another container runs on that GPU: %s %s"
+	format := "%s uses %s, and will be stopped if another container runs on that GPU, or waits for it while the owner is beyond the hard limit: %s %s"
 	if p == nil {
 		format = "%s was stopped and removed (--rm), because it used %s: %s %s"
 	} else if e.IsStop() {
