@@ -21,6 +21,7 @@ const (
 	FirstGoesFirst Promise = "later work keeps the first request from no free GPU"
 	HardLimitHolds Promise = "containers with --rm keep to the hard limit"
 	StopsAreJust   Promise = "each preemption has a reason"
+	PlansSettle    Promise = "the leader settles on a plan that the holders can carry out"
 )
 
 // Breach is a broken promise. The week goes on after it.
@@ -43,9 +44,9 @@ type record struct {
 	pushed          map[*task]int // how often these have been preempted for it since its owner has last started it
 }
 
-func (l *lab) breachf(promise Promise, t *task, format string, args ...any) {
-	if !slices.ContainsFunc(l.Breaches, func(b Breach) bool { return b.Promise == promise && b.task == t.name }) {
-		l.Breaches = append(l.Breaches, Breach{promise, l.stampf(format, args...), t.name})
+func (l *lab) breachf(promise Promise, task, format string, args ...any) {
+	if !slices.ContainsFunc(l.Breaches, func(b Breach) bool { return b.Promise == promise && b.task == task }) {
+		l.Breaches = append(l.Breaches, Breach{promise, l.stampf(format, args...), task})
 	}
 }
 
@@ -55,10 +56,10 @@ func (l *lab) checkStart(t *task, request *promises.Work) {
 	c.Waiting = append(slices.DeleteFunc(c.Waiting, func(w *promises.Work) bool { return w.Name == request.Name }), request)
 	for _, started := range l.describeRunning(t) {
 		if err := l.overtaking.Start(c, started); err != nil {
-			l.breachf(FirstGoesFirst, l.named[c.First().Name], "%v", err)
+			l.breachf(FirstGoesFirst, c.First().Name, "%v", err)
 		}
 		if c.ExceedsHardLimit(started) {
-			l.breachf(HardLimitHolds, t, "%s opens a GPU beyond its owner's hard limit", t.name)
+			l.breachf(HardLimitHolds, t.name, "%s opens a GPU beyond its owner's hard limit", t.name)
 		}
 	}
 }
@@ -67,7 +68,7 @@ func (l *lab) checkStart(t *task, request *promises.Work) {
 func (l *lab) checkStop(t *task, reason ledger.Reason, w *task) {
 	l.Stops[reason]++
 	if w == nil || w.state != waiting {
-		l.breachf(StopsAreJust, t, "%s is stopped while no request waits for it", t.name)
+		l.breachf(StopsAreJust, t.name, "%s is stopped while no request waits for it", t.name)
 		return
 	}
 	c, request := l.describe(), l.describeQueued(w)
@@ -80,16 +81,16 @@ func (l *lab) checkStop(t *task, reason ledger.Reason, w *task) {
 		ledger.ReasonIdle:  told && l.now-notice >= l.idleAt(t),
 		ledger.ReasonTime:  told && l.now-notice >= l.overAt(t),
 	}[reason] {
-		l.breachf(StopsAreJust, t, "%s is stopped for %s for the reason %s, which does not hold", t.name, w.name, reason)
+		l.breachf(StopsAreJust, t.name, "%s is stopped for %s for the reason %s, which does not hold", t.name, w.name, reason)
 	}
 	for _, v := range victims { // the waiter's own idle containers make room in its quota
 		v.Leaving = true
 	}
 	if c.Waiting = nil; !c.IsWithinQuota(request) {
-		l.breachf(StopsAreJust, t, "%s is stopped for %s, which is not within its quota", t.name, w.name)
+		l.breachf(StopsAreJust, t.name, "%s is stopped for %s, which is not within its quota", t.name, w.name)
 	}
 	if w.pushed[t]++; w.pushed[t] > 1 && t.pushed[w] > 0 {
-		l.breachf(StopsAreJust, t, "%s and %s preempt each other in turn", t.name, w.name)
+		l.breachf(StopsAreJust, t.name, "%s and %s preempt each other in turn", t.name, w.name)
 	}
 }
 
@@ -101,7 +102,7 @@ func (l *lab) selectRunning(c *promises.Cluster, wanted func(*task) bool) []*pro
 func (l *lab) checkQueue() {
 	c := l.describe()
 	if err := l.overtaking.Check(c); err != nil {
-		l.breachf(FirstGoesFirst, l.named[c.First().Name], "%v", err)
+		l.breachf(FirstGoesFirst, c.First().Name, "%v", err)
 	}
 	for _, t := range l.tasks {
 		t.onQuota.holds, t.onIdle.holds = false, false
@@ -154,7 +155,7 @@ func (l *lab) countOverdue() {
 			c.age = 0
 		}
 		if c.age == promisedWait+step {
-			l.breachf(promise, t, "%s has waited for more than %s while preemption would make room", t.name, promisedWait)
+			l.breachf(promise, t.name, "%s has waited for more than %s while preemption would make room", t.name, promisedWait)
 		}
 		l.LongestClaim = max(l.LongestClaim, c.age)
 	}

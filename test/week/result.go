@@ -23,7 +23,7 @@ type Result struct {
 	// LongestClaim is the longest that a request within quota has waited at a stretch while preemption would have made room.
 	LongestClaim time.Duration
 	Breaches     []Breach
-	// Faults end the week: the ledger has refused a command, or the leader does not come to rest.
+	// Faults end the week: the ledger has refused a command, and no longer agrees with the model.
 	Faults []string
 
 	unused [obstacles]time.Duration // of free GPUs that a queued request could have used

@@ -240,7 +240,7 @@ func (l *lab) settle() {
 			return
 		}
 	}
-	l.failf("the leader does not come to rest")
+	l.breachf(PlansSettle, "", "the leader does not come to rest")
 }
 
 // dispatchNext carries out the leader's plan for the queue.
@@ -320,7 +320,7 @@ func (l *lab) yield() {
 				continue
 			}
 			if err := l.try(ledger.Command{Yield: yield}); err != nil && !l.sharesHost(w) {
-				l.failf("the ledger refuses %v", err)
+				l.breachf(PlansSettle, w.ID, "the ledger refuses %v", err)
 			}
 		}
 	}
