@@ -116,6 +116,8 @@ type Move struct {
 	Waits     bool       `json:"waits,omitempty"`
 	Unstarted string     `json:"unstarted,omitempty"`
 	GPUs      []NamedGPU `json:"gpus,omitempty"`
+	// WouldQueue says that a plain start would queue the container for its own host, which is full.
+	WouldQueue bool `json:"wouldQueue,omitempty"`
 	// Fetches says that a volume or dataset is on its way to the container's host, or has just arrived. Its start takes longer then.
 	Fetches bool `json:"fetches,omitempty"`
 	// Succeeded says that Unstarted is only about an early exit with code 0.

@@ -18,6 +18,10 @@ func (a *Containers) awaitPlace(w http.ResponseWriter, c *fleet.Call) error {
 	if err == nil {
 		_, err = a.Claim(c.Context(), t, true, ledger.StartDue)
 	}
+	if now := a.Refresh(t); err != nil && fleet.IsLate(now.Placement) {
+		// This client sends no start after an error. If that cannot be recorded, the next start is refused once.
+		_, _, _ = a.TakeStart(c.Context(), now)
+	}
 	if err != nil {
 		return a.CallVolumes(c).InError(err)
 	}

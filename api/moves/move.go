@@ -217,6 +217,9 @@ func (a *Moves) DescribeMove(ctx context.Context, p *ledger.Placement) protocol.
 		if m.Drained = n != nil && n.Drained != ""; n == nil || m.Stage.IsUnderWay() {
 			return
 		}
+		if p.Patient && p.State() == ledger.StateResting {
+			m.WouldQueue = l.FindHostAgain(p, &ledger.Reserve{Request: p.Request, Time: p.Time}, time.Now(), []string{p.Node}) == ""
+		}
 		for _, gpu := range l.Host(p.Node).GPUs {
 			if slices.Contains(p.Grant.GPUs, gpu.UUID) {
 				m.GPUs = append(m.GPUs, protocol.NamedGPU{Index: gpu.Index, Model: gpu.Model, Share: p.Grant.Share.Bytes})

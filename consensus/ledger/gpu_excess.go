@@ -157,7 +157,7 @@ func (e *Excess) Remedy(p *Placement) (words, typed string) {
 	case p == nil, p.AutoRemove:
 		return "run it again with", flag
 	case p.Gang() != nil:
-		return "submit the job again with", flag
+		return "before a retry, give it more with", "ddocker jobs update " + flag + " " + p.Job.Name
 	case isOfCompose && needsWhole:
 		return "in its compose file, remove the GPU's option", "share"
 	case isOfCompose:

@@ -75,7 +75,8 @@ func (p *planner) findCapacity(w *ledger.Placement) *ledger.Preempt {
 			return beside
 		}
 	}
-	if w.IsEarmarked() { // it has waited for a notice already
+	// After an answered notice or a slow copy, a whole new notice would end too late.
+	if w.IsEarmarked() || p.now.Sub(w.QueueEntry.Since) >= time.Minute {
 		if quick := p.chooseOffers(w, p.listOffers(w, p.findQuickOffer)); quick != nil {
 			return quick
 		}

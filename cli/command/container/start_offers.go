@@ -48,13 +48,16 @@ func (s *starter) startHere(wait bool) error {
 }
 
 // shouldLeave reports whether another host is worth a look before the container's own has refused: that is drained, or
-// the container waits in the queue for it. Scripts start it there as always.
+// the container is or would be queued for it. Scripts start it there as always.
 func (s *starter) shouldLeave(ctx context.Context) bool {
 	if !s.o.move && (!console.IsTerminal(s.App.Stdin) || !console.IsTerminal(s.App.Stderr)) {
 		return false
 	}
 	now, err := s.look(ctx, "")
-	return err == nil && !now.Runs && !now.Stage.IsUnderWay() && (now.Drained && !now.Waits || now.Waits && s.o.move)
+	if err != nil || now.Runs || now.Stage.IsUnderWay() {
+		return false
+	}
+	return now.Drained && !now.Waits || s.o.move && (now.Waits || now.WouldQueue)
 }
 
 // awaitAnyHost returns when the container runs, wherever there was capacity first.
