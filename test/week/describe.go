@@ -77,7 +77,7 @@ func (l *lab) describeRunning(t *task) (containers []*promises.Work) {
 
 func (l *lab) describeQueued(t *task) *promises.Work {
 	w := t.describe(0)
-	w.Nodes, w.Since = t.hosts, t.since
+	w.Nodes, w.Since, w.Sweeps = t.hosts, t.since, t.index > 1
 	if t.isJob() { // a preempted job keeps its place
 		w.Since, w.Requeued = t.submitted, t.since
 	}
@@ -92,7 +92,8 @@ func (l *lab) describeQueued(t *task) *promises.Work {
 		}
 	}
 	if entry := l.Placement(t.ids[0]).QueueEntry; entry != nil {
-		w.Reserved, w.Behind, w.Vacated = entry.ReservedNodes(), entry.Soft, entry.Earmarked
+		w.Reserved, w.Behind = entry.ReservedNodes(), entry.Soft
+		w.Vacated, w.Draining = entry.Earmarked, entry.GPUs
 	}
 	return w
 }
