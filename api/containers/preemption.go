@@ -30,14 +30,15 @@ func (a *Containers) askFigures(c *fleet.Call) (await func() *preemptionFigures)
 	if !c.IsFromDdocker() {
 		return func() *preemptionFigures { return nil }
 	}
-	impasses := a.FindImpasses(c.Context(), func(*ledger.Placement) bool { return true })
+	impasses, sees := make(chan map[string]*status.Impasse, 1), a.Visibility(c)
+	go func() { impasses <- a.FindImpasses(c.Context(), func(p *ledger.Placement) bool { return sees(p.Owner) }) }()
 	if !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Settings().Limits != nil || l.HasPreemptions() }) {
-		return func() *preemptionFigures { return &preemptionFigures{view: a.View(), impasses: impasses} }
+		return func() *preemptionFigures { return &preemptionFigures{view: a.View(), impasses: <-impasses} }
 	}
-	answer, sees := make(chan status.Runs, 1), a.Visibility(c)
+	answer := make(chan status.Runs, 1)
 	go func() { answer <- a.AskRunning(c.Context(), fleet.EveryNode) }()
 	return func() *preemptionFigures {
-		running, all := <-answer, &preemptionFigures{prospects: map[string]*protocol.Prospect{}, view: a.View(), impasses: impasses}
+		running, all := <-answer, &preemptionFigures{prospects: map[string]*protocol.Prospect{}, view: a.View(), impasses: <-impasses}
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
 			view := status.NewStandings(l, running, time.Now())
 			all.standings = view.All()

@@ -82,7 +82,8 @@ func (l *Ledger) updateJob(c *UpdateJob) Result {
 		l.putNode(l.nodes[p.Node])
 	}
 	for _, p := range members {
-		if c.Parallel != nil && *c.Parallel > 0 && (p.Job.Parallel == 0 || *c.Parallel < p.Job.Parallel) {
+		isLowered := c.Parallel != nil && *c.Parallel > 0 && (p.Job.Parallel == 0 || *c.Parallel < p.Job.Parallel)
+		if isLowered {
 			l.dropReservations(p)
 		}
 	}

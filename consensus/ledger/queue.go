@@ -189,7 +189,10 @@ type ahead struct {
 // placement stands behind all.
 func (l *Ledger) aheadOf(placement string, now time.Time) map[string]*ahead {
 	capacities, gate, reserved, seen := map[string]*ahead{}, l.GateAt(now), l.ReservedHosts(), 0
-	for _, w := range l.Queue(now) {
+	if !l.HasQueue() {
+		return capacities
+	}
+	for _, w := range reserved.orderAt(now).queue() {
 		if w.ID == placement || seen == maxAhead {
 			break
 		}

@@ -37,10 +37,14 @@ func (l *Ledger) Queue(now time.Time) []*Placement {
 	if len(l.waiting) == 0 {
 		return nil
 	}
-	order := l.OrderAt(now)
+	return l.OrderAt(now).queue()
+}
+
+func (o *Order) queue() []*Placement {
+	l := o.ledger
 	ranks := make([]rank, 0, len(l.waiting))
 	for id := range l.waiting {
-		ranks = append(ranks, order.rankOf(l.placements[id]))
+		ranks = append(ranks, o.rankOf(l.placements[id]))
 	}
 	slices.SortFunc(ranks, func(a, b rank) int { return a.compare(&b) })
 	queue := make([]*Placement, len(ranks))
@@ -185,7 +189,7 @@ func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 	return "has waited longer"
 }
 
-// YieldsToGPUs reports whether a container must leave room for requests for GPUs even if it is ahead of them. No quota bounds a sweep
+// YieldsToGPUs reports whether a container must leave room beside free GPUs even for requests behind it. No quota bounds a sweep
 // without GPUs, which could otherwise idle all GPUs while requests over quota wait.
 func (o *Order) YieldsToGPUs(p *Placement) bool {
 	if !o.ledger.KeepsQueuePromises() || p.WantsGPUs() || p.Job == nil || p.Gang() != nil {

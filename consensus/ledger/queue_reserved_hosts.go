@@ -16,6 +16,8 @@ const (
 	maxClaimants = 16
 	// maxDelayTries bounds the search of [Ledger.couldDelay].
 	maxDelayTries = 128
+	// endlessAfter is the age, or the remaining time, from which a container is endless.
+	endlessAfter = 3 * 24 * time.Hour
 )
 
 // ReservedHosts applies the reserved hosts to requests. It is valid as long as its ledger does not change. It counts the
@@ -68,18 +70,31 @@ func (k *ReservedHosts) Binds(w, p *Placement, node string, now time.Time) bool 
 		return k.bindsUntil29(w, p, node)
 	}
 	wanted, gone := k.countOn(p, node), k.listReplaced(p)
-	staysInPlace := func(old *Placement) bool { return old.Node == node && old.Grant.CountGPUs() >= wanted }
-	if w.ID == p.ID || slices.ContainsFunc(gone, staysInPlace) {
+	isNoNewWork := func(old *Placement) bool {
+		if old.Node == node {
+			return old.Grant.CountGPUs() >= wanted
+		}
+		return k.ledger.nodes[old.Node].Drained != ""
+	}
+	if w.ID == p.ID || slices.ContainsFunc(gone, isNoNewWork) {
 		return false
 	}
+	order := k.orderAt(now)
+	entry, asks := order.rankOf(w), order.rankOf(p)
+	if !k.ledger.waiting[p.ID] {
+		asks.extra = !order.quotas.CoversGPUs(p, wanted, gone)
+	}
+	if entry.compare(&asks) < 0 {
+		return true
+	}
+	return countFreeFor(k.ledger.nodes[node].host, &w.Request) > 0 && order.YieldsToGPUs(p)
+}
+
+func (k *ReservedHosts) orderAt(now time.Time) *Order {
 	if k.order == nil {
 		k.order = k.ledger.OrderAt(now)
 	}
-	entry, asks := k.order.rankOf(w), k.order.rankOf(p)
-	if !k.ledger.waiting[p.ID] {
-		asks.extra = !k.order.quotas.CoversGPUs(p, wanted, gone)
-	}
-	return entry.compare(&asks) < 0 || w.WantsGPUs() && k.order.YieldsToGPUs(p)
+	return k.order
 }
 
 // findCrowdedOut returns the queue entry that is next for a GPU of the node, if p would take the cores or memory that the entry needs.
@@ -91,6 +106,9 @@ func (k *ReservedHosts) findCrowdedOut(n *Node, p *Placement, r *sched.Request, 
 	takesFreeGPU := r.WantsGPUs() && n.host.Slack(r) == sched.NoSlack
 	withoutGPUs := sched.Request{MilliCPU: r.MilliCPU, Cores: r.Cores, Memory: r.Memory}
 	if takesFreeGPU || withoutGPUs.Demand() == (sched.Demand{}) || len(k.listReplaced(p)) > 0 {
+		return nil
+	}
+	if _, fits := sched.Fit(n.host, r); !fits {
 		return nil
 	}
 	w := k.findNextForGPU(n, now)
@@ -106,7 +124,7 @@ func (k *ReservedHosts) findCrowdedOut(n *Node, p *Placement, r *sched.Request, 
 // findNextForGPU returns the first queue entry that could run on the node, and lacks at most one GPU there.
 func (k *ReservedHosts) findNextForGPU(n *Node, now time.Time) *Placement {
 	if k.claimants == nil {
-		k.claimants = k.ledger.listClaimants(now)
+		k.claimants = k.ledger.listClaimants(k.orderAt(now))
 	}
 	for _, eligible := range k.claimants {
 		w := eligible.placement
@@ -117,7 +135,7 @@ func (k *ReservedHosts) findNextForGPU(n *Node, now time.Time) *Placement {
 		if _, fits := sched.Fit(n.host, &r); fits && w.QueueEntry.Away { // the leader cannot dispatch it here
 			continue
 		}
-		if k.ledger.FitsWithout(w, n.Node, func(other *Placement) bool { return !k.ledger.IsService(other) }) {
+		if k.ledger.FitsWithout(w, n.Node, func(other *Placement) bool { return !k.ledger.IsEndless(other, now) }) {
 			return w
 		}
 	}
@@ -125,9 +143,9 @@ func (k *ReservedHosts) findNextForGPU(n *Node, now time.Time) *Placement {
 }
 
 // listClaimants returns the first queue entries that wait for GPUs, with one member of each sweep. The result is not nil.
-func (l *Ledger) listClaimants(now time.Time) []*Eligibility {
-	claimants, gate, listed := []*Eligibility{}, l.GateAt(now), map[sweepKey]bool{}
-	for _, w := range l.Queue(now) {
+func (l *Ledger) listClaimants(order *Order) []*Eligibility {
+	claimants, gate, listed := []*Eligibility{}, l.GateAt(order.now), map[sweepKey]bool{}
+	for _, w := range order.queue() {
 		if !w.WantsGPUs() || w.Spare || w.Gang() != nil || gate.Blocker(w) != QueueBlockerNone {
 			continue
 		}
@@ -146,6 +164,15 @@ func (l *Ledger) listClaimants(now time.Time) []*Eligibility {
 
 // IsService reports whether a container is meant to run for ever.
 func (l *Ledger) IsService(p *Placement) bool { return l.IsComposed(p) || p.Failover != 0 }
+
+// IsEndless reports whether a container is unlikely to end within days, so that nothing is reserved in the hope of its end.
+func (l *Ledger) IsEndless(p *Placement, now time.Time) bool {
+	if end := p.EndsAt(); end.After(now) {
+		isMember := p.Job != nil && p.Job.Index > 0 // a sweep's --time is seldom more than a bound
+		return end.Sub(now) > endlessAfter && !isMember
+	}
+	return l.IsService(p) || p.Job == nil && now.Sub(p.HeldSince()) >= endlessAfter
+}
 
 // wouldDelay reports whether the queue entry w might start later on the node if the request r ran there.
 func (k *ReservedHosts) wouldDelay(n *Node, w *Placement, r *sched.Request) bool {

@@ -164,8 +164,22 @@ func (p *planner) findIdle(user string) []*ledger.Placement {
 
 // isServed reports whether containers are being stopped for a queue entry, or have just ended for it.
 func (p *planner) isServed(w *ledger.Placement) bool {
-	return p.now.Sub(w.QueueEntry.Freed).Abs() < calmFor ||
+	return p.now.Sub(w.QueueEntry.Freed).Abs() < calmFor && !p.hasLostRoom(w) ||
 		slices.ContainsFunc(p.l.LeavingFor(w.ID), func(v *ledger.Placement) bool { return v.IsStopping() && p.isOpen(v.Node) })
+}
+
+// hasLostRoom reports whether an earmarked entry would lack capacity even if all that has ended for it were free by now. A stop
+// for another entry, on which it had counted, may have been called off.
+func (p *planner) hasLostRoom(w *ledger.Placement) bool {
+	mayLinger := func(node string) bool {
+		h := p.l.Host(node)
+		return h == nil || slices.ContainsFunc(h.GPUs, func(g sched.GPU) bool { return !g.Unavailable.IsZero() })
+	}
+	nodes := w.QueueEntry.Earmarked
+	if len(nodes) == 0 || len(w.Request.Ports) > 0 || slices.ContainsFunc(nodes, mayLinger) {
+		return false
+	}
+	return !p.l.FitsAfter(w, nodes, nil)
 }
 
 // isSound reports whether the earmark of an entry, and its notices, should stay as they are.

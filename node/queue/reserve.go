@@ -13,9 +13,6 @@ import (
 // maxTries is for how many queue entries hosts are compared in one plan, so that its time stays linear.
 const maxTries = 16
 
-// forgottenAfter is how long a container that is no job must have run until no reservation waits for its end.
-const forgottenAfter = 3 * 24 * time.Hour
-
 // reserver decides which hosts and GPUs are reserved for queue entries.
 type reserver struct {
 	Facts
@@ -39,56 +36,75 @@ type reservation struct {
 	soft  bool
 }
 
-// planHosts returns the reservations by entry. The first entry that a reservation helps gets one.
-//
-// Entries that are about to start keep theirs: without it they would lose their place, and an owner may answer a notice.
+// planHosts returns the reservations by entry. The first entry that a reservation helps gets one, and so does each further
+// entry that could use none of the reserved hosts.
 func (s *reserver) planHosts(queue []*ledger.Placement, fitsOn []string) map[string]reservation {
 	reservations, gate := map[string]reservation{}, s.l.GateAt(s.now)
-	tried := map[string]bool{}  // the members of a sweep are alike
-	hasFirst := map[bool]bool{} // by whether the entry is within its quota
+	tried := map[string]bool{} // the members of a sweep are alike
+	var ahead []*ledger.Placement
+	var reserved []string
 	for i, w := range queue {
 		if len(tried) == maxTries {
 			break
 		}
-		if !s.hasClaim(w, gate) {
+		if tried[nameKind(w)] || !s.hasClaim(w, gate) {
 			continue
 		}
-		isWithin := s.quotas.Covers(w)
-		isFirst := !hasFirst[isWithin]
-		hasFirst[isWithin] = true
-		entry := w.QueueEntry
-		if fitsOn[i] != "" || w.IsEarmarked() {
-			if entry.Host != "" {
-				reservations[w.ID] = reservation{entry.ReservedNodes(), entry.Until, entry.Soft}
+		if fitsOn[i] == "" && !w.IsEarmarked() {
+			tried[nameKind(w)] = true
+			if r := s.reserve(w, ahead, reserved); r.nodes != nil {
+				reservations[w.ID], reserved = r, append(reserved, r.nodes...)
 			}
-			continue
+		} else if entry := w.QueueEntry; entry.Host != "" {
+			// It is about to start. Without its hosts it would lose its place, and an owner may yet answer a notice.
+			reservations[w.ID] = reservation{entry.ReservedNodes(), entry.Until, entry.Soft}
 		}
-		if tried[nameKind(w)] {
-			continue
-		}
-		tried[nameKind(w)] = true
-		if w.Job != nil && s.order().YieldsToGPUs(w) { // two entries must not keep each other off one host
-			continue
-		}
-		r := s.chooseHosts(w)
-		r.soft = !isFirst || w.Job != nil && s.order().IsRepeat(w)
-		if !s.l.KeepsQueuePromises() {
-			r = s.lowerToLevel(r, w, isWithin)
-		}
-		if r.nodes != nil {
-			reservations[w.ID] = r
-			break
-		}
+		ahead = append(ahead, w)
 	}
 	return reservations
 }
 
+// reserve returns the reservation of an entry, which may have no nodes. Reserved are the nodes of the entries ahead of it.
+func (s *reserver) reserve(w *ledger.Placement, ahead []*ledger.Placement, reserved []string) reservation {
+	couldUse := s.couldUse(w)
+	// Two entries must not keep each other off one host.
+	if slices.ContainsFunc(reserved, couldUse) || w.Job != nil && s.order().YieldsToGPUs(w) {
+		return reservation{}
+	}
+	r := s.chooseHosts(w)
+	if r.nodes == nil {
+		return r
+	}
+	isRival := func(other *ledger.Placement) bool {
+		otherCouldUse := s.couldUse(other)
+		suitsBoth := func(h *sched.Host) bool { return couldUse(h.ID) && otherCouldUse(h.ID) }
+		return s.quotas.Covers(other) == s.quotas.Covers(w) && slices.ContainsFunc(s.l.Hosts(), suitsBoth)
+	}
+	r.soft = slices.ContainsFunc(ahead, isRival) || w.Job != nil && s.order().IsRepeat(w)
+	if !s.l.KeepsQueuePromises() {
+		return s.lowerToLevel(r, w)
+	}
+	return r
+}
+
+// couldUse returns a function that reports whether an entry, or a member of its gang, could run on a node if that were empty.
+func (s *reserver) couldUse(w *ledger.Placement) func(node string) bool {
+	var eligible []*ledger.Eligibility
+	for _, m := range s.l.Entrants(w) {
+		eligible = append(eligible, s.l.Eligibility(m, ledger.ForQueue))
+	}
+	return func(node string) bool {
+		allows := func(e *ledger.Eligibility) bool { return e.Allows(node) }
+		return slices.ContainsFunc(eligible, allows) && s.l.CouldHold(node, &ledger.Reserve{Request: w.Request})
+	}
+}
+
 // lowerToLevel adapts a reservation to a ledger below level 30, where one that is not soft binds the entries ahead of it, too.
-func (s *reserver) lowerToLevel(r reservation, w *ledger.Placement, isWithinQuota bool) reservation {
+func (s *reserver) lowerToLevel(r reservation, w *ledger.Placement) reservation {
 	if r.until.IsZero() && !s.hasWaitedLong(w) {
 		r.soft = true
 	}
-	if r.soft && (!s.l.KeepsJobRepairs() || !isWithinQuota) {
+	if r.soft && (!s.l.KeepsJobRepairs() || !s.quotas.Covers(w)) {
 		return reservation{}
 	}
 	return r
@@ -158,6 +174,8 @@ func (s *reserver) judgeOwnStay(p, w *ledger.Placement) stay {
 		return stayLasts
 	case len(p.Grant.Ports) > 0:
 		return stayServes
+	case p.Waited > 0 && p.HeldSince().After(w.QueueEntry.Since): // more of its like would follow it past w
+		return stayEnds
 	}
 	return stayUnknown
 }
@@ -203,6 +221,7 @@ func (s *reserver) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 		}
 		d.at = cmp.Or(at, s.now)
 	}
+	hasGPUs := w.WantsGPUs() && w.Gang() == nil && d.awaited == 0
 	stays, members := map[string]stay{}, sched.GPUCount(0)
 	for _, p := range s.l.Placed(h.ID) {
 		if stays[p.ID] = s.judgeStay(p, w); stays[p.ID] == stayPreemptible {
@@ -212,15 +231,15 @@ func (s *reserver) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 		}
 	}
 	d.singles = max(0, d.awaited-members)
-	bearable := stayUnknown
-	if s.hasWaitedLong(w) {
+	bearable := stayEnds
+	switch {
+	case s.hasWaitedLong(w):
 		bearable = stayLasts
-	} else if s.quotas == nil || !s.quotas.Covers(w) { // nothing makes a forgotten container leave
-		bearable = stayEnds
+	case hasGPUs, s.quotas != nil && s.quotas.Covers(w): // within a quota, a forgotten container can be preempted
+		bearable = stayUnknown
 	}
 	leaves := func(p *ledger.Placement) bool {
-		isForgotten := p.Job == nil && !p.EndsAt().After(s.now) && s.now.Sub(p.HeldSince()) >= forgottenAfter
-		isEndless := stays[p.ID] == stayLasts && (s.l.IsService(p) || isForgotten)
+		isEndless := stays[p.ID] == stayLasts && s.l.IsEndless(p, s.now)
 		return stays[p.ID] <= d.longest && !isEndless
 	}
 	for ; d.longest <= bearable; d.longest++ {
