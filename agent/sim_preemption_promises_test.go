@@ -211,10 +211,12 @@ func (r *rivalry) judgeBlocked() {
 		if w.Job && w.Nodes == 1 && t.host == "" {
 			w.OnHosts = nil // it will move with its files
 		}
+		later := *w
+		later.OnGPUs = r.describeWaiting(t).OnGPUs // the containers that fill its hard limit may end, too
 		switch impasse := impasses.Of(r.placeOf(t).Placement); {
 		case impasse != nil && c.Fits(w, jobs...):
 			r.wrong("%s is shown as blocked, although it waits only for jobs", t.name)
-		case c.Fits(w, mayEnd...):
+		case c.Fits(&later, mayEnd...):
 		case impasse == nil || len(impasse.Holders) == 0:
 			r.wrong("the wait of %s has no end, and no container is named as the cause", t.name)
 		default:

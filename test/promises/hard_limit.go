@@ -31,7 +31,7 @@ func (c *Cluster) ListWithinHardLimit(w *Work) []string {
 	if c.sum(slices.Concat(own, coming))+c.count(w) > c.limitOf(w.Account).Hard+tolerance {
 		return allowed
 	}
-	for _, h := range c.Hosts {
+	for _, h := range filter(c.Hosts, w.mayUse) {
 		for _, g := range filter(h.GPUs, w.accepts) {
 			started := *w
 			started.Held = []string{g.ID}
