@@ -46,7 +46,7 @@ func (r *rivalry) describeCluster(victims ...*tenant) *promises.Cluster {
 			w := r.describeRunning(t)
 			w.Leaving = p.IsStopping() && !slices.Contains(victims, t)
 			c.Running, granted = append(c.Running, w), append(granted, w.Held...)
-		case p.Waits() && t == t.gang[0]:
+		case p.Waits() && !p.IsMigrating() && t == t.gang[0]:
 			c.Waiting = append(c.Waiting, r.describeWaiting(t))
 		}
 	}
@@ -93,6 +93,9 @@ func (r *rivalry) describeWaiting(t *tenant) *promises.Work {
 		if p := r.placeOf(m); p.Placement != nil && (entry.Stays || t.host != "") {
 			w.OnHosts = append(w.OnHosts, p.Node)
 		}
+	}
+	if entry.Relocation != nil && w.OnHosts != nil { // it may leave with its files
+		w.OnHosts = append(w.OnHosts, entry.Relocation.Nodes...)
 	}
 	if t.index != "" {
 		w.OnGPUs = []string{"GPU-" + t.host + "-" + t.index}
