@@ -8,10 +8,12 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
 	"ddocker/protocol"
+	"ddocker/settings"
 )
 
 func TestAStopInTheQueueDoesNotSpoilTheNextStart(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.SetLimits(settings.Limit{GPUs: new(2.0)})
 		h := w.Hosts[0]
 		w.RunAs("bob", "fills", apitest.BodyWithGPUs(2, "", ""))
 		h.Create("model", apitest.BodyWithGPUs(1, `,"`+protocol.LabelWait+`":"true"`, ""))
