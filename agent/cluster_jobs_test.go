@@ -144,7 +144,8 @@ func TestAJobThatFailsOnABrokenGPUSaysSoAndNoOtherGetsTheGPU(t *testing.T) {
 		state.GPUs = slices.Clone(state.GPUs)
 		state.GPUs[0].Unavailable, state.GPUs[0].Fault = "Xid 79", gpu.FaultNeedsReset
 		h.machine.gpus.Set(state.GPUs...)
-		h.wantJob(time.Minute, "lr", "failed: lost its GPU", "waits")
+		h.wantJob(time.Minute, "lr", "failed: lost its GPU", "waits: blocked: no host could run it, even if the host were empty "+
+			`(n1 has 0× GPU free (1 unavailable: withheld: Xid 79)): see "ddocker nodes", and ask an administrator`)
 	})
 }
 

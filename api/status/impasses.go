@@ -16,8 +16,12 @@ type Impasse struct {
 	*ledger.Impasse
 	Entry            *ledger.Placement
 	Reason, Advice   string
-	isAdmin, seesAll bool // of that user
+	isAdmin, seesAll bool     // of that user
+	forAdmins        *Impasse // nil if that user sees all names
 }
+
+// Whole returns the impasse for a reader who sees all names.
+func (i *Impasse) Whole() *Impasse { return cmp.Or(i.forAdmins, i) }
 
 // String returns the note of lists.
 func (i *Impasse) String() string { return "blocked: " + i.Reason + ": " + i.Advice }
@@ -34,6 +38,11 @@ func ListImpasses(l *ledger.Ledger, now time.Time, wanted func(*ledger.Placement
 			continue
 		}
 		i.seesAll = i.isAdmin || l.Settings().Visibility != "own"
+		admins := Impasse{Impasse: i.Impasse, Entry: w, isAdmin: true, seesAll: true}
+		if !i.seesAll {
+			admins.Reason, admins.Advice = admins.write(l)
+			i.forAdmins = &admins
+		}
 		if i.Reason, i.Advice = i.write(l); i.CouldMove {
 			i.Advice = fmt.Sprintf(`run "ddocker start --wait --move %s" to use another host, or %s`, w.Name, i.Advice)
 		}
@@ -72,7 +81,7 @@ func (i *Impasse) write(l *ledger.Ledger) (reason, advice string) {
 	reason, advice = "no host could run it, even if the host were empty", `see "ddocker nodes", and ask an administrator`
 	if g := i.Entry.Gang(); g != nil && g.Size > 1 {
 		reason = fmt.Sprintf("fewer than %d hosts could run its members", g.Size)
-	} else if job := i.Entry.Job; job != nil && i.Shortage.Kind >= sched.TooSmall {
+	} else if job := i.Entry.Job; job != nil && i.Shortage.Kind == sched.TooSmall {
 		advice = fmt.Sprintf(`ask for less with "ddocker jobs update %s" and --gpus, --cpus or -m`, job.Name)
 	}
 	if i.Node != "" {

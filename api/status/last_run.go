@@ -88,6 +88,8 @@ func (e *explainer) lastRun(c protocol.Condition) string {
 		return "It ended with exit code 0, but one of its processes ran out of memory and was killed: it may need a higher --memory."
 	case end.Code == 0, c.Code == protocol.ConditionEndedWithJob:
 		return ""
+	case c.Code == protocol.ConditionOutOfMemory && p.Job != nil:
+		return fmt.Sprintf(`It ran out of memory and ended with exit code %d: it needs a higher --memory, which "ddocker jobs update -m SIZE %s" gives.`, end.Code, p.Name)
 	case c.Code == protocol.ConditionOutOfMemory:
 		return fmt.Sprintf("It ran out of memory and ended with exit code %d: it needs a higher --memory.", end.Code)
 	case c.Code == protocol.ConditionGPULost:

@@ -76,7 +76,7 @@ func (a *Explainer) queueWith(ctx context.Context, notes inputNotes) []Waiter {
 				row.Name, row.Nodes, row.Wants = p.Job.Name, g.Size, fmt.Sprintf("%d × (%s)", g.Size, row.Wants)
 			}
 			if i := impasses[p.ID]; i != nil && row.Blocked == nil {
-				row.NeedsHelp, row.Why, row.why.owner, row.FitsAt = true, i.String(), i.String(), nil
+				row.NeedsHelp, row.Why, row.why.owner, row.FitsAt = true, i.Whole().String(), i.String(), nil
 			}
 			row.addNotes(notes.refine(p, status.OfPlacement(l, p).Conditions))
 			row.FitsAt = chooseFitTime(row.FitsAt, row.Prospect)

@@ -221,7 +221,7 @@ func (l *Ledger) settle(w *Placement, capacities map[string]*ahead, reserved *Re
 			}
 		}
 	}
-	for _, h := range crowd.sort(packFirst(w, eligible.queueHosts(), capacities)) {
+	for _, h := range crowd.sort(packFirst(w, l.reservedLast(w, eligible.queueHosts()), capacities)) {
 		if w.failed(h.ID, now) {
 			continue
 		}

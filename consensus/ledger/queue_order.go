@@ -41,6 +41,9 @@ func (l *Ledger) Queue(now time.Time) []*Placement {
 }
 
 func (o *Order) queue() []*Placement {
+	if o.sorted != nil {
+		return o.sorted
+	}
 	l := o.ledger
 	ranks := make([]rank, 0, len(l.waiting))
 	for id := range l.waiting {
@@ -51,6 +54,7 @@ func (o *Order) queue() []*Placement {
 	for i := range ranks {
 		queue[i] = l.placements[ranks[i].id]
 	}
+	o.sorted = queue
 	return queue
 }
 
@@ -62,6 +66,7 @@ type Order struct {
 	gpus   map[string]sched.GPUCount // held, by account
 	cores  map[string]int64
 	runs   map[jobSize]bool // nil until it is needed
+	sorted []*Placement     // the same
 }
 
 // jobSize is equal for the jobs of one account that ask for the same.
@@ -189,7 +194,7 @@ func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 	return "has waited longer"
 }
 
-// YieldsToGPUs reports whether a container must leave room beside free GPUs even for requests behind it. No quota bounds a sweep
+// YieldsToGPUs reports whether a container must leave room even for the requests for GPUs behind it. No quota bounds a sweep
 // without GPUs, which could otherwise idle all GPUs while requests over quota wait.
 func (o *Order) YieldsToGPUs(p *Placement) bool {
 	if !o.ledger.KeepsQueuePromises() || p.WantsGPUs() || p.Job == nil || p.Gang() != nil {

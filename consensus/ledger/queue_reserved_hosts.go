@@ -81,13 +81,11 @@ func (k *ReservedHosts) Binds(w, p *Placement, node string, now time.Time) bool 
 	}
 	order := k.orderAt(now)
 	entry, asks := order.rankOf(w), order.rankOf(p)
-	if !k.ledger.waiting[p.ID] {
+	// On another host, p would start while its owner's noticed containers still run.
+	if !k.ledger.waiting[p.ID] || p.IsEarmarked() && !slices.Contains(p.QueueEntry.Earmarked, node) {
 		asks.extra = !order.quotas.CoversGPUs(p, wanted, gone)
 	}
-	if entry.compare(&asks) < 0 {
-		return true
-	}
-	return countFreeFor(k.ledger.nodes[node].host, &w.Request) > 0 && order.YieldsToGPUs(p)
+	return entry.compare(&asks) < 0 || w.WantsGPUs() && order.YieldsToGPUs(p)
 }
 
 func (k *ReservedHosts) orderAt(now time.Time) *Order {
@@ -102,10 +100,8 @@ func (k *ReservedHosts) findCrowdedOut(n *Node, p *Placement, r *sched.Request, 
 	if !k.ledger.KeepsQueuePromises() || !k.ledger.HasQueue() || len(n.host.GPUs) == 0 {
 		return nil
 	}
-	// To hold such a container back would idle a GPU, too.
-	takesFreeGPU := r.WantsGPUs() && n.host.Slack(r) == sched.NoSlack
 	withoutGPUs := sched.Request{MilliCPU: r.MilliCPU, Cores: r.Cores, Memory: r.Memory}
-	if takesFreeGPU || withoutGPUs.Demand() == (sched.Demand{}) || len(k.listReplaced(p)) > 0 {
+	if withoutGPUs.Demand() == (sched.Demand{}) || len(k.listReplaced(p)) > 0 {
 		return nil
 	}
 	if _, fits := sched.Fit(n.host, r); !fits {
@@ -113,6 +109,11 @@ func (k *ReservedHosts) findCrowdedOut(n *Node, p *Placement, r *sched.Request, 
 	}
 	w := k.findNextForGPU(n, now)
 	if w == nil || slices.Contains(w.QueueEntry.ReservedNodes(), n.Node) {
+		return nil
+	}
+	// GPUs that suit w stand free only on its reserved host, or one request would idle the whole cluster.
+	takesFreeGPU := r.WantsGPUs() && n.host.Slack(r) == sched.NoSlack
+	if takesFreeGPU && (w.QueueEntry.Host != "" || countFreeFor(n.host, &w.Request) > 0) {
 		return nil
 	}
 	if k.Binds(w, p, n.Node, now) && k.wouldDelay(n, w, &withoutGPUs) {
@@ -146,7 +147,7 @@ func (k *ReservedHosts) findNextForGPU(n *Node, now time.Time) *Placement {
 func (l *Ledger) listClaimants(order *Order) []*Eligibility {
 	claimants, gate, listed := []*Eligibility{}, l.GateAt(order.now), map[sweepKey]bool{}
 	for _, w := range order.queue() {
-		if !w.WantsGPUs() || w.Spare || w.Gang() != nil || gate.Blocker(w) != QueueBlockerNone {
+		if !w.WantsGPUs() || w.Spare || gate.Blocker(w) != QueueBlockerNone {
 			continue
 		}
 		sweep, isAlike := w.sweepKey(w.Request.Demand())
@@ -258,4 +259,21 @@ func (l *Ledger) isKeptFromFailover(n *Node, p *Placement, r *sched.Request, now
 		return l.findEarmark(n, p, r) != nil
 	}
 	return l.isKept(n.Node, p, r, now)
+}
+
+// reservedLast puts the hosts last that are reserved for other entries than w, unless w's files would have to move for that.
+func (l *Ledger) reservedLast(w *Placement, hosts []*sched.Host) []*sched.Host {
+	if !l.KeepsQueuePromises() || w.QueueEntry.Host != "" || w.QueueEntry.Relocation != nil || w.QueueEntry.Follows {
+		return hosts
+	}
+	var reserved []*sched.Host
+	open := hosts[:0]
+	for _, h := range hosts {
+		if len(l.keptOn.ids[h.ID]) > 0 {
+			reserved = append(reserved, h)
+		} else {
+			open = append(open, h)
+		}
+	}
+	return append(open, reserved...)
 }

@@ -41,6 +41,7 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 	reserver := hosts.newReserver(l, queue, nodes, now)
 	reservations := reserver.planHosts(queue, nodes)
 	starved, gpus := reserver.planGPUs(queue, nodes)
+	var dispatches []ledger.Command
 	for i, p := range queue {
 		// The ledger must not keep capacity for a container that cannot be dispatched there.
 		away := hosts.isStuck(l, p) || nodes[i] == "" && wanted[i] != ""
@@ -59,10 +60,11 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 			if p.Gang() != nil {
 				dispatch.Candidates = hosts.listCandidates(l, p)
 			}
-			commands = append(commands, ledger.Command{Dispatch: dispatch})
+			dispatches = append(dispatches, ledger.Command{Dispatch: dispatch})
 		}
 	}
-	return hosts.steerSweeps(l, commands, now)
+	// The reservations come first, because each dispatch may put the next one behind a reserving entry.
+	return append(commands, hosts.steerSweeps(l, dispatches, now)...)
 }
 
 func isNews(a *ledger.Arrange, t *ledger.QueueEntry) bool {

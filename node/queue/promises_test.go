@@ -56,7 +56,6 @@ func TestLaterWorkKeepsNoRequestFromAFreeGPU(t *testing.T) {
 		"nothing is kept beside a service":  "add db rich a 4 compose; add k rich b 4 job; add w bob any 1 mem=6; add c alice a 0 mem=8 now",
 		"a GPU that is left over is used":   "add db rich b 4 compose; add j rich a 3 job; add w bob any 2; kept w a; add c carol a 1 now; end j; want w=runs",
 		"nor beside forgotten notebooks":    "limits; add nb carol a 4; add nb2 dave b 4; pass 200h; add w bob any 1 mem=6; add c alice any 0 mem=3 now",
-		"a sweep runs while no GPU is free": "add g hog a 4 job; add g2 hog b 4 job; add w hog any 1 mem=7 job;" + sweep + "want s2=runs",
 		"containers with GPUs and memory":   "limits; add s1 alice a 1 mem=3; add s2 alice a 1 mem=3; add w bob a 1 mem=6; add s3 alice a 1 mem=3;" + drains,
 		"each host has its own first":       quotaOf4 + "add j dave a 4 job; add big carol a 4;" + addSweep(6, "") + "add w bob b 4; end s1; end s2; end s3; end s4; want w=runs",
 		"a drain passes a reservation":      quotaOf4 + "add j dave a 1 job; add c carol b 1; drain b; add big bob any 4 job; kept big a; move c a",

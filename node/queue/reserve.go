@@ -16,17 +16,23 @@ const maxTries = 16
 // reserver decides which hosts and GPUs are reserved for queue entries.
 type reserver struct {
 	Facts
-	l      *ledger.Ledger
-	now    time.Time
-	quotas *ledger.Quotas
-	order  func() *ledger.Order
-	seated map[string]bool // as in fetchPlan
+	l       *ledger.Ledger
+	now     time.Time
+	quotas  *ledger.Quotas
+	order   func() *ledger.Order
+	seated  map[string]bool // as in fetchPlan
+	filling map[string]bool // the nodes to which this plan dispatches
 }
 
 // newReserver takes the queue and fitsOn as Ledger.Next returns them.
 func (f Facts) newReserver(l *ledger.Ledger, queue []*ledger.Placement, fitsOn []string, now time.Time) *reserver {
 	order := sync.OnceValue(func() *ledger.Order { return l.OrderAt(now) })
-	return &reserver{Facts: f, order: order, l: l, now: now, quotas: l.Quotas(), seated: f.planFetches(l, queue, fitsOn, now).seated}
+	s := &reserver{Facts: f, order: order, l: l, now: now, quotas: l.Quotas(), seated: f.planFetches(l, queue, fitsOn, now).seated}
+	s.filling = map[string]bool{}
+	for _, node := range fitsOn {
+		s.filling[node] = true
+	}
+	return s
 }
 
 // reservation has the fields of [ledger.QueueEntry] about reserved hosts.
@@ -50,7 +56,7 @@ func (s *reserver) planHosts(queue []*ledger.Placement, fitsOn []string) map[str
 		if tried[nameKind(w)] || !s.hasClaim(w, gate) {
 			continue
 		}
-		if fitsOn[i] == "" && !w.IsEarmarked() {
+		if fitsOn[i] == "" && !w.IsEarmarked() && !s.seated[w.ID] {
 			tried[nameKind(w)] = true
 			if r := s.reserve(w, ahead, reserved); r.nodes != nil {
 				reservations[w.ID], reserved = r, append(reserved, r.nodes...)
@@ -116,12 +122,7 @@ func (s *reserver) hasWaitedLong(w *ledger.Placement) bool {
 
 // hasClaim reports whether anything may be reserved for a queue entry.
 func (s *reserver) hasClaim(p *ledger.Placement, gate *ledger.Gate) bool {
-	return !p.Spare && gate.Blocker(p) == ledger.QueueBlockerNone && !s.isStuck(s.l, p) && !s.awaitsCopy(p)
-}
-
-// awaitsCopy reports whether an entry waits for its inputs rather than for resources. A reserved host would idle in vain.
-func (s *reserver) awaitsCopy(p *ledger.Placement) bool {
-	return s.seated[p.ID] || s.l.AwaitedInput(p) != nil
+	return !p.Spare && gate.Blocker(p) == ledger.QueueBlockerNone && !s.isStuck(s.l, p) && s.l.AwaitedInput(p) == nil
 }
 
 func nameKind(p *ledger.Placement) string {
@@ -216,7 +217,7 @@ func (s *reserver) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 		return d, false
 	}
 	if at, isKnown := s.l.FitsAt(w, h.ID, s.now); isKnown {
-		if at.IsZero() && w.Gang() == nil { // it has capacity, so something else is in its way
+		if at.IsZero() && w.Gang() == nil && !s.filling[h.ID] { // it has capacity, so something else is in its way
 			return d, false
 		}
 		d.at = cmp.Or(at, s.now)

@@ -21,7 +21,7 @@ func (s *reserver) planGPUs(queue []*ledger.Placement, fitsOn []string) (entry s
 	var waiting []*ledger.Placement
 	for i, w := range queue {
 		mayReserve := len(w.QueueEntry.GPUs) > 0 || hasShares && fitsOn[i] == ""
-		if mayReserve && w.WantsGPUs() && !isServed(w, jobs) && s.quotas.Covers(w) && s.hasClaim(w, gate) {
+		if mayReserve && w.WantsGPUs() && !isServed(w, jobs) && s.quotas.Covers(w) && !s.seated[w.ID] && s.hasClaim(w, gate) {
 			waiting = append(waiting, w)
 		}
 	}

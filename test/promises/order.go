@@ -11,12 +11,13 @@ const day = 24 * time.Hour
 func (c *Cluster) rank(w *Work) []float64 {
 	own := filter(c.Running, func(r *Work) bool { return r.Account == w.Account })
 	repeats := w.Job && w.Nodes <= 1 && slices.ContainsFunc(own, func(r *Work) bool { return r.Job && r.Request == w.Request })
-	yields := w.GPUs == 0 && (repeats || w.Sweeps)
+	starves := !repeats && c.Now-max(w.Since, w.Requeued) >= day
+	yields := w.GPUs == 0 && (repeats || w.Sweeps) && !starves
 	isCovered := (c.Limits == nil || c.IsWithinQuota(w)) && !yields
 	keepsPlace := !repeats && !w.Behind && w.GPUs > 0 && slices.ContainsFunc(c.Hosts, func(h Host) bool {
 		return slices.Contains(w.Reserved, h.Name) && c.findRoom(w, h, nil).gpus > 0
 	})
-	if !repeats && c.Now-max(w.Since, w.Requeued) >= day {
+	if starves {
 		return []float64{firstIf(isCovered), firstIf(keepsPlace), firstIf(true), float64(w.Since)}
 	}
 	return []float64{firstIf(isCovered), firstIf(keepsPlace), firstIf(false), firstIf(w.GPUs > 0), c.sum(own), float64(w.Since)}

@@ -62,8 +62,12 @@ func updateJob(ctx context.Context, a *command.App, cluster *apiclient.Connectio
 	for _, warning := range done.Warnings {
 		a.Warn(console.OneLine(warning))
 	}
-	if query.Has("time-limit") {
-		fmt.Fprintf(a.Stderr, "The time limit of %s is now %s.\n", name, query.Get("time-limit"))
+	switch limit := query.Get("time-limit"); limit {
+	case "":
+	case "0", "none":
+		fmt.Fprintf(a.Stderr, "%s has no time limit now.\n", name)
+	default:
+		fmt.Fprintf(a.Stderr, "The time limit of %s is now %s.\n", name, limit)
 	}
 	if size.IsSet() && len(done.Resized) > 0 {
 		fmt.Fprintf(a.Stderr, "Resized %s.\n", console.JoinFew(shown, done.Resized))
@@ -81,6 +85,9 @@ func updateJob(ctx context.Context, a *command.App, cluster *apiclient.Connectio
 	}
 	if job.Failed > 0 {
 		fmt.Fprintf(a.Stderr, "\"ddocker jobs retry %s\" queues the failed members again.\n", name)
+	}
+	if job.Stopped > 0 && size.IsSet() {
+		fmt.Fprintf(a.Stderr, "\"ddocker jobs retry --stopped %s\" queues the stopped members again.\n", name)
 	}
 	return nil
 }
