@@ -32,7 +32,11 @@ func (a *Containers) NameMember(c *fleet.Call) string {
 	if c.Row.Path == protocol.PathKeep {
 		find = findKeptMember
 	} else if c.Row.Path == protocol.PathJobUpdate {
-		find = func(l *ledger.Ledger, job string) *ledger.Placement { return cmp.Or(l.Members(job)...) }
+		caller := a.Who(c).Name
+		find = func(l *ledger.Ledger, job string) *ledger.Placement { // a chown may have split the job
+			own := slices.DeleteFunc(l.Members(job), func(p *ledger.Placement) bool { return p.Owner != caller })
+			return cmp.Or(append(own, l.Members(job)...)...)
+		}
 	} else if !slices.Contains(gangPaths, c.Row.Path) {
 		return c.Ref
 	}

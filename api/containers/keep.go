@@ -94,6 +94,9 @@ func (a *Containers) listKept(c *fleet.Call, p *ledger.Placement) []*ledger.Plac
 // isOwnerOverQuota reports whether a container may be preempted in place of its owner's newer containers.
 func isOwnerOverQuota(l *ledger.Ledger, p *ledger.Placement) bool {
 	quotas := l.Quotas()
+	if quotas.IsScattered(p) {
+		return true
+	}
 	return quotas != nil && l.KeepsQueuePromises() && p.WantsGPUs() && quotas.Held(p.CountsFor()) > quotas.GPUs(p.CountsFor())
 }
 

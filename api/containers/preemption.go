@@ -31,7 +31,9 @@ func (a *Containers) askFigures(c *fleet.Call) (await func() *preemptionFigures)
 		return func() *preemptionFigures { return nil }
 	}
 	impasses, sees := make(chan map[string]*status.Impasse, 1), a.Visibility(c)
-	go func() { impasses <- a.FindImpasses(c.Context(), func(p *ledger.Placement) bool { return sees(p.Owner) }) }()
+	go func() {
+		impasses <- a.FindImpasses(c.Context(), func(p *ledger.Placement) bool { return sees(p.Owner) })
+	}()
 	if !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Settings().Limits != nil || l.HasPreemptions() }) {
 		return func() *preemptionFigures { return &preemptionFigures{view: a.View(), impasses: <-impasses} }
 	}
@@ -136,6 +138,8 @@ func describeQuota(l *ledger.Ledger, p *ledger.Placement) string {
 		return "this container will not be preempted despite --spare: with --rm, a stop would delete its files"
 	case p.Spare && l.IsComposed(p):
 		return "this container will not be preempted despite --spare: it is part of a compose project"
+	case quotas.IsScattered(p) && !p.Spare:
+		return fmt.Sprintf("%s's shares occupy more GPUs than the quota of %s: this container can be preempted, after a warning, when someone is queued for its GPU", p.CountsFor(), quota)
 	case p.Waits() && l.ListConfined(p) != nil: // it waits for the host of its volume, whatever the quota
 		return ""
 	case p.Spare, p.Waits() && (quotas.Covers(p) || p.Gang() == nil && l.Gate().Blocker(p) != ledger.QueueBlockerNone), !p.Waits() && !isOver:

@@ -56,8 +56,11 @@ func ListImpasses(l *ledger.Ledger, now time.Time, wanted func(*ledger.Placement
 func (i *Impasse) write(l *ledger.Ledger) (reason, advice string) {
 	host, free := l.NodeName(i.Node), "ddocker stop %s"
 	if !l.Rests() { // a stop frees nothing
-		free = map[sched.Kind]string{sched.NoCores: "ddocker move --cpus 0 %s", sched.NoMemory: "ddocker move -m 0 %s", sched.NoPort: "ddocker move %s", sched.NoShared: "ddocker move %s"}[i.Shortage.Kind]
+		free = map[sched.Kind]string{sched.NoCores: "ddocker move --cpus 0 %s", sched.NoMemory: "ddocker move -m 0 %s", sched.NoPort: "ddocker move %s"}[i.Shortage.Kind]
 		free = cmp.Or(free, "ddocker move --gpus 0 %s")
+	}
+	if i.Shortage.Kind == sched.NoShared { // a stopped container without limits keeps its claim
+		free = "ddocker move %s"
 	}
 	switch i.Kind {
 	case ledger.ImpasseDrained:
@@ -111,6 +114,8 @@ func (i *Impasse) blame(head, command string) (reason, advice string) {
 		switch {
 		case !i.seesAll && p.Owner != i.Entry.Owner:
 			name, step = ledger.HiddenContainer, "ask an administrator"
+		case p.ID == "" && (i.Shortage.Kind == sched.NoMemory || i.Shortage.Kind == sched.NoCores): // these count after a stop, too
+			step = "ask whoever started " + name + " with the host's own Docker to lower its limits"
 		case p.ID == "":
 			step = "ask whoever started " + name + " with the host's own Docker to end it"
 		case p.AutoRemove:

@@ -47,6 +47,8 @@ func (a *Explainer) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placem
 			next = fmt.Sprintf("ddocker %s %s %s", verb, flag, p.Name)
 		} else if p != nil && p.Job == nil && l.KeepsMigrations() {
 			next = fmt.Sprintf("ddocker move --start --gpus %s %s %s", strings.TrimPrefix(flag, "--gpus "), p.Name, l.Node(on).Name)
+		} else if p != nil && l.KeepsQueuePromises() {
+			next = fmt.Sprintf("ddocker jobs update --gpus %s %s", strings.TrimPrefix(flag, "--gpus "), p.Name)
 		} else if p != nil {
 			next = "recreate it with " + flag
 		}

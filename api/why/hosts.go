@@ -154,6 +154,9 @@ func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owne
 		if kinds[sched.NoCores] || kinds[sched.NoShared] {
 			weight += int64(g.Cores.Count())*sched.Core + g.MilliCPU
 		}
+		if kinds[sched.NoShared] && r.Pinned() > 0 && p.ID != "" {
+			weight++
+		}
 		if kinds[sched.NoMemory] {
 			weight += g.Memory >> 20
 		}

@@ -107,3 +107,15 @@ func TestServicesBlockByPortAntiAffinityAndHardLimit(t *testing.T) {
 		wantBlocked(w, "more GPUs than the hard limit allows")
 	})
 }
+
+func TestAContainerWithoutLimitsBlocksARequestForAllCores(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.SetLimits(settings.Limit{})
+		h := w.Hosts[0]
+		changeSettings(w, func(s *settings.Settings) { s.Buffer = settings.Buffer{} })
+		cores := ledger.See(h.API.Cfg.Log, func(l *ledger.Ledger) int { return l.Host(h.ID).Cores.Count() })
+		w.RunAs("bob", "board", `{"Image":"busybox","Labels":{"ddocker.node":"n1"}}`)
+		h.Create("all", apitest.BodyWithGPUs(1, patient, fmt.Sprintf(`,"NanoCpus":%d000000000`, cores)))
+		wantBlocked(w, "a core to share", "ddocker move board")
+	})
+}

@@ -90,17 +90,20 @@ func (w Words) DescribeRecord(name, user string, s *protocol.Stop) string {
 	return fmt.Sprintf("%s %s for %s: %s", w.Choose("preempt", "stop"), NameContainer(name, user), nameWaiter(s), w.DescribeReason(s.Reason))
 }
 
-// DescribeJob returns words such as "lr-3 was preempted at 14:20 for train (alice): idle", or else the time limit, or "".
+// DescribeJob returns words such as "lr-3 was preempted at 14:20 for train (alice): idle", and the time limit, or "".
 func (w Words) DescribeJob(j *protocol.Job, now time.Time) string {
+	var notes []string
 	switch {
-	case j.HasEnded() && j.Stop == nil:
-		return ""
 	case j.Stop == nil:
-		return DescribeLimit(j.RunLimit, now)
 	case j.StopOf == "", j.StopOf == j.Name:
-		return w.DescribeStop(j.Stop, now)
+		notes = append(notes, w.DescribeStop(j.Stop, now))
+	default:
+		notes = append(notes, j.StopOf+" "+w.DescribeStop(j.Stop, now))
 	}
-	return j.StopOf + " " + w.DescribeStop(j.Stop, now)
+	if limit := DescribeLimit(j.RunLimit, now); limit != "" && !j.HasEnded() {
+		notes = append(notes, limit)
+	}
+	return strings.Join(notes, "; ")
 }
 
 func nameWaiter(s *protocol.Stop) string {

@@ -37,6 +37,7 @@ type layout struct {
 	node   *Node
 	leaves func(*Placement) bool
 	took   []sched.Grant
+	closed *sched.Grant // GPUs that are reserved for another entry; they need no core
 	seated []*Placement // the entries that find capacity
 }
 
@@ -86,6 +87,9 @@ func (v *layout) without(gone func(*Placement) bool) *sched.Host {
 	for i := range v.took {
 		h.Held.Add(&v.took[i])
 	}
+	if v.closed != nil {
+		h.Held.AddOutside(v.closed)
+	}
 	return &h
 }
 
@@ -119,9 +123,6 @@ func (l *Ledger) WidestVacancy(node string, w *Placement) Vacancy {
 // against w are not a part of it.
 func (l *Ledger) Vacancy(node string, w *Placement) Vacancy {
 	n, v := l.nodes[node], l.WidestVacancy(node, w)
-	if l.KeepsQueuePromises() && !w.WantsGPUs() {
-		return v
-	}
 	if slices.ContainsFunc(l.listUnder(&l.keptOn, node), func(k *Placement) bool { return l.countWanted(k) > 0 && l.ReservedHosts().Binds(k, w, node, l.at) }) {
 		var kept sched.Grant
 		for _, g := range n.host.GPUs {
@@ -129,7 +130,11 @@ func (l *Ledger) Vacancy(node string, w *Placement) Vacancy {
 				kept.GPUs = append(kept.GPUs, g.UUID)
 			}
 		}
-		v.end.took, v.sure.took = append(v.end.took, kept), append(v.sure.took, kept)
+		if l.KeepsQueuePromises() {
+			v.end.closed, v.sure.closed = &kept, &kept
+		} else {
+			v.end.took, v.sure.took = append(v.end.took, kept), append(v.sure.took, kept)
+		}
 	}
 	return v
 }

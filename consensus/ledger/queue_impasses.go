@@ -159,7 +159,7 @@ func (s *Impasses) judgeHost(p *Placement, n *Node, eligible *Eligibility) *Impa
 		rule, _ := l.crowdAmong(p, slices.Values(avoided)).RulesOut(n.Node)
 		return &Impasse{Kind: ImpasseAntiAffinity, Shortage: rule, Holders: avoided}
 	}
-	holders := l.SelectOn(n.Node, s.holdsForGood)
+	holders := l.SelectOn(n.Node, func(q *Placement) bool { return s.holdsForGood(q) || s.hasNoEnd(q) && !q.Occupies() })
 	for _, c := range n.Observed.Containers {
 		if l.PlacementOf(c.ID) == nil { // otherwise a move has left it behind for a moment
 			holders = append(holders, &Placement{Name: c.Name, Grant: c.Grant})
@@ -193,7 +193,11 @@ func fitBeside(p *Placement, n *Node, holders []*Placement) (sched.Shortage, boo
 		}
 	}
 	for _, q := range holders {
-		h.Held.AddOutside(&q.Grant)
+		if q.ID == "" {
+			h.Held.AddOutside(&q.Grant)
+		} else {
+			h.Held.Add(&q.Grant)
+		}
 	}
 	return sched.Fit(h, p.RequestFor(n.Node))
 }

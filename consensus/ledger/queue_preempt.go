@@ -274,7 +274,7 @@ func (l *Ledger) preempt(c *Preempt) Result {
 		limit := quotas.Of(p.CountsFor())
 		notice := Preemption{Stage: StageNoticed, Reason: v.Reason, For: w.ID, Name: w.NameInQueue(), Owner: w.Owner, At: l.at.UTC(), Grace: limit.Grace}
 		// An owner whose shares are within the quota, but scattered, does not expect a stop.
-		isScattered := v.Reason == ReasonQuota && l.KeepsQueuePromises() && quotas.Held(p.CountsFor()) <= quotas.GPUs(p.CountsFor())
+		isScattered := v.Reason == ReasonQuota && quotas.IsScattered(p)
 		if p.IsNoticed() && p.Preemption.Reason == v.Reason {
 			notice.At, notice.Notice = p.Preemption.At, p.Preemption.Notice
 		} else if v.Reason.NeedsNotice() || isScattered {

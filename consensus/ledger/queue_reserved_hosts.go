@@ -163,8 +163,8 @@ func (l *Ledger) listClaimants(order *Order) []*Eligibility {
 	return claimants
 }
 
-// IsService reports whether a container is meant to run for ever.
-func (l *Ledger) IsService(p *Placement) bool { return l.IsComposed(p) || p.Failover != 0 }
+// isService reports whether a container is meant to run for ever.
+func (l *Ledger) isService(p *Placement) bool { return l.IsComposed(p) || p.Failover != 0 }
 
 // IsEndless reports whether a container is unlikely to end within days, so that nothing is reserved in the hope of its end.
 func (l *Ledger) IsEndless(p *Placement, now time.Time) bool {
@@ -172,7 +172,11 @@ func (l *Ledger) IsEndless(p *Placement, now time.Time) bool {
 		isMember := p.Job != nil && p.Job.Index > 0 // a sweep's --time is seldom more than a bound
 		return end.Sub(now) > endlessAfter && !isMember
 	}
-	return l.IsService(p) || p.Job == nil && now.Sub(p.HeldSince()) >= endlessAfter
+	if p.Job != nil {
+		return false
+	}
+	// A container without limits needs a core to share until it is removed, and is never preempted.
+	return l.isService(p) || !p.Occupies() || now.Sub(p.HeldSince()) >= endlessAfter
 }
 
 // wouldDelay reports whether the queue entry w might start later on the node if the request r ran there.
@@ -198,7 +202,7 @@ func (k *ReservedHosts) wouldDelay(n *Node, w *Placement, r *sched.Request) bool
 // many choices, it says yes. R must fit the node.
 func (l *Ledger) couldDelay(n *Node, w *Placement, r *sched.Request) bool {
 	grant, _, _ := sched.Allocate(n.host, r, l.settings.StartPort, nil)
-	running := l.SelectOn(n.Node, func(p *Placement) bool { return !p.Rests() && !l.IsService(p) })
+	running := l.SelectOn(n.Node, func(p *Placement) bool { return !p.Rests() && !l.isService(p) })
 	// With the large containers first, the search ends sooner.
 	slices.SortFunc(running, func(a, b *Placement) int {
 		return cmp.Or(len(b.Grant.GPUs)-len(a.Grant.GPUs), cmp.Compare(b.Grant.Memory, a.Grant.Memory), cmp.Compare(a.ID, b.ID))

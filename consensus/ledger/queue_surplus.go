@@ -34,6 +34,15 @@ func (s *Quotas) IsSurplus(w, p *Placement) bool {
 	return s.canStop(p) && !p.AutoRemove && s.keepsQuota(w, p.CountsFor(), s.ledger.Together(p))
 }
 
+// IsScattered reports whether a container is surplus only because its owner's shares leave most of their GPUs unused.
+func (s *Quotas) IsScattered(p *Placement) bool {
+	account := p.CountsFor()
+	if s == nil || !s.ledger.KeepsQueuePromises() || !s.sharing[account] || s.GPUs(account) == NoLimit || s.held[account] > s.GPUs(account) {
+		return false
+	}
+	return len(p.Grant.GPUs) > 0 && !s.ledger.NeverPreempted(p) && s.countOccupied(account, s.ledger.Together(p)) >= sched.WholeGPUs(s.GPUs(account).RoundUp())
+}
+
 // mayHaveSurplus is a quick test that rules out most accounts.
 func (s *Quotas) mayHaveSurplus(account string) bool {
 	return s.sharing[account] || s.held[account] > s.GPUs(account)

@@ -302,6 +302,7 @@ func (w *lab) lead() {
 	var proposed []ledger.Command
 	for range 100 {
 		seen, commands := queue.Activities{}, queue.Plan(w.l, w.now, facts)
+		planned := len(commands)
 		for _, node := range w.l.NodeIDs() {
 			running := map[string]protocol.Activity{}
 			for _, p := range w.l.Placed(node) {
@@ -328,7 +329,10 @@ func (w *lab) lead() {
 		}
 		if len(commands) > 0 {
 			w.must(commands[0])
-			proposed = append(proposed, commands[0])
+			for _, c := range commands[1:max(1, planned)] { // as the leader does; the first may have outdated them
+				w.apply(c)
+			}
+			proposed = append(proposed, commands...)
 		} else if next, due := queue.PlanPreemption(w.l, w.now, facts, seen); due {
 			w.must(next)
 			proposed = append(proposed, next)
@@ -336,6 +340,6 @@ func (w *lab) lead() {
 			return
 		}
 	}
-	last, _ := json.Marshal(proposed[90:]) // apply has encoded them
+	last, _ := json.Marshal(proposed[len(proposed)-10:]) // apply has encoded them
 	w.t.Fatalf("the leader does not come to rest: %s", last)
 }

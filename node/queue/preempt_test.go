@@ -112,7 +112,7 @@ func TestAHolderStopsNoMoreThanAreNeededByThen(t *testing.T) {
 
 // Whatever the leader leaves alone, the holders can carry out.
 func TestEveryNoticeComesToAnEnd(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range uint64(300) {
 		w, random := newLab(t), rand.New(rand.NewPCG(seed, 0))
 		pick := func(words ...string) string { return words[random.IntN(len(words))] }
 		var story []string

@@ -21,18 +21,13 @@ type reserver struct {
 	quotas  *ledger.Quotas
 	order   func() *ledger.Order
 	seated  map[string]bool // as in fetchPlan
-	filling map[string]bool // the nodes to which this plan dispatches
+	filling map[string]bool // the nodes whose GPUs go to the entries that planHosts has seen so far
 }
 
 // newReserver takes the queue and fitsOn as Ledger.Next returns them.
 func (f Facts) newReserver(l *ledger.Ledger, queue []*ledger.Placement, fitsOn []string, now time.Time) *reserver {
 	order := sync.OnceValue(func() *ledger.Order { return l.OrderAt(now) })
-	s := &reserver{Facts: f, order: order, l: l, now: now, quotas: l.Quotas(), seated: f.planFetches(l, queue, fitsOn, now).seated}
-	s.filling = map[string]bool{}
-	for _, node := range fitsOn {
-		s.filling[node] = true
-	}
-	return s
+	return &reserver{Facts: f, order: order, l: l, now: now, quotas: l.Quotas(), seated: f.planFetches(l, queue, fitsOn, now).seated}
 }
 
 // reservation has the fields of [ledger.QueueEntry] about reserved hosts.
@@ -49,6 +44,7 @@ func (s *reserver) planHosts(queue []*ledger.Placement, fitsOn []string) map[str
 	tried := map[string]bool{} // the members of a sweep are alike
 	var ahead []*ledger.Placement
 	var reserved []string
+	s.filling = map[string]bool{}
 	for i, w := range queue {
 		if len(tried) == maxTries {
 			break
@@ -64,6 +60,11 @@ func (s *reserver) planHosts(queue []*ledger.Placement, fitsOn []string) map[str
 		} else if entry := w.QueueEntry; entry.Host != "" {
 			// It is about to start. Without its hosts it would lose its place, and an owner may yet answer a notice.
 			reservations[w.ID] = reservation{entry.ReservedNodes(), entry.Until, entry.Soft}
+		}
+		// Away from its earmark an entry may be over quota, and the reservation would cancel the dispatch that caused it.
+		leavesEarmark := w.IsEarmarked() && !slices.Contains(w.QueueEntry.Earmarked, fitsOn[i])
+		if w.WantsGPUs() && fitsOn[i] != "" && !leavesEarmark {
+			s.filling[fitsOn[i]] = true
 		}
 		ahead = append(ahead, w)
 	}
@@ -171,7 +172,7 @@ func (s *reserver) judgeOwnStay(p, w *ledger.Placement) stay {
 		return stayLasts
 	case p.Job != nil:
 		return stayEnds
-	case s.l.IsService(p):
+	case s.l.IsEndless(p, s.now):
 		return stayLasts
 	case len(p.Grant.Ports) > 0:
 		return stayServes
@@ -217,7 +218,8 @@ func (s *reserver) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 		return d, false
 	}
 	if at, isKnown := s.l.FitsAt(w, h.ID, s.now); isKnown {
-		if at.IsZero() && w.Gang() == nil && !s.filling[h.ID] { // it has capacity, so something else is in its way
+		mayBeTaken := s.filling[h.ID] || d.changes == 0 && len(s.filling) > 0
+		if at.IsZero() && w.Gang() == nil && !mayBeTaken { // it has capacity, so something else is in its way
 			return d, false
 		}
 		d.at = cmp.Or(at, s.now)

@@ -39,6 +39,7 @@ type Request struct {
 	Cores, Memory int64
 	GPUs          int
 	Model         string // "" for any
+	MinMemory     int64  // of each GPU; it only tells requests apart, and [Work.OnGPUs] has its effect
 	Share         int64  // GPU memory, if the request is for a part of one GPU
 }
 

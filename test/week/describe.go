@@ -53,7 +53,7 @@ func (l *lab) isAtHardLimit(t *task) bool {
 func (t *task) describe(rank int) *promises.Work {
 	w := &promises.Work{
 		Name: t.ids[rank], Account: t.owner, Job: t.isJob(), Spare: t.spare, NeverPreempted: t.kind == evaluation,
-		Request: promises.Request{Cores: int64(t.cores), Memory: t.memory, GPUs: t.gpus, Model: t.gpu.Model, Share: t.gpu.Share},
+		Request: promises.Request{Cores: int64(t.cores), Memory: t.memory, GPUs: t.gpus, Model: t.gpu.Model, MinMemory: t.gpu.Memory, Share: t.gpu.Share},
 	}
 	if t.hosts > 1 {
 		w.Gang = t.name

@@ -96,6 +96,8 @@ func tellPreempting(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Ti
 	text := say("%s %s and will be preempted for %s: it stops %s, and what is only in memory is lost", p.NameInQueue(), sayReason(by.Reason), sayWaiter(by, r), when)
 	if by.Reason.NeedsNotice() {
 		text = text.then(". To keep it running: %s", advice.Command("ddocker keep "+p.NameInQueue()))
+	} else if by.Notice > 0 {
+		text = text.then(". Your shares count with the unused parts of their GPUs: put them on fewer GPUs")
 	}
 	told := tellOwner(p, protocol.NoticePreempting, by.At, text)
 	told[0].Due, told[0].Keep = due, by.Reason.NeedsNotice()
