@@ -115,7 +115,7 @@ func (r *rivalry) repeat(index uint64, at time.Time, data []byte) {
 		}
 		if holds(now) && !holds(was) {
 			granted = append(granted, t)
-			if w := barred[t][now.Node]; w != nil && !runsAlready(data) {
+			if w := barred[t][now.Node]; w != nil && !runsAlready(data) && !r.hasCapacity(w, []string{now.Node}, func(*ledger.Placement) bool { return false }) {
 				r.wrong("entry %d starts %s beyond its owner's share on a host that is kept for %s", index, t.name, w.name)
 			}
 		}

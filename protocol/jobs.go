@@ -98,7 +98,7 @@ type Job struct {
 	// Blocked is that of its first blocked member. BlockedMembers counts them; they are among Waits.
 	Blocked        *Blocked `json:",omitempty"`
 	BlockedMembers int      `json:",omitempty"`
-	NeedsHelp bool `json:",omitempty"` // a member does, as Note says; unlike Blocked, this ends no wait
+	NeedsHelp      bool     `json:",omitempty"` // a member does, as Note says; unlike Blocked, this ends no wait
 	// AwaitedBy are the queued jobs that run after this one and have not run. No prune takes it while there are any.
 	AwaitedBy []string `json:",omitempty"`
 	// MayGrow says that it is a sweep whose submit may still be adding members. Only [PathJob] has it and Outdated, which
@@ -120,8 +120,8 @@ type Member struct {
 	// Why says why it has failed, or what it waits for.
 	Why string `json:",omitempty"`
 	// Blocked is set if it is queued, and cannot start without a user's help.
-	Blocked *Blocked `json:",omitempty"`
-	NeedsHelp bool `json:",omitempty"` // it is blocked by what Why says, and starts when that is gone
+	Blocked   *Blocked `json:",omitempty"`
+	NeedsHelp bool     `json:",omitempty"` // it is blocked by what Why says, and starts when that is gone
 	// HasRun says that it has been started at some time. Started is only about its present or last run, and may be unset.
 	HasRun bool `json:",omitempty"`
 	RunLimit

@@ -113,7 +113,7 @@ func (k *ReservedHosts) findCrowdedOut(n *Node, p *Placement, r *sched.Request, 
 	}
 	// GPUs that suit w stand free only on its reserved host, or one request would idle the whole cluster.
 	takesFreeGPU := r.WantsGPUs() && n.host.Slack(r) == sched.NoSlack
-	if takesFreeGPU && (w.QueueEntry.Host != "" || countFreeFor(n.host, &w.Request) > 0) {
+	if takesFreeGPU && countFreeFor(n.host, &w.Request) > 0 {
 		return nil
 	}
 	if k.Binds(w, p, n.Node, now) && k.wouldDelay(n, w, &withoutGPUs) {

@@ -41,7 +41,7 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 	reserver := hosts.newReserver(l, queue, nodes, now)
 	reservations := reserver.planHosts(queue, nodes)
 	starved, gpus := reserver.planGPUs(queue, nodes)
-	var dispatches []ledger.Command
+	oneForEachHost, filled := isContested(l.GateAt(now), queue, nodes), map[string]bool{}
 	for i, p := range queue {
 		// The ledger must not keep capacity for a container that cannot be dispatched there.
 		away := hosts.isStuck(l, p) || nodes[i] == "" && wanted[i] != ""
@@ -55,16 +55,30 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 		if isNews(arrange, p.QueueEntry) {
 			commands = append(commands, ledger.Command{Arrange: arrange})
 		}
-		if nodes[i] != "" && !away && p.IsMade() {
+		if nodes[i] != "" && !away && p.IsMade() && !filled[nodes[i]] {
+			filled[nodes[i]] = oneForEachHost
 			dispatch := &ledger.Dispatch{Placement: p.ID, Candidates: []string{nodes[i]}}
 			if p.Gang() != nil {
 				dispatch.Candidates = hosts.listCandidates(l, p)
 			}
-			dispatches = append(dispatches, ledger.Command{Dispatch: dispatch})
+			commands = append(commands, ledger.Command{Dispatch: dispatch})
 		}
 	}
-	// The reservations come first, because each dispatch may put the next one behind a reserving entry.
-	return append(commands, hosts.steerSweeps(l, dispatches, now)...)
+	return hosts.steerSweeps(l, commands, now)
+}
+
+// isContested reports whether a request for GPUs stays queued while other jobs start. Each start may then change the order, and
+// what must be reserved, so a plan dispatches only one entry to each host.
+func isContested(gate *ledger.Gate, queue []*ledger.Placement, fitsOn []string) bool {
+	starts := map[string]bool{}
+	for i, w := range queue {
+		if fitsOn[i] != "" {
+			starts[nameKind(w)] = true
+		}
+	}
+	return len(starts) > 0 && slices.ContainsFunc(queue, func(w *ledger.Placement) bool {
+		return !starts[nameKind(w)] && w.WantsGPUs() && gate.Blocker(w) == ledger.QueueBlockerNone
+	})
 }
 
 func isNews(a *ledger.Arrange, t *ledger.QueueEntry) bool {

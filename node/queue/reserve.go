@@ -16,12 +16,11 @@ const maxTries = 16
 // reserver decides which hosts and GPUs are reserved for queue entries.
 type reserver struct {
 	Facts
-	l       *ledger.Ledger
-	now     time.Time
-	quotas  *ledger.Quotas
-	order   func() *ledger.Order
-	seated  map[string]bool // as in fetchPlan
-	filling map[string]bool // the nodes whose GPUs go to the entries that planHosts has seen so far
+	l      *ledger.Ledger
+	now    time.Time
+	quotas *ledger.Quotas
+	order  func() *ledger.Order
+	seated map[string]bool // as in fetchPlan
 }
 
 // newReserver takes the queue and fitsOn as Ledger.Next returns them.
@@ -44,7 +43,6 @@ func (s *reserver) planHosts(queue []*ledger.Placement, fitsOn []string) map[str
 	tried := map[string]bool{} // the members of a sweep are alike
 	var ahead []*ledger.Placement
 	var reserved []string
-	s.filling = map[string]bool{}
 	for i, w := range queue {
 		if len(tried) == maxTries {
 			break
@@ -61,11 +59,6 @@ func (s *reserver) planHosts(queue []*ledger.Placement, fitsOn []string) map[str
 			// It is about to start. Without its hosts it would lose its place, and an owner may yet answer a notice.
 			reservations[w.ID] = reservation{entry.ReservedNodes(), entry.Until, entry.Soft}
 		}
-		// Away from its earmark an entry may be over quota, and the reservation would cancel the dispatch that caused it.
-		leavesEarmark := w.IsEarmarked() && !slices.Contains(w.QueueEntry.Earmarked, fitsOn[i])
-		if w.WantsGPUs() && fitsOn[i] != "" && !leavesEarmark {
-			s.filling[fitsOn[i]] = true
-		}
 		ahead = append(ahead, w)
 	}
 	return reservations
@@ -78,16 +71,17 @@ func (s *reserver) reserve(w *ledger.Placement, ahead []*ledger.Placement, reser
 	if slices.ContainsFunc(reserved, couldUse) || w.Job != nil && s.order().YieldsToGPUs(w) {
 		return reservation{}
 	}
-	r := s.chooseHosts(w)
-	if r.nodes == nil {
-		return r
-	}
 	isRival := func(other *ledger.Placement) bool {
 		otherCouldUse := s.couldUse(other)
 		suitsBoth := func(h *sched.Host) bool { return couldUse(h.ID) && otherCouldUse(h.ID) }
 		return s.quotas.Covers(other) == s.quotas.Covers(w) && slices.ContainsFunc(s.l.Hosts(), suitsBoth)
 	}
-	r.soft = slices.ContainsFunc(ahead, isRival) || w.Job != nil && s.order().IsRepeat(w)
+	isFirst := !slices.ContainsFunc(ahead, isRival)
+	if !isFirst && !s.quotas.Covers(w) { // too many would pass it, and its GPUs would idle in vain
+		return reservation{}
+	}
+	r := s.chooseHosts(w)
+	r.soft = !isFirst || w.Job != nil && s.order().IsRepeat(w)
 	if !s.l.KeepsQueuePromises() {
 		return s.lowerToLevel(r, w)
 	}
@@ -218,8 +212,7 @@ func (s *reserver) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 		return d, false
 	}
 	if at, isKnown := s.l.FitsAt(w, h.ID, s.now); isKnown {
-		mayBeTaken := s.filling[h.ID] || d.changes == 0 && len(s.filling) > 0
-		if at.IsZero() && w.Gang() == nil && !mayBeTaken { // it has capacity, so something else is in its way
+		if at.IsZero() && w.Gang() == nil { // it has capacity, so something else is in its way
 			return d, false
 		}
 		d.at = cmp.Or(at, s.now)

@@ -15,7 +15,7 @@ const followPatience = 5 * time.Second
 func (f Facts) steerSweeps(l *ledger.Ledger, plan []ledger.Command, now time.Time) (steered []ledger.Command) {
 	isDiverted := map[string]bool{} // by job
 	for _, c := range plan {
-		if l.Placement(c.Dispatch.Placement).Job == nil {
+		if c.Dispatch == nil || l.Placement(c.Dispatch.Placement).Job == nil {
 			steered = append(steered, c)
 			continue
 		}

@@ -200,7 +200,7 @@ func (b *bench) sweep(ctx context.Context, d *desk) error {
 		}
 		share.values = append(share.values, 100*worked.Seconds()/(jobGPUs*whole.Seconds()))
 	}
-	b.atLeast(fmt.Sprintf("GPUs at work in a sweep of %d jobs of 5 s on %d GPUs", members, jobGPUs), share.median(), "%.0f %%", 85, share.String())
+	b.atLeast(fmt.Sprintf("GPUs at work in a sweep of %d jobs of 5 s on %d GPUs", members, jobGPUs), share.median(), "%.0f %%", 90, share.String())
 	return nil
 }
 

@@ -219,6 +219,20 @@ func (l *lab) create(t *task) {
 	l.start(t, l.describeQueued(t))
 }
 
+// preemptNext applies the leader's next preemption. The plan reads the time of the ledger's last entry, which the late submit
+// of a sweep's member sets back. A refusal corrects that time, so the second plan must pass.
+func (l *lab) preemptNext() {
+	plan := func() (ledger.Command, bool) {
+		return queue.PlanPreemption(l.Ledger, l.clock(), l.facts(), l.listActivities())
+	}
+	if command, due := plan(); !due || l.try(command) == nil {
+		return
+	}
+	if command, due := plan(); due {
+		l.apply(command)
+	}
+}
+
 // settle lets the leader and the holders act until they have nothing left to do.
 func (l *lab) settle() {
 	for range maxRounds {
@@ -231,9 +245,7 @@ func (l *lab) settle() {
 			continue
 		}
 		if l.HasQueue() && l.Limits || len(l.Leaving()) > 0 {
-			if command, due := queue.PlanPreemption(l.Ledger, l.clock(), l.facts(), l.listActivities()); due {
-				l.apply(command)
-			}
+			l.preemptNext()
 		}
 		l.yield()
 		if l.accepted == before {

@@ -35,7 +35,7 @@ type Row struct {
 	CreatedTime, EndedTime *time.Time
 	HostList               []string
 	Blocked                *protocol.Blocked `json:",omitempty"`
-	NeedsHelp                bool  `json:",omitempty"`
+	NeedsHelp              bool              `json:",omitempty"`
 }
 
 type jobsOptions struct {

@@ -40,7 +40,7 @@ type memberRow struct {
 	PeakMemory, PeakGPUMemory, LastLine           string
 	PeakMemoryBytes, PeakGPUMemoryBytes           *int64
 	Blocked                                       *protocol.Blocked `json:",omitempty"`
-	NeedsHelp                                       bool  `json:",omitempty"`
+	NeedsHelp                                     bool              `json:",omitempty"`
 	table.PreemptionFields
 }
 
