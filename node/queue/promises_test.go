@@ -59,6 +59,7 @@ func TestLaterWorkKeepsNoRequestFromAFreeGPU(t *testing.T) {
 		"containers with GPUs and memory":   "limits; add s1 alice a 1 mem=3; add s2 alice a 1 mem=3; add w bob a 1 mem=6; add s3 alice a 1 mem=3;" + drains,
 		"each host has its own first":       quotaOf4 + "add j dave a 4 job; add big carol a 4;" + addSweep(6, "") + "add w bob b 4; end s1; end s2; end s3; end s4; want w=runs",
 		"a drain passes a reservation":      quotaOf4 + "add j dave a 1 job; add c carol b 1; drain b; add big bob any 4 job; kept big a; move c a",
+		"or for a request over quota":       "add db rich b 4 compose; add nb dave a 1; add big bob any 4 job; pass 25h; kept big",
 		"no host idles for weeks":           oneHost + "add j dave a 1 job time=720h; add big bob any 4 job; pass 25h; add c carol any 1 now",
 		"a small request stays ahead":       "add db rich b 4 compose; add j rich a 3 job; add k rich a 1 job; add w bob any 1; add big richer any 4; end k; want w=runs",
 	} {

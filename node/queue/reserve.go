@@ -227,16 +227,18 @@ func (s *reserver) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 		}
 	}
 	d.singles = max(0, d.awaited-members)
-	bearable := stayEnds
+	bearable, isWithinQuota := stayEnds, s.quotas.Covers(w)
 	switch {
 	case s.hasWaitedLong(w):
 		bearable = stayLasts
-	case hasGPUs, s.quotas != nil && s.quotas.Covers(w): // within a quota, a forgotten container can be preempted
+	case hasGPUs, s.quotas != nil && isWithinQuota: // within a quota, a forgotten container can be preempted
 		bearable = stayUnknown
 	}
 	leaves := func(p *ledger.Placement) bool {
 		isEndless := stays[p.ID] == stayLasts && s.l.IsEndless(p, s.now)
-		return stays[p.ID] <= d.longest && !isEndless
+		// A request over quota cannot preempt a notebook that has gone idle, however long it waits.
+		mayStay := !isWithinQuota && !hasGPUs && p.Job == nil && !p.EndsAt().After(s.now)
+		return stays[p.ID] <= stayEnds || stays[p.ID] <= d.longest && !isEndless && !mayStay
 	}
 	for ; d.longest <= bearable; d.longest++ {
 		if s.l.FitsWithout(w, h.ID, leaves) {

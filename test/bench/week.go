@@ -14,7 +14,7 @@ import (
 )
 
 // firstWeek is the first seed of the reported weeks. Lower seeds are for tests and for tuning the queue's rules.
-const firstWeek = 100
+const firstWeek = 300
 
 // playWeeks returns the figures of each week.
 func (b *bench) playWeeks(ctx context.Context, count int, limits bool) ([][]week.Figure, error) {
