@@ -40,6 +40,7 @@ func (l *lab) refill() {
 			continue
 		}
 		l.tasks, l.now = append(l.tasks, t), t.submitted
+		t.isBackdated = true
 		l.create(t)
 		if l.now = now; t.state != waiting {
 			l.failf("%s leaves the backlog, and passes the queued members of its sweep", t.name)

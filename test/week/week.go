@@ -44,11 +44,12 @@ const (
 // task is what has become of a request.
 type task struct {
 	*request
-	ids   []string // of its placements, by rank
-	state state
-	since time.Duration // when that state began
-	nodes []string      // where it runs or has run, by rank
-	held  []sched.GPU   // its GPUs there
+	isBackdated bool     // it comes from the backlog
+	ids         []string // of its placements, by rank
+	state       state
+	since       time.Duration // when that state began
+	nodes       []string      // where it runs or has run, by rank
+	held        []sched.GPU   // its GPUs there
 
 	started, worked time.Duration // when its present run began, and when it last did any work
 	done            time.Duration // how much of a job's work
@@ -206,6 +207,7 @@ func (l *lab) create(t *task) {
 	for rank := range t.hosts {
 		r := newReserve(t.name, t.owner, t.size, nodes)
 		r.Data, r.AutoRemove = l.mount(t.data), t.kind == evaluation
+		r.InUse = t.isBackdated // it only joins the queue, because the order of that time is gone
 		if r.Spare = t.spare; t.hosts > 1 {
 			r.Name = fmt.Sprint(t.name, "-", rank)
 			r.Placement, r.Job = r.Name, &ledger.Job{Name: t.name, Index: rank + 1, Gang: &ledger.Gang{Size: t.hosts}}
