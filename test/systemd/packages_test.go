@@ -50,7 +50,8 @@ func TestPackages(t *testing.T) {
 			m.shows(m.sh("ddocker node inspect h1 -f '{{.Placements}}'"), "job")
 			if kind == "deb" {
 				m.sh("dpkg -P ddocker; docker exec job true")
-				m.shows(m.sh("ls -A /var/lib/ddocker; find /etc /usr/bin /usr/lib/systemd /usr/share -name '*ddocker*'"), `\A\z`)
+				// The client mounts Docker's socket, and needs this rule after a reboot.
+				m.shows(m.sh("ls -A /var/lib/ddocker; find /etc /usr/bin /usr/lib/systemd /usr/share -name '*ddocker*'"), `\A/etc/tmpfiles\.d/ddocker\.conf\n?\z`)
 			}
 		})
 	}
