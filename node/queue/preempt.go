@@ -168,15 +168,18 @@ func (p *planner) isServed(w *ledger.Placement) bool {
 		slices.ContainsFunc(p.l.LeavingFor(w.ID), func(v *ledger.Placement) bool { return v.IsStopping() && p.isOpen(v.Node) })
 }
 
-// hasLostRoom reports whether an earmarked entry would lack capacity even if all that has ended for it were free by now. A stop
-// for another entry, on which it had counted, may have been called off.
+// hasLostRoom reports whether an entry would lack capacity even if all that has ended for it were free by now. Its earmark
+// may have ended, or a stop on which it had counted may have been called off.
 func (p *planner) hasLostRoom(w *ledger.Placement) bool {
 	mayLinger := func(node string) bool {
 		h := p.l.Host(node)
 		return h == nil || slices.ContainsFunc(h.GPUs, func(g sched.GPU) bool { return !g.Unavailable.IsZero() })
 	}
 	nodes := w.QueueEntry.Earmarked
-	if len(nodes) == 0 || len(w.Request.Ports) > 0 || slices.ContainsFunc(nodes, mayLinger) {
+	if len(nodes) == 0 {
+		return true
+	}
+	if len(w.Request.Ports) > 0 || slices.ContainsFunc(nodes, mayLinger) {
 		return false
 	}
 	return !p.l.FitsAfter(w, nodes, nil)

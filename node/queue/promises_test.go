@@ -15,20 +15,21 @@ func TestVictimsAreChosenByWhatTheRequestNeeds(t *testing.T) {
 			"add x1 bob a 1 share=13 job; add x2 bob a 1 share=13 job; add x3 bob a 1 share=13 job;"
 	)
 	for name, story := range map[string]string{
-		"an older container goes":            overByOne + "add w alice a 1; want o2=share/w/0 o1=runs n=runs; yield w a; end o2; want w=runs o2=waits; none",
-		"the newest goes if that will do":    overByOne + "add w alice any 1; want n=share/w/0 o2=runs",
-		"the owner keeps the quota":          overByOne + "add w alice a 2; none",
-		"as many as the owner is over":       overByTwo + "add w alice a 2; want o1=share/w/0 o2=share/w/0",
-		"two waiters share no surplus":       overByOne + "add w alice a 1; add w2 carol any 1; want o2=share/w/0 o1=runs n=runs; yield w a; want o1=runs n=runs",
-		"also if the newest goes first":      overByOne + "add w alice b 1; add w2 carol a 1; want n=share/w/0 o2=runs",
-		"nor do the members of a gang":       overByOne + "add w alice any 1 gang; none",
-		"a gang takes from two owners":       oldestOnA + "add c1 carol b 2; add c2 carol b 1; add n bob b 1; add w alice any 1 gang; want o2=share/w0/0 c2=share/w0/0 n=runs",
-		"no second notice if others can go":  "add db rich b 4 compose; add nb bob a 1; add nb2 bob a 1; add h hog a 2; sleep nb 3h; sleep nb2 3h; add w alice any 1; keep nb2; want h=share/w/0 nb=runs",
-		"not when the surplus has ended":     overByOne + "add w alice a 1; end n; none",
-		"the container that has the memory":  "add db rich b 4 compose; add o bob a 1 mem=6; add m bob a 1; add n bob a 1; add w alice any 1 mem=4; want o=share/w/0 n=runs",
-		"not for a request without GPUs":     "add db rich b 0 mem=8; add o bob a 1 mem=6; add n bob a 2; add w alice any 0 mem=4; none",
-		"scattered shares go with a warning": scattered + "add w alice any 1; want x3=share/w/15; yield w a; end x3; want w=runs; add w2 carol any 1; none",
-		"and do not scatter the next user's": scattered + "rm db; add y1 alice b 1 share=13; add y2 alice b 1 share=13; add db2 rich b 2 compose; add y3 alice any 1 share=13; none",
+		"an older container goes":              overByOne + "add w alice a 1; want o2=share/w/0 o1=runs n=runs; yield w a; end o2; want w=runs o2=waits; none",
+		"the newest goes if that will do":      overByOne + "add w alice any 1; want n=share/w/0 o2=runs",
+		"the owner keeps the quota":            overByOne + "add w alice a 2; none",
+		"as many as the owner is over":         overByTwo + "add w alice a 2; want o1=share/w/0 o2=share/w/0",
+		"two waiters share no surplus":         overByOne + "add w alice a 1; add w2 carol any 1; want o2=share/w/0 o1=runs n=runs; yield w a; want o1=runs n=runs",
+		"also if the newest goes first":        overByOne + "add w alice b 1; add w2 carol a 1; want n=share/w/0 o2=runs",
+		"nor do the members of a gang":         overByOne + "add w alice any 1 gang; none",
+		"a gang takes from two owners":         oldestOnA + "add c1 carol b 2; add c2 carol b 1; add n bob b 1; add w alice any 1 gang; want o2=share/w0/0 c2=share/w0/0 n=runs",
+		"no second notice if others can go":    "add db rich b 4 compose; add nb bob a 1; add nb2 bob a 1; add h hog a 2; sleep nb 3h; sleep nb2 3h; add w alice any 1; keep nb2; want h=share/w/0 nb=runs",
+		"another goes if the first host fails": overByTwo + "rm n; add n3 bob b 1; add n4 bob b 1; add w alice any 1; yield w b; down b; want o2=share/w/0",
+		"not when the surplus has ended":       overByOne + "add w alice a 1; end n; none",
+		"the container that has the memory":    "add db rich b 4 compose; add o bob a 1 mem=6; add m bob a 1; add n bob a 1; add w alice any 1 mem=4; want o=share/w/0 n=runs",
+		"not for a request without GPUs":       "add db rich b 0 mem=8; add o bob a 1 mem=6; add n bob a 2; add w alice any 0 mem=4; none",
+		"scattered shares go with a warning":   scattered + "add w alice any 1; want x3=share/w/15; yield w a; end x3; want w=runs; add w2 carol any 1; none",
+		"and do not scatter the next user's":   scattered + "rm db; add y1 alice b 1 share=13; add y2 alice b 1 share=13; add db2 rich b 2 compose; add y3 alice any 1 share=13; none",
 	} {
 		t.Run(name, func(t *testing.T) { newLab(t).play(story) })
 	}
