@@ -66,7 +66,8 @@ func (a *Containers) removeFromHost(w http.ResponseWriter, c *fleet.Call, t ledg
 	if err := a.leaveQueue(c, t); err != nil {
 		return err
 	}
-	if t.Placement.HasQueueEntry() || t.Placement.IsFailingOver() { // it may have changed its host until now
+	wasQueued := t.Placement.HasQueueEntry()
+	if wasQueued || t.Placement.IsFailingOver() { // it may have changed its host until now
 		t = a.Refresh(t)
 	}
 	was := a.Record(t)
@@ -96,7 +97,27 @@ func (a *Containers) removeFromHost(w http.ResponseWriter, c *fleet.Call, t ledg
 		}
 		return a.giveUpRecreate(c.Context(), was.Placement)
 	}
-	return a.forward(&local.AfterSuccess{ResponseWriter: w, Then: cleanUp}, c, t)
+	w = &local.AfterSuccess{ResponseWriter: w, Then: cleanUp}
+	if wasQueued {
+		return a.forwardAcrossRecreate(w, c, t)
+	}
+	return a.forward(w, c, t)
+}
+
+// forwardAcrossRecreate repeats a request without a body if a dispatch has recreated its container meanwhile.
+func (a *Containers) forwardAcrossRecreate(w http.ResponseWriter, c *fleet.Call, t ledger.Target) error {
+	answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusBadGateway}
+	if err := a.forward(answer, c, t); err != nil {
+		return err
+	}
+	if answer.Status == http.StatusNotFound {
+		a.ReadSoon(c.Context())
+		if now := a.Refresh(t); now.Container != t.Container && now.Container != "" {
+			return a.forward(w, c, now)
+		}
+	}
+	answer.CopyTo(w)
+	return nil
 }
 
 // findInheritedVolumes returns the anonymous volumes that a container has taken over when it was recreated. It mounts them by
