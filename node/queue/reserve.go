@@ -211,12 +211,6 @@ func (s *reserver) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 	if w.Gang() == nil && isSmall {
 		return d, false
 	}
-	if at, isKnown := s.l.FitsAt(w, h.ID, s.now); isKnown {
-		if at.IsZero() && w.Gang() == nil { // it has capacity, so something else is in its way
-			return d, false
-		}
-		d.at = cmp.Or(at, s.now)
-	}
 	hasGPUs := w.WantsGPUs() && w.Gang() == nil && d.awaited == 0
 	stays, members := map[string]stay{}, sched.GPUCount(0)
 	for _, p := range s.l.Placed(h.ID) {
@@ -241,9 +235,15 @@ func (s *reserver) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 		return stays[p.ID] <= stayEnds || stays[p.ID] <= d.longest && !isEndless && !mayStay
 	}
 	for ; d.longest <= bearable; d.longest++ {
-		if s.l.FitsWithout(w, h.ID, leaves) {
-			return d, true
+		if !s.l.FitsWithout(w, h.ID, leaves) {
+			continue
 		}
+		at, isKnown := s.l.FitsAt(w, h.ID, s.now)
+		if isKnown {
+			d.at = cmp.Or(at, s.now)
+		}
+		hasCapacity := isKnown && at.IsZero() // then something else is in the way
+		return d, !hasCapacity || w.Gang() != nil
 	}
 	return d, false
 }
