@@ -115,9 +115,9 @@ func (i *Impasse) blame(head, command string) (reason, advice string) {
 		case !i.seesAll && p.Owner != i.Entry.Owner:
 			name, step = ledger.HiddenContainer, "ask an administrator"
 		case p.ID == "" && (i.Shortage.Kind == sched.NoMemory || i.Shortage.Kind == sched.NoCores): // these count after a stop, too
-			step = "ask whoever started " + name + " with the host's own Docker to lower its limits"
+			step = "ask the owner of " + name + " (not managed by ddocker) to lower its --memory or --cpus"
 		case p.ID == "":
-			step = "ask whoever started " + name + " with the host's own Docker to end it"
+			step = "ask the owner of " + name + " (not managed by ddocker) to stop it"
 		case p.AutoRemove:
 			step = fmt.Sprintf("%s must save the files of %s, which has --rm, and end it", cmp.Or(p.Owner, "an administrator"), name)
 		}
