@@ -380,6 +380,7 @@ func TestAnOldServiceIsStoppedAlsoIfItsSuccessorWasReplacedInTurn(t *testing.T) 
 			isFromEngine := err == nil && in.Config.Labels[protocol.LabelUnreachable] == ""
 			return isFromEngine && in.ID == old && in.Name == "/db-on-n4" && !in.State.Running
 		})
+		s.eventually("the successor is enlisted by its own host", func() bool { return s.entry.placement(successor) != nil })
 		s.remove("kim", old)
 		if s.entry.placement("db") == nil || s.entry.placement(successor) == nil {
 			t.Error("the removal of the old container took another one")
