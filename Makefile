@@ -206,7 +206,7 @@ test-sshd: engines build
 # Unpacked, not installed: the package would start a server on this machine.
 bin/prometheus:
 	mkdir -p $@.new
-	apt-get -qq update
+	flock /var/lib/apt apt-get -qq update
 	cd $@.new && apt-get -qq download prometheus $$(apt-cache pkgnames promtool) && for p in *.deb; do dpkg -x $$p .; done
 	mv $@.new $@
 

@@ -37,7 +37,8 @@ for package; do
   [ "$(dpkg-query -Wf '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing+=("$package")
 done
 
-apt() { DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=300 "$@" >&2; }
+# Suites start beside each other, and apt-get does not wait for the lock of its lists.
+apt() { DEBIAN_FRONTEND=noninteractive flock --close /var/lib/apt apt-get -qq -o DPkg::Lock::Timeout=300 "$@" >&2; }
 
 install_packages() {
   has apt-get || die "this machine has no apt-get: install your system's equivalents of these Debian packages, and try again: $*"
