@@ -65,6 +65,20 @@ func TestAViewerBlocksASweepWhileItRuns(t *testing.T) {
 	})
 }
 
+func TestJobsNamesAHiddenBlockerOnlyToAdministrators(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.SetLimits(settings.Limit{})
+		changeSettings(w, func(s *settings.Settings) { s.Visibility = "own" })
+		h := w.Hosts[0]
+		w.RunAs("carol", "llm", apitest.BodyWithGPUs(2, ofCompose, ""))
+		w.As("bob", ledger.Member)
+		h.Create("fit", apitest.BodyWithGPUs(1, `,"ddocker.job":"fit"`, ""))
+		h.Want(http.StatusOK, "because of "+ledger.HiddenContainer, wire.Get, protocol.PathJobs, "")
+		w.As("alice", ledger.Admin)
+		h.Want(http.StatusOK, "because of llm", wire.Get, protocol.PathJobs, "")
+	})
+}
+
 func TestOnlyContainersWithoutAnEndBlock(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.SetLimits(settings.Limit{})
