@@ -2,6 +2,7 @@ package containers_test
 
 import (
 	"net/http"
+	"net/url"
 	"testing"
 	"time"
 
@@ -62,5 +63,32 @@ func TestARemovalWaitsForACreateThatTriesAgain(t *testing.T) {
 		if got := <-removed; got.Status != http.StatusNoContent || w.Placement("eval") != nil {
 			t.Errorf("got %+v", got)
 		}
+	})
+}
+
+func TestARemovalFollowsAContainerThatADispatchRecreates(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.PlugGPUs()
+		holder, asked := w.Hosts[0], w.Hosts[1]
+		asked.Create("first", oneWaiting)
+		asked.Create("second", oneWaiting)
+		old := asked.Create("eval", oneWaiting)
+		holder.Twin.SetLatency(enginetest.Create, 6*time.Second) // longer than a removal waits for a dispatch
+		asked.Want(http.StatusNoContent, "", wire.Del, "/containers/second?force=1", "")
+		w.Settle()
+		holder.Peers.Proxy = func(r *http.Request) (*url.URL, error) {
+			if r.Method == wire.Del {
+				time.Sleep(3 * time.Second) // the recreate ends while the request is under way
+			}
+			return nil, nil
+		}
+		w.Propose(ledger.Command{Dispatch: &ledger.Dispatch{Placement: w.Placement("eval").ID, Candidates: []string{holder.ID}}})
+		time.Sleep(time.Second)
+		if p := w.Placement("eval"); !p.Dispatched() || p.Container != old {
+			t.Fatalf("eval is not being recreated: %+v", p)
+		}
+		asked.Want(http.StatusNoContent, "", wire.Del, "/containers/eval?force=1", "")
+		w.Settle()
+		apitest.WantList(t, "the containers of n1", holder.ContainerNames(), "first")
 	})
 }
