@@ -37,7 +37,7 @@ func ExplainOutlook(s *protocol.Standing, name string, now time.Time) string {
 	case s.Exempt != "":
 		return name + " is never preempted, because " + DescribeExemption(s.Exempt) + "."
 	case len(s.Reasons) > 0 && !NeedsNotice(s.Reasons[0]):
-		return fmt.Sprintf(`%s is %s, so it is preempted without notice when another container needs its resources. "ddocker keep" cannot prevent that.`, name, explainReason(s.Reasons[0]))
+		return fmt.Sprintf(`%s is %s, so it is preempted when another container needs its resources, possibly without notice. "ddocker keep" cannot prevent that.`, name, explainReason(s.Reasons[0]))
 	case len(s.Reasons) > 0:
 		return fmt.Sprintf(`%s is %s, so it is preempted, after a notice, when another container needs its resources. If you still need it, run "ddocker keep %[1]s".`, name, explainReason(s.Reasons[0]))
 	case !s.IdleAt.IsZero() && (s.OverAt.IsZero() || s.IdleAt.Before(s.OverAt)):

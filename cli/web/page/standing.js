@@ -40,7 +40,7 @@ export function explainOutlook(s) {
   if (s.Stop) return s.Stop.Stage === 'stopped' ? 'Its files are unchanged.' : 'Its files stay, but anything that is only in memory is lost.';
   if (s.Eviction) return 'Its host is drained.' + (s.Eviction.Stays ? '' : ' Its files move with it, but anything that is only in memory is lost.');
   if (s.Exempt) return 'It is never preempted.';
-  if (s.Reasons) return `If another container is queued for its resources, it is preempted ${needsNotice(s.Reasons[0]) ? 'after a notice' : 'without notice'}.`;
+  if (s.Reasons) return `If another container is queued for its resources, it is preempted${needsNotice(s.Reasons[0]) ? ' after a notice' : ', possibly without notice'}.`;
   if (s.SleepsAt && !(new Date(s.OverAt) < new Date(s.SleepsAt))) return `If it stays idle, it can be preempted from ${clock(s.SleepsAt)}.`;
   return s.OverAt ? `It reaches its time limit at ${clock(s.OverAt)}, and can be preempted after that.` : '';
 }
