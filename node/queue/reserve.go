@@ -188,30 +188,35 @@ type drain struct {
 	awaited sched.GPUCount // GPUs that are neither free nor preemptible
 }
 
-// judgeDrain returns false if keeping the host would not help the entry w.
-func (s *reserver) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) {
-	d, r := drain{node: h.ID, longest: stayEnds, changes: 1}, w.Request
-	if slices.Contains(w.QueueEntry.ReservedNodes(), h.ID) {
-		d.changes = 0
-	}
+// measureLack returns how many GPUs a host lacks for a request, and whether the host lacks anything else.
+func measureLack(h *sched.Host, r sched.Request) (gpus sched.GPUCount, lacksOthers bool) {
 	r.Host, r.Only, r.Ports = "", nil, nil // MayTake has decided where it may run
-	shortages, lacksOthers := sched.Shortages(h, &r), false
-	for _, shortage := range shortages {
+	for _, shortage := range sched.Shortages(h, &r) {
 		switch {
 		case shortage.Kind != sched.NoGPU:
 			lacksOthers = true
 		case r.Share() > 0:
-			d.awaited = r.CountOn(h)
+			gpus = r.CountOn(h)
 		default:
-			d.awaited = sched.WholeGPUs(int(shortage.Need - shortage.Free))
+			gpus = sched.WholeGPUs(int(shortage.Need - shortage.Free))
 		}
 	}
+	return gpus, lacksOthers
+}
+
+// judgeDrain returns false if keeping the host would not help the entry w.
+func (s *reserver) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) {
+	lackedGPUs, lacksOthers := measureLack(h, w.Request)
+	d := drain{node: h.ID, longest: stayEnds, changes: 1, awaited: lackedGPUs}
+	if slices.Contains(w.QueueEntry.ReservedNodes(), h.ID) {
+		d.changes = 0
+	}
 	// A single GPU goes to the first in the queue in any case, unless shares keep coming.
-	isSmall := !lacksOthers && len(r.GPUs) == 1 && !s.hasWaitedLong(w)
+	isSmall := !lacksOthers && len(w.Request.GPUs) == 1 && !s.hasWaitedLong(w)
 	if w.Gang() == nil && isSmall {
 		return d, false
 	}
-	hasGPUs := w.WantsGPUs() && w.Gang() == nil && d.awaited == 0
+	hasGPUs := w.WantsGPUs() && w.Gang() == nil && lackedGPUs == 0
 	stays, members := map[string]stay{}, sched.GPUCount(0)
 	for _, p := range s.l.Placed(h.ID) {
 		if stays[p.ID] = s.judgeStay(p, w); stays[p.ID] == stayPreemptible {
@@ -229,10 +234,17 @@ func (s *reserver) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 		bearable = stayUnknown
 	}
 	leaves := func(p *ledger.Placement) bool {
-		isEndless := stays[p.ID] == stayLasts && s.l.IsEndless(p, s.now)
+		switch expected := stays[p.ID]; {
+		case expected <= stayEnds:
+			return true
+		case expected > d.longest:
+			return false
+		case expected == stayLasts && s.l.IsEndless(p, s.now):
+			return false
+		}
 		// A request over quota cannot preempt a notebook that has gone idle, however long it waits.
-		mayStay := !isWithinQuota && !hasGPUs && p.Job == nil && !p.EndsAt().After(s.now)
-		return stays[p.ID] <= stayEnds || stays[p.ID] <= d.longest && !isEndless && !mayStay
+		hasEnd := p.Job != nil || p.EndsAt().After(s.now)
+		return hasEnd || isWithinQuota || hasGPUs
 	}
 	for ; d.longest <= bearable; d.longest++ {
 		if !s.l.FitsWithout(w, h.ID, leaves) {

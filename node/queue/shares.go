@@ -21,7 +21,7 @@ func (s *reserver) planGPUs(queue []*ledger.Placement, fitsOn []string) (entry s
 	var waiting []*ledger.Placement
 	for i, w := range queue {
 		mayReserve := len(w.QueueEntry.GPUs) > 0 || hasShares && fitsOn[i] == ""
-		if mayReserve && w.WantsGPUs() && !isServed(w, jobs) && s.quotas.Covers(w) && !s.seated[w.ID] && s.hasClaim(w, gate) {
+		if mayReserve && w.WantsGPUs() && !hasHadTurn(w, jobs) && s.quotas.Covers(w) && !s.seated[w.ID] && s.hasClaim(w, gate) {
 			waiting = append(waiting, w)
 		}
 	}
@@ -55,9 +55,9 @@ func (s *reserver) surveyGrants() (hasShares bool, jobs map[string][]*ledger.Pla
 	return hasShares, jobs
 }
 
-// isServed reports whether a job of the same account and size has started while the entry was queued, and still runs.
+// hasHadTurn reports whether a job of the same account and size has started while the entry was queued, and still runs.
 // Otherwise a long sweep would take one shared GPU after the other.
-func isServed(w *ledger.Placement, jobs map[string][]*ledger.Placement) bool {
+func hasHadTurn(w *ledger.Placement, jobs map[string][]*ledger.Placement) bool {
 	return slices.ContainsFunc(jobs[w.CountsFor()], func(p *ledger.Placement) bool {
 		isAlike := p.Request.AllGPUs == w.Request.AllGPUs && slices.Equal(p.Request.GPUs, w.Request.GPUs)
 		return isAlike && (p.Gang() == nil) == (w.Gang() == nil) && p.HeldSince().After(w.QueueEntry.Since)
