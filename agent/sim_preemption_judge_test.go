@@ -115,8 +115,8 @@ func (r *rivalry) isNeglected(w *tenant) bool {
 	if request == nil || r.plan.Rules[r.version()].None || !r.isWithinShare(w, nil) || !r.isReady(w) {
 		return false
 	}
-	if request.Cores+request.Memory > 0 && c.Fits(request) && c.First() != request {
-		return false // the cores and memory are left to the first request
+	if c.FitsOnlyByOvertaking(request) {
+		return false
 	}
 	mustGo := r.listWork(c, func(p *ledger.Placement) bool { return r.mustBePreempted(c, r.find(p.Name), w) })
 	return r.hasClaim(c, request) || c.SeenBy(request).Fits(request, mustGo...)

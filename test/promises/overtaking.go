@@ -71,6 +71,16 @@ func (o *Overtaking) Check(c *Cluster) error {
 	return nil
 }
 
+// FitsOnlyByOvertaking reports whether a request has room, but only with cores or memory that a request before it needs.
+func (c *Cluster) FitsOnlyByOvertaking(w *Work) bool {
+	earlier := filter(c.Waiting, func(q *Work) bool { return c.Precedes(q, w) })
+	rest := *c
+	rest.Hosts = filter(c.Hosts, func(h Host) bool {
+		return !slices.ContainsFunc(earlier, func(q *Work) bool { return c.takesFrom(q, w, h) })
+	})
+	return c.Fits(w) && !rest.Fits(w)
+}
+
 // takesFrom reports whether a start takes a GPU that the first request could use, or leaves it too few cores or too little memory.
 func (c *Cluster) takesFrom(first, started *Work, h Host) bool {
 	free := c.findRoom(first, h, nil)
