@@ -5,7 +5,7 @@ set -euo pipefail
 missing=()
 for program in chromium npm; do command -v $program >/dev/null || missing+=($program); done
 if [ ${#missing[@]} -gt 0 ]; then
-  apt-get -qq update
+  flock /var/lib/apt apt-get -qq update
   DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=300 install -y --no-install-recommends "${missing[@]}" fonts-inter fonts-dejavu-core
 fi
 mkdir -p "$1"
