@@ -32,7 +32,11 @@ func (a *Containers) askFigures(c *fleet.Call) (await func() *preemptionFigures)
 	}
 	impasses, sees := make(chan map[string]*status.Impasse, 1), a.Visibility(c)
 	go func() {
-		impasses <- a.FindImpasses(c.Context(), func(p *ledger.Placement) bool { return sees(p.Owner) })
+		found := a.FindImpasses(c.Context(), func(p *ledger.Placement) bool { return sees(p.Owner) })
+		for id, i := range found {
+			found[id] = i.For(sees)
+		}
+		impasses <- found
 	}()
 	if !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Settings().Limits != nil || l.HasPreemptions() }) {
 		return func() *preemptionFigures { return &preemptionFigures{view: a.View(), impasses: <-impasses} }

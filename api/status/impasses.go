@@ -20,8 +20,13 @@ type Impasse struct {
 	forAdmins        *Impasse // nil if that user sees all names
 }
 
-// Whole returns the impasse for a reader who sees all names.
-func (i *Impasse) Whole() *Impasse { return cmp.Or(i.forAdmins, i) }
+// For returns the impasse as the reader may see it. A reader who sees what has no owner sees all names.
+func (i *Impasse) For(sees func(owner string) bool) *Impasse {
+	if i.forAdmins != nil && sees("") {
+		return i.forAdmins
+	}
+	return i
+}
 
 // String returns the note of lists.
 func (i *Impasse) String() string { return "blocked: " + i.Reason + ": " + i.Advice }

@@ -3,6 +3,7 @@ package why_test
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -65,7 +66,7 @@ func TestAViewerBlocksASweepWhileItRuns(t *testing.T) {
 	})
 }
 
-func TestJobsNamesAHiddenBlockerOnlyToAdministrators(t *testing.T) {
+func TestOnlyAdministratorsGetTheNameOfAHiddenBlocker(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.SetLimits(settings.Limit{})
 		changeSettings(w, func(s *settings.Settings) { s.Visibility = "own" })
@@ -73,9 +74,17 @@ func TestJobsNamesAHiddenBlockerOnlyToAdministrators(t *testing.T) {
 		w.RunAs("carol", "llm", apitest.BodyWithGPUs(2, ofCompose, ""))
 		w.As("bob", ledger.Member)
 		h.Create("fit", apitest.BodyWithGPUs(1, `,"ddocker.job":"fit"`, ""))
-		h.Want(http.StatusOK, "because of "+ledger.HiddenContainer, wire.Get, protocol.PathJobs, "")
+		wantBlocker := func(name string) {
+			for _, path := range []string{protocol.PathJobs, protocol.PathQueue, "/ddocker/why/fit", "/containers/json?all=1"} {
+				r, got := httptest.NewRequest(wire.Get, path, nil), httptest.NewRecorder()
+				r.Header.Set("User-Agent", "ddocker/1")
+				h.API.ServeHTTP(got, r)
+				w.WantWords(got.Body.String(), "because of "+name)
+			}
+		}
+		wantBlocker(ledger.HiddenContainer)
 		w.As("alice", ledger.Admin)
-		h.Want(http.StatusOK, "because of llm", wire.Get, protocol.PathJobs, "")
+		wantBlocker("llm")
 	})
 }
 

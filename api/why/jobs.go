@@ -267,10 +267,7 @@ func (v *jobsView) describeMember(s *status.Status) protocol.Member {
 		m.Why = v.explainInGang(p, m.State)
 	}
 	if i := v.impasses[p.ID]; i != nil && p.Waits() && m.Blocked == nil {
-		if seesAll := v.sees(""); seesAll {
-			i = i.Whole()
-		}
-		m.NeedsHelp, m.Why = true, joinNotes(i.String(), s.Text(protocol.ConditionForbidden))
+		m.NeedsHelp, m.Why = true, joinNotes(i.For(v.sees).String(), s.Text(protocol.ConditionForbidden))
 	}
 	m.Why = cmp.Or(m.Why, v.explainMember(s, m.State))
 	return m

@@ -62,9 +62,10 @@ func (a *Explainer) Queue() []Waiter { return a.queueWith(context.Background(), 
 
 func (a *Explainer) queueWith(ctx context.Context, notes inputNotes) []Waiter {
 	rows, impasses := []Waiter{}, a.FindImpasses(ctx, func(*ledger.Placement) bool { return true })
+	seesAll := func(string) bool { return true } // QueueFor hides names
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		q := queueView{Explainer: a, ledger: l, now: time.Now(), gate: l.Gate(), reserved: l.ReservedHosts(), outlooks: map[string]outlook{}}
-		q.jobs = sync.OnceValue(func() *jobsView { return a.viewJobs(l, func(string) bool { return true }) })
+		q.jobs = sync.OnceValue(func() *jobsView { return a.viewJobs(l, seesAll) })
 		queued, standings := l.Queue(q.now), status.NewStandings(l, nil, q.now)
 		q.reserving = slices.DeleteFunc(slices.Clone(queued), func(p *ledger.Placement) bool { return p.QueueEntry.Host == "" })
 		for _, p := range queued {
@@ -76,7 +77,7 @@ func (a *Explainer) queueWith(ctx context.Context, notes inputNotes) []Waiter {
 				row.Name, row.Nodes, row.Wants = p.Job.Name, g.Size, fmt.Sprintf("%d × (%s)", g.Size, row.Wants)
 			}
 			if i := impasses[p.ID]; i != nil && row.Blocked == nil {
-				row.NeedsHelp, row.Why, row.why.owner, row.FitsAt = true, i.Whole().String(), i.String(), nil
+				row.NeedsHelp, row.Why, row.why.owner, row.FitsAt = true, i.For(seesAll).String(), i.String(), nil
 			}
 			row.addNotes(notes.refine(p, status.OfPlacement(l, p).Conditions))
 			row.FitsAt = chooseFitTime(row.FitsAt, row.Prospect)

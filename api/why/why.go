@@ -80,10 +80,7 @@ func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *st
 		}
 	})
 	if i := a.FindImpasses(c.Context(), isAsked)[p.ID]; i != nil && x.Blocked == nil {
-		if a.Who(c).Admin() {
-			i = i.Whole()
-		}
-		x.Says = "It is " + i.String() + ". " + x.Says
+		x.Says = "It is " + i.For(sees).String() + ". " + x.Says
 	} else if x.Verdict != protocol.VerdictNow && len(x.Hosts) > 0 && a.ReadsEnv(c, s.Target) {
 		x.Says += a.CallVolumes(c).InText(way.says)
 	}
