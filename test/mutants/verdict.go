@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// limit is how long the tests may look for one defect.
+// limit is how long the tests may look for one defect. The simulator has its own limit, for each batch of schedules.
 const limit = 10 * time.Minute
 
 // verdict is the result of a test run.
@@ -98,11 +98,11 @@ func (c *catcher) run(ctx context.Context, root, overlay string) (verdict, error
 }
 
 func (c *catcher) look(ctx context.Context, root, overlay string) (verdict, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
 	if c.isSimulator() {
 		return c.simulate(ctx, root, overlay)
 	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	args := []string{"test", "-json", "-vet=off", "-ldflags=-w", "-timeout", (limit - 10*time.Second).String()}
 	if overlay != "" {
 		args = append(args, "-count=1", "-failfast", "-overlay", overlay)
