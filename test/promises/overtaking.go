@@ -76,7 +76,7 @@ func (c *Cluster) FitsOnlyByOvertaking(w *Work) bool {
 	earlier := filter(c.Waiting, func(q *Work) bool { return c.Precedes(q, w) })
 	rest := *c
 	rest.Hosts = filter(c.Hosts, func(h Host) bool {
-		return !slices.ContainsFunc(earlier, func(q *Work) bool { return c.takesFrom(q, w, h) })
+		return !slices.ContainsFunc(earlier, func(q *Work) bool { return c.takesFrom(q, w, h) && c.fitsOn(q, h, c.Running) })
 	})
 	return c.Fits(w) && !rest.Fits(w)
 }

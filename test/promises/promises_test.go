@@ -68,6 +68,28 @@ func TestLaterWorkMayUseHostsThatAreNotReserved(t *testing.T) {
 	}
 }
 
+func TestOnlyTheNeedsOfAnEarlierRequestExcuseAWait(t *testing.T) {
+	for name, tc := range map[string]struct {
+		memory    int64
+		since     time.Duration
+		model     string
+		isExcused bool
+	}{
+		"it takes the memory":  {4, 2, "titan", true},
+		"it leaves enough":     {3, 2, "titan", false},
+		"it came first":        {4, 0, "titan", false},
+		"another host is free": {4, 2, "", false},
+		"it does not fit":      {11, 2, "titan", false},
+	} {
+		c := newCluster(onGPU("a0"))
+		w := &Work{Account: "bob", Request: Request{GPUs: 1, Model: tc.model, Memory: tc.memory}, Since: tc.since}
+		c.Waiting = []*Work{w, {Account: "bob", Request: Request{GPUs: 2, Model: "titan", Memory: 7}, Since: 1}}
+		if got := c.FitsOnlyByOvertaking(w); got != tc.isExcused {
+			t.Errorf("%s: excused is %v", name, got)
+		}
+	}
+}
+
 func TestTheHardLimitCountsDistinctGPUs(t *testing.T) {
 	share := func(id string) *Work {
 		w := onGPU(id)
