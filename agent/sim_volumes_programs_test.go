@@ -204,13 +204,14 @@ func (d *depot) runProgram(l *lodger, run *visit) {
 		})
 		time.Sleep(pause)
 	}
-	code := 0
+	code, exits := 0, false
 	d.change(func() {
-		if run.own = l.Job && run.isOpen(); len(l.visits) <= l.Fails {
+		exits = l.Job && run.isOpen()
+		if run.own = exits; len(l.visits) <= l.Fails {
 			code = 1
 		}
 	})
-	if run.own {
+	if exits {
 		run.host.twin.Exit(run.id, code)
 	}
 }
