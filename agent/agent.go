@@ -409,7 +409,7 @@ func (a *agent) run(ctx context.Context) error {
 func (a *agent) catchUp(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	if err := a.Log.Read(ctx); err != nil {
+	if err := a.node.ReadLedgerOnce(ctx); err != nil {
 		a.Cfg.Logger.Info("serving clients with data that may be out of date", "err", err)
 	}
 	for ledger.See(a.Log, func(l *ledger.Ledger) bool { return l.Node(a.ID.NodeID()) == nil }) && clock.Sleep(ctx, catchUpTimeout/300) {

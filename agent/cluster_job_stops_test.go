@@ -76,9 +76,11 @@ func TestAMemberFailsAtItsTimeLimitAlsoWithoutALeaderOrItsAgent(t *testing.T) {
 			holder.kill()
 			holder.start()
 		}
+		holder.twin.SetLatency(enginetest.Read, time.Second) // the leader may be gone before the runner's first look ends
 		restartAgent()
 		w.whole()
 		w.split(holder)
+		holder.twin.SetLatency(enginetest.Read, 0)
 		started, _ := time.Parse(time.RFC3339Nano, holder.inspectOwn("fit").State.StartedAt)
 		time.Sleep(time.Until(started.Add(59 * time.Second)))
 		w.want("signals before the limit", heard(), "[]")

@@ -29,11 +29,11 @@ type Host struct {
 	Wake chan struct{}
 	// Reporting is held while the ledger's observation of this machine is changed.
 	Reporting Mutex
-	// caughtUp says that this life of the agent has read the ledger. It is guarded by [Host.Reporting].
-	caughtUp bool
 
 	// Current says that this replica shows all that this host has asked for: see [Host.CatchUp].
 	Current atomic.Bool
+	// WasCurrent says that this life of the agent has read the ledger from a leader.
+	WasCurrent atomic.Bool
 	// WatchID changes when the engine's events are interrupted.
 	WatchID atomic.Pointer[string]
 

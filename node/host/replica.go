@@ -35,7 +35,20 @@ func (n *Host) CatchUp() error {
 	if err := n.Cfg.Log.Read(ctx); err != nil {
 		return fmt.Errorf("check whether the container still has its resources: %w", err)
 	}
+	n.WasCurrent.Store(true)
 	n.Current.Store(true)
+	return nil
+}
+
+// ReadLedgerOnce returns when this replica shows all that was acknowledged before the agent started.
+func (n *Host) ReadLedgerOnce(ctx context.Context) error {
+	if n.WasCurrent.Load() {
+		return nil
+	}
+	if err := n.Cfg.Log.Read(ctx); err != nil {
+		return err
+	}
+	n.WasCurrent.Store(true)
 	return nil
 }
 

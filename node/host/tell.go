@@ -38,11 +38,8 @@ func (n *Host) AmendObservation(ctx context.Context, change func(*ledger.Observe
 		return err
 	}
 	defer n.Reporting.Release()
-	if !n.caughtUp {
-		if err := n.Cfg.Log.Read(ctx); err != nil {
-			return fmt.Errorf("read the cluster state: %w", err)
-		}
-		n.caughtUp = true
+	if err := n.ReadLedgerOnce(ctx); err != nil {
+		return fmt.Errorf("read the cluster state: %w", err)
 	}
 	var now ledger.Observe
 	n.Cfg.Log.View(func(l *ledger.Ledger) {

@@ -112,7 +112,7 @@ func (m *Memory) awaitsVolumes() bool { return m.Awaiting > 0 || m.Tasks.has(Fet
 // decision combines its end with a state of the container from before. And the ledger does not grow old while an engine hangs.
 // The caller must have the turn.
 func (n *Runners) look(ctx context.Context, r *runner) *Look {
-	l := &Look{Node: n.Cfg.ID, Host: n.Cfg.Name, Current: n.Current.Load(), Memory: n.recall(r)}
+	l := &Look{Node: n.Cfg.ID, Host: n.Cfg.Name, Current: n.Current.Load(), WasCurrent: n.WasCurrent.Load(), Memory: n.recall(r)}
 	for inspected := ""; ; {
 		n.Cfg.Log.View(func(lg *ledger.Ledger) { l.read(lg, r.key) })
 		id := l.containerID()
@@ -135,10 +135,9 @@ func (n *Runners) look(ctx context.Context, r *runner) *Look {
 	tasks, stops := l.Memory.Tasks, l.Memory.Stops
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.wasCurrent = n.wasCurrent || l.Current
 	n.followMove(r, l.Placement)
 	r.memory.observe(l)
-	l.WasCurrent, l.Memory = n.wasCurrent, r.memory
+	l.Memory = r.memory
 	l.Memory.Tasks, l.Memory.Stops, l.Memory.Halt = tasks, stops, r.round.findHalt(l.Placement)
 	return l
 }

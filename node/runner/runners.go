@@ -38,10 +38,9 @@ type Runners struct {
 
 	// mu guards the fields below, and those of each runner. The order of locks is: a turn, saving, mu, and
 	// then Host.Mu or a view of the ledger.
-	mu         sync.Mutex
-	all        map[string]*runner // by key; nil until the notes are read
-	stages     map[string]stage   // of the preemptions on all hosts, by placement
-	wasCurrent bool               // see Look.WasCurrent
+	mu     sync.Mutex
+	all    map[string]*runner // by key; nil until the notes are read
+	stages map[string]stage   // of the preemptions on all hosts, by placement
 	// These are about the connection of a standby: see checkConnected.
 	connectionAsked, connectedSince, isolatedSince time.Time
 }
