@@ -123,7 +123,7 @@ func (r *rivalry) repeat(index uint64, at time.Time, data []byte) {
 	r.trackMemberStop(data)
 	r.judgePromises(index, before, granted, data)
 	for w, p := range r.log.promises {
-		if !r.placeOf(w).Waits() {
+		if now := r.placeOf(w); !now.Waits() || now.IsMigrating() { // a move holds the room already
 			delete(r.log.promises, w)
 		} else if len(granted) > 0 && hadCapacity[w] && !r.hasCapacity(w, p.nodes, (*ledger.Placement).IsStopping) && !r.mayBreak(w, p, data) {
 			r.wrong("entry %d gave %s the room that was made for %s", index, granted[0].name, w.name)
