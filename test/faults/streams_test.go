@@ -21,14 +21,15 @@ const muchMB = 200
 // "$pause" reads a little, sleeps, and passes on the rest.
 type way struct{ name, script string }
 
+// The engine locks a container for as long as a cp lasts, and an exec would not begin until then. So each cp has its own container.
 var ways = []way{
 	{"logs", `$docker logs writer | sh -c "$pause" | md5sum`},
 	{"exec, what it says", `$docker exec holder busybox cat /much | sh -c "$pause" | md5sum`},
 	{"exec, what it is told", `$docker exec -i holder sh -c "($pause) | md5sum" <$much`},
 	{"run, what it is told", `$docker run -i --rm --label ddocker.node=h2 busybox sh -c "($pause) | md5sum" <$much`},
 	{"attach", `$docker run --rm --label ddocker.node=h2 --volumes-from holder busybox busybox cat /data/much | sh -c "$pause" | md5sum`},
-	{"cp from it", `$docker cp holder:/much - | sh -c "$pause" | tar xO | md5sum`},
-	{"cp to it", `tar c -C $(dirname $much) much | sh -c "$pause" | $docker cp - holder:/tmp && $docker exec holder busybox md5sum /tmp/much`},
+	{"cp from it", `$docker cp source:/much - | sh -c "$pause" | tar xO | md5sum`},
+	{"cp to it", `tar c -C $(dirname $much) much | sh -c "$pause" | $docker cp - sink:/tmp && $docker exec sink busybox md5sum /tmp/much`},
 	{"a published port", `wget -qO- http://127.0.0.1:8088/much | sh -c "$pause" | md5sum`},
 	{"build context", `(cd $(dirname $much) && tar c Dockerfile much) | sh -c "$pause" | DOCKER_BUILDKIT=0 $docker build -q -t built - >/dev/null && $docker run --rm --label ddocker.node=h2 built busybox md5sum /much`},
 	{"save", `$docker save big | sh -c "$pause" | tar t >/dev/null && md5sum <$much`},
@@ -91,6 +92,7 @@ $docker run -d --name holder --label ddocker.node=h2 -p 8088:80 -v /data busybox
 $docker cp $much holder:/much
 $docker exec holder busybox cp /much /data/much
 $docker commit holder big >/dev/null
+for name in source sink; do $docker run -d --name $name --label ddocker.node=h2 big busybox sleep 100000 >/dev/null; done
 $docker run -d --name writer --label ddocker.node=h2 --volumes-from holder busybox sh -c 'busybox cat /data/much; sleep 100000' >/dev/null
 md5sum <$much`, muchMB*1000*1000)
 	r := h.Run("env", "much="+file, "docker=docker -H "+h.Agent(), "bash", "-c", script)
