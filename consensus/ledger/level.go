@@ -114,6 +114,12 @@ const level30 = 30
 // KeepsQueuePromises reports whether the ledger is at level 30.
 func (l *Ledger) KeepsQueuePromises() bool { return l.level >= level30 }
 
+// level31 is the first level at which a restore point goes only when it expires, or when a person removes its backup.
+const level31 = 31
+
+// ProtectsPoints reports whether the ledger is at level 31.
+func (l *Ledger) ProtectsPoints() bool { return l.level >= level31 }
+
 // KeepsDisks reports whether the ledger is at level 27.
 func (l *Ledger) KeepsDisks() bool { return l.level >= level27 }
 
