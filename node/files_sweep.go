@@ -21,9 +21,6 @@ func (n *Node) sweepFiles(ctx context.Context) {
 		stages, err = n.Cfg.Files.Stages()
 		n.InBackground("sweep volumes", func() error { return n.Volumes.SweepVolumes(stages) })
 		n.InBackground("verify backups", n.Backups.VerifyCopies)
-		if n.IsDiskFull() {
-			n.InBackground("shorten backups", n.Backups.RelieveDisk)
-		}
 	}
 	n.Backups.AdoptCopies(stages)
 	var kept []string // placements with a backup here, and those from which its copies were made

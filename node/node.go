@@ -55,7 +55,7 @@ func New(cfg host.Config) *Node {
 	n.Objects = objects.New(h, n.Networks)
 	n.Creator = create.New(n.GPUs, n.Images, n.Datasets, n.Objects, n.Ports)
 	n.Backups = backups.New(h, n.Images, n.Datasets, n.Objects)
-	n.Volumes = volumes.New(h, n.Objects, n.Backups.WithRoom)
+	n.Volumes = volumes.New(h, n.Objects)
 	n.Leader = &queue.Leader{Host: h, Images: n.Images}
 	n.Runners = runner.New(n.Creator)
 	return n

@@ -71,7 +71,7 @@ func (n *Backups) copyMembers(ctx context.Context, all []*member, provide func()
 		f := m.of.Copying().Failure
 		return f != nil && began.Sub(f.Since) >= splitAfter
 	}
-	err = n.WithRoom(func() error { return n.pullMembers(ctx, all, false, provide) })
+	err = n.pullMembers(ctx, all, false, provide)
 	if err != nil && len(all) > 1 && (!errors.Is(err, files.ErrNoSpace) || slices.ContainsFunc(all, isFailing)) {
 		err = n.pullSound(ctx, all, provide)
 	}

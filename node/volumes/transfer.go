@@ -226,9 +226,8 @@ func (n *Volumes) copyFiles(j *job, o *ledger.Object) error {
 	}
 	measuring.Wait()
 	borrowed := files.Size{Volumes: j.expected.Load() - j.received.Load()}
-	err := n.withRoom(func() error { return n.Cfg.Files.CheckSpace(j.ctx, "", borrowed) })
-	if errors.Is(err, files.ErrNoSpace) { // a second copy would close this host
-		return nil
+	if err := n.Cfg.Files.CheckSpace(j.ctx, "", borrowed); err != nil { // the restore points need their own files
+		return err
 	}
 	return n.Cfg.Files.Separate(j.ctx, pass.Stage)
 }

@@ -24,8 +24,6 @@ const (
 type Volumes struct {
 	*host.Host
 	Objects *objects.Objects
-	// withRoom lets old restore points give way to work that lacks disk space.
-	withRoom func(work func() error) error
 
 	copies, drainCopies host.Mutex // have an entry for each copy under way
 	admitting           host.Mutex // held while a copy is checked for space
@@ -52,7 +50,7 @@ type job struct {
 
 // New returns the Volumes of a host.
 func New(h *host.Host, o *objects.Objects, withRoom func(func() error) error) *Volumes {
-	return &Volumes{Host: h, Objects: o, withRoom: withRoom, copies: make(host.Mutex, maxCopies), drainCopies: make(host.Mutex, maxDrainCopies), admitting: make(host.Mutex, 1), jobs: map[string]*job{}}
+	return &Volumes{Host: h, Objects: o, copies: make(host.Mutex, maxCopies), drainCopies: make(host.Mutex, maxDrainCopies), admitting: make(host.Mutex, 1), jobs: map[string]*job{}}
 }
 
 // stagePrefix begins the names of the stages of transfers.
