@@ -49,7 +49,7 @@ type job struct {
 }
 
 // New returns the Volumes of a host.
-func New(h *host.Host, o *objects.Objects, withRoom func(func() error) error) *Volumes {
+func New(h *host.Host, o *objects.Objects) *Volumes {
 	return &Volumes{Host: h, Objects: o, copies: make(host.Mutex, maxCopies), drainCopies: make(host.Mutex, maxDrainCopies), admitting: make(host.Mutex, 1), jobs: map[string]*job{}}
 }
 
