@@ -70,6 +70,7 @@ func (n *Node) Run(ctx context.Context) error {
 	running.Go(func() { n.watch(ctx) })
 	running.Go(func() { n.reportLoad(ctx) })
 	running.Go(func() { n.WatchDisks(ctx) })
+	running.Go(func() { n.WatchSilence(ctx) })
 	running.Go(func() { n.GPUs.Run(ctx) })
 	running.Go(func() { n.Runners.WatchShares(ctx) })
 	running.Go(func() { n.reconcileLoop(ctx) })

@@ -36,6 +36,8 @@ type Host struct {
 	WasCurrent atomic.Bool
 	// WatchID changes when the engine's events are interrupted.
 	WatchID atomic.Pointer[string]
+	// silentSince is replaced by [Host.WatchSilence], and never changed in place.
+	silentSince atomic.Pointer[map[string]time.Time]
 
 	// Creating has the open creates by placement, and background the calls of [Host.InBackground].
 	Creating, background map[string]*Call
