@@ -15,10 +15,12 @@ import (
 
 // Storage says where an engine keeps the files of its containers.
 type Storage struct {
-	// Layers is a directory on the file system of the writable layers, Data one on that of volumes and logs. The engine
+	// Layers is a directory on the file system of the writable layers, Data one on that of the logs. The engine
 	// ignores directories that others make in them.
 	Layers string `json:"layers"`
 	Data   string `json:"data"`
+	// Volumes has the volumes, and may be a file system of its own. The engine takes every directory in it for a volume.
+	Volumes string `json:"volumes,omitempty"`
 	// Remap is the "UID.GID" to which userns-remap shifts the owners of files, or "".
 	Remap string `json:"remap,omitempty"`
 }
@@ -54,7 +56,9 @@ func (e *Engine) Storage(ctx context.Context) (Storage, error) {
 	if err != nil {
 		return Storage{}, err
 	}
-	s := Storage{Layers: filepath.Join(info.DockerRootDir, "overlay2"), Data: info.DockerRootDir, Remap: remapOf(info)}
+
+	root := info.DockerRootDir
+	s := Storage{Layers: filepath.Join(root, "overlay2"), Data: root, Volumes: filepath.Join(root, "volumes"), Remap: remapOf(info)}
 	if usesSnapshotter(info) {
 		s.Layers, err = snapshotterRoot(ctx, info)
 	}

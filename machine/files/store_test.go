@@ -329,7 +329,7 @@ func TestHalfAnInstallIsRetracted(t *testing.T) {
 				dir, err := os.MkdirTemp("/dev/shm", "ddocker-test")
 				must(t, err)
 				defer os.RemoveAll(dir)
-				w.to.storage = func(s *engine.Storage) { s.Layers, s.Data = dir, dir }
+				w.to.storage = func(s *engine.Storage) { s.Layers, s.Data, s.Volumes = dir, dir, dir }
 			}
 			w.to.pull(w.pass)
 			for nth := 1; nth <= 2; nth++ {

@@ -4,6 +4,7 @@ package filestest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -37,8 +38,8 @@ func (d *Disks) Storage(ctx context.Context) (engine.Storage, error) {
 	if err := ctx.Err(); err != nil {
 		return engine.Storage{}, err
 	}
-	s := engine.Storage{Layers: filepath.Join(d.dir, "layers"), Data: d.dir}
-	return s, os.MkdirAll(s.Layers, 0o700)
+	s := engine.Storage{Layers: filepath.Join(d.dir, "layers"), Data: d.dir, Volumes: filepath.Join(d.dir, "volumes")}
+	return s, errors.Join(os.MkdirAll(s.Layers, 0o700), os.MkdirAll(s.Volumes, 0o700))
 }
 
 // Directories implements [files.Disks]. Tests call it, too, to write and read the files of a container.
