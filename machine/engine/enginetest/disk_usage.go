@@ -34,9 +34,7 @@ func (t *Twin) diskUsage(c call) reply {
 		}
 		u.Images = append(u.Images, &s)
 	}
-	for _, l := range t.layers {
-		u.LayersSize += l.size
-	}
+	u.LayersSize = t.sumLayers()
 	for _, b := range t.containers {
 		u.Containers = append(u.Containers, &container.Summary{ID: b.id, Names: []string{"/" + b.name}, State: b.state()})
 	}
@@ -56,4 +54,18 @@ func (t *Twin) diskUsage(c call) reply {
 		}
 	}
 	return reply{http.StatusOK, newer}
+}
+
+// ImageBytes returns the size of all images. A layer that several images share counts once.
+func (t *Twin) ImageBytes() int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.sumLayers()
+}
+
+func (t *Twin) sumLayers() (bytes int64) {
+	for _, l := range t.layers {
+		bytes += l.size
+	}
+	return bytes
 }
