@@ -13,6 +13,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
+	"ddocker/machine/files"
 	"ddocker/node/volumes"
 	"ddocker/protocol"
 )
@@ -97,7 +98,9 @@ func TestAFailedRestoreChangesNothing(t *testing.T) {
 		s.far.kill()
 		var offer protocol.RestoreOffer
 		s.eventually("the copy is offered", func() bool { return s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", &offer) == nil })
-		wipe := sync.OnceFunc(func() { backupHost.inside().node.Cfg.Files.Drop(t.Context(), volumes.StageName("home--kim")) })
+		wipe := sync.OnceFunc(func() {
+			backupHost.inside().node.Cfg.Files.Drop(t.Context(), volumes.StageName("home--kim"), files.DropScratch)
+		})
 		s.setOnStep(func(_ *member, at crash.Step) {
 			if at == crash.TransferSwitched {
 				wipe()

@@ -38,7 +38,7 @@ func (a *agent) buildFiles(disks files.Disks) {
 	a.files = files.New(files.Config{
 		Self: a.ID.NodeID(), Name: a.Cfg.Name, Dir: filepath.Join(a.Cfg.DataDir, dirStages),
 		Inspect: a.engine.Inspect, ImageID: a.library.ConfigID, Disks: disks, Room: a.room, Ballast: a.Cfg.Disks == nil,
-		Peer: peer, Crash: a.Cfg.Crash, Logger: a.Cfg.Logger, IsForeign: func(stage string) bool { return a.node.IsForeignStage(stage) },
+		Peer: peer, Crash: a.Cfg.Crash, Logger: a.Cfg.Logger,
 		Pauser: a.engine,
 		CheckPause: func(ctx context.Context, from files.Source, writers []string) error {
 			return a.node.CheckPause(ctx, from, writers)
@@ -94,7 +94,7 @@ func (a *agent) dropStages(ctx context.Context, left bool) {
 			continue
 		}
 		daemon.SdNotify(false, "EXTEND_TIMEOUT_USEC=3600000000") // millions of files take longer than systemd waits
-		err = errors.Join(err, a.files.Drop(ctx, stage))
+		err = errors.Join(err, a.files.Drop(ctx, stage, files.DropUnrecorded))
 	}
 	if err != nil {
 		a.Cfg.Logger.Warn(`cannot remove the copied files of containers from Docker's "ddocker-stages" directories`, "err", err)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"ddocker/consensus/ledger"
+	"ddocker/machine/files"
 	"ddocker/node/backups"
 	"ddocker/node/runner"
 )
@@ -19,6 +20,7 @@ func (n *Node) sweepFiles(ctx context.Context) {
 			n.Log.Debug("no space held in reserve on Docker's disk", "err", err)
 		}
 		stages, err = n.Cfg.Files.Stages()
+		n.InBackground("repair stages", func() error { return n.Cfg.Files.RepairStages(n.Life) })
 		n.InBackground("sweep volumes", func() error { return n.Volumes.SweepVolumes(stages) })
 		n.InBackground("verify backups", n.Backups.VerifyCopies)
 	}
@@ -42,7 +44,7 @@ func (n *Node) sweepFiles(ctx context.Context) {
 	})
 	for _, stage := range stages {
 		if strings.HasPrefix(stage, runner.MigrationStages) && !needed[stage] {
-			n.InBackground("drop "+stage, func() error { return n.Cfg.Files.Drop(n.Life, stage) })
+			n.InBackground("drop "+stage, func() error { return n.Cfg.Files.Drop(n.Life, stage, files.DropScratch) })
 		}
 	}
 	// The image of an arrival has no container yet. During a build the sweep would list the images for each step.

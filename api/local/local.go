@@ -107,6 +107,9 @@ func New(cfg Config) *Local {
 		if err := l.nameHostIn(r); err != nil {
 			return err
 		}
+		if err := hideStagesVolume(r); err != nil {
+			return err
+		}
 		applyMatch(r)
 		l.watchPresence(r)
 		l.enliven(r)

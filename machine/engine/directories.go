@@ -17,13 +17,17 @@ import (
 type Storage struct {
 	// Layers is a directory on the file system of the writable layers, Data one on that of the logs. The engine
 	// ignores directories that others make in them.
-	Layers string `json:"layers"`
-	Data   string `json:"data"`
+	Layers string `json:"layers,omitempty"`
+	Data   string `json:"data,omitempty"`
 	// Volumes has the volumes, and may be a file system of its own. The engine takes every directory in it for a volume.
 	Volumes string `json:"volumes,omitempty"`
 	// Remap is the "UID.GID" to which userns-remap shifts the owners of files, or "".
 	Remap string `json:"remap,omitempty"`
 }
+
+// StagesVolume is the agent's directory in [Storage.Volumes]. An engine that has restarted lists it as a volume, although no
+// volume can be created with such a name. The agent leaves it out of all lists.
+const StagesVolume = ".ddocker-stages"
 
 // Directories are those of one container.
 type Directories struct {

@@ -32,5 +32,6 @@ func (e *Engine) ListVolumes(ctx context.Context) (ids map[string]string, comple
 	for _, v := range list.Volumes {
 		ids[v.Name] = v.Name
 	}
+	delete(ids, StagesVolume)
 	return ids, len(list.Warnings) == 0, nil
 }

@@ -104,7 +104,7 @@ func (e *Engine) VolumeDirs(ctx context.Context) (map[string]string, error) {
 	list, err := c.VolumeList(ctx, volume.ListOptions{})
 	dirs := map[string]string{}
 	for _, v := range list.Volumes {
-		if isPlain(v) {
+		if isPlain(v) && v.Name != StagesVolume {
 			dirs[v.Name] = v.Mountpoint
 		}
 	}

@@ -70,7 +70,7 @@ func (in *intake) assemble(ctx context.Context, a Assembly) error {
 		description = Description{Volume: cmp.Or(description.Volume, &VolumeFacts{})}
 	}
 	if point.Bare && len(a.Volumes) == 0 {
-		return in.writeRecord(&record{stage: a.Stage, Description: &description, Bare: true})
+		return in.note(ctx, r, description)
 	}
 	if _, err := in.beginPass(ctx, r, in.pass); err != nil {
 		return err
@@ -103,24 +103,35 @@ func (in *intake) takePart(ctx context.Context, p part, piece Piece, lent part) 
 		return err
 	}
 	to := in.targetOf(in.r, in.r.Generation, p, purposeOf(piece.Node == in.cfg.Self))
-	if to.Report = in.report; piece.Node == in.cfg.Self {
+	to.Report = in.report
+	switch {
+	case piece.Node != in.cfg.Self:
+		err = in.receivePiece(ctx, piece, lent, to, in.r.Storage.Remap)
+	case in.r.homes.canLink(p, before.homes):
 		in.r.Linked = append(in.r.Linked, p.name)
 		err = linkTree(ctx, tree.Source{Dir: before.path(before.Generation, lent)}, to)
-	} else {
-		err = in.receivePiece(ctx, piece, lent, to)
+	default:
+		err = tree.Copy(ctx, tree.Source{Dir: before.path(before.Generation, lent)}, to)
 	}
 	if err != nil {
 		return err
 	}
-	after, err := in.findWhole(ctx, piece.Node, piece.Stage)
-	if err == nil && after.Generation != before.Generation {
-		return errors.New("the restore point was replaced while it was being read: try again")
-	}
+
+	_, err = in.findUnchanged(ctx, piece.Node, piece.Stage, before)
 	return err
 }
 
-func (in *intake) receivePiece(ctx context.Context, piece Piece, lent part, to tree.Target) error {
-	from, err := in.connect(ctx, piece.Node, question{Stage: piece.Stage, Part: lent.name, Parts: Parts{[]string{volumeRoot}}, Remap: in.r.Storage.Remap})
+// findUnchanged is findWhole after a stage has been read. It fails unless the stage has the files that it had before.
+func (s *Store) findUnchanged(ctx context.Context, node, stage string, before *record) (*record, error) {
+	after, err := s.findWhole(ctx, node, stage)
+	if err == nil && after.Generation != before.Generation {
+		return nil, errors.New("the restore point was replaced while it was being read: try again")
+	}
+	return after, err
+}
+
+func (s *Store) receivePiece(ctx context.Context, piece Piece, lent part, to tree.Target, remap string) error {
+	from, err := s.connect(ctx, piece.Node, question{Stage: piece.Stage, Part: lent.name, Parts: Parts{[]string{volumeRoot}}, Remap: remap})
 	if err != nil {
 		return err
 	}

@@ -141,7 +141,7 @@ func TestAStageWithOnlyADescriptionReplacesOneWithFilesAndInstallsNothing(t *tes
 			t.Errorf("it has %+v and the files %q: %v", d, w.to.find("large"), err)
 		}
 		id, _ := w.to.create()
-		must(t, w.to.Install(ctx, "s-1", id), w.to.Retract(ctx, "s-1"), w.to.Drop(ctx, "s-1"))
+		must(t, w.to.Install(ctx, "s-1", id), w.to.Retract(ctx, "s-1"), w.to.Drop(ctx, "s-1", files.DropScratch))
 		checkIs(t, w.to.Verify(ctx, "s-1"), files.ErrIncomplete)
 	})
 }
@@ -213,7 +213,7 @@ func TestAReadFailsIfTheStageGoesMeanwhile(t *testing.T) {
 	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
 		w.to.pull(w.pass)
 		archive, err := w.to.Read(ctx, w.to.ip+":1", files.Excerpt{Stage: "s-1", Path: "/data", Parts: w.pass.Parts})
-		must(t, err, w.to.Drop(ctx, "s-1"))
+		must(t, err, w.to.Drop(ctx, "s-1", files.DropScratch))
 		if got, err := readAll(archive); err == nil {
 			t.Errorf("%d files were taken for all", len(got))
 		}

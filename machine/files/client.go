@@ -113,6 +113,28 @@ func (s *Store) connectThere(st *stream, node string, q question) error {
 	return err
 }
 
+// download sends a message to a route of [serveStream], and returns the answer. The caller closes it.
+func (s *Store) download(ctx context.Context, node, path string, message any) (io.ReadCloser, error) {
+	body, err := json.Marshal(message)
+	if err != nil {
+		return nil, err
+	}
+	st := &stream{}
+	st.ctx, st.end = context.WithCancelCause(ctx)
+	st.stall = time.AfterFunc(callTimeout, func() { st.end(errStalled) })
+	defer st.stall.Stop()
+	req, err := http.NewRequestWithContext(st.ctx, http.MethodPost, "http://node"+path, bytes.NewReader(body))
+	if err == nil {
+		req.Header["Idempotency-Key"] = nil // see call
+		_, err = st.open(s.cfg.Peer(node), req)
+	}
+	if err != nil {
+		defer st.Close()
+		return nil, st.explain(err)
+	}
+	return st, nil
+}
+
 // open sends a request, and makes the stream read the body of its reply.
 func (st *stream) open(peer http.RoundTripper, req *http.Request) (http.Header, error) {
 	resp, err := peer.RoundTrip(req)

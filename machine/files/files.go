@@ -94,6 +94,9 @@ var ErrRunning = errors.New("the container ran while its files were copied")
 // ErrIncomplete means that a stage does not exist, or has no complete pass.
 var ErrIncomplete = errors.New("there is no complete copy of the files")
 
+// ErrOccupied means that a stage is a restore point, or has unknown files, and so is neither overwritten nor dropped as scratch.
+var ErrOccupied = errors.New("it has the files of another backup")
+
 // ErrDamaged means that files of a stage were removed or changed.
 var ErrDamaged = errors.New("the copy is damaged")
 

@@ -108,7 +108,7 @@ func (s *Store) install(ctx context.Context, stage, container string, without []
 		return err
 	}
 	// The engine does not sync all that it has written for the container and its image, and the old one is removed next.
-	return errors.Join(s.cfg.Disks.Sync(ctx, r.Storage.Layers), s.cfg.Disks.Sync(ctx, r.Storage.Data))
+	return s.syncStorage(ctx, r.Storage)
 }
 
 // plan sets the record's installation. It returns the staged file for each of its logs.

@@ -164,7 +164,7 @@ func TestAContainerMovesBetweenRealEngines(t *testing.T) {
 				fresh := fingerprint(t, dirs...)
 				must(t, to.Install(ctx, stage, id), to.Retract(ctx, stage))
 				checkTree(t, fresh, dirs...)
-				must(t, to.Install(ctx, stage, id), to.Drop(ctx, stage))
+				must(t, to.Install(ctx, stage, id), to.Drop(ctx, stage, files.DropScratch))
 				checkTree(t, want, dirs...)
 				log += strings.Repeat("x", i+2) + " /data/three /specimen/three /tmp:\n"
 				if got := to.run(t, id); got != log {

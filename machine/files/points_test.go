@@ -100,7 +100,7 @@ func TestARestoreLeavesItsPointsAsTheyAre(t *testing.T) {
 		must(t, w.to.Note(ctx, "s-1", files.Description{}), w.to.Assemble(ctx, a), w.to.Install(ctx, "bare", id))
 		checkTree(t, want, dirs...)
 
-		a.Stage, a.Report = "lost", func(int64) { must(t, w.from.Drop(ctx, "v")) }
+		a.Stage, a.Report = "lost", func(int64) { must(t, w.from.Drop(ctx, "v", files.DropScratch)) }
 		checkIs(t, w.to.Assemble(ctx, a), files.ErrIncomplete)
 		checkIs(t, w.to.Verify(ctx, "lost"), files.ErrIncomplete)
 	})

@@ -35,13 +35,13 @@ func (p Pull) sharesFiles() bool { return p.Atomic || p.From.Volume != "" }
 
 // begin checks the source and prepares the stage.
 func (in *intake) begin(ctx context.Context) (err error) {
-	if in.r, err = in.readRecord(in.pass.Stage); err != nil {
+	if in.r, err = in.readRecord(in.pass.Stage); errors.Is(err, errDamaged) {
+		return in.occupied(in.pass.Stage)
+	} else if err != nil {
 		return err
 	}
-	if in.pass.From.Volume != "" { // InstallVolume has taken the files or none of them, so there is nothing to retract
-		in.r.Installation = nil
-	}
-	if in.r.Installation != nil {
+	// InstallVolume has taken the files or none of them, so a volume has nothing to retract.
+	if in.r.Installation != nil && in.pass.From.Volume == "" {
 		return fmt.Errorf("stage %s on %s is installed in container %s", in.r.stage, in.cfg.Name, in.r.Installation.Container)
 	}
 	if _, in.before, err = in.describeSource(ctx, in.pass, nil); err != nil {
@@ -78,7 +78,7 @@ func (in *intake) commit(ctx context.Context) error {
 
 // complete records a stage as whole, once its files are on the disk.
 func (s *Store) complete(ctx context.Context, r *record, description Description) error {
-	for _, home := range r.homes() {
+	for _, home := range r.homes.all() {
 		if !exists(home) { // a volume has nothing among the layers
 			continue
 		}
@@ -122,19 +122,10 @@ func (s *Store) describeSource(ctx context.Context, pass Pull, before *inspectio
 // beginPass returns the generation that a pass writes, and makes its directories. From then on a crash leaves a record
 // that is true.
 func (s *Store) beginPass(ctx context.Context, r *record, pass Pull) (generation int, err error) {
-	storage, err := s.cfg.Disks.Storage(ctx)
-	if err != nil {
+	if err := s.openStage(ctx, r, pass); err != nil {
 		return 0, err
 	}
-	if r.Generation > 0 && r.Storage != storage && !(pass.Atomic && r.Whole && r.hasParts()) {
-		if err := r.removeHomes(ctx); err != nil {
-			return 0, err
-		}
-		r.Generation = 0
-	}
-	if r.Generation == 0 {
-		*r = record{stage: r.stage, Storage: storage, Generation: 1}
-	}
+
 	if r.Description != nil && !r.hasParts() {
 		r.Description, r.Whole = nil, false
 	}
@@ -163,6 +154,32 @@ func (s *Store) beginPass(ctx context.Context, r *record, pass Pull) (generation
 	return generation, nil
 }
 
+// openStage reads a record again from the engine's present directories, and makes the stage unless it exists.
+func (s *Store) openStage(ctx context.Context, r *record, pass Pull) error {
+	storage, err := s.askStorage(ctx)
+	if err != nil {
+		return err
+	}
+	found, err := s.readRecord(r.stage)
+	if err != nil {
+		return err
+	}
+	if err := s.checkVacant(found, pass.Atomic); err != nil {
+		return err
+	}
+
+	*r = *found
+	r.Installation = nil
+	hasOtherOwners := r.Storage.Remap != storage.Remap && !r.Whole
+	if r.Generation == 0 || hasOtherOwners {
+		*r = record{stage: r.stage, Storage: storage, Generation: 1}
+		if r.homes, err = s.planHomes(storage, r.stage, pass.Parts.Volumes); err != nil {
+			return err
+		}
+	}
+	return r.homes.makeMain()
+}
+
 // intake writes one generation of a stage.
 type intake struct {
 	*Store
@@ -180,12 +197,19 @@ type intake struct {
 
 // findBasis returns the record and the part that lend their unchanged files to a part of a pass, or nil.
 func (s *Store) findBasis(pass Pull, p part) (*record, part) {
+	own, err := s.planHomes(s.findPlaces(placesLife).storage, pass.Stage, pass.volumes())
+	if err != nil {
+		return nil, p
+	}
+
 	seed := pass.Seeds[p.volume]
-	if r, err := s.readPart(seed.Stage, seed.part()); err == nil {
+	if r, err := s.readPart(seed.Stage, seed.part()); err == nil && own.canLink(p, r.homes) {
 		return r, seed.part()
 	}
-	r, _ := s.readPart(pass.Basis, p) // without it, all files are sent
-	return r, p
+	if r, err := s.readPart(pass.Basis, p); err == nil && own.canLink(p, r.homes) {
+		return r, p
+	}
+	return nil, p // all files are sent
 }
 
 // setBasis gives a part its basis for the first pass. Later passes have an index of their own.
@@ -197,7 +221,7 @@ func (in *intake) setBasis(target *tree.Target, p part) error {
 	if in.generation == in.r.Generation {
 		basis, lent = in.findBasis(in.pass, p)
 	}
-	if basis == nil || basis.Storage != in.r.Storage {
+	if basis == nil || !in.r.homes.canLink(p, basis.homes) {
 		return nil
 	}
 	target.Basis = basis.path(basis.Generation, lent)

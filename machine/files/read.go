@@ -3,19 +3,15 @@ package files
 import (
 	"archive/tar"
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"net/http"
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/containerd/errdefs"
 
@@ -47,41 +43,7 @@ func (s *Store) Read(ctx context.Context, node string, x Excerpt) (io.ReadCloser
 	if node == s.cfg.Self {
 		return s.readHere(ctx, x)
 	}
-	body, err := json.Marshal(x)
-	if err != nil {
-		return nil, err
-	}
-	st := &stream{}
-	st.ctx, st.end = context.WithCancelCause(ctx)
-	st.stall = time.AfterFunc(callTimeout, func() { st.end(errStalled) })
-	defer st.stall.Stop()
-	req, err := http.NewRequestWithContext(st.ctx, http.MethodPost, "http://node"+pathRead, bytes.NewReader(body))
-	if err == nil {
-		req.Header["Idempotency-Key"] = nil // see call
-		_, err = st.open(s.cfg.Peer(node), req)
-	}
-	if err != nil {
-		defer st.Close()
-		return nil, st.explain(err)
-	}
-	return st, nil
-}
-
-func (s *Store) serveExcerpt(w http.ResponseWriter, r *http.Request) {
-	var x Excerpt
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxMessage)).Decode(&x); err != nil {
-		refuse(w, err)
-		return
-	}
-	archive, err := s.readHere(r.Context(), x)
-	if err != nil {
-		refuse(w, err)
-		return
-	}
-	defer archive.Close()
-	if _, err := io.Copy(servedConn{out: w, control: http.NewResponseController(w)}, archive); err != nil {
-		panic(http.ErrAbortHandler) // the reader must not take a part for the whole
-	}
+	return s.download(ctx, node, pathRead, x)
 }
 
 // readHere takes no turn, so that a slow reader holds up neither a restore nor the next pass.

@@ -15,14 +15,16 @@ import (
 )
 
 const (
-	pathDescribe = "/rpc/files/describe"
-	pathMeasure  = "/rpc/files/measure"
-	pathSpace    = "/rpc/files/room"
-	pathSend     = "/rpc/files/send"
-	pathStaged   = "/rpc/files/staged"
-	pathVolume   = "/rpc/files/volume"
-	pathWhole    = "/rpc/files/whole"
-	pathRead     = "/rpc/files/read"
+	pathDescribe  = "/rpc/files/describe"
+	pathMeasure   = "/rpc/files/measure"
+	pathSpace     = "/rpc/files/room"
+	pathSend      = "/rpc/files/send"
+	pathStaged    = "/rpc/files/staged"
+	pathVolume    = "/rpc/files/volume"
+	pathWhole     = "/rpc/files/whole"
+	pathRead      = "/rpc/files/read"
+	pathIndex     = "/rpc/files/index"
+	pathPointSize = "/rpc/files/point-size"
 
 	// headerLogDriver has the log driver of the container whose files are sent.
 	headerLogDriver = "Ddocker-Log-Driver"
@@ -113,7 +115,9 @@ func (s *Store) Handler() http.Handler {
 	mux.Handle("POST "+pathStaged, serveJSON(func(_ context.Context, stage string) (any, error) { return s.Staged(stage) }))
 	mux.Handle("POST "+pathWhole, serveJSON(func(ctx context.Context, stage string) (any, error) { return s.findWhole(ctx, s.cfg.Self, stage) }))
 	mux.HandleFunc("POST "+pathSend, s.serveFiles)
-	mux.HandleFunc("POST "+pathRead, s.serveExcerpt)
+	mux.Handle("POST "+pathPointSize, serveJSON(func(ctx context.Context, stage string) (any, error) { return s.measurePoint(ctx, stage) }))
+	mux.Handle("POST "+pathRead, serveStream(s.readHere))
+	mux.Handle("POST "+pathIndex, serveStream(s.openIndex))
 	return mux
 }
 
@@ -130,6 +134,26 @@ func serveJSON[Q any](answer func(context.Context, Q) (any, error)) http.Handler
 			return
 		}
 		json.NewEncoder(w).Encode(reply)
+	}
+}
+
+func serveStream[Q any](open func(context.Context, Q) (io.ReadCloser, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var q Q
+		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxMessage)).Decode(&q); err != nil {
+			refuse(w, err)
+			return
+		}
+		answer, err := open(r.Context(), q)
+		if err != nil {
+			refuse(w, err)
+			return
+		}
+		defer answer.Close()
+
+		if _, err := io.Copy(servedConn{out: w, control: http.NewResponseController(w)}, answer); err != nil {
+			panic(http.ErrAbortHandler) // the reader must not take a part for the whole
+		}
 	}
 }
 

@@ -24,7 +24,7 @@ import (
 type Config struct {
 	// Self is this node's ID. Name is its name, for errors.
 	Self, Name string
-	// Dir has the records of the stages. It is made when the first one is written.
+	// Dir has the records that are not in their stages, and is made for the first. Dir.json has the engine's last known directories.
 	Dir string
 	// Inspect returns the engine's inspection of a container. ImageID returns the cluster's ID for the engine's ID of an image.
 	Inspect func(ctx context.Context, container string) ([]byte, error)
@@ -35,8 +35,6 @@ type Config struct {
 	// CheckPause returns an error unless a pass may pause these containers, which are all that can write to this host's files.
 	CheckPause func(ctx context.Context, from Source, writers []string) error
 	Pauser     Pauser
-	// IsForeign, unless it is nil, reports whether a stage that has lost its record must be left alone.
-	IsForeign func(stage string) bool
 	// Ballast says that [Store.KeepBallast] holds space on the engine's disk.
 	Ballast bool
 	// Peer returns the way to the [Store.Handler] of another node.
@@ -50,10 +48,15 @@ type Config struct {
 type Store struct {
 	cfg   Config
 	turns keyed.Locks // by stage
-	// searched says that recordOrphans has succeeded, ballasted that no piece of the ballast is missing.
-	searched, ballasted atomic.Bool
+	// ballasted says that no piece of the ballast is missing.
+	ballasted atomic.Bool
 	// engineDir is the directory with the ballast, or nil until the engine has named it.
 	engineDir atomic.Pointer[string]
+
+	places   atomic.Pointer[places] // nil until the engine has been asked
+	placesMu sync.Mutex             // orders the changes of places
+	// unrecoverable has the names of the stages that recoverRecord has read in vain.
+	unrecoverable sync.Map
 
 	mu    sync.Mutex       // guards holds
 	holds map[string]*hold // by volume

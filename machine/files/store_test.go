@@ -19,6 +19,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/internal/crash"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/enginetest"
 	"ddocker/machine/files"
@@ -40,6 +41,11 @@ type host struct {
 	synced  []string   // directories
 	paused  [][]string // the writers of each pause
 	located func()     // is called when the directories of a container are looked up
+
+	config    files.Config
+	down      error  // of Storage
+	asked     int    // calls of Storage
+	otherDisk string // a directory that is a device of its own
 }
 
 func (h *host) Directories(ctx context.Context, container string, volumes []string) (engine.Directories, error) {
@@ -55,9 +61,21 @@ func (h *host) Sync(ctx context.Context, dir string) error {
 }
 
 func (h *host) Storage(ctx context.Context) (engine.Storage, error) {
+	h.asked++
+	if h.down != nil {
+		return engine.Storage{}, h.down
+	}
 	s, err := h.Disks.Storage(ctx)
 	h.storage(&s)
 	return s, err
+}
+
+func (h *host) Space(dir string) (disk.Space, error) {
+	space, err := h.Disks.Space(dir)
+	if h.otherDisk != "" && strings.HasPrefix(dir, h.otherDisk) {
+		space.Device++
+	}
+	return space, err
 }
 
 // world has two hosts. The first has a container with files in its layer and its volume, and pass pulls it.
@@ -100,11 +118,12 @@ func newHost(t *testing.T, network *vnet.Net, ip string) *host {
 	h.engine, err = engine.New(engine.Config{Dial: func(ctx context.Context) (net.Conn, error) { return machine.Dial(ctx, ip+":2") }})
 	must(t, err)
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return machine.Dial(ctx, addr) }}
-	h.Store = files.New(files.Config{
+	h.config = files.Config{
 		Self: ip + ":1", Name: ip, Dir: h.dir + "/stages", Inspect: h.engine.Inspect, ImageID: sameID, Disks: h, Peer: reach(transport), Ballast: true,
 		Pauser: h, CheckPause: func(context.Context, files.Source, []string) error { return nil },
 		Crash: func(s crash.Step) { h.step.At(s) },
-	})
+	}
+	h.restart()
 	h.server = &http.Server{Handler: h.Handler()}
 	go h.server.Serve(nodes)
 	go twin.Serve(t.Context(), socket)
@@ -209,7 +228,7 @@ func TestAStageIsPulledInstalledAndDropped(t *testing.T) {
 				}
 			}
 			id, dirs := h.create()
-			must(t, h.Install(ctx, "s-1", id), h.Install(ctx, "s-1", id), h.Drop(ctx, "s-1"), h.Drop(ctx, "s-1"))
+			must(t, h.Install(ctx, "s-1", id), h.Install(ctx, "s-1", id), h.Drop(ctx, "s-1", files.DropScratch), h.Drop(ctx, "s-1", files.DropScratch))
 			checkTree(t, want, dirs...)
 			if left := h.find("s-1"); len(left) > 0 {
 				t.Errorf("left: %v", left)
@@ -368,7 +387,7 @@ func TestAStageThatHasLostItsDirectoriesIsIncomplete(t *testing.T) {
 	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
 		w.pass.Atomic = true
 		w.to.pull(w.pass)
-		must(t, os.RemoveAll(w.to.find("ddocker-stages")[0]))
+		must(t, os.RemoveAll(w.to.find("ddocker-stages")[1]))
 		_, err := w.to.Staged("s-1")
 		checkIs(t, err, files.ErrIncomplete)
 		w.to.pull(w.pass)
@@ -379,7 +398,7 @@ func TestAStageThatHasLostItsDirectoriesIsIncomplete(t *testing.T) {
 func TestAStageThatHasLostItsRecordIsListedAndDropped(t *testing.T) {
 	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
 		w.to.pull(w.pass)
-		records := w.to.find("s-1.json")
+		records := w.to.find("record.json")
 		if len(records) != 1 {
 			t.Fatalf("the records are %v", records)
 		}
@@ -387,7 +406,7 @@ func TestAStageThatHasLostItsRecordIsListedAndDropped(t *testing.T) {
 		if stages, err := w.to.Stages(); !slices.Equal(stages, []string{"s-1"}) {
 			t.Errorf("stages %v: %v", stages, err)
 		}
-		must(t, w.to.Drop(ctx, "s-1"))
+		must(t, w.to.Drop(ctx, "s-1", files.DropScratch))
 		if left := w.to.find("s-1"); len(left) > 0 {
 			t.Errorf("left: %v", left)
 		}
@@ -423,7 +442,7 @@ func TestWhatCannotBePulledIsRefused(t *testing.T) {
 		if err := pull(func(p *files.Pull) { p.Parts.Volumes = []string{"/none"} }); err == nil || engine.IsNotFound(err) {
 			t.Errorf("no volume: %v", err)
 		}
-		if pull(func(p *files.Pull) { p.Stage = "../s" }) == nil || w.to.Drop(ctx, "") == nil {
+		if pull(func(p *files.Pull) { p.Stage = "../s" }) == nil || w.to.Drop(ctx, "", files.DropScratch) == nil {
 			t.Error("an invalid name was taken")
 		}
 		w.to.storage = func(s *engine.Storage) { s.Remap = "100000.100000" }

@@ -76,5 +76,5 @@ func (s *Store) copyGeneration(ctx context.Context, r *record, shared []part) er
 			return err
 		}
 	}
-	return errors.Join(s.cfg.Disks.Sync(ctx, r.Storage.Layers), s.cfg.Disks.Sync(ctx, r.Storage.Data))
+	return s.syncStorage(ctx, r.Storage)
 }

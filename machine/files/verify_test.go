@@ -68,7 +68,7 @@ func TestSlicesCoverALargeBackupAlthoughItsCopiesAreReplaced(t *testing.T) {
 					return
 				}
 				w.backUpHome(fmt.Sprint("p", i+1), stage)
-				must(t, w.to.Drop(ctx, stage))
+				must(t, w.to.Drop(ctx, stage, files.DropScratch))
 			}
 			t.Errorf("four quarters have missed the byte at %d", offset)
 		})

@@ -10,6 +10,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
+	"ddocker/machine/files"
 	"ddocker/node/host"
 	"ddocker/sched"
 )
@@ -405,15 +406,6 @@ func listCopies(l *ledger.Ledger, node string) (list []keptCopy) {
 	return list
 }
 
-// IsForeignStage reports whether a stage is the backup of a container or volume that the cluster does not know. It may be the
-// last copy, as after the loss of all data directories.
-func (n *Backups) IsForeignStage(stage string) bool {
-	return isBackupStage(stage) && ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
-		placement, _ := ledger.StagedPlacement(stage)
-		return !l.Placement(placement).IsMade() && !isNeeded(NeededStages(l, n.Cfg.ID), stage)
-	})
-}
-
 func isBackupStage(stage string) bool {
 	return strings.HasPrefix(stage, ledger.BackupStages) || strings.HasPrefix(stage, ledger.VolumeBackupStages)
 }
@@ -436,7 +428,7 @@ func (n *Backups) sweepBackups() error {
 	for _, stage := range stages {
 		if err == nil && !isNeeded(needed, stage) {
 			n.Cfg.Crash.At(crash.BackupDropping)
-			err = n.Cfg.Files.Drop(n.Life, stage)
+			err = n.Cfg.Files.Drop(n.Life, stage, files.DropUnrecorded)
 		}
 	}
 	if err != nil {

@@ -103,7 +103,7 @@ func (n *Backups) pullSound(ctx context.Context, all []*member, provide func() e
 			sound, m.pull.Basis, m.pull.Seeds = append(sound, m), m.pull.Stage, nil
 		} else if m == all[0] {
 			return m.err
-		} else if err := n.Cfg.Files.Drop(ctx, m.pull.Stage); err != nil { // the others may need the space
+		} else if err := n.Cfg.Files.Drop(ctx, m.pull.Stage, files.DropUnrecorded); err != nil { // the others may need the space
 			return err
 		}
 	}

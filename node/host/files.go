@@ -43,7 +43,14 @@ type Files interface {
 	Retract(ctx context.Context, stage string) error
 	// Stages lists the stages, also incomplete ones. Drop removes one, but nothing that is installed.
 	Stages() ([]string, error)
-	Drop(ctx context.Context, stage string) error
+	Drop(ctx context.Context, stage string, why files.DropReason) error
+	// RepairStages gives stages the records that older releases have kept elsewhere or lost, and finishes interrupted drops.
+	RepairStages(ctx context.Context) error
+	// SetLabel stores the description of a restore point in its stage. Label returns it, or nil.
+	SetLabel(ctx context.Context, stage string, label []byte) error
+	Label(stage string) ([]byte, error)
+	// CopyPoint copies a whole stage from another node. It shares unchanged files with the stage basis, which may be "".
+	CopyPoint(ctx context.Context, node, stage, basis string) error
 	// ForgetDriver removes what NVIDIA's toolkit has written into a container that cannot start meanwhile.
 	ForgetDriver(ctx context.Context, container string) error
 	// PassLayer and PassLog give a new container the writable layer and the log of another one of this host.
@@ -123,7 +130,8 @@ func Final(err error) error { return finalError{err} }
 // IsFinal reports whether another try of a copy would fail as well.
 func IsFinal(err error) bool {
 	_, final := errors.AsType[finalError](err)
-	return final || image.IsNoSpace(err) || errors.Is(err, files.ErrNoSpace) || errors.Is(err, dataset.ErrNoSpace) || errors.Is(err, files.ErrUnsupported)
+	return final || image.IsNoSpace(err) || errors.Is(err, files.ErrNoSpace) || errors.Is(err, dataset.ErrNoSpace) || errors.Is(err, files.ErrUnsupported) ||
+		errors.Is(err, files.ErrOccupied)
 }
 
 // NewRoom returns the room on a host's disks under the cluster's current settings.

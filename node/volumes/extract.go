@@ -58,7 +58,7 @@ func (n *Volumes) awaitChoice(j *job, o *ledger.Object) error {
 // removeExtracted removes the stage, too: the next restore may get the same name, and another point.
 func (n *Volumes) removeExtracted(j *job) error {
 	clock.Sleep(j.ctx, abortedLife)
-	if err := n.Cfg.Files.Drop(j.ctx, StageName(j.volume)); err != nil {
+	if err := n.Cfg.Files.Drop(j.ctx, StageName(j.volume), files.DropScratch); err != nil {
 		return err
 	}
 	isPlaceholder, err := n.Cfg.Files.IsPlaceholder(j.ctx, j.volume)

@@ -8,6 +8,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
+	"ddocker/machine/files"
 	"ddocker/node/host"
 )
 
@@ -24,7 +25,7 @@ func (n *Volumes) tidy(stage, volume string) error {
 		err = errors.Join(n.Objects.SettleSealed(n.Life, volume), n.Cfg.Files.Tidy(n.Life, volume))
 	}
 	if !n.listNeededStages()[stage] {
-		err = errors.Join(err, n.Cfg.Files.Drop(n.Life, stage))
+		err = errors.Join(err, n.Cfg.Files.Drop(n.Life, stage, files.DropScratch))
 	}
 	return err
 }

@@ -62,7 +62,7 @@ func (n *Volumes) abort(j *job, o *ledger.Object, why error) {
 	// After the switch the stage goes first: the proposal may be applied late, and nothing must be installed by then.
 	var err error
 	if isSwitched || errors.Is(why, files.ErrNoSpace) {
-		err = n.Cfg.Files.Drop(j.ctx, StageName(o.Name))
+		err = n.Cfg.Files.Drop(j.ctx, StageName(o.Name), files.DropScratch)
 	}
 	if err == nil || !isSwitched {
 		_, err = n.Record(ledger.Command{AbortTransfer: &c})

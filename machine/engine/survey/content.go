@@ -120,7 +120,7 @@ func measureVolumes(ctx context.Context, e *engine.Engine, found *Content) error
 		return countInVolumes(ctx, e, found)
 	}
 	for _, v := range used.Volumes {
-		if v.UsageData != nil {
+		if v.UsageData != nil && v.Name != engine.StagesVolume {
 			found.Volumes = append(found.Volumes, Volume{Name: v.Name, Size: max(0, v.UsageData.Size)})
 		}
 	}

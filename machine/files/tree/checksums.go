@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"math"
 	"slices"
 	"strings"
@@ -102,6 +103,28 @@ func RecordChecksums(ctx context.Context, dir, indexPath, basisIndex string) err
 		}
 		return index.put(s.key, sum)
 	})
+}
+
+// HasChecksums reports whether a tree has files, and its index a checksum for each. It reads no file.
+func HasChecksums(ctx context.Context, dir, indexPath string) (hasAll bool, err error) {
+	index, err := openTable(indexPath)
+	if err != nil {
+		return false, err
+	}
+	defer index.close()
+
+	err = eachSegment(ctx, dir, func(s segment, _ []byte) error {
+		sum, err := index.get(s.key)
+		hasAll = sum != 0
+		if err == nil && !hasAll {
+			return io.EOF
+		}
+		return err
+	})
+	if errors.Is(err, io.EOF) {
+		return false, nil
+	}
+	return hasAll, err
 }
 
 // Slice selects the same share of the segments in each copy of a tree. It reads a file once, however many copies link it.
