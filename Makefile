@@ -84,7 +84,7 @@ GOFLAGS += '-gcflags=ddocker/...=-dwarf=false -l'
 endif
 endif
 
-.PHONY: build clients tools engines quick test-packages test-all ci test-lab test-race-short $(filter-out --,$(SUITES)) fuzz soak bench demo demo-down install packages man clean
+.PHONY: build clients tools engines quick test-packages test-all ci test-lab test-race-short $(filter-out --,$(SUITES)) fuzz soak record-log bench demo demo-down install packages man clean
 
 build:
 	CGO_ENABLED=1 go build -ldflags '$(GO_LDFLAGS)' -o bin/ddocker .
@@ -265,6 +265,12 @@ fuzz:
 TIME ?= 30m
 soak: engines
 	go run ./test/soak -time $(TIME)
+
+# Adds the log of the cluster in TEST to the recorded logs, and then its results.
+record-log:
+	DDOCKER_RECORD_LOGS=$(CURDIR)/consensus/ledger/testdata/logs \
+	  go test -vet=off -count=1 -run '^$(or $(TEST),$(error name a test with TEST=))$$' $(or $(PACKAGE),./agent)
+	go test -vet=off -count=1 ./consensus/ledger -run RecordedLogs -update
 
 # The seeds are fixed and decide everything, so a commit that passes once passes always.
 sim:

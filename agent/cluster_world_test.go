@@ -31,6 +31,7 @@ import (
 	"ddocker/machine/files/filestest"
 	"ddocker/machine/gpu"
 	"ddocker/sched"
+	"ddocker/test/recording"
 	"ddocker/test/vnet"
 )
 
@@ -118,7 +119,30 @@ func inWorldAlone(t *testing.T, n int, test func(t *testing.T, w *world)) {
 			w.add()
 		}
 		test(t, w)
+		recording.Save(t, w.walkLog)
 	})
+}
+
+// walkLog visits the committed entries of the running host that has the most, among those with the whole log.
+func (w *world) walkLog(visit recording.Visitor) {
+	var longest *consensus.Stores
+	var end uint64
+	for _, h := range w.hosts {
+		a := h.inside()
+		if a == nil {
+			continue
+		}
+
+		committed := a.Log.Status().CommitIndex
+		isWhole := h.stores.Commands(committed, func(uint64, time.Time, []byte) {})
+		if isWhole && committed > end {
+			longest, end = h.stores, committed
+		}
+	}
+
+	if longest != nil {
+		longest.Commands(end, visit)
+	}
 }
 
 // inCluster runs a test with a cluster of n machines. The first one has founded it.

@@ -336,9 +336,6 @@ func (s *simulation) setPlan(plan schedule) {
 
 // report prints the outcome, and fails the test if a promise was broken.
 func (s *simulation) report() {
-	if dir := os.Getenv(envLogs); dir != "" {
-		s.recordLog(dir)
-	}
 	trace := s.trace.String()
 	if dir := os.Getenv(envTraces); dir != "" {
 		s.writeTrace(dir)

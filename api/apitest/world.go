@@ -39,6 +39,7 @@ import (
 	"ddocker/protocol"
 	"ddocker/sched"
 	"ddocker/settings"
+	"ddocker/test/recording"
 	"ddocker/test/vnet"
 	"ddocker/trust/audit"
 )
@@ -122,6 +123,7 @@ func inWorld(t *testing.T, level, n int, speaks map[string][2]string, play func(
 		}
 		w.Settle()
 		play(w)
+		recording.Save(t, w.Log.Walk)
 	})
 }
 
@@ -179,6 +181,10 @@ func (w *World) Add(name string) {
 		},
 		Activities: func(ctx context.Context, node string) (map[string]protocol.Activity, error) {
 			return h.API.Activities(ctx, node)
+		},
+		TellHalt: func(_ context.Context, node string, halt ledger.Halt) error {
+			w.Host(node).Node.HearHalt(halt)
+			return nil
 		},
 		Admit: func(ctx context.Context, p *ledger.Placement, body []byte) ([]byte, error) {
 			return h.API.Local.AdmitCreate(ctx, p, body)

@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"strconv"
 	"strings"
@@ -17,26 +18,26 @@ import (
 	"time"
 )
 
-// Each file in testdata/logs is the log of a simulated cluster; zcat shows it. An entry is a line with its index, time and
+// Each file in testdata/logs is the log of a cluster in a test; zcat shows it. An entry is a line with its index, time and
 // command. The indented line below it has the result, a checksum of the state, and the hosts that the queue would grant.
 // The final snapshot ends the file. The logs named "random" are random commands among hosts that rules exclude, which is
 // rare in the simulator.
 //
-// A released level must replay in the same way for ever, so -update only completes files that have no results yet. To add a log:
-//
-//	DDOCKER_SIM=7,1 DDOCKER_SIM_LOGS=$PWD/consensus/ledger/testdata/logs go test ./agent -run 'TestSimulationOfMoves$'
-//	go test ./consensus/ledger -run RecordedLogs -update
-//
-// For an older level, lower [Version] during the first command. The schedule may then fail, but its log is written.
+// A released level must replay in the same way for ever, so -update only completes files that have no results yet.
+// "make record-log" adds a log: see docs/dev/testing.md.
 func TestRecordedLogsReplayToTheSameState(t *testing.T) {
 	files, err := filepath.Glob("testdata/logs/*.gz")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no recorded logs: %v", err)
 	}
+
+	effective := map[string]bool{}
+	skipped := len(files)
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".gz"), func(t *testing.T) {
+			skipped--
 			recorded := readPacked(t, file)
-			replayed := replayLog(t, recorded)
+			replayed := replayLog(t, recorded, effective)
 			if hasResults := strings.Contains(recorded, "\n\t"); *update && !hasResults {
 				writePacked(t, file, replayed)
 				return
@@ -46,12 +47,26 @@ func TestRecordedLogsReplayToTheSameState(t *testing.T) {
 			}
 		})
 	}
+
+	if skipped == 0 { // -run may select single logs
+		wantEveryVerb(t, effective)
+	}
+}
+
+// wantEveryVerb demands a recording of each verb. Without one, no test notices when a release changes what the verb did.
+func wantEveryVerb(t *testing.T, effective map[string]bool) {
+	for field := range reflect.TypeFor[Command]().Fields() {
+		if field.Type.Kind() == reflect.Pointer && !effective[field.Name] {
+			t.Errorf(`no recorded log has a command %s that changes the state: add a log with "make record-log TEST=TestName PACKAGE=./agent"`, field.Name)
+		}
+	}
 }
 
 const snapshotHeading = "\tsnapshot\n"
 
 // replayLog applies the entries of a recording, and returns the recording with the present results.
-func replayLog(t *testing.T, recorded string) string {
+// It adds the verbs that were accepted and have changed the state to effective.
+func replayLog(t *testing.T, recorded string, effective map[string]bool) string {
 	l := New()
 	var out strings.Builder
 	entries, _, _ := strings.Cut(recorded, snapshotHeading)
@@ -70,11 +85,17 @@ func replayLog(t *testing.T, recorded string) string {
 		if c.Since() != c.Version {
 			t.Errorf("this entry would now get version %d: %s", c.Since(), line)
 		}
+
+		before := l.Snapshot()
 		code := Code("ok")
 		if refusal := l.Apply(index, at, []byte(command)).Refusal; refusal != nil {
 			code = refusal.Code
 		}
 		state := l.Snapshot()
+		if verbs := verbsOf(&c); code == "ok" && !effective[verbs[0]] {
+			effective[verbs[0]] = hasChanged(t, before, state)
+		}
+
 		state.memos = nil // they would be most of the work, and the final snapshot has them
 		fmt.Fprintf(&out, "%s\t%s %04x", line, code, uint16(crc32.ChecksumIEEE(withoutDisplayText(t, state))))
 		queue, nodes := l.Next(at, func(*Placement, string) bool { return true })
@@ -84,6 +105,13 @@ func replayLog(t *testing.T, recorded string) string {
 		out.WriteString("\n")
 	}
 	return out.String() + snapshotHeading + string(withoutDisplayText(t, l.Snapshot()))
+}
+
+// hasChanged compares two states, apart from the index and the remembered results, which any entry changes.
+func hasChanged(t *testing.T, before, after Snapshot) bool {
+	before.head.Index = after.head.Index
+	before.head.Memos, before.memos = after.head.Memos, after.memos
+	return !bytes.Equal(withoutDisplayText(t, before), withoutDisplayText(t, after))
 }
 
 // displayTexts match the sentences in a snapshot that are only shown to users. Releases may word them differently.

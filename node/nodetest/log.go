@@ -61,6 +61,15 @@ func (l *Log) Since(n int) []ledger.Command {
 	return list
 }
 
+// Walk visits all entries in order.
+func (l *Log) Walk(visit func(index uint64, at time.Time, command []byte)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i, e := range l.entries {
+		visit(uint64(i+1), e.at, e.data)
+	}
+}
+
 // Replica returns a new replica that is up to date and stays so.
 func (l *Log) Replica() *Replica {
 	r := &Replica{log: l, ledger: ledger.New(), changed: make(chan struct{})}

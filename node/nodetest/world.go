@@ -17,6 +17,7 @@ import (
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/enginetest"
 	"ddocker/sched"
+	"ddocker/test/recording"
 	"ddocker/test/vnet"
 )
 
@@ -55,6 +56,7 @@ func InWorldAt(t *testing.T, level, n int, play func(w *World)) {
 			w.Add(fmt.Sprintf("n%d", i+1))
 		}
 		play(w)
+		recording.Save(t, w.Log.Walk)
 	})
 }
 
