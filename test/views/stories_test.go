@@ -2,6 +2,8 @@ package views
 
 import (
 	"fmt"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,6 +11,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/machine/engine/enginetest"
+	machinegpu "ddocker/machine/gpu"
 	"ddocker/protocol"
 	"ddocker/settings"
 )
@@ -138,15 +141,15 @@ func TestQueuedInVain(t *testing.T) {
 
 func TestShareOfAGPU(t *testing.T) {
 	record(t, func(r *recorder) {
-		r.run(owner, "web", onN2, `"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]],"Options":{"share":"8g"}}]`)
-		r.Settle()
-		p := r.Placement("web")
-		excess := ledger.Excess{Container: p.Container, Host: "n2", GPU: "0", Used: 20 << 30, Share: p.Grant.Share}
-		r.Propose(ledger.Command{Outgrow: &ledger.Outgrow{Placement: p.ID, Node: p.Node, Excess: excess}})
+		const share = `"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]],"Options":{"share":"8g"}}]`
+		r.run(owner, "web", onN2, share)
+		r.create(other, "rival", onN2, share)
+		used := r.n2.Machine.GPUs().GPUs[0]
+		used.Processes = []machinegpu.Process{{PID: 100, Container: r.Placement("web").Container, Memory: 20 << 30}}
+		r.n2.Machine.Plug(used)
 		r.step("over its share")
-		excess.Stopped = true
-		r.Propose(ledger.Command{Outgrow: &ledger.Outgrow{Placement: p.ID, Node: p.Node, Excess: excess}})
-		r.n2.Twin.Exit("web", 143)
+
+		r.do(other, "POST /containers/rival/start", "")
 		r.step("stopped for that")
 	})
 }
@@ -325,5 +328,138 @@ func TestPipeline(t *testing.T) {
 		r.Settle()
 		r.n1.Twin.Exit("plot", 0)
 		r.step("given up, and done")
+	})
+}
+
+func TestEndsOfAJob(t *testing.T) {
+	record(t, func(r *recorder) {
+		r.watched = []string{"fit"}
+		retry := func() {
+			r.do(owner, "POST /ddocker/queue/fit/join", "")
+			r.Settle()
+		}
+
+		r.create(owner, "fit", onN2+`,"ddocker.job":"fit","ddocker.job.time-limit":"5m"`, gpu)
+		time.Sleep(6 * time.Minute)
+		r.step("at its time limit")
+
+		retry()
+		r.n2.Twin.HandleTerm(func(enginetest.Term) {})
+		if err := r.n2.Docker.Stop(r.Context(), "fit", nil); err != nil {
+			r.Fatal(err)
+		}
+		r.step("stopped by its engine")
+
+		retry()
+		r.n2.Twin.Starve("fit")
+		r.n2.Twin.Exit("fit", 0)
+		r.step("done, although a process ran out of memory")
+	})
+}
+
+func TestFailingHardware(t *testing.T) {
+	record(t, func(r *recorder) {
+		r.run(owner, "web", onN2, gpu)
+		r.n2.Disks.SetFull(true)
+		time.Sleep(time.Minute)
+		r.n2.Twin.Exit("web", 1)
+		r.step("failed on a full disk")
+
+		r.n2.Disks.SetFull(false)
+		time.Sleep(2 * time.Minute)
+		r.do(owner, "POST /containers/web/start", "")
+		broken := r.n2.Machine.GPUs().GPUs[0]
+		broken.Unavailable, broken.Fault = "Xid 79", machinegpu.FaultNeedsReset
+		r.n2.Machine.Plug(broken)
+		r.n2.Twin.Exit("web", 1)
+		r.step("failed with its GPU")
+	})
+}
+
+func TestFailedGang(t *testing.T) {
+	record(t, func(r *recorder) {
+		r.watched = []string{"train-1"}
+		for _, h := range r.Hosts {
+			r.Propose(ledger.Command{Survey: &ledger.Survey{Node: h.ID}})
+		}
+		const gang = `"ddocker.job":"train","ddocker.job.nodes":"2",`
+		r.create(owner, "train-0", gang+`"ddocker.job.index":"1"`, gpu)
+		r.create(owner, "train-1", gang+`"ddocker.job.index":"2"`, gpu)
+		r.step("running")
+
+		r.Host(r.Placement("train-0").Node).Twin.Exit("train-0", 1)
+		time.Sleep(time.Minute)
+		r.step("the other member has failed")
+	})
+}
+
+func TestRemovedDataset(t *testing.T) {
+	record(t, func(r *recorder) {
+		r.watched = []string{"web", "fit"}
+		const mounts = `,"ddocker.data":"words:/data"`
+		words := r.n2.AddDataset("words", owner.user, map[string]string{"first": "one"})
+		r.run(owner, "web", onN2+mounts, "")
+		r.do(owner, "POST /containers/web/stop", "")
+		r.create(owner, "count", onN2+`,"ddocker.job":"count","ddocker.job.output":"counts:/out"`, "")
+		r.create(owner, "fit", onN2+`,"ddocker.job":"fit","ddocker.data":"counts:/data"`, "")
+		r.step("a job waits for the output of another")
+
+		r.Propose(ledger.Command{RemoveDataset: &ledger.RemoveDataset{IDs: []string{words.ID}}})
+		r.step("the dataset of web is removed")
+	})
+}
+
+func TestRestoredVolume(t *testing.T) {
+	record(t, func(r *recorder) {
+		r.do(admin, "POST /ddocker/nodes/n3/drain", "")
+		r.run(owner, "web", onN2, gpu+volume)
+		r.n2.FillVolume("pages")
+		r.do(owner, "POST /ddocker/volumes/pages/backup?every=1h&now=1", "")
+
+		const restore = protocol.PathVolumeRestores + "?name=pages&at=latest"
+		var offer protocol.VolumeRestore
+		r.decode(r.send(owner, "GET "+restore, "").Body.Bytes(), &offer)
+		r.n2.Twin.RefuseIf(func(req *http.Request) string {
+			if strings.HasSuffix(req.URL.Path, "/containers/create") {
+				return "a plugin denies the request"
+			}
+			return ""
+		})
+		r.do(owner, "POST "+restore+"&plan="+offer.Plan, "")
+		r.step("it cannot be recreated")
+
+		r.n2.Twin.RefuseIf(func(*http.Request) string { return "" })
+		r.do(owner, "POST /containers/web/start", "")
+		r.step("running with the restored volume")
+
+		r.watched = append(r.watched, "compare")
+		r.run(owner, "compare", onN2, `"Binds":["pages-on-n2:/old"]`)
+		r.step("another container mounts the old volume")
+	})
+}
+
+func TestInconsistentBackup(t *testing.T) {
+	record(t, func(r *recorder) {
+		// No program writes in these engines, so the story changes the backup host's report.
+		r.n1.Replica.Before(func(c ledger.Command) {
+			if c.Deposit != nil && c.Deposit.Copy != nil {
+				c.Deposit.Copy.Consistency, c.Deposit.Copy.Changed = protocol.Inconsistent, "bank.db"
+			}
+		})
+		r.run(owner, "web", onN2, gpu)
+		r.backUp("web")
+		r.step("a file has changed during the backup")
+	})
+}
+
+// Up to level 28, the backup of a container includes its named volumes.
+func TestSuspendedBackup(t *testing.T) {
+	recordAt(t, 28, func(r *recorder) {
+		r.run(owner, "web", onN2, gpu+volume)
+		r.backUp("web")
+		r.do(owner, "POST /containers/web/stop", "")
+		r.Settle()
+		r.do(owner, "POST /ddocker/volumes/pages/move", `{"host":"n3"}`)
+		r.step("its volume has left")
 	})
 }
