@@ -166,3 +166,6 @@ func (h *Host) FillDisk(t testing.TB) { t.Helper(); h.lab.must(t, "fill", h.numb
 
 // EmptyDisk undoes FillDisk.
 func (h *Host) EmptyDisk(t testing.TB) { t.Helper(); h.lab.must(t, "empty", h.number) }
+
+// MoveDataRoot moves the directory of the host's engine to another path, and restarts the engine.
+func (h *Host) MoveDataRoot(t testing.TB) { t.Helper(); h.lab.must(t, "relocate", h.number) }

@@ -35,6 +35,8 @@
 #                          clean; before used and gpus. ext4 needs a loop device
 #   lab.sh fill I [inodes] take the last byte, or the last inode, of either disk
 #   lab.sh empty I         undo fill
+#   lab.sh relocate I      move the directory of host I's engine to hI/moved, on this machine's
+#                          disk, and restart the engine with that data-root; again to move it back
 #   lab.sh gpus I LINE…    give host I these simulated GPUs; nvml/nvml.c describes LINE:
 #                          'gpu model=TITAN Xp' 'process pid=7 gpu=0' …; the first time
 #                          before the agent's first start, later at any time
@@ -63,6 +65,8 @@
 # other engines: "h2=overlay2 h3=installed" gives h2 the newest one with the storage driver
 # overlay2, and h3 the engine that is installed on this machine. With DDOCKER_ENGINES=installed,
 # all hosts have that one. DDOCKER_LAB_DISKS gives engines a small disk, in memory: "h2=200m".
+# "h2=400m,xfs" makes it a loop device with xfs (from 300m on), btrfs or ext4. "h2=50m,volumes" mounts
+# this machine's large disk at the engine's directory "volumes". The two options can be combined.
 # DDOCKER_LAB_CGROUP2 names hosts that have cgroup v2 even if this machine has v1 beside it: "h1 h2".
 # There they have no controllers, so their containers can have no limits on cores or memory.
 #
@@ -90,6 +94,7 @@ die() { echo "lab: $*" >&2; exit 1; }
 hosts() { find "$lab" -maxdepth 1 -name 'h[0-9]*' -printf '%f\n' 2>/dev/null | tr -d h | sort -n; }
 init() { cat "$lab/$1/init" 2>/dev/null || die "$1 is not up: lab.sh up N"; }
 engine() { echo "unix://$lab/h$1/docker.sock"; }
+data_root() { if [ -d "$lab/h$1/moved" ]; then echo "$lab/h$1/moved"; else echo "$lab/h$1/data"; fi; }
 address() { cat "$lab/h$1/address"; }
 
 # await WHAT CMD…: wait until CMD succeeds, for $patience seconds at most. WHAT is for the
@@ -214,7 +219,7 @@ start_engine() {
   [ -e "$dir/daemon.json" ] || echo '{}' >"$dir/daemon.json"
   small_disk "$1"
   daemon "$1" dockerd env -u TMPDIR PATH="$dir/bin:$path" FAKE_NVML="$dir/gpus" dockerd --config-file "$dir/daemon.json" --host "$(engine "$1")" \
-    --data-root "$dir/data" --exec-root "$dir/exec" --pidfile "$dir/exec/dockerd.pid" \
+    --data-root "$(data_root "$1")" --exec-root "$dir/exec" --pidfile "$dir/exec/dockerd.pid" \
     --exec-opt native.cgroupdriver=cgroupfs --cgroup-parent "/$tag-h$1" "${flags[@]}"
 }
 
@@ -393,7 +398,8 @@ bare() { # reset host I to its state after up and image
   mend "$1"
   [ "$(address "$1")" = "$net.$1" ] || move "$1" "$1"
   remove_gpus "$1"
-  in_box "h$1" rm -rf "$lab/h$1/data/ddocker-datasets"
+  in_box "h$1" rm -rf "$(data_root "$1")/ddocker-datasets"
+  [ ! -d "$lab/h$1/moved" ] || relocate "$1"
   rm -rf "$lab/h$1"/{state,agent.pid,ddocker.sock}
   : >"$lab/h$1/agent.log"
 }
@@ -471,15 +477,51 @@ mend() {
 }
 
 small_disk() { # small_disk I: mount the disk that DDOCKER_LAB_DISKS has for host I's engine
-  local disk
+  local disk words
   for disk in ${DDOCKER_LAB_DISKS:-}; do
     case $disk in "h$1="*) ;; *) continue ;; esac
+    IFS=, read -ra words <<<"${disk#*=}"
     mkdir -p "$lab/h$1/data"
-    has_small_disk "$1" || in_box "h$1" mount -nt tmpfs -o "size=${disk#*=}" small-disk "$lab/h$1/data"
+    has_small_disk "$1" || mount_disks "$1" "${words[@]}"
   done
 }
 # An engine mounts its directory on itself, so a mount point there proves nothing.
-has_small_disk() { in_box "h$1" grep -q "^small-disk $lab/h$1/data " /proc/mounts; }
+has_small_disk() { [ "$(in_box "h$1" stat -c %d "$lab/h$1/data")" != "$(stat -c %d "$lab/h$1")" ]; }
+
+mount_disks() { # mount_disks I SIZE [OPTION…]
+  local host=h$1 dir=$lab/h$1 size=$2 option fs= package= volumes=; shift 2
+  for option; do
+    case $option in
+      xfs) fs=xfs package=xfsprogs ;;
+      btrfs) fs=btrfs package=btrfs-progs ;;
+      ext4) fs=ext4 package=e2fsprogs ;;
+      volumes) volumes=yes ;;
+      *) die "$host=$size,$option: the options of a disk are xfs, btrfs, ext4 and volumes" ;;
+    esac
+  done
+
+  if [ -z "$fs" ]; then
+    in_box "$host" mount -nt tmpfs -o "size=$size" small-disk "$dir/data"
+  else
+    command -v "mkfs.$fs" >/dev/null || "$here/install.sh" "$package"
+    truncate -s "$size" "$dir/data.img"
+    "mkfs.$fs" -q "$dir/data.img" >/dev/null
+    in_box "$host" mount -no loop "$dir/data.img" "$dir/data"
+    rm "$dir/data.img" # the kernel frees the file and its loop device when the host ends
+  fi
+
+  [ -z "$volumes" ] || in_box "$host" sh -ec "cd $dir; mkdir -p volumes data/volumes; mount -n --bind volumes data/volumes"
+}
+
+relocate() { # copies as docs/admin/disks.md says
+  local from to=$lab/h$1/moved; from=$(data_root "$1")
+  [ "$from" != "$to" ] || to=$lab/h$1/data
+  stop_engine "$1"
+  in_box "h$1" rsync -aHAXS --numeric-ids "$from/" "$to/"
+  in_box "h$1" find "$from" -mindepth 1 ! -path "$from/volumes" -delete # these two may be mount points
+  [ "$to" = "$lab/h$1/moved" ] || rm -r "$from"
+  resume_engine "$1"
+}
 
 settle
 case "${1:-}" in
@@ -500,7 +542,7 @@ case "${1:-}" in
   deafen) deafen "$2" "$3" -I ;;
   hear) deafen "$2" "$3" -D ;;
   restart) restart "$2" "${3:-TERM}" ;;
-  live | poweroff | poweron | reboot) "$1" "$2" ;;
+  live | poweroff | poweron | reboot | relocate) "$1" "$2" ;;
   small | disk | fill | empty) "$@" ;;
   engine) signal "$2" dockerd "$3" ;;
   *) sed -n '2,/^set/s/^# \{0,1\}//p' "$0"; exit 2 ;;
