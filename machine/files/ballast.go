@@ -21,6 +21,9 @@ const (
 	ballastPiece   = 512 << 10 // bytes
 	pieceInodes    = 24        // empty files beside each piece
 	piecesForMoves = 2         // which [Store.MakeRoom] leaves
+
+	trialBytes = ballastPiece / 4
+	trialFiles = pieceInodes / 2
 )
 
 // KeepBallast makes the pieces that are missing, unless the disk is nearly full. It costs nothing while all are there.
@@ -76,7 +79,7 @@ func makePiece(path string) error {
 	return err
 }
 
-// MakeRoom frees a piece of the ballast if the engine's disk has next to no space or inodes.
+// MakeRoom frees a piece of the ballast if the engine's disk is too full for a small request.
 func (s *Store) MakeRoom(ctx context.Context) {
 	if s.cfg.Ballast && !s.ballasted.Load() && s.engineDir.Load() == nil {
 		s.locateEngine(ctx) // the agent may have just started; after an error there is nothing to free
@@ -85,11 +88,28 @@ func (s *Store) MakeRoom(ctx context.Context) {
 	if root == nil {
 		return
 	}
-	space, err := s.cfg.Disks.Space(*root)
-	lacksInodes := space.TotalFiles > 0 && space.FreeFiles < pieceInodes/2
-	if err == nil && (space.Free < ballastPiece/4 || lacksInodes) {
+
+	err := tryAllocating(*root)
+	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
 		s.freePiece(*root, ballastPieces-piecesForMoves)
 	}
+}
+
+// tryAllocating briefly takes the bytes and inodes that the engine needs for a request. The reported free space does not tell
+// whether that works: XFS refuses new files with some hundred KiB free, and btrfs when only its metadata is full.
+func tryAllocating(dir string) error {
+	for range trialFiles {
+		fd, err := unix.Open(dir, unix.O_TMPFILE|unix.O_WRONLY|unix.O_CLOEXEC, 0o600) // nameless, so a crash leaves nothing
+		if err != nil {
+			return err
+		}
+		defer unix.Close(fd)
+
+		if err := unix.Fallocate(fd, 0, 0, trialBytes/trialFiles); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // FreeBallast removes one piece, and reports whether there was one.

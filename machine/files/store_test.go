@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net"
 	"net/http"
@@ -480,18 +481,46 @@ func TestBallastIsFreedInPiecesAndRenewedOnlyWithSpace(t *testing.T) {
 			}
 			w.from.SetFull(false)
 		}
-		for isFull, want := range map[bool]int{false: 8, true: 2} {
-			w.from.SetFull(false)
-			must(t, w.from.KeepBallast(ctx))
-			w.from.SetFull(isFull)
-			for range 10 {
-				w.from.MakeRoom(ctx)
-			}
-			if pieces := free(); pieces != want {
-				t.Errorf("full: %v; clean-ups leave %d pieces, want %d", isFull, pieces, want)
-			}
-		}
 	})
+}
+
+// The disks of this test report a free terabyte all the time.
+func TestBallastIsFreedWhenTheDiskRefusesFiles(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can mount a small disk")
+	}
+	for _, c := range []struct {
+		name                  string
+		files, size, wantLeft int
+	}{
+		{"room", 0, 0, 8},
+		{"no bytes", 100, 1 << 20, 2},
+		{"no inodes", 1000, 0, 2},
+	} {
+		inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
+			dir := w.to.dir + "/engine"
+			must(t, os.MkdirAll(dir, 0o700), syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=5m,nr_inodes=300"))
+			defer syscall.Unmount(dir, syscall.MNT_DETACH)
+			must(t, w.to.KeepBallast(ctx))
+
+			for round := range 10 { // a writer takes each piece that is freed
+				for i := range c.files {
+					if os.WriteFile(fmt.Sprintf("%s/%d.%d", dir, round, i), make([]byte, c.size), 0o600) != nil {
+						break
+					}
+				}
+				w.to.MakeRoom(ctx)
+			}
+
+			left := 0
+			for w.to.FreeBallast(ctx) {
+				left++
+			}
+			if left != c.wantLeft {
+				t.Errorf("%s: clean-ups leave %d pieces, want %d", c.name, left, c.wantLeft)
+			}
+		})
+	}
 }
 
 func TestOnlyAVolumeWithoutAContainerIsEmptied(t *testing.T) {
