@@ -165,9 +165,8 @@ func (n *Node) Reconcile(ctx context.Context) error {
 		return err
 	}
 	n.Runners.SettleLimits(placed, list)
-	if n.Creator.SettleAliases(ctx, list) {
-		n.Runners.RepeatStarts(list)
-	}
+	aliasesWritten := n.Creator.SettleAliases(ctx, list)
+	n.Runners.RepeatStarts(list, aliasesWritten)
 	n.Runners.CorrectList(list)
 	n.Creator.SettleDevices(ctx, placed, list)
 	n.sweepFiles(ctx)

@@ -34,7 +34,10 @@ func (l *Local) takeDataLinks(ctx context.Context, p *ledger.Placement, has *mou
 		}
 		// The engine's directory may have moved since the create. No user knows a placement's ID before then.
 		isOwn := p != nil && link.Placement == p.ID
-		if isOwn || filepath.Dir(m.Source) == dir {
+		if boundIn := filepath.Dir(m.Source); boundIn != dir {
+			link.FormerDir = boundIn
+		}
+		if isOwn || link.FormerDir == "" {
 			links[m.Destination], has.Mounts[i].Type = link, mountDataset
 		}
 	}

@@ -221,3 +221,20 @@ func TestAStandbyKeepsTheDataset(t *testing.T) {
 		w.wantRunning(w.spare)
 	})
 }
+
+func TestAContainerLeavesAHostThatHasNoSpaceForItsDataset(t *testing.T) {
+	withData(t, func(w dataWorld) {
+		w.run(w.spare, "")
+		w.stop()
+		w.evict()
+		w.spare.Disks.SetFull(true)
+
+		got := w.n1.Want(http.StatusServiceUnavailable, "ddocker start --move nb", wire.Post, "/containers/nb/start", "")
+		w.WantWords(got.Header.Get(protocol.HeaderRefusal), string(protocol.KindUnfit)) // on which --move acts
+
+		askMove(w.World, `{"start":true}`)
+		if m := finishMove(w.World); !m.Runs {
+			t.Errorf("%+v", m)
+		}
+	})
+}

@@ -184,7 +184,7 @@ func (s *Store) publish(ctx context.Context, c Copy) error {
 			return err
 		}
 	}
-	if err := cmp.Or(c.at.touch(), s.cfg.Disks.Sync(ctx, c.at.root())); err != nil {
+	if err := cmp.Or(c.at.renewLabel(), c.at.touch(), s.cfg.Disks.Sync(ctx, c.at.root())); err != nil {
 		return err
 	}
 	err := cmp.Or(os.RemoveAll(c.at.whole()), os.Symlink(".", c.at.whole()))

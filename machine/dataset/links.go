@@ -21,11 +21,14 @@ type Links struct {
 	exist atomic.Bool
 
 	mu    sync.Mutex
-	loans map[engine.DataLink]int
+	loans map[string]int // by the name of the link
+	// forwards counts the calls of Forward that have not ended, and forwardPaths has what they have made, parents first.
+	forwards     int
+	forwardPaths []string
 }
 
 // NewLinks returns the links into a store.
-func NewLinks(s *Store) *Links { return &Links{store: s, loans: map[engine.DataLink]int{}} }
+func NewLinks(s *Store) *Links { return &Links{store: s, loans: map[string]int{}} }
 
 // LinkDir returns the directory of all links.
 func (s *Store) LinkDir(ctx context.Context) (string, error) {
@@ -100,17 +103,17 @@ func (l *Links) Lend(ctx context.Context, link engine.DataLink) (end func(), err
 	if err := l.point(at, empty); err != nil {
 		return nil, err
 	}
-	l.loans[link]++
+	l.loans[link.Name()]++
 	return func() { l.endLoan(link, at) }, nil
 }
 
 func (l *Links) endLoan(link engine.DataLink, at linkPaths) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.loans[link]--; l.loans[link] > 0 {
+	if l.loans[link.Name()]--; l.loans[link.Name()] > 0 {
 		return
 	}
-	delete(l.loans, link)
+	delete(l.loans, link.Name())
 	if err := l.point(at, at.files); err != nil {
 		l.store.cfg.Logger.Warn("the link to a dataset is not restored yet", "link", at.link, "err", err)
 	}
@@ -146,7 +149,7 @@ func (l *Links) sweepLink(ctx context.Context, link engine.DataLink, isNeeded fu
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.loans[link] > 0:
+	case l.loans[link.Name()] > 0:
 		return nil
 	case isNeeded(link.Placement):
 		return l.point(at, at.files)

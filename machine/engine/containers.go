@@ -155,6 +155,8 @@ type Details struct {
 	Resized  string            // label LabelResized
 	ForShare []string          // label LabelShareVariables
 	Data     map[string]string // see FindDataBinds
+	// MountLabel is the SELinux label of its files, or "" if the engine does not use SELinux.
+	MountLabel string
 	// Setup is a hash of its ID and of what a user can change: limits, restart policy and networks.
 	Setup string
 	// Failure says why its last start failed.
@@ -226,6 +228,7 @@ func (e *Engine) Details(ctx context.Context, id string) (f Details, err error) 
 		}
 	}
 	f.Name, f.Setup, f.Data = strings.TrimPrefix(in.Name, "/"), setupOf(in), FindDataBinds(in.Mounts)
+	f.MountLabel = in.MountLabel
 	f.Created, _ = time.Parse(time.RFC3339Nano, in.Created) // engines always write it
 	f.AutoRemove = in.HostConfig != nil && in.HostConfig.AutoRemove
 	if err == nil && len(f.GPUs) > 0 {

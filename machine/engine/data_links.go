@@ -8,8 +8,12 @@ import (
 	"github.com/docker/docker/api/types/container"
 )
 
-// DataLink names the symbolic link through which the containers of a placement mount a version of a dataset. Both fields are IDs.
-type DataLink struct{ Placement, Version string }
+// DataLink names the symbolic link through which the containers of a placement mount a version of a dataset.
+type DataLink struct {
+	Placement, Version string // IDs
+	// FormerDir is where a container expects the link if the engine's directory has moved since its create. Otherwise it is "".
+	FormerDir string
+}
 
 var dataLinkPath = regexp.MustCompile(`/mounts/([\w-]+)\.([\w-]+)\.dataset$`)
 
@@ -22,7 +26,7 @@ func ParseDataLink(source string) (link DataLink, ok bool) {
 	if match == nil {
 		return DataLink{}, false
 	}
-	return DataLink{match[1], match[2]}, true
+	return DataLink{Placement: match[1], Version: match[2]}, true
 }
 
 // IsDataLink reports whether [ParseDataLink] accepts a source.

@@ -93,6 +93,15 @@ func (n *Creator) LendData(ctx context.Context, links map[string]engine.DataLink
 		if end != nil {
 			empty, ends = append(empty, target), append(ends, end)
 		}
+
+		if link.FormerDir == "" {
+			continue
+		}
+		if end, err = n.DataLinks.Forward(ctx, link); err != nil {
+			done()
+			return nil, nil, fmt.Errorf("link the dataset at %s into Docker's former directory on host %s: %w", target, n.Cfg.Name, err)
+		}
+		ends = append(ends, end)
 	}
 	return empty, done, nil
 }

@@ -8,8 +8,10 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"ddocker/consensus/ledger"
+	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/node/create"
@@ -40,7 +42,11 @@ func (n *Runners) provideData(ctx context.Context, container string) error {
 			continue
 		}
 		if err := n.Creator.Datasets.Provide(ctx, m.ID, disk.ForImage); err != nil {
-			return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s cannot start: %v", p.Name, err)}
+			refusal := &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s cannot start: %v", p.Name, err)}
+			if errors.Is(err, dataset.ErrNoSpace) { // "start --move" then looks for another host
+				refusal.Code, refusal.Prospect = ledger.Full, ledger.Unfit
+			}
+			return refusal
 		}
 	}
 	if n.recall(r).StopsAsked != stops {
@@ -78,6 +84,16 @@ func (n *Runners) readyData(p *ledger.Placement) error {
 	return nil
 }
 
+// relabelData lets a container read its datasets under SELinux.
+func (n *Runners) relabelData(p *ledger.Placement, has *engine.Details) error {
+	for _, m := range p.Data {
+		if err := n.Cfg.Datasets.Relabel(n.Life, m.ID, has.MountLabel); err != nil {
+			return fmt.Errorf("prepare dataset %s on host %s: %w", m.Ref(), n.Cfg.Name, err)
+		}
+	}
+	return nil
+}
+
 // hasLostData reports whether a copy has been found damaged, which may have happened between its check and the engine's start.
 func (n *Runners) hasLostData(p *ledger.Placement) bool {
 	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.DataToFetch(p.Data, n.Cfg.ID)) > 0 })
@@ -88,6 +104,21 @@ func (n *Runners) hasLostData(p *ledger.Placement) bool {
 func (n *Runners) hasOtherData(p *ledger.Placement, has *engine.Details) (bool, error) {
 	sources, err := n.Creator.DataBinds(p)
 	return len(sources) > 0 && !maps.Equal(sources, has.Data), err
+}
+
+// hasFailedOnOldBind reports whether the engine could not start a container because it binds a dataset in the engine's former
+// directory. P may be nil.
+func (n *Runners) hasFailedOnOldBind(p *ledger.Placement, has *engine.Details) bool {
+	if p == nil {
+		return false
+	}
+	present, _ := n.Creator.DataBinds(p) // after an error, the next reconciliation looks again
+	for target, source := range present {
+		if old := has.Data[target]; old != "" && old != source && strings.Contains(has.Failure, old) {
+			return true
+		}
+	}
+	return false
 }
 
 // runsOnLoan reports whether plain docker has started a running container while a dataset was an empty directory. P may be nil.

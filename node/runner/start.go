@@ -229,6 +229,9 @@ func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 			}
 		}
 	}
+	if err := n.relabelData(p, &has); err != nil {
+		return "", err
+	}
 	again := false
 	if !has.Running {
 		if again, err = n.Creator.CheckSupply(p, has); err != nil {
@@ -290,14 +293,23 @@ func hasGPUs(has engine.Details, g *sched.Grant) bool {
 	return len(g.GPUs) == 0 || slices.Equal(slices.Sorted(slices.Values(g.GPUs)), uuids)
 }
 
-// RepeatStarts starts the containers that their engine has failed to start while their GPUs' alias was missing. That happens
-// to a container with a restart policy after a reboot, and while NVIDIA's specification has a fault.
-func (n *Runners) RepeatStarts(list []engine.Container) {
+// RepeatStarts starts the containers with a restart policy that their engine has failed to start for a reason that the agent cures.
+// The alias of their GPUs is missing after a reboot, and while NVIDIA's specification has a fault. The binds of their datasets lead
+// nowhere after the engine's directory has moved.
+func (n *Runners) RepeatStarts(list []engine.Container, aliasesWritten bool) {
 	for _, c := range list {
-		if c.Alias == "" || c.Running {
+		if c.Running {
 			continue
 		}
 		p := n.PlacementOf(c.ID)
+		mayBeCured := p != nil && len(p.Data) > 0
+		if c.Alias != "" {
+			mayBeCured = aliasesWritten
+		}
+		if !mayBeCured {
+			continue
+		}
+
 		isLeftBehind := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { // a restart policy moves no volume
 			return slices.ContainsFunc(l.VolumesAway(p), func(o *ledger.Object) bool { return o.Destination() != n.Cfg.ID })
 		})
@@ -312,9 +324,14 @@ func (n *Runners) RepeatStarts(list []engine.Container) {
 
 func (n *Runners) repeatStart(c *engine.Container) {
 	has, err := n.Cfg.Engine.Details(n.Life, c.ID)
-	if err != nil || !strings.Contains(has.Failure, cdi.Prefix+c.Alias) {
+	if err != nil {
 		return
 	}
+	lackedAlias := c.Alias != "" && strings.Contains(has.Failure, cdi.Prefix+c.Alias)
+	if !lackedAlias && !n.hasFailedOnOldBind(n.PlacementOf(c.ID), &has) {
+		return
+	}
+
 	r := n.use(n.keyOf(c.ID))
 	defer n.leave(r)
 	isDue := false

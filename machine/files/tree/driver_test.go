@@ -91,7 +91,7 @@ func TestATreeGetsTheLabelOfTheDirectoryThatItReplaces(t *testing.T) {
 	writeAll(t, staged, map[string]string{"base/rows": "x"})
 	must(t, os.Symlink(other, staged+"/link"), unix.Setxattr(volume, selinuxLabel, []byte(label), 0), CopyLabel(volume, staged))
 	for at, want := range map[string]bool{staged: true, staged + "/base": true, staged + "/base/rows": true, other: false} {
-		if got := string(readLabel(at)); (got == label) != want {
+		if got := string(ReadLabel(at)); (got == label) != want {
 			t.Errorf("%s has the label %q", at, got)
 		}
 	}

@@ -11,10 +11,15 @@ const selinuxLabel = "security.selinux"
 
 // CopyLabel gives all files of a tree the SELinux label of another directory, unless the tree's root has it already.
 func CopyLabel(from, to string) error {
-	label := readLabel(from)
-	if label == nil || bytes.Equal(label, readLabel(to)) {
+	label := ReadLabel(from)
+	if label == nil || bytes.Equal(label, ReadLabel(to)) {
 		return nil
 	}
+	return SetLabel(to, label)
+}
+
+// SetLabel gives all files of a tree an SELinux label, the root last.
+func SetLabel(to string, label []byte) error {
 	err := walkAll(to, func(w *walker, e *entry) error {
 		top := w.stack[len(w.stack)-1]
 		switch {
@@ -34,8 +39,8 @@ func CopyLabel(from, to string) error {
 	return nil
 }
 
-// readLabel returns nil on a host without SELinux.
-func readLabel(dir string) []byte {
+// ReadLabel returns the SELinux label of a directory, or nil on a host without SELinux.
+func ReadLabel(dir string) []byte {
 	label := make([]byte, maxValue)
 	n, err := unix.Getxattr(dir, selinuxLabel, label)
 	if err != nil {
