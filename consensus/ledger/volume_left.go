@@ -43,7 +43,15 @@ func (l *Ledger) NameOnceLeft(o *Object, called VolumeName) VolumeName {
 	if lost := l.LostVolume(o.Name); lost != nil {
 		host = lost.Host
 	}
-	return l.findAlias(NameWithHost(called, host), l.volumeNamesFor(o.Owner))
+
+	names := l.volumeNamesFor(o.Owner)
+	for i := range l.lostObjects {
+		// A kept volume of a removed host is on no list, but returns with its name.
+		if kept := &l.lostObjects[i]; l.level >= level31 && kept.Host != "" && kept.Object.IsLeft() && kept.Object.Owner == o.Owner {
+			names[kept.Object.Identity()] = kept.Object.Alias
+		}
+	}
+	return l.findAlias(NameWithHost(called, host), names)
 }
 
 // leaveVolume takes from a volume the name that its owner calls it. A lost one goes off the lists until it is back.
