@@ -28,7 +28,7 @@ var checks = []check{
 	{"toolkit", toolkitOrSnapFaults, nil},
 	{"runc", runcFaults, nil},
 	{"card-access", lostAccess, nil},
-	{"disk", fullDisks, nil},
+	{"disk", diskFaults, nil},
 	{"inodes", fewInodes, nil},
 	{"copies", copiesOfHost, uncopiedDatasets},
 	{"memory", memoryKills, nil},

@@ -240,6 +240,25 @@ func full(containers []survey.Container, volumes ...survey.Volume) Facts {
 	return Facts{Disks: []Disk{{Engine: true, Space: disk.Space{Total: 100, Free: 5}, Content: survey.Content{Containers: containers, Volumes: volumes}}}}
 }
 
+func TestASmallRootDiskBesideLargeVolumesIsANote(t *testing.T) {
+	empty := func(path string, total int64) Disk {
+		return Disk{Path: path, Engine: true, Space: disk.Space{Total: total, Free: total}}
+	}
+	for _, c := range []struct {
+		second Disk
+		want   bool
+	}{
+		{empty("/docker/volumes", 4e12), true},
+		{empty("/docker/volumes", 60e9), false},
+		{empty("/containerd", 4e12), false},
+	} {
+		complaints, notes := SplitNotes(diskFaults(&Facts{Disks: []Disk{empty("/docker", 50e9), c.second}}))
+		if len(complaints) > 0 || (len(notes) == 1) != c.want {
+			t.Errorf("%+v: complaints %v, notes %v", c.second, complaints, notes)
+		}
+	}
+}
+
 func TestTheRemedyForLargeLogsIsALimit(t *testing.T) {
 	for logs, want := range map[int64]bool{1: false, 5000: true} {
 		f := full([]survey.Container{{Name: "job", Size: 5000, Logs: logs}})

@@ -72,7 +72,8 @@ func noLeader(c *Cluster) []complaint {
 			why.Down = append(why.Down, h.Name)
 		}
 	}
-	advice := `bring the voters back; if most are permanently lost, see "ddocker raft recover --help"`
+	advice := `bring the voters back; if their addresses have changed, restart the agents with DDOCKER_JOIN set to another host's new address; ` +
+		`if most are permanently lost, see "ddocker raft recover --help"`
 	if !why.LacksQuorum() {
 		advice = "try again in a few seconds: an election may be under way"
 	}

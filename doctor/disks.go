@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 
 	"ddocker/machine/engine"
@@ -42,6 +43,24 @@ func (h heap) largest() string {
 // limitLogs is the remedy for large logs, given the file of the engine's settings.
 const limitLogs = `; limit logs with "--log-opt max-size=100m", or for all new containers with "log-opts": ` +
 	`{"max-size": "100m", "max-file": "3"} in %s, which takes effect when Docker restarts`
+
+func diskFaults(f *Facts) []complaint { return append(fullDisks(f), smallRootDisk(f)...) }
+
+// smallRootDisk notes that datasets do not get to a much larger disk that is mounted at the engine's directory of volumes.
+func smallRootDisk(f *Facts) []complaint {
+	for _, volumes := range f.Disks {
+		root := f.Disks[0] // the engine's directory comes first
+		if volumes.Path != path.Join(root.Path, "volumes") || volumes.Total < 2*root.Total {
+			continue
+		}
+		return []complaint{{
+			Problem: fmt.Sprintf("datasets are stored in %s, on a disk of %s, and cannot use the disk of %s at %s", root.Path, size(root.Total), size(volumes.Total), volumes.Path),
+			Advice:  fmt.Sprintf(`if they need more space, stop Docker, copy the rest of %s to the larger disk with "rsync -aHAXS", and mount that disk there, as the manual says under "Disks"`, root.Path),
+			Note:    true,
+		}}
+	}
+	return nil
+}
 
 // fullDisks says who fills a disk. It proposes no command, because each would destroy somebody's files.
 func fullDisks(f *Facts) (found []complaint) {
