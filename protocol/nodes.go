@@ -45,6 +45,10 @@ type PlacedContainer struct {
 	Name, ID, Owner, Type string
 }
 
+// QueryRemovedWith names a further host that the same command removes, so that a [Departure] does not count on its backups. It may
+// be repeated.
+const QueryRemovedWith = "with"
+
 // Departure is what the cluster loses with a host. It is the answer of /ddocker/leave, and of the
 // removal of a node.
 type Departure struct {

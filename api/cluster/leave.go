@@ -19,7 +19,7 @@ import (
 const handOverTime = 5 * time.Second
 
 // departing returns what the cluster would lose with a node.
-func (a *Cluster) departing(n *ledger.Node) protocol.Departure {
+func (a *Cluster) departing(n *ledger.Node, removedWith ...string) protocol.Departure {
 	d := protocol.Departure{Node: n.Name, Role: a.roles()[n.Node], Containers: []protocol.PlacedContainer{}, Networks: []string{}, Volumes: []string{}, Images: []string{}}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		d.Containers = append(placementRows(l, n), unmanagedRows(l, n)...)
@@ -28,8 +28,12 @@ func (a *Cluster) departing(n *ledger.Node) protocol.Departure {
 				d.Containers = append(d.Containers, protocol.PlacedContainer{Name: ledger.NameWithHost(old.Name, old.Host)})
 			}
 		}
+
+		survives := func(c *ledger.Copy) bool {
+			return c.Node != n.Node && !slices.Contains(removedWith, l.NodeName(c.Node))
+		}
 		for _, p := range l.Placed(n.Node) {
-			if c := l.CopyOf(p); c != nil && c.Node != n.Node {
+			if slices.ContainsFunc(l.PointsOf(p), survives) {
 				d.Copied = append(d.Copied, p.Name)
 			}
 		}
@@ -40,7 +44,7 @@ func (a *Cluster) departing(n *ledger.Node) protocol.Departure {
 				d.Networks = append(d.Networks, o.Name)
 			case ledger.Volume:
 				d.Volumes = append(d.Volumes, string(called.Of(o.Name)))
-				if c := l.CopyOf(o); c != nil && c.Node != n.Node {
+				if slices.ContainsFunc(l.PointsOf(o), survives) {
 					d.CopiedVolumes = append(d.CopiedVolumes, string(called.Of(o.Name)))
 				}
 			}
@@ -116,7 +120,7 @@ func (a *Cluster) removeNode(w http.ResponseWriter, c *fleet.Call) error {
 	if err := metrics.TakeOver(ctx, a.Fleet, n.Node); err != nil {
 		a.Log.Debug("last hours of a removed host not copied", "host", n.Name, "err", err)
 	}
-	d := a.departing(n)
+	d := a.departing(n, c.URL.Query()[protocol.QueryRemovedWith]...)
 	if refusal := ledger.RefuseLastDatasets(n.Name, slices.Clone(d.Datasets)); refusal != nil && !force {
 		return refusal
 	}

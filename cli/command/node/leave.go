@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -114,8 +115,11 @@ func nodeRm(ctx context.Context, a *command.App, force bool, names []string) err
 		return err
 	}
 	return a.Each(ctx, names, func(name string) error {
+		query := url.Values{protocol.QueryRemovedWith: names[slices.Index(names, name)+1:]}
+		maps.Copy(query, apiclient.Forced(force))
+
 		var d protocol.Departure
-		if err := cluster.Decode(ctx, http.MethodDelete, protocol.FillPath(protocol.PathNode, url.PathEscape(name)), apiclient.Forced(force), &d); err != nil {
+		if err := cluster.Decode(ctx, http.MethodDelete, protocol.FillPath(protocol.PathNode, url.PathEscape(name)), query, &d); err != nil {
 			return err
 		}
 		printDeparture(a, d)

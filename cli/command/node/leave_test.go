@@ -40,8 +40,10 @@ func TestNodeRmGoesOnPastAHostThatIsUp(t *testing.T) {
 	g.Runs(t, "", "node", "rm", "gpu1", "gpu2", "gpu3").Wants(t, 1, "gpu2\ngpu3\n",
 		"Error: host gpu1 is up\nContainers on gpu2 only: web, db\nNetworks on gpu2 only: net\nImages on gpu2 only: a:latest\nBackups on gpu2 only: nb\n")
 	g.Runs(t, "", "node", "rm", "--force", "gpu3").Wants(t, 0, "gpu3\n", "")
-	if want := "DELETE /ddocker/nodes/gpu3?force=1"; !slices.Contains(g.Changes(), want) {
-		t.Errorf("the requests were %q, want %s among them", g.Changes(), want)
+	for _, want := range []string{"DELETE /ddocker/nodes/gpu2?with=gpu3", "DELETE /ddocker/nodes/gpu3?force=1"} {
+		if !slices.Contains(g.Changes(), want) {
+			t.Errorf("the requests were %q, want %s among them", g.Changes(), want)
+		}
 	}
 }
 
