@@ -42,6 +42,7 @@ const (
 	StayRunning                 // a running container mounts it
 	StayTooLarge                // it exceeds [VolumeAsk.Limit]
 	StayUnmeasured              // it could not be measured in time
+	StayNoSpace                 // the host of its container cannot take it: see [Fleet.FindUnfitVolume]
 )
 
 // VolumeAsk is the question whether a volume may move.
@@ -72,8 +73,11 @@ type Verdict struct {
 
 // MayFollowLater reports whether the volume may follow a container that can wait for it.
 func (v Verdict) MayFollowLater() bool {
-	if v.Stay == StayPinned {
+	switch v.Stay {
+	case StayPinned:
 		return v.Pin.Kind != ledger.PinOutside
+	case StayNoSpace: // the queue does not wait for disk space
+		return false
 	}
 	return v.Stay == StayNone || v.Stay >= StayRunning
 }

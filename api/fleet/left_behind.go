@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/files"
 	"ddocker/protocol"
 )
 
@@ -37,13 +39,40 @@ func (a *Fleet) findUnfetchable(ctx context.Context, p *ledger.Placement, names 
 	if leaving != nil && a.StateOf(ctx, p) != "running" { // otherwise the volume will stay
 		return leaving
 	}
-	for _, v := range a.JudgeVolumes(ctx, left, ask) {
+
+	verdicts := a.JudgeVolumes(ctx, left, ask)
+	if v := a.FindUnfitVolume(ctx, p.Node, verdicts); v != nil { // first, because the other reasons advise moving the volume
+		return v
+	}
+	for _, v := range verdicts {
 		isOverLimit := v.Stay == StayTooLarge || v.Stay == StayUnmeasured || v.Stay == StayOff
 		if v.Stay != StayNone && !(isOverLimit && p.IsOwedVolume(v.Volume)) {
 			return &v
 		}
 	}
 	return nil
+}
+
+// FindUnfitVolume returns a verdict with [StayNoSpace] on the largest of the volumes if a node cannot take them all, or nil.
+func (a *Fleet) FindUnfitVolume(ctx context.Context, node string, volumes []Verdict) *Verdict {
+	coming := slices.DeleteFunc(slices.Clone(volumes), func(v Verdict) bool {
+		return !v.MayFollowLater() || v.Volume.Home == node || v.Volume.Destination() == node
+	})
+	if len(coming) == 0 || !a.Hosts.Answers(node) {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, lookPatience)
+	defer cancel()
+	size, names := SumTravel(coming, node)
+	err := a.Cfg.Files.CheckSpaceOn(ctx, node, size)
+	if !errors.Is(err, files.ErrNoSpace) && !errors.Is(err, files.ErrUnsupported) { // without an answer, the fetch decides
+		return nil
+	}
+
+	host := a.Hosts.Name(node)
+	largest := slices.MaxFunc(coming, func(a, b Verdict) int { return cmp.Compare(a.Size.Bytes(), b.Size.Bytes()) })
+	return new(largest.stays(StayNoSpace, "host %s cannot take volume %s (%s)", host, strings.Join(names, ", "), strings.TrimPrefix(err.Error(), host+": ")))
 }
 
 // adviseMeeting says how a container that was left behind and its volume come together.
@@ -66,6 +95,8 @@ func (a *Fleet) adviseMeeting(p *ledger.Placement, v *Verdict) string {
 	switch {
 	case v.Stay == StayUnsupported, v.Stay == StayKept, v.Stay == StayPinned && (v.Pin.Kind == ledger.PinOutside || v.Pin.Kind == ledger.PinNamesake):
 		ways = append(ways, fmt.Sprintf(`"ddocker cp %s:PATH ." reads the files of both`, p.Name))
+	case v.Stay == StayNoSpace:
+		ways = append(ways, `"ddocker system df" shows what fills the disks`)
 	case v.Stay == StayPinned, v.Stay == StayRunning:
 		ways = append(ways, "once the volume is idle, "+bring)
 	default:

@@ -288,3 +288,33 @@ func TestAVolumeOnASilentMachineIsInUseUntilItsContainersAreRemoved(t *testing.T
 		w.WantWords(warning, "the files of volume work are not deleted: they stay as volume work-on-n2")
 	})
 }
+
+func TestAContainerOnAFullHostStartsBesideItsVolume(t *testing.T) {
+	for _, move := range []string{`{"start":true}`, `{"start":true,"wait":true}`} {
+		withLeftBehind(t, func(w *apitest.World, h *apitest.Host) {
+			w.Led.Store(true)
+			h.Want(http.StatusOK, "", wire.Post, protocol.FillPath(protocol.PathVolumeMove, "work"), `{"host":"n3"}`) // n2 would win a tie
+			wantFilesOn(w, 2, "mine")
+			w.Hosts[0].Disks.SetFull(true)
+
+			for _, start := range []string{"start", "restart", "start?ddocker.wait="} {
+				got := h.Want(http.StatusConflict, "host n1 cannot take volume work", wire.Post, "/containers/nb/"+start, "")
+				w.WantWords(got.Body, "ddocker start --move nb")
+				w.WantWords(got.Header.Get(protocol.HeaderRefusal), string(protocol.KindUnfit)) // on which --move acts
+			}
+			h.Want(http.StatusConflict, "ddocker start --move nb", wire.Put, "/containers/nb/archive?path=/data", string(apitest.TarOf(t, "late", "x")))
+
+			why := apitest.Read[protocol.Explanation](w, h.Want(http.StatusOK, "ddocker start --move nb", wire.Get, protocol.FillPath(protocol.PathWhy, "nb"), ""))
+			if why.Verdict == protocol.VerdictNow || slices.ContainsFunc(why.Hosts, func(r protocol.HostReason) bool { return r.Host == "n1" && r.Reason == "" }) {
+				t.Errorf("why finds room on the full host: %+v", why)
+			}
+
+			askMove(w, move)
+			time.Sleep(time.Minute)
+			if m := finishMove(w); m.Host != "n3" || !m.Runs {
+				t.Errorf("%s: %+v", move, m)
+			}
+			wantFilesOn(w, 2, "mine")
+		})
+	}
+}

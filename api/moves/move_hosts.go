@@ -201,6 +201,9 @@ func (m *planner) rankHosts(only string, resized bool) (ids []string) {
 		}
 		missing := l.Missing(m.inspection.Image)
 		best, _ := sched.Pick(usable, func(id string) sched.Load { return sched.Load{Wait: int(missing(id) / imageRate)} }, &r, len(usable))
+		if m.willRun() { // the start would wait for the volumes that the host lacks
+			slices.SortStableFunc(best, func(a, b *sched.Host) int { return cmp.Compare(m.followingBytes(a.ID), m.followingBytes(b.ID)) })
+		}
 		fitting = len(best)
 		for _, h := range append(best, slices.DeleteFunc(usable, func(h *sched.Host) bool { return slices.Contains(best, h) })...) {
 			ids = append(ids, h.ID)

@@ -54,6 +54,12 @@ func (m *planner) examineStaying(ctx context.Context) {
 	}
 }
 
+// followingBytes returns the size of the volumes that would have to follow the container to a node.
+func (m *planner) followingBytes(node string) int64 {
+	size, _ := fleet.SumTravel(m.staying, node)
+	return size.Bytes()
+}
+
 // adviseTied returns the way out of a tie that only the ledger sees.
 func (m *planner) adviseTied() string {
 	if ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return l.KeepsTransfers() && !l.IsTiedBesideVolumes(m.p) }) {

@@ -78,6 +78,25 @@ func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) 
 	return way
 }
 
+// lacksSpaceForVolumes reports whether a container's own host cannot take the volumes that a start there would fetch.
+func (a *Explainer) lacksSpaceForVolumes(ctx context.Context, p *ledger.Placement) bool {
+	var names []string
+	for _, o := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Object { return l.VolumesAway(p) }) {
+		names = append(names, o.Name)
+	}
+	verdicts := a.JudgeVolumes(ctx, names, fleet.VolumeAsk{To: p.Node, For: p, Patience: measurePatience})
+	return a.FindUnfitVolume(ctx, p.Node, verdicts) != nil
+}
+
+// markLackOfSpace gives that reason to a host which would otherwise be shown with its capacity.
+func markLackOfSpace(hosts []protocol.HostReason, name string) {
+	for i, h := range hosts {
+		if h.Host == name && h.OnlyCapacity {
+			hosts[i].Reason, hosts[i].OnlyCapacity, hosts[i].FitsAt = "its disk cannot take the container's volumes", false, nil
+		}
+	}
+}
+
 // hasPassingTie reports whether a volume keeps a container on its host only for a while, as one does that is moving or in use.
 func (a *Explainer) hasPassingTie(c *fleet.Call, p *ledger.Placement) bool {
 	staying := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string {

@@ -19,6 +19,7 @@ func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *st
 	r, way := reservationOf(asRelocating(p)), a.findWayOut(c, p)
 	isAsked := func(other *ledger.Placement) bool { return other.ID == p.ID }
 	notes := a.explainInputs(c.Context(), isAsked)
+	lacksSpace := a.lacksSpaceForVolumes(c.Context(), p)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		may := map[string]bool{p.Node: true}
 		for _, m := range l.Peers(p) {
@@ -57,7 +58,13 @@ func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *st
 			x.Verdict = protocol.VerdictNever
 		}
 		markMoves(l, x.Hosts, func(node string) bool { return may[node] && !isDown && (!p.Waits() || l.MayGetVolumes(p, node)) })
+		if lacksSpace {
+			delete(may, p.Node)
+			markLackOfSpace(x.Hosts, s.Host)
+		}
 		switch {
+		case lacksSpace && s.Phase != status.Queued && way.exists:
+			x.Says = fmt.Sprintf(`It is not running, and the disk of host %s cannot take its volumes. Start it elsewhere with "ddocker start --move %s".`, s.Host, p.Name)
 		case s.Phase != status.Queued:
 			x.Says = a.explainStopped(l, s, now) + explainShared(l, &r.Request, may)
 		case never(x.Hosts):
