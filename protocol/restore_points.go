@@ -16,10 +16,11 @@ const (
 	QueryAt = "at"
 )
 
-// How many periods a backup keeps by default, and at most.
+// How many periods a backup keeps by default, by default if its period is a day or longer, and at most.
 const (
-	DefaultKeep = 2
-	MaxKeep     = 100
+	DefaultKeep      = 2
+	DefaultDailyKeep = 7
+	MaxKeep          = 100
 )
 
 // CopyCause says why a restore point was made. The ledger stores it. It is empty for the copies of older releases.

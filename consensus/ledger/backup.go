@@ -43,7 +43,15 @@ type Backup struct {
 	// Older are the other restore points, newest first. Keep is how many periods they cover; with 0 the settings decide.
 	Older []*Copy `json:"older,omitempty"`
 	Keep  int     `json:"keep,omitempty"`
-	// Shortened is when a host last deleted restore points early, for lack of disk space.
+	// KeepsWeek says that the first point was made at level 31 or later: see [Ledger.KeepOf].
+	KeepsWeek bool `json:"keepsWeek,omitempty"`
+	// Removed says that the owner has removed the volume: see [Backup.Expires].
+	Removed bool `json:"removed,omitempty"`
+	// FoundOf is set if hosts have found the points, and the ledger lacks their subject: see [HistoryOf].
+	FoundOf string `json:"foundOf,omitempty"`
+	// Stranding may be of an evacuation that has ended: see [Ledger.StrandingOf].
+	Stranding *Stranding `json:"stranding,omitempty"`
+	// Shortened is when restore points were last given up for disk space. From level 31 on, only their owner does that.
 	Shortened time.Time `json:"shortened,omitzero"`
 	// ForContainers says that only the backups of containers have asked for this backup of a volume.
 	ForContainers bool `json:"forContainers,omitempty"`
@@ -187,6 +195,8 @@ func (l *Ledger) IsBackupDue(s Subject, now time.Time) bool {
 		return false
 	case b.Failure != nil && (len(b.Unfit) == 0 || b.BackupHost.Node == ""): // the successor of an unfit backup host begins at once
 		return now.Sub(b.Failure.At) >= pause
+	case slices.Contains(b.Older, c): // no host has the newer points
+		return true
 	case p == nil:
 		return c == nil || c.Node != b.BackupHost.Node || now.Sub(c.At) >= periodAfter(s, c)
 	case p.Backup == nil:
@@ -272,6 +282,7 @@ func (l *Ledger) setBackup(c *SetBackup) Result {
 		b.Asked, b.Manual = l.index, l.KeepsPoints()
 	}
 	if c.Off {
+		l.discard(DiscardRemoved, b.Points()...)
 		p.Backup = nil
 	}
 	p.followBackup()
@@ -290,6 +301,7 @@ func (l *Ledger) entrust(c *Entrust) Result {
 	}
 	if old, ok := s.(*Object); ok && (old.Backup.IsTurnedOff() || c.Mounted) {
 		if old.Backup.IsOver(l.at) && l.CanCopy(old) || c.Mounted && old.Backup.Copy == nil {
+			l.discard(DiscardExpired, old.Backup.Points()...)
 			o := *old
 			o.Backup, o.Mounted = nil, c.Mounted
 			l.putVolume(&o)
@@ -318,6 +330,9 @@ func (l *Ledger) entrust(c *Entrust) Result {
 
 func (l *Ledger) newBackupHost(node string, s Subject) BackupHost {
 	placement, volume := s.Keys()
+	if volume != "" && l.ProtectsPoints() { // a disk may have the points of an earlier cluster, with the same names and indexes
+		return BackupHost{node, fmt.Sprintf("%s-%dt%x", volumeBackupStage(volume), l.index, uint32(l.at.Unix()))}
+	}
 	if volume != "" {
 		return BackupHost{node, fmt.Sprint(volumeBackupStage(volume), "-", l.index)}
 	}

@@ -42,6 +42,11 @@ type Copy struct {
 	Seed string `json:"seed,omitempty"`
 	// Empty says that the volume had no files.
 	Empty bool `json:"empty,omitempty"`
+	// Until is a time before which the point does not expire. Emptied is when a later point has shown that its files are gone from
+	// the volume, and Spoiled when its Loss was found. All are zero below level 31.
+	Until   time.Time `json:"until,omitzero"`
+	Emptied time.Time `json:"emptied,omitzero"`
+	Spoiled time.Time `json:"spoiled,omitzero"`
 	// Consistency is empty for copies from below level 16. Changed names files that changed while they were copied.
 	Consistency protocol.Consistency `json:"consistency,omitempty"`
 	Changed     string               `json:"changed,omitempty"`
@@ -114,7 +119,14 @@ func (l *Ledger) CopiesOf(s Subject) []*Copy {
 
 // KeptCopies is [Ledger.CopiesOf] with a bare copy.
 func (l *Ledger) KeptCopies(s Subject) []*Copy {
-	return slices.DeleteFunc(s.Copying().Recorded(), l.isAbsent)
+	kept := slices.DeleteFunc(s.Copying().Recorded(), l.isAbsent)
+	if len(kept) > 0 || !l.ProtectsPoints() {
+		return kept
+	}
+
+	// The loss of the newest point must not hide those on other hosts.
+	older := l.PointsOf(s)
+	return older[:min(1, len(older))]
 }
 
 // CopyOf returns the first of [Ledger.CopiesOf], or nil.
@@ -208,6 +220,12 @@ func (l *Ledger) changeVolumeCopy(volume, stage string, change func(*Backup, *Co
 func (l *Ledger) verify(c *Verify) Result {
 	s := l.Subject(c.Placement, c.Volume)
 	mark := func(b *Backup, has *Copy) {
+		if l.ProtectsPoints() && c.Loss != "" {
+			if has.Node != c.Node { // the point has moved since the check
+				return
+			}
+			has.Spoiled = l.at.UTC()
+		}
 		if has.Loss = c.Loss; slices.Contains(b.Older, has) { // no new copy could replace it
 			return
 		}
@@ -347,6 +365,7 @@ func (l *Ledger) passBackupOn(old *Placement) {
 		b.BackupHost = l.newBackupHost(node, p)
 	}
 	b.Copy, b.LastConsistent, b.Older, b.Asked = old.Backup.Copy, old.Backup.LastConsistent, old.Backup.Older, l.index
+	b.KeepsWeek = old.Backup.KeepsWeek
 	p.followBackup()
 	added := except(p.Volumes, func(name *string) bool { return slices.Contains(old.Volumes, *name) || anonymous.MatchString(*name) })
 	for _, c := range b.Points() {

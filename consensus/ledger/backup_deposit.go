@@ -112,7 +112,9 @@ func (l *Ledger) recordDeposit(c *Deposit, occasion occasion) {
 		made.BackupHost, made.At, made.Index = c.BackupHost, l.at.UTC().Add(-made.Took), l.index
 		if l.KeepsPoints() && s.BackupRecord() != nil {
 			made.Cause = occasion.causeFor(s, b, made.At)
+			b.KeepsWeek = l.keepsWeek(b)
 			b.setPoints(append([]*Copy{&made}, b.Points()...))
+			l.holdLastFiles(b)
 		} else {
 			b.addCopy(&made)
 		}

@@ -233,6 +233,7 @@ func (l *Ledger) displace(p *Placement) {
 	if m.Restore.Point != nil {
 		b := *p.Backup
 		b.BackupHost, b.Failure, b.Unfit, b.Asked, b.Unused = BackupHost{}, nil, nil, 0, false
+		b.FoundOf = ""
 		p.Backup = &b
 	} else if p.Backup != nil {
 		p.Backup = &Backup{Every: p.Backup.Every, Pause: p.Backup.Pause, Began: p.Backup.Began}

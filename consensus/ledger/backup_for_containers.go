@@ -74,8 +74,8 @@ func (l *Ledger) backUpForContainers(name string) {
 	l.putVolume(&o)
 }
 
-// endVolumeBackups ends the backups that only a container has asked for, whose own has just ended. A volume on another host
-// may have died with that host, so its backup is only turned off: see [Backup.IsOver].
+// endVolumeBackups turns off the backups that only a container has asked for, whose own has just ended. Their points expire: see
+// [Backup.IsOver]. Below level 31, those of the volumes on the container's host go at once.
 func (l *Ledger) endVolumeBackups(was *Placement) {
 	for _, name := range was.Volumes {
 		o := l.Object(Volume, name)
@@ -84,10 +84,14 @@ func (l *Ledger) endVolumeBackups(was *Placement) {
 			continue
 		}
 		l.changeBackup(o, func(b *Backup) {
+			l.holdPoints(b)
 			b.Every, b.Keep, b.Pause, b.Usual, b.ForContainers, b.Began = 0, 0, false, true, false, l.at.UTC()
 		})
 		l.settleBackup(name)
-		if now := *l.Object(Volume, name); now.Backup != nil && now.Backup.IsTurnedOff() && now.Home == was.Node {
+
+		now := *l.Object(Volume, name)
+		isHeld := l.ProtectsPoints() && len(now.Backup.Points()) > 0
+		if now.Backup != nil && now.Backup.IsTurnedOff() && now.Home == was.Node && !isHeld {
 			now.Backup = nil
 			l.putVolume(&now)
 		}

@@ -3,6 +3,7 @@ package ledger
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"ddocker/protocol"
 )
@@ -87,8 +88,21 @@ func (b *Backup) setPoints(points []*Copy) {
 }
 
 // KeepOf returns how many periods a backup keeps.
-func (l *Ledger) KeepOf(b *Backup) int {
-	return cmp.Or(b.Keep, l.settings.BackupKeep, protocol.DefaultKeep)
+func (l *Ledger) KeepOf(b *Backup) int { return l.KeepUnder(b, l.settings.BackupKeep) }
+
+// KeepUnder is [Ledger.KeepOf] with another value of the setting backup_keep.
+func (l *Ledger) KeepUnder(b *Backup, setting int) int {
+	usual := protocol.DefaultKeep
+	if l.keepsWeek(b) && b.Every >= 24*time.Hour {
+		usual = protocol.DefaultDailyKeep
+	}
+	return cmp.Or(b.Keep, setting, usual)
+}
+
+// keepsWeek reports whether a backup is new enough for the longer default. An upgrade must not make the older ones fill the disks.
+func (l *Ledger) keepsWeek(b *Backup) bool {
+	isNew := b.Copy == nil && l.ProtectsPoints()
+	return isNew || b.KeepsWeek
 }
 
 // Point is a restore point of a volume, which may be lost or removed.
@@ -133,7 +147,7 @@ func (b *Backup) without(drop func(*Copy) bool) *Backup {
 }
 
 // useUpPoints deletes a subject's restore points on a node, because a container or volume has got their very files. The points
-// of others go too if they share those files: see [Copy.Seed].
+// of others go too if they share those files: see [Copy.Seed]. From level 31 on, that happens only at the owner's request.
 func (l *Ledger) useUpPoints(s Subject, node string) {
 	used := slices.DeleteFunc(s.BackupRecord().Points(), func(c *Copy) bool { return c.Node != node })
 	isUsed := func(c *Copy) bool {
@@ -141,30 +155,18 @@ func (l *Ledger) useUpPoints(s Subject, node string) {
 			return u.Stage == c.Stage || hasVolume(u.Volumes, c.Seed) || hasVolume(c.Volumes, u.Seed)
 		})
 	}
-	for _, other := range slices.Collect(l.SubjectsOrLost()) { // the order does not matter
+	for _, other := range l.AllBackedUp() {
 		l.deletePoints(other, isUsed)
 	}
 }
 
-// deletePoints deletes restore points for lack of disk space, in the ledger's present record of a subject, which may be lost.
+// deletePoints gives up restore points of a subject, which may be lost, for disk space.
 func (l *Ledger) deletePoints(s Subject, drop func(*Copy) bool) {
-	points := s.BackupRecord().Points()
-	at := slices.IndexFunc(points, drop)
-	if at < 0 {
+	if !slices.ContainsFunc(s.BackupRecord().Points(), drop) {
 		return
 	}
-	without := func(b *Backup) *Backup {
-		now := *b.without(drop)
-		now.Shortened = l.at.UTC()
-		return &now
-	}
-	placement, volume := s.Keys()
-	switch now := l.Subject(placement, volume); {
-	case now != nil && now.BackupRecord().inStage(points[at].Stage) != nil:
-		l.changeBackup(now, func(b *Backup) { *b = *without(b) })
-	case volume != "":
-		l.changeLastCopy(points[at].Stage, without)
-	default:
-		l.changeLost(placement, func(lost *LostEntry) { lost.Placement.Backup = without(lost.Placement.Backup) })
-	}
+	l.changeAnyBackup(s, func(b *Backup) {
+		l.discardFrom(b, DiscardRemoved, drop)
+		b.Shortened = l.at.UTC()
+	})
 }

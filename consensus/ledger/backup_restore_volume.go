@@ -126,7 +126,7 @@ func (l *Ledger) restoreVolume(c *RestoreVolume) Result {
 	}
 	was, backupHost := *plan.Of, plan.Copy.Node
 	if plan.Lost != nil {
-		l.dropLastCopy(c.Stage)
+		l.dropLastCopy(c.Stage, DiscardRemoved)
 	} else if old := l.chooseBackup(plan.Of, 0, nil); old.Transfer != nil && old.Transfer.Stage != TransferSwitched {
 		l.endTransfer(old, AbortCancelled, "its backup was restored")
 	}

@@ -8,8 +8,16 @@ import (
 	"ddocker/protocol"
 )
 
-// keptEarly is how many renewals of the first period a backup keeps.
-const keptEarly = 2
+// keptExtra returns how many extra points of a cause a backup keeps beside its periodic ones.
+func (l *Ledger) keptExtra(cause protocol.CopyCause, keep int) int {
+	switch {
+	case l.ProtectsPoints(), cause == protocol.CauseManual:
+		return keep
+	case cause == protocol.CauseEarly:
+		return 2
+	}
+	return 0
+}
 
 // almost returns nine tenths of a time. The clocks of a backup host and of the leader differ a little.
 func almost(d time.Duration) time.Duration { return d - d/10 }
@@ -62,19 +70,18 @@ func (l *Ledger) wantedPoints(s Subject) []*Copy {
 	for _, c := range b.Points() {
 		cause, age := cmp.Or(c.Cause, protocol.CausePeriod), b.Copy.At.Sub(c.At)
 		counts[cause]++
-		stays := age/time.Duration(keep) < b.Every
-		switch cause {
-		case protocol.CausePeriod: // a period that was cut short does not push yesterday's point out
+
+		var stays bool
+		if cause == protocol.CausePeriod { // a period that was cut short does not push yesterday's point out
 			stays = counts[cause] <= keep || counts[cause] <= 2*keep && !reachesBack
 			reachesBack = keep == 1 || age/time.Duration(keep-1) >= almost(b.Every)
-		case protocol.CauseManual:
-			stays = stays && counts[cause] <= keep
-		case protocol.CauseEarly:
-			stays = stays && counts[cause] <= keptEarly
-		default:
-			stays = false
+		} else {
+			stays = age/time.Duration(keep) < b.Every && counts[cause] <= l.keptExtra(cause, keep)
 		}
-		if p, isContainer := s.(*Placement); stays || isContainer && l.hasOnlyCopyOfVolume(p, c) {
+
+		p, isContainer := s.(*Placement)
+		hasOnlyCopy := isContainer && l.hasOnlyCopyOfVolume(p, c)
+		if stays || hasOnlyCopy || c.Until.After(l.at) {
 			wanted = append(wanted, c)
 		}
 	}
@@ -95,10 +102,37 @@ func (l *Ledger) expirePoints(pass []*Deposit) {
 	moments := map[uint64]bool{}
 	for _, d := range pass {
 		for _, c := range l.Subject(d.Placement, d.Volume).Copying().Older {
-			moments[c.Index] = true
+			// Below level 31, a point from another cluster may also stay because a container's point has the same number.
+			if c.Group != 0 || LeadingStage(c.Stage) != "" || !l.ProtectsPoints() {
+				moments[c.Index] = true
+			}
 		}
 	}
-	ofContainers, ofGroups := map[uint64]bool{}, map[uint64][]int{}
+	ofContainers, ofGroups := l.findWantedMoments(moments)
+
+	for _, d := range pass {
+		s := l.Subject(d.Placement, d.Volume)
+		kept, room := l.wantedPoints(s), protocol.MaxKeep
+		for _, c := range s.Copying().Older {
+			isPart := d.Volume != "" && (ofContainers[c.Index] || slices.Contains(ofGroups[c.Index], c.Group))
+			if isPart && room > 0 && !slices.Contains(kept, c) {
+				kept, room = append(kept, c), room-1
+			}
+		}
+		l.changeBackup(s, func(b *Backup) {
+			l.discardFrom(b, DiscardExpired, func(c *Copy) bool { return !slices.Contains(kept, c) })
+		})
+	}
+}
+
+// findWantedMoments returns the numbers of the points that containers want, and the groups that want each number. It looks only at
+// the backups that have one of these moments.
+func (l *Ledger) findWantedMoments(moments map[uint64]bool) (ofContainers map[uint64]bool, ofGroups map[uint64][]int) {
+	if len(moments) == 0 {
+		return nil, nil
+	}
+
+	ofContainers, ofGroups = map[uint64]bool{}, map[uint64][]int{}
 	for s := range l.SubjectsOrLost() {
 		if !slices.ContainsFunc(s.BackupRecord().Points(), func(c *Copy) bool { return moments[c.Index] }) {
 			continue
@@ -111,17 +145,5 @@ func (l *Ledger) expirePoints(pass []*Deposit) {
 			}
 		}
 	}
-	for _, d := range pass {
-		s := l.Subject(d.Placement, d.Volume)
-		kept, room := l.wantedPoints(s), protocol.MaxKeep
-		for _, c := range s.Copying().Older {
-			isPart := d.Volume != "" && (ofContainers[c.Index] || slices.Contains(ofGroups[c.Index], c.Group))
-			if isPart && room > 0 && !slices.Contains(kept, c) {
-				kept, room = append(kept, c), room-1
-			}
-		}
-		l.changeBackup(s, func(b *Backup) {
-			*b = *b.without(func(c *Copy) bool { return !slices.Contains(kept, c) })
-		})
-	}
+	return ofContainers, ofGroups
 }

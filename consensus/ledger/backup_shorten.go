@@ -7,15 +7,15 @@ import (
 	"ddocker/protocol"
 )
 
-// Shorten deletes all restore points with a number from a node whose disk is short. Only that node sends it.
+// Shorten deletes all restore points with a number from a node whose disk is short. Only releases up to level 30 send it.
 type Shorten struct {
 	Node  string `json:"node"`
 	Point uint64 `json:"point"`
 }
 
-// SparePoints returns the numbers of a node's restore points that may give way, oldest first. A moment stays whole if a part is the
+// sparePoints returns the numbers of a node's restore points that may give way, oldest first. A moment stays whole if a part is the
 // newest or newest consistent point of its backup, or stands in for a damaged one. All stay while a restore may read them.
-func (l *Ledger) SparePoints(node string) []uint64 {
+func (l *Ledger) sparePoints(node string) []uint64 {
 	if slices.ContainsFunc(l.Transferring(), (*Object).IsRestoring) || slices.ContainsFunc(l.Migrating(), (*Placement).IsRestoring) {
 		return nil
 	}
@@ -33,7 +33,7 @@ func (l *Ledger) SparePoints(node string) []uint64 {
 }
 
 func (l *Ledger) shorten(c *Shorten) Result {
-	if !slices.Contains(l.SparePoints(c.Node), c.Point) {
+	if l.ProtectsPoints() || !slices.Contains(l.sparePoints(c.Node), c.Point) {
 		return Result{}
 	}
 	for _, s := range slices.Collect(l.SubjectsOrLost()) { // the order does not matter

@@ -8,7 +8,7 @@ import (
 )
 
 func TestOldPointsGiveWayAsWholeMoments(t *testing.T) {
-	l := newBackedUpCluster(t)
+	l := newBackedUpClusterAt(t, level30)
 	for _, name := range []string{"data", "wal"} {
 		l.create(name, `{"Labels": {"ddocker.backup": "24h", "ddocker.backup.keep": "9"}}`)
 	}
@@ -17,7 +17,7 @@ func TestOldPointsGiveWayAsWholeMoments(t *testing.T) {
 	}
 	points := l.PointsOf(l.Object(Volume, "wal"))
 	l.do(Command{Verify: &Verify{Volume: "wal", BackupHost: points[2].BackupHost, Loss: CopyDamaged}})
-	if got, want := l.SparePoints("b"), []uint64{points[4].Index, points[1].Index}; !slices.Equal(got, want) || len(l.SparePoints("a")) > 0 {
+	if got, want := l.sparePoints("b"), []uint64{points[4].Index, points[1].Index}; !slices.Equal(got, want) || len(l.sparePoints("a")) > 0 {
 		t.Errorf("spare are %v, want %v", got, want)
 	}
 	for _, c := range points {
@@ -32,7 +32,7 @@ func TestOldPointsGiveWayAsWholeMoments(t *testing.T) {
 
 func TestAVolumeAndItsBackupSwapHosts(t *testing.T) {
 	for isLinked, points := range map[bool]string{false: "0/period", true: ""} {
-		l := newBackedUpCluster(t)
+		l := newBackedUpClusterAt(t, level30)
 		l.create("home", labelledDaily)
 		l.passAt(0, "", "home", protocol.Consistent)
 		l.do(Command{StartTransfer: &StartTransfer{Volumes: []string{"home"}, To: "b"}})

@@ -167,3 +167,21 @@ func (l *Ledger) changeBackup(s Subject, change func(*Backup)) Result {
 	l.putVolume(&o)
 	return Result{}
 }
+
+// changeAnyBackup is changeBackup for any subject of [Ledger.AllBackedUp].
+func (l *Ledger) changeAnyBackup(s Subject, change func(*Backup)) {
+	changed := func(old *Backup) *Backup {
+		b := *old
+		change(&b)
+		return &b
+	}
+
+	switch placement, volume := s.Keys(); {
+	case l.Subject(placement, volume) == s:
+		l.changeBackup(s, change)
+	case volume != "":
+		l.changeLastCopy(s.BackupRecord().Copy.Stage, changed)
+	default:
+		l.changeLost(placement, func(lost *LostEntry) { lost.Placement.Backup = changed(lost.Placement.Backup) })
+	}
+}

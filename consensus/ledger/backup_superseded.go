@@ -102,6 +102,6 @@ func (l *Ledger) displaceReturned(lost *LostEntry, node string, r Returned) *Pla
 // setBackupAside keeps the copies of a container that is back. A displaced container has no backup.
 func (l *Ledger) setBackupAside(lost *LostEntry) {
 	if b := lost.Placement.Backup; b != nil && b.Copy != nil {
-		l.setCopiesAside(*lost, lost.Placement.Owner, Backup{Every: b.Every, Copy: b.Copy, LastConsistent: b.LastConsistent, Older: b.Older, Keep: b.Keep})
+		l.setCopiesAside(*lost, lost.Placement.Owner, Backup{Every: b.Every, Copy: b.Copy, LastConsistent: b.LastConsistent, Older: b.Older, Keep: b.Keep, KeepsWeek: b.KeepsWeek})
 	}
 }

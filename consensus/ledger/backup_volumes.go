@@ -104,7 +104,7 @@ func (o *Object) WhyNoBackup() string {
 	return ""
 }
 
-// keepTurnedOff is how long copies stay after the setting volume_backup was turned off, which may be a mistake in a file.
+// keepTurnedOff is how long copies stay at least after the setting volume_backup was turned off, which may be a mistake in a file.
 const keepTurnedOff = time.Hour
 
 // IsTurnedOff reports whether the settings had asked for a volume's backup, and have stopped asking.
@@ -113,7 +113,7 @@ func (b *Backup) IsTurnedOff() bool { return b.Usual && b.Every == 0 }
 // IsOver reports whether a backup that is turned off is due to be deleted. Only the volume's home proposes that, with an
 // [Entrust], so the copy of a volume on a dead host stays.
 func (b *Backup) IsOver(now time.Time) bool {
-	return b.IsTurnedOff() && (b.Copy == nil || now.Sub(b.Began) >= keepTurnedOff)
+	return b.IsTurnedOff() && (b.Copy == nil || !now.Before(b.Expires()))
 }
 
 // settleBackup gives a volume the backup that its label, the settings or its containers ask for, unless its owner has chosen since.
@@ -137,11 +137,15 @@ func (l *Ledger) settleBackup(name string) {
 		usual = 0
 	}
 	switch {
+	case label == "off" && l.ProtectsPoints() && len(o.Backup.Points()) > 0: // the points are from a container's backup, and expire
 	case isPeriod || label == "off":
 		pause, _ := strconv.ParseBool(spec.Labels[protocol.LabelBackupPause]) // false without the label
 		l.chooseBackup(o, every, &pause)
 	case o.Backup != nil && o.Backup.Every != usual:
-		l.changeBackup(o, func(b *Backup) { b.Every, b.Began = usual, l.at.UTC() })
+		l.changeBackup(o, func(b *Backup) {
+			l.holdPoints(b) // the owner has not asked for a shorter history
+			b.Every, b.Began = usual, l.at.UTC()
+		})
 	case o.Backup == nil && usual > 0:
 		now := *o
 		now.Backup = &Backup{Every: usual, Usual: true, Began: l.at.UTC()}
@@ -187,6 +191,7 @@ func (l *Ledger) chooseBackup(old *Object, every time.Duration, pause *bool) *Ob
 	o, b := *old, *cmp.Or(old.Backup, &Backup{Began: l.at.UTC()})
 	b.Every, b.Usual, b.ForContainers, b.Pause = every, false, false, *cmp.Or(pause, &b.Pause)
 	if o.Backup, o.NoBackup = &b, every == 0; o.NoBackup {
+		l.discard(DiscardRemoved, b.Points()...)
 		o.Backup = nil
 	}
 	l.putVolume(&o)
@@ -195,7 +200,7 @@ func (l *Ledger) chooseBackup(old *Object, every time.Duration, pause *bool) *Ob
 
 func (l *Ledger) setVolumeBackup(c *SetBackup) Result {
 	if c.Last != "" {
-		l.dropLastCopy(c.Last)
+		l.dropLastCopy(c.Last, DiscardRemoved)
 		return Result{}
 	}
 	o := l.Object(Volume, c.Volume)
@@ -260,7 +265,7 @@ func (l *Ledger) asLastCopy(o *Object, newest, consistent *Copy) LostObject {
 	return LostObject{Object: kept, At: l.at.UTC(), Quiet: true}
 }
 
-// keepLastCopy keeps the copies of a volume whose files have gone although no user has removed it through the cluster.
+// keepLastCopy keeps the copies of a volume whose files have gone.
 func (l *Ledger) keepLastCopy(o *Object) {
 	if b := o.Backup; b != nil && b.Copy != nil {
 		l.addLostObjects([]LostObject{l.asLastCopy(o, b.Copy, b.LastConsistent)})
@@ -281,6 +286,19 @@ func (l *Ledger) changeLastCopy(stage string, change func(*Backup) *Backup) {
 	}
 }
 
-func (l *Ledger) dropLastCopy(stage string) {
-	l.changeLastCopy(stage, func(*Backup) *Backup { return nil })
+// dropLastCopy deletes the backup of the lost volume that has a copy in the stage.
+func (l *Ledger) dropLastCopy(stage string, reason DiscardReason) {
+	l.changeLastCopy(stage, func(b *Backup) *Backup {
+		l.discard(reason, b.Points()...)
+		return nil
+	})
+}
+
+// EarlierVolumes returns the removed volumes with a backup that had the owner and the name of a volume, newest first.
+func (l *Ledger) EarlierVolumes(o *Object) []VolumeRecord {
+	name := l.LastName(o)
+	return slices.DeleteFunc(l.LastVolumeCopies(), func(v VolumeRecord) bool {
+		isNamesake := v.Owner == o.Owner && v.Called() == name && v.Identity() != o.Identity()
+		return !isNamesake || !v.Is(Removed) || l.CopyOf(v.Object) == nil
+	})
 }

@@ -118,6 +118,11 @@ type Command struct {
 	Displace         *Displace         `json:"displace,omitempty"`
 	Enlist           *Enlist           `json:"enlist,omitempty"`
 
+	ConfirmDiscards *ConfirmDiscards `json:"confirmDiscards,omitempty"`
+	ExpireBackups   *ExpireBackups   `json:"expireBackups,omitempty"`
+	ReportPoints    *ReportPoints    `json:"reportPoints,omitempty"`
+	MovePoint       *MovePoint       `json:"movePoint,omitempty"`
+
 	Miss             *Miss             `json:"miss,omitempty"`
 	Adopt            *Adopt            `json:"adopt,omitempty"`
 	SettleLostImages *SettleLostImages `json:"settleLostImages,omitempty"`

@@ -49,6 +49,10 @@ func (l *Ledger) releaseLost(p *Placement) {
 // releaseReported carries out a holder's or a proposer's Release.
 func (l *Ledger) releaseReported(c *Release) Result {
 	p := l.placements[c.Placement]
+	if removed := l.FindPlacement(c.Placement).Placement; removed != nil && !c.Unseen && !c.Unasked && !l.isTakenFromOwner(removed) {
+		defer l.discardRemoved(removed.Backup.Points())
+	}
+
 	switch {
 	case l.level < level12:
 	case c.Unseen && p.IsMade() && p.Node == c.Node:

@@ -61,6 +61,8 @@ type Ledger struct {
 	urged      uint64            // see Urged; not part of the replicated state
 	displaced  []Displaced       // oldest first; replaced, never modified
 
+	discards []Discard // oldest first; appended to or replaced, never modified
+
 	keptOn, earmarkedOn index // queue entries, by the nodes that are reserved or earmarked for them
 	reserved            index // queue entries, by the UUIDs of the GPUs that are reserved for them
 	exempt              index // containers that are never preempted and have or await GPUs, by account

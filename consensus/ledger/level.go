@@ -236,6 +236,8 @@ func sinceOfFields(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return c.Raise.To
+	case c.Inherit != nil && c.Inherit.hasProtectedPoints():
+		return level31
 	case c.ofPoints():
 		return level29
 	case c.ofDataMounts(), c.ofOutputs():

@@ -172,7 +172,10 @@ func (l *Ledger) forgetFound(c *Observe) {
 func (l *Ledger) forget(c *Forget) Result {
 	switch {
 	case c.Backup:
-		l.changeLost(c.Placement, func(p *LostEntry) { p.Placement.Backup = nil })
+		l.changeLost(c.Placement, func(p *LostEntry) {
+			l.discard(DiscardRemoved, p.Placement.Backup.Points()...)
+			p.Placement.Backup = nil
+		})
 	case l.level >= level12: // if it comes back, it has its owner, and does not start
 		l.noteLostGivenUp(c.Placement)
 		l.changeLost(c.Placement, func(p *LostEntry) {

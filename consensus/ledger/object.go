@@ -209,7 +209,13 @@ func (l *Ledger) unmade(c *Unmade) Result {
 		l.objects[key] = o
 	}
 	if len(o.On) == 0 && c.Node == o.Home && l.uses.count(key) == 0 {
-		l.keepLastCopy(o)
+		// The host may report an owner's removal before the request has ended.
+		isByOwner := slices.ContainsFunc(l.announced, func(d Deletion) bool { return d.isOf(o.Kind, o.Name) && d.By == d.Owner })
+		if isByOwner && l.ProtectsPoints() {
+			l.keepRemoved(o)
+		} else {
+			l.keepLastCopy(o)
+		}
 		delete(l.objects, key)
 	}
 	return Result{}
@@ -226,6 +232,8 @@ func (l *Ledger) undefine(c *Undefine) Result {
 	}
 	if c.Missing || hasRemovalByOther(l.announced, c.Kind, c.Name) {
 		l.keepLastCopy(o)
+	} else {
+		l.keepRemoved(o)
 	}
 	if o.Transfer != nil {
 		o = l.endTransfer(o, AbortCancelled, "it was removed")

@@ -56,6 +56,7 @@ type head struct {
 	LostObjects []LostObject `json:"lostObjects,omitempty"`
 	LostImages  []LostImage  `json:"lostImages,omitempty"`
 	Datasets    []*Dataset   `json:"datasets,omitempty"`
+	Discards    []Discard    `json:"discards,omitempty"`
 }
 
 type nodeRecord struct {
@@ -96,7 +97,7 @@ func (l *Ledger) Snapshot() Snapshot {
 		Users: l.Users(), Lost: l.lost, Gone: l.gone, Rotations: l.rotations, Spilled: l.spilled,
 		Given: l.given, Remnants: l.remnants, Displaced: l.displaced, Outgrown: l.outgrown,
 		LostObjects: l.lostObjects, LostImages: l.lostImages, Announced: l.announced, Deletions: l.deletions,
-		Datasets: l.allDatasets(),
+		Datasets: l.allDatasets(), Discards: l.discards,
 	}
 	return s
 }

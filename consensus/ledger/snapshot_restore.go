@@ -71,7 +71,7 @@ func (l *Ledger) readHead(h *head) error {
 	}
 	l.level, l.lost = max(h.Version, firstLevel), h.Lost
 	l.setLostObjects(h.LostObjects)
-	l.lostImages = h.LostImages
+	l.lostImages, l.discards = h.LostImages, h.Discards
 	if l.rotations, l.spilled = h.Rotations, h.Spilled; l.tangled() {
 		return errors.New("two rotations of one secret are in progress")
 	}

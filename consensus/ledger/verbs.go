@@ -111,6 +111,12 @@ var verbs = []verbRow{
 	verb[Survey]{apply: (*Ledger).survey, since: level13, from: itsNode[Survey], needsID: true},
 	verb[Mute]{apply: (*Ledger).mute, since: level13, from: itsNode[Mute], needsID: true},
 
+	// Restore points.
+	verb[ConfirmDiscards]{apply: (*Ledger).confirmDiscards, since: level31, from: itsNode[ConfirmDiscards], needsID: true},
+	verb[ExpireBackups]{apply: (*Ledger).expireBackups, since: level31, from: anyNode[ExpireBackups]},
+	verb[ReportPoints]{apply: (*Ledger).reportPoints, since: level31, from: itsNode[ReportPoints], needsID: true},
+	verb[MovePoint]{apply: (*Ledger).movePoint, since: level31, from: itsNode[MovePoint], needsID: true},
+
 	// Datasets.
 	verb[AddDataset]{apply: (*Ledger).addDataset, since: level28, from: itsNode[AddDataset], needsID: true},
 	verb[FailOutput]{apply: (*Ledger).failOutput, since: level28, from: itsNode[FailOutput], needsID: true},

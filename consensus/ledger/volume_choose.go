@@ -189,6 +189,7 @@ func (l *Ledger) passBackup(chosen, old, origin *Object) {
 	if backup != nil {
 		l.keepLastCopy(chosen)
 		backup.Asked, backup.BackupHost, backup.Failure, backup.Unfit = l.index, BackupHost{}, nil, nil
+		backup.Removed, backup.FoundOf = false, ""
 	}
 	l.changeVolume(chosen, func(o *Object) {
 		o.Backup = cmp.Or(backup, o.Backup)

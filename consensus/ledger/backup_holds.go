@@ -1,0 +1,132 @@
+package ledger
+
+import (
+	"slices"
+	"time"
+
+	"ddocker/protocol"
+)
+
+// Usually newer restore points push older ones out. A point is held for a fixed time where that would be wrong: no newer points
+// will come, or they have no files. See [Copy.Until].
+
+// keepEmptied is how long the last files of an emptied volume stay at least.
+const keepEmptied = 7 * 24 * time.Hour
+
+// ExpireBackups deletes the backups of removed volumes whose time is over. Any node may propose it.
+type ExpireBackups struct{}
+
+// holdUntil makes a point stay until a time at least. The point must not be the ledger's own.
+func (c *Copy) holdUntil(until time.Time) {
+	if until.After(c.Until) {
+		c.Until = until.UTC()
+	}
+}
+
+// reachOf returns how far back a backup's points go.
+func (l *Ledger) reachOf(b *Backup) time.Duration { return b.Every * time.Duration(l.KeepOf(b)) }
+
+// holdPoints gives all points of a backup that gets no new ones its whole reach, from now. The backup must not be the ledger's own.
+func (l *Ledger) holdPoints(b *Backup) {
+	if !l.ProtectsPoints() {
+		return
+	}
+	for _, c := range b.Points() {
+		b.changeCopy(c.Stage, func(_ *Backup, c *Copy) { c.holdUntil(l.at.Add(l.reachOf(b))) })
+	}
+}
+
+// Expires returns when a backup that gets no new points is deleted. It is zero if only a person can delete the backup.
+func (b *Backup) Expires() time.Time {
+	if !b.Removed && !b.IsTurnedOff() {
+		return time.Time{}
+	}
+
+	var end time.Time
+	if b.IsTurnedOff() {
+		end = b.Began.Add(keepTurnedOff)
+	}
+	for _, c := range b.Points() {
+		if c.Until.After(end) {
+			end = c.Until
+		}
+	}
+	return end
+}
+
+// keepRemoved keeps the points of a volume that its owner has removed, until they expire.
+func (l *Ledger) keepRemoved(o *Object) {
+	if !l.ProtectsPoints() || o.Backup == nil {
+		return
+	}
+
+	removed := *o
+	removed.Backup = new(*o.Backup)
+	removed.Backup.Removed = true
+	l.holdPoints(removed.Backup)
+	l.keepLastCopy(&removed)
+}
+
+// ExpiredBackups returns the backups that an [ExpireBackups] would delete at a time.
+func (l *Ledger) ExpiredBackups(now time.Time) (list []*Backup) {
+	restoring := l.StagesInRestores()
+	isRestoring := func(c *Copy) bool { return slices.Contains(restoring, c.Stage) }
+
+	for _, gone := range l.LastVolumeCopies() {
+		b := gone.Backup
+		if b.Removed && !now.Before(b.Expires()) && !slices.ContainsFunc(b.Points(), isRestoring) {
+			list = append(list, b)
+		}
+	}
+	return list
+}
+
+func (l *Ledger) expireBackups(*ExpireBackups) Result {
+	for _, b := range l.ExpiredBackups(l.at) {
+		l.dropLastCopy(b.Copy.Stage, DiscardExpired)
+	}
+	return Result{}
+}
+
+// holdLastFiles holds the last point with files if the newest has none, and the last consistent one too. The backup must not be the
+// ledger's own.
+func (l *Ledger) holdLastFiles(b *Backup) {
+	if !l.ProtectsPoints() || !b.Copy.Empty {
+		return
+	}
+
+	for _, c := range b.Points() {
+		if c.Empty {
+			continue
+		}
+		if !c.Emptied.IsZero() {
+			return
+		}
+
+		b.changeCopy(c.Stage, func(_ *Backup, c *Copy) {
+			c.Emptied = l.at.UTC()
+			// Older points must expire first, or each would become the last with files in its turn.
+			c.holdUntil(l.at.Add(max(keepEmptied, l.reachOf(b))))
+		})
+		if c.isSound() {
+			return
+		}
+	}
+}
+
+// isSound reports whether nothing is known to be wrong with a point.
+func (c *Copy) isSound() bool { return c.Consistency != protocol.Inconsistent && c.Loss == "" }
+
+// LastWithFiles returns the point that has a volume's files from before an empty point, a sound one if possible. The result is nil if
+// the point is not empty, or if no earlier point has files.
+func (l *Ledger) LastWithFiles(s Subject, empty *Copy) *Copy {
+	if !empty.Empty {
+		return nil
+	}
+
+	earlier := slices.DeleteFunc(l.PointsOf(s), func(c *Copy) bool { return c.Empty || compareMoments(c, empty) >= 0 })
+	if len(earlier) == 0 {
+		return nil
+	}
+	return earlier[max(0, slices.IndexFunc(earlier, (*Copy).isSound))]
+}
