@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -75,8 +74,6 @@ type agent struct {
 	relayGate *relay.Gate
 	mesh      *mesh.Mesh // nil if the machine is simulated
 	endMesh   func() error
-
-	lastCopies atomic.Pointer[[]string] // the stages that the latest leave has found to be needed
 }
 
 // runAgent runs an agent until ctx ends, the node leaves the cluster, or a part fails without which
@@ -307,7 +304,8 @@ func (p clusterPeers) Alive(id string) bool { return p.agent.Alive(id) && p.api.
 // Load returns the latest load that a node has reported.
 func (p clusterPeers) Load(id string) sched.Load {
 	l, _ := p.Gossip.Load(id)
-	return sched.Load{CPU: int(l.CPUPercent), Memory: int(l.MemoryPercent)}
+	free, _ := l.Disk()
+	return sched.Load{CPU: int(l.CPUPercent), Memory: int(l.MemoryPercent), FreeDisk: free}
 }
 
 // HasImage asks a node whether it has an image.

@@ -28,7 +28,13 @@ import (
 // readBackup returns a file from the backup of a container, as a user gets it. The query begins with its path.
 func (s *saved) readBackup(user, name, query string) (string, error) {
 	s.t.Helper()
-	url := "http://" + net.JoinHostPort(s.entry.ip, socketPort) + protocol.FillPath(protocol.PathBackupArchive, name) + "?path=" + query
+	return s.readArchive(user, protocol.FillPath(protocol.PathBackupArchive, name), query)
+}
+
+// readArchive is readBackup for the route of a container or a volume.
+func (s *saved) readArchive(user, route, query string) (string, error) {
+	s.t.Helper()
+	url := "http://" + net.JoinHostPort(s.entry.ip, socketPort) + route + "?path=" + query
 	req, err := http.NewRequestWithContext(s.soon(), http.MethodGet, url, nil)
 	s.must(err)
 	resp, err := s.entry.dockerOf(user).HTTPClient().Transport.RoundTrip(req)

@@ -163,6 +163,7 @@ func TestABackupStaysWithAVolumeThatMovesToItsBackupHost(t *testing.T) {
 			t.Errorf("the backups are %+v", list)
 		}
 		s.must(s.entry.dockerOf("kim").VolumeRemove(s.soon(), "home", false))
+		s.must(s.aboutHome("kim", http.MethodDelete, protocol.PathVolumeBackup, "force=1", nil))
 		s.wantStages()
 	})
 }
@@ -198,9 +199,14 @@ func TestARestoreNeedsSpaceForTheOtherCopyAndOutlivesACrash(t *testing.T) {
 		var offer protocol.RestoreOffer
 		s.eventually("the copy is offered", func() bool { return s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", &offer) == nil })
 		query := fmt.Sprint("copy=", offer.Copy)
-		backupHost.disks.SetFull(true)
-		s.wantError(s.aboutHome("kim", http.MethodPost, protocol.PathVolumeRestore, query, nil), "--discard-other-copy")
-		backupHost.disks.SetFull(false)
+		for _, h := range s.hosts {
+			h.disks.SetFull(true)
+		}
+		s.wantError(s.aboutHome("kim", http.MethodPost, protocol.PathVolumeRestore, query, nil), "not enough disk space")
+		for _, h := range s.hosts {
+			h.disks.SetFull(false)
+		}
+		time.Sleep(sweptWithin) // until the host has removed what it began
 
 		dead := backupHost.crashAt(crash.TransferInstalled, 1)
 		s.aboutHome("kim", http.MethodPost, protocol.PathVolumeRestore, query+"&discard=1", nil) // its host dies
@@ -222,7 +228,7 @@ func TestTheAdministratorIsWarnedBeforeTheSettingsDeleteBackups(t *testing.T) {
 		for _, path := range []string{protocol.PathTrial, protocol.PathSettings} {
 			var answer struct{ Warnings []string }
 			s.must(s.entry.send(s.soon(), "", http.MethodPost, path, strings.NewReader(`{}`), &answer))
-			s.wantSaid(answer.Warnings, "are deleted an hour after")
+			s.wantSaid(answer.Warnings, "are deleted when their points expire")
 		}
 		time.Sleep(sweptWithin)
 		if b := s.volume().Backup; b == nil || b.Copy == nil {
@@ -231,7 +237,7 @@ func TestTheAdministratorIsWarnedBeforeTheSettingsDeleteBackups(t *testing.T) {
 	})
 }
 
-func TestARemovalThatItsHostReportsFirstDeletesTheBackup(t *testing.T) {
+func TestARemovalThatItsHostReportsFirstLetsTheBackupExpire(t *testing.T) {
 	withVolumeBackup(t, func(t *testing.T, s *saved) {
 		s.removeUsersOfHome()
 		s.far.twin.SetLatency(enginetest.Change, 3*time.Second)
@@ -241,7 +247,12 @@ func TestARemovalThatItsHostReportsFirstDeletesTheBackup(t *testing.T) {
 		_, err := s.far.inside().node.Record(ledger.Command{Unmade: &ledger.Unmade{Kind: ledger.Volume, Name: "home", Node: s.idOf(s.far), ID: "home"}})
 		s.must(err)
 		s.must(<-removed)
-		s.wantStages()
+
+		var is protocol.Backup
+		s.must(s.aboutHome("kim", http.MethodGet, protocol.PathVolumeBackup, "", &is))
+		if left := time.Until(is.Expires).Round(time.Minute); left != 2*time.Hour {
+			t.Errorf("the backup expires in %v", left)
+		}
 	})
 }
 

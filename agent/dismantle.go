@@ -168,6 +168,9 @@ func (m keepingMember) WarnOfLeave(ctx context.Context) []string {
 		warnings = append(warnings, fmt.Sprintf(`containers mount %s, so that path will lead to this host's own Docker, without the cluster's rights. `+
 			`Under systemd and without setup, finish with "sudo systemctl disable --now --no-reload ddocker.socket" and "sudo ddocker dismantle"`, a.Cfg.Socket))
 	}
+	if kept := a.node.Backups.WarnOfLeave(); kept != "" {
+		warnings = append(warnings, kept)
+	}
 	if kept := a.node.Datasets.WarnOfLeave(ctx); kept != "" {
 		warnings = append(warnings, kept)
 	}

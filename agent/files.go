@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"path/filepath"
-	"slices"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
@@ -66,11 +65,9 @@ type keepingMember struct {
 
 // Leave first finds the copies that must stay. Other hosts do not answer afterwards.
 func (m keepingMember) Leave(ctx context.Context, by string, force bool) error {
-	last, err := m.agent.node.FindLastCopies(ctx, force)
-	if err != nil {
+	if err := m.agent.node.Backups.PrepareLeave(ctx, force); err != nil {
 		return err
 	}
-	m.agent.lastCopies.Store(&last)
 	if err := m.agent.node.Datasets.PrepareLeave(ctx, force); err != nil {
 		return err
 	}
@@ -82,19 +79,18 @@ func (m keepingMember) Leave(ctx context.Context, by string, force bool) error {
 	return m.Membership.Leave(ctx, by, force)
 }
 
-// dropStages removes what a host that is out of its cluster has of other hosts' containers. All stays unless it has left
-// by itself, in this life of the agent.
+// dropStages removes what a host that is out of its cluster has of other hosts' containers. Restore points stay, and so
+// does all else unless the host has left by itself.
 func (a *agent) dropStages(ctx context.Context, left bool) {
 	a.node.Volumes.SettleAfterLeaving(ctx, left)
-	last := a.lastCopies.Load()
 	stages, err := a.files.Stages()
 	for _, stage := range stages {
-		if !left || last == nil || slices.Contains(*last, stage) {
+		if !left {
 			a.Cfg.Logger.Warn(`cannot remove a container's copied files from Docker's "ddocker-stages" directories`, "copy", stage)
 			continue
 		}
 		daemon.SdNotify(false, "EXTEND_TIMEOUT_USEC=3600000000") // millions of files take longer than systemd waits
-		err = errors.Join(err, a.files.Drop(ctx, stage, files.DropUnrecorded))
+		err = errors.Join(err, a.node.Backups.DropUnlessPoint(ctx, stage))
 	}
 	if err != nil {
 		a.Cfg.Logger.Warn(`cannot remove the copied files of containers from Docker's "ddocker-stages" directories`, "err", err)

@@ -10,10 +10,6 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// leap is how far a recovered ledger is moved forward in the log, beyond every index that any node
-// may have. Replicas take the ledger with the higher index for the newer one.
-const leap = 1 << 20
-
 // StoredState is what the stores of one node hold. Examine reads it, without a cluster.
 type StoredState struct {
 	Index, Term uint64   // of the last entry
@@ -125,7 +121,7 @@ func (rem *StoredState) see(index, term uint64, conf raft.Configuration) {
 // Unlike raft's RecoverCluster, it also moves the ledger forward in the log, so that it is newer
 // than anything that other nodes may have seen of the lost entries.
 func Recover(stores *Stores, rem *StoredState, id, address string) error {
-	index, term := rem.Index+leap, max(rem.Term, 1)
+	index, term := rem.Index+ledger.RecoveryLeap, max(rem.Term, 1)
 	conf := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: raft.ServerID(id), Address: peerAddress(id, address)}}}
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(address))
 	sink, err := stores.snapshots.Create(raft.SnapshotVersionMax, index, term, conf, index, trans)

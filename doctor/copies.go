@@ -4,6 +4,13 @@ import "ddocker/machine/disk"
 
 func copiesOfHost(f *Facts) []complaint {
 	found := uncopiedImages(f)
+	if len(f.UnknownBackups) > 0 {
+		found = append(found, complaint{
+			Problem: "the cluster cannot use these backups on this host, and keeps their files: " + some(f.UnknownBackups),
+			Advice:  "root can read the files there; they stay until root deletes those directories",
+			Note:    true,
+		})
+	}
 	if len(f.UnknownDatasets) > 0 {
 		found = append(found, complaint{
 			Problem: "the cluster does not know these datasets on this host: " + some(f.UnknownDatasets),

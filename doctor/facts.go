@@ -31,6 +31,8 @@ type Facts struct {
 	Uncopied map[disk.Purpose][]string
 	// UnknownDatasets describes the copies on this host that the ledger does not know.
 	UnknownDatasets []string
+	// UnknownBackups are the directories of the restore points on this host that the cluster cannot use.
+	UnknownBackups []string
 
 	AgentDown    string // why the command line got no answer from the agent
 	NonMember    string `json:"Outsider"` // with AgentDown: why this machine does not count as a host of a cluster

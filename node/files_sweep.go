@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"ddocker/consensus/ledger"
@@ -23,6 +24,8 @@ func (n *Node) sweepFiles(ctx context.Context) {
 		n.InBackground("repair stages", func() error { return n.Cfg.Files.RepairStages(n.Life) })
 		n.InBackground("sweep volumes", func() error { return n.Volumes.SweepVolumes(stages) })
 		n.InBackground("verify backups", n.Backups.VerifyCopies)
+		n.InBackground("expire backups", n.Backups.ExpireBackups)
+		n.Backups.StartSweep()
 	}
 	n.Backups.AdoptCopies(stages)
 	var kept []string // placements with a backup here, and those from which its copies were made
@@ -31,7 +34,7 @@ func (n *Node) sweepFiles(ctx context.Context) {
 		for _, p := range l.Migrating() {
 			needed[runner.StageName(p.Migration.ID)], arriving = true, arriving || p.Target() == n.Cfg.ID
 		}
-		for _, stage := range backups.NeededStages(l, n.Cfg.ID) {
+		for _, stage := range slices.Concat(stages, backups.ExpectedStages(l, n.Cfg.ID)) {
 			placement, _ := ledger.StagedPlacement(stage)
 			kept = append(kept, placement)
 		}

@@ -61,11 +61,15 @@ type Backup struct {
 	// volume back; it is not in lists.
 	Suspended bool        `json:",omitempty"`
 	Awaits    *VolumeMove `json:",omitempty"`
+	// Expires is when a backup that gets no new points is deleted.
+	Expires time.Time `json:",omitzero"`
 	// The rest is not in lists. Points are the restore points, newest first, and Keep is how many periods they cover. Shortened is
-	// when a host deleted some of those early, for lack of disk space.
+	// when some of those were given up for disk space.
 	Points    []Copy    `json:",omitempty"`
 	Keep      int       `json:",omitempty"`
 	Shortened time.Time `json:",omitzero"`
+	// Absent are further points, whose hosts have left the cluster or do not show them.
+	Absent []Copy `json:",omitempty"`
 	// Volumes are the named volumes that a container writes. They have the same points.
 	Volumes []string `json:",omitempty"`
 }
@@ -92,6 +96,10 @@ type Copy struct {
 	// Point is its number as a restore point: see [At].
 	Point uint64    `json:",omitempty"`
 	Cause CopyCause `json:",omitempty"`
+	// Emptied says that a volume is empty in this point, and has files in an earlier one.
+	Emptied bool `json:",omitempty"`
+	// Until is a time before which the point does not expire.
+	Until time.Time `json:",omitzero"`
 }
 
 // Omission is something of a container that a backup or a move does not copy. The ledger stores it.

@@ -34,8 +34,10 @@ const (
 	NoticeAboveShare  NoticeEvent = "above-share"   // it uses more GPU memory than its share
 	NoticeOutgrown    NoticeEvent = "outgrew-share" // it was stopped for that
 	NoticeBackup      NoticeEvent = "backup-fails"
-	NoticeBoth        NoticeEvent = "old-and-copy" // a container is back whose copy was started
-	NoticeDrain       NoticeEvent = "drain"        // it runs on a drained host, and will be moved
+	NoticeEmptied     NoticeEvent = "volume-emptied" // a volume with a backup has become empty
+	NoticePoints      NoticeEvent = "points-lost"    // restore points are damaged, or have left with their host
+	NoticeBoth        NoticeEvent = "old-and-copy"   // a container is back whose copy was started
+	NoticeDrain       NoticeEvent = "drain"          // it runs on a drained host, and will be moved
 	NoticeMoved       NoticeEvent = "moved"
 	NoticeNotMoved    NoticeEvent = "not-moved"
 	NoticeFailedOver  NoticeEvent = "failed-over"

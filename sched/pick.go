@@ -6,6 +6,8 @@ type Load struct {
 	CPU, Memory int
 	// Wait is how many seconds a container must wait on this host until its image has arrived.
 	Wait int
+	// FreeDisk is how many bytes are free on its fullest disk; 0: not known.
+	FreeDisk int64
 }
 
 // Pick returns at most n hosts that fit the request, best first. If none fits, it returns what each

@@ -38,6 +38,8 @@ type Checkup struct {
 	Webhooks func() []string
 	// Uncopied returns [doctor.Facts.Uncopied], and must be set likewise.
 	Uncopied func() map[disk.Purpose][]string
+	// UnknownBackups returns [doctor.Facts.UnknownBackups], likewise.
+	UnknownBackups func() []string
 	// UnknownDatasets returns [doctor.Facts.UnknownDatasets], likewise.
 	UnknownDatasets func(context.Context) []string
 	// SumByOwner returns [doctor.Disk.Owners], likewise.
@@ -159,6 +161,7 @@ func (c *Checkup) gather(ctx context.Context, others []*doctor.Host, isRequested
 	}
 	f.GuardsRelays, f.Webhooks, f.Uncopied = true, c.Webhooks(), c.Uncopied()
 	var all sync.WaitGroup
+	all.Go(func() { f.UnknownBackups = c.UnknownBackups() })
 	all.Go(func() { f.UnknownDatasets = c.UnknownDatasets(ctx) })
 	var unread error
 	var rules *firewall.Host

@@ -123,12 +123,12 @@ func (a *Cluster) warnOfSettings(s *request.SettingsFile) []string {
 	if stopped := cmp.Or(s.Stopped, ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Stopped); s.Limits != nil && stopped != settings.StoppedRests {
 		warnings = append(warnings, `stopped containers keep their GPUs and are never preempted, whatever "limits" says: set "stopped": "rest" to make them release their resources`)
 	}
-	if keep, was := cmp.Or(s.BackupKeep, protocol.DefaultKeep), ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).BackupKeep; keep < was {
+	if was, keep := a.findShorterKeep(s.BackupKeep); keep < was {
 		warnings = append(warnings, fmt.Sprintf(`"backup_keep" falls from %d to %d, so the next backups delete older restore points`, was, keep))
 	}
 	isFromSettings := func(o *ledger.Object) bool { return o.Backup.Usual && o.Backup.Copy != nil }
 	if s.VolumeBackup == 0 && slices.ContainsFunc(ledger.See(a.Cfg.Log, (*ledger.Ledger).BackedUpVolumes), isFromSettings) {
-		warnings = append(warnings, `"volume_backup" is off or missing, so all backups that this setting has made are deleted an hour after it was turned off: `+
+		warnings = append(warnings, `"volume_backup" is off or missing, so all backups that this setting has made get no new restore points, and are deleted when their points expire: `+
 			`to keep them, apply a file with a period, such as "volume_backup": "24h"`)
 	}
 	return append(warnings, a.warnOfUsersVolumes(s.Shared.Volumes())...)
@@ -171,4 +171,18 @@ func warnOfHardLimits(l *ledger.Ledger) (warnings []string) {
 			account, strings.Join(slices.Sorted(slices.Values(names[account])), ", ")))
 	}
 	return warnings
+}
+
+// findShorterKeep returns how many periods backups keep now and with another value of backup_keep, for some that would keep fewer if
+// there are any.
+func (a *Cluster) findShorterKeep(setting int) (was, keep int) {
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		was, keep = l.Settings().BackupKeep, cmp.Or(setting, protocol.DefaultKeep)
+		for _, s := range l.AllBackedUp() {
+			if b := s.BackupRecord(); l.KeepUnder(b, setting) < l.KeepOf(b) {
+				was, keep = l.KeepOf(b), l.KeepUnder(b, setting)
+			}
+		}
+	})
+	return was, keep
 }

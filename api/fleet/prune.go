@@ -128,7 +128,8 @@ func (a *Fleet) Prune(w http.ResponseWriter, c *Call, p Pruner) error {
 	for _, one := range p.List(s) {
 		isOwn := one.Owner == "" || one.Owner == a.Who(c).Name
 		thing := protocol.Prunable{Key: one.Key, Name: one.Name, Owner: one.Owner, Hosts: []string{one.Host.Name}}
-		thing.KeepsBackup, thing.LosesBackup = one.HasBackup && !isOwn, one.HasBackup && isOwn
+		takesBackup := isOwn && p.Deleted == ContainersDeleted
+		thing.KeepsBackup, thing.LosesBackup = one.HasBackup && !takesBackup, one.HasBackup && takesBackup
 		switch {
 		case one.Created.Unix() >= until, !s.Filters.Prunes(wire.WithOwner(one.Labels, one.Owner)):
 		case thing.KeepsBackup && !canKeepBackups:

@@ -41,10 +41,16 @@ type reading struct {
 	isOld   bool         // there is a newer point
 	omitted []protocol.Omission
 	volume  ledger.VolumeName // that named volume
+	// isRemoved says that the point is of an earlier volume of the name. withFiles is set if the point is of an emptied volume.
+	isRemoved bool
+	withFiles *ledger.Copy
 }
 
 func planReading(l *ledger.Ledger, s ledger.Subject, c *ledger.Copy, at string) reading {
-	r := reading{files.Excerpt{Stage: c.Stage, Path: at, Mounts: map[string]string{}}, c, c != l.CopyOf(s), listOmittedBelow("/", c), ""}
+	r := reading{
+		Excerpt: files.Excerpt{Stage: c.Stage, Path: at, Mounts: map[string]string{}},
+		has:     c, isOld: c != l.CopyOf(s), omitted: listOmittedBelow("/", c), withFiles: l.LastWithFiles(s, c),
+	}
 	p, isContainer := s.(*ledger.Placement)
 	if !isContainer {
 		return r
@@ -57,7 +63,7 @@ func planReading(l *ledger.Ledger, s ledger.Subject, c *ledger.Copy, at string) 
 	for _, v := range c.Named {
 		if part, ok := l.NamedPoint(p, c, v.Name); ok && len(v.At) > len(inside) && request.BelowAny(path.Clean("/"+at), []string{v.At}) {
 			inside, r.has, r.isOld = v.At, part.Copy, part.Copy != l.CopyOf(part.Of)
-			r.volume = part.Of.Called()
+			r.volume, r.withFiles = part.Of.Called(), l.LastWithFiles(part.Of, part.Copy)
 		}
 	}
 	if r.has.Node != c.Node {
@@ -74,7 +80,8 @@ func planReading(l *ledger.Ledger, s ledger.Subject, c *ledger.Copy, at string) 
 }
 
 // sendCopy answers with the path that a call names. Unless the call chooses a restore point, the newest with that path is read.
-func (a *Moves) sendCopy(w http.ResponseWriter, c *fleet.Call, s ledger.Subject) error {
+// The points of earlier volumes come last.
+func (a *Moves) sendCopy(w http.ResponseWriter, c *fleet.Call, s ledger.Subject, earlier ...ledger.VolumeRecord) error {
 	at, err := readAt(c)
 	if err != nil {
 		return err
@@ -87,6 +94,15 @@ func (a *Moves) sendCopy(w http.ResponseWriter, c *fleet.Call, s ledger.Subject)
 		}
 		for _, point := range points {
 			readings = append(readings, planReading(l, s, point, c.URL.Query().Get("path")))
+		}
+
+		for _, v := range earlier {
+			points, _ := l.MatchPoints(v.Object, c.Ref, at)
+			for _, point := range points {
+				r := planReading(l, v.Object, point, c.URL.Query().Get("path"))
+				r.isRemoved = true
+				readings, err = append(readings, r), nil
+			}
 		}
 	})
 	for _, r := range readings {
@@ -186,6 +202,10 @@ func warnOfCopy(of ledger.Belonging, r reading) string {
 		flaw = "is inconsistent"
 	case slices.ContainsFunc(r.omitted, below):
 		flaw = "does not include " + r.omitted[slices.IndexFunc(r.omitted, below)].String()
+	case r.withFiles != nil:
+		flaw = fmt.Sprintf("has an empty volume (--at %d has its files)", r.withFiles.Index)
+	case r.isRemoved:
+		flaw = "is of a removed volume of that name"
 	case r.isOld:
 		flaw = "is not the newest"
 	default:

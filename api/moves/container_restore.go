@@ -83,6 +83,11 @@ func (a *Moves) orderContainerRestore(c *fleet.Call, p *ledger.Placement) (*ledg
 			order.Live = append(order.Live, o.Name)
 		}
 	}
+
+	hosts := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) ledger.RestoreHosts {
+		return l.ListRestoreHosts(*order, a.Hosts.Answers, time.Now())
+	})
+	order.To = hosts.Choose(func(node string) bool { return a.hasRoom(c.Context(), node, hosts.Source, hosts.Bytes) })
 	return order, nil
 }
 

@@ -21,7 +21,8 @@ import (
 // backedUpVolume is a volume that a request about backups means.
 type backedUpVolume struct {
 	ledger.VolumeRecord
-	name string // the caller's
+	name   string // the caller's
+	isByID bool   // the caller has named the ID of its backup
 }
 
 // listVolumes returns the volumes with a backup that the caller owns, or all for an admin. The lost and removed ones come last,
@@ -30,10 +31,10 @@ func (a *Moves) listVolumes(c *fleet.Call) (list []backedUpVolume) {
 	who, names := a.Who(c), a.CallVolumes(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, o := range l.BackedUpVolumes() {
-			list = append(list, backedUpVolume{l.VolumeRecord(o.Name), names.Of(o.Name)})
+			list = append(list, backedUpVolume{VolumeRecord: l.VolumeRecord(o.Name), name: names.Of(o.Name)})
 		}
 		for _, lost := range l.LastVolumeCopies() {
-			v := backedUpVolume{lost, names.Of(lost.Name)}
+			v := backedUpVolume{VolumeRecord: lost, name: names.Of(lost.Name)}
 			if lost.Is(ledger.Removed) {
 				v.name = string(cmp.Or(v.Formerly, v.Called()))
 			}
@@ -49,7 +50,7 @@ func (a *Moves) findVolume(c *fleet.Call) (v backedUpVolume, err error) {
 	a.ReadSoon(c.Context())
 	name := ledger.VolumeName(c.Ref)
 	volume := a.FindVolume(c, name)
-	a.Cfg.Log.View(func(l *ledger.Ledger) { v = backedUpVolume{l.VolumeRecord(volume), c.Ref} })
+	a.Cfg.Log.View(func(l *ledger.Ledger) { v = backedUpVolume{VolumeRecord: l.VolumeRecord(volume), name: c.Ref} })
 	err = &ledger.Refusal{Code: ledger.Unknown, Message: fmt.Sprintf(`No such volume: %s: see "ddocker volume ls" and "ddocker volume backup"`, c.Ref)}
 	if v.Object != nil {
 		if err = a.May(c, fleet.Owns, &fleet.Thing{Name: "volume " + c.Ref, Owners: []string{v.Owner}, Unknown: ledger.RefusalIn(err)}); err == nil {
@@ -69,6 +70,7 @@ func (a *Moves) findVolume(c *fleet.Call) (v backedUpVolume, err error) {
 	case slices.ContainsFunc(earlier, func(v backedUpVolume) bool { return v.Owner != earlier[0].Owner }):
 		return v, wire.Invalid(`several users have a backup of a removed volume %s: use its ID from "ddocker volume backup"`, c.Ref)
 	}
+	earlier[0].isByID = earlier[0].name != c.Ref
 	return earlier[0], nil
 }
 
@@ -226,7 +228,11 @@ func (a *Moves) isVolumeShown(ctx context.Context, v ledger.VolumeRecord) bool {
 	return v.Backup.IsOf(v.Home, facts.Identity)
 }
 
-// readVolumeBackup answers with files of a copy.
+// readVolumeBackup answers with files of a copy. A new volume does not hide the points of removed ones of its name.
 func (a *Moves) readVolumeBackup(w http.ResponseWriter, c *fleet.Call, v backedUpVolume) error {
-	return a.sendCopy(w, c, v.Object)
+	var earlier []ledger.VolumeRecord
+	if !v.isByID {
+		earlier = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []ledger.VolumeRecord { return l.EarlierVolumes(v.Object) })
+	}
+	return a.sendCopy(w, c, v.Object, earlier...)
 }

@@ -97,9 +97,6 @@ func (a *Moves) restoreForOlderClient(w http.ResponseWriter, c *fleet.Call, v ba
 		}
 	})
 	if c.Method == wire.Post {
-		if p.deletesPoints { // such a client does not ask
-			return conflict("host %s lacks the disk space to restore volume %s and keep its other backups: free some disk space, or give them up with --discard-other-copy", offer.To, v.name)
-		}
 		if err := p.carryOut(c.URL.Query().Get("copy") == strconv.FormatUint(offer.Copy, 10)); err != nil {
 			return err
 		}
@@ -119,6 +116,7 @@ func (a *Moves) refusePresent(v backedUpVolume) error {
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if point, refusal := l.SelectPoint(v.Object, v.name, protocol.At{}); refusal == nil {
+			point = cmp.Or(l.LastWithFiles(v.Object, point), point)
 			ways = fmt.Sprintf("%s goes back to %s, %s", advice.RestoreVolume(v.name).At(point.Index), point.Title(), ways)
 		}
 	})

@@ -13,7 +13,6 @@ import (
 	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/machine/files"
 	"ddocker/protocol"
 	"ddocker/protocol/advice"
 )
@@ -32,11 +31,9 @@ type restorePlan struct {
 	call *fleet.Call
 	at   protocol.At
 
-	extract       ledger.ExtractPoints
-	choose        ledger.ChooseVolumes
-	followers     []*ledger.Placement // are remounted
-	deletesPoints bool                // for lack of disk space
-	mayLink       []string            // the stages whose volumes may use their restore points up
+	extract   ledger.ExtractPoints
+	choose    ledger.ChooseVolumes
+	followers []*ledger.Placement // are remounted
 }
 
 func (a *Moves) newRestorePlan(c *fleet.Call) (*restorePlan, error) {
@@ -101,7 +98,7 @@ func (p *restorePlan) addRequested() error {
 			return p.addExisting(source.Object, v.Object)
 		}
 		if err == nil {
-			err = p.addNamed(v)
+			err = p.addNamed(p.findMeant(v))
 		}
 		if err != nil {
 			return err
@@ -160,6 +157,8 @@ func (p *restorePlan) addNamed(v backedUpVolume) (err error) {
 		return p.a.refusePresent(v)
 	case err != nil:
 		return err
+	case v.Is(ledger.Removed) && !v.IsLeft() && holder != nil:
+		p.note("This restores the earlier volume %s, which was removed, in place of the newer one.", holder.Called())
 	case v.IsLeft() && !isWell:
 		p.note("Host %s does not show volume %s, so this restores its backup, and not its newest files.", v.Host, v.name)
 	}
@@ -188,6 +187,7 @@ func (p *restorePlan) selectPoint(v backedUpVolume) (point *ledger.Copy, group [
 			err = refusal
 		} else {
 			group = l.GroupOf(ledger.Point{Of: of, Copy: point})
+			err = p.checkEmptied(l, v, group)
 		}
 	})
 	return point, group, err
@@ -219,9 +219,9 @@ func (p *restorePlan) addExisting(source, named *ledger.Object) error {
 	return p.add(choice, holder, v)
 }
 
-// addPoint plans the extraction of a point: beside the present volume if possible, so that its containers find the files there.
+// addPoint plans the extraction of a point.
 func (p *restorePlan) addPoint(from ledger.Point, isAlong bool) error {
-	a, ctx, node := p.a, p.call.Context(), from.Copy.Node
+	a, ctx := p.a, p.call.Context()
 	name, holder := p.findHolder(from.Of)
 	if i := p.indexOf(from.Of.Owner, name); i >= 0 && p.extract.Targets[from.Copy.Stage] != "" {
 		planned := &p.choose.Choices[i]
@@ -231,26 +231,9 @@ func (p *restorePlan) addPoint(from ledger.Point, isAlong bool) error {
 	if err := a.checkStaged(ctx, string(name), from.Copy); err != nil {
 		return err
 	}
-	hasRoom := func(on string) bool {
-		size := files.Size{Volumes: from.Copy.Bytes, IsLocal: on == from.Copy.Node}
-		for _, other := range p.Volumes {
-			if other.Host == a.Hosts.Name(on) {
-				size.Volumes += other.Copy.Bytes
-			}
-		}
-		return a.Cfg.Files.CheckSpaceOn(ctx, on, size) == nil
-	}
-	if p.isWell(holder) && hasRoom(holder.Home) {
-		node = holder.Home
-	}
+	node := p.chooseHost(from.Copy, holder)
 	v := protocol.RestoredVolume{Host: a.Hosts.Name(node), Omitted: from.Copy.Omitted, IsRisky: holder != nil && holder.Identity() != from.Of.Identity()}
 	a.Cfg.Log.View(func(l *ledger.Ledger) { v.Copy = status.DescribeCopy(l, from.Of, from.Copy) })
-	if p.extract.Discard || len(from.Of.Backup.Points()) == 1 && !from.Of.IsLeft() {
-		p.mayLink = append(p.mayLink, from.Copy.Stage)
-	} else if node == from.Copy.Node && !hasRoom(node) {
-		v.IsRisky, p.deletesPoints, p.mayLink = true, true, append(p.mayLink, from.Copy.Stage)
-		p.note("Host %s lacks the disk space for a second copy of volume %s, so the volume's restore points there are deleted.", v.Host, name)
-	}
 	for _, partner := range a.listPartnersWithoutBackup(p.call, holder) {
 		v.IsRisky = v.IsRisky || !p.has("only")
 		p.note("Volume %s belongs with %s, but has no backup, so their files may not fit each other.", partner, name)

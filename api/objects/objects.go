@@ -353,12 +353,10 @@ func (a *Objects) dropCopies(ctx context.Context, c *fleet.Call, f Found, query 
 func (a *Objects) undefine(ctx context.Context, c *fleet.Call, f Found) error {
 	gone := ledger.Undefine{Kind: f.Object.Kind, Name: f.Object.Name, ID: f.Object.ID, Index: f.Object.Index, Done: []string{f.Node}}
 	isAnothers := f.Object.Owner != "" && f.Object.Owner != a.Who(c).Name
-	gone.Missing = (f.IsMissing || isAnothers) && f.Object.Backup != nil
+	// Below level 31, only the backup of a missing volume stays.
+	canExpire := ledger.See(a.Cfg.Log, (*ledger.Ledger).ProtectsPoints)
+	gone.Missing = (f.IsMissing || isAnothers || !canExpire) && f.Object.Backup != nil
 	_, err := a.Decide(ctx, ledger.Command{Undefine: &gone})
-	if b := f.Object.Backup; wire.IsUnknown(err) && !gone.Missing && b != nil && b.Copy != nil {
-		// Its host has reported the removal first, which keeps the backup as after plain docker.
-		_, err = a.Decide(ctx, ledger.Command{SetBackup: &ledger.SetBackup{Volume: gone.Name, Last: b.Copy.Stage, Off: true}})
-	}
 	if err != nil && !wire.IsUnknown(err) {
 		return err
 	}

@@ -16,7 +16,7 @@ func DescribeBackup(l *ledger.Ledger, s ledger.Subject) *protocol.Backup {
 	if b == nil {
 		return nil
 	}
-	is := &protocol.Backup{Every: request.FormatBackup(b.Every), Pause: b.Pause}
+	is := &protocol.Backup{Every: request.FormatBackup(b.Every), Pause: b.Pause, Expires: b.Expires()}
 	if all := l.CopiesOf(s); len(all) > 0 {
 		is.Copy, is.Lacks = DescribeCopy(l, s, all[0]), slices.Clone(all[0].Binds)
 		is.Paused, is.NoPause = all[0].Paused, all[0].NoPause
@@ -48,8 +48,12 @@ func InspectBackup(l *ledger.Ledger, s ledger.Subject) *protocol.Backup {
 	if !l.KeepsPoints() {
 		return is
 	}
-	for _, c := range l.PointsOf(s) {
-		is.Points = append(is.Points, DescribeCopy(l, s, c))
+	for _, c := range b.Points() {
+		if l.HasStage(s, c.Stage) {
+			is.Points = append(is.Points, DescribeCopy(l, s, c))
+		} else {
+			is.Absent = append(is.Absent, DescribeCopy(l, s, c))
+		}
 	}
 	if is.Keep = l.KeepOf(b); is.At.Sub(b.Shortened) < time.Duration(is.Keep)*b.Every { // after that, the points would have gone anyway
 		is.Shortened = b.Shortened
@@ -60,11 +64,13 @@ func InspectBackup(l *ledger.Ledger, s ledger.Subject) *protocol.Backup {
 // DescribeCopy returns what clients are told about one copy of a subject. That of a container includes its named volumes.
 func DescribeCopy(l *ledger.Ledger, s ledger.Subject, c *ledger.Copy) protocol.Copy {
 	is := protocol.Copy{
-		Host: l.Node(c.Node).Name, At: c.At, Bytes: c.Bytes, Consistency: c.Consistency, Damaged: c.Loss == ledger.CopyDamaged,
+		Host: l.NodeName(c.Node), At: c.At, Bytes: c.Bytes, Consistency: c.Consistency, Damaged: c.Loss == ledger.CopyDamaged,
 		AtHome: c.Node == s.Holder() && l.Subject(s.Keys()) != nil, Point: c.Index, Cause: c.Cause,
+		Emptied: l.LastWithFiles(s, c) != nil, Until: c.Until,
 	}
 	for _, part := range l.NamedPoints(s, c) {
 		is.Bytes += part.Copy.Bytes
+		is.Emptied = is.Emptied || l.LastWithFiles(part.Of, part.Copy) != nil
 		is.Damaged = is.Damaged || part.Copy.Loss == ledger.CopyDamaged
 	}
 	return is

@@ -73,17 +73,26 @@ func (l *Ledger) StrandingOf(s Subject, node string, now time.Time) Stranding {
 	return is
 }
 
-func (l *Ledger) movePoint(c *MovePoint) Result {
-	s := l.FindStage(c.Stage)
-	if s == nil || l.nodes[c.Node] == nil {
-		return Result{}
-	}
+// MayMovePoint reports whether a [MovePoint] of a node would count now.
+func (l *Ledger) MayMovePoint(stage, node string, round uint64) bool {
 	// The abort of a restore would bring the former record back.
-	point := s.BackupRecord().inStage(c.Stage)
-	if !l.isRound(point.Node, c.Round) || s.IsRestoring() {
+	s := l.FindStage(stage)
+	if s == nil || s.IsRestoring() || l.nodes[node] == nil {
+		return false
+	}
+
+	// A point may be on its way back to a host that is still deleting it.
+	isDeleting := slices.ContainsFunc(l.discards, func(d Discard) bool { return d.BackupHost == BackupHost{node, stage} })
+	return l.isRound(s.BackupRecord().inStage(stage).Node, round) && !isDeleting
+}
+
+func (l *Ledger) movePoint(c *MovePoint) Result {
+	if !l.MayMovePoint(c.Stage, c.Node, c.Round) {
 		return Result{}
 	}
 
+	s := l.FindStage(c.Stage)
+	point := s.BackupRecord().inStage(c.Stage)
 	if c.Why == "" && c.Node != point.Node {
 		l.discard(DiscardMoved, point)
 		l.relocatePoint(s, c.Stage, c.Node)

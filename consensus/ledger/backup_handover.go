@@ -1,5 +1,10 @@
 package ledger
 
+import "strings"
+
+// handoverSuffix ends the name of a [Ledger.HandoverStage].
+const handoverSuffix = "-left"
+
 // swapBackupHost makes the former holder the backup host of a subject that has moved to its backup's host.
 func (l *Ledger) swapBackupHost(s Subject, from string) {
 	b, former := s.BackupRecord(), l.nodes[from]
@@ -23,5 +28,8 @@ func (l *Ledger) HandoverStage(volume, node string) string {
 	if c := l.CopyOn(o, node); c != nil && c.Bytes > b.Copy.Bytes/2 { // the node would store these files twice
 		return ""
 	}
-	return volumeBackupStage(volume) + "-left"
+	return volumeBackupStage(volume) + handoverSuffix
 }
+
+// IsHandoverStage reports whether a stage is a [Ledger.HandoverStage], which is never a restore point.
+func IsHandoverStage(stage string) bool { return strings.HasSuffix(stage, handoverSuffix) }

@@ -41,9 +41,11 @@ func (l backedUpCluster) wantHours(s Subject, want string) {
 	}
 }
 
+const keepingTwo = `{"Labels": {"ddocker.backup": "24h", "ddocker.backup.keep": "2"}}`
+
 func TestWhichPointsABackupKeeps(t *testing.T) {
 	l := newBackedUpCluster(t)
-	l.create("home", labelledDaily)
+	l.create("home", keepingTwo)
 	home := func() *Object { return l.Object(Volume, "home") }
 	copyAt := func(is protocol.Consistency, hours ...int) {
 		for _, hour := range hours {
@@ -53,12 +55,12 @@ func TestWhichPointsABackupKeeps(t *testing.T) {
 	copyAt(protocol.Consistent, 0, 1, 2, 4, 8, 16)
 	l.wantHours(home(), "16/early 8/early 0/period")
 	copyAt(protocol.Consistent, 24, 48, 72, 73, 74)
-	l.wantHours(home(), "74/other 72/period 48/period")
+	l.wantHours(home(), "74/other 73/other 72/period 48/period")
 	for hour := 75; hour <= 77; hour++ {
 		l.do(Command{SetBackup: &SetBackup{Volume: "home", Now: true}})
 		copyAt(protocol.Consistent, hour)
 	}
-	l.wantHours(home(), "77/manual 76/manual 72/period 48/period")
+	l.wantHours(home(), "77/manual 76/manual 74/other 73/other 72/period 48/period")
 	if due := start().Add(96 * time.Hour); l.IsBackupDue(home(), due.Add(-time.Second)) || !l.IsBackupDue(home(), due) {
 		t.Error("extra copies have shifted the period")
 	}
@@ -72,7 +74,7 @@ func TestWhichPointsABackupKeeps(t *testing.T) {
 
 func TestAGroupKeepsWholeMomentsAndFallsIntoStep(t *testing.T) {
 	l := newBackedUpCluster(t)
-	l.create("data", labelledDaily)
+	l.create("data", keepingTwo)
 	l.create("wal", `{"Labels": {"ddocker.backup": "24h", "ddocker.backup.keep": "3"}}`)
 	l.passAt(0, "", "data", protocol.Consistent)
 	for _, hour := range []int{5, 24, 48, 72} {

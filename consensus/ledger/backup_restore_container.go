@@ -24,6 +24,8 @@ type RestoreContainer struct {
 	AllowEmpty bool `json:"allowEmpty,omitempty"`
 	// Discard gives up the restore points on the container's new host, and below level 29 the placement's other copy.
 	Discard bool `json:"discard,omitempty"`
+	// To gets the new container if the usual host lacks the disk space: see [Ledger.ListRestoreHosts].
+	To string `json:"to,omitempty"`
 	// Live are volumes whose files the proposer has found: see isLive and mayMountLive.
 	Live []string `json:"live,omitempty"`
 	// Standby is set for a failover of the placement's Run. Only that node sends it.
@@ -53,7 +55,7 @@ type ContainerRestore struct {
 	Point   *Copy            `json:"point,omitempty"`
 	Volumes []RestoredVolume `json:"volumes,omitempty"`
 	Discard bool             `json:"discard,omitempty"`
-	// SkipsNewer says that there are newer restore points, which only Discard may use up.
+	// SkipsNewer says that there are newer restore points. Only releases up to level 30 read it.
 	SkipsNewer bool `json:"skipsNewer,omitempty"`
 }
 
@@ -176,6 +178,9 @@ func (l *Ledger) planContainerRestore(c *RestoreContainer, copiesOf func(Subject
 			return nil, refusal
 		}
 		plan.Node = l.chooseRestoreHost(&plan)
+		if l.nodes[c.To] != nil {
+			plan.Node = c.To
+		}
 	}
 	if refusal := l.checkContainerRestore(p, &plan); refusal != nil {
 		return nil, refusal

@@ -175,7 +175,11 @@ func (l *Ledger) AdviseOwnBackup(o *Object) string {
 	}
 	usual, _ := l.SelectPoint(o, o.Name, protocol.At{}) // the restore explains a refusal
 	c = cmp.Or(usual, c)
-	return fmt.Sprintf("%s restores its backup of %s UTC on host %s", advice.RestoreVolume(o.Name), c.At.Format("2006-01-02 15:04"), l.NodeName(c.Node)) + l.AdviseHostRestore(o)
+	restore := advice.RestoreVolume(o.Name)
+	if last := l.LastWithFiles(o, c); last != nil && l.ProtectsPoints() {
+		c, restore = last, restore.At(last.Index)
+	}
+	return fmt.Sprintf("%s restores its backup of %s UTC on host %s", restore, c.At.Format("2006-01-02 15:04"), l.NodeName(c.Node)) + l.AdviseHostRestore(o)
 }
 
 // AdviseHostRestore returns the words that name the restore of all volumes on a volume's host, or "" if its owner has no others.

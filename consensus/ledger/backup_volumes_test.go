@@ -102,14 +102,14 @@ func TestWhichVolumesTheSettingBacksUp(t *testing.T) {
 	l.do(end)
 	want("daily=24h0m0s old=0s own=2h0m0s")
 	data, _ := Encode(end)
-	l.Apply(l.Index()+1, start().Add(keepTurnedOff), data)
+	l.Apply(l.Index()+1, l.Object(Volume, "old").Backup.Expires(), data)
 	want("daily=24h0m0s own=2h0m0s")
 }
 
-func TestACopyOutlivesItsVolumeUnlessAUserRemovesThat(t *testing.T) {
+func TestACopyOutlivesItsVolume(t *testing.T) {
 	for name, c := range map[string]struct {
-		commands []Command
-		stays    bool
+		commands     []Command
+		staysForGood bool
 	}{
 		"volume rm":             {[]Command{{Undefine: &Undefine{Kind: Volume, Name: "home", ID: "home"}}}, false},
 		"rm of a missing one":   {[]Command{{Undefine: &Undefine{Kind: Volume, Name: "home", ID: "home", Missing: true}}}, true},
@@ -126,7 +126,7 @@ func TestACopyOutlivesItsVolumeUnlessAUserRemovesThat(t *testing.T) {
 		for _, command := range c.commands {
 			l.do(command)
 		}
-		if plan, _ := l.PlanRestore(stage); (plan != nil && plan.Called == "home") != c.stays {
+		if plan, _ := l.PlanRestore(stage); plan == nil || plan.Called != "home" || plan.Of.Backup.Expires().IsZero() != c.staysForGood {
 			t.Errorf("after %s the restore is %+v", name, plan)
 		}
 		if l.do(Command{SetBackup: &SetBackup{Volume: "home", Last: stage, Off: true}}); len(l.LastVolumeCopies()) > 0 {

@@ -126,7 +126,7 @@ type Protection struct {
 
 // ProtectionOf returns the protection of a placement, which may be lost.
 func (l *Ledger) ProtectionOf(p *Placement, now time.Time) Protection {
-	is, _ := l.planFailover(p, now, false)
+	is, _ := l.planFailover(p, "", now, false)
 	return is
 }
 
@@ -134,13 +134,13 @@ func (l *Ledger) ProtectionOf(p *Placement, now time.Time) Protection {
 // hardly ever find a blocker, such as capacity for those in the queue, who get it within moments, and names for the
 // container's own volumes. It must not ask [ReservedHosts]: those depend on the states of jobs, which depend on this.
 func (l *Ledger) EstimateProtection(p *Placement, now time.Time) Protection {
-	is, _ := l.planFailover(p, now, true)
+	is, _ := l.planFailover(p, "", now, true)
 	is.Volumes = nil
 	return is
 }
 
-// planFailover returns a plan unless there is a Blocker.
-func (l *Ledger) planFailover(p *Placement, now time.Time, isEstimate bool) (Protection, *ContainerRestorePlan) {
+// planFailover returns a plan unless there is a Blocker. To is that of [RestoreContainer].
+func (l *Ledger) planFailover(p *Placement, to string, now time.Time, isEstimate bool) (Protection, *ContainerRestorePlan) {
 	is := Protection{Blocker: l.BlockerOfState(p)}
 	if is.Blocker != FailoverBlockerNone {
 		return is, nil
@@ -156,7 +156,7 @@ func (l *Ledger) planFailover(p *Placement, now time.Time, isEstimate bool) (Pro
 	switch {
 	case is.Copy != nil:
 		is.Standby = is.Copy.Node
-		return l.planFailoverTo(p, is, now, isEstimate)
+		return l.planFailoverTo(p, to, is, now, isEstimate)
 	case b.Failure != nil:
 		is.Blocker, is.Detail = FailoverBlockerFailed, b.Failure.Why
 	case l.nodes[b.BackupHost.Node] == nil || b.BackupHost.Node == p.Node:
@@ -209,7 +209,7 @@ func (l *Ledger) StandbyCopy(p *Placement) (chosen *Copy) {
 }
 
 // planFailoverTo is planFailover for a placement whose standby has a copy.
-func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time, isEstimate bool) (Protection, *ContainerRestorePlan) {
+func (l *Ledger) planFailoverTo(p *Placement, to string, is Protection, now time.Time, isEstimate bool) (Protection, *ContainerRestorePlan) {
 	blocker := func(blocker FailoverBlocker, detail string) (Protection, *ContainerRestorePlan) {
 		is.Blocker, is.Detail = blocker, detail
 		return is, nil
@@ -217,7 +217,7 @@ func (l *Ledger) planFailoverTo(p *Placement, is Protection, now time.Time, isEs
 	if behind := l.blockerOfLag(p, is.Copy); behind != FailoverBlockerNone {
 		return blocker(behind, "")
 	}
-	plan, refusal := l.planContainerRestore(&RestoreContainer{Placement: p.ID, Copy: is.Copy.Index, Standby: is.Standby}, l.KeptCopies, isEstimate)
+	plan, refusal := l.planContainerRestore(&RestoreContainer{Placement: p.ID, Copy: is.Copy.Index, Standby: is.Standby, To: to}, l.KeptCopies, isEstimate)
 	if refusal = cmp.Or(refusal, l.checkCopyOwner(p, is.Copy)); refusal != nil {
 		return blocker(FailoverBlockerUnfit, refusal.Message)
 	}
@@ -323,7 +323,7 @@ func (l *Ledger) failOver(c *RestoreContainer) Result {
 	if old == nil {
 		return refuse(Unknown, releasedWords, c.Placement)
 	}
-	is, plan := l.planFailover(old, l.at, false)
+	is, plan := l.planFailover(old, c.To, l.at, false)
 	switch {
 	case is.Blocker != FailoverBlockerNone:
 		return refuse(Conflict, "container %s cannot fail over: %s", old.Name, is.Blocker)

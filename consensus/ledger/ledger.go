@@ -17,6 +17,10 @@ const (
 	maxEvicted = 256 // per node
 )
 
+// RecoveryLeap is how far a recovered ledger is moved forward in the log, beyond every index that any node
+// may have. Replicas take the ledger with the higher index for the newer one.
+const RecoveryLeap = 1 << 20
+
 // Ledger is one replica's state. It has no lock: see the package comment.
 type Ledger struct {
 	index      uint64

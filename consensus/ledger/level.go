@@ -236,7 +236,7 @@ func sinceOfFields(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return c.Raise.To
-	case c.Inherit != nil && c.Inherit.hasProtectedPoints():
+	case c.Inherit != nil && c.Inherit.hasProtectedPoints(), c.RestoreContainer != nil && c.RestoreContainer.To != "":
 		return level31
 	case c.ofPoints():
 		return level29

@@ -14,23 +14,23 @@ import (
 	"ddocker/machine/files/tree"
 )
 
-// CopyPoint copies a whole stage of another node, without its label, to the stage of that name here, and returns when that is on
+// CopyPoint copies a whole stage of another node, with a draft for its label, to the stage of that name here, and returns when that is on
 // the disk. Files that equal those of the stage basis, which may be "", become links to them. The copy has the source's count and
 // checksums, so damage stays damage. It may be repeated, and returns [ErrOccupied] if this host has another point of that name.
-func (s *Store) CopyPoint(ctx context.Context, node, stage, basis string) error {
+func (s *Store) CopyPoint(ctx context.Context, node, stage, basis string, draft []byte) error {
 	done, err := s.turns.Lock(ctx, stage)
 	if err != nil {
 		return err
 	}
 	defer done()
 
-	if err := s.copyPoint(ctx, node, stage, basis); err != nil {
+	if err := s.copyPoint(ctx, node, stage, basis, draft); err != nil {
 		return fmt.Errorf("copy a restore point to %s: %w", s.cfg.Name, s.classify(err))
 	}
 	return nil
 }
 
-func (s *Store) copyPoint(ctx context.Context, node, stage, basis string) error {
+func (s *Store) copyPoint(ctx context.Context, node, stage, basis string, draft []byte) error {
 	point, err := s.findWhole(ctx, node, stage)
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func (s *Store) copyPoint(ctx context.Context, node, stage, basis string) error 
 		return err
 	}
 
-	if _, err := s.beginPass(ctx, r, Pull{Parts: backup.Parts}); err != nil {
+	if _, err := s.beginPass(ctx, r, Pull{Parts: backup.Parts, Draft: draft}); err != nil {
 		return err
 	}
 	for _, p := range partsOf(r.Volumes) {

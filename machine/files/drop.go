@@ -98,12 +98,16 @@ func removeHome(ctx context.Context, home string) error {
 // checkVacant returns [ErrOccupied] if writing to a stage could destroy a restore point. An atomic pass may renew a copy without
 // a label, which it keeps until the new one is complete.
 func (s *Store) checkVacant(r *record, isAtomic bool) error {
-	isUnknown := r.Generation == 0 && slices.ContainsFunc(r.homes.all(), func(home string) bool { return len(listGenerations(home)) > 0 })
+	isUnknown := r.Generation == 0 && r.hasGenerations()
 	isBackup := r.Whole && r.Count != nil
 	if r.Label != "" || isUnknown || isBackup && !isAtomic {
 		return s.occupied(r.stage)
 	}
 	return nil
+}
+
+func (r *record) hasGenerations() bool {
+	return slices.ContainsFunc(r.homes.all(), func(home string) bool { return len(listGenerations(home)) > 0 })
 }
 
 func (s *Store) occupied(stage string) error {

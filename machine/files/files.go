@@ -64,6 +64,8 @@ type Pull struct {
 	// Seeds take the place of Basis for the parts that they name. Unless the pass is atomic, call [Store.Separate] before the
 	// stage is installed. A seed that this host lacks is ignored.
 	Seeds Pieces
+	// Draft describes the stage until it has a label. Unlike a label, it does not protect the stage.
+	Draft []byte
 	// Report, unless it is nil, is called with the bytes of files that this pass has received so far.
 	Report func(bytes int64)
 }

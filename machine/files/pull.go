@@ -177,6 +177,7 @@ func (s *Store) openStage(ctx context.Context, r *record, pass Pull) error {
 			return err
 		}
 	}
+	r.Draft = string(pass.Draft)
 	return r.homes.makeMain()
 }
 

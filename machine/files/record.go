@@ -52,8 +52,9 @@ type record struct {
 	// Damage is what [Store.CheckContent] has found. Checked adds up the shares of its slices, also those of earlier copies.
 	Damage  string  `json:"damage,omitempty"`
 	Checked float64 `json:"checked,omitempty"`
-	// Label is that of [Store.SetLabel].
+	// Label is that of [Store.SetLabel], which replaces Draft: see [Pull.Draft].
 	Label string `json:"label,omitempty"`
+	Draft string `json:"draft,omitempty"`
 }
 
 func (s *Store) outerRecordPath(stage string) string { return filepath.Join(s.cfg.Dir, stage+".json") }
@@ -237,15 +238,6 @@ func (s *Store) SetLabel(ctx context.Context, stage string, label []byte) error 
 		return s.incomplete(stage)
 	}
 
-	r.Label = string(label)
+	r.Label, r.Draft = string(label), ""
 	return s.classify(s.writeRecord(r))
-}
-
-// Label returns what [Store.SetLabel] has stored, or nil.
-func (s *Store) Label(stage string) ([]byte, error) {
-	r, err := s.readRecord(stage)
-	if err != nil || r.Label == "" {
-		return nil, err
-	}
-	return []byte(r.Label), nil
 }

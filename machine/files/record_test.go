@@ -56,8 +56,8 @@ func (h *host) checkPoints(want ...string) {
 
 func (h *host) checkLabel(stage, want string) {
 	h.t.Helper()
-	if got, err := h.Label(stage); err != nil || string(got) != want {
-		h.t.Fatalf("stage %s has the label %q, want %q: %v", stage, got, want, err)
+	if got, err := h.Examine(stage); err != nil || string(got.Label) != want {
+		h.t.Fatalf("stage %s has the label %q, want %q: %v", stage, got.Label, want, err)
 	}
 }
 
@@ -222,24 +222,24 @@ func TestAHistoryIsCopiedWithItsLinksAndItsDamage(t *testing.T) {
 		must(t, w.to.SetLabel(ctx, "p1", []byte(label)))
 
 		third.SetFull(true)
-		checkIs(t, third.CopyPoint(ctx, source, "p1", ""), files.ErrNoSpace)
+		checkIs(t, third.CopyPoint(ctx, source, "p1", "", nil), files.ErrNoSpace)
 		third.checkPoints()
 		third.SetFull(false)
 
-		must(t, third.CopyPoint(ctx, source, "p1", ""), third.CopyPoint(ctx, source, "s-1", ""))
-		third.dieAt(crash.MigrateReceived, 1, func() { third.CopyPoint(ctx, source, "p2", "p1") })
-		must(t, third.CopyPoint(ctx, source, "p2", "p1"), third.CopyPoint(ctx, source, "p2", "p1"), third.CopyPoint(ctx, source, "s-1", ""))
+		must(t, third.CopyPoint(ctx, source, "p1", "", nil), third.CopyPoint(ctx, source, "s-1", "", nil))
+		third.dieAt(crash.MigrateReceived, 1, func() { third.CopyPoint(ctx, source, "p2", "p1", nil) })
+		must(t, third.CopyPoint(ctx, source, "p2", "p1", nil), third.CopyPoint(ctx, source, "p2", "p1", nil), third.CopyPoint(ctx, source, "s-1", "", nil))
 		third.checkPoints("p1", "p2", "s-1")
 		third.checkLabel("p1", "")
 		third.checkStage("s-1", fingerprint(t, w.dirs...))
 
 		flipByte(t, w.to.find("notes")[2], 0) // which the source has not noticed
-		must(t, third.CopyPoint(ctx, source, "p3", "p2"), third.CheckContent(ctx, []string{"p3"}, 0))
+		must(t, third.CopyPoint(ctx, source, "p3", "p2", nil), third.CheckContent(ctx, []string{"p3"}, 0))
 		checkIs(t, third.Verify(ctx, "p3"), files.ErrDamaged)
 		third.checkCopies("thesis", 1)
 
 		w.pass.Stage = "p1"
 		w.from.pull(w.pass)
-		checkIs(t, w.from.CopyPoint(ctx, source, "p1", ""), files.ErrOccupied)
+		checkIs(t, w.from.CopyPoint(ctx, source, "p1", "", nil), files.ErrOccupied)
 	})
 }

@@ -3,6 +3,7 @@ package files
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,14 +18,13 @@ func (s *Store) Unshare(ctx context.Context, stage string) error {
 	return s.unshare(ctx, stage, func(r *record) []part { return partsOf(r.Volumes) })
 }
 
-// Separate gives a stage files of its own in place of those that it shares with restore points. If the disk has no room for
-// that, the stage stays linked, which is no error.
+// Separate gives a stage files of its own in place of those that it shares with restore points.
 func (s *Store) Separate(ctx context.Context, stage string) error {
 	err := s.unshare(ctx, stage, func(r *record) []part {
 		return slices.DeleteFunc(partsOf(r.Volumes), func(p part) bool { return !slices.Contains(r.Linked, p.name) })
 	})
 	if errors.Is(err, ErrNoSpace) {
-		return nil
+		return fmt.Errorf(`%w (the restore points there need their own files: see "ddocker system df")`, err)
 	}
 	return err
 }

@@ -6,10 +6,17 @@ import (
 	"testing"
 	"time"
 
+	"ddocker/consensus/copyplan"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/sched"
 )
+
+func hostsAt(l *ledger.Ledger, silent map[string]time.Time, now time.Time) copyplan.Hosts {
+	return copyplan.Hosts{Ledger: l, Alive: func(node string) bool { return silent[node].IsZero() }, SilentSince: silent, Now: now}
+}
+
+func noLoad(string) sched.Load { return sched.Load{} }
 
 func TestWhenAnotherBackupHostIsChosenAndACopyIsDue(t *testing.T) {
 	l, began := ledger.New(), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -32,7 +39,7 @@ func TestWhenAnotherBackupHostIsChosenAndACopyIsDue(t *testing.T) {
 	wantBackupHost := func(after time.Duration, want string) {
 		t.Helper()
 		got := "no change"
-		for _, e := range PlanBackupHosts(l, l.Subjects(), "a", func(node string) bool { return silent[node].IsZero() }, silent, began.Add(after)) {
+		for _, e := range PlanBackupHosts(hostsAt(l, silent, began.Add(after)), l.Subjects(), "a", noLoad) {
 			got = e.BackupHost
 			do(ledger.Command{Entrust: &e})
 		}
@@ -57,11 +64,11 @@ func TestWhenAnotherBackupHostIsChosenAndACopyIsDue(t *testing.T) {
 	wantDue(15 * time.Minute)
 
 	silent["c"] = began
-	wantBackupHost(BackupHostPatience-time.Second, "no change")
-	wantBackupHost(BackupHostPatience, "d")
+	wantBackupHost(copyplan.Patience-time.Second, "no change")
+	wantBackupHost(copyplan.Patience, "d")
 	deposit(ledger.Deposit{Why: "full", Unfit: true})
-	wantBackupHost(BackupHostPatience, "")
-	wantBackupHost(BackupHostPatience, "no change")
+	wantBackupHost(copyplan.Patience, "")
+	wantBackupHost(copyplan.Patience, "no change")
 	if b := l.Placement("p").Backup; b.Failure.Why != "full" || b.Copy.Node != "c" {
 		t.Errorf("it is %+v", b)
 	}

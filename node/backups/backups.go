@@ -30,10 +30,14 @@ type Backups struct {
 	// checks belongs to VerifyCopies. It says by subject when its copies are checked next.
 	checks map[string]time.Time
 
-	mu     sync.Mutex
-	silent map[string]time.Time // since when other nodes have not answered
-	swept  []string             // the stages that were needed when the others were last removed; nil if that is due
-	passes map[lane]pass
+	// sweeping is held during a sweep, to which labelled belongs. That has what the labels on the disk say, by stage.
+	sweeping host.Mutex
+	labelled map[string]gist
+
+	mu      sync.Mutex
+	swept   []string // the inputs of the last sweep; nil if one is due
+	unknown []stored // see sweepPlan
+	passes  map[lane]pass
 }
 
 // lane is a sequence of copies. A bare copy has its own, so that it does not wait for hours behind a backup. So have
@@ -59,10 +63,11 @@ func laneOf(s ledger.Subject) lane {
 // pass is a copy that is being made.
 type pass struct {
 	of     ledger.Subject
+	stage  string
 	cancel context.CancelCauseFunc
 }
 
 // New returns the Backups of a host.
 func New(h *host.Host, i *images.Images, d *datasets.Datasets, o *objects.Objects) *Backups {
-	return &Backups{Host: h, Images: i, Datasets: d, Objects: o, passes: map[lane]pass{}, checks: map[string]time.Time{}}
+	return &Backups{Host: h, Images: i, Datasets: d, Objects: o, sweeping: make(host.Mutex, 1), passes: map[lane]pass{}, checks: map[string]time.Time{}}
 }

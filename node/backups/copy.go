@@ -18,16 +18,40 @@ import (
 	"ddocker/protocol"
 )
 
-// backUpAll makes a copy that is due. In the lanes that may have many, it goes on with those that are due after it.
-func (n *Backups) backUpAll(due ledger.Subject) error {
-	for made := map[string]bool{}; due != nil && !made[due.Thing().Key]; {
-		if err := n.backUp(due); err != nil || laneOf(due) == laneBackup {
+// backUpAll makes the first copy of a lane's queue. In the lanes that may have many, it goes on with the others.
+func (n *Backups) backUpAll(in lane, queue []ledger.Subject) error {
+	defer n.StartSweep()
+
+	made, listed := map[string]bool{}, time.Now()
+	for len(queue) > 0 && !made[queue[0].Thing().Key] {
+		if err := n.backUp(queue[0]); err != nil || in == laneBackup {
 			return err
 		}
-		made[due.Thing().Key] = true
-		n.Cfg.Log.View(func(l *ledger.Ledger) { due = n.findDueCopies(l, l.Subjects(), time.Now())[laneOf(due)] })
+		made[queue[0].Thing().Key] = true
+		queue = queue[1:]
+
+		// A user may have asked for a copy meanwhile. A look at all subjects after each copy would take quadratic time.
+		if len(queue) == 0 || time.Since(listed) >= host.LookEvery {
+			listed = time.Now()
+			n.Cfg.Log.View(func(l *ledger.Ledger) { queue = n.findDueCopies(l, l.Subjects(), listed)[in] })
+		}
 	}
 	return nil
+}
+
+// reportForgotten sweeps if the next stage of a subject has a point already, as after "raft recover". The ledger then gives the
+// next stage another name.
+func (n *Backups) reportForgotten(s ledger.Subject) error {
+	stage := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) string {
+		if now := l.Subject(s.Keys()); now != nil && now.Copying() != nil {
+			return l.NextStage(now.Copying()).Stage
+		}
+		return ""
+	})
+	if !ledger.See(n.Cfg.Log, n.examine(stage).isForgotten) {
+		return nil
+	}
+	return n.sweep()
 }
 
 // backUp renews this host's copy of a subject, and records how that has ended.
@@ -35,12 +59,17 @@ func (n *Backups) backUp(due ledger.Subject) (err error) {
 	if err := n.ReadLedger(); err != nil {
 		return err
 	}
+	if err := n.reportForgotten(due); err != nil {
+		return err
+	}
+
 	ctx, cancel := context.WithCancelCause(n.Life)
 	defer cancel(nil)
 	s := n.beginPass(due, cancel)
 	if s == nil {
 		return nil
 	}
+
 	deposit := ledger.Deposit{Asked: s.Copying().Asked}
 	deposit.Placement, deposit.Volume = s.Keys()
 	deposit.BackupHost = ledger.See(n.Cfg.Log, func(l *ledger.Ledger) ledger.BackupHost { return l.NextStage(s.Copying()) })
@@ -60,7 +89,7 @@ func (n *Backups) backUp(due ledger.Subject) (err error) {
 		return context.Cause(ctx)
 	} else if err != nil {
 		n.Log.Warn("backup failed", logSubject(s), "err", err)
-		deposit.Copy, deposit.Why, deposit.Unfit = nil, err.Error(), host.IsFinal(err)
+		deposit.Copy, deposit.Why, deposit.Unfit = nil, err.Error(), host.IsFinal(err) || errors.Is(err, files.ErrOccupied)
 	}
 	_, err = n.Record(ledger.Command{Deposit: &deposit})
 	return err
@@ -76,7 +105,7 @@ func (n *Backups) beginPass(due ledger.Subject, cancel context.CancelCauseFunc) 
 	defer n.mu.Unlock()
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		if s := l.Subject(due.Keys()); n.mayCopy(l, s, due) && n.isPassDue(l, s) {
-			n.passes[laneOf(s)] = pass{s, cancel}
+			n.passes[laneOf(s)] = pass{s, l.NextStage(s.Copying()).Stage, cancel}
 		}
 	})
 	return n.passes[laneOf(due)].of
@@ -170,7 +199,8 @@ func (n *Backups) copyBare(ctx context.Context, p *ledger.Placement, stage strin
 	if !p.Written {
 		return n.Cfg.Files.Note(ctx, stage, described)
 	}
-	_, err = n.Cfg.Files.Pull(ctx, files.Pull{Stage: stage, From: files.Source{Node: p.Node, Container: p.Container}})
+	bare := label{Node: n.Cfg.ID}
+	_, err = n.Cfg.Files.Pull(ctx, files.Pull{Stage: stage, Draft: bare.encode(), From: files.Source{Node: p.Node, Container: p.Container}})
 	return err
 }
 

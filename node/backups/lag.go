@@ -14,15 +14,15 @@ const (
 	verdictTakes = 30 * time.Second
 )
 
-// findLagging returns the placements for which this node should propose a [ledger.CountLag]. The caller must hold mu.
+// findLagging returns the placements for which this node should propose a [ledger.CountLag].
 func (n *Backups) findLagging(l *ledger.Ledger, list []ledger.Subject, now time.Time) (ids []string) {
 	for _, s := range list {
 		p, _ := s.(*ledger.Placement)
 		if !l.IsLagDue(p, now) {
 			continue
 		}
-		since, isAway := n.silent[p.Node]
-		runsWithoutAgent := isAway && now.Sub(since) >= verdictTakes && n.Cfg.Machines.Of(p.Node).State == silence.AgentAway
+		isAway := !n.Cfg.Peers.Alive(p.Node) && n.CopyHosts(l).SilentFor(p.Node) >= verdictTakes
+		runsWithoutAgent := isAway && n.Cfg.Machines.Of(p.Node).State == silence.AgentAway
 		if p.Node == n.Cfg.ID || runsWithoutAgent && l.CopyOn(p, n.Cfg.ID) != nil {
 			ids = append(ids, p.ID)
 		}

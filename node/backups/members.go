@@ -125,6 +125,14 @@ func (n *Backups) pullMembers(ctx context.Context, all []*member, isTrial bool, 
 		passes[i] = m.pull
 		passes[i].Pause = !isTrial && m.of.Copying().Pause
 	}
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		for i, m := range all {
+			point := *m.Copy
+			point.At, point.Index, point.Bytes = time.Now().UTC(), l.Index()+1, sizes[i].Bytes()
+			passes[i].Draft = newLabel(l, n.Cfg.ID, m.of, point).encode()
+		}
+	})
+
 	if err := n.Cfg.Files.CheckSpaceFor(ctx, passes, sizes); err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ func TestAStandbyMeetsTheRulesAndIsPreferablyInAnotherZoneAndWithoutAReplica(t *
 
 	silent := map[string]time.Time{}
 	plan := func() []ledger.Entrust {
-		return PlanBackupHosts(l, l.Subjects(), "a", func(node string) bool { return silent[node].IsZero() }, silent, now)
+		return PlanBackupHosts(hostsAt(l, silent, now), l.Subjects(), "a", noLoad)
 	}
 	for _, want := range []string{"e-best", "d-replica", "c-near"} {
 		list := plan()

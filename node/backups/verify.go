@@ -83,7 +83,7 @@ func (n *Backups) recordLoss(c keptCopy, found error) error {
 	case found != nil:
 		return found
 	}
-	isKept := func(l *ledger.Ledger) bool { return isNeeded(NeededStages(l, n.Cfg.ID), c.Stage) }
+	isKept := func(l *ledger.Ledger) bool { return isAmong(listStagesInUse(l, n.Cfg.ID), c.Stage) }
 	if loss == c.Loss || !ledger.See(n.Cfg.Log, isKept) { // the copy may have been deleted during its check
 		return nil
 	}
@@ -102,8 +102,8 @@ func (n *Backups) recordLoss(c keptCopy, found error) error {
 	return err
 }
 
-// AdoptCopies tells the ledger which of this host's stages are copies that it had before it left the cluster. One whose record
-// was lost with the data directory cannot be started, and stays as it is. After a failure the next reconciliation tries again.
+// AdoptCopies tells the ledger which of this host's stages are copies that it had before it left the cluster. After a failure
+// the next reconciliation tries again.
 func (n *Backups) AdoptCopies(stages []string) {
 	var found []string
 	n.Cfg.Log.View(func(l *ledger.Ledger) {

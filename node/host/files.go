@@ -35,6 +35,7 @@ type Files interface {
 	Assemble(ctx context.Context, a files.Assembly) error
 	Separate(ctx context.Context, stage string) error
 	IsLinked(stage string) (bool, error)
+	CheckSpaceOn(ctx context.Context, node string, size files.Size) error
 	// Staged returns the container's description at the end of the stage's last complete pass.
 	Staged(stage string) (files.Description, error)
 	// Install makes the files of a stage those of a container that has never run, and returns when that is on the disk.
@@ -48,9 +49,9 @@ type Files interface {
 	RepairStages(ctx context.Context) error
 	// SetLabel stores the description of a restore point in its stage. Label returns it, or nil.
 	SetLabel(ctx context.Context, stage string, label []byte) error
-	Label(stage string) ([]byte, error)
+	Examine(stage string) (files.StageFacts, error)
 	// CopyPoint copies a whole stage from another node. It shares unchanged files with the stage basis, which may be "".
-	CopyPoint(ctx context.Context, node, stage, basis string) error
+	CopyPoint(ctx context.Context, node, stage, basis string, draft []byte) error
 	// ForgetDriver removes what NVIDIA's toolkit has written into a container that cannot start meanwhile.
 	ForgetDriver(ctx context.Context, container string) error
 	// PassLayer and PassLog give a new container the writable layer and the log of another one of this host.

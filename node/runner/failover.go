@@ -10,6 +10,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/gossip/silence"
 	"ddocker/internal/clock"
+	"ddocker/machine/files"
 	"ddocker/node/host"
 )
 
@@ -184,13 +185,22 @@ func (n *Runners) failOver(t *Takeover) error {
 	if certain, err := n.Objects.CheckNoNamesakes(t.Volumes); err != nil || !certain { // the copy would overwrite such a volume
 		return errors.Join(err, errors.New("this host may have another volume with the name of one in the backup"))
 	}
+
+	hosts := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) ledger.RestoreHosts {
+		return l.ListRestoreHosts(t.RestoreContainer, n.Cfg.Peers.Alive, time.Now())
+	})
+	order := t.RestoreContainer
+	order.To = hosts.Choose(func(node string) bool {
+		return n.Cfg.Files.CheckSpaceOn(n.Life, node, files.Size{Volumes: hosts.Bytes, IsLocal: node == hosts.Source}) == nil
+	})
+
 	if t.Holder != "" && n.Cfg.Machines.Probe(n.Life, t.Holder).State != silence.Silent {
 		return nil
 	}
 	if !n.awaitEndOfDelay(t) {
 		return nil
 	}
-	if err := n.proposeBriefly(ledger.Command{RestoreContainer: &t.RestoreContainer}); err != nil { // a late proposal would rest on an old probe
+	if err := n.proposeBriefly(ledger.Command{RestoreContainer: &order}); err != nil { // a late proposal would rest on an old probe
 		return err
 	}
 	if p := n.Placement(t.Placement); p != nil {

@@ -336,13 +336,7 @@ func (n *Runners) stageBackup(p *ledger.Placement, m *migration) error {
 	if err := n.Cfg.Files.Assemble(m.ctx, all); err != nil || r.Discard {
 		return err
 	}
-	if err := n.Cfg.Files.Separate(m.ctx, all.Stage); err != nil || !r.SkipsNewer {
-		return err
-	}
-	if isLinked, err := n.Cfg.Files.IsLinked(all.Stage); !isLinked {
-		return err
-	}
-	return errors.New("the disk is too full to keep the newer restore points: free some space, or give them up with --discard-other-copy")
+	return n.Cfg.Files.Separate(m.ctx, all.Stage)
 }
 
 // keepOtherCopy separates the copy that a restore does not take from the one that it does.

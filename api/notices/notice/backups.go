@@ -11,18 +11,19 @@ import (
 	"ddocker/protocol/advice"
 )
 
-// backupPatience is how long backups must fail to be news, unless they are more frequent.
-const backupPatience = time.Hour
+// backupPatience is how long a backup must fail to be news. Other hosts are tried meanwhile.
+const backupPatience = 10 * time.Second
 
-// tellBackupFailure tells that the backups of a container or volume keep failing, and again each day.
+// tellBackupFailure tells that the backups of a container or volume fail, and again each day.
 func tellBackupFailure(l *ledger.Ledger, s ledger.Subject, now time.Time) []Notice {
 	b := s.BackupRecord()
 	if b == nil || b.Failure == nil || b.IsTurnedOff() {
 		return nil
 	}
 	f, is := b.Failure, s.Thing()
-	first := f.Since.Add(min(b.Every, backupPatience))
-	if f.At.Before(first) || status.IsCopiedWith(l, s, func(p *ledger.Placement) bool { return tellBackupFailure(l, p, now) != nil }) {
+	first := f.Since.Add(backupPatience)
+	isRetrying := b.BackupHost.Node != "" && (len(b.Unfit) > 0 || b.Asked != 0) && f.At.Before(first)
+	if now.Before(first) || isRetrying || status.IsCopiedWith(l, s, func(p *ledger.Placement) bool { return tellBackupFailure(l, p, now) != nil }) {
 		return nil
 	}
 	text := say("backups of %s have been failing for %s, and it has no backup", is.Title(), sayLength(now.Sub(f.Since)))
@@ -30,10 +31,7 @@ func tellBackupFailure(l *ledger.Ledger, s ledger.Subject, now time.Time) []Noti
 		text = say("backups of %s have been failing for %s, and the last good one is %s old", is.Title(), sayLength(now.Sub(f.Since)), sayLength(now.Sub(c.At)))
 	}
 	at, text := first.Add(f.At.Sub(first).Truncate(24*time.Hour)), text.then(". See %s", advice.Command(ledger.BackupCommand(is.Kind)+" "+is.Name))
-	if p, ok := s.(*ledger.Placement); ok {
-		return tellOwner(p, protocol.NoticeBackup, at, text)
-	}
-	return []Notice{{Topic: string(protocol.NoticeBackup) + "/volume/" + is.Key, Event: protocol.NoticeBackup, At: at, User: is.Owner, Text: text}}
+	return tellOfBackup(s, protocol.NoticeBackup, at, text)
 }
 
 // tellDisplaced tells of the containers that are back after their copies or newer ones took their places, for as long as they are there.

@@ -32,6 +32,8 @@ const FlagUsage = "Back up its files and volumes to another host this often, suc
 const ArgumentsHelp = "TIME is the period, from 10m to 366d. \"now\" makes a backup at once, and \"off\" stops the backups and deletes them. " +
 	"With only a NAME, list its restore points and the commands that use them. Without a NAME, list your backups."
 
+const dateAndMinute = "2006-01-02 15:04"
+
 // Kind is what differs between the backups of containers and those of volumes.
 type Kind struct {
 	// idle completes "run this command while …".
@@ -79,7 +81,7 @@ func AddRun(a *command.App, kind Kind, names completion.NameSource, c *cobra.Com
 	}
 	c.Flags().BoolVar(&force, "force", false, `With "off": delete even the last copy of the files`)
 	c.Flags().Bool("pause", false, pauseUsage)
-	c.Flags().String("keep", "", "Keep the restore points of the last `N` periods (default: 2, or the setting backup_keep)")
+	c.Flags().String("keep", "", "Keep the restore points of the last `N` periods (default: the setting backup_keep, or 7 for periods of a day or longer, or 2)")
 	list.FormatFlag(c)
 	list.TruncFlag(c)
 	return c
@@ -127,7 +129,7 @@ func backUp(ctx context.Context, a *command.App, cluster *apiclient.Connection, 
 		}
 		err = cluster.Decode(ctx, http.MethodPost, path, query, &is)
 	}
-	if err == nil || kind == OfVolumes() { // the name of a volume never means an earlier one while a newer one has it
+	if err == nil || kind == OfVolumes() {
 		defer TellLastCopies(ctx, a, cluster, kind, name)
 	}
 	if err != nil {
@@ -160,7 +162,10 @@ func writeBackup(w io.Writer, kind Kind, name string, is *protocol.Backup, now t
 	}
 	period := "is backed up every " + is.Every
 	if is.Every == "off" {
-		period = fmt.Sprintf(`gets no more backups, because the setting volume_backup is off. Its backup will be deleted, unless you run "%s %s 24h"`, kind.command, name)
+		period = fmt.Sprintf(`gets no more backups, because neither the setting volume_backup nor a container asks for them. Its backup will be deleted%s, unless you run "%s %s 24h"`,
+			describeExpiry(is.Expires), kind.command, name)
+	} else if !is.Expires.IsZero() {
+		period = "was removed, and its backup will be deleted" + describeExpiry(is.Expires)
 	}
 	if m := is.Awaits; m != nil {
 		period = fmt.Sprintf("gets no new backups, because its volume %s has moved to %s", m.Volume, m.From)
@@ -179,9 +184,20 @@ func writeBackup(w io.Writer, kind Kind, name string, is *protocol.Backup, now t
 	for _, o := range is.Omitted {
 		fmt.Fprintln(w, "Not in the backup: "+console.OneLine(o.String()))
 	}
+	for _, c := range is.Absent {
+		fmt.Fprintf(w, "Point %d of %s cannot be read now: its host %s is out of the cluster, or does not show it.\n", c.Point, c.At.Local().Format(dateAndMinute), console.OneLine(c.Host))
+	}
 	if !is.Failing.IsZero() && !is.Suspended {
 		fmt.Fprintln(w, console.OneLine("Backups have been failing since "+queuetext.FormatClock(is.Failing, now)+": "+is.Why))
 	}
+}
+
+// describeExpiry returns " on" with a date and time, or "" if an older agent has named none.
+func describeExpiry(at time.Time) string {
+	if at.IsZero() {
+		return ""
+	}
+	return " on " + at.Local().Format(dateAndMinute)
 }
 
 // judgeCopy returns the lines that say how far the newest copy can be trusted.

@@ -22,10 +22,10 @@ import (
 type backupRow struct {
 	Name, ID, Owner, State, Every, Host, Age, Size, Note string
 
-	FullID                               string
-	EverySeconds, SizeBytes              int64
-	CreatedTime, FailingSinceTime        time.Time `json:",omitzero"`
-	IsConsistent, IsDamaged, LacksVolume bool
+	FullID                                     string
+	EverySeconds, SizeBytes                    int64
+	CreatedTime, FailingSinceTime, ExpiresTime time.Time `json:",omitzero"`
+	IsConsistent, IsDamaged, LacksVolume       bool
 	// The agent tells the rest only about a single backup.
 	Error, Changed string              `json:",omitempty"`
 	Omitted        []protocol.Omission `json:",omitempty"`
@@ -46,7 +46,7 @@ type olderBackup struct {
 func newBackupRow(b *protocol.ListedBackup, words queuetext.Words) backupRow {
 	row := backupRow{
 		Name: b.Name, ID: fmt.Sprintf("%.12s", b.ID), Owner: b.Owner, State: string(b.State), Every: b.Every, Host: "-", Age: "-", Size: "-",
-		FullID: b.ID, SizeBytes: b.Bytes, CreatedTime: b.At, FailingSinceTime: b.Failing,
+		FullID: b.ID, SizeBytes: b.Bytes, CreatedTime: b.At, FailingSinceTime: b.Failing, ExpiresTime: b.Expires,
 		IsConsistent: b.Consistency == protocol.Consistent, IsDamaged: b.Damaged, LacksVolume: b.LacksVolume,
 		Error: b.Why, Changed: b.Changed, Omitted: b.Omitted, Points: newPointRows(b.Points), Keep: b.Keep, ShortenedTime: b.Shortened,
 	}
@@ -65,6 +65,9 @@ func newBackupRow(b *protocol.ListedBackup, words queuetext.Words) backupRow {
 	}
 	if b.AtHome {
 		notes = append(notes, "backup on the same host")
+	}
+	if !b.Expires.IsZero() {
+		notes = append(notes, "expires"+describeExpiry(b.Expires))
 	}
 	row.Note = strings.Join(notes, ", ")
 	return row

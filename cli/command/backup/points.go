@@ -80,10 +80,35 @@ func writePoints(w io.Writer, kind Kind, name string, is *protocol.Backup) error
 	if kind == OfVolumes() {
 		read, volumes = advice.ReadVolumeBackup(name), name
 	}
-	point := rows[max(0, slices.IndexFunc(rows, func(r pointRow) bool { return r.IsConsistent }))].Point
+
+	best := choosePoint(is.Points)
+	if is.Points[0].Emptied && !best.Emptied {
+		fmt.Fprintf(w, "The newest point has an empty volume. Point %d has its files", best.Point)
+		if !best.Until.IsZero() {
+			fmt.Fprint(w, ", and stays until ", best.Until.Local().Format(dateAndMinute), " at least")
+		}
+		fmt.Fprintln(w, ".")
+	}
 	fmt.Fprintf(w, "\nTo get a file back: %s (--at chooses a point)\n", read)
 	if volumes != "" {
-		fmt.Fprintf(w, "To roll back: %s\n", advice.RestoreVolume(volumes).At(point))
+		fmt.Fprintf(w, "To roll back: %s\n", advice.RestoreVolume(volumes).At(best.Point))
 	}
 	return err
+}
+
+// choosePoint returns the point to recommend: the newest one with the least serious flaw.
+func choosePoint(points []protocol.Copy) protocol.Copy {
+	hasFiles := slices.ContainsFunc(points, func(c protocol.Copy) bool { return c.Bytes > 0 })
+	rateFlaw := func(c protocol.Copy) int {
+		switch {
+		case c.Emptied, hasFiles && c.Bytes == 0:
+			return 3
+		case c.Damaged:
+			return 2
+		case c.Consistency != protocol.Consistent:
+			return 1
+		}
+		return 0
+	}
+	return slices.MinFunc(points, func(a, b protocol.Copy) int { return rateFlaw(a) - rateFlaw(b) })
 }

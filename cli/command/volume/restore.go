@@ -41,7 +41,8 @@ func newVolumeRestore(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore [NAME...]",
 		Short: "Restore volumes from their backups, or go back to kept volumes",
-		Long: "A volume that is lost, or whose host is dead, gets its newest consistent restore point. A volume that is present needs --at or --from. " +
+		Long: "A volume that is removed or lost, or whose host is dead, gets its newest consistent restore point, also if a new volume has its name by now. " +
+			"Any other volume needs --at or --from. " +
 			"Volumes that one container writes are restored together.\n\n" +
 			"The volume that is replaced is kept as NAME-on-HOST. Restoring that name undoes the restore.\n\n" +
 			"Your containers go on with the restored volumes and their own files, and running containers are restarted. " +
