@@ -49,15 +49,22 @@ func (a *Containers) stopLost(w http.ResponseWriter, c *fleet.Call, lost ledger.
 // change. The holder records any other stop.
 func (a *Containers) stopTarget(w http.ResponseWriter, c *fleet.Call, t ledger.Target) error {
 	p := t.Placement
-	switch {
-	case a.isMereSignal(c, p):
+	if a.isMereSignal(c, p) {
 		return a.signal(w, c, t)
-	case p != nil && a.MayGiveUpOn(c.Context(), p.Node):
+	}
+
+	if p != nil && a.MayGiveUpOn(c.Context(), p.Node) {
 		if err := a.confirmPresent(c.Context(), p); err != nil {
 			return err
 		}
-		return a.stopAbsent(w, c, p, http.StatusNoContent)
-	case p.IsMigrating():
+
+		// That may have waited until this host's own cable was back: see [fleet.Fleet.ConfirmAbsent].
+		if a.MayGiveUpOn(c.Context(), p.Node) {
+			return a.stopAbsent(w, c, p, http.StatusNoContent)
+		}
+	}
+
+	if p.IsMigrating() {
 		if done, err := a.stopMoving(w, c, t); done {
 			return err
 		}

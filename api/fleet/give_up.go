@@ -38,6 +38,18 @@ func (a *Fleet) MayGiveUpOn(ctx context.Context, node string) bool {
 	return a.Cfg.Machines.Probe(ctx, node).State == silence.Silent
 }
 
+// ConfirmAbsent is [Fleet.MayGiveUpOn] for a request that goes on to change the ledger. A host that is cut off finds all others
+// silent, and its change would be committed just when they answer again. So the verdict counts only after the leader has answered.
+func (a *Fleet) ConfirmAbsent(ctx context.Context, node string) (bool, error) {
+	if !a.MayGiveUpOn(ctx, node) {
+		return false, nil
+	}
+	if err := a.Cfg.Log.Read(ctx); err != nil {
+		return false, err
+	}
+	return a.MayGiveUpOn(ctx, node), nil
+}
+
 // OweStop records a stop that the holder carries out later. P may be lost. If a failover has begun another run meanwhile, the
 // user means that run.
 func (a *Fleet) OweStop(ctx context.Context, p *ledger.Placement) error {

@@ -44,7 +44,13 @@ func (a *Moves) checkFailOver(c *fleet.Call) error {
 		return conflict("container %s was not created with --failover: if it has a backup, %s restores that", t.Name, advice.Restore(t.Name))
 	case is.State != protocol.FailoverProtected:
 		return conflict(`container %s cannot fail over now: see "ddocker why %[1]s"`, t.Name)
-	case !a.MayGiveUpOn(c.Context(), t.Node):
+	}
+
+	isAbsent, err := a.ConfirmAbsent(c.Context(), t.Node)
+	if err != nil {
+		return err
+	}
+	if !isAbsent {
 		return conflict(`container %s stays on host %s until that machine is down, or its agent or Docker has been away for %.0f minutes: see "ddocker nodes"`,
 			t.Name, a.Hosts.Name(t.Node), status.HungAfter.Minutes())
 	}

@@ -16,12 +16,17 @@ import (
 // under another name, see [ledger.Object.IsLeft].
 
 // mustGiveUp reports whether the removal of a network or volume has to do without its engine, and may.
-func (a *Objects) mustGiveUp(c *fleet.Call, f Found) bool {
+func (a *Objects) mustGiveUp(c *fleet.Call, f Found) (bool, error) {
 	ctx, o := c.Context(), f.Object
 	if o == nil || c.Expects.IsSet() || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return mayGiveUp(l, o) }) {
-		return false
+		return false, nil
 	}
-	return a.MayGiveUpOn(ctx, f.Node) || a.isOnlyLeftMounted(ctx, f)
+
+	isAbsent, err := a.ConfirmAbsent(ctx, f.Node)
+	if err != nil {
+		return false, err
+	}
+	return isAbsent || a.isOnlyLeftMounted(ctx, f), nil
 }
 
 // giveUpObject removes a network or volume that its engine cannot remove.

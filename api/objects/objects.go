@@ -282,10 +282,15 @@ func (a *Objects) homeFor(r *sched.Request, body []byte, refused []string) (node
 
 // removeObject removes a network or volume from its host, and then from the ledger.
 func (a *Objects) removeObject(w http.ResponseWriter, c *fleet.Call, kind ledger.Kind, f Found) error {
-	if a.mustGiveUp(c, f) {
+	givesUp, err := a.mustGiveUp(c, f)
+	if err != nil {
+		return err
+	}
+	if givesUp {
 		return a.giveUpObject(w, c, f)
 	}
-	err := a.checkUnneededAway(c.Context(), f.Object)
+
+	err = a.checkUnneededAway(c.Context(), f.Object)
 	if err == nil { // without those users, a volume on a host that is down can be given up
 		err = a.checkAnswers(c.Context(), kind, c.Ref, f.Node)
 	}
