@@ -57,14 +57,21 @@ func Plan(l *ledger.Ledger, now time.Time, hosts Facts) (commands []ledger.Comma
 		}
 		if nodes[i] != "" && !away && p.IsMade() && !filled[nodes[i]] {
 			filled[nodes[i]] = oneForEachHost
-			dispatch := &ledger.Dispatch{Placement: p.ID, Candidates: []string{nodes[i]}}
-			if p.Gang() != nil {
-				dispatch.Candidates = hosts.listCandidates(l, p)
-			}
-			commands = append(commands, ledger.Command{Dispatch: dispatch})
+			commands = append(commands, hosts.dispatchTo(l, p, nodes[i]))
 		}
 	}
-	return hosts.steerSweeps(l, commands, now)
+
+	commands = hosts.steerSweeps(l, commands, now)
+	return append(reserver.planPassedShare(queue, nodes, commands), commands...)
+}
+
+// dispatchTo returns the dispatch of an entry that fits on a node. The ledger chooses the hosts of a gang.
+func (f Facts) dispatchTo(l *ledger.Ledger, p *ledger.Placement, node string) ledger.Command {
+	dispatch := &ledger.Dispatch{Placement: p.ID, Candidates: []string{node}}
+	if p.Gang() != nil {
+		dispatch.Candidates = f.listCandidates(l, p)
+	}
+	return ledger.Command{Dispatch: dispatch}
 }
 
 // isContested reports whether a request for GPUs stays queued while other jobs start. Each start may then change the order, and

@@ -13,6 +13,9 @@ func TestSharesAndWholeGPUsTakeTurns(t *testing.T) {
 		twoGPUs = "add db rich b 4 compose; add web rich a 2 compose;"
 		two     = "add x1 alice any 1 share=8; add x2 alice any 1 share=8;"
 		stream  = noLimits + oneGPU + two
+		// The share s and the job j are blocked while both GPUs are reserved for a request behind them.
+		blocked = "add pre alice a 0 job; add s alice any 1 share=8 after=pre; add j alice any 1 after=pre; first j all; first s all;" +
+			"add big bob any 2; gpus big GPU-a2 GPU-a3;"
 	)
 	sweep := ""
 	for i := range 6 {
@@ -52,6 +55,10 @@ func TestSharesAndWholeGPUsTakeTurns(t *testing.T) {
 		"or when it is idle": oneGPU + "add x1 alice any 1 share=2; outgrow x1; add x2 bob any 1 share=8; none; sleep x1 3h; want x1=asleep/x2/15",
 		"an account over its quota makes way": oneGPU + `limits {"*": {"gpus": 0.4}}; add k1 root any 1 share=8 account=kim; add k2 root any 1 share=8 account=kim;` +
 			"add l1 root any 1 share=8 account=lee; want k1=runs k2=share/l1/0",
+		"a reservation serves no third request": noLimits + twoGPUs + "add x1 erin any 1 share=8; add x2 erin any 1 share=20;" + blocked +
+			"end x1; end pre; want s=runs j=waits",
+		"nor when no share runs any more": noLimits + twoGPUs + "add x1 erin any 1 share=8; add w erin any 1;" + blocked +
+			"end x1; end pre; want s=runs j=waits",
 	} {
 		t.Run(name, func(t *testing.T) { newLab(t).play(story) })
 	}
