@@ -58,6 +58,7 @@ func New(cfg host.Config) *Node {
 	n.Volumes = volumes.New(h, n.Objects)
 	n.Leader = &queue.Leader{Host: h, Images: n.Images}
 	n.Runners = runner.New(n.Creator)
+	cfg.Room.EvictFrom(images.Spares{Images: n.Images}, datasets.Spares{Datasets: n.Datasets})
 	return n
 }
 
@@ -69,6 +70,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer running.Wait()
 	running.Go(func() { n.watch(ctx) })
 	running.Go(func() { n.reportLoad(ctx) })
+	running.Go(func() { n.RelieveDisks(ctx) })
 	running.Go(func() { n.WatchDisks(ctx) })
 	running.Go(func() { n.WatchSilence(ctx) })
 	running.Go(func() { n.GPUs.Run(ctx) })
@@ -77,7 +79,7 @@ func (n *Node) Run(ctx context.Context) error {
 	running.Go(func() { n.Creator.StartsLoop(ctx) })
 	running.Go(func() { n.followLedger(ctx) })
 	running.Go(func() { n.Images.CopyLoop(ctx) })
-	running.Go(func() { n.Images.EvictLoop(ctx) })
+	running.Go(func() { n.Images.ExpireCodeLoop(ctx) })
 	running.Go(func() { n.Datasets.Run(ctx) })
 	running.Go(func() { n.Ports.RelayLoop(ctx) })
 	running.Go(func() { n.Networks.Run(ctx) })

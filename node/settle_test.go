@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/node"
 	"ddocker/node/host"
@@ -121,7 +122,7 @@ func TestGraces(t *testing.T) {
 		{"a reservation that has gone is forgotten", true, []look{{0, false, true, true}, {host.Grace - 1, false, false, false}, {host.Grace, false, true, true}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			n := node.New(host.Config{})
+			n := node.New(host.Config{Room: new(disk.Room)})
 			if c.fresh {
 				n.PendingPlacements(nil, start)
 			}
@@ -145,7 +146,7 @@ func TestGraces(t *testing.T) {
 
 func TestAGraceBeginsAgainWithTheEndOfACreate(t *testing.T) {
 	reserved := []*ledger.Placement{{ID: "p1", Name: "web"}}
-	n, start := node.New(host.Config{}), time.Now()
+	n, start := node.New(host.Config{Room: new(disk.Room)}), time.Now()
 	n.PendingPlacements(nil, start)
 	n.PendingPlacements(reserved, start)
 	if _, _, err := n.CreateOnce(t.Context(), "p1", func() (int, []byte, error) { return host.StatusCreated, nil, nil }); err != nil {
@@ -160,7 +161,7 @@ func TestAGraceBeginsAgainWithTheEndOfACreate(t *testing.T) {
 }
 
 func TestConfirmedPlacementIsHeldOnlyByAnOpenCall(t *testing.T) {
-	n := node.New(host.Config{})
+	n := node.New(host.Config{Room: new(disk.Room)})
 	placed := []*ledger.Placement{{ID: "p1", Container: "c1"}, {ID: "p2", Container: "c2"}}
 	n.Creating = map[string]*host.Call{"p1": {}}
 	open, fresh := n.PendingPlacements(placed, time.Now())

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/machine/dataset"
 	"ddocker/protocol"
 )
 
@@ -120,7 +118,7 @@ func (a *Datasets) checkSpace(ctx context.Context, node string, v newVersion) er
 	ctx, cancel := context.WithTimeout(ctx, protocol.DatasetSilence)
 	defer cancel()
 	if node == a.Cfg.Self {
-		return a.makeRoom(ctx, v)
+		return a.checkSpaceHere(ctx, v)
 	}
 	err := a.Hosts.CheckAlive(ctx, node)
 	if err == nil {
@@ -132,17 +130,11 @@ func (a *Datasets) checkSpace(ctx context.Context, node string, v newVersion) er
 	return err
 }
 
-// makeRoom evicts spare copies of datasets from this host, if that lets the version fit.
-func (a *Datasets) makeRoom(ctx context.Context, v newVersion) error {
-	for {
-		draft, err := a.openDraft(ctx, v)
-		if err != nil {
-			return err
-		}
-		err = draft.CheckSpace(ctx, v.size)
-		draft.Close()
-		if full, isFull := errors.AsType[*dataset.SpaceError](err); !isFull || !a.Cfg.Datasets.EvictOne(ctx, full.Missing) {
-			return err
-		}
+func (a *Datasets) checkSpaceHere(ctx context.Context, v newVersion) error {
+	draft, err := a.openDraft(ctx, v)
+	if err != nil {
+		return err
 	}
+	defer draft.Close()
+	return draft.CheckSpace(ctx, v.size)
 }

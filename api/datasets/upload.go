@@ -150,12 +150,8 @@ func (a *Datasets) receive(ctx context.Context, v newVersion, content io.Reader)
 		return nil, err
 	}
 	defer draft.Close()
-	if !v.isArchive {
-		err = draft.Receive(ctx, content)
-	} else if err = draft.AddArchive(ctx, "", v.origin, content); err == nil {
-		_, err = io.Copy(io.Discard, content) // only the end of the stream says that the source has not changed
-	}
-	switch {
+
+	switch err := v.fill(ctx, draft, content); {
 	case errors.Is(err, filestream.ErrInvalid):
 		return nil, wire.Invalid("%s", err)
 	case errors.Is(err, dataset.ErrNoSpace):
@@ -170,4 +166,20 @@ func (a *Datasets) receive(ctx context.Context, v newVersion, content io.Reader)
 		return nil, err
 	}
 	return a.describe(d, nil), nil
+}
+
+// fill writes the version's files to its draft.
+func (v newVersion) fill(ctx context.Context, draft *dataset.Draft, content io.Reader) error {
+	if err := draft.MakeRoom(ctx, v.size); err != nil {
+		return err
+	}
+	if !v.isArchive {
+		return draft.Receive(ctx, content)
+	}
+
+	if err := draft.AddArchive(ctx, "", v.origin, content); err != nil {
+		return err
+	}
+	_, err := io.Copy(io.Discard, content) // only the end of the stream says that the source has not changed
+	return err
 }

@@ -17,7 +17,6 @@ type Datasets interface {
 	Provide(ctx context.Context, id string, purpose disk.Purpose) error
 	Publish(ctx context.Context, draft *dataset.Draft, c ledger.AddDataset) (*ledger.Dataset, error)
 	Check(ctx context.Context, id string) error
-	EvictOne(ctx context.Context, lacking disk.Mark) bool
 	Fetches() []protocol.Fetch
 }
 

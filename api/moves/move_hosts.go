@@ -246,8 +246,8 @@ func (m *planner) checkDisk(ctx context.Context, node string) error {
 	}
 	following, _ := fleet.SumTravel(m.staying, node)
 	size.Volumes, size.Files, size.Remap = size.Volumes+following.Volumes, size.Files+following.Files, following.Remap
-	_, forData := m.measureData(node)
-	size.Volumes += forData
+	_, size.Datasets = m.measureData(node)
+	size.Volumes += size.Datasets
 	err := m.Cfg.Files.CheckSpaceOn(ctx, node, size)
 	if err == nil || errors.Is(err, files.ErrNoSpace) || errors.Is(err, files.ErrUnsupported) {
 		return err

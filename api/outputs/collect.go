@@ -1,17 +1,21 @@
 package outputs
 
 import (
+	"archive/tar"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"path"
+	"slices"
 	"time"
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/dataset"
+	"ddocker/machine/disk"
 	"ddocker/protocol/filestream"
 )
 
@@ -29,13 +33,60 @@ var errNoPath = errors.New("no such file or directory")
 // stallTimeout is how long a member's host may send nothing.
 const stallTimeout = 2 * time.Minute
 
-// collect makes the version from the files of the task's sources. Ranks of a gang may lack the path, because often only rank 0 writes.
+// collect makes the version from the files of the task's sources.
 func (a *Collector) collect(ctx context.Context, t task) error {
 	draft, err := a.Cfg.DatasetStore.OpenDraft(ctx, t.version.Name, t.version.ID)
 	if err != nil {
 		return err
 	}
 	defer draft.Close()
+
+	err = a.readSources(ctx, t, draft.AddArchive)
+	if errors.Is(err, dataset.ErrNoSpace) {
+		err = a.refill(ctx, t, draft)
+	}
+	if err != nil {
+		return err
+	}
+
+	_, err = a.Cfg.Datasets.Publish(ctx, draft, ledger.AddDataset{ID: t.version.ID, Basis: t.Basis})
+	return err
+}
+
+// refill collects an output that needs the space of spare copies. Only its size tells whether evicting them helps, and finding
+// that out takes a reading of its own.
+func (a *Collector) refill(ctx context.Context, t task, draft *dataset.Draft) error {
+	if err := draft.Discard(ctx); err != nil {
+		return err
+	}
+	if err := draft.CheckSpace(ctx, disk.Mark{}); err != nil { // a full host need not read anything
+		return err
+	}
+
+	var size disk.Mark
+	measure := func(_ context.Context, _, origin string, archive io.Reader, omit ...string) error {
+		return wire.WalkArchive(archive, func(h *tar.Header, _ io.Reader) error {
+			if !slices.ContainsFunc(omit, func(dir string) bool { return filestream.IsWithin(path.Join(origin, h.Name), dir) }) {
+				size = size.Plus(disk.Mark{Bytes: h.Size, Files: 1})
+			}
+			return nil
+		})
+	}
+	if err := a.readSources(ctx, t, measure); err != nil {
+		return err
+	}
+
+	if err := draft.MakeRoom(ctx, size); err != nil {
+		return err
+	}
+	return a.readSources(ctx, t, draft.AddArchive)
+}
+
+// archiveUser has the parameters of [dataset.Draft.AddArchive].
+type archiveUser func(ctx context.Context, below, origin string, archive io.Reader, omit ...string) error
+
+// readSources hands each member's output to use. Ranks of a gang may lack the path, because often only rank 0 writes.
+func (a *Collector) readSources(ctx context.Context, t task, use archiveUser) error {
 	lacking := 0
 	for _, p := range t.Sources {
 		below := p.Name
@@ -46,7 +97,7 @@ func (a *Collector) collect(ctx context.Context, t task) error {
 		for _, m := range p.Data {
 			inputs = append(inputs, m.Target)
 		}
-		add := func(at string, archive io.Reader) error { return draft.AddArchive(ctx, below, at, archive, inputs...) }
+		add := func(at string, archive io.Reader) error { return use(ctx, below, at, archive, inputs...) }
 		err := a.read(ctx, t.owner, p, add)
 		if errors.Is(err, errNoPath) && len(inputs) > 0 { // an engine says the same if an input is deleted just as the read begins
 			err = a.read(ctx, t.owner, p, add)
@@ -57,8 +108,7 @@ func (a *Collector) collect(ctx context.Context, t task) error {
 			return err
 		}
 	}
-	_, err = a.Cfg.Datasets.Publish(ctx, draft, ledger.AddDataset{ID: t.version.ID, Basis: t.Basis})
-	return err
+	return nil
 }
 
 // isFaultOfHost reports whether an error of collect lies with this host, such as a full disk, so that another host may succeed.

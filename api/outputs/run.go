@@ -2,7 +2,6 @@ package outputs
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -14,8 +13,6 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
-	"ddocker/machine/dataset"
-	"ddocker/machine/disk"
 )
 
 const (
@@ -113,9 +110,6 @@ func (a *Collector) carryOut(ctx context.Context, t task) {
 func (a *Collector) collectPatiently(ctx context.Context, t task) error {
 	for try := 0; ; try++ {
 		err := a.collect(ctx, t)
-		for errors.Is(err, dataset.ErrNoSpace) && t.isLastHost && a.Cfg.Datasets.EvictOne(ctx, disk.Mark{}) {
-			err = a.collect(ctx, t)
-		}
 		if !mayPass(err) || try+1 == maxTries || !clock.Sleep(ctx, time.Second<<try) {
 			return err
 		}

@@ -48,7 +48,7 @@ func (s *Store) openBuilder(ctx context.Context, at slot, name string, purpose d
 	if err := s.makeSlot(ctx, at); err != nil {
 		return nil, s.explainFull(err)
 	}
-	b := &builder{budget: budget{store: s, at: at, purpose: purpose}, isRepair: at == at.beside(dirVersions, at.key())}
+	b := &builder{budget: budget{store: s, at: at, claim: s.cfg.Room.Claim(purpose)}, isRepair: at == at.beside(dirVersions, at.key())}
 	if b.files, err = openTree(at.files()); err != nil {
 		return nil, err
 	}
@@ -63,11 +63,19 @@ func (s *Store) openBuilder(ctx context.Context, at slot, name string, purpose d
 			b.bases = append(b.bases, basis{c, t})
 		}
 	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.building[at] = name
 	return b, nil
 }
 
 func (b *builder) close() {
-	b.release(b.reserved)
+	b.store.mu.Lock()
+	delete(b.store.building, b.at)
+	b.store.mu.Unlock()
+
+	b.claim.Release()
 	b.at.touch()
 	b.scratch.remove(incoming)
 	b.files.close()

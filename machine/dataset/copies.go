@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"ddocker/machine/disk"
 	"ddocker/protocol/filestream"
 )
 
@@ -82,16 +83,16 @@ func (s *Store) Usage(ctx context.Context) (map[string]int64, error) {
 	usage := map[string]int64{}
 	for name, copies := range byName {
 		for i, c := range copies {
-			usage[name] += c.Content.Bytes - countShared(ctx, c, chooseBases(copies[i+1:]))
+			usage[name] += c.Content.Bytes - countShared(ctx, c, chooseBases(copies[i+1:])).Bytes
 		}
 	}
 	return usage, cmp.Or(err, ctx.Err())
 }
 
-// countShared returns the bytes that a copy has in common with its bases, as far as the manifests can be read.
-func countShared(ctx context.Context, c Copy, bases []Copy) (bytes int64) {
+// countShared returns the files that a copy has in common with its bases, as far as the manifests can be read.
+func countShared(ctx context.Context, c Copy, bases []Copy) (shared disk.Mark) {
 	if len(bases) == 0 {
-		return 0
+		return shared
 	}
 	var cursors []*filestream.Cursor
 	for _, basis := range bases {
@@ -100,11 +101,11 @@ func countShared(ctx context.Context, c Copy, bases []Copy) (bytes int64) {
 		cursors = append(cursors, cursor)
 	}
 	for e := range c.entries(ctx) {
-		if slices.ContainsFunc(cursors, func(basis *filestream.Cursor) bool { return basis.Find(e.Path) == e }) {
-			bytes += e.Size
+		if e.IsFile() && slices.ContainsFunc(cursors, func(basis *filestream.Cursor) bool { return basis.Find(e.Path) == e }) {
+			shared = shared.Plus(disk.Mark{Bytes: e.Size, Files: 1})
 		}
 	}
-	return bytes
+	return shared
 }
 
 // Remove deletes a copy, whole or not. It is no error if there is none. It waits for a Fetch or Verify of the version.

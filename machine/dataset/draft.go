@@ -51,7 +51,7 @@ func (s *Store) OpenDraft(ctx context.Context, name, key string) (*Draft, error)
 	if busy != nil {
 		return nil, ErrBusy
 	}
-	b, err := s.openBuilder(ctx, at, name, disk.ForFiles)
+	b, err := s.openBuilder(ctx, at, name, disk.ForOptional)
 	if err != nil {
 		unlock()
 		return nil, err
@@ -59,23 +59,50 @@ func (s *Store) OpenDraft(ctx context.Context, name, key string) (*Draft, error)
 	return &Draft{builder: b, name: name, unlock: unlock}, nil
 }
 
-// CheckSpace returns [ErrNoSpace] unless a new version of this size may fit, beside the files that it can share.
+// CheckSpace returns [ErrNoSpace] unless a new version of this size may fit, beside the files that it can share. It counts spare
+// copies as free, and evicts none.
 func (d *Draft) CheckSpace(ctx context.Context, size disk.Mark) error {
+	request, err := d.request(ctx, size)
+	if err != nil {
+		return err
+	}
+	return d.note(d.store.cfg.Room.Check(ctx, request))
+}
+
+// MakeRoom is like [Draft.CheckSpace], but evicts spare copies: now, and later if the version shares less than it might. Without
+// this call, a draft takes only free space.
+func (d *Draft) MakeRoom(ctx context.Context, size disk.Mark) error {
+	request, err := d.request(ctx, size)
+	if err != nil {
+		return err
+	}
+
+	claim, err := d.store.cfg.Room.Reserve(ctx, request)
+	if err == nil {
+		claim.Release() // a slow or silent client must not hold space
+		d.claim = claim
+	}
+	return d.note(err)
+}
+
+// request asks for the least that a version of this size still needs.
+func (d *Draft) request(ctx context.Context, size disk.Mark) (disk.Request, error) {
+	request := disk.Request{Purpose: disk.ForFiles}
 	if len(d.bases) > 0 {
+		request.Keep = d.bases[0].ID
 		size.Bytes -= d.bases[0].Content.Bytes
 		size.Files -= d.bases[0].Content.Files
 	}
+
 	err := filestream.Walk(ctx, d.files.dir, func(e filestream.Entry, _ fs.FileInfo) error {
 		size.Bytes -= e.Size
 		size.Files--
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	err = d.reserve(disk.Mark{Bytes: max(size.Bytes, 0), Files: max(size.Files, 0)})
-	d.release(d.reserved) // a slow or silent client must not hold space
-	return d.note(err)
+
+	// Every version has a manifest.
+	request.Needs = []disk.Need{{Dir: string(d.at), Size: disk.Mark{Bytes: max(size.Bytes, 1), Files: max(size.Files, 0)}}}
+	return request, err
 }
 
 // note remembers whether the latest step has failed in a way that another try cannot continue.

@@ -35,7 +35,7 @@ type Fetch struct {
 }
 
 // Fetch returns when this host has a whole, checked and durable copy. It resumes an interrupted copy, and repairs a damaged one
-// in its place. It fails with a [SpaceError] before it copies anything if the disk is too small. The versions of a dataset are
+// in its place. It fails with [ErrNoSpace] before it copies anything if the disk is too small. The versions of a dataset are
 // fetched one after another, so that they can share files.
 func (s *Store) Fetch(ctx context.Context, f Fetch) error {
 	if s.Check(ctx, f.Version) != nil {
@@ -77,7 +77,7 @@ func (s *Store) Fetch(ctx context.Context, f Fetch) error {
 	}
 	defer s.announce(f.ID, run.arrival)()
 	err = s.explainFull(run.fetch(ctx))
-	// A resumed copy that is refused at once stays, because the caller may free some space and try again.
+	// A resumed copy that is refused at once stays, because a later try may find more space.
 	if errors.Is(err, ErrNoSpace) && !b.isRepair && (run.done > 0 || !b.hasLeftovers) {
 		at.remove()
 	}
@@ -111,7 +111,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	}
 	need, err := f.estimate(ctx)
 	if err == nil && need.Files > 0 {
-		err = f.reserve(need)
+		err = f.claim.Grow(ctx, disk.Need{Dir: string(f.at), Size: need})
 	}
 	if err != nil {
 		return err

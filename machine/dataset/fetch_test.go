@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"ddocker/machine/disk"
 )
 
 func TestEightHostsFetchInAChain(t *testing.T) {
@@ -97,11 +99,14 @@ func TestSimultaneousFetchesDoNotOverfillADisk(t *testing.T) {
 		results := make(chan error)
 		go func() { results <- b.fetch(v1, a) }()
 		go func() { results <- b.fetch(v2, a) }()
-		if lack, ok := errors.AsType[*SpaceError](<-results); !ok || lack.Missing.Bytes != 50<<10 {
+		if lack, ok := errors.AsType[*disk.Lack](<-results); !ok || lack.Need-lack.Usable != 50<<10 {
 			w.Errorf("got %#v", lack)
 		}
-		if w.must(<-results); len(b.glob("*/*")) != 1 || b.reserved.Bytes != 0 {
-			w.Errorf("the store has %v, and reserves %v", b.glob("*/*"), b.reserved)
+		if w.must(<-results); len(b.glob("*/*")) != 1 {
+			w.Errorf("the store has %v", b.glob("*/*"))
 		}
+
+		everything := disk.Need{Dir: b.data, Size: disk.Mark{Bytes: b.usable.Load()}}
+		w.must(b.cfg.Room.Check(w.Context(), disk.Request{Needs: []disk.Need{everything}}))
 	})
 }

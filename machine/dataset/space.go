@@ -2,9 +2,9 @@ package dataset
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
-	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
 
 	"ddocker/machine/disk"
@@ -17,26 +17,13 @@ const (
 	syncStep  = 64 << 20
 )
 
-// SpaceError is an [ErrNoSpace].
-type SpaceError struct {
-	// Missing is how much more must be free. It is too small if the disk has filled up on the way.
-	Missing disk.Mark
-
-	host, why string
-}
-
-// Error names the host.
-func (e *SpaceError) Error() string {
-	return fmt.Sprintf("%v on host %s: %s", ErrNoSpace, e.host, e.why)
-}
-
-// Unwrap returns [ErrNoSpace].
-func (e *SpaceError) Unwrap() error { return ErrNoSpace }
-
-// explainFull turns the kernel's errors for a full disk into a [SpaceError].
+// explainFull turns the room's refusal, and the kernel's errors for a full disk, into [ErrNoSpace].
 func (s *Store) explainFull(err error) error {
+	if lack, isLack := errors.AsType[*disk.Lack](err); isLack {
+		return fmt.Errorf("%w on host %s: %w", ErrNoSpace, s.cfg.Name, lack)
+	}
 	if isAny(err, unix.ENOSPC, unix.EDQUOT) {
-		return &SpaceError{host: s.cfg.Name, why: "its disk is full, or has no inodes left"}
+		return fmt.Errorf("%w on host %s: its disk is full, or has no inodes left", ErrNoSpace, s.cfg.Name)
 	}
 	return err
 }
@@ -46,55 +33,13 @@ func padding(size int64) int64 { return blockSize - 1 - (size+blockSize-1)%block
 
 // budget accounts for what one draft or fetch writes.
 type budget struct {
-	store    *Store
-	at       slot
-	purpose  disk.Purpose
-	reserved disk.Mark // its part of Store.reserved
+	store *Store
+	at    slot
+	claim *disk.Claim
 
 	unchecked disk.Mark
 	unsynced  int64
 	synced    chan error // nil unless a sync has begun
-}
-
-// reserve sets space aside until it is spent or released.
-func (b *budget) reserve(need disk.Mark) error {
-	s := b.store
-	space, err := s.cfg.Disks.Space(string(b.at))
-	if err != nil {
-		return err
-	}
-	usable := s.cfg.Room.Usable(b.purpose, space)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if b.reserved == (disk.Mark{}) { // a writer with a reservation does not yield to others
-		usable.Bytes -= s.reserved.Bytes
-		usable.Files -= s.reserved.Files
-	}
-	missing := disk.Mark{Bytes: max(need.Bytes-usable.Bytes, 0), Files: max(need.Files-usable.Files, 0)}
-	size := func(bytes int64) string { return units.HumanSize(float64(max(bytes, 0))) }
-	switch {
-	case missing.Bytes > 0 && need.Bytes > 0:
-		return &SpaceError{missing, s.cfg.Name, fmt.Sprintf("the dataset needs %s, and only %s can be used", size(need.Bytes), size(usable.Bytes))}
-	case missing.Bytes > 0:
-		return &SpaceError{missing, s.cfg.Name, fmt.Sprintf("the last %s are reserved for Docker and other copies", size(space.Free))}
-	case missing.Files > 0:
-		return &SpaceError{missing, s.cfg.Name, fmt.Sprintf("its disk has inodes for only %d more files", max(usable.Files, 0))}
-	}
-	b.adjust(need.Bytes, need.Files)
-	return nil
-}
-
-func (b *budget) release(amount disk.Mark) {
-	b.store.mu.Lock()
-	defer b.store.mu.Unlock()
-	b.adjust(-min(amount.Bytes, b.reserved.Bytes), -min(amount.Files, b.reserved.Files))
-}
-
-func (b *budget) adjust(bytes, files int64) {
-	for _, mark := range []*disk.Mark{&b.reserved, &b.store.reserved} {
-		mark.Bytes += bytes
-		mark.Files += files
-	}
 }
 
 // spend counts a write. It fails once the disk is too full, and keeps the disk busy so that the final sync is short.
@@ -104,7 +49,8 @@ func (b *budget) spend(ctx context.Context, bytes, files int64) error {
 	if max(b.unchecked.Bytes, b.unchecked.Files*blockSize) < spaceStep {
 		return nil
 	}
-	b.release(b.unchecked)
+
+	written := b.unchecked
 	b.unsynced += b.unchecked.Bytes
 	b.unchecked = disk.Mark{}
 	if isSyncing := b.synced != nil && len(b.synced) == 0; b.unsynced >= syncStep && !isSyncing {
@@ -116,7 +62,7 @@ func (b *budget) spend(ctx context.Context, bytes, files int64) error {
 		b.synced, b.unsynced = synced, 0
 		go func() { synced <- b.store.cfg.Disks.Sync(ctx, b.at.root()) }()
 	}
-	return b.reserve(disk.Mark{})
+	return b.claim.Spend(ctx, string(b.at), written)
 }
 
 // awaitSync returns the result of the last early sync, because the kernel reports a failed write only once.

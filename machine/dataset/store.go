@@ -46,12 +46,12 @@ type Store struct {
 	fetching, writing, checking keyed.Locks
 
 	mu       sync.Mutex           // guards the rest
-	reserved disk.Mark            // what the fetches have yet to write
+	building map[slot]string      // the dataset's name for each open builder
 	arrivals map[string]*arrival  // by version
 	rosters  map[string][]*source // by version, in the order of joining
 }
 
 // New returns a store. It does nothing until it is called.
 func New(cfg Config) *Store {
-	return &Store{cfg: cfg, arrivals: map[string]*arrival{}, rosters: map[string][]*source{}}
+	return &Store{cfg: cfg, building: map[slot]string{}, arrivals: map[string]*arrival{}, rosters: map[string][]*source{}}
 }

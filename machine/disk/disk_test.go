@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"cmp"
 	"context"
 	"os"
 	"testing"
@@ -61,6 +60,8 @@ func (mounts) DataDirs(context.Context) ([]Dir, error) {
 	return []Dir{{Path: "docker"}, {Path: "missing"}, {Path: "containerd", HasImages: true}}, nil
 }
 
+func (mounts) Sync(context.Context, string) error { return nil }
+
 func (m mounts) Space(dir string) (Space, error) {
 	if s, ok := m[dir]; ok {
 		return s, nil
@@ -76,26 +77,4 @@ func TestAFileSystemIsReadOnce(t *testing.T) {
 	if got := m.Read(); len(got) != 1 || !got[0].HasImages {
 		t.Errorf("got %+v", got)
 	}
-}
-
-func TestCopiesShareTheRoomOfTheDiskThatGetsThem(t *testing.T) {
-	disks := mounts{"docker": {Device: 1, Free: 100, Total: 1000}, "containerd": {Device: 2, Free: 550, Total: 1000, FreeFiles: 150, TotalFiles: 1000}}
-	room := NewRoom(NewMonitor(disks), func() Rule { return Rule{} })
-	first, second := room.Claim(t.Context(), ForImage), room.Claim(t.Context(), ForImage)
-	grow := func(c *Claim, size Mark, want protocol.DiskShortage) {
-		t.Helper()
-		if got := cmp.Or(c.GrowTo(size), &Lack{}); got.Shortage != want {
-			t.Errorf("%+v lacks %+v, want %q", size, got, want)
-		}
-	}
-	grow(first, Mark{300, 60}, "")
-	grow(second, Mark{201, 1}, protocol.ShortOfSpace)
-	grow(second, Mark{200, 41}, protocol.ShortOfInodes)
-	for dir, want := range map[string]int64{"docker": 25, "containerd": 175} {
-		if got := room.Usable(ForFiles, disks[dir]).Bytes; got != want {
-			t.Errorf("files may take %d bytes of %s, want %d", got, dir, want)
-		}
-	}
-	first.Release()
-	grow(second, Mark{500, 100}, "")
 }

@@ -1,2 +1,3 @@
-// Package disk measures the file systems of the Docker Engine, and has the one rule for how full they may get.
+// Package disk measures the file systems of the Docker Engine, has the one rule for how full they may get, and hands out
+// their space: see [Room].
 package disk

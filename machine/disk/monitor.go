@@ -17,6 +17,8 @@ type Source interface {
 	// DataDirs begins with the data directory.
 	DataDirs(context.Context) ([]Dir, error)
 	Space(dir string) (Space, error)
+	// Sync returns when all that was written to the file system of a directory is on the disk.
+	Sync(ctx context.Context, dir string) error
 }
 
 // Disk is a file system that the engine uses, with the first of the engine's directories on it.

@@ -60,13 +60,17 @@ type Purpose string
 
 // The purposes, from the most urgent to the least. An unknown purpose counts as ForImage.
 const (
-	ForLocal   Purpose = "local"   // a start, resize or restore with files that the host already has
-	ForCode    Purpose = "code"    // a submitted directory, without its base image
-	ForImage   Purpose = "image"   // an image that a container needs or a user asks for
-	ForFiles   Purpose = "files"   // a backup, or a container or volume from another host
-	ForReplica Purpose = "replica" // an unasked copy of an image that was made or run through the cluster
-	ForUnused  Purpose = "unused"  // an unasked copy of any other image
+	ForLocal    Purpose = "local"    // a start, resize or restore with files that the host already has
+	ForCode     Purpose = "code"     // a submitted directory, without its base image
+	ForImage    Purpose = "image"    // an image that a container needs or a user asks for
+	ForFiles    Purpose = "files"    // a backup, or a container or volume from another host
+	ForOptional Purpose = "optional" // as ForFiles, but only into free space: an unasked copy of a dataset, or files of unknown size
+	ForReplica  Purpose = "replica"  // an unasked copy of an image that was made or run through the cluster
+	ForUnused   Purpose = "unused"   // an unasked copy of any other image
 )
+
+// mayEvict reports whether spare copies give way. They do not for unasked copies, which would only push each other around.
+func (p Purpose) mayEvict() bool { return p != ForOptional && p != ForReplica && p != ForUnused }
 
 const (
 	// However small the buffer is, copies leave a twentieth of a disk to the engine, up to these amounts.
@@ -84,7 +88,7 @@ func (r Rule) floor(purpose Purpose, s Space) Mark {
 	switch {
 	case purpose == ForLocal, purpose == ForCode && r.Shortage(s, "") != "": // a job can be queued while all hosts are full
 		return Mark{Bytes: reserve.Bytes / 10, Files: reserve.Files / 10}
-	case purpose == ForFiles:
+	case purpose == ForFiles, purpose == ForOptional:
 		return ample
 	case purpose == ForReplica:
 		return ample.atLeast(s.freeAt(imageShare))
@@ -107,6 +111,15 @@ func (r Rule) Usable(purpose Purpose, s Space) Mark {
 		usable.Files = s.FreeFiles - floor.Files
 	}
 	return usable
+}
+
+// Plus returns the sum of two amounts.
+func (m Mark) Plus(other Mark) Mark {
+	return Mark{Bytes: m.Bytes + other.Bytes, Files: m.Files + other.Files}
+}
+
+func (m Mark) minus(other Mark) Mark {
+	return Mark{Bytes: m.Bytes - other.Bytes, Files: m.Files - other.Files}
 }
 
 func (m Mark) atLeast(other Mark) Mark {

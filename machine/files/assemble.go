@@ -72,6 +72,13 @@ func (in *intake) assemble(ctx context.Context, a Assembly) error {
 	if point.Bare && len(a.Volumes) == 0 {
 		return in.note(ctx, r, description)
 	}
+
+	release, err := in.reservePieces(ctx, a, point)
+	if err != nil {
+		return err
+	}
+	defer release()
+
 	if _, err := in.beginPass(ctx, r, in.pass); err != nil {
 		return err
 	}

@@ -44,12 +44,9 @@ func (s *Store) makeBallast(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	space, err := s.cfg.Disks.Space(root)
-	if err != nil {
-		return err
-	}
+	request := disk.Request{Purpose: disk.ForLocal, Needs: []disk.Need{needOf(root, ballastPieces*ballastPiece, ballastPieces)}}
 	dir := filepath.Join(root, dirBallast)
-	if err = s.checkSpace(disk.ForLocal, space, ballastPieces*ballastPiece, ballastPieces); err == nil {
+	if err = s.explainLack(s.cfg.Room.CheckFree(request)); err == nil {
 		err = makeDir(dir)
 	}
 	for i := 0; i < ballastPieces && err == nil; i++ {

@@ -48,9 +48,11 @@ func (s *Store) copyPoint(ctx context.Context, node, stage, basis string, draft 
 		return err
 	}
 	backup := Pull{Stage: stage, Parts: Parts{point.Volumes}, Basis: basis, Atomic: true}
-	if err := s.CheckSpaceFor(ctx, []Pull{backup}, []Size{size}); err != nil {
+	release, err := s.Reserve(ctx, []Pull{backup}, []Size{size})
+	if err != nil {
 		return err
 	}
+	defer release()
 
 	if _, err := s.beginPass(ctx, r, Pull{Parts: backup.Parts, Draft: draft}); err != nil {
 		return err

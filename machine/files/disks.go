@@ -19,8 +19,6 @@ type Disks interface {
 	VolumeDir(ctx context.Context, name string) (string, error)
 	VolumeDirs(ctx context.Context) (map[string]string, error)
 	disk.Source
-	// Sync returns when all that was written to the file system of a directory is on the disk.
-	Sync(ctx context.Context, dir string) error
 }
 
 // EngineDisks are the disks of a real engine.

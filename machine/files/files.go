@@ -33,6 +33,10 @@ type Size struct {
 	Layer   int64 `json:"layer"`   // bytes of the writable layer and the log
 	Volumes int64 `json:"volumes"` // bytes
 	Files   int64 `json:"files"`
+	// These are the parts of the three sums that may go to other disks than the rest. Older hosts know only the sums.
+	Log        int64 `json:"log,omitempty"`        // of Layer
+	Datasets   int64 `json:"datasets,omitempty"`   // of Volumes, in the plan of a move
+	LayerFiles int64 `json:"layerFiles,omitempty"` // of Files
 	// Mounts are paths in the container at which the host has mounted something inside these parts. No pass enters them.
 	Mounts []string `json:"mounts,omitempty"`
 	// Remap, if it is set, is that of the files' host. A host with another [engine.Storage.Remap] has no space for them.
@@ -56,6 +60,8 @@ type Pull struct {
 	// Atomic keeps the stage's last complete pass as it is until this one is complete. The pass is repeated to find out
 	// whether the files fit each other.
 	Atomic bool
+	// EvictsNothing limits the pass and its reservation to free space.
+	EvictsNothing bool
 	// Pause lets an atomic pass ask the source to pause the writers, if the files never stand still.
 	Pause bool
 	// Basis, unless it is empty, is another stage of this host with an earlier atomic pass. It stays as it is, and shares its

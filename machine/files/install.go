@@ -181,7 +181,7 @@ func (w swap) exchange() error {
 func (s *Store) copyTree(ctx context.Context, w swap, from, to string) error {
 	index := w.saved() + ".index"
 	os.Remove(index) // of another copy
-	if err := tree.Copy(ctx, tree.Source{Dir: from}, tree.Target{Dir: to, Index: index, CheckSpace: s.watchSpace(disk.ForLocal, to)}); err != nil {
+	if err := tree.Copy(ctx, tree.Source{Dir: from}, tree.Target{Dir: to, Index: index, CheckSpace: s.watchSpace("", disk.ForLocal, to)}); err != nil {
 		return err
 	}
 	return s.cfg.Disks.Sync(ctx, to)
@@ -208,7 +208,7 @@ func (s *Store) PassLayer(ctx context.Context, from, to string) error {
 	if err != nil {
 		return err
 	}
-	target := tree.Target{Dir: made.Layer, Index: made.Layer + ".index", CheckSpace: s.watchSpace(disk.ForLocal, made.Layer)}
+	target := tree.Target{Dir: made.Layer, Index: made.Layer + ".index", CheckSpace: s.watchSpace("", disk.ForLocal, made.Layer)}
 	defer os.Remove(target.Index)
 	if err := linkTree(ctx, sourceOf(old, part{name: partLayer}), target); err != nil {
 		return s.classify(err)

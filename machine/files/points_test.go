@@ -135,11 +135,11 @@ func TestASeedSavesTheBytesAndForBackupsTheDisk(t *testing.T) {
 func TestAGroupNeedsSpaceForAllThatItCannotLink(t *testing.T) {
 	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
 		w.to.pull(w.pass)
-		usable := int64(sort.Search(1<<40, func(n int) bool { return w.to.CheckSpace(ctx, "", files.Size{Volumes: int64(n + 1)}) != nil }))
+		usable := int64(sort.Search(1<<40, func(n int) bool { return w.to.CheckSpace(ctx, files.Size{Volumes: int64(n + 1)}) != nil }))
 		passes, sizes := []files.Pull{w.backupOfHome("a"), w.backupOfHome("b")}, []files.Size{{Volumes: usable}, {Volumes: fileSize}}
-		checkIs(t, w.to.CheckSpaceFor(ctx, passes, sizes), files.ErrNoSpace)
+		checkIs(t, tryReserve(ctx, w.to.Store, passes, sizes), files.ErrNoSpace)
 		passes[1].Seeds = files.Pieces{files.WholeVolume: {Stage: "s-1", Path: "/data"}}
-		must(t, w.to.CheckSpaceFor(ctx, passes, sizes))
+		must(t, tryReserve(ctx, w.to.Store, passes, sizes))
 	})
 }
 

@@ -259,7 +259,7 @@ func (in *intake) receiveParts(ctx context.Context, from *stream, parts []part) 
 	container, began := in.pass.From.Container, time.Now()
 	in.seenBefore, in.seen = in.seen, make([]tree.Outcome, len(parts))
 	for i, p := range parts {
-		target := in.targetOf(in.r, in.generation, p, purposeOf(in.pass.From.Node == in.cfg.Self))
+		target := in.targetOf(in.r, in.generation, p, in.pass.purpose(in.pass.From.Node == in.cfg.Self))
 		target.Origin, target.Share, target.Report, target.Outcome = container, in.pass.sharesFiles(), in.report, &in.seen[i]
 		if err := in.setBasis(&target, p); err != nil {
 			return err

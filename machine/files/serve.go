@@ -110,7 +110,7 @@ func (s *Store) Handler() http.Handler {
 		return s.ExamineVolume(ctx, s.cfg.Self, q.Name, q.Limit)
 	}))
 	mux.Handle("POST "+pathSpace, serveJSON(func(ctx context.Context, size Size) (any, error) {
-		return struct{}{}, s.CheckSpace(ctx, "", size)
+		return struct{}{}, s.CheckSpace(ctx, size)
 	}))
 	mux.Handle("POST "+pathStaged, serveJSON(func(_ context.Context, stage string) (any, error) { return s.Staged(stage) }))
 	mux.Handle("POST "+pathWhole, serveJSON(func(ctx context.Context, stage string) (any, error) { return s.findWhole(ctx, s.cfg.Self, stage) }))

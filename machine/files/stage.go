@@ -52,7 +52,7 @@ func (r *record) index(generation int, p part) string { return r.path(generation
 
 func (s *Store) targetOf(r *record, generation int, p part, purpose disk.Purpose) tree.Target {
 	dir := r.path(generation, p)
-	return tree.Target{Dir: dir, Index: r.index(generation, p), CheckSpace: s.watchSpace(purpose, dir)}
+	return tree.Target{Dir: dir, Index: r.index(generation, p), CheckSpace: s.watchSpace(r.stage, purpose, dir)}
 }
 
 // hasParts reports whether the directories are there. They go when the engine's data is wiped.

@@ -58,8 +58,9 @@ type Store struct {
 	// unrecoverable has the names of the stages that recoverRecord has read in vain.
 	unrecoverable sync.Map
 
-	mu    sync.Mutex       // guards holds
-	holds map[string]*hold // by volume
+	mu     sync.Mutex             // guards holds and claims
+	claims map[string]*disk.Claim // by stage
+	holds  map[string]*hold       // by volume
 }
 
 // New returns a store. It does nothing until it is called.
@@ -68,7 +69,7 @@ func New(cfg Config) *Store {
 	if cfg.Room == nil {
 		cfg.Room = disk.NewRoom(disk.NewMonitor(cfg.Disks), func() disk.Rule { return disk.Rule{} })
 	}
-	return &Store{cfg: cfg, holds: map[string]*hold{}}
+	return &Store{cfg: cfg, claims: map[string]*disk.Claim{}, holds: map[string]*hold{}}
 }
 
 // reach reports a step, and returns an error if ctx has ended.

@@ -423,9 +423,9 @@ func TestSpaceIsCheckedWithAReserve(t *testing.T) {
 		checkIs(t, w.to.CheckSpaceOn(ctx, w.pass.From.Node, files.Size{Remap: new("100000.100000")}), files.ErrUnsupported)
 		more := files.Size{Layer: spare, Volumes: fileSize}
 		checkIs(t, w.to.CheckSpaceOn(ctx, w.pass.From.Node, more), files.ErrNoSpace)
-		checkIs(t, w.to.CheckSpace(ctx, "s-1", more), files.ErrNoSpace)
+		checkIs(t, tryReserve(ctx, w.to.Store, []files.Pull{w.pass}, []files.Size{more}), files.ErrNoSpace)
 		w.to.pull(w.pass)
-		must(t, w.to.CheckSpace(ctx, "s-1", more))
+		must(t, tryReserve(ctx, w.to.Store, []files.Pull{w.pass}, []files.Size{more}))
 	})
 }
 

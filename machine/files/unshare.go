@@ -63,6 +63,12 @@ func (s *Store) unshare(ctx context.Context, stage string, sharedParts func(*rec
 
 // copyGeneration returns when the next generation of a stage is on the disk, with copies of the shared parts.
 func (s *Store) copyGeneration(ctx context.Context, r *record, shared []part) error {
+	release, err := s.reserveCopy(ctx, r, shared)
+	if err != nil {
+		return err
+	}
+	defer release()
+
 	for _, p := range partsOf(r.Volumes) {
 		to := s.targetOf(r, r.Generation+1, p, disk.ForLocal)
 		fill := linkTree

@@ -33,10 +33,11 @@ func (m *Mover) attempt(f *flight, r *roster) (author string, err error) {
 	if err != nil {
 		return author, err
 	}
-	missing, err := m.cfg.Backend.Missing(f.ctx, im)
+	missing, space, err := m.allowMissing(f.ctx, im, f.purpose)
 	if err != nil {
-		return author, fmt.Errorf("find the missing layers of image %s: %w", short(im.ID), err)
+		return author, err
 	}
+	defer space.release()
 	for _, l := range im.Layers {
 		if slices.Contains(missing, l) {
 			f.news.step(l.DiffID, StatusPending, l.Size)
@@ -44,11 +45,6 @@ func (m *Mover) attempt(f *flight, r *roster) (author string, err error) {
 			f.news.step(l.DiffID, StatusExists, 0)
 		}
 	}
-	space, err := m.allow(f.ctx, im.ID, missing, f.purpose)
-	if err != nil {
-		return author, err
-	}
-	defer space.release()
 	if err := m.journal.write(record{ID: im.ID, Loading: true, Used: time.Now()}); err != nil {
 		return author, fmt.Errorf("record the load of image %s: %w", short(im.ID), err)
 	}

@@ -347,6 +347,8 @@ type fixedDisk disk.Space
 func (fixedDisk) DataDirs(context.Context) ([]disk.Dir, error) {
 	return []disk.Dir{{HasImages: true}}, nil
 }
+func (fixedDisk) Sync(context.Context, string) error { return nil }
+
 func (d fixedDisk) Space(string) (disk.Space, error) { return disk.Space(d), nil }
 
 func roomOn(s disk.Space) *disk.Room {

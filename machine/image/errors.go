@@ -25,8 +25,7 @@ var (
 
 // NoSpaceError means that the missing layers of an image do not fit on the disk of this host's engine.
 type NoSpaceError struct {
-	Need      int64 // bytes
-	disk.Lack       // zero if the engine has run out of space during the load
+	disk.Lack // has only Need if the engine has run out of space during the load
 }
 
 // Error says what the disk lacks.

@@ -48,7 +48,7 @@ func (m *Mover) Extend(ctx context.Context, e Extension) (id string, err error) 
 	if !slices.Contains(missing, top) {
 		missing = append(missing, top) // to know the digest of another user's layer is not enough to get it
 	}
-	space, err := m.allow(ctx, im.ID, missing, disk.ForCode)
+	space, err := m.allow(ctx, im.ID, missing, disk.ForCode, base.ID)
 	if err != nil {
 		return "", err
 	}

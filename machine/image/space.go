@@ -3,6 +3,7 @@ package image
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"sync/atomic"
@@ -25,37 +26,81 @@ type allowance struct {
 	mover   *Mover
 	id      string
 	bytes   int64
+	files   int64       // claimed so far
+	dirs    []string    // each gets the whole image
 	claim   *disk.Claim // nil if space is not checked
 	refusal atomic.Pointer[NoSpaceError]
 }
 
 // CheckSpace returns a *NoSpaceError unless there is room for layers of that size of an image. It asks no other host.
 func (m *Mover) CheckSpace(ctx context.Context, id string, size int64, purpose disk.Purpose) error {
-	a, err := m.allow(ctx, id, []Layer{{Size: size}}, purpose)
-	if err == nil {
-		a.release()
+	a := m.estimate(ctx, id, []Layer{{Size: size}})
+	if len(a.dirs) == 0 {
+		return nil
 	}
-	return err
+	return explainLack(m.cfg.Room.Check(ctx, disk.Request{Purpose: purpose, Needs: a.onEachDisk(a.bytes, a.files)}))
 }
 
-// allow claims the space for the missing layers of an image. Unless it fails, the caller must release the allowance.
-func (m *Mover) allow(ctx context.Context, id string, missing []Layer, purpose disk.Purpose) (*allowance, error) {
+// allow claims the space for the missing layers of an image, and may evict other images than keep for that. Unless it fails, the
+// caller must release the allowance.
+func (m *Mover) allow(ctx context.Context, id string, missing []Layer, purpose disk.Purpose, keep string) (a *allowance, err error) {
+	a = m.estimate(ctx, id, missing)
+	if len(a.dirs) > 0 {
+		a.claim, err = m.cfg.Room.Reserve(ctx, disk.Request{Purpose: purpose, Needs: a.onEachDisk(a.bytes, a.files), Keep: keep})
+	}
+	return a, explainLack(err)
+}
+
+// allowMissing returns the layers of an image that the engine lacks, with their allowance.
+func (m *Mover) allowMissing(ctx context.Context, im *Image, purpose disk.Purpose) (allowed []Layer, a *allowance, err error) {
+	a = &allowance{mover: m, id: im.ID}
+	for {
+		// An image that was evicted for the allowance may have taken shared layers along.
+		missing, err := m.cfg.Backend.Missing(ctx, im)
+		if err == nil && len(missing) <= len(allowed) {
+			return missing, a, nil
+		}
+
+		a.release()
+		if err != nil {
+			return nil, nil, fmt.Errorf("find the missing layers of image %s: %w", short(im.ID), err)
+		}
+		if a, err = m.allow(ctx, im.ID, missing, purpose, ""); err != nil {
+			return nil, nil, err
+		}
+		allowed = missing
+	}
+}
+
+// estimate returns an allowance without a claim.
+func (m *Mover) estimate(ctx context.Context, id string, missing []Layer) *allowance {
 	a := &allowance{mover: m, id: id}
 	for _, l := range missing {
 		a.bytes += SpaceFactor * l.Size
 	}
-	if m.cfg.Room == nil || a.bytes == 0 {
-		return a, nil
+	if m.cfg.Room != nil && a.bytes > 0 {
+		a.dirs = m.cfg.Room.ImageDirs(ctx)
 	}
-	a.claim = m.cfg.Room.Claim(ctx, purpose)
+
 	m.mu.Lock()
-	files := max(1, m.refusedFiles[id])
-	m.mu.Unlock()
-	if lack := a.claim.GrowTo(disk.Mark{Bytes: a.bytes, Files: files}); lack != nil {
-		a.release()
-		return nil, &NoSpaceError{Need: a.bytes, Lack: *lack}
+	defer m.mu.Unlock()
+	a.files = max(1, m.refusedFiles[id])
+	return a
+}
+
+func (a *allowance) onEachDisk(bytes, files int64) (needs []disk.Need) {
+	for _, dir := range a.dirs {
+		needs = append(needs, disk.Need{Dir: dir, Size: disk.Mark{Bytes: bytes, Files: files}})
 	}
-	return a, nil
+	return needs
+}
+
+// explainLack turns the room's refusal into a *NoSpaceError.
+func explainLack(err error) error {
+	if lack, isLack := errors.AsType[*disk.Lack](err); isLack {
+		return &NoSpaceError{*lack}
+	}
+	return err
 }
 
 func (a *allowance) release() {
@@ -68,24 +113,32 @@ func (a *allowance) release() {
 // The archive breaks off when they are too many, which is before the engine unpacks them.
 func (a *allowance) load(ctx context.Context, archive io.Reader) error {
 	if a.claim != nil {
-		archive = &fileCounter{archive: archive, counted: a.claimFiles}
+		archive = &fileCounter{archive: archive, counted: func(files int64) error { return a.claimFiles(ctx, files) }}
 	}
 	err := a.mover.cfg.Engine.Load(ctx, archive)
 	if refusal := a.refusal.Load(); refusal != nil {
 		return refusal
 	}
 	if err != nil && fullDisk(err) {
-		return fmt.Errorf("%w (%w)", err, &NoSpaceError{Need: a.bytes})
+		return fmt.Errorf("%w (%w)", err, &NoSpaceError{disk.Lack{Need: a.bytes}})
 	}
 	return err
 }
 
-func (a *allowance) claimFiles(files int64) error {
-	lack := a.claim.GrowTo(disk.Mark{Files: files})
-	if lack == nil {
+// claimFiles raises the claim to a number of inodes.
+func (a *allowance) claimFiles(ctx context.Context, files int64) error {
+	if files <= a.files {
 		return nil
 	}
-	a.refusal.Store(&NoSpaceError{Need: a.bytes, Lack: *lack})
+
+	err := a.claim.Grow(ctx, a.onEachDisk(0, files-a.files)...)
+	a.files = files
+	lack, isLack := errors.AsType[*disk.Lack](err)
+	if !isLack {
+		return err
+	}
+
+	a.refusal.Store(&NoSpaceError{*lack})
 	a.mover.mu.Lock()
 	defer a.mover.mu.Unlock()
 	a.mover.refusedFiles[a.id] = files

@@ -133,9 +133,11 @@ func (n *Backups) pullMembers(ctx context.Context, all []*member, isTrial bool, 
 		}
 	})
 
-	if err := n.Cfg.Files.CheckSpaceFor(ctx, passes, sizes); err != nil {
+	release, err := n.Cfg.Files.Reserve(ctx, passes, sizes)
+	if err != nil {
 		return err
 	}
+	defer release()
 	if err := provide(); err != nil {
 		return err
 	}

@@ -27,9 +27,8 @@ const (
 // Datasets has the datasets of one host.
 type Datasets struct {
 	*host.Host
-	store    *dataset.Store
-	evicting host.Mutex
-	locks    keyed.Locks // by ID
+	store *dataset.Store
+	locks keyed.Locks // by ID
 
 	mu        sync.Mutex           // guards what follows; the keys are IDs of versions
 	fetches   map[string]*fetch    // those under way, and those that have failed
@@ -40,12 +39,12 @@ type Datasets struct {
 // New returns the Datasets of a host.
 func New(h *host.Host) *Datasets {
 	return &Datasets{
-		Host: h, store: h.Cfg.Datasets, evicting: make(host.Mutex, 1),
+		Host: h, store: h.Cfg.Datasets,
 		fetches: map[string]*fetch{}, provided: map[string]time.Time{},
 	}
 }
 
-// Run keeps two copies of each version, and deletes what is removed or spare, until ctx ends.
+// Run keeps two copies of each version, and deletes what is removed, until ctx ends.
 func (n *Datasets) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	r := newReplicator(n)

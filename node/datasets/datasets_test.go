@@ -35,6 +35,7 @@ func (w lab) run(hosts ...*nodetest.Host) (stop func()) {
 	ctx, cancel := context.WithCancel(w.Context())
 	var running sync.WaitGroup
 	for _, h := range hosts {
+		running.Go(func() { h.RelieveDisks(ctx) })
 		running.Go(func() { h.Datasets.Run(ctx) })
 	}
 	stop = func() { cancel(); running.Wait() }

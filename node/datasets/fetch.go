@@ -37,9 +37,22 @@ type fetch struct {
 	err   error
 }
 
-// Provide returns when this host has a whole copy of a version, and its replica of the ledger says so. It evicts spare copies to make room.
-// Simultaneous calls share one fetch, which goes on for a while if ctx ends.
+// Provide returns when this host has a whole copy of a version, and its replica of the ledger says so. Simultaneous calls share one
+// fetch, which goes on for a while if ctx ends.
+//
+// Hosts of all releases ask for a second copy with [disk.ForFiles]. Such a copy evicts nothing, unless a drain waits for it.
 func (n *Datasets) Provide(ctx context.Context, id string, purpose disk.Purpose) error {
+	hasDrainedHolder := func(l *ledger.Ledger) bool {
+		d := l.Dataset(id)
+		return d != nil && len(l.LastingCopies(d)) < len(d.Nodes)
+	}
+	if purpose == disk.ForFiles && !ledger.See(n.Cfg.Log, hasDrainedHolder) {
+		purpose = disk.ForOptional
+	}
+	return n.provide(ctx, id, purpose)
+}
+
+func (n *Datasets) provide(ctx context.Context, id string, purpose disk.Purpose) error {
 	if isLocked := n.noteProvided(id); !isLocked && n.checkCounted(ctx, id) == nil {
 		return nil
 	}
@@ -145,23 +158,20 @@ func (n *Datasets) copyHere(ctx context.Context, id string, f *fetch) error {
 	if err := n.checkAndReport(ctx, d); !errors.Is(err, dataset.ErrMissing) && !errors.Is(err, dataset.ErrDamaged) {
 		return err
 	}
-	for {
-		d = cmp.Or(n.find(id), d)
-		from := n.liveOthers(d.Nodes)
-		if len(d.Nodes) == 0 && d.StateOn(n.Cfg.ID) == ledger.DamagedCopy {
-			from = n.liveOthers(d.Damaged) // their damage may be in other files
-		}
-		if len(from) == 0 {
-			return n.explainNoSource(d)
-		}
-		err := n.store.Fetch(ctx, dataset.Fetch{Version: versionOf(d), From: from, Purpose: f.purpose, Report: f.done.Store})
-		if err == nil {
-			return n.report(id, ledger.WholeCopy)
-		}
-		if full, isFull := errors.AsType[*dataset.SpaceError](err); !isFull || !n.EvictOne(ctx, full.Missing) {
-			return err
-		}
+
+	d = cmp.Or(n.find(id), d)
+	from := n.liveOthers(d.Nodes)
+	if len(d.Nodes) == 0 && d.StateOn(n.Cfg.ID) == ledger.DamagedCopy {
+		from = n.liveOthers(d.Damaged) // their damage may be in other files
 	}
+	if len(from) == 0 {
+		return n.explainNoSource(d)
+	}
+
+	if err := n.store.Fetch(ctx, dataset.Fetch{Version: versionOf(d), From: from, Purpose: f.purpose, Report: f.done.Store}); err != nil {
+		return err
+	}
+	return n.report(id, ledger.WholeCopy)
 }
 
 func (n *Datasets) explainNoSource(d *ledger.Dataset) error {

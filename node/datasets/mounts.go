@@ -15,7 +15,7 @@ func (n *Datasets) ProvideFor(ctx context.Context, p *ledger.Placement) error {
 		if d == nil || d.IsPending() || n.Check(ctx, m.ID) == nil {
 			continue
 		}
-		if err := n.Provide(ctx, m.ID, disk.ForFiles); err != nil {
+		if err := n.provide(ctx, m.ID, disk.ForFiles); err != nil {
 			return err
 		}
 	}

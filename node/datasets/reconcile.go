@@ -53,13 +53,11 @@ func decide(d *ledger.Dataset, c *dataset.Copy, self string) action {
 func (n *Datasets) reconcileLoop(ctx context.Context) {
 	var seen map[string]*ledger.Dataset
 	var due time.Time
-	var wasFull bool
 	isSame := func(a, b *ledger.Dataset) bool {
 		return a.Removed == b.Removed && a.StateOn(n.Cfg.ID) == b.StateOn(n.Cfg.ID)
 	}
 	n.follow(ctx, host.ObserveEvery, func(records map[string]*ledger.Dataset) {
-		isFull := n.IsDiskFull()
-		if time.Now().Before(due) && isFull == wasFull && maps.EqualFunc(seen, records, isSame) {
+		if time.Now().Before(due) && maps.EqualFunc(seen, records, isSame) {
 			return
 		}
 		// A copy may have been damaged while the agent was down, and a restart policy may have started a container on it.
@@ -68,13 +66,12 @@ func (n *Datasets) reconcileLoop(ctx context.Context) {
 				n.Check(ctx, id) // it reports what it finds
 			}
 		}
-		seen, wasFull = records, isFull
+		seen = records
 		due = time.Now().Add(clock.Until(host.ReconcileEvery))
 		if err := n.reconcile(ctx, records); err != nil {
 			n.Log.Debug("datasets not reconciled yet", "err", err)
 			due = time.Now().Add(host.RetryEvery)
 		}
-		n.relieveDisk(ctx)
 	})
 }
 
@@ -97,7 +94,7 @@ func (n *Datasets) reconcile(ctx context.Context, records map[string]*ledger.Dat
 		err = errors.Join(err, n.Check(ctx, d.ID))
 	}
 	for _, d := range due[actionRepair] {
-		n.startFetch(d, disk.ForFiles)
+		n.startFetch(d, disk.ForOptional)
 	}
 	for _, d := range due[actionDelete] {
 		err = errors.Join(err, n.deleteRemoved(ctx, d.ID))

@@ -66,7 +66,7 @@ func (n *Datasets) verify(ctx context.Context, id string) error {
 	defer cancel()
 	err := n.store.Verify(ctx, versionOf(d))
 	if errors.Is(err, dataset.ErrDamaged) {
-		n.startFetch(d, disk.ForFiles) // also if all other copies are damaged
+		n.startFetch(d, disk.ForOptional) // also if all other copies are damaged
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"slices"
+	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
@@ -21,6 +22,33 @@ func (n *Host) WatchDisks(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// relieveEvery bounds the cost of looking for spare copies on a disk that stays short.
+const relieveEvery = time.Minute
+
+// RelieveDisks evicts spare copies from short disks until ctx ends: regularly, and at once when this host closes.
+func (n *Host) RelieveDisks(ctx context.Context) {
+	var due time.Time
+	var wasFull bool
+	for clock.Tick(ctx, SampleEvery) {
+		isFull := n.IsDiskFull()
+		hasClosed := isFull && !wasFull
+		wasFull = isFull
+
+		if hasClosed || !time.Now().Before(due) {
+			n.Cfg.Room.Relieve(ctx)
+			due = time.Now().Add(relieveEvery)
+		}
+	}
+}
+
+// ReliableOthers returns the other holders of a copy on which an eviction here may rely: they count, and they answer.
+func (n *Host) ReliableOthers(l *ledger.Ledger, holders []string) []string {
+	hosts := n.CopyHosts(l)
+	return slices.DeleteFunc(slices.Clone(holders), func(node string) bool {
+		return node == n.Cfg.ID || !hosts.Counts(node) || !hosts.Serves(node)
+	})
 }
 
 // ReportDisks measures the disks now, and returns what they lack. If that is news, it first tells the ledger.

@@ -19,10 +19,11 @@ type Files interface {
 	Describe(ctx context.Context, from files.Source) (files.Description, error)
 	Measure(ctx context.Context, from files.Source, parts files.Parts) (files.Size, error)
 	// CheckSpace returns an error unless this host can install files, and has space for a stage of that size.
-	CheckSpace(ctx context.Context, stage string, size files.Size) error
+	CheckSpace(ctx context.Context, size files.Size) error
+	// Reserve claims the space for passes, and may evict spare copies for it.
+	Reserve(ctx context.Context, passes []files.Pull, sizes []files.Size) (release func(), err error)
 	// Pull returns when the pass is on the disk.
 	Pull(ctx context.Context, pass files.Pull) (files.Pulled, error)
-	CheckSpaceFor(ctx context.Context, passes []files.Pull, sizes []files.Size) error
 	PullTogether(ctx context.Context, passes []files.Pull) ([]files.Pulled, error)
 	// Note makes a stage that has only the description of a container. Its Install does nothing.
 	Note(ctx context.Context, stage string, d files.Description) error

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 	"ddocker/node/host"
 )
 
@@ -134,4 +135,27 @@ func (n *Images) ExpireCode(ctx context.Context, c *CodeCache, now time.Time) er
 		delete(c.seen, u.Name)
 	}
 	return nil
+}
+
+// expireEvery is the longest time between two looks at the images of submitted directories.
+const expireEvery = time.Minute
+
+// ExpireCodeLoop removes the images of submitted directories that are no longer used, until ctx ends.
+func (n *Images) ExpireCodeLoop(ctx context.Context) {
+	var code CodeCache
+	for clock.Sleep(ctx, host.LookEvery) {
+		changed := n.Cfg.Changed()
+		if err := n.ExpireCode(ctx, &code, time.Now()); err != nil && ctx.Err() == nil {
+			n.Log.Warn("could not remove the image of a submitted directory", "err", err)
+		}
+		if code.isSettling {
+			continue
+		}
+
+		select {
+		case <-changed:
+		case <-time.After(expireEvery - host.LookEvery):
+		case <-ctx.Done():
+		}
+	}
 }

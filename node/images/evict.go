@@ -1,73 +1,111 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/internal/clock"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/image"
-	"ddocker/node/host"
 )
 
-const evictEvery = time.Minute
+// bytesPerFile estimates the inodes of an image, which no engine reports.
+const bytesPerFile = 32 << 10
 
-// EvictLoop removes copies while the disk is fuller than the cluster's settings allow. Copies are
-// images that came from other hosts: for containers, as replicas, or because a user asked for them
-// by a pull or by replicate. What this engine pulled from a registry, built, loaded or committed
-// itself is not a copy. It also removes the images of submitted directories that are no longer used.
-func (n *Images) EvictLoop(ctx context.Context) {
-	var code CodeCache
-	var wasFull bool
-	evicted := time.Now()
-	for clock.Sleep(ctx, host.LookEvery) {
-		changed := n.Cfg.Changed()
-		if err := n.ExpireCode(ctx, &code, time.Now()); err != nil && ctx.Err() == nil {
-			n.Log.Warn("could not remove the image of a submitted directory", "err", err)
+// Spares is the [disk.Store] of copies: images that came from other hosts, for containers, as replicas, or because a user asked for
+// them by a pull or by replicate. What this engine pulled from a registry, built, loaded or committed itself is not a copy.
+type Spares struct{ *Images }
+
+// Dirs implements [disk.Store].
+func (n Spares) Dirs(ctx context.Context) []string { return n.Cfg.Room.ImageDirs(ctx) }
+
+// Limit implements [disk.Store]. Copies of images also go above image_disk_percent.
+func (Spares) Limit() disk.Purpose { return disk.ForReplica }
+
+// Spares implements [disk.Store].
+func (n Spares) Spares(_ context.Context, keep string) (spares []disk.Spare) {
+	copies := n.Cfg.Images.Copies()
+	var arriving []string
+	for _, f := range n.Fetches() {
+		if f.Failure == "" {
+			arriving = append(arriving, f.ID)
 		}
-		isFull := n.IsDiskFull()
-		if isFull && !wasFull || time.Since(evicted) >= evictEvery {
-			if err := n.EvictCopies(ctx); err != nil && ctx.Err() == nil {
-				n.Log.Warn("could not remove copies of images", "err", err)
+	}
+
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		self, awaited := l.Node(n.Cfg.ID), n.listAwaited(l)
+		if self == nil {
+			return
+		}
+
+		for _, c := range copies {
+			isWanted := c.ID == keep || awaited[c.ID] || slices.Contains(arriving, c.ID) || l.NeedsCopy(n.Cfg.ID, c.ID)
+			isElsewhere := len(n.ReliableOthers(l, l.ImageHolders(c.ID))) >= l.Settings().ImageReplicas
+			if self.HasImage(c.ID) && isElsewhere && !isWanted {
+				spares = append(spares, disk.Spare{ID: c.ID, Used: c.Used})
 			}
-			evicted = time.Now()
 		}
-		wasFull = isFull
-		if code.isSettling {
-			continue
+		slices.SortFunc(spares, func(a, b disk.Spare) int { return cmp.Or(a.Used.Compare(b.Used), cmp.Compare(a.ID, b.ID)) })
+		measureGains(l, self, spares, arriving)
+	})
+	return spares
+}
+
+// measureGains sets the sizes of spares that go in this order. A layer is freed with its last image, and gains nothing if an
+// arriving image has it too.
+func measureGains(l *ledger.Ledger, self *ledger.Node, spares []disk.Spare, arriving []string) {
+	users := map[string]int{} // by the layer's chain ID
+	count := func(id string) {
+		for _, layer := range layersOf(l, id) {
+			users[layer.Chain]++
 		}
-		select {
-		case <-changed:
-		case <-time.After(evictEvery - host.LookEvery - time.Since(evicted)):
-		case <-ctx.Done():
+	}
+	for _, h := range self.Observed.Images {
+		count(h.ID)
+	}
+	for _, id := range arriving {
+		count(id)
+	}
+
+	for i, spare := range spares {
+		var all, freed float64
+		for _, layer := range layersOf(l, spare.ID) {
+			all += float64(layer.Size)
+			users[layer.Chain]--
+			if users[layer.Chain] == 0 {
+				freed += float64(layer.Size)
+			}
 		}
+
+		// The engine's figure includes the compressed layers, if it keeps them.
+		bytes := cmp.Or(self.Holding(spare.ID).Size, int64(all))
+		if all > 0 {
+			bytes = int64(float64(bytes) * freed / all)
+		}
+		spares[i].Size = disk.Mark{Bytes: bytes, Files: 1 + bytes/bytesPerFile}
 	}
 }
 
-// EvictCopies removes copies until the disk is empty enough, the least recently used first. The
-// ledger allows it only for copies that no container here uses and that enough other hosts have.
-func (n *Images) EvictCopies(ctx context.Context) error {
-	if !n.Cfg.Room.IsCrowded(ctx) {
-		return nil
-	}
-	awaited := ledger.See(n.Cfg.Log, n.listAwaited)
-	copies := slices.DeleteFunc(n.Cfg.Images.Copies(), func(c image.Copy) bool { return awaited[c.ID] })
-	slices.SortFunc(copies, func(a, b image.Copy) int { return a.Used.Compare(b.Used) })
-	for _, c := range copies {
-		if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.NeedsCopy(n.Cfg.ID, c.ID) }) {
-			continue // a refusal would be an entry of the log
-		}
-		if err := n.evict(ctx, c.ID); err != nil {
-			return err
-		}
-		if !n.Cfg.Room.IsCrowded(ctx) {
-			return nil
+// layersOf returns nothing for an image whose layers the ledger does not know.
+func layersOf(l *ledger.Ledger, id string) []ledger.Layer {
+	for _, name := range l.ImageNames(id) {
+		if layers := l.Image(name).Layers; len(layers) > 0 {
+			return layers
 		}
 	}
 	return nil
+}
+
+// Evict implements [disk.Store].
+func (n Spares) Evict(ctx context.Context, id string) bool {
+	if err := n.evict(ctx, id); err != nil && ctx.Err() == nil {
+		n.Log.Warn("could not remove the copy of an image", "image", ledger.Short(id), "err", err)
+	}
+	return !slices.ContainsFunc(n.Cfg.Images.Copies(), func(c image.Copy) bool { return c.ID == id })
 }
 
 // listAwaited returns the IDs of the inputs of the queued containers that could run here. The leader would have them copied again.
@@ -158,13 +196,12 @@ func (n *Images) awaitEviction(id string) {
 	}
 }
 
-// scarce reports whether too few live hosts would have the image without this one. It asks the
-// hosts, because what the ledger knows of them may be outdated, and it does not know which of them
-// are alive.
+// scarce reports whether too few hosts that count would have the image without this one. It asks the hosts, because what the
+// ledger knows of them may be outdated.
 func (n *Images) scarce(ctx context.Context, id string) bool {
 	want, found := 0, 0
-	n.Cfg.Log.View(func(l *ledger.Ledger) { want = l.Settings().ImageReplicas })
-	on := n.holders(id)
+	var on []string
+	n.Cfg.Log.View(func(l *ledger.Ledger) { want, on = l.Settings().ImageReplicas, n.ReliableOthers(l, l.ImageHolders(id)) })
 	for len(on) > 0 && found+len(on) >= want && found < want {
 		if n.Cfg.Peers.HasImage(ctx, on[0], id) {
 			found++

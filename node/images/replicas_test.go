@@ -147,15 +147,8 @@ func TestCopyThatWasNotUsedForLongestGoesFirst(t *testing.T) {
 		h := w.Hosts[3]
 		time.Sleep(time.Hour)
 		h.Mover.Used(old)
-		h.Disk.Set(1, 100)
-		h.Disk.Before = func() {
-			if len(h.Tags()) < 3 { // one image has gone
-				h.Disk.Set(50, 100)
-			}
-		}
-		if err := h.Images.EvictCopies(w.Context()); err != nil {
-			t.Fatal(err)
-		}
+		h.Disk.Set(14, 100) // one byte above the limit for images
+		h.Cfg.Room.Relieve(w.Context())
 		h.WantTag("old:1", old)
 		h.WantTag("fresh:1", "")
 	})

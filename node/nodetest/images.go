@@ -139,9 +139,7 @@ func (h *Host) StockOf() *images.Stock {
 // Fill makes the host's disk too full, and removes copies.
 func (h *Host) Fill() {
 	h.Disk.Set(1, 100)
-	if err := h.Images.EvictCopies(h.W.Context()); err != nil {
-		h.W.Fatal(err)
-	}
+	h.Cfg.Room.Relieve(h.W.Context())
 }
 
 // Says returns the variables of an image on this host that name GPUs.

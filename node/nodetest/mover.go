@@ -108,6 +108,9 @@ func (d *fakeDisk) Space(string) (disk.Space, error) {
 	return disk.Space{Free: d.free, Total: d.total}, nil
 }
 
+// Sync implements [disk.Source].
+func (*fakeDisk) Sync(context.Context, string) error { return nil }
+
 // wire carries requests from one host's mover or store of datasets to another's.
 type wire struct {
 	w        *World

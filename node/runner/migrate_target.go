@@ -60,9 +60,11 @@ func (n *Runners) copyMost(p *ledger.Placement, m *migration) error {
 		}
 	}
 	size.IsLocal = from.Node == n.Cfg.ID
-	if err := n.Cfg.Files.CheckSpace(m.ctx, StageName(m.id), size); err != nil {
+	release, err := n.Cfg.Files.Reserve(m.ctx, []files.Pull{{Stage: StageName(m.id), Parts: host.PartsOf(p.Migration)}}, []files.Size{size})
+	if err != nil {
 		return err
 	}
+	defer release()
 	last := int64(-1)
 	for range maxPasses {
 		began := time.Now()

@@ -45,7 +45,11 @@ func (f *noFiles) Pull(ctx context.Context, pass files.Pull) (_ files.Pulled, er
 func (*noFiles) Measure(context.Context, files.Source, files.Parts) (files.Size, error) {
 	return files.Size{}, nil
 }
-func (*noFiles) CheckSpace(context.Context, string, files.Size) error       { return nil }
+
+func (*noFiles) Reserve(context.Context, []files.Pull, []files.Size) (func(), error) {
+	return func() {}, nil
+}
+
 func (*noFiles) Verify(context.Context, string) error                       { return nil }
 func (*noFiles) Unshare(context.Context, string) error                      { return nil }
 func (f *noFiles) Staged(string) (files.Description, error)                 { return f.staged, nil }

@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -181,7 +182,7 @@ func (n *Volumes) checkNotKept(ctx context.Context, o *ledger.Object) error {
 	return err
 }
 
-// copyFiles pulls the sealed files. It measures them meanwhile, so that the walk does not delay the first byte.
+// copyFiles pulls the sealed files.
 func (n *Volumes) copyFiles(j *job, o *ledger.Object) error {
 	if err := n.Objects.SettleSealed(j.ctx, o.Name); err != nil { // the volume may have left only just now
 		return err
@@ -197,26 +198,16 @@ func (n *Volumes) copyFiles(j *job, o *ledger.Object) error {
 		return err
 	}
 	defer slots.Release()
-	ctx, cancel := context.WithCancelCause(j.ctx)
-	var measuring sync.WaitGroup
-	defer measuring.Wait()
-	defer cancel(nil)
-	before := j.received.Load()
+
 	pass := files.Pull{
 		Stage: StageName(o.Name), From: files.Source{Node: o.Transfer.From, Volume: o.Name, Transfer: j.transfer},
-		Seeds: n.FindSeeds(ledger.MountedVolume{Name: o.Name, At: files.WholeVolume}), Report: func(bytes int64) { j.received.Store(before + bytes) },
+		Seeds: n.FindSeeds(ledger.MountedVolume{Name: o.Name, At: files.WholeVolume}),
 	}
-	if !j.admitted.Load() {
-		measuring.Go(func() {
-			if err := n.admit(ctx, j, pass); errors.Is(err, files.ErrNoSpace) {
-				cancel(err)
-			}
-		})
+	size, err := n.pullWhileMeasuring(j, pass)
+	if errors.Is(err, files.ErrNoSpace) && size != nil {
+		err = n.pullWithRoom(j, pass, *size)
 	}
-	if _, err := n.Cfg.Files.Pull(ctx, pass); err != nil {
-		if full := context.Cause(ctx); full != nil {
-			return full
-		}
+	if err != nil {
 		return err
 	}
 	n.Log.Info("volume copied", "volume", o.Name, "received", j.received.Load())
@@ -224,34 +215,65 @@ func (n *Volumes) copyFiles(j *job, o *ledger.Object) error {
 	if isLinked, err := n.Cfg.Files.IsLinked(pass.Stage); !isLinked {
 		return err
 	}
-	measuring.Wait()
+
 	borrowed := files.Size{Volumes: j.expected.Load() - j.received.Load()}
-	if err := n.Cfg.Files.CheckSpace(j.ctx, "", borrowed); err != nil { // the restore points need their own files
+	if err := n.Cfg.Files.CheckSpace(j.ctx, borrowed); err != nil { // the restore points need their own files
 		return err
 	}
 	return n.Cfg.Files.Separate(j.ctx, pass.Stage)
 }
 
-// admit measures a volume, and checks that the disk has space for it beside what the other copies will still bring.
-func (n *Volumes) admit(ctx context.Context, j *job, pass files.Pull) error {
-	facts, err := n.Cfg.Files.ExamineVolume(ctx, pass.From.Node, j.volume, 0)
+// pullWhileMeasuring makes a pass into free space. It measures the volume meanwhile, so that the walk does not delay the first byte.
+// The size is nil if it is not known.
+func (n *Volumes) pullWhileMeasuring(j *job, pass files.Pull) (size *files.Size, err error) {
+	ctx, cancel := context.WithCancelCause(j.ctx)
+	defer cancel(nil)
+	pass.EvictsNothing = true
+
+	var release func() // is set if the volume fits
+	var measuring sync.WaitGroup
+	measuring.Go(func() {
+		facts, err := n.Cfg.Files.ExamineVolume(ctx, pass.From.Node, j.volume, 0)
+		if err == nil {
+			size = &facts.Size
+			j.expected.Store(size.Bytes())
+			release, err = n.Cfg.Files.Reserve(ctx, []files.Pull{pass}, []files.Size{*size})
+		}
+		if errors.Is(err, files.ErrNoSpace) {
+			cancel(err)
+		}
+	})
+	if err = n.pull(ctx, j, pass); err != nil {
+		err = cmp.Or(context.Cause(ctx), err)
+	}
+
+	// The size says how much room must be made, or how much was linked.
+	isLinked, _ := n.Cfg.Files.IsLinked(pass.Stage)
+	if !isLinked && !errors.Is(err, files.ErrNoSpace) {
+		cancel(nil)
+	}
+	measuring.Wait()
+	if release != nil {
+		release()
+	}
+	return size, err
+}
+
+// pullWithRoom continues a pass if spare copies can make room for the rest. How much that is shows only while no pass runs.
+func (n *Volumes) pullWithRoom(j *job, pass files.Pull, size files.Size) error {
+	release, err := n.Cfg.Files.Reserve(j.ctx, []files.Pull{pass}, []files.Size{size})
 	if err != nil {
 		return err
 	}
-	j.expected.Store(facts.Size.Bytes())
-	if err := n.admitting.Acquire(ctx); err != nil {
-		return err
-	}
-	defer n.admitting.Release()
-	n.mu.Lock()
-	for _, other := range n.jobs {
-		if other.admitted.Load() {
-			facts.Size.Volumes += max(0, other.expected.Load()-other.received.Load())
-		}
-	}
-	n.mu.Unlock()
-	err = n.Cfg.Files.CheckSpaceFor(ctx, []files.Pull{pass}, []files.Size{facts.Size})
-	j.admitted.Store(err == nil)
+	defer release()
+	return n.pull(j.ctx, j, pass)
+}
+
+// pull is one pass, whose bytes add to the job's progress.
+func (n *Volumes) pull(ctx context.Context, j *job, pass files.Pull) error {
+	before := j.received.Load()
+	pass.Report = func(bytes int64) { j.received.Store(before + bytes) }
+	_, err := n.Cfg.Files.Pull(ctx, pass)
 	return err
 }
 

@@ -26,7 +26,6 @@ type Volumes struct {
 	Objects *objects.Objects
 
 	copies, drainCopies host.Mutex // have an entry for each copy under way
-	admitting           host.Mutex // held while a copy is checked for space
 
 	mu   sync.Mutex
 	jobs map[string]*job // by the name of the volume's stage
@@ -39,9 +38,8 @@ type job struct {
 	// ctx ends with the transfer, or with the agent.
 	ctx    context.Context
 	cancel context.CancelFunc
-	// received and expected are bytes of files. Admitted says that the disk has space for them.
+	// received and expected are bytes of files.
 	received, expected atomic.Int64
-	admitted           atomic.Bool
 	// full says that the last try of a restore has failed for lack of disk space.
 	full atomic.Bool
 	// isLinked says that the installed files are shared with restore points.
@@ -50,7 +48,7 @@ type job struct {
 
 // New returns the Volumes of a host.
 func New(h *host.Host, o *objects.Objects) *Volumes {
-	return &Volumes{Host: h, Objects: o, copies: make(host.Mutex, maxCopies), drainCopies: make(host.Mutex, maxDrainCopies), admitting: make(host.Mutex, 1), jobs: map[string]*job{}}
+	return &Volumes{Host: h, Objects: o, copies: make(host.Mutex, maxCopies), drainCopies: make(host.Mutex, maxDrainCopies), jobs: map[string]*job{}}
 }
 
 // stagePrefix begins the names of the stages of transfers.

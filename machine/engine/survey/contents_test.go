@@ -24,6 +24,8 @@ func (d oneDisk) DataDirs(context.Context) ([]disk.Dir, error) {
 	return []disk.Dir{{Path: string(d), HasImages: true}}, nil
 }
 
+func (oneDisk) Sync(context.Context, string) error { return nil }
+
 func (oneDisk) Space(string) (disk.Space, error) { return disk.Space{Total: 1000}, nil }
 
 func TestASteadyDiskIsWalkedOnce(t *testing.T) {

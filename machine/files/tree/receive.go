@@ -27,9 +27,9 @@ type Target struct {
 	Basis, BasisIndex string
 	// Share keeps such a link also if only a comparison shows that the file is unchanged. Index must be on Dir's file system.
 	Share bool
-	// CheckSpace is called before the first write and after every few megabytes; its error ends the pass. Report is called
-	// with the number of bytes of files that have just arrived. Both may be nil.
-	CheckSpace func() error
+	// CheckSpace is called before the first write and after every few megabytes, with the space taken since the last call. Its
+	// error ends the pass. Report is called with the number of bytes of files that have just arrived. Both may be nil.
+	CheckSpace func(ctx context.Context, bytes, files int64) error
 	Report     func(bytes int64)
 	// Outcome, unless it is nil, gets what a successful pass has seen.
 	Outcome *Outcome
@@ -44,7 +44,7 @@ func Receive(ctx context.Context, conn io.ReadWriteCloser, target Target) (err e
 	defer cancel()
 	r := &receiver{
 		Target: target, ctx: ctx, in: decoder{in: bufio.NewReaderSize(conn, 32<<10)}, buf: make([]byte, chunkSize),
-		requests: make(chan request, window+1), filling: map[uint64]*want{}, unchecked: spaceStep,
+		requests: make(chan request, window+1), filling: map[uint64]*want{},
 		claimed: &table{path: target.Index + ".claimed"}, detached: map[uint64]bool{},
 		links: newLinks(target.Index + ".links"), seed: maphash.MakeSeed(), manyNames: &table{path: target.Index + ".names"},
 	}
@@ -86,12 +86,14 @@ type receiver struct {
 
 	oldIndex, index *table // the stamp of each file, by its inode number here; one table unless there is a basis
 
-	listed    uint64 // records so far
-	requests  chan request
-	wants     []*want          // that have no answer yet, in the order of their requests
-	unasked   int              // how many of the last ones are in no request yet
-	filling   map[uint64]*want // by their inode numbers
-	unchecked int64            // bytes written since the space was checked
+	listed   uint64 // records so far
+	requests chan request
+	wants    []*want          // that have no answer yet, in the order of their requests
+	unasked  int              // how many of the last ones are in no request yet
+	filling  map[uint64]*want // by their inode numbers
+
+	hasChecked                     bool  // the space, at least once
+	uncheckedBytes, uncheckedFiles int64 // written since then
 
 	claimed  *table          // inode numbers: see claim
 	detached map[uint64]bool // the former inode numbers of detached copies
@@ -199,11 +201,21 @@ func (r *receiver) explain(name string, err error) error {
 
 // takeSpace is called before bytes are written.
 func (r *receiver) takeSpace(bytes int64) error {
-	if r.unchecked += bytes; r.unchecked < spaceStep || r.CheckSpace == nil {
+	r.uncheckedBytes += bytes
+	isDue := !r.hasChecked || r.uncheckedBytes >= spaceStep
+	if !isDue || r.CheckSpace == nil {
 		return nil
 	}
-	r.unchecked = 0
-	return r.CheckSpace()
+
+	err := r.CheckSpace(r.ctx, r.uncheckedBytes, r.uncheckedFiles)
+	r.hasChecked, r.uncheckedBytes, r.uncheckedFiles = true, 0, 0
+	return err
+}
+
+// takeInode is called before a file or directory is made.
+func (r *receiver) takeInode() error {
+	r.uncheckedFiles++
+	return r.takeSpace(FileSpace)
 }
 
 func (r *receiver) takeEntry() error {
@@ -319,7 +331,7 @@ func (r *receiver) putFile(d *directory, e, has *entry) (inode uint64, err error
 			return has.id.Inode, err
 		}
 	}
-	if err := r.takeSpace(FileSpace); err != nil {
+	if err := r.takeInode(); err != nil {
 		return 0, err
 	}
 	if e.is(unix.S_IFREG) {
@@ -350,7 +362,7 @@ func (r *receiver) enter(parent *directory, e *entry, isNew bool) (err error) {
 	d := &directory{name: e.name, basis: none, mtime: e.mtime, number: r.listed}
 	if !isNew {
 		d.listed = map[uint64]bool{}
-	} else if err = r.takeSpace(FileSpace); err == nil {
+	} else if err = r.takeInode(); err == nil {
 		err = unix.Mkdirat(parent.fd, e.name, 0o700)
 	}
 	if err != nil {
