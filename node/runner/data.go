@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
-	"strings"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/dataset"
@@ -106,15 +106,15 @@ func (n *Runners) hasOtherData(p *ledger.Placement, has *engine.Details) (bool, 
 	return len(sources) > 0 && !maps.Equal(sources, has.Data), err
 }
 
-// hasFailedOnOldBind reports whether the engine could not start a container because it binds a dataset in the engine's former
-// directory. P may be nil.
+// hasFailedOnOldBind reports whether the engine could not start a container that binds a dataset in the engine's former
+// directory. Engines word that failure differently. P may be nil.
 func (n *Runners) hasFailedOnOldBind(p *ledger.Placement, has *engine.Details) bool {
-	if p == nil {
+	if p == nil || p.Stopped || has.Failure == "" {
 		return false
 	}
 	present, _ := n.Creator.DataBinds(p) // after an error, the next reconciliation looks again
 	for target, source := range present {
-		if old := has.Data[target]; old != "" && old != source && strings.Contains(has.Failure, old) {
+		if old := has.Data[target]; old != "" && filepath.Dir(old) != filepath.Dir(source) {
 			return true
 		}
 	}
