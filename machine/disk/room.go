@@ -79,7 +79,7 @@ func (l *Lack) Error() string {
 	case l.Shortage == protocol.ShortOfInodes:
 		return fmt.Sprintf("its disk has inodes for only %d more files", l.UsableFiles)
 	case l.Usable == 0:
-		return fmt.Sprintf("the last %s are reserved for Docker and other copies", size(l.Free))
+		return fmt.Sprintf("the last %s are reserved for Docker", size(l.Free))
 	}
 	return fmt.Sprintf("the files need %s, and only %s can be used", size(l.Need), size(l.Usable))
 }
