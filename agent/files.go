@@ -38,7 +38,7 @@ func (a *agent) buildFiles(disks files.Disks) {
 		Self: a.ID.NodeID(), Name: a.Cfg.Name, Dir: filepath.Join(a.Cfg.DataDir, dirStages),
 		Inspect: a.engine.Inspect, ImageID: a.library.ConfigID, Disks: disks, Room: a.room, Ballast: a.Cfg.Disks == nil,
 		Peer: peer, Crash: a.Cfg.Crash, Logger: a.Cfg.Logger,
-		Pauser: a.engine,
+		Pauser: a.engine, OnDamage: func() { a.node.Kick() },
 		CheckPause: func(ctx context.Context, from files.Source, writers []string) error {
 			return a.node.CheckPause(ctx, from, writers)
 		},

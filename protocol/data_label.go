@@ -14,7 +14,8 @@ const (
 	maxDataTarget = 512 // bytes
 )
 
-// QueryDataOnly makes a POST of [PathRestoreContainer] fetch the container's datasets, and restore nothing yet.
+// QueryDataOnly makes a POST of [PathRestoreContainer] fetch the container's datasets, and restore nothing yet. If the restore
+// would stop a container, it also verifies the backup's checksums.
 const QueryDataOnly = "data-only"
 
 // DataRequest is one entry of [LabelData]. Target is a clean, absolute path.

@@ -18,6 +18,9 @@ const HeaderAwaitsCopy = "Ddocker-Awaits-Copy"
 // like a path. With a create it repeats the one of its warnings that is about the owner's share.
 const HeaderWarning = "Ddocker-Warning"
 
+// HeaderDamaged is "true" with an archive from a backup that lacks damaged files. [HeaderWarning] names them.
+const HeaderDamaged = "Ddocker-Damaged"
+
 // HeaderGPUs is the header of a container list that contains the number of GPUs in the cluster.
 // It is absent if there are none.
 const HeaderGPUs = "Ddocker-Gpus"

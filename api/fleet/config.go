@@ -47,6 +47,7 @@ type Files interface {
 	Measure(ctx context.Context, from files.Source, parts files.Parts) (files.Size, error)
 	ExamineVolume(ctx context.Context, node, name string, limit int64) (files.VolumeFacts, error)
 	CheckSpaceOn(ctx context.Context, node string, size files.Size) error
+	Check(ctx context.Context, node string, x files.Excerpt) error
 	StagedOn(ctx context.Context, node, stage string) (files.Description, error)
 	local.Files
 }

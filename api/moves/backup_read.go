@@ -107,7 +107,7 @@ func (a *Moves) sendCopy(w http.ResponseWriter, c *fleet.Call, s ledger.Subject,
 	})
 	for _, r := range readings {
 		r.isOld = r.isOld && at.Point == 0 && !at.Consistent // otherwise the user knows
-		failed := a.sendExcerpt(w, c, ledger.Belonging{Kind: s.Thing().Kind, Name: c.Ref}, r)
+		failed := a.sendExcerpt(w, c, s, r)
 		if refused, ok := errors.AsType[*wire.StatusError](failed); !ok || refused.Status != http.StatusNotFound || !at.IsZero() {
 			return failed
 		}
@@ -117,12 +117,29 @@ func (a *Moves) sendCopy(w http.ResponseWriter, c *fleet.Call, s ledger.Subject,
 }
 
 // sendExcerpt answers with files of one restore point, unless it returns an error.
-func (a *Moves) sendExcerpt(w http.ResponseWriter, c *fleet.Call, of ledger.Belonging, r reading) error {
-	x, has := r.Excerpt, r.has
+func (a *Moves) sendExcerpt(w http.ResponseWriter, c *fleet.Call, s ledger.Subject, r reading) (err error) {
+	x, has, of := r.Excerpt, r.has, ledger.Belonging{Kind: s.Thing().Kind, Name: c.Ref}
 	if err := checkCopied(of, x, r.omitted); err != nil {
 		return err
 	}
-	archive, err := a.Cfg.Files.Read(c.Context(), has.Node, x)
+
+	// The check comes first, because the client overwrites its own files with whatever arrives.
+	if c.Method != wire.Head {
+		err = a.Cfg.Files.Check(c.Context(), has.Node, x)
+	}
+	warning := warnOfCopy(of, r)
+	damage, isDamaged := errors.AsType[*files.DamageError](err)
+	if isDamaged {
+		x.Without, warning, err = damage.Files, a.explainDamage(s, of.Name, damage), nil
+		if damage.IsUnreadable {
+			return conflict("nothing was copied from the backup of %s %s: %s", of.Kind, of.Name, warning)
+		}
+	}
+
+	var archive io.ReadCloser
+	if err == nil {
+		archive, err = a.Cfg.Files.Read(c.Context(), has.Node, x)
+	}
 	if errors.Is(err, errdefs.ErrNotFound) {
 		return refuseMissingPath(c, of, r)
 	} else if err != nil {
@@ -139,7 +156,10 @@ func (a *Moves) sendExcerpt(w http.ResponseWriter, c *fleet.Call, of ledger.Belo
 		return nil
 	}
 	w.Header().Set("Content-Type", "application/x-tar")
-	w.Header().Set(protocol.HeaderWarning, url.PathEscape(warnOfCopy(of, r)))
+	w.Header().Set(protocol.HeaderWarning, url.PathEscape(warning))
+	if isDamaged {
+		w.Header().Set(protocol.HeaderDamaged, "true")
+	}
 	if _, err := io.Copy(w, io.MultiReader(&head, archive)); err != nil {
 		panic(http.ErrAbortHandler) // the client must not take a part for the whole
 	}

@@ -32,6 +32,9 @@ func (a *Moves) restoreContainer(w http.ResponseWriter, c *fleet.Call) error {
 		return err
 	}
 	offer, err := a.offerContainerRestore(c, p, order)
+	if err == nil && c.Method == wire.Post && (offer.Present || offer.Newer != "") {
+		err = a.checkRestoredPoints(c.Context(), p, order)
+	}
 	if err == nil && c.Method == wire.Post && offer.Data != "" {
 		if err := a.bringToBackupHost(c.Context(), p, offer.To); err != nil {
 			return err

@@ -41,7 +41,7 @@ type Assembly struct {
 }
 
 // Assemble makes a stage, and returns when that is on the disk. It links this host's files, so call [Store.Separate] before the
-// stage is installed. It leaves a stage alone that is complete or installed.
+// stage is installed. It leaves a stage alone that is complete or installed. It returns a [*DamageError] for a damaged point.
 func (s *Store) Assemble(ctx context.Context, a Assembly) error {
 	done, err := s.turns.Lock(ctx, a.Stage)
 	if err != nil {
@@ -79,6 +79,10 @@ func (in *intake) assemble(ctx context.Context, a Assembly) error {
 	}
 	defer release()
 
+	if err := in.checkPieces(ctx, own, a.Volumes); err != nil {
+		return err
+	}
+
 	if _, err := in.beginPass(ctx, r, in.pass); err != nil {
 		return err
 	}
@@ -97,6 +101,21 @@ func (in *intake) assemble(ctx context.Context, a Assembly) error {
 		}
 	}
 	return in.complete(ctx, r, description)
+}
+
+// checkPieces checks each stage of an assembly once.
+func (s *Store) checkPieces(ctx context.Context, own Piece, volumes Pieces) error {
+	nodes := map[string]string{own.Stage: own.Node}
+	for _, piece := range volumes {
+		nodes[piece.Stage] = piece.Node
+	}
+
+	for _, stage := range slices.Sorted(maps.Keys(nodes)) {
+		if err := s.Check(ctx, nodes[stage], Excerpt{Stage: stage}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // takePart makes a part equal to the lent part of a piece's stage. It fails if that stage is deleted or replaced meanwhile,

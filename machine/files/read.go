@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/containerd/errdefs"
@@ -33,6 +34,8 @@ type Excerpt struct {
 	MountedAt string `json:"mountedAt,omitempty"`
 	// Mounts has other stages of the node, each with one volume, by the paths at which they appear in this stage.
 	Mounts map[string]string `json:"mounts,omitempty"`
+	// Without are the [DamageError.Files] that are left out.
+	Without []string `json:"without,omitempty"`
 	// Parts are those of the stage that may be read.
 	Parts
 }
@@ -48,7 +51,7 @@ func (s *Store) Read(ctx context.Context, node string, x Excerpt) (io.ReadCloser
 
 // readHere takes no turn, so that a slow reader holds up neither a restore nor the next pass.
 func (s *Store) readHere(ctx context.Context, x Excerpt) (io.ReadCloser, error) {
-	v, err := s.viewOf(ctx, x)
+	v, at, err := s.findExcerpt(ctx, x)
 	if err != nil {
 		return nil, err
 	}
@@ -56,17 +59,12 @@ func (s *Store) readHere(ctx context.Context, x Excerpt) (io.ReadCloser, error) 
 	if path.Base(x.Path) == "." {
 		name = "."
 	}
-	at, err := v.resolve(x.Path, name == "." || strings.HasSuffix(x.Path, "/"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, &kindError{"the " + v.what + " has no file " + x.Path, errdefs.ErrNotFound}
-	} else if err != nil {
-		return nil, err
-	}
+
 	in, out := io.Pipe()
 	go func() {
 		buffered := bufio.NewWriterSize(out, 32<<10)
 		archive := tar.NewWriter(buffered)
-		err := v.archive(archive, at, name)
+		err := v.archive(archive, at, name, x.Without)
 		if now, unread := s.viewOf(ctx, x); err == nil && (unread != nil || now.version != v.version) {
 			err = fmt.Errorf("the %s was replaced while it was being read: try again", v.what)
 		}
@@ -76,6 +74,18 @@ func (s *Store) readHere(ctx context.Context, x Excerpt) (io.ReadCloser, error) 
 		out.CloseWithError(err)
 	}()
 	return in, nil
+}
+
+// findExcerpt returns the view that has an excerpt, and its resolved path.
+func (s *Store) findExcerpt(ctx context.Context, x Excerpt) (v view, at string, err error) {
+	if v, err = s.viewOf(ctx, x); err != nil {
+		return v, "", err
+	}
+	at, err = v.resolve(x.Path, path.Base(x.Path) == "." || strings.HasSuffix(x.Path, "/"))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = &kindError{"the " + v.what + " has no file " + x.Path, errdefs.ErrNotFound}
+	}
+	return v, at, err
 }
 
 // readWhole returns the record of a stage that has the files of a complete pass.
@@ -93,7 +103,16 @@ type view struct {
 	dirOf         func(part) string
 	volumes       []string
 	mountedAt     string
+	stored        func(part) storedPart // nil for a volume
 }
+
+// storedPart is a part with the record of its stage.
+type storedPart struct {
+	r    *record
+	part part
+}
+
+func (p storedPart) dir() string { return p.r.path(p.r.Generation, p.part) }
 
 func (s *Store) viewOf(ctx context.Context, x Excerpt) (view, error) {
 	if x.Stage == "" {
@@ -101,36 +120,42 @@ func (s *Store) viewOf(ctx context.Context, x Excerpt) (view, error) {
 		if err == nil && facts.IsPlaceholder {
 			err = s.volumeError(x.Volume, ErrPlaceholder)
 		}
-		return view{"volume", facts.Identity, func(part) string { return dir }, []string{volumeRoot}, x.MountedAt}, err
+		return view{"volume", facts.Identity, func(part) string { return dir }, []string{volumeRoot}, x.MountedAt, nil}, err
 	}
 	r, err := s.readWhole(x.Stage)
 	if err != nil {
 		return view{}, err
 	}
 	volumes := slices.DeleteFunc(slices.Clone(r.Volumes), func(at string) bool { return at != volumeRoot && !slices.Contains(x.Volumes, at) })
-	dirs := map[string]string{}
+	mounts, generations := map[string]storedPart{}, map[string]int{x.Stage: r.Generation}
 	for at, stage := range x.Mounts {
 		mounted, err := s.readWhole(stage)
 		if err != nil {
 			return view{}, err
 		}
-		dirs[at] = mounted.path(mounted.Generation, partsOf(mounted.Volumes)[0])
+		mounts[at], generations[stage] = storedPart{mounted, partsOf(mounted.Volumes)[0]}, mounted.Generation
 		volumes = append(slices.DeleteFunc(volumes, func(at string) bool { return at == volumeRoot }), at)
 	}
-	dirOf := func(p part) string { return cmp.Or(dirs[p.volume], r.path(r.Generation, p)) }
-	return view{"backup", fmt.Sprint(r.Generation, dirs), dirOf, volumes, x.MountedAt}, nil
+	stored := func(p part) storedPart { return cmp.Or(mounts[p.volume], storedPart{r, p}) }
+	dirOf := func(p part) string { return stored(p).dir() }
+	return view{"backup", fmt.Sprint(generations), dirOf, volumes, x.MountedAt, stored}, nil
 }
 
 // file returns the file at a clean, absolute path without links.
 func (v view) file(at string) tree.File {
-	in := part{name: partLayer}
+	in, names := v.split(at)
+	return tree.File{Source: tree.Source{Dir: v.dirOf(in), Layer: in.volume == ""}, Names: names}
+}
+
+// split returns the part that has such a path, and the names that lead there from its root.
+func (v view) split(at string) (in part, names []string) {
+	in = part{name: partLayer}
 	for _, p := range partsOf(v.volumes) {
 		if len(p.volume) > len(in.volume) && (at == p.volume || isBelow(at, p.volume)) {
 			in = p
 		}
 	}
-	names := strings.FieldsFunc(strings.TrimPrefix(at, in.volume), func(r rune) bool { return r == '/' })
-	return tree.File{Source: tree.Source{Dir: v.dirOf(in), Layer: in.volume == ""}, Names: names}
+	return in, strings.FieldsFunc(strings.TrimPrefix(at, in.volume), func(r rune) bool { return r == '/' })
 }
 
 func isBelow(at, dir string) bool {
@@ -176,7 +201,11 @@ func (v view) resolve(asked string, followLast bool) (at string, err error) {
 }
 
 // archive writes the file at a resolved path under a name, and then the volumes below it.
-func (v view) archive(out *tar.Writer, at, name string) error {
+func (v view) archive(out *tar.Writer, at, name string, without []string) error {
+	isLeftOut := func(member string) bool {
+		return len(without) > 0 && slices.Contains(without, strconv.Quote(path.Join(at, strings.TrimPrefix(member, name))))
+	}
+
 	var below, names []string
 	for _, p := range partsOf(v.volumes) {
 		if isBelow(p.volume, at) {
@@ -184,12 +213,12 @@ func (v view) archive(out *tar.Writer, at, name string) error {
 			names = append(names, strings.TrimSuffix(name, "/")+strings.TrimPrefix(p.volume, strings.TrimSuffix(at, "/")))
 		}
 	}
-	err := v.file(at).Archive(out, name, func(name string) bool { return slices.Contains(names, name) })
+	err := v.file(at).Archive(out, name, func(name string) bool { return slices.Contains(names, name) || isLeftOut(name) })
 	if errors.Is(err, fs.ErrNotExist) && len(below) > 0 {
 		err = out.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: name + "/", Mode: 0o755})
 	}
 	for i := 0; i < len(below) && err == nil; i++ {
-		err = v.file(below[i]).Archive(out, names[i], func(name string) bool { return slices.Contains(names[i+1:], name) })
+		err = v.file(below[i]).Archive(out, names[i], func(name string) bool { return slices.Contains(names[i+1:], name) || isLeftOut(name) })
 	}
 	return err
 }

@@ -8,9 +8,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"ddocker/internal/crash"
 	"ddocker/machine/engine"
@@ -25,7 +28,7 @@ func (h *host) restart() { h.Store = files.New(h.config) }
 // moveEngine copies the engine's directory, so that all files get new inodes, and removes the old one.
 func (h *host) moveEngine() {
 	root := h.dir + "/larger"
-	must(h.t, exec.Command("cp", "-a", h.dir+"/engine", root).Run(), os.RemoveAll(h.dir+"/engine"))
+	must(h.t, exec.Command("cp", "-aT", h.dir+"/engine", root).Run(), os.RemoveAll(h.dir+"/engine"))
 	h.storage = func(s *engine.Storage) { s.Layers, s.Data, s.Volumes = root+"/layers", root, root+"/volumes" }
 }
 
@@ -120,6 +123,36 @@ func TestTheRecordsOfOlderReleasesMoveIntoTheirStages(t *testing.T) {
 		if text, err := os.ReadFile(w.to.find("record.json")[0]); err != nil || strings.Contains(string(text), w.to.dir) {
 			t.Errorf("the record is %s: %v", text, err)
 		}
+	})
+}
+
+func TestAFullDiskDelaysOnlyTheMoveOfARecord(t *testing.T) {
+	if os.Geteuid() != 0 && os.Getenv("CI") == "" {
+		t.Skip("only root can mount a small disk")
+	}
+	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
+		w.makeHome()
+		w.backUpHome("p1", "")
+		w.backUpHome("p2", "")
+		w.to.ageRecord("p2", false)
+
+		runtime.LockOSThread() // the thread ends with its mounts
+		small := w.to.dir + "/larger"
+		must(t, unix.Unshare(unix.CLONE_NEWNS))
+		must(t, unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""), os.Mkdir(small, 0o700), unix.Mount("small", small, "tmpfs", 0, "size=3m"))
+		defer unix.Unmount(small, unix.MNT_DETACH)
+		w.to.moveEngine()
+		checkIs(t, os.WriteFile(small+"/filler", make([]byte, 3<<20), 0o600), unix.ENOSPC)
+
+		w.to.restart()
+		checkIs(t, w.to.RepairStages(ctx), unix.ENOSPC)
+		must(t, w.to.SetLabel(ctx, "p1", []byte(label)), w.to.SetLabel(ctx, "p2", []byte(label)))
+		w.to.checkPoints("p1", "p2")
+		w.to.checkLabel("p1", label)
+
+		must(t, w.to.Drop(ctx, "p1", files.DropExpired), w.to.RepairStages(ctx), os.Remove(w.to.config.Dir)) // which must be empty
+		w.to.checkPoints("p2")
+		w.to.checkLabel("p2", label)
 	})
 }
 

@@ -24,6 +24,7 @@ const (
 	pathWhole     = "/rpc/files/whole"
 	pathRead      = "/rpc/files/read"
 	pathIndex     = "/rpc/files/index"
+	pathCheck     = "/rpc/files/check"
 	pathPointSize = "/rpc/files/point-size"
 
 	// headerLogDriver has the log driver of the container whose files are sent.
@@ -118,6 +119,7 @@ func (s *Store) Handler() http.Handler {
 	mux.Handle("POST "+pathPointSize, serveJSON(func(ctx context.Context, stage string) (any, error) { return s.measurePoint(ctx, stage) }))
 	mux.Handle("POST "+pathRead, serveStream(s.readHere))
 	mux.Handle("POST "+pathIndex, serveStream(s.openIndex))
+	mux.Handle("POST "+pathCheck, serveStream(s.beginCheck))
 	return mux
 }
 

@@ -35,6 +35,8 @@ type Config struct {
 	// CheckPause returns an error unless a pass may pause these containers, which are all that can write to this host's files.
 	CheckPause func(ctx context.Context, from Source, writers []string) error
 	Pauser     Pauser
+	// OnDamage, unless it is nil, is called when [Store.Check] has marked stages of this host.
+	OnDamage func()
 	// Ballast says that [Store.KeepBallast] holds space on the engine's disk.
 	Ballast bool
 	// Peer returns the way to the [Store.Handler] of another node.

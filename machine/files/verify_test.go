@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -83,5 +84,44 @@ func TestACopyWithoutChecksumsGetsThemAtItsFirstCheck(t *testing.T) {
 		flipByte(t, w.to.find("thesis")[0], fileSize-1)
 		must(t, w.to.CheckContent(ctx, []string{"p1"}, fileSize))
 		checkIs(t, w.to.Verify(ctx, "p1"), files.ErrDamaged)
+	})
+}
+
+func TestDamageIsFoundBeforeAPointIsUsedAndSparesTheOtherFiles(t *testing.T) {
+	inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
+		home, holder := w.makeHome(), w.to.config.Self
+		w.backUpHome("p1", "")
+		must(t, os.MkdirAll(home+"/a/b", 0o700), os.WriteFile(home+"/a/b/rots\xff", []byte("text"), 0o600), os.WriteFile(home+"/a/b/sound", []byte("text"), 0o600))
+		must(t, os.Symlink("b", home+"/a/link"))
+		w.backUpHome("p2", "p1")
+		w.backUpHome("p3", "p2")
+		flipByte(t, w.to.find("rots")[0], 1)
+		restore := func(h *host, stage string) error {
+			defer h.Drop(ctx, "r", files.DropScratch)
+			return h.Assemble(ctx, files.Assembly{Stage: "r", Volumes: files.Pieces{files.WholeVolume: {Node: holder, Stage: stage}}})
+		}
+
+		checkIs(t, restore(w.from, "p3"), files.ErrDamaged)
+		checkIs(t, w.to.Verify(ctx, "p2"), files.ErrDamaged)
+		checkIs(t, restore(w.to, "p3"), files.ErrDamaged)
+		must(t, restore(w.from, "p1"), w.from.Check(ctx, holder, files.Excerpt{Stage: "p3", Path: "/a/b/sound"}))
+
+		for path, dir := range map[string]string{"/": "/a/b/", "/a/.": "./b/", "/a/link/": "link/"} {
+			x := files.Excerpt{Stage: "p3", Path: path}
+			damage, _ := errors.AsType[*files.DamageError](w.from.Check(ctx, holder, x))
+			if damage == nil || damage.IsUnreadable || !slices.Equal(damage.Stages, []string{"p2", "p3"}) {
+				t.Fatalf("%s: %#v", path, damage)
+			}
+			x.Without = damage.Files
+			archive, err := w.from.Read(ctx, holder, x)
+			must(t, err)
+			if got, err := readAll(archive); err != nil || got[dir+"sound"] != "text" || got[dir+"rots\xff"] != "" {
+				t.Errorf("%s has %.9q: %v", path, got, err)
+			}
+		}
+
+		must(t, os.Remove(w.to.find("thesis")[0]))
+		checkIs(t, restore(w.to, "p1"), files.ErrDamaged)
+		must(t, os.Remove(w.to.find("volume.index")[2]), restore(w.to, "p3")) // as from a release without checksums
 	})
 }

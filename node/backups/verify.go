@@ -33,7 +33,10 @@ func (n *Backups) VerifyCopies() (err error) {
 	for _, key := range slices.Sorted(maps.Keys(backups)) {
 		copies, began := backups[key], time.Now()
 		isBare := laneOf(copies[0].of) == laneBare
-		hasChanged := func(c keptCopy) bool { return n.isStaged(c.Stage) == (c.Loss == ledger.CopyMissing) }
+		hasChanged := func(c keptCopy) bool {
+			isNewlyDamaged := c.Loss == "" && n.Cfg.Files.IsDamaged(c.Stage) // a restore or a cp has found that
+			return isNewlyDamaged || n.isStaged(c.Stage) == (c.Loss == ledger.CopyMissing)
+		}
 		if began.Before(n.checks[key]) && (isBare || !slices.ContainsFunc(copies, hasChanged)) {
 			continue
 		}

@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/dataset"
@@ -29,6 +30,7 @@ type Files interface {
 	Note(ctx context.Context, stage string, d files.Description) error
 	// Verify returns files.ErrIncomplete or files.ErrDamaged if a stage has lost all or some of its files.
 	Verify(ctx context.Context, stage string) error
+	IsDamaged(stage string) bool
 	CheckContent(ctx context.Context, stages []string, bytes int64) error
 	KeepAsBasis(ctx context.Context, stage, name string, transfer uint64) error
 	// Unshare gives a stage files of its own, so that it can stay when another copy of its container is installed.
@@ -121,6 +123,17 @@ func (n *Host) OfferAsBasis(ctx context.Context, name string, transfer uint64) {
 	if err := n.Cfg.Files.KeepAsBasis(ctx, stage, name, transfer); err != nil {
 		n.Log.Debug("the backup of a volume that has left will be sent in full", "volume", name, "err", err)
 	}
+}
+
+// AdviseOnDamage makes the error of a restore final if it has met damage, and adds what the user can do. Stage has the restored
+// point, and name is the user's for its container or volume.
+func (n *Host) AdviseOnDamage(err error, stage, name string) error {
+	damage, ok := errors.AsType[*files.DamageError](err)
+	if !ok {
+		return err
+	}
+	ways := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) string { return l.AdviseAfterDamage(stage, name, damage.Stages) })
+	return Final(fmt.Errorf("%w; %s", damage, ways))
 }
 
 // finalError is a failure of a migration that another try would not repair.

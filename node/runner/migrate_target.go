@@ -336,7 +336,7 @@ func (n *Runners) stageBackup(p *ledger.Placement, m *migration) error {
 		all.Volumes[v.At] = piece
 	}
 	if err := n.Cfg.Files.Assemble(m.ctx, all); err != nil || r.Discard {
-		return err
+		return n.AdviseOnDamage(err, r.Point.Stage, p.Name)
 	}
 	return n.Cfg.Files.Separate(m.ctx, all.Stage)
 }

@@ -37,7 +37,7 @@ func (n *Volumes) extract(j *job, o *ledger.Object) (err error) {
 		err = n.Cfg.Files.Separate(j.ctx, stage)
 	}
 	if err != nil {
-		return err
+		return n.AdviseOnDamage(err, from.Stage, string(o.Formerly))
 	}
 	return n.install(j, o)
 }

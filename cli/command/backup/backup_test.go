@@ -109,6 +109,7 @@ func TestStartFromBackupSetsANewerContainerAside(t *testing.T) {
 	}
 	g.Runs(t, "", "start", "--from-backup", "nb").Wants(t, 0, "nb\n", "will be stopped and renamed to nb-replaced-abcdef", "will be kept as data-replaced")
 	want := []string{
+		"POST /ddocker/containers/nb/revive?copy=7&data-only=true&earlier=true",
 		"POST /containers/abcdef0123/stop", "POST /containers/abcdef0123/rename?name=nb-replaced-abcdef",
 		"POST /ddocker/containers/nb/revive?copy=7&earlier=true", "POST /containers/nb/start",
 	}

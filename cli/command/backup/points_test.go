@@ -30,3 +30,15 @@ func TestBackupListsItsPointsAndTheCommandsThatUseThem(t *testing.T) {
 	g.Runs(t, "", "cp", "--from-backup", "--at", "7", "db:/file", "-").Wants(t, 1, "", "too old for --at")
 	clitest.WantWords(t, g.Runs(t, "", "run", "-d", "--backup", "24h", "--keep", "5", "busybox").Stderr, "too old for --keep")
 }
+
+func TestACopyThatLacksDamagedFilesFailsAfterTheSoundOnes(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.HandleFunc(protocol.FillPath(protocol.PathBackupArchive, "db"), func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-Docker-Container-Path-Stat", "e30=") // {}
+		w.Header().Set(protocol.HeaderWarning, "/data/rotten")
+		w.Header().Set(protocol.HeaderDamaged, "true")
+		w.Write([]byte("the archive"))
+	})
+
+	g.Runs(t, "", "cp", "--from-backup", "db:/data", "-").Wants(t, 1, "the archive", "/data/rotten", "only its sound files")
+}

@@ -67,8 +67,11 @@ func redirectToBackup(r *http.Request) {
 	}
 }
 
-// explain words the refusal of an agent that cannot read backups.
+// explain words the refusal of an agent that cannot read backups, and fails a copy that lacks damaged files.
 func (b *backupSource) explain(err error) error {
+	if err == nil && b.head.Header.Get(protocol.HeaderDamaged) != "" {
+		return errors.New("the restore point is damaged, so only its sound files were copied")
+	}
 	if err != nil && b.head.Header != nil && apiclient.KindOf(b.head.Status, b.head.Header, err.Error()) == protocol.KindNoRoute {
 		return errors.New("the agent is too old for cp --from-backup: " + apiclient.AdviseUpgrade)
 	}

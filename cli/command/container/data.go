@@ -140,12 +140,19 @@ func findFetch(all []protocol.Dataset, wanted []protocol.DataRequest) *protocol.
 	return nil
 }
 
-// fetchForRestore makes the backup's host fetch datasets, before the restore stops a newer container.
-func fetchForRestore(ctx context.Context, a *command.App, cluster *apiclient.Connection, path string, query url.Values, label string) error {
-	if label == "" {
+// prepareRestore makes the backup's host fetch datasets and check the backup, before the restore stops a newer container.
+func prepareRestore(ctx context.Context, a *command.App, cluster *apiclient.Connection, path string, query url.Values, offer *protocol.RestoreOffer) error {
+	switch {
+	case offer.Data != "":
+		defer watchData(ctx, a, offer.Data)()
+	case offer.Newer == "":
 		return nil
+	default: // an older agent would ignore the query, and restore at once
+		if knowsQuery, err := apiclient.HasFeature(ctx, cluster.Creator, protocol.FeatureDatasets); err != nil || !knowsQuery {
+			return err
+		}
 	}
-	defer watchData(ctx, a, label)()
+
 	query = maps.Clone(query)
 	query.Set(protocol.QueryDataOnly, "true")
 	return cluster.AwaitAnswer(ctx, path, query, nil, &protocol.RestoreOffer{})

@@ -72,7 +72,7 @@ func orFromBackup(ctx context.Context, a *command.App, o *startOptions, start fu
 			return err
 		}
 		query.Set("copy", strconv.FormatUint(offer.Copy, 10))
-		if err := fetchForRestore(ctx, a, cluster, path, query, offer.Data); err != nil {
+		if err := prepareRestore(ctx, a, cluster, path, query, &offer); err != nil {
 			return err
 		}
 		if offer.Newer != "" {

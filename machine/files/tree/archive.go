@@ -31,7 +31,7 @@ func (f File) Stat() (*tar.Header, error) {
 	return nil, fs.ErrNotExist
 }
 
-// Archive writes the file, and all below it, under a name. It leaves out the directories for whose names hidden is true,
+// Archive writes the file, and all below it, under a name. It leaves out the files for whose names hidden is true,
 // sockets, and the whiteouts of a layer. Each name of a file gets its content.
 func (f File) Archive(out *tar.Writer, name string, hidden func(name string) bool) error {
 	w := newWalker(f.Source)
@@ -51,6 +51,9 @@ func (f File) Archive(out *tar.Writer, name string, hidden func(name string) boo
 			continue
 		} else if e.is(unix.S_IFDIR) {
 			dirs = append(dirs, name)
+		} else if hidden(name) {
+			closeAll(handle)
+			continue
 		}
 		err := writeMember(out, w.header(e, name), handle)
 		if closeAll(handle); err != nil {

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"io"
+	"iter"
 	"math"
+	"os"
 	"slices"
 	"strings"
 
@@ -41,17 +43,27 @@ func eachSegment(ctx context.Context, dir string, visit func(s segment, buf []by
 		if e.is(unix.S_IFDIR) {
 			return nil
 		}
-		path := xxhash.Sum64String(strings.Join(append(w.names(), e.name), "/"))
-		length := max(minSegment, e.size/maxSegments/chunkSize*chunkSize)
-		for i := range e.size/length + 1 {
-			start := i * length
-			s := segment{e, handle, mix(path + uint64(i)), start, start + min(length, e.size-start)}
+		for s := range segmentsOf(append(w.names()[1:], e.name), e, handle) {
 			if err := errors.Join(context.Cause(ctx), visit(s, w.buf)); err != nil {
 				return w.explain(e.name, err)
 			}
 		}
 		return nil
 	})
+}
+
+// segmentsOf yields those of the file to which the names lead from the root.
+func segmentsOf(names []string, e *entry, handle int) iter.Seq[segment] {
+	path := xxhash.Sum64String("/" + strings.Join(names, "/"))
+	length := max(minSegment, e.size/maxSegments/chunkSize*chunkSize)
+	return func(yield func(segment) bool) {
+		for i := range e.size/length + 1 {
+			start := i * length
+			if !yield(segment{e, handle, mix(path + uint64(i)), start, start + min(length, e.size-start)}) {
+				return
+			}
+		}
+	}
 }
 
 // checksum reads the segment, and returns an odd number. Zeros count as holes, because a file system may turn one into the other.
@@ -125,6 +137,61 @@ func HasChecksums(ctx context.Context, dir, indexPath string) (hasAll bool, err 
 		return false, nil
 	}
 	return hasAll, err
+}
+
+// FindChanged returns up to limit files at or below f that differ from their checksums or cannot be read from the disk, each as
+// the names that lead to it from the root. It writes nothing, because a failing disk is often mounted read-only.
+func (f File) FindChanged(ctx context.Context, indexPath string, limit int) (changed [][]string, err error) {
+	index, err := openTableFor(indexPath, os.O_RDONLY)
+	if err != nil {
+		return nil, err
+	}
+	defer index.close()
+
+	w := newWalker(f.Source)
+	defer w.close()
+	e, handle, err := w.begin(f.Names)
+	for ; err == nil; e, handle, err = w.next() {
+		if e == nil || e.is(unix.S_IFDIR) {
+			continue
+		}
+		names := slices.Concat(f.Names, append(w.names(), e.name)[1:]) // the walk begins with f itself
+		err := compareSegments(ctx, segmentsOf(names, e, handle), index, w.buf)
+		closeAll(handle)
+
+		if errors.Is(err, ErrChanged) || errors.Is(err, unix.EIO) {
+			changed = append(changed, names)
+		} else if err != nil {
+			return nil, w.explain(e.name, err)
+		}
+		if len(changed) == limit {
+			return changed, nil
+		}
+	}
+	if err != io.EOF {
+		return nil, err
+	}
+	return changed, nil
+}
+
+// compareSegments returns [ErrChanged] if a segment has a checksum, and differs from it.
+func compareSegments(ctx context.Context, segments iter.Seq[segment], index *table, buf []byte) error {
+	for s := range segments {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		recorded, _ := index.get(s.key) // an unreadable index must not lock the files away
+		if recorded == 0 {
+			continue
+		}
+
+		if sum, err := s.checksum(buf); err != nil {
+			return err
+		} else if sum != recorded {
+			return ErrChanged
+		}
+	}
+	return nil
 }
 
 // Slice selects the same share of the segments in each copy of a tree. It reads a file once, however many copies link it.

@@ -25,9 +25,11 @@ const (
 )
 
 // openTable opens a table. If its file is missing or has an impossible size, it is empty.
-func openTable(path string) (*table, error) {
+func openTable(path string) (*table, error) { return openTableFor(path, os.O_RDWR) }
+
+func openTableFor(path string, access int) (*table, error) {
 	t := &table{path: path}
-	file, err := os.OpenFile(path, os.O_RDWR, 0)
+	file, err := os.OpenFile(path, access, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return t, nil
 	} else if err != nil {
