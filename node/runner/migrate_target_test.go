@@ -57,6 +57,7 @@ func (f *noFiles) Install(context.Context, string, string, ...string) error { re
 func (*noFiles) IsLinked(string) (bool, error)                              { return false, nil }
 func (*noFiles) Retract(context.Context, string) error                      { return nil }
 func (*noFiles) KeepBallast(context.Context) error                          { return nil }
+func (*noFiles) RepairStages(context.Context) error                         { return nil }
 func (*noFiles) Stages() ([]string, error)                                  { return nil, nil }
 
 func (*noFiles) Placeholders(context.Context) (map[string]files.Placeholder, error) { return nil, nil }
