@@ -15,7 +15,7 @@ const slowToStop = `rm -f /go; echo started >>/notes; trap 'echo signalled >>/no
 	while true; do sleep 0.1; done`
 
 func TestAnUpgradeMeetsJobsAMoveAndAPreemption(t *testing.T) {
-	for _, release := range []string{backupRelease, lastRelease} {
+	for _, release := range []string{backupRelease, beforePoints} {
 		t.Run(release, func(t *testing.T) { upgradeUnderWork(t, release) })
 	}
 }
@@ -55,7 +55,7 @@ func upgradeUnderWork(t *testing.T, release string) {
 	}
 	const describe = `ddocker inspect -f '{{.State.Status}} {{.HostConfig.RestartPolicy.Name}}' `
 
-	if release == lastRelease {
+	if release == beforePoints {
 		leaveLastCopies(t, h2)
 	}
 	h3.DDocker(t, "submit", "--no-code", "--name", "first", "--label", "ddocker.node=h3", "busybox", "sh", "-c", "echo ran; until [ -e /go ]; do sleep 0.1; done")
@@ -92,7 +92,7 @@ func upgradeUnderWork(t *testing.T, release string) {
 	wantSaid(h2, "exited no", describe+"nb")
 	h2.DDocker(t, "start", "nb")
 	wantSaid(h2, "running no", describe+"nb")
-	if release == lastRelease {
+	if release == beforePoints {
 		wantSaid(h2, "", "ddocker volume restore --yes --at latest home >&2")
 		wantSaid(h2, "saved", "ddocker start --from-backup saved | tail -n 1")
 		wantSaid(h2, "layer data thesis", "ddocker exec saved cat /file /data/file && ddocker run --rm -v home:/home busybox cat /home/file")

@@ -38,8 +38,8 @@ func readViews(t *testing.T, h *lab.Host, client string) string {
 	return padding.ReplaceAllString(clock.ReplaceAllString(all.String(), "TIME"), " ")
 }
 
-func TestTheLastReleasesClientPrintsTheSameAfterAnUpgrade(t *testing.T) {
-	old := buildRelease(t, lastRelease)
+func TestAnOlderClientPrintsTheSameAfterAnUpgrade(t *testing.T) {
+	old := buildRelease(t, beforePoints)
 	if err := lab.Build(t.TempDir()); err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,6 @@
 package release
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -21,7 +20,8 @@ import (
 const (
 	firstRelease = "30a0a64"
 	beforeJobs   = "533faef"
-	lastRelease  = "60c747f5"
+	beforePoints = "60c747f5"
+	lastRelease  = "a3245096"
 )
 
 func TestAClusterWithoutJobsIsUpgradedHostByHost(t *testing.T) {
@@ -256,9 +256,7 @@ func eventually(t *testing.T, what string, wrong func() string) {
 func buildRelease(t *testing.T, commit string) string {
 	t.Helper()
 	program, err := lab.BuildCommit(t.TempDir(), commit)
-	if errors.Is(err, lab.ErrNoCommit) {
-		t.Skipf("A RELEASE WAS NOT TESTED: %v", err)
-	} else if err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
 	return program

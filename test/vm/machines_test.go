@@ -3,7 +3,7 @@
 package vm
 
 // lastRelease is the commit from which the suite upgrades.
-const lastRelease = "533faef"
+const lastRelease = "a3245096"
 
 // buildPackages puts a program and its .deb into bin/vm/today, and once into the release's directory.
 func buildPackages(s site) {
@@ -12,7 +12,7 @@ func buildPackages(s site) {
 		[ ! -e "$to/ddocker" ] || exit 0
 		git archive $release | tar -xC $source
 		mkdir $source/bin; cp -r bin/tools $source/bin
-		make -C $source packages ARCHS=amd64 PACKAGES="$to" VERSION=$release
+		make -C $source packages ARCHS=amd64 SYSTEMS= PACKAGES="$to" VERSION=$release
 		mv $source/bin/ddocker "$to"`)
 }
 
