@@ -222,7 +222,7 @@ func (a *agent) buildLog() (err error) {
 		Dial: func(ctx context.Context, id, _ string) (net.Conn, error) {
 			return a.Dial(ctx, identity.ProtoRaft, id)
 		},
-		Resolve: a.AddressOf, Forward: a.forward, Members: a.Members,
+		Resolve: a.AddressOf, Forward: a.forward, Members: a.Members, CheckHeirs: a.members.CheckHeirs,
 		Logger: a.Cfg.Logger, Crash: a.Cfg.Crash,
 	})
 	if err == nil {

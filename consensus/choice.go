@@ -21,7 +21,7 @@ func (c choice) server(id string) bool {
 // voters and then the nonvoters: nodes that an administrator wants to vote, then the leader, then
 // a node of the zone that has the fewest servers so far. Within a zone a voter keeps its vote.
 // While a seat for a voter is open, a node that can vote at once is preferred to one that must
-// follow the log first.
+// follow the log first. Drained nodes come last: see relieveDrained.
 func (s scene) choose() choice {
 	var open []string
 	for _, id := range s.Nodes {
@@ -29,23 +29,38 @@ func (s scene) choose() choice {
 			open = append(open, id)
 		}
 	}
+
 	want := s.seats()
-	zones := map[string]int{}
-	var chosen []string
-	for len(chosen) < want+maxFollowers && len(open) > 0 {
-		pool := open
-		if ready := slices.DeleteFunc(slices.Clone(open), func(id string) bool { return !s.ready(id) }); len(chosen) < want && len(ready) > 0 {
-			pool = ready
+	voters := s.pick(want, open, map[string]int{}, true)
+	if len(voters) < want { // dead voters keep their votes until other nodes can replace them
+		return choice{voters: append(voters, s.deadVoters(want-len(voters))...)}
+	}
+	voters = s.relieveDrained(voters, open)
+
+	// A drained voter does not count for its zone, so that a substitute from there begins to follow.
+	open = slices.DeleteFunc(open, func(id string) bool { return slices.Contains(voters, id) })
+	return choice{voters, s.pick(maxFollowers, open, s.countUndrained(voters), false)}
+}
+
+// pick returns the best n nodes of open, as voters or as followers, and counts them in zones.
+func (s scene) pick(n int, open []string, zones map[string]int, voting bool) (chosen []string) {
+	comesLast := func(id string) bool { return s.Traits[id].Drained }
+	if voting {
+		comesLast = func(id string) bool { return !s.ready(id) }
+	}
+
+	for open = slices.Clone(open); len(chosen) < n && len(open) > 0; {
+		pool := slices.DeleteFunc(slices.Clone(open), comesLast)
+		if len(pool) == 0 {
+			pool = open
 		}
-		best := slices.MinFunc(pool, func(a, b string) int { return s.compare(a, b, zones, len(chosen) < want) })
+
+		best := slices.MinFunc(pool, func(a, b string) int { return s.compare(a, b, zones, voting) })
 		chosen = append(chosen, best)
 		zones[s.Traits[best].Zone]++
 		open = slices.DeleteFunc(open, func(id string) bool { return id == best })
 	}
-	if len(chosen) < want { // dead voters keep their votes until other nodes can replace them
-		return choice{voters: append(chosen, s.deadVoters(want-len(chosen))...)}
-	}
-	return choice{chosen[:want], chosen[want:]}
+	return chosen
 }
 
 // eligible reports whether a node may be a raft server. The administrator must not have excluded

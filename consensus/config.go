@@ -55,6 +55,8 @@ type Config struct {
 	Forward func(ctx context.Context, id string, body []byte) ([]byte, error)
 	// Members returns the nodes that gossip knows, including dead ones.
 	Members func() []Member
+	// CheckHeirs returns an error while the voters that stay still need something from a drained voter. It may be nil.
+	CheckHeirs func(ctx context.Context, from string, heirs []string) error
 	// Logger receives messages about leadership and membership. Nil means slog.Default.
 	Logger *slog.Logger
 	// Crash is called at each step at which tests can crash the node. Nil in production.

@@ -30,6 +30,7 @@ const feedsSince = 5
 type registry struct {
 	peers    map[string]peer
 	examined time.Time // when nonvoters were last asked whether they are up to date
+	yielded  time.Time // see scene.Yielded; it outlasts the leadership, which may come back
 }
 
 func newRegistry() *registry { return &registry{peers: map[string]peer{}} }
@@ -41,7 +42,7 @@ func (c *Consensus) appoint(ctx context.Context) {
 	for ctx.Err() == nil {
 		elected, changed := c.elected.next(), c.Changed()
 		if !c.IsLeader() {
-			known, changed = newRegistry(), nil
+			known, changed = &registry{peers: map[string]peer{}, yielded: known.yielded}, nil
 		} else if err := c.appointAll(ctx, known); err != nil {
 			c.log.Debug("servers not changed", "error", err)
 		}
@@ -70,6 +71,13 @@ func (c *Consensus) appointAll(ctx context.Context, known *registry) error {
 		if !ok {
 			return nil
 		}
+
+		if err := c.checkHandOver(ctx, s, next); err != nil {
+			return fmt.Errorf("%s server %s: %w", next.Kind, next.ID, err)
+		}
+		if next.Kind == changeYield {
+			known.yielded = s.Now
+		}
 		if err := c.makeChange(ctx, next); err != nil {
 			return fmt.Errorf("%s server %s: %w", next.Kind, next.ID, err)
 		}
@@ -82,11 +90,14 @@ func (c *Consensus) appointAll(ctx context.Context, known *registry) error {
 
 // scene collects the input of plan and updates known.
 func (c *Consensus) scene(ctx context.Context, conf raft.Configuration, known *registry) scene {
-	s := scene{Now: time.Now(), Self: c.cfg.ID, Servers: map[string]bool{}, Traits: map[string]trait{}, Peers: known.peers}
+	s := scene{Now: time.Now(), Self: c.cfg.ID, Servers: map[string]bool{}, Traits: map[string]trait{}, Peers: known.peers, Yielded: known.yielded}
 	c.View(func(l *ledger.Ledger) {
 		s.Nodes = l.NodeIDs()
 		for _, n := range l.Nodes() {
-			s.Traits[n.Node] = trait{Zone: n.Zone(), Want: n.Vote, NeedsLog: n.Speaks < feedsSince}
+			s.Traits[n.Node] = trait{
+				Zone: n.Zone(), Want: n.Vote, NeedsLog: n.Speaks < feedsSince,
+				Drained: n.Drained != "" && !n.IsLeaving(), Relieves: n.RelievesDrained(),
+			}
 		}
 	})
 	for _, srv := range conf.Servers {

@@ -43,6 +43,8 @@ type trait struct {
 	Zone     string          // nodes of one zone are expected to fail together
 	Want     ledger.Suffrage // the administrator's setting
 	NeedsLog bool            // its ddocker is too old to be fed, so it must be a server
+	Drained  bool            // by an administrator; a node that leaves gives up its vote by itself
+	Relieves bool            // as a leader, its ddocker takes the votes of drained nodes
 }
 
 // scene is the complete input of plan.
@@ -53,6 +55,7 @@ type scene struct {
 	Nodes   []string        // the ledger's nodes
 	Traits  map[string]trait
 	Peers   map[string]peer
+	Yielded time.Time // when this node last tried to transfer its leadership
 }
 
 // plan returns the next change towards the servers that the cluster should have, or false if none
@@ -64,7 +67,7 @@ func plan(s scene) (change, bool) {
 	if len(s.Nodes) == 0 {
 		return change{}, false // the founder has not registered yet
 	}
-	steps := []func(scene, choice) (change, bool){addMissing, removeGone, promoteBest, demoteSurplus, yieldIfUnwanted, removeSurplus}
+	steps := []func(scene, choice) (change, bool){addMissing, removeGone, promoteBest, demoteSurplus, yieldIfUnwanted, removeSurplus, yieldIfDrained}
 	if !s.registered(s.Self) {
 		// It may end for good at any moment, and a change that it makes might need its own vote to
 		// be committed.
@@ -137,7 +140,7 @@ func yieldIfUnwanted(s scene, want choice) (change, bool) {
 	if slices.Contains(want.voters, s.Self) {
 		return change{}, false
 	}
-	heirs := slices.DeleteFunc(s.voters(), func(id string) bool { return id == s.Self || !s.alive(id) })
+	heirs := s.heirs()
 	for _, id := range heirs {
 		if slices.Contains(want.voters, id) {
 			return change{changeYield, id}, true

@@ -17,7 +17,8 @@ import (
 //	V votes   F follows without a vote   (neither: it is no raft server)
 //	- dead for a minute   = dead for an hour   f fit for a minute   ' fit for an hour
 //	x left the ledger     ? has no known address
-//	A B its zone   n must not vote   + should always vote   o has an old ddocker
+//	A B C its zone   n must not vote   + should always vote   o has an old ddocker
+//	D is drained   R would relieve drained nodes as a leader
 func parse(words string) scene {
 	now := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
 	ago := func(d time.Duration) time.Time { return now.Add(-d) }
@@ -52,7 +53,7 @@ func parse(words string) scene {
 }
 
 func traits(has func(string) bool) (t trait) {
-	for _, zone := range []string{"A", "B"} {
+	for _, zone := range []string{"A", "B", "C"} {
 		if has(zone) {
 			t.Zone = zone
 		}
@@ -63,7 +64,7 @@ func traits(has func(string) bool) (t trait) {
 	case has("+"):
 		t.Want = ledger.Always
 	}
-	t.NeedsLog = has("o")
+	t.NeedsLog, t.Drained, t.Relieves = has("o"), has("D"), has("R")
 	return t
 }
 
@@ -120,6 +121,22 @@ func TestPlan(t *testing.T) {
 		{"who always votes takes a vote", "aV bV cV dFf+", "promote d"},
 		{"of another", "aV bV cV dV+", "demote c"},
 		{"even of the leader", "aV bV+ cV+ dV+", "yield b"},
+		{"a drained voter's substitute comes first", "aV bVD cV dFf", "promote d"},
+		{"then the drained voter loses its vote", "aV bVD cV dV", "demote b"},
+		{"but not to a substitute that has gone away", "aV bVD cV dV-", "demote d"},
+		{"or lags", "aV bVD cV dF", ""},
+		{"or is drained", "aV bVD cV dFfD", ""},
+		{"or gives one zone the majority", "aVA bVB cVCD dFfA", ""},
+		{"a substitute from the same zone begins to follow", "aVA bVB cVCD dFfA eFfB fC", "add f"},
+		{"a dead voter needs the only substitute more", "aV bVD cV= dV", "demote c"},
+		{"a drained host is better than no substitute", "aV bV cV= dFfD", "promote d"},
+		{"a drain never lowers the number of votes", "aV bVD cVD", ""},
+		{"a promoted host keeps its vote in a drain", "aV bVD+ cV dFf", ""},
+		{"drained followers make way", "aV bVD cV dFfD eFfD f", "add f"},
+		{"a drained leader hands over, and keeps its vote", "aVD bVD cV", "yield c"},
+		{"but not to another drained host", "aVD bVD cV-", ""},
+		{"an upgraded heir is preferred", "aVD bV cVR dV", "yield c"},
+		{"the only vote moves too", "aVD bFf", "promote b"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got := ""
@@ -137,9 +154,10 @@ func TestPlan(t *testing.T) {
 // no step leaves voters that cannot form a quorum.
 func TestPlanComesToAnEndAndKeepsTheQuorum(t *testing.T) {
 	marks := rapid.SampledFrom([]string{"", "V", "V", "F", "F'", "Ff", "V-", "V=", "F-", "Vx", "Fx", "V=x", "?",
-		"VA", "VB", "F'B", "FfA", "A", "V=B", "Vn", "F'n", "n", "V+", "F'+", "+", "F'o", "o"})
+		"VA", "VB", "F'B", "FfA", "A", "V=B", "Vn", "F'n", "n", "V+", "F'+", "+", "F'o", "o",
+		"VD", "VD", "VDA", "VDB", "VDC", "VC", "FfC", "V-D", "F'D", "FfDB", "D", "VD+"})
 	rapid.Check(t, func(t *rapid.T) {
-		words := "aV"
+		words := rapid.SampledFrom([]string{"aV", "aVD", "aVDA"}).Draw(t, "leader")
 		for i := range rapid.IntRange(0, 9).Draw(t, "others") {
 			words += " " + string(rune('b'+i)) + marks.Draw(t, "marks")
 		}

@@ -3,9 +3,11 @@ package membership
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -221,4 +223,27 @@ func (a *Membership) SendKey(ctx context.Context, request CAKeyRequest) (*CAKey,
 func (a *Membership) holdsKey(id string) bool {
 	servers := a.Log.Servers()
 	return a.IsVoter(id) || len(servers) == 2 && (servers[0].ID == id || servers[1].ID == id)
+}
+
+// CheckHeirs returns an error unless the heirs have all keys of CAs that a voter has. Keys are fetched only from voters, so nothing
+// could be signed any more if all holders lost their votes together.
+func (a *Membership) CheckHeirs(ctx context.Context, voter string, heirs []string) error {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+
+	giver, err := a.keyStatusOf(ctx, voter)
+	if err != nil {
+		return fmt.Errorf("ask node %s for its keys: %w", voter, err)
+	}
+
+	for _, id := range heirs {
+		heir, err := a.keyStatusOf(ctx, id)
+		if err != nil {
+			return fmt.Errorf("ask node %s for its keys: %w", id, err)
+		}
+		if slices.ContainsFunc(giver.Keys, func(key string) bool { return !slices.Contains(heir.Keys, key) }) {
+			return fmt.Errorf("node %s does not have the CA's key yet", id)
+		}
+	}
+	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"ddocker/agent/link"
@@ -297,7 +296,7 @@ func (a *Membership) undoLeave(ctx context.Context) error {
 		}
 		return nil
 	}
-	if strings.HasSuffix(now.Drained, ledger.LeaveSuffix) {
+	if now.IsLeaving() {
 		err = a.Propose(ctx, ledger.Command{Drain: &ledger.Drain{Node: a.ID.NodeID(), Open: was.Drained == "", By: was.Drained}})
 	}
 	if now.Vote == ledger.Never {

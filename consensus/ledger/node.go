@@ -126,6 +126,12 @@ func (n *Node) Unschedulable() string {
 	return n.Observed.Unschedulable
 }
 
+// RelievesDrained reports whether the node's release replaces the images and the votes of drained hosts.
+func (n *Node) RelievesDrained() bool { return n.Speaks >= level31 }
+
+// IsLeaving reports whether the node is drained because it leaves the cluster.
+func (n *Node) IsLeaving() bool { return strings.HasSuffix(n.Drained, LeaveSuffix) }
+
 // EngineSilent is the [Observe.Unschedulable] of a node whose engine does not answer. It is stored, so it must not change.
 const EngineSilent = "out of order: its Docker Engine does not answer"
 
