@@ -43,8 +43,8 @@ func (a *agent) buildCheckup(contents *survey.Contents) {
 	}
 	a.checkup = checkup.New(a.Links, a.node.GPUs, a.node.Networks, a.mesh, a.node.StartFault, m)
 	a.checkup.Webhooks = func() []string { return a.api.Notices.WebhookFailures() }
-	a.checkup.Uncopied = a.node.Images.ListUncopied
 	a.checkup.UnknownBackups = a.node.Backups.ListUnknownStages
+	a.checkup.Uncopied = a.node.Replicator.ListUncopied
 	a.checkup.UnknownDatasets = a.node.Datasets.ListUnknown
 	a.checkup.SumByOwner = func(found survey.Content) []protocol.DiskRow { return a.api.Cluster.SumByOwner(found) }
 	a.tester = selftest.New(a.Cfg.Name, a.engine, a.node.Cfg.Machine.GPUs)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ddocker/consensus/copyplan"
 	"ddocker/consensus/ledger"
 )
 
@@ -14,25 +15,30 @@ const (
 	slowCopy     = 10e6
 )
 
+// Dataset is a version with the plan of its copies.
+type Dataset struct {
+	*ledger.Dataset
+	Plan copyplan.Plan
+}
+
 // uncopiedDatasets names the versions that no live host has, and those that are overdue for their second copy.
 func uncopiedDatasets(c *Cluster) (found []complaint) {
 	var lost, unreachable, single, down []string
 	for _, d := range c.Datasets {
-		var silent []string
-		for _, h := range c.Hosts {
-			if !h.Alive && d.IsOn(h.ID) {
-				silent = append(silent, h.Name)
-			}
-		}
-		name, live := withOwner(d.Ref().String(), d.Owner), len(d.Nodes)-len(silent)
+		name := withOwner(d.Plan.Name, d.Owner)
 		due := d.Created.Add(copyPatience + time.Duration(d.Content.Bytes/slowCopy)*time.Second)
 		switch {
 		case d.IsPending():
 		case len(d.Nodes) == 0:
 			lost = append(lost, name)
-		case live == 0:
-			unreachable, down = append(unreachable, name), append(down, silent...)
-		case live < min(ledger.DatasetCopies, len(c.Hosts)) && c.Now.After(due):
+		case len(d.Plan.Sources) == 0:
+			unreachable = append(unreachable, name)
+			for _, h := range c.Hosts {
+				if d.IsOn(h.ID) {
+					down = append(down, h.Name)
+				}
+			}
+		case len(d.Plan.Sources) < d.Plan.Wanted && c.Now.After(due):
 			single = append(single, name)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ddocker/consensus/copyplan"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -25,8 +26,15 @@ func TestDatasetsWithTooFewLiveCopies(t *testing.T) {
 		{3, "", "", "", 0},
 	} {
 		d := &ledger.Dataset{Name: "mnist", Number: 2, Owner: "kim", Nodes: strings.Fields(c.nodes), Content: protocol.DatasetContent{Digest: c.digest, Bytes: c.bytes}}
+		l := ledger.New()
+		for i, h := range hosts[:c.hosts] {
+			entry, _ := ledger.Encode(ledger.Command{Register: &ledger.Register{Node: h.ID, Name: h.ID}})
+			l.Apply(uint64(i+1), d.Created, entry)
+		}
+		plan := copyplan.Hosts{Ledger: l, Alive: func(node string) bool { return node != "c" }}.PlanDataset(d)
+
 		got := ""
-		for _, x := range uncopiedDatasets(&Cluster{Hosts: hosts[:c.hosts], Datasets: []*ledger.Dataset{d}, Now: d.Created.Add(time.Hour)}) {
+		for _, x := range uncopiedDatasets(&Cluster{Hosts: hosts[:c.hosts], Datasets: []Dataset{{d, plan}}, Now: d.Created.Add(time.Hour)}) {
 			got += x.Problem + ": " + x.Advice
 		}
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {

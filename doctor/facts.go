@@ -207,7 +207,7 @@ type Cluster struct {
 	// BlockingSettings and UnmetSettings describe what no host can satisfy. The former affect all users.
 	BlockingSettings, UnmetSettings []string
 	OptionTies                      []request.OptionTie
-	Datasets                        []*ledger.Dataset
+	Datasets                        []Dataset
 	Now                             time.Time
 }
 

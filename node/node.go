@@ -20,6 +20,7 @@ import (
 	"ddocker/node/objects"
 	"ddocker/node/ports"
 	"ddocker/node/queue"
+	"ddocker/node/replicator"
 	"ddocker/node/runner"
 	"ddocker/node/volumes"
 )
@@ -39,6 +40,8 @@ type Node struct {
 	Datasets *datasets.Datasets
 	Networks *networks.Networks
 
+	Replicator *replicator.Replicator
+
 	// registered is when [Node.Register] last made the ledger's entry of this machine agree with it.
 	// Like the next two fields, it belongs to the loop that reconciles.
 	registered time.Time
@@ -57,6 +60,7 @@ func New(cfg host.Config) *Node {
 	n.Backups = backups.New(h, n.Images, n.Datasets, n.Objects)
 	n.Volumes = volumes.New(h, n.Objects)
 	n.Leader = &queue.Leader{Host: h, Images: n.Images}
+	n.Replicator = replicator.New(h, n.Images.Named)
 	n.Runners = runner.New(n.Creator)
 	cfg.Room.EvictFrom(images.Spares{Images: n.Images}, datasets.Spares{Datasets: n.Datasets})
 	return n
@@ -78,8 +82,8 @@ func (n *Node) Run(ctx context.Context) error {
 	running.Go(func() { n.reconcileLoop(ctx) })
 	running.Go(func() { n.Creator.StartsLoop(ctx) })
 	running.Go(func() { n.followLedger(ctx) })
-	running.Go(func() { n.Images.CopyLoop(ctx) })
 	running.Go(func() { n.Images.ExpireCodeLoop(ctx) })
+	running.Go(func() { n.Replicator.Run(ctx) })
 	running.Go(func() { n.Datasets.Run(ctx) })
 	running.Go(func() { n.Ports.RelayLoop(ctx) })
 	running.Go(func() { n.Networks.Run(ctx) })

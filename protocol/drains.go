@@ -33,9 +33,23 @@ type Evacuation struct {
 	IdleVolumes []Evacuee `json:",omitempty"`
 	// Datasets are the versions that the host has, as NAME@VERSION. They count as moved when other hosts have copies.
 	Datasets []Evacuee `json:",omitempty"`
+	// Images are those of the host that were made or run through the cluster. They count as moved when another host has a copy.
+	Images []Evacuee `json:",omitempty"`
+	// OtherImages are on no active host, but the drain does not wait for them.
+	OtherImages []Belonging `json:",omitempty"`
+	// Vote is nil unless the host is a voter.
+	Vote *DrainedVote `json:",omitempty"`
 	// Volumes are those that only the host has and no container uses. Backups are the containers whose copy it has. Both are
 	// missing while containers are under way.
 	Volumes, Backups []Belonging `json:",omitempty"`
+}
+
+// DrainedVote is the vote that a drained host still has.
+type DrainedVote struct {
+	// MayPass says that another host could take the vote. That takes seconds, unless zones or an older leader prevent it.
+	MayPass bool `json:",omitempty"`
+	// IsNeeded says that the live voters that are not drained are no majority.
+	IsNeeded bool `json:",omitempty"`
 }
 
 // Belonging is something of a user's, or with an empty User of the machine's.
@@ -67,9 +81,9 @@ const (
 // IsUnderWay reports whether the drain still has work with the container.
 func (c Evacuee) IsUnderWay() bool { return c.State != EvacueeMoved && c.State != EvacueeStays }
 
-// IsUnderWay reports whether the drain still has work with a container, a volume or a dataset.
+// IsUnderWay reports whether the drain still has work with a container, a volume or a copy.
 func (e *Evacuation) IsUnderWay() bool {
-	return slices.ContainsFunc(slices.Concat(e.Containers, e.IdleVolumes, e.Datasets), Evacuee.IsUnderWay)
+	return slices.ContainsFunc(slices.Concat(e.Containers, e.IdleVolumes, e.Datasets, e.Images), Evacuee.IsUnderWay)
 }
 
 // Eviction says what a [DrainOrder] means for a container that runs, or cannot go.

@@ -73,6 +73,7 @@ var all = []any{
 	protocol.DrainOrder{},
 	protocol.Evacuation{},
 	protocol.Evacuee{},
+	protocol.DrainedVote{},
 	protocol.Eviction{},
 	protocol.Explanation{},
 	protocol.FailedOver{},

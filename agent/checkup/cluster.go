@@ -14,6 +14,7 @@ import (
 	"ddocker/agent/link"
 	"ddocker/api/request"
 	"ddocker/api/status"
+	"ddocker/consensus/copyplan"
 	"ddocker/consensus/ledger"
 	"ddocker/doctor"
 	"ddocker/gossip/silence"
@@ -145,7 +146,12 @@ func (c *Checkup) cluster() *doctor.Cluster {
 		describeSpread(l, cluster)
 		unmet := request.FindUnmetSettings(l, cluster.Settings)
 		cluster.BlockingSettings, cluster.UnmetSettings = unmet.Blocking, unmet.Others
-		cluster.OptionTies, cluster.Datasets = request.FindOptionTies(l, cluster.Settings), l.Datasets()
+		cluster.OptionTies = request.FindOptionTies(l, cluster.Settings)
+
+		holders := copyplan.Hosts{Ledger: l, Alive: c.links.Alive}
+		for _, d := range l.Datasets() {
+			cluster.Datasets = append(cluster.Datasets, doctor.Dataset{Dataset: d, Plan: holders.PlanDataset(d)})
+		}
 	})
 	return cluster
 }

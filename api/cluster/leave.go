@@ -11,6 +11,7 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/metrics"
 	"ddocker/api/wire"
+	"ddocker/consensus/copyplan"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -87,11 +88,20 @@ func (a *Cluster) leave(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
+
+	force := wire.ParseBool(c.URL.Query().Get("force"))
+	if !force {
+		a.ReadSoon(c.Context())
+		if refusal := ledger.See(a.Cfg.Log, a.refuseLastImages); refusal != nil {
+			return refusal
+		}
+	}
+
 	d := a.departing(n)
 	ctx, cancel := context.WithTimeout(c.Context(), handOverTime)
 	defer cancel()
 	uncopied := metrics.HandOver(ctx, a.Fleet)
-	if err := a.Cfg.Members.Leave(c.Context(), a.Who(c).Name, wire.ParseBool(c.URL.Query().Get("force"))); err != nil {
+	if err := a.Cfg.Members.Leave(c.Context(), a.Who(c).Name, force); err != nil {
 		return err
 	}
 	if uncopied != nil {
@@ -101,6 +111,23 @@ func (a *Cluster) leave(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	wire.Reply(w, http.StatusOK, d)
 	return nil
+}
+
+// refuseLastImages returns a refusal if no other host can hand out an image of this node that was made or run through the cluster.
+func (a *Cluster) refuseLastImages(l *ledger.Ledger) *ledger.Refusal {
+	self := l.Node(a.Cfg.Self)
+	if self == nil || l.MayRemove(&ledger.Remove{Node: self.Node, Left: true}) != nil {
+		return nil // the leave fails for a more basic reason, such as containers
+	}
+
+	var last []string
+	stays := func(node string) bool { return node != self.Node && !l.Node(node).IsLeaving() }
+	for _, p := range a.CopyHosts(l).PlanImages(self.HasImage) {
+		if p.Kind == copyplan.UsedImage && !slices.ContainsFunc(p.Sources, stays) {
+			last = append(last, p.Name)
+		}
+	}
+	return ledger.RefuseLastImages(self.Name, last)
 }
 
 // removeNode removes another node, one that will not come back.

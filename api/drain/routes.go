@@ -95,11 +95,13 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) error {
 		running = a.listRunning(c.Context(), n.Node)
 	}
 	var resumed map[int]*ledger.Placement
+	voters := a.Cfg.Raft.Status().Voters
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		e.Containers, resumed = listEvacuees(l, n, running, time.Now())
 		e.IdleVolumes = listMovingVolumes(l, n)
+		e.Vote = describeVote(a.CopyHosts(l), n, voters)
 	})
-	e.Datasets = a.listDatasets(c.Context(), n.Node)
+	a.addCopies(c.Context(), &e, n)
 	isOver := !slices.ContainsFunc(e.Containers, protocol.Evacuee.IsUnderWay)
 	var asking errgroup.Group
 	asking.SetLimit(maxAsked)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ddocker/api/wire"
+	"ddocker/consensus/copyplan"
 	"ddocker/consensus/ledger"
 )
 
@@ -113,4 +114,10 @@ func (a *Fleet) refuseSilent(ctx context.Context, t ledger.Target) error {
 	}
 	return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf(
 		"container %s is on host %s, whose Docker Engine does not answer: see \"ddocker nodes\"%s%s", t.Name, host, a.AdviseCopy(t.Name), a.AdviseGiveUp(t))}
+}
+
+// CopyHosts returns which hosts serve and accept copies now. It does not know how long a host has been silent, so callers rely
+// only on copies that are [copyplan.Plan.Safe].
+func (a *Fleet) CopyHosts(l *ledger.Ledger) copyplan.Hosts {
+	return copyplan.Hosts{Ledger: l, Alive: func(node string) bool { return node == a.Cfg.Self || a.Cfg.Alive(node) }}
 }

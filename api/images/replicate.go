@@ -11,6 +11,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
+	"ddocker/consensus/copyplan"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/disk"
 	"ddocker/machine/image"
@@ -103,25 +104,29 @@ func (a *Images) replicaTargets(c *fleet.Call, found ledger.FoundImage) ([]fleet
 	return lacking[:max(0, wanted-have)], nil
 }
 
-// lacking returns the hosts without the image, first those that lack the fewest bytes of it, and the
+// lacking returns the hosts without the image, the best target first, and the
 // number of hosts that have it and answer.
 func (a *Images) lacking(found ledger.FoundImage) (list []fleet.Host, have int) {
-	missing := map[string]int64{}
+	var closed []fleet.Host
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		lacks := l.Missing(found.ID)
+		hosts := a.CopyHosts(l)
 		for _, n := range l.Nodes() {
-			if n.HasImage(found.ID) {
+			switch h := (fleet.Host{ID: n.Node, Name: n.Name}); {
+			case n.HasImage(found.ID):
 				if a.Hosts.Answers(n.Node) {
 					have++
 				}
-				continue
+			case hosts.Accepts(n.Node):
+				list = append(list, h)
+			default:
+				closed = append(closed, h)
 			}
-			missing[n.Node] = lacks(n.Node)
-			list = append(list, fleet.Host{ID: n.Node, Name: n.Name})
 		}
+
+		rank := hosts.Ranking(copyplan.Item{Kind: copyplan.UsedImage, ID: found.ID})
+		slices.SortStableFunc(list, func(x, y fleet.Host) int { return rank(x.ID, y.ID) })
 	})
-	slices.SortStableFunc(list, func(x, y fleet.Host) int { return int(min(max(missing[x.ID]-missing[y.ID], -1), 1)) })
-	return list, have
+	return append(list, closed...), have
 }
 
 // namedHosts returns the hosts with these names, each once.

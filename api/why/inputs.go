@@ -92,7 +92,6 @@ func (a *Explainer) listLacked(l *ledger.Ledger, p *ledger.Placement) (list []la
 		}
 		holders := slices.Sorted(in.Holders())
 		live := slices.DeleteFunc(slices.Clone(holders), func(node string) bool { return !a.Cfg.Alive(node) })
-		isOpen := func(node string) bool { return l.Host(node).Unschedulable == "" }
 		if text, advice := status.DescribeAbsence(p, &in); text != "" {
 			one.obstacle = text + ": " + advice
 		} else if len(live) == 0 {
@@ -100,8 +99,8 @@ func (a *Explainer) listLacked(l *ledger.Ledger, p *ledger.Placement) (list []la
 				holders[i] = l.NodeName(node)
 			}
 			one.obstacle = fmt.Sprintf(`all hosts that have %s are down (%s): see "ddocker nodes"`, one.name, joinFirst(holders))
-		} else if in.IsImage && !slices.ContainsFunc(live, isOpen) {
-			one.obstacle = fmt.Sprintf(`%s is on host %s, which is %s: see "ddocker nodes"`, one.name, l.NodeName(live[0]), l.Host(live[0]).Unschedulable)
+		} else if in.IsImage && !slices.ContainsFunc(live, a.CopyHosts(l).Serves) {
+			one.obstacle = fmt.Sprintf(`%s is on host %s, which is %s: see "ddocker nodes"`, one.name, l.NodeName(live[0]), ledger.EngineSilent)
 		}
 		list = append(list, one)
 	}

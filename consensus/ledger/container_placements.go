@@ -400,6 +400,8 @@ func (l *Ledger) release(c *Release) Result {
 		// But if the new one was removed, an old one that still exists must go as well.
 		copies = moved && p.Container != "" && l.level >= level8
 		l.noteRemoved(p)
+		l.markUsed(p.ImageID)
+		l.markUsed(p.Mounted...)
 		delete(l.placements, p.ID)
 		delete(l.waiting, p.ID)
 		delete(l.migrating, p.ID)

@@ -75,16 +75,6 @@ func (l *Ledger) DatasetsOn(node string) (versions []*Dataset) {
 	return versions
 }
 
-// CopyTargets returns the nodes that could take a further copy of a version, by name.
-func (l *Ledger) CopyTargets(d *Dataset, isAlive func(node string) bool) (targets []*Node) {
-	for _, n := range l.Nodes() {
-		if !d.IsOn(n.Node) && n.Unschedulable() == "" && n.FullDisk == nil && isAlive(n.Node) {
-			targets = append(targets, n)
-		}
-	}
-	return targets
-}
-
 // LastingCopies returns the nodes that have a whole copy of a version and are not drained.
 func (l *Ledger) LastingCopies(d *Dataset) []string {
 	return slices.DeleteFunc(slices.Clone(d.Nodes), func(node string) bool { return l.nodes[node].Drained != "" })

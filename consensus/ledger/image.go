@@ -31,6 +31,8 @@ type Image struct {
 	// Registry says that the image was pulled by this name, so that its registry may have a newer
 	// one.
 	Registry bool `json:"registry,omitempty"`
+	// Used says that a removed container of the cluster had the image, or that a job was submitted with it: see [Ledger.UsedImages].
+	Used bool `json:"used,omitempty"`
 }
 
 // Layer is one layer of an image.

@@ -37,6 +37,7 @@ func (l *Ledger) nameImage(c *NameImage) Result {
 	}
 	named := l.setImage(i, l.at)
 	l.noteHolding(i.Node, i.ID, i.Name, named.Size())
+	l.markBaseUsed(named)
 	return Result{Image: named}
 }
 
@@ -77,6 +78,7 @@ func (l *Ledger) setImage(i Image, at time.Time) *Image {
 		i.Registry = i.Registry || registry
 	} else {
 		i.Claim, i.Commit, i.Created, i.Index, i.Layers = "", false, at.UTC(), l.index, nil
+		i.Used = l.isMarkedUsed(i.ID)
 		if old != nil { // old is the claim
 			i.Owner, i.Node, i.Index = cmp.Or(i.Owner, old.Owner), cmp.Or(i.Node, old.Node), old.Index
 		}

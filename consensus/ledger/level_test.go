@@ -141,6 +141,7 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 	for _, name := range fields("Job", reflect.TypeFor[Job]()) {
 		later = append(later, "Reserve."+name, "Move.Beside."+name) // see since; not stored
 	}
+	later = append(later, "Merge.Images.Used", "NameImage.Image.Used") // only the ledger sets it: see setImage
 	got = slices.DeleteFunc(got, func(name string) bool { return slices.Contains(later, name) })
 	want, err := os.ReadFile("testdata/version4.fields")
 	if err != nil {

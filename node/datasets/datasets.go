@@ -44,15 +44,13 @@ func New(h *host.Host) *Datasets {
 	}
 }
 
-// Run keeps two copies of each version, and deletes what is removed, until ctx ends.
+// Run checks this host's copies, and deletes what is removed, until ctx ends.
 func (n *Datasets) Run(ctx context.Context) {
 	var running sync.WaitGroup
-	r := newReplicator(n)
-	running.Go(func() { r.run(ctx) })
 	running.Go(func() { n.reconcileLoop(ctx) })
 	running.Go(func() { n.upkeepLoop(ctx) })
 	running.Wait()
-	n.noteSpare(func(l *ledger.Ledger) []string { return listSpareAfterStop(l, n.Cfg.ID, r.wasJustUp) })
+	n.noteSpare(func(l *ledger.Ledger) []string { return listSpareAfterStop(n.CopyHosts(l), n.Cfg.ID) })
 }
 
 // follow calls look with all versions after changes of the ledger, and regularly. It only waits while the cluster has no datasets.

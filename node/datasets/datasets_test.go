@@ -37,6 +37,8 @@ func (w lab) run(hosts ...*nodetest.Host) (stop func()) {
 	for _, h := range hosts {
 		running.Go(func() { h.RelieveDisks(ctx) })
 		running.Go(func() { h.Datasets.Run(ctx) })
+		running.Go(func() { h.Replicator.Run(ctx) })
+		running.Go(func() { h.WatchSilence(ctx) })
 	}
 	stop = func() { cancel(); running.Wait() }
 	w.Cleanup(stop)

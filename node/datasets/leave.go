@@ -15,6 +15,7 @@ import (
 
 	"github.com/docker/go-units"
 
+	"ddocker/consensus/copyplan"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/durable"
 	"ddocker/machine/dataset"
@@ -63,7 +64,7 @@ func (n *Datasets) NoteLeft() {
 func listSpareAfterLeave(l *ledger.Ledger, self string, confirmed map[string][]string) (ids []string) {
 	stays := func(node string) bool {
 		m := l.Node(node)
-		return m != nil && !strings.HasSuffix(m.Drained, ledger.LeaveSuffix)
+		return m != nil && !m.IsLeaving()
 	}
 	if stays(self) {
 		return nil
@@ -79,9 +80,14 @@ func listSpareAfterLeave(l *ledger.Ledger, self string, confirmed map[string][]s
 
 // listSpareAfterStop returns the IDs of the copies that a node may delete if it is dismantled. All hosts may be dismantled
 // together, so a holder relies only on those before it.
-func listSpareAfterStop(l *ledger.Ledger, self string, isUp func(node string) bool) (ids []string) {
-	for _, d := range l.DatasetsOn(self) {
-		before := slices.DeleteFunc(l.LastingCopies(d), func(node string) bool { return node >= self || !isUp(node) })
+func listSpareAfterStop(hosts copyplan.Hosts, self string) (ids []string) {
+	wasJustUp := func(node string) bool { // the other agents may have stopped a moment earlier
+		hasJustStopped := hosts.SilentSince != nil && hosts.SilentFor(node) < time.Minute
+		return hosts.Serves(node) || hasJustStopped
+	}
+
+	for _, d := range hosts.Ledger.DatasetsOn(self) {
+		before := slices.DeleteFunc(hosts.PlanDataset(d).Counting, func(node string) bool { return node >= self || !wasJustUp(node) })
 		if d.Removed || len(before) >= ledger.DatasetCopies {
 			ids = append(ids, d.ID)
 		}

@@ -207,7 +207,7 @@ func (n *Images) Provide(p *ledger.Placement) (ref string, err error) {
 	if p.ImageID == "" {
 		return "", nil // only its name is known
 	}
-	n.noteUse(p.ImageID)
+	n.Cfg.Images.Used(p.ImageID)
 	n.awaitEviction(p.ImageID)
 	means, err := n.Resolve(n.Life, p.Image)
 	if err == nil && means != p.ImageID {

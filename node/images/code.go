@@ -12,7 +12,7 @@ import (
 
 // Extend makes an image of one that this engine has and another layer: see [image.Mover.Extend].
 func (n *Images) Extend(ctx context.Context, e image.Extension) (id string, err error) {
-	n.noteUse(e.Base)
+	n.Cfg.Images.Used(e.Base)
 	if ledger.See(n.Cfg.Log, n.lastCodeRemoval) != 0 { // if these are the same files, that removal would take the new image
 		if _, err := n.SettleImages(ctx, 0); err != nil {
 			return "", err

@@ -120,7 +120,9 @@ func (n *Images) ExpireCode(ctx context.Context, c *CodeCache, now time.Time) er
 	}
 	due := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []ledger.Unname {
 		return slices.DeleteFunc(c.plan(l, now), func(u ledger.Unname) bool {
-			return slices.Index(liveHolders(l, u.ID, n.Cfg.Peers.Alive), n.Cfg.ID) != 0
+			holders := l.ImageHolders(u.ID)
+			first := slices.IndexFunc(holders, n.Cfg.Peers.Alive)
+			return first < 0 || holders[first] != n.Cfg.ID
 		})
 	})
 	ctx, cancel := context.WithTimeout(ctx, host.ProposeTimeout)

@@ -178,7 +178,7 @@ func (n *Images) record(c ledger.Image, id string) error {
 		return err
 	}
 	n.Cfg.Crash.At(crash.CommitNamed)
-	n.wakeCopyLoop()
+	n.noteNamed()
 	return nil
 }
 
@@ -251,7 +251,7 @@ func (n *Images) moveName(ctx context.Context, i ledger.Image) error {
 	if err != nil {
 		return fmt.Errorf("name image %s: %w", i.Name, err)
 	}
-	n.wakeCopyLoop()
+	n.noteNamed()
 	return n.Cfg.Log.Wait(ctx, index)
 }
 
@@ -316,7 +316,7 @@ func (n *Images) nameImage(ctx context.Context, claim string, i ledger.Image) er
 	if err != nil {
 		return fmt.Errorf("name image %s: %w", i.Name, err)
 	}
-	n.wakeCopyLoop()
+	n.noteNamed()
 	switch err := n.Cfg.Engine.TagImage(ctx, own, i.Name); {
 	case engine.IsNotFound(err):
 		n.Kick()

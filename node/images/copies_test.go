@@ -1,68 +1,15 @@
 package images_test
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
-	"ddocker/consensus/ledger"
 	"ddocker/machine/engine/enginetest"
-	"ddocker/node/images"
 	"ddocker/node/nodetest"
 )
-
-func TestPlanOfCopies(t *testing.T) {
-	third := ledger.Command{Register: &ledger.Register{Node: "id-third", Name: "a-third"}}
-	named := []ledger.Command{third, has(here, img("a"), img("b")), calls("web:1", "a")}
-	base := ledger.Command{NameImage: &ledger.NameImage{Image: ledger.Image{Name: "base:1", ID: "b", Node: here, Layers: []ledger.Layer{{Chain: "x", Size: 1}}}}}
-	only := []ledger.Command{third, has(here, img("a", "web:1")), {Merge: &ledger.Merge{Node: here, Images: []ledger.Image{{Name: "web:1", ID: "a", Layers: []ledger.Layer{{Chain: "x", Size: 7}, {Chain: "y", Size: 9}}}}}}}
-	silent := ledger.Command{Observe: &ledger.Observe{Node: "id-third", Unschedulable: "silent"}}
-	for _, c := range []struct {
-		name   string
-		ledger []ledger.Command
-		node   string // the node that plans; empty: here
-		dead   []string
-		failed []string          // targets that failed a moment ago
-		coming map[string]string // images on their way, by target
-		want   string
-	}{
-		{name: "an image on enough hosts is left", ledger: named},
-		{name: "of equals the first by name is asked", ledger: only, want: "web:1 to id-third"},
-		{name: "one that just failed is passed over", ledger: only, failed: []string{"id-third"}, want: "web:1 to id-there"},
-		{name: "no host is asked if all have just failed", ledger: only, failed: []string{"id-third", there}},
-		{name: "one that another image comes to is passed over", ledger: only, coming: map[string]string{"id-third": "b"}, want: "web:1 to id-there"},
-		{name: "a copy on its way is one", ledger: only, coming: map[string]string{"id-third": "a"}},
-		{name: "only a host that has the image acts", ledger: only, node: there},
-		{name: "of several, the first", ledger: slices.Concat(named, []ledger.Command{base}), node: there, dead: []string{here}, want: "web:1 to id-third"},
-		{name: "a dead host has no copy and gets none", ledger: only, dead: []string{"id-third"}, want: "web:1 to id-there"},
-		{name: "no more copies than live hosts", ledger: only, dead: []string{"id-third", there}},
-		{name: "the host that lacks the least is asked first", ledger: slices.Concat(only, []ledger.Command{calls("base:1", "b")}), want: "web:1 to id-there"},
-		{name: "a host whose engine is silent is not asked", ledger: slices.Concat(only, []ledger.Command{silent}), want: "web:1 to id-there"},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			l, lately := history(t, ledger.Version, c.ledger...), images.NewCopies()
-			for _, node := range c.failed {
-				lately.Begin(images.Replica{ID: "a", Target: node})
-				lately.End(images.Replica{ID: "a", Target: node})
-			}
-			for node, image := range c.coming {
-				lately.Begin(images.Replica{ID: image, Target: node})
-			}
-			alive := func(node string) bool { return !slices.Contains(c.dead, node) }
-			r, found := images.PlanCopy(l, cmp.Or(c.node, here), alive, lately)
-			got := ""
-			if found {
-				got = r.Name + " to " + r.Target
-			}
-			if got != c.want {
-				t.Errorf("got %q, want %q", got, c.want)
-			}
-		})
-	}
-}
 
 func TestHostThatDoesNotKnowOfAnImageYetAsksTheLedger(t *testing.T) {
 	nodetest.InWorld(t, 2, func(w *nodetest.World) {

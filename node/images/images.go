@@ -16,10 +16,8 @@ import (
 // Images are the images of this host's engine, which follow those of the cluster.
 type Images struct {
 	*host.Host
-	// copying wakes CopyLoop.
-	copying chan struct{}
-	// copies are the unasked copies that this host sends to others.
-	copies *copies
+	// Named has an entry when an image has got a name, and may need a second copy.
+	Named chan struct{}
 	// fetches are the copies that come here.
 	fetches fetches
 	// Naming is held while the images are listed and the list is acted on. If Telling is needed
@@ -50,8 +48,16 @@ type Images struct {
 // New returns Images that have not been listed yet.
 func New(h *host.Host) *Images {
 	return &Images{
-		Host: h, copies: NewCopies(), copying: make(chan struct{}, 1), Naming: make(host.Mutex, 1), pulling: map[string]bool{},
+		Host: h, Named: make(chan struct{}, 1), Naming: make(host.Mutex, 1), pulling: map[string]bool{},
 		committing: map[string]*host.Call{}, Fetching: map[string]errand{}, identities: map[string]identity{}, evicting: map[string]chan struct{}{},
+	}
+}
+
+// noteNamed fills [Images.Named]. It never blocks.
+func (n *Images) noteNamed() {
+	select {
+	case n.Named <- struct{}{}:
+	default:
 	}
 }
 

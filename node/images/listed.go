@@ -97,7 +97,7 @@ func (n *Images) SeemsProvided(p *ledger.Placement) bool {
 	if !ok || p.ImageID == "" {
 		return false
 	}
-	n.noteUse(p.ImageID)
+	n.Cfg.Images.Used(p.ImageID)
 	n.Mu.Lock()
 	ok = n.listed.ids[name] == p.ImageID && n.evicting[p.ImageID] == nil
 	n.Mu.Unlock()

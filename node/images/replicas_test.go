@@ -38,6 +38,8 @@ func TestCopyOfADeadHostIsReplaced(t *testing.T) {
 		w.Hosts[1].Publish("web:1", "code")
 		w.Down["id-n2"] = true
 		w.Hosts[0].Run()
+		time.Sleep(10*time.Minute - time.Second)
+		nodetest.WantList(t, "holders while n2 may be rebooting", w.Holders(id), "n1", "n2")
 		w.Within(30*time.Second, "another host has it", func() bool { return len(w.Holders(id)) == 3 })
 	})
 }
@@ -173,7 +175,7 @@ func TestUnusedImagesAreCopiedOnlyWhileThereIsPlenty(t *testing.T) {
 			t.Errorf("%d requests and %d log entries at rest", asked.Load(), w.Log.Len()-entries)
 		}
 		from.WantWarnings()
-		nodetest.WantList(t, "uncopied", from.Images.ListUncopied()[disk.ForUnused], "a:1", "b:1", "c:1")
+		nodetest.WantList(t, "uncopied", from.Replicator.ListUncopied()[disk.ForUnused], "a:1", "b:1", "c:1")
 		from.Makes(from.From("b:1", "box", sched.Request{Host: "n1"}))
 		w.Within(10*time.Second, "the used image is copied", func() bool { return len(w.Holders(b)) == 2 })
 		nodetest.WantList(t, "holders", w.Holders(a), "n1")

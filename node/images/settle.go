@@ -85,7 +85,7 @@ func (n *Images) SettleNames(ctx context.Context, have *Stock) error {
 		return err
 	}
 	have.partial = after.partial
-	n.wakeCopyLoop()
+	n.noteNamed()
 	return n.tellImages(ctx, after)
 }
 

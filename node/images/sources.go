@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
-	"ddocker/node/host"
 	"ddocker/sched"
 )
 
@@ -32,29 +31,21 @@ func (n *Images) Find(c *ledger.Reserve) (i Located, refusal *ledger.Refusal) {
 			return
 		}
 		i.On = map[string]bool{}
-		on, live := l.ImageHolders(i.ID), false
+		on := l.ImageHolders(i.ID)
 		for _, node := range on {
 			i.On[node] = true
-			if n.Cfg.Peers.Alive(node) {
-				live = true
-				i.Moves = i.Moves || givesImages(l.Host(node))
-			}
 		}
-		if !live {
+		i.Moves = slices.ContainsFunc(on, n.CopyHosts(l).Serves)
+		if !slices.ContainsFunc(on, n.Cfg.Peers.Alive) {
 			refusal = n.away(l, c.Image, on)
 		}
 	})
 	return i, refusal
 }
 
-// givesImages reports whether others may fetch images from the host. That needs no container.
-func givesImages(h *sched.Host) bool {
-	return h.Unschedulable == "" || host.StartFaultIn(h.Unschedulable) != ""
-}
-
 // CanMove reports whether a live node can give the image to others.
 func (n *Images) CanMove(l *ledger.Ledger, id string) bool {
-	return slices.ContainsFunc(l.ImageHolders(id), func(node string) bool { return n.Cfg.Peers.Alive(node) && givesImages(l.Host(node)) })
+	return slices.ContainsFunc(l.ImageHolders(id), n.CopyHosts(l).Serves)
 }
 
 // FindOnHosts asks every live node for an image that the ledger does not know. It leaves out the

@@ -173,6 +173,7 @@ var layers = map[string]int{
 	"node/queue":            8,
 	"node/networks":         7,
 	"node/datasets":         7,
+	"node/replicator":       7,
 	"node/images":           7,
 	"doctor":                9,
 	"node/host":             6,

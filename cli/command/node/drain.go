@@ -30,6 +30,8 @@ const (
 	drainPoll = time.Second
 	// drainPatience is how long the agent, or a drained host, may be silent while the command waits.
 	drainPatience = time.Minute
+	// votePatience is how long the command waits for other hosts to take over the votes.
+	votePatience = 20 * time.Second
 	// shownNames is how many names a sentence about a drain has.
 	shownNames = 50
 )
@@ -45,10 +47,12 @@ func newNodeDrain(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "drain [OPTIONS] NAME [NAME...]",
 		Short: "Stop placing containers on hosts, and optionally move theirs away",
-		Long: "Stop placing new containers on hosts. Running containers keep running, and volumes stay until a container needs them elsewhere.\n\n" +
-			"With --move, stopped and queued containers move to other hosts with their files, and so do idle volumes. Datasets are copied. The owners of running containers get a notice. " +
+		Long: "Stop placing new containers on hosts. Running containers keep running, and volumes stay until a container needs them elsewhere. " +
+			"A voter hands its vote to another host if one can take it.\n\n" +
+			"With --move, stopped and queued containers move to other hosts with their files, and so do idle volumes. " +
+			"Datasets are copied, and so are images that were made or run through the cluster. The owners of running containers get a notice. " +
 			"A running container moves when it stops; at the time of --by it is stopped, moved and restarted. " +
-			"The command waits until the hosts are empty. It fails, with a list, if a container or volume cannot move, or a container does not restart.\n\n" +
+			"The command waits until the hosts are empty. It fails, with a list, if something cannot move, or a container does not restart.\n\n" +
 			"The drain continues if you interrupt the command; \"ddocker node activate\" or --cancel ends it. " +
 			"Repeating the command keeps the deadline, and retries failed or cancelled moves.",
 		Example:           "  ddocker node drain HOST\n  ddocker node drain HOST --move --by 18:00",
@@ -144,13 +148,16 @@ type drainRow struct {
 	Containers            []protocol.Evacuee
 	IdleVolumes, Datasets []protocol.Evacuee   `json:",omitempty"`
 	Volumes, Backups      []protocol.Belonging `json:",omitempty"`
+	Images                []protocol.Evacuee   `json:",omitempty"`
+	OtherImages           []protocol.Belonging `json:",omitempty"`
 }
 
 func newDrainRow(e *protocol.Evacuation) drainRow {
 	row := drainRow{Host: e.Host, IsReachable: !e.Silent, Containers: append([]protocol.Evacuee{}, e.Containers...), IdleVolumes: e.IdleVolumes, Datasets: e.Datasets, Volumes: e.Volumes, Backups: e.Backups}
+	row.Images, row.OtherImages = e.Images, e.OtherImages
 	if e.Order != nil {
 		row.DueTime = e.Order.Due
-		row.IsDone = !slices.ContainsFunc(append(listEvacuees(e), e.Datasets...), func(c protocol.Evacuee) bool { return c.State != protocol.EvacueeMoved })
+		row.IsDone = !slices.ContainsFunc(slices.Concat(listEvacuees(e), e.Datasets, e.Images), func(c protocol.Evacuee) bool { return c.State != protocol.EvacueeMoved })
 	}
 	return row
 }
@@ -190,6 +197,7 @@ func announceOrder(host string, o *protocol.DrainOrder, now time.Time) string {
 // followDrains prints what happens to each container, until all have moved or cannot.
 func followDrains(ctx context.Context, a *command.App, cluster *apiclient.Connection, all []protocol.Evacuation) error {
 	said, heard := map[string]string{}, time.Now()
+	votesDue := time.Now().Add(votePatience)
 	for {
 		var trouble error
 		waits := false
@@ -201,11 +209,13 @@ func followDrains(ctx context.Context, a *command.App, cluster *apiclient.Connec
 				if waits = true; e.Silent {
 					trouble = fmt.Errorf("host %s does not answer: its containers will move when the host is back", e.Host)
 				}
+			case e.Vote != nil && e.Vote.MayPass && time.Now().Before(votesDue):
+				waits = true
 			}
 		}
 		for i := range all {
 			printEvacuees(a, &all[i], said, waits)
-			printDatasets(a, &all[i], said)
+			printCopies(a, &all[i], said)
 		}
 		if !waits {
 			return concludeDrains(a, all)
@@ -266,19 +276,39 @@ func printEvacuees(a *command.App, e *protocol.Evacuation, said map[string]strin
 	}
 }
 
-// printDatasets is printEvacuees for datasets, which are copied and not moved.
-func printDatasets(a *command.App, e *protocol.Evacuation, said map[string]string) {
+// printCopies is printEvacuees for datasets and images, which are copied and not moved.
+func printCopies(a *command.App, e *protocol.Evacuation, said map[string]string) {
 	words := map[protocol.EvacueeState]string{
 		protocol.EvacueeNext:  "waits for a copy on another host",
 		protocol.EvacueeMoves: "is being copied to ",
 		protocol.EvacueeMoved: "is also on ",
 	}
-	for _, d := range e.Datasets {
-		name := "dataset " + d.Name
-		if news := words[d.State] + d.To; news != "" && news != said[name] {
+	print := func(name string, c protocol.Evacuee) {
+		if news := words[c.State] + c.To; news != "" && news != said[name] {
 			said[name] = news
-			fmt.Fprintln(a.Stdout, console.OneLine(queuetext.NameContainer(name, d.User)+" "+news))
+			fmt.Fprintln(a.Stdout, console.OneLine(queuetext.NameContainer(name, c.User)+" "+news))
 		}
+	}
+
+	for _, d := range e.Datasets {
+		print("dataset "+d.Name, d)
+	}
+	for _, i := range e.Images {
+		// A host may have hundreds of images that were elsewhere all along.
+		if name := "image " + i.Name; i.IsUnderWay() || said[name] != "" {
+			print(name, i)
+		}
+	}
+}
+
+// warnOfVote says if the drained hosts cannot be switched off without harm, or if a vote has not moved as expected.
+func warnOfVote(a *command.App, e *protocol.Evacuation) {
+	switch {
+	case e.Vote == nil:
+	case e.Vote.IsNeeded:
+		a.Warn(console.OneLine("host " + e.Host + ` is still a voter, and the cluster has no quorum while all drained hosts are off: see "ddocker raft peers"`))
+	case e.Vote.MayPass:
+		a.Warn(console.OneLine("host " + e.Host + ` is still a voter, but the other voters are a majority: see "ddocker raft peers"`))
 	}
 }
 
@@ -287,7 +317,7 @@ func concludeDrains(a *command.App, all []protocol.Evacuation) error {
 	type row struct{ Name, User, Host, Reason string }
 	var rows []row
 	var unstarted []string
-	volumes, datasets := 0, 0
+	staying := map[string]int{} // by noun
 	for _, e := range all {
 		before := len(rows)
 		var old []protocol.Belonging
@@ -296,6 +326,7 @@ func concludeDrains(a *command.App, all []protocol.Evacuation) error {
 				old = append(old, protocol.Belonging{Name: c.Name, User: c.User})
 			} else if c.State == protocol.EvacueeStays {
 				rows = append(rows, row{c.Name, table.Dash(c.User), e.Host, c.Why})
+				staying["container"]++
 			} else if c.Why != "" {
 				unstarted = append(unstarted, c.Name)
 			}
@@ -306,16 +337,23 @@ func concludeDrains(a *command.App, all []protocol.Evacuation) error {
 		unused := e.Volumes
 		for _, v := range e.IdleVolumes {
 			if v.State == protocol.EvacueeStays {
-				rows, volumes = append(rows, row{"volume " + moves.ShortenVolume(v.Name), table.Dash(v.User), e.Host, v.Why}), volumes+1
+				rows = append(rows, row{"volume " + moves.ShortenVolume(v.Name), table.Dash(v.User), e.Host, v.Why})
+				staying["volume"]++
 				unused = slices.DeleteFunc(slices.Clone(unused), func(b protocol.Belonging) bool { return b.Name == v.Name })
 			}
 		}
-		for _, d := range e.Datasets {
-			if d.State == protocol.EvacueeStays {
-				rows = append(rows, row{"dataset " + d.Name, table.Dash(d.User), e.Host, d.Why})
-				datasets++
+
+		addStaying := func(noun string, list []protocol.Evacuee) {
+			for _, c := range list {
+				if c.State == protocol.EvacueeStays {
+					rows = append(rows, row{noun + " " + c.Name, table.Dash(c.User), e.Host, c.Why})
+					staying[noun]++
+				}
 			}
 		}
+		addStaying("dataset", e.Datasets)
+		addStaying("image", e.Images)
+
 		printBelongings(a, old, "Containers that were given up or replaced stay on "+e.Host, "They are stopped, and keep their files.")
 		fate := "They keep their files."
 		if slices.ContainsFunc(unused, func(b protocol.Belonging) bool { return b.User == "" }) {
@@ -323,6 +361,8 @@ func concludeDrains(a *command.App, all []protocol.Evacuation) error {
 		}
 		printBelongings(a, unused, "Volumes that stay on "+e.Host, fate)
 		printBelongings(a, e.Backups, "Backups are still on "+e.Host, `They move to other hosts where possible: see "ddocker backup" and "ddocker volume backup".`)
+		printBelongings(a, e.OtherImages, "Images on "+e.Host+" that no active host has", `To copy an image, run "ddocker image replicate --hosts HOST IMAGE".`)
+		warnOfVote(a, &e)
 	}
 	var failure error
 	if len(unstarted) > 0 {
@@ -339,15 +379,15 @@ func concludeDrains(a *command.App, all []protocol.Evacuation) error {
 	if err := table.Write(a.Stdout, t, table.Listing{}, rows); err != nil {
 		return err
 	}
-	containers := len(rows) - volumes - datasets
+
 	var counts []string
-	for i, count := range []int{containers, volumes, datasets} {
-		if count > 0 {
-			counts = append(counts, console.Count(count, []string{"container", "volume", "dataset"}[i]))
+	for _, noun := range []string{"container", "volume", "dataset", "image"} {
+		if staying[noun] > 0 {
+			counts = append(counts, console.Count(staying[noun], noun))
 		}
 	}
 	what := strings.Join(counts, " and ")
-	if containers == 0 {
+	if staying["container"] == 0 {
 		return fmt.Errorf("%s cannot move. The files are safe on the host. To retry now, run the command again", what)
 	}
 	return fmt.Errorf("%s cannot move. The files are safe on the host: before you update the machine, stop what is left, and start it afterwards. "+

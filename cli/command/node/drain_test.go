@@ -76,3 +76,31 @@ CANNOT GO     USER   HOST   REASON
 dataset b@1   eve    h1     full
 `, "1 dataset cannot move")
 }
+
+func TestADrainFollowsImagesAndTheVote(t *testing.T) {
+	t.Parallel()
+	g := clitest.NewAgent(t)
+	g.Answers("POST /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"},"Images":[
+		{"Name":"a:1","State":"moved","To":"h2"},{"Name":"b:1","User":"bob","State":"moves","To":"h3"}]}`)
+	g.Answers("GET /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"},"Vote":{"IsNeeded":true},"OtherImages":[{"Name":"old:1"}],"Images":[
+		{"Name":"b:1","User":"bob","State":"moved","To":"h3"},{"Name":"c:1","User":"eve","State":"stays","Why":"full"}]}`)
+	g.Runs(t, "", "node", "drain", "h1", "--move").Wants(t, 1, `h1 is drained, and its containers move when they have stopped.
+image b:1 (bob) is being copied to h3
+image b:1 (bob) is also on h3
+h1 has no containers left.
+Images on h1 that no active host has: old:1. To copy an image, run "ddocker image replicate --hosts HOST IMAGE".
+CANNOT GO   USER   HOST   REASON
+image c:1   eve    h1     full
+`, "no quorum while all drained hosts are off", "1 image cannot move")
+}
+
+func TestADrainWaitsForTheVoteToMove(t *testing.T) {
+	t.Parallel()
+	g := clitest.NewAgent(t)
+	g.Answers("POST /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"},"Vote":{"MayPass":true}}`)
+	g.Answers("GET /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"}}`)
+	g.Runs(t, "", "node", "drain", "h1", "--move").Wants(t, 0, "h1 is drained, and its containers move when they have stopped.\nh1 has no containers left.\n")
+	if !g.Received("GET /ddocker/nodes/h1/evacuation") {
+		t.Error("the command has ended while the host was a voter")
+	}
+}

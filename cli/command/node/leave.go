@@ -30,7 +30,8 @@ func NewLeave(a *command.App) *cobra.Command {
 		Long: "Permanently remove this host, or the host named with -H, from the cluster.\n\n" +
 			"The host hands over its vote and any data that other hosts need. Then its agent exits, and its identity, keys and log are deleted. " +
 			"Plain docker can start its containers afterwards, with their GPUs and restart policies. Warnings name the exceptions first.\n\n" +
-			"The command fails while the host has containers or the last copy of a dataset: move them first with \"ddocker node drain HOST --move\". " +
+			"The command fails while the host has containers, or the last copy of a dataset or of an image that was made or run through the cluster: " +
+			"move them first with \"ddocker node drain HOST --move\". " +
 			"With --force the containers keep running outside the cluster, and are listed as lost. " +
 			"If the host joins again, its containers, volumes, networks, images and datasets return to their owners.",
 		Args:              syntax.Arguments(0, 0),
@@ -42,7 +43,7 @@ func NewLeave(a *command.App) *cobra.Command {
 			return runLeave(c.Context(), a, o)
 		},
 	}
-	c.Flags().BoolVarP(&o.force, "force", "f", false, "Leave even with containers; they keep running outside the cluster")
+	c.Flags().BoolVarP(&o.force, "force", "f", false, "Leave even with containers or last copies; containers keep running")
 	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "Only show what would be done")
 	o.format.Flag(c)
 	return c
