@@ -169,13 +169,17 @@ func TestPointsLeaveADrainedHostOrSayWhyNot(t *testing.T) {
 		}
 		leaveUnitsFree(h.entry, 120)
 		leaveUnitsFree(h.far, 120)
-		h.entry.evacuate(h.keeper, time.Second)
-		h.eventually("the drain names the reason", func() bool { return strings.Contains(stranded()[0].Why, "disk space") })
+		if left := h.drainFully(h.keeper.name)[0].RestorePoints; len(left) == 0 || !strings.Contains(left[0].Why, "disk space") {
+			h.t.Fatalf("the drain without space names %+v", left)
+		}
 		h.awaitThesis()
 
 		// That is room for the thesis once, so the points must still share it.
 		leaveUnitsFree(h.entry, 230)
-		h.entry.evacuate(h.keeper, time.Second)
+		h.drainFully(h.keeper.name)
+		if left := stranded(); len(left) > 0 {
+			h.t.Fatalf("the drain has ended before %+v", left)
+		}
 		h.eventually("all points have left", func() bool { return len(stranded())+len(h.stagesOn(h.keeper)) == 0 })
 
 		h.must(h.keeper.post(protocol.PathLeave, nil))

@@ -37,11 +37,19 @@ type Evacuation struct {
 	Images []Evacuee `json:",omitempty"`
 	// OtherImages are on no active host, but the drain does not wait for them.
 	OtherImages []Belonging `json:",omitempty"`
+	// RestorePoints has the backups whose points must still leave the host. A backup is missing once all have moved.
+	RestorePoints []EvacuatedBackup `json:",omitempty"`
 	// Vote is nil unless the host is a voter.
 	Vote *DrainedVote `json:",omitempty"`
 	// Volumes are those that only the host has and no container uses. Backups are the containers whose copy it has. Both are
 	// missing while containers are under way.
 	Volumes, Backups []Belonging `json:",omitempty"`
+}
+
+// EvacuatedBackup is a backup with restore points on a drained host. Its Name is as in [Evacuation.Backups].
+type EvacuatedBackup struct {
+	Evacuee
+	Points int // how many are still there
 }
 
 // DrainedVote is the vote that a drained host still has.
@@ -83,7 +91,8 @@ func (c Evacuee) IsUnderWay() bool { return c.State != EvacueeMoved && c.State !
 
 // IsUnderWay reports whether the drain still has work with a container, a volume or a copy.
 func (e *Evacuation) IsUnderWay() bool {
-	return slices.ContainsFunc(slices.Concat(e.Containers, e.IdleVolumes, e.Datasets, e.Images), Evacuee.IsUnderWay)
+	return slices.ContainsFunc(slices.Concat(e.Containers, e.IdleVolumes, e.Datasets, e.Images), Evacuee.IsUnderWay) ||
+		slices.ContainsFunc(e.RestorePoints, EvacuatedBackup.IsUnderWay)
 }
 
 // Eviction says what a [DrainOrder] means for a container that runs, or cannot go.

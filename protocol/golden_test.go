@@ -72,6 +72,7 @@ var all = []any{
 	protocol.HostDisk{},
 	protocol.DrainOrder{},
 	protocol.Evacuation{},
+	protocol.EvacuatedBackup{},
 	protocol.Evacuee{},
 	protocol.DrainedVote{},
 	protocol.Eviction{},

@@ -55,6 +55,26 @@ func listImages(hosts copyplan.Hosts, n *ledger.Node, fetches []protocol.Fetch) 
 	return awaited, others
 }
 
+// listRestorePoints returns the backups that a drain waits for. Other hosts fetch their points by themselves.
+func listRestorePoints(hosts copyplan.Hosts, n *ledger.Node) (list []protocol.EvacuatedBackup) {
+	// No point can move before all hosts are upgraded, and the drains of that very upgrade must not fail.
+	if !hosts.Ledger.ProtectsPoints() {
+		return nil
+	}
+
+	for _, b := range hosts.Ledger.PointsToEvacuate(n.Node) {
+		one := protocol.Evacuee{Name: b.Of.Thing().Title(), User: b.Of.Thing().Owner, State: protocol.EvacueeNext, Why: b.Why}
+		if hosts.Alive(n.Node) && !hosts.Serves(n.Node) {
+			one.Why = "host " + n.Name + " is " + ledger.EngineSilent
+		}
+		if one.Why != "" {
+			one.State = protocol.EvacueeStays
+		}
+		list = append(list, protocol.EvacuatedBackup{Evacuee: one, Points: len(b.Points)})
+	}
+	return list
+}
+
 // describeCopy waits for one copy of an image on another host. A dataset needs two, unless no host can take the second.
 func describeCopy(hosts copyplan.Hosts, p copyplan.Plan, fetches []protocol.Fetch) protocol.Evacuee {
 	receivers, obstacle := findReceivers(hosts, p, fetches)

@@ -99,6 +99,7 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) error {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		e.Containers, resumed = listEvacuees(l, n, running, time.Now())
 		e.IdleVolumes = listMovingVolumes(l, n)
+		e.RestorePoints = listRestorePoints(a.CopyHosts(l), n)
 		e.Vote = describeVote(a.CopyHosts(l), n, voters)
 	})
 	a.addCopies(c.Context(), &e, n)

@@ -49,7 +49,7 @@ func newNodeDrain(a *command.App) *cobra.Command {
 		Short: "Stop placing containers on hosts, and optionally move theirs away",
 		Long: "Stop placing new containers on hosts. Running containers keep running, and volumes stay until a container needs them elsewhere. " +
 			"A voter hands its vote to another host if one can take it.\n\n" +
-			"With --move, stopped and queued containers move to other hosts with their files, and so do idle volumes. " +
+			"With --move, stopped and queued containers move to other hosts with their files, and so do idle volumes and restore points. " +
 			"Datasets are copied, and so are images that were made or run through the cluster. The owners of running containers get a notice. " +
 			"A running container moves when it stops; at the time of --by it is stopped, moved and restarted. " +
 			"The command waits until the hosts are empty. It fails, with a list, if something cannot move, or a container does not restart.\n\n" +
@@ -146,18 +146,20 @@ type drainRow struct {
 	IsDone, IsReachable   bool
 	DueTime               time.Time `json:",omitzero"`
 	Containers            []protocol.Evacuee
-	IdleVolumes, Datasets []protocol.Evacuee   `json:",omitempty"`
-	Volumes, Backups      []protocol.Belonging `json:",omitempty"`
-	Images                []protocol.Evacuee   `json:",omitempty"`
-	OtherImages           []protocol.Belonging `json:",omitempty"`
+	IdleVolumes, Datasets []protocol.Evacuee         `json:",omitempty"`
+	Volumes, Backups      []protocol.Belonging       `json:",omitempty"`
+	Images                []protocol.Evacuee         `json:",omitempty"`
+	OtherImages           []protocol.Belonging       `json:",omitempty"`
+	RestorePoints         []protocol.EvacuatedBackup `json:",omitempty"`
 }
 
 func newDrainRow(e *protocol.Evacuation) drainRow {
 	row := drainRow{Host: e.Host, IsReachable: !e.Silent, Containers: append([]protocol.Evacuee{}, e.Containers...), IdleVolumes: e.IdleVolumes, Datasets: e.Datasets, Volumes: e.Volumes, Backups: e.Backups}
-	row.Images, row.OtherImages = e.Images, e.OtherImages
+	row.Images, row.OtherImages, row.RestorePoints = e.Images, e.OtherImages, e.RestorePoints
 	if e.Order != nil {
 		row.DueTime = e.Order.Due
-		row.IsDone = !slices.ContainsFunc(slices.Concat(listEvacuees(e), e.Datasets, e.Images), func(c protocol.Evacuee) bool { return c.State != protocol.EvacueeMoved })
+		isLeft := slices.ContainsFunc(slices.Concat(listEvacuees(e), e.Datasets, e.Images), func(c protocol.Evacuee) bool { return c.State != protocol.EvacueeMoved })
+		row.IsDone = !isLeft && len(e.RestorePoints) == 0
 	}
 	return row
 }
@@ -216,6 +218,7 @@ func followDrains(ctx context.Context, a *command.App, cluster *apiclient.Connec
 		for i := range all {
 			printEvacuees(a, &all[i], said, waits)
 			printCopies(a, &all[i], said)
+			printRestorePoints(a, &all[i], said)
 		}
 		if !waits {
 			return concludeDrains(a, all)
@@ -301,6 +304,24 @@ func printCopies(a *command.App, e *protocol.Evacuation, said map[string]string)
 	}
 }
 
+// printRestorePoints counts down the points of each backup, and says when the last has left the host.
+func printRestorePoints(a *command.App, e *protocol.Evacuation, said map[string]string) {
+	all := "restore points on " + e.Host
+	if len(e.RestorePoints) == 0 && said[all] != "" {
+		delete(said, all)
+		fmt.Fprintln(a.Stdout, console.OneLine(e.Host+" has no restore points left."))
+	}
+
+	for _, b := range e.RestorePoints {
+		name := queuetext.NameContainer("backup of "+b.Name, b.User)
+		news := "has " + console.Count(b.Points, "restore point") + " to move from " + e.Host
+		if key := e.Host + "/" + name; b.IsUnderWay() && news != said[key] {
+			said[key], said[all] = news, news
+			fmt.Fprintln(a.Stdout, console.OneLine(name+" "+news))
+		}
+	}
+}
+
 // warnOfVote says if the drained hosts cannot be switched off without harm, or if a vote has not moved as expected.
 func warnOfVote(a *command.App, e *protocol.Evacuation) {
 	switch {
@@ -354,13 +375,21 @@ func concludeDrains(a *command.App, all []protocol.Evacuation) error {
 		addStaying("dataset", e.Datasets)
 		addStaying("image", e.Images)
 
+		// An older cluster moves no restore points, and only names the backups.
+		unmoved := slices.Clone(e.Backups)
+		for _, b := range e.RestorePoints {
+			rows = append(rows, row{"backup of " + b.Name, table.Dash(b.User), e.Host, b.Why})
+			staying["restore point"] += b.Points
+			unmoved = slices.DeleteFunc(unmoved, func(other protocol.Belonging) bool { return other.Name == b.Name })
+		}
+
 		printBelongings(a, old, "Containers that were given up or replaced stay on "+e.Host, "They are stopped, and keep their files.")
 		fate := "They keep their files."
 		if slices.ContainsFunc(unused, func(b protocol.Belonging) bool { return b.User == "" }) {
 			fate += ` A named volume from outside the cluster moves after "ddocker chown USER volume HOST/NAME".`
 		}
 		printBelongings(a, unused, "Volumes that stay on "+e.Host, fate)
-		printBelongings(a, e.Backups, "Backups are still on "+e.Host, `They move to other hosts where possible: see "ddocker backup" and "ddocker volume backup".`)
+		printBelongings(a, unmoved, "Backups are still on "+e.Host, `They keep their files: see "ddocker backup" and "ddocker volume backup".`)
 		printBelongings(a, e.OtherImages, "Images on "+e.Host+" that no active host has", `To copy an image, run "ddocker image replicate --hosts HOST IMAGE".`)
 		warnOfVote(a, &e)
 	}
@@ -381,7 +410,7 @@ func concludeDrains(a *command.App, all []protocol.Evacuation) error {
 	}
 
 	var counts []string
-	for _, noun := range []string{"container", "volume", "dataset", "image"} {
+	for _, noun := range []string{"container", "volume", "dataset", "image", "restore point"} {
 		if staying[noun] > 0 {
 			counts = append(counts, console.Count(staying[noun], noun))
 		}

@@ -39,7 +39,7 @@ func TestADrainTellsWhatHasNotStartedAndWhatElseStays(t *testing.T) {
 nb (bob) has moved to h2, but did not start again: no such device?h2 has no containers left.
 h1 has no containers left.
 Volumes that stay on h1: sets (bob), plain. They keep their files. A named volume from outside the cluster moves after "ddocker chown USER volume HOST/NAME".
-Backups are still on h1: db (eve). They move to other hosts where possible: see "ddocker backup" and "ddocker volume backup".
+Backups are still on h1: db (eve). They keep their files: see "ddocker backup" and "ddocker volume backup".
 `, `moved but did not restart: nb. To retry, run "ddocker start nb"`)
 }
 
@@ -103,4 +103,28 @@ func TestADrainWaitsForTheVoteToMove(t *testing.T) {
 	if !g.Received("GET /ddocker/nodes/h1/evacuation") {
 		t.Error("the command has ended while the host was a voter")
 	}
+}
+
+func TestADrainWaitsForRestorePoints(t *testing.T) {
+	const begun = `h1 is drained, and its containers move when they have stopped.
+backup of db (eve) has 3 restore points to move from h1
+`
+	run := func(t *testing.T, then string, code int, out string, errs ...string) {
+		t.Parallel()
+		g := clitest.NewAgent(t)
+		g.Answers("POST /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{},"RestorePoints":[{"Name":"db","User":"eve","State":"next","Points":3}]}`)
+		g.Answers("GET /ddocker/nodes/h1/evacuation", http.StatusOK, then)
+		g.Runs(t, "", "node", "drain", "h1", "--move").Wants(t, code, begun+out, errs...)
+	}
+
+	t.Run("they move", func(t *testing.T) {
+		run(t, `{"Host":"h1","Order":{}}`, 0, "h1 has no restore points left.\nh1 has no containers left.\n")
+	})
+	t.Run("two cannot", func(t *testing.T) {
+		run(t, `{"Host":"h1","Order":{},"Backups":[{"Name":"db","User":"eve"}],"RestorePoints":[{"Name":"db","User":"eve","State":"stays","Why":"full","Points":2}]}`,
+			1, `h1 has no containers left.
+CANNOT GO      USER   HOST   REASON
+backup of db   eve    h1     full
+`, "2 restore points cannot move")
+	})
 }
