@@ -144,6 +144,14 @@ func (s *saved) wantStages(on ...*member) {
 	})
 }
 
+// endVolumeBackups deletes the backups of the volumes data and sets, which may be removed.
+func (s *saved) endVolumeBackups() {
+	s.t.Helper()
+	for _, name := range []string{"data", "sets"} {
+		s.must(s.entry.send(s.soon(), "kim", http.MethodDelete, protocol.FillPath(protocol.PathVolumeBackup, name)+"?force=1", nil, nil))
+	}
+}
+
 // restore takes the offer of the copy.
 func (s *saved) restore() (offer protocol.RestoreOffer, err error) {
 	s.t.Helper()
@@ -238,6 +246,7 @@ func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 		for _, name := range []string{"data", "sets"} { // their backups outlive the container
 			s.must(kim.VolumeRemove(s.soon(), name, false))
 		}
+		s.endVolumeBackups()
 		s.wantStages()
 	})
 }
@@ -312,15 +321,18 @@ func TestAnotherHostGetsTheCopyBeforeTheOldOneGoes(t *testing.T) {
 		first.start()
 		s.wantStages(second)
 		s.must(s.call(http.MethodDelete, protocol.PathBackup, "", nil))
+		s.wantStages(second)
+		s.endVolumeBackups()
 		s.wantStages()
 	})
 }
 
-func TestAHostThatLeavesKeepsOnlyTheCopiesThatMayBeTheLast(t *testing.T) {
+func TestAHostThatLeavesKeepsItsPointsAndNeedsForceForLastCopies(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		first := s.backupHost()
+		before := s.stagesOn(first)
 		first.mustPost("/ddocker/leave")
-		if s.must(s.awaitEnd(first)); len(s.stagesOn(first)) > 0 {
+		if s.must(s.awaitEnd(first)); !slices.Equal(s.stagesOn(first), before) {
 			t.Errorf("it keeps %v", s.stagesOn(first))
 		}
 		s.rejoin(first, s.entry, s.entry.token())

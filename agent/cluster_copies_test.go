@@ -166,16 +166,20 @@ func TestARestoreKeepsAllPointsAndAnotherCanFollow(t *testing.T) {
 	})
 }
 
-func TestARestoreWithoutSpaceUsesUpThePointsOfItsHost(t *testing.T) {
+func TestARestoreWithoutSpaceUsesUpThePointsOfItsHostOnlyIfAsked(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
 		backupHost := s.backupHost()
 		s.write(s.far, s.old, "second")
 		s.whileBusy(s.far, s.old, s.copyNow)
 		s.loseDisk()
-		backupHost.disks.SetFull(true)
+		for _, h := range s.hosts {
+			h.disks.SetFull(true)
+		}
 		_, err := s.restore()
-		s.wantError(err, "--discard-other-copy")
-		newest := fmt.Sprint("at=latest&copy=", s.backup().Point)
+		s.wantError(err, "not enough disk space")
+		s.wantInBackup("nb", "/data/work&consistent=1", "first")
+
+		newest := fmt.Sprint("discard=1&at=latest&copy=", s.backup().Point)
 		s.eventually("the newest point is restored", func() bool { return s.call(http.MethodPost, protocol.PathRestoreContainer, newest, nil) == nil })
 		s.wantRestored(backupHost, "second")
 		s.eventually("no point shares files with the container", func() bool { return len(s.stagesOn(backupHost)) == 0 })

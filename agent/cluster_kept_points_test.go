@@ -18,15 +18,15 @@ import (
 // slip is a cluster in which kim has deleted the thesis in her volume home, on far. Only older restore points have that file.
 type slip struct {
 	*saved
-	keeper *member // has the points
-	text   string  // of the thesis
+	store *member // has the points
+	text  string  // of the thesis
 }
 
 // afterSlip runs a test on three hosts with small disks. The thesis takes 100 units.
 func afterSlip(t *testing.T, test func(h slip)) {
 	withCountedDisks(t, 3, func(s *saved) {
 		s.awaitNewestLevel()
-		h := slip{saved: s, keeper: s.hosts[1], text: string(randomUnits(100))}
+		h := slip{saved: s, store: s.hosts[1], text: string(randomUnits(100))}
 		h.drain(s.entry, "root")
 		s.must(s.runAtHome("nb", s.far.name, "10m"))
 		s.must(s.aboutHome("kim", http.MethodPost, protocol.PathVolumeBackup, "keep=3", nil))
@@ -87,7 +87,7 @@ func (h slip) removeHome() {
 
 func TestPointsStayOnAShortDiskAndNewOnesGoElsewhereOrAreToldToFail(t *testing.T) {
 	afterSlip(t, func(h slip) {
-		leaveUnitsFree(h.keeper, 20)
+		leaveUnitsFree(h.store, 20)
 		leaveUnitsFree(h.entry, 100)
 		h.wantSaid(must(h.backUpUnits(50)).Why, "disk space")
 		time.Sleep(sweptWithin)
@@ -113,7 +113,7 @@ func TestPointsOfAnEmptiedVolumeAreNamedAndRestoredOnAHostWithRoom(t *testing.T)
 		h.wantSaid(h.notices("kim", protocol.NoticeEmptied), advice)
 
 		h.split(h.far)
-		leaveUnitsFree(h.keeper, 60)
+		leaveUnitsFree(h.store, 60)
 		time.Sleep(20 * time.Second)
 		_, err := h.choose("kim", "name=home")
 		h.wantError(err, advice)
@@ -149,13 +149,13 @@ func TestPointsOutliveTheirVolumeAlsoBesideANewOne(t *testing.T) {
 
 func TestPointsOfARemovedVolumeExpire(t *testing.T) {
 	withVolumeBackup(t, func(t *testing.T, s *saved) {
-		keeper := s.copyHome()
+		store := s.copyHome()
 		s.must(s.aboutHome("kim", http.MethodPost, protocol.PathVolumeBackup, "every=10m&keep=1", nil))
 		s.removeUsersOfHome()
 		s.must(s.entry.dockerOf("kim").VolumeRemove(s.soon(), "home", false))
 
 		time.Sleep(9 * time.Minute)
-		s.wantStages(keeper)
+		s.wantStages(store)
 		s.wantStages()
 		s.wantSaid(s.logs.all(), "reason=expired")
 	})
@@ -164,26 +164,26 @@ func TestPointsOfARemovedVolumeExpire(t *testing.T) {
 func TestPointsLeaveADrainedHostOrSayWhyNot(t *testing.T) {
 	afterSlip(t, func(h slip) {
 		stranded := func() []ledger.StrandedBackup {
-			keeper := h.idOf(h.keeper)
-			return ledger.See(h.entry.inside().Log, func(l *ledger.Ledger) []ledger.StrandedBackup { return l.PointsToEvacuate(keeper) })
+			store := h.idOf(h.store)
+			return ledger.See(h.entry.inside().Log, func(l *ledger.Ledger) []ledger.StrandedBackup { return l.PointsToEvacuate(store) })
 		}
 		leaveUnitsFree(h.entry, 120)
 		leaveUnitsFree(h.far, 120)
-		if left := h.drainFully(h.keeper.name)[0].RestorePoints; len(left) == 0 || !strings.Contains(left[0].Why, "disk space") {
+		if left := h.drainFully(h.store.name)[0].RestorePoints; len(left) == 0 || !strings.Contains(left[0].Why, "disk space") {
 			h.t.Fatalf("the drain without space names %+v", left)
 		}
 		h.awaitThesis()
 
 		// That is room for the thesis once, so the points must still share it.
 		leaveUnitsFree(h.entry, 230)
-		h.drainFully(h.keeper.name)
+		h.drainFully(h.store.name)
 		if left := stranded(); len(left) > 0 {
 			h.t.Fatalf("the drain has ended before %+v", left)
 		}
-		h.eventually("all points have left", func() bool { return len(stranded())+len(h.stagesOn(h.keeper)) == 0 })
+		h.eventually("all points have left", func() bool { return len(stranded())+len(h.stagesOn(h.store)) == 0 })
 
-		h.must(h.keeper.post(protocol.PathLeave, nil))
-		h.awaitEnd(h.keeper)
+		h.must(h.store.post(protocol.PathLeave, nil))
+		h.awaitEnd(h.store)
 		h.awaitThesis()
 	})
 }
@@ -191,10 +191,10 @@ func TestPointsLeaveADrainedHostOrSayWhyNot(t *testing.T) {
 func TestPointsStayOnAHostThatLeavesAndReturnAfterItsReinstall(t *testing.T) {
 	afterSlip(t, func(h slip) {
 		var d protocol.Departure
-		h.must(h.keeper.ask(http.MethodGet, protocol.PathLeave, &d))
+		h.must(h.store.ask(http.MethodGet, protocol.PathLeave, &d))
 		h.wantSaid(d.Warnings, "engine-n2/ddocker-stages", "ddocker node drain n2 --move")
-		h.must(h.keeper.post(protocol.PathLeave, nil))
-		h.awaitEnd(h.keeper)
+		h.must(h.store.post(protocol.PathLeave, nil))
+		h.awaitEnd(h.store)
 		h.eventually("kim has a notice", func() bool {
 			return strings.Contains(h.notices("kim", protocol.NoticePoints), "host n2 is out of the cluster")
 		})
@@ -202,8 +202,8 @@ func TestPointsStayOnAHostThatLeavesAndReturnAfterItsReinstall(t *testing.T) {
 			h.t.Errorf("the backup is %+v", is)
 		}
 
-		h.must(os.RemoveAll(h.keeper.data))
-		h.rejoin(h.keeper, h.entry, h.entry.token())
+		h.must(os.RemoveAll(h.store.data))
+		h.rejoin(h.store, h.entry, h.entry.token())
 		h.awaitThesis()
 	})
 }
@@ -248,7 +248,7 @@ func TestPointsThatARecoveredLedgerLacksAreFound(t *testing.T) {
 		h.eventually("the others have a leader", func() bool { return h.leader() != nil })
 		h.must(os.WriteFile(h.thesis(h.far, "nb"), []byte(h.text), 0o600))
 		h.backUp()
-		for _, host := range []*member{h.keeper, h.far} {
+		for _, host := range []*member{h.store, h.far} {
 			host.kill()
 			<-host.ended
 		}
@@ -259,7 +259,7 @@ func TestPointsThatARecoveredLedgerLacksAreFound(t *testing.T) {
 		behind.start()
 		h.eventually("it leads", func() bool { return h.leader() == behind })
 		h.far.start()
-		h.keeper.start()
+		h.store.start()
 		h.whole()
 
 		// The recovered ledger would give the next point the stage of the one that it lacks.

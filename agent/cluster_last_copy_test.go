@@ -168,7 +168,7 @@ func TestTheFilesOfALastCopyOutliveALostClusterAndTheRestoreOfItsSnapshot(t *tes
 		backupHost.restore(snapshot)
 		time.Sleep(2 * sweptWithin)
 
-		s.wantError(backupHost.ask(http.MethodGet, protocol.FillPath(protocol.PathRestoreContainer, "nb"), nil), "no other host has a backup") // the record of its stage is lost
+		s.must(backupHost.ask(http.MethodGet, protocol.FillPath(protocol.PathRestoreContainer, "nb"), nil))
 		if copies, _ := filepath.Glob(filepath.Join(s.dir, "engine-"+backupHost.name, "ddocker-stages", "kept-volume-*", "*", "volume", "work")); len(copies) != 1 {
 			t.Errorf("the backup host has %q", copies)
 		}

@@ -49,6 +49,7 @@ func TestAContainerIsRestoredAfterAnAdministratorsPrune(t *testing.T) {
 		for _, name := range []string{"data", "sets"} { // their backups outlive the container
 			s.must(kim.VolumeRemove(s.soon(), name, false))
 		}
+		s.endVolumeBackups()
 		time.Sleep(sweptWithin)
 		s.wantStages()
 		if told := s.notices("kim", protocol.NoticeRemoved); strings.Contains(told, "container nb") {
