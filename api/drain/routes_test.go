@@ -131,10 +131,10 @@ func TestADrainAndALeaveListWhatElseOnlyTheHostHas(t *testing.T) {
 		h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"dir","DriverOpts":{"type":"none","o":"bind","device":"/srv"}}`)
 		h.Create("nb", `{"Image":"busybox","Labels":{"ddocker.node":"n2","ddocker.backup":"24h"}}`)
 		w.Settle()
+		h.Want(http.StatusOK, `"Backups":["nb"]`, wire.Get, protocol.PathLeave, "")
 	}, func(w *apitest.World, show func() protocol.Evacuation) {
-		if e := show(); fmt.Sprint(e.IdleVolumes, e.Volumes, e.Backups) != "[{idle alice moved n2  false}] [{dir alice}] [{nb alice}]" {
+		if e := show(); fmt.Sprint(e.IdleVolumes, e.Volumes, e.Backups, e.RestorePoints) != "[{idle alice moved n2  false}] [{dir alice}] [] []" {
 			t.Errorf("%+v", e)
 		}
-		w.Hosts[0].Want(http.StatusOK, `"Backups":["nb"]`, wire.Get, protocol.PathLeave, "")
 	})
 }
