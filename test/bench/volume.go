@@ -182,6 +182,12 @@ func (m *mover) withVolume(ctx context.Context, fill func(dir string) error, job
 	if err := job(); err != nil {
 		return err
 	}
+
+	// Restore points outlive their volume, and would take disk space and checks from the next job.
+	if err := m.ddocker(ctx, "volume", "backup", homeVolume, "off", "--force"); err != nil {
+		return err
+	}
+
 	// An engine answers no question about volumes while it deletes a million files.
 	if dir, err = m.findFiles(ctx); err != nil {
 		return err

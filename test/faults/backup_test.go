@@ -36,6 +36,14 @@ func TestABackupSurvivesEveryStep(t *testing.T) {
 	}
 	v.play(string(crash.BackupDropping), func() {
 		v.crashBackupHost(v.backUp(), crash.BackupDropping, "off")
+
+		// The points of the named volume stay until its own backup is removed.
+		saved := v.Host(asked).DDocker(v.t, "volume", "cp", "--from-backup", "named:/steps", "-")
+		if !strings.Contains(saved, string(crash.RetireRenamed)) {
+			v.t.Errorf("the volume's restore point lacks the last step: %q", saved)
+		}
+		v.Host(asked).DDocker(v.t, "volume", "backup", "named", "off", "--force")
+
 		v.judged = time.Now() // a host that is cut off goes on running the container
 		v.checkOn(v.at)
 	})
