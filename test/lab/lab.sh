@@ -52,8 +52,8 @@
 #   lab.sh run I NAME CMD… run CMD in the background of host I; hI/NAME.pid gets its ID
 #                          on that host, for "process pid="
 #   lab.sh kill I NAME     end it
-#   lab.sh clean           reset all hosts: no agent, container, network, volume or dataset, and no
-#                          image except busybox:latest
+#   lab.sh clean           reset all hosts: no agent, container, network, volume, dataset or
+#                          backup, and no image except busybox:latest
 #   lab.sh down            stop and remove everything
 #   lab.sh hold N          like up and image, in a free directory and network; print the
 #                          directory, and go down when standard input ends, so that
@@ -399,6 +399,8 @@ bare() { # reset host I to its state after up and image
   [ "$(address "$1")" = "$net.$1" ] || move "$1" "$1"
   remove_gpus "$1"
   in_box "h$1" rm -rf "$(data_root "$1")/ddocker-datasets"
+  # The next cluster would find the restore points.
+  in_box "h$1" rm -rf "$(data_root "$1")"/{,volumes/.,overlay2/,containerd/daemon/io.containerd.snapshotter.v1.overlayfs/}ddocker-stages
   [ ! -d "$lab/h$1/moved" ] || relocate "$1"
   rm -rf "$lab/h$1"/{state,agent.pid,ddocker.sock}
   : >"$lab/h$1/agent.log"
