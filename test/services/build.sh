@@ -3,6 +3,7 @@
 #
 #   env/                                   conda-forge's compose 5, Traefik, Redis, PostgreSQL and restic
 #   traefik.tar, redis.tar, postgres.tar   the files of an image for each server
+#   tar.tar                                the same for this machine's GNU tar
 set -euo pipefail
 dir=$(realpath -m "$1")
 mkdir -p "$dir"
@@ -41,3 +42,5 @@ add_postgres() {
 pack traefik traefik
 pack redis redis-server redis-cli
 pack postgres postgres initdb psql
+ln -sf "$(command -v tar)" env/bin/tar
+pack tar tar

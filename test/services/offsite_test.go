@@ -10,7 +10,8 @@ import (
 	"ddocker/test/lab"
 )
 
-// The examples of the manual save a volume with restic, and restore it into a new cluster.
+// The examples of the manual save a volume with restic, and restore it into a new cluster. Its owner needs a PAX header in the
+// archive. So does a file with DDOCKER_OFFSITE_SIZE=9G, which takes minutes.
 func TestAVolumeOutlivesItsCluster(t *testing.T) {
 	page, err := os.ReadFile("../../docs/admin/offsite.md")
 	examples := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(string(page), -1)
@@ -31,15 +32,19 @@ func TestAVolumeOutlivesItsCluster(t *testing.T) {
 	alice := logIn()
 	alice.want(t, inHome+`'mkdir -m 750 work; head -c 3000000 /dev/urandom >work/model; ln work/model best; ln -s work/thesis .last; touch draft'`, "")
 	alice.want(t, once+nightly, `snapshot \w+ saved`)
-	alice.want(t, inHome+`'echo done >work/thesis; rm draft; chown -R 70:71 . work; chown -h 0:0 .last; chmod 700 .'`, "")
+	alice.want(t, inHome+`'echo done >work/thesis; rm draft; chown -R 1234567890:1234567891 . work; chown -h 0:0 .last; chmod 700 .'`, "")
+	if size := os.Getenv("DDOCKER_OFFSITE_SIZE"); size != "" {
+		alice.want(t, inHome+`'truncate -s `+size+` work/checkpoint; echo end >>work/checkpoint'`, "")
+	}
 	alice.want(t, nightly, `snapshot \w+ saved`)
-	original := alice.want(t, describe, `work/thesis -rw-r--r-- 70:71`)
+	original := alice.want(t, describe, `work/thesis -rw-r--r-- 1234567890:1234567891`)
 
 	if err := l.Clean(); err != nil {
 		t.Fatal(err)
 	}
 	alice = logIn()
-	alice.wantRefusal(t, nightly, `home`) // and it saves no empty snapshot
+	alice.wantRefusal(t, nightly, `home`)                           // and it saves no empty snapshot
+	alice.want(t, "ddocker import $tools/tar.tar ubuntu:24.04", "") // the lab has no registry
 	alice.want(t, restore, "")
 	alice.want(t, describe, "^"+regexp.QuoteMeta(original)+"$")
 }
