@@ -37,6 +37,7 @@ func (a *Moves) readBackup(w http.ResponseWriter, c *fleet.Call) error {
 // reading says where a restore point has a path.
 type reading struct {
 	files.Excerpt
+	of      ledger.Subject
 	has     *ledger.Copy // that of a named volume, if the path is in one
 	isOld   bool         // there is a newer point
 	omitted []protocol.Omission
@@ -49,7 +50,7 @@ type reading struct {
 func planReading(l *ledger.Ledger, s ledger.Subject, c *ledger.Copy, at string) reading {
 	r := reading{
 		Excerpt: files.Excerpt{Stage: c.Stage, Path: at, Mounts: map[string]string{}},
-		has:     c, isOld: c != l.CopyOf(s), omitted: listOmittedBelow("/", c), withFiles: l.LastWithFiles(s, c),
+		of:      s, has: c, isOld: c != l.CopyOf(s), omitted: listOmittedBelow("/", c), withFiles: l.LastWithFiles(s, c),
 	}
 	p, isContainer := s.(*ledger.Placement)
 	if !isContainer {
@@ -107,7 +108,7 @@ func (a *Moves) sendCopy(w http.ResponseWriter, c *fleet.Call, s ledger.Subject,
 	})
 	for _, r := range readings {
 		r.isOld = r.isOld && at.Point == 0 && !at.Consistent // otherwise the user knows
-		failed := a.sendExcerpt(w, c, s, r)
+		failed := a.sendExcerpt(w, c, r.of, r)
 		if refused, ok := errors.AsType[*wire.StatusError](failed); !ok || refused.Status != http.StatusNotFound || !at.IsZero() {
 			return failed
 		}

@@ -93,7 +93,7 @@ func (p *restorePlan) awaitExtractions(index uint64) error {
 		return missing == 0 || why != ""
 	})
 	if why != "" {
-		return conflict(`nothing was restored, and the backups stay (%s): see "ddocker doctor", and try again`, why)
+		return conflict(`nothing was restored, and the backups stay (%s): see also "ddocker doctor"`, why)
 	}
 	return err
 }

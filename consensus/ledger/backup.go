@@ -272,6 +272,7 @@ func (l *Ledger) setBackup(c *SetBackup) Result {
 	if old.Backup == nil && l.level >= level16 {
 		b.Began = l.at.UTC()
 	}
+	l.adjustHolds(b, c)
 	if c.Every > 0 {
 		b.Every = c.Every
 	}
@@ -287,7 +288,7 @@ func (l *Ledger) setBackup(c *SetBackup) Result {
 	}
 	p.followBackup()
 	result := l.replace(p)
-	if l.changeVolumeBackups(p, old.Backup); c.Off {
+	if l.changeVolumeBackups(p, old.Backup, c); c.Off {
 		l.endVolumeBackups(old)
 	}
 	return result

@@ -39,11 +39,14 @@ func (l *Ledger) backUpVolumesOf(p *Placement) {
 }
 
 // changeVolumeBackups is backUpVolumesOf after a change of a placement's backup, which may also shorten those of its volumes.
-func (l *Ledger) changeVolumeBackups(p *Placement, was *Backup) {
+func (l *Ledger) changeVolumeBackups(p *Placement, was *Backup, c *SetBackup) {
 	for _, name := range p.Volumes {
 		o := l.Object(Volume, name)
 		if l.AsksForBackup(p, o) && !p.Displaced && o.Backup.isCopiedFrom(was) {
-			l.changeBackup(o, func(b *Backup) { b.Every = 0 })
+			l.changeBackup(o, func(b *Backup) {
+				l.adjustHolds(b, c)
+				b.Every = 0
+			})
 		}
 	}
 	l.backUpVolumesOf(p)

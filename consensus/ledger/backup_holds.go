@@ -8,7 +8,7 @@ import (
 )
 
 // Usually newer restore points push older ones out. A point is held for a fixed time where that would be wrong: no newer points
-// will come, or they have no files. See [Copy.Until].
+// will come, they come faster, or they have no files. See [Copy.Until].
 
 // keepEmptied is how long the last files of an emptied volume stay at least.
 const keepEmptied = 7 * 24 * time.Hour
@@ -26,13 +26,29 @@ func (c *Copy) holdUntil(until time.Time) {
 // reachOf returns how far back a backup's points go.
 func (l *Ledger) reachOf(b *Backup) time.Duration { return b.Every * time.Duration(l.KeepOf(b)) }
 
-// holdPoints gives all points of a backup that gets no new ones its whole reach, from now. The backup must not be the ledger's own.
+// holdPoints gives all points of a backup its whole reach, from now. The backup must not be the ledger's own.
 func (l *Ledger) holdPoints(b *Backup) {
 	if !l.ProtectsPoints() {
 		return
 	}
 	for _, c := range b.Points() {
 		b.changeCopy(c.Stage, func(_ *Backup, c *Copy) { c.holdUntil(l.at.Add(l.reachOf(b))) })
+	}
+}
+
+// adjustHolds prepares a user's change of a backup. A shorter period by itself deletes no history, but a new --keep holds for all
+// points except the last files of an emptied volume. The backup must not be the ledger's own.
+func (l *Ledger) adjustHolds(b *Backup, c *SetBackup) {
+	isShorter := c.Every > 0 && c.Every < b.Every
+	switch {
+	case c.Keep != 0:
+		for _, point := range b.Points() {
+			if point.Emptied.IsZero() {
+				b.changeCopy(point.Stage, func(_ *Backup, point *Copy) { point.Until = time.Time{} })
+			}
+		}
+	case isShorter, c.Off: // after Off, the backup of a volume may go on with a container's period
+		l.holdPoints(b)
 	}
 }
 

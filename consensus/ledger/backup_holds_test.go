@@ -132,3 +132,27 @@ func TestOnlyARemovalOfThatBackupOrdersItsDeletion(t *testing.T) {
 	}
 	l.wantOrders(DiscardRemoved, DiscardRemoved)
 }
+
+func TestAShorterPeriodKeepsTheHistoryUntilTheOwnerGivesKeep(t *testing.T) {
+	for _, change := range []SetBackup{{Volume: "home"}, {Placement: "nb"}} {
+		l := newBackedUpCluster(t)
+		l.create("home", "{}")
+		l.mount("nb", 24*time.Hour, "home")
+		copyAt := func(hours ...int) {
+			for _, hour := range hours {
+				l.passAt(hour, "", "home", protocol.Consistent)
+			}
+		}
+		copyAt(0, 24)
+
+		change.Every = time.Hour
+		l.doAt(24, Command{SetBackup: &change})
+		copyAt(25, 26, 27)
+		l.wantHours(l.Object(Volume, "home"), "27/period 26/period 24/period 0/period")
+
+		change.Keep = 1
+		l.doAt(27, Command{SetBackup: &change})
+		copyAt(28)
+		l.wantHours(l.Object(Volume, "home"), "28/period")
+	}
+}

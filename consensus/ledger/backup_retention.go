@@ -11,6 +11,8 @@ import (
 // keptExtra returns how many extra points of a cause a backup keeps beside its periodic ones.
 func (l *Ledger) keptExtra(cause protocol.CopyCause, keep int) int {
 	switch {
+	case l.ProtectsPoints() && cause == protocol.CauseEarly:
+		return max(keep, 2)
 	case l.ProtectsPoints(), cause == protocol.CauseManual:
 		return keep
 	case cause == protocol.CauseEarly:

@@ -204,6 +204,12 @@ func (l *Ledger) setVolumeBackup(c *SetBackup) Result {
 		return Result{}
 	}
 	o := l.Object(Volume, c.Volume)
+	if o.BackupRecord() != nil { // a copy, so that a refusal changes nothing
+		o = new(*o)
+		o.Backup = new(*o.Backup)
+		l.adjustHolds(o.Backup, c)
+	}
+
 	switch {
 	case o == nil:
 		return refuse(Unknown, "No such volume: %s", c.Volume)

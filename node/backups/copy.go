@@ -89,7 +89,7 @@ func (n *Backups) backUp(due ledger.Subject) (err error) {
 		return context.Cause(ctx)
 	} else if err != nil {
 		n.Log.Warn("backup failed", logSubject(s), "err", err)
-		deposit.Copy, deposit.Why, deposit.Unfit = nil, err.Error(), host.IsFinal(err) || errors.Is(err, files.ErrOccupied)
+		deposit.Copy, deposit.Why, deposit.Unfit = nil, err.Error(), host.IsFinal(err)
 	}
 	_, err = n.Record(ledger.Command{Deposit: &deposit})
 	return err

@@ -68,7 +68,8 @@ func chooseHeir(hosts copyplan.Hosts, s ledger.Subject, from string) (best strin
 
 	var least []int
 	for _, n := range l.Nodes() {
-		if !hosts.IsOpen(n.Node) || slices.Contains(unfit, n.Node) {
+		isUnsafe := n.Node == s.Holder() && !mayJoinOriginal(hosts, s, from)
+		if isUnsafe || !hosts.IsOpen(n.Node) || slices.Contains(unfit, n.Node) {
 			continue
 		}
 
@@ -79,6 +80,14 @@ func chooseHeir(hosts copyplan.Hosts, s ledger.Subject, from string) (best strin
 		}
 	}
 	return best
+}
+
+// mayJoinOriginal reports whether a subject's points may go to its own host, where one dead disk would take both. That needs a newer
+// point on a third host, or a cluster that has no such host.
+func mayJoinOriginal(hosts copyplan.Hosts, s ledger.Subject, from string) bool {
+	l := hosts.Ledger
+	isThird := func(n *ledger.Node) bool { return n.Node != from && n.Node != s.Holder() && n.Drained == "" }
+	return l.Subject(s.Keys()) != s || isThird(l.Node(l.CopyOf(s).Node)) || !slices.ContainsFunc(l.Nodes(), isThird)
 }
 
 // handOverAll carries out this host's handovers.
@@ -101,7 +110,7 @@ func (n *Backups) handOverAll() error {
 func (n *Backups) handOver(h handover) error {
 	move := ledger.MovePoint{Node: n.Cfg.ID, Stage: h.Points[0].Stage, Round: h.from.Evacuation.Round}
 	if h.from.Node == n.Cfg.ID {
-		move.Why = `no other host is up and not drained: see "ddocker nodes"`
+		move.Why = `no further host is up and not drained: see "ddocker nodes"`
 		_, err := n.Record(ledger.Command{MovePoint: &move})
 		return err
 	}
@@ -110,23 +119,31 @@ func (n *Backups) handOver(h handover) error {
 	if c := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *ledger.Copy { return l.CopyOn(h.Of, n.Cfg.ID) }); c != nil {
 		basis = c.Stage
 	}
+
+	failed := move
 	for _, point := range h.Points {
 		if !ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayMovePoint(point.Stage, n.Cfg.ID, move.Round) }) {
 			return nil
 		}
 
-		move.Stage = point.Stage
-		failure := n.fetchPoint(n.Life, h.Of, point, basis)
-		if failure != nil {
-			n.Log.Warn("restore point not moved", logSubject(h.Of), "point", point.Index, "err", failure)
-			move.Why = failure.Error()
+		// One point that cannot be read must not hold up the others.
+		if err := n.fetchPoint(n.Life, h.Of, point, basis); err != nil {
+			n.Log.Warn("restore point not moved", logSubject(h.Of), "point", point.Index, "err", err)
+			failed.Stage, failed.Why = point.Stage, err.Error()
+			continue
 		}
-		if err := n.recordMove(move); err != nil || failure != nil {
+
+		move.Stage, basis = point.Stage, point.Stage
+		if err := n.recordMove(move); err != nil {
 			return err
 		}
-		basis = point.Stage
 	}
-	return nil
+
+	if failed.Why == "" {
+		return nil
+	}
+	_, err := n.Record(ledger.Command{MovePoint: &failed})
+	return err
 }
 
 func (n *Backups) fetchPoint(ctx context.Context, s ledger.Subject, point *ledger.Copy, basis string) error {
@@ -144,14 +161,14 @@ func (n *Backups) fetchPoint(ctx context.Context, s ledger.Subject, point *ledge
 	return nil
 }
 
-// recordMove records the result of a fetch. After a success, the evacuated host deletes its files.
+// recordMove records that this host has a point. The evacuated host then deletes its files.
 func (n *Backups) recordMove(move ledger.MovePoint) error {
 	// A sweep that began before this evacuation may have taken the stage for a leftover of an earlier one.
 	if err := n.sweeping.Acquire(n.Life); err != nil {
 		return err
 	}
 	defer n.sweeping.Release()
-	if _, err := n.Cfg.Files.Staged(move.Stage); err != nil && move.Why == "" {
+	if _, err := n.Cfg.Files.Staged(move.Stage); err != nil {
 		return err
 	}
 

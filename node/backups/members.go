@@ -103,7 +103,7 @@ func (n *Backups) pullSound(ctx context.Context, all []*member, provide func() e
 			sound, m.pull.Basis, m.pull.Seeds = append(sound, m), m.pull.Stage, nil
 		} else if m == all[0] {
 			return m.err
-		} else if err := n.Cfg.Files.Drop(ctx, m.pull.Stage, files.DropUnrecorded); err != nil { // the others may need the space
+		} else if err := n.Cfg.Files.Drop(ctx, m.pull.Stage, files.DropScratch); err != nil && !errors.Is(err, files.ErrOccupied) { // the others may need the space
 			return err
 		}
 	}
@@ -129,6 +129,7 @@ func (n *Backups) pullMembers(ctx context.Context, all []*member, isTrial bool, 
 		for i, m := range all {
 			point := *m.Copy
 			point.At, point.Index, point.Bytes = time.Now().UTC(), l.Index()+1, sizes[i].Bytes()
+			point.Consistency, point.Changed = protocol.Inconsistent, "files may have" // the verdict comes after the pass
 			passes[i].Draft = newLabel(l, n.Cfg.ID, m.of, point).encode()
 		}
 	})

@@ -33,9 +33,9 @@ func planSweep(l *ledger.Ledger, node string, stages []stored, writing []string)
 	inUse, subjects := listStagesInUse(l, node), l.SubjectsByStage()
 	expected := slices.Sorted(slices.Values(slices.Concat(ExpectedStages(l, node), writing)))
 
-	orders := map[string]ledger.DiscardReason{}
+	orders := map[string]ledger.Discard{}
 	for _, order := range l.DiscardsFor(node) {
-		orders[order.Stage] = order.Reason
+		orders[order.Stage] = order
 		isHere := order.Node == node || slices.ContainsFunc(stages, func(s stored) bool { return s.stage == order.Stage })
 		if isHere && !isAmong(inUse, order.Stage) {
 			plan.obeyed = append(plan.obeyed, order.Stage)
@@ -46,8 +46,11 @@ func planSweep(l *ledger.Ledger, node string, stages []stored, writing []string)
 		if isAmong(inUse, s.stage) {
 			continue
 		}
-		if order, isOrdered := orders[s.stage]; isOrdered {
-			plan.drops = append(plan.drops, drop{s.stage, reasonOf(order)})
+		order, isOrdered := orders[s.stage]
+		// The order for a host that has gone must not hit the same point while it arrives here.
+		isArriving := s.IsDraft && order.Reason == ledger.DiscardMoved && order.Node != node
+		if isOrdered && !isArriving {
+			plan.drops = append(plan.drops, drop{s.stage, reasonOf(order.Reason)})
 			continue
 		}
 

@@ -50,7 +50,7 @@ type Files interface {
 	Drop(ctx context.Context, stage string, why files.DropReason) error
 	// RepairStages gives stages the records that older releases have kept elsewhere or lost, and finishes interrupted drops.
 	RepairStages(ctx context.Context) error
-	// SetLabel stores the description of a restore point in its stage. Label returns it, or nil.
+	// SetLabel stores the description of a restore point in its stage. Examine reads it.
 	SetLabel(ctx context.Context, stage string, label []byte) error
 	Examine(stage string) (files.StageFacts, error)
 	// CopyPoint copies a whole stage from another node. It shares unchanged files with the stage basis, which may be "".
