@@ -187,7 +187,7 @@ func (h *member) knows(name string) bool {
 // secrets returns the files that a host outside any cluster should not have.
 func (h *member) secrets() []string {
 	return slices.DeleteFunc(listFiles(h.data), func(name string) bool {
-		return slices.Contains([]string{dirAudit, dirUsage, dirAdmitted, membership.FileParted, dirImages, "handback.json", "stages.json"}, name)
+		return name == dirAudit || name == dirUsage || name == dirAdmitted || name == membership.FileParted || name == dirImages || name == "handback.json"
 	})
 }
 

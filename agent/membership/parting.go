@@ -171,6 +171,9 @@ func hashToken(token string) string {
 	return hex.EncodeToString(sum[:])
 }
 
+// filePlaces has the last known directories of the stages, which only an agent needs.
+const filePlaces = "stages.json"
+
 // wipe deletes everything that made the machine a node: its identity, the cluster's keys, the log,
 // and what it knew of the other nodes.
 func wipe(dir string, point crash.Point) error {
@@ -178,7 +181,7 @@ func wipe(dir string, point crash.Point) error {
 	for _, path := range next {
 		failed = errors.Join(failed, os.Remove(path))
 	}
-	for _, name := range []string{link.TLSDir, fileKey, FileCAKey, fileSecrets, FileJoined, FileLeaving, fileFounding, link.PeersFile, DirNoRules, DirExecs, FileMeshKey, FileNetworks, FileStops, FileNotices, DirRaft} {
+	for _, name := range []string{link.TLSDir, fileKey, FileCAKey, fileSecrets, FileJoined, FileLeaving, fileFounding, link.PeersFile, DirNoRules, DirExecs, FileMeshKey, FileNetworks, FileStops, FileNotices, filePlaces, DirRaft} {
 		failed = errors.Join(failed, os.RemoveAll(filepath.Join(dir, name)))
 		point.At(crash.LeaveWiping)
 	}
