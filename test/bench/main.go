@@ -28,6 +28,7 @@ type bench struct {
 	peakMB    int    // size of the larger volume for whose copies that row measures memory
 	dataMB    int    // size of the dataset of the rows data and data-growth
 	dataFiles int    // number of its files
+	roundKeep int    // --keep of the backups of the row round
 	before    string // the earlier commit, for the rows that compare with one
 	beforeBin string // its program, in the directory of its source; see [bench.buildBefore]
 	want      []string
@@ -53,6 +54,7 @@ func main() {
 	flag.IntVar(&b.peakMB, "peak-mb", 2000, "in the row volume, compare the memory for this many `MB` with that for a tenth; the disk needs twice as much")
 	flag.IntVar(&b.dataMB, "data-mb", 2000, "give the dataset of the rows data and data-growth this many `MB`; the disk needs four times and twice as much")
 	flag.IntVar(&b.dataFiles, "data-files", 20_000, "divide that dataset into this many `files`")
+	flag.IntVar(&b.roundKeep, "round-keep", 7, "keep this many `points` of each volume in the row round; each takes a round to make")
 	flag.StringVar(&b.before, "before", "f36cac6d", "compare the rows rest, config, scale and volume with this `commit`")
 	strict := flag.Bool("strict", false, "exit with an error if a target is missed")
 	flag.Parse()
@@ -116,6 +118,7 @@ const (
 	rowMoves    = "moves"
 	rowVolume   = "volume"
 	rowPoints   = "points"
+	rowRound    = "round"
 	rowData     = "data"
 	rowDataFan  = "data-fan"
 	rowGrowth   = "data-growth"
@@ -130,7 +133,7 @@ var (
 	onThree    = []string{rowRest, rowCreate, rowStop, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
-		[]string{rowScrape, rowSubmit, rowJobs, rowMoves, rowVolume, rowPoints, rowData, rowDataFan, rowGrowth, rowFailover, rowDisk},
+		[]string{rowScrape, rowSubmit, rowJobs, rowMoves, rowVolume, rowPoints, rowRound, rowData, rowDataFan, rowGrowth, rowFailover, rowDisk},
 		[]string{rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowQueue, rowEnded, rowWeek, rowTurns})
 )
 
@@ -245,6 +248,7 @@ func (b *bench) onLab(ctx context.Context) (err error) {
 		alone(rowMoves, 5, b.migrations),
 		alone(rowVolume, 3, b.volumes),
 		alone(rowPoints, 3, b.points),
+		alone(rowRound, 3, b.round),
 		alone(rowData, 4, b.data),
 		alone(rowDataFan, 1+b.receivers(), b.dataFan),
 		alone(rowGrowth, 4, b.dataGrowth),

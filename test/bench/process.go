@@ -26,8 +26,16 @@ func (c *cluster) processes() (pids []string, err error) {
 }
 
 // agentsCPU returns the CPU time that all agents have used.
-func (c *cluster) agentsCPU() (sum time.Duration, err error) {
+func (c *cluster) agentsCPU() (time.Duration, error) {
 	pids, err := c.processes()
+	if err != nil {
+		return 0, err
+	}
+	return sumCPU(pids)
+}
+
+// sumCPU returns the CPU time that the processes have used together.
+func sumCPU(pids []string) (sum time.Duration, err error) {
 	for _, pid := range pids {
 		used, fault := cpuTime(pid)
 		sum, err = sum+used, errors.Join(err, fault)
