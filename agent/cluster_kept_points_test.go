@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/volume"
 
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -36,6 +37,7 @@ func afterSlip(t *testing.T, test func(h slip)) {
 		h.backUp()
 		h.backUp()
 		s.must(os.Remove(path))
+		s.must(os.Mkdir(path+"-drafts", 0o700))
 		h.backUp()
 
 		h.drain(s.entry, "")
@@ -111,6 +113,7 @@ func TestPointsOfAnEmptiedVolumeAreNamedAndRestoredOnAHostWithRoom(t *testing.T)
 			h.backUp()
 		}
 		h.wantSaid(h.notices("kim", protocol.NoticeEmptied), advice)
+		h.wantError(h.aboutHome("kim", http.MethodDelete, protocol.PathVolumeBackup, "", nil), advice)
 
 		h.split(h.far)
 		leaveUnitsFree(h.store, 60)
@@ -140,7 +143,13 @@ func TestPointsOutliveTheirVolumeAlsoBesideANewOne(t *testing.T) {
 		h.backUp()
 		h.awaitThesis()
 
+		// An earlier cluster has left a volume with the name that the restored one would get.
+		must(h.far.engine().VolumeCreate(h.soon(), volume.CreateOptions{Name: "home--kim"}))
+		foreign := must(h.far.disks.VolumeDir(h.soon(), "home--kim")) + "/thesis"
+		h.must(os.WriteFile(foreign, []byte("other"), 0o600))
+
 		must(h.choose("kim", "name=home"))
+		h.wantThesis(foreign, "other")
 		h.wantThesisOn(h.far)
 		_, err := h.choose("kim", "name=home")
 		h.wantError(err, "is present on host")
@@ -202,6 +211,9 @@ func TestPointsStayOnAHostThatLeavesAndReturnAfterItsReinstall(t *testing.T) {
 			h.t.Errorf("the backup is %+v", is)
 		}
 
+		_, err := h.readArchive("kim", protocol.FillPath(protocol.PathVolumeBackupArchive, "home"), "/thesis")
+		h.wantError(err, "host n2 is out of the cluster")
+
 		h.must(os.RemoveAll(h.store.data))
 		h.rejoin(h.store, h.entry, h.entry.token())
 		h.awaitThesis()
@@ -226,6 +238,8 @@ func TestPointsAreFoundInANewClusterAndJoinTheirBackupAfterASnapshot(t *testing.
 			text, _ := h.readBackup("kim", "nb", "/work")
 			return text == "own"
 		})
+
+		h.wantSaid(h.notices("kim", protocol.NoticeBackup), "restore points of volume home were found")
 
 		h.entry.restore(snapshot)
 		time.Sleep(sweptWithin)

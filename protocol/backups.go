@@ -68,6 +68,8 @@ type Backup struct {
 	Points    []Copy    `json:",omitempty"`
 	Keep      int       `json:",omitempty"`
 	Shortened time.Time `json:",omitzero"`
+	// Ended says that the container or volume is lost or removed, and so gets no new points.
+	Ended bool `json:",omitempty"`
 	// Absent are further points, whose hosts have left the cluster or do not show them.
 	Absent []Copy `json:",omitempty"`
 	// Volumes are the named volumes that a container writes. They have the same points.

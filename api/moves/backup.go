@@ -101,7 +101,11 @@ func (a *Moves) replyBackup(w http.ResponseWriter, call *fleet.Call, p *ledger.P
 		if c := l.CopyOf(p); c != nil {
 			is.Omitted = listOmitted(l, p, c)
 			for _, part := range l.GroupAt(p, c) {
-				is.Volumes = append(is.Volumes, names.Of(part.Of.Name))
+				name := names.Of(part.Of.Name)
+				if l.VolumeNamed(part.Of.Name) == nil { // it is removed
+					name = ledger.Short(part.Of.Backup.Copy.ID())
+				}
+				is.Volumes = append(is.Volumes, name)
 			}
 		}
 		if o := l.SuspendedBy(p); o != nil {

@@ -142,7 +142,7 @@ func (a *Moves) sendExcerpt(w http.ResponseWriter, c *fleet.Call, s ledger.Subje
 		archive, err = a.Cfg.Files.Read(c.Context(), has.Node, x)
 	}
 	if errors.Is(err, errdefs.ErrNotFound) {
-		return refuseMissingPath(c, of, r)
+		return a.refuseMissingPath(c, of, r)
 	} else if err != nil {
 		return a.explainUnread(of, has, err)
 	}
@@ -184,7 +184,7 @@ func checkCopied(of ledger.Belonging, x files.Excerpt, omitted []protocol.Omissi
 	return nil
 }
 
-func refuseMissingPath(c *fleet.Call, of ledger.Belonging, r reading) error {
+func (a *Moves) refuseMissingPath(c *fleet.Call, of ledger.Belonging, r reading) error {
 	searched, scope := "any restore point", "a backup has what was written, not the files of the image"
 	if at, _ := readAt(c); !at.IsZero() {
 		searched = r.has.Title()
@@ -194,6 +194,7 @@ func refuseMissingPath(c *fleet.Call, of ledger.Belonging, r reading) error {
 	} else if r.volume != "" { // its backup may be older than the container
 		scope = fmt.Sprintf("%s searches all points of that volume", advice.ReadVolumeBackup(string(r.volume)))
 	}
+	scope += ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.ExplainAbsent(r.of) })
 	return wire.Refusef(http.StatusNotFound, `the backup of %s %s has no file %s in %s (%s): "%s %[2]s" lists the points`, of.Kind, of.Name, r.Path, searched, scope, ledger.BackupCommand(of.Kind))
 }
 

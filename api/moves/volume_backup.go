@@ -197,6 +197,12 @@ func (a *Moves) endVolumeBackup(w http.ResponseWriter, c *fleet.Call, v backedUp
 				`the backup of volume %s may be the last copy of its files, because no reachable host has them: %s restores it, `+
 					`and "ddocker volume backup %s off --force" deletes it permanently`, v.name, advice.RestoreVolume(c.Ref), c.Ref)}
 		}
+		withFiles := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Copy { return l.LastWithFiles(v.Object, copies[0]) })
+		if withFiles != nil && !wire.ParseBool(c.URL.Query().Get("force")) {
+			return &wire.StatusError{Status: http.StatusConflict, Kind: protocol.KindLastCopy, Message: fmt.Sprintf(
+				`the backup of volume %s may be the last copy of its files, because the volume has become empty: %s restores them, `+
+					`and "ddocker volume backup %s off --force" deletes them permanently`, v.name, advice.RestoreVolume(c.Ref).At(withFiles.Index), c.Ref)}
+		}
 		if !v.Is(ledger.Present) {
 			set.Last = copies[0].Stage
 		}

@@ -232,6 +232,9 @@ func (p *restorePlan) addPoint(from ledger.Point, isAlong bool) error {
 		return err
 	}
 	node := p.chooseHost(from.Copy, holder)
+	if err := p.avoidTakenNames(from, node); err != nil {
+		return err
+	}
 	v := protocol.RestoredVolume{Host: a.Hosts.Name(node), Omitted: from.Copy.Omitted, IsRisky: holder != nil && holder.Identity() != from.Of.Identity()}
 	a.Cfg.Log.View(func(l *ledger.Ledger) { v.Copy = status.DescribeCopy(l, from.Of, from.Copy) })
 	for _, partner := range a.listPartnersWithoutBackup(p.call, holder) {
@@ -254,6 +257,7 @@ func (p *restorePlan) add(choice ledger.Choice, holder *ledger.Object, v protoco
 		if !slices.Contains(p.choose.Dead, holder.Home) && !p.a.isUp(p.call.Context(), holder.Home) {
 			p.choose.Dead = append(p.choose.Dead, holder.Home)
 		}
+		p.warnOfUnmanaged(holder, v.Kept)
 	}
 	if choice.Owner != p.extract.By && choice.Owner != "" {
 		p.note("Volume %s is that of user %s.", choice.Name, choice.Owner)

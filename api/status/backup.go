@@ -42,6 +42,7 @@ func InspectBackup(l *ledger.Ledger, s ledger.Subject) *protocol.Backup {
 	if c := l.CopyOf(s); c != nil {
 		is.Changed, is.Omitted = c.Changed, c.Omitted
 	}
+	is.Ended = l.Subject(s.Keys()) == nil
 	if b.Failure != nil {
 		is.Why = b.Failure.Why
 	}

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -44,6 +45,9 @@ func LeadingStage(stage string) string {
 	return leading
 }
 
+// pass is the same for the copies that were made together.
+func (c *Copy) pass() string { return cmp.Or(LeadingStage(c.Stage), c.Stage) }
+
 // MayCopyWith reports whether the pass of a subject may copy a volume, which may be nil, too.
 func (l *Ledger) MayCopyWith(s Subject, o *Object) bool {
 	if !l.KeepsPoints() || o.BackupRecord() == nil || o.Backup.IsTurnedOff() {
@@ -78,6 +82,15 @@ func (l *Ledger) deposit(c *Deposit) Result {
 			all = append(all, &Deposit{Volume: m.Volume, BackupHost: stage, Directory: m.Directory, Asked: m.Asked, Copy: m.Copy, Why: m.Why, Unfit: m.Unfit})
 		}
 	}
+
+	// A point from an earlier cluster may have this number. The repeated pass gets another.
+	hasNumber := func(d *Deposit) bool {
+		return slices.ContainsFunc(l.Subject(d.Placement, d.Volume).Copying().Points(), func(c *Copy) bool { return c.Index == l.index })
+	}
+	if l.ProtectsPoints() && slices.ContainsFunc(all, hasNumber) {
+		return Result{}
+	}
+
 	occasion := l.findOccasion(all)
 	for _, d := range all {
 		l.recordDeposit(d, occasion)

@@ -234,6 +234,7 @@ func (l *Ledger) displace(p *Placement) {
 		b := *p.Backup
 		b.BackupHost, b.Failure, b.Unfit, b.Asked, b.Unused = BackupHost{}, nil, nil, 0, false
 		b.FoundOf = ""
+		l.holdPoints(&b) // as in passBackup
 		p.Backup = &b
 	} else if p.Backup != nil {
 		p.Backup = &Backup{Every: p.Backup.Every, Pause: p.Backup.Pause, Began: p.Backup.Began}

@@ -156,3 +156,38 @@ func TestAShorterPeriodKeepsTheHistoryUntilTheOwnerGivesKeep(t *testing.T) {
 		l.wantHours(l.Object(Volume, "home"), "28/period")
 	}
 }
+
+func TestPointsOfAnEarlierClusterAreNotTakenForThoseWithTheirNumbers(t *testing.T) {
+	l := newBackedUpCluster(t)
+	for _, name := range []string{"data", "wal", "home"} {
+		l.create(name, labelledDaily)
+	}
+	l.passAt(1, "", "data", protocol.Consistent, "wal")
+	data := l.Object(Volume, "data")
+
+	// The second number is that of the next deposit.
+	l.do(Command{ReportPoints: &ReportPoints{Node: "b", Of: l.ProvenanceOf(l.Object(Volume, "home")), Points: []Copy{
+		{BackupHost: BackupHost{Stage: "old-1"}, Index: data.Backup.Copy.Index, Group: 1, At: start()},
+		{BackupHost: BackupHost{Stage: "old-2"}, Index: l.Index() + 3, At: start()},
+	}}})
+	if group := l.GroupOf(Point{data, data.Backup.Copy}); len(group) != 2 {
+		t.Errorf("the group is %+v", group)
+	}
+
+	l.passAt(24, "", "home", protocol.Consistent)
+	l.passAt(25, "", "home", protocol.Consistent)
+	l.wantHours(l.Object(Volume, "home"), "25/period 0/ 0/")
+}
+
+func TestADamagedPointPushesNoSoundOneOut(t *testing.T) {
+	l := newBackedUpCluster(t)
+	l.create("home", keepingTwo)
+	l.passAt(0, "", "home", protocol.Consistent)
+	l.passAt(24, "", "home", protocol.Consistent)
+	l.do(Command{Verify: &Verify{Volume: "home", BackupHost: l.Object(Volume, "home").Backup.Copy.BackupHost, Loss: CopyDamaged}})
+
+	l.passAt(48, "", "home", protocol.Consistent)
+	l.wantHours(l.Object(Volume, "home"), "48/period 24/period 0/period")
+	l.passAt(72, "", "home", protocol.Consistent)
+	l.wantHours(l.Object(Volume, "home"), "72/period 48/period")
+}

@@ -124,7 +124,9 @@ func (l *Ledger) GroupOf(p Point) []Point {
 			continue
 		}
 		for _, c := range o.Backup.Points() {
-			if c.Index == p.Copy.Index && c.Group == p.Copy.Group && c.Stage != p.Copy.Stage {
+			// A point from an earlier cluster may have the same number.
+			isSamePass := c.Index == p.Copy.Index && (c.pass() == p.Copy.pass() || !l.ProtectsPoints())
+			if isSamePass && c.Group == p.Copy.Group && c.Stage != p.Copy.Stage {
 				group = append(group, Point{o, c})
 			}
 		}

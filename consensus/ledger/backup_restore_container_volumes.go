@@ -104,10 +104,10 @@ func (l *Ledger) isNameInUse(plan *ContainerRestorePlan, was *Object) bool {
 }
 
 // findPrivateName returns an engines' name for an owner's volume that no volume has, not even one that may come back.
-func (l *Ledger) findPrivateName(called VolumeName, owner string) string {
+func (l *Ledger) findPrivateName(called VolumeName, owner string, taken ...string) string {
 	for try := 1; ; try++ {
 		key := objectKey{Volume, PrivateVolume(called, owner, try)}
-		if l.objects[key] == nil && !slices.ContainsFunc(l.lostObjects, func(o LostObject) bool { return o.Object.key() == key }) {
+		if l.objects[key] == nil && !slices.Contains(taken, key.name) && !slices.ContainsFunc(l.lostObjects, func(o LostObject) bool { return o.Object.key() == key }) {
 			return key.name
 		}
 	}

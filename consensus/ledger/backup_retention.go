@@ -67,10 +67,14 @@ func (is occasion) causeFor(s Subject, b *Backup, at time.Time) protocol.CopyCau
 // wantedPoints returns the restore points that a subject's backup keeps for its own sake.
 func (l *Ledger) wantedPoints(s Subject) []*Copy {
 	b := s.BackupRecord()
-	keep, counts := l.KeepOf(b), map[protocol.CopyCause]int{}
+	keep, usable, spoiled := l.KeepOf(b), map[protocol.CopyCause]int{}, map[protocol.CopyCause]int{}
 	wanted, reachesBack := b.Recorded(), false
 	for _, c := range b.Points() {
 		cause, age := cmp.Or(c.Cause, protocol.CausePeriod), b.Copy.At.Sub(c.At)
+		counts := usable
+		if c.Loss != "" && l.ProtectsPoints() { // it must not take the place of a sound point
+			counts = spoiled
+		}
 		counts[cause]++
 
 		var stays bool
@@ -79,6 +83,10 @@ func (l *Ledger) wantedPoints(s Subject) []*Copy {
 			reachesBack = keep == 1 || age/time.Duration(keep-1) >= almost(b.Every)
 		} else {
 			stays = age/time.Duration(keep) < b.Every && counts[cause] <= l.keptExtra(cause, keep)
+		}
+
+		if c.Loss != "" && l.ProtectsPoints() && usable[cause] >= keep { // enough sound points have followed
+			stays = stays && age < l.reachOf(b)
 		}
 
 		p, isContainer := s.(*Placement)

@@ -24,6 +24,8 @@ func (l *Ledger) MatchPoints(s Subject, name string, at protocol.At) ([]*Copy, *
 	switch {
 	case len(points) > 0:
 		return points, nil
+	case len(all) == 0 && l.ExplainAbsent(s) != "":
+		return nil, refuse(Conflict, "the backup of %s %s cannot be read now%s", kind, name, l.ExplainAbsent(s)).Refusal
 	case len(all) == 0 && kind == Volume:
 		return nil, refuse(Conflict, `no host has a backup of volume %s: see "ddocker volume backup"`, name).Refusal.WithAdvice(l.AdviseVolumeRestore(s.Thing().Key))
 	case len(all) == 0:
@@ -31,9 +33,19 @@ func (l *Ledger) MatchPoints(s Subject, name string, at protocol.At) ([]*Copy, *
 	case at.Consistent:
 		return nil, refuse(Conflict, "%s %s has no such backup that is consistent: leave out --consistent, or see %s", kind, name, see).Refusal
 	case at.Point != 0:
-		return nil, refuse(Conflict, "%s %s has no restore point %d: see %s", kind, name, at.Point, see).Refusal
+		return nil, refuse(Conflict, "%s %s has no restore point %d: see %s", kind, name, at.Point, see).Refusal.WithAdvice(l.ExplainAbsent(s))
 	}
 	return nil, refuse(Conflict, "%s %s has no restore point that old (the oldest is %s): see %s", kind, name, all[len(all)-1].Title(), see).Refusal
+}
+
+// ExplainAbsent returns words for the end of a refusal that name a host that has left with points of a subject, or "".
+func (l *Ledger) ExplainAbsent(s Subject) string {
+	for _, c := range s.BackupRecord().Points() {
+		if gone := l.GoneNode(c.Node); gone != nil && l.ProtectsPoints() {
+			return "; host " + gone.Name + " is out of the cluster with restore points, which return if an administrator joins it again"
+		}
+	}
+	return ""
 }
 
 // SelectPoint returns the restore point of a subject that a user means. A refusal calls the subject by the name.

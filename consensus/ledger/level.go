@@ -236,7 +236,8 @@ func sinceOfFields(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return c.Raise.To
-	case c.Inherit != nil && c.Inherit.hasProtectedPoints(), c.RestoreContainer != nil && c.RestoreContainer.To != "":
+	case c.Inherit != nil && c.Inherit.hasProtectedPoints(), c.RestoreContainer != nil && c.RestoreContainer.To != "",
+		c.ExtractPoints != nil && len(c.ExtractPoints.Taken) > 0:
 		return level31
 	case c.ofPoints():
 		return level29

@@ -190,6 +190,7 @@ func (l *Ledger) passBackup(chosen, old, origin *Object) {
 		l.keepLastCopy(chosen)
 		backup.Asked, backup.BackupHost, backup.Failure, backup.Unfit = l.index, BackupHost{}, nil, nil
 		backup.Removed, backup.FoundOf = false, ""
+		l.holdPoints(backup) // the points that a restore causes must not push out those that its owner may try next
 	}
 	l.changeVolume(chosen, func(o *Object) {
 		o.Backup = cmp.Or(backup, o.Backup)

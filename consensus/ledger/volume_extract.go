@@ -26,6 +26,8 @@ type ExtractPoints struct {
 	Targets map[string]string `json:"targets"`
 	By      string            `json:"by,omitempty"`
 	Discard bool              `json:"discard,omitempty"` // see [Restore.Linked]
+	// Taken are names of volumes that engines have outside the ledger, as from an earlier cluster.
+	Taken []string `json:"taken,omitempty"`
 }
 
 // Extraction returns the state of a volume's extraction, or "". The volume may be nil.
@@ -58,6 +60,11 @@ func (l *Ledger) WithFormerPoints(kept *Object) *Object {
 	return &o
 }
 
+// NameExtracted returns the engines' name that the command would give the new volume for a point.
+func (l *Ledger) NameExtracted(c *ExtractPoints, from Point) string {
+	return l.findPrivateName(l.LastName(from.Of), from.Of.Owner, c.Taken...)
+}
+
 func (l *Ledger) extractPoints(c *ExtractPoints) Result {
 	for stage, node := range c.Targets {
 		if l.findPoint(stage).Of == nil || l.nodes[node] == nil {
@@ -67,7 +74,7 @@ func (l *Ledger) extractPoints(c *ExtractPoints) Result {
 	for _, stage := range slices.Sorted(maps.Keys(c.Targets)) {
 		from, node := l.findPoint(stage), c.Targets[stage]
 		called, owner := l.LastName(from.Of), from.Of.Owner
-		name := l.findPrivateName(called, owner)
+		name := l.NameExtracted(c, from)
 		restore := &Restore{Stage: stage, Node: from.Copy.Node, Bytes: from.Copy.Bytes, State: ExtractionCopying, Linked: c.Discard}
 		l.putVolume(&Object{
 			Kind: Volume, Name: name, ID: name, Owner: owner, Home: node, Spec: renameSpec(from.Of.Spec, name), Created: l.at.UTC(), Index: l.index,

@@ -86,7 +86,7 @@ type Pulled struct {
 	OwnChange *Change
 	// Pause is zero unless one was asked for and needed.
 	Pause Pause
-	// Empty says that an atomic pass has found neither files nor directories.
+	// Empty says that an atomic pass has found nothing but directories.
 	Empty bool
 }
 

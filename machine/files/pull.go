@@ -71,7 +71,7 @@ func (in *intake) commit(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		r.Count, in.pulled.Empty, in.pulled.Unshared = &count.Count, count.Files == 0, count.Unshared
+		r.Count, in.pulled.Empty, in.pulled.Unshared = &count.Count, !count.HasFiles, count.Unshared
 	}
 	return in.complete(ctx, r, description)
 }

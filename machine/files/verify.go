@@ -20,6 +20,7 @@ func (r *record) count(ctx context.Context, generation int, volumes []string) (s
 		sum.Files += size.Files
 		sum.Length += size.Length
 		sum.Unshared += size.Unshared
+		sum.HasFiles = sum.HasFiles || size.HasFiles
 	}
 	return sum, nil
 }

@@ -166,6 +166,8 @@ func writeBackup(w io.Writer, kind Kind, name string, is *protocol.Backup, now t
 			describeExpiry(is.Expires), kind.command, name)
 	} else if !is.Expires.IsZero() {
 		period = "was removed, and its backup will be deleted" + describeExpiry(is.Expires)
+	} else if is.Ended {
+		period = "is lost or removed, so it gets no new backups"
 	}
 	if m := is.Awaits; m != nil {
 		period = fmt.Sprintf("gets no new backups, because its volume %s has moved to %s", m.Volume, m.From)

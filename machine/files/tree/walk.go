@@ -216,6 +216,8 @@ type Size struct {
 	Bytes int64
 	// Unshared are those of Bytes in files with one name.
 	Unshared int64
+	// HasFiles says that the tree has more than directories.
+	HasFiles bool
 	// Mounts are the paths of some of the mount points in it. A copy lacks what is mounted there.
 	Mounts []string
 }
@@ -228,6 +230,7 @@ func Measure(ctx context.Context, s Source) (size Size, err error) {
 		if s.Limit > 0 && total > float64(s.Limit+1) {
 			return io.EOF
 		}
+		size.HasFiles = size.HasFiles || !e.is(unix.S_IFDIR)
 		if size.Files++; handle == none {
 			return nil
 		}
