@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/docker/docker/api/types/mount"
 
@@ -94,29 +93,6 @@ func (b *library) judge() {
 			v.damagedOn = nil
 		}
 	})
-}
-
-// awaitNone reports the faults that last for settledWithin.
-func (b *library) awaitNone(listFaults func() []string) {
-	faults := listFaults()
-	for began := time.Now(); len(faults) > 0 && time.Since(began) < settledWithin; faults = listFaults() {
-		time.Sleep(300*time.Millisecond + time.Since(began)/4)
-	}
-	for _, fault := range faults {
-		b.wrong("%s", fault)
-	}
-}
-
-func (b *library) removeContainers(isMeant func(name string) bool) (wrong []string) {
-	for _, p := range b.machines[0].placements() {
-		if !isMeant(p.Name) {
-			continue
-		}
-		if err := b.try(b.machines[0], http.MethodDelete, "/containers/"+p.Name+"?force=1"); err != nil {
-			wrong = append(wrong, fmt.Sprintf("%s cannot be removed: %v", p.Name, err))
-		}
-	}
-	return wrong
 }
 
 func (b *library) listUnfinishedJobs() (wrong []string) {

@@ -49,6 +49,7 @@ func (s *simulation) play() {
 		s.rivalry.noteFault(t.fault, t.ends)
 		s.caravan.noteFault(t.fault, t.ends)
 		s.library.noteFault(t.fault, t.ends)
+		s.storage.noteFault(t.fault, t.ends)
 		cuts := t.fault.cuts()
 		if t.ends {
 			s.end(t.fault)

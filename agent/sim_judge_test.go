@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -369,4 +370,27 @@ func (s *simulation) losts() map[string]bool {
 		}
 	}
 	return lost
+}
+
+// awaitNone reports the faults that last for settledWithin.
+func (s *simulation) awaitNone(listFaults func() []string) {
+	faults := listFaults()
+	for began := time.Now(); len(faults) > 0 && time.Since(began) < settledWithin; faults = listFaults() {
+		time.Sleep(300*time.Millisecond + time.Since(began)/4)
+	}
+	for _, fault := range faults {
+		s.wrong("%s", fault)
+	}
+}
+
+func (s *simulation) removeContainers(isMeant func(name string) bool) (wrong []string) {
+	for _, p := range s.machines[0].placements() {
+		if !isMeant(p.Name) {
+			continue
+		}
+		if err := s.try(s.machines[0], http.MethodDelete, "/containers/"+cmp.Or(p.Container, p.Name)+"?force=1"); err != nil {
+			wrong = append(wrong, fmt.Sprintf("%s cannot be removed: %v", p.Name, err))
+		}
+	}
+	return wrong
 }

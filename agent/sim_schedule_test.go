@@ -30,6 +30,8 @@ type schedule struct {
 	Rescue *fault `json:",omitempty"`
 	// Crash befalls the machine that reaches its step, in a schedule of volumes.
 	Crash *fault `json:",omitempty"`
+	// Finale befalls a machine after all other faults are repaired, in a schedule of copies.
+	Finale *fault `json:",omitempty"`
 }
 
 // weather is the state of the network.

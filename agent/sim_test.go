@@ -51,10 +51,11 @@ type simulation struct {
 	points   map[pointID]seenPoint // the lock of the moves guards it
 	deaths   map[*fault]time.Time  // when a machine was first found dead in the trap
 	rivalry  *rivalry              // nil unless the schedule is one of preemption
-	caravan  *caravan              // nil unless it is one of moves, volumes or datasets
+	caravan  *caravan              // nil unless it is one of moves, volumes, datasets or copies
 	siege    *siege                // nil unless it is one of failovers
 	depot    *depot                // nil unless it is one of volumes
 	library  *library              // nil unless it is one of datasets
+	storage  *storage              // nil unless it is one of copies
 
 	mu         sync.Mutex // guards the fields below
 	works      []*work
@@ -110,6 +111,8 @@ func (s *simulation) more() *simHost {
 	switch {
 	case s.rivalry != nil:
 		s.rivalry.equip(m, s.plan.GPUs[len(s.machines)])
+	case s.storage != nil:
+		s.countDisk(m.member)
 	case s.library != nil:
 		s.library.equip(m, s.plan.GPUs[len(s.machines)])
 	case s.depot != nil:

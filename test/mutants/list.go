@@ -36,10 +36,11 @@ const (
 	failovers = "failovers"
 	volumes   = "volumes"
 	datasets  = "datasets"
+	copies    = "copies"
 )
 
 func (c *catcher) isSimulator() bool {
-	return slices.Contains([]string{simulator, turns, moves, failovers, volumes, datasets}, c.where)
+	return slices.Contains([]string{simulator, turns, moves, failovers, volumes, datasets, copies}, c.where)
 }
 
 // edit replaces lines of a file.

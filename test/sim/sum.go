@@ -101,6 +101,9 @@ const enoughFailovers = 40
 // enoughDatasets is the same for datasets.
 const enoughDatasets = 40
 
+// enoughCopies is the same for copies.
+const enoughCopies = 40
+
 // enoughTurns is the same for preemption.
 const enoughTurns = 100
 
@@ -123,6 +126,9 @@ func (s *sum) unreached() error {
 		s.checkEvents("datasets", enoughDatasets, "copies of datasets fetched", "copies of datasets evicted", "copies of datasets damaged",
 			"mishaps in a fetch of a dataset", "mishaps in a sync of a dataset", "starts with a dataset after a move",
 			"starts with a dataset, of sweeps", "starts with a dataset, of gangs", "starts with a dataset, of a pipeline's next step"),
+		s.checkEvents("copies", enoughCopies, "points with known files", "points that moved to another host", "points read on a reinstalled host",
+			"points read after their volume's removal", "points read with the last files of an emptied volume", "backups that failed",
+			"moves on small disks", "failovers on small disks", "volumes restored on small disks"),
 	)
 }
 
