@@ -84,7 +84,7 @@ func TestARestoreLeavesItsPointsAsTheyAre(t *testing.T) {
 		for _, h := range []*host{w.from, w.to} { // each has one of the points
 			must(t, h.Assemble(ctx, a))
 			h.SetFull(true)
-			must(t, h.Separate(ctx, "r"))
+			checkIs(t, h.Separate(ctx, "r"), files.ErrNoSpace)
 			h.checkLinked("r", true)
 			h.SetFull(false)
 			id, dirs := h.create()
