@@ -179,3 +179,10 @@ func TestAHostLeavesOnlyWhenItsUsedImageIsElsewhere(t *testing.T) {
 		s.must(s.useOnce(wanted{image: "mine:1"}))
 	})
 }
+
+func TestAnImageThatPlainDockerHasJustMadeRunsOnAnotherHost(t *testing.T) {
+	withCountedDisks(t, 3, func(s *saved) {
+		s.far.twin.AddLayered("mine:1", randomUnits(1))
+		s.must(s.useOnce(wanted{on: s.entry.name, image: "mine:1"}))
+	})
+}

@@ -125,7 +125,7 @@ func (n *Node) pick(ctx context.Context, c *ledger.Reserve) error {
 	found, refusal := n.Images.Find(c)
 	if refusal != nil && refusal.Code == ledger.Unknown && c.ImageID == "" {
 		if on := n.Images.FindOnHosts(ctx, c.Image); len(on) > 0 {
-			found, refusal = images.Located{On: on}, nil
+			found, refusal = n.awaitReported(ctx, c, images.Located{On: on}), nil
 		}
 	}
 	if refusal != nil {
@@ -143,6 +143,26 @@ func (n *Node) pick(ctx context.Context, c *ledger.Reserve) error {
 	}
 	c.Candidates, c.ImageID = hosts, found.ID
 	return nil
+}
+
+// reportPatience is how long a create waits for hosts to report an image that plain docker has just made.
+const reportPatience = 3 * time.Second
+
+// awaitReported returns where an image is that the ledger does not know yet. Only a known image can be copied, so it waits for the
+// report if no host with the image can take the container.
+func (n *Node) awaitReported(ctx context.Context, c *ledger.Reserve, unreported images.Located) images.Located {
+	if hosts, _ := n.rank(c, unreported); len(hosts) > 0 {
+		return unreported
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, reportPatience)
+	defer cancel()
+	for clock.Sleep(ctx, reportPatience/30) {
+		if found, refusal := n.Images.Find(c); refusal == nil {
+			return found
+		}
+	}
+	return unreported
 }
 
 // joinPatience is how long a create without a place waits for hosts that are just joining.
