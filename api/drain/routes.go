@@ -85,6 +85,10 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) error {
 		return err
 	}
 	e := protocol.Evacuation{Host: n.Name, Order: status.DescribeOrder(n.Evacuation), Silent: n.Node != a.Cfg.Self && !a.Cfg.Alive(n.Node), Containers: []protocol.Evacuee{}}
+	if n.Drained != "" {
+		voters := a.Cfg.Raft.Status().Voters
+		a.Cfg.Log.View(func(l *ledger.Ledger) { e.Vote = describeVote(a.CopyHosts(l), n, voters) })
+	}
 	if n.Evacuation == nil {
 		wire.Reply(w, http.StatusOK, e)
 		return nil
@@ -95,12 +99,10 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) error {
 		running = a.listRunning(c.Context(), n.Node)
 	}
 	var resumed map[int]*ledger.Placement
-	voters := a.Cfg.Raft.Status().Voters
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		e.Containers, resumed = listEvacuees(l, n, running, time.Now())
 		e.IdleVolumes = listMovingVolumes(l, n)
 		e.RestorePoints = listRestorePoints(a.CopyHosts(l), n)
-		e.Vote = describeVote(a.CopyHosts(l), n, voters)
 	})
 	a.addCopies(c.Context(), &e, n)
 	isOver := !slices.ContainsFunc(e.Containers, protocol.Evacuee.IsUnderWay)

@@ -71,7 +71,10 @@ func newNodeDrain(a *command.App) *cobra.Command {
 			case o.move:
 				return evacuate(c.Context(), a, hosts, o)
 			}
-			return a.EachDone(c.Context(), hosts, http.MethodPost, protocol.PathNodeDrain)
+			if err := a.EachDone(c.Context(), hosts, http.MethodPost, protocol.PathNodeDrain); err != nil {
+				return err
+			}
+			return awaitNeededVotes(c.Context(), a, hosts)
 		},
 	}
 	c.Flags().BoolVar(&o.move, "move", false, "Move the containers and idle volumes to other hosts")
@@ -80,6 +83,33 @@ func newNodeDrain(a *command.App) *cobra.Command {
 	c.Flags().BoolVar(&o.cancel, "cancel", false, "Stop moving containers; the hosts stay drained")
 	o.format.Flag(c)
 	return c
+}
+
+// awaitNeededVotes waits for the votes of drained hosts that can pass, if switching those hosts off would cost the quorum.
+func awaitNeededVotes(ctx context.Context, a *command.App, hosts []string) error {
+	cluster, err := a.Connect()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, votePatience)
+	defer cancel()
+
+	for len(hosts) > 0 {
+		var e protocol.Evacuation
+		cluster.Get(ctx, evacuationPath(hosts[0]), nil, &e) // the drain is done, and an older agent cannot tell
+		if e.Vote == nil || !e.Vote.IsNeeded || !e.Vote.MayPass {
+			hosts = hosts[1:]
+			continue
+		}
+
+		select {
+		case <-time.After(votePatience / 100):
+		case <-ctx.Done():
+			warnOfVote(a, &e)
+			return nil
+		}
+	}
+	return nil
 }
 
 func evacuationPath(host string) string {
