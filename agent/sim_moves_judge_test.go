@@ -530,6 +530,7 @@ func (c *caravan) clear(keeps func(*traveller) bool) {
 				c.note(-1, "rm volume %s: %v", v.Name, c.removeVolume(v.Name))
 			}
 		}
+		c.removeExpiringBackups()
 		for _, e := range all {
 			if !stays(e.Name) {
 				wrong = append(wrong, fmt.Sprint(e, " is left"))
@@ -541,7 +542,7 @@ func (c *caravan) clear(keeps func(*traveller) bool) {
 	}
 }
 
-// removeVolume removes a volume that the administrator has listed. One with a backup is removed by its owner, so that this goes too.
+// removeVolume removes a volume that the administrator has listed. One with a backup is removed by its owner, so that this expires.
 func (c *caravan) removeVolume(name string) error {
 	by := c.machines[0]
 	for _, o := range ledger.See(by.inside().Log, (*ledger.Ledger).BackedUpVolumes) {
@@ -550,4 +551,17 @@ func (c *caravan) removeVolume(name string) error {
 		}
 	}
 	return by.docker().VolumeRemove(c.soon(), name, false)
+}
+
+// removeExpiringBackups deletes the backups of the volumes that their owners have removed, instead of waiting until they expire.
+func (c *caravan) removeExpiringBackups() {
+	var list []protocol.ListedBackup
+	by := c.machines[0]
+	by.ask(http.MethodGet, protocol.PathVolumeBackups, &list) // the caller repeats this while stages are left
+
+	for _, b := range list {
+		if b.State == protocol.BackupRemoved && !b.Expires.IsZero() {
+			c.note(-1, "end the backup of %s: %v", b.Name, by.ask(http.MethodDelete, protocol.FillPath(protocol.PathVolumeBackup, b.ID)+"?force=1", nil))
+		}
+	}
 }
