@@ -36,12 +36,12 @@ func (l *Ledger) holdPoints(b *Backup) {
 	}
 }
 
-// adjustHolds prepares a user's change of a backup. A shorter period by itself deletes no history, but a new --keep holds for all
+// adjustHolds prepares a user's change of a backup. A shorter period by itself deletes no history, but a lower --keep holds for all
 // points except the last files of an emptied volume. The backup must not be the ledger's own.
 func (l *Ledger) adjustHolds(b *Backup, c *SetBackup) {
 	isShorter := c.Every > 0 && c.Every < b.Every
 	switch {
-	case c.Keep != 0:
+	case c.Keep != 0 && c.Keep < l.KeepOf(b):
 		for _, point := range b.Points() {
 			if point.Emptied.IsZero() {
 				b.changeCopy(point.Stage, func(_ *Backup, point *Copy) { point.Until = time.Time{} })

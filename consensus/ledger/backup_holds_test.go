@@ -133,7 +133,7 @@ func TestOnlyARemovalOfThatBackupOrdersItsDeletion(t *testing.T) {
 	l.wantOrders(DiscardRemoved, DiscardRemoved)
 }
 
-func TestAShorterPeriodKeepsTheHistoryUntilTheOwnerGivesKeep(t *testing.T) {
+func TestAShorterPeriodKeepsTheHistoryUntilTheOwnerLowersKeep(t *testing.T) {
 	for _, change := range []SetBackup{{Volume: "home"}, {Placement: "nb"}} {
 		l := newBackedUpCluster(t)
 		l.create("home", "{}")
@@ -146,6 +146,8 @@ func TestAShorterPeriodKeepsTheHistoryUntilTheOwnerGivesKeep(t *testing.T) {
 		copyAt(0, 24)
 
 		change.Every = time.Hour
+		l.doAt(24, Command{SetBackup: &change})
+		change.Keep = 2 // as it is
 		l.doAt(24, Command{SetBackup: &change})
 		copyAt(25, 26, 27)
 		l.wantHours(l.Object(Volume, "home"), "27/period 26/period 24/period 0/period")
