@@ -127,6 +127,12 @@ const level32 = 32
 // StoresRights reports whether the ledger is at level 32.
 func (l *Ledger) StoresRights() bool { return l.level >= level32 }
 
+// level33 is the first level at which hosts archive the ended members of jobs.
+const level33 = 33
+
+// Archives reports whether the ledger is at level 33.
+func (l *Ledger) Archives() bool { return l.level >= level33 }
+
 // KeepsDisks reports whether the ledger is at level 27.
 func (l *Ledger) KeepsDisks() bool { return l.level >= level27 }
 
