@@ -75,7 +75,7 @@ func (e *Engine) ContainersByID(ctx context.Context, ids ...string) ([]Container
 	for _, id := range ids {
 		wanted.Add("id", id)
 	}
-	return e.listContainers(ctx, container.ListOptions{All: true, Filters: wanted})
+	return e.listContainers(WithArchived(ctx), container.ListOptions{All: true, Filters: wanted})
 }
 
 // ContainersOf is like ContainersByID for those that were made for a placement.

@@ -25,6 +25,9 @@ type Storage struct {
 	Remap string `json:"remap,omitempty"`
 }
 
+// ArchiveDir returns the directory of the archived members of jobs. It is beside the layers, so that their files can be linked.
+func (s Storage) ArchiveDir() string { return filepath.Join(s.Layers, "ddocker-archive") }
+
 // StagesVolume is the agent's directory in [Storage.Volumes]. An engine that has restarted lists it as a volume, although no
 // volume can be created with such a name. The agent leaves it out of all lists.
 const StagesVolume = ".ddocker-stages"
@@ -32,6 +35,7 @@ const StagesVolume = ".ddocker-stages"
 // Directories are those of one container.
 type Directories struct {
 	Layer   string            // the upper directory of its overlay
+	Lower   []string          // the other directories, top first: the engine's own, then the image's layers
 	Volumes map[string]string // by the path at which it mounts them
 	Log     Log
 	Remap   string // see Storage
@@ -136,11 +140,12 @@ func (e *Engine) Directories(ctx context.Context, id string, volumes []string) (
 		return Directories{}, fmt.Errorf("inspect container %s: %w", id, err)
 	}
 	d := Directories{
-		Layer: in.GraphDriver.Data["UpperDir"], Volumes: map[string]string{}, Remap: remapOf(info),
+		Layer: in.GraphDriver.Data["UpperDir"], Lower: filepath.SplitList(in.GraphDriver.Data["LowerDir"]),
+		Volumes: map[string]string{}, Remap: remapOf(info),
 		Log: logOf(in.HostConfig.LogConfig.Type, filepath.Join(info.DockerRootDir, "containers", in.ID), in.ID),
 	}
 	if usesSnapshotter(info) {
-		if d.Layer, err = snapshotDir(ctx, info, in.ID); err != nil {
+		if d.Layer, d.Lower, err = snapshotDirs(ctx, info, in.ID); err != nil {
 			return Directories{}, err
 		}
 	}

@@ -41,6 +41,8 @@ type Config struct {
 	Freeze func(ctx context.Context, ids []string) (thaw func() error, err error)
 	// MakeRoom is called before each request that must work on a full disk. It may be nil.
 	MakeRoom func(context.Context)
+	// Archive, unless it is nil, gets the way to the engine. It returns a way that also answers for the archived members of jobs.
+	Archive func(engine http.RoundTripper) http.RoundTripper
 	// Logger gets a message when the engine was upgraded. Nil discards the log.
 	Logger *slog.Logger
 }
@@ -52,6 +54,7 @@ type Engine struct {
 	local     bool // dial goes to a unix socket of this machine
 	remote    bool // dial goes to a TCP address
 	transport *http.Transport
+	way       http.RoundTripper // leads through the archive to transport
 	log       *slog.Logger
 	root      string                                                                 // directory with /proc and /sys; "/" in production
 	cpuTime   func(container string) (time.Duration, error)                          // see Config
@@ -116,6 +119,9 @@ func New(cfg Config) (*Engine, error) {
 		MaxIdleConns:        maxIdle,
 		MaxIdleConnsPerHost: maxIdle,
 		IdleConnTimeout:     idleTimeout,
+	}
+	if e.way = (sender{e}); cfg.Archive != nil {
+		e.way = cfg.Archive(e.way)
 	}
 	return e, nil
 }

@@ -40,24 +40,30 @@ func snapshotterRoot(ctx context.Context, info system.Info) (string, error) {
 	return "", outOfReach("its containerd does not tell the directory of the snapshotter %s", info.Driver)
 }
 
-// snapshotDir returns the upper directory of a container. Its snapshot has its ID.
-func snapshotDir(ctx context.Context, info system.Info, id string) (string, error) {
+// snapshotDirs returns the directories of the overlay of a container. Its snapshot has its ID.
+func snapshotDirs(ctx context.Context, info system.Info, id string) (upper string, lower []string, err error) {
 	conn, err := dialContainerd(info)
 	if err != nil {
-		return "", err
+		return "", nil, err
 	}
 	defer conn.Close()
 	ctx = metadata.AppendToOutgoingContext(ctx, "containerd-namespace", info.Containerd.Namespaces.Containers)
 	reply, err := snapshots.NewSnapshotsClient(conn).Mounts(ctx, &snapshots.MountsRequest{Snapshotter: info.Driver, Key: id})
 	if err != nil {
-		return "", fmt.Errorf("ask containerd for the files of container %s: %w", id, err)
+		return "", nil, fmt.Errorf("ask containerd for the files of container %s: %w", id, err)
 	}
 	for _, m := range reply.Mounts {
 		for _, option := range m.Options {
 			if dir, ok := strings.CutPrefix(option, "upperdir="); ok {
-				return dir, nil
+				upper = dir
+			}
+			if dirs, ok := strings.CutPrefix(option, "lowerdir="); ok {
+				lower = strings.Split(dirs, ":")
 			}
 		}
+		if upper != "" {
+			return upper, lower, nil
+		}
 	}
-	return "", outOfReach("its containerd has no overlay for container %s", id)
+	return "", nil, outOfReach("its containerd has no overlay for container %s", id)
 }

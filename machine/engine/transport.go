@@ -37,7 +37,7 @@ func (rt roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 		rt.e.makeRoom(req.Context())
 	}
 	ended := rt.e.watchRequest(req)
-	resp, err := rt.e.send(out)
+	resp, err := rt.e.way.RoundTrip(out)
 	ended(resp)
 	if err != nil {
 		if req.Context().Err() == nil {
@@ -82,10 +82,13 @@ func explainAway(resp *http.Response) error {
 	return err
 }
 
-// send sends a request. It sends it once more if the engine cannot have seen it, because the idle
+// sender is the direct way to the engine.
+type sender struct{ *Engine }
+
+// RoundTrip sends a request. It sends it once more if the engine cannot have seen it, because the idle
 // connection had been closed by an engine that has ended. net/http does that by itself, but not for
 // a POST.
-func (e *Engine) send(req *http.Request) (*http.Response, error) {
+func (e sender) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := e.transport.RoundTrip(req)
 	if err == nil || err.Error() != closedIdle {
 		return resp, err

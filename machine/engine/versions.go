@@ -70,7 +70,7 @@ func (e *Engine) speak(ctx context.Context) (*dialect, error) {
 	}
 	// Neither WithHost nor WithDialContext: both would replace our transport.
 	d.client, err = client.NewClientWithOpts(client.WithVersion(version),
-		client.WithHTTPClient(&http.Client{Transport: e.RoundTripper(), CheckRedirect: client.CheckRedirect}))
+		client.WithHTTPClient(&http.Client{Transport: ownTransport{e.RoundTripper()}, CheckRedirect: client.CheckRedirect}))
 	if err != nil {
 		return nil, fmt.Errorf("make docker client: %w", err)
 	}

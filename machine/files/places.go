@@ -74,6 +74,15 @@ func (s *Store) askStorage(ctx context.Context) (engine.Storage, error) {
 	return storage, err
 }
 
+// ArchiveDir returns the present [engine.Storage.ArchiveDir], which may not exist yet.
+func (s *Store) ArchiveDir(ctx context.Context) (string, error) {
+	storage, err := s.cfg.Disks.Storage(ctx)
+	if err != nil {
+		return "", s.classify(err)
+	}
+	return storage.ArchiveDir(), nil
+}
+
 // stageDirs are the directories that may have parts of stages.
 type stageDirs struct {
 	layers, data, volumes string

@@ -57,6 +57,8 @@ type Files interface {
 	CopyPoint(ctx context.Context, node, stage, basis string, draft []byte) error
 	// ForgetDriver removes what NVIDIA's toolkit has written into a container that cannot start meanwhile.
 	ForgetDriver(ctx context.Context, container string) error
+	// ArchiveDir returns the directory of this host's archived members and their code.
+	ArchiveDir(ctx context.Context) (string, error)
 	// PassLayer and PassLog give a new container the writable layer and the log of another one of this host.
 	PassLayer(ctx context.Context, from, to string) error
 	PassLog(ctx context.Context, from, to string) error

@@ -1,0 +1,33 @@
+package engine
+
+import (
+	"context"
+	"net/http"
+)
+
+// A client's list has the archived members of jobs. The lists of an [Engine]'s own methods leave them out, so that the agent's
+// work does not grow with them.
+
+// archivedKey is the key of a context's value that says whether lists have the archived members.
+type archivedKey struct{}
+
+// WithArchived returns a context with which the agent's own lists have the archived members, too.
+func WithArchived(ctx context.Context) context.Context {
+	return context.WithValue(ctx, archivedKey{}, true)
+}
+
+// ListsArchived reports whether the answer to a request with this context should have the archived members.
+func ListsArchived(ctx context.Context) bool {
+	lists, isSet := ctx.Value(archivedKey{}).(bool)
+	return lists || !isSet
+}
+
+// ownTransport marks the requests of an [Engine]'s own client.
+type ownTransport struct{ next http.RoundTripper }
+
+func (t ownTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	if ctx := req.Context(); ctx.Value(archivedKey{}) == nil {
+		req = req.WithContext(context.WithValue(ctx, archivedKey{}, false))
+	}
+	return t.next.RoundTrip(req)
+}
