@@ -298,6 +298,7 @@ func (l *Ledger) setCopiesAside(kept LostEntry, owner string, b Backup) {
 		q.Account = ""
 	}
 	q.ID, q.Container, q.Owner, q.Was, q.QueueEntry, q.Job, q.Preemption = id[32:], id, owner, nil, nil, nil, nil
+	q.Archive = nil
 	b.Unused = true
 	q.Backup = &b
 	kept.At, kept.Quiet = l.at.UTC(), true

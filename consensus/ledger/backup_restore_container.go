@@ -359,6 +359,7 @@ func (plan *ContainerRestorePlan) newPlacement() *Placement {
 	p, without := plan.Before.Placement, slices.Concat(plan.Unnamed, plan.Empty)
 	p.Was = append(slices.Clone(p.Was), Instance{Node: p.Node, ID: p.Container})
 	p.Node, p.Container, p.Request, p.Grant, p.Written = plan.Node, "", anywhere(p.Request), plan.place, true
+	p.Archive = nil
 	p.QueueEntry, p.Preemption, p.Replaces, p.Start, p.Why, p.Restart = nil, nil, "", "", "", cmp.Or(p.Restart, plan.Copy.Restart)
 	p.Name, p.Seen, p.Clients, p.Remount = plan.Name, StateReport{}, 0, nil
 	dropped := slices.Concat(plan.dropped, plan.Copy.Added)

@@ -105,6 +105,7 @@ type Command struct {
 	ChooseVolumes *ChooseVolumes `json:"chooseVolumes,omitempty"`
 
 	Recode        *Recode        `json:"recode,omitempty"`
+	Archive       *Archive       `json:"archive,omitempty"`
 	UpdateJob     *UpdateJob     `json:"updateJob,omitempty"`
 	ReportRemount *ReportRemount `json:"reportRemount,omitempty"`
 

@@ -30,6 +30,7 @@ var rights = []struct {
 	{"a finds it expired", Command{Release: &Release{Placement: "p", Node: "a", Expired: true}}, true, false},
 	{"it is abandoned", Command{Release: &Release{Placement: "p", Expired: true}}, true, true},
 	{"a rename", Command{Rename: &Rename{Placement: "p", Name: "n"}}, true, true},
+	{"a has archived a member", Command{Archive: &Archive{Placement: "p", Node: "a"}}, true, false},
 	{"a container of a rests", Command{Rest: &Rest{Placement: "p", Node: "a"}}, true, false},
 	{"it is called", Command{Dispatch: &Dispatch{Placement: "p"}}, true, true},
 	{"it runs", Command{Begin: &Begin{Placement: "p", Node: "a"}}, true, false},

@@ -350,6 +350,9 @@ func (l *Ledger) confirm(c *Confirm) Result {
 	p := *old
 	p.Container, p.ImageID, p.Written = c.Container, cmp.Or(c.ImageID, p.ImageID), p.Written || c.Written
 	p.takeCode()
+	if p.Container != old.Container {
+		p.Archive = nil
+	}
 	if l.level >= level8 && old.Container != "" && old.Container != c.Container { // it was recreated
 		if p.Was = append(slices.Clone(old.Was), Instance{Node: old.Node, ID: old.Container}); l.KeepsMigrations() {
 			l.forgetOldest(&p)

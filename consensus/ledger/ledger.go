@@ -225,6 +225,8 @@ type Placement struct {
 	Job *Job `json:"job,omitempty"`
 	// End says how its last run has ended, until it is started again.
 	End *End `json:"end,omitempty"`
+	// Archive is set while its container is in its host's archive: see [Placement.IsDormant].
+	Archive *Archived `json:"archive,omitempty"`
 	// Excess says that it uses more than its share of a GPU, or was stopped for that: see [Placement.PresentExcess].
 	Excess *Excess `json:"excess,omitempty"`
 	// Stopped says that a user has stopped the present run: see [Stop]. The cluster does not start the container then.

@@ -143,6 +143,7 @@ func (l *Ledger) allotAll(n *Node, group []*Placement, beside *Reserve) (grants 
 func (l *Ledger) relocate(old *Placement, to *Node, g sched.Grant) {
 	p := *old
 	p.Node, p.Grant, p.Container, p.Last = to.Node, g, "", nil
+	p.Archive = nil
 	if p.QueueEntry == nil {
 		p.Restart = l.policyAfterGrant(old) // otherwise its holder needs it for the start
 	}

@@ -166,6 +166,7 @@ func (l *Ledger) swapSides(p *Placement) {
 		p.Migration.Other.Kept = old.Grant.Ports
 	}
 	p.Node, p.Container, p.Type, p.Request, p.Grant, p.Last = to.Node, to.Container, to.Type, to.Request, to.Place, nil
+	p.Archive = nil
 	if !to.Holds {
 		p.Grant, p.Last = sched.Grant{Ports: to.Kept}, &to.Place
 	} else if !p.HasQueueEntry() {
