@@ -27,6 +27,7 @@ func (a *agent) buildImages() {
 		From:   func(r *http.Request) string { return link.CallerNode(r.Context()) },
 		Room:   a.room,
 		Remove: own.remove,
+		Revive: func(ctx context.Context, id string) error { return a.node.Images.ReviveCode(ctx, id) },
 		Logger: a.Cfg.Logger,
 		Crash:  a.Cfg.Crash,
 	})

@@ -11,8 +11,11 @@ type ShareImage struct {
 }
 
 // IsImageShared reports whether all users may use the image by this name, whatever the setting "visibility" says.
-// A name without an owner is always shared.
-func (l *Ledger) IsImageShared(i *Image) bool { return l.sharesImageOf(i.Owner, i.Shared) }
+// A name without an owner is always shared, except that of an archive's base, which may have the layers of a private image.
+func (l *Ledger) IsImageShared(i *Image) bool {
+	isBase := l.Archives() && IsBaseName(i.Name)
+	return !isBase && l.sharesImageOf(i.Owner, i.Shared)
+}
 
 func (l *Ledger) sharesImageOf(owner string, stored bool) bool {
 	if !l.StoresRights() {

@@ -20,6 +20,8 @@ type Request struct {
 	// Holders returns the IDs of the nodes that may have the image, best first. It is called
 	// again before each attempt.
 	Holders func() []string
+	// Recipe, unless it is nil, takes the place of Holders.
+	Recipe *Recipe
 	// Keep gives the image a name. It runs when the image is here and verified, before Bring
 	// returns. If it fails, the transferred image is removed. With a nil Keep the image stays
 	// without a name.
@@ -63,6 +65,7 @@ func (m *Mover) Bring(ctx context.Context, want Request) error {
 type flight struct {
 	id      string
 	purpose disk.Purpose // that of the first caller
+	recipe  *Recipe      // likewise
 	news    board
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
@@ -102,7 +105,7 @@ func (m *Mover) join(want Request) (*flight, *caller, error) {
 	c := &caller{want: want}
 	if f == nil {
 		f = newFlight(want.ID)
-		f.purpose = want.Purpose
+		f.purpose, f.recipe = want.Purpose, want.Recipe
 		m.flights[want.ID] = f
 		m.calls.Go(func() { m.fly(f) })
 	}
@@ -211,6 +214,10 @@ func (m *Mover) obtain(f *flight) (brought bool, err error) {
 		return interrupted, nil
 	case !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrIncomplete):
 		return false, fmt.Errorf("look for image %s on this host: %w", short(f.id), err)
+	}
+	if f.recipe != nil { // it takes no slot, because the transfers that hold them may wait for recipes on other hosts
+		err := m.restore(f.ctx, f.recipe)
+		return err == nil, err
 	}
 	select {
 	case m.slots <- struct{}{}:

@@ -44,11 +44,16 @@ func (m *Mover) Extend(ctx context.Context, e Extension) (id string, err error) 
 	if err != nil {
 		return "", err
 	}
-	top := im.Layers[len(im.Layers)-1]
+	top := im.Top()
 	if !slices.Contains(missing, top) {
 		missing = append(missing, top) // to know the digest of another user's layer is not enough to get it
 	}
-	space, err := m.allow(ctx, im.ID, missing, disk.ForCode, base.ID)
+	return m.loadExtended(ctx, im, missing, e)
+}
+
+// loadExtended loads an image whose missing layers are in the extension or in its base. Its results are those of Extend.
+func (m *Mover) loadExtended(ctx context.Context, im *Image, missing []Layer, e Extension) (id string, err error) {
+	space, err := m.allow(ctx, im.ID, missing, disk.ForCode, e.Base)
 	if err != nil {
 		return "", err
 	}
@@ -60,7 +65,7 @@ func (m *Mover) Extend(ctx context.Context, e Extension) (id string, err error) 
 			if l.DiffID == e.DiffID {
 				return copyVerified(w, e)
 			}
-			return m.copyLayer(ctx, w, base.ID, l)
+			return m.copyLayer(ctx, w, e.Base, l)
 		})
 		w.CloseWithError(err)
 		packed <- err

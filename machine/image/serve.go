@@ -61,7 +61,24 @@ func (m *Mover) lookUp(w http.ResponseWriter, r *http.Request) (*Image, error) {
 	if !isDigest(id) {
 		return nil, fmt.Errorf("%w %.80q", ErrNotFound, id)
 	}
-	return patiently(w, r, func(ctx context.Context) (*Image, error) { return m.cfg.Backend.Image(ctx, id) })
+	return patiently(w, r, func(ctx context.Context) (*Image, error) {
+		im, err := m.cfg.Backend.Image(ctx, id)
+		if !errors.Is(err, ErrNotFound) || m.cfg.Revive == nil || m.isFetching(id) {
+			return im, err
+		}
+
+		if err := m.cfg.Revive(ctx, id); err != nil {
+			return nil, err
+		}
+		return m.cfg.Backend.Image(ctx, id)
+	})
+}
+
+// isFetching reports whether this host asks others for an image. Two such hosts must not wait for each other.
+func (m *Mover) isFetching(id string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.flights[id] != nil && m.flights[id].recipe == nil
 }
 
 // patiently waits for the result of do, and sends interim responses to the client meanwhile. It

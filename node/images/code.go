@@ -13,17 +13,27 @@ import (
 // Extend makes an image of one that this engine has and another layer: see [image.Mover.Extend].
 func (n *Images) Extend(ctx context.Context, e image.Extension) (id string, err error) {
 	n.Cfg.Images.Used(e.Base)
-	if ledger.See(n.Cfg.Log, n.lastCodeRemoval) != 0 { // if these are the same files, that removal would take the new image
-		if _, err := n.SettleImages(ctx, 0); err != nil {
-			return "", err
-		}
+	if err := n.settleCodeRemovals(ctx); err != nil {
+		return "", err
 	}
 	return n.Cfg.Images.Extend(ctx, e)
 }
 
-// OpenCode returns what reads the submitted directory in an image of this engine, by the cluster's ID.
+// settleCodeRemovals is called before code is loaded. If these are the same files, a pending removal would take the new image.
+func (n *Images) settleCodeRemovals(ctx context.Context) (err error) {
+	if ledger.See(n.Cfg.Log, n.lastCodeRemoval) != 0 {
+		_, err = n.SettleImages(ctx, 0)
+	}
+	return err
+}
+
+// OpenCode returns what reads the submitted directory in an image of this host's archive or engine, by the cluster's ID.
 func (n *Images) OpenCode(ctx context.Context, id string) files.OpenCode {
 	return func() (io.ReadCloser, error) {
+		if dir := n.findCodeDir(ctx, id); dir != "" {
+			return dir.openLayer()
+		}
+
 		im, err := n.Cfg.Library.Image(ctx, id)
 		if err != nil {
 			return nil, err
@@ -31,7 +41,7 @@ func (n *Images) OpenCode(ctx context.Context, id string) files.OpenCode {
 		if len(im.Layers) == 0 {
 			return nil, image.ErrNotFound
 		}
-		return n.Cfg.Library.Open(ctx, id, im.Layers[len(im.Layers)-1].Chain, 0)
+		return n.Cfg.Library.Open(ctx, id, im.Top().Chain, 0)
 	}
 }
 

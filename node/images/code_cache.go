@@ -22,6 +22,8 @@ const (
 	SubmitPatience = time.Hour
 	// codeSettles is how long code must be without containers, so that it outlasts the replacement of its only container.
 	codeSettles = 2 * time.Second
+	// removalsAtOnce is how many removals an engine has before it. A submit may have to wait for them.
+	removalsAtOnce = 4
 )
 
 // CodeCache decides when the images of submitted directories go. Every node has its own, which begins empty with the agent.
@@ -30,6 +32,7 @@ type CodeCache struct {
 	seen       map[string]codeState // by name
 	isSettling bool                 // a removal may become due within codeSettles
 	removal    uint64               // log index of the last removal for which Reconcile was woken
+	proposed   time.Time            // when the last removal was proposed
 }
 
 // codeState is what a node has seen of an image since its latest submit.
@@ -47,11 +50,14 @@ func codeSize(i *ledger.Image) int64 {
 	return i.Layers[len(i.Layers)-1].Size
 }
 
+// expires reports whether the cache decides when the image with this name goes.
+func expires(name string) bool { return ledger.IsCodeName(name) || ledger.IsBaseName(name) }
+
 // findIdle updates the states, and returns the code that nothing needs, the latest submit first.
 func (c *CodeCache) findIdle(l *ledger.Ledger, now time.Time) (idle []*ledger.Image) {
 	before := c.seen
 	c.seen, c.isSettling = map[string]codeState{}, false
-	all := slices.DeleteFunc(l.Images(), func(i *ledger.Image) bool { return i.ID == "" || !ledger.IsCodeName(i.Name) })
+	all := slices.DeleteFunc(l.Images(), func(i *ledger.Image) bool { return i.ID == "" || !expires(i.Name) })
 	if len(all) == 0 {
 		return nil
 	}
@@ -62,7 +68,8 @@ func (c *CodeCache) findIdle(l *ledger.Ledger, now time.Time) (idle []*ledger.Im
 			state = codeState{submitted: i.Created, awaitedUntil: now.Add(SubmitPatience)}
 		}
 		given, isNeeded := uses[i.ID]
-		if isNeeded && !given.Before(i.Created) {
+		hasArrived := !given.Before(i.Created) || ledger.IsBaseName(i.Name)
+		if isNeeded && hasArrived {
 			state.awaitedUntil = time.Time{}
 		}
 		state.idleSince = cmp.Or(state.idleSince, now)
@@ -88,7 +95,7 @@ func (c *CodeCache) plan(l *ledger.Ledger, now time.Time) (due []ledger.Unname) 
 	for _, i := range c.findIdle(l, now) {
 		isOld := now.Sub(c.seen[i.Name].idleSince) >= CodeLife
 		isOnFullHost := slices.ContainsFunc(l.ImageHolders(i.ID), l.HasFullDisk)
-		fits := count < cachedCodeImages && bytes+codeSize(i) <= cachedCodeBytes
+		fits := ledger.IsCodeName(i.Name) && count < cachedCodeImages && bytes+codeSize(i) <= cachedCodeBytes
 		switch {
 		case l.KeepsDisks() && (isOld || isOnFullHost || !fits):
 			due = append(due, ledger.Unname{Name: i.Name, ID: i.ID, Created: i.Created})
@@ -101,10 +108,28 @@ func (c *CodeCache) plan(l *ledger.Ledger, now time.Time) (due []ledger.Unname) 
 	return due
 }
 
+// pace returns those of the due removals that begin now. A backlog waits until the engines have done the last ones, but not for
+// removals that are stuck.
+func (c *CodeCache) pace(l *ledger.Ledger, due []ledger.Unname, alive func(node string) bool, now time.Time) (next []ledger.Unname) {
+	isBusy := func(node string) bool {
+		return alive(node) && now.Sub(c.proposed) < expireEvery && len(l.Removals(node)) >= removalsAtOnce
+	}
+	for _, u := range due[:min(len(due), removalsAtOnce)] {
+		if !slices.ContainsFunc(l.ImageHolders(u.ID), isBusy) {
+			next = append(next, u)
+		}
+	}
+
+	if len(next) > 0 {
+		c.proposed = now
+	}
+	return next
+}
+
 // lastCodeRemoval returns the log index of the latest removal of code that this host has yet to carry out, or 0.
 func (n *Images) lastCodeRemoval(l *ledger.Ledger) (index uint64) {
 	for _, r := range l.Removals(n.Cfg.ID) {
-		if ledger.IsCodeName(r.Name) {
+		if expires(r.Name) {
 			index = max(index, r.Index)
 		}
 	}
@@ -119,11 +144,12 @@ func (n *Images) ExpireCode(ctx context.Context, c *CodeCache, now time.Time) er
 		n.Kick()
 	}
 	due := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []ledger.Unname {
-		return slices.DeleteFunc(c.plan(l, now), func(u ledger.Unname) bool {
+		own := slices.DeleteFunc(c.plan(l, now), func(u ledger.Unname) bool {
 			holders := l.ImageHolders(u.ID)
 			first := slices.IndexFunc(holders, n.Cfg.Peers.Alive)
 			return first < 0 || holders[first] != n.Cfg.ID
 		})
+		return c.pace(l, own, n.Cfg.Peers.Alive, now)
 	})
 	ctx, cancel := context.WithTimeout(ctx, host.ProposeTimeout)
 	defer cancel()
@@ -145,8 +171,16 @@ const expireEvery = time.Minute
 // ExpireCodeLoop removes the images of submitted directories that are no longer used, until ctx ends.
 func (n *Images) ExpireCodeLoop(ctx context.Context) {
 	var code CodeCache
+	tried, triedSince := map[string]bool{}, time.Now()
 	for clock.Sleep(ctx, host.LookEvery) {
 		changed := n.Cfg.Changed()
+		if time.Since(triedSince) >= expireEvery {
+			tried, triedSince = map[string]bool{}, time.Now()
+		}
+		if err := n.tendArchive(ctx, tried); err != nil && ctx.Err() == nil {
+			n.Log.Warn("could not update the images of archived members", "err", err)
+		}
+
 		if err := n.ExpireCode(ctx, &code, time.Now()); err != nil && ctx.Err() == nil {
 			n.Log.Warn("could not remove the image of a submitted directory", "err", err)
 		}

@@ -20,6 +20,7 @@ type Images struct {
 	Named chan struct{}
 	// fetches are the copies that come here.
 	fetches fetches
+	archive codeArchive
 	// Naming is held while the images are listed and the list is acted on. If Telling is needed
 	// too, Naming is taken first.
 	Naming host.Mutex
@@ -49,6 +50,7 @@ type Images struct {
 func New(h *host.Host) *Images {
 	return &Images{
 		Host: h, Named: make(chan struct{}, 1), Naming: make(host.Mutex, 1), pulling: map[string]bool{},
+		archive:    codeArchive{changing: make(host.Mutex, 1), unused: map[string]bool{}},
 		committing: map[string]*host.Call{}, Fetching: map[string]errand{}, identities: map[string]identity{}, evicting: map[string]chan struct{}{},
 	}
 }

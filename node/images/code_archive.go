@@ -1,0 +1,242 @@
+package images
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"ddocker/consensus/ledger"
+	"ddocker/internal/durable"
+	"ddocker/machine/disk"
+	"ddocker/machine/engine"
+	"ddocker/machine/image"
+	"ddocker/node/host"
+)
+
+// The archive has a directory for each code image, named by the digits of its ID. The other layers stay in the engine, in an
+// image of their own: see [image.BaseOf].
+const (
+	dirCode   = "code"
+	fileLayer = "layer.tar"
+	fileImage = "image.json"
+	// dirPartial is a directory that is being written or removed.
+	dirPartial = "partial"
+)
+
+// codeArchive is what the agent remembers of archived code.
+type codeArchive struct {
+	// changing is held while a directory is written or removed. It guards the fields below.
+	changing host.Mutex
+	// unused has the IDs of the code that no archived member uses, and that waits for the ledger to agree.
+	unused map[string]bool
+	isUsed func(code string) bool // of the last sweep
+}
+
+// codeDir is the directory of one image in the archive. It is complete if it exists.
+type codeDir string
+
+func (n *Images) codeDirOf(ctx context.Context, id string) (codeDir, error) {
+	digits, err := image.SHA256Hex(id)
+	if err != nil {
+		return "", err
+	}
+	archive, err := n.Cfg.Files.ArchiveDir(ctx)
+	return codeDir(filepath.Join(archive, dirCode, digits)), err
+}
+
+func (d codeDir) partial() string { return filepath.Join(filepath.Dir(string(d)), dirPartial) }
+
+func (d codeDir) openLayer() (io.ReadCloser, error) {
+	return os.Open(filepath.Join(string(d), fileLayer))
+}
+
+func (d codeDir) readImage() (*image.Image, error) {
+	path := filepath.Join(string(d), fileImage)
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+
+	var im image.Image
+	if json.Unmarshal(text, &im) != nil || len(im.Layers) < 2 {
+		return nil, fmt.Errorf("%s is damaged", path)
+	}
+	return &im, nil
+}
+
+// findCodeDir returns the directory of an image, or "" if the archive does not have it.
+func (n *Images) findCodeDir(ctx context.Context, id string) codeDir {
+	if n.Cfg.Files == nil {
+		return ""
+	}
+	dir, err := n.codeDirOf(ctx, id)
+	if err == nil {
+		_, err = os.Stat(string(dir))
+	}
+	if err != nil {
+		return ""
+	}
+	return dir
+}
+
+// ArchiveCode stores the code of a member that is about to be archived. It returns the name of the code's directory, or "" if
+// the member keeps its whole image, and the value for [ledger.Archived.Base].
+func (n *Images) ArchiveCode(ctx context.Context, p *ledger.Placement) (code, base string, err error) {
+	im, err := n.storeCode(ctx, p)
+	if err != nil {
+		return "", "", fmt.Errorf("archive the image of container %s on host %s: %w", p.Name, n.Cfg.Name, err)
+	}
+	if im == nil {
+		return "", p.ImageID, nil
+	}
+
+	below, err := image.BaseOf(im)
+	if err == nil && !ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.KeepsBase(n.Cfg.ID, below.ID) }) {
+		err = n.bringBase(ctx, below.ID, &image.Recipe{Image: below, From: im.ID})
+	}
+	if err != nil {
+		return "", "", fmt.Errorf("keep the base image of container %s on host %s: %w", p.Name, n.Cfg.Name, err)
+	}
+	return strings.TrimPrefix(im.ID, "sha256:"), below.ID, nil
+}
+
+// storeCode returns the image of a member once the archive has it, or nil for a member without code.
+func (n *Images) storeCode(ctx context.Context, p *ledger.Placement) (*image.Image, error) {
+	// If the image was removed by force, only the container holds its layers, so this error keeps the container.
+	hasFiles, err := n.hasSavedFiles(ctx, p.ImageID)
+	if err != nil || hasFiles || !ledger.IsCodeName(p.Image) {
+		return nil, err
+	}
+	dir, err := n.codeDirOf(ctx, p.ImageID)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := n.archive.changing.Acquire(ctx); err != nil {
+		return nil, err
+	}
+	defer n.archive.changing.Release()
+	delete(n.archive.unused, p.ImageID)
+
+	im, err := dir.readImage()
+	if errors.Is(err, fs.ErrNotExist) {
+		if im, err = n.Cfg.Library.Image(ctx, p.ImageID); err != nil || len(im.Layers) < 2 {
+			return nil, err
+		}
+		err = n.writeCode(ctx, dir, im)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return im, durable.Sync(filepath.Dir(string(dir))) // also if an earlier agent has ended just before this
+}
+
+// hasSavedFiles reports whether an image of this engine has [engine.LabelFiles].
+func (n *Images) hasSavedFiles(ctx context.Context, id string) (bool, error) {
+	own, err := n.Cfg.Library.EngineID(ctx, id)
+	if err != nil {
+		return false, err
+	}
+	config, err := n.Cfg.Engine.ImageConfig(ctx, own)
+	return config.Labels[engine.LabelFiles] != "", err
+}
+
+// writeCode creates the directory of an image that this engine has.
+func (n *Images) writeCode(ctx context.Context, dir codeDir, im *image.Image) error {
+	partial := dir.partial()
+	if err := os.MkdirAll(partial, 0o700); err != nil {
+		return err
+	}
+	defer os.RemoveAll(partial)
+
+	need := disk.Need{Dir: partial, Size: disk.Mark{Bytes: im.Top().Size, Files: 2}}
+	claim, err := n.Cfg.Room.Reserve(ctx, disk.Request{Purpose: disk.ForOptional, Needs: []disk.Need{need}})
+	if err != nil {
+		return err
+	}
+	defer claim.Release()
+
+	layer, err := os.OpenFile(filepath.Join(partial, fileLayer), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(n.Cfg.Images.CopyTop(ctx, layer, im), layer.Sync(), layer.Close()); err != nil {
+		return err
+	}
+
+	text, err := json.Marshal(im)
+	if err != nil {
+		return err
+	}
+	archive := filepath.Dir(filepath.Dir(partial))
+	if err := errors.Join(durable.Write(filepath.Join(partial, fileImage), text), durable.Sync(archive)); err != nil {
+		return err
+	}
+	return os.Rename(partial, string(dir))
+}
+
+// SweepCode removes the code that no archived member uses. While the ledger has a member with that code on this host, the member
+// may be on its way into the archive, so the removal is left to [Images.ExpireCodeLoop].
+func (n *Images) SweepCode(ctx context.Context, isUsed func(code string) bool) error {
+	if err := n.findUnusedCode(ctx, isUsed); err != nil {
+		return err
+	}
+	return n.removeUnusedCode(ctx)
+}
+
+func (n *Images) findUnusedCode(ctx context.Context, isUsed func(code string) bool) error {
+	archive, err := n.Cfg.Files.ArchiveDir(ctx)
+	if err != nil {
+		return err
+	}
+	if err := n.archive.changing.Acquire(ctx); err != nil {
+		return err
+	}
+	defer n.archive.changing.Release()
+
+	entries, err := os.ReadDir(filepath.Join(archive, dirCode))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	clear(n.archive.unused)
+	n.archive.isUsed = isUsed
+	for _, entry := range entries {
+		id := "sha256:" + entry.Name()
+		if _, err := image.SHA256Hex(id); err == nil && !isUsed(entry.Name()) {
+			n.archive.unused[id] = true
+		}
+	}
+	return os.RemoveAll(filepath.Join(archive, dirCode, dirPartial))
+}
+
+func (n *Images) removeUnusedCode(ctx context.Context) error {
+	if err := n.archive.changing.Acquire(ctx); err != nil {
+		return err
+	}
+	defer n.archive.changing.Release()
+
+	for id := range n.archive.unused {
+		if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.MemberWithCodeOn(n.Cfg.ID, id) != nil }) {
+			continue
+		}
+		delete(n.archive.unused, id)
+
+		dir := n.findCodeDir(ctx, id)
+		if dir == "" || n.archive.isUsed(filepath.Base(string(dir))) {
+			continue
+		}
+		if err := durable.Replace(dir.partial(), string(dir)); err != nil {
+			return err
+		}
+		if err := os.RemoveAll(dir.partial()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
