@@ -80,6 +80,13 @@ func (h *member) hasFilesOf(i image.Summary) bool {
 	return i.Labels[engine.LabelFiles] != "" && slices.ContainsFunc(list, func(c container.Summary) bool { return c.ImageID == i.ID })
 }
 
+// keepsForTrials reports whether the image is the one that the host's running agent uses for its trials of GPUs.
+func (h *member) keepsForTrials(i image.Summary) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.agent != nil && h.agent.engine.TrialImage() == i.ID
+}
+
 // wrongImages returns what is wrong with names and images. Images may have no name if they are from
 // the time before their machine was reinstalled: see reinstalls.
 func (w *world) wrongImages(acknowledged map[string]string, gone map[string]bool, reinstalls map[string]time.Time) (wrong []string) {
@@ -99,7 +106,7 @@ func (w *world) wrongImages(acknowledged map[string]string, gone map[string]bool
 		for _, i := range list {
 			copies[i.ID]++
 			tags := slices.DeleteFunc(i.RepoTags, func(tag string) bool { return strings.HasPrefix(tag, "<none>") })
-			if len(tags) == 0 && i.Created > reinstalls[h.name].Unix() && !h.hasFilesOf(i) {
+			if len(tags) == 0 && i.Created > reinstalls[h.name].Unix() && !h.hasFilesOf(i) && !h.keepsForTrials(i) {
 				say("on %s the image %s has no name, but labels %v", h.name, i.ID, i.Labels)
 			}
 			for _, tag := range tags {

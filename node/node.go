@@ -88,12 +88,13 @@ func (n *Node) Run(ctx context.Context) error {
 	running.Go(func() { n.Ports.RelayLoop(ctx) })
 	running.Go(func() { n.Networks.Run(ctx) })
 	running.Go(func() { n.Volumes.EndLoans(ctx) })
-	n.Go(n.GPUs.SweepTrials) // removes what a trial in an earlier life of the agent has left
+	running.Go(func() { n.GPUs.SweepTrials(ctx) })
 	<-ctx.Done()
 	n.Mu.Lock()
 	n.Stop() // under the lock that [host.Host.Go] and [host.Host.Share] take, so that no call starts after this
 	n.Mu.Unlock()
 	n.Calls.Wait()
+	n.Cfg.Engine.RemoveTrialImage(context.WithoutCancel(ctx))
 	return nil
 }
 
@@ -115,7 +116,7 @@ func (n *Node) watch(ctx context.Context) {
 			if n.Cfg.Event != nil {
 				n.Cfg.Event(e)
 			}
-			if n.foreign(e) {
+			if !e.OfTrial && n.foreign(e) {
 				n.Kick()
 			}
 			n.Runners.NoteEvent(e)

@@ -52,9 +52,6 @@ func (n *Node) awaitReconcile(ctx context.Context, most time.Duration) bool {
 	}
 }
 
-// listEach is how much longer a busy engine may take to list and inspect one more container, and not count as silent.
-const listEach = 50 * time.Millisecond
-
 // Reconcile makes the ledger and the engine agree. It reads the ledger before it asks the engine,
 // so a container that the engine does not list then is removed or lost. Only one call may run at a time.
 func (n *Node) Reconcile(ctx context.Context) error {
@@ -75,11 +72,11 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	registered, _ := n.GPUs.Registered()
 	gpus := n.GPUs.ToRegister(registered)
 	n.ForgetCorrections()
-	listCtx, cancel := context.WithTimeout(ctx, host.ObserveEvery+time.Duration(len(placed))*listEach)
+	listCtx, cancel := n.Cfg.Engine.WhileAnswering(ctx)
 	list, err := n.Cfg.Engine.Containers(listCtx)
 	cancel()
 	if err != nil {
-		n.CloseToNew(ctx, ledger.EngineSilent)
+		n.Cfg.Engine.Doubt() // a list proves nothing: a trial decides, or the ping of the next call
 		return err
 	}
 	changing := n.Runners.Changing(placed)
@@ -171,7 +168,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	n.Runners.CorrectList(list)
 	n.Creator.SettleDevices(ctx, placed, list)
 	n.sweepFiles(ctx)
-	return cmp.Or(n.Creator.MovePinned(ctx), n.Objects.ReportNamesakes(ctx), lostErr, surveyErr, strayErr)
+	return cmp.Or(n.Creator.SettlePins(ctx, list), n.Objects.ReportNamesakes(ctx), lostErr, surveyErr, strayErr)
 }
 
 // planAbsent returns the steps that free what displaced containers hold which the engine no longer has.

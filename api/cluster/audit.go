@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"maps"
 	"net/http"
 	"net/url"
@@ -123,13 +122,10 @@ func (f *auditFollower) round(ctx context.Context) (lines []auditLine, silent []
 	for i, one := range list {
 		asking.Go(func() {
 			defer f.api.Hosts.AwaitConnecting(ctx, one.ID)()
-			soon, cancel := context.WithTimeout(ctx, fleet.Patience)
-			defer cancel()
-			lines, err := f.readFrom(soon, one.ID)
-			told[i], errs[i] = lines, err
-			if err != nil && !errors.Is(err, fleet.ErrSilent) && ctx.Err() == nil && !wire.IsEngineError(err) {
-				f.api.Hosts.NoteSilent(one.ID)
-			}
+			errs[i] = f.api.Hosts.WhileBusy(ctx, one.ID, local.PathAudit, func(ctx context.Context) (err error) {
+				told[i], err = f.readFrom(ctx, one.ID)
+				return err
+			})
 		})
 	}
 	asking.Wait()

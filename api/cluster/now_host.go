@@ -56,7 +56,7 @@ type hostAnswer struct {
 // the utilization of its GPUs.
 func (a *Cluster) askHost(ctx context.Context, n *ledger.Node, old bool) (said hostAnswer) {
 	defer a.Hosts.AwaitConnecting(ctx, n.Node)()
-	ctx, cancel := context.WithTimeout(ctx, fleet.ListLateness)
+	ctx, cancel := context.WithTimeout(ctx, fleet.BusyLateness)
 	defer cancel()
 	path, query, into := local.PathReadings, url.Values(nil), any(&said.Readings)
 	if old {

@@ -29,10 +29,13 @@ const (
 	// answer a ping, to show that it works at all.
 	lateness     = 30 * time.Second
 	PingLateness = 5 * time.Second
-	// ListLateness is how long a list waits for an engine that answers a ping in the meantime, and
-	// so is only busy. Without its containers the list would be wrong, and clients would create
-	// them again.
-	ListLateness = 5 * time.Second
+	// BusyLateness is how long a question to many hosts waits for an engine that answers pings in the meantime, and so is only
+	// busy. A list waits for ListLateness, because its time grows with its rows. Without the engine's containers it would be
+	// wrong, and clients would create them again.
+	BusyLateness = 5 * time.Second
+	ListLateness = time.Minute
+	// stuckFor is how long an engine that has used up that time without an answer gets only Patience for the same question.
+	stuckFor = 5 * time.Minute
 	// ProbeEvery is how often a host that did not answer is asked again.
 	ProbeEvery = 2 * time.Second
 	// maxProbing is how many silent hosts are asked at a time. If an overloaded cluster asked them all,
@@ -56,7 +59,7 @@ type Hosts struct {
 	Mu       sync.Mutex                   // guards the fields below; the keys are IDs of nodes
 	Missed   map[string]bool              // those that did not answer in time
 	cut      map[string]bool              // those that could not even be connected to
-	stuck    map[string]bool              // those that answered pings, but no list
+	stuck    map[question]time.Time       // when they answered pings, but not the question
 	Heard    map[string]time.Time         // when they answered last
 	Versions map[string]APIRange          // the API versions of their engines, if known
 	able     map[string]request.Abilities // the features of their engines, if known
@@ -65,7 +68,7 @@ type Hosts struct {
 
 // NewHosts returns the hosts of a, all of which are expected to answer.
 func NewHosts(a *Fleet) *Hosts {
-	return &Hosts{api: a, silent: make(chan string, 64), Missed: map[string]bool{}, cut: map[string]bool{}, stuck: map[string]bool{},
+	return &Hosts{api: a, silent: make(chan string, 64), Missed: map[string]bool{}, cut: map[string]bool{}, stuck: map[question]time.Time{},
 		connecting: make(chan struct{}, maxConnecting), probing: make(chan struct{}, maxProbing), probingAgain: make(chan struct{}, maxProbing),
 		about: map[string]string{},
 		Heard: map[string]time.Time{}, Versions: map[string]APIRange{}, able: map[string]request.Abilities{}}
@@ -329,12 +332,10 @@ func (h *Hosts) Each(ctx context.Context, path string, query url.Values) []Answe
 		asking.Go(func() {
 			defer h.AwaitConnecting(ctx, one.ID)()
 			a := &answers[i]
-			soon, cancel := h.whileBusy(ctx, one.ID)
-			defer cancel()
-			a.Header, a.Body, a.Err = h.Exchange(soon, http.MethodGet, one.ID, path, query)
-			if a.Err != nil && ctx.Err() == nil && !wire.IsEngineError(a.Err) {
-				h.NoteSilent(one.ID)
-			}
+			a.Err = h.WhileBusy(ctx, one.ID, path, func(ctx context.Context) (err error) {
+				a.Header, a.Body, err = h.Exchange(ctx, http.MethodGet, one.ID, path, query)
+				return err
+			})
 		})
 	}
 	asking.Wait()
@@ -358,36 +359,4 @@ func (h *Hosts) AwaitConnecting(ctx context.Context, id string) (done func()) {
 		}
 	}
 	return func() {}
-}
-
-// whileBusy returns a context for a question that goes to many hosts. It ends after Patience, or
-// after ListLateness if the host's engine answers a ping in the meantime. A host that did not use
-// the longer time for an answer does not get it again.
-func (h *Hosts) whileBusy(ctx context.Context, id string) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(ctx)
-	began := time.Now()
-	limit := time.AfterFunc(Patience, cancel)
-	look := time.AfterFunc(Patience/3, func() {
-		h.Mu.Lock()
-		stuck := h.stuck[id]
-		h.Mu.Unlock()
-		if stuck {
-			return
-		}
-		if _, err := h.Do(ctx, http.MethodGet, id, "/_ping", nil); err == nil && ctx.Err() == nil {
-			limit.Reset(ListLateness - time.Since(began))
-		}
-	})
-	return ctx, func() {
-		look.Stop()
-		limit.Stop()
-		cancel()
-		h.Mu.Lock()
-		defer h.Mu.Unlock()
-		if took := time.Since(began); took >= ListLateness {
-			h.stuck[id] = true
-		} else if took < Patience {
-			delete(h.stuck, id)
-		}
-	}
 }

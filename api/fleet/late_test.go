@@ -57,7 +57,7 @@ func TestAListWaitsForABusyEngineAndNotForAStuckOne(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		h := w.Hosts[0]
 		h.Create("web", apitest.BodyOn("n2"))
-		busy := 3 * time.Second
+		busy := 40 * time.Second
 		h.API.Cfg.Peer = func(id string) http.RoundTripper {
 			return apitest.RoundTripFunc(func(r *http.Request) (*http.Response, error) {
 				if strings.HasSuffix(r.URL.Path, wire.PathContainers) {
@@ -80,7 +80,9 @@ func TestAListWaitsForABusyEngineAndNotForAStuckOne(t *testing.T) {
 			if took := time.Since(asked); took != want {
 				t.Errorf("list %d took %v, want %v", i, took, want)
 			}
-			time.Sleep(2 * fleet.ProbeEvery) // it answers the probe
+			if !h.API.Hosts.Answers("id-n2") {
+				t.Errorf("after list %d, a host that answers pings counts as silent", i)
+			}
 		}
 		busy = 0
 		apitest.WantList(t, "rows of an engine that was stuck", apitest.FormatContainers(h.Ps("all=1")), "web on n2")

@@ -12,6 +12,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/fleet"
+	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -43,7 +44,11 @@ func (a *GPUs) AddHolders(c *fleet.Call, r *sched.Request, err error) error {
 	}
 	var words []string
 	holders, shares := a.holding(r) // first: a container that starts in between is then not taken for a stopped one
-	sees, stopped := a.Visibility(c), a.ListStopped(c.Context())
+	var ids []string
+	for _, h := range holders {
+		ids = append(ids, h.ID)
+	}
+	sees, stopped := a.Visibility(c), a.ListStopped(c.Context(), ids)
 	for _, h := range holders {
 		switch {
 		case !sees(h.Owner):
@@ -112,10 +117,16 @@ func Matches(r *sched.Request, g *sched.GPU) bool {
 	})
 }
 
-// ListStopped returns the states of the containers that are not running, by ID, on the hosts that answer.
-func (a *GPUs) ListStopped(ctx context.Context) map[string]string {
+// ListStopped returns the states of those of these containers that are not running, by ID, on the hosts that answer.
+func (a *GPUs) ListStopped(ctx context.Context, ids []string) map[string]string {
+	ids = slices.DeleteFunc(ids, func(id string) bool { return id == "" })
+	if len(ids) == 0 {
+		return nil // an empty filter would match all
+	}
+
 	states := map[string]string{}
-	query := url.Values{"all": {"1"}, "filters": {wire.Filters{"status": {"created", "exited", "dead"}}.String()}}
+	wanted := wire.Filters{"id": ids[:min(len(ids), local.MaxListedIDs)], "status": {"created", "exited", "dead"}}
+	query := url.Values{"all": {"1"}, "filters": {wanted.String()}}
 	for _, one := range a.Hosts.Each(ctx, wire.PathContainers, query) {
 		var list []struct{ ID, State string }
 		if one.Err == nil && json.Unmarshal(one.Body, &list) == nil {

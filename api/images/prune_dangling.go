@@ -27,6 +27,7 @@ const ClaimSlack = time.Minute
 type danglingImage struct {
 	ID            string
 	RepoTags      []string
+	Labels        map[string]string
 	Created, Size int64
 	SharedSize    int64 // -1 if unknown, as before engine 23
 }
@@ -136,7 +137,7 @@ func (a *Images) dangling(on fleet.Host, list []danglingImage, without map[strin
 	keep := map[string]bool{}
 	for _, i := range list {
 		isWanted := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.ImageNames(i.ID)) > 0 || l.IsImageUsed(i.ID, without) })
-		keep[i.ID] = keep[i.ID] || a.tagged(on.ID, i.ID, i.RepoTags) || isWanted
+		keep[i.ID] = keep[i.ID] || a.tagged(on.ID, i.ID, i.RepoTags) || isWanted || engine.IsTrialImage(i.Labels, i.RepoTags, i.Size)
 	}
 	claimed := int64(1<<63 - 1) // the time of the host's oldest claim
 	a.Cfg.Log.View(func(l *ledger.Ledger) {

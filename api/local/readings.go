@@ -20,8 +20,8 @@ const PathReadings = "/ddocker/local/readings"
 const (
 	// listPatience is how long the readings wait for the engine. Those of the GPUs are sent without it.
 	listPatience = 3 * time.Second
-	// maxListedIDs keeps a filter well below the size that an engine allows for a request's head.
-	maxListedIDs = 5000
+	// MaxListedIDs keeps a filter well below the size that an engine allows for a request's head.
+	MaxListedIDs = 5000
 )
 
 // Readings is the part of the cluster's picture that only the host knows.
@@ -85,10 +85,10 @@ func (l *Local) containerStates(ctx context.Context) (list []ContainerState) {
 	return list
 }
 
-// chooseContainers returns the query for the engine's list. It leaves out the members of jobs that rest, if they
-// are the majority: an engine takes seconds to list thousands.
+// chooseContainers returns the query for the engine's list. It leaves out the members of jobs that rest:
+// an engine takes seconds to list thousands.
 func (l *Local) chooseContainers() url.Values {
-	ids, resting := map[string]bool{}, 0
+	ids := map[string]bool{}
 	l.Cfg.Log.View(func(state *ledger.Ledger) {
 		n := state.Node(l.Cfg.Self)
 		if n == nil {
@@ -97,16 +97,15 @@ func (l *Local) chooseContainers() url.Values {
 		for _, o := range n.Observed.Containers {
 			ids[o.ID] = true
 		}
-		for _, p := range state.Placed(n.Node) {
-			if p.Job != nil && p.Rests() {
-				resting++
-			} else if p.Container != "" {
+		for _, p := range state.Live(n.Node) {
+			isRestingMember := p.Job != nil && p.Rests()
+			if !isRestingMember && p.Container != "" {
 				ids[p.Container] = true
 			}
 		}
 	})
 	switch {
-	case resting <= len(ids) || len(ids) > maxListedIDs:
+	case len(ids) > MaxListedIDs:
 		return url.Values{"all": {"1"}}
 	case len(ids) == 0: // an empty filter would match all
 		return nil

@@ -190,7 +190,15 @@ func (a *Explainer) markStopped(c *fleet.Call, x *protocol.Explanation) {
 	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Rests) {
 		return
 	}
-	stopped, rule := a.gpus.ListStopped(c.Context()), ""
+
+	var ids []string
+	for _, h := range x.Hosts {
+		for _, obstacle := range h.InWay {
+			ids = append(ids, obstacle.ID)
+		}
+	}
+
+	stopped, rule := a.gpus.ListStopped(c.Context(), ids), ""
 	for _, h := range x.Hosts {
 		for i := range h.InWay {
 			if obstacle := &h.InWay[i]; stopped[obstacle.ID] != "" {

@@ -36,7 +36,7 @@ func (m *Machine) denied(gpus []gpu.GPU) part {
 		if !exists(controlFile) {
 			return nil, nil
 		}
-		list, err := m.Engine.Containers(ctx)
+		list, err := m.Engine.Running(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -44,7 +44,7 @@ func (m *Machine) denied(gpus []gpu.GPU) part {
 		var children errgroup.Group
 		children.SetLimit(4)
 		for i, listed := range list {
-			if !listed.Running || len(listed.GPUs) == 0 {
+			if len(listed.GPUs) == 0 {
 				continue
 			}
 			children.Go(func() error {

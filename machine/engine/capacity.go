@@ -47,11 +47,7 @@ func poolsOf(info system.Info) (pools []Pool) {
 func (e *Engine) Capacity(ctx context.Context) (Capacity, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	c, err := e.docker(ctx)
-	if err != nil {
-		return Capacity{}, err
-	}
-	info, err := c.Info(ctx)
+	info, err := e.askInfo(ctx)
 	if err != nil {
 		return Capacity{}, fmt.Errorf("ask engine for its capacity: %w", err)
 	}
@@ -62,8 +58,11 @@ func (e *Engine) Capacity(ctx context.Context) (Capacity, error) {
 			cores = append(cores, id)
 		}
 	}
-	nvidia := NVIDIARuntimes(info)
+	nvidia := slices.Sorted(slices.Values(NVIDIARuntimes(info)))
 	e.mu.Lock()
+	if !slices.Equal(e.nvidia, nvidia) || e.runtime != info.DefaultRuntime {
+		e.inspected.drop("") // the runtimes decide which GPUs a container has
+	}
 	e.nvidia, e.runtime, e.cdiDirs, e.dataDir = nvidia, info.DefaultRuntime, info.CDISpecDirs, info.DockerRootDir
 	e.cgroups = info.CgroupVersion
 	e.mu.Unlock()

@@ -60,9 +60,8 @@ type Port struct {
 }
 
 // Containers returns all containers, running or not, newest first. It makes one call for the list,
-// and one for every container that is new, has changed its state, or was last inspected a minute
-// ago. So the cores and limits of a container may be a minute old. While a Watch runs, they are
-// current.
+// and one for every container that is new or has changed. While a Watch runs, the cores and limits of
+// a container are current. Otherwise they may be a minute old.
 //
 // Containers that are removed meanwhile are left out, and so are those of trials: see GPUs.
 func (e *Engine) Containers(ctx context.Context) ([]Container, error) {
@@ -71,6 +70,10 @@ func (e *Engine) Containers(ctx context.Context) ([]Container, error) {
 
 // ContainersByID is like Containers for those with these whole IDs. Its time does not grow with the number of the others.
 func (e *Engine) ContainersByID(ctx context.Context, ids ...string) ([]Container, error) {
+	if len(ids) == 0 {
+		return nil, nil // an empty filter would match all
+	}
+
 	wanted := filters.NewArgs()
 	for _, id := range ids {
 		wanted.Add("id", id)
@@ -90,7 +93,11 @@ func (e *Engine) Running(ctx context.Context) ([]Container, error) {
 
 // listContainers limits the time of each request and not of all, because a host may have thousands of containers.
 func (e *Engine) listContainers(ctx context.Context, which container.ListOptions) ([]Container, error) {
-	listing, cancel := context.WithTimeout(ctx, callTimeout)
+	isWhole, limit := which.All && which.Filters.Len() == 0, callTimeout
+	if isWhole {
+		limit = listTimeout
+	}
+	listing, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	c, err := e.docker(listing)
 	if err != nil {
@@ -117,7 +124,7 @@ func (e *Engine) listContainers(ctx context.Context, which container.ListOptions
 		}
 		all = append(all, describe(s, d))
 	}
-	if which.All && which.Filters.Len() == 0 {
+	if isWhole {
 		e.inspected.keep(list)
 	}
 	return all, nil
@@ -285,9 +292,12 @@ func (e *Engine) Origin(ctx context.Context, id string) (*Origin, error) {
 
 // demand returns what the listed container was created to get, from the cache if possible.
 func (e *Engine) demand(ctx context.Context, c *client.Client, s container.Summary) (demand, error) {
-	if d, ok := e.inspected.get(s.ID, s.State, time.Now()); ok {
-		return d, nil
+	known, isKnown := e.inspected.get(s.ID)
+	isCurrent := e.isWatchedSince(known.at) || time.Since(known.at) < inspectAge
+	if isKnown && isCurrent && known.state == s.State {
+		return known.demand, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	asked := time.Now()
@@ -329,11 +339,11 @@ type inspection struct {
 	demand
 }
 
-func (ic *inspectCache) get(id, state string, now time.Time) (demand, bool) {
+func (ic *inspectCache) get(id string) (inspection, bool) {
 	ic.mu.Lock()
 	defer ic.mu.Unlock()
 	in, ok := ic.byID[id]
-	return in.demand, ok && in.state == state && now.Sub(in.at) < inspectAge
+	return in, ok
 }
 
 func (ic *inspectCache) generation() uint64 {
@@ -354,13 +364,15 @@ func (ic *inspectCache) put(id string, in inspection, generation uint64) {
 	ic.byID[id] = in
 }
 
-// drop forgets a container. If id is not the ID of a cached container, it may be a name, and drop
-// forgets all containers.
+// idLength is the length of a container's whole ID.
+const idLength = 64
+
+// drop forgets a container. Anything but a whole ID may mean any container, so drop then forgets all.
 func (ic *inspectCache) drop(id string) {
 	ic.mu.Lock()
 	defer ic.mu.Unlock()
 	ic.drops++
-	if _, ok := ic.byID[id]; !ok {
+	if _, ok := ic.byID[id]; !ok && len(id) != idLength {
 		clear(ic.byID)
 	}
 	delete(ic.byID, id)

@@ -19,11 +19,7 @@ func (e *Engine) DataDirs(ctx context.Context) ([]disk.Dir, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	c, err := e.docker(ctx)
-	if err != nil {
-		return nil, err
-	}
-	info, err := c.Info(ctx)
+	info, err := e.lastingInfo(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("ask engine for its directories: %w", err)
 	}

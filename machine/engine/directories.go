@@ -78,11 +78,7 @@ func (e *Engine) reachableInfo(ctx context.Context) (info system.Info, err error
 	if !e.local {
 		return info, outOfReach("its Docker Engine is not reached through a unix socket, and may be on another machine")
 	}
-	c, err := e.docker(ctx)
-	if err != nil {
-		return info, err
-	}
-	if info, err = c.Info(ctx); err != nil {
+	if info, err = e.lastingInfo(ctx); err != nil {
 		return info, fmt.Errorf("ask engine for its storage: %w", err)
 	}
 	if err := checkStorage(info); err != nil {

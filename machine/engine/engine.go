@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/docker/docker/api/types/system"
+
 	"ddocker/internal/socket"
 )
 
@@ -20,6 +22,7 @@ const (
 	dialTimeout   = 5 * time.Second
 	pingTimeout   = 2 * time.Second
 	callTimeout   = 30 * time.Second // a request that only reads, or changes little
+	listTimeout   = 5 * time.Minute  // a list of all containers, of which there may be thousands
 	createTimeout = 10 * time.Minute // a create on a busy disk; see Create
 	commitTimeout = 30 * time.Minute // a commit writes everything that the container has changed
 	changeTimeout = 2 * time.Minute  // a removal waits for the container to die
@@ -68,6 +71,7 @@ type Engine struct {
 	failed    []string      // see TakeFailedStarts; guarded by mu
 	started   atomic.Int64  // how many containers were started, without those of trials
 	lastStart startedTrial  // belongs to TryStart
+	leftovers chan struct{} // see Leftovers
 
 	mu           sync.Mutex      // guards the fields below
 	dialect      *dialect        // nil while the engine's versions are unknown
@@ -79,7 +83,10 @@ type Engine struct {
 	cdiDirs      []string        // where it reads CDI specifications, likewise
 	trialIDs     []string        // see WasTrial
 	activeTrials map[string]bool // marks of trial containers that are in use
+	trialImage   string          // the ID of the image that trials for GPUs keep, or ""
 	found        foundProcess
+	watched      time.Time    // when the running Watch began; zero if none runs
+	info         *system.Info // the last answer to /info during that Watch, or nil
 }
 
 // New returns a client of the engine in cfg. It does not connect, as the engine may not be running
@@ -102,7 +109,7 @@ func New(cfg Config) (*Engine, error) {
 	}
 	e := &Engine{dial: dial, local: local, socket: path, remote: cfg.Dial == nil && !local, log: log, root: "/", cpuTime: cfg.CPUTime, aliasing: make(chan struct{}, 1), doubts: make(chan struct{}, 1)}
 	e.pauses.over, e.pauses.requests = map[string]chan struct{}{}, map[string]int{}
-	e.makeRoom = cfg.MakeRoom
+	e.makeRoom, e.leftovers = cfg.MakeRoom, make(chan struct{}, 1)
 	if e.freeze = cfg.Freeze; e.freeze == nil {
 		e.freeze = e.freezeGroups
 	}

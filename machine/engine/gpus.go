@@ -146,29 +146,82 @@ func (e *Engine) passesRequestsToCDI(ctx context.Context) (bool, error) {
 	return err == nil && !versions.LessThan(newest, requestsByCDI), err
 }
 
-// withTrialImage calls trials with an image for trial containers, and then removes the image and these containers.
-func (e *Engine) withTrialImage(ctx context.Context, trials func(ctx context.Context, from string) error) (err error) {
+// withTrialImage calls trials with an image for trial containers. The image stays for the next trial, because one precedes
+// most starts with GPUs.
+func (e *Engine) withTrialImage(ctx context.Context, trials func(ctx context.Context, from string) error) error {
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, trialKey{}, true), probeTimeout)
 	defer cancel()
 	c, err := e.docker(ctx)
 	if err != nil {
 		return err
 	}
-	if err := e.sweep(ctx, c); err != nil { // a crash may have left a trial behind
-		return err
+
+	if from := e.TrialImage(); from != "" {
+		if err := trials(ctx, from); !errors.Is(err, errNoTrialContainer) {
+			return err
+		}
+		e.RemoveTrialImage(ctx) // a prune may have removed the image, or a crash damaged it
 	}
-	defer func() {
-		after, cancel := context.WithCancel(context.WithoutCancel(ctx))
-		defer cancel()
-		// A busy engine removes slowly, so it gets the rest of the trial's time, and a little more.
-		defer context.AfterFunc(ctx, func() { clock.Sleep(after, dialTimeout); cancel() })()
-		err = errors.Join(err, e.sweep(after, c))
-	}()
+
 	from, err := e.emptyImage(ctx, c)
 	if err != nil {
 		return fmt.Errorf("make an empty image: %w", err)
 	}
+	e.mu.Lock()
+	e.trialImage = from
+	e.mu.Unlock()
 	return trials(ctx, from)
+}
+
+var errNoTrialContainer = errors.New("create a trial container")
+
+// TrialImage returns the ID of the image that trials for GPUs keep, or "".
+func (e *Engine) TrialImage() string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.trialImage
+}
+
+// RemoveTrialImage removes that image, or leaves it to a sweep after two seconds. No trial for GPUs may be running.
+func (e *Engine) RemoveTrialImage(ctx context.Context) {
+	e.mu.Lock()
+	id := e.trialImage
+	e.trialImage = ""
+	e.mu.Unlock()
+	if id == "" {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(context.WithValue(ctx, trialKey{}, true), pingTimeout)
+	defer cancel()
+	e.rememberTrial(id)
+	c, err := e.docker(ctx)
+	if err == nil {
+		_, err = c.ImageRemove(ctx, id, image.RemoveOptions{})
+	}
+	e.noteLeftover(err)
+}
+
+// removeTrial removes a trial container. A busy engine removes slowly, so it gets the rest of ctx's time, and a little more.
+func (e *Engine) removeTrial(ctx context.Context, id string) {
+	after, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { clock.Sleep(after, dialTimeout); cancel() })()
+	e.noteLeftover(e.Remove(after, id, true, true))
+}
+
+// Leftovers returns a channel that has an entry when a trial may have left something for [Engine.SweepTrials].
+func (e *Engine) Leftovers() <-chan struct{} { return e.leftovers }
+
+// noteLeftover takes the outcome of a request that creates or removes a trial's container or image.
+func (e *Engine) noteLeftover(err error) {
+	if err == nil || IsNotFound(err) {
+		return
+	}
+	select {
+	case e.leftovers <- struct{}{}:
+	default:
+	}
 }
 
 // firstWay tries the ways one after another. Its results are those of GPUs.
@@ -283,15 +336,18 @@ func (e *Engine) try(ctx context.Context, from string, way GPUMethod, uuids ...s
 		return "", err
 	}
 	status, reply, err := e.change(ctx, probeTimeout, "", "/containers/create?name="+probeName+mark, body)
+	e.noteLeftover(err)
+	defer e.removeTrial(ctx, probeName+mark)
 	if said := sentence(status, reply); err != nil || status != http.StatusCreated && unknownRuntime(said) {
 		return said, err
 	} else if status != http.StatusCreated { // GPUs are given only at the start
-		return "", fmt.Errorf("create a trial container: %s", said)
+		return "", fmt.Errorf("%w: %s", errNoTrialContainer, said)
 	}
 	var made struct{ ID string }
 	if err := json.Unmarshal(reply, &made); err != nil {
 		return "", fmt.Errorf("read the engine's reply: %w", err)
 	}
+	e.rememberTrial(made.ID)
 	status, reply, err = e.change(ctx, probeTimeout, "", "/containers/"+made.ID+"/start", nil)
 	if said = sentence(status, reply); (status == http.StatusNotFound || status == http.StatusConflict) && !strings.Contains(said, noProgram) {
 		return "", fmt.Errorf("start a trial container: %s", said) // a prune has removed it
@@ -332,8 +388,7 @@ func sentence(status int, reply []byte) string {
 	return said.Message
 }
 
-// SweepTrials removes all trial containers and their images, within a minute. No trial may be
-// running.
+// SweepTrials removes the containers and images of trials that are not in use. No trial for GPUs may be running.
 func (e *Engine) SweepTrials(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -341,11 +396,7 @@ func (e *Engine) SweepTrials(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return e.sweep(ctx, c)
-}
 
-// sweep removes the trial containers that are not in use, and their images.
-func (e *Engine) sweep(ctx context.Context, c *client.Client) error {
 	ours := filters.NewArgs(filters.Arg("label", LabelTrial))
 	containers, err := c.ContainerList(ctx, container.ListOptions{All: true, Filters: ours})
 	if err != nil {
@@ -370,7 +421,7 @@ func (e *Engine) sweep(ctx context.Context, c *client.Client) error {
 	images, err := c.ImageList(ctx, image.ListOptions{Filters: ours})
 	fails(err)
 	for _, left := range images {
-		if !active(left.Labels) && IsTrialImage(left.Labels, slices.Concat(left.RepoTags, left.RepoDigests), left.Size) {
+		if !active(left.Labels) && left.ID != e.TrialImage() && IsTrialImage(left.Labels, slices.Concat(left.RepoTags, left.RepoDigests), left.Size) {
 			// Without force, an image that a user's container was created from stays.
 			if _, err := c.ImageRemove(ctx, left.ID, image.RemoveOptions{}); !errdefs.IsConflict(err) {
 				fails(err)

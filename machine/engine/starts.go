@@ -119,6 +119,7 @@ func (e *Engine) TryStart(ctx context.Context) (fault string, err error) {
 	}
 	before := e.started.Load()
 	err = e.startTrial(ctx, c)
+	e.noteLeftover(err)
 	late := errors.Is(err, context.DeadlineExceeded)
 	switch {
 	case err == nil:
@@ -162,7 +163,7 @@ func (e *Engine) startTrial(ctx context.Context, c *client.Client) error {
 	if IsUnanswered(err) {
 		return err
 	}
-	e.removeStarted(ctx, c) // after an error the next trial or a sweep does it
+	e.noteLeftover(e.removeStarted(ctx, c))
 	if err != nil && strings.Contains(err.Error(), emptyProgram) {
 		return nil // some runtimes load the program before they answer
 	}
@@ -186,7 +187,8 @@ func (e *Engine) removeStarted(ctx context.Context, c *client.Client) error {
 	case IsUnanswered(err):
 		return err
 	}
-	c.ImageRemove(ctx, e.lastStart.image, image.RemoveOptions{}) // after an error a sweep does it
+	_, err := c.ImageRemove(ctx, e.lastStart.image, image.RemoveOptions{}) // fails if the container has stayed
+	e.noteLeftover(err)
 	e.lastStart = startedTrial{}
 	return nil
 }
@@ -222,7 +224,7 @@ func (e *Engine) rememberTrial(id string) {
 func (e *Engine) WasTrial(id string) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return id != "" && slices.Contains(e.trialIDs, id)
+	return id != "" && (id == e.trialImage || slices.Contains(e.trialIDs, id))
 }
 
 // programImage creates an image without a name that has only emptyProgram.
@@ -246,5 +248,6 @@ func (e *Engine) importTrialImage(ctx context.Context, c *client.Client, files *
 	if err == nil {
 		e.rememberTrial(id)
 	}
+	e.noteLeftover(err)
 	return id, err
 }

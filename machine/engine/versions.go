@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 
 	"github.com/docker/docker/api"
 	"github.com/docker/docker/api/types"
 	"github.com/docker/docker/api/types/versions"
 	"github.com/docker/docker/client"
+
+	"ddocker/internal/clock"
 )
 
 // dialect has the API versions of the engine, and a client for them.
@@ -36,6 +39,19 @@ func (e *Engine) Ping(ctx context.Context) error {
 		return fmt.Errorf("ping engine: %w", err)
 	}
 	return nil
+}
+
+// WhileAnswering returns a context for work that takes long on a busy engine. The context ends when the engine fails a ping.
+// An engine also answers pings while its containerd hangs, so slow work raises a doubt: see [Engine.Doubts].
+func (e *Engine) WhileAnswering(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		defer time.AfterFunc(SlowAnswer, e.Doubt).Stop()
+		for clock.Sleep(ctx, SlowAnswer/2) && e.Ping(ctx) == nil {
+		}
+	}()
+	return ctx, cancel
 }
 
 // Versions returns the oldest and the newest API version that the engine supports, such as "1.12"

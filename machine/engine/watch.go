@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/events"
 	"github.com/docker/docker/api/types/filters"
 )
@@ -20,6 +21,8 @@ type Event struct {
 	Signal string // the number of the signal of a kill
 	// Container is the one that has joined or left a network.
 	Container string
+	// OfTrial says that the container or image belongs to a trial, so that no list shows it.
+	OfTrial bool
 }
 
 // Watch calls each for the engine's events from now on, in order: for all events of containers and
@@ -48,10 +51,14 @@ func (e *Engine) Watch(ctx context.Context, each func(Event)) error {
 	if !answer.Stop() {
 		return errors.New("watch engine: no answer")
 	}
+	e.setWatched(since)
+	defer e.setWatched(time.Time{})
+
 	for {
 		select {
 		case m := <-stream:
-			if m.Action == events.ActionUpdate {
+			isOutdated := m.Action == events.ActionUpdate || m.Action == events.ActionDestroy
+			if m.Type == events.ContainerEventType && isOutdated {
 				e.inspected.drop(m.Actor.ID)
 			}
 			if m.Type == events.NetworkEventType || m.Type == events.VolumeEventType {
@@ -60,10 +67,36 @@ func (e *Engine) Watch(ctx context.Context, each func(Event)) error {
 				}
 			}
 			about := m.Actor.Attributes
-			each(Event{Kind: string(m.Type), Action: string(m.Action), ID: m.Actor.ID, Name: about["name"], Signal: about["signal"], Container: about["container"]})
+			each(Event{Kind: string(m.Type), Action: string(m.Action), ID: m.Actor.ID, Name: about["name"], Signal: about["signal"], Container: about["container"],
+				OfTrial: e.isOfTrial(m)})
 		case err := <-errs:
 			e.forget()
 			return fmt.Errorf("watch engine: %w", err)
 		}
 	}
+}
+
+// isOfTrial returns [Event.OfTrial]. An event may come before the engine's reply has told the ID, so labels count too.
+func (e *Engine) isOfTrial(m events.Message) bool {
+	about := m.Actor.Attributes
+	switch m.Action {
+	case events.ActionCreate:
+		return IsTrial(about, []string{about["name"]}, container.StateCreated)
+	case events.ActionImport:
+		return IsTrialImage(about, nil, 0)
+	}
+	return e.WasTrial(m.Actor.ID)
+}
+
+func (e *Engine) setWatched(since time.Time) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.watched, e.info = since, nil
+}
+
+// isWatchedSince reports whether events have arrived without a gap since a time. The engine has not restarted since then.
+func (e *Engine) isWatchedSince(at time.Time) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return !e.watched.IsZero() && !at.Before(e.watched)
 }

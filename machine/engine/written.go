@@ -186,7 +186,8 @@ func (e *Engine) added(ctx context.Context, c *client.Client, from string, place
 		defer func() {
 			after, cancel := context.WithTimeout(context.WithoutCancel(ctx), dialTimeout)
 			defer cancel()
-			c.ImageRemove(after, t.Image, image.RemoveOptions{}) // on an error SweepTrials removes it later
+			_, err := c.ImageRemove(after, t.Image, image.RemoveOptions{})
+			e.noteLeftover(err)
 		}()
 	}
 	id, end, err := e.open(ctx, c, t)
@@ -220,7 +221,7 @@ func (e *Engine) open(ctx context.Context, c *client.Client, t trial) (id string
 	end = func() {
 		after, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 		defer cancel()
-		c.ContainerRemove(after, probeName+mark, container.RemoveOptions{Force: true, RemoveVolumes: true}) // on an error SweepTrials removes it later
+		e.noteLeftover(c.ContainerRemove(after, probeName+mark, container.RemoveOptions{Force: true, RemoveVolumes: true}))
 		e.setActive(mark, false)
 	}
 	body, err := json.Marshal(t)
@@ -229,6 +230,7 @@ func (e *Engine) open(ctx context.Context, c *client.Client, t trial) (id string
 		return "", nil, err
 	}
 	status, reply, err := e.change(ctx, changeTimeout, "", "/containers/create?name="+probeName+mark, body)
+	e.noteLeftover(err)
 	if err == nil && status != http.StatusCreated {
 		err = errors.New(sentence(status, reply))
 	}

@@ -2,6 +2,7 @@ package create
 
 import (
 	"context"
+	"slices"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
@@ -11,40 +12,109 @@ import (
 
 // MovePinned moves the containers that have no cores of their own off the cores that are pinned to
 // others, and back when those are free again. It returns when the engine has done so. A pinned
-// container must not start before.
+// container must not start before. Resting containers are left to [Creator.MoveBeforeStart].
 func (n *Creator) MovePinned(ctx context.Context) error {
+	return n.moveMisplaced(ctx, "", n.listSharers)
+}
+
+// MoveBeforeStart is MovePinned for one container that is about to start, and may have missed moves while it rested.
+func (n *Creator) MoveBeforeStart(ctx context.Context, container string) error {
+	p := n.PlacementOf(container)
+	if p == nil || !p.Place().IsUnpinned() {
+		return nil
+	}
+	if hasRested := p.Rests() || !p.Woke.IsZero(); !hasRested {
+		return nil
+	}
+
+	return n.moveMisplaced(ctx, container, func(ctx context.Context) ([]engine.Container, error) {
+		return n.Cfg.Engine.ContainersByID(ctx, container)
+	})
+}
+
+// SettlePins calls MovePinned if a reconciliation's list shows the need. That list is too old to act on: a container that has
+// started since could lose its GPUs in the update.
+func (n *Creator) SettlePins(ctx context.Context, list []engine.Container) error {
+	if found, _ := n.findMisplaced(list, ""); len(found) == 0 {
+		return nil
+	}
+	return n.MovePinned(ctx)
+}
+
+// listSharers returns the running containers, and the others that hold a grant without cores of their own.
+func (n *Creator) listSharers(ctx context.Context) ([]engine.Container, error) {
+	holders := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement {
+		return l.SelectOn(n.Cfg.ID, func(p *ledger.Placement) bool { return !p.Rests() && p.Grant.IsUnpinned() })
+	})
+	list, err := n.Cfg.Engine.Running(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	var stopped []string
+	for _, p := range holders {
+		switch {
+		case slices.ContainsFunc(list, func(c engine.Container) bool { return host.Belongs(p, &c) }):
+		case p.IsMade():
+			stopped = append(stopped, p.Container)
+		default: // this replica may not show the confirmation yet
+			made, err := n.Cfg.Engine.ContainersOf(ctx, p.ID)
+			if err != nil {
+				return nil, err
+			}
+			list = append(list, made...)
+		}
+	}
+	others, err := n.Cfg.Engine.ContainersByID(ctx, stopped...)
+	return append(list, others...), err
+}
+
+// sharer is a container without cores of its own.
+type sharer struct {
+	placement *ledger.Placement
+	container engine.Container
+}
+
+// findMisplaced returns the listed containers that must move to the shared cores. A resting container must only if it runs, or
+// is the starting one.
+func (n *Creator) findMisplaced(list []engine.Container, starting string) (found []sharer, shared sched.CPUSet) {
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		h := l.Host(n.Cfg.ID)
+		if h == nil || h.Shared().Count() == 0 {
+			return
+		}
+		shared = h.Shared()
+
+		host.Relabel(l, list)
+		for _, c := range list {
+			p := l.Placement(c.Placement)
+			if p == nil || p.Node != n.Cfg.ID || !host.Belongs(p, &c) {
+				continue
+			}
+			mayRun := !p.Rests() || c.Running || c.ID == starting
+			if mayRun && p.Place().IsUnpinned() && misplaced(c, shared, h.Cores) {
+				found = append(found, sharer{p, c})
+			}
+		}
+	})
+	return found, shared
+}
+
+// moveMisplaced reads containers, and moves those that findMisplaced returns.
+func (n *Creator) moveMisplaced(ctx context.Context, starting string, read func(context.Context) ([]engine.Container, error)) error {
 	if err := n.pinning.Acquire(ctx); err != nil {
 		return err
 	}
 	defer n.pinning.Release()
-	var shared, all sched.CPUSet
-	sharers := map[string]*ledger.Placement{}
-	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		h := l.Host(n.Cfg.ID)
-		if h == nil {
-			return
-		}
-		shared, all = h.Shared(), h.Cores
-		for _, p := range l.Placed(n.Cfg.ID) {
-			if p.Place().IsUnpinned() {
-				sharers[p.ID] = p
-			}
-		}
-	})
-	if len(sharers) == 0 || shared.Count() == 0 {
-		return nil
-	}
-	list, err := n.Cfg.Engine.Containers(ctx)
+
+	list, err := read(ctx)
 	if err != nil {
 		return err
 	}
-	n.Cfg.Log.View(func(l *ledger.Ledger) { host.Relabel(l, list) })
-	for _, c := range list {
-		// A container of this host may not be confirmed yet in its copy of the ledger.
-		p := sharers[c.Placement]
-		if p == nil || !host.Belongs(p, &c) || !misplaced(c, shared, all) {
-			continue
-		}
+
+	found, shared := n.findMisplaced(list, starting)
+	for _, s := range found {
+		p, c := s.placement, s.container
 		move := n.Cfg.Engine.SetCores
 		if c.Running && (!n.KeepsGPUsOnUpdate(p, &c) || n.KeepGPUs(ctx, c.ID) != nil) {
 			move = n.Cfg.Engine.ConfineCores

@@ -309,7 +309,7 @@ func (n *Creator) madeFrom(ctx context.Context, container string) string {
 // Withdraw removes the container that a failed create may have left behind, and reports whether
 // nothing is left of it. The container was never started, and no client has heard of it.
 func (n *Creator) Withdraw(p *ledger.Placement) bool {
-	list, err := n.Cfg.Engine.Containers(n.Life)
+	list, err := n.Cfg.Engine.ContainersOf(n.Life, p.ID)
 	if err != nil {
 		return false
 	}

@@ -21,8 +21,7 @@ const StartTrialEvery = 10 * time.Second
 type starts struct {
 	trying host.Mutex // held during a trial
 	// fault is the result of the last trial that had one, or nil if there was none in this life of the agent.
-	fault    atomic.Pointer[string]
-	sweeping atomic.Bool
+	fault atomic.Pointer[string]
 }
 
 // StartsLoop makes a trial after each doubt, and again and again while the host is unschedulable, until ctx ends.
@@ -54,12 +53,6 @@ func (n *Creator) TryStarts(ctx context.Context) (closed bool) {
 	fault, err := n.Cfg.Engine.TryStart(ctx)
 	if fault != "" && was == "" && time.Since(began) < StartTrialEvery { // one quick failure may be an accident
 		fault, err = n.Cfg.Engine.TryStart(ctx)
-	}
-	if n.starts.sweeping.CompareAndSwap(false, true) {
-		n.Go(func() {
-			n.GPUs.SweepTrials()
-			n.starts.sweeping.Store(false)
-		})
 	}
 	// The measurements open a full host again, so it needs no more trials. An earlier fault of another kind stays.
 	if fault != "" && (was == "" || engine.LacksSpace(was)) && n.ConfirmFullDisk(ctx) {

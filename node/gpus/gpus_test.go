@@ -116,6 +116,7 @@ func TestWhatATrialLeavesTooLateIsRemoved(t *testing.T) {
 		"after too long": func(h *nodetest.Host) {
 			h.Run()
 			time.Sleep(2 * gpus.LateTrial) // what the agent removes at its start is removed
+			h.Node.Cfg.Engine.RemoveTrialImage(h.W.Context())
 			h.Twin.SetLatency(enginetest.Load, 90*time.Second)
 			h.Node.GPUs.RepeatTrial()
 			time.Sleep(time.Minute)
@@ -128,8 +129,12 @@ func TestWhatATrialLeavesTooLateIsRemoved(t *testing.T) {
 				h.Plug("GPU-a")
 				abandon(h)
 				h.WantGPUs(time.Minute, "GPU-a")
-				w.Within(time.Minute, "the image of the first trial is there", func() bool { return trialImages(h) == 1 })
-				w.Within(gpus.LateTrial, "it is removed", func() bool { return trialImages(h) == 0 })
+				w.Within(time.Minute, "the image of the first trial is beside the one in use", func() bool { return trialImages(h) == 2 })
+				w.Within(gpus.LateTrial, "it is removed", func() bool { return trialImages(h) == 1 })
+				h.End()
+				if left := trialImages(h); left > 0 {
+					t.Errorf("the agent's end leaves %d images of trials", left)
+				}
 			})
 		})
 	}

@@ -180,9 +180,6 @@ func (n *Inventory) runTrial() {
 		n.Log.Debug("GPU test waits for the Docker Engine", "err", silent)
 	} else {
 		now = n.makeTrial(before, was.settled, was.doubted)
-		if now.err != "" || !before.hasResult() {
-			n.Go(n.SweepTrials)
-		}
 	}
 	needsRoom := now.lackedSpace() && n.ConfirmFullDisk(n.Life)
 	if needsRoom {
@@ -339,16 +336,25 @@ func (n *Inventory) logChange(before, now trial) bool {
 // usually one from an earlier life of the agent.
 const LateTrial = 2 * time.Minute
 
-// SweepTrials waits for LateTrial, and then removes what trials have left that ended too late for
-// the agent to see. It tries again until that succeeds or the agent stops.
-func (n *Inventory) SweepTrials() {
-	for clock.Sleep(n.Life, LateTrial) && n.trying.Acquire(n.Life) == nil {
-		err := n.Cfg.Engine.SweepTrials(n.Life)
+// sweepEvery is the longest time between two sweeps. A sweep lists all images, which takes a busy engine seconds.
+const sweepEvery = 24 * time.Hour
+
+// SweepTrials removes what trials have left, until ctx ends. It does so LateTrial after the agent's start, and as long after
+// each trial that could not clean up.
+func (n *Inventory) SweepTrials(ctx context.Context) {
+	for clock.Sleep(ctx, LateTrial) && n.trying.Acquire(ctx) == nil {
+		err := n.Cfg.Engine.SweepTrials(ctx)
 		n.trying.Release()
-		if err == nil {
-			return
+		if err != nil {
+			n.Log.Debug("leftovers of a GPU test not removed yet", "err", err)
+			continue
 		}
-		n.Log.Debug("leftovers of a GPU test not removed yet", "err", err)
+
+		select {
+		case <-n.Cfg.Engine.Leftovers():
+		case <-time.After(sweepEvery):
+		case <-ctx.Done():
+		}
 	}
 }
 

@@ -140,6 +140,9 @@ func (n *Objects) compareInventory(ctx context.Context) (none ledger.Storage, er
 
 // takeInventory lists what the engine has. It fails if the engine is started again meanwhile.
 func (n *Objects) takeInventory(ctx context.Context, paused []string) (*Inventory, error) {
+	ctx, cancel := n.Cfg.Engine.WhileAnswering(ctx)
+	defer cancel()
+
 	before, err := n.Cfg.Engine.Networks(ctx)
 	if err != nil {
 		return nil, err

@@ -147,8 +147,10 @@ func (n *Runners) adopt(r *runner, p *ledger.Placement, has *engine.Details) err
 	if !hasGPUs(*has, &now.Grant) {
 		return errors.Join(taken, n.giveBack(now, p.Restart, nil))
 	}
-	_, err = n.equip(r, now) // it may have other cores
-	return err
+	if _, err := n.equip(r, now); err != nil { // it may have other cores
+		return err
+	}
+	return n.Creator.MoveBeforeStart(n.Life, now.Container)
 }
 
 // checkUnused refuses a start if another container of the cluster runs on one of the placement's GPUs or cores,

@@ -75,7 +75,7 @@ func (n *Runners) KeepHere(ctx context.Context, container string) error {
 	if n.recallOf(container).Recreating { // its files may have been passed on already
 		return host.Busy("container %s is being prepared for its start: try again in a moment", p.Name)
 	}
-	list, err := n.Cfg.Engine.Containers(ctx)
+	list, err := n.Cfg.Engine.ContainersByID(ctx, container)
 	if err != nil {
 		return fmt.Errorf("find out whether container %s has run: %w", p.Name, err)
 	}

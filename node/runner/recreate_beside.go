@@ -120,7 +120,7 @@ func (b *besideContainer) leave(string) error {
 
 // dropUnfinished removes the new container of an interrupted recreation.
 func (n *Runners) dropUnfinished(p *ledger.Placement) error {
-	list, err := n.Cfg.Engine.Containers(n.Life)
+	list, err := n.Cfg.Engine.ContainersOf(n.Life, p.ID)
 	if err != nil {
 		return err
 	}

@@ -421,3 +421,31 @@ func TestCrashLeavesARestingContainerWhole(t *testing.T) {
 		})
 	}
 }
+
+func TestARestingContainerGetsTheSharedCoresOnlyWhenItStarts(t *testing.T) {
+	for way, start := range map[string]func(h *nodetest.Host, id string){
+		"by a user":         func(h *nodetest.Host, id string) { begun(h, id) },
+		"without a leader":  func(h *nodetest.Host, id string) { h.Replica.Cut(true); begun(h, id) },
+		"with plain docker": func(h *nodetest.Host, id string) { h.Start(id); time.Sleep(time.Millisecond) },
+	} {
+		t.Run(way, func(t *testing.T) {
+			resting(t, func(h *nodetest.Host) {
+				p, id := h.Create("ended", sched.Request{Memory: 8 << 20})
+				stop(h, begun(h, id))
+				rests(h, p)
+
+				_, pinned := h.Create("pinned", sched.Request{MilliCPU: sched.Core})
+				begun(h, pinned)
+				time.Sleep(2 * host.ReconcileEvery)
+				if cores := h.Cores()["ended"]; cores != "" {
+					t.Errorf("the resting container was moved to the cores %s", cores)
+				}
+
+				start(h, id)
+				if cores := h.Cores()["ended"]; cores != "1-3" {
+					t.Errorf("the container runs on the cores %q, want 1-3", cores)
+				}
+			})
+		})
+	}
+}

@@ -358,6 +358,9 @@ func (n *Runners) launch(container string, cause ledger.Occasion, send func(id s
 	if err := n.Cfg.CheckStart(n.Life, container, cause); err != nil {
 		return err
 	}
+	if err := n.Creator.MoveBeforeStart(n.Life, container); err != nil {
+		return err
+	}
 
 	send(container)
 	return nil

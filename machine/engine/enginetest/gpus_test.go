@@ -106,6 +106,7 @@ func TestGPUsAreGivenInTheWayThatTheEngineHas(t *testing.T) {
 					t.Errorf("with %s it is %v, %q, %v, want %v, %q", c.kit, way, reason, err, c.want, c.reason)
 				}
 			}
+			e.RemoveTrialImage(t.Context())
 			leavesNothing(t, host)
 		}
 		t.Run("twin with "+string(c.kit), func(t *testing.T) { check(t, serveKit(t, c.kit)) })
@@ -153,9 +154,9 @@ func TestSpecificationWithoutUUIDsIsToldWithTheCure(t *testing.T) {
 	}
 }
 
-// A trial removes what an earlier one left behind after a crash, but no other object with its
+// A sweep removes what a trial left behind after a crash, but no other object with its
 // label.
-func TestTrialRemovesWhatTrialsHaveLeftAndNothingElse(t *testing.T) {
+func TestSweepRemovesWhatTrialsHaveLeftAndNothingElse(t *testing.T) {
 	host := serveKit(t, enginetest.Hook)
 	e, err := engine.New(engine.Config{Host: host})
 	if err != nil {
@@ -179,7 +180,7 @@ func TestTrialRemovesWhatTrialsHaveLeftAndNothingElse(t *testing.T) {
 		box("ddocker-probe-ZZZZZZZZZZZZZZZZZZZZZZZZZZ", nil)
 		box("ddocker-probe-1", map[string]string{engine.LabelTrial: "1"})
 		box("ddocker-probe-AAAAAAAAAAAAAAAAAAAAAAAAAA", map[string]string{engine.LabelTrial: "AAAAAAAAAAAAAAAAAAAAAAAAAA", engine.LabelPlacement: "p1"})
-		if _, err := e.GPUs(l.ctx, "GPU-a"); err != nil {
+		if err := e.SweepTrials(l.ctx); err != nil {
 			t.Fatal(err)
 		}
 		list, err := l.ContainerList(l.ctx, container.ListOptions{All: true})
