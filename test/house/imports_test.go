@@ -210,6 +210,9 @@ var layers = map[string]int{
 	"internal/systemd":      1,
 	"internal/durable":      1,
 	"protocol":              1,
+
+	"machine/archive/layers": 1,
+	"machine/archive/logs":   1,
 	"cli":                   2,
 }
 

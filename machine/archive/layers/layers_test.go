@@ -1,0 +1,158 @@
+package layers
+
+import (
+	"archive/tar"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+func must(t testing.TB, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// makeLayer returns a directory with entries such as "file", "dir/", "opaque/!", "whiteout-" and "link>target".
+func makeLayer(t testing.TB, entries string) string {
+	root := t.TempDir()
+	for entry := range strings.FieldsSeq(entries) {
+		at, target, isLink := strings.Cut(root+"/"+entry, ">")
+		must(t, os.MkdirAll(filepath.Dir(at), 0o755))
+		switch last := len(at) - 1; {
+		case isLink:
+			must(t, os.Symlink(target, at))
+		case at[last] == '!':
+			must(t, unix.Setxattr(at[:last], xattrOpaque, []byte("y"), 0))
+		case at[last] == '-':
+			must(t, unix.Mknod(at[:last], unix.S_IFCHR, 0))
+		case at[last] != '/':
+			must(t, os.WriteFile(at, []byte("upper"), 0o644))
+		}
+	}
+	return root
+}
+
+// makeCode returns a tar of files with the same content, and of hard links such as "name=first".
+func makeCode(t testing.TB, entries, content string) string {
+	f, err := os.Create(filepath.Join(t.TempDir(), "code"))
+	must(t, err)
+	out := tar.NewWriter(f)
+	for entry := range strings.FieldsSeq(entries) {
+		if name, first, isLink := strings.Cut(entry, "="); isLink {
+			must(t, out.WriteHeader(&tar.Header{Typeflag: tar.TypeLink, Name: name, Linkname: first}))
+			continue
+		}
+		must(t, out.WriteHeader(&tar.Header{Name: entry, Size: int64(len(content))}))
+		io.WriteString(out, content)
+	}
+	must(t, out.Close(), f.Close())
+	return f.Name()
+}
+
+// expect compares the answers for paths with an error, a status, or a list of names and contents.
+func expect(t testing.TB, s Stack, answers map[string]any) {
+	t.Helper()
+	for at, want := range answers {
+		if got := get(t, s, at); got != want {
+			t.Errorf("%s: got %v, want %v", at, got, want)
+		}
+	}
+}
+
+func get(t testing.TB, s Stack, at string) any {
+	w := httptest.NewRecorder()
+	if err := s.Serve(w, httptest.NewRequest(http.MethodGet, "/?path="+at, nil), "c"); err != nil {
+		if len(w.Header()) > 0 {
+			t.Errorf("%s: the answer has begun before %v", at, err)
+		}
+		return err
+	} else if w.Code != http.StatusOK {
+		return w.Code
+	}
+
+	var entries []string
+	for in := tar.NewReader(w.Body); ; {
+		h, err := in.Next()
+		if err == io.EOF {
+			return strings.Join(entries, " ")
+		}
+		content, failed := io.ReadAll(in)
+		must(t, err, failed)
+		entries = append(entries, strings.TrimSuffix(h.Name+"="+h.Linkname+string(content), "="))
+	}
+}
+
+func TestOnlyVisibleEntriesOfTheBaseAreShared(t *testing.T) {
+	upper := makeLayer(t, "tmp/a opaque/! replaced/a deleted/a- cleaned/ reset/ cut/ usr/lib/b link/ work/sub/ dropped/")
+	code := makeCode(t, "work/.wh..wh..opq .wh.dropped opt/b", "")
+	top := makeLayer(t, "cleaned/a- reset/! cut- link>usr")
+	bottom := makeLayer(t, "bin/sh tmp/ opaque/a replaced/a deleted/a cleaned/a reset/a cut/a usr/lib/a link/a work/sub/a dropped/a opt/a")
+	shared, err := FindShared(upper, code, []string{top, bottom})
+	must(t, err)
+	if got, want := fmt.Sprint(shared), "[/ /opt /usr/lib]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if _, err := FindShared(upper, code, []string{top + "/gone"}); err == nil {
+		t.Error("a missing layer counts as empty")
+	}
+}
+
+func TestAnswersWithAndWithoutTheBase(t *testing.T) {
+	s := Stack{
+		Upper:  makeLayer(t, "w/a w/b- w/new/! usr/lib/own usr/lib/gone- mnt/data/ via>mnt host>/etc up>../../../../../../etc loop>loop"),
+		Code:   makeCode(t, "w/a w/b w/c=w/a w/d=w/a w/new/old", "code"),
+		Shared: []string{"/", "/usr/lib"},
+		Mounts: []string{"/via/data/"},
+	}
+	always := map[string]any{
+		"w": "w/ w/a=upper w/c=code w/d=w/c w/new/", "w/new/.": "./", "w/b": 404, "w/new/old": 404, "w/a/": 500, "loop": 500, "": 400,
+		"usr/lib/own": "own=upper", "usr/lib/gone": 404, "usr/none": 404, "mnt/data/a": ErrNeedsMount,
+	}
+	expect(t, s, always)
+	expect(t, s, map[string]any{"usr": ErrNeedsBase, "host/passwd": ErrNeedsBase, "up/passwd": ErrNeedsBase, "mnt": ErrNeedsMount})
+
+	s.IsBaseGone = true
+	expect(t, s, always)
+	expect(t, s, map[string]any{"usr": "usr/ usr/lib/ usr/lib/own=upper", "host/passwd": 404, "up/passwd": 404, "mnt": "mnt/ mnt/data/"})
+	expect(t, Stack{Upper: makeLayer(t, "a"), IsBaseGone: true}, map[string]any{"/": "/ /a=upper"})
+	expect(t, Stack{Upper: makeLayer(t, "etc/hosts")}, map[string]any{"etc/hosts": ErrNeedsMount})
+}
+
+func TestLostFilesAreFailures(t *testing.T) {
+	s := Stack{Upper: makeLayer(t, "w/a"), Code: makeCode(t, "w/b", "code")}
+	expectFailure := func(why string) {
+		if s.Serve(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/?path=w", nil), "c") == nil {
+			t.Errorf("no error although %s", why)
+		}
+	}
+	must(t, os.Truncate(s.Code, 514))
+	expectFailure("the code ends within a file")
+	expect(t, s, map[string]any{"w/a": "a=upper"}) // needs no code
+	must(t, os.Remove(s.Code))
+	expectFailure("the code is missing")
+
+	s.Code = ""
+	must(t, unix.Setxattr(s.Upper+"/w/a", "trusted.overlay.metacopy", nil, 0))
+	expectFailure("a file's content is in the image")
+}
+
+func BenchmarkResultBesideMuchCode(b *testing.B) {
+	var names strings.Builder
+	for i := range 50_000 {
+		fmt.Fprintf(&names, "workspace/%d/%d.py ", i/50, i)
+	}
+	s := Stack{Upper: makeLayer(b, "workspace/out/a"), Code: makeCode(b, names.String(), strings.Repeat("x", 4000))}
+	for b.Loop() {
+		expect(b, s, map[string]any{"workspace/out": "out/ out/a=upper"})
+	}
+}

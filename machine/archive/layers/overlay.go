@@ -1,0 +1,193 @@
+package layers
+
+import (
+	"archive/tar"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"sync"
+	"syscall"
+
+	"github.com/moby/go-archive/tarheader"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	xattrOpaque     = "trusted.overlay.opaque"
+	xattrCapability = "security.capability"
+	paxCapability   = "SCHILY.xattr." + xattrCapability
+)
+
+// overlay merges the upper directory and the code as overlayfs does.
+type overlay struct {
+	upper *os.Root
+	code  *os.File                  // nil without code
+	index func() (*codeFile, error) // reads the code's headers when they are first needed
+	root  *file
+}
+
+// file is a file of any type as the container sees it.
+type file struct {
+	path       string // absolute, without symbolic links
+	parent     *file
+	header     *tar.Header // its name has no meaning
+	size       int64       // as lstat reports it
+	capability string
+	identity
+	isOpaque bool // the upper directory hides all lower layers, here or in a parent
+}
+
+// identity is equal for hard links. It has one of its fields.
+type identity struct {
+	inode  uint64
+	inCode *codeFile
+}
+
+func (f *file) is(kind byte) bool { return f.header.Typeflag == kind }
+
+func openOverlay(upper, code string) (o *overlay, err error) {
+	o = &overlay{}
+	o.index = sync.OnceValues(func() (*codeFile, error) { return indexCode(o.code) })
+	if o.upper, err = os.OpenRoot(upper); err != nil {
+		return nil, err
+	}
+	o.root, err = o.statUpper("/")
+	if err == nil && code != "" {
+		o.code, err = os.Open(code)
+	}
+	if err != nil {
+		o.close()
+		return nil, err
+	}
+	o.root.parent, o.root.isOpaque = o.root, false
+	return o, nil
+}
+
+func (o *overlay) close() {
+	o.upper.Close()
+	o.code.Close() // harmless for nil
+}
+
+// lookup returns an entry of a directory, or nil. hidesBase says of a missing entry that the base cannot supply it.
+func (o *overlay) lookup(dir *file, name string) (f *file, hidesBase bool, err error) {
+	at := path.Join(dir.path, name)
+	if dir.inCode == nil {
+		f, err := o.statUpper(at)
+		if f != nil {
+			f.parent, f.isOpaque = dir, f.isOpaque || dir.isOpaque
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			return f, true, err
+		}
+	}
+
+	c, hidesBase, err := o.findInCode(dir, at)
+	if c == nil {
+		return nil, hidesBase, err
+	}
+	f = &file{path: at, parent: dir, header: c.header, size: c.header.Size, capability: c.header.PAXRecords[paxCapability]}
+	f.inCode = c
+	if f.is(tar.TypeSymlink) {
+		f.size = int64(len(c.header.Linkname))
+	} else if f.is(tar.TypeDir) {
+		f.size = 4096 // it depends on the file system
+	}
+	return f, true, nil
+}
+
+// findInCode is [codeFile.find] for the path of a directory or of one of its entries.
+func (o *overlay) findInCode(dir *file, at string) (c *codeFile, hidesBase bool, err error) {
+	if dir.isOpaque {
+		return nil, true, nil
+	}
+	root, err := o.index()
+	if err != nil {
+		return nil, false, err
+	}
+	c, hidesBase = root.find(at)
+	return c, hidesBase, nil
+}
+
+// list returns the sorted names in a directory, with those of whiteouts.
+func (o *overlay) list(dir *file) (names []string, err error) {
+	if dir.inCode == nil {
+		opened, err := o.upper.Open("." + dir.path)
+		if err != nil {
+			return nil, err
+		}
+		defer opened.Close()
+		if names, err = opened.Readdirnames(0); err != nil {
+			return nil, err
+		}
+	}
+
+	c, _, err := o.findInCode(dir, dir.path)
+	if c != nil {
+		names = slices.AppendSeq(names, maps.Keys(c.children))
+	}
+	slices.Sort(names)
+	return slices.Compact(names), err
+}
+
+// typeSocket is a type of file that tar lacks.
+const typeSocket = 's'
+
+// statUpper describes a file of the upper directory. It returns nil for a whiteout.
+func (o *overlay) statUpper(at string) (*file, error) {
+	info, err := o.upper.Lstat("." + at)
+	if err != nil || isWhiteout(info) {
+		return nil, err
+	}
+	stat := info.Sys().(*syscall.Stat_t)
+	f := &file{path: at, size: info.Size(), identity: identity{inode: stat.Ino}}
+
+	var target string
+	switch info.Mode().Type() {
+	case fs.ModeSocket:
+		f.header = &tar.Header{Typeflag: typeSocket, Mode: int64(stat.Mode), ModTime: info.ModTime()}
+		return f, nil
+	case fs.ModeSymlink:
+		target, err = o.upper.Readlink("." + at)
+	case fs.ModeDir, 0:
+		err = o.readXattrs(f)
+	}
+	if err != nil {
+		return nil, err
+	}
+	f.header, err = tarheader.FileInfoHeaderNoLookups(info, target)
+	return f, err
+}
+
+func isWhiteout(info fs.FileInfo) bool {
+	return info.Mode()&fs.ModeCharDevice != 0 && info.Sys().(*syscall.Stat_t).Rdev == 0
+}
+
+func (o *overlay) readXattrs(f *file) error {
+	opened, err := o.upper.Open("." + f.path)
+	if err != nil {
+		return err
+	}
+	defer opened.Close()
+
+	for _, option := range []string{"metacopy", "redirect"} {
+		if _, err := unix.Fgetxattr(int(opened.Fd()), "trusted.overlay."+option, nil); err == nil {
+			return fmt.Errorf("overlayfs has left the content of %s in the image (%s)", f.path, option)
+		}
+	}
+	f.isOpaque, f.capability = readXattr(opened, xattrOpaque) == "y", readXattr(opened, xattrCapability)
+	return nil
+}
+
+// readXattr returns a short extended attribute, or "" if the file lacks it.
+func readXattr(f *os.File, name string) string {
+	var value [64]byte
+	n, err := unix.Fgetxattr(int(f.Fd()), name, value[:])
+	if err != nil {
+		return ""
+	}
+	return string(value[:n])
+}

@@ -1,0 +1,119 @@
+package layers
+
+import (
+	"archive/tar"
+	"bufio"
+	"fmt"
+	"io"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// packer writes one archive.
+type packer struct {
+	*overlay
+	out        *tar.Writer
+	firstNames map[identity]string
+	buffer     []byte
+}
+
+// pack writes the archive of a file and all below it. The file has the given name there.
+func (o *overlay) pack(w io.Writer, f *file, name string) error {
+	const bufferSize = 64 << 10
+	buffered := bufio.NewWriterSize(w, bufferSize)
+	p := packer{o, tar.NewWriter(buffered), map[identity]string{}, make([]byte, bufferSize)}
+	if err := p.add(f, name); err != nil {
+		return err
+	}
+	if err := p.out.Close(); err != nil {
+		return err
+	}
+	return buffered.Flush()
+}
+
+func (p *packer) add(f *file, name string) error {
+	// The engine leaves these out too.
+	if f == nil || f.is(typeSocket) || len(f.path) >= unix.PathMax {
+		return nil
+	}
+
+	h := newHeader(f, name)
+	if f.is(tar.TypeDir) {
+		h.Name += "/"
+	} else if first, isWritten := p.firstNames[f.identity]; isWritten {
+		h.Typeflag, h.Linkname, h.Size = tar.TypeLink, first, 0
+	} else {
+		p.firstNames[f.identity] = name
+	}
+	if err := p.out.WriteHeader(h); err != nil {
+		return err
+	}
+
+	switch h.Typeflag {
+	case tar.TypeDir:
+		return p.addEntries(f, h.Name)
+	case tar.TypeReg:
+		return p.addContent(f)
+	}
+	return nil
+}
+
+func (p *packer) addEntries(dir *file, prefix string) error {
+	names, err := p.list(dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		f, _, err := p.lookup(dir, name)
+		if err != nil {
+			return err
+		}
+		if err := p.add(f, prefix+name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *packer) addContent(f *file) error {
+	var content io.Reader
+	if f.inCode != nil {
+		content = io.NewSectionReader(p.code, f.inCode.offset, f.size)
+	} else {
+		opened, err := p.upper.Open("." + f.path)
+		if err != nil {
+			return err
+		}
+		defer opened.Close()
+		content = io.LimitReader(opened, f.size)
+	}
+
+	n, err := io.CopyBuffer(p.out, content, p.buffer)
+	if err == nil && n < f.size {
+		return fmt.Errorf("read %s: %w", f.path, io.ErrUnexpectedEOF)
+	}
+	return err
+}
+
+// newHeader returns as much of a file's description as the engine sends.
+func newHeader(f *file, name string) *tar.Header {
+	from := f.header
+	h := &tar.Header{
+		Format: tar.FormatPAX, Typeflag: from.Typeflag, Name: name, Linkname: from.Linkname, Size: from.Size,
+		Mode: from.Mode &^ unix.S_IFMT, Uid: from.Uid, Gid: from.Gid, ModTime: from.ModTime.Truncate(time.Second),
+		Devmajor: from.Devmajor, Devminor: from.Devminor,
+	}
+
+	// Revision 3 of a capability appends the root of a user namespace, which means nothing to the client.
+	const revisionAt, sizeOfRevision2 = 3, 20
+	capability := []byte(f.capability)
+	if len(capability) > sizeOfRevision2 {
+		capability = capability[:sizeOfRevision2]
+		capability[revisionAt] = 2
+	}
+	if len(capability) > 0 {
+		h.PAXRecords = map[string]string{paxCapability: string(capability)}
+	}
+	return h
+}

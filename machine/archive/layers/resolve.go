@@ -1,0 +1,124 @@
+package layers
+
+import (
+	"archive/tar"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// maxLinks is how many symbolic links Linux follows in one path.
+const maxLinks = 40
+
+// lookupError is what lstat would say in the container. Other errors are failures of this host.
+type lookupError struct {
+	unix.Errno
+}
+
+// view is an overlay that knows where the container has had other files.
+type view struct {
+	*overlay
+	shared, mounts []string
+	isBaseGone     bool
+}
+
+// setMounts follows the links in the mounts' destinations, as the engine has done.
+func (v *view) setMounts(destinations []string) {
+	// No inspection lists these mounts, and the upper directory may have their empty mount points.
+	resolved := []string{"/etc/hostname", "/etc/hosts", "/etc/resolv.conf"}
+	for _, destination := range destinations {
+		_, at, _ := v.resolve(destination, true) // the mount point may be in the base
+		resolved = append(resolved, at)
+	}
+	v.mounts = resolved
+}
+
+// resolve finds a file as the kernel does in the container. With an error, it still returns the path, resolved as far as possible.
+func (v *view) resolve(asked string, followLast bool) (f *file, at string, err error) {
+	f = v.root
+	names := strings.Split(asked, "/")
+	for links := 0; len(names) > 0; {
+		next, err := v.enter(f, names[0])
+		if links > maxLinks {
+			err = lookupError{unix.ELOOP}
+		}
+		if err != nil {
+			return nil, path.Join(f.path, path.Join(names...)), err
+		}
+		names = names[1:]
+
+		follows := followLast || len(names) > 0
+		if !next.is(tar.TypeSymlink) || !follows {
+			f = next
+			continue
+		}
+		links++
+		names = append(strings.Split(next.header.Linkname, "/"), names...)
+		if path.IsAbs(next.header.Linkname) {
+			f = v.root
+		}
+	}
+	return f, f.path, nil
+}
+
+// enter takes one step of a path.
+func (v *view) enter(dir *file, name string) (*file, error) {
+	at := path.Join(dir.path, name)
+	switch {
+	case !dir.is(tar.TypeDir):
+		return nil, lookupError{unix.ENOTDIR}
+	case strings.Contains(name, "\x00"):
+		return nil, lookupError{unix.EINVAL}
+	case len(name) > unix.NAME_MAX, len(at) >= unix.PathMax:
+		return nil, lookupError{unix.ENAMETOOLONG}
+	case name == "", name == ".":
+		return dir, nil
+	case name == "..":
+		return dir.parent, nil
+	case slices.Contains(v.mounts, at):
+		return nil, ErrNeedsMount
+	}
+
+	f, hidesBase, err := v.lookup(dir, name)
+	switch {
+	case f != nil, err != nil:
+		return f, err
+	case v.isBaseGone:
+	case !hidesBase && slices.Contains(v.shared, dir.path):
+		return nil, ErrNeedsBase
+	case hasAny(at, v.mounts): // the engine makes the way to a mount point
+		return nil, ErrNeedsMount
+	}
+	return nil, lookupError{unix.ENOENT}
+}
+
+// findTarget returns the path to which a symbolic link leads in the end. No file needs to be there.
+func (v *view) findTarget(link *file) (string, error) {
+	_, target, err := v.resolve(link.path, true)
+	isOutOfReach := v.isBaseGone && errors.Is(err, ErrNeedsMount)
+	if isOutOfReach || errors.Is(err, lookupError{unix.ENOENT}) {
+		return target, nil
+	}
+	return target, err
+}
+
+// checkComplete returns an error if an archive of a file would lack something that an engine can supply.
+func (v *view) checkComplete(f *file) error {
+	switch {
+	case v.isBaseGone:
+	case hasAny(f.path, v.mounts):
+		return ErrNeedsMount
+	case hasAny(f.path, v.shared):
+		return ErrNeedsBase
+	}
+	return nil
+}
+
+// hasAny reports whether one of the paths is the directory or lies below it.
+func hasAny(dir string, paths []string) bool {
+	prefix := strings.TrimSuffix(dir, "/") + "/"
+	return slices.ContainsFunc(paths, func(p string) bool { return strings.HasPrefix(p+"/", prefix) })
+}

@@ -1,0 +1,148 @@
+package logs
+
+import (
+	"bufio"
+	"compress/gzip"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/fvbommel/sortorder"
+)
+
+// blockSize is how many bytes are read or written at once.
+const blockSize = 64 << 10
+
+var fileName = regexp.MustCompile(`^log(\.\d+(\.gz)?)?$`)
+
+// section is the end of one of a log's files.
+type section struct {
+	format format
+	path   string
+	offset int64 // where reading begins
+	skip   int   // records after the offset that are left out
+}
+
+// read visits the last entries of the log, or all if tail is negative, until visit returns an error.
+func (l Log) read(ctx context.Context, tail int, visit func(entry) error) error {
+	names, err := l.listFiles()
+	if err != nil {
+		return err
+	}
+
+	var sections []section
+	for _, name := range names {
+		if tail == 0 {
+			break
+		}
+		s := section{format: formatOf(l.Driver), path: filepath.Join(l.Dir, name)}
+		if tail > 0 {
+			found, err := s.keepLast(ctx, tail)
+			if err != nil {
+				return err
+			}
+			tail -= found
+		}
+		sections = append(sections, s)
+	}
+
+	for _, s := range slices.Backward(sections) {
+		err := s.scan(ctx, func(record []byte) error {
+			e, ok := s.format.decode(record)
+			if !ok {
+				return nil // a power cut or a full disk has torn it
+			}
+			slices.SortFunc(e.Attrs, func(a, b attribute) int { return strings.Compare(a.Key, b.Key) })
+			return visit(e)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// listFiles returns the names of the log's files, the newest first.
+func (l Log) listFiles() (names []string, err error) {
+	files, err := os.ReadDir(l.Dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, f := range files {
+		// The engine removes a file only when its compressed copy is complete.
+		isUnfinished := slices.Contains(names, strings.TrimSuffix(f.Name(), ".gz"))
+		if fileName.MatchString(f.Name()) && !isUnfinished {
+			names = append(names, f.Name())
+		}
+	}
+	slices.SortFunc(names, sortorder.NaturalCompare)
+	return names, err
+}
+
+func (s *section) isCompressed() bool { return strings.HasSuffix(s.path, ".gz") }
+
+// keepLast narrows a whole file to at most n records, and returns their number.
+func (s *section) keepLast(ctx context.Context, n int) (found int, err error) {
+	file, err := os.Open(s.path)
+	if err != nil {
+		return 0, err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return 0, err
+	}
+	if !s.isCompressed() {
+		s.offset, found, err = s.format.findTail(file, info.Size(), n)
+		if err != errTorn {
+			return found, err
+		}
+	}
+
+	// The file cannot be read backward.
+	total := 0
+	err = s.scan(ctx, func([]byte) error {
+		total++
+		return nil
+	})
+	s.skip = max(total-n, 0)
+	return total - s.skip, err
+}
+
+func (s *section) scan(ctx context.Context, visit func(record []byte) error) error {
+	file, err := os.Open(s.path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	var in io.Reader = file
+	if s.isCompressed() {
+		in, err = gzip.NewReader(file)
+	} else {
+		_, err = file.Seek(s.offset, io.SeekStart)
+	}
+	if err == io.EOF {
+		return nil // an empty file has no header of gzip
+	} else if err != nil {
+		return err
+	}
+
+	records := bufio.NewScanner(in)
+	records.Buffer(make([]byte, blockSize), 2*maxRecord)
+	records.Split(s.format.split)
+	for i := 0; ctx.Err() == nil && records.Scan(); i++ {
+		if i < s.skip {
+			continue
+		}
+		if err := visit(records.Bytes()); err != nil {
+			return err
+		}
+	}
+	return errors.Join(ctx.Err(), records.Err())
+}
