@@ -211,7 +211,7 @@ var layers = map[string]int{
 	"internal/durable":      1,
 	"protocol":              1,
 
-	"machine/archive/layers": 1,
+	"machine/archive/layers": 2,
 	"machine/archive/logs":   1,
 	"cli":                   2,
 }

@@ -2,6 +2,8 @@ package layers
 
 import (
 	"archive/tar"
+	"bytes"
+	"encoding/gob"
 	"fmt"
 	"io"
 	"math"
@@ -11,68 +13,106 @@ import (
 	"time"
 
 	"github.com/moby/go-archive"
+
+	"ddocker/internal/durable"
 )
 
-// codeFile is a file of any type in the code's layer. Hard links share one.
+// indexSuffix makes the name of a layer's index from that of its tar. Reading 50,000 headers takes half a second, which is too
+// long for each member of a sweep. The index is only a cache, in gob because names need not be UTF-8.
+const indexSuffix = ".index"
+
+// codeFile is a file of any type in the index of the code's layer.
 type codeFile struct {
-	header   *tar.Header
-	offset   int64                // of the content in the tar
-	children map[string]*codeFile // nil unless it is a directory; a whiteout has the value nil
-	isOpaque bool
+	Offset                      int64 // of its header in the tar, or noHeader; equal for hard links
+	IsDir, IsOpaque, IsWhiteout bool
+	Children                    map[string]*codeFile
 }
 
-// newCodeDir returns a directory for which the tar has had no header yet.
+// noHeader marks a directory that the tar only implies.
+const noHeader = -1
+
 func newCodeDir() *codeFile {
-	return &codeFile{header: &tar.Header{Typeflag: tar.TypeDir, Mode: 0o755, ModTime: time.Unix(0, 0)}, children: map[string]*codeFile{}}
+	return &codeFile{Offset: noHeader, IsDir: true, Children: map[string]*codeFile{}}
 }
 
-// indexCode reads only the headers of a layer, and returns its root. A nil layer is empty.
-func indexCode(layer *os.File) (*codeFile, error) {
-	root := newCodeDir()
+// loadIndex returns the root of a layer. A nil layer is empty.
+func loadIndex(layer *os.File) (root *codeFile, err error) {
 	if layer == nil {
+		return newCodeDir(), nil
+	}
+	stored, err := os.ReadFile(layer.Name() + indexSuffix)
+	if err == nil && gob.NewDecoder(bytes.NewReader(stored)).Decode(&root) == nil {
 		return root, nil
 	}
-	position := io.NewSectionReader(&readAhead{file: layer}, 0, math.MaxInt64)
+
+	if root, err = buildIndex(layer); err != nil {
+		return nil, fmt.Errorf("read %s: %w", layer.Name(), err)
+	}
+	var encoded bytes.Buffer
+	if gob.NewEncoder(&encoded).Encode(root) == nil {
+		durable.Write(layer.Name()+indexSuffix, encoded.Bytes()) // a full disk must not keep users from their results
+	}
+	return root, nil
+}
+
+func buildIndex(layer io.ReaderAt) (*codeFile, error) {
+	const blockSize = 512
+	root, position := newCodeDir(), io.NewSectionReader(layer, 0, math.MaxInt64)
 	in := tar.NewReader(position)
-	for {
+	for offset := int64(0); ; {
 		h, err := in.Next()
 		if err == io.EOF {
 			return root, nil
 		} else if err != nil {
-			return nil, fmt.Errorf("read %s: %w", layer.Name(), err)
+			return nil, err
+		}
+		if err := root.add(h, offset); err != nil {
+			return nil, err
 		}
 
-		parent, name := path.Split(path.Clean("/" + h.Name))
-		dir := root.makeDirs(parent)
-		switch deleted, isWhiteout := strings.CutPrefix(name, archive.WhiteoutPrefix); {
-		case name == "", h.Typeflag == tar.TypeXGlobalHeader:
-		case name == archive.WhiteoutOpaqueDir:
-			dir.isOpaque = true
-		case isWhiteout:
-			dir.children[deleted] = nil
-		case h.Typeflag == tar.TypeDir:
-			dir.makeDirs(name).header = h
-		case h.Typeflag == tar.TypeLink:
-			target, _ := root.find(path.Clean("/" + h.Linkname))
-			if target == nil || target.children != nil {
-				return nil, fmt.Errorf("read %s: the hard link %q leads to no file of the layer", layer.Name(), h.Name)
-			}
-			dir.children[name] = target
-		default:
-			offset, _ := position.Seek(0, io.SeekCurrent) // cannot fail
-			dir.children[name] = &codeFile{header: h, offset: offset}
+		// Only a plain file is sure to take as much space as its header says.
+		unread := h.Size
+		if h.Typeflag != tar.TypeReg || len(h.PAXRecords) > 0 {
+			io.Copy(io.Discard, in) // Next repeats an error
+			unread = 0
 		}
+		offset, _ = position.Seek(0, io.SeekCurrent) // cannot fail
+		offset = (offset + unread + blockSize - 1) / blockSize * blockSize
 	}
+}
+
+// add puts an entry of the tar below the root.
+func (f *codeFile) add(h *tar.Header, offset int64) error {
+	parent, name := path.Split(path.Clean("/" + h.Name))
+	dir := f.makeDirs(parent)
+	switch deleted, isWhiteout := strings.CutPrefix(name, archive.WhiteoutPrefix); {
+	case name == "", h.Typeflag == tar.TypeXGlobalHeader:
+	case name == archive.WhiteoutOpaqueDir:
+		dir.IsOpaque = true
+	case isWhiteout:
+		dir.Children[deleted] = &codeFile{IsWhiteout: true}
+	case h.Typeflag == tar.TypeDir:
+		dir.makeDirs(name).Offset = offset
+	case h.Typeflag == tar.TypeLink:
+		target, _ := f.find(path.Clean("/" + h.Linkname))
+		if target == nil || target.IsDir {
+			return fmt.Errorf("the hard link %q leads to no file of the layer", h.Name)
+		}
+		dir.Children[name] = target
+	default:
+		dir.Children[name] = &codeFile{Offset: offset}
+	}
+	return nil
 }
 
 func isSlash(r rune) bool { return r == '/' }
 
 func (f *codeFile) makeDirs(at string) *codeFile {
 	for name := range strings.FieldsFuncSeq(at, isSlash) {
-		if child := f.children[name]; child == nil || child.children == nil {
-			f.children[name] = newCodeDir()
+		if child := f.Children[name]; child == nil || !child.IsDir {
+			f.Children[name] = newCodeDir()
 		}
-		f = f.children[name]
+		f = f.Children[name]
 	}
 	return f
 }
@@ -80,32 +120,26 @@ func (f *codeFile) makeDirs(at string) *codeFile {
 // find returns the file at a path, or nil, and whether the layer hides all that the base has there.
 func (f *codeFile) find(at string) (found *codeFile, hidesBase bool) {
 	for name := range strings.FieldsFuncSeq(at, isSlash) {
-		child, isListed := f.children[name]
-		if child == nil {
-			return nil, hidesBase || isListed
+		f = f.Children[name]
+		if f == nil {
+			return nil, hidesBase
+		} else if f.IsWhiteout {
+			return nil, true
 		}
-		f = child
-		hidesBase = hidesBase || f.isOpaque || f.children == nil
+		hidesBase = hidesBase || f.IsOpaque || !f.IsDir
 	}
 	return f, hidesBase
 }
 
-// readAhead saves two of the three system calls that a tar.Reader makes for each header.
-type readAhead struct {
-	file       io.ReaderAt
-	start, end int64 // of the buffer's content in the file
-	buffer     [4096]byte
-}
-
-// ReadAt reads from the buffer if the bytes fit in it.
-func (r *readAhead) ReadAt(p []byte, offset int64) (int, error) {
-	end := offset + int64(len(p))
-	if offset < r.start || end > r.end {
-		n, _ := r.file.ReadAt(r.buffer[:], offset) // an error that matters is repeated below
-		r.start, r.end = offset, offset+int64(n)
+// open returns the file's header and content.
+func (f *codeFile) open(layer *os.File) (*tar.Header, *tar.Reader, error) {
+	in := tar.NewReader(io.NewSectionReader(layer, f.Offset, math.MaxInt64))
+	if f.Offset == noHeader {
+		return &tar.Header{Typeflag: tar.TypeDir, Mode: 0o755, ModTime: time.Unix(0, 0)}, in, nil
 	}
-	if end > r.end {
-		return r.file.ReadAt(p, offset)
+	h, err := in.Next()
+	if err != nil {
+		return nil, nil, fmt.Errorf("read %s: %v", layer.Name(), err) // io.EOF would look like the end of an answer
 	}
-	return copy(p, r.buffer[offset-r.start:]), nil
+	return h, in, nil
 }

@@ -146,12 +146,26 @@ func TestLostFilesAreFailures(t *testing.T) {
 	expectFailure("a file's content is in the image")
 }
 
+func TestTheIndexIsKeptAndRepaired(t *testing.T) {
+	s := Stack{Upper: makeLayer(t, "w/out/a"), Code: makeCode(t, "w/é w/\xff", "code")}
+	must(t, os.WriteFile(s.Code+indexSuffix, []byte("damaged"), 0o600))
+	for range 2 {
+		expect(t, s, map[string]any{"w": "w/ w/out/ w/out/a=upper w/é=code w/\xff=code"})
+	}
+
+	// With the index, a result is read without any header of the code.
+	must(t, os.Truncate(s.Code, 1))
+	expect(t, s, map[string]any{"w/out": "out/ out/a=upper"})
+}
+
 func BenchmarkResultBesideMuchCode(b *testing.B) {
 	var names strings.Builder
 	for i := range 50_000 {
 		fmt.Fprintf(&names, "workspace/%d/%d.py ", i/50, i)
 	}
 	s := Stack{Upper: makeLayer(b, "workspace/out/a"), Code: makeCode(b, names.String(), strings.Repeat("x", 4000))}
+	_, err := FindShared(s.Upper, s.Code, nil)
+	must(b, err)
 	for b.Loop() {
 		expect(b, s, map[string]any{"workspace/out": "out/ out/a=upper"})
 	}

@@ -26,7 +26,7 @@ const (
 type overlay struct {
 	upper *os.Root
 	code  *os.File                  // nil without code
-	index func() (*codeFile, error) // reads the code's headers when they are first needed
+	index func() (*codeFile, error) // loads the code's index when it is first needed
 	root  *file
 }
 
@@ -37,21 +37,22 @@ type file struct {
 	header     *tar.Header // its name has no meaning
 	size       int64       // as lstat reports it
 	capability string
+	inCode     *tar.Reader // the content; nil in the upper directory
 	identity
 	isOpaque bool // the upper directory hides all lower layers, here or in a parent
 }
 
-// identity is equal for hard links. It has one of its fields.
+// identity is equal for hard links.
 type identity struct {
-	inode  uint64
-	inCode *codeFile
+	inode  uint64 // in the upper directory
+	offset int64  // in the code
 }
 
 func (f *file) is(kind byte) bool { return f.header.Typeflag == kind }
 
 func openOverlay(upper, code string) (o *overlay, err error) {
 	o = &overlay{}
-	o.index = sync.OnceValues(func() (*codeFile, error) { return indexCode(o.code) })
+	o.index = sync.OnceValues(func() (*codeFile, error) { return loadIndex(o.code) })
 	if o.upper, err = os.OpenRoot(upper); err != nil {
 		return nil, err
 	}
@@ -89,10 +90,15 @@ func (o *overlay) lookup(dir *file, name string) (f *file, hidesBase bool, err e
 	if c == nil {
 		return nil, hidesBase, err
 	}
-	f = &file{path: at, parent: dir, header: c.header, size: c.header.Size, capability: c.header.PAXRecords[paxCapability]}
-	f.inCode = c
+	h, content, err := c.open(o.code)
+	if err != nil {
+		return nil, false, err
+	}
+
+	f = &file{path: at, parent: dir, header: h, size: h.Size, capability: h.PAXRecords[paxCapability]}
+	f.inCode, f.offset = content, c.Offset
 	if f.is(tar.TypeSymlink) {
-		f.size = int64(len(c.header.Linkname))
+		f.size = int64(len(h.Linkname))
 	} else if f.is(tar.TypeDir) {
 		f.size = 4096 // it depends on the file system
 	}
@@ -127,7 +133,7 @@ func (o *overlay) list(dir *file) (names []string, err error) {
 
 	c, _, err := o.findInCode(dir, dir.path)
 	if c != nil {
-		names = slices.AppendSeq(names, maps.Keys(c.children))
+		names = slices.AppendSeq(names, maps.Keys(c.Children))
 	}
 	slices.Sort(names)
 	return slices.Compact(names), err

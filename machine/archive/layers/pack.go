@@ -77,10 +77,8 @@ func (p *packer) addEntries(dir *file, prefix string) error {
 }
 
 func (p *packer) addContent(f *file) error {
-	var content io.Reader
-	if f.inCode != nil {
-		content = io.NewSectionReader(p.code, f.inCode.offset, f.size)
-	} else {
+	var content io.Reader = f.inCode
+	if f.inCode == nil {
 		opened, err := p.upper.Open("." + f.path)
 		if err != nil {
 			return err

@@ -25,7 +25,7 @@ var (
 // Stack is the files of a container that does not run.
 type Stack struct {
 	Upper  string   // the upper directory of its overlay, with whiteouts and opaque directories
-	Code   string   // the uncompressed tar of the layer below it, or ""
+	Code   string   // the uncompressed tar of the layer below it, or ""; it must not change, as its index is cached beside it
 	Shared []string // the result of [FindShared]
 	Mounts []string // the destinations of its mounts
 	// IsBaseGone makes the base count as empty, and lets an archive leave out the mounts below its path.
