@@ -177,7 +177,8 @@ func (a *agent) build(ctx context.Context) (err error) {
 	a.Transport = a.NewTransport()
 	a.engine, err = engine.New(engine.Config{
 		Host: a.Cfg.DockerHost, Dial: a.Cfg.DialEngine, CPUTime: a.Cfg.CPUTime, Freeze: a.Cfg.Freeze, Logger: a.Cfg.Logger,
-		MakeRoom: func(ctx context.Context) { a.files.MakeRoom(ctx) },
+		ImageCache: filepath.Join(a.Cfg.DataDir, dirImages, "engine-list"),
+		MakeRoom:   func(ctx context.Context) { a.files.MakeRoom(ctx) },
 	})
 	if err != nil {
 		return err

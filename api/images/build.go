@@ -2,7 +2,6 @@ package images
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -89,26 +88,20 @@ func (a *Images) closeBuild(ctx context.Context, owner string) {
 
 // namesHere returns the cluster's IDs of the images of this node's engine, by name.
 func (a *Images) namesHere(ctx context.Context) (map[string]string, error) {
-	body, err := a.Hosts.GetOf(ctx, a.Cfg.Self, "/images/json", 0)
+	list, err := a.Cfg.Engine.ImageNames(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var list []struct {
-		ID       string
-		RepoTags []string
-	}
-	if err := json.Unmarshal(body, &list); err != nil {
-		return nil, err
-	}
+
 	names := map[string]string{}
-	for _, i := range list {
-		for _, name := range i.RepoTags {
+	for own, refs := range list {
+		for _, name := range refs {
 			if exact, ok := ledger.ImageName(name); ok {
-				names[exact] = i.ID
+				names[exact] = a.Cfg.ClusterImage(ctx, own)
 			}
 		}
 	}
-	return names, nil
+	return names, ctx.Err()
 }
 
 // publishBuilt gives the cluster the names that builds on this node have given to images. It does

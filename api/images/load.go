@@ -86,14 +86,10 @@ func (a *Images) wanted(id string) bool {
 func (a *Images) idsHere(ctx context.Context) (map[string]bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, StallLimit)
 	defer cancel()
-	body, err := a.Hosts.Do(ctx, http.MethodGet, a.Cfg.Self, "/images/json", nil)
-	var list []struct{ ID string }
-	if err == nil {
-		err = json.Unmarshal(body, &list)
-	}
+	list, err := a.Cfg.Engine.ImageNames(ctx)
 	ids := map[string]bool{}
-	for _, i := range list {
-		ids[i.ID] = true
+	for own := range list {
+		ids[a.Cfg.ClusterImage(ctx, own)] = true
 	}
 	return ids, err
 }

@@ -134,6 +134,9 @@ func (a *Images) claimMissed(c *fleet.Call, repo named.Named, before map[string]
 	if pulled != nil && !fromEngine(pulled) {
 		clock.Sleep(ctx, lateTag)
 	}
+	if pulled != nil { // an engine has no event for the tags that it got before the failure
+		a.Cfg.Engine.DoubtImages()
+	}
 	now, failed := a.namesHere(ctx)
 	detached := *c
 	detached.Request = c.WithContext(ctx)

@@ -3,10 +3,11 @@ package local
 import (
 	"context"
 	"encoding/json"
-	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -166,22 +167,9 @@ func (l *Local) OwnImages(ctx context.Context, text, key string) string {
 
 // enginesImages returns the engine's own IDs of its images. If the engine does not answer, there
 // are none.
-func (l *Local) enginesImages(ctx context.Context) (ids []string) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://ddocker/images/json?all=1", nil)
-	if err != nil {
-		return nil
-	}
-	resp, err := l.Open(r, wire.OwnVersion)
-	if err != nil {
-		return nil
-	}
-	defer resp.Body.Close()
-	var list []struct{ ID string }
-	json.NewDecoder(io.LimitReader(resp.Body, wire.MaxAnswer)).Decode(&list) // a broken answer gives fewer images
-	for _, i := range list {
-		ids = append(ids, i.ID)
-	}
-	return ids
+func (l *Local) enginesImages(ctx context.Context) []string {
+	names, _ := l.Cfg.Engine.ImageNames(ctx)
+	return slices.Sorted(maps.Keys(names))
 }
 
 // translate passes the request to the engine, and replaces the engine's own IDs of images in these

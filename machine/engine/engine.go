@@ -46,6 +46,8 @@ type Config struct {
 	MakeRoom func(context.Context)
 	// Archive, unless it is nil, gets the way to the engine. It returns a way that also answers for the archived members of jobs.
 	Archive func(engine http.RoundTripper) http.RoundTripper
+	// ImageCache is a file that spares the next agent a list of all images. It may be empty.
+	ImageCache string
 	// Logger gets a message when the engine was upgraded. Nil discards the log.
 	Logger *slog.Logger
 }
@@ -72,6 +74,8 @@ type Engine struct {
 	started   atomic.Int64  // how many containers were started, without those of trials
 	lastStart startedTrial  // belongs to TryStart
 	leftovers chan struct{} // see Leftovers
+
+	imageCache *imageCache
 
 	mu           sync.Mutex      // guards the fields below
 	dialect      *dialect        // nil while the engine's versions are unknown
@@ -110,6 +114,7 @@ func New(cfg Config) (*Engine, error) {
 	e := &Engine{dial: dial, local: local, socket: path, remote: cfg.Dial == nil && !local, log: log, root: "/", cpuTime: cfg.CPUTime, aliasing: make(chan struct{}, 1), doubts: make(chan struct{}, 1)}
 	e.pauses.over, e.pauses.requests = map[string]chan struct{}{}, map[string]int{}
 	e.makeRoom, e.leftovers = cfg.MakeRoom, make(chan struct{}, 1)
+	e.imageCache = openImageCache(cfg.ImageCache)
 	if e.freeze = cfg.Freeze; e.freeze == nil {
 		e.freeze = e.freezeGroups
 	}

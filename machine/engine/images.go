@@ -2,11 +2,15 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/docker/docker/api/types/image"
+
+	"ddocker/internal/clock"
 )
 
 // Image is an image of the engine.
@@ -16,77 +20,139 @@ type Image struct {
 	Size int64    // size of its layers in bytes, as the engine counts them
 }
 
-// HasImage reports whether the engine has the image with this reference or ID.
-func (e *Engine) HasImage(ctx context.Context, ref string) (bool, error) {
+// imageRecord is what both a list and an inspection say of an image.
+type imageRecord struct {
+	Image
+	Parent  string `json:",omitempty"`
+	IsTrial bool   `json:",omitempty"`
+}
+
+func newImageRecord(i Image, parent string, labels map[string]string) imageRecord {
+	i.Refs = slices.DeleteFunc(i.Refs, func(r string) bool { return strings.HasPrefix(r, "<none>") })
+	slices.Sort(i.Refs)
+	i.Refs = slices.Clip(slices.Compact(i.Refs))
+	return imageRecord{i, parent, IsTrialImage(labels, i.Refs, i.Size)}
+}
+
+func recordOf(in image.InspectResponse) imageRecord {
+	var labels map[string]string
+	if in.Config != nil {
+		labels = in.Config.Labels
+	}
+	return newImageRecord(Image{in.ID, slices.Concat(in.RepoTags, in.RepoDigests), in.Size}, in.Parent, labels)
+}
+
+func (e *Engine) inspectImage(ctx context.Context, ref string) (in image.InspectResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	c, err := e.docker(ctx)
 	if err != nil {
-		return false, err
+		return in, err
 	}
-	_, err = c.ImageInspect(ctx, ref)
+
+	if in, err = c.ImageInspect(ctx, ref); err != nil {
+		return in, fmt.Errorf("inspect image %s: %w", ref, err)
+	}
+	return in, nil
+}
+
+// HasImage reports whether the engine has the image with this reference or ID.
+func (e *Engine) HasImage(ctx context.Context, ref string) (bool, error) {
+	_, err := e.inspectImage(ctx, ref)
 	if IsNotFound(err) {
 		return false, nil
 	}
-	if err != nil {
-		return false, fmt.Errorf("inspect image %s: %w", ref, err)
-	}
-	return true, nil
+	return err == nil, err
+}
+
+// PingImages returns an error unless the image store answers. Ping would not do, because dockerd answers it while its
+// containerd hangs. To look for an image that does not exist is nearly as quick.
+func (e *Engine) PingImages(ctx context.Context) error {
+	_, err := e.HasImage(ctx, "ddocker.invalid/absent:latest")
+	return err
 }
 
 // Images returns the engine's images, sorted by ID. Intermediate images of builds and those of
-// trials are left out.
-func (e *Engine) Images(ctx context.Context) ([]Image, error) { return e.images(ctx, false) }
+// trials are left out. The answer is current, but seldom needs a list. Callers must not change the Refs.
+func (e *Engine) Images(ctx context.Context) ([]Image, error) {
+	all, err := e.currentImages(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	isParent := map[string]bool{}
+	for _, i := range all {
+		isParent[i.Parent] = true
+	}
+
+	images := make([]Image, 0, len(all))
+	for _, i := range all {
+		isIntermediate := len(i.Refs) == 0 && isParent[i.ID]
+		if !isIntermediate && !i.IsTrial {
+			images = append(images, i.Image)
+		}
+	}
+	slices.SortFunc(images, func(a, b Image) int { return strings.Compare(a.ID, b.ID) })
+	return images, nil
+}
 
 // ImageNames returns the tags and digests of images, by ID. Unlike Images, it includes those without a
 // name from which others were built or committed: engines usually hide them.
 func (e *Engine) ImageNames(ctx context.Context) (map[string][]string, error) {
-	list, err := e.images(ctx, true)
-	names := map[string][]string{}
-	for _, i := range list {
-		names[i.ID] = i.Refs
+	all, err := e.currentImages(ctx)
+	names := make(map[string][]string, len(all))
+	for _, i := range all {
+		if !i.IsTrial {
+			names[i.ID] = i.Refs
+		}
 	}
 	return names, err
 }
 
-func (e *Engine) images(ctx context.Context, all bool) ([]Image, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+// longestImageList is enough for some ten thousand images in containerd's store.
+const longestImageList = 20 * time.Minute
+
+// listImages makes the engine list all images. It waits as long as the image store answers other requests.
+func (e *Engine) listImages(ctx context.Context) (map[string]imageRecord, error) {
+	ctx, cancel := context.WithTimeout(ctx, longestImageList)
 	defer cancel()
 	c, err := e.docker(ctx)
 	if err != nil {
 		return nil, err
 	}
-	list, err := c.ImageList(ctx, image.ListOptions{All: all})
+
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	go func() {
+		for clock.Sleep(ctx, callTimeout/3) {
+			brief, cancel := context.WithTimeout(ctx, callTimeout*2/3)
+			err := e.PingImages(brief)
+			cancel()
+			if errors.Is(err, context.DeadlineExceeded) {
+				giveUp(context.DeadlineExceeded)
+			}
+		}
+	}()
+
+	list, err := c.ImageList(ctx, image.ListOptions{All: true})
 	if err != nil {
 		return nil, fmt.Errorf("list images: %w", err)
 	}
-	images := make([]Image, 0, len(list))
+	images := make(map[string]imageRecord, len(list))
 	for _, s := range list {
-		refs := slices.Concat(s.RepoTags, s.RepoDigests)
-		if IsTrialImage(s.Labels, refs, s.Size) {
-			continue
-		}
-		refs = slices.DeleteFunc(refs, func(r string) bool { return strings.HasPrefix(r, "<none>") })
-		slices.Sort(refs)
-		images = append(images, Image{ID: s.ID, Refs: refs, Size: s.Size})
+		images[s.ID] = newImageRecord(Image{s.ID, slices.Concat(s.RepoTags, s.RepoDigests), s.Size}, s.ParentID, s.Labels)
 	}
-	slices.SortFunc(images, func(a, b Image) int { return strings.Compare(a.ID, b.ID) })
 	return images, nil
 }
 
 // ImageLayers returns the engine's ID of an image, the DiffIDs of its layers, bottom first, and its
 // size in bytes as the engine counts it. See IsNotFound.
 func (e *Engine) ImageLayers(ctx context.Context, ref string) (id string, diffIDs []string, size int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	c, err := e.docker(ctx)
+	in, err := e.inspectImage(ctx, ref)
 	if err != nil {
 		return "", nil, 0, err
 	}
-	in, err := c.ImageInspect(ctx, ref)
-	if err != nil {
-		return "", nil, 0, fmt.Errorf("inspect image %s: %w", ref, err)
-	}
+	e.imageCache.compare(recordOf(in))
 	return in.ID, in.RootFS.Layers, in.Size, nil
 }
 
@@ -98,18 +164,9 @@ type ImageConfig struct {
 
 // ImageConfig returns the ImageConfig of an image. See IsNotFound.
 func (e *Engine) ImageConfig(ctx context.Context, ref string) (ImageConfig, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	c, err := e.docker(ctx)
-	if err != nil {
+	in, err := e.inspectImage(ctx, ref)
+	if err != nil || in.Config == nil {
 		return ImageConfig{}, err
-	}
-	in, err := c.ImageInspect(ctx, ref)
-	if err != nil {
-		return ImageConfig{}, fmt.Errorf("inspect image %s: %w", ref, err)
-	}
-	if in.Config == nil {
-		return ImageConfig{}, nil
 	}
 	return ImageConfig{in.Config.Env, in.Config.Labels}, nil
 }

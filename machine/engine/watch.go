@@ -35,13 +35,14 @@ func (e *Engine) Watch(ctx context.Context, each func(Event)) error {
 	defer cancel()
 	// Docker answers before it subscribes to its events. The option Since covers that gap.
 	since := time.Now()
+	defer e.followImages()()
 	c, err := e.docker(ctx)
 	if err != nil {
 		return err
 	}
 	answer := time.AfterFunc(callTimeout, cancel) // limits the wait for the start of the stream
 	stream, errs := c.Events(ctx, events.ListOptions{
-		Since: fmt.Sprintf("%d.%09d", since.Unix(), since.Nanosecond()),
+		Since: eventTime(since),
 		Filters: filters.NewArgs(
 			filters.Arg("type", string(events.ContainerEventType)),
 			filters.Arg("type", string(events.ImageEventType)),
@@ -57,6 +58,7 @@ func (e *Engine) Watch(ctx context.Context, each func(Event)) error {
 	for {
 		select {
 		case m := <-stream:
+			e.imageCache.noteStreamed(m)
 			isOutdated := m.Action == events.ActionUpdate || m.Action == events.ActionDestroy
 			if m.Type == events.ContainerEventType && isOutdated {
 				e.inspected.drop(m.Actor.ID)

@@ -71,6 +71,11 @@ func (n *Images) TakeNamingToObserve(ctx context.Context) (s *Stock, listed bool
 		}
 		n.Naming.Release()
 	}
+
+	// The report opens the host to new containers, and cached images do not show that the store hangs.
+	if err := n.Cfg.Engine.PingImages(ctx); err != nil {
+		return nil, false, err
+	}
 	s, err = n.TakeNaming(ctx)
 	return s, true, err
 }
@@ -105,11 +110,9 @@ func (n *Images) SeemsProvided(p *ledger.Placement) bool {
 }
 
 // storeAnswers reports whether the engine's image store answers at once: a create that an engine does
-// not answer cannot go to another host. A ping would not do, because dockerd answers it while its
-// containerd hangs. To look for an image that does not exist is nearly as quick.
+// not answer cannot go to another host.
 func (n *Images) storeAnswers() bool {
 	ctx, cancel := context.WithTimeout(n.Life, 2*time.Second)
 	defer cancel()
-	_, err := n.Resolve(ctx, "ddocker.invalid/absent:latest")
-	return err == nil
+	return n.Cfg.Engine.PingImages(ctx) == nil
 }

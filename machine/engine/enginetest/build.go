@@ -39,6 +39,7 @@ func (t *Twin) buildImage(c call) reply {
 	layers := slices.Clone(base.layers)
 	img := t.keep(s.encode(), append(layers, t.register(layers, layer)))
 	img.parent = base.id
+	t.tellCreated(img)
 	out = append(out, message{Stream: "Successfully built " + img.id[len("sha256:"):][:12] + "\n"})
 	for _, name := range c.URL.Query()["t"] {
 		t.tag(img, familiar(name))

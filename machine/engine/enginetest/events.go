@@ -11,6 +11,7 @@ import (
 	"github.com/docker/docker/api/types/events"
 	"github.com/docker/docker/api/types/filters"
 	timetypes "github.com/docker/docker/api/types/time"
+	"github.com/docker/docker/api/types/versions"
 )
 
 const (
@@ -68,6 +69,13 @@ func (t *Twin) tellImage(img *image, action events.Action, name string) {
 	t.bus.publish(events.Message{Type: events.ImageEventType, Action: action, Actor: events.Actor{ID: img.id, Attributes: about}})
 }
 
+// tellCreated publishes the event that newer engines have for a built or committed image.
+func (t *Twin) tellCreated(img *image) {
+	if !versions.LessThan(t.api(), "1.46") {
+		t.tellImage(img, "create", img.id)
+	}
+}
+
 // streamEvents is GET /events with since, until and the filters type, event,
 // container, image and label.
 func (t *Twin) streamEvents(w http.ResponseWriter, r *http.Request) {
@@ -80,6 +88,11 @@ func (t *Twin) streamEvents(w http.ResponseWriter, r *http.Request) {
 	if !until.IsZero() && until.Before(since) {
 		write(w, refuse(http.StatusBadRequest, "`since` time (%s) cannot be after `until` time (%s)", r.FormValue("since"), r.FormValue("until")))
 		return
+	}
+	// While virtual time stands still, events get times just after it. They have happened "until now" all the same.
+	var slack time.Duration
+	if until.Equal(time.Now()) {
+		slack = time.Millisecond
 	}
 	live := make(chan events.Message, pending)
 	var past []events.Message
@@ -99,7 +112,7 @@ func (t *Twin) streamEvents(w http.ResponseWriter, r *http.Request) {
 	flush(w)
 	out := json.NewEncoder(w)
 	send := func(m events.Message) bool {
-		if matches(args, m) && (until.IsZero() || m.TimeNano <= until.UnixNano()) {
+		if matches(args, m) && (until.IsZero() || m.TimeNano <= until.Add(slack).UnixNano()) {
 			return out.Encode(m) == nil && flush(w)
 		}
 		return true

@@ -189,6 +189,7 @@ func (t *Twin) restart() {
 		conn.Conn.Close() // its own Close takes the lock
 	}
 	clear(t.conns)
+	t.bus.past = nil
 	close(t.life)
 	t.life = make(chan struct{})
 }

@@ -95,6 +95,7 @@ func (t *Twin) commit(c call) reply {
 	layers := slices.Clone(b.image.layers)
 	img := t.keep(s.encode(), append(layers, t.register(layers, tar)))
 	img.parent = b.image.id
+	t.tellCreated(img)
 	if name != "" {
 		t.tag(img, name)
 	}

@@ -216,6 +216,7 @@ func (t *Twin) push(c call, ref string) reply {
 	t.cfg.Registry.put(name, img.parts)
 	digested := published(name, img.parts)
 	t.refs[digested] = img
+	t.tellImage(img, "push", repository(digested))
 	_, after, _ := strings.Cut(digested, "@")
 	return reply{http.StatusOK, append(out, message{Status: name[strings.LastIndex(name, ":")+1:] + ": digest: " + after})}
 }
