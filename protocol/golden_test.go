@@ -152,6 +152,8 @@ var all = []any{
 	protocol.MovePlan{},
 	protocol.MoveRequest{},
 	protocol.JobUpdated{},
+	protocol.JobQuery{},
+	protocol.NextJob{},
 	protocol.RunLimit{},
 	protocol.Move{},
 	protocol.NamedGPU{},

@@ -22,6 +22,8 @@ type Now struct {
 	// after "since". No job has gone then.
 	Jobs        []Job `json:",omitempty"`
 	JobsPartial bool  `json:",omitempty"`
+	// OlderJobs counts the jobs that "recent=1" has left out: see [RecentJobs].
+	OlderJobs int `json:",omitempty"`
 }
 
 // Waiting is a container in the queue. If the caller may not see it, its Name is "-" and its User "somebody".

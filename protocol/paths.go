@@ -51,8 +51,9 @@ const (
 	PathUnseen     = "/ddocker/notices/unseen"      // those that no terminal has shown; a POST takes the IDs of those that one has
 	PathWhy        = "/ddocker/why/{}"              // [Explanation]
 	PathWhyNew     = "/ddocker/why"                 // likewise, for the body of a create; with "check=1", only its refusal
-	PathJobs       = "/ddocker/jobs"                // a list of [Job], oldest first
+	PathJobs       = "/ddocker/jobs"                // a list of [Job], oldest first; it takes a [JobQuery]
 	PathJob        = "/ddocker/jobs/{}"             // a [Job] with its Members
+	PathNextJob    = "/ddocker/jobs/{}/next"        // the [NextJob] of a series, for "size" members; no name in "skip"
 	PathJobUpdate  = "/ddocker/jobs/{}/update"      // a POST of a [Size], for a job or a member, answers with a [JobUpdated]
 	PathCode       = "/ddocker/code"                // [CodeImage]
 	PathReplicate  = "/ddocker/images/{}/replicate" // a [HostMessage] on each line

@@ -43,6 +43,7 @@ type look struct {
 	viewer  string
 	watch   string // a host to ask for the next picture
 	jobs    bool   // it shows jobs in place of their members
+	recent  bool   // it shows no older jobs
 	onlyOwn bool
 }
 
@@ -57,12 +58,15 @@ type hostPart struct {
 // showNow answers with what the caller may see of the picture and does not have yet.
 func (a *Cluster) showNow(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
-	who, onlyOwn := a.Who(c), a.OnlyOwn(c)
-	p, jobs, err := a.painter.current(c.Context(), look{who.Name, query.Get("watch"), wire.ParseBool(query.Get("jobs")), onlyOwn})
+	who, onlyOwn, recent := a.Who(c), a.OnlyOwn(c), wire.ParseBool(query.Get("recent"))
+	p, jobs, err := a.painter.current(c.Context(), look{who.Name, query.Get("watch"), wire.ParseBool(query.Get("jobs")), recent, onlyOwn})
 	if err != nil {
 		return err
 	}
 	series := fmt.Sprintf("%s-%t-%t-", p.series, onlyOwn, jobs != nil) // with other rights or parameters, everything is new
+	if recent {
+		series += "recent-"
+	}
 	head := protocol.Now{Time: p.made, Stamp: series + strconv.Itoa(p.number), User: who.Name, Admin: who.Admin()}
 	has := 0
 	if text, ok := strings.CutPrefix(query.Get("since"), series); ok {
@@ -72,7 +76,7 @@ func (a *Cluster) showNow(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	line := p.queue
 	if jobs != nil {
-		line = p.folded
+		line, head.OlderJobs = p.folded, jobs.older
 		head.Jobs, head.JobsPartial = jobs.listChanges(has)
 	}
 	if line.number > has {

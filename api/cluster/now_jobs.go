@@ -17,13 +17,15 @@ type jobList struct {
 	// whole is the last picture in which a job went, or with which the list began. Whoever has an earlier one needs
 	// all jobs.
 	whole int
+	older int    // see protocol.Now.OlderJobs
 	index uint64 // of the ledger
 }
 
 // audience is those who see the same jobs.
 type audience struct {
 	onlyOwn bool
-	user    string // with onlyOwn
+	last    int    // see protocol.JobQuery
+	user    string // with onlyOwn or last
 }
 
 func (a audience) sees(owner string) bool { return !a.onlyOwn || owner == a.user && owner != "" }
@@ -39,8 +41,9 @@ func (p *painter) listJobs(a audience) *jobList {
 	maps.DeleteFunc(p.jobs, func(_ audience, w watchedJobs) bool { return time.Since(w.asked) >= longPause })
 	list := p.jobs[a].list
 	if list == nil || list.index != p.index {
-		list = list.compare(p.why.Jobs(a.sees), p.last.number)
-		list.index = p.index
+		jobs, older := p.why.Jobs(protocol.JobQuery{Last: a.last}, why.JobReader{Name: a.user, Sees: a.sees})
+		list = list.compare(jobs, p.last.number)
+		list.index, list.older = p.index, older
 	}
 	p.jobs[a] = watchedJobs{list, time.Now()}
 	return list

@@ -89,6 +89,8 @@ func (p *painter) current(ctx context.Context, l look) (*picture, *jobList, erro
 	switch {
 	case !l.jobs:
 		return p.last, nil, nil
+	case l.recent:
+		return p.last, p.listJobs(audience{onlyOwn: l.onlyOwn, last: protocol.RecentJobs, user: l.viewer}), nil
 	case l.onlyOwn:
 		return p.last, p.listJobs(audience{onlyOwn: true, user: l.viewer}), nil
 	}

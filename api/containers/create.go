@@ -110,7 +110,7 @@ func (a *Containers) createOrdered(w http.ResponseWriter, c *fleet.Call, order *
 			err = order.fetching.explain(a.addModels(&order.Reserve.Request, err))
 			return a.adviseWaiting(c.Context(), order.asQueued(), err)
 		case err != nil:
-			return a.CallVolumes(c).InRefusal(err)
+			return a.CallVolumes(c).InRefusal(a.adviseOtherName(order, err))
 		}
 		if answer.Status == http.StatusCreated {
 			a.finishCreate(c, order, answer.Body.Bytes())

@@ -124,6 +124,17 @@ func (a *Containers) awaitPrevious(ctx context.Context, o *Order) {
 	})
 }
 
+// adviseOtherName adds to the refusal of a name that a job's member has. Docker's own advice would remove the job's results.
+func (a *Containers) adviseOtherName(o *Order, err error) error {
+	if !wire.IsRefused(err, ledger.Conflict) {
+		return err
+	}
+	if p := a.FindRecord(o.Reserve.Name, ledger.Present).Placement; p == nil || p.Job == nil || p.Name != o.Reserve.Name {
+		return err
+	}
+	return ledger.RefusalIn(err).WithAdvice(" To keep that container's results, choose another --name instead, or leave the name out.")
+}
+
 // CheckKeeps returns an error unless the ledger keeps something.
 func (a *Containers) CheckKeeps(what string, keeps func(*ledger.Ledger) bool) (err error) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {

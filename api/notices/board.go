@@ -29,6 +29,7 @@ type Board struct {
 	*fleet.Fleet
 	jobs       *why.Explainer
 	sumByOwner func(survey.Content) []protocol.DiskRow
+	ends       endCache
 
 	saving    sync.Mutex // held while the file is written
 	mu        sync.Mutex // guards the fields below
@@ -49,6 +50,7 @@ type memory struct {
 // New returns a Board. Before Run it has no notices for administrators, and sends none.
 func New(f *fleet.Fleet, jobs *why.Explainer, sumByOwner func(survey.Content) []protocol.DiskRow) *Board {
 	b := &Board{Fleet: f, jobs: jobs, sumByOwner: sumByOwner, fullDisks: map[string]*notice.FullDisk{}}
+	b.ends.notices = map[ledger.EndedJob][]notice.Notice{}
 	text, err := os.ReadFile(f.Cfg.NoticesFile)
 	if err == nil {
 		err = json.Unmarshal(text, &b.memory)
@@ -96,14 +98,14 @@ func (b *Board) listFor(c *fleet.Call) []notice.Notice {
 		b.mu.Unlock()
 	}
 	gets := func(owner string) bool { return owner == "" && who.Admin() || owner != "" && owner == who.Name }
-	return b.list(c.Context(), notice.Reader{Gets: gets, Sees: b.Visibility(c)})
+	return b.list(c.Context(), notice.Reader{Gets: gets, Sees: b.Visibility(c)}, maxListed)
 }
 
-// list returns a reader's notices, oldest first.
-func (b *Board) list(ctx context.Context, r notice.Reader) []notice.Notice {
+// list returns a reader's notices, oldest first. Only the newest most are sure to be complete.
+func (b *Board) list(ctx context.Context, r notice.Reader, most int) []notice.Notice {
 	now := time.Now()
 	list := ledger.See(b.Cfg.Log, func(l *ledger.Ledger) []notice.Notice {
-		return notice.List(l, b.jobs.EndedJobs(l, r.Gets), r, now)
+		return b.listFromLedger(l, r, most, now)
 	})
 	b.mu.Lock()
 	anyExposed := len(b.memory.Troubles.Exposures) > 0

@@ -3,6 +3,7 @@ package notices
 import (
 	"context"
 	"maps"
+	"math"
 	"net/http"
 	"slices"
 	"sync"
@@ -90,7 +91,7 @@ func (b *Board) shareList(ctx context.Context) func() []notice.Notice {
 		mu.Lock()
 		defer mu.Unlock()
 		if at, age := ledger.See(b.Cfg.Log, (*ledger.Ledger).Index), time.Since(made); age >= listLife || at != index && age >= listLife/10 {
-			index, made, list = at, time.Now(), b.list(ctx, notice.Reader{Gets: all, Sees: all})
+			index, made, list = at, time.Now(), b.list(ctx, notice.Reader{Gets: all, Sees: all}, math.MaxInt)
 		}
 		return list
 	}

@@ -30,7 +30,7 @@ func (v *jobsView) explainInGang(p *ledger.Placement, state protocol.JobState) s
 
 // describeGang adds to a job what only a gang has.
 func (v *jobsView) describeGang(job *protocol.Job, members []protocol.Member) {
-	placements := v.members[job.Name]
+	placements := v.membersOf(job.Name)
 	at := slices.IndexFunc(placements, func(p *ledger.Placement) bool { return p.Gang() != nil && v.lost[p] == nil })
 	g := placements[max(at, 0)].Gang()
 	if g == nil {

@@ -10,7 +10,7 @@ import (
 
 // describePipeline adds the inputs and the output to a job whose members are counted. An output that is not simply ready gets a note.
 func (v *jobsView) describePipeline(job *protocol.Job) {
-	members := v.members[job.Name]
+	members := v.membersOf(job.Name)
 	if len(members) == 0 {
 		return
 	}

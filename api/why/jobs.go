@@ -2,7 +2,6 @@ package why
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -18,21 +17,6 @@ import (
 
 // createGap is how long a submit may take from one member of a sweep to the next. The first ones can have ended by then.
 const createGap = 3 * time.Second
-
-// listJobs lists the jobs that the caller sees.
-func (a *Explainer) listJobs(w http.ResponseWriter, c *fleet.Call) error {
-	if _, err := a.readJobs(c); err != nil {
-		return err
-	}
-	sees := a.Visibility(c)
-	notes := a.explainInputs(c.Context(), func(p *ledger.Placement) bool { return p.Job != nil && sees(p.Owner) })
-	jobs, caller := a.jobsWith(c.Context(), sees, notes), a.Who(c).Name
-	for i := range jobs {
-		jobs[i].Own = new(jobs[i].User == caller)
-	}
-	wire.Reply(w, http.StatusOK, jobs)
-	return nil
-}
 
 // inspectJob answers with one job and its members.
 func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
@@ -55,8 +39,8 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 		view := a.viewJobs(l, sees)
 		view.standings, view.inputs, view.impasses = status.NewStandings(l, running, time.Now()), notes, impasses
 		job, members := view.describe(c.Ref)
-		job.Members, job.Outdated, job.Code = members, !isCurrent, ledger.NewestCode(view.members[c.Ref])
-		job.MayGrow = slices.ContainsFunc(view.members[c.Ref], func(p *ledger.Placement) bool {
+		job.Members, job.Outdated, job.Code = members, !isCurrent, ledger.NewestCode(view.membersOf(c.Ref))
+		job.MayGrow = slices.ContainsFunc(view.membersOf(c.Ref), func(p *ledger.Placement) bool {
 			return p.Job.Index > 0 && p.Gang() == nil && time.Since(p.Created).Abs() < createGap
 		})
 		return job
@@ -77,44 +61,6 @@ func (a *Explainer) readJobs(c *fleet.Call) (isCurrent bool, err error) {
 	return a.ReadSoon(c.Context()), a.containers.CheckKeeps("jobs", (*ledger.Ledger).KeepsJobs)
 }
 
-// Jobs returns the jobs of the owners that one sees, oldest first, without their members.
-func (a *Explainer) Jobs(sees func(owner string) bool) []protocol.Job {
-	return a.jobsWith(context.Background(), sees, nil)
-}
-
-func (a *Explainer) jobsWith(ctx context.Context, sees func(owner string) bool, notes inputNotes) []protocol.Job {
-	jobs, impasses := []protocol.Job{}, a.FindImpasses(ctx, func(p *ledger.Placement) bool { return p.Job != nil && sees(p.Owner) })
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		view := a.viewJobs(l, sees)
-		view.inputs, view.impasses = notes, impasses
-		for name := range view.members {
-			job, _ := view.describe(name)
-			jobs = append(jobs, job)
-		}
-	})
-	slices.SortFunc(jobs, func(x, y protocol.Job) int { return cmp.Or(x.Created.Compare(y.Created), cmp.Compare(x.Name, y.Name)) })
-	return jobs
-}
-
-// EndedJobs returns the jobs of the owners that one sees in which no member waits or runs, and those that are blocked, with
-// their members.
-func (a *Explainer) EndedJobs(l *ledger.Ledger, sees func(owner string) bool) (jobs []protocol.Job) {
-	view := a.viewJobs(l, sees)
-	isOpen := func(p *ledger.Placement) bool {
-		state := view.progress.StateOf(p)
-		return state == protocol.JobWaits || state == protocol.JobRuns
-	}
-	isBlocked := func(p *ledger.Placement) bool { return view.progress.Blocked(p) != nil }
-	for name, placements := range view.members {
-		if !slices.ContainsFunc(placements, isOpen) || slices.ContainsFunc(placements, isBlocked) {
-			job, members := view.describe(name)
-			job.Members = members
-			jobs = append(jobs, job)
-		}
-	}
-	return jobs
-}
-
 // jobsView is the jobs as one reader sees them. It is valid as long as its ledger does not change.
 type jobsView struct {
 	ledger    *ledger.Ledger
@@ -123,7 +69,8 @@ type jobsView struct {
 	answers   func(node string) bool
 	progress  *ledger.Progress
 	awaiting  map[ledger.JobKey][]string     // see [ledger.Ledger.Awaiting]
-	members   map[string][]*ledger.Placement // by job, sorted by index
+	members   map[string][]*ledger.Placement // see membersOf
+	lostOf    map[string][]*ledger.Placement // by job
 	lost      map[*ledger.Placement]*ledger.Record
 	standings *status.Standings
 	inputs    inputNotes
@@ -131,26 +78,35 @@ type jobsView struct {
 }
 
 func (a *Explainer) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *jobsView {
-	v := &jobsView{ledger: l, gate: l.GateAt(time.Now()), sees: sees, answers: a.Cfg.Alive, members: l.Jobs(), awaiting: l.Awaiting(),
-		lost: map[*ledger.Placement]*ledger.Record{}, progress: l.Progress(time.Now(), a.IsMachineSilent), standings: status.NewStandings(l, nil, time.Now())}
+	v := &jobsView{
+		ledger: l, gate: l.GateAt(time.Now()), sees: sees, answers: a.Cfg.Alive, awaiting: l.Awaiting(),
+		progress: l.Progress(time.Now(), a.IsMachineSilent), standings: status.NewStandings(l, nil, time.Now()),
+		members: map[string][]*ledger.Placement{}, lostOf: map[string][]*ledger.Placement{}, lost: map[*ledger.Placement]*ledger.Record{},
+	}
 	lost := l.Records(ledger.Lost)
 	for i := range lost {
-		p := lost[i].Placement
-		if p.Job == nil {
-			continue
-		}
-		members := v.members[p.Job.Name]
-		at, again := slices.BinarySearchFunc(members, p.Job.Index, func(m *ledger.Placement, index int) int { return m.Job.Index - index })
-		if !again && (len(members) == 0 || members[0].Owner == p.Owner) {
-			v.members[p.Job.Name], v.lost[p] = slices.Insert(members, at, p), &lost[i]
-		}
-	}
-	for name, members := range v.members {
-		if v.members[name] = slices.DeleteFunc(members, func(p *ledger.Placement) bool { return !sees(p.Owner) }); len(v.members[name]) == 0 {
-			delete(v.members, name)
+		if p := lost[i].Placement; p.Job != nil {
+			v.lostOf[p.Job.Name], v.lost[p] = append(v.lostOf[p.Job.Name], p), &lost[i]
 		}
 	}
 	return v
+}
+
+// membersOf returns the members of a job that the reader sees, also lost ones, sorted by index. It reads each job only once.
+func (v *jobsView) membersOf(name string) []*ledger.Placement {
+	if members, isRead := v.members[name]; isRead {
+		return members
+	}
+
+	members := v.ledger.Members(name)
+	for _, p := range v.lostOf[name] {
+		at, again := slices.BinarySearchFunc(members, p.Job.Index, func(m *ledger.Placement, index int) int { return m.Job.Index - index })
+		if !again && (len(members) == 0 || members[0].Owner == p.Owner) {
+			members = slices.Insert(members, at, p)
+		}
+	}
+	v.members[name] = slices.DeleteFunc(members, func(p *ledger.Placement) bool { return !v.sees(p.Owner) })
+	return v.members[name]
 }
 
 // describe sums up a job, and returns its members beside it.
@@ -158,7 +114,7 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 	job.Name = name
 	counts := map[protocol.JobState]*int{protocol.JobWaits: &job.Waits, protocol.JobRuns: &job.Runs, protocol.JobDone: &job.Done, protocol.JobFailed: &job.Failed, protocol.JobStopped: &job.Stopped}
 	var starved, unreachable, data string // notes about the first such member
-	for _, p := range v.members[name] {
+	for _, p := range v.membersOf(name) {
 		s := v.statusOf(p)
 		s.Conditions = v.inputs.refine(p, s.Conditions)
 		m := v.describeMember(&s)
@@ -190,9 +146,9 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 		job.Ended = slices.MaxFunc([]time.Time{job.Ended, m.Ended, p.Created}, time.Time.Compare)
 	}
 	if !job.HasEnded() {
-		job.RunLimit = status.NextLimit(v.members[name]...)
+		job.RunLimit = status.NextLimit(v.membersOf(name)...)
 	}
-	if lacking := ledger.ListGivenUp(v.members[name]); len(lacking) > 0 {
+	if lacking := ledger.ListGivenUp(v.membersOf(name)); len(lacking) > 0 {
 		job.Failed += len(lacking)
 		givenUp := fmt.Sprintf("%s was given up: the same submit with --name %s adds it again", protocol.MemberName(name, lacking[0]), name)
 		if copies := v.ledger.LastCopiesNamed(protocol.MemberName(name, lacking[0])); len(copies) > 0 && copies[0].Placement.Owner == job.User {
@@ -343,7 +299,7 @@ func (v *jobsView) nameDependency(d ledger.Dependency) string {
 	isLeftOut := func(p *ledger.Placement) bool {
 		return p.Gang() == nil && p.Job.Index != d.Indexes[0] && !p.Succeeded()
 	}
-	if len(d.Indexes) == 1 && slices.ContainsFunc(v.members[d.Job], isLeftOut) {
+	if len(d.Indexes) == 1 && slices.ContainsFunc(v.membersOf(d.Job), isLeftOut) {
 		name = protocol.MemberName(d.Job, d.Indexes[0])
 	}
 	if d.Any {

@@ -29,6 +29,7 @@ func (a *Explainer) Routes() []fleet.Route {
 	return []fleet.Route{
 		{Method: wire.Get, Path: protocol.PathQueue, May: fleet.Lists, Verb: a.listQueue},
 		{Method: wire.Get, Path: protocol.PathJobs, May: fleet.Lists, Verb: a.listJobs},
+		{Method: wire.Get, Path: protocol.PathNextJob, May: fleet.Lists, Verb: a.nameNextJob},
 		{Method: wire.Get, Path: protocol.PathJob, May: fleet.Lists, Verb: a.inspectJob},
 		{Method: wire.Get, Path: protocol.PathWhy, May: fleet.SeeContainer, Find: a.FindListed, Verb: a.explainContainer},
 		{Method: wire.Post, Path: protocol.PathWhyNew, May: fleet.Lists, Verb: a.explainCreate},

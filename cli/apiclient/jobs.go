@@ -78,12 +78,6 @@ func (c *Connection) RemoveJob(ctx context.Context, job *protocol.Job, o *RmOpti
 	return errors.Join(endMembers(job, remove), ChangeMembers(job.ListMembers(protocol.JobDone, protocol.JobFailed, protocol.JobStopped), remove))
 }
 
-// Jobs returns the jobs that the caller may see, without their members.
-func (c *Connection) Jobs(ctx context.Context) (all []protocol.Job, err error) {
-	err = c.Get(ctx, protocol.PathJobs, nil, &all)
-	return all, explainNoJobs(err)
-}
-
 // MarkOwn sets Own of the jobs that an older agent has described. It asks who the caller is only then.
 func (c *Connection) MarkOwn(ctx context.Context, jobs []protocol.Job) error {
 	if !slices.ContainsFunc(jobs, func(j protocol.Job) bool { return j.Own == nil && j.User != "" }) {

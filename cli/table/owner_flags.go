@@ -32,19 +32,11 @@ func (o *OwnerFlags) Add(c *cobra.Command, things string) {
 }
 
 // AddWithFilter is [OwnerFlags.Add] for a list without Docker's filters. It takes those for an owner all the same, as ps does.
-// Unless hosts is nil, it gets the values of the filter "node".
-func (o *OwnerFlags) AddWithFilter(c *cobra.Command, things string, hosts *[]string) {
+func (o *OwnerFlags) AddWithFilter(c *cobra.Command, things string) {
 	o.Add(c, things)
 	c.Flags().Func("filter", "user=NAME, as --user", func(filter string) error {
-		filter = strings.TrimPrefix(filter, "label=ddocker.")
-		switch key, host, _ := strings.Cut(filter, "="); {
-		case o.TakeFilter(filter):
-		case hosts == nil:
+		if !o.TakeFilter(strings.TrimPrefix(filter, "label=ddocker.")) {
 			return fmt.Errorf("%s can only be filtered by user: use --mine or --user NAME", things)
-		case key == "node", key == "host":
-			*hosts = append(*hosts, host)
-		default:
-			return fmt.Errorf("%s can only be filtered by user and host: use --mine, --user NAME or --filter node=HOST", things)
 		}
 		return nil
 	})

@@ -63,6 +63,7 @@ func (s *Server) api() map[string]http.HandlerFunc {
 		"GET /api/ddocker/raft":                        s.pass,
 		"GET /api/ddocker/settings":                    s.pass,
 		"GET /api/ddocker/why/{name}":                  s.pass,
+		"GET /api/ddocker/jobs":                        s.pass,
 		"GET /api/ddocker/jobs/{name}":                 s.pass,
 		"GET /api/ddocker/notices":                     s.pass,
 		"POST /api/ddocker/keep/{name}":                s.pass,

@@ -308,6 +308,11 @@ const plays = {
     member('submit', '--name', 'once', '-l', 'ddocker.node=h2', 'busybox', 'sh', '-c', 'echo loss is NaN; exit 3');
     await click(newsOf(alice), 'Show once');
     await see(alice, 'pre', 'loss is NaN');
+    await alice.evaluate(() => { location.hash = '#/jobs'; });
+    await alice.getByLabel('Search jobs').fill('none');
+    await see(alice, '#jobs', 'Nothing matches');
+    await alice.getByLabel('Search jobs').fill('nce');
+    await click(alice, 'Open once');
     member('jobs', 'rm', 'once');
     await click(alice, 'Back to the overview');
   },

@@ -52,6 +52,19 @@ func findEnding(l *ledger.Ledger, job *protocol.Job) (e ending) {
 	return e
 }
 
+// ListEnds returns the part of [List] that is about jobs as a whole.
+func ListEnds(l *ledger.Ledger, ended []protocol.Job, now time.Time) []Notice {
+	list := listFailedOutputs(ended)
+	for i := range ended {
+		if ended[i].Blocked != nil {
+			list = append(list, tellBlocked(&ended[i]))
+		} else {
+			list = append(list, tellEnd(l, &ended[i], now)...)
+		}
+	}
+	return list
+}
+
 // tellEnd tells of a job that has ended, unless a user's stop has ended it.
 func tellEnd(l *ledger.Ledger, job *protocol.Job, now time.Time) []Notice {
 	e, isSweep := findEnding(l, job), job.Nodes == 0 && job.Members[0].Index > 0

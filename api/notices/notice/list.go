@@ -26,15 +26,10 @@ type Reader struct {
 // blocked, with their members.
 func List(l *ledger.Ledger, ended []protocol.Job, r Reader, now time.Time) (list []Notice) {
 	list = slices.Concat(listDrained(l, r, now), listDrainedVolumes(l, r), listRestoredVolumes(l, r), listPointNews(l, r), listDeletions(l, r, now), listImpacts(l, r))
-	list = append(list, listFailedOutputs(ended)...)
+	list = append(list, ListEnds(l, ended, now)...)
 	hasEnded := make(map[string]bool, len(ended))
 	for i := range ended {
-		if ended[i].Blocked != nil {
-			list = append(list, tellBlocked(&ended[i]))
-			continue
-		}
-		hasEnded[ended[i].Name] = true
-		list = append(list, tellEnd(l, &ended[i], now)...)
+		hasEnded[ended[i].Name] = ended[i].Blocked == nil
 	}
 	for _, node := range l.NodeIDs() {
 		for _, p := range l.Placed(node) {

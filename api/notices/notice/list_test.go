@@ -108,7 +108,7 @@ func (s *site) yield(name string) {
 func (s *site) list() []notice.Notice {
 	r := notice.Reader{Gets: func(owner string) bool { return owner == "bob" }, Sees: s.sees}
 	jobs := &why.Explainer{Fleet: &fleet.Fleet{Cfg: fleet.Config{Alive: func(string) bool { return true }, Machines: silence.Unwatched{}}}}
-	list := notice.List(s.Ledger, jobs.EndedJobs(s.Ledger, r.Gets), r, s.now)
+	list := notice.List(s.Ledger, jobs.EndedJobs(s.Ledger, r.Gets, time.Time{}, func(ledger.EndedJob) bool { return true }), r, s.now)
 	notice.Sort(list)
 	return list
 }

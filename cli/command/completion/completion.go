@@ -3,18 +3,15 @@ package completion
 import (
 	"context"
 	"io"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/docker/docker/api/types/container"
 	"github.com/spf13/cobra"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/syntax"
-	"ddocker/cli/table"
 	"ddocker/protocol"
 )
 
@@ -61,7 +58,7 @@ type NameSource func(ctx context.Context, c *apiclient.Connection) ([]string, er
 // Names completes the first most arguments, or all if most is 0, with names from the
 // cluster. It leaves out names that are already typed.
 func Names(a *command.App, most int, source NameSource) cobra.CompletionFunc {
-	return func(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		if most > 0 && len(args) >= most {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
@@ -71,49 +68,13 @@ func Names(a *command.App, most int, source NameSource) cobra.CompletionFunc {
 		}
 		ctx, cancel := context.WithTimeout(c.Context(), completionTimeout)
 		defer cancel()
-		names, err := source(ctx, cluster)
+		names, err := source(context.WithValue(ctx, typedKey{}, typed), cluster)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveError
 		}
 		names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(args, name) })
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}
-}
-
-// ContainerNames lists the containers in any state.
-func ContainerNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
-	return namesWhere(ctx, c, func(*apiclient.ContainerSummary) bool { return true })
-}
-
-// RunningNames lists the running containers.
-func RunningNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
-	return namesWhere(ctx, c, func(s *apiclient.ContainerSummary) bool { return s.State == container.StateRunning })
-}
-
-// StoppedNames lists the containers that do not run.
-func StoppedNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
-	return namesWhere(ctx, c, func(s *apiclient.ContainerSummary) bool { return s.State != container.StateRunning })
-}
-
-// StoppableNames lists the containers on which a stop has an effect.
-func StoppableNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
-	return namesWhere(ctx, c, func(s *apiclient.ContainerSummary) bool {
-		return s.State == container.StateRunning || s.Ddocker.Waits > 0
-	})
-}
-
-// namesWhere returns the names of containers. Only an administrator gets those of other users.
-func namesWhere(ctx context.Context, c *apiclient.Connection, want func(*apiclient.ContainerSummary) bool) ([]string, error) {
-	list, err := c.Containers(ctx, url.Values{"all": {"1"}})
-	var caller protocol.Now
-	all := c.Get(ctx, protocol.PathNow, nil, &caller) != nil || caller.Admin // an older agent does not say who asks
-	var names []string
-	for _, found := range list.Rows {
-		if want(&found) && (all || found.Ddocker.Owner == caller.User) {
-			names = append(names, table.JoinNames(found.Names))
-		}
-	}
-	return names, err
 }
 
 // Backup completes a container or volume, and then what to do with its backup.

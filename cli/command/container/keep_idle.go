@@ -91,7 +91,7 @@ func runKeep(ctx context.Context, a *command.App, cluster *apiclient.Connection,
 // keepableNames returns the names of the containers and jobs that run.
 func keepableNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
 	names, err := completion.RunningNames(ctx, c)
-	all, _ := c.Jobs(ctx) // an older agent has none
+	all, _ := c.Jobs(ctx, protocol.JobQuery{Live: true}) // an older agent has none
 	for _, j := range all {
 		if j.Runs > 0 && j.Size()+j.Nodes > 1 {
 			names = append(names, j.Name)

@@ -71,7 +71,7 @@ func writeCluster(ctx context.Context, a *command.App, l table.Listing) error {
 	gpus, gpusErr := cluster.GPUs(ctx)
 	queue, lineErr := cluster.Queue(ctx)
 	containers, containersErr := cluster.Containers(ctx, url.Values{"all": {"1"}})
-	jobs, jobsErr := cluster.Jobs(ctx)
+	jobs, jobsErr := cluster.Jobs(ctx, protocol.JobQuery{})
 	if err := cmp.Or(gpusErr, lineErr, containersErr, jobsErr); err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func runTop(ctx context.Context, a *command.App) error {
 		},
 		Fetch: func(ctx context.Context, since string) (p top.Picture, err error) {
 			err = door.knock(func() error {
-				return cluster.Get(ctx, protocol.PathNow, url.Values{"since": {since}, "jobs": {"1"}}, &p)
+				return cluster.Get(ctx, protocol.PathNow, url.Values{"since": {since}, "jobs": {"1"}, "recent": {"1"}}, &p)
 			})
 			if errdefs.IsNotFound(err) {
 				err = errors.New("the agent is an older ddocker, which cannot show the whole cluster: upgrade it, or ask another host with -H")

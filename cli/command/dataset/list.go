@@ -3,6 +3,7 @@ package dataset
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -32,6 +33,7 @@ type row struct {
 func newList(a *command.App) *cobra.Command {
 	var listing table.Listing
 	var owners table.OwnerFlags
+	var all bool
 	c := &cobra.Command{
 		Use:     "ls [OPTIONS] [[OWNER/]NAME[@VERSION]]",
 		Aliases: []string{"list"},
@@ -54,19 +56,44 @@ func newList(a *command.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
+			list = slices.DeleteFunc(list, func(d protocol.Dataset) bool { return !owners.Selects(user, d.Owner, "") })
+			listed := len(list)
+			if listing.MayFold(a.Stdout) && !all && len(args) == 0 {
+				list = foldOlder(list)
+			}
+
 			var rows []row
 			for _, d := range list {
-				if owners.Selects(user, d.Owner, "") {
-					rows = append(rows, newRow(&d))
-				}
+				rows = append(rows, newRow(&d))
 			}
+			defer table.TellFolded(a.Stderr, listed-len(rows), "older version", "ddocker dataset ls -a")
 			return table.Write(a.Stdout, listLayout(), listing, rows)
 		},
 	}
 	listing.Flags(c, "Only print NAME@VERSION")
 	listing.TruncFlag(c)
-	owners.AddWithFilter(c, "datasets", nil)
+	owners.AddWithFilter(c, "datasets")
+	c.Flags().BoolVarP(&all, "all", "a", false, "Also show older versions on a terminal")
 	return c
+}
+
+// foldOlder keeps two versions of each dataset: the newest with files, and the newest of all, which may be pending or have failed.
+func foldOlder(list []protocol.Dataset) []protocol.Dataset {
+	type key struct{ owner, name string }
+	newest, newestReady := map[key]int{}, map[key]int{}
+	for _, d := range list {
+		k := key{d.Owner, d.Name}
+		newest[k] = max(newest[k], d.Version)
+		if d.Digest != "" {
+			newestReady[k] = max(newestReady[k], d.Version)
+		}
+	}
+
+	return slices.DeleteFunc(list, func(d protocol.Dataset) bool {
+		k := key{d.Owner, d.Name}
+		return d.Version != newest[k] && d.Version != newestReady[k]
+	})
 }
 
 func listLayout() table.Layout {

@@ -63,7 +63,7 @@ func NewImages(a *command.App) *cobra.Command {
 			return runImages(c.Context(), a, l, all, hosts)
 		},
 	}
-	c.Flags().BoolVarP(&all, "all", "a", false, "Show all images (default hides intermediate images)")
+	c.Flags().BoolVarP(&all, "all", "a", false, "Show all images (default hides intermediate images, and submitted code on a terminal)")
 	c.Flags().BoolVar(&hosts, "hosts", false, "Show host names instead of a count")
 	l.Flags(c, "Only show image IDs")
 	l.FilterFlag(c)
@@ -91,6 +91,13 @@ func runImages(ctx context.Context, a *command.App, l *table.Listing, all, hosts
 	for _, i := range images {
 		rows = append(rows, imageRows(i, !l.NoTrunc)...)
 	}
+
+	listed := len(rows)
+	isByName := slices.ContainsFunc(l.Filters, func(filter string) bool { return strings.HasPrefix(filter, "reference=") })
+	if l.MayFold(a.Stdout) && !all && !isByName {
+		rows = slices.DeleteFunc(rows, func(r imageRow) bool { return IsCodeImage(r.Repository) })
+	}
+	defer table.TellFolded(a.Stderr, listed-len(rows), "code image", "ddocker images -a")
 	return table.Write(a.Stdout, imageTable(hosts), *l, rows)
 }
 

@@ -67,7 +67,7 @@ func needsAdvice(j *protocol.Job) bool {
 
 // tellBlockedNow calls tellBlocked for the blocked jobs that matter.
 func tellBlockedNow(ctx context.Context, a *command.App, cluster *apiclient.Connection, matters func(*protocol.Job) bool) {
-	all, _ := cluster.Jobs(ctx) // it only adds to a command that has succeeded
+	all, _ := cluster.Jobs(ctx, protocol.JobQuery{Live: true}) // it only adds to a command that has succeeded
 	for _, j := range all {
 		if j.Blocked != nil && matters(&j) {
 			tellBlocked(a, j.Name, j.Blocked)
@@ -114,9 +114,9 @@ func checkAfter(ctx context.Context, c *apiclient.Connection, o *submitOptions, 
 			flag = "--after-any"
 		}
 		at := slices.IndexFunc(known, func(j protocol.Job) bool { return j.Name == name })
-		if at < 0 && slices.ContainsFunc(known, func(j protocol.Job) bool { return strings.HasPrefix(name, j.Name+"-") }) {
+		if at < 0 && strings.Contains(name, "-") { // it may be a member
 			if part, err := jobOrMember(ctx, c, name); err == nil {
-				at = slices.IndexFunc(known, func(j protocol.Job) bool { return j.Name == part.Name })
+				at, known = len(known), append(slices.Clip(known), part)
 			}
 		}
 		if at < 0 {

@@ -189,17 +189,20 @@ func matchMembers(ctx context.Context, c *apiclient.Connection, pattern string) 
 		job, err := jobOrMember(ctx, c, pattern)
 		return []protocol.Job{job}, err
 	}
-	known, err := c.Jobs(ctx)
-	if err == nil {
-		err = c.MarkOwn(ctx, known)
+
+	// A member's name begins with its job's.
+	start := pattern[:strings.IndexAny(pattern, "*?[")]
+	names := []string{start + "*"}
+	for end := 1; end < len(start); end++ {
+		names = append(names, start[:end])
 	}
+	known, err := findMarked(ctx, c, names...)
 	if err != nil {
 		return nil, err
 	}
-	start := pattern[:strings.IndexAny(pattern, "*?[")]
+
 	for _, listed := range known {
-		mayMatch := strings.HasPrefix(listed.Name, start) || strings.HasPrefix(start, listed.Name) // a member's name begins with its job's
-		if listed.IsForeign() || !mayMatch {
+		if listed.IsForeign() {
 			continue
 		}
 		job, err := c.Job(ctx, listed.Name)

@@ -38,12 +38,6 @@ type Row struct {
 	NeedsHelp              bool              `json:",omitempty"`
 }
 
-type jobsOptions struct {
-	table.Listing
-	owner table.OwnerFlags
-	hosts []string // of --filter node=
-}
-
 // NewJobs returns the command "ddocker jobs".
 func NewJobs(a *command.App) *cobra.Command {
 	o := &jobsOptions{}
@@ -54,17 +48,18 @@ func NewJobs(a *command.App) *cobra.Command {
 			"and failed, and why. \"ddocker jobs NAME\" lists the members of a job with their values.\n\n" +
 			"Members are containers, so every command for containers works on them. logs, why and stop\n" +
 			"also take the name of a whole job.\n\n" +
-			"On a terminal the table is fitted to the width. --no-trunc shows all columns in full.\n\n" +
+			"A terminal shows the queued and running jobs, the 20 that ended last and your own last 5.\n" +
+			"-a, --since, -q, --format and pipes have no such limit. --no-trunc shows all columns in full.\n\n" +
 			"Templates for --format can use the fields that --format json shows, such as .Name .Failed\n" +
 			".HasEnded, and for members .State .ExitCode .Host .SweptValues.",
-		Example:           "  ddocker jobs --mine\n  ddocker jobs lr\n  ddocker logs lr\n  ddocker jobs retry lr\n  ddocker jobs fetch lr out results",
+		Example:           "  ddocker jobs --mine\n  ddocker jobs --since 7d --filter state=failed\n  ddocker jobs lr\n  ddocker logs lr\n  ddocker jobs retry lr\n  ddocker jobs fetch lr out results",
 		Args:              syntax.Named(0, -1, -1),
 		ValidArgsFunction: completion.Names(a, 1, jobNames),
 		RunE:              func(c *cobra.Command, args []string) error { return runJobs(a, c, o, args) },
 	}
 	o.Flags(c, "Only display names")
 	o.TruncFlag(c)
-	o.owner.AddWithFilter(c, "jobs", &o.hosts)
+	o.addFilterFlags(c)
 	c.SetFlagErrorFunc(func(failed *cobra.Command, err error) error {
 		if failed == c && c.Flags().Arg(0) == "logs" {
 			return syntax.UsageError{Command: c, Code: 125, Message: `"ddocker jobs logs" takes no options: use "ddocker logs [OPTIONS] NAME"`}
@@ -130,40 +125,13 @@ func NewRow(j *protocol.Job, w queuetext.Words) Row {
 	}
 }
 
-// selectsHostOf reports whether --filter node= lets a member through. A queued member has no host yet.
-func (o *jobsOptions) selectsHostOf(m protocol.Member) bool {
-	return len(o.hosts) == 0 || m.State != protocol.JobWaits && slices.Contains(o.hosts, m.Host)
-}
-
-// selectByHost returns the jobs that have a member on a selected host. It asks for each job, because the list has no members.
-func (o *jobsOptions) selectByHost(ctx context.Context, cluster *apiclient.Connection, jobs []protocol.Job) (selected []protocol.Job, err error) {
-	for _, listed := range jobs {
-		job, err := cluster.Job(ctx, listed.Name)
-		if err != nil && !errdefs.IsNotFound(err) {
-			return nil, err
-		}
-		if slices.ContainsFunc(job.Members, o.selectsHostOf) {
-			selected = append(selected, listed)
-		}
-	}
-	return selected, nil
-}
-
 func listJobs(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *jobsOptions) error {
-	user, err := o.owner.Choose(ctx, cluster)
+	onlyRecent := o.MayFold(a.Stdout) && !o.all && o.query.Since.IsZero()
+	all, older, err := o.findJobs(ctx, cluster, onlyRecent)
 	if err != nil {
 		return err
 	}
-	all, err := cluster.Jobs(ctx)
-	if err != nil {
-		return err
-	}
-	all = slices.DeleteFunc(all, func(j protocol.Job) bool { return !o.owner.Selects(user, j.User, j.Account) })
-	if len(o.hosts) > 0 {
-		if all, err = o.selectByHost(ctx, cluster, all); err != nil {
-			return err
-		}
-	}
+
 	rows, words := make([]Row, len(all)), o.Words(a.Stdout)
 	severalOwners := slices.ContainsFunc(all, func(j protocol.Job) bool { return j.User != all[0].User })
 	for i, j := range all {
@@ -199,6 +167,7 @@ func listJobs(ctx context.Context, a *command.App, cluster *apiclient.Connection
 		{Title: "NOTE", Cell: "{{.Note}}", Optional: true, Prose: true},
 	}
 	err = table.Write(a.Stdout, t, o.Listing, rows)
+	table.TellFolded(a.Stderr, older, "older job", "ddocker jobs -a")
 	for _, j := range all {
 		if o.Format == "" && !o.Quiet && needsAdvice(&j) {
 			tellBlocked(a, j.Name, j.Blocked)
@@ -213,7 +182,7 @@ func joinNotes(notes ...string) string {
 }
 
 func jobNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
-	all, err := c.Jobs(ctx)
+	all, err := completion.MatchingJobs(ctx, c, protocol.JobQuery{})
 	var names []string
 	for _, j := range all {
 		names = append(names, j.Name)

@@ -133,7 +133,7 @@ func listMembers(ctx context.Context, a *command.App, cluster *apiclient.Connect
 	} else if job.HasGivenUp() {
 		a.Warn(console.OneLine(job.Note))
 	}
-	job.Members = slices.DeleteFunc(job.Members, func(m protocol.Member) bool { return !o.selectsHostOf(m) })
+	job.Members = slices.DeleteFunc(job.Members, func(m protocol.Member) bool { return !o.selectsMember(m) })
 	t := table.Layout{
 		Columns: "{{.Name}}\t{{.Values}}\t{{.State}}\t{{.Host}}\t{{.Time}}\t{{.WholeNote}}",
 		Quiet:   "{{.Name}}",

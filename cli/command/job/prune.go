@@ -43,7 +43,8 @@ type prunedJob struct {
 	Name, Owner, Host string
 	Members           int
 
-	ids map[string]string // of the members that go, by name
+	created time.Time
+	ids     map[string]string // of the members that go, by name
 }
 
 func newJobsPrune(a *command.App) *cobra.Command {
@@ -100,8 +101,9 @@ func (p *pruner) run(ctx context.Context) (err error) {
 
 	var names []string
 	var removals []protocol.PlannedRequest
-	for _, j := range plan {
-		names = append(names, j.Name)
+	indexes := make(map[string]int, len(plan))
+	for i, j := range plan {
+		names, indexes[j.Name] = append(names, j.Name), i
 		for _, member := range slices.Sorted(maps.Keys(j.ids)) {
 			removals = append(removals, apiclient.Planned(http.MethodDelete, "/containers/"+member, url.Values{protocol.QueryOwner: {j.Owner}}))
 		}
@@ -119,7 +121,7 @@ func (p *pruner) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	return p.Each(ctx, names, func(name string) error { return p.remove(ctx, plan[slices.Index(names, name)]) })
+	return p.Each(ctx, names, func(name string) error { return p.remove(ctx, plan[indexes[name]]) })
 }
 
 func (p *pruner) isOld(j *protocol.Job) bool {
@@ -129,37 +131,36 @@ func (p *pruner) isOld(j *protocol.Job) bool {
 
 // plan returns what goes, and says what is kept although it is old.
 func (p *pruner) plan(ctx context.Context) (plan []prunedJob, err error) {
-	all, err := p.cluster.Jobs(ctx)
-	if err != nil {
-		return nil, err
-	}
 	if err := p.cluster.Get(ctx, protocol.PathNow, nil, &p.now); err != nil {
 		return nil, err
 	}
 	if err := p.checkScope(ctx); err != nil {
 		return nil, err
 	}
-	for _, j := range all {
-		if !p.isOld(&j) {
-			continue
-		}
-		if len(j.AwaitedBy) > 0 {
-			fmt.Fprintf(p.Stderr, "Job %s is kept, because it is needed by %s.\n", j.Name, strings.Join(j.AwaitedBy, ", "))
-			continue
-		}
-		if j.HasUncollectedOutput() {
-			fmt.Fprintf(p.Stderr, "Job %s is kept, because its %s.\n", j.Name, console.OneLine(j.Output.String()))
-			continue
-		}
-		whole, err := p.cluster.Job(ctx, j.Name)
-		if err != nil && !errdefs.IsNotFound(err) {
-			return nil, err
-		}
-		if row := p.chooseMembers(&whole); row.Members > 0 {
-			plan = append(plan, row)
-		}
+
+	q := protocol.JobQuery{Members: true}
+	if !p.allUsers {
+		q.Owner = p.now.User
 	}
-	return plan, nil
+	_, err = p.cluster.EachJob(ctx, q, func(j *protocol.Job) error {
+		switch {
+		case !p.isOld(j):
+		case len(j.AwaitedBy) > 0:
+			fmt.Fprintf(p.Stderr, "Job %s is kept, because it is needed by %s.\n", j.Name, strings.Join(j.AwaitedBy, ", "))
+		case j.HasUncollectedOutput():
+			fmt.Fprintf(p.Stderr, "Job %s is kept, because its %s.\n", j.Name, console.OneLine(j.Output.String()))
+		default:
+			if err := addMembers(ctx, p.cluster, j); err != nil {
+				return err
+			}
+			if row := p.chooseMembers(j); row.Members > 0 {
+				plan = append(plan, row)
+			}
+		}
+		return nil
+	})
+	slices.SortStableFunc(plan, func(x, y prunedJob) int { return x.created.Compare(y.created) })
+	return plan, err
 }
 
 func (p *pruner) checkScope(ctx context.Context) error {
@@ -201,7 +202,7 @@ func (p *pruner) chooseMembers(j *protocol.Job) prunedJob {
 	for _, host := range slices.Sorted(maps.Keys(down)) {
 		fmt.Fprintf(p.Stderr, "Job %s keeps %s, because host %s is down.\n", j.Name, console.Count(down[host], "member"), host)
 	}
-	return prunedJob{Name: j.Name, Owner: j.User, Host: table.Dash(strings.Join(slices.Sorted(maps.Keys(hosts)), ",")), Members: len(ids), ids: ids}
+	return prunedJob{Name: j.Name, Owner: j.User, Host: table.Dash(strings.Join(slices.Sorted(maps.Keys(hosts)), ",")), Members: len(ids), created: j.Created, ids: ids}
 }
 
 func (p *pruner) writePlan(plan []prunedJob) error {

@@ -67,7 +67,7 @@ func NewQueue(a *command.App) *cobra.Command {
 	}
 	o.Flags(c, "Only display names")
 	o.TruncFlag(c)
-	owner.AddWithFilter(c, "containers", nil) // a queued container has no host yet
+	owner.AddWithFilter(c, "containers") // a queued container has no host yet
 	c.AddCommand(newQueueFirst(a))
 	return c
 }

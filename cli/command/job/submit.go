@@ -39,7 +39,8 @@ type submitOptions struct {
 	list              table.Listing
 	nodesFlags
 	sweepFlags
-	key string // with --mpi
+	key    string  // with --mpi
+	series *series // nil with --name
 }
 
 // NewSubmit returns the command "ddocker submit".
@@ -192,9 +193,17 @@ func runSubmit(ctx context.Context, a *command.App, o *submitOptions) error {
 			return err
 		}
 	}
-	if err := createMembers(ctx, a, cluster, o, missing, len(points)); err != nil {
+
+	err = createMembers(ctx, a, cluster, o, missing, len(points))
+	for errors.Is(err, errOvertaken) {
+		if missing, err = o.takeNextName(ctx, cluster, points); err == nil {
+			err = createMembers(ctx, a, cluster, o, missing, len(points))
+		}
+	}
+	if err != nil {
 		return err
 	}
+
 	if len(o.outputs) > 0 {
 		tellReaders(ctx, a, cluster, o.outputs[0])
 		o.warnOfOlderAgent(ctx, a, cluster)

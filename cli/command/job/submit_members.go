@@ -2,6 +2,7 @@ package job
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -17,12 +18,18 @@ import (
 )
 
 // createMembers makes a member for each point, and stops at the first failure. Those that were made stay. Size is the
-// number of members that the job is to have.
+// number of members that the job is to have. For an unnamed job it may return errOvertaken.
 func createMembers(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *submitOptions, points []batch.Point, size int) error {
 	if len(points) == 0 {
 		fmt.Fprintf(a.Stderr, "Job %[1]s was already submitted, so nothing was added. \"ddocker jobs retry %[1]s\" reruns its failed members.\n", o.Name)
 		return nil
 	}
+	if o.mpi {
+		if err := o.setKey(); err != nil {
+			return err
+		}
+	}
+
 	var mu sync.Mutex // guards the variables below, and standard error
 	mayLackVolumes, awaitsCopy := false, false
 	made, waiting, warned, shown := 0, 0, false, console.IsTerminal(a.Stderr) && len(points) > apiclient.AtOnce
@@ -32,6 +39,9 @@ func createMembers(ctx context.Context, a *command.App, cluster *apiclient.Conne
 			o.template().DescribeSweep(points, request.Config.Labels)
 		}
 		created, err := container.Create(ctx, cluster, request)
+		if o.isOvertaken(ctx, cluster, p, err) {
+			return errOvertaken
+		}
 		if err != nil {
 			return err
 		}
@@ -57,19 +67,36 @@ func createMembers(ctx context.Context, a *command.App, cluster *apiclient.Conne
 	if err := image.WithImage(ctx, a, cluster, o.Image, o.Pull, func() error { return create(ctx, points[0]) }); err != nil {
 		return err
 	}
+
+	// The last member of an unnamed job goes alone too: it decides which submit gets the job.
+	together := points[1:]
+	hasDecider := o.series != nil && len(together) > 0
+	if hasDecider {
+		together = together[:len(together)-1]
+	}
 	group, rest := errgroup.WithContext(ctx)
 	group.SetLimit(apiclient.AtOnce)
-	for _, p := range points[1:] {
-		group.Go(func() error { return create(rest, p) })
+	for _, p := range together {
+		group.Go(func() error {
+			if err := create(rest, p); !errors.Is(err, errOvertaken) {
+				return err
+			}
+			return nil
+		})
 	}
 	err := group.Wait()
+	if err == nil && hasDecider {
+		err = create(ctx, points[len(points)-1])
+	}
+
 	switch before := size - len(points); {
+	case errors.Is(err, errOvertaken):
 	case err != nil:
 		fmt.Fprintf(a.Stderr, "Job %[1]s has %[2]d of its %[3]d members. To add the others, repeat the command with --name %[1]s. To stop the job, run \"ddocker jobs stop %[1]s\".\n", o.Name, before+made, size)
 	case o.nodes > 0:
 		tellGang(ctx, a, cluster, o.Name)
-	case before > 0:
-		fmt.Fprintf(a.Stderr, "Job %s had %d of its %d members. Added the others: %d running, %d queued.\n", o.Name, before, size, made-waiting, waiting)
+	case made < size:
+		fmt.Fprintf(a.Stderr, "Job %s had %d of its %d members. Added the others: %d running, %d queued.\n", o.Name, size-made, size, made-waiting, waiting)
 	case size > 1:
 		fmt.Fprintf(a.Stderr, "Job %s has %d members: %d running, %d queued.\n", o.Name, size, made-waiting, waiting)
 	case waiting > 0:

@@ -103,7 +103,7 @@ func (o *submitOptions) memberName(p batch.Point) string {
 	return protocol.MemberName(o.Name, p.Index)
 }
 
-// prepareMPI wraps the command, and gives the members a key: that of those that exist, or a new one.
+// prepareMPI wraps the command.
 func prepareMPI(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *submitOptions) error {
 	config, h := o.Request.Config, o.Request.HostConfig
 	err := image.WithImage(ctx, a, cluster, o.Image, o.Pull, func() error {
@@ -117,15 +117,22 @@ func prepareMPI(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 		}
 		return err
 	})
-	if err == nil && o.key == "" {
-		o.key, err = batch.NewKey()
-	}
 	config.Entrypoint = batch.WrapForMPI(slices.DeleteFunc(config.Entrypoint, func(word string) bool { return word == "" }))
-	config.Env = append(config.Env, batch.VariableKey+"="+o.key)
 	config.Labels[protocol.LabelSecrets] = strings.TrimPrefix(config.Labels[protocol.LabelSecrets]+","+batch.VariableKey, ",")
 	mounts := map[string]string{batch.MPIDir: "mode=1777,size=4m"}
 	maps.Copy(mounts, h.Tmpfs)
 	h.Tmpfs = mounts
+	return err
+}
+
+// setKey gives the new members of an MPI job the key of those that exist, or a new one.
+func (o *submitOptions) setKey() (err error) {
+	if o.key == "" {
+		o.key, err = batch.NewKey()
+	}
+	config, prefix := o.Request.Config, batch.VariableKey+"="
+	config.Env = slices.DeleteFunc(config.Env, func(variable string) bool { return strings.HasPrefix(variable, prefix) })
+	config.Env = append(config.Env, prefix+o.key)
 	return err
 }
 

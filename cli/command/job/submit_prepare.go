@@ -15,12 +15,9 @@ import (
 	"ddocker/protocol"
 )
 
-// checkJob refuses a job that does not go with the cluster or with its other jobs, and returns those.
+// checkJob refuses a job that does not go with the cluster or with its other jobs, and returns those that the command names.
 func checkJob(ctx context.Context, cluster *apiclient.Connection, o *submitOptions) (known []protocol.Job, err error) {
-	known, err = cluster.Jobs(ctx)
-	if err == nil {
-		err = cluster.MarkOwn(ctx, known)
-	}
+	known, err = findMarked(ctx, cluster, slices.Concat([]string{o.Name}, o.after, o.afterAny)...)
 	if err == nil && o.timeLimit != "" {
 		err = apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureTimeLimit, "--time-limit")
 	}
@@ -87,9 +84,8 @@ func prepareJob(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 			base = filepath.Base(tree.Root)
 		}
 		base = container.SafeName(base[:min(len(base), 20)]) + "_" + hashShort(o.Request.Config.Labels[protocol.LabelSubmit], o.Image, container.UserName(a))[:6]
-		if o.Name = batch.ChooseName(base, len(points), known); hasJob(known, o.Name) {
-			missing, _, err = findMissing(ctx, cluster, o, points)
-		}
+		o.series = &series{base: base}
+		return o.takeNextName(ctx, cluster, points)
 	case image == "" || isSameImage(ctx, cluster, image, o.Image):
 	case len(missing) == 0:
 		err = fmt.Errorf(`job %[1]s exists, with other files or another version of the image: choose another --name, `+
@@ -103,7 +99,7 @@ func prepareJob(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 }
 
 func refuseForeignJob(j *protocol.Job) error {
-	return fmt.Errorf("job %s belongs to %s, and the names of jobs are shared by all users: choose another --name", j.Name, j.User)
+	return fmt.Errorf("job %s belongs to %s, and the names of jobs are shared by all users: choose another --name, or leave it out to get a free one", j.Name, j.User)
 }
 
 // findMissing returns the points for which an existing job has no member, and the image of those that it has. It refuses
@@ -125,6 +121,10 @@ func findMissing(ctx context.Context, c *apiclient.Connection, o *submitOptions,
 		if config, failed := c.ContainerConfig(ctx, m.Name); failed == nil {
 			image, hash, o.key = config.Image, config.Labels[protocol.LabelSubmit], findKey(config.Env)
 		}
+	}
+	isBeingMade := slices.ContainsFunc(job.Members, func(m protocol.Member) bool { return m.ID == "" })
+	if hasRival := isBeingMade || job.Size() >= len(points); image == "" && hasRival && o.series != nil {
+		return nil, "", errOvertaken
 	}
 	if image == "" {
 		return nil, "", fmt.Errorf(`job %[1]s exists, but no host with one of its members answers, so they cannot be compared with this command: `+

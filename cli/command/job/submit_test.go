@@ -127,7 +127,7 @@ func TestSubmitRefusesBeforeItSendsAnything(t *testing.T) {
 		g.Submits(t, flags+" img true").Wants(t, 125, "", want)
 	}
 	g.Agent.Mu.Lock()
-	if !slices.Equal(g.Asked, []string{"GET /ddocker/jobs"}) {
+	if !slices.Equal(g.Asked, []string{"GET /ddocker/jobs?by-name=1&name=&name=none"}) {
 		t.Errorf("it asked %q", g.Asked)
 	}
 	g.Agent.Mu.Unlock()

@@ -39,7 +39,10 @@ export function jobRow(job, { opens = true } = {}) {
 }
 
 // askMembers returns {value, error} with the job's members. They are asked for only while a page shows them.
-export const askMembers = job => recent('/ddocker/jobs/' + job.Name, 5, job);
+export const askMembers = name => recent('/ddocker/jobs/' + name, 5, state.jobs.get(name) ?? state.now.OlderJobs);
+
+// mayExist reports whether a job is known, or may be among the older ones.
+export const mayExist = name => state.jobs.has(name) || state.now.OlderJobs > 0;
 
 // askDetails returns what only a member's host knows. All hosts of the job are asked for that, so it is renewed less often.
 function askDetails(job, member) {
@@ -65,7 +68,7 @@ export function asContainer(job, member) {
 }
 
 export function findMember(jobName, name) {
-  const job = state.jobs.get(jobName);
-  const member = job && askMembers(job).value?.Members.find(m => m.Name === name);
+  const job = mayExist(jobName) ? askMembers(jobName).value : undefined;
+  const member = job?.Members.find(m => m.Name === name);
   return member && asContainer(job, member);
 }

@@ -5,6 +5,7 @@ import { containerPage } from './container.js';
 import { createPage } from './create.js';
 import { h, patch } from './dom.js';
 import { drainPage } from './drain.js';
+import { historyPage } from './history.js';
 import { hostsPage } from './hosts.js';
 import { jobPage } from './members.js';
 import { movePage } from './move.js';
@@ -16,7 +17,7 @@ import { follow, state, tell } from './state.js';
 import { storagePage } from './storage.js';
 
 const pages = new Map([['new', createPage], ['hosts', hostsPage], ['cluster', clusterPage], ['container', containerPage], ['job', jobPage],
-  ['move', movePage], ['drain', drainPage], ['storage', storagePage]]);
+  ['jobs', historyPage], ['move', movePage], ['drain', drainPage], ['storage', storagePage]]);
 const main = document.querySelector('main');
 const news = document.getElementById('news');
 let page;

@@ -2,7 +2,7 @@
 import { containerRow } from './actions.js';
 import { showContainer } from './container.js';
 import { h } from './dom.js';
-import { asContainer, askMembers, findMember, jobRow } from './jobs.js';
+import { asContainer, askMembers, findMember, jobRow, mayExist } from './jobs.js';
 import { empty, facts, folder, nameState, problem, section } from './parts.js';
 import { manages, redraw, state } from './state.js';
 
@@ -28,10 +28,11 @@ export function jobPage(name = 'without a name', memberName, tab) {
   }
 
   function view() {
-    const job = state.jobs.get(name);
-    if (!job) return empty(`There is no job ${name}. `, h('a', { href: '#/' }, 'Back to the overview.'));
-    const { value, error } = askMembers(job);
+    const { value, error, isGone } = mayExist(name) ? askMembers(name) : { isGone: true };
+    if (isGone) return empty(`There is no job ${name}. `, h('a', { href: '#/' }, 'Back to the overview.'));
     if (!value) return problem(error) || empty('Asking the cluster…');
+
+    const job = state.jobs.get(name) ?? value;
     const isSweep = value.Members[0].Index > 0; // or it runs on several hosts
     const one = manages(job.User) && (memberName ?? (!isSweep && value.Members[0].Name));
     if (!one) return [problem(error), list(job, value.Members)];

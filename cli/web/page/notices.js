@@ -1,6 +1,7 @@
 // The user's notices, above every page.
 import { startButton } from './actions.js';
 import { h } from './dom.js';
+import { mayExist } from './jobs.js';
 import { keepButtons } from './keep.js';
 import { addressOf, clock } from './parts.js';
 import { recent, redraw, state } from './state.js';
@@ -36,7 +37,8 @@ function findSubject({ Container, Job, Host, Event }) {
   const container = !Job && state.mine.find(c => c.Name === Container);
   if (container) return [Container, addressOf(container)];
   const job = Job ?? Container; // an older agent sends no Job
-  return state.jobs.has(job) ? [Container, job === Container ? '#/job/' + job : addressOf({ Job, Name: Container })] : [];
+  const exists = Job ? mayExist(Job) : state.jobs.has(job);
+  return exists ? [Container, job === Container ? '#/job/' + job : addressOf({ Job, Name: Container })] : [];
 }
 
 function row(n) {

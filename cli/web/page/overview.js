@@ -58,7 +58,8 @@ function listRows(fold, containers, oldestFirst) {
 
 function yours(fold) {
   const jobs = [...state.jobs.values()].filter(job => job.User === state.now.User);
-  return section('yours', 'Yours', null, quota(), listRows(fold, state.mine.filter(c => !c.Job), jobs)
+  const older = state.now.OlderJobs > 0 && h('a', { href: '#/jobs' }, `All jobs (${state.now.OlderJobs} older)`);
+  return section('yours', 'Yours', older, quota(), listRows(fold, state.mine.filter(c => !c.Job), jobs)
     || empty('You have no container. ', h('a', { href: '#/new' }, 'Create one.')));
 }
 

@@ -5,7 +5,7 @@ export const state = {
   now: null, // the whole answer of /ddocker/now
   managed: [], // the containers that the user manages, each with its host; of a job only the members that have a place
   mine: [], // those of them that are the user's
-  jobs: new Map(), // all that the user sees, by name
+  jobs: new Map(), // the live and recent ones that the user sees, by name
   trouble: '', // why now is out of date
   notice: '', // the outcome of the user's last action
   good: false, // it is no complaint
@@ -34,7 +34,7 @@ export async function follow() {
     const second = new Promise(resolve => setTimeout(resolve, 1000));
     if (!document.hidden || !state.now) {
       try {
-        const query = new URLSearchParams({ since: state.now?.Stamp ?? '', watch: watched, jobs: 1 });
+        const query = new URLSearchParams({ since: state.now?.Stamp ?? '', watch: watched, jobs: 1, recent: 1 });
         const late = setTimeout(troubled, 4000, 'the cluster is slow to answer');
         merge(await ask('GET', '/ddocker/now?' + query).finally(() => clearTimeout(late)));
         troubled('');
@@ -72,7 +72,7 @@ function merge(next) {
 
 const answers = new Map();
 
-// recent returns {value, error} of a route as last heard, and asks again if that is older than so many seconds,
+// recent returns {value, error, isGone} of a route as last heard, and asks again if that is older than so many seconds,
 // or if the version is another than last time.
 export function recent(path, seconds, version) {
   const known = answers.get(path) ?? { at: -Infinity };
@@ -80,7 +80,7 @@ export function recent(path, seconds, version) {
   const limit = version !== known.version ? 0 : known.error ? Math.min(seconds, 5) : seconds;
   if (performance.now() - known.at >= 1000 * limit) {
     Object.assign(known, { at: Infinity, version });
-    ask('GET', path).then(value => ({ value, error: '' }), error => ({ error: error.message })).then(outcome => {
+    ask('GET', path).then(value => ({ value, error: '', isGone: false }), error => ({ error: error.message, isGone: error.status === 404 })).then(outcome => {
       Object.assign(known, outcome, { at: performance.now() });
       redraw();
     });

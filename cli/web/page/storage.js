@@ -11,6 +11,7 @@ const removalsAtOnce = 8;
 
 const kinds = ['container', 'job', 'volume', 'image', 'dataset', 'backup', 'volume backup'];
 
+const isCode = item => item.Kind === 'image' && item.Name.split(' ').every(name => name.startsWith('code.ddocker/'));
 const hostsOf = item => Object.keys(item.Sizes).join(', ') || 'no host';
 
 // checkJob keeps all members of a job that has changed. The agent would refuse only those that have changed themselves.
@@ -86,7 +87,7 @@ function bytesOn(item, host) {
 // storagePage begins with the items of all hosts, or of the one with this name.
 export function storagePage(firstHost = '') {
   const filter = { host: firstHost, kind: '', words: '' }, leaving = new AbortController();
-  let answer, measuredAt, error, isMeasuring, shown = pageLength;
+  let answer, measuredAt, error, isMeasuring, showsCode, shown = pageLength;
 
   async function measure() {
     if (isMeasuring) return;
@@ -130,11 +131,19 @@ export function storagePage(firstHost = '') {
 
   function items(hosts) {
     const all = (answer.Items ?? []).filter(item => manages(item.Owner) && !item.isRemoved);
-    const rows = all.filter(matches).map(item => ({ item, bytes: bytesOn(item, filter.host) })).sort((a, b) => b.bytes - a.bytes);
-    const total = h('span.soft.grow', facts(count(rows.length, 'item'), size(sum(rows, row => Math.max(0, row.bytes)))));
+    const matching = all.filter(matches).map(item => ({ item, bytes: bytesOn(item, filter.host) })).sort((a, b) => b.bytes - a.bytes);
+    const total = h('span.soft.grow', facts(count(matching.length, 'item'), size(sum(matching, row => Math.max(0, row.bytes)))));
+
+    // Each edited submit leaves an image.
+    const rows = matching.filter(row => showsCode || !isCode(row.item));
+    const showCode = () => {
+      showsCode = true;
+      redraw();
+    };
+    const folded = rows.length < matching.length && h('li', { key: ' code' }, h('button', { onclick: showCode }, 'Show ' + count(matching.length - rows.length, 'code image')));
     const more = rows.length > shown && h('li', { key: ' more' }, h('button', { onclick: () => show(shown + pageLength) }, 'Show more'));
     return section('items', state.now.Admin ? "Everybody's files" : 'Your files', [total, filters(hosts)],
-      rows.length ? h('ul.rows.panel', rows.slice(0, shown).map(itemRow), more) : empty(all.length ? 'Nothing matches.' : 'No files were found.'));
+      matching.length ? h('ul.rows.panel', rows.slice(0, shown).map(itemRow), more, folded) : empty(all.length ? 'Nothing matches.' : 'No files were found.'));
   }
 
   function view() {

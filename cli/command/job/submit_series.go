@@ -1,0 +1,83 @@
+package job
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"github.com/containerd/errdefs"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command/job/batch"
+	"ddocker/protocol"
+)
+
+// Equal submits without --name share a series of names. A job that lacks members may be an interrupted submit's, or one that is
+// being submitted, and nobody can tell which. So several submits may fill the same job. Each creates the last member last,
+// and the job is that of the submit whose create succeeds. The others go on to the next name, so each ends with a job of its own.
+
+// errOvertaken says that the job is another submit's.
+var errOvertaken = errors.New("another submit has taken the job's name")
+
+// maxDoubts is how many names a submit gives up for conflicts that no visible job explains. They may have another cause.
+const maxDoubts = 10
+
+// series is an unnamed submit's search for a name.
+type series struct {
+	base   string
+	tried  []string
+	isNew  bool // no job had the last of them
+	doubts int
+}
+
+// takeNextName names the job, and returns the points for which it has no member yet.
+func (o *submitOptions) takeNextName(ctx context.Context, cluster *apiclient.Connection, points []batch.Point) ([]batch.Point, error) {
+	for s := o.series; ; {
+		next, err := s.askNext(ctx, cluster, len(points))
+		if err != nil {
+			return nil, err
+		}
+		o.Name, o.key = next.Name, ""
+		s.tried, s.isNew = append(s.tried, next.Name), !next.Exists
+		if s.isNew {
+			return points, nil
+		}
+
+		missing, _, err := findMissing(ctx, cluster, o, points)
+		if isComplete := err == nil && len(missing) == 0; !isComplete && !errors.Is(err, errOvertaken) {
+			return missing, err
+		}
+	}
+}
+
+func (s *series) askNext(ctx context.Context, cluster *apiclient.Connection, size int) (next protocol.NextJob, err error) {
+	err = cluster.Get(ctx, protocol.FillPath(protocol.PathNextJob, s.base), url.Values{"size": {strconv.Itoa(size)}, "skip": s.tried}, &next)
+	if !errdefs.IsNotFound(err) {
+		return next, err
+	}
+
+	// An older agent lacks the route.
+	known, err := findMarked(ctx, cluster, s.base, s.base+".*")
+	name := batch.ChooseName(s.base, size, known, s.tried)
+	return protocol.NextJob{Name: name, Exists: hasJob(known, name)}, err
+}
+
+// isOvertaken reports whether a member of an unnamed job was refused because another submit has created it.
+func (o *submitOptions) isOvertaken(ctx context.Context, cluster *apiclient.Connection, p batch.Point, refusal error) bool {
+	if o.series == nil || !errdefs.IsConflict(refusal) {
+		return false
+	}
+	job, _ := cluster.Job(ctx, o.Name)
+	if slices.ContainsFunc(job.Members, func(m protocol.Member) bool { return m.Index == p.Index }) {
+		return true
+	}
+
+	// A user whose jobs are hidden may have taken the name.
+	if isFirst := o.series.isNew && p.Index <= 1; isFirst {
+		o.series.doubts++
+		return o.series.doubts <= maxDoubts
+	}
+	return false
+}
