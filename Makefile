@@ -288,6 +288,7 @@ mutants:
 bench: engines
 	@test/lab/install.sh docker-compose iperf3
 	test/services/build.sh bin/services || echo "bench: the row failover needs Traefik" >&2
+	test/docker/build.sh bin/docker-clients || echo "bench: the row aged-build needs compose 2" >&2
 	go run ./test/bench $(BENCH)
 
 # sudo takes Go's usual directory out of PATH.

@@ -87,7 +87,8 @@ func (b *bench) startThree(ctx context.Context, l *lab.Lab, bin string) (*cluste
 func (c *cluster) startAgents(ctx context.Context, n int) (err error) {
 	for i := len(c.agents) + 1; i <= n; i++ {
 		var join []string
-		if i > 1 {
+		_, missing := os.Stat(filepath.Join(c.lab.Dir, c.lab.Host(i).Name(), "state", "tls"))
+		if hasJoined := missing == nil; i > 1 && !hasJoined {
 			if join, err = c.invitation(ctx, "1"); err != nil {
 				return err
 			}
@@ -125,13 +126,19 @@ func (c *cluster) script(ctx context.Context, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	var out, fault bytes.Buffer
-	cmd := exec.CommandContext(ctx, c.lab.Script(), args...)
-	cmd.Env = slices.Concat(os.Environ(), c.lab.Env(), []string{"DDOCKER_BIN=" + c.bin})
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &fault, time.Second
+	cmd := c.scriptCommand(ctx, args...)
+	cmd.Stdout, cmd.Stderr = &out, &fault
 	if err := cmd.Run(); err != nil {
 		return "", fmt.Errorf("lab.sh %s: %w\n%s", strings.Join(args, " "), err, fault.String())
 	}
 	return out.String(), nil
+}
+
+func (c *cluster) scriptCommand(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, c.lab.Script(), args...)
+	cmd.Env = slices.Concat(os.Environ(), c.lab.Env(), []string{"DDOCKER_BIN=" + c.bin})
+	cmd.WaitDelay = time.Second
+	return cmd
 }
 
 // leaderFirst waits until all agents are voters and accept containers. Then it moves the leader

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -19,13 +20,6 @@ const (
 // composeUp measures docker compose up.
 func (b *bench) composeUp(ctx context.Context, c *cluster) error {
 	const what = "docker compose up -d, 5 services and a network, through a non-leader ÷ plain engine"
-	program := os.Getenv(composeVariable)
-	if program == "" {
-		program = composeAt
-	}
-	if _, err := exec.LookPath(program); err != nil {
-		program = "docker-compose" // Debian's
-	}
 	var file strings.Builder
 	file.WriteString("services:\n")
 	for i := range b.size(services, 1) {
@@ -34,16 +28,6 @@ func (b *bench) composeUp(ctx context.Context, c *cluster) error {
 	path := filepath.Join(b.dir, "compose.yaml")
 	if err := os.WriteFile(path, []byte(file.String()), 0o600); err != nil {
 		return err
-	}
-	compose := func(s side, args ...string) error {
-		ctx, cancel := context.WithTimeout(ctx, patience)
-		defer cancel()
-		cmd := exec.CommandContext(ctx, program, append([]string{"-f", path, "-p", s.container}, args...)...)
-		cmd.Env = append(os.Environ(), "DOCKER_HOST=unix://"+s.socket)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("%s %v on %s: %w\n%s", program, args, s.name, err, out)
-		}
-		return nil
 	}
 	far, plain := side{c.entry(), "up-far"}, side{c.plain[0], "up-plain"}
 	var ours, theirs sample
@@ -57,15 +41,33 @@ func (b *bench) composeUp(ctx context.Context, c *cluster) error {
 			if s.site == plain.site {
 				took = &theirs
 			}
-			if err := timed(took, func() error { return compose(s, "up", "-d") }); err != nil {
+			if err := timed(took, func() error { return s.compose(ctx, path, s.container, "up", "-d") }); err != nil {
 				return err
 			}
-			if err := compose(s, "down", "-t", "0"); err != nil {
+			if err := s.compose(ctx, path, s.container, "down", "-t", "0"); err != nil {
 				return err
 			}
 		}
 	}
 	b.ratio(what, ours, theirs, 1.5)
 	b.onlyGuard()
+	return nil
+}
+
+// compose runs a command of compose on a project.
+func (s *site) compose(ctx context.Context, file, project string, args ...string) error {
+	program := cmp.Or(os.Getenv(composeVariable), composeAt)
+	if _, err := exec.LookPath(program); err != nil {
+		program = "docker-compose" // Debian's
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, program, append([]string{"-f", file, "-p", project}, args...)...)
+	// Without bake, compose 2 talks to BuildKit itself and needs no buildx.
+	cmd.Env = append(os.Environ(), "DOCKER_HOST=unix://"+s.socket, "DOCKER_BUILDKIT=1", "COMPOSE_BAKE=false")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s %v on %s: %w\n%s", program, args, s.name, err, out)
+	}
 	return nil
 }

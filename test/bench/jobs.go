@@ -24,28 +24,19 @@ const (
 
 // desk is a user of a cluster of two hosts. They ask the first one, and the second one has the GPUs.
 type desk struct {
-	bin, code     string // the program, and the directory that is submitted
+	*cluster
+	image, code   string // of the jobs, and the directory that is submitted
 	agent         *site
 	worker, plain *site // the engine of the second host, and one without an agent
 }
 
 // onDesk measures "ddocker submit" and what follows from it.
 func (b *bench) onDesk(ctx context.Context, l *lab.Lab) error {
-	c, err := b.newCluster(l)
-	if err == nil {
-		_, err = c.script(ctx, append([]string{"gpus", "2"}, slices.Repeat([]string{"gpu model=NVIDIA TITAN Xp"}, jobGPUs)...)...)
-	}
-	if err == nil {
-		err = c.startAgents(ctx, 2)
-	}
+	d, err := b.newDesk(ctx, l, b.bin)
 	if err != nil {
 		return err
 	}
-	d := &desk{bin: b.bin, code: filepath.Join(b.dir, "code"), agent: c.agents[0], worker: c.engine["h2"], plain: c.engine["h3"]}
-	if err := errors.Join(os.Mkdir(d.code, 0o777), d.awaitWorker(ctx)); err != nil {
-		return err
-	}
-	if err := d.writeCode(); err != nil {
+	if err := d.awaitWorker(ctx); err != nil {
 		return err
 	}
 	b.measure(ctx, rowSubmit, func(ctx context.Context) error { return b.submitCode(ctx, d) })
@@ -53,9 +44,36 @@ func (b *bench) onDesk(ctx context.Context, l *lab.Lab) error {
 	return nil
 }
 
+// newDesk starts a cluster of this program on the lab's first two hosts.
+func (b *bench) newDesk(ctx context.Context, l *lab.Lab, bin string) (*desk, error) {
+	c, err := b.newCluster(l)
+	if err != nil {
+		return nil, err
+	}
+	if c.bin, err = filepath.Abs(bin); err != nil {
+		return nil, err
+	}
+
+	if _, err := c.script(ctx, append([]string{"gpus", "2"}, slices.Repeat([]string{"gpu model=NVIDIA TITAN Xp"}, jobGPUs)...)...); err != nil {
+		return nil, err
+	}
+	if err := c.startAgents(ctx, 2); err != nil {
+		return nil, err
+	}
+
+	d := &desk{cluster: c, image: busybox, agent: c.agents[0], worker: c.engine["h2"], plain: c.engine["h3"]}
+	if d.code, err = os.MkdirTemp(b.dir, "code"); err != nil {
+		return nil, err
+	}
+	return d, d.writeCode(codeSize)
+}
+
+// uniqueName returns a name that no earlier run on the same lab has used.
+func uniqueName(prefix string) string { return fmt.Sprintf("%s%x", prefix, time.Now().UnixMicro()) }
+
 // writeCode gives the submitted directory new content.
-func (d *desk) writeCode() error {
-	data := make([]byte, codeSize)
+func (d *desk) writeCode(size int) error {
+	data := make([]byte, size)
 	rand.Read(data)
 	return os.WriteFile(filepath.Join(d.code, "data"), data, 0o666)
 }
@@ -72,15 +90,28 @@ func (b *bench) jobs(ctx context.Context, d *desk) error {
 
 // awaitWorker waits until the second host has run a job on its GPUs.
 func (d *desk) awaitWorker(ctx context.Context) error {
+	_, err := d.runFirstJob(ctx)
+	return err
+}
+
+// runFirstJob submits a job for the second host's GPUs until the cluster accepts it, and returns when it has run.
+func (d *desk) runFirstJob(ctx context.Context) (span, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	return lab.Poll(ctx, func() error {
-		err := d.run(ctx, "submit", "--name", "first", "--no-code", "--gpus", fmt.Sprint(jobGPUs), busybox, "sleep", "0")
+
+	var name string
+	err := lab.Poll(ctx, func() error {
+		name = uniqueName("first")
+		err := d.run(ctx, "submit", "--name", name, "--no-code", "--gpus", fmt.Sprint(jobGPUs), d.image, "sleep", "0")
 		if err == nil {
-			err = d.run(ctx, "jobs", "wait", "first")
+			err = d.run(ctx, "jobs", "wait", name)
 		}
 		return err
 	})
+	if err != nil {
+		return span{}, err
+	}
+	return d.agent.spanOf(ctx, name)
 }
 
 // run runs a command of the program in the submitted directory.
@@ -96,9 +127,9 @@ func (d *desk) run(ctx context.Context, args ...string) error {
 }
 
 // submit submits a sweep whose members need so many GPUs each, and sleep for a while.
-func (d *desk) submit(ctx context.Context, name string, members, gpus int, sleep time.Duration) error {
-	return d.run(ctx, "submit", "--name", name, "--gpus", fmt.Sprint(gpus), "--each", fmt.Sprint("i=1..", members), "--env", "I={i}",
-		busybox, "sleep", fmt.Sprint(sleep.Seconds()))
+func (d *desk) submit(ctx context.Context, name string, members, gpus int, sleep time.Duration, flags ...string) error {
+	sweep := []string{"submit", "--name", name, "--gpus", fmt.Sprint(gpus), "--each", fmt.Sprint("i=1..", members), "--env", "I={i}"}
+	return d.run(ctx, slices.Concat(sweep, flags, []string{d.image, "sleep", fmt.Sprint(sleep.Seconds())})...)
 }
 
 // span is when a container has run, by its engine's clock. That is this machine's.
@@ -115,23 +146,50 @@ func (s *site) spanOf(ctx context.Context, name string) (ran span, err error) {
 	return ran, err
 }
 
-// runSweep submits a sweep, waits for its success, and returns when its members have run, the earliest first.
-func (d *desk) runSweep(ctx context.Context, name string, members, gpus int, sleep time.Duration) (ran []span, err error) {
-	if err = d.submit(ctx, name, members, gpus, sleep); err == nil {
-		err = d.run(ctx, "jobs", "wait", name)
-	}
-	ran = make([]span, members)
-	for i := 0; i < members && err == nil; i++ {
-		ran[i], err = d.worker.spanOf(ctx, protocol.MemberName(name, i+1))
+// spansOf returns when the containers have run, the earliest first.
+func (s *site) spansOf(ctx context.Context, names []string) (ran []span, err error) {
+	ran = make([]span, len(names))
+	for i, name := range names {
+		if ran[i], err = s.spanOf(ctx, name); err != nil {
+			return nil, err
+		}
 	}
 	slices.SortFunc(ran, func(a, b span) int { return a.began.Compare(b.began) })
-	return ran, err
+	return ran, nil
+}
+
+// percentAtWork returns the share of the time in which the GPUs have a container, from the first start to the last end.
+func percentAtWork(ran []span) float64 {
+	var worked, whole time.Duration
+	for _, r := range ran {
+		worked, whole = worked+r.ended.Sub(r.began), max(whole, r.ended.Sub(ran[0].began))
+	}
+	return 100 * worked.Seconds() / (jobGPUs * whole.Seconds())
+}
+
+// runSweep submits a sweep, waits for its success, and returns when its members have run, the earliest first.
+func (d *desk) runSweep(ctx context.Context, name string, members, gpus int, sleep time.Duration, flags ...string) ([]span, error) {
+	if err := d.submit(ctx, name, members, gpus, sleep, flags...); err != nil {
+		return nil, err
+	}
+	if err := d.run(ctx, "jobs", "wait", name); err != nil {
+		return nil, err
+	}
+
+	names := make([]string, members)
+	for i := range names {
+		names[i] = protocol.MemberName(name, i+1)
+	}
+	return d.agent.spansOf(ctx, names) // the engine does not know archived members
 }
 
 // launchPlainly returns how long it takes on the plain engine from a create, and from its start, until the container runs.
 func (d *desk) launchPlainly(ctx context.Context) (sinceCreate, sinceStart time.Duration, err error) {
+	config := sleeper("")
+	config.Image = d.image
+
 	began := time.Now()
-	made, err := d.plain.ContainerCreate(ctx, sleeper(""), nil, nil, nil, "")
+	made, err := d.plain.ContainerCreate(ctx, config, nil, nil, nil, "")
 	if err != nil {
 		return 0, 0, err
 	}
@@ -149,24 +207,33 @@ func (b *bench) over(what string, ours, plain sample) {
 // submitCode measures how long new code takes until it runs.
 func (b *bench) submitCode(ctx context.Context, d *desk) error {
 	var ours, plain sample
-	for i := range b.n {
-		if err := d.writeCode(); err != nil {
+	for range b.n {
+		if err := d.submitEdit(ctx, &ours); err != nil {
 			return err
 		}
-		name, began := fmt.Sprint("code", i), time.Now()
-		if err := d.run(ctx, "submit", "--name", name, "--label", "ddocker.node="+d.worker.name, "--follow", busybox, "sh", "-c", "test -s data"); err != nil {
+		took, _, err := d.launchPlainly(ctx)
+		if err != nil {
 			return err
 		}
-		ran, err := d.worker.spanOf(ctx, name)
-		took, _, failed := d.launchPlainly(ctx)
-		if err := errors.Join(err, failed); err != nil {
-			return err
-		}
-		ours.add(ran.began.Sub(began))
 		plain.add(took)
 	}
 	b.over("submit of 1 MB until it runs on another host, over a plain create and start", ours, plain)
 	return nil
+}
+
+// submitEdit submits new code to the second host, and adds the time until it runs to s.
+func (d *desk) submitEdit(ctx context.Context, s *sample) error {
+	if err := d.writeCode(codeSize); err != nil {
+		return err
+	}
+
+	name, began := uniqueName("code"), time.Now()
+	if err := d.run(ctx, "submit", "--name", name, "--node", d.worker.name, "--follow", d.image, "sh", "-c", "test -s data"); err != nil {
+		return err
+	}
+	ran, err := d.agent.spanOf(ctx, name)
+	s.add(ran.began.Sub(began))
+	return err
 }
 
 // handOver measures how long GPUs stand empty between two jobs.
@@ -194,11 +261,7 @@ func (b *bench) sweep(ctx context.Context, d *desk) error {
 		if err != nil {
 			return err
 		}
-		var worked, whole time.Duration
-		for _, r := range ran {
-			worked, whole = worked+r.ended.Sub(r.began), max(whole, r.ended.Sub(ran[0].began))
-		}
-		share.values = append(share.values, 100*worked.Seconds()/(jobGPUs*whole.Seconds()))
+		share.values = append(share.values, percentAtWork(ran))
 	}
 	b.atLeast(fmt.Sprintf("GPUs at work in a sweep of %d jobs of 5 s on %d GPUs", members, jobGPUs), share.median(), "%.0f %%", 90, share.String())
 	return nil

@@ -31,6 +31,8 @@ type bench struct {
 	roundKeep int    // --keep of the backups of the row round
 	before    string // the earlier commit, for the rows that compare with one
 	beforeBin string // its program, in the directory of its source; see [bench.buildBefore]
+	prebuilt  string // the program to measure, if the bench does not build it
+	aging     agedOptions
 	want      []string
 	out       io.Writer // for the rows
 	failed    []string  // names of the rows that could not be measured
@@ -48,7 +50,7 @@ func main() {
 	b := bench{out: os.Stdout}
 	var rows string
 	flag.IntVar(&b.n, "n", 7, "take this many `samples` of each side, fewer of long jobs: at least 7, or 1 to see only that the rows work")
-	flag.StringVar(&rows, "rows", "", "measure only `these`: "+strings.Join(everything, ","))
+	flag.StringVar(&rows, "rows", "", "measure only `these`: "+strings.Join(everything, ",")+"; "+groupAged+" is all aged-* but "+rowAgedPs+" and "+rowAgedDisk)
 	flag.IntVar(&b.hosts, "hosts", 100, "run this many `agents` for the row crowd")
 	flag.IntVar(&b.moveMB, "move-mb", 2000, "give the container of the row moves, and the volume of the row volume, this many `MB`; the disk needs seven times as much")
 	flag.IntVar(&b.peakMB, "peak-mb", 2000, "in the row volume, compare the memory for this many `MB` with that for a tenth; the disk needs twice as much")
@@ -56,10 +58,15 @@ func main() {
 	flag.IntVar(&b.dataFiles, "data-files", 20_000, "divide that dataset into this many `files`")
 	flag.IntVar(&b.roundKeep, "round-keep", 7, "keep this many `points` of each volume in the row round; each takes a round to make")
 	flag.StringVar(&b.before, "before", "f36cac6d", "compare the rows rest, config, scale and volume with this `commit`")
+	flag.StringVar(&b.prebuilt, "bin", "", "measure this `program` instead of building the working tree")
+	b.aging.addFlags()
 	strict := flag.Bool("strict", false, "exit with an error if a target is missed")
 	flag.Parse()
 	if b.want = everything; rows != "" {
 		b.want = strings.Split(rows, ",")
+	}
+	if i := slices.Index(b.want, groupAged); i >= 0 {
+		b.want = slices.Replace(b.want, i, i+1, agedGroup...)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := b.run(ctx)
@@ -81,6 +88,7 @@ func main() {
 // These are the names of the rows for -rows.
 const (
 	rowRest     = "rest"
+	rowIdle     = "idle"
 	rowCreate   = "create"
 	rowStop     = "stop"
 	rowMany     = "many"
@@ -127,13 +135,29 @@ const (
 	rowEnded    = "ended"
 	rowWeek     = "week"
 	rowTurns    = "turns"
+
+	groupAged      = "aged"
+	rowAgedRest    = "aged-rest"
+	rowAgedSubmit  = "aged-submit"
+	rowAgedRun     = "aged-run"
+	rowAgedGap     = "aged-gap"
+	rowAgedOldest  = "aged-oldest"
+	rowAgedGPUs    = "aged-gpus"
+	rowAgedBuild   = "aged-build"
+	rowAgedRestart = "aged-restart"
+	rowAgedPs      = "aged-ps"
+	rowAgedImages  = "aged-images"
+	rowAgedDisk    = "aged-disk"
 )
 
 var (
-	onThree    = []string{rowRest, rowCreate, rowStop, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
+	agedGroup  = []string{rowAgedRest, rowAgedSubmit, rowAgedRun, rowAgedGap, rowAgedOldest, rowAgedGPUs, rowAgedBuild, rowAgedRestart, rowAgedImages}
+	onAged     = slices.Concat(agedGroup, []string{rowAgedPs})
+	onThree    = []string{rowIdle, rowRest, rowCreate, rowStop, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
 		[]string{rowScrape, rowSubmit, rowJobs, rowMoves, rowVolume, rowPoints, rowRound, rowData, rowDataFan, rowGrowth, rowFailover, rowDisk},
+		onAged, []string{rowAgedDisk},
 		[]string{rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowQueue, rowEnded, rowWeek, rowTurns})
 )
 
@@ -169,6 +193,7 @@ func (b *bench) run(ctx context.Context) (err error) {
 		}
 	}
 	b.finish("the lab", b.onLab(ctx))
+	b.onAged(ctx)
 	b.measure(ctx, rowCrowd, b.crowd)
 	b.measure(ctx, rowPlace, b.placements)
 	b.measure(ctx, rowStart, b.start)
@@ -211,13 +236,17 @@ func (b *bench) finish(what string, err error) {
 // build builds the program that is measured.
 func (b *bench) build(ctx context.Context) error {
 	b.bin = filepath.Join(b.dir, "ddocker")
-	built := b.bin + ".built"
-	build := exec.CommandContext(ctx, "go", "build", "-o", built, "ddocker") // -trimpath would compile every package again
-	build.Env = append(os.Environ(), "CGO_CFLAGS=-Wno-deprecated-declarations")
-	build.Stderr = os.Stderr
-	if err := build.Run(); err != nil {
-		return fmt.Errorf("build the program: %w", err)
+	built := b.prebuilt
+	if built == "" {
+		built = b.bin + ".built"
+		build := exec.CommandContext(ctx, "go", "build", "-o", built, "ddocker") // -trimpath would compile every package again
+		build.Env = append(os.Environ(), "CGO_CFLAGS=-Wno-deprecated-declarations")
+		build.Stderr = os.Stderr
+		if err := build.Run(); err != nil {
+			return fmt.Errorf("build the program: %w", err)
+		}
 	}
+
 	// As "make install" does. The kernel maps the linker's own file in larger pieces, which count as memory.
 	if out, err := exec.CommandContext(ctx, "install", built, b.bin).CombinedOutput(); err != nil {
 		return fmt.Errorf("install the program: %w: %s", err, out)
@@ -290,7 +319,7 @@ func (b *bench) onThree(ctx context.Context, l *lab.Lab) error {
 		measure func(context.Context, *cluster) error
 		crowded bool // it uses the containers of [cluster.populate]
 	}{
-		{rowRest, b.rest, false}, {rowCreate, b.create, false}, {rowStop, b.stop, false},
+		{rowIdle, b.idle, false}, {rowRest, b.rest, false}, {rowCreate, b.create, false}, {rowStop, b.stop, false},
 		{rowMany, b.many, true}, {rowDoctor, b.doctor, true}, {rowList, b.list, true},
 		{rowBurst, b.burst, false}, {rowUp, b.composeUp, false}, {rowHop, b.hop, false}, {rowFlow, b.flow, false},
 		{rowRelay, b.relay, false}, {rowLink, b.link, false}, {rowWayIn, b.forward, false}, {rowImage, b.images, false},

@@ -48,6 +48,11 @@ func (c *cluster) engineProcess(host string) (string, error) {
 	return processWith("dockerd", filepath.Join(c.lab.Dir, host, "daemon.json"))
 }
 
+// containerdProcess returns the process of a host's containerd.
+func (c *cluster) containerdProcess(host string) (string, error) {
+	return processWith(filepath.Join(c.lab.Dir, host, "exec", "containerd", "containerd.toml"))
+}
+
 // processWith returns the one process whose command line has all these arguments. The lab's
 // shells that started it have ended by then.
 func processWith(words ...string) (string, error) {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 )
@@ -27,6 +28,35 @@ func (b *bench) rest(ctx context.Context, c *cluster) error {
 	b.report("  CPU of one core, the others", others.median(), "%.2f %%", others.String())
 	b.besideSwarm(jobFollowerCPU)
 	return b.withBefore(ctx, c, b.compareRest)
+}
+
+// idle measures what a host uses at rest together with its engine, which does much of the work that the agent causes.
+func (b *bench) idle(ctx context.Context, c *cluster) error {
+	if err := b.settle(ctx); err != nil {
+		return err
+	}
+	used, err := c.watchRest(ctx, b.duration(2*time.Minute), b.n)
+	if err != nil {
+		return err
+	}
+	b.report("an idle host with agent, dockerd and containerd: CPU of one core", used.percent(), "%.2f %%", used.String())
+
+	processes, err := c.findDaemons()
+	if err != nil {
+		return err
+	}
+	resident := [daemonKinds]sample{{unit: "MB"}, {unit: "MB"}, {unit: "MB"}}
+	for pid, kind := range processes {
+		bytes, err := memory(pid, "VmRSS")
+		if err != nil {
+			return err
+		}
+		resident[kind].values = append(resident[kind].values, float64(bytes)/1e6)
+	}
+
+	agent, dockerd, containerd := resident[agentDaemon], resident[dockerDaemon], resident[containerDaemon]
+	b.report("  memory", agent.median()+dockerd.median()+containerd.median(), "%.0f MB", fmt.Sprintf("agent %s, dockerd %s, containerd %s", agent, dockerd, containerd))
+	return nil
 }
 
 // compareRest watches the agents of both clusters during the same windows. These add up to two minutes, so that both

@@ -90,7 +90,7 @@ func (r *backupRounds) findProcesses() (err error) {
 		if err != nil {
 			return err
 		}
-		containerd, err := processWith(filepath.Join(r.lab.Dir, a.name, "exec", "containerd", "containerd.toml"))
+		containerd, err := r.containerdProcess(a.name)
 		if err != nil {
 			return err
 		}

@@ -38,11 +38,10 @@ type Lab struct {
 // second host the newest engine with the storage driver overlay2, "h2=installed" the engine that
 // is installed on this machine. With DDOCKER_ENGINES=installed, all hosts have that one.
 func Start(n int, engines ...string) (*Lab, error) {
-	root, err := Root()
+	l, err := newLab(n)
 	if err != nil {
 		return nil, err
 	}
-	l := &Lab{script: filepath.Join(root, "test/lab/lab.sh")}
 	l.held = exec.Command(l.script, "hold", fmt.Sprint(n))
 	l.held.Env = append(os.Environ(), "DDOCKER_LAB_ENGINES="+strings.Join(engines, " "))
 	l.held.Stderr = os.Stderr
@@ -63,6 +62,29 @@ func Start(n int, engines ...string) (*Lab, error) {
 		return nil, fmt.Errorf("raise the lab: %w", errors.Join(err, l.Stop()))
 	}
 	l.Dir = strings.TrimSpace(line)
+	return l, nil
+}
+
+// Open returns the first n hosts of the lab that "lab.sh up" has started in dir. Stop leaves that lab up.
+func Open(dir string, n int) (*Lab, error) {
+	if _, err := os.Stat(filepath.Join(dir, fmt.Sprint("h", n), "init")); err != nil {
+		return nil, fmt.Errorf("%w: run DDOCKER_LAB=%s lab.sh up %d", err, dir, n)
+	}
+
+	l, err := newLab(n)
+	if err == nil {
+		l.Dir, err = filepath.Abs(dir)
+	}
+	return l, err
+}
+
+func newLab(n int) (*Lab, error) {
+	root, err := Root()
+	if err != nil {
+		return nil, err
+	}
+
+	l := &Lab{script: filepath.Join(root, "test/lab/lab.sh")}
 	for i := range n {
 		l.hosts = append(l.hosts, &Host{lab: l, number: fmt.Sprint(i + 1)})
 	}
@@ -87,6 +109,9 @@ func StartForTest(t testing.TB, n int, engines ...string) *Lab {
 
 // Stop ends all processes of the lab and removes its files.
 func (l *Lab) Stop() error {
+	if l.held == nil { // see [Open]
+		return nil
+	}
 	if err := errors.Join(l.leash.Close(), l.held.Wait()); err != nil {
 		return fmt.Errorf("bring the lab down: %w", err)
 	}

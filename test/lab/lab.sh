@@ -6,6 +6,9 @@
 #   lab.sh image           load the small image busybox:latest into every engine
 #   lab.sh used [N]        like up and image, and give h1 to h3 a past: used.sh describes it
 #   lab.sh agents          create one cluster of all hosts: h1 founds it, the others join
+#   lab.sh aged [N [M [K]]]
+#                          age the running cluster to N (1000) edited submits, M (3000) ended
+#                          members in all, and K (0) other images a host: aged.sh describes it
 #   lab.sh agent I [FLAG…] start ddocker agent on host I, with additional flags
 #   lab.sh halt I [SIG]    send SIG (TERM) to host I's agent and wait until it has ended
 #   lab.sh exec I CMD…     run CMD on host I: in its network, with its host name, with
@@ -84,6 +87,7 @@ patience=30 # seconds that an engine or an agent may take to start or to end
 
 . "$here/gpus.sh"
 . "$here/used.sh"
+. "$here/aged.sh"
 
 settle() { # read the settings of a lab that is up
   if [ -e "$lab/net" ]; then net=$(<"$lab/net"); fi
@@ -530,7 +534,7 @@ relocate() { # copies as docs/admin/disks.md says
 settle
 case "${1:-}" in
   up | agent | move | hold | cdi) [ $# -ge 2 ] || die "$1 needs a number"; "$@" ;;
-  used) "$@" ;;
+  used | aged) "$@" ;;
   build-toolkit) build_toolkit ;;
   image | agents | clean | down) "$1" ;;
   halt) halt "$2" "${3:-TERM}" ;;
