@@ -10,6 +10,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -174,6 +175,43 @@ func TestAProcessIsMeasured(t *testing.T) {
 	}
 	if _, err := memory(self, "VmNone"); err == nil {
 		t.Error("VmNone has a value")
+	}
+}
+
+func TestTrialsTakeTurnsAndCountOnlyTheirOwnCPU(t *testing.T) {
+	self := fmt.Sprint(os.Getpid())
+	used := func() time.Duration {
+		sum, err := cpuTime(self)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return sum
+	}
+
+	const work = 10 * time.Millisecond
+	var order []daemon
+	workAs := func(kind daemon) *trial {
+		return &trial{
+			find: func() (daemons, error) { return daemons{self: kind}, nil },
+			act: func(*sample) error {
+				order = append(order, kind)
+				for end := used() + work; used() < end; {
+				}
+				return nil
+			},
+		}
+	}
+
+	agent, engine, before := workAs(agentDaemon), workAs(dockerDaemon), used()
+	if err := runTrials(t.Context(), 2, 0, agent, engine); err != nil {
+		t.Fatal(err)
+	}
+
+	if !slices.Equal(order, []daemon{agentDaemon, dockerDaemon, dockerDaemon, agentDaemon}) {
+		t.Errorf("the order is %v", order)
+	}
+	if min(agent.cpu[agentDaemon], engine.cpu[dockerDaemon]) < 2*work || agent.cpu.total()+engine.cpu.total() > used()-before {
+		t.Errorf("the trials count %v and %v of %v", agent.cpu, engine.cpu, used()-before)
 	}
 }
 

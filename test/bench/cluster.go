@@ -113,7 +113,7 @@ func (c *cluster) limitLink(ctx context.Context, host, rate string) error {
 
 // invitation returns the flags that let other hosts join through the host with that number.
 func (c *cluster) invitation(ctx context.Context, by string) ([]string, error) {
-	token, err := c.script(ctx, "exec", by, "ddocker", "token")
+	token, err := c.script(ctx, "exec", by, c.bin, "token")
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 )
 
@@ -82,7 +83,7 @@ const (
 	quietBeat = 100 * time.Millisecond
 	// afterChange is how long daemons must be quiet after a change, because agents put some work off for a second.
 	afterChange = 1200 * time.Millisecond
-	// maxBusy ends the wait for daemons that never become quiet. Their CPU shows that.
+	// maxBusy ends the wait for daemons that never become quiet.
 	maxBusy = 20 * time.Second
 )
 
@@ -94,8 +95,12 @@ func (m meter) readUntilQuiet(ctx context.Context, processes daemons, quiet time
 		if used > quietBeat/5 {
 			busy = time.Now()
 		}
-		if err != nil || time.Since(busy) >= quiet || time.Since(began) > maxBusy {
+		if err != nil || time.Since(busy) >= quiet {
 			return err
+		}
+		if time.Since(began) > maxBusy {
+			fmt.Fprintf(os.Stderr, "bench: daemons are still busy after %s, which disturbs the next row: %s\n", maxBusy, sum.format(time.Second, "s"))
+			return nil
 		}
 
 		if err := pause(ctx, quietBeat); err != nil {

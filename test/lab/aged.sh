@@ -103,7 +103,7 @@ add_sweeps() (
       aged-base sh -c 'echo {seed} >/tmp/result; echo done'
 
     # Two sweeps overlap, so that the cores stay busy and the queue stays short. Failures are counted at the end.
-    [ -z "$previous" ] || "$bin" jobs wait "$previous" >/dev/null || true
+    [ -z "$previous" ] || "$bin" jobs wait "$previous" &>/dev/null || true
     previous=aged-sweep$count count=$((count + size))
     say_progress "$count of $total members"
   done
@@ -111,9 +111,9 @@ add_sweeps() (
 
 # A failed member is history too. It must not keep a lab from ever being continued.
 await_aged_jobs() {
-  live_aged_jobs | xargs -r "$bin" jobs wait >/dev/null || true
+  live_aged_jobs | xargs -r "$bin" jobs wait &>/dev/null || true
   [ -z "$(live_aged_jobs)" ] || die "some jobs have not ended: lab.sh exec 1 ddocker jobs"
-  say_progress "$(count_members MemberCount) members have ended, and $(count_members Failed) of them have failed"
+  [ "$submits$members" = 00 ] || say_progress "$(count_members MemberCount) members have ended, and $(count_members Failed) of them have failed"
 }
 live_aged_jobs() { aged_jobs '{{.HasEnded}}' | awk '$2 != "true" {print $1}'; }
 
