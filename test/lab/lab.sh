@@ -405,8 +405,8 @@ bare() { # reset host I to its state after up and image
   [ "$(address "$1")" = "$net.$1" ] || move "$1" "$1"
   remove_gpus "$1"
   in_box "h$1" rm -rf "$(data_root "$1")/ddocker-datasets"
-  # The next cluster would find the restore points.
-  in_box "h$1" rm -rf "$(data_root "$1")"/{,volumes/.,overlay2/,containerd/daemon/io.containerd.snapshotter.v1.overlayfs/}ddocker-stages
+  # The next cluster would find the restore points and the archived members.
+  in_box "h$1" rm -rf "$(data_root "$1")"/{,volumes/.,overlay2/,containerd/daemon/io.containerd.snapshotter.v1.overlayfs/}ddocker-{stages,archive}
   [ ! -d "$lab/h$1/moved" ] || relocate "$1"
   rm -rf "$lab/h$1"/{state,agent.pid,ddocker.sock}
   : >"$lab/h$1/agent.log"
