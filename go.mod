@@ -44,6 +44,8 @@ require (
 	github.com/spf13/cobra v1.10.2
 	github.com/spf13/pflag v1.1.0
 	github.com/tailscale/hujson v0.0.0-20260727124030-b80ff77dac4f
+	github.com/tidwall/gjson v1.22.1
+	github.com/tidwall/sjson v1.2.12
 	github.com/vbatts/tar-split v0.12.5
 	github.com/vishvananda/netlink v1.3.1
 	github.com/zeebo/xxh3 v1.2.1
@@ -64,6 +66,8 @@ require (
 require (
 	github.com/containerd/ttrpc v1.2.5 // indirect
 	github.com/mdlayher/genetlink v1.3.2 // indirect
+	github.com/tidwall/match v1.2.2 // indirect
+	github.com/tidwall/pretty v1.3.2 // indirect
 	github.com/vishvananda/netns v0.0.5 // indirect
 	golang.zx2c4.com/wintun v0.0.0-20230126152724-0fa3db229ce2 // indirect
 )

@@ -33,6 +33,7 @@ import (
 	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
 	"ddocker/machine/engine"
+	"ddocker/machine/engine/archive"
 	"ddocker/machine/engine/survey"
 	"ddocker/machine/files"
 	"ddocker/machine/gpu"
@@ -59,6 +60,7 @@ type agent struct {
 	library *store.Library
 	mover   *image.Mover
 	files   *files.Store
+	archive *archive.Archive
 	data    *dataset.Store
 	node    *node.Node
 	disks   *disk.Monitor
@@ -175,12 +177,7 @@ func (a *agent) build(ctx context.Context) (err error) {
 		return errors.Join(err, a.audit.Close())
 	}
 	a.Transport = a.NewTransport()
-	a.engine, err = engine.New(engine.Config{
-		Host: a.Cfg.DockerHost, Dial: a.Cfg.DialEngine, CPUTime: a.Cfg.CPUTime, Freeze: a.Cfg.Freeze, Logger: a.Cfg.Logger,
-		ImageCache: filepath.Join(a.Cfg.DataDir, dirImages, "engine-list"),
-		MakeRoom:   func(ctx context.Context) { a.files.MakeRoom(ctx) },
-	})
-	if err != nil {
+	if err := a.buildEngine(); err != nil {
 		return err
 	}
 	tcp, err := link.BatchedNetwork{Network: a.Cfg.Net, Pieces: &a.Buffers}.Listen(a.Cfg.Listen)
@@ -195,9 +192,9 @@ func (a *agent) build(ctx context.Context) (err error) {
 	if err := errors.Join(a.buildGossip(udp), a.buildLog()); err != nil {
 		return errors.Join(err, tcp.Close(), udp.Close())
 	}
-	disks := a.buildDisks()
+	a.buildDisks()
 	a.buildImages()
-	a.buildFiles(disks)
+	a.buildFiles(a.archive.Disks())
 	a.buildNode()
 	return a.members.FoundLog(ctx)
 }
@@ -273,7 +270,7 @@ func (a *agent) buildNode() {
 		WhyUnstartable: func(ctx context.Context, p *ledger.Placement) string { return a.api.Containers.WhyUnstartable(ctx, p) },
 		Relay:          a.buildRelay(), Spreading: spreading,
 		Images: a.mover, Library: a.library, Disks: a.disks, Room: a.room,
-		Files: a.files, Datasets: a.data, HasLeader: a.hasLeader,
+		Files: a.files, Archive: a.archive, ArchivesAll: a.Cfg.ArchivesAll, Datasets: a.data, HasLeader: a.hasLeader,
 		DatasetsFile: filepath.Join(a.Cfg.DataDir, fileDatasets),
 		CheckDataset: func(ctx context.Context, node, id string) error { return a.api.CheckDataset(ctx, node, id) },
 		BringDataset: func(ctx context.Context, node, id string, purpose disk.Purpose) error {
@@ -293,6 +290,7 @@ func (a *agent) buildNode() {
 			SSHDir:      "/etc/ssh",
 			Usage:       meter,
 			Disks:       a.disks,
+			Archive:     a.archive,
 		},
 		Version: a.Cfg.Version, Raft: a.Log, Members: keepingMember{a.members, a}, Checks: a.checkup.All, OwnChecks: a.checkup.Own,
 		Peer:  func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },

@@ -231,7 +231,7 @@ func (m *matrix) isWhole() bool {
 // A machine dies at every step in some test: each step belongs to one of the operations.
 func TestEveryStepIsOnAWay(t *testing.T) {
 	on := map[crash.Step]bool{}
-	for _, way := range slices.Concat(slices.Sorted(maps.Keys(ways())), []string{"join", "leave", "vote", "migrate", "transfer", "lend", "freeze", "backup", "shelve"}) {
+	for _, way := range slices.Concat(slices.Sorted(maps.Keys(ways())), []string{"join", "leave", "vote", "migrate", "transfer", "lend", "freeze", "backup", "shelve", "archive"}) {
 		for _, s := range steps(way) {
 			on[s] = true
 		}

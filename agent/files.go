@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -12,6 +13,8 @@ import (
 	"ddocker/agent/membership"
 	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
+	"ddocker/machine/engine"
+	"ddocker/machine/engine/archive"
 	"ddocker/machine/files"
 	"ddocker/node/host"
 )
@@ -19,15 +22,33 @@ import (
 // dirStages is the directory in which the agent records the copies of containers' files that this host has.
 const dirStages = "stages"
 
-// buildDisks builds the parts that measure the engine's disks, and returns the disks.
-func (a *agent) buildDisks() files.Disks {
-	disks := a.Cfg.Disks
-	if disks == nil {
-		disks = files.EngineDisks{Engine: a.engine}
+// buildEngine builds the client of the engine, whose requests pass through the archive.
+func (a *agent) buildEngine() (err error) {
+	own := &files.EngineDisks{}
+	throughArchive := func(direct http.RoundTripper) http.RoundTripper {
+		a.archive = archive.New(archive.Config{
+			Host: a.Cfg.Name, Disks: cmp.Or[files.Disks](a.Cfg.Disks, own), Crash: a.Cfg.Crash, Logger: a.Cfg.Logger,
+			Dir: func(ctx context.Context) (string, error) { return a.files.ArchiveDir(ctx) },
+			RestoreImage: func(ctx context.Context, code, id string) (string, error) {
+				return a.node.Images.ReviveImage(ctx, code, id)
+			},
+		}, direct)
+		return a.archive
 	}
-	a.disks = disk.NewMonitor(disks)
+
+	a.engine, err = engine.New(engine.Config{
+		Host: a.Cfg.DockerHost, Dial: a.Cfg.DialEngine, CPUTime: a.Cfg.CPUTime, Freeze: a.Cfg.Freeze, Logger: a.Cfg.Logger,
+		ImageCache: filepath.Join(a.Cfg.DataDir, dirImages, "engine-list"),
+		MakeRoom:   func(ctx context.Context) { a.files.MakeRoom(ctx) }, Archive: throughArchive,
+	})
+	own.Engine = a.engine
+	return err
+}
+
+// buildDisks builds the parts that measure the engine's disks.
+func (a *agent) buildDisks() {
+	a.disks = disk.NewMonitor(a.archive.Disks())
 	a.room = host.NewRoom(a.disks, a.Log)
-	return disks
 }
 
 // buildFiles builds the parts that copy datasets and the files of containers between hosts.

@@ -79,6 +79,7 @@ func (n *Node) Run(ctx context.Context) error {
 	running.Go(func() { n.WatchSilence(ctx) })
 	running.Go(func() { n.GPUs.Run(ctx) })
 	running.Go(func() { n.Runners.WatchShares(ctx) })
+	running.Go(func() { n.Runners.ArchiveLoop(ctx) })
 	running.Go(func() { n.reconcileLoop(ctx) })
 	running.Go(func() { n.Creator.StartsLoop(ctx) })
 	running.Go(func() { n.followLedger(ctx) })

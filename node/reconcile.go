@@ -67,7 +67,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 		return fmt.Errorf("read the cluster state: %w", err)
 	}
 	storage, lostErr := n.Objects.ReconcileLost(ctx) // if it fails, nothing below loses an owner
-	placed := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Placed(n.Cfg.ID) })
+	placed := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Live(n.Cfg.ID) })
 	arriving := ledger.See(n.Cfg.Log, n.Runners.FindArrivals)
 	registered, _ := n.GPUs.Registered()
 	gpus := n.GPUs.ToRegister(registered)
@@ -77,6 +77,9 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	cancel()
 	if err != nil {
 		n.Cfg.Engine.Doubt() // a list proves nothing: a trial decides, or the ping of the next call
+		return err
+	}
+	if placed, list, err = n.AddArchived(ctx, placed, list); err != nil {
 		return err
 	}
 	changing := n.Runners.Changing(placed)

@@ -11,6 +11,7 @@ import (
 	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
 	"ddocker/machine/engine"
+	"ddocker/machine/engine/archive"
 	"ddocker/machine/files"
 	"ddocker/machine/gpu"
 	"ddocker/machine/image"
@@ -179,6 +180,8 @@ type Config struct {
 	Usage *usage.Meter
 	// Disks measures the engine's file systems.
 	Disks *disk.Monitor
+	// Archive has the ended members that have left the engine. It may be nil.
+	Archive *archive.Archive
 	// Accounts has this machine's users.
 	Accounts *accounts.Book
 	// SSHDir has the keys of this machine's sshd. It may be empty.

@@ -1,6 +1,8 @@
 package local
 
 import (
+	"cmp"
+	"maps"
 	"net/http"
 
 	"ddocker/api/wire"
@@ -12,9 +14,11 @@ const PathLogSizes = "/ddocker/local/log-sizes"
 
 func (l *Local) logSizes(w http.ResponseWriter, r *http.Request) {
 	sizes, err := survey.EngineLogs(r.Context(), l.Cfg.Engine)
-	if err != nil {
+	archived, unread := l.Cfg.Archive.LogSizes(r.Context())
+	if err := cmp.Or(err, unread); err != nil {
 		wire.Fail(w, http.StatusInternalServerError, "%s", err)
 		return
 	}
+	maps.Copy(sizes, archived)
 	wire.Reply(w, http.StatusOK, sizes)
 }

@@ -173,6 +173,15 @@ const (
 	VoteLearnt    Step = "vote.learnt"    // any server: the change is in its own log
 )
 
+// Steps of the holder when it archives an ended member, and uses its archive.
+const (
+	ArchiveLinked  Step = "archive.linked"  // a draft has the member's files
+	ArchiveStored  Step = "archive.stored"  // the member is in the archive, and still in the engine
+	ArchiveRemoved Step = "archive.removed" // it has left the engine, and the ledger does not know
+	ArchiveStandIn Step = "archive.standin" // a stand-in is made for a request
+	ArchiveDropped Step = "archive.dropped" // a member is removed, and its files are still on the disk
+)
+
 // Steps of every command in the log.
 const (
 	LogAsked     Step = "log.asked"     // leader: the command has arrived, and is in no log
@@ -192,6 +201,7 @@ func Steps() []Step {
 			MigrateSwitched, MigrateMade, MigrateInstalling, MigrateInstalled, MigrateArrived, MigrateDone, MigrateRemoved, MigrateSwept},
 		[]Step{TransferSealing, TransferSealed, TransferCopied, TransferSwitched, TransferInstalling, TransferInstalled, TransferDone, TransferDropping},
 		[]Step{LendBegun, LendEnded},
+		[]Step{ArchiveLinked, ArchiveStored, ArchiveRemoved, ArchiveStandIn, ArchiveDropped},
 		[]Step{CommitAsked, CommitClaimed, CommitBegun, CommitMade, CommitNamed, CommitTold, CommitRefused, CommitUnclaimed},
 		[]Step{FreezeBegun, FreezeRead},
 		[]Step{BackupBegun, BackupCopied, BackupDropping, RetireFound, RetireStopped, RetireRenamed},

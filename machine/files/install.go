@@ -237,13 +237,21 @@ func (s *Store) PassLog(ctx context.Context, from, to string) error {
 		return s.classify(err)
 	}
 	made, err := s.cfg.Disks.Directories(ctx, to, nil)
-	if err != nil || !exists(old.Log.Dir) {
+	if err != nil {
 		return err
 	}
-	entries, err := os.ReadDir(old.Log.Dir)
+	return LinkLog(old.Log, made.Log)
+}
+
+// LinkLog gives the files of a log a second name, or copies them to another file system. It returns when that is on the disk.
+func LinkLog(from, to engine.Log) error {
+	if !exists(from.Dir) {
+		return nil
+	}
+	entries, err := os.ReadDir(from.Dir)
 	for _, e := range entries {
-		if rest, ok := strings.CutPrefix(e.Name(), old.Log.Prefix); ok && e.Type().IsRegular() {
-			err = errors.Join(err, installLog(filepath.Join(old.Log.Dir, e.Name()), filepath.Join(made.Log.Dir, made.Log.Prefix+rest)))
+		if rest, ok := strings.CutPrefix(e.Name(), from.Prefix); ok && e.Type().IsRegular() {
+			err = errors.Join(err, installLog(filepath.Join(from.Dir, e.Name()), filepath.Join(to.Dir, to.Prefix+rest)))
 		}
 	}
 	return err

@@ -74,13 +74,13 @@ func (s *Store) askStorage(ctx context.Context) (engine.Storage, error) {
 	return storage, err
 }
 
-// ArchiveDir returns the present [engine.Storage.ArchiveDir], which may not exist yet.
+// ArchiveDir returns the present [engine.Storage.ArchiveDir], or the last known one. It may not exist yet.
 func (s *Store) ArchiveDir(ctx context.Context) (string, error) {
-	storage, err := s.cfg.Disks.Storage(ctx)
-	if err != nil {
-		return "", s.classify(err)
+	_, err := s.askStorage(ctx)
+	if known := s.places.Load().storage; known.Layers != "" {
+		return known.ArchiveDir(), nil
 	}
-	return storage.ArchiveDir(), nil
+	return "", s.classify(err)
 }
 
 // stageDirs are the directories that may have parts of stages.

@@ -11,6 +11,7 @@ import (
 	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
 	"ddocker/machine/engine"
+	"ddocker/machine/engine/archive"
 	"ddocker/machine/gpu"
 	"ddocker/machine/image"
 	"ddocker/machine/image/store"
@@ -133,6 +134,9 @@ type Config struct {
 	Library *store.Library
 	// Files copies the files of containers that move.
 	Files Files
+	// Archive has the ended members that have left the engine. Tests may leave it nil, or with ArchivesAll keep none there.
+	Archive     *archive.Archive
+	ArchivesAll bool
 	// Datasets has this host's copies. BringDataset makes any node fetch one, and returns when the ledger knows of it.
 	Datasets     *dataset.Store
 	BringDataset func(ctx context.Context, node, id string, purpose disk.Purpose) error

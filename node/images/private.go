@@ -34,6 +34,11 @@ func (n *Images) prepareCommit(query url.Values, body []byte, filesOnly bool) (*
 	if err != nil {
 		return nil, commitPlan{}, fmt.Errorf("commit on %s: %w", n.Cfg.Name, err)
 	}
+	if id := query.Get("container"); n.Cfg.Archive.Has(id) {
+		if made.Image, err = n.Cfg.Archive.PrepareEngine(n.Life, id); err != nil {
+			return nil, commitPlan{}, fmt.Errorf("commit on %s: %w", n.Cfg.Name, err)
+		}
+	}
 	from, err := n.Cfg.Engine.ImageConfig(n.Life, made.Image) // without the image, variables become empty
 	if err != nil && !engine.IsNotFound(err) {
 		return nil, commitPlan{}, fmt.Errorf("commit on %s: %w", n.Cfg.Name, err)

@@ -116,7 +116,7 @@ func (n *Objects) compareInventory(ctx context.Context) (none ledger.Storage, er
 	if want.Node == nil {
 		return none, ErrInventoryDue
 	}
-	inv, err := n.takeInventory(ctx, want.Paused)
+	inv, err := n.takeInventory(ctx, &want)
 	if err != nil {
 		return none, err
 	}
@@ -138,8 +138,9 @@ func (n *Objects) compareInventory(ctx context.Context) (none ledger.Storage, er
 	return inv.Storage, n.recordAdopt(adopt)
 }
 
-// takeInventory lists what the engine has. It fails if the engine is started again meanwhile.
-func (n *Objects) takeInventory(ctx context.Context, paused []string) (*Inventory, error) {
+// takeInventory lists what the engine has. It fails if the engine is started again meanwhile. It adds the dormant
+// placements that the archive lacks to those that are expected.
+func (n *Objects) takeInventory(ctx context.Context, want *Expected) (*Inventory, error) {
 	ctx, cancel := n.Cfg.Engine.WhileAnswering(ctx)
 	defer cancel()
 
@@ -155,8 +156,11 @@ func (n *Objects) takeInventory(ctx context.Context, paused []string) (*Inventor
 	if inv.Containers, err = n.Cfg.Engine.Containers(ctx); err != nil {
 		return nil, err
 	}
+	if want.Placed, inv.Containers, err = n.AddArchived(ctx, want.Placed, inv.Containers); err != nil {
+		return nil, err
+	}
 	for i := range inv.Containers {
-		if id := inv.Containers[i].ID; slices.Contains(paused, id) {
+		if id := inv.Containers[i].ID; slices.Contains(want.Paused, id) {
 			has, err := n.Cfg.Engine.Details(ctx, id)
 			if err != nil {
 				return nil, err

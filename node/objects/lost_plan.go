@@ -52,7 +52,7 @@ func Expect(l *ledger.Ledger, node string) Expected {
 			paused = append(paused, lost.Placement.Container)
 		}
 	}
-	return Expected{l.Node(node), l.Placed(node), slices.DeleteFunc(slices.Concat(l.Objects(ledger.Network), l.Objects(ledger.Volume)), elsewhere), l.LostObjects(), paused}
+	return Expected{l.Node(node), l.Live(node), slices.DeleteFunc(slices.Concat(l.Objects(ledger.Network), l.Objects(ledger.Volume)), elsewhere), l.LostObjects(), paused}
 }
 
 // PlanMiss decides which of the things that the engine lacks may still exist: those of another data

@@ -149,6 +149,9 @@ func (b *besideContainer) makeBody(old *engine.Container) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := n.prepareForArchived(old); err != nil {
+		return nil, err
+	}
 	hasFiles := !old.Fresh || p.Written
 	if hasFiles && (p.Job != nil || p.NeedsRemount()) {
 		if b.passesLayer, err = n.prepareLayer(p); err != nil {

@@ -106,7 +106,7 @@ func (n *Runners) dropIfUnused(r *runner) {
 	if r.users > 0 || r.move != nil || remembers {
 		return
 	}
-	if p := n.Placement(r.key); p == nil || p.Node != n.Cfg.ID {
+	if p := n.Placement(r.key); p == nil || p.Node != n.Cfg.ID || p.IsDormant() {
 		delete(n.all, r.key)
 	}
 }

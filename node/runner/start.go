@@ -205,7 +205,8 @@ func (n *Runners) wakeAndEquip(r *runner, p *ledger.Placement) (id string, err e
 // equip makes sure that a container that is about to start has the cores and GPUs of its grant.
 // They may differ if it rested, also when the agent died in between.
 func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
-	if p.Grant.IsUnpinned() && len(p.Grant.GPUs) == 0 && len(p.Data) == 0 && !p.HasQueueEntry() && p.Job == nil {
+	isArchived := n.Cfg.Archive.Has(p.Container)
+	if p.Grant.IsUnpinned() && len(p.Grant.GPUs) == 0 && len(p.Data) == 0 && !p.HasQueueEntry() && p.Job == nil && !isArchived {
 		return p.Container, nil
 	}
 	has, err := n.Cfg.Engine.Details(n.Life, p.Container)
@@ -223,7 +224,7 @@ func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 		if err := n.Creator.MovePinned(n.Life); err != nil {
 			return "", fmt.Errorf("free cores %s of %s: %w", p.Grant.Cores, n.Cfg.Name, err)
 		}
-		if !sched.CPUs(has.Cores...).Equal(p.Grant.Cores) {
+		if !sched.CPUs(has.Cores...).Equal(p.Grant.Cores) && !isArchived {
 			if err := n.Creator.SetCores(p.Container, p.Grant.Cores.List()); err != nil {
 				return "", err
 			}
@@ -241,7 +242,7 @@ func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 		if err != nil {
 			return "", err
 		}
-		again = again || hasOtherData || create.HasOthersAlias(has, p) || create.HasOldSize(p, has.Resized)
+		again = again || isArchived || hasOtherData || create.HasOthersAlias(has, p) || create.HasOldSize(p, has.Resized)
 	}
 	fits := !again && hasGPUs(has, &p.Grant) && !engine.RulesOutdated(has.Rules, n.Creator.NumbersOf(p.Grant.GPUs))
 	if has.Alias != "" && !again && (fits || !has.Running) {

@@ -26,7 +26,7 @@ func (n *Runners) isStray(ctx context.Context, container string) (bool, error) {
 }
 
 // SettleStrays gives placements to the strays among the unmanaged containers, and returns the unmanaged containers that
-// remain. Of those, a stopped stray holds nothing. The error is no reason to stop a reconciliation.
+// remain. Of those, stopped strays and archived members hold nothing. The error is no reason to stop a reconciliation.
 func (n *Runners) SettleStrays(ctx context.Context, unmanaged []engine.Container) (left []engine.Container, failed error) {
 	for _, c := range unmanaged {
 		stray, err := n.isStray(ctx, c.ID)
@@ -35,7 +35,7 @@ func (n *Runners) SettleStrays(ctx context.Context, unmanaged []engine.Container
 				continue
 			}
 		}
-		if stray && !c.Running {
+		if stray && !c.Running || n.Cfg.Archive.Has(c.ID) {
 			c.Fresh, c.Cores, c.NanoCPUs, c.Memory, c.Ports = false, nil, 0, 0, nil
 		}
 		left, failed = append(left, c), errors.Join(failed, err)

@@ -25,8 +25,8 @@ import (
 	"github.com/opencontainers/go-digest"
 	"golang.org/x/sys/unix"
 
-	"ddocker/machine/archive/layers"
-	"ddocker/machine/archive/logs"
+	"ddocker/machine/engine/archive/layers"
+	"ddocker/machine/engine/archive/logs"
 	"ddocker/machine/files/filestest/specimen"
 	"ddocker/test/lab"
 )

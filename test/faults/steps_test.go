@@ -72,6 +72,7 @@ func TestEveryStepOnRealEngines(t *testing.T) {
 			r.member(way, step)
 		case "migrate", "backup", "shelve": // see TestAMoveSurvivesEveryStep and TestABackupSurvivesEveryStep
 		case "freeze": // see TestNothingStaysFrozenAfterACrash
+		case "archive": // see TestAMemberIsArchivedWhateverDiesAtWhicheverStep in package agent
 		case "transfer", "lend": // see TestAVolumeMovesWhateverDiesAtWhicheverStep in package agent
 		default:
 			r.container(way, step)

@@ -210,10 +210,11 @@ var layers = map[string]int{
 	"internal/systemd":      1,
 	"internal/durable":      1,
 	"protocol":              1,
-
-	"machine/archive/layers": 2,
-	"machine/archive/logs":   1,
 	"cli":                   2,
+
+	"machine/engine/archive":        5,
+	"machine/engine/archive/layers": 2,
+	"machine/engine/archive/logs":   1,
 }
 
 // importViolations checks one package against every rule and the layers.

@@ -66,7 +66,7 @@ func (s *Contents) measure(ctx context.Context, q Question, publish func(Content
 	publish(found)
 	listing, cancel := context.WithTimeout(ctx, listTime)
 	defer cancel()
-	all, err := list(listing, s.engine, container.ListOptions{All: true})
+	all, err := list(engine.WithArchived(listing), s.engine, container.ListOptions{All: true})
 	if err != nil {
 		return
 	}

@@ -1,0 +1,203 @@
+package archive
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/docker/docker/api/types/network"
+	"github.com/tidwall/gjson"
+	"golang.org/x/sys/unix"
+
+	"ddocker/internal/durable"
+	"ddocker/machine/files/tree"
+)
+
+// change serves a request that changes a member. The change is durable when it returns.
+type change func(*call) (*http.Response, error)
+
+// findChange returns the change of a route, or nil.
+func (a *Archive) findChange(route string) change {
+	itself := func(handle handler) change {
+		return func(c *call) (*http.Response, error) { return respond(c, handle) }
+	}
+	byStandIn := func(keep func(context.Context, *member, *standIn) error) change {
+		return func(c *call) (*http.Response, error) { return a.changeByStandIn(c, keep) }
+	}
+
+	switch route {
+	case "DELETE /containers/{}":
+		return itself(a.remove)
+	case "POST /containers/{}/rename":
+		return itself(a.rename)
+	case "POST /networks/{}/disconnect":
+		return itself(a.disconnect)
+	case "POST /networks/{}/connect":
+		return byStandIn(a.keepNetworks)
+	case "POST /containers/{}/update":
+		return byStandIn(a.keepSettings)
+	case "PUT /containers/{}/archive":
+		return byStandIn(a.keepFiles)
+	}
+	return nil
+}
+
+func (a *Archive) changeMember(c *call, id string, apply change) (*http.Response, error) {
+	done, err := a.turns.Lock(c.Context(), id)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+
+	if err := a.removeOriginal(c.Context(), id); err != nil { // or it would return, or keep the name
+		return nil, err
+	}
+	c.member, err = a.read(id)
+	if isDamaged := err != nil && a.Has(id); isDamaged && c.Method == http.MethodDelete {
+		c.member, err = &member{id: id, Rows: answers{{Body: []byte("{}")}}}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return apply(c)
+}
+
+// rename compares the name only with those of the engine. The ledger keeps those of members apart.
+func (a *Archive) rename(w http.ResponseWriter, c *call) error {
+	m, former := c.member, c.member.Name
+	if m.Name = strings.TrimPrefix(c.URL.Query().Get("name"), "/"); m.Name == former {
+		return refuse(http.StatusBadRequest, "Renaming a container with the same name as its current name")
+	}
+
+	other, err := a.inspectInEngine(c.Context(), url.PathEscape(m.Name), "")
+	if err == nil && other.Name == "/"+m.Name {
+		return refuse(http.StatusConflict, "Error when allocating new name: Conflict. The container name %q is already in use by container %q. "+
+			"You have to remove (or rename) that container to be able to reuse that name.", other.Name, other.ID)
+	}
+	if _, isAnswer := errors.AsType[*refusal](err); err != nil && !isAnswer {
+		return err
+	}
+	if err := a.save(m); err != nil {
+		return err
+	}
+
+	a.events.tell(m, "rename", map[string]string{"oldName": "/" + former})
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+func (a *Archive) disconnect(_ http.ResponseWriter, c *call) error {
+	found := network.Inspect{Name: endpointPath.FindStringSubmatch(c.path)[1]} // the network may be gone
+	if err := a.ask(c.Context(), http.MethodGet, "/networks/"+url.PathEscape(found.Name), nil, &found); err != nil && !isNotFound(err) {
+		return err
+	}
+
+	endpoints, err := c.member.endpoints()
+	if err != nil {
+		return err
+	}
+	if endpoints[found.Name] == nil {
+		return refuse(http.StatusInternalServerError, "container %s is not connected to the network %s", c.member.id, found.Name)
+	}
+	delete(endpoints, found.Name)
+	return a.saveEndpoints(c.member, endpoints)
+}
+
+// endpoints returns the member's settings on each of its networks.
+func (m *member) endpoints() (map[string]json.RawMessage, error) {
+	inspection, err := m.inspect("", false)
+	endpoints := map[string]json.RawMessage{}
+	addChanged(endpoints, nil, inspection, "NetworkSettings.Networks")
+	return endpoints, err
+}
+
+func (a *Archive) saveEndpoints(m *member, endpoints map[string]json.RawMessage) (err error) {
+	if m.Networks, err = json.Marshal(endpoints); err != nil {
+		return err
+	}
+	return a.save(m)
+}
+
+// changeByStandIn lets the engine check and make a change, which keep then takes over from the stand-in.
+func (a *Archive) changeByStandIn(c *call, keep func(context.Context, *member, *standIn) error) (*http.Response, error) {
+	ctx := c.Context()
+	s, err := a.makeStandIn(ctx, c.member, c.needsMounts())
+	if err != nil {
+		return nil, err
+	}
+	defer s.remove()
+
+	if err := a.ask(ctx, http.MethodGet, "/containers/"+s.id+"/json", nil, &s.before); err != nil {
+		return nil, err
+	}
+	resp, err := a.sendToStandIn(c, s)
+	if err != nil || resp.StatusCode >= http.StatusBadRequest {
+		return resp, err
+	}
+	return editBody(resp, func(answer []byte) ([]byte, error) {
+		if err := a.ask(ctx, http.MethodGet, "/containers/"+s.id+"/json", nil, &s.after); err != nil {
+			return nil, err
+		}
+		return answer, keep(ctx, c.member, s)
+	})
+}
+
+// addChanged adds the fields in which an object of two inspections differs.
+func addChanged(to map[string]json.RawMessage, before, after []byte, object string) {
+	former := gjson.GetBytes(before, object).Map()
+	for field, value := range gjson.GetBytes(after, object).Map() {
+		if value.Raw != former[field].Raw {
+			to[field] = json.RawMessage(value.Raw)
+		}
+	}
+}
+
+func (a *Archive) keepNetworks(_ context.Context, m *member, s *standIn) error {
+	endpoints, err := m.endpoints()
+	if err != nil {
+		return err
+	}
+	addChanged(endpoints, s.before, s.after, "NetworkSettings.Networks")
+	return a.saveEndpoints(m, endpoints)
+}
+
+func (a *Archive) keepSettings(_ context.Context, m *member, s *standIn) error {
+	if m.Settings == nil {
+		m.Settings = map[string]json.RawMessage{}
+	}
+	addChanged(m.Settings, s.before, s.after, "HostConfig")
+	if err := a.save(m); err != nil {
+		return err
+	}
+
+	a.events.tell(m, "update", nil)
+	return nil
+}
+
+// keepFiles exchanges the member for one with the stand-in's files. An engine replaces the files that an upload has, so the
+// former member is whole until then.
+func (a *Archive) keepFiles(ctx context.Context, m *member, s *standIn) error {
+	draft := *m
+	draft.dir = a.path(dirScratch, m.id)
+	defer a.clearScratch(ctx, m.id)
+	err := errors.Join(tree.Remove(ctx, draft.dir), os.MkdirAll(draft.dir, 0o700), os.Link(m.path(fileInspections), draft.path(fileInspections)))
+	if err == nil {
+		err = a.linkFiles(ctx, &draft, s.id, gjson.GetBytes(s.before, "State.StartedAt").Str)
+	}
+	if err == nil {
+		err = a.cfg.Disks.Sync(ctx, draft.dir) // the content of the new files
+	}
+	if err != nil {
+		return err
+	}
+
+	if err := unix.Renameat2(unix.AT_FDCWD, draft.dir, unix.AT_FDCWD, m.dir, unix.RENAME_EXCHANGE); err != nil {
+		return &os.LinkError{Op: "exchange", Old: draft.dir, New: m.dir, Err: err}
+	}
+	a.events.tell(m, "extract-to-dir", nil)
+	return durable.Sync(a.path(dirMembers))
+}

@@ -1,0 +1,183 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/mount"
+
+	"ddocker/internal/durable"
+	"ddocker/machine/engine"
+	"ddocker/machine/files"
+	"ddocker/machine/files/tree"
+)
+
+// readTime is how long a container stays in the engine after its directories were asked for. Moves and backups take longer, but
+// their containers are not archived anyway.
+const readTime = time.Minute
+
+// Disks returns the engine's disks with the members. So moves, backups and retries read them like any stopped container.
+func (a *Archive) Disks() files.Disks { return disks{a.cfg.Disks, a} }
+
+type disks struct {
+	files.Disks
+	archive *Archive
+}
+
+func (d disks) Directories(ctx context.Context, id string, volumes []string) (engine.Directories, error) {
+	a := d.archive
+	if err := a.open(ctx); err != nil {
+		return engine.Directories{}, err
+	}
+	if done, isArchived := a.use(id); !isArchived {
+		time.AfterFunc(readTime, done)
+		return d.Disks.Directories(ctx, id, volumes)
+	}
+
+	done, err := a.turns.Lock(ctx, id)
+	if err != nil {
+		return engine.Directories{}, err
+	}
+	defer done()
+	m, err := a.read(id)
+	if err != nil {
+		return engine.Directories{}, err
+	}
+	dirs := engine.Directories{Layer: m.path(partLayer), Log: m.log(), Remap: m.Remap}
+	dirs.Volumes, err = a.findVolumeDirs(ctx, m, volumes)
+	return dirs, err
+}
+
+// findVolumeDirs returns the directories of the volumes that a member mounts at these paths.
+func (a *Archive) findVolumeDirs(ctx context.Context, m *member, paths []string) (map[string]string, error) {
+	row, err := m.summary()
+	if err == nil {
+		err = a.restoreVolumes(ctx, m)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	dirs := map[string]string{}
+	for _, at := range paths {
+		i := slices.IndexFunc(row.Mounts, func(p container.MountPoint) bool { return p.Type == mount.TypeVolume && p.Destination == at })
+		if i < 0 {
+			return nil, fmt.Errorf("container %s has no volume at %s", m.Name, at)
+		}
+		v, err := a.cfg.Disks.Volume(ctx, row.Mounts[i].Name)
+		if engine.IsNotFound(err) { // that error would mean the container
+			return nil, fmt.Errorf("volume %s of container %s has been removed", row.Mounts[i].Name, m.Name)
+		}
+		if err != nil {
+			return nil, err
+		}
+		dirs[at] = v.Dir
+	}
+	return dirs, nil
+}
+
+func (d disks) Volume(ctx context.Context, name string) (engine.Volume, error) {
+	v, err := d.Disks.Volume(ctx, name)
+	if err != nil {
+		return v, err
+	}
+
+	users, err := d.archive.findUsers(ctx, "volume", name)
+	for _, user := range users {
+		v.Users = append(v.Users, engine.VolumeUser{ID: user.id, Name: user.name})
+	}
+	return v, err
+}
+
+func (m *member) log() engine.Log {
+	return engine.Log{Driver: m.LogDriver, Dir: m.path(partLog), Prefix: partLog}
+}
+
+func (m *member) anonymousVolumes() ([]container.MountPoint, error) {
+	row, err := m.summary()
+	return slices.DeleteFunc(row.Mounts, func(p container.MountPoint) bool {
+		return p.Type != mount.TypeVolume || !engine.AnonymousName.MatchString(p.Name)
+	}), err
+}
+
+// PrepareEngine makes the engine ready for a new container like a member, and returns the reference of the image.
+func (a *Archive) PrepareEngine(ctx context.Context, id string) (image string, err error) {
+	done, err := a.turns.Lock(ctx, id)
+	if err != nil {
+		return "", err
+	}
+	defer done()
+
+	m, err := a.read(id)
+	if err != nil {
+		return "", err
+	}
+	return a.prepareEngine(ctx, m)
+}
+
+func (a *Archive) prepareEngine(ctx context.Context, m *member) (image string, err error) {
+	if err := a.restoreVolumes(ctx, m); err != nil {
+		return "", err
+	}
+	return a.cfg.RestoreImage(ctx, m.Image.Code, m.Image.ID)
+}
+
+// restoreVolumes brings back the anonymous volumes that plain docker has pruned. The caller must have the member's turn.
+func (a *Archive) restoreVolumes(ctx context.Context, m *member) error {
+	anonymous, err := m.anonymousVolumes()
+	for _, v := range anonymous {
+		if failed := a.restoreVolume(ctx, v.Name, m.path(partVolumes, v.Name)); failed != nil {
+			return refuse(http.StatusInternalServerError, "restore the volume at %s of container %s: %v", v.Destination, m.Name, failed)
+		}
+	}
+	return err
+}
+
+func (a *Archive) restoreVolume(ctx context.Context, name, saved string) error {
+	unfinished := saved + ".restoring" // after a crash, the volume exists and lacks files
+	err := a.ask(ctx, http.MethodGet, "/volumes/"+name, nil, nil)
+	if isNotFound(err) {
+		err = durable.Write(unfinished, nil)
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(unfinished); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+
+	body := fmt.Appendf(nil, `{"Name":%q,"Labels":{"com.docker.volume.anonymous":""}}`, name)
+	if err := a.ask(ctx, http.MethodPost, "/volumes/create", body, nil); err != nil {
+		return err
+	}
+	v, err := a.cfg.Disks.Volume(ctx, name)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(tree.Clone(ctx, tree.Source{Dir: saved}, v.Dir), a.cfg.Disks.Sync(ctx, v.Dir)); err != nil {
+		return err
+	}
+	return os.Remove(unfinished)
+}
+
+// LogSizes returns the bytes of the members' logs, by their IDs.
+func (a *Archive) LogSizes(ctx context.Context) (map[string]int64, error) {
+	ids, err := a.IDs(ctx)
+	sizes := make(map[string]int64, len(ids))
+	for _, id := range ids {
+		parts, _ := os.ReadDir(a.path(dirMembers, id, partLog)) // missing if the member has never run
+		for _, part := range parts {
+			if info, err := part.Info(); err == nil {
+				sizes[id] += info.Size()
+			}
+		}
+	}
+	return sizes, err
+}

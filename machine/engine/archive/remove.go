@@ -1,0 +1,134 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"syscall"
+
+	"github.com/docker/docker/api/types/container"
+
+	"ddocker/internal/crash"
+	"ddocker/internal/durable"
+	"ddocker/machine/files/tree"
+)
+
+// remove serves DELETE /containers/ID.
+func (a *Archive) remove(w http.ResponseWriter, c *call) error {
+	if c.flag("link") {
+		return refuse(http.StatusInternalServerError, "Conflict, cannot remove the default link name of the container")
+	}
+	anonymous, err := c.member.anonymousVolumes()
+	if err != nil {
+		return err
+	}
+
+	ctx := context.WithoutCancel(c.Context())
+	if err := a.drop(ctx, c.member.id); err != nil {
+		return err
+	}
+	for _, v := range anonymous {
+		if !c.flag("v") || a.checkVolumeUnused(ctx, v.Name) != nil {
+			continue
+		}
+		if err := a.ask(ctx, http.MethodDelete, "/volumes/"+v.Name, nil, nil); err != nil { // engines only log that, too
+			a.cfg.Logger.Debug("the volume of a removed member stays", "volume", v.Name, "err", err)
+		}
+	}
+
+	a.events.tell(c.member, "destroy", nil)
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// drop deletes a member. The caller must have its turn.
+func (a *Archive) drop(ctx context.Context, id string) error {
+	a.clearScratch(ctx, id)
+	err := a.moveToScratch(id)
+	if errors.Is(err, syscall.ENOSPC) { // a removal must work on a full disk
+		err = errors.Join(tree.Remove(ctx, a.path(dirMembers, id, partLog)), tree.Remove(ctx, a.path(dirMembers, id, partLayer)), a.moveToScratch(id))
+	}
+	if err == nil {
+		err = durable.Sync(a.path(dirMembers))
+	}
+	if err != nil {
+		return err
+	}
+
+	a.cfg.Crash.At(crash.ArchiveDropped)
+	a.clearScratch(ctx, id)
+	return nil
+}
+
+func (a *Archive) moveToScratch(id string) error {
+	from, to := a.path(dirMembers, id), a.path(dirScratch, id)
+	if err := os.MkdirAll(a.path(dirScratch), 0o700); err != nil {
+		return err
+	}
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if err := os.Rename(from, to); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	a.index.drop(id)
+	a.removals++
+	return nil
+}
+
+// clearScratch removes a member's draft or remains. The caller must have its turn.
+func (a *Archive) clearScratch(ctx context.Context, id string) {
+	if err := tree.Remove(ctx, a.path(dirScratch, id)); err != nil && ctx.Err() == nil {
+		a.cfg.Logger.Warn("files of an archived member not removed yet", "err", err)
+	}
+}
+
+// Removals counts the members that have been removed since the agent's start.
+func (a *Archive) Removals() uint64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.removals
+}
+
+// Sweep removes the drafts and stand-ins that crashes and errors have left, and reads all records. It reports whether this host has
+// ever begun to archive a member.
+func (a *Archive) Sweep(ctx context.Context) (isUsed bool, err error) {
+	if err := cmp.Or(a.locate(ctx), a.completeIndex(ctx)); err != nil || a.path() == "" {
+		return false, err
+	}
+	drafts, err := os.ReadDir(a.path(dirScratch))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	for _, draft := range drafts {
+		if done, busy := a.turns.Try(draft.Name()); busy == nil {
+			a.clearScratch(ctx, draft.Name())
+			done()
+		}
+	}
+
+	var rows []container.Summary
+	named := url.Values{"all": {"1"}, "filters": {`{"name":["` + standInPrefix + `"]}`}}
+	err = errors.Join(err, a.ask(ctx, http.MethodGet, "/containers/json?"+named.Encode(), nil, &rows))
+	for _, row := range rows {
+		if len(row.Names) == 1 && isStandIn(row.Names[0]) && !a.isStandInUsed(strings.TrimPrefix(row.Names[0], "/")) {
+			err = errors.Join(err, a.ask(ctx, http.MethodDelete, "/containers/"+row.ID, nil, nil))
+		}
+	}
+	return true, err
+}
+
+// FinishPut completes a [Archive.Put] after which the engine still has the container, unless that call is still running.
+func (a *Archive) FinishPut(ctx context.Context, id string) error {
+	done, busy := a.turns.Try(id)
+	if busy != nil {
+		return nil
+	}
+	defer done()
+	return a.removeOriginal(ctx, id)
+}

@@ -1,0 +1,251 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/mount"
+	"github.com/tidwall/gjson"
+
+	"ddocker/internal/crash"
+	"ddocker/machine/files"
+	"ddocker/machine/files/tree"
+)
+
+const (
+	standInPrefix = "ddocker-stand-in-"
+	// standInTimeout limits the create and the removal of a stand-in, which go on without their client.
+	standInTimeout = 2 * time.Minute
+)
+
+var standInName = regexp.MustCompile(`^/?` + standInPrefix + `[A-Z2-7]{26,}$`)
+
+func isStandIn(name string) bool { return standInName.MatchString(name) }
+
+// standIn is a container that has links to a member's files, and never runs. Its loss costs nothing.
+type standIn struct {
+	id     string
+	remove func()
+	// before and after are its inspections around a change.
+	before, after json.RawMessage
+}
+
+// needsMounts reports whether a request reaches into a container's volumes and binds.
+func (c *call) needsMounts() bool { return strings.HasSuffix(c.route, "/archive") }
+
+// passToStandIn serves a request that does not change the member.
+func (a *Archive) passToStandIn(c *call) (*http.Response, error) {
+	s, err := a.borrowStandIn(c.Context(), c.member.id, c.needsMounts())
+	if err != nil {
+		return nil, err
+	}
+	resp, err := a.sendToStandIn(c, s)
+	if err != nil {
+		s.remove()
+		return nil, err
+	}
+
+	conn, isUpgraded := resp.Body.(io.Writer)
+	if resp.Body = (closing{resp.Body, s.remove}); isUpgraded {
+		resp.Body = struct {
+			io.ReadCloser
+			io.Writer
+		}{resp.Body, conn}
+	}
+	return resp, nil
+}
+
+// sendToStandIn sends a request with the stand-in's ID in place of the member's. Errors have the member's again.
+func (a *Archive) sendToStandIn(c *call, s *standIn) (*http.Response, error) {
+	id := c.member.id
+	if endpointPath.MatchString(c.path) {
+		body, err := c.peekBody()
+		if err != nil {
+			return nil, err
+		}
+		c.setBody(bytes.ReplaceAll(body, []byte(id), []byte(s.id)))
+	}
+
+	req := c.Clone(c.Context())
+	req.URL.Path, req.URL.RawPath = strings.Replace(req.URL.Path, id, s.id, 1), ""
+	req.URL.RawQuery = strings.Replace(req.URL.RawQuery, "container="+id, "container="+s.id, 1)
+	resp, err := a.engine.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+
+	resp.Request = c.Request
+	if resp.StatusCode < http.StatusBadRequest {
+		return resp, nil
+	}
+	return editBody(resp, func(body []byte) ([]byte, error) { return bytes.ReplaceAll(body, []byte(s.id), []byte(id)), nil })
+}
+
+// create passes a create on, with stand-ins for the members whose volumes it takes.
+func (a *Archive) create(c *call) (*http.Response, error) {
+	body, err := c.peekBody()
+	if err != nil {
+		return nil, err
+	}
+
+	changes := fields{}
+	for i, source := range gjson.GetBytes(body, "HostConfig.VolumesFrom").Array() {
+		ref, _, _ := strings.Cut(source.Str, ":")
+		id, err := a.resolve(c.Context(), ref)
+		if err != nil {
+			return nil, err
+		}
+		if id == "" {
+			continue
+		}
+
+		s, err := a.borrowStandIn(c.Context(), id, true)
+		if err != nil {
+			return respondWithError(c, err)
+		}
+		defer s.remove()
+		changes[fmt.Sprint("HostConfig.VolumesFrom.", i)] = s.id + strings.TrimPrefix(source.Str, ref)
+	}
+
+	body, err = changes.applyTo(body)
+	c.setBody(body)
+	return a.passUnless(c, err)
+}
+
+// borrowStandIn is makeStandIn for a caller without the member's turn.
+func (a *Archive) borrowStandIn(ctx context.Context, id string, withMounts bool) (*standIn, error) {
+	done, err := a.turns.Lock(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+
+	m, err := a.read(id)
+	if err != nil {
+		return nil, err
+	}
+	return a.makeStandIn(ctx, m, withMounts)
+}
+
+// makeStandIn returns a new stand-in, which the caller removes. The caller must have the member's turn.
+func (a *Archive) makeStandIn(ctx context.Context, m *member, withMounts bool) (*standIn, error) {
+	image, err := a.prepareEngine(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	body, err := m.standInBody(image, withMounts)
+	if err != nil {
+		return nil, err
+	}
+
+	name, lasting := standInPrefix+rand.Text(), context.WithoutCancel(ctx)
+	a.setStandInUsed(name, true)
+	s := &standIn{remove: sync.OnceFunc(func() { a.removeStandIn(lasting, name) })}
+
+	creating, cancel := context.WithTimeout(lasting, standInTimeout)
+	defer cancel()
+	var made container.CreateResponse
+	if err = a.ask(creating, http.MethodPost, "/containers/create?name="+name, body, &made); err == nil {
+		a.cfg.Crash.At(crash.ArchiveStandIn)
+		s.id = made.ID
+		err = a.lendFiles(ctx, m, s.id)
+	}
+	if err != nil {
+		s.remove()
+		return nil, refuse(http.StatusInternalServerError, "open the archived container %s: %v", m.Name, err) // a 404 would mean the member
+	}
+	return s, nil
+}
+
+func (a *Archive) lendFiles(ctx context.Context, m *member, to string) error {
+	dirs, err := a.cfg.Disks.Directories(ctx, to, nil)
+	if err != nil {
+		return err
+	}
+	return errors.Join(tree.Clone(ctx, tree.Source{Dir: m.path(partLayer), Layer: true}, dirs.Layer), files.LinkLog(m.log(), dirs.Log))
+}
+
+func (a *Archive) removeStandIn(ctx context.Context, name string) {
+	defer a.setStandInUsed(name, false)
+	ctx, cancel := context.WithTimeout(ctx, standInTimeout)
+	defer cancel()
+	if err := a.ask(ctx, http.MethodDelete, "/containers/"+name, nil, nil); err != nil && !isNotFound(err) {
+		a.cfg.Logger.Warn("the stand-in of an archived member is not removed yet", "container", name, "err", err)
+	}
+}
+
+func (a *Archive) setStandInUsed(name string, isUsed bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.standIns[name] = true; !isUsed {
+		delete(a.standIns, name)
+	}
+}
+
+func (a *Archive) isStandInUsed(name string) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.standIns[name]
+}
+
+// standInBody returns the create of a stand-in. It has the member's configuration, which a commit copies, and the limits that
+// an update is checked against. It has no device, port or other container that may be gone by now.
+func (m *member) standInBody(image string, withMounts bool) ([]byte, error) {
+	inspection, err := m.inspect("", false)
+	if err != nil {
+		return nil, err
+	}
+	var in container.InspectResponse
+	if err := json.Unmarshal(inspection, &in); err != nil {
+		return nil, err
+	}
+
+	own := in.HostConfig
+	host := container.HostConfig{
+		Resources: own.Resources, LogConfig: own.LogConfig, ReadonlyRootfs: own.ReadonlyRootfs, UsernsMode: own.UsernsMode,
+		RestartPolicy: own.RestartPolicy, Tmpfs: map[string]string{},
+	}
+	host.Devices, host.DeviceRequests, host.CpusetCpus = nil, nil, ""
+	if !own.NetworkMode.IsContainer() {
+		host.NetworkMode = own.NetworkMode
+	}
+
+	for at := range in.Config.Volumes { // or the engine would make new volumes
+		host.Tmpfs[at] = ""
+	}
+	if withMounts {
+		for _, point := range in.Mounts {
+			delete(host.Tmpfs, point.Destination)
+			host.Mounts = append(host.Mounts, mountOf(point, own.Mounts))
+		}
+	}
+	return fields{"Image": image, "HostConfig": host}.applyTo([]byte(gjson.GetBytes(inspection, "Config").Raw))
+}
+
+// mountOf returns the request for a mount that a container has. Asked are those of its create, which may have more options.
+func mountOf(point container.MountPoint, asked []mount.Mount) mount.Mount {
+	m := mount.Mount{Type: point.Type, Source: point.Source, Target: point.Destination, ReadOnly: !point.RW}
+	if i := slices.IndexFunc(asked, func(m mount.Mount) bool { return m.Target == point.Destination }); i >= 0 {
+		m = asked[i]
+	}
+
+	if m.Type == mount.TypeVolume {
+		if m.VolumeOptions == nil {
+			m.VolumeOptions = &mount.VolumeOptions{}
+		}
+		m.Source, m.VolumeOptions.NoCopy = point.Name, true
+	}
+	return m
+}
