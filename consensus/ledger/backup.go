@@ -201,7 +201,7 @@ func (l *Ledger) IsBackupDue(s Subject, now time.Time) bool {
 		return c == nil || c.Node != b.BackupHost.Node || now.Sub(c.At) >= periodAfter(s, c)
 	case p.Backup == nil:
 		return l.isBareCopyDue(p, now)
-	case l.ChecksCopies() && p.isRecreated(l.placements[p.Replaces]):
+	case l.ChecksCopies() && p.isRecreated(l.Placement(p.Replaces)):
 		return now.Sub(p.Created) >= recreateWithin
 	case c == nil:
 		return !p.Waits() || p.QueueEntry.Stays // otherwise it has no files yet, and may be made elsewhere
@@ -257,7 +257,7 @@ func (l *Ledger) setBackup(c *SetBackup) Result {
 	if c.Volume != "" {
 		return l.setVolumeBackup(c)
 	}
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	switch {
 	case old == nil:
 		return refuse(Unknown, releasedWords, c.Placement)

@@ -320,7 +320,7 @@ func (l *Ledger) WhyOmitted(p *Placement, volume string) protocol.OmissionReason
 		return protocol.OmitMoved
 	case !l.MayBackUp(p.Owner, o):
 		return protocol.OmitOthers
-	case len(l.LastingUsers(o)) > 1:
+	case l.Archives() && l.countDormantUsers(o) > 1, len(l.LastingUsers(o)) > 1: // the first test decodes nothing
 		return protocol.OmitShared
 	}
 	return ""

@@ -99,7 +99,7 @@ func (l *Ledger) deposit(c *Deposit) Result {
 		l.expirePoints(all)
 		l.backUpVolumesOf(p)
 	}
-	return Result{Placement: l.placements[c.Placement]}
+	return Result{Placement: l.Placement(c.Placement)}
 }
 
 // recordDeposit adds the copy or the failure to the backup of one subject.

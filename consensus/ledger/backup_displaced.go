@@ -123,7 +123,7 @@ func (l *Ledger) OldVolumes(t Target, mounted []string) map[string]string {
 // still has it. The ledger forgets the old instance when the node loses its data or leaves.
 func (l *Ledger) wentToSuccessor(node, volume string) bool {
 	return slices.ContainsFunc(l.displaced, func(d Displaced) bool {
-		p := l.placements[d.Placement]
+		p := l.Placement(d.Placement)
 		return p != nil && d.Host == l.NodeName(node) && slices.Contains(d.Volumes, volume) && slices.Contains(p.Volumes, volume)
 	})
 }
@@ -153,7 +153,7 @@ func (l *Ledger) NameOldUser(node, volume string) string {
 // takeFromDisplaced makes the displaced containers on a volume's home ordinary users of that volume, which has just been sealed.
 // From then on their start fetches it, and their removal leaves it alone. One without a placement gets that at its [Enlist].
 func (l *Ledger) takeFromDisplaced(o *Object) {
-	for _, old := range l.Placed(o.Home) {
+	for _, old := range l.Live(o.Home) {
 		d := l.DisplacedEntry(Target{Container: old.Container, Placement: old})
 		if d != nil && d.IsOwn(old) && slices.Contains(d.Volumes, o.Name) && !old.uses(o) {
 			p := *old
@@ -247,6 +247,7 @@ func (l *Ledger) displace(p *Placement) {
 	if twin := l.findJobTwin(p); twin != nil { // it leaves the job
 		aside := *twin
 		aside.Job = nil
+		l.unpack(aside.ID)
 		l.members.set(aside.ID)
 		l.replace(&aside)
 	}
@@ -331,9 +332,10 @@ func (l *Ledger) disown(container, successor string) {
 	l.expired = except(l.expired, func(id *string) bool { return *id == container })
 	isOld := func(was *Instance) bool { return was.ID == container }
 	l.changeLost(successor, func(p *LostEntry) { p.Placement.Was = except(p.Placement.Was, isOld) })
-	if old := l.placements[successor]; old != nil {
+	if old := l.Placement(successor); old != nil {
 		p := *old
 		p.Was = except(p.Was, isOld)
+		l.unpack(p.ID)
 		delete(l.containers, container)
 		l.replace(&p)
 	}
@@ -356,7 +358,7 @@ func (l *Ledger) retire(c *Retire) Result {
 	}
 	d.Retired, d.Host, d.End = l.at.UTC(), l.NodeName(c.Node), c.End
 	l.disown(d.Container, d.Placement)
-	if p := l.placements[d.Placement]; p != nil {
+	if p := l.Placement(d.Placement); p != nil {
 		l.give(d.Container, p.Owner)
 	}
 	if at := slices.IndexFunc(l.lost, func(lost LostEntry) bool { return lost.Placement.Container == d.Container }); at >= 0 && d.GivenUp {

@@ -28,7 +28,7 @@ func (l *Ledger) ListAskers(o *Object) []*Placement {
 	if o == nil || len(l.backedUp) == 0 {
 		return nil
 	}
-	return slices.DeleteFunc(l.UsersOf(o), func(p *Placement) bool { return p.Displaced || !l.AsksForBackup(p, o) })
+	return slices.DeleteFunc(l.LiveUsersOf(o), func(p *Placement) bool { return p.Displaced || !l.AsksForBackup(p, o) })
 }
 
 // backUpVolumesOf is backUpForContainers for the volumes of a placement, which may be nil.

@@ -43,7 +43,7 @@ func (l *Ledger) LastCopiesNamed(ref string) (list []Record) {
 // may mean another container.
 func (l *Ledger) CopyRef(p *Placement) string {
 	isNamesake := func(other Record) bool { return other.Placement.ID != p.ID }
-	if l.names[p.Name] == p.ID || !l.NameHeld(p.Name) && !p.isUnusedCopy() && !slices.ContainsFunc(l.LastCopiesNamed(p.Name), isNamesake) {
+	if holder := l.placementNamed(p.Name); holder != nil && holder.ID == p.ID || !l.NameHeld(p.Name) && !p.isUnusedCopy() && !slices.ContainsFunc(l.LastCopiesNamed(p.Name), isNamesake) {
 		return p.Name
 	}
 	return Short(p.Container)
@@ -75,7 +75,7 @@ func (l *Ledger) AdviseVolumeRestore(name string) string {
 	if own := l.AdviseOwnBackup(o); own != "" && l.CopyOf(o).Node != o.Home {
 		return "; if that host is dead, " + own
 	}
-	users := l.UsersOf(o)
+	users := l.LiveUsersOf(o)
 	for _, lost := range l.LastCopies() { // it may have been given up
 		if p := lost.Placement; p.Node == o.Home && p.Backup.Copy.Index > o.Index {
 			users = append(users, p)
@@ -214,7 +214,7 @@ func (l *Ledger) copiedVolume(p *Placement, c *Copy, name string) (found *Object
 			found = o
 		}
 	}
-	if found == nil && l.placements[p.ID] != nil && slices.Contains(p.Volumes, name) { // the ledger has learnt of it since
+	if found == nil && l.HasPlacement(p.ID) && slices.Contains(p.Volumes, name) { // the ledger has learnt of it since
 		return present
 	}
 	return found

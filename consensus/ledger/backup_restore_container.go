@@ -141,7 +141,7 @@ func (l *Ledger) checkCopyOwner(p *Placement, c *Copy) *Refusal {
 func (l *Ledger) planContainerRestore(c *RestoreContainer, copiesOf func(Subject) []*Copy, isEstimate bool) (*ContainerRestorePlan, *Refusal) {
 	plan := ContainerRestorePlan{Replaced: map[string]string{}, Beside: map[string]string{}}
 	plan.Renamed, plan.Aliases, plan.Left = map[string]string{}, VolumeNames{}, VolumeNames{}
-	if p := l.placements[c.Placement]; p != nil {
+	if p := l.Placement(c.Placement); p != nil {
 		plan.Before = LostEntry{Placement: *p, Host: l.NodeName(p.Node)}
 	} else if lost := l.findLost(c.Placement); lost != nil {
 		plan.Before, plan.Lost = *lost, true
@@ -159,7 +159,7 @@ func (l *Ledger) planContainerRestore(c *RestoreContainer, copiesOf func(Subject
 		}
 	}
 	if plan.Lost && l.KeepsLastCopies() && l.NameTaken(p.Name) != nil {
-		if newer := l.placements[l.names[p.Name]]; newer != nil && newer.Owner == p.Owner {
+		if newer := l.placementNamed(p.Name); newer != nil && newer.Owner == p.Owner {
 			plan.Newer = newer
 		} else {
 			plan.Name += "-" + Short(p.Container)

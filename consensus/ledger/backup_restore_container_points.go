@@ -25,7 +25,7 @@ type RestoredVolume struct {
 // the owner's name, unless it is a newer, unrelated one. The result may be lost or removed, or unknown to the ledger.
 func (l *Ledger) MeantVolume(p *Placement, c *Copy, name string) (*Object, VolumeName) {
 	was := cmp.Or(l.copiedVolume(p, c, name), &Object{Kind: Volume, Name: name, Owner: p.Owner})
-	isMounted := l.placements[p.ID] != nil && p.uses(was)
+	isMounted := l.HasPlacement(p.ID) && p.uses(was)
 	if l.VolumeNamed(name) == was && (!was.IsLeft() || isMounted) {
 		return was, was.Called()
 	}
@@ -119,7 +119,7 @@ func (l *Ledger) checkGroups(plan *ContainerRestorePlan) *Refusal {
 
 // isLive reports whether a restored container can mount a volume as it is. In a failover, only the container's host counts as dead.
 func (l *Ledger) isLive(o *Object, p *Placement, c *RestoreContainer) bool {
-	if l.Object(Volume, o.Name) != o || o.Transfer.Involves(p.Node) || o.IsLeft() && l.placements[p.ID] == nil {
+	if l.Object(Volume, o.Name) != o || o.Transfer.Involves(p.Node) || o.IsLeft() && !l.HasPlacement(p.ID) {
 		return false
 	}
 	return slices.Contains(c.Live, o.Name) || c.Standby != "" && o.Home != p.Node

@@ -82,7 +82,7 @@ func (l *Ledger) PlanRestore(stage string) (*RestorePlan, *Refusal) {
 	for _, p := range users {
 		switch {
 		case p.Owner != o.Owner, p.Displaced:
-		case l.placements[p.ID] != nil && p.outlastsRestore(old):
+		case l.HasPlacement(p.ID) && p.outlastsRestore(old):
 			plan.Kept = append(plan.Kept, p)
 		default:
 			plan.Containers = append(plan.Containers, p)
@@ -101,8 +101,7 @@ func (l *Ledger) listUsersOrLost(volumes []*Object) (list []*Placement) {
 			list = append(list, p)
 		}
 	}
-	slices.SortFunc(list, func(a, b *Placement) int { return cmp.Compare(a.ID, b.ID) })
-	return slices.Compact(list)
+	return sortByID(list)
 }
 
 // outlastsRestore reports whether a placement is kept when its volumes are replaced. No client would create a job or a

@@ -55,7 +55,7 @@ func (l *Ledger) IsLagDue(p *Placement, now time.Time) bool {
 }
 
 func (l *Ledger) countLag(c *CountLag) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if !l.IsLagDue(old, l.at) {
 		return Result{}
 	}

@@ -90,7 +90,7 @@ func BackupCommand(kind Kind) string {
 func (l *Ledger) Subject(placement, volume string) Subject {
 	if o := l.Object(Volume, volume); o != nil {
 		return o
-	} else if p := l.placements[placement]; p != nil && volume == "" {
+	} else if p := l.Placement(placement); p != nil && volume == "" {
 		return p
 	}
 	return nil
@@ -147,7 +147,7 @@ func (l *Ledger) CopiesAway(p *Placement, c *Copy) bool {
 // nil or lost, gets no new copy meanwhile: see [Ledger.CopiesAway].
 func (l *Ledger) SuspendedBy(p *Placement) *Object {
 	for _, o := range l.VolumesAway(p) {
-		if c := l.CopyOf(p); l.CopiesAway(p, c) && hasVolume(c.Volumes, o.Name) && o.Destination() != p.Node && l.placements[p.ID] != nil {
+		if c := l.CopyOf(p); l.CopiesAway(p, c) && hasVolume(c.Volumes, o.Name) && o.Destination() != p.Node && l.HasPlacement(p.ID) {
 			return o
 		}
 	}

@@ -79,7 +79,7 @@ func (l *Ledger) wouldRunTwice(lost *LostEntry, r Returned) bool {
 	if !l.MayGiveUp() || !mayRun || p.Displaced {
 		return false
 	}
-	namesake := l.placements[l.names[p.Name]]
+	namesake := l.placementNamed(p.Name)
 	return namesake != nil && namesake.Owner == p.Owner || l.findReplacement(p) != nil
 }
 

@@ -47,7 +47,7 @@ func (m *memory) add(one memo) {
 func (l *Ledger) recall(m memo) Result {
 	switch {
 	case m.Placement != "":
-		if p := l.placements[m.Placement]; p != nil {
+		if p := l.Placement(m.Placement); p != nil {
 			return Result{Placement: p}
 		}
 		return refuse(Gone, "the container that this request made has been removed since")

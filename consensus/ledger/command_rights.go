@@ -109,7 +109,7 @@ func (l *Ledger) holderOf(placement, node string) []string {
 	if node != "" {
 		return []string{node}
 	}
-	if p := l.placements[placement]; p != nil {
+	if p := l.Placement(placement); p != nil {
 		return []string{p.Node}
 	}
 	return nil

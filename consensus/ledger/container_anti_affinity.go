@@ -132,7 +132,7 @@ func (p *Placement) service() string {
 func (l *Ledger) noteSettled(id string) {
 	l.apart.set(id)
 	l.replacing.set(id)
-	p := l.placements[id]
+	p := l.Placement(id)
 	if p == nil || !p.isSettled() {
 		return
 	}
@@ -182,7 +182,7 @@ func (l *Ledger) crowdAmong(p *Placement, others iter.Seq[*Placement]) *Crowd {
 	c := &Crowd{l: l, of: p, counts: map[string]int{}, broken: map[string]int{}}
 	if p.Node != "" && (p.isSettled() || p.Displaced) {
 		c.home = p.Node
-	} else if old := l.placements[p.predecessor()]; old != nil && slices.Equal(old.Avoids, p.Avoids) {
+	} else if old := l.Placement(p.predecessor()); old != nil && slices.Equal(old.Avoids, p.Avoids) {
 		c.home = old.Node
 	}
 	for q := range others {

@@ -72,7 +72,7 @@ func (l *Ledger) DescribeDeletion(kind Kind, key string) *Deletion {
 		if lost := l.LostVolume(key); lost != nil {
 			d.Host = lost.Host
 		}
-	} else if p := cmp.Or(l.placements[key], l.placements[l.containers[key]]); p != nil {
+	} else if p := cmp.Or(l.Placement(key), l.PlacementOf(key)); p != nil {
 		d.Name, d.Owner, d.Host, d.Container, backup = p.Name, p.Owner, l.NodeName(p.Node), p.Container, l.CopyOf(p)
 	} else if lost := l.findLost(key); lost != nil && !lost.Quiet {
 		p := &lost.Placement
@@ -116,7 +116,7 @@ func (l *Ledger) announce(c *Announce) Result {
 
 // isTakenFromOwner reports whether another user is removing the placement's container, or has removed it.
 func (l *Ledger) isTakenFromOwner(p *Placement) bool {
-	return hasRemovalByOther(l.announced, KindContainer, p.ID) || l.placements[p.ID] == nil && hasRemovalByOther(l.deletions, KindContainer, p.ID)
+	return hasRemovalByOther(l.announced, KindContainer, p.ID) || !l.HasPlacement(p.ID) && hasRemovalByOther(l.deletions, KindContainer, p.ID)
 }
 
 func hasRemovalByOther(list []Deletion, kind Kind, key string) bool {
@@ -142,7 +142,7 @@ func (l *Ledger) listEndangered(c *Command) (list []*Deletion) {
 	}
 	switch {
 	case c.Release != nil:
-		if p := l.placements[c.Release.Placement]; p.IsMade() && !p.AutoRemove && (c.Release.Unasked || c.Release.Unseen) {
+		if p := l.Placement(c.Release.Placement); p.IsMade() && !p.AutoRemove && (c.Release.Unasked || c.Release.Unseen) {
 			add(KindContainer, p.ID, "")
 		} else if p != nil {
 			add(KindContainer, p.ID, p.Owner)

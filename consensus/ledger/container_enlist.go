@@ -43,15 +43,15 @@ func (l *Ledger) MayEnlist(container string) bool {
 }
 
 func (l *Ledger) enlist(c *Enlist) Result {
-	n := l.nodes[c.Node]
+	n, holder := l.nodes[c.Node], l.PlacementOf(c.Container)
 	switch {
 	case n == nil:
 		return refuse(Unknown, "node %s is not in the cluster", c.Node)
-	case c.Placement == "" || c.Name == "" || l.placements[c.Placement] != nil:
+	case c.Placement == "" || c.Name == "" || l.HasPlacement(c.Placement):
 		return refuse(Invalid, "a reservation needs an ID that is not in use, and a name")
 	case c.Request.Check() != nil || len(c.Request.Ports) != len(c.Place.Ports):
 		return refuse(Invalid, "the request of a stray is invalid")
-	case !l.MayEnlist(c.Container) || l.NameHeld(c.Name) || !slices.Contains([]string{"", c.Successor}, l.containers[c.Container]):
+	case !l.MayEnlist(c.Container) || l.NameHeld(c.Name), holder != nil && holder.ID != c.Successor:
 		return refuse(Conflict, "the resources of container %s on host %s are not recorded yet: try again in a moment", c.Name, n.Name)
 	}
 	p := &Placement{
@@ -66,7 +66,7 @@ func (l *Ledger) enlist(c *Enlist) Result {
 	l.disown(c.Container, c.Successor)
 	l.takeGiven(c.Container)
 	l.adoptContainer(c.Node, p, c.Returned)
-	return Result{Placement: l.placements[p.ID]}
+	return Result{Placement: l.Placement(p.ID)}
 }
 
 // RefuseStray refuses the start of a stray without a placement, unless the very cores, memory and GPUs that it was made with

@@ -32,7 +32,7 @@ func (l *Ledger) giveUp(c *Displace) Result {
 		l.changeDisplaced(c.Container, func(d *Displaced) { d.Service = "" })
 		return Result{}
 	}
-	if p := l.placements[c.Placement]; p != nil {
+	if p := l.Placement(c.Placement); p != nil {
 		if p.Node != c.Node || p.Run != c.Run {
 			return Result{Refusal: RefuseEarlierRun(p)}
 		}
@@ -66,7 +66,7 @@ func (l *Ledger) callOffMove(p *Placement) *Placement {
 		return p
 	}
 	l.stopRun(&Stop{Placement: p.ID, Run: p.Run})
-	if p = l.endLost(l.placements[p.ID], "it was removed"); l.mayReturn(p) {
+	if p = l.endLost(l.Placement(p.ID), "it was removed"); l.mayReturn(p) {
 		return l.sendBack(p, &Rest{}).Placement
 	}
 	return p

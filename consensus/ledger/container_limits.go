@@ -20,7 +20,7 @@ type Limit struct {
 }
 
 func (l *Ledger) limit(c *Limit) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if old == nil {
 		return refuse(Unknown, releasedWords, c.Placement)
 	}

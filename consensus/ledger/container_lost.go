@@ -19,7 +19,7 @@ func (l *Ledger) miss(c *Miss) Result {
 	}
 	var lost []LostEntry
 	for _, ref := range c.Containers {
-		if p := l.placements[ref.Placement]; p != nil && p.Node == c.Node && p.Container == ref.Container && p.Presence() != PresenceMoving && !l.fallBack(p) {
+		if p := l.Placement(ref.Placement); p != nil && p.Node == c.Node && p.Container == ref.Container && p.Presence() != PresenceMoving && !l.fallBack(p) {
 			p = l.endLost(p, missingWords)
 			l.releaseLost(p)
 			lost = append(lost, LostEntry{Placement: *p, Host: n.Name, At: l.at.UTC(), Missing: true, Quiet: !p.IsMade()})
@@ -48,7 +48,7 @@ func (l *Ledger) releaseLost(p *Placement) {
 
 // releaseReported carries out a holder's or a proposer's Release.
 func (l *Ledger) releaseReported(c *Release) Result {
-	p := l.placements[c.Placement]
+	p := l.Placement(c.Placement)
 	if removed := l.FindPlacement(c.Placement).Placement; removed != nil && !c.Unseen && !c.Unasked && !l.isTakenFromOwner(removed) {
 		defer l.discardRemoved(removed.Backup.Points())
 	}
@@ -97,7 +97,8 @@ func (l *Ledger) outlivesRemoval(p *Placement, c *Release) bool {
 	return l.HasLastCopyOfVolume(p) || (isUnwanted && l.CopyOf(p) != nil && !isPassedOn)
 }
 
-// addLost remembers placements. Those with a copy do not count for the limit, and are never forgotten.
+// addLost remembers placements. Those with a copy do not count for the limit, and are never forgotten. Nor do archived
+// members while they are listed: a host has far more of them than the limit.
 func (l *Ledger) addLost(lost ...LostEntry) {
 	if len(lost) == 0 {
 		return
@@ -106,11 +107,12 @@ func (l *Ledger) addLost(lost ...LostEntry) {
 	if len(l.lost) <= maxLost {
 		return
 	}
+	stays := func(p *LostEntry) bool { return l.keepsCopy(p) || p.Placement.Archive != nil && !p.Quiet }
 	kept := map[string]bool{}
-	for _, p := range bounded(slices.Clone(except(l.lost, l.keepsCopy)), maxLost, func(p *LostEntry) bool { return p.Quiet }) {
+	for _, p := range bounded(slices.Clone(except(l.lost, stays)), maxLost, func(p *LostEntry) bool { return p.Quiet }) {
 		kept[p.Placement.ID] = true
 	}
-	l.dropLost(func(p *LostEntry) bool { return !kept[p.Placement.ID] && !l.keepsCopy(p) })
+	l.dropLost(func(p *LostEntry) bool { return !kept[p.Placement.ID] && !stays(p) })
 }
 
 func (l *Ledger) dropLost(drop func(*LostEntry) bool) { l.lost = except(l.lost, drop) }
@@ -202,11 +204,11 @@ func (l *Ledger) MayAdopt(lost *Placement, container string) bool {
 	if d := l.DisplacedAs(container); d != nil && d.GivenUp && d.Retired.IsZero() {
 		return false
 	}
-	return container != "" && (!lost.IsMade() || lost.Container == container) && l.placements[lost.ID] == nil && l.placements[l.containers[container]] == nil
+	return container != "" && (!lost.IsMade() || lost.Container == container) && !l.HasPlacement(lost.ID) && l.PlacementOf(container) == nil
 }
 
 // NameHeld reports whether a placement has the container name.
-func (l *Ledger) NameHeld(name string) bool { return l.names[name] != "" }
+func (l *Ledger) NameHeld(name string) bool { return l.placementNamed(name) != nil }
 
 // adoptContainer makes a lost placement one of the node.
 func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {

@@ -9,7 +9,7 @@ import (
 )
 
 func (l *Ledger) reserve(c *Reserve) Result {
-	if c.Placement == "" || c.Name == "" || l.placements[c.Placement] != nil {
+	if c.Placement == "" || c.Name == "" || l.HasPlacement(c.Placement) {
 		return refuse(Invalid, "a reservation needs an ID that is not in use, and a name")
 	}
 	p, refusal := l.decide(c, l.at)
@@ -17,7 +17,7 @@ func (l *Ledger) reserve(c *Reserve) Result {
 		return Result{Refusal: refusal}
 	}
 	n, job, entry, replaces := l.nodes[p.Node], p.Job, p.QueueEntry, p.Replaces
-	if l.KeepsApart() && replaces == "" && l.placements[c.Replaces] != nil {
+	if l.KeepsApart() && replaces == "" && l.HasPlacement(c.Replaces) {
 		p.Recreates = c.Replaces
 	}
 	if job != nil && entry == nil {
@@ -170,7 +170,7 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, noFit *sched.NoFit, now tim
 			}
 			grant, shortage, ok := l.allocateAsBefore(l.Steer(host, draft, &c.Request), c)
 			if ok && replaces != "" && l.hasHardLimit(draft) { // on other GPUs, the two would count twice
-				if over, fits := l.allocateOver(host, c, l.placements[replaces]); fits {
+				if over, fits := l.allocateOver(host, c, l.Placement(replaces)); fits {
 					grant = over
 				}
 			}
@@ -196,7 +196,7 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, noFit *sched.NoFit, now tim
 // allocateAsBefore computes the grant of a reservation on a host. From a range of ports it gets the one that the
 // replaced container has, if that is free there.
 func (l *Ledger) allocateAsBefore(h *sched.Host, c *Reserve) (*sched.Grant, sched.Shortage, bool) {
-	if old := l.placements[c.Replaces]; old != nil && l.KeepsApart() {
+	if old := l.Placement(c.Replaces); old != nil && l.KeepsApart() {
 		r := c.Request
 		r.Ports = slices.Clone(r.Ports)
 		for i, w := range r.Ports {
@@ -216,14 +216,14 @@ func (l *Ledger) allocateAsBefore(h *sched.Host, c *Reserve) (*sched.Grant, sche
 // and shares of each pair count only once: compose creates all new containers of a service before it
 // removes the first old one.
 func (l *Ledger) vacated(n *Node, c *Reserve) (h *sched.Host, replaces string) {
-	old := l.placements[c.Replaces]
+	old := l.Placement(c.Replaces)
 	if old == nil || old.Node != n.Node {
 		return n.host, ""
 	}
 	h = l.without(n, old.ID)
 	h.Unschedulable = n.host.Unschedulable
 	for _, p := range n.held {
-		if other := l.placements[p.Replaces]; l.level >= level7 && other != nil && other != old && other.Node == n.Node {
+		if other := l.Placement(p.Replaces); l.level >= level7 && other != nil && other.ID != old.ID && other.Node == n.Node {
 			h.Held.MilliCPU -= min(other.Grant.MilliCPU, p.Grant.MilliCPU)
 			h.Held.Memory -= min(other.Grant.Memory, p.Grant.Memory)
 			h.Held.CountOnce(&other.Grant, &p.Grant)
@@ -283,8 +283,7 @@ func (l *Ledger) addPlacement(n *Node, p *Placement) {
 // nameTaken refuses a container name that belongs to any container except that of the placement
 // but.
 func (l *Ledger) nameTaken(name, but string) *Refusal {
-	if id, ok := l.names[name]; ok && id != but {
-		p := l.placements[id]
+	if p := l.placementNamed(name); p != nil && p.ID != but {
 		return conflict(name, p.Container, l.nodes[p.Node].Name, p.Owner)
 	}
 	for _, h := range l.hosts {
@@ -309,7 +308,9 @@ func conflict(name, container, host, owner string) *Refusal {
 
 // replace replaces a placement by a changed copy on the same node.
 func (l *Ledger) replace(p *Placement) Result {
-	delete(l.containers, l.placements[p.ID].Container)
+	l.unpack(p.ID)
+	old := l.placements[p.ID]
+	delete(l.containers, old.Container)
 	l.containers[p.Container] = p.ID
 	l.placements[p.ID] = p
 	l.noteQueueEntry(p)
@@ -317,6 +318,9 @@ func (l *Ledger) replace(p *Placement) Result {
 	n.held[p.ID] = p
 	if len(p.Grant.GPUs) > 0 {
 		l.updateClaims(n) // another host's GPU may be unavailable with this container's name as the reason
+	}
+	if (old.Archive == nil) != (p.Archive == nil) {
+		l.putNode(n) // see spare
 	}
 	l.publish(p)
 	return Result{Placement: p}
@@ -330,7 +334,7 @@ func (l *Ledger) confirmAll(all *Confirms) (result Result) {
 }
 
 func (l *Ledger) confirm(c *Confirm) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if old == nil {
 		return refuse(Unknown, releasedWords, c.Placement)
 	}
@@ -345,7 +349,7 @@ func (l *Ledger) confirm(c *Confirm) Result {
 	}
 	if old.IsMigrating() && c.Container != old.Container {
 		l.abort(old, "it was recreated with other GPUs in the meantime")
-		old = l.placements[c.Placement]
+		old = l.Placement(c.Placement)
 	}
 	p := *old
 	p.Container, p.ImageID, p.Written = c.Container, cmp.Or(c.ImageID, p.ImageID), p.Written || c.Written
@@ -367,7 +371,7 @@ func (l *Ledger) confirm(c *Confirm) Result {
 }
 
 func (l *Ledger) rename(c *Rename) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if old == nil {
 		return refuse(Unknown, releasedWords, c.Placement)
 	}
@@ -379,6 +383,7 @@ func (l *Ledger) rename(c *Rename) Result {
 	}
 	p := *old
 	p.Name = c.Name
+	l.unpack(p.ID)
 	delete(l.names, old.Name)
 	l.names[p.Name] = p.ID
 	return l.replace(&p)
@@ -386,7 +391,7 @@ func (l *Ledger) rename(c *Rename) Result {
 
 func (l *Ledger) release(c *Release) Result {
 	moved, copies := false, false
-	if p := l.placements[c.Placement]; p != nil {
+	if p := l.Placement(c.Placement); p != nil {
 		if c.Node != "" && c.Node != p.Node {
 			return Result{} // the placement has moved to another node
 		}
@@ -402,6 +407,7 @@ func (l *Ledger) release(c *Release) Result {
 		moved = len(p.Was) > 0 // its old container on another host is no late arrival
 		// But if the new one was removed, an old one that still exists must go as well.
 		copies = moved && p.Container != "" && l.level >= level8
+		l.unpack(p.ID)
 		l.noteRemoved(p)
 		l.markUsed(p.ImageID)
 		l.markUsed(p.Mounted...)

@@ -69,7 +69,7 @@ func (l *Ledger) remount(placement, from, to string) {
 	p.Remount, p.Volumes = &Remount{Volumes: volumes}, slices.Compact(slices.Sorted(slices.Values(renameAll(old.Volumes, change))))
 	l.putVolume(o.withTransfer(o.Transfer)) // Filled, so the container may get a placeholder
 	l.addUse(o.key(), p.Node, p.Owner, false)
-	if l.placements[placement] == nil {
+	if !l.HasPlacement(placement) {
 		l.changeLost(placement, func(lost *LostEntry) { lost.Placement = p })
 		return
 	}
@@ -83,7 +83,7 @@ func (l *Ledger) refuseRemount(p *Placement) *Refusal {
 	joins := func(q *Placement) bool { return q.Request.HostReason == sched.CompanionReason(p.Name) && !q.Displaced }
 	var why string
 	switch {
-	case l.placements[p.ID] == nil:
+	case !l.HasPlacement(p.ID):
 		return nil
 	case p.IsMigrating():
 		return l.RefuseMigrating(p)
@@ -91,7 +91,7 @@ func (l *Ledger) refuseRemount(p *Placement) *Refusal {
 		why = `it has --rm, so a stop would delete its files: wait for its end with "ddocker wait ` + p.Name + `"`
 	case p.Gang() != nil && !p.Rests():
 		why = `its job runs on several hosts: first run "ddocker jobs stop ` + p.Job.Name + `"`
-	case slices.ContainsFunc(l.Placed(p.Node), joins):
+	case slices.ContainsFunc(slices.Collect(maps.Values(l.nodes[p.Node].held)), joins):
 		why = `another container is tied to it by --volumes-from, --link or a shared namespace: remove that one first, and create it again afterwards`
 	default:
 		return nil
@@ -105,7 +105,7 @@ func (p *Placement) RefuseUntilRemounted() *Refusal {
 }
 
 func (l *Ledger) reportRemount(c *ReportRemount) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if !old.NeedsRemount() || old.Node != c.Node || old.Container != c.Container || old.IsMigrating() {
 		return Result{}
 	}
@@ -143,7 +143,7 @@ const (
 
 // RemountState returns the state of a placement's remount, and the cause of a failure.
 func (l *Ledger) RemountState(placement string) (state RemountState, why string) {
-	switch p := l.placements[placement]; {
+	switch p := l.Placement(placement); {
 	case p.NeedsRemount() && p.Remount.Why != "":
 		return RemountFailed, p.Remount.Why
 	case p.NeedsRemount(), p.WasStoppedForRemount() && p.Dispatched():

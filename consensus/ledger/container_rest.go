@@ -112,7 +112,7 @@ func (p *Placement) addTo(h *sched.Held) {
 }
 
 func (l *Ledger) rest(c *Rest) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if c.Quit && old == nil && l.level >= level12 {
 		l.changeLost(c.Placement, func(p *LostEntry) { p.Placement.QueueEntry, p.Placement.Stopped = nil, p.Placement.Stopped || c.Stop })
 	}
@@ -252,7 +252,7 @@ func chosenPorts(r *sched.Request, g *sched.Grant, ranges bool) (ports []sched.B
 }
 
 func (l *Ledger) wake(c *Wake) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if old == nil || old.Node != c.Node {
 		return refuse(Unknown, goneWords, c.Placement)
 	}
@@ -273,7 +273,7 @@ func (l *Ledger) wake(c *Wake) Result {
 		if c.Relocation != nil && old.Gang() == nil {
 			l.changeQueueEntry(old.ID, func(t *QueueEntry) { t.Relocation = c.Relocation })
 		}
-		return Result{Placement: l.placements[old.ID]}
+		return Result{Placement: l.Placement(old.ID)}
 	}
 	if refusal := l.CheckDataExists(old); refusal != nil && !c.Runs {
 		return Result{Refusal: refusal}
@@ -380,10 +380,14 @@ func (l *Ledger) grantOn(n *Node, p *Placement, before *ahead) (*sched.Grant, sc
 			host.Held.Add(&before.took[i])
 		}
 	}
+	var nextPort func(proto string, from int) int
+	if p.Archive != nil {
+		nextPort = l.ports.next // it may have given its ports back
+	}
 	host = l.Steer(host, p, &r)
 	if n.Node != p.Node {
 		host.Unschedulable = n.host.Unschedulable
-		return sched.Allocate(host, &r, l.settings.StartPort, nil)
+		return sched.Allocate(host, &r, l.settings.StartPort, nextPort)
 	}
 	same := p.askForLast(r)
 	if host.Slack(&same) == sched.NoSlack && host.Slack(&r) != sched.NoSlack {
@@ -392,14 +396,14 @@ func (l *Ledger) grantOn(n *Node, p *Placement, before *ahead) (*sched.Grant, sc
 	if p.Last.Cores.Count() > 0 && p.Last.Cores.Count() == r.Pinned() {
 		same.Cores = p.Last.Cores
 	}
-	if grant, shortage, ok := sched.Allocate(host, &same, l.settings.StartPort, nil); ok {
+	if grant, shortage, ok := sched.Allocate(host, &same, l.settings.StartPort, nextPort); ok {
 		return grant, shortage, true
 	}
 	same.Cores = r.Cores // other cores cost nothing, other GPUs may cost a new container
-	if grant, shortage, ok := sched.Allocate(host, &same, l.settings.StartPort, nil); ok && l.level >= level9 {
+	if grant, shortage, ok := sched.Allocate(host, &same, l.settings.StartPort, nextPort); ok && l.level >= level9 {
 		return grant, shortage, true
 	}
-	return sched.Allocate(host, &r, l.settings.StartPort, nil)
+	return sched.Allocate(host, &r, l.settings.StartPort, nextPort)
 }
 
 // keptPorts returns the ports that the placement asks for, with the numbers that it was granted:
@@ -409,6 +413,9 @@ func keptPorts(p *Placement) []sched.PortRequest {
 	for i := range ports {
 		if ports[i].End != 0 && p.Rests() && !p.keeps(i) {
 			continue // it never had a port of this range
+		}
+		if p.Archive != nil && p.Rests() && !p.keeps(i) {
+			continue // see trimDormant
 		}
 		ports[i].Host, ports[i].End = p.Place().Ports[i].Host, 0
 	}
@@ -435,15 +442,16 @@ func (l *Ledger) limitResting(p *Placement) Result {
 
 // spare adds a placement to what a new container should leave alone on its node: besides what is
 // held, the cores, memory and GPUs that resting placements had. There is no such sum while none
-// rests.
+// rests. Archived members do not count.
 func (n *Node) spare(p *Placement) {
-	if n.spared == nil && p.Rests() {
+	mayReturn := p.Rests() && p.Archive == nil
+	if n.spared == nil && mayReturn {
 		held := n.host.Held.Clone() // has p already
 		n.spared = &held
 	} else if n.spared != nil {
 		p.addTo(n.spared)
 	}
-	if p.Rests() {
+	if mayReturn {
 		last := *p.Last
 		last.Ports = nil
 		n.spared.Add(&last)

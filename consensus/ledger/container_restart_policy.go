@@ -25,7 +25,7 @@ func (l *Ledger) PolicyCommand(p *Placement, restart string) Command {
 }
 
 func (l *Ledger) setPolicy(c *Policy) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if old == nil || old.Node != c.Node || old.Container != c.Container {
 		return Result{}
 	}

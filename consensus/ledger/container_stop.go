@@ -52,7 +52,7 @@ func RefuseEarlierRun(p *Placement) *Refusal {
 }
 
 func (l *Ledger) stopRun(c *Stop) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	switch {
 	case old == nil:
 		l.changeLost(c.Placement, func(lost *LostEntry) {

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -51,8 +52,14 @@ func (l *Ledger) giveDataset(key, owner, name string) {
 	})
 	l.retireNumber(former)
 
-	for _, id := range slices.Sorted(maps.Keys(l.placements)) {
-		if p := *l.placements[id]; p.renameDataset(ids, producers, name) {
+	affected := slices.Collect(maps.Values(l.placements))
+	for m := range l.packed.on("") {
+		if bytes.Contains(m.expand(), []byte(`"`+former.Name+`"`)) {
+			affected = append(affected, m.decode())
+		}
+	}
+	for _, old := range sortByID(affected) {
+		if p := *old; p.renameDataset(ids, producers, name) {
 			l.replace(&p)
 		}
 	}

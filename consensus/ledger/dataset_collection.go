@@ -37,7 +37,7 @@ func listSucceeded(members []*Placement) []*Placement {
 func (l *Ledger) basisOf(d *Dataset) string {
 	hash := sha256.New()
 	for _, p := range l.listProducing(d) {
-		fmt.Fprintln(hash, p.ID, p.Container, p.Run, p.Succeeded(), p.Owner == d.Owner, l.placements[p.ID] == nil)
+		fmt.Fprintln(hash, p.ID, p.Container, p.Run, p.Succeeded(), p.Owner == d.Owner, !l.HasPlacement(p.ID))
 	}
 	return fmt.Sprintf("%.16x", hash.Sum(nil))
 }

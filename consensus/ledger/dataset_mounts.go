@@ -71,7 +71,14 @@ func (l *Ledger) CheckDataExists(p *Placement) *Refusal {
 }
 
 // Mounting returns the placements that mount a version, sorted by ID.
-func (l *Ledger) Mounting(id string) []*Placement { return l.listUnder(&l.mounting, id) }
+func (l *Ledger) Mounting(id string) []*Placement {
+	return sortByID(append(l.listUnder(&l.mounting, id), l.packed.list(term{termDataset, id})...))
+}
+
+// LiveMounting is Mounting without the dormant placements.
+func (l *Ledger) LiveMounting(id string) []*Placement {
+	return slices.DeleteFunc(l.listUnder(&l.mounting, id), (*Placement).IsDormant)
+}
 
 // NeedsData reports whether the container keeps its datasets from being removed or evicted. An ended container does not once it
 // rests: see [Ledger.MayRest].

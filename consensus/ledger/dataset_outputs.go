@@ -124,8 +124,8 @@ func (l *Ledger) PendingOutputs() (pending []*Dataset) {
 // admitOutput completes the output of a new member.
 func (l *Ledger) admitOutput(job *Job, owner string) *Refusal {
 	var others *JobOutput
-	if ids := l.members.ids[job.Name]; len(ids) > 0 {
-		others = l.placements[ids[0]].Job.Output
+	if first := l.firstMember(job.Name); first != nil {
+		others = first.Job.Output
 		if own, other := cmp.Or(job.Output, &JobOutput{}), cmp.Or(others, &JobOutput{}); own.Dataset != other.Dataset || own.Size != other.Size {
 			return refuse(Conflict, "job %s exists with another output: choose another name for the job", job.Name).Refusal
 		}
@@ -164,18 +164,25 @@ func (l *Ledger) settlePipelines(c *Command, result *Result) {
 		return
 	}
 	for _, job := range slices.Compact(slices.Sorted(slices.Values(l.touchedPipelines))) {
-		if members := l.Members(job); len(members) > 0 && members[0].Job.Output != nil {
-			l.settleOutput(members, c.Reserve != nil || c.Wake != nil)
+		// If all members are packed, the entry has only removed one. A prune must not decode the others each time.
+		d := l.OutputOf(l.firstMember(job))
+		isSettled := len(l.members.ids[job]) == 0 && (d == nil || !d.IsPending())
+		if !isSettled {
+			l.settleOutput(l.Members(job), c.Reserve != nil || c.Wake != nil)
 		}
 		l.settleInputs(job)
 	}
 	if result.Placement != nil {
-		result.Placement = cmp.Or(l.placements[result.Placement.ID], result.Placement)
+		result.Placement = cmp.Or(l.Placement(result.Placement.ID), result.Placement)
 	}
 }
 
 // settleOutput gives a job a pending version if it needs one. A version that a user has removed comes back only with a new start.
 func (l *Ledger) settleOutput(members []*Placement, isNewStart bool) {
+	if members[0].Job.Output == nil {
+		return
+	}
+
 	isOpen := slices.ContainsFunc(members, func(p *Placement) bool { return p.State() != StateResting })
 	switch d := l.OutputOf(members[0]); {
 	case d == nil:
@@ -207,7 +214,13 @@ func (l *Ledger) reserveOutput(p *Placement) *Refusal {
 	d.Store = l.ChooseStore(d.Name, owner)
 	d.Output, l.jobsChanged = output, true
 	l.addVersion(d)
-	for _, job := range slices.Sorted(maps.Keys(l.members.ids)) {
+
+	jobs := slices.Collect(maps.Keys(l.members.ids))
+	for _, reader := range l.packed.list(term{termUpstream, wanted.Job}) {
+		jobs = append(jobs, reader.Job.Name)
+	}
+	slices.Sort(jobs)
+	for _, job := range slices.Compact(jobs) {
 		l.settleInputs(job)
 	}
 	return nil
@@ -268,7 +281,7 @@ type RetryOutput struct {
 }
 
 func (l *Ledger) retryOutput(c *RetryOutput) Result {
-	p := l.placements[c.Placement]
+	p := l.Placement(c.Placement)
 	if p == nil || p.Job.output() == nil {
 		return refuse(Unknown, releasedWords, c.Placement)
 	}

@@ -26,6 +26,7 @@
 //	container  placements, their states, limits and ports
 //	queue      the order of waiting containers, quotas and preemption
 //	job        sweeps, gangs and dependencies
+//	packed     the compact form of archived members
 //	gpu        which node has a GPU, and shares of its memory
 //	move       migrations and evacuations
 //	backup     copies of containers and volumes, and their restores

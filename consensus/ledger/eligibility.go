@@ -185,7 +185,7 @@ func (e *Eligibility) group() []*Placement {
 	}
 	var group []*Placement
 	for _, id := range e.regroup.Placements {
-		group = append(group, e.ledger.placements[id])
+		group = append(group, e.ledger.Placement(id))
 	}
 	return group
 }

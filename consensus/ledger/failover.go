@@ -372,12 +372,12 @@ func (l *Ledger) PlacementOrLost(id string) *Placement {
 	if lost := l.findLost(id); lost != nil {
 		return &lost.Placement
 	}
-	return l.placements[id]
+	return l.Placement(id)
 }
 
 // findLost returns the record of a placement that is lost, or nil.
 func (l *Ledger) findLost(id string) *LostEntry {
-	for i := 0; l.placements[id] == nil && id != "" && i < len(l.lost); i++ {
+	for i := 0; !l.HasPlacement(id) && id != "" && i < len(l.lost); i++ {
 		if l.lost[i].Placement.ID == id {
 			return &l.lost[i]
 		}

@@ -10,7 +10,7 @@ type FailOver struct {
 
 func (l *Ledger) failOverByHand(c *FailOver) Result {
 	restore := RestoreContainer{Placement: c.Placement, Run: c.Run, By: c.By}
-	if p := l.placements[c.Placement]; p != nil {
+	if p := l.Placement(c.Placement); p != nil {
 		if chosen := l.StandbyCopy(p); chosen != nil {
 			restore.Standby, restore.Copy = chosen.Node, chosen.Index
 		}

@@ -29,7 +29,7 @@ func (l *Ledger) MayResumeOn(p *Placement, node string) bool {
 // mayResume reports whether the successor of a displaced container has never been started, and no user has stopped, moved or
 // changed it. The old container's ports and its host must be free for it, too.
 func (l *Ledger) mayResume(d *Displaced) bool {
-	old, now, n := d.Former, l.placements[d.Placement], l.nodes[d.Node]
+	old, now, n := d.Former, l.Placement(d.Placement), l.nodes[d.Node]
 	switch {
 	case old == nil, n == nil, !now.FailsOver():
 		return false
@@ -56,7 +56,7 @@ func (l *Ledger) resume(d Displaced, node string) {
 	if l.changeDisplaced(d.Container, func(d *Displaced) { d.Former = nil }); node != d.Node || !l.mayResume(&d) {
 		return
 	}
-	now, p := l.placements[d.Placement], *d.Former
+	now, p := l.Placement(d.Placement), *d.Former
 	p.Owner, p.Account, p.Given, p.Privileges = now.Owner, now.Account, now.Given, now.Privileges
 	p.Time, p.Spare, p.Muted = now.Time, now.Spare, now.Muted
 	p.Run, p.Endpoints, p.Bare, p.Preemption = now.Run, now.Endpoints, nil, nil
@@ -66,6 +66,7 @@ func (l *Ledger) resume(d Displaced, node string) {
 	l.remnants = append(slices.Clip(l.remnants), Remnant{Node: now.Node, Placement: p.ID, Migration: l.index, Container: now.Container, Name: p.Name})
 	l.displaced = except(l.displaced, func(other *Displaced) bool { return other.Container == d.Container })
 	l.takeGiven(d.Container)
+	l.unpack(now.ID)
 	for _, was := range now.Was {
 		delete(l.containers, was.ID)
 	}

@@ -63,7 +63,7 @@ func (p *Placement) IsStateReportDue(seen StateReport) bool {
 }
 
 func (l *Ledger) reportState(c *ReportState) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if !old.IsStateReportDue(c.StateReport) || old.Node != c.Node || old.Container != c.Container {
 		return Result{}
 	}
@@ -114,7 +114,7 @@ func (l *Ledger) CopiedTo(node string) []*Placement {
 func (l *Ledger) CopiedOrLost() iter.Seq[*Placement] {
 	return func(yield func(*Placement) bool) {
 		for id := range l.backedUp {
-			if !yield(l.placements[id]) {
+			if !yield(l.Placement(id)) {
 				return
 			}
 		}

@@ -56,7 +56,7 @@ func (l *Ledger) outgrow(c *Outgrow) Result {
 		}
 		return Result{}
 	}
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if old == nil || old.Node != c.Node {
 		return Result{}
 	}

@@ -14,7 +14,7 @@ import (
 // noteReserved keeps the index of reserved GPUs, after a placement was added, changed or released.
 func (l *Ledger) noteReserved(id string) {
 	var now []string
-	if p := l.placements[id]; p.isInQueue() {
+	if p := l.Placement(id); p.isInQueue() {
 		now = p.QueueEntry.GPUs
 	}
 	changed := slices.Concat(l.reserved.keys[id], now)
@@ -29,7 +29,7 @@ func (l *Ledger) noteReserved(id string) {
 // ReservedFor returns the queue entry for which a GPU is reserved, or nil.
 func (l *Ledger) ReservedFor(uuid string) *Placement {
 	if ids := l.reserved.ids[uuid]; len(ids) > 0 {
-		return l.placements[ids[0]]
+		return l.Placement(ids[0])
 	}
 	return nil
 }

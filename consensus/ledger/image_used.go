@@ -11,7 +11,13 @@ func (l *Ledger) UsedImages() map[string]bool {
 		}
 	}
 
+	for use := range l.dormantImages() {
+		used[use.image] = true
+	}
 	for _, p := range l.placements {
+		if p.IsDormant() {
+			continue
+		}
 		used[p.ImageID] = true
 		for _, id := range p.Mounted {
 			used[id] = true

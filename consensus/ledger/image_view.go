@@ -111,6 +111,9 @@ func (l *Ledger) nameImageUser(id string, ignored map[string]bool) Phrase {
 
 // UsesImage reports whether the placement's container was made from the image, mounts it, or gets it as new code.
 func (p *Placement) UsesImage(id string) bool {
+	if p.IsDormant() {
+		return slices.Contains(p.archivedImages(), id)
+	}
 	return p.ImageID == id || slices.Contains(p.Mounted, id) || p.Code() != nil && p.Code().ImageID == id
 }
 
@@ -138,6 +141,9 @@ func (l *Ledger) firstUser(n *Node, id string, ignored map[string]bool) (first, 
 			first, owner = p.Name, p.Owner
 		}
 	}
+	if first == "" {
+		first, owner = l.packed.findImageUser(n.Node, id, ignored)
+	}
 	for i := range n.Observed.Containers {
 		if o := &n.Observed.Containers[i]; first == "" && o.ImageID == id && !ignored[o.ID] {
 			first = o.Name
@@ -158,7 +164,15 @@ func (l *Ledger) firstUser(n *Node, id string, ignored map[string]bool) (first, 
 // has the owner "".
 func (l *Ledger) ImageUsers(sees func(owner string) bool) map[string]int {
 	users := map[string]int{}
+	for use, n := range l.dormantImages() {
+		if sees(use.owner) {
+			users[use.image] += n
+		}
+	}
 	for _, p := range l.placements {
+		if p.IsDormant() {
+			continue
+		}
 		if p.ImageID != "" && sees(p.Owner) {
 			users[p.ImageID]++
 		}

@@ -32,7 +32,7 @@ func (x *index) set(id string, keys ...string) {
 // listUnder returns the placements that an index has under a key, sorted by ID.
 func (l *Ledger) listUnder(x *index, key string) (list []*Placement) {
 	for _, id := range x.ids[key] {
-		list = append(list, l.placements[id])
+		list = append(list, l.Placement(id))
 	}
 	return list
 }

@@ -116,13 +116,16 @@ func (p *Placement) IsPortable() bool { return p.Job != nil && p.Job.Body != "" 
 // NeedsItsHost reports whether the container can get a place only while its host answers. A create must end there first.
 func (p *Placement) NeedsItsHost() bool { return !p.IsPortable() || !p.IsMade() }
 
-// Jobs returns the members of all jobs by the jobs' names, sorted by index.
+// Jobs returns the members of all jobs by the jobs' names, sorted by index. It decodes all dormant members.
 func (l *Ledger) Jobs() map[string][]*Placement {
 	jobs := map[string][]*Placement{}
 	for _, p := range l.placements {
 		if p.Job != nil {
 			jobs[p.Job.Name] = append(jobs[p.Job.Name], p)
 		}
+	}
+	for m := range l.packed.on("") {
+		jobs[m.job.name] = append(jobs[m.job.name], m.decode())
 	}
 	for _, members := range jobs {
 		slices.SortFunc(members, byIndex)
@@ -133,8 +136,22 @@ func (l *Ledger) Jobs() map[string][]*Placement {
 // Members returns the members of one job, sorted by index.
 func (l *Ledger) Members(job string) []*Placement {
 	members := l.listUnder(&l.members, job)
+	for m := range l.packed.membersOf(job) {
+		members = append(members, m.decode())
+	}
 	slices.SortFunc(members, byIndex)
 	return members
+}
+
+// firstMember returns the member of a job with the lowest ID, or nil.
+func (l *Ledger) firstMember(job string) *Placement {
+	lowest := cmp.Or(l.members.ids[job]...)
+	for m := range l.packed.membersOf(job) {
+		if id := m.identify().id; lowest == "" || id < lowest {
+			lowest = id
+		}
+	}
+	return l.Placement(lowest)
 }
 
 func byIndex(a, b *Placement) int {
@@ -225,7 +242,7 @@ func (l *Ledger) endJob(p *Placement) {
 }
 
 func (l *Ledger) noteSuccess(done *Placement) {
-	l.changeJobs(func(p *Placement) *Job { return p.jobAfter(done) })
+	l.changeJobs(term{termAwaited, done.Job.Name}, func(p *Placement) *Job { return p.jobAfter(done) })
 }
 
 // noteGivenUp makes the other members of a sweep remember that one is missing. Otherwise the sweep could succeed without it.
@@ -233,7 +250,7 @@ func (l *Ledger) noteGivenUp(gone *Placement) {
 	if gone.Job == nil || gone.Gang() != nil || gone.Succeeded() {
 		return
 	}
-	l.changeJobs(func(p *Placement) *Job {
+	l.changeJobs(term{termJob, gone.Job.Name}, func(p *Placement) *Job {
 		isPeer := p.Job != nil && p.Job.Name == gone.Job.Name && p.Owner == gone.Owner && p.Job.Index != gone.Job.Index
 		if !isPeer || slices.Contains(p.Job.GivenUp, gone.Job.Index) {
 			return p.Job
@@ -266,9 +283,10 @@ func ListGivenUp(members []*Placement) []int {
 }
 
 // changeJobs gives each placement, also a lost one, the Job that next returns for it. That is its own if nothing changes.
-func (l *Ledger) changeJobs(next func(*Placement) *Job) {
+// Of the packed members, only those with the term are asked.
+func (l *Ledger) changeJobs(packed term, next func(*Placement) *Job) {
 	var changed []*Placement
-	for _, p := range l.placements {
+	for _, p := range l.unpackedAnd(packed) {
 		if job := next(p); job != p.Job {
 			now := *p
 			now.Job = job

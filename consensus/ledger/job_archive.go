@@ -1,5 +1,10 @@
 package ledger
 
+import (
+	"cmp"
+	"slices"
+)
+
 // A host takes the ended members of jobs out of its engine, into its archive. While nothing is due for such a member, the
 // member is dormant: loops and everyday commands leave it out.
 
@@ -30,6 +35,7 @@ func (l *Ledger) archive(c *Archive) Result {
 	p := *old
 	p.Archive = &Archived{Base: c.Base}
 	l.replace(&p)
+	l.touched, l.touchedPipelines = nil, nil // nothing follows for its job, whose members would all be decoded
 	return Result{}
 }
 
@@ -52,7 +58,7 @@ func (p *Placement) isOver() bool {
 	switch {
 	case p.State() != StateResting, p.Job == nil, !p.IsMade():
 		return false
-	case p.IsMigrating(), p.Displaced, p.Remount != nil, p.StopOwed, p.IsStopping():
+	case p.IsMigrating(), p.Displaced, p.Remount != nil, p.StopOwed, p.IsStopping(), p.IsNoticed(), p.IsAboveShare():
 		return false
 	case p.Backup != nil, p.Copying() != nil:
 		return false
@@ -60,4 +66,30 @@ func (p *Placement) isOver() bool {
 		return p.Gang().Phase == "" && p.Gang().Outcome != nil
 	}
 	return !p.LacksEnd() || !p.HasRun() // otherwise its holder has yet to say how it has ended
+}
+
+// trimDormant takes from a dormant member the ports that the cluster chose, which years of jobs would use up: its next start
+// gets new ones. The body of its create goes too, because only its host has its code now.
+func (l *Ledger) trimDormant(old *Placement) *Placement {
+	if len(old.Grant.Ports) == 0 && old.Job.Body == "" {
+		return old
+	}
+
+	p := *old
+	p.Grant.Ports = nil
+	p.changeJob(func(job *Job) { job.Body = "" })
+	l.publish(old)
+	l.replace(&p)
+	l.recount(p.Node)
+	return &p
+}
+
+// archivedImages returns the IDs of the images that a dormant member needs. Its own code is in the archive.
+func (p *Placement) archivedImages() []string {
+	ids := append([]string{cmp.Or(p.Archive.Base, p.ImageID)}, p.Mounted...)
+	if code := p.Code(); code != nil && code.ImageID != p.ImageID {
+		ids = append(ids, code.ImageID)
+	}
+	ids = slices.DeleteFunc(ids, func(id string) bool { return id == "" })
+	return slices.Compact(slices.Sorted(slices.Values(ids)))
 }

@@ -151,7 +151,7 @@ func (l *Ledger) settleBlocked(result *Result) {
 	}
 	var dependents []*Placement
 	for id := range l.waiting {
-		if p := l.placements[id]; p.Job != nil && (len(p.Job.After) > 0 || slices.ContainsFunc(p.Data, isPending) || !p.Job.Blocked.IsZero()) {
+		if p := l.Placement(id); p.Job != nil && (len(p.Job.After) > 0 || slices.ContainsFunc(p.Data, isPending) || !p.Job.Blocked.IsZero()) {
 			dependents = append(dependents, p)
 		}
 	}

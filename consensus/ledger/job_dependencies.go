@@ -26,7 +26,7 @@ func (l *Ledger) admitAfter(job *Job, requests []Dependency, owner string) *Refu
 	for _, wanted := range requests {
 		members := slices.DeleteFunc(l.Members(wanted.Job), func(p *Placement) bool { return p.Owner != owner })
 		open := Dependency{Job: wanted.Job, Any: wanted.Any}
-		if one := l.placements[l.names[wanted.Job]]; len(members) > 0 {
+		if one := l.placementNamed(wanted.Job); len(members) > 0 {
 			members = l.withLost(wanted.Job, owner, members)
 			open.Indexes = ListGivenUp(members)
 		} else if l.KeepsJobRepairs() && one != nil && one.Job != nil && one.Owner == owner {
@@ -59,7 +59,7 @@ func (l *Ledger) runsAfter(job, other, owner string, seen map[string]bool) bool 
 		return job == other
 	}
 	seen[job] = true
-	for _, p := range l.listUnder(&l.members, job) {
+	for _, p := range l.Members(job) {
 		if p.Owner == owner && slices.ContainsFunc(p.Job.After, func(d Dependency) bool { return l.runsAfter(d.Job, other, owner, seen) }) {
 			return true
 		}
@@ -76,7 +76,7 @@ type Unblock struct {
 }
 
 func (l *Ledger) unblock(c *Unblock) Result {
-	named := l.placements[c.Placement]
+	named := l.Placement(c.Placement)
 	if named == nil || named.Job == nil {
 		return refuse(Unknown, releasedWords, c.Placement)
 	}
@@ -91,7 +91,7 @@ func (l *Ledger) unblock(c *Unblock) Result {
 			freed[p.ID] = &job
 		}
 	}
-	l.changeJobs(func(p *Placement) *Job { return cmp.Or(freed[p.ID], p.Job) })
+	l.changeJobs(term{termJob, named.Job.Name}, func(p *Placement) *Job { return cmp.Or(freed[p.ID], p.Job) })
 	return Result{}
 }
 
@@ -139,7 +139,7 @@ func (l *Ledger) ListBlockedWithout(p *Placement) (jobs []string) {
 		return !d.Any && d.Job == p.Job.Name && slices.Contains(d.Indexes, p.Job.Index)
 	}
 	for id := range l.waiting {
-		if w := l.placements[id]; w.Job != nil && w.Owner == p.Owner && slices.ContainsFunc(w.Job.After, needs) {
+		if w := l.Placement(id); w.Job != nil && w.Owner == p.Owner && slices.ContainsFunc(w.Job.After, needs) {
 			jobs = append(jobs, w.Job.Name)
 		}
 	}

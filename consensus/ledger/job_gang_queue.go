@@ -235,7 +235,7 @@ func (l *Ledger) dispatchGang(c *Dispatch, members []*Placement, before map[stri
 	}
 	for rank, p := range members {
 		l.changeMember(p.ID, func(p *Placement, g *Gang) { p.Why, p.End, g.Phase = "", nil, PhaseDispatched })
-		l.grantDispatched(l.placements[p.ID], l.nodes[nodes[rank]], grants[rank])
+		l.grantDispatched(l.Placement(p.ID), l.nodes[nodes[rank]], grants[rank])
 	}
 	if first.Gang().Network == GangOwnNetwork {
 		l.changeGang(first.Job.Name, l.joinJobNetwork)

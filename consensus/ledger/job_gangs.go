@@ -135,9 +135,10 @@ func (l *Ledger) Peers(p *Placement) []*Placement {
 	return l.gangMembers(p.Job.Name)
 }
 
-func (l *Ledger) gangMembers(job string) (members []*Placement) {
+func (l *Ledger) gangMembers(job string) []*Placement {
+	members := l.packed.list(term{termGang, job})
 	for id := range l.gangs[job] {
-		members = append(members, l.placements[id])
+		members = append(members, l.Placement(id))
 	}
 	slices.SortFunc(members, byIndex)
 	return members
@@ -189,9 +190,21 @@ func (l *Ledger) noteMember(p *Placement) {
 	if p.Job.hasPipeline() {
 		l.touchedPipelines = append(l.touchedPipelines, name)
 	}
+	if p.Gang() != nil {
+		l.touched = append(l.touched, name)
+	}
+
+	l.indexMember(p)
+	if !l.HasPlacement(p.ID) {
+		l.noteMemberGone(p)
+	}
+}
+
+// indexMember lists a member in the indexes of jobs and gangs, unless it is released or packed.
+func (l *Ledger) indexMember(p *Placement) {
+	name := p.Job.Name
 	if l.placements[p.ID] == nil {
 		l.members.set(p.ID)
-		l.noteMemberGone(p)
 	} else if l.members.keys[p.ID] == nil { // a member never changes its job
 		l.members.set(p.ID, name)
 	}
@@ -207,12 +220,11 @@ func (l *Ledger) noteMember(p *Placement) {
 	if len(l.gangs[name]) == 0 {
 		delete(l.gangs, name)
 	}
-	l.touched = append(l.touched, name)
 }
 
 // changeMember replaces a member by a changed copy.
 func (l *Ledger) changeMember(id string, change func(*Placement, *Gang)) {
-	p := *l.placements[id]
+	p := *l.Placement(id)
 	job, gang := *p.Job, *p.Job.Gang
 	p.Job, job.Gang = &job, &gang
 	change(&p, &gang)
@@ -241,14 +253,14 @@ func (l *Ledger) fitsGang(p *Placement) bool {
 }
 
 func (l *Ledger) markReady(c *Ready) Result {
-	if p := l.placements[c.Placement]; p.Dispatched() && p.IsMade() && p.Node == c.Node && p.isRun(c.Run, c.Woke) && p.Gang() != nil && p.Gang().Phase == PhaseDispatched {
+	if p := l.Placement(c.Placement); p.Dispatched() && p.IsMade() && p.Node == c.Node && p.isRun(c.Run, c.Woke) && p.Gang() != nil && p.Gang().Phase == PhaseDispatched {
 		l.changeMember(p.ID, func(_ *Placement, g *Gang) { g.Phase, g.Started = PhaseReady, c.Started })
 	}
 	return Result{}
 }
 
 func (l *Ledger) halt(c *Halt) Result {
-	p := l.placements[c.Placement]
+	p := l.Placement(c.Placement)
 	g := p.Gang()
 	switch {
 	case g == nil:
@@ -294,7 +306,7 @@ func (l *Ledger) wakeGang(p *Placement, c *Wake) Result {
 	})
 	l.enqueueGang(p.Job.Name, QueueEntry{Since: l.at.UTC(), Rank: l.at.UTC()})
 	l.changeMember(p.ID, func(p *Placement, _ *Gang) { p.Start = c.Start })
-	return Result{Placement: l.placements[p.ID]}
+	return Result{Placement: l.Placement(p.ID)}
 }
 
 // enqueueGang gives a queue entry to all members, which must rest.
@@ -327,7 +339,7 @@ func (l *Ledger) settleGangs(result *Result) {
 		l.settleGang(job)
 	}
 	if result.Placement.Gang() != nil {
-		result.Placement = l.placements[result.Placement.ID]
+		result.Placement = l.Placement(result.Placement.ID)
 	}
 }
 

@@ -14,10 +14,7 @@ const maxUpstream = 64
 func (l *Ledger) listUpstream(after []Dependency, owner string) (upstream []Producer) {
 	var all []Producer
 	for _, wanted := range after {
-		p := l.placements[l.names[wanted.Job]]
-		if ids := l.members.ids[wanted.Job]; len(ids) > 0 {
-			p = l.placements[ids[0]]
-		}
+		p := cmp.Or(l.firstMember(wanted.Job), l.placementNamed(wanted.Job))
 		if p == nil || p.Job == nil || p.Owner != owner {
 			continue
 		}
@@ -111,7 +108,7 @@ func (l *Ledger) NewestInput(p *Placement, m DataMount) *Dataset {
 // settleInputs gives a job the newest outputs of the jobs that it runs after. All members change together, and only while each has
 // either failed or never run, so that no result mixes two versions.
 func (l *Ledger) settleInputs(job string) {
-	if ids := l.members.ids[job]; len(ids) == 0 || len(l.placements[ids[0]].Job.Upstream) == 0 {
+	if first := l.firstMember(job); first == nil || len(first.Job.Upstream) == 0 || first.keepsInputs() {
 		return
 	}
 	members := l.Members(job)
@@ -119,8 +116,8 @@ func (l *Ledger) settleInputs(job string) {
 		return
 	}
 	for _, member := range slices.CompactFunc(members, haveSameInputs) { // each search sorts all versions of a dataset
-		for _, m := range l.placements[member.ID].Data {
-			old, newest := l.Dataset(m.ID), l.NewestInput(l.placements[member.ID], m)
+		for _, m := range l.Placement(member.ID).Data {
+			old, newest := l.Dataset(m.ID), l.NewestInput(l.Placement(member.ID), m)
 			if newest == nil || newest == old {
 				continue
 			}
@@ -170,7 +167,7 @@ func (l *Ledger) replaceInput(member *Placement, old string, d *Dataset) {
 
 // replaceEvenLost stores the changed copy of a placement, which may be lost.
 func (l *Ledger) replaceEvenLost(p Placement) {
-	if l.placements[p.ID] != nil {
+	if l.HasPlacement(p.ID) {
 		l.replace(&p)
 	} else {
 		l.changeLost(p.ID, func(lost *LostEntry) { lost.Placement = p })
@@ -199,7 +196,7 @@ func (g *Progress) judgeOutput(d *Dataset) *protocol.Blocked {
 	job := d.Output.Job
 	if d.Output.Failure != "" {
 		b := &protocol.Blocked{Cause: job, Fate: protocol.FateNoOutput, Dataset: d.Ref().String(), Failure: d.Output.Failure}
-		if len(g.ledger.members.ids[job]) > 0 {
+		if g.ledger.HasJob(job) {
 			b.Job = job
 		}
 		return b

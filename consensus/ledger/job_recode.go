@@ -28,7 +28,7 @@ func (p *Placement) Code() *NewCode {
 }
 
 func (l *Ledger) recode(c *Recode) Result {
-	p, image := l.placements[c.Placement], l.images[c.Image]
+	p, image := l.Placement(c.Placement), l.images[c.Image]
 	switch {
 	case p == nil:
 		return refuse(Unknown, goneWords, c.Placement)
@@ -85,7 +85,7 @@ func NewestCode(members []*Placement) (image string) {
 
 // HasMemberWithCode reports whether a user's job has the code image with this ID. After a chown, the image is another user's.
 func (l *Ledger) HasMemberWithCode(owner, imageID string) bool {
-	for _, p := range l.placements {
+	for _, p := range l.unpackedAnd(term{termCode, imageID}) {
 		isMadeOfIt := p.Job != nil && p.ImageID == imageID && IsCodeName(p.Image)
 		if p.Owner == owner && (isMadeOfIt || p.Code() != nil && p.Code().ImageID == imageID) {
 			return true

@@ -50,7 +50,7 @@ func (g *Progress) isSettling(p *Placement) bool {
 	return g.now.Before(p.Job.Settles) && (!p.Stopped || p.Gang() != nil) // the restart of a gang begins with a stop
 }
 
-func (g *Progress) isLost(p *Placement) bool { return g.ledger.placements[p.ID] == nil }
+func (g *Progress) isLost(p *Placement) bool { return !g.ledger.HasPlacement(p.ID) }
 
 func (g *Progress) presentState(p *Placement) protocol.JobState {
 	switch lost := g.isLost(p); {
@@ -145,7 +145,7 @@ type ExpectStart struct {
 }
 
 func (l *Ledger) expectStart(c *ExpectStart) Result {
-	if p := l.placements[c.Placement]; p.Gang() != nil {
+	if p := l.Placement(c.Placement); p.Gang() != nil {
 		l.changeGang(p.Job.Name, func(p *Placement, _ *Gang) { l.setSettling(p, settleTime) })
 	}
 	return Result{}

@@ -61,7 +61,7 @@ func (l *Ledger) MayResize(p *Placement) bool {
 }
 
 func (l *Ledger) updateJob(c *UpdateJob) Result {
-	named := l.placements[c.Placement]
+	named := l.Placement(c.Placement)
 	if named == nil || named.Job == nil {
 		return refuse(Unknown, goneWords, c.Placement)
 	}
@@ -87,7 +87,7 @@ func (l *Ledger) updateJob(c *UpdateJob) Result {
 			l.dropReservations(p)
 		}
 	}
-	l.changeJobs(func(p *Placement) *Job {
+	l.changeJobs(term{termJob, named.Job.Name}, func(p *Placement) *Job {
 		if !c.Covers(named, p) {
 			return p.Job
 		}

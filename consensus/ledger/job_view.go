@@ -4,36 +4,84 @@ import (
 	"cmp"
 	"iter"
 	"maps"
+	"math"
 	"slices"
 	"time"
 )
 
 // Live returns the placements on a node that are not dormant, by ID.
 func (l *Ledger) Live(node string) []*Placement {
-	return slices.DeleteFunc(l.Placed(node), (*Placement).IsDormant)
+	return sortByID(l.SelectOn(node, func(*Placement) bool { return true }))
+}
+
+func (l *Ledger) unpackedDormant(node string) (list []*Placement) {
+	if n := l.nodes[node]; n != nil {
+		for _, p := range n.held {
+			if p.IsDormant() {
+				list = append(list, p)
+			}
+		}
+	}
+	return list
 }
 
 // IsDormant reports whether the container with this full ID is the present one of a dormant placement.
 func (l *Ledger) IsDormant(container string) bool {
-	p := l.PlacementOf(container)
+	for _, at := range l.packed.containers.under(idKey(container)) {
+		if l.packed.members[at].identify().container == container {
+			return true
+		}
+	}
+
+	p := l.placements[l.containers[container]]
 	return p.IsDormant() && p.Container == container
 }
 
 // CountDormant returns the number of dormant placements on a node.
-func (l *Ledger) CountDormant(node string) int { return len(l.SelectOn(node, (*Placement).IsDormant)) }
+func (l *Ledger) CountDormant(node string) int {
+	return l.packed.nodes[node] + len(l.unpackedDormant(node))
+}
 
 // ArchiveBases returns the sorted IDs of the images that the dormant members on a node need: see [Archived.Base].
 func (l *Ledger) ArchiveBases(node string) []string {
 	bases := map[string]bool{}
-	for _, p := range l.SelectOn(node, (*Placement).IsDormant) {
-		bases[p.Archive.Base] = true
+	for use := range l.dormantImages() {
+		if use.isBase && use.node == node {
+			bases[use.image] = true
+		}
 	}
-	delete(bases, "")
 	return slices.Sorted(maps.Keys(bases))
 }
 
+// dormantImages counts the dormant members by the images that they need.
+func (l *Ledger) dormantImages() tally[imageUse] {
+	images := maps.Clone(l.packed.images)
+	for _, p := range l.placements {
+		if p.IsDormant() {
+			countImages(&images, p, 1)
+		}
+	}
+	return images
+}
+
+// ArchiveImages returns the IDs of all images that the dormant members on a node need, also those that they mount.
+func (l *Ledger) ArchiveImages(node string) map[string]bool {
+	ids := map[string]bool{}
+	for use := range l.dormantImages() {
+		if use.node == node {
+			ids[use.image] = true
+		}
+	}
+	return ids
+}
+
 // HasJob reports whether a job has a member that is not lost. [Ledger.Members] returns them.
-func (l *Ledger) HasJob(name string) bool { return len(l.members.ids[name]) > 0 }
+func (l *Ledger) HasJob(name string) bool {
+	for range l.packed.membersOf(name) {
+		return true
+	}
+	return len(l.members.ids[name]) > 0
+}
 
 // LiveJobs returns the sorted names of the jobs that have a member which is neither dormant nor lost.
 func (l *Ledger) LiveJobs() []string {
@@ -56,26 +104,52 @@ type EndedJob struct {
 // JobsEndedSince iterates over the jobs with a dormant member that has ended at the time or later, newest first. Some may
 // be among [Ledger.LiveJobs] too, which has all other jobs.
 func (l *Ledger) JobsEndedSince(since time.Time) iter.Seq[EndedJob] {
-	ends := map[JobKey]time.Time{}
-	for _, p := range l.placements {
-		if p.IsDormant() && !p.endedAt().Before(since) && p.endedAt().After(ends[p.jobKey()]) {
-			ends[p.jobKey()] = p.endedAt()
+	return func(yield func(EndedJob) bool) {
+		// The index orders only by seconds, and lacks the unpacked members. So ends wait here, oldest first, until no newer one can come.
+		var pending []EndedJob
+		for _, p := range l.placements {
+			if p.IsDormant() {
+				pending = append(pending, EndedJob{p.jobKey(), p.endedAt().UTC()})
+			}
 		}
-	}
+		slices.SortFunc(pending, byEnd)
 
-	var list []EndedJob
-	for key, at := range ends {
-		list = append(list, EndedJob{key, at})
+		seen := map[JobKey]bool{}
+		yieldFrom := func(from time.Time) bool {
+			for len(pending) > 0 && !pending[len(pending)-1].At.Before(from) {
+				job := pending[len(pending)-1]
+				pending = pending[:len(pending)-1]
+				if !seen[job.JobKey] && !yield(job) {
+					return false
+				}
+				seen[job.JobKey] = true
+			}
+			return true
+		}
+
+		for second, at := range l.packed.ends.between(timeKey(since), math.MaxUint32) {
+			if !yieldFrom(time.Unix(int64(second)+1, 0)) {
+				return
+			}
+			m := l.packed.members[at]
+			job := EndedJob{m.job.key(), time.Unix(0, m.ended).UTC()}
+			position, _ := slices.BinarySearchFunc(pending, job, byEnd)
+			pending = slices.Insert(pending, position, job)
+		}
+		yieldFrom(since)
 	}
-	slices.SortFunc(list, func(a, b EndedJob) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(b.Name, a.Name)) })
-	return slices.Values(list)
+}
+
+func byEnd(a, b EndedJob) int {
+	return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Owner, b.Owner))
 }
 
 // CountJobs returns how many jobs each owner has, without those whose members are all lost.
 func (l *Ledger) CountJobs() map[string]int {
 	counts, seen := map[string]int{}, map[JobKey]bool{}
+	maps.Copy(counts, l.packed.jobs)
 	for _, p := range l.placements {
-		if p.Job != nil && !seen[p.jobKey()] {
+		if p.Job != nil && !seen[p.jobKey()] && l.packed.findJob(p.jobKey()) == nil {
 			seen[p.jobKey()] = true
 			counts[p.Owner]++
 		}

@@ -27,8 +27,9 @@ type Ledger struct {
 	at         time.Time // of the entry that is being applied; not part of the replicated state
 	settings   settings.Settings
 	nodes      map[string]*Node
-	hosts      []*sched.Host // one per node, sorted by name
-	placements map[string]*Placement
+	hosts      []*sched.Host         // one per node, sorted by name
+	placements map[string]*Placement // without the packed ones, as are all indexes of placements: see packed.go
+	packed     packedStore
 	names      map[string]string // container name → placement ID
 	containers map[string]string // container ID → placement ID
 	ports      ports
@@ -337,6 +338,9 @@ func (l *Ledger) Apply(index uint64, at time.Time, data []byte) Result {
 	l.settlePipelines(&c, &result)
 	if l.jobsChanged && l.KeepsJobRepairs() {
 		l.settleBlocked(&result)
+	}
+	if l.jobsChanged && l.Archives() {
+		l.settlePacked()
 	}
 	if c.ID != "" {
 		l.memos.add(newMemo(c.ID, result))

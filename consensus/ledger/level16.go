@@ -10,7 +10,7 @@ import (
 
 // stopCommand16 records a stop only for containers that the cluster may start by itself: see [Ledger.RecordsStopOf].
 func (l *Ledger) stopCommand16(c Stop) Command {
-	if l.placements[c.Placement].Gang() != nil {
+	if l.Placement(c.Placement).Gang() != nil {
 		return Command{Halt: &Halt{Placement: c.Placement, Kind: OutcomeStopped, Grace: c.Grace}}
 	}
 	return Command{Rest: &Rest{Placement: c.Placement, Quit: true, Stop: true}}

@@ -154,7 +154,7 @@ func (l *Ledger) detain(c *Detain) Result {
 		o.DrainBlocker = l.nextBlocker(c.Node, o.DrainBlocker, c.Kind, c.Why)
 		l.putVolume(&o)
 	}
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if old == nil || old.Node != c.Node || old.IsMigrating() || !l.isRound(old.Node, c.Round) {
 		return Result{}
 	}
@@ -204,7 +204,7 @@ func (l *Ledger) noteEvacuated(p *Placement, m *Migration, why string) {
 
 // noteCancelled records that a user has aborted a placement's migration for a drain.
 func (l *Ledger) noteCancelled(id string) {
-	p := *l.placements[id]
+	p := *l.Placement(id)
 	l.setBlocker(&p, DrainBlockerCancelled, Sentence{{Words: p.Migrated.Why}})
 	l.replace(&p)
 }

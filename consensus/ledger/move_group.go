@@ -13,14 +13,14 @@ import (
 func (l *Ledger) move(c *Move) Result {
 	var group []*Placement
 	for _, id := range c.Placements {
-		p := l.placements[id]
+		p := l.Placement(id)
 		if p.Gang() != nil {
 			return refuse(Conflict, "container %s moves only with its job", p.Name)
 		}
 		if p.IsMigrating() || p.NeedsRemount() {
 			return Result{Refusal: cmp.Or(l.RefuseMigrating(p), p.RefuseUntilRemounted())}
 		}
-		if !p.IsMade() || len(group) > 0 && p.Node != group[0].Node || slices.Contains(group, p) {
+		if !p.IsMade() || len(group) > 0 && p.Node != group[0].Node || slices.ContainsFunc(group, p.Same) {
 			return refuse(Unknown, "the containers to move are no longer on one host")
 		}
 		group = append(group, p)
@@ -60,10 +60,10 @@ func (l *Ledger) move(c *Move) Result {
 			l.relocate(old, n, grants[i])
 		}
 		for _, old := range group { // when all have left, so that the gateway moves with them
-			l.giveBlocks(l.placements[old.ID])
-			l.bringVolumes(l.placements[old.ID])
+			l.giveBlocks(l.Placement(old.ID))
+			l.bringVolumes(l.Placement(old.ID))
 		}
-		return Result{Placement: l.placements[group[0].ID]}
+		return Result{Placement: l.Placement(group[0].ID)}
 	}
 	return Result{Refusal: NoCapacity(&noFit, Later)}
 }
@@ -150,6 +150,7 @@ func (l *Ledger) relocate(old *Placement, to *Node, g sched.Grant) {
 	if old.Container != "" {
 		p.Was = append(slices.Clone(old.Was), Instance{Node: old.Node, ID: old.Container})
 	}
+	l.unpack(old.ID)
 	l.uses.add(old, -1)
 	n := *l.nodes[old.Node]
 	delete(n.held, old.ID)

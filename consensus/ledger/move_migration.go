@@ -228,11 +228,11 @@ func (l *Ledger) RefuseMigrating(p *Placement) *Refusal {
 func (l *Ledger) refuseChange(c *Command) *Refusal {
 	switch {
 	case c.Rename != nil:
-		return l.RefuseMigrating(l.placements[c.Rename.Placement])
+		return l.RefuseMigrating(l.Placement(c.Rename.Placement))
 	case c.Limit != nil:
-		return l.RefuseMigrating(l.placements[c.Limit.Placement])
+		return l.RefuseMigrating(l.Placement(c.Limit.Placement))
 	case c.Attach != nil:
-		return l.RefuseMigrating(l.placements[c.Attach.Placement])
+		return l.RefuseMigrating(l.Placement(c.Attach.Placement))
 	case c.Undefine != nil && c.Undefine.Kind == Volume:
 		// A transfer may have begun while the engine of its source removed the files. A refusal would not bring them back.
 		if o := l.Object(Volume, c.Undefine.Name); o != nil && o.Transfer != nil && !c.Undefine.precedes(o.Transfer) {
@@ -240,7 +240,7 @@ func (l *Ledger) refuseChange(c *Command) *Refusal {
 		}
 		return l.refuseMigratingVolumes(c.Undefine.Name)
 	case c.Reserve != nil:
-		return cmp.Or(l.refuseMigratingVolumes(c.Reserve.Volumes...), l.RefuseMigrating(l.placements[c.Reserve.Replaces]))
+		return cmp.Or(l.refuseMigratingVolumes(c.Reserve.Volumes...), l.RefuseMigrating(l.Placement(c.Reserve.Replaces)))
 	}
 	return nil
 }
@@ -259,7 +259,7 @@ func (l *Ledger) refuseMigratingVolumes(names ...string) *Refusal {
 func (l *Ledger) isVolumeMigrating(name string) bool {
 	o := l.Object(Volume, name)
 	for id := range l.migrating {
-		p := l.placements[id]
+		p := l.Placement(id)
 		homeMoves := o != nil && !o.Cache && !o.Filled && p.Source() != p.Target()
 		if hasVolume(p.Migration.Volumes, name) || homeMoves && slices.Contains(p.Volumes, name) {
 			return true
@@ -276,7 +276,7 @@ func (p *Placement) WillRun() bool {
 // listOtherSides returns the placements that have the other side of their migration on the node, in no order.
 func (l *Ledger) listOtherSides(node string) (list []*Placement) {
 	for id := range l.migrating {
-		if p := l.placements[id]; p.Migration.Other.Node == node {
+		if p := l.Placement(id); p.Migration.Other.Node == node {
 			list = append(list, p)
 		}
 	}
@@ -316,7 +316,7 @@ func (l *Ledger) WhyTied(p *Placement) string {
 		return "it is a member of job " + p.Job.Name + ", which runs on several hosts at once"
 	case p.Displaced:
 		return "another container has replaced it"
-	case l.placements[p.Replaces] != nil || l.Successor(p) != nil:
+	case l.HasPlacement(p.Replaces) || l.Successor(p) != nil:
 		return "it replaces another container, or is being replaced"
 	}
 	for _, key := range p.objectKeys() {
@@ -343,7 +343,7 @@ func (l *Ledger) WhyTied(p *Placement) string {
 
 // PlanMigration returns the side that Migrate would get now, or its refusal.
 func (l *Ledger) PlanMigration(c *Migrate, now time.Time) (*Side, *Refusal) {
-	p := l.placements[c.Placement]
+	p := l.Placement(c.Placement)
 	if refusal := l.checkMigrate(p, c); refusal != nil {
 		return nil, refusal
 	}
@@ -470,7 +470,7 @@ func (l *Ledger) migrate(c *Migrate) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	return l.beginMigration(l.placements[c.Placement], Migration{By: c.By, Other: *to, Volumes: c.Volumes, Start: c.Start, Drain: c.Round != 0, Early: c.Early})
+	return l.beginMigration(l.Placement(c.Placement), Migration{By: c.By, Other: *to, Volumes: c.Volumes, Start: c.Start, Drain: c.Round != 0, Early: c.Early})
 }
 
 func (l *Ledger) beginMigration(old *Placement, m Migration) Result {

@@ -37,7 +37,7 @@ type Abort struct {
 
 // migrationOf returns the placement if it has that migration, or nil.
 func (l *Ledger) migrationOf(placement string, id uint64) *Placement {
-	if p := l.placements[placement]; p.IsMigrating() && p.Migration.ID == id {
+	if p := l.Placement(placement); p.IsMigrating() && p.Migration.ID == id {
 		return p
 	}
 	return nil
@@ -114,7 +114,7 @@ func (l *Ledger) proceed(c *Proceed) Result {
 			l.passRestoredNames(p, m.Restore, c.Linked)
 			return Result{}
 		}
-		l.swapBackupHost(l.placements[p.ID], old.Source())
+		l.swapBackupHost(l.Placement(p.ID), old.Source())
 		for _, v := range m.Volumes {
 			l.swapBackupHost(l.Object(Volume, v.Name), old.Source())
 		}
@@ -160,7 +160,7 @@ func (l *Ledger) recount(nodes ...string) {
 
 // swapSides replaces a placement by p, a copy from withMigration, on the other side of its migration.
 func (l *Ledger) swapSides(p *Placement) {
-	old, to := l.placements[p.ID], p.Migration.Other
+	old, to := l.Placement(p.ID), p.Migration.Other
 	p.Migration.Other = Side{Node: old.Node, Container: old.Container, Type: old.Type, Request: old.Request, Place: *old.Place(), Holds: !old.Rests()}
 	if old.Rests() {
 		p.Migration.Other.Kept = old.Grant.Ports
@@ -180,6 +180,7 @@ func (l *Ledger) swapSides(p *Placement) {
 
 // lift takes a placement off its node. The caller must put it on another one.
 func (l *Ledger) lift(p *Placement) {
+	l.unpack(p.ID)
 	l.publish(p)
 	l.uses.add(p, -1)
 	delete(l.nodes[p.Node].held, p.ID)
@@ -190,6 +191,7 @@ func (l *Ledger) lift(p *Placement) {
 // the user was given.
 func (l *Ledger) forgetOldest(p *Placement) {
 	for len(p.Was) > maxWas {
+		l.unpack(p.ID)
 		delete(l.containers, p.Was[1].ID)
 		p.Was = slices.Delete(slices.Clone(p.Was), 1, 2)
 	}
@@ -200,7 +202,7 @@ func (l *Ledger) abortAsked(c *Abort) Result {
 	if l.IsCommitted(p) || (c.Cancel && p.HasReached(MigrationArrived)) {
 		return refuse(Conflict, "container %s has arrived on host %s already", p.Name, l.NodeName(p.Node))
 	}
-	if now := l.placements[c.Placement]; c.Cancel && now != nil && now.Migrated != nil && now.Migrated.ID == c.Migration && now.Migrated.Why == "" {
+	if now := l.Placement(c.Placement); c.Cancel && now != nil && now.Migrated != nil && now.Migrated.ID == c.Migration && now.Migrated.Why == "" {
 		return refuse(Conflict, "container %s has arrived on host %s already", now.Name, now.Migrated.To)
 	}
 	if p != nil {
@@ -233,7 +235,7 @@ func (l *Ledger) abort(old *Placement, why string) {
 		l.dropUnused(added)
 		p, m = p.withMigration()
 		p.Endpoints = l.keptEndpoints(p)
-		l.uses.add(l.placements[p.ID], -1)
+		l.uses.add(l.Placement(p.ID), -1)
 		l.uses.add(p, 1)
 		l.giveBlocks(p)
 	}
@@ -312,7 +314,7 @@ func (l *Ledger) endLost(p *Placement, why string) *Placement {
 		now, m := p.withMigration()
 		l.endMigration(now, m.Ran || m.Start, "")
 	}
-	if p = l.placements[p.ID]; p.Dispatched() {
+	if p = l.Placement(p.ID); p.Dispatched() {
 		l.publish(p)
 		p = l.replace(p.resting()).Placement
 		l.recount(p.Node)
@@ -369,7 +371,7 @@ func (l *Ledger) wakeMigrating(old *Placement, c *Wake) (*Placement, *Refusal) {
 		return nil, l.RefuseMigrating(old)
 	case c.Runs && old.Rests():
 		l.abort(old, "it was started on host "+l.NodeName(old.Node)+" with plain docker")
-		return l.placements[old.ID], nil
+		return l.Placement(old.ID), nil
 	}
 	p, m := old.withMigration()
 	if m.Halted = false; !p.Rests() { // otherwise only if the Wake is granted

@@ -52,7 +52,7 @@ func (l *Ledger) findMeeting(p *Placement, volumes []MountedVolume) (m meeting) 
 	for _, v := range staying {
 		o := l.Object(Volume, v.Name)
 		m.homes = append(m.homes, o.Destination())
-		for _, q := range l.UsersOf(o) {
+		for _, q := range l.LiveUsersOf(o) {
 			at := q.Node
 			if q.IsMigrating() {
 				at = q.Target()

@@ -47,7 +47,7 @@ func (l *Ledger) HasRemnantOf(volume, node string) bool {
 // InTransit reports whether a container of the node, with this ID and the label of this placement, belongs to a migration and
 // not to a user: it is the old one from the switch on, or a new one that is not confirmed.
 func (l *Ledger) InTransit(node, placement, container string, fresh bool) bool {
-	p := l.placements[placement]
+	p := l.Placement(placement)
 	if p != nil && p.Container == container {
 		return false
 	}
@@ -95,9 +95,10 @@ func (l *Ledger) sweep(c *Sweep) Result {
 	}
 	r := l.remnants[at]
 	l.remnants = slices.Delete(slices.Clone(l.remnants), at, at+1)
-	if old := l.placements[r.Placement]; c.Kept && old != nil && old.Had(r.Container) { // its ID means it again
+	if old := l.Placement(r.Placement); c.Kept && old != nil && old.Had(r.Container) { // its ID means it again
 		p := *old
 		p.Was = except(p.Was, func(was *Instance) bool { return was.ID == r.Container })
+		l.unpack(p.ID)
 		delete(l.containers, r.Container)
 		l.replace(&p)
 	}

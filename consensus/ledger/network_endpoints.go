@@ -34,7 +34,7 @@ type Mute struct {
 
 func (l *Ledger) mute(c *Mute) Result {
 	for _, id := range c.Placements {
-		if old := l.placements[id]; old != nil && old.Node == c.Node {
+		if old := l.Placement(id); old != nil && old.Node == c.Node {
 			p := *old
 			p.Muted = !c.Undo
 			l.replace(&p)
@@ -96,7 +96,7 @@ func (p *Placement) hasAddress(network string, a netip.Addr) bool {
 
 // findDonor returns the placement of the same compose service that passes its addresses on to the reservation, on any host, or nil.
 func (l *Ledger) findDonor(c *Reserve) *Placement {
-	old := l.placements[c.Replaces]
+	old := l.Placement(c.Replaces)
 	if old == nil || !l.KeepsApart() || c.Project == "" {
 		return nil
 	}
@@ -115,7 +115,7 @@ func (l *Ledger) AddressTwin(p *Placement) (twin *Placement) {
 			if l.uses.count(key) < 2 {
 				continue
 			}
-			if old := l.placements[p.Recreates]; old != nil && old.hasAddress(e.Network, a) {
+			if old := l.Placement(p.Recreates); old != nil && old.hasAddress(e.Network, a) {
 				return old
 			}
 			for node := range l.uses[key] {
@@ -158,7 +158,7 @@ func (l *Ledger) grantEndpoints(c *Reserve, node, replaces string) (list []Endpo
 		if e := findEndpoint(c.Endpoints, name); e != nil {
 			request = *e
 		}
-		if old := cmp.Or(donor, l.placements[replaces]); old != nil && c.Project != "" && old.Project == c.Project && old.Endpoint(name) != nil {
+		if old := cmp.Or(donor, l.Placement(replaces)); old != nil && c.Project != "" && old.Project == c.Project && old.Endpoint(name) != nil {
 			request.Addresses = old.Endpoint(name).Chosen()
 		}
 		e, refusal := l.grantEndpoint(request, node, donor)
@@ -243,6 +243,11 @@ func (l *Ledger) findRestingAddress(network string, in Subnet, node string) (low
 			}
 		}
 	}
+	for use, n := range l.packed.addresses {
+		if use.network == network && use.node == node {
+			resting[use.address] += n
+		}
+	}
 	for a, n := range resting {
 		if in.Prefix.Contains(a) && n == l.uses.count(addressKey(network, a)) && (!lowest.IsValid() || a.Less(lowest)) {
 			lowest = a
@@ -284,7 +289,7 @@ func (l *Ledger) OnNetwork(o *Object) (list []*Placement) {
 	byID := map[string]*Placement{}
 	for node := range l.uses[o.key()] {
 		for _, p := range l.nodes[node].held {
-			if p.Endpoint(o.Name) != nil && !p.isDormant() {
+			if p.Endpoint(o.Name) != nil && !p.startsByLedger() {
 				byID[p.ID] = p
 			}
 		}
@@ -295,7 +300,7 @@ func (l *Ledger) OnNetwork(o *Object) (list []*Placement) {
 	return list
 }
 
-func (p *Placement) isDormant() bool { return p.Rests() && (p.Job != nil || p.Waits()) }
+func (p *Placement) startsByLedger() bool { return p.Rests() && (p.Job != nil || p.Waits()) }
 
 // SpreadOn returns the networks that containers use both on the node and on other hosts, sorted by name.
 func (l *Ledger) SpreadOn(node string) (list []*Object) {
@@ -306,7 +311,7 @@ func (l *Ledger) SpreadOn(node string) (list []*Object) {
 	names := map[string]bool{}
 	for _, p := range n.held {
 		for i := range p.Endpoints {
-			if name := p.Endpoints[i].Network; !p.isDormant() && len(l.uses[objectKey{Network, name}]) > 1 {
+			if name := p.Endpoints[i].Network; !p.startsByLedger() && len(l.uses[objectKey{Network, name}]) > 1 {
 				names[name] = true
 			}
 		}

@@ -217,7 +217,7 @@ func (n *Node) Zone() string { return n.Labels["zone"] }
 
 // GPUsOfOthers returns the GPUs of a node that other users' placements hold, wholly or in part, also for a move.
 func (l *Ledger) GPUsOfOthers(node, user string) (uuids []string) {
-	for _, p := range l.Placed(node) {
+	for _, p := range l.Live(node) {
 		if p.Owner != user {
 			uuids = append(uuids, p.Grant.GPUs...)
 		}

@@ -26,7 +26,7 @@ func (l *Ledger) remove(c *Remove) Result {
 	l.abortAround(n)
 	l.abortTransfersAround(n)
 	for _, id := range slices.Sorted(maps.Keys(l.placements)) {
-		if p := l.placements[id]; l.mayReturn(p) && p.former().Node == c.Node {
+		if p := l.Placement(id); l.mayReturn(p) && p.former().Node == c.Node {
 			l.sendBack(p, &Rest{Again: l.KeepsJobs()}) // its container is still on the removed node, and may come back
 		}
 	}
@@ -119,6 +119,9 @@ func (l *Ledger) mayRemove(c *Remove) *Refusal {
 		if isLeftover := l.MayGiveUp() && p.Displaced && p.Rests(); !isLeftover { // no drain would move it
 			names = append(names, p.Name)
 		}
+	}
+	for m := range l.packed.on(n.Node) {
+		names = append(names, m.identify().name)
 	}
 	if c.Left && !c.Force && len(names) > 0 {
 		return &Refusal{Code: Conflict, Message: fmt.Sprintf("host %s still has the containers %s: move them with \"ddocker node drain %[1]s --move\", or leave with --force, and they keep running outside the cluster", n.Name, joinNames(names))}

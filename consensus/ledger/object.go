@@ -254,7 +254,7 @@ func (l *Ledger) undefine(c *Undefine) Result {
 // renewVolume gives the containers that are being created with a removed volume a new one, as if they had come a moment later.
 // Their engines would otherwise make volumes that the cluster does not know.
 func (l *Ledger) renewVolume(old *Object) {
-	for _, p := range l.UsersOf(old) {
+	for _, p := range l.LiveUsersOf(old) {
 		if !p.IsMade() {
 			l.addUse(old.key(), p.Node, p.Owner, old.Cache)
 		}
@@ -281,7 +281,7 @@ func (l *Ledger) addLeftovers(o *Object, done []string) {
 }
 
 func (l *Ledger) attach(c *Attach) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if old == nil {
 		return refuse(Unknown, releasedWords, c.Placement)
 	}

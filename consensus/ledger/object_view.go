@@ -59,7 +59,7 @@ func (l *Ledger) FindObject(kind Kind, ref string) (*Object, *Refusal) {
 func (l *Ledger) Anchor(o *Object) string { return l.anchor(o) }
 
 // Hold is a node to which a reservation is tied, and the placements that cause it, sorted by ID.
-// There may be none, if a volume with data causes it.
+// There may be none, if a volume with data or a dormant member causes it.
 type Hold struct {
 	Node  string
 	Group []*Placement
@@ -98,7 +98,7 @@ func (l *Ledger) group(node string, c *Reserve) (group []*Placement) {
 	in := map[string]bool{}
 	for grown := true; grown; {
 		grown = false
-		for _, p := range l.Placed(node) {
+		for _, p := range l.Live(node) {
 			keys := p.objectKeys()
 			if in[p.ID] || !slices.ContainsFunc(keys, func(k objectKey) bool { return reached[k] }) {
 				continue
@@ -112,7 +112,26 @@ func (l *Ledger) group(node string, c *Reserve) (group []*Placement) {
 }
 
 // UsersOf returns the placements that use the object, sorted by ID.
-func (l *Ledger) UsersOf(o *Object) (list []*Placement) {
+func (l *Ledger) UsersOf(o *Object) []*Placement {
+	packed := slices.DeleteFunc(l.packed.list(term{termObject, o.Name}), func(p *Placement) bool { return !p.uses(o) })
+	return sortByID(append(packed, l.unpackedUsers(o)...))
+}
+
+// LiveUsersOf is UsersOf without the dormant placements.
+func (l *Ledger) LiveUsersOf(o *Object) []*Placement {
+	return slices.DeleteFunc(l.unpackedUsers(o), (*Placement).IsDormant)
+}
+
+// CountUsersAway returns how many placements use the object on other hosts than its home.
+func (l *Ledger) CountUsersAway(o *Object) int {
+	return l.uses.count(o.key()) - l.uses[o.key()][o.Home]
+}
+
+func (l *Ledger) countDormantUsers(o *Object) int {
+	return l.uses.count(o.key()) - len(l.LiveUsersOf(o))
+}
+
+func (l *Ledger) unpackedUsers(o *Object) (list []*Placement) {
 	for node := range l.uses[o.key()] {
 		for _, p := range l.nodes[node].held {
 			if p.uses(o) {
@@ -138,7 +157,7 @@ func (p *Placement) uses(o *Object) bool {
 // no container there yet. The move may still fail.
 func (l *Ledger) Arriving(o *Object) bool {
 	return o.Kind == Volume && l.isVolumeInTransit(o.Name) ||
-		slices.ContainsFunc(l.UsersOf(o), func(p *Placement) bool { return p.Presence() == PresenceMoving || p.IsFrozen() })
+		slices.ContainsFunc(l.LiveUsersOf(o), func(p *Placement) bool { return p.Presence() == PresenceMoving || p.IsFrozen() })
 }
 
 // UsedOn reports whether a placement on the node uses the object.

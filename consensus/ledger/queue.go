@@ -140,7 +140,7 @@ type Terms struct {
 }
 
 func (l *Ledger) setTerms(c *Terms) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if old == nil {
 		return refuse(Unknown, releasedWords, c.Placement)
 	}
@@ -418,7 +418,7 @@ func emptied(n *Node) *sched.Host {
 }
 
 func (l *Ledger) dispatch(c *Dispatch) Result {
-	p := l.placements[c.Placement]
+	p := l.Placement(c.Placement)
 	if !p.isInQueue() || !p.IsMade() {
 		return refuse(Unknown, "the container is not queued, or is still being created (record %s)", c.Placement)
 	}
@@ -475,8 +475,8 @@ func (l *Ledger) grantDispatched(p *Placement, n *Node, grant *sched.Grant) Resu
 	}
 	delete(l.waiting, p.ID)
 	l.relocate(&now, n, *grant)
-	l.giveBlocks(l.placements[p.ID])
-	return Result{Placement: l.placements[p.ID]}
+	l.giveBlocks(l.Placement(p.ID))
+	return Result{Placement: l.Placement(p.ID)}
 }
 
 // awake gives a resting placement a place on its own node.
@@ -490,7 +490,7 @@ func (l *Ledger) awake(p *Placement, grant *sched.Grant) Result {
 }
 
 func (l *Ledger) begin(c *Begin) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if !old.Dispatched() || old.Node != c.Node || old.IsMigrating() {
 		return Result{}
 	}
@@ -509,7 +509,7 @@ func (l *Ledger) begin(c *Begin) Result {
 }
 
 func (l *Ledger) arrange(c *Arrange) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if !old.Waits() {
 		return Result{}
 	}
@@ -522,7 +522,7 @@ func (l *Ledger) arrange(c *Arrange) Result {
 
 // putFirst exchanges the ranks of an owner's containers, so that no other user loses by it.
 func (l *Ledger) putFirst(c *First) Result {
-	chosen := l.EntryOf(l.placements[c.Placement])
+	chosen := l.EntryOf(l.Placement(c.Placement))
 	if !chosen.isInQueue() {
 		return refuse(Unknown, "the container is not queued")
 	}
@@ -534,7 +534,7 @@ func (l *Ledger) putFirst(c *First) Result {
 	}
 	own := []*Placement{chosen}
 	for id := range l.waiting {
-		if p := l.placements[id]; p.Owner == chosen.Owner && p.Account == chosen.Account && p != chosen {
+		if p := l.Placement(id); p.Owner == chosen.Owner && p.Account == chosen.Account && p != chosen {
 			own = append(own, p)
 		}
 	}
@@ -559,5 +559,5 @@ func (l *Ledger) putFirst(c *First) Result {
 		p.QueueEntry = &entry
 		l.replace(&p)
 	}
-	return Result{Placement: l.placements[chosen.ID]}
+	return Result{Placement: l.Placement(chosen.ID)}
 }

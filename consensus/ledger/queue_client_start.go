@@ -17,7 +17,7 @@ type TakeStart struct {
 }
 
 func (l *Ledger) takeStart(c *TakeStart) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if !old.IsStartDue() {
 		return Result{}
 	}
@@ -49,7 +49,7 @@ type CountClient struct {
 func (l *Ledger) CountsClients() bool { return l.level >= level24 }
 
 func (l *Ledger) countClient(c *CountClient) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if old == nil {
 		return Result{}
 	}

@@ -18,7 +18,7 @@ func (l *Ledger) Earmarked() []*Placement { return l.listIndexed(l.earmarks) }
 
 func (l *Ledger) listIndexed(index map[string]bool) (list []*Placement) {
 	for _, id := range slices.Sorted(maps.Keys(index)) {
-		list = append(list, l.placements[id])
+		list = append(list, l.Placement(id))
 	}
 	return list
 }

@@ -59,7 +59,7 @@ func (l *Ledger) checkFootprint(p *Placement, group []*Placement, node string, g
 		if member.CountsFor() != p.CountsFor() || !l.NeverPreempted(member) {
 			continue
 		}
-		if now := l.placements[member.ID]; now != nil {
+		if now := l.Placement(member.ID); now != nil {
 			before.add(l.findHeldGPUs(now))
 		}
 		wanted := gpuSet{}

@@ -100,7 +100,7 @@ func (l *Ledger) checkHardLimitOfAll(group []*Placement, node string, grants []s
 		others, wanted := l.findExemptGPUs(p.CountsFor(), p.ID), gpuSet{}
 		l.addGPUs(wanted, p, node, &grants[i])
 		before, after := maps.Clone(others.held), maps.Clone(others.held)
-		if now := l.placements[p.ID]; now != nil {
+		if now := l.Placement(p.ID); now != nil {
 			before.merge(l.findHeldGPUs(now))
 		}
 		after.merge(wanted)

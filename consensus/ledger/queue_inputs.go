@@ -108,7 +108,7 @@ func (l *Ledger) InputsOfNew(c *Reserve) Inputs {
 // QueueHasInputs reports whether any container in the queue has inputs.
 func (l *Ledger) QueueHasInputs() bool {
 	for id := range l.waiting {
-		if len(l.InputsOf(l.placements[id])) > 0 {
+		if len(l.InputsOf(l.Placement(id))) > 0 {
 			return true
 		}
 	}

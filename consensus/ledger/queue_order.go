@@ -47,12 +47,12 @@ func (o *Order) queue() []*Placement {
 	l := o.ledger
 	ranks := make([]rank, 0, len(l.waiting))
 	for id := range l.waiting {
-		ranks = append(ranks, o.rankOf(l.placements[id]))
+		ranks = append(ranks, o.rankOf(l.Placement(id)))
 	}
 	slices.SortFunc(ranks, func(a, b rank) int { return a.compare(&b) })
 	queue := make([]*Placement, len(ranks))
 	for i := range ranks {
-		queue[i] = l.placements[ranks[i].id]
+		queue[i] = l.Placement(ranks[i].id)
 	}
 	o.sorted = queue
 	return queue
@@ -143,7 +143,7 @@ func (l *Ledger) WouldStand(c *Reserve, now time.Time) int {
 	order := l.OrderAt(now)
 	asks, at := order.rankOf(c.Draft()), 1
 	for id := range l.waiting {
-		if r := order.rankOf(l.placements[id]); r.compare(&asks) < 0 {
+		if r := order.rankOf(l.Placement(id)); r.compare(&asks) < 0 {
 			at++
 		}
 	}

@@ -116,7 +116,7 @@ func (l *Ledger) Leaving() []*Placement { return l.listIndexed(l.leaving) }
 // HasPreemptions reports whether any container must be preempted, or has been and was not started since.
 func (l *Ledger) HasPreemptions() bool {
 	for _, p := range l.placements {
-		if p.Preemption != nil {
+		if p.Preemption != nil && !p.IsDormant() {
 			return true
 		}
 	}
@@ -134,7 +134,7 @@ func (l *Ledger) NoticedFor(entry string) []*Placement {
 // WaiterOf returns the queue entry that waits for the place of a noticed or stopping container, or nil.
 func (l *Ledger) WaiterOf(p *Placement) *Placement {
 	if l.leaving[p.ID] && l.earmarks[p.Preemption.For] {
-		return l.placements[p.Preemption.For]
+		return l.Placement(p.Preemption.For)
 	}
 	return nil
 }
@@ -155,7 +155,7 @@ func (l *Ledger) notePreemption(id string) {
 	l.keptOn.set(id)
 	l.earmarkedOn.set(id)
 	l.leavingFor.set(id)
-	p := l.placements[id]
+	p := l.Placement(id)
 	switch {
 	case p.IsEarmarked():
 		l.earmarks[id] = true
@@ -170,14 +170,14 @@ func (l *Ledger) notePreemption(id string) {
 }
 
 func (l *Ledger) setPreemption(id string, to *Preemption) {
-	p := *l.placements[id]
+	p := *l.Placement(id)
 	p.Preemption = to
 	l.replace(&p)
 }
 
 // changeQueueEntry replaces a placement that waits in the queue by a copy with a changed QueueEntry.
 func (l *Ledger) changeQueueEntry(id string, change func(*QueueEntry)) {
-	if old := l.placements[id]; old.isInQueue() {
+	if old := l.Placement(id); old.isInQueue() {
 		p, entry := *old, *old.QueueEntry
 		change(&entry)
 		p.QueueEntry = &entry
@@ -227,7 +227,7 @@ func (p *Placement) NameInQueue() string {
 
 // isDue reports whether a container is still as its holder has seen it, and may be preempted for a queue entry.
 func (l *Ledger) isDue(quotas *Quotas, w *Placement, v Victim) bool {
-	p := l.placements[v.Placement]
+	p := l.Placement(v.Placement)
 	return p != nil && p.isRun(v.Run, v.Woke) && !p.IsStopping() && (p.Gang() == nil || p.Gang().Outcome == nil) &&
 		quotas.Allows(w, p, v.Reason, v.Idle, l.at)
 }
@@ -250,13 +250,13 @@ func (l *Ledger) refuseOutdated(entry string) Result {
 }
 
 func (l *Ledger) preempt(c *Preempt) Result {
-	w, quotas := l.placements[c.For], l.Quotas()
+	w, quotas := l.Placement(c.For), l.Quotas()
 	if len(c.Nodes)+len(c.Victims) > 0 && !w.isInQueue() {
 		return l.refuseOutdated(c.For)
 	}
 	var victims []*Placement
 	for _, v := range c.Victims {
-		p := l.placements[v.Placement]
+		p := l.Placement(v.Placement)
 		if !l.isDue(quotas, w, v) || l.WaiterOf(p) != nil && p.Preemption.For != w.ID {
 			return l.refuseOutdated(c.For)
 		}
@@ -270,7 +270,7 @@ func (l *Ledger) preempt(c *Preempt) Result {
 	}
 	l.earmark(c.For, c.Nodes)
 	for _, v := range c.Victims {
-		p := l.placements[v.Placement]
+		p := l.Placement(v.Placement)
 		limit := quotas.Of(p.CountsFor())
 		notice := Preemption{Stage: StageNoticed, Reason: v.Reason, For: w.ID, Name: w.NameInQueue(), Owner: w.Owner, At: l.at.UTC(), Grace: limit.Grace}
 		// An owner whose shares are within the quota, but scattered, does not expect a stop.
@@ -305,7 +305,7 @@ func NewestNotice(noticed []*Placement) (at time.Time) {
 }
 
 func (l *Ledger) yield(c *Yield) Result {
-	w, quotas := l.placements[c.For], l.Quotas()
+	w, quotas := l.Placement(c.For), l.Quotas()
 	if !w.IsEarmarked() || c.Unable && !slices.Contains(w.QueueEntry.Earmarked, c.Node) {
 		return l.refuseOutdated(c.For)
 	}
@@ -350,7 +350,7 @@ func (l *Ledger) yield(c *Yield) Result {
 
 // stop makes the holder of a noticed container stop it.
 func (l *Ledger) stop(id string) {
-	p := l.placements[id]
+	p := l.Placement(id)
 	now := *p.Preemption
 	now.Stage, now.At, now.Notice, now.Agreed = StageStopping, l.at.UTC(), 0, time.Time{}
 	l.setPreemption(id, &now)
@@ -414,7 +414,7 @@ func (l *Ledger) hasFoundNoCommand(p *Placement, end *End) bool {
 // may have been released since. Jobs and spare containers return in any case.
 func (l *Ledger) returnVictims(id string) {
 	var since time.Time
-	if w := l.placements[id]; w != nil {
+	if w := l.Placement(id); w != nil {
 		if since = w.Woke.Add(-w.Waited); w.QueueEntry != nil {
 			since = w.QueueEntry.Since
 		}
@@ -437,7 +437,7 @@ func (l *Ledger) returnVictims(id string) {
 }
 
 func (l *Ledger) reprieve(c *Reprieve) Result {
-	p := l.placements[c.Placement]
+	p := l.Placement(c.Placement)
 	if p.IsNoticed() && l.WaiterOf(p) == nil || p.IsStopping() && p.Node == c.Node && p.Gang() == nil {
 		l.setPreemption(p.ID, nil)
 	}
@@ -445,7 +445,7 @@ func (l *Ledger) reprieve(c *Reprieve) Result {
 }
 
 func (l *Ledger) keep(c *Keep) Result {
-	old := l.placements[c.Placement]
+	old := l.Placement(c.Placement)
 	if old == nil {
 		return refuse(Unknown, releasedWords, c.Placement)
 	}
@@ -469,5 +469,5 @@ func (l *Ledger) keep(c *Keep) Result {
 		}
 		l.replace(&p)
 	}
-	return Result{Placement: l.placements[old.ID]}
+	return Result{Placement: l.Placement(old.ID)}
 }

@@ -106,7 +106,7 @@ func (l *Ledger) Quotas() *Quotas {
 		s.held[owner] = s.countHeld(owner, nil)
 	}
 	for id := range l.earmarks {
-		s.earmarked[l.placements[id].CountsFor()] += s.countAdded(l.placements[id])
+		s.earmarked[l.Placement(id).CountsFor()] += s.countAdded(l.Placement(id))
 	}
 	return s
 }
@@ -166,7 +166,7 @@ func (set gpuSet) merge(other gpuSet) {
 // addGPUs adds the GPUs of a placement's grant on a node to a set. MIG devices of one GPU count as one.
 func (l *Ledger) addGPUs(set gpuSet, p *Placement, node string, g *sched.Grant) {
 	if !g.Share.IsZero() {
-		part := gpuPart{node, g.GPUs[0], cmp.Or(l.placements[p.Replaces], p).Name}
+		part := gpuPart{node, g.GPUs[0], cmp.Or(l.Placement(p.Replaces), p).Name}
 		if set[part] = max(set[part], g.Share.Fraction()); g.Share == p.Grant.Share {
 			set[part] = max(set[part], p.countHeldGPUs())
 		}

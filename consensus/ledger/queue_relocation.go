@@ -39,7 +39,7 @@ func (p *Placement) RelocatesUnasked() bool {
 }
 
 func (l *Ledger) allowRelocation(c *AllowRelocation) Result {
-	p, relocation := l.placements[c.Placement], c.Relocation
+	p, relocation := l.Placement(c.Placement), c.Relocation
 	if !p.MayRelocateUnasked() || p.Container != c.Container || !p.QueueEntry.Since.Equal(c.Since) {
 		return Result{}
 	}
@@ -96,7 +96,7 @@ func (l *Ledger) preferVolumes(p *Placement, hosts []*sched.Host) []*sched.Host 
 
 // noteFetched restarts the time limits of the containers that have held their places while a volume came to the node.
 func (l *Ledger) noteFetched(o *Object, node string) {
-	for _, old := range l.UsersOf(o) {
+	for _, old := range l.LiveUsersOf(o) {
 		if old.Node == node && !old.Rests() {
 			p := *old
 			p.Fetched = l.at.UTC()

@@ -234,7 +234,7 @@ func (k *ReservedHosts) countOn(p *Placement, node string) sched.GPUCount {
 // listReplaced returns the placements whose GPUs are given back when p gets its place: its own if it moves.
 func (k *ReservedHosts) listReplaced(p *Placement) (gone []*Placement) {
 	for _, id := range []string{p.ID, p.Replaces} {
-		if old := k.ledger.placements[id]; old != nil && !old.Rests() {
+		if old := k.ledger.Placement(id); old != nil && !old.Rests() {
 			gone = append(gone, old)
 		}
 	}

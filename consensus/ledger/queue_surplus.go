@@ -57,7 +57,7 @@ func (s *Quotas) LeavesQuotas(w *Placement, victims []Victim) bool {
 	gone := map[string][]*Placement{} // by account
 	losesSurplus := map[string]bool{} // has the accounts that lose anything because of their quotas
 	for _, v := range victims {
-		p := s.ledger.placements[v.Placement]
+		p := s.ledger.Placement(v.Placement)
 		account := p.CountsFor()
 		gone[account] = append(gone[account], p)
 		if v.Reason == ReasonQuota {

@@ -3,6 +3,7 @@ package ledger
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -30,7 +31,16 @@ func (l *Ledger) Unfinished() (unfinished []*Placement) {
 		}
 	}
 	awaiting := l.Awaiting()
-	for _, p := range l.placements {
+
+	candidates := slices.Collect(maps.Values(l.placements))
+	for job := range awaiting {
+		candidates = append(candidates, l.Members(job.Name)...)
+	}
+	for _, d := range l.PendingOutputs() {
+		candidates = append(candidates, l.Members(d.Output.Job)...)
+	}
+
+	for _, p := range sortByID(candidates) {
 		isNeeded := (p.IsStopping() || p.WasPreempted() || p.PresentExcess().IsStop()) && !p.Stopped
 		if p.Job != nil {
 			isNeeded = active[p.Job.Name] && !p.Succeeded() || len(awaiting[JobKey{p.Job.Name, p.Owner}]) > 0 || l.HasUncollectedOutput(p)
@@ -42,16 +52,11 @@ func (l *Ledger) Unfinished() (unfinished []*Placement) {
 	return unfinished
 }
 
-// PlacementOf returns the placement that has or had the container with this full ID, or nil.
-func (l *Ledger) PlacementOf(container string) *Placement {
-	return l.placements[l.containers[container]]
-}
-
-// SelectOn returns the node's placements for which wanted is true, in no order.
+// SelectOn returns the node's placements for which wanted is true, in no order. It leaves out the dormant ones.
 func (l *Ledger) SelectOn(node string, wanted func(*Placement) bool) (list []*Placement) {
 	if n := l.nodes[node]; n != nil {
 		for _, p := range n.held {
-			if wanted(p) {
+			if !p.IsDormant() && wanted(p) {
 				list = append(list, p)
 			}
 		}
@@ -81,7 +86,7 @@ func (l *Ledger) WhenFits(r *sched.Request, node string, now time.Time) (time.Ti
 	outside := l.heldOutside(n)
 	l.addOtherSides(&outside, node, "")
 	var ends []sched.End
-	for _, p := range l.Placed(node) {
+	for _, p := range l.Live(node) {
 		if p.Rests() {
 			p.addTo(&outside)
 			continue
@@ -151,7 +156,7 @@ func (l *Ledger) LeftBehind(node string) (ids []string) {
 	n := l.nodes[node]
 	for i := 0; n != nil && i < len(n.Observed.Containers); i++ {
 		id := n.Observed.Containers[i].ID
-		if p := l.placements[l.containers[id]]; p.IsMade() && p.Container != id {
+		if p := l.PlacementOf(id); p.IsMade() && p.Container != id {
 			ids = append(ids, id)
 		}
 	}

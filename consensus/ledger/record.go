@@ -241,7 +241,7 @@ func (l *Ledger) Has(ref string, among Lifecycle) bool {
 
 // FindPlacement returns the record of the placement with the ID, which may be lost or removed. It is zero if there is none.
 func (l *Ledger) FindPlacement(id string) Record {
-	if p := l.placements[id]; p != nil {
+	if p := l.Placement(id); p != nil {
 		return l.Record(TargetOf(p))
 	}
 	if lost := l.findLost(id); lost != nil {
@@ -274,12 +274,16 @@ func (l *Ledger) resolveListed(ref string) (Target, *Refusal) {
 	if refusal == nil || refusal.Code != Unknown || !listedID.MatchString(ref) {
 		return t, refusal
 	}
-	for _, node := range l.NodeIDs() {
-		for _, p := range l.Placed(node) {
-			if strings.HasPrefix(p.ID, ref) {
-				return TargetOf(p), nil
-			}
+
+	isMeant := func(p *Placement) bool { return strings.HasPrefix(p.ID, ref) }
+	found := l.packed.decodeSome(l.packed.ids.under(idKey(ref)), maxMatches, isMeant)
+	for _, p := range l.placements {
+		if isMeant(p) {
+			found = append(found, p)
 		}
 	}
-	return t, refusal
+	if len(found) == 0 {
+		return t, refusal
+	}
+	return TargetOf(sortByID(found)[0]), nil
 }

@@ -2,7 +2,6 @@ package ledger
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -20,6 +19,7 @@ type Snapshot struct {
 	head       head
 	nodes      []*Node
 	placements []*Placement
+	packed     packedStore // without its derived fields
 	memos      []memo
 	images     []*Image
 	objects    []*Object
@@ -37,6 +37,7 @@ type head struct {
 	Expired    []string          `json:"expired,omitempty"`
 	Nodes      int               `json:"nodes"`
 	Placements int               `json:"placements"`
+	Packs      int               `json:"packs,omitempty"`
 	Memos      int               `json:"memos"`
 	Images     int               `json:"images,omitempty"`
 	Removals   []Removal         `json:"removals,omitempty"`
@@ -89,6 +90,7 @@ func (l *Ledger) Snapshot() Snapshot {
 	s := Snapshot{
 		nodes:      slices.SortedFunc(maps.Values(l.nodes), func(a, b *Node) int { return cmp.Compare(a.Node, b.Node) }),
 		placements: slices.SortedFunc(maps.Values(l.placements), func(a, b *Placement) int { return cmp.Compare(a.ID, b.ID) }),
+		packed:     packedStore{members: slices.Clone(l.packed.members), open: maps.Clone(l.packed.open)},
 		images:     l.Images(),
 		objects:    l.allObjects(),
 	}
@@ -110,18 +112,23 @@ func (l *Ledger) Snapshot() Snapshot {
 	return s
 }
 
-// WriteTo writes the snapshot as JSON, one record per line: the head, then nodes, placements,
+// WriteTo writes the snapshot as JSON, one record per line: the head, then nodes, placements, packed members,
 // remembered results, images and objects. Equal states produce equal bytes.
 func (s Snapshot) WriteTo(w io.Writer) (int64, error) {
 	count := &counter{w: w}
 	buffered := bufio.NewWriterSize(count, 64<<10)
 	out := json.NewEncoder(buffered)
+	packs := s.packed.groupByTemplate()
+	s.head.Packs = len(packs)
 	err := out.Encode(s.head)
 	for _, n := range s.nodes {
 		err = errors.Join(err, out.Encode(nodeRecord{n.Register, n.Observed, n.evicted, n.Drained, n.Labels, n.Vote, n.revision, n.Storage, n.Survey, n.Evacuation, n.FullDisk, n.diskFreed, n.EngineDown}))
 	}
 	for _, p := range s.placements {
 		err = errors.Join(err, out.Encode(p))
+	}
+	for _, members := range packs {
+		err = errors.Join(err, out.Encode(s.packed.recordOf(members)))
 	}
 	for i := range s.memos {
 		err = errors.Join(err, out.Encode(&s.memos[i]))
@@ -147,15 +154,4 @@ func (c *counter) Write(p []byte) (int, error) {
 	n, err := c.w.Write(p)
 	c.n += int64(n)
 	return n, err
-}
-
-// Open returns a separate ledger with the snapshot's state.
-func (s Snapshot) Open() (*Ledger, error) {
-	var text bytes.Buffer
-	if _, err := s.WriteTo(&text); err != nil {
-		return nil, err
-	}
-
-	l := New()
-	return l, l.Restore(&text)
 }

@@ -48,10 +48,19 @@ func (p *Placement) forgetMigrations() {
 }
 
 // AllAsLost returns what the ledger would remember if all its hosts were removed.
-func (l *Ledger) AllAsLost() Things {
+func (l *Ledger) AllAsLost() Things { return l.AllAsLostFor(New()) }
+
+// AllAsLostFor is AllAsLost without the placements that the heir has.
+func (l *Ledger) AllAsLostFor(heir *Ledger) Things {
 	t := Things{slices.Clone(l.lost), slices.Clone(l.lostObjects), slices.Clone(l.lostImages), maps.Clone(l.given)}
 	for _, n := range l.Nodes() {
-		for _, p := range l.Placed(n.Node) {
+		placed := slices.DeleteFunc(slices.Collect(maps.Values(n.held)), func(p *Placement) bool { return heir.HasPlacement(p.ID) })
+		for m := range l.packed.on(n.Node) {
+			if !heir.HasPlacement(m.identify().id) {
+				placed = append(placed, m.decode())
+			}
+		}
+		for _, p := range sortByID(placed) {
 			t.Containers = append(t.Containers, LostEntry{Placement: *p, Host: n.Name})
 		}
 		t.Images = append(t.Images, l.unremovedImages(n)...)
@@ -98,8 +107,11 @@ func (l *Ledger) inheritContainers(list []LostEntry, given map[string]string) {
 	}
 	for _, lost := range list {
 		p := &lost.Placement
+		if !l.Archives() {
+			p.Archive = nil // older replicas drop the field
+		}
 		switch i, remembered := at[p.ID]; {
-		case p.ID == "" || p.Name == "" || l.placements[p.ID] != nil || p.IsMade() && l.containers[p.Container] != "" || l.given[p.Container] != "":
+		case p.ID == "" || p.Name == "" || l.HasPlacement(p.ID) || p.IsMade() && l.knowsContainer(p.Container) || l.given[p.Container] != "":
 		case !remembered:
 			if lost.At, at[p.ID] = l.at.UTC(), len(all); p.State() != StateResting { // its host is about to adopt it
 				l.setSettling(p, settleTime)
@@ -115,13 +127,17 @@ func (l *Ledger) inheritContainers(list []LostEntry, given map[string]string) {
 	owners := map[string]string{}
 	maps.Copy(owners, l.given)
 	for _, id := range slices.Sorted(maps.Keys(given)) {
-		if id != "" && given[id] != "" && owners[id] == "" && l.containers[id] == "" && len(owners) < maxGiven {
+		if id != "" && given[id] != "" && owners[id] == "" && !l.knowsContainer(id) && len(owners) < maxGiven {
 			owners[id] = given[id]
 		}
 	}
 	if len(owners) > len(l.given) {
 		l.given = owners
 	}
+}
+
+func (l *Ledger) knowsContainer(id string) bool {
+	return l.containers[id] != "" || l.PlacementOf(id) != nil
 }
 
 func (l *Ledger) listsUnmanaged(host, container string) bool {

@@ -59,7 +59,7 @@ func unreadable(err error) error {
 }
 
 func (l *Ledger) readHead(h *head) error {
-	if h.Nodes < 0 || h.Placements < 0 || h.Memos < 0 || h.Images < 0 || h.Objects < 0 {
+	if h.Nodes < 0 || h.Placements < 0 || h.Packs < 0 || h.Memos < 0 || h.Images < 0 || h.Objects < 0 {
 		return errors.New("a record count in its head is negative")
 	}
 	if refused := l.configure(&h.Settings).Refusal; refused != nil {
@@ -100,6 +100,11 @@ func (l *Ledger) readRecords(in *json.Decoder, h *head) error {
 	}
 	for range h.Placements {
 		if err := l.readPlacement(in); err != nil {
+			return err
+		}
+	}
+	for range h.Packs {
+		if err := l.readPack(in); err != nil {
 			return err
 		}
 	}
@@ -161,16 +166,23 @@ func (l *Ledger) readPlacement(in *json.Decoder) error {
 	if err := in.Decode(&p); err != nil {
 		return err
 	}
-	n := l.nodes[p.Node]
+	if err := l.checkRead(&p); err != nil {
+		return err
+	}
+	l.addPlacement(l.nodes[p.Node], &p)
+	return nil
+}
+
+// checkRead checks a snapshot's placement against those before it.
+func (l *Ledger) checkRead(p *Placement) error {
 	switch {
-	case n == nil:
+	case l.nodes[p.Node] == nil:
 		return fmt.Errorf("placement %s is on the unknown node %s", p.ID, p.Node)
 	case p.ID == "" || p.Name == "":
 		return fmt.Errorf("placement %q has no ID or no name", p.ID)
-	case l.placements[p.ID] != nil || l.names[p.Name] != "":
+	case l.HasPlacement(p.ID) || l.NameHeld(p.Name):
 		return fmt.Errorf("placement %s or its name %s occurs twice", p.ID, p.Name)
 	}
-	l.addPlacement(n, &p)
 	return nil
 }
 

@@ -69,8 +69,8 @@ func (l *Ledger) ApprovalOf(kind Kind, key string) Approval {
 	case kind == Volume && o != nil:
 		paths, isNeeded = o.Approved, l.IsRestricted(o.Owner)
 	case kind != KindContainer:
-	case l.placements[key] != nil:
-		paths = l.placements[key].Privileges.Approved
+	case l.HasPlacement(key):
+		paths = l.Placement(key).Privileges.Approved
 	case l.adoptions[key] != nil:
 		paths, isNeeded = l.adoptions[key].Paths, true
 	default:
@@ -95,7 +95,7 @@ func (l *Ledger) MayHavePaths(b Belonging) bool {
 // PendingApprovals returns the containers and volumes of a node that may have paths, and whose Approval is pending.
 func (l *Ledger) PendingApprovals(node string) (pending []Belonging) {
 	host := l.NodeName(node)
-	for b := range l.things() {
+	for b := range l.unpackedThings() {
 		if b.Host != host || !l.MayHavePaths(b) {
 			continue
 		}
@@ -122,8 +122,8 @@ func (l *Ledger) setApproval(c *Approve) {
 		o := *l.Object(Volume, c.Key)
 		o.Approved = paths
 		l.objects[o.key()] = &o
-	case l.placements[c.Key] != nil:
-		p := *l.placements[c.Key]
+	case l.HasPlacement(c.Key):
+		p := *l.Placement(c.Key)
 		p.Privileges.Approved = paths
 		l.replace(&p)
 	default:
@@ -179,8 +179,8 @@ type Supposed struct {
 }
 
 // Suppose returns a separate ledger in which the change has happened.
-func (s Snapshot) Suppose(change Supposed) (*Ledger, error) {
-	l, err := s.Open()
+func (f Fork) Suppose(change Supposed) (*Ledger, error) {
+	l, err := f.Open()
 	if err != nil {
 		return nil, err
 	}

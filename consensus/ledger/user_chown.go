@@ -130,7 +130,7 @@ var anonymous = regexp.MustCompile(`^[0-9a-f]{64}($|--)`)
 // Most anonymous volumes are not in the ledger, and need no owner.
 func (l *Ledger) anonymousVolumes(things []Belonging) (volumes []Belonging) {
 	for _, b := range things {
-		p := l.placements[b.Key]
+		p := l.Placement(b.Key)
 		if b.Kind != KindContainer || p == nil {
 			continue
 		}
@@ -219,7 +219,7 @@ func (l *Ledger) chown(c *Chown) Result {
 			}
 			given[b.Key] = c.To
 		default:
-			p := *l.placements[b.Key]
+			p := *l.Placement(b.Key)
 			p.Privileges = l.privilegesAfterChown(&p, c.To)
 			p.Owner, p.Account, p.Given = c.To, "", l.at.UTC()
 			l.replace(&p)
@@ -309,7 +309,7 @@ func (l *Ledger) GivenOwner(container string) (owner string, given bool) {
 	if container == "" {
 		return "", false
 	}
-	if p := l.placements[l.containers[container]]; p != nil {
+	if p := l.PlacementOf(container); p != nil {
 		return p.Owner, !p.Given.IsZero()
 	}
 	if at := slices.IndexFunc(l.removedGifts, func(r removedGift) bool { return r.container == container }); at >= 0 {

@@ -36,6 +36,18 @@ type Belonging struct {
 // things iterates over all that can have an owner, in random order. Images that are being made are left out.
 func (l *Ledger) things() iter.Seq[Belonging] {
 	return func(yield func(Belonging) bool) {
+		for m := range l.packed.on("") {
+			is := m.identify()
+			if !yield(Belonging{Kind: KindContainer, Key: is.id, Container: is.container, Name: is.name, Owner: m.job.owner, Host: l.NodeName(m.node.Value())}) {
+				return
+			}
+		}
+		l.unpackedThings()(yield)
+	}
+}
+
+func (l *Ledger) unpackedThings() iter.Seq[Belonging] {
+	return func(yield func(Belonging) bool) {
 		for t := range l.targets("") {
 			b := Belonging{Kind: KindContainer, Key: t.Container, Container: cmp.Or(t.Container, t.Name), Name: t.Name, Owner: t.Owner(), Host: l.NodeName(t.Node), Outside: t.Placement == nil}
 			if !b.Outside {
@@ -48,7 +60,7 @@ func (l *Ledger) things() iter.Seq[Belonging] {
 		for i := range l.lost {
 			p := &l.lost[i].Placement
 			listed := !l.lost[i].Quiet || l.keepsCopy(&l.lost[i])
-			if l.placements[p.ID] == nil && listed && !yield(Belonging{Kind: KindContainer, Key: p.ID, Container: l.lost[i].ID(), Name: p.Name, Owner: p.Owner, Host: l.lost[i].Host, Lost: true}) {
+			if !l.HasPlacement(p.ID) && listed && !yield(Belonging{Kind: KindContainer, Key: p.ID, Container: l.lost[i].ID(), Name: p.Name, Owner: p.Owner, Host: l.lost[i].Host, Lost: true}) {
 				return
 			}
 		}
@@ -113,7 +125,10 @@ func (l *Ledger) KnownUsers() []string {
 	for name := range l.users {
 		names[name] = true
 	}
-	for b := range l.things() {
+	for owner := range l.packed.jobs {
+		names[owner] = true
+	}
+	for b := range l.unpackedThings() {
 		names[b.Owner] = true
 	}
 	delete(names, "")
@@ -131,3 +146,15 @@ func (t Target) Owner() string {
 // UnmanagedOwners returns the owners of containers that were made outside the cluster, by their IDs. The map
 // never changes.
 func (l *Ledger) UnmanagedOwners() map[string]string { return l.given }
+
+// Accounts returns the values of [Placement.Account] that are in use.
+func (l *Ledger) Accounts() map[string]bool {
+	accounts := map[string]bool{}
+	for account := range l.packed.accounts {
+		accounts[account] = true
+	}
+	for _, p := range l.placements {
+		accounts[p.Account] = true
+	}
+	return accounts
+}

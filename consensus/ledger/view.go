@@ -58,22 +58,30 @@ func (l *Ledger) Nodes() []*Node {
 // NodeIDs returns the IDs of all nodes, ascending.
 func (l *Ledger) NodeIDs() []string { return slices.Sorted(maps.Keys(l.nodes)) }
 
-// Placement returns the placement with the ID, or nil.
-func (l *Ledger) Placement(id string) *Placement { return l.placements[id] }
+// Placed returns the placements on a node, by ID. It decodes the dormant ones, so everyday work uses [Ledger.Live].
+func (l *Ledger) Placed(node string) []*Placement { return l.PlacedLater(node)() }
 
-// Placed returns the placements on a node, by ID.
-func (l *Ledger) Placed(node string) []*Placement {
-	n := l.nodes[node]
-	if n == nil {
-		return nil
+// PlacedLater returns a function for the present result of [Ledger.Placed]. That does the decoding, and needs no lock.
+func (l *Ledger) PlacedLater(node string) func() []*Placement {
+	var unpacked []*Placement
+	var packed []packedMember
+	if n := l.nodes[node]; n != nil {
+		unpacked, packed = slices.Collect(maps.Values(n.held)), slices.Collect(l.packed.on(node))
 	}
-	return slices.SortedFunc(maps.Values(n.held), func(a, b *Placement) int { return cmp.Compare(a.ID, b.ID) })
+
+	return func() []*Placement {
+		list := slices.Clone(unpacked)
+		for _, m := range packed {
+			list = append(list, m.decode())
+		}
+		return sortByID(list)
+	}
 }
 
-// StillPlaced reports whether Placed would return the same as it did before, at less cost.
-func (l *Ledger) StillPlaced(node string, before []*Placement) bool {
+// StillLive reports whether [Ledger.Live] would return the same as it did before, at less cost.
+func (l *Ledger) StillLive(node string, before []*Placement) bool {
 	n := l.nodes[node]
-	return n != nil && len(n.held) == len(before) && !slices.ContainsFunc(before, func(p *Placement) bool { return n.held[p.ID] != p })
+	return n != nil && len(n.held)-len(l.unpackedDormant(node)) == len(before) && !slices.ContainsFunc(before, func(p *Placement) bool { return n.held[p.ID] != p })
 }
 
 // Expired reports whether the placement was released before its container was ever seen. Only the
@@ -129,8 +137,7 @@ func (l *Ledger) Resolve(ref string) (Target, *Refusal) {
 		return l.single(ref, nil)
 	}
 	var named, prefixed []Target
-	for _, id := range []string{l.containers[ref], l.names[ref]} {
-		p := l.placements[id]
+	for _, p := range []*Placement{l.PlacementOf(ref), l.placementNamed(ref)} {
 		if p == nil || only != "" && p.Node != only {
 			continue
 		}
@@ -158,13 +165,22 @@ func (l *Ledger) Resolve(ref string) (Target, *Refusal) {
 			prefixed = append(prefixed, t)
 		}
 	}
+	isMeant := func(p *Placement) bool {
+		return cmp.Or(only, p.Node) == p.Node && (strings.HasPrefix(p.Container, ref) || TargetOf(p).was(ref))
+	}
+	for _, p := range l.packed.decodeSome(l.packed.containers.between(idKeys(ref)), maxMatches, isMeant) {
+		prefixed = append(prefixed, TargetOf(p))
+	}
 	return l.single(ref, prefixed)
 }
+
+// maxMatches bounds the packed members that a prefix finds. It exceeds the number of IDs that one placement has.
+const maxMatches = 2 * maxWas
 
 // isLeftover reports whether a container was dispatched from the queue to another host, and is about to be removed
 // here. Its name and its ID mean the new one.
 func (l *Ledger) isLeftover(t Target) bool {
-	p := l.placements[l.containers[t.Container]]
+	p := l.PlacementOf(t.Container)
 	return t.Placement == nil && p != nil && !p.Woke.IsZero()
 }
 
@@ -188,7 +204,7 @@ func (l *Ledger) single(ref string, found []Target) (Target, *Refusal) {
 	return Target{}, Refuse(Invalid, Sentencef("multiple IDs found with provided prefix: %s is one of %s", ref, NameUnowned(strings.Join(where, ", "), SeveralContainers)))
 }
 
-// targets iterates over all containers, or over those of one node.
+// targets iterates over all containers, or over those of one node. It leaves out packed members.
 func (l *Ledger) targets(node string) iter.Seq[Target] {
 	return func(yield func(Target) bool) {
 		for _, n := range l.nodes {
@@ -225,7 +241,7 @@ func (l *Ledger) unmanagedContainers(node string) iter.Seq[Target] {
 
 // IsFormer reports whether the container with this full ID is the old one of a placement that has moved.
 func (l *Ledger) IsFormer(container string) bool {
-	p := l.placements[l.containers[container]]
+	p := l.PlacementOf(container)
 	return p != nil && p.Container != container
 }
 

@@ -66,7 +66,7 @@ func (l *Ledger) Followers(o *Object) []*Placement {
 // GivesUp reports whether a container is given up instead of following a name, because its own files are out of reach.
 func (c *ChooseVolumes) GivesUp(l *Ledger, p *Placement) bool {
 	hasNoFiles := p.Waits() && !p.WaitsWithFiles() && p.Project == "" && p.IsMade() // the queue can take it elsewhere
-	return l.placements[p.ID] == nil || slices.Contains(c.Dead, p.Node) && !hasNoFiles
+	return !l.HasPlacement(p.ID) || slices.Contains(c.Dead, p.Node) && !hasNoFiles
 }
 
 // CheckFollowers returns why the names cannot leave their present volumes now, or nil.

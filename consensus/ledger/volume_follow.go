@@ -53,7 +53,7 @@ func (l *Ledger) FindPin(o *Object, to string, p *Placement, with ...*Placement)
 	case o.Cache:
 		return &Pin{Kind: PinCache, Node: o.Home}
 	case isAwaitedByOthers, t != nil && t.Stage == TransferSwitched:
-		return &Pin{Kind: PinMoving, Node: t.To, Placement: l.placements[t.For]}
+		return &Pin{Kind: PinMoving, Node: t.To, Placement: l.Placement(t.For)}
 	case o.Home == to:
 		return nil
 	case l.NeverMoves(o):
@@ -61,7 +61,7 @@ func (l *Ledger) FindPin(o *Object, to string, p *Placement, with ...*Placement)
 	case l.isVolumeMigrating(o.Name):
 		return &Pin{Kind: PinMoving, Node: o.Home}
 	}
-	for _, q := range l.UsersOf(o) {
+	for _, q := range l.LiveUsersOf(o) {
 		if q.Node != to && !comes(q.ID) && l.keepsVolumeFrom(o, q, p) {
 			return &Pin{Kind: PinUser, Node: q.Node, Placement: q}
 		}
@@ -80,7 +80,7 @@ func (l *Ledger) isAwaited(t *Transfer) bool {
 	if t.For == "" {
 		return !t.Drain
 	}
-	p := l.placements[t.For]
+	p := l.Placement(t.For)
 	return p != nil && p.Node == t.To && !p.Rests()
 }
 
@@ -93,7 +93,7 @@ func (l *Ledger) keepsVolumeFrom(o *Object, q, p *Placement) bool {
 	}
 	// Compose starts all services of a project, also the stopped ones, when it has created the last. So a new container does
 	// not take a volume away from them. An existing one does, or no service could be the first to leave a full host.
-	return p.SharesProjectWith(q) && q.Node == o.Destination() && l.placements[p.ID] == nil
+	return p.SharesProjectWith(q) && q.Node == o.Destination() && !l.HasPlacement(p.ID)
 }
 
 // SharesProjectWith reports whether p, which may be nil, and q are services of one compose project that are meant to run together.
@@ -110,7 +110,7 @@ func (p *Placement) isService() bool {
 // ListPeers returns the other services of a reservation's project that mount a volume.
 func (l *Ledger) ListPeers(c *Reserve, o *Object) []*Placement {
 	p := c.DraftForVolumes()
-	return slices.DeleteFunc(l.UsersOf(o), func(q *Placement) bool { return !p.SharesProjectWith(q) })
+	return slices.DeleteFunc(l.LiveUsersOf(o), func(q *Placement) bool { return !p.SharesProjectWith(q) })
 }
 
 // findPeerTie returns the node of the services that a volume has left behind, and why it ties a new one, or "". Compose starts
@@ -260,7 +260,7 @@ func hasVolume(list []MountedVolume, name string) bool {
 
 func (l *Ledger) allowFollow(c *AllowFollow) Result {
 	for _, id := range c.Placements {
-		if p := l.placements[id]; p.Waits() && !c.Off {
+		if p := l.Placement(id); p.Waits() && !c.Off {
 			l.markFilled(except(c.Volumes, func(name *string) bool { return !slices.Contains(p.Volumes, *name) }))
 		}
 		l.changeQueueEntry(id, func(t *QueueEntry) { t.Follows = !c.Off })

@@ -25,13 +25,13 @@ func (l *Ledger) HasGiven(node string) bool {
 			return true
 		}
 	}
-	return false
+	return l.packed.given[node] > 0
 }
 
 // RefuseGivenAnonymous refuses a migration that would carry an anonymous volume that another user has been given. On the target
 // its files would be in a new volume of the container's owner. The holder checks the volumes that the placement names.
 func (l *Ledger) RefuseGivenAnonymous(p *Placement) *Refusal {
-	now := l.placements[p.ID]
+	now := l.Placement(p.ID)
 	if now == nil || now.Owner == "" || l.RoleOf(now.Owner) == Admin {
 		return nil
 	}

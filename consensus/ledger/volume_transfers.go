@@ -205,7 +205,7 @@ func (l *Ledger) putVolume(o *Object) {
 
 // CheckTransfer returns the refusal that the command would get now, or nil.
 func (l *Ledger) CheckTransfer(c *StartTransfer) *Refusal {
-	p := l.placements[c.For]
+	p := l.Placement(c.For)
 	if l.nodes[c.To] == nil {
 		return refuse(Unknown, "node %s is not in the cluster", c.To).Refusal
 	}
@@ -340,7 +340,7 @@ func (l *Ledger) endTransfer(old *Object, reason AbortReason, why string) *Objec
 	l.noteVolumeEvacuated(o, t)
 	if reason != "" {
 		l.undoSwitch(o, t)
-		if p := l.placements[t.For]; p.HasQueueEntry() { // otherwise it would be dispatched for the same copy at once
+		if p := l.Placement(t.For); p.HasQueueEntry() { // otherwise it would be dispatched for the same copy at once
 			now, entry := *p, *p.QueueEntry
 			if entry.Follows, now.QueueEntry = false, &entry; reason == AbortFailed {
 				now.noteTry(t.To, l.at)
@@ -349,7 +349,7 @@ func (l *Ledger) endTransfer(old *Object, reason AbortReason, why string) *Objec
 		}
 	}
 	if reason == AbortCancelled { // nor would the other members of a sweep heed the user
-		for _, p := range l.UsersOf(o) {
+		for _, p := range l.LiveUsersOf(o) {
 			l.changeQueueEntry(p.ID, func(t *QueueEntry) { t.Follows = false })
 		}
 	}
