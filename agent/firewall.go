@@ -74,7 +74,7 @@ func (a *agent) serveFirewall(ctx context.Context, _ struct{}) (json.RawMessage,
 // tellFirewall sends this host's firewall to the live nodes, if it has published ports.
 func (a *agent) tellFirewall(ctx context.Context, h *firewall.Host) {
 	publishes := ledger.See(a.Log, func(l *ledger.Ledger) bool {
-		return slices.ContainsFunc(l.Placed(a.ID.NodeID()), func(p *ledger.Placement) bool { return len(p.Grant.Ports) > 0 })
+		return slices.ContainsFunc(l.Live(a.ID.NodeID()), func(p *ledger.Placement) bool { return len(p.Grant.Ports) > 0 })
 	})
 	text, _, err := h.Encode()
 	if !publishes || err != nil {

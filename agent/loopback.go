@@ -83,7 +83,7 @@ func (a *agent) publishesFor(node, addr string) (does bool) {
 	}
 	at := sched.Socket{Number: uint16(number), Proto: "tcp", IP: host}
 	a.Log.View(func(l *ledger.Ledger) {
-		for _, p := range l.Placed(a.ID.NodeID()) {
+		for _, p := range l.Live(a.ID.NodeID()) {
 			for _, b := range p.Grant.Ports {
 				does = does || p.Asked == node && b.Socket() == at
 			}

@@ -80,7 +80,7 @@ func summarizeSnapshot(book *ledger.Ledger, days []usage.Record) snapshotSummary
 	}
 	for _, n := range book.Nodes() {
 		s.Hosts = append(s.Hosts, n.Name)
-		s.Containers += len(book.Placed(n.Node))
+		s.Containers += len(book.Live(n.Node)) + book.CountDormant(n.Node)
 	}
 	return s
 }

@@ -27,7 +27,7 @@ const (
 	voterPatience      = 2 * time.Second        // a voter without a leader waits this long before it asks: most often an election is under way
 	lateAfter          = 150 * time.Millisecond // after waiting this long for a command, a node asks the leader for it
 	maxPiece           = 2 << 20                // bytes of a snapshot in one answer
-	maxSnapshot        = 512 << 20              // bytes of a whole snapshot
+	maxSnapshot        = 1 << 30                // bytes of a whole snapshot
 )
 
 // feedRequest asks a server for commands, or for a part of a snapshot.

@@ -133,7 +133,7 @@ func (n *Node) reportAll(ctx context.Context, unmanagedList []engine.Container, 
 
 // isGranted reports whether the cluster has granted a GPU of this host.
 func (n *Node) isGranted(gpu string) bool {
-	placed := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Placed(n.Cfg.ID) })
+	placed := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Live(n.Cfg.ID) })
 	return slices.ContainsFunc(placed, func(p *ledger.Placement) bool { return slices.Contains(p.Grant.GPUs, gpu) })
 }
 

@@ -120,7 +120,7 @@ func (c *Checkup) cluster() *doctor.Cluster {
 			}
 			h.Zone, h.Vote = n.Labels["zone"], n.Vote
 			h.Missing, h.Backups = missing[n.Name], backups[n.Node]
-			for _, p := range l.Placed(n.Node) {
+			for _, p := range l.Live(n.Node) {
 				if is := view.Failover(l, p); is != nil && is.State == protocol.FailoverUnprotected {
 					h.Unprotected = append(h.Unprotected, doctor.Unprotected{Name: p.Name, Owner: p.Owner, Why: is.Why})
 				}

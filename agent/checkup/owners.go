@@ -52,16 +52,13 @@ func nameContainer(l *ledger.Ledger, node string, opener *doctor.Opener) {
 
 // nameOwners gives what fills a node's disks the owners that the ledger has.
 func nameOwners(l *ledger.Ledger, node string, disks []doctor.Disk) {
-	placed := map[string]*ledger.Placement{}
-	for _, p := range l.Placed(node) {
-		placed[p.Container] = p
-	}
 	for _, d := range disks {
 		mounters := map[string]string{} // by name of a volume
 		for i := range d.Containers {
 			c := &d.Containers[i]
-			if c.Owner = l.UnmanagedOwners()[c.ID]; placed[c.ID] != nil {
-				c.Name, c.Owner = placed[c.ID].Name, placed[c.ID].Owner
+			c.Owner = l.UnmanagedOwners()[c.ID]
+			if p := l.PlacementOf(c.ID); p != nil && p.Node == node && p.Container == c.ID {
+				c.Name, c.Owner = p.Name, p.Owner
 			}
 			for _, name := range c.Volumes {
 				mounters[name] = cmp.Or(mounters[name], c.Owner)

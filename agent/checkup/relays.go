@@ -23,7 +23,7 @@ func (c *Checkup) gatherRelays(ctx context.Context, others []*doctor.Host) (r do
 		}
 		s := l.Settings()
 		r = doctor.Relays{Networks: s.RelayNetworks(), Limited: s.Relays != nil, StartPort: s.StartPort, Others: others}
-		for _, p := range l.Placed(c.links.ID.NodeID()) {
+		for _, p := range l.Live(c.links.ID.NodeID()) {
 			for _, b := range p.Grant.Ports {
 				if isRelayed(b) {
 					r.Held = append(r.Held, b)

@@ -17,7 +17,7 @@ const maxNames = 10
 func ListWarnings(l *ledger.Ledger, node string) (warnings []string) {
 	concerned := map[string][]string{}
 	volumes := l.AdminVolumeNames()
-	for _, p := range l.Placed(node) {
+	for _, p := range l.Live(node) {
 		for _, problem := range listProblems(l, p, volumes) {
 			concerned[problem] = append(concerned[problem], p.Name)
 		}
@@ -62,7 +62,7 @@ func sharesGPUAtBoot(l *ledger.Ledger, p *ledger.Placement) bool {
 		return false
 	}
 	isOwnGPU := func(uuid string) bool { return slices.Contains(p.Place().GPUs, uuid) }
-	return slices.ContainsFunc(l.Placed(p.Node), func(other *ledger.Placement) bool {
+	return slices.ContainsFunc(l.Live(p.Node), func(other *ledger.Placement) bool {
 		return other != p && (!other.Rests() || startsAtBoot(other)) && slices.ContainsFunc(other.Place().GPUs, isOwnGPU)
 	})
 }

@@ -122,7 +122,7 @@ func (a *Membership) awaitCreates(ctx context.Context, self string) {
 		changed := a.Log.Changed()
 		making := false
 		a.Log.View(func(l *ledger.Ledger) {
-			making = slices.ContainsFunc(l.Placed(self), func(p *ledger.Placement) bool { return p.Container == "" })
+			making = slices.ContainsFunc(l.Live(self), func(p *ledger.Placement) bool { return p.Container == "" })
 		})
 		if !making {
 			return

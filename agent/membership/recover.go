@@ -21,7 +21,7 @@ func Summarize(w io.Writer, l *ledger.Ledger) {
 	containers := 0
 	for _, n := range l.Nodes() {
 		names = append(names, n.Name)
-		containers += len(l.Placed(n.Node))
+		containers += len(l.Live(n.Node)) + l.CountDormant(n.Node)
 	}
 	fmt.Fprintf(w, "Index:       %d\nVersion:     %d\nHosts:       %s\nContainers:  %d\nImages:      %d\nUsers:       %d\n",
 		l.Index(), l.Level(), strings.Join(names, ", "), containers, len(l.Images()), len(l.Users()))

@@ -26,7 +26,7 @@ func (a *Cluster) showAccount(w http.ResponseWriter, c *fleet.Call) error {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		given := l.UnmanagedOwners()
 		for _, n := range l.Nodes() {
-			for _, p := range l.Placed(n.Node) {
+			for _, p := range l.Live(n.Node) {
 				if p.CountsFor() == me.User && (p.Replaces == "" || l.Placement(p.Replaces) == nil) {
 					add(&p.Grant)
 				}

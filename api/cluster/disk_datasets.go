@@ -48,7 +48,7 @@ func (s *itemList) describeDataset(key, name string) *protocol.DiskItem {
 		item.Owner, item.Created = d.Owner, d.Created
 		item.Versions, ids = append(item.Versions, d.Number), append(ids, d.ID)
 		noteUse(item, &protocol.DiskItem{LastUsed: d.Used})
-		for _, p := range s.ledger.Mounting(d.ID) {
+		for _, p := range s.ledger.LiveMounting(d.ID) {
 			if p.NeedsData() {
 				user := describePlacement(p)
 				user.InUse = true

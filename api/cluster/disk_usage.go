@@ -133,7 +133,7 @@ func (a *Cluster) addUsage(c *fleet.Call, all *usage, on fleet.Host, told *hostU
 	sees := a.Visibility(c)
 	if told.Containers != nil {
 		// The only error is an engine's refusal, and this engine has answered.
-		rows, _ := a.containers.HostRows(fleet.Answer{Host: on, Body: told.Containers}, wire.Filters{}, positions, nil)
+		rows, _ := a.containers.HostRows(fleet.Answer{Host: on, Body: told.Containers}, wire.Filters{}, true, positions, nil)
 		for _, r := range rows {
 			if sees(r.Owner) {
 				all.containers = append(all.containers, r.Data)

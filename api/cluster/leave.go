@@ -33,7 +33,7 @@ func (a *Cluster) departing(n *ledger.Node, removedWith ...string) protocol.Depa
 		survives := func(c *ledger.Copy) bool {
 			return c.Node != n.Node && !slices.Contains(removedWith, l.NodeName(c.Node))
 		}
-		for _, p := range l.Placed(n.Node) {
+		for _, p := range l.Live(n.Node) {
 			if slices.ContainsFunc(l.PointsOf(p), survives) {
 				d.Copied = append(d.Copied, p.Name)
 			}

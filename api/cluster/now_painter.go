@@ -167,11 +167,11 @@ func (p *painter) readLedger() {
 				h.row.Disk, h.changed = disk, true
 			}
 			if h.node == n && h.role == roles[n.Node] && h.gone == p.Gone(n.Node) &&
-				(l.Index() == p.index || h.buffer == capacity.Buffer && l.StillPlaced(n.Node, h.placed) && sameOwners(l, n, h.given) && unavailableAlike(capacity.GPUs, h.row.unavailable)) {
+				(l.Index() == p.index || h.buffer == capacity.Buffer && l.StillLive(n.Node, h.placed) && sameOwners(l, n, h.given) && unavailableAlike(capacity.GPUs, h.row.unavailable)) {
 				continue
 			}
 			h.node, h.role, h.gone, h.buffer = n, roles[n.Node], p.Gone(n.Node), capacity.Buffer
-			h.placed, h.given, h.row = l.Placed(n.Node), l.UnmanagedOwners(), p.nodeRow(l, n, roles)
+			h.placed, h.given, h.row = l.Live(n.Node), l.UnmanagedOwners(), p.nodeRow(l, n, roles)
 			h.changed, h.urgent = true, 1
 			if h.part != nil {
 				h.urgent = afterNews

@@ -91,7 +91,7 @@ func (a *Cluster) warnOfQuota(things []ledger.Belonging, to string) []string {
 		return nil
 	}
 
-	l, err := ledger.See(a.Cfg.Log, (*ledger.Ledger).Snapshot).Suppose(fleet.Supposed{User: to, Given: things})
+	l, err := ledger.See(a.Cfg.Log, (*ledger.Ledger).Fork).Suppose(fleet.Supposed{User: to, Given: things})
 	if err != nil {
 		return []string{fmt.Sprintf("the GPU quota of %s was not checked: %s", to, err)}
 	}

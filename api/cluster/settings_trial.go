@@ -36,7 +36,7 @@ func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) error {
 	plan := a.planVisibility(s.Visibility)
 	trial.Warnings = slices.Concat(trial.Warnings, plan.Sentences(), a.warnOfSkipped(c.Context(), &s.Settings))
 	configure := ledger.Command{Configure: &s.Settings}
-	l, err := ledger.See(a.Cfg.Log, (*ledger.Ledger).Snapshot).Open()
+	l, err := ledger.See(a.Cfg.Log, (*ledger.Ledger).Fork).Open()
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) error {
 		if _, answered := seen[h.ID]; !answered && trial.Limited && h.Held.Containers > 0 {
 			trial.Silent = append(trial.Silent, h.Name)
 		}
-		for _, p := range l.Placed(h.ID) {
+		for _, p := range l.Live(h.ID) {
 			if is := view.Of(p); is != nil && !p.Rests() && (len(is.Reasons) > 0 || is.Stop != nil && is.Stop.Stage == protocol.StopNoticed) {
 				trial.Touched = append(trial.Touched, protocol.Touched{Name: p.Name, User: p.CountsFor(), Host: h.Name, Standing: *is})
 			}
@@ -136,17 +136,6 @@ func (a *Cluster) warnOfUsersVolumes(names []string) (warnings []string) {
 		}
 	})
 	return warnings
-}
-
-// findAccounts returns the accounts for which containers count.
-func findAccounts(l *ledger.Ledger) map[string]bool {
-	accounts := map[string]bool{}
-	for _, n := range l.Nodes() {
-		for _, p := range l.Placed(n.Node) {
-			accounts[p.Account] = true
-		}
-	}
-	return accounts
 }
 
 // warnOfHardLimits names the containers of each account that is beyond its hard limit.

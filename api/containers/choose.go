@@ -150,8 +150,13 @@ func (a *Containers) withContainer(c *fleet.Call, r *request.Rule, p *ledger.Pla
 	has, sees := map[string]bool{}, a.Visibility(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		counts := countFor(l, p, r)
+		named, _ := l.Resolve(r.Value) // a pattern does not search the archives
 		for _, n := range l.Nodes() {
-			for _, q := range l.Placed(n.Node) {
+			placed := l.Live(n.Node)
+			if named.Placement.IsDormant() && named.Node == n.Node {
+				placed = append(placed, named.Placement)
+			}
+			for _, q := range placed {
 				has[n.Node] = has[n.Node] || sees(q.Owner) && r.Matches(q.Handles()...) && counts(n.Node, q.Container, q)
 			}
 			for _, o := range n.Observed.Containers {

@@ -22,7 +22,7 @@ func (a *Containers) FreePlaces(ctx context.Context, r *ledger.Reserve) {
 	var nodes []string
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, h := range l.Hosts() {
-			if _, may := r.Request.Admits(h); may && l.CouldHold(h.ID, r) && slices.ContainsFunc(l.Placed(h.ID), l.MayRest) {
+			if _, may := r.Request.Admits(h); may && l.CouldHold(h.ID, r) && slices.ContainsFunc(l.Live(h.ID), l.MayRest) {
 				nodes = append(nodes, h.ID)
 			}
 		}

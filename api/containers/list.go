@@ -82,7 +82,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 		if !q.nodes.Admits(one.Name) {
 			continue
 		}
-		list, err := a.HostRows(one, f, q.positions, figures)
+		list, err := a.HostRows(one, f, q.all, q.positions, figures)
 		if err != nil {
 			return err
 		}
@@ -135,7 +135,8 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 // what its engine reports.
 type Holdings struct {
 	Log       ledger.Viewer
-	Placed    map[string]*ledger.Placement // by container, or the placement's own ID
+	Placed    map[string]*ledger.Placement // by container, or the placement's own ID; see find
+	node      string
 	unmanaged []ledger.UnmanagedContainer
 	given     map[string]string // owners of unmanaged containers, by container
 	index     map[string]string // indexes of the host's GPUs, by UUID
@@ -163,10 +164,10 @@ func (a *Containers) ReadPositions() Positions {
 
 // holdings returns what the ledger knows about a node's containers.
 func (a *Containers) holdings(node string, positions Positions, figures *preemptionFigures) *Holdings {
-	held := &Holdings{Log: a.Cfg.Log, Placed: map[string]*ledger.Placement{}, positions: positions, figures: figures}
+	held := &Holdings{Log: a.Cfg.Log, node: node, Placed: map[string]*ledger.Placement{}, positions: positions, figures: figures}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		held.given = l.UnmanagedOwners()
-		for _, p := range l.Placed(node) {
+		for _, p := range l.Live(node) {
 			held.Placed[cmp.Or(p.Container, p.ID)] = p
 		}
 		if n := l.Node(node); n != nil {
@@ -184,6 +185,19 @@ func (a *Containers) holdings(node string, positions Positions, figures *preempt
 		}
 	})
 	return held
+}
+
+// find returns the placement of one of the host's containers, or nil. Placed lacks the dormant members, which few lists have.
+func (h *Holdings) find(container string) *ledger.Placement {
+	if p := h.Placed[container]; p != nil {
+		return p
+	}
+
+	p := ledger.See(h.Log, func(l *ledger.Ledger) *ledger.Placement { return l.PlacementOf(container) })
+	if p == nil || p.Node != h.node || p.Container != container {
+		return nil
+	}
+	return p
 }
 
 // describe returns the status of a present container that the cluster has placed, and what the cluster adds to its row.
@@ -234,7 +248,7 @@ func (h *Holdings) describeUnmanaged(id string, g *sched.Grant) protocol.Contain
 // HostRows returns the rows of one host, with what the cluster adds to them. If the host did not
 // answer, they come from the ledger. The only error is a refusal by the engine, such as one of a
 // filter.
-func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, positions Positions, figures *preemptionFigures) ([]containerRow, error) {
+func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, all bool, positions Positions, figures *preemptionFigures) ([]containerRow, error) {
 	known := a.holdings(one.ID, positions, figures)
 	var list []json.RawMessage
 	if one.Err == nil {
@@ -248,6 +262,11 @@ func (a *Containers) HostRows(one fleet.Answer, f wire.Filters, positions Positi
 		return nil, &ledger.Refusal{Code: ledger.Invalid, Message: refused.Message}
 	}
 	if one.Err != nil {
+		if wantsEnded := all || len(f["status"]) > 0; wantsEnded && !f.NamesCompose() {
+			for _, p := range slices.DeleteFunc(ledger.SeePlaced(a.Cfg.Log, one.ID), func(p *ledger.Placement) bool { return !p.IsDormant() }) {
+				known.Placed[p.Container] = p
+			}
+		}
 		return a.absentRows(one, known, f), nil
 	}
 	known.busy = local.ReadLoads(one.Header)
@@ -305,7 +324,7 @@ func CompleteRow(r []byte, on fleet.Host, known *Holdings, held map[string]*sche
 		out.Add(key, []byte{':'}, value)
 	}
 	var x protocol.ContainerExtra
-	p := known.Placed[done.id]
+	p := known.find(done.id)
 	if p == nil {
 		// This replica may learn some milliseconds late that the container was made.
 		p = known.Placed[wire.Label(labels, engine.LabelPlacement)]
@@ -382,7 +401,7 @@ func bareRow(is *wire.Facts, image string, created int64, x protocol.ContainerEx
 
 // ownerOf returns the owner of a container, or "" if the ledger does not know it.
 func (h *Holdings) ownerOf(container string) string {
-	if p := h.Placed[container]; p != nil {
+	if p := h.find(container); p != nil {
 		return p.Owner
 	}
 	return h.given[container]

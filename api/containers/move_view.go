@@ -161,13 +161,11 @@ func (a *Containers) listMovedEnds(c *fleet.Call, on fleet.Answer, q *listQuery)
 		return nil
 	}
 	ended := map[string]bool{}
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, p := range l.Placed(on.ID) {
-			if end := p.EndBeforeMove(); end != nil && q.admitsEnd(end) {
-				ended[p.ID] = true
-			}
+	for _, p := range ledger.SeePlaced(a.Cfg.Log, on.ID) {
+		if end := p.EndBeforeMove(); end != nil && q.admitsEnd(end) {
+			ended[p.ID] = true
 		}
-	})
+	}
 	if len(ended) == 0 {
 		return nil
 	}
@@ -177,7 +175,7 @@ func (a *Containers) listMovedEnds(c *fleet.Call, on fleet.Answer, q *listQuery)
 	ctx, cancel := context.WithTimeout(c.Context(), decideTimeout)
 	defer cancel()
 	on.Body, on.Err = a.Hosts.Do(ctx, wire.Get, on.ID, c.EnginePath(""), query)
-	rows, _ := a.HostRows(on, f, q.positions, q.figures) // it has accepted the other filters
+	rows, _ := a.HostRows(on, f, true, q.positions, q.figures) // it has accepted the other filters
 	return slices.DeleteFunc(rows, func(r containerRow) bool { return !ended[r.placement] })
 }
 

@@ -43,7 +43,7 @@ func (a *Containers) listStopped(c *fleet.Call, s *fleet.PruneScope) (unused []f
 		}
 		known := a.holdings(one.ID, nil, nil)
 		for _, r := range list {
-			p, owner := known.Placed[r.ID], known.ownerOf(r.ID)
+			p, owner := known.find(r.ID), known.ownerOf(r.ID)
 			isNeeded := func(l *ledger.Ledger) bool {
 				now, labelled := l.PlacementOf(r.ID), l.Placement(r.Labels[engine.LabelPlacement])
 				isBeingMade := mayBeRecreated(labelled) || labelled != nil && !labelled.IsMade()

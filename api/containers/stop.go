@@ -196,7 +196,7 @@ func (a *Containers) findNewer(ctx context.Context, t ledger.Target) (next ledge
 	defer cancel()
 	behind = a.Cfg.Log.Read(ctx) != nil
 	next = a.Refresh(t)
-	if next.Placement == t.Placement || next.Placement.Owner != t.Placement.Owner || next.Placement.IsRestoring() {
+	if next.Placement.Same(t.Placement) || next.Placement.Owner != t.Placement.Owner || next.Placement.IsRestoring() {
 		return t, false, behind
 	}
 	return next, !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsDisplaced(t.Container) }), behind

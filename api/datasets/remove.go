@@ -76,7 +76,7 @@ func (a *Datasets) freeEnded(ctx context.Context, ids []string) {
 	nodes := map[string]bool{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, id := range ids {
-			for _, p := range l.Mounting(id) {
+			for _, p := range l.LiveMounting(id) {
 				if p.NeedsData() {
 					nodes[p.Node] = true
 				}

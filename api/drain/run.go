@@ -136,7 +136,7 @@ func (r *round) startSome(ctx context.Context, working *sync.WaitGroup, tasks []
 	r.Cfg.Log.View(func(l *ledger.Ledger) {
 		for free := r.countFree(l, tasks[0].runs); free > 0 && len(tasks) > 0; tasks = tasks[1:] {
 			t := tasks[0]
-			if _, busy := r.busy[t.ID]; busy || l.Placement(t.ID) != t.Placement || r.attempts[t.ID].at.After(t.planned) {
+			if _, busy := r.busy[t.ID]; busy || !t.Placement.Same(l.Placement(t.ID)) || r.attempts[t.ID].at.After(t.planned) {
 				continue // the next plan knows better
 			}
 			r.busy[t.ID], free = t, free-1
@@ -191,7 +191,7 @@ func (r *round) do(ctx context.Context, t task) outcome {
 		} else if found.Kind != ledger.DrainBlockerRuns && err != nil {
 			found.Why = fleet.ParseSentence(l, err.Error())
 		}
-		isOutdated := err != nil && l.Placement(t.ID) != t.Placement
+		isOutdated := err != nil && !t.Placement.Same(l.Placement(t.ID))
 		isNews = found.Kind != "" && !isKnown(l.DrainBlockerOf(t.Placement).In(r.order), &found) && !isOutdated
 	})
 	if isNews && ctx.Err() == nil {

@@ -71,7 +71,7 @@ func FollowAt(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object, bytes int
 		return at, true
 	}
 	// The members of a sweep have all waited long. Without this, they would take the volume away whenever its host is full.
-	for _, user := range l.UsersOf(o) {
+	for _, user := range l.LiveUsersOf(o) {
 		if user.End != nil {
 			since = later(since, user.End.At)
 		}

@@ -37,7 +37,7 @@ func gpusOf(l *ledger.Ledger, node string) *knownGPUs {
 		o := &n.Observed.Containers[i]
 		k.add(&protocol.CardHolder{ID: o.ID, Name: o.Name, Owner: l.UnmanagedOwners()[o.ID]}, &o.Grant)
 	}
-	for _, p := range l.Placed(node) {
+	for _, p := range l.Live(node) {
 		k.add(&protocol.CardHolder{ID: p.Container, Name: p.Name, Owner: p.Owner, Account: p.Account}, &p.Grant)
 	}
 	for uuid, shares := range k.shares {

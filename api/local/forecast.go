@@ -88,7 +88,7 @@ func (l *Local) forecast(ctx context.Context, asked *ForecastRequest) (answer Fo
 		return answer, err
 	}
 	log := &supposedLog{Log: l.Cfg.Log}
-	if log.state, err = ledger.See(l.Cfg.Log, (*ledger.Ledger).Snapshot).Suppose(asked.Change); err != nil {
+	if log.state, err = ledger.See(l.Cfg.Log, (*ledger.Ledger).Fork).Suppose(asked.Change); err != nil {
 		return answer, err
 	}
 	supposed := &Local{

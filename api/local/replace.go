@@ -16,7 +16,7 @@ func (l *Local) Alone(ctx context.Context, container string) (done func(), err e
 	var p, other *ledger.Placement
 	look := func(lg *ledger.Ledger) {
 		p, other = nil, nil
-		for _, one := range lg.Placed(l.Cfg.Self) {
+		for _, one := range lg.Live(l.Cfg.Self) {
 			if one.Container == container {
 				p, other = one, cmp.Or(lg.Placement(one.Replaces), lg.Successor(one))
 			}

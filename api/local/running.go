@@ -209,7 +209,7 @@ func (l *Local) RunningContainers(ctx context.Context) (ids []string, err error)
 		return nil, err
 	}
 	exists, placed := map[string]bool{}, map[string]bool{}
-	for _, p := range ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) []*ledger.Placement { return lg.Placed(l.Cfg.Self) }) {
+	for _, p := range ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) []*ledger.Placement { return lg.Live(l.Cfg.Self) }) {
 		placed[p.Container] = true
 	}
 	given := ledger.See(l.Cfg.Log, (*ledger.Ledger).UnmanagedOwners)

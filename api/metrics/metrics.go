@@ -108,7 +108,7 @@ func (s *scrape) disks(all []disk.Disk) {
 
 // failovers adds the host's containers that have failover, if there are any.
 func (s *scrape) failovers(l *ledger.Ledger, node string, view status.View) {
-	for _, p := range l.Placed(node) {
+	for _, p := range l.Live(node) {
 		if is := view.Failover(l, p); is != nil {
 			s.add("failover_containers", "Containers of this host that have failover, by whether they are protected.", 1, "state", string(is.State))
 			s.add("failed_over_containers", "Containers of this host that have failed over within the last day.", truth(is.Last != nil && view.Now.Sub(is.Last.At) < ledger.FailoverWindow))

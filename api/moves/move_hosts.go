@@ -104,7 +104,7 @@ func (m *planner) namePortHolders(nodes []string) (reasons []string) {
 			if n := l.Node(node); n != nil {
 				others = slices.Clone(n.Observed.Containers)
 			}
-			for _, p := range l.Placed(node) {
+			for _, p := range l.Live(node) {
 				others = append(others, ledger.UnmanagedContainer{ID: p.Container, Name: p.Name, Grant: p.Grant})
 			}
 		})

@@ -305,7 +305,7 @@ func (p *restorePlan) listContainers() error {
 			all = append(all, l.Followers(old)...)
 		}
 		slices.SortFunc(all, func(a, b *ledger.Placement) int { return cmp.Compare(a.Name, b.Name) })
-		for _, q := range slices.Compact(all) {
+		for _, q := range slices.CompactFunc(all, (*ledger.Placement).Same) {
 			if p.choose.GivesUp(l, q) {
 				p.GivenUp = append(p.GivenUp, q.Name)
 				if l.Placement(q.ID) != nil && !q.Rests() && !p.a.IsMachineSilent(q.Node) {

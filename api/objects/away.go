@@ -31,7 +31,7 @@ func countUsersAway(l *ledger.Ledger, o *ledger.Object) int {
 	if !o.Filled {
 		return 0
 	}
-	return len(slices.DeleteFunc(l.UsersOf(o), func(p *ledger.Placement) bool { return p.Node == o.Home }))
+	return l.CountUsersAway(o)
 }
 
 // findNeededAway returns the names of those of the volumes that are in use although their homes' engines may not see that.

@@ -180,7 +180,7 @@ func (a *Objects) absentObjects(kind ledger.Kind, node string, c *fleet.Call) (r
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, o := range l.Objects(kind) {
 			r := rowOf(o)
-			is := wire.Facts{ID: o.ID, Name: o.Name, Used: len(l.UsersOf(o)) > 0}
+			is := wire.Facts{ID: o.ID, Name: o.Name, Used: len(l.HostsOf(o)) > 0}
 			json.Unmarshal(r["Labels"], &is.Labels) // cannot fail: rowOf wrote them
 			json.Unmarshal(r["Driver"], &is.Driver)
 			if o.Home == node && f.MayMatch(&is) {

@@ -23,7 +23,7 @@ func planTasks(l *ledger.Ledger, progress *ledger.Progress, self string, isGone 
 	tasks := map[string]task{}
 	for _, d := range l.PendingOutputs() {
 		t := task{Collection: progress.PlanCollection(d), version: d}
-		t.isUnwanted = t.IsOrphan && !slices.ContainsFunc(l.Mounting(d.ID), (*ledger.Placement).NeedsData)
+		t.isUnwanted = t.IsOrphan && !slices.ContainsFunc(l.LiveMounting(d.ID), (*ledger.Placement).NeedsData)
 		hasFailed := d.Output.Failure != "" && d.Output.Basis == t.Basis
 		isReadable := len(t.Sources) > 0 && !slices.ContainsFunc(t.Sources, func(p *ledger.Placement) bool { return isGone(p.Node) })
 		if isDue := !hasFailed && (isReadable || t.Failure != ""); !isDue && !t.isUnwanted {

@@ -133,7 +133,7 @@ func (p *plan) reportThings(l *ledger.Ledger) {
 	remembered := rememberedIDs(l)
 	var forgotten []string
 	for _, lost := range p.things.Containers {
-		if was := &lost.Placement; remembered[was.ID] || l.Placement(was.ID) != nil {
+		if was := &lost.Placement; remembered[was.ID] || l.HasPlacement(was.ID) {
 			note(ledger.KindContainer, p.present[was.ID])
 		} else if l.UnmanagedOwners()[was.Container] == "" {
 			forgotten = append(forgotten, was.Name)

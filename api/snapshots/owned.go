@@ -22,7 +22,7 @@ func (p *plan) restoreThings() {
 		return
 	}
 	maps.DeleteFunc(p.stocks, func(host string, _ *stock) bool { return p.nodeNamed(host) == nil }) // it was just removed
-	all := p.saved.AllAsLost()
+	all := p.saved.AllAsLostFor(p.now)
 	renamed := map[string]string{}
 	for _, old := range p.saved.Nodes() {
 		if n := p.match(old); n != nil {
@@ -79,6 +79,9 @@ func (p *plan) restoreContainers(saved []ledger.LostEntry) {
 	byLabel := map[[2]string][]*container.Summary{}
 	for host, s := range p.stocks {
 		for i := range s.containers {
+			if p.now.IsDormant(s.containers[i].ID) {
+				continue
+			}
 			key := [2]string{host, s.containers[i].Labels[engine.LabelPlacement]}
 			if own := p.saved.PlacementOf(s.containers[i].ID); own != nil { // the label of an enlisted container names another
 				key[1] = own.ID
@@ -90,7 +93,7 @@ func (p *plan) restoreContainers(saved []ledger.LostEntry) {
 	var unseen []ledger.LostEntry
 	for _, lost := range saved {
 		was := &lost.Placement
-		if p.now.Placement(was.ID) != nil || p.now.Expired(was.ID) || p.now.Expired(was.Container) || p.own && (!was.IsMade() || remembered[was.ID]) {
+		if p.now.Expired(was.ID) || p.now.Expired(was.Container) || p.own && (!was.IsMade() || remembered[was.ID]) {
 			continue
 		}
 		same := byLabel[[2]string{lost.Host, was.ID}]
@@ -105,13 +108,29 @@ func (p *plan) restoreContainers(saved []ledger.LostEntry) {
 			p.things.Containers, p.present[was.ID] = append(p.things.Containers, p.update(lost, same[at])), true
 		}
 	}
+
+	// Until a host adopts them, the ledger keeps containers unpacked. So a large archive waits for its host in the snapshot.
+	archived := map[string]int{}
+	var postponed []string
 	for _, lost := range unseen {
-		if p.mayTurnUp(lost.Host) {
-			lost.Missing = p.nodeNamed(lost.Host) != nil
-			lost.Quiet = lost.Quiet || p.stocks[lost.Host] != nil // it was probably removed
-			p.things.Containers = append(p.things.Containers, lost)
+		if !p.mayTurnUp(lost.Host) {
+			continue
 		}
+		if lost.Placement.IsDormant() {
+			archived[lost.Host]++
+			if archived[lost.Host] > roundSize {
+				postponed = append(postponed, lost.Host)
+				continue
+			}
+		}
+
+		lost.Missing = p.nodeNamed(lost.Host) != nil
+		lost.Quiet = lost.Quiet || p.stocks[lost.Host] != nil // it was probably removed
+		p.things.Containers = append(p.things.Containers, lost)
 	}
+
+	slices.Sort(postponed)
+	p.warn("only some of the ended jobs of these hosts were restored: %s; restore the snapshot again when the hosts have joined", slices.Compact(postponed))
 }
 
 func rememberedIDs(l *ledger.Ledger) map[string]bool {

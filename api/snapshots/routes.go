@@ -19,8 +19,8 @@ import (
 	"ddocker/protocol"
 )
 
-// MaxSize bounds a snapshot file, in bytes.
-const MaxSize = 256 << 20
+// MaxSize bounds a snapshot file, in bytes. It is enough for two million archived members.
+const MaxSize = 1 << 30
 
 type snapshots struct{ *fleet.Fleet }
 

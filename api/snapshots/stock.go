@@ -91,7 +91,13 @@ func (a snapshots) checkLabels(ctx context.Context, node string, s *stock, saved
 	images := map[string]*image{} // nil: not readable
 	for _, c := range s.containers {
 		label := c.Labels[engine.LabelPlacement]
-		known := func(l *ledger.Ledger) bool { p := l.Placement(label); return p != nil && p.Container == c.ID }
+		known := func(l *ledger.Ledger) bool {
+			if l.IsDormant(c.ID) {
+				return true
+			}
+			p := l.Placement(label)
+			return p != nil && p.Container == c.ID
+		}
 		if label == "" || known(saved) || ledger.See(a.Cfg.Log, known) {
 			continue
 		}

@@ -50,7 +50,7 @@ func NewStandings(l *ledger.Ledger, running Runs, now time.Time) *Standings {
 func (v *Standings) All() map[string]*protocol.Standing {
 	all := map[string]*protocol.Standing{}
 	for _, h := range v.ledger.Hosts() {
-		for _, p := range v.ledger.Placed(h.ID) {
+		for _, p := range v.ledger.Live(h.ID) {
 			if s := v.Of(p); s != nil {
 				all[p.ID] = s
 			}

@@ -136,7 +136,7 @@ func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owne
 		weight int64
 	}
 	var list []holder
-	placed := l.Placed(h.ID)
+	placed := l.Live(h.ID)
 	for _, o := range l.Node(h.ID).Observed.Containers { // made outside the cluster
 		placed = append(slices.Clip(placed), &ledger.Placement{Name: o.Name, Container: o.ID, Grant: o.Grant})
 	}

@@ -71,8 +71,8 @@ func (p *Placement) HasArchivedCode() bool { return p.Archive != nil && p.Archiv
 
 // MemberWithCodeOn returns a member on the node that was made of the code image with this ID, or nil. Dormant members come last.
 func (l *Ledger) MemberWithCodeOn(node, id string) *Placement {
-	for _, p := range append(l.Live(node), l.Placed(node)...) {
-		if p.Job != nil && p.ImageID == id && IsCodeName(p.Image) {
+	for _, p := range slices.Concat(l.Live(node), sortByID(l.unpackedDormant(node)), l.packed.list(term{termCode, id})) {
+		if p.Node == node && p.Job != nil && p.ImageID == id && IsCodeName(p.Image) {
 			return p
 		}
 	}
@@ -108,7 +108,12 @@ func (l *Ledger) CodeUses() map[string]time.Time {
 		}
 	}
 	for _, p := range l.placements {
-		useAll(p)
+		if !p.IsDormant() {
+			useAll(p)
+		}
+	}
+	for needed := range l.dormantImages() {
+		use(needed.image, time.Time{})
 	}
 	for i := range l.lost {
 		if !l.lost[i].Quiet {

@@ -180,10 +180,10 @@ func askEverything(t *rapid.T, l *Ledger) map[string]string {
 		ask(job, l.HasJob(job), l.Members(job), l.GangNamed(job), l.HasMemberWithCode("ann", "code-"+job), l.NameTaken(job+"-1"))
 	}
 	for _, o := range l.allObjects() {
-		ask(o.Name, l.UsersOf(o), l.LiveUsersOf(o), l.HostsOf(o))
+		ask(o.Name, l.UsersOf(o), len(l.LiveUsersOf(o)), l.HostsOf(o))
 	}
 	for _, d := range l.allDatasets() {
-		ask(d.ID, l.Mounting(d.ID), l.LiveMounting(d.ID))
+		ask(d.ID, l.Mounting(d.ID), len(l.LiveMounting(d.ID)))
 	}
 
 	for _, node := range l.NodeIDs() {
@@ -269,12 +269,15 @@ func TestThousandsOfArchivedMembers(t *testing.T) {
 	})
 
 	t.Run("keep their owners when their host is removed", func(t *testing.T) {
-		adopt, want := &Adopt{Node: "n1"}, l.CountJobs()["ann"]
+		var returned []Returned
+		want := l.CountJobs()["ann"]
 		for _, p := range l.Placed("n0") {
-			adopt.Containers = append(adopt.Containers, Returned{ContainerRef: ContainerRef{p.ID, p.Container}, Name: p.Name})
+			returned = append(returned, Returned{ContainerRef: ContainerRef{p.ID, p.Container}, Name: p.Name})
 		}
 		applyQuickly(t, l, Command{Remove: &Remove{Node: "n0"}})
-		applyQuickly(t, l, Command{Adopt: adopt})
+		for part := range slices.Chunk(returned, 128) {
+			applyQuickly(t, l, Command{Adopt: &Adopt{Node: "n1", Containers: part}})
+		}
 		if got := l.CountJobs()["ann"]; got != want || l.CountDormant("n1") <= maxLost {
 			t.Errorf("ann has %d of %d jobs, and %d are dormant", got, want, l.CountDormant("n1"))
 		}

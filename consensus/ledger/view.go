@@ -59,10 +59,14 @@ func (l *Ledger) Nodes() []*Node {
 func (l *Ledger) NodeIDs() []string { return slices.Sorted(maps.Keys(l.nodes)) }
 
 // Placed returns the placements on a node, by ID. It decodes the dormant ones, so everyday work uses [Ledger.Live].
-func (l *Ledger) Placed(node string) []*Placement { return l.PlacedLater(node)() }
+func (l *Ledger) Placed(node string) []*Placement { return l.placedLater(node)() }
 
-// PlacedLater returns a function for the present result of [Ledger.Placed]. That does the decoding, and needs no lock.
-func (l *Ledger) PlacedLater(node string) func() []*Placement {
+// SeePlaced is [Ledger.Placed], but decodes after the view, so that no entry of the log waits for that.
+func SeePlaced(v Viewer, node string) []*Placement {
+	return See(v, func(l *Ledger) func() []*Placement { return l.placedLater(node) })()
+}
+
+func (l *Ledger) placedLater(node string) func() []*Placement {
 	var unpacked []*Placement
 	var packed []packedMember
 	if n := l.nodes[node]; n != nil {

@@ -59,7 +59,7 @@ func join(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
 		owner := cmp.Or(l.UnmanagedOwners()[o.ID], Outside)
 		m.hold(&o.Grant, owner, owner, o.Name, "")
 	}
-	for _, p := range l.Placed(node) {
+	for _, p := range l.Live(node) {
 		user := cmp.Or(p.CountsFor(), Outside)
 		m.hold(&p.Grant, user, cmp.Or(p.Owner, Outside), p.Name, p.Container)
 		if p.Waits() {

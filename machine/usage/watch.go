@@ -123,8 +123,8 @@ func (w *watch) listPlaced() []*ledger.Placement {
 	placed := w.placed
 	w.mu.Unlock()
 	w.view(func(l *ledger.Ledger) {
-		if !l.StillPlaced(w.node, placed) {
-			placed = l.Placed(w.node)
+		if !l.StillLive(w.node, placed) {
+			placed = l.Live(w.node)
 		}
 	})
 	return placed

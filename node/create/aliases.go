@@ -82,7 +82,7 @@ func (n *Creator) SettleAliases(ctx context.Context, list []engine.Container) (w
 		return false // nothing could be checked yet
 	}
 	_, err := n.Cfg.Engine.ChangeAliases(ctx, driver, func(all cdi.Aliases) {
-		n.Cfg.Log.View(func(l *ledger.Ledger) { n.agreeOnAliases(all, l.Placed(n.Cfg.ID), list) })
+		n.Cfg.Log.View(func(l *ledger.Ledger) { n.agreeOnAliases(all, l.Live(n.Cfg.ID), list) })
 	})
 	if err != nil {
 		if !errors.Is(err, engine.ErrNoAliases) {

@@ -48,7 +48,7 @@ func (n *Creator) PendingPlacements(placed []*ledger.Placement, now time.Time) (
 func (n *Creator) Unsettled() bool {
 	var waiting []string
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, p := range l.Placed(n.Cfg.ID) {
+		for _, p := range l.Live(n.Cfg.ID) {
 			if !p.IsMade() {
 				waiting = append(waiting, p.ID)
 			}

@@ -149,7 +149,7 @@ func (n *Inventory) viewGPUs() *gpuView {
 			o := &m.Observed.Containers[i]
 			hold(o.ID, o.Name, &o.Grant)
 		}
-		for _, p := range l.Placed(n.Cfg.ID) {
+		for _, p := range l.Live(n.Cfg.ID) {
 			hold(p.Container, p.Name, &p.Grant) // under "" where it is not confirmed yet
 			v.placed[p.Container] = true
 			v.granted[p.Container] = len(p.Place().GPUs) > 0

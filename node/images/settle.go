@@ -110,7 +110,8 @@ func (n *Images) namingNow(ctx context.Context, have *Stock) (LocalNames, error)
 		now.Used[have.ID(c.ImageID)] = true
 	}
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, p := range l.Placed(n.Cfg.ID) {
+		maps.Copy(now.Used, l.ArchiveImages(n.Cfg.ID))
+		for _, p := range l.Live(n.Cfg.ID) {
 			for _, id := range p.Mounted {
 				now.Used[id] = true
 			}

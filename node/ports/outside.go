@@ -42,7 +42,7 @@ func (n *Ports) Outside(theirs []ledger.UnmanagedContainer) (o ledger.Observe, e
 	wanted := n.refusedPorts()
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		granted := bound{}
-		for _, p := range l.Placed(n.Cfg.ID) {
+		for _, p := range l.Live(n.Cfg.ID) {
 			granted.add(&p.Grant)
 		}
 		if m := l.Node(n.Cfg.ID); m != nil {

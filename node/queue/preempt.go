@@ -228,5 +228,5 @@ func hasOutcome(p *ledger.Placement) bool { return p.Gang() != nil && p.Gang().O
 // isVacating reports whether a container leaves a node in any case, or for another queue entry than w.
 func (p *planner) isVacating(node string, w *ledger.Placement) bool {
 	leaves := p.l.Vacancy(node, w).Leaves
-	return p.Alive(node) && slices.ContainsFunc(p.l.Placed(node), leaves)
+	return p.Alive(node) && slices.ContainsFunc(p.l.Live(node), leaves)
 }

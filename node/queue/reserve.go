@@ -218,7 +218,7 @@ func (s *reserver) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 	}
 	hasGPUs := w.WantsGPUs() && w.Gang() == nil && lackedGPUs == 0
 	stays, members := map[string]stay{}, sched.GPUCount(0)
-	for _, p := range s.l.Placed(h.ID) {
+	for _, p := range s.l.Live(h.ID) {
 		if stays[p.ID] = s.judgeStay(p, w); stays[p.ID] == stayPreemptible {
 			d.awaited -= p.Grant.CountGPUs()
 		} else if isOfSweep(p) {

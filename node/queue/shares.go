@@ -45,7 +45,7 @@ func (s *reserver) planGPUs(queue []*ledger.Placement, fitsOn []string) (entry s
 func (s *reserver) surveyGrants() (hasShares bool, jobs map[string][]*ledger.Placement) {
 	jobs = map[string][]*ledger.Placement{}
 	for _, h := range s.l.Hosts() {
-		for _, p := range s.l.Placed(h.ID) {
+		for _, p := range s.l.Live(h.ID) {
 			hasShares = hasShares || !p.Grant.Share.IsZero()
 			if p.Job != nil && len(p.Grant.GPUs) > 0 {
 				jobs[p.CountsFor()] = append(jobs[p.CountsFor()], p)
@@ -109,7 +109,7 @@ func (s *reserver) chooseGPUs(w *ledger.Placement) []string {
 
 // judgeGPUs returns the best GPUs of a host for an entry, and false if emptying them would not let it start.
 func (s *reserver) judgeGPUs(w *ledger.Placement, h *sched.Host) (emptying, bool) {
-	placed := s.l.Placed(h.ID)
+	placed := s.l.Live(h.ID)
 	stays := map[string]stay{}
 	for _, p := range placed {
 		stays[p.ID] = s.judgeStay(p, w)

@@ -199,7 +199,7 @@ func (p *planner) listCandidatesOn(w *ledger.Placement, node string) []*candidat
 	vacancy := p.l.WidestVacancy(node, w)
 	var candidates []*candidate
 	covered := p.quotas.CoversAfter(w, nil) // otherwise only its owner's idle containers go for it
-	for _, v := range p.l.Placed(node) {
+	for _, v := range p.l.Live(node) {
 		if v.State() == ledger.StateHolding && !vacancy.Leaves(v) && (covered || slices.Contains(p.findIdle(w.CountsFor()), v)) {
 			if c := p.findCandidate(w, v); c != nil {
 				candidates = append(candidates, c)

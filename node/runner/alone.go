@@ -161,7 +161,7 @@ func (n *Runners) checkUnused(p *ledger.Placement) error {
 	}
 	others := map[string]*ledger.Placement{}
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, other := range l.Placed(n.Cfg.ID) {
+		for _, other := range l.Live(n.Cfg.ID) {
 			if other.ID != p.ID && (other.Rests() || !other.Woke.IsZero()) { // all others run on what they were granted
 				others[other.Container] = other
 			}

@@ -202,7 +202,7 @@ func (n *Runners) stepInTurn(r *runner) (action Action, next time.Time) {
 		return CatchUp, l.Now
 	}
 	// The same action for the same placement has failed, or has had no effect.
-	if again := r.last.at.Add(host.LookEvery); r.last.action == action && r.last.placement == l.Placement && l.Now.Before(again) {
+	if again := r.last.at.Add(host.LookEvery); r.last.action == action && r.last.placement.Same(l.Placement) && l.Now.Before(again) {
 		return Nothing, again
 	}
 	n.act(r, l, action)

@@ -18,7 +18,7 @@ const lastCall = 15 * time.Minute
 func listDrained(l *ledger.Ledger, r Reader, now time.Time) (list []Notice) {
 	places := map[string]int{} // in list, by topic
 	for _, node := range l.NodeIDs() {
-		for _, p := range l.Placed(node) {
+		for _, p := range l.Live(node) {
 			if p.DrainBlocker == nil && p.Migrated == nil || !r.Gets(p.Owner) {
 				continue
 			}

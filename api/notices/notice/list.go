@@ -32,7 +32,7 @@ func List(l *ledger.Ledger, ended []protocol.Job, r Reader, now time.Time) (list
 		hasEnded[ended[i].Name] = ended[i].Blocked == nil
 	}
 	for _, node := range l.NodeIDs() {
-		for _, p := range l.Placed(node) {
+		for _, p := range l.Live(node) {
 			if r.Gets(p.Owner) && (p.Job == nil || !hasEnded[p.Job.Name]) {
 				s := status.OfPlacement(l, p)
 				list = append(list, slices.Concat(tellDispatched(l, p), tellPreempting(l, p, r, now), tellPreempted(&s, r), tellFailure(&s), tellBackupFailure(l, p, now), tellFailover(l, &s))...)

@@ -59,7 +59,7 @@ func listOverusedGPUs(l *ledger.Ledger, r Reader) (list []Notice) {
 			}
 
 			isTold := map[string]bool{}
-			for _, p := range l.Placed(node) {
+			for _, p := range l.Live(node) {
 				if !slices.Contains(p.Grant.GPUs, gpu.UUID) || !r.Gets(p.Owner) || isTold[p.Owner] {
 					continue
 				}
