@@ -33,7 +33,7 @@ type itemList struct {
 // listItems returns the items that the caller may see, largest first. Disks are in the order of the answers.
 func (a *Cluster) listItems(c *fleet.Call, answers []fleet.Answer, disks []hostDisk) (list []protocol.DiskItem) {
 	who, all := a.Who(c), itemList{sees: a.Visibility(c), items: map[itemKey]*protocol.DiskItem{}}
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
+	ledger.ViewHistory(a.Cfg.Log, func(l *ledger.Ledger) {
 		all.ledger, all.volumeNames = l, who.VolumeNames(l)
 		all.addJobs()
 		all.addDatasets(who, answers, disks)

@@ -22,8 +22,8 @@ const handOverTime = 5 * time.Second
 // departing returns what the cluster would lose with a node.
 func (a *Cluster) departing(n *ledger.Node, removedWith ...string) protocol.Departure {
 	d := protocol.Departure{Node: n.Name, Role: a.roles()[n.Node], Containers: []protocol.PlacedContainer{}, Networks: []string{}, Volumes: []string{}, Images: []string{}}
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		d.Containers = append(placementRows(l, n), unmanagedRows(l, n)...)
+	ledger.ViewHistory(a.Cfg.Log, func(l *ledger.Ledger) {
+		d.Containers = append(placementRows(l.Placed(n.Node)), unmanagedRows(l, n)...)
 		for _, old := range l.Records(ledger.Stranded) {
 			if old.Host == n.Name { // no list has it, but its files are there
 				d.Containers = append(d.Containers, protocol.PlacedContainer{Name: ledger.NameWithHost(old.Name, old.Host)})

@@ -189,12 +189,11 @@ func (a *Cluster) inspectNode(w http.ResponseWriter, c *fleet.Call) error {
 	roles := a.roles()
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		row = a.nodeRow(l, n, roles)
-		d.Placements = placementRows(l, n)
 	})
 	if a.OnlyOwn(c) {
 		row.hideNames()
 	}
-	d.Node = row.Node
+	d.Node, d.Placements = row.Node, placementRows(ledger.SeePlaced(a.Cfg.Log, n.Node))
 	sees := a.Visibility(c)
 	hides := func(r protocol.PlacedContainer) bool { return !sees(r.Owner) }
 	d.Placements, d.Unmanaged = slices.DeleteFunc(d.Placements, hides), slices.DeleteFunc(d.Unmanaged, hides)
@@ -203,9 +202,9 @@ func (a *Cluster) inspectNode(w http.ResponseWriter, c *fleet.Call) error {
 }
 
 // placementRows returns the containers that the cluster placed on the node, by name.
-func placementRows(l *ledger.Ledger, n *ledger.Node) []protocol.PlacedContainer {
+func placementRows(placed []*ledger.Placement) []protocol.PlacedContainer {
 	rows := []protocol.PlacedContainer{}
-	for _, p := range l.Placed(n.Node) {
+	for _, p := range placed {
 		rows = append(rows, protocol.PlacedContainer{Name: p.Name, ID: p.Container, Owner: p.Owner, Type: request.TypeWords(p.Place(), p.Request.GPUs)})
 	}
 	slices.SortFunc(rows, func(a, b protocol.PlacedContainer) int { return strings.Compare(a.Name, b.Name) })

@@ -78,11 +78,8 @@ func (p *purge) isImageNeeded(l *ledger.Ledger, id string) bool {
 	needs := func(user *ledger.Placement) bool { return user != nil && !p.removed[plans.Container(l, user).ID] }
 	for _, n := range l.Nodes() {
 		users := l.SelectOn(n.Node, func(user *ledger.Placement) bool { return user.UsesImage(id) })
-		if l.ArchiveImages(n.Node)[id] {
-			users = slices.DeleteFunc(l.Placed(n.Node), func(user *ledger.Placement) bool { return !user.UsesImage(id) })
-		}
 		isUsedOutside := slices.ContainsFunc(n.Observed.Containers, func(c ledger.UnmanagedContainer) bool { return c.ImageID == id && !p.removed[c.ID] })
-		if isUsedOutside || slices.ContainsFunc(users, needs) || needs(l.CopyOnImage(n.Node, id)) {
+		if isUsedOutside || l.ArchiveNeeds(n.Node, id, p.removed) || slices.ContainsFunc(users, needs) || needs(l.CopyOnImage(n.Node, id)) {
 			return true
 		}
 	}

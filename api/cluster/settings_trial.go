@@ -99,7 +99,7 @@ func (a *Cluster) warnOfSettings(s *request.SettingsFile) []string {
 	for _, tie := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []request.OptionTie { return request.FindOptionTies(l, s.Settings) }) {
 		warnings = append(warnings, tie.Problem+": "+tie.Advice)
 	}
-	strangers, accounts := 0, ledger.See(a.Cfg.Log, findAccounts)
+	strangers, accounts := 0, ledger.See(a.Cfg.Log, (*ledger.Ledger).Accounts)
 	for _, user := range slices.Sorted(maps.Keys(s.Limits)) {
 		if user == settings.Everybody || accounts[user] {
 			continue

@@ -381,9 +381,9 @@ func (l *Ledger) rename(c *Rename) Result {
 	if r := l.nameTaken(c.Name, c.Placement); r != nil {
 		return Result{Refusal: r}
 	}
+	l.unpack(old.ID)
 	p := *old
 	p.Name = c.Name
-	l.unpack(p.ID)
 	delete(l.names, old.Name)
 	l.names[p.Name] = p.ID
 	return l.replace(&p)

@@ -241,7 +241,7 @@ type RemoveDataset struct {
 // RefuseDatasetsInUse returns a refusal if a container needs one of the versions.
 func (l *Ledger) RefuseDatasetsInUse(ids []string) *Refusal {
 	for _, id := range ids {
-		for _, p := range l.Mounting(id) {
+		for _, p := range l.LiveMounting(id) {
 			if d := l.Dataset(id); d != nil && p.NeedsData() {
 				return Refuse(Conflict, Sentencef("dataset %s is in use by %s: try again when that has ended",
 					d.Ref().String(), NameContainer("container "+p.Name, p.Owner)))

@@ -122,7 +122,7 @@ func (l *Ledger) CheckEvictCopy(c *EvictCopy) *Refusal {
 	if d.StateOn(c.Node) == NoCopy {
 		return refuse(Unknown, datasetGoneWords, c.ID).Refusal
 	}
-	if slices.ContainsFunc(l.Mounting(c.ID), func(p *Placement) bool { return p.needsDataOn(c.Node) }) {
+	if slices.ContainsFunc(l.LiveMounting(c.ID), func(p *Placement) bool { return p.needsDataOn(c.Node) }) {
 		return refuse(Conflict, "a container needs dataset %s on host %s", d.Ref(), l.NodeName(c.Node)).Refusal
 	}
 	others := 0

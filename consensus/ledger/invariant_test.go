@@ -234,6 +234,7 @@ func summed(t fataler, l *Ledger) {
 // placements had.
 func spared(t fataler, n *Node, resting []*Placement, want sched.Held) {
 	t.Helper()
+	resting = slices.DeleteFunc(slices.Clone(resting), func(p *Placement) bool { return p.Archive != nil })
 	if len(resting) == 0 {
 		if n.spared != nil {
 			t.Fatalf("%s spares something for nothing", n.Name)

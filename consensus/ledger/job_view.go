@@ -75,6 +75,12 @@ func (l *Ledger) ArchiveImages(node string) map[string]bool {
 	return ids
 }
 
+// ArchiveNeeds reports whether a dormant member on a node needs an image, other than the containers with the ignored IDs.
+func (l *Ledger) ArchiveNeeds(node, image string, ignored map[string]bool) bool {
+	packed, _ := l.packed.findImageUser(node, image, ignored)
+	return packed != "" || slices.ContainsFunc(l.unpackedDormant(node), func(p *Placement) bool { return p.UsesImage(image) && !ignored[p.Container] })
+}
+
 // HasJob reports whether a job has a member that is not lost. [Ledger.Members] returns them.
 func (l *Ledger) HasJob(name string) bool {
 	for range l.packed.membersOf(name) {

@@ -125,3 +125,16 @@ func (f Fork) Open() (*Ledger, error) {
 	l.packed, l.uses = f.packed, f.uses
 	return l, err
 }
+
+// ViewHistory is a view for work that decodes all packed members. If that takes long, look gets a separate ledger, so that no
+// entry of the log waits for it.
+func ViewHistory(v Viewer, look func(*Ledger)) {
+	const many = 2000 // a tenth of a second
+	if See(v, func(l *Ledger) bool { return len(l.packed.members) > many }) {
+		if l, err := See(v, (*Ledger).Fork).Open(); err == nil {
+			look(l)
+			return
+		}
+	}
+	v.View(look)
+}

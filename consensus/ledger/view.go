@@ -59,27 +59,23 @@ func (l *Ledger) Nodes() []*Node {
 func (l *Ledger) NodeIDs() []string { return slices.Sorted(maps.Keys(l.nodes)) }
 
 // Placed returns the placements on a node, by ID. It decodes the dormant ones, so everyday work uses [Ledger.Live].
-func (l *Ledger) Placed(node string) []*Placement { return l.placedLater(node)() }
+func (l *Ledger) Placed(node string) []*Placement {
+	n := l.nodes[node]
+	if n == nil {
+		return nil
+	}
 
-// SeePlaced is [Ledger.Placed], but decodes after the view, so that no entry of the log waits for that.
-func SeePlaced(v Viewer, node string) []*Placement {
-	return See(v, func(l *Ledger) func() []*Placement { return l.placedLater(node) })()
+	list := slices.Collect(maps.Values(n.held))
+	for m := range l.packed.on(node) {
+		list = append(list, m.decode())
+	}
+	return sortByID(list)
 }
 
-func (l *Ledger) placedLater(node string) func() []*Placement {
-	var unpacked []*Placement
-	var packed []packedMember
-	if n := l.nodes[node]; n != nil {
-		unpacked, packed = slices.Collect(maps.Values(n.held)), slices.Collect(l.packed.on(node))
-	}
-
-	return func() []*Placement {
-		list := slices.Clone(unpacked)
-		for _, m := range packed {
-			list = append(list, m.decode())
-		}
-		return sortByID(list)
-	}
+// SeePlaced is [Ledger.Placed] in a [ViewHistory].
+func SeePlaced(v Viewer, node string) (list []*Placement) {
+	ViewHistory(v, func(l *Ledger) { list = l.Placed(node) })
+	return list
 }
 
 // StillLive reports whether [Ledger.Live] would return the same as it did before, at less cost.

@@ -132,6 +132,7 @@ const (
 	rowGrowth   = "data-growth"
 	rowFailover = "failover"
 	rowDisk     = "disk"
+	rowHistory  = "history"
 	rowEnded    = "ended"
 	rowWeek     = "week"
 	rowTurns    = "turns"
@@ -158,7 +159,7 @@ var (
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
 		[]string{rowScrape, rowSubmit, rowJobs, rowMoves, rowVolume, rowPoints, rowRound, rowData, rowDataFan, rowGrowth, rowFailover, rowDisk},
 		onAged, []string{rowAgedDisk},
-		[]string{rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowQueue, rowEnded, rowWeek, rowTurns})
+		[]string{rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowQueue, rowEnded, rowHistory, rowWeek, rowTurns})
 )
 
 // size returns the size of a job: the small one if the run only shows that the rows work.
@@ -205,6 +206,7 @@ func (b *bench) run(ctx context.Context) (err error) {
 	b.measure(ctx, rowGPUPs, b.gpuPs)
 	b.measure(ctx, rowQueue, b.queue)
 	b.measure(ctx, rowEnded, b.ended)
+	b.measure(ctx, rowHistory, b.history)
 	b.measure(ctx, rowWeek, b.week)
 	b.measure(ctx, rowTurns, b.turns)
 	if len(b.failed) > 0 {

@@ -23,7 +23,7 @@ import (
 
 const (
 	// snapshotLimit is the size of the largest snapshot that an agent restores, in bytes.
-	snapshotLimit = 256 << 20
+	snapshotLimit = 1 << 30
 )
 
 func newSnapshot(a *command.App) *cobra.Command {

@@ -50,7 +50,7 @@ func TestAnInputPastItsLimitIsNotRead(t *testing.T) {
 		t.Errorf("it has read %d bytes: %v", at, err)
 	}
 	g := clitest.NewAgent(t)
-	g.Runs(t, "", "raft", "snapshot", "restore", "-y", file.Name()).Wants(t, 1, "", "is larger than 256MiB, which is the limit for a snapshot")
+	g.Runs(t, "", "raft", "snapshot", "restore", "-y", file.Name()).Wants(t, 1, "", "is larger than 1GiB, which is the limit for a snapshot")
 	if len(g.Changes()) > 0 {
 		t.Errorf("it did %v", g.Changes())
 	}
@@ -59,12 +59,18 @@ func TestAnInputPastItsLimitIsNotRead(t *testing.T) {
 // A ledger that is cut off would be no backup. What was saved before stays.
 func TestASnapshotThatIsTooLargeIsNotSaved(t *testing.T) {
 	g := clitest.NewAgent(t)
-	g.Answers("GET /ddocker/raft/snapshot", http.StatusOK, strings.Repeat("x", cluster.SnapshotLimit+1))
+	g.HandleFunc("GET /ddocker/raft/snapshot", func(w http.ResponseWriter, _ *http.Request) {
+		part := make([]byte, 1<<20)
+		for range cluster.SnapshotLimit / len(part) {
+			w.Write(part)
+		}
+		w.Write(part[:1])
+	})
 	file := filepath.Join(t.TempDir(), "saved")
 	if err := os.WriteFile(file, []byte("older"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	g.Runs(t, "", "raft", "snapshot", "save", file).Wants(t, 1, "", "larger than 256MiB")
+	g.Runs(t, "", "raft", "snapshot", "save", file).Wants(t, 1, "", "larger than 1GiB")
 	if text, err := os.ReadFile(file); err != nil || string(text) != "older" {
 		t.Errorf("the older file has %d bytes, %v", len(text), err)
 	}
