@@ -57,9 +57,10 @@ func (a *agent) buildFiles(disks files.Disks) {
 	a.data = dataset.New(dataset.Config{Self: a.ID.NodeID(), Name: a.Cfg.Name, Disks: disks, Room: a.room, Peer: peer, Logger: a.Cfg.Logger})
 	a.files = files.New(files.Config{
 		Self: a.ID.NodeID(), Name: a.Cfg.Name, Dir: filepath.Join(a.Cfg.DataDir, dirStages),
-		Inspect: a.engine.Inspect, ImageID: a.library.ConfigID, Disks: disks, Room: a.room, Ballast: a.Cfg.Disks == nil,
+		Inspect: a.engine.Inspect, Disks: disks, Room: a.room, Ballast: a.Cfg.Disks == nil,
 		Peer: peer, Crash: a.Cfg.Crash, Logger: a.Cfg.Logger,
-		Pauser: a.engine, OnDamage: func() { a.node.Kick() },
+		ImageID: func(ctx context.Context, own string) (string, error) { return a.node.Images.IdentifyArchived(ctx, own) },
+		Pauser:  a.engine, OnDamage: func() { a.node.Kick() },
 		CheckPause: func(ctx context.Context, from files.Source, writers []string) error {
 			return a.node.CheckPause(ctx, from, writers)
 		},

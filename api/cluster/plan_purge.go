@@ -83,5 +83,5 @@ func (p *purge) isImageNeeded(l *ledger.Ledger, id string) bool {
 			return true
 		}
 	}
-	return false
+	return slices.ContainsFunc(l.ArchivedWithCode(id), needs)
 }

@@ -2,6 +2,7 @@ package images
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
 	"ddocker/machine/files"
 	"ddocker/machine/image"
 	"ddocker/protocol"
@@ -97,6 +99,10 @@ func (a *Images) findCode(w http.ResponseWriter, c *fleet.Call) error {
 // hasCode reports whether the name is the caller's, and a host confirms that it has the image. It renews the name, so that
 // the image stays until the caller has created its containers.
 func (a *Images) hasCode(c *fleet.Call, name string) bool {
+	if members := a.findArchivedCode(name); len(members) > 0 && a.reviveCode(c.Context(), members) != nil {
+		return false
+	}
+
 	i := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Image { return l.Image(name) })
 	if i == nil || i.ID == "" || i.Owner != a.Who(c).Name {
 		return false
@@ -106,6 +112,28 @@ func (a *Images) hasCode(c *fleet.Call, name string) bool {
 		_, err = a.Decide(c.Context(), ledger.Command{NameImage: &ledger.NameImage{Image: ledger.Image{Name: name, ID: i.ID}, Renew: true}})
 	}
 	return err == nil
+}
+
+func (a *Images) findArchivedCode(ref string) []*ledger.Placement {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.FindArchivedCode(ref) })
+}
+
+// reviveCode makes a host of these archived members bring their image back into the cluster.
+func (a *Images) reviveCode(ctx context.Context, members []*ledger.Placement) error {
+	first := members[0]
+	err := fmt.Errorf(`it is in the archive of host %s, which does not answer: see "ddocker nodes"`, a.Hosts.Name(first.Node))
+	isAsked := map[string]bool{}
+	for _, p := range members {
+		if isAsked[p.Node] || !a.Hosts.Answers(p.Node) {
+			continue
+		}
+		isAsked[p.Node] = true
+
+		if err = a.CopyImageFor(ctx, p.Node, p.ImageID, p.Image, disk.ForCode); err == nil {
+			return a.Cfg.Log.Read(ctx)
+		}
+	}
+	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("image %s is not available: %v", first.Image, err)}
 }
 
 // listCodeHosts returns at least one host that has the base and can add a layer to it, this host first.

@@ -89,6 +89,12 @@ func (a *Images) findInLedger(ctx context.Context, ref string) (ledger.FoundImag
 	if refusal != nil && refusal.Code == ledger.Unknown && a.Cfg.Log.Read(ctx) == nil {
 		found, refusal = a.imageInLedger(ref)
 	}
+	if members := a.findArchivedCode(ref); len(members) > 0 {
+		if err := a.reviveCode(ctx, members); err != nil {
+			return ledger.FoundImage{}, err
+		}
+		found, refusal = a.imageInLedger(ref)
+	}
 	if refusal != nil {
 		return found, refusal
 	}
@@ -272,6 +278,8 @@ func (a *Images) ResolveAncestorFilter(f wire.Filters) {
 	for i, ref := range f["ancestor"] {
 		if found, refusal := a.imageInLedger(ref); refusal == nil {
 			f["ancestor"][i] = found.ID
+		} else if members := a.findArchivedCode(ref); len(members) > 0 {
+			f["ancestor"][i] = members[0].ImageID
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 var (
 	codeName = regexp.MustCompile(`^code\.ddocker/[a-z0-9-]+:[0-9a-f]{16}$`)
 	baseName = regexp.MustCompile(`^code\.ddocker/archive/base:[0-9a-f]{16}$`)
+	longID   = regexp.MustCompile(`^sha256:[0-9a-f]{12,64}$`)
 	nameWord = regexp.MustCompile(`[a-z0-9]+`)
 )
 
@@ -28,6 +29,9 @@ func (l *Ledger) CodeName(owner, content string) string {
 	for try := 0; ; try++ {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", owner, content, try))
 		name := protocol.CodePrefix + fmt.Sprintf("%s:%x", words, sum[:8])
+		if archived := l.FindArchivedCode(name); len(archived) > 0 && archived[0].Owner != owner {
+			continue
+		}
 		if i := l.images[name]; i == nil || i.Owner == owner && i.ID != "" {
 			return name
 		}
@@ -67,16 +71,70 @@ func (l *Ledger) ImagesWithLayer(chain string) (ids []string) {
 }
 
 // HasArchivedCode reports whether the member's host can make its image again from the archive.
-func (p *Placement) HasArchivedCode() bool { return p.Archive != nil && p.Archive.Base != p.ImageID }
+func (p *Placement) HasArchivedCode() bool {
+	return p.Archive != nil && p.Archive.Base != "" && p.Archive.Base != p.ImageID
+}
 
-// MemberWithCodeOn returns a member on the node that was made of the code image with this ID, or nil. Dormant members come last.
-func (l *Ledger) MemberWithCodeOn(node, id string) *Placement {
-	for _, p := range slices.Concat(l.Live(node), sortByID(l.unpackedDormant(node)), l.packed.list(term{termCode, id})) {
-		if p.Node == node && p.Job != nil && p.ImageID == id && IsCodeName(p.Image) {
-			return p
+// MembersWithCode returns the members that were made of a code image, given its name or at least twelve digits of its ID. Those
+// that have never changed their owner come first.
+func (l *Ledger) MembersWithCode(ref string) []*Placement {
+	key, prefix := ref, "sha256:"+strings.TrimPrefix(ref, "sha256:")
+	if longID.MatchString(prefix) {
+		key = Short(ref)
+	} else if !IsCodeName(ref) {
+		return nil
+	}
+
+	members := slices.DeleteFunc(l.unpackedAnd(term{termCode, key}), func(p *Placement) bool {
+		isMeant := p.Image == ref || strings.HasPrefix(p.ImageID, prefix)
+		return !isMeant || p.Job == nil || !IsCodeName(p.Image)
+	})
+	slices.SortFunc(members, func(a, b *Placement) int { return cmp.Or(a.Given.Compare(b.Given), cmp.Compare(a.ID, b.ID)) })
+	return members
+}
+
+// ArchivedWithCode returns those of [Ledger.MembersWithCode] that are archived.
+func (l *Ledger) ArchivedWithCode(ref string) []*Placement {
+	return slices.DeleteFunc(l.MembersWithCode(ref), func(p *Placement) bool { return !p.HasArchivedCode() })
+}
+
+// FindArchivedCode is [Ledger.ArchivedWithCode] for an image that has left the cluster. It returns nil for any other.
+func (l *Ledger) FindArchivedCode(ref string) []*Placement {
+	if l.images[ref] != nil {
+		return nil
+	}
+	return slices.DeleteFunc(l.ArchivedWithCode(ref), func(p *Placement) bool { return l.images[p.Image] != nil })
+}
+
+// takesArchivedName reports whether an image would get the name of other, archived code. A retry with new code would build on it.
+func (l *Ledger) takesArchivedName(i *Image) bool {
+	members := l.FindArchivedCode(i.Name)
+	return len(members) > 0 && !slices.ContainsFunc(members, func(p *Placement) bool { return p.ImageID == i.ID })
+}
+
+// nameArchivedUser is nameImageUser for the members that have the image in their archives.
+func (l *Ledger) nameArchivedUser(id string, ignored map[string]bool) Phrase {
+	for _, p := range l.ArchivedWithCode(id) {
+		if !ignored[p.Container] {
+			return NameContainer("container "+p.Name+" on host "+l.NodeName(p.Node), p.Owner)
 		}
 	}
-	return nil
+	return Phrase{}
+}
+
+// isKeptForArchived reports whether archived members keep their code from a removal. They let it expire if it can come back as it is.
+func (l *Ledger) isKeptForArchived(i *Image, isExpiry bool) bool {
+	members := l.ArchivedWithCode(i.ID)
+	if len(members) == 0 {
+		return false
+	}
+
+	// Revived code is private to its first member's owner. Level 32 has shared the older code of admins unasked.
+	isShared := i.Shared && l.RoleOf(i.Owner) != Admin
+	isOthers := i.Owner != "" && i.Owner != members[0].Owner
+	// The code's image may be the last with the layers of a base that a host has lost.
+	lacksBase := slices.ContainsFunc(members, func(p *Placement) bool { return !l.KeepsBase(p.Node, p.Archive.Base) })
+	return !isExpiry || isShared || isOthers || lacksBase
 }
 
 // CodeUses returns the IDs of the images that containers, lost containers and backups need. Each has the leader's time when

@@ -17,6 +17,9 @@ func (l *Ledger) nameImage(c *NameImage) Result {
 	if old != nil && old.ID != i.ID && !moves && (old.Claim == "" || old.Claim != c.Claim) {
 		return Result{Refusal: l.imageTaken(old)}
 	}
+	if l.takesArchivedName(&i) {
+		return refuse(Conflict, "the name %s belongs to the code of a job: choose another name", i.Name)
+	}
 	// A name ends when its last copy does. A name without any copy would never end.
 	if l.nodes[i.Node] == nil && len(l.holders[i.ID]) == 0 || c.Renew && old == nil {
 		return refuse(Unknown, "No such image: %s", i.ID)
@@ -64,6 +67,9 @@ func (l *Ledger) merge(c *Merge) Result {
 func (l *Ledger) mergeable(n *Node, i *Image) bool {
 	old := l.images[i.Name]
 	if old != nil && (old.ID != i.ID || len(old.Layers) > 0) {
+		return false
+	}
+	if l.takesArchivedName(i) {
 		return false
 	}
 	h := n.Holding(i.ID)
@@ -123,7 +129,8 @@ func (l *Ledger) unname(c *Unname) Result {
 		return refuse(Unknown, "No such image: %s", c.Name)
 	}
 	force := c.Force
-	if len(l.named[c.ID]) == 1 && !force && l.ImageUser(c.ID) != "" {
+	isUsed := l.ImageUser(c.ID) != "" || l.isKeptForArchived(i, !c.Created.IsZero())
+	if len(l.named[c.ID]) == 1 && !force && isUsed {
 		var ignored map[string]bool
 		if force = l.MayGiveUp(); force { // displaced containers keep the image, but not its name
 			ignored = l.DisplacedIDs()

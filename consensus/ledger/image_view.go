@@ -106,7 +106,7 @@ func (l *Ledger) nameImageUser(id string, ignored map[string]bool) Phrase {
 			return NameContainer("container "+name+" on host "+h.Name, owner)
 		}
 	}
-	return Phrase{}
+	return l.nameArchivedUser(id, ignored)
 }
 
 // UsesImage reports whether the placement's container was made from the image, mounts it, or gets it as new code.
@@ -119,12 +119,7 @@ func (p *Placement) UsesImage(id string) bool {
 
 // IsImageUsed reports whether the image has a user other than the containers with these IDs.
 func (l *Ledger) IsImageUsed(id string, ignored map[string]bool) bool {
-	for _, n := range l.nodes {
-		if name, _ := l.firstUser(n, id, ignored); name != "" {
-			return true
-		}
-	}
-	return false
+	return l.nameImageUser(id, ignored).Words != ""
 }
 
 func (l *Ledger) imageUserOn(n *Node, id string) string {

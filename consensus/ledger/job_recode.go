@@ -85,7 +85,7 @@ func NewestCode(members []*Placement) (image string) {
 
 // HasMemberWithCode reports whether a user's job has the code image with this ID. After a chown, the image is another user's.
 func (l *Ledger) HasMemberWithCode(owner, imageID string) bool {
-	for _, p := range l.unpackedAnd(term{termCode, imageID}) {
+	for _, p := range l.unpackedAnd(term{termCode, Short(imageID)}) {
 		isMadeOfIt := p.Job != nil && p.ImageID == imageID && IsCodeName(p.Image)
 		if p.Owner == owner && (isMadeOfIt || p.Code() != nil && p.Code().ImageID == imageID) {
 			return true

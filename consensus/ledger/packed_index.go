@@ -101,7 +101,7 @@ const (
 	termGang              // the job, if it is a gang
 	termAwaited           // a job whose success changes the member: see [Placement.jobAfter]
 	termUpstream          // a job whose next output becomes the member's input
-	termCode              // the ID of a code image
+	termCode              // the name or the short ID of a code image
 	termDataset           // the ID of a mounted version
 	termObject            // the name of a network or volume
 )
@@ -128,10 +128,10 @@ func (p *Placement) terms() []term {
 	}
 
 	if IsCodeName(p.Image) {
-		terms = append(terms, term{termCode, p.ImageID})
+		terms = append(terms, term{termCode, p.Image}, term{termCode, Short(p.ImageID)})
 	}
 	if code := p.Code(); code != nil {
-		terms = append(terms, term{termCode, code.ImageID})
+		terms = append(terms, term{termCode, Short(code.ImageID)})
 	}
 	for _, m := range p.Data {
 		terms = append(terms, term{termDataset, m.ID})

@@ -20,7 +20,7 @@ type Request struct {
 	// Holders returns the IDs of the nodes that may have the image, best first. It is called
 	// again before each attempt.
 	Holders func() []string
-	// Recipe, unless it is nil, takes the place of Holders.
+	// Recipe, unless it is nil, takes the place of Holders and Purpose.
 	Recipe *Recipe
 	// Keep gives the image a name. It runs when the image is here and verified, before Bring
 	// returns. If it fails, the transferred image is removed. With a nil Keep the image stays

@@ -18,10 +18,19 @@ func (n *Images) ProvideFrom(ctx context.Context, p *ledger.Placement, id, from 
 	if means, err := n.Resolve(ctx, p.Image); err != nil || means == id {
 		return p.Image, err
 	}
-	if name := n.clusterName(p); name != "" && id == p.ImageID {
+	switch name := n.clusterName(p); {
+	case n.findCodeDir(ctx, id) != "":
+		err = n.ReviveCode(ctx, id)
+	case name != "" && id == p.ImageID:
 		err = n.Bring(ctx, id, name, disk.ForImage, nil)
-	} else if err = n.Cfg.Images.Bring(ctx, image.Request{ID: id, Purpose: disk.ForImage, Holders: func() []string { return n.holdersWith(id, from) }}); err != nil {
-		err = fmt.Errorf("copy image %s to host %s: %w", ledger.Short(id), n.Cfg.Name, err)
+	default:
+		want := image.Request{ID: id, Purpose: disk.ForImage, Holders: func() []string { return n.holdersWith(id, from) }}
+		if ledger.IsCodeName(p.Image) { // archived code gets its name back when its host is asked for it
+			want.Keep = func(ctx context.Context) error { return n.keep(ctx, id, "") }
+		}
+		if err = n.Cfg.Images.Bring(ctx, want); err != nil {
+			err = fmt.Errorf("copy image %s to host %s: %w", ledger.Short(id), n.Cfg.Name, err)
+		}
 	}
 	if err != nil {
 		return "", err

@@ -24,8 +24,11 @@ import (
 //
 // If the name was removed in the meantime, Bring removes the image again and returns a
 // *ledger.Refusal. Among the other errors are *image.NoSpaceError and *image.UnavailableError. What
-// comes is always a copy, which may be removed when the disk is full.
+// comes is always a copy, which may be removed when the disk is full. With [disk.ForCode] it comes from this host's archive.
 func (n *Images) Bring(ctx context.Context, id, name string, purpose disk.Purpose, report func(image.Progress)) error {
+	if purpose == disk.ForCode {
+		return n.ReviveCode(ctx, id)
+	}
 	if err := n.catchUp(ctx, id); err != nil {
 		return err
 	}

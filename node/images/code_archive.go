@@ -9,12 +9,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/durable"
 	"ddocker/machine/disk"
-	"ddocker/machine/engine"
 	"ddocker/machine/image"
 	"ddocker/node/host"
 )
@@ -98,7 +98,7 @@ func (n *Images) ArchiveCode(ctx context.Context, p *ledger.Placement) (code, ba
 
 	below, err := image.BaseOf(im)
 	if err == nil && !ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.KeepsBase(n.Cfg.ID, below.ID) }) {
-		err = n.bringBase(ctx, below.ID, &image.Recipe{Image: below, From: im.ID})
+		err = n.makeBase(ctx, below, im.ID)
 	}
 	if err != nil {
 		return "", "", fmt.Errorf("keep the base image of container %s on host %s: %w", p.Name, n.Cfg.Name, err)
@@ -109,8 +109,7 @@ func (n *Images) ArchiveCode(ctx context.Context, p *ledger.Placement) (code, ba
 // storeCode returns the image of a member once the archive has it, or nil for a member without code.
 func (n *Images) storeCode(ctx context.Context, p *ledger.Placement) (*image.Image, error) {
 	// If the image was removed by force, only the container holds its layers, so this error keeps the container.
-	hasFiles, err := n.hasSavedFiles(ctx, p.ImageID)
-	if err != nil || hasFiles || !ledger.IsCodeName(p.Image) {
+	if _, err := n.Cfg.Library.EngineID(ctx, p.ImageID); err != nil || !ledger.IsCodeName(p.Image) {
 		return nil, err
 	}
 	dir, err := n.codeDirOf(ctx, p.ImageID)
@@ -135,16 +134,6 @@ func (n *Images) storeCode(ctx context.Context, p *ledger.Placement) (*image.Ima
 		return nil, err
 	}
 	return im, durable.Sync(filepath.Dir(string(dir))) // also if an earlier agent has ended just before this
-}
-
-// hasSavedFiles reports whether an image of this engine has [engine.LabelFiles].
-func (n *Images) hasSavedFiles(ctx context.Context, id string) (bool, error) {
-	own, err := n.Cfg.Library.EngineID(ctx, id)
-	if err != nil {
-		return false, err
-	}
-	config, err := n.Cfg.Engine.ImageConfig(ctx, own)
-	return config.Labels[engine.LabelFiles] != "", err
 }
 
 // writeCode creates the directory of an image that this engine has.
@@ -179,6 +168,14 @@ func (n *Images) writeCode(ctx context.Context, dir codeDir, im *image.Image) er
 		return err
 	}
 	return os.Rename(partial, string(dir))
+}
+
+// IsCodeDoubled reports whether a member keeps large code in the engines that is in an archive, too. It should follow the others.
+func (n *Images) IsCodeDoubled(p *ledger.Placement) bool {
+	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
+		i := l.Image(p.Image)
+		return i != nil && codeSize(i) > cachedCodeBytes && len(l.ArchivedWithCode(p.Image)) > 0
+	})
 }
 
 // SweepCode removes the code that no archived member uses. While the ledger has a member with that code on this host, the member
@@ -222,7 +219,7 @@ func (n *Images) removeUnusedCode(ctx context.Context) error {
 	defer n.archive.changing.Release()
 
 	for id := range n.archive.unused {
-		if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.MemberWithCodeOn(n.Cfg.ID, id) != nil }) {
+		if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return n.hasMemberWith(l, id) }) {
 			continue
 		}
 		delete(n.archive.unused, id)
@@ -239,4 +236,10 @@ func (n *Images) removeUnusedCode(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// hasMemberWith reports whether a member on this host has the code. It decodes no dormant member while a live one has it.
+func (n *Images) hasMemberWith(l *ledger.Ledger, id string) bool {
+	hasIt := func(p *ledger.Placement) bool { return p.Node == n.Cfg.ID && p.ImageID == id }
+	return slices.ContainsFunc(l.Live(n.Cfg.ID), hasIt) || slices.ContainsFunc(l.MembersWithCode(id), hasIt)
 }

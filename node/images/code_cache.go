@@ -171,13 +171,13 @@ const expireEvery = time.Minute
 // ExpireCodeLoop removes the images of submitted directories that are no longer used, until ctx ends.
 func (n *Images) ExpireCodeLoop(ctx context.Context) {
 	var code CodeCache
-	tried, triedSince := map[string]bool{}, time.Now()
+	failed, failedSince := map[string]bool{}, time.Now()
 	for clock.Sleep(ctx, host.LookEvery) {
 		changed := n.Cfg.Changed()
-		if time.Since(triedSince) >= expireEvery {
-			tried, triedSince = map[string]bool{}, time.Now()
+		if time.Since(failedSince) >= expireEvery {
+			failed, failedSince = map[string]bool{}, time.Now()
 		}
-		if err := n.tendArchive(ctx, tried); err != nil && ctx.Err() == nil {
+		if err := n.tendArchive(ctx, failed); err != nil && ctx.Err() == nil {
 			n.Log.Warn("could not update the images of archived members", "err", err)
 		}
 

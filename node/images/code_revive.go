@@ -19,7 +19,7 @@ func (n *Images) ReviveImage(ctx context.Context, code, imageID string) (ref str
 	if code != "" {
 		err = n.ReviveCode(ctx, imageID)
 	} else if _, err = n.Cfg.Library.EngineID(ctx, imageID); errors.Is(err, image.ErrNotFound) {
-		err = n.bringBase(ctx, imageID, nil)
+		err = n.fetchBase(ctx, imageID)
 	}
 	if err != nil {
 		return "", err
@@ -34,14 +34,26 @@ func (n *Images) ReviveCode(ctx context.Context, id string) error {
 	if dir == "" {
 		return fmt.Errorf("%w: %s", image.ErrNotFound, id)
 	}
-	member := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.MemberWithCodeOn(n.Cfg.ID, id) })
-	if member != nil && n.holdCode(ctx, member) {
+
+	// The same files may have several names, and each gets the owner of its first member.
+	var lacking []ledger.Image
+	isSeen := map[string]bool{}
+	members := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.MembersWithCode(id) })
+	isLive := slices.ContainsFunc(members, func(p *ledger.Placement) bool { return !p.IsDormant() })
+	for _, p := range members {
+		name := ledger.Image{Name: p.Image, ID: id, Owner: p.Owner}
+		if !isSeen[p.Image] && !n.holdName(ctx, name, isLive) {
+			lacking = append(lacking, name)
+		}
+		isSeen[p.Image] = true
+	}
+	if len(members) > 0 && len(lacking) == 0 {
 		return nil
 	}
 
 	err := n.settleCodeRemovals(ctx)
 	if err == nil {
-		err = n.loadCode(ctx, dir, member)
+		err = n.loadCode(ctx, dir, lacking)
 	}
 	if err != nil {
 		return fmt.Errorf("restore image %s from the archive of host %s: %w", ledger.Short(id), n.Cfg.Name, err)
@@ -49,24 +61,24 @@ func (n *Images) ReviveCode(ctx context.Context, id string) error {
 	return nil
 }
 
-// holdCode reports whether the engine has a member's image under its name, and keeps the cache from removing it just now.
-func (n *Images) holdCode(ctx context.Context, p *ledger.Placement) bool {
-	if means, _ := n.Resolve(ctx, p.Image); means != p.ImageID || n.ClusterImageID(p.Image) != p.ImageID {
+// holdName reports whether this engine and the cluster have an image under a name. Unless a live member uses the image, it
+// renews the name, so that the image does not expire just now.
+func (n *Images) holdName(ctx context.Context, i ledger.Image, isLive bool) bool {
+	if means, _ := n.Resolve(ctx, i.Name); means != i.ID || n.ClusterImageID(i.Name) != i.ID {
 		return false
 	}
-	if !p.IsDormant() {
+	if isLive {
 		return true
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, host.ProposeTimeout)
 	defer cancel()
-	renew := ledger.NameImage{Image: ledger.Image{Name: p.Image, ID: p.ImageID}, Renew: true}
-	_, _, err := n.Cfg.Log.Propose(ctx, ledger.Command{NameImage: &renew})
+	_, _, err := n.Cfg.Log.Propose(ctx, ledger.Command{NameImage: &ledger.NameImage{Image: i, Renew: true}})
 	return ledger.RefusalIn(err) == nil // without a leader, nothing is removed either
 }
 
-// loadCode loads an archived image. It gets the member's name and owner, unless the member is nil.
-func (n *Images) loadCode(ctx context.Context, dir codeDir, member *ledger.Placement) error {
+// loadCode loads an archived image, and gives it those of the names that no other image has.
+func (n *Images) loadCode(ctx context.Context, dir codeDir, names []ledger.Image) error {
 	im, err := dir.readImage()
 	if err != nil {
 		return err
@@ -83,13 +95,15 @@ func (n *Images) loadCode(ctx context.Context, dir codeDir, member *ledger.Place
 		return err
 	}
 
-	want := image.Request{ID: im.ID, Purpose: disk.ForCode, Recipe: &image.Recipe{Image: im, From: base.ID, OpenTop: dir.openLayer}}
-	if member != nil {
-		want.Keep = func(ctx context.Context) error {
-			return n.NameImage(ctx, "", ledger.Image{Name: member.Image, ID: im.ID, Owner: member.Owner})
+	keep := func(ctx context.Context) (err error) {
+		for _, i := range names {
+			if other := n.ClusterImageID(i.Name); other == "" || other == i.ID {
+				err = errors.Join(err, ledger.ExceptRefusal(n.NameImage(ctx, "", i)))
+			}
 		}
+		return err
 	}
-	return n.Cfg.Images.Bring(ctx, want)
+	return n.Cfg.Images.Bring(ctx, image.Request{ID: im.ID, Recipe: &image.Recipe{Image: im, From: base.ID, OpenTop: dir.openLayer}, Keep: keep})
 }
 
 // recoverBase brings back a base that was removed with plain docker. Any image with the same layers will do, such as the
@@ -98,8 +112,8 @@ func (n *Images) recoverBase(ctx context.Context, base *image.Image) error {
 	sources := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []string { return l.ImagesWithLayer(base.Top().Chain) })
 	failure := n.explainLostBase(base.ID)
 	for _, id := range sources {
-		if failure = n.bringBase(ctx, id, nil); failure == nil {
-			return n.bringBase(ctx, base.ID, &image.Recipe{Image: base, From: id})
+		if failure = n.fetchBase(ctx, id); failure == nil {
+			return n.makeBase(ctx, base, id)
 		}
 	}
 	return failure
@@ -110,13 +124,14 @@ func (n *Images) explainLostBase(id string) error {
 		"pull or load the image with which the job was submitted, and try again", image.ErrNotFound, ledger.Short(id), n.Cfg.Name)
 }
 
-// bringBase makes sure that this engine has an image that archived members need. Without a recipe it comes from another host.
-func (n *Images) bringBase(ctx context.Context, id string, recipe *image.Recipe) error {
-	if recipe != nil {
-		keep := func(ctx context.Context) error { return n.nameBase(ctx, id) }
-		return n.Cfg.Images.Bring(ctx, image.Request{ID: id, Purpose: disk.ForCode, Recipe: recipe, Keep: keep})
-	}
+// makeBase makes and names a base, from an image of this engine that has its layers.
+func (n *Images) makeBase(ctx context.Context, base *image.Image, from string) error {
+	keep := func(ctx context.Context) error { return n.nameBase(ctx, base.ID) }
+	return n.Cfg.Images.Bring(ctx, image.Request{ID: base.ID, Recipe: &image.Recipe{Image: base, From: from}, Keep: keep})
+}
 
+// fetchBase copies an image from another host, unless this engine has it.
+func (n *Images) fetchBase(ctx context.Context, id string) error {
 	err := n.Bring(ctx, id, "", disk.ForImage, nil)
 	if _, isUnavailable := errors.AsType[*image.UnavailableError](err); isUnavailable && len(n.holders(id)) == 0 {
 		return n.explainLostBase(id)
@@ -131,38 +146,41 @@ func (n *Images) nameBase(ctx context.Context, id string) error {
 }
 
 // tendArchive revives the code of the members that are queued again, so that other hosts can take them too. It also names the
-// images of dormant members that have lost their names. Tried has the images that it leaves alone, and gets those that it tries.
-func (n *Images) tendArchive(ctx context.Context, tried map[string]bool) (failed error) {
-	var awaited, nameless []string
+// images that only archived members keep. It leaves the images in failed alone, and adds those with which it fails.
+func (n *Images) tendArchive(ctx context.Context, failed map[string]bool) (problems error) {
+	steps := map[string]func(ctx context.Context, id string) error{}
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		hasContainer := map[string]bool{}
 		for _, p := range l.Live(n.Cfg.ID) {
-			if p.HasArchivedCode() && p.Waits() && len(l.ImageNames(p.ImageID)) == 0 {
-				awaited = append(awaited, p.ImageID)
+			if p.Archive == nil {
+				hasContainer[p.ImageID] = true
+			} else if p.HasArchivedCode() && p.Waits() && len(l.ImageHolders(p.ImageID)) == 0 {
+				steps[p.ImageID] = n.ReviveCode
 			}
 		}
-		nameless = slices.DeleteFunc(slices.Clone(l.ArchiveBases(n.Cfg.ID)), func(id string) bool {
-			return len(l.ImageNames(id)) > 0 || !l.Node(n.Cfg.ID).HasImage(id)
-		})
+
+		for _, id := range l.ArchiveBases(n.Cfg.ID) {
+			if !hasContainer[id] && len(l.ImageNames(id)) == 0 && l.Node(n.Cfg.ID).HasImage(id) {
+				steps[id] = n.nameBase
+			}
+		}
 	})
 
-	for _, id := range awaited {
-		if !tried[id] {
-			tried[id] = true
-			failed = errors.Join(failed, n.ReviveCode(ctx, id))
-		}
-	}
-
-	for _, id := range nameless {
-		if tried[id] {
+	for id, step := range steps {
+		if failed[id] {
 			continue
 		}
-		tried[id] = true
-
-		hasFiles, err := n.hasSavedFiles(ctx, id) // a name would open such an image to other users
-		if err == nil && !hasFiles {
-			err = n.nameBase(ctx, id)
+		if err := step(ctx, id); err != nil {
+			failed[id], problems = true, errors.Join(problems, err)
 		}
-		failed = errors.Join(failed, err)
 	}
-	return errors.Join(failed, n.removeUnusedCode(ctx))
+	return errors.Join(problems, n.removeUnusedCode(ctx))
+}
+
+// IdentifyArchived is like [Images.Identify], but also takes the cluster's ID of archived code, which its members show.
+func (n *Images) IdentifyArchived(ctx context.Context, own string) (string, error) {
+	if n.findCodeDir(ctx, own) != "" {
+		return own, nil
+	}
+	return n.Cfg.Library.ConfigID(ctx, own)
 }

@@ -130,6 +130,9 @@ func (p *namePlan) untag(h *ledger.Holding, forced bool) {
 	if last && p.ledger.CopyOnImage(p.Node, h.ID) != nil {
 		return // likewise; the name goes with the backup
 	}
+	if last && !p.Used[h.ID] && slices.Contains(p.ledger.ArchiveBases(p.Node), h.ID) {
+		return // likewise; the name goes when tendArchive has given the image another
+	}
 	inUse, nameless := last && p.Used[h.ID], len(p.ledger.ImageNames(h.ID)) == 0
 	for _, name := range names {
 		switch {

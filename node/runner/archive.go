@@ -63,14 +63,14 @@ func (n *Runners) listDueForArchive() []*ledger.Placement {
 	if n.Cfg.ArchivesAll {
 		return ended
 	}
-	return ChooseForArchive(ended, n.Cfg.Archive.Has)
+	return ChooseForArchive(ended, n.Cfg.Archive.Has, n.Images.IsCodeDoubled)
 }
 
 // ChooseForArchive returns which of a host's ended members leave its engine, oldest first. IsBegun reports whether a
 // container is in the archive already, although the ledger does not know that.
 //
 // The last member with a volume or an image stays, so that plain docker does not prune these. Code is archived, too.
-func ChooseForArchive(ended []*ledger.Placement, isBegun func(container string) bool) (due []*ledger.Placement) {
+func ChooseForArchive(ended []*ledger.Placement, isBegun func(container string) bool, isCodeDoubled func(*ledger.Placement) bool) (due []*ledger.Placement) {
 	slices.SortFunc(ended, func(a, b *ledger.Placement) int {
 		return cmp.Or(endedAt(b).Compare(endedAt(a)), cmp.Compare(a.ID, b.ID))
 	})
@@ -82,7 +82,8 @@ func ChooseForArchive(ended []*ledger.Placement, isBegun func(container string) 
 			needs = append(needs, p.ImageID)
 		}
 		isLastUser := slices.ContainsFunc(needs, func(name string) bool { return !isHeld[name] })
-		if stays := i < KeptMembers || isLastUser; !stays || isBegun(p.Container) {
+		isRecent := i < KeptMembers && !isCodeDoubled(p)
+		if stays := isRecent || isLastUser; !stays || isBegun(p.Container) {
 			due = append(due, p)
 			continue
 		}

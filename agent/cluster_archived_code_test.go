@@ -1,0 +1,192 @@
+package agent
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/image"
+	"github.com/opencontainers/go-digest"
+
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+// shelved is a cluster in which kim's job train has failed, and its code has left the engines and the ledger.
+type shelved struct {
+	*world
+	holder, other *member
+	name, id      string // of the code
+}
+
+func withShelvedCode(t *testing.T, test func(s *shelved)) {
+	t.Helper()
+	inWorld(t, 2, func(_ *testing.T, w *world) {
+		w.admitUsers("kim", "bob")
+		w.found()
+		for _, h := range w.hosts {
+			h.stop()
+			h.start(archivesAll)
+		}
+		w.whole()
+		w.awaitNewestLevel()
+
+		h := w.hosts[0]
+		w.must(nil, h.configure(w.soon(), `{"visibility": "own"}`))
+		w.must(h.create(w.soon(), wanted{name: "draft", user: "kim"}))
+		w.must(h.dockerOf("kim").ContainerCommit(w.soon(), "draft", container.CommitOptions{Reference: "env:1"}))
+		w.must(nil, h.ask(http.MethodDelete, "/containers/draft", nil))
+
+		s := &shelved{world: w, name: h.sendCode("kim", "env:1", "a")}
+		w.must(h.create(w.soon(), wanted{name: "train", user: "kim", gpus: 1, image: s.name, labels: protocol.LabelJob + "=train"}))
+		w.wantAttempt("train", 1, "a")
+		s.id, s.holder = h.names()[s.name], w.holderOf("train")
+		s.other = w.hosts[1-slices.Index(w.hosts, s.holder)]
+		w.exit("train", 3)
+		s.awaitExpiry(time.Minute)
+		test(s)
+	})
+}
+
+// awaitExpiry fills a disk for a while, which empties the cache of code.
+func (s *shelved) awaitExpiry(after time.Duration) {
+	s.t.Helper()
+	time.Sleep(after)
+	s.holder.setFull(true)
+	time.Sleep(time.Minute)
+	s.holder.setFull(false)
+	time.Sleep(time.Minute)
+	s.wantShelved()
+}
+
+func (s *shelved) wantShelved() {
+	s.t.Helper()
+	if left := s.holder.imageID(s.id) + s.other.imageID(s.id) + s.other.names()[s.name]; left != "" {
+		s.t.Fatalf("the code is still in the cluster: %v", s.other.names())
+	}
+}
+
+func (s *shelved) as(user, method, path string) error {
+	return s.other.send(s.soon(), user, method, path, strings.NewReader("{}"), nil)
+}
+
+func (s *shelved) baseName() string {
+	return ledger.See(s.other.inside().Log, func(l *ledger.Ledger) string {
+		return l.BaseName(l.Members("train")[0].Archive.Base)
+	})
+}
+
+func TestArchivedCodeComesBackWithItsIDNameAndOwner(t *testing.T) {
+	for what, use := range map[string]func(s *shelved){
+		"inspect by ID": func(s *shelved) { s.must(nil, s.as("kim", http.MethodGet, "/images/"+ledger.Short(s.id)+"/json")) },
+		"run":           func(s *shelved) { s.other.mustRun(wanted{name: "shell", user: "kim", image: s.name, on: s.other.name}) },
+		"commit":        func(s *shelved) { s.other.mustCommit("train", "result:1") },
+		"debug": func(s *shelved) {
+			s.must(nil, s.as("kim", http.MethodPost, protocol.FillPath(protocol.PathDebug, "train")+"?name=copy"))
+		},
+		"rmi": func(s *shelved) {
+			s.wantSaid(fmt.Sprint(s.as("kim", http.MethodDelete, "/images/"+s.name)), "container train")
+		},
+		"retry without the base's name": func(s *shelved) {
+			s.must(nil, s.as("kim", http.MethodDelete, "/images/env:1"))
+			s.other.mustPost("/ddocker/queue/train/join")
+			s.wantAttempt("train", 2, "a")
+			s.want("the image", s.holderOf("train").inspectOwn("train").Config.Image, s.name)
+		},
+		"retry with new code": func(s *shelved) {
+			s.must(nil, s.other.giveCode("train", s.other.sendCode("kim", s.name, "b")))
+			s.other.mustPost("/ddocker/queue/train/join")
+			s.wantAttempt("train", 2, "b")
+		},
+		"move": func(s *shelved) {
+			s.must(nil, s.as("kim", http.MethodPost, protocol.FillPath(protocol.PathMove, "train")))
+			s.holder.wantEmptyArchive()
+			s.want("the host", s.holderOf("train").name, s.other.name)
+			s.want("the image", must(s.other.docker().ContainerInspect(s.soon(), "train")).Config.Image, s.name)
+		},
+		"the same submit": func(s *shelved) {
+			query := url.Values{"fromImage": {"env:1"}, "digest": {digest.FromString("a").String()}, "size": {"1"}, "commit": {strings.Repeat("a", 40)}}
+			var found protocol.CodeImage
+			s.must(nil, s.other.send(s.soon(), "kim", http.MethodGet, protocol.PathCode+"?"+query.Encode(), nil, &found))
+			s.want("the code that needs no upload", found.Name, s.name)
+		},
+	} {
+		t.Run(what, func(t *testing.T) {
+			withShelvedCode(t, func(s *shelved) {
+				use(s)
+				time.Sleep(time.Second)
+				i := ledger.See(s.other.inside().Log, func(l *ledger.Ledger) *ledger.Image { return l.Image(s.name) })
+				if i == nil || i.ID != s.id || i.Owner != "kim" {
+					s.t.Errorf("the code is %+v", i)
+				}
+			})
+		})
+	}
+}
+
+func TestAMemberThatHasNeverRunTakesItsArchivedCodeToAnotherHost(t *testing.T) {
+	withShelvedCode(t, func(s *shelved) {
+		s.must(s.other.create(s.soon(), wanted{name: "plug", gpus: s.gpusOf(s.holder.name), on: s.holder.name, labels: protocol.LabelJob + "=plug"}))
+		s.must(s.other.create(s.soon(), wanted{name: "cork", gpus: s.gpusOf(s.other.name), on: s.other.name, labels: protocol.LabelJob + "=cork"}))
+		s.name = s.other.sendCode("kim", "env:1", "b")
+		s.must(s.other.create(s.soon(), wanted{name: "late", user: "kim", gpus: 1, image: s.name, labels: protocol.LabelJob + "=late"}))
+		time.Sleep(5 * time.Second)
+		s.other.mustPost("/containers/late/stop")
+		s.id = s.other.names()[s.name]
+		s.awaitExpiry(time.Minute)
+
+		s.exit(map[*member]string{s.holder: "cork", s.other: "plug"}[s.holderOf("late")], 0)
+		s.other.mustPost("/ddocker/queue/late/join")
+		s.wantAttempt("late", 1, "b")
+	})
+}
+
+func TestArchivedCodeIsPrivateAndGoesWithItsMember(t *testing.T) {
+	withShelvedCode(t, func(s *shelved) {
+		base := s.baseName()
+		for _, ref := range []string{s.name, s.id, base, s.other.names()[base]} {
+			s.wantSaid(fmt.Sprint(s.as("bob", http.MethodGet, "/images/"+ref+"/json")), "No such image")
+		}
+		s.wantSaid(fmt.Sprint(s.other.dockerOf("bob").ImageTag(s.soon(), busybox, s.name)), "choose another name")
+		s.must(nil, s.as("kim", http.MethodGet, protocol.FillPath(protocol.PathQueueCode, "train")))
+		s.wantShelved()
+
+		s.other.mustPost(protocol.PathChown + "?to=bob&kind=container&names=train")
+		time.Sleep(time.Second)
+		s.must(nil, s.as("bob", http.MethodGet, "/images/"+s.name+"/json"))
+		s.awaitExpiry(time.Hour)
+
+		s.must(nil, s.as("bob", http.MethodDelete, "/containers/train"))
+		s.holder.wantEmptyArchive()
+		s.want("the base", s.holder.imageID(base)+s.other.imageID(base)+s.other.names()[base], "")
+	})
+}
+
+func TestTheBaseOfArchivedCodeOutlastsRemovals(t *testing.T) {
+	withShelvedCode(t, func(s *shelved) {
+		base := s.baseName()
+		id := s.other.names()[base]
+		saved := s.other.get("/images/env:1/get")
+		s.must(nil, s.as("kim", http.MethodDelete, "/images/env:1"))
+		s.wantSaid(fmt.Sprint(s.as("", http.MethodDelete, "/images/"+base)), "container train")
+		s.must(nil, s.as("", http.MethodDelete, "/images/"+base+"?force=1"))
+		time.Sleep(time.Minute)
+		s.want("the base after a forced removal", s.holder.imageID(base), id)
+
+		for _, h := range s.hosts {
+			s.must(h.engine().ImageRemove(s.soon(), base, image.RemoveOptions{}))
+		}
+		time.Sleep(time.Minute)
+		s.wantSaid(fmt.Sprint(s.as("kim", http.MethodGet, "/images/"+s.name+"/json")), "pull or load the image")
+
+		s.must(nil, s.other.send(s.soon(), "kim", http.MethodPost, "/images/load", strings.NewReader(saved), nil))
+		time.Sleep(time.Second)
+		s.other.mustPost("/ddocker/queue/train/join")
+		s.wantAttempt("train", 2, "a")
+	})
+}
