@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -171,7 +172,10 @@ func TestTheBaseOfArchivedCodeOutlastsRemovals(t *testing.T) {
 	withShelvedCode(t, func(s *shelved) {
 		base := s.baseName()
 		id := s.other.names()[base]
-		saved := s.other.get("/images/env:1/get")
+		stream := must(s.other.docker().ImageSave(s.soon(), []string{"env:1"}))
+		defer stream.Close()
+		saved := string(must(io.ReadAll(stream)))
+
 		s.must(nil, s.as("kim", http.MethodDelete, "/images/env:1"))
 		s.wantSaid(fmt.Sprint(s.as("", http.MethodDelete, "/images/"+base)), "container train")
 		s.must(nil, s.as("", http.MethodDelete, "/images/"+base+"?force=1"))

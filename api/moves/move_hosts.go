@@ -157,9 +157,18 @@ func (m *planner) restrictHosts(ctx context.Context) error {
 	return m.requireProcessor(ctx)
 }
 
+// inspectImage asks the source about the container's image. For archived code the base answers, so a plan revives nothing.
+func (m *planner) inspectImage(ctx context.Context) ([]byte, error) {
+	id := m.inspection.Image
+	if m.p.HasArchivedCode() {
+		id = m.p.Archive.Base
+	}
+	return m.askSource(ctx, "/images/"+id+"/json")
+}
+
 // requireProcessor rules out the hosts whose processors are neither the source's nor the image's.
 func (m *planner) requireProcessor(ctx context.Context) error {
-	image, err := m.askSource(ctx, "/images/"+m.inspection.Image+"/json")
+	image, err := m.inspectImage(ctx)
 	if err != nil {
 		return err
 	}

@@ -120,7 +120,7 @@ func (m *planner) findBlockers(ctx context.Context, neighbours []container.Summa
 	case state.Dead || state.Status == container.StateRemoving:
 		m.addBlocker("it is being removed")
 	}
-	if _, err := m.askSource(ctx, "/images/"+m.inspection.Image+"/json"); isMissing(err) {
+	if _, err := m.inspectImage(ctx); isMissing(err) {
 		m.addBlocker(`its image %s does not exist any more ("ddocker export %s | ddocker import - IMAGE" saves its files)`, m.p.Image, m.Name)
 	} else if err != nil {
 		return err

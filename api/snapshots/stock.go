@@ -106,6 +106,10 @@ func (a snapshots) checkLabels(ctx context.Context, node string, s *stock, saved
 				images[c.ImageID] = nil
 			}
 		}
-		s.labelled[c.ID] = images[c.ImageID] != nil && images[c.ImageID].Config.Labels[engine.LabelPlacement] != label
+		if from := images[c.ImageID]; from != nil {
+			s.labelled[c.ID] = from.Config.Labels[engine.LabelPlacement] != label
+		} else { // only the archive lists a container by the name of an image that is gone
+			s.labelled[c.ID] = ledger.IsCodeName(c.Image)
+		}
 	}
 }

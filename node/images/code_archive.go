@@ -15,6 +15,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/internal/durable"
 	"ddocker/machine/disk"
+	"ddocker/machine/files"
 	"ddocker/machine/image"
 	"ddocker/node/host"
 )
@@ -49,6 +50,8 @@ func (n *Images) codeDirOf(ctx context.Context, id string) (codeDir, error) {
 	archive, err := n.Cfg.Files.ArchiveDir(ctx)
 	return codeDir(filepath.Join(archive, dirCode, digits)), err
 }
+
+func (d codeDir) name() string { return filepath.Base(string(d)) }
 
 func (d codeDir) partial() string { return filepath.Join(filepath.Dir(string(d)), dirPartial) }
 
@@ -108,8 +111,9 @@ func (n *Images) ArchiveCode(ctx context.Context, p *ledger.Placement) (code, ba
 
 // storeCode returns the image of a member once the archive has it, or nil for a member without code.
 func (n *Images) storeCode(ctx context.Context, p *ledger.Placement) (*image.Image, error) {
-	// If the image was removed by force, only the container holds its layers, so this error keeps the container.
-	if _, err := n.Cfg.Library.EngineID(ctx, p.ImageID); err != nil || !ledger.IsCodeName(p.Image) {
+	if !ledger.IsCodeName(p.Image) {
+		// If the image was removed by force, only the container holds its layers, so this error keeps the container.
+		_, err := n.Cfg.Library.EngineID(ctx, p.ImageID)
 		return nil, err
 	}
 	dir, err := n.codeDirOf(ctx, p.ImageID)
@@ -187,29 +191,58 @@ func (n *Images) SweepCode(ctx context.Context, isUsed func(code string) bool) e
 	return n.removeUnusedCode(ctx)
 }
 
-func (n *Images) findUnusedCode(ctx context.Context, isUsed func(code string) bool) error {
+// listCode returns the directories of the archive's code, and the partial one if it exists.
+func (n *Images) listCode(ctx context.Context) (dirs []codeDir, err error) {
 	archive, err := n.Cfg.Files.ArchiveDir(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	entries, err := os.ReadDir(filepath.Join(archive, dirCode))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+
+	for _, entry := range entries {
+		dirs = append(dirs, codeDir(filepath.Join(archive, dirCode, entry.Name())))
+	}
+	return dirs, err
+}
+
+// addStoredBases adds the IDs of the bases that this host's archived members need. It reads a file for each code.
+func (n *Images) addStoredBases(ctx context.Context, ids map[string]bool) error {
+	dirs, err := n.listCode(ctx)
+	if errors.Is(err, files.ErrUnsupported) {
+		return nil
+	}
+
+	for _, dir := range dirs {
+		im, err := dir.readImage()
+		if err != nil || !n.Cfg.Archive.UsesCode(dir.name()) {
+			continue
+		}
+		if base, err := image.BaseOf(im); err == nil {
+			ids[base.ID] = true
+		}
+	}
+	return err
+}
+
+func (n *Images) findUnusedCode(ctx context.Context, isUsed func(code string) bool) error {
 	if err := n.archive.changing.Acquire(ctx); err != nil {
 		return err
 	}
 	defer n.archive.changing.Release()
 
-	entries, err := os.ReadDir(filepath.Join(archive, dirCode))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	clear(n.archive.unused)
 	n.archive.isUsed = isUsed
-	for _, entry := range entries {
-		id := "sha256:" + entry.Name()
-		if _, err := image.SHA256Hex(id); err == nil && !isUsed(entry.Name()) {
-			n.archive.unused[id] = true
+	dirs, err := n.listCode(ctx)
+	for _, dir := range dirs {
+		if dir.name() == dirPartial {
+			err = errors.Join(err, os.RemoveAll(string(dir)))
+		} else if !isUsed(dir.name()) {
+			n.archive.unused["sha256:"+dir.name()] = true
 		}
 	}
-	return os.RemoveAll(filepath.Join(archive, dirCode, dirPartial))
+	return err
 }
 
 func (n *Images) removeUnusedCode(ctx context.Context) error {
@@ -225,7 +258,7 @@ func (n *Images) removeUnusedCode(ctx context.Context) error {
 		delete(n.archive.unused, id)
 
 		dir := n.findCodeDir(ctx, id)
-		if dir == "" || n.archive.isUsed(filepath.Base(string(dir))) {
+		if dir == "" || n.archive.isUsed(dir.name()) {
 			continue
 		}
 		if err := durable.Replace(dir.partial(), string(dir)); err != nil {

@@ -36,6 +36,8 @@ type LocalNames struct {
 	Images []ledger.Holding // of this engine, by ID
 	Used   map[string]bool  // IDs of images that containers here are made from
 	Making map[string]bool  // claims to leave alone: a commit or a pull is making their images
+	// Archived are the IDs of the images that archived members need, and that no container keeps in the engine.
+	Archived map[string]bool
 	// Overdue are the claims whose grace is over. The ledger may have newer claims than this knows.
 	Overdue map[string]bool
 	// Withheld are repositories whose names are not published.
@@ -130,7 +132,7 @@ func (p *namePlan) untag(h *ledger.Holding, forced bool) {
 	if last && p.ledger.CopyOnImage(p.Node, h.ID) != nil {
 		return // likewise; the name goes with the backup
 	}
-	if last && !p.Used[h.ID] && slices.Contains(p.ledger.ArchiveBases(p.Node), h.ID) {
+	if last && p.Archived[h.ID] {
 		return // likewise; the name goes when tendArchive has given the image another
 	}
 	inUse, nameless := last && p.Used[h.ID], len(p.ledger.ImageNames(h.ID)) == 0

@@ -91,7 +91,7 @@ func (n *Images) SettleNames(ctx context.Context, have *Stock) error {
 
 // namingNow collects what PlanNames needs to know.
 func (n *Images) namingNow(ctx context.Context, have *Stock) (LocalNames, error) {
-	now := LocalNames{Node: n.Cfg.ID, Images: have.Images, Used: map[string]bool{}}
+	now := LocalNames{Node: n.Cfg.ID, Images: have.Images, Used: map[string]bool{}, Archived: map[string]bool{}}
 	n.Mu.Lock()
 	now.Withheld = slices.Clone(n.withheld)
 	n.Mu.Unlock()
@@ -110,6 +110,9 @@ func (n *Images) namingNow(ctx context.Context, have *Stock) (LocalNames, error)
 		now.Used[have.ID(c.ImageID)] = true
 	}
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, id := range l.ArchiveBases(n.Cfg.ID) {
+			now.Archived[id] = !now.Used[id]
+		}
 		maps.Copy(now.Used, l.ArchiveImages(n.Cfg.ID))
 		for _, p := range l.Live(n.Cfg.ID) {
 			for _, id := range p.Mounted {
@@ -117,7 +120,12 @@ func (n *Images) namingNow(ctx context.Context, have *Stock) (LocalNames, error)
 			}
 		}
 	})
-	return now, nil
+
+	// The ledger may have forgotten this host's members, as after a restore from an older snapshot.
+	if slices.ContainsFunc(removals, func(r ledger.Removal) bool { return ledger.IsBaseName(r.Name) }) {
+		err = n.addStoredBases(ctx, now.Used)
+	}
+	return now, err
 }
 
 // publish adds to the cluster the names of this engine that it does not know.
