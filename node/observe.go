@@ -119,7 +119,7 @@ func (n *Node) reportAll(ctx context.Context, unmanagedList []engine.Container, 
 	if err != nil {
 		return err
 	}
-	now.Node, now.Containers, now.Images, now.Seen, now.Store = n.Cfg.ID, theirs, have.Reported, have.Index, store
+	now.Node, now.Containers, now.Images, now.Seen, now.Store = n.Cfg.ID, theirs, have.Images, have.Index, store
 	if err := n.Reporting.Acquire(ctx); err != nil {
 		return err
 	}

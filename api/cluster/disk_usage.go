@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -250,23 +251,35 @@ func (a *Cluster) usedImages(c *fleet.Call, imgs map[string]*images.ListedImage)
 // SumImages sums up images. It takes the layers of each image, and the number of containers that
 // use it, by the image's ID.
 func SumImages(list []*images.ListedImage, layers map[string][]ledger.Layer, users map[string]int) usageSum {
-	sum, rows, shared := usageSum{}, []wire.Row{}, sharedLayers(list, layers)
+	sharers := map[string]int{}
+	for _, i := range list {
+		for _, layer := range layers[i.ID] {
+			sharers[layer.Chain]++
+		}
+	}
+
+	sum, rows, shared := usageSum{}, []wire.Row{}, map[string]int64{}
 	for _, i := range list {
 		var size, others int64
 		json.Unmarshal(i.Row["Size"], &size)
 		json.Unmarshal(i.Row["SharedSize"], &others)
-		if len(layers[i.ID]) > 0 {
-			others = 0
-			for _, layer := range layers[i.ID] {
-				others += shared[layer.Chain]
-			}
-			others = min(others, size) // image stores disagree about the size of a layer
+
+		if whole := (&ledger.Image{Layers: layers[i.ID]}); len(whole.Layers) > 0 {
+			base := &ledger.Image{Layers: slices.DeleteFunc(slices.Clone(whole.Layers), func(l ledger.Layer) bool { return sharers[l.Chain] == 1 })}
+			others = estimateShared(size, others, base.Size(), whole.Size())
 			i.Row["SharedSize"] = wire.Raw(others)
+
+			for _, layer := range base.Layers {
+				part := proportion(others, layer.Size, base.Size())
+				shared[layer.Chain] = min(part, cmp.Or(shared[layer.Chain], part))
+			}
 		}
+
 		sum.add(size-max(0, others), users[i.ID] > 0)
 		i.Row["Containers"] = wire.Raw(users[i.ID])
 		rows = append(rows, i.ClientRow())
 	}
+
 	for _, size := range shared {
 		sum.TotalSize += size
 	}
@@ -274,16 +287,21 @@ func SumImages(list []*images.ListedImage, layers map[string][]ledger.Layer, use
 	return sum
 }
 
-// sharedLayers returns the sizes of the layers that more than one of the images has, by chain ID.
-func sharedLayers(list []*images.ListedImage, layers map[string][]ledger.Layer) map[string]int64 {
-	sizes, shared := map[string]int64{}, map[string]int64{}
-	for _, i := range list {
-		for _, layer := range layers[i.ID] {
-			if size, again := sizes[layer.Chain]; again {
-				shared[layer.Chain] = min(size, layer.Size)
-			}
-			sizes[layer.Chain] = cmp.Or(shared[layer.Chain], layer.Size)
-		}
+// estimateShared returns how many of an image's bytes it shares with other images of the cluster. Size and reported are in an
+// engine's measure, which may count each layer both packed and unpacked. Base and whole are the same in the ledger's measure.
+func estimateShared(size, reported, base, whole int64) int64 {
+	estimate := proportion(size, base, whole)
+
+	// The engine's figure is exact, unless its host lacks the other images, or has further ones whose layers are unknown.
+	own, estimatedOwn := size-reported, size-estimate
+	isPlausible := own >= estimatedOwn/2 && own <= estimatedOwn*2
+	if base > 0 && reported > 0 && isPlausible {
+		return reported
 	}
-	return shared
+	return estimate
+}
+
+// proportion returns part/whole of a size.
+func proportion(size, part, whole int64) int64 {
+	return int64(math.Round(float64(size) * float64(part) / float64(max(1, whole))))
 }

@@ -114,7 +114,7 @@ func TestWhatImagesShareIsNoMoreThanTheyHave(t *testing.T) {
 	layers := map[string][]ledger.Layer{"x": {{Chain: "1", Size: 100}, {Chain: "2", Size: 5}}, "y": {{Chain: "1", Size: 60}}}
 	list := []*images.ListedImage{row("x", 70, -1), row("y", 60, 0), row("z", 30, 10)}
 	sum := cluster.SumImages(list, layers, map[string]int{"x": 1})
-	if sum.TotalCount != 3 || sum.ActiveCount != 1 || sum.TotalSize != 60+10+0+20 || sum.Reclaimable != 20 {
+	if sum.TotalCount != 3 || sum.ActiveCount != 1 || sum.TotalSize != 60+3+0+20 || sum.Reclaimable != 20 {
 		t.Errorf("got %+v", sum)
 	}
 	for _, i := range list {
@@ -123,5 +123,21 @@ func TestWhatImagesShareIsNoMoreThanTheyHave(t *testing.T) {
 		if json.Unmarshal(i.Row["SharedSize"], &shared); shared > size || shared < 0 {
 			t.Errorf("%s shares %d of %d bytes", i.ID, shared, size)
 		}
+	}
+}
+
+// With containerd's store, an engine's sizes have each layer both packed and unpacked.
+func TestTheBaseOfSubmittedCodeCountsOnce(t *testing.T) {
+	base := ledger.Layer{Chain: "base", Size: 2000}
+	layers := map[string][]ledger.Layer{"base": {base}, "beside": {base, {Chain: "a", Size: 10}}, "alone": {base, {Chain: "b", Size: 10}}}
+	list := []*images.ListedImage{
+		{ID: "base", Row: wire.Row{"Size": wire.Raw(3000), "SharedSize": wire.Raw(3000)}},
+		{ID: "beside", Row: wire.Row{"Size": wire.Raw(3020), "SharedSize": wire.Raw(3000)}},
+		{ID: "alone", Row: wire.Row{"Size": wire.Raw(3020), "SharedSize": wire.Raw(0)}}, // its host has no other image
+	}
+
+	sum := cluster.SumImages(list, layers, nil)
+	if shared := string(list[1].Row["SharedSize"]); sum.TotalSize != 3000+20+15 || shared != "3000" {
+		t.Errorf("%d bytes in all, and code shares %s", sum.TotalSize, shared)
 	}
 }

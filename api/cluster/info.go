@@ -14,6 +14,7 @@ import (
 	"slices"
 
 	"ddocker/api/fleet"
+	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/protocol"
 )
@@ -187,7 +188,7 @@ func openFiles() int {
 
 // imageCount counts the images that "docker images -a" lists.
 func (a *Cluster) imageCount(c *fleet.Call) int {
-	images, err := a.images.ListAll(c, url.Values{"all": {"1"}})
+	images, err := a.images.ListAll(c, url.Values{"all": {"1"}, local.QueryNamesOnly: {"1"}})
 	if err != nil {
 		a.Log.Warn("could not count the images", "err", err)
 	}

@@ -168,7 +168,7 @@ func MergeImage(byID map[string]*ListedImage, r wire.Row, on fleet.Host) {
 	var size, least int64 // engines store the same layers in different ways
 	json.Unmarshal(r["Size"], &size)
 	if json.Unmarshal(i.Row["Size"], &least); size < least {
-		i.Row["Size"] = r["Size"]
+		i.Row["Size"], i.Row["SharedSize"] = r["Size"], r["SharedSize"]
 	}
 	if !hasDigests(i.Row) && hasDigests(r) { // a copy from another host has none
 		i.Row["RepoDigests"] = r["RepoDigests"]

@@ -172,6 +172,25 @@ func (l *Local) enginesImages(ctx context.Context) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
+// QueryNamesOnly asks a host for only the IDs and tags of all its images, which costs its engine no list. An older host ignores
+// the parameter, and answers with whole rows.
+const QueryNamesOnly = "ddocker.names"
+
+func (l *Local) listImageNames(w http.ResponseWriter, r *http.Request) {
+	names, err := l.Cfg.Engine.ImageNames(r.Context())
+	if err != nil {
+		wire.Fail(w, http.StatusBadGateway, "%s", err)
+		return
+	}
+
+	rows := []wire.Row{}
+	for own, refs := range names {
+		tags := slices.DeleteFunc(slices.Clone(refs), func(ref string) bool { return strings.Contains(ref, "@") })
+		rows = append(rows, wire.Row{"Id": wire.Raw(l.Cfg.ClusterImage(r.Context(), own)), "RepoTags": wire.Raw(tags)})
+	}
+	wire.Reply(w, http.StatusOK, rows)
+}
+
 // translate passes the request to the engine, and replaces the engine's own IDs of images in these
 // fields of the answer by the cluster's.
 func (l *Local) translate(w http.ResponseWriter, out *http.Request, path string, fields []string) {

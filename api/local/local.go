@@ -270,6 +270,8 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		l.pass(w, r, version, path)
+	case r.Method == wire.Get && path == "/images/json" && r.URL.Query().Has(QueryNamesOnly):
+		l.listImageNames(w, r)
 	case path == PathEvents:
 		l.events(w, r, version)
 	case r.Method == http.MethodPost && path == "/containers/prune":

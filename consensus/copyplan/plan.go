@@ -33,6 +33,8 @@ type Plan struct {
 
 	// Wanted is how many copies the cluster keeps. Due is how many should be fetched now.
 	Wanted, Due int
+	// CanWait marks the code of an earlier submit that still has a safe copy. The loss of a host makes thousands of those due.
+	CanWait bool
 }
 
 // IsStranded reports whether only drained hosts can hand the item out.
@@ -71,11 +73,8 @@ func (h Hosts) PlanDataset(d *ledger.Dataset) Plan {
 func (h Hosts) PlanImages(selects func(id string) bool) (plans []Plan) {
 	l := h.Ledger
 	used := sync.OnceValue(l.UsedImages)
-	for _, i := range l.Images() {
-		if i.ID == "" || l.ImageNames(i.ID)[0] != i.Name || !selects(i.ID) {
-			continue
-		}
-
+	isSelected := func(i *ledger.Image) bool { return i.ID != "" && l.ImageNames(i.ID)[0] == i.Name && selects(i.ID) }
+	for _, i := range l.SelectImages(isSelected) {
 		item := Item{UnusedImage, i.ID, i.Name, i.Owner}
 		if used()[i.ID] {
 			item.Kind = UsedImage
@@ -102,7 +101,27 @@ func (h Hosts) DueImages(node string) []Plan {
 
 	plans = slices.DeleteFunc(plans, func(p Plan) bool { return h.asker(p) != node })
 	slices.SortStableFunc(plans, func(a, b Plan) int { return int(a.Kind) - int(b.Kind) })
+
+	recent := sync.OnceValue(h.findRecentCode)
+	for i, p := range plans {
+		plans[i].CanWait = ledger.IsCodeName(p.Name) && !p.IsStranded() && h.Ledger.Image(p.Name).Index < recent()
+	}
 	return plans
+}
+
+// recentSubmits is how many of the latest submits have their code copied without delay.
+const recentSubmits = 16
+
+// findRecentCode returns the log index from which on code counts as recent. The ledger must have some code.
+func (h Hosts) findRecentCode() uint64 {
+	var indexes []uint64
+	for i := range h.Ledger.AllImages() {
+		if ledger.IsCodeName(i.Name) {
+			indexes = append(indexes, i.Index)
+		}
+	}
+	slices.Sort(indexes)
+	return indexes[max(0, len(indexes)-recentSubmits)]
 }
 
 // asker returns the one node that asks for the due copies, or "" if none are due.

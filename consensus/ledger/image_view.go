@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 )
@@ -11,6 +12,20 @@ func (l *Ledger) Image(name string) *Image { return l.images[name] }
 
 // Images returns all image names, sorted by name.
 func (l *Ledger) Images() []*Image { return slices.SortedFunc(maps.Values(l.images), byImageName) }
+
+// AllImages returns all image names, in any order.
+func (l *Ledger) AllImages() iter.Seq[*Image] { return maps.Values(l.images) }
+
+// SelectImages returns the image names that a function selects, sorted by name. The function is called in any order.
+func (l *Ledger) SelectImages(selects func(*Image) bool) (list []*Image) {
+	for _, i := range l.images {
+		if selects(i) {
+			list = append(list, i)
+		}
+	}
+	slices.SortFunc(list, byImageName)
+	return list
+}
 
 func byImageName(a, b *Image) int { return cmp.Compare(a.Name, b.Name) }
 
@@ -75,14 +90,8 @@ func (l *Ledger) Removals(node string) (list []Removal) {
 }
 
 // Claims returns the names of the images that are being made on the node, sorted by name.
-func (l *Ledger) Claims(node string) (list []*Image) {
-	for _, i := range l.images {
-		if i.Claim != "" && i.Node == node {
-			list = append(list, i)
-		}
-	}
-	slices.SortFunc(list, byImageName)
-	return list
+func (l *Ledger) Claims(node string) []*Image {
+	return l.SelectImages(func(i *Image) bool { return i.Claim != "" && i.Node == node })
 }
 
 // ImageUser describes a container that was made from the image or mounts it, with its host. It

@@ -38,6 +38,8 @@ type imageCache struct {
 	knownImages
 	listing    *imageListing // the running list whose result will replace Images, or nil
 	stream     streamState
+	changes    int // counts the events of images, and the gaps
+	inspection imageInspection
 	savedAt    time.Time
 	savedEvent int64
 }
@@ -101,8 +103,22 @@ func (e *Engine) DoubtImages() {
 	e.imageCache.discard()
 }
 
+// KnownImageSizes returns the sizes of the cached images by ID. It does not ask the engine.
+func (e *Engine) KnownImageSizes() map[string]int64 {
+	e.imageCache.mu.Lock()
+	defer e.imageCache.mu.Unlock()
+	sizes := map[string]int64{}
+	for id, i := range e.imageCache.Images {
+		sizes[id] = i.Size
+	}
+	return sizes
+}
+
 // discard is called with mu held.
-func (c *imageCache) discard() { c.Images, c.listing = nil, nil }
+func (c *imageCache) discard() {
+	c.Images, c.listing = nil, nil
+	c.changes++
+}
 
 // markStale is called with mu held.
 func (c *imageCache) markStale(ref string, isLoaded bool) {
@@ -131,6 +147,7 @@ func (e *Engine) currentImages(ctx context.Context) (map[string]imageRecord, err
 		return nil, err
 	}
 	if e.remote || versions.LessThan(newest, completeEvents) { // events are asked for by this machine's clock
+		e.DoubtImages() // the engine may have been downgraded
 		return e.listImages(ctx)
 	}
 
@@ -257,7 +274,11 @@ func (e *Engine) inspectStale(ctx context.Context, images map[string]imageRecord
 		done[ref] = true
 		due = append(due, holders[ref])
 
-		in, err := e.inspectImage(ctx, ref)
+		var err error
+		in, ok := e.imageCache.recall(ref)
+		if !ok {
+			in, err = e.askForImage(ctx, ref)
+		}
 		if IsNotFound(err) {
 			due = append(due, images[ref].Parent)
 			delete(images, ref)

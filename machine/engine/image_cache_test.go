@@ -199,3 +199,28 @@ func TestAFailedAnswerRemovesNoImage(t *testing.T) {
 		}
 	})
 }
+
+func TestASlowInspectionServesUntilAnImageChanges(t *testing.T) {
+	onImageHost(t, func(h *imageHost) {
+		old, agent := h.twin.AddLayered("web:1", []byte("old")), h.startAgent()
+		h.expect(agent, 1)
+		var inspections atomic.Int64
+		h.twin.SetLatency(enginetest.Read, 30*time.Millisecond)
+		h.twin.RefuseIf(func(r *http.Request) string {
+			if strings.Contains(r.URL.Path, "web:1") {
+				inspections.Add(1)
+			}
+			return ""
+		})
+		expect := func(want string, count int64) {
+			h.Helper()
+			if id, _, _, err := agent.ImageLayers(h.Context(), "web:1"); id != want || inspections.Load() != count {
+				h.Errorf("image %s after %d inspections, %v", id, inspections.Load(), err)
+			}
+		}
+
+		expect(old, 1)
+		expect(old, 1)
+		expect(h.twin.AddLayered("web:1", []byte("new")), 2)
+	})
+}

@@ -86,6 +86,7 @@ func (c *imageCache) noteEvent(m events.Message) {
 			c.discard()
 		}
 	}
+	c.changes++
 	c.markStale(ref, m.Action == events.ActionLoad)
 }
 

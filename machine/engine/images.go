@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -42,23 +43,9 @@ func recordOf(in image.InspectResponse) imageRecord {
 	return newImageRecord(Image{in.ID, slices.Concat(in.RepoTags, in.RepoDigests), in.Size}, in.Parent, labels)
 }
 
-func (e *Engine) inspectImage(ctx context.Context, ref string) (in image.InspectResponse, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	c, err := e.docker(ctx)
-	if err != nil {
-		return in, err
-	}
-
-	if in, err = c.ImageInspect(ctx, ref); err != nil {
-		return in, fmt.Errorf("inspect image %s: %w", ref, err)
-	}
-	return in, nil
-}
-
 // HasImage reports whether the engine has the image with this reference or ID.
 func (e *Engine) HasImage(ctx context.Context, ref string) (bool, error) {
-	_, err := e.inspectImage(ctx, ref)
+	_, err := e.askForImage(ctx, ref)
 	if IsNotFound(err) {
 		return false, nil
 	}
@@ -153,7 +140,7 @@ func (e *Engine) ImageLayers(ctx context.Context, ref string) (id string, diffID
 		return "", nil, 0, err
 	}
 	e.imageCache.compare(recordOf(in))
-	return in.ID, in.RootFS.Layers, in.Size, nil
+	return in.ID, slices.Clone(in.RootFS.Layers), in.Size, nil
 }
 
 // ImageConfig is what containers get from an image.
@@ -168,7 +155,7 @@ func (e *Engine) ImageConfig(ctx context.Context, ref string) (ImageConfig, erro
 	if err != nil || in.Config == nil {
 		return ImageConfig{}, err
 	}
-	return ImageConfig{in.Config.Env, in.Config.Labels}, nil
+	return ImageConfig{slices.Clone(in.Config.Env), maps.Clone(in.Config.Labels)}, nil
 }
 
 // TagImage gives the image with this reference or ID another name. If another image has that name,

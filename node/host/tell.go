@@ -92,16 +92,8 @@ func (n *Host) ProposeObservation(ctx context.Context, now ledger.Observe) error
 	if known {
 		return nil
 	}
-	report := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) ledger.Command { return l.Report(now) })
-	_, index, err := n.Cfg.Log.Propose(ctx, report)
-	if report.Amend != nil && ledger.RefusalIn(err) != nil { // this replica was behind
-		_, index, err = n.Cfg.Log.Propose(ctx, ledger.Command{Observe: &now})
-	}
-	if err != nil {
+	if err := n.reportInParts(ctx, now); err != nil {
 		return fmt.Errorf("report the state of this machine: %w", err)
-	}
-	if err := n.Cfg.Log.Wait(ctx, index); err != nil {
-		return err
 	}
 	for _, i := range ending {
 		if n.ClusterImageID(i.Name) != i.ID {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -57,17 +58,17 @@ func expires(name string) bool { return ledger.IsCodeName(name) || ledger.IsBase
 func (c *CodeCache) findIdle(l *ledger.Ledger, now time.Time) (idle []*ledger.Image) {
 	before := c.seen
 	c.seen, c.isSettling = map[string]codeState{}, false
-	all := slices.DeleteFunc(l.Images(), func(i *ledger.Image) bool { return i.ID == "" || !expires(i.Name) })
-	if len(all) == 0 {
-		return nil
-	}
-	uses := l.CodeUses()
-	for _, i := range all {
+	uses := sync.OnceValue(l.CodeUses)
+	for i := range l.AllImages() {
+		if i.ID == "" || !expires(i.Name) {
+			continue
+		}
+
 		state, known := before[i.Name]
 		if !known || !state.submitted.Equal(i.Created) {
 			state = codeState{submitted: i.Created, awaitedUntil: now.Add(SubmitPatience)}
 		}
-		given, isNeeded := uses[i.ID]
+		given, isNeeded := uses()[i.ID]
 		hasArrived := !given.Before(i.Created) || ledger.IsBaseName(i.Name)
 		if isNeeded && hasArrived {
 			state.awaitedUntil = time.Time{}
@@ -84,7 +85,7 @@ func (c *CodeCache) findIdle(l *ledger.Ledger, now time.Time) (idle []*ledger.Im
 		}
 		c.seen[i.Name] = state
 	}
-	slices.SortStableFunc(idle, func(a, b *ledger.Image) int { return b.Created.Compare(a.Created) })
+	slices.SortFunc(idle, func(a, b *ledger.Image) int { return cmp.Or(b.Created.Compare(a.Created), cmp.Compare(a.Name, b.Name)) })
 	return idle
 }
 

@@ -19,7 +19,21 @@ import (
 // it has failed recently.
 func (n *Images) needsCompleting(ctx context.Context, own string) bool {
 	known, _ := n.identity(own)
-	return time.Since(known.incomplete) >= LookAgain && n.Cfg.Library.IsPartial(ctx, own)
+	if time.Since(known.incomplete) < LookAgain || time.Since(known.whole) < LookAgain {
+		return false
+	}
+	if n.Cfg.Library.IsPartial(ctx, own) {
+		return true
+	}
+
+	// Otherwise each stock would look for the files of all layers of all images.
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	if known, ok := n.identities[own]; ok && ctx.Err() == nil {
+		known.whole = time.Now()
+		n.identities[own] = known
+	}
+	return false
 }
 
 // completeStock completes the partial images that have names. The caller must not hold Naming.

@@ -18,6 +18,8 @@ type identity struct {
 	additions int64
 	// incomplete is when the image was last found to be partial and could not be completed.
 	incomplete time.Time
+	// whole is when the image was last found not to be partial.
+	whole time.Time
 }
 
 const (
@@ -44,8 +46,11 @@ func (n *Images) Identify(ctx context.Context, own string) (string, error) {
 	}
 	now := time.Now()
 	if ctx.Err() == nil && (err == nil || now.Sub(began) >= slowLook) {
+		if id != known.id {
+			known.whole = time.Time{}
+		}
 		n.Mu.Lock()
-		n.identities[own] = identity{id: id, err: err, at: now, additions: additions, incomplete: known.incomplete}
+		n.identities[own] = identity{id: id, err: err, at: now, additions: additions, incomplete: known.incomplete, whole: known.whole}
 		n.Mu.Unlock()
 	}
 	return id, err

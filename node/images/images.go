@@ -2,10 +2,8 @@ package images
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 
 	"ddocker/consensus/ledger"
@@ -24,10 +22,8 @@ type Images struct {
 	// Naming is held while the images are listed and the list is acted on. If Telling is needed
 	// too, Naming is taken first.
 	Naming host.Mutex
-	// namesakes are the images of which warnOfNamesakes has warned, IDs by name. LeftOut is how many
-	// images Bound has left out. Naming guards both.
+	// namesakes are the images of which warnOfNamesakes has warned, IDs by name. Naming guards them.
 	namesakes map[string]string
-	LeftOut   int
 	// removed are the latest removals by SettleNames. Naming guards them.
 	removed []removal
 	// last is the stock of the latest list, or nil if that did not end. Naming guards it.
@@ -81,44 +77,10 @@ func isName(text string) bool {
 	return ok && name == text
 }
 
-// maxTold limits how many bytes about images one command reports. A command may have twice as many
-// in all.
-const maxTold = 512 << 10
-
-// encoded returns about how many bytes a value takes in the log.
-func encoded(value any) int {
-	data, _ := json.Marshal(value) // of strings and numbers: cannot fail
-	return len(data) + 1
-}
-
-// LimitReported sets the images that are reported to the cluster. If there are too many, it leaves out
-// those without a tag. It is called with Naming held.
-func (n *Images) LimitReported(s *Stock) {
-	size, left := 0, 0
-	for _, h := range s.Images {
-		size += encoded(h)
-	}
-	s.Reported = slices.Clone(s.Images)
-	if size > maxTold {
-		s.Reported = slices.DeleteFunc(s.Reported, func(h ledger.Holding) bool {
-			if size <= maxTold || slices.ContainsFunc(h.Names, isName) {
-				return false
-			}
-			size -= encoded(h)
-			left++
-			return true
-		})
-	}
-	if left > n.LeftOut {
-		n.Log.Warn("this host has more images than the cluster can list: remove those without a name with \"ddocker image prune\"", "left out", left)
-	}
-	n.LeftOut = left
-}
-
 // tellImages reports this engine's images to the cluster, if the ledger has others. It is called
 // with Naming held.
 func (n *Images) tellImages(ctx context.Context, s *Stock) error {
-	return n.AmendObservation(ctx, func(o *ledger.Observe) { o.Images, o.Seen = s.Reported, s.Index })
+	return n.AmendObservation(ctx, func(o *ledger.Observe) { o.Images, o.Seen = s.Images, s.Index })
 }
 
 // Refresh lists this engine's images and reports them to the cluster.

@@ -149,18 +149,8 @@ func (n *Images) publish(ctx context.Context, steps []NameStep) error {
 }
 
 // SplitForMerge splits images into lists that each fit into one Merge.
-func SplitForMerge(images []ledger.Image) (list [][]ledger.Image) {
-	size := maxTold
-	for _, i := range images {
-		one := encoded(i)
-		if last := len(list) - 1; last >= 0 && size+one <= maxTold && len(list[last]) < ledger.MaxMerge {
-			list[last] = append(list[last], i)
-			size += one
-			continue
-		}
-		list, size = append(list, []ledger.Image{i}), one
-	}
-	return list
+func SplitForMerge(images []ledger.Image) [][]ledger.Image {
+	return host.SplitForLog(images, ledger.MaxMerge)
 }
 
 // Apply does one step. If the engine fails, or the ledger has decided otherwise in the

@@ -16,9 +16,8 @@ import (
 // Stock is what this host's engine has of images. IDs are the cluster's; some engines have their
 // own.
 type Stock struct {
-	Index    uint64           // log index that this replica had before the list was read
-	Images   []ledger.Holding // by ID
-	Reported []ledger.Holding // those that are reported to the cluster
+	Index  uint64           // log index that this replica had before the list was read
+	Images []ledger.Holding // by ID
 	// Cluster has the cluster's IDs by the engine's, engine the engine's by the cluster's.
 	Cluster, engine map[string]string
 	fresh           []string       // engine's IDs of images that are not identified yet
@@ -119,7 +118,6 @@ func (n *Images) list(ctx context.Context, look bool) (*Stock, error) {
 		s.Images[i].Names = slices.Compact(s.Images[i].Names)
 	}
 	n.forgetIdentities(list)
-	n.LimitReported(s)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -152,7 +150,6 @@ func (n *Images) addHidden(ctx context.Context, s *Stock, id string) bool {
 		return false
 	}
 	s.add(id, engine.Image{ID: own, Size: size})
-	n.LimitReported(s)
 	return true
 }
 

@@ -38,24 +38,36 @@ func TestNamesOfManyImagesArePublishedInPartsThatTheLogTakes(t *testing.T) {
 	}
 }
 
-func TestImagesWithoutATagAreLeftOutWhereThereAreTooMany(t *testing.T) {
+func TestThousandsOfImagesAreReportedInPartsThatTheLogTakes(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
-		n := w.Hosts[0].Node
-		have := &images.Stock{}
-		for i := range 10_000 {
-			h := ledger.Holding{ID: fmt.Sprintf("sha256:%064d", i), Names: []string{"x@sha256:" + hex64}}
-			if i%10 == 0 {
-				h.Names = append(h.Names, fmt.Sprintf("web:%d", i))
+		h := w.Hosts[0]
+		observed := func() ledger.Observe {
+			return ledger.See(w.Log.Replica(), func(l *ledger.Ledger) ledger.Observe { return l.Node(h.ID).Observed })
+		}
+		old := observed().Images[0]
+		var all []ledger.Holding
+		for i := range 5000 {
+			all = append(all, ledger.Holding{ID: fmt.Sprintf("sha256:%064d", i), Names: []string{"a@sha256:" + hex64, "b@sha256:" + hex64}})
+		}
+		all = append(all, old)
+
+		commands := 0
+		h.Replica.Before(func(c ledger.Command) {
+			if data, err := ledger.Encode(c); err != nil || len(data) > maxCommand {
+				t.Errorf("a command has %d bytes, %v", len(data), err)
 			}
-			have.Images = append(have.Images, h)
-		}
-		n.Images.LimitReported(have)
-		data, err := ledger.Encode(ledger.Command{Observe: &ledger.Observe{Images: have.Reported}})
-		if err != nil || len(data) > maxCommand/2+1000 {
-			t.Errorf("%d bytes, %v", len(data), err)
-		}
-		if len(images.Tagged(have.Reported)) != 1000 || n.Images.LeftOut != 10_000-len(have.Reported) || len(have.Images) != 10_000 {
-			t.Errorf("%d with a tag, %d left out of %d", len(images.Tagged(have.Reported)), n.Images.LeftOut, len(have.Images))
+			if ledger.FindHolding(observed().Images, old.ID) == nil {
+				t.Error("a part has dropped an image")
+			}
+			commands++
+			if commands == 3 { // outdates the last part
+				w.Propose(ledger.Command{NameImage: &ledger.NameImage{Image: ledger.Image{Name: "web:1", ID: old.ID, Node: h.ID}}})
+			}
+		})
+
+		err := h.Images.AmendObservation(w.Context(), func(o *ledger.Observe) { o.Images = all })
+		if got := len(observed().Images); err != nil || got != len(all) || commands != 4 {
+			t.Errorf("%d images after %d commands, %v", got, commands, err)
 		}
 	})
 }

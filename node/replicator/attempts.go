@@ -20,6 +20,8 @@ const (
 	longestPause = 2 * time.Minute
 	// pauseLife is how long a pause is remembered after its end.
 	pauseLife = time.Hour
+	// backlogPause is how long no image must have been copied before a copy begins that can wait.
+	backlogPause = 5 * time.Second
 )
 
 // request asks a node for one copy.
@@ -54,6 +56,8 @@ type pause struct {
 type attempts struct {
 	open   map[request]bool
 	pauses map[request]pause
+	// lastImage is when the latest request for an image has ended.
+	lastImage time.Time
 }
 
 func newAttempts() attempts {
@@ -61,9 +65,12 @@ func newAttempts() attempts {
 }
 
 // begin returns the requests that should start now, and counts them as open.
-func (a attempts) begin(hosts copyplan.Hosts, plans []copyplan.Plan) (begun []request) {
-	for _, p := range plans {
-		for a.hasSlot(p) {
+func (a *attempts) begin(hosts copyplan.Hosts, plans []copyplan.Plan) (begun []request) {
+	urgent := slices.DeleteFunc(slices.Clone(plans), func(p copyplan.Plan) bool { return p.CanWait })
+	backlog := slices.DeleteFunc(slices.Clone(plans), func(p copyplan.Plan) bool { return !p.CanWait })
+
+	for _, p := range append(urgent, backlog...) {
+		for a.hasSlot(p, hosts.Now) {
 			targets, _ := hosts.Targets(p)
 			targets = slices.DeleteFunc(targets, func(node string) bool { return a.mustWait(newRequest(p, node), hosts.Now) })
 			if len(targets) == 0 {
@@ -83,7 +90,7 @@ func (a attempts) begin(hosts copyplan.Hosts, plans []copyplan.Plan) (begun []re
 }
 
 // hasSlot reports whether a plan needs a further request, and the limit allows one.
-func (a attempts) hasSlot(p copyplan.Plan) bool {
+func (a *attempts) hasSlot(p copyplan.Plan, now time.Time) bool {
 	if a.countOpen(func(r request) bool { return r.ID == p.ID }) >= p.Due {
 		return false
 	}
@@ -92,16 +99,19 @@ func (a attempts) hasSlot(p copyplan.Plan) bool {
 	if p.Kind == copyplan.Dataset {
 		return len(a.open)-images < datasetsAtOnce
 	}
+	if p.CanWait {
+		return images == 0 && now.Sub(a.lastImage) >= backlogPause
+	}
 	return images < imagesAtOnce
 }
 
-func (a attempts) mustWait(r request, now time.Time) bool {
+func (a *attempts) mustWait(r request, now time.Time) bool {
 	// A host gets one image at a time, so that a slow engine cannot take all slots.
 	isBusy := r.isImage() && a.countOpen(func(o request) bool { return o.isImage() && o.target == r.target }) > 0
 	return isBusy || a.open[r] || now.Before(a.pauses[r].until)
 }
 
-func (a attempts) countOpen(counts func(request) bool) (n int) {
+func (a *attempts) countOpen(counts func(request) bool) (n int) {
 	for r := range a.open {
 		if counts(r) {
 			n++
@@ -111,8 +121,11 @@ func (a attempts) countOpen(counts func(request) bool) (n int) {
 }
 
 // end closes a request. An image has a pause even after a success, because plain docker may remove each copy as it arrives.
-func (a attempts) end(r request, err error, now time.Time) {
+func (a *attempts) end(r request, err error, now time.Time) {
 	delete(a.open, r)
+	if r.isImage() {
+		a.lastImage = now
+	}
 	if err == nil && !r.isImage() {
 		delete(a.pauses, r)
 		return
@@ -122,17 +135,17 @@ func (a attempts) end(r request, err error, now time.Time) {
 	a.pauses[r] = pause{length: length, until: now.Add(length)}
 }
 
-func (a attempts) forgetOld(now time.Time) {
+func (a *attempts) forgetOld(now time.Time) {
 	maps.DeleteFunc(a.pauses, func(_ request, p pause) bool { return now.Sub(p.until) > pauseLife })
 }
 
 // noteNoSpace records that the target has no room for an image.
-func (a attempts) noteNoSpace(r request, now time.Time) {
+func (a *attempts) noteNoSpace(r request, now time.Time) {
 	a.pauses[r] = pause{length: longestPause, until: now.Add(longestPause), noSpace: true}
 }
 
 // lacksSpace reports whether only the disks of other hosts keep an image from being copied.
-func (a attempts) lacksSpace(hosts copyplan.Hosts, p copyplan.Plan) bool {
+func (a *attempts) lacksSpace(hosts copyplan.Hosts, p copyplan.Plan) bool {
 	targets, hasFull := hosts.Targets(p)
 	if len(targets) == 0 {
 		return hasFull

@@ -3,6 +3,7 @@ package replicator
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -117,5 +118,30 @@ func TestPlanOfCopies(t *testing.T) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
+	}
+}
+
+func TestOldCodeIsCopiedLastAndWithPauses(t *testing.T) {
+	commands := []ledger.Command{has(here)}
+	for i := range 40 {
+		commands = append(commands, calls(fmt.Sprintf("code.ddocker/kim:%016d", i), fmt.Sprintf("%02d", i)))
+	}
+	hosts := copyplan.Hosts{Ledger: history(t, commands), Alive: func(string) bool { return true }, Now: time.Now()}
+	lately := newAttempts()
+	copyAll := func(plans []copyplan.Plan) (ids []string) {
+		for begun := lately.begin(hosts, plans); len(begun) > 0; begun = lately.begin(hosts, plans) {
+			ids = append(ids, begun[0].ID)
+			lately.end(begun[0], nil, hosts.Now)
+		}
+		return ids
+	}
+
+	plans := hosts.DueImages(there)
+	if got := copyAll(plans); len(got) != 16 || slices.Min(got) != "24" {
+		t.Errorf("at once: %v", got)
+	}
+	hosts.Now = hosts.Now.Add(backlogPause)
+	if got := copyAll(plans[:24]); len(got) != 1 {
+		t.Errorf("after a pause: %v", got)
 	}
 }

@@ -171,11 +171,7 @@ func (c *Containerd) ofManifest(m manifest) (contents, error) {
 // engine reports. If images for several platforms have these layers, one for this machine comes
 // first. The engine reports no layers if only other platforms were pulled: then the first of those counts.
 func (c *Containerd) ofIndex(ctx context.Context, engineID string, index manifest, depth int) (contents, error) {
-	_, diffIDs, _, err := c.engine.Layers(ctx, engineID)
-	if err != nil {
-		return contents{}, err
-	}
-	var other contents
+	var members []contents
 	for _, d := range index.hereFirst() {
 		if d.Platform.isAttestation() {
 			continue
@@ -196,6 +192,18 @@ func (c *Containerd) ofIndex(ctx context.Context, engineID string, index manifes
 		if found.member == "" {
 			found.member, found.foreign = d.Digest, d.Platform != nil && !d.Platform.here()
 		}
+		members = append(members, found)
+	}
+	if len(members) == 1 && !members[0].foreign { // to inspect each image would take as long as a list
+		return members[0], nil
+	}
+
+	_, diffIDs, _, err := c.engine.Layers(ctx, engineID)
+	if err != nil {
+		return contents{}, err
+	}
+	var other contents
+	for _, found := range members {
 		if image.HasLayers(found.image, diffIDs) {
 			return found, nil
 		}

@@ -43,7 +43,7 @@ func (c *Containerd) held(ctx context.Context) (map[string]descriptor, error) {
 			continue // the image is incomplete, or was removed meanwhile
 		}
 		for i, d := range its.blobs {
-			if c.holds(d) {
+			if _, isKnown := held[its.image.Layers[i].DiffID]; !isKnown && c.holds(d) {
 				held[its.image.Layers[i].DiffID] = d
 			}
 		}

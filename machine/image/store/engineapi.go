@@ -16,7 +16,7 @@ const (
 	// maxSurveys is how many results of docker save are remembered.
 	maxSurveys = 32
 	// maxNames is the size of the other maps that are indexed by image ID.
-	maxNames = 4096
+	maxNames = 1 << 14
 	// saveStall is how long a docker save may send nothing. An engine with a storage driver
 	// copies the whole image to its own disk before it sends the first byte.
 	saveStall = 10 * time.Minute

@@ -127,6 +127,9 @@ func trial(ctx context.Context, store image.Backend, configID func(context.Conte
 	return first
 }
 
+// sizer is an engine that may know the sizes of its images without inspections, which delay an agent's first container.
+type sizer interface{ KnownImageSizes() map[string]int64 }
+
 type sized struct {
 	id      string
 	diffIDs []string
@@ -139,8 +142,16 @@ func smallest(ctx context.Context, engine image.Engine) ([]sized, error) {
 		return nil, err
 	}
 	var images []sized
-	for _, id := range slices.Sorted(maps.Keys(list)) {
-		if len(images) == maxLooked {
+	ids, most := slices.Sorted(maps.Keys(list)), maxLooked
+	if known, ok := engine.(sizer); ok {
+		if sizes := known.KnownImageSizes(); len(sizes) > 0 {
+			slices.SortStableFunc(ids, func(a, b string) int { return cmp.Compare(sizes[a], sizes[b]) })
+			most = maxTried
+		}
+	}
+
+	for _, id := range ids {
+		if len(images) == most {
 			break
 		}
 		id, diffIDs, size, err := engine.Layers(ctx, id)
