@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ddocker/cli/apiclient"
 	"ddocker/cli/clitest"
 	"ddocker/protocol"
 )
@@ -58,6 +59,19 @@ func TestATerminalFoldsWhatSubmitsLeave(t *testing.T) {
 			t.Errorf("%s prints %+v", line, piped)
 		}
 	}
+}
+
+func TestAListOfJobsMayExceedTheLimitOfAnswers(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.HandleFunc("GET "+protocol.PathJobs, func(w http.ResponseWriter, _ *http.Request) {
+		padding := strings.Repeat(" ", 1<<20)
+		fmt.Fprint(w, "[")
+		for range apiclient.AnswerLimit/len(padding) + 1 {
+			fmt.Fprint(w, `{"Name":"fit"`, padding, "},")
+		}
+		fmt.Fprint(w, `{"Name":"last"}]`)
+	})
+	g.Types(t, "jobs -q -f name=last").Wants(t, 0, "last\n")
 }
 
 func TestAListOfJobsThatBreaksOffIsAnError(t *testing.T) {
