@@ -191,16 +191,17 @@ func (v *jobsView) listHeads(q protocol.JobQuery, reader string) (heads []jobHea
 	}
 
 	ended, ownMissing := 0, min(unread[reader], protocol.RecentOwnJobs)
-	for job := range v.ledger.JobsEndedSince(q.Since) {
-		isOwn := job.Owner == reader
-		hasEnough := q.Last > 0 && (ended >= q.Last || others <= 0)
-		if hasEnough && ownMissing <= 0 {
-			break
-		}
-		if isSurplus := hasEnough && !isOwn; isSurplus || !q.SelectsName(job.Name) || !v.sees(job.Owner) {
-			continue
-		}
+	hasEnough := func() bool { return q.Last > 0 && (ended >= q.Last || others <= 0) }
+	isNeeded := func(job ledger.JobKey) bool {
+		isSurplus := hasEnough() && job.Owner != reader
+		return !isSurplus && q.SelectsName(job.Name) && v.sees(job.Owner)
+	}
+	if hasEnough() && ownMissing <= 0 {
+		return heads, others
+	}
 
+	for job := range v.ledger.SelectEndedJobs(q.Since, isNeeded) {
+		isOwn := job.Owner == reader
 		heads = append(heads, jobHead{name: job.Name, ended: job.At, isOwn: isOwn})
 		if _, isCounted := live[job.JobKey]; isCounted {
 			continue
@@ -208,6 +209,9 @@ func (v *jobsView) listHeads(q protocol.JobQuery, reader string) (heads []jobHea
 		ended, others = ended+1, others-1
 		if isOwn {
 			ownMissing--
+		}
+		if hasEnough() && ownMissing <= 0 {
+			break
 		}
 	}
 	return heads, others
@@ -249,8 +253,8 @@ func (a *Explainer) EndedJobs(l *ledger.Ledger, sees func(owner string) bool, si
 	for key, head := range view.surveyLive() {
 		isWanted[key.Name] = isWanted[key.Name] || !head.isOpen || head.isBlocked
 	}
-	for job := range l.JobsEndedSince(since) {
-		if _, isKnown := isWanted[job.Name]; !isKnown && sees(job.Owner) && wants(job) {
+	for job := range l.SelectEndedJobs(since, func(job ledger.JobKey) bool { return sees(job.Owner) }) {
+		if _, isKnown := isWanted[job.Name]; !isKnown && wants(job) {
 			isWanted[job.Name] = true
 		}
 	}

@@ -110,11 +110,16 @@ type EndedJob struct {
 // JobsEndedSince iterates over the jobs with a dormant member that has ended at the time or later, newest first. Some may
 // be among [Ledger.LiveJobs] too, which has all other jobs.
 func (l *Ledger) JobsEndedSince(since time.Time) iter.Seq[EndedJob] {
+	return l.SelectEndedJobs(since, func(JobKey) bool { return true })
+}
+
+// SelectEndedJobs is [Ledger.JobsEndedSince] for some jobs. It passes over the others without ordering them.
+func (l *Ledger) SelectEndedJobs(since time.Time, selects func(JobKey) bool) iter.Seq[EndedJob] {
 	return func(yield func(EndedJob) bool) {
 		// The index orders only by seconds, and lacks the unpacked members. So ends wait here, oldest first, until no newer one can come.
 		var pending []EndedJob
 		for _, p := range l.placements {
-			if p.IsDormant() {
+			if p.IsDormant() && selects(p.jobKey()) {
 				pending = append(pending, EndedJob{p.jobKey(), p.endedAt().UTC()})
 			}
 		}
@@ -138,6 +143,9 @@ func (l *Ledger) JobsEndedSince(since time.Time) iter.Seq[EndedJob] {
 				return
 			}
 			m := l.packed.members[at]
+			if !selects(m.job.key()) {
+				continue
+			}
 			job := EndedJob{m.job.key(), time.Unix(0, m.ended).UTC()}
 			position, _ := slices.BinarySearchFunc(pending, job, byEnd)
 			pending = slices.Insert(pending, position, job)
