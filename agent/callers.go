@@ -110,7 +110,7 @@ func (a *agent) userCaller(key, from string) (who fleet.Caller, err error) {
 		`run "ddocker login ssh://HOST" if you have an account on a host, or ask an administrator to add you with "ddocker user add"; see docs/admin/users.md`)
 	a.Log.View(func(l *ledger.Ledger) {
 		if u := l.UserByKey(key, time.Now()); u != nil {
-			who, err = fleet.Caller{Name: u.Name, Role: u.Role, From: from}, nil
+			who, err = fleet.Caller{Name: u.Name, Role: u.Role, From: from, Key: key}, nil
 		} else if k := l.LoginByKey(key); k != nil {
 			err = fmt.Errorf("your login has expired: run \"ddocker login ssh://%s\"", k.Host)
 		}

@@ -53,6 +53,8 @@ var checks = []check{
 	{"versions", nil, mixedVersions},
 	{"zones", nil, votersInOneZone},
 	{"certificate", oldCertificate, nil},
+	{"expiry", nil, expiringKeys},
+	{"limits", nil, nearLimits},
 	{"notify", failingWebhooks, nil},
 }
 

@@ -15,6 +15,7 @@ import (
 	"ddocker/machine/engine/survey"
 	"ddocker/machine/gpu"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 	"ddocker/sched"
 	"ddocker/settings"
 )
@@ -220,7 +221,7 @@ func TestHostsCompared(t *testing.T) {
 
 func TestNamesStayTextInAShell(t *testing.T) {
 	words := []string{"it's", "$(echo x)", "a b;", "", "~", "*", `LAB\bob`}
-	out, err := exec.Command("sh", "-c", "printf '%s|' "+shell(words...)).Output()
+	out, err := exec.Command("sh", "-c", "printf '%s|' "+advice.Shell(words...)).Output()
 	if want := strings.Join(words, "|") + "|"; err != nil || string(out) != want {
 		t.Errorf("got %q, %v; want %q", out, err, want)
 	}

@@ -12,6 +12,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/node/host"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 func engineFaults(f *Facts) []complaint {
@@ -56,7 +57,7 @@ func memoryKills(f *Facts) (found []complaint) {
 			continue
 		}
 		c := complaint{Problem: owned(k.Container) + " ran out of memory and was killed at " + k.At.Local().Format("15:04 MST")}
-		c.Command, c.Advice = shell(client(k.Container), "start", k.Name), "or leave it to the container's owner: this is shown for a day"
+		c.Command, c.Advice = advice.Shell(client(k.Container), "start", k.Name), "or leave it to the container's owner: this is shown for a day"
 		if k.Running {
 			c.Problem = "a process of " + c.Problem
 		}
@@ -70,7 +71,7 @@ func memoryKills(f *Facts) (found []complaint) {
 		default:
 			c.Problem += "; its limit is " + units.BytesSize(float64(k.Memory))
 			twice := fmt.Sprint(2*k.Memory/units.MiB, "m")
-			update := shell(client(k.Container), "update", "--memory", twice, "--memory-swap", twice, k.Name)
+			update := advice.Shell(client(k.Container), "update", "--memory", twice, "--memory-swap", twice, k.Name)
 			if c.Command = update + " && " + c.Command; k.Running {
 				c.Command = update
 			}
@@ -86,9 +87,9 @@ func dockerGroup(f *Facts) (found []complaint) {
 		if name == "root" {
 			continue
 		}
-		command := shell("gpasswd", "-d", name, "docker")
+		command := advice.Shell("gpasswd", "-d", name, "docker")
 		if exists && !slices.Contains(ours, name) {
-			command += " && " + shell("gpasswd", "-a", name, "ddocker")
+			command += " && " + advice.Shell("gpasswd", "-a", name, "ddocker")
 		}
 		found = append(found, one(name+" is in the group docker, and so can become root and create containers without an owner",
 			command, `takes effect at the user's next login; "ddocker context install" lets plain docker use the cluster`)...)
@@ -107,7 +108,7 @@ func openEngine(f *Facts) (found []complaint) {
 			if strings.HasSuffix(file, ".json") {
 				edit = `s#,\s*"%[1]s"|"%[1]s"\s*,?##`
 			}
-			c.Command = shell("sed", "-i.bak", "-zE", fmt.Sprintf(edit, regexp.QuoteMeta(address)), file)
+			c.Command = advice.Shell("sed", "-i.bak", "-zE", fmt.Sprintf(edit, regexp.QuoteMeta(address)), file)
 			if !strings.HasSuffix(file, ".json") {
 				c.Command += " && systemctl daemon-reload"
 			}

@@ -188,6 +188,7 @@ type Host struct {
 	Missing                 Missing
 	Backups                 []status.BackupFault
 	Unprotected             []Unprotected
+	Ended                   EndedContainers
 
 	*Report        // nil if it gave none
 	Old     bool   // it answers, but has no checks
@@ -210,6 +211,9 @@ type Cluster struct {
 	BlockingSettings, UnmetSettings []string
 	OptionTies                      []request.OptionTie
 	Datasets                        []Dataset
+	Limits                          []Limit
+	Users                           []*ledger.User
+	AuthorityEnd                    time.Time
 	Now                             time.Time
 }
 

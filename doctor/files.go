@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"ddocker/protocol/advice"
 )
 
 const restartUsers = "then restart the containers that mount it"
@@ -26,23 +28,23 @@ func brokenMounts(f *Facts) (found []complaint) {
 	for _, m := range f.Fstab {
 		if mountAt(f.Mounts, m.Path) == nil {
 			found = append(found, one(fmt.Sprintf("%s (%s) is in /etc/fstab but not mounted: what is written there stays on this host", m.Path, m.Source),
-				shell("mount", m.Path), restartUsers)...)
+				advice.Shell("mount", m.Path), restartUsers)...)
 		}
 	}
 	for _, m := range f.Mounts {
 		if m.Fault == "" {
 			continue
 		}
-		command, advice := "", `check the file server and the network, and run "ddocker doctor" again; do not unmount it, or files written there will stay on this host`
+		command, remedy := "", `check the file server and the network, and run "ddocker doctor" again; do not unmount it, or files written there will stay on this host`
 		switch {
 		case !dead.MatchString(m.Fault):
 		case mountAt(f.Fstab, m.Path) == nil:
-			advice = `when the file server is up, unmount the directory with "umount -cl" and mount it as before; ` + restartUsers
+			remedy = `when the file server is up, unmount the directory with "umount -cl" and mount it as before; ` + restartUsers
 		default: // with -c, umount does not touch the directory, which would hang
-			command = shell("umount", "-cl", m.Path) + " && " + shell("mount", m.Path)
-			advice = "run this only when the file server is up, or you are left with an empty directory; " + restartUsers
+			command = advice.Shell("umount", "-cl", m.Path) + " && " + advice.Shell("mount", m.Path)
+			remedy = "run this only when the file server is up, or you are left with an empty directory; " + restartUsers
 		}
-		found = append(found, one(fmt.Sprintf("%s (%s) cannot be used: %s", m.Path, m.Source, m.Fault), command, advice)...)
+		found = append(found, one(fmt.Sprintf("%s (%s) cannot be used: %s", m.Path, m.Source, m.Fault), command, remedy)...)
 	}
 	return found
 }
@@ -62,12 +64,12 @@ func (s *share) command(old *share) string {
 	}
 	first, words, options := "", []string{"mount", "-t", s.Type}, s.Options
 	if old != nil {
-		first, options = shell("umount", s.Path)+" && ", strictest(options, old.Options)
+		first, options = advice.Shell("umount", s.Path)+" && ", strictest(options, old.Options)
 	}
 	if len(options) > 0 {
 		words = append(words, "-o", strings.Join(options, ","))
 	}
-	return first + shell(append(words, "--source", s.Source, s.Path)...)
+	return first + advice.Shell(append(words, "--source", s.Source, s.Path)...)
 }
 
 func strictest(a, b []string) []string {
@@ -142,7 +144,7 @@ func userNumbers(c *Cluster) (found []complaint) {
 					told[key] = true
 					x := complaint{
 						Host: h.Name, Problem: fmt.Sprintf("%s has user ID %d here and %d on %s, and these hosts share %s", user, h.Users[user], usual, some(on), s.Path),
-						Command: shell("usermod", "-u", strconv.Itoa(usual), user), Advice: "run this while " + user + " is logged out; files outside the home directory need chown",
+						Command: advice.Shell("usermod", "-u", strconv.Itoa(usual), user), Advice: "run this while " + user + " is logged out; files outside the home directory need chown",
 					}
 					if slices.Contains(slices.Collect(maps.Values(h.Users)), usual) {
 						x.Command, x.Advice = "", fmt.Sprintf(`user ID %d belongs to another user here: give %s the same unused ID on all hosts, with "usermod -u"`, usual, user)

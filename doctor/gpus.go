@@ -10,6 +10,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/gpu"
+	"ddocker/protocol/advice"
 )
 
 const (
@@ -51,27 +52,27 @@ func driverUpdates(f *Facts) []complaint {
 		return nil
 	}
 	return one("unattended-upgrades may replace the NVIDIA driver, and then new containers get no GPU until a reboot",
-		"apt-mark hold "+shell(f.SelfUpdating...), "upgrade the driver by hand, when the host can be rebooted")
+		"apt-mark hold "+advice.Shell(f.SelfUpdating...), "upgrade the driver by hand, when the host can be rebooted")
 }
 
 func gpuFaults(f *Facts) (found []complaint) {
 	if !f.GPUs.Known {
 		return nil
 	}
-	const advice = endsContainers + "; if it happens again, check the GPU's power and cooling"
+	const rebootAdvice = endsContainers + "; if it happens again, check the GPU's power and cooling"
 	shown := map[string]bool{} // UUIDs and addresses
 	for _, g := range f.GPUs.GPUs {
 		shown[g.UUID], shown[g.Of], shown[gpu.KernelAddress(g.Bus)] = true, true, true
 		if g.Unavailable != "" && g.Fault != gpu.FaultUpgraded && g.Fault != gpu.FaultNoUVM {
 			whole, _, _ := strings.Cut(g.Index, ":")
-			advice := endsContainers
+			remedy := endsContainers
 			if g.Fault == gpu.FaultNeedsReset {
-				advice += `; or drain the host, run "nvidia-smi --gpu-reset -i ` + whole + `" and activate the host`
+				remedy += `; or drain the host, run "nvidia-smi --gpu-reset -i ` + whole + `" and activate the host`
 			}
 			if g.Fault == gpu.FaultNeedsReset && g.Record != "" {
-				advice += `; the agent cannot detect that reset, so afterwards run "` + shell("rm", g.Record) + `"`
+				remedy += `; the agent cannot detect that reset, so afterwards run "` + advice.Shell("rm", g.Record) + `"`
 			}
-			found = append(found, one("GPU "+whole+" is unavailable: "+g.Unavailable, "reboot", advice)...)
+			found = append(found, one("GPU "+whole+" is unavailable: "+g.Unavailable, "reboot", remedy)...)
 		}
 	}
 	found = slices.Compact(found) // the MIG devices of one GPU
@@ -81,7 +82,7 @@ func gpuFaults(f *Facts) (found []complaint) {
 	if why := f.GPUs.Reason; f.GPUs.Fault == gpu.FaultNoParts {
 		return append(found, one(why, "", `create MIG devices with "nvidia-smi mig -cgi PROFILE -C", or turn MIG off`)...)
 	} else if why != "" {
-		return append(found, readingFault("a GPU is lost: ", why, f.GPUs.Fault, advice)...)
+		return append(found, readingFault("a GPU is lost: ", why, f.GPUs.Fault, rebootAdvice)...)
 	}
 	var missing []string
 	addressed := !slices.ContainsFunc(f.GPUs.GPUs, func(g gpu.GPU) bool { return g.Bus == "" })
@@ -104,7 +105,7 @@ func gpuFaults(f *Facts) (found []complaint) {
 		}
 	}
 	for _, which := range missing {
-		found = append(found, one(which+" the driver does not show it", "reboot", advice)...)
+		found = append(found, one(which+" the driver does not show it", "reboot", rebootAdvice)...)
 	}
 	return found
 }
@@ -139,7 +140,7 @@ func leakFault(leak Leak) complaint {
 	}
 	return complaint{
 		Problem: problem + "; the GPU is held open by " + some(openers),
-		Command: shell("ps", "-f", "-p", strings.Join(pids, ",")),
+		Command: advice.Shell("ps", "-f", "-p", strings.Join(pids, ",")),
 		Advice:  "these may be workers of a program that was killed: ask their owners to end those that they no longer need",
 	}
 }
@@ -207,12 +208,12 @@ func runcFaults(f *Facts) []complaint {
 func lostAccess(f *Facts) (found []complaint) {
 	for _, c := range f.Outdated {
 		found = append(found, one(owned(c)+" has device rules with outdated GPU device numbers, which may give it access to other devices", "",
-			`when its programs can be stopped, run "`+shell("ddocker", "stop", c.Name)+`" and "`+shell("ddocker", "start", c.Name)+`" to recreate it; `+
+			`when its programs can be stopped, run "`+advice.Shell("ddocker", "stop", c.Name)+`" and "`+advice.Shell("ddocker", "start", c.Name)+`" to recreate it; `+
 				"do not do so if it runs with --rm, because stopping would delete it")...)
 	}
 	for _, c := range f.Denied {
 		found = append(found, one(owned(c)+" cannot open its GPUs any more, as happens after a plain docker update or a reload of systemd",
-			shell(client(c), "restart", c.Name), "programs that already have a GPU open keep working until the restart")...)
+			advice.Shell(client(c), "restart", c.Name), "programs that already have a GPU open keep working until the restart")...)
 	}
 	return found
 }

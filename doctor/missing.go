@@ -90,7 +90,7 @@ func missingData(c *Cluster) (found []complaint) {
 				what = append(what, kind.plural+" "+some(names))
 			}
 			if len(refs) > 0 {
-				commands = append(commands, kind.giveUp+" "+shell(refs[:min(len(refs), maxGivenUp)]...))
+				commands = append(commands, kind.giveUp+" "+advice.Shell(refs[:min(len(refs), maxGivenUp)]...))
 			}
 		}
 		if len(what) == 0 {
@@ -101,7 +101,7 @@ func missingData(c *Cluster) (found []complaint) {
 			words += fmt.Sprintf(", %s reads the results of the finished jobs %s", advice.ReadBackup("ID"), some(results))
 		}
 		if len(backups) > 0 {
-			words += ", restore what has a backup: " + string(advice.Restore(shell(backups[:min(len(backups), maxGivenUp)]...)))
+			words += ", restore what has a backup: " + string(advice.Restore(advice.Shell(backups[:min(len(backups), maxGivenUp)]...)))
 		}
 		if len(restores) > 0 {
 			words += fmt.Sprintf(", %s restores each of the volumes %s", advice.RestoreVolume("NAME"), some(restores))

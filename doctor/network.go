@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ddocker/protocol/advice"
 )
 
 const (
@@ -142,7 +144,7 @@ const keepMTU = "also put the MTU into the host's network settings"
 // device returns the word of a shell for the interface that has the host's address.
 func (h *Host) device() string {
 	if h.Report != nil && h.MTU > 0 {
-		return shell(h.Interface)
+		return advice.Shell(h.Interface)
 	}
 	return fmt.Sprintf(`"$(ip -o addr show to %s | cut -d' ' -f2)"`, h.Address.Addr())
 }
@@ -179,7 +181,7 @@ func packetSizes(c *Cluster) (found []complaint) {
 			if h.MTU > max(usual, ethernetMTU) && len(stalls[h]) == 0 {
 				found = append(found, complaint{
 					Host: h.Name, Problem: fmt.Sprintf("the MTU of %s is %d, and %d on %s in the same network: large UDP packets are lost", h.Interface, h.MTU, usual, some(on)),
-					Command: fmt.Sprintf("ip link set %s mtu %d", shell(h.Interface), usual), Advice: keepMTU,
+					Command: fmt.Sprintf("ip link set %s mtu %d", advice.Shell(h.Interface), usual), Advice: keepMTU,
 				})
 			}
 		}

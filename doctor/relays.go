@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ddocker/network/firewall"
+	"ddocker/protocol/advice"
 	"ddocker/sched"
 )
 
@@ -129,7 +130,7 @@ func openCommand(program string, from netip.Prefix, r PortRange) string {
 		return fmt.Sprintf("firewall-cmd --permanent --add-port=%s/%s", r.format("-"), r.Proto)
 	case program == "firewalld":
 		family := map[bool]string{true: "ipv4", false: "ipv6"}[from.Addr().Is4()]
-		return shell("firewall-cmd", "--permanent", "--add-rich-rule",
+		return advice.Shell("firewall-cmd", "--permanent", "--add-rich-rule",
 			fmt.Sprintf("rule family=%s source address=%s port port=%s protocol=%s accept", family, from, r.format("-"), r.Proto))
 	case all:
 		return fmt.Sprintf("%s -I INPUT -p %s --dport %s -j ACCEPT", iptablesFor(from.Addr()), r.Proto, r.format(":"))

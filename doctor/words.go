@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
 
@@ -33,20 +32,6 @@ func plain(c complaint) complaint {
 		c.Command, c.Advice = "", "fix it by hand: a name has characters that cannot be printed"
 	}
 	return c
-}
-
-var bareWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-// shell returns a command line that a shell splits into these words.
-func shell(words ...string) string {
-	var quoted []string
-	for _, w := range words {
-		if !bareWord.MatchString(w) {
-			w = "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
-		}
-		quoted = append(quoted, w)
-	}
-	return strings.Join(quoted, " ")
 }
 
 // some lists the first few names, and counts the others.

@@ -11,6 +11,8 @@ type Account struct {
 	Limits *UserLimits `json:",omitempty"`
 	// Exact is nil from an older agent.
 	Exact *ExactGPUs `json:",omitempty"`
+	// ExpiringLogins has a sentence for each login that ends soon.
+	ExpiringLogins []string `json:",omitempty"`
 }
 
 // ExactGPUs has the numbers of GPUs with their fractions, which [Account] has rounded up. A limit is nil if there is none.

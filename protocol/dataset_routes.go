@@ -72,3 +72,16 @@ type DatasetRemoval struct {
 	Removed  []string `json:"removed"`
 	Warnings []string `json:"warnings,omitempty"`
 }
+
+// PathPruneDatasets removes old versions by POST, and answers with a [DatasetRemoval]. Its parameters are "name" (any number),
+// "older", "keep" and "all-users", as the command's flags. The body is a [DatasetPrune] from the request's [Plan].
+const PathPruneDatasets = "/ddocker/datasets/prune"
+
+// MaxPrunedVersions limits a [DatasetPrune], so that its entry of the log is applied quickly.
+const MaxPrunedVersions = 500
+
+// DatasetPrune says which versions were approved. The prune removes nothing else.
+type DatasetPrune struct {
+	// Owners has the expected owner of each version, by ID.
+	Owners map[string]string `json:"owners"`
+}

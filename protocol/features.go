@@ -23,10 +23,11 @@ const (
 	FeatureAccounts    Feature = "accounts"       // LabelAccount
 	FeatureExpectOwner Feature = "expect-owner"   // QueryOwner
 	FeatureDatasets    Feature = "datasets"       // LabelData and LabelJobOutput
+	FeatureDataPrune   Feature = "dataset-prune"  // PathPruneDatasets
 	FeaturePrivateData Feature = "private-data"   // QueryPrivate and LabelJobPrivateOutput
 	FeatureCredentials Feature = "credentials"    // LabelJobOmitCredentials
 	FeaturePoints      Feature = "restore-points" // LabelBackupKeep, QueryKeep and QueryAt
 )
 
 // Features is the value of [HeaderFeatures] in this release.
-const Features = string(FeatureAccounts + "," + FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause + "," + FeatureShares + "," + FeatureExpectOwner + "," + FeatureDatasets + "," + FeatureCredentials + "," + FeaturePrivateData + "," + FeaturePoints)
+const Features = string(FeatureAccounts + "," + FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause + "," + FeatureShares + "," + FeatureExpectOwner + "," + FeatureDatasets + "," + FeatureCredentials + "," + FeaturePrivateData + "," + FeaturePoints + "," + FeatureDataPrune)

@@ -55,6 +55,7 @@ var all = []any{
 	protocol.DatasetContent{},
 	protocol.DatasetEvent{},
 	protocol.DatasetRef{},
+	protocol.DatasetPrune{},
 	protocol.DatasetRemoval{},
 	protocol.DatasetSharingChange{},
 	protocol.Fetch{},

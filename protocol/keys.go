@@ -6,6 +6,8 @@ import "time"
 type Keys struct {
 	Rotations []Rotation
 	Nodes     []NodeKeys
+	// AuthorityExpires is the end of the authority that signs now. It is zero from an older agent.
+	AuthorityExpires time.Time `json:",omitzero"`
 }
 
 // Rotation is the replacement of a key.

@@ -46,6 +46,7 @@ const (
 	NoticeRemoved     NoticeEvent = "removed"         // something has gone without its owner's command
 	NoticeChanged     NoticeEvent = "changed"         // another user has changed an owner, a role, a backup, or who can start or read something
 	NoticeDiskFull    NoticeEvent = "disk-full"       // the user is among the largest owners of a full disk
+	NoticeExpiring    NoticeEvent = "login-expires"   // a login or a login file ends soon
 	NoticeHostDown    NoticeEvent = "host-down"
 	NoticeDoctor      NoticeEvent = "doctor"
 )

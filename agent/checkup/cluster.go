@@ -19,6 +19,7 @@ import (
 	"ddocker/doctor"
 	"ddocker/gossip/silence"
 	"ddocker/protocol"
+	"ddocker/trust/identity"
 )
 
 // The routes on which other nodes call [Checkup.Report] and [Checkup.Echo].
@@ -118,6 +119,7 @@ func (c *Checkup) cluster() *doctor.Cluster {
 				h = &doctor.Host{ID: n.Node, Name: n.Name, Version: n.Version, Speaks: n.Speaks}
 				hosts = append(hosts, h)
 			}
+			h.Ended = doctor.CountEnded(l, n.Node)
 			h.Zone, h.Vote = n.Labels["zone"], n.Vote
 			h.Missing, h.Backups = missing[n.Name], backups[n.Node]
 			for _, p := range l.Live(n.Node) {
@@ -142,8 +144,10 @@ func (c *Checkup) cluster() *doctor.Cluster {
 	slices.SortFunc(hosts, func(a, b *doctor.Host) int { return cmp.Compare(a.Name, b.Name) })
 	cluster := &doctor.Cluster{Now: view.Now, Self: self, Hosts: hosts, Leader: raft.Leader != "", Publishes: ledger.See(c.links.Log, hasRelayedPorts)}
 	cluster.Settings = ledger.See(c.links.Log, (*ledger.Ledger).Settings)
+	cluster.AuthorityEnd = identity.AuthorityEnd(c.links.ID.Trust().Roots)
 	c.links.Log.View(func(l *ledger.Ledger) {
 		describeSpread(l, cluster)
+		cluster.Limits, cluster.Users = doctor.MeasureLimits(l, self.ID, cluster.Now), l.Users()
 		unmet := request.FindUnmetSettings(l, cluster.Settings)
 		cluster.BlockingSettings, cluster.UnmetSettings = unmet.Blocking, unmet.Others
 		cluster.OptionTies = request.FindOptionTies(l, cluster.Settings)

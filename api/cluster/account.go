@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"net/http"
+	"time"
 
 	"ddocker/api/fleet"
+	"ddocker/api/notices/notice"
 	"ddocker/api/request"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -24,6 +26,11 @@ func (a *Cluster) showAccount(w http.ResponseWriter, c *fleet.Call) error {
 		gpus += g.CountGPUs()
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		own := notice.Reader{Gets: func(user string) bool { return user == me.User }, Key: a.Who(c).Key}
+		for _, n := range notice.ListExpiringLogins(l, own, time.Now()) {
+			me.ExpiringLogins = append(me.ExpiringLogins, n.Text.String())
+		}
+
 		given := l.UnmanagedOwners()
 		for _, n := range l.Nodes() {
 			for _, p := range l.Live(n.Node) {

@@ -10,12 +10,13 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
+	"ddocker/trust/identity"
 )
 
 func (a *Cluster) listKeys(w http.ResponseWriter, c *fleet.Call) error {
 	ctx, cancel := context.WithTimeout(c.Context(), fleet.Patience)
 	defer cancel()
-	list := protocol.Keys{Nodes: a.Cfg.Members.NodeKeys(ctx)}
+	list := protocol.Keys{Nodes: a.Cfg.Members.NodeKeys(ctx), AuthorityExpires: identity.AuthorityEnd(a.Cfg.Members.RootCerts())}
 	slices.SortFunc(list.Nodes, func(a, b protocol.NodeKeys) int { return strings.Compare(a.Node, b.Node) })
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, r := range slices.Concat(l.Rotations(ledger.AuthorityKey), l.Rotations(ledger.GossipKey)) {

@@ -72,3 +72,18 @@ func TestAccountsLogInAndLookAfterTheirOwnKeys(t *testing.T) {
 		apitest.WantList(t, "the audit log", slices.Sorted(slices.Values(told)), "alice /ddocker/keys/{} "+got.ID+" of bob", "bob /ddocker/login mac")
 	})
 }
+
+func TestAnAccountNamesItsOwnExpiringLogins(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		h := w.Hosts[0]
+		w.Propose(ledger.Command{ID: "add", AddUser: &ledger.AddUser{Name: "carol", Role: ledger.Member}})
+		h.Want(http.StatusCreated, "", wire.Post, "/ddocker/users/carol/keys?life=100h&hash="+strings.Repeat("f", 64), "")
+		h.Want(http.StatusOK, "ddocker user add carol", wire.Get, protocol.PathNotices, "")
+		if own := h.Want(http.StatusOK, "", wire.Get, protocol.PathAccount, "").Body; strings.Contains(own, "carol") {
+			t.Errorf("an administrator's account is %s", own)
+		}
+
+		w.As("carol", ledger.Member)
+		h.Want(http.StatusOK, "expires in 4 days", wire.Get, protocol.PathAccount, "")
+	})
+}

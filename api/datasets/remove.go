@@ -20,7 +20,10 @@ func (a *Datasets) remove(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
+	return a.removePlanned(w, c, plan)
+}
 
+func (a *Datasets) removePlanned(w http.ResponseWriter, c *fleet.Call, plan protocol.Plan) error {
 	command := ledger.RemoveDataset{By: c.Caller.Name}
 	shown := plans.Redact(plan, a.Visibility(c))
 	result := protocol.DatasetRemoval{Warnings: shown.Cautions()}
@@ -52,7 +55,7 @@ func (a *Datasets) planRemoval(c *fleet.Call) (plan protocol.Plan, err error) {
 			return plan, wire.Refusef(http.StatusConflict, `dataset %s is kept, because containers of other users mount it: an administrator can give it away with "ddocker chown USER dataset %s"`, d.Ref(), d.Key())
 		}
 		versions, ids = append(versions, d), append(ids, d.ID)
-		plan.Add(protocol.Effect{Change: protocol.ChangeRemoved, Kind: protocol.ItemDataset, ID: d.ID, Name: d.Ref().String(), Owner: d.Owner, Version: d.Number})
+		plan.Add(removalOf(d))
 	}
 
 	a.freeEnded(c.Context(), ids)
@@ -63,6 +66,10 @@ func (a *Datasets) planRemoval(c *fleet.Call) (plan protocol.Plan, err error) {
 		plan.Add(plans.WithoutDataset(l, versions)...)
 	})
 	return plan, err
+}
+
+func removalOf(d *ledger.Dataset) protocol.Effect {
+	return protocol.Effect{Change: protocol.ChangeRemoved, Kind: protocol.ItemDataset, ID: d.ID, Name: d.Ref().String(), Owner: d.Owner, Version: d.Number}
 }
 
 func (a *Datasets) isMountedByOthers(d *ledger.Dataset) bool {

@@ -35,6 +35,7 @@ func (a *Datasets) Routes() []fleet.Route {
 		{Method: wire.Get, Path: protocol.PathDatasetArchive, May: fleet.SeeDataset, Verb: a.read},
 		{Method: wire.Del, Path: protocol.PathDataset, May: fleet.OwnDataset, Plan: a.planRemoval, Verb: a.remove},
 		{Method: wire.Post, Path: protocol.PathDatasetSharing, May: fleet.OwnDataset, Verb: a.share},
+		{Method: wire.Post, Path: protocol.PathPruneDatasets, May: fleet.Lists, Plan: a.planPrune, Verb: a.prune},
 
 		// A new version always goes to the caller's own dataset.
 		{Method: wire.Get, Path: protocol.PathDatasetDraft, May: fleet.Open, Verb: a.prepareUpload},

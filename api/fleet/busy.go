@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/internal/clock"
 )
@@ -16,7 +17,7 @@ type question struct{ node, list string }
 
 func questionOf(node, path string) question {
 	_, path = wire.SplitVersion(path)
-	if !slices.Contains([]string{wire.PathContainers, "/images/json", "/volumes", "/networks"}, path) {
+	if !slices.Contains([]string{wire.PathContainers, "/images/json", "/volumes", "/networks", local.PathAudit}, path) {
 		path = ""
 	}
 	return question{node, path}

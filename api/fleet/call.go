@@ -19,6 +19,8 @@ type Caller struct {
 	// From says where the request came from, in words for people: "unix socket", or an address.
 	From  string
 	Proof Proof
+	// Key is the hash of the key with which a user has connected to this node, if any.
+	Key string
 }
 
 // Proof says how a caller was identified.

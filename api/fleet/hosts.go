@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -277,7 +276,7 @@ func (h *Hosts) Exchange(ctx context.Context, method, id, path string, query url
 	defer resp.Body.Close()
 	h.NoteAnswer(id)
 	h.upgraded(id, resp.Header.Get("Api-Version"))
-	body, err := io.ReadAll(io.LimitReader(resp.Body, wire.MaxAnswer))
+	body, err := wire.ReadAnswer(path, resp.Body)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -82,7 +82,7 @@ func (b *Board) listAll(w http.ResponseWriter, c *fleet.Call) error {
 func reply(w http.ResponseWriter, list []notice.Notice) {
 	answer := []protocol.Notice{}
 	for i := range list {
-		if len(list)-i <= maxListed || list[i].Keep {
+		if len(list)-i <= maxListed || list[i].Keep || list[i].Event == protocol.NoticeExpiring {
 			answer = append(answer, list[i].ForClient())
 		}
 	}
@@ -98,7 +98,7 @@ func (b *Board) listFor(c *fleet.Call) []notice.Notice {
 		b.mu.Unlock()
 	}
 	gets := func(owner string) bool { return owner == "" && who.Admin() || owner != "" && owner == who.Name }
-	return b.list(c.Context(), notice.Reader{Gets: gets, Sees: b.Visibility(c)}, maxListed)
+	return b.list(c.Context(), notice.Reader{Gets: gets, Sees: b.Visibility(c), Key: who.Key}, maxListed)
 }
 
 // list returns a reader's notices, oldest first. Only the newest most are sure to be complete.

@@ -3,6 +3,10 @@ package wire
 import (
 	"encoding/json"
 	"errors"
+	"io"
+	"net/http"
+
+	"ddocker/protocol"
 )
 
 // Content types of bodies. An engine reads neither of them as a form.
@@ -17,6 +21,20 @@ const (
 	MaxAnswer = 64 << 20 // the body of an answer
 	MaxLine   = 1 << 20  // one message of a stream
 )
+
+// ReadAnswer reads a host's answer to the request for a path, and fails if that is too large.
+func ReadAnswer(path string, body io.Reader) ([]byte, error) {
+	limit := MaxAnswer
+	if _, route := SplitVersion(path); route == PathContainers || route == "/system/df" { // a row for each member of every job
+		limit = protocol.MaxListSize
+	}
+
+	text, err := io.ReadAll(io.LimitReader(body, int64(limit)+1))
+	if len(text) > limit {
+		return nil, Refusef(http.StatusInternalServerError, `the answer of a host is larger than %d MiB: see "ddocker doctor"`, limit>>20)
+	}
+	return text, err
+}
 
 // Raw returns v as JSON. v must consist of types that encoding/json can encode.
 func Raw(v any) json.RawMessage {

@@ -25,8 +25,10 @@ const (
 	// ChangeTimeout bounds a request that changes something: it may wait for a container to stop or
 	// for an image to be written.
 	ChangeTimeout = 10 * time.Minute
+	// historyTimeout bounds a list with ended containers, which may have the jobs of years.
+	historyTimeout = 10 * time.Minute
 	// AnswerLimit bounds the part of a response that is kept in memory, in bytes.
-	AnswerLimit = 64 << 20
+	AnswerLimit = protocol.MaxListSize
 	// AtOnce is how many requests a command for many containers sends at the same time. Over ssh each needs a
 	// connection, and sshd takes ten new ones at once.
 	AtOnce = 8
@@ -103,13 +105,13 @@ func readRefusal(answer *http.Response) error {
 
 // Read sends a request and returns the body of the response.
 func (c *Connection) Read(ctx context.Context, method, path string, query url.Values, body []byte) ([]byte, error) {
-	_, text, err := c.ask(ctx, method, path, query, body)
+	_, text, err := c.ask(ctx, ReadTimeout, method, path, query, body)
 	return text, err
 }
 
 // ask sends a request and returns the headers and the body of the response.
-func (c *Connection) ask(ctx context.Context, method, path string, query url.Values, body []byte) (http.Header, []byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
+func (c *Connection) ask(ctx context.Context, limit time.Duration, method, path string, query url.Values, body []byte) (http.Header, []byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	answer, err := c.Send(ctx, method, path, query, body)
 	if err != nil {

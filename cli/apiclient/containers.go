@@ -44,8 +44,13 @@ type ContainerList struct {
 // Containers lists the containers that the query selects.
 func (c *Connection) Containers(ctx context.Context, query url.Values) (ContainerList, error) {
 	const path = "/containers/json"
+	limit := ReadTimeout
+	if query.Has("all") || query.Has("limit") || query.Has("filters") { // each of these can include ended containers
+		limit = historyTimeout
+	}
+
 	var list ContainerList
-	header, text, err := c.ask(ctx, http.MethodGet, path, query, nil)
+	header, text, err := c.ask(ctx, limit, http.MethodGet, path, query, nil)
 	if err == nil {
 		err = Understand(path, text, &list.Rows)
 	}

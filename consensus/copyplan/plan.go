@@ -86,8 +86,22 @@ func (h Hosts) PlanImages(selects func(id string) bool) (plans []Plan) {
 
 // DueDatasets returns the plans of the versions for whose copies a node should ask.
 func (h Hosts) DueDatasets(node string) (plans []Plan) {
-	for _, d := range h.Ledger.DatasetsOn(node) {
-		if p := h.PlanDataset(d); !d.Removed && h.asker(p) == node {
+	if h.Ledger.DatasetFill().Used == 0 {
+		return nil
+	}
+
+	// This runs after each change of the ledger, and nearly all of thousands of versions have their copies.
+	isDoubtful := map[string]bool{}
+	for _, id := range h.Ledger.NodeIDs() {
+		isDoubtful[id] = !h.Counts(id) || h.Ledger.HasFullDisk(id)
+	}
+	mayBeDue := func(d *ledger.Dataset) bool {
+		hasTooFew := len(d.Nodes) < min(ledger.DatasetCopies, h.Ledger.NodeCount())
+		return hasTooFew || slices.ContainsFunc(d.Nodes, func(holder string) bool { return isDoubtful[holder] })
+	}
+
+	for _, d := range h.Ledger.SelectDatasets(func(d *ledger.Dataset) bool { return !d.Removed && d.IsOn(node) && mayBeDue(d) }) {
+		if p := h.PlanDataset(d); h.asker(p) == node {
 			plans = append(plans, p)
 		}
 	}

@@ -77,7 +77,18 @@ func (l *Ledger) Dataset(id string) *Dataset {
 
 // Datasets returns all versions that are not removed, sorted by name and number.
 func (l *Ledger) Datasets() []*Dataset {
-	return slices.DeleteFunc(l.allDatasets(), func(d *Dataset) bool { return d.Removed })
+	return l.SelectDatasets(func(d *Dataset) bool { return !d.Removed })
+}
+
+// SelectDatasets returns the versions for which selects is true, sorted by name and number. It also offers removed versions.
+func (l *Ledger) SelectDatasets(selects func(*Dataset) bool) (versions []*Dataset) {
+	for _, d := range l.datasets {
+		if selects(d) {
+			versions = append(versions, d)
+		}
+	}
+	slices.SortFunc(versions, byVersion)
+	return versions
 }
 
 // DatasetRecords returns all versions, including removed ones, by ID.
@@ -92,16 +103,11 @@ func byVersion(a, b *Dataset) int {
 }
 
 // Versions returns the versions of all datasets with a name, or of the dataset with a [Dataset.Key], oldest first.
-func (l *Ledger) Versions(name string) (versions []*Dataset) {
+func (l *Ledger) Versions(name string) []*Dataset {
 	if owner, name, hasOwner := strings.Cut(name, "/"); hasOwner {
 		return l.VersionsOf(owner, name)
 	}
-
-	for _, id := range l.versions.ids[name] {
-		versions = append(versions, l.datasets[id])
-	}
-	slices.SortFunc(versions, byVersion)
-	return versions
+	return slices.Clone(l.versions.byName[name])
 }
 
 // NewestVersion returns the last of the versions that has files, or else the last pending one, or nil.
@@ -125,20 +131,21 @@ func (l *Ledger) changeVersions(versions []*Dataset, change func(*Dataset)) {
 }
 
 func (l *Ledger) putDataset(d *Dataset) {
+	if old := l.Dataset(d.ID); old != nil {
+		l.versions.remove(old)
+	}
+
 	l.datasets[d.ID] = d
 	if !d.Removed {
-		l.versions.set(d.ID, d.Name)
-		return
-	}
-	l.versions.set(d.ID)
-	if d.IsPending() {
+		l.versions.add(d)
+	} else if d.IsPending() {
 		delete(l.datasets, d.ID)
 	}
 }
 
 // forgetRemoved drops the oldest records beyond maxRemoved, of the removed versions that have no known copy.
 func (l *Ledger) forgetRemoved() {
-	empty := slices.DeleteFunc(l.allDatasets(), func(d *Dataset) bool { return !d.Removed || len(d.Nodes)+len(d.Damaged) > 0 })
+	empty := l.SelectDatasets(func(d *Dataset) bool { return d.Removed && len(d.Nodes)+len(d.Damaged) == 0 })
 	slices.SortStableFunc(empty, func(a, b *Dataset) int { return a.Created.Compare(b.Created) })
 	for _, d := range empty[:max(0, len(empty)-maxRemoved)] {
 		delete(l.datasets, d.ID)
@@ -200,10 +207,10 @@ func (l *Ledger) CheckNewVersion(name, owner string, privacy Privacy) *Refusal {
 	if err := protocol.CheckDatasetName(name); err != nil {
 		return refuse(Invalid, "%v", err).Refusal
 	}
-	if ids := l.versions.ids[name]; !l.StoresRights() && len(ids) > 0 && l.datasets[ids[0]].Owner != owner {
+	if named := l.versions.byName[name]; !l.StoresRights() && len(named) > 0 && named[0].Owner != owner {
 		return refuse(Conflict, "dataset %s belongs to another user: choose another name", name).Refusal
 	}
-	if len(l.versions.keys) >= maxDatasets {
+	if l.versions.count >= maxDatasets {
 		return refuse(Conflict, `the cluster has %d versions of datasets, which is the maximum: see "ddocker dataset ls"`, maxDatasets).Refusal
 	}
 	return l.checkPrivacy(name, owner, privacy)
@@ -212,7 +219,7 @@ func (l *Ledger) CheckNewVersion(name, owner string, privacy Privacy) *Refusal {
 // nextVersion returns a pending version with the name's next number, for [Ledger.addVersion].
 func (l *Ledger) nextVersion(id, name, owner string, privacy Privacy) Dataset {
 	next := Dataset{ID: id, Name: name, Number: l.HighestNumber(name) + 1, Owner: owner, Created: l.at.UTC(), Sharing: l.chooseSharing(owner, privacy)}
-	if len(l.versions.ids[name]) > 0 {
+	if len(l.versions.byName[name]) > 0 {
 		next.First = next.Number
 	}
 	return next
@@ -226,7 +233,7 @@ func (l *Ledger) addVersion(d Dataset) {
 	}
 	l.putDataset(&d)
 
-	if own == nil && len(l.versions.ids[d.Name]) > 1 {
+	if own == nil && len(l.versions.byName[d.Name]) > 1 {
 		l.changeVersions(l.Versions(d.Name), func(d *Dataset) { d.HadNamesake = true })
 	}
 }
@@ -283,7 +290,7 @@ func (l *Ledger) inheritDatasets(c *InheritDatasets) Result {
 	for _, d := range c.Versions {
 		isValid := d.ID != "" && d.Number > 0 && !d.IsPending()
 		hasNumber := func(other *Dataset) bool { return other.Number == d.Number }
-		isTaken := l.datasets[d.ID] != nil || slices.ContainsFunc(l.Versions(d.Name), hasNumber)
+		isTaken := l.datasets[d.ID] != nil || slices.ContainsFunc(l.versions.byName[d.Name], hasNumber)
 		privacy := Privacy{Private: d.Sharing == protocol.DatasetPrivate, Foreign: d.Sharing != protocol.DatasetShared}
 		if isValid && !isTaken && l.CheckNewVersion(d.Name, d.Owner, privacy) == nil && l.checkStore(d.Name, d.Owner, d.Store) == nil {
 			d.Nodes, d.Damaged = nil, nil

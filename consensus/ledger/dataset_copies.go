@@ -65,14 +65,8 @@ func (l *Ledger) setCopyState(d Dataset, node string, state CopyState) {
 }
 
 // DatasetsOn returns the versions of which a node has a whole copy, including removed ones, sorted by name and number.
-func (l *Ledger) DatasetsOn(node string) (versions []*Dataset) {
-	for _, d := range l.datasets {
-		if d.IsOn(node) {
-			versions = append(versions, d)
-		}
-	}
-	slices.SortFunc(versions, byVersion)
-	return versions
+func (l *Ledger) DatasetsOn(node string) []*Dataset {
+	return l.SelectDatasets(func(d *Dataset) bool { return d.IsOn(node) })
 }
 
 // LastingCopies returns the nodes that have a whole copy of a version and are not drained.

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -73,6 +74,16 @@ func (l *Ledger) CheckDataExists(p *Placement) *Refusal {
 // Mounting returns the placements that mount a version, sorted by ID.
 func (l *Ledger) Mounting(id string) []*Placement {
 	return sortByID(append(l.listUnder(&l.mounting, id), l.packed.list(term{termDataset, id})...))
+}
+
+// AnyMounting returns one of [Ledger.Mounting], or nil. It stays quick if the jobs of years mount the version.
+func (l *Ledger) AnyMounting(id string) *Placement {
+	if ids := l.mounting.ids[id]; len(ids) > 0 {
+		return l.placements[ids[0]]
+	}
+
+	t := term{termDataset, id}
+	return cmp.Or(l.packed.decodeSome(l.packed.terms.under(t.key()), 1, func(p *Placement) bool { return slices.Contains(p.terms(), t) })...)
 }
 
 // LiveMounting is Mounting without the dormant placements.

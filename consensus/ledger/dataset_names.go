@@ -66,7 +66,7 @@ func (l *Ledger) HighestNumber(name string) (highest int) {
 	if at := slices.IndexFunc(l.retiredNumbers, func(r RetiredNumber) bool { return r.Name == name }); at >= 0 {
 		highest = l.retiredNumbers[at].Number
 	}
-	for _, d := range l.Versions(name) {
+	for _, d := range l.versions.byName[name] {
 		highest = max(highest, d.Number, d.Highest)
 	}
 	return highest
@@ -74,8 +74,10 @@ func (l *Ledger) HighestNumber(name string) (highest int) {
 
 // retireNumber keeps the numbers up to r from being used again. Below level 32, that ends with the name's last version.
 func (l *Ledger) retireNumber(r RetiredNumber) {
-	if others := l.Versions(r.Name); len(others) > 0 {
-		l.changeVersions(others[len(others)-1:], func(d *Dataset) { d.Highest = max(d.Highest, r.Number) })
+	if others := l.versions.byName[r.Name]; len(others) > 0 {
+		last := *others[len(others)-1]
+		last.Highest = max(last.Highest, r.Number)
+		l.putDataset(&last)
 		return
 	}
 
@@ -98,13 +100,13 @@ func (l *Ledger) ChooseStore(name, owner string) string {
 		return ""
 	}
 
-	taken := map[string]bool{}
+	store, taken := owner+"/"+name, map[string]bool{}
 	for _, d := range l.datasets { // hosts may still have the files of removed versions
-		if d.Owner != owner || !d.Removed {
+		isReusable := d.Owner == owner && d.Removed
+		if !isReusable && strings.HasPrefix(d.Store, store) {
 			taken[d.Store] = true
 		}
 	}
-	store := owner + "/" + name
 	for try := 2; taken[store]; try++ {
 		store = fmt.Sprintf("%s/%s#%d", owner, name, try)
 	}

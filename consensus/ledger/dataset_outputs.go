@@ -96,7 +96,7 @@ func (l *Ledger) OutputOf(p *Placement) *Dataset {
 }
 
 func (l *Ledger) findOutput(by Producer) *Dataset {
-	for _, d := range slices.Backward(l.Versions(by.Dataset)) {
+	for _, d := range slices.Backward(l.versions.byName[by.Dataset]) {
 		if d.isCurrentOutput() && d.producer() == by {
 			return d
 		}
@@ -111,14 +111,8 @@ func (l *Ledger) HasUncollectedOutput(p *Placement) bool {
 }
 
 // PendingOutputs returns the versions that wait for their jobs, sorted by name and number.
-func (l *Ledger) PendingOutputs() (pending []*Dataset) {
-	for _, d := range l.datasets {
-		if d.IsPending() && d.Output != nil {
-			pending = append(pending, d)
-		}
-	}
-	slices.SortFunc(pending, byVersion)
-	return pending
+func (l *Ledger) PendingOutputs() []*Dataset {
+	return slices.SortedFunc(maps.Values(l.versions.pending), byVersion)
 }
 
 // admitOutput completes the output of a new member.

@@ -55,7 +55,8 @@ func datasetState(b *strings.Builder, l *Ledger) {
 // consistentDatasets compares the indexes of datasets with newly computed ones.
 func consistentDatasets(t fataler, l *Ledger) {
 	t.Helper()
-	var mounting, versions index
+	var mounting index
+	var versions versionIndex
 	for _, p := range l.placements {
 		var ids []string
 		for _, m := range p.Data {
@@ -64,9 +65,12 @@ func consistentDatasets(t fataler, l *Ledger) {
 		mounting.set(p.ID, ids...)
 	}
 	for _, d := range l.Datasets() {
-		versions.set(d.ID, d.Name)
+		versions.add(d)
 	}
-	if !maps.EqualFunc(mounting.ids, l.mounting.ids, slices.Equal) || !maps.EqualFunc(versions.ids, l.versions.ids, slices.Equal) {
-		t.Fatalf("the indexes of datasets have %v and %v, want %v and %v", l.mounting.ids, l.versions.ids, mounting.ids, versions.ids)
+	if versions.count != l.versions.count || !maps.Equal(versions.pending, l.versions.pending) {
+		t.Fatalf("the index of versions is %v, want %v", l.versions, versions)
+	}
+	if !maps.EqualFunc(mounting.ids, l.mounting.ids, slices.Equal) || !maps.EqualFunc(versions.byName, l.versions.byName, slices.Equal) {
+		t.Fatalf("the indexes of datasets have %v and %v, want %v and %v", l.mounting.ids, l.versions.byName, mounting.ids, versions.byName)
 	}
 }

@@ -82,8 +82,8 @@ type Ledger struct {
 	touched []string                   // the gangs that the entry has changed; not part of the replicated state
 
 	datasets map[string]*Dataset // by ID
-	versions index               // of datasets by their name, without the removed ones
-	mounting index               // placements by the IDs of their datasets
+	versions versionIndex
+	mounting index // placements by the IDs of their datasets
 
 	retiredNumbers []RetiredNumber // replaced, never modified
 

@@ -8,6 +8,9 @@ import (
 const (
 	// loginLife is how long the key of a login is accepted.
 	loginLife = 30 * 24 * time.Hour
+	// How long before its end a login and a login file give notice.
+	loginNotice = 5 * 24 * time.Hour
+	fileNotice  = 14 * 24 * time.Hour
 	// maxLogins is how many logins one user can have at a time.
 	maxLogins = 16
 )
@@ -90,4 +93,37 @@ func (u *User) AllKeys(yield func(UserKey) bool) {
 			return
 		}
 	}
+}
+
+// IsFile reports whether the key is that of a login file, which only an administrator can renew.
+func (k Login) IsFile() bool { return k.Host == "" }
+
+// WarnsFrom returns when the notice of the key's end begins.
+func (k Login) WarnsFrom() time.Time {
+	if k.IsFile() {
+		return k.Expires.Add(-fileNotice)
+	}
+	return k.Expires.Add(-loginNotice)
+}
+
+// ExpiringLogins returns the user's logins and login files that end soon and were not renewed. A later file renews all files, and
+// a later login renews those of its machine. InUse is the hash of a key that is evidently still needed, or empty.
+func (u *User) ExpiringLogins(now time.Time, inUse string) (expiring []Login) {
+	all := slices.Clone(u.Logins)
+	for _, k := range u.Keys {
+		all = append(all, Login{UserKey: k})
+	}
+
+	for _, k := range all {
+		if now.Before(k.WarnsFrom()) || !now.Before(k.Expires) {
+			continue
+		}
+		isRenewed := slices.ContainsFunc(all, func(later Login) bool {
+			return later.IsFile() == k.IsFile() && later.Machine == k.Machine && later.Expires.After(k.Expires)
+		})
+		if !isRenewed || k.Hash == inUse {
+			expiring = append(expiring, k)
+		}
+	}
+	return expiring
 }

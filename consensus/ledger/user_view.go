@@ -75,8 +75,10 @@ func (l *Ledger) unpackedThings() iter.Seq[Belonging] {
 			}
 		}
 		datasets := map[string]*Dataset{}
-		for id := range l.versions.keys {
-			datasets[l.datasets[id].Key()] = l.datasets[id]
+		for _, d := range l.datasets {
+			if !d.Removed {
+				datasets[d.Key()] = d
+			}
 		}
 		for key, d := range datasets {
 			if !yield(Belonging{Kind: KindDataset, Key: key, Name: d.Name, Owner: d.Owner}) {

@@ -41,7 +41,7 @@ type builder struct {
 }
 
 func (s *Store) openBuilder(ctx context.Context, at slot, name string, purpose disk.Purpose) (*builder, error) {
-	byName, err := s.listByName(ctx)
+	versions, err := s.recallNamed(ctx, at.root(), name)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func (s *Store) openBuilder(ctx context.Context, at slot, name string, purpose d
 	}
 	_, err = b.files.root.Readdirnames(1)
 	b.hasLeftovers = err != io.EOF
-	for _, c := range chooseBases(slices.DeleteFunc(byName[name], func(c Copy) bool { return c.at == at })) {
+	for _, c := range chooseBases(slices.DeleteFunc(versions, func(c Copy) bool { return c.at == at })) {
 		if t, err := openTree(c.at.files()); err == nil {
 			b.bases = append(b.bases, basis{c, t})
 		}

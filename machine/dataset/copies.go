@@ -30,12 +30,16 @@ func (s *Store) readCopy(at slot) (Copy, error) {
 		return Copy{}, err
 	}
 	if err != nil && !exists(string(at)) {
+		s.catalog.forget(at)
 		return Copy{}, fmt.Errorf("%w on host %s", ErrMissing, s.cfg.Name)
 	}
 	c := Copy{Verified: at.touched(), at: at}
 	_, unlinked := os.Readlink(at.whole())
 	c.IsDamaged = json.Unmarshal(text, &c) != nil || unlinked != nil
 	c.ID = at.key()
+	if at == at.beside(dirVersions, c.ID) {
+		s.catalog.put(c)
+	}
 	return c, nil
 }
 
@@ -51,25 +55,12 @@ func (s *Store) findCopy(ctx context.Context, v Version) (Copy, error) {
 	return c, err
 }
 
-// List returns the copies on this host, by ID.
-func (s *Store) List(ctx context.Context) (copies []Copy, err error) {
-	slots, err := s.listSlots(ctx, dirVersions)
-	for _, at := range slots {
-		if c, err := s.readCopy(at); err == nil {
-			copies = append(copies, c)
-		} else if exists(string(at)) {
-			return nil, err
-		}
-	}
-	return copies, err
-}
-
 // listByName returns the copies of each dataset, the latest arrival first.
 func (s *Store) listByName(ctx context.Context) (map[string][]Copy, error) {
-	copies, err := s.List(ctx)
-	slices.SortStableFunc(copies, func(a, b Copy) int { return a.Arrived.Compare(b.Arrived) })
+	copies, err := s.Recall(ctx)
+	slices.SortFunc(copies, byLatestArrival)
 	byName := map[string][]Copy{}
-	for _, c := range slices.Backward(copies) {
+	for _, c := range copies {
 		if c.Name != "" {
 			byName[c.Name] = append(byName[c.Name], c)
 		}
@@ -128,6 +119,7 @@ func (s *Store) removeCopy(at slot) error {
 		return err
 	}
 	c, _ := s.readCopy(at)
+	defer s.catalog.forget(at)
 	defer s.watches.drop(c.Name)
 	// The copy disappears at once, unless the disk is too full even for a rename.
 	os.Mkdir(string(at.beside(dirPartial, "")), dirMode)

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"ddocker/machine/engine"
 )
@@ -17,8 +18,9 @@ import (
 // engine itself refuses a start then, even without the agent. Each placement has its own links, so that a loan exposes no other
 // container. Links is safe for concurrent use.
 type Links struct {
-	store *Store
-	exist atomic.Bool
+	store     *Store
+	exist     atomic.Bool
+	longSweep atomic.Pointer[time.Time] // when many links were last swept
 
 	mu    sync.Mutex
 	loans map[string]int // by the name of the link
@@ -123,7 +125,13 @@ func (l *Links) endLoan(link engine.DataLink, at linkPaths) {
 func (l *Links) Exist() bool { return l.exist.Load() }
 
 // Sweep ends the loans of an earlier life of the agent, and removes the links of placements that are no longer needed.
+// Ended members keep their links, so there can be very many. Then only one call in an hour does the work.
 func (l *Links) Sweep(ctx context.Context, isNeeded func(placement string) bool) (failed error) {
+	const manyLinks = 200
+	if last := l.longSweep.Load(); last != nil && time.Since(*last) < time.Hour {
+		return nil
+	}
+
 	dir, err := l.store.LinkDir(ctx)
 	if err != nil {
 		return err
@@ -137,6 +145,9 @@ func (l *Links) Sweep(ctx context.Context, isNeeded func(placement string) bool)
 		if link, ok := engine.ParseDataLink(filepath.Join(dir, entry.Name())); ok {
 			failed = errors.Join(failed, l.sweepLink(ctx, link, isNeeded))
 		}
+	}
+	if len(entries) > manyLinks && failed == nil {
+		l.longSweep.Store(new(time.Now()))
 	}
 	return failed
 }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
+	"sync/atomic"
 
 	"ddocker/internal/keyed"
 	"ddocker/machine/disk"
@@ -42,6 +43,8 @@ type Version struct {
 type Store struct {
 	cfg     Config
 	watches watches
+	catalog catalog
+	lists   atomic.Uint32 // counts the lists, which take turns at reading copies again
 	// writing is by a version's ID or a draft's key. The others are by a dataset's name. They are taken in this order.
 	fetching, writing, checking keyed.Locks
 
@@ -53,5 +56,8 @@ type Store struct {
 
 // New returns a store. It does nothing until it is called.
 func New(cfg Config) *Store {
-	return &Store{cfg: cfg, building: map[slot]string{}, arrivals: map[string]*arrival{}, rosters: map[string][]*source{}}
+	return &Store{
+		cfg: cfg, catalog: catalog{copies: map[slot]Copy{}},
+		building: map[slot]string{}, arrivals: map[string]*arrival{}, rosters: map[string][]*source{},
+	}
 }

@@ -3,6 +3,7 @@ package dataset
 import (
 	"cmp"
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,6 +19,8 @@ import (
 const (
 	// Below minWatchedFiles, a look at every file takes a few milliseconds.
 	minWatchedFiles = 1000
+	// Each new version renews the watch, which reads the manifests of all versions. Beyond maxWatchedVersions, the looks are cheaper.
+	maxWatchedVersions = 100
 	// maxWatches is far below the 128 inotify instances that Linux gives all of root's processes.
 	maxWatches    = 16
 	watchedEvents = unix.IN_MODIFY | unix.IN_CLOSE_WRITE | unix.IN_ATTRIB | unix.IN_CREATE | unix.IN_DELETE | unix.IN_MOVE |
@@ -51,17 +54,21 @@ func (s *Store) findPassed(ctx context.Context, c Copy) map[slot]bool {
 		}
 	}
 	s.watches.drop(c.Name)
-	if err := s.startWatch(ctx, &watch{name: c.Name, passed: passed}); err != nil {
+	if err := s.startWatch(ctx, c, &watch{name: c.Name, passed: passed}); err != nil {
 		s.cfg.Logger.Debug("cannot watch a dataset, so each start looks at all of its files", "dataset", c.Name, "err", err)
 	}
 	return passed
 }
 
-func (s *Store) startWatch(ctx context.Context, w *watch) error {
-	byName, err := s.listByName(ctx)
+func (s *Store) startWatch(ctx context.Context, checked Copy, w *watch) error {
+	versions, err := s.recallNamed(ctx, checked.at.root(), w.name)
 	if err != nil {
 		return err
 	}
+	if len(versions) > maxWatchedVersions || !slices.ContainsFunc(versions, func(c Copy) bool { return c.at == checked.at }) {
+		return errors.New("a watch would not cover all versions")
+	}
+
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC)
 	if err != nil {
 		return err
@@ -75,7 +82,7 @@ func (s *Store) startWatch(ctx context.Context, w *watch) error {
 		_, err := unix.InotifyAddWatch(fd, path, watchedEvents)
 		return err
 	}
-	for _, c := range byName[w.name] {
+	for _, c := range versions {
 		w.passed[c.at] = false
 		err := cmp.Or(add(c.at.manifest()), add(c.at.files()), c.visit(ctx, func(e filestream.Entry) error {
 			if e.Kind != filestream.Directory {

@@ -59,20 +59,20 @@ func (e *Engine) RenewSocket(ctx context.Context, socket string, checkStart func
 
 // IsMounted reports whether a container, running or not, mounts this path of the machine.
 func (e *Engine) IsMounted(ctx context.Context, path string) (bool, error) {
-	sources, err := e.BindSources(ctx)
+	sources, err := e.BindSources(ctx, true)
 	_, isMounted := sources[path]
 	return isMounted, err
 }
 
 // BindSources returns the paths of the machine that containers mount, and for each path whether such a container runs.
-func (e *Engine) BindSources(ctx context.Context) (map[string]bool, error) {
+func (e *Engine) BindSources(ctx context.Context, withStopped bool) (map[string]bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	c, err := e.docker(ctx)
 	if err != nil {
 		return nil, err
 	}
-	list, err := c.ContainerList(ctx, container.ListOptions{All: true})
+	list, err := c.ContainerList(ctx, container.ListOptions{All: withStopped})
 	sources := map[string]bool{}
 	for _, s := range list {
 		runs := s.State == container.StateRunning || s.State == container.StatePaused || s.State == container.StateRestarting

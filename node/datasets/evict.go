@@ -53,7 +53,7 @@ func (n *Datasets) findSpares(ctx context.Context, keep string) ([]disk.Spare, e
 		return nil, nil
 	}
 
-	uses, err := findUses(ctx, n.Cfg.Engine)
+	uses, err := findUses(ctx, n.Cfg.Engine, usedByRunning)
 	if err != nil {
 		return nil, err
 	}

@@ -113,7 +113,7 @@ func (n *Datasets) noteSpare(list func(*ledger.Ledger) []string) {
 // DeleteSpare deletes the copies that an agent has just noted as spare at its end, unless a container mounts them. It returns a
 // sentence about the copies that stay, or "".
 func DeleteSpare(ctx context.Context, store *dataset.Store, e *engine.Engine, notesFile string) (string, error) {
-	uses, err := findUses(ctx, e)
+	uses, err := findUses(ctx, e, usedByStopped)
 	if err != nil {
 		return "", err
 	}
@@ -132,7 +132,7 @@ func DeleteSpare(ctx context.Context, store *dataset.Store, e *engine.Engine, no
 // WarnOfLeave returns a sentence about the copies that would stay after a leave, or "".
 func (n *Datasets) WarnOfLeave(ctx context.Context) string {
 	uses := sync.OnceValue(func() map[string]use {
-		found, _ := findUses(ctx, n.Cfg.Engine) // a silent engine has its own warning
+		found, _ := findUses(ctx, n.Cfg.Engine, usedByStopped) // a silent engine has its own warning
 		return found
 	})
 	return describeKept(ctx, n.store, func(id string) bool {

@@ -1,6 +1,7 @@
 package datasets
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -60,11 +61,8 @@ func (n *Datasets) reconcileLoop(ctx context.Context) {
 		if time.Now().Before(due) && maps.EqualFunc(seen, records, isSame) {
 			return
 		}
-		// A copy may have been damaged while the agent was down, and a restart policy may have started a container on it.
-		for _, id := range slices.Sorted(maps.Keys(records)) {
-			if records[id].IsOn(n.Cfg.ID) && !seen[id].IsOn(n.Cfg.ID) {
-				n.Check(ctx, id) // it reports what it finds
-			}
+		for _, d := range n.chooseChecked(seen) {
+			n.Check(ctx, d.ID) // it reports what it finds
 		}
 		seen = records
 		due = time.Now().Add(clock.Until(host.ReconcileEvery))
@@ -75,9 +73,38 @@ func (n *Datasets) reconcileLoop(ctx context.Context) {
 	})
 }
 
+// maxCheckedIdle is how many copies that no container needs are checked at the agent's start. The others are checked before each
+// use, and by the hourly upkeep.
+const maxCheckedIdle = 32
+
+// chooseChecked returns the copies to check, among those that did not count at the last look. A copy may have been damaged while
+// the agent was down, and a restart policy may have started a container on it.
+func (n *Datasets) chooseChecked(seen map[string]*ledger.Dataset) []*ledger.Dataset {
+	var needed, idle []*ledger.Dataset
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		isMounted := map[string]bool{}
+		for _, p := range l.Live(n.Cfg.ID) {
+			for _, m := range p.Data {
+				isMounted[m.ID] = true
+			}
+		}
+
+		for _, d := range l.SelectDatasets(func(d *ledger.Dataset) bool { return d.IsOn(n.Cfg.ID) && !seen[d.ID].IsOn(n.Cfg.ID) }) {
+			if isMounted[d.ID] {
+				needed = append(needed, d)
+			} else {
+				idle = append(idle, d)
+			}
+		}
+	})
+
+	slices.SortStableFunc(idle, func(a, b *ledger.Dataset) int { return b.Created.Compare(a.Created) })
+	return append(needed, idle[:min(len(idle), maxCheckedIdle)]...)
+}
+
 // reconcile may decide on outdated facts, because a removal is final, and the other actions check the copy again.
 func (n *Datasets) reconcile(ctx context.Context, records map[string]*ledger.Dataset) error {
-	list, err := n.store.List(ctx)
+	list, err := n.store.Recall(ctx)
 	if err != nil {
 		return err
 	}
@@ -86,10 +113,15 @@ func (n *Datasets) reconcile(ctx context.Context, records map[string]*ledger.Dat
 		copies[c.ID] = &c
 	}
 	due := map[action][]*ledger.Dataset{}
-	for _, id := range slices.Sorted(maps.Keys(records)) {
-		next := decide(records[id], copies[id], n.Cfg.ID)
-		due[next] = append(due[next], records[id])
+	for id, d := range records {
+		if next := decide(d, copies[id], n.Cfg.ID); next != actionNone {
+			due[next] = append(due[next], d)
+		}
 	}
+	for _, versions := range due {
+		slices.SortFunc(versions, func(a, b *ledger.Dataset) int { return cmp.Compare(a.ID, b.ID) })
+	}
+
 	for _, d := range due[actionReport] {
 		err = errors.Join(err, n.Check(ctx, d.ID))
 	}
@@ -97,7 +129,7 @@ func (n *Datasets) reconcile(ctx context.Context, records map[string]*ledger.Dat
 		n.startFetch(d, disk.ForOptional)
 	}
 	for _, d := range due[actionDelete] {
-		err = errors.Join(err, n.deleteRemoved(ctx, d.ID))
+		err = cmp.Or(err, n.deleteRemoved(ctx, d.ID)) // after a prune there are thousands
 	}
 	return err
 }
@@ -118,7 +150,7 @@ func (n *Datasets) deleteRemoved(ctx context.Context, id string) error {
 
 // deleteCopy deletes a copy unless a container runs on it. The ledger does not know of a start with plain docker.
 func (n *Datasets) deleteCopy(ctx context.Context, id string) error {
-	uses, err := findUses(ctx, n.Cfg.Engine)
+	uses, err := findUses(ctx, n.Cfg.Engine, usedByRunning)
 	if err != nil {
 		return err
 	}
@@ -137,9 +169,9 @@ const (
 	usedByRunning
 )
 
-// findUses returns the use of each copy, by ID.
-func findUses(ctx context.Context, e *engine.Engine) (map[string]use, error) {
-	sources, err := e.BindSources(ctx)
+// findUses returns the use of each copy, by ID, from the least use that matters. A list with stopped containers is slow.
+func findUses(ctx context.Context, e *engine.Engine, least use) (map[string]use, error) {
+	sources, err := e.BindSources(ctx, least < usedByRunning)
 	uses := map[string]use{}
 	for source, runs := range sources {
 		switch link, isData := engine.ParseDataLink(source); {

@@ -34,7 +34,7 @@ func (n *Datasets) deleteDuplicates(ctx context.Context, copies []dataset.Copy) 
 	if len(duplicates) == 0 {
 		return nil
 	}
-	uses, err := findUses(ctx, n.Cfg.Engine)
+	uses, err := findUses(ctx, n.Cfg.Engine, usedByStopped)
 	for _, c := range duplicates {
 		if unlock, busy := n.locks.Try(c.ID); busy == nil {
 			if err == nil && uses[c.ID] == unused && n.find(c.ID) == nil {
@@ -53,7 +53,7 @@ func (n *Datasets) ListUnknown(ctx context.Context) []string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	copies, _ := n.store.List(ctx) // other checks name a silent engine or a broken disk
+	copies, _ := n.store.Recall(ctx) // other checks name a silent engine or a broken disk
 	_, others := splitUnknown(ledger.See(n.Cfg.Log, (*ledger.Ledger).DatasetRecords), copies, time.Now())
 	return describeCopies(ctx, n.store, others)
 }

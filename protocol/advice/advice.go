@@ -1,7 +1,11 @@
-// Package advice spells the commands that lead to a backup. The ledger, the API, doctor and the command line all recommend them.
+// Package advice spells the commands that several layers recommend, such as those that lead to a backup.
 package advice
 
-import "fmt"
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
 
 // Command is a command line that a user can type.
 type Command string
@@ -26,4 +30,21 @@ func RestoreVolume(volume string) Command { return Command("ddocker volume resto
 // ReadVolumeBackup copies files out of a volume's backup.
 func ReadVolumeBackup(volume string) Command {
 	return Command("ddocker volume cp --from-backup " + volume + ":/PATH .")
+}
+
+// RenewLoginFile writes another login file for a user.
+func RenewLoginFile(user string) Command { return Command(Shell("ddocker", "user", "add", user)) }
+
+var bareWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// Shell returns a command line that a shell splits into these words.
+func Shell(words ...string) string {
+	var quoted []string
+	for _, w := range words {
+		if !bareWord.MatchString(w) {
+			w = "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
+		}
+		quoted = append(quoted, w)
+	}
+	return strings.Join(quoted, " ")
 }

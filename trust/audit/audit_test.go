@@ -145,6 +145,11 @@ func TestTheLogIsBounded(t *testing.T) {
 	l := open(t, dir)
 	long := entry(0)
 	long.Error = strings.Repeat("é<", maxFile)
+	for l.number < maxFiles {
+		if err := l.rotate(); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for l.number < maxFiles+3 {
 		if err := l.Append(long); err != nil {
 			t.Fatal(err)

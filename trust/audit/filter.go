@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"time"
 )
@@ -30,11 +31,17 @@ func (f Filter) match(line []byte) (at time.Time, selected bool) {
 
 // selectFrom returns the selected lines, oldest first, and whether any line is from Since or later.
 func (f Filter) selectFrom(data []byte) (lines []json.RawMessage, late bool) {
+	name := []byte(cmp.Or(f.User, f.Sender))
 	for line := range bytes.Lines(data) {
+		// A search for a quiet user reads years of entries, and decoding takes nearly all of that time. JSON may escape a name.
+		if late && !bytes.Contains(line, name) && !bytes.ContainsRune(line, '\\') {
+			continue
+		}
+
 		line = bytes.TrimSpace(line)
 		at, selected := f.match(line)
 		if selected {
-			lines = append(lines, line)
+			lines = append(lines, bytes.Clone(line)) // or it would keep the whole file in memory
 		}
 		late = late || !at.Before(f.Since)
 	}

@@ -18,10 +18,10 @@ import (
 	"ddocker/protocol"
 )
 
-// These limits keep some hundred thousand entries.
+// These limits keep two million entries, which is over five years of a busy lab.
 const (
 	maxFile  = 8 << 20 // bytes; a new file is started before this size is exceeded
-	maxFiles = 8
+	maxFiles = 64
 	reserve  = 1 << 20 // bytes that are allocated ahead, so that the clean-up of a full disk is recorded
 	// maxText limits each text of an entry, in bytes, as clients choose the texts.
 	maxText = 512

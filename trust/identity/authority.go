@@ -131,6 +131,15 @@ func Fingerprint(caPEM []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
+// AuthorityEnd returns when the first authority of a list expires, or zero if there is none.
+func AuthorityEnd(caPEM []byte) time.Time {
+	ca, err := parseCert(caPEM)
+	if err != nil {
+		return time.Time{}
+	}
+	return ca.NotAfter
+}
+
 // CertPEM returns the authority's certificate, which is public.
 func (a *Authority) CertPEM() []byte { return encodeCert(a.cert.Raw) }
 

@@ -20,13 +20,15 @@ const (
 type Reader struct {
 	// Gets reports whether they get the notices of an owner, and Sees whether they may read the names of its things.
 	Gets, Sees func(owner string) bool
+	// Key is the hash of the key with which the reader has connected, if any.
+	Key string
 }
 
 // List returns the notices about containers and jobs, in no order. Ended are the reader's jobs that have ended or are
 // blocked, with their members.
 func List(l *ledger.Ledger, ended []protocol.Job, r Reader, now time.Time) (list []Notice) {
 	list = slices.Concat(listDrained(l, r, now), listDrainedVolumes(l, r), listRestoredVolumes(l, r), listPointNews(l, r), listDeletions(l, r, now), listImpacts(l, r))
-	list = append(list, ListEnds(l, ended, now)...)
+	list = slices.Concat(list, ListEnds(l, ended, now), ListExpiringLogins(l, r, now))
 	hasEnded := make(map[string]bool, len(ended))
 	for i := range ended {
 		hasEnded[ended[i].Name] = ended[i].Blocked == nil

@@ -1,6 +1,7 @@
 package notice
 
 import (
+	"cmp"
 	"time"
 
 	"ddocker/protocol"
@@ -107,7 +108,7 @@ func (t *Troubles) List(now time.Time) (list []Notice) {
 	}
 	for key, found := range t.complaints {
 		if e := t.Checks[key]; !e.Told.IsZero() && now.Sub(t.looked) < lookLife {
-			text := say("check %s fails on %s: %s", found[0].Check, found[0].Host, found[0].Problem)
+			text := say("check %s fails on %s: %s", found[0].Check, cmp.Or(found[0].Host, "the cluster"), found[0].Problem)
 			if len(found) > 1 {
 				text = text.then(", and %d more", len(found)-1)
 			}

@@ -68,7 +68,7 @@ func (o *Options) Review(ctx context.Context, a *command.App, cluster *apiclient
 	case err != nil:
 		return Verdict{}, err
 	case o.DryRun:
-		return Verdict{}, o.list(a, &plan)
+		return Verdict{}, o.List(a, &plan)
 	}
 
 	for {
@@ -141,8 +141,8 @@ func (v *Verdict) PassWarnings(a *command.App, warnings ...string) {
 	}
 }
 
-// list prints a row for each effect.
-func (o *Options) list(a *command.App, plan *protocol.Plan) error {
+// List prints a row for each effect.
+func (o *Options) List(a *command.App, plan *protocol.Plan) error {
 	Show(a, &protocol.Plan{Warnings: plan.Warnings})
 
 	type row struct {

@@ -29,6 +29,8 @@ type keyRow struct {
 	ExpiresTime time.Time `json:",omitzero"`
 	CanSign     bool
 	Rotations   []rotationRow `json:",omitempty"` // those in progress, the same in each row
+	// AuthorityExpiresTime is the end of the cluster's present CA.
+	AuthorityExpiresTime time.Time `json:",omitzero"`
 }
 
 // rotationRow is the replacement of a key.
@@ -85,7 +87,7 @@ func runKeys(ctx context.Context, a *command.App, l table.Listing) error {
 	for i, n := range s.Nodes {
 		rows[i] = keyRow{
 			Name: n.Node, Authority: "one of before", Expires: "in " + units.HumanDuration(time.Until(n.Expires)), Signs: "no", Waits: table.Dash(strings.Join(n.Waits, ", ")),
-			Fingerprint: n.Authority, ExpiresTime: n.Expires, CanSign: n.Signs, Rotations: rotations,
+			Fingerprint: n.Authority, ExpiresTime: n.Expires, CanSign: n.Signs, Rotations: rotations, AuthorityExpiresTime: s.AuthorityExpires,
 		}
 		if n.Signs {
 			rows[i].Signs = "yes"
@@ -101,6 +103,9 @@ func runKeys(ctx context.Context, a *command.App, l table.Listing) error {
 			"Authority": "AUTHORITY", "Expires": "CERTIFICATE EXPIRES", "Name": "NAME", "Signs": "CAN SIGN", "Waits": "AWAITED FOR",
 		},
 	}, l, rows)
+	if l.IsPlain() && !l.Quiet && !s.AuthorityExpires.IsZero() {
+		fmt.Fprintf(a.Stderr, "The cluster's CA expires on %s; \"ddocker ca rotate\" renews it.\n", s.AuthorityExpires.Local().Format(time.DateOnly))
+	}
 	for _, r := range rotations {
 		fmt.Fprintf(a.Stderr, "Rotation of the %s key, started at %s by %s: %s%s\n", r.Kind, r.StartedTime.Format(time.RFC3339), table.Dash(r.By), r.Stage, waits(r.WaitsFor))
 	}

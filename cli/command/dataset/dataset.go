@@ -14,7 +14,7 @@ import (
 
 // NewCommand returns the command "ddocker dataset".
 func NewCommand(a *command.App) *cobra.Command {
-	group := syntax.NewGroup("dataset", "Manage read-only data that containers can mount on any host", newCreate(a), newList(a), newCopy(a), newRemove(a), newShare(a), newUnshare(a))
+	group := syntax.NewGroup("dataset", "Manage read-only data that containers can mount on any host", newCreate(a), newList(a), newCopy(a), newRemove(a), newPrune(a), newShare(a), newUnshare(a))
 	group.Example = "  ddocker dataset create imagenet ./imagenet\n" +
 		"  ddocker run --data imagenet:/data ubuntu ls /data"
 	return group

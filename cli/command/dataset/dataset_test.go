@@ -145,3 +145,32 @@ func TestCreateNamesCredentialsAlsoWhenQuiet(t *testing.T) {
 	g.Types(t, "dataset create -q rows .").Wants(t, 1, "", `".env", "a.env"`, `"i.env" and 1 more`, "for 1 files")
 	g.Types(t, "dataset create -q rows . --keep-credentials").Wants(t, 1, "", "for 12 files")
 }
+
+func TestPruneRemovesOnlyWhatWasClearlyAskedAndApproved(t *testing.T) {
+	const route = "POST " + protocol.PathPruneDatasets
+	g := clitest.NewAgent(t)
+	g.Answers("POST "+protocol.PathPlan, http.StatusOK, `{"Effects":[
+		{"Change":"removed","Kind":"dataset","ID":"a","Name":"rows@1","Owner":"ann"},
+		{"Change":"removed","Kind":"dataset","ID":"b","Name":"rows@2","Owner":"ann"},
+		{"Change":"kept","Kind":"dataset","ID":"c","Name":"rows@3","Owner":"ann","Detail":"mounted by container nb"}]}`)
+	g.Answers(route, http.StatusOK, `{"removed":["rows@1"]}`)
+
+	for _, vague := range []string{"", " rows", " --keep 0", " --keep 2 --all-users", " --keep 2 --older="} {
+		g.Types(t, "dataset prune -f"+vague).Wants(t, 125, "", "--older")
+	}
+	g.Types(t, "dataset prune --keep 1 --dry-run --format {{.Change}}").Wants(t, 0, "removed\nremoved\nkept\n")
+	g.Runs(t, "n\n", "dataset", "prune", "--keep", "1").Wants(t, 0, "", "mounted by container nb")
+	if changes := strings.Join(g.Changes(), " "); strings.Contains(changes, route) {
+		t.Fatalf("sent %s without an approval", changes)
+	}
+
+	g.Types(t, "dataset prune --older 3d --yes").Wants(t, 0, "rows@1\n", "rows@2 was skipped")
+	var approved protocol.DatasetPrune
+	g.Body(t, route, &approved)
+	if fmt.Sprint(approved.Owners) != "map[a:ann b:ann]" {
+		t.Errorf("approved %v", approved.Owners)
+	}
+
+	g.Features = string(protocol.FeatureDatasets)
+	g.Types(t, "dataset prune --older 3d").Wants(t, 1, "", "too old")
+}

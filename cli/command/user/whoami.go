@@ -36,6 +36,8 @@ type userSummary struct {
 	TimeLimitSeconds, IdleLimitSeconds *int64
 	// ExactGPUs has the fractions that shares and quotas can have. The other numbers are rounded up.
 	ExactGPUs protocol.ExactGPUs
+	// ExpiringLogins has a sentence for each login that ends soon.
+	ExpiringLogins []string `json:",omitempty"`
 
 	preemptible []string // the containers that can be preempted because of the quota
 }
@@ -91,6 +93,7 @@ func askWhoami(ctx context.Context, c *apiclient.Connection) (userSummary, error
 		me.CoresUsed, me.MemoryBytes = new(table.Cores(account.Held.MilliCPU)), &account.Held.Memory
 	}
 	me.Role, me.GPUsUsed = account.Role, account.Held.GPUs
+	me.ExpiringLogins = account.ExpiringLogins
 	for _, h := range now.Hosts {
 		for _, one := range h.Containers {
 			if one.Owner == me.User && one.State == "running" {
@@ -217,6 +220,9 @@ func (me *userSummary) describe() string {
 	}
 	if s := me.IdleLimitSeconds; s != nil {
 		line("Idle limit", "a container can be preempted after being idle for %s", table.BriefDuration(time.Duration(*s)*time.Second))
+	}
+	for _, sentence := range me.ExpiringLogins {
+		line("Login", "%s", sentence)
 	}
 	return text.String()
 }
