@@ -34,8 +34,6 @@ func withTraining(t *testing.T, hosts int, test func(w *world, holder *member, i
 	})
 }
 
-func (h *member) archiveDir() string { return must(h.disks.Storage(h.of.soon())).ArchiveDir() }
-
 // wantArchived checks, after a while, that the failed job train has left its engine, and is still listed.
 func (h *member) wantArchived(id string) {
 	w := h.of
@@ -49,7 +47,7 @@ func (h *member) wantArchived(id string) {
 	if len(rows) != 1 || rows[0].ID != id || !strings.HasPrefix(rows[0].Status, "Exited (3) ") {
 		w.t.Fatalf("the archived member %.12s is listed as %+v", id, rows)
 	}
-	if drafts := must(os.ReadDir(h.archiveDir() + "/scratch")); len(drafts) > 0 {
+	if drafts := must(os.ReadDir(h.disks.ArchiveDir() + "/scratch")); len(drafts) > 0 {
 		w.t.Errorf("the archive has the drafts %v", drafts)
 	}
 }
@@ -65,7 +63,7 @@ func (w *world) wantRetry() {
 func (h *member) wantEmptyArchive() {
 	h.of.t.Helper()
 	time.Sleep(2 * time.Minute)
-	if left := must(filepath.Glob(h.archiveDir() + "/*/*")); len(left) > 0 {
+	if left := must(filepath.Glob(h.disks.ArchiveDir() + "/*/*")); len(left) > 0 {
 		h.of.t.Errorf("the archive of %s still has %v", h.name, left)
 	}
 }
@@ -146,15 +144,12 @@ func TestAMemberReturnsWithTheDiskOfItsArchive(t *testing.T) {
 		w.exit("train", 3)
 		h.wantArchived(id)
 
-		dir := h.archiveDir()
-		w.must(nil, os.Rename(dir, dir+".away"))
 		disk := h.twin.SwapDisk(nil)
 		time.Sleep(2 * time.Minute)
 		if rows := h.listed("train"); len(rows) != 1 || rows[0].State != "lost" {
 			w.t.Errorf("without its disk, the member is listed as %+v", rows)
 		}
 
-		w.must(nil, os.Rename(dir+".away", dir))
 		h.twin.SwapDisk(disk)
 		h.wantArchived(id)
 		w.wantRetry()

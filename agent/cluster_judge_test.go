@@ -263,7 +263,7 @@ func (w *world) mismatches(placed []*ledger.Placement, excused map[string]bool) 
 		}
 	}
 	for _, h := range w.hosts {
-		rows, err := h.engine().ContainerList(w.soon(), container.ListOptions{All: true})
+		rows, err := h.listHeld()
 		if err != nil {
 			w.t.Fatal(err)
 		}

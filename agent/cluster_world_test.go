@@ -75,6 +75,7 @@ type member struct {
 	agentDisks files.Disks      // the same, unless a test has wrapped them
 	machine    *fakeMachine
 	kernel     *kernel
+	adjust     func(*link.Config) // for each run of the agent; may be nil
 
 	off   context.CancelFunc
 	ended chan error
@@ -266,6 +267,9 @@ func (h *member) start(change ...func(*link.Config)) {
 	}
 	if len(h.of.users) > 0 {
 		h.of.tellUsers(&cfg)
+	}
+	if h.adjust != nil {
+		h.adjust(&cfg)
 	}
 	for _, c := range change {
 		c(&cfg)

@@ -38,7 +38,7 @@ type library struct {
 func drawDatasets(seed uint64) schedule {
 	rng := rand.New(rand.NewPCG(seed, 18))
 	s := schedule{
-		Seed: seed, GPUs: [][]int{{1, 1, 1}, {1, 1, 1, 1}, {0, 2, 1}, {2, 1, 1}}[(seed-1)/lease%4],
+		Seed: seed, Archives: true, GPUs: [][]int{{1, 1, 1}, {1, 1, 1, 1}, {0, 2, 1}, {2, 1, 1}}[(seed-1)/lease%4],
 		Net:    weather{200 * time.Microsecond, time.Duration(rng.IntN(4000)) * time.Microsecond, oneOf(rng, 0, 0, 0.05), 0.02},
 		Engine: time.Duration(1+rng.IntN(40)) * time.Millisecond,
 	}

@@ -47,7 +47,7 @@ const (
 func drawFailovers(seed uint64) schedule {
 	rng := rand.New(rand.NewPCG(seed, 13))
 	s := schedule{
-		Seed: seed, GPUs: oneOf(rng, []int{1, 1, 1}, []int{1, 1, 1}, []int{1, 1, 0}, []int{2, 1, 1}, []int{1, 1, 1, 0}, []int{1, 1, 1, 0}, []int{1, 0, 1, 1, 0}),
+		Seed: seed, Archives: true, GPUs: oneOf(rng, []int{1, 1, 1}, []int{1, 1, 1}, []int{1, 1, 0}, []int{2, 1, 1}, []int{1, 1, 1, 0}, []int{1, 1, 1, 0}, []int{1, 0, 1, 1, 0}),
 		Net:    weather{200 * time.Microsecond, time.Duration(rng.IntN(4000)) * time.Microsecond, oneOf(rng, 0, 0, 0.02), 0.02},
 		Engine: time.Duration(1+rng.IntN(40)) * time.Millisecond,
 	}

@@ -261,7 +261,7 @@ func (s *simulation) restartDead() {
 func (s *simulation) died(f *fault) {
 	select {
 	case h := <-s.traps[f]:
-		if s.tookEffect(f); f.Kind == crashedAtStep && (s.rivalry != nil || s.caravan != nil) {
+		if s.tookEffect(f); f.Kind == crashedAtStep && (s.rivalry != nil || s.caravan != nil || ofArchive(f.Step)) {
 			s.count("died at " + string(f.Step))
 		}
 		for _, m := range s.everyone() {

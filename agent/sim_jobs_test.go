@@ -140,7 +140,7 @@ type submitter struct {
 }
 
 func (c *submitter) actions() []action {
-	return []action{{4, c.submit}, {3, c.stopMember}, {4, c.retry}, {2, c.removeMember}, {2, c.startLate}}
+	return []action{{4, c.submit}, {3, c.stopMember}, {4, c.retry}, {2, c.removeMember}, {2, c.startLate}, {3, c.useArchived}}
 }
 
 // submit creates the members of a sweep. It repeats a create that has failed, as a second submit does.
@@ -220,12 +220,14 @@ func (c *submitter) record(to *[]requestTimes, what string, send func(context.Co
 	c.batch.change(func() { *to = append(*to, r) })
 }
 
-// retry puts the failed and the stopped members of a job in the queue again.
 func (c *submitter) retry() {
-	some := c.someMember()
-	if some == nil {
-		return
+	if t := c.someMember(); t != nil {
+		c.retryJobOf(t)
 	}
+}
+
+// retryJobOf puts the failed and the stopped members of a job in the queue again.
+func (c *submitter) retryJobOf(some *task) {
 	var job protocol.Job
 	if c.any().ask(http.MethodGet, protocol.PathJobs+"/"+some.of.name, &job) != nil {
 		return
@@ -260,10 +262,12 @@ func (h *member) joinQueue(ctx context.Context, name string) error {
 }
 
 func (c *submitter) removeMember() {
-	t := c.someMember()
-	if t == nil {
-		return
+	if t := c.someMember(); t != nil {
+		c.removeTask(t)
 	}
+}
+
+func (c *submitter) removeTask(t *task) {
 	ctx, cancel := c.patience()
 	defer cancel()
 	by := c.any()

@@ -150,7 +150,7 @@ func (e exemplar) volume() string {
 // listCopies returns the containers that the engines have of a traveller, or of all if it is nil.
 func (c *caravan) listCopies(t *traveller) (all []exemplar) {
 	for _, m := range c.machines {
-		rows, err := m.engine().ContainerList(c.soon(), container.ListOptions{All: true})
+		rows, err := m.listHeld()
 		if err != nil {
 			c.wrong("ps of the engine of %s: %v", m.name, err)
 		}
@@ -158,7 +158,7 @@ func (c *caravan) listCopies(t *traveller) (all []exemplar) {
 			if t != nil && travellerName.FindString(r.Names[0]) != t.name {
 				continue
 			}
-			if in, err := m.engine().ContainerInspect(c.soon(), r.ID); err == nil {
+			if in, err := m.inspectHeld(r.ID); err == nil {
 				all = append(all, exemplar{in, m})
 			}
 		}
@@ -223,11 +223,18 @@ func (c *caravan) removeAbandoned() {
 			p := ledger.See(m.inside().Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(e.Config.Labels[engine.LabelPlacement]) })
 			outlasts := p == nil && strings.HasPrefix(e.Name, "/"+e.ID[:12]+".") // its successor is gone, which judgeGone judges
 			if e.host == m && !e.State.Running && (outlasts || p != nil && p.Container != e.ID) {
-				c.note(-1, "rm the abandoned %v: %v", e, m.engine().ContainerRemove(c.soon(), e.ID, container.RemoveOptions{}))
+				by, ref := m.engine(), e.ID
+				if m.hasArchived(e.ID) {
+					by, ref = m.docker(), e.Name[1:] // the ID would lead to its successor
+				}
+				c.note(-1, "rm the abandoned %v: %v", e, by.ContainerRemove(c.soon(), ref, container.RemoveOptions{}))
 			}
 		}
 		has, _ := m.engine().VolumeList(c.soon(), volume.ListOptions{}) // listLeftovers asks again
 		for _, v := range has.Volumes {
+			if slices.ContainsFunc(all, func(e exemplar) bool { return e.volume() == v.Name && m.hasArchived(e.ID) }) {
+				continue // the engine does not know that it is used
+			}
 			if !travellerName.MatchString(v.Name) || slices.ContainsFunc(all, func(e exemplar) bool { return e.host != m && e.volume() == v.Name }) {
 				c.note(-1, "rm the abandoned volume %s on %s: %v", v.Name, m.name, m.engine().VolumeRemove(c.soon(), v.Name, false))
 			}
@@ -349,6 +356,9 @@ func (c *caravan) judgeFiles(t *traveller, files map[string]string, dirs []strin
 				has[path.Join(dir, h.Name)] = string(must(io.ReadAll(in)))
 			}
 			packed.Body.Close()
+			if e.host.hasArchived(e.ID) {
+				maps.Copy(has, e.host.readArchivedFiles(e.InspectResponse, dir))
+			}
 		}
 		maps.DeleteFunc(missing, func(file, text string) bool { return has[file] == text })
 	}

@@ -31,7 +31,7 @@ const (
 func drawMoves(seed uint64) schedule {
 	rng := rand.New(rand.NewPCG(seed, 11))
 	s := schedule{
-		Seed: seed, Clients: movers, GPUs: [][]int{{2, 1, 1}, {1, 2, 1}, {1, 1, 1}, {2, 1, 1, 1}, {1, 1, 2}}[(seed-1)/journey%5],
+		Seed: seed, Archives: true, Clients: movers, GPUs: [][]int{{2, 1, 1}, {1, 2, 1}, {1, 1, 1}, {2, 1, 1, 1}, {1, 1, 2}}[(seed-1)/journey%5],
 		Net:    weather{200 * time.Microsecond, time.Duration(rng.IntN(4000)) * time.Microsecond, oneOf(rng, 0, 0, 0.05), 0.02},
 		Engine: time.Duration(1+rng.IntN(40)) * time.Millisecond,
 	}
@@ -65,8 +65,14 @@ func drawMoves(seed uint64) schedule {
 		s.Faults = append(s.Faults, f)
 	}
 	slices.SortStableFunc(s.Faults, func(a, b fault) int { return cmp.Compare(a.At, b.At) })
+	if s.hasEndedJob() {
+		s.addArchiveCrash(0, travelFor, crash.ArchiveStandIn, crash.ArchiveDropped)
+	}
 	return s
 }
+
+// hasEndedJob reports whether a schedule of moves begins with a member for the archive.
+func (s *schedule) hasEndedJob() bool { return s.Seed%3 == 2 }
 
 // playJourney runs schedules on one cluster until a promise is broken, and takes them from the list.
 func playJourney(t *testing.T, seeds *[]uint64) {
@@ -100,6 +106,9 @@ func (c *caravan) playMoves() {
 				k.Backup = true
 				rescued = u.addTraveller(k)
 			}
+			if id == 1 && c.plan.hasEndedJob() {
+				u.addEndedJob()
+			}
 			for range max(0, 2-id-len(u.listOwn())) {
 				u.addTraveller(u.drawKit())
 			}
@@ -130,7 +139,10 @@ func (c *caravan) playMoves() {
 		c.judgeReplicas()
 	}
 	if len(c.outcome.Wrong) == 0 {
-		c.clear(func(t *traveller) bool { return !t.Backup && c.rng.IntN(8) > 0 })
+		c.clear(func(t *traveller) bool {
+			wasEndedJob := t.Job && t.Rests
+			return !t.Backup && !wasEndedJob && c.rng.IntN(8) > 0
+		})
 	}
 }
 

@@ -33,7 +33,11 @@ func (s *simulation) emptyEngine(h *simHost) {
 // repairEngine restarts the engine with its data.
 func (s *simulation) repairEngine(h *simHost) {
 	s.mu.Lock()
+	archived := h.listArchived()
 	s.disks.discarded = h.twin.SwapDisk(s.disks.away).Contents()
+	for _, row := range archived {
+		s.disks.discarded = append(s.disks.discarded, row.ID, row.Names[0][1:])
+	}
 	s.disks.swaps++
 	since := s.disks.since
 	s.mu.Unlock()

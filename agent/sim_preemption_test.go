@@ -80,7 +80,7 @@ const (
 func drawPreemption(seed uint64) schedule {
 	rng := rand.New(rand.NewPCG(seed, 9))
 	s := schedule{
-		Seed: seed, Clients: 3 + rng.IntN(2), Rules: []rules{drawRules(rng)},
+		Seed: seed, Archives: true, Clients: 3 + rng.IntN(2), Rules: []rules{drawRules(rng)},
 		GPUs:   [][]int{{2, 2, 1}, {2, 1, 1}, {3, 1, 1}, {1, 2, 1}, {2, 1, 1, 1}, {1, 1, 2}, {1, 2, 2}}[(seed-1)/season%7],
 		Net:    weather{200 * time.Microsecond, time.Duration(rng.IntN(4000)) * time.Microsecond, oneOf(rng, 0, 0, 0.05), 0.02},
 		Engine: time.Duration(1+rng.IntN(40)) * time.Millisecond,

@@ -22,6 +22,8 @@ type schedule struct {
 	// GPUs are the GPUs of each machine, unless the schedule is a general one. Rules are the versions of the limits, in one of preemption.
 	GPUs  []int   `json:"Cards,omitempty"`
 	Rules []rules `json:",omitempty"`
+	// Archives says that hosts archive their ended members at once.
+	Archives bool `json:",omitempty"`
 	// Mix is set in a mixed schedule of preemption.
 	Mix mix `json:",omitempty"`
 	// RollsBack says that a schedule of volumes begins with the restore of a volume that is well.
@@ -124,11 +126,13 @@ func ofMoves(s crash.Step) bool {
 	return slices.Contains([]string{"migrate", "backup", "shelve", "transfer", "lend", "freeze"}, way)
 }
 
+func ofArchive(s crash.Step) bool { return strings.HasPrefix(string(s), "archive.") }
+
 // draw returns the schedule for a seed.
 func draw(seed uint64) schedule {
 	rng := rand.New(rand.NewPCG(seed, 7))
 	s := schedule{
-		Seed: seed, Machines: []int{3, 3, 3, 3, 3, 3, 4, 4, 5, 6}[rng.IntN(10)], Clients: 3,
+		Seed: seed, Archives: true, Machines: []int{3, 3, 3, 3, 3, 3, 4, 4, 5, 6}[rng.IntN(10)], Clients: 3,
 		Net:    weather{200 * time.Microsecond, time.Duration(rng.IntN(4000)) * time.Microsecond, []float64{0, 0, 0.05}[rng.IntN(3)], 0.02},
 		Engine: time.Duration(1+rng.IntN(40)) * time.Millisecond,
 	}
@@ -147,6 +151,7 @@ func draw(seed uint64) schedule {
 		}
 	}
 	slices.SortStableFunc(s.Faults, func(a, b fault) int { return cmp.Compare(a.At, b.At) })
+	s.addArchiveCrash(under/2, under/2, crash.ArchiveLinked, crash.ArchiveStored, crash.ArchiveRemoved, crash.ArchiveDropped)
 	return s
 }
 
@@ -170,9 +175,10 @@ func (s *schedule) fault(rng *rand.Rand, all []likelihood) fault {
 		f.Nth = rng.IntN(240) - 120
 	case crashedAtStep:
 		f.Nth = 1 + rng.IntN(3)
-		f.Step = crash.Steps()[rng.IntN(len(crash.Steps()))]
+		steps := slices.DeleteFunc(crash.Steps(), ofArchive) // see addArchiveCrash
+		f.Step = steps[rng.IntN(len(steps))]
 		for ofMembers(f.Step) && rng.IntN(3) > 0 || strings.HasPrefix(string(f.Step), "preempt.") || ofMoves(f.Step) { // the first take a while, the others have their own families
-			f.Step = crash.Steps()[rng.IntN(len(crash.Steps()))]
+			f.Step = steps[rng.IntN(len(steps))]
 		}
 		if ofMembers(f.Step) {
 			f.Nth = 1

@@ -92,7 +92,7 @@ type outcome struct {
 	CreateAfter []float64      // seconds from the death of a leader until another host has created a container
 	Listed      []float64      // seconds that live agents took for a list
 	Alone       []float64      // the same while no machine reached another
-	Counts      map[string]int // of what has happened in a schedule, unless it is a general one
+	Counts      map[string]int // of what has happened in a schedule
 	Wrong       []string
 }
 
@@ -108,6 +108,10 @@ type simHost struct {
 func (s *simulation) more() *simHost {
 	m := &simHost{member: s.add(), disk: &consensus.Disk{}}
 	m.stores = consensus.NewStoresOn(m.disk)
+	if s.plan.Archives && m.name != ordinaryHost {
+		s.archiveEarly(m.member)
+	}
+
 	switch {
 	case s.rivalry != nil:
 		s.rivalry.equip(m, s.plan.GPUs[len(s.machines)])

@@ -190,7 +190,7 @@ type listed struct {
 // listContainers returns the containers of all engines that have the text in their names.
 func (d *depot) listContainers(text string) (all []listed) {
 	for _, m := range d.machines {
-		rows, _ := m.engine().ContainerList(d.soon(), container.ListOptions{All: true}) // an engine may restart while users act
+		rows, _ := m.listHeld() // an engine may restart while users act
 		for _, r := range rows {
 			if strings.Contains(r.Names[0], text) {
 				all = append(all, listed{r, m})

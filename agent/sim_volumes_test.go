@@ -31,7 +31,7 @@ func stepsOfVolumes() []crash.Step {
 func drawVolumes(seed uint64) schedule {
 	rng, steps := rand.New(rand.NewPCG(seed, 16)), stepsOfVolumes()
 	s := schedule{
-		Seed: seed, Machines: 3, GPUs: [][]int{{1, 1, 0}, {0, 1, 1}, {1, 1, 1}, {1, 0, 1}}[(seed-1)/lease%4],
+		Seed: seed, Archives: true, Machines: 3, GPUs: [][]int{{1, 1, 0}, {0, 1, 1}, {1, 1, 1}, {1, 0, 1}}[(seed-1)/lease%4],
 		Net:    weather{200 * time.Microsecond, time.Duration(rng.IntN(4000)) * time.Microsecond, oneOf(rng, 0, 0, 0.05), 0.02},
 		Engine: time.Duration(1+rng.IntN(40)) * time.Millisecond,
 		Crash:  &fault{Kind: oneOf(rng, targetDies, targetReboots), Step: steps[(seed-1)%uint64(len(steps))], Nth: 1, Down: between(rng, 0.1, 2)},

@@ -45,7 +45,12 @@ type setback struct {
 // ArchiveLoop archives this host's ended members, one at a time, until ctx ends.
 func (n *Runners) ArchiveLoop(ctx context.Context) {
 	a := &archiver{Runners: n}
-	for n.Cfg.Archive != nil && clock.Tick(ctx, ArchiveEvery) {
+	every := ArchiveEvery
+	if n.Cfg.ArchivesAll {
+		every /= 10 // simulated users act for only a few seconds
+	}
+
+	for n.Cfg.Archive != nil && clock.Tick(ctx, every) {
 		a.sweep(ctx)
 
 		before := a.setbacks
@@ -113,7 +118,10 @@ func (a *archiver) try(ctx context.Context, p *ledger.Placement, last setback) {
 		return
 	}
 
-	if err := a.archive(ctx, p); err != nil && !errors.Is(err, archive.ErrInUse) {
+	switch err := a.archive(ctx, p); {
+	case errors.Is(err, archive.ErrInUse):
+		a.setbacks[p.Container] = setback{began.Add(ArchiveEvery), last.pause}
+	case err != nil:
 		pause := min(2*max(last.pause, ArchiveEvery), longestArchivePause)
 		a.setbacks[p.Container] = setback{time.Now().Add(pause), pause}
 		if last.pause == 0 && ctx.Err() == nil {

@@ -107,6 +107,9 @@ const enoughCopies = 40
 // enoughTurns is the same for preemption.
 const enoughTurns = 100
 
+// enoughArchiving is the same for the archive, in general schedules and those of moves.
+const enoughArchiving = 60
+
 // enoughVolumes is how many schedules of volumes must have a crash at each of their steps.
 const enoughVolumes = 200
 
@@ -118,6 +121,8 @@ func (s *sum) unreached() error {
 		}
 	}
 	return cmp.Or(
+		s.checkEvents("general", enoughArchiving, "archived members retried or resized", "archived members removed"),
+		s.checkEvents("moves", enoughArchiving, "archived members moved"),
 		s.checkEvents("turns", enoughTurns, "requests with a claim to their quota", "stops of an older container of a user over quota",
 			"entries of the log with cores or memory left to a GPU request", "jobs resized in the queue"),
 		s.checkEvents("failovers", enoughFailovers, "failovers from the image", "failovers from a backup", "failovers of a job", "containers given up",

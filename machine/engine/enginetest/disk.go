@@ -2,6 +2,7 @@ package enginetest
 
 import (
 	"maps"
+	"os"
 	"slices"
 	"time"
 )
@@ -15,6 +16,14 @@ type Disk struct {
 	refs       map[string]*image
 	layers     map[string]*layer
 	objects    objects
+	files      string // where the directory of KeepOnDisk is meanwhile, or ""
+}
+
+// KeepOnDisk makes a real directory, which need not exist, leave and return with the engine's containers.
+func (t *Twin) KeepOnDisk(dir string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.onDisk = dir
 }
 
 // SwapDisk restarts the engine with another data directory, or with an empty one if d is nil. Its
@@ -41,7 +50,7 @@ func (t *Twin) SwitchStore(driver string, d *Disk) *Disk {
 }
 
 func newDisk() *Disk {
-	return &Disk{newID(), map[string]*box{}, map[string]*box{}, map[string]*image{}, map[string]*image{}, map[string]*layer{}, newObjects()}
+	return &Disk{newID(), map[string]*box{}, map[string]*box{}, map[string]*image{}, map[string]*image{}, map[string]*layer{}, newObjects(), ""}
 }
 
 // swapDisk is called with the lock held.
@@ -54,11 +63,23 @@ func (t *Twin) swapDisk(d *Disk) *Disk {
 			t.report(b)
 		}
 	}
-	had := &Disk{t.id, t.containers, t.names, t.images, t.refs, t.layers, t.objects}
+	had := &Disk{t.id, t.containers, t.names, t.images, t.refs, t.layers, t.objects, t.swapFiles(d.files)}
 	t.id, t.containers, t.names, t.images, t.refs, t.layers, t.objects = d.id, d.containers, d.names, d.images, d.refs, d.layers, d.objects
 	clear(t.execs)
 	t.objects.renewBridge(t.containers)
 	return had
+}
+
+// swapFiles exchanges the directory of KeepOnDisk. Both paths are those of [Disk.files].
+func (t *Twin) swapFiles(next string) (former string) {
+	if _, err := os.Stat(t.onDisk); err == nil {
+		former = t.onDisk + "." + newID()
+		must(os.Rename(t.onDisk, former))
+	}
+	if next != "" {
+		must(os.Rename(next, t.onDisk))
+	}
+	return former
 }
 
 // renewBridge gives the default network a new ID, as an engine does that starts without running containers.

@@ -55,6 +55,7 @@ type Twin struct {
 	lies       map[Op]int
 	refusals   map[Op]int                 // still to come
 	store      string                     // see SwitchStore
+	onDisk     string                     // see KeepOnDisk
 	broken     map[Op]string              // see Break
 	refuseIf   func(*http.Request) string // see RefuseIf; may be nil
 	refuseWith int                        // the status of those refusals

@@ -24,8 +24,21 @@ type Disks struct {
 	full, hidden atomic.Bool
 }
 
-// NewDisks returns disks that keep everything below dir.
-func NewDisks(twin *enginetest.Twin, dir string) *Disks { return &Disks{twin: twin, dir: dir} }
+// NewDisks returns disks that keep everything below dir. Twin may be nil if no container or volume is asked for.
+func NewDisks(twin *enginetest.Twin, dir string) *Disks {
+	d := &Disks{twin: twin, dir: dir}
+	if twin != nil {
+		twin.KeepOnDisk(d.ArchiveDir())
+	}
+	return d
+}
+
+// ArchiveDir returns the directory of the archived members, which may not exist.
+func (d *Disks) ArchiveDir() string { return d.storage().ArchiveDir() }
+
+func (d *Disks) storage() engine.Storage {
+	return engine.Storage{Layers: filepath.Join(d.dir, "layers"), Data: d.dir, Volumes: filepath.Join(d.dir, "volumes")}
+}
 
 // SetFull sets whether the disks have no space left. Otherwise they have a terabyte.
 func (d *Disks) SetFull(full bool) { d.full.Store(full) }
@@ -38,7 +51,7 @@ func (d *Disks) Storage(ctx context.Context) (engine.Storage, error) {
 	if err := ctx.Err(); err != nil {
 		return engine.Storage{}, err
 	}
-	s := engine.Storage{Layers: filepath.Join(d.dir, "layers"), Data: d.dir, Volumes: filepath.Join(d.dir, "volumes")}
+	s := d.storage()
 	return s, errors.Join(os.MkdirAll(s.Layers, 0o700), os.MkdirAll(s.Volumes, 0o700))
 }
 
