@@ -13,6 +13,7 @@ import (
 
 	"ddocker/agent/link"
 	"ddocker/internal/crash"
+	"ddocker/machine/engine/enginetest"
 	"ddocker/protocol"
 )
 
@@ -124,6 +125,18 @@ func TestPlainDockerStartsAContainerThatWasHalfArchived(t *testing.T) {
 		if changes := h.get("/containers/train/changes"); !strings.Contains(changes, "checkpoint-late") || !h.placement("train").IsDormant() {
 			w.t.Errorf("the member has the changes %s, and is %+v", changes, h.placement("train"))
 		}
+	})
+}
+
+func TestAStandInGoesSoonAfterItsRemovalHasFailed(t *testing.T) {
+	withTraining(t, 1, func(w *world, h *member, id string) {
+		w.exit("train", 3)
+		h.wantArchived(id)
+
+		h.twin.Refuse(enginetest.Remove)
+		h.get("/containers/train/changes")
+		w.eventually("the removal fails", func() bool { return strings.Contains(w.logs.all(), "stand-in of an archived member is not removed") })
+		h.wantArchived(id)
 	})
 }
 

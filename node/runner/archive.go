@@ -33,7 +33,7 @@ type archiver struct {
 	*Runners
 	setbacks map[string]setback // by container
 	swept    time.Time
-	removals uint64 // at the last sweep
+	garbage  uint64 // at the last sweep
 }
 
 // setback says when a member is tried again.
@@ -170,8 +170,8 @@ func (n *Runners) archive(ctx context.Context, p *ledger.Placement) error {
 
 // sweep removes the code of removed members, and what crashes and errors have left.
 func (a *archiver) sweep(ctx context.Context) {
-	removals := a.Cfg.Archive.Removals()
-	if removals == a.removals && time.Since(a.swept) < sweepArchiveEvery {
+	garbage := a.Cfg.Archive.Garbage()
+	if garbage == a.garbage && time.Since(a.swept) < sweepArchiveEvery {
 		return
 	}
 
@@ -185,7 +185,7 @@ func (a *archiver) sweep(ctx context.Context) {
 		a.Log.Debug("archive not cleaned up yet", "err", err)
 		return
 	}
-	a.swept, a.removals = time.Now(), removals
+	a.swept, a.garbage = time.Now(), garbage
 }
 
 // prepareForArchived prepares the engine for the successor of an archived member, and describes the member's image as the engine's

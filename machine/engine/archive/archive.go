@@ -53,7 +53,7 @@ type Archive struct {
 	users    map[string]int  // how many requests use a container of the engine, by its ID
 	leaving  map[string]bool // the containers that are being archived, and that no request has used since
 	standIns map[string]bool // the names of those in use
-	removals uint64
+	garbage  uint64          // see [Archive.Garbage]
 }
 
 // turnOfIndex is held while the index is read from the disk.

@@ -113,7 +113,9 @@ func (a *Archive) mergeRows(c *call, list []byte, members []found, withSize bool
 		isMember[f.id] = true
 	}
 	for _, own := range gjson.ParseBytes(list).Array() {
-		if !isMember[own.Get("Id").Str] && !isStandIn(own.Get("Names.0").Str) {
+		if name := own.Get("Names.0").Str; isStandIn(name) {
+			a.noteStandIn(name)
+		} else if !isMember[own.Get("Id").Str] {
 			rows = append(rows, row{own.Get("Created").Int(), []byte(own.Raw)})
 		}
 	}

@@ -115,6 +115,9 @@ func (a *Archive) add(ctx context.Context, id string, image Image) error {
 		return err
 	}
 	a.cfg.Crash.At(crash.ArchiveLinked)
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -77,7 +77,7 @@ func (a *Archive) moveToScratch(id string) error {
 		return err
 	}
 	a.index.drop(id)
-	a.removals++
+	a.garbage++
 	return nil
 }
 
@@ -88,11 +88,11 @@ func (a *Archive) clearScratch(ctx context.Context, id string) {
 	}
 }
 
-// Removals counts the members that have been removed since the agent's start.
-func (a *Archive) Removals() uint64 {
+// Garbage returns a number that grows when a sweep is due: a member was removed, or a list had an abandoned stand-in.
+func (a *Archive) Garbage() uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.removals
+	return a.garbage
 }
 
 // Sweep removes the drafts and stand-ins that crashes and errors have left, and reads all records. It reports whether this host has

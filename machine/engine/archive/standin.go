@@ -194,6 +194,15 @@ func (a *Archive) setStandInUsed(name string, isUsed bool) {
 	}
 }
 
+// noteStandIn asks for a sweep if no request uses a listed stand-in, which would block the removal of its volumes and image.
+func (a *Archive) noteStandIn(name string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.standIns[strings.TrimPrefix(name, "/")] {
+		a.garbage++
+	}
+}
+
 func (a *Archive) isStandInUsed(name string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
