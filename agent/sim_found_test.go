@@ -306,3 +306,19 @@ func TestAContainerWhoseCopyWasStartedKeepsNoGPU(t *testing.T) {
 		c.report()
 	})
 }
+
+func TestTheTrialImageOfAKilledAgentGoesAtItsNextStart(t *testing.T) {
+	inCluster(t, 1, func(t *testing.T, w *world) {
+		h := w.hosts[0]
+		if h.inside().engine.TrialImage() == "" {
+			t.Fatal("the agent keeps no image")
+		}
+
+		h.kill()
+		h.start()
+		time.Sleep(10 * time.Second)
+		if wrong := w.wrongImages(nil, nil, nil); len(wrong) > 0 {
+			t.Error(wrong)
+		}
+	})
+}

@@ -339,14 +339,16 @@ const LateTrial = 2 * time.Minute
 // sweepEvery is the longest time between two sweeps. A sweep lists all images, which takes a busy engine seconds.
 const sweepEvery = 24 * time.Hour
 
-// SweepTrials removes what trials have left, until ctx ends. It does so LateTrial after the agent's start, and as long after
-// each trial that could not clean up.
+// SweepTrials removes what trials have left, until ctx ends. It does so just after the agent's start, LateTrial later, and as
+// long after each trial that could not clean up.
 func (n *Inventory) SweepTrials(ctx context.Context) {
-	for clock.Sleep(ctx, LateTrial) && n.trying.Acquire(ctx) == nil {
-		err := n.Cfg.Engine.SweepTrials(ctx)
-		n.trying.Release()
-		if err != nil {
-			n.Log.Debug("leftovers of a GPU test not removed yet", "err", err)
+	// Every crash leaves the image that trials keep, so an agent that crashes often would pile them up.
+	if clock.Sleep(ctx, time.Second) {
+		n.sweepOnce(ctx)
+	}
+
+	for clock.Sleep(ctx, LateTrial) {
+		if !n.sweepOnce(ctx) {
 			continue
 		}
 
@@ -356,6 +358,19 @@ func (n *Inventory) SweepTrials(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+func (n *Inventory) sweepOnce(ctx context.Context) (isClean bool) {
+	if n.trying.Acquire(ctx) != nil {
+		return false
+	}
+	defer n.trying.Release()
+
+	err := n.Cfg.Engine.SweepTrials(ctx)
+	if err != nil {
+		n.Log.Debug("leftovers of a GPU test not removed yet", "err", err)
+	}
+	return err == nil
 }
 
 // RepeatTrial makes a trial due. It is called when the engine may have restarted, possibly with
