@@ -13,8 +13,11 @@ import (
 	"ddocker/machine/engine"
 )
 
-// ordinaryHost keeps its last ended members in its engine, while the other hosts of a schedule archive all at once.
-const ordinaryHost = "n2"
+// archivesOn reports whether a host archives its ended members at once. In every third cluster, one host keeps its last members as usual.
+func (s *schedule) archivesOn(host string) bool {
+	isUsual := s.Seed%3 == 0 && host == "n2"
+	return s.Archives && !isUsual
+}
 
 // addArchiveCrash lets a machine die at one of the steps in some schedules. It has its own random numbers, so that a seed keeps
 // its other faults.
@@ -87,26 +90,44 @@ func (c *archiveCounter) look() {
 
 // useArchived retries or removes an archived member, if there is one.
 func (c *submitter) useArchived() {
+	removes := c.rng.IntN(4) == 0
 	var archived []*task
 	for _, m := range c.machines {
 		for _, row := range m.listArchived() {
 			c.batch.change(func() {
-				if t := c.batch.tasks[row.Names[0][1:]]; t != nil {
+				t := c.batch.tasks[row.Names[0][1:]]
+				if t == nil {
+					return // it has another name while it is recreated
+				}
+				if last := t.lastRun(); removes || last == nil || !last.succeeded() {
 					archived = append(archived, t)
 				}
 			})
 		}
 	}
 
-	if len(archived) > 0 {
-		oneOf(c.rng, c.retryJobOf, c.retryJobOf, c.removeTask)(oneOf(c.rng, archived...))
+	switch {
+	case len(archived) == 0:
+	case removes:
+		c.removeTask(oneOf(c.rng, archived...))
+	default:
+		c.retryJobOf(oneOf(c.rng, archived...))
 	}
 }
 
 // addEndedJob creates and stops a job, and gives its host the time to archive it.
-func (u *mover) addEndedJob() {
+func (u *mover) addEndedJob() *traveller {
 	k := u.drawKit()
 	k.Job, k.Rests, k.Always = true, true, false
-	u.addTraveller(k)
+	t := u.addTraveller(k)
 	time.Sleep(between(u.rng, 0.3, 1))
+	return t
+}
+
+// useEndedJob takes a member out of the archive, sometimes after changing it there.
+func (u *mover) useEndedJob(t *traveller) {
+	if u.rng.IntN(2) == 0 {
+		u.copyIn(t)
+	}
+	oneOf(u.rng, u.move, u.move, u.move, u.resize, u.start, u.join)(t)
 }

@@ -96,7 +96,7 @@ func (c *caravan) playMoves() {
 	c.change(func() { c.rng, c.busy = rand.New(rand.NewPCG(c.plan.Seed, 12)), true })
 	var users sync.WaitGroup
 	var all []*mover
-	var rescued *traveller
+	var rescued, ended *traveller
 	for id := range c.plan.Clients {
 		u := c.newMover(id)
 		all = append(all, u)
@@ -107,7 +107,7 @@ func (c *caravan) playMoves() {
 				rescued = u.addTraveller(k)
 			}
 			if id == 1 && c.plan.hasEndedJob() {
-				u.addEndedJob()
+				ended = u.addEndedJob()
 			}
 			for range max(0, 2-id-len(u.listOwn())) {
 				u.addTraveller(u.drawKit())
@@ -120,7 +120,12 @@ func (c *caravan) playMoves() {
 	done, cancel := context.WithCancel(context.Background())
 	cancel() // they do not go on while something is broken
 	for _, u := range all {
-		users.Go(func() { u.client.run(done, until, u.actions()) })
+		users.Go(func() {
+			if slices.Contains(u.listOwn(), ended) {
+				u.useEndedJob(ended)
+			}
+			u.client.run(done, until, u.actions())
+		})
 	}
 	if u := c.newMover(0, 100); rescued != nil {
 		c.meanwhile(func() {

@@ -108,7 +108,7 @@ type simHost struct {
 func (s *simulation) more() *simHost {
 	m := &simHost{member: s.add(), disk: &consensus.Disk{}}
 	m.stores = consensus.NewStoresOn(m.disk)
-	if s.plan.Archives && m.name != ordinaryHost {
+	if s.plan.archivesOn(m.name) {
 		s.archiveEarly(m.member)
 	}
 
