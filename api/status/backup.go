@@ -109,6 +109,8 @@ func (e *explainer) healthyBackup() string {
 		return ""
 	case is.Host == "":
 		return "Its first backup is not complete yet."
+	case e.ledger.HasIdleBackup(e.Placement):
+		return fmt.Sprintf("Host %s has a backup of it.", is.Host)
 	}
 	return fmt.Sprintf("Host %s has a backup of it, which is renewed every %s.", is.Host, is.Every)
 }

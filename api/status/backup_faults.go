@@ -40,7 +40,8 @@ func FindBackupFaults(l *ledger.Ledger, now time.Time) map[string][]BackupFault 
 		}
 		if c := l.CopyOf(s); c != nil {
 			fault.Copied = c.At
-			late = now.Sub(c.At) > max(b.Every, 2*c.Took)+2*c.Took+copyPatience && !l.CopiesAway(p, c)
+			age := min(now.Sub(c.At), now.Sub(b.Written))
+			late = age > max(b.Every, 2*c.Took, l.IdlePeriod(p, c))+2*c.Took+copyPatience && !l.CopiesAway(p, c)
 		} else if l.IsBackupDue(s, now) {
 			late = now.Sub(s.BackupBegan()) > copyPatience
 		}

@@ -31,6 +31,8 @@ type Backup struct {
 	// Began is the leader's time when a user began it for an existing container. It is not recorded below level 16.
 	// With Usual, it is when the settings last changed the period.
 	Began time.Time `json:"began,omitzero"`
+	// Written is when files were last copied into a member that had ended, from level 33 on: see [Ledger.IdlePeriod].
+	Written time.Time `json:"written,omitzero"`
 	// Asked is the log index at which a user has asked for a copy at once, until that is answered.
 	Asked uint64 `json:"asked,omitempty"`
 	// Manual says that a [SetBackup] has set Asked, and not a repair or a recreate.
@@ -213,7 +215,24 @@ func (l *Ledger) IsBackupDue(s Subject, now time.Time) bool {
 	case !l.holders[c.Image][c.Node]: // it was removed with plain docker
 		return now.Sub(c.At) >= max(pause, 2*c.Took)
 	}
-	return now.Sub(c.At) >= periodAfter(s, c)
+	return now.Sub(c.At) >= max(periodAfter(s, c), l.IdlePeriod(p, c))
+}
+
+// HasIdleBackup reports whether a placement, which may be nil, is an ended member whose copies become rarer.
+func (l *Ledger) HasIdleBackup(p *Placement) bool {
+	return l.Archives() && p != nil && p.Job != nil && p.Backup != nil && p.Rests() && p.End != nil
+}
+
+// idleFactor leaves an hourly backup with four more copies in the year after its member's end.
+const idleFactor = 10
+
+// IdlePeriod returns how long the copy of an ended member serves at least: idleFactor times as long as its files had been left
+// alone by then. The copies never stop, because plain docker on the member's host can change files unnoticed.
+func (l *Ledger) IdlePeriod(p *Placement, c *Copy) time.Duration {
+	if !l.HasIdleBackup(p) {
+		return 0
+	}
+	return idleFactor * max(0, min(c.At.Sub(p.End.At), c.At.Sub(p.Backup.Written), c.At.Sub(p.Created)))
 }
 
 // firstPeriod is the time after which a first copy is renewed.

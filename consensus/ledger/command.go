@@ -343,6 +343,7 @@ type Confirm struct {
 	// ImageID is the image that the container was made from. Empty if the placement's is right.
 	ImageID string `json:"imageID,omitempty"`
 	// Written says that files are being copied into the container, or that it starts, before it has ever run.
+	// It also sets [Backup.Written].
 	Written bool `json:"written,omitempty"`
 }
 

@@ -354,6 +354,10 @@ func (l *Ledger) confirm(c *Confirm) Result {
 	p := *old
 	p.Container, p.ImageID, p.Written = c.Container, cmp.Or(c.ImageID, p.ImageID), p.Written || c.Written
 	p.takeCode()
+	if c.Written && l.HasIdleBackup(old) {
+		p.Backup = new(*old.Backup)
+		p.Backup.Written = l.at.UTC()
+	}
 	if p.Container != old.Container {
 		p.Archive = nil
 	}

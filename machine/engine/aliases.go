@@ -75,10 +75,13 @@ func (e *Engine) ChangeAliases(ctx context.Context, driver cdi.Driver, change fu
 		return nil, nil
 	}
 	proof, left, err := dirs.Write(all, driver)
-	if err != nil || proof == "" {
+	if err != nil || proof == "" || proof == e.aliasesRead {
 		return left, err
 	}
-	return left, e.awaitDevice(ctx, proof)
+	if err = e.awaitDevice(ctx, proof); err == nil {
+		e.aliasesRead = proof
+	}
+	return left, err
 }
 
 // MakeAliasesLast lets the engine start containers without an agent, also after a reboot. An alias keeps its present GPUs. One

@@ -54,26 +54,27 @@ type Config struct {
 
 // Engine is a client of one Docker Engine.
 type Engine struct {
-	socket    string
-	dial      func(ctx context.Context) (net.Conn, error)
-	local     bool // dial goes to a unix socket of this machine
-	remote    bool // dial goes to a TCP address
-	transport *http.Transport
-	way       http.RoundTripper // leads through the archive to transport
-	log       *slog.Logger
-	root      string                                                                 // directory with /proc and /sys; "/" in production
-	cpuTime   func(container string) (time.Duration, error)                          // see Config
-	freeze    func(ctx context.Context, ids []string) (thaw func() error, err error) // see Config
-	makeRoom  func(context.Context)                                                  // see Config
-	pauses    pauses
-	inspected inspectCache
-	aliasing  chan struct{} // has an entry while the aliases of GPUs are changed
-	doubts    chan struct{} // see Doubts
-	doubted   atomic.Bool   // see Doubted
-	failed    []string      // see TakeFailedStarts; guarded by mu
-	started   atomic.Int64  // how many containers were started, without those of trials
-	lastStart startedTrial  // belongs to TryStart
-	leftovers chan struct{} // see Leftovers
+	socket      string
+	dial        func(ctx context.Context) (net.Conn, error)
+	local       bool // dial goes to a unix socket of this machine
+	remote      bool // dial goes to a TCP address
+	transport   *http.Transport
+	way         http.RoundTripper // leads through the archive to transport
+	log         *slog.Logger
+	root        string                                                                 // directory with /proc and /sys; "/" in production
+	cpuTime     func(container string) (time.Duration, error)                          // see Config
+	freeze      func(ctx context.Context, ids []string) (thaw func() error, err error) // see Config
+	makeRoom    func(context.Context)                                                  // see Config
+	pauses      pauses
+	inspected   inspectCache
+	aliasing    chan struct{} // has an entry while the aliases of GPUs are changed
+	aliasesRead string        // the proof of the last aliases that the engine has read; guarded by aliasing
+	doubts      chan struct{} // see Doubts
+	doubted     atomic.Bool   // see Doubted
+	failed      []string      // see TakeFailedStarts; guarded by mu
+	started     atomic.Int64  // how many containers were started, without those of trials
+	lastStart   startedTrial  // belongs to TryStart
+	leftovers   chan struct{} // see Leftovers
 
 	imageCache *imageCache
 

@@ -192,7 +192,11 @@ func (n *Creator) prepare(p *ledger.Placement) error {
 	n.GPUs.AwaitMemory(n.Life, p.Grant.GPUs)
 	switch isUsable := n.GPUs.Unusable(p.Grant.GPUs) == nil; {
 	case len(p.Grant.GPUs) > 0 && isUsable && !p.Dispatched(): // see CheckSupply
-		n.GPUs.Verify(n.Life, 0) // the client can still be given another host
+		age := time.Duration(0) // the client can still be given another host
+		if p.Patient {
+			age = gpus.TrialHolds // scripts queue many in a row, and the free GPUs would idle through a trial for each
+		}
+		n.GPUs.Verify(n.Life, age)
 	case !isUsable && p.Dispatched(): // the first trial may be under way, and a refusal would exclude this host for a minute
 		n.GPUs.Verify(n.Life, gpus.AnyAge)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 	"ddocker/machine/engine"
 	"ddocker/node/host"
 )
@@ -63,7 +64,7 @@ func (n *Runners) ExamineForMove(ctx context.Context, container string) (what st
 
 // KeepHere makes a container of this node that never ran stay here, because it is about to start or files
 // are about to be copied into it. The log decides whether this or a move came first. KeepHere returns a refusal if
-// the container has moved.
+// the container has moved. It also makes the backup of an ended member take up its period again.
 func (n *Runners) KeepHere(ctx context.Context, container string) error {
 	if err := n.CheckUnfrozen(container); err != nil {
 		return err
@@ -79,7 +80,9 @@ func (n *Runners) KeepHere(ctx context.Context, container string) error {
 	if err != nil {
 		return fmt.Errorf("find out whether container %s has run: %w", p.Name, err)
 	}
-	if p.Written || !slices.ContainsFunc(list, func(c engine.Container) bool { return c.ID == container && c.Fresh }) {
+	mayLeave := !p.Written && slices.ContainsFunc(list, func(c engine.Container) bool { return c.ID == container && c.Fresh })
+	hasIdleBackup := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasIdleBackup(p) })
+	if !mayLeave && !hasIdleBackup {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, host.ProposeTimeout)
@@ -91,6 +94,9 @@ func (n *Runners) KeepHere(ctx context.Context, container string) error {
 			return err
 		}
 		return n.movedOn(container)
+	}
+	if err != nil && hasIdleBackup {
+		n.InBackground("note a copy into "+container, func() error { return n.recordLater(keep) })
 	}
 	if err != nil {
 		// Without a leader nothing can move. And if older nodes cannot read this command, a move
@@ -109,4 +115,14 @@ func (n *Runners) movedOn(container string) (err error) {
 		}
 	})
 	return err
+}
+
+// recordLater repeats a confirmation until a leader has answered, or the agent ends.
+func (n *Runners) recordLater(c *ledger.Confirm) error {
+	for clock.Sleep(n.Life, host.RetryEvery) {
+		if _, err := n.Record(ledger.Command{Confirm: c}); err == nil || ledger.RefusalIn(err) != nil {
+			break
+		}
+	}
+	return nil
 }

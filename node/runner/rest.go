@@ -42,7 +42,7 @@ func (n *Runners) rest(r *runner, l *Look) error {
 		return err
 	}
 	n.Log.Info("stopped container has released its resources", "container", p.Name)
-	if p.Job == nil || !p.Grant.IsUnpinned() { // a reconciliation lists all containers, which is too much for each member of a sweep
+	if !p.Grant.IsUnpinned() { // otherwise a reconciliation would only delay the next start
 		n.Kick() // others may use its cores
 	}
 	return nil

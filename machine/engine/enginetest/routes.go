@@ -134,6 +134,7 @@ func (t *Twin) serveHTTP(w http.ResponseWriter, r *http.Request) {
 		r.URL.Path, r.URL.RawPath = rest, ""
 		r.SetPathValue(askedVersion, version)
 	}
+	t.count(r, Work{Calls: 1})
 	t.mux.ServeHTTP(w, r)
 }
 
@@ -154,6 +155,7 @@ func (t *Twin) answer(op Op, do func(call) reply) http.HandlerFunc {
 			rep.body, ok = nil, e.await(ctx)
 		}
 		if ok {
+			t.count(r, Work{Rows: rep.countRows()})
 			write(w, rep)
 		}
 	}

@@ -79,6 +79,7 @@ type Twin struct {
 	unloaded   bool   // the upgraded driver of the GPUs is not loaded
 	rootless   bool   // without the cgroup controllers for cores
 	violations []string
+	tally      map[string]Work // nil until TakeTally is called
 }
 
 // New returns an engine without containers and images.
