@@ -255,20 +255,19 @@ func TestAJobThatIsDoneIsCopiedAtOnceAndNoAdviceRunsItAgain(t *testing.T) {
 
 func TestAnEndedMemberIsCopiedEverMoreRarelyUntilFilesAreCopiedIntoIt(t *testing.T) {
 	withBackup(t, func(t *testing.T, s *saved) {
-		labels := map[string]string{protocol.LabelJob: "train", protocol.LabelBackup: "1m", protocol.LabelWait: ""}
+		labels := map[string]string{protocol.LabelJob: "train", protocol.LabelBackup: "10m", protocol.LabelWait: ""}
 		id := s.createWith("kim", "train", "results", s.far, labels)
 		time.Sleep(time.Minute)
 		s.far.twin.Exit(id, 0)
-		time.Sleep(7 * time.Minute)
+		time.Sleep(9 * time.Minute)
 		copied := ledger.See(s.far.inside().Log, func(l *ledger.Ledger) time.Time { return l.CopyOf(l.PlacementOf(id)).At })
 		if age := time.Since(copied); age < 4*time.Minute {
 			t.Errorf("the ended member was copied %v ago", age)
 		}
 
-		// This engine stores no files of a cp.
+		s.write(s.far, id, "corrected") // this engine stores no files of a cp
 		s.entry.dockerOf("kim").CopyToContainer(s.soon(), id, "/", http.NoBody, container.CopyToContainerOptions{})
-		s.write(s.far, id, "corrected")
-		time.Sleep(90 * time.Second)
+		time.Sleep(20 * time.Second)
 		s.wantInBackup("train", "/work", "corrected")
 	})
 }

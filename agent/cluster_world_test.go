@@ -55,6 +55,8 @@ type world struct {
 	users   []string              // see admitUsers
 	desks   map[string]*vnet.Host // by user; root's is under ""
 	mixed   bool                  // some containers share cores, which the engines in memory report as a violation
+	// engineAPI is the API version of the engines that are added from now on; "" for the oldest.
+	engineAPI string
 	// onStep, unless it is nil, is called when a live agent reaches a step. While agents run, use setOnStep.
 	onStep func(*member, crash.Step)
 
@@ -182,7 +184,7 @@ func (w *world) add() *member {
 	}
 	w.kernels.Store(h.name, h.kernel)
 	h.data = w.dir + "/" + h.name
-	h.twin = enginetest.New(enginetest.Config{Name: h.name})
+	h.twin = enginetest.New(enginetest.Config{Name: h.name, API: w.engineAPI})
 	h.disks = filestest.NewDisks(h.twin, w.dir+"/engine-"+h.name)
 	h.agentDisks = h.disks
 	h.plug("GPU-" + h.name)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
 	"ddocker/machine/files"
 	"ddocker/node/backups"
 	"ddocker/node/runner"
@@ -13,7 +14,7 @@ import (
 
 // sweepFiles removes the stages of migrations that are over, and the images with the files of removed containers. It also
 // renews the ballast, and verifies backups. The ledger must have been read.
-func (n *Node) sweepFiles(ctx context.Context) {
+func (n *Node) sweepFiles(ctx context.Context, images []engine.Image, list []engine.Container) {
 	var stages []string // listed first: a stage is made after its migration is in the ledger
 	var err error
 	if n.Cfg.Files != nil {
@@ -50,9 +51,12 @@ func (n *Node) sweepFiles(ctx context.Context) {
 			n.InBackground("drop "+stage, func() error { return n.Cfg.Files.Drop(n.Life, stage, files.DropScratch) })
 		}
 	}
-	// The image of an arrival has no container yet. During a build the sweep would list the images for each step.
-	if err == nil && !arriving && !n.Images.IsBuilding() {
-		err = n.Cfg.Engine.SweepFiles(ctx, kept...)
+
+	for _, i := range images {
+		isUsed := slices.Contains(kept, i.FilesOf) || slices.ContainsFunc(list, func(c engine.Container) bool { return c.ImageID == i.ID })
+		if err == nil && !isUsed && !arriving { // the image of an arrival has no container yet
+			err = n.Cfg.Engine.SweepFiles(ctx, i.ID)
+		}
 	}
 	if err != nil {
 		n.Log.Debug("files of removed containers not removed yet", "err", err)

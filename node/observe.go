@@ -82,21 +82,21 @@ func (n *Node) unknown() (unknown bool) {
 
 // observe reports to the cluster what differs from the ledger: the machine's state, the containers
 // outside the cluster with the GPUs that they hold, and the images from which the listed
-// containers were created. Then it makes the names of images agree.
-func (n *Node) observe(ctx context.Context, list, unmanaged []engine.Container, gpus []sched.GPU) error {
+// containers were created. Then it makes the names of images agree. It returns the engine's images.
+func (n *Node) observe(ctx context.Context, list, unmanaged []engine.Container, gpus []sched.GPU) (*images.Stock, error) {
 	store := n.Cfg.Library.Name() // before Naming is taken, because it may take a while
 	have, listed, err := n.Images.TakeNamingToObserve(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer n.Images.Naming.Release()
 	if err := n.reportAll(ctx, unmanaged, gpus, have, store); err != nil {
-		return err
+		return nil, err
 	}
 	if err := n.recordSources(ctx, list, have); err != nil || !listed {
-		return err
+		return have, err
 	}
-	return n.Images.SettleNames(ctx, have)
+	return have, n.Images.SettleNames(ctx, have)
 }
 
 // reportAll reports to the cluster everything that it should know of this machine.

@@ -147,7 +147,8 @@ func (n *Node) Reconcile(ctx context.Context) error {
 		}
 	}
 	unmanaged, strayErr := n.Runners.SettleStrays(ctx, unmanaged)
-	if err := n.observe(ctx, list, unmanaged, gpus); err != nil {
+	stock, err := n.observe(ctx, list, unmanaged, gpus)
+	if err != nil {
 		return err
 	}
 	if err := n.GPUs.Register(ctx, gpus); err != nil {
@@ -170,7 +171,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	n.Runners.RepeatStarts(list, aliasesWritten)
 	n.Runners.CorrectList(list)
 	n.Creator.SettleDevices(ctx, placed, list)
-	n.sweepFiles(ctx)
+	n.sweepFiles(ctx, stock.Files, list)
 	return cmp.Or(n.Creator.SettlePins(ctx, list), n.Objects.ReportNamesakes(ctx), lostErr, surveyErr, strayErr)
 }
 

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -254,5 +255,21 @@ func TestNewGPUsAreRegistered(t *testing.T) {
 			n := ledger.See(w.Log.Replica(), func(l *ledger.Ledger) int { return l.Host(h.ID).FreeGPUs("TITAN Xp") })
 			return n == 1
 		})
+	})
+}
+
+func TestASlowListClosesNoHost(t *testing.T) {
+	nodetest.InWorld(t, 1, func(w *nodetest.World) {
+		h := w.Hosts[0]
+		h.Look()
+		for _, name := range strings.Split("abcdefghijklmnopqrstuvwxyz", "") {
+			h.Outside("old-"+name, nodetest.Plain)
+		}
+
+		h.Twin.SetLatency(enginetest.Read, 1500*time.Millisecond) // for each inspection, and just enough for a ping
+		h.Look()
+		if known := h.Known(); known.Unschedulable != "" || len(known.Containers) != 26 {
+			t.Errorf("the host is %q, with %d containers", known.Unschedulable, len(known.Containers))
+		}
 	})
 }

@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/containerd/errdefs"
-	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/image"
 	"github.com/docker/docker/client"
 )
@@ -75,27 +73,28 @@ func importImage(ctx context.Context, c *client.Client, files io.Reader, options
 	}
 }
 
-// SweepFiles removes the images of LabelFiles that no container uses, but not those of the spared placements.
-func (e *Engine) SweepFiles(ctx context.Context, spared ...string) error {
+// SweepFiles removes an image of LabelFiles, unless it has a name, is younger than FilesAge, or a container uses it.
+func (e *Engine) SweepFiles(ctx context.Context, id string) error {
+	in, err := e.inspectImage(ctx, id)
+	if IsNotFound(err) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	created, _ := time.Parse(time.RFC3339Nano, in.Created) // an image without a time counts as old
+	if len(in.RepoTags) > 0 || time.Since(created) < FilesAge {
+		return nil
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	c, err := e.docker(ctx)
 	if err != nil {
 		return err
 	}
-	list, err := c.ImageList(ctx, image.ListOptions{Filters: filters.NewArgs(filters.Arg("label", LabelFiles))})
-	if err != nil {
-		return fmt.Errorf("list images with the files of containers: %w", err)
-	}
-	named := func(ref string) bool { return !strings.HasPrefix(ref, "<none>") }
-	for _, i := range list {
-		if of := i.Labels[LabelFiles]; of == "" || slices.Contains(spared, of) || slices.ContainsFunc(i.RepoTags, named) || time.Since(time.Unix(i.Created, 0)) < FilesAge {
-			continue
-		}
-		// Without force, an image that a container uses stays.
-		if _, err := c.ImageRemove(ctx, i.ID, image.RemoveOptions{}); err != nil && !errdefs.IsConflict(err) && !IsNotFound(err) {
-			return fmt.Errorf("remove image %s: %w", i.ID, err)
-		}
+	// Without force, an image that a container uses stays.
+	if _, err := c.ImageRemove(ctx, id, image.RemoveOptions{}); err != nil && !errdefs.IsConflict(err) && !IsNotFound(err) {
+		return fmt.Errorf("remove image %s: %w", id, err)
 	}
 	return nil
 }

@@ -418,10 +418,16 @@ func (e *Engine) SweepTrials(ctx context.Context) error {
 			fails(c.ContainerRemove(ctx, left.ID, container.RemoveOptions{Force: true, RemoveVolumes: true}))
 		}
 	}
-	images, err := c.ImageList(ctx, image.ListOptions{Filters: ours})
+
+	images, err := e.currentImages(ctx)
 	fails(err)
 	for _, left := range images {
-		if !active(left.Labels) && left.ID != e.TrialImage() && IsTrialImage(left.Labels, slices.Concat(left.RepoTags, left.RepoDigests), left.Size) {
+		if !left.IsTrial || left.ID == e.TrialImage() {
+			continue
+		}
+		config, err := e.ImageConfig(ctx, left.ID)
+		fails(err)
+		if err == nil && !active(config.Labels) {
 			// Without force, an image that a user's container was created from stays.
 			if _, err := c.ImageRemove(ctx, left.ID, image.RemoveOptions{}); !errdefs.IsConflict(err) {
 				fails(err)

@@ -16,9 +16,10 @@ import (
 
 // Image is an image of the engine.
 type Image struct {
-	ID   string   // sha256:…, the digest of its configuration or, with containerd's image store, of its manifest
-	Refs []string // tags and digests, sorted; empty for a dangling image
-	Size int64    // size of its layers in bytes, as the engine counts them
+	ID      string   // sha256:…, the digest of its configuration or, with containerd's image store, of its manifest
+	Refs    []string // tags and digests, sorted; empty for a dangling image
+	Size    int64    // size of its layers in bytes, as the engine counts them
+	FilesOf string   `json:",omitempty"` // label LabelFiles
 }
 
 // imageRecord is what both a list and an inspection say of an image.
@@ -32,6 +33,7 @@ func newImageRecord(i Image, parent string, labels map[string]string) imageRecor
 	i.Refs = slices.DeleteFunc(i.Refs, func(r string) bool { return strings.HasPrefix(r, "<none>") })
 	slices.Sort(i.Refs)
 	i.Refs = slices.Clip(slices.Compact(i.Refs))
+	i.FilesOf = labels[LabelFiles]
 	return imageRecord{i, parent, IsTrialImage(labels, i.Refs, i.Size)}
 }
 
@@ -40,7 +42,7 @@ func recordOf(in image.InspectResponse) imageRecord {
 	if in.Config != nil {
 		labels = in.Config.Labels
 	}
-	return newImageRecord(Image{in.ID, slices.Concat(in.RepoTags, in.RepoDigests), in.Size}, in.Parent, labels)
+	return newImageRecord(Image{ID: in.ID, Refs: slices.Concat(in.RepoTags, in.RepoDigests), Size: in.Size}, in.Parent, labels)
 }
 
 // HasImage reports whether the engine has the image with this reference or ID.
@@ -127,7 +129,7 @@ func (e *Engine) listImages(ctx context.Context) (map[string]imageRecord, error)
 	}
 	images := make(map[string]imageRecord, len(list))
 	for _, s := range list {
-		images[s.ID] = newImageRecord(Image{s.ID, slices.Concat(s.RepoTags, s.RepoDigests), s.Size}, s.ParentID, s.Labels)
+		images[s.ID] = newImageRecord(Image{ID: s.ID, Refs: slices.Concat(s.RepoTags, s.RepoDigests), Size: s.Size}, s.ParentID, s.Labels)
 	}
 	return images, nil
 }

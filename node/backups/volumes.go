@@ -88,8 +88,9 @@ func findCarriers(l *ledger.Ledger, list []ledger.Subject, node string) map[stri
 		if b := p.BackupRecord(); b == nil || b.BackupHost.Node != node || b.Failure != nil {
 			continue
 		}
-		// A first copy may be put off, and must not hold up those of the volumes.
-		isWaiting := l.CopyOf(p) == nil && !l.IsBackupDue(p, time.Now())
+		// A first copy may be put off, and so may that of an ended member. The volumes are copied alone meanwhile.
+		mayBePutOff := l.CopyOf(p) == nil || l.HasIdleBackup(p)
+		isWaiting := mayBePutOff && !l.IsBackupDue(p, time.Now())
 		if isWaiting || !l.CanCopy(p) || l.CopiesAway(p, l.CopyOf(p)) {
 			continue
 		}

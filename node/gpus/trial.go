@@ -336,8 +336,8 @@ func (n *Inventory) logChange(before, now trial) bool {
 // usually one from an earlier life of the agent.
 const LateTrial = 2 * time.Minute
 
-// sweepEvery is the longest time between two sweeps. A sweep lists all images, which takes a busy engine seconds.
-const sweepEvery = 24 * time.Hour
+// sweepEvery is the longest time between two sweeps. It bounds the life of what a trial has left unnoticed.
+const sweepEvery = time.Hour
 
 // SweepTrials removes what trials have left, until ctx ends. It does so just after the agent's start, LateTrial later, and as
 // long after each trial that could not clean up.

@@ -18,6 +18,7 @@ import (
 type Stock struct {
 	Index  uint64           // log index that this replica had before the list was read
 	Images []ledger.Holding // by ID
+	Files  []engine.Image   // those of [engine.LabelFiles] without a name
 	// Cluster has the cluster's IDs by the engine's, engine the engine's by the cluster's.
 	Cluster, engine map[string]string
 	fresh           []string       // engine's IDs of images that are not identified yet
@@ -89,6 +90,9 @@ func (n *Images) list(ctx context.Context, look bool) (*Stock, error) {
 	}
 	var silent []engine.Image
 	for _, i := range list {
+		if i.FilesOf != "" && !slices.ContainsFunc(i.Refs, isName) {
+			s.Files = append(s.Files, i)
+		}
 		if _, known := n.identity(i.ID); !known && !look {
 			s.fresh = append(s.fresh, i.ID)
 			continue

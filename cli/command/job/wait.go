@@ -78,20 +78,27 @@ func awaitJobs(ctx context.Context, a *command.App, cluster *apiclient.Connectio
 	defer watching.Wait()
 	defer cancel()
 	isFinal := func(job *protocol.Job) bool { return job.IsAtRest() && !job.MayGrow }
-	ends := make([]func() (*protocol.Job, error), len(names))
-	for i, name := range names {
-		ends[i] = sync.OnceValues(func() (*protocol.Job, error) { return awaitJob(ctx, &shared, cluster, name, isFinal) })
+	type outcome struct {
+		job *protocol.Job
+		err error
 	}
-	code, watched := 0, 0
+	var ends []chan outcome
+	code := 0
 	for i := range names {
-		for ; watched < min(len(names), i+maxWatched); watched++ {
-			end := ends[watched]
-			watching.Go(func() { end() })
+		for len(ends) < min(len(names), i+maxWatched) {
+			name, end := names[len(ends)], make(chan outcome, 1)
+			ends = append(ends, end)
+			watching.Go(func() {
+				job, err := awaitJob(ctx, &shared, cluster, name, isFinal)
+				end <- outcome{job, err}
+			})
 		}
-		job, err := ends[i]()
-		if err != nil {
-			return err
+
+		end := <-ends[i]
+		if end.err != nil {
+			return end.err
 		}
+		job := end.job
 		job.Name = names[i] // that of a member, if only a member was awaited
 		fmt.Fprintln(shared.Stderr, console.OneLine(batch.DescribeEnd(job)))
 		tellLastLines(ctx, &shared, cluster, job)
