@@ -156,6 +156,9 @@ func (e *Engine) withTrialImage(ctx context.Context, trials func(ctx context.Con
 		return err
 	}
 
+	if e.TrialImage() == "" {
+		e.adoptTrialImage(ctx)
+	}
 	if from := e.TrialImage(); from != "" {
 		if err := trials(ctx, from); !errors.Is(err, errNoTrialContainer) {
 			return err
@@ -171,6 +174,21 @@ func (e *Engine) withTrialImage(ctx context.Context, trials func(ctx context.Con
 	e.trialImage = from
 	e.mu.Unlock()
 	return trials(ctx, from)
+}
+
+// adoptTrialImage takes over the image of an agent that was killed, if the engine's images are known soon.
+func (e *Engine) adoptTrialImage(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	images, _ := e.currentImages(ctx) // after an error, a sweep removes that image
+
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for id, i := range images {
+		if i.IsTrial && !slices.Contains(e.trialIDs, id) {
+			e.trialImage = id
+		}
+	}
 }
 
 var errNoTrialContainer = errors.New("create a trial container")

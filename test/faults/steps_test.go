@@ -607,7 +607,9 @@ func (r *rounds) left(whole string) {
 	for i, h := range r.Hosts() {
 		nameless := strings.Fields(h.Docker(r.t, "images", "-q", "--filter", "dangling=true"))
 		files := strings.Fields(h.Docker(r.t, "images", "-q", "--filter", "dangling=true", "--filter", "label=ddocker.files")) // removed after a while
-		if nameless = slices.DeleteFunc(nameless, func(id string) bool { return slices.Contains(files, id) }); len(nameless) > 0 {
+		trials := strings.Fields(h.Docker(r.t, "images", "-q", "--filter", "dangling=true", "--filter", "label=ddocker.probe"))
+		kept := append(files, trials[:min(len(trials), 1)]...) // an agent with GPUs keeps one
+		if nameless = slices.DeleteFunc(nameless, func(id string) bool { return slices.Contains(kept, id) }); len(nameless) > 0 {
 			r.t.Errorf("%s has images without a name: %s", h.Name(), nameless)
 		}
 		filepath.WalkDir(filepath.Join(r.Dir, fmt.Sprint("h", i+1), "state"), func(path string, d os.DirEntry, err error) error {
