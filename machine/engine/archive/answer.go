@@ -9,6 +9,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
+	"github.com/docker/docker/api/types/versions"
 
 	"ddocker/internal/clock"
 	"ddocker/machine/engine/archive/layers"
@@ -115,7 +116,12 @@ func (a *Archive) wait(w http.ResponseWriter, c *call) error {
 			return c.Context().Err()
 		}
 	}
-	return json.NewEncoder(w).Encode(container.WaitResponse{StatusCode: int64(c.member.ExitCode)})
+
+	end := map[string]*int{"StatusCode": &c.member.ExitCode}
+	if versions.LessThan(c.member.API, "1.42") {
+		end["Error"] = nil
+	}
+	return json.NewEncoder(w).Encode(end)
 }
 
 // stats sends the empty figures of a stopped container, once or every second.

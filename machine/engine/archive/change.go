@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -25,7 +24,7 @@ func (a *Archive) findChange(route string) change {
 	itself := func(handle handler) change {
 		return func(c *call) (*http.Response, error) { return respond(c, handle) }
 	}
-	byStandIn := func(keep func(context.Context, *member, *standIn) error) change {
+	byStandIn := func(keep func(*call, *standIn) error) change {
 		return func(c *call) (*http.Response, error) { return a.changeByStandIn(c, keep) }
 	}
 
@@ -90,20 +89,29 @@ func (a *Archive) rename(w http.ResponseWriter, c *call) error {
 	return nil
 }
 
-func (a *Archive) disconnect(_ http.ResponseWriter, c *call) error {
-	found := network.Inspect{Name: endpointPath.FindStringSubmatch(c.path)[1]} // the network may be gone
+// findNetwork returns the name of the network in a request's path. The network may be gone.
+func (a *Archive) findNetwork(c *call) (name string, err error) {
+	found := network.Inspect{Name: endpointPath.FindStringSubmatch(c.path)[1]}
 	if err := a.ask(c.Context(), http.MethodGet, "/networks/"+url.PathEscape(found.Name), nil, &found); err != nil && !isNotFound(err) {
+		return "", err
+	}
+	return found.Name, nil
+}
+
+func (a *Archive) disconnect(_ http.ResponseWriter, c *call) error {
+	name, err := a.findNetwork(c)
+	if err != nil {
 		return err
 	}
-
 	endpoints, err := c.member.endpoints()
 	if err != nil {
 		return err
 	}
-	if endpoints[found.Name] == nil {
-		return refuse(http.StatusInternalServerError, "container %s is not connected to the network %s", c.member.id, found.Name)
+
+	if endpoints[name] == nil {
+		return refuse(http.StatusInternalServerError, "container %s is not connected to the network %s", c.member.id, name)
 	}
-	delete(endpoints, found.Name)
+	delete(endpoints, name)
 	return a.saveEndpoints(c.member, endpoints)
 }
 
@@ -123,7 +131,7 @@ func (a *Archive) saveEndpoints(m *member, endpoints map[string]json.RawMessage)
 }
 
 // changeByStandIn lets the engine check and make a change, which keep then takes over from the stand-in.
-func (a *Archive) changeByStandIn(c *call, keep func(context.Context, *member, *standIn) error) (*http.Response, error) {
+func (a *Archive) changeByStandIn(c *call, keep func(*call, *standIn) error) (*http.Response, error) {
 	ctx := c.Context()
 	s, err := a.makeStandIn(ctx, c.member, c.needsMounts())
 	if err != nil {
@@ -142,7 +150,7 @@ func (a *Archive) changeByStandIn(c *call, keep func(context.Context, *member, *
 		if err := a.ask(ctx, http.MethodGet, "/containers/"+s.id+"/json", nil, &s.after); err != nil {
 			return nil, err
 		}
-		return answer, keep(ctx, c.member, s)
+		return answer, keep(c, s)
 	})
 }
 
@@ -156,16 +164,24 @@ func addChanged(to map[string]json.RawMessage, before, after []byte, object stri
 	}
 }
 
-func (a *Archive) keepNetworks(_ context.Context, m *member, s *standIn) error {
-	endpoints, err := m.endpoints()
+func (a *Archive) keepNetworks(c *call, s *standIn) error {
+	name, err := a.findNetwork(c)
 	if err != nil {
 		return err
 	}
-	addChanged(endpoints, s.before, s.after, "NetworkSettings.Networks")
-	return a.saveEndpoints(m, endpoints)
+	endpoints, err := c.member.endpoints()
+	if err != nil {
+		return err
+	}
+
+	if made, has := gjson.GetBytes(s.after, "NetworkSettings.Networks").Map()[name]; has {
+		endpoints[name] = json.RawMessage(made.Raw)
+	}
+	return a.saveEndpoints(c.member, endpoints)
 }
 
-func (a *Archive) keepSettings(_ context.Context, m *member, s *standIn) error {
+func (a *Archive) keepSettings(c *call, s *standIn) error {
+	m := c.member
 	if m.Settings == nil {
 		m.Settings = map[string]json.RawMessage{}
 	}
@@ -180,7 +196,8 @@ func (a *Archive) keepSettings(_ context.Context, m *member, s *standIn) error {
 
 // keepFiles exchanges the member for one with the stand-in's files. An engine replaces the files that an upload has, so the
 // former member is whole until then.
-func (a *Archive) keepFiles(ctx context.Context, m *member, s *standIn) error {
+func (a *Archive) keepFiles(c *call, s *standIn) error {
+	ctx, m := c.Context(), c.member
 	draft := *m
 	draft.dir = a.path(dirScratch, m.id)
 	defer a.clearScratch(ctx, m.id)

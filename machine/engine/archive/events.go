@@ -65,6 +65,12 @@ func (j *journal) tell(m *member, action events.Action, details map[string]strin
 	}
 }
 
+func (j *journal) hasRemoved(id string) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.ContainsFunc(j.past, func(e events.Message) bool { return e.Actor.ID == id && e.Action == events.ActionDestroy })
+}
+
 // follow returns the events so far, and those to come until stop is called.
 func (j *journal) follow() (past []events.Message, coming <-chan events.Message, stop func()) {
 	follower := make(chan events.Message, queuedEvents)
@@ -136,7 +142,8 @@ func (a *Archive) copyEvents(ctx context.Context, to io.Writer, from io.Reader) 
 			if err := a.open(ctx); err != nil { // the agent's previous life may have ordered the removal
 				return err
 			}
-			isHidden = isHidden || a.Has(gjson.GetBytes(line, "Actor.ID").Str)
+			id := gjson.GetBytes(line, "Actor.ID").Str
+			isHidden = isHidden || a.Has(id) || a.events.hasRemoved(id)
 		}
 		if isHidden {
 			continue

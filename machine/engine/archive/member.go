@@ -63,6 +63,8 @@ type member struct {
 	// Shared is that of [layers.Stack]. It is nil if only an engine can tell what the container sees.
 	Shared []string `json:"shared"`
 
+	// API is the engine's newest version, which a request without a version means.
+	API  string  `json:"api"`
 	Rows answers `json:"rows"`
 	// Settings are the fields of HostConfig that were updated in the archive. Networks is set once those have changed.
 	Settings map[string]json.RawMessage `json:"settings,omitempty"`

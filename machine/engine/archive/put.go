@@ -178,6 +178,7 @@ func (a *Archive) recordAnswers(ctx context.Context, draft *member) error {
 		}
 		inspections, draft.Rows = inspections.with(version, inspection), draft.Rows.with(version, row)
 	}
+	draft.API = spoken[len(spoken)-1]
 	return draft.writeInspections(inspections)
 }
 

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"regexp"
@@ -133,6 +134,7 @@ func (a *Archive) serveMember(c *call, id string) (resp *http.Response, err erro
 	if c.member, err = a.read(id); err != nil {
 		return nil, err
 	}
+	c.version = cmp.Or(c.version, c.member.API)
 
 	if resp, err = respond(c, a.answer); errors.Is(err, errNeedsEngine) {
 		resp, err = a.passToStandIn(c)
