@@ -28,7 +28,8 @@ func (a *agent) buildEngine() (err error) {
 	throughArchive := func(direct http.RoundTripper) http.RoundTripper {
 		a.archive = archive.New(archive.Config{
 			Host: a.Cfg.Name, Disks: cmp.Or[files.Disks](a.Cfg.Disks, own), Crash: a.Cfg.Crash, Logger: a.Cfg.Logger,
-			Dir: func(ctx context.Context) (string, error) { return a.files.ArchiveDir(ctx) },
+			Dir:     func(ctx context.Context) (string, error) { return a.files.ArchiveDir(ctx) },
+			Reserve: func(ctx context.Context, r disk.Request) (*disk.Claim, error) { return a.room.Reserve(ctx, r) },
 			RestoreImage: func(ctx context.Context, code, id string) (string, error) {
 				return a.node.Images.ReviveImage(ctx, code, id)
 			},

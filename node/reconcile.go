@@ -82,6 +82,10 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	if placed, list, err = n.AddArchived(ctx, placed, list); err != nil {
 		return err
 	}
+	if host.LacksArchive(placed, list) {
+		n.Objects.DoubtInventory()
+		return objects.ErrInventoryDue
+	}
 	changing := n.Runners.Changing(placed)
 	n.Creator.SweepDataLinks(ctx, placed, list)
 	known := map[string]bool{}

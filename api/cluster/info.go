@@ -16,6 +16,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
 
@@ -132,6 +133,9 @@ func (a *Cluster) info(w http.ResponseWriter, c *fleet.Call) error {
 			json.Unmarshal(info[key], &n)
 			sums[key] += n
 		}
+		archived := int64(ledger.See(a.Cfg.Log, func(l *ledger.Ledger) int { return l.CountDormant(one.ID) }))
+		sums["Containers"] += archived
+		sums["ContainersStopped"] += archived
 		status = append(status, [2]string{one.Name, "up"})
 	}
 	if mine == nil {

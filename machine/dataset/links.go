@@ -18,19 +18,21 @@ import (
 // engine itself refuses a start then, even without the agent. Each placement has its own links, so that a loan exposes no other
 // container. Links is safe for concurrent use.
 type Links struct {
-	store     *Store
-	exist     atomic.Bool
-	longSweep atomic.Pointer[time.Time] // when many links were last swept
+	store *Store
+	exist atomic.Bool
 
 	mu    sync.Mutex
-	loans map[string]int // by the name of the link
+	loans map[string]int       // by the name of the link
+	lent  map[string]time.Time // when Lend was last called, likewise
 	// forwards counts the calls of Forward that have not ended, and forwardPaths has what they have made, parents first.
 	forwards     int
 	forwardPaths []string
 }
 
 // NewLinks returns the links into a store.
-func NewLinks(s *Store) *Links { return &Links{store: s, loans: map[string]int{}} }
+func NewLinks(s *Store) *Links {
+	return &Links{store: s, loans: map[string]int{}, lent: map[string]time.Time{}}
+}
 
 // LinkDir returns the directory of all links.
 func (s *Store) LinkDir(ctx context.Context) (string, error) {
@@ -88,6 +90,10 @@ func (l *Links) Lend(ctx context.Context, link engine.DataLink) (end func(), err
 	if err != nil {
 		return nil, err
 	}
+	l.mu.Lock()
+	l.lent[link.Name()] = time.Now()
+	l.mu.Unlock()
+
 	if _, err := os.Stat(at.files); err == nil {
 		return nil, l.Connect(ctx, link)
 	}
@@ -125,13 +131,7 @@ func (l *Links) endLoan(link engine.DataLink, at linkPaths) {
 func (l *Links) Exist() bool { return l.exist.Load() }
 
 // Sweep ends the loans of an earlier life of the agent, and removes the links of placements that are no longer needed.
-// Ended members keep their links, so there can be very many. Then only one call in an hour does the work.
-func (l *Links) Sweep(ctx context.Context, isNeeded func(placement string) bool) (failed error) {
-	const manyLinks = 200
-	if last := l.longSweep.Load(); last != nil && time.Since(*last) < time.Hour {
-		return nil
-	}
-
+func (l *Links) Sweep(ctx context.Context, isNeeded func(placement string, lent time.Time) bool) (failed error) {
 	dir, err := l.store.LinkDir(ctx)
 	if err != nil {
 		return err
@@ -146,13 +146,10 @@ func (l *Links) Sweep(ctx context.Context, isNeeded func(placement string) bool)
 			failed = errors.Join(failed, l.sweepLink(ctx, link, isNeeded))
 		}
 	}
-	if len(entries) > manyLinks && failed == nil {
-		l.longSweep.Store(new(time.Now()))
-	}
 	return failed
 }
 
-func (l *Links) sweepLink(ctx context.Context, link engine.DataLink, isNeeded func(placement string) bool) error {
+func (l *Links) sweepLink(ctx context.Context, link engine.DataLink, isNeeded func(placement string, lent time.Time) bool) error {
 	at, err := l.locate(ctx, link)
 	if err != nil {
 		return err
@@ -162,8 +159,9 @@ func (l *Links) sweepLink(ctx context.Context, link engine.DataLink, isNeeded fu
 	switch {
 	case l.loans[link.Name()] > 0:
 		return nil
-	case isNeeded(link.Placement):
+	case isNeeded(link.Placement, l.lent[link.Name()]):
 		return l.point(at, at.files)
 	}
+	delete(l.lent, link.Name())
 	return os.Remove(at.link)
 }

@@ -24,6 +24,8 @@ type VolumeUser struct {
 	ID      string `json:"id"`
 	Name    string `json:"name"`
 	Running bool   `json:"running,omitempty"`
+	// IsArchived says that the engine does not have it.
+	IsArchived bool `json:"-"`
 	// Writes has all volumes that the container mounts writable, which may not include this one.
 	Writes []string `json:"writes,omitempty"`
 }

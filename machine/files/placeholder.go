@@ -331,6 +331,9 @@ func (s *Store) inspectUsers(ctx context.Context, name string) (users []inspecti
 		return nil, err
 	}
 	for _, u := range v.Users {
+		if u.IsArchived {
+			continue
+		}
 		if in, _, err := s.inspect(ctx, u.ID); err == nil {
 			users = append(users, in)
 		} else if !engine.IsNotFound(err) {

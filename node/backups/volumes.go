@@ -70,7 +70,7 @@ func (n *Backups) prepareVolume(ctx context.Context, m *member) {
 		if m.findBasis(l, n.Cfg.ID) {
 			return
 		}
-		for _, p := range l.UsersOf(o) {
+		for _, p := range l.LiveUsersOf(o) {
 			if c := l.CopyOn(p, n.Cfg.ID); c != nil && l.AsksForBackup(p, o) {
 				if at := slices.IndexFunc(c.Volumes, func(v ledger.MountedVolume) bool { return v.Name == o.Name }); at >= 0 {
 					m.pull.Seeds, m.Copy.Seed = files.Pieces{files.WholeVolume: {Node: c.Node, Stage: c.Stage, Path: c.Volumes[at].At}}, o.Name

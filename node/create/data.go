@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
@@ -106,7 +107,10 @@ func (n *Creator) LendData(ctx context.Context, links map[string]engine.DataLink
 	return empty, done, nil
 }
 
-// SweepDataLinks removes the links of containers that are gone. List is the engine's, with the placements of the labels.
+// linkPatience is how long an archived member keeps the links that a copy of its files has made again.
+const linkPatience = 10 * time.Minute
+
+// SweepDataLinks removes the links of containers that are gone or archived. List is the engine's, with the placements of the labels.
 func (n *Creator) SweepDataLinks(ctx context.Context, placed []*ledger.Placement, list []engine.Container) {
 	if !n.DataLinks.Exist() && !slices.ContainsFunc(placed, func(p *ledger.Placement) bool { return len(p.Data) > 0 }) {
 		return
@@ -115,9 +119,10 @@ func (n *Creator) SweepDataLinks(ctx context.Context, placed []*ledger.Placement
 	for _, c := range list {
 		listed[c.Placement] = true
 	}
-	err := n.DataLinks.Sweep(ctx, func(id string) bool {
+	err := n.DataLinks.Sweep(ctx, func(id string, lent time.Time) bool {
 		p := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.PlacementOrLost(id) })
-		return listed[id] || p != nil && p.Node == n.Cfg.ID
+		mayBeUsed := !p.IsDormant() || time.Since(lent) < linkPatience
+		return listed[id] || p != nil && p.Node == n.Cfg.ID && mayBeUsed
 	})
 	if err != nil {
 		n.Log.Debug("links to datasets not cleaned up yet", "err", err)

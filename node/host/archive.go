@@ -55,32 +55,48 @@ func (n *Host) findAwake(l *ledger.Ledger, live []*ledger.Placement, members []s
 		isExpected[lost.Placement.Container] = true
 	}
 
-	var unknown []string
-	dormant := 0
+	// Usually all other members are dormant. Their number shows that much sooner than a search for each.
+	dormant := len(members)
 	for _, id := range members {
-		isDormant := l.IsDormant(id)
-		if isDormant {
-			dormant++
+		if !isExpected[id] {
+			continue
 		}
-		if isExpected[id] {
-			ids = append(ids, id)
-		} else if !isDormant {
-			unknown = append(unknown, id)
+		if ids = append(ids, id); !l.IsDormant(id) {
+			dormant--
 		}
 	}
-	slices.Sort(ids)
-	slices.Sort(unknown)
+	if slices.Sort(ids); dormant == l.CountDormant(n.Cfg.ID) {
+		return live, ids
+	}
+
+	slices.Sort(members)
+	unknown := slices.DeleteFunc(slices.Clone(members), func(id string) bool { return isExpected[id] || l.IsDormant(id) })
 	ids = append(ids, unknown[:min(len(unknown), maxUnknownMembers)]...)
-	if dormant == l.CountDormant(n.Cfg.ID) {
+	if dormant-len(unknown) == l.CountDormant(n.Cfg.ID) {
 		return live, ids
 	}
 
 	// The archive is asked again for these, because the ledger is newer than the list of members.
-	slices.Sort(members)
 	for _, p := range l.Placed(n.Cfg.ID) {
 		if _, has := slices.BinarySearch(members, p.Container); p.IsDormant() && !has && !isExpected[p.Container] {
 			live, ids = append(live, p), append(ids, p.Container)
 		}
 	}
 	return live, ids
+}
+
+// LacksArchive reports whether more members are missing after [Host.AddArchived] than interrupted removals can explain. The
+// archive may then be on a disk that is not mounted.
+func LacksArchive(placed []*ledger.Placement, list []engine.Container) bool {
+	const mostRemovalsAtOnce = 100
+	missing := map[string]bool{}
+	for _, p := range placed {
+		if p.IsDormant() {
+			missing[p.Container] = true
+		}
+	}
+	for _, c := range list {
+		delete(missing, c.ID)
+	}
+	return len(missing) > mostRemovalsAtOnce
 }

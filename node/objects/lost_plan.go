@@ -61,7 +61,7 @@ func Expect(l *ledger.Ledger, node string) Expected {
 func PlanMiss(want Expected, inv *Inventory, open map[string]bool) ledger.Miss {
 	was, now := want.Node.Storage, inv.Storage
 	miss := ledger.Miss{Node: want.Node.Node, Was: was, Now: now}
-	if was.OtherRoot(now) || was.Store != "" && was.Store != now.Store {
+	if was.OtherRoot(now) || was.Store != "" && was.Store != now.Store || host.LacksArchive(want.Placed, inv.Containers) {
 		ids, labels := map[string]bool{}, map[string]bool{}
 		for _, c := range inv.Containers {
 			ids[c.ID], labels[c.Placement] = true, true

@@ -259,8 +259,7 @@ func (n *Objects) objectsHere() (mine []objectHere, leftovers []ledger.Leftover)
 		for _, kind := range []ledger.Kind{ledger.Network, ledger.Volume} {
 			for _, o := range l.Objects(kind) {
 				if _, ok := o.Instance(n.Cfg.ID); ok || o.Home == n.Cfg.ID {
-					isAway := func(p *ledger.Placement) bool { return p.Node != n.Cfg.ID }
-					elsewhere := o.Filled && o.Home == n.Cfg.ID && !l.Arriving(o) && slices.ContainsFunc(l.UsersOf(o), isAway)
+					elsewhere := o.Filled && o.Home == n.Cfg.ID && !l.Arriving(o) && l.CountUsersAway(o) > 0
 					mine = append(mine, objectHere{o, l.UsedOn(o, n.Cfg.ID) || awaited[kind][o.Name], l.Arriving(o), l.IsLeftBehind(o, n.Cfg.ID), elsewhere})
 				}
 			}

@@ -67,7 +67,7 @@ func isJustUnblocked(l *ledger.Ledger, p *ledger.Placement, now time.Time) bool 
 	}
 	for _, name := range p.Volumes {
 		if o := l.Object(ledger.Volume, name); o != nil && !o.Cache {
-			before = append(before, l.UsersOf(o)...)
+			before = append(before, l.LiveUsersOf(o)...)
 		}
 	}
 	return slices.ContainsFunc(before, func(q *ledger.Placement) bool {

@@ -52,6 +52,7 @@ func (n *Runners) ArchiveLoop(ctx context.Context) {
 
 	for n.Cfg.Archive != nil && clock.Tick(ctx, every) {
 		a.sweep(ctx)
+		a.guardVolumes(ctx)
 
 		before := a.setbacks
 		a.setbacks = map[string]setback{}
@@ -159,7 +160,7 @@ func (n *Runners) archive(ctx context.Context, p *ledger.Placement) error {
 		return archive.ErrInUse
 	}
 
-	if err := n.Cfg.Archive.Put(ctx, id, archive.Image{ID: p.ImageID, Code: code}); err != nil {
+	if err := n.Cfg.Archive.Put(ctx, id, archive.Image{ID: p.ImageID, Base: base, Code: code}); err != nil {
 		return err
 	}
 	n.Creator.ForgetDevices(id)
@@ -186,6 +187,18 @@ func (a *archiver) sweep(ctx context.Context) {
 		return
 	}
 	a.swept, a.garbage = time.Now(), garbage
+}
+
+func (n *Runners) guardVolumes(ctx context.Context) {
+	if n.Cfg.ArchivesAll {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
+	defer cancel()
+	if err := n.Cfg.Archive.GuardVolumes(ctx); err != nil {
+		n.Log.Debug("volumes of archived members not guarded yet", "err", err)
+	}
 }
 
 // prepareForArchived prepares the engine for the successor of an archived member, and describes the member's image as the engine's

@@ -46,7 +46,7 @@ var (
 		`POST /containers/{}/exec {"Cmd":["true"]}`, "POST /ddocker/containers/{}/file-changes?path=/workspace/out { }",
 		"POST /commit?container={}&repo={}", `POST /containers/create?name={}-saved {"Image":"{}"}`, "GET /containers/{}-saved/archive?path=/workspace",
 		`POST /containers/create?name={}-reader {"Image":"busybox","HostConfig":{"VolumesFrom":["{}"]}}`, "GET /containers/{}-reader/archive?path=/scratch",
-		"DELETE /containers/{}-reader", "POST /ddocker/containers/{}/debug null",
+		"GET /containers/{}-reader/json", "DELETE /containers/{}-reader", "POST /ddocker/containers/{}/debug null",
 		"PUT /containers/{}/archive?path=/workspace/out " + twinUpload(), "PUT /containers/{}/archive?path=/scratch " + twinUpload(),
 		`POST /containers/{}/update {"CpuShares":512}`, `POST /containers/{}/update {"Memory":1}`,
 		"POST /containers/{}/rename?name={}-new", "GET /containers/{}-new/json", "POST /containers/{}-new/rename?name={}",

@@ -12,9 +12,11 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"ddocker/internal/crash"
 	"ddocker/internal/keyed"
+	"ddocker/machine/disk"
 	"ddocker/machine/files"
 )
 
@@ -33,6 +35,8 @@ type Config struct {
 	Dir func(context.Context) (string, error)
 	// Disks has the files of the engine's own containers.
 	Disks files.Disks
+	// Reserve is that of the host's [disk.Room].
+	Reserve func(context.Context, disk.Request) (*disk.Claim, error)
 	// RestoreImage makes the engine have a member's image, and returns its reference.
 	RestoreImage func(ctx context.Context, code, imageID string) (ref string, err error)
 	Crash        crash.Point
@@ -45,6 +49,8 @@ type Archive struct {
 	engine http.RoundTripper
 	turns  keyed.Locks // by member, and turnOfIndex
 	events journal
+	// isGuarded says that no container was removed since [Archive.GuardVolumes] has looked.
+	isGuarded atomic.Bool
 
 	mu       sync.Mutex // guards what follows
 	dir      string     // "" until it is known

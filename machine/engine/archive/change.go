@@ -133,7 +133,7 @@ func (a *Archive) saveEndpoints(m *member, endpoints map[string]json.RawMessage)
 // changeByStandIn lets the engine check and make a change, which keep then takes over from the stand-in.
 func (a *Archive) changeByStandIn(c *call, keep func(*call, *standIn) error) (*http.Response, error) {
 	ctx := c.Context()
-	s, err := a.makeStandIn(ctx, c.member, c.needsMounts())
+	s, err := a.makeStandIn(ctx, c.member, c.needs())
 	if err != nil {
 		return nil, err
 	}
@@ -204,6 +204,9 @@ func (a *Archive) keepFiles(c *call, s *standIn) error {
 	err := errors.Join(tree.Remove(ctx, draft.dir), os.MkdirAll(draft.dir, 0o700), os.Link(m.path(fileInspections), draft.path(fileInspections)))
 	if err == nil {
 		err = a.linkFiles(ctx, &draft, s.id, gjson.GetBytes(s.before, "State.StartedAt").Str)
+	}
+	if err == nil {
+		err = a.linkLog(ctx, m.log(), draft.log())
 	}
 	if err == nil {
 		err = a.cfg.Disks.Sync(ctx, draft.dir) // the content of the new files

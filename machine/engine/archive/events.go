@@ -142,6 +142,7 @@ func (a *Archive) copyEvents(ctx context.Context, to io.Writer, from io.Reader) 
 			if err := a.open(ctx); err != nil { // the agent's previous life may have ordered the removal
 				return err
 			}
+			a.isGuarded.Store(false)
 			id := gjson.GetBytes(line, "Actor.ID").Str
 			isHidden = isHidden || a.Has(id) || a.events.hasRemoved(id)
 		}

@@ -4,16 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
 
 	"ddocker/internal/durable"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/files"
 	"ddocker/machine/files/tree"
@@ -41,15 +45,11 @@ func (d disks) Directories(ctx context.Context, id string, volumes []string) (en
 		return d.Disks.Directories(ctx, id, volumes)
 	}
 
-	done, err := a.turns.Lock(ctx, id)
+	m, done, err := a.take(ctx, id)
 	if err != nil {
 		return engine.Directories{}, err
 	}
 	defer done()
-	m, err := a.read(id)
-	if err != nil {
-		return engine.Directories{}, err
-	}
 	dirs := engine.Directories{Layer: m.path(partLayer), Log: m.log(), Remap: m.Remap}
 	dirs.Volumes, err = a.findVolumeDirs(ctx, m, volumes)
 	return dirs, err
@@ -91,13 +91,47 @@ func (d disks) Volume(ctx context.Context, name string) (engine.Volume, error) {
 
 	users, err := d.archive.findUsers(ctx, "volume", name)
 	for _, user := range users {
-		v.Users = append(v.Users, engine.VolumeUser{ID: user.id, Name: user.name})
+		v.Users = append(v.Users, engine.VolumeUser{ID: user.id, Name: user.name, IsArchived: true})
 	}
 	return v, err
 }
 
 func (m *member) log() engine.Log {
 	return engine.Log{Driver: m.LogDriver, Dir: m.path(partLog), Prefix: partLog}
+}
+
+// linkLog is [files.LinkLog], but refuses a copy that would fill another disk: containerd's directory may not be on Docker's.
+func (a *Archive) linkLog(ctx context.Context, from, to engine.Log) error {
+	bytes, target := measureLog(from), filepath.Dir(to.Dir)
+	if bytes == 0 {
+		return files.LinkLog(from, to)
+	}
+	here, errHere := a.cfg.Disks.Space(from.Dir)
+	there, errThere := a.cfg.Disks.Space(target)
+	if err := errors.Join(errHere, errThere); err != nil {
+		return err
+	}
+
+	if here.Device != there.Device {
+		need := disk.Need{Dir: target, Size: disk.Mark{Bytes: bytes, Files: 1}}
+		claim, err := a.cfg.Reserve(ctx, disk.Request{Purpose: disk.ForOptional, Needs: []disk.Need{need}})
+		if err != nil {
+			return err
+		}
+		defer claim.Release()
+	}
+	return files.LinkLog(from, to)
+}
+
+// measureLog returns the bytes of a log, as far as it can be read. A container that has never run has none.
+func measureLog(log engine.Log) (bytes int64) {
+	parts, _ := os.ReadDir(log.Dir)
+	for _, part := range parts {
+		if info, err := part.Info(); err == nil && strings.HasPrefix(part.Name(), log.Prefix) {
+			bytes += info.Size()
+		}
+	}
+	return bytes
 }
 
 func (m *member) anonymousVolumes() ([]container.MountPoint, error) {
@@ -109,24 +143,19 @@ func (m *member) anonymousVolumes() ([]container.MountPoint, error) {
 
 // PrepareEngine makes the engine ready for a new container like a member, and returns the reference of the image.
 func (a *Archive) PrepareEngine(ctx context.Context, id string) (image string, err error) {
-	done, err := a.turns.Lock(ctx, id)
+	m, done, err := a.take(ctx, id)
 	if err != nil {
 		return "", err
 	}
 	defer done()
-
-	m, err := a.read(id)
-	if err != nil {
-		return "", err
-	}
 	return a.prepareEngine(ctx, m)
 }
 
 func (a *Archive) prepareEngine(ctx context.Context, m *member) (image string, err error) {
-	if err := a.restoreVolumes(ctx, m); err != nil {
+	if image, err = a.cfg.RestoreImage(ctx, m.Image.Code, m.Image.ID); err != nil {
 		return "", err
 	}
-	return a.cfg.RestoreImage(ctx, m.Image.Code, m.Image.ID)
+	return image, a.restoreVolumes(ctx, m)
 }
 
 // restoreVolumes brings back the anonymous volumes that plain docker has pruned. The caller must have the member's turn.
@@ -142,8 +171,9 @@ func (a *Archive) restoreVolumes(ctx context.Context, m *member) error {
 
 func (a *Archive) restoreVolume(ctx context.Context, name, saved string) error {
 	unfinished := saved + ".restoring" // after a crash, the volume exists and lacks files
-	err := a.ask(ctx, http.MethodGet, "/volumes/"+name, nil, nil)
-	if isNotFound(err) {
+	v, err := a.cfg.Disks.Volume(ctx, name)
+	isRecreated := hasFiles(saved) && isEmptyDir(v.Dir) // by a container that has mounted it after the prune
+	if engine.IsNotFound(err) || isRecreated {
 		err = durable.Write(unfinished, nil)
 	}
 	if err != nil {
@@ -157,8 +187,7 @@ func (a *Archive) restoreVolume(ctx context.Context, name, saved string) error {
 	if err := a.ask(ctx, http.MethodPost, "/volumes/create", body, nil); err != nil {
 		return err
 	}
-	v, err := a.cfg.Disks.Volume(ctx, name)
-	if err != nil {
+	if v, err = a.cfg.Disks.Volume(ctx, name); err != nil {
 		return err
 	}
 	if err := errors.Join(tree.Clone(ctx, tree.Source{Dir: saved}, v.Dir), a.cfg.Disks.Sync(ctx, v.Dir)); err != nil {
@@ -167,17 +196,27 @@ func (a *Archive) restoreVolume(ctx context.Context, name, saved string) error {
 	return os.Remove(unfinished)
 }
 
+// A directory that cannot be read neither has files nor is empty.
+func hasFiles(dir string) bool   { return readFirstName(dir) == nil }
+func isEmptyDir(dir string) bool { return errors.Is(readFirstName(dir), io.EOF) }
+
+func readFirstName(path string) error {
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+
+	_, err = dir.Readdirnames(1)
+	return err
+}
+
 // LogSizes returns the bytes of the members' logs, by their IDs.
 func (a *Archive) LogSizes(ctx context.Context) (map[string]int64, error) {
 	ids, err := a.IDs(ctx)
 	sizes := make(map[string]int64, len(ids))
 	for _, id := range ids {
-		parts, _ := os.ReadDir(a.path(dirMembers, id, partLog)) // missing if the member has never run
-		for _, part := range parts {
-			if info, err := part.Info(); err == nil {
-				sizes[id] += info.Size()
-			}
-		}
+		sizes[id] = measureLog(engine.Log{Dir: a.path(dirMembers, id, partLog)})
 	}
 	return sizes, err
 }

@@ -3,6 +3,7 @@ package archive
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -37,8 +38,9 @@ var wholeID = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
 // Image says how a member gets its image back.
 type Image struct {
-	// ID is the cluster's.
-	ID string `json:"id"`
+	// ID is the cluster's. Base is that of the image that stays in the engine.
+	ID   string `json:"id"`
+	Base string `json:"base"`
 	// Code names the directory with the member's submitted code, if it has any.
 	Code string `json:"code,omitempty"`
 }
@@ -118,6 +120,17 @@ func (a *Archive) read(id string) (*member, error) {
 		return nil, fmt.Errorf("the archived member in %s has the unknown format %d: upgrade ddocker", m.dir, m.Format)
 	}
 	return m, nil
+}
+
+// take returns the record of a member with its turn. The caller calls done.
+func (a *Archive) take(ctx context.Context, id string) (m *member, done func(), err error) {
+	if done, err = a.turns.Lock(ctx, id); err != nil {
+		return nil, nil, err
+	}
+	if m, err = a.read(id); err != nil {
+		done()
+	}
+	return m, done, err
 }
 
 func (m *member) write() error {

@@ -24,7 +24,6 @@ import (
 	"ddocker/internal/durable"
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/archive/layers"
-	"ddocker/machine/files"
 	"ddocker/machine/files/tree"
 )
 
@@ -211,7 +210,7 @@ func (a *Archive) askAbout(ctx context.Context, id, version, imageID string) (in
 		return nil, nil, ErrInUse
 	}
 
-	if inspection, err = (fields{"Image": imageID}).applyTo(inspection); err != nil {
+	if inspection, err = (fields{"Image": imageID}).applyTo(hideStandIns(inspection)); err != nil {
 		return nil, nil, err
 	}
 	row, err = fields{"ImageID": imageID, "Status": ""}.applyTo(rows[0])
@@ -235,7 +234,7 @@ func (a *Archive) linkFiles(ctx context.Context, draft *member, id, started stri
 	}
 	draft.LogDriver, draft.Remap = dirs.Log.Driver, dirs.Remap
 
-	err = errors.Join(linkTree(ctx, tree.Source{Dir: dirs.Layer, Layer: true}, draft.path(partLayer)), files.LinkLog(dirs.Log, draft.log()))
+	err = errors.Join(linkTree(ctx, tree.Source{Dir: dirs.Layer, Layer: true}, draft.path(partLayer)), a.linkLog(ctx, dirs.Log, draft.log()))
 	for _, v := range anonymous { // they stay in the engine, but no container keeps plain docker from pruning them there
 		err = errors.Join(err, linkTree(ctx, tree.Source{Dir: dirs.Volumes[v.Destination]}, draft.path(partVolumes, v.Name)))
 	}

@@ -32,6 +32,7 @@ func (a *Archive) remove(w http.ResponseWriter, c *call) error {
 	if err := a.drop(ctx, c.member.id); err != nil {
 		return err
 	}
+	a.removeStandIn(ctx, guardOf(c.member.id))
 	for _, v := range anonymous {
 		if !c.flag("v") || a.checkVolumeUnused(ctx, v.Name) != nil {
 			continue
@@ -130,5 +131,12 @@ func (a *Archive) FinishPut(ctx context.Context, id string) error {
 		return nil
 	}
 	defer done()
+
+	// Plain docker may have copied files into the container while the agent was down.
+	m, unread := a.read(id)
+	original, err := a.inspectInEngine(ctx, id, "size=1")
+	if unread == nil && err == nil && original.SizeRw != nil && m.SizeRw >= 0 && *original.SizeRw > m.SizeRw {
+		return errors.Join(ErrInUse, a.drop(ctx, id))
+	}
 	return a.removeOriginal(ctx, id)
 }

@@ -98,7 +98,7 @@ func (a *Archive) dispatchFor(c *call, id string) (*http.Response, error) {
 
 	// Inspections are too frequent to keep a container in the engine. They are repeated if it has left meanwhile.
 	if c.route == routeInspect && !a.Has(id) {
-		resp, err := a.engine.RoundTrip(c.Request)
+		resp, err := a.passAndEdit(c, func(_ *call, inspection []byte) ([]byte, error) { return hideStandIns(inspection), nil })
 		if err != nil || !a.Has(id) {
 			return resp, err
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -20,7 +19,6 @@ import (
 	"github.com/tidwall/gjson"
 
 	"ddocker/internal/crash"
-	"ddocker/machine/files"
 	"ddocker/machine/files/tree"
 )
 
@@ -30,24 +28,44 @@ const (
 	standInTimeout = 2 * time.Minute
 )
 
-var standInName = regexp.MustCompile(`^/?` + standInPrefix + `[A-Z2-7]{26,}$`)
+// The name of a stand-in ends with its member's ID.
+var (
+	standInName = regexp.MustCompile(`^/?` + standInPrefix + `\w+-[0-9a-f]{64}$`)
+	standInRef  = regexp.MustCompile(`"` + standInPrefix + `\w+-([0-9a-f]{64})`)
+)
 
 func isStandIn(name string) bool { return standInName.MatchString(name) }
 
 // standIn is a container that has links to a member's files, and never runs. Its loss costs nothing.
 type standIn struct {
-	id     string
-	remove func()
+	id, name string
+	remove   func()
 	// before and after are its inspections around a change.
 	before, after json.RawMessage
 }
 
-// needsMounts reports whether a request reaches into a container's volumes and binds.
-func (c *call) needsMounts() bool { return strings.HasSuffix(c.route, "/archive") }
+// extra is what a stand-in has beside its member's layer.
+type extra uint8
+
+const (
+	withNothing extra = iota
+	withMounts
+	withLog
+)
+
+func (c *call) needs() extra {
+	switch {
+	case strings.HasSuffix(c.route, "/archive"):
+		return withMounts
+	case strings.HasSuffix(c.route, "/logs"), c.flag("logs"):
+		return withLog
+	}
+	return withNothing
+}
 
 // passToStandIn serves a request that does not change the member.
 func (a *Archive) passToStandIn(c *call) (*http.Response, error) {
-	s, err := a.borrowStandIn(c.Context(), c.member.id, c.needsMounts())
+	s, err := a.borrowStandIn(c.Context(), c.member.id, c.needs())
 	if err != nil {
 		return nil, err
 	}
@@ -111,12 +129,12 @@ func (a *Archive) create(c *call) (*http.Response, error) {
 			continue
 		}
 
-		s, err := a.borrowStandIn(c.Context(), id, true)
+		s, err := a.borrowStandIn(c.Context(), id, withMounts)
 		if err != nil {
 			return respondWithError(c, err)
 		}
 		defer s.remove()
-		changes[fmt.Sprint("HostConfig.VolumesFrom.", i)] = s.id + strings.TrimPrefix(source.Str, ref)
+		changes[fmt.Sprint("HostConfig.VolumesFrom.", i)] = s.name + strings.TrimPrefix(source.Str, ref)
 	}
 
 	body, err = changes.applyTo(body)
@@ -124,35 +142,35 @@ func (a *Archive) create(c *call) (*http.Response, error) {
 	return a.passUnless(c, err)
 }
 
+// hideStandIns undoes that change in a container's inspection, so that the container can be recreated.
+func hideStandIns(inspection []byte) []byte {
+	return standInRef.ReplaceAll(inspection, []byte(`"$1`))
+}
+
 // borrowStandIn is makeStandIn for a caller without the member's turn.
-func (a *Archive) borrowStandIn(ctx context.Context, id string, withMounts bool) (*standIn, error) {
-	done, err := a.turns.Lock(ctx, id)
+func (a *Archive) borrowStandIn(ctx context.Context, id string, with extra) (*standIn, error) {
+	m, done, err := a.take(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-
-	m, err := a.read(id)
-	if err != nil {
-		return nil, err
-	}
-	return a.makeStandIn(ctx, m, withMounts)
+	return a.makeStandIn(ctx, m, with)
 }
 
 // makeStandIn returns a new stand-in, which the caller removes. The caller must have the member's turn.
-func (a *Archive) makeStandIn(ctx context.Context, m *member, withMounts bool) (*standIn, error) {
+func (a *Archive) makeStandIn(ctx context.Context, m *member, with extra) (*standIn, error) {
 	image, err := a.prepareEngine(ctx, m)
 	if err != nil {
 		return nil, err
 	}
-	body, err := m.standInBody(image, withMounts)
+	body, err := m.standInBody(image, with)
 	if err != nil {
 		return nil, err
 	}
 
-	name, lasting := standInPrefix+rand.Text(), context.WithoutCancel(ctx)
+	name, lasting := standInPrefix+rand.Text()+"-"+m.id, context.WithoutCancel(ctx)
 	a.setStandInUsed(name, true)
-	s := &standIn{remove: sync.OnceFunc(func() { a.removeStandIn(lasting, name) })}
+	s := &standIn{name: name, remove: sync.OnceFunc(func() { a.removeStandIn(lasting, name) })}
 
 	creating, cancel := context.WithTimeout(lasting, standInTimeout)
 	defer cancel()
@@ -160,7 +178,7 @@ func (a *Archive) makeStandIn(ctx context.Context, m *member, withMounts bool) (
 	if err = a.ask(creating, http.MethodPost, "/containers/create?name="+name, body, &made); err == nil {
 		a.cfg.Crash.At(crash.ArchiveStandIn)
 		s.id = made.ID
-		err = a.lendFiles(ctx, m, s.id)
+		err = a.lendFiles(ctx, m, s.id, with)
 	}
 	if err != nil {
 		s.remove()
@@ -169,12 +187,15 @@ func (a *Archive) makeStandIn(ctx context.Context, m *member, withMounts bool) (
 	return s, nil
 }
 
-func (a *Archive) lendFiles(ctx context.Context, m *member, to string) error {
+func (a *Archive) lendFiles(ctx context.Context, m *member, to string, with extra) error {
 	dirs, err := a.cfg.Disks.Directories(ctx, to, nil)
+	if err == nil && with == withLog {
+		err = a.linkLog(ctx, m.log(), dirs.Log)
+	}
 	if err != nil {
 		return err
 	}
-	return errors.Join(tree.Clone(ctx, tree.Source{Dir: m.path(partLayer), Layer: true}, dirs.Layer), files.LinkLog(m.log(), dirs.Log))
+	return tree.Clone(ctx, tree.Source{Dir: m.path(partLayer), Layer: true}, dirs.Layer)
 }
 
 func (a *Archive) removeStandIn(ctx context.Context, name string) {
@@ -196,22 +217,25 @@ func (a *Archive) setStandInUsed(name string, isUsed bool) {
 
 // noteStandIn asks for a sweep if no request uses a listed stand-in, which would block the removal of its volumes and image.
 func (a *Archive) noteStandIn(name string) {
+	if a.isStandInUsed(strings.TrimPrefix(name, "/")) {
+		return
+	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.standIns[strings.TrimPrefix(name, "/")] {
-		a.garbage++
-	}
+	a.garbage++
 }
 
 func (a *Archive) isStandInUsed(name string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.standIns[name]
+	_, isGuard := a.index.members[strings.TrimPrefix(name, guardOf(""))]
+	return a.standIns[name] || isGuard
 }
 
 // standInBody returns the create of a stand-in. It has the member's configuration, which a commit copies, and the limits that
 // an update is checked against. It has no device, port or other container that may be gone by now.
-func (m *member) standInBody(image string, withMounts bool) ([]byte, error) {
+func (m *member) standInBody(image string, with extra) ([]byte, error) {
 	inspection, err := m.inspect("", false)
 	if err != nil {
 		return nil, err
@@ -234,13 +258,25 @@ func (m *member) standInBody(image string, withMounts bool) ([]byte, error) {
 	for at := range in.Config.Volumes { // or the engine would make new volumes
 		host.Tmpfs[at] = ""
 	}
-	if withMounts {
-		for _, point := range in.Mounts {
-			delete(host.Tmpfs, point.Destination)
-			host.Mounts = append(host.Mounts, mountOf(point, own.Mounts))
-		}
+	if with == withMounts {
+		addMounts(&host, &in)
 	}
 	return fields{"Image": image, "HostConfig": host}.applyTo([]byte(gjson.GetBytes(inspection, "Config").Raw))
+}
+
+// addMounts gives a stand-in the mounts of the inspected container.
+func addMounts(host *container.HostConfig, in *container.InspectResponse) {
+	for _, point := range in.Mounts {
+		delete(host.Tmpfs, point.Destination)
+
+		// Only in Binds does an engine accept a source that has been deleted since.
+		isBind := func(bind string) bool { return strings.HasPrefix(bind+":", point.Source+":"+point.Destination+":") }
+		if i := slices.IndexFunc(in.HostConfig.Binds, isBind); i >= 0 {
+			host.Binds = append(host.Binds, in.HostConfig.Binds[i])
+		} else {
+			host.Mounts = append(host.Mounts, mountOf(point, in.HostConfig.Mounts))
+		}
+	}
 }
 
 // mountOf returns the request for a mount that a container has. Asked are those of its create, which may have more options.

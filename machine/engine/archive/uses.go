@@ -79,9 +79,13 @@ func (a *Archive) listVolumes(c *call) (*http.Response, error) {
 	if isEmpty, err := a.isEmpty(ctx); isEmpty || err != nil {
 		return a.passUnless(c, err)
 	}
-	isDangling, err := a.findDangling(ctx)
+	unused, err := a.listUnusedVolumes(ctx)
 	if err != nil {
 		return nil, err
+	}
+	isDangling := map[string]bool{}
+	for _, v := range unused {
+		isDangling[v.Name] = a.countUses("volume", v.Name) == 0
 	}
 
 	for _, value := range wanted.Get("dangling") {
@@ -106,21 +110,13 @@ func (a *Archive) listVolumes(c *call) (*http.Response, error) {
 	})
 }
 
-// findDangling returns the volumes that neither a container nor a member uses.
-func (a *Archive) findDangling(ctx context.Context) (map[string]bool, error) {
+// listUnusedVolumes returns the volumes that no container of the engine mounts, and completes the index.
+func (a *Archive) listUnusedVolumes(ctx context.Context) ([]*volume.Volume, error) {
 	var unused volume.ListResponse
 	if err := a.ask(ctx, http.MethodGet, `/volumes?filters={"dangling":["true"]}`, nil, &unused); err != nil {
 		return nil, err
 	}
-	if err := a.completeIndex(ctx); err != nil {
-		return nil, err
-	}
-
-	isDangling := map[string]bool{}
-	for _, v := range unused.Volumes {
-		isDangling[v.Name] = a.countUses("volume", v.Name) == 0
-	}
-	return isDangling, nil
+	return unused.Volumes, a.completeIndex(ctx)
 }
 
 // completeUsage adds the members to the engine's disk usage. Agents ask for that in versions up to 1.51.

@@ -123,8 +123,8 @@ func TestAnswersWithAndWithoutTheBase(t *testing.T) {
 
 	s.IsBaseGone = true
 	expect(t, s, always)
-	expect(t, s, map[string]any{"usr": "usr/ usr/lib/ usr/lib/own=upper", "host/passwd": 404, "up/passwd": 404, "mnt": "mnt/ mnt/data/"})
-	expect(t, Stack{Upper: makeLayer(t, "a"), IsBaseGone: true}, map[string]any{"/": "/ /a=upper"})
+	expect(t, s, map[string]any{"usr": "usr/ usr/lib/ usr/lib/own=upper", "host/passwd": 404, "up/passwd": 404, "mnt": ErrNeedsMount})
+	expect(t, Stack{Upper: makeLayer(t, "a"), IsBaseGone: true}, map[string]any{"a": "a=upper", "/": ErrNeedsMount})
 	expect(t, Stack{Upper: makeLayer(t, "etc/hosts")}, map[string]any{"etc/hosts": ErrNeedsMount})
 }
 

@@ -108,10 +108,9 @@ func (v *view) findTarget(link *file) (string, error) {
 // checkComplete returns an error if an archive of a file would lack something that an engine can supply.
 func (v *view) checkComplete(f *file) error {
 	switch {
-	case v.isBaseGone:
 	case hasAny(f.path, v.mounts):
 		return ErrNeedsMount
-	case hasAny(f.path, v.shared):
+	case !v.isBaseGone && hasAny(f.path, v.shared):
 		return ErrNeedsBase
 	}
 	return nil

@@ -28,7 +28,7 @@ type Stack struct {
 	Code   string   // the uncompressed tar of the layer below it, or ""; it must not change, as its index is cached beside it
 	Shared []string // the result of [FindShared]
 	Mounts []string // the destinations of its mounts
-	// IsBaseGone makes the base count as empty, and lets an archive leave out the mounts below its path.
+	// IsBaseGone makes the base count as empty.
 	IsBaseGone bool
 }
 

@@ -1,0 +1,107 @@
+package agent
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types"
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/filters"
+	"github.com/docker/docker/api/types/image"
+	"github.com/docker/docker/api/types/volume"
+
+	"ddocker/protocol"
+)
+
+// archiveWithVolumes archives the job prep, which has no code, and a note in the volume runs and in an anonymous one.
+func (h *member) archiveWithVolumes() {
+	w := h.of
+	w.t.Helper()
+	h.twin.AddImage("tools:1")
+	time.Sleep(time.Minute)
+	config := &container.Config{Image: "tools:1", Labels: map[string]string{protocol.LabelJob: "prep"}, Volumes: map[string]struct{}{"/scratch": {}}}
+	w.must(h.docker().ContainerCreate(w.soon(), config, &container.HostConfig{Binds: []string{"runs:/runs"}}, nil, nil, "prep"))
+	h.wantJob(time.Minute, "prep", "runs")
+	for _, at := range []string{"/scratch", "/runs"} {
+		w.must(nil, os.WriteFile(h.noteOfPrep(at), []byte("kept"), 0o600))
+	}
+
+	w.exit("prep", 0)
+	w.eventually("prep is archived", func() bool { return h.placement("prep").IsDormant() })
+}
+
+func (h *member) noteOfPrep(at string) string {
+	return filepath.Join(must(h.disks.Directories(h.of.soon(), "prep", []string{at})).Volumes[at], "note")
+}
+
+func TestAnArchivedMemberStillUsesItsVolumesAndImage(t *testing.T) {
+	withTraining(t, 1, func(w *world, h *member, _ string) {
+		h.archiveWithVolumes()
+		docker := h.docker()
+		w.must(docker.VolumesPrune(w.soon(), filters.NewArgs(filters.Arg("all", "true"))))
+		w.must(docker.ImagesPrune(w.soon(), filters.NewArgs(filters.Arg("dangling", "false"))))
+
+		volumes := must(docker.DiskUsage(w.soon(), types.DiskUsageOptions{})).Volumes
+		for _, v := range volumes {
+			if err := docker.VolumeRemove(w.soon(), v.Name, false); err == nil || v.UsageData.RefCount != 1 {
+				t.Errorf("volume %s has %d users, and its removal says %v", v.Name, v.UsageData.RefCount, err)
+			}
+		}
+		dangling := must(docker.VolumeList(w.soon(), volume.ListOptions{Filters: filters.NewArgs(filters.Arg("dangling", "true"))})).Volumes
+		if len(volumes) != 2 || len(dangling) > 0 {
+			t.Errorf("%d volumes are left, and %d dangle", len(volumes), len(dangling))
+		}
+		if _, err := docker.ImageRemove(w.soon(), "tools:1", image.RemoveOptions{}); err == nil || h.imageID("tools:1") == "" {
+			t.Errorf("the member's image is not kept: %v", err)
+		}
+
+		w.must(nil, errors.Join(docker.ContainerRemove(w.soon(), "prep", container.RemoveOptions{RemoveVolumes: true}), docker.VolumeRemove(w.soon(), "runs", false)))
+		w.must(docker.ImageRemove(w.soon(), "tools:1", image.RemoveOptions{}))
+		if left := must(h.engine().VolumeList(w.soon(), volume.ListOptions{})).Volumes; len(left) > 0 {
+			t.Errorf("the member has left volume %s", left[0].Name)
+		}
+	})
+}
+
+func TestPlainDockerCannotPruneTheVolumesOfAnArchivedMember(t *testing.T) {
+	withTraining(t, 1, func(w *world, h *member, _ string) {
+		h.archiveWithVolumes()
+		w.must(nil, h.inside().archive.GuardVolumes(w.soon()))
+		time.Sleep(2 * time.Minute)
+		if pruned := must(h.engine().VolumesPrune(w.soon(), filters.NewArgs(filters.Arg("all", "true")))); len(pruned.VolumesDeleted) == 0 {
+			t.Error("the engine has pruned nothing")
+		}
+
+		h.mustPost("/ddocker/queue/prep/join")
+		h.wantJob(time.Minute, "prep", "runs")
+		for _, at := range []string{"/scratch", "/runs"} {
+			if note, err := os.ReadFile(h.noteOfPrep(at)); string(note) != "kept" {
+				t.Errorf("the retry finds the note %q at %s: %v", note, at, err)
+			}
+		}
+		if left := must(h.engine().ContainerList(w.soon(), container.ListOptions{All: true})); len(left) != 2 {
+			t.Errorf("beside the two jobs, the engine has a guard: %v", left)
+		}
+	})
+}
+
+func TestADamagedMemberHidesNoOtherAndCanBeRemoved(t *testing.T) {
+	withTraining(t, 1, func(w *world, h *member, id string) {
+		h.archiveWithVolumes()
+		w.exit("train", 3)
+		h.wantArchived(id)
+
+		damaged := h.placement("prep").Container
+		h.stop()
+		w.must(nil, os.WriteFile(filepath.Join(h.disks.ArchiveDir(), "members", damaged, "member.json"), []byte("{"), 0o600))
+		h.start(archivesAll)
+		h.wantArchived(id)
+		w.wantSaid(h.get("/containers/prep/json"), "read the archived member in ")
+
+		w.must(nil, h.docker().ContainerRemove(w.soon(), "prep", container.RemoveOptions{}))
+		w.wantRetry()
+	})
+}
