@@ -28,7 +28,7 @@ func (l *Ledger) unpackedDormant(node string) (list []*Placement) {
 // IsDormant reports whether the container with this full ID is the present one of a dormant placement.
 func (l *Ledger) IsDormant(container string) bool {
 	for _, at := range l.packed.containers.under(idKey(container)) {
-		if l.packed.members[at].identify().container == container {
+		if l.packed.members[at].container == fingerprint(container) {
 			return true
 		}
 	}

@@ -129,7 +129,7 @@ func (f Fork) Open() (*Ledger, error) {
 // ViewHistory is a view for work that decodes all packed members. If that takes long, look gets a separate ledger, so that no
 // entry of the log waits for it.
 func ViewHistory(v Viewer, look func(*Ledger)) {
-	const many = 2000 // a tenth of a second
+	const many = 2000
 	if See(v, func(l *Ledger) bool { return len(l.packed.members) > many }) {
 		if l, err := See(v, (*Ledger).Fork).Open(); err == nil {
 			look(l)

@@ -3,12 +3,15 @@ package ledger
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
 	"encoding/json"
 	"iter"
 	"maps"
 	"math"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 	"unique"
 )
@@ -47,6 +50,13 @@ type packedMember struct {
 	delta string
 	node  unique.Handle[string]
 	ended int64 // in Unix nanoseconds
+	// container is a fingerprint of the present container's ID. A host asks for its whole archive at each reconciliation.
+	container uint64
+}
+
+func fingerprint(id string) uint64 {
+	sum := sha256.Sum256([]byte(id))
+	return binary.BigEndian.Uint64(sum[:])
 }
 
 // openTemplate is the template for an owner's next job, and the number of jobs that have it.
@@ -92,7 +102,7 @@ func (m packedMember) decode() *Placement {
 	return p
 }
 
-// identity is the part of a packed member that can be read at a twentieth of the cost of decoding it.
+// identity is the part of a packed member that can be read without parsing its JSON.
 type identity struct{ id, name, container string }
 
 func (m packedMember) identify() identity {
@@ -104,7 +114,7 @@ func (m packedMember) identify() identity {
 	}
 	is := identity{next("id"), next("name"), next("container")}
 
-	if hasEscapes := bytes.ContainsRune([]byte(is.id+is.name+is.container), '\\'); hasEscapes {
+	if hasEscapes := strings.Contains(is.id+is.name+is.container, `\`); hasEscapes {
 		p := m.decode()
 		return identity{p.ID, p.Name, p.Container}
 	}
@@ -152,7 +162,7 @@ func (s *packedStore) insert(p *Placement, job *packedJob, delta string) {
 		s.members = append(growSlowly(s.members), packedMember{})
 	}
 
-	s.members[at] = packedMember{job, delta, unique.Make(p.Node), p.endedAt().UnixNano()}
+	s.members[at] = packedMember{job, delta, unique.Make(p.Node), p.endedAt().UnixNano(), fingerprint(p.Container)}
 	s.index(p, at, 1)
 }
 
