@@ -86,7 +86,17 @@ func (l *loopback) foundWithHistory(jobs int) error {
 
 	defer os.Setenv("GODEBUG", os.Getenv("GODEBUG"))
 	os.Setenv("GODEBUG", "gctrace=1") // for measureHeap
-	return l.startAgent(l.life, l.bin, "n0", l.founder, nil)
+	if err := l.startAgent(l.life, l.bin, "n0", l.founder, nil); err != nil {
+		return err
+	}
+
+	// An agent answers before it has read its ledger.
+	soon, cancel := context.WithTimeout(l.life, 5*time.Minute)
+	defer cancel()
+	return lab.Poll(soon, func() error {
+		_, err := l.onTerminal(soon, "n0", "submit", "--no-code", busybox, "echo")
+		return err
+	})
 }
 
 var liveHeap = regexp.MustCompile(`->(\d+) MB, \d+ MB goal`)
