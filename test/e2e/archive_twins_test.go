@@ -232,7 +232,9 @@ func (p twins) send(request, name string) string {
 		p.t.Fatalf("%.70q for %s: %v", request, name, err)
 	}
 
-	text := fmt.Sprintf("%d %s\n%s", answer.StatusCode, answer.Header.Get("Content-Type"), describeBody(body))
+	// Docker 20.10 names no type for plain bytes, and a proxy may then guess one.
+	kind := regexp.MustCompile(`json|tar|multiplexed`).FindString(answer.Header.Get("Content-Type"))
+	text := fmt.Sprintf("%d %s\n%s", answer.StatusCode, kind, describeBody(body))
 	if answer.StatusCode >= http.StatusBadRequest { // old engines begin their errors with a capital
 		text = strings.ToLower(text)
 	}

@@ -128,8 +128,17 @@ func (a *Archive) wait(w http.ResponseWriter, c *call) error {
 func (a *Archive) stats(w http.ResponseWriter, c *call) error {
 	streams := c.flag("stream") || !c.URL.Query().Has("stream")
 	w.Header().Set("Content-Type", "application/json")
+	var figures struct {
+		container.StatsResponse
+		OSType string `json:"os_type,omitempty"`
+	}
+	figures.ID, figures.Name = c.member.id, "/"+c.member.Name
+	if !versions.LessThan(c.member.API, "1.52") {
+		figures.OSType = "linux"
+	}
+
 	for {
-		err := json.NewEncoder(w).Encode(container.StatsResponse{ID: c.member.id, Name: "/" + c.member.Name})
+		err := json.NewEncoder(w).Encode(figures)
 		if err != nil || !streams || !clock.Sleep(c.Context(), time.Second) || !a.Has(c.member.id) {
 			return err
 		}

@@ -133,7 +133,7 @@ func (a *Archive) saveEndpoints(m *member, endpoints map[string]json.RawMessage)
 // changeByStandIn lets the engine check and make a change, which keep then takes over from the stand-in.
 func (a *Archive) changeByStandIn(c *call, keep func(*call, *standIn) error) (*http.Response, error) {
 	ctx := c.Context()
-	s, err := a.makeStandIn(ctx, c.member, c.needs())
+	s, err := a.makeStandIn(ctx, c.member, c.member.id, c.needs())
 	if err != nil {
 		return nil, err
 	}

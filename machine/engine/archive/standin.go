@@ -28,10 +28,10 @@ const (
 	standInTimeout = 2 * time.Minute
 )
 
-// The name of a stand-in ends with its member's ID.
+// The name of a stand-in ends with the name or ID by which its member was asked for.
 var (
-	standInName = regexp.MustCompile(`^/?` + standInPrefix + `\w+-[0-9a-f]{64}$`)
-	standInRef  = regexp.MustCompile(`"` + standInPrefix + `\w+-([0-9a-f]{64})`)
+	standInName = regexp.MustCompile(`^/?` + standInPrefix + `([A-Z2-7]{26,}|guard)-`)
+	standInRef  = regexp.MustCompile(`"` + standInPrefix + `[A-Z2-7]{26,}-`)
 )
 
 func isStandIn(name string) bool { return standInName.MatchString(name) }
@@ -65,7 +65,7 @@ func (c *call) needs() extra {
 
 // passToStandIn serves a request that does not change the member.
 func (a *Archive) passToStandIn(c *call) (*http.Response, error) {
-	s, err := a.borrowStandIn(c.Context(), c.member.id, c.needs())
+	s, err := a.borrowStandIn(c.Context(), c.member.id, c.member.id, c.needs())
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +129,7 @@ func (a *Archive) create(c *call) (*http.Response, error) {
 			continue
 		}
 
-		s, err := a.borrowStandIn(c.Context(), id, withMounts)
+		s, err := a.borrowStandIn(c.Context(), id, strings.TrimPrefix(ref, "/"), withMounts)
 		if err != nil {
 			return respondWithError(c, err)
 		}
@@ -144,21 +144,21 @@ func (a *Archive) create(c *call) (*http.Response, error) {
 
 // hideStandIns undoes that change in a container's inspection, so that the container can be recreated.
 func hideStandIns(inspection []byte) []byte {
-	return standInRef.ReplaceAll(inspection, []byte(`"$1`))
+	return standInRef.ReplaceAll(inspection, []byte(`"`))
 }
 
 // borrowStandIn is makeStandIn for a caller without the member's turn.
-func (a *Archive) borrowStandIn(ctx context.Context, id string, with extra) (*standIn, error) {
+func (a *Archive) borrowStandIn(ctx context.Context, id, ref string, with extra) (*standIn, error) {
 	m, done, err := a.take(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	return a.makeStandIn(ctx, m, with)
+	return a.makeStandIn(ctx, m, ref, with)
 }
 
 // makeStandIn returns a new stand-in, which the caller removes. The caller must have the member's turn.
-func (a *Archive) makeStandIn(ctx context.Context, m *member, with extra) (*standIn, error) {
+func (a *Archive) makeStandIn(ctx context.Context, m *member, ref string, with extra) (*standIn, error) {
 	image, err := a.prepareEngine(ctx, m)
 	if err != nil {
 		return nil, err
@@ -168,7 +168,7 @@ func (a *Archive) makeStandIn(ctx context.Context, m *member, with extra) (*stan
 		return nil, err
 	}
 
-	name, lasting := standInPrefix+rand.Text()+"-"+m.id, context.WithoutCancel(ctx)
+	name, lasting := standInPrefix+rand.Text()+"-"+ref, context.WithoutCancel(ctx)
 	a.setStandInUsed(name, true)
 	s := &standIn{name: name, remove: sync.OnceFunc(func() { a.removeStandIn(lasting, name) })}
 
