@@ -110,6 +110,7 @@ func handBackOffline(ctx context.Context, cfg *link.Config) (warnings []string, 
 		}
 		plan, warnings = handback.NewPlan(l, node), handback.ListWarnings(l, node)
 	}
+	warnings = append(warnings, handback.WarnOfArchive(ctx, disk.ArchiveDir)...)
 	return warnings, host.Run(ctx, plan)
 }
 
@@ -160,6 +161,7 @@ const notHandedBack = `plain docker may not start all containers yet: fix the ca
 func (m keepingMember) WarnOfLeave(ctx context.Context) []string {
 	a := m.agent
 	warnings := ledger.See(a.Log, func(l *ledger.Ledger) []string { return handback.ListWarnings(l, a.ID.NodeID()) })
+	warnings = append(warnings, handback.WarnOfArchive(ctx, a.files.ArchiveDir)...)
 	list, err := a.engine.Containers(ctx)
 	if err != nil {
 		return append(warnings, fmt.Sprintf(`the Docker Engine of %s does not answer: when it does, run "ddocker dismantle" there, or containers may lack GPUs and restart policies`, a.Cfg.Name))

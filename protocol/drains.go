@@ -7,7 +7,7 @@ import (
 
 // PathEvacuation answers with the [Evacuation] of a host. A POST drains the host and gives the order, or repeats it. Its
 // query "by" is a time as in RFC 3339, or [Never], and "typed" is as in [DrainOrder]. A DELETE ends the order, and leaves
-// the host drained.
+// the host drained. With the query "archived", the order takes archived members along.
 const PathEvacuation = "/ddocker/nodes/{}/evacuation"
 
 // Never is the deadline of a drain that stops no container.
@@ -71,6 +71,8 @@ type Evacuee struct {
 	Why        string `json:",omitempty"` // it stays, its last try has failed, or it has moved and did not start again
 	// Old is as in [ContainerExtra], if the container is stopped. The drain is complete without it.
 	Old bool `json:",omitempty"`
+	// Archived says that the entry stands for so many archived members of jobs. Old is set if the order leaves them on the host.
+	Archived int `json:",omitempty"`
 }
 
 // EvacueeState is the state of an [Evacuee].

@@ -60,6 +60,8 @@ type Departure struct {
 	Datasets   []string          `json:",omitempty"` // likewise, as NAME@VERSION
 	Backups    []string          `json:",omitempty"` // names of the containers, also lost ones, whose copy it has
 	Copied     []string          `json:",omitempty"` // names of those of its containers that have a copy on another host
+	// Archived counts the archived members of jobs, which are not among Containers.
+	Archived int `json:",omitempty"`
 	// CopiedVolumes is Copied for Volumes.
 	CopiedVolumes []string `json:",omitempty"`
 	Warnings      []string `json:",omitempty"`

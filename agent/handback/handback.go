@@ -30,9 +30,9 @@ type Container struct {
 // NewPlan returns the plan for a node, which may have been removed already.
 func NewPlan(l *ledger.Ledger, node string) Plan {
 	plan := Plan{Containers: map[string]Container{}}
-	placed := l.Placed(node)
+	placed := l.Live(node)
 	for _, r := range l.Records(ledger.Lost) {
-		if r.Node == node {
+		if r.Node == node && !r.Placement.IsDormant() {
 			placed = append(placed, r.Placement)
 		}
 	}

@@ -1,6 +1,8 @@
 package handback
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,6 +10,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
+	"ddocker/machine/engine/archive"
 )
 
 // maxNames is how many containers a warning names. A sweep has thousands.
@@ -32,6 +35,24 @@ func ListWarnings(l *ledger.Ledger, node string) (warnings []string) {
 		}
 	}
 	return append(warnings, warnOfVolumeNames(l, node)...)
+}
+
+// WarnOfArchive counts the archived members on the disk, because the ledger may be gone, or lack those of an earlier cluster.
+func WarnOfArchive(ctx context.Context, findDir func(context.Context) (string, error)) []string {
+	dir, err := findDir(ctx)
+	if err != nil {
+		return nil // this storage allows no archive, or the engine is down, which callers report
+	}
+
+	members, err := archive.New(archive.Config{Dir: findDir}, nil).IDs(ctx)
+	if err != nil {
+		return []string{fmt.Sprintf("plain docker does not see the archived job members in %s, which cannot be counted: %v", dir, errors.Unwrap(err))}
+	}
+	if len(members) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf(`plain docker does not see %s, whose files and logs stay in %s and return with the agent: `+
+		`first copy results with "ddocker jobs fetch JOB PATH", or move the members with "ddocker node drain HOST --move --archived"`, ledger.CountArchived(len(members)), dir)}
 }
 
 // warnOfVolumeNames tells by which names plain docker knows a node's volumes. After a restore, the usual name leads to the old files.

@@ -22,8 +22,9 @@ const handOverTime = 5 * time.Second
 // departing returns what the cluster would lose with a node.
 func (a *Cluster) departing(n *ledger.Node, removedWith ...string) protocol.Departure {
 	d := protocol.Departure{Node: n.Name, Role: a.roles()[n.Node], Containers: []protocol.PlacedContainer{}, Networks: []string{}, Volumes: []string{}, Images: []string{}}
-	ledger.ViewHistory(a.Cfg.Log, func(l *ledger.Ledger) {
-		d.Containers = append(placementRows(l.Placed(n.Node)), unmanagedRows(l, n)...)
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		d.Archived = l.CountDormant(n.Node)
+		d.Containers = append(placementRows(l.Live(n.Node)), unmanagedRows(l, n)...)
 		for _, old := range l.Records(ledger.Stranded) {
 			if old.Host == n.Name { // no list has it, but its files are there
 				d.Containers = append(d.Containers, protocol.PlacedContainer{Name: ledger.NameWithHost(old.Name, old.Host)})
@@ -150,6 +151,9 @@ func (a *Cluster) removeNode(w http.ResponseWriter, c *fleet.Call) error {
 	d := a.departing(n, c.URL.Query()[protocol.QueryRemovedWith]...)
 	if refusal := ledger.RefuseLastDatasets(n.Name, slices.Clone(d.Datasets)); refusal != nil && !force {
 		return refusal
+	}
+	if d.Archived > 0 && !force {
+		return ledger.RefuseArchived(n.Name, d.Archived, nil)
 	}
 	if _, err := a.Decide(c.Context(), ledger.Command{Remove: &ledger.Remove{Node: n.Node, By: a.Who(c).Name}}); err != nil {
 		return err

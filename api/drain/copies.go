@@ -45,7 +45,8 @@ func listDatasets(hosts copyplan.Hosts, n *ledger.Node, fetches []protocol.Fetch
 func listImages(hosts copyplan.Hosts, n *ledger.Node, fetches []protocol.Fetch) (awaited []protocol.Evacuee, others []protocol.Belonging) {
 	// Hosts from before datasets do not tell of failed copies, so the wait might never end.
 	mayWait := hosts.Ledger.KeepsDatasets()
-	for _, p := range hosts.PlanImages(n.HasImage) {
+	isArchived := findArchivedImages(hosts.Ledger, n.Node)
+	for _, p := range hosts.PlanImages(func(id string) bool { return n.HasImage(id) && !isArchived[id] }) {
 		if p.Kind == copyplan.UsedImage && mayWait {
 			awaited = append(awaited, describeCopy(hosts, p, fetches))
 		} else if len(p.Safe) == 0 {

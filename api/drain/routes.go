@@ -59,7 +59,10 @@ func (a *Drains) order(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
-	if _, err := a.Decide(c.Context(), ledger.Command{Drain: &ledger.Drain{Node: n.Node, By: a.Who(c).Name, Move: &deadline}}); err != nil {
+
+	// An older cluster has no archives, and moves all members.
+	archived := wire.ParseBool(c.URL.Query().Get("archived")) && ledger.See(a.Cfg.Log, (*ledger.Ledger).Archives)
+	if _, err := a.Decide(c.Context(), ledger.Command{Drain: &ledger.Drain{Node: n.Node, By: a.Who(c).Name, Move: &deadline, Archived: archived}}); err != nil {
 		return err
 	}
 	return a.show(w, c)
@@ -95,16 +98,19 @@ func (a *Drains) show(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	var running map[string]bool
 	mayRun := func(p *ledger.Placement) bool { return p.Displaced && !p.Rests() } // a container without limits never rests
-	if a.Hosts.Answers(n.Node) && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return slices.ContainsFunc(l.Placed(n.Node), mayRun) }) {
+	if a.Hosts.Answers(n.Node) && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.SelectOn(n.Node, mayRun)) > 0 }) {
 		running = a.listRunning(c.Context(), n.Node)
 	}
 	var resumed map[int]*ledger.Placement
+	var archived int
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		e.Containers, resumed = listEvacuees(l, n, running, time.Now())
+		archived = l.CountDormant(n.Node) + len(findBacklog(l, n.Node))
 		e.IdleVolumes = listMovingVolumes(l, n)
 		e.RestorePoints = listRestorePoints(a.CopyHosts(l), n)
 	})
 	a.addCopies(c.Context(), &e, n)
+	e.Containers = append(e.Containers, a.describeArchived(n, archived, slices.ContainsFunc(e.Containers, protocol.Evacuee.IsUnderWay))...)
 	isOver := !slices.ContainsFunc(e.Containers, protocol.Evacuee.IsUnderWay)
 	var asking errgroup.Group
 	asking.SetLimit(maxAsked)
@@ -137,10 +143,10 @@ func (a *Drains) listRest(ctx context.Context, node string) (volumes, backups []
 		json.Unmarshal(body, &unused) // after an error, those of the ledger are left
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		called := l.AdminVolumeNames()
+		called, isHeld := l.AdminVolumeNames(), findHeldVolumes(l, node)
 		for _, o := range l.SoleObjects(node) {
 			hasFiles := o.Kind == ledger.Volume && !o.Cache && o.Backing() != ledger.BackingMount
-			if hasFiles && !l.UsedOn(o, node) {
+			if hasFiles && !isHeld(o) {
 				volumes = append(volumes, protocol.Belonging{Name: string(called.Of(o.Name)), User: o.Owner})
 			}
 		}
@@ -161,11 +167,17 @@ func (a *Drains) listRest(ctx context.Context, node string) (volumes, backups []
 func listEvacuees(l *ledger.Ledger, n *ledger.Node, running map[string]bool, now time.Time) (list []protocol.Evacuee, resumed map[int]*ledger.Placement) {
 	list, resumed = []protocol.Evacuee{}, map[int]*ledger.Placement{}
 	unswept := map[string]bool{}
+	rearchived := map[string][]*ledger.Placement{} // by their new nodes
 	for _, r := range l.Remnants(n.Node) {
+		if p := l.Placement(r.Placement); p.IsDormant() && p.Node != n.Node && !unswept[p.ID] {
+			rearchived[p.Node] = append(rearchived[p.Node], p)
+		}
 		unswept[r.Placement] = true
 	}
+
+	backlog := findBacklog(l, n.Node)
 	for _, node := range l.NodeIDs() {
-		for _, p := range l.Placed(node) {
+		for _, p := range append(slices.DeleteFunc(l.Live(node), backlog.has), rearchived[node]...) {
 			one := protocol.Evacuee{Name: p.Name, User: p.Owner}
 			switch m := p.Migrated; {
 			case p.IsMigrating() && (p.Source() == n.Node || p.Target() == n.Node):

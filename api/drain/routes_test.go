@@ -133,7 +133,7 @@ func TestADrainAndALeaveListWhatElseOnlyTheHostHas(t *testing.T) {
 		w.Settle()
 		h.Want(http.StatusOK, `"Backups":["nb"]`, wire.Get, protocol.PathLeave, "")
 	}, func(w *apitest.World, show func() protocol.Evacuation) {
-		if e := show(); fmt.Sprint(e.IdleVolumes, e.Volumes, e.Backups, e.RestorePoints) != "[{idle alice moved n2  false}] [{dir alice}] [] []" {
+		if e := show(); fmt.Sprint(e.IdleVolumes, e.Volumes, e.Backups, e.RestorePoints) != "[{idle alice moved n2  false 0}] [{dir alice}] [] []" {
 			t.Errorf("%+v", e)
 		}
 	})

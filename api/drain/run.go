@@ -56,6 +56,9 @@ type round struct {
 	attempts map[string]attempt
 	busy     map[string]task
 	done     chan outcome
+
+	unvisited []string  // archived members
+	nextVisit time.Time // when they may be listed again
 }
 
 type outcome struct {
@@ -70,7 +73,7 @@ func (r *round) run(ctx context.Context) {
 	defer working.Wait()
 	defer cancel()
 	working.Go(func() { r.moveVolumes(ctx) })
-	var running, stopped []task
+	var running, stopped, archived []task
 	var stale time.Time
 	var neighbours moves.Neighbours
 	planned := ctx
@@ -84,8 +87,13 @@ func (r *round) run(ctx context.Context) {
 			stale = time.Now().Add(planLife + time.Duration(len(residents))*planLifeEach)
 		}
 		running, stopped = r.startSome(planned, &working, running), r.startSome(planned, &working, stopped)
+		if e.Archived && len(archived) == 0 {
+			archived = r.planArchived()
+		}
+		archived = r.startSome(planned, &working, archived)
+
 		pause := busyPoll
-		if len(running)+len(stopped) == 0 {
+		if len(running)+len(stopped)+len(archived) == 0 {
 			pause = clock.Until(time.Second)
 		}
 		select {
@@ -101,7 +109,7 @@ func (r *round) run(ctx context.Context) {
 // listResidents returns the containers of this host.
 func (r *round) listResidents(ctx context.Context) (list []resident) {
 	r.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, p := range l.Placed(r.Cfg.Self) {
+		for _, p := range listUnarchived(l, r.Cfg.Self) {
 			list = append(list, resident{Placement: p, blocker: l.DrainBlockerOf(p).In(r.order), last: r.attempts[p.ID]})
 		}
 	})

@@ -29,10 +29,11 @@ func listIdle(l *ledger.Ledger, node string) []*ledger.Object {
 			leaving[name] = leaving[name] || p.Source() == node
 		}
 	}
+	isHeld := findHeldVolumes(l, node)
 	return slices.DeleteFunc(l.Objects(ledger.Volume), func(o *ledger.Object) bool {
 		_, isMade := o.Instance(node)
 		hasFiles := o.Home == node && isMade && !o.Cache && o.Backing() != ledger.BackingMount
-		isUsed := l.UsedOn(o, node) || o.IsLeft() && l.NameOldUser(node, o.Name) != ""
+		isUsed := isHeld(o) || o.IsLeft() && l.NameOldUser(node, o.Name) != ""
 		return !hasFiles || o.Transfer != nil || isUsed || leaving[o.Name]
 	})
 }

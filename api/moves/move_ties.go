@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/docker/docker/api/types/container"
@@ -137,17 +138,39 @@ func isMissing(err error) bool {
 	return ok && refused.Status == http.StatusNotFound
 }
 
-// listNeighbours returns the other containers of the source's engine, without what earlier moves of this one have left.
+// listNeighbours returns the other containers of the source's engine, without what earlier moves of this one have left. Of the
+// archived members, it has only enough to tell what they share with the container.
 func (m *planner) listNeighbours(ctx context.Context) (list []container.Summary, err error) {
 	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
 	defer cancel()
-	list, err = neighboursIn(ctx).list(func() (all []container.Summary, err error) {
-		body, err := m.Hosts.Do(ctx, wire.Get, m.p.Node, wire.PathContainers, url.Values{"all": {"1"}})
+	read := func(query url.Values) (rows []container.Summary, err error) {
+		body, err := m.Hosts.Do(ctx, wire.Get, m.p.Node, wire.PathContainers, query)
 		if err == nil {
-			err = json.Unmarshal(body, &all)
+			err = json.Unmarshal(body, &rows)
 		}
-		return all, err
+		return rows, err
+	}
+
+	skipsArchive := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return l.Archives() && !l.HasDormantFollower(m.p.Node) })
+	list, err = neighboursIn(ctx).list(func() ([]container.Summary, error) {
+		return read(url.Values{"all": {"1"}, engine.QueryUnarchived: {strconv.FormatBool(skipsArchive)}})
 	})
+
+	limit := strconv.Itoa(len(m.p.Was) + 2) // more than its own containers
+	for _, mounted := range m.inspection.Mounts {
+		if err != nil || !skipsArchive || mounted.Type != mount.TypeVolume {
+			continue
+		}
+
+		var sharers []container.Summary
+		sharers, err = read(url.Values{"all": {"1"}, "limit": {limit}, "filters": {wire.Filters{"volume": {mounted.Name}}.String()}})
+		for _, c := range sharers {
+			if !slices.ContainsFunc(list, func(known container.Summary) bool { return known.ID == c.ID }) {
+				list = append(list, c)
+			}
+		}
+	}
+
 	return slices.DeleteFunc(list, func(c container.Summary) bool {
 		return c.ID == m.p.Container || m.p.Had(c.ID) && c.Labels[engine.LabelPlacement] == m.p.ID
 	}), m.explainSource(err)

@@ -145,6 +145,9 @@ func rememberedIDs(l *ledger.Ledger) map[string]bool {
 func (p *plan) update(lost ledger.LostEntry, c *container.Summary) ledger.LostEntry {
 	lost.Missing, lost.Quiet = true, true // it is listed as its engine has it
 	was := &lost.Placement
+	if was.Container != c.ID {
+		was.Archive = nil // the member has run again
+	}
 	if was.Container = c.ID; c.State != container.StateCreated {
 		was.QueueEntry = nil
 	}

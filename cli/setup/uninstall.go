@@ -37,7 +37,7 @@ func (r *run) uninstall(ctx context.Context) error {
 		t.did = "uninstalled ddocker, and kept its data in " + t.data
 	}
 	r.report()
-	fmt.Fprintf(r.Tables, "Containers, volumes and images stay in each host's Docker, and backups in its \"ddocker-stages\" directories.\n"+
+	fmt.Fprintf(r.Tables, "Containers, volumes and images stay in each host's Docker, backups in its \"ddocker-stages\" directories, and old jobs in \"ddocker-archive\".\n"+
 		"\"ddocker setup %s\" brings the cluster back.\n", r.File)
 	return r.outcome()
 }

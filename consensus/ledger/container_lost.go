@@ -217,6 +217,10 @@ func (l *Ledger) adoptContainer(node string, was *Placement, r Returned) {
 	l.revise(&n)
 	l.putNode(&n)
 
+	if was.Job != nil { // or each member of a sweep would decode all the others
+		l.unpackJob(was.Job.Name)
+	}
+
 	p := *was
 	p.Node, p.Container, p.Name, p.Replaces, p.QueueEntry = node, r.Container, r.Name, "", nil
 	p.Bare = nil // its standby may have removed the copy

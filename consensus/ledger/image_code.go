@@ -151,6 +151,9 @@ func (l *Ledger) CodeUses() map[string]time.Time {
 		if p.IsMade() {
 			made = p.Created
 		}
+		if m := p.Migrated; l.Archives() && m != nil && m.Why == "" { // code that was revived for a move awaits nothing else
+			made = m.At
+		}
 		use(p.ImageID, made)
 		if p.Archive != nil {
 			use(p.Archive.Base, made)

@@ -42,6 +42,28 @@ func (l *Ledger) CountDormant(node string) int {
 	return l.packed.nodes[node] + len(l.unpackedDormant(node))
 }
 
+// DormantIDs returns the IDs of the dormant placements on a node, job by job.
+func (l *Ledger) DormantIDs(node string) (ids []string) {
+	byJob := map[string][]string{}
+	for m := range l.packed.on(node) {
+		byJob[m.job.name] = append(byJob[m.job.name], m.identify().id)
+	}
+	for _, p := range l.unpackedDormant(node) {
+		byJob[p.Job.Name] = append(byJob[p.Job.Name], p.ID)
+	}
+
+	for _, job := range slices.Sorted(maps.Keys(byJob)) {
+		slices.Sort(byJob[job])
+		ids = append(ids, byJob[job]...)
+	}
+	return ids
+}
+
+// HasDormantFollower reports whether a dormant placement on a node has a companion. Such a placement is never packed.
+func (l *Ledger) HasDormantFollower(node string) bool {
+	return slices.ContainsFunc(l.unpackedDormant(node), func(p *Placement) bool { return p.Request.FollowsCompanion() })
+}
+
 // ArchiveBases returns the sorted IDs of the images that the dormant members on a node need: see [Archived.Base].
 func (l *Ledger) ArchiveBases(node string) []string {
 	bases := map[string]bool{}

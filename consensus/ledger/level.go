@@ -252,6 +252,8 @@ func sinceOfFields(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return c.Raise.To
+	case c.Drain != nil && c.Drain.Archived:
+		return level33
 	case c.ofDatasetRights():
 		return level32
 	case c.reportsOveruse():

@@ -21,6 +21,8 @@ type Evacuation struct {
 	Deadline
 	// Since is the leader's time when Due was set.
 	Since time.Time `json:"since"`
+	// Archived says that the archived members move too.
+	Archived bool `json:"archived,omitempty"`
 }
 
 // Deadline says when containers that run are stopped for their move.
@@ -131,6 +133,8 @@ func (l *Ledger) nextEvacuation(n *Node, c *Drain) *Evacuation {
 			l.abortEvacuation(n, true, "the drain of host "+n.Name+" was put off")
 		}
 	}
+	wasArchived := old != nil && old.Archived
+	e.Archived = c.Archived || wasArchived
 	e.Round, e.By = l.index, cmp.Or(c.By, unnamedUser)
 	return &e
 }

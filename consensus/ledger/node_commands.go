@@ -21,6 +21,8 @@ type Drain struct {
 	// Move begins an [Evacuation], or its next round. Stay ends it, as Open does. Without them it goes on as it is.
 	Move *Deadline `json:"move,omitempty"`
 	Stay bool      `json:"stay,omitempty"`
+	// Archived goes with Move, and sets [Evacuation.Archived] until the evacuation ends.
+	Archived bool `json:"archived,omitempty"`
 }
 
 // LabelNode sets labels of a node, which can have at most 64. A label with an empty value is

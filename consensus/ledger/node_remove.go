@@ -115,13 +115,13 @@ func (l *Ledger) mayRemove(c *Remove) *Refusal {
 		return &Refusal{Code: Conflict, Message: fmt.Sprintf("%s is the only host of the cluster: to end the cluster, stop its agent, run \"ddocker dismantle\", and move the agent's data directory away; Docker keeps the containers and volumes", n.Name)}
 	}
 	var names []string
-	for _, p := range n.held {
+	for _, p := range l.Live(n.Node) {
 		if isLeftover := l.MayGiveUp() && p.Displaced && p.Rests(); !isLeftover { // no drain would move it
 			names = append(names, p.Name)
 		}
 	}
-	for m := range l.packed.on(n.Node) {
-		names = append(names, m.identify().name)
+	if archived := l.CountDormant(n.Node); c.Left && !c.Force && archived > 0 {
+		return RefuseArchived(n.Name, archived, names)
 	}
 	if c.Left && !c.Force && len(names) > 0 {
 		return &Refusal{Code: Conflict, Message: fmt.Sprintf("host %s still has the containers %s: move them with \"ddocker node drain %[1]s --move\", or leave with --force, and they keep running outside the cluster", n.Name, joinNames(names))}
@@ -130,6 +130,24 @@ func (l *Ledger) mayRemove(c *Remove) *Refusal {
 		return cmp.Or(l.refuseLeaveInTransfer(n), RefuseLastDatasets(n.Name, l.OnlyDatasets(n.Node)))
 	}
 	return nil
+}
+
+// RefuseArchived returns the refusal to let a host go with so many archived members, and with the other containers.
+func RefuseArchived(host string, archived int, others []string) *Refusal {
+	what := CountArchived(archived)
+	if len(others) > 0 {
+		what += " and the containers " + joinNames(others)
+	}
+	return refuse(Conflict, `host %s still has %s: while the host is up, "ddocker node drain %[1]s --move --archived" moves them; with --force they count as lost `+
+		`until it joins again, and the members' files stay in the directory "ddocker-archive" on its Docker's disk`, host, what).Refusal
+}
+
+// CountArchived returns words such as "3 archived job members".
+func CountArchived(n int) string {
+	if n == 1 {
+		return "1 archived job member"
+	}
+	return fmt.Sprintf("%d archived job members", n)
 }
 
 // MayRemove returns the refusal that the removal would get now, or nil.

@@ -29,9 +29,7 @@ func (l *Ledger) settlePacked() {
 	}
 
 	for job := range active {
-		for _, m := range slices.Collect(l.packed.membersOf(job)) {
-			l.unpack(m.identify().id)
-		}
+		l.unpackJob(job)
 	}
 
 	var due []*Placement
@@ -68,6 +66,12 @@ func (l *Ledger) pack(p *Placement) {
 	}
 	l.mounting.set(p.ID)
 	l.indexMember(p)
+}
+
+func (l *Ledger) unpackJob(name string) {
+	for _, m := range slices.Collect(l.packed.membersOf(name)) {
+		l.unpack(m.identify().id)
+	}
 }
 
 // unpack makes a placement an ordinary one, if it is packed.

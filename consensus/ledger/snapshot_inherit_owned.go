@@ -118,7 +118,7 @@ func (l *Ledger) inheritContainers(list []LostEntry, given map[string]string) {
 			}
 			all = append(all, lost)
 		case p.IsMade() && l.listsUnmanaged(lost.Host, p.Container):
-			all[i].Placement.Container = p.Container
+			all[i].Placement.Container, all[i].Placement.Archive = p.Container, p.Archive
 		}
 	}
 	l.lost = nil

@@ -8,6 +8,9 @@ import (
 // A client's list has the archived members of jobs. The lists of an [Engine]'s own methods leave them out, so that the agent's
 // work does not grow with them.
 
+// QueryUnarchived leaves the archived members out of a list that an agent asks of any host. Engines ignore it.
+const QueryUnarchived = "unarchived"
+
 // archivedKey is the key of a context's value that says whether lists have the archived members.
 type archivedKey struct{}
 

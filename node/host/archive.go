@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
@@ -35,6 +36,7 @@ func (n *Host) AddArchived(ctx context.Context, placed []*ledger.Placement, list
 	}
 
 	const perRequest = 100
+	inEngine := len(list)
 	for ids := range slices.Chunk(wanted, perRequest) {
 		more, err := n.Cfg.Engine.ContainersByID(ctx, ids...)
 		if err != nil {
@@ -42,6 +44,9 @@ func (n *Host) AddArchived(ctx context.Context, placed []*ledger.Placement, list
 		}
 		list = append(list, more...)
 	}
+
+	// Members are adopted in parts, and the ledger decodes each job that a part touches.
+	slices.SortFunc(list[inEngine:], func(a, b engine.Container) int { return strings.Compare(a.Name, b.Name) })
 	return placed, list, nil
 }
 

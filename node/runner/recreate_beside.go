@@ -152,8 +152,9 @@ func (b *besideContainer) makeBody(old *engine.Container) ([]byte, error) {
 	if err := n.prepareForArchived(old); err != nil {
 		return nil, err
 	}
+	isMember := p.Job != nil || n.Cfg.Archive.Has(old.ID) // perhaps of an earlier cluster
 	hasFiles := !old.Fresh || p.Written
-	if hasFiles && (p.Job != nil || p.NeedsRemount()) {
+	if hasFiles && (isMember || p.NeedsRemount()) {
 		if b.passesLayer, err = n.prepareLayer(p); err != nil {
 			return nil, err
 		}

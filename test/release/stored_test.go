@@ -40,8 +40,12 @@ func TestDatasetsOutputsAndRestorePointsOutliveAnUpgrade(t *testing.T) {
 	before.run("ddocker exec nb sh -c 'rm /deleted /home/deleted'")
 	points := []point{oldest, before.makePoint("second")}
 	before.run("ddocker node activate h1")
+	oldJobs := before.endJobs(backupHost)
 
 	for _, h := range []*lab.Host{backupHost, h1, holder} {
+		if left := countJobs(t, backupHost); left != endedJobs {
+			t.Errorf("while %s is old, the engine has only %d of the ended members", h.Name(), left)
+		}
 		t.Setenv("DDOCKER_BIN", current)
 		h.StopAgent(t)
 		h.StartAgent(t)
@@ -64,6 +68,7 @@ func TestDatasetsOutputsAndRestorePointsOutliveAnUpgrade(t *testing.T) {
 	after.want("one two two early two of-h2", readData(h1, "of-h2"))
 
 	oldClient := shell{t, h1, old}
+	oldClient.checkArchived(backupHost, oldJobs)
 	oldClient.run("ddocker volume restore --yes --at " + oldest.number + " home")
 	after.want("last first thesis", "ddocker exec nb cat /file /home/file /home/deleted")
 

@@ -37,9 +37,9 @@ const (
 )
 
 type drainOptions struct {
-	move, detach, cancel, timed bool
-	by                          string
-	format                      table.AnswerFormat
+	move, archived, detach, cancel, timed bool
+	by                                    string
+	format                                table.AnswerFormat
 }
 
 func newNodeDrain(a *command.App) *cobra.Command {
@@ -53,6 +53,7 @@ func newNodeDrain(a *command.App) *cobra.Command {
 			"Datasets are copied, and so are images that were made or run through the cluster. The owners of running containers get a notice. " +
 			"A running container moves when it stops; at the time of --by it is stopped, moved and restarted. " +
 			"The command waits until the hosts are empty. It fails, with a list, if something cannot move, or a container does not restart.\n\n" +
+			"The archived members of old jobs stay on their host. To retire the host, take them along with --archived.\n\n" +
 			"The drain continues if you interrupt the command; \"ddocker node activate\" or --cancel ends it. " +
 			"Repeating the command keeps the deadline, and retries failed or cancelled moves.",
 		Example:           "  ddocker node drain HOST\n  ddocker node drain HOST --move --by 18:00",
@@ -64,6 +65,8 @@ func newNodeDrain(a *command.App) *cobra.Command {
 				return command.ExitError{Code: 125, Err: errors.New("give either --move or --cancel")}
 			case !o.move && (o.timed || o.detach):
 				return command.ExitError{Code: 125, Err: errors.New("--by and --detach need --move")}
+			case !o.move && o.archived:
+				return command.ExitError{Code: 125, Err: errors.New("--archived needs --move")}
 			case !o.move && o.format != "":
 				return command.ExitError{Code: 125, Err: errors.New("--format needs --move")}
 			case o.cancel:
@@ -78,6 +81,7 @@ func newNodeDrain(a *command.App) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&o.move, "move", false, "Move the containers and idle volumes to other hosts")
+	c.Flags().BoolVar(&o.archived, "archived", false, "Also move the archived members of old jobs")
 	c.Flags().StringVar(&o.by, "by", "", "When to stop and move running containers: 18:00, 2h, a date, now or never")
 	c.Flags().BoolVarP(&o.detach, "detach", "d", false, "Do not wait for the moves")
 	c.Flags().BoolVar(&o.cancel, "cancel", false, "Stop moving containers; the hosts stay drained")
@@ -136,6 +140,9 @@ func evacuate(ctx context.Context, a *command.App, hosts []string, o drainOption
 			hasPassed = due.Before(now)
 		}
 	}
+	if o.archived {
+		query.Set("archived", "1")
+	}
 	cluster, err := a.Connect()
 	if err != nil {
 		return err
@@ -176,6 +183,7 @@ type drainRow struct {
 	IsDone, IsReachable   bool
 	DueTime               time.Time `json:",omitzero"`
 	Containers            []protocol.Evacuee
+	Archived              int                        `json:",omitempty"` // members that are still on the host, and not among Containers
 	IdleVolumes, Datasets []protocol.Evacuee         `json:",omitempty"`
 	Volumes, Backups      []protocol.Belonging       `json:",omitempty"`
 	Images                []protocol.Evacuee         `json:",omitempty"`
@@ -184,19 +192,37 @@ type drainRow struct {
 }
 
 func newDrainRow(e *protocol.Evacuation) drainRow {
-	row := drainRow{Host: e.Host, IsReachable: !e.Silent, Containers: append([]protocol.Evacuee{}, e.Containers...), IdleVolumes: e.IdleVolumes, Datasets: e.Datasets, Volumes: e.Volumes, Backups: e.Backups}
+	row := drainRow{Host: e.Host, IsReachable: !e.Silent, Containers: listContainers(e), IdleVolumes: e.IdleVolumes, Datasets: e.Datasets, Volumes: e.Volumes, Backups: e.Backups}
 	row.Images, row.OtherImages, row.RestorePoints = e.Images, e.OtherImages, e.RestorePoints
+	archived := findArchived(e)
+	row.Archived = archived.Archived
 	if e.Order != nil {
 		row.DueTime = e.Order.Due
 		isLeft := slices.ContainsFunc(slices.Concat(listEvacuees(e), e.Datasets, e.Images), func(c protocol.Evacuee) bool { return c.State != protocol.EvacueeMoved })
-		row.IsDone = !isLeft && len(e.RestorePoints) == 0
+		awaitsArchived := archived.Archived > 0 && !archived.Old
+		row.IsDone = !isLeft && !awaitsArchived && len(e.RestorePoints) == 0
 	}
 	return row
 }
 
+func isArchived(c protocol.Evacuee) bool { return c.Archived > 0 }
+
+// findArchived returns the entry that counts a host's archived members, or the zero value.
+func findArchived(e *protocol.Evacuation) (entry protocol.Evacuee) {
+	if at := slices.IndexFunc(e.Containers, isArchived); at >= 0 {
+		entry = e.Containers[at]
+	}
+	return entry
+}
+
+// listContainers returns the entries for single containers.
+func listContainers(e *protocol.Evacuation) []protocol.Evacuee {
+	return slices.DeleteFunc(append([]protocol.Evacuee{}, e.Containers...), isArchived)
+}
+
 // listEvacuees returns the containers of a drain, and its volumes under names such as "volume home".
 func listEvacuees(e *protocol.Evacuation) []protocol.Evacuee {
-	all := slices.Clone(e.Containers)
+	all := listContainers(e)
 	for _, v := range e.IdleVolumes {
 		v.Name = "volume " + moves.ShortenVolume(v.Name)
 		all = append(all, v)
@@ -280,6 +306,11 @@ func followDrains(ctx context.Context, a *command.App, cluster *apiclient.Connec
 
 // printEvacuees prints a line for each container and volume with news. Said has the last words about each.
 func printEvacuees(a *command.App, e *protocol.Evacuation, said map[string]string, waits bool) {
+	if c, key := findArchived(e), "archive of "+e.Host; c.State == protocol.EvacueeNext && said[key] != c.Name {
+		said[key] = c.Name
+		fmt.Fprintln(a.Stdout, console.OneLine(e.Host+" has "+c.Name+" left to move"))
+	}
+
 	for _, c := range listEvacuees(e) {
 		var news string
 		switch c.State {
@@ -373,17 +404,24 @@ func concludeDrains(a *command.App, all []protocol.Evacuation) error {
 		before := len(rows)
 		var old []protocol.Belonging
 		for _, c := range e.Containers {
-			if c.Old {
+			if c.Old && isArchived(c) {
+				fmt.Fprintln(a.Stdout, console.OneLine(fmt.Sprintf(`%s keeps %s, whose logs and files are out of reach while the host is off. `+
+					`To take them along, run "ddocker node drain %[1]s --move --archived".`, e.Host, c.Name)))
+			} else if c.Old {
 				old = append(old, protocol.Belonging{Name: c.Name, User: c.User})
 			} else if c.State == protocol.EvacueeStays {
 				rows = append(rows, row{c.Name, table.Dash(c.User), e.Host, c.Why})
-				staying["container"]++
+				staying["container"] += max(1, c.Archived)
 			} else if c.Why != "" {
 				unstarted = append(unstarted, c.Name)
 			}
 		}
 		if len(rows) == before && len(old) == 0 {
-			fmt.Fprintln(a.Stdout, e.Host+" has no containers left.")
+			what := "containers"
+			if findArchived(&e).Old {
+				what = "other containers"
+			}
+			fmt.Fprintln(a.Stdout, e.Host+" has no "+what+" left.")
 		}
 		unused := e.Volumes
 		for _, v := range e.IdleVolumes {

@@ -31,6 +31,25 @@ Containers that were given up or replaced stay on h1: db-on-h1 (eve). They are s
 `)
 }
 
+func TestADrainCountsArchivedMembers(t *testing.T) {
+	t.Parallel()
+	const drained = "h1 is drained, and its containers move when they have stopped.\n"
+	const answer = `{"Host":"h1","Order":{"By":"ann"},"Containers":[{"Name":"900 archived job members","Archived":900,`
+	g := clitest.NewAgent(t)
+	g.Answers("POST /ddocker/nodes/h1/evacuation", http.StatusOK, answer+`"State":"stays","Old":true}]}`)
+	g.Runs(t, "", "node", "drain", "h1", "--move").Wants(t, 0, drained+`h1 keeps 900 archived job members, whose logs and files are out of reach while the host is off. `+
+		`To take them along, run "ddocker node drain h1 --move --archived".`+"\nh1 has no other containers left.\n")
+	g.Runs(t, "", "node", "drain", "h1", "--move", "--format", "{{.IsDone}} {{.Archived}} {{.Containers}}").Wants(t, 0, "true 900 []\n", "h1 keeps 900")
+
+	g = clitest.NewAgent(t)
+	g.Answers("POST /ddocker/nodes/h1/evacuation", http.StatusOK, answer+`"State":"next"}]}`)
+	g.Answers("GET /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"}}`)
+	g.Runs(t, "", "node", "drain", "h1", "--move", "--archived").Wants(t, 0, drained+"h1 has 900 archived job members left to move\nh1 has no containers left.\n")
+	if !g.Received("POST /ddocker/nodes/h1/evacuation?archived=1") {
+		t.Errorf("sent %q", g.Changes())
+	}
+}
+
 func TestADrainTellsWhatHasNotStartedAndWhatElseStays(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("POST /ddocker/nodes/h1/evacuation", http.StatusOK, `{"Host":"h1","Order":{"By":"ann"},"Volumes":[{"Name":"sets","User":"bob"},{"Name":"plain"}],"Backups":[{"Name":"db","User":"eve"}],

@@ -31,7 +31,7 @@ func NewLeave(a *command.App) *cobra.Command {
 			"The host hands over its vote and any data that other hosts need. Then its agent exits, and its identity, keys and log are deleted. " +
 			"Plain docker can start its containers afterwards, with their GPUs and restart policies. Warnings name the exceptions first.\n\n" +
 			"The command fails while the host has containers, or the last copy of a dataset or of an image that was made or run through the cluster: " +
-			"move them first with \"ddocker node drain HOST --move\". " +
+			"move them first with \"ddocker node drain HOST --move --archived\". " +
 			"With --force the containers keep running outside the cluster, and are listed as lost. " +
 			"If the host joins again, its containers, volumes, networks, images and datasets return to their owners.",
 		Args:              syntax.Arguments(0, 0),
@@ -100,7 +100,7 @@ func newNodeRm(a *command.App) *cobra.Command {
 			"\"ddocker rm\" and \"docker compose down\" remove a container from the list, and keep its backup. " +
 			"The names of lost volumes stay taken until you run \"ddocker volume rm\".\n\n" +
 			"Users need not wait for this command: they can give up a container on a dead host with \"ddocker rm -f\".\n\n" +
-			"The command fails for a host that is up: run \"ddocker leave\" on that host, or use --force. A host with the last copy of a dataset needs --force too.",
+			"The command fails for a host that is up: run \"ddocker leave\" on that host, or use --force. A host with archived job members, or with the last copy of a dataset, needs --force too.",
 		Example:           "  ddocker node rm HOST",
 		Args:              syntax.Arguments(1, -1),
 		ValidArgsFunction: completion.Names(a, 0, completion.NodeNames),
@@ -136,6 +136,9 @@ func printDeparture(a *command.App, d protocol.Departure) {
 		if !slices.Contains(d.Copied, c.Name) {
 			containers = append(containers, c.Name)
 		}
+	}
+	if d.Archived > 0 {
+		fmt.Fprintf(a.Stderr, "Archived job members on %s only: %d, in the directory \"ddocker-archive\" on its Docker's disk\n", d.Node, d.Archived)
 	}
 	if len(d.Copied) > 0 {
 		fmt.Fprintf(a.Stderr, "Containers on %s with a backup on another host, for %s: %s\n", d.Node, advice.Restore("NAME"), strings.Join(d.Copied, ", "))

@@ -86,7 +86,7 @@ func (a *Archive) completeList(c *call, list []byte) ([]byte, error) {
 	hasStopped := c.flag("all") || limit > 0 || wanted.Contains("status")
 
 	var members []found
-	if hasStopped && engine.ListsArchived(c.Context()) {
+	if hasStopped && engine.ListsArchived(c.Context()) && !c.flag(engine.QueryUnarchived) {
 		if members, err = a.search(c.Context(), wanted.Get("id"), a.compileFilters(c.Context(), wanted)); err != nil {
 			return nil, err
 		}
