@@ -110,6 +110,11 @@ func TestArchivedCodeComesBackWithItsIDNameAndOwner(t *testing.T) {
 			s.want("the host", s.holderOf("train").name, s.other.name)
 			s.want("the image", must(s.other.docker().ContainerInspect(s.soon(), "train")).Config.Image, s.name)
 		},
+		"backup": func(s *shelved) {
+			s.other.mustPost(protocol.FillPath(protocol.PathBackup, "train") + "?now=1")
+			time.Sleep(time.Minute)
+			s.want("the backup's image", s.other.imageID(s.name), s.id)
+		},
 		"the same submit": func(s *shelved) {
 			query := url.Values{"fromImage": {"env:1"}, "digest": {digest.FromString("a").String()}, "size": {"1"}, "commit": {strings.Repeat("a", 40)}}
 			var found protocol.CodeImage

@@ -143,6 +143,9 @@ func (s *itemList) addContainers(d *hostDisk, on fleet.Host) map[string][]*proto
 		part.Removals = []string{formatRemoval("/containers/"+part.ID, part.Owner, fleet.UnmanagedIdentity)}
 		if p := findStored(s.ledger, on.ID, box.ID); p != nil {
 			part = describePlacement(p)
+			if p.HasArchivedCode() {
+				users[p.Archive.Base] = append(users[p.Archive.Base], &part)
+			}
 		}
 		noteUse(&part, &protocol.DiskItem{InUse: isActive(box.State), LastUsed: d.ended[box.ID]})
 		size := box.SizeRw

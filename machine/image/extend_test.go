@@ -28,3 +28,21 @@ func TestAnExtensionKeepsTheConfigurationOfItsBase(t *testing.T) {
 		}
 	}
 }
+
+// Ledgers and engines have the IDs of bases, so this text must stay.
+func TestABaseHasTheLowerLayersAndNoSettings(t *testing.T) {
+	expand := strings.NewReplacer("LOW", "sha256:"+strings.Repeat("1", 64), "TOP", "sha256:"+strings.Repeat("2", 64)).Replace
+	im, err := ParseConfig([]byte(expand(`{"architecture":"arm64","config":{"Env":["TOKEN=1"]},"created":"T","history":[{},{}],"os":"linux",` +
+		`"rootfs":{"diff_ids":["LOW","TOP"],"type":"layers"},"variant":"v8"}`)))
+	if err == nil {
+		im, err = BaseOf(im)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	want := `{"architecture":"arm64","variant":"v8","os":"linux","created":"T","rootfs":{"type":"layers","diff_ids":["LOW"]},"config":{}}`
+	if string(im.Config) != expand(want) {
+		t.Errorf("got %s", im.Config)
+	}
+}

@@ -98,6 +98,32 @@ func TestCodeGoesWithItsLastContainer(t *testing.T) {
 	})
 }
 
+func TestABacklogOfCodeWaitsForTheEngine(t *testing.T) {
+	nodetest.InWorld(t, 1, func(w *nodetest.World) {
+		h := w.Hosts[0]
+		for i := range 10 {
+			h.Publish(fmt.Sprintf("code.ddocker/bob:%016d", i), fmt.Sprint(i))
+		}
+
+		var cache images.CodeCache
+		now := time.Now()
+		wantPending := func(after time.Duration, want int) {
+			t.Helper()
+			now = now.Add(after)
+			err := h.Images.ExpireCode(w.Context(), &cache, now)
+			if got := ledger.See(h.Replica, func(l *ledger.Ledger) int { return len(l.Removals(h.ID)) }); got != want || err != nil {
+				t.Fatalf("the engine has %d removals before it, want %d: %v", got, want, err)
+			}
+		}
+		wantPending(0, 0)
+		wantPending(images.CodeLife, 4)
+		wantPending(time.Second, 4)
+		h.Look()
+		wantPending(time.Second, 4)
+		wantPending(time.Minute, 6) // removals that are stuck do not stop the others for good
+	})
+}
+
 func TestFieldsAboutDisksNeedLevel27(t *testing.T) {
 	for i, c := range []ledger.Command{
 		{NameImage: &ledger.NameImage{Renew: true}},
