@@ -18,14 +18,14 @@ import (
 	"ddocker/protocol"
 )
 
-// shelved is a cluster in which kim's job train has failed, and its code has left the engines and the ledger.
-type shelved struct {
+// archivedCode is a cluster in which kim's job train has failed, and its code has left the engines and the ledger.
+type archivedCode struct {
 	*world
 	holder, other *member
 	name, id      string // of the code
 }
 
-func withShelvedCode(t *testing.T, test func(s *shelved)) {
+func withArchivedCode(t *testing.T, test func(s *archivedCode)) {
 	t.Helper()
 	inWorld(t, 2, func(_ *testing.T, w *world) {
 		w.admitUsers("kim", "bob")
@@ -43,7 +43,7 @@ func withShelvedCode(t *testing.T, test func(s *shelved)) {
 		w.must(h.dockerOf("kim").ContainerCommit(w.soon(), "draft", container.CommitOptions{Reference: "env:1"}))
 		w.must(nil, h.ask(http.MethodDelete, "/containers/draft", nil))
 
-		s := &shelved{world: w, name: h.sendCode("kim", "env:1", "a")}
+		s := &archivedCode{world: w, name: h.sendCode("kim", "env:1", "a")}
 		w.must(h.create(w.soon(), wanted{name: "train", user: "kim", gpus: 1, image: s.name, labels: protocol.LabelJob + "=train"}))
 		w.wantAttempt("train", 1, "a")
 		s.id, s.holder = h.names()[s.name], w.holderOf("train")
@@ -55,67 +55,69 @@ func withShelvedCode(t *testing.T, test func(s *shelved)) {
 }
 
 // awaitExpiry fills a disk for a while, which empties the cache of code.
-func (s *shelved) awaitExpiry(after time.Duration) {
+func (s *archivedCode) awaitExpiry(after time.Duration) {
 	s.t.Helper()
 	time.Sleep(after)
 	s.holder.setFull(true)
 	time.Sleep(time.Minute)
 	s.holder.setFull(false)
 	time.Sleep(time.Minute)
-	s.wantShelved()
+	s.wantExpired()
 }
 
-func (s *shelved) wantShelved() {
+func (s *archivedCode) wantExpired() {
 	s.t.Helper()
 	if left := s.holder.imageID(s.id) + s.other.imageID(s.id) + s.other.names()[s.name]; left != "" {
 		s.t.Fatalf("the code is still in the cluster: %v", s.other.names())
 	}
 }
 
-func (s *shelved) as(user, method, path string) error {
+func (s *archivedCode) as(user, method, path string) error {
 	return s.other.send(s.soon(), user, method, path, strings.NewReader("{}"), nil)
 }
 
-func (s *shelved) baseName() string {
+func (s *archivedCode) baseName() string {
 	return ledger.See(s.other.inside().Log, func(l *ledger.Ledger) string {
 		return l.BaseName(l.Members("train")[0].Archive.Base)
 	})
 }
 
 func TestArchivedCodeComesBackWithItsIDNameAndOwner(t *testing.T) {
-	for what, use := range map[string]func(s *shelved){
-		"inspect by ID": func(s *shelved) { s.must(nil, s.as("kim", http.MethodGet, "/images/"+ledger.Short(s.id)+"/json")) },
-		"run":           func(s *shelved) { s.other.mustRun(wanted{name: "shell", user: "kim", image: s.name, on: s.other.name}) },
-		"commit":        func(s *shelved) { s.other.mustCommit("train", "result:1") },
-		"debug": func(s *shelved) {
+	for what, use := range map[string]func(s *archivedCode){
+		"inspect by ID": func(s *archivedCode) { s.must(nil, s.as("kim", http.MethodGet, "/images/"+ledger.Short(s.id)+"/json")) },
+		"run": func(s *archivedCode) {
+			s.other.mustRun(wanted{name: "shell", user: "kim", image: s.name, on: s.other.name})
+		},
+		"commit": func(s *archivedCode) { s.other.mustCommit("train", "result:1") },
+		"debug": func(s *archivedCode) {
 			s.must(nil, s.as("kim", http.MethodPost, protocol.FillPath(protocol.PathDebug, "train")+"?name=copy"))
 		},
-		"rmi": func(s *shelved) {
+		"rmi": func(s *archivedCode) {
 			s.wantSaid(fmt.Sprint(s.as("kim", http.MethodDelete, "/images/"+s.name)), "container train")
 		},
-		"retry without the base's name": func(s *shelved) {
+		"retry without the base's name": func(s *archivedCode) {
 			s.must(nil, s.as("kim", http.MethodDelete, "/images/env:1"))
 			s.other.mustPost("/ddocker/queue/train/join")
 			s.wantAttempt("train", 2, "a")
 			s.want("the image", s.holderOf("train").inspectOwn("train").Config.Image, s.name)
 		},
-		"retry with new code": func(s *shelved) {
+		"retry with new code": func(s *archivedCode) {
 			s.must(nil, s.other.giveCode("train", s.other.sendCode("kim", s.name, "b")))
 			s.other.mustPost("/ddocker/queue/train/join")
 			s.wantAttempt("train", 2, "b")
 		},
-		"move": func(s *shelved) {
+		"move": func(s *archivedCode) {
 			s.must(nil, s.as("kim", http.MethodPost, protocol.FillPath(protocol.PathMove, "train")))
 			s.holder.wantEmptyArchive()
 			s.want("the host", s.holderOf("train").name, s.other.name)
 			s.want("the image", must(s.other.docker().ContainerInspect(s.soon(), "train")).Config.Image, s.name)
 		},
-		"backup": func(s *shelved) {
+		"backup": func(s *archivedCode) {
 			s.other.mustPost(protocol.FillPath(protocol.PathBackup, "train") + "?now=1")
 			time.Sleep(time.Minute)
 			s.want("the backup's image", s.other.imageID(s.name), s.id)
 		},
-		"the same submit": func(s *shelved) {
+		"the same submit": func(s *archivedCode) {
 			query := url.Values{"fromImage": {"env:1"}, "digest": {digest.FromString("a").String()}, "size": {"1"}, "commit": {strings.Repeat("a", 40)}}
 			var found protocol.CodeImage
 			s.must(nil, s.other.send(s.soon(), "kim", http.MethodGet, protocol.PathCode+"?"+query.Encode(), nil, &found))
@@ -123,7 +125,7 @@ func TestArchivedCodeComesBackWithItsIDNameAndOwner(t *testing.T) {
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
-			withShelvedCode(t, func(s *shelved) {
+			withArchivedCode(t, func(s *archivedCode) {
 				use(s)
 				time.Sleep(time.Second)
 				i := ledger.See(s.other.inside().Log, func(l *ledger.Ledger) *ledger.Image { return l.Image(s.name) })
@@ -136,7 +138,7 @@ func TestArchivedCodeComesBackWithItsIDNameAndOwner(t *testing.T) {
 }
 
 func TestAMemberThatHasNeverRunTakesItsArchivedCodeToAnotherHost(t *testing.T) {
-	withShelvedCode(t, func(s *shelved) {
+	withArchivedCode(t, func(s *archivedCode) {
 		s.must(s.other.create(s.soon(), wanted{name: "plug", gpus: s.gpusOf(s.holder.name), on: s.holder.name, labels: protocol.LabelJob + "=plug"}))
 		s.must(s.other.create(s.soon(), wanted{name: "cork", gpus: s.gpusOf(s.other.name), on: s.other.name, labels: protocol.LabelJob + "=cork"}))
 		s.name = s.other.sendCode("kim", "env:1", "b")
@@ -153,14 +155,14 @@ func TestAMemberThatHasNeverRunTakesItsArchivedCodeToAnotherHost(t *testing.T) {
 }
 
 func TestArchivedCodeIsPrivateAndGoesWithItsMember(t *testing.T) {
-	withShelvedCode(t, func(s *shelved) {
+	withArchivedCode(t, func(s *archivedCode) {
 		base := s.baseName()
 		for _, ref := range []string{s.name, s.id, base, s.other.names()[base]} {
 			s.wantSaid(fmt.Sprint(s.as("bob", http.MethodGet, "/images/"+ref+"/json")), "No such image")
 		}
 		s.wantSaid(fmt.Sprint(s.other.dockerOf("bob").ImageTag(s.soon(), busybox, s.name)), "choose another name")
 		s.must(nil, s.as("kim", http.MethodGet, protocol.FillPath(protocol.PathQueueCode, "train")))
-		s.wantShelved()
+		s.wantExpired()
 
 		s.other.mustPost(protocol.PathChown + "?to=bob&kind=container&names=train")
 		time.Sleep(time.Second)
@@ -174,7 +176,7 @@ func TestArchivedCodeIsPrivateAndGoesWithItsMember(t *testing.T) {
 }
 
 func TestTheBaseOfArchivedCodeOutlastsRemovals(t *testing.T) {
-	withShelvedCode(t, func(s *shelved) {
+	withArchivedCode(t, func(s *archivedCode) {
 		base := s.baseName()
 		id := s.other.names()[base]
 		stream := must(s.other.docker().ImageSave(s.soon(), []string{"env:1"}))

@@ -31,7 +31,7 @@ func (a *agent) buildEngine() (err error) {
 			Dir:     func(ctx context.Context) (string, error) { return a.files.ArchiveDir(ctx) },
 			Reserve: func(ctx context.Context, r disk.Request) (*disk.Claim, error) { return a.room.Reserve(ctx, r) },
 			RestoreImage: func(ctx context.Context, code, id string) (string, error) {
-				return a.node.Images.ReviveImage(ctx, code, id)
+				return a.node.Images.RestoreImage(ctx, code, id)
 			},
 		}, direct)
 		return a.archive

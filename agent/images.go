@@ -23,13 +23,13 @@ func (a *agent) buildImages() {
 	a.library = store.NewLibrary(store.LibraryConfig{Engine: own, Root: own.root, Logger: a.Cfg.Logger})
 	a.mover = image.New(image.Config{
 		Self: a.ID.NodeID(), Engine: own, Backend: a.library, Dir: filepath.Join(a.Cfg.DataDir, dirImages),
-		Peer:   func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
-		From:   func(r *http.Request) string { return link.CallerNode(r.Context()) },
-		Room:   a.room,
-		Remove: own.remove,
-		Revive: func(ctx context.Context, id string) error { return a.node.Images.ReviveCode(ctx, id) },
-		Logger: a.Cfg.Logger,
-		Crash:  a.Cfg.Crash,
+		Peer:    func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
+		From:    func(r *http.Request) string { return link.CallerNode(r.Context()) },
+		Room:    a.room,
+		Remove:  own.remove,
+		Restore: func(ctx context.Context, id string) error { return a.node.Images.RestoreCode(ctx, id) },
+		Logger:  a.Cfg.Logger,
+		Crash:   a.Cfg.Crash,
 	})
 }
 

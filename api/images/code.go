@@ -99,7 +99,7 @@ func (a *Images) findCode(w http.ResponseWriter, c *fleet.Call) error {
 // hasCode reports whether the name is the caller's, and a host confirms that it has the image. It renews the name, so that
 // the image stays until the caller has created its containers.
 func (a *Images) hasCode(c *fleet.Call, name string) bool {
-	if members := a.findArchivedCode(name); len(members) > 0 && a.reviveCode(c.Context(), members) != nil {
+	if members := a.findArchivedCode(name); len(members) > 0 && a.restoreCode(c.Context(), members) != nil {
 		return false
 	}
 
@@ -118,8 +118,8 @@ func (a *Images) findArchivedCode(ref string) []*ledger.Placement {
 	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.FindArchivedCode(ref) })
 }
 
-// reviveCode makes a host of these archived members bring their image back into the cluster.
-func (a *Images) reviveCode(ctx context.Context, members []*ledger.Placement) error {
+// restoreCode makes a host of these archived members bring their image back into the cluster.
+func (a *Images) restoreCode(ctx context.Context, members []*ledger.Placement) error {
 	first := members[0]
 	err := fmt.Errorf(`it is in the archive of host %s, which does not answer: see "ddocker nodes"`, a.Hosts.Name(first.Node))
 	isAsked := map[string]bool{}

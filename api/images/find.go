@@ -90,7 +90,7 @@ func (a *Images) findInLedger(ctx context.Context, ref string) (ledger.FoundImag
 		found, refusal = a.imageInLedger(ref)
 	}
 	if members := a.findArchivedCode(ref); len(members) > 0 {
-		if err := a.reviveCode(ctx, members); err != nil {
+		if err := a.restoreCode(ctx, members); err != nil {
 			return ledger.FoundImage{}, err
 		}
 		found, refusal = a.imageInLedger(ref)

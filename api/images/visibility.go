@@ -65,7 +65,7 @@ func (a *Images) IdentifyImage(ctx context.Context, ref string) (fleet.Thing, er
 			return t, nil
 		}
 	}
-	if members := a.findArchivedCode(ref); len(members) > 0 { // only a caller with the right may have it revived
+	if members := a.findArchivedCode(ref); len(members) > 0 { // only a caller with the right may have it restored
 		t.Identity, t.Owners = fleet.ImageIdentity(members[0].ImageID, members[0].Image), []string{members[0].Owner}
 		return t, nil
 	}

@@ -157,7 +157,7 @@ func (m *planner) restrictHosts(ctx context.Context) error {
 	return m.requireProcessor(ctx)
 }
 
-// inspectImage asks the source about the container's image. For archived code the base answers, so a plan revives nothing.
+// inspectImage asks the source about the container's image. For archived code the base answers, so a plan restores nothing.
 func (m *planner) inspectImage(ctx context.Context) ([]byte, error) {
 	id := m.inspection.Image
 	if m.p.HasArchivedCode() {

@@ -129,7 +129,7 @@ func (l *Ledger) isKeptForArchived(i *Image, isExpiry bool) bool {
 		return false
 	}
 
-	// Revived code is private to its first member's owner. Level 32 has shared the older code of admins unasked.
+	// Restored code is private to its first member's owner. Level 32 has shared the older code of admins unasked.
 	isShared := i.Shared && l.RoleOf(i.Owner) != Admin
 	isOthers := i.Owner != "" && i.Owner != members[0].Owner
 	// The code's image may be the last with the layers of a base that a host has lost.
@@ -151,7 +151,7 @@ func (l *Ledger) CodeUses() map[string]time.Time {
 		if p.IsMade() {
 			made = p.Created
 		}
-		if m := p.Migrated; l.Archives() && m != nil && m.Why == "" { // code that was revived for a move awaits nothing else
+		if m := p.Migrated; l.Archives() && m != nil && m.Why == "" { // code that was restored for a move awaits nothing else
 			made = m.At
 		}
 		use(p.ImageID, made)

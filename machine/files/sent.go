@@ -54,5 +54,13 @@ func (s *Store) withTouchedCode(ctx context.Context, container string, sent Open
 		return err
 	}
 	defer was.Close()
-	return do(dirs.Layer, was)
+	if err := do(dirs.Layer, was); err != nil {
+		return err
+	}
+
+	now, err := s.cfg.Disks.Directories(ctx, container, nil)
+	if err == nil && now.Layer != dirs.Layer { // the container was archived meanwhile, so files may have been missing
+		return s.withTouchedCode(ctx, container, sent, do)
+	}
+	return err
 }

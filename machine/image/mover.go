@@ -43,9 +43,9 @@ type Config struct {
 	Room *disk.Room
 	// Remove removes an image by the engine's ID. It must fail if the image has a name.
 	Remove func(ctx context.Context, id string) error
-	// Revive is called when another node asks for an image that the engine lacks. It loads the image, or returns an error that
+	// Restore is called when another node asks for an image that the engine lacks. It loads the image, or returns an error that
 	// wraps ErrNotFound. It may be nil.
-	Revive func(ctx context.Context, id string) error
+	Restore func(ctx context.Context, id string) error
 	// Logger defaults to slog.Default.
 	Logger *slog.Logger
 	// Crash lets tests end the agent at named steps. It is nil in production.

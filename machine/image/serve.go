@@ -63,11 +63,11 @@ func (m *Mover) lookUp(w http.ResponseWriter, r *http.Request) (*Image, error) {
 	}
 	return patiently(w, r, func(ctx context.Context) (*Image, error) {
 		im, err := m.cfg.Backend.Image(ctx, id)
-		if !errors.Is(err, ErrNotFound) || m.cfg.Revive == nil || m.isFetching(id) {
+		if !errors.Is(err, ErrNotFound) || m.cfg.Restore == nil || m.isFetching(id) {
 			return im, err
 		}
 
-		if err := m.cfg.Revive(ctx, id); err != nil {
+		if err := m.cfg.Restore(ctx, id); err != nil {
 			return nil, err
 		}
 		return m.cfg.Backend.Image(ctx, id)

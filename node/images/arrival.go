@@ -20,7 +20,7 @@ func (n *Images) ProvideFrom(ctx context.Context, p *ledger.Placement, id, from 
 	}
 	switch name := n.clusterName(p); {
 	case n.findCodeDir(ctx, id) != "":
-		err = n.ReviveCode(ctx, id)
+		err = n.RestoreCode(ctx, id)
 	case name != "" && id == p.ImageID:
 		err = n.Bring(ctx, id, name, disk.ForImage, nil)
 	default:

@@ -27,7 +27,7 @@ import (
 // comes is always a copy, which may be removed when the disk is full. With [disk.ForCode] it comes from this host's archive.
 func (n *Images) Bring(ctx context.Context, id, name string, purpose disk.Purpose, report func(image.Progress)) error {
 	if purpose == disk.ForCode {
-		return n.ReviveCode(ctx, id)
+		return n.RestoreCode(ctx, id)
 	}
 	if err := n.catchUp(ctx, id); err != nil {
 		return err

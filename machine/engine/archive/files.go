@@ -25,7 +25,7 @@ import (
 
 // readTime is how long a container stays in the engine after its directories were asked for. Moves and backups take longer, but
 // their containers are not archived anyway.
-const readTime = time.Minute
+const readTime = 10 * time.Second
 
 // Disks returns the engine's disks with the members. So moves, backups and retries read them like any stopped container.
 func (a *Archive) Disks() files.Disks { return disks{a.cfg.Disks, a} }

@@ -12,12 +12,12 @@ import (
 	"ddocker/node/host"
 )
 
-// ReviveImage makes sure that this engine has the image of an archived member, and returns the reference for a create. Code is
+// RestoreImage makes sure that this engine has the image of an archived member, and returns the reference for a create. Code is
 // the result of [Images.ArchiveCode]. The error wraps [image.ErrNotFound] if no host has the base.
-func (n *Images) ReviveImage(ctx context.Context, code, imageID string) (ref string, err error) {
+func (n *Images) RestoreImage(ctx context.Context, code, imageID string) (ref string, err error) {
 	n.awaitEviction(imageID)
 	if code != "" {
-		err = n.ReviveCode(ctx, imageID)
+		err = n.RestoreCode(ctx, imageID)
 	} else if _, err = n.Cfg.Library.EngineID(ctx, imageID); errors.Is(err, image.ErrNotFound) {
 		err = n.fetchBase(ctx, imageID)
 	}
@@ -27,9 +27,9 @@ func (n *Images) ReviveImage(ctx context.Context, code, imageID string) (ref str
 	return n.Cfg.Library.EngineID(ctx, imageID)
 }
 
-// ReviveCode brings an image from this host's archive back into the engine and the cluster, under its old name. To the
+// RestoreCode brings an image from this host's archive back into the engine and the cluster, under its old name. To the
 // [CodeCache] that is a new submit. The error wraps [image.ErrNotFound] if the archive lacks the code, or all hosts its base.
-func (n *Images) ReviveCode(ctx context.Context, id string) error {
+func (n *Images) RestoreCode(ctx context.Context, id string) error {
 	dir := n.findCodeDir(ctx, id)
 	if dir == "" {
 		return fmt.Errorf("%w: %s", image.ErrNotFound, id)
@@ -145,7 +145,7 @@ func (n *Images) nameBase(ctx context.Context, id string) error {
 	return n.NameImage(ctx, "", ledger.Image{Name: name, ID: id})
 }
 
-// tendArchive revives the code of the members that are queued again, so that other hosts can take them too. It also names the
+// tendArchive restores the code of the members that are queued again, so that other hosts can take them too. It also names the
 // images that only archived members keep. It leaves the images in failed alone, and adds those with which it fails.
 func (n *Images) tendArchive(ctx context.Context, failed map[string]bool) (problems error) {
 	steps := map[string]func(ctx context.Context, id string) error{}
@@ -155,7 +155,7 @@ func (n *Images) tendArchive(ctx context.Context, failed map[string]bool) (probl
 			if p.Archive == nil {
 				hasContainer[p.ImageID] = true
 			} else if p.HasArchivedCode() && p.Waits() && len(l.ImageHolders(p.ImageID)) == 0 {
-				steps[p.ImageID] = n.ReviveCode
+				steps[p.ImageID] = n.RestoreCode
 			}
 		}
 
