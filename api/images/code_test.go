@@ -8,7 +8,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/opencontainers/go-digest"
 
@@ -204,6 +206,44 @@ func TestTheNewOwnerOfAJobCanGiveItNewCode(t *testing.T) {
 		w.Settle()
 		if i := w.LedgerImage(addCode(w, h, bobs, "fix")); i.Owner != "carol" {
 			t.Errorf("the new code is %+v", i)
+		}
+	})
+}
+
+func TestEverydayWorkListsNoImages(t *testing.T) {
+	apitest.InWorldOf(t, 2, map[string][2]string{"n1": {"1.24", "1.52"}, "n2": {"1.24", "1.52"}}, func(w *apitest.World) {
+		h := w.Hosts[0]
+		time.Sleep(time.Minute)
+		var lists atomic.Int64
+		for _, one := range w.Hosts {
+			one.Twin.RefuseIf(func(r *http.Request) string {
+				if strings.HasSuffix(r.URL.Path, "/images/json") {
+					lists.Add(1)
+				}
+				return ""
+			})
+		}
+
+		h.Load(w.Archive(map[string]string{"base:1": "base"}))
+		code := addCode(w, h, "base:1", "edited")
+		h.Create("job", strings.Replace(apitest.BodyOn("n2"), "busybox", code, 1))
+		h.Want(http.StatusCreated, "", wire.Post, "/commit?container=job&repo=result", "")
+		h.Want(http.StatusCreated, "", wire.Post, "/images/result/tag?repo=kept", "")
+		h.Want(http.StatusOK, "", http.MethodDelete, "/images/result", "")
+		w.Hosts[1].Twin.AddImage("plain:1")
+		time.Sleep(10 * time.Minute)
+
+		info := apitest.Read[struct{ Images int }](w, h.Want(http.StatusOK, "", wire.Get, "/info", ""))
+		if info.Images != 5 {
+			t.Errorf("info counts %d images", info.Images)
+		}
+		if n := lists.Load(); n > 0 {
+			t.Errorf("%d lists of all images", n)
+		}
+		for _, name := range []string{code, "kept:latest", "plain:1"} {
+			if w.LedgerImage(name) == nil || !slices.Contains(w.HostsWithImage(name), "n2") {
+				t.Errorf("the cluster or n2 lacks %s", name)
+			}
 		}
 	})
 }
