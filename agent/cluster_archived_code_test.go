@@ -113,7 +113,7 @@ func TestArchivedCodeComesBackWithItsIDNameAndOwner(t *testing.T) {
 			s.want("the image", must(s.other.docker().ContainerInspect(s.soon(), "train")).Config.Image, s.name)
 		},
 		"backup": func(s *archivedCode) {
-			s.other.mustPost(protocol.FillPath(protocol.PathBackup, "train") + "?now=1")
+			s.other.mustPost(protocol.FillPath(protocol.PathBackup, "train") + "?every=24h&now=1")
 			time.Sleep(time.Minute)
 			s.want("the backup's image", s.other.imageID(s.name), s.id)
 		},

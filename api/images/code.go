@@ -120,8 +120,7 @@ func (a *Images) findArchivedCode(ref string) []*ledger.Placement {
 
 // restoreCode makes a host of these archived members bring their image back into the cluster.
 func (a *Images) restoreCode(ctx context.Context, members []*ledger.Placement) error {
-	first := members[0]
-	err := fmt.Errorf(`it is in the archive of host %s, which does not answer: see "ddocker nodes"`, a.Hosts.Name(first.Node))
+	err := fmt.Errorf(`it is in the archive of host %s, which does not answer: see "ddocker nodes"`, a.Hosts.Name(members[0].Node))
 	isAsked := map[string]bool{}
 	for _, p := range members {
 		if isAsked[p.Node] || !a.Hosts.Answers(p.Node) {
@@ -133,7 +132,7 @@ func (a *Images) restoreCode(ctx context.Context, members []*ledger.Placement) e
 			return a.Cfg.Log.Read(ctx)
 		}
 	}
-	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("image %s is not available: %v", first.Image, err)}
+	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("the image with the code of the job is not available: %v", err)}
 }
 
 // listCodeHosts returns at least one host that has the base and can add a layer to it, this host first.
