@@ -11,6 +11,9 @@ import (
 // QueryUnarchived leaves the archived members out of a list that an agent asks of any host. Engines ignore it.
 const QueryUnarchived = "unarchived"
 
+// ScopeArchive is the scope of an archived member's events for the agent's own client. They say nothing about gaps in the engine's.
+const ScopeArchive = "archive"
+
 // archivedKey is the key of a context's value that says whether lists have the archived members.
 type archivedKey struct{}
 

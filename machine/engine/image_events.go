@@ -60,7 +60,7 @@ func (c *imageCache) noteStreamed(m events.Message) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.noteEvent(m)
-	if c.stream == streamJoined {
+	if c.stream == streamJoined && m.Scope != ScopeArchive {
 		c.LastEvent = max(c.LastEvent, m.TimeNano)
 	}
 }
@@ -143,7 +143,9 @@ func (e *Engine) pastEvents(ctx context.Context, since int64) (past []events.Mes
 	for {
 		select {
 		case m := <-stream:
-			past = append(past, m)
+			if m.Scope != ScopeArchive {
+				past = append(past, m)
+			}
 		case err := <-errs:
 			if errors.Is(err, io.EOF) {
 				return past, nil

@@ -16,6 +16,8 @@ import (
 	timestamp "github.com/docker/docker/api/types/time"
 	"github.com/docker/docker/api/types/versions"
 	"github.com/tidwall/gjson"
+
+	"ddocker/machine/engine"
 )
 
 // Events show neither archiving nor stand-ins. What happens to a member has the events that its container would have had.
@@ -166,6 +168,10 @@ func newEventWriter(c *call, out *io.PipeWriter) func(events.Message) {
 	return func(e events.Message) {
 		if e.TimeNano < since || until > 0 && e.TimeNano > until || !isWanted(e, wanted) {
 			return
+		}
+
+		if !engine.ListsArchived(c.Context()) {
+			e.Scope = engine.ScopeArchive
 		}
 
 		line, err := encode(e)
