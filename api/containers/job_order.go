@@ -141,6 +141,11 @@ func (a *Containers) CheckKeeps(what string, keeps func(*ledger.Ledger) bool) (e
 		if keeps(l) {
 			return
 		}
+		if l.NodeCount() == 0 {
+			err = wire.Refusef(http.StatusConflict, "host %s is still reading the cluster's state: try again in a moment", a.Cfg.Name)
+			return
+		}
+
 		var names []string
 		for _, n := range l.Behind(ledger.Version) {
 			names = append(names, n.Name)

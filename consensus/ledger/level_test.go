@@ -109,7 +109,7 @@ func TestEntriesOfVersion4HaveNoNewFields(t *testing.T) {
 	later = append(later, "Define.Subnets.Chosen", "Define.Confined")                                                                                         // see Command.At
 	later = append(later, "Reserve.Request.Only.Weak", "Reserve.Request.Prefer.Weak", "Move.Beside.Request.Only.Weak", "Move.Beside.Request.Prefer.Weak")     // not in the JSON
 	later = append(append(later, "Configure.Notify"), fields("Configure.Limits", reflect.TypeFor[settings.Limits]())...)                                      // see sinceOfFields
-	later = append(later, "Drain.Move.Due", "Drain.Move.Typed", "Drain.Stay")                                                                                 // see sinceOfFields
+	later = append(later, "Drain.Move.Due", "Drain.Move.Typed", "Drain.Stay", "Drain.Archived")                                                               // see sinceOfFields
 	later = append(later, "Reserve.AutoRemove", "Move.Beside.AutoRemove")                                                                                     // see Command.At; not stored
 	later = append(later, "Reserve.Follow", "Move.Beside.Follow", "Configure.VolumeFollow", "Configure.VolumeBackup")                                         // see sinceOfFields
 	later = append(later, "Reserve.VolumeBackups", "Move.Beside.VolumeBackups", "Undefine.Missing", "Define.BackedUp")                                        // see sinceOfFields

@@ -88,6 +88,15 @@ const (
 	LendEnded Step = "lend.ended" // it cannot, and the directory is still there
 )
 
+// Steps of the holder when it archives an ended member, and uses its archive.
+const (
+	ArchiveLinked  Step = "archive.linked"  // a draft has the member's files
+	ArchiveStored  Step = "archive.stored"  // the member is in the archive, and still in the engine
+	ArchiveRemoved Step = "archive.removed" // it has left the engine, and the ledger does not know
+	ArchiveStandIn Step = "archive.standin" // a stand-in is made for a request
+	ArchiveDropped Step = "archive.dropped" // a member is removed, and its files are still on the disk
+)
+
 // Steps of committing a container to an image.
 const (
 	CommitAsked     Step = "commit.asked"     // entry node: the request is valid, the name is not claimed
@@ -171,15 +180,6 @@ const (
 	VoteYielding  Step = "vote.yielding"  // the leader is about to transfer its leadership
 	VoteYielded   Step = "vote.yielded"   // another node leads
 	VoteLearnt    Step = "vote.learnt"    // any server: the change is in its own log
-)
-
-// Steps of the holder when it archives an ended member, and uses its archive.
-const (
-	ArchiveLinked  Step = "archive.linked"  // a draft has the member's files
-	ArchiveStored  Step = "archive.stored"  // the member is in the archive, and still in the engine
-	ArchiveRemoved Step = "archive.removed" // it has left the engine, and the ledger does not know
-	ArchiveStandIn Step = "archive.standin" // a stand-in is made for a request
-	ArchiveDropped Step = "archive.dropped" // a member is removed, and its files are still on the disk
 )
 
 // Steps of every command in the log.

@@ -204,7 +204,7 @@ func TestVersionsAreAskedAgainOnlyOfAnotherEngine(t *testing.T) {
 				if err != nil || oldest != cfg.MinAPI || newest != cfg.API {
 					t.Errorf("versions are %s to %s, %v, want %s to %s", oldest, newest, err, cfg.MinAPI, cfg.API)
 				}
-				if _, err := e.Images(t.Context()); err != nil {
+				if _, err := e.Containers(t.Context()); err != nil {
 					t.Error(err)
 				}
 			}

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/cli/apiclient"
 	"ddocker/cli/clitest"
 	"ddocker/protocol"
 )
@@ -61,12 +60,12 @@ func TestATerminalFoldsWhatSubmitsLeave(t *testing.T) {
 	}
 }
 
-func TestAListOfJobsMayExceedTheLimitOfAnswers(t *testing.T) {
+func TestAListOfJobsMayExceed64MiB(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.HandleFunc("GET "+protocol.PathJobs, func(w http.ResponseWriter, _ *http.Request) {
 		padding := strings.Repeat(" ", 1<<20)
 		fmt.Fprint(w, "[")
-		for range apiclient.AnswerLimit/len(padding) + 1 {
+		for range 65 {
 			fmt.Fprint(w, `{"Name":"fit"`, padding, "},")
 		}
 		fmt.Fprint(w, `{"Name":"last"}]`)

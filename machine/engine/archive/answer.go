@@ -49,7 +49,7 @@ func (a *Archive) answer(w http.ResponseWriter, c *call) error {
 		return refuse(http.StatusConflict, "container %s is not running", m.id)
 	case "POST /containers/{}/start", "POST /containers/{}/restart":
 		return refuse(http.StatusConflict, `container %[1]s is archived on host %[2]s, and this cluster has no record of it: `+
-			`"ddocker cp" reads its files, and "ddocker commit %[1]s" makes an image of them`, m.Name, a.cfg.Host)
+			`"ddocker cp" reads its files, and "ddocker commit %[1]s IMAGE" makes an image of them`, m.Name, a.cfg.Host)
 	}
 	return errNeedsEngine
 }
