@@ -69,7 +69,7 @@ func TestAnArchivedMemberStillUsesItsVolumesAndImage(t *testing.T) {
 func TestPlainDockerCannotPruneTheVolumesOfAnArchivedMember(t *testing.T) {
 	withTraining(t, 1, func(w *world, h *member, _ string) {
 		h.archiveWithVolumes()
-		w.must(nil, h.inside().archive.GuardVolumes(w.soon()))
+		w.must(nil, h.inside().archive.RenewGuards(w.soon()))
 		time.Sleep(2 * time.Minute)
 		if pruned := must(h.engine().VolumesPrune(w.soon(), filters.NewArgs(filters.Arg("all", "true")))); len(pruned.VolumesDeleted) == 0 {
 			t.Error("the engine has pruned nothing")

@@ -28,8 +28,9 @@ func (a *agent) buildEngine() (err error) {
 	throughArchive := func(direct http.RoundTripper) http.RoundTripper {
 		a.archive = archive.New(archive.Config{
 			Host: a.Cfg.Name, Disks: cmp.Or[files.Disks](a.Cfg.Disks, own), Crash: a.Cfg.Crash, Logger: a.Cfg.Logger,
-			Dir:     func(ctx context.Context) (string, error) { return a.files.ArchiveDir(ctx) },
-			Reserve: func(ctx context.Context, r disk.Request) (*disk.Claim, error) { return a.room.Reserve(ctx, r) },
+			Dir:        func(ctx context.Context) (string, error) { return a.files.ArchiveDir(ctx) },
+			EmptyImage: func(ctx context.Context) (string, error) { return a.engine.EmptyImage(ctx) },
+			Reserve:    func(ctx context.Context, r disk.Request) (*disk.Claim, error) { return a.room.Reserve(ctx, r) },
 			RestoreImage: func(ctx context.Context, code, id string) (string, error) {
 				return a.node.Images.RestoreImage(ctx, code, id)
 			},

@@ -54,7 +54,7 @@ func New(cfg fleet.Config) *API {
 	a := &API{Fleet: f, GPUs: &gpus.GPUs{Fleet: f}, Streams: &streams.Streams{Fleet: f}, Objects: &objects.Objects{Fleet: f}}
 	a.Images = images.New(f, a.Objects)
 	a.Containers = containers.New(f, a.GPUs, a.Images, a.Objects)
-	a.Moves = moves.New(f, a.Containers, a.Objects)
+	a.Moves = moves.New(f, a.Containers, a.Objects, a.Images)
 	a.Volumes = &volumes.Volumes{Fleet: f, Objects: a.Objects, Containers: a.Containers}
 	a.Datasets = &datasets.Datasets{Fleet: f, Containers: a.Containers, Objects: a.Objects}
 	a.Follow = &follow.Guide{Fleet: f, Moves: a.Moves}

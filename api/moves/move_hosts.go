@@ -17,6 +17,7 @@ import (
 	"ddocker/api/request"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/files"
 	"ddocker/sched"
@@ -157,13 +158,22 @@ func (m *planner) restrictHosts(ctx context.Context) error {
 	return m.requireProcessor(ctx)
 }
 
-// inspectImage asks the source about the container's image. For archived code the base answers, so a plan restores nothing.
+// inspectImage asks the source about the container's image. For archived code the base answers, so a plan restores the
+// code only if plain docker has pruned the base.
 func (m *planner) inspectImage(ctx context.Context) ([]byte, error) {
-	id := m.inspection.Image
+	path := "/images/" + m.inspection.Image + "/json"
 	if m.p.HasArchivedCode() {
-		id = m.p.Archive.Base
+		path = "/images/" + m.p.Archive.Base + "/json"
 	}
-	return m.askSource(ctx, "/images/"+id+"/json")
+
+	image, err := m.askSource(ctx, path)
+	if isPruned := isMissing(err) && m.p.HasArchivedCode(); !isPruned {
+		return image, err
+	}
+	if err := m.images.CopyImageFor(ctx, m.p.Node, m.p.ImageID, m.p.Image, disk.ForCode); err != nil {
+		return nil, err
+	}
+	return m.askSource(ctx, path)
 }
 
 // requireProcessor rules out the hosts whose processors are neither the source's nor the image's.

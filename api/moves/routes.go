@@ -3,6 +3,7 @@ package moves
 import (
 	"ddocker/api/containers"
 	"ddocker/api/fleet"
+	"ddocker/api/images"
 	"ddocker/api/objects"
 	"ddocker/api/wire"
 	"ddocker/protocol"
@@ -13,11 +14,12 @@ type Moves struct {
 	*fleet.Fleet
 	containers *containers.Containers
 	objects    *objects.Objects
+	images     *images.Images
 }
 
 // New returns a Moves that chooses hosts by the same rules as the creates of c.
-func New(f *fleet.Fleet, c *containers.Containers, o *objects.Objects) *Moves {
-	return &Moves{Fleet: f, containers: c, objects: o}
+func New(f *fleet.Fleet, c *containers.Containers, o *objects.Objects, i *images.Images) *Moves {
+	return &Moves{Fleet: f, containers: c, objects: o, images: i}
 }
 
 // Routes returns the routes of moves and backups.

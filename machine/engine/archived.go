@@ -28,6 +28,15 @@ func ListsArchived(ctx context.Context) bool {
 	return lists || !isSet
 }
 
+// EmptyImage returns the ID of a new image like that of a trial. [Engine.SweepTrials] removes it once no container has it.
+func (e *Engine) EmptyImage(ctx context.Context) (id string, err error) {
+	c, err := e.docker(ctx)
+	if err != nil {
+		return "", err
+	}
+	return e.emptyImage(ctx, c)
+}
+
 // ownTransport marks the requests of an [Engine]'s own client.
 type ownTransport struct{ next http.RoundTripper }
 

@@ -52,7 +52,7 @@ func (n *Runners) ArchiveLoop(ctx context.Context) {
 
 	for n.Cfg.Archive != nil && clock.Tick(ctx, every) {
 		a.sweep(ctx)
-		a.guardVolumes(ctx)
+		a.renewGuards(ctx)
 
 		before := a.setbacks
 		a.setbacks = map[string]setback{}
@@ -75,7 +75,7 @@ func (n *Runners) listDueForArchive() []*ledger.Placement {
 // ChooseForArchive returns which of a host's ended members leave its engine, oldest first. IsBegun reports whether a
 // container is in the archive already, although the ledger does not know that.
 //
-// The last member with a volume or an image stays, so that plain docker does not prune these. Code is archived, too.
+// The last member with an image stays, so that plain docker does not prune that. Code is archived, too.
 func ChooseForArchive(ended []*ledger.Placement, isBegun func(container string) bool, isCodeDoubled func(*ledger.Placement) bool) (due []*ledger.Placement) {
 	slices.SortFunc(ended, func(a, b *ledger.Placement) int {
 		return cmp.Or(endedAt(b).Compare(endedAt(a)), cmp.Compare(a.ID, b.ID))
@@ -83,19 +83,12 @@ func ChooseForArchive(ended []*ledger.Placement, isBegun func(container string) 
 
 	isHeld := map[string]bool{}
 	for i, p := range ended {
-		needs := slices.Clone(p.Volumes)
-		if !ledger.IsCodeName(p.Image) {
-			needs = append(needs, p.ImageID)
-		}
-		isLastUser := slices.ContainsFunc(needs, func(name string) bool { return !isHeld[name] })
+		isLastUser := !ledger.IsCodeName(p.Image) && !isHeld[p.ImageID]
 		isRecent := i < KeptMembers && !isCodeDoubled(p)
 		if stays := isRecent || isLastUser; !stays || isBegun(p.Container) {
 			due = append(due, p)
-			continue
-		}
-
-		for _, name := range needs {
-			isHeld[name] = true
+		} else {
+			isHeld[p.ImageID] = true
 		}
 	}
 
@@ -160,7 +153,12 @@ func (n *Runners) archive(ctx context.Context, p *ledger.Placement) error {
 		return archive.ErrInUse
 	}
 
-	if err := n.Cfg.Archive.Put(ctx, id, archive.Image{ID: p.ImageID, Base: base, Code: code}); err != nil {
+	if !n.Cfg.ArchivesAll {
+		if err := n.Cfg.Archive.Guard(ctx, l.Placement.Volumes...); err != nil {
+			return err
+		}
+	}
+	if err := n.Cfg.Archive.Put(ctx, id, archive.Image{ID: p.ImageID, Code: code}); err != nil {
 		return err
 	}
 	n.Creator.ForgetDevices(id)
@@ -189,14 +187,14 @@ func (a *archiver) sweep(ctx context.Context) {
 	a.swept, a.garbage = time.Now(), garbage
 }
 
-func (n *Runners) guardVolumes(ctx context.Context) {
+func (n *Runners) renewGuards(ctx context.Context) {
 	if n.Cfg.ArchivesAll {
 		return
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
 	defer cancel()
-	if err := n.Cfg.Archive.GuardVolumes(ctx); err != nil {
+	if err := n.Cfg.Archive.RenewGuards(ctx); err != nil {
 		n.Log.Debug("volumes of archived members not guarded yet", "err", err)
 	}
 }

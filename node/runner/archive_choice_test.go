@@ -12,8 +12,6 @@ import (
 func TestTheLastMembersAndLastUsersStayInTheEngine(t *testing.T) {
 	const code = "code.ddocker/kim:0123456789abcdef"
 	ended := []*ledger.Placement{
-		{Container: "first with the volume", Image: code, Volumes: []string{"runs"}},
-		{Container: "last with the volume", Image: code, Volumes: []string{"runs"}},
 		{Container: "first with the image", Image: "torch", ImageID: "torch"},
 		{Container: "last with the image", Image: "torch", ImageID: "torch"},
 		{Container: "only one with its code", Image: code, ImageID: "other"},
@@ -27,10 +25,12 @@ func TestTheLastMembersAndLastUsersStayInTheEngine(t *testing.T) {
 	}
 
 	var got []string
-	for _, p := range ChooseForArchive(ended, func(id string) bool { return id == "half archived" }) {
+	isBegun := func(id string) bool { return id == "half archived" }
+	isCodeDoubled := func(p *ledger.Placement) bool { return p.Container == "3" }
+	for _, p := range ChooseForArchive(ended, isBegun, isCodeDoubled) {
 		got = append(got, p.Container)
 	}
-	if want := []string{"first with the volume", "first with the image", "only one with its code", "half archived"}; !slices.Equal(got, want) {
+	if want := []string{"first with the image", "only one with its code", "half archived", "3"}; !slices.Equal(got, want) {
 		t.Errorf("archived are %q, want %q", got, want)
 	}
 }

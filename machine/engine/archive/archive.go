@@ -35,6 +35,8 @@ type Config struct {
 	Dir func(context.Context) (string, error)
 	// Disks has the files of the engine's own containers.
 	Disks files.Disks
+	// EmptyImage returns the ID of a new image that the cluster hides, and removes once it is unused.
+	EmptyImage func(context.Context) (string, error)
 	// Reserve is that of the host's [disk.Room].
 	Reserve func(context.Context, disk.Request) (*disk.Claim, error)
 	// RestoreImage makes the engine have a member's image, and returns its reference.
@@ -49,8 +51,9 @@ type Archive struct {
 	engine http.RoundTripper
 	turns  keyed.Locks // by member, and turnOfIndex
 	events journal
-	// isGuarded says that no container was removed since [Archive.GuardVolumes] has looked.
-	isGuarded atomic.Bool
+	// isGuarded says that no container was removed since [Archive.RenewGuards] has looked.
+	isGuarded  atomic.Bool
+	guardImage string // belongs to [Archive.Guard]
 
 	mu       sync.Mutex // guards what follows
 	dir      string     // "" until it is known

@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
+	"os"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
@@ -12,70 +14,78 @@ import (
 	"ddocker/machine/engine"
 )
 
-// Plain docker prunes a volume that only members use. So when the last container of such a volume has been removed, one of the
-// members gets a guard: a stand-in without files, which mounts the member's volumes and stays as long as the member.
+// Plain docker would prune a named volume that only members use. So the volume has a guard for as long as they do: a hidden,
+// empty container that mounts it.
 
-func guardOf(id string) string { return standInPrefix + "guard-" + id }
+const guardPrefix = standInPrefix + "guard-"
 
-// GuardVolumes creates the guards that are missing. It does nothing unless a container was removed since the last call.
-func (a *Archive) GuardVolumes(ctx context.Context) error {
+// Guard gives volumes their guards, before a container that mounts them is archived. It must not run beside
+// [Archive.RenewGuards] or [Archive.Sweep].
+func (a *Archive) Guard(ctx context.Context, volumes ...string) error {
+	for _, name := range volumes {
+		if err := a.guard(ctx, name); err != nil {
+			return fmt.Errorf("guard volume %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+func (a *Archive) guard(ctx context.Context, volume string) error {
+	if engine.AnonymousName.MatchString(volume) { // its member has links to the files
+		return nil
+	}
+	dir, err := a.cfg.Disks.VolumeDir(ctx, volume)
+	if _, elsewhere := os.Stat(dir); err != nil || elsewhere != nil {
+		return err
+	}
+	if _, err := a.inspectInEngine(ctx, guardPrefix+volume, ""); !isNotFound(err) {
+		return err
+	}
+
+	if a.guardImage == "" || isNotFound(a.ask(ctx, http.MethodGet, "/images/"+a.guardImage+"/json", nil, nil)) {
+		if a.guardImage, err = a.cfg.EmptyImage(ctx); err != nil {
+			return err
+		}
+	}
+	point := container.MountPoint{Type: mount.TypeVolume, Name: volume, Destination: "/volume"}
+	body, err := json.Marshal(container.CreateRequest{
+		Config:     &container.Config{Image: a.guardImage, Cmd: []string{"none"}},
+		HostConfig: &container.HostConfig{NetworkMode: "none", Mounts: []mount.Mount{mountOf(point, nil)}},
+	})
+	if err != nil {
+		return err
+	}
+	return a.ask(ctx, http.MethodPost, "/containers/create?name="+guardPrefix+volume, body, nil)
+}
+
+// RenewGuards replaces the guards that plain docker has removed. It does nothing unless a container was removed since the last call.
+func (a *Archive) RenewGuards(ctx context.Context) error {
 	if isEmpty, err := a.isEmpty(ctx); isEmpty || err != nil || a.isGuarded.Swap(true) {
 		return err
 	}
 
 	unused, err := a.listUnusedVolumes(ctx)
+	for _, v := range unused {
+		if a.countUses("volume", v.Name) > 0 {
+			err = errors.Join(err, a.Guard(ctx, v.Name))
+		}
+	}
 	if err != nil {
 		a.isGuarded.Store(false)
-		return err
-	}
-	for _, v := range unused {
-		if a.countUses("volume", v.Name) > 0 && a.needsGuard(ctx, v.Name) {
-			err = errors.Join(err, a.guard(ctx, v.Name))
-		}
 	}
 	return err
 }
 
-// needsGuard reports whether a volume has files on this host that no member has links to.
-func (a *Archive) needsGuard(ctx context.Context, volume string) bool {
-	if engine.AnonymousName.MatchString(volume) {
-		return false
-	}
-	dir, err := a.cfg.Disks.VolumeDir(ctx, volume)
-	return err == nil && hasFiles(dir)
-}
-
-// guard gives the newest user of a volume a guard.
-func (a *Archive) guard(ctx context.Context, volume string) error {
-	users, err := a.findUsers(ctx, "volume", volume)
-	if len(users) == 0 {
-		return err
-	}
-	m, done, err := a.take(ctx, users[0].id)
-	if err != nil {
-		return err
-	}
-	defer done()
-
-	image, missing := a.cfg.RestoreImage(ctx, "", m.Image.Base)
-	row, err := m.summary()
-	if err := errors.Join(missing, err); err != nil {
-		return err
+// removeGuards frees the volumes of which a removed member was the last user.
+func (a *Archive) removeGuards(ctx context.Context, removed *member) {
+	row, err := removed.summary()
+	if err != nil || len(row.Mounts) == 0 || a.completeIndex(ctx) != nil {
+		return // a sweep removes them
 	}
 
-	host := &container.HostConfig{NetworkMode: "none", Tmpfs: map[string]string{}}
 	for _, point := range row.Mounts {
-		if point.Type == mount.TypeVolume && a.needsGuard(ctx, point.Name) {
-			host.Mounts = append(host.Mounts, mountOf(point, nil))
-		} else {
-			host.Tmpfs[point.Destination] = "" // or the engine may make a new volume
+		if point.Type == mount.TypeVolume && !a.mayUse("volume", point.Name) {
+			a.removeStandIn(ctx, guardPrefix+point.Name)
 		}
 	}
-	body, err := json.Marshal(container.CreateRequest{Config: &container.Config{Image: image, Cmd: []string{"none"}}, HostConfig: host})
-	if err != nil {
-		return err
-	}
-
-	a.removeStandIn(ctx, guardOf(m.id)) // it lacks this volume
-	return a.ask(ctx, http.MethodPost, "/containers/create?name="+guardOf(m.id), body, nil)
 }

@@ -190,7 +190,10 @@ func (a *Archive) countUses(kind, value string) int {
 	return a.index.uses[termOf(kind, value)]
 }
 
-// UsesCode reports whether a member needs this code, or may do so because its record is unread or damaged.
-func (a *Archive) UsesCode(code string) bool {
-	return a.path() == "" || len(a.listUnread()) > 0 || a.countUses(termCode, code) > 0
+// UsesCode reports whether a member may need this code.
+func (a *Archive) UsesCode(code string) bool { return a.mayUse(termCode, code) }
+
+// mayUse is also true while a record is unread or damaged.
+func (a *Archive) mayUse(kind, value string) bool {
+	return a.path() == "" || len(a.listUnread()) > 0 || a.countUses(kind, value) > 0
 }

@@ -38,9 +38,8 @@ var wholeID = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
 // Image says how a member gets its image back.
 type Image struct {
-	// ID is the cluster's. Base is that of the image that stays in the engine.
-	ID   string `json:"id"`
-	Base string `json:"base"`
+	// ID is the cluster's.
+	ID string `json:"id"`
 	// Code names the directory with the member's submitted code, if it has any.
 	Code string `json:"code,omitempty"`
 }

@@ -32,7 +32,7 @@ func (a *Archive) remove(w http.ResponseWriter, c *call) error {
 	if err := a.drop(ctx, c.member.id); err != nil {
 		return err
 	}
-	a.removeStandIn(ctx, guardOf(c.member.id))
+	a.removeGuards(ctx, c.member)
 	for _, v := range anonymous {
 		if !c.flag("v") || a.checkVolumeUnused(ctx, v.Name) != nil {
 			continue

@@ -19,6 +19,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"ddocker/internal/crash"
+	"ddocker/machine/engine"
 	"ddocker/machine/files/tree"
 )
 
@@ -182,6 +183,9 @@ func (a *Archive) makeStandIn(ctx context.Context, m *member, ref string, with e
 	}
 	if err != nil {
 		s.remove()
+		if engine.LacksSpace(err.Error()) {
+			err = fmt.Errorf(`%w: this needs a little free space, so stop what is still writing: see "ddocker system df -v"`, err)
+		}
 		return nil, refuse(http.StatusInternalServerError, "open the archived container %s: %v", m.Name, err) // a 404 would mean the member
 	}
 	return s, nil
@@ -227,10 +231,13 @@ func (a *Archive) noteStandIn(name string) {
 }
 
 func (a *Archive) isStandInUsed(name string) bool {
+	if volume, isGuard := strings.CutPrefix(name, guardPrefix); isGuard {
+		return a.mayUse("volume", volume)
+	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	_, isGuard := a.index.members[strings.TrimPrefix(name, guardOf(""))]
-	return a.standIns[name] || isGuard
+	return a.standIns[name]
 }
 
 // standInBody returns the create of a stand-in. It has the member's configuration, which a commit copies, and the limits that

@@ -135,6 +135,10 @@ func (a *Archive) completeUsage(c *call, usage []byte) ([]byte, error) {
 		changes["Containers"] = json.RawMessage(rows)
 	}
 
+	isListed := map[string]bool{}
+	for _, name := range gjson.GetBytes(usage, "Containers.#.Names.0").Array() {
+		isListed[name.Str] = true
+	}
 	for _, of := range []struct{ list, kind, key, count string }{
 		{"Volumes", "volume", "Name", "UsageData.RefCount"},
 		{"Images", termImage, "Id", "Containers"},
@@ -142,6 +146,9 @@ func (a *Archive) completeUsage(c *call, usage []byte) ([]byte, error) {
 		var rows [][]byte
 		for _, row := range gjson.GetBytes(usage, of.list).Array() {
 			users := row.Get(of.count).Int() + int64(a.countUses(of.kind, row.Get(of.key).Str))
+			if isListed["/"+guardPrefix+row.Get(of.key).Str] {
+				users--
+			}
 			text, err := fields{of.count: users}.applyTo([]byte(row.Raw))
 			if err != nil {
 				return nil, err
