@@ -40,7 +40,7 @@ func (a *agent) buildEngine() (err error) {
 
 	a.engine, err = engine.New(engine.Config{
 		Host: a.Cfg.DockerHost, Dial: a.Cfg.DialEngine, CPUTime: a.Cfg.CPUTime, Freeze: a.Cfg.Freeze, Logger: a.Cfg.Logger,
-		ImageCache: filepath.Join(a.Cfg.DataDir, dirImages, "engine-list"),
+		ImageCache: filepath.Join(a.Cfg.DataDir, membership.FileImageCache),
 		MakeRoom:   func(ctx context.Context) { a.files.MakeRoom(ctx) }, Archive: throughArchive,
 	})
 	own.Engine = a.engine

@@ -77,6 +77,9 @@ func TestAPlanNeedsTheRightOfItsRequest(t *testing.T) {
 				continue
 			}
 			path := protocol.FillPath(row.Path, "diary")
+			if path == row.Path { // a prune names its things in the query
+				path += "?name=carol/diary"
+			}
 			refusal := w.Hosts[0].Ask(row.Method, path, "")
 			if got := askPlan(w, refusal.Status, row.Method, path); refusal.Status < http.StatusBadRequest || got.Body != refusal.Body {
 				t.Errorf("%s %s answers %s, and its plan %s", row.Method, path, refusal.Body, got.Body)

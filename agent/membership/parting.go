@@ -174,6 +174,9 @@ func hashToken(token string) string {
 // filePlaces has the last known directories of the stages, which only an agent needs.
 const filePlaces = "stages.json"
 
+// FileImageCache has the engine's images, so that the next agent need not list them.
+const FileImageCache = "engine-images.json"
+
 // wipe deletes everything that made the machine a node: its identity, the cluster's keys, the log,
 // and what it knew of the other nodes.
 func wipe(dir string, point crash.Point) error {
@@ -181,7 +184,7 @@ func wipe(dir string, point crash.Point) error {
 	for _, path := range next {
 		failed = errors.Join(failed, os.Remove(path))
 	}
-	for _, name := range []string{link.TLSDir, fileKey, FileCAKey, fileSecrets, FileJoined, FileLeaving, fileFounding, link.PeersFile, DirNoRules, DirExecs, FileMeshKey, FileNetworks, FileStops, FileNotices, filePlaces, DirRaft} {
+	for _, name := range []string{link.TLSDir, fileKey, FileCAKey, fileSecrets, FileJoined, FileLeaving, fileFounding, link.PeersFile, DirNoRules, DirExecs, FileMeshKey, FileNetworks, FileStops, FileNotices, filePlaces, FileImageCache, DirRaft} {
 		failed = errors.Join(failed, os.RemoveAll(filepath.Join(dir, name)))
 		point.At(crash.LeaveWiping)
 	}
