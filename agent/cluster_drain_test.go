@@ -13,6 +13,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
+	"ddocker/node/runner"
 	"ddocker/protocol"
 )
 
@@ -148,7 +149,7 @@ func TestADrainMovesFewMembersOfASweepAtATimeAndTellsOnce(t *testing.T) {
 	inCluster(t, 2, func(t *testing.T, w *world) {
 		by, from := w.hosts[0], w.hosts[1]
 		var moved []string
-		for i := 10; i < 22; i++ {
+		for i := 10; i < 10+runner.KeptMembers; i++ {
 			name := fmt.Sprint("lr-", i)
 			if _, err := by.create(w.soon(), wanted{name: name, on: from.name, labels: fmt.Sprintf("%s=lr&%s=%d", protocol.LabelJob, protocol.LabelJobIndex, i)}); err != nil {
 				t.Fatal(err)
