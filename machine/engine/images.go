@@ -42,6 +42,7 @@ func recordOf(in image.InspectResponse) imageRecord {
 	if in.Config != nil {
 		labels = in.Config.Labels
 	}
+	//lint:ignore SA1019 engines still report the parents of built images, which change without an event
 	return newImageRecord(Image{ID: in.ID, Refs: slices.Concat(in.RepoTags, in.RepoDigests), Size: in.Size}, in.Parent, labels)
 }
 
