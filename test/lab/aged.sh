@@ -63,7 +63,7 @@ submit_in_turn() {
 add_edited_jobs() {
   local total=$1 existing
   [ "$total" -gt 0 ] || return 0
-  existing=" $(aged_jobs | tr -d '\n')"
+  existing=" $(aged_jobs | tr '\n' ' ')"
 
   (
     enter_project 1
