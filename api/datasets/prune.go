@@ -106,7 +106,7 @@ func (r *pruneRule) plan(l *ledger.Ledger, isCandidate func(*ledger.Dataset) boo
 	return plan
 }
 
-// findNeeds returns a function that says who needs a version, or "" if nobody does.
+// findNeeds returns a function that says what needs a version, or "" if the version is unused.
 func (r *pruneRule) findNeeds(l *ledger.Ledger) func(*ledger.Dataset) string {
 	awaiting, mayReturn := l.Awaiting(), map[string]bool{}
 	for _, gone := range slices.Concat(l.Records(ledger.Lost), l.LastCopies()) {

@@ -11,7 +11,7 @@ import (
 // maxReread is how many of the remembered copies [Store.Recall] reads again.
 const maxReread = 200
 
-// catalog remembers what was last read of each copy, because a host may have thousands. It is only a hint: whoever relies on
+// catalog remembers what was last read of each copy, because a host may have thousands. It is only a hint: a caller that relies on
 // a copy checks it.
 type catalog struct {
 	mu     sync.Mutex

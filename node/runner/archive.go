@@ -119,7 +119,7 @@ func (a *archiver) try(ctx context.Context, p *ledger.Placement, last setback) {
 		pause := min(2*max(last.pause, ArchiveEvery), longestArchivePause)
 		a.setbacks[p.Container] = setback{time.Now().Add(pause), pause}
 		if last.pause == 0 && ctx.Err() == nil {
-			a.Log.Info("an ended member stays a container for now", "container", p.Name, "err", err)
+			a.Log.Info("could not archive an ended member, retrying later", "container", p.Name, "err", err)
 		}
 	}
 

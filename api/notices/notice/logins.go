@@ -10,7 +10,7 @@ import (
 )
 
 // ListExpiringLogins tells users of their logins that end soon. Administrators are told of everybody's login files, because only
-// they can renew those, and nobody reads the notices of a program such as Prometheus.
+// they can renew those, and a program such as Prometheus reads no notices.
 func ListExpiringLogins(l *ledger.Ledger, r Reader, now time.Time) (list []Notice) {
 	for _, u := range l.Users() {
 		for _, k := range u.ExpiringLogins(now, r.Key) {

@@ -15,7 +15,7 @@ import (
 )
 
 // Equal submits without --name share a series of names. A job that lacks members may be an interrupted submit's, or one that is
-// being submitted, and nobody can tell which. So several submits may fill the same job. Each creates the last member last,
+// being submitted, and both cases look alike. So several submits may fill the same job. Each creates the last member last,
 // and the job is that of the submit whose create succeeds. The others go on to the next name, so each ends with a job of its own.
 
 // errOvertaken says that the job is another submit's.
