@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
@@ -135,6 +136,7 @@ func TestADispatchedContainerIsQueuedAgainIfItsVolumeDoesNotCome(t *testing.T) {
 		resume := w.Hosts[0].PauseAt(crash.TransferCopied)
 		h.Want(http.StatusNoContent, "", wire.Post, protocol.FillPath(protocol.PathQueueJoin, "nb"), "")
 		call := func() {
+			synctest.Wait() // the host's own round of this second must not fall between the two commands
 			id := w.Placement("nb").ID
 			w.Propose(ledger.Command{AllowFollow: &ledger.AllowFollow{Placements: []string{id}}})
 			w.Propose(ledger.Command{Dispatch: &ledger.Dispatch{Placement: id, Candidates: []string{"id-n1"}}})
