@@ -211,7 +211,7 @@ func (e plainEngine) makeStack() (id string, s layers.Stack) {
 	id = e.run(container.Config{Image: "stack:1", WorkingDir: "/workspace", Volumes: map[string]struct{}{"/mnt/data": {}}}, container.LogConfig{}, `
 		busybox --install -s /bin; rm -r gone old /srv /opt/a; mkdir old out /srv /links; echo more | tee -a edited out/a old/b /tmp/a /opt/c /etc/a
 		cd /links; ln -s /workspace/out absolute; ln -s ../../../workspace/link up; ln -s no/where broken; ln -s loop loop
-		ln -s /opt/b base; ln -s /mnt/data mount; grep ' / ' /proc/mounts`)
+		ln -s /opt/b base; ln -s /mnt/data mount; cp -a /workspace/lib absolute /mnt/data; grep ' / ' /proc/mounts`)
 	_, mount := e.ask(http.MethodGet, "/containers/"+id+"/logs?stdout=1")
 	dirs := regexp.MustCompile(`lowerdir=([^,]+),upperdir=([^,]+)`).FindStringSubmatch(string(mount))
 	if dirs == nil {
@@ -219,6 +219,9 @@ func (e plainEngine) makeStack() (id string, s layers.Stack) {
 	}
 
 	s = layers.Stack{Upper: dirs[2], Code: filepath.Join(e.t.TempDir(), "code"), Mounts: []string{"/mnt/data"}}
+	in, err := e.ContainerInspect(ctx, id)
+	e.must(err)
+	s.Volumes = map[string]string{"/mnt/data": in.Mounts[0].Source}
 	e.must(os.WriteFile(s.Code, []byte(code), 0o600), specimen.Build(s.Upper+"/specimen"))
 	e.must(os.Truncate(s.Upper+"/specimen/sparse", 1<<20))                                               // a tar would have gigabytes of zeros
 	s.Shared, err = layers.FindShared(s.Upper, s.Code, slices.Delete(strings.Split(dirs[1], ":"), 1, 2)) // the init layer is first
@@ -230,7 +233,8 @@ func (e plainEngine) compareFiles() {
 	id, stack := e.makeStack()
 	paths := strings.Fields(`/workspace /workspace/ /workspace/. workspace/out /workspace/out/a /workspace/lib /workspace/lib.py
 		/workspace/gone /workspace/hidden /workspace/old/a /workspace/out/*.txt /workspace/link /workspace/link/ /workspace/link/a
-		/specimen /tmp /specimen/fifo /specimen/socket /srv /srv/a /opt/a /opt/c /links /links/absolute /links/absolute/. /links/up /links/broken`)
+		/specimen /tmp /specimen/fifo /specimen/socket /srv /srv/a /opt/a /opt/c /links /links/absolute /links/absolute/. /links/up /links/broken
+		/mnt/data /mnt/data/lib/a /mnt/data/none /mnt/data/absolute /mnt/data/absolute/a /links/mount/`)
 	if e.isNewest {
 		paths = append(paths, "", "/tmp/a/", "/tmp/a/b", "/links/loop/a", "/links/broken/", "/links/up/../out", "/../tmp/./", "/tmp/\x00",
 			"/tmp/"+strings.Repeat("n", 256))
@@ -253,7 +257,7 @@ func (e plainEngine) compareFiles() {
 
 	for want, paths := range map[error]string{
 		layers.ErrNeedsBase:  "/opt /opt/b /none /links/base",
-		layers.ErrNeedsMount: "/ /mnt /mnt/data/a /links/mount/ /etc/hosts",
+		layers.ErrNeedsMount: "/ /mnt /etc/hosts",
 	} {
 		for at := range strings.FieldsSeq(paths) {
 			e.same(at, stack.Serve(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/?path="+at, nil), id), want)

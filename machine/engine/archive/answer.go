@@ -54,7 +54,7 @@ func (a *Archive) answer(w http.ResponseWriter, c *call) error {
 	return errNeedsEngine
 }
 
-// download sends a member's own files and code. It leaves the rest to the engine, as long as any host has the image.
+// download sends a member's own files, code and volumes. It leaves the rest to the engine, as long as any host has the image.
 func (a *Archive) download(w http.ResponseWriter, c *call) error {
 	m := c.member
 	row, err := m.summary()
@@ -79,6 +79,11 @@ func (a *Archive) download(w http.ResponseWriter, c *call) error {
 	err = layers.ErrNeedsBase
 	if m.Shared != nil {
 		err = stack.Serve(w, c.Request, m.id)
+	}
+	if errors.Is(err, layers.ErrNeedsMount) {
+		if stack.Volumes, err = a.findReadableVolumes(c.Context(), m.id); err == nil {
+			err = stack.Serve(w, c.Request, m.id)
+		}
 	}
 	if needsEngine(err) {
 		_, missing := a.cfg.RestoreImage(c.Context(), m.Image.Code, m.Image.ID)

@@ -1,7 +1,9 @@
 package archive
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -79,6 +81,39 @@ func (a *Archive) findVolumeDirs(ctx context.Context, m *member, paths []string)
 			return nil, err
 		}
 		dirs[at] = v.Dir
+	}
+	return dirs, nil
+}
+
+// findReadableVolumes returns the directories of the plain, whole volumes that a member mounts, by their mount points.
+func (a *Archive) findReadableVolumes(ctx context.Context, id string) (map[string]string, error) {
+	m, done, err := a.take(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+
+	inspection, err := m.inspect("", false)
+	if err != nil {
+		return nil, err
+	}
+	var in container.InspectResponse
+	if err := cmp.Or(json.Unmarshal(inspection, &in), a.restoreVolumes(ctx, m)); err != nil {
+		return nil, err
+	}
+
+	dirs := map[string]string{}
+	for _, point := range in.Mounts {
+		if asked := mountOf(point, in.HostConfig.Mounts); asked.Type != mount.TypeVolume || asked.VolumeOptions.Subpath != "" {
+			continue
+		}
+		dir, err := a.cfg.Disks.VolumeDir(ctx, point.Name)
+		if err != nil {
+			return nil, err
+		}
+		if hasFiles(dir) || isEmptyDir(dir) {
+			dirs[point.Destination] = dir
+		}
 	}
 	return dirs, nil
 }

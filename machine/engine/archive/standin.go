@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -289,7 +290,7 @@ func addMounts(host *container.HostConfig, in *container.InspectResponse) {
 // mountOf returns the request for a mount that a container has. Asked are those of its create, which may have more options.
 func mountOf(point container.MountPoint, asked []mount.Mount) mount.Mount {
 	m := mount.Mount{Type: point.Type, Source: point.Source, Target: point.Destination, ReadOnly: !point.RW}
-	if i := slices.IndexFunc(asked, func(m mount.Mount) bool { return m.Target == point.Destination }); i >= 0 {
+	if i := slices.IndexFunc(asked, func(m mount.Mount) bool { return path.Clean(m.Target) == point.Destination }); i >= 0 {
 		m = asked[i]
 	}
 

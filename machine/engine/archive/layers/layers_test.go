@@ -128,6 +128,36 @@ func TestAnswersWithAndWithoutTheBase(t *testing.T) {
 	expect(t, Stack{Upper: makeLayer(t, "etc/hosts")}, map[string]any{"etc/hosts": ErrNeedsMount})
 }
 
+func TestVolumesAreReadWithoutAnEngine(t *testing.T) {
+	volume := makeLayer(t, "a sub/b own>/w/a host>../../../../../../etc")
+	s := Stack{
+		Upper:   makeLayer(t, "w/a w/out/covered w/outer outer/ link>w/out"),
+		Code:    makeCode(t, "w/out/covered2", "code"),
+		Shared:  []string{"/", "/w/out"},
+		Mounts:  []string{"/w/out", "/in-base", "/outer", "/outer/inner"},
+		Volumes: map[string]string{"/w/out": volume, "/in-base": volume, "/outer": volume},
+	}
+	expect(t, s, map[string]any{
+		"w/out/sub": "sub/ sub/b=upper", "link/a": "a=upper", "in-base/a": "a=upper", "w/outer": "outer=upper", "w/out/../a": "a=upper",
+		"w/out/covered": 404, "w/out/covered2": 404, "w/out/host/passwd": ErrNeedsBase, "w": ErrNeedsMount, "outer/a": ErrNeedsMount,
+	})
+}
+
+func TestAFileThatBecomesAPipeIsNotOpened(t *testing.T) {
+	dir := makeLayer(t, "a")
+	o, err := openOverlay(dir, "")
+	must(t, err)
+	defer o.close()
+	f, _, err := o.lookup(o.root, "a")
+	must(t, err)
+
+	must(t, os.Remove(dir+"/a"))
+	must(t, unix.Mkfifo(dir+"/a", 0o600))
+	if _, err := o.open(f); err == nil {
+		t.Error("the pipe was opened")
+	}
+}
+
 func TestLostFilesAreFailures(t *testing.T) {
 	s := Stack{Upper: makeLayer(t, "w/a"), Code: makeCode(t, "w/b", "code")}
 	expectFailure := func(why string) {

@@ -28,6 +28,8 @@ type overlay struct {
 	code  *os.File                  // nil without code
 	index func() (*codeFile, error) // loads the code's index when it is first needed
 	root  *file
+	// volumes are the mounts that can be read, by their mount points. None has a mount within.
+	volumes map[string]*os.Root
 }
 
 // file is a file of any type as the container sees it.
@@ -71,12 +73,49 @@ func openOverlay(upper, code string) (o *overlay, err error) {
 func (o *overlay) close() {
 	o.upper.Close()
 	o.code.Close() // harmless for nil
+	for _, volume := range o.volumes {
+		volume.Close()
+	}
+}
+
+// locate returns the volume or else the upper directory, and a path's name in there.
+func (o *overlay) locate(at string) (root *os.Root, name string) {
+	for point, volume := range o.volumes {
+		if hasAny(point, []string{at}) {
+			return volume, "." + at[len(point):]
+		}
+	}
+	return o.upper, "." + at
+}
+
+func (o *overlay) isInVolume(at string) bool {
+	root, _ := o.locate(at)
+	return root != o.upper
+}
+
+// open opens a directory or a regular file. In a volume, a running container may have put a device or a pipe in its place.
+func (o *overlay) open(f *file) (*os.File, error) {
+	root, name := o.locate(f.path)
+	handle, err := root.OpenFile(name, unix.O_PATH, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer handle.Close()
+
+	info, err := handle.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if !info.IsDir() && !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s was replaced during the copy", f.path)
+	}
+	return os.Open(fmt.Sprint("/proc/self/fd/", handle.Fd()))
 }
 
 // lookup returns an entry of a directory, or nil. hidesBase says of a missing entry that the base cannot supply it.
 func (o *overlay) lookup(dir *file, name string) (f *file, hidesBase bool, err error) {
 	at := path.Join(dir.path, name)
-	if dir.inCode == nil {
+	if dir.inCode == nil || o.isInVolume(at) {
 		f, err := o.statUpper(at)
 		if f != nil {
 			f.parent, f.isOpaque = dir, f.isOpaque || dir.isOpaque
@@ -107,7 +146,7 @@ func (o *overlay) lookup(dir *file, name string) (f *file, hidesBase bool, err e
 
 // findInCode is [codeFile.find] for the path of a directory or of one of its entries.
 func (o *overlay) findInCode(dir *file, at string) (c *codeFile, hidesBase bool, err error) {
-	if dir.isOpaque {
+	if dir.isOpaque || o.isInVolume(at) {
 		return nil, true, nil
 	}
 	root, err := o.index()
@@ -121,7 +160,7 @@ func (o *overlay) findInCode(dir *file, at string) (c *codeFile, hidesBase bool,
 // list returns the sorted names in a directory, with those of whiteouts.
 func (o *overlay) list(dir *file) (names []string, err error) {
 	if dir.inCode == nil {
-		opened, err := o.upper.Open("." + dir.path)
+		opened, err := o.open(dir)
 		if err != nil {
 			return nil, err
 		}
@@ -142,10 +181,11 @@ func (o *overlay) list(dir *file) (names []string, err error) {
 // typeSocket is a type of file that tar lacks.
 const typeSocket = 's'
 
-// statUpper describes a file of the upper directory. It returns nil for a whiteout.
+// statUpper describes a file of the upper directory or of a volume. It returns nil for a whiteout.
 func (o *overlay) statUpper(at string) (*file, error) {
-	info, err := o.upper.Lstat("." + at)
-	if err != nil || isWhiteout(info) {
+	root, name := o.locate(at)
+	info, err := root.Lstat(name)
+	if err != nil || root == o.upper && isWhiteout(info) {
 		return nil, err
 	}
 	stat := info.Sys().(*syscall.Stat_t)
@@ -157,7 +197,7 @@ func (o *overlay) statUpper(at string) (*file, error) {
 		f.header = &tar.Header{Typeflag: typeSocket, Mode: int64(stat.Mode), ModTime: info.ModTime()}
 		return f, nil
 	case fs.ModeSymlink:
-		target, err = o.upper.Readlink("." + at)
+		target, err = root.Readlink(name)
 	case fs.ModeDir, 0:
 		err = o.readXattrs(f)
 	}
@@ -173,14 +213,14 @@ func isWhiteout(info fs.FileInfo) bool {
 }
 
 func (o *overlay) readXattrs(f *file) error {
-	opened, err := o.upper.Open("." + f.path)
+	opened, err := o.open(f)
 	if err != nil {
 		return err
 	}
 	defer opened.Close()
 
 	for _, option := range []string{"metacopy", "redirect"} {
-		if _, err := unix.Fgetxattr(int(opened.Fd()), "trusted.overlay."+option, nil); err == nil {
+		if _, err := unix.Fgetxattr(int(opened.Fd()), "trusted.overlay."+option, nil); err == nil && !o.isInVolume(f.path) {
 			return fmt.Errorf("overlayfs has left the content of %s in the image (%s)", f.path, option)
 		}
 	}

@@ -79,7 +79,7 @@ func (p *packer) addEntries(dir *file, prefix string) error {
 func (p *packer) addContent(f *file) error {
 	var content io.Reader = f.inCode
 	if f.inCode == nil {
-		opened, err := p.upper.Open("." + f.path)
+		opened, err := p.open(f)
 		if err != nil {
 			return err
 		}

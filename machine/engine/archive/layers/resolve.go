@@ -3,6 +3,7 @@ package layers
 import (
 	"archive/tar"
 	"errors"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -34,6 +35,24 @@ func (v *view) setMounts(destinations []string) {
 		resolved = append(resolved, at)
 	}
 	v.mounts = resolved
+}
+
+// openVolumes makes mounts readable, given their directories. A mount that has other mounts within is left to the engine.
+func (v *view) openVolumes(dirs map[string]string) error {
+	v.volumes = map[string]*os.Root{}
+	for point, dir := range dirs {
+		i := slices.Index(v.mounts, point)
+		if i < 0 || hasAny(point, v.mounts[:i]) || hasAny(point, v.mounts[i+1:]) {
+			continue
+		}
+
+		volume, err := os.OpenRoot(dir)
+		if err != nil {
+			return err
+		}
+		v.volumes[point] = volume
+	}
+	return nil
 }
 
 // resolve finds a file as the kernel does in the container. With an error, it still returns the path, resolved as far as possible.
@@ -78,7 +97,7 @@ func (v *view) enter(dir *file, name string) (*file, error) {
 		return dir, nil
 	case name == "..":
 		return dir.parent, nil
-	case slices.Contains(v.mounts, at):
+	case slices.Contains(v.mounts, at) && !v.isInVolume(at):
 		return nil, ErrNeedsMount
 	}
 
@@ -108,6 +127,7 @@ func (v *view) findTarget(link *file) (string, error) {
 // checkComplete returns an error if an archive of a file would lack something that an engine can supply.
 func (v *view) checkComplete(f *file) error {
 	switch {
+	case v.isInVolume(f.path):
 	case hasAny(f.path, v.mounts):
 		return ErrNeedsMount
 	case !v.isBaseGone && hasAny(f.path, v.shared):

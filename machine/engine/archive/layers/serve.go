@@ -28,6 +28,8 @@ type Stack struct {
 	Code   string   // the uncompressed tar of the layer below it, or ""; it must not change, as its index is cached beside it
 	Shared []string // the result of [FindShared]
 	Mounts []string // the destinations of its mounts
+	// Volumes has the directories of some of these mounts, by their destinations.
+	Volumes map[string]string
 	// IsBaseGone makes the base count as empty.
 	IsBaseGone bool
 }
@@ -61,6 +63,9 @@ func (s Stack) Serve(w http.ResponseWriter, r *http.Request, containerName strin
 	defer o.close()
 	v := &view{overlay: o, shared: s.Shared, isBaseGone: s.IsBaseGone}
 	v.setMounts(s.Mounts)
+	if err := v.openVolumes(s.Volumes); err != nil {
+		return err
+	}
 
 	var target string
 	f, _, err := v.resolve(at, false)
