@@ -91,11 +91,7 @@ type Root struct {
 func (e *Engine) Root(ctx context.Context) (Root, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	c, err := e.docker(ctx)
-	if err != nil {
-		return Root{}, err
-	}
-	info, err := c.Info(ctx)
+	info, err := e.lastingInfo(ctx)
 	if err != nil {
 		return Root{}, fmt.Errorf("ask engine for its image store: %w", err)
 	}

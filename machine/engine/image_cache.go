@@ -15,6 +15,7 @@ import (
 	"github.com/docker/docker/api/types/versions"
 
 	"ddocker/internal/durable"
+	"ddocker/internal/keyed"
 )
 
 // With containerd's store, a list of images takes an engine tens of milliseconds for each image. So the images are listed
@@ -33,6 +34,8 @@ const (
 type imageCache struct {
 	path string
 	turn chan struct{} // has an entry while a reader brings the cache up to date
+	// inspecting has the references whose inspections are running.
+	inspecting keyed.Locks
 
 	mu sync.Mutex // guards the fields below
 	knownImages
@@ -274,11 +277,7 @@ func (e *Engine) inspectStale(ctx context.Context, images map[string]imageRecord
 		done[ref] = true
 		due = append(due, holders[ref])
 
-		var err error
-		in, ok := e.imageCache.recall(ref)
-		if !ok {
-			in, err = e.askForImage(ctx, ref)
-		}
+		in, err := e.recallOrAsk(ctx, ref)
 		if IsNotFound(err) {
 			due = append(due, images[ref].Parent)
 			delete(images, ref)

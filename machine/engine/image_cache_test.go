@@ -221,6 +221,12 @@ func TestASlowInspectionServesUntilAnImageChanges(t *testing.T) {
 
 		expect(old, 1)
 		expect(old, 1)
-		expect(h.twin.AddLayered("web:1", []byte("new")), 2)
+		newest := h.twin.AddLayered("web:1", []byte("new"))
+		expect(newest, 2)
+
+		time.Sleep(time.Minute)
+		go expect(newest, 3)
+		time.Sleep(10 * time.Millisecond)
+		expect(newest, 3) // the running inspection serves both
 	})
 }

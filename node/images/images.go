@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	lru "github.com/hashicorp/golang-lru"
+
 	"ddocker/consensus/ledger"
 	"ddocker/machine/image"
 	"ddocker/node/host"
@@ -72,9 +74,18 @@ func Tagged(images []ledger.Holding) map[string]string {
 	return ids
 }
 
+// parsedNames has the results of isName. Each change of an image checks all names several times, and parsing is slow.
+var parsedNames, _ = lru.New(20_000)
+
 func isName(text string) bool {
+	if result, isKnown := parsedNames.Get(text); isKnown {
+		return result.(bool)
+	}
+
 	name, ok := ledger.ImageName(text)
-	return ok && name == text
+	result := ok && name == text
+	parsedNames.Add(text, result)
+	return result
 }
 
 // tellImages reports this engine's images to the cluster, if the ledger has others. It is called
