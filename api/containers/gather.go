@@ -145,7 +145,10 @@ func (a *Containers) hasFollowers(ctx context.Context, group []*peer) bool {
 	inGroup := func(p *ledger.Placement) bool {
 		return p != nil && slices.ContainsFunc(group, func(m *peer) bool { return m.ID == p.ID })
 	}
-	for _, p := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Live(group[0].Node) }) {
+	neighbours := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement {
+		return append(l.Live(group[0].Node), l.DormantFollowers(group[0].Node)...)
+	})
+	for _, p := range neighbours {
 		if inGroup(p) || p.Request.Host == "" { // a follower is restricted to its host
 			continue
 		}

@@ -151,7 +151,7 @@ func (m *planner) listNeighbours(ctx context.Context) (list []container.Summary,
 		return rows, err
 	}
 
-	skipsArchive := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return l.Archives() && !l.HasDormantFollower(m.p.Node) })
+	skipsArchive := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return l.Archives() && len(l.DormantFollowers(m.p.Node)) == 0 })
 	list, err = neighboursIn(ctx).list(func() ([]container.Summary, error) {
 		return read(url.Values{"all": {"1"}, engine.QueryUnarchived: {strconv.FormatBool(skipsArchive)}})
 	})

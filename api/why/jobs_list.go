@@ -251,7 +251,8 @@ func (v *jobsView) surveyLive() map[ledger.JobKey]jobHead {
 func (a *Explainer) EndedJobs(l *ledger.Ledger, sees func(owner string) bool, since time.Time, wants func(ledger.EndedJob) bool) (jobs []protocol.Job) {
 	view, isWanted := a.viewJobs(l, sees), map[string]bool{}
 	for key, head := range view.surveyLive() {
-		isWanted[key.Name] = isWanted[key.Name] || !head.isOpen || head.isBlocked
+		isLongLost := head.ended.Before(since) && !l.HasJob(key.Name) // a removed host may have had years of jobs
+		isWanted[key.Name] = isWanted[key.Name] || !head.isOpen && !isLongLost || head.isBlocked
 	}
 	for job := range l.SelectEndedJobs(since, func(job ledger.JobKey) bool { return sees(job.Owner) }) {
 		if _, isKnown := isWanted[job.Name]; !isKnown && wants(job) {

@@ -381,8 +381,8 @@ func (l *Ledger) grantOn(n *Node, p *Placement, before *ahead) (*sched.Grant, sc
 		}
 	}
 	var nextPort func(proto string, from int) int
-	if p.Archive != nil {
-		nextPort = l.ports.next // it may have given its ports back
+	if p.hasReleasedPorts() {
+		nextPort = l.ports.next
 	}
 	host = l.Steer(host, p, &r)
 	if n.Node != p.Node {
@@ -414,8 +414,8 @@ func keptPorts(p *Placement) []sched.PortRequest {
 		if ports[i].End != 0 && p.Rests() && !p.keeps(i) {
 			continue // it never had a port of this range
 		}
-		if p.Archive != nil && p.Rests() && !p.keeps(i) {
-			continue // see trimDormant
+		if p.hasReleasedPorts() && p.Rests() && !p.keeps(i) {
+			continue
 		}
 		ports[i].Host, ports[i].End = p.Place().Ports[i].Host, 0
 	}

@@ -377,7 +377,10 @@ func (l *Ledger) PlacementOrLost(id string) *Placement {
 
 // findLost returns the record of a placement that is lost, or nil.
 func (l *Ledger) findLost(id string) *LostEntry {
-	for i := 0; !l.HasPlacement(id) && id != "" && i < len(l.lost); i++ {
+	if id == "" || l.HasPlacement(id) {
+		return nil
+	}
+	for i := range l.lost {
 		if l.lost[i].Placement.ID == id {
 			return &l.lost[i]
 		}

@@ -123,7 +123,8 @@ func (p *Placement) UsesImage(id string) bool {
 	if p.IsDormant() {
 		return slices.Contains(p.archivedImages(), id)
 	}
-	return p.ImageID == id || slices.Contains(p.Mounted, id) || p.Code() != nil && p.Code().ImageID == id
+	isBase := p.Archive != nil && p.Archive.Base == id && id != ""
+	return isBase || p.ImageID == id || slices.Contains(p.Mounted, id) || p.Code() != nil && p.Code().ImageID == id
 }
 
 // IsImageUsed reports whether the image has a user other than the containers with these IDs.

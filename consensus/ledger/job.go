@@ -24,6 +24,8 @@ type Job struct {
 	// Ran says that it has been started. Until Settles, a start or its holder's report is expected, so it has not ended.
 	Ran     bool      `json:"ran,omitempty"`
 	Settles time.Time `json:"settles,omitzero"`
+	// PortsReleased says that the member has been dormant, and gave back the ports that the cluster had chosen.
+	PortsReleased bool `json:"portsReleased,omitempty"`
 	// GivenUp has the indexes of the other members that were given up, and have not succeeded since.
 	GivenUp []int `json:"givenUp,omitempty"`
 	// Retries is how often it is put back in the queue after a failure, and Retried how often it was.

@@ -77,11 +77,16 @@ func (l *Ledger) trimDormant(old *Placement) *Placement {
 
 	p := *old
 	p.Grant.Ports = nil
-	p.changeJob(func(job *Job) { job.Body = "" })
+	p.changeJob(func(job *Job) { job.Body, job.PortsReleased = "", len(p.Request.Ports) > 0 })
 	l.publish(old)
 	l.replace(&p)
 	l.recount(p.Node)
 	return &p
+}
+
+// hasReleasedPorts reports whether trimDormant may have taken the placement's ports. That outlasts a move, which ends the Archive.
+func (p *Placement) hasReleasedPorts() bool {
+	return p.Archive != nil || p.Job != nil && p.Job.PortsReleased
 }
 
 // archivedImages returns the IDs of the images that a dormant member needs. Its own code is in the archive.

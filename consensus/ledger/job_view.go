@@ -59,9 +59,9 @@ func (l *Ledger) DormantIDs(node string) (ids []string) {
 	return ids
 }
 
-// HasDormantFollower reports whether a dormant placement on a node has a companion. Such a placement is never packed.
-func (l *Ledger) HasDormantFollower(node string) bool {
-	return slices.ContainsFunc(l.unpackedDormant(node), func(p *Placement) bool { return p.Request.FollowsCompanion() })
+// DormantFollowers returns the dormant placements on a node that have a companion. Such a placement is never packed.
+func (l *Ledger) DormantFollowers(node string) []*Placement {
+	return slices.DeleteFunc(l.unpackedDormant(node), func(p *Placement) bool { return !p.Request.FollowsCompanion() })
 }
 
 // ArchiveBases returns the sorted IDs of the images that the dormant members on a node need: see [Archived.Base].
@@ -75,12 +75,14 @@ func (l *Ledger) ArchiveBases(node string) []string {
 	return slices.Sorted(maps.Keys(bases))
 }
 
-// dormantImages counts the dormant members by the images that they need.
+// dormantImages counts the dormant members by the images that they need, and the other archived members by their bases.
 func (l *Ledger) dormantImages() tally[imageUse] {
 	images := maps.Clone(l.packed.images)
 	for _, p := range l.placements {
 		if p.IsDormant() {
 			countImages(&images, p, 1)
+		} else if p.HasArchivedCode() {
+			images.add(imageUse{p.Archive.Base, p.Node, p.Owner, true}, 1)
 		}
 	}
 	return images
@@ -129,13 +131,8 @@ type EndedJob struct {
 	At time.Time
 }
 
-// JobsEndedSince iterates over the jobs with a dormant member that has ended at the time or later, newest first. Some may
-// be among [Ledger.LiveJobs] too, which has all other jobs.
-func (l *Ledger) JobsEndedSince(since time.Time) iter.Seq[EndedJob] {
-	return l.SelectEndedJobs(since, func(JobKey) bool { return true })
-}
-
-// SelectEndedJobs is [Ledger.JobsEndedSince] for some jobs. It passes over the others without ordering them.
+// SelectEndedJobs iterates over the selected jobs with a dormant member that has ended at the time or later, newest first. Some
+// may be among [Ledger.LiveJobs] too, which has all other jobs.
 func (l *Ledger) SelectEndedJobs(since time.Time, selects func(JobKey) bool) iter.Seq[EndedJob] {
 	return func(yield func(EndedJob) bool) {
 		// The index orders only by seconds, and lacks the unpacked members. So ends wait here, oldest first, until no newer one can come.

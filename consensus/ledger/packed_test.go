@@ -173,7 +173,8 @@ func askEverything(t *rapid.T, l *Ledger) map[string]string {
 	}
 
 	ask("jobs", l.Jobs(), l.LiveJobs(), l.CountJobs(), l.Unfinished(), l.AllAsLost())
-	ask("ended", slices.Collect(l.JobsEndedSince(time.Time{})), slices.Collect(l.JobsEndedSince(l.at.Add(-2*time.Second))))
+	anyJob := func(JobKey) bool { return true }
+	ask("ended", slices.Collect(l.SelectEndedJobs(time.Time{}, anyJob)), slices.Collect(l.SelectEndedJobs(l.at.Add(-2*time.Second), anyJob)))
 	ask("owners", l.KnownUsers(), l.Belongings("ann"), l.Belongings("bob"), l.Accounts())
 	ask("images", l.UsedImages(), l.CodeUses(), l.ImageUsers(func(string) bool { return true }), l.IsImageUsed("base", nil))
 	for _, job := range []string{"train", "report", "gang"} {
@@ -282,6 +283,27 @@ func TestThousandsOfArchivedMembers(t *testing.T) {
 			t.Errorf("ann has %d of %d jobs, and %d are dormant", got, want, l.CountDormant("n1"))
 		}
 	})
+}
+
+func TestAnArchivedMemberThatIsRetriedStillUsesItsBase(t *testing.T) {
+	l := manyHosts(1)
+	applyQuickly(t, l, Command{Wake: &Wake{Placement: runAndArchive(t, l, "old"), Node: "n0"}})
+	if !l.IsImageUsed("base", nil) || !slices.Contains(l.ArchiveBases("n0"), "base") {
+		t.Error("a prune would take the base")
+	}
+}
+
+func TestAMemberThatHasLeftTheArchiveGetsAFreePort(t *testing.T) {
+	l := manyHosts(1)
+	moved := *l.Placement(runAndArchive(t, l, "old"))
+	moved.Archive = nil // as after a move
+	l.replace(&moved)
+
+	other := applyQuickly(t, l, Command{Reserve: pipelineMember(l, "other", "other", 1, "n0")})
+	again := applyQuickly(t, l, Command{Wake: &Wake{Placement: moved.ID, Node: "n0"}})
+	if again.Grant.Ports[0].Host != other.Grant.Ports[0].Host+1 {
+		t.Errorf("a new job has %v, and the old job %v", other.Grant.Ports, again.Grant.Ports)
+	}
 }
 
 func TestOnlyThePresentContainerIsArchivedAndOnlyFromLevel33(t *testing.T) {

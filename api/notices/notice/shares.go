@@ -18,7 +18,7 @@ func listExcesses(l *ledger.Ledger, r Reader, hasEnded map[string]bool) (list []
 	}
 	first := map[string]Notice{} // by topic
 	for _, node := range l.NodeIDs() {
-		for _, p := range l.SelectOn(node, func(p *ledger.Placement) bool { return p.PresentExcess() != nil && !p.IsDormant() && r.Gets(p.Owner) }) {
+		for _, p := range l.SelectOn(node, func(p *ledger.Placement) bool { return p.PresentExcess() != nil && r.Gets(p.Owner) }) {
 			event := protocol.NoticeAboveShare
 			if p.Excess.IsStop() {
 				event = protocol.NoticeOutgrown
