@@ -15,6 +15,7 @@ import (
 
 	"ddocker/cli"
 	"ddocker/cli/command"
+	"ddocker/machine/engine"
 	"ddocker/machine/engine/enginetest"
 	"ddocker/node/gpus"
 	"ddocker/node/host"
@@ -149,6 +150,28 @@ func TestEndedMembersAddNoWorkForTheEngine(t *testing.T) {
 			if strings.HasPrefix(step.name, "create") && tally["POST /images/create"].Calls+tally["GET /images/json"].Calls > 0 {
 				t.Errorf("%s makes or lists images: %v", step.name, tally)
 			}
+		}
+	})
+}
+
+func TestTheArchivesOwnEventsCauseNoListOfImages(t *testing.T) {
+	inWorld(t, 0, func(t *testing.T, w *world) {
+		w.engineAPI, w.mixed = "1.48", true
+		h := w.add()
+		w.found()
+		w.awaitNewestLevel()
+		h.endSweep("sweep", busybox, "json-file", runner.KeptMembers+1)
+		w.eventually("a member is archived", func() bool { return h.placement("sweep-1").IsDormant() })
+		time.Sleep(2 * host.ReconcileEvery)
+
+		// Each stand-in has two hidden events.
+		h.twin.TakeTally()
+		for range engine.RememberedEvents {
+			h.get("/containers/sweep-1/changes")
+		}
+		time.Sleep(2 * host.ReconcileEvery)
+		if lists := h.twin.TakeTally()["GET /images/json"]; lists.Calls > 0 {
+			t.Errorf("the engine has listed its images: %+v", lists)
 		}
 	})
 }

@@ -105,3 +105,36 @@ func TestADamagedMemberHidesNoOtherAndCanBeRemoved(t *testing.T) {
 		w.wantRetry()
 	})
 }
+
+func TestADamagedMemberOfAnEarlierClusterDoesNotCloseItsHost(t *testing.T) {
+	withTraining(t, 1, func(w *world, h *member, id string) {
+		w.exit("train", 3)
+		h.wantArchived(id)
+
+		h.loseData()
+		w.must(nil, os.WriteFile(filepath.Join(h.disks.ArchiveDir(), "members", id, "inspections.json.gz"), nil, 0o600))
+		h.start(archivesAll)
+		w.whole()
+		w.awaitNewestLevel()
+		h.archiveWithVolumes()
+	})
+}
+
+func TestAnAnonymousVolumeKeepsWhatAnotherContainerHasChanged(t *testing.T) {
+	withTraining(t, 1, func(w *world, h *member, _ string) {
+		h.archiveWithVolumes()
+		w.must(h.docker().ContainerCreate(w.soon(), &container.Config{Image: "tools:1"}, &container.HostConfig{VolumesFrom: []string{"prep"}}, nil, nil, "tidy"))
+		note := filepath.Join(must(h.disks.Directories(w.soon(), "tidy", []string{"/scratch"})).Volumes["/scratch"], "note")
+		w.must(nil, os.Rename(note, note+"-renamed"))
+		w.must(nil, h.docker().ContainerRemove(w.soon(), "tidy", container.RemoveOptions{}))
+
+		w.must(h.engine().VolumesPrune(w.soon(), filters.NewArgs()))
+		w.must(nil, os.Remove(note+"-renamed"))
+
+		h.mustPost("/ddocker/queue/prep/join")
+		h.wantJob(time.Minute, "prep", "runs")
+		if _, err := os.Stat(h.noteOfPrep("/scratch")); err == nil {
+			t.Error("the deleted note has come back")
+		}
+	})
+}

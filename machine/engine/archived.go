@@ -11,8 +11,13 @@ import (
 // QueryUnarchived leaves the archived members out of a list that an agent asks of any host. Engines ignore it.
 const QueryUnarchived = "unarchived"
 
-// ScopeArchive is the scope of an archived member's events for the agent's own client. They say nothing about gaps in the engine's.
-const ScopeArchive = "archive"
+// These scopes of events are only for the agent's own client.
+const (
+	// ScopeArchive marks the events of archived members. They say nothing about gaps in the engine's.
+	ScopeArchive = "archive"
+	// ScopeHidden marks the engine's events that the archive has caused. They only show that there is no gap.
+	ScopeHidden = "hidden"
+)
 
 // archivedKey is the key of a context's value that says whether lists have the archived members.
 type archivedKey struct{}

@@ -18,8 +18,8 @@ import (
 // cache from falling further behind than the engine remembers.
 
 const (
-	// rememberedEvents is how many events an engine keeps. It forgets them when it restarts.
-	rememberedEvents = 256
+	// RememberedEvents is how many events an engine keeps. It forgets them when it restarts.
+	RememberedEvents = 256
 	// eventDisorder is by how much the times of simultaneous events may be out of order.
 	eventDisorder = 100 * time.Millisecond
 )
@@ -108,7 +108,7 @@ func (e *Engine) catchUpWithEvents(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	at := slices.IndexFunc(past, func(m events.Message) bool { return m.TimeNano == last })
-	areFirstEvents := last == 0 && c.stream == streamJoined && len(past) < rememberedEvents
+	areFirstEvents := last == 0 && c.stream == streamJoined && len(past) < RememberedEvents
 	if at < 0 && !areFirstEvents {
 		c.discard()
 		c.LastEvent = 0

@@ -59,6 +59,9 @@ func (e *Engine) Watch(ctx context.Context, each func(Event)) error {
 		select {
 		case m := <-stream:
 			e.imageCache.noteStreamed(m)
+			if m.Scope == ScopeHidden {
+				continue
+			}
 			isOutdated := m.Action == events.ActionUpdate || m.Action == events.ActionDestroy
 			if m.Type == events.ContainerEventType && isOutdated {
 				e.inspected.drop(m.Actor.ID)

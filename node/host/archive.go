@@ -35,6 +35,14 @@ func (n *Host) AddArchived(ctx context.Context, placed []*ledger.Placement, list
 		wanted = slices.DeleteFunc(wanted, func(id string) bool { return id == c.ID })
 	}
 
+	// A damaged member must not fail the whole comparison, and must not count as removed.
+	isDamaged := map[string]bool{}
+	for _, id := range wanted {
+		isDamaged[id] = n.Cfg.Archive.IsDamaged(id)
+	}
+	wanted = slices.DeleteFunc(wanted, func(id string) bool { return isDamaged[id] })
+	placed = slices.DeleteFunc(placed, func(p *ledger.Placement) bool { return isDamaged[p.Container] })
+
 	const perRequest = 100
 	inEngine := len(list)
 	for ids := range slices.Chunk(wanted, perRequest) {

@@ -32,6 +32,7 @@ const (
 type archiver struct {
 	*Runners
 	setbacks map[string]setback // by container
+	tended   time.Time
 	swept    time.Time
 	garbage  uint64 // at the last sweep
 }
@@ -51,13 +52,15 @@ func (n *Runners) ArchiveLoop(ctx context.Context) {
 	}
 
 	for n.Cfg.Archive != nil && clock.Tick(ctx, every) {
-		a.sweep(ctx)
-		a.renewGuards(ctx)
+		a.tend(ctx)
 
 		before := a.setbacks
 		a.setbacks = map[string]setback{}
 		for _, p := range n.listDueForArchive() {
 			a.try(ctx, p, before[p.Container])
+			if time.Since(a.tended) >= ArchiveEvery { // the backlog after an upgrade may take hours
+				a.tend(ctx)
+			}
 		}
 	}
 }
@@ -165,6 +168,13 @@ func (n *Runners) archive(ctx context.Context, p *ledger.Placement) error {
 	n.Cfg.Crash.At(crash.ArchiveRemoved)
 	_, err = n.Record(ledger.Command{Archive: &ledger.Archive{Node: n.Cfg.ID, Placement: p.ID, Container: id, Base: base}})
 	return err
+}
+
+// tend looks after the members that are archived already.
+func (a *archiver) tend(ctx context.Context) {
+	a.sweep(ctx)
+	a.renewGuards(ctx)
+	a.tended = time.Now()
 }
 
 // sweep removes the code of removed members, and what crashes and errors have left.

@@ -28,7 +28,7 @@ func (a *Archive) answer(w http.ResponseWriter, c *call) error {
 		}
 		return reply(w, http.StatusOK, json.RawMessage(inspection))
 	case "GET /containers/{}/logs":
-		if !logs.Reads(m.LogDriver) {
+		if !logs.Reads(m.LogDriver) && m.LogDriver != "none" {
 			return errNeedsEngine
 		}
 		logs.Log{Dir: m.path(partLog), Driver: m.LogDriver, HasTTY: m.HasTTY}.Serve(w, c.Request, c.version)
@@ -95,8 +95,14 @@ func (a *Archive) download(w http.ResponseWriter, c *call) error {
 		return errNeedsEngine
 	}
 
-	// Files may be missing from the copy if the member was removed, retried or written to meanwhile.
-	if after, gone := os.Stat(m.path(partLayer)); gone != nil || !os.SameFile(before, after) {
+	// Files may be missing from the copy if the member was removed, retried or written to meanwhile, or a volume was pruned.
+	after, gone := os.Stat(m.path(partLayer))
+	for _, point := range row.Mounts {
+		if stack.Volumes[point.Destination] != "" && gone == nil {
+			_, gone = a.cfg.Disks.Volume(c.Context(), point.Name)
+		}
+	}
+	if gone != nil || !os.SameFile(before, after) {
 		return refuse(http.StatusConflict, "container %s has changed during the copy: try again", m.Name)
 	}
 	return err

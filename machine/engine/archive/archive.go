@@ -49,11 +49,11 @@ type Config struct {
 type Archive struct {
 	cfg    Config
 	engine http.RoundTripper
-	turns  keyed.Locks // by member, and turnOfIndex
+	turns  keyed.Locks // by member, turnOfIndex and turnOfGuards
 	events journal
 	// isGuarded says that no container was removed since [Archive.RenewGuards] has looked.
 	isGuarded  atomic.Bool
-	guardImage string // belongs to [Archive.Guard]
+	guardImage string // belongs to turnOfGuards
 
 	mu       sync.Mutex // guards what follows
 	dir      string     // "" until it is known
@@ -65,8 +65,10 @@ type Archive struct {
 	garbage  uint64          // see [Archive.Garbage]
 }
 
-// turnOfIndex is held while the index is read from the disk.
-const turnOfIndex = "index"
+const (
+	turnOfIndex  = "index"  // held while the index is read from the disk
+	turnOfGuards = "guards" // held while a guard is created
+)
 
 // New returns an archive that passes all other requests to the engine.
 func New(cfg Config, engine http.RoundTripper) *Archive {

@@ -16,17 +16,15 @@ import (
 	timestamp "github.com/docker/docker/api/types/time"
 	"github.com/docker/docker/api/types/versions"
 	"github.com/tidwall/gjson"
+	"github.com/tidwall/sjson"
 
 	"ddocker/machine/engine"
 )
 
 // Events show neither archiving nor stand-ins. What happens to a member has the events that its container would have had.
 
-const (
-	// rememberedEvents and queuedEvents are an engine's limits for its history, and for a client that does not read.
-	rememberedEvents = 256
-	queuedEvents     = 1024
-)
+// queuedEvents is an engine's limit for a client that does not read.
+const queuedEvents = 1024
 
 // readActions are the events of the routes that do not change a member.
 var readActions = map[string]events.Action{
@@ -58,7 +56,7 @@ func (j *journal) tell(m *member, action events.Action, details map[string]strin
 
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.past = append(j.past[max(0, len(j.past)+1-rememberedEvents):], e)
+	j.past = append(j.past[max(0, len(j.past)+1-engine.RememberedEvents):], e)
 	for _, follower := range j.followers {
 		select {
 		case follower <- e:
@@ -130,7 +128,7 @@ func (a *Archive) streamEvents(c *call) (*http.Response, error) {
 	return resp, nil
 }
 
-// copyEvents passes the engine's events on, except those that the archive has caused.
+// copyEvents passes the engine's events on, and hides or marks those that the archive has caused.
 func (a *Archive) copyEvents(ctx context.Context, to io.Writer, from io.Reader) error {
 	lines := bufio.NewReader(from)
 	for {
@@ -148,8 +146,13 @@ func (a *Archive) copyEvents(ctx context.Context, to io.Writer, from io.Reader) 
 			id := gjson.GetBytes(line, "Actor.ID").Str
 			isHidden = isHidden || a.Has(id) || a.events.hasRemoved(id)
 		}
-		if isHidden {
+		if isHidden && engine.ListsArchived(ctx) {
 			continue
+		}
+		if isHidden {
+			if line, err = sjson.SetBytes(line, "scope", engine.ScopeHidden); err != nil {
+				return err
+			}
 		}
 
 		if _, err := to.Write(line); err != nil {

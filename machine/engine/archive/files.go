@@ -171,9 +171,11 @@ func measureLog(log engine.Log) (bytes int64) {
 
 func (m *member) anonymousVolumes() ([]container.MountPoint, error) {
 	row, err := m.summary()
-	return slices.DeleteFunc(row.Mounts, func(p container.MountPoint) bool {
-		return p.Type != mount.TypeVolume || !engine.AnonymousName.MatchString(p.Name)
-	}), err
+	return slices.DeleteFunc(row.Mounts, func(p container.MountPoint) bool { return !isAnonymous(p) }), err
+}
+
+func isAnonymous(p container.MountPoint) bool {
+	return p.Type == mount.TypeVolume && engine.AnonymousName.MatchString(p.Name)
 }
 
 // PrepareEngine makes the engine ready for a new container like a member, and returns the reference of the image.
@@ -207,8 +209,14 @@ func (a *Archive) restoreVolumes(ctx context.Context, m *member) error {
 func (a *Archive) restoreVolume(ctx context.Context, name, saved string) error {
 	unfinished := saved + ".restoring" // after a crash, the volume exists and lacks files
 	v, err := a.cfg.Disks.Volume(ctx, name)
-	isRecreated := hasFiles(saved) && isEmptyDir(v.Dir) // by a container that has mounted it after the prune
-	if engine.IsNotFound(err) || isRecreated {
+	isPruned := engine.IsNotFound(err)
+	if hasFiles(saved) && isEmptyDir(v.Dir) {
+		// A container that mounts a pruned volume creates it again. Only a user can have emptied a guarded volume.
+		var isGuarded bool
+		isGuarded, err = a.hasGuard(ctx, name)
+		isPruned = err == nil && !isGuarded
+	}
+	if isPruned {
 		err = durable.Write(unfinished, nil)
 	}
 	if err != nil {

@@ -15,14 +15,17 @@ import (
 )
 
 // Plain docker would prune a named volume that only members use. So the volume has a guard for as long as they do: a hidden,
-// empty container that mounts it.
+// empty container that mounts it. An anonymous volume needs none, because its member has links to the files, until another
+// container mounts the volume and may change it.
 
 const guardPrefix = standInPrefix + "guard-"
 
-// Guard gives volumes their guards, before a container that mounts them is archived. It must not run beside
-// [Archive.RenewGuards] or [Archive.Sweep].
+// Guard gives named volumes their guards, before a container that mounts them is archived. It must not run beside [Archive.Sweep].
 func (a *Archive) Guard(ctx context.Context, volumes ...string) error {
 	for _, name := range volumes {
+		if engine.AnonymousName.MatchString(name) {
+			continue
+		}
 		if err := a.guard(ctx, name); err != nil {
 			return fmt.Errorf("guard volume %s: %w", name, err)
 		}
@@ -30,15 +33,40 @@ func (a *Archive) Guard(ctx context.Context, volumes ...string) error {
 	return nil
 }
 
-func (a *Archive) guard(ctx context.Context, volume string) error {
-	if engine.AnonymousName.MatchString(volume) { // its member has links to the files
-		return nil
+// guardAnonymous gives a member's anonymous volumes their guards, before another container mounts them.
+func (a *Archive) guardAnonymous(ctx context.Context, id string) error {
+	m, err := a.read(id)
+	if err != nil {
+		return err
 	}
+
+	anonymous, err := m.anonymousVolumes()
+	for _, v := range anonymous {
+		err = errors.Join(err, a.guard(ctx, v.Name))
+	}
+	return err
+}
+
+func (a *Archive) hasGuard(ctx context.Context, volume string) (bool, error) {
+	_, err := a.inspectInEngine(ctx, guardPrefix+volume, "")
+	if isNotFound(err) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+func (a *Archive) guard(ctx context.Context, volume string) error {
+	done, err := a.turns.Lock(ctx, turnOfGuards)
+	if err != nil {
+		return err
+	}
+	defer done()
+
 	dir, err := a.cfg.Disks.VolumeDir(ctx, volume)
 	if _, elsewhere := os.Stat(dir); err != nil || elsewhere != nil {
 		return err
 	}
-	if _, err := a.inspectInEngine(ctx, guardPrefix+volume, ""); !isNotFound(err) {
+	if has, err := a.hasGuard(ctx, volume); has || err != nil {
 		return err
 	}
 

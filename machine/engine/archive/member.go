@@ -121,6 +121,19 @@ func (a *Archive) read(id string) (*member, error) {
 	return m, nil
 }
 
+// IsDamaged reports whether a member cannot be listed or inspected.
+func (a *Archive) IsDamaged(id string) bool {
+	if !a.Has(id) {
+		return false
+	}
+
+	m, err := a.read(id)
+	if err == nil {
+		_, err = m.inspect("", false)
+	}
+	return err != nil && a.Has(id)
+}
+
 // take returns the record of a member with its turn. The caller calls done.
 func (a *Archive) take(ctx context.Context, id string) (m *member, done func(), err error) {
 	if done, err = a.turns.Lock(ctx, id); err != nil {

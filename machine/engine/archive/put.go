@@ -54,8 +54,33 @@ func (a *Archive) CheckFits(ctx context.Context, id string) error {
 	case slices.ContainsFunc(in.Mounts, func(m container.MountPoint) bool { return m.Type == mount.TypeImage }):
 		return errors.New("it mounts an image")
 	}
-	_, err = a.cfg.Disks.Directories(ctx, id, nil)
-	return err
+
+	var anonymous []string
+	for _, point := range in.Mounts {
+		if isAnonymous(point) {
+			anonymous = append(anonymous, point.Destination)
+		}
+	}
+	dirs, err := a.cfg.Disks.Directories(ctx, id, anonymous)
+	if err != nil {
+		return err
+	}
+	return a.checkLinkable(dirs)
+}
+
+// checkLinkable returns an error if the files of a volume cannot get hard links beside the layer.
+func (a *Archive) checkLinkable(dirs engine.Directories) error {
+	for at, dir := range dirs.Volumes {
+		layer, layerErr := a.cfg.Disks.Space(dirs.Layer)
+		volume, volumeErr := a.cfg.Disks.Space(dir)
+		if err := errors.Join(layerErr, volumeErr); err != nil {
+			return err
+		}
+		if volume.Device != layer.Device && hasFiles(dir) {
+			return fmt.Errorf("its anonymous volume at %s is on another disk than its files", at)
+		}
+	}
+	return nil
 }
 
 // Put moves a stopped container that fits from the engine into the archive. If it fails, the next call goes on.

@@ -136,6 +136,9 @@ func (a *Archive) create(c *call) (*http.Response, error) {
 			return respondWithError(c, err)
 		}
 		defer s.remove()
+		if err := a.guardAnonymous(c.Context(), id); err != nil {
+			return nil, err
+		}
 		changes[fmt.Sprint("HostConfig.VolumesFrom.", i)] = s.name + strings.TrimPrefix(source.Str, ref)
 	}
 
