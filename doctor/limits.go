@@ -42,7 +42,7 @@ func MeasureLimits(l *ledger.Ledger, self string, now time.Time) []Limit {
 		{l.SubnetFill(self), "subnets", "new networks are limited to one host",
 			`"ddocker network prune --all-users --dry-run" lists unused networks; or ` + anotherPool},
 		{l.ObjectFill(), "volumes and networks", "new volumes and networks are refused",
-			`"ddocker volume prune --all-users --dry-run" lists unused anonymous volumes. Those of jobs go with their jobs: ` + listOldJobs},
+			`"ddocker volume prune --all-users --dry-run" lists unused anonymous volumes. Those of a job are unused once the job is removed: ` + listOldJobs},
 		{l.UserFill(), "users", "new users are refused", `look for people who have left in "ddocker user ls"`},
 		{l.KeyFill(now), "login files of one user", "each new file ends that user's oldest",
 			`see "ddocker user keys", and add a separate user for each person or program`},
@@ -113,10 +113,10 @@ func (c endedCause) explain() string {
 	case causeOldCluster:
 		return `will be archived when all hosts are upgraded: see "ddocker nodes"`
 	case causeNoJob:
-		return `belong to no job: "ddocker container prune --all-users --dry-run" lists those that have ended`
+		// Without the filter, the prune would take the results of all archived jobs, too.
+		return `belong to no job: "ddocker container prune --all-users --filter 'label!=` + protocol.LabelJob + `' --dry-run" lists those that have ended`
 	case causeBackup:
 		return `have backups, which their owners can turn off: see "ddocker backup"`
 	}
-	return "are yet to be archived, have anonymous volumes with files, or use a storage or log driver with which moves are refused " +
-		"(see docs/reference/moves.md): if their number does not fall, " + listOldJobs
+	return "are yet to be archived, or cannot be (docs/reference/archive.md has the causes): if their number does not fall, " + listOldJobs
 }
