@@ -149,11 +149,11 @@ func (a *Cluster) removeNode(w http.ResponseWriter, c *fleet.Call) error {
 		a.Log.Debug("last hours of a removed host not copied", "host", n.Name, "err", err)
 	}
 	d := a.departing(n, c.URL.Query()[protocol.QueryRemovedWith]...)
+	if d.Archived > 0 && !force {
+		return ledger.RefuseArchived(n.Name, d.Archived, nil, slices.Clone(d.Datasets))
+	}
 	if refusal := ledger.RefuseLastDatasets(n.Name, slices.Clone(d.Datasets)); refusal != nil && !force {
 		return refusal
-	}
-	if d.Archived > 0 && !force {
-		return ledger.RefuseArchived(n.Name, d.Archived, nil)
 	}
 	if _, err := a.Decide(c.Context(), ledger.Command{Remove: &ledger.Remove{Node: n.Node, By: a.Who(c).Name}}); err != nil {
 		return err

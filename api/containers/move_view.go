@@ -161,8 +161,8 @@ func (a *Containers) listMovedEnds(c *fleet.Call, on fleet.Answer, q *listQuery)
 		return nil
 	}
 	ended := map[string]bool{}
-	for _, p := range ledger.SeePlaced(a.Cfg.Log, on.ID) {
-		if end := p.EndBeforeMove(); end != nil && q.admitsEnd(end) {
+	for _, p := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.MovedEnds(on.ID) }) {
+		if q.admitsEnd(p.EndBeforeMove()) {
 			ended[p.ID] = true
 		}
 	}

@@ -78,3 +78,20 @@ func TestAPruneSparesWhatHasChangedSinceItsPlan(t *testing.T) {
 		l.plans("ann", "keep=0", "rows@1 mounted by another user's container", "rows@3")
 	})
 }
+
+func TestAVersionsAgeCountsFromTheEndOfItsLastUse(t *testing.T) {
+	inLab(t, ledger.Version, func(l lab) {
+		const query = "older=1h&keep=0"
+		l.add("rows", "ann", "a")
+		l.as("ann").Create("training", mounting("rows@1"))
+		l.as("ann").Want(http.StatusNoContent, "", wire.Post, "/containers/training/start", "")
+		time.Sleep(2 * time.Hour)
+
+		l.as("ann").Want(http.StatusNoContent, "", wire.Del, "/containers/training?force=1", "")
+		time.Sleep(time.Minute)
+		l.plans("ann", query)
+
+		time.Sleep(time.Hour)
+		l.plans("ann", query, "rows@1")
+	})
+}

@@ -41,7 +41,7 @@ func (b *Board) listFromLedger(l *ledger.Ledger, r notice.Reader, most int, now 
 
 	for i := range jobs {
 		ended, isDormant := uncached[jobs[i].Name]
-		if isDormant && now.Sub(ended.At) >= settleTime && !jobs[i].HasUncollectedOutput() && hasOneOwner(l, ended) {
+		if isDormant && now.Sub(ended.At) >= settleTime && !jobs[i].HasUncollectedOutput() && isAlikeForAll(l, ended) {
 			cache.notices[ended] = notice.ListEnds(l, jobs[i:i+1], now)
 		}
 	}
@@ -51,7 +51,8 @@ func (b *Board) listFromLedger(l *ledger.Ledger, r notice.Reader, most int, now 
 	return append(list, notice.List(l, jobs, r, now)...)
 }
 
-// hasOneOwner reports whether all readers of a job's notice see the same members.
-func hasOneOwner(l *ledger.Ledger, job ledger.EndedJob) bool {
-	return !slices.ContainsFunc(l.Members(job.Name), func(p *ledger.Placement) bool { return p.Owner != job.Owner })
+// isAlikeForAll reports whether all readers of a job's notice get the same text. They may see other members, and the reason
+// for a failed start may name another user's container.
+func isAlikeForAll(l *ledger.Ledger, job ledger.EndedJob) bool {
+	return !slices.ContainsFunc(l.Members(job.Name), func(p *ledger.Placement) bool { return p.Owner != job.Owner || p.Why != "" })
 }

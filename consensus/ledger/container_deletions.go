@@ -75,8 +75,7 @@ func (l *Ledger) DescribeDeletion(kind Kind, key string) *Deletion {
 	} else if p := cmp.Or(l.Placement(key), l.PlacementOf(key)); p != nil {
 		d.Name, d.Owner, d.Host, d.Container, backup = p.Name, p.Owner, l.NodeName(p.Node), p.Container, l.CopyOf(p)
 	} else if lost := l.findLost(key); lost != nil && !lost.Quiet {
-		p := &lost.Placement
-		d.Name, d.Owner, d.Host, d.Container, backup = p.Name, p.Owner, lost.Host, p.Container, l.CopyOf(p)
+		return l.DescribeLoss(lost.Record())
 	} else if l.given[key] != "" {
 		for t := range l.unmanagedContainers("") {
 			if t.Container == key && l.NodeName(t.Node) > d.Host { // the order is random, and cloned machines share IDs
@@ -84,6 +83,18 @@ func (l *Ledger) DescribeDeletion(kind Kind, key string) *Deletion {
 			}
 		}
 	}
+	return d.complete(backup)
+}
+
+// DescribeLoss is [Ledger.DescribeDeletion] for a lost container, without a search among all others.
+func (l *Ledger) DescribeLoss(lost Record) *Deletion {
+	p := lost.Placement
+	d := Deletion{Kind: KindContainer, Key: p.ID, Name: p.Name, Owner: p.Owner, Host: lost.Host, Container: p.Container}
+	return d.complete(l.CopyOf(p))
+}
+
+// complete adds a backup, which may be nil. It returns nil for a thing without an owner.
+func (d Deletion) complete(backup *Copy) *Deletion {
 	if d.Owner == "" {
 		return nil
 	}

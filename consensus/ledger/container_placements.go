@@ -310,6 +310,9 @@ func conflict(name, container, host, owner string) *Refusal {
 func (l *Ledger) replace(p *Placement) Result {
 	l.unpack(p.ID)
 	old := l.placements[p.ID]
+	if p.Rests() {
+		l.noteUseEnded(old)
+	}
 	delete(l.containers, old.Container)
 	l.containers[p.Container] = p.ID
 	l.placements[p.ID] = p
@@ -415,6 +418,7 @@ func (l *Ledger) release(c *Release) Result {
 		l.noteRemoved(p)
 		l.markUsed(p.ImageID)
 		l.markUsed(p.Mounted...)
+		l.noteUseEnded(p)
 		delete(l.placements, p.ID)
 		delete(l.waiting, p.ID)
 		delete(l.migrating, p.ID)

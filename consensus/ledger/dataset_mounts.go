@@ -111,6 +111,21 @@ func (l *Ledger) noteMounts(p *Placement) {
 	}
 }
 
+// noteUseEnded records that a placement has used its datasets until now, if it holds a grant. A run may take weeks.
+func (l *Ledger) noteUseEnded(p *Placement) {
+	if l.level < level33 || p.Rests() {
+		return
+	}
+
+	for _, m := range p.Data {
+		if d := l.Dataset(m.ID); d != nil {
+			used := *d
+			used.Used = later(d.Used, l.at.UTC())
+			l.putDataset(&used)
+		}
+	}
+}
+
 // checkData refuses mounts of versions that no longer exist.
 func (l *Ledger) checkData(mounts []DataMount) *Refusal {
 	for _, m := range mounts {

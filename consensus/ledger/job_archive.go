@@ -3,6 +3,7 @@ package ledger
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // A host takes the ended members of jobs out of its engine, into its archive. While nothing is due for such a member, the
@@ -97,4 +98,15 @@ func (p *Placement) archivedImages() []string {
 	}
 	ids = slices.DeleteFunc(ids, func(id string) bool { return id == "" })
 	return slices.Compact(slices.Sorted(slices.Values(ids)))
+}
+
+// dropLevel33 takes from a placement of a newer snapshot the fields that older replicas would not keep.
+func (p *Placement) dropLevel33() {
+	p.Archive = nil
+	p.changeJob(func(job *Job) { job.PortsReleased = false })
+	if p.Backup != nil {
+		backup := *p.Backup
+		backup.Written = time.Time{}
+		p.Backup = &backup
+	}
 }

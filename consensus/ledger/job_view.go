@@ -64,6 +64,16 @@ func (l *Ledger) DormantFollowers(node string) []*Placement {
 	return slices.DeleteFunc(l.unpackedDormant(node), func(p *Placement) bool { return !p.Request.FollowsCompanion() })
 }
 
+// MovedEnds returns the placements on a node that have a [Placement.EndBeforeMove], by ID.
+func (l *Ledger) MovedEnds(node string) (list []*Placement) {
+	for _, p := range l.unpackedAnd(term{termMovedEnd, node}) {
+		if p.Node == node && p.EndBeforeMove() != nil {
+			list = append(list, p)
+		}
+	}
+	return sortByID(list)
+}
+
 // ArchiveBases returns the sorted IDs of the images that the dormant members on a node need: see [Archived.Base].
 func (l *Ledger) ArchiveBases(node string) []string {
 	bases := map[string]bool{}

@@ -121,7 +121,7 @@ func (l *Ledger) mayRemove(c *Remove) *Refusal {
 		}
 	}
 	if archived := l.CountDormant(n.Node); c.Left && !c.Force && archived > 0 {
-		return RefuseArchived(n.Name, archived, names)
+		return RefuseArchived(n.Name, archived, names, l.OnlyDatasets(n.Node))
 	}
 	if c.Left && !c.Force && len(names) > 0 {
 		return &Refusal{Code: Conflict, Message: fmt.Sprintf("host %s still has the containers %s: move them with \"ddocker node drain %[1]s --move\", or leave with --force, and they keep running outside the cluster", n.Name, joinNames(names))}
@@ -132,11 +132,15 @@ func (l *Ledger) mayRemove(c *Remove) *Refusal {
 	return nil
 }
 
-// RefuseArchived returns the refusal to let a host go with so many archived members, and with the other containers.
-func RefuseArchived(host string, archived int, others []string) *Refusal {
+// RefuseArchived returns the refusal to let a host go with so many archived members, the other containers, and the
+// last copies of these datasets. One --force gives up all of them.
+func RefuseArchived(host string, archived int, others, datasets []string) *Refusal {
 	what := CountArchived(archived)
 	if len(others) > 0 {
 		what += " and the containers " + joinNames(others)
+	}
+	if len(datasets) > 0 {
+		what += ", and perhaps the last copy of the datasets " + joinNames(datasets)
 	}
 	return refuse(Conflict, `host %s still has %s: while the host is up, "ddocker node drain %[1]s --move --archived" moves them; with --force they count as lost `+
 		`until it joins again, and the members' files stay in the directory "ddocker-archive" on its Docker's disk`, host, what).Refusal

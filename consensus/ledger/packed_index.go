@@ -104,6 +104,7 @@ const (
 	termCode              // the name or the short ID of a code image
 	termDataset           // the ID of a mounted version
 	termObject            // the name of a network or volume
+	termMovedEnd          // the node of a member that has a [Placement.EndBeforeMove]
 )
 
 func (t term) key() uint32 { return crc32.Update(uint32(t.kind), crc32.IEEETable, []byte(t.value)) }
@@ -138,6 +139,9 @@ func (p *Placement) terms() []term {
 	}
 	for _, key := range p.objectKeys() {
 		terms = append(terms, term{termObject, key.name})
+	}
+	if p.EndBeforeMove() != nil {
+		terms = append(terms, term{termMovedEnd, p.Node})
 	}
 	return terms
 }

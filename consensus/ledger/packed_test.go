@@ -188,7 +188,7 @@ func askEverything(t *rapid.T, l *Ledger) map[string]string {
 	}
 
 	for _, node := range l.NodeIDs() {
-		ask(node, l.Placed(node), l.Live(node), l.CountDormant(node), l.ArchiveBases(node), l.ArchiveNeeds(node, "base", nil), l.HasGiven(node), l.PendingApprovals(node), l.nodes[node].spared)
+		ask(node, l.Placed(node), l.Live(node), l.CountDormant(node), l.ArchiveBases(node), l.ArchiveNeeds(node, "base", nil), l.HasGiven(node), l.PendingApprovals(node), l.nodes[node].spared, l.MovedEnds(node))
 		for _, p := range slices.DeleteFunc(l.Placed(node), func(p *Placement) bool { return !p.IsMade() }) {
 			for _, ref := range append(p.Handles(), p.ID[:12], p.Container[:1], node+"/"+p.Name) {
 				found, refusal := l.Find(ref, Present)

@@ -200,9 +200,11 @@ func (l *Ledger) Find(ref string, among Lifecycle) (Record, *Refusal) {
 			refusal = unresolved
 		}
 	}
-	for lost := range l.newestLost() {
-		if lost.lifecycle().Is(among) && l.means(ref, lost) {
-			return lost.Record(), nil
+	if among.Is(Lost | Removed) { // a removed host may have had years of jobs
+		for lost := range l.newestLost() {
+			if lost.lifecycle().Is(among) && l.means(ref, lost) {
+				return lost.Record(), nil
+			}
 		}
 	}
 	if d := l.DisplacedAs(ref); d != nil && d.Retired.IsZero() && Stranded.Is(among) {

@@ -108,7 +108,7 @@ func (l *Ledger) inheritContainers(list []LostEntry, given map[string]string) {
 	for _, lost := range list {
 		p := &lost.Placement
 		if !l.Archives() {
-			p.Archive = nil // older replicas drop the field
+			p.dropLevel33()
 		}
 		switch i, remembered := at[p.ID]; {
 		case p.ID == "" || p.Name == "" || l.HasPlacement(p.ID) || p.IsMade() && l.knowsContainer(p.Container) || l.given[p.Container] != "":

@@ -110,20 +110,22 @@ func findLosses(l *ledger.Ledger, r Reader, now time.Time) (list []loss) {
 			list = append(list, loss{Deletion: d})
 		}
 	}
-	addLost := func(thing ledger.Belonging, at time.Time) {
-		if !r.Gets(thing.Owner) || now.Sub(at) > MaxAge {
-			return
-		}
-		if d := l.DescribeDeletion(thing.Kind, thing.Key); d != nil {
+	isNews := func(owner string, at time.Time) bool { return r.Gets(owner) && now.Sub(at) <= MaxAge }
+	addLost := func(d *ledger.Deletion, at time.Time) {
+		if d != nil {
 			d.At = at
 			list = append(list, loss{Deletion: *d, isLost: true})
 		}
 	}
 	for _, lost := range l.Records(ledger.Lost) {
-		addLost(lost.Placement.Thing(), lost.Since)
+		if isNews(lost.Placement.Owner, lost.Since) {
+			addLost(l.DescribeLoss(lost), lost.Since)
+		}
 	}
 	for _, lost := range l.LostVolumes() {
-		addLost(lost.Object.Thing(), lost.Since)
+		if thing := lost.Object.Thing(); isNews(thing.Owner, lost.Since) {
+			addLost(l.DescribeDeletion(thing.Kind, thing.Key), lost.Since)
+		}
 	}
 	return list
 }
