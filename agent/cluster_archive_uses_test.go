@@ -2,6 +2,7 @@ package agent
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -136,5 +137,22 @@ func TestAnAnonymousVolumeKeepsWhatAnotherContainerHasChanged(t *testing.T) {
 		if _, err := os.Stat(h.noteOfPrep("/scratch")); err == nil {
 			t.Error("the deleted note has come back")
 		}
+	})
+}
+
+func TestAPrunedVolumeOfAnArchivedMemberIsNotTakenForEmpty(t *testing.T) {
+	withTraining(t, 1, func(w *world, h *member, _ string) {
+		h.archiveWithVolumes()
+		time.Sleep(2 * time.Minute)
+		w.must(h.engine().ContainersPrune(w.soon(), filters.NewArgs()))
+		w.must(h.engine().VolumesPrune(w.soon(), filters.NewArgs(filters.Arg("all", "true"))))
+
+		_, _, err := h.docker().CopyFromContainer(w.soon(), "prep", "/runs")
+		w.wantSaid(fmt.Sprint(err), "the volume at /runs of container prep has been removed")
+		time.Sleep(2 * time.Minute)
+		w.wantSaid(h.get(protocol.PathNotices), "volume runs on n1 was removed")
+
+		h.mustPost("/ddocker/queue/prep/join")
+		h.wantJob(time.Minute, "prep", "runs")
 	})
 }

@@ -110,3 +110,19 @@ func (p *Placement) dropLevel33() {
 		p.Backup = &backup
 	}
 }
+
+// replacePrunedVolume ends a volume that its home has lost although archived members use it. Unlike containers, they outlast a
+// "docker system prune --volumes". They get a new, empty volume, so that the owner has a notice and the old backups stay.
+func (l *Ledger) replacePrunedVolume(old *Object) {
+	// Members have links to the files of their anonymous volumes.
+	hadOwnFiles := old.Kind == Volume && !old.Cache && !anonymous.MatchString(old.Name)
+	if !hadOwnFiles || l.countDormantUsers(old) == 0 {
+		return
+	}
+
+	l.keepLastCopy(old)
+	empty := *old
+	empty.Index, empty.Backup = l.index, nil
+	l.objects[old.key()] = &empty
+	l.settleBackup(old.Name)
+}

@@ -212,6 +212,9 @@ func (l *Ledger) unmade(c *Unmade) Result {
 	if i, ok := o.Instance(c.Node); ok && i.ID == c.ID {
 		o = o.without(c.Node)
 		l.objects[key] = o
+		if c.Node == o.Home {
+			l.replacePrunedVolume(o)
+		}
 	}
 	if len(o.On) == 0 && c.Node == o.Home && l.uses.count(key) == 0 {
 		// The host may report an owner's removal before the request has ended.

@@ -85,6 +85,18 @@ func (a *Archive) findVolumeDirs(ctx context.Context, m *member, paths []string)
 	return dirs, nil
 }
 
+// checkVolumesExist refuses if plain docker has removed a member's volume. The engine would put an empty one in its place.
+func (a *Archive) checkVolumesExist(ctx context.Context, m *member) error {
+	row, err := m.summary()
+	for _, point := range row.Mounts {
+		if point.Type == mount.TypeVolume && isNotFound(a.ask(ctx, http.MethodGet, "/volumes/"+point.Name, nil, nil)) {
+			return refuse(http.StatusConflict, `the volume at %s of container %s has been removed from host %s: "ddocker notices" says whether it has a backup`,
+				point.Destination, m.Name, a.cfg.Host)
+		}
+	}
+	return err
+}
+
 // findReadableVolumes returns the directories of the plain, whole volumes that a member mounts, by their mount points.
 func (a *Archive) findReadableVolumes(ctx context.Context, id string) (map[string]string, error) {
 	m, done, err := a.take(ctx, id)

@@ -168,6 +168,11 @@ func (a *Archive) makeStandIn(ctx context.Context, m *member, ref string, with e
 	if err != nil {
 		return nil, err
 	}
+	if with == withMounts {
+		if err := a.checkVolumesExist(ctx, m); err != nil {
+			return nil, err
+		}
+	}
 	body, err := m.standInBody(image, with)
 	if err != nil {
 		return nil, err
