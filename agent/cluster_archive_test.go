@@ -168,3 +168,20 @@ func TestAMemberReturnsWithTheDiskOfItsArchive(t *testing.T) {
 		w.wantRetry()
 	})
 }
+
+func TestAnArchivedMemberGetsItsNameBackAfterACrashInAResize(t *testing.T) {
+	withTraining(t, 1, func(w *world, h *member, id string) {
+		w.exit("train", 3)
+		h.wantArchived(id)
+
+		crashed := h.crashAt(crash.MigrateInstalled, 1)
+		resize := strings.NewReader(`{"memory":1073741824}`)
+		w.t.Log("the answer, which the crash may cut off:", h.send(w.soon(), "", http.MethodPost, protocol.FillPath(protocol.PathMove, "train"), resize, nil))
+		<-crashed
+		h.start(archivesAll)
+		time.Sleep(2 * time.Minute)
+
+		h.wantArchived(id)
+		w.wantRetry()
+	})
+}

@@ -30,7 +30,10 @@ func (n *Host) AddArchived(ctx context.Context, placed []*ledger.Placement, list
 	}
 
 	var wanted []string
-	n.Cfg.Log.View(func(l *ledger.Ledger) { placed, wanted = n.findAwake(l, placed, members) })
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		placed = append(placed, n.findHalfRecreated(l, placed, list)...)
+		placed, wanted = n.findAwake(l, placed, members)
+	})
 	for _, c := range list {
 		wanted = slices.DeleteFunc(wanted, func(id string) bool { return id == c.ID })
 	}
@@ -56,6 +59,24 @@ func (n *Host) AddArchived(ctx context.Context, placed []*ledger.Placement, list
 	// Members are adopted in parts, and the ledger decodes each job that a part touches.
 	slices.SortFunc(list[inEngine:], func(a, b engine.Container) int { return strings.Compare(a.Name, b.Name) })
 	return placed, list, nil
+}
+
+// findHalfRecreated returns the dormant placements that have a second container in the engine, as after a crash in a resize.
+func (n *Host) findHalfRecreated(l *ledger.Ledger, live []*ledger.Placement, list []engine.Container) (found []*ledger.Placement) {
+	isKnown := map[string]bool{}
+	for _, p := range live {
+		isKnown[p.ID] = true
+	}
+
+	for _, c := range list {
+		if isKnown[c.Placement] {
+			continue
+		}
+		if p := l.Placement(c.Placement); p.IsDormant() && p.Node == n.Cfg.ID && p.Container != c.ID {
+			found, isKnown[p.ID] = append(found, p), true
+		}
+	}
+	return found
 }
 
 // findAwake returns the placements for [Host.AddArchived], and the IDs of the containers to add.

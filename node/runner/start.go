@@ -254,9 +254,12 @@ func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 			n.Log.Warn("CDI does not work for a container", "container", p.Name, "err", err)
 		}
 	}
+	hasPorts := publishes(has.Ports, p.Grant.Ports) || p.OnHostNetwork()
 	if p.HasQueueEntry() && !has.Running { // it was created with what it might get
-		hasPorts := publishes(has.Ports, p.Grant.Ports) || p.OnHostNetwork()
 		fits = fits && hasPorts && n.Creator.HasLayout(p, &has)
+	}
+	if p.Job != nil && p.Job.PortsReleased { // a move out of the archive has created it with its old ports
+		fits = fits && hasPorts
 	}
 	if !has.Running && !fits {
 		return n.recreateBeside(r, p)
