@@ -212,7 +212,9 @@ var plays = map[string]func(s *stage) refusal{
 		s.n1.Start("diary", "n1")
 		s.keepSecret(s.Placement("diary").Container)
 		return func() apitest.Answer {
-			s.n1.Twin.Refuse(enginetest.Update)
+			for range 20 { // the host tries again for some seconds
+				s.n1.Twin.Refuse(enginetest.Update)
+			}
 			return s.n1.Ask(wire.Post, "/containers/create?name=web", `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{"NanoCpus":2000000000}}`)
 		}
 	},

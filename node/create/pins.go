@@ -3,8 +3,10 @@ package create
 import (
 	"context"
 	"slices"
+	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 	"ddocker/machine/engine"
 	"ddocker/node/host"
 	"ddocker/sched"
@@ -100,16 +102,28 @@ func (n *Creator) findMisplaced(list []engine.Container, starting string) (found
 	return found, shared
 }
 
-// moveMisplaced reads containers, and moves those that findMisplaced returns.
+// moveMisplaced reads containers, and moves those that findMisplaced returns. An engine refuses to update a container that is
+// just ending, so it gets three seconds to notice that end.
 func (n *Creator) moveMisplaced(ctx context.Context, starting string, read func(context.Context) ([]engine.Container, error)) error {
+	const firstPause, lastPause = 100 * time.Millisecond, 1600 * time.Millisecond
+	for pause := firstPause; ; pause *= 2 {
+		mayBeEnding, err := n.tryMoves(ctx, starting, read)
+		if !mayBeEnding || pause > lastPause || !clock.Sleep(ctx, pause) {
+			return err
+		}
+	}
+}
+
+// tryMoves also reports whether the engine has refused to move a container that it listed as running.
+func (n *Creator) tryMoves(ctx context.Context, starting string, read func(context.Context) ([]engine.Container, error)) (mayBeEnding bool, err error) {
 	if err := n.pinning.Acquire(ctx); err != nil {
-		return err
+		return false, err
 	}
 	defer n.pinning.Release()
 
 	list, err := read(ctx)
 	if err != nil {
-		return err
+		return false, err
 	}
 
 	found, shared := n.findMisplaced(list, starting)
@@ -120,11 +134,11 @@ func (n *Creator) moveMisplaced(ctx context.Context, starting string, read func(
 			move = n.Cfg.Engine.ConfineCores
 		}
 		if err := move(ctx, c.ID, shared.List()); err != nil && !engine.IsNotFound(err) {
-			return &ledger.Failure{Cause: err, Sentence: ledger.Sentencef("move %s to cores %s: %s",
+			return c.Running && !engine.IsUnanswered(err), &ledger.Failure{Cause: err, Sentence: ledger.Sentencef("move %s to cores %s: %s",
 				ledger.NameUnowned(c.Name, ledger.AnotherContainer), shared, ledger.NameUnowned(err.Error(), ledger.EngineFailed))}
 		}
 	}
-	return nil
+	return false, nil
 }
 
 // NoteLacks records which limits the engine cannot enforce.

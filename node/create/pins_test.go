@@ -103,3 +103,18 @@ func TestALimitThatTheEngineWouldDiscardIsNotPromised(t *testing.T) {
 		nodetest.WantRefusal(w.T, err, ledger.Invalid, "its Docker Engine cannot pin cores")
 	})
 }
+
+// An engine refuses to update a container whose process has just ended.
+func TestANeighbourThatIsEndingDoesNotFailACreateWithCores(t *testing.T) {
+	nodetest.InWorld(t, 1, func(w *nodetest.World) {
+		h := w.Hosts[0]
+		_, id := h.Create("ending", sched.Request{})
+		if err := h.Docker.Start(w.Context(), id); err != nil {
+			t.Fatal(err)
+		}
+
+		h.Twin.Refuse(enginetest.Update)
+		h.Create("pinned", sched.Request{MilliCPU: 2 * sched.Core})
+		wantCores(t, h, map[string]string{"ending": "2-3", "pinned": "0-1"})
+	})
+}
