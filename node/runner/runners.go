@@ -102,7 +102,7 @@ func (n *Runners) leave(r *runner) {
 
 // dropIfUnused forgets a runner that has nothing on this host any more. The caller must hold mu.
 func (n *Runners) dropIfUnused(r *runner) {
-	remembers := r.memory.Notes != (Notes{}) || time.Since(r.memory.StartRepeated) < host.ReconcileEvery
+	remembers := r.memory.RepairFailed || r.memory.Notes != (Notes{}) || time.Since(r.memory.StartRepeated) < host.ReconcileEvery
 	if r.users > 0 || r.move != nil || remembers {
 		return
 	}
