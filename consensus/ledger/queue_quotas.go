@@ -283,7 +283,8 @@ func (s *Quotas) IsOverQuota(p *Placement) bool {
 		s.overQuota = map[string]bool{}
 		for owner, holders := range s.holders {
 			if quota := s.GPUs(owner); s.held[owner] > quota {
-				s.markOverQuota(holders, quota)
+				// It sorts a copy, because callers ask while they range over [Quotas.Holders].
+				s.markOverQuota(slices.Clone(holders), quota)
 			}
 		}
 	}
