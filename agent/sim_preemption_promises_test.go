@@ -197,6 +197,32 @@ func (r *rivalry) judgePromises(index uint64, before *promises.Cluster, granted 
 	r.judgeClaims(after)
 }
 
+// addArrivingJobs adds the members that hold a place on the host to which their files travel, and returns them. Without this, their
+// GPUs would count as those of unmanaged containers.
+func (r *rivalry) addArrivingJobs(c *promises.Cluster) (arriving []*promises.Work) {
+	for _, t := range r.tenants {
+		p := r.placeOf(t)
+		if !p.Waits() || p.Job == nil || !p.IsMigrating() || !p.Migration.Other.Holds {
+			continue
+		}
+		w := r.describeWork(t)
+		w.Host, w.Held = p.Migration.Other.Node, p.Migration.Other.Place.GPUs
+		arriving = append(arriving, w)
+
+		host := &c.Hosts[slices.IndexFunc(c.Hosts, func(h promises.Host) bool { return h.Name == w.Host })]
+		for _, h := range r.log.book.Hosts() {
+			for _, g := range describeHost(h).GPUs {
+				if slices.Contains(w.Held, g.ID) && !slices.Contains(host.GPUs, g) {
+					host.GPUs = append(host.GPUs, g)
+				}
+			}
+		}
+	}
+
+	c.Running = append(c.Running, arriving...)
+	return arriving
+}
+
 // judgeBlocked reports the waiters that only the end of a service or an unmanaged container would help, unless they are
 // blocked with its name. It also reports blocked waiters that the end of some jobs would help.
 func (r *rivalry) judgeBlocked() {
@@ -206,6 +232,8 @@ func (r *rivalry) judgeBlocked() {
 	impasses := r.log.book.Impasses(time.Now(), isSeen)
 	jobs := r.listWork(c, func(p *ledger.Placement) bool { return p.Job != nil })
 	mayEnd := r.listWork(c, func(p *ledger.Placement) bool { return r.find(p.Name).exempt != composed || isSeen(p, false) })
+	arriving := r.addArrivingJobs(c)
+	jobs, mayEnd = append(jobs, arriving...), append(mayEnd, arriving...)
 	for _, w := range c.Waiting {
 		t := r.find(w.Name)
 		if !r.isReady(t) {
