@@ -82,6 +82,49 @@ func (s *archivedCode) baseName() string {
 	})
 }
 
+func TestArchivedCodeIsListedOnRequestAndStaysArchived(t *testing.T) {
+	withArchivedCode(t, func(s *archivedCode) {
+		type row struct {
+			image.Summary
+			Ddocker protocol.ImageExtra
+		}
+		find := func(user, query string) []row {
+			var rows []row
+			s.must(nil, s.other.send(s.soon(), user, http.MethodGet, "/images/json?"+query, nil, &rows))
+			return slices.DeleteFunc(rows, func(r row) bool { return r.ID != s.id })
+		}
+		wantRows := func(user, query string, want int) {
+			if got := find(user, query); len(got) != want {
+				t.Errorf("for %q, %s gets %+v, want %d rows", query, user, got, want)
+			}
+		}
+		const asked = protocol.QueryArchivedCode + "=1"
+		filtered := func(key, value string) string {
+			return asked + "&filters=" + url.QueryEscape(fmt.Sprintf(`{%q:{%q:true}}`, key, value))
+		}
+
+		for query, want := range map[string]int{
+			"": 0, asked: 1, filtered("reference", s.name): 1, filtered("reference", "*/kim"): 1, filtered("node", s.holder.name): 1,
+			filtered("reference", "env"): 0, filtered("reference", "*/bob"): 0, filtered("dangling", "true"): 0, filtered("node", s.other.name): 0,
+		} {
+			wantRows("kim", query, want)
+		}
+		wantRows("bob", asked, 0)
+
+		got := find("kim", asked)[0]
+		s.want("name, owner and hosts", fmt.Sprint(got.RepoTags, got.Ddocker.Owners[s.name], got.Ddocker.Hosts), fmt.Sprint([]string{s.name}, "kim", []string{s.holder.name}))
+		s.wantSaid(fmt.Sprint(s.as("kim", http.MethodDelete, "/images/"+ledger.Short(s.id))), "being used by container train")
+		s.wantExpired()
+
+		s.must(nil, s.as("kim", http.MethodGet, "/images/"+s.name+"/json"))
+		wantRows("kim", asked, 1)
+		size := ledger.See(s.other.inside().Log, func(l *ledger.Ledger) int64 { return l.Image(s.name).Size() })
+		if got.Size != size || size == 0 {
+			t.Errorf("the list gave %d bytes for an image of %d", got.Size, size)
+		}
+	})
+}
+
 func TestArchivedCodeComesBackWithItsIDNameAndOwner(t *testing.T) {
 	for what, use := range map[string]func(s *archivedCode){
 		"inspect by ID": func(s *archivedCode) { s.must(nil, s.as("kim", http.MethodGet, "/images/"+ledger.Short(s.id)+"/json")) },

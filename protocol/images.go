@@ -1,5 +1,9 @@
 package protocol
 
+// QueryArchivedCode makes GET /images/json also list the code that only archives have. That takes longer as jobs accumulate, and
+// an inspection loads such an image again. So tools that inspect whatever is listed must not get these rows unasked.
+const QueryArchivedCode = "ddocker.archived"
+
 // ImageExtra is what the cluster adds to an image in a list, under the key "Ddocker".
 type ImageExtra struct {
 	// Hosts have the image. Away are hosts that had it and do not answer.

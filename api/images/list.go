@@ -39,10 +39,14 @@ type ListedImage struct {
 func (a *Images) listImages(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
 	hosts := wire.TakeHostFilter(query)
+	archived := a.listArchivedCode(c, query)
 	images, err := a.ListAll(c, query)
 	if err != nil {
 		return err
 	}
+
+	images = append(images, archived...)
+	slices.SortStableFunc(images, newestFirst)
 	images = slices.DeleteFunc(images, func(i *ListedImage) bool {
 		has := slices.Concat(i.extra.Hosts, i.extra.Away)
 		return len(hosts) > 0 && !slices.ContainsFunc(hosts, func(host string) bool { return slices.Contains(has, host) })
@@ -114,9 +118,19 @@ func (a *Images) ListAll(c *fleet.Call, query url.Values) ([]*ListedImage, error
 		}
 		maps.DeleteFunc(byID, func(_ string, i *ListedImage) bool { return !ApplyLedger(l, i, f) || !between(i.created) })
 	})
-	return slices.SortedFunc(maps.Values(byID), func(x, y *ListedImage) int {
-		return cmp.Or(cmp.Compare(y.created, x.created), strings.Compare(x.ID, y.ID))
-	}), nil
+	return slices.SortedFunc(maps.Values(byID), newestFirst), nil
+}
+
+func newestFirst(x, y *ListedImage) int {
+	return cmp.Or(cmp.Compare(y.created, x.created), strings.Compare(x.ID, y.ID))
+}
+
+// describeUnlisted returns the row of an image that no engine has listed.
+func describeUnlisted(id string, created time.Time, size int64) *ListedImage {
+	return &ListedImage{ID: id, created: created.Unix(), extra: protocol.ImageExtra{Hosts: []string{}, Away: []string{}}, Row: wire.Row{
+		"Id": wire.Raw(id), "ParentId": wire.Raw(""), "RepoDigests": wire.Raw([]string{}), "Created": wire.Raw(created.Unix()), "Size": wire.Raw(size),
+		"SharedSize": wire.Raw(-1), "Containers": wire.Raw(-1), "Labels": wire.Raw(nil),
+	}}
 }
 
 // addOwner records the owner of one of the image's names.
@@ -208,11 +222,7 @@ func addAway(l *ledger.Ledger, byID map[string]*ListedImage, on fleet.Host, f wi
 			if !onlyNames(f) || len(names) == 0 {
 				continue
 			}
-			created := l.Image(names[0]).Created.Unix()
-			i = &ListedImage{ID: h.ID, created: created, extra: protocol.ImageExtra{Hosts: []string{}, Away: []string{}}, Row: wire.Row{
-				"Id": wire.Raw(h.ID), "ParentId": wire.Raw(""), "RepoDigests": wire.Raw([]string{}), "Created": wire.Raw(created), "Size": wire.Raw(h.Size),
-				"SharedSize": wire.Raw(-1), "Containers": wire.Raw(-1), "Labels": wire.Raw(nil),
-			}}
+			i = describeUnlisted(h.ID, l.Image(names[0]).Created, h.Size)
 			byID[h.ID] = i
 		}
 		i.extra.Away = append(i.extra.Away, on.Name)
@@ -265,8 +275,11 @@ func ApplyLedger(l *ledger.Ledger, i *ListedImage, f wire.Filters) bool {
 	}
 	slices.Sort(tags)
 	i.tags = slices.Compact(append([]string{}, tags...))
-	dangling := slices.ContainsFunc(f["dangling"], func(v string) bool { return v == "1" || v == "true" })
-	return !dangling || len(i.tags) == 0
+	return !wantsDangling(f) || len(i.tags) == 0
+}
+
+func wantsDangling(f wire.Filters) bool {
+	return slices.ContainsFunc(f["dangling"], func(v string) bool { return v == "1" || v == "true" })
 }
 
 // familiar returns the pattern of a name in the short form in which the name is shown. Old engines do

@@ -37,6 +37,12 @@ func (a *Images) removeImage(w http.ResponseWriter, c *fleet.Call) error {
 	if freed, err := a.freeClaim(c.Context(), c.Ref, force); freed != "" || err != nil {
 		return answerSteps(w, fleet.Steps{{Untagged: freed}}, err)
 	}
+	// Finding archived code loads it, so "rmi $(ddocker images -q)" would load all code only to be refused.
+	if members := a.findArchivedCode(c.Ref); len(members) > 0 && !force && !ledger.IsCodeName(c.Ref) {
+		id := members[0].ImageID
+		return refuseUsed(id, ledger.See(a.Cfg.Log, func(l *ledger.Ledger) ledger.Phrase { return l.NameImageUser(id) }))
+	}
+
 	found, err := a.findToRemove(c.Context(), c.Ref)
 	if err != nil {
 		return err
@@ -113,7 +119,7 @@ func (a *Images) removeByID(c *fleet.Call, found ledger.FoundImage, force bool, 
 	used, id := user.Words != "", ledger.Short(found.ID)
 	switch {
 	case used && !force:
-		return ledger.Refuse(ledger.Conflict, ledger.Sentencef("conflict: unable to delete %s (must be forced) - image is being used by %s", id, user))
+		return refuseUsed(found.ID, user)
 	case len(names) > 1 && !force:
 		return &ledger.Refusal{Code: ledger.Conflict, Message: "conflict: unable to delete " + id + " (must be forced) - image is referenced in multiple repositories"}
 	}
@@ -127,6 +133,10 @@ func (a *Images) removeByID(c *fleet.Call, found ledger.FoundImage, force bool, 
 		return nil // the image was removed with its names, or will be when its hosts are back
 	}
 	return err
+}
+
+func refuseUsed(id string, user ledger.Phrase) error {
+	return ledger.Refuse(ledger.Conflict, ledger.Sentencef("conflict: unable to delete %s (must be forced) - image is being used by %s", ledger.Short(id), user))
 }
 
 // removeCopies removes the image that ref means from every host that has it and answers.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -89,8 +90,12 @@ func (l *Ledger) MembersWithCode(ref string) []*Placement {
 		isMeant := p.Image == ref || strings.HasPrefix(p.ImageID, prefix)
 		return !isMeant || p.Job == nil || !IsCodeName(p.Image)
 	})
-	slices.SortFunc(members, func(a, b *Placement) int { return cmp.Or(a.Given.Compare(b.Given), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(members, byClaimToCode)
 	return members
+}
+
+func byClaimToCode(a, b *Placement) int {
+	return cmp.Or(a.Given.Compare(b.Given), cmp.Compare(a.ID, b.ID))
 }
 
 // ArchivedWithCode returns those of [Ledger.MembersWithCode] that are archived.
@@ -104,6 +109,50 @@ func (l *Ledger) FindArchivedCode(ref string) []*Placement {
 		return nil
 	}
 	return slices.DeleteFunc(l.ArchivedWithCode(ref), func(p *Placement) bool { return l.images[p.Image] != nil })
+}
+
+// ArchivedCode describes a code image that has left the cluster, as it would return.
+type ArchivedCode struct {
+	Name, ID, Owner string
+	Size            int64
+	Created         time.Time // of its oldest member
+	Nodes           []string  // whose archives have it
+}
+
+// ListArchivedCode returns all images that [Ledger.FindArchivedCode] finds, in no order. It decodes all dormant members.
+func (l *Ledger) ListArchivedCode() []*ArchivedCode {
+	byName, firstMember := map[string]*ArchivedCode{}, map[string]*Placement{}
+	add := func(p *Placement) {
+		if !p.HasArchivedCode() || l.images[p.Image] != nil {
+			return
+		}
+
+		code := byName[p.Image]
+		if code == nil {
+			code = &ArchivedCode{Name: p.Image, Created: p.Created}
+			byName[p.Image] = code
+		}
+		if first := firstMember[p.Image]; first == nil || byClaimToCode(p, first) < 0 {
+			firstMember[p.Image] = &Placement{ID: p.ID, Given: p.Given}
+			code.ID, code.Owner = p.ImageID, p.Owner
+		}
+
+		code.Size = max(code.Size, p.Archive.ImageSize)
+		if p.Created.Before(code.Created) {
+			code.Created = p.Created
+		}
+		if !slices.Contains(code.Nodes, p.Node) {
+			code.Nodes = append(code.Nodes, p.Node)
+		}
+	}
+
+	for _, p := range l.placements {
+		add(p)
+	}
+	for m := range l.packed.on("") {
+		add(m.decode())
+	}
+	return slices.Collect(maps.Values(byName))
 }
 
 // takesArchivedName reports whether an image would get the name of other, archived code. A retry with new code would build on it.

@@ -21,6 +21,8 @@ type Archive struct {
 type Archived struct {
 	// Base is the ID of the image that the member still needs in its host's engine.
 	Base string `json:"base,omitempty"`
+	// ImageSize is the [Image.Size] of the member's code image, for lists.
+	ImageSize int64 `json:"imageSize,omitempty"`
 }
 
 // archive also accepts a member that has been queued again meanwhile, because its container is in the archive all the same.
@@ -35,6 +37,9 @@ func (l *Ledger) archive(c *Archive) Result {
 
 	p := *old
 	p.Archive = &Archived{Base: c.Base}
+	if code := l.images[p.Image]; code != nil && p.HasArchivedCode() {
+		p.Archive.ImageSize = code.Size()
+	}
 	l.replace(&p)
 	l.touched, l.touchedPipelines = nil, nil // nothing follows for its job, whose members would all be decoded
 	return Result{}

@@ -317,3 +317,18 @@ func TestOnlyThePresentContainerIsArchivedAndOnlyFromLevel33(t *testing.T) {
 		t.Error("level 32 takes the command")
 	}
 }
+
+func TestALedgerOfLevel32InheritsNoNewerField(t *testing.T) {
+	saved, heir := manyHosts(1), manyHosts(1)
+	runAndArchive(t, saved, "old")
+	members := saved.AllAsLost().Containers
+	if p := members[0].Placement; p.Archive == nil || !p.Job.PortsReleased {
+		t.Fatalf("the snapshot has %+v", p)
+	}
+
+	heir.level = level32
+	heir.inheritContainers(members, nil)
+	if p := heir.lost[0].Placement; p.Archive != nil || p.Job.PortsReleased {
+		t.Errorf("older replicas would differ from %+v", p)
+	}
+}

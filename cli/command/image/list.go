@@ -79,6 +79,12 @@ func runImages(ctx context.Context, a *command.App, l *table.Listing, all, hosts
 	if all {
 		query.Set("all", "1")
 	}
+	isByName := slices.ContainsFunc(l.Filters, func(filter string) bool { return strings.HasPrefix(filter, "reference=") })
+	foldsCode := l.MayFold(a.Stdout) && !all && !isByName
+	if !foldsCode {
+		query.Set(protocol.QueryArchivedCode, "1")
+	}
+
 	cluster, err := a.Connect()
 	if err != nil {
 		return err
@@ -93,8 +99,7 @@ func runImages(ctx context.Context, a *command.App, l *table.Listing, all, hosts
 	}
 
 	listed := len(rows)
-	isByName := slices.ContainsFunc(l.Filters, func(filter string) bool { return strings.HasPrefix(filter, "reference=") })
-	if l.MayFold(a.Stdout) && !all && !isByName {
+	if foldsCode {
 		rows = slices.DeleteFunc(rows, func(r imageRow) bool { return IsCodeImage(r.Repository) })
 	}
 	defer table.TellFolded(a.Stderr, listed-len(rows), "code image", "ddocker images -a")
