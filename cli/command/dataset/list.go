@@ -60,7 +60,7 @@ func newList(a *command.App) *cobra.Command {
 			list = slices.DeleteFunc(list, func(d protocol.Dataset) bool { return !owners.Selects(user, d.Owner, "") })
 			listed := len(list)
 			if listing.MayFold(a.Stdout) && !all && len(args) == 0 {
-				list = foldOlder(list)
+				list = foldOldOutputs(foldOlder(list))
 			}
 
 			var rows []row
@@ -74,7 +74,7 @@ func newList(a *command.App) *cobra.Command {
 	listing.Flags(c, "Only print NAME@VERSION")
 	listing.TruncFlag(c)
 	owners.AddWithFilter(c, "datasets")
-	c.Flags().BoolVarP(&all, "all", "a", false, "Also show older versions on a terminal")
+	c.Flags().BoolVarP(&all, "all", "a", false, "Also show older versions and outputs on a terminal")
 	return c
 }
 
@@ -93,6 +93,21 @@ func foldOlder(list []protocol.Dataset) []protocol.Dataset {
 	return slices.DeleteFunc(list, func(d protocol.Dataset) bool {
 		k := key{d.Owner, d.Name}
 		return d.Version != newest[k] && d.Version != newestReady[k]
+	})
+}
+
+// foldOldOutputs keeps the outputs that were made or used last, because a script may give each submit's output a name of its own.
+// Uploaded datasets and pending outputs stay.
+func foldOldOutputs(list []protocol.Dataset) []protocol.Dataset {
+	return protocol.KeepRecent(list, protocol.RecentJobs, func(d *protocol.Dataset) (touched time.Time, isOwn bool) {
+		isPending := d.Digest == "" && d.Failure == ""
+		switch {
+		case d.Job == "", isPending:
+			return time.Time{}, false
+		case d.Used.After(d.Created):
+			return d.Used, false
+		}
+		return d.Created, false
 	})
 }
 

@@ -60,6 +60,47 @@ func TestATerminalFoldsWhatSubmitsLeave(t *testing.T) {
 	}
 }
 
+func TestATerminalFoldsOutputsWithNamesOfTheirOwn(t *testing.T) {
+	ready := protocol.DatasetContent{Digest: "a"}
+	list := []protocol.Dataset{
+		{Name: "uploaded", DatasetContent: ready, Created: clitest.LongAgo},
+		{Name: "pending", Job: "slow", Created: clitest.LongAgo},
+		{Name: "weights", Job: "download", DatasetContent: ready, Created: clitest.LongAgo, Used: time.Now()},
+	}
+	for i := range 30 {
+		list = append(list, protocol.Dataset{Name: fmt.Sprint("fit", i), Job: "fit", DatasetContent: ready, Created: clitest.LongAgo.Add(time.Duration(i) * time.Hour)})
+	}
+	text, _ := json.Marshal(list)
+	g := clitest.NewAgent(t)
+	g.Answers("GET "+protocol.PathDatasets, http.StatusOK, string(text))
+
+	got := g.ShowsOnTerminal(t, "dataset", "ls")
+	for _, want := range []string{"uploaded", "pending", "weights", "fit11 ", "fit29 ", "Not shown: 11 "} {
+		if !strings.Contains(got, want) {
+			t.Errorf("a terminal shows no %q in\n%s", want, got)
+		}
+	}
+	if piped := g.Types(t, "dataset ls").Stdout; strings.Count(piped, "fit") != 30 {
+		t.Errorf("a pipe gets\n%s", piped)
+	}
+}
+
+func TestOnlyCompleteListsAskForArchivedCode(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.HandleFunc("GET /images/json", func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, `[{"RepoTags":["asked-%t:1"]}]`, r.URL.Query().Has(protocol.QueryArchivedCode))
+	})
+
+	if got := g.ShowsOnTerminal(t, "images"); !strings.Contains(got, "asked-false") {
+		t.Errorf("a terminal shows\n%s", got)
+	}
+	for _, got := range []string{g.Types(t, "images").Stdout, g.ShowsOnTerminal(t, "images", "-a"), g.ShowsOnTerminal(t, "images", "--format", "json")} {
+		if !strings.Contains(got, "asked-true") {
+			t.Errorf("a complete list is\n%s", got)
+		}
+	}
+}
+
 func TestAListOfJobsMayExceed64MiB(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.HandleFunc("GET "+protocol.PathJobs, func(w http.ResponseWriter, _ *http.Request) {
