@@ -25,16 +25,21 @@ func (l *Ledger) SetAside(owner, project string) (list []*Placement) {
 	return list
 }
 
-// Successor returns the placement that replaces p on its node, or nil.
-func (l *Ledger) Successor(p *Placement) *Placement {
+// Successor returns the placement that replaces p on its node, or nil. After an interrupted recreate there may be two, and all
+// replicas must choose the same: the newer one.
+func (l *Ledger) Successor(p *Placement) (successor *Placement) {
 	if n := l.nodes[p.Node]; n != nil {
 		for _, other := range n.held {
-			if other.Replaces == p.ID {
-				return other
+			if other.Replaces == p.ID && (successor == nil || byNewest(other, successor) < 0) {
+				successor = other
 			}
 		}
 	}
-	return nil
+	return successor
+}
+
+func byNewest(p, q *Placement) int {
+	return cmp.Or(q.Created.Compare(p.Created), cmp.Compare(p.ID, q.ID))
 }
 
 // InTheWay returns the containers of the reservation's owner that hold a port which the
@@ -56,7 +61,7 @@ func (l *Ledger) InTheWay(c *Reserve) (list []*Placement) {
 			list = append(list, p)
 		}
 	}
-	slices.SortFunc(list, func(p, q *Placement) int { return cmp.Or(q.Created.Compare(p.Created), cmp.Compare(p.ID, q.ID)) })
+	slices.SortFunc(list, byNewest)
 	return list
 }
 
