@@ -12,6 +12,7 @@ import (
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/internal/crash"
 	"ddocker/protocol"
 	"ddocker/settings"
 )
@@ -273,6 +274,7 @@ func TestARefusalDoesNotPromiseTheGPUsOfAContainerThatIsStarting(t *testing.T) {
 		h := w.Hosts[0]
 		w.RunAs("bob", "nb", apitest.BodyWithGPUs(2, "", ""))
 		h.Create("next", apitest.BodyWithGPUs(2, inQueue, ""))
+		h.PauseAt(crash.QueueStarted) // or the start could be over before the refusal
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/nb?force=1", "")
 		w.Propose(ledger.Command{Dispatch: &ledger.Dispatch{Placement: w.Placement("next").ID, Candidates: []string{h.ID}}})
 		h.Want(http.StatusServiceUnavailable, "GPUs are held by next on n1 (starting)", wire.Post, "/containers/create", singleGPU)
