@@ -60,14 +60,14 @@ func newList(a *command.App) *cobra.Command {
 			list = slices.DeleteFunc(list, func(d protocol.Dataset) bool { return !owners.Selects(user, d.Owner, "") })
 			listed := len(list)
 			if listing.MayFold(a.Stdout) && !all && len(args) == 0 {
-				list = foldOldOutputs(foldOlder(list))
+				list = fold(c.Context(), cluster, list)
 			}
 
 			var rows []row
 			for _, d := range list {
 				rows = append(rows, newRow(&d))
 			}
-			defer table.TellFolded(a.Stderr, listed-len(rows), "older version", "ddocker dataset ls -a")
+			defer table.TellFolded(a.Stderr, listed-len(rows), "version", "ddocker dataset ls -a")
 			return table.Write(a.Stdout, listLayout(), listing, rows)
 		},
 	}
@@ -76,39 +76,6 @@ func newList(a *command.App) *cobra.Command {
 	owners.AddWithFilter(c, "datasets")
 	c.Flags().BoolVarP(&all, "all", "a", false, "Also show older versions and outputs on a terminal")
 	return c
-}
-
-// foldOlder keeps two versions of each dataset: the newest with files, and the newest of all, which may be pending or have failed.
-func foldOlder(list []protocol.Dataset) []protocol.Dataset {
-	type key struct{ owner, name string }
-	newest, newestReady := map[key]int{}, map[key]int{}
-	for _, d := range list {
-		k := key{d.Owner, d.Name}
-		newest[k] = max(newest[k], d.Version)
-		if d.Digest != "" {
-			newestReady[k] = max(newestReady[k], d.Version)
-		}
-	}
-
-	return slices.DeleteFunc(list, func(d protocol.Dataset) bool {
-		k := key{d.Owner, d.Name}
-		return d.Version != newest[k] && d.Version != newestReady[k]
-	})
-}
-
-// foldOldOutputs keeps the outputs that were made or used last, because a script may give each submit's output a name of its own.
-// Uploaded datasets and pending outputs stay.
-func foldOldOutputs(list []protocol.Dataset) []protocol.Dataset {
-	return protocol.KeepRecent(list, protocol.RecentJobs, func(d *protocol.Dataset) (touched time.Time, isOwn bool) {
-		isPending := d.Digest == "" && d.Failure == ""
-		switch {
-		case d.Job == "", isPending:
-			return time.Time{}, false
-		case d.Used.After(d.Created):
-			return d.Used, false
-		}
-		return d.Created, false
-	})
 }
 
 func listLayout() table.Layout {

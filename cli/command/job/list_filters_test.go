@@ -63,21 +63,26 @@ func TestATerminalFoldsWhatSubmitsLeave(t *testing.T) {
 func TestATerminalFoldsOutputsWithNamesOfTheirOwn(t *testing.T) {
 	ready := protocol.DatasetContent{Digest: "a"}
 	list := []protocol.Dataset{
-		{Name: "uploaded", DatasetContent: ready, Created: clitest.LongAgo},
-		{Name: "pending", Job: "slow", Created: clitest.LongAgo},
-		{Name: "weights", Job: "download", DatasetContent: ready, Created: clitest.LongAgo, Used: time.Now()},
+		{Name: "uploaded", Version: 1, DatasetContent: ready},
+		{Name: "rerun", Version: 1, Job: "first", DatasetContent: ready},
+		{Name: "rerun", Version: 2, Job: "second"},
+		{Name: "weights", Version: 1, Job: "download", DatasetContent: ready, Used: time.Now()},
+		{Name: "mine", Version: 1, Job: "mine", Owner: "ann", DatasetContent: ready},
 	}
 	for i := range 30 {
-		list = append(list, protocol.Dataset{Name: fmt.Sprint("fit", i), Job: "fit", DatasetContent: ready, Created: clitest.LongAgo.Add(time.Duration(i) * time.Hour)})
+		list = append(list, protocol.Dataset{Name: fmt.Sprint("fit", i), Version: 1, Job: "fit", DatasetContent: ready})
 	}
-	text, _ := json.Marshal(list)
+	for i := range list {
+		list[i].Created = clitest.LongAgo.Add(time.Duration(i) * time.Hour)
+	}
 	g := clitest.NewAgent(t)
-	g.Answers("GET "+protocol.PathDatasets, http.StatusOK, string(text))
+	g.Answers("GET "+protocol.PathDatasets, http.StatusOK, clitest.AsJSON(list))
+	g.Answers("GET "+protocol.PathAccount, http.StatusOK, `{"User":"ann"}`)
 
 	got := g.ShowsOnTerminal(t, "dataset", "ls")
-	for _, want := range []string{"uploaded", "pending", "weights", "fit11 ", "fit29 ", "Not shown: 11 "} {
-		if !strings.Contains(got, want) {
-			t.Errorf("a terminal shows no %q in\n%s", want, got)
+	for text, want := range map[string]int{"uploaded": 1, "rerun": 2, "weights": 1, "mine": 1, "fit10 ": 0, "fit11 ": 1, "fit29 ": 1, "Not shown: 11 ": 1} {
+		if strings.Count(got, text) != want {
+			t.Errorf("want %q %d times in\n%s", text, want, got)
 		}
 	}
 	if piped := g.Types(t, "dataset ls").Stdout; strings.Count(piped, "fit") != 30 {
