@@ -113,7 +113,12 @@ func TestArchivedCodeIsListedOnRequestAndStaysArchived(t *testing.T) {
 
 		got := find("kim", asked)[0]
 		s.want("name, owner and hosts", fmt.Sprint(got.RepoTags, got.Ddocker.Owners[s.name], got.Ddocker.Hosts), fmt.Sprint([]string{s.name}, "kim", []string{s.holder.name}))
-		s.wantSaid(fmt.Sprint(s.as("kim", http.MethodDelete, "/images/"+ledger.Short(s.id))), "being used by container train")
+
+		for _, ref := range []string{s.name, ledger.Short(s.id)} {
+			s.wantSaid(fmt.Sprint(s.as("kim", http.MethodDelete, "/images/"+ref)), "container train")
+			s.wantSaid(fmt.Sprint(s.as("bob", http.MethodDelete, "/images/"+ref+"?force=1")), "No such image")
+			s.must(nil, s.as("kim", http.MethodDelete, "/images/"+ref+"?force=1"))
+		}
 		s.wantExpired()
 
 		s.must(nil, s.as("kim", http.MethodGet, "/images/"+s.name+"/json"))
@@ -134,9 +139,6 @@ func TestArchivedCodeComesBackWithItsIDNameAndOwner(t *testing.T) {
 		"commit": func(s *archivedCode) { s.other.mustCommit("train", "result:1") },
 		"debug": func(s *archivedCode) {
 			s.must(nil, s.as("kim", http.MethodPost, protocol.FillPath(protocol.PathDebug, "train")+"?name=copy"))
-		},
-		"rmi": func(s *archivedCode) {
-			s.wantSaid(fmt.Sprint(s.as("kim", http.MethodDelete, "/images/"+s.name)), "container train")
 		},
 		"retry without the base's name": func(s *archivedCode) {
 			s.must(nil, s.as("kim", http.MethodDelete, "/images/env:1"))

@@ -37,10 +37,8 @@ func (a *Images) removeImage(w http.ResponseWriter, c *fleet.Call) error {
 	if freed, err := a.freeClaim(c.Context(), c.Ref, force); freed != "" || err != nil {
 		return answerSteps(w, fleet.Steps{{Untagged: freed}}, err)
 	}
-	// Finding archived code loads it, so "rmi $(ddocker images -q)" would load all code only to be refused.
-	if members := a.findArchivedCode(c.Ref); len(members) > 0 && !force && !ledger.IsCodeName(c.Ref) {
-		id := members[0].ImageID
-		return refuseUsed(id, ledger.See(a.Cfg.Log, func(l *ledger.Ledger) ledger.Phrase { return l.NameImageUser(id) }))
+	if members := a.findArchivedCode(c.Ref); len(members) > 0 {
+		return a.answerForArchived(w, c.Ref, members[0], force)
 	}
 
 	found, err := a.findToRemove(c.Context(), c.Ref)
@@ -60,6 +58,20 @@ func (a *Images) removeImage(w http.ResponseWriter, c *fleet.Call) error {
 		err = a.removeByID(c, found, force, &done)
 	}
 	return answerSteps(w, done, err)
+}
+
+// answerForArchived answers as for an image that is in use, because archived code goes only with its members. It does not load
+// the code, or "rmi $(ddocker images -q)" would load that of all jobs.
+func (a *Images) answerForArchived(w http.ResponseWriter, ref string, member *ledger.Placement, force bool) error {
+	if force {
+		return answerSteps(w, fleet.Steps{{Untagged: member.Image}}, nil)
+	}
+
+	user := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) ledger.Phrase { return l.NameImageUser(member.ImageID) })
+	if ledger.IsCodeName(ref) {
+		return ledger.RefuseUsedName(ref, member.ImageID, user)
+	}
+	return refuseUsed(member.ImageID, user)
 }
 
 // findToRemove is FindPublished, but needs a quorum for a name that this replica does not know. The

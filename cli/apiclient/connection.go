@@ -25,7 +25,7 @@ const (
 	// ChangeTimeout bounds a request that changes something: it may wait for a container to stop or
 	// for an image to be written.
 	ChangeTimeout = 10 * time.Minute
-	// historyTimeout bounds a list with ended containers, which may have the jobs of years.
+	// historyTimeout bounds a list with ended containers or their code, which may have the jobs of years.
 	historyTimeout = 10 * time.Minute
 	// AnswerLimit bounds the part of a response that is kept in memory, in bytes.
 	AnswerLimit = protocol.MaxListSize

@@ -2,6 +2,7 @@ package apiclient
 
 import (
 	"context"
+	"net/http"
 	"net/url"
 
 	"github.com/docker/docker/api/types/image"
@@ -17,8 +18,17 @@ type ImageSummary struct {
 
 // Images lists the images that the query selects.
 func (c *Connection) Images(ctx context.Context, query url.Values) ([]ImageSummary, error) {
+	const path = "/images/json"
+	limit := ReadTimeout
+	if query.Has(protocol.QueryArchivedCode) {
+		limit = historyTimeout
+	}
+
 	var list []ImageSummary
-	err := c.Get(ctx, "/images/json", query, &list)
+	_, text, err := c.ask(ctx, limit, http.MethodGet, path, query, nil)
+	if err == nil {
+		err = Understand(path, text, &list)
+	}
 	return list, err
 }
 

@@ -136,12 +136,17 @@ func (l *Ledger) unname(c *Unname) Result {
 			ignored = l.DisplacedIDs()
 		}
 		if user := l.nameImageUser(c.ID, ignored); user.Words != "" {
-			return Result{Refusal: Refuse(Conflict, Sentencef("conflict: unable to remove repository reference %s (must force) - %s is using its referenced image %s",
-				strconv.Quote(c.Name), user, Short(c.ID)))}
+			return Result{Refusal: RefuseUsedName(c.Name, c.ID, user)}
 		}
 	}
 	l.removeName(i, Removal{Force: force})
 	return Result{}
+}
+
+// RefuseUsedName returns the refusal to remove the last name of an image that has a user, as from [Ledger.NameImageUser].
+func RefuseUsedName(name, id string, user Phrase) *Refusal {
+	return Refuse(Conflict, Sentencef("conflict: unable to remove repository reference %s (must force) - %s is using its referenced image %s",
+		strconv.Quote(name), user, Short(id)))
 }
 
 // removeName deletes a name, and completes and records its removal from the nodes.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ddocker/cli/clitest"
+	"ddocker/protocol"
 )
 
 func TestPsDrawsTheSeedsTable(t *testing.T) {
@@ -111,7 +112,7 @@ func TestImagesHasOneRowForEveryName(t *testing.T) {
 	g.Runs(t, "", "images", "-q", "--no-trunc").Wants(t, 0,
 		"sha256:0123456789abcdef\nsha256:0123456789abcdef\nsha256:1123456789abcdef\n")
 	if r := g.Runs(t, "", "images", "-a", "ubuntu"); r.Code != 0 || !g.Received("GET /images/json?"+
-		url.Values{"all": {"1"}, "filters": {`{"reference":{"ubuntu":true}}`}}.Encode()) {
+		url.Values{"all": {"1"}, protocol.QueryArchivedCode: {"1"}, "filters": {`{"reference":{"ubuntu":true}}`}}.Encode()) {
 		t.Errorf("images -a ubuntu asked %q: %s", g.Asked, r.Stderr)
 	}
 }

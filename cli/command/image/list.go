@@ -102,7 +102,7 @@ func runImages(ctx context.Context, a *command.App, l *table.Listing, all, hosts
 	if foldsCode {
 		rows = slices.DeleteFunc(rows, func(r imageRow) bool { return IsCodeImage(r.Repository) })
 	}
-	defer table.TellFolded(a.Stderr, listed-len(rows), "code image", "ddocker images -a")
+	defer table.TellFolded(a.Stderr, listed-len(rows), "recent code image", "ddocker images -a")
 	return table.Write(a.Stdout, imageTable(hosts), *l, rows)
 }
 
