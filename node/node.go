@@ -66,6 +66,9 @@ func New(cfg host.Config) *Node {
 	return n
 }
 
+// cleanupWithin is how long after the signal to stop the image of GPU trials may still be removed.
+const cleanupWithin = 4 * time.Second
+
 // Run does the node's background work until ctx ends, and returns when everything that it started
 // has ended. Containers keep running.
 func (n *Node) Run(ctx context.Context) error {
@@ -91,11 +94,16 @@ func (n *Node) Run(ctx context.Context) error {
 	running.Go(func() { n.Volumes.EndLoans(ctx) })
 	running.Go(func() { n.GPUs.SweepTrials(ctx) })
 	<-ctx.Done()
+
+	// The time counts from now, so that a slow engine is not awaited twice. The next agent adopts an image that stays.
+	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupWithin)
+	defer cancel()
+
 	n.Mu.Lock()
 	n.Stop() // under the lock that [host.Host.Go] and [host.Host.Share] take, so that no call starts after this
 	n.Mu.Unlock()
 	n.Calls.Wait()
-	n.Cfg.Engine.RemoveTrialImage(context.WithoutCancel(ctx))
+	n.Cfg.Engine.RemoveTrialImage(cleanup)
 	return nil
 }
 

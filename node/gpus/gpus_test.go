@@ -657,3 +657,19 @@ func TestATrialContainerThatIsBeingRemovedProvesNothing(t *testing.T) {
 		}
 	}, "GPU-a")
 }
+
+func TestAHungEngineDelaysAStopOnlyOnce(t *testing.T) {
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
+		h.Twin.SetLatency(enginetest.Create, 10*time.Second)
+		go h.GPUs.Verify(h.W.Context(), 0)
+		time.Sleep(time.Second)
+		h.Twin.Hang()
+		defer h.Twin.Unhang()
+
+		began := time.Now()
+		h.End()
+		if took := time.Since(began); took > 5*time.Second {
+			t.Errorf("the stop took %v", took)
+		}
+	}, "GPU-a")
+}
