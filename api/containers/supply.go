@@ -26,11 +26,18 @@ func wantsGPUs(p *ledger.Placement) bool {
 }
 
 // Prepare is [fleet.Fleet.Claim] for a client that will not follow the container to another ID, because it
-// attaches to it. The holder also tests that the container will get its GPUs.
+// attaches to it. The holder also tests that the container will get its GPUs and datasets.
 func (a *Containers) Prepare(ctx context.Context, t ledger.Target) (ledger.Target, error) {
 	now, err := a.claim(ctx, t, false, ledger.StartDue)
-	if err != nil || t.Placement.HasQueueEntry() || !wantsGPUs(now.Placement) || a.StateOf(ctx, now.Placement) == "running" {
+	if err != nil || t.Placement.HasQueueEntry() {
 		return now, err
+	}
+
+	// A container that has kept its place may be recreated at its start, too. Claim has prepared one that rested.
+	p := now.Placement
+	keptDatasets := p.IsMade() && len(p.Data) > 0 && t.Placement.State() == ledger.StateHolding
+	if mayBeRecreated := wantsGPUs(p) || keptDatasets; !mayBeRecreated || a.StateOf(ctx, p) == "running" {
+		return now, nil
 	}
 	if other, ok := a.findSupply(ctx, now); ok {
 		return other, nil

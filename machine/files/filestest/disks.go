@@ -3,6 +3,7 @@
 package filestest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,7 @@ type Disks struct {
 	twin         *enginetest.Twin
 	dir          string
 	full, hidden atomic.Bool
+	movedData    atomic.Pointer[string]
 }
 
 // NewDisks returns disks that keep everything below dir. Twin may be nil if no container or volume is asked for.
@@ -42,6 +44,13 @@ func (d *Disks) storage() engine.Storage {
 
 // SetFull sets whether the disks have no space left. Otherwise they have a terabyte.
 func (d *Disks) SetFull(full bool) { d.full.Store(full) }
+
+// MoveDataRoot gives the engine's first directory another path.
+func (d *Disks) MoveDataRoot() error {
+	moved := filepath.Join(d.dir, "moved")
+	d.movedData.Store(&moved)
+	return os.Symlink(".", moved)
+}
 
 // HideLayers puts the files of containers out of reach, as some storage drivers do.
 func (d *Disks) HideLayers() { d.hidden.Store(true) }
@@ -110,7 +119,7 @@ func (d *Disks) VolumeDirs(ctx context.Context) (map[string]string, error) {
 
 // DataDirs implements [files.Disks].
 func (d *Disks) DataDirs(context.Context) ([]disk.Dir, error) {
-	return []disk.Dir{{Path: d.dir, HasImages: true}}, nil
+	return []disk.Dir{{Path: *cmp.Or(d.movedData.Load(), &d.dir), HasImages: true}}, nil
 }
 
 // Space implements [files.Disks].
