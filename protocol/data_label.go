@@ -22,6 +22,18 @@ const QueryDataOnly = "data-only"
 type DataRequest struct {
 	Ref    DatasetRef
 	Target string
+	// Scratch asks for a writable layer over the files, which is thrown away when the container stops.
+	Scratch bool
+}
+
+const optionScratch = "scratch"
+
+// String returns the request as users write it.
+func (r DataRequest) String() string {
+	if r.Scratch {
+		return r.Ref.String() + ":" + r.Target + ":" + optionScratch
+	}
+	return r.Ref.String() + ":" + r.Target
 }
 
 // ParseDataLabel reads the value of [LabelData], which may be empty.
@@ -48,13 +60,13 @@ func parseDataRequest(entry string) (r DataRequest, err error) {
 	if r.Ref, err = ParseDatasetRef(name); err != nil {
 		return r, err
 	}
-	r.Target = path.Clean(target)
+	r.Target, r.Scratch = path.Clean(target), mode == optionScratch
 	top, _, _ := strings.Cut(strings.TrimPrefix(r.Target, "/"), "/")
 	switch {
 	case !path.IsAbs(target):
 		return r, fmt.Errorf("write NAME[@VERSION]:/PATH with an absolute path in the container, as in %s:/data", r.Ref)
-	case mode != "" && mode != "ro":
-		return r, errors.New("a dataset is always read-only, so the only option is :ro")
+	case mode != "" && mode != "ro" && !r.Scratch:
+		return r, errors.New("a dataset never changes, so the options are :ro, and :scratch for writes that are thrown away when the container stops")
 	case top == "", top == "proc", top == "sys", top == "dev", r.Target == "/etc":
 		return r, fmt.Errorf("the container needs its own /%s: choose another path, such as /data", top)
 	case len(target) > maxDataTarget, strings.ContainsFunc(target, unicode.IsControl):

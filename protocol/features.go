@@ -27,7 +27,8 @@ const (
 	FeaturePrivateData Feature = "private-data"   // QueryPrivate and LabelJobPrivateOutput
 	FeatureCredentials Feature = "credentials"    // LabelJobOmitCredentials
 	FeaturePoints      Feature = "restore-points" // LabelBackupKeep, QueryKeep and QueryAt
+	FeatureResults     Feature = "results"        // QueryResults, and what datasets and jobs have got with level 34
 )
 
 // Features is the value of [HeaderFeatures] in this release.
-const Features = string(FeatureAccounts + "," + FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause + "," + FeatureShares + "," + FeatureExpectOwner + "," + FeatureDatasets + "," + FeatureCredentials + "," + FeaturePrivateData + "," + FeaturePoints + "," + FeatureDataPrune)
+const Features = string(FeatureAccounts + "," + FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause + "," + FeatureShares + "," + FeatureExpectOwner + "," + FeatureDatasets + "," + FeatureCredentials + "," + FeaturePrivateData + "," + FeaturePoints + "," + FeatureDataPrune + "," + FeatureResults)

@@ -107,6 +107,8 @@ type Job struct {
 	// Output is set with [LabelJobOutput]. Inputs are the outputs that it reads from the jobs that it runs after.
 	Output *JobOutput `json:",omitempty"`
 	Inputs []JobInput `json:",omitempty"`
+	// Datasets are the other versions that its members mount. They have no From. Only [PathJob] has them.
+	Datasets []JobInput `json:",omitempty"`
 }
 
 // Member is a container of a job.
@@ -140,8 +142,24 @@ type Member struct {
 	// all its GPUs. They are 0 if that is unknown. A member that runs has them only with [QueryDetails].
 	PeakMemory, PeakGPUMemory int64 `json:",omitempty"`
 	// LastLine is the last line with text in the log of a member that has failed, without escape codes. It needs [QueryDetails].
+	// With [QueryResults], each member that has run has it.
 	LastLine string `json:",omitempty"`
+	// ReadOnlyData has the datasets of a failed member whose log ends with a complaint about read-only files, as in [LabelData].
+	// It needs [QueryDetails].
+	ReadOnlyData string `json:",omitempty"`
+	// Metrics are the numbers of a last line that is a JSON object, in their order. IsUnread says that the member's host has not
+	// delivered that line. Both need [QueryResults].
+	Metrics  []Metric `json:",omitempty"`
+	IsUnread bool     `json:",omitempty"`
+	// Run needs [QueryRuns].
+	Run *MemberRun `json:",omitempty"`
 }
+
+// Metric is a number that a member has printed. Value is spelled as in the log, and may be NaN, Infinity or -Infinity.
+type Metric struct{ Name, Value string }
+
+// QueryResults makes [PathJob] ask the hosts for the last line of each member that has run.
+const QueryResults = "results"
 
 // QueryDetails makes [PathJob] ask the members' hosts for what only they know. What they do not tell in time is left out.
 const QueryDetails = "details"

@@ -18,6 +18,8 @@ type DataMount struct {
 	Pinned bool `json:"pinned,omitempty"`
 	// Foreign says that the user has named another owner, so that the mount follows no output of the user's own jobs.
 	Foreign bool `json:"foreign,omitempty"`
+	// Scratch says that the container may write to a layer over the files, which is thrown away when the container stops.
+	Scratch bool `json:"scratch,omitempty"`
 }
 
 // Ref returns NAME@VERSION.
@@ -29,7 +31,7 @@ func (m DataMount) Ref() protocol.DatasetRef {
 func FormatData(mounts []DataMount) string {
 	var entries []string
 	for _, m := range mounts {
-		entries = append(entries, m.Ref().String()+":"+m.Target)
+		entries = append(entries, protocol.DataRequest{Ref: m.Ref(), Target: m.Target, Scratch: m.Scratch}.String())
 	}
 	return strings.Join(entries, ",")
 }

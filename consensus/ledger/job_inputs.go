@@ -47,7 +47,7 @@ func (l *Ledger) FindMount(c *Reserve, role Role, asked protocol.DataRequest) Da
 	}
 
 	m := d.MountAt(asked.Target)
-	m.Pinned, m.Foreign = ref.Version != 0, isForeign
+	m.Pinned, m.Foreign, m.Scratch = ref.Version != 0, isForeign, asked.Scratch
 	return m
 }
 

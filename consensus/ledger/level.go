@@ -133,6 +133,13 @@ const level33 = 33
 // Archives reports whether the ledger is at level 33.
 func (l *Ledger) Archives() bool { return l.level >= level33 }
 
+// level34 is the first level at which datasets keep times and records, a container can get another version of a dataset, an ended
+// job can be renamed, and a user's jobs take turns in the queue.
+const level34 = 34
+
+// KeepsResults reports whether the ledger is at level 34.
+func (l *Ledger) KeepsResults() bool { return l.level >= level34 }
+
 // KeepsDisks reports whether the ledger is at level 27.
 func (l *Ledger) KeepsDisks() bool { return l.level >= level27 }
 

@@ -44,6 +44,34 @@ func Resolve(start string, readLink func(path string) (string, error)) (string, 
 	return at, nil
 }
 
+// Admit is the rule for what a copy of a container's directory has: directories, files, and links that stay inside. It returns
+// the entry as the copy gets it, or false for what the copy must leave out and name. Origin is as for [Relocate]. ReadLink is as
+// for [Resolve], and reads the copy so far. No parent of the entry may be a link there.
+func Admit(e Entry, origin string, readLink func(path string) (string, error)) (Entry, bool) {
+	if e.Check() != nil {
+		return e, false
+	}
+	if e.Kind != Link {
+		return e, true
+	}
+
+	follow := func(target string) (string, error) {
+		return Resolve(e.Path, func(at string) (string, error) {
+			if at == e.Path {
+				return target, nil
+			}
+			return readLink(at)
+		})
+	}
+
+	// A clean target has ".." only at its start, so no link that comes later can lead it outside.
+	written := Relocate(origin, e.Path, e.Target)
+	e.Target = path.Clean(written)
+	meant, errMeant := follow(written)
+	reached, errReached := follow(e.Target)
+	return e, errMeant == nil && errReached == nil && reached == meant && e.Check() == nil
+}
+
 // Relocate makes the absolute target of a link relative if it is inside origin, the directory that the dataset is made from.
 // Training programs often write such a link to their last checkpoint.
 func Relocate(origin, link, target string) string {
