@@ -44,9 +44,17 @@ const LabelCodeCommit = "ddocker.code.commit"
 // SuffixDirty ends a [LabelCodeCommit].
 const SuffixDirty = "-dirty"
 
+// The client puts these labels on a container of a [CodeImage]. They describe the image to which the directory was added.
+const (
+	LabelCodeBase   = "ddocker.code.base"    // its name, as the user has given it
+	LabelCodeBaseID = "ddocker.code.base-id" // its ID at that time; empty with an older agent
+)
+
 // CodeImage is the image that has a user's directory. It has no name if it must be sent first.
 type CodeImage struct {
 	Name string `json:",omitempty"`
+	// BaseID is the ID of the image below the directory. An older agent leaves it out.
+	BaseID string `json:",omitempty"`
 }
 
 // HostMessage is one of Docker's messages, with the host that it is about. The last message about a

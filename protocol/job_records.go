@@ -1,6 +1,14 @@
 package protocol
 
-import "time"
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+)
 
 // QueryRuns makes [PathJob] add what [NewRecord] needs.
 const QueryRuns = "runs"
@@ -44,6 +52,91 @@ type RecordInput struct{ Dataset, Path string }
 
 // MemberConfig is the part of the Config in a member's inspection that its [Record] needs.
 type MemberConfig struct {
+	Image                string
 	Entrypoint, Cmd, Env []string
 	Labels               map[string]string
+}
+
+// MPIWrapper is the last of the four words that a member with [LabelJobMPI] has before the user's entrypoint: sh -c SCRIPT NAME.
+const MPIWrapper = "ddocker-mpi"
+
+// hiddenValue stands for a secret in a command. An inspection has it for each variable that the caller may not read.
+const hiddenValue = "***"
+
+// NewRecord returns the record of a member of a job that was asked with [QueryRuns]. Config is nil if the member's host does
+// not answer. What is unknown then, or with an older agent, stays empty.
+//
+// Secrets in the command are found by their values. So a record for other users needs a config that shows the variables.
+func NewRecord(job *Job, m *Member, config *MemberConfig) Record {
+	r := Record{
+		Name: m.Name, Job: job.Name, Index: m.Index, Values: maps.Collect(ParseValues(m.Values)), State: m.State, ExitCode: m.ExitCode,
+		Note: m.Why, Host: m.Host, StartedTime: m.Started, EndedTime: m.Ended, User: job.User,
+	}
+	if job.Nodes > 0 {
+		r.Index-- // the rank, as in its name
+	}
+
+	if run := m.Run; run != nil {
+		r.SubmittedTime, r.Image, r.ImageID, r.Inputs, r.GPUs = run.Submitted, run.Image, run.ImageID, run.Inputs, run.GPUs
+		r.Host = cmp.Or(run.Host, m.Host)
+	} else if config != nil {
+		r.Image = config.Image
+	}
+
+	var labels map[string]string
+	if config != nil {
+		labels, r.Command = config.Labels, config.listCommand()
+		r.readVariables(config.Env)
+	}
+
+	// Another image has these labels only by inheritance, from a container that was committed.
+	if strings.HasPrefix(r.Image, CodePrefix) {
+		r.Image, r.ImageID = labels[LabelCodeBase], labels[LabelCodeBaseID]
+		if commit, isDirty := strings.CutSuffix(labels[LabelCodeCommit], SuffixDirty); commit != "" {
+			r.GitCommit, r.GitDirty = commit, &isDirty
+		}
+	}
+	return r
+}
+
+// readVariables takes the attempt and the commit from a member's variables.
+func (r *Record) readVariables(env []string) {
+	for _, variable := range env {
+		name, value, _ := strings.Cut(variable, "=")
+		switch {
+		case value == hiddenValue:
+		case name == VariableAttempt:
+			r.Attempt, _ = strconv.Atoi(value) // left out if a user has set something else
+		case name == VariableCommit:
+			r.GitCommit = value
+		case name == VariableDirty:
+			r.GitDirty = new(value == "1")
+		}
+	}
+}
+
+// listCommand returns the command as the user has given it, without the values of secrets.
+func (c *MemberConfig) listCommand() []string {
+	words := slices.Concat(c.Entrypoint, c.Cmd)
+	if len(c.Entrypoint) >= 4 && c.Entrypoint[3] == MPIWrapper {
+		words = words[4:]
+	} else if slices.Equal(c.Entrypoint, []string{""}) { // it switches the image's entrypoint off
+		words = words[1:]
+	}
+
+	names := strings.FieldsFunc(c.Labels[LabelSecrets], func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	var secrets []string
+	for _, variable := range c.Env {
+		if name, value, _ := strings.Cut(variable, "="); value != "" && slices.Contains(names, name) {
+			secrets = append(secrets, value)
+		}
+	}
+	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) }) // a secret may contain another
+
+	for _, secret := range secrets {
+		for i, word := range words {
+			words[i] = strings.ReplaceAll(word, secret, hiddenValue)
+		}
+	}
+	return words
 }
