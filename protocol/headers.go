@@ -18,6 +18,17 @@ const HeaderAwaitsCopy = "Ddocker-Awaits-Copy"
 // like a path. With a create it repeats the one of its warnings that is about the owner's share.
 const HeaderWarning = "Ddocker-Warning"
 
+// HeaderChosenData comes with the answer to a create, and to its check. It has the mounts whose version the user has not named, as in
+// [LabelData] and escaped like a path.
+const HeaderChosenData = "Ddocker-Chosen-Data"
+
+// HeaderDataWarning repeats a warning of a create that is about a version in [HeaderChosenData]. It is escaped like a path, and may
+// come several times.
+const HeaderDataWarning = "Ddocker-Data-Warning"
+
+// HeaderDatasetVersion comes with files of a dataset, and has their NAME@VERSION.
+const HeaderDatasetVersion = "Ddocker-Dataset-Version"
+
 // HeaderDamaged is "true" with an archive from a backup that lacks damaged files. [HeaderWarning] names them.
 const HeaderDamaged = "Ddocker-Damaged"
 

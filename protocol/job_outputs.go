@@ -86,7 +86,8 @@ func (j *Job) HasUncollectedOutput() bool {
 	return j.Done > 0 && j.Output.Is(OutputPending, OutputCollecting, OutputFailed)
 }
 
-// JobInput is a version that a job reads, as NAME@VERSION. Newer is set if the job From has a newer output.
+// JobInput is a version that a job reads, as NAME@VERSION. Newer is set if the job From has a newer output. Without
+// From, Newer is the dataset's newest version with files.
 type JobInput struct {
 	Dataset, From string
 	Newer         string `json:",omitempty"`

@@ -129,6 +129,8 @@ type Member struct {
 	RunLimit
 	// TimedOut says that its last run was stopped at the job's TimeLimit.
 	TimedOut bool `json:",omitempty"`
+	// Datasets are all versions that it mounts, without From. Only [PathJob] has them.
+	Datasets []JobInput `json:",omitempty"`
 	// Retried is how often the cluster has started it again after a failure.
 	Retried        int       `json:",omitempty"`
 	Started, Ended time.Time `json:",omitzero"`
@@ -228,6 +230,8 @@ type JobUpdated struct {
 	// are on a host that cannot hold the new size.
 	Resized, Started, Tied []string `json:",omitempty"`
 	Warnings               []string `json:",omitempty"`
+	// Data is set with [QueryData].
+	Data *DataUpdated `json:",omitempty"`
 }
 
 // RunLimit is the time limit of a queued or running member.

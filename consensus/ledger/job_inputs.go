@@ -226,7 +226,8 @@ func (l *Ledger) unblockInputs(p *Placement) *Refusal {
 			continue
 		}
 		if m.Pinned {
-			return refuse(Conflict, `job %s cannot start without dataset %s: see "ddocker dataset ls"`, p.Job.Name, d.Ref()).Refusal
+			return refuse(Conflict, `job %s cannot start without dataset %s: choose another version from "ddocker dataset ls", and run "ddocker jobs update --data %s@VERSION %[1]s"`,
+				p.Job.Name, d.Ref(), d.Name).Refusal
 		}
 		later[d.ID] = NewestVersion(l.VersionsOf(d.Owner, d.Name))
 		if later[d.ID].IsPending() || later[d.ID].Number < d.Number {

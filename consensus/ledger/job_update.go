@@ -10,13 +10,15 @@ import (
 
 // A member gets a new size as it gets new code: the ledger notes it, and the holder recreates the container before the next start.
 
-// UpdateJob changes a member with its gang, or with All its whole job. Nil fields stay as they are. Any node may propose it.
+// UpdateJob changes a member with its gang, or with All its whole job. Nil fields stay as they are. For a container
+// without a job, only NewData counts. Any node may propose it.
 type UpdateJob struct {
 	Placement string         `json:"placement"`
 	All       bool           `json:"all,omitempty"`
 	TimeLimit *time.Duration `json:"timeLimit,omitempty"`
 	Parallel  *int           `json:"parallel,omitempty"`
 	NewSize                  // only for the members of [Ledger.MayResize]
+	NewData                  // likewise
 }
 
 // NewSize has the parts of a request that change. Of the request in GPUs, only what concerns GPUs counts.
@@ -55,16 +57,24 @@ func IsSameSize(a, b *sched.Request) bool {
 // WasResized reports whether an [UpdateJob] has ever changed the placement's size.
 func (p *Placement) WasResized() bool { return p.Job != nil && p.Job.Resizes > 0 }
 
-// MayResize reports whether a member and its gang are queued, failed or stopped, and not being created or moved.
+// MayResize reports whether a container and its gang are queued, failed or stopped, and not being created or moved.
 func (l *Ledger) MayResize(p *Placement) bool {
-	return !slices.ContainsFunc(l.Entrants(p), func(m *Placement) bool { return !m.Rests() || m.Succeeded() || !m.IsMade() || m.IsMigrating() })
+	return !slices.ContainsFunc(l.Entrants(p), func(m *Placement) bool { return !m.Rests() || m.IsDoneJob() || !m.IsMade() || m.IsMigrating() })
 }
 
 func (l *Ledger) updateJob(c *UpdateJob) Result {
 	named := l.Placement(c.Placement)
-	if named == nil || named.Job == nil {
+	if named == nil || named.Job == nil && len(c.Data) == 0 {
 		return refuse(Unknown, goneWords, c.Placement)
 	}
+	if refusal := l.checkNewData(c, named); refusal != nil {
+		return Result{Refusal: refusal}
+	}
+	if named.Job == nil {
+		l.switchData(c)
+		return Result{}
+	}
+
 	members := slices.DeleteFunc(l.Members(named.Job.Name), func(p *Placement) bool { return !c.Covers(named, p) })
 	for _, p := range members {
 		if used := p.timeUsed(l.at); c.TimeLimit != nil && *c.TimeLimit > 0 && used >= *c.TimeLimit {
@@ -81,6 +91,7 @@ func (l *Ledger) updateJob(c *UpdateJob) Result {
 		l.dropReservations(p)
 		l.putNode(l.nodes[p.Node])
 	}
+	l.switchData(c)
 	for _, p := range members {
 		isLowered := c.Parallel != nil && *c.Parallel > 0 && (p.Job.Parallel == 0 || *c.Parallel < p.Job.Parallel)
 		if isLowered {
