@@ -148,10 +148,13 @@ func (t *Twin) mountPoints(b *box) []container.MountPoint {
 	for _, p := range b.places {
 		points = append(points, container.MountPoint{Type: mount.TypeVolume, Name: p.volume, Source: t.objects.volumes[p.volume].Mountpoint, Destination: p.at, Driver: "local", RW: !p.readOnly})
 	}
-	for _, from := range b.host.VolumesFrom {
+	isSkipped := func(lent container.MountPoint) bool { // a container's own mount replaces a borrowed one
+		return lent.Type == mount.TypeVolume || slices.ContainsFunc(points, func(p container.MountPoint) bool { return p.Destination == lent.Destination })
+	}
+	for _, from := range slices.Backward(b.host.VolumesFrom) {
 		ref, _, _ := strings.Cut(from, ":")
 		if other, _ := t.lookup(ref); other != nil {
-			points = append(points, slices.DeleteFunc(t.mountPoints(other), func(p container.MountPoint) bool { return p.Type == mount.TypeVolume })...)
+			points = append(points, slices.DeleteFunc(t.mountPoints(other), isSkipped)...)
 		}
 	}
 	return points
