@@ -405,7 +405,8 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 		if a.awaitsCopy(p.ID) {
 			answer.Headers.Set(protocol.HeaderAwaitsCopy, "true")
 		}
-		a.addWarnings(c, answer, p, slices.Concat(o.warnings, a.warnOfVolumes(c, o, p), a.warnOfSweep(o, p), a.warnOfPartialData(p), a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfStandby(p), a.warnOfConditions(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
+		ofVersions := a.TellChosenData(answer.Headers, c, p.Data, p.Job)
+		a.addWarnings(c, answer, p, slices.Concat(o.warnings, ofVersions, a.warnOfVolumes(c, o, p), a.warnOfSweep(o, p), a.warnOfPartialData(p.Data, p.Job), a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfStandby(p), a.warnOfConditions(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
 	}
 	return answer, err
 }

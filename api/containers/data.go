@@ -37,13 +37,11 @@ func (a *Containers) orderData(c *fleet.Call, spec *request.Spec, o *Order) erro
 			mount = l.FindMount(r, caller.Role, asked)
 			d = l.Dataset(mount.ID)
 		})
-		if err := checkData(d, r, asked.Ref); err != nil {
+		if err := checkData(d, r.Wait, asked.Ref); err != nil {
 			return err
 		}
 
-		if asked.Ref.Owner == "" && d.Owner != "" && d.Owner != r.Owner {
-			o.warnings = append(o.warnings, fmt.Sprintf("dataset %s belongs to %s: write %[2]s/%[1]s if that is the one you mean", asked.Ref, d.Owner))
-		}
+		o.warnings = append(o.warnings, warnOfOtherOwner(asked.Ref, d, r.Owner)...)
 		r.Data, taken = append(r.Data, mount), append(taken, asked.Target)
 	}
 	// The engine would pass on the other container's binds, whose data nothing would fetch or keep for this one.
@@ -59,13 +57,21 @@ func (a *Containers) orderData(c *fleet.Call, spec *request.Spec, o *Order) erro
 	return checkDataTargets(r.Data, taken)
 }
 
-// warnOfPartialData names the mounted outputs of sweeps that lack members, or may come to lack them.
-func (a *Containers) warnOfPartialData(p *ledger.Placement) (warnings []string) {
-	for _, m := range p.Data {
+// warnOfOtherOwner says whose version a reference without an owner has led to, unless it is the user's own.
+func warnOfOtherOwner(ref protocol.DatasetRef, d *ledger.Dataset, user string) []string {
+	if ref.Owner != "" || d.Owner == "" || d.Owner == user {
+		return nil
+	}
+	return []string{fmt.Sprintf("dataset %s belongs to %s: write %[2]s/%[1]s if that is the one you mean", ref, d.Owner)}
+}
+
+// warnOfPartialData names the mounted outputs of sweeps that lack members, or may come to lack them. The reader's job may be nil.
+func (a *Containers) warnOfPartialData(mounts []ledger.DataMount, job *ledger.Job) (warnings []string) {
+	for _, m := range mounts {
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
 			d := l.Dataset(m.ID)
 			isUnfinished := d != nil && d.IsPending() && d.Output.Size > 1
-			isAwaited := !m.Foreign && p.Job != nil && slices.ContainsFunc(p.Job.Upstream, func(by ledger.Producer) bool { return by.Dataset == m.Name })
+			isAwaited := !m.Foreign && job != nil && slices.ContainsFunc(job.Upstream, func(by ledger.Producer) bool { return by.Dataset == m.Name })
 			if missing := d.MissingMembers(); missing > 0 {
 				warnings = append(warnings, fmt.Sprintf(`dataset %s lacks the files of %d of its job's members: see "ddocker dataset ls"`, m.Ref(), missing))
 			} else if isUnfinished && !isAwaited {
@@ -84,15 +90,15 @@ func dataOf(p *ledger.Placement) []ledger.DataMount {
 	return p.Data
 }
 
-// checkData refuses the version that a reference means for a new container, which may be nil. No refusal is a 404, which docker
+// checkData refuses the version that a reference means for a container, which may be nil. No refusal is a 404, which docker
 // would answer by pulling the image.
-func checkData(d *ledger.Dataset, r *ledger.Reserve, ref protocol.DatasetRef) error {
+func checkData(d *ledger.Dataset, mayWait bool, ref protocol.DatasetRef) error {
 	switch {
 	case d == nil && ref.Owner != "":
 		return wire.Invalid(`No such dataset: %s: see "ddocker dataset ls". If that is a directory, first run "ddocker dataset create NAME DIR"`, ref)
 	case d == nil:
 		return wire.Invalid(`No such dataset: %s: see "ddocker dataset ls"`, ref)
-	case d.IsPending() && !r.Wait:
+	case d.IsPending() && !mayWait:
 		return wire.Invalid(`dataset %s has no files yet, because it is the output of a job: see "ddocker dataset ls", or queue the container with --wait (the label ddocker.wait)`, d.Ref())
 	case !d.IsPending() && len(d.Nodes) == 0:
 		return wire.Invalid(`no host has a whole copy of dataset %s: choose another version from "ddocker dataset ls", or create the dataset again`, d.Ref())

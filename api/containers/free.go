@@ -27,6 +27,11 @@ func (a *Containers) FreePlaces(ctx context.Context, r *ledger.Reserve) {
 			}
 		}
 	})
+	a.freeOn(ctx, nodes)
+}
+
+// freeOn asks nodes to free the places of their containers that have ended.
+func (a *Containers) freeOn(ctx context.Context, nodes []string) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // a holder gives up after one
 	defer cancel()
 	var asking sync.WaitGroup

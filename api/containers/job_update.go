@@ -30,12 +30,22 @@ func (a *Containers) updateJob(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
+	var ofData []string
+	if c.URL.Query().Has(protocol.QueryData) {
+		if ofData, err = a.orderNewData(c, p, update); err != nil {
+			return err
+		}
+	}
+
 	before := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Members(p.Job.Name) })
 	before = slices.DeleteFunc(before, func(m *ledger.Placement) bool { return !update.Covers(p, m) || m.Succeeded() })
 	if _, err := a.Decide(c.Context(), ledger.Command{UpdateJob: update}); err != nil {
 		return a.CallVolumes(c).InRefusal(a.addModels(cmp.Or(update.GPUs, &p.Request), err))
 	}
-	wire.Reply(w, http.StatusOK, ledger.See(a.Cfg.Log, func(l *ledger.Ledger) protocol.JobUpdated { return a.describeUpdate(l, update, before) }))
+
+	done := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) protocol.JobUpdated { return a.describeUpdate(l, update, before) })
+	done.Warnings = append(done.Warnings, ofData...)
+	wire.Reply(w, http.StatusOK, done)
 	return nil
 }
 
@@ -86,6 +96,7 @@ func (a *Containers) readUpdate(w http.ResponseWriter, c *fleet.Call, p *ledger.
 
 // describeUpdate says what has become of the members, which are given as they were before the update.
 func (a *Containers) describeUpdate(l *ledger.Ledger, update *ledger.UpdateJob, before []*ledger.Placement) (done protocol.JobUpdated) {
+	done.Data = describeNewData(l, update)
 	if update.GPUs != nil {
 		done.Warnings = update.GPUs.WarnOfShare(update.GPUs.SharingOn(l.Hosts()), false)
 		done.Warnings = append(done.Warnings, describeNewQuota(l, update, before)...)

@@ -38,6 +38,7 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Get, Path: protocol.PathQueueCode, May: fleet.OwnContainer, Verb: a.compareCode},
 		{Method: wire.Post, Path: protocol.PathQueueCode, May: fleet.OwnContainer, Verb: a.giveCode},
 		{Method: wire.Post, Path: protocol.PathJobUpdate, May: fleet.OwnContainer, Verb: a.updateJob},
+		{Method: wire.Post, Path: protocol.PathContainerData, May: fleet.OwnContainer, Verb: a.updateData},
 		{Method: wire.Post, Path: protocol.PathKeep, May: fleet.OwnContainer, Verb: a.keep},
 		{Method: wire.Post, Path: protocol.PathDebug, May: fleet.OwnContainer, Verb: a.createCopy},
 		{Method: wire.Del, Path: "/containers/{}", May: fleet.OwnContainer, Find: a.findToRemove, Plan: a.planRemoval, Verb: a.removeContainer},

@@ -78,7 +78,7 @@ func (l *Local) copyWithVolumes(w http.ResponseWriter, r *http.Request, containe
 		return nil, err
 	}
 	asked := r.URL.Query().Get("path")
-	if err := t.checkDataReadable(asked, r.Method); err != nil {
+	if err := t.checkDataReadable(asked, r.Method, links); err != nil {
 		return nil, err
 	}
 	if err := t.checkOutsideData(asked, empty, links); err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"ddocker/api/admission"
 	"ddocker/api/request"
@@ -47,8 +48,10 @@ func (l *Local) takeDataLinks(ctx context.Context, p *ledger.Placement, has *mou
 
 // checkDataReadable refuses a copy that reaches a dataset which the container's owner may not read any more. She can still
 // copy the container's other files.
-func (t *tree) checkDataReadable(asked, method string) error {
-	targets := ledger.See(t.Cfg.Log, func(l *ledger.Ledger) []string { return l.UnreadableData(l.PlacementOf(t.container)) })
+func (t *tree) checkDataReadable(asked, method string, links dataLinks) error {
+	targets := ledger.See(t.Cfg.Log, func(l *ledger.Ledger) []string {
+		return l.UnreadableData(withBoundData(l.PlacementOf(t.container), links))
+	})
 	if asked == "" || len(targets) == 0 {
 		return nil
 	}
@@ -71,6 +74,21 @@ func (t *tree) checkDataReadable(asked, method string) error {
 		}
 	}
 	return nil
+}
+
+// withBoundData returns a copy of a placement, which may be nil, that also mounts what its container binds. After an update,
+// those are the old versions until the next start.
+func withBoundData(p *ledger.Placement, links dataLinks) *ledger.Placement {
+	if p == nil {
+		return nil
+	}
+
+	bound := *p
+	bound.Data = slices.Clone(p.Data)
+	for target, link := range links {
+		bound.Data = append(bound.Data, ledger.DataMount{ID: link.Version, Target: target})
+	}
+	return &bound
 }
 
 // checkOutsideData refuses a path that leads into one of the empty directories that stand for datasets. The engine would answer

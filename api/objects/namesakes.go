@@ -6,7 +6,9 @@ import (
 	"slices"
 
 	"ddocker/api/fleet"
+	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/protocol/advice"
 )
 
@@ -21,7 +23,7 @@ func (a *Objects) WarnOfNamesake(c *fleet.Call, name ledger.VolumeName, volume s
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		o := l.VolumeNamed(volume)
 		if isNew = !l.IsCache(volume) && (o == nil || l.Anchor(o) == ""); isNew {
-			other = cmp.Or(describeLastCopy(l, who.Name, name), describeNamesake(l, who, sees, name, volume))
+			other = cmp.Or(describeLastCopy(l, who.Name, name), describeDataset(l, who, name, o), describeNamesake(l, who, sees, name, volume))
 		}
 	})
 	if !isNew {
@@ -58,6 +60,20 @@ func describeLastCopy(l *ledger.Ledger, owner string, name ledger.VolumeName) st
 		}
 	}
 	return ""
+}
+
+// describeDataset names a dataset that the caller may have meant by a volume's name, or returns "". The volume may be nil.
+func describeDataset(l *ledger.Ledger, who fleet.Caller, name ledger.VolumeName, volume *ledger.Object) string {
+	inCompose := "" // compose puts its project before the name that the user has written
+	if volume != nil {
+		inCompose = wire.Label(wire.Field(volume.Spec, "Labels"), "com.docker.compose.volume")
+	}
+
+	ref := protocol.DatasetRef{Name: cmp.Or(inCompose, string(name))}
+	if len(l.FindVersions(who.Name, who.Role, ref)) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("to mount the dataset %s, write --data %[1]s:/PATH, or the label %s=%[1]s:/PATH", ref, protocol.LabelData)
 }
 
 // describeNamesake names another volume that has or had the name, or returns "". The caller's own come first.

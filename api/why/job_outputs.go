@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"ddocker/api/fleet"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -31,6 +32,38 @@ func (v *jobsView) describePipeline(job *protocol.Job) {
 	if job.HasEnded() && job.Done > 0 && job.Output.Members < job.Output.Size {
 		job.Note = strings.TrimPrefix(job.Note+"; "+job.Output.String(), "; ")
 	}
+}
+
+// describeDatasets adds the versions that the members mount to a job that has its Members and Inputs.
+func (v *jobsView) describeDatasets(job *protocol.Job, caller fleet.Caller) {
+	known := map[string]protocol.JobInput{} // by the ID of the version
+	for i, p := range v.membersOf(job.Name) {
+		for _, m := range p.Data {
+			version, isKnown := known[m.ID]
+			if !isKnown {
+				version = protocol.JobInput{Dataset: m.Ref().String(), Newer: v.findNewer(m, caller)}
+				known[m.ID] = version
+			}
+
+			job.Members[i].Datasets = append(job.Members[i].Datasets, version)
+			isInput := slices.ContainsFunc(job.Inputs, func(input protocol.JobInput) bool { return input.Dataset == version.Dataset })
+			if !isKnown && !isInput {
+				job.Datasets = append(job.Datasets, version)
+			}
+		}
+	}
+}
+
+// findNewer returns the newest version with files of a mounted dataset, if that is a later one and the caller may read it.
+func (v *jobsView) findNewer(m ledger.DataMount, caller fleet.Caller) string {
+	d := v.ledger.Dataset(m.ID)
+	if !v.ledger.MayReadDataset(caller.Name, caller.Role, d) {
+		return ""
+	}
+	if newest := ledger.NewestVersion(v.ledger.VersionsOf(d.Owner, d.Name)); !newest.IsPending() && newest.Number > d.Number {
+		return newest.Ref().String()
+	}
+	return ""
 }
 
 func (v *jobsView) describeOutput(member *ledger.Placement) *protocol.JobOutput {

@@ -35,11 +35,13 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 		notes = a.explainInputs(c.Context(), func(p *ledger.Placement) bool { return p.Job != nil && p.Job.Name == c.Ref && sees(p.Owner) })
 	}
 	impasses := a.FindImpasses(c.Context(), func(p *ledger.Placement) bool { return p.Job != nil && p.Job.Name == c.Ref })
+	caller := a.Who(c)
 	job := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) protocol.Job {
 		view := a.viewJobs(l, sees)
 		view.standings, view.inputs, view.impasses = status.NewStandings(l, running, time.Now()), notes, impasses
 		job, members := view.describe(c.Ref)
 		job.Members, job.Outdated, job.Code = members, !isCurrent, ledger.NewestCode(view.membersOf(c.Ref))
+		view.describeDatasets(&job, caller)
 		job.MayGrow = slices.ContainsFunc(view.membersOf(c.Ref), func(p *ledger.Placement) bool {
 			return p.Job.Index > 0 && p.Gang() == nil && time.Since(p.Created).Abs() < createGap
 		})

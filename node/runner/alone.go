@@ -33,6 +33,9 @@ func (n *Runners) wakeAlone(r *runner, p *ledger.Placement, err error) error {
 		return err
 	}
 	if !has.Running {
+		if hasOtherData, unknown := n.hasOtherData(p, &has); hasOtherData || unknown != nil {
+			return err // it would read the versions from before an update
+		}
 		granted := *p
 		granted.Grant = *grant
 		if again, refusal := n.Creator.CheckSupply(&granted, has); again || refusal != nil || engine.RulesOutdated(has.Rules, n.Creator.NumbersOf(grant.GPUs)) {
