@@ -85,6 +85,7 @@ func addDocker(a *command.App, root *cobra.Command) {
 				adopt(a, c)
 				container.ExtendGPUs(c)
 				container.ExtendRun(a, c)
+				container.ExtendUpdate(a, c)
 				job.ExtendLogs(a, c)
 			})
 			addGroup(root, group.title, c)

@@ -118,6 +118,7 @@ func (c *Connection) ask(ctx context.Context, limit time.Duration, method, path 
 		return nil, nil, err
 	}
 	defer answer.Body.Close()
+	RecordHead(answer)
 	text, err := io.ReadAll(io.LimitReader(answer.Body, AnswerLimit+1))
 	if err != nil {
 		return nil, nil, fmt.Errorf("read the answer of %s: %w", path, err)

@@ -156,6 +156,7 @@ func Launch(ctx context.Context, a *command.App, cluster *apiclient.Connection, 
 			a.Warn("--cidfile: " + err.Error())
 		}
 	}
+	(&VersionTeller{Quiet: o.Pull.Quiet}).Tell(a, created.Header)
 	PassWarnings(a, created)
 	if created.Waits {
 		tellCreatedWaiting(ctx, a, cluster, created, o.Name, dialogue)
@@ -182,9 +183,10 @@ func Launch(ctx context.Context, a *command.App, cluster *apiclient.Connection, 
 	return err
 }
 
-// PassWarnings prints the warnings of a create, except that the container waits: the commands say more about that.
+// PassWarnings prints the warnings of a create, except that the container waits: the commands say more about that. It
+// also leaves out those of a [VersionTeller].
 func PassWarnings(a *command.App, created Creation) {
-	for _, warning := range created.Warnings {
+	for _, warning := range withoutDataWarnings(created.Warnings, created.Header) {
 		if apiclient.KindOf(http.StatusCreated, nil, warning) != apiclient.KindWaits {
 			a.Warn(warning)
 		}

@@ -44,6 +44,9 @@ func ExtendRun(a *command.App, c *cobra.Command) {
 // codeKey is the key in a context for the options of a run that sends a directory.
 type codeKey struct{}
 
+// quietKey is the key in a context for whether a run has --quiet.
+type quietKey struct{}
+
 // prepareRun turns the cluster's flags into docker's.
 func prepareRun(a *command.App, c *cobra.Command, o *CreateOptions) error {
 	flags := c.Flags()
@@ -62,6 +65,7 @@ func prepareRun(a *command.App, c *cobra.Command, o *CreateOptions) error {
 	a.WarnOfNewPaths(flags)
 	detach, _ := flags.GetBool("detach") // create has none
 	a.LeavesInQueue = o.Wait && detach
+	c.SetContext(context.WithValue(c.Context(), quietKey{}, image.ReadPullTerms(flags).Quiet))
 	if !o.Code.Sends() {
 		return nil
 	}
@@ -116,6 +120,10 @@ func (c *lineClient) create(ctx context.Context, request client.ContainerCreateO
 		return created, AdviseWait{err}
 	}
 	c.left = c.a.LeavesInQueue && head.Waits(created.Warnings)
+
+	isQuiet, _ := ctx.Value(quietKey{}).(bool)
+	(&VersionTeller{Quiet: isQuiet}).Tell(c.a, head.Header)
+	created.Warnings = withoutDataWarnings(created.Warnings, head.Header)
 	for i, warning := range created.Warnings { // docker's code prints them on the raw stream
 		created.Warnings[i] = console.EscapeFor(c.a.Stderr, protocol.RewordQueued(warning))
 	}

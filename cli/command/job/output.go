@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
@@ -70,15 +72,85 @@ func adviseOutput(a *command.App, job *protocol.Job) {
 	}
 }
 
-// tellInputs says which outputs of other jobs a job reads.
+// tellInputs says which versions of datasets the Members of a job read.
 func tellInputs(a *command.App, job *protocol.Job) {
+	tellPipeline(a, job)
+
+	var others []string
+	for _, version := range listMounted(job.Members) {
+		switch {
+		case slices.ContainsFunc(job.Inputs, func(input protocol.JobInput) bool { return input.Dataset == version.Dataset }):
+		case version.Newer != "":
+			others = append(others, fmt.Sprintf("%s (%s is newer)", version.Dataset, version.Newer))
+		default:
+			others = append(others, version.Dataset)
+		}
+	}
+	if len(others) > 0 {
+		fmt.Fprintf(a.Stderr, "Job %s reads %s.\n", job.Name, strings.Join(others, ", "))
+	}
+}
+
+// listMounted returns each version that the members mount, once.
+func listMounted(members []protocol.Member) (versions []protocol.JobInput) {
+	isListed := map[string]bool{}
+	for _, m := range members {
+		for _, version := range m.Datasets {
+			if !isListed[version.Dataset] {
+				versions, isListed[version.Dataset] = append(versions, version), true
+			}
+		}
+	}
+	return versions
+}
+
+// warnOfNewerData names the datasets of some retried members that have a newer version.
+func warnOfNewerData(a *command.App, job *protocol.Job, retried []string) {
+	const shown = 8 // warnings
+	members := slices.DeleteFunc(slices.Clone(job.Members), func(m protocol.Member) bool { return !slices.Contains(retried, m.Name) })
+	outdated := slices.DeleteFunc(listMounted(members), func(version protocol.JobInput) bool {
+		isTold := slices.ContainsFunc(job.Inputs, func(input protocol.JobInput) bool {
+			return input.Dataset == version.Dataset && input.Newer == version.Newer
+		})
+		return version.Newer == "" || isTold
+	})
+
+	name := job.Name
+	if len(members) == 1 && job.Nodes == 0 {
+		name = members[0].Name
+	}
+	for _, version := range outdated[:min(len(outdated), shown)] {
+		a.Warn(fmt.Sprintf("%s keeps dataset %s, although %s is newer. %s", name, version.Dataset, version.Newer, adviseNewer(members, name, version)))
+	}
+	if len(outdated) > shown {
+		a.Warn(fmt.Sprintf(`further datasets have a newer version: see "ddocker jobs %s"`, job.Name))
+	}
+}
+
+// adviseNewer returns the sentence with the command that gives the newer version to a job or member.
+func adviseNewer(members []protocol.Member, name string, version protocol.JobInput) string {
+	dataset, _, _ := strings.Cut(version.Dataset, "@")
+	mountsTwice := func(m protocol.Member) bool {
+		isOther := func(other protocol.JobInput) bool { return !strings.HasPrefix(other.Dataset, dataset+"@") }
+		return len(slices.DeleteFunc(slices.Clone(m.Datasets), isOther)) > 1
+	}
+
+	data := version.Newer
+	if slices.ContainsFunc(members, mountsTwice) { // without a path, the update would change both mounts
+		data += ":/PATH"
+	}
+	return fmt.Sprintf(`"ddocker jobs update --data %s %s" switches queued, failed and stopped members`, data, name)
+}
+
+// tellPipeline says which outputs of other jobs a job reads.
+func tellPipeline(a *command.App, job *protocol.Job) {
 	for _, input := range job.Inputs {
 		if input.Newer == "" {
 			fmt.Fprintf(a.Stderr, "Job %s reads %s, the output of %s.\n", job.Name, input.Dataset, input.From)
 			continue
 		}
-		a.Warn(fmt.Sprintf("job %s keeps %s, because members have already used that version. To read %s, the newer output of %s, submit the job under another name",
-			job.Name, input.Dataset, input.Newer, input.From))
+		a.Warn(fmt.Sprintf("job %s keeps %s, because members have already used that version. To read %s, the newer output of %s, submit the job under another name. %s",
+			job.Name, input.Dataset, input.Newer, input.From, adviseNewer(job.Members, job.Name, input)))
 	}
 }
 

@@ -78,7 +78,8 @@ func runRetry(ctx context.Context, a *command.App, cluster *apiclient.Connection
 	switch {
 	case again > 0 && err == nil:
 		fmt.Fprintf(a.Stderr, "Queued %s of job %s again.\n", console.Count(again, "member"), job.Name)
-		tellInputs(a, job)
+		tellPipeline(a, job)
+		warnOfNewerData(a, job, names)
 	case again > 0, missed != nil, job.HasGivenUp():
 	case !o.code.Sends():
 		fmt.Fprintf(a.Stderr, "Job %s has no failed members.\n", job.Name)

@@ -46,11 +46,14 @@ func rehearse(ctx context.Context, a *command.App, o *submitOptions, points []ba
 	for i, p := range missing {
 		members[i], requests[o.memberName(p)] = o.memberName(p), p
 	}
+	versions := container.VersionTeller{Quiet: o.Pull.Quiet}
 	try := func(member string) error {
-		err := container.TryCreate(ctx, cluster, o.memberRequest(requests[member]), url.Values{"name": {member}, "check": {"1"}}, &protocol.Explanation{})
+		var head apiclient.AnswerHead
+		err := container.TryCreate(head.Record(ctx), cluster, o.memberRequest(requests[member]), url.Values{"name": {member}, "check": {"1"}}, &protocol.Explanation{})
 		if err != nil {
 			return errors.New(command.Describe(err)) // a missing network is a refusal, too
 		}
+		versions.Tell(a, head.Header)
 		return nil
 	}
 	if err := try(members[0]); err != nil { // what is wrong with the first member is mostly wrong with all

@@ -32,6 +32,7 @@ func createMembers(ctx context.Context, a *command.App, cluster *apiclient.Conne
 
 	var mu sync.Mutex // guards the variables below, and standard error
 	mayLackVolumes, awaitsCopy := false, false
+	versions := container.VersionTeller{Quiet: o.Pull.Quiet}
 	made, waiting, warned, shown := 0, 0, false, console.IsTerminal(a.Stderr) && len(points) > apiclient.AtOnce
 	create := func(ctx context.Context, p batch.Point) error {
 		request := o.memberRequest(p)
@@ -47,6 +48,7 @@ func createMembers(ctx context.Context, a *command.App, cluster *apiclient.Conne
 		}
 		mu.Lock()
 		defer mu.Unlock()
+		versions.Tell(a, created.Header)
 		if made++; made == 1 { // the others have the same, but for the one about the share
 			container.PassWarnings(a, created)
 			mayLackVolumes = len(created.Warnings) > 0
