@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"ddocker/cli/table"
 	"ddocker/protocol"
 )
 
@@ -108,7 +108,7 @@ func writeCSV(w io.Writer, groups []string, rows []usageRow) error {
 	for _, r := range rows {
 		var record []string
 		for _, field := range groups {
-			record = append(record, asText(map[string]string{"User": r.User, "Model": r.Model, "Host": r.Host, "Day": r.Day, "Month": r.Month}[field]))
+			record = append(record, table.AsText(map[string]string{"User": r.User, "Model": r.Model, "Host": r.Host, "Day": r.Day, "Month": r.Month}[field]))
 		}
 		for _, n := range []float64{r.HeldHours, r.MeasuredHours, r.WorkedHours, r.WaitedHours, r.FreeHours, r.AsleepHours} {
 			record = append(record, strconv.FormatFloat(n, 'f', 4, 64))
@@ -116,12 +116,4 @@ func writeCSV(w io.Writer, groups []string, rows []usageRow) error {
 		records = append(records, record)
 	}
 	return csv.NewWriter(w).WriteAll(records)
-}
-
-// formulaStart matches the start of a formula, also in a spreadsheet that splits lines at semicolons or tabs and so ignores our quotes.
-var formulaStart = regexp.MustCompile(`(^|[;\t])([\s\pZ"]*[=+@-])`)
-
-// asText keeps a spreadsheet from taking a name for a formula.
-func asText(name string) string {
-	return formulaStart.ReplaceAllString(name, "$1'$2")
 }
