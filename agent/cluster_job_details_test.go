@@ -49,6 +49,20 @@ func TestAMembersPeakOutlivesItsHostAndItsLastLineComesFromThere(t *testing.T) {
 	})
 }
 
+func TestTheResultOfAnArchivedMemberIsRead(t *testing.T) {
+	withTraining(t, 1, func(w *world, h *member, id string) {
+		h.twin.Print("train", "\n{\"loss\": 0.25}\n")
+		w.exit("train", 3)
+		h.wantArchived(id)
+
+		var job protocol.Job
+		w.must(nil, h.ask(http.MethodGet, protocol.PathJobs+"/train?"+protocol.QueryResults+"=1", &job))
+		if m := job.Members[0]; m.IsUnread || !slices.Equal(m.Metrics, []protocol.Metric{{Name: "loss", Value: "0.25"}}) {
+			w.t.Errorf("%+v", m)
+		}
+	})
+}
+
 func TestAJobThatRanOutOfMemoryBehindAPipeIsDoneWithANote(t *testing.T) {
 	inCluster(t, 1, func(t *testing.T, w *world) {
 		h := w.hosts[0]

@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
+	"regexp"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -16,28 +19,64 @@ import (
 )
 
 // PathMembers takes a list of [MemberDetails], and returns it with what the node has found within [MembersPatience].
+// [protocol.QueryResults] chooses the longer patience.
 const PathMembers = "/ddocker/local/members"
 
-// MembersPatience is how long a node reads logs for one request to [PathMembers].
-const MembersPatience = 2 * time.Second
+// MembersPatience returns how long a node reads logs for one request to [PathMembers]. Details only adorn a list, but
+// results are what the user has asked for, and may take the logs of a whole sweep. Clients wait for 30 seconds.
+func MembersPatience(wantsResults bool) time.Duration {
+	if wantsResults {
+		return 15 * time.Second
+	}
+	return 2 * time.Second
+}
 
 const (
 	// logsAtOnce is how many logs are read at the same time.
 	logsAtOnce = 8
 	// lastEntries is how many entries at the end of a log are searched for text.
-	lastEntries = "100"
+	lastEntries = 100
+	// moreEntries is how many are searched for a line that a launcher's tracebacks or a library's farewell may have buried.
+	moreEntries = 500
 	// streamsRace is how much later than a line of stderr an engine may log an earlier line of stdout.
 	streamsRace = 10 * time.Millisecond
-	// maxLastLine is in characters.
+	// maxLastLine is in characters. A longer line is cut, and ends with cutMark.
 	maxLastLine = 200
+	cutMark     = "..."
 )
+
+// readOnlyComplaint matches how the system, and so LMDB and most libraries, and how SQLite refuse a write to a read-only mount.
+var readOnlyComplaint = regexp.MustCompile(`(?i:read-only file ?system|readonly database|unable to open database file)|\b(EROFS|ReadOnlyFilesystem|lmdb\.ReadonlyError)\b`)
 
 // MemberDetails is what only its host knows about a member of a job.
 type MemberDetails struct {
 	Container string // ID
-	Failed    bool   // it asks for LastLine
-	Peak      ledger.Peak
-	LastLine  string
+	// ReadsLog asks for all that follows Peak. Hosts before release 1.8 know it by another name, and tell only LastLine.
+	ReadsLog bool `json:"Failed"`
+	// PrefersObject makes the last line of stdout count if it is a JSON object, whatever stderr has after it.
+	PrefersObject bool `json:",omitempty"`
+	// SeeksComplaint asks for HasComplaint.
+	SeeksComplaint bool `json:",omitempty"`
+
+	Peak ledger.Peak
+	// IsRead tells a log without text from a log that could not be read.
+	IsRead   bool `json:",omitempty"`
+	LastLine string
+	Metrics  []protocol.Metric `json:",omitempty"`
+	// HasComplaint says that the end of the log complains of read-only files.
+	HasComplaint bool `json:",omitempty"`
+}
+
+// Complete derives from the LastLine of an older host what a newer host tells itself.
+func (m *MemberDetails) Complete() {
+	if m.IsRead || m.LastLine == "" {
+		return
+	}
+
+	isCutObject := strings.HasPrefix(m.LastLine, "{") && strings.HasSuffix(m.LastLine, cutMark)
+	m.IsRead = !isCutObject
+	m.Metrics, _ = parseMetrics(m.LastLine)
+	m.HasComplaint = readOnlyComplaint.MatchString(m.LastLine)
 }
 
 func (l *Local) members(w http.ResponseWriter, r *http.Request) {
@@ -46,40 +85,82 @@ func (l *Local) members(w http.ResponseWriter, r *http.Request) {
 		wire.Fail(w, http.StatusBadRequest, "read the request: %s", err)
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), MembersPatience)
+
+	ctx, cancel := context.WithTimeout(r.Context(), MembersPatience(wire.ParseBool(r.URL.Query().Get(protocol.QueryResults))))
 	defer cancel()
 	var reading errgroup.Group
 	reading.SetLimit(logsAtOnce)
 	for i := range list {
 		m := &list[i]
-		if m.Peak = l.Cfg.Usage.Peak(m.Container); m.Failed {
-			reading.Go(func() error { m.LastLine = l.readLastLine(ctx, m.Container); return nil })
+		m.Peak = l.Cfg.Usage.Peak(m.Container)
+		if m.ReadsLog {
+			reading.Go(func() error { return l.readLog(ctx, m) })
 		}
 	}
-	reading.Wait()
+	reading.Wait() // IsRead tells of each failure
 	wire.Reply(w, http.StatusOK, list)
 }
 
-// readLastLine returns the last line with text in a container's log, or "" if the log cannot be read to its end.
-func (l *Local) readLastLine(ctx context.Context, container string) string {
-	r, err := http.NewRequestWithContext(ctx, wire.Get, "http://docker/containers/"+container+"/logs?stdout=1&stderr=1&timestamps=1&tail="+lastEntries, nil)
+// readLog adds what the end of a member's log says. After an error it has added nothing.
+func (l *Local) readLog(ctx context.Context, m *MemberDetails) error {
+	entries := lastEntries
+	if m.SeeksComplaint {
+		entries = moreEntries
+	}
+	end, err := l.readLogEnd(ctx, m.Container, entries, m.SeeksComplaint)
 	if err != nil {
-		return ""
+		return err
+	}
+
+	// An engine counts the entries of both streams, even if it is asked for one.
+	if m.PrefersObject && end.lastOfStdout == "" && end.entries >= entries {
+		if end, err = l.readLogEnd(ctx, m.Container, moreEntries, false); err != nil {
+			return err
+		}
+	}
+
+	line := end.last
+	if m.PrefersObject {
+		if _, isObject := parseMetrics(end.lastOfStdout); isObject {
+			line = end.lastOfStdout
+		}
+	}
+	m.IsRead, m.LastLine, m.HasComplaint = true, line, end.hasComplaint
+	m.Metrics, _ = parseMetrics(line)
+	if characters := []rune(line); len(characters) > maxLastLine {
+		m.LastLine = string(characters[:maxLastLine-len(cutMark)]) + cutMark
+	}
+	return nil
+}
+
+// logEnd is what the last entries of a log say. Its lines are plain, and whole up to twice entrySize.
+type logEnd struct {
+	last, lastOfStdout string // with text; all output of a terminal counts as stdout
+	entries            int
+	hasComplaint       bool
+}
+
+func (l *Local) readLogEnd(ctx context.Context, container string, entries int, seeksComplaint bool) (logEnd, error) {
+	target := fmt.Sprintf("http://docker/containers/%s/logs?stdout=1&stderr=1&timestamps=1&tail=%d", container, entries)
+	r, err := http.NewRequestWithContext(ctx, wire.Get, target, nil)
+	if err != nil {
+		return logEnd{}, err
 	}
 	answer, err := l.Open(r, wire.OwnVersion)
 	if err != nil {
-		return ""
+		return logEnd{}, err
 	}
 	defer answer.Body.Close()
+
 	if answer.StatusCode != http.StatusOK {
-		return ""
+		return logEnd{}, fmt.Errorf("read the log of %s: %s", container, answer.Status)
 	}
-	return findLastLine(answer.Body)
+	return scanLogEnd(answer.Body, seeksComplaint)
 }
 
-// findLastLine is readLastLine for a log with times.
-func findLastLine(log io.Reader) string {
-	var last string
+// scanLogEnd reads a log with times.
+func scanLogEnd(log io.Reader, seeksComplaint bool) (logEnd, error) {
+	var end logEnd
 	var lastError time.Time // of stderr's last text
 	take := func(isStderr bool) writerFunc {
 		var whole growingLine
@@ -90,22 +171,29 @@ func findLastLine(log io.Reader) string {
 				begun, line = bytes.Clone(stamp), nil
 			}
 			line = append(line[max(0, len(line)-2*entrySize):], whole.settle(text)...)
+			end.entries++
+
+			plain := protocol.PlainLine(string(line))
+			if plain == "" {
+				return nil
+			}
+			if seeksComplaint && readOnlyComplaint.MatchString(plain) {
+				end.hasComplaint = true
+			}
+
 			at, _ := time.Parse(time.RFC3339Nano, string(bytes.TrimSpace(stamp)))
-			switch plain := protocol.PlainLine(string(line)); {
-			case plain == "":
-			case isStderr:
-				last, lastError = plain, at
-			case lastError.IsZero() || at.Sub(lastError) >= streamsRace:
-				last = plain
+			if isStderr {
+				end.last, lastError = plain, at
+				return nil
+			}
+			end.lastOfStdout = plain
+			if lastError.IsZero() || at.Sub(lastError) >= streamsRace {
+				end.last = plain
 			}
 			return nil
 		}
 	}
-	if copyOutput(log, splitEntries, take(false), take(true)) != nil {
-		return ""
-	}
-	if characters := []rune(last); len(characters) > maxLastLine {
-		return string(characters[:maxLastLine-3]) + "..."
-	}
-	return last
+
+	err := copyOutput(log, splitEntries, take(false), take(true))
+	return end, err
 }

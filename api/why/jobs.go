@@ -50,8 +50,8 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 	if len(job.Members) == 0 {
 		return wire.Refusef(http.StatusNotFound, `No such job: %s: see "ddocker jobs"`, c.Ref)
 	}
-	if wantsDetails {
-		a.addDetails(c.Context(), job.Members)
+	if wantsResults := wire.ParseBool(c.URL.Query().Get(protocol.QueryResults)); wantsDetails || wantsResults {
+		a.addDetails(c.Context(), job.Members, wantsResults)
 	}
 	job.Own = new(job.User == a.Who(c).Name)
 	wire.Reply(w, http.StatusOK, job)

@@ -3,47 +3,106 @@ package why
 import (
 	"context"
 	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
 	"sync"
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
 
-// addDetails asks the hosts for the peaks of the members that run, and for the last lines of those that have failed. The
-// caller sees these members, and so may read their logs. A host that is late or too old adds nothing.
-func (a *Explainer) addDetails(ctx context.Context, members []protocol.Member) {
-	byID, asked := map[string]*protocol.Member{}, map[string][]local.MemberDetails{}
+// askedMember is a member with the question to its host.
+type askedMember struct {
+	*protocol.Member
+	question     local.MemberDetails
+	readOnlyData string // as in [protocol.LabelData]
+}
+
+// addDetails asks the hosts for the peaks of the members that run, and for the last lines of those that have failed. With
+// wantsResults, it asks for the last lines and metrics of all that have run, and marks those that it does not get. The caller
+// sees these members, and so may read their logs.
+func (a *Explainer) addDetails(ctx context.Context, members []protocol.Member, wantsResults bool) {
+	byNode := map[string][]askedMember{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for i, m := range members {
-			failed := m.State == protocol.JobFailed && m.ExitCode != nil
-			if t, refusal := l.Resolve(m.ID); m.ID != "" && refusal == nil && (failed || m.State == protocol.JobRuns) {
-				byID[m.ID], asked[t.Node] = &members[i], append(asked[t.Node], local.MemberDetails{Container: m.ID, Failed: failed})
+		for i := range members {
+			m := &members[i]
+			m.IsUnread = wantsResults && m.HasRun // until its host has answered
+			hasFailedRun := m.State == protocol.JobFailed && m.ExitCode != nil
+			readsLog := m.IsUnread || hasFailedRun
+			if !readsLog && m.State != protocol.JobRuns {
+				continue
 			}
+			t, refusal := l.Resolve(m.ID)
+			if m.ID == "" || refusal != nil {
+				continue
+			}
+
+			asked := askedMember{Member: m}
+			if hasFailedRun && t.Placement != nil {
+				asked.readOnlyData = ledger.FormatData(slices.DeleteFunc(slices.Clone(t.Placement.Data), func(d ledger.DataMount) bool { return d.Scratch }))
+			}
+			// Libraries write to stderr when a program exits, after its own last print. After a failure, stderr has the cause.
+			asked.question = local.MemberDetails{Container: m.ID, ReadsLog: readsLog, PrefersObject: m.State != protocol.JobFailed, SeeksComplaint: asked.readOnlyData != ""}
+			byNode[t.Node] = append(byNode[t.Node], asked)
 		}
 	})
-	ctx, cancel := context.WithTimeout(ctx, local.MembersPatience+fleet.Patience)
+
+	ctx, cancel := context.WithTimeout(ctx, local.MembersPatience(wantsResults)+fleet.Patience)
 	defer cancel()
 	var asking sync.WaitGroup
-	for node, list := range asked {
-		if !a.Hosts.Answers(node) {
-			continue
+	for node, asked := range byNode {
+		if a.Hosts.Answers(node) {
+			asking.Go(func() { a.askHolder(ctx, node, asked, wantsResults) })
 		}
-		asking.Go(func() {
-			var told []local.MemberDetails
-			answer, err := a.Request(ctx, wire.Post, node, local.PathMembers, nil, wire.Raw(list))
-			if err != nil || json.Unmarshal(answer.Body.Bytes(), &told) != nil || len(told) != len(list) {
-				return
-			}
-			for i, details := range told {
-				m := byID[list[i].Container]
-				if m.LastLine = details.LastLine; m.State == protocol.JobRuns {
-					m.PeakMemory, m.PeakGPUMemory = details.Peak.Memory, details.Peak.GPUMemory
-				}
-			}
-		})
 	}
 	asking.Wait()
+}
+
+// askHolder is addDetails for the members on one node. A node that is late or too old adds nothing.
+func (a *Explainer) askHolder(ctx context.Context, node string, members []askedMember, wantsResults bool) {
+	var questions, told []local.MemberDetails
+	for _, m := range members {
+		questions = append(questions, m.question)
+	}
+	query := url.Values{protocol.QueryResults: {strconv.FormatBool(wantsResults)}}
+	answer, err := a.Request(ctx, wire.Post, node, local.PathMembers, query, wire.Raw(questions))
+	if err != nil || json.Unmarshal(answer.Body.Bytes(), &told) != nil || len(told) != len(members) {
+		return
+	}
+
+	for i, details := range told {
+		m := members[i]
+		details.Complete()
+		m.LastLine = details.LastLine
+		if m.State == protocol.JobRuns {
+			m.PeakMemory, m.PeakGPUMemory = details.Peak.Memory, details.Peak.GPUMemory
+		}
+		if details.HasComplaint {
+			m.ReadOnlyData = m.readOnlyData
+		}
+		if wantsResults {
+			m.Metrics, m.IsUnread = details.Metrics, m.IsUnread && !details.IsRead
+		}
+	}
+}
+
+// explainReadOnlyData returns a sentence if a member has failed with a complaint about read-only files, and otherwise "".
+func (a *Explainer) explainReadOnlyData(c *fleet.Call, s *status.Status) string {
+	p := s.Placement
+	if p.Job == nil || len(p.Data) == 0 || !s.Has(protocol.ConditionExitCode) || s.End == nil || p.HasQueueEntry() {
+		return ""
+	}
+
+	member := []protocol.Member{{ID: p.Container, State: protocol.JobFailed, ExitCode: &s.End.Code}}
+	a.addDetails(c.Context(), member, false)
+	if member[0].ReadOnlyData == "" {
+		return ""
+	}
+	return fmt.Sprintf(`Its log complains of read-only files, and datasets are read-only: "ddocker jobs %s" says how to add a writable layer.`, p.Name)
 }
