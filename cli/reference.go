@@ -183,7 +183,7 @@ func optionOf(f *pflag.Flag) option {
 	_, text := pflag.UnquoteUsage(f)
 	switch f.Name {
 	case "format":
-		text = "Format output: 'json', and usually a Go template; 'table TEMPLATE' for lists; 'csv' for `usage`"
+		text = "Format output: 'json', and usually a Go template; 'table TEMPLATE' for lists; 'csv' for `usage` and `jobs NAME`"
 	case "quiet":
 		text = "Only display names or IDs"
 	case "mine":

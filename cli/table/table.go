@@ -74,6 +74,8 @@ type Layout struct {
 	Quiet    string // the row's template for -q
 	MinWidth int    // minimum width of a column in characters, with padding
 	Titles   Titles
+	// Maps has the titles of the keys of those fields that are maps, for columns such as {{.Metrics.loss}}.
+	Maps map[string]Titles
 	// Screen, unless it is nil, replaces columns on a terminal, and is fitted to its width. Pipes, --format and --no-trunc
 	// get columns, on which scripts rely.
 	Screen []Column
@@ -96,6 +98,23 @@ func (t Titles) complete(row reflect.Type) Titles {
 		}
 	}
 	maps.Copy(all, t)
+	return all
+}
+
+// header returns what a template takes in place of a row to print the titles.
+func (t Layout) header(row reflect.Type) any {
+	titles := t.Titles.complete(row)
+	if t.Maps == nil {
+		return titles
+	}
+
+	all := map[string]any{}
+	for field, title := range titles {
+		all[field] = title
+	}
+	for field, keys := range t.Maps {
+		all[field] = keys
+	}
 	return all
 }
 
@@ -161,7 +180,7 @@ func Write[Row any](w io.Writer, t Layout, l Listing, rows []Row) error {
 	}
 	lines.Reset()
 	row.Funcs(templates.HeaderFunctions)
-	if err := add(t.Titles.complete(reflect.TypeFor[Row]())); err != nil {
+	if err := add(t.header(reflect.TypeFor[Row]())); err != nil {
 		return err
 	}
 	var laidOut bytes.Buffer

@@ -38,6 +38,9 @@ func followJob(ctx context.Context, a *command.App, name string) error {
 		}
 		return err
 	}
+
+	detailed := askForFailures(ctx, cluster, job)
+	tellReadOnlyData(a, &detailed, name)
 	return exitWith(findExitCode(ctx, cluster, job))
 }
 

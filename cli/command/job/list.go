@@ -2,6 +2,7 @@ package job
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -48,11 +49,13 @@ func NewJobs(a *command.App) *cobra.Command {
 			"and failed, and why. \"ddocker jobs NAME\" lists the members of a job with their values.\n\n" +
 			"Members are containers, so every command for containers works on them. logs, why and stop\n" +
 			"also take the name of a whole job.\n\n" +
+			"--results shows each member's last line. If a program ends by printing a JSON object, such as\n" +
+			"{\"loss\": 0.31}, its numbers are columns for --sort and --format csv.\n\n" +
 			"A terminal shows the queued and running jobs, the 20 that ended last and your own last 5.\n" +
 			"-a, --since, -q, --format and pipes have no such limit. --no-trunc shows all columns in full.\n\n" +
 			"Templates for --format can use the fields that --format json shows, such as .Name .Failed\n" +
-			".HasEnded, and for members .State .ExitCode .Host .SweptValues.",
-		Example:           "  ddocker jobs --mine\n  ddocker jobs --since 7d --filter state=failed\n  ddocker jobs lr\n  ddocker logs lr\n  ddocker jobs retry lr\n  ddocker jobs fetch lr out results",
+			".HasEnded, and for members .State .ExitCode .Host .SweptValues, and with --results .Metrics.",
+		Example:           "  ddocker jobs --mine\n  ddocker jobs --since 7d --filter state=failed\n  ddocker jobs lr\n  ddocker jobs --sort loss lr\n  ddocker logs lr\n  ddocker jobs retry lr\n  ddocker jobs fetch lr out results",
 		Args:              syntax.Named(0, -1, -1),
 		ValidArgsFunction: completion.Names(a, 1, jobNames),
 		RunE:              func(c *cobra.Command, args []string) error { return runJobs(a, c, o, args) },
@@ -60,6 +63,7 @@ func NewJobs(a *command.App) *cobra.Command {
 	o.Flags(c, "Only display names")
 	o.TruncFlag(c)
 	o.addFilterFlags(c)
+	o.addResultFlags(c)
 	c.SetFlagErrorFunc(func(failed *cobra.Command, err error) error {
 		if failed == c && c.Flags().Arg(0) == "logs" {
 			return syntax.UsageError{Command: c, Code: 125, Message: `"ddocker jobs logs" takes no options: use "ddocker logs [OPTIONS] NAME"`}
@@ -126,6 +130,10 @@ func NewRow(j *protocol.Job, w queuetext.Words) Row {
 }
 
 func listJobs(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *jobsOptions) error {
+	if o.wantsResults() {
+		return command.ExitError{Code: 125, Err: errors.New(`--results, --sort and --format csv need the name of a job, as in "ddocker jobs --results NAME"`)}
+	}
+
 	onlyRecent := o.MayFold(a.Stdout) && !o.all && o.query.Since.IsZero()
 	all, older, err := o.findJobs(ctx, cluster, onlyRecent)
 	if err != nil {

@@ -25,6 +25,7 @@ const (
 // jobsOptions say what "ddocker jobs" lists. As in docker, a row must match one value of each filter.
 type jobsOptions struct {
 	table.Listing
+	resultOptions
 	owner  table.OwnerFlags
 	all    bool
 	query  protocol.JobQuery // with Names and Since

@@ -119,22 +119,8 @@ func newMemberRows(job *protocol.Job, w queuetext.Words) []memberRow {
 
 func parseSweptValues(text string) map[string]string { return maps.Collect(protocol.ParseValues(text)) }
 
-func listMembers(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string, o *jobsOptions) error {
-	user, err := o.owner.Choose(ctx, cluster)
-	if err != nil {
-		return err
-	}
-	job, err := askJobOrMember(ctx, cluster, name, url.Values{"standing": {"1"}, protocol.QueryDetails: {strconv.FormatBool(!o.Quiet)}})
-	if err != nil {
-		return err
-	}
-	if !o.owner.Selects(user, job.User, job.Account) {
-		job.Members = nil
-	} else if job.HasGivenUp() {
-		a.Warn(console.OneLine(job.Note))
-	}
-	job.Members = slices.DeleteFunc(job.Members, func(m protocol.Member) bool { return !o.selectsMember(m) })
-	t := table.Layout{
+func layOutMembers() table.Layout {
+	return table.Layout{
 		Columns: "{{.Name}}\t{{.Values}}\t{{.State}}\t{{.Host}}\t{{.Time}}\t{{.WholeNote}}",
 		Quiet:   "{{.Name}}",
 		Titles: table.Titles{"Name": "NAME", "ID": "CONTAINER ID", "Host": "HOST", "Index": "INDEX", "Values": "VALUES", "State": "STATE",
@@ -151,27 +137,70 @@ func listMembers(ctx context.Context, a *command.App, cluster *apiclient.Connect
 			{Title: "NOTE", Cell: "{{.NoteAndLine}}", Optional: true, Prose: true},
 		},
 	}
+}
+
+func listMembers(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string, o *jobsOptions) error {
+	user, err := o.owner.Choose(ctx, cluster)
+	if err != nil {
+		return err
+	}
+	query := url.Values{"standing": {"1"}, protocol.QueryDetails: {strconv.FormatBool(!o.Quiet)}}
+	if o.wantsResults() {
+		if err := apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureResults, "--results, --sort and --format csv"); err != nil {
+			return err
+		}
+		query.Set(protocol.QueryResults, "1")
+	}
+	job, err := askJobOrMember(ctx, cluster, name, query)
+	if err != nil {
+		return err
+	}
+
+	whole := job // filters change neither the columns of the results, nor the advice
+	if !o.owner.Selects(user, job.User, job.Account) {
+		job.Members = nil
+	} else if job.HasGivenUp() {
+		a.Warn(console.OneLine(job.Note))
+	}
+	job.Members = slices.DeleteFunc(slices.Clone(job.Members), func(m protocol.Member) bool { return !o.selectsMember(m) })
+
 	if job.IsForeign() && o.Format == "" && !o.Quiet {
 		fmt.Fprintf(a.Stderr, "Job %s belongs to %s.\n", job.Name, job.User)
 	}
 	if o.Format == "" && !o.Quiet && len(job.Members) > 0 {
+		defer tellReadOnlyData(a, &whole, name)
 		defer tellBlocked(a, name, job.Blocked)
 		defer tellOutput(a, &job)
 		defer tellInputs(a, &job)
 	}
-	return table.Write(a.Stdout, t, o.Listing, newMemberRows(&job, o.Words(a.Stdout)))
+	if o.wantsResults() {
+		return writeResults(a, o, &job, findColumns(whole.Members))
+	}
+
+	err = table.Write(a.Stdout, layOutMembers(), o.Listing, newMemberRows(&job, o.Words(a.Stdout)))
+	hasResult := func(m protocol.Member) bool { return m.State == protocol.JobDone && m.Values != "" }
+	if o.MayFold(a.Stdout) && len(job.Members) > 1 && slices.ContainsFunc(job.Members, hasResult) {
+		fmt.Fprintf(a.Stderr, "\"ddocker jobs --results %s\" compares the members' last lines.\n", name)
+	}
+	return err
+}
+
+// askForFailures returns a job that has ended once more, with the details of its failed members. The answer has no members if
+// none has failed, or if the cluster does not answer: the job's end is then told without them.
+func askForFailures(ctx context.Context, cluster *apiclient.Connection, job *protocol.Job) protocol.Job {
+	if job.Failed == 0 {
+		return protocol.Job{}
+	}
+	detailed, _ := askJobOrMember(ctx, cluster, job.Name, url.Values{protocol.QueryDetails: {"1"}})
+	return detailed
 }
 
 // maxLastLines is how many failed members the summary of a job quotes.
 const maxLastLines = 5
 
-// tellLastLines adds the last lines of its failed members to a job that has ended, and prints the first few. The job's end is
-// told without them if the cluster does not answer.
+// tellLastLines adds the last lines of its failed members to a job that has ended, and prints the first few.
 func tellLastLines(ctx context.Context, a *command.App, cluster *apiclient.Connection, job *protocol.Job) {
-	if job.Failed == 0 {
-		return
-	}
-	now, _ := askJobOrMember(ctx, cluster, job.Name, url.Values{protocol.QueryDetails: {"1"}})
+	now := askForFailures(ctx, cluster, job)
 	told := 0
 	for _, m := range now.Members {
 		at := slices.IndexFunc(job.Members, func(was protocol.Member) bool { return was.Name == m.Name && was.Ended.Equal(m.Ended) })
@@ -185,4 +214,5 @@ func tellLastLines(ctx context.Context, a *command.App, cluster *apiclient.Conne
 	if told > maxLastLines {
 		fmt.Fprintf(a.Stderr, "  and %d more: see \"ddocker jobs %s\"\n", told-maxLastLines, job.Name)
 	}
+	tellReadOnlyData(a, &now, job.Name)
 }

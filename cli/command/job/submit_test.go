@@ -160,9 +160,10 @@ func TestFollowShowsEachLineOnceAndEndsWithTheJobsCode(t *testing.T) {
 	g.Answers("GET /ddocker/jobs", http.StatusOK, `[]`)
 	g.Answers("POST /containers/create", http.StatusCreated, `{"Id":"0123"}`)
 	g.Answers("GET /containers/once/json", http.StatusOK, `{"Config":{}}`)
+	const failed = `"Failed":1,"Note":"once: exit code 7","Members":[{"State":"failed","ExitCode":7`
 	states := make(chan string, 5)
 	for _, state := range []string{`"Waits":1,"Members":[{"State":"waits"`, `"Runs":1,"Members":[{"State":"runs"`, "", // the agent restarts
-		`"Failed":1,"Note":"once: exit code 7","Members":[{"State":"failed","ExitCode":7`} {
+		failed, failed} { // the last answer is for the details of the failure
 		states <- state
 	}
 	g.HandleFunc("GET /ddocker/jobs/once", func(w http.ResponseWriter, _ *http.Request) {
