@@ -42,6 +42,11 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 		job, members := view.describe(c.Ref)
 		job.Members, job.Outdated, job.Code = members, !isCurrent, ledger.NewestCode(view.membersOf(c.Ref))
 		view.describeDatasets(&job, caller)
+		if wire.ParseBool(c.URL.Query().Get(protocol.QueryRuns)) {
+			for i, p := range view.membersOf(c.Ref) {
+				members[i].Run = describeRun(l, p)
+			}
+		}
 		job.MayGrow = slices.ContainsFunc(view.membersOf(c.Ref), func(p *ledger.Placement) bool {
 			return p.Job.Index > 0 && p.Gang() == nil && time.Since(p.Created).Abs() < createGap
 		})
@@ -56,6 +61,11 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 	job.Own = new(job.User == a.Who(c).Name)
 	wire.Reply(w, http.StatusOK, job)
 	return nil
+}
+
+func describeRun(l *ledger.Ledger, p *ledger.Placement) *protocol.MemberRun {
+	setup := l.SetupOf(p)
+	return &protocol.MemberRun{Submitted: p.Created, Image: p.Image, ImageID: p.ImageID, Host: setup.Host, GPUs: setup.GPUs, Inputs: setup.Inputs}
 }
 
 // readJobs makes this replica show what the caller may just have done. Without a leader, what it knows must do.

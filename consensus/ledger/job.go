@@ -41,6 +41,8 @@ type Job struct {
 	Body string `json:"body,omitempty"`
 	// Starts counts its starts from the queue, or the launched rounds of its gang, from level 22 on. Its container may know of fewer.
 	Starts int `json:"starts,omitempty"`
+	// Setup is that of its present or last run, from level 34 on: see [Ledger.SetupOf].
+	Setup *RunSetup `json:"setup,omitempty"`
 	// Code is set once it has got new code: see [Recode].
 	Code *NewCode `json:"code,omitempty"`
 	// Resizes counts the changes of its size by [UpdateJob]. Its container may still have an earlier size.
@@ -231,6 +233,11 @@ func (l *Ledger) findJobTwin(p *Placement) *Placement {
 // endJob decides what follows when a member has ended: it waits in the queue again, or those that wait for it
 // remember its success, which so outlives its removal. P is about to replace the member's placement.
 func (l *Ledger) endJob(p *Placement) {
+	// A short run ends before its beginning is recorded. Otherwise the beginning counts, because a GPU may be gone by now.
+	if l.Placement(p.ID).Dispatched() || p.Job.Setup == nil {
+		l.noteSetup(p, p.Place())
+	}
+
 	if l.noteRun(p); p.Gang() != nil {
 		endMember(p)
 	} else if p.Succeeded() {

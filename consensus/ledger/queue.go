@@ -505,6 +505,7 @@ func (l *Ledger) begin(c *Begin) Result {
 		}
 	})
 	l.noteRun(&p)
+	l.noteSetup(&p, &p.Grant)
 	return l.replace(&p)
 }
 

@@ -110,6 +110,9 @@ func (l *Ledger) inheritContainers(list []LostEntry, given map[string]string) {
 		if !l.Archives() {
 			p.dropLevel33()
 		}
+		if !l.KeepsResults() {
+			p.changeJob(func(job *Job) { job.Setup = nil })
+		}
 		switch i, remembered := at[p.ID]; {
 		case p.ID == "" || p.Name == "" || l.HasPlacement(p.ID) || p.IsMade() && l.knowsContainer(p.Container) || l.given[p.Container] != "":
 		case !remembered:
