@@ -61,8 +61,9 @@ func (a *Images) readCodeImage(c *fleet.Call) (*codeImage, error) {
 	if err != nil {
 		return nil, err
 	}
+	name := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.CodeName(user, base.ID+" "+diffID+" "+commit) })
 	return &codeImage{
-		CodeImage: protocol.CodeImage{Name: ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.CodeName(user, base.ID+" "+diffID+" "+commit) })},
+		CodeImage: protocol.CodeImage{Name: name, BaseID: base.ID},
 		base:      base,
 		extension: image.Extension{
 			Base: base.ID, DiffID: diffID, Size: size, Step: "ddocker submit", Labels: map[string]string{labelCodeUser: user, protocol.LabelCodeCommit: commit},
@@ -200,6 +201,11 @@ func (a *Images) addCode(w http.ResponseWriter, c *fleet.Call) error {
 
 // makeCode loads the image into this node's engine, and only then gives it its name.
 func (a *Images) makeCode(c *fleet.Call, code *codeImage) error {
+	// A base that was committed from a job names that job's image. An older client would not overwrite the labels.
+	if a.ImageConfig(c.Context(), code.base.ID).Labels[protocol.LabelCodeBase] != "" {
+		code.extension.Labels[protocol.LabelCodeBase], code.extension.Labels[protocol.LabelCodeBaseID] = "", ""
+	}
+
 	code.extension.Content = c.Body
 	id, err := a.Cfg.Images.Extend(c.Context(), code.extension)
 	switch {

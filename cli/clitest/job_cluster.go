@@ -27,6 +27,7 @@ type JobCluster struct {
 	Owner  protocol.Job // User and Own of all jobs
 	// Warnings are those of each create.
 	Warnings []string
+	baseID   string
 }
 
 // NewJobCluster also makes a directory "proj" with one file the current one.
@@ -45,7 +46,7 @@ func NewJobCluster(t *testing.T) *JobCluster {
 		})
 	}
 	handle("GET "+protocol.PathCode, func(_ http.ResponseWriter, r *http.Request) any {
-		return map[string]string{"Name": protocol.CodePrefix + "x:" + r.FormValue("digest")[7:19]}
+		return map[string]string{"Name": protocol.CodePrefix + "x:" + r.FormValue("digest")[7:19], "BaseID": g.baseID}
 	})
 	handle("POST /containers/create", func(w http.ResponseWriter, r *http.Request) any {
 		var body container.CreateRequest
@@ -81,6 +82,13 @@ func (g *JobCluster) jobs() map[string]protocol.Job {
 		all[job.Name] = job
 	}
 	return all
+}
+
+// SetBaseID sets the ID of the image below the code of later submits.
+func (g *JobCluster) SetBaseID(id string) {
+	g.Mu.Lock()
+	defer g.Mu.Unlock()
+	g.baseID = id
 }
 
 // Submits runs "ddocker submit" with arguments that are separated by spaces.

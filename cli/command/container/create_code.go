@@ -9,6 +9,7 @@ import (
 	"ddocker/cli/command"
 	"ddocker/cli/command/image"
 	"ddocker/cli/platform"
+	"ddocker/protocol"
 )
 
 // CodeFlags say which directory a new container gets a copy of.
@@ -44,8 +45,23 @@ func PrepareImage(ctx context.Context, a *command.App, cluster *apiclient.Connec
 			return err
 		}
 	}
-	if err = image.PullIfAlways(ctx, a, cluster, o.Image, o.Pull); err == nil && tree != nil {
-		o.Image, err = image.SendCode(ctx, a, cluster, tree, o.Image, o.Pull)
+	if err = image.PullIfAlways(ctx, a, cluster, o.Image, o.Pull); err != nil || tree == nil {
+		return err
+	}
+
+	made, err := image.SendCode(ctx, a, cluster, tree, o.Image, o.Pull)
+	if err == nil {
+		o.UseCode(made.Name, o.Image, made.BaseID)
 	}
 	return err
+}
+
+// UseCode makes a code image that of the container, and notes the name and the ID of the image below the directory. The
+// container has them, and not the image, because several names of a base share one code image.
+func (o *CreateOptions) UseCode(name, base, baseID string) {
+	config := o.Request.Config
+	if config.Labels == nil {
+		config.Labels = map[string]string{}
+	}
+	o.Image, config.Labels[protocol.LabelCodeBase], config.Labels[protocol.LabelCodeBaseID] = name, base, baseID
 }

@@ -167,7 +167,7 @@ func (r *Row) shorten(c *apiclient.ContainerSummary) {
 		r.Status = table.BriefAges(r.Status)
 	}
 	if strings.HasPrefix(r.Image, protocol.CodePrefix) {
-		r.Image = "(uploaded code)"
+		r.Image = cmp.Or(console.OneLine(c.Labels[protocol.LabelCodeBase]), "(uploaded code)")
 	}
 	r.Image = strings.TrimSuffix(r.Image, ":latest")
 	r.Ports = table.Dash(strings.NewReplacer("0.0.0.0:", "", "/tcp", "").Replace(r.Ports))

@@ -30,34 +30,33 @@ const (
 // IsCodeImage reports whether an image holds a directory that --code has sent.
 func IsCodeImage(name string) bool { return strings.HasPrefix(name, protocol.CodePrefix) }
 
-// SendCode returns the name of an image that has the tree at [code.Dir] on top of the base image. It prints the
+// SendCode returns an image that has the tree at [code.Dir] on top of the base image. It prints the
 // tree's warnings, and pulls the base if the cluster lacks it.
-func SendCode(ctx context.Context, a *command.App, cluster *apiclient.Connection, tree *code.Tree, baseImage string, terms PullTerms) (image string, err error) {
+func SendCode(ctx context.Context, a *command.App, cluster *apiclient.Connection, tree *code.Tree, baseImage string, terms PullTerms) (image protocol.CodeImage, err error) {
 	for _, warning := range tree.Warnings {
 		a.Warn(warning)
 	}
 	if err := CheckCodeSize(ctx, a, tree); err != nil {
-		return "", err
+		return image, err
 	}
 	layer, err := tree.Pack(ctx)
 	if err != nil {
-		return "", err
+		return image, err
 	}
 	defer layer.Close()
 	for _, warning := range layer.Warnings {
 		a.Warn(warning)
 	}
 	query, note := DescribeCode(tree, layer, baseImage)
-	var known protocol.CodeImage
-	err = WithImage(ctx, a, cluster, baseImage, terms, func() error { return cluster.Get(ctx, protocol.PathCode, query, &known) })
-	if image = known.Name; err == nil && image == "" {
+	err = WithImage(ctx, a, cluster, baseImage, terms, func() error { return cluster.Get(ctx, protocol.PathCode, query, &image) })
+	if err == nil && image.Name == "" {
 		image, err = uploadCode(ctx, a, cluster, query, layer)
 	}
 	if apiclient.RefusalKind(err) == protocol.KindNoRoute {
-		return "", errors.New("the agent is too old to receive a directory: " + apiclient.AdviseUpgrade)
+		return image, errors.New("the agent is too old to receive a directory: " + apiclient.AdviseUpgrade)
 	}
 	if err != nil {
-		return "", err
+		return image, err
 	}
 	fmt.Fprintf(a.Stderr, "Sent %s, %s%s.\n", console.Count(layer.Files, "file"), FormatCodeSize(layer.Bytes), note)
 	return image, nil
@@ -100,8 +99,8 @@ func FormatCodeSize(bytes int64) string {
 	return strings.Replace(units.CustomSize("%.1f %s", float64(bytes), 1000, []string{"B", "kB", "MB", "GB", "TB"}), ".0 ", " ", 1)
 }
 
-// uploadCode sends the layer, and returns the name of the image that the cluster has made of it.
-func uploadCode(ctx context.Context, a *command.App, cluster *apiclient.Connection, query url.Values, layer *code.Layer) (string, error) {
+// uploadCode sends the layer, and returns the image that the cluster has made of it.
+func uploadCode(ctx context.Context, a *command.App, cluster *apiclient.Connection, query url.Values, layer *code.Layer) (protocol.CodeImage, error) {
 	var made protocol.CodeImage
 	err := apiclient.Transfer(ctx, func(ctx context.Context, watch func(io.Reader) io.Reader) error {
 		body := watch(layer)
@@ -125,5 +124,5 @@ func uploadCode(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 		}
 		return apiclient.Understand(protocol.PathCode, text, &made)
 	})
-	return made.Name, err
+	return made, err
 }

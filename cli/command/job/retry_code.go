@@ -60,7 +60,8 @@ func resendCode(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 		}
 	}
 	sent.tree.Confirmed = flags.Yes
-	sent.image, err = image.SendCode(ctx, a, cluster, sent.tree, job.Code, image.PullTerms{Policy: image.PullNever, Quiet: true})
+	made, err := image.SendCode(ctx, a, cluster, sent.tree, job.Code, image.PullTerms{Policy: image.PullNever, Quiet: true})
+	sent.image = made.Name
 	if err == nil && isSameImage(ctx, cluster, sent.image, job.Code) {
 		a.Warn("the files are the same as the last time that they were sent for job " + job.Name)
 	}

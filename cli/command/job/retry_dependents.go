@@ -68,9 +68,11 @@ func findDirectory(ctx context.Context, c *apiclient.Connection, job *protocol.J
 // so far, by the images that they replace.
 func recodeQueued(ctx context.Context, a *command.App, cluster *apiclient.Connection, job *protocol.Job, tree *code.Tree, images map[string]string) (err error) {
 	if images[job.Code] == "" {
-		if images[job.Code], err = image.SendCode(ctx, a, cluster, tree, job.Code, image.PullTerms{Policy: image.PullNever, Quiet: true}); err != nil {
+		made, err := image.SendCode(ctx, a, cluster, tree, job.Code, image.PullTerms{Policy: image.PullNever, Quiet: true})
+		if err != nil {
 			return err
 		}
+		images[job.Code] = made.Name
 	}
 	given, err := giveCode(ctx, cluster, job.ListMembers(protocol.JobWaits), sentCode{tree, images[job.Code]})
 	if len(given) == 0 && err == nil {
