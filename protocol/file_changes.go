@@ -10,6 +10,12 @@ import (
 // and the path need not exist yet. It needs [FeatureDatasets].
 const PathFileChanges = "/ddocker/containers/{}/file-changes"
 
+// MaxKnownFiles bounds the body of that request, in bytes.
+const MaxKnownFiles = 64 << 20
+
+// HeaderComparesTimes is in the answer of a host that heeds the Time and Mode of a [KnownFile].
+const HeaderComparesTimes = "Ddocker-Compares-Times"
+
 // The PAX records of that archive. Global headers also come without a record that matters, to show that the host is at work.
 const (
 	RecordOffset    = "DDOCKER.offset"    // the entry has only the file's content from this byte on
@@ -20,7 +26,14 @@ const (
 type KnownFile struct {
 	Size int64  `json:"size"`
 	Sum  uint64 `json:"sum,string"` // by [NewFileSum]
+	// Time is that of the last change, in nanoseconds since 1970, and Mode has the permissions. If only these differ, the archive
+	// has an entry with [RecordOffset] and no content. An older client sends neither.
+	Time int64 `json:"time,string,omitempty"`
+	Mode int64 `json:"mode,omitempty"`
 }
+
+// OwnerMode has the permissions that a client adds to those of each file that it fetches.
+const OwnerMode = 0o600
 
 // NewFileSum returns the checksum of a [KnownFile]. CRC-32 would miss changes in checkpoints, whose records end with their own CRC-32.
 func NewFileSum() hash.Hash64 { return crc64.New(crc64.MakeTable(crc64.ECMA)) }

@@ -29,6 +29,7 @@ type changeWriter struct {
 	known   map[string]protocol.KnownFile
 	stamps  map[string]fileStamp // of the entries that need not be read again
 
+	topTime    time.Time // that of the directory itself, for the first entry
 	beaten     time.Time // when the last global header was sent
 	unchanged  int       // files since then
 	mustRepeat bool      // a large file has turned out to be rewritten when its start had already been read
@@ -46,12 +47,20 @@ func (s *changeWriter) hasBegun() bool { return !s.beaten.IsZero() }
 func (s *changeWriter) beat() error {
 	if !s.hasBegun() {
 		s.w.Header().Set("Content-Type", "application/x-tar")
-		s.out.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "./", Mode: 0o755}) // the next write repeats an error
+		s.w.Header().Set(protocol.HeaderComparesTimes, "true")
+		s.out.WriteHeader(&tar.Header{Format: tar.FormatPAX, Typeflag: tar.TypeDir, Name: "./", Mode: 0o755, ModTime: s.topTime}) // the next write repeats an error
 	}
 	h := &tar.Header{Typeflag: tar.TypeXGlobalHeader, PAXRecords: map[string]string{protocol.RecordUnchanged: strconv.Itoa(s.unchanged)}}
 	s.beaten, s.unchanged = time.Now(), 0
 	defer http.NewResponseController(s.w).Flush()
 	return cmp.Or(s.out.WriteHeader(h), s.out.Flush())
+}
+
+func (s *changeWriter) beatIfDue() error {
+	if time.Since(s.beaten) > beatEvery {
+		return s.beat()
+	}
+	return nil
 }
 
 // pass brings the client up to date. Walk calls visit for each entry.
@@ -69,11 +78,13 @@ func (s *changeWriter) pass(walk func() error) error {
 
 // visit sends what the client lacks of one entry. Without a ChangeTime, the content is always compared.
 func (s *changeWriter) visit(h *tar.Header, open func() (io.ReadCloser, error)) error {
-	if time.Since(s.beaten) > beatEvery {
-		if err := s.beat(); err != nil {
-			return err
-		}
+	if h.Name == "." {
+		s.topTime = h.ModTime
 	}
+	if err := s.beatIfDue(); err != nil {
+		return err
+	}
+
 	stamp := fileStamp{h.Size, h.ChangeTime.UnixNano()}
 	if last, has := s.stamps[h.Name]; has && last == stamp || h.Name == "." || !protocol.MatchPath(s.pattern, h.Name) {
 		return nil
@@ -104,14 +115,18 @@ func (s *changeWriter) sendFile(h *tar.Header, content io.Reader) error {
 		}
 		h.Size, content = int64(len(whole)), bytes.NewReader(whole)
 	}
+
 	size, sum := h.Size, protocol.NewFileSum()
+	now := protocol.KnownFile{Size: size, Time: h.ModTime.UnixNano(), Mode: h.Mode&0o777 | protocol.OwnerMode}
 	if has, isKnown := s.known[h.Name]; isKnown && has.Size <= size {
-		if _, err := io.CopyN(sum, content, has.Size); err != nil {
+		if err := s.readStart(sum, content, has.Size); err != nil {
 			return err
 		}
+		isOlderClient := has.Mode == 0
+		looksSame := isOlderClient || has.Time == now.Time && has.Mode == now.Mode
 		seeker, canSeek := content.(io.Seeker)
 		switch isPrefix := sum.Sum64() == has.Sum; {
-		case isPrefix && has.Size == size:
+		case isPrefix && has.Size == size && looksSame:
 			s.unchanged++
 			return nil
 		case isPrefix:
@@ -127,10 +142,23 @@ func (s *changeWriter) sendFile(h *tar.Header, content io.Reader) error {
 			return nil
 		}
 	}
+
 	if err := s.out.WriteHeader(h); err != nil {
 		return err
 	}
 	_, err := io.CopyN(io.MultiWriter(s.out, sum), content, h.Size)
-	s.known[h.Name] = protocol.KnownFile{Size: size, Sum: sum.Sum64()}
+	now.Sum = sum.Sum64()
+	s.known[h.Name] = now
 	return err
+}
+
+// readStart adds the first bytes of a file to a sum. Nothing of them is sent, so the client needs beats meanwhile.
+func (s *changeWriter) readStart(sum io.Writer, content io.Reader, size int64) error {
+	for ; size > 0; size -= smallFile {
+		_, err := io.CopyN(sum, content, min(size, smallFile))
+		if err := cmp.Or(err, s.beatIfDue()); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -52,3 +52,41 @@ func TestOnlyChangesOfFilesAreReadAndSent(t *testing.T) {
 		}
 	}
 }
+
+func TestANewTimeOrModeIsSentWithoutTheContent(t *testing.T) {
+	sum, at := protocol.NewFileSum(), time.Unix(100, 5)
+	io.WriteString(sum, "abc")
+	for what, c := range map[string]struct {
+		time, mode int64
+		sent       string // OFFSET+SIZE
+	}{
+		"the same":        {at.UnixNano(), 0o644, ""},
+		"touched":         {at.UnixNano() - 1, 0o644, "3+0"},
+		"another mode":    {at.UnixNano(), 0o755, "3+0"},
+		"an older client": {0, 0, ""},
+	} {
+		answer, sent := httptest.NewRecorder(), ""
+		s := newChangeWriter(answer, "")
+		s.known = map[string]protocol.KnownFile{"last": {Size: 3, Sum: sum.Sum64(), Time: c.time, Mode: c.mode}}
+		for range 2 {
+			s.pass(func() error {
+				s.visit(&tar.Header{Typeflag: tar.TypeDir, Name: ".", ModTime: at}, nil)
+				h := &tar.Header{Typeflag: tar.TypeReg, Name: "last", Size: 3, Mode: 0o444, ModTime: at}
+				return s.visit(h, func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("abc")), nil })
+			})
+		}
+
+		wire.WalkArchive(answer.Body, func(h *tar.Header, _ io.Reader) error {
+			if h.Typeflag != tar.TypeXGlobalHeader && !h.ModTime.Equal(at) {
+				t.Errorf("%s: %s has the time %v", what, h.Name, h.ModTime)
+			}
+			if h.Typeflag == tar.TypeReg {
+				sent += fmt.Sprint(h.PAXRecords[protocol.RecordOffset], "+", h.Size)
+			}
+			return nil
+		})
+		if sent != c.sent || answer.Header().Get(protocol.HeaderComparesTimes) == "" {
+			t.Errorf("%s: sent %q with %v", what, sent, answer.Header())
+		}
+	}
+}

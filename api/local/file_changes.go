@@ -19,8 +19,6 @@ import (
 )
 
 const (
-	// maxKnownFiles bounds the list of a client's files, in bytes.
-	maxKnownFiles = 64 << 20
 	// The pause after a pass is passPauseFactor times as long as the pass, within these limits.
 	passPauseFactor   = 10
 	shortestPassPause = 2 * time.Second
@@ -34,7 +32,7 @@ var fileChangesPath = regexp.MustCompile(`^` + strings.Replace(protocol.PathFile
 func (l *Local) sendFileChanges(w http.ResponseWriter, r *http.Request, container string) {
 	query := r.URL.Query()
 	s := newChangeWriter(w, query.Get(protocol.QueryMatch))
-	known, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxKnownFiles))
+	known, err := io.ReadAll(http.MaxBytesReader(w, r.Body, protocol.MaxKnownFiles))
 	if err := cmp.Or(err, json.Unmarshal(known, &s.known)); err != nil || s.known == nil {
 		wire.Fail(w, http.StatusBadRequest, "the list of the files that were fetched before is invalid or too long: fetch a smaller directory")
 		return

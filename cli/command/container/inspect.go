@@ -41,6 +41,18 @@ func NewInspect(a *command.App) *cobra.Command {
 // RunInspect prints the object that find returns for each name, like "docker inspect".
 func RunInspect(ctx context.Context, a *command.App, format string, names []string,
 	find func(context.Context, *apiclient.Connection, string) (apiclient.Object, error)) error {
+	return RunInspectGroups(ctx, a, format, names, func(ctx context.Context, c *apiclient.Connection, name string) ([]apiclient.Object, error) {
+		found, err := find(ctx, c, name)
+		if err != nil {
+			return nil, err
+		}
+		return []apiclient.Object{found}, nil
+	})
+}
+
+// RunInspectGroups is [RunInspect] for names that stand for several objects. It also prints those that come with an error.
+func RunInspectGroups(ctx context.Context, a *command.App, format string, names []string,
+	find func(context.Context, *apiclient.Connection, string) ([]apiclient.Object, error)) error {
 	view, err := templates.Parse(format)
 	if err != nil {
 		return command.ExitError{Code: 64, Err: fmt.Errorf("understand --format: %w", err)}
@@ -51,15 +63,15 @@ func RunInspect(ctx context.Context, a *command.App, format string, names []stri
 	}
 	var array [][]byte
 	err = a.Each(ctx, names, func(name string) error {
-		found, err := find(ctx, cluster, name)
-		if err != nil {
-			return err
+		group, failed := find(ctx, cluster, name)
+		for _, found := range group {
+			if format == "" || format == "json" {
+				array = append(array, found.Raw)
+			} else if err := writeObject(a, view, found); err != nil {
+				return err
+			}
 		}
-		if format == "" || format == "json" {
-			array = append(array, found.Raw)
-			return nil
-		}
-		return writeObject(a, view, found)
+		return failed
 	})
 	if format == "" || format == "json" {
 		writeArray(a, array, format == "")

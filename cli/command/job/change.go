@@ -88,6 +88,10 @@ func orJobOfThatName(a *command.App, c *cobra.Command) *cobra.Command {
 	c.Flags().AddFlagSet(listing.Flags())
 	c.Args = syntax.Named(0, -1, -1)
 	c.RunE = func(c *cobra.Command, names []string) error {
+		if format := c.Flags().Lookup("format"); format.Changed && len(names) == 0 { // the subcommand may have such a flag itself
+			listing.Flags().Set(format.Name, format.Value.String())
+		}
+
 		switch lists := hasOwnFlags(listing); {
 		case len(names) > 0 && lists:
 			return syntax.UsageError{Command: c, Code: 125, Message: `"ddocker jobs ` + c.Name() + ` NAME" takes no options for lists`}

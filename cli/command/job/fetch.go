@@ -3,6 +3,7 @@ package job
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/command/completion"
+	"ddocker/cli/command/job/batch"
 	"ddocker/cli/console"
 	"ddocker/cli/syntax"
 	"ddocker/protocol"
@@ -26,10 +28,10 @@ func newJobsFetch(a *command.App) *cobra.Command {
 		Short: "Copy files from each member to this machine",
 		Long: "Copy a file, or the content of a directory, from each member that has ever run to DIRECTORY/MEMBER on this " +
 			"machine. A relative PATH starts at the member's working directory. DIRECTORY defaults to the current directory. " +
-			"Files of the same name are replaced. A volume that members share is copied once, for the first of them.\n\n" +
+			"Files of the same name are replaced, and a repeated fetch copies only what has changed. A volume that members share is copied once, for the first of them.\n\n" +
 			"NAME is a job, a member, or a pattern of members. PATH can be a pattern too, in which ** stands for any number " +
 			"of directories. Quote patterns.\n\n" +
-			"DIRECTORY/MEMBER.json gets the member's values, state, exit code, attempt and commit, and DIRECTORY/MEMBER.log its log.\n\n" +
+			"DIRECTORY/MEMBER.json gets the member's record, as in \"ddocker jobs inspect\", and DIRECTORY/MEMBER.log its log.\n\n" +
 			"The exit code is 1 if a member cannot be read, if no member has the path, or if a successful member of a sweep lacks it.",
 		Example: "  ddocker jobs fetch lr out results    # results/lr-1/, results/lr-1.json, ...\n" +
 			"  ddocker jobs fetch 'lr-[1-4]' 'checkpoints/**/best*' results",
@@ -144,7 +146,7 @@ func (f *fetcher) report(ctx context.Context, name string, members []*fetchedMem
 	return err
 }
 
-// listStarted returns the members that a name means and that have ever run, in order. It warns of incomplete jobs.
+// listStarted returns the members that a name means and that have ever run, in order. It warns of incomplete jobs, and of other runs.
 func (f *fetcher) listStarted(ctx context.Context, name string) (members []*fetchedMember, err error) {
 	all, err := matchMembers(ctx, f.cluster, name)
 	if err != nil {
@@ -172,7 +174,28 @@ func (f *fetcher) listStarted(ctx context.Context, name string) (members []*fetc
 	if len(members) == 0 {
 		return nil, refuseUnstarted(name, all[0].Name)
 	}
+	f.warnOfOtherRuns(all)
 	return members, nil
+}
+
+// warnOfOtherRuns warns if the directory has results of other jobs that had the same names.
+func (f *fetcher) warnOfOtherRuns(jobs []protocol.Job) {
+	root, err := os.OpenRoot(f.to)
+	if err != nil {
+		return
+	}
+	defer root.Close()
+
+	for _, job := range jobs {
+		var others protocol.Omitted
+		for _, member := range batch.ListOtherRuns(root, &job) {
+			others.Add(member)
+		}
+		if others.Count > 0 {
+			f.a.Warn(fmt.Sprintf("%q has results of another run of job %s, from %s. The files of both runs get mixed there: "+
+				"fetch into another directory to keep them apart", f.to, job.Name, others))
+		}
+	}
 }
 
 func hasRun(m protocol.Member) bool {
@@ -186,7 +209,7 @@ func refuseUnstarted(name, job string) error {
 // matchMembers is jobOrMember, but also takes a pattern for the names of the caller's members. It returns at least one job.
 func matchMembers(ctx context.Context, c *apiclient.Connection, pattern string) (matching []protocol.Job, err error) {
 	if !protocol.IsPattern(pattern) {
-		job, err := jobOrMember(ctx, c, pattern)
+		job, err := askJobOrMember(ctx, c, pattern, askRuns())
 		return []protocol.Job{job}, err
 	}
 
@@ -205,7 +228,7 @@ func matchMembers(ctx context.Context, c *apiclient.Connection, pattern string) 
 		if listed.IsForeign() {
 			continue
 		}
-		job, err := c.Job(ctx, listed.Name)
+		job, err := c.AskJob(ctx, listed.Name, askRuns())
 		if err != nil {
 			return nil, err
 		}

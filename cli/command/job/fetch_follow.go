@@ -81,6 +81,7 @@ func (f *fetcher) followAll(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	f.warnOfOtherRuns(jobs)
 	if err := os.MkdirAll(f.to, 0o777); err != nil {
 		return err
 	}
@@ -125,7 +126,7 @@ func (f *fetchFollower) run(ctx context.Context) error {
 // listMembers returns the members that have run so far. IsActive says that there may be more to come.
 func (f *fetchFollower) listMembers(ctx context.Context) (members []*fetchedMember, isActive bool, err error) {
 	for _, known := range f.jobs {
-		job, err := f.cluster.Job(ctx, known.Name)
+		job, err := f.cluster.AskJob(ctx, known.Name, askRuns())
 		if err != nil {
 			return nil, true, err
 		}

@@ -4,23 +4,18 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"path"
-	"strconv"
-	"strings"
 
 	"github.com/containerd/errdefs"
 	containertypes "github.com/docker/docker/api/types/container"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
-	"ddocker/cli/command/container"
 	"ddocker/cli/command/job/batch"
 	"ddocker/cli/console"
 	"ddocker/protocol"
@@ -36,9 +31,14 @@ func (f *fetcher) fetchMember(ctx context.Context, m *fetchedMember) error {
 	defer root.Close()
 	skipped, failed := f.fetchSource(ctx, m, root)
 	if len(skipped) > 0 {
-		m.warnings = append(m.warnings, fmt.Sprintf("left out %s, such as %q: devices, links that lead outside the directory, and names that this system does not allow are not fetched", console.Count(len(skipped), "path"), skipped[0]))
+		var named protocol.Omitted
+		for _, name := range skipped {
+			named.Add(name)
+		}
+		m.warnings = append(m.warnings, fmt.Sprintf("left out %s (%s): pipes, devices, links that lead outside the directory or in a circle, "+
+			"and names that this disk does not allow or cannot tell from others are not fetched", console.Count(named.Count, "path"), named))
 	}
-	stem, err := newRecord(m, m.container.Config.Env).Save(root, func(file io.Writer) error { return f.copyWholeLog(ctx, m.Name, file) })
+	stem, err := m.newRecord().Save(root, func(file io.Writer) error { return f.copyWholeLog(ctx, m.Name, file) })
 	if stem != m.Name {
 		m.warnings = append(m.warnings, fmt.Sprintf("%[1]s.json or %[1]s.log is not from a fetch, so the values and the log are in %[2]s.json and %[2]s.log", m.Name, stem))
 	}
@@ -95,8 +95,11 @@ func (f *fetcher) fetchPath(ctx context.Context, m *fetchedMember, root *os.Root
 
 // unpack copies a path of a member into its source's directory in root, which it makes.
 func (f *fetcher) unpack(ctx context.Context, m *fetchedMember, from string, s batch.Selection, root *os.Root) (got batch.Unpacked, err error) {
+	request := f.planArchive(ctx, m, from, s, root)
+	s.Origin, s.File, s.ReplacesLinks = from, request.file, true
+
 	err = apiclient.Transfer(ctx, func(ctx context.Context, watch func(io.Reader) io.Reader) error {
-		archive, err := f.open(ctx, m, from, s, root)
+		archive, err := request.open(ctx, f.cluster)
 		if err != nil {
 			return err
 		}
@@ -109,46 +112,10 @@ func (f *fetcher) unpack(ctx context.Context, m *fetchedMember, from string, s b
 			return err
 		}
 		defer dir.Close()
-		s.ReplacesLinks = true
 		got, err = batch.Unpack(watch(archive), dir, f.a.System, s)
 		return err
 	})
 	return got, err
-}
-
-// open returns the archive of a path. With --follow it has only the changes, and lasts while the member runs.
-func (f *fetcher) open(ctx context.Context, m *fetchedMember, from string, s batch.Selection, root *os.Root) (io.ReadCloser, error) {
-	if !f.follow || s.As != "" {
-		return openArchive(ctx, f.cluster, m.Name, from, s.Pattern)
-	}
-	known, _ := json.Marshal(batch.ListKnown(ctx, root, m.source.dir, s.Pattern)) // cannot fail: it has names and numbers
-	isLive := m.State == protocol.JobRuns
-	query := url.Values{"path": {from}, protocol.QueryMatch: {s.Pattern}, "follow": {strconv.FormatBool(isLive)}}
-	answer, err := f.cluster.Send(ctx, http.MethodPost, protocol.FillPath(protocol.PathFileChanges, m.Name), query, known)
-	if errdefs.IsNotFound(err) && !isLive { // the member's host may be too old for the route
-		return openArchive(ctx, f.cluster, m.Name, from, s.Pattern)
-	} else if err != nil {
-		return nil, err
-	}
-	return answer.Body, nil
-}
-
-// openArchive returns the archive of a path, or of its target if it is a link. With a pattern, the path must be a directory.
-func openArchive(ctx context.Context, c *apiclient.Connection, name, from, pattern string) (io.ReadCloser, error) {
-	if pattern != "" {
-		query := url.Values{"path": {strings.TrimSuffix(from, "/") + "/"}, protocol.QueryMatch: {pattern}} // the slash follows a link
-		answer, err := c.Send(ctx, http.MethodGet, "/containers/"+name+"/archive", query, nil)
-		if err != nil {
-			return nil, err
-		}
-		return answer.Body, nil
-	}
-	archive, stat, err := c.Docker.CopyFromContainer(ctx, name, from)
-	if err == nil && stat.LinkTarget != "" {
-		archive.Close()
-		archive, _, err = c.Docker.CopyFromContainer(ctx, name, container.LinkTarget(from, stat.LinkTarget))
-	}
-	return archive, err
 }
 
 // copyWholeLog writes both streams of a member's log to one file.
@@ -165,23 +132,8 @@ func (f *fetcher) copyWholeLog(ctx context.Context, member string, file io.Write
 	})
 }
 
-func newRecord(m *fetchedMember, env []string) batch.Record {
-	r := batch.Record{
-		Name: m.Name, Job: m.job.Name, Index: m.Index, Values: parseSweptValues(m.Values), State: m.State, ExitCode: m.ExitCode,
-		Note: m.Why, Host: m.Host, StartedTime: m.Started, EndedTime: m.Ended,
-	}
-	if m.job.Nodes > 0 {
-		r.Index-- // the rank, as in its name
-	}
-	for _, variable := range env {
-		switch name, value, _ := strings.Cut(variable, "="); name {
-		case protocol.VariableAttempt:
-			r.Attempt, _ = strconv.Atoi(value) // left out if a user has set something else
-		case protocol.VariableCommit:
-			r.GitCommit = value
-		case protocol.VariableDirty:
-			r.GitDirty = new(value == "1")
-		}
-	}
-	return r
+func (m *fetchedMember) newRecord() batch.Record {
+	c := m.container.Config
+	config := &protocol.MemberConfig{Image: c.Image, Entrypoint: c.Entrypoint, Cmd: c.Cmd, Env: c.Env, Labels: c.Labels}
+	return batch.Record{Record: protocol.NewRecord(m.job, &m.Member, config)}
 }

@@ -2,6 +2,7 @@ package job_test
 
 import (
 	"archive/tar"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -159,6 +160,9 @@ func TestFetchFollowsAMemberThroughABrokenStreamAndAppendsInPlace(t *testing.T) 
 			m.State = protocol.JobDone
 		}
 		json.NewEncoder(w).Encode(protocol.Job{Name: "tb", Members: []protocol.Member{m}})
+	})
+	g.HandleFunc("HEAD /containers/tb/archive", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-Docker-Container-Path-Stat", base64.StdEncoding.EncodeToString(fmt.Appendf(nil, `{"mode":%d}`, fs.ModeDir)))
 	})
 	g.Answers("GET /containers/tb/json", http.StatusOK, `{"Config":{"Tty":true},"State":{"Running":true}}`)
 	g.HandleFunc("POST "+protocol.FillPath(protocol.PathFileChanges, "tb"), func(w http.ResponseWriter, r *http.Request) {

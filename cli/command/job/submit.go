@@ -41,6 +41,8 @@ type submitOptions struct {
 	sweepFlags
 	key    string  // with --mpi
 	series *series // nil with --name
+	// earlierLabels are those of a member that the job has already.
+	earlierLabels map[string]string
 }
 
 // NewSubmit returns the command "ddocker submit".
@@ -129,7 +131,7 @@ func (o *submitOptions) check() error {
 	switch h := o.Request.HostConfig; {
 	case o.Name != "" && !apiclient.JobName.MatchString(o.Name), len(o.Name) == 1 && !o.isSweep() && o.nodes == 0:
 		return fmt.Errorf("invalid --name %q: use 2 to 128 letters, digits and _.-, starting with a letter or digit", o.Name)
-	case o.Name != "unblock" && o.Name != "update" && // see orJobOfThatName
+	case o.Name != "inspect" && o.Name != "unblock" && o.Name != "update" && // see orJobOfThatName
 		slices.ContainsFunc(NewJobs(nil).Commands(), func(c *cobra.Command) bool { return c.Name() == o.Name }):
 		return fmt.Errorf(`invalid --name: "ddocker jobs %s" is a command: choose another name`, o.Name)
 	case strings.Contains(o.Image, "{"):

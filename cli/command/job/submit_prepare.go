@@ -93,7 +93,7 @@ func prepareJob(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 	default:
 		a.Warn("the files have changed since job " + o.Name + " was submitted: its new members get the same files as the others. " +
 			`"ddocker jobs retry --code ` + o.Name + `" sends the changes to its failed and queued members`)
-		o.Image = image
+		o.UseCode(image, o.earlierLabels[protocol.LabelCodeBase], o.earlierLabels[protocol.LabelCodeBaseID])
 	}
 	return missing, err
 }
@@ -120,6 +120,7 @@ func findMissing(ctx context.Context, c *apiclient.Connection, o *submitOptions,
 		asked[m.Host] = true
 		if config, failed := c.ContainerConfig(ctx, m.Name); failed == nil {
 			image, hash, o.key = config.Image, config.Labels[protocol.LabelSubmit], findKey(config.Env)
+			o.earlierLabels = config.Labels
 		}
 	}
 	isBeingMade := slices.ContainsFunc(job.Members, func(m protocol.Member) bool { return m.ID == "" })

@@ -44,7 +44,8 @@ func TestSubmitMakesAMemberForEachCombination(t *testing.T) {
 	want := container.Config{
 		Image: got.Image, Cmd: []string{"train", "2"}, Env: []string{"KEY={lr}", "LR=b", "PYTHONUNBUFFERED=1"}, WorkingDir: "/workspace/src", Volumes: got.Volumes,
 		Labels: map[string]string{protocol.LabelJob: "lr", protocol.LabelJobIndex: "252", protocol.LabelJobValues: "lr=b seed=2", protocol.LabelJobAfter: "prep",
-			protocol.LabelJobDir: "proj", protocol.LabelJobRetries: "2", protocol.LabelJobParallel: "3", protocol.LabelWait: "", protocol.LabelPorts: "0", protocol.LabelSecrets: "KEY"},
+			protocol.LabelJobDir: "proj", protocol.LabelJobRetries: "2", protocol.LabelJobParallel: "3", protocol.LabelWait: "", protocol.LabelPorts: "0", protocol.LabelSecrets: "KEY",
+			protocol.LabelCodeBase: "img", protocol.LabelCodeBaseID: ""},
 	}
 	if len(all) != 1+protocol.MaxMembers || !reflect.DeepEqual(*got.Config, want) || !image.IsCodeImage(got.Image) || len(got.HostConfig.DeviceRequests) != 1 {
 		t.Errorf("%d members; one has\n%+v, want\n%+v", len(all), *got.Config, want)

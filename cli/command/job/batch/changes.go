@@ -2,52 +2,120 @@ package batch
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
+	"ddocker/cli/platform"
 	"ddocker/protocol"
 )
 
 var errChangedHere = errors.New("the local file has changed meanwhile")
 
-// ListKnown returns the regular files below a directory that match a pattern, for [protocol.PathFileChanges]. A file that cannot be
-// read is left out, and so is fetched again.
-func ListKnown(ctx context.Context, root *os.Root, dir, pattern string) map[string]protocol.KnownFile {
-	known := map[string]protocol.KnownFile{}
+// ListKnown returns the regular files below a directory that match a pattern, for [protocol.PathFileChanges]. Their JSON has at
+// most limit bytes. The smallest files are left out for that, and so are those that cannot be read: they are fetched again.
+func ListKnown(ctx context.Context, root *os.Root, dir, pattern string, limit int) map[string]protocol.KnownFile {
+	type file struct {
+		name string
+		size int64
+	}
+	var files []file
 	fs.WalkDir(root.FS(), dir, func(at string, entry fs.DirEntry, err error) error {
-		name := strings.TrimPrefix(at, dir+"/")
-		if err != nil || !entry.Type().IsRegular() || !protocol.MatchPath(pattern, name) {
+		name, isBelow := strings.CutPrefix(at, dir+"/")
+		if err != nil || !isBelow || !entry.Type().IsRegular() || !protocol.MatchPath(pattern, name) {
 			return nil
 		}
-		file, err := root.Open(at)
-		if err != nil {
-			return nil
-		}
-		defer file.Close()
-		sum := protocol.NewFileSum()
-		if size, err := io.Copy(sum, file); err == nil {
-			known[name] = protocol.KnownFile{Size: size, Sum: sum.Sum64()}
+		if info, err := entry.Info(); err == nil {
+			files = append(files, file{name, info.Size()})
 		}
 		return ctx.Err()
 	})
+	slices.SortStableFunc(files, func(a, b file) int { return cmp.Compare(b.size, a.size) })
+
+	known := map[string]protocol.KnownFile{}
+	for _, f := range files {
+		is, err := ReadKnown(root, dir+"/"+f.name)
+		if err != nil {
+			continue
+		}
+		text, _ := json.Marshal(map[string]protocol.KnownFile{f.name: is}) // cannot fail: it has a name and numbers
+		limit -= len(text)
+		if limit < 0 || ctx.Err() != nil {
+			break
+		}
+		known[f.name] = is
+	}
 	return known
 }
 
-// appendTail adds to a file in place, because programs such as TensorBoard keep it open.
-func appendTail(dir *os.Root, name string, h *tar.Header, tail io.Reader) error {
-	is, err := dir.Lstat(name)
+// ReadKnown describes one regular file for [protocol.PathFileChanges].
+func ReadKnown(root *os.Root, name string) (known protocol.KnownFile, err error) {
+	info, err := root.Lstat(name)
+	if err != nil || !info.Mode().IsRegular() || isBelowLink(root, name) { // a directory may replace that link
+		return known, cmp.Or(err, errChangedHere)
+	}
+	file, err := root.Open(name)
+	if err != nil {
+		return known, err
+	}
+	defer file.Close()
+
+	sum := protocol.NewFileSum()
+	size, err := io.Copy(sum, file)
+	return protocol.KnownFile{Size: size, Sum: sum.Sum64(), Time: info.ModTime().UnixNano(), Mode: int64(info.Mode().Perm())}, err
+}
+
+// appendTail gives a file the rest of its content, which may be empty, and its mode and time. It works in place, because programs
+// such as TensorBoard keep the file open.
+func (u *unpacker) appendTail(name string, h *tar.Header, tail io.Reader) error {
+	is, err := u.dir.Lstat(name)
 	if err != nil || !is.Mode().IsRegular() || strconv.FormatInt(is.Size(), 10) != h.PAXRecords[protocol.RecordOffset] {
 		return errChangedHere
 	}
-	file, err := dir.OpenFile(name, os.O_WRONLY, 0)
+	mode := u.probeMode(name, modeOf(h))
+	if h.Size == 0 && is.Mode().Perm() == mode && is.ModTime().Equal(h.ModTime) {
+		return nil
+	}
+
+	// The file's other names may be no hard links in the container any more, or be the user's own.
+	if platform.HasHardLinks(u.dir, name) {
+		return replace(u.dir, name, func(temporary string) error { return u.copyFile(name, temporary, h, tail) })
+	}
+
+	if is.Mode().Perm() != mode {
+		if err := u.dir.Chmod(name, mode); err != nil {
+			return err
+		}
+	}
+	file, err := u.dir.OpenFile(name, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
 	_, err = io.Copy(io.NewOffsetWriter(file, is.Size()), tail)
-	return errors.Join(err, file.Close(), dir.Chtimes(name, h.ModTime, h.ModTime))
+	return errors.Join(err, file.Close(), u.dir.Chtimes(name, h.ModTime, h.ModTime))
+}
+
+// probeMode returns the mode that a new file beside a name gets if it asks for this one. The umask and the disk have a say.
+func (u *unpacker) probeMode(name string, asked fs.FileMode) fs.FileMode {
+	if mode, isKnown := u.modes[asked]; isKnown {
+		return mode
+	}
+
+	probe, mode := temporaryFor(name), asked
+	u.dir.Remove(probe) // an interrupted fetch may have left it
+	defer u.dir.Remove(probe)
+	if writeFile(u.dir, probe, asked, func(io.Writer) error { return nil }) == nil {
+		if info, err := u.dir.Lstat(probe); err == nil {
+			mode = info.Mode().Perm()
+		}
+	}
+	u.modes[asked] = mode
+	return mode
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"golang.org/x/crypto/ssh"
+
+	"ddocker/protocol"
 )
 
 // What the members of a job with --mpi have: the secret variable with the job's key, and a tmpfs for its files.
@@ -20,7 +22,7 @@ var mpiScript string
 
 // WrapForMPI returns the entrypoint that runs another one on rank 0, and an sshd on all others.
 func WrapForMPI(entrypoint []string) []string {
-	return slices.Concat([]string{"/bin/sh", "-c", mpiScript, "ddocker-mpi"}, entrypoint)
+	return slices.Concat([]string{"/bin/sh", "-c", mpiScript, protocol.MPIWrapper}, entrypoint)
 }
 
 // NewKey returns a private key in the form of OpenSSH.

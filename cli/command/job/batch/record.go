@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"time"
 
 	"ddocker/protocol"
 )
@@ -16,22 +15,12 @@ import (
 // The files of a member are fetched into the directory MEMBER, and its record and log are MEMBER.json and MEMBER.log beside
 // that. So no fetched file can have their names. A user's own files can, and are told apart by their content.
 
-// maxRecord is more than the size of any record, in bytes.
-const maxRecord = 64 << 10
+// maxRecord is more than the size of any record, in bytes. A command can be as long as a create.
+const maxRecord = 32 << 20
 
-// Record says how a member has run. Scripts read it, so its fields only grow.
+// Record is the content of MEMBER.json. Files of earlier releases must encode to the same bytes, or they pass for edited ones.
 type Record struct {
-	Name, Job              string
-	Index                  int
-	Values                 map[string]string
-	State                  protocol.JobState
-	ExitCode               *int
-	Note                   string `json:",omitempty"`
-	Host                   string
-	StartedTime, EndedTime time.Time `json:",omitzero"`
-	Attempt                int       `json:",omitempty"`
-	GitCommit              string    `json:",omitempty"`
-	GitDirty               *bool     `json:",omitempty"`
+	protocol.Record
 	// LogSHA256 is empty without a log. Checksum covers all other fields, and shows that a user has not edited the file.
 	LogSHA256 string `json:",omitempty"`
 	Checksum  string

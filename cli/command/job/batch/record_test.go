@@ -1,10 +1,16 @@
 package batch
 
 import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
+
+	"ddocker/protocol"
 )
 
 func TestSaveRenewsOnlyItsOwnFiles(t *testing.T) {
@@ -15,7 +21,7 @@ func TestSaveRenewsOnlyItsOwnFiles(t *testing.T) {
 	}
 	save := func(member, log, wantStem string) {
 		t.Helper()
-		stem, err := Record{Name: member, Note: log}.Save(root, func(file io.Writer) error {
+		stem, err := Record{Record: protocol.Record{Name: member, Note: log}}.Save(root, func(file io.Writer) error {
 			_, err := io.WriteString(file, log)
 			return err
 		})
@@ -24,7 +30,7 @@ func TestSaveRenewsOnlyItsOwnFiles(t *testing.T) {
 		}
 	}
 	save("lr-1", "first", "lr-1")
-	if _, err := (Record{Name: "lr-1"}).Save(root, func(io.Writer) error { return errors.New("host is down") }); err == nil || read("lr-1.log") != "first" {
+	if _, err := (Record{Record: protocol.Record{Name: "lr-1"}}).Save(root, func(io.Writer) error { return errors.New("host is down") }); err == nil || read("lr-1.log") != "first" {
 		t.Errorf("after %v the log has %q", err, read("lr-1.log"))
 	}
 	save("lr-1", "second", "lr-1")
@@ -48,4 +54,20 @@ func TestSaveRenewsOnlyItsOwnFiles(t *testing.T) {
 	save("LR", "upper", "LR")
 	root.Rename("LR.json", "lr.json")
 	save("lr", "lower", "lr~2")
+}
+
+func TestSaveRenewsTheFileOfAnEarlierRelease(t *testing.T) {
+	const fields = `{"Name":"lr-1","Job":"lr","Index":1,"Values":{"lr":"1"},"State":"done","ExitCode":0,"Host":"h1",` +
+		`"StartedTime":"2026-01-01T10:00:00Z","EndedTime":"2026-01-01T11:00:00Z","Attempt":1,"GitCommit":"abc","GitDirty":false,"Checksum":"%s"}`
+	var released bytes.Buffer
+	json.Indent(&released, fmt.Appendf(nil, fields+"\n", fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, fields, "")))), "", "  ")
+	root, _ := target(t)
+	root.WriteFile("lr-1.json", released.Bytes(), 0o666)
+
+	long := Record{Record: protocol.Record{Name: "lr-1", Command: []string{strings.Repeat("<", 100_000)}}}
+	for range 2 {
+		if stem, err := long.Save(root, func(io.Writer) error { return nil }); stem != "lr-1" || err != nil {
+			t.Errorf("saved as %s, %v", stem, err)
+		}
+	}
 }

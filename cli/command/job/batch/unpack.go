@@ -2,28 +2,36 @@ package batch
 
 import (
 	"archive/tar"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"ddocker/cli/platform"
 	"ddocker/protocol"
+	"ddocker/protocol/filestream"
 )
 
 // Selection says which entries of an archive are unpacked, and where.
 type Selection struct {
 	Pattern string // of [protocol.MatchPath], below the archive's directory
 	As      string // the relative path that the archive's directory or file gets; empty for the usual place
+	// File is the name of the only file in an archive of [protocol.PathFileChanges] whose path is no directory.
+	File string
+	// Origin is the absolute path of the archive's directory in its container. Absolute links into it become relative.
+	Origin string
 	// ReplacesLinks says that the links in the directory are from earlier archives, and may have become directories since.
 	ReplacesLinks bool
+	// ListsOthers asks for [Unpacked.Others]. The archive must have everything, not only changes.
+	ListsOthers bool
 }
 
 // Unpacked is the outcome of [Unpack].
@@ -31,78 +39,231 @@ type Unpacked struct {
 	Matches int // entries that the pattern selects
 	// Links are the relative paths of selected links whose targets are in the archive, but not selected. They were not written.
 	Links []string
-	// Skipped has the devices, the pipes, the links that lead out of the directory, and the names and links that the system does not take.
+	// Skipped has what [filestream.Admit] refuses, and the names and links that the disk does not take or takes for others.
 	Skipped []string
+	// Others are the relative paths that the archive's directories have on the disk, but not in the archive. They stay.
+	Others protocol.Omitted
+}
+
+// errSkipped and errUnselected say why an entry is not written: see Skipped and Links of [Unpacked].
+var (
+	errSkipped    = errors.New("the entry is left out")
+	errUnselected = errors.New("the link's target is not selected")
+)
+
+// unpacker is one call of [Unpack]. Its names have slashes, and start at dir.
+type unpacker struct {
+	Selection
+	Unpacked
+	dir    *os.Root
+	system platform.System
+	top    string // the archive's directory with a slash, or empty if it has none
+
+	spellings spellings
+	modes     map[fs.FileMode]fs.FileMode // see probeMode
+	dirTimes  map[string]time.Time        // of the archive's directories
+	isListed  map[string]bool             // in Skipped or Links: an archive of changes repeats entries
+	inArchive map[string]bool             // with ListsOthers
 }
 
 // Unpack writes the archive of a path in a container into dir: the content of a directory, or the one file. Whatever
 // the archive has, it writes nothing outside dir. Files replace those of the same name, belong to the caller, and have
-// no special bits. The archive may be that of [protocol.PathFileChanges].
-func Unpack(archive io.Reader, dir *os.Root, system platform.System, s Selection) (u Unpacked, err error) {
-	in, top := tar.NewReader(archive), ""
-	relative := func(name string) string { return strings.TrimPrefix(path.Clean(name), top) }
-	local := func(name string) string {
-		if s.As != "" && top == "" {
-			return filepath.FromSlash(s.As)
-		}
-		return filepath.FromSlash(path.Join(s.As, relative(name)))
+// no special bits. Files and directories keep their times. The archive may be that of [protocol.PathFileChanges].
+func Unpack(archive io.Reader, dir *os.Root, system platform.System, s Selection) (Unpacked, error) {
+	u := newUnpacker(dir, system, s)
+	err := u.run(tar.NewReader(archive))
+	return u.Unpacked, err
+}
+
+func newUnpacker(dir *os.Root, system platform.System, s Selection) *unpacker {
+	return &unpacker{
+		Selection: s, dir: dir, system: system, spellings: spellings{disk: dir.FS(), isExact: map[string]bool{}},
+		modes: map[fs.FileMode]fs.FileMode{}, dirTimes: map[string]time.Time{}, isListed: map[string]bool{}, inArchive: map[string]bool{},
 	}
-	isLeftOut := func(target string) bool { return fs.ValidPath(target) && !protocol.MatchPath(s.Pattern, target) }
-	for first := true; ; first = false {
+}
+
+func (u *unpacker) run(in *tar.Reader) error {
+	for isFirst := true; ; isFirst = false {
 		h, err := in.Next()
-		if err == io.EOF {
-			return u, nil
-		}
-		if err != nil {
-			return u, err
-		}
-		if first && h.Typeflag == tar.TypeDir {
-			top = strings.TrimSuffix(path.Clean(h.Name), "/") + "/"
-			continue
-		}
-		if h.Typeflag == tar.TypeXGlobalHeader {
+		switch {
+		case err == io.EOF:
+			u.finish()
+			return nil
+		case err != nil:
+			return err
+		case isFirst && h.Typeflag == tar.TypeDir:
+			u.top = strings.TrimSuffix(path.Clean(h.Name), "/") + "/"
+			u.dirTimes[path.Clean(u.As)] = h.ModTime
+		case h.Typeflag == tar.TypeXGlobalHeader:
 			unchanged, _ := strconv.Atoi(h.PAXRecords[protocol.RecordUnchanged])
 			u.Matches += unchanged
-			continue
+		case protocol.MatchPath(u.Pattern, u.relative(h.Name)):
+			u.Matches++
+			if err := u.take(h, in); err != nil {
+				return err
+			}
 		}
-		if !protocol.MatchPath(s.Pattern, relative(h.Name)) {
-			continue
-		}
-		u.Matches++
+	}
+}
 
-		name := local(h.Name)
-		needed := filepath.Dir(name)
+// relative returns the path of an entry below the archive's directory.
+func (u *unpacker) relative(entry string) string { return strings.TrimPrefix(path.Clean(entry), u.top) }
+
+// place returns the name of an entry as a directory that stands for the archive's, and the path below that.
+func (u *unpacker) place(entry string) (base, below string) {
+	below = u.relative(entry)
+	if isOnlyFile := u.top == "" || below == u.File; isOnlyFile && u.As != "" {
+		return path.Split(u.As)
+	}
+	return u.As, below
+}
+
+// take writes an entry, or lists it in the outcome.
+func (u *unpacker) take(h *tar.Header, content io.Reader) error {
+	base, below := u.place(h.Name)
+	name := path.Join(base, below)
+	if u.ListsOthers {
+		for at := name; at != path.Dir(at) && !u.inArchive[at]; at = path.Dir(at) {
+			u.inArchive[at] = true
+		}
+	}
+
+	err := u.write(h, content, base, below)
+	isSkipped := err == errSkipped || h.Typeflag == tar.TypeSymlink && errors.Is(err, platform.ErrNoLinks)
+	switch {
+	case err == nil:
+		u.spellings.noteWritten(name)
+		return nil
+	case !isSkipped && err != errUnselected:
+		return fmt.Errorf("write %q: %w", filepath.FromSlash(name), err)
+	case u.isListed[h.Name]:
+	case !isSkipped:
+		u.Links = append(u.Links, u.relative(h.Name))
+	case u.top == "./" && u.Origin != "" && u.File == "": // named as in the whole archive
+		u.Skipped = append(u.Skipped, path.Join(path.Base(u.Origin), h.Name))
+	default:
+		u.Skipped = append(u.Skipped, h.Name)
+	}
+	u.isListed[h.Name] = true
+	return nil
+}
+
+// mayWrite reports whether the system takes a name, and takes it for nothing else than a file of that name in dir.
+func (u *unpacker) mayWrite(name string) bool {
+	return filepath.IsLocal(filepath.FromSlash(name)) && u.system.TakesName(name) && !u.spellings.isTaken(name)
+}
+
+func (u *unpacker) write(h *tar.Header, content io.Reader, base, below string) error {
+	name := path.Join(base, below)
+	if !u.mayWrite(name) {
+		return errSkipped
+	}
+	local := filepath.FromSlash(name)
+	if u.ReplacesLinks {
+		needed := filepath.Dir(local)
 		if h.Typeflag == tar.TypeDir {
-			needed = name
+			needed = local
 		}
-		if s.ReplacesLinks {
-			err = unlinkDirs(dir, needed)
+		if err := unlinkDirs(u.dir, needed); err != nil {
+			return err
+		}
+	}
+
+	e, isAdmitted := filestream.Admit(filestream.Entry{Kind: kindOf(h), Path: below, Target: h.Linkname}, u.Origin, func(at string) (string, error) {
+		target, _ := u.dir.Readlink(filepath.FromSlash(path.Join(base, at))) // empty for all that is no link
+		return filepath.ToSlash(target), nil
+	})
+	switch {
+	case !isAdmitted:
+		return errSkipped
+	case e.Kind == filestream.Directory:
+		u.dirTimes[name] = h.ModTime
+		return u.dir.MkdirAll(local, 0o777)
+	case e.Kind == filestream.Link:
+		return u.writeLink(local, e)
+	case h.Typeflag == tar.TypeLink:
+		return u.writeHardLink(local, h)
+	case h.PAXRecords[protocol.RecordOffset] != "":
+		return u.appendTail(local, h, content)
+	}
+	return replace(u.dir, local, func(temporary string) error { return unpackFile(u.dir, temporary, h, content) })
+}
+
+func kindOf(h *tar.Header) filestream.Kind {
+	switch h.Typeflag {
+	case tar.TypeDir:
+		return filestream.Directory
+	case tar.TypeSymlink:
+		return filestream.Link
+	case tar.TypeReg, tar.TypeLink:
+		return filestream.File
+	}
+	return 0
+}
+
+// isUnselected reports whether a path is in the archive's directory, but does not match the pattern.
+func (u *unpacker) isUnselected(relative string) bool {
+	return fs.ValidPath(relative) && !protocol.MatchPath(u.Pattern, relative)
+}
+
+// writeLink makes a link that was admitted. That says nothing of a link below another, nor of what Windows reads as a path.
+func (u *unpacker) writeLink(local string, e filestream.Entry) error {
+	isMisread := u.system == platform.Windows && strings.ContainsAny(e.Path+e.Target, `\:`)
+	switch {
+	case u.isUnselected(path.Join(path.Dir(e.Path), e.Target)):
+		return errUnselected
+	case isMisread, isBelowLink(u.dir, local):
+		return errSkipped
+	}
+	return replace(u.dir, local, func(temporary string) error { return u.dir.Symlink(e.Target, temporary) })
+}
+
+func (u *unpacker) writeHardLink(local string, h *tar.Header) error {
+	name := path.Join(u.place(h.Linkname))
+	first := filepath.FromSlash(name)
+	switch {
+	case u.isUnselected(u.relative(h.Linkname)):
+		return errUnselected
+	case !u.mayWrite(name) || !isRegular(u.dir, first):
+		return errSkipped
+	}
+
+	return replace(u.dir, local, func(temporary string) error {
+		if u.dir.Link(first, temporary) == nil {
+			return nil
+		}
+		return u.copyFile(first, temporary, h, strings.NewReader("")) // exFAT has no hard links
+	})
+}
+
+// copyFile makes a file with the content of another and a tail, and with the mode and time of an entry.
+func (u *unpacker) copyFile(from, to string, h *tar.Header, tail io.Reader) error {
+	start, err := u.dir.Open(from)
+	if err != nil {
+		return err
+	}
+	defer start.Close()
+	return unpackFile(u.dir, to, h, io.MultiReader(start, tail))
+}
+
+// finish does what must wait until the directories have all their entries.
+func (u *unpacker) finish() {
+	for _, name := range slices.Sorted(maps.Keys(u.dirTimes)) {
+		local := filepath.FromSlash(name)
+		if info, err := u.dir.Lstat(local); err != nil || !info.IsDir() {
+			continue
+		}
+		if at := u.dirTimes[name]; at.Unix() > 0 { // an archive of changes may not know the time of its directory
+			u.dir.Chtimes(local, at, at) // fails for another user's directory, such as /tmp
 		}
 
-		switch {
-		case err != nil:
-		case !filepath.IsLocal(name), !system.TakesName(filepath.ToSlash(name)):
-			u.Skipped = append(u.Skipped, h.Name)
-		case h.Typeflag == tar.TypeDir:
-			err = dir.MkdirAll(name, 0o777)
-		case h.Typeflag == tar.TypeReg && h.PAXRecords[protocol.RecordOffset] != "":
-			err = appendTail(dir, name, h, in)
-		case h.Typeflag == tar.TypeReg:
-			err = replace(dir, name, func(temporary string) error { return unpackFile(dir, temporary, h, in) })
-		case h.Typeflag == tar.TypeLink && isLeftOut(relative(h.Linkname)),
-			h.Typeflag == tar.TypeSymlink && !path.IsAbs(h.Linkname) && isLeftOut(path.Join(path.Dir(relative(h.Name)), h.Linkname)):
-			u.Links = append(u.Links, relative(h.Name))
-		case h.Typeflag == tar.TypeLink && filepath.IsLocal(local(h.Linkname)) && isRegular(dir, local(h.Linkname)):
-			err = replace(dir, name, func(temporary string) error { return dir.Link(local(h.Linkname), temporary) })
-		case h.Typeflag == tar.TypeSymlink && staysInside(dir, name, h.Linkname):
-			err = replace(dir, name, func(temporary string) error { return dir.Symlink(path.Clean(h.Linkname), temporary) })
-		default:
-			u.Skipped = append(u.Skipped, h.Name)
-		}
-		if errors.Is(err, platform.ErrNoLinks) && h.Typeflag == tar.TypeSymlink {
-			u.Skipped = append(u.Skipped, h.Name)
-		} else if err != nil {
-			return u, fmt.Errorf("write %q: %w", local(h.Name), err)
+		if u.ListsOthers {
+			entries, _ := fs.ReadDir(u.dir.FS(), name) // what cannot be listed is not named
+			for _, entry := range entries {
+				if at := path.Join(name, entry.Name()); !u.inArchive[at] {
+					u.Others.Add(at)
+				}
+			}
 		}
 	}
 }
@@ -112,75 +273,4 @@ func SplitPattern(text string) (dir, pattern string) {
 	parts := strings.SplitAfter(path.Clean(text), "/")
 	at := max(0, slices.IndexFunc(parts, protocol.IsPattern))
 	return strings.Join(parts[:at], ""), strings.Join(parts[at:], "")
-}
-
-func isRegular(dir *os.Root, name string) bool {
-	info, err := dir.Lstat(name)
-	return err == nil && info.Mode().IsRegular()
-}
-
-// staysInside reports whether a link with this name and the cleaned target leads to a place in dir. Such a target has
-// ".." only at its start, where it climbs the link's parents: so none of those may be a link itself.
-func staysInside(dir *os.Root, name, target string) bool {
-	for parent := filepath.Dir(name); parent != "."; parent = filepath.Dir(parent) {
-		if info, err := dir.Lstat(parent); err == nil && !info.IsDir() {
-			return false
-		}
-	}
-	return !path.IsAbs(target) && filepath.IsLocal(filepath.Join(filepath.Dir(name), filepath.FromSlash(target)))
-}
-
-// unlinkDirs removes a link where a directory or one of its parents belongs, so that nothing is written into the link's
-// former target. A link that leads out of dir is the user's own, and stays.
-func unlinkDirs(dir *os.Root, name string) error {
-	if name == "." || !filepath.IsLocal(name) {
-		return nil
-	}
-	if err := unlinkDirs(dir, filepath.Dir(name)); err != nil {
-		return err
-	}
-
-	if target, err := dir.Readlink(name); err == nil && staysInside(dir, name, target) {
-		return dir.Remove(name)
-	}
-	return nil
-}
-
-// replace gives the name to what create makes, so that a transfer that breaks off leaves the old file whole.
-func replace(dir *os.Root, name string, create func(temporary string) error) error {
-	if err := dir.MkdirAll(filepath.Dir(name), 0o777); err != nil {
-		return err
-	}
-	if info, err := dir.Lstat(name); err == nil && info.IsDir() {
-		if err := dir.Remove(name); err != nil { // its files may exist nowhere else by now
-			return errors.New("a directory with files has that name on this machine: move it away, and fetch again")
-		}
-	}
-
-	temporary := filepath.Join(filepath.Dir(name), fmt.Sprintf(".ddocker-fetch-%.4x", sha256.Sum256([]byte(name)))) // members are fetched side by side
-	if err := dir.Remove(temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	err := create(temporary)
-	if err == nil {
-		err = dir.Rename(temporary, name)
-	}
-	dir.Remove(temporary) // a rename leaves it if both names are hard links of one file
-	return err
-}
-
-func unpackFile(dir *os.Root, name string, h *tar.Header, content io.Reader) error {
-	err := writeFile(dir, name, h.FileInfo().Mode().Perm()|0o600, func(file io.Writer) error {
-		_, err := io.Copy(file, content)
-		return err
-	})
-	return errors.Join(err, dir.Chtimes(name, h.ModTime, h.ModTime))
-}
-
-func writeFile(dir *os.Root, name string, mode fs.FileMode, write func(io.Writer) error) error {
-	file, err := dir.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
-	if err != nil {
-		return err
-	}
-	return errors.Join(write(file), file.Close())
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"ddocker/cli/platform"
 )
@@ -142,6 +143,83 @@ func TestUnpackFollowsAChangeOfKind(t *testing.T) {
 		_, err := Unpack(bytes.NewReader(pack("out/", "out/last->e1")), root, platform.Linux, Selection{})
 		if err == nil || !strings.Contains(err.Error(), "move it away") || list() != want {
 			t.Errorf("after %v there is %s", err, list())
+		}
+	}
+}
+
+func TestUnpackTreatsLinksAsOutputsDo(t *testing.T) {
+	root, list := target(t)
+	root.Symlink("..", "way")
+	odd := []string{"out/self->self", "out/cache->/root/.cache", "out/near->/w/outer/w", "out/through->way/other", "out/pipe"}
+	archive := pack(slices.Concat([]string{"out/", "out/w=1", "out/d/last->/w/out/w"}, odd, odd)...)
+	u, err := Unpack(bytes.NewReader(archive), root, platform.Linux, Selection{Origin: "/w/out"})
+	if to, _ := root.Readlink("d/last"); err != nil || to != "../w" || len(u.Skipped) != len(odd) || list() != "in/d/last=1 in/w=1 in/way= other=mine" {
+		t.Errorf("skipped %q, %v; there is %s", u.Skipped, err, list())
+	}
+
+	u, _ = Unpack(bytes.NewReader(archive), root, platform.Linux, Selection{Origin: "/w/out", Pattern: "d/*"})
+	if !slices.Equal(u.Links, []string{"d/last"}) {
+		t.Errorf("with a pattern: %+v", u)
+	}
+	if u, _ = Unpack(bytes.NewReader(pack("out/", `out/up->..\other`)), root, platform.Windows, Selection{}); len(u.Skipped) != 1 {
+		t.Errorf("on Windows: %+v", u)
+	}
+}
+
+// caselessDisk finds a file by any case of its name, as exFAT does.
+type caselessDisk struct{ fs.ReadLinkFS }
+
+func (d caselessDisk) Lstat(name string) (info fs.FileInfo, err error) {
+	err = fs.ErrNotExist
+	fs.WalkDir(d.ReadLinkFS, ".", func(at string, _ fs.DirEntry, _ error) error {
+		if strings.EqualFold(at, name) {
+			info, err = d.ReadLinkFS.Lstat(at)
+		}
+		return nil
+	})
+	return info, err
+}
+
+func TestUnpackNamesWhatTheDiskCannotTellApart(t *testing.T) {
+	root, list := target(t)
+	root.WriteFile("README", []byte("mine"), 0o666)
+	archive := pack("out/", "out/A.txt=1", "out/Dir/", "out/Dir/x=2", "out/a.txt=3", "out/dir/", "out/dir/y=4", "out/hard=>out/a.txt", "out/readme=5")
+	for range 2 {
+		u := newUnpacker(root, platform.Linux, Selection{})
+		u.spellings.disk = caselessDisk{root.FS().(fs.ReadLinkFS)}
+		err := u.run(tar.NewReader(bytes.NewReader(archive)))
+		if err != nil || strings.Join(u.Skipped, " ") != "out/a.txt out/dir/ out/dir/y out/hard out/readme" || list() != "in/A.txt=1 in/Dir/x=2 in/README=mine other=mine" {
+			t.Errorf("skipped %q, %v; there is %s", u.Skipped, err, list())
+		}
+	}
+}
+
+func TestUnpackKeepsExactTimesAlsoOfDirectories(t *testing.T) {
+	root, _ := target(t)
+	var archive bytes.Buffer
+	w, names := tar.NewWriter(&archive), []string{"./", "epoch/", "epoch/w"}
+	for i, name := range names {
+		w.WriteHeader(&tar.Header{Format: tar.FormatPAX, Name: "out/" + name, ModTime: time.Unix(1e9, int64(i+1)*1e8)})
+	}
+	w.Close()
+	Unpack(&archive, root, platform.Linux, Selection{})
+	for i, name := range names {
+		if info, err := root.Stat(name); err != nil || !info.ModTime().Equal(time.Unix(1e9, int64(i+1)*1e8)) {
+			t.Errorf("%s is %+v, %v", name, info, err)
+		}
+	}
+}
+
+func TestUnpackListsWhatWasThereBefore(t *testing.T) {
+	root, _ := target(t)
+	Unpack(bytes.NewReader(pack("out/", "out/d/old=1", "out/d/w=1", "out/gone/a=1", "out/gone/b=1")), root, platform.Linux, Selection{})
+	later := pack("out/", "out/d/", "out/d/w=2", "out/new=2")
+	if u, _ := Unpack(bytes.NewReader(later), root, platform.Linux, Selection{ListsOthers: true}); u.Others.String() != `"gone", "d/old"` {
+		t.Errorf("the others are %s", u.Others)
+	}
+	for _, s := range []Selection{{}, {ListsOthers: true}} {
+		if u, _ := Unpack(bytes.NewReader(pack("file=1")), root, platform.Linux, s); u.Others.Count > 0 {
+			t.Errorf("%+v: beside a file it lists %s", s, u.Others)
 		}
 	}
 }

@@ -1,0 +1,71 @@
+package batch
+
+import (
+	"archive/tar"
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ddocker/cli/platform"
+	"ddocker/protocol"
+)
+
+func unpackTail(t *testing.T, root *os.Root, name string, offset int, tail string, mode int64, at time.Time) {
+	t.Helper()
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	w.WriteHeader(&tar.Header{Format: tar.FormatPAX, Name: name, Size: int64(len(tail)), Mode: mode, ModTime: at, PAXRecords: map[string]string{protocol.RecordOffset: fmt.Sprint(offset)}})
+	w.Write([]byte(tail))
+	w.Close()
+	if _, err := Unpack(&archive, root, platform.Linux, Selection{}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestATailBringsTheModeAndTimeThatAWholeFileWouldGet(t *testing.T) {
+	root, list := target(t)
+	root.WriteFile("run", []byte("x"), 0o400)
+	root.WriteFile("whole", nil, 0o777)
+	at := time.Unix(1e9, 5e8)
+	unpackTail(t, root, "run", 1, "", 0o777, at)
+
+	got, _ := root.Stat("run")
+	want, _ := root.Stat("whole")
+	if got.Mode() != want.Mode() || !got.ModTime().Equal(at) || list() != "in/run=x in/whole= other=mine" {
+		t.Errorf("it has %v and %v, in %s", got.Mode(), got.ModTime(), list())
+	}
+}
+
+func TestATailLeavesOtherNamesOfTheFileAlone(t *testing.T) {
+	root, list := target(t)
+	root.WriteFile("log", []byte("a"), 0o666)
+	root.Link("log", "snapshot")
+	unpackTail(t, root, "log", 1, "b", 0o644, time.Unix(1e9, 0))
+	if list() != "in/log=ab in/snapshot=a other=mine" {
+		t.Errorf("there is %s", list())
+	}
+}
+
+func TestListKnownKeepsTheLargestFilesWithinItsLimit(t *testing.T) {
+	root, _ := target(t)
+	root.Mkdir("m", 0o777)
+	for i := range 9 {
+		root.WriteFile(fmt.Sprint("m/", i), []byte(strings.Repeat("x", i)), 0o666)
+	}
+	known := ListKnown(t.Context(), root, "m", "", 200)
+	if text, _ := json.Marshal(known); len(text) > 200 || !slices.Equal(slices.Sorted(maps.Keys(known)), []string{"7", "8"}) {
+		t.Errorf("the list is %s", text)
+	}
+
+	// The next fetch replaces the link by a directory, which then lacks these files.
+	root.Symlink("m", "last")
+	if known := ListKnown(t.Context(), root, "last", "", 200); len(known) > 0 {
+		t.Errorf("behind a link it knows %v", known)
+	}
+}

@@ -1,0 +1,200 @@
+package job_test
+
+import (
+	"archive/tar"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"ddocker/cli/clitest"
+	"ddocker/protocol"
+)
+
+// changingCluster has the job fit, whose directory /out has some files, and a link "best" to the file "w".
+type changingCluster struct {
+	*clitest.Agent
+	mu    sync.Mutex
+	job   protocol.Job
+	files map[string]string
+	time  time.Time // of all files
+	age   int       // of the host: 1 does not compare times, and 2 lacks the route for changes
+	sent  int       // bytes of content
+}
+
+func newChangingCluster(t *testing.T) *changingCluster {
+	g := &changingCluster{Agent: clitest.NewAgent(t), files: map[string]string{"log": "abc", "w": "weights"}, time: time.Unix(1e9, 5e8)}
+	g.job = protocol.Job{Name: "fit", Done: 1, Members: []protocol.Member{{Name: "fit", ID: "1", State: protocol.JobDone}}}
+	handle := func(route string, serve http.HandlerFunc) {
+		g.HandleFunc(route, func(w http.ResponseWriter, r *http.Request) { g.change(func() { serve(w, r) }) })
+	}
+	handle("GET /ddocker/jobs/fit", func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(g.job) })
+	g.Answers("GET /containers/{name}/json", http.StatusOK, `{"Config":{"Tty":true}}`)
+	g.Answers("GET /containers/{name}/logs", http.StatusOK, "")
+	handle("GET /containers/{name}/archive", func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet && r.FormValue("ddocker.exact-times") != "1" {
+			t.Errorf("it asks for %s", r.URL)
+		}
+		g.serve(w, r, nil)
+	})
+	handle("POST /ddocker/containers/{name}/file-changes", func(w http.ResponseWriter, r *http.Request) {
+		var known map[string]protocol.KnownFile
+		json.NewDecoder(r.Body).Decode(&known)
+		switch g.age {
+		case 2:
+			http.NotFound(w, r)
+		case 1:
+			tar.NewWriter(w).Close()
+		default:
+			w.Header().Set(protocol.HeaderComparesTimes, "true")
+			g.serve(w, r, known)
+		}
+	})
+	return g
+}
+
+func (g *changingCluster) change(do func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	do()
+}
+
+// serve answers with the whole archive, or with the changes if the client knows files.
+func (g *changingCluster) serve(w http.ResponseWriter, r *http.Request, known map[string]protocol.KnownFile) {
+	asked, top := path.Base(r.FormValue("path")), ""
+	stat := map[string]any{"name": asked}
+	switch {
+	case asked == "out":
+		stat["mode"], top = fs.ModeDir, "out/"
+	case asked == "best":
+		stat["linkTarget"], asked = "/out/w", "w"
+	case g.files[asked] == "":
+		http.NotFound(w, r)
+		return
+	}
+	w.Header().Set("X-Docker-Container-Path-Stat", base64.StdEncoding.EncodeToString([]byte(clitest.AsJSON(stat))))
+	if r.Method == http.MethodHead || stat["linkTarget"] != nil && known == nil {
+		return
+	}
+
+	archive := tar.NewWriter(w)
+	defer archive.Close()
+	if known != nil {
+		top = "./"
+	}
+	if top != "" {
+		archive.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: top})
+	}
+	for name, content := range g.files {
+		if asked != "out" && asked != name || !protocol.MatchPath(r.FormValue(protocol.QueryMatch), name) {
+			continue
+		}
+		h := &tar.Header{Format: tar.FormatPAX, Name: top + name, Mode: 0o644, ModTime: g.time}
+		has, sum := known[name], protocol.NewFileSum()
+		io.WriteString(sum, content[:min(int(has.Size), len(content))])
+		if has.Size > 0 && has.Sum == sum.Sum64() {
+			content, h.PAXRecords = content[has.Size:], map[string]string{protocol.RecordOffset: fmt.Sprint(has.Size)}
+		}
+		h.Size, g.sent = int64(len(content)), g.sent+len(content)
+		archive.WriteHeader(h)
+		io.WriteString(archive, content)
+	}
+	if asked == "out" {
+		archive.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: top + "best", Linkname: "/out/w"})
+		archive.WriteHeader(&tar.Header{Typeflag: tar.TypeFifo, Name: top + "pipe"})
+	}
+}
+
+// fetch returns the warnings and the files of a fetch, and how many bytes it has copied.
+func (g *changingCluster) fetch(t *testing.T, from, dir string) (result string, sent int) {
+	t.Helper()
+	g.change(func() { g.sent = 0 })
+	got := g.Runs(t, "", "jobs", "fetch", "fit", from, dir)
+	if got.Code != 0 {
+		t.Fatalf("%+v", got)
+	}
+	result = got.Stderr
+	entries, _ := os.ReadDir(filepath.Join(dir, "fit"))
+	for _, entry := range entries {
+		name := filepath.Join(dir, "fit", entry.Name())
+		content, _ := os.ReadFile(name)
+		info, _ := os.Stat(name)
+		result += fmt.Sprintln(entry, string(content), info.Mode(), info.ModTime())
+	}
+	g.change(func() { sent = g.sent })
+	return result, sent
+}
+
+func TestARepeatedFetchCopiesOnlyChangesAndEndsLikeAFirstOne(t *testing.T) {
+	for _, c := range []struct{ from, local string }{{"out", "w"}, {"out/w", "w"}, {"out/best", "w"}, {"out/w*", "w"}, {"out/b*", "best"}} {
+		t.Run(c.from, func(t *testing.T) {
+			g, dir := newChangingCluster(t), t.TempDir()
+			local := filepath.Join(dir, "fit", c.local)
+			g.fetch(t, c.from, dir)
+			for _, step := range []struct {
+				what   string
+				change func()
+				sent   int // or -1 for all
+			}{
+				{"nothing", func() {}, 0},
+				{"touched", func() { g.time = g.time.Add(time.Millisecond) }, 0},
+				{"grown", func() { g.files["w"] += "123" }, 3},
+				{"edited here", func() { os.WriteFile(local, []byte("WEIGHTS123"), 0o666) }, 10},
+				{"shortened here", func() { os.Truncate(local, 6) }, 4},
+				{"protected here", func() { os.Chmod(local, 0o400) }, 0},
+				{"deleted here", func() { os.Remove(local) }, 10},
+				{"a host that ignores times", func() { g.age, g.time = 1, g.time.Add(time.Hour) }, -1},
+				{"a host without the route", func() { g.age, g.time = 2, g.time.Add(time.Hour) }, -1},
+			} {
+				g.change(step.change)
+				got, sent := g.fetch(t, c.from, dir)
+				want, all := g.fetch(t, c.from, t.TempDir())
+				if step.sent < 0 {
+					step.sent = all
+				}
+				if got != want || sent != step.sent {
+					t.Errorf("%s: after %d bytes there is\n%swant\n%s", step.what, sent, got, want)
+				}
+			}
+		})
+	}
+}
+
+func TestFetchWarnsOfAnotherRunInItsDirectory(t *testing.T) {
+	created := time.Unix(2e9, 0)
+	before, after := created.Add(-time.Hour), created.Add(time.Hour)
+	for what, c := range map[string]struct {
+		earlier protocol.Record
+		warns   bool
+	}{
+		"another submit":          {protocol.Record{Name: "fit-2", Job: "fit", SubmittedTime: before}, true},
+		"a member that it lacks":  {protocol.Record{Name: "fit-3", Job: "fit", SubmittedTime: before, EndedTime: before}, true},
+		"an older client's fetch": {protocol.Record{Name: "fit-2", Job: "fit", EndedTime: before}, true},
+		"the same, of this run":   {protocol.Record{Name: "fit-2", Job: "fit", EndedTime: after}, false},
+		"an earlier attempt":      {protocol.Record{Name: "fit-2", Job: "fit", SubmittedTime: created, Attempt: 1}, false},
+		"a removed first member":  {protocol.Record{Name: "fit-1", Job: "fit", SubmittedTime: created.Add(-time.Second), EndedTime: after}, false},
+		"another job":             {protocol.Record{Name: "fit-b", Job: "fit-b", SubmittedTime: before}, false},
+	} {
+		g := newChangingCluster(t)
+		g.change(func() {
+			g.job.Created, g.job.Members[0].Name, g.job.Members[0].Run = created, "fit-2", &protocol.MemberRun{Submitted: created}
+		})
+		for _, follow := range []string{"--follow=false", "--follow"} {
+			dir := t.TempDir()
+			os.WriteFile(filepath.Join(dir, c.earlier.Name+".json"), []byte(clitest.AsJSON(c.earlier)), 0o666)
+			got := g.Runs(t, "", "jobs", "fetch", follow, "fit", "out/w", dir)
+			if warnings := strings.Count(got.Stderr, "another run of job fit"); got.Code != 0 || warnings > 1 || (warnings == 1) != c.warns {
+				t.Errorf("%s, %s: %+v", what, follow, got)
+			}
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package job
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/apiclient"
+	"ddocker/cli/command"
+	"ddocker/cli/command/completion"
+	"ddocker/cli/command/container"
+	"ddocker/protocol"
+)
+
+func newJobsInspect(a *command.App) *cobra.Command {
+	format := ""
+	c := &cobra.Command{
+		Use:   "inspect [OPTIONS] NAME [NAME...]",
+		Short: "Show what has made the results of each member",
+		Long: "Print a JSON array with a record for each member: its image, command, values, commit, datasets, host, GPU models " +
+			"and times. Records have no variables and no secrets. NAME is a job or a member.\n\n" +
+			"If a member's host does not answer, its record is incomplete, and the exit code is 1.",
+		Example: "  ddocker jobs inspect lr\n" +
+			"  ddocker jobs inspect --format '{{.Name}} {{.Image}} {{.GitCommit}}' lr",
+		ValidArgsFunction: completion.Names(a, 0, jobNames),
+		RunE: func(c *cobra.Command, names []string) error {
+			return container.RunInspectGroups(c.Context(), a, format, names, inspectMembers)
+		},
+	}
+	c.Flags().StringVarP(&format, "format", "f", "", "Format output: 'json' for one line, or a Go template")
+	return orJobOfThatName(a, c)
+}
+
+// askRuns returns the query for a job whose records are needed.
+func askRuns() url.Values { return url.Values{protocol.QueryRuns: {"1"}} }
+
+// inspectMembers returns the records of the members that a name means, also beside an error.
+func inspectMembers(ctx context.Context, c *apiclient.Connection, name string) (found []apiclient.Object, err error) {
+	job, err := askJobOrMember(ctx, c, name, askRuns())
+	if err != nil {
+		return nil, err
+	}
+
+	records, err := c.Records(ctx, &job)
+	for _, r := range records {
+		text, _ := json.Marshal(r) // cannot fail: its times were read from JSON
+		found = append(found, apiclient.Object{Typed: r, Raw: text})
+	}
+	if err != nil {
+		err = fmt.Errorf("the records of %s are incomplete: %w", name, err)
+	}
+	return found, err
+}
