@@ -492,7 +492,7 @@ func (l *Ledger) beginMigration(old *Placement, m Migration) Result {
 		p.Preemption = nil
 	}
 	if old.Waits() {
-		p.QueueEntry = &QueueEntry{Since: old.QueueEntry.Since, Rank: old.QueueEntry.Rank, First: old.QueueEntry.First, Stays: old.QueueEntry.Stays, Relocation: old.QueueEntry.Relocation, Declined: old.QueueEntry.Declined}
+		p.QueueEntry = &QueueEntry{Since: old.QueueEntry.Since, Rank: old.QueueEntry.Rank, First: old.QueueEntry.First, Chosen: old.QueueEntry.Chosen, Stays: old.QueueEntry.Stays, Relocation: old.QueueEntry.Relocation, Declined: old.QueueEntry.Declined}
 	}
 	done := l.replace(&p)
 	l.putNode(l.nodes[m.Other.Node])

@@ -28,6 +28,11 @@ type QueueEntry struct {
 	Rank  time.Time `json:"rank"`
 	// First is the log index at which an administrator put it before all others; 0 if none did.
 	First uint64 `json:"first,omitempty"`
+	// Chosen says that its owner has put it first, so that the owner's jobs do not pass it when they take turns.
+	Chosen bool `json:"chosen,omitempty"`
+	// Passed is the leader's time when another job of its account started while its sweep ran no member. Jobs that are
+	// queued after that time have their turns after it.
+	Passed time.Time `json:"passed,omitzero"`
 	// Stays says that it has files on its host, and can only run there.
 	Stays bool `json:"stays,omitempty"`
 	// Away says that it cannot be dispatched, because the host that has its container does not answer, or
@@ -422,6 +427,17 @@ func (l *Ledger) dispatch(c *Dispatch) Result {
 	if !p.isInQueue() || !p.IsMade() {
 		return refuse(Unknown, "the container is not queued, or is still being created (record %s)", c.Placement)
 	}
+
+	taken := l.planTurn(p)
+	done := l.placeEntry(c, p)
+	if done.Refusal == nil {
+		l.takeTurn(taken)
+	}
+	return done
+}
+
+// placeEntry gives a queue entry a place on one of the candidates of a dispatch.
+func (l *Ledger) placeEntry(c *Dispatch, p *Placement) Result {
 	before := l.aheadOf(p.ID, l.at)
 	if refusal := l.refuseBlocked(p, before); refusal != nil {
 		return Result{Refusal: refusal}
@@ -521,6 +537,10 @@ func (l *Ledger) arrange(c *Arrange) Result {
 	return l.replace(&p)
 }
 
+func byQueueRank(a, b *Placement) int {
+	return cmp.Or(a.QueueEntry.Rank.Compare(b.QueueEntry.Rank), cmp.Compare(a.ID, b.ID))
+}
+
 // putFirst exchanges the ranks of an owner's containers, so that no other user loses by it.
 func (l *Ledger) putFirst(c *First) Result {
 	chosen := l.EntryOf(l.Placement(c.Placement))
@@ -539,10 +559,7 @@ func (l *Ledger) putFirst(c *First) Result {
 			own = append(own, p)
 		}
 	}
-	byRank := func(a, b *Placement) int {
-		return cmp.Or(a.QueueEntry.Rank.Compare(b.QueueEntry.Rank), cmp.Compare(a.ID, b.ID))
-	}
-	slices.SortFunc(own[1:], byRank)
+	slices.SortFunc(own[1:], byQueueRank)
 	ranks := make([]time.Time, len(own))
 	for i, p := range own {
 		ranks[i] = p.QueueEntry.Rank
@@ -556,6 +573,9 @@ func (l *Ledger) putFirst(c *First) Result {
 		entry.Rank = ranks[i]
 		if l.KeepsQueuePromises() && old != chosen && entry.Host != "" {
 			entry.Soft = true
+		}
+		if l.KeepsResults() && old == chosen {
+			entry.Chosen = true
 		}
 		p.QueueEntry = &entry
 		l.replace(&p)

@@ -21,18 +21,21 @@ type rank struct {
 }
 
 func (a *rank) compare(b *rank) int {
-	yes := func(is bool) int {
-		if is {
-			return 1
-		}
-		return 0
+	return cmp.Or(cmp.Compare(b.first, a.first), countTrue(a.extra)-countTrue(b.extra), countTrue(b.leads)-countTrue(a.leads),
+		countTrue(b.long)-countTrue(a.long), countTrue(a.plain)-countTrue(b.plain), cmp.Compare(a.held, b.held),
+		a.since.Compare(b.since), cmp.Compare(a.id, b.id))
+}
+
+func countTrue(is bool) int {
+	if is {
+		return 1
 	}
-	return cmp.Or(cmp.Compare(b.first, a.first), yes(a.extra)-yes(b.extra), yes(b.leads)-yes(a.leads), yes(b.long)-yes(a.long),
-		yes(a.plain)-yes(b.plain), cmp.Compare(a.held, b.held), a.since.Compare(b.since), cmp.Compare(a.id, b.id))
+	return 0
 }
 
 // Queue returns the containers in the queue, the next one first: those of the owner whose containers hold
 // the fewest GPUs, and among equals the one that has waited longest. With limits, what is over a quota comes last.
+// The jobs of one account take turns in that account's places.
 func (l *Ledger) Queue(now time.Time) []*Placement {
 	if len(l.waiting) == 0 {
 		return nil
@@ -44,18 +47,34 @@ func (o *Order) queue() []*Placement {
 	if o.sorted != nil {
 		return o.sorted
 	}
-	l := o.ledger
-	ranks := make([]rank, 0, len(l.waiting))
-	for id := range l.waiting {
-		ranks = append(ranks, o.rankOf(l.Placement(id)))
+	type ranked struct {
+		rank  rank
+		entry *Placement
 	}
-	slices.SortFunc(ranks, func(a, b rank) int { return a.compare(&b) })
-	queue := make([]*Placement, len(ranks))
-	for i := range ranks {
-		queue[i] = l.Placement(ranks[i].id)
+	queue := o.listEntries()
+	all := make([]ranked, len(queue))
+	for i, p := range queue {
+		all[i] = ranked{o.rankOf(p), p}
+	}
+	slices.SortFunc(all, func(a, b ranked) int { return a.rank.compare(&b.rank) })
+
+	for i := range all {
+		queue[i] = all[i].entry
 	}
 	o.sorted = queue
 	return queue
+}
+
+// listEntries returns the containers in the queue, in no order.
+func (o *Order) listEntries() []*Placement {
+	entries := make([]*Placement, 0, len(o.ledger.waiting)+1)
+	for id := range o.ledger.waiting {
+		entries = append(entries, o.ledger.Placement(id))
+	}
+	if o.joins != nil {
+		entries = append(entries, o.joins)
+	}
+	return entries
 }
 
 // Order ranks containers for the queue. It is valid as long as its ledger does not change.
@@ -65,8 +84,14 @@ type Order struct {
 	quotas *Quotas
 	gpus   map[string]sched.GPUCount // held, by account
 	cores  map[string]int64
-	runs   map[jobSize]bool // nil until it is needed
-	sorted []*Placement     // the same
+	joins  *Placement // a new container that counts as queued, or nil
+
+	// These are nil until they are needed.
+	runs   map[jobSize]bool
+	sorted []*Placement
+	gate   *Gate
+	jobs   map[string][]*Placement     // the queued ones, by account
+	turns  map[string]map[string]*turn // by account, and then by placement
 }
 
 // jobSize is equal for the jobs of one account that ask for the same.
@@ -82,8 +107,20 @@ func (l *Ledger) OrderAt(now time.Time) *Order {
 	return o
 }
 
-// rankOf returns the rank of a container. If the container is not queued, that is the rank with which it would join the queue.
+// rankOf returns the rank of a container. A container that is not queued has its own rank: it gets a turn only in the queue,
+// because only a dispatch uses a place up.
 func (o *Order) rankOf(p *Placement) rank {
+	t := o.turnOf(p)
+	// The caller may ask what would be if the entry had another size.
+	if t == nil || t.entry != p && t.entry.Request.Demand() != p.Request.Demand() {
+		return o.ownRankOf(p)
+	}
+	return t.gets
+}
+
+// ownRankOf returns the rank of a container before its account's jobs take turns. If the container is not queued, that is the
+// rank with which it would join the queue.
+func (o *Order) ownRankOf(p *Placement) rank {
 	r := rank{extra: !o.quotas.Covers(p), since: o.now.Add(time.Nanosecond), id: p.ID}
 	if entry := p.QueueEntry; entry != nil {
 		r.first, r.since, r.leads = entry.First, entry.Rank, o.leads(p)
@@ -140,14 +177,12 @@ func (o *Order) IsRepeat(p *Placement) bool {
 
 // WouldStand returns where a new container would wait in the queue, from 1.
 func (l *Ledger) WouldStand(c *Reserve, now time.Time) int {
+	draft := c.Draft()
+	draft.QueueEntry = &QueueEntry{Since: now, Rank: now.Add(time.Nanosecond)}
+
 	order := l.OrderAt(now)
-	asks, at := order.rankOf(c.Draft()), 1
-	for id := range l.waiting {
-		if r := order.rankOf(l.Placement(id)); r.compare(&asks) < 0 {
-			at++
-		}
-	}
-	return at
+	order.joins = draft
+	return 1 + slices.Index(order.queue(), draft)
 }
 
 // sumHeld returns how many GPUs, and thousandths of cores, the containers of each account hold.
@@ -171,11 +206,18 @@ func (l *Ledger) sumHeld() (gpus map[string]sched.GPUCount, cores map[string]int
 func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 	order := l.OrderAt(now)
 	a, b := order.rankOf(first), order.rankOf(second)
+	isNewer := first.QueueEntry.Since.After(second.QueueEntry.Since)
+	if words := order.describeTurns(first, second); words != "" {
+		return words
+	}
+
 	switch {
 	case a.first > b.first:
 		return "was put first by an administrator"
 	case a.extra != b.extra:
 		return "is within its owner's GPU quota"
+	case a.long && !order.ownRankOf(first).long:
+		return exchangedWords
 	case a.long:
 		return "has waited for more than a day"
 	case a.leads:
@@ -186,12 +228,41 @@ func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 		return "belongs to a user who holds fewer cores"
 	case a.held < b.held:
 		return "belongs to a user who holds fewer GPUs"
-	case first.WasPreempted() && first.QueueEntry.Since.After(second.QueueEntry.Since):
-		return "was preempted, and has kept its place"
-	case first.CountsFor() == second.CountsFor() && first.QueueEntry.Since.After(second.QueueEntry.Since):
-		return "was put first by its owner"
+	case first.WasPreempted() && isNewer:
+		return preemptedWords
+	case l.KeepsResults() && isNewer && !first.QueueEntry.Chosen:
+		return exchangedWords
+	case first.CountsFor() == second.CountsFor() && isNewer:
+		return chosenWords
 	}
 	return "has waited longer"
+}
+
+// These are reasons of [Ledger.WhyBefore].
+const (
+	preemptedWords = "was preempted, and has kept its place"
+	chosenWords    = "was put first by its owner"
+	exchangedWords = "has an older place, because a user's own containers can exchange places"
+)
+
+// describeTurns is [Ledger.WhyBefore] for two jobs whose turns decide between them. It returns "" for other containers.
+func (o *Order) describeTurns(first, second *Placement) string {
+	a, b := o.turnOf(first), o.turnOf(second)
+	if a == nil || b == nil || first.CountsFor() != second.CountsFor() || a.circle != b.circle || first.Job.Name == second.Job.Name {
+		return ""
+	}
+
+	switch {
+	case first.QueueEntry.Chosen:
+		return chosenWords
+	case first.WasPreempted():
+		return preemptedWords
+	case o.ledger.CountRunning(first.Job.Name) < o.ledger.CountRunning(second.Job.Name):
+		return "belongs to a job with fewer running members"
+	case a.members != b.members || a.own.compare(&b.own) > 0:
+		return "has its turn among its owner's jobs"
+	}
+	return ""
 }
 
 // YieldsToGPUs reports whether a container must leave room even for the requests for GPUs behind it. No quota bounds a sweep
@@ -200,6 +271,6 @@ func (o *Order) YieldsToGPUs(p *Placement) bool {
 	if !o.ledger.KeepsQueuePromises() || p.WantsGPUs() || p.Job == nil || p.Gang() != nil {
 		return false
 	}
-	r := o.rankOf(p)
+	r := o.ownRankOf(p)
 	return r.first == 0 && !r.long && (p.Job.Index > 1 || o.IsRepeat(p))
 }
