@@ -66,7 +66,7 @@ func (r *rivalry) describeCluster(victims ...*tenant) *promises.Cluster {
 func (r *rivalry) describeWork(t *tenant) *promises.Work {
 	asked := r.placeOf(t).Request // its owner may have changed the size
 	w := &promises.Work{
-		Name: t.name, Account: t.owner, Job: t.job != "", Spare: t.spare, NeverPreempted: t.exempt != "",
+		Name: t.name, Account: t.owner, Job: t.job != "", JobName: t.job, Spare: t.spare, NeverPreempted: t.exempt != "",
 		Request: promises.Request{Cores: asked.MilliCPU, Memory: asked.Memory, GPUs: t.gpus, Model: t.model, Share: int64(t.share) << 30},
 	}
 	if len(t.gang) > 1 {
@@ -88,7 +88,10 @@ func (r *rivalry) describeWaiting(t *tenant) *promises.Work {
 	w, entry := r.describeWork(t), r.placeOf(t).QueueEntry
 	w.Nodes, w.Since = len(t.gang), entry.Rank.Sub(r.history.began)
 	w.Reserved, w.Behind, w.Vacated = entry.ReservedNodes(), entry.Soft, entry.Earmarked
-	w.Draining = entry.GPUs
+	w.Draining, w.Keeps = entry.GPUs, entry.Chosen || r.placeOf(t).WasPreempted()
+	if !entry.Passed.IsZero() {
+		w.Passed = entry.Passed.Sub(r.history.began)
+	}
 	for _, m := range t.gang {
 		if p := r.placeOf(m); p.Placement != nil && (entry.Stays || t.host != "") {
 			w.OnHosts = append(w.OnHosts, p.Node)

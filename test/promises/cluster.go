@@ -53,6 +53,7 @@ type Work struct {
 	Job, Spare     bool
 	Sweeps         bool // it is a member of a sweep, and not the first
 	NeverPreempted bool
+	JobName        string // equal for the members of a sweep
 
 	// These describe a running container.
 	Host    string
@@ -69,6 +70,10 @@ type Work struct {
 	Behind   bool     // those hosts were reserved while another request was first
 	Draining []string // the GPUs that are reserved for it against smaller shares
 	Vacated  []string // the hosts on which containers are preempted for it
+
+	// These describe a queued job among the others of its account.
+	Keeps  bool          // it was preempted or put first, so later jobs do not pass it
+	Passed time.Duration // when another job started while its sweep ran no member; 0 if none did
 }
 
 func (w *Work) mayUse(h Host) bool { return w.OnHosts == nil || slices.Contains(w.OnHosts, h.Name) }

@@ -1,6 +1,7 @@
 package week
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -8,7 +9,7 @@ import (
 	"ddocker/test/promises"
 )
 
-// describe returns the present moment for the judges. Only reservations and earmarks come from the ledger, as users are told them.
+// describe returns the present moment for the judges. Only reservations, earmarks and what turns have left behind come from the ledger.
 func (l *lab) describe() *promises.Cluster {
 	c := &promises.Cluster{Now: l.now}
 	for _, node := range l.nodes {
@@ -58,6 +59,9 @@ func (t *task) describe(rank int) *promises.Work {
 	if t.hosts > 1 {
 		w.Gang = t.name
 	}
+	if w.Job {
+		w.JobName = cmp.Or(t.sweep, t.name)
+	}
 	return w
 }
 
@@ -94,6 +98,13 @@ func (l *lab) describeQueued(t *task) *promises.Work {
 	if entry := l.Placement(t.ids[0]).QueueEntry; entry != nil {
 		w.Reserved, w.Behind = entry.ReservedNodes(), entry.Soft
 		w.Vacated, w.Draining = entry.Earmarked, entry.GPUs
+
+		monday := l.clock().Add(-l.now)
+		w.Keeps = t.after != ""
+		if !entry.Passed.IsZero() {
+			w.Passed = entry.Passed.Sub(monday)
+		}
+		w.Since = max(w.Since, entry.Rank.Sub(monday).Round(step)) // another job of its owner may have used its place
 	}
 	return w
 }

@@ -50,10 +50,17 @@ func (l *lab) breachf(promise Promise, task, format string, args ...any) {
 	}
 }
 
-// checkStart judges the start of a task that still counts as waiting.
-func (l *lab) checkStart(t *task, request *promises.Work) {
+// describeBeforeStart returns the present moment with a waiting task in the queue, also if [lab.describe] leaves the task out.
+func (l *lab) describeBeforeStart(t *task) *promises.Cluster {
 	c := l.describe()
-	c.Waiting = append(slices.DeleteFunc(c.Waiting, func(w *promises.Work) bool { return w.Name == request.Name }), request)
+	if !slices.ContainsFunc(c.Waiting, func(w *promises.Work) bool { return w.Name == t.ids[0] }) {
+		c.Waiting = append(c.Waiting, l.describeQueued(t))
+	}
+	return c
+}
+
+// checkStart judges the start of a task by the cluster before that start.
+func (l *lab) checkStart(t *task, c *promises.Cluster) {
 	for _, started := range l.describeRunning(t) {
 		if err := l.overtaking.Start(c, started); err != nil {
 			l.breachf(FirstGoesFirst, c.First().Name, "%v", err)

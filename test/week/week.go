@@ -186,7 +186,7 @@ func (l *lab) liveNotebook(t *task) {
 	case t.state == absent && l.isIn(t.sessions):
 		l.beginWait(t, "")
 		l.apply(ledger.Command{Wake: &ledger.Wake{Placement: t.name, Node: l.Placement(t.name).Node, Wait: true, Fresh: t.nodes == nil}})
-		l.start(t, l.describeQueued(t))
+		l.start(t, l.describeBeforeStart(t))
 	case t.state == waiting && !present: // its owner goes home
 		l.endWait(t)
 		l.apply(ledger.Command{Rest: &ledger.Rest{Placement: t.name, Quit: true}})
@@ -218,7 +218,7 @@ func (l *lab) create(t *task) {
 		l.confirm(r.Placement)
 		t.ids, l.named[r.Placement] = append(t.ids, r.Placement), t
 	}
-	l.start(t, l.describeQueued(t))
+	l.start(t, l.describeBeforeStart(t))
 }
 
 // preemptNext applies the leader's next preemption. The plan reads the time of the ledger's last entry, which the late submit
@@ -265,9 +265,9 @@ func (l *lab) dispatchNext() {
 			continue
 		}
 		t := l.named[command.Dispatch.Placement]
-		request := l.describeQueued(t) // the dispatch ends its reservation
+		before := l.describeBeforeStart(t) // the dispatch ends its reservation, and changes whose turn it is
 		l.applyPlanned(i, command)
-		l.start(t, request)
+		l.start(t, before)
 	}
 }
 
@@ -284,8 +284,8 @@ func (l *lab) listActivities() queue.Activities {
 	return seen
 }
 
-// start starts a task if it has got its place for the request.
-func (l *lab) start(t *task, request *promises.Work) {
+// start starts a task if it has got its place. Before is the cluster before that.
+func (l *lab) start(t *task, before *promises.Cluster) {
 	if t.state != waiting || l.Placement(t.ids[0]).Rests() {
 		return
 	}
@@ -309,7 +309,7 @@ func (l *lab) start(t *task, request *promises.Work) {
 		l.apply(ledger.Command{Begin: &ledger.Begin{Placement: id, Node: t.nodes[rank]}})
 	}
 	t.started, t.worked, t.kept, t.keptUntil = l.now, l.now, 0, 0
-	l.checkStart(t, request)
+	l.checkStart(t, before)
 	l.endWait(t)
 	t.state = running
 }
