@@ -262,6 +262,39 @@ func (a *Explainer) whyWaiting(l *ledger.Ledger, p *ledger.Placement, lacks stri
 	return lacks
 }
 
+// explainOwnSweep returns a sentence about a sweep of the same owner that holds GPUs for which a queue entry waits, and would go on
+// taking them. It returns "" if there is no such sweep.
+func explainOwnSweep(l *ledger.Ledger, p *ledger.Placement, queued []*ledger.Placement) string {
+	if !p.WantsGPUs() || !l.KeepsQueuePromises() || l.Gate().Blocker(p) != ledger.QueueBlockerNone {
+		return ""
+	}
+	goesOn := map[string]bool{} // by job
+	for _, w := range queued {
+		if w.Owner == p.Owner && w.Job != nil && w.Gang() == nil {
+			goesOn[w.Job.Name] = true
+		}
+	}
+	if p.Job != nil {
+		delete(goesOn, p.Job.Name)
+	}
+
+	for _, h := range l.MayTake(p) {
+		if _, fits := sched.Fit(h, &p.Request); fits || !l.CouldHold(h.ID, reservationOf(p)) {
+			continue
+		}
+		for _, m := range l.Live(h.ID) {
+			if m.Job == nil || !goesOn[m.Job.Name] || len(m.Grant.GPUs) == 0 {
+				continue
+			}
+			if running := l.CountRunning(m.Job.Name); running > 1 { // the least that --parallel allows is one
+				return fmt.Sprintf(` Its owner's sweep %s runs %d members on GPUs. To keep room for other work when a member ends, use "ddocker jobs update --parallel %d %[1]s".`,
+					m.Job.Name, running, running-1)
+			}
+		}
+	}
+	return ""
+}
+
 // relocationWords say that a queued container may leave with its files.
 const relocationWords = "it moves with its files to the first host that has free resources"
 

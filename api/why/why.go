@@ -167,11 +167,12 @@ func explainPosition(l *ledger.Ledger, p *ledger.Placement, now time.Time, sees 
 	queued := l.Queue(now)
 	p = l.EntryOf(p)
 	at := slices.IndexFunc(queued, func(w *ledger.Placement) bool { return w.ID == p.ID })
+	more := explainReservedHosts(l, p) + explainOwnSweep(l, p, queued)
 	if at <= 0 {
-		return "It is next in the queue." + explainReservedHosts(l, p)
+		return "It is next in the queue." + more
 	}
 	before := queued[at-1]
-	return fmt.Sprintf("It is %s in the queue, after %s, which %s.", ledger.Ordinal(at+1), shownName(before, sees), l.WhyBefore(before, p, now)) + explainReservedHosts(l, p)
+	return fmt.Sprintf("It is %s in the queue, after %s, which %s.", ledger.Ordinal(at+1), shownName(before, sees), l.WhyBefore(before, p, now)) + more
 }
 
 // shownName returns the name of a container, if the caller may see it.
