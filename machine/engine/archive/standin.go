@@ -52,8 +52,12 @@ type extra uint8
 const (
 	withNothing extra = iota
 	withMounts
+	// withMountsToLend leaves out the datasets. A borrower mounts them by links of its own, and the member's may dangle.
+	withMountsToLend
 	withLog
 )
+
+func (e extra) hasMounts() bool { return e == withMounts || e == withMountsToLend }
 
 func (c *call) needs() extra {
 	switch {
@@ -131,7 +135,7 @@ func (a *Archive) create(c *call) (*http.Response, error) {
 			continue
 		}
 
-		s, err := a.borrowStandIn(c.Context(), id, strings.TrimPrefix(ref, "/"), withMounts)
+		s, err := a.borrowStandIn(c.Context(), id, strings.TrimPrefix(ref, "/"), withMountsToLend)
 		if err != nil {
 			return respondWithError(c, err)
 		}
@@ -168,7 +172,7 @@ func (a *Archive) makeStandIn(ctx context.Context, m *member, ref string, with e
 	if err != nil {
 		return nil, err
 	}
-	if with == withMounts {
+	if with.hasMounts() {
 		if err := a.checkVolumesExist(ctx, m); err != nil {
 			return nil, err
 		}
@@ -274,7 +278,10 @@ func (m *member) standInBody(image string, with extra) ([]byte, error) {
 	for at := range in.Config.Volumes { // or the engine would make new volumes
 		host.Tmpfs[at] = ""
 	}
-	if with == withMounts {
+	if with == withMountsToLend {
+		in.Mounts = slices.DeleteFunc(in.Mounts, func(point container.MountPoint) bool { return engine.IsDataLink(point.Source) })
+	}
+	if with.hasMounts() {
 		addMounts(&host, &in)
 	}
 	return fields{"Image": image, "HostConfig": host}.applyTo([]byte(gjson.GetBytes(inspection, "Config").Raw))
