@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ddocker/machine/engine"
+	filetree "ddocker/machine/files/tree"
 )
 
 // Links has the symbolic links through which containers mount datasets. A link dangles while the host has no whole copy, so the
@@ -20,6 +21,8 @@ import (
 type Links struct {
 	store *Store
 	exist atomic.Bool
+	// noLayers says that the last look has found no layer of a scratch mount, and that none has been made since.
+	noLayers atomic.Bool
 
 	mu    sync.Mutex
 	loans map[string]int       // by the name of the link
@@ -41,15 +44,25 @@ func (s *Store) LinkDir(ctx context.Context) (string, error) {
 }
 
 // linkPaths are the path of a link, and its usual target.
-type linkPaths struct{ link, files string }
+type linkPaths struct {
+	link, files string
+	version     slot
+}
 
 func (l *Links) locate(ctx context.Context, link engine.DataLink) (linkPaths, error) {
 	dir, err := l.store.LinkDir(ctx)
 	if err != nil {
 		return linkPaths{}, err
 	}
-	files, err := l.store.Dir(ctx, link.Version)
-	return linkPaths{filepath.Join(dir, link.Name()), files}, err
+	version, err := l.store.locate(ctx, dirVersions, link.Version)
+
+	at := linkPaths{link: filepath.Join(dir, link.Name()), version: version}
+	if link.IsScratch() {
+		at.files = version.pathThrough(link)
+	} else {
+		at.files = slot(version.whole()).files()
+	}
+	return at, err
 }
 
 // point makes a link lead to a target, and deletes the directory that it was lent. The caller must hold mu.
@@ -60,7 +73,7 @@ func (l *Links) point(at linkPaths, target string) error {
 		return nil
 	}
 	if err == nil && filepath.Base(was) == filepath.Base(at.link) {
-		defer os.Remove(was) // an empty directory does no harm if it stays
+		defer filetree.Remove(context.Background(), was) // a copy may have written to it, if the link is a scratch mount's
 	}
 	dir := filepath.Dir(at.link)
 	if err := cmp.Or(makeRoot(filepath.Dir(dir)), makeDir(dir, dirMode)); err != nil {
@@ -72,7 +85,7 @@ func (l *Links) point(at linkPaths, target string) error {
 	return os.Symlink(target, at.link)
 }
 
-// Connect makes a link lead to its version, also during a loan.
+// Connect makes a link lead to its version or its layer, also during a loan.
 func (l *Links) Connect(ctx context.Context, link engine.DataLink) error {
 	at, err := l.locate(ctx, link)
 	if err != nil {
@@ -83,36 +96,35 @@ func (l *Links) Connect(ctx context.Context, link engine.DataLink) error {
 	return l.point(at, at.files)
 }
 
-// Lend is Connect if the host has the version, and then returns a nil function. Otherwise the link leads to an empty directory until
-// end is called, so that the engine can create the container or copy its other files.
+// Lend is Connect if the host has the version, and the layer of a scratch link. Then it returns a nil function. Otherwise the link
+// leads to an empty directory until end is called, so that the engine can create the container or copy its other files.
 func (l *Links) Lend(ctx context.Context, link engine.DataLink) (end func(), err error) {
 	at, err := l.locate(ctx, link)
 	if err != nil {
 		return nil, err
 	}
-	l.mu.Lock()
+	l.mu.Lock() // also for the look, or a loan could follow the Connect of a start
+	defer l.mu.Unlock()
 	l.lent[link.Name()] = time.Now()
-	l.mu.Unlock()
 
 	if _, err := os.Stat(at.files); err == nil {
-		return nil, l.Connect(ctx, link)
+		return nil, l.point(at, at.files)
 	}
-	root, err := l.store.Root(ctx)
-	if err != nil {
-		return nil, err
-	}
-	// An engine empties its tmp before it applies restart policies, so no loan outlives a reboot.
-	empty := filepath.Join(filepath.Dir(root), "tmp", link.Name())
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := os.MkdirAll(empty, 0o755); err != nil {
-		return nil, err
-	}
-	if err := l.point(at, empty); err != nil {
+	if err := l.pointAtEmpty(at); err != nil {
 		return nil, err
 	}
 	l.loans[link.Name()]++
 	return func() { l.endLoan(link, at) }, nil
+}
+
+// pointAtEmpty makes a link lead to an empty directory. The caller must hold mu.
+func (l *Links) pointAtEmpty(at linkPaths) error {
+	// An engine empties its tmp before it applies restart policies, so no loan outlives a reboot.
+	empty := filepath.Join(filepath.Dir(at.version.root()), "tmp", filepath.Base(at.link))
+	if err := os.MkdirAll(empty, 0o755); err != nil {
+		return err
+	}
+	return l.point(at, empty)
 }
 
 func (l *Links) endLoan(link engine.DataLink, at linkPaths) {

@@ -1,9 +1,13 @@
 package engine
 
 import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/docker/docker/api/types/container"
 )
@@ -11,14 +15,30 @@ import (
 // DataLink names the symbolic link through which the containers of a placement mount a version of a dataset.
 type DataLink struct {
 	Placement, Version string // IDs
+	// Layer is "" for a read-only mount. A scratch mount has a link of its own, which leads to a writable layer: see [LayerAt].
+	Layer string
 	// FormerDir is where a container expects the link if the engine's directory has moved since its create. Otherwise it is "".
 	FormerDir string
 }
 
-var dataLinkPath = regexp.MustCompile(`/mounts/([\w-]+)\.([\w-]+)\.dataset$`)
+var dataLinkPath = regexp.MustCompile(`/mounts/([\w-]+)\.([\w-]+)\.(?:dataset|(\w+)\.scratch)$`)
+
+// LayerAt returns the [DataLink.Layer] of the scratch mount at a path in a container.
+func LayerAt(target string) string {
+	hash := sha256.Sum256([]byte(target))
+	return hex.EncodeToString(hash[:8])
+}
+
+// IsScratch reports whether containers may write through the link.
+func (l DataLink) IsScratch() bool { return l.Layer != "" }
 
 // Name returns the name of the link's file.
-func (l DataLink) Name() string { return l.Placement + "." + l.Version + ".dataset" }
+func (l DataLink) Name() string {
+	if l.IsScratch() {
+		return l.Placement + "." + l.Version + "." + l.Layer + ".scratch"
+	}
+	return l.Placement + "." + l.Version + ".dataset"
+}
 
 // ParseDataLink reads the source of a bind on any host. Users can imitate such a path, so the result must not give any right.
 func ParseDataLink(source string) (link DataLink, ok bool) {
@@ -26,8 +46,11 @@ func ParseDataLink(source string) (link DataLink, ok bool) {
 	if match == nil {
 		return DataLink{}, false
 	}
-	return DataLink{Placement: match[1], Version: match[2]}, true
+	return DataLink{Placement: match[1], Version: match[2], Layer: match[3]}, true
 }
+
+// ParseDataLinkName reads the result of [DataLink.Name].
+func ParseDataLinkName(name string) (link DataLink, ok bool) { return ParseDataLink("/mounts/" + name) }
 
 // IsDataLink reports whether [ParseDataLink] accepts a source.
 func IsDataLink(source string) bool { return dataLinkPath.MatchString(source) }
@@ -58,4 +81,23 @@ func WithoutDataBinds(mounts []byte) []byte {
 		return mounts
 	}
 	return encoded(own)
+}
+
+// RunsAsHostRoot reports whether a container's program starts as this machine's root, which no program does with userns-remap.
+func (e *Engine) RunsAsHostRoot(ctx context.Context, id string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	info, err := e.lastingInfo(ctx)
+	if err != nil {
+		return false, err
+	}
+	made, err := e.Origin(ctx, id)
+	if err != nil {
+		return false, err
+	}
+
+	var config struct{ User string }
+	err = json.Unmarshal(made.Config, &config)
+	user, _, _ := strings.Cut(config.User, ":")
+	return remapOf(info) == "" && slices.Contains([]string{"", "0", "root"}, user), err
 }

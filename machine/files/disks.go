@@ -19,6 +19,10 @@ type Disks interface {
 	VolumeDir(ctx context.Context, name string) (string, error)
 	VolumeDirs(ctx context.Context) (map[string]string, error)
 	disk.Source
+	// MountOverlay mounts an overlay that need not survive a crash. Its error follows the name of the host.
+	MountOverlay(o Overlay) error
+	// Unmount takes away what is mounted at a directory, if anything. Processes that use the mount keep it.
+	Unmount(dir string) error
 }
 
 // EngineDisks are the disks of a real engine.

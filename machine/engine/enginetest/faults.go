@@ -178,6 +178,9 @@ func (t *Twin) Reboot() {
 	}
 	for _, b := range t.containers {
 		if b.host.RestartPolicy.IsAlways() && !b.started.IsZero() {
+			if r := refuseMissingData(b); r != nil { // a client's start is refused earlier, and leaves no trace
+				b.exit, b.failure = 128, r.body.(map[string]string)["message"]
+			}
 			t.startBox(call{}, b)
 		}
 	}

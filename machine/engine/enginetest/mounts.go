@@ -199,7 +199,7 @@ func (t *Twin) changes(_ call, b *box) reply {
 // the other paths of tests need not exist.
 func refuseMissingData(b *box) *reply {
 	for _, m := range b.host.Mounts {
-		if !strings.HasSuffix(m.Source, ".dataset") {
+		if !strings.HasSuffix(m.Source, ".dataset") && !strings.HasSuffix(m.Source, ".scratch") {
 			continue
 		}
 		if _, err := os.Stat(m.Source); err != nil {

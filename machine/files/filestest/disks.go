@@ -24,6 +24,7 @@ type Disks struct {
 	dir          string
 	full, hidden atomic.Bool
 	movedData    atomic.Pointer[string]
+	noOverlays   atomic.Pointer[error]
 }
 
 // NewDisks returns disks that keep everything below dir. Twin may be nil if no container or volume is asked for.
