@@ -88,6 +88,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	}
 	changing := n.Runners.Changing(placed)
 	n.Creator.SweepDataLinks(ctx, placed, list)
+	n.Runners.SweepLayers()
 	known := map[string]bool{}
 	for _, p := range placed {
 		known[p.ID] = true

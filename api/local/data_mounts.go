@@ -109,6 +109,9 @@ func (t *tree) checkOutsideData(asked string, empty []string, links dataLinks) e
 		why := "a dataset that has been removed"
 		if d := ledger.See(t.Cfg.Log, func(l *ledger.Ledger) *ledger.Dataset { return l.Dataset(links[target].Version) }); d != nil {
 			why = fmt.Sprintf(`the read-only dataset %s, which is not on host %s: read it with "ddocker dataset cp %[1]s:PATH ."`, d.Ref(), t.Cfg.Name)
+			if links[target].IsScratch() {
+				why = fmt.Sprintf(`the scratch mount of dataset %s, which exists only while the container runs: read the dataset with "ddocker dataset cp %[1]s:PATH ."`, d.Ref())
+			}
 		}
 		return &ledger.Refusal{Code: ledger.Conflict, Message: asked + " belongs to " + why}
 	}

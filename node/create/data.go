@@ -20,7 +20,11 @@ import (
 func DataLinksOf(p *ledger.Placement) map[string]engine.DataLink {
 	links := map[string]engine.DataLink{}
 	for _, m := range p.Data {
-		links[m.Target] = engine.DataLink{Placement: p.ID, Version: m.ID}
+		link := engine.DataLink{Placement: p.ID, Version: m.ID}
+		if m.Scratch {
+			link.Layer = engine.LayerAt(m.Target)
+		}
+		links[m.Target] = link
 	}
 	return links
 }
@@ -59,12 +63,13 @@ func (n *Creator) writeData(body []byte, p *ledger.Placement) ([]byte, error) {
 	if err := h.Get("Mounts", &mounts); err != nil {
 		return nil, err
 	}
+	links := DataLinksOf(p)
 	for _, m := range p.Data {
 		bind := host.Object{}
 		bind.Set("Type", "bind")
 		bind.Set("Source", sources[m.Target])
 		bind.Set("Target", m.Target)
-		bind.Set("ReadOnly", true)
+		bind.Set("ReadOnly", !links[m.Target].IsScratch())
 		mounts = append(mounts, bind)
 	}
 	h.Set("Mounts", mounts)
@@ -72,8 +77,8 @@ func (n *Creator) writeData(body []byte, p *ledger.Placement) ([]byte, error) {
 	return json.Marshal(top)
 }
 
-// LendData makes the datasets that this host lacks empty directories until done is first called, and returns their paths in the
-// container. Without that, the engine neither creates the container nor copies any of its files.
+// LendData makes the datasets that this host lacks, and the scratch mounts without a layer, empty directories until done is first
+// called, and returns their paths in the container. Without that, the engine neither creates the container nor copies any of its files.
 func (n *Creator) LendData(ctx context.Context, links map[string]engine.DataLink) (empty []string, done func(), err error) {
 	var ends []func()
 	done = sync.OnceFunc(func() {
@@ -82,6 +87,12 @@ func (n *Creator) LendData(ctx context.Context, links map[string]engine.DataLink
 		}
 	})
 	for target, link := range links {
+		if link.IsScratch() {
+			if end, err := n.DataLinks.Hold(ctx, link); err == nil { // Lend fails for the same reasons
+				ends = append(ends, end)
+			}
+		}
+
 		end, err := n.DataLinks.Lend(ctx, link)
 		if errors.Is(err, syscall.ENOSPC) { // a full disk evicts datasets, and users must still get their results
 			n.Cfg.Files.MakeRoom(ctx)

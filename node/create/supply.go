@@ -72,10 +72,11 @@ func (n *Creator) LacksSupply(p *ledger.Placement) bool {
 }
 
 // MustStopFirst reports whether a running container is recreated at a restart, for its GPUs or for a member's next
-// attempt. It must have stopped for that. After an error it would not get its GPUs at all, and should be left running.
+// attempt, or gets fresh scratch layers. It must have stopped for that. After an error it would not get its GPUs at all, and should be
+// left running.
 func (n *Creator) MustStopFirst(ctx context.Context, container string) (bool, error) {
 	p := n.PlacementOf(container)
-	if p == nil || len(p.Grant.GPUs) == 0 && p.Job == nil {
+	if p == nil || len(p.Grant.GPUs) == 0 && p.Job == nil && !p.HasScratch() {
 		return false, nil
 	}
 	has, err := n.Cfg.Engine.Details(ctx, container)
@@ -89,5 +90,6 @@ func (n *Creator) MustStopFirst(ctx context.Context, container string) (bool, er
 		s := n.GPUs.SupplyOf(p.Grant.GPUs)
 		return false, host.Busy("container %s cannot get its GPUs on host %s: %s", p.Name, n.Cfg.Name, cmp.Or(s.Untrusted, s.AliasFault, "NVIDIA's CDI specification is gone"))
 	}
-	return again || err == nil && p.Job != nil, err
+	getsLayers := p.HasScratch() && !has.AutoRemove
+	return again || err == nil && (p.Job != nil || getsLayers), err
 }

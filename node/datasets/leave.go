@@ -110,8 +110,8 @@ func (n *Datasets) noteSpare(list func(*ledger.Ledger) []string) {
 	}
 }
 
-// DeleteSpare deletes the copies that an agent has just noted as spare at its end, unless a container mounts them. It returns a
-// sentence about the copies that stay, or "".
+// DeleteSpare deletes the copies that an agent has just noted as spare at its end, unless a container mounts them, and the
+// scratch layers on which no container runs. It returns a sentence about the copies that stay, or "".
 func DeleteSpare(ctx context.Context, store *dataset.Store, e *engine.Engine, notesFile string) (string, error) {
 	uses, err := findUses(ctx, e, usedByStopped)
 	if err != nil {
@@ -120,13 +120,21 @@ func DeleteSpare(ctx context.Context, store *dataset.Store, e *engine.Engine, no
 	var noted spareNote
 	text, _ := os.ReadFile(notesFile) // without the note, all copies stay
 	isRecent := json.Unmarshal(text, &noted) == nil && time.Since(noted.Stopped).Abs() < spareLife
-	err = store.Sweep(ctx, 0)
+	err = errors.Join(store.Sweep(ctx, 0), deleteIdleLayers(ctx, dataset.NewLinks(store), e))
 	for _, id := range noted.Spare {
 		if isRecent && uses[id] == unused {
 			err = errors.Join(err, store.Remove(ctx, id))
 		}
 	}
 	return describeKept(ctx, store, func(string) bool { return true }), err
+}
+
+func deleteIdleLayers(ctx context.Context, links *dataset.Links, e *engine.Engine) error {
+	idle, err := links.ListIdle(ctx, e)
+	for _, link := range idle {
+		err = errors.Join(err, links.DropLayer(ctx, link))
+	}
+	return errors.Join(err, links.DeleteDropped(ctx))
 }
 
 // WarnOfLeave returns a sentence about the copies that would stay after a leave, or "".

@@ -99,8 +99,8 @@ func (n *Runners) hasLostData(p *ledger.Placement) bool {
 	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.DataToFetch(p.Data, n.Cfg.ID)) > 0 })
 }
 
-// hasOtherData reports whether a container must be recreated to get its datasets: its job has got a newer version, it was enlisted,
-// or the engine's directory has moved.
+// hasOtherData reports whether a container must be recreated to get its datasets: its job has got a newer version, a mount has got or
+// lost its scratch layer, it was enlisted, or the engine's directory has moved.
 func (n *Runners) hasOtherData(p *ledger.Placement, has *engine.Details) (bool, error) {
 	sources, err := n.Creator.DataBinds(p)
 	return len(sources) > 0 && !maps.Equal(sources, has.Data), err
@@ -138,7 +138,9 @@ func listStrayData(l *ledger.Ledger, has *engine.Details) (mounts []ledger.DataM
 	for _, target := range slices.Sorted(maps.Keys(has.Data)) {
 		link, _ := engine.ParseDataLink(has.Data[target])
 		unknown := &ledger.Dataset{ID: link.Version, Name: ledger.Short(link.Version)}
-		mounts = append(mounts, cmp.Or(l.Dataset(link.Version), unknown).MountAt(target))
+		m := cmp.Or(l.Dataset(link.Version), unknown).MountAt(target)
+		m.Scratch = link.IsScratch() && l.KeepsResults()
+		mounts = append(mounts, m)
 	}
 	return mounts
 }

@@ -129,7 +129,7 @@ func (n *Runners) look(ctx context.Context, r *runner) *Look {
 	}
 	l.HasNeighbour = l.runs() && l.Memory.Share.Above >= aboveFor && n.hasNeighbour(ctx, l.Placement)
 	l.OwesGPUs = l.Current && l.HasQueue && ledger.See(n.Cfg.Log, l.owesGPUs)
-	l.LacksFiles = l.LacksFiles || l.runs() && n.runsOnLoan(ctx, l.Placement)
+	l.LacksFiles = l.LacksFiles || l.runs() && (n.runsOnLoan(ctx, l.Placement) || lacksLayer(l.Placement, l.Container))
 	l.Takeover = n.findTakeover(r.key)
 	l.Now = time.Now()
 	tasks, stops := l.Memory.Tasks, l.Memory.Stops

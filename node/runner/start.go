@@ -78,7 +78,7 @@ func (n *Runners) findPlacement(container string, behind error) (*ledger.Placeme
 	holds := func(p *ledger.Placement) bool { return p.State() == ledger.StateHolding && p.Node == n.Cfg.ID }
 	if p := ledger.See(n.Cfg.Log, reserved); p == nil && !made.Waits {
 		return nil, nil
-	} else if holds(p) { // only its confirmation is missing
+	} else if holds(p) && !p.HasScratch() { // only its confirmation is missing, without which it would get no layers
 		return nil, n.checkUnused(p)
 	}
 	n.Current.Store(false)
@@ -90,6 +90,9 @@ func (n *Runners) findPlacement(container string, behind error) (*ledger.Placeme
 	}
 	// One that waited in the queue when it was lost has GPUs that are not its own, until it is adopted and dispatched.
 	if p := cmp.Or(ledger.See(n.Cfg.Log, reserved), n.findLostInQueue(container)); p != nil && !holds(p) && (p.Patient || p.HasQueueEntry()) && p.Name == made.Name {
+		return nil, n.refuseUnrecorded(p.Name)
+	}
+	if p := ledger.See(n.Cfg.Log, reserved); p.HasScratch() && holds(p) {
 		return nil, n.refuseUnrecorded(p.Name)
 	}
 	return nil, nil
@@ -299,7 +302,7 @@ func hasGPUs(has engine.Details, g *sched.Grant) bool {
 
 // RepeatStarts starts the containers with a restart policy that their engine has failed to start for a reason that the agent cures.
 // The alias of their GPUs is missing after a reboot, and while NVIDIA's specification has a fault. The binds of their datasets lead
-// nowhere after the engine's directory has moved.
+// nowhere after the engine's directory has moved, and those of scratch mounts after a reboot.
 func (n *Runners) RepeatStarts(list []engine.Container, aliasesWritten bool) {
 	for _, c := range list {
 		if c.Running {
@@ -332,7 +335,7 @@ func (n *Runners) repeatStart(c *engine.Container) {
 		return
 	}
 	lackedAlias := c.Alias != "" && strings.Contains(has.Failure, cdi.Prefix+c.Alias)
-	if !lackedAlias && !n.hasFailedOnOldBind(n.PlacementOf(c.ID), &has) {
+	if p := n.PlacementOf(c.ID); !lackedAlias && !n.hasFailedOnOldBind(p, &has) && !hasFailedWithoutLayer(p, &has) {
 		return
 	}
 
@@ -364,6 +367,12 @@ func (n *Runners) launch(container string, cause ledger.Occasion, send func(id s
 	}
 	if err := n.Creator.MoveBeforeStart(n.Life, container); err != nil {
 		return err
+	}
+	if p := n.PlacementOf(container); p.HasScratch() {
+		defer n.SweepLayers() // for the former layers, and for the new ones if the start fails
+		if err := n.renewLayers(p, container); err != nil {
+			return err
+		}
 	}
 
 	send(container)

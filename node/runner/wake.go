@@ -19,6 +19,9 @@ func (n *Runners) NoteEvent(e engine.Event) {
 			n.tell(p.ID, func(*Memory) {})
 		}
 	}
+	if e.Kind == "container" && e.Action == "die" { // also without a placement, which a removal may have taken already
+		n.SweepLayers()
+	}
 	if e.Kind != "container" || !slices.Contains([]string{"kill", "oom", "die", "start"}, e.Action) {
 		return
 	}
@@ -51,7 +54,7 @@ func (n *Runners) NoteEvent(e engine.Event) {
 			m.RepairFailed = false
 			n.wake(r)
 		}
-		if p.FailsOver() || p.Excess != nil {
+		if p.FailsOver() || p.Excess != nil || p.HasScratch() {
 			n.wake(r)
 		}
 	}

@@ -404,7 +404,7 @@ bare() { # reset host I to its state after up and image
   mend "$1"
   [ "$(address "$1")" = "$net.$1" ] || move "$1" "$1"
   remove_gpus "$1"
-  in_box "h$1" rm -rf "$(data_root "$1")/ddocker-datasets"
+  in_box "h$1" sh -c 'umount -nl "$0"/scratch/*/merged 2>/dev/null; rm -rf "$0"' "$(data_root "$1")/ddocker-datasets"
   # The next cluster would find the restore points and the archived members.
   in_box "h$1" rm -rf "$(data_root "$1")"/{,volumes/.,overlay2/,containerd/daemon/io.containerd.snapshotter.v1.overlayfs/}ddocker-{stages,archive}
   [ ! -d "$lab/h$1/moved" ] || relocate "$1"
