@@ -46,9 +46,10 @@ func (a *Containers) orderData(c *fleet.Call, spec *request.Spec, o *Order) erro
 	}
 	// The engine would pass on the other container's binds, whose data nothing would fetch or keep for this one.
 	for _, from := range slices.Backward(spec.HostConfig.VolumesFrom) {
-		ref, _, _ := strings.Cut(from, ":")
+		ref, mode, _ := strings.Cut(from, ":")
 		lender, _ := a.Resolve(c.Context(), ref) // the engine refuses an unknown container
 		for _, m := range dataOf(lender.Placement) {
+			m.Scratch = m.Scratch && !slices.Contains(strings.Split(mode, ","), "ro") // the borrower gets a layer of its own
 			if !slices.Contains(taken, m.Target) {
 				r.Data, taken = append(r.Data, m), append(taken, m.Target)
 			}

@@ -25,6 +25,7 @@ type Spec struct {
 	Image, Hostname string
 	wire.BesideHost
 	Labels       map[string]string
+	WorkingDir   string
 	ExposedPorts map[string]struct{}
 	VolumePaths  map[string]struct{} `json:"Volumes"`
 	HostConfig   struct {

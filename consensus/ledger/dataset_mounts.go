@@ -139,14 +139,4 @@ func (l *Ledger) checkData(mounts []DataMount) *Refusal {
 }
 
 // ofDataMounts reports whether the command has a [DataMount].
-func (c *Command) ofDataMounts() bool {
-	switch {
-	case c.Inherit != nil:
-		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return len(lost.Placement.Data) > 0 })
-	case c.Enlist != nil:
-		return len(c.Enlist.Data) > 0
-	case c.Move != nil && c.Move.Beside != nil:
-		return len(c.Move.Beside.Data) > 0
-	}
-	return c.Reserve != nil && len(c.Reserve.Data) > 0
-}
+func (c *Command) ofDataMounts() bool { return len(c.dataMounts()) > 0 }
