@@ -94,7 +94,7 @@ func TestWrongDatasetsAreRefused(t *testing.T) {
 			w.n1.Want(http.StatusBadRequest, words, wire.Post, "/containers/create", `{"Image":"busybox","Labels":{"ddocker.data":"`+label+`"},"HostConfig":{`+host+`}}`)
 		}
 		refuse("set@2:/data", "", "No such dataset: set@2")
-		refuse("set:/data:rw", "", "read-only")
+		refuse("set:/data:rw", "", "a dataset never changes")
 		refuse("set:/data,set:/data/", "", "clashes")
 		refuse("set:/data", `"Binds":["out:/data/out"]`, "/data/out clashes")
 		w.run(w.n1, "")
