@@ -51,6 +51,7 @@ func (w dataWorld) wantLayers(h *apitest.Host, want int) {
 
 func TestAScratchLayerLastsForOneRun(t *testing.T) {
 	withData(t, func(w dataWorld) {
+		w.n1.Twin.SetListLag(5 * time.Second)
 		source := w.runScratch("", "")
 		w.n1.Want(http.StatusNotModified, "", wire.Post, "/containers/nb/start", "")
 		time.Sleep(3 * time.Minute)

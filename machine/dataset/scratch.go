@@ -212,8 +212,9 @@ func (l *Links) DeleteDropped(ctx context.Context) error {
 // MayHaveLayers is false if there is nothing to drop or delete. It does no I/O.
 func (l *Links) MayHaveLayers() bool { return !l.noLayers.Load() }
 
-// ListIdle returns the links that have a layer, mounted or not, on which the engine lists no running container.
-func (l *Links) ListIdle(ctx context.Context, e *engine.Engine) ([]engine.DataLink, error) {
+// ListIdle returns the links that have a layer, mounted or not, on which the engine lists no running container. It adds those
+// of the placement ended, which may be "": Docker 20.10 reports the end of a container before its list shows that.
+func (l *Links) ListIdle(ctx context.Context, e *engine.Engine, ended string) ([]engine.DataLink, error) {
 	layers, err := l.listLayers(ctx)
 	if len(layers) == 0 {
 		return nil, err
@@ -229,7 +230,9 @@ func (l *Links) ListIdle(ctx context.Context, e *engine.Engine) ([]engine.DataLi
 	}
 	var idle []engine.DataLink
 	for _, at := range layers {
-		if link, isReady := engine.ParseDataLinkName(at.key()); isReady && !isUsed[at.key()] {
+		link, isReady := engine.ParseDataLinkName(at.key())
+		seemsIdle := !isUsed[at.key()] || link.Placement == ended
+		if isReady && seemsIdle {
 			idle = append(idle, link)
 		}
 	}

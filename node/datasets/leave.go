@@ -130,7 +130,7 @@ func DeleteSpare(ctx context.Context, store *dataset.Store, e *engine.Engine, no
 }
 
 func deleteIdleLayers(ctx context.Context, links *dataset.Links, e *engine.Engine) error {
-	idle, err := links.ListIdle(ctx, e)
+	idle, err := links.ListIdle(ctx, e, "")
 	for _, link := range idle {
 		err = errors.Join(err, links.DropLayer(ctx, link))
 	}

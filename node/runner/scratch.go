@@ -43,13 +43,16 @@ func (n *Runners) renewLayers(p *ledger.Placement, container string) error {
 }
 
 // SweepLayers begins to delete the layers on which no container runs. It does not wait.
-func (n *Runners) SweepLayers() {
+func (n *Runners) SweepLayers() { n.sweepLayers("") }
+
+// sweepLayers is SweepLayers after the end of a placement's container, which may be running again.
+func (n *Runners) sweepLayers(ended string) {
 	if !n.Creator.DataLinks.MayHaveLayers() {
 		return
 	}
 
 	n.Go(func() {
-		idle, err := n.Creator.DataLinks.ListIdle(n.Life, n.Cfg.Engine)
+		idle, err := n.Creator.DataLinks.ListIdle(n.Life, n.Cfg.Engine, ended)
 		for _, link := range idle {
 			n.Go(func() { n.finishSweep(n.dropLayer(link)) }) // a turn may be taken for long
 		}

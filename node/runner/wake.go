@@ -19,7 +19,7 @@ func (n *Runners) NoteEvent(e engine.Event) {
 			n.tell(p.ID, func(*Memory) {})
 		}
 	}
-	if e.Kind == "container" && e.Action == "die" { // also without a placement, which a removal may have taken already
+	if e.Kind == "container" && e.Action == "destroy" { // its placement may have gone before its end was reported
 		n.SweepLayers()
 	}
 	if e.Kind != "container" || !slices.Contains([]string{"kill", "oom", "die", "start"}, e.Action) {
@@ -32,6 +32,10 @@ func (n *Runners) NoteEvent(e engine.Event) {
 	if p == nil {
 		return
 	}
+	if e.Action == "die" {
+		n.sweepLayers(p.ID)
+	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	r := n.find(p.ID)
