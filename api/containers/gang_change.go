@@ -163,7 +163,7 @@ func (a *Containers) writeHostfile(ctx context.Context, container string) {
 	var text bytes.Buffer
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, m := range l.Peers(l.PlacementOf(container)) {
-			fmt.Fprintf(&text, "%s slots=%d\n", ledger.MemberHostName(m.Job.Name, m.Rank()), max(1, len(m.Place().GPUs)))
+			fmt.Fprintf(&text, "%s slots=%d\n", ledger.MemberHostName(m.Job.FirstName(), m.Rank()), max(1, len(m.Place().GPUs)))
 		}
 	})
 	if text.Len() == 0 {

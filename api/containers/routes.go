@@ -39,6 +39,8 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Post, Path: protocol.PathQueueCode, May: fleet.OwnContainer, Verb: a.giveCode},
 		{Method: wire.Post, Path: protocol.PathJobUpdate, May: fleet.OwnContainer, Verb: a.updateJob},
 		{Method: wire.Post, Path: protocol.PathContainerData, May: fleet.OwnContainer, Verb: a.updateData},
+		{Method: wire.Get, Path: protocol.PathRenameJob, May: fleet.OwnContainer, Find: a.FindListed, Verb: a.planRenameJob},
+		{Method: wire.Post, Path: protocol.PathRenameJob, May: fleet.OwnContainer, Find: a.FindListed, Verb: a.renameJob},
 		{Method: wire.Post, Path: protocol.PathKeep, May: fleet.OwnContainer, Verb: a.keep},
 		{Method: wire.Post, Path: protocol.PathDebug, May: fleet.OwnContainer, Verb: a.createCopy},
 		{Method: wire.Del, Path: "/containers/{}", May: fleet.OwnContainer, Find: a.findToRemove, Plan: a.planRemoval, Verb: a.removeContainer},

@@ -109,6 +109,9 @@ type Command struct {
 	UpdateJob     *UpdateJob     `json:"updateJob,omitempty"`
 	ReportRemount *ReportRemount `json:"reportRemount,omitempty"`
 
+	RenameJob   *RenameJob   `json:"renameJob,omitempty"`
+	ConfirmName *ConfirmName `json:"confirmName,omitempty"`
+
 	SetBackup        *SetBackup        `json:"setBackup,omitempty"`
 	Entrust          *Entrust          `json:"entrust,omitempty"`
 	Deposit          *Deposit          `json:"deposit,omitempty"`

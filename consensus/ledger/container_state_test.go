@@ -73,6 +73,7 @@ func TestEveryListedTransitionOccurs(t *testing.T) {
 		{moving + "rest p - quit stop; release p", "resting made"},
 		{moving + "rest p - quit stop; remove n2", "resting made"},
 		{"reserve p web on=n2 job=web wait", "called reserved"},
+		{"reserve q prep on=n2 job=prep wait; reserve p web on=n2 job=web after=prep wait; confirm p c; release q; rerun web p", "resting made"},
 		{"reserve p web on=n2 job=web/retries=1 wait; confirm p c; begin p on=n2; rest p c on=n2 exit=1", "waiting made"},
 		{reserved + "miss n2 root=b p", "none none"},
 		{holding + "miss n2 root=b p; adopt n2 p:c:web", "holding made"},

@@ -23,6 +23,8 @@ func stateTransitions() []transition[State] {
 		{"Rest", StateDispatched, StateWaiting}, // the same, with Again
 		{"Rest", StateResting, StateWaiting},    // it has been preempted for one that could not start
 
+		{"RenameJob", StateWaiting, StateResting}, // it was blocked
+
 		{"Stop", StateWaiting, StateResting},
 		{"Stop", StateDispatched, StateHolding}, // after the switch of a migration
 

@@ -15,6 +15,8 @@ type Job struct {
 	Name   string `json:"name"`
 	Index  int    `json:"index,omitempty"` // in a sweep, from 1
 	Values string `json:"values,omitempty"`
+	// SubmittedAs is set once the job has left that name to a later run: see [RenameJob].
+	SubmittedAs string `json:"submittedAs,omitempty"`
 	// After has the members of other jobs that must succeed before this one starts, and have not yet.
 	After []Dependency `json:"after,omitempty"`
 	// Needs has the names of all jobs that it runs after, also of those that have succeeded, until it has run.

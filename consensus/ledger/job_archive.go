@@ -66,7 +66,7 @@ func (p *Placement) isOver() bool {
 		return false
 	case p.IsMigrating(), p.Displaced, p.Remount != nil, p.StopOwed, p.IsStopping(), p.IsNoticed(), p.IsAboveShare():
 		return false
-	case p.Backup != nil, p.Copying() != nil:
+	case p.Backup != nil, p.Copying() != nil, p.IsOwedName():
 		return false
 	case p.Gang() != nil:
 		return p.Gang().Phase == "" && p.Gang().Outcome != nil

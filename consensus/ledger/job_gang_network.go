@@ -54,7 +54,7 @@ func (l *Ledger) defineJobNetwork(first *Placement, nodes []string) (why string)
 // joinJobNetwork gives the copy of a member its endpoint.
 func (l *Ledger) joinJobNetwork(p *Placement, _ *Gang) {
 	name := JobNetwork(p.Job.Name)
-	granted, _ := l.grantEndpoint(Endpoint{Network: name, Aliases: []string{MemberHostName(p.Job.Name, p.Rank())}}, p.Node, nil) // the subnet is large enough
+	granted, _ := l.grantEndpoint(Endpoint{Network: name, Aliases: []string{MemberHostName(p.Job.FirstName(), p.Rank())}}, p.Node, nil) // the subnet is large enough
 	l.uses.add(p, -1)
 	p.Networks, p.Endpoints = append(slices.Clip(p.Networks), name), slices.Concat(p.Endpoints, granted)
 	l.uses.add(p, 1)

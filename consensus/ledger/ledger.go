@@ -155,6 +155,8 @@ type Placement struct {
 	Request   sched.Request `json:"request"`
 	Grant     sched.Grant   `json:"grant"`
 	Created   time.Time     `json:"created"` // the leader's time when it was reserved
+	// FormerName is the name that its engine may still have, after a [RenameJob] and until a [ConfirmName].
+	FormerName string `json:"formerName,omitempty"`
 	// Account replaces the owner in quotas and usage. Only an administrator can set it: see [Placement.CountsFor].
 	Account string `json:"account,omitempty"`
 	// Privileges are checked again at every create and start: see [Ledger.CheckOwner].

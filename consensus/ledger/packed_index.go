@@ -105,6 +105,8 @@ const (
 	termDataset           // the ID of a mounted version
 	termObject            // the name of a network or volume
 	termMovedEnd          // the node of a member that has a [Placement.EndBeforeMove]
+
+	termEarlierJob // a job that the member runs after or reads from
 )
 
 func (t term) key() uint32 { return crc32.Update(uint32(t.kind), crc32.IEEETable, []byte(t.value)) }
@@ -126,6 +128,9 @@ func (p *Placement) terms() []term {
 		for _, by := range p.Job.Upstream {
 			terms = append(terms, term{termUpstream, by.Job})
 		}
+	}
+	for _, job := range p.Job.listEarlierJobs() {
+		terms = append(terms, term{termEarlierJob, job})
 	}
 
 	if IsCodeName(p.Image) {

@@ -303,6 +303,10 @@ func (a args) command(verb string) Command {
 		}
 	case "unblock":
 		c.Unblock = &Unblock{Placement: a.word(0), All: a.has("all")}
+	case "rerun":
+		c.RenameJob = &RenameJob{Job: a.word(0), Placement: a.word(1), Owner: a.key("owner")}
+	case "named":
+		c.ConfirmName = &ConfirmName{Placement: a.word(0), Name: a.word(1), Node: a.key("on")}
 	case "expect":
 		c.ExpectStart = &ExpectStart{Placement: a.word(0)}
 	case "first":

@@ -112,6 +112,7 @@ func (l *Ledger) inheritContainers(list []LostEntry, given map[string]string) {
 		}
 		if !l.KeepsResults() {
 			p.changeJob(func(job *Job) { job.Setup = nil })
+			p.forgetRename()
 		}
 		switch i, remembered := at[p.ID]; {
 		case p.ID == "" || p.Name == "" || l.HasPlacement(p.ID) || p.IsMade() && l.knowsContainer(p.Container) || l.given[p.Container] != "":

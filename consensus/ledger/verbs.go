@@ -109,6 +109,8 @@ var verbs = []verbRow{
 	verb[Recode]{apply: (*Ledger).recode, since: level22, from: anyNode[Recode], needsID: true},
 	verb[UpdateJob]{apply: (*Ledger).updateJob, since: level30, from: anyNode[UpdateJob], needsID: true},
 	verb[Archive]{apply: (*Ledger).archive, since: level33, from: itsNode[Archive]},
+	verb[RenameJob]{apply: (*Ledger).renameJob, since: level34, from: anyNode[RenameJob], needsID: true},
+	verb[ConfirmName]{apply: (*Ledger).confirmName, since: level34, from: itsNode[ConfirmName]},
 	verb[AllowRelocation]{apply: (*Ledger).allowRelocation, since: level21, from: anyNode[AllowRelocation], needsID: true},
 	verb[Survey]{apply: (*Ledger).survey, since: level13, from: itsNode[Survey], needsID: true},
 	verb[Mute]{apply: (*Ledger).mute, since: level13, from: itsNode[Mute], needsID: true},

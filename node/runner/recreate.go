@@ -64,6 +64,7 @@ func (n *Runners) createConnected(p *ledger.Placement, body []byte, made crash.S
 	if err != nil {
 		return "", err
 	}
+	n.AwaitFreeName(p)
 	done, err := n.Creator.LendForCreate(p, first)
 	if err != nil {
 		return "", err

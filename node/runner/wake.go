@@ -76,7 +76,7 @@ func (n *Runners) findUnconfirmed(name string) (p *ledger.Placement) {
 
 // needsRunner reports whether the ledger alone shows that something may be due for a placement of this host.
 func needsRunner(p *ledger.Placement) bool {
-	if isOwed := p.StopOwed || p.NeedsRemount(); isOwed || p.Rests() {
+	if isOwed := p.StopOwed || p.NeedsRemount() || p.IsOwedName(); isOwed || p.Rests() {
 		return isOwed || p.IsAboveShare() // it may have ended while its host was out of the cluster
 	}
 	return p.Dispatched() || p.IsStopping() || p.Gang() != nil || p.Restart != "" || p.TimeLimit() > 0 || p.Excess != nil
