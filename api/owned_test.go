@@ -60,6 +60,7 @@ func containerRoutes() map[string]reach {
 		"POST " + protocol.PathQueueAwait: nothing, "POST " + protocol.PathQueueJoin: nothing, "POST " + protocol.PathQueueFirst: nothing,
 		"GET " + protocol.PathQueueCode: nothing, "POST " + protocol.PathQueueCode: nothing, "POST " + protocol.PathKeep: nothing, "POST " + protocol.PathUnblock: nothing, "GET " + protocol.PathWhy: nothing,
 		"POST " + protocol.PathRetryOutput: nothing, "POST " + protocol.PathJobUpdate: nothing, "POST " + protocol.PathContainerData: nothing,
+		"GET " + protocol.PathRenameJob: nothing, "POST " + protocol.PathRenameJob: nothing,
 		"GET " + protocol.PathMove: nothing, "POST " + protocol.PathMove: nothing, "DELETE " + protocol.PathMove: nothing,
 		"GET " + protocol.PathBackup: nothing, "POST " + protocol.PathBackup: nothing, "DELETE " + protocol.PathBackup: nothing,
 		"GET " + protocol.PathRestoreContainer: nothing, "POST " + protocol.PathRestoreContainer: nothing, "POST " + protocol.PathFailOver: nothing,

@@ -326,7 +326,7 @@ func agree(p *ledger.Placement, c *engine.Container, open bool) []Step {
 			why: "confirming container", name: p.Name, placement: p.ID,
 			Command: ledger.Command{Confirm: &ledger.Confirm{Placement: p.ID, Node: p.Node, Container: c.ID}},
 		}}
-	case p.Name != c.Name:
+	case p.Name != c.Name && !p.IsOwedName(): // otherwise the runner renames the container
 		return []Step{{
 			why: "recording new name of container", name: c.Name, placement: p.ID,
 			Command: ledger.Command{Rename: &ledger.Rename{Placement: p.ID, Name: c.Name}},

@@ -117,6 +117,9 @@ func editsFor(p *ledger.Placement) (edits []edit) {
 	if !p.Given.IsZero() {
 		edits = append(edits, showOwner)
 	}
+	if p.IsRenamed() {
+		edits = append(edits, showJob)
+	}
 	if p.Restart != "" {
 		edits = append(edits, showRestartPolicy)
 	}

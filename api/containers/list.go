@@ -56,7 +56,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 		return wire.Refusef(http.StatusBadRequest, "invalid filter: %s", err)
 	}
 	nodes := a.TakeHostFilter(f)
-	owners, accounts := f.TakeOwner(), f.TakeAccount()
+	owners, accounts, jobs := f.TakeOwner(), f.TakeAccount(), a.takeJobFilter(f)
 	a.objects.ResolveNetworkFilter(f)
 	a.images.ResolveAncestorFilter(f)
 	a.TranslateVolumeFilter(c, f)
@@ -65,7 +65,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 		return err
 	}
 	limit, _ := strconv.Atoi(query.Get("limit")) // like engines, take anything else for no limit
-	if len(ages) > 0 || len(owners)+len(accounts) > 0 || a.OnlyOwn(c) {
+	if len(ages) > 0 || len(owners)+len(accounts)+len(jobs) > 0 || a.OnlyOwn(c) {
 		query.Del("limit")
 		query.Set("all", strconv.FormatBool(limit > 0 || wire.ParseBool(query.Get("all"))))
 	}
@@ -100,7 +100,8 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 	}
 	rows = slices.DeleteFunc(rows, func(r containerRow) bool {
 		isOfUser := owners.Matches(r.Owner) || query.Has(protocol.QueryAccounts) && owners.Matches(r.account)
-		return !isOfUser || !accounts.Matches(r.account)
+		isOfJob := len(jobs) == 0 || jobs.Matches(wire.Label(wire.Field(r.Data, "Labels"), protocol.LabelJob))
+		return !isOfUser || !isOfJob || !accounts.Matches(r.account)
 	})
 	rows = hideEmptyLeftovers(a.hideFromCompose(rows, f), f)
 	if f.NamesCompose() {
@@ -343,6 +344,9 @@ func CompleteRow(r []byte, on fleet.Host, known *Holdings, held map[string]*sche
 	x.Node, done.Owner, done.account = on.Name, x.Owner, x.Account
 	if p != nil && !p.Given.IsZero() || p == nil && x.Owner != "" {
 		labels = withOwnerLabel(labels, x.Owner)
+	}
+	if p.IsRenamed() {
+		labels = withJobLabel(labels, p)
 	}
 	if image != nil {
 		out.Add([]byte(`"Image":`), image)

@@ -60,6 +60,9 @@ func (a *Containers) listStopped(c *fleet.Call, s *fleet.PruneScope) (unused []f
 			} else if len(r.Names) > 0 {
 				name = strings.TrimPrefix(r.Names[0], "/")
 			}
+			if p.IsRenamed() {
+				r.Labels = wire.WithJob(r.Labels, p.Job.Name)
+			}
 			unused = append(unused, fleet.Unused{
 				Host: one.Host, Key: r.ID, Name: name, Owner: owner, Reported: r.ID, Created: time.Unix(r.Created, 0),
 				Labels: wire.WithAccount(r.Labels, p.AccountName()), HasBackup: p != nil && len(p.Backup.Recorded()) > 0,

@@ -83,6 +83,20 @@ func (o *audience) withAccount(event []byte) (_ []byte, account string) {
 	return event, account
 }
 
+// withJob is like withOwner for the job, which may have left its name to a later run.
+func (o *audience) withJob(event []byte) (_ []byte, job string) {
+	var e Event
+	if !bytes.Contains(event, []byte(protocol.LabelJob)) || json.Unmarshal(event, &e) != nil {
+		return event, ""
+	}
+
+	p := ledger.See(o.api.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.PlacementOf(e.Actor.ID) })
+	if !p.IsRenamed() {
+		return event, e.Actor.Attributes[protocol.LabelJob]
+	}
+	return wire.Set(event, "Actor/Attributes", wire.WithJob(e.Actor.Attributes, p.Job.Name)), p.Job.Name
+}
+
 // Event is the part of an event that says what it is about.
 type Event struct {
 	Type, Action string

@@ -43,6 +43,7 @@ type eventStream struct {
 	api              *Streams
 	to               *audience
 	owners, accounts wire.OwnerFilter
+	jobs             wire.JobFilter
 	version          string
 	filters          string       // as engines read them
 	wants            filters.Args // the same, for the events that no engine sends
@@ -130,7 +131,7 @@ func (a *Streams) eventStream(c *fleet.Call) (*eventStream, error) {
 	}
 	s.nodes = a.TakeHostFilter(f)
 	a.TranslateVolumeFilter(c, f)
-	s.owners, s.accounts = f.TakeOwner(), f.TakeAccount()
+	s.owners, s.accounts, s.jobs = f.TakeOwner(), f.TakeAccount(), f.TakeJob()
 	s.filters, s.compose = f.String(), f.NamesCompose()
 	s.wants, err = filters.FromJSON(s.filters)
 	return s, err
@@ -266,7 +267,8 @@ func (s *eventStream) present(ctx context.Context, event []byte, on string) (one
 	}
 	event, owner := s.to.withOwner(event)
 	event, account := s.to.withAccount(event)
-	if event = s.hideFromCompose(event); event == nil || !s.owners.Matches(owner) || !s.accounts.Matches(account) {
+	event, job := s.to.withJob(event)
+	if event = s.hideFromCompose(event); event == nil || !s.owners.Matches(owner) || !s.accounts.Matches(account) || !s.jobs.Matches(job) {
 		return one, ""
 	}
 	one, key, err := decorate(s.to.WithUserNames(event), on)

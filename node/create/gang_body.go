@@ -30,6 +30,8 @@ type Layout struct {
 	// Hosts has the members' addresses by their host names, on the network of the hosts.
 	Hosts map[string]string
 	GPUs  int // of this member
+	// Network is the gang's own network, if a rerun has changed its name.
+	Network string `json:",omitempty"`
 }
 
 // layoutOf returns the layout of a member of this host.
@@ -63,17 +65,20 @@ func MakeLayout(l *ledger.Ledger, p *ledger.Placement, device string) Layout {
 	ports := slices.Repeat([]int{sshPort}, g.Size)
 	ports[0] = masterPort
 	y := Layout{Variables: map[string]string{}, GPUs: len(p.Place().GPUs)}
+	if p.IsRenamed() && g.Network == ledger.GangOwnNetwork {
+		y.Network = ledger.JobNetwork(p.Job.Name)
+	}
 	if p.OnHostNetwork() {
 		y.Hosts = map[string]string{}
 		for _, m := range l.Peers(p) {
 			at, _ := netip.ParseAddrPort(l.Node(m.Node).Address) // agents advertise no names
 			if granted := m.Place().Ports; at.IsValid() && len(granted) > 0 {
-				y.Hosts[ledger.MemberHostName(m.Job.Name, m.Rank())], ports[m.Rank()] = at.Addr().Unmap().String(), int(granted[len(granted)-1].Host)
+				y.Hosts[ledger.MemberHostName(m.Job.FirstName(), m.Rank())], ports[m.Rank()] = at.Addr().Unmap().String(), int(granted[len(granted)-1].Host)
 			}
 		}
 	}
 	maps.Copy(y.Variables, map[string]string{
-		"MASTER_ADDR": ledger.MemberHostName(p.Job.Name, 0), "MASTER_PORT": strconv.Itoa(ports[0]),
+		"MASTER_ADDR": ledger.MemberHostName(p.Job.FirstName(), 0), "MASTER_PORT": strconv.Itoa(ports[0]),
 		"NNODES": strconv.Itoa(g.Size), "NODE_RANK": rank, "WORLD_SIZE": strconv.Itoa(g.Size), "RANK": rank,
 		"NPROC_PER_NODE": strconv.Itoa(max(1, y.GPUs)),
 	})
@@ -87,7 +92,7 @@ func MakeLayout(l *ledger.Ledger, p *ledger.Placement, device string) Layout {
 	if g.MPI {
 		var members []string
 		for rank, port := range ports {
-			members = append(members, fmt.Sprint(ledger.MemberHostName(p.Job.Name, rank), ":", port))
+			members = append(members, fmt.Sprint(ledger.MemberHostName(p.Job.FirstName(), rank), ":", port))
 		}
 		y.Variables[protocol.VariableMembers] = strings.Join(members, " ")
 	}
@@ -163,6 +168,11 @@ func (y Layout) Write(body []byte) ([]byte, error) {
 		}
 		config.Set("ExtraHosts", hosts)
 		top.Set("HostConfig", config)
+	}
+	if y.Network != "" {
+		config.Set("NetworkMode", y.Network)
+		top.Set("HostConfig", config)
+		delete(top, "NetworkingConfig")
 	}
 	labels[engine.LabelLayout] = strings.Join(written, " ")
 	top.Set("Labels", labels)

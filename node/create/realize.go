@@ -219,6 +219,7 @@ func (n *Creator) prepare(p *ledger.Placement) error {
 // If the engine does not answer, the reservation stays as it is, because the container may still
 // appear. Reconcile settles that.
 func (n *Creator) create(p *ledger.Placement, version string, body []byte, listed bool, platform ...string) (status int, reply []byte, err error) {
+	n.AwaitFreeName(p)
 	done, err := n.LendForCreate(p, body)
 	if err != nil {
 		return 0, nil, n.ReleaseBusy(p.ID, "%v", err)

@@ -1,7 +1,11 @@
 package host
 
 import (
+	"context"
+	"time"
+
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 )
 
 // AsideName is the old container's name in the meantime.
@@ -16,3 +20,23 @@ func (n *Host) NameWithHost(name string) string {
 
 // SpareName returns the name of a container that comes back and finds its name taken.
 func SpareName(name, container string) string { return name + "-" + ledger.Short(container) }
+
+// freeNamePatience is how long the create of a member waits for its name. After that, the engine refuses it.
+const freeNamePatience = 30 * time.Second
+
+// AwaitFreeName returns when no container of a job's earlier run has the placement's name in this engine. The runner of that
+// container renames it, but may be late, as on a host that has just come back.
+func (n *Host) AwaitFreeName(p *ledger.Placement) {
+	if p.Job == nil {
+		return
+	}
+	hasName := func(other *ledger.Placement) bool {
+		return other.FormerName == p.Name && other.Archive == nil && other.ID != p.ID
+	}
+	isTaken := func(l *ledger.Ledger) bool { return len(l.SelectOn(n.Cfg.ID, hasName)) > 0 }
+
+	ctx, cancel := context.WithTimeout(n.Life, freeNamePatience)
+	defer cancel()
+	for ledger.See(n.Cfg.Log, isTaken) && clock.Sleep(ctx, 50*time.Millisecond) {
+	}
+}

@@ -114,7 +114,7 @@ func PlanAdopt(l *ledger.Ledger, n *ledger.Node, inv *Inventory) (adopt ledger.A
 			continue
 		}
 		p, name := &lost.Placement, c.Name
-		if name == host.AsideName(p, c.ID) {
+		if name == host.AsideName(p, c.ID) || p.IsOwedName() { // its runner renames it
 			name = p.Name
 		}
 		replaced := l.KeepsLastCopies() && lost.Quiet && p.IsMade() && l.Has(name, ledger.Lost) // by one that is lost in turn

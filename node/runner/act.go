@@ -81,6 +81,9 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 		return n.remount(r)
 	case RestoreName:
 		return n.repair(r, p, "container has not got its name back yet", n.Cfg.Engine.Rename(n.Life, p.Container, p.Name))
+	case ConfirmName:
+		_, err := n.Record(ledger.Command{ConfirmName: &ledger.ConfirmName{Node: l.Node, Placement: p.ID, Name: c.Name}})
+		return err
 
 	case Recreate:
 		return n.carryDispatched(p)

@@ -248,8 +248,18 @@ func (l *Look) hasLeftover() bool {
 	return l.mayRepair() && l.Memory.Leftover != ""
 }
 
-// lacksName reports whether an aborted move or recreation has left the container under another name.
-func (l *Look) lacksName() bool { return l.mayRepair() && l.isAside() }
+// lacksName reports whether a rerun of its job, or an aborted move or recreation, has left the container under another name.
+func (l *Look) lacksName() bool {
+	if !l.mayRepair() {
+		return false
+	}
+	isBehind := l.Placement.IsOwedName() && l.Container.Name != l.Placement.Name
+	return isBehind || l.isAside()
+}
+
+func (l *Look) hasOwedName() bool {
+	return l.Placement.IsOwedName() && l.Container != nil && l.Container.Name == l.Placement.Name
+}
 
 func (l *Look) isAside() bool {
 	return l.Container.Name == host.AsideName(l.Placement, l.Placement.Container)

@@ -36,6 +36,7 @@ const (
 	RemoveLeftover // remove what an interrupted recreation has left
 	Remount        // recreate the container with restored volumes, or propose that it is stopped for that
 	RestoreName    // give the container its own name again
+	ConfirmName    // propose that it has the name that a rerun has given it
 
 	Recreate    // create the container that was dispatched here from another host
 	ReadyMember // prepare a gang's member, and propose that it is ready
@@ -150,6 +151,8 @@ func findDue(l *Look) Action {
 		return RemoveLeftover
 	case l.lacksName():
 		return RestoreName
+	case l.hasOwedName():
+		return ConfirmName
 	case l.lacksPolicy():
 		return ReturnPolicy
 	case l.hasPolicyBack():

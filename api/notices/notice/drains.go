@@ -39,7 +39,7 @@ func tellOfHost(p *ledger.Placement, host string, event protocol.NoticeEvent, at
 	told := tellOwner(p, event, at, say("%s %s", p.Name, text))
 	if p.Job != nil && p.Job.Index > 0 {
 		n := &told[0]
-		n.Topic, n.Container = string(event)+"/"+host+"/"+p.Owner+"/"+p.Job.Name, p.Job.Name
+		n.Topic, n.Container = string(event)+"/"+host+"/"+p.Owner+"/"+p.Job.FirstName(), p.Job.Name
 		n.Text = n.Text.then(". The other members of job %s on %s are drained too", p.Job.Name, host)
 	}
 	return told

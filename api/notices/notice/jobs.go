@@ -52,9 +52,20 @@ func findEnding(l *ledger.Ledger, job *protocol.Job) (e ending) {
 	return e
 }
 
+// nameInTopics returns the name under which a job was submitted, so that its notices do not come again after a rerun. Those of the
+// new run are later, and so are news.
+func nameInTopics(l *ledger.Ledger, job *protocol.Job) string {
+	for _, m := range job.Members {
+		if r, _ := l.Find(cmp.Or(m.ID, m.Name), ledger.Present|ledger.Lost); r.Placement != nil && r.Placement.Job != nil {
+			return r.Placement.Job.FirstName()
+		}
+	}
+	return job.Name
+}
+
 // ListEnds returns the part of [List] that is about jobs as a whole.
 func ListEnds(l *ledger.Ledger, ended []protocol.Job, now time.Time) []Notice {
-	list := listFailedOutputs(ended)
+	list := listFailedOutputs(l, ended)
 	for i := range ended {
 		if ended[i].Blocked != nil {
 			list = append(list, tellBlocked(&ended[i]))
@@ -71,7 +82,7 @@ func tellEnd(l *ledger.Ledger, job *protocol.Job, now time.Time) []Notice {
 	if e.stopped.After(e.at) || e.calledOff || isSweep && now.Sub(e.created) < submitTime {
 		return nil
 	}
-	n := Notice{Topic: "end/" + job.Name, Event: protocol.NoticeDone, At: e.at, User: job.User, Container: job.Name, Job: job.Name}
+	n := Notice{Topic: "end/" + nameInTopics(l, job), Event: protocol.NoticeDone, At: e.at, User: job.User, Container: job.Name, Job: job.Name}
 	if e.starved > 0 {
 		n.Event = protocol.NoticeMemory
 	} else if job.Failed > 0 || job.FailedFirst != "" {
@@ -105,13 +116,13 @@ func tellEnd(l *ledger.Ledger, job *protocol.Job, now time.Time) []Notice {
 }
 
 // listFailedOutputs tells of the outputs that cannot be made although members have succeeded.
-func listFailedOutputs(ended []protocol.Job) (list []Notice) {
+func listFailedOutputs(l *ledger.Ledger, ended []protocol.Job) (list []Notice) {
 	for _, job := range ended {
 		if job.Done == 0 || !job.Output.Is(protocol.OutputFailed) {
 			continue
 		}
 		text := say("job %s: %s. See %s", job.Name, job.Output.String(), advice.Command("ddocker jobs "+job.Name))
-		list = append(list, Notice{Topic: "output/" + job.Name, Event: protocol.NoticeFailed, At: job.Output.Failed, User: job.User, Container: job.Name, Job: job.Name, Text: text})
+		list = append(list, Notice{Topic: "output/" + nameInTopics(l, &job), Event: protocol.NoticeFailed, At: job.Output.Failed, User: job.User, Container: job.Name, Job: job.Name, Text: text})
 	}
 	return list
 }
