@@ -36,13 +36,15 @@ type submitOptions struct {
 	privateOutput     bool
 	keepCredentials   bool
 	dryRun, follow    bool
+	rerun             bool
 	list              table.Listing
 	nodesFlags
 	sweepFlags
-	key    string  // with --mpi
-	series *series // nil with --name
 	// earlierLabels are those of a member that the job has already.
 	earlierLabels map[string]string
+	key           string      // with --mpi
+	series        *series     // nil with --name
+	earlier       *earlierRun // nil unless a job is to leave its name to this one
 }
 
 // NewSubmit returns the command "ddocker submit".
@@ -87,6 +89,7 @@ func NewSubmit(a *command.App) *cobra.Command {
 	f.UintVar(&o.parallel, "parallel", 0, "Run at most `N` members at once")
 	f.StringVar(&o.timeLimit, "time-limit", "", "Stop and fail a member after this `TIME`, such as 12h")
 	o.nodesFlags.addFlags(f)
+	f.BoolVar(&o.rerun, "rerun", false, "If the job with this --name has ended, keep it as NAME.1 and run anew")
 	f.BoolVar(&o.dryRun, "dry-run", false, "Only check the job, and list its members and files")
 	f.StringVar(&o.list.Format, "format", "", "With --dry-run: print 'json', or use a Go template")
 	f.BoolVarP(&o.follow, "follow", "f", false, "Show the output, and return the job's exit code")
@@ -179,6 +182,7 @@ func runSubmit(ctx context.Context, a *command.App, o *submitOptions) error {
 		o.Request.Config.Labels[protocol.LabelJobDir] = filepath.Base(tree.Root)
 		o.Request.Config.Labels[protocol.LabelJobDirHash] = hashShort(tree.Root)
 	}
+	warnOfSentOutput(a, o, points, tree)
 	if o.dryRun {
 		return rehearse(ctx, a, o, points, tree)
 	}
@@ -190,8 +194,18 @@ func runSubmit(ctx context.Context, a *command.App, o *submitOptions) error {
 	if err != nil {
 		return err
 	}
+	if o.earlier != nil {
+		if err := checkNewRun(ctx, a, cluster, o, points[0], tree); err != nil {
+			return err
+		}
+	}
 	if o.mpi && len(missing) > 0 {
 		if err := prepareMPI(ctx, a, cluster, o); err != nil {
+			return err
+		}
+	}
+	if o.earlier != nil {
+		if err := renameEarlierRun(ctx, a, cluster, o); err != nil {
 			return err
 		}
 	}

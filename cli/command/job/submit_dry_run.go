@@ -38,6 +38,17 @@ func rehearse(ctx context.Context, a *command.App, o *submitOptions, points []ba
 		return err
 	}
 	o.Image = listed.Image // the image with the directory does not exist yet
+	if o.earlier != nil {
+		o.earlier.tellPlan(a, o.Name)
+	}
+	return tryMembers(ctx, a, *cluster, *o, missing)
+}
+
+// tryMembers returns the refusal that the creates of these members would get. It changes nothing.
+func tryMembers(ctx context.Context, a *command.App, cluster apiclient.Connection, o submitOptions, missing []batch.Point) error {
+	if o.earlier != nil { // it still has the job's name, and the one that it will get is free
+		o.Name = o.earlier.plan.Name
+	}
 	if err := cluster.Creator.Check(ctx, o.memberRequest(missing[0])); err != nil {
 		return err
 	}
@@ -49,7 +60,7 @@ func rehearse(ctx context.Context, a *command.App, o *submitOptions, points []ba
 	versions := container.VersionTeller{Quiet: o.Pull.Quiet}
 	try := func(member string) error {
 		var head apiclient.AnswerHead
-		err := container.TryCreate(head.Record(ctx), cluster, o.memberRequest(requests[member]), url.Values{"name": {member}, "check": {"1"}}, &protocol.Explanation{})
+		err := container.TryCreate(head.Record(ctx), &cluster, o.memberRequest(requests[member]), url.Values{"name": {member}, "check": {"1"}}, &protocol.Explanation{})
 		if err != nil {
 			return errors.New(command.Describe(err)) // a missing network is a refusal, too
 		}

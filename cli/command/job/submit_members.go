@@ -21,7 +21,7 @@ import (
 // number of members that the job is to have. For an unnamed job it may return errOvertaken.
 func createMembers(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *submitOptions, points []batch.Point, size int) error {
 	if len(points) == 0 {
-		fmt.Fprintf(a.Stderr, "Job %[1]s was already submitted, so nothing was added. \"ddocker jobs retry %[1]s\" reruns its failed members.\n", o.Name)
+		fmt.Fprintf(a.Stderr, "Job %[1]s was already submitted, so nothing was added. \"ddocker jobs retry %[1]s\" retries its failed members, and --rerun submits a new run once it has ended.\n", o.Name)
 		return nil
 	}
 	if o.mpi {

@@ -66,7 +66,7 @@ func prepareJob(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 	}
 	missing, image := points, ""
 	if hasJob(known, o.Name) {
-		if missing, image, err = findMissing(ctx, cluster, o, points); err != nil {
+		if missing, image, err = meetExisting(ctx, a, cluster, o, points); err != nil {
 			return nil, err
 		}
 	}
@@ -88,7 +88,7 @@ func prepareJob(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 		return o.takeNextName(ctx, cluster, points)
 	case image == "" || isSameImage(ctx, cluster, image, o.Image):
 	case len(missing) == 0:
-		err = fmt.Errorf(`job %[1]s exists, with other files or another version of the image: choose another --name, `+
+		err = fmt.Errorf(`job %[1]s exists, with other files or another version of the image: add --rerun for a new run once it has ended, choose another --name, `+
 			`or give the files to its failed and queued members with "ddocker jobs retry --code %[1]s"`, o.Name)
 	default:
 		a.Warn("the files have changed since job " + o.Name + " was submitted: its new members get the same files as the others. " +
@@ -96,6 +96,23 @@ func prepareJob(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 		o.UseCode(image, o.earlierLabels[protocol.LabelCodeBase], o.earlierLabels[protocol.LabelCodeBaseID])
 	}
 	return missing, err
+}
+
+// meetExisting is findMissing for a submit with --name. If that submit is a new run of the job, it sets o.earlier and returns all points.
+func meetExisting(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *submitOptions, points []batch.Point) (missing []batch.Point, image string, err error) {
+	missing, image, refusal := findMissing(ctx, cluster, o, points)
+	if wasInterrupted := len(missing) > 0; wasInterrupted {
+		return missing, image, nil
+	}
+
+	if o.earlier, err = planRerun(ctx, a, cluster, o); err != nil {
+		return nil, "", err
+	}
+	if o.earlier == nil {
+		return nil, image, refusal
+	}
+	o.key = "" // that of the earlier run
+	return points, "", nil
 }
 
 func refuseForeignJob(j *protocol.Job) error {
@@ -129,10 +146,10 @@ func findMissing(ctx context.Context, c *apiclient.Connection, o *submitOptions,
 	}
 	if image == "" {
 		return nil, "", fmt.Errorf(`job %[1]s exists, but no host with one of its members answers, so they cannot be compared with this command: `+
-			`repeat this when "ddocker jobs %[1]s" shows such a member, or submit the missing values under another --name`, o.Name)
+			`repeat this when "ddocker jobs %[1]s" shows such a member, submit the missing values under another --name, or add --rerun for a new run`, o.Name)
 	}
 	if hash != o.Request.Config.Labels[protocol.LabelSubmit] {
-		return nil, "", fmt.Errorf("job %s exists, with another command, other flags or other values: choose another --name", o.Name)
+		return nil, "", fmt.Errorf("job %s exists, with another command, other flags or other values: add --rerun for a new run once it has ended, or choose another --name", o.Name)
 	}
 	return slices.DeleteFunc(slices.Clone(points), func(p batch.Point) bool { return has[p.Index] }), cmp.Or(job.Code, image), nil
 }
