@@ -9,7 +9,7 @@ import { historyPage } from './history.js';
 import { hostsPage } from './hosts.js';
 import { jobPage } from './members.js';
 import { movePage } from './move.js';
-import { notices } from './notices.js';
+import { foldNotices, notices } from './notices.js';
 import { overviewPage } from './overview.js';
 import { clock, empty, sentence } from './parts.js';
 import { dropUnseenServices } from './services.js';
@@ -53,6 +53,7 @@ async function navigate() {
   await takeKey();
   const [, name, ...rest] = location.hash.split('/');
   page?.leave?.();
+  foldNotices();
   if (page) main.focus();
   page = (pages.get(name) ?? overviewPage)(...rest);
   document.title = page.title + ' · ddocker';

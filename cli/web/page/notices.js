@@ -1,15 +1,14 @@
-// The user's notices, above every page.
+// The user's notices, folded into one line above every page.
 import { startButton } from './actions.js';
 import { h } from './dom.js';
 import { mayExist } from './jobs.js';
 import { keepButtons } from './keep.js';
-import { addressOf, clock } from './parts.js';
+import { addressOf, clock, count } from './parts.js';
 import { recent, redraw, state } from './state.js';
 
-const shortList = 3; // notices before "Show all"
 const mostDismissed = 1000;
 
-let all = false;
+let isOpen = false;
 let dismissed = []; // IDs, the last dismissed first
 
 function readDismissed() {
@@ -52,17 +51,27 @@ function row(n) {
       h('button', { onclick: () => dismiss([n]), 'aria-label': n.Container ? 'Dismiss the notice about ' + n.Container : 'Dismiss the notice' }, 'Dismiss')));
 }
 
-// notices shows those first that Keep answers, and then the newest. An error shows nothing: an older agent has no
+export function foldNotices() {
+  isOpen = false;
+}
+
+// notices puts those first that Keep answers, and then the newest. An error shows nothing: an older agent has no
 // notices, and the page says elsewhere that an agent does not answer.
 export function notices() {
   const version = state.mine.map(c => c.Standing?.Stop?.Stage ?? c.Standing?.Eviction?.Due ?? '').join(''); // a stop brings its notice at once
   const hidden = readDismissed();
   const list = (recent('/ddocker/notices', 5, version).value || []).filter(n => !hidden.has(n.ID)).reverse().sort((a, b) => !!b.Keep - !!a.Keep);
   const toggle = () => {
-    all = !all;
+    isOpen = !isOpen;
     redraw();
   };
-  return list.length > 0 && h('ul.rows.panel', (all ? list : list.slice(0, shortList)).map(row),
-    list.length > shortList && h('li', { key: ' more', 'aria-live': 'off' },
-      h('button', { onclick: toggle }, all ? 'Show fewer' : `Show all ${list.length}`), h('button', { onclick: () => dismiss(list) }, 'Dismiss all')));
+
+  // The first notice that Keep answers is never folded: its container is stopped unless the user acts.
+  const [pressing, folded] = list[0]?.Keep ? [list[0], list.slice(1)] : [null, list];
+  if (folded.length === 0) foldNotices();
+  const line = folded.length > 0 && h('li.fold', { key: ' fold' },
+    isOpen ? h('p.grow', h('button', { onclick: () => dismiss(folded) }, 'Dismiss all'))
+      : h('p.grow', { key: folded[0].ID, class: 'one-line' }, h('span.soft.when', clock(folded[0].At)), ' ', folded[0].Text),
+    h('button', { onclick: toggle, 'aria-expanded': String(isOpen), 'aria-live': 'off' }, count(folded.length, pressing ? 'more notice' : 'notice')));
+  return list.length > 0 && h('ul.rows.panel', pressing && row(pressing), line, isOpen && folded.map(row));
 }
