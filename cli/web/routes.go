@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -29,6 +30,7 @@ type Form struct {
 	Time, Host                  string
 	Wait                        bool
 	Volumes                     []Volume
+	Datasets                    []Dataset
 	Variables, Secrets          []Variable
 }
 
@@ -38,7 +40,13 @@ type Volume struct {
 	ReadOnly       bool
 }
 
-// Variable is a variable or a secret of a new container.
+// Dataset is the parts of a --data. Name is [OWNER/]NAME, and an empty Version means the newest.
+type Dataset struct {
+	Name, Version, Target string
+	Scratch               bool
+}
+
+// Variable is a variable or a secret of a new container, or a swept value of a member.
 type Variable struct{ Name, Value string }
 
 // MoveForm has the arguments of "ddocker move", as the user typed them.
@@ -65,6 +73,7 @@ func (s *Server) api() map[string]http.HandlerFunc {
 		"GET /api/ddocker/why/{name}":                  s.pass,
 		"GET /api/ddocker/jobs":                        s.pass,
 		"GET /api/ddocker/jobs/{name}":                 s.pass,
+		"GET /api/ddocker/datasets":                    s.pass,
 		"GET /api/ddocker/notices":                     s.pass,
 		"POST /api/ddocker/keep/{name}":                s.pass,
 		"POST /api/ddocker/queue/{name}/join":          s.pass,
@@ -86,17 +95,21 @@ func (s *Server) api() map[string]http.HandlerFunc {
 		"DELETE /api/ddocker/containers/{name}/backup": s.pass,
 		"DELETE /api/ddocker/volumes/{name}/backup":    s.pass,
 
-		"GET /api/details/{name}":         s.details,
-		"GET /api/storage":                s.storage,
-		"POST /api/plan":                  s.planRemovals,
-		"POST /api/why":                   s.why,
-		"POST /api/create":                s.create,
-		"POST /api/move/{name}":           s.move,
-		"POST /api/job/{name}":            s.changeJob,
-		"POST /api/forward/{name}/{port}": s.forward,
-		"GET /api/services/{name}":        s.socket(s.watchServices),
-		"GET /api/logs/{name}":            s.socket(s.logs),
-		"GET /api/terminal/{name}":        s.socket(s.terminal),
+		"GET /api/details/{name}":              s.details,
+		"GET /api/storage":                     s.storage,
+		"GET /api/results/{name}":              s.results,
+		"GET /api/records/{name}":              s.records,
+		"POST /api/download/log/{name}":        s.offer(s.openWholeLog),
+		"POST /api/download/dataset/{name...}": s.offer(s.openDataset),
+		"POST /api/plan":                       s.planRemovals,
+		"POST /api/why":                        s.why,
+		"POST /api/create":                     s.create,
+		"POST /api/move/{name}":                s.move,
+		"POST /api/job/{name}":                 s.changeJob,
+		"POST /api/forward/{name}/{port}":      s.forward,
+		"GET /api/services/{name}":             s.socket(s.watchServices),
+		"GET /api/logs/{name}":                 s.socket(s.logs),
+		"GET /api/terminal/{name}":             s.socket(s.terminal),
 	}
 }
 
@@ -116,6 +129,16 @@ func (s *Server) pass(w http.ResponseWriter, r *http.Request) {
 	defer answer.Body.Close()
 	w.Header().Set("Content-Type", "application/json")
 	io.Copy(w, answer.Body) // the page notices an answer that broke off
+}
+
+// get decodes the agent's answer into value.
+func (s *Server) get(ctx context.Context, path string, query url.Values, value any) error {
+	answer, err := s.Send(ctx, http.MethodGet, path, query)
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	return json.NewDecoder(answer.Body).Decode(value)
 }
 
 func (s *Server) answer(w http.ResponseWriter, value any, err error) {
@@ -139,47 +162,56 @@ func readForm[F any](w http.ResponseWriter, r *http.Request) (f F, ok bool) {
 type details struct {
 	Command          []string
 	WorkingDir       string
-	Mounts           []container.MountPoint
+	Mounts           []container.MountPoint // without the datasets
+	Datasets         []mountedDataset       `json:",omitempty"`
 	CpusetCpus       string
 	NanoCPUs, Memory int64
+}
+
+type mountedDataset struct {
+	Dataset, Target string // Dataset is NAME@VERSION
+	Scratch         bool
 }
 
 func (s *Server) details(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), readTimeout)
 	defer cancel()
-	answer, err := s.Send(ctx, http.MethodGet, "/containers/"+r.PathValue("name")+"/json", nil)
-	if err != nil {
+	var is struct {
+		Path   string
+		Args   []string
+		Mounts []container.MountPoint
+		Config struct {
+			WorkingDir string
+			Labels     map[string]string
+		}
+		HostConfig container.Resources
+	}
+	if err := s.get(ctx, "/containers/"+r.PathValue("name")+"/json", nil, &is); err != nil {
 		s.answer(w, nil, err)
 		return
 	}
-	defer answer.Body.Close()
-	var is struct {
-		Path       string
-		Args       []string
-		Mounts     []container.MountPoint
-		Config     struct{ WorkingDir string }
-		HostConfig container.Resources
-	}
-	err = json.NewDecoder(answer.Body).Decode(&is)
+
 	limits := &is.HostConfig
 	if limits.CPUQuota > 0 {
 		limits.NanoCPUs = limits.CPUQuota * (1e9 / cmp.Or(limits.CPUPeriod, 100_000))
 	}
-	s.answer(w, details{append([]string{is.Path}, is.Args...), is.Config.WorkingDir, is.Mounts, limits.CpusetCpus, limits.NanoCPUs, limits.Memory}, err)
+	shown := details{append([]string{is.Path}, is.Args...), is.Config.WorkingDir, is.Mounts, nil, limits.CpusetCpus, limits.NanoCPUs, limits.Memory}
+
+	// The engine knows a dataset only as a path of its host.
+	datasets, _ := protocol.ParseDataLabel(is.Config.Labels[protocol.LabelData]) // the agent has written the label
+	for _, d := range datasets {
+		shown.Datasets = append(shown.Datasets, mountedDataset{d.Ref.String(), d.Target, d.Scratch})
+		shown.Mounts = slices.DeleteFunc(shown.Mounts, func(m container.MountPoint) bool { return m.Destination == d.Target })
+	}
+	reply(w, http.StatusOK, shown)
 }
 
 // storage answers with the cluster's part of "system df -v". Engines walk through their files for it, which can take minutes.
 func (s *Server) storage(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 	defer cancel()
-	answer, err := s.Send(ctx, http.MethodGet, "/system/df", url.Values{protocol.QueryOwners: {"1"}, protocol.QueryItems: {"1"}})
-	if err != nil {
-		s.answer(w, nil, err)
-		return
-	}
-	defer answer.Body.Close()
 	var used struct{ Ddocker protocol.Disks }
-	err = json.NewDecoder(answer.Body).Decode(&used)
+	err := s.get(ctx, "/system/df", url.Values{protocol.QueryOwners: {"1"}, protocol.QueryItems: {"1"}}, &used)
 	s.answer(w, used.Ddocker, err)
 }
 

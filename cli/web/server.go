@@ -28,7 +28,7 @@ var embedded embed.FS
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// ticketLife is how long a browser may take to start.
+// ticketLife is how long a browser may take to start, or to begin a download.
 const ticketLife = 2 * time.Minute
 
 // Config is what the command line gives to the server. All fields are required.
@@ -49,6 +49,9 @@ type Config struct {
 	Move func(ctx context.Context, name string, f MoveForm) (protocol.MovePlan, error)
 	// ChangeJob does to all members of a job what the commands of "ddocker jobs" do.
 	ChangeJob func(ctx context.Context, name string, f JobForm) error
+	// Records returns the records of the members of a job that was asked with [protocol.QueryRuns]. With an error, it
+	// returns what is known.
+	Records func(ctx context.Context, job *protocol.Job) ([]protocol.Record, error)
 	// News takes sentences for the user's terminal.
 	News io.Writer
 }
@@ -62,12 +65,13 @@ type Server struct {
 	key string
 	// ticket is exchanged for the key, once. It stands in the arguments of the browser, which other users of
 	// the machine can read.
-	ticket   string
-	issued   time.Time
-	redeemed atomic.Bool
-	creating sync.RWMutex // each create holds it for reading
-	services *access.Services
-	routes   *http.ServeMux
+	ticket    string
+	issued    time.Time
+	redeemed  atomic.Bool
+	creating  sync.RWMutex // each create holds it for reading
+	downloads sync.Map     // of *download, by their tickets
+	services  *access.Services
+	routes    *http.ServeMux
 }
 
 // New returns a server with a new key. The ports that it forwards are closed when ctx ends.
@@ -76,6 +80,7 @@ func New(ctx context.Context, cfg Config) *Server {
 	page, _ := fs.Sub(embedded, "page") // fails only for an invalid name
 	s.routes.Handle("GET /", http.FileServerFS(page))
 	s.routes.HandleFunc("POST /key", s.redeem)
+	s.routes.HandleFunc("GET /download/{ticket}", s.deliver)
 	for pattern, serve := range s.api() {
 		s.routes.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			if !shows(r, s.key) {

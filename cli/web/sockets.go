@@ -10,7 +10,6 @@ import (
 	"github.com/coder/websocket"
 	"github.com/coder/websocket/wsjson"
 	"github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/pkg/stdcopy"
 
 	"ddocker/cli/access"
 )
@@ -116,19 +115,12 @@ func (s *screen) show(output func(io.Writer) (int64, error)) error {
 
 func (s *Server) logs(ctx context.Context, page *websocket.Conn, name string) error {
 	out := newScreen(ctx, page, nil)
-	is, err := s.Docker.ContainerInspect(out.ctx, name)
+	log, err := s.openLog(out.ctx, name, container.LogsOptions{Follow: true, Tail: logTail})
 	if err != nil {
 		return err
 	}
-	log, err := s.Docker.ContainerLogs(out.ctx, name, container.LogsOptions{ShowStdout: true, ShowStderr: true, Follow: true, Tail: logTail})
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	if is.Config != nil && is.Config.Tty {
-		return out.show(func(w io.Writer) (int64, error) { return io.Copy(w, log) })
-	}
-	return out.show(func(w io.Writer) (int64, error) { return stdcopy.StdCopy(w, w, log) })
+	defer log.close()
+	return out.show(log.write)
 }
 
 func (s *Server) terminal(ctx context.Context, page *websocket.Conn, name string) error {

@@ -1,7 +1,9 @@
 // play.js DIR LAB.SH MEMBER'S-ADDRESS ADMINISTRATOR'S-ADDRESS MEMBER'S-DDOCKER: goes through every page in the lab of web_test.go.
+// The variable PLAYS, a regular expression, chooses plays by name. Most plays need those before them.
 const assert = require('assert');
 const { execFileSync, execSync } = require('child_process');
 const axe = require('axe-core');
+const { readFileSync } = require('fs');
 const { chromium } = require('playwright-core');
 const [dir, script, memberAddress, adminAddress, memberCommand] = process.argv.slice(2);
 
@@ -12,6 +14,7 @@ const configure = settings => execFileSync(script, ['exec', '1', process.env.DDO
 const see = (page, selector, hasText) => page.locator(selector, { hasText }).first().waitFor();
 const click = (page, name) => page.getByRole('button', { name }).or(page.getByRole('link', { name })).click();
 const newsOf = page => page.getByRole('log', { name: 'Notices' });
+const unfold = page => newsOf(page).getByRole('button', { name: /^\d+ (more )?notices?/, expanded: false }).click();
 const complaints = [];
 
 // look saves a page light and dark, wide and narrow, and checks that it fits and can be read.
@@ -39,6 +42,14 @@ async function load(page, address) {
   page.off('requestfailed', note);
   if (dropped) await load(page);
 }
+
+// save returns the name and the path of the file that a button downloads.
+async function save(page, button) {
+  const [file] = await Promise.all([page.waitForEvent('download'), click(page, button)]);
+  return [file.suggestedFilename(), await file.path()];
+}
+
+const column = (page, n) => page.locator(`#results tbody td:nth-child(${n})`).allInnerTexts();
 
 async function tabTo(page, selector) {
   for (let i = 0; !await page.evaluate(s => document.activeElement.matches(s), selector); i++) {
@@ -306,6 +317,7 @@ const plays = {
     await see(alice, 'main', 'There is no job lr');
     await click(alice, 'Back to the overview');
     member('submit', '--name', 'once', '-l', 'ddocker.node=h2', 'busybox', 'sh', '-c', 'echo loss is NaN; exit 3');
+    await unfold(alice);
     await click(newsOf(alice), 'Show once');
     await see(alice, 'pre', 'loss is NaN');
     await alice.evaluate(() => { location.hash = '#/jobs'; });
@@ -349,7 +361,7 @@ const plays = {
     limit({ alice: { gpus: 0 } }); // nb makes way during the next play
   },
 
-  async 'notices stay text, and dismissed; an older agent has none'(alice) {
+  async 'notices fold, stay text, and stay dismissed; an older agent has none'(alice) {
     const news = newsOf(alice);
     const answer = async response => {
       await alice.route('**/api/ddocker/notices', route => route.fulfill(response));
@@ -357,11 +369,21 @@ const plays = {
     };
     const json = ['a', 'b', 'c', 'd'].map(ID => ({ ID, At: new Date(), Container: ID, Text: `<b>${ID}</b> has failed` }));
     await answer({ json });
+    await see(news, 'li', /<b>d<\/b> has failed.*4 notices/);
+    await alice.setViewportSize({ width: 360, height: 720 });
+    assert((await news.boundingBox()).height < 64, 'the notices take more than one line');
+    await look(alice, 'notices-folded');
+    await unfold(alice);
     await click(news, 'Dismiss the notice about d');
     await answer({ json });
+    await unfold(alice);
     await see(news, 'li', '<b>a</b> has failed');
-    assert.equal(await news.locator('li').count(), 3);
+    assert.equal(await news.locator('li:not(.fold)').count(), 3);
+    await look(alice, 'notices-open');
+    await click(news, 'Dismiss all');
+    assert.equal(await news.innerText(), '');
     await answer({ json: [{ ID: 'e', At: new Date(), Event: 'host-down', Host: 'h3', Text: 'nb, site, h2' }] });
+    await unfold(alice);
     await click(news, 'Show h3');
     await see(alice, 'h2', 'Host h3');
     assert.deepEqual(await alice.locator('tbody b').allInnerTexts(), ['h3']);
@@ -376,6 +398,7 @@ const plays = {
     await see(alice, '[data-name=nb]', /Preempted at .* for paper \(root\): over quota/);
     assert.equal(await alice.getByRole('button', { name: 'Keep' }).count(), 0);
     ddocker('rm', '-f', 'paper');
+    await unfold(alice);
     await click(newsOf(alice), 'Start nb');
     await see(alice, '[data-name=nb]', /running.*Over quota/);
     await see(alice, '.quota', /GPU quota: 3 of 0 used.*over quota/);
@@ -505,6 +528,108 @@ const plays = {
     await click(alice, 'Overview');
   },
 
+  async 'the form mounts a dataset of a colleague'(alice) {
+    ddocker('run', '--name', 'source', 'busybox', 'sh', '-c', 'mkdir /set; echo cat >/set/labels');
+    ddocker('dataset', 'create', 'pets', 'source:/set');
+    member('dataset', 'create', 'digits', '.');
+    await click(alice, 'New container');
+    await alice.getByLabel('Another size').check();
+    for (const [name, text] of Object.entries({ Image: 'busybox', Name: 'reader', Command: `sh -c 'trap exit TERM; sleep 999 & wait'` })) await alice.fill(`[name=${name}]`, text);
+    for (const [i, name] of ['digits', 'root/pets'].entries()) {
+      await click(alice, 'Add a dataset');
+      await alice.getByLabel(`Name of dataset ${i + 1}`).selectOption(name);
+      await alice.getByLabel(`Container path of dataset ${i + 1}`).fill('/in' + i);
+    }
+    await alice.getByLabel('Writable of dataset 2').check();
+    await alice.getByLabel('Version of dataset 2').fill('7');
+    await click(alice, 'Add a volume');
+    await see(alice, '#why', 'No such dataset: root/pets@7');
+    await alice.getByLabel('Version of dataset 2').fill('');
+    await alice.getByLabel('Name or host path of volume 1').fill('digits');
+    await alice.getByLabel('Container path of volume 1').fill('/mistake');
+    await see(alice, '#why', 'It would');
+    await look(alice, 'form-with-datasets');
+    await click(alice, 'Create');
+    await see(alice, '#notices', /WARNING.*digits/);
+    await click(alice, 'Close');
+    await see(alice, '[data-name=reader]', 'running');
+    assert.equal(ddocker('exec', 'reader', 'sh', '-c', 'echo dog >>/in1/labels; busybox cat /in1/labels'), 'cat\ndog\n');
+    await click(alice, 'Logs of reader');
+    await see(alice, '#details', /digits@1 → \/in0 \(read-only\)pets@1 → \/in1 \(writes are thrown away\)/);
+    assert.doesNotMatch(await alice.innerText('#details'), /[0-9a-f]{32}/);
+    await click(alice, 'Overview');
+    member('rm', '-f', 'reader');
+  },
+
+  async 'a sweep ends in a table, a plot, a record and downloads'(alice) {
+    member('submit', '--name', 'fit', '--each', 'lr=1e-4,1e-3,1e-2,1', '--data', 'digits:/data', '--output', 'model:/out', 'busybox', 'sh', '-c',
+      `mkdir /out; echo $0 >/out/lr; busybox seq 3000; case $0 in 1e-4) n=9;; 1e-3) n=0.123456789;; 1e-2) n=10;; 1) n=NaN;; esac; echo "{ \\"<i>loss\\": $n, \\"epochs\\": 3 }"`, '{lr}');
+    member('jobs', 'wait', 'fit');
+    let reads = 0;
+    const countReads = r => { reads += /api\/(results|records)\/fit\?member=&/.test(r.url()); };
+    alice.on('request', countReads);
+    await click(alice, 'Open fit');
+    await click(alice, 'Sort by <i>loss');
+    assert.deepEqual(await column(alice, 3), ['0.12346', '9', '10', 'NaN']);
+    await click(alice, 'Sort by <i>loss');
+    assert.deepEqual(await column(alice, 2), ['1e-2', '1e-4', '1e-3', '1']);
+    await see(alice, '#plot', /lr \(log scale\)Lowest: fit-2.*1 member without a finite <i>loss/);
+    await see(alice, '#record', /model@1 ready.*busybox.*sh -c .* ….*lr = 1e-4, 1e-3, 1e-2, 1.*digits@1/);
+    await look(alice, 'results');
+
+    const [name, archive] = await save(alice, 'Download the output');
+    assert.equal(name, 'model@1.tar');
+    assert.equal(execFileSync('tar', ['xOf', archive, '--wildcards', '*fit-2/lr']).toString(), '1e-3\n');
+    alice.off('request', countReads);
+    assert.equal(reads, 2);
+
+    await alice.locator('#plot svg').getByRole('link', { name: 'fit-2: <i>loss 0.123456789 at lr=1e-3' }).click();
+    await see(alice, '#record', /model@1.*' 1e-3.*lr = 1e-3.*digits@1Hosth\d/);
+    await see(alice, '#details', 'digits@1 → /data');
+    const [logName, log] = await save(alice, 'Download the whole log');
+    assert.equal(logName, 'fit-2.log');
+    assert.match(readFileSync(log, 'utf8'), /^1\n2\n[\d\n]*\n3000\n\{.*\}\n$/);
+    await look(alice, 'member');
+    await click(alice, 'All members of fit');
+  },
+
+  async 'the results of 500 members can be read; an older agent has none'(alice) {
+    const named = (...pairs) => pairs.map(([Name, value]) => ({ Name, Value: String(value) }));
+    const Rows = Array.from({ length: 500 }, (_, i) => ({ Name: `fit-${i + 1}`, State: i % 50 ? 'done' : 'stopped',
+      Values: named(['seed', i + 1], ['net', `a-family-of-networks/${i % 25}b`], ['decay', [0, 1e-5, 1e-4, 1e-2][i % 4]]),
+      ...i === 7 ? { IsUnread: true } : { Metrics: named(['loss', i === 3 ? '-Infinity' : 1 + i % 25 / 10 + Math.sin(i) / 3], ['epochs', 3]) } }));
+    await alice.route('**/api/results/*', route => route.fulfill({ json: { Rows } }));
+    await load(alice);
+    await see(alice, '#results', 'The results of 1 member are missing');
+    assert.equal(await alice.locator('#plot circle').count(), 498);
+    const ticks = () => alice.locator('#plot .below').allTextContents();
+    assert.deepEqual(await ticks(), ['0', '100', '200', '300', '400', '500']);
+    await alice.getByLabel('Swept value').selectOption('decay');
+    assert.deepEqual(await ticks(), ['0', '0.00001', '0.0001', '0.01']);
+    await alice.getByLabel('Swept value').selectOption('net');
+    assert.equal((await ticks()).length, 13);
+    await look(alice, 'many-results');
+    await alice.getByLabel('Number to plot').selectOption('epochs');
+    await see(alice, '#plot .foot', 'Lowest: fit-1 (3)');
+    await click(alice, 'Show all 500 rows');
+    await click(alice, 'Sort by loss');
+    const order = await column(alice, 1);
+    assert.deepEqual([order.length, order[0], order.at(-1)], [500, 'fit-4', 'fit-8']);
+
+    await alice.route('**/api/results/*', route => route.fulfill({ json: { IsAgentOld: true, Rows: Rows.map(({ Name, State, Values }) => ({ Name, State, Values })) } }));
+    await alice.route('**/api/ddocker/datasets', route => route.fulfill({ status: 502, json: { message: 'the agent is an older ddocker' } }));
+    await load(alice);
+    await see(alice, '#results', 'older ddocker');
+    await see(alice, '#record', 'model@1');
+    assert.equal(await alice.locator('#plot').count(), 0);
+    await click(alice, 'New container');
+    await see(alice, 'form', 'Add a volume');
+    assert.doesNotMatch(await alice.innerText('main'), /Add a dataset|older ddocker/);
+    await alice.unrouteAll();
+    await click(alice, 'Overview');
+    member('jobs', 'rm', 'fit');
+  },
+
   async 'hosts, raft and checks'(alice, open) {
     const carol = await open(adminAddress);
     member('run', '-d', '--name', 'orphan', '-l', 'ddocker.node=h3', 'busybox', 'sleep', '999');
@@ -570,7 +695,7 @@ const plays = {
   }
   try {
     const alice = await open(memberAddress);
-    for (const [name, play] of Object.entries(plays)) {
+    for (const [name, play] of Object.entries(plays).filter(([name]) => name.match(process.env.PLAYS ?? ''))) {
       console.log(name);
       await play(alice, open);
     }

@@ -123,8 +123,8 @@ func webConfig(a *command.App) (web.Config, error) {
 			return http.StatusBadGateway
 		},
 		Kind: apiclient.RefusalKind,
-		Plan: cluster.Plan,
-		Why:  func(ctx context.Context, f web.Form) (any, error) { return whyByForm(ctx, a, *cluster, f) },
+		Plan: cluster.Plan, Records: cluster.Records,
+		Why: func(ctx context.Context, f web.Form) (any, error) { return whyByForm(ctx, a, *cluster, f) },
 		Move: func(ctx context.Context, name string, f web.MoveForm) (protocol.MovePlan, error) {
 			r, err := readMoveForm(f)
 			if err != nil {

@@ -33,11 +33,11 @@ func formOptions(f web.Form) (*container.CreateOptions, error) {
 	o := &container.CreateOptions{Image: f.Image, Ports: cmp.Or(f.Ports, "0"), Name: f.Name, Sized: f.CPUs+f.Memory+f.GPUs != ""}
 	o.ServiceType, o.Patience = f.Type, container.Patience{Wait: f.Wait, Detach: true, Time: f.Time}
 	h := &containertypes.HostConfig{}
-	o.Request.Config, o.Request.HostConfig = &containertypes.Config{Tty: true, OpenStdin: true}, h
+	o.Request.Config, o.Request.HostConfig = &containertypes.Config{Tty: true, OpenStdin: true, Labels: map[string]string{}}, h
 	if f.Host != "" {
 		o.Hosts = []string{f.Host}
 	}
-	if err := errors.Join(addVolumes(&o.Request, f.Volumes), addVariables(o.Request.Config, f.Variables, f.Secrets)); err != nil {
+	if err := errors.Join(addVolumes(&o.Request, f.Volumes), addDatasets(o.Request.Config, f.Datasets), addVariables(o.Request.Config, f.Variables, f.Secrets)); err != nil {
 		return nil, err
 	}
 	if _, err := console.NumberBelow(protocol.MaxPorts+1, 0)(o.Ports); err != nil {
@@ -91,6 +91,33 @@ func addVolumes(request *client.ContainerCreateOptions, volumes []web.Volume) er
 	return nil
 }
 
+// addDatasets does what a --data does for each dataset.
+func addDatasets(config *containertypes.Config, datasets []web.Dataset) error {
+	var entries []string
+	for i, d := range datasets {
+		if d.Name == "" {
+			return fmt.Errorf("the %s dataset has no name: choose a dataset, or remove its row", console.Ordinal(i+1))
+		}
+		name := d.Name
+		if d.Version != "" {
+			name += "@" + d.Version
+		}
+		ref, err := protocol.ParseDatasetRef(name)
+		if err != nil {
+			return err
+		}
+		if !path.IsAbs(d.Target) || strings.ContainsAny(d.Target, ",:\n") { // these separate the parts of the label
+			return fmt.Errorf(`dataset %s needs an absolute path in the container without "," or ":", such as /data`, ref)
+		}
+		entries = append(entries, protocol.DataRequest{Ref: ref, Target: d.Target, Scratch: d.Scratch}.String())
+	}
+
+	if len(entries) > 0 {
+		config.Labels[protocol.LabelData] = strings.Join(entries, ",")
+	}
+	return nil
+}
+
 // addVariables does what -e and --secret do. Of two values for one name the last counts, and a secret's comes last.
 // An error repeats no part of a secret, whose value may have been typed as its name.
 func addVariables(config *containertypes.Config, variables, secrets []web.Variable) error {
@@ -117,7 +144,7 @@ func addVariables(config *containertypes.Config, variables, secrets []web.Variab
 		config.Env = append(config.Env, name+"="+values[name])
 	}
 	if slices.Sort(names); len(names) > 0 {
-		config.Labels = map[string]string{protocol.LabelSecrets: strings.Join(slices.Compact(names), ",")}
+		config.Labels[protocol.LabelSecrets] = strings.Join(slices.Compact(names), ",")
 	}
 	return nil
 }

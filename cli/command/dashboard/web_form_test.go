@@ -48,6 +48,21 @@ func TestTheFormTakesAHostVolumesVariablesAndSecrets(t *testing.T) {
 	}
 }
 
+func TestTheFormMountsDatasets(t *testing.T) {
+	g, err := sendForm(t, web.Form{
+		Datasets: []web.Dataset{{Name: "mnist", Target: "/data"}, {Name: "bob/pets", Version: "2", Target: "/pets", Scratch: true}},
+		Secrets:  []web.Variable{{Name: "T", Value: "hf_value"}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var body container.CreateRequest
+	g.Body(t, "POST /containers/create", &body)
+	if body.Labels["ddocker.data"] != "mnist:/data,bob/pets@2:/pets:scratch" || body.Labels["ddocker.secrets"] != "T" {
+		t.Errorf("it has %v", body.Labels)
+	}
+}
+
 func TestTheFormTakesNothingFromThisMachineAndRepeatsNoSecret(t *testing.T) {
 	for words, f := range map[string]web.Form{
 		"1st secret has no value":   {Secrets: []web.Variable{{Name: "A"}}},
@@ -59,6 +74,10 @@ func TestTheFormTakesNothingFromThisMachineAndRepeatsNoSecret(t *testing.T) {
 		"cannot mount ~/.ssh:":      {Volumes: []web.Volume{{Source: "~/.ssh", Target: "/w"}}},
 		"files of a laptop":         {Volumes: []web.Volume{{Source: `C:\data`, Target: "/w"}}},
 		"needs an absolute path":    {Volumes: []web.Volume{{Source: "work:/w"}}},
+		"1st dataset has no name":   {Datasets: []web.Dataset{{Target: "/d"}}},
+		"invalid version":           {Datasets: []web.Dataset{{Name: "a", Version: "new", Target: "/d"}}},
+		"dataset a needs an":        {Datasets: []web.Dataset{{Name: "a"}}},
+		`without "," or ":"`:        {Datasets: []web.Dataset{{Name: "a", Target: "/d,b:/e"}}},
 		"read-only volume at /w":    {Volumes: []web.Volume{{Target: "/w", ReadOnly: true}}},
 	} {
 		g, err := sendForm(t, f)

@@ -33,6 +33,11 @@ export async function ask(method, path, options) {
   return text && JSON.parse(text);
 }
 
+// download has the browser save a file. The address that it gets for the key works once.
+export async function download(path) {
+  Object.assign(document.createElement('a'), { href: await ask('POST', '/download' + path), download: '' }).click();
+}
+
 // steps yields the lines of a long answer as they come.
 export async function* steps(path, body) {
   const reader = (await send('POST', '/api' + path, { body })).body.pipeThrough(new TextDecoderStream()).getReader();

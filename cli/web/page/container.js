@@ -3,7 +3,8 @@ import { containerRow } from './actions.js';
 import { details } from './details.js';
 import { h } from './dom.js';
 import { showLog } from './log.js';
-import { clock, empty, problem, section, sentence, since } from './parts.js';
+import { clock, downloadButton, empty, problem, section, sentence, since } from './parts.js';
+import { askRecords, recordSection } from './record.js';
 import { recent, redraw, state, watch } from './state.js';
 import { showTerminal } from './terminal.js';
 import { explanation } from './why.js';
@@ -19,11 +20,11 @@ export function containerPage(address = 'without a name', tab) {
 // showContainer returns the page of the container that find returns.
 export function showContainer(name, tab, find) {
   const [title, show, theEnd] = tab === 'terminal' ? ['Terminal', showTerminal, 'the shell has ended'] : ['Logs', showLog, 'the log ends here'];
-  let screen, ended, ran;
+  let screen, ended, ran, shownID;
 
   function connect(c) {
     screen?.close();
-    ended = '';
+    [ended, shownID] = ['', c.ID];
     screen = show(c.ID, error => {
       ended = error || theEnd;
       redraw();
@@ -38,14 +39,16 @@ export function showContainer(name, tab, find) {
       return section('why', c.State === 'lost' ? 'What happened' : 'Why it is queued', null, problem(error), value && h('div.panel', explanation(value)));
     }
     const runs = c.State === 'running';
-    if (!screen || ended && runs && !ran) connect(c);
+    const hasStarted = runs && !ran, isNewRun = c.member && c.ID !== shownID; // a submit has taken the job's name
+    if (!screen || ended && (hasStarted || isNewRun)) connect(c);
     ran = runs;
     const again = () => {
       connect(c);
       redraw();
     };
     return section('screen', title,
-      h('span.soft', { role: 'status' }, ended ? [sentence(ended), ' ', runs && h('button', { onclick: again }, 'Connect again')] : screen.hint),
+      [h('span.soft.grow.aside', { role: 'status' }, ended ? [sentence(ended), ' ', runs && h('button', { onclick: again }, 'Connect again')] : screen.hint),
+        tab !== 'terminal' && downloadButton('Download the whole log', '/log/' + c.ID)],
       h('div', { own: screen.element }));
   }
 
@@ -71,12 +74,18 @@ export function showContainer(name, tab, find) {
     ];
   }
 
+  function side(c) {
+    const records = c.member && askRecords(c.job, c.member);
+    return h('div.side', records && recordSection(c.job, records), c.State !== 'lost' && details(c, records?.value?.Records?.[0]));
+  }
+
   function view() {
     const c = find();
     if (!c) return empty(state.now.Admin ? `There is no container ${name}. ` : `You have no container ${name}. `, h('a', { href: '#/' }, 'Back to the overview.'));
     watch(c.host.Name);
+    const isAlone = tab === 'terminal' || c.State === 'lost' && !c.member;
     return [h('ul.rows.panel', containerRow(c)), spans(c), backup(c), failover(c),
-      c.ID && (tab === 'terminal' || c.State === 'lost' ? body(c) : h('div.pair.reversed', { key: 'pair' }, body(c), h('div.side', details(c))))];
+      c.ID && (isAlone ? body(c) : h('div.pair.reversed', { key: 'pair' }, body(c), side(c)))];
   }
 
   return { title: name, view, leave: () => screen?.close() };

@@ -2,9 +2,9 @@
 import { ask, steps } from './api.js';
 import { h } from './dom.js';
 import { fieldsOf, rowsOf } from './fields.js';
-import { count, empty, facts, gib, hostState, isOpen, problem, section, sum } from './parts.js';
+import { count, empty, facts, gib, hostState, isOpen, problem, section, sentence, size, sum } from './parts.js';
 import { quota } from './quota.js';
-import { recent, redraw, state, tell } from './state.js';
+import { byName, recent, redraw, state, tell } from './state.js';
 import { listModels } from './tile.js';
 import { explanation } from './why.js';
 
@@ -13,10 +13,12 @@ export function createPage() {
   const { oninput, field, select, gpuFields, chosenGPUs } = fieldsOf(form);
   const volumes = rowsOf('volume', [{ key: 'Source', title: 'Name or host path' },
     { key: 'Target', title: 'Container path' }, { key: 'ReadOnly', title: 'Read-only', type: 'checkbox' }]);
+  const datasets = rowsOf('dataset', [{ key: 'Name', title: 'Name', options: listDatasets }, { key: 'Version', title: 'Version', placeholder: 'Newest version', inputmode: 'numeric' },
+    { key: 'Target', title: 'Container path' }, { key: 'Scratch', title: 'Writable', type: 'checkbox' }]);
   const variables = rowsOf('variable', [{ key: 'Name', title: 'Name' }, { key: 'Value', title: 'Value', verbatim: true }]);
   // The style hides the value. Browsers would offer to save that of a password field.
   const secrets = rowsOf('secret', [{ key: 'Name', title: 'Name' }, { key: 'Value', title: 'Value', verbatim: true, class: 'secret' }]);
-  let finished = {}; // the volumes and variables, without one that is half typed
+  let finished = {}; // the datasets, volumes and variables, without one that is half typed
   let why = {}, asked = '', typing, progress = '', failure = '', left = false;
 
   // wants returns the part of a web.Form that decides where the container can run.
@@ -26,7 +28,7 @@ export function createPage() {
   }
 
   function finish() {
-    finished = { Volumes: volumes.values().filter(v => v.Target), Variables: variables.values() };
+    finished = { Datasets: datasets.values().filter(d => d.Name && d.Target), Volumes: volumes.values().filter(v => v.Target), Variables: variables.values() };
     setTimeout(redraw); // the event may come from a drawing that removes the field
   }
 
@@ -48,10 +50,10 @@ export function createPage() {
   async function create() {
     const { Image, Name, Command, Wait } = form;
     const warnings = [];
-    const lists = { Volumes: volumes.values(), Variables: variables.values(), Secrets: secrets.values() };
+    const lists = { Datasets: datasets.values(), Volumes: volumes.values(), Variables: variables.values(), Secrets: secrets.values() };
     for await (const step of steps('/create', { ...wants(), ...lists, Image, Name, Command, Wait })) {
       if (step.Error) throw new Error(step.Error);
-      if (step.Done) return warnings.join(' ');
+      if (step.Done) return warnings.map(sentence).join(' ');
       if (step.Warning) warnings.push(step.News.trim());
       progress = step.News.trim() || progress;
       redraw();
@@ -99,7 +101,9 @@ export function createPage() {
         h('div.fields', select('Host', 'Host', [['', 'Any host'], ...state.now.Hosts.map(host => [host.Name, host.Name + (isOpen(host) ? '' : ` (${hostState(host)})`)])]),
           field('Time needed (optional)', 'Time', { placeholder: 'such as 8h or 3d' })),
         h('div.stack', { onchange: finish, onclick: finish },
-          volumes.view('Volumes', 'Files in a volume outlast the container. Give a name such as work, which is created if needed, or a path on the hosts such as /datasets.'),
+          askDatasets() && datasets.view('Datasets', 'A dataset is read-only. Tick Writable for programs that write beside their data: ' +
+            'the container gets a layer for its changes, which is thrown away when it stops.'),
+          volumes.view('Volumes', 'Files in a volume outlast the container. Give a name such as work, which is created if needed, or a path on the hosts such as /shared.'),
           variables.view('Variables', 'Environment variables of the container.')),
         secrets.view('Secrets', 'Variables such as HF_TOKEN, whose values are kept out of images. This page does not store the values or show them again.'),
         h('div', field('Number of ports', 'Ports', { type: 'number', min: 0, max: 1000, required: true, 'aria-describedby': 'ports' }),
@@ -112,6 +116,17 @@ export function createPage() {
   }
 
   return { title: 'New container', view, leave: () => { left = true; } };
+}
+
+// askDatasets returns the versions that the user may read. An older agent has none.
+const askDatasets = () => recent('/ddocker/datasets', 30).value;
+
+// listDatasets offers each dataset that has files, the user's own first.
+function listDatasets() {
+  const isOwn = d => !d.owner || d.owner === state.now.User;
+  const versions = askDatasets().filter(d => d.digest).sort((a, b) => isOwn(b) - isOwn(a) || byName(a.owner, b.owner) || byName(a.name, b.name) || a.version - b.version);
+  const newest = new Map(versions.map(d => [isOwn(d) ? d.name : `${d.owner}/${d.name}`, d]));
+  return [['', newest.size ? 'Choose a dataset' : 'None yet: see "ddocker dataset create"'], ...[...newest].map(([name, d]) => [name, `${name} (version ${d.version}, ${size(d.bytes)})`])];
 }
 
 function describeType({ Cores, Memory, GPUs, Share }) {

@@ -1,12 +1,11 @@
 // What a container runs and mounts, its size, and the ways into it.
 import { h } from './dom.js';
-import { count, facts, gib, model, problem, section, sum, shareUse } from './parts.js';
+import { count, entry, facts, gib, model, problem, section, sum, shareUse } from './parts.js';
 import { listPublished } from './services.js';
 import { recent, redraw, state, tell } from './state.js';
 import { findShare } from './tile.js';
 
-const quote = word => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
-const entry = (title, ...body) => h('div', h('dt', title), h('dd', body));
+export const quote = word => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 
 let copied = ''; // the line whose button says so
 
@@ -21,7 +20,7 @@ async function copy(line) {
   setTimeout(() => { copied = copied === line ? '' : copied; }, 2000);
 }
 
-const copyable = line => h('p.line', h('code', line), h('button', { onclick: () => copy(line), 'aria-label': 'Copy ' + line }, copied === line ? 'Copied' : 'Copy'));
+export const copyable = line => h('p.line', h('code', line), h('button', { onclick: () => copy(line), 'aria-label': 'Copy ' + line }, copied === line ? 'Copied' : 'Copy'));
 
 function describeCores({ NanoCPUs, CpusetCpus }) {
   const pinned = CpusetCpus ? sum(CpusetCpus.split(',').map(range => range.split('-')), ([first, last = first]) => last - first + 1) : 0;
@@ -31,15 +30,17 @@ function describeCores({ NanoCPUs, CpusetCpus }) {
 
 const describeMemory = bytes => (!bytes ? 'no limit on memory' : bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MiB of memory` : `${gib(bytes)} GiB of memory`);
 const describeMount = m => `${m.Name || m.Source || m.Type} → ${m.Destination}${m.RW ? '' : ' (read-only)'}`;
+const describeDataset = d => `${d.Dataset} → ${d.Target} (${d.Scratch ? 'writes are thrown away' : 'read-only'})`;
 
-function setup(c, is) {
+function setup(c, is, record) {
   const gpus = (c.host.Cards ?? []).filter(card => card.Container === c.Name || findShare(card, c.Name))
     .map(card => `GPU ${card.Index} (${model(card)})` + (findShare(card, c.Name) ? `, share: ${shareUse(findShare(card, c.Name))}` : ''));
   const mounts = (is.Mounts ?? []).toSorted((a, b) => a.Destination.localeCompare(b.Destination));
   return section('details', 'Details', null, h('dl.panel',
-    entry('Command', copyable(is.Command.map(quote).join(' '))),
+    !record?.Command && entry('Command', copyable(is.Command.map(quote).join(' '))),
     entry('Resources', facts(describeCores(is), describeMemory(is.Memory)), gpus.map(gpu => h('p', gpu))),
-    entry('Mounts', mounts.length ? mounts.map(m => h('p', describeMount(m))) : 'None: all files are lost when the container is removed.')));
+    is.Datasets && entry('Datasets', is.Datasets.map(d => h('p', describeDataset(d)))),
+    entry('Mounts', mounts.length ? mounts.map(m => h('p', describeMount(m))) : `No ${is.Datasets ? 'others' : 'mounts'}: the container's files are lost when it is removed.`)));
 }
 
 function connect(c, is) {
@@ -54,8 +55,9 @@ function connect(c, is) {
     published.length > 8 && entry('More ports', copyable('ddocker port ' + c.Name))));
 }
 
-export function details(c) {
+// details leaves out the command if the page shows it in a member's record.
+export function details(c, record) {
   const { value: is, error } = recent('/details/' + c.ID, 30, c.State);
   if (!is) return problem(error);
-  return [setup(c, is), c.State === 'running' && c.Owner === state.now.User && connect(c, is)];
+  return [setup(c, is, record), c.State === 'running' && c.Owner === state.now.User && connect(c, is)];
 }

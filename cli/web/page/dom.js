@@ -12,14 +12,13 @@ export function h(selector, ...children) {
 }
 
 const shown = new WeakMap(); // the description of each node
-const drawings = new Set(['svg', 'path']);
 
 export function patch(parent, children) {
   const old = new Map([...parent.childNodes].map(node => [shown.get(node)?.key, node]));
   const nodes = [children].flat(Infinity).flatMap((view, i) => {
     if (!view && view !== 0) return [];
     const key = `${view.tag} ${view.props?.key ?? i}`;
-    const node = view.props?.own ?? old.get(key) ?? create(view);
+    const node = view.props?.own ?? old.get(key) ?? create(view, parent);
     old.delete(key);
     const was = shown.get(node)?.view;
     if (was !== view && !view.props?.own) update(node, view, was?.props ?? {});
@@ -37,9 +36,9 @@ export function patch(parent, children) {
   if (focused !== document.activeElement) focused?.focus({ preventScroll: true }); // it was moved
 }
 
-function create({ tag }) {
+function create({ tag }, parent) {
   if (!tag) return new Text();
-  return drawings.has(tag) ? document.createElementNS('http://www.w3.org/2000/svg', tag) : document.createElement(tag);
+  return tag === 'svg' || parent instanceof SVGElement ? document.createElementNS('http://www.w3.org/2000/svg', tag) : document.createElement(tag);
 }
 
 function update(node, view, was) {

@@ -39,7 +39,8 @@ export function fieldsOf(form) {
 }
 
 // rowsOf returns a list of fields to which the user adds rows. A column has the key of its value in a row, a title,
-// and attributes. The values never become attributes, because some are secrets.
+// and attributes. One with options, a function that returns [value, text] for each, is a choice.
+// The values never become attributes, because some are secrets.
 export function rowsOf(thing, columns) {
   const rows = new Map(); // by a key that outlasts the removal of other rows
   let lastKey = 0;
@@ -47,7 +48,7 @@ export function rowsOf(thing, columns) {
   function add({ target }) {
     rows.set(++lastKey, {});
     redraw();
-    target.closest('fieldset').querySelector('.entry:last-of-type input').focus();
+    target.closest('fieldset').querySelector('.entry:last-of-type :is(input, select)').focus();
   }
 
   function remove(key, button) {
@@ -56,10 +57,12 @@ export function rowsOf(thing, columns) {
     redraw();
   }
 
-  function input(row, place, { key, title, verbatim, ...props }) {
+  function input(row, place, { key, title, verbatim, options, ...props }) {
     const ticks = props.type === 'checkbox';
     const oninput = ({ target }) => { row[key] = ticks ? target.checked : verbatim ? target.value : target.value.trim(); };
-    const element = h('input', { 'aria-label': `${title} of ${thing} ${place}`, placeholder: !ticks && title, oninput, ...plainText, ...props });
+    const label = `${title} of ${thing} ${place}`;
+    if (options) return h('select', { 'aria-label': label, oninput }, options().map(([value, text]) => h('option', { key: value, value }, text)));
+    const element = h('input', { 'aria-label': label, placeholder: !ticks && title, oninput, ...plainText, ...props });
     return ticks ? h('label', element, ' ', title) : element;
   }
 

@@ -11,6 +11,7 @@ const blocked = job => job.BlockedMembers ?? 0;
 const shares = job => Object.entries({ done: job.Done, failed: job.Failed, stopped: job.Stopped, running: job.Runs, waiting: job.Waits - blocked(job), blocked: blocked(job) })
   .filter(([, n]) => n > 0);
 
+export const nameMemberState = member => words[member.State];
 export const hasEnded = job => job.Waits + job.Runs === 0;
 
 // progress shows how many members are in each state. The bar only repeats the words.
@@ -41,6 +42,17 @@ export function jobRow(job, { opens = true } = {}) {
 // askMembers returns {value, error} with the job's members. They are asked for only while a page shows them.
 export const askMembers = name => recent('/ddocker/jobs/' + name, 5, state.jobs.get(name) ?? state.now.OlderJobs);
 
+// askSeldom is recent() for a question to all hosts of a job, or of one member of it. After the end it asks once, and again
+// only while isPartial(answer). The address has the job's time, because a new run can take over its name.
+export function askSeldom(path, job, { member, isPartial }) {
+  const address = `${path}/${job.Name}?` + new URLSearchParams({ member: member?.Name ?? '', created: job.Created });
+  const isOver = member ? !['waits', 'runs'].includes(member.State) : hasEnded(job);
+  const version = member ? [member.State, member.Started, member.Ended].join() : isOver && [job.Ended, shares(job)].join();
+  const { value } = recent(address, Infinity, version);
+  const seconds = Math.max(10, sum(shares(job), ([, n]) => n) / 8);
+  return recent(address, !isOver || value && isPartial(value) ? seconds : Infinity, version);
+}
+
 // mayExist reports whether a job is known, or may be among the older ones.
 export const mayExist = name => state.jobs.has(name) || state.now.OlderJobs > 0;
 
@@ -58,7 +70,7 @@ export function asContainer(job, member) {
   const time = member.State !== 'waits' && (member.Ended ? 'ended ' + clock(member.Ended) : member.Started && 'for ' + since(member.Started));
   const { LastLine, PeakMemory, PeakGPUMemory } = askDetails(job, member);
   return {
-    Type: '', ...placed, Name: member.Name, ID: member.ID, Owner: job.User, Job: job.Name, host, member,
+    Type: '', ...placed, Name: member.Name, ID: member.ID, Owner: job.User, Job: job.Name, host, job, member,
     State: ['starting', 'paused', 'unknown'].includes(placed?.State) ? placed.State : words[member.State],
     Status: facts(time, member.Retried && 'retried ' + count(member.Retried, 'time'), !hasTrouble && member.Why,
       PeakMemory && 'peak memory ' + size(PeakMemory), PeakGPUMemory && 'peak GPU memory ' + size(PeakGPUMemory)),

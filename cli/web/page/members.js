@@ -1,16 +1,24 @@
-// The page of a job: its members, or one of them.
+// The page of a job: its results, record and members, or one member.
 import { containerRow } from './actions.js';
 import { showContainer } from './container.js';
 import { h } from './dom.js';
 import { asContainer, askMembers, findMember, jobRow, mayExist } from './jobs.js';
 import { empty, facts, folder, nameState, problem, section } from './parts.js';
+import { askRecords, recordSection } from './record.js';
+import { showResults } from './results.js';
 import { manages, redraw, state } from './state.js';
 
 const shortList = 50; // rows before "Show all"
 
 export function jobPage(name = 'without a name', memberName, tab) {
-  const fold = folder(shortList);
+  const fold = folder(shortList), results = showResults(name);
   let filter = '', shown;
+
+  // outcome is for those who may read the members' logs. The ranks of a job on several hosts are not compared.
+  function outcome(job) {
+    const { table, plot } = job.Nodes ? {} : results(job);
+    return [table, h('div', { key: 'outcome', class: plot && 'pair reversed' }, plot, recordSection(job, askRecords(job)))];
+  }
 
   function list(job, members) {
     const oninput = event => {
@@ -20,11 +28,8 @@ export function jobPage(name = 'without a name', memberName, tab) {
     const matches = c => filter.split(' ').every(word => facts(c.Name, nameState(c.State), c.member.Values, c.member.Host, c.member.Why, c.LastLine).toLowerCase().includes(word));
     const rows = members.map(member => asContainer(job, member)).filter(matches);
     const notable = new Set(rows.filter(c => ['runs', 'failed'].includes(c.member.State)).slice(0, shortList));
-    return [
-      h('ul.rows.panel', jobRow(job, { opens: false })),
-      section('members', 'Members', h('input', { type: 'search', placeholder: 'Filter: failed, lr=0.1…', 'aria-label': 'Filter', oninput }),
-        rows.length ? fold(rows, c => containerRow(c, { ports: false }), c => notable.has(c)) : empty('Nothing matches.')),
-    ];
+    return section('members', 'Members', h('input', { type: 'search', placeholder: 'Filter: failed, lr=0.1…', 'aria-label': 'Filter', oninput }),
+      rows.length ? fold(rows, c => containerRow(c, { ports: false }), c => notable.has(c)) : empty('Nothing matches.'));
   }
 
   function view() {
@@ -35,7 +40,7 @@ export function jobPage(name = 'without a name', memberName, tab) {
     const job = state.jobs.get(name) ?? value;
     const isSweep = value.Members[0].Index > 0; // or it runs on several hosts
     const one = manages(job.User) && (memberName ?? (!isSweep && value.Members[0].Name));
-    if (!one) return [problem(error), list(job, value.Members)];
+    if (!one) return [problem(error), h('ul.rows.panel', jobRow(job, { opens: false })), manages(job.User) && outcome(value), list(job, value.Members)];
     shown ??= showContainer(one, tab, () => findMember(name, one));
     return [problem(error), isSweep && h('p', h('a', { href: '#/job/' + name }, 'All members of ' + name)), shown.view()];
   }

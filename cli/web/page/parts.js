@@ -1,6 +1,7 @@
 // Words and small elements that several pages use.
+import { download } from './api.js';
 import { h } from './dom.js';
-import { redraw, state } from './state.js';
+import { redraw, state, tell } from './state.js';
 
 export const count = (n, thing) => `${n} ${thing}${n === 1 ? '' : 's'}`;
 export const rounded = n => +n.toFixed(n < 10 ? 1 : 0);
@@ -45,7 +46,7 @@ export function hue(user = '') {
 export const person = user => h('span.person', { vars: { hue: hue(user) } }, user === state.now.User ? 'you' : user);
 
 const moods = { running: 'good', alive: 'good', done: 'good', failed: 'bad', blocked: 'bad', waiting: 'wait', starting: 'wait', moving: 'wait', drained: 'wait', paused: 'wait', restarting: 'wait', down: 'bad', unready: 'bad', dead: 'bad', lost: 'bad',
-  moved: 'good', moves: 'wait', retried: 'wait', stays: 'bad', 'disk full': 'bad' };
+  moved: 'good', moves: 'wait', retried: 'wait', stays: 'bad', 'disk full': 'bad', ready: 'good', pending: 'wait', collecting: 'wait' };
 const stateWords = { waiting: 'queued', runs: 'running', moves: 'moving', retried: 'to be retried', stays: 'cannot move' };
 export const nameState = value => stateWords[value] ?? value;
 export const badge = value => h('span.badge', { class: moods[value] }, nameState(value));
@@ -64,6 +65,8 @@ export const section = (id, title, aside, ...body) =>
   h('section', { id, key: id, 'aria-label': title }, h('div.heading', h('h2', title), aside), body);
 export const empty = (...text) => h('p.empty', text);
 export const problem = text => text && h('p.problem', sentence(text));
+export const entry = (title, ...body) => h('div', h('dt', title), h('dd', body));
+export const downloadButton = (text, path) => h('button', { onclick: () => download(path).catch(error => tell(error.message)) }, text);
 export const bar = (part, whole) => h('span.bar', { vars: { part: whole > 0 ? part / whole : 0 } });
 
 // folder returns a function that shows the first rows of a list, those for which always is true, and a button
@@ -79,6 +82,6 @@ export function folder(most) {
 }
 
 // table is a list of labelled lines on a narrow screen. A row is its key, then its cells.
-export const table = (titles, rows) => h('table',
+export const table = (titles, rows) => h('table.labelled',
   h('thead', h('tr', titles.map(title => h('th', { scope: 'col' }, title)))),
   h('tbody', rows.map(([key, ...cells]) => h('tr', { key }, cells.map((cell, i) => h('td', { 'data-title': titles[i] }, cell && h('div', cell)))))));

@@ -51,7 +51,7 @@ function troubled(why) {
   redraw();
 }
 
-const byName = new Intl.Collator('en', { numeric: true }).compare;
+export const byName = new Intl.Collator('en', { numeric: true }).compare;
 
 function merge(next) {
   if (next.Partial) {

@@ -1,0 +1,123 @@
+package web
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"testing/synctest"
+	"time"
+
+	"github.com/docker/docker/client"
+	"github.com/docker/docker/pkg/stdcopy"
+)
+
+// offered asks for a download as the page does, and returns its address.
+func offered(t *testing.T, s *Server, path string) (address string) {
+	t.Helper()
+	w := ask(s, "POST", here+"/api/download/"+path, s.key, here, "")
+	if err := json.Unmarshal(w.Body.Bytes(), &address); err != nil || strings.Contains(address, s.key) {
+		t.Fatalf("%s: got %d %s", path, w.Code, w.Body)
+	}
+	return here + address
+}
+
+func TestTheAddressOfADownloadServesOneFileOnce(t *testing.T) {
+	s := echoServer(t)
+	address := offered(t, s, "dataset/"+url.PathEscape("bob/model@3"))
+	if w := ask(s, "GET", address, "", "http://127.0.0.1:8888", ""); w.Code != http.StatusForbidden {
+		t.Errorf("another page gets %d", w.Code)
+	}
+	if w := ask(s, "GET", here+"/api/ddocker/now", address[strings.LastIndex(address, "/")+1:], "", ""); w.Code != http.StatusUnauthorized {
+		t.Errorf("its ticket works as the key: %d", w.Code)
+	}
+
+	w := ask(s, "GET", address, "", "", "")
+	if w.Body.String() != "GET /ddocker/datasets/bob/model@3/archive?" || w.Header().Get("Content-Disposition") != `attachment; filename="model@3.tar"` {
+		t.Errorf("got %v %s", w.Header(), w.Body)
+	}
+	if w := ask(s, "GET", address, "", "", ""); w.Code != http.StatusNotFound {
+		t.Errorf("the second use gets %d", w.Code)
+	}
+}
+
+func TestARefusedDownloadGetsNoAddress(t *testing.T) {
+	s := echoServer(t)
+	for name, want := range map[string]string{"theirs@1": "belongs to bob", url.PathEscape("a/b/c"): "invalid dataset name"} {
+		if w := ask(s, "POST", here+"/api/download/dataset/"+name, s.key, "", ""); w.Code == http.StatusOK || !strings.Contains(w.Body.String(), want) {
+			t.Errorf("%s: got %d %s", name, w.Code, w.Body)
+		}
+	}
+}
+
+func TestADownloadThatNobodyFetchesIsClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := echoServer(t)
+		var request context.Context
+		s.Send = func(ctx context.Context, _, _ string, _ url.Values) (*http.Response, error) {
+			request = ctx
+			return &http.Response{Body: http.NoBody}, nil
+		}
+		address := offered(t, s, "dataset/model@1")
+		time.Sleep(ticketLife + time.Second)
+		if w := ask(s, "GET", address, "", "", ""); w.Code != http.StatusNotFound || request.Err() == nil {
+			t.Errorf("got %d, and the agent's request has %v", w.Code, request.Err())
+		}
+	})
+}
+
+func TestADownloadThatBreaksOffIsNotTakenForTheWhole(t *testing.T) {
+	s := echoServer(t)
+	s.Send = func(context.Context, string, string, url.Values) (*http.Response, error) {
+		part := strings.NewReader(strings.Repeat("x", 1<<16))
+		return &http.Response{Body: io.NopCloser(io.MultiReader(part, iotest.ErrReader(errors.New("the host is gone"))))}, nil
+	}
+	page := httptest.NewServer(s)
+	defer page.Close()
+
+	answer, err := http.Get(page.URL + strings.TrimPrefix(offered(t, s, "dataset/model@1"), here))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	if got, err := io.ReadAll(answer.Body); len(got) == 0 || err == nil {
+		t.Errorf("got %d bytes and %v", len(got), err)
+	}
+}
+
+func TestTheWholeLogIsPlainText(t *testing.T) {
+	const text = "<b>epoch 1</b>\nout of memory\n"
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		hasTerminal, query := strings.Contains(r.URL.Path, "terminal"), r.URL.Query()
+		switch {
+		case strings.HasSuffix(r.URL.Path, "/json"):
+			json.NewEncoder(w).Encode(map[string]any{"Name": "/lr-1", "Config": map[string]bool{"Tty": hasTerminal}})
+		case query.Has("follow") || query.Get("tail") == logTail:
+			t.Errorf("the log is asked with %v", query)
+		case hasTerminal:
+			io.WriteString(w, text)
+		default:
+			io.WriteString(stdcopy.NewStdWriter(w, stdcopy.Stdout), text[:15])
+			io.WriteString(stdcopy.NewStdWriter(w, stdcopy.Stderr), text[15:])
+		}
+	}))
+	defer agent.Close()
+	s := echoServer(t)
+	var err error
+	if s.Docker, err = client.NewClientWithOpts(client.WithHost("tcp://" + agent.Listener.Addr().String())); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, id := range []string{"framed", "terminal"} {
+		w := ask(s, "GET", offered(t, s, "log/"+id), "", "", "")
+		if h := w.Header(); w.Body.String() != text || h.Get("Content-Type") != "text/plain; charset=utf-8" || h.Get("Content-Disposition") != "attachment; filename=lr-1.log" {
+			t.Errorf("%s: got %v %q", id, h, w.Body)
+		}
+	}
+}
