@@ -317,6 +317,7 @@ const plays = {
     await see(alice, 'main', 'There is no job lr');
     await click(alice, 'Back to the overview');
     member('submit', '--name', 'once', '-l', 'ddocker.node=h2', 'busybox', 'sh', '-c', 'echo loss is NaN; exit 3');
+    await see(newsOf(alice), 'li', 'once');
     await unfold(alice);
     await click(newsOf(alice), 'Show once');
     await see(alice, 'pre', 'loss is NaN');
