@@ -113,7 +113,7 @@ func (s *saved) uploadUnits(by *member, name string, size int) {
 func (s *saved) tryUploadUnits(by *member, name string, size int) error {
 	ctx, dir := s.t.Context(), s.t.TempDir()
 	s.must(os.WriteFile(filepath.Join(dir, "data"), randomUnits(size), 0o644))
-	source := must(filestream.Scan(ctx, dir))
+	source := must(filestream.Scan(ctx, dir, filestream.Options{}))
 
 	send := func(method, host string, body io.Reader) (answer []byte, draftHost string, err error) {
 		url := fmt.Sprintf("http://%s%s?bytes=%d&files=%d&host=%s",

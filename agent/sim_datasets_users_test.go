@@ -124,7 +124,7 @@ func (u *dataUser) upload(by *simHost, v *dataVersion) (last protocol.DatasetEve
 	dir := u.dir + "/" + v.files["edition"]
 	defer os.RemoveAll(dir)
 	u.must(nil, v.files.write(dir))
-	source := must(filestream.Scan(ctx, dir))
+	source := must(filestream.Scan(ctx, dir, filestream.Options{}))
 	send := func(method, host string, body io.Reader) (*http.Response, error) {
 		url := fmt.Sprintf("http://%s%s?bytes=%d&files=%d&host=%s",
 			net.JoinHostPort(by.ip, socketPort), protocol.FillPath(protocol.PathDatasetDraft, v.name), source.Bytes, source.Files, host)

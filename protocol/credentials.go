@@ -20,7 +20,7 @@ const WarnOfOutputCredentials = "until all hosts are upgraded, the output also i
 // maxOmittedPaths is how many paths an [Omitted] names.
 const maxOmittedPaths = 10
 
-// Omitted counts the credentials that were left out of a version, and names the first ones. A directory counts once.
+// Omitted counts the paths that were left out of a version, and names the first ones. A directory counts once.
 type Omitted struct {
 	Count int      `json:"count"`
 	Paths []string `json:"paths,omitempty"`

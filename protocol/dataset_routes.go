@@ -13,6 +13,10 @@ const (
 	PathDataset = "/ddocker/datasets/{}"
 	// PathDatasetArchive returns the parameter "path" of NAME or NAME@VERSION as one of Docker's archives.
 	PathDatasetArchive = "/ddocker/datasets/{}/archive"
+	// PathDatasetFiles lists the parameter "path" likewise, with a [DatasetFile] on each line. "recursive" includes subdirectories.
+	PathDatasetFiles = "/ddocker/datasets/{}/files"
+	// PathDatasetRecords returns a [Record] for each member whose output is in the version, if the caller may see the owner's jobs.
+	PathDatasetRecords = "/ddocker/datasets/{}/records"
 	// PathDatasetSharing shares NAME by POST, or makes it private with [QueryPrivate]. The answer is a [DatasetSharingChange].
 	PathDatasetSharing = "/ddocker/datasets/{}/sharing"
 	// PathDatasetDraft uploads a new version. Both methods take its size as the parameters "bytes" and "files". GET chooses a
@@ -29,6 +33,26 @@ const (
 // QueryPrivate makes a new dataset private. It refuses a new version of a dataset that is not private.
 const QueryPrivate = "private"
 
+// QueryAdd makes a new version have the files of the newest one, too. It needs [FeatureResults].
+const QueryAdd = "add"
+
+// QueryLeaveOut lets [PathContainerDataset] and [PathVolumeDataset] leave out what a dataset cannot have. Without it they refuse
+// such a source, because an older client would not tell its user.
+const QueryLeaveOut = "leave-out"
+
+// QueryExactTimes gives the archive of a container's path the fractions of seconds that engines cut off, as far as the host can
+// read them.
+const QueryExactTimes = "ddocker.exact-times"
+
+// DatasetFile is a file, directory or link of a version.
+type DatasetFile struct {
+	Path        string    `json:"path"`
+	IsDirectory bool      `json:"isDirectory,omitempty"`
+	Target      string    `json:"target,omitempty"` // of a link
+	Bytes       int64     `json:"bytes"`
+	Modified    time.Time `json:"modified,omitzero"` // zero if the version has no times
+}
+
 // HeaderDatasetOwner comes with an archive if a name without an owner has meant another user's dataset.
 const HeaderDatasetOwner = "Ddocker-Dataset-Owner"
 
@@ -40,6 +64,9 @@ type DatasetSharingChange struct {
 
 // HeaderDraftHost is the name of the host that receives an upload.
 const HeaderDraftHost = "Ddocker-Draft-Host"
+
+// HeaderDraftTimes is "true" if that host takes a timed stream.
+const HeaderDraftTimes = "Ddocker-Draft-Times"
 
 // DatasetEvent reports on a version that is being made. Only the last event has Created or Error.
 type DatasetEvent struct {

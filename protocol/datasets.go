@@ -68,11 +68,18 @@ type Dataset struct {
 	// Job is set if the version is a job's output. Failure says why the output cannot be made.
 	Job     string `json:"job,omitempty"`
 	Failure string `json:"failure,omitempty"`
-	// MissingMembers of that job have not succeeded, so the version lacks their files.
+	// MissingMembers of that job have no files in the version.
 	MissingMembers int `json:"missingMembers,omitempty"`
 	// Omitted are the credentials that a job's output lacks. In [DatasetEvent], it is set if the host has looked for any.
 	Omitted *Omitted `json:"omitted,omitempty"`
+	// LeftOut are the other paths of a job's output, or in [DatasetEvent] of any source, that a dataset cannot have.
+	LeftOut Omitted `json:"leftOut,omitzero"`
+	// AddedTo is the number of the version to which this one has added files, or 0.
+	AddedTo int `json:"addedTo,omitempty"`
 }
+
+// WhatIsLeftOut names the kinds of [Dataset.LeftOut].
+const WhatIsLeftOut = "links that lead outside or in a circle, pipes, devices and overlong names"
 
 // DescribeReaders returns a sentence that says who can read the dataset.
 func (d *Dataset) DescribeReaders() string {

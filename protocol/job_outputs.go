@@ -9,6 +9,7 @@ import (
 )
 
 // PathRetryOutput collects a job's output again, if that has failed or was removed. It takes a POST for any member.
+// With "stopped", the output also gets the members that were stopped or have timed out; that needs [FeatureResults].
 const PathRetryOutput = "/ddocker/queue/{}/output"
 
 // FromOutput is the From of the audit log's entries for the reads that collect an output.
@@ -49,6 +50,10 @@ type JobOutput struct {
 	Failure string    `json:",omitempty"`
 	Failed  time.Time `json:",omitzero"`
 	Omitted Omitted   `json:",omitzero"`
+	// LeftOut are the paths that a dataset cannot have, and Lacking the members without the output's path.
+	LeftOut, Lacking Omitted `json:",omitzero"`
+	// Stopped members were stopped or have timed out, and are among Members. Uncollected counts such members that are not.
+	Stopped, Uncollected int `json:",omitempty"`
 }
 
 // Is reports whether an output, which may be nil, is in one of the states.
@@ -72,6 +77,8 @@ func (o *JobOutput) String() string {
 		return subject + " was removed"
 	case o.Members < o.Size:
 		return fmt.Sprintf("%s has only %d of %d members", subject, o.Members, o.Size)
+	case o.Stopped > 0:
+		return subject + " is ready, with the files of stopped members"
 	}
 	return subject + " is ready"
 }

@@ -30,7 +30,14 @@ func (a *Containers) retryOutput(w http.ResponseWriter, c *fleet.Call) error {
 	if p == nil || p.Job == nil || p.Job.Output == nil {
 		return wire.Refusef(http.StatusConflict, `container %s is not a member of a job with --output: see "ddocker jobs"`, c.Container.Name)
 	}
-	return a.DecideAndAcknowledge(w, c, ledger.Command{RetryOutput: &ledger.RetryOutput{Placement: p.ID}})
+
+	retry := &ledger.RetryOutput{Placement: p.ID, Stopped: wire.ParseBool(c.URL.Query().Get("stopped"))}
+	if retry.Stopped {
+		if err := a.CheckKeeps("outputs of stopped jobs", (*ledger.Ledger).KeepsResults); err != nil {
+			return err
+		}
+	}
+	return a.DecideAndAcknowledge(w, c, ledger.Command{RetryOutput: retry})
 }
 
 // warnOfBlocking returns a writer for the answer to a removal. After a success, it names the jobs that needed the container.

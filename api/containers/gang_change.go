@@ -1,13 +1,10 @@
 package containers
 
 import (
-	"archive/tar"
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -142,7 +139,7 @@ func (a *Containers) findGangRefusal(ctx context.Context, p *ledger.Placement) e
 
 // PrepareStart is the last step before the cluster starts a container of this host: see [local.Local.Alone].
 func (a *Containers) PrepareStart(ctx context.Context, container string) (done func(), err error) {
-	a.writeHostfile(ctx, container)
+	a.writeJobFiles(ctx, container)
 	return a.Local.Alone(ctx, container)
 }
 
@@ -155,30 +152,5 @@ func (a *Containers) CheckStart(ctx context.Context, container string, cause led
 		return fmt.Errorf("%w: %w", engine.ErrUnanswered, err) // the next try may succeed
 	default:
 		return &ledger.Refusal{Code: ledger.Conflict, Message: err.Error()}
-	}
-}
-
-// writeHostfile copies the list of its peers into a container of this host, if it is a member of a gang.
-func (a *Containers) writeHostfile(ctx context.Context, container string) {
-	var text bytes.Buffer
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, m := range l.Peers(l.PlacementOf(container)) {
-			fmt.Fprintf(&text, "%s slots=%d\n", ledger.MemberHostName(m.Job.FirstName(), m.Rank()), max(1, len(m.Place().GPUs)))
-		}
-	})
-	if text.Len() == 0 {
-		return
-	}
-	var files bytes.Buffer
-	archive := tar.NewWriter(&files) // cannot fail: it writes to memory
-	archive.WriteHeader(&tar.Header{Name: strings.TrimPrefix(protocol.Hostfile, "/"), Mode: 0o644, Size: int64(text.Len()), ModTime: time.Now()})
-	archive.Write(text.Bytes())
-	archive.Close()
-	answer, err := a.Request(ctx, wire.Put, a.Cfg.Self, "/containers/"+container+"/archive", url.Values{"path": {"/"}}, files.Bytes())
-	if err == nil && answer.Status != http.StatusOK {
-		err = wire.ReadError(answer.Response(nil))
-	}
-	if err != nil { // as with --read-only; most programs do not need it
-		a.Log.Info("member of a job starts without its hostfile", "container", ledger.Short(container), "err", err)
 	}
 }

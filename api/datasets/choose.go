@@ -136,5 +136,5 @@ func (a *Datasets) checkSpaceHere(ctx context.Context, v newVersion) error {
 		return err
 	}
 	defer draft.Close()
-	return draft.CheckSpace(ctx, v.size)
+	return draft.CheckSpace(ctx, a.wholeSize(v))
 }

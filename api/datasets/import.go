@@ -86,6 +86,7 @@ func (a *Datasets) importVolume(w http.ResponseWriter, c *fleet.Call) error {
 func (a *Datasets) importSource(w http.ResponseWriter, c *fleet.Call, v newVersion, from source) error {
 	ctx := c.Context()
 	v.isArchive, v.omitsCredentials = true, wire.ParseBool(c.URL.Query().Get(protocol.QueryOmitCredentials))
+	v.leavesOut = wire.ParseBool(c.URL.Query().Get(protocol.QueryLeaveOut))
 	checkRoom := func(soFar disk.Mark) error {
 		v.size = soFar
 		_, err := a.chooseHost(ctx, v, nil)

@@ -64,7 +64,7 @@ func (a *Datasets) list(w http.ResponseWriter, c *fleet.Call) error {
 		row := a.describe(d, fetches[d.ID])
 		row.MissingMembers = d.MissingMembers()
 		if d.Output != nil && sees(d.Owner) { // everybody sees a shared dataset, but not its job
-			row.Job, row.Failure = d.Output.Job, d.Output.Failure
+			row.Job, row.Failure, row.LeftOut = d.Output.Job, d.Output.Failure, d.Output.LeftOut
 			if d.Output.Omitted.Count > 0 {
 				row.Omitted = &d.Output.Omitted
 			}
@@ -78,6 +78,7 @@ func (a *Datasets) list(w http.ResponseWriter, c *fleet.Call) error {
 func (a *Datasets) describe(d *ledger.Dataset, fetches []protocol.Fetch) *protocol.Dataset {
 	row := &protocol.Dataset{
 		ID: d.ID, Name: d.Name, Version: d.Number, Owner: d.Owner, DatasetContent: d.Content, Created: d.Created, Used: d.Used, Hosts: []string{},
+		AddedTo: d.AddedTo,
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		row.Sharing, row.Readers = l.SharingOf(d), protocol.ReadByOwner

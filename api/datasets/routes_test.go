@@ -43,7 +43,7 @@ func writeFiles(w *apitest.World) string {
 func prepare(w *apitest.World, asked *apitest.Host, dir string) (host, stream string) {
 	w.Helper()
 	known := asked.Want(http.StatusOK, "", wire.Get, pathDraft, "")
-	source, err := filestream.Scan(w.Context(), dir)
+	source, err := filestream.Scan(w.Context(), dir, filestream.Options{})
 	must(w, err)
 	var out strings.Builder
 	must(w, filestream.Send(w.Context(), &out, source, strings.NewReader(known.Body), nil))

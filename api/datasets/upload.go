@@ -1,13 +1,10 @@
 package datasets
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
 	"net/http"
-	"net/url"
-	"slices"
 	"strconv"
 	"time"
 
@@ -28,90 +25,6 @@ const (
 	// busyPatience is how long the second waits. The first may just have been interrupted.
 	busyPatience = 5 * time.Second
 )
-
-// newVersion describes a version that is about to be made.
-type newVersion struct {
-	name, owner string
-	store       string // see [ledger.Dataset.Store]
-	privacy     ledger.Privacy
-	size        disk.Mark
-	// isArchive says that the files come as a tar archive, which cannot be resumed.
-	isArchive bool
-	origin    string // of an archive: the path in the container
-	// omitsCredentials applies to an archive. The client of an upload leaves them out itself.
-	omitsCredentials bool
-}
-
-func (v newVersion) query() url.Values {
-	return url.Values{
-		"name": {v.name}, "owner": {v.owner}, "archive": {strconv.FormatBool(v.isArchive)}, "origin": {v.origin},
-		"store": {v.store}, "private": {strconv.FormatBool(v.privacy.Private)}, "foreign": {strconv.FormatBool(v.privacy.Foreign)},
-		"bytes": {strconv.FormatInt(v.size.Bytes, 10)}, "files": {strconv.FormatInt(v.size.Files, 10)},
-		protocol.QueryOmitCredentials: {strconv.FormatBool(v.omitsCredentials)},
-	}
-}
-
-func parseVersion(query url.Values) newVersion {
-	return newVersion{
-		name: query.Get("name"), owner: query.Get("owner"), size: parseSize(query),
-		store: query.Get("store"), privacy: ledger.Privacy{Private: wire.ParseBool(query.Get("private")), Foreign: wire.ParseBool(query.Get("foreign"))},
-		isArchive: wire.ParseBool(query.Get("archive")), origin: query.Get("origin"),
-		omitsCredentials: wire.ParseBool(query.Get(protocol.QueryOmitCredentials)),
-	}
-}
-
-// parseSize ignores errors, because the size only chooses a host. The store checks the space again while it writes.
-func parseSize(query url.Values) disk.Mark {
-	bytes, _ := strconv.ParseUint(query.Get("bytes"), 10, 60)
-	files, _ := strconv.ParseUint(query.Get("files"), 10, 40)
-	return disk.Mark{Bytes: int64(bytes), Files: int64(files)}
-}
-
-func (v newVersion) storeName() string { return cmp.Or(v.store, v.name) }
-
-// draftKey keeps the drafts of different users apart, and an archive from replacing an interrupted upload.
-func (v newVersion) draftKey() string {
-	if v.isArchive {
-		return "archive of " + v.owner
-	}
-	return "upload of " + v.owner
-}
-
-// admit returns the version that a call asks for, or the refusal that the ledger would give after the upload.
-// SourceOwners are those of the container or volume that has the files.
-func (a *Datasets) admit(c *fleet.Call, name string, sourceOwners ...string) (newVersion, error) {
-	ref, err := protocol.ParseDatasetName(name)
-	if err != nil {
-		return newVersion{}, wire.Invalid("%s", err)
-	}
-	if err := fleet.CheckOwnDataset(c.Caller, ref); err != nil {
-		return newVersion{}, err
-	}
-
-	v := newVersion{name: ref.Name, owner: c.Caller.Name, size: parseSize(c.URL.Query())}
-	if err := a.Cfg.Log.Read(c.Context()); err != nil {
-		return v, err
-	}
-	if err := a.Containers.CheckKeeps("datasets", (*ledger.Ledger).KeepsDatasets); err != nil {
-		return v, err
-	}
-	if err := a.checkKeepsPrivate(c); err != nil {
-		return v, err
-	}
-
-	isForeign := slices.ContainsFunc(sourceOwners, func(owner string) bool { return owner != "" && owner != v.owner })
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		// The version stays private even if its dataset is removed during the upload.
-		previous := ledger.NewestVersion(l.VersionsOf(v.owner, v.name))
-		wasPrivate := previous != nil && previous.Sharing == protocol.DatasetPrivate
-		v.privacy = ledger.Privacy{Private: asksForPrivate(c) || wasPrivate, Foreign: isForeign && l.StoresRights()}
-		v.store = l.ChooseStore(v.name, v.owner)
-		if refusal := l.CheckNewVersion(v.name, v.owner, v.privacy); refusal != nil {
-			err = refusal
-		}
-	})
-	return v, err
-}
 
 // prepareUpload chooses the receiving host, which answers with the files that it has.
 func (a *Datasets) prepareUpload(w http.ResponseWriter, c *fleet.Call) error {
@@ -135,6 +48,7 @@ func (a *Datasets) prepareUpload(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	defer draft.Close()
 	w.Header().Set(protocol.HeaderDraftHost, a.Hosts.Name(a.Cfg.Self))
+	w.Header().Set(protocol.HeaderDraftTimes, strconv.FormatBool(draft.KeepsTimes))
 	if err := draft.WriteKnown(c.Context(), watchedAnswer{w}); err != nil {
 		a.Log.Warn("cannot list the known files of a dataset", "dataset", v.name, "err", err)
 		panic(http.ErrAbortHandler) // the client must not take a part for the whole
@@ -170,6 +84,9 @@ func (a *Datasets) upload(w http.ResponseWriter, c *fleet.Call) error {
 func (a *Datasets) openDraft(ctx context.Context, v newVersion) (*dataset.Draft, error) {
 	for began := time.Now(); ; {
 		draft, err := a.Cfg.DatasetStore.OpenDraft(ctx, v.storeName(), v.draftKey())
+		if err == nil {
+			draft.KeepsTimes = ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsResults)
+		}
 		if !errors.Is(err, dataset.ErrBusy) {
 			return draft, err
 		}
@@ -188,7 +105,12 @@ func (a *Datasets) receive(ctx context.Context, v newVersion, content io.Reader)
 	}
 	defer draft.Close()
 
-	switch err := v.fill(ctx, draft, content); {
+	command := ledger.AddDataset{ID: objects.NewID(), Name: v.name, Owner: v.owner, Store: v.store, Privacy: v.privacy}
+	err = a.fill(ctx, v, draft, content)
+	if err == nil && v.base != "" {
+		command.AddedTo, err = a.extend(ctx, v, draft)
+	}
+	switch {
 	case errors.Is(err, filestream.ErrInvalid):
 		return nil, wire.Invalid("%s", err)
 	case errors.Is(err, dataset.ErrNoSpace):
@@ -198,12 +120,13 @@ func (a *Datasets) receive(ctx context.Context, v newVersion, content io.Reader)
 	case err != nil:
 		return nil, err
 	}
-	d, err := a.Cfg.Datasets.Publish(ctx, draft, ledger.AddDataset{ID: objects.NewID(), Name: v.name, Owner: v.owner, Store: v.store, Privacy: v.privacy})
+	d, err := a.Cfg.Datasets.Publish(ctx, draft, command)
 	if err != nil {
 		return nil, err
 	}
 
 	created := a.describe(d, nil)
+	created.LeftOut = draft.LeftOut
 	if v.omitsCredentials {
 		created.Omitted = &draft.Omitted
 	}
@@ -211,8 +134,8 @@ func (a *Datasets) receive(ctx context.Context, v newVersion, content io.Reader)
 }
 
 // fill writes the version's files to its draft.
-func (v newVersion) fill(ctx context.Context, draft *dataset.Draft, content io.Reader) error {
-	if err := draft.MakeRoom(ctx, v.size); err != nil {
+func (a *Datasets) fill(ctx context.Context, v newVersion, draft *dataset.Draft, content io.Reader) error {
+	if err := draft.MakeRoom(ctx, a.wholeSize(v)); err != nil {
 		return err
 	}
 	if !v.isArchive {
@@ -223,6 +146,25 @@ func (v newVersion) fill(ctx context.Context, draft *dataset.Draft, content io.R
 	if err := draft.AddArchive(ctx, "", v.origin, content); err != nil {
 		return err
 	}
+	if draft.LeftOut.Count > 0 && !v.leavesOut {
+		return filestream.Invalidf("a dataset cannot have %s, and the source has %s: a newer ddocker on this machine leaves them out", protocol.WhatIsLeftOut, draft.LeftOut)
+	}
 	_, err := io.Copy(io.Discard, content) // only the end of the stream says that the source has not changed
 	return err
+}
+
+// extend adds the files of the version's base to its draft, and returns the number of the base.
+func (a *Datasets) extend(ctx context.Context, v newVersion, draft *dataset.Draft) (int, error) {
+	if err := a.Cfg.Log.Read(ctx); err != nil { // another host may have chosen the base
+		return 0, err
+	}
+	base := a.findBase(v)
+	if base == nil {
+		return 0, wire.Refusef(http.StatusConflict, "the newest version of dataset %s was removed meanwhile, so nothing was added: run the same command again", v.name)
+	}
+
+	if err := a.BringDataset(ctx, a.Cfg.Self, base.ID, disk.ForFiles); err != nil {
+		return 0, err
+	}
+	return base.Number, draft.Extend(ctx, fleet.StoredVersion(base))
 }

@@ -111,7 +111,7 @@ func New(cfg Config) *Local {
 		if err := hideStagesVolume(r); err != nil {
 			return err
 		}
-		applyMatch(r)
+		editArchive(r)
 		l.watchPresence(r)
 		l.enliven(r)
 		return modify(r)
@@ -260,6 +260,7 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case fileChangesPath.MatchString(path):
 		l.sendFileChanges(w, r, fileChangesPath.FindStringSubmatch(path)[1])
 	case archivePath.MatchString(path):
+		r = l.withExactTimes(r, container)
 		if err := l.copyFiles(w, r, container, func(w http.ResponseWriter) { l.pass(w, r, version, path) }); err != nil {
 			wire.FailWith(w, err)
 		}

@@ -2,7 +2,10 @@ package local
 
 import (
 	"archive/tar"
+	"bufio"
+	"cmp"
 	"io"
+	"math"
 	"net/http"
 	"path"
 	"strings"
@@ -11,44 +14,58 @@ import (
 	"ddocker/protocol"
 )
 
-// applyMatch applies [protocol.QueryMatch] to an engine's answer, so that the other files of a directory stay on this host.
-func applyMatch(r *http.Response) {
+// editArchive applies [protocol.QueryMatch] to an engine's answer, so that the other files of a directory stay on this host. It also
+// applies [protocol.QueryExactTimes].
+func editArchive(r *http.Response) {
 	_, route := wire.SplitVersion(r.Request.URL.Path)
 	pattern := r.Request.URL.Query().Get(protocol.QueryMatch)
 	isPlainArchive := archivePath.MatchString(route) && r.StatusCode == http.StatusOK && r.Header.Get("Content-Encoding") == ""
-	if pattern == "" || r.Request.Method != http.MethodGet || !isPlainArchive {
+	times, _ := r.Request.Context().Value(exactTimesKey{}).(*exactTimes)
+	isAsked := pattern != "" || times != nil
+	if !isAsked || r.Request.Method != http.MethodGet || !isPlainArchive {
 		return
 	}
+
 	whole := r.Body
 	matching, to := io.Pipe()
 	go func() { // it ends with the request at the latest
 		defer whole.Close()
-		to.CloseWithError(copyMatching(tar.NewWriter(to), tar.NewReader(whole), pattern))
+		buffered := bufio.NewWriterSize(to, 64<<10)
+		to.CloseWithError(cmp.Or(copyMatching(tar.NewWriter(buffered), whole, pattern, times), buffered.Flush()))
 	}()
 	r.Body, r.ContentLength = matching, -1
 	r.Header.Del("Content-Length")
 }
 
-// copyMatching copies the first entry of an archive, which is its directory, and the entries that match.
-func copyMatching(out *tar.Writer, in *tar.Reader, pattern string) error {
+// copyMatching copies the first entry of an archive, which is its directory, and the entries that match. Times may be nil.
+func copyMatching(out *tar.Writer, archive io.Reader, pattern string, times *exactTimes) error {
+	const endSize = 1024 // the zeros after the last entry
+	counted := &io.LimitedReader{R: archive, N: math.MaxInt64}
+	in, buffer := tar.NewReader(counted), make([]byte, 64<<10)
+
 	for top := ""; ; {
+		before := counted.N
 		h, err := in.Next()
-		if err == io.EOF {
+		if err == io.EOF && before-counted.N < endSize { // an end must not make a part look whole
+			return io.ErrUnexpectedEOF
+		} else if err == io.EOF {
 			return out.Close()
-		}
-		if err != nil {
+		} else if err != nil {
 			return err
 		}
+
+		inside := strings.TrimPrefix(path.Clean(h.Name), top)
 		if top == "" {
-			top = strings.TrimSuffix(path.Clean(h.Name), "/") + "/"
-		} else if !protocol.MatchPath(pattern, strings.TrimPrefix(path.Clean(h.Name), top)) {
+			top, inside = strings.TrimSuffix(path.Clean(h.Name), "/")+"/", ""
+		} else if !protocol.MatchPath(pattern, inside) {
 			continue
 		}
-		h.Format = tar.FormatPAX
+
+		h.Format, h.ModTime = tar.FormatPAX, times.refine(inside, h.ModTime)
 		if err := out.WriteHeader(h); err != nil {
 			return err
 		}
-		if _, err := io.Copy(out, in); err != nil {
+		if _, err := io.CopyBuffer(out, in, buffer); err != nil {
 			return err
 		}
 	}

@@ -21,7 +21,7 @@ func TestOnlyMatchingFilesLeaveTheHost(t *testing.T) {
 	list := func(body []byte) (names string, err error) {
 		r := &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(body)),
 			Request: httptest.NewRequest(http.MethodGet, "/v1.47/containers/c/archive?path=/ck/&ddocker.match=**/best*", nil)}
-		applyMatch(r)
+		editArchive(r)
 		defer r.Body.Close()
 		for in := tar.NewReader(r.Body); ; {
 			h, err := in.Next()

@@ -2,6 +2,7 @@ package outputs
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,31 +43,48 @@ func (a *Collector) collect(ctx context.Context, t task) error {
 	}
 	defer draft.Close()
 
-	err = a.fill(ctx, t, draft)
+	draft.KeepsTimes = ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsResults)
+	found, err := a.fill(ctx, t, draft)
 	if errors.Is(err, dataset.ErrNoSpace) {
-		err = a.refill(ctx, t, draft)
+		if err = a.makeRoom(ctx, t, draft); err == nil {
+			found, err = a.fill(ctx, t, draft)
+		}
 	}
 	if err != nil {
 		return err
 	}
 
-	_, err = a.Cfg.Datasets.Publish(ctx, draft, ledger.AddDataset{ID: t.version.ID, Basis: t.Basis, Omitted: draft.Omitted})
+	// An older ledger cannot name what is missing, and no file may vanish in silence.
+	switch {
+	case draft.KeepsTimes:
+		draft.Records, err = a.encodeRecords(ctx, t, found.configs)
+	case draft.LeftOut.Count > 0:
+		err = filestream.Invalidf("until all hosts are upgraded, an output cannot have %s: %s", protocol.WhatIsLeftOut, draft.LeftOut)
+	case found.lacking.Count > 0:
+		err = found.firstLack
+	}
+	if err != nil {
+		return err
+	}
+
+	_, err = a.Cfg.Datasets.Publish(ctx, draft, ledger.AddDataset{
+		ID: t.version.ID, Basis: t.Basis, Omitted: draft.Omitted, LeftOut: draft.LeftOut, Lacking: found.lacking,
+	})
 	return err
 }
 
 // fill adds each member's output to the draft.
-func (a *Collector) fill(ctx context.Context, t task, draft *dataset.Draft) error {
-	// An older ledger cannot name what was left out, and no file may vanish in silence.
-	mayOmit := ledger.See(a.Cfg.Log, (*ledger.Ledger).StoresRights)
+func (a *Collector) fill(ctx context.Context, t task, draft *dataset.Draft) (findings, error) {
+	mayOmit := ledger.See(a.Cfg.Log, (*ledger.Ledger).StoresRights) // an older ledger cannot name them
 	return a.readSources(ctx, t, func(o memberOutput) error {
-		draft.OmitsCredentials = mayOmit && o.omitsCredentials
+		draft.OmitsCredentials = mayOmit && o.config.Labels[protocol.LabelJobOmitCredentials] == "true"
 		return draft.AddArchive(ctx, o.below, o.origin, o.archive, o.inputs...)
 	})
 }
 
-// refill collects an output that needs the space of spare copies. Only its size tells whether evicting them helps, and finding
-// that out takes a reading of its own.
-func (a *Collector) refill(ctx context.Context, t task, draft *dataset.Draft) error {
+// makeRoom empties the draft of an output that needs the space of spare copies. Only its size tells whether evicting them helps, and
+// finding that out takes a reading of its own.
+func (a *Collector) makeRoom(ctx context.Context, t task, draft *dataset.Draft) error {
 	if err := draft.Discard(ctx); err != nil {
 		return err
 	}
@@ -83,26 +101,22 @@ func (a *Collector) refill(ctx context.Context, t task, draft *dataset.Draft) er
 			return nil
 		})
 	}
-	if err := a.readSources(ctx, t, measure); err != nil {
+	if _, err := a.readSources(ctx, t, measure); err != nil {
 		return err
 	}
-
-	if err := draft.MakeRoom(ctx, size); err != nil {
-		return err
-	}
-	return a.fill(ctx, t, draft)
+	return draft.MakeRoom(ctx, size)
 }
 
 // memberOutput is what one member contributes: see [dataset.Draft.AddArchive].
 type memberOutput struct {
-	archive          io.Reader
-	below, origin    string
-	inputs           []string // they may be mounted below the output
-	omitsCredentials bool
+	archive       io.Reader
+	below, origin string
+	inputs        []string // they may be mounted below the output
+	config        *protocol.MemberConfig
 }
 
-func describeOutput(p *ledger.Placement, labels map[string]string, origin string, archive io.Reader) memberOutput {
-	o := memberOutput{archive: archive, origin: origin, omitsCredentials: labels[protocol.LabelJobOmitCredentials] == "true"}
+func describeOutput(p *ledger.Placement, config *protocol.MemberConfig, origin string, archive io.Reader) memberOutput {
+	o := memberOutput{archive: archive, origin: origin, config: config}
 	if p.Job.Index > 0 {
 		o.below = p.Name
 	}
@@ -112,21 +126,42 @@ func describeOutput(p *ledger.Placement, labels map[string]string, origin string
 	return o
 }
 
-// readSources hands each member's output to use. Ranks of a gang may lack the path, because often only rank 0 writes.
-func (a *Collector) readSources(ctx context.Context, t task, use func(memberOutput) error) error {
-	lacking := 0
+// findings is what a reading of all sources tells, besides their files.
+type findings struct {
+	// configs are those of the members that have the path, by the IDs of their containers.
+	configs map[string]*protocol.MemberConfig
+	// lacking has the names of the other members of a sweep. Ranks of a gang do not count, because often only rank 0 writes.
+	lacking   protocol.Omitted
+	firstLack error
+}
+
+// readSources hands each member's output to use. It fails if no member has the path.
+func (a *Collector) readSources(ctx context.Context, t task, use func(memberOutput) error) (findings, error) {
+	found := findings{configs: map[string]*protocol.MemberConfig{}}
 	for _, p := range t.Sources {
-		err := a.read(ctx, t.owner, p, use)
-		if errors.Is(err, errNoPath) && len(p.Data) > 0 { // an engine says the same if an input is deleted just as the read begins
-			err = a.read(ctx, t.owner, p, use)
+		take := func(o memberOutput) error {
+			found.configs[p.Container] = o.config
+			return use(o)
 		}
-		if errors.Is(err, errNoPath) && p.Gang() != nil && lacking+1 < len(t.Sources) {
-			lacking++
+		err := a.read(ctx, t.owner, p, take)
+		if errors.Is(err, errNoPath) && len(p.Data) > 0 { // an engine says the same if an input is deleted just as the read begins
+			err = a.read(ctx, t.owner, p, take)
+		}
+
+		if errors.Is(err, errNoPath) {
+			found.firstLack = cmp.Or(found.firstLack, err)
+			if p.Gang() == nil {
+				found.lacking.Add(p.Name)
+			}
 		} else if err != nil {
-			return err
+			return found, err
 		}
 	}
-	return nil
+
+	if len(found.configs) == 0 {
+		return found, found.firstLack
+	}
+	return found, nil
 }
 
 // isFaultOfHost reports whether an error of collect lies with this host, such as a full disk, so that another host may succeed.
@@ -144,7 +179,7 @@ func (a *Collector) read(ctx context.Context, owner fleet.Caller, p *ledger.Plac
 	var in struct {
 		Config struct {
 			WorkingDir string
-			Labels     map[string]string
+			protocol.MemberConfig
 		}
 	}
 	if err := a.ReadInspection(ctx, p.Node, p.Container, &in); err != nil {
@@ -160,7 +195,7 @@ func (a *Collector) read(ctx context.Context, owner fleet.Caller, p *ledger.Plac
 	case err == nil:
 		defer archive.Close()
 		source.from = archive
-		if err = use(describeOutput(p, in.Config.Labels, at, source)); source.err != nil {
+		if err = use(describeOutput(p, &in.Config.MemberConfig, at, source)); source.err != nil {
 			err = passingError{source.err}
 		}
 	case isRefused && refusal.Status == http.StatusNotFound:

@@ -69,13 +69,21 @@ func (v *jobsView) findNewer(m ledger.DataMount, caller fleet.Caller) string {
 func (v *jobsView) describeOutput(member *ledger.Placement) *protocol.JobOutput {
 	o := &protocol.JobOutput{Dataset: member.Job.Output.Dataset, State: protocol.OutputRemoved, Size: member.Job.Output.Size}
 	d := v.ledger.OutputOf(member)
+	isUncollected := d == nil || !d.Output.TakesStopped
+	for _, p := range v.membersOf(member.Job.Name) {
+		if isUncollected && v.lost[p] == nil && p.WasCutShort() {
+			o.Uncollected++
+		}
+	}
 	if d == nil {
 		return o
 	}
-	o.Dataset, o.Members, o.Failure = d.Ref().String(), d.Output.Members, d.Output.Failure
+
+	o.Dataset, o.Failure, o.Stopped = d.Ref().String(), d.Output.Failure, d.Output.Stopped
 	switch {
 	case !d.IsPending():
-		o.State, o.Omitted = protocol.OutputReady, d.Output.Omitted
+		o.State, o.Members = protocol.OutputReady, o.Size-d.MissingMembers()
+		o.Omitted, o.LeftOut, o.Lacking = d.Output.Omitted, d.Output.LeftOut, d.Output.Lacking
 	case o.Failure != "":
 		o.State, o.Failed = protocol.OutputFailed, d.Output.Failed
 	default:

@@ -10,12 +10,15 @@ import (
 	"net/url"
 	"path"
 	"strings"
+
+	"ddocker/protocol"
 )
 
 // OpenArchive asks a handler of Docker's API in this process for the archive of a container's path, or of its target if it is a link.
 func OpenArchive(ctx context.Context, api http.Handler, container, at string) (io.ReadCloser, error) {
 	for isTarget := false; ; isTarget = true {
-		r, err := http.NewRequestWithContext(ctx, Get, "http://ddocker/containers/"+container+"/archive?"+url.Values{"path": {at}}.Encode(), http.NoBody)
+		query := url.Values{"path": {at}, protocol.QueryExactTimes: {"1"}}
+		r, err := http.NewRequestWithContext(ctx, Get, "http://ddocker/containers/"+container+"/archive?"+query.Encode(), http.NoBody)
 		if err != nil {
 			return nil, err
 		}

@@ -41,6 +41,8 @@ type Dataset struct {
 	Used time.Time `json:"used,omitzero"`
 	// Output is set if a job makes the version.
 	Output *Output `json:"output,omitempty"`
+	// AddedTo is the number of the version whose files this one has too, or 0.
+	AddedTo int `json:"addedTo,omitempty"`
 	// Highest is the number of a later version that was removed. See [Ledger.HighestNumber].
 	Highest int `json:"highest,omitempty"`
 	// Removed says that the version has no name any more. The record tells the nodes to delete their copies.
@@ -162,8 +164,12 @@ type AddDataset struct {
 	Content protocol.DatasetContent `json:"content"`
 	// Basis is that of the [Collection] of a pending version.
 	Basis string `json:"basis,omitempty"`
-	// Omitted is as in [Output].
+	// Omitted, LeftOut and Lacking are as in [Output].
 	Omitted protocol.Omitted `json:"omitted,omitzero"`
+	LeftOut protocol.Omitted `json:"leftOut,omitzero"`
+	Lacking protocol.Omitted `json:"lacking,omitzero"`
+	// AddedTo is as in [Dataset]. That version must still be the newest with files, or another addition would be lost.
+	AddedTo int `json:"addedTo,omitempty"`
 	// Store is the result of [Ledger.ChooseStore] under which the node has the files.
 	Store   string  `json:"store,omitempty"`
 	Privacy Privacy `json:"privacy,omitzero"`
@@ -183,8 +189,12 @@ func (l *Ledger) addDataset(c *AddDataset) Result {
 		if refusal := cmp.Or(l.CheckNewVersion(c.Name, c.Owner, c.Privacy), l.checkStore(c.Name, c.Owner, c.Store)); refusal != nil {
 			return Result{Refusal: refusal}
 		}
+		newest := NewestVersion(l.VersionsOf(c.Owner, c.Name))
+		if c.AddedTo != 0 && (newest == nil || newest.Number != c.AddedTo) {
+			return refuse(Conflict, "%s@%d is no longer the newest version, so nothing was added: run the same command again", c.Name, c.AddedTo)
+		}
 		added = l.nextVersion(c.ID, c.Name, c.Owner, c.Privacy)
-		added.Store = c.Store
+		added.Store, added.AddedTo = c.Store, c.AddedTo
 	case old.IsPending():
 		added = *old
 		if refusal := l.completeOutput(&added, c); refusal != nil {

@@ -16,7 +16,7 @@ const submitPatience = 2 * time.Minute
 type Collection struct {
 	// Basis changes whenever a member comes, goes, runs or moves.
 	Basis string
-	// Sources are the successful members, sorted by index.
+	// Sources are the members that the output takes, sorted by index.
 	Sources []*Placement
 	Failure string
 	// IsOrphan says that the job has been removed.
@@ -34,10 +34,15 @@ func listSucceeded(members []*Placement) []*Placement {
 	return slices.DeleteFunc(slices.Clone(members), func(p *Placement) bool { return !p.Succeeded() })
 }
 
+// listSources returns the members whose files a version takes, without lost ones.
+func (l *Ledger) listSources(d *Dataset) []*Placement {
+	return slices.DeleteFunc(l.listProducing(d), func(p *Placement) bool { return !d.Output.takes(p) || !l.HasPlacement(p.ID) })
+}
+
 func (l *Ledger) basisOf(d *Dataset) string {
 	hash := sha256.New()
 	for _, p := range l.listProducing(d) {
-		fmt.Fprintln(hash, p.ID, p.Container, p.Run, p.Succeeded(), p.Owner == d.Owner, !l.HasPlacement(p.ID))
+		fmt.Fprintln(hash, p.ID, p.Container, p.Run, d.Output.takes(p), p.Owner == d.Owner, !l.HasPlacement(p.ID))
 	}
 	return fmt.Sprintf("%.16x", hash.Sum(nil))
 }
@@ -53,7 +58,7 @@ func (g *Progress) PlanCollection(d *Dataset) Collection {
 	if slices.ContainsFunc(members, isOpen) {
 		return Collection{}
 	}
-	c, done := Collection{Basis: g.ledger.basisOf(d)}, listSucceeded(members)
+	c, done := Collection{Basis: g.ledger.basisOf(d)}, g.ledger.listSources(d)
 	uncreated, gone := g.countMissing(d.Output, members)
 	switch {
 	case len(members) == 0:

@@ -45,6 +45,12 @@ type Output struct {
 	Superseded bool `json:"superseded,omitempty"`
 	// Omitted are the credentials that were left out, from level 32 on.
 	Omitted protocol.Omitted `json:"omitted,omitzero"`
+	// LeftOut are the other paths that a dataset cannot have, and Lacking the names of the members of a sweep without the path.
+	LeftOut protocol.Omitted `json:"leftOut,omitzero"`
+	Lacking protocol.Omitted `json:"lacking,omitzero"`
+	// TakesStopped says that the owner has also asked for the members that [Placement.WasCutShort]. Stopped counts them beside Members.
+	TakesStopped bool `json:"takesStopped,omitempty"`
+	Stopped      int  `json:"stopped,omitempty"`
 
 	// Basis is that of the collection that has gone wrong. The fields below are forgotten when the job's members change.
 	Basis string `json:"basis,omitempty"`
@@ -57,16 +63,30 @@ type Output struct {
 
 func (o *Output) forgetFailure() { o.Basis, o.Failure, o.Failed, o.Unable = "", "", time.Time{}, nil }
 
+// takes reports whether a member's files belong in the output.
+func (o *Output) takes(p *Placement) bool { return p.Succeeded() || o.TakesStopped && p.WasCutShort() }
+
+// WasCutShort reports whether a member has run, and was then stopped by a user or by its time limit.
+func (p *Placement) WasCutShort() bool {
+	if p.State() != StateResting || !p.HasRun() || p.Succeeded() {
+		return false
+	}
+	if g := p.Gang(); g != nil {
+		return g.Phase == "" && g.Outcome != nil && slices.Contains([]OutcomeKind{OutcomeStopped, OutcomeExpired}, g.Outcome.Kind)
+	}
+	return p.Stopped || p.HasTimedOut()
+}
+
 func (d *Dataset) producer() Producer { return Producer{d.Name, d.Output.Job, d.Output.Submit} }
 
 func (d *Dataset) isCurrentOutput() bool { return d.Output != nil && !d.Output.Superseded }
 
-// MissingMembers counts the members whose files a finished output lacks, because they have not succeeded. The version may be nil.
+// MissingMembers counts the members whose files a finished output lacks. The version may be nil.
 func (d *Dataset) MissingMembers() int {
 	if d == nil || d.Output == nil || d.IsPending() {
 		return 0
 	}
-	return d.Output.Size - d.Output.Members
+	return d.Output.Size - d.Output.Members - d.Output.Stopped + d.Output.Lacking.Count
 }
 
 // output returns the output of a job, or nil. The job may be nil.
@@ -107,7 +127,7 @@ func (l *Ledger) findOutput(by Producer) *Dataset {
 // HasUncollectedOutput reports whether a pending version needs the files of a placement, which may be nil.
 func (l *Ledger) HasUncollectedOutput(p *Placement) bool {
 	d := l.OutputOf(p)
-	return d != nil && d.IsPending() && p.Succeeded()
+	return d != nil && d.IsPending() && d.Output.takes(p)
 }
 
 // PendingOutputs returns the versions that wait for their jobs, sorted by name and number.
@@ -177,7 +197,7 @@ func (l *Ledger) settleOutput(members []*Placement, isNewStart bool) {
 		return
 	}
 
-	isOpen := slices.ContainsFunc(members, func(p *Placement) bool { return p.State() != StateResting })
+	isOpen := slices.ContainsFunc(members, isUnderWay)
 	switch d := l.OutputOf(members[0]); {
 	case d == nil:
 		if isOpen && isNewStart {
@@ -187,6 +207,11 @@ func (l *Ledger) settleOutput(members []*Placement, isNewStart bool) {
 		if isOpen || len(listSucceeded(members)) > d.Output.Members { // a lost member may return with a success
 			l.reserveOutput(members[0])
 		}
+	case isOpen && d.Output.TakesStopped: // the request was about the runs that had ended
+		l.changeOutput(*d, func(o *Output) {
+			o.TakesStopped = false
+			o.forgetFailure()
+		})
 	case d.Output.Basis != "" && d.Output.Basis != l.basisOf(d):
 		l.changeOutput(*d, (*Output).forgetFailure)
 	}
@@ -238,7 +263,8 @@ func (l *Ledger) completeOutput(d *Dataset, c *AddDataset) *Refusal {
 	}
 	d.Output = new(*d.Output)
 	d.Output.Members = len(listSucceeded(l.listProducing(d)))
-	d.Output.Omitted = c.Omitted
+	d.Output.Stopped = len(l.listSources(d)) - len(listSucceeded(l.listSources(d)))
+	d.Output.Omitted, d.Output.LeftOut, d.Output.Lacking = c.Omitted, c.LeftOut, c.Lacking
 	d.Output.forgetFailure()
 	l.jobsChanged = true
 	return nil
@@ -272,6 +298,8 @@ func (l *Ledger) failOutput(c *FailOutput) Result {
 // RetryOutput has the output of a member's job collected again, if it has failed or was removed. Any node may propose it.
 type RetryOutput struct {
 	Placement string `json:"placement"`
+	// Stopped sets [Output.TakesStopped]. An output that is ready then gets a new version.
+	Stopped bool `json:"stopped,omitempty"`
 }
 
 func (l *Ledger) retryOutput(c *RetryOutput) Result {
@@ -279,10 +307,37 @@ func (l *Ledger) retryOutput(c *RetryOutput) Result {
 	if p == nil || p.Job.output() == nil {
 		return refuse(Unknown, releasedWords, c.Placement)
 	}
-	d := l.OutputOf(p)
-	if d == nil {
-		return Result{Refusal: l.reserveOutput(p)}
+	if c.Stopped && slices.ContainsFunc(l.Members(p.Job.Name), isUnderWay) {
+		return refuse(Conflict, `job %s has not ended: see "ddocker jobs %[1]s"`, p.Job.Name)
 	}
-	l.changeOutput(*d, (*Output).forgetFailure)
+
+	if d := l.OutputOf(p); d == nil || c.Stopped && !d.IsPending() {
+		if refusal := l.reserveOutput(p); refusal != nil {
+			return Result{Refusal: refusal}
+		}
+	}
+	l.changeOutput(*l.OutputOf(p), func(o *Output) {
+		o.TakesStopped = o.TakesStopped || c.Stopped
+		o.forgetFailure()
+	})
 	return Result{}
+}
+
+// isUnderWay reports whether a member is queued or has a grant.
+func isUnderWay(p *Placement) bool { return p.State() != StateResting }
+
+// ofResults reports whether the command has a field of a dataset or an output from level 34.
+func (c *Command) ofResults() bool {
+	inVersion := func(d Dataset) bool {
+		o := cmp.Or(d.Output, &Output{})
+		return d.AddedTo != 0 || o.TakesStopped || o.LeftOut.Count+o.Lacking.Count > 0
+	}
+
+	switch {
+	case c.AddDataset != nil:
+		return c.AddDataset.AddedTo != 0 || c.AddDataset.LeftOut.Count+c.AddDataset.Lacking.Count > 0
+	case c.InheritDatasets != nil:
+		return slices.ContainsFunc(c.InheritDatasets.Versions, inVersion)
+	}
+	return c.RetryOutput != nil && c.RetryOutput.Stopped
 }

@@ -259,7 +259,7 @@ func sinceOfFields(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return c.Raise.To
-	case c.ofScratch(), c.UpdateJob != nil && len(c.UpdateJob.Data) > 0:
+	case c.ofResults(), c.ofScratch(), c.UpdateJob != nil && len(c.UpdateJob.Data) > 0:
 		return level34
 	case c.Drain != nil && c.Drain.Archived:
 		return level33

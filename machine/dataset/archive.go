@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ddocker/protocol"
 	"ddocker/protocol/filestream"
 )
 
@@ -22,7 +23,7 @@ import (
 const tarEndSize = 1024
 
 // AddArchive adds one of Docker's archives to the root of the draft, or to a new directory below it. If the first member is a directory,
-// its contents are added. Links must stay inside the archive. Origin is the absolute path that was archived, if that is known.
+// its contents are added. What a dataset cannot have goes to LeftOut. Origin is the absolute path that was archived, if that is known.
 // The absolute paths in omit are left out. After an error the draft has nothing of this archive.
 func (d *Draft) AddArchive(ctx context.Context, below, origin string, archive io.Reader, omit ...string) error {
 	if below != "" {
@@ -36,12 +37,15 @@ func (d *Draft) AddArchive(ctx context.Context, below, origin string, archive io
 		}
 	}
 	d.state = unpacked
-	u := &unpacker{builder: d.builder, below: below, origin: origin, omit: omit, omitsCredentials: d.OmitsCredentials}
+	u := &unpacker{builder: d.builder, below: below, origin: origin, omit: omit, omitsCredentials: d.OmitsCredentials, keepsTimes: d.KeepsTimes, leftOut: d.LeftOut}
 	err := u.unpack(ctx, archive)
 	if err != nil && (below == "" || d.files.remove(below) != nil) {
 		d.state = incomplete
 	}
 
+	if err == nil {
+		d.LeftOut = u.leftOut
+	}
 	for _, inside := range u.credentials {
 		d.Omitted.Add(path.Join(below, inside))
 	}
@@ -51,12 +55,15 @@ func (d *Draft) AddArchive(ctx context.Context, below, origin string, archive io
 // unpacker writes the members of one archive, which may come in any order.
 type unpacker struct {
 	*builder
-	below    string
-	origin   string
-	omit     []string
-	written  *tree  // at below
-	top      string // the first member with a slash, if it is a directory with a name
-	hasLinks bool
+	below   string
+	origin  string
+	omit    []string
+	written *tree  // at below
+	top     string // the first member with a slash, if it is a directory with a name
+	leftOut protocol.Omitted
+
+	keepsTimes  bool
+	directories []filestream.Entry // they get their times last, because each new entry changes those
 
 	omitsCredentials bool
 	credentials      []string // that were removed
@@ -80,13 +87,14 @@ func (u *unpacker) unpack(ctx context.Context, archive io.Reader) (err error) {
 		switch {
 		case unread == io.EOF && before-counted.N >= tarEndSize:
 			_, err := io.Copy(io.Discard, io.LimitReader(counted, 1<<20)) // the source may report a failure at its very end
-			return cmp.Or(err, u.removeCredentials(ctx), u.checkLinks(ctx))
+			return cmp.Or(err, u.removeCredentials(ctx), u.setDirectoryTimes())
 		case unread == io.EOF:
 			return io.ErrUnexpectedEOF
 		case unread != nil:
 			return unread
 		case isFirst && header.Typeflag == tar.TypeDir:
 			u.top = strings.TrimPrefix(cleanName(header.Name)+"/", "./")
+			u.directories = append(u.directories, filestream.Entry{Path: cmp.Or(u.below, "."), Modified: u.stamp(header)})
 		default:
 			err = cmp.Or(u.add(ctx, header, in), ctx.Err())
 		}
@@ -102,44 +110,94 @@ func (u *unpacker) locate(name string) (string, error) {
 	if !ok {
 		return "", filestream.Invalidf("%.300q is outside the directory of the archive", name)
 	}
-	return inside, filestream.Entry{Kind: filestream.File, Path: inside}.Check()
+	if inside == "." || !filepath.IsLocal(inside) {
+		return "", filestream.Invalidf("%.300q is not a path inside the dataset", inside)
+	}
+	return inside, nil
 }
 
-func (u *unpacker) add(ctx context.Context, header *tar.Header, content io.Reader) error {
-	inside, err := u.locate(header.Name)
-	if err != nil {
-		return err
+func (u *unpacker) stamp(header *tar.Header) int64 {
+	if !u.keepsTimes {
+		return 0
 	}
-	if slices.ContainsFunc(u.omit, func(dir string) bool { return filestream.IsWithin(path.Join(u.origin, inside), dir) }) {
-		return nil
+	return filestream.Stamp(header.ModTime)
+}
+
+// describe returns the entry of a member, with a path below the first one. For a hard link, it also returns the file's first path.
+// The kind is 0 if a dataset has no such files.
+func (u *unpacker) describe(header *tar.Header) (e filestream.Entry, original string, err error) {
+	e.Modified = u.stamp(header)
+	if e.Path, err = u.locate(header.Name); err != nil {
+		return e, "", err
 	}
-	e := filestream.Entry{Path: path.Join(u.below, inside)}
+
 	switch header.Typeflag {
 	case tar.TypeDir:
 		e.Kind = filestream.Directory
 	case tar.TypeSymlink:
-		e.Kind, e.Target, u.hasLinks = filestream.Link, filestream.Relocate(u.origin, inside, header.Linkname), true
-	case tar.TypeReg, tar.TypeGNUSparse, tar.TypeLink:
+		e.Kind, e.Target = filestream.Link, header.Linkname
+	case tar.TypeReg, tar.TypeGNUSparse:
 		e.Kind, e.Size = filestream.KindOf(fs.FileMode(header.Mode).Perm()), header.Size
+	case tar.TypeLink:
+		if original, err = u.locate(header.Linkname); err != nil {
+			return e, "", err
+		}
+		switch info, _ := u.written.stat(original); info.Mode & unix.S_IFMT { // the first name may have been left out
+		case unix.S_IFREG:
+			e.Kind, e.Size = filestream.KindOf(fs.FileMode(info.Mode).Perm()), info.Size
+		case unix.S_IFLNK:
+			e.Kind = filestream.Link
+			e.Target, err = u.written.readLink(original)
+		}
 	}
-	if err := e.Check(); err != nil {
+	return e, original, err
+}
+
+func (u *unpacker) add(ctx context.Context, header *tar.Header, content io.Reader) error {
+	defer u.written.leaveParent() // a later member may replace that directory
+	e, original, err := u.describe(header)
+	if err != nil {
 		return err
 	}
+	if slices.ContainsFunc(u.omit, func(dir string) bool { return filestream.IsWithin(path.Join(u.origin, e.Path), dir) }) {
+		return nil
+	}
+
+	inside := e.Path
+	e, isAdmitted := filestream.Admit(e, u.origin, u.written.readLink)
+	e.Path = path.Join(u.below, inside)
+	if !isAdmitted || e.Check() != nil {
+		u.leaveOut(inside)
+		return nil
+	}
+
 	if err := u.makeDirs(ctx, path.Dir(e.Path)); err != nil {
 		return err
 	}
-	if header.Typeflag == tar.TypeLink {
-		return u.addHardLink(ctx, e, header.Linkname)
-	}
-	if !e.IsFile() {
+	switch {
+	case e.Kind == filestream.Directory:
+		u.directories = append(u.directories, e)
 		return u.put(ctx, e)
+	case e.Kind == filestream.Link:
+		return cmp.Or(u.put(ctx, e), u.files.setTime(e.Path, timeOf(e)))
+	case original != "":
+		return u.addHardLink(ctx, e, original)
 	}
+
 	var hasher filestream.Hasher
 	if err := u.write(ctx, u.files, e, content, &hasher); err != nil {
 		return err
 	}
 	e.Hash = hasher.Hash()
 	return u.settle(ctx, e)
+}
+
+func (u *unpacker) leaveOut(inside string) {
+	if u.omitsCredentials && filestream.IsCredential(inside, false) {
+		u.credentials = append(u.credentials, inside)
+	} else {
+		u.leftOut.Add(path.Join(u.below, inside))
+	}
 }
 
 func (u *unpacker) makeDirs(ctx context.Context, dir string) error {
@@ -155,20 +213,10 @@ func (u *unpacker) makeDirs(ctx context.Context, dir string) error {
 	return cmp.Or(u.makeDirs(ctx, path.Dir(dir)), u.put(ctx, filestream.Entry{Kind: filestream.Directory, Path: dir}))
 }
 
-func (u *unpacker) addHardLink(ctx context.Context, e filestream.Entry, name string) error {
-	original, err := u.locate(name)
-	if err != nil {
-		return err
-	}
-	defer u.written.leaveParent() // a later member may replace that directory
-	info, err := u.written.stat(original)
-	if err != nil || info.Mode&unix.S_IFMT == unix.S_IFDIR {
-		return filestream.Invalidf("the hard link %q leads to no earlier file of the archive", e.Path)
-	}
+func (u *unpacker) addHardLink(ctx context.Context, e filestream.Entry, original string) error {
 	if err := u.files.link(e.Path, u.written, original); !errors.Is(err, unix.EMLINK) {
 		return err
 	}
-	e.Size = info.Size
 	return u.duplicate(ctx, e, u.written, original)
 }
 
@@ -191,36 +239,32 @@ func (u *unpacker) removeCredentials(ctx context.Context) error {
 			return err
 		}
 	}
-	u.credentials = found
+	u.credentials = append(u.credentials, found...)
 	return nil
 }
 
-func (u *unpacker) checkLinks(ctx context.Context) error {
-	if !u.hasLinks {
-		return nil
+func (u *unpacker) setDirectoryTimes() error {
+	for _, e := range u.directories {
+		if err := u.files.setTime(e.Path, timeOf(e)); err != nil && !isDamage(err) { // a credential has been removed
+			return err
+		}
 	}
-	return filestream.Walk(ctx, u.written.dir, func(e filestream.Entry, _ fs.FileInfo) error { return u.written.checkLink(e) })
+	return nil
 }
 
 // listUnpacked writes the manifest. It reads the files again, because sorting their hashes would take memory for each.
 func (d *Draft) listUnpacked(ctx context.Context) (err error) {
-	d.content, err = writeManifest(d.at, func(add func(filestream.Entry) error) error {
-		return filestream.Walk(ctx, d.files.dir, func(e filestream.Entry, info fs.FileInfo) (err error) {
-			if e.IsFile() {
-				e.Hash, err = d.files.readChecked(ctx, io.Discard, e, info.ModTime().Unix())
+	d.content, err = d.writeManifest(func(add func(filestream.Entry) error) error {
+		return filestream.Walk(ctx, d.files.dir, func(e filestream.Entry, _ fs.FileInfo) error {
+			if !e.IsFile() {
+				return add(e)
 			}
+
+			var hasher filestream.Hasher
+			err := d.files.read(ctx, &hasher, e.Path, 0, e.Size)
+			e.Hash = hasher.Hash()
 			return cmp.Or(err, add(e))
 		})
 	})
 	return err
-}
-
-// readChecked copies a file whose hash is not at hand, and checks it against the part of the hash that is in its time.
-func (t *tree) readChecked(ctx context.Context, w io.Writer, e filestream.Entry, modified int64) (filestream.Hash, error) {
-	var hasher filestream.Hasher
-	err := t.read(ctx, io.MultiWriter(&hasher, w), e.Path, 0, e.Size)
-	if e.Hash = hasher.Hash(); err == nil && timeOf(e).Sec != modified {
-		err = differs(e.Path)
-	}
-	return e.Hash, err
 }

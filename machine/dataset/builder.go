@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"io"
 	"os"
 	"slices"
@@ -16,20 +15,8 @@ import (
 	"ddocker/protocol/filestream"
 )
 
-const (
-	// maxBases is how many earlier arrivals a version looks at for files to share.
-	maxBases = 3
-	// incoming is a file of a slot that is renamed to its place when it is whole.
-	incoming = "incoming"
-)
-
-func chooseBases(latestFirst []Copy) []Copy { return latestFirst[:min(len(latestFirst), maxBases)] }
-
-// basis is another version of the same dataset.
-type basis struct {
-	Copy
-	*tree
-}
+// incoming is a file of a slot that is renamed to its place when it is whole.
+const incoming = "incoming"
 
 // builder writes the files of a draft, a partial copy or a damaged copy.
 type builder struct {
@@ -59,9 +46,7 @@ func (s *Store) openBuilder(ctx context.Context, at slot, name string, purpose d
 	_, err = b.files.root.Readdirnames(1)
 	b.hasLeftovers = err != io.EOF
 	for _, c := range chooseBases(slices.DeleteFunc(versions, func(c Copy) bool { return c.at == at })) {
-		if t, err := openTree(c.at.files()); err == nil {
-			b.bases = append(b.bases, basis{c, t})
-		}
+		b.addBasis(ctx, c)
 	}
 
 	s.mu.Lock()
@@ -82,6 +67,7 @@ func (b *builder) close() {
 	b.scratch.close()
 	for _, basis := range b.bases {
 		basis.close()
+		basis.listed.close()
 	}
 }
 
@@ -113,64 +99,6 @@ func (b *builder) write(ctx context.Context, to *tree, e filestream.Entry, conte
 	spend := writerFunc(func(p []byte) error { return b.spend(ctx, int64(len(p)), 0) })
 	err = to.copy(ctx, io.MultiWriter(io.NewOffsetWriter(file, e.Offset), stored, spend), content, e.Size-e.Offset)
 	return cmp.Or(err, file.Close(), b.spend(ctx, padding(e.Size), 1))
-}
-
-// reuse reports whether this host has a file already, and puts it in its place.
-func (b *builder) reuse(ctx context.Context, e filestream.Entry) (bool, error) {
-	if b.hasLeftovers {
-		// A leftover with another mode may be shared with a version that needs that mode.
-		if info, _ := b.files.stat(e.Path); info.Mode == modeOf(e) || info.Nlink == 1 || b.isRepair {
-			if err := b.files.checkFile(ctx, e, readAll); !isDamage(err) {
-				return err == nil, err
-			}
-		}
-	}
-	from, ok := b.findInBases(ctx, e)
-	if !ok {
-		return false, ctx.Err()
-	}
-	err := b.files.link(e.Path, from.tree, e.Path)
-	if isAny(err, unix.EMLINK, unix.EXDEV, unix.EPERM) {
-		err = b.duplicate(ctx, e, from.tree, e.Path)
-	}
-	if errors.Is(err, unix.ENOENT) { // the basis is being removed
-		return false, nil
-	}
-	return err == nil, err
-}
-
-// findInBases reads the file that it finds, so that damage does not spread.
-func (b *builder) findInBases(ctx context.Context, e filestream.Entry) (basis, bool) {
-	for _, from := range b.bases {
-		if from.seemsToHave(e) && b.store.noteDamage(from.Copy, from.checkFile(ctx, e, readAll)) == nil {
-			return from, true
-		}
-	}
-	return basis{}, false
-}
-
-// duplicate copies a file that can have no more hard links.
-func (b *builder) duplicate(ctx context.Context, e filestream.Entry, from *tree, original string) error {
-	content, err := from.open(original, unix.O_RDONLY)
-	if err != nil {
-		return err
-	}
-	defer content.Close()
-	var hasher filestream.Hasher
-	e.Offset = 0
-	if err := b.write(ctx, b.files, e, content, &hasher); err != nil {
-		return err
-	}
-	e.Hash = hasher.Hash()
-	return b.files.setTime(e.Path, timeOf(e))
-}
-
-// settle finishes a file that has just been written. If a basis has the same file, a hard link takes its place.
-func (b *builder) settle(ctx context.Context, e filestream.Entry) error {
-	if from, ok := b.findInBases(ctx, e); ok && b.scratch.link(incoming, from.tree, e.Path) == nil {
-		return b.files.moveIn(e.Path, b.scratch, incoming)
-	}
-	return b.files.setTime(e.Path, timeOf(e))
 }
 
 // tidy follows the last entry of the manifest.

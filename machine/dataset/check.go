@@ -96,10 +96,11 @@ func (c Copy) check(ctx context.Context, depth depth) error {
 			return t.checkFile(ctx, e, depth)
 		}
 		info, err := t.stat(e.Path)
-		if err != nil || info.Mode == modeOf(e) && info.Mtim == timeOf(e) && depth == readSuspects {
+		isSuspect := info.Mode != modeOf(e) || !t.hasTime(e, info)
+		if err != nil || !isSuspect && depth == readSuspects {
 			return err
 		}
-		isUntidy = isUntidy || info.Mode != modeOf(e) || info.Mtim != timeOf(e)
+		isUntidy = isUntidy || isSuspect
 		target, err := t.readLink(e.Path)
 		if err == nil && (target != e.Target || info.Mode&unix.S_IFMT != modeOf(e)&unix.S_IFMT) {
 			return differs(e.Path)
@@ -124,7 +125,7 @@ func (t *tree) checkFile(ctx context.Context, e filestream.Entry, depth depth) e
 	if info.Mode&unix.S_IFMT != unix.S_IFREG || info.Size != e.Size {
 		return differs(e.Path)
 	}
-	isSuspect := info.Mode != modeOf(e) || info.Mtim != timeOf(e)
+	isSuspect := info.Mode != modeOf(e) || !t.hasTime(e, info)
 	if !isSuspect && depth == readSuspects {
 		return nil
 	}

@@ -92,7 +92,12 @@ func countShared(ctx context.Context, c Copy, bases []Copy) (shared disk.Mark) {
 		cursors = append(cursors, cursor)
 	}
 	for e := range c.entries(ctx) {
-		if e.IsFile() && slices.ContainsFunc(cursors, func(basis *filestream.Cursor) bool { return basis.Find(e.Path) == e }) {
+		shares := func(basis *filestream.Cursor) bool {
+			theirs := basis.Find(e.Path)
+			agreeOnTime := theirs.Modified == e.Modified || lacksTime(theirs) || lacksTime(e)
+			return haveSameContent(e, theirs) && agreeOnTime
+		}
+		if e.IsFile() && slices.ContainsFunc(cursors, shares) {
 			shared = shared.Plus(disk.Mark{Bytes: e.Size, Files: 1})
 		}
 	}

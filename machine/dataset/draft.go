@@ -1,6 +1,7 @@
 package dataset
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -26,6 +27,12 @@ type Draft struct {
 	// OmitsCredentials is for the caller to set, and applies to the next archives. Omitted has what they have lost.
 	OmitsCredentials bool
 	Omitted          protocol.Omitted
+	// LeftOut has the other members of archives that a dataset cannot have: see [filestream.Admit].
+	LeftOut protocol.Omitted
+	// KeepsTimes is for the caller to set before the first file, if all hosts read timed manifests. Only then may it set Records,
+	// which say what has made the files.
+	KeepsTimes bool
+	Records    [][]byte
 
 	*builder
 	name      string
@@ -127,18 +134,8 @@ func (d *Draft) Commit(ctx context.Context, id string) (Version, error) {
 func (d *Draft) commit(ctx context.Context, id string) error {
 	s := d.store
 	final, err := s.locate(ctx, dirVersions, id)
-	if err == nil && d.state == unpacked {
-		err = d.listUnpacked(ctx)
-	}
-	switch {
-	case err != nil:
+	if err := cmp.Or(err, d.finishList(ctx)); err != nil {
 		return err
-	case d.state == incomplete:
-		return errors.New("the files of the dataset have not all arrived")
-	case d.content.Files == 0 && d.Omitted.Count > 0:
-		return filestream.RefuseCredentials(d.Omitted.Paths[0])
-	case d.content.Files == 0:
-		return filestream.Invalidf("there are no files, and a dataset cannot be empty")
 	}
 	unlock, err := s.writing.Lock(ctx, id)
 	if err != nil {
@@ -159,9 +156,31 @@ func (d *Draft) commit(ctx context.Context, id string) error {
 	return s.publish(ctx, c)
 }
 
+// finishList gives a filled draft its manifest, and refuses a draft without files.
+func (d *Draft) finishList(ctx context.Context) error {
+	if d.state == unpacked {
+		if err := d.listUnpacked(ctx); err != nil {
+			return err
+		}
+	}
+
+	switch {
+	case d.state == incomplete:
+		return errors.New("the files of the dataset have not all arrived")
+	case d.content.Files > 0:
+		return nil
+	case d.Omitted.Count > 0:
+		return filestream.RefuseCredentials(d.Omitted.Paths[0])
+	case d.LeftOut.Count > 0:
+		return filestream.Invalidf("there are no files, but only what a dataset cannot have: %s", d.LeftOut)
+	}
+	return filestream.Invalidf("there are no files, and a dataset cannot be empty")
+}
+
 // Discard deletes the draft's files. The draft can then be filled again.
 func (d *Draft) Discard(ctx context.Context) error {
-	d.state, d.hasLeftovers, d.Omitted = incomplete, false, protocol.Omitted{}
+	d.state, d.hasLeftovers = incomplete, false
+	d.Omitted, d.LeftOut = protocol.Omitted{}, protocol.Omitted{}
 	if !exists(d.files.dir) {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"io"
+	"maps"
 	"os"
 	"strings"
 	"syscall"
@@ -150,7 +151,7 @@ func TestBadStreamsAreRefused(t *testing.T) {
 			"damaged or gone":       {{Kind: filestream.File, Path: "a", Size: 1, Offset: 1}},
 		} {
 			var stream bytes.Buffer
-			out, d := filestream.NewWriter(&stream), h.openDraft()
+			out, d := filestream.NewWriter(&stream, false), h.openDraft()
 			for _, e := range entries {
 				out.Add(e)
 			}
@@ -193,13 +194,7 @@ func TestArchivesMakeTheSameVersionAsADirectory(t *testing.T) {
 		for words, members := range map[string][]string{
 			"outside the directory": {"5 out/", "0 out/../x 1"},
 			"not a path":            {"5 ./", "1 h ../v/f"},
-			"no earlier file":       {"2 l ../v", "1 h l/f"},
-			"no directory":          {"2 l ../v", "0 l/x 1"},
-			`"l" leads outside`:     {"2 l ../v/f"},
-			`"h" leads outside`:     {"2 d/l ../x", "1 h d/l"},
-			"absolute path":         {"2 l /w/outer"},
-			`"m" leads outside`:     {"2 m /w/out/../x"},
-			"named pipe":            {"6 pipe"},
+			"no directory":          {"2 l v", "0 l/x 1"},
 		} {
 			w.mustFail(d.AddArchive(ctx, "bad", "/w/out", makeArchive(members...)), filestream.ErrInvalid, words)
 		}
@@ -208,6 +203,54 @@ func TestArchivesMakeTheSameVersionAsADirectory(t *testing.T) {
 		w.must(err)
 		if h.mustHave(v2, has); v2.Content != v1.Content || !os.SameFile(h.stat(v1, "v/f"), h.stat(v2, "v/f")) {
 			w.Errorf("%v differs from %v, or shares nothing", v2, v1)
+		}
+	})
+}
+
+func TestArchivesLoseOnlyWhatADatasetCannotHave(t *testing.T) {
+	inWorld(t, func(w *world) {
+		h := w.addHost()
+		d := h.openDraft()
+		defer d.Close()
+		w.must(d.AddArchive(w.Context(), "m", "/w/out", makeArchive(
+			"5 out/", "0 out/model 1", "2 out/last /w/out/model", "2 out/d/up ../x",
+			"2 out/log /root/.cache/log", "2 out/peer ../v/f", "2 out/self self", "2 out/ping pong", "2 out/pong ping", "6 out/pipe",
+			"2 out/around /w/out/../x", "1 out/up out/d/up", "1 out/twin out/pipe", "2 out/here .", "2 out/behind here/../model",
+		)))
+		v, err := d.Commit(w.Context(), "v1")
+		w.must(err)
+
+		h.mustHave(v, contents{"m/model": "1", "m/last": "->model", "m/d/up": "->../x", "m/ping": "->pong", "m/here": "->."})
+		const named = `"m/log", "m/peer", "m/self", "m/pong", "m/pipe", "m/around", "m/up", "m/twin", "m/behind"`
+		if got := d.LeftOut.String(); got != named {
+			t.Errorf("left out %s", got)
+		}
+	})
+}
+
+func TestFilesAreAddedToAVersionWithoutItsSource(t *testing.T) {
+	inWorld(t, func(w *world) {
+		h, has := w.addHost(), sample()
+		v1, _ := h.create("v1", has)
+		h.keepsTimes = true
+
+		added := contents{"0": "first", "a/b": "replaced", "a/c": "new", "z/z": "last"}
+		v2, sent, err := h.uploadDirectory("v2", h.makeSource(added), 1<<20, &v1)
+		w.must(err)
+		h.mustHave(v1, has)
+		maps.Copy(has, added)
+		h.mustHave(v2, has)
+		if sent != 20 || !os.SameFile(h.stat(v1, "blobs/1"), h.stat(v2, "blobs/1")) {
+			w.Errorf("sent %d bytes, or shares nothing", sent)
+		}
+
+		for words, added := range map[string]contents{
+			`"a" is a directory only`:      {"a": "a file"},
+			`"latest" is a directory only`: {"latest/x": "below a link"},
+			"in a circle":                  {"f": "x", "a/none": "->../dangling"},
+		} {
+			_, _, err := h.uploadDirectory("v3", h.makeSource(added), 1<<20, &v2)
+			w.mustFail(err, filestream.ErrInvalid, words)
 		}
 	})
 }

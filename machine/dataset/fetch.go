@@ -149,7 +149,7 @@ func (f *fetcher) estimate(ctx context.Context) (need disk.Mark, err error) {
 			}
 			size -= f.countResumable(e)
 		}
-		if !e.IsFile() || !slices.ContainsFunc(f.bases, func(b basis) bool { return b.seemsToHave(e) }) {
+		if !e.IsFile() || !f.mayLink(e) {
 			need.Bytes += size
 			need.Files++
 		}
@@ -242,7 +242,8 @@ func (f *fetcher) receiveManifest(ctx context.Context, from source) error {
 
 func (f *fetcher) newRequest(from source, files []*wanted) request {
 	var list bytes.Buffer
-	out := filestream.NewWriter(&list)
+	// A source that checks a file must know its time. Only hosts that read times have such versions.
+	out := filestream.NewWriter(&list, slices.ContainsFunc(files, func(w *wanted) bool { return w.Modified != 0 }))
 	for _, w := range files {
 		out.Add(w.Entry)
 	}

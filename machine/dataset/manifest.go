@@ -59,16 +59,52 @@ func (c Copy) checkManifest(ctx context.Context) error {
 	return c.visit(ctx, func(filestream.Entry) error { return nil })
 }
 
-// writeManifest stores the entries that list adds.
-func writeManifest(at slot, list func(add func(filestream.Entry) error) error) (protocol.DatasetContent, error) {
+// maxRewinds keeps an archive in random order from reading a manifest once for each file.
+const maxRewinds = 64
+
+// finder looks up paths in a manifest. It is quick while they come in the manifest's order, and otherwise begins again.
+type finder struct {
+	entries filestream.Entries
+	cursor  *filestream.Cursor // nil before the first find
+	last    string
+	rewinds int
+}
+
+// find returns the zero value if there is no such entry, if the manifest cannot be read, or after too many rewinds.
+func (f *finder) find(path string) filestream.Entry {
+	if filestream.Compare(path, f.last) < 0 && f.rewinds < maxRewinds {
+		f.close()
+		f.rewinds++
+	}
+	if f.cursor == nil {
+		f.cursor = filestream.NewCursor(f.entries)
+	}
+
+	f.last = path
+	return f.cursor.Find(path)
+}
+
+func (f *finder) close() {
+	if f.cursor != nil {
+		f.cursor.Close()
+		f.cursor = nil
+	}
+}
+
+// writeManifest stores the draft's records, and the entries that list adds.
+func (d *Draft) writeManifest(list func(add func(filestream.Entry) error) error) (protocol.DatasetContent, error) {
 	var content protocol.DatasetContent
-	file, err := os.Create(at.manifest())
+	file, err := os.Create(d.at.manifest())
 	if err != nil {
 		return content, err
 	}
 	digest := sha256.New()
-	out := filestream.NewWriter(io.MultiWriter(file, digest))
-	err = list(func(e filestream.Entry) error {
+	out := filestream.NewWriter(io.MultiWriter(file, digest), d.KeepsTimes)
+	for _, record := range d.Records {
+		err = cmp.Or(err, out.AddRecord(record))
+	}
+
+	listed := list(func(e filestream.Entry) error {
 		if e.IsFile() {
 			content.Files++
 			content.Bytes += e.Size
@@ -76,7 +112,7 @@ func writeManifest(at slot, list func(add func(filestream.Entry) error) error) (
 		e.Offset = 0
 		return out.Add(e)
 	})
-	err = cmp.Or(err, out.Close(), file.Close())
+	err = cmp.Or(err, listed, out.Close(), file.Close())
 	content.Digest = formatDigest(digest)
 	return content, err
 }

@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"io/fs"
 	"path"
 	"strings"
 	"time"
@@ -61,7 +60,7 @@ func (c Copy) pack(ctx context.Context, out *tar.Writer, asked string) error {
 	}
 	defer t.close()
 	clean := path.Clean("/" + asked)[1:]
-	p := &packer{tree: t, out: out, name: path.Base(clean)}
+	p := &packer{tree: t, out: out, name: path.Base(clean), outside: map[string][]string{}}
 	if path.Base(asked) == "." {
 		p.name = "."
 	}
@@ -87,6 +86,12 @@ func (c Copy) pack(ctx context.Context, out *tar.Writer, asked string) error {
 	if !isFound {
 		return errdefs.ErrNotFound.WithMessage(fmt.Sprintf("dataset %s has no file %q", c.Name, asked))
 	}
+	if len(p.outside) > 0 {
+		err = c.visit(ctx, func(e filestream.Entry) error { return p.addUnderLinks(ctx, e) })
+	}
+	if err != nil {
+		return err
+	}
 	return out.Close()
 }
 
@@ -95,23 +100,41 @@ type packer struct {
 	*tree
 	out       *tar.Writer
 	top, name string
+	// outside has the links to files that are not below top, by their targets. Only the manifest has the hashes of those.
+	outside map[string][]string
 }
 
 func (p *packer) add(ctx context.Context, e filestream.Entry) error {
 	inside := strings.TrimPrefix(e.Path[len(p.top):], "/")
-	header := &tar.Header{Name: strings.TrimSuffix(p.name+"/"+inside, "/"), Typeflag: tar.TypeReg}
-	modified := timeOf(e).Sec
 	if e.Kind == filestream.Link && p.leavesArchive(inside) {
 		target, err := filestream.Resolve(e.Path, p.readLink)
-		if err != nil {
-			return err
-		}
-		if info, _ := p.stat(target); info.Mode&unix.S_IFMT == unix.S_IFREG {
-			e = filestream.Entry{Kind: filestream.KindOf(fs.FileMode(info.Mode).Perm()), Path: target, Size: info.Size}
-			modified = info.Mtim.Sec
+		if info, _ := p.stat(target); err == nil && info.Mode&unix.S_IFMT == unix.S_IFREG {
+			p.outside[target] = append(p.outside[target], inside)
+			return nil
 		}
 	}
-	header.Mode, header.ModTime, header.Size = int64(modeOf(e)&0o777), time.Unix(modified, 0), e.Size
+	return p.write(ctx, e, inside)
+}
+
+// addUnderLinks writes a file in the place of each link that leads out of the archive to it.
+func (p *packer) addUnderLinks(ctx context.Context, e filestream.Entry) error {
+	for _, link := range p.outside[e.Path] {
+		if err := p.write(ctx, e, link); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *packer) write(ctx context.Context, e filestream.Entry, inside string) error {
+	modified := timeOf(e)
+	header := &tar.Header{
+		Name: strings.TrimSuffix(p.name+"/"+inside, "/"), Typeflag: tar.TypeReg,
+		Mode: int64(modeOf(e) & 0o777), ModTime: time.Unix(modified.Unix()), Size: e.Size,
+	}
+	if modified.Nsec != 0 { // other formats round to seconds
+		header.Format = tar.FormatPAX
+	}
 	switch e.Kind {
 	case filestream.Directory:
 		header.Typeflag, header.Name = tar.TypeDir, header.Name+"/"
@@ -121,6 +144,7 @@ func (p *packer) add(ctx context.Context, e filestream.Entry) error {
 	if err := p.out.WriteHeader(header); err != nil || !e.IsFile() {
 		return err
 	}
+
 	// The last piece waits for the check, so that no reader gets all of a damaged file.
 	var held []byte
 	flush := func(next []byte) error {
@@ -128,8 +152,12 @@ func (p *packer) add(ctx context.Context, e filestream.Entry) error {
 		held = append(held[:0], next...)
 		return err
 	}
-	if _, err := p.readChecked(ctx, writerFunc(flush), e, modified); err != nil {
+	var hasher filestream.Hasher
+	if err := p.read(ctx, io.MultiWriter(&hasher, writerFunc(flush)), e.Path, 0, e.Size); err != nil {
 		return err
+	}
+	if hasher.Hash() != e.Hash {
+		return differs(e.Path)
 	}
 	return cmp.Or(flush(nil), ctx.Err())
 }

@@ -3,7 +3,6 @@ package dataset
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -18,11 +17,7 @@ import (
 	"ddocker/protocol/filestream"
 )
 
-const (
-	dirMode = 0o755
-	// epoch is the start of the year 2000. Zip files cannot have times before 1980.
-	epoch = 946684800
-)
+const dirMode = 0o755
 
 var errDiffers = errors.New("differs from the original")
 
@@ -47,12 +42,6 @@ func modeOf(e filestream.Entry) uint32 {
 		return unix.S_IFREG | 0o755
 	}
 	return unix.S_IFREG | 0o644
-}
-
-// timeOf returns an entry's modification time, between 2000 and 2017. It follows from the content, so all copies look alike,
-// and programs that cache by path and time still notice a new version.
-func timeOf(e filestream.Entry) unix.Timespec {
-	return unix.Timespec{Sec: epoch + int64(binary.BigEndian.Uint32(e.Hash[:])>>3)}
 }
 
 // tree reaches the files below a directory without following a link. It keeps the last parent directory open, which is quick
@@ -136,12 +125,6 @@ func (t *tree) stat(at string) (info unix.Stat_t, err error) {
 	return info, err
 }
 
-// seemsToHave reports whether a file has the right mode, size and time.
-func (t *tree) seemsToHave(e filestream.Entry) bool {
-	info, err := t.stat(e.Path)
-	return err == nil && info.Mode == modeOf(e) && info.Size == e.Size && info.Mtim == timeOf(e)
-}
-
 func (t *tree) open(at string, flags int) (file *os.File, err error) {
 	err = t.do("open", at, func(dir int, name string) error {
 		fd, err := unix.Openat(dir, name, flags|unix.O_NOFOLLOW|unix.O_CLOEXEC|unix.O_NOATIME, 0o600)
@@ -223,7 +206,7 @@ func (t *tree) restore(e filestream.Entry) (err error) {
 	if e.Kind != filestream.Link {
 		err = t.do("set the mode of", e.Path, func(dir int, name string) error { return unix.Fchmodat(dir, name, modeOf(e)&0o777, 0) })
 	}
-	return cmp.Or(err, t.setTime(e.Path, timeOf(e)))
+	return cmp.Or(err, t.setTime(e.Path, t.wantedTime(e)))
 }
 
 // read copies a range of a file.

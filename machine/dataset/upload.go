@@ -14,7 +14,7 @@ import (
 // WriteKnown lists the files that a sender need not send: see [filestream.Send]. They are those of an interrupted try, and
 // at other paths those of the latest version on this host.
 func (d *Draft) WriteKnown(ctx context.Context, w io.Writer) error {
-	out := filestream.NewWriter(w)
+	out := filestream.NewWriter(w, false)
 	shareable := filestream.NewCursor(d.listShareable(ctx))
 	defer shareable.Close()
 	keepAlive := writerFunc(func([]byte) error { return out.KeepAlive() })
@@ -67,7 +67,7 @@ func (d *Draft) listShareable(ctx context.Context) filestream.Entries {
 // is not as it was listed. The next list then leaves that file out.
 func (d *Draft) Receive(ctx context.Context, stream io.Reader) (err error) {
 	d.hasLeftovers = d.hasLeftovers || d.state != incomplete
-	d.content, err = writeManifest(d.at, func(add func(filestream.Entry) error) error {
+	d.content, err = d.writeManifest(func(add func(filestream.Entry) error) error {
 		return d.receiveEntries(ctx, filestream.NewReader(stream), add)
 	})
 	if err == nil {
@@ -82,6 +82,10 @@ func (d *Draft) Receive(ctx context.Context, stream io.Reader) (err error) {
 func (d *Draft) receiveEntries(ctx context.Context, in *filestream.Reader, add func(filestream.Entry) error) error {
 	lastDir := ""
 	for e, err := range in.Headers() {
+		if !d.KeepsTimes {
+			e.Modified = 0
+		}
+
 		switch parent, _ := path.Split(e.Path); {
 		case err != nil:
 		case !strings.HasPrefix(lastDir, parent):

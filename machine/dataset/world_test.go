@@ -57,6 +57,7 @@ type host struct {
 	machine              *vnet.Host
 	link                 chan struct{}
 	sent, usable, inodes atomic.Int64
+	keepsTimes           bool
 }
 
 func (h *host) DataDirs(context.Context) ([]disk.Dir, error) { return []disk.Dir{{Path: h.data}}, nil }
@@ -138,19 +139,30 @@ func (w *world) makeSource(has contents) string {
 func (h *host) openDraft() *Draft {
 	d, err := h.OpenDraft(h.Context(), "data", "user")
 	h.must(err)
+	d.KeepsTimes = h.keepsTimes
 	return d
 }
 
 // upload breaks off after limit bytes.
 func (h *host) upload(id string, has contents, limit int64) (v Version, sent int64, err error) {
+	return h.uploadDirectory(id, h.makeSource(has), limit, nil)
+}
+
+// uploadDirectory adds the files to a base, unless that is nil.
+func (h *host) uploadDirectory(id, dir string, limit int64, base *Version) (v Version, sent int64, err error) {
 	ctx, d := h.Context(), h.openDraft()
 	defer d.Close()
-	source, err := filestream.Scan(ctx, h.makeSource(has))
+	source, err := filestream.Scan(ctx, dir, filestream.Options{})
 	h.must(err)
+	source.SendsTimes = h.keepsTimes
 	var known, stream bytes.Buffer
 	h.must(d.WriteKnown(ctx, &known))
 	h.must(filestream.Send(ctx, &stream, source, &known, func(p filestream.Progress) { sent = p.Sent }))
-	if err = d.Receive(ctx, io.LimitReader(&stream, limit)); err == nil {
+	err = d.Receive(ctx, io.LimitReader(&stream, limit))
+	if err == nil && base != nil {
+		err = d.Extend(ctx, *base)
+	}
+	if err == nil {
 		v, err = d.Commit(ctx, id)
 	}
 	return v, sent, err

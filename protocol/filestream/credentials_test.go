@@ -34,7 +34,7 @@ func TestAScanLeavesOutCredentialsByAllTheirNames(t *testing.T) {
 	makeEntries(t, ".gitignore", ".ddockerignore", "data/a", "data/.env.example", "__pycache__/b", "v/.env/python", "v/c.env->../data", "last->data/a",
 		".env", "data/deep/prod.env", "home/.ssh/id", "copy=>home/.ssh/id", "key->home/.ssh/id", "chain->copy", "dots/aws/token", ".aws->dots/aws", ".netrc->/outside",
 		".envrc", ".git/config", ".git/modules/lib/a/config", "home/.cache/huggingface/token", "data/token")
-	source, err := Scan(t.Context(), ".")
+	source, err := Scan(t.Context(), ".", Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,10 +51,10 @@ func TestAScanLeavesOutCredentialsByAllTheirNames(t *testing.T) {
 func TestASourceOfOnlyCredentialsNeedsTheFlag(t *testing.T) {
 	makeEntries(t, "d/.env", ".ssh/id", "keys->.ssh")
 	for _, path := range []string{"d", "d/.env", ".ssh", ".ssh/id", "keys"} {
-		if _, err := Scan(t.Context(), path); err == nil || !strings.Contains(err.Error(), "--keep-credentials") {
+		if _, err := Scan(t.Context(), path, Options{}); err == nil || !strings.Contains(err.Error(), "--keep-credentials") {
 			t.Errorf("%s: %v", path, err)
 		}
-		if source, err := ScanAll(t.Context(), path); err != nil || source.Files != 1 {
+		if source, err := Scan(t.Context(), path, Options{KeepsCredentials: true}); err != nil || source.Files != 1 {
 			t.Errorf("all of %s: %v", path, err)
 		}
 	}

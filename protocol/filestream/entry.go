@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"strings"
+	"time"
 
 	"github.com/zeebo/xxh3"
 )
@@ -46,11 +47,6 @@ func KindOf(mode fs.FileMode) Kind {
 	return File
 }
 
-// RefuseSpecial returns the error for a file that has no kind.
-func RefuseSpecial(path string) error {
-	return Invalidf("%q is a socket, a named pipe or a device, which a dataset cannot have: move it out of the directory", path)
-}
-
 // Entry is a directory, a file or a symbolic link.
 type Entry struct {
 	Kind   Kind
@@ -60,6 +56,13 @@ type Entry struct {
 	// Offset is how many bytes of a file the receiver has. A known file with an offset may be the beginning of a longer file.
 	Offset int64
 	Hash   Hash
+	// Modified is from [Stamp], or 0 if the time is unknown.
+	Modified int64
+}
+
+// Stamp returns a time in Unix nanoseconds. Times outside the years 1970 to 2262 become the nearest of those, and never 0.
+func Stamp(modified time.Time) int64 {
+	return max(1, int64(modified.Sub(time.Unix(0, 0))))
 }
 
 // IsFile reports whether the entry has content.
@@ -92,7 +95,7 @@ func (e Entry) Check() error {
 	}
 	switch {
 	case !e.IsFile() && e.Kind != Directory && e.Kind != Link:
-		return RefuseSpecial(e.Path)
+		return Invalidf("%q is a socket, a named pipe or a device, which a dataset cannot have: move it out of the directory", e.Path)
 	case e.Kind == Link && (e.Target == "" || len(e.Target) > maxPath || strings.ContainsRune(e.Target, 0)):
 		return Invalidf("the link %q has an invalid target", e.Path)
 	case e.Offset > e.Size || e.Size > maxSize:

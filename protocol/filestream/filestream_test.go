@@ -29,12 +29,12 @@ func collect(list []byte) (entries []Entry, err error) {
 func TestAMangledListGivesOnlySafeAndSortedEntries(t *testing.T) {
 	want := []Entry{
 		{Kind: Directory, Path: "a"},
-		{Kind: File, Path: "a/.b", Size: 1 << 40, Offset: 7, Hash: Hash{1}},
+		{Kind: File, Path: "a/.b", Size: 1 << 40, Offset: 7, Hash: Hash{1}, Modified: 1 << 60},
 		{Kind: Link, Path: "a..", Target: "a/.b"},
 		{Kind: Executable, Path: "b./\xff"},
 	}
 	var list bytes.Buffer
-	out := NewWriter(&list)
+	out := NewWriter(&list, true)
 	for _, e := range want {
 		out.flushed = time.Time{}
 		out.KeepAlive()
@@ -89,7 +89,7 @@ func TestScanNamesWhatADatasetCannotHave(t *testing.T) {
 		if err := spoil(); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Scan(t.Context(), "."); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), words) {
+		if _, err := Scan(t.Context(), ".", Options{}); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), words) {
 			t.Errorf("got %v, want %s", err, words)
 		}
 	}
@@ -106,7 +106,7 @@ func TestSendNamesWhatChangesOnTheWay(t *testing.T) {
 		`cannot read "z"`: func() { os.Remove("z"); os.Mkdir("z", 0o700) },
 	} {
 		enterSource(t)
-		source, err := Scan(t.Context(), ".")
+		source, err := Scan(t.Context(), ".", Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -126,7 +126,7 @@ func TestALinkedFileIsSentUnderTheNameOfTheLink(t *testing.T) {
 	enterSource(t)
 	os.Symlink("a", "model")
 	var stream bytes.Buffer
-	source, err := Scan(t.Context(), "model")
+	source, err := Scan(t.Context(), "model", Options{})
 	if err == nil {
 		err = Send(t.Context(), &stream, source, nil, nil)
 	}

@@ -13,7 +13,7 @@ const maxLinks = 40
 // Resolve returns the path without links to which a path leads, whether that exists or not. It fails if the way leaves the root,
 // which is "". ReadLink gets paths whose directories are no links, and returns "" for all that is no link.
 func Resolve(start string, readLink func(path string) (string, error)) (string, error) {
-	const advice = `put a copy of its target in its place, as "cp -rL" does`
+	const advice = "add -L to upload its target in its place"
 	at, rest := "", start
 	for links := 0; rest != ""; {
 		var name string
@@ -35,13 +35,17 @@ func Resolve(start string, readLink func(path string) (string, error)) (string, 
 		case path.IsAbs(target) || filepath.VolumeName(target) != "":
 			return "", Invalidf("the link %q leads outside the dataset, to the absolute path %q: use a relative link that stays inside, or %s", next, target, advice)
 		case links == maxLinks:
-			return "", Invalidf("the link %q leads in a circle: correct it, or move it out of the directory", start)
+			return "", refuseCircle(start)
 		default:
 			links++
 			rest = target + "/" + rest
 		}
 	}
 	return at, nil
+}
+
+func refuseCircle(link string) error {
+	return Invalidf("the link %q leads in a circle: correct it, or move it out of the directory", link)
 }
 
 // Admit is the rule for what a copy of a container's directory has: directories, files, and links that stay inside. It returns

@@ -2,19 +2,23 @@ package filestream
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"io"
 	"iter"
+	"math"
 )
 
 // Reader reads a list or a stream. It checks each entry, and their order.
 type Reader struct {
-	in  *bufio.Reader
-	err error // the first
+	in       *bufio.Reader
+	err      error // the first
+	isTimed  bool
+	onRecord func(text []byte) // may be nil
 }
 
 // NewReader returns a reader that may read beyond the end.
-func NewReader(r io.Reader) *Reader { return &Reader{in: bufio.NewReaderSize(r, 32<<10)} }
+func NewReader(r io.Reader) *Reader { return &Reader{in: bufio.NewReaderSize(r, MaxRecord)} }
 
 // Entries is a sequence in the order of [Compare]. It ends after its first error.
 type Entries = iter.Seq2[Entry, error]
@@ -34,10 +38,22 @@ func ReadList(list io.Reader) Entries {
 	}
 }
 
+// ReadRecords returns the records at the start of a list.
+func ReadRecords(list io.Reader) (records [][]byte, err error) {
+	r := NewReader(list)
+	r.onRecord = func(text []byte) { records = append(records, bytes.Clone(text)) }
+	for _, err := range r.Headers() {
+		return records, err
+	}
+	return records, nil
+}
+
 // Headers returns the entries of a stream without their hashes. For each file, the caller reads the content and then the hash.
 func (r *Reader) Headers() Entries {
 	return func(yield func(Entry, error) bool) {
-		if string(r.take(len(firstLine))) != firstLine {
+		format := string(r.take(len(firstLine)))
+		r.isTimed = format == firstLineTimed
+		if format != firstLine && !r.isTimed {
 			r.fail(Invalidf("the list of files has an unknown format"))
 		}
 		for last := ""; r.err == nil; {
@@ -49,6 +65,11 @@ func (r *Reader) Headers() Entries {
 			if kind == markAlive || err != nil {
 				continue
 			}
+			if kind == markRecord && r.isTimed && last == "" {
+				r.readRecord()
+				continue
+			}
+
 			e := r.readHeader(Kind(kind))
 			if Compare(last, e.Path) >= 0 {
 				r.fail(Invalidf("the list of files has %q after %q", e.Path, last))
@@ -61,8 +82,18 @@ func (r *Reader) Headers() Entries {
 	}
 }
 
+func (r *Reader) readRecord() {
+	text := r.take(int(r.readNumber(MaxRecord)))
+	if r.onRecord != nil {
+		r.onRecord(text)
+	}
+}
+
 func (r *Reader) readHeader(kind Kind) Entry {
 	e := Entry{Kind: kind, Path: r.readText()}
+	if r.isTimed {
+		e.Modified = r.readNumber(math.MaxInt64)
+	}
 	if e.IsFile() {
 		e.Size, e.Offset = r.readNumber(maxSize), r.readNumber(maxSize)
 	} else if kind == Link {

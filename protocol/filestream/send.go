@@ -23,7 +23,7 @@ func Send(ctx context.Context, w io.Writer, source *Source, known io.Reader, rep
 	}
 	has := NewCursor(ReadList(known))
 	defer has.Close()
-	s := &sender{Writer: NewWriter(w), report: report, buffer: make([]byte, BufferSize)}
+	s := &sender{Writer: NewWriter(w, source.SendsTimes), report: report, buffer: make([]byte, BufferSize)}
 	for e, err := range source.scanned() {
 		theirs := has.Find(e.Path)
 		switch {
@@ -31,7 +31,7 @@ func Send(ctx context.Context, w io.Writer, source *Source, known io.Reader, rep
 		case has.Err != nil:
 			err = fmt.Errorf("read which files the host has: %w", has.Err)
 		case e.IsFile():
-			err = s.sendFile(ctx, source.locate(e.Path), e, theirs)
+			err = s.sendFile(ctx, source.follow(e.Path), e, theirs)
 		default:
 			err = s.Add(e)
 		}

@@ -19,7 +19,10 @@ type Source struct {
 	Bytes, Files int64
 	// Omitted is the result of [FindCredentials].
 	Omitted []string
+	// SendsTimes is for the caller to set if the receiver reads timed streams.
+	SendsTimes bool
 
+	options  Options
 	root     string // without links
 	origin   string // the path as it was named, but absolute
 	fileName string // if the root is a file
@@ -30,13 +33,15 @@ type Source struct {
 // Close frees the space that a long list takes in the temporary directory.
 func (s *Source) Close() { s.list.close() }
 
-// Scan examines a directory or a single file without reading content. It leaves out credentials, and refuses what a dataset cannot have.
-func Scan(ctx context.Context, path string) (*Source, error) { return scan(ctx, path, true) }
+// Options say what a [Source] has.
+type Options struct {
+	KeepsCredentials bool
+	// FollowsLinks puts its target in the place of each link that leads outside. Other links stay, so that no file is sent twice.
+	FollowsLinks bool
+}
 
-// ScanAll is like [Scan], but keeps credentials.
-func ScanAll(ctx context.Context, path string) (*Source, error) { return scan(ctx, path, false) }
-
-func scan(ctx context.Context, path string, omitsCredentials bool) (*Source, error) {
+// Scan examines a directory or a single file without reading content. It refuses what a dataset cannot have.
+func Scan(ctx context.Context, path string, options Options) (*Source, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read %q: %w", path, errors.Unwrap(err))
@@ -45,23 +50,26 @@ func scan(ctx context.Context, path string, omitsCredentials bool) (*Source, err
 		return nil, Invalidf("%q is a socket, a pipe or a device: name a directory or a file", path)
 	}
 	origin, _ := filepath.Abs(path) // without it, absolute links are refused
-	s := &Source{origin: filepath.ToSlash(origin)}
+	s := &Source{origin: filepath.ToSlash(origin), options: options}
 	if !info.IsDir() {
 		s.fileName = filepath.Base(path)
 	}
 	if s.root, err = filepath.EvalSymlinks(path); err != nil {
 		return nil, explainRead(err)
 	}
-	if omitsCredentials {
+	if !options.KeepsCredentials {
 		if err := s.omitCredentials(ctx); err != nil {
 			return nil, err
 		}
 	}
 
 	compressed, _ := flate.NewWriter(&s.list, flate.BestSpeed) // the level is valid
-	list := NewWriter(compressed)
+	list := NewWriter(compressed, true)
 	err = s.walk(ctx, func(e Entry, info fs.FileInfo) error {
-		if omitsCredentials && IsCredential(e.Path, info.IsDir()) {
+		if s.omitIfLinkedCredential(e.Path, info.IsDir()) {
+			return fs.SkipDir
+		}
+		if !options.KeepsCredentials && IsCredential(e.Path, info.IsDir()) {
 			return refuseChange(s.locate(e.Path), "was added")
 		}
 		if e.IsFile() {
@@ -96,20 +104,25 @@ func (s *Source) omitCredentials(ctx context.Context) error {
 // checkUsable finds now what would otherwise end a long upload.
 func (s *Source) checkUsable(e Entry, info fs.FileInfo) error {
 	if e.Kind == Link {
-		_, err := Resolve(e.Path, func(path string) (string, error) {
-			target, _ := os.Readlink(s.locate(path)) // the walk reports what cannot be read
-			return Relocate(s.origin, path, filepath.ToSlash(target)), nil
-		})
-		return err
+		return s.checkLink(e.Path)
 	}
 	if !e.IsFile() || info.Mode()&0o444 == 0o444 {
 		return nil
 	}
-	file, err := openToRead(s.locate(e.Path))
+	file, err := openToRead(s.follow(e.Path))
 	if err != nil {
 		return err
 	}
 	return file.Close()
+}
+
+// checkLink refuses a link that does not stay inside the source.
+func (s *Source) checkLink(link string) error {
+	_, err := Resolve(link, func(path string) (string, error) {
+		target, _ := os.Readlink(s.locate(path)) // the walk reports what cannot be read
+		return Relocate(s.origin, path, filepath.ToSlash(target)), nil
+	})
+	return err
 }
 
 func (s *Source) locate(path string) string {
@@ -132,7 +145,7 @@ func (s *Source) walk(ctx context.Context, visit func(Entry, fs.FileInfo) error)
 		return visit(e, info)
 	}
 	if s.fileName == "" {
-		return explainRead(Walk(ctx, s.root, visitStamped))
+		return explainRead(walkBelow(ctx, s.root, "", s.followIfOutside, visitStamped))
 	}
 	e, info, err := describe(s.root, s.fileName)
 	if err == nil {
@@ -155,6 +168,10 @@ func (s *Source) checkUnchanged(ctx context.Context, tick func() error) error {
 	scan := NewCursor(s.scanned())
 	defer scan.Close()
 	err := s.walk(ctx, func(e Entry, _ fs.FileInfo) error {
+		if e.Kind == Directory { // its time changes with its entries, which say better what has happened
+			e.Modified = scan.Entry.Modified
+		}
+
 		switch {
 		case scan.IsBefore(e.Path):
 			return refuseChange(s.locate(scan.Entry.Path), "was removed")

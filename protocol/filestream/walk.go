@@ -13,10 +13,11 @@ import (
 // no hashes. If visit returns [fs.SkipDir], Walk goes on without entering the entry. Only the names in the current directory and
 // in its parents are in memory.
 func Walk(ctx context.Context, root string, visit func(Entry, fs.FileInfo) error) error {
-	return walkBelow(ctx, root, "", visit)
+	return walkBelow(ctx, root, "", nil, visit)
 }
 
-func walkBelow(ctx context.Context, dir, prefix string, visit func(Entry, fs.FileInfo) error) error {
+// walkBelow visits, for each link, the local file that follow returns. Follow may be nil.
+func walkBelow(ctx context.Context, dir, prefix string, follow func(local, link string) (string, error), visit func(Entry, fs.FileInfo) error) error {
 	opened, err := openToRead(dir)
 	if err != nil {
 		return err
@@ -33,11 +34,16 @@ func walkBelow(ctx context.Context, dir, prefix string, visit func(Entry, fs.Fil
 		}
 		local := filepath.Join(dir, name)
 		e, info, err := describe(local, path.Join(prefix, name))
+		if err == nil && e.Kind == Link && follow != nil {
+			if local, err = follow(local, e.Path); err == nil {
+				e, info, err = describe(local, e.Path)
+			}
+		}
 		if err == nil {
 			err = visit(e, info)
 		}
 		if err == nil && e.Kind == Directory {
-			err = walkBelow(ctx, local, e.Path, visit)
+			err = walkBelow(ctx, local, e.Path, follow, visit)
 		}
 		if err != nil && err != fs.SkipDir {
 			return err
@@ -51,7 +57,7 @@ func describe(local, path string) (Entry, fs.FileInfo, error) {
 	if err != nil {
 		return Entry{}, nil, err
 	}
-	e := Entry{Kind: KindOf(info.Mode()), Path: path}
+	e := Entry{Kind: KindOf(info.Mode()), Path: path, Modified: Stamp(info.ModTime())}
 	if e.IsFile() {
 		e.Size = info.Size()
 	} else if e.Kind == Link {

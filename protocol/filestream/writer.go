@@ -8,9 +8,14 @@ import (
 )
 
 const (
-	firstLine = "ddocker files 1\n"
-	markEnd   = 'e'
-	markAlive = '.'
+	firstLine      = "ddocker files 1\n"
+	firstLineTimed = "ddocker files 2\n"
+	markEnd        = 'e'
+	markAlive      = '.'
+	markRecord     = 'r'
+
+	// MaxRecord is the most bytes that a record may have.
+	MaxRecord = 32 << 10
 
 	// BufferSize is a good number of bytes to read or write at once.
 	BufferSize    = 256 << 10
@@ -21,13 +26,27 @@ const (
 type Writer struct {
 	out     *bufio.Writer
 	flushed time.Time
+	isTimed bool
 }
 
-// NewWriter begins a list or a stream.
-func NewWriter(w io.Writer) *Writer {
+// NewWriter begins a list or a stream. Releases before 1.8.0 cannot read a timed one.
+func NewWriter(w io.Writer, isTimed bool) *Writer {
 	out := bufio.NewWriterSize(w, BufferSize)
-	out.WriteString(firstLine)
-	return &Writer{out: out, flushed: time.Now()}
+	if isTimed {
+		out.WriteString(firstLineTimed)
+	} else {
+		out.WriteString(firstLine)
+	}
+	return &Writer{out: out, flushed: time.Now(), isTimed: isTimed}
+}
+
+// AddRecord writes a text that says what has made the files. The list must be timed, and have no entry yet.
+func (w *Writer) AddRecord(text []byte) error {
+	if len(text) > MaxRecord {
+		return Invalidf("a record has %d bytes, and may have %d", len(text), MaxRecord)
+	}
+	_, err := w.out.Write(appendText([]byte{markRecord}, string(text)))
+	return err
 }
 
 // Add writes an entry without content.
@@ -41,6 +60,9 @@ func (w *Writer) Add(e Entry) error {
 
 func (w *Writer) writeHeader(e Entry) error {
 	header := appendText(append(w.out.AvailableBuffer(), byte(e.Kind)), e.Path)
+	if w.isTimed {
+		header = binary.AppendUvarint(header, uint64(e.Modified))
+	}
 	if e.IsFile() {
 		header = binary.AppendUvarint(header, uint64(e.Size))
 		header = binary.AppendUvarint(header, uint64(e.Offset))

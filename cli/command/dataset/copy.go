@@ -86,9 +86,7 @@ func (o *download) run(ctx context.Context, watch func(io.Reader) io.Reader) err
 		return explain(err)
 	}
 	defer answer.Body.Close()
-	if owner := answer.Header.Get(protocol.HeaderDatasetOwner); owner != "" {
-		fmt.Fprintf(o.app.Stderr, "Dataset %s belongs to %s.\n", o.ref, owner)
-	}
+	tellChoice(o.app, o.ref, answer.Header, o.quiet)
 
 	if archive := io.TeeReader(watch(answer.Body), o); o.destination == "-" {
 		_, err = io.Copy(console.Raw(o.app.Stdout), archive)
@@ -126,12 +124,19 @@ func (o *download) extract(archive io.Reader) error {
 		return err
 	}
 	defer root.Close()
-	result, err := batch.Unpack(io.MultiReader(&head, archive), root, o.app.System, batch.Selection{As: file})
-	if err == nil && len(result.Skipped) > 0 {
-		return fmt.Errorf("copied all but %s, such as %q: links must stay inside the copied directory, and this system must accept each name and link",
-			console.Count(len(result.Skipped), "file"), result.Skipped[0])
+	result, err := batch.Unpack(io.MultiReader(&head, archive), root, o.app.System, batch.Selection{As: file, ListsOthers: file == ""})
+	if err != nil {
+		return err
 	}
-	return err
+
+	o.progress.clear()
+	if result.Others.Count > 0 {
+		o.app.Warn(fmt.Sprintf("%s also has files that are not from this version: %s. To keep runs apart, copy to a new directory", dir, result.Others))
+	}
+	if len(result.Skipped) > 0 {
+		return fmt.Errorf("copied all but %s", batch.DescribeSkipped(result.Skipped))
+	}
+	return nil
 }
 
 // prepareDestination returns the directory to write into, and the name that a single file gets. The rules are those of docker cp.

@@ -22,6 +22,7 @@ import (
 	"ddocker/cli/syntax"
 	"ddocker/cli/table"
 	"ddocker/protocol"
+	"ddocker/protocol/filestream"
 )
 
 // creation is one run of "dataset create".
@@ -32,7 +33,8 @@ type creation struct {
 
 	name, source, volume string
 	wait, quiet, private bool
-	keepCredentials      bool
+	add                  bool
+	filestream.Options
 }
 
 func newCreate(a *command.App) *cobra.Command {
@@ -43,6 +45,7 @@ func newCreate(a *command.App) *cobra.Command {
 		Long: "Create a dataset from a directory or file on this machine, a path in a container, or a volume, and print NAME@VERSION. " +
 			"If you have a dataset of that name, this adds a version, and uploads only the changed files. To resume an interrupted upload, run the same command again.",
 		Example: "  ddocker dataset create imagenet ./imagenet\n" +
+			"  ddocker dataset create --add scans ./new-scans\n" +
 			"  ddocker dataset create tokens prepare:/out\n" +
 			"  ddocker dataset create --wait scans --volume scans",
 		Args:              syntax.Arguments(1, 2),
@@ -58,8 +61,10 @@ func newCreate(a *command.App) *cobra.Command {
 		},
 	}
 	c.Flags().StringVarP(&o.volume, "volume", "v", "", "Take the files of this `volume`")
+	c.Flags().BoolVar(&o.add, "add", false, "Keep the newest version's other files")
+	c.Flags().BoolVarP(&o.FollowsLinks, "follow-link", "L", false, "Upload the targets of links that lead outside")
 	c.Flags().BoolVar(&o.private, "private", false, "Hide it from other users")
-	c.Flags().BoolVar(&o.keepCredentials, "keep-credentials", false, "Include .env, .ssh, etc.")
+	c.Flags().BoolVar(&o.KeepsCredentials, "keep-credentials", false, "Include .env, .ssh, etc.")
 	c.Flags().BoolVar(&o.wait, "wait", false, "Wait for a second copy")
 	c.Flags().BoolVarP(&o.quiet, "quiet", "q", false, "Only print NAME@VERSION")
 	c.RegisterFlagCompletionFunc("volume", completion.Names(a, 0, completion.VolumeNames))
@@ -78,12 +83,20 @@ func (o *creation) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if o.add {
+		if err := apiclient.RequireFeature(ctx, o.cluster.Creator, protocol.FeatureResults, "--add"); err != nil {
+			return err
+		}
+	}
 
 	o.progress = newProgress(o.app.Stderr, o.quiet)
 	defer o.progress.clear()
 	d, err := o.makeVersion(ctx)
 	if err != nil {
 		return err
+	}
+	if d.AddedTo != 0 {
+		o.progress.say("Added the files to those of %s.", protocol.DatasetRef{Name: d.Name, Version: d.AddedTo})
 	}
 	o.progress.say("Stored %s (%s) on %s.", console.Count(int(d.Files), "file"), table.DiskSize(d.Bytes), strings.Join(d.Hosts, ", "))
 	o.progress.say("%s", d.DescribeReaders())
@@ -104,8 +117,12 @@ func (o *creation) makeVersion(ctx context.Context) (*protocol.Dataset, error) {
 
 // importFrom lets the cluster read a container or a volume.
 func (o *creation) importFrom(ctx context.Context, route, name string, query url.Values) (*protocol.Dataset, error) {
-	setPrivate(query, o.private)
-	query.Set(protocol.QueryOmitCredentials, strconv.FormatBool(!o.keepCredentials))
+	if o.FollowsLinks {
+		return nil, errors.New(`-L is for files on this machine: in a container, first copy them with "cp -rL"`)
+	}
+	o.setOptions(query)
+	query.Set(protocol.QueryLeaveOut, "true")
+	query.Set(protocol.QueryOmitCredentials, strconv.FormatBool(!o.KeepsCredentials))
 	d, err := o.request(ctx, http.MethodPost, protocol.FillPath(route, name), query, nil, func(e protocol.DatasetEvent) {
 		if e.Total == 0 {
 			o.progress.show("Measuring", e.Done, 0)
@@ -117,8 +134,13 @@ func (o *creation) importFrom(ctx context.Context, route, name string, query url
 		return nil, fmt.Errorf("%q is no name of a container or volume: write a path on this machine as ./PATH, without --volume", name)
 	}
 
+	if d != nil && d.LeftOut.Count > 0 {
+		o.progress.clear()
+		o.app.Warn(fmt.Sprintf("left out %s, because a dataset cannot have %s", d.LeftOut, protocol.WhatIsLeftOut))
+	}
+
 	switch {
-	case d == nil || o.keepCredentials:
+	case d == nil || o.KeepsCredentials:
 	case d.Omitted == nil:
 		o.progress.clear()
 		o.app.Warn(fmt.Sprintf("a host with an older ddocker has copied the files, so %s includes any credentials among them, such as .env and .ssh", refOf(d)))
@@ -126,6 +148,14 @@ func (o *creation) importFrom(ctx context.Context, route, name string, query url
 		o.warnOfOmitted(*d.Omitted)
 	}
 	return d, explainBreak(err, "the copy", `see "ddocker dataset ls", and run the same command again`)
+}
+
+// setOptions adds to a query what holds for all sources.
+func (o *creation) setOptions(query url.Values) {
+	setPrivate(query, o.private)
+	if o.add {
+		query.Set(protocol.QueryAdd, "true")
+	}
 }
 
 // warnOfOmitted names the credentials that the version lacks, also with --quiet.

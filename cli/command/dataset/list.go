@@ -33,14 +33,15 @@ type row struct {
 func newList(a *command.App) *cobra.Command {
 	var listing table.Listing
 	var owners table.OwnerFlags
-	var all bool
+	var all, recursive bool
 	c := &cobra.Command{
-		Use:     "ls [OPTIONS] [[OWNER/]NAME[@VERSION]]",
+		Use:     "ls [OPTIONS] [[OWNER/]NAME[@VERSION][:PATH]]",
 		Aliases: []string{"list"},
-		Short:   "List datasets, versions and copies",
+		Short:   "List datasets and versions, or files",
 		Long: "List datasets with their versions and copies. Templates can use .Name .Version .Size .Files .Owner .Hosts .LastUsed .Status " +
-			".ID .Digest .Job .Sharing .Readers .SizeBytes .FileCount .Copies .CreatedTime .LastUsedTime.",
-		Example:           "  ddocker dataset ls --mine\n  ddocker dataset ls --format json imagenet",
+			".ID .Digest .Job .Sharing .Readers .SizeBytes .FileCount .Copies .CreatedTime .LastUsedTime.\n\n" +
+			"With :PATH, list the files there. Templates can then use .Name .Type .Target .Size .SizeBytes .Modified .ModifiedTime.",
+		Example:           "  ddocker dataset ls --mine\n  ddocker dataset ls --format json imagenet\n  ddocker dataset ls imagenet:/train",
 		Args:              syntax.Arguments(0, 1),
 		ValidArgsFunction: completion.Names(a, 1, completion.DatasetNames),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -48,6 +49,10 @@ func newList(a *command.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if ref, path, hasPath := strings.Cut(strings.Join(args, ""), ":"); hasPath || recursive {
+				return listFiles(c.Context(), a, cluster, fileListing{listing, ref, path, recursive})
+			}
+
 			user, err := owners.Choose(c.Context(), cluster)
 			if err != nil {
 				return err
@@ -75,6 +80,7 @@ func newList(a *command.App) *cobra.Command {
 	listing.TruncFlag(c)
 	owners.AddWithFilter(c, "datasets")
 	c.Flags().BoolVarP(&all, "all", "a", false, "Also show older versions and outputs on a terminal")
+	c.Flags().BoolVarP(&recursive, "recursive", "R", false, "List the files of subdirectories too")
 	return c
 }
 
@@ -147,6 +153,9 @@ func describeStatus(d *protocol.Dataset) string {
 	}
 	if d.MissingMembers > 0 {
 		status += fmt.Sprintf("; lacks %d of its job's members", d.MissingMembers)
+	}
+	if d.LeftOut.Count > 0 {
+		status += "; left out: " + d.LeftOut.String()
 	}
 	if d.Omitted != nil {
 		status += "; credentials left out: " + d.Omitted.String()

@@ -26,11 +26,7 @@ const (
 // upload sends a directory or file of this machine.
 func (o *creation) upload(ctx context.Context) (*protocol.Dataset, error) {
 	o.progress.show("Listing the files", 0, 0)
-	scan := filestream.Scan
-	if o.keepCredentials {
-		scan = filestream.ScanAll
-	}
-	source, err := scan(ctx, o.source)
+	source, err := filestream.Scan(ctx, o.source, o.Options)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +39,7 @@ func (o *creation) upload(ctx context.Context) (*protocol.Dataset, error) {
 	o.warnOfOmitted(omitted)
 
 	query := url.Values{"bytes": {strconv.FormatInt(source.Bytes, 10)}, "files": {strconv.FormatInt(source.Files, 10)}}
-	setPrivate(query, o.private)
+	o.setOptions(query)
 	for tries := 1; ; tries++ {
 		query.Del("host")
 		d, err := o.tryUpload(ctx, source, query)
@@ -74,10 +70,12 @@ func (o *creation) tryUpload(ctx context.Context, source *filestream.Source, que
 	}
 	defer known.Close()
 	path := protocol.FillPath(protocol.PathDatasetDraft, o.name)
-	host, err := o.prepareUpload(ctx, path, query, known)
+	receiver, err := o.prepareUpload(ctx, path, query, known)
 	if err != nil {
 		return nil, err
 	}
+	host := receiver.Get(protocol.HeaderDraftHost)
+	source.SendsTimes = receiver.Get(protocol.HeaderDraftTimes) == "true"
 	query.Set("host", host)
 
 	var done, sent atomic.Int64
@@ -107,20 +105,20 @@ func (o *creation) tryUpload(ctx context.Context, source *filestream.Source, que
 	return d, explainBreak(err, "the upload to host "+host, adviseResume)
 }
 
-// prepareUpload returns the receiving host, and saves the list of the files that the host has.
-func (o *creation) prepareUpload(ctx context.Context, path string, query url.Values, known *os.File) (host string, err error) {
+// prepareUpload returns the headers of the receiving host, and saves the list of the files that the host has.
+func (o *creation) prepareUpload(ctx context.Context, path string, query url.Values, known *os.File) (receiver http.Header, err error) {
 	err = apiclient.Transfer(ctx, func(ctx context.Context, watch func(io.Reader) io.Reader) error {
 		answer, err := o.cluster.Send(ctx, http.MethodGet, path, query, nil)
 		if err != nil {
 			return err
 		}
 		defer answer.Body.Close()
-		host = answer.Header.Get(protocol.HeaderDraftHost)
+		receiver = answer.Header
 		_, err = io.Copy(io.NewOffsetWriter(known, 0), watch(answer.Body))
 		return err
 	})
 	if _, isLocal := errors.AsType[*fs.PathError](err); isLocal {
-		return "", fmt.Errorf("save the list of files on this machine: %w", err)
+		return nil, fmt.Errorf("save the list of files on this machine: %w", err)
 	}
-	return host, explainBreak(err, "the upload", adviseResume)
+	return receiver, explainBreak(err, "the upload", adviseResume)
 }

@@ -52,7 +52,14 @@ func newJobsStop(a *command.App) *cobra.Command {
 			grace = &seconds
 		}
 		defer tellBlockedBy(ctx, a, cluster, job, told)
-		return cluster.StopJob(ctx, job, grace)
+		if err := cluster.StopJob(ctx, job, grace); err != nil {
+			return err
+		}
+
+		if job.Output != nil && job.Runs > 0 {
+			adviseCollect(a, job)
+		}
+		return nil
 	})
 	c.Flags().IntVarP(&seconds, "timeout", "t", 0, "Seconds to wait before killing a member (default: its --stop-timeout, or your grace period)")
 	return c

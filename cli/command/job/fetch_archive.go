@@ -21,9 +21,6 @@ import (
 	"ddocker/protocol"
 )
 
-// queryExactTimes asks for an archive whose times have fractions of a second. An older host ignores it.
-const queryExactTimes = "ddocker.exact-times"
-
 // archiveRequest asks for a path of a member: for all of it, or for what this machine lacks.
 type archiveRequest struct {
 	member, from, pattern string
@@ -95,7 +92,7 @@ func (r archiveRequest) open(ctx context.Context, c *apiclient.Connection) (io.R
 
 // openWhole returns the archive of the path, or of its target if it is a link. With a pattern, the path must be a directory.
 func (r archiveRequest) openWhole(ctx context.Context, c *apiclient.Connection) (io.ReadCloser, error) {
-	query := url.Values{"path": {r.from}, queryExactTimes: {"1"}}
+	query := url.Values{"path": {r.from}, protocol.QueryExactTimes: {"1"}}
 	if r.pattern != "" {
 		query.Set("path", strings.TrimSuffix(r.from, "/")+"/") // the slash follows a link
 		query.Set(protocol.QueryMatch, r.pattern)

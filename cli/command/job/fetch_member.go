@@ -17,7 +17,6 @@ import (
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/command/job/batch"
-	"ddocker/cli/console"
 	"ddocker/protocol"
 )
 
@@ -31,12 +30,7 @@ func (f *fetcher) fetchMember(ctx context.Context, m *fetchedMember) error {
 	defer root.Close()
 	skipped, failed := f.fetchSource(ctx, m, root)
 	if len(skipped) > 0 {
-		var named protocol.Omitted
-		for _, name := range skipped {
-			named.Add(name)
-		}
-		m.warnings = append(m.warnings, fmt.Sprintf("left out %s (%s): pipes, devices, links that lead outside the directory or in a circle, "+
-			"and names that this disk does not allow or cannot tell from others are not fetched", console.Count(named.Count, "path"), named))
+		m.warnings = append(m.warnings, "left out "+batch.DescribeSkipped(skipped))
 	}
 	stem, err := m.newRecord().Save(root, func(file io.Writer) error { return f.copyWholeLog(ctx, m.Name, file) })
 	if stem != m.Name {

@@ -70,7 +70,7 @@ func NewJobs(a *command.App) *cobra.Command {
 		}
 		return c.Root().FlagErrorFunc()(failed, err)
 	})
-	c.AddCommand(newJobsWait(a), newJobsStop(a), newJobsRetry(a), newJobsUpdate(a), newJobsUnblock(a), newJobsFetch(a), newJobsInspect(a), newJobsRm(a), newJobsPrune(a))
+	c.AddCommand(newJobsWait(a), newJobsStop(a), newJobsRetry(a), newJobsUpdate(a), newJobsUnblock(a), newJobsCollect(a), newJobsFetch(a), newJobsInspect(a), newJobsRm(a), newJobsPrune(a))
 	return c
 }
 
@@ -109,7 +109,7 @@ func runJobs(a *command.App, c *cobra.Command, o *jobsOptions, args []string) er
 			return cluster.StopJob(ctx, job, nil)
 		})
 	}
-	return syntax.UsageError{Command: c, Code: 1, Message: fmt.Sprintf("unknown command: ddocker jobs %s\nUse fetch, inspect, prune, retry, rm, stop, unblock, update or wait, or show one job with \"ddocker jobs %s\"", args[0], args[1])}
+	return syntax.UsageError{Command: c, Code: 1, Message: fmt.Sprintf("unknown command: ddocker jobs %s\nUse collect, fetch, inspect, prune, retry, rm, stop, unblock, update or wait, or show one job with \"ddocker jobs %s\"", args[0], args[1])}
 }
 
 // hasOwnFlags reports whether the command line has a flag of this command, and not only global ones.

@@ -62,12 +62,27 @@ func tellOutput(a *command.App, job *protocol.Job) {
 	}
 }
 
+// adviseOutput names what a job's output lacks, and what helps.
 func adviseOutput(a *command.App, job *protocol.Job) {
-	if o := job.Output; o != nil && o.Omitted.Count > 0 {
+	o := job.Output
+	if o == nil {
+		return
+	}
+
+	if o.LeftOut.Count > 0 {
+		a.Warn(fmt.Sprintf("output %s leaves out %s, because a dataset cannot have %s", o.Dataset, o.LeftOut, protocol.WhatIsLeftOut))
+	}
+	if o.Lacking.Count > 0 {
+		a.Warn(fmt.Sprintf("output %s leaves out members that have not written its path: %s", o.Dataset, o.Lacking))
+	}
+	if o.Omitted.Count > 0 {
 		a.Warn(fmt.Sprintf(`output %s leaves out what looks like credentials: %s. "ddocker jobs fetch %s PATH" still copies them; to include them, submit with --keep-credentials`,
 			o.Dataset, o.Omitted, job.Name))
 	}
-	if job.Done > 0 && job.Output.Is(protocol.OutputFailed) {
+
+	if o.Uncollected > 0 && job.HasEnded() {
+		adviseCollect(a, job)
+	} else if job.Done > 0 && o.Is(protocol.OutputFailed) {
 		fmt.Fprintf(a.Stderr, "The members keep their files. \"ddocker jobs retry %[1]s\" collects them again, and \"ddocker jobs fetch %[1]s PATH\" copies them to this machine.\n", job.Name)
 	}
 }

@@ -89,7 +89,7 @@ func NewSubmit(a *command.App) *cobra.Command {
 	f.UintVar(&o.parallel, "parallel", 0, "Run at most `N` members at once")
 	f.StringVar(&o.timeLimit, "time-limit", "", "Stop and fail a member after this `TIME`, such as 12h")
 	o.nodesFlags.addFlags(f)
-	f.BoolVar(&o.rerun, "rerun", false, "If the job with this --name has ended, keep it as NAME.1 and run anew")
+	f.BoolVar(&o.rerun, "rerun", false, "Keep an ended job of this name as NAME.1, and run again")
 	f.BoolVar(&o.dryRun, "dry-run", false, "Only check the job, and list its members and files")
 	f.StringVar(&o.list.Format, "format", "", "With --dry-run: print 'json', or use a Go template")
 	f.BoolVarP(&o.follow, "follow", "f", false, "Show the output, and return the job's exit code")
@@ -134,7 +134,7 @@ func (o *submitOptions) check() error {
 	switch h := o.Request.HostConfig; {
 	case o.Name != "" && !apiclient.JobName.MatchString(o.Name), len(o.Name) == 1 && !o.isSweep() && o.nodes == 0:
 		return fmt.Errorf("invalid --name %q: use 2 to 128 letters, digits and _.-, starting with a letter or digit", o.Name)
-	case o.Name != "inspect" && o.Name != "unblock" && o.Name != "update" && // see orJobOfThatName
+	case !slices.Contains([]string{"collect", "inspect", "unblock", "update"}, o.Name) && // see orJobOfThatName
 		slices.ContainsFunc(NewJobs(nil).Commands(), func(c *cobra.Command) bool { return c.Name() == o.Name }):
 		return fmt.Errorf(`invalid --name: "ddocker jobs %s" is a command: choose another name`, o.Name)
 	case strings.Contains(o.Image, "{"):

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"ddocker/cli/console"
 	"ddocker/cli/platform"
 	"ddocker/protocol"
 	"ddocker/protocol/filestream"
@@ -43,6 +44,16 @@ type Unpacked struct {
 	Skipped []string
 	// Others are the relative paths that the archive's directories have on the disk, but not in the archive. They stay.
 	Others protocol.Omitted
+}
+
+// DescribeSkipped names the first of the [Unpacked.Skipped] of some archives, and says why such paths are not copied.
+func DescribeSkipped(skipped []string) string {
+	var named protocol.Omitted
+	for _, name := range skipped {
+		named.Add(name)
+	}
+	return fmt.Sprintf("%s (%s): a copy cannot have %s, or names that this disk does not allow or cannot tell from others",
+		console.Count(named.Count, "path"), named, protocol.WhatIsLeftOut)
 }
 
 // errSkipped and errUnselected say why an entry is not written: see Skipped and Links of [Unpacked].

@@ -1,0 +1,136 @@
+package datasets
+
+import (
+	"cmp"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"ddocker/api/fleet"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/machine/disk"
+	"ddocker/protocol"
+)
+
+// newVersion describes a version that is about to be made.
+type newVersion struct {
+	name, owner string
+	store       string // see [ledger.Dataset.Store]
+	privacy     ledger.Privacy
+	size        disk.Mark
+	// isArchive says that the files come as a tar archive, which cannot be resumed.
+	isArchive bool
+	origin    string // of an archive: the path in the container
+	// omitsCredentials applies to an archive. The client of an upload leaves them out itself.
+	omitsCredentials bool
+	// leavesOut says that the client names what an archive has and a dataset cannot have.
+	leavesOut bool
+	// base is the ID of the version to which the files are added, or "".
+	base string
+}
+
+func (v newVersion) query() url.Values {
+	return url.Values{
+		"name": {v.name}, "owner": {v.owner}, "archive": {strconv.FormatBool(v.isArchive)}, "origin": {v.origin},
+		"store": {v.store}, "private": {strconv.FormatBool(v.privacy.Private)}, "foreign": {strconv.FormatBool(v.privacy.Foreign)},
+		"bytes": {strconv.FormatInt(v.size.Bytes, 10)}, "files": {strconv.FormatInt(v.size.Files, 10)},
+		protocol.QueryOmitCredentials: {strconv.FormatBool(v.omitsCredentials)},
+		protocol.QueryLeaveOut:        {strconv.FormatBool(v.leavesOut)}, "base": {v.base},
+	}
+}
+
+func parseVersion(query url.Values) newVersion {
+	return newVersion{
+		name: query.Get("name"), owner: query.Get("owner"), size: parseSize(query),
+		store: query.Get("store"), privacy: ledger.Privacy{Private: wire.ParseBool(query.Get("private")), Foreign: wire.ParseBool(query.Get("foreign"))},
+		isArchive: wire.ParseBool(query.Get("archive")), origin: query.Get("origin"),
+		omitsCredentials: wire.ParseBool(query.Get(protocol.QueryOmitCredentials)),
+		leavesOut:        wire.ParseBool(query.Get(protocol.QueryLeaveOut)), base: query.Get("base"),
+	}
+}
+
+// parseSize ignores errors, because the size only chooses a host. The store checks the space again while it writes.
+func parseSize(query url.Values) disk.Mark {
+	bytes, _ := strconv.ParseUint(query.Get("bytes"), 10, 60)
+	files, _ := strconv.ParseUint(query.Get("files"), 10, 40)
+	return disk.Mark{Bytes: int64(bytes), Files: int64(files)}
+}
+
+func (v newVersion) storeName() string { return cmp.Or(v.store, v.name) }
+
+// draftKey keeps the drafts of different users apart, and an archive from replacing an interrupted upload.
+func (v newVersion) draftKey() string {
+	if v.isArchive {
+		return "archive of " + v.owner
+	}
+	return "upload of " + v.owner
+}
+
+// admit returns the version that a call asks for, or the refusal that the ledger would give after the upload.
+// SourceOwners are those of the container or volume that has the files.
+func (a *Datasets) admit(c *fleet.Call, name string, sourceOwners ...string) (newVersion, error) {
+	ref, err := protocol.ParseDatasetName(name)
+	if err != nil {
+		return newVersion{}, wire.Invalid("%s", err)
+	}
+	if err := fleet.CheckOwnDataset(c.Caller, ref); err != nil {
+		return newVersion{}, err
+	}
+
+	v := newVersion{name: ref.Name, owner: c.Caller.Name, size: parseSize(c.URL.Query())}
+	if err := a.Cfg.Log.Read(c.Context()); err != nil {
+		return v, err
+	}
+	if err := a.Containers.CheckKeeps("datasets", (*ledger.Ledger).KeepsDatasets); err != nil {
+		return v, err
+	}
+	if err := a.checkKeepsPrivate(c); err != nil {
+		return v, err
+	}
+
+	isForeign := slices.ContainsFunc(sourceOwners, func(owner string) bool { return owner != "" && owner != v.owner })
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		// The version stays private even if its dataset is removed during the upload.
+		previous := ledger.NewestVersion(l.VersionsOf(v.owner, v.name))
+		wasPrivate := previous != nil && previous.Sharing == protocol.DatasetPrivate
+		v.privacy = ledger.Privacy{Private: asksForPrivate(c) || wasPrivate, Foreign: isForeign && l.StoresRights()}
+		v.store = l.ChooseStore(v.name, v.owner)
+		if refusal := l.CheckNewVersion(v.name, v.owner, v.privacy); refusal != nil {
+			err = refusal
+		}
+	})
+	if err == nil && wire.ParseBool(c.URL.Query().Get(protocol.QueryAdd)) {
+		v.base, err = a.chooseBase(v)
+	}
+	return v, err
+}
+
+// chooseBase returns the ID of the version to which files are added.
+func (a *Datasets) chooseBase(v newVersion) (string, error) {
+	if err := a.Containers.CheckKeeps("additions to datasets", (*ledger.Ledger).KeepsResults); err != nil {
+		return "", err
+	}
+
+	base := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Dataset { return ledger.NewestVersion(l.VersionsOf(v.owner, v.name)) })
+	switch {
+	case base == nil || base.IsPending():
+		return "", wire.Invalid(`you have no dataset %s with files: see "ddocker dataset ls --mine", or create it without --add`, v.name)
+	case len(base.Nodes) == 0:
+		return "", wire.Invalid(`no host has a whole copy of dataset %s, so nothing can be added to it: see "ddocker doctor"`, base.Ref())
+	}
+	return base.ID, nil
+}
+
+// findBase returns the version to which files are added, or nil.
+func (a *Datasets) findBase(v newVersion) *ledger.Dataset {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Dataset { return l.Dataset(v.base) })
+}
+
+// wholeSize returns the most that the version can have, with the files of its base.
+func (a *Datasets) wholeSize(v newVersion) disk.Mark {
+	if base := a.findBase(v); base != nil {
+		return v.size.Plus(disk.Mark{Bytes: base.Content.Bytes, Files: base.Content.Files})
+	}
+	return v.size
+}

@@ -1,0 +1,110 @@
+package outputs_test
+
+import (
+	"encoding/json"
+	"net/http"
+	"testing"
+
+	"ddocker/api/apitest"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+func (p pipeline) records(ref string) (records []protocol.Record) {
+	p.Helper()
+	answer := p.h.Want(http.StatusOK, "", wire.Get, protocol.FillPath(protocol.PathDatasetRecords, ref), "")
+	if err := json.Unmarshal([]byte(answer.Body), &records); err != nil {
+		p.Fatal(err)
+	}
+	return records
+}
+
+func TestAMemberWithoutThePathIsLeftOutOnlyIfItCanBeNamed(t *testing.T) {
+	apitest.InWorldAt(t, 33, 1, func(w *apitest.World) {
+		p := pipeline{w, w.Hosts[0]}
+		p.submit("fit-1", "job.output=models:out", "job.size=2")
+		p.submit("fit-2", "job.output=models:out", "job.size=2")
+		p.end("fit-1", 0)
+		p.end("fit-2", 0, "a")
+		p.wantJob("fit", "has failed: fit-1:/w/out: no such file")
+
+		w.Raise()
+		p.post(protocol.PathRetryOutput, "fit-1")
+		p.wantFiles("models", "fit-2/a")
+		p.wantJob("fit", "has only 1 of 2 members", `"Lacking":{"count":1,"paths":["fit-1"]}`)
+		p.h.Want(http.StatusOK, `"missingMembers":1`, wire.Get, protocol.PathDatasets, "")
+		if pending := ledger.See(p.h.Replica, (*ledger.Ledger).PendingOutputs); len(pending) > 0 {
+			t.Errorf("%s is collected again", pending[0].Ref())
+		}
+	})
+}
+
+func TestStoppedMembersAreCollectedOnRequest(t *testing.T) {
+	inPipeline(t, 1, func(p pipeline) {
+		const collect = protocol.PathRetryOutput + "?stopped=true"
+		for _, member := range []string{"fit-1", "fit-2", "fit-3"} {
+			p.submit(member, "job.output=models:out", "job.size=3")
+			p.h.DockerCopy(member, "/w/out", "a")
+		}
+		p.submit("report", "job.after-any=fit", "data=models:/in")
+		p.h.Want(http.StatusConflict, "has not ended", wire.Post, protocol.FillPath(collect, "fit-1"), "")
+
+		p.end("fit-3", 1)
+		p.post("/containers/{}/stop", "fit-1")
+		p.post("/containers/{}/stop", "fit-2")
+		p.wantJob("fit", "no member has succeeded", `"Uncollected":2`)
+
+		p.post(collect, "fit-3")
+		p.settle()
+		p.wantFiles("models@1", "fit-1/a", "fit-2/a")
+		p.wantJob("report", `"Runs":1`)
+		if records := p.records("models"); len(records) != 2 || records[0].State != protocol.JobStopped {
+			t.Errorf("the records are %+v", records)
+		}
+
+		// The request does not hold for later runs.
+		p.post(protocol.PathQueueJoin, "fit-2")
+		p.end("fit-2", 0, "b")
+		p.wantFiles("models@2", "fit-2/a", "fit-2/b")
+		p.post(collect, "fit-1")
+		p.wantFiles("models@3", "fit-1/a", "fit-2/a", "fit-2/b")
+	})
+}
+
+func TestTheRecordsOfAnOutputOutliveItsJob(t *testing.T) {
+	inPipeline(t, 2, func(p pipeline) {
+		p.h.AddDataset("set", "bob", map[string]string{"a": "x"})
+		p.submit("fit-1", "job.output=models:out", "job.size=1", "job.values=lr=0.0529", "data=set:/data")
+		p.end("fit-1", 0, "a")
+		p.h.Want(http.StatusNoContent, "", wire.Del, "/containers/fit-1", "")
+
+		records := p.records("models")
+		if len(records) != 1 {
+			t.Fatalf("the records are %+v", records)
+		}
+		p.WantWords(string(wire.Raw(records[0])), `"lr":"0.0529"`, `"Image":"busybox`, `"Dataset":"set@1"`, `"User":"bob"`)
+		p.wantFiles("models", "fit-1/a")
+
+		p.submit("report", "data=models:/in")
+		p.h.Want(http.StatusOK, `"Path":"/in","Records":[{"Name":"fit-1"`, wire.Get, "/containers/report/archive?path="+protocol.InputsFile, "")
+	})
+}
+
+func TestRecordsAreHiddenWithTheirOwnersJobs(t *testing.T) {
+	inPipeline(t, 1, func(p pipeline) {
+		p.submit("fit", "job.output=model:out")
+		p.end("fit", 0, "a")
+		p.h.Want(http.StatusOK, "", wire.Post, "/ddocker/datasets/model/sharing", "")
+		own := ledger.See(p.h.Replica, (*ledger.Ledger).Settings)
+		own.Visibility = "own"
+		p.Propose(ledger.Command{ID: "own", Configure: &own})
+
+		p.As("eve", ledger.Member)
+		p.submit("report", "data=bob/model:/in")
+		p.h.Want(http.StatusOK, `"Records":[]`, wire.Get, "/containers/report/archive?path="+protocol.InputsFile, "")
+		if records := p.records("model"); len(records) > 0 {
+			t.Errorf("eve reads %+v", records)
+		}
+	})
+}
