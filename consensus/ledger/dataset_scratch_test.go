@@ -9,7 +9,7 @@ func TestAScratchMountNeedsLevel34(t *testing.T) {
 			"reserve": {Reserve: &Reserve{Data: data}},
 			"move":    {Move: &Move{Beside: &Reserve{Data: data}}},
 			"enlist":  {Enlist: &Enlist{Data: data}},
-			"inherit": {Inherit: &Inherit{Containers: []LostEntry{{}, {Placement: Placement{Data: data}}}}},
+			"inherit": {Inherit: &Inherit{Things: Things{Containers: []LostEntry{{}, {Placement: Placement{Data: data}}}}}},
 		} {
 			if got := c.Since(); (got == level34) != isScratch || got < level28 {
 				t.Errorf("%s with scratch %t needs level %d", name, isScratch, got)
