@@ -3,6 +3,7 @@ package outputs_test
 import (
 	"encoding/json"
 	"net/http"
+	"path"
 	"testing"
 
 	"ddocker/api/apitest"
@@ -87,7 +88,7 @@ func TestTheRecordsOfAnOutputOutliveItsJob(t *testing.T) {
 		p.wantFiles("models", "fit-1/a")
 
 		p.submit("report", "data=models:/in")
-		p.h.Want(http.StatusOK, `"Path":"/in","Records":[{"Name":"fit-1"`, wire.Get, "/containers/report/archive?path="+protocol.InputsFile, "")
+		p.h.Want(http.StatusOK, `"Path":"/in","Records":[{"Name":"fit-1"`, wire.Get, "/containers/report/archive?path="+path.Dir(protocol.InputsFile), "")
 	})
 }
 
@@ -102,7 +103,7 @@ func TestRecordsAreHiddenWithTheirOwnersJobs(t *testing.T) {
 
 		p.As("eve", ledger.Member)
 		p.submit("report", "data=bob/model:/in")
-		p.h.Want(http.StatusOK, `"Records":[]`, wire.Get, "/containers/report/archive?path="+protocol.InputsFile, "")
+		p.h.Want(http.StatusOK, `"Records":[]`, wire.Get, "/containers/report/archive?path="+path.Dir(protocol.InputsFile), "")
 		if records := p.records("model"); len(records) > 0 {
 			t.Errorf("eve reads %+v", records)
 		}

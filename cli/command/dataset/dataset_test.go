@@ -128,7 +128,7 @@ func TestCreateNamesCredentialsAlsoWhenQuiet(t *testing.T) {
 	g.Types(t, "dataset create -q rows -v old").Wants(t, 0, "rows@2\n", "older ddocker", "includes any credentials")
 	g.Types(t, "dataset create -q rows -v old --keep-credentials").Wants(t, 0, "rows@2\n")
 	for _, omits := range []string{"true", "false"} {
-		if !g.Received("POST /ddocker/volumes/old/dataset?name=rows&omit-credentials=" + omits) {
+		if !g.Received("POST /ddocker/volumes/old/dataset?leave-out=true&name=rows&omit-credentials=" + omits) {
 			t.Errorf("it did %q", g.Changes())
 		}
 	}
