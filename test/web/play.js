@@ -599,8 +599,12 @@ const plays = {
     const Rows = Array.from({ length: 500 }, (_, i) => ({ Name: `fit-${i + 1}`, State: i % 50 ? 'done' : 'stopped',
       Values: named(['seed', i + 1], ['net', `a-family-of-networks/${i % 25}b`], ['decay', [0, 1e-5, 1e-4, 1e-2][i % 4]]),
       ...i === 7 ? { IsUnread: true } : { Metrics: named(['loss', i === 3 ? '-Infinity' : 1 + i % 25 / 10 + Math.sin(i) / 3], ['epochs', 3]) } }));
+    const job = await alice.evaluate(async () => (await import('./api.js')).ask('GET', '/ddocker/jobs/fit'));
+    Object.assign(job.Output, { Uncollected: 10, LeftOut: { count: 3, paths: ['<b>debug.log'] }, Lacking: { count: 1, paths: ['fit-9'] } });
+    await alice.route('**/api/ddocker/jobs/fit', route => route.fulfill({ json: job }));
     await alice.route('**/api/results/*', route => route.fulfill({ json: { Rows } }));
     await load(alice);
+    await see(alice, '#record', /without 10 stopped members.*cannot hold them: <b>debug.log and 2 more.*output's path: fit-9/);
     await see(alice, '#results', 'The results of 1 member are missing');
     assert.equal(await alice.locator('#plot circle').count(), 498);
     const ticks = () => alice.locator('#plot .below').allTextContents();

@@ -54,13 +54,20 @@ function findVersion({ Name, User, Output }) {
   return named?.find(d => d.job === Name) ?? named?.find(d => d.owner === User);
 }
 
+// omission names what an output lacks. The agent sends only the first paths.
+function omission(title, { count: all = 0, paths = [] } = {}) {
+  const named = paths.slice(0, fewKinds);
+  return all > 0 && h('p.soft.wait', `${title}: ${named.join(', ')}`, all > named.length && ` and ${all - named.length} more`);
+}
+
 function output(job) {
-  const { Dataset, State, Members = 0, Size, Down, Failure, Omitted } = job.Output;
+  const { Dataset, State, Members = 0, Size, Down, Failure, Omitted, LeftOut, Lacking, Stopped, Uncollected } = job.Output;
   const version = State === 'ready' && findVersion(job);
   return entry('Output', h('p', Dataset, ' ', badge(State)), problem(Failure),
     h('p.soft', facts(State === 'pending' && 'made when all members have ended', Down && 'waits for hosts that are down: ' + Down.join(', '),
       version && `${count(version.files, 'file')}, ${size(version.bytes)}`, State === 'ready' && Members < Size && `only ${Members} of ${Size} members`,
-      Omitted?.count && `without ${count(Omitted.count, 'file')} with credentials`)),
+      Stopped && 'with ' + count(Stopped, 'stopped member'), Uncollected && `without ${count(Uncollected, 'stopped member')}: see "ddocker jobs ${job.Name}"`)),
+    omission('Left out as credentials', Omitted), omission('Left out, because a dataset cannot hold them', LeftOut), omission("Members without the output's path", Lacking),
     version && downloadButton('Download the output', '/dataset/' + encodeURIComponent((version.owner ? version.owner + '/' : '') + Dataset)));
 }
 
