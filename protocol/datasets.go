@@ -70,6 +70,8 @@ type Dataset struct {
 	Failure string `json:"failure,omitempty"`
 	// MissingMembers of that job have no files in the version.
 	MissingMembers int `json:"missingMembers,omitempty"`
+	// StoppedMembers have files in the version, but were stopped before their end.
+	StoppedMembers int `json:"stoppedMembers,omitempty"`
 	// Omitted are the credentials that a job's output lacks. In [DatasetEvent], it is set if the host has looked for any.
 	Omitted *Omitted `json:"omitted,omitempty"`
 	// LeftOut are the other paths of a job's output, or in [DatasetEvent] of any source, that a dataset cannot have.

@@ -26,8 +26,10 @@ type Containers struct {
 
 // New returns a Containers that uses the other packages' parts of the same API.
 func New(f *fleet.Fleet, c *gpus.GPUs, i *images.Images, o *objects.Objects) *Containers {
-	return &Containers{
+	a := &Containers{
 		Fleet: f, gpus: c, images: i, objects: o, Relocating: make(chan struct{}, 1),
 		guard: guard{again: make(chan struct{}, 1)}, listings: listings{byID: map[string]listing{}},
 	}
+	f.Local.WriteJobFiles = a.writeJobFiles
+	return a
 }

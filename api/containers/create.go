@@ -353,7 +353,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err := a.orderData(c, spec, o); err != nil {
 		return o, err
 	}
-	if err := a.checkScratch(&o.Reserve, spec.WorkingDir); err != nil || !o.Reserve.Wait {
+	if err := a.checkScratch(o.Reserve.Data, o.Reserve.Job, spec.WorkingDir); err != nil || !o.Reserve.Wait {
 		return o, err
 	}
 	o.Reserve.Start = expectStart(c, spec)

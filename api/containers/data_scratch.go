@@ -8,21 +8,21 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// checkScratch refuses the scratch mounts of an order that has its job and its datasets, if some host would not understand them, or if
-// they would throw the job's output away.
-func (a *Containers) checkScratch(r *ledger.Reserve, workingDir string) error {
-	for _, m := range r.Data {
+// checkScratch refuses scratch mounts if some host would not understand them, or if they would throw the output of a job away.
+// The job may be nil.
+func (a *Containers) checkScratch(mounts []ledger.DataMount, job *ledger.Job, workingDir string) error {
+	for _, m := range mounts {
 		if !m.Scratch {
 			continue
 		}
 		if err := a.CheckKeeps("datasets with :scratch", (*ledger.Ledger).KeepsResults); err != nil {
 			return err
 		}
-		if r.Job == nil || r.Job.Output == nil {
+		if job == nil || job.Output == nil {
 			continue
 		}
 
-		output := r.Job.Output.Path
+		output := job.Output.Path
 		if !path.IsAbs(output) { // it stays relative, and passes, if only the image has the directory
 			output = path.Join(workingDir, output)
 		}

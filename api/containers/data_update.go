@@ -70,7 +70,31 @@ func (a *Containers) orderNewData(c *fleet.Call, p *ledger.Placement, update *le
 			chosen = append(chosen, mount)
 		}
 	}
+
+	if err := a.checkNewScratch(c.Context(), update, covered); err != nil {
+		return nil, err
+	}
 	return slices.Concat(warnings, a.WarnOfChosenData(c, chosen, p.Job), a.warnOfPartialData(update.Data, p.Job)), nil
+}
+
+// checkNewScratch is [Containers.checkScratch] for an update.
+func (a *Containers) checkNewScratch(ctx context.Context, update *ledger.UpdateJob, covered []*ledger.Placement) error {
+	first := covered[0]
+	if first.Job == nil || first.Job.Output == nil {
+		return nil
+	}
+
+	var in struct{ Config struct{ WorkingDir string } }
+	if a.Hosts.Answers(first.Node) {
+		a.Inspect(ctx, first.Node, first.Container, &in) // without it, only an absolute path is checked
+	}
+	for _, p := range covered {
+		_, meant := update.SwitchData(p.Data)
+		if err := a.checkScratch(meant, p.Job, in.Config.WorkingDir); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // freeCovered lets the containers of an update rest that have ended a moment ago.

@@ -70,7 +70,7 @@ func (a *Containers) formatInputs(ctx context.Context, p *ledger.Placement) []by
 		}
 	})
 	isOutput := func(d *ledger.Dataset) bool { return d != nil && d.Output != nil }
-	mayHaveOldList := len(p.Data) > 0 && p.Job.Starts > 1
+	mayHaveOldList := len(p.Data) > 0 && p.HasRun()
 	if !slices.ContainsFunc(versions, isOutput) && !mayHaveOldList {
 		return nil
 	}

@@ -21,6 +21,9 @@ import (
 // chooseVersion returns the newest of the call's versions that has files, and tells the client of that choice.
 func (a *Datasets) chooseVersion(w http.ResponseWriter, c *fleet.Call) (*ledger.Dataset, error) {
 	d := ledger.NewestVersion(c.Datasets)
+	if d.IsPending() && d.Output != nil && d.Output.Failure != "" {
+		return nil, wire.Refusef(http.StatusConflict, `dataset %s is the output of a job, and has failed: see "ddocker dataset ls %[1]s"`, c.Ref)
+	}
 	if d.IsPending() {
 		return nil, wire.Refusef(http.StatusConflict, `dataset %s is the output of a job, and has no files yet: see "ddocker dataset ls %[1]s"`, c.Ref)
 	}

@@ -153,6 +153,7 @@ func (l *Local) start(w http.ResponseWriter, r *http.Request, container string, 
 		// An engine starts the container even if the client has gone. Until it answers, the container must keep its place.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), startTimeout)
 		defer cancel()
+		l.WriteJobFiles(ctx, id)
 		send(w, r.WithContext(ctx), id)
 	})
 	if err == nil && !sent {

@@ -64,6 +64,8 @@ type Local struct {
 	// volumes may come to a placement, which may be nil. The fleet sets both.
 	Files      Files
 	CheckFetch func(ctx context.Context, p *ledger.Placement, volumes []string) error
+	// WriteJobFiles gives a member of a job the files that describe its run, just before a client starts it. Package containers sets it.
+	WriteJobFiles func(ctx context.Context, container string)
 
 	// These functions look at the host's files and at a container's. Tests replace them, and IsRoot.
 	IsRoot       bool // the agent runs as root

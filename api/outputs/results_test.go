@@ -64,12 +64,26 @@ func TestStoppedMembersAreCollectedOnRequest(t *testing.T) {
 			t.Errorf("the records are %+v", records)
 		}
 
+		p.h.Want(http.StatusCreated, "stopped before their end", wire.Post, "/containers/create", mountingBody("models:/m"))
+
 		// The request does not hold for later runs.
 		p.post(protocol.PathQueueJoin, "fit-2")
 		p.end("fit-2", 0, "b")
 		p.wantFiles("models@2", "fit-2/a", "fit-2/b")
 		p.post(collect, "fit-1")
 		p.wantFiles("models@3", "fit-1/a", "fit-2/a", "fit-2/b")
+
+		p.h.Want(http.StatusNoContent, "", wire.Del, "/containers/fit-2", "")
+		p.h.Want(http.StatusConflict, "only models@3 still has", wire.Post, protocol.FillPath(collect, "fit-1"), "")
+	})
+}
+
+func TestAFailedCollectionOfAStoppedJobCanBeRepeated(t *testing.T) {
+	inPipeline(t, 1, func(p pipeline) {
+		p.submit("fit", "job.output=model:out")
+		p.post("/containers/{}/stop", "fit")
+		p.post(protocol.PathRetryOutput+"?stopped=true", "fit")
+		p.wantJob("fit", "no such file", `"Uncollected":1`)
 	})
 }
 

@@ -103,6 +103,38 @@ func TestAVolumeWithTheNameOfADatasetWarns(t *testing.T) {
 	})
 }
 
+func TestAnUpdateKeepsTheDatasetsOwnerAndTheOutput(t *testing.T) {
+	inPipeline(t, 1, func(p pipeline) {
+		p.addVersion("set", "carol", "old")
+		p.addVersion("set", "carol", "new")
+		p.addVersion("set", "bob", "a namesake")
+		p.submit("fit", "data=set@1:/w/d", "job.output=clean:d/out")
+		p.end("fit", 1)
+
+		p.update(http.StatusBadRequest, "is in the scratch mount", protocol.PathJobUpdate, "fit", "set@1:/w/d:scratch")
+		p.update(http.StatusOK, "set@2:/w/d", protocol.PathJobUpdate, "fit", "set")
+	})
+}
+
+func TestTheListOfInputsFollowsAnUpdate(t *testing.T) {
+	inPipeline(t, 1, func(p pipeline) {
+		p.submit("fit", "job.output=model:out")
+		p.end("fit", 0, "a")
+		p.submit("report", "data=model:/in")
+		p.end("report", 1)
+
+		p.addVersion("model", "bob", "uploaded")
+		p.update(http.StatusOK, "model@2", protocol.PathJobUpdate, "report", "model")
+		p.post(protocol.PathQueueJoin, "report")
+		p.h.Want(http.StatusOK, `[{"Dataset":"model@2","Path":"/in","Records":[]}]`, wire.Get, "/containers/report/archive?path=/ddocker/job", "")
+
+		p.end("report", 1)
+		p.update(http.StatusOK, "model@1", protocol.PathJobUpdate, "report", "model@1")
+		p.post("/containers/{}/start", "report")
+		p.h.Want(http.StatusOK, `"Records":[{"Name":"fit"`, wire.Get, "/containers/report/archive?path=/ddocker/job", "")
+	})
+}
+
 func TestOnlyOpenMembersGetAnotherVersion(t *testing.T) {
 	inPipeline(t, 1, func(p pipeline) {
 		p.addVersion("set", "bob", "bad")

@@ -311,7 +311,15 @@ func (l *Ledger) retryOutput(c *RetryOutput) Result {
 		return refuse(Conflict, `job %s has not ended: see "ddocker jobs %[1]s"`, p.Job.Name)
 	}
 
-	if d := l.OutputOf(p); d == nil || c.Stopped && !d.IsPending() {
+	d := l.OutputOf(p)
+	replacesReady := c.Stopped && d != nil && !d.IsPending()
+	if replacesReady {
+		if _, gone := l.Progress(l.at, nil).countMissing(d.Output, l.listProducing(d)); gone > 0 {
+			return refuse(Conflict, `job %s has lost successful members, whose files only %s still has: copy those of stopped members with "ddocker jobs fetch %[1]s PATH"`, p.Job.Name, d.Ref())
+		}
+	}
+
+	if d == nil || replacesReady {
 		if refusal := l.reserveOutput(p); refusal != nil {
 			return Result{Refusal: refusal}
 		}

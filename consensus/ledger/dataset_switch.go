@@ -46,6 +46,12 @@ func (c NewData) SwitchData(mounts []DataMount) (all, meant []DataMount) {
 // FindNewMount is [Ledger.FindMount] for an update of a placement. Names mean what they mean to the placement's owner.
 func (l *Ledger) FindNewMount(p *Placement, asked protocol.DataRequest) DataMount {
 	ref := asked.Ref
+	for _, m := range p.Data { // a name alone means the mounted dataset, also if the owner has one of that name
+		if mounted := l.Dataset(m.ID); mounted != nil && asked.Target == "" && ref == (protocol.DatasetRef{Name: m.Name}) {
+			ref.Owner = mounted.Owner
+		}
+	}
+
 	isForeign := ref.Owner != "" && ref.Owner != p.Owner
 	isPinned := ref.Version != 0
 	d := NewestVersion(l.FindVersions(p.Owner, l.roleOfOwner(p), ref))

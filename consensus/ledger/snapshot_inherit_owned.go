@@ -3,6 +3,7 @@ package ledger
 import (
 	"maps"
 	"slices"
+	"time"
 )
 
 // Things are containers, networks, volumes and names of images, as the records that their hosts adopt.
@@ -98,6 +99,17 @@ func (l *Ledger) AllAsLostFor(heir *Ledger) Things {
 	return t
 }
 
+// dropLevel34 takes from a placement of a newer snapshot the fields that older replicas would not keep.
+func (p *Placement) dropLevel34() {
+	p.changeJob(func(job *Job) { job.Setup = nil })
+	p.forgetRename()
+	if p.QueueEntry != nil {
+		entry := *p.QueueEntry
+		entry.Chosen, entry.Passed = false, time.Time{}
+		p.QueueEntry = &entry
+	}
+}
+
 // inheritContainers remembers the containers that the ledger does not know. Of a placement that it
 // remembers, only the container changes: it may have been recreated.
 func (l *Ledger) inheritContainers(list []LostEntry, given map[string]string) {
@@ -111,8 +123,7 @@ func (l *Ledger) inheritContainers(list []LostEntry, given map[string]string) {
 			p.dropLevel33()
 		}
 		if !l.KeepsResults() {
-			p.changeJob(func(job *Job) { job.Setup = nil })
-			p.forgetRename()
+			p.dropLevel34()
 		}
 		switch i, remembered := at[p.ID]; {
 		case p.ID == "" || p.Name == "" || l.HasPlacement(p.ID) || p.IsMade() && l.knowsContainer(p.Container) || l.given[p.Container] != "":

@@ -123,13 +123,19 @@ func (b *builder) duplicate(ctx context.Context, e filestream.Entry, from *tree,
 	}
 	defer content.Close()
 
+	// Containers that run during a repair must not see half a file.
 	var hasher filestream.Hasher
-	e.Offset = 0
-	if err := b.write(ctx, b.files, e, content, &hasher); err != nil {
+	aside := e
+	aside.Path, aside.Offset = incoming, 0
+	if err := b.write(ctx, b.scratch, aside, content, &hasher); err != nil {
 		return err
 	}
+
 	e.Hash = hasher.Hash()
-	return b.files.setTime(e.Path, timeOf(e))
+	if err := b.scratch.setTime(incoming, timeOf(e)); err != nil {
+		return err
+	}
+	return b.files.moveIn(e.Path, b.scratch, incoming)
 }
 
 // settle finishes a file that has just been written. If a basis has the same file, a hard link takes its place.

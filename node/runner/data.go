@@ -106,6 +106,19 @@ func (n *Runners) hasOtherData(p *ledger.Placement, has *engine.Details) (bool, 
 	return len(sources) > 0 && !maps.Equal(sources, has.Data), err
 }
 
+// mayHaveOtherData is hasOtherData for a start that cannot recreate the container. It is true if that is unknown.
+func (n *Runners) mayHaveOtherData(p *ledger.Placement) bool {
+	if len(p.Data) == 0 {
+		return false
+	}
+	has, err := n.Cfg.Engine.Details(n.Life, p.Container)
+	if err != nil {
+		return true
+	}
+	differs, err := n.hasOtherData(p, &has)
+	return !has.Running && (differs || err != nil)
+}
+
 // hasFailedOnOldBind reports whether the engine could not start a container that binds a dataset in the engine's former
 // directory. Engines word that failure differently. P may be nil.
 func (n *Runners) hasFailedOnOldBind(p *ledger.Placement, has *engine.Details) bool {

@@ -129,7 +129,7 @@ func (n *Runners) readyForUser(ctx context.Context, r *runner, p *ledger.Placeme
 		}
 	case behind == nil:
 		id, err = n.resumeAndEquip(r, p)
-	case p.Occupies():
+	case p.Occupies(), n.mayHaveOtherData(p):
 		err = behind
 	default:
 		id = p.Container // it needs nothing that others may have

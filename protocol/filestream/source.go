@@ -66,8 +66,8 @@ func Scan(ctx context.Context, path string, options Options) (*Source, error) {
 	compressed, _ := flate.NewWriter(&s.list, flate.BestSpeed) // the level is valid
 	list := NewWriter(compressed, true)
 	err = s.walk(ctx, func(e Entry, info fs.FileInfo) error {
-		if s.omitIfLinkedCredential(e.Path, info.IsDir()) {
-			return fs.SkipDir
+		if isOmitted, err := s.omitLinkedCredentials(ctx, e.Path, info.IsDir()); isOmitted || err != nil {
+			return cmp.Or(err, fs.SkipDir)
 		}
 		if !options.KeepsCredentials && IsCredential(e.Path, info.IsDir()) {
 			return refuseChange(s.locate(e.Path), "was added")

@@ -2,6 +2,7 @@ package filestream
 
 import (
 	"cmp"
+	"context"
 	"os"
 	"path"
 	"path/filepath"
@@ -44,16 +45,53 @@ func (s *Source) followIfOutside(local, link string) (string, error) {
 	return target, nil
 }
 
-// omitIfLinkedCredential leaves out a credential that only a followed link reaches, and reports whether it has.
-func (s *Source) omitIfLinkedCredential(at string, isDir bool) bool {
+// omitLinkedCredentials leaves out the credentials at or below an entry that only followed links reach. It reports whether the
+// entry itself is one.
+func (s *Source) omitLinkedCredentials(ctx context.Context, at string, isDir bool) (bool, error) {
 	if !s.options.FollowsLinks || s.options.KeepsCredentials || s.fileName != "" {
-		return false
+		return false, nil
 	}
-	if !IsCredential(at, isDir) && CheckNoCredential(s.follow(at), isDir) == nil {
-		return false
+	omit := func(at string) {
+		if index, has := slices.BinarySearch(s.Omitted, at); !has {
+			s.Omitted = slices.Insert(s.Omitted, index, at)
+		}
 	}
 
-	index, _ := slices.BinarySearch(s.Omitted, at)
-	s.Omitted = slices.Insert(s.Omitted, index, at)
-	return true
+	// Any name on the way may give a credential away: ~/.cache/huggingface is often a link itself.
+	names := listHops(s.locate(at))
+	isCredential := func(name string) bool { return CheckNoCredential(name, isDir) != nil }
+	if IsCredential(at, isDir) || len(names) > 0 && (slices.ContainsFunc(names, isCredential) || isCredential(s.follow(at))) {
+		omit(at)
+		return true, nil
+	}
+	if !isDir {
+		return false, nil
+	}
+
+	for _, name := range names {
+		found, err := FindCredentials(ctx, s.follow(at), filepath.ToSlash(name))
+		if err != nil {
+			return false, err
+		}
+		for _, inside := range found {
+			omit(path.Join(at, inside))
+		}
+	}
+	return false, nil
+}
+
+// listHops returns the target of a link, that target's own target, and so on. It returns nothing for other files.
+func listHops(local string) (targets []string) {
+	for range maxLinks {
+		target, err := os.Readlink(local)
+		if err != nil {
+			break
+		}
+		if !filepath.IsAbs(target) {
+			dir, _ := filepath.EvalSymlinks(filepath.Dir(local)) // the link has just been read there
+			target = filepath.Join(dir, target)
+		}
+		targets, local = append(targets, target), target
+	}
+	return targets
 }

@@ -31,7 +31,8 @@ func makeTree(t *testing.T, files map[string]string) {
 
 func TestLinksThatLeadOutsideAreFollowed(t *testing.T) {
 	makeTree(t, map[string]string{
-		"blobs/1": "weights", "blobs/2": "->1", "home/huggingface/token": "secret", "home/huggingface/rows": "rows", "home/.ssh/id": "secret",
+		"blobs/1": "weights", "blobs/2": "->1", "home/huggingface": "->../cache", "home/.ssh/id": "secret",
+		"cache/token": "secret", "cache/rows": "rows", "cache/.env": "->settings", "cache/settings": "secret",
 		"model/weights": "->../blobs/2", "model/again": "->weights", "model/own": "own", "model/inside": "->own",
 		"model/hf": "->../home/huggingface", "model/key": "->../home/.ssh/id",
 	})
@@ -59,7 +60,7 @@ func TestLinksThatLeadOutsideAreFollowed(t *testing.T) {
 		}
 		got += fmt.Sprintf(" %c:%s=%s%s", e.Kind, e.Path, text, e.Target)
 	}
-	if want := "[hf/token key] f:again=weights d:hf= f:hf/rows=rows l:inside=own f:own=own f:weights=weights"; got != want {
+	if want := "[hf/.env hf/settings hf/token key] f:again=weights d:hf= f:hf/rows=rows l:inside=own f:own=own f:weights=weights"; got != want {
 		t.Errorf("got %s", got)
 	}
 }

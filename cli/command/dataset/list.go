@@ -12,6 +12,7 @@ import (
 
 	"ddocker/cli/command"
 	"ddocker/cli/command/completion"
+	"ddocker/cli/console"
 	"ddocker/cli/syntax"
 	"ddocker/cli/table"
 	"ddocker/protocol"
@@ -153,6 +154,9 @@ func describeStatus(d *protocol.Dataset) string {
 	}
 	if d.MissingMembers > 0 {
 		status += fmt.Sprintf("; lacks %d of its job's members", d.MissingMembers)
+	}
+	if d.StoppedMembers > 0 {
+		status += "; has " + console.Count(d.StoppedMembers, "stopped member")
 	}
 	if d.LeftOut.Count > 0 {
 		status += "; left out: " + d.LeftOut.String()

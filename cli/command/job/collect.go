@@ -53,6 +53,7 @@ func collectOutput(ctx context.Context, a *command.App, cluster *apiclient.Conne
 		return err
 	}
 	tellOutput(a, ended)
+	tellBlockedBy(ctx, a, cluster, ended, map[string]bool{}) // --after still waits for a success
 	if !ended.Output.Is(protocol.OutputReady) {
 		return fmt.Errorf("the output of job %s was not made", name)
 	}

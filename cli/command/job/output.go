@@ -80,7 +80,7 @@ func adviseOutput(a *command.App, job *protocol.Job) {
 			o.Dataset, o.Omitted, job.Name))
 	}
 
-	if o.Uncollected > 0 && job.HasEnded() {
+	if o.Uncollected > 0 && job.HasEnded() && !o.Is(protocol.OutputCollecting) {
 		adviseCollect(a, job)
 	} else if job.Done > 0 && o.Is(protocol.OutputFailed) {
 		fmt.Fprintf(a.Stderr, "The members keep their files. \"ddocker jobs retry %[1]s\" collects them again, and \"ddocker jobs fetch %[1]s PATH\" copies them to this machine.\n", job.Name)

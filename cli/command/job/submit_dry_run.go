@@ -64,7 +64,9 @@ func tryMembers(ctx context.Context, a *command.App, cluster apiclient.Connectio
 		if err != nil {
 			return errors.New(command.Describe(err)) // a missing network is a refusal, too
 		}
-		versions.Tell(a, head.Header)
+		if o.dryRun { // otherwise the create tells
+			versions.Tell(a, head.Header)
+		}
 		return nil
 	}
 	if err := try(members[0]); err != nil { // what is wrong with the first member is mostly wrong with all

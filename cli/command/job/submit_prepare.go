@@ -91,6 +91,10 @@ func prepareJob(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 		err = fmt.Errorf(`job %[1]s exists, with other files or another version of the image: add --rerun for a new run once it has ended, choose another --name, `+
 			`or give the files to its failed and queued members with "ddocker jobs retry --code %[1]s"`, o.Name)
 	default:
+		// Members may be missing because they were removed, and then the edited files are meant for a new run.
+		if isNewRun, err := o.chooseRerun(ctx, a, cluster); isNewRun || err != nil {
+			return points, err
+		}
 		a.Warn("the files have changed since job " + o.Name + " was submitted: its new members get the same files as the others. " +
 			`"ddocker jobs retry --code ` + o.Name + `" sends the changes to its failed and queued members`)
 		o.UseCode(image, o.earlierLabels[protocol.LabelCodeBase], o.earlierLabels[protocol.LabelCodeBaseID])
@@ -105,14 +109,10 @@ func meetExisting(ctx context.Context, a *command.App, cluster *apiclient.Connec
 		return missing, image, nil
 	}
 
-	if o.earlier, err = planRerun(ctx, a, cluster, o); err != nil {
-		return nil, "", err
+	if isNewRun, err := o.chooseRerun(ctx, a, cluster); isNewRun || err != nil {
+		return points, "", err
 	}
-	if o.earlier == nil {
-		return nil, image, refusal
-	}
-	o.key = "" // that of the earlier run
-	return points, "", nil
+	return nil, image, refusal
 }
 
 func refuseForeignJob(j *protocol.Job) error {

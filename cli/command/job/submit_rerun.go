@@ -30,6 +30,15 @@ type earlierRun struct {
 	plan   protocol.RenamedJob
 }
 
+// chooseRerun sets o.earlier, and reports whether the submit is a new run.
+func (o *submitOptions) chooseRerun(ctx context.Context, a *command.App, cluster *apiclient.Connection) (isNewRun bool, err error) {
+	if o.earlier, err = planRerun(ctx, a, cluster, o); o.earlier == nil || err != nil {
+		return false, err
+	}
+	o.key = "" // that of the earlier run
+	return true, nil
+}
+
 // planRerun decides whether the submit is a new run of the existing job with its name. It returns nil if it is not.
 func planRerun(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *submitOptions) (*earlierRun, error) {
 	isTyped := console.IsTerminal(a.Stdin) && console.IsTerminal(a.Stderr)

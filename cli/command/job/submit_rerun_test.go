@@ -141,6 +141,18 @@ func TestARerunCompletesAnInterruptedSubmit(t *testing.T) {
 	}
 }
 
+func TestARerunWithEditedFilesIsNewAlthoughAMemberWasRemoved(t *testing.T) {
+	g := letRename(endedSweep(t, func(j *protocol.Job) { j.Done, j.Members = 1, j.Members[:1] }))
+	g.Mu.Lock()
+	delete(g.Made, "lr-2")
+	g.Mu.Unlock()
+	if err := os.WriteFile("edited.py", []byte("new"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	g.Submits(t, "--rerun "+sweepLine).Wants(t, 0, "lr\n", "is now job lr.1", "has 2 members")
+}
+
 func TestSubmitWarnsOfSentFilesUnderItsOutput(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--output m:out":                         `"out" already has 1 file in this directory, such as "out/a/last.ckpt"`,
