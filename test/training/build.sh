@@ -4,6 +4,7 @@
 #   debian.tar  the files of an image: Debian with Open MPI, mpi4py and an sshd
 #   torch/      PyTorch's newest CPU build, for torchrun, and TensorBoard
 #   launchers/  accelerate, Lightning, Ray and JAX, with the PyTorch that they agree on
+#   research/   wandb, Lightning, Hugging Face datasets, YOLO and LMDB
 #   mpi4/ mpi5/ Open MPI 4 and 5 with mpi4py
 #
 # The directories are environments of conda-forge, which containers mount at the same path.
@@ -19,6 +20,9 @@ create() { # DIRECTORY PROGRAM PACKAGE…
 }
 create torch tensorboard pytorch-cpu 'libblas=*=*openblas' tensorboard 'setuptools<81' # TensorBoard imports pkg_resources
 create launchers ray pytorch-cpu 'libblas=*=*openblas' accelerate lightning ray-core jax 'jaxlib=*=cpu*'
+# Without a bound, the solver prefers the newest protobuf to a wandb that can be imported.
+# The package ultralytics does not name torchvision, which it needs.
+create research wandb pytorch-cpu 'libblas=*=*openblas' lightning 'wandb>=0.20' datasets ultralytics torchvision python-lmdb
 create mpi4 mpirun openmpi=4 mpi4py
 create mpi5 mpirun openmpi=5 mpi4py
 if [ ! -e debian.tar ]; then
