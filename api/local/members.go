@@ -158,6 +158,9 @@ func (l *Local) readLogEnd(ctx context.Context, container string, entries int, s
 	return scanLogEnd(answer.Body, seeksComplaint)
 }
 
+// wandbPrefix begins the lines that wandb prints at exit, on either stream. They would hide the program's own last line.
+const wandbPrefix = "wandb:"
+
 // scanLogEnd reads a log with times.
 func scanLogEnd(log io.Reader, seeksComplaint bool) (logEnd, error) {
 	var end logEnd
@@ -174,7 +177,7 @@ func scanLogEnd(log io.Reader, seeksComplaint bool) (logEnd, error) {
 			end.entries++
 
 			plain := protocol.PlainLine(string(line))
-			if plain == "" {
+			if plain == "" || strings.HasPrefix(plain, wandbPrefix) {
 				return nil
 			}
 			if seeksComplaint && readOnlyComplaint.MatchString(plain) {

@@ -19,6 +19,16 @@ func TestStderrHasTheLastLineUnlessStdoutIsClearlyLater(t *testing.T) {
 	}
 }
 
+func TestTheFarewellOfWandbIsNoLastLine(t *testing.T) {
+	var log bytes.Buffer
+	for i, line := range []string{`{"loss": 0.5}`, "\x1b[1;34mwandb\x1b[0m: ", "wandb: wandb sync out/wandb/run"} {
+		fmt.Fprintf(stdcopy.NewStdWriter(&log, stdcopy.Stdout), "2026-01-01T00:00:0%d.000000000Z %s\n", i, line)
+	}
+	if got, err := scanLogEnd(&log, false); got.last != `{"loss": 0.5}` || got.lastOfStdout != got.last || err != nil {
+		t.Errorf("got %+v and %v", got, err)
+	}
+}
+
 func TestComplaintsOfReadOnlyFilesAreKnown(t *testing.T) {
 	for line, want := range map[string]bool{
 		"OSError: [Errno 30] Read-only file system: '/data/train/tmpa8x'": true,
