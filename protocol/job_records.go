@@ -66,7 +66,7 @@ const hiddenValue = "***"
 // NewRecord returns the record of a member of a job that was asked with [QueryRuns]. Config is nil if the member's host does
 // not answer. What is unknown then, or with an older agent, stays empty.
 //
-// Secrets in the command are found by their values. So a record for other users needs a config that shows the variables.
+// Secrets in the command are found by their values. If the config hides those, the whole command is hidden.
 func NewRecord(job *Job, m *Member, config *MemberConfig) Record {
 	r := Record{
 		Name: m.Name, Job: job.Name, Index: m.Index, Values: maps.Collect(ParseValues(m.Values)), State: m.State, ExitCode: m.ExitCode,
@@ -131,6 +131,10 @@ func (c *MemberConfig) listCommand() []string {
 			secrets = append(secrets, value)
 		}
 	}
+	if slices.Contains(secrets, hiddenValue) { // any word may have the secret
+		return []string{hiddenValue}
+	}
+
 	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) }) // a secret may contain another
 
 	for _, secret := range secrets {

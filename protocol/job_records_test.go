@@ -40,3 +40,10 @@ func TestTheRecordOfARankHasItsNumberItsHostAndTheUsersCommand(t *testing.T) {
 		t.Errorf("the record is %+v", r)
 	}
 }
+
+func TestARecordHasNoCommandWhoseSecretsItCannotFind(t *testing.T) {
+	config := &protocol.MemberConfig{Cmd: []string{"login", "hunter2"}, Env: []string{"TOKEN=***"}, Labels: map[string]string{protocol.LabelSecrets: "TOKEN"}}
+	if got := protocol.NewRecord(&protocol.Job{}, &protocol.Member{}, config).Command; len(got) != 1 || got[0] != "***" {
+		t.Errorf("the command is %q", got)
+	}
+}

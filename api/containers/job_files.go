@@ -69,16 +69,15 @@ func (a *Containers) formatInputs(ctx context.Context, p *ledger.Placement) []by
 			versions = append(versions, l.Dataset(m.ID))
 		}
 	})
-	isOutput := func(d *ledger.Dataset) bool { return d != nil && d.Output != nil }
 	mayHaveOldList := len(p.Data) > 0 && p.HasRun()
-	if !slices.ContainsFunc(versions, isOutput) && !mayHaveOldList {
+	if !slices.ContainsFunc(versions, (*ledger.Dataset).MayHaveRecords) && !mayHaveOldList {
 		return nil
 	}
 
 	var inputs []protocol.MountedInput
 	for i, d := range versions {
 		input := protocol.MountedInput{Dataset: p.Data[i].Ref().String(), Path: p.Data[i].Target, Records: []protocol.Record{}}
-		if isOutput(d) && a.SeesOf(&fleet.Call{Caller: owner}, d.Owner) {
+		if d.MayHaveRecords() && a.SeesOf(&fleet.Call{Caller: owner}, d.Owner) {
 			records, err := a.ReadRecords(ctx, a.Cfg.Self, d)
 			if err != nil {
 				a.Log.Warn("cannot read the records of an input", "container", p.Name, "dataset", d.Ref(), "err", err)

@@ -106,7 +106,7 @@ func (a *Datasets) listRecords(w http.ResponseWriter, c *fleet.Call) error {
 	}
 
 	var records []protocol.Record
-	if d.Output != nil && a.SeesOf(c, d.Owner) {
+	if d.MayHaveRecords() && a.SeesOf(c, d.Owner) {
 		err = a.tryCopies(c.Context(), d, "", func(node string) (err error) {
 			records, err = a.ReadRecords(c.Context(), node, d)
 			return err

@@ -103,6 +103,12 @@ func TestTheRecordsOfAnOutputOutliveItsJob(t *testing.T) {
 
 		p.submit("report", "data=models:/in")
 		p.h.Want(http.StatusOK, `"Path":"/in","Records":[{"Name":"fit-1"`, wire.Get, "/containers/report/archive?path="+path.Dir(protocol.InputsFile), "")
+
+		p.Host(p.Placement("report").Node).DockerCopy("report", "/notes", "readme")
+		p.h.Want(http.StatusOK, `"addedTo":1`, wire.Post, "/ddocker/containers/report/dataset?name=models&path=/notes&add=true", "")
+		if records := p.records("models@2"); len(records) != 1 {
+			t.Errorf("after an addition, the records are %+v", records)
+		}
 	})
 }
 

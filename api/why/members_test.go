@@ -81,7 +81,7 @@ func TestEachMemberThatHasRunHasItsResult(t *testing.T) {
 	}{
 		{0, "epoch 1\n{\"loss\": 0.50}\n!wandb: Synced\n", `{"loss": 0.50} [{loss 0.50}] false`},
 		{0, "{\"loss\": 1}\n" + strings.Repeat("!wandb: a file\n", 300), `{"loss": 1} [{loss 1}] false`},
-		{0, "{\"loss\": 1}\nsaved\n!wandb: Synced\n", "wandb: Synced [] false"},
+		{0, "{\"loss\": 1}\nsaved\n!wandb: Synced\n", "saved [] false"},
 		{0, "!{\"loss\": 2}\n", `{"loss": 2} [{loss 2}] false`},
 		{0, " 1%\r 99%\r   \r\x1b[32m{\"loss\": NaN}\x1b[0m\r\n\n", `{"loss": NaN} [{loss NaN}] false`},
 		{0, `{"note": "` + strings.Repeat("x", 20000) + `", "loss": 3}` + "\n", `{"note": "xxxxxxxxxx [{loss 3}] false`},

@@ -57,6 +57,9 @@ func (d *Dataset) Ref() protocol.DatasetRef {
 // IsPending reports whether the version has no files yet, because it is a job's output.
 func (d *Dataset) IsPending() bool { return d.Content.Digest == "" }
 
+// MayHaveRecords reports whether a version is a job's output, or may have the files of one. The version may be nil.
+func (d *Dataset) MayHaveRecords() bool { return d != nil && (d.Output != nil || d.AddedTo != 0) }
+
 // IsOn reports whether a node has a whole copy. The version may be nil.
 func (d *Dataset) IsOn(node string) bool {
 	if d == nil {

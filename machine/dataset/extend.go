@@ -9,7 +9,8 @@ import (
 	"ddocker/protocol/filestream"
 )
 
-// Extend adds to a filled draft all files of an earlier version on this host, except at the paths that the draft has.
+// Extend adds to a filled draft all files of an earlier version on this host, except at the paths that the draft has. The
+// draft also gets that version's records.
 func (d *Draft) Extend(ctx context.Context, earlier Version) error {
 	err := d.extend(ctx, earlier)
 	d.state = received
@@ -25,6 +26,9 @@ func (d *Draft) extend(ctx context.Context, earlier Version) error {
 	}
 	base, err := d.store.findCopy(ctx, earlier)
 	if err != nil {
+		return err
+	}
+	if d.Records, err = d.store.Records(ctx, d.store.cfg.Self, earlier); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(d.bases, func(b basis) bool { return b.at == base.at }) {

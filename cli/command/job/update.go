@@ -126,7 +126,7 @@ func tellNewData(a *command.App, name string, done *protocol.DataUpdated) error 
 	}
 
 	if len(done.Switched) == 0 {
-		return fmt.Errorf("%s has got no other dataset", name)
+		return fmt.Errorf("the datasets of %s were not changed", name)
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ func TestAnUpdateOfAJobsDatasetsNamesEachOutcome(t *testing.T) {
 	if !g.Received("POST /ddocker/jobs/lr/update?data=set&data=labels%404%3A%2Fl&parallel=2") {
 		t.Errorf("it did %q", g.Changes())
 	}
-	g.Types(t, "jobs update --data other lr").Wants(t, 1, "", "lr has got no other dataset")
+	g.Types(t, "jobs update --data other lr").Wants(t, 1, "", "the datasets of lr were not changed")
 	g.Types(t, "jobs update --data= lr").Wants(t, 125, "", "--data is empty")
 	g.Types(t, "jobs update --data set:d lr").Wants(t, 125, "", "absolute path")
 
