@@ -52,8 +52,8 @@ type JobOutput struct {
 	Omitted Omitted   `json:",omitzero"`
 	// LeftOut are the paths that a dataset cannot have, and Lacking the members without the output's path.
 	LeftOut, Lacking Omitted `json:",omitzero"`
-	// Stopped members were stopped or have timed out, and are among Members. Uncollected counts such members that are not.
-	Stopped, Uncollected int `json:",omitempty"`
+	// StoppedMembers were stopped or have timed out, and are among Members. Uncollected counts such members that are not.
+	StoppedMembers, Uncollected int `json:",omitempty"`
 }
 
 // Is reports whether an output, which may be nil, is in one of the states.
@@ -77,7 +77,7 @@ func (o *JobOutput) String() string {
 		return subject + " was removed"
 	case o.Members < o.Size:
 		return fmt.Sprintf("%s has only %d of %d members", subject, o.Members, o.Size)
-	case o.Stopped > 0:
+	case o.StoppedMembers > 0:
 		return subject + " is ready, with the files of stopped members"
 	}
 	return subject + " is ready"

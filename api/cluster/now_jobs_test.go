@@ -96,7 +96,7 @@ func TestNowDoesNotRepeatWhatHasEnded(t *testing.T) {
 		submit(w, "old", 1, 3)
 		submit(w, "single", 0, 0)
 		exit(w, "old-1", 0)
-		for _, name := range []string{"old-2", "old-3", "single"} {
+		for _, name := range []string{"single", "old-2", "old-3"} {
 			dispatch(w, name)
 			w.Settle()
 			exit(w, name, 0)

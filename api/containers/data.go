@@ -73,10 +73,11 @@ func (a *Containers) warnOfPartialData(mounts []ledger.DataMount, job *ledger.Jo
 			d := l.Dataset(m.ID)
 			isUnfinished := d != nil && d.IsPending() && d.Output.Size > 1
 			isAwaited := !m.Foreign && job != nil && slices.ContainsFunc(job.Upstream, func(by ledger.Producer) bool { return by.Dataset == m.Name })
+			if d.StoppedMembers() > 0 {
+				warnings = append(warnings, fmt.Sprintf(`dataset %s has the files of members that were stopped before their end: see "ddocker dataset inspect %[1]s"`, m.Ref()))
+			}
 			if missing := d.MissingMembers(); missing > 0 {
 				warnings = append(warnings, fmt.Sprintf(`dataset %s lacks the files of %d of its job's members: see "ddocker dataset ls"`, m.Ref(), missing))
-			} else if d != nil && d.Output != nil && d.Output.Stopped > 0 {
-				warnings = append(warnings, fmt.Sprintf(`dataset %s has the files of members that were stopped before their end: see "ddocker dataset inspect %[1]s"`, m.Ref()))
 			} else if isUnfinished && !isAwaited {
 				warnings = append(warnings, fmt.Sprintf(`dataset %s will lack the files of members that fail: to wait for all of them, submit with --after`, m.Ref()))
 			}

@@ -79,7 +79,7 @@ func (v *jobsView) describeOutput(member *ledger.Placement) *protocol.JobOutput 
 		return o
 	}
 
-	o.Dataset, o.Failure, o.Stopped = d.Ref().String(), d.Output.Failure, d.Output.Stopped
+	o.Dataset, o.Failure, o.StoppedMembers = d.Ref().String(), d.Output.Failure, d.StoppedMembers()
 	switch {
 	case !d.IsPending():
 		o.State, o.Members = protocol.OutputReady, o.Size-d.MissingMembers()

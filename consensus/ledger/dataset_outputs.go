@@ -89,6 +89,14 @@ func (d *Dataset) MissingMembers() int {
 	return d.Output.Size - d.Output.Members - d.Output.Stopped + d.Output.Lacking.Count
 }
 
+// StoppedMembers counts the members that have files in an output although they were cut short. The version may be nil.
+func (d *Dataset) StoppedMembers() int {
+	if d == nil || d.Output == nil {
+		return 0
+	}
+	return d.Output.Stopped
+}
+
 // output returns the output of a job, or nil. The job may be nil.
 func (j *Job) output() *JobOutput {
 	if j == nil {

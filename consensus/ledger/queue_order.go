@@ -260,7 +260,7 @@ func (o *Order) describeTurns(first, second *Placement) string {
 	case o.ledger.CountRunning(first.Job.Name) < o.ledger.CountRunning(second.Job.Name):
 		return "belongs to a job with fewer running members"
 	case a.members != b.members || a.own.compare(&b.own) > 0:
-		return "has its turn among its owner's jobs"
+		return "is next, because a user's jobs alternate"
 	}
 	return ""
 }

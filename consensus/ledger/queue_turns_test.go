@@ -150,7 +150,7 @@ func TestTurnsCostOtherUsersNoPlace(t *testing.T) {
 	w.submit("alice", "try2", "")
 	w.wantQueue("s1 try try2 bob s2 dave s3")
 	w.wantWhy("try2", "bob", "exchange places")
-	w.wantWhy("try2", "s2", "has its turn")
+	w.wantWhy("try2", "s2", "jobs alternate")
 
 	// Alice had three places before bob, and a fourth before dave.
 	last := "runs"

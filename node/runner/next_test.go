@@ -272,6 +272,13 @@ func TestNoCombinationOfStatesBreaksAPromise(t *testing.T) {
 	if counts[StopUnfilled]++; Next(l) != StopUnfilled {
 		t.Errorf("action %d for a container that runs on a placeholder", Next(l))
 	}
+	l.Placement, l.LacksFiles = &ledger.Placement{Name: "fit.1", FormerName: "fit", Node: l.Node, Container: "c", Last: &sched.Grant{}}, false
+	for name, want := range map[string]Action{"fit": RestoreName, "fit.1": ConfirmName} {
+		l.Container = &engine.Details{Name: name}
+		if counts[want]++; Next(l) != want {
+			t.Errorf("action %d for the container %s after a rerun, want %d", Next(l), name, want)
+		}
+	}
 	if at := slices.Index(counts[:], 0); at >= 0 {
 		t.Errorf("action %d is never due", at)
 	}

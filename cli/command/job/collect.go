@@ -19,7 +19,7 @@ func newJobsCollect(a *command.App) *cobra.Command {
 	})
 	c.Long = "Make a job's --output from the members that have succeeded, were stopped, or have reached their time limit. " +
 		"Members that have failed otherwise stay out. The command waits until the dataset is ready."
-	c.Example = "  ddocker jobs stop fit\n  ddocker jobs collect fit"
+	c.Example = "  ddocker jobs collect fit"
 	return orJobOfThatName(a, c)
 }
 
@@ -37,7 +37,7 @@ func collectOutput(ctx context.Context, a *command.App, cluster *apiclient.Conne
 		return fmt.Errorf(`job %[1]s has no --output: copy its files with "ddocker jobs fetch %[1]s PATH"`, name)
 	case !job.HasEnded():
 		return fmt.Errorf(`job %[1]s has not ended: wait with "ddocker jobs wait %[1]s", or run "ddocker jobs stop %[1]s"`, name)
-	case job.Done+job.Output.Uncollected+job.Output.Stopped == 0:
+	case job.Done+job.Output.Uncollected+job.Output.StoppedMembers == 0:
 		return fmt.Errorf(`no member of job %[1]s has succeeded or was stopped: copy the files of failed members with "ddocker jobs fetch %[1]s PATH"`, name)
 	}
 

@@ -16,7 +16,7 @@ func TestWaitAdvisesCollectWhichWaitsForTheOutput(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.HandleFunc("GET "+protocol.PathJobs+"/fit", func(w http.ResponseWriter, _ *http.Request) {
 		if isCollected.Load() {
-			io.WriteString(w, job+`"State":"ready","Members":1,"Stopped":1,"LeftOut":{"count":1,"paths":["debug.log"]}}}`)
+			io.WriteString(w, job+`"State":"ready","Members":1,"StoppedMembers":1,"LeftOut":{"count":1,"paths":["debug.log"]}}}`)
 		} else {
 			io.WriteString(w, job+`"State":"failed","Uncollected":1}}`)
 		}

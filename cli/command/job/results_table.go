@@ -35,7 +35,7 @@ func showResults(a *command.App, l table.Listing, columns []resultColumn, rows [
 	}
 	err := writeResultsTable(a.Stdout, l, cells)
 	if len(hidden) > 0 {
-		fmt.Fprintf(a.Stderr, "No room for %s: add --no-trunc or --format csv.\n", console.JoinFew(namesShown, hidden))
+		fmt.Fprintf(a.Stderr, "Too narrow for %s: add --no-trunc or --format csv.\n", console.JoinFew(namesShown, hidden))
 	}
 	return err
 }

@@ -118,7 +118,7 @@ func TestATerminalShowsTheResultsThatFit(t *testing.T) {
 lr-1  0.123456789  done    1234567  0.12346  0.12346  0.12346
 lr-2  2            failed  -        -        -        -
     RuntimeError: CUDA error: device-side assert triggered
-No room for metric2, metric3, metric4, metric5, metric6 and 4 more: add --no-trunc or --format csv.
+Too narrow for metric2, metric3, metric4, metric5, metric6 and 4 more: add --no-trunc or --format csv.
 `
 	if got := g.ShowsOnTerminal(t, "jobs", "--sort", "metric11", "lr"); strings.Join(strings.Fields(got), " ") != strings.Join(strings.Fields(want), " ") || strings.Count(got, "\n") != 5 {
 		t.Errorf("got\n%s", got)
