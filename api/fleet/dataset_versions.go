@@ -13,8 +13,8 @@ import (
 
 // A name alone means the newest version that has files. After a job has failed, that is the result of an earlier run.
 
-// WarnOfLaterVersions returns a warning if a later version than the one that a name has led to has failed or is pending. Otherwise
-// it returns "". Chosen may be nil.
+// WarnOfLaterVersions returns a warning if a later version than the one that a name has led to has failed or is pending, or if
+// a later job has made another. Otherwise it returns "". Chosen may be nil.
 func (a *Fleet) WarnOfLaterVersions(c *Call, chosen *ledger.Dataset) string {
 	return a.warnOfLaterThan(c, chosen, nil)
 }
@@ -40,14 +40,10 @@ func (a *Fleet) warnOfLaterThan(c *Call, chosen *ledger.Dataset, reader *ledger.
 		}
 	})
 	if later == nil {
-		return ""
+		return a.warnOfLaterJob(c, chosen)
 	}
 
-	job := "another user's job"
-	if a.SeesOf(c, later.Owner) {
-		job = "job " + later.Output.Job
-	}
-	warning := fmt.Sprintf("dataset %s is not the latest: %s, the output of %s,", chosen.Ref(), later.Ref(), job)
+	warning := fmt.Sprintf("dataset %s is not the latest: %s,", chosen.Ref(), a.describeOutput(c, later))
 	switch {
 	case hasFailed:
 		return warning + " has failed"
@@ -55,6 +51,34 @@ func (a *Fleet) warnOfLaterThan(c *Call, chosen *ledger.Dataset, reader *ledger.
 		return warning + " is not ready yet"
 	}
 	return fmt.Sprintf(`%s is not ready yet: wait with "ddocker jobs wait %s", or submit with --after %[2]s`, warning, later.Output.Job)
+}
+
+// warnOfLaterJob warns of an output that has the highest number only because its job was retried or collected after a later job.
+func (a *Fleet) warnOfLaterJob(c *Call, chosen *ledger.Dataset) string {
+	if chosen.Output == nil {
+		return ""
+	}
+
+	latest := chosen
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, d := range l.VersionsOf(chosen.Owner, chosen.Name) {
+			if d.Number < chosen.Number && d.Output != nil && !d.IsPending() && d.Output.Submit >= latest.Output.Submit {
+				latest = d
+			}
+		}
+	})
+	if latest.Output.Submit == chosen.Output.Submit {
+		return ""
+	}
+	return fmt.Sprintf("dataset %s, is from an earlier submit than %s: name the version that you mean", a.describeOutput(c, chosen), a.describeOutput(c, latest))
+}
+
+// describeOutput names a version, and its job if the caller may see that.
+func (a *Fleet) describeOutput(c *Call, d *ledger.Dataset) string {
+	if !a.SeesOf(c, d.Owner) {
+		return fmt.Sprintf("%s, the output of another user's job", d.Ref())
+	}
+	return fmt.Sprintf("%s, the output of job %s", d.Ref(), d.Output.Job)
 }
 
 // WarnOfChosenData returns the warnings of [Fleet.WarnOfLaterVersions] for the mounts of a container. Its job may be nil.

@@ -84,6 +84,21 @@ func TestACreateNamesItsVersionAndWarnsOfALaterOne(t *testing.T) {
 	})
 }
 
+func TestAnOutputThatOvertakesThatOfALaterJobWarns(t *testing.T) {
+	inPipeline(t, 1, func(p pipeline) {
+		p.submit("mon", "job.output=model:out")
+		p.end("mon", 0, "a")
+		p.submit("tue", "job.output=model:out")
+		p.end("tue", 0, "b")
+		p.wantChosen("before", mountingBody("model:/m"), "model@2:/m", "")
+
+		p.post(protocol.PathQueueJoin, "mon")
+		p.end("mon", 0)
+		p.wantChosen("after", mountingBody("model:/m"), "model@3:/m",
+			"dataset model@3, the output of job mon, is from an earlier submit than model@2, the output of job tue: name the version that you mean")
+	})
+}
+
 func TestAVolumeWithTheNameOfADatasetWarns(t *testing.T) {
 	inPipeline(t, 1, func(p pipeline) {
 		const advice = "is new and empty: to mount the dataset set, write --data set:/PATH"
