@@ -33,6 +33,8 @@ type Blocked struct {
 	Since   time.Time `json:",omitzero"`
 	// Dataset is NAME@VERSION with FateNoOutput, and Failure says why that version cannot be made. Job is empty if it is gone, or another user's.
 	Dataset, Failure string `json:",omitempty"`
+	// HasUncollected says that Job has stopped members, whose files could make that version.
+	HasUncollected bool `json:",omitempty"`
 }
 
 // DescribeFate returns the words that follow the name of Cause.
@@ -67,6 +69,9 @@ func (b *Blocked) ListRemedies(name string) (list []Remedy) {
 	case FateNoOutput:
 		if b.Job != "" {
 			list = append(list, Remedy{"ddocker jobs retry " + b.Job, "tries again"})
+		}
+		if b.HasUncollected {
+			list = append(list, Remedy{"ddocker jobs collect " + b.Job, "makes the dataset from the files of stopped members"})
 		}
 		unblock.Effect = "gives the blocked job a later version, once there is one"
 	case FateStopped:

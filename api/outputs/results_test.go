@@ -55,6 +55,7 @@ func TestStoppedMembersAreCollectedOnRequest(t *testing.T) {
 		p.post("/containers/{}/stop", "fit-1")
 		p.post("/containers/{}/stop", "fit-2")
 		p.wantJob("fit", "no member has succeeded", `"Uncollected":2`)
+		p.wantJob("report", `"HasUncollected":true`)
 
 		p.post(collect, "fit-3")
 		p.settle()

@@ -198,6 +198,7 @@ func (g *Progress) judgeOutput(d *Dataset) *protocol.Blocked {
 		b := &protocol.Blocked{Cause: job, Fate: protocol.FateNoOutput, Dataset: d.Ref().String(), Failure: d.Output.Failure}
 		if g.ledger.HasJob(job) {
 			b.Job = job
+			b.HasUncollected = !d.Output.TakesStopped && slices.ContainsFunc(g.ledger.listProducing(d), (*Placement).WasCutShort)
 		}
 		return b
 	}

@@ -30,7 +30,7 @@ func (f *fetcher) fetchMember(ctx context.Context, m *fetchedMember) error {
 	defer root.Close()
 	skipped, failed := f.fetchSource(ctx, m, root)
 	if len(skipped) > 0 {
-		m.warnings = append(m.warnings, "left out "+batch.DescribeSkipped(skipped))
+		m.warnings = append(m.warnings, "left out "+batch.DescribeSkipped(skipped)+". To copy the target of a link, fetch the link's own path")
 	}
 	stem, err := m.newRecord().Save(root, func(file io.Writer) error { return f.copyWholeLog(ctx, m.Name, file) })
 	if stem != m.Name {

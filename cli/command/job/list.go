@@ -104,6 +104,8 @@ func runJobs(a *command.App, c *cobra.Command, o *jobsOptions, args []string) er
 			return err
 		}
 		return showJobLogs(ctx, a, cluster, &job, container.LogsOptions{})
+	case o.wantsResults():
+		return syntax.UsageError{Command: c, Code: 125, Message: "a table of results has one job: run the command for each"}
 	case args[0] == "cancel":
 		return changeJobs(ctx, a, args[1:], func(ctx context.Context, cluster *apiclient.Connection, job *protocol.Job) error {
 			return cluster.StopJob(ctx, job, nil)

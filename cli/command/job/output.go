@@ -70,7 +70,8 @@ func adviseOutput(a *command.App, job *protocol.Job) {
 	}
 
 	if o.LeftOut.Count > 0 {
-		a.Warn(fmt.Sprintf("output %s leaves out %s, because a dataset cannot have %s", o.Dataset, o.LeftOut, protocol.WhatIsLeftOut))
+		a.Warn(fmt.Sprintf(`output %s leaves out %s, because a dataset cannot have %s. "ddocker jobs fetch %s PATH" copies the target of a link at PATH`,
+			o.Dataset, o.LeftOut, protocol.WhatIsLeftOut, job.Name))
 	}
 	if o.Lacking.Count > 0 {
 		a.Warn(fmt.Sprintf("output %s leaves out members that have not written its path: %s", o.Dataset, o.Lacking))

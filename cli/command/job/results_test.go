@@ -79,6 +79,7 @@ func TestResultsAreSortedByAnyColumn(t *testing.T) {
 	}
 	g.Runs(t, "", "jobs", "--sort", "-los", "lr").Wants(t, 1, "", `no column "los"`, "NAME, lr, opt, STATE, loss, acc, LAST LINE")
 	g.Runs(t, "", "jobs", "--sort", "", "lr").Wants(t, 125, "", "name a column")
+	g.Runs(t, "", "jobs", "--results", "lr", "wd").Wants(t, 125, "", "has one job")
 
 	g = sweepOf(t, append(make([]protocol.Member, 8), doneWith("", "-logp=2 a=1 A=2"), doneWith("", "-logp=1 a=2 A=1"))...)
 	for column, want := range map[string]string{"name": "lr-1\nlr-2\n", "-logp": "lr-10\n", "--logp": "lr-9\n", "a": "lr-9\n", "A": "lr-10\n"} {

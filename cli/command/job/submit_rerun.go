@@ -136,7 +136,8 @@ func renameEarlierRun(ctx context.Context, a *command.App, cluster *apiclient.Co
 
 	fmt.Fprintf(a.Stderr, "The earlier run of %s is now job %s, with its logs and files.\n", o.Name, renamed.Name)
 	for _, name := range renamed.AwaitedBy {
-		fmt.Fprintf(a.Stderr, "The queued job %s still runs after %s, not after the new run.\n", name, renamed.Name)
+		fmt.Fprintf(a.Stderr, "The queued job %s still runs after %s. To run it after the new run, type \"ddocker jobs stop %[1]s\", and repeat its submit with --rerun.\n",
+			name, renamed.Name)
 	}
 	return nil
 }
