@@ -18,6 +18,28 @@ func (a *Cluster) measureDatasets(ctx context.Context, node string) (sizes map[s
 	return sizes, err
 }
 
+// addScratchSizes counts the changes in scratch mounts as files of their containers.
+func (a *Cluster) addScratchSizes(ctx context.Context, node string, d *hostDisk) error {
+	placements := map[int]string{} // by the index of the container
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for i, box := range d.Containers {
+			if p := findStored(l, node, box.ID); isActive(box.State) && p.HasScratch() {
+				placements[i] = p.ID
+			}
+		}
+	})
+	if len(placements) == 0 {
+		return nil
+	}
+
+	var sizes map[string]int64
+	err := a.readFromHost(ctx, node, local.PathScratchSizes, &sizes)
+	for i, id := range placements {
+		d.Containers[i].SizeRw = max(0, d.Containers[i].SizeRw) + sizes[id]
+	}
+	return err
+}
+
 // addDatasets adds one item for all versions of a dataset, because they share files. Disks are in the order of the answers.
 func (s *itemList) addDatasets(who fleet.Caller, answers []fleet.Answer, disks []hostDisk) {
 	for _, d := range s.ledger.Datasets() {

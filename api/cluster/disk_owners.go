@@ -102,6 +102,10 @@ func (a *Cluster) readDisk(ctx context.Context, one fleet.Answer) (d hostDisk, m
 		a.Log.Warn("disk usage leaves out the datasets of a host", "host", one.Name, "err", err)
 		missing = "could not measure its datasets: try again"
 	}
+	if err := a.addScratchSizes(ctx, one.ID, &d); err != nil {
+		a.Log.Warn("disk usage leaves out the scratch mounts of a host", "host", one.Name, "err", err)
+		missing = "could not measure its scratch mounts: try again"
+	}
 	err = a.readFromHost(ctx, one.ID, local.PathLogSizes, &d.logs)
 	if errors.Is(err, errOlderHost) {
 		return d, "runs an older ddocker, which does not count logs: upgrade it"

@@ -181,6 +181,9 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case PathDatasetSizes:
 		l.datasetSizes(w, r)
 		return
+	case PathScratchSizes:
+		l.scratchSizes(w, r)
+		return
 	case PathDiskSpace:
 		l.diskSpace(w)
 		return

@@ -149,3 +149,17 @@ func TestACopyOutlastsTheDropOfALayer(t *testing.T) {
 		}
 	})
 }
+
+func TestALayerTakesOnlyTheSpaceOfItsChanges(t *testing.T) {
+	withScratch(t, func(m scratchMount) {
+		const size = 4 << 20
+		m.renew(LayerUser{})
+		before := MeasureLayers(m.Context(), m.data)["p"]
+		m.must(os.WriteFile(filepath.Join(m.source, "cache"), make([]byte, size), 0o644))
+
+		after := MeasureLayers(m.Context(), m.data)["p"]
+		if before.Bytes > size/4 || after.Bytes-before.Bytes < size || after.Files != before.Files+1 {
+			m.Errorf("the layer took %+v, and takes %+v with a file of %d bytes", before, after, size)
+		}
+	})
+}

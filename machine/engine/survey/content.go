@@ -10,6 +10,7 @@ import (
 	"github.com/docker/docker/api/types"
 	"github.com/docker/docker/api/types/container"
 
+	"ddocker/machine/dataset"
 	"ddocker/machine/engine"
 	"ddocker/protocol"
 )
@@ -91,8 +92,22 @@ func (s *Contents) measure(ctx context.Context, q Question, publish func(Content
 			isComplete = false
 		}
 	}
+	if s.Disks.IsOn(root, q.Disk) {
+		addScratchLayers(ctx, root, &found)
+	}
 	found.IsComplete = isComplete
 	publish(found)
+}
+
+// addScratchLayers counts the changes in scratch mounts as files of their containers.
+func addScratchLayers(ctx context.Context, root string, found *Content) {
+	layers := dataset.MeasureLayers(ctx, root)
+	for i := range found.Containers {
+		if box := &found.Containers[i]; box.Running {
+			box.Size += layers[box.placement].Bytes
+			box.Files += layers[box.placement].Files
+		}
+	}
 }
 
 // measureContainers asks for each container, because a single fault would fail a whole list with sizes.

@@ -58,6 +58,7 @@ type Container struct {
 	Files           int64    // how many it has written; only in a Content, if inodes are short
 	Volumes         []string // the names of its volumes; not from Inspect
 	Running         bool
+	placement       string
 
 	// Only Inspect sets the following fields.
 	PID    int       // 0 unless it runs and is not paused
@@ -66,7 +67,8 @@ type Container struct {
 }
 
 func named(id, name string, labels map[string]string) Container {
-	return Container{ID: id, Name: strings.TrimPrefix(name, "/"), Owner: labels[protocol.LabelOwner], Placed: labels[engine.LabelPlacement] != ""}
+	placement := labels[engine.LabelPlacement]
+	return Container{ID: id, Name: strings.TrimPrefix(name, "/"), Owner: labels[protocol.LabelOwner], Placed: placement != "", placement: placement}
 }
 
 // Inspect returns one container. See engine.IsNotFound.
