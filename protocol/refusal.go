@@ -21,4 +21,5 @@ const (
 	KindTied     Kind = "tied"      // something in the container forbids its move
 	KindNoRoute  Kind = "no-route"  // the agent does not serve the path
 	KindLastCopy Kind = "last-copy" // it would remove what may be the last copy of a container's files
+	KindNoFiles  Kind = "no-files"  // the path leads into a mount whose files are gone for good
 )

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"path/filepath"
 	"slices"
 
@@ -13,6 +14,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
+	"ddocker/protocol"
 )
 
 // dataLinks has the datasets of a container, by their paths in it.
@@ -106,14 +108,16 @@ func (t *tree) checkOutsideData(asked string, empty []string, links dataLinks) e
 		if !request.BelowAny(at, []string{target}) {
 			continue
 		}
-		why := "a dataset that has been removed"
+		why, kind := "a dataset that has been removed", protocol.KindNoFiles
 		if d := ledger.See(t.Cfg.Log, func(l *ledger.Ledger) *ledger.Dataset { return l.Dataset(links[target].Version) }); d != nil {
-			why = fmt.Sprintf(`the read-only dataset %s, which is not on host %s: read it with "ddocker dataset cp %[1]s:PATH ."`, d.Ref(), t.Cfg.Name)
 			if links[target].IsScratch() {
 				why = fmt.Sprintf(`the scratch mount of dataset %s, which exists only while the container runs: read the dataset with "ddocker dataset cp %[1]s:PATH ."`, d.Ref())
+			} else {
+				why = fmt.Sprintf(`the read-only dataset %s, which is not on host %s: read it with "ddocker dataset cp %[1]s:PATH ."`, d.Ref(), t.Cfg.Name)
+				kind = protocol.KindConflict
 			}
 		}
-		return &ledger.Refusal{Code: ledger.Conflict, Message: asked + " belongs to " + why}
+		return &wire.StatusError{Status: http.StatusConflict, Kind: kind, Message: asked + " belongs to " + why}
 	}
 	return nil
 }
