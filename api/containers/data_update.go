@@ -30,6 +30,10 @@ func (a *Containers) updateData(w http.ResponseWriter, c *fleet.Call) error {
 	}
 
 	done := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *protocol.DataUpdated { return describeNewData(l, update) })
+	if len(done.Started) > 0 && !a.Hosts.Answers(p.Node) { // not even a stop helps
+		return wire.Refusef(http.StatusConflict, `container %s may still be running on host %s, which does not answer, so nothing was changed: `+
+			`repeat this when "ddocker nodes" shows that the host is back`, p.Name, a.Hosts.Name(p.Node))
+	}
 	wire.Reply(w, http.StatusOK, protocol.JobUpdated{Data: done, Warnings: warnings})
 	return nil
 }
@@ -130,12 +134,21 @@ func (a *Containers) hasEndedWithGrant(ctx context.Context, p *ledger.Placement)
 
 // findNewMount returns what a request means for a placement.
 func (a *Containers) findNewMount(c *fleet.Call, p *ledger.Placement, asked protocol.DataRequest) (mount ledger.DataMount, d *ledger.Dataset, err error) {
-	caller, isOnlyCallers := a.Who(c), false
+	caller, isOnlyCallers, mayBeNamesake := a.Who(c), false, false
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		mount = l.FindNewMount(p, asked)
 		d = l.Dataset(mount.ID)
 		isOnlyCallers = d == nil && caller.Name != p.Owner && len(l.FindVersions(caller.Name, caller.Role, asked.Ref)) > 0
+
+		// A name alone means the mounted dataset, but only its version has known the owner.
+		isRemoved := func(m ledger.DataMount) bool { return m.Name == asked.Ref.Name && l.Dataset(m.ID) == nil }
+		isNameAlone := asked == protocol.DataRequest{Ref: protocol.DatasetRef{Name: asked.Ref.Name}}
+		mayBeNamesake = isNameAlone && d != nil && d.HadNamesake && slices.ContainsFunc(p.Data, isRemoved)
 	})
+	if mayBeNamesake {
+		return mount, nil, wire.Invalid(`several users have used the name %s, and the version of container %s has been removed: write OWNER/%[1]s, with an owner from "ddocker dataset ls"`,
+			asked.Ref, p.Name)
+	}
 	if isOnlyCallers {
 		return mount, nil, wire.Forbidden(`the owner of container %s may not read dataset %s: its owner can run "ddocker dataset share %s"`, p.Name, asked.Ref, asked.Ref.Name)
 	}

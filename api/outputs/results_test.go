@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"path"
+	"strings"
 	"testing"
 
 	"ddocker/api/apitest"
@@ -128,5 +129,23 @@ func TestRecordsAreHiddenWithTheirOwnersJobs(t *testing.T) {
 		if records := p.records("model"); len(records) > 0 {
 			t.Errorf("eve reads %+v", records)
 		}
+	})
+}
+
+func TestCommandsNameTheHostThatIsDown(t *testing.T) {
+	inPipeline(t, 3, func(p pipeline) {
+		p.addVersion("set", "bob", "old")
+		p.submit("fit", "node=n3", "job.output=model:out")
+		p.submit("serve", "node=n3", "data=set:/d")
+		p.addVersion("set", "bob", "new")
+		p.post("/containers/{}/stop", "fit")
+		p.settle()
+		p.Hosts[2].FailAndSettle()
+
+		p.post(protocol.PathRetryOutput+"?stopped=true", "fit")
+		if job := apitest.Read[protocol.Job](p.World, p.h.Want(http.StatusOK, "", wire.Get, protocol.FillPath(protocol.PathJob, "fit"), "")); !strings.Contains(job.Note, "down: n3") {
+			t.Errorf("the note is %q", job.Note)
+		}
+		p.update(http.StatusConflict, "on host n3, which does not answer", protocol.PathContainerData, "serve", "set")
 	})
 }

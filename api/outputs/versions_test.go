@@ -131,6 +131,22 @@ func TestAnUpdateKeepsTheDatasetsOwnerAndTheOutput(t *testing.T) {
 	})
 }
 
+func TestAnUpdateDoesNotGuessWhoseRemovedDatasetWasMounted(t *testing.T) {
+	inPipeline(t, 1, func(p pipeline) {
+		p.addVersion("set", "carol", "old")
+		p.addVersion("set", "carol", "new")
+		p.addVersion("set", "bob", "a namesake")
+		p.submit("fit", "data=carol/set@1:/d")
+		p.end("fit", 1)
+		p.As("carol", ledger.Member)
+		p.h.Want(http.StatusOK, "", wire.Del, protocol.FillPath(protocol.PathDataset, "set@1"), "")
+		p.As("bob", ledger.Member)
+
+		p.update(http.StatusBadRequest, "write OWNER/set", protocol.PathJobUpdate, "fit", "set")
+		p.update(http.StatusOK, "set@2:/d", protocol.PathJobUpdate, "fit", "carol/set")
+	})
+}
+
 func TestTheListOfInputsFollowsAnUpdate(t *testing.T) {
 	inPipeline(t, 1, func(p pipeline) {
 		p.submit("fit", "job.output=model:out")
@@ -186,7 +202,7 @@ func TestAnArchivedMemberGetsAnotherVersionAfterARemoval(t *testing.T) {
 		p.archive("fit")
 		p.addVersion("set", "bob", "good")
 		p.Propose(ledger.Command{ID: "remove", RemoveDataset: &ledger.RemoveDataset{IDs: []string{old.ID}}})
-		p.h.Want(http.StatusConflict, "ddocker update --data set fit", wire.Post, protocol.FillPath(protocol.PathQueueJoin, "fit"), "")
+		p.h.Want(http.StatusConflict, "ddocker update --data set@VERSION fit", wire.Post, protocol.FillPath(protocol.PathQueueJoin, "fit"), "")
 
 		p.update(http.StatusOK, `"Switched":["fit"]`, protocol.PathContainerData, "fit", "set")
 		p.h.Want(http.StatusOK, "checkpoint", wire.Get, "/containers/fit/archive?path=/w/out", "")

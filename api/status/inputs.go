@@ -75,5 +75,5 @@ func checkRemovedData(s *Status, l *ledger.Ledger) protocol.Condition {
 }
 
 func (e *explainer) removedData(protocol.Condition) string {
-	return `It cannot start, because its dataset has been removed. "ddocker update --data DATASET CONTAINER" gives it another version. "ddocker cp" and "ddocker commit" still read its own files.`
+	return `It cannot start, because its dataset has been removed. "ddocker update --data DATASET@VERSION CONTAINER" gives it another version. "ddocker cp" and "ddocker commit" still read its own files.`
 }

@@ -29,7 +29,8 @@ func (v *jobsView) describePipeline(job *protocol.Job) {
 		return
 	}
 	job.Output = v.describeOutput(first)
-	if job.HasEnded() && job.Done > 0 && job.Output.Members < job.Output.Size {
+	hasFiles := job.Done > 0 || job.Output.Is(protocol.OutputCollecting)
+	if job.HasEnded() && hasFiles && job.Output.Members < job.Output.Size {
 		job.Note = strings.TrimPrefix(job.Note+"; "+job.Output.String(), "; ")
 	}
 }

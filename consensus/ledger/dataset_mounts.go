@@ -66,8 +66,8 @@ func (p *Placement) IsStandbyOn(node string) bool {
 func (l *Ledger) CheckDataExists(p *Placement) *Refusal {
 	for _, m := range p.Data {
 		if l.Dataset(m.ID) == nil {
-			return refuse(Conflict, `container %s cannot start, because its dataset %s has been removed: give it another version with `+
-				`"ddocker update --data %s %[1]s". "ddocker cp" and "ddocker commit" still read this container's own files`, p.Name, m.Ref(), m.Name).Refusal
+			return refuse(Conflict, `container %s cannot start, because its dataset %s has been removed: choose another version from "ddocker dataset ls", and run `+
+				`"ddocker update --data %s@VERSION %[1]s". "ddocker cp" and "ddocker commit" still read this container's own files`, p.Name, m.Ref(), m.Name).Refusal
 		}
 	}
 	return nil

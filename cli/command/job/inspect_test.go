@@ -36,6 +36,7 @@ func TestJobsInspect(t *testing.T) {
 	const format = "{{.Name}} {{.Image}} {{.Command}} {{.GPUs}}"
 	g.Runs(t, "", "jobs", "inspect", "-f", format, "lr-1").Wants(t, 0, "lr-1 torch:2 [train] [A100]\n")
 	g.Runs(t, "", "jobs", "inspect", "--format", format, "lr").Wants(t, 1, "lr-1 torch:2 [train] [A100]\nlr-2  [] [A100]\n", "incomplete", "lr-2: host h2 does not answer")
+	g.Runs(t, "", "jobs", "inspect", "--format", format, "lr-2").Wants(t, 1, "lr-2  [] [A100]\n", "lr-2: host h2 does not answer")
 
 	var records []protocol.Record
 	got := g.Runs(t, "", "jobs", "inspect", "none", "lr-1")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/containerd/errdefs"
 
@@ -31,11 +32,16 @@ func askJobOrMember(ctx context.Context, c *apiclient.Connection, name string, q
 	if !errdefs.IsNotFound(failed) {
 		return job, failed
 	}
-	config, err := c.ContainerConfig(ctx, name)
-	if err != nil {
+
+	// If the member's host is down, only its name tells the job.
+	jobName := name[:max(0, strings.LastIndexByte(name, '-'))]
+	if config, err := c.ContainerConfig(ctx, name); err == nil {
+		jobName = config.Labels[protocol.LabelJob]
+	} else if errdefs.IsNotFound(err) || jobName == "" {
 		return job, failed
 	}
-	whole, err := c.AskJob(ctx, config.Labels[protocol.LabelJob], query)
+
+	whole, err := c.AskJob(ctx, jobName, query)
 	if part, has := pickMember(&whole, name); err == nil && has {
 		return part, nil
 	}
