@@ -16,7 +16,6 @@ const QueryRuns = "runs"
 // MemberRun is what the ledger knows about a member's present or last run, or about its next run if it has had none.
 type MemberRun struct {
 	Submitted time.Time
-	Attempt   int `json:",omitempty"` // 0 if it is unknown
 	// Image is the name of the container's image, which may be a [CodeImage].
 	Image, ImageID string
 	Host           string        `json:",omitempty"`
@@ -77,16 +76,17 @@ func NewRecord(job *Job, m *Member, config *MemberConfig) Record {
 		r.Index-- // the rank, as in its name
 	}
 
-	var labels map[string]string
-	if config != nil {
-		labels, r.Image, r.Command = config.Labels, config.Image, config.listCommand()
-		r.readVariables(config.Env)
-	}
-
 	if run := m.Run; run != nil {
 		r.SubmittedTime, r.Image, r.ImageID, r.Inputs, r.GPUs = run.Submitted, run.Image, run.ImageID, run.Inputs, run.GPUs
 		r.Host = cmp.Or(run.Host, m.Host)
-		r.Attempt = cmp.Or(run.Attempt, r.Attempt) // after a move, the variable is that of the next run
+	} else if config != nil {
+		r.Image = config.Image
+	}
+
+	var labels map[string]string
+	if config != nil {
+		labels, r.Command = config.Labels, config.listCommand()
+		r.readVariables(config.Env)
 	}
 
 	// Another image has these labels only by inheritance, from a container that was committed.

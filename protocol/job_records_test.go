@@ -47,19 +47,3 @@ func TestARecordHasNoCommandWhoseSecretsItCannotFind(t *testing.T) {
 		t.Errorf("the command is %q", got)
 	}
 }
-
-func TestARecordHasTheAttemptThatHasRun(t *testing.T) {
-	for what, c := range map[string]struct {
-		run      *protocol.MemberRun
-		variable string
-	}{
-		"moved after its end": {&protocol.MemberRun{Attempt: 2}, "3"},
-		"another user's":      {&protocol.MemberRun{Attempt: 2}, "***"},
-		"an older agent":      {nil, "2"},
-	} {
-		config := &protocol.MemberConfig{Env: []string{protocol.VariableAttempt + "=" + c.variable}}
-		if r := protocol.NewRecord(&protocol.Job{}, &protocol.Member{Run: c.run}, config); r.Attempt != 2 {
-			t.Errorf("%s: the attempt is %d, want 2", what, r.Attempt)
-		}
-	}
-}

@@ -2,6 +2,7 @@ package containers
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -30,10 +31,6 @@ func (a *Containers) updateData(w http.ResponseWriter, c *fleet.Call) error {
 	}
 
 	done := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *protocol.DataUpdated { return describeNewData(l, update) })
-	if len(done.Started) > 0 && !a.Hosts.Answers(p.Node) { // not even a stop helps
-		return wire.Refusef(http.StatusConflict, `container %s may still be running on host %s, which does not answer, so nothing was changed: `+
-			`repeat this when "ddocker nodes" shows that the host is back`, p.Name, a.Hosts.Name(p.Node))
-	}
 	wire.Reply(w, http.StatusOK, protocol.JobUpdated{Data: done, Warnings: warnings})
 	return nil
 }
@@ -78,7 +75,20 @@ func (a *Containers) orderNewData(c *fleet.Call, p *ledger.Placement, update *le
 	if err := a.checkNewScratch(c.Context(), update, covered); err != nil {
 		return nil, err
 	}
-	return slices.Concat(warnings, a.WarnOfChosenData(c, chosen, p.Job), a.warnOfPartialData(update.Data, p.Job)), nil
+	return slices.Concat(warnings, a.WarnOfChosenData(c, chosen, p.Job), a.warnOfPartialData(update.Data, p.Job), a.warnOfSilentHosts(covered)), nil
+}
+
+// warnOfSilentHosts names the hosts on which not even a stop lets an update reach a container.
+func (a *Containers) warnOfSilentHosts(covered []*ledger.Placement) (warnings []string) {
+	isTold := map[string]bool{}
+	for _, p := range covered {
+		if !p.Rests() && !isTold[p.Node] && !a.Hosts.Answers(p.Node) {
+			isTold[p.Node] = true
+			warnings = append(warnings, fmt.Sprintf(`%s may still be running on host %s, which does not answer: stop it, and repeat this when "ddocker nodes" shows that the host is back`,
+				p.Name, a.Hosts.Name(p.Node)))
+		}
+	}
+	return warnings
 }
 
 // checkNewScratch is [Containers.checkScratch] for an update.

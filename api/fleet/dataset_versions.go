@@ -40,7 +40,7 @@ func (a *Fleet) warnOfLaterThan(c *Call, chosen *ledger.Dataset, reader *ledger.
 		}
 	})
 	if later == nil {
-		return a.warnOfLaterJob(c, chosen)
+		return a.warnOfLaterJob(c, chosen, reader)
 	}
 
 	warning := fmt.Sprintf("dataset %s is not the latest: %s,", chosen.Ref(), a.describeOutput(c, later))
@@ -54,23 +54,27 @@ func (a *Fleet) warnOfLaterThan(c *Call, chosen *ledger.Dataset, reader *ledger.
 }
 
 // warnOfLaterJob warns of an output that has the highest number only because its job was retried or collected after a later job.
-func (a *Fleet) warnOfLaterJob(c *Call, chosen *ledger.Dataset) string {
-	if chosen.Output == nil {
+// A reader that runs after that job means its output. The reader may be nil.
+func (a *Fleet) warnOfLaterJob(c *Call, chosen *ledger.Dataset, reader *ledger.Job) string {
+	if chosen.Output == nil || reader.RunsAfter(chosen.Output.Job) {
 		return ""
 	}
 
-	latest := chosen
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, d := range l.VersionsOf(chosen.Owner, chosen.Name) {
-			if d.Number < chosen.Number && d.Output != nil && !d.IsPending() && d.Output.Submit >= latest.Output.Submit {
-				latest = d
-			}
+	var overtaken *ledger.Dataset
+	hasBegun := false // the job's first version has been passed
+	for _, d := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Dataset { return l.VersionsOf(chosen.Owner, chosen.Name) }) {
+		switch {
+		case d.Output == nil || d.Number >= chosen.Number:
+		case d.Output.Job == chosen.Output.Job && d.Output.Submit == chosen.Output.Submit:
+			hasBegun = true
+		case hasBegun && !d.IsPending():
+			overtaken = d
 		}
-	})
-	if latest.Output.Submit == chosen.Output.Submit {
+	}
+	if overtaken == nil {
 		return ""
 	}
-	return fmt.Sprintf("dataset %s, is from an earlier submit than %s: name the version that you mean", a.describeOutput(c, chosen), a.describeOutput(c, latest))
+	return fmt.Sprintf("dataset %s, is from an earlier submit than %s: name the version that you mean", a.describeOutput(c, chosen), a.describeOutput(c, overtaken))
 }
 
 // describeOutput names a version, and its job if the caller may see that.

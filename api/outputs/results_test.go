@@ -146,6 +146,6 @@ func TestCommandsNameTheHostThatIsDown(t *testing.T) {
 		if job := apitest.Read[protocol.Job](p.World, p.h.Want(http.StatusOK, "", wire.Get, protocol.FillPath(protocol.PathJob, "fit"), "")); !strings.Contains(job.Note, "down: n3") {
 			t.Errorf("the note is %q", job.Note)
 		}
-		p.update(http.StatusConflict, "on host n3, which does not answer", protocol.PathContainerData, "serve", "set")
+		p.update(http.StatusOK, "on host n3, which does not answer", protocol.PathContainerData, "serve", "set")
 	})
 }

@@ -96,6 +96,7 @@ func TestAnOutputThatOvertakesThatOfALaterJobWarns(t *testing.T) {
 		p.end("mon", 0)
 		p.wantChosen("after", mountingBody("model:/m"), "model@3:/m",
 			"dataset model@3, the output of job mon, is from an earlier submit than model@2, the output of job tue: name the version that you mean")
+		p.wantChosen("next", memberBody("next", "job.after=mon", "data=model:/m"), "model@3:/m", "")
 	})
 }
 

@@ -65,10 +65,7 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 
 func describeRun(l *ledger.Ledger, p *ledger.Placement) *protocol.MemberRun {
 	setup := l.SetupOf(p)
-	return &protocol.MemberRun{
-		Submitted: p.Created, Attempt: p.Job.Starts, Image: p.Image, ImageID: p.ImageID,
-		Host: setup.Host, GPUs: setup.GPUs, Inputs: setup.Inputs,
-	}
+	return &protocol.MemberRun{Submitted: p.Created, Image: p.Image, ImageID: p.ImageID, Host: setup.Host, GPUs: setup.GPUs, Inputs: setup.Inputs}
 }
 
 // readJobs makes this replica show what the caller may just have done. Without a leader, what it knows must do.

@@ -78,6 +78,14 @@ func (g *Progress) PlanCollection(d *Dataset) Collection {
 	return c
 }
 
+// mayCollectStopped reports whether members that were cut short could make a version that has failed without them.
+func (g *Progress) mayCollectStopped(d *Dataset) bool {
+	members := g.ledger.listProducing(d)
+	uncreated, gone := g.countMissing(d.Output, members)
+	hasFiles := func(p *Placement) bool { return p.WasCutShort() && !g.isLost(p) }
+	return !d.Output.TakesStopped && uncreated+gone == 0 && slices.ContainsFunc(members, hasFiles)
+}
+
 // countMissing counts the members that a job has never had, and the successful ones that were removed or lost.
 func (g *Progress) countMissing(o *Output, members []*Placement) (uncreated, gone int) {
 	listed := map[int]bool{}

@@ -197,8 +197,7 @@ func (g *Progress) judgeOutput(d *Dataset) *protocol.Blocked {
 	if d.Output.Failure != "" {
 		b := &protocol.Blocked{Cause: job, Fate: protocol.FateNoOutput, Dataset: d.Ref().String(), Failure: d.Output.Failure}
 		if g.ledger.HasJob(job) {
-			b.Job = job
-			b.HasUncollected = !d.Output.TakesStopped && slices.ContainsFunc(g.ledger.listProducing(d), (*Placement).WasCutShort)
+			b.Job, b.HasUncollected = job, g.mayCollectStopped(d)
 		}
 		return b
 	}

@@ -66,6 +66,10 @@ func updateData(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 		return err
 	}
 
+	for _, warning := range done.Warnings {
+		a.Warn(console.OneLine(warning))
+	}
+
 	switch result := cmp.Or(done.Data, &protocol.DataUpdated{}); {
 	case len(result.Started) > 0:
 		return fmt.Errorf(`container %s is running or moving, so nothing was changed: repeat this after "ddocker stop %[1]s", or after the move`, name)
@@ -73,9 +77,6 @@ func updateData(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 		return fmt.Errorf("container %s is a member of a job and is done, so it keeps the datasets that its results come from", name)
 	default:
 		TellNewData(a, result)
-	}
-	for _, warning := range done.Warnings {
-		a.Warn(console.OneLine(warning))
 	}
 	return nil
 }
