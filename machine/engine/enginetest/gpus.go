@@ -204,10 +204,15 @@ func (t *Twin) knowsRuntime(name string) *reply {
 	return &r
 }
 
-// programless refuses to start a container whose image has no files, as its program cannot exist.
+// trialPrefix begins the names of ddocker's trial containers.
+const trialPrefix = "ddocker-probe-"
+
+// programless refuses to start a container whose program cannot exist. The files of most images only stand for programs, but
+// that of a trial has no other file than its own program.
 func programless(b *box) *reply {
 	for _, l := range b.image.layers {
-		if _, err := tar.NewReader(bytes.NewReader(l.tar)).Next(); err == nil {
+		first, err := tar.NewReader(bytes.NewReader(l.tar)).Next()
+		if err == nil && (!strings.HasPrefix(b.name, trialPrefix) || "/"+first.Name == b.command()[0]) {
 			return nil
 		}
 	}

@@ -1,10 +1,13 @@
 package enginetest_test
 
 import (
+	"archive/tar"
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -118,6 +121,35 @@ func TestGPUsAreGivenInTheWayThatTheEngineHas(t *testing.T) {
 		}
 		t.Run("newest with "+string(c.kit), func(t *testing.T) { check(t, raiseKit(t, c.kit)) })
 	}
+}
+
+func TestATrialForGPUsCanUseTheImageOfAnInterruptedTrialForStarts(t *testing.T) {
+	check := func(t *testing.T, host string) {
+		var files bytes.Buffer
+		archive := tar.NewWriter(&files)
+		l := lab{t: t, ctx: t.Context(), host: host}
+		l.must(errors.Join(archive.WriteHeader(&tar.Header{Name: "program", Mode: 0o755}), archive.Close()))
+		l.after(func(l lab) {
+			body, err := l.ImageImport(l.ctx, image.ImportSource{Source: &files, SourceName: "-"}, "",
+				image.ImportOptions{Changes: []string{"LABEL " + engine.LabelTrial + "=ABCDEFGHIJKLMNOPQRSTUVWXYZ"}})
+			l.must(err)
+			_, err = io.Copy(io.Discard, body)
+			l.must(errors.Join(err, body.Close()))
+
+			e, err := engine.New(engine.Config{Host: host})
+			l.must(err)
+			defer e.Close()
+			if way, err := e.GPUs(l.ctx, "GPU-a"); way == engine.NoWay {
+				t.Errorf("there is no way: %v", err)
+			}
+			e.RemoveTrialImage(l.ctx)
+			if left, err := l.ImageList(l.ctx, image.ListOptions{Filters: filters.NewArgs(filters.Arg("label", engine.LabelTrial))}); err != nil || len(left) > 0 {
+				t.Errorf("the trial has not taken the image over: %+v, %v", left, err)
+			}
+		})
+	}
+	t.Run("twin", func(t *testing.T) { check(t, serveKit(t, enginetest.Hook)) })
+	t.Run("newest", func(t *testing.T) { check(t, raiseKit(t, enginetest.Hook)) })
 }
 
 func TestARuntimeThatAcceptsAnyNameIsNoWay(t *testing.T) {

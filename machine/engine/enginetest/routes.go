@@ -147,7 +147,7 @@ func (t *Twin) answer(op Op, do func(call) reply) http.HandlerFunc {
 			return
 		}
 		ctx := r.Context()
-		if op == Create && strings.HasPrefix(r.URL.Query().Get("name"), "ddocker-probe-") {
+		if op == Create && strings.HasPrefix(r.URL.Query().Get("name"), trialPrefix) {
 			ctx = context.WithValue(ctx, trialCreate{}, true)
 		}
 		rep, ok := t.perform(ctx, op, func() reply { return t.checkRefused(c, do) })
