@@ -9,6 +9,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 )
 
@@ -44,6 +45,18 @@ func (n *Creator) LendVolumes(ctx context.Context, names []string, container []b
 		return nil, fmt.Errorf("prepare the container's volumes on host %s: %w", n.Cfg.Name, err)
 	}
 	return done, nil
+}
+
+// followRestore gives a body the volumes that a restore has put in the place of its own since the reservation. Those have no
+// placeholders here, so the engine would make empty volumes of their names.
+func (n *Creator) followRestore(p *ledger.Placement, body []byte) ([]byte, error) {
+	if !p.NeedsRemount() {
+		return body, nil
+	}
+	if err := n.Objects.Prepare(p); err != nil {
+		return nil, err
+	}
+	return engine.RenameVolumes(body, p.Remount.Volumes)
 }
 
 // LendForCreate lends volumes and datasets for the create of a placement's container. It first waits for the volumes that the

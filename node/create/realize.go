@@ -131,6 +131,9 @@ func (n *Creator) PrepareCreate(id string, body []byte, listed bool) (*ReadyCrea
 	if p == nil || p.Node != n.Cfg.ID {
 		return nil, host.Busy("the reservation was released before the container was created")
 	}
+	if body, err = n.followRestore(p, body); err != nil {
+		return nil, n.ReleaseBusy(id, "%v", err)
+	}
 	if err := n.prepare(p); err != nil {
 		return nil, err
 	}

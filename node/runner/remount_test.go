@@ -85,6 +85,25 @@ func TestARunningContainerFollowsItsVolumesNameAcrossCrashesAndUndos(t *testing.
 	}
 }
 
+func TestACreateThatARestoreOvertakesMakesNoEmptyVolume(t *testing.T) {
+	resting(t, func(h *nodetest.Host) {
+		w := h.W
+		w.Propose(ledger.Command{Define: &ledger.Define{Kind: ledger.Volume, Name: "kept", Home: h.ID, Spec: []byte(`{"Name":"kept"}`)}})
+		index := w.Propose(ledger.Command{Reserve: &ledger.Reserve{
+			Placement: "db", Name: "db", Image: "busybox:latest", Candidates: []string{h.ID}, Volumes: []string{"data"},
+		}})
+		choose(h, "kept")
+
+		if _, _, err := h.Realize(w.Context(), "db", index, "", []byte(`{"Image":"busybox","HostConfig":{"Binds":["data:/data"]}}`)); err != nil {
+			t.Fatal(err)
+		}
+		if volumes, _ := h.Docker.Volumes(w.Context()); volumes["data"] != "" || volumes["kept"] == "" {
+			t.Errorf("the engine has the volumes %v", volumes)
+		}
+		wantMounted(h, "kept", false)
+	})
+}
+
 func TestARemountIsNotTheEndOfAJob(t *testing.T) {
 	withDatabase(t, &ledger.Job{Name: "db", Retries: 1}, "no", func(h *nodetest.Host, before *ledger.Placement) {
 		choose(h, "kept")
