@@ -279,6 +279,7 @@ func (a *agent) buildNode() {
 		Crash: a.Cfg.Crash,
 	})
 	contents := survey.NewContents(a.engine, a.disks)
+	contents.MeasureScratch = dataset.MeasureLayers
 	a.buildCheckup(contents)
 	a.api = api.New(fleet.Config{
 		Config: local.Config{

@@ -25,6 +25,7 @@ import (
 	"ddocker/doctor/probe"
 	"ddocker/doctor/report"
 	"ddocker/doctor/selftest"
+	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/machine/engine/survey"
@@ -181,6 +182,7 @@ func lookAlone(ctx context.Context, f *doctor.Facts, dataDir string) error {
 	privileged := os.Geteuid() == 0
 	f.EngineSilent = !privileged || e.Ping(ctx) != nil
 	contents := survey.NewContents(e, disk.NewMonitor(files.EngineDisks{Engine: e}))
+	contents.MeasureScratch = dataset.MeasureLayers
 	lookAt(e, contents, dataDir).Gather(ctx, f, nil)
 	if !privileged {
 		f.EngineSilent, f.AgentDown = false, f.AgentDown+"; the Docker Engine is checked only with sudo"

@@ -10,7 +10,7 @@ import (
 	"github.com/docker/docker/api/types"
 	"github.com/docker/docker/api/types/container"
 
-	"ddocker/machine/dataset"
+	"ddocker/machine/disk"
 	"ddocker/machine/engine"
 	"ddocker/protocol"
 )
@@ -92,16 +92,15 @@ func (s *Contents) measure(ctx context.Context, q Question, publish func(Content
 			isComplete = false
 		}
 	}
-	if s.Disks.IsOn(root, q.Disk) {
-		addScratchLayers(ctx, root, &found)
+	if s.MeasureScratch != nil && s.Disks.IsOn(root, q.Disk) {
+		addScratchLayers(s.MeasureScratch(ctx, root), &found)
 	}
 	found.IsComplete = isComplete
 	publish(found)
 }
 
 // addScratchLayers counts the changes in scratch mounts as files of their containers.
-func addScratchLayers(ctx context.Context, root string, found *Content) {
-	layers := dataset.MeasureLayers(ctx, root)
+func addScratchLayers(layers map[string]disk.Mark, found *Content) {
 	for i := range found.Containers {
 		if box := &found.Containers[i]; box.Running {
 			box.Size += layers[box.placement].Bytes

@@ -21,8 +21,10 @@ const (
 
 // Contents measures what fills the engine's disks, and remembers that while a disk is steady. It is safe for concurrent use.
 type Contents struct {
-	Disks  *disk.Monitor
-	engine *engine.Engine
+	Disks *disk.Monitor
+	// MeasureScratch returns the changes in the scratch mounts below an engine's directory, by placement. It may be nil.
+	MeasureScratch func(ctx context.Context, dataDir string) map[string]disk.Mark
+	engine         *engine.Engine
 
 	mu     sync.Mutex
 	latest map[uint64]*measurement // by device
