@@ -108,13 +108,13 @@ func (t *tree) checkOutsideData(asked string, empty []string, links dataLinks) e
 		if !request.BelowAny(at, []string{target}) {
 			continue
 		}
-		why, kind := "a dataset that has been removed", protocol.KindNoFiles
+		why, kind := "a dataset that has been removed", protocol.KindConflict
 		if d := ledger.See(t.Cfg.Log, func(l *ledger.Ledger) *ledger.Dataset { return l.Dataset(links[target].Version) }); d != nil {
 			if links[target].IsScratch() {
 				why = fmt.Sprintf(`the scratch mount of dataset %s, which exists only while the container runs: read the dataset with "ddocker dataset cp %[1]s:PATH ."`, d.Ref())
+				kind = protocol.KindNoFiles
 			} else {
 				why = fmt.Sprintf(`the read-only dataset %s, which is not on host %s: read it with "ddocker dataset cp %[1]s:PATH ."`, d.Ref(), t.Cfg.Name)
-				kind = protocol.KindConflict
 			}
 		}
 		return &wire.StatusError{Status: http.StatusConflict, Kind: kind, Message: asked + " belongs to " + why}

@@ -133,6 +133,9 @@ func TestAnEndedContainerOutlivesItsDataset(t *testing.T) {
 		w.Propose(ledger.Command{ID: "remove", RemoveDataset: &ledger.RemoveDataset{IDs: []string{w.id}}})
 		w.Settle()
 		w.n1.Want(http.StatusOK, "mine", wire.Get, "/containers/nb/archive?path=/out/.", "")
+		if got := w.n1.Want(http.StatusConflict, "", wire.Get, "/containers/nb/archive?path=/data/f", ""); got.Header.Get(protocol.HeaderRefusal) != string(protocol.KindConflict) {
+			t.Errorf("a copy from the removed dataset is refused with %v", got.Header)
+		}
 		w.n1.Want(http.StatusConflict, "set@1 has been removed", wire.Post, "/containers/nb/start", "")
 		w.n1.Want(http.StatusOK, "It cannot start, because its dataset has been removed", wire.Get, protocol.FillPath(protocol.PathWhy, "nb"), "")
 		askMove(w.World, `{"host":"n1"}`)

@@ -203,7 +203,7 @@ func (a *Collector) read(ctx context.Context, owner fleet.Caller, p *ledger.Plac
 		if gone := a.ReadInspection(ctx, p.Node, p.Container, &in); gone != nil { // a missing container has the same status
 			err = passingError{gone}
 		}
-	case isRefused && refusal.Kind == protocol.KindNoFiles: // a link leads into a scratch mount, or into a removed dataset
+	case isRefused && refusal.Kind == protocol.KindNoFiles: // a link leads into a scratch mount
 		err = fmt.Errorf("%w: %s", errNoPath, refusal)
 	case !isRefused || refusal.Status != http.StatusForbidden:
 		err = passingError{err}
