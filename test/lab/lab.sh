@@ -15,6 +15,9 @@
 #                          DOCKER_HOST set to its engine and DDOCKER_HOST to its agent
 #   lab.sh inside I CMD…   like exec, and with that host's processes and mounts. A host with
 #                          GPUs has its own /dev, /etc and /usr
+#   lab.sh account NAME UID
+#                          give all hosts this account, until down. Its home is home/NAME in the
+#                          lab's directory, and bin/ddocker there is a copy that it may run
 #   lab.sh cut I | mend I  unplug host I's network cable | plug it in again
 #   lab.sh slow I RATE     limit the traffic into host I to RATE (400mbit), until mend
 #   lab.sh narrow I RATE   like slow, and the traffic out of host I too
@@ -305,6 +308,18 @@ agents() {
   for i in "${jobs[@]}"; do wait "$i"; done
 }
 
+account() {
+  local i
+  if [ ! -e "$lab/passwd" ]; then # the hosts get a copy, so that this machine's own file stays as it is
+    awk -F: '$3 < 1000 || $1 == "nobody"' /etc/passwd >"$lab/passwd" # a person here may have the same name
+    for i in $(hosts); do in_box "h$i" mount -n --bind "$lab/passwd" /etc/passwd; done
+    install -D "$bin" "$lab/bin/ddocker"
+  fi
+
+  echo "$1:x:$2:$2::$lab/home/$1:/bin/bash" >>"$lab/passwd"
+  install -d -m 750 -o "$2" -g "$2" "$lab/home/$1"
+}
+
 halt() {
   signal "$1" agent "${2:-TERM}" || return 0
   await "the end of h$1's agent" gone "$1" agent
@@ -537,6 +552,7 @@ case "${1:-}" in
   used | aged) "$@" ;;
   build-toolkit) build_toolkit ;;
   image | agents | clean | down) "$1" ;;
+  account) account "$2" "$3" ;;
   halt) halt "$2" "${3:-TERM}" ;;
   exec) shift; enter "$@" ;;
   inside) shift; inside "$@" ;;

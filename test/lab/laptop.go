@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,31 +18,46 @@ import (
 // --install". It is this machine with another home.
 type Laptop struct {
 	Home string
-	env  []string
+	UID  string // of a user of a [Site]; otherwise empty, and scripts run as root
+
+	env    []string
+	become []string // the command that runs a script as that user
 }
 
 // NewLaptop adds a user to the cluster. The user's ddocker asks this host's agent only, over TLS.
 func (h *Host) NewLaptop(t testing.TB, user string) *Laptop {
 	t.Helper()
+	l := &Laptop{Home: t.TempDir()}
+	h.logIn(t, l, user, filepath.Dir(os.Getenv("DDOCKER_BIN")))
+	return l
+}
+
+// logIn adds a user, and logs the laptop in with the ddocker that is in the directory bin.
+func (h *Host) logIn(t testing.TB, l *Laptop, user, bin string) {
+	t.Helper()
 	address, err := os.ReadFile(filepath.Join(h.lab.Dir, h.Name(), "address"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	home := t.TempDir()
-	l := &Laptop{home, []string{
-		"HOME=" + home, "TERM=xterm", "GORACE=" + os.Getenv("GORACE"), "DDOCKER_HOST=" + string(address),
-		"PATH=" + home + "/bin:" + filepath.Dir(os.Getenv("DDOCKER_BIN")) + ":" + os.Getenv("PATH"),
-	}}
-	h.DDocker(t, "user", "add", user, "-o", home+"/login.tar")
+	l.env = []string{
+		"HOME=" + l.Home, "TERM=xterm", "GORACE=" + os.Getenv("GORACE"), "DDOCKER_HOST=" + string(address),
+		"PATH=" + l.Home + "/bin:" + bin + ":" + os.Getenv("PATH"),
+	}
+
+	h.DDocker(t, "user", "add", user, "-o", l.Home+"/login.tar")
+	if l.UID != "" {
+		h.ok(t, []string{"chown", l.UID, l.Home + "/login.tar"})
+	}
+
 	// OpenSSH looks for its settings in the home of /etc/passwd.
 	l.Want(t, `ddocker login login.tar; ddocker ssh --install; mkdir bin
 		for p in ssh scp sftp; do printf '#!/bin/sh\nexec /usr/bin/%s -F ~/.ssh/config "$@"\n' $p >bin/$p; done; chmod +x bin/*`, "")
-	return l
 }
 
 // Command prepares a script of bash that stops at the first error.
 func (l *Laptop) Command(ctx context.Context, script string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "bash", "--norc", "-ec", script)
+	words := slices.Concat(l.become, []string{"bash", "--norc", "-ec", script})
+	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
 	cmd.Dir, cmd.Env, cmd.WaitDelay = l.Home, l.env, 10*time.Second
 	return cmd
 }
