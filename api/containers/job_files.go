@@ -17,7 +17,8 @@ import (
 	"ddocker/protocol"
 )
 
-// writeJobFiles copies [protocol.Hostfile] and [protocol.InputsFile] into a container of this host, if it needs them.
+// writeJobFiles copies [protocol.Hostfile], [protocol.InputsFile] and an account for MPI into a container of this host,
+// if it needs them.
 func (a *Containers) writeJobFiles(ctx context.Context, container string) {
 	p := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.PlacementOf(container) })
 	if p == nil || p.Job == nil {
@@ -34,6 +35,7 @@ func (a *Containers) writeJobFiles(ctx context.Context, container string) {
 	}
 	add(protocol.Hostfile, a.formatHostfile(p))
 	add(protocol.InputsFile, a.formatInputs(ctx, p))
+	add(passwdFile, a.formatPasswd(ctx, p, container))
 	if files.Len() == 0 {
 		return
 	}
