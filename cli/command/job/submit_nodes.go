@@ -119,7 +119,7 @@ func prepareMPI(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 	})
 	config.Entrypoint = batch.WrapForMPI(slices.DeleteFunc(config.Entrypoint, func(word string) bool { return word == "" }))
 	config.Labels[protocol.LabelSecrets] = strings.TrimPrefix(config.Labels[protocol.LabelSecrets]+","+batch.VariableKey, ",")
-	mounts := map[string]string{batch.MPIDir: "mode=1777,size=4m"}
+	mounts := batch.MPIMounts()
 	maps.Copy(mounts, h.Tmpfs)
 	h.Tmpfs = mounts
 	return err

@@ -11,11 +11,8 @@ import (
 	"ddocker/protocol"
 )
 
-// What the members of a job with --mpi have: the secret variable with the job's key, and a tmpfs for its files.
-const (
-	VariableKey = "DDOCKER_JOB_KEY"
-	MPIDir      = "/ddocker/mpi"
-)
+// VariableKey is the secret variable in which the members of a job with --mpi have the job's key.
+const VariableKey = "DDOCKER_JOB_KEY"
 
 //go:embed mpi.sh
 var mpiScript string
@@ -23,6 +20,14 @@ var mpiScript string
 // WrapForMPI returns the entrypoint that runs another one on rank 0, and an sshd on all others.
 func WrapForMPI(entrypoint []string) []string {
 	return slices.Concat([]string{"/bin/sh", "-c", mpiScript, protocol.MPIWrapper}, entrypoint)
+}
+
+// MPIMounts returns the tmpfs mounts for the files of [WrapForMPI], with their options.
+//
+// Older versions of runc give a tmpfs the mode of its mount point if that exists, as it does from a container's second
+// start on. Only root could write there then. The outer mount makes the inner mount point a new one at each start.
+func MPIMounts() map[string]string {
+	return map[string]string{"/ddocker/mpi": "size=4k", "/ddocker/mpi/files": "mode=1777,size=4m"}
 }
 
 // NewKey returns a private key in the form of OpenSSH.

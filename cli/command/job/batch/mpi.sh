@@ -1,11 +1,12 @@
 # The first process of each member of a job with --mpi. Rank 0 runs the arguments; the others run an sshd for it.
 set -eu
-dir=/ddocker/mpi/$(id -u)
+dir=/ddocker/mpi/files/$(id -u)
 fail() { echo "ddocker: --mpi $*" >&2; exit 127; }
 sshd=$(PATH=$PATH:/usr/sbin:/sbin:/usr/local/sbin command -v sshd) || fail "needs sshd in the image: install openssh-server"
 command -v ssh >/dev/null || fail "needs ssh in the image: install openssh-client"
-id -un >/dev/null 2>&1 || fail "needs a user that the image's /etc/passwd has"
-! grep -Eq "^$(id -un):.*/(nologin|false)$" /etc/passwd || fail "needs a user with a shell: $(id -un) has none in the image's /etc/passwd"
+# The agent has added an entry, unless it could not or is too old.
+id -un >/dev/null 2>&1 || fail "needs a user that the image's /etc/passwd has, and $(id -u) could not be added: leave out --read-only and any mount of that file, or name one of the image's users with --user"
+! grep -Eq "^$(id -un):.*/(nologin|false)$" /etc/passwd || fail "needs a user with a shell: $(id -un) has none in the image's /etc/passwd. Name another with --user"
 pam=
 if grep -qs "^$(id -un):!" /etc/shadow; then # as root in Red Hat's images. Only with PAM does sshd accept a key then
   pam="UsePAM yes"
