@@ -15,10 +15,8 @@ func TestWorkersHaveTheWholeGrace(t *testing.T) {
 	tools, code := findTools(t)
 	l := lab.StartForTest(t, 2, "h1=overlay2", "h2=installed")
 	l.Cluster(t)
-	alice := l.Host(1).NewLaptop(t, "alice")
+	alice := l.Recommended(t, lab.Extras{Mounts: []string{tools}}).NewUser(t, l.Host(1), "alice")
 	l.Host(1).DDocker(t, "import", tools+"/debian.tar", "debian")
-	alice.Want(t, `echo '{"type": {"1": [1, 1, ""]}, "buffer": {"cpu": 0, "mem": 0}, "additional_options": ["-v `+tools+`:`+tools+`:ro"]}' >info.json`, "")
-	l.Host(1).DDocker(t, "config", "apply", alice.Home+"/info.json")
 	path := func(dir string) string { return "-e PATH=" + tools + "/" + dir + "/bin:/usr/bin:/usr/sbin " }
 
 	const stop, stopped, mpi = "ddocker jobs stop $job", "stopped", "--nodes 2 --mpi "
@@ -35,7 +33,7 @@ func TestWorkersHaveTheWholeGrace(t *testing.T) {
 		{"mpi4", mpi + "debian mpirun python3 save.py 1 8", 2, 2, stop, stopped},
 		{"mpi4-shell", mpi + "debian sh -c 'mpiexec python3 save.py 8 1 | cat'", 2, 2, stop, stopped},
 		{"mpi5", path("mpi5") + mpi + "debian mpirun python save.py 1 8", 2, 2, stop, stopped},
-		{"move", path("mpi5") + "--node h1 debian mpirun --allow-run-as-root -n 1 python save.py 8", 1, 1, "ddocker move $job h2", "runs"},
+		{"move", path("mpi5") + "--node h1 debian mpirun -n 1 python save.py 8", 1, 1, "ddocker move $job h2", "runs"},
 	} {
 		t.Run(c.job, func(t *testing.T) {
 			alice.Want(t, fmt.Sprintf(`ddocker submit --code %s --name %s %s

@@ -33,7 +33,7 @@ func typeManual(t *testing.T, alice *lab.Laptop, tools, code string) {
 		t.Fatal(err)
 	}
 	page := string(text)
-	alice.Want(t, `ddocker run --name locking debian sed -i 's/^root:[^:]*:/root:!locked:/' /etc/shadow`, "")
+	alice.Want(t, `ddocker run --name locking --user root debian sed -i 's/^root:[^:]*:/root:!locked:/' /etc/shadow`, "")
 	for image, from := range map[string]string{"torch:1": "adding", "launchers:1": "adding", "mpi4:1": "adding", "mpi5:1": "adding", "mpi4:locked": "locking", "mpi5:locked": "locking"} {
 		dir, _, _ := strings.Cut(image, ":")
 		alice.Want(t, fmt.Sprintf(`ddocker commit -c 'ENV PATH=%s/%s/bin:/workspace/bin:/usr/bin RAY_USAGE_STATS_ENABLED=0 HF_HUB_DISABLE_TELEMETRY=1' %s %s`, tools, dir, from, image), "")
@@ -64,8 +64,8 @@ func typeManual(t *testing.T, alice *lab.Laptop, tools, code string) {
 			want: `--node_rank 1 --master_addr (\S+)-0 --master_port 29500 train.py with \S+-0 slots=2 \S+-1 slots=2`},
 		{name: "Open MPI 4", after: mpi, image: "mpi4:1", script: "with_mpi.py", gpus: 2, want: four},
 		{name: "Open MPI 5", after: mpi, image: "mpi5:1", script: "with_mpi.py", gpus: 2, want: four},
-		{name: "Open MPI 4 with a locked root", after: mpi, image: "mpi4:locked", script: "with_mpi.py", gpus: 1, want: two},
-		{name: "Open MPI 5 with a locked root", after: mpi, image: "mpi5:locked", script: "with_mpi.py", gpus: 1, want: two},
+		{name: "Open MPI 4 with a locked root", after: mpi, image: "mpi4:locked", script: "with_mpi.py", gpus: 1, flags: "--user root", want: two},
+		{name: "Open MPI 5 with a locked root", after: mpi, image: "mpi5:locked", script: "with_mpi.py", gpus: 1, flags: "--user root", want: two},
 		{name: "Open MPI 5 as a user on the hosts' network", after: mpi, image: "mpi5:1", script: "with_mpi.py", gpus: 1, flags: "--user ann --network host", want: two},
 	} {
 		t.Run(c.name, func(t *testing.T) {

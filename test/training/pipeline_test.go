@@ -29,8 +29,9 @@ func TestPipelinesOverDatasets(t *testing.T) {
 	}
 	l.Cluster(t)
 	admin := l.Host(1)
-	alice, bob := admin.NewLaptop(t, "alice"), l.Host(3).NewLaptop(t, "bob")
-	installTorch(t, admin, alice, tools+"/torch")
+	site := l.Recommended(t, lab.Extras{Mounts: []string{tools}})
+	alice, bob := site.NewUser(t, admin, "alice"), site.NewUser(t, l.Host(3), "bob")
+	installTorch(t, admin, alice, "torch", tools+"/torch")
 	for _, h := range l.Hosts() {
 		h.LimitRate(t, "8mbit") // a copy of the samples takes 40 s
 	}
@@ -67,7 +68,7 @@ func TestPipelinesOverDatasets(t *testing.T) {
 		t.Logf("TensorBoard shows %d steps of %s, and then %d", shown, member, awaitLosses(t, board, member, shown+1))
 	}
 	for _, member := range members {
-		alice.Want(t, "ddocker exec "+member+" touch /go", "")
+		alice.Want(t, "ddocker exec "+member+" touch /tmp/go", "")
 	}
 
 	const weights = " 2.00 -3.00 0.50\n"
@@ -83,15 +84,17 @@ func TestPipelinesOverDatasets(t *testing.T) {
 	awaitOutput(t, admin, `^models [23]\nraw [23]\nsamples 3\ntuned [23]\n$`, "dataset", "ls", "--format", "{{.Name}} {{.Copies}}")
 }
 
-// installTorch makes the image "torch" from busybox and this machine's C library. All containers mount the environment.
-func installTorch(t *testing.T, admin *lab.Host, laptop *lab.Laptop, env string) {
+// installTorch makes an image from busybox and this machine's C library. It lists no users,
+// and containers must mount the environment.
+func installTorch(t *testing.T, admin *lab.Host, laptop *lab.Laptop, image, env string, variables ...string) {
 	t.Helper()
-	laptop.Want(t, `mkdir -p image/{bin,tmp}; cp $(command -v busybox) image/bin; ln -s busybox image/bin/sh; ln -s busybox image/bin/touch
+	laptop.Want(t, `mkdir -p image/bin; mkdir -m 1777 image/tmp
+		cp $(command -v busybox) image/bin; ln -s busybox image/bin/sh; ln -s busybox image/bin/touch
 		cp --parents $(ldd /bin/true | grep -o '/.*/ld-linux[^ ]*') /lib/$(uname -m)-linux-gnu/lib{c,m,dl,pthread,rt,util,resolv}.so.? image
-		tar -C image -cf image.tar .
-		echo '{"type": {"1": [1, 1, ""]}, "buffer": {"cpu": 0, "mem": 0}, "additional_options": ["-v `+env+`:`+env+`:ro"]}' >info.json`, "")
-	admin.DDocker(t, "import", "-c", "ENV PATH="+env+"/bin:/bin OMP_NUM_THREADS=1", filepath.Join(laptop.Home, "image.tar"), "torch")
-	admin.DDocker(t, "config", "apply", filepath.Join(laptop.Home, "info.json"))
+		tar -C image --owner 0 --group 0 -cf image.tar .`, "")
+
+	change := "ENV PATH=" + env + "/bin:/bin OMP_NUM_THREADS=1 " + strings.Join(variables, " ")
+	admin.DDocker(t, "import", "-c", change, filepath.Join(laptop.Home, "image.tar"), image)
 }
 
 // awaitOutput repeats a command of ddocker until its output matches, and returns the groups.

@@ -12,10 +12,6 @@ import (
 	"ddocker/test/lab"
 )
 
-// makeResearchImage is run in the image "torch". PyTorch needs a name for its user, and the other libraries a home and /tmp.
-const makeResearchImage = `busybox mkdir -p /root /home/ann; busybox chown 1234 /home/ann; busybox chmod 1777 /tmp
-	printf 'root:x:0:0::/root:/bin/sh\nann:x:1234:1234::/home/ann:/bin/sh\n' >/etc/passwd`
-
 // offline keeps the libraries from looking for their servers, to which the lab has no route.
 const offline = "WANDB_MODE=offline WANDB_ERROR_REPORTING=false HF_HUB_OFFLINE=1 HF_DATASETS_OFFLINE=1 YOLO_OFFLINE=true YOLO_AUTOINSTALL=false"
 
@@ -37,13 +33,12 @@ func TestResearchWithRealLibraries(t *testing.T) {
 	l.Cluster(t)
 
 	admin := l.Host(1)
-	alice := researcher{admin.NewLaptop(t, "alice"), "alice", "research:1", admin}
-	bob := researcher{l.Host(2).NewLaptop(t, "bob"), "bob", "--user ann -e FINISH=1 research:1", admin}
+	site := l.Recommended(t, lab.Extras{Mounts: []string{tools}})
+	alice := researcher{site.NewUser(t, admin, "alice"), "alice", "research:1", admin}
+	bob := researcher{site.NewUser(t, l.Host(2), "bob"), "bob", "-e FINISH=1 research:1", admin}
 	both := []researcher{alice, bob}
 
-	installTorch(t, admin, alice.Laptop, tools+"/research")
-	admin.DDocker(t, "run", "--name", "adding", "torch", "sh", "-ec", makeResearchImage)
-	admin.DDocker(t, "commit", "-c", "ENV OPENBLAS_NUM_THREADS=1 "+offline, "adding", "research:1")
+	installTorch(t, admin, alice.Laptop, "research:1", tools+"/research", "OPENBLAS_NUM_THREADS=1", offline)
 	for _, r := range both {
 		r.Want(t, "cp -r "+code+"/research study", "")
 	}

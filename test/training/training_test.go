@@ -4,6 +4,7 @@ package training
 
 import (
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -25,7 +26,7 @@ func findTools(t *testing.T) (tools, code string) {
 	return tools, code
 }
 
-// A user on a laptop trains over two hosts, one with the newest engine and one with the oldest.
+// An ordinary user trains over two hosts, one with the newest engine and one with the oldest.
 func TestTraining(t *testing.T) {
 	tools, code := findTools(t)
 	l := lab.StartForTest(t, 2, "h1=overlay2", "h2=installed")
@@ -33,22 +34,22 @@ func TestTraining(t *testing.T) {
 		h.GPUs(t, "gpu", "gpu")
 	}
 	l.Cluster(t)
-	alice := l.Host(1).NewLaptop(t, "alice")
+	site := l.Recommended(t, lab.Extras{Mounts: []string{tools}})
+	alice := site.NewUser(t, l.Host(1), "alice")
 	l.Host(1).DDocker(t, "import", tools+"/debian.tar", "debian")
-	allow := func(words string) {
-		alice.Want(t, `echo '{"type": {"1": [1, 1, ""]}, "buffer": {"cpu": 0, "mem": 0}, "allow": [`+words+`],
-			"additional_options": ["-v `+tools+`:`+tools+`:ro"]}' >info.json`, "")
-		l.Host(1).DDocker(t, "config", "apply", alice.Home+"/info.json")
-	}
+
 	submit, torchrun := "ddocker submit --nodes 2 --code "+code+" ", " debian "+tools+"/torch/bin/torchrun allreduce.py"
 	const both = `(?s)(-\d \(h\d\) \| sum 3\n.*){2}`
 
-	allow("")
+	t.Run("an optimizer for a user whom the image does not know", func(t *testing.T) {
+		alice.Want(t, "ddocker submit --follow --gpus 1 --code "+code+" debian "+tools+"/torch/bin/python optimizer.py", "Adam has made a step as "+alice.UID+"\n")
+	})
 	t.Run("rights", func(t *testing.T) {
 		alice.Want(t, "! "+submit+"--network host debian true", `allow it with "host-network"`)
 		alice.Want(t, "! "+submit+"--rdma debian true", `allow it with "rdma"`)
 	})
-	allow(`"host-network"`)
+
+	site.Apply(t, lab.Extras{Mounts: []string{tools}, Allow: []string{"host-network"}})
 	t.Run("torchrun", func(t *testing.T) { alice.Want(t, submit+"--follow"+torchrun, both) })
 	t.Run("torchrun on the hosts' network", func(t *testing.T) { alice.Want(t, submit+"--follow --network host"+torchrun, both) })
 
@@ -64,18 +65,42 @@ func TestTraining(t *testing.T) {
 		alice.Want(t, "ddocker jobs llm", `llm-0 .* stopped .* ended because of llm-1`)
 	})
 
-	alice.Want(t, "ddocker run --name adding debian useradd -u 1234 ann && ddocker commit adding users:1", "")
+	alice.Want(t, "ddocker run --name adding --user root debian useradd -u 1234 ann && ddocker commit adding users:1", "")
 	t.Run("the manual", func(t *testing.T) { typeManual(t, alice, tools, code) })
 	t.Run("Open MPI without a shell", func(t *testing.T) {
 		alice.Want(t, "! "+submit+"--follow --mpi --user daemon debian true", "needs a user with a shell")
 	})
-	for name, flags := range map[string]string{"as root": "", "as a user": "--user ann", "on the hosts' network": "--network host"} {
-		t.Run("Open MPI "+name, func(t *testing.T) {
-			alice.Want(t, submit+flags+` --follow --mpi -e WORDS="it's  two" users:1 mpirun python3 allreduce_mpi.py`, `(?s)(sum 3 on \S+ as \d+ with it's  two in /workspace\n.*){2}`)
+	t.Run("Open MPI on read-only files", func(t *testing.T) {
+		alice.Want(t, "! "+submit+"--follow --mpi --read-only debian true", "leave out --read-only")
+	})
+	t.Run("Open MPI with mounted accounts", func(t *testing.T) {
+		alice.Want(t, "ddocker run --rm debian cat /etc/passwd >passwd; cp passwd before", "")
+		alice.Want(t, "! "+submit+"--follow --mpi -v ~/passwd:/etc/passwd debian true", "any mount of that file")
+		alice.Want(t, "diff before passwd", "^$")
+	})
+	t.Run("Open MPI in a retry", func(t *testing.T) {
+		const count = `sh -c 'echo $(id -un) has $(grep -c :$(id -u): /etc/passwd) entry; false'`
+		alice.Want(t, "! "+submit+"--follow --mpi --retries 1 debian "+count, `(?s)(alice has 1 entry\n.*){2}`)
+	})
+
+	// Nothing of the job's ssh may land in the home, which is also the user's on every host. Files .job-* are this test's logs.
+	const listHome = `find ~ -mindepth 1 ! -name '.job-*' -printf '%p %T@\n' | sort`
+	home := alice.Want(t, listHome, `(?s).*`)[0]
+	for _, c := range []struct{ name, flags, uid string }{
+		{"as the owner", "", alice.UID},
+		{"as root", "--user root", "0"},
+		{"as a user", "--user ann", "1234"},
+		{"on the hosts' network", "--network host", alice.UID},
+	} {
+		t.Run("Open MPI "+c.name, func(t *testing.T) {
+			alice.Want(t, submit+c.flags+` --follow --mpi -e WORDS="it's  two" users:1 mpirun python3 allreduce_mpi.py`,
+				`(?s)(sum 3 on \S+ as `+c.uid+` with it's  two in /workspace\n.*){2}`)
+			alice.Want(t, listHome, "^"+regexp.QuoteMeta(home)+"$")
 		})
 	}
+
 	t.Run("the key of MPI is in no image", func(t *testing.T) {
 		alice.Want(t, submit+"--follow --name key --mpi debian true && ddocker commit key-1 saved:1 && ddocker image inspect saved:1 >image && ! grep 'PRIVATE KEY' image &&"+
-			"ddocker run --rm --entrypoint sh saved:1 -c '! find /ddocker -name key | grep .'", "")
+			"ddocker run --rm --user root --entrypoint sh saved:1 -c '! find /ddocker -name key | grep .'", "")
 	})
 }

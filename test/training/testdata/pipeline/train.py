@@ -1,4 +1,4 @@
-"""Fits the weights to every shard. With --stay, it goes on slowly until /go exists."""
+"""Fits the weights to every shard. With --stay, it goes on slowly until /tmp/go exists."""
 import itertools
 import os
 import sys
@@ -17,7 +17,7 @@ with SummaryWriter("out") as board:
         weights.data -= rate * gradient
         board.add_scalar("loss", loss.item(), step)
         board.flush()
-        if "--stay" in sys.argv and not os.path.exists("/go"):
+        if "--stay" in sys.argv and not os.path.exists("/tmp/go"):
             time.sleep(1)
         elif step >= 99:
             break
