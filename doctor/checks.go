@@ -48,6 +48,7 @@ var checks = []check{
 	{"user-rights", nil, riskySettings},
 	{"settings", nil, unmetSettings},
 	{"run-options", nil, optionsWithoutRun},
+	{"python-options", nil, optionsThatBreakPython},
 	{"admin-prune", nil, unconfinedPrunes},
 	{"leader", nil, noLeader},
 	{"versions", nil, mixedVersions},

@@ -1,5 +1,13 @@
 package doctor
 
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
 // optionsWithoutRun suggests options_for_run to a lab that has additional_options and has not decided about it.
 func optionsWithoutRun(c *Cluster) []complaint {
 	if len(c.Settings.Options) == 0 || c.Settings.OptionsForRun != nil {
@@ -11,4 +19,39 @@ func optionsWithoutRun(c *Cluster) []complaint {
 		Advice: `add "options_for_run": true with "ddocker config edit". ` +
 			`Scripts that use "ddocker run" then get these mounts and variables, too. To keep things as they are and hide this note, set it to false`,
 	}}
+}
+
+// optionsThatBreakPython names what additional_options lack if they set the user or the home of containers.
+func optionsThatBreakPython(c *Cluster) (found []complaint) {
+	var user string
+	var env []string
+	body := applyOptions(c.Settings.Options)
+	json.Unmarshal(body["User"], &user) // each is missing unless an option sets it
+	json.Unmarshal(body["Env"], &env)
+
+	sets := func(names ...string) bool {
+		return slices.ContainsFunc(env, func(variable string) bool {
+			name, _, _ := strings.Cut(variable, "=")
+			return slices.Contains(names, name)
+		})
+	}
+	report := func(problem, option string) {
+		found = append(found, complaint{
+			Note: true, Problem: problem,
+			Advice: fmt.Sprintf(`add %q to "additional_options" with "ddocker config edit"; existing containers keep their variables`, option),
+		})
+	}
+
+	id, _, _ := strings.Cut(user, ":")
+	number, _ := strconv.Atoi(id) // 0 for a name, which the image must know
+	given := readOptions(c.Settings.Options)
+	hasAccounts := slices.ContainsFunc(given.listMounts(), func(m hostMount) bool { return m.source == "/etc/passwd" })
+	if number > 0 && !hasAccounts && !sets("USER", "LOGNAME") {
+		report("containers run as a user without a name, so PyTorch fails when it makes an optimizer", "-e USER=$USER")
+	}
+
+	if sets("HOME") && len(given.Binds)+len(given.Mounts) > 0 && !sets("PYTHONUSERBASE", "PYTHONNOUSERSITE") {
+		report(`containers share their user's home, so "pip install" in one of them changes the packages of all others`, "-e PYTHONUSERBASE=/tmp/.local")
+	}
+	return found
 }

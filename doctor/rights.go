@@ -170,8 +170,13 @@ type hostOptions struct {
 	Privileged                                                       bool
 }
 
-// readOptions returns nothing for lines that are invalid: with those, no container is created.
 func readOptions(lines []string) (given hostOptions) {
+	json.Unmarshal(applyOptions(lines)["HostConfig"], &given) // it is missing if no option is about the host
+	return given
+}
+
+// applyOptions returns the body of a create that has only these options. It is nil if they are invalid: then no container is created.
+func applyOptions(lines []string) map[string]json.RawMessage {
 	overlay, err := options.ParseFor(lines, func(name string, _ bool) (string, bool) {
 		switch name {
 		case "USER", "LOGNAME":
@@ -182,9 +187,9 @@ func readOptions(lines []string) (given hostOptions) {
 		return "/home/" + eachUser, true // HOME, or a path that must lie in the user's bind_roots
 	})
 	if body := (map[string]json.RawMessage{}); err == nil && overlay.Apply(body) == nil {
-		json.Unmarshal(body["HostConfig"], &given) // it is missing if no option is about the host
+		return body
 	}
-	return given
+	return nil
 }
 
 type hostMount struct {

@@ -92,4 +92,9 @@ func TestTheManualsSettingsForALabDrawNoComplaint(t *testing.T) {
 	if complaints := judgeSettings(t, example); len(complaints) > 0 {
 		t.Errorf("got %+v", complaints)
 	}
+
+	f, _ := settings.Parse("info.json", []byte(example)) // judgeSettings has checked it
+	if notes := optionsThatBreakPython(&Cluster{Settings: f.Settings}); len(notes) > 0 {
+		t.Errorf("got %+v", notes)
+	}
 }
