@@ -43,10 +43,10 @@ type Row struct {
 func NewJobs(a *command.App) *cobra.Command {
 	o := &jobsOptions{}
 	c := &cobra.Command{
-		Use:   "jobs [OPTIONS] [NAME]",
-		Short: "List jobs, or the members of one",
+		Use:   "jobs [OPTIONS] [NAME...]",
+		Short: "List jobs, or their members",
 		Long: "List the jobs of \"ddocker submit\": how many of their members are queued, running, done\n" +
-			"and failed, and why. \"ddocker jobs NAME\" lists the members of a job with their values.\n\n" +
+			"and failed, and why. \"ddocker jobs NAME\" lists the members of one or more jobs with their values.\n\n" +
 			"Members are containers, so every command for containers works on them. logs, why and stop\n" +
 			"also take the name of a whole job.\n\n" +
 			"--results shows each member's last line. If a program ends by printing a JSON object, such as\n" +
@@ -57,7 +57,7 @@ func NewJobs(a *command.App) *cobra.Command {
 			".HasEnded, and for members .State .ExitCode .Host .SweptValues, and with --results .Metrics.",
 		Example:           "  ddocker jobs --mine\n  ddocker jobs --since 7d --filter state=failed\n  ddocker jobs lr\n  ddocker jobs --sort loss lr\n  ddocker logs lr\n  ddocker jobs retry lr\n  ddocker jobs fetch lr out results",
 		Args:              syntax.Named(0, -1, -1),
-		ValidArgsFunction: completion.Names(a, 1, jobNames),
+		ValidArgsFunction: completion.Names(a, 0, jobNames),
 		RunE:              func(c *cobra.Command, args []string) error { return runJobs(a, c, o, args) },
 	}
 	o.Flags(c, "Only display names")
@@ -87,7 +87,7 @@ func runJobs(a *command.App, c *cobra.Command, o *jobsOptions, args []string) er
 	case len(args) > 1 && args[0] == "cancel" && hasOwnFlags(c):
 		return syntax.UsageError{Command: c, Code: 125, Message: `"ddocker jobs cancel" takes no options: use "ddocker jobs stop [OPTIONS] NAME"`}
 	case len(args) == 1:
-		err := listMembers(ctx, a, cluster, args[0], o)
+		err := listMembers(ctx, a, cluster, args, o)
 		switch {
 		case !errdefs.IsNotFound(err):
 		case isListWord(args[0]):
@@ -97,7 +97,7 @@ func runJobs(a *command.App, c *cobra.Command, o *jobsOptions, args []string) er
 		}
 		return err
 	case len(args) == 2 && isListWord(args[0]):
-		return listMembers(ctx, a, cluster, args[1], o)
+		return listMembers(ctx, a, cluster, args[1:], o)
 	case len(args) == 2 && args[0] == "logs":
 		job, err := jobOrMember(ctx, cluster, args[1])
 		if err != nil {
@@ -110,8 +110,14 @@ func runJobs(a *command.App, c *cobra.Command, o *jobsOptions, args []string) er
 		return changeJobs(ctx, a, args[1:], func(ctx context.Context, cluster *apiclient.Connection, job *protocol.Job) error {
 			return cluster.StopJob(ctx, job, nil)
 		})
+	case isListWord(args[0]):
+		return listMembers(ctx, a, cluster, args[1:], o)
 	}
-	return syntax.UsageError{Command: c, Code: 1, Message: fmt.Sprintf("unknown command: ddocker jobs %s\nUse collect, fetch, inspect, prune, retry, rm, stop, unblock, update or wait, or show one job with \"ddocker jobs %s\"", args[0], args[1])}
+
+	if _, err := jobOrMember(ctx, cluster, args[0]); !errdefs.IsNotFound(err) {
+		return listMembers(ctx, a, cluster, args, o)
+	}
+	return syntax.UsageError{Command: c, Code: 1, Message: fmt.Sprintf("unknown command: ddocker jobs %s\nNo job has that name either. Use collect, fetch, inspect, prune, retry, rm, stop, unblock, update or wait, or show one job with \"ddocker jobs %s\"", args[0], args[1])}
 }
 
 // hasOwnFlags reports whether the command line has a flag of this command, and not only global ones.

@@ -1,7 +1,9 @@
 package job
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -10,6 +12,7 @@ import (
 	"time"
 
 	"github.com/docker/go-units"
+	"golang.org/x/sync/errgroup"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
@@ -139,50 +142,89 @@ func layOutMembers() table.Layout {
 	}
 }
 
-func listMembers(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string, o *jobsOptions) error {
+// listedJob is a job whose members are listed.
+type listedJob struct {
+	name         string       // as it was typed
+	whole, shown protocol.Job // filters change neither the columns of the results, nor the advice
+}
+
+// listMembers prints one table for all names. If some cannot be listed, it has the others. Results are of one job only.
+func listMembers(ctx context.Context, a *command.App, cluster *apiclient.Connection, names []string, o *jobsOptions) error {
+	jobs, missing := findListed(ctx, cluster, names, o)
+	if len(jobs) == 0 {
+		return missing
+	}
+
+	var rows []memberRow
+	for _, one := range jobs {
+		job := &one.shown
+		if job.Members != nil && one.whole.HasGivenUp() {
+			a.Warn(console.OneLine(job.Note))
+		}
+		if job.IsForeign() && o.Format == "" && !o.Quiet {
+			fmt.Fprintf(a.Stderr, "Job %s belongs to %s.\n", job.Name, job.User)
+		}
+		rows = append(rows, newMemberRows(job, o.Words(a.Stdout))...)
+	}
+
+	var err error
+	first := jobs[0]
+	if o.wantsResults() {
+		err = writeResults(a, o, &first.shown, findColumns(first.whole.Members))
+	} else {
+		err = table.Write(a.Stdout, layOutMembers(), o.Listing, rows)
+	}
+
+	hasResult := func(m protocol.Member) bool { return m.State == protocol.JobDone && m.Values != "" }
+	hasResults := len(jobs) == 1 && len(rows) > 1 && slices.ContainsFunc(first.shown.Members, hasResult)
+	if hasResults && o.MayFold(a.Stdout) && !o.wantsResults() {
+		fmt.Fprintf(a.Stderr, "\"ddocker jobs --results %s\" compares the members' last lines.\n", first.name)
+	}
+	for _, one := range jobs {
+		if o.Format == "" && !o.Quiet && len(one.shown.Members) > 0 {
+			tellInputs(a, &one.shown)
+			tellOutput(a, &one.shown)
+			tellBlocked(a, one.name, one.shown.Blocked)
+			tellReadOnlyData(a, &one.whole, one.name)
+		}
+	}
+	return cmp.Or(err, missing)
+}
+
+// findListed returns the jobs that it could read in the order of their names, and the errors of the others.
+func findListed(ctx context.Context, cluster *apiclient.Connection, names []string, o *jobsOptions) ([]*listedJob, error) {
 	user, err := o.owner.Choose(ctx, cluster)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	query := url.Values{"standing": {"1"}, protocol.QueryDetails: {strconv.FormatBool(!o.Quiet)}}
 	if o.wantsResults() {
 		if err := apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureResults, "--results, --sort and --format csv"); err != nil {
-			return err
+			return nil, err
 		}
 		query.Set(protocol.QueryResults, "1")
 	}
-	job, err := askJobOrMember(ctx, cluster, name, query)
-	if err != nil {
-		return err
-	}
 
-	whole := job // filters change neither the columns of the results, nor the advice
-	if !o.owner.Selects(user, job.User, job.Account) {
-		job.Members = nil
-	} else if job.HasGivenUp() {
-		a.Warn(console.OneLine(job.Note))
-	}
-	job.Members = slices.DeleteFunc(slices.Clone(job.Members), func(m protocol.Member) bool { return !o.selectsMember(m) })
+	jobs, failures := make([]*listedJob, len(names)), make([]error, len(names))
+	var asking errgroup.Group
+	asking.SetLimit(apiclient.AtOnce)
+	for i, name := range names {
+		asking.Go(func() error {
+			job, err := askJobOrMember(ctx, cluster, name, maps.Clone(query))
+			if failures[i] = err; err != nil {
+				return nil
+			}
 
-	if job.IsForeign() && o.Format == "" && !o.Quiet {
-		fmt.Fprintf(a.Stderr, "Job %s belongs to %s.\n", job.Name, job.User)
+			jobs[i] = &listedJob{name, job, job}
+			jobs[i].shown.Members = nil
+			if o.owner.Selects(user, job.User, job.Account) {
+				jobs[i].shown.Members = slices.DeleteFunc(slices.Clone(job.Members), func(m protocol.Member) bool { return !o.selectsMember(m) })
+			}
+			return nil
+		})
 	}
-	if o.Format == "" && !o.Quiet && len(job.Members) > 0 {
-		defer tellReadOnlyData(a, &whole, name)
-		defer tellBlocked(a, name, job.Blocked)
-		defer tellOutput(a, &job)
-		defer tellInputs(a, &job)
-	}
-	if o.wantsResults() {
-		return writeResults(a, o, &job, findColumns(whole.Members))
-	}
-
-	err = table.Write(a.Stdout, layOutMembers(), o.Listing, newMemberRows(&job, o.Words(a.Stdout)))
-	hasResult := func(m protocol.Member) bool { return m.State == protocol.JobDone && m.Values != "" }
-	if o.MayFold(a.Stdout) && len(job.Members) > 1 && slices.ContainsFunc(job.Members, hasResult) {
-		fmt.Fprintf(a.Stderr, "\"ddocker jobs --results %s\" compares the members' last lines.\n", name)
-	}
-	return err
+	asking.Wait()
+	return slices.DeleteFunc(jobs, func(job *listedJob) bool { return job == nil }), errors.Join(failures...)
 }
 
 // askForFailures returns a job that has ended once more, with the details of its failed members. The answer has no members if

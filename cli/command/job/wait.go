@@ -30,6 +30,10 @@ const (
 	lastJobPause  = time.Second
 	// jobOutage is how long the cluster may fail to answer before a wait gives up.
 	jobOutage = 5 * time.Minute
+	// lastLook is how long the cluster has for its answer after --timeout.
+	lastLook = 5 * time.Second
+	// exitTimeout is the exit code after --timeout, as that of timeout(1).
+	exitTimeout = 124
 	// maxWatched is how many jobs a wait looks at at once.
 	maxWatched = 16
 	// awaitsLeader is why a wait goes on although the job seems to have ended.
@@ -45,56 +49,73 @@ type endedJob struct {
 }
 
 func newJobsWait(a *command.App) *cobra.Command {
-	l := &table.Listing{}
+	l, timeout := &table.Listing{}, ""
 	c := &cobra.Command{
 		Use:   "wait [OPTIONS] NAME [NAME...]",
 		Short: "Wait until jobs have ended",
 		Long: "Wait until no member of the jobs is queued or running, except those that are blocked by a job that they run after. The exit code is 0 if all members succeeded. " +
-			"Otherwise it is the exit code of the first member that failed, or 1. A job with --output ends when its dataset exists or has failed.",
-		Example:           "  ddocker jobs wait lr\n  ddocker jobs wait --format json lr",
+			"Otherwise it is the exit code of the first member that failed, or 1. A job with --output ends when its dataset exists or has failed.\n\n" +
+			"If a job has not ended by --timeout, the exit code is 124, and the job goes on.",
+		Example:           "  ddocker jobs wait lr\n  ddocker jobs wait --format json --timeout 10m lr report",
 		Args:              syntax.Named(1, -1, -1),
 		ValidArgsFunction: completion.Names(a, 0, jobNames),
 		RunE: func(c *cobra.Command, names []string) error {
 			if err := table.Write(io.Discard, table.Layout{}, *l, []endedJob(nil)); err != nil { // not only after hours
 				return err
 			}
+
+			var deadline time.Time
+			if c.Flags().Changed("timeout") {
+				length, isValid := syntax.ParseLength(timeout)
+				if !isValid && timeout != "0" {
+					return command.ExitError{Code: 125, Err: fmt.Errorf("invalid --timeout %q: write it with a unit from s to d, like 30s, 10m or 1d12h", timeout)}
+				}
+				deadline = time.Now().Add(length)
+			}
+
 			cluster, err := a.Connect()
 			if err != nil {
 				return err
 			}
-			return awaitJobs(c.Context(), a, cluster, names, *l)
+			return awaitJobs(c.Context(), a, cluster, names, *l, deadline)
 		},
 	}
 	c.Flags().StringVar(&l.Format, "format", "", "Print each ended job with its members: 'json', or a Go template")
+	c.Flags().StringVar(&timeout, "timeout", "", "Stop waiting after this `TIME`, such as 10m; 0s only looks")
 	return c
 }
 
 // awaitJobs tells the ends of jobs in the order of their names. It watches the next ones meanwhile, which may be preempted.
-func awaitJobs(ctx context.Context, a *command.App, cluster *apiclient.Connection, names []string, l table.Listing) error {
+// The deadline is zero if there is none.
+func awaitJobs(ctx context.Context, a *command.App, cluster *apiclient.Connection, names []string, l table.Listing, deadline time.Time) error {
 	shared := *a
 	shared.Stderr = console.LockedWriter{Out: a.Stderr, Mu: new(sync.Mutex)}
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	defer cancel()
-	isFinal := func(job *protocol.Job) bool { return job.IsAtRest() && !job.MayGrow }
 	type outcome struct {
 		job *protocol.Job
 		err error
 	}
 	var ends []chan outcome
-	code := 0
+	code, hasTimedOut := 0, false
 	for i := range names {
 		for len(ends) < min(len(names), i+maxWatched) {
 			name, end := names[len(ends)], make(chan outcome, 1)
 			ends = append(ends, end)
 			watching.Go(func() {
-				job, err := awaitJob(ctx, &shared, cluster, name, isFinal)
+				job, err := awaitEnd(ctx, &shared, cluster, name, deadline)
 				end <- outcome{job, err}
 			})
 		}
 
 		end := <-ends[i]
+		if errors.Is(end.err, errNotEnded) {
+			hasTimedOut = true
+			fmt.Fprintf(shared.Stderr, "%s: not ended within --timeout\n", names[i])
+			continue
+		}
 		if end.err != nil {
 			return end.err
 		}
@@ -112,7 +133,45 @@ func awaitJobs(ctx context.Context, a *command.App, cluster *apiclient.Connectio
 			return err
 		}
 	}
+
+	if hasTimedOut {
+		code = exitTimeout
+	}
 	return exitWith(code)
+}
+
+// errNotEnded means that the deadline of a wait has passed.
+var errNotEnded = errors.New("the job has not ended")
+
+// awaitEnd waits until a job has ended, or returns errNotEnded after a deadline that is not zero.
+func awaitEnd(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string, deadline time.Time) (*protocol.Job, error) {
+	isFinal := func(job *protocol.Job) bool { return job.IsAtRest() && !job.MayGrow }
+	if deadline.IsZero() {
+		return awaitJob(ctx, a, cluster, name, isFinal)
+	}
+
+	limited, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	if job, err := awaitJob(limited, a, cluster, name, isFinal); err == nil || limited.Err() == nil {
+		return job, err
+	}
+
+	// The job may have ended in the last pause, or its turn may have come only after the deadline.
+	brief, cancel := context.WithTimeout(ctx, lastLook)
+	defer cancel()
+	job, err := jobOrMember(brief, cluster, name)
+	if err != nil {
+		return nil, err
+	}
+	if !isFinal(&job) || job.AwaitsOutput() || mayBeRetried(&job) {
+		return nil, errNotEnded
+	}
+	return &job, nil
+}
+
+// mayBeRetried reports whether a job only seems to have failed: without a leader, a retry through another host is not known here.
+func mayBeRetried(job *protocol.Job) bool {
+	return job.Outdated && job.IsAtRest() && job.Done < job.Size()
 }
 
 // listStops returns a job once for each of its members that must be preempted or has been, with that member's Stop.
@@ -167,7 +226,7 @@ func awaitJob(ctx context.Context, a *command.App, cluster *apiclient.Connection
 		}
 		refusal, isRefusal := errors.AsType[*apiclient.APIError](err)
 		switch {
-		case err == nil && job.Outdated && job.IsAtRest() && job.Done < job.Size(): // it may have been retried through another host
+		case err == nil && mayBeRetried(&job):
 			if answered = cmp.Or(answered, time.Now()); time.Since(answered) > jobOutage {
 				return nil, fmt.Errorf(`%s seems to have ended, but the cluster has no leader to confirm that: see "ddocker nodes"`, name)
 			}
