@@ -73,8 +73,9 @@ type flight struct {
 
 	// These fields are guarded by Mover.mu.
 	callers []*caller
-	sealed  bool // no new caller may join
-	landing bool // the transfer is over: the outcome counts for the present callers, even if they leave
+	sealed  bool    // no new caller may join
+	landing bool    // the transfer is over: the outcome counts for the present callers, even if they leave
+	loading []Layer // what it is bringing now
 }
 
 // caller is one call of Bring that waits for a flight. err is set before the flight's done is

@@ -33,6 +33,12 @@ func (m *Mover) attempt(f *flight, r *roster) (author string, err error) {
 	if err != nil {
 		return author, err
 	}
+	endLoading, err := m.awaitSharedLayers(f, im)
+	if err != nil {
+		return author, err
+	}
+	defer endLoading()
+
 	missing, space, err := m.allowMissing(f.ctx, im, f.purpose)
 	if err != nil {
 		return author, err
