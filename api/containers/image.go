@@ -31,6 +31,7 @@ func (a *Containers) chooseImage(c *fleet.Call, o *Order) error {
 	}
 	if id := a.byWholeID(c.Context(), o.Reserve.Image, refusal); id != "" {
 		found, err, o.Reserve.Image = ledger.FoundImage{ID: id}, nil, id
+		o.body = wire.EditString(o.body, "Image", func(string) string { return id }) // other engines do not know the builder's ID
 	}
 	o.Reserve.ImageID = found.ID
 	if _, _, local := ledger.CutHost(o.Reserve.Image); images.ClientPulls(c.Request) && !local && (err != nil || found.Name != "") {
