@@ -288,6 +288,7 @@ func (a *agent) buildNode() {
 			Datasets: a.node.Datasets, DatasetStore: a.data,
 			SMI: smi, GPUs: m.GPUs, Audit: a.audit, Logger: a.Cfg.Logger, Crash: a.Cfg.Crash,
 			AdmittedDir: filepath.Join(a.Cfg.DataDir, dirAdmitted),
+			BuiltFile:   filepath.Join(a.Cfg.DataDir, membership.FileBuilt),
 			SSHDir:      "/etc/ssh",
 			Usage:       meter,
 			Disks:       a.disks,

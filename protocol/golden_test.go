@@ -44,7 +44,7 @@ var all = []any{
 	protocol.GPUStep{},
 	protocol.HostReport{},
 	protocol.NVMLAnswer{},
-	protocol.CodeImage{},
+	protocol.CodeImage{}, protocol.Environment{}, protocol.NewEnvironment{}, protocol.SubmittedImage{},
 	protocol.SentFile{},
 	protocol.Complaint{},
 	protocol.Condition{},

@@ -40,11 +40,13 @@ type Record struct {
 
 	User          string    `json:",omitempty"`
 	SubmittedTime time.Time `json:",omitzero"`
-	// Image and ImageID are of the image that was submitted, without the code.
+	// Image and ImageID are of the image that was submitted, without the code and the packages.
 	Image, ImageID string        `json:",omitempty"`
 	Command        []string      `json:",omitempty"`
 	Inputs         []RecordInput `json:",omitempty"`
 	GPUs           []string      `json:",omitempty"` // the model of each
+	// Packages has the installed versions by name, for a job with --packages.
+	Packages map[string]string `json:",omitempty"`
 }
 
 // RecordInput is a dataset that a member has mounted, as NAME@VERSION.
@@ -89,17 +91,21 @@ func NewRecord(job *Job, m *Member, config *MemberConfig) Record {
 		r.readVariables(config.Env)
 	}
 
-	// Another image has these labels only by inheritance, from a container that was committed.
-	if strings.HasPrefix(r.Image, CodePrefix) {
-		r.Image, r.ImageID = labels[LabelCodeBase], labels[LabelCodeBaseID]
-		if commit, isDirty := strings.CutSuffix(labels[LabelCodeCommit], SuffixDirty); commit != "" {
-			r.GitCommit, r.GitDirty = commit, &isDirty
-		}
+	// Another image has this label only by inheritance, from a container that was committed.
+	commit, isDirty := strings.CutSuffix(labels[LabelCodeCommit], SuffixDirty)
+	if commit != "" && strings.HasPrefix(r.Image, CodePrefix) {
+		r.GitCommit, r.GitDirty = commit, &isDirty
+	}
+
+	submitted := FindSubmittedImage(r.Image, r.ImageID, labels)
+	r.Image, r.ImageID = submitted.Name, submitted.ID
+	if !submitted.HasPackages {
+		r.Packages = nil
 	}
 	return r
 }
 
-// readVariables takes the attempt and the commit from a member's variables.
+// readVariables takes the attempt, the commit and the packages from a member's variables.
 func (r *Record) readVariables(env []string) {
 	for _, variable := range env {
 		name, value, _ := strings.Cut(variable, "=")
@@ -111,6 +117,8 @@ func (r *Record) readVariables(env []string) {
 			r.GitCommit = value
 		case name == VariableDirty:
 			r.GitDirty = new(value == "1")
+		case name == VariablePackages:
+			r.Packages = parsePackages(value)
 		}
 	}
 }

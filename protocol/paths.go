@@ -40,23 +40,25 @@ const (
 	PathGPUs   = "/ddocker/gpus"       // a list of [GPU]
 	PathSMI    = "/ddocker/nvidia-smi" // text
 
-	PathQueue      = "/ddocker/queue" // a list of [Waiting]
-	PathQueueAwait = "/ddocker/queue/{}/await"
-	PathQueueJoin  = "/ddocker/queue/{}/join"
-	PathQueueFirst = "/ddocker/queue/{}/first"
-	PathUnblock    = "/ddocker/queue/{}/unblock"    // a POST for one member of a job, or with the query "all" for all its members
-	PathQueueCode  = "/ddocker/queue/{}/code"       // [SentFile] by path; a POST gives a member that does not run the [CodeImage] of the query "image"
-	PathKeep       = "/ddocker/keep/{}"             // a POST, with the query "for" such as 8h, answers with a [Standing]
-	PathNotices    = "/ddocker/notices"             // a list of [Notice] for the caller, oldest first
-	PathUnseen     = "/ddocker/notices/unseen"      // those that no terminal has shown; a POST takes the IDs of those that one has
-	PathWhy        = "/ddocker/why/{}"              // [Explanation]
-	PathWhyNew     = "/ddocker/why"                 // likewise, for the body of a create; with "check=1", only its refusal
-	PathJobs       = "/ddocker/jobs"                // a list of [Job], oldest first; it takes a [JobQuery]
-	PathJob        = "/ddocker/jobs/{}"             // a [Job] with its Members
-	PathNextJob    = "/ddocker/jobs/{}/next"        // the [NextJob] of a series, for "size" members; no name in "skip"
-	PathJobUpdate  = "/ddocker/jobs/{}/update"      // a POST of a [Size], for a job or a member, answers with a [JobUpdated]
-	PathCode       = "/ddocker/code"                // [CodeImage]
-	PathReplicate  = "/ddocker/images/{}/replicate" // a [HostMessage] on each line
+	PathQueue          = "/ddocker/queue" // a list of [Waiting]
+	PathQueueAwait     = "/ddocker/queue/{}/await"
+	PathQueueJoin      = "/ddocker/queue/{}/join"
+	PathQueueFirst     = "/ddocker/queue/{}/first"
+	PathUnblock        = "/ddocker/queue/{}/unblock"          // a POST for one member of a job, or with the query "all" for all its members
+	PathQueueCode      = "/ddocker/queue/{}/code"             // [SentFile] by path; a POST gives a member that does not run the [CodeImage] of the query "image"
+	PathKeep           = "/ddocker/keep/{}"                   // a POST, with the query "for" such as 8h, answers with a [Standing]
+	PathNotices        = "/ddocker/notices"                   // a list of [Notice] for the caller, oldest first
+	PathUnseen         = "/ddocker/notices/unseen"            // those that no terminal has shown; a POST takes the IDs of those that one has
+	PathWhy            = "/ddocker/why/{}"                    // [Explanation]
+	PathWhyNew         = "/ddocker/why"                       // likewise, for the body of a create; with "check=1", only its refusal
+	PathJobs           = "/ddocker/jobs"                      // a list of [Job], oldest first; it takes a [JobQuery]
+	PathJob            = "/ddocker/jobs/{}"                   // a [Job] with its Members
+	PathNextJob        = "/ddocker/jobs/{}/next"              // the [NextJob] of a series, for "size" members; no name in "skip"
+	PathJobUpdate      = "/ddocker/jobs/{}/update"            // a POST of a [Size], for a job or a member, answers with a [JobUpdated]
+	PathCode           = "/ddocker/code"                      // [CodeImage]
+	PathEnvironment    = "/ddocker/environment"               // [Environment]
+	PathNewEnvironment = "/ddocker/containers/{}/environment" // takes [NewEnvironment]
+	PathReplicate      = "/ddocker/images/{}/replicate"       // a [HostMessage] on each line
 )
 
 // ClientsDir is the directory in which hosts keep the clients for laptops, each as OS-ARCH/ddocker.

@@ -29,6 +29,8 @@ const (
 	FileStops = "stops.json"
 	// DirExecs remembers the exec sessions whose streams are open.
 	DirExecs = "execs"
+	// FileBuilt remembers whose builds have made images.
+	FileBuilt = "built.json"
 	// FileNotices remembers which notices have been told.
 	FileNotices = "notices.json"
 	// FileParted exists if the machine left the cluster or was removed. It has a Parting in JSON. The

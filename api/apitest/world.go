@@ -206,7 +206,7 @@ func (w *World) Add(name string) {
 			GPUs:     h.Machine.GPUs, Audit: h.Audit, Logger: slog.New(slog.DiscardHandler),
 			Usage:       meter,
 			Disks:       h.Node.Cfg.Disks,
-			AdmittedDir: w.TempDir(),
+			AdmittedDir: w.TempDir(), BuiltFile: filepath.Join(w.TempDir(), "built.json"),
 		},
 		Version: "test", Raft: w.Raft, Members: fakeMembers{h}, Files: store,
 		Peer: w.Peer, Alive: gossiped{w}.Alive, Machines: w.Machines, Caller: w.caller, PlanPreemption: h.Node.PlanPreemption,

@@ -16,14 +16,23 @@ import (
 	"ddocker/internal/clock"
 )
 
+// longestBuild is how long an announced name is remembered.
+const longestBuild = 24 * time.Hour
+
 // Builds are the builds that may be running on this node's engine. The engine tags the images that
 // it builds, and nobody else can read what a client tells BuildKit on its own connection. So any
 // name that changes on the engine while a build is open counts as the result of a build. The
 // cluster gets these names before the client can ask for them.
 type Builds struct {
-	mu     sync.Mutex        // guards what follows
-	Owners []string          // the users of the open builds
-	names  map[string]string // image IDs by name, when the engine's names were last compared
+	mu     sync.Mutex          // guards what follows
+	Owners []string            // the users of the open builds
+	names  map[string]string   // image IDs by name, when the engine's names were last compared
+	images map[string][]string // the engine's list at that time
+	// loads counts the open loads and imports, and hasLoaded says that one has ended since that time. Their images look like a build's.
+	loads     int
+	hasLoaded bool
+	// announced has the user who has last asked for a name in a classic build. "ddocker build" makes one before it calls BuildKit.
+	announced PullHints
 	// turn is a lock that can be waited for with a context: its holder compares the engine's names.
 	// The first build creates it.
 	turn chan struct{}
@@ -51,9 +60,10 @@ func (a *Images) openBuild(ctx context.Context, owner string) error {
 	first := len(b.Owners) == 0
 	b.mu.Unlock()
 	var names map[string]string
+	var images map[string][]string
 	if first {
 		var err error
-		if names, err = a.namesHere(ctx); err != nil {
+		if names, images, err = a.namesHere(ctx); err != nil {
 			return fmt.Errorf("the Docker Engine of %s does not answer: %w", a.Cfg.Name, err)
 		}
 	}
@@ -61,7 +71,7 @@ func (a *Images) openBuild(ctx context.Context, owner string) error {
 	defer b.mu.Unlock()
 	b.Owners = append(b.Owners, owner)
 	if first {
-		b.names = names
+		b.names, b.images, b.hasLoaded = names, images, false
 	}
 	return nil
 }
@@ -86,14 +96,14 @@ func (a *Images) closeBuild(ctx context.Context, owner string) {
 	}
 }
 
-// namesHere returns the cluster's IDs of the images of this node's engine, by name.
-func (a *Images) namesHere(ctx context.Context) (map[string]string, error) {
-	list, err := a.Cfg.Engine.ImageNames(ctx)
+// namesHere returns the cluster's IDs of the images of this node's engine by name, and the engine's own list.
+func (a *Images) namesHere(ctx context.Context) (names map[string]string, list map[string][]string, err error) {
+	list, err = a.Cfg.Engine.ImageNames(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 
-	names := map[string]string{}
+	names = map[string]string{}
 	for own, refs := range list {
 		for _, name := range refs {
 			if exact, ok := ledger.ImageName(name); ok {
@@ -101,7 +111,7 @@ func (a *Images) namesHere(ctx context.Context) (map[string]string, error) {
 			}
 		}
 	}
-	return names, ctx.Err()
+	return names, list, ctx.Err()
 }
 
 // publishBuilt gives the cluster the names that builds on this node have given to images. It does
@@ -128,13 +138,19 @@ func (a *Images) publishBuilt(ctx context.Context, most time.Duration) error {
 		return nil
 	}
 	began := time.Now()
-	now, err := a.namesHere(looking)
+	now, images, err := a.namesHere(looking)
 	if err != nil {
 		return fmt.Errorf("list the images of %s: %w", a.Cfg.Name, err)
 	}
 	b.mu.Lock()
-	before, owners := b.names, slices.Compact(slices.Sorted(slices.Values(b.Owners)))
+	before, imagesBefore, owners := b.names, b.images, slices.Compact(slices.Sorted(slices.Values(b.Owners)))
+	isMixed := b.hasLoaded || b.loads > 0
+	b.hasLoaded = false
 	b.mu.Unlock()
+	if !isMixed {
+		a.noteBuilt(ctx, owners, imagesBefore, images)
+	}
+
 	var failed []error
 	for _, name := range slices.Sorted(maps.Keys(now)) {
 		id := now[name]
@@ -155,7 +171,7 @@ func (a *Images) publishBuilt(ctx context.Context, most time.Duration) error {
 		}
 	}
 	b.mu.Lock()
-	b.names = now
+	b.names, b.images = now, images
 	b.mu.Unlock()
 	if len(failed) == 0 {
 		b.looked = began
@@ -173,11 +189,14 @@ func (a *Images) publishName(ctx context.Context, name, id, was string, owners [
 		return nil
 	}
 	owner := ""
+	announcer, _ := a.Builds.announced.Get(name)
 	switch {
 	case len(owners) == 1:
 		owner = owners[0]
 	case old != nil && slices.Contains(owners, old.Owner):
 		owner = old.Owner
+	case slices.Contains(owners, announcer):
+		owner = announcer
 	}
 	role := ledger.Member
 	a.Cfg.Log.View(func(l *ledger.Ledger) { role = l.RoleOf(owner) })
@@ -198,7 +217,7 @@ func (a *Images) build(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	node := a.Cfg.Self
 	if err == nil {
-		node, c, err = a.buildsOn(c)
+		node, c, err = a.buildsOn(a.withoutStepContainers(c))
 	}
 	if err == nil {
 		err = a.awaitEngine(c.Context(), node)
@@ -213,6 +232,10 @@ func (a *Images) build(w http.ResponseWriter, c *fleet.Call) error {
 		return a.buildThere(w, c, node, names)
 	}
 	defer a.closeBuild(c.Context(), owner)
+	for _, name := range names {
+		a.Builds.announced.Put(name, owner, longestBuild)
+	}
+
 	seen := &seenStatus{ResponseWriter: wire.Duplex(w)}
 	out, bases, err := a.withBases(c, node)
 	if err != nil {

@@ -98,6 +98,7 @@ func (a *Images) idsHere(ctx context.Context) (map[string]bool, error) {
 // because the engine would take them from other images. Afterwards the images get those names that
 // are free, belong to the caller, or already stand for the same image.
 func (a *Images) load(w http.ResponseWriter, c *fleet.Call) error {
+	defer a.Builds.beginLoad()()
 	out := &wire.Messages{W: wire.Duplex(w)}
 	err := a.awaitEngine(c.Context(), a.Cfg.Self)
 	var before map[string]bool

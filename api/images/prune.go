@@ -28,11 +28,15 @@ type prunable struct {
 	until   int64           // in seconds since 1970: only images made before
 	without map[string]bool // IDs of images that a "label!" filter keeps
 	named   bool            // also images with names
+	// references are patterns, one of which a name must match. With them, images without names stay.
+	references []string
+	// built has the IDs of the images that the caller's builds have made. It is nil if the prune takes images without an owner.
+	built map[string]bool
 }
 
 // pruneImages removes images without names from all hosts that answer. If the client asks for all
 // unused images, it also removes the names of images that no container uses. Users who are not admins
-// remove only names that belong to them: an image without a name has no owner.
+// remove only names that belong to them, and what their own builds have left.
 func (a *Images) pruneImages(w http.ResponseWriter, c *fleet.Call) error {
 	which, err := a.prunable(w, c)
 	done := Pruned{ImagesDeleted: fleet.Steps{}}
@@ -40,11 +44,11 @@ func (a *Images) pruneImages(w http.ResponseWriter, c *fleet.Call) error {
 		err = a.pruneNames(c, which, &done)
 	}
 	if err == nil && which.DryRun {
-		a.planDangling(c.Context(), which)
+		a.planDangling(c, which)
 		which.ReplyPlan(w)
 		return nil
 	}
-	if err == nil && which.TakesOwnerless() {
+	if err == nil && which.takesUnnamed() {
 		err = a.pruneDangling(c.Context(), which, &done)
 	}
 	if err != nil {
@@ -63,11 +67,26 @@ func (a *Images) prunable(w http.ResponseWriter, c *fleet.Call) (which prunable,
 	}
 	f := which.Filters
 	for key := range f {
-		if !slices.Contains([]string{"dangling", "label", "label!", "until"}, key) {
+		if !slices.Contains([]string{"dangling", "label", "label!", "reference", "until"}, key) {
 			return which, wire.Invalid("invalid filter '%s'", key)
 		}
 	}
 	which.named = slices.ContainsFunc(f["dangling"], func(v string) bool { return v == "0" || v == "false" })
+	for _, pattern := range f["reference"] {
+		which.references = append(which.references, familiar(pattern))
+	}
+	if len(which.references) > 0 && !which.named {
+		return which, wire.Invalid("the filter reference selects images with names: add --all")
+	}
+	if !which.TakesOwnerless() {
+		which.built = map[string]bool{}
+		for id, user := range a.findBuilders(c.Context()) {
+			if user == a.Who(c).Name {
+				which.built[id] = true
+			}
+		}
+	}
+
 	which.labels = wire.Filters{}
 	if len(f["label"]) > 0 {
 		which.labels["label"] = f["label"]
@@ -80,6 +99,16 @@ func (a *Images) prunable(w http.ResponseWriter, c *fleet.Call) (which prunable,
 
 // has reports whether the prune includes the image.
 func (p *prunable) has(id string, created int64) bool { return created < p.until && !p.without[id] }
+
+// takesUnnamed reports whether the prune may include any image without a name.
+func (p *prunable) takesUnnamed() bool {
+	return len(p.references) == 0 && (p.built == nil || len(p.built) > 0)
+}
+
+// hasUnnamed reports whether the prune includes an image without a name.
+func (p *prunable) hasUnnamed(i danglingImage) bool {
+	return p.takesUnnamed() && p.has(i.ID, i.Created) && (p.built == nil || p.built[i.ID])
+}
 
 // pruneNames removes the names of images that no container uses.
 func (a *Images) pruneNames(c *fleet.Call, which prunable, done *Pruned) error {
@@ -101,6 +130,10 @@ func (a *Images) pruneNames(c *fleet.Call, which prunable, done *Pruned) error {
 				return
 			}
 			for _, name := range l.ImageNames(i.ID) {
+				isMeant := len(which.references) == 0 || matches(name, which.references)
+				if !isMeant || isUsedEnvironment(l, name, which.Without) {
+					continue
+				}
 				if which.Choose(protocol.Prunable{Key: name + " " + i.ID, Name: name, Owner: l.Image(name).Owner, Hosts: hosts}) {
 					names = append(names, name)
 				}

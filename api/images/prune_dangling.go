@@ -70,15 +70,20 @@ func (a *Images) pruneDangling(ctx context.Context, which prunable, done *Pruned
 }
 
 // planDangling is the dry run of pruneDangling.
-func (a *Images) planDangling(ctx context.Context, which prunable) {
-	for _, one := range a.Hosts.Each(ctx, "/images/json", url.Values{"filters": {which.labels.String()}}) {
+func (a *Images) planDangling(c *fleet.Call, which prunable) {
+	owner := ""
+	if which.built != nil {
+		owner = a.Who(c).Name
+	}
+
+	for _, one := range a.Hosts.Each(c.Context(), "/images/json", url.Values{"filters": {which.labels.String()}}) {
 		var list []danglingImage
 		if !which.Read(one, &list) {
 			continue
 		}
 		for _, i := range a.dangling(one.Host, list, which.Without) {
-			if which.has(i.ID, i.Created) {
-				which.Choose(protocol.Prunable{Key: one.ID + " " + i.ID, Name: ledger.Short(strings.TrimPrefix(i.ID, "sha256:")), Hosts: []string{one.Name}})
+			if which.hasUnnamed(i) {
+				which.Choose(protocol.Prunable{Key: one.ID + " " + i.ID, Name: ledger.Short(strings.TrimPrefix(i.ID, "sha256:")), Owner: owner, Hosts: []string{one.Name}})
 			}
 		}
 	}
@@ -107,7 +112,7 @@ func (a *Images) pruneLeaves(ctx context.Context, on fleet.Host, which prunable,
 		return err
 	}
 	for _, i := range a.dangling(on, list, nil) {
-		if !which.has(i.ID, i.Created) || !which.Approves(on.ID+" "+i.ID) {
+		if !which.hasUnnamed(i) || !which.Approves(on.ID+" "+i.ID) {
 			continue
 		}
 		space, err := a.pruneCopy(ctx, on, i, sizes, &done.ImagesDeleted)

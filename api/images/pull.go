@@ -31,6 +31,7 @@ func (a *Images) createImage(w http.ResponseWriter, c *fleet.Call) error {
 	case query.Get("fromSrc") != "" && query.Get("repo") != "":
 		return a.importImage(w, c)
 	default:
+		defer a.Builds.beginLoad()()
 		return a.hereAwake(w, c)
 	}
 }

@@ -92,7 +92,7 @@ func (a *Images) pullAll(w http.ResponseWriter, c *fleet.Call, repo named.Named)
 	defer a.closeBuild(c.Context(), owner)
 	defer a.Cfg.Images.WithholdNames(named.FamiliarName(repo))()
 	out := &wire.Messages{W: w}
-	before, err := a.namesHere(c.Context())
+	before, _, err := a.namesHere(c.Context())
 	if err == nil {
 		err = a.pullTags(c, repo, out)
 		err = cmp.Or(err, a.claimMissed(c, repo, before, err))
@@ -137,7 +137,7 @@ func (a *Images) claimMissed(c *fleet.Call, repo named.Named, before map[string]
 	if pulled != nil { // an engine has no event for the tags that it got before the failure
 		a.Cfg.Engine.DoubtImages()
 	}
-	now, failed := a.namesHere(ctx)
+	now, _, failed := a.namesHere(ctx)
 	detached := *c
 	detached.Request = c.WithContext(ctx)
 	for name, id := range now {

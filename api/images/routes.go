@@ -48,6 +48,8 @@ func (a *Images) Routes() []fleet.Route {
 		{Method: wire.Post, Path: protocol.PathReplicate, May: fleet.OwnImage, Verb: a.replicate},
 		{Method: wire.Post, Path: protocol.PathImageShare, May: fleet.OwnImage, Verb: a.share},
 		{Method: wire.Del, Path: protocol.PathImageShare, May: fleet.OwnImage, Verb: a.share},
+		{Method: wire.Get, Path: protocol.PathEnvironment, May: fleet.Lists, Verb: a.findEnvironment},
+		{Method: wire.Post, Path: protocol.PathNewEnvironment, May: fleet.OwnContainer, Verb: a.saveEnvironment},
 		{Method: wire.Get, Path: protocol.PathCode, May: fleet.Lists, Verb: a.findCode},
 		{Method: wire.Post, Path: protocol.PathCode, May: fleet.Lists, Verb: a.addCode},
 	}

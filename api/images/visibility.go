@@ -33,6 +33,9 @@ func (a *Images) IdentifyImages(c *fleet.Call) (things []fleet.Thing, err error)
 		if err != nil {
 			return nil, err
 		}
+		if len(t.Owners) == 0 && c.Method == wire.Del && !a.Who(c).Admin() {
+			t.Owners = a.listBuilders(c.Context(), ref)
+		}
 		things = append(things, t)
 	}
 	return things, nil

@@ -154,6 +154,9 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case PathBring:
 		l.bring(w, r)
 		return
+	case PathBuilt:
+		l.built(w)
+		return
 	case PathSaveFiles:
 		l.saveFiles(w, r)
 		return

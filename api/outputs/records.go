@@ -61,5 +61,8 @@ func encodeRecord(r protocol.Record) []byte {
 	for len(wire.Raw(r)) > filestream.MaxRecord && len(r.Inputs) > 0 {
 		r.Inputs, r.Note = r.Inputs[:len(r.Inputs)-1], "the command and the inputs are too long for a record, and were cut"
 	}
+	if len(wire.Raw(r)) > filestream.MaxRecord {
+		r.Packages, r.Note = nil, "the command, the inputs and the packages are too long for a record, and were cut"
+	}
 	return wire.Raw(r)
 }

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/opencontainers/go-digest"
 
@@ -26,6 +28,8 @@ type Extension struct {
 	Content io.Reader         // the layer as a tar without compression
 	Step    string            // what the image's history says of the layer
 	Labels  map[string]string // are added to those of the base
+	Env     []string          // likewise, as NAME=VALUE
+	Created time.Time         // zero keeps the time of the base
 }
 
 // Extend makes an image without a name of a base that this engine has and a layer, and returns its ID. The
@@ -104,7 +108,7 @@ func (m *Mover) copyLayer(ctx context.Context, w io.Writer, id string, l Layer) 
 	return err
 }
 
-// extendImage returns the base with the extension. The rest of its configuration stays, also the time.
+// extendImage returns the base with the extension. The rest of its configuration stays.
 func extendImage(base *Image, e Extension) (*Image, error) {
 	var top map[string]any
 	in := json.NewDecoder(bytes.NewReader(base.Config))
@@ -116,6 +120,11 @@ func extendImage(base *Image, e Extension) (*Image, error) {
 	for key, value := range e.Labels {
 		labels[key] = value
 	}
+	setVariables(ensureObject(top, "config"), e.Env)
+	if !e.Created.IsZero() {
+		top["created"] = e.Created.UTC()
+	}
+
 	below := base.Layers
 	if history, _ := top["history"].([]any); len(history) > 0 { // a history has a step for each layer, or none
 		if last, _ := history[len(history)-1].(map[string]any); last["created_by"] == e.Step && len(below) > 0 {
@@ -149,4 +158,14 @@ func ensureObject(parent map[string]any, key string) map[string]any {
 		parent[key] = member
 	}
 	return member
+}
+
+// setVariables adds variables to an image's "config", in place of those with the same names.
+func setVariables(config map[string]any, variables []string) {
+	for _, variable := range variables {
+		name, _, _ := strings.Cut(variable, "=")
+		all, _ := config["Env"].([]any)
+		all = slices.DeleteFunc(all, func(old any) bool { return strings.HasPrefix(fmt.Sprint(old), name+"=") })
+		config["Env"] = append(all, variable)
+	}
 }

@@ -1,0 +1,85 @@
+package images
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"ddocker/api/fleet"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+	"ddocker/protocol"
+)
+
+// An environment is an ordinary image. The client installs its packages in a container, whose host then adds them to the base as one layer.
+
+// nameWord matches the parts of a user's name that an image's name can have.
+var nameWord = regexp.MustCompile(`[a-z0-9]{1,32}`)
+
+// findEnvironment answers with the caller's environment for a base and the digest of some packages.
+func (a *Images) findEnvironment(w http.ResponseWriter, c *fleet.Call) error {
+	ref, digest := c.URL.Query().Get("fromImage"), c.URL.Query().Get("digest")
+	if !wire.Reference.MatchString(ref) || !wire.ImageID.MatchString(digest) {
+		return wire.Invalid("an environment needs the name of an image, and the SHA-256 digest of its packages")
+	}
+
+	ref = a.ResolveHostPrefix(c, ref)
+	base, err := a.FindPublished(c.Context(), ref)
+	if err == nil {
+		err = a.checkRuns(c, ref)
+	}
+	if err != nil {
+		return err
+	}
+
+	found := a.chooseEnvironment(c.Context(), a.Who(c).Name, base.ID, digest)
+	if !found.Exists { // this replica may be behind, and an installation takes minutes
+		if err := a.Cfg.Log.Read(c.Context()); err != nil {
+			return err
+		}
+		found = a.chooseEnvironment(c.Context(), a.Who(c).Name, base.ID, digest)
+	}
+	wire.Reply(w, http.StatusOK, found)
+	return nil
+}
+
+// chooseEnvironment passes over a name that another user has taken, whose image could have anything in it. It also passes over
+// an image that is only on hosts which do not answer, so that a dead host holds up no job.
+func (a *Images) chooseEnvironment(ctx context.Context, user, baseID, digest string) protocol.Environment {
+	repository := "user"
+	if words := nameWord.FindAllString(strings.ToLower(user), 4); len(words) > 0 {
+		repository = strings.Join(words, "-")
+	}
+
+	for try := 0; ; try++ {
+		sum := sha256.Sum256(fmt.Appendf(nil, "%q %s %s %d", user, baseID, digest, try))
+		name := fmt.Sprintf("%s%s:%x", protocol.PackagesPrefix, repository, sum[:8])
+
+		i := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Image { return l.Image(name) })
+		if i == nil {
+			return protocol.Environment{Name: name}
+		}
+		if i.Owner != user || i.ID == "" {
+			continue
+		}
+		if _, err := a.Copies(ctx, ledger.FoundImage{ID: i.ID, Name: name}, name); err == nil {
+			return protocol.Environment{Name: name, Exists: true}
+		}
+	}
+}
+
+// isUsedEnvironment reports whether a name is that of an environment on which the image of a container is built.
+// A job uses the image with its code, not the environment itself.
+func isUsedEnvironment(l *ledger.Ledger, name string, ignored map[string]bool) bool {
+	layers := l.Image(name).Layers
+	if !strings.HasPrefix(name, protocol.PackagesPrefix) || len(layers) == 0 {
+		return false
+	}
+
+	above := l.ImagesWithLayer(layers[len(layers)-1].Chain)
+	return slices.ContainsFunc(above, func(id string) bool { return l.IsImageUsed(id, ignored) })
+}

@@ -1,0 +1,67 @@
+package protocol
+
+import "strings"
+
+// PackagesPrefix begins the names of environments: the images that --packages makes.
+const PackagesPrefix = "packages.ddocker/"
+
+// Labels of an environment. Its containers inherit them, and so does an image that is committed from such a container.
+const (
+	LabelPackages       = "ddocker.packages"         // the digest of what the file of packages asks for
+	LabelPackagesFile   = "ddocker.packages.file"    // the file's path below the project's directory
+	LabelPackagesBase   = "ddocker.packages.base"    // the name of the image to which the packages were added
+	LabelPackagesBaseID = "ddocker.packages.base-id" // its ID at that time
+)
+
+// VariablePackages lists the versions in an environment, as NAME==VERSION with spaces between. It is no label, because every
+// list of containers would repeat that.
+const VariablePackages = "DDOCKER_PACKAGES"
+
+// Environment is the caller's image with some packages on top of a base.
+type Environment struct {
+	Name   string
+	Exists bool
+}
+
+// NewEnvironment is the body of [PathNewEnvironment].
+type NewEnvironment struct {
+	Digest string // as in the query of [PathEnvironment]
+	// Dir is the directory in the container that becomes the new layer.
+	Dir string
+	// Env and Labels are added to those of the container's image.
+	Env    []string
+	Labels map[string]string
+}
+
+// IsGeneratedImage reports whether an image was made for --code or --packages. No user has typed its name, and no registry has it.
+func IsGeneratedImage(name string) bool {
+	return strings.HasPrefix(name, CodePrefix) || strings.HasPrefix(name, PackagesPrefix)
+}
+
+// SubmittedImage is the image that a user has named for a container, without code and packages.
+type SubmittedImage struct {
+	Name, ID    string // both are empty if an older client has sent the code
+	HasPackages bool
+}
+
+// FindSubmittedImage takes a container's image and labels. Labels count only for a generated image: any other has them by inheritance.
+func FindSubmittedImage(name, id string, labels map[string]string) SubmittedImage {
+	if strings.HasPrefix(name, CodePrefix) {
+		name, id = labels[LabelCodeBase], labels[LabelCodeBaseID]
+	}
+	if strings.HasPrefix(name, PackagesPrefix) && labels[LabelPackagesBase] != "" {
+		return SubmittedImage{labels[LabelPackagesBase], labels[LabelPackagesBaseID], true}
+	}
+	return SubmittedImage{Name: name, ID: id}
+}
+
+// parsePackages returns the versions in the value of [VariablePackages], by name.
+func parsePackages(list string) map[string]string {
+	versions := map[string]string{}
+	for entry := range strings.FieldsSeq(list) {
+		if name, version, isPinned := strings.Cut(entry, "=="); isPinned {
+			versions[name] = version
+		}
+	}
+	return versions
+}
