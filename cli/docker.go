@@ -87,6 +87,7 @@ func addDocker(a *command.App, root *cobra.Command) {
 				container.ExtendRun(a, c)
 				container.ExtendUpdate(a, c)
 				job.ExtendLogs(a, c)
+				image.ExtendBuild(a, docker, c)
 			})
 			addGroup(root, group.title, c)
 		}

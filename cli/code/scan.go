@@ -236,7 +236,7 @@ func (s *scanner) checkLinks() {
 		switch {
 		case !stays && (err != nil || !filepath.IsLocal(inTree)):
 			outside = append(outside, f.Path)
-		case err != nil || !s.has(filepath.ToSlash(inTree)):
+		case err != nil || !s.Has(filepath.ToSlash(inTree)):
 			dangling = append(dangling, f.Path)
 		case !stays:
 			s.Files[i].Link, _ = filepath.Rel(filepath.Dir(link), end) // both are absolute

@@ -63,8 +63,8 @@ func (t *Tree) Largest(n int) (parts []Part) {
 	return parts[:min(n, len(parts))]
 }
 
-// has reports whether the path is sent.
-func (t *Tree) has(path string) bool {
+// Has reports whether the path is sent.
+func (t *Tree) Has(path string) bool {
 	_, isDir := slices.BinarySearch(t.dirs, path)
 	_, isFile := slices.BinarySearchFunc(t.Files, path, func(f File, path string) int { return strings.Compare(f.Path, path) })
 	return isDir || isFile || path == "."

@@ -63,7 +63,7 @@ func runCreate(ctx context.Context, a *command.App, o *CreateOptions) error {
 	}
 	config := o.Request.Config
 	config.Tty, config.OpenStdin = config.Tty || !o.Docker.Given("tty"), config.OpenStdin || !o.Docker.Given("interactive")
-	tree, err := o.ScanCode(ctx, a.System)
+	tree, err := o.ReadFiles(ctx, a)
 	if err != nil {
 		return err
 	}

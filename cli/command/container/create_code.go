@@ -8,7 +8,6 @@ import (
 	"ddocker/cli/code"
 	"ddocker/cli/command"
 	"ddocker/cli/command/image"
-	"ddocker/cli/platform"
 	"ddocker/protocol"
 )
 
@@ -21,36 +20,56 @@ type CodeFlags struct {
 // Sends reports whether a directory is to be sent.
 func (o *CodeFlags) Sends() bool { return o.Dir != "" && !o.none }
 
-// ScanCode lists what --code sends, and makes its place the working directory, or the start of a relative one. The tree
-// is nil if nothing is sent.
-func (o *CreateOptions) ScanCode(ctx context.Context, system platform.System) (*code.Tree, error) {
+// ReadFiles lists what --code sends, and reads the file of --packages. It makes the code's place the working directory, or the
+// start of a relative one. The tree is nil if nothing is sent.
+func (o *CreateOptions) ReadFiles(ctx context.Context, a *command.App) (tree *code.Tree, err error) {
 	if !o.Code.Sends() {
-		return nil, nil
+		return nil, o.readPackages(a, nil)
 	}
-	tree, err := code.Scan(ctx, o.Code.Dir, system)
-	if err != nil {
+	if tree, err = code.Scan(ctx, o.Code.Dir, a.System); err != nil {
 		return nil, err
 	}
 	tree.Confirmed = o.Code.Yes
 	if config := o.Request.Config; !path.IsAbs(config.WorkingDir) {
 		config.WorkingDir = path.Join(code.Dir, config.WorkingDir)
 	}
-	return tree, nil
+
+	o.warnOfLinkedProject(a, tree)
+	return tree, o.readPackages(a, tree)
 }
 
-// PrepareImage pulls the image if --pull says so. With a tree, o gets an image that has the tree on top.
+// addsToImage reports whether the container gets code or packages on top of the image that the user has named.
+func (o *CreateOptions) addsToImage() bool { return o.Code.Sends() || o.Packages.File != "" }
+
+// PrepareImage pulls the image if --pull says so. With packages or a tree, o gets an image that has them on top.
 func PrepareImage(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *CreateOptions, tree *code.Tree) (err error) {
-	if tree != nil {
+	if o.addsToImage() {
 		if err := checkTimes(ctx, a, *cluster, o); err != nil {
 			return err
 		}
 	}
-	if err = image.PullIfAlways(ctx, a, cluster, o.Image, o.Pull); err != nil || tree == nil {
+	if err := image.PullIfAlways(ctx, a, cluster, o.Image, o.Pull); err != nil {
 		return err
 	}
 
+	// A directory that is too large must not be refused only after the installation.
+	if tree != nil {
+		if err := image.CheckCodeSize(ctx, a, tree); err != nil {
+			return err
+		}
+		tree.Confirmed = true
+	}
+	if o.Packages.File != "" {
+		err = o.useEnvironment(ctx, a, cluster)
+	}
+	if err != nil || tree == nil {
+		return err
+	}
+
+	warnOfHiddenPrograms := o.findHiddenPrograms(ctx, a, cluster, tree)
 	made, err := image.SendCode(ctx, a, cluster, tree, o.Image, o.Pull)
 	if err == nil {
+		warnOfHiddenPrograms()
 		o.UseCode(made.Name, o.Image, made.BaseID)
 	}
 	return err
@@ -59,9 +78,15 @@ func PrepareImage(ctx context.Context, a *command.App, cluster *apiclient.Connec
 // UseCode makes a code image that of the container, and notes the name and the ID of the image below the directory. The
 // container has them, and not the image, because several names of a base share one code image.
 func (o *CreateOptions) UseCode(name, base, baseID string) {
+	o.Image = name
+	o.setLabel(protocol.LabelCodeBase, base)
+	o.setLabel(protocol.LabelCodeBaseID, baseID)
+}
+
+func (o *CreateOptions) setLabel(name, value string) {
 	config := o.Request.Config
 	if config.Labels == nil {
 		config.Labels = map[string]string{}
 	}
-	o.Image, config.Labels[protocol.LabelCodeBase], config.Labels[protocol.LabelCodeBaseID] = name, base, baseID
+	config.Labels[name] = value
 }

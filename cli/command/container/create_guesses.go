@@ -14,6 +14,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
@@ -140,14 +141,27 @@ func WarnOfSlurmHabits(a *command.App, c *cobra.Command, o *CreateOptions) {
 		}
 	}
 	for _, word := range o.Command[:min(len(o.Command), 2)] { // "./run.sh", or "bash run.sh"
-		if o.Code.Sends() && hasSbatchLines(filepath.Join(o.Code.Dir, word)) {
-			a.Warn("the #SBATCH lines of " + word + " are not read: pass --gpus, --cpus, --memory, --time-limit and --each before the image")
+		if o.Code.Sends() {
+			warnOfBatchScript(a, flags, word, readHead(filepath.Join(o.Code.Dir, word)))
 		}
 	}
 }
 
+// warnOfBatchScript warns of what a script for sbatch expects in vain.
+func warnOfBatchScript(a *command.App, flags *pflag.FlagSet, name, text string) {
+	const taskID = "SLURM_ARRAY_TASK_ID"
+	if strings.Contains("\n"+text, "\n#SBATCH ") {
+		a.Warn("the #SBATCH lines of " + name + " are not read: pass --gpus, --cpus, --memory, --time-limit and --each before the image")
+	}
+
+	isSet := strings.Contains(flags.Lookup("env").Value.String(), taskID) || strings.Contains(text, taskID+"=")
+	if strings.Contains(text, taskID) && !isSet {
+		a.Warn(fmt.Sprintf("%s reads %s, which is not set, so all members would run the same task: write --each i=1..N -e %[2]s={i}", name, taskID))
+	}
+}
+
 // rareFlags are the flags of submit that programs rarely have.
-var rareFlags = []string{"after", "after-any", "dry-run", "end-with-rank0", "follow", "gpus", "no-code", "retries", "time-limit"}
+var rareFlags = []string{"after", "after-any", "dry-run", "end-with-rank0", "follow", "gpus", "no-code", "packages", "retries", "time-limit"}
 
 // WarnOfLateFlags warns of a flag of ddocker that stands in the command. After the command's first word, only --each and
 // rareFlags count.
@@ -167,16 +181,16 @@ func WarnOfLateFlags(a *command.App, c *cobra.Command, command []string) {
 	}
 }
 
-// hasSbatchLines reports whether a file begins like a script for sbatch.
-func hasSbatchLines(name string) bool {
+// readHead returns the start of a regular file, or "".
+func readHead(name string) string {
 	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
-		return false
+		return ""
 	}
 	file, err := os.Open(name)
 	if err != nil {
-		return false
+		return ""
 	}
 	defer file.Close()
-	head, _ := io.ReadAll(io.LimitReader(file, 4096))
-	return strings.Contains("\n"+string(head), "\n#SBATCH ")
+	head, _ := io.ReadAll(io.LimitReader(file, 64<<10))
+	return string(head)
 }

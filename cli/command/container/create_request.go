@@ -25,6 +25,7 @@ type CreateOptions struct {
 	data                []string // arguments of --data
 	Ports, Image, Name  string
 	Code                CodeFlags
+	Packages            PackagesFlag
 	Command             []string
 	defaultName         bool         // nobody has chosen the name
 	Docker              *dockerFlags // nil for run, and for a form of the page

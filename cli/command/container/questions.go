@@ -16,7 +16,6 @@ import (
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/command/completion"
-	"ddocker/cli/command/image"
 	"ddocker/cli/console"
 	"ddocker/protocol"
 )
@@ -100,7 +99,7 @@ func askImage(ctx context.Context, cluster *apiclient.Connection, o *CreateOptio
 	if err != nil {
 		return err
 	}
-	if images = slices.DeleteFunc(images, image.IsCodeImage); len(images) == 0 {
+	if images = slices.DeleteFunc(images, protocol.IsGeneratedImage); len(images) == 0 {
 		return errors.New(`no host has an image: get one with "ddocker pull NAME"`)
 	}
 	console.PrintMenu(p.Out, "Docker Images.", images)

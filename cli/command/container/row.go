@@ -166,8 +166,8 @@ func (r *Row) shorten(c *apiclient.ContainerSummary) {
 	default:
 		r.Status = table.BriefAges(r.Status)
 	}
-	if strings.HasPrefix(r.Image, protocol.CodePrefix) {
-		r.Image = cmp.Or(console.OneLine(c.Labels[protocol.LabelCodeBase]), "(uploaded code)")
+	if protocol.IsGeneratedImage(r.Image) {
+		r.Image = cmp.Or(console.OneLine(protocol.FindSubmittedImage(r.Image, "", c.Labels).Name), "(uploaded code)")
 	}
 	r.Image = strings.TrimSuffix(r.Image, ":latest")
 	r.Ports = table.Dash(strings.NewReplacer("0.0.0.0:", "", "/tcp", "").Replace(r.Ports))

@@ -41,7 +41,7 @@ func ExtendRun(a *command.App, c *cobra.Command) {
 	}
 }
 
-// codeKey is the key in a context for the options of a run that sends a directory.
+// codeKey is the key in a context for the options of a run that adds a directory or packages to its image.
 type codeKey struct{}
 
 // quietKey is the key in a context for whether a run has --quiet.
@@ -66,7 +66,7 @@ func prepareRun(a *command.App, c *cobra.Command, o *CreateOptions) error {
 	detach, _ := flags.GetBool("detach") // create has none
 	a.LeavesInQueue = o.Wait && detach
 	c.SetContext(context.WithValue(c.Context(), quietKey{}, image.ReadPullTerms(flags).Quiet))
-	if !o.Code.Sends() {
+	if !o.addsToImage() {
 		return nil
 	}
 	// The directory is sent from within the create, when docker's code has accepted all flags. The pulls happen there, too.
@@ -84,7 +84,7 @@ type lineClient struct {
 	left bool // the container was left in the queue: the cluster starts it, and the command does not wait for that
 }
 
-// ContainerCreate sends the directory of --code, if there is one, and creates the container.
+// ContainerCreate prepares the image for --code and --packages, and creates the container.
 func (c *lineClient) ContainerCreate(ctx context.Context, request client.ContainerCreateOptions) (created client.ContainerCreateResult, err error) {
 	o, sendsCode := ctx.Value(codeKey{}).(*CreateOptions)
 	if !sendsCode {
@@ -95,7 +95,7 @@ func (c *lineClient) ContainerCreate(ctx context.Context, request client.Contain
 	if err = cmp.Or(err, c.a.RefuseLaptopPaths(request.HostConfig)); err != nil {
 		return created, err
 	}
-	tree, err := o.ScanCode(ctx, c.a.System)
+	tree, err := o.ReadFiles(ctx, c.a)
 	if err == nil {
 		err = PrepareImage(ctx, c.a, cluster, o, tree)
 	}

@@ -19,6 +19,7 @@ import (
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/console"
+	"ddocker/protocol"
 )
 
 // Values of --pull.
@@ -59,7 +60,7 @@ func WithImage(ctx context.Context, a *command.App, cluster *apiclient.Connectio
 	if !errdefs.IsNotFound(err) || !strings.Contains(err.Error(), "No such image") {
 		return err
 	}
-	if terms.Policy == PullNever && !IsCodeImage(text) { // that comes from another host, never from a registry
+	if terms.Policy == PullNever && !protocol.IsGeneratedImage(text) { // that comes from another host, never from a registry
 		return err
 	}
 	name, unnamed := names.ParseNormalizedNamed(text)
@@ -69,7 +70,7 @@ func WithImage(ctx context.Context, a *command.App, cluster *apiclient.Connectio
 	name = names.TagNameOnly(name)
 	switch {
 	case terms.Quiet:
-	case IsCodeImage(text):
+	case protocol.IsGeneratedImage(text):
 		fmt.Fprintln(a.Stderr, "Copying the image to the host that will run it.")
 		terms.Quiet = !console.IsTerminal(a.Stderr)
 	default:
@@ -96,7 +97,7 @@ func pull(ctx context.Context, a *command.App, cluster *apiclient.Connection, na
 		switch {
 		case terms.Quiet:
 			return apiclient.ShowProgress(watch(messages), io.Discard)
-		case IsCodeImage(name.String()):
+		case protocol.IsGeneratedImage(name.String()):
 			return apiclient.ShowProgress(&layerMessages{in: json.NewDecoder(watch(messages))}, a.Stderr)
 		}
 		return apiclient.ShowProgress(watch(messages), a.Stderr)

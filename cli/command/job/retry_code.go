@@ -53,11 +53,12 @@ func resendCode(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 	if sent.tree, err = code.Scan(ctx, flags.Dir, a.System); err != nil {
 		return sent, err
 	}
-	if config, err := cluster.ContainerConfig(ctx, job.Members[0].Name); err == nil && flags.Dir == "." {
-		if was := config.Labels[protocol.LabelJobDir]; was != "" && was != filepath.Base(sent.tree.Root) {
+	if config, err := cluster.ContainerConfig(ctx, job.Members[0].Name); err == nil {
+		if was := config.Labels[protocol.LabelJobDir]; flags.Dir == "." && was != "" && was != filepath.Base(sent.tree.Root) {
 			return sent, fmt.Errorf("job %s was submitted from a directory named %q, so nothing was sent: run this there, or write --code=%q to send the current one",
 				job.Name, was, sent.tree.Root)
 		}
+		container.WarnOfChangedPackages(a, job.Name, job.Code, config.Labels, sent.tree)
 	}
 	sent.tree.Confirmed = flags.Yes
 	made, err := image.SendCode(ctx, a, cluster, sent.tree, job.Code, image.PullTerms{Policy: image.PullNever, Quiet: true})

@@ -9,6 +9,7 @@ import (
 	"ddocker/cli/apiclient"
 	"ddocker/cli/code"
 	"ddocker/cli/command"
+	"ddocker/cli/command/container"
 	"ddocker/cli/command/image"
 	"ddocker/cli/console"
 	"ddocker/protocol"
@@ -74,6 +75,10 @@ func recodeQueued(ctx context.Context, a *command.App, cluster *apiclient.Connec
 		}
 		images[job.Code] = made.Name
 	}
+	if config, err := cluster.ContainerConfig(ctx, job.Members[0].Name); err == nil {
+		container.WarnOfChangedPackages(a, job.Name, job.Code, config.Labels, tree)
+	}
+
 	given, err := giveCode(ctx, cluster, job.ListMembers(protocol.JobWaits), sentCode{tree, images[job.Code]})
 	if len(given) == 0 && err == nil {
 		return errors.New("it has left the queue")

@@ -59,6 +59,7 @@ func NewSubmit(a *command.App) *cobra.Command {
 			"--each makes a sweep: one member for each combination of values, which replace {name} in the command, " +
 			"variables and mounts. --runs takes the values from a file. --nodes makes a multi-node job, in which torchrun needs no flags.",
 		Example: "  ddocker submit --gpus 1 --follow IMAGE python train.py\n" +
+			"  ddocker submit --gpus 1 --packages requirements.txt IMAGE python train.py\n" +
 			"  ddocker submit --gpus 1 --name lr --each lr=1e-3,3e-4 --each seed=1..3 \\\n" +
 			"      IMAGE python train.py --lr {lr} --seed {seed}\n" +
 			"  ddocker submit --nodes 2 --gpus 4 --name llm IMAGE torchrun train.py",
@@ -173,7 +174,7 @@ func runSubmit(ctx context.Context, a *command.App, o *submitOptions) error {
 	if len(o.outputs) > 0 {
 		o.Request.Config.Labels[protocol.LabelSweepSize] = strconv.Itoa(len(points))
 	}
-	tree, err := o.ScanCode(ctx, a.System)
+	tree, err := o.ReadFiles(ctx, a)
 	if err != nil {
 		return err
 	}

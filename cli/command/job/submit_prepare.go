@@ -70,6 +70,10 @@ func prepareJob(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 			return nil, err
 		}
 	}
+	if image != "" && len(missing) == 0 && o.Packages.DiffersFrom(o.earlierLabels) {
+		return nil, fmt.Errorf("job %s exists, with other packages: add --rerun for a new run once it has ended, or choose another --name", o.Name)
+	}
+
 	prepare := container.PrepareImage
 	if o.dryRun {
 		prepare = checkImage
