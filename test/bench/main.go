@@ -122,6 +122,7 @@ const (
 	rowGPUPs    = "gpups"
 	rowQueue    = "line"
 	rowSubmit   = "submit"
+	rowPackages = "packages"
 	rowJobs     = "jobs"
 	rowMoves    = "moves"
 	rowVolume   = "volume"
@@ -157,7 +158,7 @@ var (
 	onThree    = []string{rowIdle, rowRest, rowCreate, rowStop, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
-		[]string{rowScrape, rowSubmit, rowJobs, rowMoves, rowVolume, rowPoints, rowRound, rowData, rowDataFan, rowGrowth, rowFailover, rowDisk},
+		[]string{rowScrape, rowSubmit, rowPackages, rowJobs, rowMoves, rowVolume, rowPoints, rowRound, rowData, rowDataFan, rowGrowth, rowFailover, rowDisk},
 		onAged, []string{rowAgedDisk},
 		[]string{rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowQueue, rowEnded, rowHistory, rowWeek, rowTurns})
 )
@@ -275,7 +276,7 @@ func (b *bench) onLab(ctx context.Context) (err error) {
 		alone(rowFan, 1+b.receivers(), b.fan),
 		{onLives, members, b.onLives},
 		alone(rowScrape, 1, b.scrape),
-		{[]string{rowSubmit, rowJobs}, 3, b.onDesk},
+		{[]string{rowSubmit, rowPackages, rowJobs}, 3, b.onDesk},
 		alone(rowMoves, 5, b.migrations),
 		alone(rowVolume, 3, b.volumes),
 		alone(rowPoints, 3, b.points),
