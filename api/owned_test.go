@@ -45,6 +45,7 @@ func containerRoutes() map[string]reach {
 		"PUT /containers/{}/archive":            binds | volumes,
 		"POST " + protocol.PathContainerDataset: binds | volumes,
 		"POST " + protocol.PathFileChanges:      binds | volumes,
+		"POST " + protocol.PathNewEnvironment:   binds | volumes,
 		"POST /containers/{}/exec":              volumes,
 		"POST " + protocol.PathSFTP:             volumes,
 		volumesFrom:                             volumes,
@@ -178,6 +179,8 @@ func (o *owned) play(row *fleet.Route) apitest.Answer {
 		query, body = "name=copy&path=/data", ""
 	case row.Path == protocol.PathFileChanges:
 		query = "path=/data"
+	case row.Path == protocol.PathNewEnvironment:
+		body = string(wire.Raw(protocol.NewEnvironment{Digest: "sha256:" + strings.Repeat("0", 64), Dir: "/data"}))
 	case row.Path == protocol.PathSFTP:
 		body = ""
 	case row.Path == protocol.PathMove:
@@ -389,6 +392,9 @@ func TestNoRouteLetsAnOwnerPastTheRules(t *testing.T) {
 							want := refusal
 							if row.Path == protocol.PathContainerDataset && want != "" && !ledger.See(o.Hosts[0].Replica, (*ledger.Ledger).KeepsDatasets) {
 								want = "datasets need this version"
+							}
+							if row.Path == protocol.PathNewEnvironment && want != "" && o.Placement(o.name) == nil {
+								want = "has moved, or was created outside the cluster"
 							}
 							if got := o.play(&row); got.Status > 0 && got.Status < http.StatusBadRequest || row.Method != wire.Head && !strings.Contains(got.Body, want) {
 								t.Errorf("%s: %d %s", keyOf(&row), got.Status, got.Body)
