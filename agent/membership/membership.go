@@ -29,7 +29,7 @@ const (
 	FileStops = "stops.json"
 	// DirExecs remembers the exec sessions whose streams are open.
 	DirExecs = "execs"
-	// FileBuilt remembers whose builds have made images.
+	// FileBuilt remembers whose builds have left images and caches.
 	FileBuilt = "built.json"
 	// FileNotices remembers which notices have been told.
 	FileNotices = "notices.json"

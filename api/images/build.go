@@ -235,6 +235,9 @@ func (a *Images) build(w http.ResponseWriter, c *fleet.Call) error {
 	for _, name := range names {
 		a.Builds.announced.Put(name, owner, longestBuild)
 	}
+	if usesBuildKit := c.URL.Query().Get("version") == "2"; usesBuildKit {
+		a.noteBuilders()
+	}
 
 	seen := &seenStatus{ResponseWriter: wire.Duplex(w)}
 	out, bases, err := a.withBases(c, node)
@@ -313,6 +316,7 @@ func (a *Images) session(w http.ResponseWriter, c *fleet.Call) error {
 		return err
 	}
 	defer a.closeBuild(c.Context(), owner)
+	a.noteBuilders()
 	a.Here(w, c)
 	return nil
 }

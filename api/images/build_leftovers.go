@@ -43,6 +43,18 @@ func (a *Images) noteBuilt(ctx context.Context, owners []string, before, now map
 	}
 }
 
+// noteBuilders notes who has builds open, before BuildKit adds to its cache for one of them.
+func (a *Images) noteBuilders() {
+	err := a.Local.NoteBuilders(func() []string {
+		a.Builds.mu.Lock()
+		defer a.Builds.mu.Unlock()
+		return slices.Compact(slices.Sorted(slices.Values(a.Builds.Owners)))
+	})
+	if err != nil {
+		a.Log.Warn("cannot note who is building", "err", err)
+	}
+}
+
 // beginLoad keeps the images of a load or an import from counting as a build's, until end is called.
 func (b *Builds) beginLoad() (end func()) {
 	b.mu.Lock()
@@ -78,16 +90,24 @@ func (a *Images) findBuilders(ctx context.Context) map[string]string {
 	a.publishBuilt(ctx, fleet.Patience) // a client learns of a failure before its build is closed
 
 	users := map[string]string{}
-	for _, one := range a.Hosts.Each(ctx, local.PathBuilt, nil) {
-		var built local.BuiltImages
-		if one.Err != nil || json.Unmarshal(one.Body, &built) != nil {
-			continue // an older or silent host: its images have no owner
-		}
-		for id, i := range built {
+	for _, built := range a.askBuilt(ctx) {
+		for id, i := range built.Images {
 			users[id] = i.User
 		}
 	}
 	return users
+}
+
+// askBuilt returns the hosts' notes by their IDs. What builds have left on an older or silent host has no owner.
+func (a *Images) askBuilt(ctx context.Context) map[string]local.Built {
+	all := map[string]local.Built{}
+	for _, one := range a.Hosts.Each(ctx, local.PathBuilt, nil) {
+		var built local.Built
+		if one.Err == nil && json.Unmarshal(one.Body, &built) == nil {
+			all[one.ID] = built
+		}
+	}
+	return all
 }
 
 // listBuilders returns the owners of an image without a name: the user whose build has made it, or nobody.

@@ -30,6 +30,7 @@ func (a *Images) grpc(w http.ResponseWriter, c *fleet.Call) error {
 	if owner := a.Who(c).Name; err == nil && !fleet.Aside(c.Request) {
 		if err = a.openBuild(c.Context(), owner); err == nil {
 			defer a.closeBuild(c.Context(), owner)
+			a.noteBuilders()
 		}
 	}
 	if err != nil {

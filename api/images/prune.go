@@ -2,7 +2,6 @@ package images
 
 import (
 	"cmp"
-	"encoding/json"
 	"net/http"
 	"net/url"
 	"slices"
@@ -201,41 +200,4 @@ func (a *Images) labelled(c *fleet.Call, labels []string) (map[string]bool, erro
 		}
 	}
 	return ids, nil
-}
-
-// pruneBuilds empties the build caches of all hosts that answer. The caches have no owners.
-func (a *Images) pruneBuilds(w http.ResponseWriter, c *fleet.Call) error {
-	s, err := a.ReadPrune(w, c)
-	if err != nil {
-		return err
-	}
-	s.TakeNodeLabel()
-	hosts := slices.DeleteFunc(a.Hosts.All(), func(h fleet.Host) bool {
-		return !a.Hosts.Answers(h.ID) || !s.Choose(protocol.Prunable{Key: h.ID, Name: "unused entries", Hosts: []string{h.Name}})
-	})
-	if s.DryRun {
-		s.ReplyPlan(w)
-		return nil
-	}
-	type report struct {
-		CachesDeleted  []string
-		SpaceReclaimed uint64
-	}
-	var all report
-	query, toEngines := c.URL.Query(), *c
-	query.Set("filters", s.Filters.String())
-	toEngines.Row = &fleet.Route{Path: "/build/prune"}
-	for _, one := range a.Hosts.Take(&toEngines, query, hosts) {
-		if wire.IsEngineError(one.Err) {
-			return one.Err // all engines judge the filters alike
-		}
-		var done report
-		if one.Err != nil || json.Unmarshal(one.Body, &done) != nil {
-			a.Log.Warn("cannot prune host", "host", one.Name, "err", one.Err)
-		}
-		all = report{append(all.CachesDeleted, done.CachesDeleted...), all.SpaceReclaimed + done.SpaceReclaimed}
-	}
-	slices.Sort(all.CachesDeleted)
-	wire.Reply(w, http.StatusOK, all)
-	return nil
 }

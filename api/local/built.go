@@ -5,15 +5,27 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"slices"
+	"sort"
+	"time"
 
 	"ddocker/api/wire"
 	"ddocker/internal/durable"
 )
 
-// PathBuilt answers with the [BuiltImages] of this node.
+// PathBuilt answers with what is [Built] on this node.
 const PathBuilt = "/ddocker/local/built"
 
-// BuiltImages are the images that users' builds have made on one node, by the cluster's IDs.
+// maxBuilders is how many changes of builders a node remembers.
+const maxBuilders = 1000
+
+// Built says whose builds have left things on one node.
+type Built struct {
+	Images   BuiltImages `json:"images"`
+	Builders []Builders  `json:"builders"` // the oldest first
+}
+
+// BuiltImages are the images that users' builds have made, by the cluster's IDs.
 type BuiltImages map[string]BuiltImage
 
 // BuiltImage says whose build has made an image.
@@ -22,25 +34,62 @@ type BuiltImage struct {
 	EngineID string `json:"engineId"`
 }
 
-// NoteBuilt stores more images, and forgets those that are gone. Calls must not overlap.
+// Builders are the users who had builds open when a build with BuildKit began.
+type Builders struct {
+	Since time.Time `json:"since"`
+	Users []string  `json:"users"`
+}
+
+// FindBuilders returns the users who may have been building at a time.
+func (b Built) FindBuilders(at time.Time) []string {
+	next := sort.Search(len(b.Builders), func(i int) bool { return b.Builders[i].Since.After(at) })
+	if next == 0 {
+		return nil
+	}
+	return b.Builders[next-1].Users
+}
+
+// NoteBuilt stores more images, and forgets those that are gone.
 func (l *Local) NoteBuilt(more BuiltImages, isGone func(id string, i BuiltImage) bool) error {
-	if l.Cfg.BuiltFile == "" {
+	l.noting.Lock()
+	defer l.noting.Unlock()
+
+	built := l.readBuilt()
+	maps.DeleteFunc(built.Images, isGone)
+	maps.Copy(built.Images, more)
+	return l.writeBuilt(built)
+}
+
+// NoteBuilders stores who is building from now on. It calls listUsers under its lock, so that the last note is the true one.
+func (l *Local) NoteBuilders(listUsers func() []string) error {
+	l.noting.Lock()
+	defer l.noting.Unlock()
+
+	built, users, now := l.readBuilt(), listUsers(), time.Now()
+	if slices.Equal(built.FindBuilders(now), users) {
 		return nil
 	}
 
-	all := l.readBuilt()
-	maps.DeleteFunc(all, isGone)
-	maps.Copy(all, more)
-	return durable.Write(l.Cfg.BuiltFile, wire.Raw(all))
+	// The list stays sorted if the clock was set back.
+	earlier := slices.DeleteFunc(built.Builders, func(b Builders) bool { return b.Since.After(now) })
+	built.Builders = append(earlier[max(0, len(earlier)+1-maxBuilders):], Builders{Since: now, Users: users})
+	return l.writeBuilt(built)
 }
 
-// readBuilt returns nothing for a missing or damaged file. Only administrators can then remove these images.
-func (l *Local) readBuilt() BuiltImages {
-	var all BuiltImages
-	if text, err := os.ReadFile(l.Cfg.BuiltFile); err != nil || json.Unmarshal(text, &all) != nil || all == nil {
-		return BuiltImages{}
+// readBuilt returns nothing for a missing or damaged file. Only administrators can then remove what earlier builds have left.
+func (l *Local) readBuilt() Built {
+	var built Built
+	if text, err := os.ReadFile(l.Cfg.BuiltFile); err != nil || json.Unmarshal(text, &built) != nil || built.Images == nil {
+		return Built{Images: BuiltImages{}}
 	}
-	return all
+	return built
+}
+
+func (l *Local) writeBuilt(built Built) error {
+	if l.Cfg.BuiltFile == "" {
+		return nil
+	}
+	return durable.Write(l.Cfg.BuiltFile, wire.Raw(built))
 }
 
 func (l *Local) built(w http.ResponseWriter) { wire.Reply(w, http.StatusOK, l.readBuilt()) }

@@ -188,7 +188,7 @@ type Config struct {
 	SSHDir string
 	// AdmittedDir is a directory for notes on the running containers that were checked. It need not exist.
 	AdmittedDir string
-	// BuiltFile has the [BuiltImages]. Tests may leave it empty.
+	// BuiltFile has what is [Built]. Tests may leave it empty.
 	BuiltFile string
 	// Socket is where this node serves local clients. A container that mounts the engine's socket
 	// gets this one instead.

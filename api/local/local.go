@@ -54,6 +54,7 @@ type Local struct {
 	Cfg     Config
 	Looking chan struct{} // has an element for each path that is being resolved
 	taking  chan struct{} // has an element while a container starts that replaces another
+	noting  sync.Mutex    // guards Cfg.BuiltFile
 	Engine  http.RoundTripper
 	Proxy   *httputil.ReverseProxy
 	Buffers *wire.Buffers // shared by this node's proxies

@@ -81,7 +81,7 @@ func ExtendPrune(a *command.App, docker *dockercommand.DockerCli, c *cobra.Comma
 	preview := AddPrunePreview(c)
 	c.Flags().StringArrayVar(&o.Nodes, "node", nil, "Only prune on this `host`")
 	c.RegisterFlagCompletionFunc("node", completion.Names(a, 0, completion.NodeNames))
-	if c.Parent().Name() != "builder" { // build caches have no owners
+	if c.Parent().Name() != "builder" { // administrators get the whole cache, and users their own entries
 		c.Flags().BoolVar(&o.Mine, "mine", false, "Only remove your own things")
 		c.Flags().BoolVar(&o.AllUsers, "all-users", false, "Also remove other users' things (administrators only)")
 	}

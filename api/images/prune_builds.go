@@ -1,0 +1,127 @@
+package images
+
+import (
+	"encoding/json"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ddocker/api/fleet"
+	"ddocker/api/local"
+	"ddocker/api/wire"
+	"ddocker/protocol"
+)
+
+// prunedCache is an engine's answer to a prune of its build cache.
+type prunedCache struct {
+	CachesDeleted  []string
+	SpaceReclaimed uint64
+}
+
+// cachePrune is the prune of one host's build cache.
+type cachePrune struct {
+	host    fleet.Host
+	owner   string // empty for the whole cache
+	filters wire.Filters
+}
+
+// pruneBuilds prunes the build caches of all hosts that answer. Whoever may prune only their own things gets the entries of their builds.
+func (a *Images) pruneBuilds(w http.ResponseWriter, c *fleet.Call) error {
+	s, err := a.ReadPrune(w, c)
+	if err != nil {
+		return err
+	}
+	s.TakeNodeLabel()
+
+	prunes := slices.DeleteFunc(a.listCachePrunes(c, s), func(p cachePrune) bool {
+		return !s.Choose(protocol.Prunable{Key: p.host.ID, Name: "unused entries", Owner: p.owner, Hosts: []string{p.host.Name}})
+	})
+	if s.DryRun {
+		s.ReplyPlan(w)
+		return nil
+	}
+
+	toEngines := *c
+	toEngines.Row = &fleet.Route{Path: "/build/prune"}
+	answers := make([]fleet.Answer, len(prunes))
+	var pruning sync.WaitGroup
+	for i, p := range prunes {
+		query := c.URL.Query()
+		query.Set("filters", p.filters.String())
+		pruning.Go(func() { answers[i] = a.Hosts.Take(&toEngines, query, []fleet.Host{p.host})[0] })
+	}
+	pruning.Wait()
+
+	var all prunedCache
+	for _, one := range answers {
+		if wire.IsEngineError(one.Err) {
+			return one.Err // all engines judge the filters alike
+		}
+		var done prunedCache
+		if one.Err != nil || json.Unmarshal(one.Body, &done) != nil {
+			a.Log.Warn("cannot prune host", "host", one.Name, "err", one.Err)
+		}
+		all = prunedCache{append(all.CachesDeleted, done.CachesDeleted...), all.SpaceReclaimed + done.SpaceReclaimed}
+	}
+	slices.Sort(all.CachesDeleted)
+	wire.Reply(w, http.StatusOK, all)
+	return nil
+}
+
+// listCachePrunes returns a prune for each host where the caller may remove something.
+func (a *Images) listCachePrunes(c *fleet.Call, s *fleet.PruneScope) (prunes []cachePrune) {
+	if !s.TakesOwnerless() {
+		return a.listOwnCachePrunes(c, s)
+	}
+
+	for _, h := range a.Hosts.All() {
+		if a.Hosts.Answers(h.ID) {
+			prunes = append(prunes, cachePrune{host: h, filters: s.Filters})
+		}
+	}
+	return prunes
+}
+
+// listOwnCachePrunes selects the entries that were made while the caller was building. BuildKit itself knows no owners.
+func (a *Images) listOwnCachePrunes(c *fleet.Call, s *fleet.PruneScope) (prunes []cachePrune) {
+	user := a.Who(c).Name
+
+	// An old engine measures all its volumes for this answer, so only those are asked on which the user has built.
+	built := a.askBuilt(c.Context())
+	hosts := slices.DeleteFunc(a.Hosts.All(), func(h fleet.Host) bool {
+		hasBuilt := slices.ContainsFunc(built[h.ID].Builders, func(b local.Builders) bool { return slices.Contains(b.Users, user) })
+		return !hasBuilt || s.Excludes(h.Name)
+	})
+	ask := c.WithBody(nil)
+	ask.Method, ask.Row = http.MethodGet, &fleet.Route{Path: local.PathDiskUsage}
+
+	for _, one := range a.Hosts.Take(ask, url.Values{"type": {"build-cache"}}, hosts) {
+		var usage struct {
+			BuildCache []struct {
+				ID        string
+				CreatedAt time.Time
+			}
+		}
+		if !s.Read(one, &usage) {
+			continue
+		}
+
+		var own []string
+		for _, entry := range usage.BuildCache {
+			isWanted := len(s.Filters["id"]) == 0 || slices.Contains(s.Filters["id"], entry.ID)
+			if isWanted && slices.Contains(built[one.ID].FindBuilders(entry.CreatedAt), user) {
+				own = append(own, entry.ID)
+			}
+		}
+		if len(own) > 0 {
+			filters := maps.Clone(s.Filters)
+			filters["id"] = []string{strings.Join(own, "|")} // the engine takes one value, which is a regular expression
+			prunes = append(prunes, cachePrune{host: one.Host, owner: user, filters: filters})
+		}
+	}
+	return prunes
+}

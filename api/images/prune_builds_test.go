@@ -1,0 +1,78 @@
+package images_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"ddocker/api/apitest"
+	"ddocker/api/wire"
+	"ddocker/consensus/ledger"
+)
+
+type cacheEntry struct {
+	ID        string
+	CreatedAt time.Time
+}
+
+// buildCache stands between a host and its engine, which has none. It notes the filters of each prune.
+type buildCache struct {
+	engine  http.RoundTripper
+	entries []cacheEntry
+	prunes  []string
+}
+
+func (b *buildCache) add(id string) {
+	time.Sleep(time.Second)
+	b.entries = append(b.entries, cacheEntry{id, time.Now()})
+	time.Sleep(time.Second)
+}
+
+func (b *buildCache) RoundTrip(r *http.Request) (*http.Response, error) {
+	switch {
+	case strings.HasSuffix(r.URL.Path, "/build/prune"):
+		b.prunes = append(b.prunes, r.URL.Query().Get("filters"))
+	case strings.HasSuffix(r.URL.Path, "/system/df"):
+		answer := &wire.Recorder{Headers: http.Header{}}
+		wire.Reply(answer, http.StatusOK, map[string][]cacheEntry{"BuildCache": b.entries})
+		return answer.Response(r), nil
+	}
+	return b.engine.RoundTrip(r)
+}
+
+func TestUsersPruneWhatTheirOwnBuildsHaveCached(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		asked, builder := w.Hosts[0], w.Hosts[1]
+		builder.Twin.AddLayered("base:1", []byte("base"))
+		cache := &buildCache{engine: builder.Docker.RoundTripper()}
+		builder.API.Local.Proxy = wire.Forward(cache, "the Docker Engine", builder.API.Log, new(wire.Buffers))
+
+		cache.add("older")
+		for _, build := range [][2]string{{"alice", "a1"}, {"bob", "b1"}, {"alice", "a2"}, {"alice", "a3"}} {
+			w.As(build[0], ledger.Member)
+			w.WantWords(builder.Build("version=2", "FROM base:1\n"), "Successfully")
+			cache.add(build[1])
+		}
+
+		for _, c := range []struct {
+			user          string
+			role          ledger.Role
+			filters, want string
+		}{
+			{"alice", ledger.Member, `{}`, `{"id":{"a1|a2|a3":true}}`},
+			{"bob", ledger.Member, `{"until":["1h"]}`, `{"id":{"b1":true},"until":{"1h":true}}`},
+			{"alice", ledger.Member, `{"id":["a2"]}`, `{"id":{"a2":true}}`},
+			{"alice", ledger.Member, `{"id":["b1"]}`, ""},
+			{"carol", ledger.Member, `{}`, ""},
+			{"dora", ledger.Admin, `{"until":["1h"]}`, `{"until":{"1h":true}}`},
+		} {
+			cache.prunes = nil
+			w.As(c.user, c.role)
+			asked.Want(http.StatusOK, "", wire.Post, "/build/prune?filters="+c.filters, "")
+			if got := strings.Join(cache.prunes, " "); got != c.want {
+				t.Errorf("%s with %s: the engine got %q, want %q", c.user, c.filters, got, c.want)
+			}
+		}
+	})
+}
