@@ -8,6 +8,7 @@
 #   research/   wandb, Lightning, Hugging Face datasets, YOLO and LMDB
 #   examples/   what the examples need: PyTorch, Optuna, Hydra, Dask and MLflow
 #   installers/ uv, micromamba, buildx and compose
+#   miniforge/  conda and mamba
 #   channel/    the archives of conda-forge's Python and pip, for a channel that the tests serve
 #   mpi4/ mpi5/ Open MPI 4 and 5 with mpi4py
 #
@@ -29,6 +30,7 @@ create launchers ray pytorch-cpu 'libblas=*=*openblas' accelerate lightning ray-
 create research wandb pytorch-cpu 'libblas=*=*openblas' lightning 'wandb>=0.20' datasets ultralytics torchvision python-lmdb
 create examples mlflow pytorch-cpu 'libblas=*=*openblas' optuna hydra-core dask-core distributed mlflow
 create installers uv uv micromamba docker-buildx docker-compose
+create miniforge mamba conda mamba
 create mpi4 mpirun openmpi=4 mpi4py
 create mpi5 mpirun openmpi=5 mpi4py
 if [ ! -e channel ]; then

@@ -18,7 +18,7 @@ const makeProject = `mkdir -p src/study; echo 'word = "first"' >src/study/__init
 	echo 'import alpha, beta, study, sys, importlib.metadata as m; assert m.version("study") == "1"; print("got", alpha.__version__, study.word, sys.prefix)' >train.py
 `
 
-// Ordinary users bring projects, and the real pip, uv and micromamba install them from an index inside the lab.
+// Ordinary users bring projects, and the real pip, uv, conda, mamba and micromamba install them from an index inside the lab.
 func TestPackagesWithRealInstallers(t *testing.T) {
 	tools, _ := findTools(t)
 	l := lab.StartForTest(t, 2, "h2=installed")
@@ -27,13 +27,7 @@ func TestPackagesWithRealInstallers(t *testing.T) {
 	site := l.Recommended(t, lab.Extras{})
 	alice := site.NewUser(t, admin, "alice")
 	x := serveIndex(t, admin, tools)
-
-	admin.DDocker(t, "import", tools+"/python.tar", "python:3")
-	admin.DDocker(t, "run", "--name", "adding", "python:3", "true")
-	admin.DDocker(t, "cp", tools+"/installers/bin/micromamba", "adding:/usr/bin/")
-	admin.DDocker(t, "commit", "adding", "mamba:1")
-	admin.DDocker(t, "cp", tools+"/installers/bin/uv", "adding:/usr/bin/")
-	admin.DDocker(t, "commit", "adding", "uv:1")
+	addInstallers(t, admin, tools)
 
 	// Each subtest has a project of its own, in which its scripts run.
 	newProject := func(t *testing.T, name string) func(script, pattern string) string {
@@ -112,19 +106,71 @@ func TestPackagesWithRealInstallers(t *testing.T) {
 		wantDownloads(t, "alpha-2.0", "beta-1.0")
 	})
 
-	t.Run("micromamba", func(t *testing.T) {
-		in := newProject(t, "conda")
-		in(`printf 'name: study\r\nchannels: [`+x.url+`/conda, nodefaults]\r\ndependencies:\r\n- python=3.12\r\n- pip\r\n- pip:\r\n  - -e .\r\n' >environment.yml`, "")
-		submit := "ddocker submit --follow --packages environment.yml " + pipIndex
+	for _, installer := range []string{"micromamba", "mamba", "conda"} {
+		t.Run(installer, func(t *testing.T) {
+			in := newProject(t, installer)
+			channels := x.url + "/conda, nodefaults"
+			if installer == "conda" { // conda 26.7 looks for a channel of that name on the internet
+				channels = x.url + "/conda"
+			}
+			in(`printf 'name: study\r\nchannels: [`+channels+`]\r\ndependencies:\r\n- python=3.12\r\n- pip\r\n- pip:\r\n  - -e .\r\n' >environment.yml`, "")
+			submit := "ddocker submit --follow --packages environment.yml " + pipIndex
+			command := " " + installer + ":1 python train.py"
 
-		in(submit+"--name conda --node h2 mamba:1 python train.py", "got 1.0 first /opt/env\n")
-		in("ddocker jobs inspect -f '{{.Packages.python}} {{.Packages.alpha}} {{.Packages.openssl}}' conda", `3\.12\.\d+ 1\.0 \d`)
-		x.takeDownloads()
-		in(submit+"--node h1 mamba:1 python train.py", "got 1.0 first /opt/env\n")
-		wantDownloads(t)
-	})
+			in(submit+"--name "+installer+" --node h2"+command, "got 1.0 first /opt/env\n")
+			in("ddocker jobs inspect -f '{{.Packages.python}} {{.Packages.alpha}} {{.Packages.openssl}}' "+installer, `3\.12\.\d+ 1\.0 \d`)
+			x.takeDownloads()
+			in(submit+"--node h1"+command, "got 1.0 first /opt/env\n")
+			wantDownloads(t)
+		})
+	}
 
 	t.Run("BuildKit", func(t *testing.T) { buildWithBuildKit(t, l, alice, site.NewUser(t, admin, "bob"), tools) })
+	for i, h := range l.Hosts() {
+		t.Run(fmt.Sprint("the build cache of h", i+1), func(t *testing.T) {
+			pruneBuildCache(t, site.NewUser(t, h, fmt.Sprint("carol", i)), site.NewUser(t, h, fmt.Sprint("dave", i)), tools)
+		})
+	}
+}
+
+// addInstallers makes the image python:3, and one for each installer, which has no other installer in PATH than pip.
+func addInstallers(t *testing.T, admin *lab.Host, tools string) {
+	admin.DDocker(t, "import", tools+"/python.tar", "python:3")
+	for _, installer := range []string{"uv", "micromamba"} {
+		admin.DDocker(t, "run", "--name", "adding", "python:3", "true")
+		admin.DDocker(t, "cp", tools+"/installers/bin/"+installer, "adding:/usr/bin/")
+		admin.DDocker(t, "commit", "adding", installer+":1")
+		admin.DDocker(t, "rm", "adding")
+	}
+
+	// Miniforge works only at the path where it was installed.
+	admin.DDocker(t, "run", "--name", "adding", "python:3", "mkdir", "-p", tools)
+	admin.DDocker(t, "cp", tools+"/miniforge", "adding:"+tools)
+	admin.DDocker(t, "commit", "adding", "miniforge:1")
+	admin.DDocker(t, "rm", "adding")
+	for _, installer := range []string{"mamba", "conda"} {
+		admin.DDocker(t, "run", "--name", "adding", "miniforge:1", "ln", "-s", tools+"/miniforge/bin/"+installer, "/usr/bin/")
+		admin.DDocker(t, "commit", "adding", installer+":1")
+		admin.DDocker(t, "rm", "adding")
+	}
+}
+
+// pruneBuildCache lets two users of one host build. A prune then takes only the cache of its own user.
+func pruneBuildCache(t *testing.T, user, other *lab.Laptop, tools string) {
+	// Each build notes its word in its user's cache mount. The image has all the words that it found there.
+	// The comment keeps the users from sharing the step's result.
+	build := func(word string) string {
+		return `printf 'FROM busybox\nRUN --mount=type=cache,id=%s,target=/c echo ` + word + ` >>/c/words; cat /c/words >/words # %s\n' $USER $USER |
+			ddocker build -q -t $USER - >/dev/null; ddocker run --rm $USER cat /words; ddocker rmi $USER >/dev/null`
+	}
+	for _, u := range []*lab.Laptop{user, other} {
+		u.Want(t, "mkdir -p .docker/cli-plugins; ln -s "+tools+"/installers/bin/docker-buildx .docker/cli-plugins/", "")
+		u.Want(t, build("first"), "^first\n$")
+	}
+
+	user.Want(t, "ddocker builder prune --all --force", "Deleted build cache objects")
+	user.Want(t, build("second"), "^second\n$")
+	other.Want(t, build("second"), "^first\nsecond\n$")
 }
 
 // buildWithBuildKit builds Dockerfiles of which the classic builder would skip steps, on a base that the building host lacks.
