@@ -1,4 +1,4 @@
-package lab_test
+package e2e
 
 import (
 	"os"
