@@ -90,10 +90,11 @@ func (a *Images) closeBuild(ctx context.Context, owner string) {
 		a.Log.Warn("cannot publish the names of built images", "err", err)
 	}
 	a.Builds.mu.Lock()
-	defer a.Builds.mu.Unlock()
 	if at := slices.Index(a.Builds.Owners, owner); at >= 0 {
 		a.Builds.Owners = slices.Delete(a.Builds.Owners, at, at+1)
 	}
+	a.Builds.mu.Unlock()
+	a.noteBuilders()
 }
 
 // namesHere returns the cluster's IDs of the images of this node's engine by name, and the engine's own list.

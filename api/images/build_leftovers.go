@@ -43,7 +43,7 @@ func (a *Images) noteBuilt(ctx context.Context, owners []string, before, now map
 	}
 }
 
-// noteBuilders notes who has builds open, before BuildKit adds to its cache for one of them.
+// noteBuilders notes who has builds open. Call it before BuildKit adds to its cache, and when a build has ended.
 func (a *Images) noteBuilders() {
 	err := a.Local.NoteBuilders(func() []string {
 		a.Builds.mu.Lock()

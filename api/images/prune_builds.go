@@ -68,6 +68,7 @@ func (a *Images) pruneBuilds(w http.ResponseWriter, c *fleet.Call) error {
 		all = prunedCache{append(all.CachesDeleted, done.CachesDeleted...), all.SpaceReclaimed + done.SpaceReclaimed}
 	}
 	slices.Sort(all.CachesDeleted)
+	s.WarnOfUnpruned(w)
 	wire.Reply(w, http.StatusOK, all)
 	return nil
 }
@@ -97,7 +98,7 @@ func (a *Images) listOwnCachePrunes(c *fleet.Call, s *fleet.PruneScope) (prunes 
 		return !hasBuilt || s.Excludes(h.Name)
 	})
 	ask := c.WithBody(nil)
-	ask.Method, ask.Row = http.MethodGet, &fleet.Route{Path: local.PathDiskUsage}
+	ask.Method, ask.Version, ask.Row = http.MethodGet, wire.OwnVersion, &fleet.Route{Path: local.PathDiskUsage}
 
 	for _, one := range a.Hosts.Take(ask, url.Values{"type": {"build-cache"}}, hosts) {
 		var usage struct {
@@ -112,7 +113,7 @@ func (a *Images) listOwnCachePrunes(c *fleet.Call, s *fleet.PruneScope) (prunes 
 
 		var own []string
 		for _, entry := range usage.BuildCache {
-			isWanted := len(s.Filters["id"]) == 0 || slices.Contains(s.Filters["id"], entry.ID)
+			isWanted := !slices.ContainsFunc(s.Filters["id"], func(part string) bool { return !strings.Contains(entry.ID, part) })
 			if isWanted && slices.Contains(built[one.ID].FindBuilders(entry.CreatedAt), user) {
 				own = append(own, entry.ID)
 			}

@@ -16,10 +16,11 @@ type cacheEntry struct {
 	CreatedAt time.Time
 }
 
-// buildCache stands between a host and its engine, which has none. It notes the filters of each prune.
+// buildCache stands between a host and its engine, which has no such cache. It notes the filters of each prune.
 type buildCache struct {
 	engine  http.RoundTripper
 	entries []cacheEntry
+	next    string // the entry that the next build makes
 	prunes  []string
 }
 
@@ -31,6 +32,8 @@ func (b *buildCache) add(id string) {
 
 func (b *buildCache) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch {
+	case strings.HasSuffix(r.URL.Path, "/build"):
+		b.add(b.next)
 	case strings.HasSuffix(r.URL.Path, "/build/prune"):
 		b.prunes = append(b.prunes, r.URL.Query().Get("filters"))
 	case strings.HasSuffix(r.URL.Path, "/system/df"):
@@ -51,9 +54,11 @@ func TestUsersPruneWhatTheirOwnBuildsHaveCached(t *testing.T) {
 		cache.add("older")
 		for _, build := range [][2]string{{"alice", "a1"}, {"bob", "b1"}, {"alice", "a2"}, {"alice", "a3"}} {
 			w.As(build[0], ledger.Member)
+			cache.next = build[1]
 			w.WantWords(builder.Build("version=2", "FROM base:1\n"), "Successfully")
-			cache.add(build[1])
 		}
+		w.Settle()
+		cache.add("by the host's own docker")
 
 		for _, c := range []struct {
 			user          string
@@ -62,7 +67,7 @@ func TestUsersPruneWhatTheirOwnBuildsHaveCached(t *testing.T) {
 		}{
 			{"alice", ledger.Member, `{}`, `{"id":{"a1|a2|a3":true}}`},
 			{"bob", ledger.Member, `{"until":["1h"]}`, `{"id":{"b1":true},"until":{"1h":true}}`},
-			{"alice", ledger.Member, `{"id":["a2"]}`, `{"id":{"a2":true}}`},
+			{"alice", ledger.Member, `{"id":["2"]}`, `{"id":{"a2":true}}`},
 			{"alice", ledger.Member, `{"id":["b1"]}`, ""},
 			{"carol", ledger.Member, `{}`, ""},
 			{"dora", ledger.Admin, `{"until":["1h"]}`, `{"until":{"1h":true}}`},

@@ -17,7 +17,7 @@ import (
 const PathBuilt = "/ddocker/local/built"
 
 // maxBuilders is how many changes of builders a node remembers.
-const maxBuilders = 1000
+const maxBuilders = 4000
 
 // Built says whose builds have left things on one node.
 type Built struct {
@@ -34,7 +34,7 @@ type BuiltImage struct {
 	EngineID string `json:"engineId"`
 }
 
-// Builders are the users who had builds open when a build with BuildKit began.
+// Builders are the users who had builds open from some time on. There may be none.
 type Builders struct {
 	Since time.Time `json:"since"`
 	Users []string  `json:"users"`
