@@ -28,6 +28,7 @@ type Builds struct {
 	Owners []string            // the users of the open builds
 	names  map[string]string   // image IDs by name, when the engine's names were last compared
 	images map[string][]string // the engine's list at that time
+	end    func()              // tells the node that the last build is closed
 	// loads counts the open loads and imports, and hasLoaded says that one has ended since that time. Their images look like a build's.
 	loads     int
 	hasLoaded bool
@@ -69,6 +70,9 @@ func (a *Images) openBuild(ctx context.Context, owner string) error {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if len(b.Owners) == 0 {
+		b.end = a.Cfg.Images.NoteBuild()
+	}
 	b.Owners = append(b.Owners, owner)
 	if first {
 		b.names, b.images, b.hasLoaded = names, images, false
@@ -92,6 +96,9 @@ func (a *Images) closeBuild(ctx context.Context, owner string) {
 	a.Builds.mu.Lock()
 	if at := slices.Index(a.Builds.Owners, owner); at >= 0 {
 		a.Builds.Owners = slices.Delete(a.Builds.Owners, at, at+1)
+	}
+	if len(a.Builds.Owners) == 0 {
+		a.Builds.end()
 	}
 	a.Builds.mu.Unlock()
 	a.noteBuilders()
@@ -259,6 +266,7 @@ func (a *Images) build(w http.ResponseWriter, c *fleet.Call) error {
 // buildNames returns the names that the build should give, in the ledger's form. It refuses names
 // that the caller may not use.
 func (a *Images) buildNames(c *fleet.Call, owner string) (names []string, err error) {
+	a.publishBuilt(c.Context(), fleet.Patience) // the caller's last build may not be closed yet
 	for _, tag := range c.URL.Query()["t"] {
 		if tag == "" {
 			continue

@@ -169,6 +169,39 @@ func TestWhatBuildKitTagsIsTheClustersBeforeItIsAskedFor(t *testing.T) {
 	}
 }
 
+// BuildKit's client ends before its connection does, and the host looks at its engine in between.
+func TestANameStaysItsBuildersWhileTheConnectionIsOpen(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		h := w.Hosts[0]
+		w.As("bob", ledger.Member)
+		h.Build("t=old:1", "FROM busybox:latest\nRUN one")
+		replaced := w.ImageNamed("old:1").ID
+		conn, _ := h.Upgrade("/grpc")
+		defer conn.Close()
+
+		// With containerd's store, an image goes when a build takes its last name.
+		h.Twin.AddLayered("old:1", []byte("rebuilt"))
+		if _, err := h.Docker.RemoveImage(w.Context(), replaced, false); err != nil {
+			t.Fatal(err)
+		}
+		h.Twin.AddLayered("new:1", []byte("built"))
+		w.Settle()
+
+		for _, name := range []string{"new:1", "old:1"} {
+			w.WantWords(h.Build("t="+name, "FROM busybox:latest\nRUN two"), "Successfully tagged")
+			if i := w.ImageNamed(name); i.Owner != "bob" {
+				t.Errorf("the cluster has %+v", i)
+			}
+		}
+
+		conn.Close()
+		w.Settle()
+		if ledger.See(h.Replica, func(l *ledger.Ledger) bool { return l.Node(h.ID).HasImage(replaced) }) {
+			t.Error("the cluster still counts the replaced image")
+		}
+	})
+}
+
 func TestABusyEngineLosesNoNameThatWasBuilt(t *testing.T) {
 	for what, busy := range map[string][2]func(h *apitest.Host){
 		"the engine takes its time": {func(h *apitest.Host) { h.Twin.SetLatency(enginetest.Read, 3*time.Second) }, func(*apitest.Host) {}},

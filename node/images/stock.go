@@ -114,6 +114,9 @@ func (n *Images) list(ctx context.Context, look bool) (*Stock, error) {
 	}
 	remember(s.Images)
 	s.recall(silent, known)
+	if n.IsBuilding() {
+		n.keepReplaced(s, known)
+	}
 	if len(s.Images) == 0 && err != nil {
 		return nil, fmt.Errorf("identify the images of the Docker Engine: %w", err)
 	}
@@ -170,6 +173,22 @@ func (s *Stock) recall(silent []engine.Image, known []ledger.Holding) {
 			}
 		}
 	}
+}
+
+// keepReplaced adds the images that have vanished because a build took their names, as happens in containerd's store.
+// The cluster would drop such a name with its owner, before the build has recorded what the name means now.
+func (n *Images) keepReplaced(s *Stock, known []ledger.Holding) {
+	here := Tagged(s.Images)
+	isHere := func(name string) bool { return here[name] != "" }
+
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, h := range known {
+			at, found := slices.BinarySearchFunc(s.Images, h.ID, byID)
+			if !found && slices.ContainsFunc(l.ImageNames(h.ID), isHere) {
+				s.Images = slices.Insert(s.Images, at, ledger.Holding{ID: h.ID, Size: h.Size})
+			}
+		}
+	})
 }
 
 func byID(h ledger.Holding, id string) int { return strings.Compare(h.ID, id) }
