@@ -111,18 +111,41 @@ func (a *Images) listOwnCachePrunes(c *fleet.Call, s *fleet.PruneScope) (prunes 
 			continue
 		}
 
-		var own []string
+		var own, others []string
 		for _, entry := range usage.BuildCache {
 			isWanted := !slices.ContainsFunc(s.Filters["id"], func(part string) bool { return !strings.Contains(entry.ID, part) })
 			if isWanted && slices.Contains(built[one.ID].FindBuilders(entry.CreatedAt), user) {
 				own = append(own, entry.ID)
+			} else {
+				others = append(others, entry.ID)
 			}
 		}
 		if len(own) > 0 {
 			filters := maps.Clone(s.Filters)
-			filters["id"] = []string{strings.Join(own, "|")} // the engine takes one value, which is a regular expression
+			filters["id"] = []string{matchOnly(own, others)}
 			prunes = append(prunes, cachePrune{host: one.Host, owner: user, filters: filters})
 		}
 	}
 	return prunes
+}
+
+// matchOnly returns a regular expression for the wanted IDs and none of the others: the engine takes one value for its filter "id".
+// BuildKit compiles it again for every entry, which takes minutes with a thousand whole IDs, so it has the shortest prefixes that suffice.
+func matchOnly(wanted, others []string) string {
+	isTaken := map[string]bool{}
+	for _, id := range others {
+		for n := range len(id) {
+			isTaken[id[:n+1]] = true
+		}
+	}
+
+	prefixes := map[string]bool{}
+	for _, id := range wanted {
+		n := 1
+		for n < len(id) && isTaken[id[:n]] {
+			n++
+		}
+		prefixes[id[:n]] = true
+	}
+	return "^(" + strings.Join(slices.Sorted(maps.Keys(prefixes)), "|") + ")"
 }

@@ -65,9 +65,9 @@ func TestUsersPruneWhatTheirOwnBuildsHaveCached(t *testing.T) {
 			role          ledger.Role
 			filters, want string
 		}{
-			{"alice", ledger.Member, `{}`, `{"id":{"a1|a2|a3":true}}`},
-			{"bob", ledger.Member, `{"until":["1h"]}`, `{"id":{"b1":true},"until":{"1h":true}}`},
-			{"alice", ledger.Member, `{"id":["2"]}`, `{"id":{"a2":true}}`},
+			{"alice", ledger.Member, `{}`, `{"id":{"^(a)":true}}`},
+			{"bob", ledger.Member, `{"until":["1h"]}`, `{"id":{"^(b1)":true},"until":{"1h":true}}`},
+			{"alice", ledger.Member, `{"id":["2"]}`, `{"id":{"^(a2)":true}}`},
 			{"alice", ledger.Member, `{"id":["b1"]}`, ""},
 			{"carol", ledger.Member, `{}`, ""},
 			{"dora", ledger.Admin, `{"until":["1h"]}`, `{"until":{"1h":true}}`},
