@@ -95,7 +95,8 @@ func (a *Images) listOwnCachePrunes(c *fleet.Call, s *fleet.PruneScope) (prunes 
 	built := a.askBuilt(c.Context())
 	hosts := slices.DeleteFunc(a.Hosts.All(), func(h fleet.Host) bool {
 		hasBuilt := slices.ContainsFunc(built[h.ID].Builders, func(b local.Builders) bool { return slices.Contains(b.Users, user) })
-		return !hasBuilt || s.Excludes(h.Name)
+		mayHaveBuilt := hasBuilt || !a.Hosts.Answers(h.ID)
+		return !mayHaveBuilt || s.Excludes(h.Name)
 	})
 	ask := c.WithBody(nil)
 	ask.Method, ask.Version, ask.Row = http.MethodGet, wire.OwnVersion, &fleet.Route{Path: local.PathDiskUsage}
@@ -130,8 +131,10 @@ func (a *Images) listOwnCachePrunes(c *fleet.Call, s *fleet.PruneScope) (prunes 
 }
 
 // matchOnly returns a regular expression for the wanted IDs and none of the others: the engine takes one value for its filter "id".
-// BuildKit compiles it again for every entry, which takes minutes with a thousand whole IDs, so it has the shortest prefixes that suffice.
+// BuildKit compiles it again for every entry, which takes minutes with a thousand whole IDs, so it has short prefixes.
 func matchOnly(wanted, others []string) string {
+	const shortest = 4 // IDs are random, so an entry that a colleague's build adds after the list hardly ever matches
+
 	isTaken := map[string]bool{}
 	for _, id := range others {
 		for n := range len(id) {
@@ -141,7 +144,7 @@ func matchOnly(wanted, others []string) string {
 
 	prefixes := map[string]bool{}
 	for _, id := range wanted {
-		n := 1
+		n := min(shortest, len(id))
 		for n < len(id) && isTaken[id[:n]] {
 			n++
 		}

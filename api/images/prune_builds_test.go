@@ -1,14 +1,19 @@
 package images_test
 
 import (
+	"encoding/json"
 	"net/http"
+	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"ddocker/api/apitest"
+	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 type cacheEntry struct {
@@ -52,7 +57,7 @@ func TestUsersPruneWhatTheirOwnBuildsHaveCached(t *testing.T) {
 		builder.API.Local.Proxy = wire.Forward(cache, "the Docker Engine", builder.API.Log, new(wire.Buffers))
 
 		cache.add("older")
-		for _, build := range [][2]string{{"alice", "a1"}, {"bob", "b1"}, {"alice", "a2"}, {"alice", "a3"}} {
+		for _, build := range [][2]string{{"alice", "first"}, {"bob", "similar1x"}, {"alice", "similar2x"}, {"alice", "fourth"}} {
 			w.As(build[0], ledger.Member)
 			cache.next = build[1]
 			w.WantWords(builder.Build("version=2", "FROM base:1\n"), "Successfully")
@@ -65,10 +70,10 @@ func TestUsersPruneWhatTheirOwnBuildsHaveCached(t *testing.T) {
 			role          ledger.Role
 			filters, want string
 		}{
-			{"alice", ledger.Member, `{}`, `{"id":{"^(a)":true}}`},
-			{"bob", ledger.Member, `{"until":["1h"]}`, `{"id":{"^(b1)":true},"until":{"1h":true}}`},
-			{"alice", ledger.Member, `{"id":["2"]}`, `{"id":{"^(a2)":true}}`},
-			{"alice", ledger.Member, `{"id":["b1"]}`, ""},
+			{"alice", ledger.Member, `{}`, `{"id":{"^(firs|four|similar2)":true}}`},
+			{"bob", ledger.Member, `{"until":["1h"]}`, `{"id":{"^(similar1)":true},"until":{"1h":true}}`},
+			{"alice", ledger.Member, `{"id":["2"]}`, `{"id":{"^(similar2)":true}}`},
+			{"alice", ledger.Member, `{"id":["similar1"]}`, ""},
 			{"carol", ledger.Member, `{}`, ""},
 			{"dora", ledger.Admin, `{"until":["1h"]}`, `{"until":{"1h":true}}`},
 		} {
@@ -78,6 +83,35 @@ func TestUsersPruneWhatTheirOwnBuildsHaveCached(t *testing.T) {
 			if got := strings.Join(cache.prunes, " "); got != c.want {
 				t.Errorf("%s with %s: the engine got %q, want %q", c.user, c.filters, got, c.want)
 			}
+		}
+
+		builder.FailAndSettle()
+		w.As("bob", ledger.Member)
+		answer := asked.Want(http.StatusOK, "", wire.Post, "/build/prune", "")
+		w.WantWords(answer.Header.Get(protocol.HeaderWarning), "skipped", builder.API.Cfg.Name)
+	})
+}
+
+func TestNobodyIsBuildingAfterACrash(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		h := w.Hosts[0]
+		w.As("bob", ledger.Member)
+		conn, _ := h.Upgrade("/grpc")
+		defer conn.Close()
+		w.Settle()
+		beforeCrash := time.Now()
+		time.Sleep(time.Second)
+
+		restarted := local.New(h.API.Local.Cfg)
+
+		answer := httptest.NewRecorder()
+		restarted.ServeHTTP(answer, httptest.NewRequestWithContext(w.Context(), http.MethodGet, local.PathBuilt, nil))
+		var built local.Built
+		if err := json.Unmarshal(answer.Body.Bytes(), &built); err != nil {
+			t.Fatal(err)
+		}
+		if !slices.Equal(built.FindBuilders(beforeCrash), []string{"bob"}) || len(built.FindBuilders(time.Now())) > 0 {
+			t.Errorf("the builders are %+v, want bob until the restart", built.Builders)
 		}
 	})
 }

@@ -76,6 +76,13 @@ func (l *Local) NoteBuilders(listUsers func() []string) error {
 	return l.writeBuilt(built)
 }
 
+// endBuilders notes that nobody is building. The builds that an agent had open have ended with that agent.
+func (l *Local) endBuilders() {
+	if err := l.NoteBuilders(func() []string { return nil }); err != nil {
+		l.Cfg.Logger.Warn("cannot note that earlier builds have ended", "err", err)
+	}
+}
+
 // readBuilt returns nothing for a missing or damaged file. Only administrators can then remove what earlier builds have left.
 func (l *Local) readBuilt() Built {
 	var built Built

@@ -119,6 +119,7 @@ func New(cfg Config) *Local {
 		l.enliven(r)
 		return modify(r)
 	}
+	l.endBuilders()
 	return l
 }
 
