@@ -15,8 +15,8 @@ from torch.nn.functional import cross_entropy
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("data", type=Path)
 parser.add_argument("out", type=Path)
-parser.add_argument("--lr", type=float, default=1e-3)
-parser.add_argument("--steps", type=int, default=8000)
+parser.add_argument("--lr", type=float, default=1e-4)
+parser.add_argument("--steps", type=int, default=40_000)
 args = parser.parse_args()
 
 device = "cuda" if torch.cuda.is_available() else "cpu"

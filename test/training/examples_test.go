@@ -101,7 +101,7 @@ func (s exampleShell) checkMembers(t *testing.T, job string, members int) {
 }
 
 // exampleSweepTable matches the sweep's table: the highest rate is best, and gets about nine of ten points right.
-const exampleSweepTable = `NAME +lr +STATE +loss +acc.*\n\S+-3 +1e-3 +done +0\.\d+ +0\.(?:8[5-9]|9).*\n\S+-2 +1e-4 +done .*\n\S+-1 +1e-5 +done .*\n`
+const exampleSweepTable = `NAME +lr +STATE +loss +acc.*\n\S+-3 +1e-4 +done +0\.\d+ +0\.(?:8[5-9]|9).*\n\S+-2 +1e-5 +done .*\n\S+-1 +1e-6 +done .*\n`
 
 func (s exampleShell) checkSweep(t *testing.T, _ int) {
 	s.paste(t, exampleSweepTable)
