@@ -21,8 +21,9 @@ optimizer = torch.optim.Adam(model.parameters(), lr=lr)
 # Treat a preemption like Ctrl-C. MLflow then ends the run, which would otherwise stay "running" for ever.
 signal.signal(signal.SIGTERM, signal.default_int_handler)
 
-mlflow.set_experiment("sine")
-with mlflow.start_run(run_name=os.environ.get("DDOCKER_JOB_MEMBER")):
+# Pass the ID on: if two members create the experiment at once, MLflow would log one of them to "Default".
+experiment = mlflow.set_experiment("sine")
+with mlflow.start_run(experiment_id=experiment.experiment_id, run_name=os.environ.get("DDOCKER_JOB_MEMBER")):
     mlflow.log_params({"lr": lr, "device": device})
     for step in range(1, 301):
         optimizer.zero_grad()
