@@ -143,10 +143,17 @@ func (s *PruneScope) Read(from Answer, list any) bool {
 		return false
 	}
 	isRead := from.Err == nil && json.Unmarshal(from.Body, list) == nil
-	if !isRead && !slices.Contains(s.plan.Away, from.Name) {
-		s.plan.Away = append(s.plan.Away, from.Name)
+	if !isRead {
+		s.NoteAway(from.Name)
 	}
 	return isRead
+}
+
+// NoteAway adds a host to the warning about hosts that do not answer, unless the prune excludes that host.
+func (s *PruneScope) NoteAway(host string) {
+	if !s.Excludes(host) && !slices.Contains(s.plan.Away, host) {
+		s.plan.Away = append(s.plan.Away, host)
+	}
 }
 
 // ReplyPlan answers a dry run.

@@ -1,7 +1,6 @@
 package images
 
 import (
-	"encoding/json"
 	"maps"
 	"net/http"
 	"net/url"
@@ -29,13 +28,19 @@ type cachePrune struct {
 	filters wire.Filters
 }
 
-// pruneBuilds prunes the build caches of all hosts that answer. Whoever may prune only their own things gets the entries of their builds.
+// pruneBuilds prunes the build caches of all hosts that answer. An administrator prunes all entries, and a user
+// only those of their own builds.
 func (a *Images) pruneBuilds(w http.ResponseWriter, c *fleet.Call) error {
 	s, err := a.ReadPrune(w, c)
 	if err != nil {
 		return err
 	}
 	s.TakeNodeLabel()
+	for _, h := range a.Hosts.All() {
+		if !a.Hosts.Answers(h.ID) {
+			s.NoteAway(h.Name)
+		}
+	}
 
 	prunes := slices.DeleteFunc(a.listCachePrunes(c, s), func(p cachePrune) bool {
 		return !s.Choose(protocol.Prunable{Key: p.host.ID, Name: "unused entries", Owner: p.owner, Hosts: []string{p.host.Name}})
@@ -62,7 +67,7 @@ func (a *Images) pruneBuilds(w http.ResponseWriter, c *fleet.Call) error {
 			return one.Err // all engines judge the filters alike
 		}
 		var done prunedCache
-		if one.Err != nil || json.Unmarshal(one.Body, &done) != nil {
+		if !s.Read(one, &done) {
 			a.Log.Warn("cannot prune host", "host", one.Name, "err", one.Err)
 		}
 		all = prunedCache{append(all.CachesDeleted, done.CachesDeleted...), all.SpaceReclaimed + done.SpaceReclaimed}
@@ -95,8 +100,7 @@ func (a *Images) listOwnCachePrunes(c *fleet.Call, s *fleet.PruneScope) (prunes 
 	built := a.askBuilt(c.Context())
 	hosts := slices.DeleteFunc(a.Hosts.All(), func(h fleet.Host) bool {
 		hasBuilt := slices.ContainsFunc(built[h.ID].Builders, func(b local.Builders) bool { return slices.Contains(b.Users, user) })
-		mayHaveBuilt := hasBuilt || !a.Hosts.Answers(h.ID)
-		return !mayHaveBuilt || s.Excludes(h.Name)
+		return !hasBuilt || s.Excludes(h.Name)
 	})
 	ask := c.WithBody(nil)
 	ask.Method, ask.Version, ask.Row = http.MethodGet, wire.OwnVersion, &fleet.Route{Path: local.PathDiskUsage}

@@ -86,9 +86,11 @@ func TestUsersPruneWhatTheirOwnBuildsHaveCached(t *testing.T) {
 		}
 
 		builder.FailAndSettle()
-		w.As("bob", ledger.Member)
-		answer := asked.Want(http.StatusOK, "", wire.Post, "/build/prune", "")
-		w.WantWords(answer.Header.Get(protocol.HeaderWarning), "skipped", builder.API.Cfg.Name)
+		for user, role := range map[string]ledger.Role{"bob": ledger.Member, "dora": ledger.Admin} {
+			w.As(user, role)
+			answer := asked.Want(http.StatusOK, "", wire.Post, "/build/prune", "")
+			w.WantWords(answer.Header.Get(protocol.HeaderWarning), "skipped", builder.API.Cfg.Name)
+		}
 	})
 }
 

@@ -76,7 +76,7 @@ func (l *Local) NoteBuilders(listUsers func() []string) error {
 	return l.writeBuilt(built)
 }
 
-// endBuilders notes that nobody is building. The builds that an agent had open have ended with that agent.
+// endBuilders notes at startup that nobody is building. After a crash, the file may still list a user as building.
 func (l *Local) endBuilders() {
 	if err := l.NoteBuilders(func() []string { return nil }); err != nil {
 		l.Cfg.Logger.Warn("cannot note that earlier builds have ended", "err", err)
