@@ -41,8 +41,7 @@ STEPS   := WhicheverStep|TestWhoeverDies
 # The simulator's schedules. sim plays their seeds, and more.
 SCHEDULES := ^TestSimulation
 # The packages of test-slow: whole clusters and random histories in virtual time, large copies, and our tools for testing.
-# A package with tests both inside and outside it is slow, too: Go compiles all that lies between it and apitest once more.
-SLOW    := $(addprefix ddocker/,agent api api/admission api/images consensus machine/image node/gpus \
+SLOW    := $(addprefix ddocker/,agent api api/images/blackbox consensus machine/image node/gpus \
   machine/engine/enginetest test/bench test/house test/lab test/mutants test/sim test/soak)
 # Tests that measure time. They run alone.
 TIMED   := ^TestTimedScripts$$
@@ -51,7 +50,7 @@ MAIN    := ^TestTutorial$$|^TestScripts$$/^(manual|day|seed|docker|images|users|
 # Packages that need root for every test.
 LABS    := ddocker/test/e2e ddocker/test/docker ddocker/test/lab
 # Packages that start no goroutine, so that the race detector has nothing to find.
-SERIAL  := ddocker $(addprefix ddocker/,sched settings api/notices/notice node/queue api/admission api/request test/docs test/house test/week)
+SERIAL  := ddocker $(addprefix ddocker/,sched settings api/notices/notice node/queue api/admission api/admission/blackbox api/request test/docs test/house test/week)
 # The build tags of the suites that have a target of their own.
 TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training services jupyterhub moves shares
 # What .ci/run runs: one lane mostly computes, and the other one mostly waits for engines. What computes is nice.

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Prints the packages with files that differ from HEAD or are untracked. In a clean tree it prints those of the last commit.
 # A file that is in no package, such as test data, counts for the nearest package above it, and a page for test/docs.
-# The scripts in test and packaging count for test/house.
+# The scripts in test and packaging count for test/house. A package brings its directory blackbox along.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 files=$(git diff --name-only --no-renames HEAD; git ls-files --others --exclude-standard)
@@ -12,4 +12,5 @@ while read -r file; do
   [[ $file != packaging/* && ${file%/*} != test ]] || dir=./test/house
   until [ "$dir" = . ] || compgen -G "$dir/*.go" >/dev/null; do dir=$(dirname "$dir"); done
   echo "ddocker${dir#.}"
+  [ ! -d "$dir/blackbox" ] || echo "ddocker${dir#.}/blackbox"
 done <<<"$files" | sort -u

@@ -156,70 +156,25 @@ func TestUsersMaySayWhatConcernsThemselves(t *testing.T) {
 // by which an administrator allows it.
 type overreach struct{ host, field, word string }
 
-func overreaches() []overreach {
-	return []overreach{
-		{`"Privileged":true`, "HostConfig.Privileged", "privileged"},
-		{`"CapAdd":["sys_ptrace"]`, "HostConfig.CapAdd SYS_PTRACE", "cap-add=SYS_PTRACE"},
-		{`"CapAdd":["CHOWN","CAP_SYS_ADMIN"]`, "HostConfig.CapAdd SYS_ADMIN", "cap-add=CAP_SYS_ADMIN"},
-		{`"CapAdd":["ALL"]`, "HostConfig.CapAdd ALL", "cap-add=ALL"},
-		{`"Devices":[{"PathOnHost":"/dev/fuse"}]`, "HostConfig.Devices.PathOnHost /dev/fuse", "device=/dev/fuse"},
-		{`"Devices":[{"PathOnHost":"/dev/.//sda"}]`, "HostConfig.Devices.PathOnHost /dev/sda", "devices"},
-		{`"Devices":[{"PathOnHost":"/dev/./fuse/../sda"}]`, "HostConfig.Devices.PathOnHost is not allowed for ordinary users", ""},
-		{`"Devices":[{"PathOnHost":"/dev/nvidia0"}]`, "ask for GPUs with --gpus", ""},
-		{`"DeviceCgroupRules":["c 1:3 mr"]`, "HostConfig.DeviceCgroupRules", "devices"},
-		{`"PidMode":"host"`, "HostConfig.PidMode host", "host-pid"},
-		{`"IpcMode":"host"`, "HostConfig.IpcMode host", "host-ipc"},
-		{`"NetworkMode":"host"`, "HostConfig.NetworkMode host", "host-network"},
-		{`"UTSMode":"host"`, "HostConfig.UTSMode host", "host-uts"},
-		{`"UTSMode":"container:a"`, "HostConfig.UTSMode", ""},
-		{`"UsernsMode":"host"`, "HostConfig.UsernsMode host", "host-userns"},
-		{`"CgroupnsMode":"host"`, "HostConfig.CgroupnsMode host", "host-cgroupns"},
-		{`"Cgroup":"container:a"`, "HostConfig.Cgroup", ""},
-		{`"CgroupParent":"/system.slice"`, "HostConfig.CgroupParent", "cgroup-parent"},
-		{`"SecurityOpt":["seccomp=unconfined"]`, "HostConfig.SecurityOpt seccomp=unconfined", "security-opt=seccomp=unconfined"},
-		{`"SecurityOpt":["apparmor=unconfined"]`, "HostConfig.SecurityOpt", "security-opts"},
-		{`"SecurityOpt":["no-new-privileges:false"]`, "HostConfig.SecurityOpt", "security-opts"},
-		{`"MaskedPaths":[]`, "HostConfig.MaskedPaths", "security-opts"},
-		{`"ReadonlyPaths":[]`, "HostConfig.ReadonlyPaths", "security-opts"},
-		{`"Runtime":"sysbox"`, "HostConfig.Runtime sysbox", "runtime=sysbox"},
-		{`"Sysctls":{"net.core.somaxconn":"1"}`, "HostConfig.Sysctls net.core.somaxconn", "sysctl=net.core.somaxconn"},
-		{`"Sysctls":{"kernel.msgmax":"1"}`, "HostConfig.Sysctls", "sysctls"},
-		{`"LogConfig":{"Type":"syslog","Config":{"syslog-address":"unix:///run/x"}}`, "HostConfig.LogConfig.Type syslog", "log-driver=syslog"},
-		{`"LogConfig":{"Config":{"path":"/etc"}}`, "HostConfig.LogConfig.Config path", ""},
-		{`"OomScoreAdj":-1`, "HostConfig.OomScoreAdj", "priority"},
-		{`"OomKillDisable":true`, "HostConfig.OomKillDisable", "priority"},
-		{`"CpuShares":1025`, "HostConfig.CpuShares", "priority"},
-		{`"Ulimits":[{"Name":"RtPrio","Soft":99,"Hard":99}]`, "HostConfig.Ulimits.Name RtPrio", "priority"},
-		{`"MemorySwap":-1`, "HostConfig.MemorySwap", "swap"},
-		{`"Memory":10000000,"MemorySwap":20000001`, "HostConfig.MemorySwap", "swap"},
-		{`"VolumeDriver":"nfs"`, "HostConfig.VolumeDriver nfs", "volume-driver=nfs"},
-		{`"Annotations":{"run.oci.hooks.stderr":"/x"}`, "HostConfig.Annotations", "annotations"},
-		{`"StorageOpt":{"dm.basesize":"1"}`, "HostConfig.StorageOpt dm.basesize", ""},
-		{`"Binds":["/:/host"]`, `/ is not among the host paths that you may mount`, ""},
-		{`"Binds":["/home/bobby:/x"]`, `there are none`, ""},
-		{`"Binds":["/var/run/docker.sock:/s"]`, `you may mount`, ""},
-		{`"Binds":["v:/x:shared"]`, "HostConfig.Binds v:/x:shared", ""},
-		{`"Binds":["v:/x:ro:rw"]`, "invalid volume specification", ""},
-		{`"Binds":[":/x"]`, "invalid volume specification", ""},
-		{`"Mounts":[{"Type":"bind","Source":"/etc","Target":"/x"}]`, "/etc is not among", ""},
-		{`"Mounts":[{"Type":"bind","Source":"etc","Target":"/x"}]`, "etc is not among", ""},
-		{`"Mounts":[{"Type":"volume","Source":"/etc","Target":"/x"}]`, "/etc is not among", ""},
-		{`"Mounts":[{"Type":"npipe","Target":"/x"}]`, "HostConfig.Mounts.Type npipe", ""},
-		{`"Mounts":[{"Type":"volume","BindOptions":{"Propagation":"rshared"}}]`, "HostConfig.Mounts.BindOptions.Propagation rshared", ""},
-		{`"Mounts":[{"Type":"volume","VolumeOptions":{"DriverConfig":{"Name":"local","Options":{"o":"bind","device":"/"}}}}]`, "HostConfig.Mounts.VolumeOptions.DriverConfig.Options", "volume-options"},
-		{`"Mounts":[{"Type":"volume","VolumeOptions":{"DriverConfig":{"Name":"nfs"}}}]`, "HostConfig.Mounts.VolumeOptions.DriverConfig.Name nfs", "volume-driver=nfs"},
-		{`"Mounts":{"a":{"Type":"bind","Source":"/etc"}}`, "/etc is not among", ""},
-		{`"Privileged":"yes"`, "HostConfig.Privileged", ""},
-		{`"CapAdd":[["ALL"]]`, "HostConfig.CapAdd has the wrong type", ""},
-		{`"Binds":"/:/host"`, "HostConfig.Binds has the wrong type", ""},
-		{`"FutureThing":1`, "HostConfig.FutureThing", ""},
+func overreaches(t *testing.T) (all []overreach) {
+	t.Helper()
+	text, err := os.ReadFile("testdata/overreaches.tsv")
+	if err != nil {
+		t.Fatal(err)
 	}
+
+	for line := range strings.Lines(string(text)) {
+		host, rest, _ := strings.Cut(strings.TrimSpace(line), "\t")
+		field, word, _ := strings.Cut(rest, "\t")
+		all = append(all, overreach{host, field, word})
+	}
+	return all
 }
 
 // The refusal names the field. Where the settings allow the word, there is none. What has no word
 // is always refused.
 func TestUsersMayNotSayWhatConcernsOthers(t *testing.T) {
-	for _, c := range overreaches() {
+	for _, c := range overreaches(t) {
 		body := []byte(`{"Image":"i","HostConfig":{` + c.host + `}}`)
 		err := saying(t, `{}`).AdmitFields(CreateRules(), "", body)
 		if err == nil || !strings.Contains(err.Error(), c.field) || c.word != "" && !strings.Contains(err.Error(), `"allow" of the settings`) {
@@ -248,7 +203,7 @@ func TestEveryWordOfTheSettingsAllowsSomething(t *testing.T) {
 		_, word, _ := strings.Cut(line, ": by ")
 		used = append(used, word)
 	}
-	for _, c := range overreaches() {
+	for _, c := range overreaches(t) {
 		word, _, _ := strings.Cut(c.word, "=")
 		used = append(used, word)
 	}
@@ -304,14 +259,4 @@ func FuzzAdmission(f *testing.F) {
 			}
 		}
 	})
-}
-
-// Overreaches returns the parts of a HostConfig that a word allows, for the tests with a cluster.
-func Overreaches() (hosts []string) {
-	for _, c := range overreaches() {
-		if c.word != "" {
-			hosts = append(hosts, c.host)
-		}
-	}
-	return hosts
 }

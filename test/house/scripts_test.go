@@ -54,6 +54,7 @@ func TestChangedPackagesAreThoseOfTheEditsOrElseOfTheLastCommit(t *testing.T) {
 		{"touch b/c/list/x.txt docs/page.md", "ddocker/b/c ddocker/test/docs"},
 		{"commit; git mv d/d.go a", "ddocker ddocker/a"},
 		{"commit; touch test/new.sh packaging/default", "ddocker/test/house"},
+		{"mkdir b/blackbox; touch b/blackbox/doc.go; commit; echo >>b/b.go", "ddocker/b ddocker/b/blackbox"},
 	} {
 		if got := run(c.change + "; test/changed.sh"); got != c.want {
 			t.Errorf("after %q: got %q, want %q", c.change, got, c.want)
