@@ -13,9 +13,9 @@ func TestTheReleaseHasANumberAndARowInTheManual(t *testing.T) {
 	if got := programVersion(); !regexp.MustCompile(`^[1-9]\d*\.\d+\.\d+(\+\S+)?$`).MatchString(got) {
 		t.Errorf("the version is %q", got)
 	}
-	page, err := os.ReadFile("docs/admin/upgrades.md")
+	page, err := os.ReadFile("docs/dev/formats.md")
 	if row := "\n| " + strings.TrimSpace(release) + " |"; !strings.Contains(string(page), row) {
-		t.Errorf("upgrades.md has no row %q (%v)", row, err)
+		t.Errorf("formats.md has no row %q (%v)", row, err)
 	}
 }
 
