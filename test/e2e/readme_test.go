@@ -21,6 +21,7 @@ test -d /run/lab/upper/usr
 mount -nt tmpfs -o mode=755 tmpfs /var/lib
 ln -s "$(readlink /run/lab/host)/docker.sock" /run/docker.sock
 mount -n --bind ../hosts /etc/hosts
+useradd -M -d /nonexistent alice
 cat >/run/lab/typed/sudo <<'END'
 #!/bin/sh
 exec env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/run/root FAKE_NVML="$FAKE_NVML" "$@"
@@ -35,6 +36,18 @@ tar -c . | docker import -c 'ENV PATH=/bin' - ubuntu:24.04
 // asDockerUser takes the place of sudo for a user who only has the group of Docker's socket.
 const asDockerUser = `sudo HOME=/run/home setpriv --reuid nobody --regid nogroup --groups "$(stat -Lc %g /run/docker.sock)" `
 
+// asAlice runs a command in a new login of the colleague, which has her account's present groups.
+const asAlice = `sudo HOME=/nonexistent setpriv --reuid alice --regid alice --init-groups `
+
+// addingEditor installs an editor that adds the given fields after the opening brace of the settings.
+const addingEditor = `
+cat >/run/fields <<'END'
+%s
+END
+printf '#!/bin/sh\nsed -i "/^{/r /run/fields" "$1"\n' >/usr/local/bin/editor
+chmod +x /usr/local/bin/editor
+`
+
 // TestREADME clones the last commit, and types the sh blocks of its README. No command gets a second try. The test has a
 // lab of its own, because it installs the program on the hosts.
 func TestREADME(t *testing.T) {
@@ -48,10 +61,11 @@ func TestREADME(t *testing.T) {
 	}
 	page, err := os.ReadFile(filepath.Join(clone, "README.md"))
 	lines := strings.Split(strings.TrimSpace(strings.Join(fenced(string(page), "sh"), "")), "\n")
-	if len(lines) != 6 {
+	if len(lines) != 9 {
 		t.Fatalf("the README has the commands %q (%v)", lines, err)
 	}
 	install, found, run, token, join, nodes := lines[0], lines[1], lines[2], lines[3], lines[4], lines[5]
+	admit, runAsUser, edit := lines[6], lines[7], lines[8]
 
 	l := lab.StartForTest(t, 2)
 	if err := os.WriteFile(filepath.Join(clone, "../hosts"), []byte(l.Host(1).Address(t)+" gpu1\n"), 0o644); err != nil {
@@ -75,6 +89,14 @@ func TestREADME(t *testing.T) {
 
 	second.startAgent(strings.Replace(join, "TOKEN", first.want(token, `^ddt1-\S+`), 1), "/run/ddocker")
 	second.want(nodes, `^h1 .*/1 TITAN Xp *\nh2 .* 1/1 TITAN Xp`)
+
+	first.want("! "+asAlice+runAsUser, "permission denied")
+	first.want(admit, "")
+	first.want(asAlice+runAsUser, "^/dev/nvidia0$")
+
+	limits := strings.Trim(strings.Join(fenced(string(page), "json"), ""), "{}\n")
+	first.want(fmt.Sprintf(addingEditor, limits)+edit, "limits")
+	first.want(asAlice+"ddocker whoami --format '{{.GPUQuota}}'", "^2$")
 }
 
 // hostShell is a shell inside a host, in the directory of a clone.
