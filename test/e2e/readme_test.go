@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ddocker/test/lab"
+	"ddocker/test/manual"
 )
 
 // stockMachine makes a host with GPUs, which has its own /etc, /usr and /run, look like a reader's machine. Its sudo
@@ -60,7 +61,7 @@ func TestREADME(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	page, err := os.ReadFile(filepath.Join(clone, "README.md"))
-	lines := strings.Split(strings.TrimSpace(strings.Join(fenced(string(page), "sh"), "")), "\n")
+	lines := strings.Split(strings.TrimSpace(strings.Join(manual.Fenced(string(page), "sh"), "")), "\n")
 	if len(lines) != 9 {
 		t.Fatalf("the README has the commands %q (%v)", lines, err)
 	}
@@ -94,7 +95,7 @@ func TestREADME(t *testing.T) {
 	first.want(admit, "")
 	first.want(asAlice+runAsUser, "^/dev/nvidia0$")
 
-	limits := strings.Trim(strings.Join(fenced(string(page), "json"), ""), "{}\n")
+	limits := strings.Trim(strings.Join(manual.Fenced(string(page), "json"), ""), "{}\n")
 	first.want(fmt.Sprintf(addingEditor, limits)+edit, "limits")
 	first.want(asAlice+"ddocker whoami --format '{{.GPUQuota}}'", "^2$")
 }

@@ -1,0 +1,40 @@
+package manual
+
+import (
+	"regexp"
+	"strings"
+)
+
+// class is a kind of value that differs from run to run, or with the machine that has the lab.
+type class struct {
+	pattern *regexp.Regexp
+	mask    string
+}
+
+// varying lists all that a page and a terminal may differ in. A value matches only another of its class.
+// What a user chooses is not among them: 15m, 24h, 8g and 8 GiB must be equal.
+var varying = []class{
+	{regexp.MustCompile(`\b([0-9a-f]{64}|[0-9a-f]{48}|[0-9a-f]{12})\b`), "<ID>"},
+	{regexp.MustCompile(`\b10\.88\.\d+\.`), "<network>."},
+	{regexp.MustCompile(`/tmp/ddocker-lab-\d+`), "<lab>"},
+	{regexp.MustCompile(`\b(127\.0\.0\.1|localhost):[3-6]\d{4}\b`), "$1:<port>"},
+	{regexp.MustCompile(`\b\d{4}-\d\d-\d\d(T[\d:.]+Z)?|\b(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec) +\d\d?\b`), "<date>"},
+	{regexp.MustCompile(`\b((Mon|Tue|Wed|Thu|Fri|Sat|Sun|<date>) )?\d\d:\d\d(:\d\d)?\b`), "<time>"},
+	{regexp.MustCompile(`\b([1-4]m)?[\d.]+m?s\b|\b[1-4]m\b|\b\d+ seconds?\b|Less than a second|About a minute`), "<age>"},
+	// The cores and the free memory of a host, and sizes on disks, which are decimal.
+	{regexp.MustCompile(`\b\d+/\d+ +[\d.]+/\d+ ?G(iB)?\b`), "<cores and memory>"},
+	{regexp.MustCompile(`\b[\d.]+ ?[kMGT]B\b`), "<size>"},
+}
+
+// steady returns output without the values that may vary, and without the widths of columns.
+func steady(output string) string {
+	for _, c := range varying {
+		output = c.pattern.ReplaceAllString(output, c.mask)
+	}
+
+	var lines []string
+	for line := range strings.Lines(output) {
+		lines = append(lines, strings.Join(strings.Fields(line), " "))
+	}
+	return strings.Join(lines, "\n")
+}

@@ -1,0 +1,9 @@
+# shellcheck shell=bash
+gpus gpu2 'gpu mem=81920 model=NVIDIA A100-SXM4-80GB'
+gpus gpu3 'gpu mem=81920 model=NVIDIA A100-SXM4-80GB'
+cluster
+notebook
+
+upto 'ddocker start nb'
+as alice@gpu1 'ddocker stop nb'
+as bob@gpu1 'ddocker run -d --name train --gpus 1 --node gpu2 notebook'
