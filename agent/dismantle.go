@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"net"
@@ -28,11 +29,21 @@ import (
 const dismantleHelp = `Hand this machine's containers back to plain docker, after its agent has stopped.
 
 Plain docker can then start them with their GPUs and restart policies, also after a
-reboot. The devices of multi-host networks are removed. No container is stopped, and no
-file of a user is deleted, except copies of datasets that two other hosts keep. To undo
-this, start the agent again.
+reboot. They may use all cores again, within their --cpus, unless their user has chosen
+cores with --cpuset-cpus. The devices of multi-host networks are removed. No container is
+stopped, and no file of a user is deleted, except copies of datasets that two other hosts
+keep. To undo this, start the agent again.
 
-"ddocker leave", "ddocker setup --uninstall" and removing the package do this for you.`
+"ddocker setup --uninstall", "make uninstall" and removing the package do this for you.
+"ddocker leave" does too, but leaves the containers on their cores.`
+
+// whatStays takes the agent's data directory.
+const whatStays = `These stay on this machine:
+  Containers, volumes and images, including copies of other hosts' images: see "docker system df -v".
+  The agent's data in %s, with which it returns to its cluster.
+  Backups, old jobs and datasets: "ddocker-stages", "ddocker-archive" and "ddocker-datasets" in Docker's directories.
+  The docker context of each user who has run "ddocker context install" or "ddocker login". Their docker finds no daemon until they run "docker context use default".
+`
 
 func dismantleCommand() *cobra.Command {
 	cfg := link.Config{Logger: slog.New(slog.DiscardHandler)}
@@ -58,10 +69,15 @@ func dismantleCommand() *cobra.Command {
 				fmt.Fprintln(c.ErrOrStderr(), `For advice that needs "ddocker", start the agents again, and dismantle afterwards.`)
 			}
 			if err == nil {
+				err = liftPinsOffline(c.Context(), &cfg, c.ErrOrStderr())
+			}
+			if err == nil {
 				err = dropDatasetsOffline(c.Context(), &cfg, c.ErrOrStderr())
 			}
 			if err != nil {
 				err = fmt.Errorf(`%w; fix that, and run "ddocker dismantle" again`, err)
+			} else if os.Getenv("DDOCKER_SETUP") == "" { // setup says this once for all hosts
+				fmt.Fprintf(c.ErrOrStderr(), whatStays, cfg.DataDir)
 			}
 			return errors.Join(err, dismantleLeft(&cfg))
 		},
@@ -112,6 +128,21 @@ func handBackOffline(ctx context.Context, cfg *link.Config) (warnings []string, 
 	}
 	warnings = append(warnings, handback.WarnOfArchive(ctx, disk.ArchiveDir)...)
 	return warnings, host.Run(ctx, plan)
+}
+
+// liftPinsOffline frees the containers that handBackOffline has handed back from the cores that the cluster chose.
+func liftPinsOffline(ctx context.Context, cfg *link.Config, out io.Writer) error {
+	e, err := engine.New(engine.Config{Host: cfg.DockerHost, Dial: cfg.DialEngine})
+	if err != nil {
+		return err
+	}
+	defer e.Close()
+
+	warnings, err := handback.Host{Engine: e, DataDir: cfg.DataDir}.LiftPins(ctx)
+	for _, warning := range warnings {
+		fmt.Fprintln(out, "WARNING: "+warning)
+	}
+	return err
 }
 
 // readStoredLedger returns the ledger and the ID of a node whose agent does not run.

@@ -103,9 +103,16 @@ func (n *Node) observe(ctx context.Context, list, unmanaged []engine.Container, 
 func (n *Node) reportAll(ctx context.Context, unmanagedList []engine.Container, gpus []sched.GPU, have *images.Stock, store string) error {
 	files := n.GPUs.Files()
 	var theirs []ledger.UnmanagedContainer
+	var cores sched.CPUSet
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if known := l.Node(n.Cfg.ID); known != nil {
+			cores = known.Capacity.Cores
+		}
+	})
+
 	for i := range unmanagedList {
 		unmanagedList[i].GPUs = create.ReplaceGPUFiles(unmanagedList[i].GPUs, files)
-		o := unmanaged(&unmanagedList[i], gpus)
+		o := unmanaged(&unmanagedList[i], cores, gpus)
 		if unmanagedList[i].Fresh && unmanagedList[i].Placement != "" {
 			// The engine finished this create after the host had left the cluster and joined again.
 			o.Grant.GPUs = slices.DeleteFunc(o.Grant.GPUs, n.isGranted)
@@ -164,8 +171,11 @@ func (n *Node) recordSources(ctx context.Context, list []engine.Container, have 
 // because it may be started again at any time. Only GPUs are free when it ends: users leave many
 // stopped containers behind that had all GPUs of a host. Package gpus makes a GPU unavailable that is in use
 // again by such a container.
-func unmanaged(c *engine.Container, gpus []sched.GPU) ledger.UnmanagedContainer {
+func unmanaged(c *engine.Container, allCores sched.CPUSet, gpus []sched.GPU) ledger.UnmanagedContainer {
 	g := sched.Grant{Cores: sched.CPUs(c.Cores...), Memory: c.Memory}
+	if c.Placement != "" && g.Cores.Equal(allCores) { // an earlier cluster has unpinned it, in the only way that Docker has
+		g.Cores = sched.CPUSet{}
+	}
 	if c.Running || c.Fresh {
 		g.GPUs = create.MatchGPUs(c.GPUs, gpus)
 		g.Of = sched.ParentGPUs(gpus, g.GPUs)

@@ -17,6 +17,8 @@ import (
 // Plan is what only the ledger knows about a host's containers. It is saved, because a host that leaves deletes its ledger.
 type Plan struct {
 	Containers map[string]Container `json:"containers,omitempty"` // by ID
+	// Pins has the containers whose cores the cluster has chosen, by ID. They outlast Done, for [Host.LiftPins].
+	Pins map[string]Pin `json:"pins,omitempty"`
 	// Done keeps a later run from undoing what users have changed since.
 	Done bool `json:"done,omitempty"`
 }
@@ -29,7 +31,7 @@ type Container struct {
 
 // NewPlan returns the plan for a node, which may have been removed already.
 func NewPlan(l *ledger.Ledger, node string) Plan {
-	plan := Plan{Containers: map[string]Container{}}
+	plan := Plan{Containers: map[string]Container{}, Pins: map[string]Pin{}}
 	placed := l.Live(node)
 	for _, r := range l.Records(ledger.Lost) {
 		if r.Node == node && !r.Placement.IsDormant() {
@@ -42,6 +44,9 @@ func NewPlan(l *ledger.Ledger, node string) Plan {
 			c.Restart = p.Restart
 		}
 		plan.Containers[p.Container] = c
+		if p.Request.Cores.Count() == 0 {
+			plan.Pins[p.Container] = Pin{Cores: p.Place().Cores, IsLimit: !p.Place().IsUnpinned()}
+		}
 	}
 	return plan
 }
@@ -80,7 +85,7 @@ func (h Host) Run(ctx context.Context, plan Plan) error {
 	}
 	err = errors.Join(h.returnPolicies(ctx, plan, list), h.Engine.MakeAliasesLast(ctx, plan.aliases(list)))
 	if err == nil {
-		err = h.Save(Plan{Done: true})
+		err = h.Save(Plan{Done: true, Pins: plan.pinsOf(list)})
 	}
 	return errors.Join(err, h.linkSocket(ctx))
 }

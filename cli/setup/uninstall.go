@@ -37,7 +37,9 @@ func (r *run) uninstall(ctx context.Context) error {
 		t.did = "uninstalled ddocker, and kept its data in " + t.data
 	}
 	r.report()
-	fmt.Fprintf(r.Tables, "Containers, volumes and images stay in each host's Docker, backups in its \"ddocker-stages\" directories, and old jobs in \"ddocker-archive\".\n"+
+	fmt.Fprintf(r.Tables, "Containers, volumes and images stay in each host's Docker, including copies of other hosts' images.\n"+
+		"Backups stay in its \"ddocker-stages\" directories, datasets in \"ddocker-datasets\", and old jobs in \"ddocker-archive\".\n"+
+		"Users who have run \"ddocker context install\" or \"ddocker login\" get their own Docker back with \"docker context use default\".\n"+
 		"\"ddocker setup %s\" brings the cluster back.\n", r.File)
 	return r.outcome()
 }

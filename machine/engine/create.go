@@ -99,13 +99,18 @@ func (e *Engine) Remove(ctx context.Context, id string, force, volumes bool) err
 // SetCores pins a container, running or not, to the CPUs with these IDs. If cores is empty, the
 // container keeps its cores, as Docker cannot undo pinning.
 func (e *Engine) SetCores(ctx context.Context, id string, cores []int) error {
+	return e.SetCoresAndQuota(ctx, id, cores, 0)
+}
+
+// SetCoresAndQuota is SetCores, and also sets [Container.NanoCPUs] unless that is 0.
+func (e *Engine) SetCoresAndQuota(ctx context.Context, id string, cores []int, nanoCPUs int64) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	c, err := e.docker(ctx)
 	if err != nil {
 		return err
 	}
-	update := container.UpdateConfig{Resources: container.Resources{CpusetCpus: formatCPUs(cores)}}
+	update := container.UpdateConfig{Resources: container.Resources{CpusetCpus: formatCPUs(cores), NanoCPUs: nanoCPUs}}
 	if _, err := c.ContainerUpdate(ctx, id, update); err != nil {
 		return fmt.Errorf("set cores of container %s: %w", id, err)
 	}

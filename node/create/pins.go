@@ -2,6 +2,7 @@ package create
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -37,10 +38,32 @@ func (n *Creator) MoveBeforeStart(ctx context.Context, container string) error {
 // SettlePins calls MovePinned if a reconciliation's list shows the need. That list is too old to act on: a container that has
 // started since could lose its GPUs in the update.
 func (n *Creator) SettlePins(ctx context.Context, list []engine.Container) error {
-	if found, _ := n.findMisplaced(list, ""); len(found) == 0 {
-		return nil
+	if found, _ := n.findMisplaced(list, ""); len(found) > 0 {
+		if err := n.MovePinned(ctx); err != nil {
+			return err
+		}
 	}
-	return n.MovePinned(ctx)
+	return n.pinAgain(list)
+}
+
+// pinAgain gives containers their own cores again, which "ddocker dismantle" has replaced by all cores and a quota. A resting
+// container gets them when it starts.
+func (n *Creator) pinAgain(list []engine.Container) (failed error) {
+	for _, c := range list {
+		cores := c.NanoCPUs / 1e9
+		if cores == 0 || int64(len(c.Cores)) <= cores {
+			continue
+		}
+
+		p := n.PlacementOf(c.ID)
+		if p == nil || p.Rests() || c.NanoCPUs != int64(p.Grant.Cores.Count())*1e9 {
+			continue
+		}
+		if n.KeepsGPUsOnUpdate(p, &c) {
+			failed = errors.Join(failed, n.SetCores(c.ID, p.Grant.Cores.List()))
+		}
+	}
+	return failed
 }
 
 // listSharers returns the running containers, and the others that hold a grant without cores of their own.

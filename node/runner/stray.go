@@ -121,7 +121,7 @@ func planStray(c *engine.Container, has *engine.Details, successor *ledger.Place
 		r.MilliCPU = int64(len(c.Cores)) * sched.Core
 	}
 	place = sched.Grant{Memory: r.Memory, MilliCPU: r.MilliCPU}
-	if r.Pinned() > 0 {
+	if r.Pinned() > 0 && len(c.Cores) <= r.Pinned() { // after an uninstall, it has all cores and a quota
 		place.Cores, place.MilliCPU = sched.CPUs(c.Cores...), 0
 	}
 	place.GPUs = slices.DeleteFunc(slices.Clone(has.GPUs), engine.GPUFile.MatchString)
