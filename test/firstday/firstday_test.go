@@ -4,8 +4,8 @@ package firstday
 
 import (
 	"context"
+	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"regexp"
@@ -13,9 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/creack/pty"
-
 	"ddocker/test/lab"
+	"ddocker/test/manual"
 )
 
 // machine gives a host its own /etc and /usr, the account alice, and an sshd that forwards only on the jump host.
@@ -78,9 +77,7 @@ func newSite(t *testing.T) *site {
 		if h == s.jump {
 			break
 		}
-		// The hosts' own program stands in for the client of the page's system.
 		s.root(t, h, `install -D "$(command -v ddocker)" /usr/local/bin/ddocker
-			mkdir -p /usr/share/ddocker/clients/linux-amd64; ln -f /usr/local/bin/ddocker /usr/share/ddocker/clients/linux-amd64/
 			ln -s "${DDOCKER_HOST#unix://}" /run/ddocker/ddocker.sock; echo 'printf "Quota: 3 of 10 GB"' >/run/home/alice/.bashrc`)
 		h.StartAgent(t, append(join, "--name", fmt.Sprint("gpu", i+1))...)
 		join = []string{"--join", s.net + "1", "--token", strings.TrimSpace(h.DDocker(t, "token"))}
@@ -105,27 +102,20 @@ func (s *site) wall(t *testing.T, verb string) {
 	s.root(t, s.laptop, fmt.Sprintf("iptables %s OUTPUT -o eth0 ! -d %s4 -j DROP", verb, s.net))
 }
 
+// asAlice prepares a script that alice runs on a machine.
+func (s *site) asAlice(t *testing.T, h *lab.Host, script string) *exec.Cmd {
+	return s.command(t.Context(), h, "setpriv", "--reuid=alice", "--regid=alice", "--init-groups", "env", "-i", "-C", "/run/home/alice",
+		"HOME=/run/home/alice", "USER=alice", "TERM=dumb", "PATH=/usr/local/bin:/usr/bin:/bin", "bash", "--norc", "-ec", script)
+}
+
 // typeIn runs a script as alice, in a terminal of the laptop, and returns the screen. She answers questions for her password.
 func (s *site) typeIn(t *testing.T, script string) (string, error) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	cmd := s.command(ctx, s.laptop, "setpriv", "--reuid=alice", "--regid=alice", "--init-groups", "env", "-i", "-C", "/run/home/alice",
-		"HOME=/run/home/alice", "USER=alice", "TERM=dumb", "PATH=/usr/bin:/bin", "bash", "--norc", "-ec", script)
-	terminal, err := pty.StartWithSize(cmd, &pty.Winsize{Rows: 50, Cols: 200})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer terminal.Close()
-	defer context.AfterFunc(ctx, func() { terminal.Close() })()
-	var screen strings.Builder
-	for {
-		if _, err := io.CopyN(&screen, terminal, 1); err != nil { // a terminal ends with an error
-			return strings.ReplaceAll(screen.String(), "\r", ""), cmd.Wait()
+	return manual.Type(s.asAlice(t, s.laptop, script), 200, func(screen string) string {
+		if strings.HasSuffix(screen, "password: ") {
+			return "secret\n"
 		}
-		if strings.HasSuffix(screen.String(), "password: ") {
-			terminal.WriteString("secret\n")
-		}
-	}
+		return ""
+	})
 }
 
 // want returns the part of the screen that matches. The script must succeed.
@@ -141,21 +131,23 @@ func (s *site) want(t *testing.T, script, pattern string) string {
 	return found[0]
 }
 
-// playPage types the commands of the page's console blocks. What they print must end with the lines that the page shows,
-// in which … is any text.
+var update = flag.Bool("update", false, "write the real output into the page")
+
+// playPage types the page's console blocks. The first one must work on hosts without clients, as the README installs them.
 func (s *site) playPage(t *testing.T) {
-	page, err := os.ReadFile("../../docs/use/first-day.md")
+	page, err := manual.Read("../../docs/use/first-day.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	blocks := regexp.MustCompile("(?ms)^```console\n(.*?)^```$").FindAllStringSubmatch(string(page), -1)
-	if len(blocks) != 2 || strings.Count(blocks[0][1], "laptop$ ") != 3 {
-		t.Fatalf("want a block of three commands, and one that connects: %q", blocks)
-	}
-	for _, step := range strings.Split(blocks[0][1]+blocks[1][1], "laptop$ ")[1:] {
-		command, output, _ := strings.Cut(step, "\n")
-		s.want(t, command, strings.ReplaceAll(regexp.QuoteMeta(output), "…", ".*")+"$")
-	}
+	machines := map[string]*lab.Host{"gpu1": s.Host(1), "laptop": s.laptop}
+	r := manual.Reader{Page: page, Width: 120, Update: *update, Shell: func(step *manual.Step) *exec.Cmd {
+		return s.asAlice(t, machines[step.Machine], step.Command)
+	}}
+
+	r.Upto(t, "scp")
+	// The host's own program stands in for the client of the page's system.
+	s.root(t, s.Host(1), "mkdir -p /usr/share/ddocker/clients/linux-amd64; ln -f /usr/local/bin/ddocker /usr/share/ddocker/clients/linux-amd64/")
+	r.Finish(t)
 }
 
 // awaitFile is a function of the shell that waits until a file has a word.

@@ -14,16 +14,19 @@ type class struct {
 // varying lists all that a page and a terminal may differ in. A value matches only another of its class.
 // What a user chooses is not among them: 15m, 24h, 8g and 8 GiB must be equal.
 var varying = []class{
-	{regexp.MustCompile(`\b([0-9a-f]{64}|[0-9a-f]{48}|[0-9a-f]{12})\b`), "<ID>"},
+	{regexp.MustCompile(`\b([0-9a-f]{64}|[0-9a-f]{48}|[0-9a-f]{16}|[0-9a-f]{12})\b`), "<ID>"},
+	{regexp.MustCompile(`_[0-9a-f]{6}\b`), "_<ID>"}, // of a job without a name
 	{regexp.MustCompile(`\b10\.88\.\d+\.`), "<network>."},
 	{regexp.MustCompile(`/tmp/ddocker-lab-\d+`), "<lab>"},
 	{regexp.MustCompile(`\b(127\.0\.0\.1|localhost):[3-6]\d{4}\b`), "$1:<port>"},
 	{regexp.MustCompile(`\b\d{4}-\d\d-\d\d(T[\d:.]+Z)?|\b(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec) +\d\d?\b`), "<date>"},
 	{regexp.MustCompile(`\b((Mon|Tue|Wed|Thu|Fri|Sat|Sun|<date>) )?\d\d:\d\d(:\d\d)?\b`), "<time>"},
 	{regexp.MustCompile(`\b([1-4]m)?[\d.]+m?s\b|\b[1-4]m\b|\b\d+ seconds?\b|Less than a second|About a minute`), "<age>"},
-	// The cores and the free memory of a host, and sizes on disks, which are decimal.
+	// The cores and the free memory of a host; sizes on disks, which are decimal; and the memory that a stand-in uses.
 	{regexp.MustCompile(`\b\d+/\d+ +[\d.]+/\d+ ?G(iB)?\b`), "<cores and memory>"},
-	{regexp.MustCompile(`\b[\d.]+ ?[kMGT]B\b`), "<size>"},
+	{regexp.MustCompile(`\b[\d.]+ ?[kMGT]B\b|\b[\d.]+[KM]iB\b`), "<size>"},
+	// A command names this state only if it lasts until the command next asks.
+	{regexp.MustCompile(`(?m)^\S+: output \S+ is being collected\n`), ""},
 }
 
 // steady returns output without the values that may vary, and without the widths of columns.

@@ -30,10 +30,12 @@ if [ ! -d /run/site ]; then
   fi
   ln -sf "$lab/ddocker" /usr/local/bin/ddocker
 
-  net=$(<"$lab/net")
-  printf '%s\n' '127.0.0.1 localhost' "$net.1 gpu1" "$net.2 gpu2" "$net.3 gpu3" "$net.4 laptop" >/run/site/hosts
+  : >/run/site/hosts
   mount -n --bind /run/site/hosts /etc/hosts
 fi
+
+net=$(<"$lab/net")
+printf '%s\n' '127.0.0.1 localhost' "$net.1 gpu1" "$net.2 gpu2" "$net.3 gpu3" "$net.4 laptop" >/run/site/hosts
 
 # The people of this machine may have the same names as ours.
 for file in passwd group; do

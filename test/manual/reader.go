@@ -81,7 +81,7 @@ func (r *Reader) play(t *testing.T, fails bool) {
 		return err
 	}
 
-	limit := patience
+	limit := time.Minute
 	if r.Update {
 		limit = settling
 	}

@@ -9,13 +9,14 @@
 #   crash HOST           unplug a host, and kill its agent and its engine
 #   boot HOST            undo crash
 #   image NAME [FLAG…]   import a stand-in image, with flags of "import". It also gets the files in $extra, if that is set
+#   hold | release       the command "gate" of those images waits from hold until release. So a job runs as long as a page needs
 #   notebook             import the stand-in for Jupyter's image
 #   login USER           log a user in on the laptop, with a file
 #   as USER@MACHINE CMD  run a command in that user's shell: a cd or an export lasts, also for the page
 #   put USER@MACHINE FILE <TEXT
 #                        write a file, relative to that shell's directory
 #   await USER@MACHINE CMD PATTERN
-#                        repeat a command until its output matches an extended regular expression
+#                        repeat a command until its output, in a pipe, matches an extended regular expression
 #   lab ARG…             lab.sh, for which gpu1 is 1 and the laptop 4
 #   spoil                say that the page changes the machines in a way that "lab.sh clean" does not undo
 #   upto TEXT            type the page up to the next command that begins with TEXT, without that command
@@ -46,6 +47,7 @@ run_script() {
   exec 3>&1 4<&0 >&2 </dev/null
   # An "exit 0" in a script must not leave the page untyped.
   trap 'exit 1' EXIT
+  hold
   rm -rf "$site"
   mkdir -p "$site"/{shells,gpus,image/{bin,tmp}}
   settings <<<'{"buffer": {"cpu": 0, "mem": 0}, "admin_prune": "own", "options_for_run": true}'
@@ -53,7 +55,8 @@ run_script() {
   gpus gpu2 'gpu mem=81920 model=NVIDIA A100-SXM4-80GB' 'gpu mem=81920 model=NVIDIA A100-SXM4-80GB'
   gpus gpu3 'gpu model=NVIDIA GeForce RTX 3090' 'gpu model=NVIDIA GeForce RTX 3090'
 
-  PS4='+ ${BASH_SOURCE##*/}:$LINENO: '
+  exec 5>&2 # the trace must not get into what a script captures
+  BASH_XTRACEFD=5 PS4='+ line $LINENO: '
   set -x
   # shellcheck source=/dev/null
   . "$1"
@@ -79,7 +82,8 @@ as() { (set +x; become "$@"); }
 put() { as "$1" "mkdir -p \"\$(dirname $2)\"; cat >$2"; }
 
 await() {
-  local end=$((SECONDS + 90)) said
+  local - end=$((SECONDS + 90)) said
+  set +x
   until said=$(as "$1" "$2" 2>&1) && grep -Eq "$3" <<<"$said"; do
     [ $SECONDS -lt $end ] || { echo "site: want $3 in: $said"; return 1; }
     sleep 0.2
@@ -153,10 +157,18 @@ image() {
     cp "$(command -v busybox)" "$bin/"
     for name in $(busybox --list | grep -vx busybox); do ln -s busybox "$bin/$name"; done
     printf '#!/bin/sh\nexec /bin/sh "$@"\n' | tee "$bin/python" >"$bin/bash"
-    chmod +x "$bin"/{python,bash}
+    printf '#!/bin/sh\nuntil nc %s 9 </dev/null 2>/dev/null; do sleep 0.2; done\n' "$(<"$DDOCKER_LAB/h4/address")" >"$bin/gate"
+    chmod +x "$bin"/{python,bash,gate}
     chmod 1777 "$site/image/tmp"
   fi
   tar -c -C "$site/image" . ${extra:+-C "$extra" .} | as root@gpu1 "ddocker import -c 'ENV PATH=/bin:/usr/bin' ${2:+$(printf '%q ' "${@:2}")} - $1"
+}
+
+release() { lab run 4 gate busybox nc -ll -p 9 -e true 3>&- 4<&-; }
+hold() {
+  [ -e "$DDOCKER_LAB/h4/gate.pid" ] || return 0
+  lab kill 4 gate
+  rm "$DDOCKER_LAB/h4/gate.pid"
 }
 
 notebook() { as root@gpu1 'bash -s' <"$here/notebook.sh"; }

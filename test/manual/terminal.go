@@ -13,8 +13,8 @@ import (
 	"github.com/creack/pty"
 )
 
-// patience limits one command, and the repeats of one that only looks.
-const patience = time.Minute
+// patience limits one command.
+const patience = 2 * time.Minute
 
 // Type runs a command on a terminal of that width, and returns what the screen shows at its end.
 // Whenever more has appeared, react gets the screen, and returns the keys to press, if any.

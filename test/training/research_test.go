@@ -4,12 +4,12 @@ package training
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"ddocker/test/lab"
+	"ddocker/test/manual"
 )
 
 // offline keeps the libraries from looking for their servers, to which the lab has no route.
@@ -152,18 +152,18 @@ func (r researcher) awaitSuccess(t *testing.T, job string) string {
 
 // typeFirstExample types the first commands of data.md twice as each user. The users have equal code, in directories of one name.
 func typeFirstExample(t *testing.T, users []researcher, code string) {
-	page, err := os.ReadFile("../../docs/use/data.md")
+	page, err := manual.Read("../../docs/use/data.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	example := readRecipe(t, string(page), "# Code, datasets and results", 0)
+	example := page.Steps[0].Command + page.Steps[1].Command + page.Steps[2].Command
 	for _, r := range users {
 		r.Want(t, fmt.Sprintf("mkdir mnist digits; head -c 3000000 /dev/urandom >mnist/images; echo %s >mnist/owner; cp %s/first_example.py digits/train.py", r.name, code), "")
 	}
 
 	for _, isRepeated := range []bool{false, true} {
 		for _, r := range users {
-			said := r.Want(t, "cd digits\n"+strings.ReplaceAll(example, "IMAGE", r.image), `(?s).*`)[0]
+			said := r.Want(t, "cd digits\n"+strings.ReplaceAll(example, "pytorch", r.image), `(?s).*`)[0]
 			t.Log(said)
 			if !strings.Contains(said, "Sent 1 file, ") || !strings.Contains(said, "the code is out train.py\n") {
 				t.Errorf("%s has sent more than train.py as code", r.name)

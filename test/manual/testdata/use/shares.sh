@@ -1,0 +1,17 @@
+# shellcheck shell=bash
+# Lines in the simulated driver's file stand in for programs that allocate GPU memory.
+use() { # use MIB_OF_NB MIB_OF_LAB
+  mapfile -t pids < <(as root@gpu1 "docker inspect -f '{{.State.Pid}}' nb lab")
+  lab gpus 1 "gpu used=$(($1 + $2)) util=35 $model" "process pid=${pids[0]} mem=$1" "process pid=${pids[1]} mem=$2" "gpu $model"
+}
+model='model=NVIDIA GeForce RTX 3090'
+cluster 1
+notebook
+
+upto 'ddocker nvidia-smi'
+use 5120 2048
+upto 'ddocker why'
+use 11264 2048
+await alice@gpu1 'ddocker inspect -f "{{.State.Running}}" nb' false
+lab gpus 1 "gpu used=2048 $model" "process pid=${pids[1]} mem=2048" "gpu $model"
+await alice@gpu1 'ddocker why --gpus 1,share=14g --format "{{.Verdict}}"' now
