@@ -2,10 +2,12 @@
 limits() { settings <<<'{"buffer": {"cpu": 0, "mem": 0}, "limits": {"*": {"gpus": 2, "idle": "2h", "time": "72h"}'"$1}}"; }
 limits ''
 cluster 2
-mkdir "$site/code"
+mkdir "${site:?}/code"
 echo gate >"$site/code/train.py"
 extra=$site/code image pytorch
-as bob@gpu1 'for name in bert vit; do ddocker run -d --name $name --gpus 1:A100 pytorch sh -c "trap exit TERM; sleep 1d & wait"; done'
+for name in bert vit; do
+  as bob@gpu1 "ddocker run -d --name $name --gpus 1:A100 pytorch sh -c 'trap exit TERM; sleep 1d & wait'"
+done
 
 upto 'ddocker ps -a'
 limits ', "bob": {"gpus": 1}'
