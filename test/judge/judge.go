@@ -73,7 +73,7 @@ type StatusError struct {
 func (r *StatusError) Error() string { return fmt.Sprintf("%d: %s", r.Code, r.Message) }
 
 // Ask sends a request and decodes the JSON answer into a value. If into is a *[]byte, it gets the
-// answer unchanged; if it is nil, the answer is discarded.
+// answer unchanged, and a *http.Header gets only its header; if it is nil, the answer is discarded.
 func (s *Client) Ask(ctx context.Context, method, path string, body, into any) error {
 	var text io.Reader
 	if body != nil {
@@ -109,6 +109,9 @@ func (s *Client) Ask(ctx context.Context, method, path string, body, into any) e
 		return nil
 	case *[]byte:
 		*into = answer
+		return nil
+	case *http.Header:
+		*into = resp.Header
 		return nil
 	default:
 		return json.Unmarshal(answer, into)

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ddocker/protocol"
 	"ddocker/test/judge"
 )
 
@@ -214,7 +215,15 @@ func (c *client) remove(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := c.command(ctx, o, http.MethodDelete, "?force=1", func(*own) {}); err != nil {
+
+	// While its host is down, this gives the container up. The answer then says so, unless it is lost.
+	var answer http.Header
+	c.expected.change(o.name, func(o *own) { o.unsure, o.unsureOf = true, "remove" })
+	err = c.agent().Ask(ctx, http.MethodDelete, "/containers/"+o.name+"?force=1", nil, &answer)
+	if err != nil || strings.Contains(answer.Get(protocol.HeaderWarning), url.PathEscape("kept as "+o.name+"-on-")) {
+		c.givenUp.Store(o.id, o.name)
+	}
+	if err != nil {
 		return err
 	}
 	c.expected.drop(o.name)

@@ -12,7 +12,8 @@
 //
 //   - All nodes agree within a minute.
 //   - Nothing is held twice.
-//   - Everything that was acknowledged exists, and everything that was removed does not.
+//   - Everything that was acknowledged exists, and everything that was removed does not. Only a
+//     container that was given up with its host comes back, stopped and renamed.
 //   - No container was touched except by the client that asked for it.
 //
 // The agent of the first host is never killed, so its memory, goroutines and descriptors must not

@@ -35,8 +35,10 @@ type soak struct {
 	expected expectations
 	load     load
 	// prize has the ID of the container that got each contended name, by name.
-	prize  sync.Map
-	counts counts
+	prize sync.Map
+	// givenUp has the names of the containers that may come back as NAME-on-HOST after their removal, by ID.
+	givenUp sync.Map
+	counts  counts
 
 	mu         sync.Mutex // guards the fields below
 	events     []event

@@ -111,6 +111,7 @@ func (s *soak) activate(ctx context.Context) {
 func (s *soak) soundness(ctx context.Context) {
 	began := time.Now()
 	for {
+		s.removeGivenUp(ctx)
 		wrong, err := s.judge.Violations(ctx)
 		if err != nil {
 			wrong = append(wrong, err.Error())
@@ -131,6 +132,26 @@ func (s *soak) soundness(ctx context.Context) {
 	}
 	if took := time.Since(began); took > 2*time.Second {
 		s.note("quiet: what crashes left was gone after %v", took.Round(time.Second))
+	}
+}
+
+// removeGivenUp removes the containers that were given up and are back, as their user would. They must be stopped and renamed.
+func (s *soak) removeGivenUp(ctx context.Context) {
+	have, _ := s.judge.Containers(ctx) // Violations meets the same error
+	for id, c := range have {
+		name, isGivenUp := s.givenUp.Load(id)
+		if !isGivenUp || c.Name != fmt.Sprint(name, "-on-", c.Host) || c.Running {
+			continue
+		}
+
+		limited, cancel := context.WithTimeout(ctx, onePatience)
+		err := s.judge.Agent(1).Ask(limited, http.MethodDelete, "/containers/"+c.Name, nil, nil)
+		cancel()
+		if err != nil { // soundness tries again, and reports it if it stays
+			s.note("quiet: remove %s: %v", c.Name, err)
+		} else {
+			s.note("quiet: %s was given up, came back, and is removed", c.Name)
+		}
 	}
 }
 
