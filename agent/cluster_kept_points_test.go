@@ -192,7 +192,7 @@ func TestPointsLeaveADrainedHostOrSayWhyNot(t *testing.T) {
 		h.eventually("all points have left", func() bool { return len(stranded())+len(h.stagesOn(h.store)) == 0 })
 
 		h.must(h.store.post(protocol.PathLeave, nil))
-		h.awaitEnd(h.store)
+		_ = h.awaitEnd(h.store) // it was ended on purpose
 		h.awaitThesis()
 	})
 }
@@ -203,7 +203,7 @@ func TestPointsStayOnAHostThatLeavesAndReturnAfterItsReinstall(t *testing.T) {
 		h.must(h.store.ask(http.MethodGet, protocol.PathLeave, &d))
 		h.wantSaid(d.Warnings, "engine-n2/ddocker-stages", "ddocker node drain n2 --move")
 		h.must(h.store.post(protocol.PathLeave, nil))
-		h.awaitEnd(h.store)
+		_ = h.awaitEnd(h.store) // it was ended on purpose
 		h.eventually("kim has a notice", func() bool {
 			return strings.Contains(h.notices("kim", protocol.NoticePoints), "host n2 is out of the cluster")
 		})

@@ -265,8 +265,8 @@ func TestAnEndedMemberIsCopiedEverMoreRarelyUntilFilesAreCopiedIntoIt(t *testing
 			t.Errorf("the ended member was copied %v ago", age)
 		}
 
-		s.write(s.far, id, "corrected") // this engine stores no files of a cp
-		s.entry.dockerOf("kim").CopyToContainer(s.soon(), id, "/", http.NoBody, container.CopyToContainerOptions{})
+		s.write(s.far, id, "corrected")                                                                                 // this engine stores no files of a cp
+		_ = s.entry.dockerOf("kim").CopyToContainer(s.soon(), id, "/", http.NoBody, container.CopyToContainerOptions{}) // only its effect is judged
 		time.Sleep(20 * time.Second)
 		s.wantInBackup("train", "/work", "corrected")
 	})

@@ -16,6 +16,7 @@ import (
 	"ddocker/machine/files"
 	"ddocker/node/volumes"
 	"ddocker/protocol"
+	"ddocker/test/require"
 )
 
 // leaveBackedUp stops nb, and moves its volume to its backup host or to the host that has no part in the backup yet.
@@ -99,7 +100,7 @@ func TestAFailedRestoreChangesNothing(t *testing.T) {
 		var offer protocol.RestoreOffer
 		s.eventually("the copy is offered", func() bool { return s.aboutHome("kim", http.MethodGet, protocol.PathVolumeRestore, "", &offer) == nil })
 		wipe := sync.OnceFunc(func() {
-			backupHost.inside().node.Cfg.Files.Drop(t.Context(), volumes.StageName("home--kim"), files.DropScratch)
+			require.NoError(t, backupHost.inside().node.Cfg.Files.Drop(t.Context(), volumes.StageName("home--kim"), files.DropScratch))
 		})
 		s.setOnStep(func(_ *member, at crash.Step) {
 			if at == crash.TransferSwitched {

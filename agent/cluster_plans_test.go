@@ -141,7 +141,7 @@ func (c *colleagues) play(seed uint64) {
 	c.t.Log("only plans")
 	asked := time.Now()
 	for _, draw := range deck {
-		draw().plan()
+		_, _ = draw().plan()
 	}
 	time.Sleep(sweptWithin) // this also shows what the earlier commands delete late
 	c.judgePlan(plannedCommand{}, protocol.Plan{}, asked)

@@ -151,7 +151,7 @@ func (c *colleagues) createVersion(t *markedThing) {
 	c.markLayer(id, t)
 
 	var existing []protocol.Dataset
-	c.request(t.owner, http.MethodGet, protocol.PathDatasets+"?name="+t.owner+"/scans", &existing) // an unknown name may be an error
+	_ = c.request(t.owner, http.MethodGet, protocol.PathDatasets+"?name="+t.owner+"/scans", &existing) // an unknown name may be an error
 	isPrivate := c.rng.IntN(3) == 0 && len(existing) == 0
 	route := fmt.Sprintf("%s?name=scans&path=/own&%s=%t", protocol.FillPath(protocol.PathContainerDataset, id), protocol.QueryPrivate, isPrivate)
 
@@ -222,7 +222,7 @@ func (c *colleagues) shareOrBackUp(t *markedThing) {
 	default:
 		t.drafts++
 		c.writeMarker(t.dir+"/draft", marker{t.number, t.drafts})
-		defer os.Remove(t.dir + "/draft")
+		defer func() { _ = os.Remove(t.dir + "/draft") }() // it is only temporary
 		route = t.backupRoute(t.refFor(t.owner)) + "?every=24h&now=1"
 	}
 

@@ -57,7 +57,7 @@ func (d *countedDisk) stored() int64 {
 	seen := map[uint64]bool{}
 
 	// The agent removes files during the walk, so errors are expected.
-	filepath.WalkDir(d.dir, func(_ string, entry fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(d.dir, func(_ string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
 			return nil
 		}

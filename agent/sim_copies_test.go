@@ -104,7 +104,7 @@ func (s *storage) noteFault(f *fault, ends bool) {
 		s.end(&fault{Kind: drained, Host: f.Host, Other: f.Other})
 	case f.Kind == evacuated:
 		route, due := protocol.FillPath(protocol.PathEvacuation, s.machines[f.Host].name), time.Now().UTC().Format(time.RFC3339)
-		s.try(s.machines[f.Other], http.MethodPost, route+"?by="+due+"&typed="+due)
+		_ = s.try(s.machines[f.Other], http.MethodPost, route+"?by="+due+"&typed="+due) // a fault may hit it
 	}
 }
 

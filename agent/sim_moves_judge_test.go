@@ -567,7 +567,7 @@ func (c *caravan) removeVolume(name string) error {
 func (c *caravan) removeExpiringBackups() {
 	var list []protocol.ListedBackup
 	by := c.machines[0]
-	by.ask(http.MethodGet, protocol.PathVolumeBackups, &list) // the caller repeats this while stages are left
+	_ = by.ask(http.MethodGet, protocol.PathVolumeBackups, &list) // the caller repeats this while stages are left
 
 	for _, b := range list {
 		if b.State == protocol.BackupRemoved && !b.Expires.IsZero() {

@@ -26,8 +26,8 @@ func optionsThatBreakPython(c *Cluster) (found []complaint) {
 	var user string
 	var env []string
 	body := applyOptions(c.Settings.Options)
-	json.Unmarshal(body["User"], &user) // each is missing unless an option sets it
-	json.Unmarshal(body["Env"], &env)
+	_ = json.Unmarshal(body["User"], &user) // each is missing unless an option sets it
+	_ = json.Unmarshal(body["Env"], &env)
 
 	sets := func(names ...string) bool {
 		return slices.ContainsFunc(env, func(variable string) bool {

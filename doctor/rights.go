@@ -171,7 +171,7 @@ type hostOptions struct {
 }
 
 func readOptions(lines []string) (given hostOptions) {
-	json.Unmarshal(applyOptions(lines)["HostConfig"], &given) // it is missing if no option is about the host
+	_ = json.Unmarshal(applyOptions(lines)["HostConfig"], &given) // it is missing if no option is about the host
 	return given
 }
 

@@ -13,6 +13,7 @@ import (
 	"ddocker/node/host"
 	"ddocker/node/nodetest"
 	"ddocker/sched"
+	"ddocker/test/require"
 )
 
 func TestContainersMadeWithPlainDockerAreSeen(t *testing.T) {
@@ -91,7 +92,7 @@ func TestAnOutdatedListDoesNotBringARemovedContainerBack(t *testing.T) {
 		id := h.Outside("web", nodetest.Plain)
 		h.Look()
 
-		h.Node.Images.Naming.Acquire(w.Context()) // stops a reconciliation between its list and its report
+		require.NoError(t, h.Node.Images.Naming.Acquire(w.Context())) // stops a reconciliation between its list and its report
 		reconciled := make(chan error)
 		go func() { reconciled <- h.Reconcile(w.Context()) }()
 		time.Sleep(time.Second)

@@ -110,7 +110,7 @@ func (a *Cluster) keysOf(c *fleet.Call, command *chownPlan, from, ref string) ([
 		}
 		return []string{key}, err
 	case ledger.KindImage:
-		a.images.FindInLedger(c.Context(), ref) // restores archived code; imageKeys says what is wrong
+		_, _ = a.images.FindInLedger(c.Context(), ref) // restores archived code; imageKeys says what is wrong
 		return a.imageKeys(a.images.ResolveHostPrefix(c, ref))
 	case ledger.KindDataset:
 		return a.datasetKeys(cmp.Or(from, c.Caller.Name), ref)

@@ -100,7 +100,7 @@ func (a *Containers) checkNewScratch(ctx context.Context, update *ledger.UpdateJ
 
 	var in struct{ Config struct{ WorkingDir string } }
 	if a.Hosts.Answers(first.Node) {
-		a.Inspect(ctx, first.Node, first.Container, &in) // without it, only an absolute path is checked
+		_ = a.Inspect(ctx, first.Node, first.Container, &in) // without it, only an absolute path is checked
 	}
 	for _, p := range covered {
 		_, meant := update.SwitchData(p.Data)

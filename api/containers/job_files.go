@@ -29,7 +29,7 @@ func (a *Containers) writeJobFiles(ctx context.Context, container string) {
 	archive := tar.NewWriter(&files) // cannot fail: it writes to memory
 	add := func(name string, text []byte) {
 		if len(text) > 0 {
-			archive.WriteHeader(&tar.Header{Name: strings.TrimPrefix(name, "/"), Mode: 0o644, Size: int64(len(text)), ModTime: time.Now()})
+			_ = archive.WriteHeader(&tar.Header{Name: strings.TrimPrefix(name, "/"), Mode: 0o644, Size: int64(len(text)), ModTime: time.Now()})
 			archive.Write(text)
 		}
 	}
@@ -39,7 +39,7 @@ func (a *Containers) writeJobFiles(ctx context.Context, container string) {
 	if files.Len() == 0 {
 		return
 	}
-	archive.Close()
+	_ = archive.Close()
 
 	answer, err := a.Request(ctx, wire.Put, a.Cfg.Self, "/containers/"+container+"/archive", url.Values{"path": {"/"}}, files.Bytes())
 	if err == nil && answer.Status != http.StatusOK {

@@ -60,11 +60,11 @@ func (a *Containers) renameJob(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	c.Audit.With(url.Values{"name": {renamed.Name}})
 
-	// Lists show the engines' names, and a script may read one next.
+	// Lists show the engines' names, and a script may read one next. The job is renamed even if they are late.
 	ctx, cancel := context.WithTimeout(c.Context(), namesPatience)
 	defer cancel()
 	isDue := func(p *ledger.Placement) bool { return p.IsOwedName() && a.Cfg.Alive(p.Node) }
-	a.AwaitLedger(ctx, func(l *ledger.Ledger) bool { return !slices.ContainsFunc(l.Members(renamed.Name), isDue) })
+	_ = a.AwaitLedger(ctx, func(l *ledger.Ledger) bool { return !slices.ContainsFunc(l.Members(renamed.Name), isDue) })
 
 	wire.Reply(w, http.StatusOK, renamed)
 	return nil
@@ -88,7 +88,7 @@ func (a *Containers) readRename(c *fleet.Call) (*ledger.RenameJob, error) {
 // withJobLabel returns the labels, a JSON object or nil, with the present name of a member's job.
 func withJobLabel(labels []byte, p *ledger.Placement) []byte {
 	var all map[string]string
-	json.Unmarshal(labels, &all) // none, if it fails
+	_ = json.Unmarshal(labels, &all) // none, if it fails
 	return wire.Raw(wire.WithJob(all, p.Job.Name))
 }
 

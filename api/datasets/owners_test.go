@@ -111,7 +111,7 @@ func TestAnUploadLearnsNothingFromAnotherUsersDataset(t *testing.T) {
 		sendAll := func(user string) {
 			host, stream := prepare(l.World, l.as(user), dir)
 			last := upload(l.World, l.h, host, func(out io.WriteCloser) {
-				io.WriteString(out, stream)
+				_, _ = io.WriteString(out, stream) // it writes to memory
 				out.Close()
 			})
 			if last.Created == nil || len(stream) < 10*fileSize {

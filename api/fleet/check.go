@@ -127,7 +127,7 @@ func (a *Fleet) askForecasts(ctx context.Context, change Supposed, byNode map[st
 		asking.Go(func() {
 			body := wire.Raw(local.ForecastRequest{Index: index, Change: change, Containers: byNode[node]})
 			if answer, err := a.Request(ctx, wire.Post, node, local.PathForecast, nil, body); err == nil && answer.Status == http.StatusOK {
-				json.Unmarshal(answer.Body.Bytes(), &answers[i]) // a broken answer counts as none
+				_ = json.Unmarshal(answer.Body.Bytes(), &answers[i]) // a broken answer counts as none
 			}
 		})
 	}

@@ -266,7 +266,7 @@ func (a *Images) build(w http.ResponseWriter, c *fleet.Call) error {
 // buildNames returns the names that the build should give, in the ledger's form. It refuses names
 // that the caller may not use.
 func (a *Images) buildNames(c *fleet.Call, owner string) (names []string, err error) {
-	a.publishBuilt(c.Context(), fleet.Patience) // the caller's last build may not be closed yet
+	_ = a.publishBuilt(c.Context(), fleet.Patience) // the caller's last build may not be closed yet
 	for _, tag := range c.URL.Query()["t"] {
 		if tag == "" {
 			continue

@@ -87,7 +87,7 @@ func (a *Images) mayBeBuiltBy(ctx context.Context, user, id string) bool {
 
 // findBuilders returns the users whose builds have made images, by ID. It asks all hosts, because copies outlive the original.
 func (a *Images) findBuilders(ctx context.Context) map[string]string {
-	a.publishBuilt(ctx, fleet.Patience) // a client learns of a failure before its build is closed
+	_ = a.publishBuilt(ctx, fleet.Patience) // a client learns of a failure before its build is closed
 
 	users := map[string]string{}
 	for _, built := range a.askBuilt(ctx) {

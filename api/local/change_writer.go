@@ -48,7 +48,7 @@ func (s *changeWriter) beat() error {
 	if !s.hasBegun() {
 		s.w.Header().Set("Content-Type", "application/x-tar")
 		s.w.Header().Set(protocol.HeaderComparesTimes, "true")
-		s.out.WriteHeader(&tar.Header{Format: tar.FormatPAX, Typeflag: tar.TypeDir, Name: "./", Mode: 0o755, ModTime: s.topTime}) // the next write repeats an error
+		_ = s.out.WriteHeader(&tar.Header{Format: tar.FormatPAX, Typeflag: tar.TypeDir, Name: "./", Mode: 0o755, ModTime: s.topTime}) // the next write repeats an error
 	}
 	h := &tar.Header{Typeflag: tar.TypeXGlobalHeader, PAXRecords: map[string]string{protocol.RecordUnchanged: strconv.Itoa(s.unchanged)}}
 	s.beaten, s.unchanged = time.Now(), 0

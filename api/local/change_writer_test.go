@@ -11,6 +11,7 @@ import (
 
 	"ddocker/api/wire"
 	"ddocker/protocol"
+	"ddocker/test/require"
 )
 
 func TestOnlyChangesOfFilesAreReadAndSent(t *testing.T) {
@@ -55,7 +56,7 @@ func TestOnlyChangesOfFilesAreReadAndSent(t *testing.T) {
 
 func TestANewTimeOrModeIsSentWithoutTheContent(t *testing.T) {
 	sum, at := protocol.NewFileSum(), time.Unix(100, 5)
-	io.WriteString(sum, "abc")
+	_, _ = io.WriteString(sum, "abc") // it writes to memory
 	for what, c := range map[string]struct {
 		time, mode int64
 		sent       string // OFFSET+SIZE
@@ -69,14 +70,14 @@ func TestANewTimeOrModeIsSentWithoutTheContent(t *testing.T) {
 		s := newChangeWriter(answer, "")
 		s.known = map[string]protocol.KnownFile{"last": {Size: 3, Sum: sum.Sum64(), Time: c.time, Mode: c.mode}}
 		for range 2 {
-			s.pass(func() error {
-				s.visit(&tar.Header{Typeflag: tar.TypeDir, Name: ".", ModTime: at}, nil)
+			require.NoError(t, s.pass(func() error {
+				require.NoError(t, s.visit(&tar.Header{Typeflag: tar.TypeDir, Name: ".", ModTime: at}, nil))
 				h := &tar.Header{Typeflag: tar.TypeReg, Name: "last", Size: 3, Mode: 0o444, ModTime: at}
 				return s.visit(h, func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("abc")), nil })
-			})
+			}))
 		}
 
-		wire.WalkArchive(answer.Body, func(h *tar.Header, _ io.Reader) error {
+		require.NoError(t, wire.WalkArchive(answer.Body, func(h *tar.Header, _ io.Reader) error {
 			if h.Typeflag != tar.TypeXGlobalHeader && !h.ModTime.Equal(at) {
 				t.Errorf("%s: %s has the time %v", what, h.Name, h.ModTime)
 			}
@@ -84,7 +85,7 @@ func TestANewTimeOrModeIsSentWithoutTheContent(t *testing.T) {
 				sent += fmt.Sprint(h.PAXRecords[protocol.RecordOffset], "+", h.Size)
 			}
 			return nil
-		})
+		}))
 		if sent != c.sent || answer.Header().Get(protocol.HeaderComparesTimes) == "" {
 			t.Errorf("%s: sent %q with %v", what, sent, answer.Header())
 		}

@@ -97,7 +97,7 @@ func (l *Local) members(w http.ResponseWriter, r *http.Request) {
 			reading.Go(func() error { return l.readLog(ctx, m) })
 		}
 	}
-	reading.Wait() // IsRead tells of each failure
+	_ = reading.Wait() // IsRead tells of each failure
 	wire.Reply(w, http.StatusOK, list)
 }
 

@@ -49,7 +49,7 @@ func parseMetrics(line string) (metrics []protocol.Metric, isObject bool) {
 // appendMetrics adds the numbers of a valid object. Of two with one name the later counts, as in Python.
 func appendMetrics(metrics []protocol.Metric, prefix string, object []byte) []protocol.Metric {
 	in := json.NewDecoder(bytes.NewReader(object))
-	in.Token() // the brace
+	_, _ = in.Token() // the brace
 	for in.More() {
 		token, _ := in.Token()
 		key, _ := token.(string)

@@ -58,7 +58,7 @@ func (a *Explainer) listJobs(w http.ResponseWriter, c *fleet.Call) error {
 	if c.Context().Err() == nil { // a list that was cut short must not look complete
 		out.WriteString("]\n")
 	}
-	out.Flush() // an error means that the client has gone
+	_ = out.Flush() // an error means that the client has gone
 	return nil
 }
 

@@ -173,7 +173,7 @@ func TestAnOlderHostGivesWhatItCan(t *testing.T) {
 				Container, LastLine string
 				Failed              bool
 			}
-			json.NewDecoder(r.Body).Decode(&list)
+			_ = json.NewDecoder(r.Body).Decode(&list) // an empty result fails the test
 			for i, m := range list {
 				if m.Failed {
 					list[i].LastLine = lines[m.Container]

@@ -84,7 +84,7 @@ func inlineListFiles(flags *pflag.FlagSet, name string, validate opts.ValidatorF
 		return fmt.Errorf("--%s-file: %w", name, err)
 	}
 	for _, line := range append(lines, take(name, validate)...) {
-		flags.Lookup(name).Value.Set(line) // the names have been checked
+		_ = flags.Lookup(name).Value.Set(line) // the names have been checked
 	}
 	return nil
 }

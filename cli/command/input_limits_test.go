@@ -12,6 +12,7 @@ import (
 
 	"ddocker/cli/clitest"
 	"ddocker/cli/command"
+	"ddocker/test/require"
 )
 
 func TestOversizedInputIsRefusedBeforeItIsExpanded(t *testing.T) {
@@ -45,7 +46,7 @@ func TestVariablesFromAPipeComeBeforeTheTypedOnes(t *testing.T) {
 	for _, name := range []string{"env", "env-file", "label", "label-file", "publish", "expose"} {
 		flags.Var(new(opts.NewListOpts(nil)), name, "")
 	}
-	flags.Parse([]string{"--env=A=typed", fmt.Sprint("--env-file=/dev/fd/", out.Fd())})
+	require.NoError(t, flags.Parse([]string{"--env=A=typed", fmt.Sprint("--env-file=/dev/fd/", out.Fd())}))
 
 	err = command.ExpandFlags(flags)
 	if got := flags.Lookup("env").Value.String(); err != nil || got != "[A=piped B=2 A=typed]" {

@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # install PREFIX DIR LAYER INSTALLER [ARGUMENT...]: installs the packages that the files in DIR name into PREFIX.
 # It then moves the result into LAYER. Nothing else is saved.
 # Standard output gets only the installed versions, as lines of NAME==VERSION.

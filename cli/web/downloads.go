@@ -48,7 +48,7 @@ func (s *Server) offer(open func(ctx context.Context, name string) (*download, e
 		s.downloads.Store(ticket, d)
 		time.AfterFunc(ticketLife, func() {
 			if _, isUnused := s.downloads.LoadAndDelete(ticket); isUnused {
-				d.close()
+				_ = d.close() // it was only read
 			}
 		})
 		reply(w, http.StatusOK, "/download/"+ticket)
@@ -62,7 +62,7 @@ func (s *Server) deliver(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	d := offered.(*download)
-	context.AfterFunc(r.Context(), func() { d.close() }) // also while a silent agent is awaited
+	context.AfterFunc(r.Context(), func() { _ = d.close() }) // also while a silent agent is awaited
 
 	w.Header().Set("Content-Type", d.mediaType)
 	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": d.name}))

@@ -97,14 +97,14 @@ func TestTheWholeLogIsPlainText(t *testing.T) {
 		hasTerminal, query := strings.Contains(r.URL.Path, "terminal"), r.URL.Query()
 		switch {
 		case strings.HasSuffix(r.URL.Path, "/json"):
-			json.NewEncoder(w).Encode(map[string]any{"Name": "/lr-1", "Config": map[string]bool{"Tty": hasTerminal}})
+			_ = json.NewEncoder(w).Encode(map[string]any{"Name": "/lr-1", "Config": map[string]bool{"Tty": hasTerminal}}) // the client judges the answer
 		case query.Has("follow") || query.Get("tail") == logTail:
 			t.Errorf("the log is asked with %v", query)
 		case hasTerminal:
 			io.WriteString(w, text)
 		default:
-			io.WriteString(stdcopy.NewStdWriter(w, stdcopy.Stdout), text[:15])
-			io.WriteString(stdcopy.NewStdWriter(w, stdcopy.Stderr), text[15:])
+			_, _ = io.WriteString(stdcopy.NewStdWriter(w, stdcopy.Stdout), text[:15]) // the client judges the answer
+			_, _ = io.WriteString(stdcopy.NewStdWriter(w, stdcopy.Stderr), text[15:]) // the client judges the answer
 		}
 	}))
 	defer agent.Close()

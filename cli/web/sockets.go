@@ -119,7 +119,7 @@ func (s *Server) logs(ctx context.Context, page *websocket.Conn, name string) er
 	if err != nil {
 		return err
 	}
-	defer log.close()
+	defer func() { _ = log.close() }() // it was only read
 	return out.show(log.write)
 }
 

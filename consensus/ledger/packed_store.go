@@ -98,7 +98,7 @@ func (m packedMember) expand() []byte { return expandDelta(m.job.expand(), m.del
 
 func (m packedMember) decode() *Placement {
 	p := new(Placement)
-	json.Unmarshal(m.expand(), p) // it was encoded here, or decoded once when its snapshot was read
+	_ = json.Unmarshal(m.expand(), p) // it was encoded here, or decoded once when its snapshot was read
 	return p
 }
 

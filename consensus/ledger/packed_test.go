@@ -241,8 +241,8 @@ func TestThousandsOfArchivedMembers(t *testing.T) {
 	everydayWork := func() {
 		runAndArchive(t, l, fmt.Sprint("job", l.Index()))
 		applyQuickly(t, l, Command{Observe: &Observe{Node: "n0"}})
-		l.Find("missing", Present)
-		l.Find("0123456789ab", Present)
+		_, _ = l.Find("missing", Present)      // only its cost counts
+		_, _ = l.Find("0123456789ab", Present) // only its cost counts
 		l.FindPin(l.Object(Volume, "data"), "n1", nil)
 		l.PendingApprovals("n0")
 		l.KnownUsers()

@@ -79,7 +79,7 @@ func (s *Store) noteDamage(c Copy, err error) error {
 	}
 	s.cfg.Logger.Warn("a copy of a dataset is damaged", "dataset", c.Name, "id", c.ID, "err", err)
 	os.Remove(c.at.whole()) // if that fails, the next check finds the damage again
-	s.readCopy(c.at)        // for the catalog
+	_, _ = s.readCopy(c.at) // for the catalog
 	s.watches.drop(c.Name)
 	return fmt.Errorf("dataset %s on host %s: %w: %v", c.Name, s.cfg.Name, ErrDamaged, err)
 }

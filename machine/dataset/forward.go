@@ -35,7 +35,7 @@ func (l *Links) makeForward(path, target string) error {
 	if _, err := os.Stat(path); err == nil {
 		return nil
 	}
-	os.Remove(path) // the former directory may still have the link, but not the version
+	_ = os.Remove(path) // the former directory may still have the link, but not the version
 
 	var missing []string
 	for at := path; !exists(at); at = filepath.Dir(at) {
@@ -60,7 +60,7 @@ func (l *Links) endForward() {
 	}
 
 	for _, path := range slices.Backward(l.forwardPaths) {
-		os.Remove(path) // a directory stays if it has got other files
+		_ = os.Remove(path) // a directory stays if it has got other files
 	}
 	l.forwardPaths = nil
 }

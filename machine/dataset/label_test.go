@@ -22,7 +22,7 @@ func TestACopyGetsTheSharedSELinuxLabelAndKeepsItThroughARepair(t *testing.T) {
 			w.Helper()
 			w.must(filepath.WalkDir(b.path(v, ""), func(path string, _ fs.DirEntry, err error) error {
 				buffer := make([]byte, 256)
-				unix.Lgetxattr(path, "security.selinux", buffer)
+				_, _ = unix.Lgetxattr(path, "security.selinux", buffer) // without a label, it stays empty
 				if label := strings.TrimRight(string(buffer), "\x00"); (label == shared) != want {
 					w.Errorf("%s has the label %q", path, label)
 				}

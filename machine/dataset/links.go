@@ -73,7 +73,7 @@ func (l *Links) point(at linkPaths, target string) error {
 		return nil
 	}
 	if err == nil && filepath.Base(was) == filepath.Base(at.link) {
-		defer filetree.Remove(context.Background(), was) // a copy may have written to it, if the link is a scratch mount's
+		defer func() { _ = filetree.Remove(context.Background(), was) }() // a copy may have written to it, if the link is a scratch mount's
 	}
 	dir := filepath.Dir(at.link)
 	if err := cmp.Or(makeRoot(filepath.Dir(dir)), makeDir(dir, dirMode)); err != nil {

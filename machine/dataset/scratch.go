@@ -176,7 +176,7 @@ func (l *Links) DropLayer(ctx context.Context, link engine.DataLink) error {
 
 	l.mu.Lock()
 	if l.loans[link.Name()] > 0 {
-		l.pointAtEmpty(at) // if that fails, so does only the copy
+		_ = l.pointAtEmpty(at) // if that fails, so does only the copy
 	}
 	err = os.Rename(string(dropped), string(dropped.aside()))
 	l.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 
 	"ddocker/machine/engine"
 	"ddocker/machine/files"
+	"ddocker/test/require"
 )
 
 // scratchMount is a link to the sample, with this kernel's overlayfs.
@@ -101,7 +102,7 @@ func TestOpeningALayerCopiesNoContent(t *testing.T) {
 		large, _ := m.create("v2", contents{"large": noise(1, size)})
 		link := engine.DataLink{Placement: "p", Version: large.ID, Layer: "1"}
 		m.must(m.links.RenewLayer(m.Context(), link, LayerUser{}))
-		defer m.links.DropLayer(m.Context(), link)
+		defer func() { require.NoError(t, m.links.DropLayer(m.Context(), link)) }()
 
 		var upper unix.Stat_t
 		m.must(unix.Stat(filepath.Join(m.data, dirRoot, dirScratch, link.Name(), "upper/files/large"), &upper))

@@ -30,7 +30,7 @@ func MeasureLayers(ctx context.Context, dataDir string) map[string]disk.Mark {
 // measure counts blocks, because a file whose mode alone has changed has its whole size in the layer, but no content.
 func (at layer) measure(ctx context.Context) (used disk.Mark) {
 	const blockSize = 512
-	filepath.WalkDir(string(at.upper()), func(_ string, entry fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(string(at.upper()), func(_ string, entry fs.DirEntry, err error) error { // only ctx ends it early
 		if err != nil {
 			return nil // it was removed meanwhile
 		}

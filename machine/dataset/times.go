@@ -75,6 +75,6 @@ func (t *tree) shareTime(own, other filestream.Entry) bool {
 		timed, untimed = other, own
 	}
 	// The first pin stays. Without extended attributes there is none.
-	unix.Lsetxattr(filepath.Join(t.dir, own.Path), attributePin, binary.BigEndian.AppendUint64(nil, uint64(timed.Modified)), unix.XATTR_CREATE)
+	_ = unix.Lsetxattr(filepath.Join(t.dir, own.Path), attributePin, binary.BigEndian.AppendUint64(nil, uint64(timed.Modified)), unix.XATTR_CREATE)
 	return t.wantedTime(untimed) == timeOf(timed) && t.setTime(own.Path, timeOf(timed)) == nil
 }

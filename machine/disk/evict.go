@@ -181,7 +181,7 @@ func (r *Room) evict(ctx context.Context, short shortfall, spares []candidate, h
 
 	if hasEvicted {
 		for _, d := range short {
-			r.monitor.source.Sync(ctx, d.dir) // btrfs shows freed space only then; after a failure the disk just stays short
+			_ = r.monitor.source.Sync(ctx, d.dir) // btrfs shows freed space only then; after a failure the disk just stays short
 		}
 	}
 	return hasEvicted

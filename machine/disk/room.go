@@ -42,7 +42,7 @@ func (r *Room) DataDir(ctx context.Context) (string, error) {
 
 // ImageDirs returns one directory on each disk that has images and can be measured.
 func (r *Room) ImageDirs(ctx context.Context) (dirs []string) {
-	r.monitor.Locate(ctx) // if the engine does not answer, its last directories count
+	_ = r.monitor.Locate(ctx) // if the engine does not answer, its last directories count
 	for _, d := range r.monitor.Read() {
 		if d.HasImages {
 			dirs = append(dirs, d.Path)

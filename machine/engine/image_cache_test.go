@@ -129,7 +129,7 @@ func TestImagesAreListedAgainOnlyIfEventsAreLost(t *testing.T) {
 	onImageHost(t, func(h *imageHost) {
 		agent := h.startAgent()
 		ctx, stop := context.WithCancel(h.Context())
-		go agent.Watch(ctx, func(engine.Event) {})
+		go func() { _ = agent.Watch(ctx, func(engine.Event) {}) }() // it ends with the test
 		synctest.Wait()
 		h.expect(agent, 1)
 

@@ -33,7 +33,7 @@ func TestRenewSocketAsksBeforeAStart(t *testing.T) {
 			io.WriteString(w, `{"ApiVersion":"1.44","MinAPIVersion":"1.24"}`)
 		}
 	})}
-	go server.Serve(l)
+	go func() { _ = server.Serve(l) }() // it ends with the test
 	defer server.Close()
 
 	e, err := engine.New(engine.Config{Host: "unix://" + path})

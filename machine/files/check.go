@@ -111,7 +111,7 @@ func (s *Store) beginCheck(ctx context.Context, x Excerpt) (io.ReadCloser, error
 				out.CloseWithError(json.NewEncoder(out).Encode(result))
 				return
 			case <-time.After(stallTimeout / 3):
-				io.WriteString(out, " ") // if the reader has gone, ctx ends the check
+				_, _ = io.WriteString(out, " ") // if the reader has gone, ctx ends the check
 			}
 		}
 	}()

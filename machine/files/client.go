@@ -129,7 +129,7 @@ func (s *Store) download(ctx context.Context, node, path string, message any) (i
 		_, err = st.open(s.cfg.Peer(node), req)
 	}
 	if err != nil {
-		defer st.Close()
+		defer func() { _ = st.Close() }() // the first error counts
 		return nil, st.explain(err)
 	}
 	return st, nil

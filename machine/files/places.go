@@ -42,7 +42,7 @@ func (s *Store) findPlaces(maxAge time.Duration) *places {
 	if last := s.places.Load(); last == nil || time.Since(last.askedAt) >= maxAge {
 		ctx, cancel := context.WithTimeout(context.Background(), placesTimeout)
 		defer cancel()
-		s.askStorage(ctx) // the places have the error if it matters
+		_, _ = s.askStorage(ctx) // the places have the error if it matters
 	}
 	return s.places.Load()
 }

@@ -140,7 +140,7 @@ func TestAFullDiskDelaysOnlyTheMoveOfARecord(t *testing.T) {
 		small := w.to.dir + "/larger"
 		must(t, unix.Unshare(unix.CLONE_NEWNS))
 		must(t, unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""), os.Mkdir(small, 0o700), unix.Mount("small", small, "tmpfs", 0, "size=3m"))
-		defer unix.Unmount(small, unix.MNT_DETACH)
+		defer func() { must(t, unix.Unmount(small, unix.MNT_DETACH)) }()
 		w.to.moveEngine()
 		checkIs(t, os.WriteFile(small+"/filler", make([]byte, 3<<20), 0o600), unix.ENOSPC)
 
@@ -260,7 +260,7 @@ func TestAHistoryIsCopiedWithItsLinksAndItsDamage(t *testing.T) {
 		third.SetFull(false)
 
 		must(t, third.CopyPoint(ctx, source, "p1", "", nil), third.CopyPoint(ctx, source, "s-1", "", nil))
-		third.dieAt(crash.MigrateReceived, 1, func() { third.CopyPoint(ctx, source, "p2", "p1", nil) })
+		third.dieAt(crash.MigrateReceived, 1, func() { _ = third.CopyPoint(ctx, source, "p2", "p1", nil) }) // it dies meanwhile
 		must(t, third.CopyPoint(ctx, source, "p2", "p1", nil), third.CopyPoint(ctx, source, "p2", "p1", nil), third.CopyPoint(ctx, source, "s-1", "", nil))
 		third.checkPoints("p1", "p2", "s-1")
 		third.checkLabel("p1", "")

@@ -500,7 +500,7 @@ func TestBallastIsFreedWhenTheDiskRefusesFiles(t *testing.T) {
 		inWorld(t, func(t *testing.T, ctx context.Context, w *world) {
 			dir := w.to.dir + "/engine"
 			must(t, os.MkdirAll(dir, 0o700), syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=5m,nr_inodes=300"))
-			defer syscall.Unmount(dir, syscall.MNT_DETACH)
+			defer func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) }()
 			must(t, w.to.KeepBallast(ctx))
 
 			for round := range 10 { // a writer takes each piece that is freed

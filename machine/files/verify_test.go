@@ -97,7 +97,7 @@ func TestDamageIsFoundBeforeAPointIsUsedAndSparesTheOtherFiles(t *testing.T) {
 		w.backUpHome("p3", "p2")
 		flipByte(t, w.to.find("rots")[0], 1)
 		restore := func(h *host, stage string) error {
-			defer h.Drop(ctx, "r", files.DropScratch)
+			defer func() { must(t, h.Drop(ctx, "r", files.DropScratch)) }()
 			return h.Assemble(ctx, files.Assembly{Stage: "r", Volumes: files.Pieces{files.WholeVolume: {Node: holder, Stage: stage}}})
 		}
 

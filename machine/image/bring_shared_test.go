@@ -40,7 +40,7 @@ func TestASmallImageDoesNotWaitForALargeOneWithItsBase(t *testing.T) {
 
 		var wanting sync.WaitGroup
 		defer wanting.Wait()
-		wanting.Go(func() { b.mover.Bring(t.Context(), b.want(large, "a")) })
+		wanting.Go(func() { _ = b.mover.Bring(t.Context(), b.want(large, "a")) }) // only its effect is judged
 		synctest.Wait()
 
 		began := time.Now()

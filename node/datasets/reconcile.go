@@ -62,7 +62,7 @@ func (n *Datasets) reconcileLoop(ctx context.Context) {
 			return
 		}
 		for _, d := range n.chooseChecked(seen) {
-			n.Check(ctx, d.ID) // it reports what it finds
+			_ = n.Check(ctx, d.ID) // it reports what it finds
 		}
 		seen = records
 		due = time.Now().Add(clock.Until(host.ReconcileEvery))

@@ -146,7 +146,7 @@ func (n *Images) writeCode(ctx context.Context, dir codeDir, im *image.Image) er
 	if err := os.MkdirAll(partial, 0o700); err != nil {
 		return err
 	}
-	defer os.RemoveAll(partial)
+	defer func() { _ = os.RemoveAll(partial) }() // it is gone after a success
 
 	need := disk.Need{Dir: partial, Size: disk.Mark{Bytes: im.Top().Size, Files: 2}}
 	claim, err := n.Cfg.Room.Reserve(ctx, disk.Request{Purpose: disk.ForOptional, Needs: []disk.Need{need}})

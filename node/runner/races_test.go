@@ -150,7 +150,7 @@ func TestAKillWaitsNeitherForAStopNorForARestart(t *testing.T) {
 			if verb == "stop" {
 				go h.StopContainer(h.W.Context(), id, nil, func(id string) bool { slow(id); return true })
 			} else {
-				go h.StartContainer(h.W.Context(), id, ledger.OnRestart, func() error { return nil }, slow)
+				go func() { _ = h.StartContainer(h.W.Context(), id, ledger.OnRestart, func() error { return nil }, slow) }() // only its effect is judged
 			}
 			<-atEngine
 			ctx, cancel := context.WithTimeout(h.W.Context(), time.Second)

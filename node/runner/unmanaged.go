@@ -71,7 +71,7 @@ func (n *Runners) reportUnmanaged(container string, gpus []string) {
 	ctx, cancel := context.WithTimeout(n.Life, leaderPatience)
 	defer cancel()
 	devices, _ := n.GPUs.Registered()
-	n.CorrectUnmanaged(ctx, container, func(o *ledger.Observe) {
+	_ = n.CorrectUnmanaged(ctx, container, func(o *ledger.Observe) {
 		if at := slices.IndexFunc(o.Containers, func(c ledger.UnmanagedContainer) bool { return c.ID == container }); at >= 0 {
 			o.Containers = slices.Clone(o.Containers)
 			o.Containers[at].Grant.GPUs, o.Containers[at].Grant.Of = gpus, sched.ParentGPUs(devices, gpus)

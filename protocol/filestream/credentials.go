@@ -126,7 +126,7 @@ func (s *credentialSearch) matchName(at string, entry fs.DirEntry) bool {
 
 // rememberFiles ignores errors, because what is left out need not be readable.
 func (s *credentialSearch) rememberFiles(ctx context.Context, at string) {
-	filepath.Walk(s.locate(at), func(_ string, info fs.FileInfo, err error) error {
+	_ = filepath.Walk(s.locate(at), func(_ string, info fs.FileInfo, err error) error {
 		if s.fileCount >= maxCredentials {
 			return fs.SkipAll
 		}

@@ -84,8 +84,10 @@ func (l *loopback) foundWithHistory(jobs int) error {
 		return err
 	}
 
-	defer os.Setenv("GODEBUG", os.Getenv("GODEBUG"))
-	os.Setenv("GODEBUG", "gctrace=1") // for measureHeap
+	defer func(was string) { _ = os.Setenv("GODEBUG", was) }(os.Getenv("GODEBUG")) // it cannot fail if the next line has not
+	if err := os.Setenv("GODEBUG", "gctrace=1"); err != nil {                      // for measureHeap
+		return err
+	}
 	if err := l.startAgent(l.life, l.bin, "n0", l.founder, nil); err != nil {
 		return err
 	}

@@ -51,7 +51,7 @@ func compareReaders(t *testing.T, address string) {
 	c, err := client.NewClientWithOpts(client.WithHost(address), client.WithAPIVersionNegotiation())
 	e := plainEngine{Client: c, t: t}
 	e.must(err)
-	defer c.Close()
+	defer func() { _ = c.Close() }() // it was only read
 	ping, err := c.Ping(t.Context())
 	e.must(err)
 	e.version, e.isNewest = ping.APIVersion, ping.APIVersion >= "1.54"
@@ -182,10 +182,10 @@ func packEntries(entries ...string) string {
 		if h.Name, h.Linkname, _ = strings.Cut(name, ">"); h.Linkname != "" {
 			h.Typeflag = tar.TypeSymlink
 		}
-		out.WriteHeader(h)
+		_ = out.WriteHeader(h) // it writes to memory
 		io.WriteString(out, content)
 	}
-	out.Close()
+	_ = out.Close() // it writes to memory
 	return packed.String()
 }
 

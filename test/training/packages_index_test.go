@@ -51,7 +51,7 @@ func serveIndex(t *testing.T, h *lab.Host, tools string) *index {
 	listener := h.Listen(t, x.host+":0")
 	x.url = "http://" + listener.Addr().String()
 	server := &http.Server{Handler: x, ReadHeaderTimeout: time.Minute}
-	go server.Serve(listener)
+	go func() { _ = server.Serve(listener) }() // it ends with the test
 	t.Cleanup(func() { server.Close() })
 	return x
 }
@@ -75,9 +75,9 @@ func (x *index) addWheel(name, version, needs string, files map[string][]byte) {
 		h := &zip.FileHeader{Name: file, Method: zip.Deflate} // uv cannot stream a stored file without a size
 		h.SetMode(0o755)
 		to, _ := w.CreateHeader(h)
-		to.Write(content)
+		_, _ = to.Write(content)
 	}
-	w.Close()
+	_ = w.Close()
 
 	file, page := name+"-"+version+"-py3-none-any.whl", "/simple/"+name+"/"
 	x.files[page+file] = wheel.Bytes()

@@ -30,7 +30,7 @@ func (o *CreateOptions) findHiddenPrograms(ctx context.Context, a *command.App, 
 
 	return func() {
 		if errdefs.IsNotFound(<-first) { // it has been pulled since
-			inspect() // without an answer there is no warning
+			_ = inspect() // without an answer there is no warning
 		}
 
 		for dir := range strings.SplitSeq(findVariable(image.Config.Env, "PATH"), ":") {

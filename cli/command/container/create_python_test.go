@@ -9,6 +9,7 @@ import (
 
 	"ddocker/cli/clitest"
 	"ddocker/protocol"
+	"ddocker/test/require"
 )
 
 func TestSubmitWarnsOfPythonThatIgnoresTheCopy(t *testing.T) {
@@ -22,8 +23,8 @@ func TestSubmitWarnsOfPythonThatIgnoresTheCopy(t *testing.T) {
 		env + "/lib/python3.12/site-packages/__editable__.proj.pth": project + "/src\n",
 		"tools/run.sh": "echo ${RATES[$SLURM_ARRAY_TASK_ID]}",
 	} {
-		os.MkdirAll(filepath.Dir(name), 0o777)
-		os.WriteFile(name, []byte(text), 0o666)
+		require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o777))
+		require.NoError(t, os.WriteFile(name, []byte(text), 0o666))
 	}
 
 	for line, want := range map[string]string{
@@ -44,7 +45,7 @@ func TestSubmitWarnsOfPythonThatIgnoresTheCopy(t *testing.T) {
 func TestPackagesAreRefusedBeforeAnythingIsMade(t *testing.T) {
 	g := clitest.NewJobCluster(t)
 	g.Refuses("GET "+protocol.PathEnvironment, protocol.KindNoRoute, "page not found")
-	os.WriteFile("requirements.txt", []byte("numpy"), 0o666)
+	require.NoError(t, os.WriteFile("requirements.txt", []byte("numpy"), 0o666))
 
 	g.Submits(t, "--packages requirements.txt img true").Wants(t, 125, "", "too old for --packages")
 	g.Submits(t, "--packages none.txt img true").Wants(t, 125, "", "cannot read none.txt")

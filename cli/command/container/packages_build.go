@@ -72,7 +72,7 @@ func (o *CreateOptions) buildEnvironment(ctx context.Context, a *command.App, cl
 
 	versions, err := i.install(ctx)
 	if err != nil {
-		held.WriteTo(a.Stderr)
+		_, _ = held.WriteTo(a.Stderr) // it goes to the terminal
 		return made, err
 	}
 
@@ -230,11 +230,15 @@ func (i *installation) addCUDA(ctx context.Context, settings []string) ([]string
 func (i *installation) sendFiles(ctx context.Context, files map[string]string) error {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
-	for name, text := range files { // writing to a buffer cannot fail
-		w.WriteHeader(&tar.Header{Name: path.Join(packages.WorkDir[1:], name), Mode: 0o644, Size: int64(len(text))})
+	for name, text := range files {
+		if err := w.WriteHeader(&tar.Header{Name: path.Join(packages.WorkDir[1:], name), Mode: 0o644, Size: int64(len(text))}); err != nil {
+			return fmt.Errorf("pack %s: %w", name, err)
+		}
 		io.WriteString(w, text)
 	}
-	w.Close()
+	if err := w.Close(); err != nil {
+		return err
+	}
 
 	ctx, cancel := context.WithTimeout(ctx, apiclient.ChangeTimeout)
 	defer cancel()

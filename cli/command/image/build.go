@@ -74,13 +74,13 @@ type buildInput struct {
 func (in *buildInput) close() {
 	if in.head != nil {
 		in.head.Close()
-		os.Remove(in.head.Name())
+		_ = os.Remove(in.head.Name()) // it is only temporary
 	}
 	if in.download != nil {
 		in.download.Close()
 	}
 	if in.clone != "" {
-		os.RemoveAll(in.clone)
+		_ = os.RemoveAll(in.clone) // it is only temporary
 	}
 }
 
@@ -114,7 +114,7 @@ func (in *buildInput) read(a *command.App, c *cobra.Command) error {
 			return fmt.Errorf("unable to prepare context: %w", err)
 		}
 		in.context = in.clone
-		file.Set(filepath.Join(in.clone, name)) // a string flag takes any value
+		_ = file.Set(filepath.Join(in.clone, name)) // a string flag takes any value
 	}
 
 	if dir, name, err := build.GetContextFromLocalDir(in.context, file.String()); err == nil {
@@ -137,13 +137,13 @@ func (in *buildInput) keepStream(from io.Reader, name string) (err error) {
 	if in.head, err = os.CreateTemp("", "ddocker-build-"); err != nil {
 		return explainTemporary(err)
 	}
-	os.Remove(in.head.Name()) // where that works for an open file, nothing stays if the program is killed
+	_ = os.Remove(in.head.Name()) // where that works for an open file, nothing stays if the program is killed
 
 	kept := bufio.NewWriter(in.head) // it keeps its first error for Flush
 	rest := io.TeeReader(from, kept)
 	text, isArchive := findDockerfile(rest, name)
 	if !isArchive {
-		io.CopyN(io.Discard, rest, maxDockerfile) // the builder meets an error of the stream again
+		_, _ = io.CopyN(io.Discard, rest, maxDockerfile) // the builder meets an error of the stream again
 	}
 	if err := kept.Flush(); err != nil {
 		return explainTemporary(err)

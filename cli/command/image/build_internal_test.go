@@ -7,6 +7,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"ddocker/test/require"
 )
 
 func TestOnlyWhatTheClassicBuilderGetsWrongNeedsBuildKit(t *testing.T) {
@@ -45,11 +47,11 @@ func TestADockerfileIsFoundInAStream(t *testing.T) {
 	zip := gzip.NewWriter(&packed)
 	archive := tar.NewWriter(zip)
 	for _, name := range []string{"./dockerfile", "sub/Other"} {
-		archive.WriteHeader(&tar.Header{Name: name, Size: int64(len(name))})
+		require.NoError(t, archive.WriteHeader(&tar.Header{Name: name, Size: int64(len(name))}))
 		io.WriteString(archive, name)
 	}
-	archive.Close()
-	zip.Close()
+	require.NoError(t, archive.Close())
+	require.NoError(t, zip.Close())
 	long := strings.Repeat("# a comment\n", 20000)
 
 	for _, c := range []struct{ stream, name, want string }{

@@ -66,7 +66,7 @@ func runBuildKit(a *command.App, docker *dockercommand.DockerCli, c *cobra.Comma
 // command line is read again.
 func repeatFlags(typed []string, flags *pflag.FlagSet) []string {
 	args := []string{"build"}
-	flags.ParseAll(typed, func(flag *pflag.Flag, value string) error { // cannot fail: it has been parsed before
+	_ = flags.ParseAll(typed, func(flag *pflag.Flag, value string) error { // cannot fail: it has been parsed before
 		if flag.Name != "host" && flag.Name != "file" {
 			args = append(args, "--"+flag.Name+"="+value)
 		}
@@ -85,9 +85,9 @@ func repeatFlags(typed []string, flags *pflag.FlagSet) []string {
 func bringBases(ctx context.Context, docker client.APIClient, flags *pflag.FlagSet, dockerfile []byte) error {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive) // writing to a buffer cannot fail
-	w.WriteHeader(&tar.Header{Name: "Dockerfile", Mode: 0o644, Size: int64(len(dockerfile))})
+	_ = w.WriteHeader(&tar.Header{Name: "Dockerfile", Mode: 0o644, Size: int64(len(dockerfile))})
 	w.Write(dockerfile)
-	w.Close()
+	_ = w.Close()
 
 	arguments := opts.ConvertKVStringsToMapWithNil(flags.Lookup("build-arg").Value.(*opts.ListOpts).GetSlice())
 	tags := flags.Lookup("tag").Value.(*opts.ListOpts).GetSlice()
@@ -96,7 +96,7 @@ func bringBases(ctx context.Context, docker client.APIClient, flags *pflag.FlagS
 	case errdefs.IsPermissionDenied(err), errdefs.IsConflict(err), command.IsUnreachable(err):
 		return err
 	case err == nil:
-		io.Copy(io.Discard, answer.Body)
+		_, _ = io.Copy(io.Discard, answer.Body) // the real build reports any fault
 		answer.Body.Close()
 	}
 	return nil
@@ -111,7 +111,7 @@ func serveAgent(ctx context.Context, a *command.App) (socket string, stop func()
 	socket = filepath.Join(dir, "agent")
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
-		os.Remove(dir)
+		_ = os.Remove(dir) // it is only temporary
 		return "", nil, err
 	}
 
@@ -131,7 +131,7 @@ func serveAgent(ctx context.Context, a *command.App) (socket string, stop func()
 	return socket, func() {
 		cancel()
 		listener.Close()
-		os.RemoveAll(dir)
+		_ = os.RemoveAll(dir) // it is only temporary
 	}, nil
 }
 
@@ -146,8 +146,8 @@ func relay(ctx context.Context, near net.Conn, dial func(ctx context.Context, ne
 	defer context.AfterFunc(ctx, func() { far.Close() })()
 
 	go func() {
-		io.Copy(far, near)
+		_, _ = io.Copy(far, near) // both ends notice a broken connection
 		far.Close()
 	}()
-	io.Copy(near, far)
+	_, _ = io.Copy(near, far) // both ends notice a broken connection
 }

@@ -96,7 +96,9 @@ func orJobOfThatName(a *command.App, c *cobra.Command) *cobra.Command {
 	c.Args = syntax.Named(0, -1, -1)
 	c.RunE = func(c *cobra.Command, names []string) error {
 		if format := c.Flags().Lookup("format"); format.Changed && len(names) == 0 { // the subcommand may have such a flag itself
-			listing.Flags().Set(format.Name, format.Value.String())
+			if err := listing.Flags().Set(format.Name, format.Value.String()); err != nil {
+				return err
+			}
 		}
 
 		switch lists := hasOwnFlags(listing); {

@@ -18,6 +18,7 @@ import (
 
 	"ddocker/cli/clitest"
 	"ddocker/protocol"
+	"ddocker/test/require"
 )
 
 // changingCluster has the job fit, whose directory /out has some files, and a link "best" to the file "w".
@@ -37,7 +38,7 @@ func newChangingCluster(t *testing.T) *changingCluster {
 	handle := func(route string, serve http.HandlerFunc) {
 		g.HandleFunc(route, func(w http.ResponseWriter, r *http.Request) { g.change(func() { serve(w, r) }) })
 	}
-	handle("GET /ddocker/jobs/fit", func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(g.job) })
+	handle("GET /ddocker/jobs/fit", func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(g.job) }) // the client judges the answer
 	g.Answers("GET /containers/{name}/json", http.StatusOK, `{"Config":{"Tty":true}}`)
 	g.Answers("GET /containers/{name}/logs", http.StatusOK, "")
 	handle("GET /containers/{name}/archive", func(w http.ResponseWriter, r *http.Request) {
@@ -48,12 +49,12 @@ func newChangingCluster(t *testing.T) *changingCluster {
 	})
 	handle("POST /ddocker/containers/{name}/file-changes", func(w http.ResponseWriter, r *http.Request) {
 		var known map[string]protocol.KnownFile
-		json.NewDecoder(r.Body).Decode(&known)
+		_ = json.NewDecoder(r.Body).Decode(&known) // an empty result fails the test
 		switch g.age {
 		case 2:
 			http.NotFound(w, r)
 		case 1:
-			tar.NewWriter(w).Close()
+			_ = tar.NewWriter(w).Close() // the client judges the answer
 		default:
 			w.Header().Set(protocol.HeaderComparesTimes, "true")
 			g.serve(w, r, known)
@@ -87,12 +88,12 @@ func (g *changingCluster) serve(w http.ResponseWriter, r *http.Request, known ma
 	}
 
 	archive := tar.NewWriter(w)
-	defer archive.Close()
+	defer func() { _ = archive.Close() }() // the client judges the answer
 	if known != nil {
 		top = "./"
 	}
 	if top != "" {
-		archive.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: top})
+		_ = archive.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: top}) // the client judges the answer
 	}
 	for name, content := range g.files {
 		if asked != "out" && asked != name || !protocol.MatchPath(r.FormValue(protocol.QueryMatch), name) {
@@ -100,17 +101,17 @@ func (g *changingCluster) serve(w http.ResponseWriter, r *http.Request, known ma
 		}
 		h := &tar.Header{Format: tar.FormatPAX, Name: top + name, Mode: 0o644, ModTime: g.time}
 		has, sum := known[name], protocol.NewFileSum()
-		io.WriteString(sum, content[:min(int(has.Size), len(content))])
+		_, _ = io.WriteString(sum, content[:min(int(has.Size), len(content))]) // it writes to memory
 		if has.Size > 0 && has.Sum == sum.Sum64() {
 			content, h.PAXRecords = content[has.Size:], map[string]string{protocol.RecordOffset: fmt.Sprint(has.Size)}
 		}
 		h.Size, g.sent = int64(len(content)), g.sent+len(content)
-		archive.WriteHeader(h)
+		_ = archive.WriteHeader(h) // the client judges the answer
 		io.WriteString(archive, content)
 	}
 	if asked == "out" {
-		archive.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: top + "best", Linkname: "/out/w"})
-		archive.WriteHeader(&tar.Header{Typeflag: tar.TypeFifo, Name: top + "pipe"})
+		_ = archive.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: top + "best", Linkname: "/out/w"}) // the client judges the answer
+		_ = archive.WriteHeader(&tar.Header{Typeflag: tar.TypeFifo, Name: top + "pipe"})                        // the client judges the answer
 	}
 }
 
@@ -148,10 +149,10 @@ func TestARepeatedFetchCopiesOnlyChangesAndEndsLikeAFirstOne(t *testing.T) {
 				{"nothing", func() {}, 0},
 				{"touched", func() { g.time = g.time.Add(time.Millisecond) }, 0},
 				{"grown", func() { g.files["w"] += "123" }, 3},
-				{"edited here", func() { os.WriteFile(local, []byte("WEIGHTS123"), 0o666) }, 10},
-				{"shortened here", func() { os.Truncate(local, 6) }, 4},
-				{"protected here", func() { os.Chmod(local, 0o400) }, 0},
-				{"deleted here", func() { os.Remove(local) }, 10},
+				{"edited here", func() { require.NoError(t, os.WriteFile(local, []byte("WEIGHTS123"), 0o666)) }, 10},
+				{"shortened here", func() { require.NoError(t, os.Truncate(local, 6)) }, 4},
+				{"protected here", func() { require.NoError(t, os.Chmod(local, 0o400)) }, 0},
+				{"deleted here", func() { require.NoError(t, os.Remove(local)) }, 10},
 				{"a host that ignores times", func() { g.age, g.time = 1, g.time.Add(time.Hour) }, -1},
 				{"a host without the route", func() { g.age, g.time = 2, g.time.Add(time.Hour) }, -1},
 			} {
@@ -190,7 +191,7 @@ func TestFetchWarnsOfAnotherRunInItsDirectory(t *testing.T) {
 		})
 		for _, follow := range []string{"--follow=false", "--follow"} {
 			dir := t.TempDir()
-			os.WriteFile(filepath.Join(dir, c.earlier.Name+".json"), []byte(clitest.AsJSON(c.earlier)), 0o666)
+			require.NoError(t, os.WriteFile(filepath.Join(dir, c.earlier.Name+".json"), []byte(clitest.AsJSON(c.earlier)), 0o666))
 			got := g.Runs(t, "", "jobs", "fetch", follow, "fit", "out/w", dir)
 			if warnings := strings.Count(got.Stderr, "another run of job fit"); got.Code != 0 || warnings > 1 || (warnings == 1) != c.warns {
 				t.Errorf("%s, %s: %+v", what, follow, got)

@@ -9,6 +9,7 @@ import (
 
 	"ddocker/cli/clitest"
 	"ddocker/protocol"
+	"ddocker/test/require"
 )
 
 // recordsCluster has the same sweep as "lr" and as "inspect". The host of its second member is down.
@@ -23,7 +24,7 @@ func recordsCluster(t *testing.T) *clitest.Agent {
 					job.Members[i].Run = &protocol.MemberRun{Image: protocol.CodePrefix + "x:1", GPUs: []string{"A100"}}
 				}
 			}
-			json.NewEncoder(w).Encode(job)
+			_ = json.NewEncoder(w).Encode(job) // the client judges the answer
 		})
 	}
 	g.Answers("GET /containers/lr-1/json", http.StatusOK, `{"Config":{"Cmd":["train"],"Labels":{"ddocker.job":"lr","ddocker.code.base":"torch:2"}}}`)
@@ -64,7 +65,7 @@ func TestMembersNameTheImageBelowTheirCode(t *testing.T) {
 	// The repeated submit adds a member with the job's earlier files, which are on the earlier image.
 	g.SetBaseID("sha256:second")
 	g.Members("")
-	os.WriteFile("train.py", []byte("two"), 0o666)
+	require.NoError(t, os.WriteFile("train.py", []byte("two"), 0o666))
 	g.Submits(t, submit).Wants(t, 0, "lr\n", "the files have changed")
 	for _, name := range []string{"lr-1", "lr-2"} {
 		if labels := g.Members("")[name].Labels; labels[protocol.LabelCodeBase] != "img" || labels[protocol.LabelCodeBaseID] != "sha256:first" {

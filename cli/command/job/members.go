@@ -223,7 +223,7 @@ func findListed(ctx context.Context, cluster *apiclient.Connection, names []stri
 			return nil
 		})
 	}
-	asking.Wait()
+	_ = asking.Wait() // failures has the errors
 	return slices.DeleteFunc(jobs, func(job *listedJob) bool { return job == nil }), errors.Join(failures...)
 }
 

@@ -48,7 +48,7 @@ func (o *submitOptions) warnOfOlderAgent(ctx context.Context, a *command.App, cl
 func tellReaders(ctx context.Context, a *command.App, cluster *apiclient.Connection, output string) {
 	ref, _, _ := protocol.ParseOutput(output) // see checkOutput
 	var versions []protocol.Dataset
-	cluster.Get(ctx, protocol.PathDatasets, url.Values{"name": {ref.Name}}, &versions) // the job exists, whatever this returns
+	_ = cluster.Get(ctx, protocol.PathDatasets, url.Values{"name": {ref.Name}}, &versions) // the job exists, whatever this returns
 	if len(versions) > 0 {
 		fmt.Fprintln(a.Stderr, versions[0].DescribeReaders())
 	}

@@ -12,6 +12,7 @@ import (
 
 	"ddocker/cli/clitest"
 	"ddocker/protocol"
+	"ddocker/test/require"
 )
 
 const (
@@ -28,7 +29,7 @@ func endedSweep(t *testing.T, change func(*protocol.Job)) *clitest.JobCluster {
 		if change != nil {
 			change(&job)
 		}
-		json.NewEncoder(w).Encode(job)
+		_ = json.NewEncoder(w).Encode(job) // the client judges the answer
 	})
 	return g
 }
@@ -68,7 +69,7 @@ func TestWithoutRerunAScriptIsOnlyToldOfTheFlag(t *testing.T) {
 	g := letRename(endedSweep(t, nil))
 	g.Submits(t, sweepLine).Wants(t, 0, "lr\n", "nothing was added", "--rerun")
 	g.Submits(t, sweepLine+" --fast").Wants(t, 125, "", "another command", "--rerun")
-	os.WriteFile("train.py", []byte("two"), 0o666)
+	require.NoError(t, os.WriteFile("train.py", []byte("two"), 0o666))
 	g.Submits(t, sweepLine).Wants(t, 125, "", "other files", "--rerun")
 
 	if r := g.Submits(t, "--dry-run --rerun "+sweepLine); r.Code != 0 || !strings.Contains(r.Stderr, "would become job lr.1") || hasRenamed(g) {
@@ -167,15 +168,15 @@ func TestSubmitWarnsOfSentFilesUnderItsOutput(t *testing.T) {
 		"--no-code -w /workspace --output m:out": "",
 	} {
 		g := clitest.NewJobCluster(t)
-		os.MkdirAll("out/a", 0o777)
-		os.Mkdir("kept", 0o777)
-		os.WriteFile("out/a/last.ckpt", nil, 0o666)
-		os.WriteFile("kept/.gitkeep", nil, 0o666)
+		require.NoError(t, os.MkdirAll("out/a", 0o777))
+		require.NoError(t, os.Mkdir("kept", 0o777))
+		require.NoError(t, os.WriteFile("out/a/last.ckpt", nil, 0o666))
+		require.NoError(t, os.WriteFile("kept/.gitkeep", nil, 0o666))
 		if r := g.Submits(t, flags+" img train"); !strings.Contains(r.Stderr, want) || strings.Contains(r.Stderr, ".ddockerignore") != (want != "") {
 			t.Errorf("%s: %+v", flags, r)
 		}
 
-		os.WriteFile(".ddockerignore", []byte("/out\n"), 0o666)
+		require.NoError(t, os.WriteFile(".ddockerignore", []byte("/out\n"), 0o666))
 		if r := g.Submits(t, flags+" img train"); strings.Contains(r.Stderr, ".ddockerignore") {
 			t.Errorf("%s, with the advised line: %+v", flags, r)
 		}

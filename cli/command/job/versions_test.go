@@ -21,14 +21,14 @@ func choosingCluster(t *testing.T) *clitest.Agent {
 	g.Handle("/", &jobs.ServeMux)
 	choose := func(w http.ResponseWriter, r *http.Request) {
 		var body container.CreateRequest
-		json.NewDecoder(r.Body).Decode(&body)
+		_ = json.NewDecoder(r.Body).Decode(&body) // an empty result fails the test
 		name, target, _ := strings.Cut(body.Labels[protocol.LabelData], ":")
 		warning := "dataset " + name + "@1 is not the latest"
 
 		w.Header().Set(protocol.HeaderChosenData, url.PathEscape(name+"@1:"+target))
 		w.Header().Set(protocol.HeaderDataWarning, url.PathEscape(warning))
 		w.Header().Set("Content-Type", "application/json")
-		json.NewEncoder(w).Encode(container.CreateResponse{ID: "0123", Warnings: []string{warning}})
+		_ = json.NewEncoder(w).Encode(container.CreateResponse{ID: "0123", Warnings: []string{warning}}) // the client judges the answer
 	}
 	g.HandleFunc("POST /containers/create", choose)
 	g.HandleFunc("POST "+protocol.PathWhyNew, choose)

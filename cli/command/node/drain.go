@@ -100,7 +100,7 @@ func awaitNeededVotes(ctx context.Context, a *command.App, hosts []string) error
 
 	for len(hosts) > 0 {
 		var e protocol.Evacuation
-		cluster.Get(ctx, evacuationPath(hosts[0]), nil, &e) // the drain is done, and an older agent cannot tell
+		_ = cluster.Get(ctx, evacuationPath(hosts[0]), nil, &e) // the drain is done, and an older agent cannot tell
 		if e.Vote == nil || !e.Vote.IsNeeded || !e.Vote.MayPass {
 			hosts = hosts[1:]
 			continue

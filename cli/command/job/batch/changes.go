@@ -109,8 +109,8 @@ func (u *unpacker) probeMode(name string, asked fs.FileMode) fs.FileMode {
 	}
 
 	probe, mode := temporaryFor(name), asked
-	u.dir.Remove(probe) // an interrupted fetch may have left it
-	defer u.dir.Remove(probe)
+	_ = u.dir.Remove(probe) // an interrupted fetch may have left it
+	defer func() { _ = u.dir.Remove(probe) }()
 	if writeFile(u.dir, probe, asked, func(io.Writer) error { return nil }) == nil {
 		if info, err := u.dir.Lstat(probe); err == nil {
 			mode = info.Mode().Perm()

@@ -14,15 +14,16 @@ import (
 
 	"ddocker/cli/platform"
 	"ddocker/protocol"
+	"ddocker/test/require"
 )
 
 func unpackTail(t *testing.T, root *os.Root, name string, offset int, tail string, mode int64, at time.Time) {
 	t.Helper()
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
-	w.WriteHeader(&tar.Header{Format: tar.FormatPAX, Name: name, Size: int64(len(tail)), Mode: mode, ModTime: at, PAXRecords: map[string]string{protocol.RecordOffset: fmt.Sprint(offset)}})
+	require.NoError(t, w.WriteHeader(&tar.Header{Format: tar.FormatPAX, Name: name, Size: int64(len(tail)), Mode: mode, ModTime: at, PAXRecords: map[string]string{protocol.RecordOffset: fmt.Sprint(offset)}}))
 	w.Write([]byte(tail))
-	w.Close()
+	require.NoError(t, w.Close())
 	if _, err := Unpack(&archive, root, platform.Linux, Selection{}); err != nil {
 		t.Fatal(err)
 	}
@@ -30,8 +31,8 @@ func unpackTail(t *testing.T, root *os.Root, name string, offset int, tail strin
 
 func TestATailBringsTheModeAndTimeThatAWholeFileWouldGet(t *testing.T) {
 	root, list := target(t)
-	root.WriteFile("run", []byte("x"), 0o400)
-	root.WriteFile("whole", nil, 0o777)
+	require.NoError(t, root.WriteFile("run", []byte("x"), 0o400))
+	require.NoError(t, root.WriteFile("whole", nil, 0o777))
 	at := time.Unix(1e9, 5e8)
 	unpackTail(t, root, "run", 1, "", 0o777, at)
 
@@ -44,8 +45,8 @@ func TestATailBringsTheModeAndTimeThatAWholeFileWouldGet(t *testing.T) {
 
 func TestATailLeavesOtherNamesOfTheFileAlone(t *testing.T) {
 	root, list := target(t)
-	root.WriteFile("log", []byte("a"), 0o666)
-	root.Link("log", "snapshot")
+	require.NoError(t, root.WriteFile("log", []byte("a"), 0o666))
+	require.NoError(t, root.Link("log", "snapshot"))
 	unpackTail(t, root, "log", 1, "b", 0o644, time.Unix(1e9, 0))
 	if list() != "in/log=ab in/snapshot=a other=mine" {
 		t.Errorf("there is %s", list())
@@ -54,9 +55,9 @@ func TestATailLeavesOtherNamesOfTheFileAlone(t *testing.T) {
 
 func TestListKnownKeepsTheLargestFilesWithinItsLimit(t *testing.T) {
 	root, _ := target(t)
-	root.Mkdir("m", 0o777)
+	require.NoError(t, root.Mkdir("m", 0o777))
 	for i := range 9 {
-		root.WriteFile(fmt.Sprint("m/", i), []byte(strings.Repeat("x", i)), 0o666)
+		require.NoError(t, root.WriteFile(fmt.Sprint("m/", i), []byte(strings.Repeat("x", i)), 0o666))
 	}
 	known := ListKnown(t.Context(), root, "m", "", 200)
 	if text, _ := json.Marshal(known); len(text) > 200 || !slices.Equal(slices.Sorted(maps.Keys(known)), []string{"7", "8"}) {
@@ -64,7 +65,7 @@ func TestListKnownKeepsTheLargestFilesWithinItsLimit(t *testing.T) {
 	}
 
 	// The next fetch replaces the link by a directory, which then lacks these files.
-	root.Symlink("m", "last")
+	require.NoError(t, root.Symlink("m", "last"))
 	if known := ListKnown(t.Context(), root, "last", "", 200); len(known) > 0 {
 		t.Errorf("behind a link it knows %v", known)
 	}

@@ -70,7 +70,7 @@ func replace(dir *os.Root, name string, create func(temporary string) error) err
 	if err == nil {
 		err = dir.Rename(temporary, name)
 	}
-	dir.Remove(temporary) // a rename leaves it if both names are hard links of one file
+	_ = dir.Remove(temporary) // a rename leaves it if both names are hard links of one file
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"ddocker/protocol"
+	"ddocker/test/require"
 )
 
 func TestSaveRenewsOnlyItsOwnFiles(t *testing.T) {
@@ -60,9 +61,9 @@ func TestSaveRenewsTheFileOfAnEarlierRelease(t *testing.T) {
 	const fields = `{"Name":"lr-1","Job":"lr","Index":1,"Values":{"lr":"1"},"State":"done","ExitCode":0,"Host":"h1",` +
 		`"StartedTime":"2026-01-01T10:00:00Z","EndedTime":"2026-01-01T11:00:00Z","Attempt":1,"GitCommit":"abc","GitDirty":false,"Checksum":"%s"}`
 	var released bytes.Buffer
-	json.Indent(&released, fmt.Appendf(nil, fields+"\n", fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, fields, "")))), "", "  ")
+	require.NoError(t, json.Indent(&released, fmt.Appendf(nil, fields+"\n", fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, fields, "")))), "", "  "))
 	root, _ := target(t)
-	root.WriteFile("lr-1.json", released.Bytes(), 0o666)
+	require.NoError(t, root.WriteFile("lr-1.json", released.Bytes(), 0o666))
 
 	long := Record{Record: protocol.Record{Name: "lr-1", Command: []string{strings.Repeat("<", 100_000)}}}
 	for range 2 {

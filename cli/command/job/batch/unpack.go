@@ -265,7 +265,7 @@ func (u *unpacker) finish() {
 			continue
 		}
 		if at := u.dirTimes[name]; at.Unix() > 0 { // an archive of changes may not know the time of its directory
-			u.dir.Chtimes(local, at, at) // fails for another user's directory, such as /tmp
+			_ = u.dir.Chtimes(local, at, at) // fails for another user's directory, such as /tmp
 		}
 
 		if u.ListsOthers {

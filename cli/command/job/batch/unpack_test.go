@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ddocker/cli/platform"
+	"ddocker/test/require"
 )
 
 // pack returns an archive of entries such as "dir/", "file=content", "link->target" and "hard=>file".
@@ -130,7 +131,9 @@ func TestSplitPattern(t *testing.T) {
 func TestUnpackFollowsAChangeOfKind(t *testing.T) {
 	for _, s := range []Selection{{ReplacesLinks: true}, {Pattern: "*/w", ReplacesLinks: true}} {
 		root, list := target(t)
-		Unpack(bytes.NewReader(pack("out/", "out/e1/w=1", "out/last->e1", "out/best->e1/w", "out/none->gone", "out/file=0")), root, platform.Linux, Selection{})
+		if _, err := Unpack(bytes.NewReader(pack("out/", "out/e1/w=1", "out/last->e1", "out/best->e1/w", "out/none->gone", "out/file=0")), root, platform.Linux, Selection{}); err != nil {
+			t.Fatal(err)
+		}
 		later := pack("out/", "out/last/", "out/last/w=2", "out/best/", "out/best/w=3", "out/none/", "out/none/w=4")
 		const want = "in/best/w=3 in/e1/w=1 in/file=0 in/last/w=2 in/none/w=4 other=mine"
 		if _, err := Unpack(bytes.NewReader(later), root, platform.Linux, s); err != nil || list() != want {
@@ -149,7 +152,7 @@ func TestUnpackFollowsAChangeOfKind(t *testing.T) {
 
 func TestUnpackTreatsLinksAsOutputsDo(t *testing.T) {
 	root, list := target(t)
-	root.Symlink("..", "way")
+	require.NoError(t, root.Symlink("..", "way"))
 	odd := []string{"out/self->self", "out/cache->/root/.cache", "out/near->/w/outer/w", "out/through->way/other", "out/pipe"}
 	archive := pack(slices.Concat([]string{"out/", "out/w=1", "out/d/last->/w/out/w"}, odd, odd)...)
 	u, err := Unpack(bytes.NewReader(archive), root, platform.Linux, Selection{Origin: "/w/out"})
@@ -171,7 +174,7 @@ type caselessDisk struct{ fs.ReadLinkFS }
 
 func (d caselessDisk) Lstat(name string) (info fs.FileInfo, err error) {
 	err = fs.ErrNotExist
-	fs.WalkDir(d.ReadLinkFS, ".", func(at string, _ fs.DirEntry, _ error) error {
+	_ = fs.WalkDir(d.ReadLinkFS, ".", func(at string, _ fs.DirEntry, _ error) error {
 		if strings.EqualFold(at, name) {
 			info, err = d.ReadLinkFS.Lstat(at)
 		}
@@ -182,7 +185,7 @@ func (d caselessDisk) Lstat(name string) (info fs.FileInfo, err error) {
 
 func TestUnpackNamesWhatTheDiskCannotTellApart(t *testing.T) {
 	root, list := target(t)
-	root.WriteFile("README", []byte("mine"), 0o666)
+	require.NoError(t, root.WriteFile("README", []byte("mine"), 0o666))
 	archive := pack("out/", "out/A.txt=1", "out/Dir/", "out/Dir/x=2", "out/a.txt=3", "out/dir/", "out/dir/y=4", "out/hard=>out/a.txt", "out/readme=5")
 	for range 2 {
 		u := newUnpacker(root, platform.Linux, Selection{})
@@ -199,10 +202,12 @@ func TestUnpackKeepsExactTimesAlsoOfDirectories(t *testing.T) {
 	var archive bytes.Buffer
 	w, names := tar.NewWriter(&archive), []string{"./", "epoch/", "epoch/w"}
 	for i, name := range names {
-		w.WriteHeader(&tar.Header{Format: tar.FormatPAX, Name: "out/" + name, ModTime: time.Unix(1e9, int64(i+1)*1e8)})
+		require.NoError(t, w.WriteHeader(&tar.Header{Format: tar.FormatPAX, Name: "out/" + name, ModTime: time.Unix(1e9, int64(i+1)*1e8)}))
 	}
-	w.Close()
-	Unpack(&archive, root, platform.Linux, Selection{})
+	require.NoError(t, w.Close())
+	if _, err := Unpack(&archive, root, platform.Linux, Selection{}); err != nil {
+		t.Fatal(err)
+	}
 	for i, name := range names {
 		if info, err := root.Stat(name); err != nil || !info.ModTime().Equal(time.Unix(1e9, int64(i+1)*1e8)) {
 			t.Errorf("%s is %+v, %v", name, info, err)
@@ -212,7 +217,9 @@ func TestUnpackKeepsExactTimesAlsoOfDirectories(t *testing.T) {
 
 func TestUnpackListsWhatWasThereBefore(t *testing.T) {
 	root, _ := target(t)
-	Unpack(bytes.NewReader(pack("out/", "out/d/old=1", "out/d/w=1", "out/gone/a=1", "out/gone/b=1")), root, platform.Linux, Selection{})
+	if _, err := Unpack(bytes.NewReader(pack("out/", "out/d/old=1", "out/d/w=1", "out/gone/a=1", "out/gone/b=1")), root, platform.Linux, Selection{}); err != nil {
+		t.Fatal(err)
+	}
 	later := pack("out/", "out/d/", "out/d/w=2", "out/new=2")
 	if u, _ := Unpack(bytes.NewReader(later), root, platform.Linux, Selection{ListsOthers: true}); u.Others.String() != `"gone", "d/old"` {
 		t.Errorf("the others are %s", u.Others)

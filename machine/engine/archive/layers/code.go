@@ -50,7 +50,7 @@ func loadIndex(layer *os.File) (root *codeFile, err error) {
 	}
 	var encoded bytes.Buffer
 	if gob.NewEncoder(&encoded).Encode(root) == nil {
-		durable.Write(layer.Name()+indexSuffix, encoded.Bytes()) // a full disk must not keep users from their results
+		_ = durable.Write(layer.Name()+indexSuffix, encoded.Bytes()) // a full disk must not keep users from their results
 	}
 	return root, nil
 }
@@ -73,7 +73,7 @@ func buildIndex(layer io.ReaderAt) (*codeFile, error) {
 		// Only a plain file is sure to take as much space as its header says.
 		unread := h.Size
 		if h.Typeflag != tar.TypeReg || len(h.PAXRecords) > 0 {
-			io.Copy(io.Discard, in) // Next repeats an error
+			_, _ = io.Copy(io.Discard, in) // Next repeats an error
 			unread = 0
 		}
 		offset, _ = position.Seek(0, io.SeekCurrent) // cannot fail

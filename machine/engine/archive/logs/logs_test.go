@@ -40,8 +40,8 @@ func encode(driver, line string, second int) []byte {
 func compress(data []byte) []byte {
 	var packed bytes.Buffer
 	out, _ := gzip.NewWriterLevel(&packed, gzip.HuffmanOnly)
-	out.Write(data)
-	out.Close()
+	_, _ = out.Write(data) // it writes to memory
+	_ = out.Close()        // it writes to memory
 	return packed.Bytes()
 }
 

@@ -44,7 +44,7 @@ func (l Log) Serve(w http.ResponseWriter, r *http.Request, apiVersion string) {
 	w.Header().Set("Content-Type", contentType)
 	w.WriteHeader(http.StatusOK)
 	out := bufio.NewWriterSize(w, blockSize)
-	defer out.Flush()
+	defer func() { _ = out.Flush() }() // an error means that the client has gone
 
 	// The clock may have been set back, so only the first entry in the period begins it, and the first one after it ends it.
 	hasBegun := q.since.IsZero()
@@ -59,7 +59,7 @@ func (l Log) Serve(w http.ResponseWriter, r *http.Request, apiVersion string) {
 		return nil
 	})
 	if err != nil && err != io.EOF {
-		write(out, q, entry{Error: err.Error()})
+		_ = write(out, q, entry{Error: err.Error()}) // an error means that the client has gone
 	}
 }
 
@@ -109,5 +109,5 @@ func writeJSON(out *bufio.Writer, q query, e entry) error {
 func refuse(w http.ResponseWriter, status int, message string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	json.NewEncoder(w).Encode(map[string]string{"message": message})
+	_ = json.NewEncoder(w).Encode(map[string]string{"message": message}) // an error means that the client has gone
 }
