@@ -1,14 +1,17 @@
 # make           builds bin/ddocker
 # make install   as root: installs the program, its units and its manual pages; needs no Go after "make"
+# make uninstall as root: hands the containers back to plain docker, and removes those files; data stays
 # make demo      a cluster of three hosts on this machine, to play with
 # make quick     after each edit: the tests of the changed packages, and fifteen of whole clusters
 # make test-packages  all tests that need neither root nor an engine
 # make test      the tests of all packages but the SLOW ones, and the main job on real engines; installs what it needs
-# make check     formatting, vet, staticcheck, the house rules
-# make test-all  every suite of SUITES that has not passed on this tree yet; docs/dev/testing.md describes them
+# make check     formatting, vet, staticcheck, errcheck, shellcheck, the house rules
+# make test-all  every suite of SUITES that has not passed on these files yet; FOR=2h limits the time. See docs/dev/testing.md
+# make test-status  the last passing commit of each of them
 # make bench     all measurements, with the flags in BENCH
 # make clients   the program without agent and setup for each of SYSTEMS, in bin/clients
 # make packages  a .deb and an .rpm for each of ARCHS (amd64 arm64) and for the clients, in bin/packages
+# make release   packages, clients and checksums of a clean tree, in bin/release
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := build
@@ -52,17 +55,30 @@ LABS    := ddocker/test/e2e ddocker/test/docker ddocker/test/lab
 # Packages that start no goroutine, so that the race detector has nothing to find.
 SERIAL  := ddocker $(addprefix ddocker/,sched settings api/notices/notice node/queue api/admission api/admission/blackbox api/request test/docs test/house test/week)
 # The build tags of the suites that have a target of their own.
-TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training services jupyterhub moves shares
-# What .ci/run runs: one lane mostly computes, and the other one mostly waits for engines. What computes is nice.
-# test-release starts when a lane has ended.
-CI_SUITES := test-timed -- test test-slow check sim test-race-short -- test-lab -- test-release
-# What "make test-all" adds mostly waits, so it runs in three lanes.
-# All that use bin/ddocker share one, because test-systemd builds it anew.
-# test-vm runs alone: a guest without a core to itself misses the agent's deadlines.
-SUITES    := test test-slow check test-timed sim test-release test-web test-race test-lab-race test-bench test-vm \
-  -- test-metrics test-doctor test-editors test-training test-services test-sshd test-systemd \
-  -- test-faults test-first-day test-first-release test-engines test-shares test-wine test-jupyterhub \
-  -- test-docker test-moves mutants
+TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training services jupyterhub moves shares manual
+# errcheck and shellcheck read only the lines that are newer than this commit.
+LINT_BASE := a3245096
+# What .ci/run runs: test-timed alone, then three lanes. The first mostly computes, and is nice. The others mostly wait for engines.
+CI_SUITES := test-timed -- test test-slow check sim test-race-short -- test-e2e -- test-contract test-release test-web-short
+# What "make test-all" runs. The race detector's suites and test-plain have all tests of test, test-slow and test-lab.
+# These run alone. A guest of test-vm without a core to itself misses the agent's deadlines.
+ALONE     := test-timed test-vm test-bench
+# These mostly compute. They share a lane, and are nice.
+COMPUTING := check test-plain test-race sim test-moves mutants
+# These use bin/ddocker, which test-systemd builds anew. They share a lane, too.
+INSTALLED := test-demo test-manual test-web test-metrics test-doctor test-editors test-training test-services test-sshd \
+  test-jupyterhub test-systemd
+# These mostly wait. Each takes the next free lane, so the long ones come first.
+WAITING   := test-faults test-lab-race test-docker test-release test-engines test-soak test-first-day test-first-release \
+  test-wine test-shares
+SUITES    := $(ALONE) -- $(COMPUTING) -- $(INSTALLED) $(addprefix -- ,$(WAITING))
+LANES     ?= 4
+# The pages that suites type or check. An edit of another page discards no pass.
+export PAGES := test-plain:*.md,docs test-manual:*.md,docs \
+  test-lab-race:README.md,docs/admin/tutorial.md,docs/admin/lab-settings.md \
+  test-training:docs/use/data.md,docs/use/multi-node.md,docs/admin/lab-settings.md \
+  test-faults:docs/admin/disks.md test-first-day:docs/use/first-day.md test-jupyterhub:docs/admin/jupyterhub.md \
+  test-metrics:docs/admin/monitoring.md test-services:docs/admin/offsite.md
 
 # $(call except,PACKAGES) lists all other packages. The slowest comes first, so that the rest fits beside it.
 except = ddocker/agent $$(go list ./... | grep -vxFf <(printf '%s\n' ddocker/agent $(1)))
@@ -84,7 +100,8 @@ GOFLAGS += '-gcflags=ddocker/...=-dwarf=false -l'
 endif
 endif
 
-.PHONY: build clients tools engines quick test-packages test-all ci test-lab test-race-short $(filter-out --,$(SUITES)) fuzz soak record-log bench demo demo-down install packages man clean
+.PHONY: build clients tools engines quick test-packages test-all test-status ci test-lab $(filter-out --,$(SUITES) $(CI_SUITES)) \
+  fuzz soak record-log bench demo demo-down install uninstall packages release man clean
 
 build:
 	CGO_ENABLED=1 go build -ldflags '$(GO_LDFLAGS)' -o bin/ddocker .
@@ -105,6 +122,8 @@ check: tools
 	nice -n 5 go vet -tags "$(TAGS)" ./...
 	nice -n 5 go run ./test/crossvet darwin-arm64 windows-amd64 linux-arm64
 	nice -n 5 $(LESS_GC) go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags "$(TAGS)" ./...
+	@test/lab/install.sh shellcheck
+	nice -n 5 test/lint.sh $(LINT_BASE) "$(TAGS)"
 	go test -count=1 -vet=off -run '^TestHouse' ./test/house
 
 # -short leaves fifteen tests of agent, so an edit in agent itself goes without that flag.
@@ -121,23 +140,29 @@ test-packages:
 
 # with-engine.sh gives the tests of single packages a real engine. With CI set, a test without its
 # engine fails instead of being skipped.
-test test-slow test-race test-race-short test-lab test-lab-race test-timed: export CI := 1
-test test-slow: override DDOCKER_ENGINES := installed
+test test-slow test-plain test-race test-race-short test-lab test-e2e test-contract test-lab-race test-timed: export CI := 1
+test test-slow test-plain: override DDOCKER_ENGINES := installed
 # The main job mostly waits, so it runs beside the packages, which are nice. The program is compiled first, or both
 # would compile it. The pipe between them carries nothing: unlike &, it passes Ctrl-C to both and fails if either fails.
 test: FAST = $$(go list ./... | grep -vxFf <(printf '%s\n' $(SLOW) $(LABS)))
-test: tools
+# What the race detector's suites leave out: some packages, and the installed engine. doctor and cli check pages.
+test-plain: FAST = $(SERIAL) ddocker/test/lab ddocker/doctor ddocker/cli ddocker/machine/...
+test test-plain: tools
 	nice -n 5 go build -o /dev/null .
-	@{ $(GOTEST) -count=1 -run '$(MAIN)' ./test/e2e >&3 3>&- | \
+	@{ $(if $(WITHOUT_MAIN),,$(GOTEST) -count=1 -run '$(MAIN)' ./test/e2e >&3 3>&- |) \
 	  test/lab/with-engine.sh nice -n 5 $(LESS_GC) $(GOTEST) -count=1 -cpu 1 -p $$(($$(nproc) + 2)) $(FAST) 3>&-; \
-	} 3>&1 | $(call progress,./test/e2e $(FAST))
+	} 3>&1 | $(call progress,$(if $(WITHOUT_MAIN),,./test/e2e) $(FAST))
 
 # sim and check run the tests that this skips.
 test-slow: tools
 	@test/lab/with-engine.sh nice -n 5 $(LESS_GC) $(call gotest,-count=1 -cpu 1 -skip '$(STEPS)|$(SCHEDULES)|^TestHouse',$(SLOW))
 
-test-all:
-	@test/suites.sh --resume $(SUITES)
+# The engines are built first, or several lanes would build them at once.
+test-all: engines
+	@test/suites.sh --resume --lanes $(LANES) $(if $(FOR),--for '$(FOR)') $(SUITES)
+
+test-status:
+	@test/suites.sh --status $(SUITES)
 
 # Elsewhere, property tests draw new cases at each run.
 ci: export RAPID_SEED := 1
@@ -145,24 +170,30 @@ ci: export RAPID_SEED := 1
 ci: export UNREPLAYED := |$(SCHEDULES)
 # CI starts with an empty build cache.
 ci: export DDOCKER_NO_INLINING := 1
+# test-e2e has the main job, on both engines.
+ci: export WITHOUT_MAIN := 1
 ci:
-	@test/suites.sh --lanes 2 $(CI_SUITES)
+	@test/suites.sh $(CI_SUITES)
 
 # Each package gets one processor: with two, timers of one synctest bubble that fire at once can crash
 # Go's race detector with SIGSEGV because both use the bubble's context (timer.unlockAndRun, at least
 # up to Go 1.26).
 test-race: engines
-	@test/lab/with-engine.sh $(call gotest,-count=1 -race -cpu 1 -p 2 -skip '$(STEPS)',$(call except,$(LABS) $(SERIAL)))
+	@test/lab/with-engine.sh nice -n 5 $(call gotest,-count=1 -race -timeout 2h -cpu 1 -p 2 -skip '$(STEPS)',$(call except,$(LABS) $(SERIAL)))
 
 # The quick clusters of agent run the code of nearly all other packages. Their own tests are left to test-race.
 test-race-short:
 	@nice -n 5 $(call gotest,-count=1 -short -race -cpu 1 -skip '$(STEPS)$(UNREPLAYED)',./agent)
 
-test-lab: engines
-	@$(call gotest,-count=1 -p 1 -skip '$(TIMED)',./test/e2e ./test/docker)
+# CI runs the two halves of test-lab beside each other.
+test-lab: LAB_TESTS := ./test/e2e ./test/docker
+test-e2e: LAB_TESTS := ./test/e2e
+test-contract: LAB_TESTS := ./test/docker
+test-lab test-e2e test-contract: engines
+	@$(call gotest,-count=1 -p 1 -skip '$(TIMED)',$(LAB_TESTS))
 
 test-lab-race: engines
-	@$(call gotest,-count=1 -race -skip '$(TIMED)',./test/e2e ./test/docker)
+	@$(call gotest,-count=1 -race -timeout 2h -skip '$(TIMED)',./test/e2e ./test/docker)
 
 test-timed: engines
 	@$(call gotest,-count=1 -run '$(TIMED)',./test/e2e)
@@ -213,9 +244,13 @@ bin/prometheus:
 test-metrics: engines build bin/prometheus
 	@$(call gotest,-count=1 -tags metrics,./test/metrics)
 
-test-web: engines build
+test-web-short: export PLAYS := ^the overview answers|^the form (explains|takes)|^a container shows|^the address
+test-web test-web-short: engines build
 	test/web/build.sh bin/web
 	@$(call gotest,-count=1 -tags web,./test/web)
+
+test-manual: engines build
+	@$(call gotest,-count=1 -tags manual,./test/manual)
 
 test-release: engines
 	@$(call gotest,-count=1 -tags release -skip FirstRelease,./test/release)
@@ -266,6 +301,9 @@ TIME ?= 30m
 soak: engines
 	go run ./test/soak -time $(TIME)
 
+test-soak: engines
+	go run ./test/soak -time 3m
+
 # Adds the log of the cluster in TEST to the recorded logs, and then its results.
 record-log:
 	DDOCKER_RECORD_LOGS=$(CURDIR)/consensus/ledger/testdata/logs \
@@ -278,11 +316,14 @@ sim:
 
 # All passages of the tours, of which sim plays a part, a large drain, and more schedules of moves.
 test-moves:
-	@$(call gotest,-count=1 -tags moves -run 'HappensToAMove|DrainOfHundreds',./agent)
-	go run ./test/sim -moves 1000
+	@nice -n 5 $(call gotest,-count=1 -tags moves -run 'HappensToAMove|DrainOfHundreds',./agent)
+	nice -n 5 go run ./test/sim -moves 1000
 
+# Those in files that have changed since the last pass in test-all, or else since the last release. SINCE=all plants all.
+LAST_RELEASE = $(shell sed -n 's/^\slastRelease *= "\(.*\)"/\1/p' test/release/release_test.go)
+SINCE ?= $(or $(shell test/suites.sh --commit mutants),$(LAST_RELEASE))
 mutants:
-	nice go run ./test/mutants
+	nice go run ./test/mutants $(addprefix -since ,$(filter-out all,$(SINCE)))
 
 bench: engines
 	@test/lab/install.sh docker-compose iperf3
@@ -300,6 +341,13 @@ demo:
 demo-down:
 	@$(LAB) down
 
+# In a lab of its own, so that a demo that is running stays.
+test-demo: export DDOCKER_LAB := /tmp/ddocker-lab-demo
+test-demo: export DDOCKER_LAB_NET := 10.88.100
+test-demo:
+	trap '$(MAKE) --no-print-directory demo-down' EXIT; $(MAKE) --no-print-directory demo </dev/null
+	test ! -e $(DDOCKER_LAB)
+
 SOURCES := $(filter-out bin/ docs/ test/,$(wildcard */ *.go)) go.mod go.sum RELEASE info_template.json
 IS_BUILT := { [ -x bin/ddocker ] && [ -z "$$(find $(SOURCES) -newer bin/ddocker -print -quit)" ]; }
 HAS_GO  := command -v go >/dev/null
@@ -311,10 +359,16 @@ install: $(shell if $(HAS_GO) && { [ -O . ] || ! $(IS_BUILT); }; then echo build
 	if grep -qsxF "$$(bin/ddocker --version | cut -d' ' -f3)" bin/clients/VERSION; then \
 	  install -d '$(DESTDIR)/usr/share/ddocker/clients'; cp -R --preserve=mode bin/clients '$(DESTDIR)/usr/share/ddocker'; fi
 
+uninstall:
+	@DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX)' packaging/uninstall.sh
+
 ARCHS    ?= amd64 arm64
 PACKAGES ?= bin/packages
 packages: build $(if $(SYSTEMS),clients)
 	SYSTEMS='$(SYSTEMS)' VERSION='$(VERSION)' GO_LDFLAGS='$(GO_LDFLAGS)' packaging/packages.sh '$(PACKAGES)' $(ARCHS)
+
+release:
+	+@VERSION='$(VERSION)' ARCHS='$(ARCHS)' SYSTEMS='$(SYSTEMS)' packaging/release.sh bin/release
 
 man: build
 	mkdir -p bin/man

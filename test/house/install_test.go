@@ -58,3 +58,34 @@ func TestAnInstallationKeepsTheEditsOfUnits(t *testing.T) {
 	check("the program moves", i.over(service, "/usr"), strings.ReplaceAll(kept, "/usr/local", "/usr"))
 	check("the socket", i.over(socket, "/usr", "Stream=/run/ddocker", "Stream=/srv"), "[Socket]\nListenStream=\nListenStream=/srv/ddocker.sock\n")
 }
+
+func TestAnUninstallRemovesTheInstallationAndNamesWhatStays(t *testing.T) {
+	t.Chdir(root)
+	dest := t.TempDir()
+	run := func(commands string) string {
+		t.Helper()
+		out, err := exec.Command("bash", "-ec", "export DESTDIR=$0; "+commands, dest).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", commands, err, out)
+		}
+		return strings.ReplaceAll(string(out), dest, "")
+	}
+	const list = `find "$DESTDIR" ! -type d | LC_ALL=C sort`
+	run(`cd "$DESTDIR"; mkdir -p var/lib/ddocker usr/share/ddocker/clients opt/share/man/man1 etc/systemd/system/multi-user.target.wants
+		touch var/lib/ddocker/log usr/share/ddocker/clients/VERSION opt/share/man/man1/{ddocker,ddocker-ps,docker}.1
+		ln -s ../ddocker.service etc/systemd/system/multi-user.target.wants
+		cd -; PREFIX=/opt NATIVE=true packaging/install.sh /dev/null`)
+
+	installed := run(list)
+	if said := run("make -s uninstall"); !strings.Contains(said, "Nothing is installed at /usr/local/bin/ddocker") || run(list) != installed {
+		t.Errorf("with another prefix it says %q, and leaves\n%s", said, run(list))
+	}
+
+	said := run("make -s uninstall PREFIX=/opt")
+	if !strings.Contains(said, "Kept /var/lib/ddocker\nKept /etc/default/ddocker\n") {
+		t.Errorf("it says %q", said)
+	}
+	if left := run(list); left != "/etc/default/ddocker\n/opt/share/man/man1/docker.1\n/var/lib/ddocker/log\n" {
+		t.Errorf("it leaves\n%s", left)
+	}
+}

@@ -24,23 +24,113 @@ func inRepository(t *testing.T, script string) func(commands string) string {
 	return run
 }
 
-func TestSuitesGoOnWhereTheyStoppedOnTheSameTree(t *testing.T) {
-	run := inRepository(t, "suites.sh")
-	run(`printf 'a b c:\n\t@echo $@ >>bin/made; test ! -f bin/$@.edits || touch edited; test ! -f bin/$@.fails\n' >Makefile`)
+// withSuites returns a repository with the suites a, b and c, and a function that runs suites.sh after some commands.
+// That function returns the suites that were made.
+func withSuites(t *testing.T) (run func(commands string) string, made func(before, args string) string) {
+	run = inRepository(t, "suites.sh")
+	run(`printf 'a b c:\n\t@echo $@ >>bin/made; test ! -f bin/$@.edits || touch edited; test ! -f bin/$@.fails\n' >Makefile; mkdir docs; commit`)
+	return run, func(before, args string) string {
+		t.Helper()
+		return run(before + "\n: >bin/made; PAGES=c:docs/typed.md test/suites.sh " + args + " >bin/out 2>&1 || echo failed; cat bin/made")
+	}
+}
+
+func TestSuitesGoOnWhereTheyStoppedOnTheSameFiles(t *testing.T) {
+	run, made := withSuites(t)
+	// Two passes may begin in different seconds, and the order is another test's subject.
+	const sameAge = "sed -si 's/^[0-9]*/1/' .git/suite-passes/* || true\n"
 	for _, c := range []struct{ what, before, flag, want string }{
 		{"at first", "touch bin/b.fails", "--resume", "failed a b c"},
 		{"after a failure", "", "--resume", "failed b"},
-		{"after a commit of the same content", "commit; rm bin/b.fails", "--resume", "b"},
+		{"the status while one is due", "", "--status", "failed"},
+		{"after a commit of the same content", "touch docs/new.md; commit; rm bin/b.fails", "--resume", "b"},
 		{"without the flag", "", "", "a b c"},
 		{"with a limit on lanes", "", "--lanes 1", "a b c"},
 		{"when all have passed", "", "--resume", ""},
+		{"the status then", "", "--status", ""},
+		{"after make clean", "rm -r bin; mkdir bin", "--resume", ""},
+		{"after edits of pages", "touch README.md docs/other.md", "--resume", ""},
+		{"after an edit of a page that c types", "touch docs/typed.md", "--resume", "c"},
 		{"with an untracked file", "touch new", "--resume", "a b c"},
+		{"after its commit", "commit", "--resume", ""},
 		{"with an edit during b", "echo >>Makefile; touch bin/b.edits", "--resume", "a b c"},
 		{"when that edit is undone", "rm edited bin/b.edits", "--resume", "b c"},
 	} {
-		got := run(c.before + "\n: >bin/made; test/suites.sh " + c.flag + " a b -- c >bin/out 2>&1 || echo failed; cat bin/made")
-		if got != c.want {
+		if got := made("{ "+sameAge+"} 2>/dev/null; "+c.before, c.flag+" a b -- c"); got != c.want {
 			t.Errorf("%s: got %q, want %q\n%s", c.what, got, c.want, run("cat bin/out"))
+		}
+	}
+
+	commit := run("git rev-parse --short=8 HEAD")
+	if got := run("test/suites.sh --commit a; test/suites.sh --commit unknown"); got != commit {
+		t.Errorf("a has passed at %q, want %q", got, commit)
+	}
+	if got := run("test/suites.sh --status a"); !strings.Contains(got, " a passed "+commit+"+edits ") {
+		t.Errorf("the status is %q", got)
+	}
+}
+
+func TestSuitesThatPassedLongestAgoRunFirstAndWithinTheLimit(t *testing.T) {
+	run, made := withSuites(t)
+	const passed = `mkdir -p .git/suite-passes; passed() { echo "$2 $3 commit hash" >.git/suite-passes/$1; }; `
+	for _, c := range []struct{ what, passes, args, want string }{
+		{"in one list", "passed a 3 1; passed b 1 1; passed c 2 1", "a b c", "b c a"},
+		{"one that has never passed", "passed a 1 1; passed b 2 1; rm .git/suite-passes/c", "a b c", "c a b"},
+		{"lanes before those that run alone", "passed a 3 1; passed b 1 1; passed c 2 1", "a -- b c", "b c a"},
+		{"the first lane keeps its place", "passed a 3 1; passed b 2 1; passed c 1 1", "--lanes 1 -- a -- b -- c", "a c b"},
+		{"one that does not fit", "passed a 1 60; passed b 2 7200; passed c 3 60", "--for 90m a b c", "a c"},
+		{"the oldest is too long", "passed a 2 7200; passed b 1 7200; passed c 3 60", "--for 1h a -- b c", "b c"},
+		{"a limit without a unit", "", "--for 2 a b c", "failed"},
+	} {
+		if got := made(passed+c.passes, "--resume "+c.args); got != c.want {
+			t.Errorf("%s: got %q, want %q\n%s", c.what, got, c.want, run("cat bin/out"))
+		}
+	}
+}
+
+// A stand-in for errcheck complains of the first two lines of a.go.
+func TestOnlyNewLinesAreLinted(t *testing.T) {
+	filter, err := exec.Command("go", "tool", "-n", "revgrep").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	run := inRepository(t, "lint.sh")
+	run(`cat >bin/go <<'END'
+#!/bin/sh
+if [ $2 = revgrep ]; then shift 2; exec ` + strings.TrimSpace(string(filter)) + ` "$@"; fi
+printf 'a.go:1:1: first\na.go:2:1: second\n'; exit ${ERRCHECK:-1}
+END
+		printf '#!/bin/sh\necho "new.sh:1:1: script"; exit 1\n' >bin/shellcheck; chmod +x bin/*
+		printf 'old\nold too\n' >a.go; commit; git tag base`)
+
+	for _, c := range []struct{ what, before, want string }{
+		{"old lines", "", "passed"},
+		{"a linter that cannot read the code", "export ERRCHECK=2", "failed"},
+		{"an untracked script", "echo >new.sh", "new.sh:1:1: script failed"},
+		{"a committed change", "rm new.sh; sed -i 2s/old/new/ a.go; commit", "a.go:2:1: second failed"},
+		{"a shallow clone", "git checkout -q base a.go; commit; git clone -q --depth 1 --no-tags file://$PWD bin/clone; cd bin/clone", "failed"},
+	} {
+		got := run("PATH=$PWD/bin:$PATH; " + c.before + "\n" + `{ test/lint.sh base '' 2>&1 && echo passed || echo failed; } | grep -v '^lint:\|^fatal:'`)
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", c.what, got, c.want)
+		}
+	}
+}
+
+// A stand-in for "make packages" has a compiler only for amd64.
+func TestAReleaseIsWholeAndFromACleanTree(t *testing.T) {
+	run := inRepository(t, "../packaging/release.sh")
+	run(`printf 'packages:\n\t@mkdir -p $(PACKAGES) bin/clients/windows-amd64; touch $(PACKAGES)/ddocker_1_amd64.deb bin/clients/windows-amd64/ddocker.exe\n' >Makefile; commit`)
+	for _, c := range []struct{ before, want string }{
+		{"touch stray", "?? stray failed"},
+		{"rm stray; echo >>Makefile", "M Makefile failed"},
+		{"commit; ARCHS='amd64 arm64'", "no package for arm64: install its compiler, as named above failed"},
+		{"", "ddocker-client_1_windows-amd64.exe: OK ddocker_1_amd64.deb: OK"},
+	} {
+		got := run("export LC_ALL=C VERSION=1 ARCHS=amd64 SYSTEMS=windows-amd64; " + c.before +
+			"\ntest/release.sh bin/release && cd bin/release && sha256sum -c SHA256SUMS || { echo failed; test ! -e bin/release; }")
+		if !strings.HasSuffix(got, c.want) {
+			t.Errorf("after %q: got %q, want %q", c.before, got, c.want)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2154,SC2164 # lab.sh sets the variables, and ends at an error
 # The part of lab.sh that gives a running cluster the history of a lab in which nobody cleans up:
 #
 #   aged-base      an image of 10 layers and 3,000 files, in every engine

@@ -419,6 +419,7 @@ bare() { # reset host I to its state after up and image
   mend "$1"
   [ "$(address "$1")" = "$net.$1" ] || move "$1" "$1"
   remove_gpus "$1"
+  # shellcheck disable=SC2016 # the inner shell expands it
   in_box "h$1" sh -c 'umount -nl "$0"/scratch/*/merged 2>/dev/null; rm -rf "$0"' "$(data_root "$1")/ddocker-datasets"
   # The next cluster would find the restore points and the archived members.
   in_box "h$1" rm -rf "$(data_root "$1")"/{,volumes/.,overlay2/,containerd/daemon/io.containerd.snapshotter.v1.overlayfs/}ddocker-{stages,archive}
@@ -512,7 +513,7 @@ small_disk() { # small_disk I: mount the disk that DDOCKER_LAB_DISKS has for hos
 has_small_disk() { [ "$(in_box "h$1" stat -c %d "$lab/h$1/data")" != "$(stat -c %d "$lab/h$1")" ]; }
 
 mount_disks() { # mount_disks I SIZE [OPTION…]
-  local host=h$1 dir=$lab/h$1 size=$2 option fs= package= volumes=; shift 2
+  local host=h$1 dir=$lab/h$1 size=$2 option fs='' package='' volumes=''; shift 2
   for option; do
     case $option in
       xfs) fs=xfs package=xfsprogs ;;

@@ -38,7 +38,7 @@ func BuildCommit(dir, commit string) (string, error) {
 	for _, args := range [][]string{
 		{"git", "-C", root, "archive", "-o", dir + "/source.tar", commit},
 		{"tar", "-C", dir, "-xf", dir + "/source.tar"},
-		{"go", "-C", dir, "build", "-ldflags=-w", "-o", "ddocker", "."},
+		{"nice", "-n", "5", "go", "-C", dir, "build", "-ldflags=-w", "-o", "ddocker", "."},
 	} {
 		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
 			return "", fmt.Errorf("%s: %w\n%s", strings.Join(args, " "), err, out)

@@ -1,7 +1,7 @@
 // Command mutants plants defects in the program, one at a time, and checks that the tests find
 // them. It never changes the source files: go build replaces them with its flag -overlay.
 //
-//	go run ./test/mutants              # all: "make mutants"
+//	go run ./test/mutants              # all: "make mutants SINCE=all"
 //	go run ./test/mutants -only port   # those with "port" in their names
 //	go run ./test/mutants -only ./node # those that the tests of ./node must find
 //	go run ./test/mutants -since main  # those in files that differ from this commit

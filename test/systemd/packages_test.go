@@ -117,3 +117,25 @@ func TestACloneInstallsByMakeAndByGo(t *testing.T) {
 	m.sh("systemctl restart ddocker")
 	m.creates("installed")
 }
+
+func TestMakeUninstallStopsTheAgentAndKeepsItsData(t *testing.T) {
+	m := raise(t, "{}")
+	m.foundByHand()
+	m.sh(`ddocker run -d --name sized --cpus 1 tools /sbin/sleep 1d; ddocker run -d --name plain tools /sbin/sleep 1d`)
+	const cores = "grep Cpus_allowed_list /proc/$(docker inspect -f {{.State.Pid}} plain)/status"
+	all := m.sh("grep Cpus_allowed_list /proc/self/status")
+	if m.sh(cores) == all {
+		t.Fatal("the container is not pinned at first")
+	}
+
+	m.bring("packaging/uninstall.sh", "/root") // the machine has no clone for make
+	m.shows(m.sh("/root/uninstall.sh"), "copies of other hosts' images", "^Kept /var/lib/ddocker$")
+	m.sh(`test -z "$(find /usr/local /etc/systemd/system -name '*ddocker*')"; test -d /var/lib/ddocker/tls; ! pgrep -f '^/usr/local/bin/ddocker'`)
+	if got := m.sh(cores); got != all {
+		t.Errorf("the container has %q, and the machine %q", got, all)
+	}
+
+	m.install()
+	m.must("systemctl", "enable", "--now", "ddocker")
+	m.shows(m.sh("ddocker ps"), "sized", "plain")
+}
