@@ -27,7 +27,7 @@ here=$PWD
 root=$(realpath ../..)
 site=$DDOCKER_LAB/site
 
-lab() { "$root/test/lab/lab.sh" "$@"; }
+lab() { "$root/test/lab/lab.sh" "$@" 3>&- 4<&-; } # a daemon must not hold the requests open
 spoil() { : >"$DDOCKER_LAB/spoiled"; }
 
 number() {

@@ -1,0 +1,7 @@
+# shellcheck shell=bash
+# test/jupyterhub runs the hub.
+cluster 2
+notebook
+as root@gpu1 'ddocker tag notebook class-notebook'
+grep '^{"limits"' ../../docs/admin/jupyterhub.md | as root@gpu1 'ddocker config apply -'
+fails 'ddocker run -d --rm --name second'

@@ -1,0 +1,13 @@
+# shellcheck shell=bash
+cluster 2
+notebook
+as root@gpu1 'gpasswd -d bob ddocker'
+as alice@gpu1 'ddocker run -d --name notebook --gpus 1 --node gpu1 notebook'
+as alice@gpu1 'ddocker run -d --name train --gpus 1 --node gpu2 -v results:/results notebook'
+
+upto 'ddocker login'
+install -o 6702 -m 600 "${site:?}/hosts/root/bob.tar" "$site/laptop/bob/"
+fails 'ddocker run --rm --cap-add'
+
+upto 'ddocker audit'
+as bob@laptop 'ddocker stop train'
