@@ -211,3 +211,6 @@ type RestoreOffer struct {
 	// GivenUp are the containers that the restore of a volume gives up. Kept keep the old volume, and leave the queue.
 	GivenUp, Kept []string `json:",omitempty"`
 }
+
+// EveryOnce is the period of a volume's single backup until its copy is made. After that, the period is "off".
+const EveryOnce = "once"

@@ -11,23 +11,39 @@ import (
 )
 
 // unitSpace matches a unit of time with the spaces around it.
-var unitSpace = regexp.MustCompile(` *([dhms]) *`)
+var unitSpace = regexp.MustCompile(` *([ywdhms]) *`)
 
-// ParseDuration reads a length of time as people write it, such as 90m, 8h, 3d or 1d12h. It is false for anything else.
+// ParseDuration reads a length of time as people write it, such as 90m, 8h, 3d, 2w or 1d12h. It is false for anything else.
 func ParseDuration(text string) (time.Duration, bool) {
 	plain := unitSpace.ReplaceAllString(strings.ToLower(strings.TrimSpace(text)), "$1")
+
 	var days float64
-	if number, rest, ok := strings.Cut(plain, "d"); ok {
-		var err error
-		if days, err = strconv.ParseFloat(number, 64); err != nil || !(days >= 0 && days <= 1e4) {
+	for _, unit := range []struct {
+		letter string
+		days   float64
+	}{{"y", 365}, {"w", 7}, {"d", 1}} {
+		number, rest, hasUnit := strings.Cut(plain, unit.letter)
+		if !hasUnit {
+			continue
+		}
+		count, err := strconv.ParseFloat(number, 64)
+		if err != nil || !(count >= 0) {
 			return 0, false
 		}
-		plain = cmp.Or(rest, "0")
+		days, plain = days+count*unit.days, cmp.Or(rest, "0")
 	}
+
+	const mostDays = 1e5 // more would overflow
 	rest, err := time.ParseDuration(plain)
-	whole := time.Duration(math.Round(days * float64(24*time.Hour)))
-	return whole + rest, err == nil && rest >= 0 && whole+rest >= 0
+	if err != nil || rest < 0 || days > mostDays {
+		return 0, false
+	}
+	whole := time.Duration(math.Round(days*float64(24*time.Hour))) + rest
+	return whole, whole >= 0
 }
+
+// HasWeeksOrYears reports whether a length of time has a unit that older releases do not read.
+func HasWeeksOrYears(text string) bool { return strings.ContainsAny(text, "wWyY") }
 
 // FormatDuration writes a length of time without the parts that are zero.
 func FormatDuration(d time.Duration) string {

@@ -53,6 +53,7 @@ type Change string
 // The changes.
 const (
 	ChangeRemoved    Change = "removed"
+	ChangeLost       Change = "lost" // it stays on a host that is out of the cluster
 	ChangeGiven      Change = "given"
 	ChangeRole       Change = "role" // Detail is the new role
 	ChangeDequeued   Change = "dequeued"
@@ -67,6 +68,7 @@ const (
 const (
 	ItemNetwork    ItemKind = "network"
 	ItemBuildCache ItemKind = "build cache"
+	ItemHost       ItemKind = "host"
 	ItemHostPath   ItemKind = "host path"
 	ItemSecret     ItemKind = "secret"
 	ItemUser       ItemKind = "user"

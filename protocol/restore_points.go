@@ -50,7 +50,7 @@ type At struct {
 func (a At) IsZero() bool { return a == At{} }
 
 // ageUnit matches the units of an age in words.
-var ageUnit = regexp.MustCompile(`(?:(s)ec(?:ond)?|(m)in(?:ute)?|(h)our|(d)ay)s?| (?:ago|old)$`)
+var ageUnit = regexp.MustCompile(`(?:(s)ec(?:ond)?|(m)in(?:ute)?|(h)our|(d)ay|(w)eek)s?| (?:ago|old)$`)
 
 // ParseAt reads what a user has typed. Times without a zone are in that of now.
 func ParseAt(text string, now time.Time) (At, error) {
@@ -64,7 +64,7 @@ func ParseAt(text string, now time.Time) (At, error) {
 	if exact, err := time.Parse(time.RFC3339, text); err == nil && !exact.IsZero() {
 		return At{Before: exact}, nil
 	}
-	short := ageUnit.ReplaceAllString(strings.NewReplacer("about an ", "1", "about a ", "1").Replace(plain), "$1$2$3$4")
+	short := ageUnit.ReplaceAllString(strings.NewReplacer("about an ", "1", "about a ", "1").Replace(plain), "$1$2$3$4$5")
 	if age, ok := ParseDuration(short); ok && plain != "0" {
 		return At{Before: now.Add(-age)}, nil
 	}

@@ -3,9 +3,9 @@ package protocol
 import (
 	"fmt"
 	"math"
-	"regexp"
-	"strconv"
 	"strings"
+
+	"ddocker/protocol/bytesize"
 )
 
 // OptionShare is the option of a device request that asks for only a part of a GPU's memory: see [ParseShare].
@@ -16,18 +16,13 @@ const (
 	gib = 1 << 30
 )
 
-var shareSize = regexp.MustCompile(`^([0-9]*\.?[0-9]+) *(?:([kmgt])i?)?b?$`)
-
 // ParseShare reads the size of a share in the format of docker's -m. It returns bytes, rounded up to whole MiB.
 func ParseShare(text string) (int64, error) {
-	parts := shareSize.FindStringSubmatch(strings.ToLower(strings.TrimSpace(text)))
-	if parts == nil {
-		parts = []string{"", "0", ""}
-	}
-	number, _ := strconv.ParseFloat(parts[1], 64) // a number out of range is infinite
-	size := math.Ldexp(number, map[string]int{"k": 10, "m": 20, "g": 30, "t": 40}[parts[2]])
+	typed, _ := bytesize.Parse(text) // any other text is no amount
+	number, size := typed.Number, float64(typed.OfMemory())
+
 	var fault string
-	switch hasUnit := parts[2] != ""; {
+	switch hasUnit := typed.Power > 0; {
 	case strings.ContainsAny(text, "%/"), !hasUnit && 0 < number && number < 1:
 		fault = "is a fraction, but a share is an amount of GPU memory"
 	case number == 0 && !hasUnit, size > 1<<50:

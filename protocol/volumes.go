@@ -5,6 +5,9 @@ import "fmt"
 // PathVolumeMove is the move of a volume. It works like [PathMove], with a [VolumeMoveRequest] in the POST. A GET never waits.
 const PathVolumeMove = "/ddocker/volumes/{}/move"
 
+// PathVolumeArchive reads the present files of a volume, as Docker's route /containers/{}/archive reads those of a container.
+const PathVolumeArchive = "/ddocker/volumes/{}/archive"
+
 // VolumeMoveRequest asks for the move of a volume. Its fields are as in [MoveRequest].
 type VolumeMoveRequest struct {
 	Host   string `json:"host,omitempty"`

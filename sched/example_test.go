@@ -24,7 +24,7 @@ func ExampleFit() {
 		}
 	}
 	// Output:
-	// 2 cores, 8 GB: fits
+	// 2 cores, 8 GiB: fits
 	// 2× TITAN Xp: gpu1 has only 1× TITAN Xp in all
 }
 

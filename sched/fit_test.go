@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// testHost returns a host with 8 cores, 2 of them kept free, 16 GB of memory, 1 of them kept free,
-// and three GPUs. Core 0, 1 GB, one TITAN and port 80/tcp are held.
+// testHost returns a host with 8 cores, 2 of them kept free, 16 GiB of memory, 1 of them kept free,
+// and three GPUs. Core 0, 1 GiB, one TITAN and port 80/tcp are held.
 func testHost() *Host {
 	h := &Host{
 		ID: "id1", Name: "gpu1", Cores: CPUs(upTo(8)...), Memory: 16 << 30,

@@ -155,7 +155,7 @@ func (w *GPURequest) matchesModel(g *GPU) bool {
 	return SameModel(g.Model, w.Model)
 }
 
-// words describes the GPUs that the request is for, such as "TITAN Xp of 12 GB or more".
+// words describes the GPUs that the request is for, such as "TITAN Xp of 12 GiB or more".
 func (w *GPURequest) words() string {
 	if w.UUID != "" && w.Model == "" && w.Memory == 0 && w.Profile == "" && w.Index == "" {
 		return w.UUID

@@ -50,11 +50,11 @@ func TestARefusalExplainsItself(t *testing.T) {
 func TestAShortageNamesHostAndResource(t *testing.T) {
 	for want, l := range map[string]Shortage{
 		"gpu1 has only 4 cores in all":          {Kind: TooSmall, Free: 4000},
-		"gpu1 has only 8 GB in all":             {Kind: TooSmall, Free: 8 << 30, What: "memory", Of: OfMemory},
+		"gpu1 has only 8 GiB in all":            {Kind: TooSmall, Free: 8 << 30, What: "memory", Of: OfMemory},
 		"gpu1 has only 1× TITAN Xp in all":      {Kind: TooSmall, Free: 1, What: "TITAN Xp", Of: OfGPUs},
 		"gpu1 has no TITAN Xp":                  {Kind: TooSmall, What: "TITAN Xp", Of: OfGPUs},
 		"gpu1 has some of cores 0-3,8 in use":   {Kind: NoCores, What: "0-3,8"},
-		"gpu1 has 1.5 GB free":                  {Kind: NoMemory, Free: 3 << 29},
+		"gpu1 has 1.5 GiB free":                 {Kind: NoMemory, Free: 3 << 29},
 		"gpu1 has 0× GPU free":                  {Kind: NoGPU},
 		"gpu1 has no free port 80/tcp":          {Kind: NoPort, What: "port 80/tcp"},
 		"gpu1 has no core left to share":        {Kind: NoShared},
@@ -86,7 +86,7 @@ func TestARefusalSaysWhichGPUsAreUnavailableAndWhy(t *testing.T) {
 		{nil, []string{"a"}, "h has 3× GPU free (1 unavailable: a)"},
 		{[]GPURequest{a100, a100, a100, a100}, []string{"a"}, "h has only 3× A100 in all"},
 		{[]GPURequest{{}, {}, {}, {}, a100}, nil, "h has only 4× GPU in all"},
-		{[]GPURequest{{Memory: 20 << 30}}, nil, "h has no GPU of 20 GB or more"},
+		{[]GPURequest{{Memory: 20 << 30}}, nil, "h has no GPU of 20 GiB or more"},
 		{[]GPURequest{{Profile: "3g.40gb"}}, nil, "h has no MIG 3g.40gb"},
 	} {
 		h := &Host{Name: "h", Cores: CPUs(0)}

@@ -185,7 +185,7 @@ func QuotaThousandths(quota, period int64) int64 {
 // anything describes a request that asks for nothing in particular.
 const anything = "a container"
 
-// String describes the request, such as "12 cores, 64 GB, 2× TITAN Xp".
+// String describes the request, such as "12 cores, 64 GiB, 2× TITAN Xp".
 func (r *Request) String() string {
 	var parts []string
 	if cpu := r.Cores.String(); cpu != "" {
@@ -247,12 +247,12 @@ func gpus(n int64, model string) string {
 }
 
 // Bytes returns a number of bytes with two decimals at most, rounded down, in the largest unit that
-// it reaches. Units are binary and named like those of Docker's -m: "64 GB" is 64 GiB.
+// it reaches. Units are binary.
 func Bytes(n int64) string {
 	for _, u := range []struct {
 		shift uint
 		name  string
-	}{{40, "TB"}, {30, "GB"}, {20, "MB"}, {10, "kB"}} {
+	}{{40, "TiB"}, {30, "GiB"}, {20, "MiB"}, {10, "KiB"}} {
 		if n >= 1<<u.shift {
 			hundredths := n>>u.shift*100 + n&(1<<u.shift-1)*100>>u.shift
 			return trimZeros(fmt.Sprintf("%d.%02d", hundredths/100, hundredths%100)) + " " + u.name

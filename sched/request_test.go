@@ -9,24 +9,24 @@ import (
 func TestARequestIsSaidInTheWordsOfAPerson(t *testing.T) {
 	titan, quadro := GPURequest{Model: "TITAN Xp"}, GPURequest{Model: "Quadro"}
 	for want, r := range map[string]Request{
-		"a container":                        {Ports: []PortRequest{{Proto: "tcp"}}},
-		"1 core":                             {MilliCPU: Core},
-		"12 cores, 64 GB, 2× TITAN Xp":       {MilliCPU: 12 * Core, Memory: 64 << 30, GPUs: []GPURequest{titan, titan}},
-		"1.5 cores, 512 MB":                  {MilliCPU: 1500, Memory: 512 << 20},
-		"0.05 cores":                         {MilliCPU: 50},
-		"cores 0-3,8":                        {Cores: CPUs(0, 1, 2, 3, 8), MilliCPU: Core},
-		"all GPUs":                           {AllGPUs: true},
-		"2× TITAN Xp, 1× Quadro":             {GPUs: []GPURequest{titan, quadro, {Model: "nvidia titan xp"}}},
-		"3× GPU":                             {GPUs: make([]GPURequest, 3)},
-		"GPU-a, 1× GPU":                      {GPUs: []GPURequest{{UUID: "GPU-a"}, {}}},
-		"1× GPU of 20 GB or more":            {GPUs: []GPURequest{{Memory: 20 << 30}}},
-		"2× MIG 3g.40gb":                     {GPUs: []GPURequest{{Profile: "3g.40gb"}, {Profile: "3g.40gb"}}},
-		"1× A100 MIG 3g.40gb, GPU 0":         {GPUs: []GPURequest{{Model: "A100", Profile: "3g.40gb"}, {Index: "0"}}},
-		"GPU 0:1, 1× A40 of 40 GB or more":   {GPUs: []GPURequest{{Index: "0:1"}, {Model: "A40", Memory: 40 << 30}}},
-		"1× RTX 3090, 1× GeForce RTX 3090":   {GPUs: []GPURequest{{Model: "RTX 3090"}, {Model: "GeForce RTX 3090"}}},
-		"TITAN Xp GPU-a":                     {GPUs: []GPURequest{{Model: "TITAN Xp", UUID: "GPU-a"}}},
-		"2 cores, port 80/tcp, port 53/udp":  {MilliCPU: 2 * Core, Ports: []PortRequest{{Host: 80, Proto: "tcp"}, {Proto: "tcp"}, {Host: 53, Proto: "udp"}}},
-		"10 cores, 100 GB, 1× GPU, port 9/x": {MilliCPU: 10 * Core, Memory: 100 << 30, GPUs: make([]GPURequest, 1), Ports: []PortRequest{{Host: 9, Proto: "x"}}},
+		"a container":                         {Ports: []PortRequest{{Proto: "tcp"}}},
+		"1 core":                              {MilliCPU: Core},
+		"12 cores, 64 GiB, 2× TITAN Xp":       {MilliCPU: 12 * Core, Memory: 64 << 30, GPUs: []GPURequest{titan, titan}},
+		"1.5 cores, 512 MiB":                  {MilliCPU: 1500, Memory: 512 << 20},
+		"0.05 cores":                          {MilliCPU: 50},
+		"cores 0-3,8":                         {Cores: CPUs(0, 1, 2, 3, 8), MilliCPU: Core},
+		"all GPUs":                            {AllGPUs: true},
+		"2× TITAN Xp, 1× Quadro":              {GPUs: []GPURequest{titan, quadro, {Model: "nvidia titan xp"}}},
+		"3× GPU":                              {GPUs: make([]GPURequest, 3)},
+		"GPU-a, 1× GPU":                       {GPUs: []GPURequest{{UUID: "GPU-a"}, {}}},
+		"1× GPU of 20 GiB or more":            {GPUs: []GPURequest{{Memory: 20 << 30}}},
+		"2× MIG 3g.40gb":                      {GPUs: []GPURequest{{Profile: "3g.40gb"}, {Profile: "3g.40gb"}}},
+		"1× A100 MIG 3g.40gb, GPU 0":          {GPUs: []GPURequest{{Model: "A100", Profile: "3g.40gb"}, {Index: "0"}}},
+		"GPU 0:1, 1× A40 of 40 GiB or more":   {GPUs: []GPURequest{{Index: "0:1"}, {Model: "A40", Memory: 40 << 30}}},
+		"1× RTX 3090, 1× GeForce RTX 3090":    {GPUs: []GPURequest{{Model: "RTX 3090"}, {Model: "GeForce RTX 3090"}}},
+		"TITAN Xp GPU-a":                      {GPUs: []GPURequest{{Model: "TITAN Xp", UUID: "GPU-a"}}},
+		"2 cores, port 80/tcp, port 53/udp":   {MilliCPU: 2 * Core, Ports: []PortRequest{{Host: 80, Proto: "tcp"}, {Proto: "tcp"}, {Host: 53, Proto: "udp"}}},
+		"10 cores, 100 GiB, 1× GPU, port 9/x": {MilliCPU: 10 * Core, Memory: 100 << 30, GPUs: make([]GPURequest, 1), Ports: []PortRequest{{Host: 9, Proto: "x"}}},
 	} {
 		if got := r.String(); got != want {
 			t.Errorf("got  %q\nwant %q", got, want)
@@ -36,8 +36,8 @@ func TestARequestIsSaidInTheWordsOfAPerson(t *testing.T) {
 
 func TestBytesAreSaidInBinaryUnits(t *testing.T) {
 	for n, want := range map[int64]string{
-		0: "0 B", 1023: "1023 B", 1024: "1 kB", 1536: "1.5 kB", 10 << 20: "10 MB", 64 << 30: "64 GB",
-		1<<30 + 1<<28: "1.25 GB", 3 << 40: "3 TB", math.MaxInt64: "8388607.99 TB",
+		0: "0 B", 1023: "1023 B", 1024: "1 KiB", 1536: "1.5 KiB", 10 << 20: "10 MiB", 64 << 30: "64 GiB",
+		1<<30 + 1<<28: "1.25 GiB", 3 << 40: "3 TiB", math.MaxInt64: "8388607.99 TiB",
 	} {
 		if got := Bytes(n); got != want {
 			t.Errorf("Bytes(%d) = %q, want %q", n, got, want)

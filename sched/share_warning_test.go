@@ -10,7 +10,7 @@ func TestAWarningSaysWhatIsTrueOfTheHosts(t *testing.T) {
 		return &Host{Name: name, GPUs: []GPU{{UUID: name, Memory: 24 << 30, Sharing: way}}}
 	}
 	hosts := []*Host{hostWith("a", SharingEnforced), hostWith("b", SharingExclusive), hostWith("c", SharingWatched)}
-	for host, want := range map[string]string{"a": "8 GB is enforced: ", "c": "8 GB is watched: ", "": "8 GB is enforced on some GPUs"} {
+	for host, want := range map[string]string{"a": "8 GiB is enforced: ", "c": "8 GiB is watched: ", "": "8 GiB is enforced on some GPUs"} {
 		r := &Request{Host: host, GPUs: []GPURequest{{Share: 8 << 30}}}
 		if got := r.WarnOfShare(r.SharingOn(hosts), true); len(got) != 2 || !strings.Contains(got[0], want) || !strings.Contains(got[1], "--rm") {
 			t.Errorf("on %q: %q", host, got)

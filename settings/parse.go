@@ -11,6 +11,7 @@ import (
 	"github.com/tailscale/hujson"
 
 	"ddocker/protocol"
+	"ddocker/protocol/bytesize"
 )
 
 // maxText is the largest accepted info.json, in bytes.
@@ -171,7 +172,7 @@ func (r *reader) typ(name string, c cursor) Type {
 		return t
 	}
 	t.Cores = int(parts[0].whole(1, maxCores))
-	t.Memory = parts[1].gib(1)
+	t.Memory = parts[1].gib(1, bytesize.Size.OfMemory)
 	t.GPUs = r.gpus(parts[2])
 	if slices.ContainsFunc(t.GPUs, shareKey.MatchString) {
 		model, share, err := parseSharedGPU(t.GPUs)
@@ -238,8 +239,8 @@ func (r *reader) gpus(c cursor) []string {
 func (r *reader) buffer(c cursor) (b Buffer) {
 	c.fields(
 		field{"cpu", func(c cursor) { b.Cores = int(c.whole(0, maxCores)) }},
-		field{"mem", func(c cursor) { b.Memory = c.gib(0) }},
-		field{"disk", func(c cursor) { b.Disk = new(c.gib(0)) }},
+		field{"mem", func(c cursor) { b.Memory = c.gib(0, bytesize.Size.OfMemory) }},
+		field{"disk", func(c cursor) { b.Disk = new(c.gib(0, bytesize.Size.OfDisk)) }},
 	)
 	return b
 }

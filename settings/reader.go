@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"ddocker/protocol/bytesize"
+
 	"github.com/tailscale/hujson"
 )
 
@@ -195,15 +197,19 @@ func (c cursor) whole(low, high int64) int64 {
 	return n
 }
 
-// gib reads a number of GiB, which may have a fraction, and returns it in bytes. The result must be
+// gib reads a number of GiB, which may have a fraction, or a size with a unit, and returns bytes. The result must be
 // at least low.
-func (c cursor) gib(low int64) int64 {
-	digits, ok := c.number()
-	if !ok {
+func (c cursor) gib(low int64, count func(bytesize.Size) int64) int64 {
+	var n float64
+	if size, isSize := bytesize.Parse(c.word()); isSize && size.HasUnit() {
+		n = float64(count(size)) / gib
+	} else if digits, isNumber := c.number(); isNumber {
+		n, _ = strconv.ParseFloat(digits, 64) // a number out of range is infinite
+	} else {
 		return 0
 	}
-	n, err := strconv.ParseFloat(digits, 64)
-	if err != nil || n > maxGiB {
+
+	if n > maxGiB {
 		c.fail("must be at most %d GiB", maxGiB)
 		return 0
 	}

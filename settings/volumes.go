@@ -2,15 +2,14 @@ package settings
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/tailscale/hujson"
 
 	"ddocker/protocol"
+	"ddocker/protocol/bytesize"
 )
 
 // defaultVolumeFollow is the size up to which a volume follows a container if the file does not set volume_follow.
@@ -33,8 +32,6 @@ func (s Settings) FollowLimit() int64 {
 // SetsVolumes reports whether the settings say anything about moves or backups of volumes.
 func (s *Settings) SetsVolumes() bool { return s.VolumeFollow != nil || s.VolumeBackup != 0 }
 
-var sizeText = regexp.MustCompile(`^([0-9]{1,18}|[0-9]{0,18}\.[0-9]+) *(?:([kmgt])(i?)b?|b)$`)
-
 // word returns a string, a number or a truth value as text in lower case. It is empty for a list or an object.
 func (c cursor) word() string {
 	literal, _ := c.value.Value.(hujson.Literal)
@@ -51,18 +48,8 @@ func (c cursor) size() int64 {
 	if c.isOff() {
 		return 0
 	}
-	if m := sizeText.FindStringSubmatch(c.word()); m != nil {
-		bytes, _ := strconv.ParseFloat(m[1], 64) // the pattern admits only numbers
-		step := 1000.0
-		if m[3] != "" {
-			step = 1024
-		}
-		for range strings.Index(" kmgt", m[2]) {
-			bytes *= step
-		}
-		if bytes <= 1e15 {
-			return int64(bytes + 0.5)
-		}
+	if size, isSize := bytesize.Parse(c.word()); isSize && size.HasUnit() && size.OfDisk() <= 1e15 {
+		return size.OfDisk()
 	}
 	c.fail(`must be a size with a unit, such as "20GB" and at most "1000TB", or "off"`)
 	return 0
@@ -100,6 +87,14 @@ func ParseBackupPeriod(text string) (time.Duration, bool) {
 		return 0, false
 	}
 	return period, true
+}
+
+// ParseBackupLabel is [ParseBackupPeriod] for the label of a volume. Every release reads that label from the log, and all must agree.
+func ParseBackupLabel(text string) (time.Duration, bool) {
+	if protocol.HasWeeksOrYears(text) {
+		return 0, false
+	}
+	return ParseBackupPeriod(text)
 }
 
 func (c cursor) backupKeep() int {

@@ -64,7 +64,7 @@ var importRules = []rule{
 	},
 	{
 		packages: []string{"protocol"}, except: []string{"protocol/filestream"},
-		never: []string{"..."}, but: []string{"std"},
+		never: []string{"..."}, but: []string{"std", "ddocker/protocol/bytesize"},
 		why: "what agent and clients agree on must bring nothing of the agent into a client",
 	},
 	{
