@@ -71,7 +71,7 @@ func stopOutgrown(t *testing.T, stopped string) {
 		h.start()
 		h.wantRunningAfter(2*time.Minute, "good", "next")
 		for _, path := range []string{"/containers/json?all=1", "/ddocker/why/big", protocol.PathNotices} {
-			w.wantSaid(h.get(path), "used 3 GB of GPU 0 on host n1 with a share of 2 GB", "ddocker move --start --gpus 1,share=4g big")
+			w.wantSaid(h.get(path), "used 3 GiB of GPU 0 on host n1 with a share of 2 GiB", "ddocker move --start --gpus 1,share=4g big")
 		}
 		w.must(h.docker().ContainersPrune(w.soon(), filters.Args{}))
 		w.must(nil, h.docker().ContainerStart(w.soon(), "big", container.StartOptions{}))
@@ -88,7 +88,7 @@ func TestAContainerAboveItsShareGoesOnUntilANeighbourRuns(t *testing.T) {
 		w.must(h.create(w.soon(), wanted{name: "late", gpus: 1, share: 2}))
 		h.useGPU(map[string]int{big: 10})
 		h.wantRunningAfter(time.Minute, "big")
-		w.wantSaid(h.readNotices(), "big uses 10 GB of GPU 0", `run it again with "--gpus 1"`)
+		w.wantSaid(h.readNotices(), "big uses 10 GiB of GPU 0", `run it again with "--gpus 1"`)
 		_, err := h.create(w.soon(), wanted{name: "new", gpus: 1, share: 2})
 		w.wantSaid(err, "big uses more than its share")
 
@@ -106,7 +106,7 @@ func TestAContainerAboveItsShareGoesOnUntilANeighbourRuns(t *testing.T) {
 		h.machine.gpus.Set(gpus...)
 		h.wantRunningAfter(8*time.Second, "late")
 		time.Sleep(time.Minute)
-		w.wantSaid(h.readNotices(), "big was stopped and removed (--rm), because it used 3 GB", `run it again with "--gpus 1,share=4g"`)
+		w.wantSaid(h.readNotices(), "big was stopped and removed (--rm), because it used 3 GiB", `run it again with "--gpus 1,share=4g"`)
 	})
 }
 
@@ -162,8 +162,8 @@ func TestTheStopOfAnOutgrownJobNeedsNoLeaderAndUsesNoRetry(t *testing.T) {
 		for _, h := range w.hosts {
 			h.start()
 		}
-		h.wantJob(2*time.Minute, "fit", `failed: outgrew its GPU share: used 3 GB of GPU 0 on host n1 with a share of 2 GB; give it more with "ddocker move --start --gpus 1,share=4g fit"`)
-		w.wantSaid(h.readNotices(), "job fit has failed (outgrew its GPU share: used 3 GB")
+		h.wantJob(2*time.Minute, "fit", `failed: outgrew its GPU share: used 3 GiB of GPU 0 on host n1 with a share of 2 GiB; give it more with "ddocker move --start --gpus 1,share=4g fit"`)
+		w.wantSaid(h.readNotices(), "job fit has failed (outgrew its GPU share: used 3 GiB")
 		h.postBody("/ddocker/containers/fit/move", `{"gpus":[{"count":1,"options":{"share":"4g"}}],"start":true}`)
 		h.wantRunningAfter(time.Minute, "fit", "good")
 	})

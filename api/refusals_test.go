@@ -464,7 +464,7 @@ func TestARefusalForLackOfCapacitySaysWhetherWaitingHelps(t *testing.T) {
 			"full":      {`"HostConfig":{"NanoCpus":2000000000}`, "n1 has 1 core free", ledger.Later},
 			"full-gpus": {gpus + `"Count":2}]}`, "n1 has 1 core free", ledger.Later},
 			"cores":     {`"HostConfig":{"NanoCpus":9000000000}`, "n1 has only 4 cores in all", ledger.Unfit},
-			"memory":    {`"HostConfig":{"NanoCpus":2000000000,"Memory":99000000000}`, "n1 has only 16 GB in all", ledger.Unfit},
+			"memory":    {`"HostConfig":{"NanoCpus":2000000000,"Memory":99000000000}`, "n1 has only 16 GiB in all", ledger.Unfit},
 			"gpus":      {gpus + `"Count":3}]}`, "n1 has only 2× GPU in all", ledger.Unfit},
 			"model":     {gpus + `"Count":1,"Options":{"model":"H100"}}]}`, "n1 has no H100", ledger.Unfit},
 			"rules":     {`"Env":["constraint:node==gpu*"]`, "n1 does not meet constraint:node==gpu*", ledger.Unfit},

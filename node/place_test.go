@@ -50,7 +50,7 @@ func TestFullClusterIsRefusedInOneSentence(t *testing.T) {
 		w.Down["id-n3"] = true
 		_, _, err := w.Hosts[0].Place(w.Context(), w.Ask("big", sched.Request{MilliCPU: 3 * sched.Core, Memory: 64 << 30}))
 		nodetest.WantRefusal(t, err, ledger.Full, "")
-		for _, words := range []string{"no host has 3 cores, 64 GB free", "n1", "n2", "n3 is unreachable"} {
+		for _, words := range []string{"no host has 3 cores, 64 GiB free", "n1", "n2", "n3 is unreachable"} {
 			if !nodetest.Contains(err.Error(), words) {
 				t.Errorf("%q does not say %q", err, words)
 			}

@@ -17,44 +17,65 @@ import (
 // showAccount answers from the ledger alone, so a silent host does not delay it.
 func (a *Cluster) showAccount(w http.ResponseWriter, c *fleet.Call) error {
 	a.ReadSoon(c.Context())
-	me := protocol.Account{User: a.Who(c).Name, Role: string(a.Who(c).Role)}
-	var gpus sched.GPUCount
-	add := func(g *sched.Grant) {
-		has := request.CountGranted(g)
-		me.Held.MilliCPU += has.MilliCPU
-		me.Held.Memory += has.Memory
-		gpus += g.CountGPUs()
-	}
+	who := a.Who(c)
+	var me protocol.Account
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		own := notice.Reader{Gets: func(user string) bool { return user == me.User }, Key: a.Who(c).Key}
+		me = describeAccount(l, l.Quotas(), who.Name, sumHeld(l)[who.Name])
+		own := notice.Reader{Gets: func(user string) bool { return user == me.User }, Key: who.Key}
 		for _, n := range notice.ListExpiringLogins(l, own, time.Now()) {
 			me.ExpiringLogins = append(me.ExpiringLogins, n.Text.String())
 		}
-
-		given := l.UnmanagedOwners()
-		for _, n := range l.Nodes() {
-			for _, p := range l.Live(n.Node) {
-				if p.CountsFor() == me.User && (p.Replaces == "" || l.Placement(p.Replaces) == nil) {
-					add(&p.Grant)
-				}
-			}
-			for _, o := range n.Observed.Containers {
-				if given[o.ID] == me.User {
-					add(&o.Grant)
-				}
-			}
-		}
-		me.Held.GPUs, me.Exact = gpus.RoundUp(), &protocol.ExactGPUs{Held: gpus.Float()}
-		if quotas := l.Quotas(); quotas != nil {
-			may, used, exempt := quotas.Of(me.User), quotas.Held(me.User), l.CountExemptGPUs(me.User)
-			me.Limits = &protocol.UserLimits{GPUsUsed: used.RoundUp(), HardGPUsUsed: exempt.RoundUp(), Time: may.Time, Idle: may.Idle}
-			me.Exact.QuotaUsed, me.Exact.HardLimitUsed = used.Float(), exempt.Float()
-			me.Limits.GPUs, me.Exact.Quota = unlessUnlimited(may.GPUs)
-			me.Limits.HardGPUs, me.Exact.HardLimit = unlessUnlimited(may.HardGPUs)
-		}
 	})
+
+	me.Role = string(who.Role)
 	wire.Reply(w, http.StatusOK, me)
 	return nil
+}
+
+// heldResources is what the containers of a user or an account hold.
+type heldResources struct {
+	milliCPU, memory int64
+	gpus             sched.GPUCount
+}
+
+// sumHeld returns what containers hold, by the names for which they count.
+func sumHeld(l *ledger.Ledger) map[string]heldResources {
+	all := map[string]heldResources{}
+	add := func(name string, g *sched.Grant) {
+		sum, has := all[name], request.CountGranted(g)
+		all[name] = heldResources{sum.milliCPU + has.MilliCPU, sum.memory + has.Memory, sum.gpus + g.CountGPUs()}
+	}
+
+	given := l.UnmanagedOwners()
+	for _, n := range l.Nodes() {
+		for _, p := range l.Live(n.Node) {
+			if p.Replaces == "" || l.Placement(p.Replaces) == nil {
+				add(p.CountsFor(), &p.Grant)
+			}
+		}
+		for _, o := range n.Observed.Containers {
+			add(given[o.ID], &o.Grant)
+		}
+	}
+	return all
+}
+
+// describeAccount returns what a user holds, and the limits. Quotas is nil if the cluster has no limits.
+func describeAccount(l *ledger.Ledger, quotas *ledger.Quotas, name string, held heldResources) protocol.Account {
+	is := protocol.Account{
+		User: name, Role: string(l.RoleOf(name)), Exact: &protocol.ExactGPUs{Held: held.gpus.Float()},
+		Held: protocol.Resources{MilliCPU: held.milliCPU, Memory: held.memory, GPUs: held.gpus.RoundUp()},
+	}
+	if quotas == nil {
+		return is
+	}
+
+	may, used, exempt := quotas.Of(name), quotas.Held(name), l.CountExemptGPUs(name)
+	is.Limits = &protocol.UserLimits{GPUsUsed: used.RoundUp(), HardGPUsUsed: exempt.RoundUp(), Time: may.Time, Idle: may.Idle}
+	is.Exact.QuotaUsed, is.Exact.HardLimitUsed = used.Float(), exempt.Float()
+	is.Limits.GPUs, is.Exact.Quota = unlessUnlimited(may.GPUs)
+	is.Limits.HardGPUs, is.Exact.HardLimit = unlessUnlimited(may.HardGPUs)
+	return is
 }
 
 func unlessUnlimited(n float64) (rounded *int, exact *float64) {

@@ -1,11 +1,14 @@
 package cluster_test
 
 import (
+	"encoding/json"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
 	"ddocker/api/apitest"
+	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -25,5 +28,41 @@ func TestAnAccountHasTheCallersOwnResourcesAndLimits(t *testing.T) {
 			`"Exact":{"Held":2,"Quota":3,"HardLimit":2,"QuotaUsed":1,"HardLimitUsed":1}}`, wire.Get, protocol.PathAccount, "")
 		w.As("carol", ledger.Member)
 		h.Want(http.StatusOK, `"Held":{},"Limits":{"GPUs":3,"HardGPUs":2,"GPUsUsed":0,"HardGPUsUsed":0,`, wire.Get, protocol.PathAccount, "")
+	})
+}
+
+func TestTheListOfUsersHasAllWhoUseTheCluster(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		h := w.Hosts[0]
+		w.SetLimits(settings.Limit{GPUs: new(3.0)})
+		w.RunAs("dave", "nb", apitest.BodyWithGPUs(1, "", ""))
+		ask := func(who fleet.Caller, query string) (dave *protocol.User) {
+			var users []protocol.User
+			if err := json.Unmarshal(w.AsCaller(who, wire.Get, protocol.PathUsers+query, "").Body.Bytes(), &users); err != nil {
+				t.Fatal(err)
+			}
+			if at := slices.IndexFunc(users, func(u protocol.User) bool { return u.Name == "dave" }); at >= 0 {
+				dave = &users[at]
+			}
+			return dave
+		}
+
+		admin, carol := fleet.Caller{Name: "root", Role: ledger.Admin}, fleet.Caller{Name: "carol", Role: ledger.Member}
+		if dave := ask(admin, ""); dave != nil {
+			t.Errorf("an older client gets %+v", dave)
+		}
+		if dave := ask(carol, "?use=1"); dave == nil || !dave.IsUnadded || dave.Use.Exact.Held != 1 || *dave.Use.Exact.Quota != 3 {
+			t.Errorf("dave is %+v", dave)
+		}
+
+		w.As("root", ledger.Admin)
+		w.SetVisibility("own")
+		if ask(carol, "?use=1") != nil || ask(admin, "?use=1") == nil {
+			t.Error(`with the visibility "own", only an administrator should see dave`)
+		}
+		h.Want(http.StatusCreated, "", wire.Post, protocol.PathUsers+"?name=dave&role=user", "")
+		if dave := ask(carol, "?use=1"); dave == nil || dave.IsUnadded || dave.Use != nil {
+			t.Errorf("carol sees %+v", dave)
+		}
 	})
 }

@@ -133,15 +133,12 @@ func (a *Cluster) refuseLastImages(l *ledger.Ledger) *ledger.Refusal {
 
 // removeNode removes another node, one that will not come back.
 func (a *Cluster) removeNode(w http.ResponseWriter, c *fleet.Call) error {
-	force := wire.ParseBool(c.URL.Query().Get("force"))
 	n, err := a.FindNode(c)
-	switch {
-	case err != nil:
+	if err == nil {
+		err = a.checkAbsent(c, n)
+	}
+	if err != nil {
 		return err
-	case n.Node == a.Cfg.Self:
-		return wire.Refusef(http.StatusConflict, "host %s cannot remove itself: to take it out of the cluster, run \"ddocker leave\" on it", n.Name)
-	case !force && a.isUp(c, n.Node):
-		return wire.Refusef(http.StatusConflict, "host %s is up: run \"ddocker leave\" on it, or remove it with --force", n.Name)
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), handOverTime)
 	defer cancel()
@@ -149,16 +146,38 @@ func (a *Cluster) removeNode(w http.ResponseWriter, c *fleet.Call) error {
 		a.Log.Debug("last hours of a removed host not copied", "host", n.Name, "err", err)
 	}
 	d := a.departing(n, c.URL.Query()[protocol.QueryRemovedWith]...)
-	if d.Archived > 0 && !force {
-		return ledger.RefuseArchived(n.Name, d.Archived, nil, slices.Clone(d.Datasets))
-	}
-	if refusal := ledger.RefuseLastDatasets(n.Name, slices.Clone(d.Datasets)); refusal != nil && !force {
-		return refusal
+	if err := checkLastCopies(c, &d); err != nil {
+		return err
 	}
 	if _, err := a.Decide(c.Context(), ledger.Command{Remove: &ledger.Remove{Node: n.Node, By: a.Who(c).Name}}); err != nil {
 		return err
 	}
 	wire.Reply(w, http.StatusOK, d)
+	return nil
+}
+
+// checkAbsent refuses the removal of this host, and without force that of any host that is up.
+func (a *Cluster) checkAbsent(c *fleet.Call, n *ledger.Node) error {
+	switch force := wire.ParseBool(c.URL.Query().Get("force")); {
+	case n.Node == a.Cfg.Self:
+		return wire.Refusef(http.StatusConflict, "host %s cannot remove itself: to take it out of the cluster, run \"ddocker leave\" on it", n.Name)
+	case !force && a.isUp(c, n.Node):
+		return wire.Refusef(http.StatusConflict, "host %s is up: run \"ddocker leave\" on it, or remove it with --force", n.Name)
+	}
+	return nil
+}
+
+// checkLastCopies refuses, without force, the removal of a host with archived members or with the last copy of a dataset.
+func checkLastCopies(c *fleet.Call, d *protocol.Departure) error {
+	if wire.ParseBool(c.URL.Query().Get("force")) {
+		return nil
+	}
+	if d.Archived > 0 {
+		return ledger.RefuseArchived(d.Node, d.Archived, nil, slices.Clone(d.Datasets))
+	}
+	if refusal := ledger.RefuseLastDatasets(d.Node, slices.Clone(d.Datasets)); refusal != nil {
+		return refusal
+	}
 	return nil
 }
 

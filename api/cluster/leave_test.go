@@ -11,6 +11,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // leaver is a member that leaves only by force, and notes who asked.
@@ -116,4 +117,15 @@ func TestALostContainerIsForgottenByItsOwnerAlone(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestThePlanOfAHostsRemovalNamesItsLossesAndTheRefusal(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		h, request := w.Hosts[0], `[{"Method":"DELETE","URL":"/ddocker/nodes/n2"}]`
+		h.Want(http.StatusCreated, "", wire.Post, "/containers/create?name=web", apitest.BodyOn("n2"))
+
+		h.Want(http.StatusOK, `{"Change":"lost","Kind":"container","ID":"","Name":"web","Hosts":["n2"]}`, wire.Post, protocol.PathPlan, request)
+		h.Want(http.StatusOK, "the removal would be refused: host n2 is up", wire.Post, protocol.PathPlan, request)
+		h.Want(http.StatusOK, `"n2"`, wire.Get, protocol.PathNodes, "")
+	})
 }

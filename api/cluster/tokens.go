@@ -49,8 +49,9 @@ func (a *Cluster) createToken(w http.ResponseWriter, c *fleet.Call) error {
 func tokenRequest(lifeText, usesText string) (life time.Duration, uses int, err error) {
 	life, uses = tokenLife, tokenUses
 	if lifeText != "" {
-		if life, err = time.ParseDuration(lifeText); err != nil || life < time.Second || life > maxTokenLife {
-			return 0, 0, wire.Invalid("invalid lifetime %q of a token: it must be from 1s to %s", lifeText, maxTokenLife)
+		var isDuration bool
+		if life, isDuration = protocol.ParseDuration(lifeText); !isDuration || life < time.Second || life > maxTokenLife {
+			return 0, 0, wire.Invalid("invalid lifetime %q of a token: it must be from 1s to %s", lifeText, protocol.FormatDuration(maxTokenLife))
 		}
 	}
 	if usesText != "" {

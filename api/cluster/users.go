@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"ddocker/api/fleet"
@@ -23,8 +25,8 @@ const rootName = "root"
 // maxKeyLife bounds the lifetime of a user's certificate.
 const maxKeyLife = 5 * 366 * 24 * time.Hour
 
-func (a *Cluster) listUsers(w http.ResponseWriter, _ *fleet.Call) error {
-	rows, now := []protocol.User{}, time.Now()
+func (a *Cluster) listUsers(w http.ResponseWriter, c *fleet.Call) error {
+	rows, now, sees := []protocol.User{}, time.Now(), a.Visibility(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, u := range l.Users() {
 			row := protocol.User{Name: u.Name, Role: string(u.Role), By: u.By, Created: u.Created}
@@ -35,9 +37,32 @@ func (a *Cluster) listUsers(w http.ResponseWriter, _ *fleet.Call) error {
 			}
 			rows = append(rows, row)
 		}
+		if wire.ParseBool(c.URL.Query().Get(protocol.QueryUse)) {
+			rows = addUse(l, rows, sees)
+		}
 	})
 	wire.Reply(w, http.StatusOK, rows)
 	return nil
+}
+
+// addUse returns the added users and all others who own or hold something, sorted by name, with what the caller may see of their use.
+func addUse(l *ledger.Ledger, rows []protocol.User, sees func(owner string) bool) []protocol.User {
+	held, quotas := sumHeld(l), l.Quotas()
+	names := slices.Concat(l.KnownUsers(), slices.Collect(maps.Keys(held)))
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if l.User(name) == nil && name != "" && sees(name) {
+			rows = append(rows, protocol.User{Name: name, Role: string(l.RoleOf(name)), IsUnadded: true})
+		}
+	}
+
+	for i, row := range rows {
+		if sees(row.Name) {
+			rows[i].Use = new(describeAccount(l, quotas, row.Name, held[row.Name]))
+		}
+	}
+	slices.SortFunc(rows, func(x, y protocol.User) int { return strings.Compare(x.Name, y.Name) })
+	return rows
 }
 
 func (a *Cluster) addUser(w http.ResponseWriter, c *fleet.Call) error {
@@ -141,9 +166,9 @@ func (a *Cluster) checkKnown(name string) error {
 // hosts.
 func (a *Cluster) addKey(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
-	life, err := time.ParseDuration(query.Get("life"))
-	if err != nil || life < time.Minute || life > maxKeyLife {
-		return wire.Refusef(http.StatusBadRequest, "invalid lifetime %q of a certificate: it must be from 1m to %s", query.Get("life"), maxKeyLife)
+	life, isDuration := protocol.ParseDuration(query.Get("life"))
+	if !isDuration || life < time.Minute || life > maxKeyLife {
+		return wire.Refusef(http.StatusBadRequest, "invalid lifetime %q of a certificate: it must be from 1m to %s", query.Get("life"), protocol.FormatDuration(maxKeyLife))
 	}
 	if !fleet.KeyHash.MatchString(query.Get("hash")) {
 		return wire.Refusef(http.StatusBadRequest, "%q is not the SHA-256 hash of a key", query.Get("hash"))

@@ -11,7 +11,6 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
-	"ddocker/consensus/ledger"
 	"ddocker/machine/disk"
 	"ddocker/machine/files"
 	"ddocker/protocol"
@@ -58,15 +57,10 @@ func (a *Datasets) importVolume(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
-	name, node := "volume "+a.CallVolumes(c).Of(c.Ref), c.Volume.Node
-	if c.Volume.Is(ledger.Lost) {
-		return wire.Refusef(http.StatusConflict, `%s was lost with host %s: see "ddocker doctor"`, name, c.Volume.Host)
-	}
-	if o := c.Volume.Object; o != nil && o.Transfer != nil {
-		node = o.ReadAt()
-	}
-	if err := a.KeepActive(c.Context(), node); err != nil {
-		return fmt.Errorf("cannot read %s: %w", name, err)
+	name := "volume " + a.CallVolumes(c).Of(c.Ref)
+	node, err := a.Objects.FindVolumeFiles(c)
+	if err != nil {
+		return err
 	}
 	if node != a.Cfg.Self && !c.HandedOver {
 		a.HandOver(w, c, node)

@@ -70,7 +70,7 @@ func TestSharesAreShownAndExplained(t *testing.T) {
 		h.Want(http.StatusOK, `1 gpu share=8g`, wire.Get, "/containers/json", "")
 		h.Want(http.StatusOK, `"Exact":{"Held":0.667,"Quota":0.75,"HardLimit":null,"QuotaUsed":0.667`, wire.Get, protocol.PathAccount, "")
 		h.Want(http.StatusServiceUnavailable, "GPUs are held by bobs-train on n1, 2 containers with shares", wire.Post, "/containers/create", asksShare("2g"))
-		h.Want(http.StatusOK, "with a share of 1.5 GB: use --gpus 1,share=1.5g", wire.Post, protocol.PathWhyNew, asksShare("2g"))
+		h.Want(http.StatusOK, "with a share of 1.5 GiB: use --gpus 1,share=1.5g", wire.Post, protocol.PathWhyNew, asksShare("2g"))
 		h.Want(http.StatusOK, "1 suitable GPU is shared", wire.Post, protocol.PathWhyNew, asksGPUs(`"Count":1`, onN1))
 		h.Want(http.StatusOK, "use --gpus 1:'NVIDIA A100-SXM4-80GB',share=4g", wire.Post, protocol.PathWhyNew, asksGPUs(`"Count":1,"Options":{"share":"4g","model":"TITAN Xp"}`, ""))
 

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"path"
@@ -147,20 +148,32 @@ func (a *Moves) sendExcerpt(w http.ResponseWriter, c *fleet.Call, s ledger.Subje
 		return a.explainUnread(of, has, err)
 	}
 	defer archive.Close()
+
+	notes := http.Header{protocol.HeaderWarning: {url.PathEscape(warning)}}
+	if isDamaged {
+		notes.Set(protocol.HeaderDamaged, "true")
+	}
+	if err := sendArchive(w, c, x.Path, archive, notes); err != nil {
+		return a.explainUnread(of, has, err)
+	}
+	return nil
+}
+
+// sendArchive answers as Docker does for a path in a container. Notes are headers that go with the files. After an error, nothing
+// has been sent.
+func sendArchive(w http.ResponseWriter, c *fleet.Call, at string, archive io.Reader, notes http.Header) error {
 	var head bytes.Buffer
 	first, err := tar.NewReader(io.TeeReader(archive, &head)).Next()
 	if err != nil {
-		return a.explainUnread(of, has, err)
+		return err
 	}
-	w.Header().Set("X-Docker-Container-Path-Stat", encodePathStat(x.Path, first))
+	w.Header().Set("X-Docker-Container-Path-Stat", encodePathStat(at, first))
 	if c.Method == wire.Head {
 		return nil
 	}
+
 	w.Header().Set("Content-Type", "application/x-tar")
-	w.Header().Set(protocol.HeaderWarning, url.PathEscape(warning))
-	if isDamaged {
-		w.Header().Set(protocol.HeaderDamaged, "true")
-	}
+	maps.Copy(w.Header(), notes)
 	if _, err := io.Copy(w, io.MultiReader(&head, archive)); err != nil {
 		panic(http.ErrAbortHandler) // the client must not take a part for the whole
 	}

@@ -94,7 +94,23 @@ func (m *planner) refuseHosts(refusal *ledger.Refusal, left []string, only strin
 	if more := append(m.namePortHolders(left), m.passed...); len(more) > 0 {
 		refusal = refusal.Between("", "; "+joinReasons(more))
 	}
-	return refusal.Between(cannot, "")
+	return refusal.Between(cannot, m.adviseAnyModel(left))
+}
+
+// adviseAnyModel returns the end of a refusal if one of the hosts would do with another model of GPU, or else "".
+func (m *planner) adviseAnyModel(hosts []string) string {
+	try := m.Migrate
+	try.Candidates, try.Request.GPUs = hosts, slices.Clone(try.Request.GPUs)
+	for i := range try.Request.GPUs {
+		try.Request.GPUs[i].Model = ""
+	}
+
+	var refusal *ledger.Refusal
+	m.Cfg.Log.View(func(l *ledger.Ledger) { _, refusal = l.PlanMigration(&try, time.Now()) })
+	if refusal != nil || len(try.Request.GPUs) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; to take another model of GPU, add --gpus %d%s", len(try.Request.GPUs), request.SpellShare(&try.Request))
 }
 
 // namePortHolders says which other containers have one of the container's ports on these hosts. The ledger names only the port.

@@ -781,3 +781,12 @@ func TestOnlyAnAdminMovesRightsThatAnAdminHasGiven(t *testing.T) {
 		}
 	})
 }
+
+func TestAMoveToAnotherModelOfGPUNamesTheFlag(t *testing.T) {
+	withMoves(t, func(w *apitest.World, h *apitest.Host) {
+		w.PlugGPUs()
+		h.Create("nb", onN1(`"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]],"Options":{"model":"TITAN"}}]`))
+
+		wantRefusal(w, protocol.KindUnfit, `{"host":"n2"}`, "to take another model of GPU, add --gpus 1")
+	})
+}

@@ -37,6 +37,8 @@ func (a *Moves) Routes() []fleet.Route {
 		{Method: wire.Get, Path: protocol.PathBackupArchive, May: fleet.OwnContainer, Find: a.findBackedUp, Verb: a.readBackup},
 		{Method: wire.Get, Path: protocol.PathRestoreContainer, May: fleet.OwnContainer, Find: a.findBackedUp, Verb: a.restoreContainer},
 		{Method: wire.Post, Path: protocol.PathRestoreContainer, May: fleet.OwnContainer, Find: a.findBackedUp, Verb: a.restoreContainer},
+		{Method: wire.Head, Path: protocol.PathVolumeArchive, May: fleet.OwnVolume, Verb: a.readVolume},
+		{Method: wire.Get, Path: protocol.PathVolumeArchive, May: fleet.OwnVolume, Verb: a.readVolume},
 
 		// The name may be that of a removed volume's copy, so findVolume checks the right.
 		{Method: wire.Get, Path: protocol.PathVolumeBackups, May: fleet.Lists, Verb: a.listVolumeBackups},

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"ddocker/protocol/bytesize"
+
 	"github.com/docker/cli/opts"
 	"github.com/docker/go-units"
 	"github.com/moby/moby/api/types/container"
@@ -58,11 +60,11 @@ func number(low, high int64) func(string) ([]item, error) {
 }
 
 func size(s string) ([]item, error) {
-	n, err := units.RAMInBytes(s)
-	if err != nil {
-		return nil, err
+	typed, isSize := bytesize.Parse(s)
+	if !isSize {
+		return nil, fmt.Errorf("invalid size: '%s'", s) // docker's words
 	}
-	return one(n)
+	return one(typed.OfMemory())
 }
 
 // swap reads a size, or -1 for no limit.

@@ -66,8 +66,9 @@ func ParseKeep(text string) (int, error) {
 // VolumeBackup reads the labels of a volume. The period is 0 for "off", and without the label.
 func VolumeBackup(labels map[string]string) (every time.Duration, pause bool, keep int, err error) {
 	if text, isSet := labels[protocol.LabelBackup]; isSet && text != "off" {
-		if every, err = ParseBackup(text); err != nil {
-			return 0, false, 0, fmt.Errorf("the volume's label %s: %w, or off", protocol.LabelBackup, err)
+		var isPeriod bool
+		if every, isPeriod = settings.ParseBackupLabel(text); !isPeriod {
+			return 0, false, 0, fmt.Errorf("the volume's label %s: %w, or off", protocol.LabelBackup, refusePeriod(text))
 		}
 	} else if !isSet && labels[protocol.LabelBackupKeep] != "" { // a container's backup would override it
 		return 0, false, 0, errKeepAlone
@@ -107,9 +108,13 @@ func (spec *Spec) AddVolumeBackups(r *ledger.Reserve) error {
 func ParseBackup(text string) (time.Duration, error) {
 	d, ok := settings.ParseBackupPeriod(text)
 	if !ok {
-		return 0, fmt.Errorf("%q is not a time between backups from 10m to 366d: write it like 90m, 24h or 7d", text)
+		return 0, refusePeriod(text)
 	}
 	return d, nil
+}
+
+func refusePeriod(text string) error {
+	return fmt.Errorf("%q is not a time between backups from 10m to 366d: write it like 90m, 24h or 7d", text)
 }
 
 // FormatBackup writes what ParseBackup reads.

@@ -8,10 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/go-units"
-
 	"ddocker/machine/engine"
 	"ddocker/protocol"
+	"ddocker/protocol/bytesize"
 	"ddocker/sched"
 )
 
@@ -115,7 +114,8 @@ func kindOf(options map[string]string) (kind sched.GPURequest, err error) {
 		case optionProfile:
 			kind.Profile = value
 		case optionMemory:
-			if kind.Memory, err = units.RAMInBytes(value); err != nil || kind.Memory <= 0 {
+			size, isSize := bytesize.Parse(value)
+			if kind.Memory = size.OfMemory(); !isSize || kind.Memory <= 0 {
 				return kind, fmt.Errorf("option %s=%s of a device request is not a size such as 20g", key, value)
 			}
 		case protocol.OptionShare:

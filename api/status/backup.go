@@ -17,6 +17,9 @@ func DescribeBackup(l *ledger.Ledger, s ledger.Subject) *protocol.Backup {
 		return nil
 	}
 	is := &protocol.Backup{Every: request.FormatBackup(b.Every), Pause: b.Pause, Expires: b.Expires()}
+	if b.Single {
+		is.Every = protocol.EveryOnce
+	}
 	if all := l.CopiesOf(s); len(all) > 0 {
 		is.Copy, is.Lacks = DescribeCopy(l, s, all[0]), slices.Clone(all[0].Binds)
 		is.Paused, is.NoPause = all[0].Paused, all[0].NoPause

@@ -200,5 +200,5 @@ func (s *Status) StartFailure() string {
 	if !s.Placement.Rests() {
 		return ""
 	}
-	return s.Placement.Why
+	return protocol.TrimEngineLayers(s.Placement.Why)
 }

@@ -55,6 +55,9 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) error
 	if needsResources {
 		a.explainResting(c, &x, &s)
 	}
+	if end := facts.EngineEnd; end != nil && end.Code == 0 && p.Job == nil && len(s.Conditions) == 0 { // other ends are explained below
+		x.Says = status.Join("Its command has ended with exit code 0.", x.Says)
+	}
 	view, reader, where := a.View(), a.ReaderOf(c), x.Says+a.explainGang(c, p)
 	a.Cfg.Log.View(func(l *ledger.Ledger) { x.Says = view.Explain(l, s, details, reader, where) })
 	x.Says = status.Join(x.Says, a.explainReadOnlyData(c, &s))

@@ -57,6 +57,8 @@ type Backup struct {
 	Shortened time.Time `json:"shortened,omitzero"`
 	// ForContainers says that only the backups of containers have asked for this backup of a volume.
 	ForContainers bool `json:"forContainers,omitempty"`
+	// Single says that a volume's backup is turned off after its next copy: see [Ledger.beginSingleBackup].
+	Single bool `json:"single,omitempty"`
 	// Unused says that a restore has taken the container's other copy, or that the container is displaced: see [Ledger.setCopiesAside].
 	Unused bool `json:"unused,omitempty"`
 	// Failure is set if the last try has failed. Unfit are the nodes that could not keep a copy since the last success.

@@ -99,6 +99,9 @@ func (l *Ledger) deposit(c *Deposit) Result {
 		l.expirePoints(all)
 		l.backUpVolumesOf(p)
 	}
+	for _, d := range all {
+		l.endSingleBackup(d)
+	}
 	return Result{Placement: l.Placement(c.Placement)}
 }
 

@@ -54,6 +54,8 @@ func (l *Ledger) findOccasion(pass []*Deposit) (is occasion) {
 // causeFor returns the cause of a subject's new copy. Members with equal periods fall into step, so that one pass serves all.
 func (is occasion) causeFor(s Subject, b *Backup, at time.Time) protocol.CopyCause {
 	switch {
+	case b.Single:
+		return protocol.CauseManual
 	case b.Copy == nil, slices.Contains(is.periods, b.Every) && at.Sub(b.periodBegan()) >= b.Every/2:
 		return protocol.CausePeriod
 	case is.isManual:

@@ -107,7 +107,8 @@ func (o *Object) WhyNoBackup() string {
 // keepTurnedOff is how long copies stay at least after the setting volume_backup was turned off, which may be a mistake in a file.
 const keepTurnedOff = time.Hour
 
-// IsTurnedOff reports whether the settings had asked for a volume's backup, and have stopped asking.
+// IsTurnedOff reports whether nothing asks for more copies of a volume: the settings or its containers have stopped asking, or its
+// single backup is made.
 func (b *Backup) IsTurnedOff() bool { return b.Usual && b.Every == 0 }
 
 // IsOver reports whether a backup that is turned off is due to be deleted. Only the volume's home proposes that, with an
@@ -129,7 +130,7 @@ func (l *Ledger) settleBackup(name string) {
 	var spec struct{ Labels map[string]string }
 	json.Unmarshal(o.Spec, &spec) // as in WhyNoBackup
 	label, usual := spec.Labels[protocol.LabelBackup], l.settings.VolumeBackup
-	every, isPeriod := settings.ParseBackupPeriod(label)
+	every, isPeriod := settings.ParseBackupLabel(label)
 	isRetired := o.IsLeft() && (l.level < level24 || o.Backup == nil || len(l.UsersInService(o)) == 0)
 	if o.WhyNoBackup() != "" || isRetired {
 		isPeriod, usual = false, 0
@@ -189,7 +190,7 @@ func (l *Ledger) settleMountedBackups(c *Reserve) {
 // [SetBackup]. It returns the changed volume.
 func (l *Ledger) chooseBackup(old *Object, every time.Duration, pause *bool) *Object {
 	o, b := *old, *cmp.Or(old.Backup, &Backup{Began: l.at.UTC()})
-	b.Every, b.Usual, b.ForContainers, b.Pause = every, false, false, *cmp.Or(pause, &b.Pause)
+	b.Every, b.Usual, b.ForContainers, b.Single, b.Pause = every, false, false, false, *cmp.Or(pause, &b.Pause)
 	if o.Backup, o.NoBackup = &b, every == 0; o.NoBackup {
 		l.discard(DiscardRemoved, b.Points()...)
 		o.Backup = nil
@@ -217,7 +218,7 @@ func (l *Ledger) setVolumeBackup(c *SetBackup) Result {
 		return refuse(Conflict, "volume %s is being restored: try again in a moment", o.Name)
 	case c.Off && o.Backup != nil && len(l.ListAskers(o)) > 0: // it goes on for them, with its points
 		now, b := *o, *o.Backup
-		now.NoBackup, now.Backup, b.ForContainers, b.Every = true, &b, true, 0
+		now.NoBackup, now.Backup, b.ForContainers, b.Single, b.Every = true, &b, true, false, 0
 		l.putVolume(&now)
 		l.backUpForContainers(o.Name)
 		return Result{}
@@ -228,6 +229,8 @@ func (l *Ledger) setVolumeBackup(c *SetBackup) Result {
 		return refuse(Invalid, "volume %s can have no backup: %s", o.Name, o.WhyNoBackup())
 	case c.Every > 0:
 		o = l.chooseBackup(o, c.Every, c.Pause)
+	case l.asksForSingleBackup(c, o):
+		o = l.beginSingleBackup(o, c.Pause)
 	case o.Backup == nil || o.Backup.IsTurnedOff():
 		return refuse(Conflict, `volume %s has no backup: turn backups on with "ddocker volume backup %s 24h"`, o.Name, o.Name)
 	case c.Pause != nil && *c.Pause != o.Backup.Pause, c.Keep != 0 && o.Backup.ForContainers: // it becomes the owner's own

@@ -12,7 +12,7 @@ import (
 )
 
 // Version is the newest version of commands and snapshots that this ddocker reads.
-const Version = 34
+const Version = 35
 
 // Command is one entry of the log: a version, a request ID, and exactly one verb. Each verb has a row in verbs.go.
 type Command struct {

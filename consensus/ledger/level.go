@@ -140,6 +140,9 @@ const level34 = 34
 // KeepsResults reports whether the ledger is at level 34.
 func (l *Ledger) KeepsResults() bool { return l.level >= level34 }
 
+// level35 is the first level at which a volume without a period can be backed up once.
+const level35 = 35
+
 // KeepsDisks reports whether the ledger is at level 27.
 func (l *Ledger) KeepsDisks() bool { return l.level >= level27 }
 
@@ -259,6 +262,8 @@ func sinceOfFields(c *Command) int {
 	switch {
 	case c.Raise != nil:
 		return c.Raise.To
+	case c.Inherit != nil && c.Inherit.hasSingleBackups():
+		return level35
 	case c.ofResults(), c.ofScratch(), c.UpdateJob != nil && len(c.UpdateJob.Data) > 0:
 		return level34
 	case c.Drain != nil && c.Drain.Archived:

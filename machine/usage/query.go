@@ -76,7 +76,7 @@ func parseTime(text string, now, otherwise time.Time) (time.Time, error) {
 	if seconds, err := strconv.ParseInt(text, 10, 40); err == nil {
 		return time.Unix(seconds, 0), nil
 	}
-	if ago, err := time.ParseDuration(text); err == nil {
+	if ago, isAge := protocol.ParseDuration(text); isAge {
 		return now.Add(-ago), nil
 	}
 	at, err := time.Parse(time.RFC3339, text)

@@ -47,7 +47,7 @@ func TestSharesAreWatchedWhereTheyCannotBeEnforced(t *testing.T) {
 		p, index := h.From("greedy:1", "nb", sched.Request{GPUs: []sched.GPURequest{{Share: 2 << 30}}})
 		const body = `{"Image":"greedy:1","Env":["NVIDIA_GPU_MEMORY_LIMIT=9","NVIDIA_GPU_MEMORY_LIMIT=","NVIDIA_GPU_MEMORY_REQUEST","XLA_PYTHON_CLIENT_PREALLOCATE=true"]}`
 		_, reply, err := h.Realize(h.W.Context(), p.ID, index, "", []byte(body))
-		if err != nil || !strings.Contains(string(reply), "the GPU share of 2 GB is watched: ") {
+		if err != nil || !strings.Contains(string(reply), "the GPU share of 2 GiB is watched: ") {
 			t.Fatalf("%s %v", reply, err)
 		}
 		h.Start(nodetest.IDIn(t, reply))

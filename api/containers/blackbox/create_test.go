@@ -71,7 +71,7 @@ func TestCreateIsRefusedInOneSentence(t *testing.T) {
 		{"?name=web", ``, 400, "not a JSON object"},
 		{"?name=web", `{"Image":"none:1"}`, 404, "No such image: none:1"},
 		{"?name=taken", apitest.Busybox, 409, "already in use"},
-		{"?name=web", `{"Image":"busybox","HostConfig":{"Memory":1099511627776}}`, 503, "no host has 1 TB free"},
+		{"?name=web", `{"Image":"busybox","HostConfig":{"Memory":1099511627776}}`, 503, "no host has 1 TiB free"},
 		{"?name=web", apitest.BodyOn("n9"), 503, "no host is named n9"},
 		{"?name=web", `{"Image":"busybox","image":"other"}`, 400, "the same to Docker"},
 		{"?name=web", `{"Image":"busybox","memory":1073741824}`, 400, "belong in HostConfig"},

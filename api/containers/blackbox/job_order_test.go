@@ -46,7 +46,7 @@ func TestACheckRefusesWhatTheCreateWould(t *testing.T) {
 			{"new", member("taken", "", ""), http.StatusConflict, "the name of job taken is in use"},
 			{"new", member("new", `,"ddocker.job.after":"none"`, ""), http.StatusBadRequest, "cannot run after none"},
 			{"new", member("new", `,"ddocker.time":"soon"`, ""), http.StatusBadRequest, "soon"},
-			{"new", member("new", "", `,"HostConfig":{"Memory":1000000000000000}`), http.StatusServiceUnavailable, "has only 16 GB"},
+			{"new", member("new", "", `,"HostConfig":{"Memory":1000000000000000}`), http.StatusServiceUnavailable, "has only 16 GiB"},
 		} {
 			h.Want(c.status, c.reason, wire.Post, protocol.PathWhyNew+"?check=1&name="+c.name, c.body)
 			h.Want(c.status, c.reason, wire.Post, "/containers/create?name="+c.name, c.body)

@@ -43,10 +43,10 @@ func TestGrownLimitsMustBeFree(t *testing.T) {
 		h.Create("db", `{"Image":"busybox","Labels":{"ddocker.node":"n2"},"HostConfig":{"NanoCpus":2000000000,"Memory":8589934592}}`)
 		before := h.Limits("web")
 		for body, words := range map[string]string{
-			`{"NanoCpus":3000000000}`:  "cannot change the limits of container web to 3 cores, 1 GB: n2 has 2 cores free",
-			`{"Memory":17179869184}`:   "n2 has 8 GB free",
+			`{"NanoCpus":3000000000}`:  "cannot change the limits of container web to 3 cores, 1 GiB: n2 has 2 cores free",
+			`{"Memory":17179869184}`:   "n2 has 8 GiB free",
 			`{"CpusetCpus":"1-2"}`:     "n2 has some of cores 1-2 in use",
-			`{"Memory":1099511627776}`: "n2 has only 16 GB in all",
+			`{"Memory":1099511627776}`: "n2 has only 16 GiB in all",
 		} {
 			h.Want(503, words, wire.Post, "/containers/web/update", body)
 			h.WantLimits("web", before)

@@ -1,0 +1,65 @@
+package ledger
+
+import (
+	"cmp"
+	"time"
+
+	"ddocker/protocol"
+)
+
+// A volume without a period can be backed up once. Until that copy is made, the backup is a daily one, so it is retried and
+// reported like any other. Then it is turned off: its points expire, and the settings or a container can give it a period.
+
+// singlePeriod is the period by which --keep counts how long a single backup stays.
+const singlePeriod = 24 * time.Hour
+
+// asksForSingleBackup reports whether a command asks for a copy of a volume that has no period.
+func (l *Ledger) asksForSingleBackup(c *SetBackup, o *Object) bool {
+	lacksPeriod := o.Backup == nil || o.Backup.IsTurnedOff() || o.Backup.Single
+	return l.level >= level35 && c.Now && lacksPeriod
+}
+
+// beginSingleBackup returns the changed volume. Pause is that of [SetBackup].
+func (l *Ledger) beginSingleBackup(old *Object, pause *bool) *Object {
+	o, b := *old, *cmp.Or(old.Backup, &Backup{})
+	b.Every, b.Single, b.Usual, b.Began, b.Pause = singlePeriod, true, false, l.at.UTC(), *cmp.Or(pause, &b.Pause)
+	o.Backup = &b
+	l.putVolume(&o)
+	return &o
+}
+
+// endSingleBackup turns a volume's backup off, if the deposit has brought the copy that was asked for.
+func (l *Ledger) endSingleBackup(d *Deposit) {
+	o := l.Object(Volume, d.Volume)
+	if o.BackupRecord() == nil || !o.Backup.Single || d.Copy == nil || o.Backup.Asked != 0 {
+		return
+	}
+
+	l.changeBackup(o, func(b *Backup) {
+		b.changeCopy(b.Copy.Stage, func(_ *Backup, c *Copy) { c.holdUntil(l.at.Add(l.reachOf(b))) })
+
+		// As with a period, only the last manual points stay, however often a script asks.
+		manual := 0
+		for _, c := range b.Points() {
+			if c.Cause != protocol.CauseManual || !c.Emptied.IsZero() {
+				continue
+			}
+			if manual++; manual > l.KeepOf(b) {
+				b.changeCopy(c.Stage, func(_ *Backup, c *Copy) { c.Until = time.Time{} })
+			}
+		}
+
+		b.Every, b.Single, b.Pause, b.Usual, b.Began = 0, false, false, true, l.at.UTC()
+	})
+	l.settleBackup(d.Volume)
+}
+
+// hasSingleBackups reports whether a node below level 35 would take one of the backups for a daily one.
+func (t *Things) hasSingleBackups() bool {
+	for _, b := range t.backups() {
+		if b.Single {
+			return true
+		}
+	}
+	return false
+}
