@@ -44,6 +44,7 @@ func Execute(ctx context.Context, env command.Env) (exitCode int) {
 	root.SetArgs(append([]string{}, env.Args...))
 	if c, _, err := root.Find(env.Args); err == nil {
 		a.Command = c.Name()
+		syntax.ReadValuesAlike(c)
 		a.Lingers.Store(handlesSignals(a, c))
 	}
 	done := make(chan struct{})
@@ -107,6 +108,9 @@ func NewRoot(a *command.App) *cobra.Command {
 	}
 	if c, _, _ := root.Find(a.Args); c == root || c.Name() == "man" {
 		addDocker(a, root) // this takes some milliseconds that the other commands save
+	}
+	if a.IsCompleting() {
+		syntax.Visit(root, func(c *cobra.Command) { completion.AddToFlags(a, c) })
 	}
 	return root
 }

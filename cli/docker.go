@@ -27,6 +27,7 @@ import (
 	"ddocker/cli/command/volume"
 	"ddocker/cli/console"
 	"ddocker/cli/syntax"
+	"ddocker/cli/table"
 )
 
 // registered returns the constructors of the commands that docker's packages above have registered.
@@ -73,7 +74,7 @@ func dockerCommands(docker dockercommand.Cli) map[string]*cobra.Command {
 // telemetry belong to docker's main program and are not included.
 func addDocker(a *command.App, root *cobra.Command) {
 	docker, prepare := container.DockerCLI(a)
-	if slices.Contains(a.Args, cobra.ShellCompRequestCmd) || slices.Contains(a.Args, cobra.ShellCompNoDescRequestCmd) {
+	if a.IsCompleting() {
 		prepare() // PreRunE does not run for completion, which needs the connection
 	}
 	all := dockerCommands(docker)
@@ -123,6 +124,10 @@ func extend(a *command.App, docker dockercommand.Cli, cp, containerGroup, imageG
 		switch c.Name() {
 		case "cp":
 			container.ExtendCopy(a, docker, c)
+		case "ls":
+			table.AddOwnerFilter(a, c, "containers")
+		case "rm":
+			container.AddRemovalPreview(a, c)
 		case "stats":
 			containerGroup.RemoveCommand(c)
 			containerGroup.AddCommand(container.NewStats(a))

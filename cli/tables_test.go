@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -67,8 +68,9 @@ func TestEverydayTablesFitEightyColumns(t *testing.T) {
 			}
 		}
 		args := strings.Fields(command + " --no-trunc")
-		if screen, piped := g.ShowsOnTerminal(t, args...), g.Runs(t, "", args...).Stdout; screen != piped {
-			t.Errorf("%q on a terminal:\n%s\npiped:\n%s", args, screen, piped)
+		whole, piped := g.ShowsOnTerminal(t, args...), g.Runs(t, "", args...).Stdout
+		if !slices.EqualFunc(strings.Split(whole, "\n"), strings.Split(piped, "\n"), strings.HasPrefix) { // a terminal adds columns at the end
+			t.Errorf("%q on a terminal:\n%s\npiped:\n%s", args, whole, piped)
 		}
 	}
 }
@@ -114,7 +116,8 @@ func TestListsShowOneUsersRows(t *testing.T) {
 	}
 	g.Runs(t, "", "ps", "-q", "--user", "").Wants(t, 125, "", "name is empty")
 	g.Runs(t, "", "jobs", "--mine", "--user", "bob").Wants(t, 125, "", "either --mine or")
-	g.Runs(t, "", "queue", "--filter", "name=x").Wants(t, 125, "", "use --mine or --user NAME")
+	g.Runs(t, "", "queue", "--filter", "node=x").Wants(t, 125, "", "can only be filtered by name=, user=")
+	g.Runs(t, "", "queue", "-q", "--filter", "name=nb").Wants(t, 0, "nb\n")
 }
 
 func TestWhoamiShowsQuotaAndUse(t *testing.T) {
@@ -130,7 +133,7 @@ func TestWhoamiShowsQuotaAndUse(t *testing.T) {
 	g.Runs(t, "", "whoami").Wants(t, 0, `User:       ann
 Role:       user
 Containers: 2 running, 2 queued
-In use:     2 GPUs, 2.5 cores, 3GiB of memory
+In use:     2 GPUs, 2.5 cores, 3 GiB of memory
 GPU quota:  2 of 1 used: over quota
 Hard limit: 0 of 4 GPUs used by --rm and compose containers, which must fit on 4 GPUs
 Idle limit: a container can be preempted after being idle for 1h30m
@@ -161,7 +164,7 @@ func TestWhoamiCallsPreemptibleOnlyWhatTheAgentDoes(t *testing.T) {
 		g.Runs(t, "", "whoami").Wants(t, 0, `User:       ann
 Role:       user
 Containers: 0 running, 0 queued
-In use:     3 GPUs, 0 cores, 0B of memory
+In use:     3 GPUs, 0 cores, 0 GiB of memory
 GPU quota:  3 of 1 used: over quota`+want+"\n")
 	}
 }

@@ -35,3 +35,12 @@ func (c *Connection) Plan(ctx context.Context, requests []protocol.PlannedReques
 	}
 	return whole, nil
 }
+
+// PlanJobRemoval returns what [Connection.RemoveJob] would do.
+func (c *Connection) PlanJobRemoval(ctx context.Context, job *protocol.Job) (protocol.Plan, error) {
+	var requests []protocol.PlannedRequest
+	for _, m := range job.Members {
+		requests = append(requests, Planned(http.MethodDelete, "/containers/"+m.Name, nil))
+	}
+	return c.Plan(ctx, requests)
+}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -95,3 +96,8 @@ func NewApp(env Env) *App {
 
 // Close ends the tunnel of a login through ssh, if one is open.
 func (a *App) Close() { a.Router.close() }
+
+// IsCompleting reports whether a shell asks for the completions of a word.
+func (a *App) IsCompleting() bool {
+	return slices.Contains(a.Args, cobra.ShellCompRequestCmd) || slices.Contains(a.Args, cobra.ShellCompNoDescRequestCmd)
+}

@@ -72,7 +72,7 @@ func Describe(err error) string {
 	text = strings.ReplaceAll(text, "\nError response from daemon: ", "\nError: ")       // one of several errors
 	text = strings.ReplaceAll(text, "Error response from daemon: ", "")
 	text = strings.ReplaceAll(text, "Run 'docker ", "Run 'ddocker ")
-	return strings.TrimPrefix(text, "Error: ")
+	return protocol.TrimEngineLayers(strings.TrimPrefix(text, "Error: "))
 }
 
 // Each calls do for every name. It reports a failure at once and continues with the next name,

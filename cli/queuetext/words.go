@@ -2,6 +2,7 @@ package queuetext
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -20,6 +21,26 @@ const (
 	Plain  Words = iota // for people at a terminal
 	Stable              // for pipes, --format and --no-trunc: scripts match on these phrases, so they never change
 )
+
+// olderUnits are the names that scripts know for binary units.
+var olderUnits = strings.NewReplacer(" KiB", " kB", " MiB", " MB", " GiB", " GB", " TiB", " TB")
+
+// Resources returns an agent's list of resources, such as "2 cores, 8 GiB".
+func (w Words) Resources(text string) string { return w.Choose(text, olderUnits.Replace(text)) }
+
+// typeMemory matches the memory in a container's type, "2 cpus,8g mem".
+var typeMemory = regexp.MustCompile(`([0-9.]+)([kmgt]) mem\b`)
+
+// Type returns a container's type.
+func (w Words) Type(text string) string {
+	if w == Stable {
+		return text
+	}
+	return typeMemory.ReplaceAllStringFunc(text, func(memory string) string {
+		parts := typeMemory.FindStringSubmatch(memory)
+		return parts[1] + " " + strings.ToUpper(parts[2]) + "iB"
+	})
+}
 
 // Choose returns the one of two phrases that belongs to the vocabulary.
 func (w Words) Choose(plain, stable string) string {

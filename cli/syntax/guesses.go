@@ -25,7 +25,7 @@ func CommandGuesses() []CommandGuess {
 			`To stop a container or a job, or to remove it from the queue, use "ddocker stop NAME".`},
 		{"sinfo,hosts,host,machines,servers,cluster,resources,free", `"ddocker nodes" lists the hosts and their free resources.`},
 		{"sacct,sreport,accounting", `"ddocker jobs" shows how jobs have ended, and "ddocker usage" shows GPU-hours.`},
-		{"sshare,sacctmgr,quota,limits,me,id", `"ddocker whoami" shows your role, your GPU quota and what you use.`},
+		{"sshare,sacctmgr,quota,limits,me,id", `"ddocker whoami" shows your role, your GPU quota and what you use, and "ddocker user ls" everybody's.`},
 		{"sstat,seff", `"ddocker stats" shows the resources that containers use.`},
 		{"sattach,tail,output", `To follow a container's output, use "ddocker logs -f NAME".`},
 		{"scontrol,describe,show,sprio", `"ddocker inspect NAME" shows a container's details, and "ddocker why NAME" explains why it is queued.`},
@@ -129,6 +129,9 @@ func FlagGuesses() []FlagGuess {
 		{"--test-only", "dry-run", "To see what would happen, add --dry-run."},
 		{"--json --yaml --output -o", "format", "For JSON, use --format json."},
 		{"--owner --my --own", "mine", "To list only what is yours, use --mine. For another user, use --user NAME."},
+		{"--expires --expire --expiry --ttl --valid --duration --days", "life", "Say how long it is valid with --life 30d."},
+		{"--older --older-than --until", "all-users", "To remove only old things, add --filter until=14d."},
+		{"--node --name --state --status", "filter", "To choose rows, use a filter, such as --filter node=HOST or --filter name=PART."},
 		{"-y --force -f", "yes", "To skip the question, add --yes."},
 		{"--help-all", "help", `"ddocker help --all" lists all commands, and "ddocker help --all COMMAND" all options of one.`},
 	}

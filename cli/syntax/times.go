@@ -1,11 +1,7 @@
 package syntax
 
 import (
-	"cmp"
 	"fmt"
-	"math"
-	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -22,7 +18,7 @@ func ParseDeadline(text string, now time.Time) (time.Time, error) {
 	case "now":
 		return now, nil
 	}
-	if length, ok := ParseLength(word); ok {
+	if length, isDuration := protocol.ParseDuration(word); isDuration && word != "0" {
 		return now.Add(length), nil
 	}
 	for _, layout := range []string{"15:04", "3PM", "3:04PM"} {
@@ -42,23 +38,12 @@ func ParseDeadline(text string, now time.Time) (time.Time, error) {
 	return time.Time{}, fmt.Errorf(`invalid --by %q: write it like 18:00, 6pm, 2h, 1d, "2026-03-01 18:00", now or never`, text)
 }
 
-// ParseLength reads a length of time that may begin with days, such as 1d12h.
-func ParseLength(text string) (time.Duration, bool) {
-	if !LengthOfTime.MatchString(text) {
-		return 0, false
+// ParseDate reads a local time, a day or a month, and returns its beginning.
+func ParseDate(text string, zone *time.Location) (time.Time, bool) {
+	for _, layout := range []string{time.RFC3339, "2006-1-2T15:04:05", "2006-1-2T15:04", "2006-1-2", "2006-1", "2006"} {
+		if at, err := time.ParseInLocation(layout, strings.Replace(text, " ", "T", 1), zone); err == nil {
+			return at, true
+		}
 	}
-	days, rest, found := strings.Cut(strings.ToLower(text), "d")
-	if !found {
-		days, rest = "0", days
-	}
-	n, badDays := strconv.ParseFloat(days, 64)
-	d, err := time.ParseDuration(cmp.Or(rest, "0"))
-	const longest = 1e4 * 24 * time.Hour // the sum must not overflow
-	return min(d, longest) + time.Duration(math.Round(min(n*float64(24*time.Hour), float64(longest)))), badDays == nil && err == nil
+	return time.Time{}, false
 }
-
-// LengthOfTime matches an argument such as 90m, 8h or 1d12h.
-var LengthOfTime = regexp.MustCompile(`^(?i)([0-9]+(\.[0-9]+)?[dhms])+$`)
-
-// BareNumber matches such an argument without its unit.
-var BareNumber = regexp.MustCompile(`^[0-9]{1,3}(\.[0-9]+)?$`)

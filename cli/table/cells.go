@@ -41,9 +41,9 @@ func BriefAges(text string) string {
 		" minutes", "m", "About an hour", "1h", " hours", "h", " days", "d", " weeks", "w", " months", "mo", " years", "y").Replace(text)
 }
 
-// BriefMemory writes a part of some memory and the whole: "3.5/12G".
+// BriefMemory writes a part of some memory and the whole: "3.5/12 GiB".
 func BriefMemory(part, all int64) string {
-	return fmt.Sprintf("%.1f/%.0fG", float64(part)/units.GiB, float64(all)/units.GiB)
+	return fmt.Sprintf("%.1f/%.0f GiB", float64(part)/units.GiB, float64(all)/units.GiB)
 }
 
 // BriefModel returns a GPU's model without its brand.

@@ -24,6 +24,8 @@ type Column struct {
 	Optional bool
 	// Prose is for sentences in the last column. Those that do not fit go below their row, and lose no word.
 	Prose bool
+	// IsAbridged says that [Layout.Columns] has all of this column in another field.
+	IsAbridged bool
 }
 
 const (
@@ -44,16 +46,15 @@ type filledColumn struct {
 	width int
 }
 
-// fitTable returns the rows as lines that are at most width characters wide, if the titles allow that.
-func fitTable[Row any](columns []Column, rows []Row, width int) (string, error) {
-	var filled []filledColumn
+// fillColumns returns the columns with their texts. It leaves out the optional ones that are empty.
+func fillColumns[Row any](columns []Column, rows []Row) (filled []filledColumn, err error) {
 	for _, c := range columns {
 		one, isEmpty := filledColumn{Column: c, texts: []string{c.Title}}, true
 		cell := template.Must(template.New(c.Title).Parse(c.Cell))
 		for _, row := range rows {
 			var text strings.Builder
 			if err := cell.Execute(&text, row); err != nil {
-				return "", fmt.Errorf("fill the column %s: %w", c.Title, err)
+				return nil, fmt.Errorf("fill the column %s: %w", c.Title, err)
 			}
 			plain := console.EscapeFor(nil, strings.Join(strings.Fields(text.String()), " "))
 			if plain == "-" && c.Prose {
@@ -65,6 +66,16 @@ func fitTable[Row any](columns []Column, rows []Row, width int) (string, error) 
 			filled = append(filled, one)
 		}
 	}
+	return filled, nil
+}
+
+// fitTable returns the rows as lines that are at most width characters wide, if the titles allow that.
+func fitTable[Row any](columns []Column, rows []Row, width int) (string, error) {
+	filled, err := fillColumns(columns, rows)
+	if err != nil {
+		return "", err
+	}
+
 	filled, gap := chooseWidths(filled, width)
 	var lines strings.Builder
 	for row := range 1 + len(rows) {

@@ -56,10 +56,13 @@ lr-2  busybox           as above
 		}
 	}
 	piped := fitted(t, Listing{}, 0, rows...)
-	for _, l := range []Listing{{NoTrunc: true}, {Format: "table"}} {
-		if got := fitted(t, l, 20, rows...); got != piped {
-			t.Errorf("%+v on a terminal:\n%s", l, got)
+	for width, l := range map[int]Listing{0: {NoTrunc: true}, 20: {Format: "table"}} {
+		if got := fitted(t, l, width, rows...); got != piped {
+			t.Errorf("%+v in %d columns:\n%s", l, width, got)
 		}
+	}
+	if got, whole := fitted(t, Listing{NoTrunc: true}, 20, rows...), fitted(t, Listing{}, 90, rows...); got != whole {
+		t.Errorf("--no-trunc on a terminal:\n%s", got)
 	}
 }
 

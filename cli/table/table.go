@@ -7,6 +7,8 @@ import (
 	"io"
 	"maps"
 	"reflect"
+	"regexp"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"text/template"
@@ -60,6 +62,11 @@ func (l Listing) FitsTo(w io.Writer) int {
 	return console.TerminalWidth(w)
 }
 
+// IsForPerson reports whether the usual table goes to a terminal, fitted or not.
+func (l Listing) IsForPerson(w io.Writer) bool {
+	return l.Format == "" && !l.Quiet && console.TerminalWidth(w) > 0
+}
+
 // Words returns the vocabulary of the phrases that are printed on w.
 func (l Listing) Words(w io.Writer) queuetext.Words {
 	if l.FitsTo(w) > 0 {
@@ -76,8 +83,8 @@ type Layout struct {
 	Titles   Titles
 	// Maps has the titles of the keys of those fields that are maps, for columns such as {{.Metrics.loss}}.
 	Maps map[string]Titles
-	// Screen, unless it is nil, replaces columns on a terminal, and is fitted to its width. Pipes, --format and --no-trunc
-	// get columns, on which scripts rely.
+	// Screen, unless it is nil, replaces Columns on a terminal, and is fitted to its width. Pipes and --format get Columns, on
+	// which scripts rely. So does --no-trunc, and on a terminal also what only Screen has.
 	Screen []Column
 }
 
@@ -134,6 +141,19 @@ func (t Layout) Template(l Listing) (text string, aligned bool) {
 	return strings.NewReplacer(`\t`, "\t", `\n`, "\n").Replace(format), aligned
 }
 
+// rowField matches a field of the row in a template.
+var rowField = regexp.MustCompile(`\.[A-Z]\w*`)
+
+// onlyOnScreen returns the columns of Screen that show a field which Columns lacks.
+func (t Layout) onlyOnScreen() []Column {
+	shown := rowField.FindAllString(t.Columns, -1)
+	isMissing := func(field string) bool { return !slices.Contains(shown, field) }
+
+	return slices.DeleteFunc(slices.Clone(t.Screen), func(c Column) bool {
+		return c.IsAbridged || !slices.ContainsFunc(rowField.FindAllString(c.Cell, -1), isMissing)
+	})
+}
+
 // Write prints rows on w in the format that l selects.
 func Write[Row any](w io.Writer, t Layout, l Listing, rows []Row) error {
 	if width := l.FitsTo(w); width > 0 && t.Screen != nil {
@@ -143,6 +163,15 @@ func Write[Row any](w io.Writer, t Layout, l Listing, rows []Row) error {
 		}
 		return err
 	}
+
+	var more []filledColumn
+	if l.IsForPerson(w) {
+		var err error
+		if more, err = fillColumns(t.onlyOnScreen(), rows); err != nil {
+			return err
+		}
+	}
+
 	text, aligned := t.Template(l)
 	row, err := templates.Parse(text)
 	if err != nil {
@@ -156,7 +185,7 @@ func Write[Row any](w io.Writer, t Layout, l Listing, rows []Row) error {
 	}
 	flatten := strings.NewReplacer(tab, "\t", "\t", " ", "\n", " ")
 	var lines strings.Builder
-	add := func(value any) error {
+	add := func(value any, index int) error {
 		var line strings.Builder
 		if err := row.Execute(&line, value); err != nil {
 			return fmt.Errorf("apply --format: %w", err)
@@ -165,11 +194,14 @@ func Write[Row any](w io.Writer, t Layout, l Listing, rows []Row) error {
 		if inOneLine {
 			text = flatten.Replace(text)
 		}
+		for _, c := range more {
+			text += "\t" + Dash(c.texts[index])
+		}
 		lines.WriteString(text + "\n")
 		return nil
 	}
-	for _, r := range rows {
-		if err := add(r); err != nil {
+	for i, r := range rows {
+		if err := add(r, 1+i); err != nil {
 			return err
 		}
 	}
@@ -180,7 +212,7 @@ func Write[Row any](w io.Writer, t Layout, l Listing, rows []Row) error {
 	}
 	lines.Reset()
 	row.Funcs(templates.HeaderFunctions)
-	if err := add(t.header(reflect.TypeFor[Row]())); err != nil {
+	if err := add(t.header(reflect.TypeFor[Row]()), 0); err != nil {
 		return err
 	}
 	var laidOut bytes.Buffer

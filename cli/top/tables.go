@@ -43,7 +43,7 @@ func gpuRows(p *Picture, levels []rune) (rows [][]cell) {
 		for _, g := range h.GPUs {
 			memory := word("")
 			if g.Used != nil && g.Memory > 0 {
-				memory = gigabytes(*g.Used, g.Memory)
+				memory = p.gigabytes(*g.Used, g.Memory)
 			}
 			g.Owner = cmp.Or(findAccount(&h, g.Container), g.Owner)
 			standing := findStanding(&h, g.Container)
@@ -79,7 +79,7 @@ func queueRows(p *Picture, _ []rune) (rows [][]cell) {
 			name = word(count(w.Count, "container"))
 		}
 		rows = append(rows, []cell{
-			word(fmt.Sprint(cmp.Or(w.Place, i+1))), name, word(cmp.Or(w.Account, w.User)), word(w.Wants),
+			word(fmt.Sprint(cmp.Or(w.Place, i+1))), name, word(cmp.Or(w.Account, w.User)), word(p.words.Resources(w.Wants)),
 			{text: units.HumanDuration(waited), rank: -waited.Seconds()}, p.fitsAt(w.FitsAt), word(why),
 		})
 	}
@@ -114,7 +114,7 @@ func (p *Picture) containerRow(c protocol.NowContainer, host string) []cell {
 	}
 	notes := append([]string{p.words.Note(c.Standing, p.Time), cmp.Or(c.Why, c.Status)}, protocol.ListNotes(c.Conditions)...)
 	return []cell{
-		word(c.Name), word(cmp.Or(c.Account, c.Owner)), word(host), word(c.State), word(c.Type), word(c.Image),
+		word(c.Name), word(cmp.Or(c.Account, c.Owner)), word(host), word(c.State), word(p.words.Type(c.Type)), word(c.Image),
 		word(strings.Join(c.Ports, ", ")), word(joinNotes(notes...)),
 	}
 }
@@ -132,7 +132,7 @@ func hostRows(p *Picture, _ []rune) (rows [][]cell) {
 		}
 		row := []cell{
 			word(h.Name), word(h.State), word(h.Role), {text: fmt.Sprintf("%g/%d", free, len(h.GPUs)), rank: -free},
-			{text: fmt.Sprintf("%g/%d", float64(h.FreeMilliCPU)/1000, h.Cores), rank: -float64(h.FreeMilliCPU)}, gigabytes(h.FreeMemory, h.Memory),
+			{text: fmt.Sprintf("%g/%d", float64(h.FreeMilliCPU)/1000, h.Cores), rank: -float64(h.FreeMilliCPU)}, p.gigabytes(h.FreeMemory, h.Memory),
 		}
 		if p.words == queuetext.Plain {
 			row = append(row, cell{text: h.Disk.FormatSpace(), rank: -float64(h.Disk.Free)})
@@ -159,8 +159,9 @@ func reading(n *int, per float64, unit string) cell {
 	return cell{text: fmt.Sprintf("%.0f%s", float64(*n)/per, unit), rank: -float64(*n)}
 }
 
-func gigabytes(part, all int64) cell {
-	return cell{text: fmt.Sprintf("%.1f/%.0fG", float64(part)/units.GiB, float64(all)/units.GiB), rank: -float64(part)}
+func (p *Picture) gigabytes(part, all int64) cell {
+	text := fmt.Sprintf("%.1f/%.0f", float64(part)/units.GiB, float64(all)/units.GiB)
+	return cell{text: text + p.words.Choose(" GiB", "G"), rank: -float64(part)}
 }
 
 // lastHour draws a character for each five minutes. The lowest level is for no work at all.

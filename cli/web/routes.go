@@ -66,6 +66,7 @@ func (s *Server) api() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
 		"GET /api/ddocker/now":                         s.pass,
 		"GET /api/ddocker/account":                     s.pass,
+		"GET /api/ddocker/users":                       s.pass,
 		"GET /api/ddocker/usage":                       s.pass,
 		"GET /api/ddocker/checks":                      s.pass,
 		"GET /api/ddocker/raft":                        s.pass,

@@ -60,7 +60,7 @@ func (o *Options) Review(ctx context.Context, a *command.App, cluster *apiclient
 		Show(a, &plan)
 		return Verdict{IsApproved: true, Plan: plan, HasPlan: err == nil}, nil
 	case isOld && o.DryRun:
-		return Verdict{}, errors.New("the agent is too old for --dry-run, so nothing was done: " + apiclient.AdviseUpgrade)
+		return Verdict{}, errTooOld
 	case isOld:
 		a.Warn("the agent is too old to say who loses what by this command")
 		yes, err := a.AskToContinue(ctx, "--yes")

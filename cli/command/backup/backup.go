@@ -49,44 +49,69 @@ func OfContainers() Kind {
 
 // NewCommand returns the command "ddocker backup".
 func NewCommand(a *command.App) *cobra.Command {
-	return AddRun(a, OfContainers(), completion.ContainerNames, &cobra.Command{
+	return AddRun(a, []Kind{OfContainers(), OfVolumes()}, completion.ContainerNames, &cobra.Command{
 		Use:   "backup [NAME [TIME | now | off]]",
 		Short: "List backups, or back up a container",
 		Long: "Back up a container's own files, and give each of your volumes that it mounts a backup. " + ArgumentsHelp +
+			"\n\nThe commands ls, inspect, create and rm also take the backups of volumes." +
 			"\n\nFor the cluster's settings and users, see \"ddocker raft snapshot\".",
-		Example: "  ddocker backup nb 24h --keep 7\n  ddocker backup db 1h --pause\n  ddocker backup nb now\n  ddocker backup nb",
+		Example: "  ddocker backup nb 24h --keep 7\n  ddocker backup db 1h --pause\n  ddocker backup nb now\n  ddocker backup nb\n  ddocker backup ls",
 	})
 }
 
-// AddRun completes the command for the backups of a kind.
-func AddRun(a *command.App, kind Kind, names completion.NameSource, c *cobra.Command) *cobra.Command {
-	var force bool
-	review := approval.AddFlags(c)
-	c.Args, c.ValidArgsFunction = syntax.Named(0, 2, 1), completion.Backup(a, names)
-	c.RunE = func(c *cobra.Command, args []string) error {
-		cluster, err := a.Connect()
-		if err != nil {
-			return err
-		}
-		query, err := readChanges(c, cluster, args)
-		switch list := review.Listing; {
-		case err != nil:
-		case len(args) == 2 && args[1] == "off":
-			err = endBackup(c.Context(), a, cluster, kind, args[0], force, *review)
-		case review.DryRun:
-			err = errors.New(`--dry-run only goes with "NAME off", so nothing was done`)
-		case len(args) == 0:
-			err = listBackups(c.Context(), a, cluster, kind, list)
-		default:
-			err = backUp(c.Context(), a, cluster, kind, args[0], strings.Join(args[1:], ""), query, list)
-		}
-		return kind.ExplainOldAgent(err)
-	}
-	c.Flags().BoolVar(&force, "force", false, `With "off": do not ask, and delete even the last copy of the files`)
+// options are the flags of a command for backups, which its subcommands share.
+type options struct {
+	*approval.Options
+	force  bool
+	wanted table.Selection
+}
+
+// AddRun completes the command for the backups of the first kind. Its subcommands are for all the kinds.
+func AddRun(a *command.App, kinds []Kind, names completion.NameSource, c *cobra.Command) *cobra.Command {
+	o := &options{Options: approval.AddFlags(c)}
+	c.Flags().BoolVar(&o.force, "force", false, `With "off": do not ask, and delete even the last copy of the files`)
 	c.Flags().Bool("pause", false, pauseUsage)
 	c.Flags().String("keep", "", "Keep the restore points of the last `N` periods (default: the setting backup_keep, or 7 for periods of a day or longer, or 2)")
-	review.Listing.TruncFlag(c)
+	o.Listing.TruncFlag(c)
+
+	c.Args, c.ValidArgsFunction = syntax.Named(0, 2, 1), completion.Backup(a, names)
+	c.RunE = func(c *cobra.Command, args []string) error { return o.run(a, c, kinds[0], args) }
+	addVerbs(a, o, kinds, names, c)
+	o.addListFlags(c)
 	return c
+}
+
+// listFlags only choose and name the rows of a list.
+var listFlags = []string{"quiet", "mine", "me", "user", "filter"}
+
+// addListFlags adds the listFlags.
+func (o *options) addListFlags(c *cobra.Command) {
+	c.Flags().BoolVarP(&o.Listing.Quiet, "quiet", "q", false, "Only display names, or IDs for what is lost or removed")
+	o.wanted.AddFlags(c, "backups")
+}
+
+// run does what the arguments [NAME [TIME | now | off]] say.
+func (o *options) run(a *command.App, c *cobra.Command, kind Kind, args []string) error {
+	cluster, err := a.Connect()
+	if err != nil {
+		return err
+	}
+
+	query, err := readChanges(c, cluster, args)
+	switch {
+	case err != nil:
+	case len(args) > 0 && slices.ContainsFunc(listFlags, c.Flags().Changed):
+		err = errors.New("-q, --mine, --user and --filter are for the list of backups, and take no NAME, so nothing was done")
+	case len(args) == 2 && args[1] == "off":
+		err = endBackup(c.Context(), a, cluster, kind, args[0], o.force, *o.Options)
+	case o.DryRun:
+		err = errors.New(`--dry-run only goes with "NAME off", so nothing was done`)
+	case len(args) == 0:
+		err = listBackups(c.Context(), a, cluster, []Kind{kind}, o)
+	default:
+		err = backUp(c.Context(), a, cluster, kind, args[0], strings.Join(args[1:], ""), query, o.Listing)
+	}
+	return kind.ExplainOldAgent(err)
 }
 
 // readChanges returns the query for the flags that change a backup. Each flag has the name of its query.
@@ -126,7 +151,9 @@ func backUp(ctx context.Context, a *command.App, cluster *apiclient.Connection, 
 			err = errors.New("the backup of " + name + " failed: " + console.OneLine(is.Why))
 		}
 	default:
-		if what != "" {
+		if what, err = syntax.RespellTime(what); err != nil {
+			return err
+		} else if what != "" {
 			query.Set("every", what)
 		}
 		err = cluster.Decode(ctx, http.MethodPost, path, query, &is)
@@ -147,7 +174,7 @@ func backUp(ctx context.Context, a *command.App, cluster *apiclient.Connection, 
 		listed = list[i]
 	}
 	listed.Backup = is
-	return table.Write(a.Stdout, backupTable(kind), l, []backupRow{newBackupRow(&listed, l.Words(a.Stdout))})
+	return table.Write(a.Stdout, backupTable([]Kind{kind}), l, []backupRow{newBackupRow(kind, &listed, l.Words(a.Stdout))})
 }
 
 // findBackup returns the index of a container's backup in the list, or -1. A lost container may have the same name.
@@ -164,8 +191,10 @@ func writeBackup(w io.Writer, kind Kind, name string, is *protocol.Backup, now t
 	}
 	period := "is backed up every " + is.Every
 	if is.Every == "off" {
-		period = fmt.Sprintf(`gets no more backups, because neither the setting volume_backup nor a container asks for them. Its backup will be deleted%s, unless you run "%s %s 24h"`,
+		period = fmt.Sprintf(`gets no regular backups. Its backup will be deleted%s, unless you run "%s %s 24h"`,
 			describeExpiry(is.Expires), kind.command, name)
+	} else if is.Every == protocol.EveryOnce {
+		period = "gets a single backup"
 	} else if !is.Expires.IsZero() {
 		period = "was removed, and its backup will be deleted" + describeExpiry(is.Expires)
 	} else if is.Ended {

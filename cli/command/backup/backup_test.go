@@ -205,3 +205,42 @@ func TestAVolumeRestoreAsksBeforeARestartAndNamesItsUndo(t *testing.T) {
 	}
 	g.Runs(t, "", "volume", "restore", "--yes", "home").Wants(t, 0, "home is on gpu2 now.\n", `"ddocker volume restore home-on-gpu2"`)
 }
+
+func TestAContainerWithTheNameOfASubcommandKeepsItsCommands(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("/ddocker/containers/{name}/backup", http.StatusOK, `{"Every":"24h"}`)
+	g.Answers(protocol.PathBackups, http.StatusOK, `[{"Name":"ls"}]`)
+
+	g.Types(t, "backup ls").Wants(t, 0, "ls is backed up every 24h. There is no backup yet.\n")
+	for line, request := range map[string]string{
+		"backup rm 24h --keep 3":    "POST /ddocker/containers/rm/backup?every=24h&keep=3",
+		"backup --keep 4 create 1h": "POST /ddocker/containers/create/backup?every=1h&keep=4",
+		"backup inspect now":        "POST /ddocker/containers/inspect/backup?now=1",
+		"backup ls off --force":     "DELETE /ddocker/containers/ls/backup?force=1",
+	} {
+		if got := g.Types(t, line); got.Code != 0 || !g.Received(request) {
+			t.Errorf("%s: %+v, asked %q", line, got, g.Changes())
+		}
+	}
+	g.Types(t, "backup inspect nb --keep 3").Wants(t, 125, "", "unknown flag: --keep")
+}
+
+func TestBackupTellsContainersFromVolumes(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers(protocol.PathBackups, http.StatusOK, `[{"Name":"db"}]`)
+	g.Answers(protocol.PathVolumeBackups, http.StatusOK, `[{"Name":"db"},{"Name":"work","ID":"0123456789abcdef","State":"removed"}]`)
+	g.Answers("GET /volumes/{name}", http.StatusOK, `{}`)
+	g.Answers("GET /containers/db/json", http.StatusOK, `{"Config":{}}`)
+	g.Answers("/ddocker/volumes/work/backup", http.StatusOK, `{"Every":"24h"}`)
+
+	g.Types(t, "backup ls -q").Wants(t, 0, "db\ndb\n0123456789ab\n")
+	g.Types(t, "backup rm -f db").Wants(t, 1, "", "nothing was removed")
+	g.Types(t, "backup create db").Wants(t, 1, "", "both a container and a volume")
+	g.Types(t, "backup rm -f nothing").Wants(t, 0, "")
+	g.Types(t, "backup rm nothing").Wants(t, 1, "", "No such backup: nothing")
+	g.Types(t, "backup create --every off work").Wants(t, 125, "", "invalid --every")
+	g.Types(t, "backup create work")
+	if got := g.Changes(); !slices.Equal(got, []string{"POST /ddocker/volumes/work/backup?now=1"}) {
+		t.Errorf("the changes are %q", got)
+	}
+}

@@ -71,7 +71,11 @@ func writePoints(w io.Writer, kind Kind, name string, is *protocol.Backup) error
 	if len(rows) == 0 {
 		return nil
 	}
-	fmt.Fprintf(w, "\nRestore points of the last %s (--keep):\n", console.Count(is.Keep, "period"))
+	if _, hasPeriod := protocol.ParseDuration(is.Every); hasPeriod {
+		fmt.Fprintf(w, "\nRestore points of the last %s (--keep):\n", console.Count(is.Keep, "period"))
+	} else {
+		fmt.Fprint(w, "\nRestore points:\n")
+	}
 	err := table.Write(w, table.Layout{Columns: "{{.Point}}\t{{.Time}}\t{{.Age}}\t{{.Host}}\t{{.Size}}\t{{.Consistent}}\t{{.Cause}}"}, table.Listing{}, rows)
 	if !is.Shortened.IsZero() {
 		fmt.Fprintf(w, "Older points were deleted early (%s), because a disk was short of space.\n", queuetext.FormatClock(is.Shortened, time.Now()))

@@ -69,7 +69,7 @@ func NewAudit(a *command.App) *cobra.Command {
 	c.Flags().BoolVarP(&o.follow, "follow", "f", false, "Keep printing new entries")
 	c.Flags().BoolVar(&o.json, "json", false, "Print the entries as stored, one JSON object per line")
 	c.Flags().StringVarP(&o.user, "user", "u", "", "Show only this user's requests and preemptions")
-	c.Flags().StringVar(&o.since, "since", "", "Show entries since this time: 10m (ago) or 2006-01-02T15:04:05")
+	c.Flags().StringVar(&o.since, "since", "", "Show entries since this time: 10m or 7d (ago), or 2006-01-02T15:04:05")
 	c.Flags().StringVar(&o.until, "until", "", "Show entries before this time, written like --since")
 	c.Flags().StringVarP(&o.tail, "tail", "n", "", "`Number` of newest entries, up to 10000, or all (default 100; all with --format)")
 	o.format.Flag(c)

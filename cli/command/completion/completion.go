@@ -171,3 +171,12 @@ func DatasetNames(ctx context.Context, c *apiclient.Connection) (names []string,
 	slices.Sort(names)
 	return slices.Compact(names), err
 }
+
+// UserNames lists all who use the cluster.
+func UserNames(ctx context.Context, c *apiclient.Connection) (names []string, err error) {
+	users, err := c.Users(ctx)
+	for _, u := range users {
+		names = append(names, u.Name)
+	}
+	return names, err
+}

@@ -3,9 +3,12 @@ package container
 import (
 	"context"
 	"fmt"
+	"path"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 	"github.com/spf13/cobra"
 
@@ -14,6 +17,7 @@ import (
 	"ddocker/cli/command/completion"
 	"ddocker/cli/command/image"
 	"ddocker/cli/syntax"
+	"ddocker/cli/table"
 	"ddocker/protocol"
 )
 
@@ -29,7 +33,8 @@ func NewCommit(a *command.App) *cobra.Command {
 		Short: "Create a new image from a container's changes",
 		Long: "Create a new image from a container's changes.\n\n" +
 			"Without a tag, the image is tagged with the current time. The command fails if\n" +
-			"another image already has the name.\n\n" +
+			"another image already has the name. As long as the cluster has no IMAGE:latest,\n" +
+			"run, create and submit take IMAGE for your newest such commit.\n\n" +
 			"The image gets the container's variables, but not the values of its secrets. The\n" +
 			"command warns of other variables whose names look like secrets.",
 		Example: "  ddocker commit abc python3_cuda\n" +
@@ -82,7 +87,39 @@ func runCommit(ctx context.Context, a *command.App, name string, o container.Com
 	a.PassWarning(head.Header)
 	fmt.Fprintln(a.Stdout, done.ID)
 	if o.Reference != typed {
-		fmt.Fprintf(a.Stderr, "Run the image as %s. To run it without that tag:\n  ddocker tag %[1]s %s\n", o.Reference, typed)
+		fmt.Fprintf(a.Stderr, "Run the image as %s. To give it the plain name, also for docker and other users:\n  ddocker tag %[1]s %s\n", o.Reference, typed)
 	}
 	return nil
+}
+
+// useNewestCommit lets the name that was given to commit, without a tag, mean the caller's newest commit of that name. An image
+// with the tag latest comes first. After an error the name stays, and the create reports what is wrong.
+func (o *CreateOptions) useNewestCommit(ctx context.Context, a *command.App, cluster *apiclient.Connection) {
+	if o.Image == "" || strings.ContainsAny(path.Base(o.Image), ":@") {
+		return
+	}
+	if _, err := inspectImage(ctx, cluster, o.Image); !errdefs.IsNotFound(err) {
+		return
+	}
+
+	query, _ := table.FilterQuery([]string{"reference=" + o.Image}) // the condition has its equals sign
+	images, err := cluster.Images(ctx, query)
+	var me protocol.Account
+	if err != nil || len(images) == 0 || cluster.Get(ctx, protocol.PathAccount, nil, &me) != nil {
+		return
+	}
+
+	newest := ""
+	for _, listed := range images {
+		for name, owner := range listed.Ddocker.Owners {
+			_, tag := image.SplitTag(name)
+			if _, err := time.Parse(stamp, tag); err == nil && owner == me.User && slices.Contains(listed.RepoTags, name) {
+				newest = max(newest, name)
+			}
+		}
+	}
+	if newest != "" {
+		fmt.Fprintf(a.Stderr, "Using your newest commit of that name, %s.\n", newest)
+		o.Image = newest
+	}
 }

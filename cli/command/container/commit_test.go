@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ddocker/cli/clitest"
+	"ddocker/protocol"
 )
 
 func TestCommitRefusesANameThatExists(t *testing.T) {
@@ -38,5 +39,28 @@ func TestCommitWithoutATagTakesTheTime(t *testing.T) {
 	}
 	if r := g.Runs(t, "", "commit", "abc", "Free"); r.Code != 1 || strings.Contains(r.Stderr, "Committing") {
 		t.Errorf("an invalid name: exit code %d: %s", r.Code, r.Stderr)
+	}
+}
+
+func TestTheNameOfACommitMeansTheCallersNewest(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("GET "+protocol.PathAccount, http.StatusOK, `{"User":"ann"}`)
+	g.Answers("GET /images/built/json", http.StatusOK, `{}`)
+	g.Answers("GET /images/json", http.StatusOK, `[
+		{"RepoTags":["mine:20260101-120000"],"Ddocker":{"Owners":{"mine:20260101-120000":"ann"}}},
+		{"RepoTags":["mine:20260202-120000","mine:v9"],"Ddocker":{"Owners":{"mine:20260202-120000":"ann","mine:v9":"ann"}}},
+		{"RepoTags":["mine:20260303-120000"],"Ddocker":{"Owners":{"mine:20260303-120000":"bob"}}}]`)
+	g.Answers("POST /containers/create", http.StatusInternalServerError, `{"message":"enough"}`)
+
+	for typed, want := range map[string]string{"mine": "mine:20260202-120000", "mine:latest": "mine:latest", "built": "built"} {
+		got := g.Types(t, "run -d "+typed)
+		if strings.Contains(got.Stderr, "newest commit") != (typed == "mine") {
+			t.Errorf("run %s says %q", typed, got.Stderr)
+		}
+
+		var created struct{ Image string }
+		if g.Body(t, "POST /containers/create", &created); created.Image != want {
+			t.Errorf("run %s has used %s", typed, created.Image)
+		}
 	}
 }

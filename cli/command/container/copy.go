@@ -18,6 +18,7 @@ import (
 
 	"ddocker/cli/command"
 	"ddocker/cli/command/backup"
+	"ddocker/cli/command/completion"
 	"ddocker/cli/platform"
 )
 
@@ -30,6 +31,7 @@ func ExtendCopy(a *command.App, docker dockercommand.Cli, c *cobra.Command) {
 		"        ddocker cp [OPTIONS] CONTAINER:SRC_PATH CONTAINER:DEST_PATH"
 	c.Short = "Copy files to, from or between containers"
 	c.Long = strings.Replace(c.Long, "Copy files/folders between a container and the local filesystem", c.Short, 1)
+	c.ValidArgsFunction = completion.Places(a, completion.ContainerNames)
 	var fromBackup backupSource
 	fromBackup.addFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {

@@ -19,7 +19,7 @@ import (
 
 const consistentUsage = "With --from-backup: use the last consistent backup"
 
-// backupSource has the flags with which cp reads a backup in place of its container.
+// backupSource has the flags with which cp reads a backup in place of its container. It also serves the present files of a volume.
 type backupSource struct {
 	fromBackup, consistent bool
 	at                     backup.At
@@ -44,7 +44,7 @@ func (b *backupSource) reading(ctx context.Context, a *command.App, container st
 	switch {
 	case (b.at.IsSet() || b.consistent) && !b.fromBackup:
 		return nil, errors.New("--at or --consistent needs --from-backup")
-	case !b.fromBackup:
+	case !b.fromBackup && b.kind != backup.OfVolumes():
 		return ctx, nil
 	case container == "":
 		return nil, errors.New("--from-backup reads a backup: write the source as CONTAINER:PATH")
@@ -63,7 +63,11 @@ func redirectToBackup(r *http.Request) {
 	if b, ok := r.Context().Value(backupKey{}).(*backupSource); ok && strings.HasSuffix(r.URL.Path, "/archive") {
 		query := r.URL.Query()
 		maps.Copy(query, b.query)
-		r.URL.Path, r.URL.RawPath, r.URL.RawQuery = protocol.FillPath(b.kind.ArchivePath, b.container), "", query.Encode()
+		path := b.kind.ArchivePath
+		if !b.fromBackup {
+			path = protocol.PathVolumeArchive
+		}
+		r.URL.Path, r.URL.RawPath, r.URL.RawQuery = protocol.FillPath(path, b.container), "", query.Encode()
 	}
 }
 
@@ -73,7 +77,11 @@ func (b *backupSource) explain(err error) error {
 		return errors.New("the restore point is damaged, so only its sound files were copied")
 	}
 	if err != nil && b.head.Header != nil && apiclient.KindOf(b.head.Status, b.head.Header, err.Error()) == protocol.KindNoRoute {
-		return errors.New("the agent is too old for cp --from-backup: " + apiclient.AdviseUpgrade)
+		command := "cp --from-backup"
+		if !b.fromBackup {
+			command = "volume cp without --from-backup"
+		}
+		return errors.New("the agent is too old for " + command + ": " + apiclient.AdviseUpgrade)
 	}
 	return err
 }

@@ -33,7 +33,7 @@ func addClusterFlags(a *command.App, c *cobra.Command, o *CreateOptions) {
 	f.StringVar(&o.Image, "image", "", "Use this `IMAGE`; all arguments are then the command")
 	f.StringVar(&o.Code.Dir, "code", o.Code.Dir, "Copy `DIR` to "+code.Dir+" in the container")
 	f.BoolVar(&o.Code.none, "no-code", false, "Send no directory")
-	f.BoolVar(&o.Code.Yes, "yes", false, "Send the directory even if it is over "+image.FormatCodeSize(image.LargeCode))
+	f.BoolVarP(&o.Code.Yes, "yes", "y", false, "Send the directory even if it is over "+image.FormatCodeSize(image.LargeCode))
 	f.Func("packages", "Add the Python packages in `FILE` to the image: a requirements.txt, uv.lock or environment.yml", o.Packages.set)
 	f.StringArrayVar(&o.data, "data", nil, "Mount a dataset read-only, as `NAME[@VERSION]:/PATH`")
 	f.StringArrayVar(&o.secrets, "secret", nil, secretUsage)
@@ -51,7 +51,6 @@ func addClusterFlags(a *command.App, c *cobra.Command, o *CreateOptions) {
 	c.RegisterFlagCompletionFunc("failover", cobra.FixedCompletions([]string{"10s", "2m", "10m"}, cobra.ShellCompDirectiveNoFileComp))
 	c.RegisterFlagCompletionFunc("type", completion.Names(a, 0, completion.TypeNames))
 	c.RegisterFlagCompletionFunc("data", completeData(a))
-	c.RegisterFlagCompletionFunc("node", completion.Names(a, 0, completion.NodeNames))
 	c.RegisterFlagCompletionFunc("gpus", completion.Names(a, 0, completion.GPURequests))
 	c.RegisterFlagCompletionFunc("image", completion.Names(a, 0, completion.ImageNames))
 }

@@ -18,6 +18,7 @@ import (
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
+	"ddocker/cli/command/image"
 )
 
 var (
@@ -87,7 +88,8 @@ func (o *CreateOptions) checkImageNamed(ctx context.Context, c *cobra.Command, c
 	return fmt.Errorf("%w. If you do mean an image, write %s:latest", forgotten, o.Image)
 }
 
-// CheckNames refuses a forgotten image and an unknown host, and warns of --host in the place of --node.
+// CheckNames refuses a forgotten image and an unknown host, and warns of --host in the place of --node. It adds the tag to the
+// name of a commit.
 func CheckNames(a *command.App, c *cobra.Command, o *CreateOptions) error {
 	if c.Flags().Changed("node") && len(o.Hosts) == 0 { // mostly from a variable that was not set
 		return errors.New(`--node is empty: name a host, as "ddocker nodes" lists them`)
@@ -102,6 +104,9 @@ func CheckNames(a *command.App, c *cobra.Command, o *CreateOptions) error {
 	}
 	if err == nil {
 		err = o.checkHosts(c.Context(), cluster)
+	}
+	if err == nil && c.Flag("pull").Value.String() != image.PullAlways {
+		o.useNewestCommit(c.Context(), a, cluster)
 	}
 	return err
 }

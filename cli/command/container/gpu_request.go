@@ -10,13 +10,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/docker/go-units"
 	"github.com/moby/moby/api/types/container"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"ddocker/cli/table"
 	"ddocker/protocol"
+	"ddocker/protocol/bytesize"
 )
 
 const gpusUsage = "Number of GPUs, such as 2 or all. Also 2:A100, '1,mem>=20g', 1,mig=3g.40gb, MODEL,MODEL or device=UUID. 1,share=8g is a part of one GPU"
@@ -78,7 +78,7 @@ func (r *GpuRequest) set(key, value, field string) (err error) {
 	case "model", "mig", protocol.OptionShare:
 		r.Options[key] = value
 	case "mem":
-		if n, err := units.RAMInBytes(value); err != nil || n <= 0 {
+		if n, err := bytesize.ParseMemory(value); err != nil || n <= 0 {
 			return fmt.Errorf("invalid memory (%s): write a size such as mem>=20g", value)
 		}
 		r.Options[key] = value

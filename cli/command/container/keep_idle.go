@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 
@@ -43,12 +44,9 @@ func NewKeep(a *command.App) *cobra.Command {
 		Args:              syntax.Named(1, -1, -1),
 		ValidArgsFunction: completion.Names(a, 0, keepableNames),
 		RunE: func(c *cobra.Command, names []string) error {
-			query := url.Values{}
-			if last := len(names) - 1; last > 0 && syntax.LengthOfTime.MatchString(names[last]) {
-				query.Set("for", names[last])
-				names = names[:last]
-			} else if last > 0 && syntax.BareNumber.MatchString(names[last]) {
-				return fmt.Errorf("the time %s lacks a unit: write %[1]sm, %[1]sh or %[1]sd", names[last])
+			names, query, err := cutKeepTime(names)
+			if err != nil {
+				return err
 			}
 			if err := table.Write(io.Discard, table.Layout{}, *l, []keptRow(nil)); err != nil { // a bad template must change nothing
 				return err
@@ -62,6 +60,24 @@ func NewKeep(a *command.App) *cobra.Command {
 	}
 	c.Flags().StringVar(&l.Format, "format", "", "Format output: 'json', or a Go template")
 	return c
+}
+
+// bareNumber matches a time without its unit.
+var bareNumber = regexp.MustCompile(`^[0-9]{1,3}(\.[0-9]+)?$`)
+
+// cutKeepTime returns the names among the arguments, and a query with the time that may follow them.
+func cutKeepTime(args []string) (names []string, query url.Values, err error) {
+	names, last := args[:len(args)-1], args[len(args)-1]
+	_, isTime := protocol.ParseDuration(last)
+
+	switch {
+	case len(names) > 0 && bareNumber.MatchString(last):
+		return nil, nil, fmt.Errorf("the time %s lacks a unit: write %[1]sm, %[1]sh or %[1]sd", last)
+	case len(names) > 0 && isTime:
+		last, err = syntax.RespellTime(last)
+		return names, url.Values{"for": {last}}, err
+	}
+	return args, nil, nil
 }
 
 func runKeep(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string, query url.Values, l table.Listing) error {

@@ -18,7 +18,7 @@ import (
 
 type psOptions struct {
 	table.Listing
-	owner             table.OwnerFlags
+	owner             table.Selection
 	all, latest, size bool
 	last              int
 }
@@ -53,8 +53,8 @@ func NewPs(a *command.App) *cobra.Command {
 	c.Flags().IntVarP(&o.last, "last", "n", -1, "Show n last created containers (includes all states)")
 	c.Flags().BoolVarP(&o.size, "size", "s", false, "Show the size of the files that each container has written outside volumes")
 	o.Flags(c, "Only display container IDs")
-	o.owner.Add(c, "containers")
 	o.FilterFlag(c)
+	o.owner.AddOwnerFlags(c, "containers")
 	o.TruncFlag(c)
 	return c
 }
@@ -64,13 +64,8 @@ func runPs(ctx context.Context, a *command.App, o *psOptions) error {
 	if err != nil {
 		return err
 	}
-	o.Filters = slices.DeleteFunc(o.Filters, o.owner.TakeFilter)
-	user, err := o.owner.Choose(ctx, cluster)
-	if err != nil {
+	if o.Filters, err = o.owner.ResolveFilters(ctx, cluster, o.Filters); err != nil {
 		return err
-	}
-	if user != "" {
-		o.Filters = append(o.Filters, "label="+protocol.LabelOwner+"="+user)
 	}
 	query, err := o.query()
 	if err != nil {

@@ -84,7 +84,7 @@ func containerTable() table.Layout {
 			{Title: "TYPE", Cell: "{{.Type}}", Optional: true, Drop: 6},
 			{Title: "IMAGE", Cell: "{{.Image}}", Cut: 15, Drop: 4},
 			{Title: "PORT", Cell: "{{.Ports}}", Optional: true, Cut: 12, Drop: 3},
-			{Title: "CREATED", Cell: "{{.RunningFor}}", Drop: 7},
+			{Title: "CREATED", Cell: "{{.RunningFor}}", Drop: 7, IsAbridged: true},
 			{Title: "NOTE", Cell: "{{.Note}}", Optional: true, Prose: true},
 		},
 		Titles: table.Titles{
@@ -172,6 +172,7 @@ func (r *Row) shorten(c *apiclient.ContainerSummary) {
 	r.Image = strings.TrimSuffix(r.Image, ":latest")
 	r.Ports = table.Dash(strings.NewReplacer("0.0.0.0:", "", "/tcp", "").Replace(r.Ports))
 	r.RunningFor = table.BriefAges(r.RunningFor)
+	r.Type = queuetext.Plain.Type(r.Type)
 	var loads []int
 	for _, g := range r.GPUList {
 		if g.Utilization != nil {

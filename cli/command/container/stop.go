@@ -9,6 +9,7 @@ import (
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
+	"ddocker/cli/command/approval"
 	"ddocker/cli/command/completion"
 	"ddocker/cli/syntax"
 	"ddocker/protocol"
@@ -75,7 +76,26 @@ func NewRm(a *command.App) *cobra.Command {
 	}
 	c.Flags().BoolVarP(&o.Force, "force", "f", false, "Kill a running container instead of stopping it")
 	c.Flags().BoolVarP(&o.Volumes, "volumes", "v", false, "Remove anonymous volumes associated with the container")
-	return c
+	return AddRemovalPreview(a, c)
+}
+
+// AddRemovalPreview gives --dry-run to a command that removes containers.
+func AddRemovalPreview(a *command.App, c *cobra.Command) *cobra.Command {
+	return approval.AddPreview(a, c, func(ctx context.Context, cluster *apiclient.Connection, name string) (protocol.Plan, error) {
+		plan, err := approval.PlanDelete("/containers/{}")(ctx, cluster, name)
+		if job := cluster.GangNamed(ctx, name, err); job != nil {
+			plan, err = cluster.PlanJobRemoval(ctx, job)
+		}
+		WarnOfVolumes(c, &plan)
+		return plan, err
+	})
+}
+
+// WarnOfVolumes adds to the plan of a removal what --volumes takes.
+func WarnOfVolumes(c *cobra.Command, plan *protocol.Plan) {
+	if c.Flag("volumes").Value.String() == "true" && len(plan.Effects) > 0 {
+		plan.Warn("--volumes also removes the anonymous volumes of these containers")
+	}
 }
 
 func runRm(ctx context.Context, a *command.App, o *apiclient.RmOptions, names []string) error {

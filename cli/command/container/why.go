@@ -179,7 +179,7 @@ func TryCreate(ctx context.Context, c *apiclient.Connection, request client.Cont
 func writeWhy(a *command.App, x *protocol.Explanation, job *protocol.Job, l table.Listing) error {
 	now, name := time.Now(), cmp.Or(x.Name, "the new container")
 	var says []string
-	answer := whyAnswer{Name: x.Name, Wants: x.Wants, Verdict: findVerdict(x), RunsOn: x.Host, Suggestion: x.Change, Failover: x.Failover, Blocked: x.Blocked,
+	answer := whyAnswer{Name: x.Name, Wants: l.Words(a.Stdout).Resources(x.Wants), Verdict: findVerdict(x), RunsOn: x.Host, Suggestion: x.Change, Failover: x.Failover, Blocked: x.Blocked,
 		SizeFields: table.NewSizeFields(x.Size), PreemptionFields: table.NewPreemptionFields(x.Standing, x.Prospect)}
 	if job != nil {
 		answer.Job, says = job.Name, []string{console.OneLine(describeMembers(job))}
@@ -192,11 +192,11 @@ func writeWhy(a *command.App, x *protocol.Explanation, job *protocol.Job, l tabl
 		says = append(says, queuetext.ExplainLimit(x.RunLimit, name, now))
 	}
 	answer.Explanation = strings.Join(says, " ")
-	rows := make([]whyRow, len(x.Hosts))
+	rows, words := make([]whyRow, len(x.Hosts)), l.Words(a.Stdout)
 	for i, h := range x.Hosts {
-		rows[i] = whyRow{Host: h.Host, Free: h.Free, Lacks: h.Lacks, InTheWay: describeObstacles(&h, l.Words(a.Stdout), now), Room: FitTimeWords(h.FitsAt, now),
+		rows[i] = whyRow{Host: h.Host, Free: words.Resources(h.Free), Lacks: words.Resources(h.Lacks), InTheWay: describeObstacles(&h, words, now), Room: FitTimeWords(h.FitsAt, now),
 			HostVerdict: findHostVerdict(&h), StartTime: h.FitsAt, HeldBy: []string{}, whyAnswer: answer}
-		if l.Words(a.Stdout) == queuetext.Plain {
+		if words == queuetext.Plain {
 			rows[i].Free, rows[i].Lacks = cmp.Or(plainCells[h.Free], h.Free), cmp.Or(plainCells[h.Lacks], h.Lacks)
 		}
 		for _, holder := range h.InWay {

@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/docker/go-units"
 	"github.com/google/shlex"
 	containertypes "github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
@@ -25,6 +24,7 @@ import (
 	"ddocker/cli/table"
 	"ddocker/cli/web"
 	"ddocker/protocol"
+	"ddocker/protocol/bytesize"
 )
 
 // formOptions returns the flags of create that a form stands for. It does without docker's flags, whose memory
@@ -51,7 +51,7 @@ func formOptions(f web.Form) (*container.CreateOptions, error) {
 		h.NanoCPUs = int64(math.Round(cpus * 1e9))
 	}
 	if f.Memory != "" {
-		if h.Memory, _ = units.RAMInBytes(f.Memory); h.Memory <= 0 { // -1 after an error
+		if h.Memory, _ = bytesize.ParseMemory(f.Memory); h.Memory <= 0 { // 0 after an error
 			return nil, fmt.Errorf("invalid memory %q: write a size such as 512m or 64g", f.Memory)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/command/completion"
-	"ddocker/cli/command/container"
 	"ddocker/cli/syntax"
+	"ddocker/cli/table"
 	"ddocker/protocol"
 )
 
@@ -26,8 +26,11 @@ type inspection struct {
 }
 
 func newInspect(a *command.App) *cobra.Command {
-	format := ""
-	c := &cobra.Command{
+	find := table.FindOne(func(ctx context.Context, cluster *apiclient.Connection, ref string) (apiclient.Object, error) {
+		found, err := inspect(ctx, a, cluster, ref)
+		return table.NewObject(found), err
+	})
+	return table.AddInspect(a, find, &cobra.Command{
 		Use:   "inspect [OPTIONS] [OWNER/]NAME[@VERSION]...",
 		Short: "Show a version, and what made it",
 		Long: "Show a version as JSON. For the output of a job, Records has each member's image, command, values, commit, inputs, " +
@@ -35,16 +38,7 @@ func newInspect(a *command.App) *cobra.Command {
 		Example:           "  ddocker dataset inspect models\n  ddocker dataset inspect -f '{{range .Records}}{{println .Name .Values}}{{end}}' models@2",
 		Args:              syntax.Named(1, -1, -1),
 		ValidArgsFunction: completion.Names(a, 0, completion.DatasetNames),
-		RunE: func(c *cobra.Command, refs []string) error {
-			return container.RunInspect(c.Context(), a, format, refs, func(ctx context.Context, cluster *apiclient.Connection, ref string) (apiclient.Object, error) {
-				found, err := inspect(ctx, a, cluster, ref)
-				text, _ := json.Marshal(found) // its times were read from JSON
-				return apiclient.Object{Typed: found, Raw: text}, err
-			})
-		},
-	}
-	c.Flags().StringVarP(&format, "format", "f", "", "Format output: 'json' for one line, or a Go template")
-	return c
+	})
 }
 
 func inspect(ctx context.Context, a *command.App, cluster *apiclient.Connection, ref string) (inspection, error) {

@@ -33,7 +33,7 @@ type row struct {
 
 func newList(a *command.App) *cobra.Command {
 	var listing table.Listing
-	var owners table.OwnerFlags
+	var wanted table.Selection
 	var all, recursive bool
 	c := &cobra.Command{
 		Use:     "ls [OPTIONS] [[OWNER/]NAME[@VERSION][:PATH]]",
@@ -54,8 +54,7 @@ func newList(a *command.App) *cobra.Command {
 				return listFiles(c.Context(), a, cluster, fileListing{listing, ref, path, recursive})
 			}
 
-			user, err := owners.Choose(c.Context(), cluster)
-			if err != nil {
+			if err := wanted.Resolve(c.Context(), cluster); err != nil {
 				return err
 			}
 			list, err := listVersions(c.Context(), cluster, args...)
@@ -63,9 +62,11 @@ func newList(a *command.App) *cobra.Command {
 				return err
 			}
 
-			list = slices.DeleteFunc(list, func(d protocol.Dataset) bool { return !owners.Selects(user, d.Owner, "") })
+			list = slices.DeleteFunc(list, func(d protocol.Dataset) bool {
+				return !wanted.HasOwner(d.Owner, "") || !wanted.HasName(d.Name) || !wanted.HasHost(d.Hosts...)
+			})
 			listed := len(list)
-			if listing.MayFold(a.Stdout) && !all && len(args) == 0 {
+			if listing.IsForPerson(a.Stdout) && !all && len(args) == 0 {
 				list = fold(c.Context(), cluster, list)
 			}
 
@@ -73,13 +74,16 @@ func newList(a *command.App) *cobra.Command {
 			for _, d := range list {
 				rows = append(rows, newRow(&d))
 			}
+			if listing.IsForPerson(a.Stdout) && len(args) == 1 && len(rows) > 0 {
+				defer fmt.Fprintf(a.Stderr, "\"ddocker dataset ls %s:/\" lists its files.\n", args[0])
+			}
 			defer table.TellFolded(a.Stderr, listed-len(rows), "version", "ddocker dataset ls -a")
 			return table.Write(a.Stdout, listLayout(), listing, rows)
 		},
 	}
 	listing.Flags(c, "Only print NAME@VERSION")
 	listing.TruncFlag(c)
-	owners.AddWithFilter(c, "datasets")
+	wanted.AddFlags(c, "datasets")
 	c.Flags().BoolVarP(&all, "all", "a", false, "Also show older versions and outputs on a terminal")
 	c.Flags().BoolVarP(&recursive, "recursive", "R", false, "List the files of subdirectories too")
 	return c

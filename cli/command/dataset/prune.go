@@ -23,7 +23,7 @@ import (
 // pruneOptions are the flags of "dataset prune".
 type pruneOptions struct {
 	*approval.Options
-	older    string
+	older    approval.Age
 	keep     uint
 	allUsers bool
 }
@@ -47,24 +47,18 @@ func newPrune(a *command.App) *cobra.Command {
 		},
 	}
 
-	o.Options = approval.AddFlags(c)
-	c.Flags().Lookup("yes").Usage = "Same as --force"
-	c.Flags().BoolVarP(&o.Yes, "force", "f", false, "Do not prompt for confirmation")
-	c.Flags().StringVar(&o.older, "older", "", "Only versions that were created and last used longer ago than this, such as 30d")
+	o.Options = approval.AddPruneFlags(c)
+	o.older.AddFlag(c, "Only versions that were created and last used longer ago than this `time`, such as 30d")
 	c.Flags().UintVar(&o.keep, "keep", 1, "Keep this `number` of each dataset's newest versions")
 	c.Flags().BoolVar(&o.allUsers, "all-users", false, "Also prune other users' datasets (administrators only; needs --older)")
 	return c
 }
 
 func (o *pruneOptions) findMistake(c *cobra.Command, names []string) string {
-	hasAge := c.Flags().Changed("older")
-	_, isValidAge := protocol.ParseDuration(o.older)
 	switch {
 	case o.Listing.Format != "" && !o.DryRun:
 		return "--format needs --dry-run"
-	case hasAge && !isValidAge:
-		return fmt.Sprintf("invalid --older %q: write a time such as 12h or 14d", o.older)
-	case hasAge:
+	case o.older.IsSet:
 		return ""
 	case o.allUsers:
 		return "--all-users needs --older, such as --older 30d"
@@ -86,8 +80,8 @@ func (o *pruneOptions) run(ctx context.Context, a *command.App, names []string) 
 	}
 
 	query := url.Values{"name": names, "keep": {fmt.Sprint(o.keep)}, "all-users": {strconv.FormatBool(o.allUsers)}}
-	if o.older != "" {
-		query.Set("older", o.older)
+	if o.older.IsSet {
+		query.Set("older", protocol.FormatDuration(o.older.Length))
 	}
 	plan, err := cluster.Plan(ctx, []protocol.PlannedRequest{apiclient.Planned(http.MethodPost, protocol.PathPruneDatasets, query)})
 	if err != nil {
@@ -97,6 +91,7 @@ func (o *pruneOptions) run(ctx context.Context, a *command.App, names []string) 
 		return o.List(a, &plan)
 	}
 
+	o.older.Tell(a)
 	approval.Show(a, &plan)
 	if !plan.ChangesAnything() {
 		fmt.Fprintln(a.Stderr, "There are no versions to remove.")

@@ -80,7 +80,7 @@ func runImages(ctx context.Context, a *command.App, l *table.Listing, all, hosts
 		query.Set("all", "1")
 	}
 	isByName := slices.ContainsFunc(l.Filters, func(filter string) bool { return strings.HasPrefix(filter, "reference=") })
-	foldsCode := l.MayFold(a.Stdout) && !all && !isByName
+	foldsCode := l.IsForPerson(a.Stdout) && !all && !isByName
 	if !foldsCode {
 		query.Set(protocol.QueryArchivedCode, "1")
 	}

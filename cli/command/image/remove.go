@@ -17,6 +17,7 @@ import (
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
+	"ddocker/cli/command/approval"
 	"ddocker/cli/command/completion"
 	"ddocker/cli/syntax"
 	"ddocker/cli/table"
@@ -42,7 +43,10 @@ func NewRmi(a *command.App) *cobra.Command {
 	}
 	c.Flags().BoolVarP(&o.force, "force", "f", false, "Force removal of the image")
 	c.Flags().BoolVar(&o.noPrune, "no-prune", false, "Do not delete untagged parents")
-	return c
+
+	return approval.AddPreview(a, c, func(ctx context.Context, cluster *apiclient.Connection, name string) (protocol.Plan, error) {
+		return cluster.Plan(ctx, []protocol.PlannedRequest{apiclient.Planned(http.MethodDelete, "/images/"+name, apiclient.Forced(o.force))})
+	})
 }
 
 func runRmi(ctx context.Context, a *command.App, o *rmiOptions, names []string) error {

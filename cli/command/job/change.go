@@ -10,7 +10,9 @@ import (
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
+	"ddocker/cli/command/approval"
 	"ddocker/cli/command/completion"
+	"ddocker/cli/command/container"
 	"ddocker/cli/syntax"
 	"ddocker/protocol"
 )
@@ -68,21 +70,39 @@ func newJobsStop(a *command.App) *cobra.Command {
 func newJobsRm(a *command.App) *cobra.Command {
 	o, told := &apiclient.RmOptions{}, map[string]bool{}
 	c := newJobsChange(a, "rm [OPTIONS]", "Remove jobs with their logs and files", func(ctx context.Context, cluster *apiclient.Connection, job *protocol.Job) error {
-		if isPart(ctx, cluster, job) {
-			return fmt.Errorf(`%s is a member of job %s: remove it with "ddocker rm %[1]s", or the whole job with "ddocker jobs rm %[2]s"`, job.Members[0].Name, job.Name)
-		}
-		if !o.Force && !job.HasEnded() {
-			return fmt.Errorf(`job %[1]s has queued or running members, so nothing was removed: stop them first with "ddocker jobs stop %[1]s"`, job.Name)
-		}
-		if !o.Force && job.HasUncollectedOutput() {
-			return fmt.Errorf(`the output of job %[1]s has not been collected, so only --force removes the job: see "ddocker jobs %[1]s"`, job.Name)
+		if err := checkRemoval(ctx, cluster, job, o.Force); err != nil {
+			return err
 		}
 		defer tellBlockedBy(ctx, a, cluster, job, told)
 		return cluster.RemoveJob(ctx, job, o)
 	})
 	c.Flags().BoolVarP(&o.Force, "force", "f", false, "Also remove queued and running members, and uncollected output")
 	c.Flags().BoolVarP(&o.Volumes, "volumes", "v", false, "Remove the members' anonymous volumes")
-	return c
+
+	return approval.AddPreview(a, c, func(ctx context.Context, cluster *apiclient.Connection, name string) (plan protocol.Plan, err error) {
+		job, err := jobOrMember(ctx, cluster, name)
+		if err == nil {
+			err = checkRemoval(ctx, cluster, &job, o.Force)
+		}
+		if err == nil {
+			plan, err = cluster.PlanJobRemoval(ctx, &job)
+		}
+		container.WarnOfVolumes(c, &plan)
+		return plan, err
+	})
+}
+
+// checkRemoval returns why "jobs rm" refuses a job, or nil.
+func checkRemoval(ctx context.Context, cluster *apiclient.Connection, job *protocol.Job, force bool) error {
+	switch {
+	case isPart(ctx, cluster, job):
+		return fmt.Errorf(`%s is a member of job %s: remove it with "ddocker rm %[1]s", or the whole job with "ddocker jobs rm %[2]s"`, job.Members[0].Name, job.Name)
+	case !force && !job.HasEnded():
+		return fmt.Errorf(`job %[1]s has queued or running members, so nothing was removed: stop them first with "ddocker jobs stop %[1]s"`, job.Name)
+	case !force && job.HasUncollectedOutput():
+		return fmt.Errorf(`the output of job %[1]s has not been collected, so only --force removes the job: see "ddocker jobs %[1]s"`, job.Name)
+	}
+	return nil
 }
 
 // orJobOfThatName is for a subcommand that is younger than jobs, so that a job may have its name. Without arguments, the

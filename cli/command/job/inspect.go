@@ -2,7 +2,6 @@ package job
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/url"
 
@@ -11,13 +10,12 @@ import (
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/command/completion"
-	"ddocker/cli/command/container"
+	"ddocker/cli/table"
 	"ddocker/protocol"
 )
 
 func newJobsInspect(a *command.App) *cobra.Command {
-	format := ""
-	c := &cobra.Command{
+	c := table.AddInspect(a, inspectMembers, &cobra.Command{
 		Use:   "inspect [OPTIONS] NAME [NAME...]",
 		Short: "Show what has made the results of each member",
 		Long: "Print a JSON array with a record for each member: its image, command, values, commit, datasets, host, GPU models " +
@@ -26,11 +24,7 @@ func newJobsInspect(a *command.App) *cobra.Command {
 		Example: "  ddocker jobs inspect lr\n" +
 			"  ddocker jobs inspect --format '{{.Name}} {{.Image}} {{.GitCommit}}' lr",
 		ValidArgsFunction: completion.Names(a, 0, jobNames),
-		RunE: func(c *cobra.Command, names []string) error {
-			return container.RunInspectGroups(c.Context(), a, format, names, inspectMembers)
-		},
-	}
-	c.Flags().StringVarP(&format, "format", "f", "", "Format output: 'json' for one line, or a Go template")
+	})
 	return orJobOfThatName(a, c)
 }
 
@@ -46,8 +40,7 @@ func inspectMembers(ctx context.Context, c *apiclient.Connection, name string) (
 
 	records, err := c.Records(ctx, &job)
 	for _, r := range records {
-		text, _ := json.Marshal(r) // cannot fail: its times were read from JSON
-		found = append(found, apiclient.Object{Typed: r, Raw: text})
+		found = append(found, table.NewObject(r))
 	}
 	if err != nil {
 		err = fmt.Errorf("the records of %s are incomplete: %w", name, err)

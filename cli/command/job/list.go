@@ -60,21 +60,30 @@ func NewJobs(a *command.App) *cobra.Command {
 		ValidArgsFunction: completion.Names(a, 0, jobNames),
 		RunE:              func(c *cobra.Command, args []string) error { return runJobs(a, c, o, args) },
 	}
-	o.Flags(c, "Only display names")
-	o.TruncFlag(c)
-	o.addFilterFlags(c)
-	o.addResultFlags(c)
+	ls := &cobra.Command{
+		Use: "ls [OPTIONS] [NAME...]", Aliases: []string{"list"}, Short: c.Short, Long: c.Long,
+		Args: c.Args, ValidArgsFunction: c.ValidArgsFunction,
+		RunE: func(ls *cobra.Command, args []string) error {
+			return runJobs(a, ls, o, append([]string{ls.CalledAs()}, args...))
+		},
+	}
+	for _, list := range []*cobra.Command{c, ls} {
+		o.Flags(list, "Only display names")
+		o.TruncFlag(list)
+		o.addFilterFlags(list)
+		o.addResultFlags(list)
+	}
 	c.SetFlagErrorFunc(func(failed *cobra.Command, err error) error {
 		if failed == c && c.Flags().Arg(0) == "logs" {
 			return syntax.UsageError{Command: c, Code: 125, Message: `"ddocker jobs logs" takes no options: use "ddocker logs [OPTIONS] NAME"`}
 		}
 		return c.Root().FlagErrorFunc()(failed, err)
 	})
-	c.AddCommand(newJobsWait(a), newJobsStop(a), newJobsRetry(a), newJobsUpdate(a), newJobsUnblock(a), newJobsCollect(a), newJobsFetch(a), newJobsInspect(a), newJobsRm(a), newJobsPrune(a))
+	c.AddCommand(ls, newJobsWait(a), newJobsStop(a), newJobsRetry(a), newJobsUpdate(a), newJobsUnblock(a), newJobsCollect(a), newJobsFetch(a), newJobsInspect(a), newJobsRm(a), newJobsPrune(a))
 	return c
 }
 
-// runJobs also understands ls, list, logs and cancel. They are no subcommands, because those would hide jobs of these names.
+// runJobs also understands ls, list, logs and cancel as a first argument, unless a job has that name.
 func runJobs(a *command.App, c *cobra.Command, o *jobsOptions, args []string) error {
 	ctx := c.Context()
 	cluster, err := a.Connect()
@@ -142,7 +151,7 @@ func listJobs(ctx context.Context, a *command.App, cluster *apiclient.Connection
 		return command.ExitError{Code: 125, Err: errors.New(`--results, --sort and --format csv need the name of a job, as in "ddocker jobs --results NAME"`)}
 	}
 
-	onlyRecent := o.MayFold(a.Stdout) && !o.all && o.query.Since.IsZero()
+	onlyRecent := o.IsForPerson(a.Stdout) && !o.all && o.query.Since.IsZero()
 	all, older, err := o.findJobs(ctx, cluster, onlyRecent)
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ddocker/cli/apiclient"
+	"ddocker/cli/syntax"
 	"ddocker/cli/table"
 	"ddocker/protocol"
 )
@@ -26,18 +27,16 @@ const (
 type jobsOptions struct {
 	table.Listing
 	resultOptions
-	owner  table.OwnerFlags
+	table.Selection
 	all    bool
-	query  protocol.JobQuery // with Names and Since
+	query  protocol.JobQuery // with Since
 	states []protocol.JobState
-	hosts  []string
 }
 
 func (o *jobsOptions) addFilterFlags(c *cobra.Command) {
-	o.owner.Add(c, "jobs")
+	o.AddFlags(c, "jobs", table.Filter{Key: "state", Add: o.addState})
 	c.Flags().BoolVarP(&o.all, "all", "a", false, "Also show older jobs on a terminal")
 	c.Flags().Func("since", "Show all but the jobs that ended before this `time`: 12h or 7d (ago), or 2006-01-02", o.setSince)
-	c.Flags().FuncP("filter", "f", "Only show what matches this `filter`: state=, name=, node= or user=", o.addFilter)
 }
 
 func (o *jobsOptions) setSince(text string) error {
@@ -45,33 +44,11 @@ func (o *jobsOptions) setSince(text string) error {
 		o.query.Since = time.Now().Add(-ago)
 		return nil
 	}
-	for _, layout := range []string{time.RFC3339, "2006-1-2T15:04:05", "2006-1-2T15:04", "2006-1-2", "2006-1"} {
-		if at, err := time.ParseInLocation(layout, strings.Replace(text, " ", "T", 1), time.Local); err == nil {
-			o.query.Since = at
-			return nil
-		}
+	if at, isDate := syntax.ParseDate(text, time.Local); isDate {
+		o.query.Since = at
+		return nil
 	}
 	return errors.New("use a time ago such as 12h or 7d, or a date such as 2006-01-02 or 2006-01-02T15:04")
-}
-
-func (o *jobsOptions) addFilter(filter string) error {
-	filter = strings.TrimPrefix(filter, "label=ddocker.")
-	switch key, value, _ := strings.Cut(filter, "="); {
-	case o.owner.TakeFilter(filter):
-	case key == "node", key == "host":
-		o.hosts = append(o.hosts, value)
-	case key == "state", key == "status":
-		return o.addState(value)
-	case key != "name":
-		return errors.New("jobs can only be filtered by state, name, node and user, as in --filter state=running")
-	case value == "", strings.HasPrefix(value, "^"), strings.HasSuffix(value, "$"): // an unset variable must not select all jobs
-		return errors.New("write a part of a name, or a pattern such as 'lr*'")
-	case protocol.IsPattern(value):
-		o.query.Names = append(o.query.Names, value)
-	default:
-		o.query.Names = append(o.query.Names, "*"+value+"*")
-	}
-	return nil
 }
 
 // addState takes the words of terminals, of pipes and of docker.
@@ -105,31 +82,33 @@ func (o *jobsOptions) selectsStateOf(j *protocol.Job) bool {
 
 // selectsHostOf reports whether --filter node= lets a member through. A queued member has no host yet.
 func (o *jobsOptions) selectsHostOf(m protocol.Member) bool {
-	return len(o.hosts) == 0 || m.State != protocol.JobWaits && slices.Contains(o.hosts, m.Host)
+	if m.State == protocol.JobWaits {
+		return o.HasHost()
+	}
+	return o.HasHost(m.Host)
 }
 
 // selectsMember judges a member as if it were a job.
 func (o *jobsOptions) selectsMember(m protocol.Member) bool {
 	alone, _ := pickMember(&protocol.Job{Name: m.Name, Members: []protocol.Member{m}}, m.Name)
-	return o.selectsHostOf(m) && o.selectsStateOf(&alone) && o.query.Selects(&alone)
+	return o.selectsHostOf(m) && o.selectsStateOf(&alone) && o.HasName(m.Name) && o.query.Selects(&alone)
 }
 
 // findJobs returns the selected jobs, oldest first. With onlyRecent, it leaves out older jobs and counts them.
 func (o *jobsOptions) findJobs(ctx context.Context, cluster *apiclient.Connection, onlyRecent bool) (jobs []protocol.Job, older int, err error) {
-	user, err := o.owner.Choose(ctx, cluster)
-	if err != nil {
+	if err := o.Resolve(ctx, cluster); err != nil {
 		return nil, 0, err
 	}
 
 	q := o.query
-	q.Members = len(o.hosts) > 0
+	q.Names, q.Members = o.Names, len(o.Hosts) > 0
 	q.Live = len(o.states) > 0 && !slices.ContainsFunc(o.states, func(s protocol.JobState) bool {
 		return s != protocol.JobWaits && s != protocol.JobRuns && s != stateBlocked
 	})
-	if len(o.owner.Users) == 0 { // --user also selects by account
-		q.Owner = user
+	if len(o.Users) == 0 { // --user also selects by account
+		q.Owner = o.User
 	}
-	if agentCanCount := len(o.owner.Users)+len(o.states)+len(o.hosts)+len(q.Names) == 0; onlyRecent && agentCanCount {
+	if agentCanCount := len(o.Users)+len(o.states)+len(o.Hosts)+len(q.Names) == 0; onlyRecent && agentCanCount {
 		q.Last = protocol.RecentJobs
 	}
 	listed, older, err := cluster.JobsAndOlder(ctx, q)
@@ -139,7 +118,7 @@ func (o *jobsOptions) findJobs(ctx context.Context, cluster *apiclient.Connectio
 
 	jobs = listed[:0]
 	for _, j := range listed {
-		if !o.owner.Selects(user, j.User, j.Account) || !o.selectsStateOf(&j) {
+		if !o.HasOwner(j.User, j.Account) || !o.selectsStateOf(&j) {
 			continue
 		}
 		if q.Members {

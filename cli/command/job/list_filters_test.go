@@ -21,7 +21,7 @@ func TestJobsAndMembersAreFiltered(t *testing.T) {
 	} {
 		g.Types(t, "jobs -q "+flags).Wants(t, 0, strings.ReplaceAll(want, " ", "\n")+"\n")
 	}
-	for flags, want := range map[string]string{"-f state=fine": "use queued", "-f name=": "part of a name", "-f size=1": "by state, name", "--since 3": "12h"} {
+	for flags, want := range map[string]string{"-f state=fine": "use queued", "-f name=": "part of a name", "-f size=1": "by state=, name=", "--since 3": "12h"} {
 		g.Types(t, "jobs "+flags).Wants(t, 125, "", want)
 	}
 }
@@ -50,7 +50,10 @@ func TestATerminalFoldsWhatSubmitsLeave(t *testing.T) {
 	g.Answers("GET /images/json", http.StatusOK, `[{"RepoTags":["code.ddocker/ann:1"]},{"RepoTags":["code.ddocker/ann:2","ann/best:1"]}]`)
 	g.Answers("GET "+protocol.PathDatasets, http.StatusOK, `[{"name":"ann1","version":1,"digest":"a"},{"name":"ann1","version":2,"digest":"b"},{"name":"ann1","version":3}]`)
 	for line, rows := range map[string]int{"images": 1, "images -a": 3, "images code.ddocker/ann": 3, "dataset ls": 2, "dataset ls -a": 3, "dataset ls ann1": 3} {
-		got := g.ShowsOnTerminal(t, strings.Fields(line)...)
+		got, hint, _ := strings.Cut(g.ShowsOnTerminal(t, strings.Fields(line)...), `"ddocker dataset ls ann1:/"`)
+		if (hint != "") != (line == "dataset ls ann1") {
+			t.Errorf("%s advises %q", line, hint)
+		}
 		if strings.Count(got, "ann") != rows || strings.Contains(got, fmt.Sprint("Not shown: ", 3-rows)) != (rows < 3) {
 			t.Errorf("%s shows\n%s", line, got)
 		}

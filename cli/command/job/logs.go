@@ -34,7 +34,7 @@ func ExtendLogs(a *command.App, c *cobra.Command) {
 		return
 	}
 	c.Long = "Fetch the logs of a container. With the name of a job, fetch the logs of all its members."
-	c.ValidArgsFunction = completion.Names(a, 1, completion.ContainerNames)
+	c.ValidArgsFunction = completion.Names(a, 1, completion.Both(completion.ContainerNames, jobNames))
 	c.RunE = func(c *cobra.Command, args []string) error {
 		cluster, err := a.Connect()
 		if err != nil {

@@ -137,7 +137,7 @@ func layOutMembers() table.Layout {
 			{Title: "TIME", Cell: "{{.Time}}", Drop: 2},
 			{Title: "PEAK MEM", Cell: "{{.PeakMemory}}", Optional: true},
 			{Title: "PEAK GPU", Cell: "{{.PeakGPUMemory}}", Optional: true},
-			{Title: "NOTE", Cell: "{{.NoteAndLine}}", Optional: true, Prose: true},
+			{Title: "NOTE", Cell: "{{.NoteAndLine}}", Optional: true, Prose: true, IsAbridged: true},
 		},
 	}
 }
@@ -177,7 +177,7 @@ func listMembers(ctx context.Context, a *command.App, cluster *apiclient.Connect
 
 	hasResult := func(m protocol.Member) bool { return m.State == protocol.JobDone && m.Values != "" }
 	hasResults := len(jobs) == 1 && len(rows) > 1 && slices.ContainsFunc(first.shown.Members, hasResult)
-	if hasResults && o.MayFold(a.Stdout) && !o.wantsResults() {
+	if hasResults && o.IsForPerson(a.Stdout) && !o.wantsResults() {
 		fmt.Fprintf(a.Stderr, "\"ddocker jobs --results %s\" compares the members' last lines.\n", first.name)
 	}
 	for _, one := range jobs {
@@ -193,8 +193,7 @@ func listMembers(ctx context.Context, a *command.App, cluster *apiclient.Connect
 
 // findListed returns the jobs that it could read in the order of their names, and the errors of the others.
 func findListed(ctx context.Context, cluster *apiclient.Connection, names []string, o *jobsOptions) ([]*listedJob, error) {
-	user, err := o.owner.Choose(ctx, cluster)
-	if err != nil {
+	if err := o.Resolve(ctx, cluster); err != nil {
 		return nil, err
 	}
 	query := url.Values{"standing": {"1"}, protocol.QueryDetails: {strconv.FormatBool(!o.Quiet)}}
@@ -217,7 +216,7 @@ func findListed(ctx context.Context, cluster *apiclient.Connection, names []stri
 
 			jobs[i] = &listedJob{name, job, job}
 			jobs[i].shown.Members = nil
-			if o.owner.Selects(user, job.User, job.Account) {
+			if o.HasOwner(job.User, job.Account) {
 				jobs[i].shown.Members = slices.DeleteFunc(slices.Clone(job.Members), func(m protocol.Member) bool { return !o.selectsMember(m) })
 			}
 			return nil

@@ -18,8 +18,6 @@ import (
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/command/approval"
-	"ddocker/cli/command/completion"
-	"ddocker/cli/command/system"
 	"ddocker/cli/console"
 	"ddocker/cli/syntax"
 	"ddocker/cli/table"
@@ -29,10 +27,10 @@ import (
 // pruner is one run of "jobs prune".
 type pruner struct {
 	*command.App
-	age             time.Duration
-	force, allUsers bool
-	nodes           []string
-	preview         *system.PrunePreview
+	age      approval.Age
+	allUsers bool
+	nodes    []string
+	preview  *approval.Options
 
 	cluster *apiclient.Connection
 	now     protocol.Now
@@ -48,7 +46,7 @@ type prunedJob struct {
 }
 
 func newJobsPrune(a *command.App) *cobra.Command {
-	p, older := &pruner{App: a}, ""
+	p := &pruner{App: a}
 	c := &cobra.Command{
 		Use:   "prune [OPTIONS]",
 		Short: "Remove your ended jobs, with their logs and files",
@@ -58,26 +56,19 @@ func newJobsPrune(a *command.App) *cobra.Command {
 		Args:              syntax.Arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, _ []string) error {
-			age, isValid := protocol.ParseDuration(older)
-			if c.Flags().Changed("older") && !isValid {
-				return command.ExitError{Code: 125, Err: fmt.Errorf("invalid --older %q: write a time such as 12h or 14d", older)}
-			}
-			if p.allUsers && older == "" {
+			if p.allUsers && !p.age.IsSet {
 				return syntax.UsageError{Command: c, Code: 125, Message: "--all-users needs --older, such as --older 30d"}
 			}
 			if err := p.preview.Check(c); err != nil {
 				return err
 			}
-			p.age = age
 			return p.run(c.Context())
 		},
 	}
-	p.preview = system.AddPrunePreview(c)
-	c.Flags().StringVar(&older, "older", "", "Only jobs that ended longer ago than this, such as 14d")
+	p.preview = approval.AddPruneFlags(c)
+	p.age.AddFlag(c, "Only jobs that ended longer ago than this `time`, such as 14d")
 	c.Flags().BoolVar(&p.allUsers, "all-users", false, "Also remove other users' jobs (administrators only; needs --older)")
 	c.Flags().StringArrayVar(&p.nodes, "node", nil, "Only remove the members on this `host`")
-	c.RegisterFlagCompletionFunc("node", completion.Names(a, 0, completion.NodeNames))
-	c.Flags().BoolVarP(&p.force, "force", "f", false, "Do not prompt for confirmation")
 	return c
 }
 
@@ -95,7 +86,7 @@ func (p *pruner) run(ctx context.Context) (err error) {
 	case len(plan) == 0:
 		fmt.Fprintln(p.Stderr, "You have no ended jobs to remove.")
 		return nil
-	case p.preview.IsAsked:
+	case p.preview.DryRun:
 		return p.writePlan(plan)
 	}
 
@@ -115,8 +106,9 @@ func (p *pruner) run(ctx context.Context) (err error) {
 		}
 	}
 
+	p.age.Tell(p.App)
 	approval.Show(p.App, &losses)
-	if !p.force {
+	if !p.preview.Yes {
 		if yes, err := p.AskToContinue(ctx, "--force"); !yes {
 			return err
 		}
@@ -125,7 +117,7 @@ func (p *pruner) run(ctx context.Context) (err error) {
 }
 
 func (p *pruner) isOld(j *protocol.Job) bool {
-	isOldEnough := p.age == 0 || !j.Ended.IsZero() && p.now.Time.Sub(j.Ended) >= p.age
+	isOldEnough := p.age.Length == 0 || !j.Ended.IsZero() && p.now.Time.Sub(j.Ended) >= p.age.Length
 	return (p.allUsers || j.User == p.now.User) && j.HasEnded() && isOldEnough
 }
 

@@ -42,7 +42,7 @@ type WaitingRow struct {
 
 // NewQueue returns the command "ddocker queue".
 func NewQueue(a *command.App) *cobra.Command {
-	o, owner := &table.Listing{}, &table.OwnerFlags{}
+	o, wanted := &table.Listing{}, &table.Selection{}
 	c := &cobra.Command{
 		Use:   "queue [OPTIONS]",
 		Short: "List the queued containers in order",
@@ -62,12 +62,13 @@ func NewQueue(a *command.App) *cobra.Command {
 			if len(args) > 1 || len(args) == 1 && !isListWord(args[0]) {
 				return syntax.RunGroup(c, args)
 			}
-			return runQueue(c.Context(), a, *o, owner)
+			return runQueue(c.Context(), a, *o, wanted)
 		},
 	}
 	o.Flags(c, "Only display names")
 	o.TruncFlag(c)
-	owner.AddWithFilter(c, "containers") // a queued container has no host yet
+	wanted.AddOwnerFlags(c, "containers")
+	table.AddFilters(c, "queued containers", wanted.ByName(), wanted.ByUser()) // they have no host yet
 	c.AddCommand(newQueueFirst(a))
 	return c
 }
@@ -78,7 +79,7 @@ func isListWord(arg string) bool { return arg == "ls" || arg == "list" }
 // NewWaitingRow returns the row of a container in "ddocker queue".
 func NewWaitingRow(w *protocol.Waiting, position int, words queuetext.Words, now time.Time) WaitingRow {
 	row := WaitingRow{
-		Name: w.Name, ID: table.ShortID(w.ID), User: table.Dash(w.User), Account: w.Account, Wants: w.Wants, Position: position,
+		Name: w.Name, ID: table.ShortID(w.ID), User: table.Dash(w.User), Account: w.Account, Wants: words.Resources(w.Wants), Position: position,
 		Waited: units.HumanDuration(now.Sub(w.Since)), Room: container.FitTimeWords(w.FitsAt, now), Why: noteBlocked(words.ExplainWait(w, now), w.Blocked), Blocked: w.Blocked, NeedsHelp: w.NeedsHelp,
 		FullID: w.ID, QueuedTime: w.Since, WaitedSeconds: int64(max(0, now.Sub(w.Since)).Seconds()), StartTime: w.FitsAt,
 		Nodes: w.Nodes, SizeFields: table.NewSizeFields(w.Size), Preempts: []string{},
@@ -92,13 +93,12 @@ func NewWaitingRow(w *protocol.Waiting, position int, words queuetext.Words, now
 	return row
 }
 
-func runQueue(ctx context.Context, a *command.App, o table.Listing, owner *table.OwnerFlags) error {
+func runQueue(ctx context.Context, a *command.App, o table.Listing, wanted *table.Selection) error {
 	cluster, err := a.Connect()
 	if err != nil {
 		return err
 	}
-	user, err := owner.Choose(ctx, cluster)
-	if err != nil {
+	if err := wanted.Resolve(ctx, cluster); err != nil {
 		return err
 	}
 	queue, err := cluster.Queue(ctx)
@@ -108,7 +108,7 @@ func runQueue(ctx context.Context, a *command.App, o table.Listing, owner *table
 	var rows []WaitingRow
 	now, isBrief := time.Now(), o.FitsTo(a.Stdout) > 0
 	for i, w := range queue {
-		if !owner.Selects(user, w.User, w.Account) {
+		if !wanted.HasOwner(w.User, w.Account) || !wanted.HasName(w.Name) {
 			continue
 		}
 		row := NewWaitingRow(&w, i+1, o.Words(a.Stdout), now)

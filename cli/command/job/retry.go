@@ -41,7 +41,7 @@ func newJobsRetry(a *command.App) *cobra.Command {
 	f.BoolVar(&o.stopped, "stopped", false, "Also retry stopped members")
 	f.StringVar(&o.code.Dir, "code", "", "Send the current directory again, or `DIR`")
 	f.Lookup("code").NoOptDefVal = "."
-	f.BoolVar(&o.code.Yes, "yes", false, "Send the directory even if it is over "+image.FormatCodeSize(image.LargeCode))
+	f.BoolVarP(&o.code.Yes, "yes", "y", false, "Send the directory even if it is over "+image.FormatCodeSize(image.LargeCode))
 	return c
 }
 

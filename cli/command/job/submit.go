@@ -135,7 +135,7 @@ func (o *submitOptions) check() error {
 	switch h := o.Request.HostConfig; {
 	case o.Name != "" && !apiclient.JobName.MatchString(o.Name), len(o.Name) == 1 && !o.isSweep() && o.nodes == 0:
 		return fmt.Errorf("invalid --name %q: use 2 to 128 letters, digits and _.-, starting with a letter or digit", o.Name)
-	case !slices.Contains([]string{"collect", "inspect", "unblock", "update"}, o.Name) && // see orJobOfThatName
+	case !slices.Contains([]string{"collect", "inspect", "ls", "unblock", "update"}, o.Name) && // see orJobOfThatName
 		slices.ContainsFunc(NewJobs(nil).Commands(), func(c *cobra.Command) bool { return c.Name() == o.Name }):
 		return fmt.Errorf(`invalid --name: "ddocker jobs %s" is a command: choose another name`, o.Name)
 	case strings.Contains(o.Image, "{"):
@@ -149,7 +149,7 @@ func (o *submitOptions) check() error {
 	case h.ContainerIDFile != "":
 		return errors.New("a job cannot have --cidfile: submit prints the job's name on standard output")
 	case h.Memory > 0 && h.Memory < leastMemory:
-		return fmt.Errorf("--memory is %d bytes, and Docker needs at least 6 MB: add a unit, as in -m 32g", h.Memory)
+		return fmt.Errorf("--memory is %d bytes, and Docker needs at least 6 MiB: ask for more, as in -m 32g", h.Memory)
 	case h.AutoRemove:
 		return errors.New(`a job cannot have --rm, because its containers hold the results: remove them later with "ddocker jobs rm"`)
 	}

@@ -125,7 +125,7 @@ func TestSubmitRefusesBeforeItSendsAnything(t *testing.T) {
 		"--retries 101": "at most 100", "--retries -1": "invalid argument", "--rm": "cannot have --rm", "--restart always": "--retries N", "--cidfile id": "cannot have --cidfile",
 		"--code nowhere": "find the directory", "--dry-run -m 32": "add a unit",
 	} {
-		g.Submits(t, flags+" img true").Wants(t, 125, "", want)
+		g.Submits(t, flags+" img:1 true").Wants(t, 125, "", want)
 	}
 	g.Agent.Mu.Lock()
 	if !slices.Equal(g.Asked, []string{"GET /ddocker/jobs?by-name=1&name=&name=none"}) {

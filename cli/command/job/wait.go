@@ -66,9 +66,9 @@ func newJobsWait(a *command.App) *cobra.Command {
 
 			var deadline time.Time
 			if c.Flags().Changed("timeout") {
-				length, isValid := syntax.ParseLength(timeout)
-				if !isValid && timeout != "0" {
-					return command.ExitError{Code: 125, Err: fmt.Errorf("invalid --timeout %q: write it with a unit from s to d, like 30s, 10m or 1d12h", timeout)}
+				length, isValid := protocol.ParseDuration(timeout)
+				if !isValid {
+					return command.ExitError{Code: 125, Err: fmt.Errorf("invalid --timeout %q: write it with a unit, like 30s, 10m or 1d12h", timeout)}
 				}
 				deadline = time.Now().Add(length)
 			}

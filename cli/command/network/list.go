@@ -6,7 +6,9 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	dockercommand "github.com/docker/cli/cli/command"
 	"github.com/fvbommel/sortorder"
@@ -17,11 +19,15 @@ import (
 	"ddocker/protocol"
 )
 
-// networkRow is a row of "network ls".
-type networkRow struct{ ID, Name, Driver, Scope, Host, Owner string }
+// networkRow is a row of "network ls". The first fields are docker's, in its order.
+type networkRow struct {
+	CreatedAt, Driver, ID, IPv4, IPv6, Internal, Labels, Name, Scope string
 
-// ownField matches the fields of a networkRow that docker's templates lack.
-var ownField = regexp.MustCompile(`\.(Host|Owner)\b[^"]`)
+	Host, Owner string
+}
+
+// ownField matches a format with fields of a networkRow that docker lacks.
+var ownField = regexp.MustCompile(`\.(Host|Owner)\b[^"]|^json$|^{{ *json \. *}}$`)
 
 // ExtendList adds hosts and owners to docker's "network ls". A pipe gets docker's columns, on which scripts rely.
 func ExtendList(a *command.App, docker dockercommand.Cli, c *cobra.Command) {
@@ -29,7 +35,7 @@ func ExtendList(a *command.App, docker dockercommand.Cli, c *cobra.Command) {
 	usual := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
 		l := table.Listing{Format: c.Flag("format").Value.String()}
-		isScreen := l.Format == "" && docker.ConfigFile().NetworksFormat == "" && l.FitsTo(a.Stdout) > 0
+		isScreen := l.Format == "" && docker.ConfigFile().NetworksFormat == "" && l.IsForPerson(a.Stdout)
 		if c.Flag("quiet").Changed || !isScreen && !ownField.MatchString(l.Format) {
 			return usual(c, args)
 		}
@@ -38,8 +44,11 @@ func ExtendList(a *command.App, docker dockercommand.Cli, c *cobra.Command) {
 			return err
 		}
 		var list []struct {
-			networkRow
-			Ddocker protocol.ObjectFacts
+			ID, Name, Driver, Scope          string
+			Created                          time.Time
+			EnableIPv4, EnableIPv6, Internal bool
+			Labels                           table.Labels
+			Ddocker                          protocol.ObjectFacts
 		}
 		if err := cluster.Get(c.Context(), "/networks", url.Values{"filters": {c.Flag("filter").Value.String()}}, &list); err != nil {
 			return err
@@ -47,11 +56,14 @@ func ExtendList(a *command.App, docker dockercommand.Cli, c *cobra.Command) {
 		l.NoTrunc, _ = c.Flags().GetBool("no-trunc")
 		var rows []networkRow
 		for _, n := range list {
-			n.Host, n.Owner = cmp.Or(strings.Join(n.Ddocker.Hosts, ","), n.Ddocker.Node), n.Ddocker.Owner
 			if !l.NoTrunc {
 				n.ID = table.ShortID(n.ID)
 			}
-			rows = append(rows, n.networkRow)
+			rows = append(rows, networkRow{
+				ID: n.ID, Name: n.Name, Driver: n.Driver, Scope: n.Scope, CreatedAt: n.Created.String(), Labels: n.Labels.String(),
+				IPv4: strconv.FormatBool(n.EnableIPv4), IPv6: strconv.FormatBool(n.EnableIPv6), Internal: strconv.FormatBool(n.Internal),
+				Host: cmp.Or(strings.Join(n.Ddocker.Hosts, ","), n.Ddocker.Node), Owner: n.Ddocker.Owner,
+			})
 		}
 		slices.SortStableFunc(rows, func(x, y networkRow) int { return sortorder.NaturalCompare(x.Name, y.Name) })
 		return table.Write(a.Stdout, table.Layout{
@@ -66,4 +78,5 @@ func ExtendList(a *command.App, docker dockercommand.Cli, c *cobra.Command) {
 			},
 		}, l, rows)
 	}
+	table.AddOwnerFilter(a, c, "networks")
 }

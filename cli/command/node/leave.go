@@ -13,6 +13,7 @@ import (
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
+	"ddocker/cli/command/approval"
 	"ddocker/cli/command/completion"
 	"ddocker/cli/console"
 	"ddocker/cli/syntax"
@@ -107,7 +108,18 @@ func newNodeRm(a *command.App) *cobra.Command {
 		RunE:              func(c *cobra.Command, args []string) error { return nodeRm(c.Context(), a, force, args) },
 	}
 	c.Flags().BoolVarP(&force, "force", "f", false, "Also remove running hosts; their containers continue outside the cluster")
-	return c
+
+	return approval.AddPreview(a, c, func(ctx context.Context, cluster *apiclient.Connection, name string) (protocol.Plan, error) {
+		path := protocol.FillPath(protocol.PathNode, name)
+		return cluster.Plan(ctx, []protocol.PlannedRequest{apiclient.Planned(http.MethodDelete, path, removalQuery(name, c.Flags().Args(), force))})
+	})
+}
+
+// removalQuery returns the query for the removal of one of several hosts.
+func removalQuery(name string, all []string, force bool) url.Values {
+	query := url.Values{protocol.QueryRemovedWith: all[slices.Index(all, name)+1:]}
+	maps.Copy(query, apiclient.Forced(force))
+	return query
 }
 
 func nodeRm(ctx context.Context, a *command.App, force bool, names []string) error {
@@ -116,11 +128,8 @@ func nodeRm(ctx context.Context, a *command.App, force bool, names []string) err
 		return err
 	}
 	return a.Each(ctx, names, func(name string) error {
-		query := url.Values{protocol.QueryRemovedWith: names[slices.Index(names, name)+1:]}
-		maps.Copy(query, apiclient.Forced(force))
-
 		var d protocol.Departure
-		if err := cluster.Decode(ctx, http.MethodDelete, protocol.FillPath(protocol.PathNode, url.PathEscape(name)), query, &d); err != nil {
+		if err := cluster.Decode(ctx, http.MethodDelete, protocol.FillPath(protocol.PathNode, url.PathEscape(name)), removalQuery(name, names, force), &d); err != nil {
 			return err
 		}
 		printDeparture(a, d)

@@ -53,7 +53,7 @@ type Row struct {
 
 // NewNodes returns the command "ddocker nodes".
 func NewNodes(a *command.App) *cobra.Command {
-	l, verbose := &table.Listing{}, false
+	l, wanted, verbose := &table.Listing{}, &table.Selection{}, false
 	c := &cobra.Command{
 		Use:   "nodes [OPTIONS]",
 		Short: "List the hosts of the cluster",
@@ -69,15 +69,16 @@ func NewNodes(a *command.App) *cobra.Command {
 			"  ddocker nvidia-smi $(ddocker nodes -q)",
 		Args:              syntax.Arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(c *cobra.Command, _ []string) error { return runNodes(c.Context(), a, *l, verbose) },
+		RunE:              func(c *cobra.Command, _ []string) error { return runNodes(c.Context(), a, *l, wanted, verbose) },
 	}
 	c.Flags().BoolVar(&verbose, "verbose", false, "Also show each host's image store, GPU driver and shares")
 	l.Flags(c, "Only display names")
 	l.TruncFlag(c)
+	table.AddFilters(c, "hosts", wanted.ByName(), wanted.ByNode())
 	return c
 }
 
-func runNodes(ctx context.Context, a *command.App, l table.Listing, verbose bool) error {
+func runNodes(ctx context.Context, a *command.App, l table.Listing, wanted *table.Selection, verbose bool) error {
 	cluster, err := a.Connect()
 	if err != nil {
 		return err
@@ -86,15 +87,17 @@ func runNodes(ctx context.Context, a *command.App, l table.Listing, verbose bool
 	if err != nil {
 		return err
 	}
-	rows, reasons := make([]Row, len(nodes)), ""
+	rows, reasons := []Row{}, ""
 	at := map[string]string{} // names by address
-	for i, n := range nodes {
+	for _, n := range nodes {
 		if other := at[n.Address]; other != "" && n.Address != "" && n.Reason == "" {
 			n.Reason = "has the same address as " + other + ": start its agent with --advertise and an address of its own"
 		}
 		at[n.Address] = n.Name
-		rows[i] = NewRow(n, l.Words(a.Stdout))
-		reasons += rows[i].Reason
+		if wanted.HasName(n.Name) && wanted.HasHost(n.Name) {
+			row := NewRow(n, l.Words(a.Stdout))
+			rows, reasons = append(rows, row), reasons+row.Reason
+		}
 	}
 	t := nodeTable()
 	if reasons != "" {

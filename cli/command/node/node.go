@@ -13,15 +13,15 @@ import (
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/command/completion"
-	"ddocker/cli/command/container"
 	"ddocker/cli/syntax"
+	"ddocker/cli/table"
 	"ddocker/protocol"
 )
 
 // NewCommand returns the command "ddocker node".
 func NewCommand(a *command.App) *cobra.Command {
 	ls := NewNodes(a)
-	ls.Use = "ls [OPTIONS]"
+	ls.Use, ls.Aliases = "ls [OPTIONS]", []string{"list"}
 	return syntax.NewGroup("node", "Manage the hosts of the cluster", ls, newNodeInspect(a),
 		newNodeDrain(a), newNodeActivate(a), newNodeLabel(a), newNodeRm(a))
 }
@@ -79,19 +79,13 @@ func labelNode(ctx context.Context, a *command.App, name string, labels map[stri
 }
 
 func newNodeInspect(a *command.App) *cobra.Command {
-	format := ""
-	c := &cobra.Command{
+	return table.AddInspect(a, table.FindOne(inspectNode), &cobra.Command{
 		Use:               "inspect [OPTIONS] NAME [NAME...]",
 		Short:             "Show all details of hosts and their containers",
 		Example:           "  ddocker node inspect gpu1\n  ddocker node inspect --format '{{range .Placements}}{{.Name}} {{end}}' gpu1",
 		Args:              syntax.Arguments(1, -1),
 		ValidArgsFunction: completion.Names(a, 0, completion.NodeNames),
-		RunE: func(c *cobra.Command, args []string) error {
-			return container.RunInspect(c.Context(), a, format, args, inspectNode)
-		},
-	}
-	c.Flags().StringVarP(&format, "format", "f", "", "Format output: 'json' for one line, or a Go template")
-	return c
+	})
 }
 
 func inspectNode(ctx context.Context, c *apiclient.Connection, name string) (apiclient.Object, error) {

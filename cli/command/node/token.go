@@ -28,7 +28,7 @@ type tokenOptions struct {
 }
 
 func (o *tokenOptions) flags(c *cobra.Command) {
-	c.Flags().DurationVar(&o.life, "life", time.Hour, "How long the token is valid, such as 30m or 72h")
+	c.Flags().DurationVar(&o.life, "life", time.Hour, "How long the token is valid, such as 30m or 3d")
 	c.Flags().IntVar(&o.uses, "uses", 64, "Number of hosts that can join with the token")
 	o.format.Flag(c)
 }

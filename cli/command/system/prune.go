@@ -21,9 +21,7 @@ import (
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/command/approval"
-	"ddocker/cli/command/completion"
 	"ddocker/cli/console"
-	"ddocker/cli/syntax"
 	"ddocker/cli/table"
 	"ddocker/protocol"
 )
@@ -53,34 +51,11 @@ func listPruneSteps(c *cobra.Command) []pruneStep {
 	})
 }
 
-// PrunePreview has the flags of a prune's dry run.
-type PrunePreview struct {
-	table.Listing
-	IsAsked bool
-}
-
-// AddPrunePreview adds --dry-run and --format to a prune command.
-func AddPrunePreview(c *cobra.Command) *PrunePreview {
-	p := &PrunePreview{}
-	c.Flags().BoolVar(&p.IsAsked, "dry-run", false, "Only list what would be removed")
-	p.FormatFlag(c)
-	return p
-}
-
-// Check refuses --format without --dry-run.
-func (p *PrunePreview) Check(c *cobra.Command) error {
-	if p.Format != "" && !p.IsAsked {
-		return syntax.UsageError{Command: c, Code: 125, Message: "--format needs --dry-run"}
-	}
-	return nil
-}
-
 // ExtendPrune makes a prune command ask with the result of a dry run, and then remove no more than that.
 func ExtendPrune(a *command.App, docker *dockercommand.DockerCli, c *cobra.Command) {
 	var o protocol.Prune
-	preview := AddPrunePreview(c)
+	preview := approval.AddPruneFlags(c)
 	c.Flags().StringArrayVar(&o.Nodes, "node", nil, "Only prune on this `host`")
-	c.RegisterFlagCompletionFunc("node", completion.Names(a, 0, completion.NodeNames))
 	if c.Parent().Name() != "builder" { // administrators get the whole cache, and users their own entries
 		c.Flags().BoolVar(&o.Mine, "mine", false, "Only remove your own things")
 		c.Flags().BoolVar(&o.AllUsers, "all-users", false, "Also remove other users' things (administrators only)")
@@ -90,7 +65,7 @@ func ExtendPrune(a *command.App, docker *dockercommand.DockerCli, c *cobra.Comma
 		if err := preview.Check(c); err != nil {
 			return err
 		}
-		o.DryRun = preview.IsAsked
+		o.DryRun = preview.DryRun
 		force, _ := c.Flags().GetBool("force") // every prune has the flag
 		hasOwnFlags := o.DryRun || o.Mine || o.AllUsers || len(o.Nodes) > 0
 		if force && !hasOwnFlags {
@@ -159,6 +134,7 @@ func planPrune(a *command.App, docker dockercommand.Cli, c *cobra.Command, o pro
 	if err != nil {
 		return nil, err
 	}
+	tellUntil(a, wanted)
 	all, _ := c.Flags().GetBool("all") // false without the flag
 	steps := listPruneSteps(c)
 	o.DryRun = true
@@ -243,4 +219,12 @@ func writePrunePlan(w io.Writer, l table.Listing, steps []pruneStep) error {
 		}
 	}
 	return table.Write(w, table.Layout{Columns: "{{.Kind}}\t{{.Name}}\t{{.Owner}}\t{{.Host}}\t{{.Backup}}"}, l, rows)
+}
+
+// tellUntil says how the filter until= was understood, if it is an age.
+func tellUntil(a *command.App, filters client.Filters) {
+	for text := range filters["until"] {
+		length, _ := protocol.ParseDuration(text) // 0 for a date
+		(&approval.Age{Length: length}).Tell(a)
+	}
 }

@@ -6,9 +6,11 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
+
+	"ddocker/cli/syntax"
+	"ddocker/protocol"
 )
 
 // request has the flags as they were typed.
@@ -56,29 +58,18 @@ func (r *request) Query(groups []string, now time.Time) (url.Values, error) {
 	return query, nil
 }
 
-var (
-	longAgo   = regexp.MustCompile(`^([0-9]{1,4})([dwy])$`)
-	timestamp = regexp.MustCompile(`^[0-9]{9,10}$`)
-)
+var timestamp = regexp.MustCompile(`^[0-9]{9,10}$`)
 
 // moment writes a time as the agent reads it. A time ago stays one: the cluster's clock counts.
 func moment(typed string, zone *time.Location) (string, bool) {
 	if typed == "" || timestamp.MatchString(typed) {
 		return typed, true
 	}
-	if m := longAgo.FindStringSubmatch(typed); m != nil {
-		n, _ := strconv.Atoi(m[1])
-		typed = fmt.Sprint(24*n*map[string]int{"d": 1, "w": 7, "y": 365}[m[2]], "h")
+	if ago, isAge := protocol.ParseDuration(typed); isAge {
+		return syntax.SpellInHours(ago), true
 	}
-	if ago, err := time.ParseDuration(typed); err == nil {
-		return typed, ago >= 0
-	}
-	for _, layout := range []string{time.RFC3339, "2006-1-2T15:04:05", "2006-1-2T15:04", "2006-1-2", "2006-1", "2006"} {
-		if at, err := time.ParseInLocation(layout, strings.Replace(typed, " ", "T", 1), zone); err == nil {
-			return at.Format(time.RFC3339), true
-		}
-	}
-	return "", false
+	at, isDate := syntax.ParseDate(typed, zone)
+	return at.Format(time.RFC3339), isDate
 }
 
 // shifts describes now's time zone over the last years. Its name would not do: a program cannot

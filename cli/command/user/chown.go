@@ -43,7 +43,7 @@ func NewChown(a *command.App) *cobra.Command {
 		ValidArgsFunction: func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 			switch {
 			case len(args) == 0:
-				return completion.Names(a, 0, userNames)(c, args, typed)
+				return completion.Names(a, 0, completion.UserNames)(c, args, typed)
 			case len(args) == 1:
 				return ownedKinds(), cobra.ShellCompDirectiveNoFileComp
 			case args[1] == "container":
@@ -91,7 +91,7 @@ func NewChown(a *command.App) *cobra.Command {
 	review = approval.AddFlags(c)
 	c.Flags().StringVar(&from, "from", "", "Current owner of the objects")
 	c.Flags().BoolVar(&rename, "rename", false, renameUsage)
-	c.RegisterFlagCompletionFunc("from", completion.Names(a, 0, userNames))
+	c.RegisterFlagCompletionFunc("from", completion.Names(a, 0, completion.UserNames))
 	return c
 }
 

@@ -25,7 +25,7 @@ func newUserKeys(a *command.App) *cobra.Command {
 		Use: "keys [OPTIONS] [NAME]", Short: "List and revoke login keys",
 		Long:    "List the keys that are still valid. Users see their own keys. Administrators see everyone's, or those of the user NAME.",
 		Example: "  ddocker user keys\n  ddocker user keys revoke ID",
-		Args:    syntax.Arguments(0, 1), ValidArgsFunction: completion.Names(a, 1, userNames),
+		Args:    syntax.Arguments(0, 1), ValidArgsFunction: completion.Names(a, 1, completion.UserNames),
 		RunE: func(c *cobra.Command, args []string) error {
 			return listUserKeys(c.Context(), a, url.Values{"user": args}, *list)
 		},

@@ -39,7 +39,7 @@ func newUserRemove(a *command.App) *cobra.Command {
 			"Both also work later, and for users who were never added.\n\n" +
 			"A user with an account on a host can still use the cluster while that account is in the group ddocker.",
 		Example: "  ddocker user rm NAME\n  ddocker user rm NAME --to OTHER",
-		Args:    syntax.Arguments(1, -1), ValidArgsFunction: completion.Names(a, 0, userNames),
+		Args:    syntax.Arguments(1, -1), ValidArgsFunction: completion.Names(a, 0, completion.UserNames),
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
 			case c.Flags().Changed("to") && (o.purge || o.to == "" || slices.Contains(args, o.to)):
@@ -55,10 +55,11 @@ func newUserRemove(a *command.App) *cobra.Command {
 		},
 	}
 	o.review = approval.AddFlags(c)
+	c.Flags().BoolVarP(&o.review.Yes, "force", "f", false, "Same as --yes")
 	c.Flags().StringVar(&o.to, "to", "", "Give everything that they own to this user")
 	c.Flags().BoolVar(&o.rename, "rename", false, renameUsage)
 	c.Flags().BoolVar(&o.purge, "purge", false, "Permanently delete their containers (even running), backups, volumes, networks, images and datasets")
-	c.RegisterFlagCompletionFunc("to", completion.Names(a, 0, userNames))
+	c.RegisterFlagCompletionFunc("to", completion.Names(a, 0, completion.UserNames))
 	return c
 }
 

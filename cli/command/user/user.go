@@ -1,7 +1,6 @@
 package user
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"time"
 
 	"github.com/docker/go-units"
@@ -24,7 +22,6 @@ import (
 	"ddocker/cli/console"
 	"ddocker/cli/platform"
 	"ddocker/cli/syntax"
-	"ddocker/cli/table"
 	"ddocker/protocol"
 )
 
@@ -47,22 +44,15 @@ func NewCommand(a *command.App) *cobra.Command {
 	}
 	add.Flags().StringVar(&role, "role", role, "\"user\", or \"admin\", who can change everyone's objects")
 	add.Flags().StringVarP(&out, "output", "o", "", "File to write, \"-\" for standard output (default NAME.ddocker.tar on a terminal, else \"-\")")
-	add.Flags().DurationVar(&life, "life", life, "How long the certificate is valid")
-	list := &table.Listing{}
-	ls := &cobra.Command{
-		Use: "ls [OPTIONS]", Short: "List the users",
-		Args: syntax.Arguments(0, 0), ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(c *cobra.Command, _ []string) error { return runUsers(c.Context(), a, *list) },
-	}
-	list.Flags(ls, "Only display names")
-	return syntax.NewGroup("user", "Manage the users of the cluster", add, ls, newUserRemove(a), newUserRole(a), newUserKeys(a))
+	add.Flags().DurationVar(&life, "life", life, "How long the certificate is valid, such as 30d or 2y")
+	return syntax.NewGroup("user", "Manage the users of the cluster", add, newUserList(a), newUserInspect(a), newUserRemove(a), newUserRole(a), newUserKeys(a))
 }
 
 func newUserRole(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "role [OPTIONS] NAME user|admin", Short: "Change the role of a user",
 		Long: "Change the role of a user. A user with an account on this host does not have to be added first.",
-		Args: syntax.Arguments(2, 2), ValidArgsFunction: completion.Names(a, 1, userNames),
+		Args: syntax.Arguments(2, 2), ValidArgsFunction: completion.Names(a, 1, completion.UserNames),
 	}
 	review := approval.AddFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -189,43 +179,4 @@ func (f *secretFile) discard() {
 			os.Remove(f.Name())
 		}
 	}
-}
-
-// userRow is one user, as templates and --format json see it.
-type userRow struct {
-	By, Certificates, Name, Role string
-
-	CertificateCount int
-	IsAdmin          bool
-	CreatedTime      time.Time `json:",omitzero"`
-}
-
-func runUsers(ctx context.Context, a *command.App, l table.Listing) error {
-	cluster, err := a.Connect()
-	if err != nil {
-		return err
-	}
-	var known []protocol.User
-	if err := cluster.Get(ctx, protocol.PathUsers, nil, &known); err != nil {
-		return err
-	}
-	rows := make([]userRow, len(known))
-	for i, u := range known {
-		rows[i] = userRow{cmp.Or(u.By, "-"), strconv.Itoa(u.Keys), u.Name, u.Role, u.Keys, u.Role == "admin", u.Created}
-	}
-	return table.Write(a.Stdout, table.Layout{
-		Columns: "{{.Name}}\t{{.Role}}\t{{.Certificates}}\t{{.By}}",
-		Quiet:   "{{.Name}}",
-		Titles:  table.Titles{"By": "ADDED BY", "Certificates": "CERTIFICATES", "Name": "NAME", "Role": "ROLE"},
-	}, l, rows)
-}
-
-func userNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
-	var known []protocol.User
-	err := c.Get(ctx, protocol.PathUsers, nil, &known)
-	names := make([]string, len(known))
-	for i, u := range known {
-		names[i] = u.Name
-	}
-	return names, err
 }

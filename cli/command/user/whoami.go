@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
+	"ddocker/cli/command/completion"
 	"ddocker/cli/console"
 	"ddocker/cli/syntax"
 	"ddocker/cli/table"
@@ -46,9 +46,9 @@ type userSummary struct {
 func NewWhoami(a *command.App) *cobra.Command {
 	l := &table.Listing{}
 	c := &cobra.Command{
-		Use:   "whoami [OPTIONS]",
+		Use:   "whoami [OPTIONS] [USER]",
 		Short: "Show your role, your quota and what you use",
-		Long: "Show your user name and role, what your containers hold, and your limits.\n\n" +
+		Long: "Show your user name and role, what your containers hold, and your limits. With a USER, show those of that user.\n\n" +
 			"You can use more GPUs than your quota while they are free. Containers over the quota\n" +
 			"are preempted when another user is queued for their GPUs, except --rm and compose containers.\n" +
 			"Spare containers do not count toward the quota.\n" +
@@ -56,14 +56,14 @@ func NewWhoami(a *command.App) *cobra.Command {
 			"A share counts as its fraction of the GPU; in JSON, only ExactGPUs has fractions.\n\n" +
 			"Templates for --format can use the fields that --format json shows.",
 		Example:           "  ddocker whoami\n  ddocker whoami --format '{{.User}}'",
-		Args:              syntax.Arguments(0, 0),
-		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(c *cobra.Command, _ []string) error {
+		Args:              syntax.Arguments(0, 1),
+		ValidArgsFunction: completion.Names(a, 1, completion.UserNames),
+		RunE: func(c *cobra.Command, args []string) error {
 			cluster, err := a.Connect()
 			if err != nil {
 				return err
 			}
-			me, err := askWhoami(c.Context(), cluster)
+			me, err := askWhoami(c.Context(), cluster, strings.Join(args, ""))
 			if err != nil {
 				return err
 			}
@@ -78,15 +78,21 @@ func NewWhoami(a *command.App) *cobra.Command {
 	return c
 }
 
-// askWhoami returns who the caller is, with the caller's limits and what is in use.
-func askWhoami(ctx context.Context, c *apiclient.Connection) (userSummary, error) {
+// askWhoami returns who a user is, with the limits and what is in use. Without a name, that is the caller.
+func askWhoami(ctx context.Context, c *apiclient.Connection, name string) (userSummary, error) {
 	var now protocol.Now
 	if err := c.Get(ctx, protocol.PathNow, nil, &now); err != nil {
 		return userSummary{}, err
 	}
 	var account protocol.Account
 	me := userSummary{User: now.User, IsAdmin: now.Admin}
-	err := c.Get(ctx, protocol.PathAccount, nil, &account)
+	var err error
+	if name == "" || name == now.User {
+		err = c.Get(ctx, protocol.PathAccount, nil, &account)
+	} else {
+		account, err = askAccountOf(ctx, c, name)
+		me.User, me.IsAdmin = name, account.Role == "admin"
+	}
 	if apiclient.RefusalKind(err) == protocol.KindNoRoute {
 		account, err = guessAccount(ctx, c, &now)
 	} else {
@@ -113,12 +119,7 @@ func askWhoami(ctx context.Context, c *apiclient.Connection) (userSummary, error
 	if l := account.Limits; l != nil {
 		me.HasLimits = true
 		me.GPUQuota, me.GPUQuotaUsed, me.GPUHardLimit, me.GPUHardLimitUsed = l.GPUs, l.GPUsUsed, l.HardGPUs, l.HardGPUsUsed
-		if l.Time > 0 {
-			me.TimeLimitSeconds = new(int64(l.Time.Seconds()))
-		}
-		if l.Idle > 0 {
-			me.IdleLimitSeconds = new(int64(l.Idle.Seconds()))
-		}
+		me.TimeLimitSeconds, me.IdleLimitSeconds = toSeconds(l.Time), toSeconds(l.Idle)
 	}
 	me.ExactGPUs = *cmp.Or(account.Exact, &protocol.ExactGPUs{
 		Held: float64(me.GPUsUsed), Quota: toFloat(me.GPUQuota), QuotaUsed: float64(me.GPUQuotaUsed),
@@ -126,6 +127,15 @@ func askWhoami(ctx context.Context, c *apiclient.Connection) (userSummary, error
 	})
 	me.IsOverQuota = me.GPUQuota != nil && me.ExactGPUs.QuotaUsed > *me.ExactGPUs.Quota
 	return me, err
+}
+
+// askAccountOf returns the account of another user than the caller.
+func askAccountOf(ctx context.Context, c *apiclient.Connection, name string) (protocol.Account, error) {
+	u, err := findUser(ctx, c, name)
+	if err == nil && u.Use == nil {
+		err = fmt.Errorf(`the agent does not show what %s uses: it is older, or the setting visibility is "own"`, u.Name)
+	}
+	return *cmp.Or(u.Use, &protocol.Account{}), err
 }
 
 func toFloat(n *int) *float64 {
@@ -198,7 +208,7 @@ func (me *userSummary) describe() string {
 		if *me.CoresUsed == 1 {
 			noun = "core"
 		}
-		line("In use", "%s, %g %s, %s of memory", countGPUs(gpus.Held), *me.CoresUsed, noun, units.BytesSize(float64(*me.MemoryBytes)))
+		line("In use", "%s, %g %s, %s GiB of memory", countGPUs(gpus.Held), *me.CoresUsed, noun, protocol.FormatGiB(*me.MemoryBytes))
 	}
 	switch {
 	case !me.HasLimits:

@@ -16,19 +16,25 @@ import (
 	"ddocker/protocol"
 )
 
-// volumeRow is a row of "volume ls".
-type volumeRow struct{ Driver, Name, Scope, Mountpoint, Host, Owner, Move, Backup string }
+// volumeRow is a row of "volume ls". The first fields are docker's, in its order.
+type volumeRow struct {
+	Availability, Driver, Group, Labels, Links, Mountpoint, Name, Scope, Size, Status string
 
-// ownVolumeField matches the fields of a volumeRow that docker's templates lack.
-var ownVolumeField = regexp.MustCompile(`\.(Host|Owner|Move|Backup)\b[^"]`)
+	Host, Owner, Move, Backup string
+}
+
+// ownVolumeField matches a format with fields of a volumeRow that docker lacks.
+var ownVolumeField = regexp.MustCompile(`\.(Host|Owner|Move|Backup)\b[^"]|^json$|^{{ *json \. *}}$`)
 
 // extendVolumeList adds hosts, owners and moves to docker's "volume ls". A pipe gets docker's columns, on which scripts
 // rely, and the moves go to standard error.
 func extendVolumeList(a *command.App, docker dockercommand.Cli, c *cobra.Command) {
 	c.Long = "List volumes. A terminal also shows their hosts, owners, moves, and the age of their backups. Templates can use .Host .Owner .Move .Backup with .Name .Driver .Scope .Mountpoint."
+	var l table.Listing
+	l.TruncFlag(c)
 	usual := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
-		l := table.Listing{Format: c.Flag("format").Value.String()}
+		l.Format = c.Flag("format").Value.String()
 		isDefault := l.Format == "" && docker.ConfigFile().VolumesFormat == ""
 		if c.Flag("quiet").Changed || c.Flag("cluster").Changed || !isDefault && !ownVolumeField.MatchString(l.Format) {
 			return usual(c, args)
@@ -39,8 +45,9 @@ func extendVolumeList(a *command.App, docker dockercommand.Cli, c *cobra.Command
 		}
 		var list struct {
 			Volumes []struct {
-				volumeRow
-				Ddocker protocol.ObjectFacts
+				Name, Driver, Scope, Mountpoint string
+				Labels                          table.Labels
+				Ddocker                         protocol.ObjectFacts
 			}
 		}
 		if err := cluster.Get(c.Context(), "/volumes", url.Values{"filters": {c.Flag("filter").Value.String()}}, &list); err != nil {
@@ -48,13 +55,18 @@ func extendVolumeList(a *command.App, docker dockercommand.Cli, c *cobra.Command
 		}
 		var rows []volumeRow
 		for _, v := range list.Volumes {
-			v.Host, v.Owner, v.Backup = v.Ddocker.Node, v.Ddocker.Owner, describeBackupAge(v.Ddocker.Backup)
+			const none = "N/A" // docker's list has these only for the volumes of a swarm, and in "system df"
+			row := volumeRow{
+				Availability: none, Group: none, Links: none, Size: none, Status: none,
+				Name: v.Name, Driver: v.Driver, Scope: v.Scope, Mountpoint: v.Mountpoint, Labels: v.Labels.String(),
+				Host: v.Ddocker.Node, Owner: v.Ddocker.Owner, Backup: describeBackupAge(v.Ddocker.Backup),
+			}
 			if m := v.Ddocker.Move; m != nil {
-				if v.Move = m.Status(); isDefault && l.FitsTo(a.Stdout) == 0 {
+				if row.Move = m.Status(); isDefault && !l.IsForPerson(a.Stdout) {
 					fmt.Fprintln(a.Stderr, console.OneLine(m.String()))
 				}
 			}
-			rows = append(rows, v.volumeRow)
+			rows = append(rows, row)
 		}
 		slices.SortStableFunc(rows, func(x, y volumeRow) int { return sortorder.NaturalCompare(x.Name, y.Name) })
 		return table.Write(a.Stdout, table.Layout{
@@ -69,4 +81,5 @@ func extendVolumeList(a *command.App, docker dockercommand.Cli, c *cobra.Command
 			},
 		}, l, rows)
 	}
+	table.AddOwnerFilter(a, c, "volumes")
 }

@@ -1,9 +1,23 @@
-// For administrators: the checks, drained hosts, and the raft cluster.
+// For administrators: the users, the checks, drained hosts, and the raft cluster.
 import { h } from './dom.js';
 import { drainButtons } from './hosts.js';
-import { badge, clock, count, empty, facts, problem, section, table } from './parts.js';
+import { badge, clock, count, empty, facts, person, problem, section, size, sum, table } from './parts.js';
 import { describeOrder } from './standing.js';
 import { recent, state } from './state.js';
+
+// users shows all who use the cluster. Hosts walk through their files for the disk space, so that is asked once in a visit.
+function users(visit) {
+  const { value, error } = recent('/ddocker/users?use=1', 5);
+  const disks = recent('/storage', Infinity, visit);
+  const bytesOf = row => row.Containers + row.Logs + row.Volumes + row.Images + row.BuildCache + (row.Backups ?? 0) + (row.Datasets ?? 0);
+  const diskOf = name => (disks.value ? size(sum(disks.value.Rows.filter(row => row.Owner === name), bytesOf)) : disks.error ? '–' : 'measuring…');
+
+  // An older agent does not tell the use.
+  const row = ({ Name, Role, Use }) => [Name, person(Name), Role, `${Use?.Exact.Held ?? '–'}`, Use ? `${Use.Exact.Quota ?? 'unlimited'}` : '–', diskOf(Name)];
+  const missing = disks.value?.Missing.map(host => host.Host).join(', ');
+  return section('users', 'Users', missing && h('span.soft', `Without the disks of ${missing}`), problem(error),
+    value && (value.length ? h('div.panel', table(['User', 'Role', 'GPUs', 'GPU quota', 'Disk'], value.map(row))) : empty('Nobody uses the cluster yet.')));
+}
 
 function checks() {
   const { value, error } = recent('/ddocker/checks', Math.max(1.5, state.now.Hosts.length / 4)); // it asks every host
@@ -33,7 +47,10 @@ function raft() {
       .map(s => [s.ID, h('b', s.Name), s.Role, badge(s.Alive ? 'alive' : 'down'), s.Address]))));
 }
 
-export const clusterPage = () => ({
-  title: 'Cluster',
-  view: () => (state.now.Admin ? [h('div.pair', drained(), raft()), checks()] : empty('This page is for administrators.')),
-});
+export function clusterPage() {
+  const visit = performance.now();
+  return {
+    title: 'Cluster',
+    view: () => (state.now.Admin ? [h('div.pair', drained(), raft()), users(visit), checks()] : empty('This page is for administrators.')),
+  };
+}

@@ -1,6 +1,6 @@
 // What a container runs and mounts, its size, and the ways into it.
 import { h } from './dom.js';
-import { count, entry, facts, gib, model, problem, section, sum, shareUse } from './parts.js';
+import { count, entry, facts, memory, model, problem, section, sum, shareUse } from './parts.js';
 import { listPublished } from './services.js';
 import { recent, redraw, state, tell } from './state.js';
 import { findShare } from './tile.js';
@@ -28,7 +28,7 @@ function describeCores({ NanoCPUs, CpusetCpus }) {
   return cores ? count(cores, 'core') : 'no limit on cores';
 }
 
-const describeMemory = bytes => (!bytes ? 'no limit on memory' : bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MiB of memory` : `${gib(bytes)} GiB of memory`);
+const describeMemory = bytes => (bytes ? `${memory(bytes)} of memory` : 'no limit on memory');
 const describeMount = m => `${m.Name || m.Source || m.Type} → ${m.Destination}${m.RW ? '' : ' (read-only)'}`;
 const describeDataset = d => `${d.Dataset} → ${d.Target} (${d.Scratch ? 'writes are thrown away' : 'read-only'})`;
 

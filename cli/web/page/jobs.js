@@ -2,7 +2,7 @@
 import { h } from './dom.js';
 import { jobButtons } from './job_actions.js';
 import { standingLine } from './keep.js';
-import { badge, clock, count, facts, nameState, person, since, size, sum } from './parts.js';
+import { badge, clock, count, facts, memory, nameState, person, since, sum } from './parts.js';
 import { findClosest } from './standing.js';
 import { recent, state } from './state.js';
 
@@ -73,7 +73,7 @@ export function asContainer(job, member) {
     Type: '', ...placed, Name: member.Name, ID: member.ID, Owner: job.User, Job: job.Name, host, job, member,
     State: ['starting', 'paused', 'unknown'].includes(placed?.State) ? placed.State : words[member.State],
     Status: facts(time, member.Retried && 'retried ' + count(member.Retried, 'time'), !hasTrouble && member.Why,
-      PeakMemory && 'peak memory ' + size(PeakMemory), PeakGPUMemory && 'peak GPU memory ' + size(PeakGPUMemory)),
+      PeakMemory && 'peak memory ' + memory(PeakMemory), PeakGPUMemory && 'peak GPU memory ' + memory(PeakGPUMemory)),
     Why: hasTrouble && member.Why, LastLine,
     Standing: (placed || member).Standing,
   };

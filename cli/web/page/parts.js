@@ -13,6 +13,7 @@ export function size(bytes) {
   const power = Math.min(4, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
   return `${rounded(bytes / 1000 ** power)} ${['B', 'kB', 'MB', 'GB', 'TB'][power]}`;
 }
+export const memory = bytes => (bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MiB` : `${gib(bytes)} GiB`);
 export const sum = (list, of) => list.reduce((total, one) => total + of(one), 0);
 export const sentence = text => text.charAt(0).toUpperCase() + text.slice(1) + (/[.?!]$/.test(text) ? '' : '.');
 export const model = card => card.Model.replace(/^NVIDIA /, '') + (card.Profile && !card.Model.includes(card.Profile) ? ' ' + card.Profile : '');

@@ -1,0 +1,148 @@
+package syntax
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"ddocker/protocol"
+	"ddocker/protocol/bytesize"
+)
+
+// respeller returns a flag's value in a spelling that the flag's own parser reads, and so do older agents.
+type respeller func(text string) (string, error)
+
+// commonValue is a flag that takes the durations or sizes that all other flags take.
+type commonValue struct {
+	pflag.Value
+	respell respeller
+}
+
+// Set passes the value on to the flag.
+func (v commonValue) Set(text string) error {
+	text, err := v.respell(text)
+	if err != nil {
+		return err
+	}
+	return v.Value.Set(text)
+}
+
+// ReadValuesAlike gives a command's flags, docker's too, one grammar for durations and one for sizes.
+func ReadValuesAlike(c *cobra.Command) {
+	own := map[*pflag.Flag]pflag.Value{}
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		if respell := chooseRespeller(f); respell != nil {
+			own[f], f.Value = f.Value, commonValue{f.Value, respell}
+		}
+	})
+
+	// Commands read some of their flags by type.
+	c.PersistentPreRun = func(*cobra.Command, []string) {
+		for f, value := range own {
+			f.Value = value
+		}
+	}
+}
+
+// chooseRespeller returns nil for a flag that takes neither a duration nor a size.
+func chooseRespeller(f *pflag.Flag) respeller {
+	takesTime := slices.Contains([]string{"at", "backup", "by", "every", "failover", "loop", "older", "stop-timeout", "time", "time-limit", "timeout"}, f.Name)
+
+	switch kind := f.Value.Type(); {
+	case kind == "bytes":
+		return respellMemory
+	case kind == "duration":
+		return respellDuration
+	case f.Name == "since", f.Name == "until":
+		return respellAge
+	case f.Name == "filter":
+		return respellUntilFilter
+	case takesTime && kind == "int":
+		return respellSeconds
+	case takesTime:
+		return RespellTime
+	}
+	return nil
+}
+
+func respellMemory(text string) (string, error) {
+	if text == "" || text == "-1" { // an unset variable, or swap without a limit
+		return text, nil
+	}
+	bytes, err := bytesize.ParseMemory(text)
+	return strconv.FormatInt(bytes, 10), err
+}
+
+// respellDuration is for a flag that takes nothing but a duration.
+func respellDuration(text string) (string, error) {
+	length, isDuration, err := readDuration(text)
+	if err == nil && !isDuration {
+		err = errors.New("write a time with its unit, such as 90s, 30m, 12h, 7d or 2w")
+	}
+	return length.String(), err
+}
+
+// respellAge is for a flag that also takes dates.
+func respellAge(text string) (string, error) {
+	length, isDuration, err := readDuration(text)
+	if !isDuration || text == "0" { // to docker, 0 is the year 1970
+		return text, err
+	}
+	return SpellInHours(length), nil
+}
+
+// SpellInHours writes a length of time for docker's commands and for older agents, which know no days.
+func SpellInHours(length time.Duration) string {
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(length.String())
+}
+
+func respellUntilFilter(text string) (string, error) {
+	value, isUntil := strings.CutPrefix(text, "until=")
+	if !isUntil {
+		return text, nil
+	}
+	value, err := respellAge(value)
+	return "until=" + value, err
+}
+
+// respellSeconds is for a flag whose bare numbers are seconds.
+func respellSeconds(text string) (string, error) {
+	length, isDuration, err := readDuration(text)
+	if !isDuration {
+		return text, err
+	}
+	if length%time.Second != 0 {
+		return "", errors.New("write a whole number of seconds, or a time such as 2m")
+	}
+	return strconv.FormatInt(int64(length/time.Second), 10), nil
+}
+
+// RespellTime is for a value that agents read, and that may also be a word such as "off". It becomes a label as it was typed,
+// unless older agents lack its unit.
+func RespellTime(text string) (string, error) {
+	length, isDuration, err := readDuration(text)
+	if isDuration && protocol.HasWeeksOrYears(text) {
+		return protocol.FormatDuration(length), nil
+	}
+	return text, err
+}
+
+// maybeMonths matches what some programs read as months.
+var maybeMonths = regexp.MustCompile(`^ *([1-9]|1[0-2]) *M *$`)
+
+// readDuration returns an error only for a duration with two meanings.
+func readDuration(text string) (length time.Duration, isDuration bool, err error) {
+	length, isDuration = protocol.ParseDuration(text)
+	if maybeMonths.MatchString(text) {
+		count := int(length / time.Minute)
+		return 0, false, fmt.Errorf("%s could mean minutes or months: write %dm or %dd", text, count, 30*count)
+	}
+	return length, isDuration, nil
+}
