@@ -24,11 +24,13 @@ var varying = []class{
 	{regexp.MustCompile(`\b(entry:?|Index:|term) +\d+`), "$1 <n>"}, // of the cluster's log
 	{regexp.MustCompile(`\b(127\.0\.0\.1|localhost):[3-6]\d{4}\b`), "$1:<port>"},
 	{regexp.MustCompile(`\b\d{4}-\d\d-\d\d(T[\d:.]+Z)?|\b(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec) +\d\d?\b`), "<date>"},
-	{regexp.MustCompile(`\b((Mon|Tue|Wed|Thu|Fri|Sat|Sun|<date>) )?\d\d:\d\d(:\d\d)?\b`), "<time>"},
-	{regexp.MustCompile(`\b([1-4]m)?[\d.]+m?s\b|\b[1-4]m\b|\b\d+ seconds?\b|Less than a second|About a minute`), "<age>"},
+	{regexp.MustCompile(`\b((Mon|Tue|Wed|Thu|Fri|Sat|Sun) )?\d\d:\d\d(:\d\d)?\b`), "<time>"},
+	{regexp.MustCompile(`\b([1-4]m)?[\d.]+m?s\b|\b[1-4]m\b|\b\d+ seconds?\b|[Ll]ess than a second|[Aa]bout a minute`), "<age>"},
+	{regexp.MustCompile(`(?m)^\d+( +<date> <time>)|(--at |[pP]oint )\d+\b`), "$2<restore point>$1"},
 	// The cores and the free memory of a host; sizes on disks, which are decimal; and the memory that a stand-in uses.
-	{regexp.MustCompile(`\b\d+/\d+ +[\d.]+/\d+ ?G(iB)?\b`), "<cores and memory>"},
-	{regexp.MustCompile(`\b[\d.]+ ?[kMGT]B\b|\b[\d.]+[KM]iB\b`), "<size>"},
+	{regexp.MustCompile(`\b\d+/\d+ +[\d.]+/\d+ GiB\b`), "<cores and memory>"},
+	{regexp.MustCompile(`(^|[^-\w.])[\d.]+[kMGT]?B\b`), "$1<size>"},
+	{regexp.MustCompile(`\b[\d.]+[KM]iB\b`), "<memory>"},
 	// A command names this state only if it lasts until the command next asks.
 	{regexp.MustCompile(`(?m)^\S+: output \S+ is being collected\n`), ""},
 }

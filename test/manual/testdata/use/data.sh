@@ -12,11 +12,11 @@ upto 'ddocker dataset ls'
 await alice@gpu1 'ddocker dataset ls' '^model .*gpu1,gpu2'
 
 upto 'ddocker login'
-tar -c -C "${site:?}/image" . >"$site/layer.tar"
 name=registry.example.com
+tar -c -C "$site/image" . >"$site/layer.tar"
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=$name -addext subjectAltName=DNS:$name -out "$site/ca.crt" -keyout "$site/key"
 as root@gpu1 "echo 127.0.0.1 $name >>/etc/hosts; install -Dt /etc/docker/certs.d/$name $site/ca.crt"
-lab run 1 registry /usr/bin/python3 "$PWD/testdata/use/registry.py" "$site/layer.tar" "$(go env GOARCH)" "$site"/{ca.crt,key}
+lab run 1 registry /usr/bin/python3 "$here/testdata/use/registry.py" "$site/layer.tar" "$(go env GOARCH)" "$site"/{ca.crt,key}
 await root@gpu1 "curl -ksi https://$name/v2/" 401
 as alice@gpu1 'echo sesame >~/token'
 upto 'ddocker run'

@@ -2,12 +2,10 @@
 limits() { settings <<<'{"buffer": {"cpu": 0, "mem": 0}, "limits": {"*": {"gpus": 2, "idle": "2h", "time": "72h"}'"$1}}"; }
 limits ''
 cluster 2
-mkdir "${site:?}/code"
+mkdir "$site/code"
 echo gate >"$site/code/train.py"
 extra=$site/code image pytorch
-for name in bert vit; do
-  as bob@gpu1 "ddocker run -d --name $name --gpus 1:A100 pytorch sh -c 'trap exit TERM; sleep 1d & wait'"
-done
+as bob@gpu1 "ddocker run -d --name bert --gpus 2:A100 pytorch sh -c 'trap exit TERM; sleep 1d & wait'"
 
 upto 'ddocker ps -a'
 limits ', "bob": {"gpus": 1}'

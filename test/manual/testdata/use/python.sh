@@ -2,7 +2,7 @@
 # A script stands in for Python and pip: it installs nothing, and reports the versions that the file names.
 # test/training has the real installers.
 cluster 1
-mkdir -p "${site:?}/python/bin"
+mkdir -p "$site/python/bin"
 install /dev/stdin "$site/python/bin/python" <<'END'
 #!/bin/sh
 case $* in

@@ -3,7 +3,7 @@
 cluster
 # Between equal hosts, the choice of the standby is a matter of chance.
 as root@gpu1 'ddocker node drain gpu2'
-mkdir -p "${site:?}/nginx/www"
+mkdir -p "$site/nginx/www"
 echo 'Welcome to the lab' >"$site/nginx/www/index.html"
 extra=$site/nginx image nginx:stable -c 'CMD ["sh", "-c", "trap exit TERM; httpd -f -h /www & wait"]'
 
