@@ -1,8 +1,9 @@
 // Package docs checks the Markdown pages of this repository: their links, the index of
-// pages, how pages begin, the examples of info.json, and the pages that the program's texts refer to.
+// pages, how pages begin, that guides show output, the examples of info.json, and the pages that the program's texts refer to.
 package docs
 
 import (
+	"cmp"
 	"io/fs"
 	"maps"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"unicode"
 
 	"ddocker/settings"
+	"ddocker/test/manual"
 )
 
 const index = "docs/README.md"
@@ -165,8 +167,8 @@ func TestTheIndexListsEveryPage(t *testing.T) {
 	}
 }
 
-// manual returns the pages for users and administrators.
-func manual(t *testing.T) map[string]*page {
+// readManual returns the pages for users and administrators.
+func readManual(t *testing.T) map[string]*page {
 	t.Helper()
 	pages := open(t).pages
 	maps.DeleteFunc(pages, func(name string, _ *page) bool {
@@ -182,7 +184,7 @@ func TestPagesForUsersBeginWithAnExample(t *testing.T) {
 	// The tutorial is one long example, and the others are lists for looking up.
 	exempt := []string{"docs/admin/tutorial.md", "docs/reference/messages.md", "docs/reference/commands.md"}
 	taskAndExample := regexp.MustCompile("^# .+\n\n(\\S.*\n){1,3}\n(    |```)")
-	for name, p := range manual(t) {
+	for name, p := range readManual(t) {
 		if !slices.Contains(exempt, name) && !taskAndExample.MatchString(p.opening) {
 			t.Errorf("%s does not begin with its task, in three lines at most, and an example", name)
 		}
@@ -192,10 +194,39 @@ func TestPagesForUsersBeginWithAnExample(t *testing.T) {
 	}
 }
 
+func TestEveryGuideShowsOutputThatATestCompares(t *testing.T) {
+	// These have machines of their own. Every other page needs a script for test/manual.
+	players := map[string]string{
+		"docs/admin/tutorial.md": "test/e2e/tutorial_test.go",
+		"docs/use/first-day.md":  "test/firstday/firstday_test.go",
+	}
+
+	r := open(t)
+	for name := range readManual(t) {
+		if path.Dir(name) == "docs/reference" {
+			continue
+		}
+
+		page, err := manual.Read("../../" + name)
+		if err != nil {
+			t.Error(err)
+			continue
+		}
+		if !slices.ContainsFunc(page.Steps, func(s *manual.Step) bool { return s.Output != "" }) {
+			t.Errorf("%s shows no command with its output", name)
+		}
+
+		script := "test/manual/testdata/" + strings.TrimSuffix(strings.TrimPrefix(name, "docs/"), ".md") + ".sh"
+		if player := cmp.Or(players[name], script); !r.exists(player) {
+			t.Errorf(`no test types %s: write %s, as "go doc ./test/manual" describes`, name, player)
+		}
+	}
+}
+
 // Released values, such as the event make-way, stand in code spans, which do not count.
 func TestPagesForUsersHaveTheUsualWords(t *testing.T) {
 	inner := regexp.MustCompile(`\b(in line|ma[kd](e|es|ing) way|anew|asleep|sleeps|cards?|mend|spreads|no room|ledger|holder|keeper|placement)\b`)
-	for name, p := range manual(t) {
+	for name, p := range readManual(t) {
 		if words := inner.FindAllString(p.prose, -1); words != nil {
 			t.Errorf("%s says %q: use the words that users know, such as GPU, queue, idle, preempt and host", name, words)
 		}
