@@ -87,6 +87,7 @@ count() {
 # run SUITE…: make the suites one after another, and write the line of each into SUITE.line.
 run() {
   local suite log began verdict took totals hash commit
+  trap 'exit 130' INT # a suite may catch Ctrl-C and fail, and the next one must not start then
   for suite; do
     log=$logs/$suite.log began=$EPOCHSECONDS verdict=PASS
     read_pass "$suite"

@@ -88,6 +88,17 @@ func TestSuitesThatPassedLongestAgoRunFirstAndWithinTheLimit(t *testing.T) {
 	}
 }
 
+func TestNoSuiteStartsAfterCtrlC(t *testing.T) {
+	run, _ := withSuites(t)
+	run(`printf 'pressed:\n\t@trap "" INT; kill -INT 0; false\n' >>Makefile`)
+	// make ends by the signal, or with an error of its own.
+	run(`printf '#!/bin/sh\ntrap "exit 2" INT; %s "$@"\n' "$(command -v make)" >bin/make; chmod +x bin/make`)
+	got := run(`: >bin/made; PATH=$PWD/bin:$PATH setsid -w env --default-signal=INT test/suites.sh a pressed b -- c >bin/out 2>&1 || true; cat bin/made`)
+	if got != "a" {
+		t.Errorf("the suites %q were made\n%s", got, run("cat bin/out"))
+	}
+}
+
 // A stand-in for errcheck complains of the first two lines of a.go.
 func TestOnlyNewLinesAreLinted(t *testing.T) {
 	filter, err := exec.Command("go", "tool", "-n", "revgrep").Output()
