@@ -91,10 +91,14 @@ func writeObject(a *command.App, view *template.Template, found apiclient.Object
 func writeArray(a *command.App, array [][]byte, indent bool) {
 	text := append(append([]byte{'['}, bytes.Join(array, []byte{','})...), ']')
 	var out bytes.Buffer
+	var err error
 	if indent {
-		json.Indent(&out, text, "", "    ")
+		err = json.Indent(&out, text, "", "    ")
 	} else {
-		json.Compact(&out, text)
+		err = json.Compact(&out, text)
+	}
+	if err != nil { // an answer that is no JSON is better shown than dropped
+		out.Write(text)
 	}
 	fmt.Fprintln(a.Stdout, out.String())
 }

@@ -19,7 +19,7 @@ import (
 // AddDataUpdateFlag adds --data to a command that updates containers.
 func AddDataUpdateFlag(a *command.App, c *cobra.Command) *[]string {
 	values := c.Flags().StringArray("data", nil, "Mount another version at the next start: `NAME[@VERSION][:/PATH]`")
-	_ = c.RegisterFlagCompletionFunc("data", completeData(a)) // the flag exists
+	c.RegisterFlagCompletionFunc("data", completeData(a))
 	return values
 }
 
