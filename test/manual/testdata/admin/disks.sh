@@ -7,6 +7,7 @@ extra=$site/large image ubuntu:24.04
 as alice@gpu1 'ddocker run --rm --node gpu1 -v work:/work busybox dd if=/dev/zero of=/work/data bs=1M count=40'
 as bob@gpu1 'ddocker run -d --name train --init --node gpu2 -v checkpoints:/c ubuntu:24.04 sleep infinity'
 as bob@gpu1 'ddocker exec train dd if=/dev/zero of=/c/epoch-1.pt bs=1M count=80'
+await root@gpu1 "ddocker nodes --filter name=gpu2 --format '{{lt .DiskFreeBytes 120000000}}'" true
 
 upto 'ddocker system df'
 upto 'ddocker nodes'

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # test/jupyterhub runs the hub.
-cluster 2
+cluster 1
 notebook
 as root@gpu1 'ddocker tag notebook class-notebook'
 grep '^{"limits"' ../../docs/admin/jupyterhub.md | as root@gpu1 'ddocker config apply -'

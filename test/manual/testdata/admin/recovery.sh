@@ -1,8 +1,10 @@
 # shellcheck shell=bash
 # The script stops and starts the agents, as systemctl would.
-cluster
+cluster 2
 notebook
 as alice@gpu1 'ddocker run -d --name nb --gpus 1 --node gpu1 --restart unless-stopped -v work:/work notebook'
+join gpu3 # afterwards, because "raft recover" names the voters in the order in which they joined
+await root@gpu1 'ddocker raft status' 'Voters: +3'
 as bob@gpu1 'ddocker run -d --name train --gpus 1 --node gpu3 notebook'
 crash gpu3
 await root@gpu1 'ddocker nodes' 'gpu3 .* down'

@@ -1,9 +1,11 @@
 # shellcheck shell=bash
+settings <<<'{"limits": {"*": {"gpus": 2}}}'
 cluster 2
 notebook
 as root@gpu1 'gpasswd -d bob ddocker'
 as alice@gpu1 'ddocker run -d --name notebook --gpus 1 --node gpu1 notebook'
 as alice@gpu1 'ddocker run -d --name train --gpus 1 --node gpu2 -v results:/results notebook'
+as alice@gpu1 'ddocker exec train dd if=/dev/zero of=/results/model.pt bs=1M count=20'
 
 upto 'ddocker login'
 install -o 6702 -m 600 "${site:?}/hosts/root/bob.tar" "$site/laptop/bob/"
