@@ -3,8 +3,11 @@ package agent
 import (
 	"net/http"
 	"os"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/docker/docker/api/types/container"
 
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -34,9 +37,15 @@ func (s *saved) changeHomeBackup(query string) (is protocol.Backup) {
 
 func TestASingleBackupIsMadeOnceAndStaysForAWeek(t *testing.T) {
 	withUnprotectedVolume(t, func(t *testing.T, s *saved) {
+		s.must(s.entry.configure(s.soon(), `{"backup_keep": 1}`))
 		first := s.changeHomeBackup("now=1")
 		if left := time.Until(first.Expires).Round(time.Hour); first.Every != "off" || len(first.Points) != 1 || left != 7*24*time.Hour {
 			t.Fatalf("the backup stays for %s: %+v", left, first)
+		}
+
+		var trial struct{ Warnings []string }
+		if s.must(s.entry.send(s.soon(), "", http.MethodPost, protocol.PathTrial, strings.NewReader(`{"backup_keep": 1}`), &trial)); len(trial.Warnings) > 0 {
+			t.Errorf("the same settings again bring %q", trial.Warnings)
 		}
 
 		s.must(os.WriteFile(s.thesis(s.far, "nb"), []byte("spoiled"), 0o600))
@@ -46,11 +55,11 @@ func TestASingleBackupIsMadeOnceAndStaysForAWeek(t *testing.T) {
 			t.Errorf("the backup is %+v, of %+v", is, s.homeRecord())
 		}
 
-		for range 6 {
+		for range 10 {
 			is = s.changeHomeBackup("now=1&keep=2")
 		}
-		if len(is.Points) < 2 || len(is.Points) > 3 {
-			t.Errorf("after six more, the points are %+v", is.Points)
+		if len(is.Points) != 8 || s.homeRecord().Backup.Keep != 0 {
+			t.Errorf("after ten more, the backup is %+v", is)
 		}
 
 		if is = s.changeHomeBackup("every=1h&now=1"); is.Every != "1h" || !is.Expires.IsZero() {
@@ -76,6 +85,21 @@ func TestASingleBackupThatFailsIsRetriedAndThenTurnedOff(t *testing.T) {
 		time.Sleep(16 * time.Minute)
 		if b := s.homeRecord().Backup; !b.IsTurnedOff() || len(b.Points()) != 1 {
 			t.Errorf("the backup is %+v", b)
+		}
+	})
+}
+
+func TestASingleBackupStaysForAWeekAfterItsVolumeIsRemoved(t *testing.T) {
+	withUnprotectedVolume(t, func(t *testing.T, s *saved) {
+		s.changeHomeBackup("now=1&keep=1")
+		docker := s.entry.dockerOf("kim")
+		s.must(docker.ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
+		s.must(docker.VolumeRemove(s.soon(), "home", false))
+
+		var is protocol.Backup
+		s.must(s.aboutHome("kim", http.MethodGet, protocol.PathVolumeBackup, "", &is))
+		if left := time.Until(is.Expires).Round(time.Hour); left != 7*24*time.Hour {
+			t.Errorf("the backup expires in %s", left)
 		}
 	})
 }

@@ -276,5 +276,5 @@ func TestAPruneSaysWhichAgeItHasUnderstood(t *testing.T) {
 	for _, flag := range []string{"--older 6m", "--filter until=6m"} {
 		g.Types(t, "dataset prune "+flag).Wants(t, 0, "", "Older than 6 minutes means before "+year)
 	}
-	g.Types(t, "jobs prune --older 6M").Wants(t, 125, "", "minutes or months: write 6m or 180d")
+	g.Types(t, "jobs prune --older 18M").Wants(t, 125, "", "minutes or months: write 18m or 540d")
 }

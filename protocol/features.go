@@ -28,7 +28,8 @@ const (
 	FeatureCredentials Feature = "credentials"    // LabelJobOmitCredentials
 	FeaturePoints      Feature = "restore-points" // LabelBackupKeep, QueryKeep and QueryAt
 	FeatureResults     Feature = "results"        // QueryResults, and what datasets and jobs have got with level 34
+	FeatureHostPlan    Feature = "host-plan"      // the plan of a DELETE of PathNode
 )
 
 // Features is the value of [HeaderFeatures] in this release.
-const Features = string(FeatureAccounts + "," + FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause + "," + FeatureShares + "," + FeatureExpectOwner + "," + FeatureDatasets + "," + FeatureCredentials + "," + FeaturePrivateData + "," + FeaturePoints + "," + FeatureDataPrune + "," + FeatureResults)
+const Features = string(FeatureAccounts + "," + FeatureSecrets + "," + FeatureTimeLimit + "," + FeatureUsageBackup + "," + FeatureNodes + "," + FeatureRank0 + "," + FeatureBackup + "," + FeatureFailover + "," + FeatureNewCode + "," + FeatureAfterAny + "," + FeaturePause + "," + FeatureShares + "," + FeatureExpectOwner + "," + FeatureDatasets + "," + FeatureCredentials + "," + FeaturePrivateData + "," + FeaturePoints + "," + FeatureDataPrune + "," + FeatureResults + "," + FeatureHostPlan)

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"ddocker/protocol/bytesize"
-
 	"github.com/tailscale/hujson"
+
+	"ddocker/protocol/bytesize"
 )
 
 const (

@@ -117,7 +117,10 @@ func (a *Cluster) warnOfSettings(s *request.SettingsFile) []string {
 	if was, keep := a.findShorterKeep(s.BackupKeep); keep < was {
 		warnings = append(warnings, fmt.Sprintf(`"backup_keep" falls from %d to %d, so the next backups delete older restore points`, was, keep))
 	}
-	isFromSettings := func(o *ledger.Object) bool { return o.Backup.Usual && o.Backup.Copy != nil }
+	isRegular := func(c *ledger.Copy) bool { return c.Cause != protocol.CauseManual }
+	isFromSettings := func(o *ledger.Object) bool {
+		return o.Backup.Usual && slices.ContainsFunc(o.Backup.Points(), isRegular)
+	}
 	if s.VolumeBackup == 0 && slices.ContainsFunc(ledger.See(a.Cfg.Log, (*ledger.Ledger).BackedUpVolumes), isFromSettings) {
 		warnings = append(warnings, `"volume_backup" is off or missing, so all backups that this setting has made get no new restore points, and are deleted when their points expire: `+
 			`to keep them, apply a file with a period, such as "volume_backup": "24h"`)

@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"ddocker/protocol/bytesize"
-
 	"github.com/docker/cli/opts"
 	"github.com/docker/go-units"
 	"github.com/moby/moby/api/types/container"
@@ -60,11 +58,11 @@ func number(low, high int64) func(string) ([]item, error) {
 }
 
 func size(s string) ([]item, error) {
-	typed, isSize := bytesize.Parse(s)
-	if !isSize {
-		return nil, fmt.Errorf("invalid size: '%s'", s) // docker's words
+	n, err := units.RAMInBytes(s)
+	if err != nil {
+		return nil, err
 	}
-	return one(typed.OfMemory())
+	return one(n)
 }
 
 // swap reads a size, or -1 for no limit.

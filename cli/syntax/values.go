@@ -3,7 +3,6 @@ package syntax
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,7 +52,7 @@ func ReadValuesAlike(c *cobra.Command) {
 
 // chooseRespeller returns nil for a flag that takes neither a duration nor a size.
 func chooseRespeller(f *pflag.Flag) respeller {
-	takesTime := slices.Contains([]string{"at", "backup", "by", "every", "failover", "loop", "older", "stop-timeout", "time", "time-limit", "timeout"}, f.Name)
+	takesTime := slices.Contains([]string{"at", "backup", "by", "every", "failover", "loop", "stop-timeout", "time", "time-limit", "timeout"}, f.Name)
 
 	switch kind := f.Value.Type(); {
 	case kind == "bytes":
@@ -62,6 +61,8 @@ func chooseRespeller(f *pflag.Flag) respeller {
 		return respellDuration
 	case f.Name == "since", f.Name == "until":
 		return respellAge
+	case f.Name == "older":
+		return respellPruneAge
 	case f.Name == "filter":
 		return respellUntilFilter
 	case takesTime && kind == "int":
@@ -103,12 +104,20 @@ func SpellInHours(length time.Duration) string {
 	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(length.String())
 }
 
+// respellPruneAge refuses every number with a capital M: minutes in the place of months would remove nearly everything.
+func respellPruneAge(text string) (string, error) {
+	if count, isMinutes := countCapitalM(text); isMinutes {
+		return "", refuseMonths(count)
+	}
+	return respellAge(text)
+}
+
 func respellUntilFilter(text string) (string, error) {
 	value, isUntil := strings.CutPrefix(text, "until=")
 	if !isUntil {
 		return text, nil
 	}
-	value, err := respellAge(value)
+	value, err := respellPruneAge(value)
 	return "until=" + value, err
 }
 
@@ -134,15 +143,22 @@ func RespellTime(text string) (string, error) {
 	return text, err
 }
 
-// maybeMonths matches what some programs read as months.
-var maybeMonths = regexp.MustCompile(`^ *([1-9]|1[0-2]) *M *$`)
-
 // readDuration returns an error only for a duration with two meanings.
 func readDuration(text string) (length time.Duration, isDuration bool, err error) {
-	length, isDuration = protocol.ParseDuration(text)
-	if maybeMonths.MatchString(text) {
-		count := int(length / time.Minute)
-		return 0, false, fmt.Errorf("%s could mean minutes or months: write %dm or %dd", text, count, 30*count)
+	if count, isMinutes := countCapitalM(text); isMinutes && 0 < count && count <= 12 {
+		return 0, false, refuseMonths(count)
 	}
+	length, isDuration = protocol.ParseDuration(text)
 	return length, isDuration, nil
+}
+
+// countCapitalM reads a text such as 6M, which some programs read as months.
+func countCapitalM(text string) (count int, ok bool) {
+	number, hasUnit := strings.CutSuffix(strings.TrimSpace(text), "M")
+	count, err := strconv.Atoi(strings.TrimSpace(number))
+	return count, hasUnit && err == nil
+}
+
+func refuseMonths(count int) error {
+	return fmt.Errorf("%dM could mean minutes or months: write %[1]dm or %dd", count, 30*count)
 }

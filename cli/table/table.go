@@ -54,6 +54,11 @@ func (l *Listing) TruncFlag(c *cobra.Command) {
 // IsPlain reports whether the user has asked for the usual output.
 func (l Listing) IsPlain() bool { return l.Format == "" || l.Format == "table" }
 
+// IsJSON reports whether the user has asked for whole rows as JSON.
+func (l Listing) IsJSON() bool {
+	return !l.Quiet && (l.Format == "json" || strings.ReplaceAll(l.Format, " ", "") == "{{json.}}")
+}
+
 // FitsTo returns the width to which the output on w is fitted, or 0 if it is not.
 func (l Listing) FitsTo(w io.Writer) int {
 	if l.Format != "" || l.Quiet || l.NoTrunc {

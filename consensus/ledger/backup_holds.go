@@ -31,8 +31,13 @@ func (l *Ledger) holdPoints(b *Backup) {
 	if !l.ProtectsPoints() {
 		return
 	}
+
+	reach := l.reachOf(b)
+	if l.level >= level35 && b.IsTurnedOff() { // its volume may be removed an hour before the points expire
+		reach = singleDays * singlePeriod
+	}
 	for _, c := range b.Points() {
-		b.changeCopy(c.Stage, func(_ *Backup, c *Copy) { c.holdUntil(l.at.Add(l.reachOf(b))) })
+		b.changeCopy(c.Stage, func(_ *Backup, c *Copy) { c.holdUntil(l.at.Add(reach)) })
 	}
 }
 

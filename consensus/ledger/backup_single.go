@@ -10,13 +10,16 @@ import (
 // A volume without a period can be backed up once. Until that copy is made, the backup is a daily one, so it is retried and
 // reported like any other. Then it is turned off: its points expire, and the settings or a container can give it a period.
 
-// singlePeriod is the period by which --keep counts how long a single backup stays.
-const singlePeriod = 24 * time.Hour
+const (
+	// singlePeriod is the period by which --keep counts how long a single backup stays.
+	singlePeriod = 24 * time.Hour
+	// singleDays is that number without --keep. The setting backup_keep counts other periods, which may be hours.
+	singleDays = 7
+)
 
-// asksForSingleBackup reports whether a command asks for a copy of a volume that has no period.
-func (l *Ledger) asksForSingleBackup(c *SetBackup, o *Object) bool {
-	lacksPeriod := o.Backup == nil || o.Backup.IsTurnedOff() || o.Backup.Single
-	return l.level >= level35 && c.Now && lacksPeriod
+// lacksPeriod reports whether the volume gets no regular copies.
+func (o *Object) lacksPeriod() bool {
+	return o.Backup == nil || o.Backup.IsTurnedOff() || o.Backup.Single
 }
 
 // beginSingleBackup returns the changed volume. Pause is that of [SetBackup].
@@ -36,20 +39,21 @@ func (l *Ledger) endSingleBackup(d *Deposit) {
 	}
 
 	l.changeBackup(o, func(b *Backup) {
-		b.changeCopy(b.Copy.Stage, func(_ *Backup, c *Copy) { c.holdUntil(l.at.Add(l.reachOf(b))) })
+		days := cmp.Or(b.Keep, singleDays)
+		b.changeCopy(b.Copy.Stage, func(_ *Backup, c *Copy) { c.holdUntil(l.at.Add(time.Duration(days) * singlePeriod)) })
 
-		// As with a period, only the last manual points stay, however often a script asks.
+		// Only the last manual points stay, however often a script asks.
 		manual := 0
 		for _, c := range b.Points() {
 			if c.Cause != protocol.CauseManual || !c.Emptied.IsZero() {
 				continue
 			}
-			if manual++; manual > l.KeepOf(b) {
+			if manual++; manual > max(days, singleDays) {
 				b.changeCopy(c.Stage, func(_ *Backup, c *Copy) { c.Until = time.Time{} })
 			}
 		}
 
-		b.Every, b.Single, b.Pause, b.Usual, b.Began = 0, false, false, true, l.at.UTC()
+		b.Every, b.Keep, b.Single, b.Pause, b.Usual, b.Began = 0, 0, false, false, true, l.at.UTC()
 	})
 	l.settleBackup(d.Volume)
 }

@@ -229,10 +229,12 @@ func (l *Ledger) setVolumeBackup(c *SetBackup) Result {
 		return refuse(Invalid, "volume %s can have no backup: %s", o.Name, o.WhyNoBackup())
 	case c.Every > 0:
 		o = l.chooseBackup(o, c.Every, c.Pause)
-	case l.asksForSingleBackup(c, o):
+	case o.lacksPeriod() && c.Now && l.level >= level35:
 		o = l.beginSingleBackup(o, c.Pause)
-	case o.Backup == nil || o.Backup.IsTurnedOff():
-		return refuse(Conflict, `volume %s has no backup: turn backups on with "ddocker volume backup %s 24h"`, o.Name, o.Name)
+	case o.lacksPeriod() && c.Now:
+		return refuse(Conflict, `volume %s has no backup: turn backups on with "ddocker volume backup %s 24h", or upgrade all hosts for a single backup`, o.Name, o.Name)
+	case o.lacksPeriod():
+		return refuse(Conflict, `volume %s has no regular backup: turn backups on with "ddocker volume backup %s 24h"`, o.Name, o.Name)
 	case c.Pause != nil && *c.Pause != o.Backup.Pause, c.Keep != 0 && o.Backup.ForContainers: // it becomes the owner's own
 		o = l.chooseBackup(o, o.Backup.Every, c.Pause)
 	}

@@ -648,6 +648,7 @@ const plays = {
     await click(carol, 'Cluster');
     await see(carol, '#raft', 'is the leader');
     await see(carol, '#checks li', 'h3');
+    await see(carol, '#users', /alice.*user.*\d.*\d ?[kM]?B/);
     await look(carol, 'cluster');
     await click(carol, 'Activate h2');
     await see(carol, '#drained', 'No host is drained');

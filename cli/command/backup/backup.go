@@ -238,7 +238,9 @@ func judgeCopy(kind Kind, name string, is *protocol.Backup, now time.Time) (line
 	if is.Damaged {
 		lines = append(lines, "The backup is damaged: "+is.Host+" has lost some of its files.")
 	}
-	if is.AtHome {
+	if is.AtHome && is.Every == "off" {
+		lines = append(lines, fmt.Sprintf(`%s has moved to the host of its backup, so a disk failure there would destroy both: "%s %[1]s now" makes one on another host.`, name, kind.command))
+	} else if is.AtHome {
 		lines = append(lines, name+" has moved to the host of its backup. Until another host has made a new one, a disk failure there would destroy both.")
 	}
 	switch {

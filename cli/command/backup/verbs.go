@@ -36,7 +36,7 @@ func addVerbs(a *command.App, o *options, kinds []Kind, names completion.NameSou
 	}
 
 	ls := &cobra.Command{Use: "ls [OPTIONS]", Short: "List backups", ValidArgsFunction: cobra.NoFileCompletions, RunE: v.list}
-	ls.Long = "List your backups, or as an administrator those of all users. The filter node= takes the host that stores a backup."
+	ls.Long = "List your backups, or as an administrator those of all users. The filter node= takes the host that stores the newest restore point."
 	o.addListFlags(ls)
 	v.add(ls, "format", "no-trunc")
 
@@ -82,11 +82,17 @@ func (v verbs) add(c *cobra.Command, shared ...string) {
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		// Flags may also stand before the subcommand.
+		var unknown []string
 		v.parent.Flags().Visit(func(f *pflag.Flag) {
 			if own := c.Flags().Lookup(f.Name); own != nil {
 				own.Changed = true
+			} else {
+				unknown = append(unknown, f.Name)
 			}
 		})
+		if len(unknown) > 0 {
+			return syntax.UsageError{Command: c, Code: 125, Message: "unknown flag: --" + unknown[0]}
+		}
 
 		if v.meansName(c, args) {
 			v.Listing.Format = cmp.Or(c.Flag("format").Value.String(), v.Listing.Format)
@@ -103,23 +109,31 @@ func (v verbs) add(c *cobra.Command, shared ...string) {
 	v.parent.AddCommand(c)
 }
 
-// meansName reports whether a subcommand's name is meant as that of a container or volume.
+// meansName reports whether a subcommand's name is meant as that of a container or volume. The subcommand reports any failure.
 func (v verbs) meansName(c *cobra.Command, args []string) bool {
-	if len(args) == 1 {
-		_, isPeriod := protocol.ParseDuration(args[0])
-		return isPeriod || args[0] == "now" || args[0] == "off"
-	}
-	if len(args) > 1 || slices.ContainsFunc(listFlags, c.Flags().Changed) {
+	ctx, name := c.Context(), c.Name()
+	cluster, err := v.Connect()
+	if err != nil || slices.ContainsFunc(listFlags, c.Flags().Changed) {
 		return false
 	}
 
-	// The subcommand reports a failure.
-	cluster, err := v.Connect()
-	if err != nil {
-		return false
+	switch what := strings.Join(args, " "); {
+	case what == "": // a colleague's container must not hide the list from an administrator
+		var me protocol.Account
+		list, _ := askBackups(ctx, cluster, v.kinds[:1])
+		return slices.ContainsFunc(list, func(b listedBackup) bool {
+			return b.Name == name && (cluster.Get(ctx, protocol.PathAccount, nil, &me) != nil || b.Owner == me.User)
+		})
+	case what == "off", isNowOrPeriod(what):
+		// The agent answers with a conflict if the container or volume exists, and has no backup yet.
+		return !errdefs.IsNotFound(cluster.Get(ctx, protocol.FillPath(v.kinds[0].path, name), nil, &protocol.Backup{}))
 	}
-	list, _ := askBackups(c.Context(), cluster, v.kinds[:1])
-	return slices.ContainsFunc(list, func(b listedBackup) bool { return b.Name == c.Name() })
+	return false
+}
+
+func isNowOrPeriod(text string) bool {
+	_, isPeriod := protocol.ParseDuration(text)
+	return isPeriod || text == "now"
 }
 
 func (v verbs) list(c *cobra.Command, _ []string) error {
@@ -174,7 +188,7 @@ func (v verbs) inspect(ctx context.Context, cluster *apiclient.Connection, ref s
 
 func (v verbs) remove(c *cobra.Command, refs []string) error {
 	cluster, err := v.Connect()
-	if err != nil {
+	if err = cmp.Or(err, v.Check(c)); err != nil {
 		return err
 	}
 
@@ -198,7 +212,7 @@ func (v verbs) create(c *cobra.Command, names []string) error {
 		return err
 	}
 	every := c.Flag("every").Value.String()
-	if _, isPeriod := protocol.ParseDuration(every); !isPeriod && every != "now" {
+	if !isNowOrPeriod(every) {
 		return syntax.UsageError{Command: c, Code: 125, Message: fmt.Sprintf("invalid --every %q: write a time such as 24h or 7d", every)}
 	}
 

@@ -41,6 +41,7 @@ type auditOptions struct {
 type auditRow struct {
 	protocol.AuditEntry
 	Request      string   `json:"request"`
+	Action       string   `json:"action"` // as on a terminal
 	MissingHosts []string `json:"missingHosts,omitempty"`
 }
 
@@ -116,7 +117,7 @@ func runAudit(ctx context.Context, a *command.App, o *auditOptions) error {
 		switch {
 		case o.user != "" && o.user != entry.User && o.user != entry.Owner: // older agents ignore the filter of an ordinary user
 		case o.format != "":
-			err = print(auditRow{entry, auditRequest(&entry, queuetext.Stable), missing})
+			err = print(auditRow{entry, auditRequest(&entry, queuetext.Stable), auditRequest(&entry, queuetext.Plain), missing})
 		case o.json:
 			_, err = fmt.Fprintf(a.Stdout, "%s\n", lines.Bytes())
 		default:

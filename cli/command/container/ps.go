@@ -98,7 +98,7 @@ func runPs(ctx context.Context, a *command.App, o *psOptions) error {
 	if o.size {
 		const cell = `{{if or .IsUnreachable .IsLost}}-{{else}}{{.Size}}{{end}}`
 		t.Columns += "\t{{.Size}}"
-		t.Screen = slices.Insert(t.Screen, len(t.Screen)-1, table.Column{Title: "SIZE", Cell: cell}) // NOTE stays last
+		t.Screen = slices.Insert(t.Screen, len(t.Screen)-1, table.Column{Title: "SIZE", Cell: cell, IsAbridged: true}) // NOTE stays last
 	}
 	return table.Write(a.Stdout, t, o.Listing, rows)
 }

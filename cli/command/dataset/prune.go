@@ -40,6 +40,9 @@ func newPrune(a *command.App) *cobra.Command {
 		Args:              syntax.Arguments(0, -1),
 		ValidArgsFunction: completion.Names(a, 0, completion.DatasetNames),
 		RunE: func(c *cobra.Command, names []string) error {
+			if err := o.Check(c); err != nil {
+				return err
+			}
 			if mistake := o.findMistake(c, names); mistake != "" {
 				return syntax.UsageError{Command: c, Code: 125, Message: mistake}
 			}
@@ -56,8 +59,6 @@ func newPrune(a *command.App) *cobra.Command {
 
 func (o *pruneOptions) findMistake(c *cobra.Command, names []string) string {
 	switch {
-	case o.Listing.Format != "" && !o.DryRun:
-		return "--format needs --dry-run"
 	case o.older.IsSet:
 		return ""
 	case o.allUsers:

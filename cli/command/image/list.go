@@ -103,7 +103,12 @@ func runImages(ctx context.Context, a *command.App, l *table.Listing, all, hosts
 		rows = slices.DeleteFunc(rows, func(r imageRow) bool { return IsCodeImage(r.Repository) })
 	}
 	defer table.TellFolded(a.Stderr, listed-len(rows), "recent code image", "ddocker images -a")
-	return table.Write(a.Stdout, imageTable(hosts), *l, rows)
+
+	t := imageTable(hosts)
+	if l.NoTrunc { // a fitted table has this beside the owner
+		t.Screen = append(t.Screen, table.Column{Title: "SHARED", Cell: "{{if and .Owner .Shared}}yes{{end}}", Optional: true})
+	}
+	return table.Write(a.Stdout, t, *l, rows)
 }
 
 func imageTable(hosts bool) table.Layout {
@@ -122,7 +127,8 @@ func imageTable(hosts bool) table.Layout {
 		Screen: []table.Column{
 			{Title: "REPOSITORY", Cell: "{{.Repository}}"}, {Title: "TAG", Cell: "{{.Tag}}"}, {Title: "IMAGE ID", Cell: "{{.ID}}", Drop: 2},
 			{Title: "CREATED", Cell: "{{.CreatedSince}}", Drop: 3}, {Title: "SIZE", Cell: "{{.Size}}"},
-			{Title: "OWNER", Cell: "{{.Owner}}{{if and .Owner .Shared}} (shared){{end}}", Optional: true, Drop: 1}, {Title: "HOSTS", Cell: last, Prose: hosts},
+			{Title: "OWNER", Cell: "{{.Owner}}{{if and .Owner .Shared}} (shared){{end}}", Optional: true, Drop: 1, IsAbridged: true},
+			{Title: "HOSTS", Cell: last, Prose: hosts},
 		},
 	}
 }

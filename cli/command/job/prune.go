@@ -80,6 +80,9 @@ func (p *pruner) run(ctx context.Context) (err error) {
 	switch {
 	case err != nil:
 		return err
+	case len(plan) == 0 && p.age.Length > 0:
+		fmt.Fprintln(p.Stderr, "There are no jobs to remove that ended so long ago.")
+		return nil
 	case len(plan) == 0 && p.allUsers:
 		fmt.Fprintln(p.Stderr, "There are no ended jobs to remove.")
 		return nil

@@ -26,8 +26,8 @@ type networkRow struct {
 	Host, Owner string
 }
 
-// ownField matches a format with fields of a networkRow that docker lacks.
-var ownField = regexp.MustCompile(`\.(Host|Owner)\b[^"]|^json$|^{{ *json \. *}}$`)
+// ownField matches the fields of a networkRow that docker's templates lack.
+var ownField = regexp.MustCompile(`\.(Host|Owner)\b[^"]`)
 
 // ExtendList adds hosts and owners to docker's "network ls". A pipe gets docker's columns, on which scripts rely.
 func ExtendList(a *command.App, docker dockercommand.Cli, c *cobra.Command) {
@@ -36,7 +36,7 @@ func ExtendList(a *command.App, docker dockercommand.Cli, c *cobra.Command) {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		l := table.Listing{Format: c.Flag("format").Value.String()}
 		isScreen := l.Format == "" && docker.ConfigFile().NetworksFormat == "" && l.IsForPerson(a.Stdout)
-		if c.Flag("quiet").Changed || !isScreen && !ownField.MatchString(l.Format) {
+		if c.Flag("quiet").Changed || !isScreen && !l.IsJSON() && !ownField.MatchString(l.Format) {
 			return usual(c, args)
 		}
 		cluster, err := a.Connect()

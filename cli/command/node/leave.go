@@ -110,6 +110,9 @@ func newNodeRm(a *command.App) *cobra.Command {
 	c.Flags().BoolVarP(&force, "force", "f", false, "Also remove running hosts; their containers continue outside the cluster")
 
 	return approval.AddPreview(a, c, func(ctx context.Context, cluster *apiclient.Connection, name string) (protocol.Plan, error) {
+		if err := apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureHostPlan, "--dry-run"); err != nil {
+			return protocol.Plan{}, err
+		}
 		path := protocol.FillPath(protocol.PathNode, name)
 		return cluster.Plan(ctx, []protocol.PlannedRequest{apiclient.Planned(http.MethodDelete, path, removalQuery(name, c.Flags().Args(), force))})
 	})

@@ -114,7 +114,7 @@ func runNodes(ctx context.Context, a *command.App, l table.Listing, wanted *tabl
 		}
 		if slices.ContainsFunc(rows, func(r Row) bool { return r.Shares != "" }) {
 			t.Columns += "\t{{or .Shares \"-\"}}"
-			t.Screen[len(t.Screen)-1] = table.Column{Title: "SHARES AND REASON", Cell: "{{.Shares}}{{if and .Shares .Reason}}; {{end}}{{.Reason}}", Prose: true}
+			t.Screen[len(t.Screen)-1] = table.Column{Title: "SHARES AND REASON", Cell: "{{.Shares}}{{if and .Shares .Reason}}; {{end}}{{.Reason}}", Prose: true, IsAbridged: true}
 		}
 	}
 	return table.Write(a.Stdout, t, l, rows)

@@ -34,7 +34,7 @@ type spaceRow struct {
 	IsClosed                                 bool
 }
 
-func writeSpace(a *command.App, disks []protocol.DiskSpace, format string) error {
+func writeSpace(a *command.App, disks []protocol.DiskSpace, l table.Listing) error {
 	var rows []spaceRow
 	for _, d := range disks {
 		row := spaceRow{Host: d.Host, Path: d.Path, Size: unknown, Free: unknown, Status: describeSpace(d), IsClosed: d.Closed}
@@ -50,7 +50,7 @@ func writeSpace(a *command.App, disks []protocol.DiskSpace, format string) error
 			{Title: "HOST", Cell: "{{.Host}}"}, {Title: "PATH", Cell: "{{or .Path `-`}}", Cut: 20},
 			{Title: "SIZE", Cell: "{{.Size}}"}, {Title: "FREE", Cell: "{{.Free}}"}, {Title: "STATUS", Cell: "{{.Status}}", Prose: true},
 		},
-	}, table.Listing{Format: format}, rows)
+	}, l, rows)
 }
 
 // warnOfOtherFiles names the full hosts on which the tables explain less than half of the used space.
@@ -94,7 +94,7 @@ type itemRow struct {
 	IsInUse                                              bool
 }
 
-func writeItems(a *command.App, items []protocol.DiskItem, format string) error {
+func writeItems(a *command.App, items []protocol.DiskItem, l table.Listing) error {
 	var rows []itemRow
 	for _, item := range items {
 		row := itemRow{
@@ -125,7 +125,7 @@ func writeItems(a *command.App, items []protocol.DiskItem, format string) error 
 			{Title: "OWNER", Cell: "{{or .Owner `-`}}"}, {Title: "SIZE", Cell: "{{.Size}}"},
 			{Title: "LAST USED", Cell: "{{.LastUsed}}"}, {Title: "CREATED", Cell: "{{.Created}}", Drop: 1},
 		},
-	}, table.Listing{Format: format}, rows)
+	}, l, rows)
 }
 
 func describeAge(at time.Time) string {

@@ -33,6 +33,8 @@ type diskRow struct {
 // ExtendDiskUsage adds the bytes of each owner and host to docker's "system df".
 func ExtendDiskUsage(a *command.App, c *cobra.Command) {
 	var by []string
+	var l table.Listing
+	l.TruncFlag(c)
 	c.Short = "Show disk usage, also by owner and host"
 	c.Long = "Show docker's totals for the whole cluster, then the usage of each owner on each host, including logs, and the free space. " +
 		"With -v, also list the containers, jobs, volumes, images, datasets and backups, largest first. " +
@@ -44,7 +46,7 @@ func ExtendDiskUsage(a *command.App, c *cobra.Command) {
 	c.RegisterFlagCompletionFunc("by", cobra.FixedCompletions([]string{"owner", "host", "disk", "item"}, cobra.ShellCompDirectiveNoFileComp))
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		verbose, _ := c.Flags().GetBool("verbose") // docker has defined both
-		format, _ := c.Flags().GetString("format")
+		l.Format, _ = c.Flags().GetString("format")
 		for i, word := range by {
 			by[i] = strings.ToLower(strings.TrimSpace(word))
 			isList := len(by) == 1 && (by[i] == "disk" || by[i] == "item")
@@ -52,11 +54,12 @@ func ExtendDiskUsage(a *command.App, c *cobra.Command) {
 				return fmt.Errorf("invalid --by %q: use owner, host, owner,host, disk or item", word)
 			}
 		}
-		return diskUsage(c.Context(), a, verbose, format, by)
+		return diskUsage(c.Context(), a, verbose, l, by)
 	}
 }
 
-func diskUsage(ctx context.Context, a *command.App, verbose bool, format string, by []string) error {
+func diskUsage(ctx context.Context, a *command.App, verbose bool, l table.Listing, by []string) error {
+	format := l.Format
 	byDisk, byItem := slices.Contains(by, "disk"), slices.Contains(by, "item")
 	used, owned, err := askDiskUsage(ctx, a, verbose, byItem || verbose && format == "")
 	if err != nil {
@@ -79,11 +82,11 @@ func diskUsage(ctx context.Context, a *command.App, verbose bool, format string,
 	case (byDisk || byItem) && !hasSpace:
 		return fmt.Errorf("--by: %s", noSpace)
 	case byDisk:
-		return writeSpace(a, owned.Space, format)
+		return writeSpace(a, owned.Space, l)
 	case byItem:
-		return writeItems(a, owned.Items, format)
+		return writeItems(a, owned.Items, l)
 	case len(by) > 0:
-		return writeDisks(a, owned, by, format)
+		return writeDisks(a, owned, by, l)
 	}
 	// Docker's lists are too wide for a terminal, where the items replace them.
 	width := table.Listing{Format: format}.FitsTo(a.Stdout)
@@ -102,7 +105,7 @@ func diskUsage(ctx context.Context, a *command.App, verbose bool, format string,
 		}
 	}
 	fmt.Fprintln(a.Stdout)
-	if err := writeDisks(a, owned, []string{"host", "owner"}, ""); err != nil {
+	if err := writeDisks(a, owned, []string{"host", "owner"}, l); err != nil {
 		return err
 	}
 	if !hasSpace {
@@ -110,14 +113,14 @@ func diskUsage(ctx context.Context, a *command.App, verbose bool, format string,
 		return nil
 	}
 	fmt.Fprintln(a.Stdout)
-	if err := writeSpace(a, owned.Space, ""); err != nil {
+	if err := writeSpace(a, owned.Space, l); err != nil {
 		return err
 	}
 	if warnOfOtherFiles(a, owned); !verbose {
 		return nil
 	}
 	fmt.Fprintln(a.Stdout)
-	if err := writeItems(a, owned.Items, ""); err != nil {
+	if err := writeItems(a, owned.Items, l); err != nil {
 		return err
 	}
 	_, err = fmt.Fprint(a.Stdout, removalAdvice)
@@ -196,7 +199,7 @@ func sumDisks(rows []protocol.DiskRow, by []string) (sums []protocol.DiskRow) {
 	return sums
 }
 
-func writeDisks(a *command.App, owned *protocol.Disks, by []string, format string) error {
+func writeDisks(a *command.App, owned *protocol.Disks, by []string, l table.Listing) error {
 	var rows []diskRow
 	for _, s := range sumDisks(owned.Rows, by) {
 		rows = append(rows, diskRow{
@@ -229,10 +232,10 @@ func writeDisks(a *command.App, owned *protocol.Disks, by []string, format strin
 		{Title: "CONTAINERS", Cell: "{{.Containers}}"}, {Title: "LOGS", Cell: "{{.Logs}}", Drop: 1},
 		{Title: "VOLUMES", Cell: "{{.Volumes}}"}, {Title: "IMAGES", Cell: "{{.Images}}"},
 		{Title: "BUILD CACHE", Cell: "{{.BuildCache}}", Drop: 2},
-		{Title: "DATASETS", Cell: "{{if .DatasetsBytes}}{{.Datasets}}{{else}}-{{end}}", Optional: true},
-		{Title: "BACKUPS", Cell: "{{if .BackupsBytes}}{{.Backups}}{{else}}-{{end}}", Optional: true}, {Title: "TOTAL", Cell: "{{.Total}}"},
+		{Title: "DATASETS", Cell: "{{if .DatasetsBytes}}{{.Datasets}}{{else}}-{{end}}", Optional: true, IsAbridged: true},
+		{Title: "BACKUPS", Cell: "{{if .BackupsBytes}}{{.Backups}}{{else}}-{{end}}", Optional: true, IsAbridged: true}, {Title: "TOTAL", Cell: "{{.Total}}"},
 	}
-	return table.Write(a.Stdout, t, table.Listing{Format: format}, rows)
+	return table.Write(a.Stdout, t, l, rows)
 }
 
 func writeLogSizes(a *command.App, owned *protocol.Disks) error {

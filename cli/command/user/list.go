@@ -93,7 +93,7 @@ func newUserList(a *command.App) *cobra.Command {
 				return err
 			}
 
-			isWhole := l.IsForPerson(a.Stdout) || !l.Quiet && strings.Contains(l.Format, "json")
+			isWhole := l.IsForPerson(a.Stdout) || l.IsJSON()
 			var disks map[string]int64
 			showsDisks := isWhole || strings.Contains(l.Format, ".Disk")
 			if showsDisks && slices.ContainsFunc(users, func(u protocol.User) bool { return u.Use != nil }) {

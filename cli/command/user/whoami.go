@@ -145,6 +145,13 @@ func toFloat(n *int) *float64 {
 	return new(float64(*n))
 }
 
+func formatMemory(bytes int64) string {
+	if 0 < bytes && bytes < 1<<30 {
+		return fmt.Sprint(bytes>>20, " MiB")
+	}
+	return protocol.FormatGiB(bytes) + " GiB"
+}
+
 func countGPUs(n float64) string {
 	if n == 1 {
 		return "1 GPU"
@@ -208,7 +215,7 @@ func (me *userSummary) describe() string {
 		if *me.CoresUsed == 1 {
 			noun = "core"
 		}
-		line("In use", "%s, %g %s, %s GiB of memory", countGPUs(gpus.Held), *me.CoresUsed, noun, protocol.FormatGiB(*me.MemoryBytes))
+		line("In use", "%s, %g %s, %s of memory", countGPUs(gpus.Held), *me.CoresUsed, noun, formatMemory(*me.MemoryBytes))
 	}
 	switch {
 	case !me.HasLimits:

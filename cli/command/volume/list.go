@@ -23,8 +23,8 @@ type volumeRow struct {
 	Host, Owner, Move, Backup string
 }
 
-// ownVolumeField matches a format with fields of a volumeRow that docker lacks.
-var ownVolumeField = regexp.MustCompile(`\.(Host|Owner|Move|Backup)\b[^"]|^json$|^{{ *json \. *}}$`)
+// ownVolumeField matches the fields of a volumeRow that docker's templates lack.
+var ownVolumeField = regexp.MustCompile(`\.(Host|Owner|Move|Backup)\b[^"]`)
 
 // extendVolumeList adds hosts, owners and moves to docker's "volume ls". A pipe gets docker's columns, on which scripts
 // rely, and the moves go to standard error.
@@ -36,7 +36,7 @@ func extendVolumeList(a *command.App, docker dockercommand.Cli, c *cobra.Command
 	c.RunE = func(c *cobra.Command, args []string) error {
 		l.Format = c.Flag("format").Value.String()
 		isDefault := l.Format == "" && docker.ConfigFile().VolumesFormat == ""
-		if c.Flag("quiet").Changed || c.Flag("cluster").Changed || !isDefault && !ownVolumeField.MatchString(l.Format) {
+		if c.Flag("quiet").Changed || c.Flag("cluster").Changed || !isDefault && !l.IsJSON() && !ownVolumeField.MatchString(l.Format) {
 			return usual(c, args)
 		}
 		cluster, err := a.Connect()
