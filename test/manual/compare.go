@@ -2,6 +2,7 @@ package manual
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -36,8 +37,16 @@ var varying = []class{
 	{regexp.MustCompile(`(?m)^\S+: output \S+ is being collected\n`), ""},
 }
 
+// ranks matches the hosts of a multi-node job. Which of equal hosts gets which rank is a matter of chance.
+var ranks = regexp.MustCompile(`starts on gpu\d(, gpu\d)+`)
+
 // steady returns output without the values that may vary, and without the widths of columns.
 func steady(output string) string {
+	output = ranks.ReplaceAllStringFunc(output, func(found string) string {
+		hosts := strings.Split(strings.TrimPrefix(found, "starts on "), ", ")
+		slices.Sort(hosts)
+		return "starts on " + strings.Join(hosts, ", ")
+	})
 	for _, c := range varying {
 		output = c.pattern.ReplaceAllString(output, c.mask)
 	}

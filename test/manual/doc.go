@@ -10,8 +10,8 @@
 //
 // A line of a console block that begins with a prompt is a command, which a final backslash continues.
 // The prompt is "bob@laptop$ ", "root@gpu2# ", or "$ " for alice on gpu1. Each user has one shell on each machine, which
-// keeps its directory and variables. The lines up to the next prompt are the output, of which only the widths of columns
-// and the values in [varying] may differ.
+// keeps its directory and variables. The lines up to the next prompt are the output, of which only the widths of columns,
+// the values in [varying] and the order of [ranks] may differ.
 //
 //   - A command must succeed, unless the page's script says that it fails.
 //   - A command that only looks is repeated until the cluster has got as far as the page. See [looking].

@@ -23,6 +23,8 @@ func TestOnlyValuesOfOneClassMayDiffer(t *testing.T) {
 		{"2/2   23.5/24G", "2/2   23.5/24 GiB", false},
 		{"38   2027-01-04 12:00:20   yes", "41   2027-02-05 09:10:11   yes", true},
 		{"A100-SXM4-80GB", "A100-SXM4-40GB", false},
+		{"starts on gpu1, gpu3.", "starts on gpu3, gpu1.", true},
+		{"starts on gpu1, gpu3.", "starts on gpu1, gpu2.", false},
 		{"Up 4s", "Up 11:15", false},
 		{"1/2 A100", "2/2 A100", false},
 		{"127.0.0.1:8888", "127.0.0.1:8889", false},
