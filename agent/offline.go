@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -103,6 +104,9 @@ func recoverCommand() *cobra.Command {
 		Use: "recover", Short: "Make this machine the only voter, if most voters are lost for good",
 		Long: recoverHelp, Args: cobra.NoArgs, SilenceUsage: true,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if !c.Flags().Changed("data-dir") {
+				dir = cmp.Or(setting("DDOCKER_DATA_DIR"), dir)
+			}
 			id, err := identity.Load(filepath.Join(dir, link.TLSDir))
 			if err != nil {
 				return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"ddocker/consensus/ledger"
@@ -29,7 +30,7 @@ func (e *NoLeaderError) LacksQuorum() bool {
 // Error names the leader that cannot be reached, or the voters that are missing.
 func (e *NoLeaderError) Error() string {
 	var s string
-	up, down := e.Voters-len(e.Down), strings.Join(e.Down, ", ")
+	up, down := e.Voters-len(e.Down), strings.Join(slices.Sorted(slices.Values(e.Down)), ", ")
 	switch {
 	case e.Leader != "":
 		s = "this host cannot reach the leader " + e.Leader

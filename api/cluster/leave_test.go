@@ -124,7 +124,7 @@ func TestThePlanOfAHostsRemovalNamesItsLossesAndTheRefusal(t *testing.T) {
 		h, request := w.Hosts[0], `[{"Method":"DELETE","URL":"/ddocker/nodes/n2"}]`
 		h.Want(http.StatusCreated, "", wire.Post, "/containers/create?name=web", apitest.BodyOn("n2"))
 
-		h.Want(http.StatusOK, `{"Change":"lost","Kind":"container","ID":"","Name":"web","Hosts":["n2"]}`, wire.Post, protocol.PathPlan, request)
+		h.Want(http.StatusOK, `{"Change":"lost","Kind":"container","ID":"","Name":"web","Owner":"alice","Hosts":["n2"]}`, wire.Post, protocol.PathPlan, request)
 		h.Want(http.StatusOK, "the removal would be refused: host n2 is up", wire.Post, protocol.PathPlan, request)
 		h.Want(http.StatusOK, `"n2"`, wire.Get, protocol.PathNodes, "")
 	})

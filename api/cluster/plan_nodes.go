@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ddocker/api/fleet"
+	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
 
@@ -22,24 +23,38 @@ func (a *Cluster) planNodeRemoval(c *fleet.Call) (plan protocol.Plan, err error)
 	}
 
 	plan.Add(protocol.Effect{Change: protocol.ChangeRemoved, Kind: protocol.ItemHost, ID: n.Node, Name: n.Name})
-	lose := func(kind protocol.ItemKind, names, backedUp []string) {
-		for _, name := range names {
-			e := protocol.Effect{Change: protocol.ChangeLost, Kind: kind, Name: name, Hosts: []string{n.Name}}
-			if slices.Contains(backedUp, name) {
-				e.Detail = "another host has its backup"
-			}
-			plan.Add(e)
+	lose := func(kind protocol.ItemKind, name, owner string, backedUp []string) {
+		e := protocol.Effect{Change: protocol.ChangeLost, Kind: kind, Name: name, Owner: owner, Hosts: []string{n.Name}}
+		if slices.Contains(backedUp, name) {
+			e.Detail = "another host has its backup"
 		}
+		plan.Add(e)
 	}
 
 	for _, container := range d.Containers {
-		lose(protocol.ItemContainer, []string{container.Name}, d.Copied)
+		lose(protocol.ItemContainer, container.Name, container.Owner, d.Copied)
 	}
-	lose(protocol.ItemVolume, d.Volumes, d.CopiedVolumes)
-	lose(protocol.ItemNetwork, d.Networks, nil)
-	lose(protocol.ItemImage, d.Images, nil)
-	lose(protocol.ItemDataset, d.Datasets, nil)
-	lose(protocol.ItemBackup, d.Backups, nil)
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		called := l.AdminVolumeNames()
+		for _, o := range l.SoleObjects(n.Node) {
+			switch o.Kind {
+			case ledger.Volume:
+				lose(protocol.ItemVolume, string(called.Of(o.Name)), o.Owner, d.CopiedVolumes)
+			case ledger.Network:
+				lose(protocol.ItemNetwork, o.Name, o.Owner, nil)
+			}
+		}
+	})
+	for _, image := range d.Images {
+		lose(protocol.ItemImage, image, "", nil)
+	}
+	for _, dataset := range d.Datasets {
+		lose(protocol.ItemDataset, dataset, "", nil)
+	}
+	for _, backup := range d.Backups {
+		lose(protocol.ItemBackup, backup, "", nil)
+	}
+
 	if d.Archived > 0 {
 		plan.Warn(fmt.Sprintf("archived job members that only %s has: %d", n.Name, d.Archived))
 	}

@@ -117,8 +117,18 @@ func (u *unreachableError) add(e Endpoint, err error) {
 // Error returns the reason for each address.
 func (u *unreachableError) Error() string { return strings.Join(u.reasons, "; ") }
 
-// Unwrap returns the causes.
-func (u *unreachableError) Unwrap() []error { return u.causes }
+// Unwrap returns the causes. Docker's client would replace a lack of permission with its own sentence, too.
+func (u *unreachableError) Unwrap() []error {
+	return slices.DeleteFunc(slices.Clone(u.causes), isDenial)
+}
+
+func isDenial(err error) bool { return errors.Is(err, fs.ErrPermission) }
+
+// IsSocketDenied reports whether err says that the caller may not use an agent's socket.
+func IsSocketDenied(err error) bool {
+	unreachable, is := errors.AsType[*unreachableError](err)
+	return is && slices.ContainsFunc(unreachable.causes, isDenial)
+}
 
 // explain returns one sentence on why e could not be reached and what to do about it.
 func (e Endpoint) explain(err error) string {

@@ -91,7 +91,7 @@ func TestREADME(t *testing.T) {
 	second.startAgent(strings.Replace(join, "TOKEN", first.want(token, `^ddt1-\S+`), 1), "/run/ddocker")
 	second.want(nodes, `^h1 .*/1 TITAN Xp *\nh2 .* 1/1 TITAN Xp`)
 
-	first.want("! "+asAlice+runAsUser, "permission denied")
+	first.want("! "+asAlice+runAsUser, "sudo usermod -aG ddocker")
 	first.want(admit, "")
 	first.want(asAlice+runAsUser, "^/dev/nvidia0$")
 

@@ -22,8 +22,7 @@ var varying = []class{
 	{regexp.MustCompile(`\b\d+\.\d+\.\d+\+[0-9a-f]{8}(-dirty)?`), "<version>"},
 	{regexp.MustCompile(`\bddt1-\S+`), "<token>"},
 	{regexp.MustCompile(`\(\d+ bytes\)`), "(<size>)"},
-	{regexp.MustCompile(`\b(entry:?|Index:|term) +\d+`), "$1 <n>"},   // of the cluster's log
-	{regexp.MustCompile(`\(gpu3, gpu2 down\)`), "(gpu2, gpu3 down)"}, // they are named in any order
+	{regexp.MustCompile(`\b(entry:?|Index:|term) +\d+`), "$1 <n>"}, // of the cluster's log
 	{regexp.MustCompile(`\b(127\.0\.0\.1|localhost):[3-6]\d{4}\b`), "$1:<port>"},
 	{regexp.MustCompile(`\b\d{4}-\d\d-\d\d(T[\d:.]+Z)?|\b(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec) +\d\d?\b`), "<date>"},
 	{regexp.MustCompile(`\b((Mon|Tue|Wed|Thu|Fri|Sat|Sun) )?\d\d:\d\d(:\d\d)?\b`), "<time>"},

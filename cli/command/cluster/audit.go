@@ -55,7 +55,7 @@ func NewAudit(a *command.App) *cobra.Command {
 			"The audit log records every change, every denied request, and every request that read the contents of a container or image. " +
 			"A preemption is recorded under the user \"(cluster)\". Administrators see all entries. Users see their own requests, and the preemptions of their containers.\n\n" +
 			"A request that takes longer than a second has two entries: the first with the result \"open\", the second when it ends. " +
-			"A pipe gets the exact requests, with their status codes and durations. Each host keeps its newest 64 MiB of entries.",
+			"A pipe gets the exact requests, with their status codes and durations. Each host keeps its newest 512 MiB of entries.",
 		Example: "  ddocker audit --since 1h --user alice\n" +
 			"  ddocker audit --user '(cluster)' --format json",
 		Args:              syntax.Arguments(0, 0),

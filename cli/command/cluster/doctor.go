@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"net/url"
 	"strings"
@@ -136,7 +135,7 @@ func agentDown(ctx context.Context, cluster *apiclient.Connection, at command.En
 	switch {
 	case refused && refusal.Status == http.StatusServiceUnavailable: // it says why it does not start
 		return refusal.Message
-	case err == nil, refused, ctx.Err() != nil, errors.Is(err, fs.ErrPermission):
+	case err == nil, refused, ctx.Err() != nil, command.IsSocketDenied(err):
 		return ""
 	}
 	return "the ddocker agent does not answer at " + at.String()
