@@ -133,7 +133,7 @@ func TestWhoamiShowsQuotaAndUse(t *testing.T) {
 	g.Runs(t, "", "whoami").Wants(t, 0, `User:       ann
 Role:       user
 Containers: 2 running, 2 queued
-In use:     2 GPUs, 2.5 cores, 3 GiB of memory
+In use:     2 GPUs, 2.5 cores, 3GiB of memory
 GPU quota:  2 of 1 used: over quota
 Hard limit: 0 of 4 GPUs used by --rm and compose containers, which must fit on 4 GPUs
 Idle limit: a container can be preempted after being idle for 1h30m
@@ -164,7 +164,7 @@ func TestWhoamiCallsPreemptibleOnlyWhatTheAgentDoes(t *testing.T) {
 		g.Runs(t, "", "whoami").Wants(t, 0, `User:       ann
 Role:       user
 Containers: 0 running, 0 queued
-In use:     3 GPUs, 0 cores, 0 GiB of memory
+In use:     3 GPUs, 0 cores, 0B of memory
 GPU quota:  3 of 1 used: over quota`+want+"\n")
 	}
 }

@@ -31,6 +31,10 @@ func (a *Containers) planRemoval(c *fleet.Call) (plan protocol.Plan, err error) 
 			plan.Warn(fmt.Sprintf(`job %s runs after %s, and will be blocked until "ddocker jobs unblock %[1]s"`, job, container.Job))
 		}
 	})
+
+	if !r.Is(ledger.Lost) && a.IsMachineSilent(r.Node) {
+		plan.Warn(fmt.Sprintf("host %s does not answer, so its containers can only be given up: their files stay there, as NAME-on-%[1]s", r.Host))
+	}
 	return plan, nil
 }
 

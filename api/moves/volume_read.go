@@ -20,6 +20,9 @@ func (a *Moves) readVolume(w http.ResponseWriter, c *fleet.Call) error {
 	if _, err := a.objects.IdentifyVolume(c.Context(), c.Ref, c.Volume); err != nil {
 		return err
 	}
+	if err := a.objects.CheckVolumeMeant(c); err != nil {
+		return err
+	}
 	node, err := a.objects.FindVolumeFiles(c)
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"ddocker/api/streams"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -144,5 +145,24 @@ func TestAPruneSparesTheLabsVolume(t *testing.T) {
 			h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"`+name+`"}`)
 		}
 		h.Want(http.StatusOK, `"VolumesDeleted":["other"]`, wire.Post, "/v1.41/volumes/prune", "")
+	})
+}
+
+func TestAListNamesNoVolumeAsTheCallerCallsAnother(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		h := w.Hosts[0]
+		if _, _, err := w.Hosts[1].Docker.CreateVolume(w.Context(), []byte(`{"Name":"data"}`)); err != nil {
+			t.Fatal(err)
+		}
+		w.Settle()
+		w.As("kim", ledger.Member)
+		h.Create("nb", `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{"Binds":["data:/data"]}}`)
+
+		h.Want(http.StatusOK, `"Name":"n2/data"`, wire.Get, `/volumes?filters={"node":["n2"]}`, "")
+		h.Want(http.StatusForbidden, "", wire.Del, "/volumes/n2/data", "")
+		h.Want(http.StatusOK, "is refused while a container mounts volume data", wire.Post, protocol.PathPlan, `[{"Method":"DELETE","URL":"/volumes/data"}]`)
+
+		w.As("root", ledger.Admin)
+		h.Want(http.StatusOK, `"Name":"data"`, wire.Get, `/volumes?filters={"node":["n2"]}`, "")
 	})
 }

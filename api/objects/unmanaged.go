@@ -169,3 +169,31 @@ func (a *Objects) RefreshNamesakes(ctx context.Context) {
 	}
 	asking.Wait()
 }
+
+// CheckVolumeMeant is [Objects.CheckUnambiguous] for the volume in the path of a call.
+func (a *Objects) CheckVolumeMeant(c *fleet.Call) error {
+	if c.Volume.Is(ledger.Lost) {
+		return nil
+	}
+	_, typed, _ := strings.Cut(c.URL.Path, "/volumes/")
+	_, rest, _ := strings.Cut(c.Row.Path, "{}")
+	return a.CheckUnambiguous(c, ledger.Volume, strings.TrimSuffix(typed, rest), a.locate(c.Ref, c.Volume))
+}
+
+// qualifyShadowed lists a volume without an owner as HOST/NAME if its name means another volume to the caller. Scripts remove
+// what a list names.
+func (a *Objects) qualifyShadowed(c *fleet.Call, rows []wire.Row) {
+	who := a.Who(c)
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		names := who.VolumeNames(l)
+		for _, r := range rows {
+			var about protocol.ObjectFacts
+			if json.Unmarshal(r["Ddocker"], &about) != nil || !about.Unmanaged {
+				continue
+			}
+			if name, _ := wire.StringField(r, "Name"); l.FindVolume(names, ledger.VolumeName(name)) != name {
+				r["Name"] = wire.Raw(about.Node + "/" + name)
+			}
+		}
+	})
+}

@@ -5,9 +5,9 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/docker/docker/api/types/filters"
 
@@ -152,6 +152,7 @@ func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) error {
 		return err
 	}
 	rows = slices.DeleteFunc(append(rows, lost...), func(r wire.Row) bool { return !hasName(r) || !isOnHost(r) })
+	a.qualifyShadowed(c, rows)
 	wire.Reply(w, http.StatusOK, map[string]any{"Volumes": rows, "Warnings": append(warnings, told...)})
 	return nil
 }
@@ -244,9 +245,22 @@ func (a *Objects) planVolumeRemoval(c *fleet.Call) (plan protocol.Plan, err erro
 	if err != nil {
 		return plan, err
 	}
-	host := a.Hosts.Name(a.locate(c.Ref, c.Volume).Node)
+	f := a.locate(c.Ref, c.Volume)
+	if err := a.CheckVolumeMeant(c); err != nil {
+		return plan, err
+	}
+
+	host := a.Hosts.Name(f.Node)
 	volume := protocol.Effect{Kind: protocol.ItemVolume, ID: thing.Identity, Name: a.CallVolumes(c).Of(c.Ref), Owner: cmp.Or(thing.Owners...), Hosts: plans.On(host)}
 	plan.Add(plans.Removal(c.Caller.Name, volume, c.Volume.BackupRecord())...)
+
+	switch o := c.Volume.Object; {
+	case c.Volume.Is(ledger.Lost):
+	case a.IsMachineSilent(f.Node):
+		plan.Warn(fmt.Sprintf("host %s does not answer, so volume %s can only be given up: its files stay there under another name", host, volume.Name))
+	case o != nil && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.LiveUsersOf(o)) > 0 }):
+		plan.Warn(fmt.Sprintf(`the removal is refused while a container mounts volume %s: see "ddocker ps -a --filter volume=%[1]s"`, volume.Name))
+	}
 	return plan, nil
 }
 
@@ -255,11 +269,8 @@ func (a *Objects) removeVolume(w http.ResponseWriter, c *fleet.Call) error {
 		return err
 	}
 	f := a.locate(c.Ref, c.Volume)
-	if !c.Volume.Is(ledger.Lost) {
-		_, typed, _ := strings.Cut(c.URL.Path, "/volumes/")
-		if err := a.CheckUnambiguous(c, ledger.Volume, typed, f); err != nil {
-			return err
-		}
+	if err := a.CheckVolumeMeant(c); err != nil {
+		return err
 	}
 	return a.WhileAnnounced(c, ledger.Volume, c.Ref, func() error {
 		if c.Volume.Is(ledger.Lost) {

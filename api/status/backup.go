@@ -17,6 +17,9 @@ func DescribeBackup(l *ledger.Ledger, s ledger.Subject) *protocol.Backup {
 		return nil
 	}
 	is := &protocol.Backup{Every: request.FormatBackup(b.Every), Pause: b.Pause, Expires: b.Expires()}
+	if !b.Removed && l.Subject(s.Keys()) == nil { // only a volume's host ends a backup that is turned off
+		is.Expires = time.Time{}
+	}
 	if b.Single {
 		is.Every = protocol.EveryOnce
 	}

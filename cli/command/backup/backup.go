@@ -149,6 +149,9 @@ func backUp(ctx context.Context, a *command.App, cluster *apiclient.Connection, 
 		query.Set("now", "1")
 		if err = cluster.AwaitAnswer(ctx, path, query, nil, &is); err == nil && is.Why != "" {
 			err = errors.New("the backup of " + name + " failed: " + console.OneLine(is.Why))
+			if is.Every == protocol.EveryOnce {
+				err = fmt.Errorf("%w\nThe cluster tries again every 15 minutes, and this command at once", err)
+			}
 		}
 	default:
 		if what, err = syntax.RespellTime(what); err != nil {
@@ -190,10 +193,10 @@ func writeBackup(w io.Writer, kind Kind, name string, is *protocol.Backup, now t
 		state = fmt.Sprintf("%s has %s, %s.", is.Host, DescribeCopy(is.At, now), table.DiskSize(is.Bytes))
 	}
 	period := "is backed up every " + is.Every
-	if is.Every == "off" {
+	if is.Every == "off" && !is.Ended {
 		period = fmt.Sprintf(`gets no regular backups. Its backup will be deleted%s, unless you run "%s %s 24h"`,
 			describeExpiry(is.Expires), kind.command, name)
-	} else if is.Every == protocol.EveryOnce {
+	} else if is.Every == protocol.EveryOnce && !is.Ended {
 		period = "gets a single backup"
 	} else if !is.Expires.IsZero() {
 		period = "was removed, and its backup will be deleted" + describeExpiry(is.Expires)

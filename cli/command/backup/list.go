@@ -21,6 +21,8 @@ type backupRow struct {
 	Name, ID, Owner, State, Every, Host, Age, Size, Note string
 	// Kind is container or volume.
 	Kind string
+	// Handle is what other commands take for this backup: its name, or its ID.
+	Handle string
 
 	FullID                                     string
 	EverySeconds, SizeBytes                    int64
@@ -46,7 +48,7 @@ type olderBackup struct {
 func newBackupRow(kind Kind, b *protocol.ListedBackup, words queuetext.Words) backupRow {
 	row := backupRow{
 		Name: b.Name, ID: fmt.Sprintf("%.12s", b.ID), Owner: b.Owner, State: string(b.State), Every: b.Every, Host: "-", Age: "-", Size: "-",
-		Kind: kind.noun, FullID: b.ID, SizeBytes: b.Bytes, CreatedTime: b.At, FailingSinceTime: b.Failing, ExpiresTime: b.Expires,
+		Kind: kind.noun, Handle: findHandle(b, b.Name), FullID: b.ID, SizeBytes: b.Bytes, CreatedTime: b.At, FailingSinceTime: b.Failing, ExpiresTime: b.Expires,
 		IsConsistent: b.Consistency == protocol.Consistent, IsDamaged: b.Damaged, LacksVolume: b.LacksVolume,
 		Error: b.Why, Changed: b.Changed, Omitted: b.Omitted, Points: newPointRows(b.Points), Keep: b.Keep, ShortenedTime: b.Shortened,
 	}
@@ -80,8 +82,7 @@ func backupTable(kinds []Kind) table.Layout {
 	}
 
 	t := table.Layout{
-		// A newer container or volume may have the name of one that is gone.
-		Quiet:   fmt.Sprintf(`{{if and .ID (eq .State %q %q)}}{{.ID}}{{else}}{{.Name}}{{end}}`, protocol.BackupLost, protocol.BackupRemoved),
+		Quiet:   "{{.Handle}}",
 		Columns: "{{.Name}}\t{{.ID}}\t{{.Owner}}\t{{.State}}\t{{.Every}}\t{{.Host}}\t{{.Age}}\t{{.Size}}\t{{.Note}}",
 		Titles:  table.Titles{"Name": "NAME", "ID": "ID", "Owner": "USER", "State": state, "Every": "EVERY", "Host": "COPY ON", "Age": "AGE", "Size": "SIZE", "Note": "NOTE"},
 		Screen: []table.Column{
@@ -101,6 +102,14 @@ func backupTable(kinds []Kind) table.Layout {
 type listedBackup struct {
 	protocol.ListedBackup
 	kind Kind
+}
+
+// findHandle returns what means a backup to the agent. A newer container or volume may have the name of one that is gone.
+func findHandle(b *protocol.ListedBackup, name string) string {
+	if isGone := b.State == protocol.BackupLost || b.State == protocol.BackupRemoved; isGone && b.ID != "" {
+		return table.ShortID(b.ID)
+	}
+	return name
 }
 
 // askBackups returns the backups that the caller manages, by kind and name.

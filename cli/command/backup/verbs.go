@@ -178,7 +178,7 @@ func (v verbs) inspect(ctx context.Context, cluster *apiclient.Connection, ref s
 	found, err := v.find(ctx, cluster, ref)
 	for _, b := range found {
 		b.Backup = protocol.Backup{}
-		if err := cluster.Get(ctx, protocol.FillPath(b.kind.path, ref), nil, &b.Backup); err != nil {
+		if err := cluster.Get(ctx, protocol.FillPath(b.kind.path, findHandle(&b.ListedBackup, ref)), nil, &b.Backup); err != nil {
 			return objects, err
 		}
 		objects = append(objects, table.NewObject(newBackupRow(b.kind, &b.ListedBackup, queuetext.Stable)))
@@ -202,7 +202,7 @@ func (v verbs) remove(c *cobra.Command, refs []string) error {
 		case len(found) > 1:
 			return fmt.Errorf(`both a container and a volume %s have a backup, so nothing was removed: use its ID from "ddocker backup ls"`, ref)
 		}
-		return v.run(v.App, c, found[0].kind, []string{ref, "off"})
+		return v.run(v.App, c, found[0].kind, []string{findHandle(&found[0].ListedBackup, ref), "off"})
 	})
 }
 

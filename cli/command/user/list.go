@@ -160,7 +160,7 @@ func findUser(ctx context.Context, cluster *apiclient.Connection, name string) (
 	if at := slices.IndexFunc(users, func(u protocol.User) bool { return u.Name == name }); at >= 0 {
 		return users[at], nil
 	}
-	return protocol.User{}, cmp.Or(err, fmt.Errorf(`no user %s was added or owns anything: see "ddocker user ls"`, console.OneLine(name)))
+	return protocol.User{}, cmp.Or(err, fmt.Errorf(`the agent lists no user %s: see "ddocker user ls"`, console.OneLine(name)))
 }
 
 func newUserInspect(a *command.App) *cobra.Command {

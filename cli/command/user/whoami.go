@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
 	"ddocker/cli/apiclient"
@@ -145,13 +146,6 @@ func toFloat(n *int) *float64 {
 	return new(float64(*n))
 }
 
-func formatMemory(bytes int64) string {
-	if 0 < bytes && bytes < 1<<30 {
-		return fmt.Sprint(bytes>>20, " MiB")
-	}
-	return protocol.FormatGiB(bytes) + " GiB"
-}
-
 func countGPUs(n float64) string {
 	if n == 1 {
 		return "1 GPU"
@@ -215,7 +209,7 @@ func (me *userSummary) describe() string {
 		if *me.CoresUsed == 1 {
 			noun = "core"
 		}
-		line("In use", "%s, %g %s, %s of memory", countGPUs(gpus.Held), *me.CoresUsed, noun, formatMemory(*me.MemoryBytes))
+		line("In use", "%s, %g %s, %s of memory", countGPUs(gpus.Held), *me.CoresUsed, noun, units.BytesSize(float64(*me.MemoryBytes)))
 	}
 	switch {
 	case !me.HasLimits:
