@@ -63,6 +63,7 @@ type fakeHost struct {
 	containers  bool
 	more        []string  // facts that overrule the usual ones
 	lockedUntil time.Time // its package manager is in use
+	unseenUntil time.Time // its agent answers, but is listed as down
 
 	staged, installed, running string // versions; running is empty without an agent
 	clients, clientKind        string // their version, and how they came
@@ -359,7 +360,7 @@ func (s *site) nodes() string {
 	var lines []string
 	for _, m := range s.members {
 		n := node{ID: m.id, Name: m.name, Address: m.name + ":" + defaultPort, State: "alive", Role: "voter", Version: m.running}
-		if m.off || m.running == "" {
+		if m.off || m.running == "" || time.Now().Before(m.unseenUntil) {
 			n.State = "down"
 		}
 		line, _ := json.Marshal(n) // only strings

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // onSite runs a test in virtual time, with the bare hosts a, b and c.
@@ -214,6 +215,16 @@ func TestAnUpgradeKeepsTheQuorum(t *testing.T) {
 		s.host("c").off = true
 		s.refuses(Options{Version: "v2", Upgrade: true}, "the cluster needs the vote of a while c is down")
 		s.wantNoSteps()
+	})
+}
+
+func TestAnUpgradeWaitsForAnAgentThatHasJustStarted(t *testing.T) {
+	inCluster(t, func(t *testing.T, s *site) {
+		s.host("c").unseenUntil = time.Now().Add(5 * time.Second)
+		if _, err := s.setup(Options{Version: "v2", Upgrade: true}); err != nil {
+			t.Fatal(err)
+		}
+		s.wantMembers("a=v2 b=v2 c=v2")
 	})
 }
 

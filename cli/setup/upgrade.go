@@ -37,11 +37,14 @@ func (r *run) upgrade(ctx context.Context) error {
 	members := slices.DeleteFunc(slices.Clone(r.all), func(t *target) bool {
 		return t.cluster != r.sponsor.cluster || len(t.nodes) == 0 && t.action != start
 	})
-	for _, t := range those(r.all, start) {
-		if _, err := r.sponsor.await(ctx, t, isUp); err != nil {
+
+	// An agent that has just started answers before the others know of it. If they never do, maySpare decides.
+	for _, t := range members {
+		if _, err := r.sponsor.await(ctx, t, isUp); err != nil && t.action == start {
 			return err
 		}
 	}
+
 	hosts := those(r.all, upgrade)
 	if _, err := r.maySpare(ctx, hosts...); err != nil {
 		return err
