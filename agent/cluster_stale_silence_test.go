@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"fmt"
 	"net/http"
 	"testing"
 	"time"
@@ -44,6 +45,32 @@ func TestARequestThatWaitedForItsOwnCableGivesNothingUp(t *testing.T) {
 		err = askWhileCut(http.MethodPost, protocol.FillPath(protocol.PathFailOver, "site"))
 		if now := w.holderOf("site"); err == nil || now != holder {
 			t.Errorf("the service of a host that answers has failed over to %s (%v)", now.name, err)
+		}
+	})
+}
+
+// The cable is back before gossip has missed the host, and the next knock is still a second away.
+func TestAHostThatHasCreatedAContainerAlsoStartsIt(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, w *world) {
+		asked, holder, created := w.leader(), w.follower(), 0
+		for away := 2 * time.Second; away < 4*time.Second; away += 250 * time.Millisecond {
+			time.Sleep(10 * time.Second) // all hosts know each other again
+			w.split(holder)
+			time.Sleep(away)
+			w.net.Heal()
+
+			id, err := asked.create(w.soon(), wanted{name: fmt.Sprint("after-", away), on: holder.name})
+			if err != nil {
+				continue // the asked host may not know of the return yet
+			}
+			created++
+			if err := asked.ask(http.MethodPost, "/containers/"+id+"/start", nil); err != nil {
+				t.Errorf("after %v without a cable: %v", away, err)
+			}
+		}
+
+		if created == 0 {
+			t.Error("every create was refused")
 		}
 	})
 }

@@ -141,6 +141,8 @@ func (h *Hosts) Unreached(id string) {
 
 // NoteAnswer notes that the node has answered.
 func (h *Hosts) NoteAnswer(id string) {
+	h.api.Cfg.Machines.Heard(id)
+
 	h.Mu.Lock()
 	defer h.Mu.Unlock()
 	h.Heard[id] = time.Now()

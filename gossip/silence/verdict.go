@@ -53,6 +53,8 @@ type Machines interface {
 	Probe(ctx context.Context, node string) Verdict
 	// Doubt says that a node has failed to answer. Its machine is knocked at in the background.
 	Doubt(node string)
+	// Heard says that a node's agent has just answered. That ends a silence before the next knock would.
+	Heard(node string)
 }
 
 // Unwatched is the Machines of a program without a network: all of them answer.
@@ -69,3 +71,6 @@ func (Unwatched) Probe(context.Context, string) Verdict { return Verdict{} }
 
 // Doubt does nothing.
 func (Unwatched) Doubt(string) {}
+
+// Heard does nothing.
+func (Unwatched) Heard(string) {}

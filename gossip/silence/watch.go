@@ -217,6 +217,16 @@ func (w *Watch) doubt(node string, warn bool) {
 	}
 }
 
+// Heard implements [Machines].
+func (w *Watch) Heard(node string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if s := w.suspects[node]; s != nil && !s.since.IsZero() {
+		s.answered, s.since = time.Now(), time.Time{}
+		w.announce()
+	}
+}
+
 // suspect returns the record of a node, and begins to watch the node if there is none. The caller must hold mu.
 func (w *Watch) suspect(node string, warn bool) *suspect {
 	s := w.suspects[node]

@@ -64,3 +64,6 @@ func (m *Machines) Probe(_ context.Context, node string) silence.Verdict { retur
 
 // Doubt does nothing.
 func (m *Machines) Doubt(string) {}
+
+// Heard does nothing.
+func (m *Machines) Heard(string) {}
