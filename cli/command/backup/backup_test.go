@@ -225,6 +225,31 @@ func TestAContainerWithTheNameOfASubcommandKeepsItsCommands(t *testing.T) {
 	g.Types(t, "backup inspect nb --keep 3").Wants(t, 125, "", "unknown flag: --keep")
 }
 
+func TestBackupRmTakesNoColleaguesLastCopyForANamesake(t *testing.T) {
+	for name, want := range map[string][]string{
+		"mine":    {"DELETE /ddocker/volumes/aaaaaaaaaaaa/backup?force=1"},
+		"bobs":    {"DELETE /ddocker/volumes/bobs/backup?force=1"},
+		"present": {"DELETE /ddocker/volumes/present/backup?force=1"},
+		"several": nil,
+	} {
+		g := clitest.NewAgent(t)
+		g.Answers("GET "+protocol.PathAccount, http.StatusOK, `{"User":"root"}`)
+		g.Answers(protocol.PathVolumeBackups, http.StatusOK, `[
+			{"Name":"mine","ID":"aaaaaaaaaaaaaaaa","Owner":"root","State":"removed"},
+			{"Name":"bobs","ID":"bbbbbbbbbbbbbbbb","Owner":"bob","State":"removed"},
+			{"Name":"present","ID":"cccccccccccccccc","Owner":"root","State":"removed"},
+			{"Name":"present","ID":"dddddddddddddddd","Owner":"root"},
+			{"Name":"several","ID":"eeeeeeeeeeeeeeee","Owner":"bob","State":"removed"},
+			{"Name":"several","ID":"ffffffffffffffff","Owner":"root","State":"lost"}]`)
+		g.Answers("DELETE /ddocker/volumes/{name}/backup", http.StatusNoContent, "")
+
+		got := g.Types(t, "volume backup rm -f "+name)
+		if isRefused := got.Code != 0; isRefused != (want == nil) || !slices.Equal(g.Changes(), want) {
+			t.Errorf("%s: %+v, with the changes %q", name, got, g.Changes())
+		}
+	}
+}
+
 func TestBackupTellsContainersFromVolumes(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers(protocol.PathBackups, http.StatusOK, `[{"Name":"db"}]`)

@@ -22,12 +22,11 @@ func TellLastCopies(ctx context.Context, a *command.App, cluster *apiclient.Conn
 	var list []protocol.ListedBackup
 	cluster.Get(ctx, kind.listPath, nil, &list) // an older agent has no such list
 	for _, b := range list {
-		isGone := b.State == protocol.BackupLost || b.State == protocol.BackupRemoved
 		isNamed := b.Name == ref || (len(ref) >= 12 && strings.HasPrefix(b.ID, ref))
 		if kind == OfVolumes() && strings.HasPrefix(b.Name, ref+"-on-") {
 			isNamed = true
 		}
-		if isGone && isNamed && b.Host != "" {
+		if isGone(&b) && isNamed && b.Host != "" {
 			id := fmt.Sprintf("%.12s", b.ID)
 			next := fmt.Sprintf("%s restores the container", advice.Restore(id))
 			if kind == OfVolumes() {

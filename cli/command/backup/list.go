@@ -104,9 +104,13 @@ type listedBackup struct {
 	kind Kind
 }
 
+func isGone(b *protocol.ListedBackup) bool {
+	return b.State == protocol.BackupLost || b.State == protocol.BackupRemoved
+}
+
 // findHandle returns what means a backup to the agent. A newer container or volume may have the name of one that is gone.
 func findHandle(b *protocol.ListedBackup, name string) string {
-	if isGone := b.State == protocol.BackupLost || b.State == protocol.BackupRemoved; isGone && b.ID != "" {
+	if isGone(b) && b.ID != "" {
 		return table.ShortID(b.ID)
 	}
 	return name

@@ -152,7 +152,7 @@ func (v verbs) listNames(ctx context.Context, cluster *apiclient.Connection) (na
 	return slices.Compact(slices.Sorted(slices.Values(names))), err
 }
 
-// find returns the backup of each kind that a name or ID means. As for the agent, what is lost or removed comes last.
+// find returns the backups that a name or ID can mean. As for the agent, a container or volume hides its lost and removed namesakes.
 func (v verbs) find(ctx context.Context, cluster *apiclient.Connection, ref string) (found []listedBackup, err error) {
 	list, err := askBackups(ctx, cluster, v.kinds)
 	if err != nil {
@@ -160,12 +160,20 @@ func (v verbs) find(ctx context.Context, cluster *apiclient.Connection, ref stri
 	}
 
 	for _, kind := range v.kinds {
-		at := slices.IndexFunc(list, func(b listedBackup) bool {
+		var present, gone []listedBackup
+		for _, b := range list {
 			hasID := len(ref) >= 12 && strings.HasPrefix(b.ID, ref)
-			return b.kind == kind && (b.Name == ref || hasID)
-		})
-		if at >= 0 {
-			found = append(found, list[at])
+			switch {
+			case b.kind != kind, b.Name != ref && !hasID:
+			case isGone(&b.ListedBackup):
+				gone = append(gone, b)
+			default:
+				present = append(present, b)
+			}
+		}
+
+		if found = append(found, present...); len(present) == 0 {
+			found = append(found, gone...)
 		}
 	}
 	if len(found) == 0 {
@@ -200,9 +208,15 @@ func (v verbs) remove(c *cobra.Command, refs []string) error {
 		case err != nil:
 			return err
 		case len(found) > 1:
-			return fmt.Errorf(`both a container and a volume %s have a backup, so nothing was removed: use its ID from "ddocker backup ls"`, ref)
+			return fmt.Errorf(`%d backups have the name %s, so nothing was removed: use an ID from "%s ls"`, len(found), ref, v.kinds[0].command)
 		}
-		return v.run(v.App, c, found[0].kind, []string{findHandle(&found[0].ListedBackup, ref), "off"})
+
+		// The agent decides whether a name reaches a colleague's backup: an administrator may have meant their own namesake.
+		var me protocol.Account
+		if cluster.Get(c.Context(), protocol.PathAccount, nil, &me) == nil && found[0].Owner == me.User {
+			ref = findHandle(&found[0].ListedBackup, ref)
+		}
+		return v.run(v.App, c, found[0].kind, []string{ref, "off"})
 	})
 }
 
