@@ -86,7 +86,13 @@ func runCommit(ctx context.Context, a *command.App, name string, o container.Com
 	}
 	a.PassWarning(head.Header)
 	fmt.Fprintln(a.Stdout, done.ID)
-	if o.Reference != typed {
+	if o.Reference == typed {
+		return nil
+	}
+
+	if _, err := inspectImage(ctx, cluster, typed); err == nil {
+		fmt.Fprintf(a.Stderr, "Run the image as %s. The plain name %s still means another image, %[2]s:latest.\n", o.Reference, typed)
+	} else {
 		fmt.Fprintf(a.Stderr, "Run the image as %s. To give it the plain name, also for docker and other users:\n  ddocker tag %[1]s %s\n", o.Reference, typed)
 	}
 	return nil

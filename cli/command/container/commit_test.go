@@ -42,6 +42,18 @@ func TestCommitWithoutATagTakesTheTime(t *testing.T) {
 	}
 }
 
+func TestCommitSaysThatThePlainNameMeansAnotherImage(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("POST /commit", http.StatusCreated, `{"Id":"sha256:0123"}`)
+	g.Answers("GET /images/built/json", http.StatusOK, `{}`)
+
+	got := g.Runs(t, "", "commit", "abc", "built")
+	got.Wants(t, 0, "sha256:0123\n", "still means another image, built:latest")
+	if strings.Contains(got.Stderr, "ddocker tag") {
+		t.Errorf("commit advises a tag that would be refused: %s", got.Stderr)
+	}
+}
+
 func TestTheNameOfACommitMeansTheCallersNewest(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("GET "+protocol.PathAccount, http.StatusOK, `{"User":"ann"}`)
