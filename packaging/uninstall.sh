@@ -2,6 +2,7 @@
 # uninstall.sh: removes what "make install" has installed, and no data. Without DESTDIR, it first stops the agent and hands
 # its containers back to plain docker. PREFIX, DESTDIR and UNITS are as for install.sh.
 set -eu
+here=$(dirname "$0")
 root=${DESTDIR:-}
 prefix=${PREFIX-/usr/local}
 units=$root${UNITS:-/etc/systemd/system}
@@ -11,17 +12,33 @@ clients=$root/usr/share/ddocker/clients
 
 die() { echo "uninstall: $*" >&2; exit 1; }
 is_packaged() { dpkg-query -S "$1" >/dev/null 2>&1 || rpm --quiet -qf "$1" 2>/dev/null; }
+unit_starts() { grep -qsE "^ExecStart=(.* )?[-+!\"]*$1/ddocker\"?( |\$)" "$units/ddocker.service"; }
 # The units may start an installation with another prefix.
-has_units() { grep -qsE "^ExecStart=(.* )?$prefix/bin/ddocker( |\$)" "$units/ddocker.service"; }
+has_units() { unit_starts "$prefix/bin"; }
+
+# unit_flag FLAG VARIABLE: print the flag with the value that the unit's drop-ins give to either of them, if they do.
+unit_flag() {
+  grep -hsv '^[[:space:]]*[#;]' "$units"/ddocker.service.d/*.conf | sed -nE "s/.*(--$1[= ]|$2=)\"?([^ \"]+).*/--$1=\2/p" | tail -1
+}
+
+# dismantle reads /etc/default/ddocker itself, but no unit.
+dismantle() {
+  # shellcheck disable=SC2046 # each is one word or none
+  "$program" dismantle $(unit_flag data-dir DDOCKER_DATA_DIR) $(unit_flag docker-host DOCKER_HOST) $(unit_flag socket DDOCKER_SOCKET)
+}
 
 [ -e "$program" ] || has_units || { echo "Nothing is installed at $program. If ddocker is elsewhere, name its PREFIX."; exit 0; }
 ! is_packaged "$program" || die "$program belongs to a package: remove it with the package manager"
+[ ! -e "$units/ddocker.service" ] || unit_starts '/[^ ]*' ||
+  die "$units/ddocker.service starts the agent through another program: stop it, run \"ddocker dismantle\", move that unit away, and try again"
 
 if has_units; then
+  [ -n "$root" ] || [ "$(id -u)" = 0 ] || die "run this as root"
+  # A later installation needs the edits to find the agent's data.
+  sh "$here/keep-edits.sh" "$units" "$here" "$prefix/bin/ddocker"
   if [ -z "$root" ]; then
-    [ "$(id -u)" = 0 ] || die "run this as root"
     if [ -d /run/systemd/system ]; then systemctl stop ddocker.socket ddocker.service; fi
-    [ ! -e "$program" ] || "$program" dismantle || die "nothing was removed, because the containers may still need ddocker"
+    [ ! -e "$program" ] || dismantle || die "nothing was removed, because the containers may still need ddocker"
   fi
   # No reload follows: it takes the GPUs from some containers.
   rm -f "$units"/*.wants/ddocker.service "$units"/*.wants/ddocker.socket "$units/ddocker.socket" "$units/ddocker.service"

@@ -88,4 +88,15 @@ func TestAnUninstallRemovesTheInstallationAndNamesWhatStays(t *testing.T) {
 	if left := run(list); left != "/etc/default/ddocker\n/opt/share/man/man1/docker.1\n/var/lib/ddocker/log\n" {
 		t.Errorf("it leaves\n%s", left)
 	}
+
+	const install, unit = "NATIVE=true packaging/install.sh /dev/null; ", `"$DESTDIR"/etc/systemd/system/ddocker.service`
+	said = run(install + `sed -i 's|^ExecStart=.*|ExecStart=/opt/wrapper|' ` + unit + `; ! make -s uninstall`)
+	if !strings.Contains(said, "through another program") || !strings.Contains(run(list), "/usr/local/bin/ddocker\n") {
+		t.Errorf("with a wrapper it says %q, and leaves\n%s", said, run(list))
+	}
+
+	run(`sed -i 's|^ExecStart=.*|ExecStart="/usr/local/bin/ddocker" agent --data-dir /data|' ` + unit + `; make -s uninstall; test ! -e ` + unit)
+	if kept := run("cat " + unit + ".d/*.conf"); !strings.Contains(kept, "--data-dir /data") {
+		t.Errorf("of an edited unit it keeps %q", kept)
+	}
 }

@@ -128,8 +128,8 @@ func TestMakeUninstallStopsTheAgentAndKeepsItsData(t *testing.T) {
 		t.Fatal("the container is not pinned at first")
 	}
 
-	m.bring("packaging/uninstall.sh", "/root") // the machine has no clone for make
-	m.shows(m.sh("/root/uninstall.sh"), "copies of other hosts' images", "^Kept /var/lib/ddocker$")
+	m.bring("packaging", "/root") // the machine has no clone for make
+	m.shows(m.sh("/root/packaging/uninstall.sh"), "copies of other hosts' images", "^Kept /var/lib/ddocker$")
 	m.sh(`test -z "$(find /usr/local /etc/systemd/system -name '*ddocker*')"; test -d /var/lib/ddocker/tls; ! pgrep -f '^/usr/local/bin/ddocker'`)
 	if got := m.sh(cores); got != all {
 		t.Errorf("the container has %q, and the machine %q", got, all)
@@ -138,4 +138,12 @@ func TestMakeUninstallStopsTheAgentAndKeepsItsData(t *testing.T) {
 	m.install()
 	m.must("systemctl", "enable", "--now", "ddocker")
 	m.shows(m.sh("ddocker ps"), "sized", "plain")
+
+	// The unit may name another directory for the data.
+	m.sh(`systemctl stop ddocker.socket ddocker; mv /var/lib/ddocker /srv/dd
+		sed -i '/^ExecStart=/s|$| --data-dir /srv/dd|' /etc/systemd/system/ddocker.service; systemctl daemon-reload; systemctl start ddocker`)
+	m.shows(m.sh("/root/packaging/uninstall.sh"), "The agent's data in /srv/dd,", "^Kept /etc/systemd/system/ddocker.service.d$")
+	if got := m.sh(cores); got != all {
+		t.Errorf("with another directory, the container has %q, and the machine %q", got, all)
+	}
 }
