@@ -1,4 +1,4 @@
-package image_test
+package blackbox
 
 import (
 	"context"

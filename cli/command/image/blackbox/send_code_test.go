@@ -1,4 +1,4 @@
-package image_test
+package blackbox
 
 import (
 	"io"
@@ -64,7 +64,7 @@ func TestLargeCodeIsNamedBeforeAnythingIsSent(t *testing.T) {
 	u.Types("\n")
 	u.WaitsFor("nothing was sent")
 	u.LeavesWith(125)
-	g.Runs(t, "", createWithCode(clitest.WriteCode(t, map[string]int64{"a": image.MaxCode + 1}), "--yes")...).Wants(t, 125, "", "the limit is 2 GB")
+	g.Runs(t, "", createWithCode(clitest.WriteCode(t, map[string]int64{"a": 2e9 + 1}), "--yes")...).Wants(t, 125, "", "the limit is 2 GB")
 	if asked := strings.Join(g.Asked, " "); strings.Contains(asked, protocol.PathCode) {
 		t.Errorf("the agent was asked: %s", asked)
 	}

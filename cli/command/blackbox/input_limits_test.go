@@ -1,4 +1,4 @@
-package command_test
+package blackbox
 
 import (
 	"fmt"
@@ -16,7 +16,7 @@ import (
 )
 
 func TestOversizedInputIsRefusedBeforeItIsExpanded(t *testing.T) {
-	g, file := clitest.NewAgent(t), filepath.Join(clitest.WriteCode(t, map[string]int64{"env": command.RequestLimit + 1}), "env")
+	g, file := clitest.NewAgent(t), filepath.Join(clitest.WriteCode(t, map[string]int64{"env": 4<<20 + 1}), "env")
 	var keys, each string
 	for i := range 300 {
 		keys, each = keys+fmt.Sprintf(`"k%d":1,`, i), each+fmt.Sprintf("--each k%d=1 ", i)

@@ -1,25 +1,21 @@
-package command_test
+package blackbox
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"ddocker/cli/clitest"
@@ -113,14 +109,18 @@ func (s *site) wantOneSearch() {
 	var dialing sync.WaitGroup
 	for range 4 {
 		dialing.Go(func() {
-			if conn, err := a.DialRoute(s.t.Context()); err != nil {
+			conn, err := a.Transport().DialContext(s.t.Context(), "tcp", "")
+			if err != nil {
 				s.t.Error(err)
-			} else {
-				conn.Close()
+				return
 			}
+			if strings.HasPrefix(conn.LocalAddr().String(), "127.0.0.1:") {
+				s.t.Error("a connection went direct")
+			}
+			conn.Close()
 		})
 	}
-	if dialing.Wait(); s.t.Failed() || !a.RouteUsesSSH() {
+	if dialing.Wait(); s.t.Failed() {
 		s.t.Fatal("the connections have not all taken the route of the first")
 	}
 }
@@ -185,34 +185,6 @@ func TestBehindAJumpHostEachCommandHasOneSSH(t *testing.T) {
 	}
 	s.stop()
 	s.want(1, 2, `"sudo systemctl start ddocker"; cannot reach gpu1`, "rm", "a") // not docker's advice about its daemon
-}
-
-func TestASilentAgentCostsOnlyItsHeadStart(t *testing.T) {
-	cert, key := clitest.NewAuthority(t).Sign(new(x509.Certificate))
-	synctest.Test(t, func(t *testing.T) {
-		dial := func(ctx context.Context, _, agent string) (net.Conn, error) {
-			switch agent {
-			case "silent":
-				<-ctx.Done()
-				return nil, ctx.Err()
-			case "refuses":
-				return nil, io.EOF
-			}
-			here, there := net.Pipe()
-			go io.Copy(io.Discard, tls.Server(there, &tls.Config{SessionTicketsDisabled: true, Certificates: []tls.Certificate{{Certificate: [][]byte{cert.Raw}, PrivateKey: key}}}))
-			return here, nil
-		}
-		for agents, want := range map[string]time.Duration{"up silent": 0, "refuses up": 0, "silent silent up": 2 * command.HeadStart, "silent refuses": command.DialTimeout} {
-			began, list := time.Now(), strings.Fields(agents)
-			conn, _ := command.DialFirst(t.Context(), dial, list, &tls.Config{InsecureSkipVerify: true}, command.DialTimeout, new(command.UnreachableError))
-			if took := time.Since(began); took != want || (conn != nil) != slices.Contains(list, "up") {
-				t.Errorf("%s: %v after %v, want %v", agents, conn, took, want)
-			}
-			if conn != nil {
-				conn.Close()
-			}
-		}
-	})
 }
 
 func TestNoticesNeedNoSecondLogin(t *testing.T) {

@@ -1,3 +1,0 @@
-package image
-
-const MaxCode = maxCode
