@@ -77,7 +77,7 @@ LANES     ?= 4
 export PAGES := test-plain:*.md,docs test-manual:*.md,docs \
   test-lab-race:README.md,docs/admin/tutorial.md,docs/admin/lab-settings.md \
   test-training:docs/use/data.md,docs/use/multi-node.md,docs/admin/lab-settings.md \
-  test-faults:docs/admin/disks.md test-first-day:docs/use/first-day.md test-jupyterhub:docs/admin/jupyterhub.md \
+  test-race:docs/reference/routes.md test-faults:docs/admin/disks.md test-first-day:docs/use/first-day.md test-jupyterhub:docs/admin/jupyterhub.md \
   test-metrics:docs/admin/monitoring.md test-services:docs/admin/offsite.md
 
 # $(call except,PACKAGES) lists all other packages. The slowest comes first, so that the rest fits beside it.
