@@ -42,7 +42,8 @@ func TestASilentAgentCostsOnlyItsHeadStart(t *testing.T) {
 				return nil, io.EOF
 			}
 			here, there := net.Pipe()
-			go io.Copy(io.Discard, tls.Server(there, &tls.Config{SessionTicketsDisabled: true, Certificates: server.TLS.Certificates}))
+			secured := tls.Server(there, &tls.Config{SessionTicketsDisabled: true, Certificates: server.TLS.Certificates})
+			go func() { _, _ = io.Copy(io.Discard, secured) }() // it ends with an error when the client hangs up
 			return here, nil
 		}
 		for agents, want := range map[string]time.Duration{"up silent": 0, "refuses up": 0, "silent silent up": 2 * headStart, "silent refuses": dialTimeout} {
