@@ -3,8 +3,10 @@ package agent
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/docker/docker/api/types/image"
 	"github.com/docker/docker/api/types/volume"
 
+	"ddocker/internal/crash"
 	"ddocker/protocol"
 )
 
@@ -36,6 +39,32 @@ func (h *member) archiveWithVolumes() {
 
 func (h *member) noteOfPrep(at string) string {
 	return filepath.Join(must(h.disks.Directories(h.of.soon(), "prep", []string{at})).Volumes[at], "note")
+}
+
+func TestAStandInThatACrashHasLeftKeepsNoVolumeOfAMove(t *testing.T) {
+	withTraining(t, 2, func(w *world, _ *member, _ string) {
+		for _, each := range w.hosts {
+			each.twin.AddImage("tools:1")
+		}
+		w.hosts[0].archiveWithVolumes()
+		h := w.holderOf("prep")
+
+		crashed := h.crashAt(crash.ArchiveStandIn, 1)
+		w.t.Log("the answer that the crash cuts off:", h.ask(http.MethodGet, "/containers/prep/archive?path=/scratch", nil))
+		<-crashed
+		h.start() // its first sweep of the archive is seconds away
+		w.must(nil, h.send(w.soon(), "", http.MethodPost, protocol.FillPath(protocol.PathMove, "prep"), strings.NewReader("{}"), nil))
+
+		time.Sleep(5 * time.Minute)
+		if w.holderOf("prep") == h {
+			w.t.Fatal("prep has not moved")
+		}
+		for _, v := range must(h.engine().VolumeList(w.soon(), volume.ListOptions{})).Volumes {
+			if v.Name != "runs" {
+				w.t.Errorf("%s still has the anonymous volume %s", h.name, v.Name)
+			}
+		}
+	})
 }
 
 func TestAnArchivedMemberStillUsesItsVolumesAndImage(t *testing.T) {

@@ -143,6 +143,11 @@ func (n *Runners) removeVolumes(r ledger.Remnant) error {
 			continue
 		}
 		removed, err := n.Cfg.Engine.RemoveVolume(n.Life, name)
+		if err == nil && !removed && n.Cfg.Archive != nil { // a crash may have left an archived member's stand-in, which mounts it
+			if _, err = n.Cfg.Archive.Sweep(n.Life); err == nil {
+				removed, err = n.Cfg.Engine.RemoveVolume(n.Life, name)
+			}
+		}
 		if err != nil {
 			return err
 		}
