@@ -191,6 +191,7 @@ func (c *caravan) judge() {
 	for _, wrong := range c.await(func() (wrong []string) {
 		if wrong = c.listUnderWay(); len(wrong) == 0 {
 			c.removeAbandoned()
+			c.fetchVolumes()
 			all = c.listCopies(nil)
 			wrong = slices.Concat(c.listLeftovers(all), c.left(), c.idle(), c.listUnderWay())
 		}
@@ -210,6 +211,24 @@ func (c *caravan) judge() {
 			c.judgeArrival(t, copies[0])
 		} else if len(c.outcome.Wrong) == 0 {
 			c.judgeGone(t)
+		}
+	}
+}
+
+// fetchVolumes lets owners read from stopped containers whose volume a drain has taken to another host. That must bring the
+// volume back, or the engine would refuse to show any of the container's files.
+func (c *caravan) fetchVolumes() {
+	all := c.listCopies(nil)
+	for _, t := range c.travellers {
+		for _, e := range copiesOf(t, all) {
+			isAway := ledger.See(e.host.inside().Log, func(l *ledger.Ledger) bool {
+				p := l.Placement(e.Config.Labels[engine.LabelPlacement])
+				return p != nil && p.Container == e.ID && len(l.VolumesAway(p)) > 0
+			})
+			if isAway && !e.host.hasArchived(e.ID) {
+				_, err := e.host.dockerOf(t.owner).ContainerStatPath(c.soon(), e.ID, inVolume)
+				c.note(-1, "read %v, whose volume is away: %v", e, err)
+			}
 		}
 	}
 }

@@ -206,7 +206,15 @@ func (u *mover) addTraveller(k kit) *traveller {
 		u.change(func() { t.removals = append(t.removals, &span{u.now(), never}) })
 		return t
 	}
-	u.change(func() { t.id, t.host = made.ID, copies[0].host; u.outcome.Created++ })
+	u.change(func() {
+		t.id = made.ID
+		u.outcome.Created++
+
+		// The queue has yet to choose a member's host, so its first start is no move.
+		if isQueued := k.Job && !copies[0].State.Running; !isQueued {
+			t.host = copies[0].host
+		}
+	})
 	u.copyIn(t)
 	if u.start(t); k.Rests {
 		u.stop(t)
