@@ -144,7 +144,7 @@ func (n *Runners) removeVolumes(r ledger.Remnant) error {
 		}
 		removed, err := n.Cfg.Engine.RemoveVolume(n.Life, name)
 		if err == nil && !removed && n.Cfg.Archive != nil { // a crash may have left an archived member's stand-in, which mounts it
-			if _, err = n.Cfg.Archive.Sweep(n.Life); err == nil {
+			if err = n.Cfg.Archive.RemoveLeftStandIns(n.Life); err == nil {
 				removed, err = n.Cfg.Engine.RemoveVolume(n.Life, name)
 			}
 		}

@@ -113,15 +113,27 @@ func (a *Archive) Sweep(ctx context.Context) (isUsed bool, err error) {
 		}
 	}
 
+	return true, errors.Join(err, a.removeUnused(ctx, true))
+}
+
+// RemoveLeftStandIns removes the stand-ins that crashes have left. It spares the guards, so it may run at any time.
+func (a *Archive) RemoveLeftStandIns(ctx context.Context) error { return a.removeUnused(ctx, false) }
+
+func (a *Archive) removeUnused(ctx context.Context, withGuards bool) error {
 	var rows []container.Summary
 	named := url.Values{"all": {"1"}, "filters": {`{"name":["` + standInPrefix + `"]}`}}
-	err = errors.Join(err, a.ask(ctx, http.MethodGet, "/containers/json?"+named.Encode(), nil, &rows))
+	err := a.ask(ctx, http.MethodGet, "/containers/json?"+named.Encode(), nil, &rows)
 	for _, row := range rows {
-		if len(row.Names) == 1 && isStandIn(row.Names[0]) && !a.isStandInUsed(strings.TrimPrefix(row.Names[0], "/")) {
+		if len(row.Names) != 1 || !isStandIn(row.Names[0]) {
+			continue
+		}
+
+		name := strings.TrimPrefix(row.Names[0], "/")
+		if isSpared := !withGuards && strings.HasPrefix(name, guardPrefix); !isSpared && !a.isStandInUsed(name) {
 			err = errors.Join(err, a.ask(ctx, http.MethodDelete, "/containers/"+row.ID, nil, nil))
 		}
 	}
-	return true, err
+	return err
 }
 
 // FinishPut completes a [Archive.Put] after which the engine still has the container, unless that call is still running.
