@@ -29,6 +29,7 @@ import (
 	"ddocker/gossip"
 	"ddocker/gossip/silence"
 	"ddocker/internal/clock"
+	"ddocker/internal/durable"
 	"ddocker/machine/accounts"
 	"ddocker/machine/dataset"
 	"ddocker/machine/disk"
@@ -138,6 +139,10 @@ func newAgent(ctx context.Context, cfg link.Config) (*agent, error) {
 			return nil, errors.Join(err, setAsideIdentity(cfg.DataDir, err))
 		}
 		cfg.Stores = stores
+	}
+	// The stores' lock keeps other agents out, and this one has written no file yet.
+	if err := durable.RemoveUnfinished(cfg.DataDir); err != nil {
+		cfg.Logger.Warn("cannot remove the files that a crash has left unfinished", "err", err)
 	}
 	id, err := membership.LoadOrJoin(ctx, &cfg)
 	if err != nil {

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"crypto/rand"
 	"fmt"
 	"io/fs"
 	"os"
@@ -249,6 +250,24 @@ func remains(dir string) (left []string) {
 		return nil
 	})
 	return left
+}
+
+func TestAStartRemovesTheFilesThatACrashHasLeftUnfinished(t *testing.T) {
+	inCluster(t, 1, func(t *testing.T, w *world) {
+		h := w.hosts[0]
+		h.kill()
+		for _, name := range []string{".peers.json-", "tls/.key.pem-"} {
+			w.must(nil, os.WriteFile(filepath.Join(h.data, name+rand.Text()), nil, 0o600))
+		}
+		foreign := filepath.Join(h.data, ".notes-2027")
+		w.must(nil, os.WriteFile(foreign, nil, 0o600))
+
+		h.start()
+		time.Sleep(time.Second)
+		if left := remains(h.data); !slices.Equal(left, []string{foreign}) {
+			t.Errorf("the data directory has %v, want only %s", left, foreign)
+		}
+	})
 }
 
 // halfWritten matches the names of temporary files.

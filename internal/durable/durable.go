@@ -5,7 +5,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 )
+
+// unfinishedName matches the name that a file has until [Write] has finished it.
+var unfinishedName = regexp.MustCompile(`^\..+-[A-Z2-7]{26,}$`)
 
 // Write replaces a file with one that only its owner can read. After a crash the file has either
 // the old content or the new one. Once Write has returned nil, it has the new one.
@@ -17,6 +21,24 @@ func Write(path string, data []byte) error {
 	}
 	if err != nil {
 		os.Remove(fresh) // fails if there is none any more, which is fine
+	}
+	return err
+}
+
+// RemoveUnfinished removes what crashes during [Write] have left in a directory, and in those directly below it.
+// No Write may run there meanwhile.
+func RemoveUnfinished(dir string) error { return removeUnfinished(dir, 1) }
+
+func removeUnfinished(dir string, depth int) error {
+	entries, err := os.ReadDir(dir)
+	for _, entry := range entries {
+		path := filepath.Join(dir, entry.Name())
+		switch {
+		case entry.IsDir() && depth > 0:
+			err = errors.Join(err, removeUnfinished(path, depth-1))
+		case entry.Type().IsRegular() && unfinishedName.MatchString(entry.Name()):
+			err = errors.Join(err, os.Remove(path))
+		}
 	}
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -67,12 +66,6 @@ func (s *Store) drop(ctx context.Context, r *record, why DropReason) error {
 
 	for _, home := range homes {
 		if err := removeHome(ctx, home); err != nil {
-			return err
-		}
-	}
-	halfWritten, _ := filepath.Glob(filepath.Join(s.cfg.Dir, "."+r.stage+".json-*"))
-	for _, path := range halfWritten {
-		if err := os.Remove(path); err != nil {
 			return err
 		}
 	}
