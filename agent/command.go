@@ -128,11 +128,15 @@ func agentCommand(version string) *cobra.Command {
 	return c
 }
 
+func variableOf(flag string) string {
+	return "DDOCKER_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
+
 // fromEnvironment sets the flags that are missing on the command line from environment variables,
 // such as DDOCKER_DATA_DIR for --data-dir.
 func fromEnvironment(flags *pflag.FlagSet) (err error) {
 	flags.VisitAll(func(f *pflag.Flag) {
-		key := "DDOCKER_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
+		key := variableOf(f.Name)
 		value, ok := os.LookupEnv(key)
 		if f.Name == "docker-host" && !ok {
 			value, ok = os.LookupEnv("DOCKER_HOST")

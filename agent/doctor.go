@@ -189,15 +189,3 @@ func lookAlone(ctx context.Context, f *doctor.Facts, dataDir string) error {
 	}
 	return nil
 }
-
-// setting returns a variable as the agent's unit sets it, or else from the environment.
-func setting(name string) string {
-	value := os.Getenv(name)
-	text, _ := os.ReadFile("/etc/default/ddocker") // it may be missing, or for root alone
-	for line := range strings.Lines(string(text)) {
-		if rest, ok := strings.CutPrefix(strings.TrimSpace(line), name+"="); ok {
-			value = strings.Trim(rest, `"'`)
-		}
-	}
-	return value
-}

@@ -16,17 +16,6 @@ unit_starts() { grep -qsE "^ExecStart=(.* )?[-+!\"]*$1/ddocker\"?( |\$)" "$units
 # The units may start an installation with another prefix.
 has_units() { unit_starts "$prefix/bin"; }
 
-# unit_flag FLAG VARIABLE: print the flag with the value that the unit's drop-ins give to either of them, if they do.
-unit_flag() {
-  grep -hsv '^[[:space:]]*[#;]' "$units"/ddocker.service.d/*.conf | sed -nE "s/.*(--$1[= ]|$2=)\"?([^ \"]+).*/--$1=\2/p" | tail -1
-}
-
-# dismantle reads /etc/default/ddocker itself, but no unit.
-dismantle() {
-  # shellcheck disable=SC2046 # each is one word or none
-  "$program" dismantle $(unit_flag data-dir DDOCKER_DATA_DIR) $(unit_flag docker-host DOCKER_HOST) $(unit_flag socket DDOCKER_SOCKET)
-}
-
 [ -e "$program" ] || has_units || { echo "Nothing is installed at $program. If ddocker is elsewhere, name its PREFIX."; exit 0; }
 ! is_packaged "$program" || die "$program belongs to a package: remove it with the package manager"
 [ ! -e "$units/ddocker.service" ] || unit_starts '/[^ ]*' ||
@@ -38,7 +27,7 @@ if has_units; then
   sh "$here/keep-edits.sh" "$units" "$here" "$prefix/bin/ddocker"
   if [ -z "$root" ]; then
     if [ -d /run/systemd/system ]; then systemctl stop ddocker.socket ddocker.service; fi
-    [ ! -e "$program" ] || dismantle || die "nothing was removed, because the containers may still need ddocker"
+    [ ! -e "$program" ] || "$program" dismantle || die "nothing was removed, because the containers may still need ddocker"
   fi
   # No reload follows: it takes the GPUs from some containers.
   rm -f "$units"/*.wants/ddocker.service "$units"/*.wants/ddocker.socket "$units/ddocker.socket" "$units/ddocker.service"

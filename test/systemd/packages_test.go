@@ -91,7 +91,7 @@ func TestAPackageBesideAnotherInstallation(t *testing.T) {
 	m.shows(m.sh("systemctl status ddocker; systemctl show -p RestartUSec ddocker; ddocker ps"),
 		"/usr/bin/ddocker agent --data-dir", "; enabled;", "USec=3s", "job")
 
-	m.sh("dpkg -r ddocker")
+	m.shows(m.sh("dpkg -r ddocker"), "The agent's data in /var/lib/ddocker/own,")
 	here(t, "make", "-o", "build", "install", "PREFIX=/usr", "DESTDIR="+m.path("/"))
 	m.shows(m.sh(purge), "stay for another installation")
 
