@@ -60,9 +60,7 @@ func TestAStandInThatACrashHasLeftKeepsNoVolumeOfAMove(t *testing.T) {
 			w.t.Fatal("prep has not moved")
 		}
 		for _, v := range must(h.engine().VolumeList(w.soon(), volume.ListOptions{})).Volumes {
-			if v.Name != "runs" {
-				w.t.Errorf("%s still has the anonymous volume %s", h.name, v.Name)
-			}
+			w.t.Errorf("%s still has the volume %s", h.name, v.Name)
 		}
 	})
 }

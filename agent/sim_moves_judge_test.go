@@ -225,7 +225,9 @@ func (c *caravan) fetchVolumes() {
 				p := l.Placement(e.Config.Labels[engine.LabelPlacement])
 				return p != nil && p.Container == e.ID && len(l.VolumesAway(p)) > 0
 			})
-			if isAway && !e.host.hasArchived(e.ID) {
+			isDrained := slices.ContainsFunc(c.orders, func(o *order) bool { return o.host == e.host })
+			if isAway && isDrained && !e.host.hasArchived(e.ID) {
+				c.count("volumes fetched back after a drain")
 				_, err := e.host.dockerOf(t.owner).ContainerStatPath(c.soon(), e.ID, inVolume)
 				c.note(-1, "read %v, whose volume is away: %v", e, err)
 			}

@@ -20,6 +20,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/network"
 
+	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
 	"ddocker/protocol"
 )
 
@@ -206,12 +208,16 @@ func (u *mover) addTraveller(k kit) *traveller {
 		u.change(func() { t.removals = append(t.removals, &span{u.now(), never}) })
 		return t
 	}
+
+	// If the queue has yet to choose a member's host, its first start is no move.
+	isQueued := ledger.See(by.inside().Log, func(l *ledger.Ledger) bool {
+		p := l.Placement(copies[0].Config.Labels[engine.LabelPlacement])
+		return k.Job && p != nil && (p.Waits() || p.Container != copies[0].ID || p.Node != copies[0].host.inside().ID.NodeID())
+	})
 	u.change(func() {
 		t.id = made.ID
 		u.outcome.Created++
-
-		// The queue has yet to choose a member's host, so its first start is no move.
-		if isQueued := k.Job && !copies[0].State.Running; !isQueued {
+		if !isQueued {
 			t.host = copies[0].host
 		}
 	})
