@@ -51,9 +51,9 @@ func dismantleCommand() *cobra.Command {
 		Use: "dismantle [OPTIONS]", Short: "Hand containers back to plain docker", Long: dismantleHelp, Args: cobra.NoArgs, SilenceUsage: true,
 		Example: "  sudo systemctl disable --now --no-reload ddocker.socket ddocker\n  sudo ddocker dismantle",
 		RunE: func(c *cobra.Command, _ []string) error {
-			cfg.Socket = cmp.Or(cfg.Socket, setting("DDOCKER_SOCKET"), defaultSocket())
-			cfg.DataDir = cmp.Or(cfg.DataDir, setting("DDOCKER_DATA_DIR"), defaultDataDir())
-			cfg.DockerHost = cmp.Or(cfg.DockerHost, findEngineAddress())
+			cfg.DataDir = cmp.Or(cfg.DataDir, setting("DDOCKER_DATA_DIR", ""), defaultDataDir())
+			cfg.Socket = cmp.Or(cfg.Socket, setting("DDOCKER_SOCKET", cfg.DataDir), defaultSocket())
+			cfg.DockerHost = cmp.Or(cfg.DockerHost, findEngineAddress(cfg.DataDir))
 			if err := removeDeadSocket(cfg.Socket); err != nil {
 				return err
 			}

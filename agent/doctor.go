@@ -106,7 +106,7 @@ func recordCommand() *cobra.Command {
 // ReportAlone returns this machine's part of a bug report while its agent does not answer.
 func ReportAlone(ctx context.Context, version string) protocol.HostReport {
 	name, dataDir := findAgentSettings()
-	e, err := engine.New(engine.Config{Host: findEngineAddress()})
+	e, err := engine.New(engine.Config{Host: findEngineAddress(dataDir)})
 	if err != nil {
 		return protocol.HostReport{Name: name, Missing: []string{err.Error()}}
 	}
@@ -122,7 +122,7 @@ func findAgentSettings() (name, dataDir string) {
 	}
 	name, _ = os.Hostname() // it only labels the result
 	name, _, _ = strings.Cut(name, ".")
-	return cmp.Or(setting("DDOCKER_NAME"), name), cmp.Or(setting("DDOCKER_DATA_DIR"), usualDir)
+	return cmp.Or(setting("DDOCKER_NAME", ""), name), cmp.Or(setting("DDOCKER_DATA_DIR", ""), usualDir)
 }
 
 // CheckAlone checks this machine while its agent does not answer, for the reason why. It returns what
@@ -164,8 +164,8 @@ func unmanaged(dataDir string, enabled bool) string {
 }
 
 // findEngineAddress returns the address of this machine's engine for a command that runs without the agent.
-func findEngineAddress() string {
-	address := cmp.Or(setting("DDOCKER_DOCKER_HOST"), setting("DOCKER_HOST"))
+func findEngineAddress(dataDir string) string {
+	address := cmp.Or(setting("DDOCKER_DOCKER_HOST", dataDir), setting("DOCKER_HOST", dataDir))
 	if strings.HasSuffix(address, "/ddocker.sock") { // the user's docker is set to the cluster
 		return ""
 	}
@@ -174,7 +174,7 @@ func findEngineAddress() string {
 
 // lookAlone adds the facts that need no agent.
 func lookAlone(ctx context.Context, f *doctor.Facts, dataDir string) error {
-	e, err := engine.New(engine.Config{Host: findEngineAddress()})
+	e, err := engine.New(engine.Config{Host: findEngineAddress(dataDir)})
 	if err != nil {
 		return err
 	}

@@ -105,7 +105,7 @@ func recoverCommand() *cobra.Command {
 		Long: recoverHelp, Args: cobra.NoArgs, SilenceUsage: true,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if !c.Flags().Changed("data-dir") {
-				dir = cmp.Or(setting("DDOCKER_DATA_DIR"), dir)
+				dir = cmp.Or(setting("DDOCKER_DATA_DIR", ""), dir)
 			}
 			id, err := identity.Load(filepath.Join(dir, link.TLSDir))
 			if err != nil {

@@ -1,81 +1,81 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/google/shlex"
 )
 
-// setting returns a variable as the agent's unit sets it, or else from the environment. Commands that run without the agent
-// find its data, socket and engine in this way.
-func setting(name string) string {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	unit, _ := exec.CommandContext(ctx, "systemctl", "cat", "ddocker.service").Output() // systemd or the unit may be missing
-
-	if value, ok := parseUnit(string(unit), os.ReadFile)[name]; ok {
-		return value
+// setting returns one of the agent's variables for a command that runs without the agent. The caller's own value comes first, and
+// then that of the systemd unit, unless dataDir belongs to another agent. An empty dataDir stands for the unit's.
+func setting(name, dataDir string) string {
+	own := os.Getenv(name)
+	if own != "" && name != "DOCKER_HOST" { // that one may be meant for the caller's docker
+		return own
 	}
-	return os.Getenv(name)
+
+	unit := parseUnit(showUnit(), os.ReadFile)
+	unitDir := cmp.Or(unit["DDOCKER_DATA_DIR"], systemDataDir)
+	if isOtherAgent := dataDir != "" && filepath.Clean(dataDir) != filepath.Clean(unitDir); isOtherAgent {
+		return own
+	}
+	return cmp.Or(unit[name], own)
 }
 
-// parseUnit returns the variables that a unit with its drop-ins gives the agent. A flag such as --data-dir counts as its variable.
-func parseUnit(unit string, readFile func(string) ([]byte, error)) map[string]string {
-	lists := map[string][]string{"EnvironmentFile": {"/etc/default/ddocker"}} // also without a unit
-	for _, line := range joinLines(unit) {
-		key, value := cutAssignment(line)
-		words, _ := shlex.Split(value) // systemd ignores a line with an open quote, too
-		lists[key] = append(lists[key], words...)
-		if value == "" {
-			lists[key] = nil
-		}
+// showUnit returns the properties with which systemd starts the agent. Users other than root get none: they may run their own agent.
+func showUnit() string {
+	if os.Geteuid() != 0 {
+		return ""
 	}
 
-	// Files override Environment, and flags override both.
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	shown, _ := exec.CommandContext(ctx, "systemctl", "show", "-p", "Environment,EnvironmentFiles,ExecStart", "ddocker.service").Output() // systemd may be missing
+	return string(shown)
+}
+
+// parseUnit returns the variables that a unit gives the agent. A flag such as --data-dir counts as its variable.
+func parseUnit(shown string, readFile func(string) ([]byte, error)) map[string]string {
 	variables := map[string]string{}
-	for _, assignment := range lists["Environment"] {
-		name, value := cutAssignment(assignment)
-		variables[name] = value
-	}
-	for _, path := range lists["EnvironmentFile"] {
-		text, _ := readFile(strings.TrimPrefix(path, "-")) // it may be missing, or for root alone
-		for _, line := range joinLines(string(text)) {
-			name, value := cutAssignment(line)
-			variables[name] = strings.Trim(value, `"'`)
+	assign := func(assignments []string) {
+		for _, assignment := range assignments {
+			name, value, _ := strings.Cut(assignment, "=")
+			variables[strings.TrimSpace(name)] = strings.Trim(strings.TrimSpace(value), `"'`)
 		}
 	}
 
-	words := lists["ExecStart"]
-	for i, word := range words {
-		flag, isFlag := strings.CutPrefix(word, "--")
-		flag, value, hasValue := strings.Cut(flag, "=")
-		if !hasValue && i+1 < len(words) {
-			value = words[i+1]
+	files, command := []string{"/etc/default/ddocker"}, "" // that file counts also without a unit
+	for line := range strings.Lines(shown) {
+		switch property, value, _ := strings.Cut(line, "="); property {
+		case "Environment":
+			assignments, _ := shlex.Split(value) // systemd has quoted them
+			assign(assignments)
+		case "EnvironmentFiles":
+			path, _, _ := strings.Cut(value, " (ignore_errors=")
+			files = append(files, path)
+		case "ExecStart":
+			command, _, _ = strings.Cut(value, " ; ignore_errors=")
 		}
-		if isFlag {
-			variables[variableOf(flag)] = os.Expand(value, func(name string) string { return variables[name] })
+	}
+
+	// Files override Environment.
+	for _, path := range files {
+		text, _ := readFile(path) // it may be missing, or for root alone
+		assign(strings.Split(string(text), "\n"))
+	}
+
+	// Flags override both. systemd shows them without quotes, so a value lasts until the next flag.
+	command = os.Expand(command, func(name string) string { return variables[name] })
+	for _, flag := range strings.Split(command, " --")[1:] {
+		if end := strings.IndexAny(flag, "= "); end > 0 {
+			assign([]string{variableOf(flag[:end]) + "=" + flag[end+1:]})
 		}
 	}
 	return variables
-}
-
-// joinLines returns the lines of one of systemd's files without comments. A backslash at its end continues a line.
-func joinLines(text string) []string {
-	var kept strings.Builder
-	for line := range strings.Lines(text) {
-		line = strings.TrimSpace(line)
-		if !strings.HasPrefix(line, "#") && !strings.HasPrefix(line, ";") {
-			kept.WriteString(line + "\n")
-		}
-	}
-	return strings.Split(strings.ReplaceAll(kept.String(), "\\\n", " "), "\n")
-}
-
-func cutAssignment(line string) (name, value string) {
-	name, value, _ = strings.Cut(line, "=")
-	return strings.TrimSpace(name), strings.TrimSpace(value)
 }

@@ -8,28 +8,28 @@ import (
 
 func TestCommandsWithoutTheAgentFindItsDataAsItsUnitDoes(t *testing.T) {
 	files := fstest.MapFS{
-		"etc/default/ddocker": {Data: []byte("#DDOCKER_DATA_DIR=/commented\r\nBASE=/base\r\n")},
+		"etc/default/ddocker": {Data: []byte("#DDOCKER_DATA_DIR=/commented\r\nBASE=/base\r\nOPTS=\"--data-dir /opts\"\r\n")},
 		"etc/own":             {Data: []byte(`DDOCKER_DATA_DIR = "/own file"`)},
 	}
 	readFile := func(path string) ([]byte, error) { return fs.ReadFile(files, path[1:]) }
 
-	const start = "ExecStart=/usr/bin/ddocker agent"
-	for unit, want := range map[string]string{
-		"":                                   "",
-		start:                                "",
-		start + " --data-dir /a":             "/a",
-		start + " --debug --data-dir=/a":     "/a",
-		start + ` --data-dir "/a b"`:         "/a b",
-		start + " --data-dir ${BASE}/a":      "/base/a",
-		start + " \\\n# why\n --data-dir /a": "/a",
-		start + " --data-dir /a\nExecStart=\n" + start:                                          "",
-		`Environment=A=1 "DDOCKER_DATA_DIR=/a b"`:                                               "/a b",
-		"; Environment=DDOCKER_DATA_DIR=/a":                                                     "",
-		"EnvironmentFile=-/etc/own\nEnvironmentFile=-/missing\nEnvironment=DDOCKER_DATA_DIR=/a": "/own file",
-		"EnvironmentFile=/etc/own\n" + start + " --data-dir /a":                                 "/a",
+	start := func(flags string) string {
+		return "ExecStart={ path=/usr/bin/ddocker ; argv[]=/usr/bin/ddocker agent" + flags + " ; ignore_errors=no ; pid=0 }\n"
+	}
+	const ownFile = "EnvironmentFiles=/etc/own (ignore_errors=yes)\nEnvironmentFiles=/missing (ignore_errors=yes)\n"
+	for _, c := range []struct{ shown, want string }{
+		{"", ""},
+		{start(""), ""},
+		{start(" --data-dir /a"), "/a"},
+		{start(" --debug --data-dir=/a b --name h1"), "/a b"},
+		{start(" --data-dir ${BASE}/a"), "/base/a"},
+		{start(" $OPTS"), "/opts"},
+		{`Environment=A=1 "DDOCKER_DATA_DIR=/a b"`, "/a b"},
+		{ownFile + "Environment=DDOCKER_DATA_DIR=/a", "/own file"},
+		{start(" --data-dir /a") + ownFile, "/a"},
 	} {
-		if got := parseUnit(unit, readFile)["DDOCKER_DATA_DIR"]; got != want {
-			t.Errorf("the unit %q has its data in %q, want %q", unit, got, want)
+		if got := parseUnit(c.shown, readFile)["DDOCKER_DATA_DIR"]; got != c.want {
+			t.Errorf("the unit %q has its data in %q, want %q", c.shown, got, c.want)
 		}
 	}
 }

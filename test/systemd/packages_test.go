@@ -140,9 +140,9 @@ func TestMakeUninstallStopsTheAgentAndKeepsItsData(t *testing.T) {
 	m.shows(m.sh("ddocker ps"), "sized", "plain")
 
 	// The unit may name another directory for the data.
-	m.sh(`systemctl stop ddocker.socket ddocker; mkdir /srv/dd; mv /var/lib/ddocker/* /srv/dd
-		sed -i '/^ExecStart=/s|$| --data-dir /srv/dd|' /etc/systemd/system/ddocker.service; systemctl daemon-reload; systemctl start ddocker`)
-	m.shows(m.sh("/root/packaging/uninstall.sh"), "The agent's data in /srv/dd,", "^Kept /etc/systemd/system/ddocker.service.d$")
+	m.sh(`systemctl stop ddocker.socket ddocker; mkdir '/srv/our ddocker'; mv /var/lib/ddocker/* '/srv/our ddocker'
+		sed -i '/^ExecStart=/s|$| --data-dir "/srv/our %p"|' /etc/systemd/system/ddocker.service; systemctl daemon-reload; systemctl start ddocker`)
+	m.shows(m.sh("/root/packaging/uninstall.sh"), "The agent's data in /srv/our ddocker,", "^Kept /etc/systemd/system/ddocker.service.d$")
 	if got := m.sh(cores); got != all {
 		t.Errorf("with another directory, the container has %q, and the machine %q", got, all)
 	}
