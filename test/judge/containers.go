@@ -2,8 +2,10 @@ package judge
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 )
@@ -47,7 +49,10 @@ func (j *Judge) Containers(ctx context.Context) (map[string]Container, error) {
 		}
 		for _, r := range rows {
 			var in inspected
-			if err := engine.get(ctx, "/containers/"+r.ID+"/json", &in); err != nil {
+			err := engine.get(ctx, "/containers/"+r.ID+"/json", &in)
+			if refusal := (*StatusError)(nil); errors.As(err, &refusal) && refusal.Code == http.StatusNotFound {
+				continue // removed since the list, which is judged like any other absence
+			} else if err != nil {
 				return nil, fmt.Errorf("the engine of %s: %w", j.hosts[i].Name(), err)
 			}
 			all[r.ID] = in.container(j.hosts[i].Name())
