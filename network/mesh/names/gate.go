@@ -56,15 +56,19 @@ func changeMark(events *os.File, action uint, path string) error {
 
 // ensureFile creates an empty resolv.conf with the engine's mode, but never its directory. At each
 // start the engine fills the same file, notes its hash and sets its owner.
-func ensureFile(path string) (fileID, error) {
+func ensureFile(path string) error {
 	const mode = 0o644
 	err := unix.Mknod(path, unix.S_IFREG|mode, 0)
 	if err == nil {
 		err = unix.Chmod(path, mode) // whatever the umask
 	}
 	if err != nil && err != unix.EEXIST {
-		return fileID{}, err
+		return fmt.Errorf("create %s: %w", path, err)
 	}
+	return nil
+}
+
+func identifyFile(path string) (fileID, error) {
 	var stat unix.Stat_t
 	if err := unix.Lstat(path, &stat); err != nil {
 		return fileID{}, err
@@ -77,10 +81,21 @@ func ensureFile(path string) (fileID, error) {
 
 // add marks the resolv.conf of a client.
 func (g *gate) add(c *client, path string) error {
-	file, err := ensureFile(path)
-	if err != nil {
-		return fmt.Errorf("create %s: %w", path, err)
+	g.mu.Lock()
+	_, wasMarked := g.marks[c]
+	g.mu.Unlock()
+
+	// A marked file goes only when the engine removes the container. A new file in its directory would make that removal fail.
+	if !wasMarked {
+		if err := ensureFile(path); err != nil {
+			return err
+		}
 	}
+	file, err := identifyFile(path)
+	if err != nil {
+		return fmt.Errorf("find %s: %w", path, err)
+	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.events == nil {

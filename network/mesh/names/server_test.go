@@ -104,6 +104,18 @@ func TestTheGateServesEachRun(t *testing.T) {
 	}
 }
 
+func TestTheEndOfAContainerDoesNotDisturbItsRemoval(t *testing.T) {
+	w := newWorld(t)
+	id := w.create()
+	w.set(id)
+
+	// The engine still answers for the container while it empties the directory.
+	file := w.known[id].ResolvConf
+	must(t, os.Remove(file))
+	w.Notice(t.Context(), id)
+	must(t, os.Remove(filepath.Dir(file)))
+}
+
 func TestTheGateOpensAtItsDeadline(t *testing.T) {
 	w := newWorld(t)
 	w.gate.timeout = 0
