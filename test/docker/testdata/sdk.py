@@ -128,7 +128,8 @@ step("unpause", c.unpause)
 step("rename", lambda: (c.rename("dd"), C.get("dd").id == c.id)[1])
 step("rename taken", lambda: c.rename("hold"))
 step("rename back", lambda: c.rename("cc"))
-step("restart", lambda: c.restart(timeout=0))
+# Its stop signal is KILL. A timeout of 0 would send a second one, after which an engine may take the next run for ended.
+step("restart", lambda: c.restart(timeout=10))
 step("kill", lambda: c.kill("USR1"))
 step("kill nonsense", lambda: c.kill("NONSENSE"))
 step("top", lambda: c.top()["Titles"])
@@ -317,7 +318,7 @@ step("events live", live)
 step("events live gone", lambda: C.get("live").remove(force=True))
 
 # the end
-step("stop", lambda: c.stop(timeout=0))
+step("stop", lambda: c.stop(timeout=10))
 step("stopped", lambda: C.get("cc").attrs["State"]["ExitCode"])
 step("prune one", lambda: len(C.prune()["ContainersDeleted"]))
 step("prune filter", lambda: C.prune(filters={"label": "nosuch"}))
