@@ -610,7 +610,8 @@ func (r *rounds) left(whole string) {
 		trials := strings.Fields(h.Docker(r.t, "images", "-q", "--filter", "dangling=true", "--filter", "label=ddocker.probe"))
 		kept := append(files, trials[:min(len(trials), 1)]...) // an agent with GPUs keeps one
 		if nameless = slices.DeleteFunc(nameless, func(id string) bool { return slices.Contains(kept, id) }); len(nameless) > 0 {
-			r.t.Errorf("%s has images without a name: %s", h.Name(), nameless)
+			inspect := []string{"image", "inspect", "--format", "{{.Id}} {{.Created}} {{.Size}} {{.Comment}} {{json .Config}}"}
+			r.t.Errorf("%s has images without a name:\n%s", h.Name(), h.Docker(r.t, append(inspect, nameless...)...))
 		}
 		filepath.WalkDir(filepath.Join(r.Dir, fmt.Sprint("h", i+1), "state"), func(path string, d os.DirEntry, err error) error {
 			text, _ := os.ReadFile(path)
