@@ -158,6 +158,47 @@ func TestACrashBetweenTwoAttemptsLosesNoFileAndSkipsNoNumber(t *testing.T) {
 	}
 }
 
+func TestAMemberThatIsGivenUpBetweenTwoAttemptsComesBackOnce(t *testing.T) {
+	giveUpAt := func(t *testing.T, o *mortal, step crash.Step, isArchived bool) {
+		if isArchived {
+			o.doomed.stop()
+			o.doomed.start(archivesAll)
+			time.Sleep(time.Minute)
+		}
+		id, _ := o.runTraining(protocol.LabelNode + "=" + o.doomed.name)
+		o.exit("train", 3)
+		time.Sleep(2 * time.Minute)
+		if isArchived {
+			o.doomed.wantArchived(id)
+		}
+
+		crashed := o.doomed.crashAt(step, 1)
+		t.Log("the retry's answer, which the crash may cut off:", o.entry.post("/ddocker/queue/train/join", nil))
+		<-crashed
+		time.Sleep(backWithin)
+		o.check(o.entry.docker().ContainerRemove(o.soon(), "train", container.RemoveOptions{Force: true}))
+
+		o.doomed.start()
+		time.Sleep(time.Minute)
+		name := "train-on-" + o.doomed.name
+		list, err := o.entry.docker().ContainerList(o.soon(), container.ListOptions{All: true})
+		if len(list) != 1 || list[0].Names[0] != "/"+name {
+			t.Errorf("the cluster has %+v: %v", list, err)
+		}
+		if changes := o.entry.get("/containers/" + name + "/changes"); !strings.Contains(changes, "checkpoint") {
+			t.Errorf("the member's changes are %s", changes)
+		}
+	}
+
+	for _, step := range []crash.Step{crash.RecreateAside, crash.RecreateMade, crash.RecreateConfirmed} {
+		for _, isArchived := range []bool{false, true} {
+			t.Run(fmt.Sprint(step, "/archived=", isArchived), func(t *testing.T) {
+				withMortal(t, false, func(t *testing.T, o *mortal) { giveUpAt(t, o, step, isArchived) })
+			})
+		}
+	}
+}
+
 func TestNewCodeReachesAMemberAtItsNextStartAlsoFromAnOlderBackup(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		w.admitUsers("kim")

@@ -7,6 +7,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
+	"ddocker/machine/engine"
 	"ddocker/node/host"
 )
 
@@ -43,6 +44,9 @@ func (n *Runners) retireDisplaced(d ledger.Displaced, interrupted bool) error {
 		return err
 	}
 	n.Cfg.Crash.At(crash.RetireStopped)
+	if err := n.endRecreation(d); err != nil { // after the rename, nothing would tell of it
+		n.Log.Warn("what is left of recreating a container stays", "container", d.Name, "err", err)
+	}
 	if name, err = n.renameDisplaced(d.Container, name); err != nil {
 		return fmt.Errorf("rename the old container %s: %w", d.Name, err)
 	}
@@ -54,6 +58,36 @@ func (n *Runners) retireDisplaced(d ledger.Displaced, interrupted bool) error {
 	}
 	_, err = n.Record(ledger.Command{Retire: retire})
 	return err
+}
+
+// endRecreation removes the other container of a recreation that was interrupted before its placement left this host. That is the
+// unfinished new container or the replaced old one, and the displaced container has its files.
+func (n *Runners) endRecreation(d ledger.Displaced) error {
+	isAside := func(c *engine.Container) bool { return c.Name == host.AsideName(&ledger.Placement{Name: d.Name}, c.ID) }
+	kept, err := n.container(d.Container)
+	if err != nil || !kept.Fresh && !isAside(kept) {
+		return err
+	}
+	list, err := n.Cfg.Engine.ContainersOf(engine.WithArchived(n.Life), kept.Placement)
+	if err != nil {
+		return err
+	}
+	if p := n.Placement(kept.Placement); p != nil && (p.Node == n.Cfg.ID || p.Migration != nil) {
+		return nil // another container here may be the successor
+	}
+
+	for _, c := range list {
+		isUnfinished := isAside(kept) && c.Name == d.Name && c.Fresh
+		isReplaced := isAside(&c) && kept.Fresh && !c.Running
+		isKnown := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
+			p := l.PlacementOf(c.ID) // also of a container that it has had
+			return l.DisplacedAs(c.ID) != nil || p != nil && p.Container == c.ID
+		})
+		if (isUnfinished || isReplaced) && !isKnown {
+			return n.withSpace(true, func() error { return n.Cfg.Engine.Remove(n.Life, c.ID, false, false) })
+		}
+	}
+	return nil
 }
 
 // disconnect takes a container off the networks on which its successor may have its address and aliases. That precedes its
