@@ -51,9 +51,13 @@ func dismantleCommand() *cobra.Command {
 		Use: "dismantle [OPTIONS]", Short: "Hand containers back to plain docker", Long: dismantleHelp, Args: cobra.NoArgs, SilenceUsage: true,
 		Example: "  sudo systemctl disable --now --no-reload ddocker.socket ddocker\n  sudo ddocker dismantle",
 		RunE: func(c *cobra.Command, _ []string) error {
-			cfg.DataDir = cmp.Or(cfg.DataDir, setting("DDOCKER_DATA_DIR", ""), defaultDataDir())
-			cfg.Socket = cmp.Or(cfg.Socket, setting("DDOCKER_SOCKET", cfg.DataDir), defaultSocket())
-			cfg.DockerHost = cmp.Or(cfg.DockerHost, findEngineAddress(cfg.DataDir))
+			settings, err := findSettings(cfg.DataDir)
+			if err != nil && (cfg.DataDir == "" || cfg.DockerHost == "") {
+				return fmt.Errorf("%w; try again, or give --data-dir and --docker-host", err)
+			}
+			cfg.DataDir = cmp.Or(settings.dataDir, defaultDataDir())
+			cfg.Socket = cmp.Or(cfg.Socket, settings.socket, defaultSocket())
+			cfg.DockerHost = cmp.Or(cfg.DockerHost, settings.engine)
 			if err := removeDeadSocket(cfg.Socket); err != nil {
 				return err
 			}

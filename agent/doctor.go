@@ -105,34 +105,37 @@ func recordCommand() *cobra.Command {
 
 // ReportAlone returns this machine's part of a bug report while its agent does not answer.
 func ReportAlone(ctx context.Context, version string) protocol.HostReport {
-	name, dataDir := findAgentSettings()
-	e, err := engine.New(engine.Config{Host: findEngineAddress(dataDir)})
+	settings := guessSettings()
+	e, err := engine.New(engine.Config{Host: settings.engine})
 	if err != nil {
-		return protocol.HostReport{Name: name, Missing: []string{err.Error()}}
+		return protocol.HostReport{Name: settings.name, Missing: []string{err.Error()}}
 	}
 	defer e.Close()
-	return report.Host{Name: name, Version: version, DataDir: dataDir, Engine: e}.Gather(ctx)
+	return report.Host{Name: settings.name, Version: version, DataDir: settings.dataDir, Engine: e}.Gather(ctx)
 }
 
-// findAgentSettings returns the name and the data directory that this machine's agent would have.
-func findAgentSettings() (name, dataDir string) {
+// guessSettings returns the settings that this machine's agent would have, with a name and a data directory.
+func guessSettings() agentSettings {
 	usualDir := defaultDataDir()
 	if !link.FileExists(usualDir, link.TLSDir) { // this user runs no agent of their own
 		usualDir = systemDataDir
 	}
-	name, _ = os.Hostname() // it only labels the result
+	name, _ := os.Hostname() // it only labels the result
 	name, _, _ = strings.Cut(name, ".")
-	return cmp.Or(setting("DDOCKER_NAME", ""), name), cmp.Or(setting("DDOCKER_DATA_DIR", ""), usualDir)
+
+	settings, _ := findSettings("") // a broken machine is still checked
+	settings.name, settings.dataDir = cmp.Or(settings.name, name), cmp.Or(settings.dataDir, usualDir)
+	return settings
 }
 
 // CheckAlone checks this machine while its agent does not answer, for the reason why. It returns what
 // the route of the checks would.
 func CheckAlone(ctx context.Context, why string) ([]byte, error) {
-	name, dataDir := findAgentSettings()
-	f := &doctor.Facts{Name: name, Now: time.Now(), AgentDown: why, GPUs: gpu.State{Reason: gpu.NotRead, Fault: gpu.FaultNotRead}}
+	settings := guessSettings()
+	f := &doctor.Facts{Name: settings.name, Now: time.Now(), AgentDown: why, GPUs: gpu.State{Reason: gpu.NotRead, Fault: gpu.FaultNotRead}}
 	// The rules for hosts, such as an empty group docker, do not hold for a laptop.
-	if f.NonMember = unmanaged(dataDir, unitEnabled(ctx)); f.NonMember == "" {
-		if err := lookAlone(ctx, f, dataDir); err != nil {
+	if f.NonMember = unmanaged(settings.dataDir, unitEnabled(ctx)); f.NonMember == "" {
+		if err := lookAlone(ctx, f, settings); err != nil {
 			return nil, err
 		}
 	}
@@ -163,18 +166,9 @@ func unmanaged(dataDir string, enabled bool) string {
 	return "this machine is in no cluster: " + dataDir + " has no certificate"
 }
 
-// findEngineAddress returns the address of this machine's engine for a command that runs without the agent.
-func findEngineAddress(dataDir string) string {
-	address := cmp.Or(setting("DDOCKER_DOCKER_HOST", dataDir), setting("DOCKER_HOST", dataDir))
-	if strings.HasSuffix(address, "/ddocker.sock") { // the user's docker is set to the cluster
-		return ""
-	}
-	return address
-}
-
 // lookAlone adds the facts that need no agent.
-func lookAlone(ctx context.Context, f *doctor.Facts, dataDir string) error {
-	e, err := engine.New(engine.Config{Host: findEngineAddress(dataDir)})
+func lookAlone(ctx context.Context, f *doctor.Facts, settings agentSettings) error {
+	e, err := engine.New(engine.Config{Host: settings.engine})
 	if err != nil {
 		return err
 	}
@@ -183,7 +177,7 @@ func lookAlone(ctx context.Context, f *doctor.Facts, dataDir string) error {
 	f.EngineSilent = !privileged || e.Ping(ctx) != nil
 	contents := survey.NewContents(e, disk.NewMonitor(files.EngineDisks{Engine: e}))
 	contents.MeasureScratch = dataset.MeasureLayers
-	lookAt(e, contents, dataDir).Gather(ctx, f, nil)
+	lookAt(e, contents, settings.dataDir).Gather(ctx, f, nil)
 	if !privileged {
 		f.EngineSilent, f.AgentDown = false, f.AgentDown+"; the Docker Engine is checked only with sudo"
 	}

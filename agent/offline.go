@@ -105,7 +105,11 @@ func recoverCommand() *cobra.Command {
 		Long: recoverHelp, Args: cobra.NoArgs, SilenceUsage: true,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if !c.Flags().Changed("data-dir") {
-				dir = cmp.Or(setting("DDOCKER_DATA_DIR", ""), dir)
+				settings, err := findSettings("")
+				if err != nil {
+					return fmt.Errorf("%w; try again, or give --data-dir", err)
+				}
+				dir = cmp.Or(settings.dataDir, dir)
 			}
 			id, err := identity.Load(filepath.Join(dir, link.TLSDir))
 			if err != nil {

@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,34 +11,51 @@ import (
 	"time"
 
 	"github.com/google/shlex"
+
+	"ddocker/agent/link"
 )
 
-// setting returns one of the agent's variables for a command that runs without the agent. The caller's own value comes first, and
-// then that of the systemd unit, unless dataDir belongs to another agent. An empty dataDir stands for the unit's.
-func setting(name, dataDir string) string {
-	own := os.Getenv(name)
-	if own != "" && name != "DOCKER_HOST" { // that one may be meant for the caller's docker
-		return own
-	}
+// agentSettings are those of this machine's agent, for a command that runs without the agent. Empty fields mean the default.
+type agentSettings struct{ name, dataDir, socket, engine string }
 
-	unit := parseUnit(showUnit(), os.ReadFile)
+// findSettings returns the settings of the agent whose data is in dataDir, which may be empty. After an error, they lack what the
+// unit says.
+func findSettings(dataDir string) (agentSettings, error) {
+	dataDir = cmp.Or(dataDir, os.Getenv("DDOCKER_DATA_DIR"))
+	shown, err := showUnit()
+	settings := chooseSettings(dataDir, os.Getenv, parseUnit(shown, os.ReadFile), parseUnit("", os.ReadFile))
+	if err != nil {
+		return settings, fmt.Errorf("ask systemd for the agent's settings: %w", err)
+	}
+	return settings, nil
+}
+
+// chooseSettings prefers the caller's variables to the unit's. If dataDir belongs to another agent, only the defaults file counts.
+func chooseSettings(dataDir string, getenv func(string) string, unit, defaults map[string]string) agentSettings {
 	unitDir := cmp.Or(unit["DDOCKER_DATA_DIR"], systemDataDir)
 	if isOtherAgent := dataDir != "" && filepath.Clean(dataDir) != filepath.Clean(unitDir); isOtherAgent {
-		return own
+		unit = defaults
 	}
-	return cmp.Or(unit[name], own)
+	get := func(name string) string { return cmp.Or(getenv(name), unit[name]) }
+
+	// The caller's DOCKER_HOST comes last, because it may be meant for their docker.
+	engine := cmp.Or(get("DDOCKER_DOCKER_HOST"), unit["DOCKER_HOST"], getenv("DOCKER_HOST"))
+	if strings.HasSuffix(engine, "/ddocker.sock") { // that is the cluster
+		engine = ""
+	}
+	return agentSettings{name: get("DDOCKER_NAME"), dataDir: cmp.Or(dataDir, unit["DDOCKER_DATA_DIR"]), socket: get("DDOCKER_SOCKET"), engine: engine}
 }
 
 // showUnit returns the properties with which systemd starts the agent. Users other than root get none: they may run their own agent.
-func showUnit() string {
-	if os.Geteuid() != 0 {
-		return ""
+func showUnit() (string, error) {
+	if os.Geteuid() != 0 || !link.FileExists("/run/systemd", "system") {
+		return "", nil
 	}
 
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second) // the removal of a package does not try again
 	defer cancel()
-	shown, _ := exec.CommandContext(ctx, "systemctl", "show", "-p", "Environment,EnvironmentFiles,ExecStart", "ddocker.service").Output() // systemd may be missing
-	return string(shown)
+	shown, err := exec.CommandContext(ctx, "systemctl", "show", "-p", "Environment,EnvironmentFiles,ExecStart", "ddocker.service").Output()
+	return string(shown), err
 }
 
 // parseUnit returns the variables that a unit gives the agent. A flag such as --data-dir counts as its variable.

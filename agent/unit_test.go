@@ -33,3 +33,27 @@ func TestCommandsWithoutTheAgentFindItsDataAsItsUnitDoes(t *testing.T) {
 		}
 	}
 }
+
+func TestCommandsWithoutTheAgentPreferTheCallersSettingsToTheUnits(t *testing.T) {
+	type variables = map[string]string
+	defaults := variables{"DOCKER_HOST": "unix:///defaults"}
+	unit := variables{"DDOCKER_DATA_DIR": "/unit", "DDOCKER_SOCKET": "/unit.sock", "DOCKER_HOST": "unix:///unit"}
+
+	for _, c := range []struct {
+		dataDir   string
+		own, unit variables
+		want      agentSettings
+	}{
+		{"", nil, unit, agentSettings{dataDir: "/unit", socket: "/unit.sock", engine: "unix:///unit"}},
+		{"/unit/", variables{"DOCKER_HOST": "unix:///own"}, unit, agentSettings{dataDir: "/unit/", socket: "/unit.sock", engine: "unix:///unit"}},
+		{"", variables{"DDOCKER_SOCKET": "/own.sock", "DDOCKER_DOCKER_HOST": "unix:///own"}, unit, agentSettings{dataDir: "/unit", socket: "/own.sock", engine: "unix:///own"}},
+		{"/other", nil, unit, agentSettings{dataDir: "/other", engine: "unix:///defaults"}},
+		{"", variables{"DOCKER_HOST": "unix:///own"}, nil, agentSettings{engine: "unix:///own"}},
+		{"", variables{"DOCKER_HOST": "unix:///run/ddocker.sock"}, nil, agentSettings{}},
+	} {
+		getenv := func(name string) string { return c.own[name] }
+		if got := chooseSettings(c.dataDir, getenv, c.unit, defaults); got != c.want {
+			t.Errorf("--data-dir %q with %v and the unit %v gives %+v, want %+v", c.dataDir, c.own, c.unit, got, c.want)
+		}
+	}
+}
