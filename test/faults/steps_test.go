@@ -605,10 +605,12 @@ func (r *rounds) left(whole string) {
 		return nil
 	})
 	for i, h := range r.Hosts() {
-		nameless := strings.Fields(h.Docker(r.t, "images", "-q", "--filter", "dangling=true"))
 		files := strings.Fields(h.Docker(r.t, "images", "-q", "--filter", "dangling=true", "--filter", "label=ddocker.files")) // removed after a while
 		trials := strings.Fields(h.Docker(r.t, "images", "-q", "--filter", "dangling=true", "--filter", "label=ddocker.probe"))
 		kept := append(files, trials[:min(len(trials), 1)]...) // an agent with GPUs keeps one
+
+		// This list comes last, because an image that is removed between two lists must not count.
+		nameless := strings.Fields(h.Docker(r.t, "images", "-q", "--filter", "dangling=true"))
 		if nameless = slices.DeleteFunc(nameless, func(id string) bool { return slices.Contains(kept, id) }); len(nameless) > 0 {
 			inspect := []string{"image", "inspect", "--format", "{{.Id}} {{.Created}} {{.Size}} {{.Comment}} {{json .Config}}"}
 			r.t.Errorf("%s has images without a name:\n%s", h.Name(), h.Docker(r.t, append(inspect, nameless...)...))
