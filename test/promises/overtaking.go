@@ -30,6 +30,9 @@ func (o *Overtaking) Start(c *Cluster, started *Work) error {
 	if slices.Contains(request.Vacated, started.Host) { // the room is there only because of this request's quota
 		return nil
 	}
+	if slices.ContainsFunc(c.Hosts, func(h Host) bool { return h.Name == started.Host && c.isPromisedAway(first, h) }) {
+		return nil
+	}
 	if first.Spare && started.GPUs == 0 && !started.Spare { // a sweep does not yield to spare requests
 		return nil
 	}
@@ -47,6 +50,14 @@ func (o *Overtaking) Start(c *Cluster, started *Work) error {
 		}
 	}
 	return nil
+}
+
+// isPromisedAway reports whether a preemption has freed GPUs on a host for another request, without which the first has too few there.
+func (c *Cluster) isPromisedAway(first *Work, h Host) bool {
+	return slices.ContainsFunc(c.Waiting, func(q *Work) bool {
+		isDue := q != first && q.GPUs > 0 && q.Share == 0 && slices.Contains(q.Vacated, h.Name) && c.fitsOn(q, h, nil)
+		return isDue && c.fitsOn(first, h, nil) && c.findRoom(first, h, nil).gpus-q.GPUs < first.GPUs
+	})
 }
 
 // Check returns an error if the first request waits beside a free GPU only because of work that has passed it.

@@ -68,6 +68,21 @@ func TestLaterWorkMayUseHostsThatAreNotReserved(t *testing.T) {
 	}
 }
 
+func TestRoomThatIsFreedForAnotherRequestIsNotTheFirstOnes(t *testing.T) {
+	for vacated, isTaken := range map[string]bool{"a": false, "b": true} {
+		c := newCluster(onGPU("b0"))
+		c.Limits = nil
+		c.Waiting = []*Work{
+			{Name: "first", Account: "bob", Request: Request{GPUs: 2}},
+			{Name: "preempting", Account: "carol", Request: Request{GPUs: 1}, Vacated: []string{vacated}, Since: 1},
+		}
+		var o Overtaking
+		if err := o.Start(c, onGPU("a0")); (err != nil) != isTaken {
+			t.Errorf("after a preemption on host %s: %v", vacated, err)
+		}
+	}
+}
+
 func TestOnlyTheNeedsOfAnEarlierRequestExcuseAWait(t *testing.T) {
 	for name, tc := range map[string]struct {
 		memory    int64
