@@ -18,6 +18,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
+	"ddocker/node/volumes"
 	"ddocker/protocol"
 )
 
@@ -291,6 +292,17 @@ func (c *caravan) listUnderWay() (open []string) {
 	return slices.Compact(open)
 }
 
+// awaitsNextTry reports whether a stage has the files of a volume whose move to this host was aborted within the last hour.
+func (h *member) awaitsNextTry(stage string) bool {
+	return ledger.See(h.inside().Log, func(l *ledger.Ledger) bool {
+		return slices.ContainsFunc(l.Objects(ledger.Volume), func(o *ledger.Object) bool {
+			last := o.Transferred
+			wasAborted := last != nil && last.Reason != "" && last.To == h.name
+			return wasAborted && time.Since(last.At) < time.Hour && volumes.StageName(o.Name) == stage
+		})
+	})
+}
+
 // listLeftovers returns the containers, volumes and stages that should be gone, and the containers that should run and do not.
 func (c *caravan) listLeftovers(all []exemplar) (wrong []string) {
 	spare, backups := map[string]int{}, 0 // how many removed containers have had a volume; "" stands for anonymous ones
@@ -340,7 +352,7 @@ func (c *caravan) listLeftovers(all []exemplar) (wrong []string) {
 		for _, stage := range m.listStages() {
 			name := filepath.Base(stage)
 			isWanted := backups > 0 && strings.HasPrefix(name, ledger.BackupStages) || hasVolumeBackup && strings.HasPrefix(name, ledger.VolumeBackupStages)
-			if !isWanted {
+			if !isWanted && !m.awaitsNextTry(name) {
 				wrong = append(wrong, fmt.Sprintf("stage %s is left on %s", filepath.Base(stage), m.name))
 			}
 		}
