@@ -30,7 +30,7 @@ type Mesh struct {
 	namespace namespace
 	log       *slog.Logger
 
-	turn      chan struct{} // held during Apply and Close; guards used and closed
+	turn      chan struct{} // held during Apply, untangle and Close; guards used and closed
 	used      bool          // devices may exist, even if the namespace's file has been deleted
 	closed    bool
 	userspace atomic.Pointer[userspace] // changed only with the turn

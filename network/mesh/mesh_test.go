@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 )
 
@@ -348,6 +349,29 @@ func TestAnIdleTunnelKeepsSending(t *testing.T) {
 		}
 		return err
 	}))
+}
+
+func TestHandshakesThatCrossDoNotCrossForEver(t *testing.T) {
+	t.Parallel()
+	for _, probing := range [][]int{{0}, {1}, {0, 1}} {
+		t.Run(fmt.Sprint("probes from ", probing), func(t *testing.T) {
+			t.Parallel()
+			lan, hosts := newHosts(t, 2, lan4)
+			lan.slowDown("h1", "h2", 400*time.Millisecond) // more than WireGuard's jitter can make up for
+
+			var both errgroup.Group
+			for i, h := range hosts {
+				both.Go(func() error {
+					err := h.apply(h.plan(false, 7723, hosts))
+					if err != nil || !slices.Contains(probing, i) {
+						return err
+					}
+					return h.Probe(patience(t), hosts[1-i].self.Node)
+				})
+			}
+			must(t, both.Wait())
+		})
+	}
 }
 
 func TestProbesShowAClosedPortAndABlackHole(t *testing.T) {

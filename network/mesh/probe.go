@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	mathrand "math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
@@ -22,6 +23,9 @@ import (
 
 const (
 	probeInterval = 200 * time.Millisecond
+	// untangleChance is how likely an unanswered ping makes a probe look for handshakes that have crossed. At fixed times, two
+	// hosts that probe each other could repeat the crossing.
+	untangleChance = 0.2
 	// answerLife is how long an answer counts for further calls of Probe.
 	answerLife = 10 * time.Second
 )
@@ -56,6 +60,11 @@ func (m *Mesh) probe(ctx context.Context, node string, full bool) error {
 		err := m.probeOnce(ctx, node, token, full, next)
 		if err == nil || !clock.Sleep(ctx, time.Until(next)) || ctx.Err() != nil {
 			return err
+		}
+		if mathrand.Float64() < untangleChance {
+			if err := m.untangle(ctx, node); err != nil {
+				m.log.Debug("cannot repeat a handshake", "node", node, "error", err)
+			}
 		}
 	}
 }

@@ -105,6 +105,8 @@ func (u *userspace) Device(string) (*wgtypes.Device, error) {
 			p.AllowedIPs = append(p.AllowedIPs, *toIPNet(allowed.Addr(), allowed.Bits()))
 		case "persistent_keepalive_interval":
 			p.PersistentKeepaliveInterval, err = time.ParseDuration(value + "s")
+		case "rx_bytes":
+			p.ReceiveBytes, err = strconv.ParseInt(value, 10, 64)
 		case "last_handshake_time_sec":
 			var seconds int64
 			if seconds, err = strconv.ParseInt(value, 10, 64); seconds > 0 {

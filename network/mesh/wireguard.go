@@ -2,12 +2,14 @@ package mesh
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 	"time"
 
+	"golang.zx2c4.com/wireguard/device"
 	"golang.zx2c4.com/wireguard/wgctrl"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
@@ -144,4 +146,43 @@ func (w *work) greet(l *layout, peers []peer) {
 	if len(second) > 0 && clock.Sleep(w.ctx, 50*time.Millisecond) {
 		w.sendEchoes(second)
 	}
+}
+
+// untangle starts a handshake with a node that was heard but has no session.
+//
+// After two handshakes have crossed, both hosts wait 5 s, so on a slow link or busy machines they cross again and again.
+// Recreating the peer ends only this host's wait. It also resets the peer's counters, so a silent node is not recreated twice.
+func (m *Mesh) untangle(ctx context.Context, node string) error {
+	select {
+	case m.turn <- struct{}{}:
+		defer func() { <-m.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+
+	t := m.tunnel // it changes only with the turn
+	if t.layout == nil || t.plain {
+		return nil
+	}
+	at := slices.IndexFunc(t.peers, func(p peer) bool { return p.Node == node })
+	if at < 0 {
+		return nil
+	}
+	key := t.peers[at].key
+
+	return m.withWireGuard(func(wg wireGuard) error {
+		have, err := wg.Device(tunnelName)
+		if err != nil {
+			return err
+		}
+		for _, p := range have.Peers {
+			isHeard, hasSession := p.ReceiveBytes > 0, time.Since(p.LastHandshakeTime) < device.RejectAfterTime
+			if p.PublicKey == key && isHeard && !hasSession {
+				// The keepalives start the handshake.
+				again := wgtypes.PeerConfig{PublicKey: key, Endpoint: p.Endpoint, AllowedIPs: p.AllowedIPs, PersistentKeepaliveInterval: new(keepaliveEvery)}
+				return wg.ConfigureDevice(tunnelName, wgtypes.Config{Peers: []wgtypes.PeerConfig{{PublicKey: key, Remove: true}, again}})
+			}
+		}
+		return nil
+	})
 }

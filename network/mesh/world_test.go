@@ -3,6 +3,7 @@ package mesh
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -98,6 +99,43 @@ func (b *box) plug(bridge, port string, mac net.HardwareAddr, addresses ...strin
 		other.addAddress(a)
 	}
 	return other
+}
+
+// slowDown takes two ports off the switch, and carries each frame between them after a delay. Not every kernel has netem.
+func (b *box) slowDown(one, other string, delay time.Duration) {
+	carry := func(from, to *os.File) {
+		for {
+			frame := make([]byte, 2048)
+			n, err := from.Read(frame)
+			if err != nil {
+				return
+			}
+			const etherType, ipProtocol, udpChecksum = 12, 23, 40
+			if binary.BigEndian.Uint16(frame[etherType:]) == unix.ETH_P_IP && frame[ipProtocol] == unix.IPPROTO_UDP {
+				clear(frame[udpChecksum:][:2]) // a veth leaves it unfinished, and zero means none
+			}
+			time.AfterFunc(delay, func() { _, _ = to.Write(frame[:n]) }) // the test may have ended
+		}
+	}
+	left, right := b.tap(one), b.tap(other)
+	go carry(left, right)
+	go carry(right, left)
+}
+
+// tap takes a port off the switch, and returns a socket for its frames.
+func (b *box) tap(port string) *os.File {
+	link := b.link(port)
+	var fd int
+	must(b.t, b.LinkSetNoMaster(link), b.ns.run(func() (err error) {
+		fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+		return err
+	}))
+	socket := os.NewFile(uintptr(fd), port)
+	b.t.Cleanup(func() { must(b.t, socket.Close()) })
+
+	allProtocols := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_ALL))
+	must(b.t, unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: allProtocols, Ifindex: link.Attrs().Index}))
+	return socket
 }
 
 // host has the bridges br1 and br2.
