@@ -52,7 +52,9 @@ func dismantleCommand() *cobra.Command {
 		Example: "  sudo systemctl disable --now --no-reload ddocker.socket ddocker\n  sudo ddocker dismantle",
 		RunE: func(c *cobra.Command, _ []string) error {
 			settings, err := findSettings(cfg.DataDir)
-			if err != nil && (cfg.DataDir == "" || cfg.DockerHost == "") {
+			isDirGiven := cfg.DataDir != "" || os.Getenv("DDOCKER_DATA_DIR") != ""
+			isEngineGiven := cfg.DockerHost != "" || os.Getenv("DDOCKER_DOCKER_HOST") != ""
+			if err != nil && !(isDirGiven && isEngineGiven) {
 				return fmt.Errorf("%w; try again, or give --data-dir and --docker-host", err)
 			}
 			cfg.DataDir = cmp.Or(settings.dataDir, defaultDataDir())

@@ -106,7 +106,7 @@ func recoverCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			if !c.Flags().Changed("data-dir") {
 				settings, err := findSettings("")
-				if err != nil {
+				if err != nil && os.Getenv("DDOCKER_DATA_DIR") == "" {
 					return fmt.Errorf("%w; try again, or give --data-dir", err)
 				}
 				dir = cmp.Or(settings.dataDir, dir)
