@@ -7,7 +7,13 @@ import (
 
 // Overtaking judges that later work does not keep the first request in the queue from a free GPU. Its zero value is ready for use.
 type Overtaking struct {
-	passed map[string]string // by container: the first request, from which its start took something
+	passed map[string]overtaken // by container: the first request, from which its start took something
+}
+
+// overtaken is a request as it was at a start. If its user resizes it later, that start could not have left room for it.
+type overtaken struct {
+	name string
+	Request
 }
 
 // Start records a start, and returns an error if it takes the room in which the first request could have started. The
@@ -15,7 +21,7 @@ type Overtaking struct {
 func (o *Overtaking) Start(c *Cluster, started *Work) error {
 	delete(o.passed, started.Name)
 	for later, first := range o.passed {
-		if first == started.Name {
+		if first.name == started.Name {
 			delete(o.passed, later)
 		}
 	}
@@ -30,23 +36,21 @@ func (o *Overtaking) Start(c *Cluster, started *Work) error {
 	if slices.Contains(request.Vacated, started.Host) { // the room is there only because of this request's quota
 		return nil
 	}
-	if slices.ContainsFunc(c.Hosts, func(h Host) bool { return h.Name == started.Host && c.isPromisedAway(first, h) }) {
-		return nil
-	}
 	if first.Spare && started.GPUs == 0 && !started.Spare { // a sweep does not yield to spare requests
 		return nil
 	}
 	after := *c
 	after.Running = append(slices.Clone(c.Running), started)
-	if c.Fits(first) && !after.Fits(first) {
+	isOthersRoom := slices.ContainsFunc(c.Hosts, func(h Host) bool { return h.Name == started.Host && c.isPromisedAway(first, h) })
+	if c.Fits(first) && !after.Fits(first) && !isOthersRoom {
 		return fmt.Errorf("%s takes the room on %s in which %s, the first in the queue, could start", started.Name, started.Host, first.Name)
 	}
 	for _, h := range c.Hosts {
 		if h.Name == started.Host && c.takesFrom(first, started, h) && !c.mayPass(first, started, h) {
 			if o.passed == nil {
-				o.passed = map[string]string{}
+				o.passed = map[string]overtaken{}
 			}
-			o.passed[started.Name] = first.Name
+			o.passed[started.Name] = overtaken{first.Name, first.Request}
 		}
 	}
 	return nil
@@ -69,7 +73,7 @@ func (o *Overtaking) Check(c *Cluster) error {
 	if first == nil || c.Fits(first) {
 		return nil
 	}
-	later := filter(c.Running, func(r *Work) bool { return o.passed[r.Name] == first.Name })
+	later := filter(c.Running, func(r *Work) bool { return o.passed[r.Name] == overtaken{first.Name, first.Request} })
 	if !c.Fits(first, later...) {
 		return nil
 	}

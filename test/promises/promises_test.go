@@ -53,6 +53,22 @@ func TestLaterWorkMustLeaveTheMemory(t *testing.T) {
 	}
 }
 
+func TestLaterWorkNeedNotForeseeAResize(t *testing.T) {
+	c := newCluster(&Work{Name: "earlier", Account: "alice", Request: Request{Memory: 4}, Host: "a"})
+	first := &Work{Name: "first", Account: "bob", Request: Request{GPUs: 1, Model: "titan", Memory: 7}}
+	later := &Work{Name: "later", Account: "alice", Request: Request{Memory: 3}, Host: "a"}
+	c.Waiting = []*Work{first}
+	var o Overtaking
+	if err := o.Start(c, later); err != nil {
+		t.Fatal(err)
+	}
+
+	c.Running, first.Memory = append(c.Running, later), 5
+	if err := o.Check(c); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestLaterWorkMayUseHostsThatAreNotReserved(t *testing.T) {
 	for reserved, isKept := range map[string]bool{"a": true, "b": false} {
 		c := newCluster(onGPU("b0"), onGPU("a0"))
