@@ -239,7 +239,7 @@ func (c *caravan) fetchVolumes() {
 // removeAbandoned removes what moves have left on a machine that was taken out of the cluster during this schedule: stopped
 // containers and unused volumes that another machine has, too. The cluster has forgotten them, so they are its owner's to remove.
 func (c *caravan) removeAbandoned() {
-	for _, m := range c.abandoned {
+	for _, m := range c.listAbandoned() {
 		all := c.listCopies(nil)
 		for _, e := range all {
 			p := ledger.See(m.inside().Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(e.Config.Labels[engine.LabelPlacement]) })

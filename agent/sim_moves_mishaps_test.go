@@ -60,12 +60,20 @@ func (c *caravan) noteFault(f *fault, ends bool) {
 	case f.Kind == rebooted:
 		c.reboot(c.machines[f.Host])
 	case f.Kind == lostDisk && ends:
-		c.abandoned = append(c.abandoned, c.machines[f.Host])
+		c.abandon(c.machines[f.Host])
 	case isMishap(f.Kind) && ends:
 		c.change(func() { c.ambushes = slices.DeleteFunc(c.ambushes, func(a *ambush) bool { return a.fault == f }) })
 	case isMishap(f.Kind):
 		c.change(func() { c.ambushes = append(c.ambushes, &ambush{f, f.Nth}) })
 	}
+}
+
+// abandon records that a machine loses its agent's disk.
+func (c *caravan) abandon(m *simHost) { c.change(func() { c.abandoned = append(c.abandoned, m) }) }
+
+func (c *caravan) listAbandoned() (machines []*simHost) {
+	c.change(func() { machines = slices.Clone(c.abandoned) })
+	return machines
 }
 
 func (c *caravan) reboot(m *simHost) {

@@ -19,12 +19,12 @@ import (
 // caravan is what a simulation of moves knows: what users have asked, what programs have written, and what engines have seen.
 type caravan struct {
 	*simulation
-	book      *ledger.Ledger // repeats the log, for the summary
-	abandoned []*simHost     // the machines that have lost their agent's disk in this schedule
+	book *ledger.Ledger // repeats the log, for the summary
 
 	lock       sync.Mutex // guards all below, and what it refers to; engines take it with their own lock held
 	rng        *rand.Rand
-	busy       bool // users act, and programs write all the time
+	busy       bool       // users act, and programs write all the time
+	abandoned  []*simHost // the machines that have lost their agent's disk in this schedule
 	travellers []*traveller
 	names      int // that were given, to containers and files
 	orders     []*order

@@ -387,7 +387,7 @@ func (d *depot) listUnremoved() (wrong []string) {
 	has, _ := by.docker().VolumeList(d.soon(), volume.ListOptions{})
 	for _, v := range has.Volumes {
 		d.try(by, http.MethodDelete, "/volumes/"+v.Name)
-		for _, m := range d.abandoned { // what a host had yet to remove when it was removed by force stays there, unmanaged
+		for _, m := range d.listAbandoned() { // what a host had yet to remove when it was removed by force stays there, unmanaged
 			d.try(by, http.MethodDelete, "/volumes/"+m.name+"/"+v.Name)
 		}
 	}
