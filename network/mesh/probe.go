@@ -62,7 +62,7 @@ func (m *Mesh) probe(ctx context.Context, node string, full bool) error {
 			return err
 		}
 		if mathrand.Float64() < untangleChance {
-			if err := m.untangle(ctx, node); err != nil {
+			if err := m.untangle(node); err != nil {
 				m.log.Debug("cannot repeat a handshake", "node", node, "error", err)
 			}
 		}

@@ -2,7 +2,6 @@ package mesh
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"net"
 	"net/netip"
@@ -152,12 +151,12 @@ func (w *work) greet(l *layout, peers []peer) {
 //
 // After two handshakes have crossed, both hosts wait 5 s, so on a slow link or busy machines they cross again and again.
 // Recreating the peer ends only this host's wait. It also resets the peer's counters, so a silent node is not recreated twice.
-func (m *Mesh) untangle(ctx context.Context, node string) error {
+func (m *Mesh) untangle(node string) error {
 	select {
 	case m.turn <- struct{}{}:
 		defer func() { <-m.turn }()
-	case <-ctx.Done():
-		return ctx.Err()
+	default: // if probes of many silent peers queued here, they would delay each other and Apply
+		return nil
 	}
 
 	t := m.tunnel // it changes only with the turn
