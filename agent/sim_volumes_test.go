@@ -110,8 +110,12 @@ func (d *depot) meetStep(h *member, step crash.Step) {
 			d.meddle(f.Kind, volume)
 		case lostDisk:
 			m.kill()
-			d.abandon(m)
-			d.meanwhile(func() { time.Sleep(f.Down); d.loseDisk(m) })
+			d.meanwhile(func() {
+				time.Sleep(f.Down)
+				if d.loseDisk(m) {
+					d.abandon(m)
+				}
+			})
 		default:
 			d.strike(f, nil, source, target)
 		}
