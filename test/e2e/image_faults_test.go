@@ -32,7 +32,7 @@ func TestABrokenTransferLeavesNothing(t *testing.T) {
 	whole := func(t *testing.T) { lab.Eventually(t, time.Minute, func() error { return eachAlive(l) }) }
 
 	t.Run("the only host that has it is unplugged: the create says so", func(t *testing.T) {
-		creating := begin(t, three, 15*megabyte, createOn(three, three, "big")...)
+		creating := begin(t, three, "200mbit", 15*megabyte, createOn(three, three, "big")...)
 		one.Cut(t)
 		three.Mend(t)
 		if r := <-creating; r.Code == 0 || !strings.Contains(r.Stderr, "no host could provide image") || !strings.Contains(r.Stderr, "h1") {
@@ -44,7 +44,7 @@ func TestABrokenTransferLeavesNothing(t *testing.T) {
 	})
 
 	t.Run("the receiver dies: its next agent clears up", func(t *testing.T) {
-		creating := begin(t, three, 15*megabyte, createOn(two, three, "big")...)
+		creating := begin(t, three, "200mbit", 15*megabyte, createOn(two, three, "big")...)
 		three.KillAgent(t)
 		three.Mend(t)
 		if r := <-creating; r.Code == 0 {
@@ -58,7 +58,7 @@ func TestABrokenTransferLeavesNothing(t *testing.T) {
 	t.Run("one of two hosts that have it dies: the other one goes on where it was", func(t *testing.T) {
 		two.DDocker(t, "image", "replicate", "--hosts", "h2", "big")
 		first, sent1, sent2 := received(t, three), sent(t, one), sent(t, two)
-		creating := begin(t, three, 40*megabyte, createOn(three, three, "big")...)
+		creating := begin(t, three, "200mbit", 40*megabyte, createOn(three, three, "big")...)
 		sender := one
 		if sent(t, two)-sent2 > sent(t, one)-sent1 {
 			sender = two
@@ -91,7 +91,7 @@ func TestAnImageMayBeRemovedWhileItMoves(t *testing.T) {
 	one, two, three := l.Host(1), l.Host(2), l.Host(3)
 	makeImage(t, one, "moving", 60)
 	before := left(t, l, three)
-	pulling := begin(t, three, 10*megabyte, "ddocker", "pull", "moving")
+	pulling := begin(t, three, "200mbit", 10*megabyte, "ddocker", "pull", "moving")
 	two.DDocker(t, "rmi", "moving")
 	two.DDocker(t, "tag", "busybox", "moving")
 	three.Mend(t)
@@ -140,7 +140,8 @@ func TestAFullDiskTakesNoImage(t *testing.T) {
 		}
 	})
 	t.Run("a disk that fills up meanwhile", func(t *testing.T) {
-		creating := begin(t, two, 10*megabyte, createOn(two, two, "small")...)
+		// The rest of the image takes half a minute, so the disk is full first, also on a busy machine.
+		creating := begin(t, two, "10mbit", 10*megabyte, createOn(two, two, "small")...)
 		two.Run("docker", "run", "--name", "filler", "busybox", "dd", "if=/dev/zero", "of=/full", "bs=64k")
 		two.Mend(t)
 		r := <-creating
@@ -187,11 +188,11 @@ func createAnywhere(t *testing.T, through *lab.Host, name, image string) {
 	}
 }
 
-// begin slows down the traffic into a host, runs a command there, and returns when the host has
+// begin limits the traffic into a host to a rate, runs a command there, and returns when the host has
 // received so many bytes. The caller must call Mend.
-func begin(t *testing.T, to *lab.Host, bytes int64, args ...string) <-chan lab.Result {
+func begin(t *testing.T, to *lab.Host, rate string, bytes int64, args ...string) <-chan lab.Result {
 	t.Helper()
-	to.LimitRate(t, "200mbit")
+	to.LimitRate(t, rate)
 	before, ended := received(t, to), make(chan lab.Result, 1)
 	go func() { ended <- to.Run(args...) }()
 	lab.Eventually(t, time.Minute, func() error {
