@@ -133,7 +133,7 @@ func TestAPrivateDatasetIsHiddenUntilItIsShared(t *testing.T) {
 	inLab(t, ledger.Version, func(l lab) {
 		l.add("scans", "ann", "first")
 		const sharing = "/ddocker/datasets/scans/sharing"
-		l.as("bob").Create("nb", mounting("scans"))
+		l.as("bob").Create("nb", `{"Image":"busybox","Labels":{"ddocker.node":"n1","`+protocol.LabelData+`":"scans:/data"}}`)
 		l.h.Want(http.StatusForbidden, "belongs to ann", wire.Post, sharing, "")
 		l.as("ann").Want(http.StatusBadRequest, "without a version", wire.Post, "/ddocker/datasets/scans@1/sharing", "")
 		l.h.Want(http.StatusOK, "1 container of bob on n1: nb", wire.Post, sharing+"?private=1", "")
