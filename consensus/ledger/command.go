@@ -7,12 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"ddocker/protocol"
 	"ddocker/sched"
 	"ddocker/settings"
 )
 
-// Version is the newest version of commands and snapshots that this ddocker reads.
-const Version = 35
+// Version is the newest version of commands and snapshots that this ddocker reads, and the level at which it serves.
+const Version = protocol.Level
 
 // Command is one entry of the log: a version, a request ID, and exactly one verb. Each verb has a row in verbs.go.
 type Command struct {

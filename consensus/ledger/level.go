@@ -478,6 +478,13 @@ func (l *Ledger) Behind(version int) (nodes []*Node) {
 	return nodes
 }
 
+// RaiseInMemory brings a ledger that was read from a file to [Version], as a [Raise] at the time now would. Queries answer by
+// the present rules, and misread a ledger of a lower level. It must not be called on a replica, which rises only by its log.
+func (l *Ledger) RaiseInMemory(now time.Time) {
+	l.at = now
+	l.raise(&Raise{To: Version})
+}
+
 // raise does not check which versions the nodes read. The proposer does that, because replicas may
 // disagree about it: see Behind.
 func (l *Ledger) raise(c *Raise) Result {
