@@ -266,7 +266,6 @@ func ownedKinds() []ownedKind {
 			}
 		}},
 		{"displaced", "carol", ledger.Version, displace},
-		{"displaced during an upgrade", "carol", released, displace},
 		{"displaced before an upgrade", "carol", released, func(o *owned) func() { o.displace(); o.Raise(); return nil }},
 		{"displaced, lost and back", "carol", ledger.Version, func(o *owned) func() {
 			o.displace()
@@ -390,9 +389,6 @@ func TestNoRouteLetsAnOwnerPastTheRules(t *testing.T) {
 								continue
 							}
 							want := refusal
-							if row.Path == protocol.PathContainerDataset && want != "" && !ledger.See(o.Hosts[0].Replica, (*ledger.Ledger).KeepsDatasets) {
-								want = "datasets need this version"
-							}
 							if row.Path == protocol.PathNewEnvironment && want != "" && o.Placement(o.name) == nil {
 								want = "has moved, or was created outside the cluster"
 							}

@@ -41,13 +41,6 @@ func (a *Cluster) listNodes(w http.ResponseWriter, c *fleet.Call) error {
 			rows = append(rows, r)
 		}
 	})
-	if tooOld := a.containers.CheckKeeps("shares", (*ledger.Ledger).KeepsShares); tooOld != nil {
-		for _, r := range rows {
-			for i := range r.GPUs {
-				r.GPUs[i].WhyUnshared = tooOld.Error()
-			}
-		}
-	}
 	if a.OnlyOwn(c) {
 		for i := range rows {
 			rows[i].hideNames()

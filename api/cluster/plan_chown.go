@@ -152,7 +152,7 @@ func give(l *ledger.Ledger, h *holding, command *chownPlan, isShared sharedByOpt
 
 // markShared says which given things all users go on reading, because the new owner may add files to them.
 func markShared(l *ledger.Ledger, plan *protocol.Plan) {
-	if !l.StoresRights() || l.Settings().Visibility != "own" {
+	if l.Settings().Visibility != "own" {
 		return
 	}
 	anybody := fleet.Caller{Role: ledger.Member}

@@ -85,7 +85,7 @@ func compareAccess(l *ledger.Ledger, h *holding, isShared sharedByOptions, befor
 				return at.reader.Manages(at.owner) || isShared(l, ledger.Volume, h.thing.Key)
 			case protocol.ItemImage:
 				image := *l.Image(h.thing.Key)
-				image.Shared = l.StoresRights() && l.IsImageShared(&image) // a chown keeps that of an image without an owner
+				image.Shared = l.IsImageShared(&image) // a chown keeps that of an image without an owner
 				image.Owner = at.owner
 				return fleet.SeesImage(l, at.reader, &image)
 			case protocol.ItemDataset:

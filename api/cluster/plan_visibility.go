@@ -21,7 +21,7 @@ func (a *Cluster) planVisibility(visibility string) (plan protocol.Plan) {
 			case l.SharingOf(versions[0]) != protocol.DatasetDefault:
 			case !closes:
 				plan.Add(protocol.Effect{Change: protocol.ChangeReadable, Kind: protocol.ItemDataset, ID: b.Key, Name: b.Name, Owner: b.Owner})
-			case l.StoresRights(): // below that level, only a create checks the right to a dataset
+			default:
 				for _, container := range plans.WithoutDataset(l, versions) {
 					if container.Owner != b.Owner && l.IsRestricted(container.Owner) {
 						plan.Add(container)

@@ -66,12 +66,6 @@ func (a *Cluster) applySettings(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
-	mayKeep := func(l *ledger.Ledger) bool { // the command raises the level if it can
-		return !s.SetsShares() || l.KeepsShares() || len(l.Behind(ledger.Version)) == 0
-	}
-	if err := a.containers.CheckKeeps("types with a share of a GPU, quotas with fractions, and limits for accounts", mayKeep); err != nil {
-		return err
-	}
 	plan := a.planVisibility(s.Visibility)
 	if _, err := a.Decide(c.Context(), ledger.Command{Configure: &s.Settings, Impacts: plans.Impacts(c.Caller.Name, plan.Effects...)}); err != nil {
 		return err

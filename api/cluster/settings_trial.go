@@ -35,17 +35,9 @@ func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) error {
 	trial := protocol.Trial{Limited: s.Limits != nil, Touched: []protocol.Touched{}, Warnings: a.warnOfSettings(s)}
 	plan := a.planVisibility(s.Visibility)
 	trial.Warnings = slices.Concat(trial.Warnings, plan.Sentences(), a.warnOfSkipped(c.Context(), &s.Settings))
-	configure := ledger.Command{Configure: &s.Settings}
 	l, err := ledger.See(a.Cfg.Log, (*ledger.Ledger).Fork).Open()
 	if err != nil {
 		return err
-	}
-	if behind := l.Behind(configure.Since()); l.Level() < configure.Since() && len(behind) > 0 {
-		var names []string
-		for _, n := range behind {
-			names = append(names, n.Name)
-		}
-		trial.Warnings = append(trial.Warnings, "these settings are refused until ddocker is upgraded on "+strings.Join(names, ", "))
 	}
 	seen, running := map[string]map[string]protocol.Activity{}, status.Runs{}
 	a.AskActivities(c.Context(), func(string) bool { return trial.Limited }, func(node string, activities map[string]protocol.Activity) {
@@ -53,7 +45,7 @@ func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) error {
 		running.Add(activities, time.Now())
 	})
 	now := time.Now()
-	if err := cmp.Or(play(l, ledger.Command{Raise: &ledger.Raise{To: ledger.Version}}, now), play(l, configure, now)); err != nil {
+	if err := play(l, ledger.Command{Configure: &s.Settings}, now); err != nil {
 		return err
 	}
 	trial.Warnings = append(trial.Warnings, warnOfHardLimits(l)...)

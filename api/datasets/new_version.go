@@ -82,19 +82,13 @@ func (a *Datasets) admit(c *fleet.Call, name string, sourceOwners ...string) (ne
 	if err := a.Cfg.Log.Read(c.Context()); err != nil {
 		return v, err
 	}
-	if err := a.Containers.CheckKeeps("datasets", (*ledger.Ledger).KeepsDatasets); err != nil {
-		return v, err
-	}
-	if err := a.checkKeepsPrivate(c); err != nil {
-		return v, err
-	}
 
 	isForeign := slices.ContainsFunc(sourceOwners, func(owner string) bool { return owner != "" && owner != v.owner })
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		// The version stays private even if its dataset is removed during the upload.
 		previous := ledger.NewestVersion(l.VersionsOf(v.owner, v.name))
 		wasPrivate := previous != nil && previous.Sharing == protocol.DatasetPrivate
-		v.privacy = ledger.Privacy{Private: asksForPrivate(c) || wasPrivate, Foreign: isForeign && l.StoresRights()}
+		v.privacy = ledger.Privacy{Private: asksForPrivate(c) || wasPrivate, Foreign: isForeign}
 		v.store = l.ChooseStore(v.name, v.owner)
 		if refusal := l.CheckNewVersion(v.name, v.owner, v.privacy); refusal != nil {
 			err = refusal
@@ -108,10 +102,6 @@ func (a *Datasets) admit(c *fleet.Call, name string, sourceOwners ...string) (ne
 
 // chooseBase returns the ID of the version to which files are added.
 func (a *Datasets) chooseBase(v newVersion) (string, error) {
-	if err := a.Containers.CheckKeeps("additions to datasets", (*ledger.Ledger).KeepsResults); err != nil {
-		return "", err
-	}
-
 	base := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Dataset { return ledger.NewestVersion(l.VersionsOf(v.owner, v.name)) })
 	switch {
 	case base == nil || base.IsPending():

@@ -21,8 +21,8 @@ type lab struct {
 	h *apitest.Host
 }
 
-func inLab(t *testing.T, level int, play func(lab)) {
-	apitest.InWorldAt(t, level, 2, func(w *apitest.World) { play(lab{w, w.Hosts[0]}) })
+func inLab(t *testing.T, play func(lab)) {
+	apitest.InWorld(t, 2, func(w *apitest.World) { play(lab{w, w.Hosts[0]}) })
 }
 
 func (l lab) as(user string) *apitest.Host {
@@ -52,7 +52,7 @@ func mounting(ref string) string {
 }
 
 func TestANameMeansYourDatasetOrElseTheFirst(t *testing.T) {
-	inLab(t, ledger.Version, func(l lab) {
+	inLab(t, func(l lab) {
 		const odd = `LAB\zoë o'b#%@x.org`
 		l.add("rows", odd, "first")
 		l.WantWords(l.reads("bob", "rows", "first"), odd)
@@ -81,7 +81,7 @@ func TestANameMeansYourDatasetOrElseTheFirst(t *testing.T) {
 }
 
 func TestAnAdministratorDoesNotChangeANamesakeByMistake(t *testing.T) {
-	inLab(t, ledger.Version, func(l lab) {
+	inLab(t, func(l lab) {
 		for _, owner := range []string{"ann", "root", "bob", "eve"} {
 			l.add("rows", owner, "of "+owner)
 		}
@@ -106,7 +106,7 @@ func TestAnAdministratorDoesNotChangeANamesakeByMistake(t *testing.T) {
 }
 
 func TestAnUploadLearnsNothingFromAnotherUsersDataset(t *testing.T) {
-	inLab(t, ledger.Version, func(l lab) {
+	inLab(t, func(l lab) {
 		dir := writeFiles(l.World)
 		sendAll := func(user string) {
 			host, stream := prepare(l.World, l.as(user), dir)
@@ -130,7 +130,7 @@ func TestAnUploadLearnsNothingFromAnotherUsersDataset(t *testing.T) {
 }
 
 func TestAPrivateDatasetIsHiddenUntilItIsShared(t *testing.T) {
-	inLab(t, ledger.Version, func(l lab) {
+	inLab(t, func(l lab) {
 		l.add("scans", "ann", "first")
 		const sharing = "/ddocker/datasets/scans/sharing"
 		l.as("bob").Create("nb", `{"Image":"busybox","Labels":{"ddocker.node":"n1","`+protocol.LabelData+`":"scans:/data"}}`)
@@ -155,22 +155,15 @@ func TestAPrivateDatasetIsHiddenUntilItIsShared(t *testing.T) {
 	})
 }
 
-func TestReadersSurviveAnUpgradeAndAChown(t *testing.T) {
-	inLab(t, 31, func(l lab) {
+func TestReadersSurviveAChown(t *testing.T) {
+	inLab(t, func(l lab) {
 		l.SetVisibility("own")
 		l.add("common", "root", "for all")
 		l.add("rows", "ann", "hers")
 		l.add("gone", "root", "old")
-		const tooOld = "private datasets need this version"
 		l.as("root").Want(http.StatusOK, "", wire.Del, "/ddocker/datasets/gone", "")
-		l.h.Want(http.StatusConflict, "belongs to another user", wire.Get, pathDraft, "")
-		l.h.Want(http.StatusConflict, tooOld, wire.Get, "/ddocker/datasets/new/draft?private=1", "")
-		l.h.Want(http.StatusConflict, tooOld, wire.Post, "/ddocker/datasets/common/sharing?private=1", "")
-		l.h.Want(http.StatusConflict, tooOld, wire.Post, "/containers/create?name=fit",
-			`{"Image":"busybox","Labels":{"ddocker.job":"fit","ddocker.job.output":"new:out","ddocker.job.private-output":"true"}}`)
 		l.reads("bob", "common", "for all")
 
-		l.Raise()
 		l.as("root").Want(http.StatusOK, "", wire.Post, pathChown+"to=ann&names=common", "")
 		l.h.Want(http.StatusOK, "", wire.Post, pathChown+"to=root&names=rows", "")
 		l.add("rows", "root", "more")
@@ -182,7 +175,7 @@ func TestReadersSurviveAnUpgradeAndAChown(t *testing.T) {
 }
 
 func TestAnAdministratorDoesNotShareAUsersFiles(t *testing.T) {
-	inLab(t, ledger.Version, func(l lab) {
+	inLab(t, func(l lab) {
 		l.SetVisibility("own")
 		l.add("common", "root", "for all")
 		l.as("ann").Create("nb", `{"Image":"busybox","Labels":{"ddocker.node":"n2"},"HostConfig":{"Binds":["home:/home"]}}`)

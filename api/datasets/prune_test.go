@@ -34,7 +34,7 @@ func (l lab) plans(user, query string, want ...string) string {
 }
 
 func TestAPruneTakesOnlyOldVersionsOfItsScope(t *testing.T) {
-	inLab(t, ledger.Version, func(l lab) {
+	inLab(t, func(l lab) {
 		const newest = " newest, see --keep"
 		for _, owner := range []string{"ann", "bob", "ann", "bob"} {
 			l.add("rows", owner, "old")
@@ -61,7 +61,7 @@ func TestAPruneTakesOnlyOldVersionsOfItsScope(t *testing.T) {
 }
 
 func TestAPruneSparesWhatHasChangedSinceItsPlan(t *testing.T) {
-	inLab(t, ledger.Version, func(l lab) {
+	inLab(t, func(l lab) {
 		const query = "keep=0&all-users=1"
 		for _, name := range []string{"gift", "rows", "rows"} {
 			l.add(name, "ann", "a")
@@ -80,7 +80,7 @@ func TestAPruneSparesWhatHasChangedSinceItsPlan(t *testing.T) {
 }
 
 func TestAVersionsAgeCountsFromTheEndOfItsLastUse(t *testing.T) {
-	inLab(t, ledger.Version, func(l lab) {
+	inLab(t, func(l lab) {
 		const query = "older=1h&keep=0"
 		l.add("rows", "ann", "a")
 		l.as("ann").Create("training", mounting("rows@1"))

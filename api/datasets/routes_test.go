@@ -150,12 +150,6 @@ func TestAVolumeOnAFullHostBecomesADatasetElsewhere(t *testing.T) {
 	})
 }
 
-func TestAnOlderLedgerRefusesBeforeTheUpload(t *testing.T) {
-	apitest.InWorldAt(t, 27, 1, func(w *apitest.World) {
-		w.Hosts[0].Want(http.StatusConflict, "datasets need this version of ddocker on all hosts", wire.Get, pathDraft, "")
-	})
-}
-
 // makeVolume returns the directory of the volume "work" on n2.
 func makeVolume(w *apitest.World) string {
 	w.Hosts[0].Create("writer", `{"Image":"busybox","Labels":{"ddocker.node":"n2"},"HostConfig":{"Binds":["work:/data"]}}`)

@@ -15,22 +15,11 @@ func asksForPrivate(c *fleet.Call) bool {
 	return wire.ParseBool(c.URL.Query().Get(protocol.QueryPrivate))
 }
 
-// checkKeepsPrivate refuses a private version while an older host would let everybody read it.
-func (a *Datasets) checkKeepsPrivate(c *fleet.Call) error {
-	if !asksForPrivate(c) {
-		return nil
-	}
-	return a.Containers.CheckKeeps("private datasets", (*ledger.Ledger).StoresRights)
-}
-
 // share sets who may read a dataset.
 func (a *Datasets) share(w http.ResponseWriter, c *fleet.Call) error {
 	d := *ledger.NewestVersion(c.Datasets)
 	if ref, _ := protocol.ParseDatasetRef(c.Ref); ref.Version != 0 {
 		return wire.Invalid("all versions of a dataset have the same readers: write %s without a version", d.Key())
-	}
-	if err := a.Containers.CheckKeeps("shared and private datasets", (*ledger.Ledger).StoresRights); err != nil {
-		return err
 	}
 
 	c.Audit.On(d.Key())

@@ -43,11 +43,9 @@ func listDatasets(hosts copyplan.Hosts, n *ledger.Node, fetches []protocol.Fetch
 
 // listImages returns the images that a drain waits for, and the other images that no active host can hand out.
 func listImages(hosts copyplan.Hosts, n *ledger.Node, fetches []protocol.Fetch) (awaited []protocol.Evacuee, others []protocol.Belonging) {
-	// Hosts from before datasets do not tell of failed copies, so the wait might never end.
-	mayWait := hosts.Ledger.KeepsDatasets()
 	isArchived := findArchivedImages(hosts.Ledger, n.Node)
 	for _, p := range hosts.PlanImages(func(id string) bool { return n.HasImage(id) && !isArchived[id] }) {
-		if p.Kind == copyplan.UsedImage && mayWait {
+		if p.Kind == copyplan.UsedImage {
 			awaited = append(awaited, describeCopy(hosts, p, fetches))
 		} else if len(p.Safe) == 0 {
 			others = append(others, protocol.Belonging{Name: p.Name, User: p.Owner})
@@ -58,11 +56,6 @@ func listImages(hosts copyplan.Hosts, n *ledger.Node, fetches []protocol.Fetch) 
 
 // listRestorePoints returns the backups that a drain waits for. Other hosts fetch their points by themselves.
 func listRestorePoints(hosts copyplan.Hosts, n *ledger.Node) (list []protocol.EvacuatedBackup) {
-	// No point can move before all hosts are upgraded, and the drains of that very upgrade must not fail.
-	if !hosts.Ledger.ProtectsPoints() {
-		return nil
-	}
-
 	for _, b := range hosts.Ledger.PointsToEvacuate(n.Node) {
 		one := protocol.Evacuee{Name: b.Of.Thing().Title(), User: b.Of.Thing().Owner, State: protocol.EvacueeNext, Why: b.Why}
 		if hosts.Alive(n.Node) && !hosts.Serves(n.Node) {

@@ -60,8 +60,7 @@ func (a *Drains) order(w http.ResponseWriter, c *fleet.Call) error {
 		return err
 	}
 
-	// An older cluster has no archives, and moves all members.
-	archived := wire.ParseBool(c.URL.Query().Get("archived")) && ledger.See(a.Cfg.Log, (*ledger.Ledger).Archives)
+	archived := wire.ParseBool(c.URL.Query().Get("archived"))
 	if _, err := a.Decide(c.Context(), ledger.Command{Drain: &ledger.Drain{Node: n.Node, By: a.Who(c).Name, Move: &deadline, Archived: archived}}); err != nil {
 		return err
 	}

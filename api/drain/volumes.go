@@ -20,9 +20,6 @@ import (
 // listIdle returns the volumes of a drained node that none of its containers mounts. A container that cannot leave keeps its
 // volumes, because it is to start there again. An old container keeps only those whose names have gone to other volumes.
 func listIdle(l *ledger.Ledger, node string) []*ledger.Object {
-	if !l.KeepsTransfers() {
-		return nil
-	}
 	leaving := map[string]bool{}
 	for _, p := range l.Migrating() {
 		for _, name := range p.Volumes {

@@ -22,7 +22,7 @@ func (a *Fleet) AnnounceRemoval(c *Call, kind ledger.Kind, key string) (withdraw
 	d := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Deletion {
 		p := cmp.Or(l.Placement(key), &ledger.Placement{})
 		isOwn := p.Owner == by || p.AutoRemove && p.Account == by // the latter is the caller's copy for "ddocker debug"
-		if !l.KeepsDeletions() || kind == ledger.Network || kind == ledger.KindContainer && isOwn {
+		if kind == ledger.Network || kind == ledger.KindContainer && isOwn {
 			return nil
 		}
 		return l.DescribeDeletion(kind, key)

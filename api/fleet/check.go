@@ -94,7 +94,7 @@ func (a *Fleet) FindApprovals(ctx context.Context, change Supposed) (approved []
 	byNode := map[string][]string{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, b := range change.Given {
-			if n := l.NodeNamed(b.Host); n != nil && l.StoresRights() && l.MayHavePaths(b) {
+			if n := l.NodeNamed(b.Host); n != nil && l.MayHavePaths(b) {
 				byNode[n.Node] = nil
 			}
 		}

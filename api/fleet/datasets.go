@@ -65,9 +65,6 @@ func (a *Fleet) askAboutCopy(ctx context.Context, patience time.Duration, node, 
 
 // ListFetches asks all live hosts which datasets and images they fetch. It does not wait long for a host.
 func (a *Fleet) ListFetches(ctx context.Context) (all []protocol.Fetch) {
-	if !ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsDatasets) {
-		return nil
-	}
 	for _, answer := range a.Hosts.Each(ctx, local.PathFetches, nil) {
 		var fetches []protocol.Fetch
 		if answer.Err == nil && json.Unmarshal(answer.Body, &fetches) == nil {

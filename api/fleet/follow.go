@@ -33,7 +33,6 @@ const (
 	StayNone        Stay = iota // it may move
 	StayMissing                 // the ledger does not have it
 	StayUnsupported             // a cache, a plugin's volume, a mount, or its engine's files cannot be reached
-	StayOldHosts                // some hosts have an older release
 	StayOff                     // the setting volume_follow is off
 	StayForeign                 // it does not belong to the container's owner
 	StayUnreachable             // its host does not answer, or could not examine it
@@ -168,8 +167,6 @@ func judgeByLedger(l *ledger.Ledger, ask VolumeAsk) Verdict {
 		return v.stays(StayUnsupported, "%s", l.ExplainPin(o, &ledger.Pin{Kind: ledger.PinCache}))
 	case o.Backing() != ledger.BackingDisk:
 		return v.stays(StayUnsupported, "volume %s belongs to a plugin or mounts other storage", o.Name)
-	case !l.KeepsTransfers():
-		return v.stays(StayOldHosts, `volume %s can move only when all hosts have this version of ddocker (see "ddocker nodes")`, o.Name)
 	case ask.For != nil && l.Settings().FollowLimit() == 0:
 		return v.stays(StayOff, "volume %s moves only on request, because the setting volume_follow is off", o.Name)
 	case ask.For != nil && o.Owner != ask.For.Owner:

@@ -17,12 +17,11 @@ import (
 // lastKnock is how long a request waits for a machine that is known to be silent.
 const lastKnock = 100 * time.Millisecond
 
-// MayGiveUpOn reports whether the node's machine is silent or hangs, and all nodes read the commands for that. It probes a machine
-// whose agent has failed to answer.
+// MayGiveUpOn reports whether the node's machine is silent or hangs. It probes a machine whose agent has failed to answer.
 func (a *Fleet) MayGiveUpOn(ctx context.Context, node string) bool {
 	state := a.Cfg.Machines.Of(node).State
 	isWell := state == silence.Answers && a.Hosts.Answers(node) && !a.Unschedulable(node)
-	if isWell || !ledger.See(a.Cfg.Log, (*ledger.Ledger).MayGiveUp) {
+	if isWell {
 		return false
 	}
 	view := a.View()

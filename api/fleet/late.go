@@ -37,7 +37,7 @@ const countTimeout = 10 * time.Second
 
 // AwaitDispatchToStart is [Fleet.AwaitDispatch] for a client that sends its start when it has the answer.
 func (a *Fleet) AwaitDispatchToStart(ctx context.Context, t ledger.Target) (ledger.Target, error) {
-	if !t.Placement.HoldsClientsBack() || !ledger.See(a.Cfg.Log, (*ledger.Ledger).CountsClients) {
+	if !t.Placement.HoldsClientsBack() {
 		return a.AwaitDispatch(ctx, t)
 	}
 	count := func(gone bool) (counted bool) { // the client goes on waiting without a leader

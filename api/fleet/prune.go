@@ -126,16 +126,13 @@ func (a *Fleet) Prune(w http.ResponseWriter, c *Call, p Pruner) error {
 	if err != nil {
 		return err
 	}
-	canKeepBackups := p.Deleted != ContainersDeleted || ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsDeletions)
-	chosen, held := map[string][]Unused{}, 0
+	chosen := map[string][]Unused{}
 	for _, one := range p.List(s) {
 		thing := protocol.Prunable{Key: one.Key, Name: one.Name, Owner: one.Owner, Hosts: []string{one.Host.Name}}
 		takesBackup := plans.TakesBackup(c.Caller.Name, p.Kind, one.Owner)
 		thing.KeepsBackup, thing.LosesBackup = one.HasBackup && !takesBackup, one.HasBackup && takesBackup
 		switch {
 		case one.Created.Unix() >= until, !s.Filters.Prunes(wire.WithOwner(one.Labels, one.Owner)):
-		case thing.KeepsBackup && !canKeepBackups:
-			held++
 		case s.Choose(thing):
 			chosen[one.Host.ID] = append(chosen[one.Host.ID], one)
 			s.plan.Blocked = append(s.plan.Blocked, plans.Redact(protocol.Plan{Effects: one.Blocked}, a.Visibility(c)).Effects...)
@@ -148,9 +145,6 @@ func (a *Fleet) Prune(w http.ResponseWriter, c *Call, p Pruner) error {
 		return nil
 	}
 	gone, freed := a.removeUnused(w, c, chosen)
-	if held > 0 && a.Who(c).Admin() {
-		wire.Warn(w.Header(), `other users' containers with backups are not pruned until all hosts are upgraded: see "ddocker nodes"`)
-	}
 	s.WarnOfUnpruned(w)
 	s.WarnOfLosses(w, p.Kind)
 	answer := map[string]any{p.Deleted: gone, "SpaceReclaimed": freed}

@@ -50,7 +50,7 @@ func (a *Fleet) JoinQueue(ctx context.Context, p *ledger.Placement, start ledger
 	status, failure := a.readState(ctx, p)
 	wake := &ledger.Wake{Placement: p.ID, Node: p.Node, Wait: true, Fresh: status == "created", Start: start}
 	hasFailed := p.Job != nil && p.Why != "" || len(p.Volumes) > 0 && failure != ""
-	if hasFailed && ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsTransfers) {
+	if hasFailed {
 		wake.Fresh = false // a failed start leaves files in the container, and then only a move takes it to another host
 	}
 	now, err := a.change(ctx, ledger.Command{Wake: wake})

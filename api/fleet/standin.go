@@ -23,27 +23,16 @@ const (
 	// headerCaller has the caller, in the form of a query.
 	pathStandIn  = "/ddocker/local/for"
 	headerCaller = "Ddocker-Caller"
-	// standInSince is the newest version of the log that the first nodes with pathStandIn read.
-	standInSince = 12
 )
 
 // StandIns returns at most [Tries] other hosts whose engines are expected to work. They follow this node in the
 // order of names, so the requests of one build get the same, and not all nodes choose the same.
-func (a *Fleet) StandIns() []string { return a.standIns(0) }
-
-// CanStandIn reports whether the node's release takes requests from [Fleet.HandOver].
-func (a *Fleet) CanStandIn(node string) bool {
-	n := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Node { return l.Node(node) })
-	return n != nil && n.Speaks >= standInSince
-}
-
-// standIns leaves out nodes that do not read this version of the log.
-func (a *Fleet) standIns(speaks int) (ids []string) {
+func (a *Fleet) StandIns() (ids []string) {
 	all := a.Hosts.All()
 	at := slices.IndexFunc(all, func(h Host) bool { return h.ID == a.Cfg.Self })
 	for _, h := range slices.Concat(all[at+1:], all[:at]) {
 		n := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Node { return l.Node(h.ID) })
-		if n == nil || n.Speaks < speaks || n.Observed.Unschedulable != "" || !a.Hosts.Answers(h.ID) {
+		if n == nil || n.Observed.Unschedulable != "" || !a.Hosts.Answers(h.ID) {
 			continue
 		}
 		if ids = append(ids, h.ID); len(ids) == Tries {
@@ -53,11 +42,13 @@ func (a *Fleet) standIns(speaks int) (ids []string) {
 	return ids
 }
 
+// CanStandIn reports whether the node takes requests from [Fleet.HandOver].
+func (a *Fleet) CanStandIn(string) bool { return true }
+
 // WorkingHost returns this node if its engine works, otherwise a host whose engine has just answered. If there
 // is none, it returns this node all the same.
-func (a *Fleet) WorkingHost(ctx context.Context) string { return a.workingHost(ctx, a.StandIns()) }
-
-func (a *Fleet) workingHost(ctx context.Context, others []string) string {
+func (a *Fleet) WorkingHost(ctx context.Context) string {
+	others := a.StandIns()
 	if len(others) == 0 || !a.Unschedulable(a.Cfg.Self) && a.pings(ctx, a.Cfg.Self) {
 		return a.Cfg.Self
 	}
@@ -99,7 +90,7 @@ func (a *Fleet) ServingHost(c *Call) string {
 	if c.HandedOver {
 		return a.Cfg.Self
 	}
-	return a.workingHost(c.Context(), a.standIns(standInSince))
+	return a.WorkingHost(c.Context())
 }
 
 // HandOver lets another node serve the call as if the caller had asked there. The entry in the audit log stays

@@ -89,9 +89,9 @@ func (l *Local) checkContainer(ctx context.Context, container string, use ledger
 // findSubject returns a container of this host with its owner, but without its mounts.
 func (l *Local) findSubject(ctx context.Context, container string) (*subject, error) {
 	var t ledger.Target
-	owner, storesRights := "", false
+	var owner string
 	l.Cfg.Log.View(func(lg *ledger.Ledger) {
-		owner, storesRights = lg.UnmanagedOwners()[container], lg.StoresRights()
+		owner = lg.UnmanagedOwners()[container]
 		if owner != "" {
 			t, _ = lg.Resolve(container) // only for its name
 		}
@@ -105,9 +105,6 @@ func (l *Local) findSubject(ctx context.Context, container string) (*subject, er
 	}
 
 	isStray, err := l.Cfg.Engine.IsMadeByCluster(ctx, container) // see [ledger.Enlist]
-	if !isStray && !storesRights {
-		return &subject{}, err // its paths cannot be approved yet
-	}
 	return &subject{p: &ledger.Placement{Name: t.Name, Owner: owner, Container: container, Created: time.Now()}, isAdopted: !isStray}, err
 }
 

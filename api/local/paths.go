@@ -75,7 +75,7 @@ func (l *Local) listPaths(ctx context.Context, s *subject) (paths []hostPath, er
 	}
 
 	// A volume without an owner has no rule of its own. A user reaches it through a container from outside the cluster.
-	mayReachOwnerless := approval != nil || s.hasLenders && ledger.See(l.Cfg.Log, (*ledger.Ledger).StoresRights)
+	mayReachOwnerless := approval != nil || s.hasLenders
 	volumes := s.listVolumes()
 	var options OptionVolumes
 	if len(volumes) > 0 {

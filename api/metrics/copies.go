@@ -104,10 +104,10 @@ func Import(ctx context.Context, f *fleet.Fleet, records []usage.Record) error {
 	return nil
 }
 
-// possibleReplicas returns the nodes that are alive and can keep copies.
+// possibleReplicas returns the nodes that are alive.
 func (a server) possibleReplicas() (ids []string) {
 	for _, n := range ledger.See(a.Cfg.Log, (*ledger.Ledger).Nodes) {
-		if n.KeepsUsage() && (n.Node == a.Cfg.Self || a.Cfg.Alive(n.Node)) {
+		if n.Node == a.Cfg.Self || a.Cfg.Alive(n.Node) {
 			ids = append(ids, n.Node)
 		}
 	}

@@ -22,8 +22,8 @@ func (a *Moves) endBackup(w http.ResponseWriter, c *fleet.Call) error {
 
 	id := c.Container.Placement.ID
 	command := ledger.Command{SetBackup: &ledger.SetBackup{Placement: id, Off: true}}
-	if !c.Container.Is(ledger.Present) { // below level 16 the container goes off the lists, too
-		command = ledger.Command{Forget: &ledger.Forget{Placement: id, Backup: ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsLastCopies)}}
+	if !c.Container.Is(ledger.Present) {
+		command = ledger.Command{Forget: &ledger.Forget{Placement: id, Backup: true}}
 	}
 	command.Impacts = plans.Impacts(c.Caller.Name, plan.Effects...)
 	return a.DecideAndAcknowledge(w, c, command)

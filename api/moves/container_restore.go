@@ -66,11 +66,7 @@ func (a *Moves) orderContainerRestore(c *fleet.Call, p *ledger.Placement) (*ledg
 	}
 	var volumes []*ledger.Object
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		order.Discard = wire.ParseBool(query.Get(protocol.QueryDiscard)) && (l.KeepsPoints() || p.Backup.LastConsistent != nil)
-		if !l.KeepsPoints() {
-			volumes = l.VolumesAway(p)
-			return
-		}
+		order.Discard = wire.ParseBool(query.Get(protocol.QueryDiscard))
 		order.Exact = query.Get(protocol.QueryAt) != "" || wire.ParseBool(query.Get(protocol.QueryConsistent)) && has != l.CopyOf(p)
 		order.AllowEmpty = wire.ParseBool(query.Get(protocol.QueryEmptyVolumes))
 		for _, v := range slices.Concat(has.Volumes, has.Named, has.Shared) {

@@ -106,9 +106,6 @@ func TestWrongDatasetsAreRefused(t *testing.T) {
 		w.SetVisibility("own")
 		refuse("set:/data", "", "No such dataset: set:")
 	})
-	apitest.InWorldAt(t, 27, 1, func(w *apitest.World) {
-		w.Hosts[0].Want(http.StatusConflict, "datasets need this version", wire.Post, "/containers/create", `{"Image":"busybox","Labels":{"ddocker.data":"set:/data"}}`)
-	})
 }
 
 func TestAnEndedContainerOutlivesItsDataset(t *testing.T) {

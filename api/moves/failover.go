@@ -54,5 +54,5 @@ func (a *Moves) checkFailOver(c *fleet.Call) error {
 		return conflict(`container %s stays on host %s until that machine is down, or its agent or Docker has been away for %.0f minutes: see "ddocker nodes"`,
 			t.Name, a.Hosts.Name(t.Node), status.HungAfter.Minutes())
 	}
-	return a.containers.CheckKeeps("failovers by hand", (*ledger.Ledger).KeepsPoints)
+	return nil
 }

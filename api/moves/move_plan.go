@@ -122,9 +122,6 @@ func (m *planner) readPlacement(ctx context.Context, id string) (err error) {
 	if err := m.Cfg.Log.Read(ctx); err != nil {
 		return err
 	}
-	if err := m.containers.CheckKeeps("moves", (*ledger.Ledger).KeepsMigrations); err != nil {
-		return err
-	}
 	owner := fleet.Caller{Role: ledger.Admin}
 	m.Cfg.Log.View(func(l *ledger.Ledger) {
 		switch m.p = l.Placement(id); {
@@ -161,7 +158,7 @@ func (m *planner) inspect(ctx context.Context) error {
 	}
 	m.Running = m.inspection.State.Running
 	mayBeFreed := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { // then it needs no capacity on the target, or nothing ties it
-		return !m.Running && l.MayRest(m.p) || l.KeepsTransfers() && l.WhyTied(m.p) != ""
+		return !m.Running && l.MayRest(m.p) || l.WhyTied(m.p) != ""
 	})
 	if mayBeFreed {
 		m.Request(ctx, wire.Post, m.p.Node, local.PathFree, nil, nil) // otherwise it is planned with its place

@@ -62,7 +62,7 @@ func (m *planner) followingBytes(node string) int64 {
 
 // adviseTied returns the way out of a tie that only the ledger sees.
 func (m *planner) adviseTied() string {
-	if ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return l.KeepsTransfers() && !l.IsTiedBesideVolumes(m.p) }) {
+	if ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return !l.IsTiedBesideVolumes(m.p) }) {
 		return "try again when they have run and stopped, or remove them"
 	}
 	return "recreate them together on the other host"

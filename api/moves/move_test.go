@@ -240,13 +240,6 @@ func TestACopyStartsAlthoughARuleNamesOnlyTheDeadHost(t *testing.T) {
 	})
 }
 
-func TestAMoveNeedsTheSameReleaseOnAllHosts(t *testing.T) {
-	apitest.InWorldAt(t, 14, 2, func(w *apitest.World) {
-		w.Hosts[0].Create("nb", apitest.Busybox)
-		w.Hosts[0].Want(http.StatusConflict, "moves need this version of ddocker on all hosts", wire.Post, movePath, `{}`)
-	})
-}
-
 func TestANotebookGetsAGPUAndGivesItBack(t *testing.T) {
 	withMoves(t, func(w *apitest.World, h *apitest.Host) {
 		w.PlugGPUs()

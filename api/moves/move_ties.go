@@ -151,7 +151,7 @@ func (m *planner) listNeighbours(ctx context.Context) (list []container.Summary,
 		return rows, err
 	}
 
-	skipsArchive := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return l.Archives() && len(l.DormantFollowers(m.p.Node)) == 0 })
+	skipsArchive := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.DormantFollowers(m.p.Node)) == 0 })
 	list, err = neighboursIn(ctx).list(func() ([]container.Summary, error) {
 		return read(url.Values{"all": {"1"}, engine.QueryUnarchived: {strconv.FormatBool(skipsArchive)}})
 	})
@@ -377,7 +377,7 @@ func isStopped(state container.ContainerState) bool {
 
 // mayFollow reports whether a volume of p, which may be nil, can move by itself while the containers that mount it are stopped.
 func mayFollow(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object) bool {
-	if !l.KeepsTransfers() || o == nil || l.NeverMoves(o) {
+	if o == nil || l.NeverMoves(o) {
 		return false
 	}
 	return slices.Contains(p.Volumes, o.Name) && (o.Home == p.Node || o.Filled)

@@ -195,10 +195,3 @@ func TestAJobWithAScratchMountKeepsItsOutputElsewhere(t *testing.T) {
 		}
 	})
 }
-
-func TestAScratchMountIsRefusedBelowLevel34(t *testing.T) {
-	apitest.InWorldAt(t, 33, 1, func(w *apitest.World) {
-		w.Hosts[0].AddDataset("set", "carol", map[string]string{"f": "first"})
-		w.Hosts[0].Want(http.StatusConflict, "datasets with :scratch need this version", wire.Post, "/containers/create", scratchBody("", ""))
-	})
-}

@@ -18,52 +18,12 @@ import (
 	"ddocker/protocol/advice"
 )
 
-// restoreVolume offers to replace a volume by its copy, and with a POST does so.
+// restoreVolume offers to replace a volume by its copy, and with a POST does so. It is restoreVolumes for one volume and one backup.
 func (a *Moves) restoreVolume(w http.ResponseWriter, c *fleet.Call, v backedUpVolume) error {
-	if err := a.containers.CheckKeeps("backups of volumes", (*ledger.Ledger).KeepsTransfers); err != nil {
-		return err
-	}
 	if v.IsRestoring() {
 		return cmp.Or(a.checkRestoreSpace(c, v.name, v.Object), conflict(`volume %s is being restored on host %s: see "ddocker volume ls"`, v.name, a.Hosts.Name(v.Home)))
 	}
-	if ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsPoints) {
-		return a.restoreForOlderClient(w, c, v)
-	}
-	if a.isVolumeShown(c.Context(), v.VolumeRecord) {
-		return a.refusePresent(v)
-	}
-	has, err := a.chooseCopy(c, v.Object)
-	if err != nil {
-		return err
-	}
-	if c.Method == wire.Post && c.URL.Query().Get("copy") != strconv.FormatUint(has.Index, 10) {
-		return conflict(`the backup of volume %s has changed, or the query "copy" is not the Copy that a GET of this path returns: try again`, v.name)
-	}
-	if err := a.checkStaged(c.Context(), v.name, has); err != nil {
-		return err
-	}
-	var plan *ledger.RestorePlan
-	var offer *protocol.RestoreOffer
-	var refusal *ledger.Refusal
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if plan, refusal = l.PlanRestore(has.Stage); refusal == nil {
-			offer = describeRestore(l, plan)
-		}
-	})
-	if refusal != nil {
-		return refusal
-	}
-	if c.Method == wire.Post {
-		if err := a.carryOutRestore(c, v, plan); err != nil {
-			return err
-		}
-	}
-	wire.Reply(w, http.StatusOK, offer)
-	return nil
-}
 
-// restoreForOlderClient is restoreVolumes for a client that expects one backup.
-func (a *Moves) restoreForOlderClient(w http.ResponseWriter, c *fleet.Call, v backedUpVolume) error {
 	p, err := a.newRestorePlan(c)
 	if err == nil {
 		err = cmp.Or(p.addNamed(v), p.listContainers())
@@ -76,7 +36,7 @@ func (a *Moves) restoreForOlderClient(w http.ResponseWriter, c *fleet.Call, v ba
 	offer.To, offer.At, offer.GivenUp, offer.Replaced = v.Host, v.Naming.At, p.GivenUp, map[string]string{}
 	for _, part := range p.Volumes {
 		if part.From != "" {
-			return conflict("volume %s is present on host %s: upgrade this ddocker command to give the volume its name back", v.name, v.Host)
+			return conflict("volume %s is present on host %s: %s gives the volume its name back", v.name, v.Host, advice.RestoreVolume(v.name))
 		}
 		if part.Kept != "" {
 			offer.Replaced[part.Name] = part.Kept
@@ -132,59 +92,6 @@ func (a *Moves) checkStaged(ctx context.Context, name string, has *ledger.Copy) 
 		return a.refuseSilentVolumeBackupHost(name, has.Node)
 	}
 	return nil
-}
-
-func describeRestore(l *ledger.Ledger, plan *ledger.RestorePlan) *protocol.RestoreOffer {
-	has := status.DescribeCopy(l, plan.Of, plan.Copy)
-	offer := &protocol.RestoreOffer{Name: string(plan.Called), Copy: plan.Copy.Index, To: has.Host, At: has.At, Consistency: has.Consistency, Damaged: has.Damaged, Omitted: plan.Copy.Omitted}
-	offer.Bytes = has.Bytes
-	if lost := plan.Lost; lost != nil {
-		offer.From, offer.Since, offer.Lost, offer.Removed = lost.Host, lost.At, true, lost.Record().Is(ledger.Removed)
-	} else {
-		offer.From, offer.Removed = l.Node(plan.Of.Home).Name, plan.Of.IsLeft()
-	}
-	if plan.Other != nil {
-		offer.Other = new(status.DescribeCopy(l, plan.Of, plan.Other))
-	}
-	if o := plan.Namesake; o != nil {
-		offer.Replaced = map[string]string{offer.Name: string(l.NameOnceLeft(o, plan.Called))}
-	}
-	for _, p := range plan.Containers {
-		offer.GivenUp = append(offer.GivenUp, p.Name)
-	}
-	for _, p := range plan.Kept {
-		offer.Kept = append(offer.Kept, p.Name)
-	}
-	slices.Sort(offer.GivenUp)
-	slices.Sort(offer.Kept)
-	return offer
-}
-
-// carryOutRestore begins a restore, and waits until the backup host has installed the files.
-func (a *Moves) carryOutRestore(c *fleet.Call, v backedUpVolume, plan *ledger.RestorePlan) error {
-	has, other := plan.Copy, plan.Other
-	restore := ledger.RestoreVolume{Stage: has.Stage, By: a.Who(c).Name, Discard: wire.ParseBool(c.URL.Query().Get(protocol.QueryDiscard))}
-	if other != nil && other.Node == has.Node && !restore.Discard { // the backup host must copy the other one, and would wait for capacity
-		if err := a.Cfg.Files.CheckSpaceOn(c.Context(), has.Node, files.Size{Volumes: other.Bytes, IsLocal: true}); errors.Is(err, files.ErrNoSpace) {
-			return conflict("volume %s has two backups, and the restore cannot keep the other one (%s): free some disk space, or give that backup up with --discard-other-copy", v.name, err)
-		}
-	}
-	result, index, err := a.Cfg.Log.Propose(c.Context(), ledger.Command{RestoreVolume: &restore})
-	if err == nil {
-		err = a.Cfg.Log.Wait(c.Context(), index)
-	}
-	if err != nil {
-		return err
-	}
-	return a.AwaitVolume(c.Context(), result.Object.Name, func(now *ledger.Object) (bool, error) {
-		switch {
-		case now == nil || !now.IsRestoring() && now.Transferred != nil && now.Transferred.Why != "":
-			return true, conflict(`volume %s was not restored on host %s: see "ddocker volume backup" and "ddocker doctor"`, v.name, a.Hosts.Name(has.Node))
-		case now.IsRestoring() && a.Gone(now.Home):
-			return true, a.refuseSilentVolumeBackupHost(v.name, now.Home)
-		}
-		return !now.IsRestoring(), a.checkRestoreSpace(c, string(plan.Called), now)
-	})
 }
 
 // checkRestoreSpace returns an error if the restore of a volume waits for disk space. An abort would give the backup up.

@@ -12,7 +12,6 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/protocol"
 )
 
 const (
@@ -24,9 +23,6 @@ const (
 
 // restoreVolumes offers to give the names of volumes other files, and with a POST does so.
 func (a *Moves) restoreVolumes(w http.ResponseWriter, c *fleet.Call) error {
-	if err := a.containers.CheckKeeps("restore points", (*ledger.Ledger).KeepsPoints); err != nil {
-		return &wire.StatusError{Status: http.StatusConflict, Kind: protocol.KindNoPoints, Message: err.Error()}
-	}
 	p, err := a.newRestorePlan(c)
 	if err == nil {
 		err = cmp.Or(p.addRequested(), p.listContainers())

@@ -52,7 +52,7 @@ func (a *Objects) giveUpObject(w http.ResponseWriter, c *fleet.Call, f Found) er
 // mayGiveUp reports whether nothing in the ledger keeps an object from being removed without its engine.
 func mayGiveUp(l *ledger.Ledger, o *ledger.Object) bool {
 	isFree := !o.Cache && !o.IsLeft() && o.Transfer == nil && len(l.UsersInService(o)) == 0
-	return l.MayGiveUp() && (o.Kind == ledger.Network || isFree)
+	return o.Kind == ledger.Network || isFree
 }
 
 // isOnlyLeftMounted reports whether a displaced container mounts a volume, and no other does. It must not keep the name taken.

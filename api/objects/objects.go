@@ -359,9 +359,7 @@ func (a *Objects) dropCopies(ctx context.Context, c *fleet.Call, f Found, query 
 func (a *Objects) undefine(ctx context.Context, c *fleet.Call, f Found) error {
 	gone := ledger.Undefine{Kind: f.Object.Kind, Name: f.Object.Name, ID: f.Object.ID, Index: f.Object.Index, Done: []string{f.Node}}
 	isAnothers := f.Object.Owner != "" && f.Object.Owner != a.Who(c).Name
-	// Below level 31, only the backup of a missing volume stays.
-	canExpire := ledger.See(a.Cfg.Log, (*ledger.Ledger).ProtectsPoints)
-	gone.Missing = (f.IsMissing || isAnothers || !canExpire) && f.Object.Backup != nil
+	gone.Missing = (f.IsMissing || isAnothers) && f.Object.Backup != nil
 
 	command := ledger.Command{Undefine: &gone}
 	if gone.Kind == ledger.Network {

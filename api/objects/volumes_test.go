@@ -162,14 +162,12 @@ func TestAVolumeWithFilesOfItsHostDrawsItsFirstContainerThere(t *testing.T) {
 }
 
 func TestAFirstContainerOnAnotherHostNeverLeavesTheFilesOfItsVolumeBehind(t *testing.T) {
-	apitest.InWorldAt(t, 20, 2, func(w *apitest.World) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.Hosts[0].Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"data"}`)
 		home := w.HostsWithObject("data")[0]
 		w.Host(home).FillVolume("data")
 		other := map[bool]string{true: "n2", false: "n1"}[home == "id-n1"]
 		body := `{"Image":"busybox","Labels":{"ddocker.node":"` + other + `"},"HostConfig":{"Binds":["data:/d"]}}`
-		w.Hosts[0].Want(http.StatusBadRequest, "volume data has files there", wire.Post, "/containers/create", body)
-		w.Raise()
 		w.Hosts[0].Want(http.StatusCreated, "volume data (1B) moves from host", wire.Post, "/containers/create", body)
 	})
 }

@@ -43,7 +43,7 @@ func (a *Collector) collect(ctx context.Context, t task) error {
 	}
 	defer draft.Close()
 
-	draft.KeepsTimes = ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsResults)
+	draft.KeepsTimes = true
 	found, err := a.fill(ctx, t, draft)
 	if errors.Is(err, dataset.ErrNoSpace) {
 		if err = a.makeRoom(ctx, t, draft); err == nil {
@@ -54,15 +54,7 @@ func (a *Collector) collect(ctx context.Context, t task) error {
 		return err
 	}
 
-	// An older ledger cannot name what is missing, and no file may vanish in silence.
-	switch {
-	case draft.KeepsTimes:
-		draft.Records, err = a.encodeRecords(ctx, t, found.configs)
-	case draft.LeftOut.Count > 0:
-		err = filestream.Invalidf("until all hosts are upgraded, an output cannot have %s: %s", protocol.WhatIsLeftOut, draft.LeftOut)
-	case found.lacking.Count > 0:
-		err = found.firstLack
-	}
+	draft.Records, err = a.encodeRecords(ctx, t, found.configs)
 	if err != nil {
 		return err
 	}
@@ -75,9 +67,8 @@ func (a *Collector) collect(ctx context.Context, t task) error {
 
 // fill adds each member's output to the draft.
 func (a *Collector) fill(ctx context.Context, t task, draft *dataset.Draft) (findings, error) {
-	mayOmit := ledger.See(a.Cfg.Log, (*ledger.Ledger).StoresRights) // an older ledger cannot name them
 	return a.readSources(ctx, t, func(o memberOutput) error {
-		draft.OmitsCredentials = mayOmit && o.config.Labels[protocol.LabelJobOmitCredentials] == "true"
+		draft.OmitsCredentials = o.config.Labels[protocol.LabelJobOmitCredentials] == "true"
 		return draft.AddArchive(ctx, o.below, o.origin, o.archive, o.inputs...)
 	})
 }
@@ -131,13 +122,13 @@ type findings struct {
 	// configs are those of the members that have the path, by the IDs of their containers.
 	configs map[string]*protocol.MemberConfig
 	// lacking has the names of the other members of a sweep. Ranks of a gang do not count, because often only rank 0 writes.
-	lacking   protocol.Omitted
-	firstLack error
+	lacking protocol.Omitted
 }
 
 // readSources hands each member's output to use. It fails if no member has the path.
 func (a *Collector) readSources(ctx context.Context, t task, use func(memberOutput) error) (findings, error) {
 	found := findings{configs: map[string]*protocol.MemberConfig{}}
+	var firstLack error
 	for _, p := range t.Sources {
 		take := func(o memberOutput) error {
 			found.configs[p.Container] = o.config
@@ -149,7 +140,7 @@ func (a *Collector) readSources(ctx context.Context, t task, use func(memberOutp
 		}
 
 		if errors.Is(err, errNoPath) {
-			found.firstLack = cmp.Or(found.firstLack, err)
+			firstLack = cmp.Or(firstLack, err)
 			if p.Gang() == nil {
 				found.lacking.Add(p.Name)
 			}
@@ -159,7 +150,7 @@ func (a *Collector) readSources(ctx context.Context, t task, use func(memberOutp
 	}
 
 	if len(found.configs) == 0 {
-		return found, found.firstLack
+		return found, firstLack
 	}
 	return found, nil
 }

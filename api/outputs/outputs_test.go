@@ -289,15 +289,9 @@ func TestAPrivateOutputStaysPrivateWhenItIsCollectedAgain(t *testing.T) {
 	})
 }
 
-func TestAnOutputLeavesOutCredentialsOnlyIfItCanNameThem(t *testing.T) {
-	apitest.InWorldAt(t, 31, 1, func(w *apitest.World) {
+func TestAnOutputLeavesOutCredentialsAndNamesThem(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
 		p := pipeline{w, w.Hosts[0]}
-		p.h.Want(http.StatusCreated, protocol.WarnOfOutputCredentials, wire.Post, "/containers/create?name=old", memberBody("old", "job.output=old:out", "job.omit-credentials=true"))
-		p.settle()
-		p.end("old", 0, "a", ".env")
-		p.wantFiles("old", ".env", "a")
-
-		w.Raise()
 		for _, member := range []string{"fit-1", "fit-2"} {
 			p.submit(member, "job.output=models:out", "job.size=2", "job.omit-credentials=true")
 			p.end(member, 0, "a", ".env")

@@ -22,17 +22,13 @@ func (p pipeline) records(ref string) (records []protocol.Record) {
 	return records
 }
 
-func TestAMemberWithoutThePathIsLeftOutOnlyIfItCanBeNamed(t *testing.T) {
-	apitest.InWorldAt(t, 33, 1, func(w *apitest.World) {
+func TestAMemberWithoutThePathIsLeftOutAndNamed(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
 		p := pipeline{w, w.Hosts[0]}
 		p.submit("fit-1", "job.output=models:out", "job.size=2")
 		p.submit("fit-2", "job.output=models:out", "job.size=2")
 		p.end("fit-1", 0)
 		p.end("fit-2", 0, "a")
-		p.wantJob("fit", "has failed: fit-1:/w/out: no such file")
-
-		w.Raise()
-		p.post(protocol.PathRetryOutput, "fit-1")
 		p.wantFiles("models", "fit-2/a")
 		p.wantJob("fit", "has only 1 of 2 members", `"Lacking":{"count":1,"paths":["fit-1"]}`)
 		p.h.Want(http.StatusOK, `"missingMembers":1`, wire.Get, protocol.PathDatasets, "")

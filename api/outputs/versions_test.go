@@ -380,17 +380,3 @@ func TestAQueuedMemberWithAnotherVersionKeepsItsRankAndLosesItsEarmark(t *testin
 		p.wantReading("fit", "/d", "good")
 	})
 }
-
-func TestAnUpdateOfDatasetsNeedsLevel34(t *testing.T) {
-	apitest.InWorldAt(t, 33, 1, func(w *apitest.World) {
-		p := pipeline{w, w.Hosts[0]}
-		p.addVersion("set", "bob", "x")
-		p.submit("fit", "data=set:/d")
-		p.update(http.StatusConflict, "need this version of ddocker on all hosts", protocol.PathJobUpdate, "fit", "set")
-	})
-
-	command := ledger.Command{UpdateJob: &ledger.UpdateJob{NewData: ledger.NewData{Data: []ledger.DataMount{{}}}}}
-	if level := command.Since(); level != 34 {
-		t.Errorf("the command needs level %d", level)
-	}
-}

@@ -10,18 +10,15 @@ import (
 	"ddocker/api/local"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/dataset"
-	"ddocker/protocol"
 )
 
 // restoreDatasets records the versions that the ledger lacks. The hosts then report their copies by themselves.
 func (a snapshots) restoreDatasets(ctx context.Context, p *plan) error {
 	onDisk := map[string][]dataset.Copy{}
-	if ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsDatasets) {
-		for _, answer := range a.Hosts.Each(ctx, local.PathDatasetCopies, nil) {
-			var copies []dataset.Copy
-			if answer.Err == nil && json.Unmarshal(answer.Body, &copies) == nil {
-				onDisk[answer.Name] = copies
-			}
+	for _, answer := range a.Hosts.Each(ctx, local.PathDatasetCopies, nil) {
+		var copies []dataset.Copy
+		if answer.Err == nil && json.Unmarshal(answer.Body, &copies) == nil {
+			onDisk[answer.Name] = copies
 		}
 	}
 	versions := ledger.See(a.Cfg.Log, func(now *ledger.Ledger) []ledger.Dataset { return p.planDatasets(now, onDisk) })
@@ -71,7 +68,6 @@ func (p *plan) planDatasets(now *ledger.Ledger, onDisk map[string][]dataset.Copy
 			continue
 		}
 		version := *d
-		version.Sharing = p.restoredSharing(now, d)
 		if d.IsPending() { // its job has ended since
 			version.Content, version.Output = c.Content, nil
 		}
@@ -84,14 +80,6 @@ func (p *plan) planDatasets(now *ledger.Ledger, onDisk map[string][]dataset.Copy
 	return append(versions, p.numberNewer(now, found)...)
 }
 
-// restoredSharing keeps the readers of a saved version, also if the snapshot is older than level 32.
-func (p *plan) restoredSharing(now *ledger.Ledger, d *ledger.Dataset) protocol.DatasetSharing {
-	if now.StoresRights() {
-		return p.saved.SharingOf(d)
-	}
-	return d.Sharing
-}
-
 // numberNewer makes versions of the copies that are newer than the snapshot. The disks know no numbers, and at most the first owner.
 func (p *plan) numberNewer(now *ledger.Ledger, copies map[string]dataset.Copy) (versions []ledger.Dataset) {
 	byAge := func(a, b dataset.Copy) int { return cmp.Or(a.Arrived.Compare(b.Arrived), cmp.Compare(a.ID, b.ID)) }
@@ -100,7 +88,7 @@ func (p *plan) numberNewer(now *ledger.Ledger, copies map[string]dataset.Copy) (
 	for _, c := range slices.SortedFunc(maps.Values(copies), byAge) {
 		d := ledger.DatasetOfStore(c.Name)
 		if earlier := saved[c.Name]; earlier != nil {
-			d.Name, d.Owner, d.Store, d.Sharing = earlier.Name, earlier.Owner, earlier.Store, p.restoredSharing(now, earlier)
+			d.Name, d.Owner, d.Store, d.Sharing = earlier.Name, earlier.Owner, earlier.Store, earlier.Sharing
 		}
 		d.ID, d.Created, d.Content = c.ID, c.Arrived.UTC(), c.Content
 
@@ -112,9 +100,7 @@ func (p *plan) numberNewer(now *ledger.Ledger, copies map[string]dataset.Copy) (
 		}
 		highest[d.Name]++
 		d.Number = highest[d.Name]
-		if now.StoresRights() { // the datasets in the snapshot had the name earlier
-			d.First = d.Number
-		}
+		d.First = d.Number // the datasets in the snapshot had the name earlier
 		versions, refs = append(versions, d), append(refs, d.Ref().String())
 	}
 	p.warn(`these datasets are newer than the snapshot, so they may have had other numbers, owners and readers: %s; see "ddocker dataset ls", "ddocker chown" and "ddocker dataset unshare"`, refs)

@@ -18,9 +18,6 @@ import (
 // gives only what an engine has: all else that the ledger lacks was removed. One of another cluster also gives
 // what may still turn up.
 func (p *plan) restoreThings() {
-	if p.own && !p.now.RemembersLost() {
-		return
-	}
 	maps.DeleteFunc(p.stocks, func(host string, _ *stock) bool { return p.nodeNamed(host) == nil }) // it was just removed
 	all := p.saved.AllAsLostFor(p.now)
 	renamed := map[string]string{}

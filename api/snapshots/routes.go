@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"time"
 
 	"ddocker/api/fleet"
 	"ddocker/api/metrics"
@@ -47,8 +48,7 @@ func Read(r io.Reader) (*ledger.Ledger, []usage.Record, error) {
 	return saved, days, nil
 }
 
-// save sends the present ledger. With the parameter usage the GPU-hours
-// follow, if all hosts could read such a file.
+// save sends the present ledger. With the parameter usage the GPU-hours follow.
 func (a snapshots) save(w http.ResponseWriter, c *fleet.Call) error {
 	var text bytes.Buffer
 	err := a.Cfg.Log.Read(c.Context())
@@ -60,12 +60,7 @@ func (a snapshots) save(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	var days []usage.Record
 	var missing []protocol.MissingUsage
-	nodes := ledger.See(a.Cfg.Log, (*ledger.Ledger).Nodes)
-	switch old := slices.IndexFunc(nodes, func(n *ledger.Node) bool { return !n.KeepsUsage() }); {
-	case !wire.ParseBool(c.URL.Query().Get("usage")):
-	case old >= 0:
-		missing = []protocol.MissingUsage{{Host: nodes[old].Name, Why: "runs an older ddocker, so the snapshot contains no GPU-hours at all: upgrade it"}}
-	default:
+	if wire.ParseBool(c.URL.Query().Get("usage")) {
 		days, missing = metrics.Collect(c.Context(), a.Fleet, MaxSize-text.Len())
 	}
 	for _, m := range slices.Compact(missing) {
@@ -97,6 +92,10 @@ func (a snapshots) restore(w http.ResponseWriter, c *fleet.Call) error {
 	case len(saved.NodeIDs()) == 0:
 		return wire.Refusef(http.StatusBadRequest, "restore snapshot: it has no nodes")
 	}
+
+	// The snapshot may be of any earlier release, and only the rise says which of its images and datasets are shared.
+	saved.RaiseInMemory(time.Now())
+
 	done, err := a.bringBack(c.Context(), saved, days)
 	switch {
 	case err != nil:

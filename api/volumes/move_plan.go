@@ -32,9 +32,6 @@ type PlannedMove struct {
 func (a *Volumes) PlanMove(c *fleet.Call, name, host string) (plan PlannedMove, err error) {
 	ctx, names := c.Context(), a.CallVolumes(c)
 	o, err := a.findMovable(ctx, name)
-	if err == nil {
-		err = a.Containers.CheckKeeps("moves of volumes", (*ledger.Ledger).KeepsTransfers)
-	}
 	if err != nil {
 		return plan, err
 	}
@@ -57,7 +54,7 @@ func (a *Volumes) PlanMove(c *fleet.Call, name, host string) (plan PlannedMove, 
 	}
 	plan.Bytes, plan.Files = v.Size.Bytes(), v.Size.Files
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if only != nil && l.KeepsPoints() && l.CopyOn(o, only.Node) != nil { // only a named host gives up its restore points for room
+		if only != nil && l.CopyOn(o, only.Node) != nil { // only a named host gives up its restore points for room
 			v.Size.Volumes = max(0, v.Size.Volumes-l.CopyOn(o, only.Node).Bytes)
 		}
 	})

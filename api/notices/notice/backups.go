@@ -85,7 +85,7 @@ func adviseWayBack(l *ledger.Ledger, owner string, volumes ...string) advice.Com
 			names, along = append(names, string(o.Called())), append(along, l.LeftWith(o)...)
 		}
 	}
-	if len(names) == 0 || !l.KeepsPoints() {
+	if len(names) == 0 {
 		return ""
 	}
 	return advice.RestoreVolume(strings.Join(names, " "))
