@@ -437,7 +437,7 @@ func (a *Containers) addWarnings(c *fleet.Call, answer *wire.Recorder, p *ledger
 			return // it always waits for its peers
 		}
 		if p.Waits() {
-			warnings = append(warnings, protocol.QueuedWarning(p.Name, ledger.Ordinal(l.Position(p, time.Now())), c.UserAgent()))
+			warnings = append(warnings, protocol.QueuedWarning(p.Name, protocol.Ordinal(l.Position(p, time.Now())), c.UserAgent()))
 			return
 		}
 		if on == nil || here == nil || p.Node == a.Cfg.Self {

@@ -9,14 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
 
 	"ddocker/api/admission"
 	"ddocker/api/request"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol/advice"
 )
 
 // A path that its user may mount can still be of no use: root may be kept out of a directory above it, or its file
@@ -141,15 +140,5 @@ func (l *Local) refuseDenied(g *admission.Gate, source string, denied *deniedErr
 		instead = "its owner can "
 	}
 	return wire.Forbidden(`mount of %s: root on host %s cannot enter %s, as happens on NFS with root_squash: %slet root in with "chmod o+x %s"`,
-		source, l.Cfg.Name, closed, instead, quoteForShell(closed))
-}
-
-// plainPath matches the paths that a shell takes as they are.
-var plainPath = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-func quoteForShell(path string) string {
-	if plainPath.MatchString(path) {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+		source, l.Cfg.Name, closed, instead, advice.Shell(closed))
 }

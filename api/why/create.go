@@ -65,7 +65,7 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) error {
 		case over != nil:
 			x.Says, x.Verdict, x.Hosts = explainHardLimit(over), judgeHardLimit(over), []protocol.HostReason{}
 		case slices.ContainsFunc(x.Hosts, func(h protocol.HostReason) bool { return h.OnlyCapacity }):
-			x.Says, waits = fmt.Sprintf("It would be %s in the queue.", ledger.Ordinal(l.WouldStand(r, now))), true
+			x.Says, waits = fmt.Sprintf("It would be %s in the queue.", protocol.Ordinal(l.WouldStand(r, now))), true
 			x.Says += explainShared(l, &r.Request, may)
 		default:
 			x.Says = "No host can take it now, and it cannot be queued."

@@ -172,7 +172,7 @@ func explainPosition(l *ledger.Ledger, p *ledger.Placement, now time.Time, sees 
 		return "It is next in the queue." + more
 	}
 	before := queued[at-1]
-	return fmt.Sprintf("It is %s in the queue, after %s, which %s.", ledger.Ordinal(at+1), shownName(before, sees), l.WhyBefore(before, p, now)) + more
+	return fmt.Sprintf("It is %s in the queue, after %s, which %s.", protocol.Ordinal(at+1), shownName(before, sees), l.WhyBefore(before, p, now)) + more
 }
 
 // shownName returns the name of a container, if the caller may see it.

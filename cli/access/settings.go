@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ddocker/cli/platform"
+	"ddocker/protocol/advice"
 )
 
 // hostSettings are ssh's settings for a container. ssh hands the name to a shell or to Windows, so the patterns below
@@ -45,7 +46,7 @@ func (s settings) format() (config, alias string, err error) {
 	if strings.ContainsAny(s.knownHosts+strings.Join(s.command, ""), "\"\r\n") {
 		return "", "", errors.New("ssh cannot use a path or a host with a double quote or a line break in it")
 	}
-	command, known := shellWords(s.command), s.knownHosts
+	command, known := advice.Shell(s.command...), s.knownHosts
 	if s.system == platform.Windows {
 		if strings.ContainsAny(strings.Join(s.command, ""), "$`") {
 			return "", "", fmt.Errorf("ssh cannot run %s, because of a $ or ` in it: move ddocker to another folder", s.command[0])
@@ -65,19 +66,8 @@ func (s settings) format() (config, alias string, err error) {
 	return writtenBy + "Match " + pass + " " + byHostName + aliased + byName + typed, writtenBy + "Match " + byHostName + aliased, nil
 }
 
-// plainWord matches what needs no quotes in a shell.
+// plainWord matches what needs no quotes on Windows.
 var plainWord = regexp.MustCompile(`^[\w/.:,@+-]+$`)
-
-func shellWords(words []string) string {
-	var line []string
-	for _, word := range words {
-		if !plainWord.MatchString(word) {
-			word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-		line = append(line, word)
-	}
-	return strings.Join(line, " ")
-}
 
 // windowsWords returns a command that means the same to Windows' ssh, which gives it to CreateProcess, and to Git's,
 // which gives it to sh: with double quotes, and with slashes in the program's path.

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -9,23 +8,6 @@ import (
 
 // PlainWord matches the words that a shell takes as they are.
 var PlainWord = regexp.MustCompile(`^[\pL\pM\pN_.@+/:-]+$`)
-
-// ShellWord returns a word as it must be typed in a shell.
-func ShellWord(word string) string {
-	if PlainWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-}
-
-// Ordinal returns "1st", "2nd" and so on.
-func Ordinal(n int) string {
-	end := "th"
-	if n%100 < 11 || n%100 > 13 {
-		end = cmp.Or(map[int]string{1: "st", 2: "nd", 3: "rd"}[n%10], "th")
-	}
-	return fmt.Sprint(n, end)
-}
 
 // Count returns "1 noun" or "n nouns".
 func Count(n int, noun string) string {

@@ -152,7 +152,7 @@ func TestSharesCountForTheirAccountsUntilTheyAreGivenAway(t *testing.T) {
 	if q.Held("alice") != 0 || q.IsOverQuota(l.Placement("lee1")) || q.IsOverQuota(l.Placement("kim1")) || !q.IsOverQuota(l.Placement("kim2")) {
 		t.Errorf("alice holds %s, kim %s and lee %s", q.Held("alice"), q.Held("kim"), q.Held("lee"))
 	}
-	const want = `which is 0.5 for kim; such containers already hold 0.5, and this one asks for 0.25 more: see "ddocker ps --filter label=ddocker.account='kim'"`
+	const want = `which is 0.5 for kim; such containers already hold 0.5, and this one asks for 0.25 more: see "ddocker ps --filter label=ddocker.account=kim"`
 	if r := do(t, l, Command{Reserve: notebook("kim3", "kim")}).Refusal; r == nil || !strings.HasSuffix(r.Message, want) {
 		t.Errorf("a third notebook is refused with %v", r)
 	}

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
+	"ddocker/protocol/advice"
 	"ddocker/sched"
 )
 
@@ -163,7 +163,7 @@ func (p *Placement) listCommand() string {
 	if p.Account == "" {
 		return "ddocker ps --filter label=ddocker.owner=" + p.Owner
 	}
-	return "ddocker ps --filter label=ddocker.account='" + strings.ReplaceAll(p.Account, "'", `'\''`) + "'"
+	return "ddocker ps --filter label=ddocker.account=" + advice.Shell(p.Account)
 }
 
 // CheckHardLimit is [Ledger.CheckHardLimit] for a placement that has no grant yet, or a [Reserve.Draft].

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ddocker/protocol"
 	"ddocker/sched"
 	"ddocker/settings"
 )
@@ -247,13 +248,13 @@ func TestANewJobIsToldThePlaceThatItGets(t *testing.T) {
 	w.sweep("alice", "s", 4)
 	asks := &Reserve{Owner: "alice", Request: sched.Request{GPUs: []sched.GPURequest{{Model: "titan"}}}}
 	if at := w.ledger.WouldStand(asks, w.at); at != 3 {
-		t.Errorf("a container would be %s", Ordinal(at))
+		t.Errorf("a container would be %s", protocol.Ordinal(at))
 	}
 
 	asks.Job = &Job{Name: "try"}
 	told := w.ledger.WouldStand(asks, w.at)
 	w.submit("alice", "try", "")
 	if at := w.ledger.Position(w.ledger.Placement("try"), w.at); told != 1 || at != 1 {
-		t.Errorf("a job is told that it would be %s, and is %s", Ordinal(told), Ordinal(at))
+		t.Errorf("a job is told that it would be %s, and is %s", protocol.Ordinal(told), protocol.Ordinal(at))
 	}
 }

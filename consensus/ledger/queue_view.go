@@ -2,7 +2,6 @@ package ledger
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -62,15 +61,6 @@ func (l *Ledger) SelectOn(node string, wanted func(*Placement) bool) (list []*Pl
 		}
 	}
 	return list
-}
-
-// Ordinal returns "1st", "2nd" and so on.
-func Ordinal(n int) string {
-	end := "th"
-	if n%100 < 11 || n%100 > 13 {
-		end = map[int]string{1: "st", 2: "nd", 3: "rd"}[n%10]
-	}
-	return fmt.Sprint(n, cmp.Or(end, "th"))
 }
 
 // FitsAt returns when a queued container should have capacity on a node, if others end when their owners

@@ -9,9 +9,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
+
+	"ddocker/sched"
 )
 
 // ConfineCores does what SetCores does, for a running container with GPUs whose devices the engine
@@ -87,33 +88,10 @@ func cpusetOf(groups string) string {
 	return filepath.Join("/sys/fs/cgroup", unified, "cpuset.cpus")
 }
 
-// maxCPU is higher than any CPU ID of a real machine. It limits the size of the result for a bad
-// list.
-const maxCPU = 1 << 14
-
-// parseCPUs parses a set of CPUs in the notation of the kernel and Docker, such as "0-3,8". The
-// result is sorted and has no duplicates. It is nil for an empty list.
+// parseCPUs returns the sorted IDs in a list such as "0-3,8", or nil if it is empty.
 func parseCPUs(list string) ([]int, error) {
-	var ids []int
-	for part := range strings.SplitSeq(strings.TrimSpace(list), ",") {
-		if part = strings.TrimSpace(part); part == "" {
-			continue
-		}
-		low, high, ranged := strings.Cut(part, "-")
-		first, err := strconv.Atoi(low)
-		last := first
-		if err == nil && ranged {
-			last, err = strconv.Atoi(high)
-		}
-		if err != nil || first < 0 || last < first || last > maxCPU {
-			return nil, fmt.Errorf("parse cpu list %q: bad part %q", list, part)
-		}
-		for id := first; id <= last; id++ {
-			ids = append(ids, id)
-		}
-	}
-	slices.Sort(ids)
-	return slices.Compact(ids), nil
+	set, err := sched.ParseCPUSet(list)
+	return set.List(), err
 }
 
 // formatCPUs formats IDs for parseCPUs, without ranges.

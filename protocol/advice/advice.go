@@ -35,7 +35,8 @@ func ReadVolumeBackup(volume string) Command {
 // RenewLoginFile writes another login file for a user.
 func RenewLoginFile(user string) Command { return Command(Shell("ddocker", "user", "add", user)) }
 
-var bareWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+// bareWord matches the words that a shell takes as they are.
+var bareWord = regexp.MustCompile(`^[\pL\pM\pN_@%+=:,./-]+$`)
 
 // Shell returns a command line that a shell splits into these words.
 func Shell(words ...string) string {

@@ -160,7 +160,7 @@ func (r *Row) shorten(c *apiclient.ContainerSummary) {
 	case r.IsUnreachable && c.State != container.StateExited, r.IsLost:
 		r.Status = r.Running
 	case r.IsQueued:
-		r.Status, r.Host = "Queued, "+console.Ordinal(c.Ddocker.Waits), "-" // it may run on another
+		r.Status, r.Host = "Queued, "+protocol.Ordinal(c.Ddocker.Waits), "-" // it may run on another
 	case slices.ContainsFunc(c.Ddocker.Away, func(v protocol.AwayVolume) bool { return v.Awaited }):
 		r.Status = "Waiting for volume"
 	default:
@@ -244,7 +244,7 @@ func describeNote(c *apiclient.ContainerSummary, w queuetext.Words, now time.Tim
 		words = append(words, v.String())
 	}
 	if c.Ddocker.Waits > 0 && w == queuetext.Stable {
-		words = append(words, "waits, "+console.Ordinal(c.Ddocker.Waits))
+		words = append(words, "waits, "+protocol.Ordinal(c.Ddocker.Waits))
 	}
 	words = append(words, w.ListTerms(c.Ddocker.Until, c.Ddocker.Spare, c.Ddocker.Standing, now)...)
 	if is := c.Ddocker.Prospect; is != nil && len(is.Leaving) > 0 {

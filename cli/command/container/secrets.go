@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"ddocker/cli/command"
-	"ddocker/cli/console"
 	"ddocker/protocol"
 )
 
@@ -76,7 +75,7 @@ func readSecrets(a *command.App, arguments []string) (s secrets, err error) {
 		value := cmp.Or(a.Getenv(name), saved[name])
 		if value == "" {
 			if name != strings.ToUpper(name) { // "--secret $HF_TOKEN" gives the value as the name
-				name = "the " + console.Ordinal(i+1) + " name"
+				name = "the " + protocol.Ordinal(i+1) + " name"
 			}
 			return s, fmt.Errorf("--secret: %s has no value: export the variable, or write NAME=VALUE into %s", name, file)
 		}

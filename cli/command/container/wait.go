@@ -83,7 +83,7 @@ func tellWaiting(ctx context.Context, a *command.App, cluster *apiclient.Connect
 	if err != nil || position == 0 {
 		return false
 	}
-	words := fmt.Sprintf("%s is %s in the queue", name, console.Ordinal(position))
+	words := fmt.Sprintf("%s is %s in the queue", name, protocol.Ordinal(position))
 	if is := w.Prospect; w.NeedsHelp {
 		words += `, and is blocked: "ddocker why ` + name + `" says what helps`
 	} else if is != nil && (len(is.Leaving) > 0 || is.OverQuota) {

@@ -18,11 +18,11 @@ import (
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/command/container"
-	"ddocker/cli/console"
 	"ddocker/cli/platform"
 	"ddocker/cli/syntax"
 	"ddocker/cli/web"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // NewWeb returns the command "ddocker web".
@@ -69,7 +69,7 @@ func runWeb(ctx context.Context, a *command.App, port int, browse bool) error {
 	fmt.Fprintln(a.Stdout, address)
 	fmt.Fprintln(a.Stderr, "The page is at this address until you press Ctrl-C. It acts as you, so do not share the address.")
 	if ssh := strings.Fields(a.Getenv("SSH_CONNECTION")); len(ssh) == 4 && port == 0 {
-		fmt.Fprintf(a.Stderr, "To see it on your own machine, run there: ssh -N -L %d:%s -p %s %s\n", l.Addr().(*net.TCPAddr).Port, l.Addr(), ssh[3], console.ShellWord(container.UserName(a)+"@"+ssh[2]))
+		fmt.Fprintf(a.Stderr, "To see it on your own machine, run there: ssh -N -L %d:%s -p %s %s\n", l.Addr().(*net.TCPAddr).Port, l.Addr(), ssh[3], advice.Shell(container.UserName(a)+"@"+ssh[2]))
 	}
 	if browse {
 		go openBrowser(a, once)

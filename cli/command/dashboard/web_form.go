@@ -96,7 +96,7 @@ func addDatasets(config *containertypes.Config, datasets []web.Dataset) error {
 	var entries []string
 	for i, d := range datasets {
 		if d.Name == "" {
-			return fmt.Errorf("the %s dataset has no name: choose a dataset, or remove its row", console.Ordinal(i+1))
+			return fmt.Errorf("the %s dataset has no name: choose a dataset, or remove its row", protocol.Ordinal(i+1))
 		}
 		name := d.Name
 		if d.Version != "" {
@@ -124,7 +124,7 @@ func addVariables(config *containertypes.Config, variables, secrets []web.Variab
 	values := map[string]string{}
 	for i, v := range variables {
 		if v.Name == "" || strings.Contains(v.Name, "=") {
-			return fmt.Errorf(`the %s variable needs a name without "=", such as SEED`, console.Ordinal(i+1))
+			return fmt.Errorf(`the %s variable needs a name without "=", such as SEED`, protocol.Ordinal(i+1))
 		}
 		values[v.Name] = v.Value
 	}
@@ -132,11 +132,11 @@ func addVariables(config *containertypes.Config, variables, secrets []web.Variab
 	for i, s := range secrets {
 		switch {
 		case !container.VariableName.MatchString(s.Name):
-			return fmt.Errorf("the %s secret needs the name of a variable, such as HF_TOKEN", console.Ordinal(i+1))
+			return fmt.Errorf("the %s secret needs the name of a variable, such as HF_TOKEN", protocol.Ordinal(i+1))
 		case s.Value == "":
-			return fmt.Errorf("the %s secret has no value: type or paste the value beside its name", console.Ordinal(i+1))
+			return fmt.Errorf("the %s secret has no value: type or paste the value beside its name", protocol.Ordinal(i+1))
 		case strings.Contains(s.Value, "\x00"): // Docker's own refusal would quote the value
-			return fmt.Errorf("the %s secret has a NUL character, which a variable cannot hold", console.Ordinal(i+1))
+			return fmt.Errorf("the %s secret has a NUL character, which a variable cannot hold", protocol.Ordinal(i+1))
 		}
 		values[s.Name], names = s.Value, append(names, s.Name)
 	}

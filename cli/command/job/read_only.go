@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"ddocker/cli/command"
-	"ddocker/cli/console"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // tellReadOnlyData says what helps if members of a job with details have failed on read-only files. Name is what the user has
@@ -26,7 +26,7 @@ func tellReadOnlyData(a *command.App, job *protocol.Job, name string) {
 	var versions, requests []string
 	for _, mount := range mounts {
 		mount.Scratch = true
-		versions, requests = append(versions, mount.Ref.String()), append(requests, console.ShellWord(mount.String()))
+		versions, requests = append(versions, mount.Ref.String()), append(requests, advice.Shell(mount.String()))
 	}
 
 	// In a sweep over datasets, an update of the whole job would give all members the data of one.

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -22,14 +21,13 @@ import (
 	"ddocker/cli/command"
 	"ddocker/cli/console"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // A member keeps the files that it has written or deleted, so they hide new code of the same name.
 
 // changesTime bounds the search for such files. Some engines compare a container's whole image for it.
 const changesTime = 30 * time.Second
-
-var plainArgument = regexp.MustCompile(`^[\w/.:-]+$`)
 
 // tellHidden prints the commands that replace the files with which members hide changes of the tree, and reports whether there are any.
 func tellHidden(ctx context.Context, a *command.App, cluster *apiclient.Connection, names []string, tree *code.Tree) bool {
@@ -48,7 +46,7 @@ func tellHidden(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 			} else {
 				at = path.Dir(at)
 			}
-			commands = append(commands, "  ddocker cp "+quoteArgument(from)+" "+quoteArgument(name+":"+at+"/"))
+			commands = append(commands, "  "+advice.Shell("ddocker", "cp", console.OneLine(from), console.OneLine(name+":"+at+"/")))
 		}
 		return err
 	})
@@ -60,14 +58,6 @@ func tellHidden(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 			strings.Join(slices.Compact(commands), "\n"))
 	}
 	return len(commands) > 0
-}
-
-// quoteArgument returns a path as a shell takes it.
-func quoteArgument(text string) string {
-	if plainArgument.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(console.OneLine(text), "'", `'\''`) + "'"
 }
 
 // findHidden returns the paths at which a member hides a file that the user has changed: the file's, or that of a deleted directory.

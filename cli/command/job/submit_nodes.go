@@ -162,7 +162,7 @@ func tellGang(ctx context.Context, a *command.App, cluster *apiclient.Connection
 		fmt.Fprintf(a.Stderr, "Job %s starts on %s.\n", name, strings.Join(job.Hosts, ", "))
 	default:
 		if position, w, err := cluster.Standing(ctx, name); err == nil && position > 0 {
-			fmt.Fprintf(a.Stderr, "Job %s is %s in the queue: %s.\n", name, console.Ordinal(position), console.OneLine(queuetext.Plain.ExplainWait(&w, time.Now())))
+			fmt.Fprintf(a.Stderr, "Job %s is %s in the queue: %s.\n", name, protocol.Ordinal(position), console.OneLine(queuetext.Plain.ExplainWait(&w, time.Now())))
 		} else {
 			fmt.Fprintf(a.Stderr, "Job %s was submitted with %s.\n", name, console.Count(job.Size(), "member"))
 		}

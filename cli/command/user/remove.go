@@ -18,6 +18,7 @@ import (
 	"ddocker/cli/console"
 	"ddocker/cli/syntax"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // maxNamed is how many things of a kind a message names.
@@ -110,9 +111,9 @@ func removeUser(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 		if o.purge {
 			other = "Or run this command again when their hosts are up and no other user needs them."
 		}
-		fmt.Fprintf(a.Stderr, "Give them to another user with: ddocker chown USER --from %s\n%s\n", console.ShellWord(name), other)
+		fmt.Fprintf(a.Stderr, "Give them to another user with: ddocker chown USER --from %s\n%s\n", advice.Shell(name), other)
 	}
-	fmt.Fprintf(a.Stderr, "If %s has an account on a host, the group ddocker still gives access. To end that, run on the host: sudo gpasswd -d %s ddocker\n", name, console.ShellWord(name))
+	fmt.Fprintf(a.Stderr, "If %s has an account on a host, the group ddocker still gives access. To end that, run on the host: sudo gpasswd -d %s ddocker\n", name, advice.Shell(name))
 	return failed
 }
 

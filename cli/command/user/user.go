@@ -23,6 +23,7 @@ import (
 	"ddocker/cli/platform"
 	"ddocker/cli/syntax"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // unfitForFile matches the characters of a user's name that a shell or a laptop's file system would mind.
@@ -87,7 +88,7 @@ func addUser(a *command.App, c *cobra.Command, name, role, out string, life time
 	_, err = cluster.Read(c.Context(), http.MethodPost, protocol.PathUsers, url.Values{"name": {name}, "role": {role}}, nil)
 	var refused *apiclient.APIError
 	if there := errors.As(err, &refused) && refused.Status == http.StatusConflict; there && c.Flags().Changed("role") {
-		return fmt.Errorf("%w: to change the role, run \"ddocker user role %s %s\"", err, console.ShellWord(name), role)
+		return fmt.Errorf("%w: to change the role, run \"ddocker user role %s %s\"", err, advice.Shell(name), role)
 	} else if err != nil && !there {
 		return err
 	}
@@ -103,7 +104,7 @@ func addUser(a *command.App, c *cobra.Command, name, role, out string, life time
 		return err
 	}
 	fmt.Fprintf(a.Stdout, "Wrote %s, which logs in as %s for %s. On the user's machine, run:\n  ddocker login %s    or, with plain docker: docker context import %s %s\n",
-		out, name, units.HumanDuration(life), console.ShellWord(out), login.ContextName, console.ShellWord(out))
+		out, name, units.HumanDuration(life), advice.Shell(out), login.ContextName, advice.Shell(out))
 	return nil
 }
 

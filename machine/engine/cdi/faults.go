@@ -13,6 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 	registry "tags.cncf.io/container-device-interface/pkg/cdi"
 	specs "tags.cncf.io/container-device-interface/specs-go"
+
+	"ddocker/protocol/advice"
 )
 
 // Driver is what NVIDIA's driver reports now. A specification says what it reported when that was written.
@@ -149,7 +151,7 @@ func (s *specifications) absence(uuid string) *Fault {
 			first, second = second, first
 		}
 		return &Fault{fmt.Sprintf("the CDI specifications %s and %s name the same GPUs, so both are ignored", first, second),
-			"mv " + quote(second) + " " + quote(second+".off")}
+			advice.Shell("mv", second, second+".off")}
 	case s.unread != "":
 		return &Fault{"the CDI specification " + s.unread + " cannot be read" + s.explainUnread(), rewrite(s.unread, hasRefreshUnit())}
 	case s.top == nil:
@@ -198,7 +200,7 @@ func rewrite(path string, refreshed bool) string {
 	if refreshed && strings.TrimPrefix(path, "/var") == "/run/cdi/"+toolkitFile {
 		return "systemctl restart " + refreshUnit
 	}
-	return "nvidia-ctk cdi generate --output=" + quote(path)
+	return "nvidia-ctk cdi generate --output=" + advice.Shell(path)
 }
 
 func hasRefreshUnit() bool {
@@ -208,16 +210,6 @@ func hasRefreshUnit() bool {
 		}
 	}
 	return false
-}
-
-var bareWord = regexp.MustCompile(`^[\w./-]+$`)
-
-// quote returns a path as one word of a shell.
-func quote(path string) string {
-	if bareWord.MatchString(path) {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }
 
 // gpuProblem returns what is wrong with the entry of a GPU, or "". It completes a sentence about the file.
