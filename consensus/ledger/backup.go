@@ -112,25 +112,6 @@ type Entrust struct {
 	Mounted bool `json:"mounted,omitempty"`
 }
 
-// ofBackups reports whether the command has something of the backups of containers.
-func (c *Command) ofBackups() bool {
-	return c.Reserve != nil && c.Reserve.Backup != 0 ||
-		c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return lost.Placement.Backup != nil })
-}
-
-// ofPauses reports whether the command has something of backups that pause.
-func (c *Command) ofPauses() bool {
-	switch {
-	case c.SetBackup != nil:
-		return c.SetBackup.Pause != nil && *c.SetBackup.Pause
-	case c.Deposit != nil && c.Deposit.Copy != nil:
-		return c.Deposit.Copy.Paused != 0 || c.Deposit.Copy.NoPause != ""
-	case c.Inherit != nil:
-		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return lost.Placement.Backup != nil && lost.Placement.Backup.Pause })
-	}
-	return c.Reserve != nil && (c.Reserve.Pause || len(c.Reserve.VolumePauses) > 0)
-}
-
 // newBackup returns the Backup of a new placement, which may be nil.
 func newBackup(every time.Duration, pause bool, keep int) *Backup {
 	if every <= 0 {

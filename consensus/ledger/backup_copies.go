@@ -84,13 +84,6 @@ type Verify struct {
 // ChecksCopies reports whether the ledger keeps the consistency, the omissions and the losses of copies.
 func (l *Ledger) ChecksCopies() bool { return l.level >= level16 }
 
-// ofCheckedCopies reports whether the command needs [Ledger.ChecksCopies].
-func (c *Command) ofCheckedCopies() bool {
-	discards := c.RestoreContainer != nil && c.RestoreContainer.Discard
-	judges := c.Deposit != nil && c.Deposit.Copy != nil && c.Deposit.Copy.Consistency != ""
-	return discards || judges
-}
-
 // Recorded returns the copies that the backup names, newest first, also those that are missing. The backup may be nil.
 func (b *Backup) Recorded() []*Copy {
 	if b == nil {

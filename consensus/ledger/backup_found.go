@@ -205,14 +205,3 @@ func (t *Things) backups() iter.Seq2[Subject, *Backup] {
 		}
 	}
 }
-
-// hasProtectedPoints reports whether the records have backups that only level 31 can store.
-func (t *Things) hasProtectedPoints() bool {
-	isMarked := func(c *Copy) bool { return !c.Until.IsZero() || !c.Spoiled.IsZero() }
-	for _, b := range t.backups() {
-		if b.KeepsWeek || b.Stranding != nil || slices.ContainsFunc(b.Points(), isMarked) {
-			return true
-		}
-	}
-	return false
-}

@@ -13,41 +13,6 @@ import (
 // KeepsPoints reports whether the ledger is at level 29.
 func (l *Ledger) KeepsPoints() bool { return l.level >= level29 }
 
-// ofPoints reports whether the command needs [Ledger.KeepsPoints].
-func (c *Command) ofPoints() bool {
-	switch {
-	case c.Deposit != nil && c.Deposit.Copy != nil:
-		return len(c.Deposit.With)+len(c.Deposit.Copy.Named) > 0 || c.Deposit.Copy.Empty
-	case c.Configure != nil:
-		return c.Configure.BackupKeep != 0
-	case c.Entrust != nil:
-		return c.Entrust.Mounted
-	case c.Inherit != nil && c.Inherit.hasPoints(),
-		c.Inherit != nil && slices.ContainsFunc(c.Inherit.Objects, func(o LostObject) bool { return o.Object.Naming.Index != 0 }):
-		return true
-	case c.SetBackup != nil:
-		return c.SetBackup.Keep != 0
-	case c.Reserve != nil:
-		return c.Reserve.Keep != 0 || len(c.Reserve.VolumeKeeps) > 0 || c.Reserve.Resolved != 0
-	case c.RestoreContainer != nil:
-		return c.RestoreContainer.Exact || c.RestoreContainer.AllowEmpty
-	case c.Proceed != nil:
-		return c.Proceed.Linked
-	case c.AdvanceTransfer != nil:
-		return c.AdvanceTransfer.Linked
-	}
-	return false
-}
-
-// hasPoints reports whether the records have backups that only level 29 can store.
-func (t *Things) hasPoints() bool {
-	isNew := func(b *Backup) bool {
-		return b != nil && (b.Keep != 0 || b.ForContainers || b.Manual || b.Copy != nil && b.Copy.Cause != "")
-	}
-	return slices.ContainsFunc(t.Containers, func(c LostEntry) bool { return isNew(c.Placement.Backup) }) ||
-		slices.ContainsFunc(t.Objects, func(o LostObject) bool { return isNew(o.Object.Backup) || o.Object.Mounted })
-}
-
 // PointsOf returns the restore points of a subject that hosts of the cluster have, newest first. The subject may be lost.
 func (l *Ledger) PointsOf(s Subject) []*Copy {
 	return slices.DeleteFunc(s.BackupRecord().Points(), l.isAbsent)

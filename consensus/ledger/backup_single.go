@@ -57,13 +57,3 @@ func (l *Ledger) endSingleBackup(d *Deposit) {
 	})
 	l.settleBackup(d.Volume)
 }
-
-// hasSingleBackups reports whether a node below level 35 would take one of the backups for a daily one.
-func (t *Things) hasSingleBackups() bool {
-	for _, b := range t.backups() {
-		if b.Single {
-			return true
-		}
-	}
-	return false
-}

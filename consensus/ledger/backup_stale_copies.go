@@ -27,14 +27,6 @@ type CountLag struct {
 	Node      string `json:"node"`
 }
 
-// ofLags reports whether the command has something of a [Lag].
-func (c *Command) ofLags() bool {
-	hasLag := func(lost LostEntry) bool {
-		return slices.ContainsFunc(lost.Placement.Backup.Recorded(), func(c *Copy) bool { return c.Lag != Lag{} })
-	}
-	return c.Inherit != nil && slices.ContainsFunc(c.Inherit.Containers, hasLag)
-}
-
 // keepsLag reports whether the copies of a placement, which may be nil, have a Lag.
 func (l *Ledger) keepsLag(p *Placement) bool {
 	return l.level >= level24 && p.FailsOver() && p.Backup != nil

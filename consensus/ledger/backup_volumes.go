@@ -40,31 +40,6 @@ func (b *Backup) IsOf(node, id string) bool {
 // NoVolumeBackupHost says why no host has got the backup of a volume.
 const NoVolumeBackupHost = `a backup needs another host that is up and not drained: see "ddocker nodes"`
 
-// ofVolumeBackups reports whether the command has something of the backups of volumes.
-func (c *Command) ofVolumeBackups() bool {
-	switch {
-	case c.SetBackup != nil:
-		return c.SetBackup.Volume != ""
-	case c.Entrust != nil:
-		return c.Entrust.Volume != ""
-	case c.Deposit != nil:
-		return c.Deposit.Volume != ""
-	case c.Verify != nil:
-		return c.Verify.Volume != ""
-	case c.Reserve != nil:
-		return len(c.Reserve.VolumeBackups) > 0
-	case c.RestoreContainer != nil:
-		return len(c.RestoreContainer.Live) > 0
-	case c.Define != nil:
-		return c.Define.BackedUp
-	case c.Undefine != nil:
-		return c.Undefine.Missing
-	case c.Inherit != nil:
-		return slices.ContainsFunc(c.Inherit.Objects, func(o LostObject) bool { return o.Object.Backup != nil || o.Object.NoBackup })
-	}
-	return false
-}
-
 // BackedUpVolumes returns the volumes that have a Backup, sorted by name.
 func (l *Ledger) BackedUpVolumes() (list []*Object) {
 	for _, o := range l.objects {

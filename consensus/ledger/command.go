@@ -21,7 +21,7 @@ type Command struct {
 	// ID identifies the request. A command with the ID of an earlier one changes nothing and gets
 	// the earlier result. Empty if repeating the command does no harm.
 	ID string `json:"id,omitempty"`
-	// Impacts become notices unless the command is refused. Below level 32 they are left out.
+	// Impacts become notices unless the command is refused.
 	Impacts []Impact `json:"impacts,omitempty"`
 
 	Register  *Register          `json:"register,omitempty"`
@@ -163,9 +163,9 @@ func (c *Command) Overrides() bool {
 	return len(c.Impacts) > 0 || slices.ContainsFunc(c.actions(), func(a *action) bool { return a.needsID })
 }
 
-// Encode encodes a command for the log, with the lowest version that supports it.
+// Encode encodes a command for the log, with the present version.
 func Encode(c Command) ([]byte, error) {
-	c.Version = c.Since()
+	c.Version = Version
 	data, err := json.Marshal(c)
 	if err != nil {
 		return nil, fmt.Errorf("encode command: %w", err)

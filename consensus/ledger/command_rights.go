@@ -8,9 +8,14 @@ import "reflect"
 //
 // The leader calls it before it appends the command to the log.
 func (l *Ledger) MayPropose(from string, c *Command) *Refusal {
-	if need := max(c.Version, c.Since()); need > l.level {
+	need := c.Version
+	if c.Raise != nil { // the leader raises the level, once it has asked the nodes
+		need = max(need, c.Raise.To)
+	}
+	if need > l.Level() {
 		return &Refusal{Code: Invalid, Message: "node " + l.NodeName(from) + " proposed a command that not all nodes can read"}
 	}
+
 	actions := c.actions()
 	if len(actions) == 0 {
 		return &Refusal{Code: Invalid, Message: "node " + l.NodeName(from) + " proposed a command that nodes may not propose"}

@@ -88,14 +88,3 @@ type ForgetVolume struct {
 	// NAME-on-HOST.
 	Present bool `json:"present,omitempty"`
 }
-
-// ofLastCopies reports whether the command is about copies that outlive their containers or backup hosts.
-func (c *Command) ofLastCopies() bool {
-	switch {
-	case c.Adopt != nil:
-		return len(c.Adopt.Copies) > 0
-	case c.Forget != nil:
-		return c.Forget.Backup
-	}
-	return c.Release != nil && c.Release.Unasked
-}

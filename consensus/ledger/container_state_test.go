@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"ddocker/sched"
 	"ddocker/settings"
@@ -250,7 +251,10 @@ func drawStep(t *rapid.T, l *Ledger) Command {
 		if c.Stop = c.Quit && flag("stop"); p.State() == StateHolding && flag("ran") {
 			c.End, c.Woke = &End{Code: rapid.IntRange(0, 1).Draw(t, "code")}, p.Woke
 		}
-		return Command{Rest: c}.At(l.level)
+		if l.level < level12 { // such logs have none of these fields
+			c.End, c.Woke, c.Stop = nil, time.Time{}, false
+		}
+		return Command{Rest: c}
 	case 7, 8:
 		return Command{Wake: &Wake{Placement: id, Node: p.Node, Wait: flag("wait"), Fresh: flag("fresh"), Runs: flag("runs")}}
 	case 9:

@@ -94,15 +94,6 @@ func TestBelowLevel17NothingHasANumberAndAnArrivalStays(t *testing.T) {
 		"a job":      {jobLife + "migrate p to=n2 start; advanceto p done ran", "called, run 0"},
 		"an arrival": {plainLife + "migrate p to=n2; advanceto p arrived ran; refused abort p", "holding, run 0"},
 	})
-	victims := []Victim{{Run: 1}}
-	for _, c := range []Command{
-		{Stop: &Stop{}}, {Policy: &Policy{}}, {Rest: &Rest{Run: 1}}, {Begin: &Begin{Run: 1}}, {Ready: &Ready{Run: 1}}, {Halt: &Halt{Run: 1}},
-		{Preempt: &Preempt{Victims: victims}}, {Yield: &Yield{Victims: victims}},
-	} {
-		if data, _ := Encode(c); c.Since() != level17 {
-			t.Errorf("%s needs level %d", data, c.Since())
-		}
-	}
 }
 
 func TestAStopDuringAPreemptionKeepsAJobOutOfTheQueue(t *testing.T) {

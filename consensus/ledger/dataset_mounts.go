@@ -137,6 +137,3 @@ func (l *Ledger) checkData(mounts []DataMount) *Refusal {
 	}
 	return nil
 }
-
-// ofDataMounts reports whether the command has a [DataMount].
-func (c *Command) ofDataMounts() bool { return len(c.dataMounts()) > 0 }

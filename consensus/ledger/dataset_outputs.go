@@ -107,14 +107,6 @@ func (j *Job) output() *JobOutput {
 
 func (j *Job) hasPipeline() bool { return j != nil && (j.Output != nil || len(j.Upstream) > 0) }
 
-// ofOutputs reports whether the command has a job that makes or follows an output.
-func (c *Command) ofOutputs() bool {
-	if c.Inherit != nil {
-		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return lost.Placement.Job.hasPipeline() })
-	}
-	return c.Reserve != nil && c.Reserve.Job.hasPipeline()
-}
-
 // OutputOf returns the newest version that a placement's job has made or is making, or nil. The placement may be nil.
 func (l *Ledger) OutputOf(p *Placement) *Dataset {
 	if p == nil || p.Job.output() == nil {
@@ -341,19 +333,3 @@ func (l *Ledger) retryOutput(c *RetryOutput) Result {
 
 // isUnderWay reports whether a member is queued or has a grant.
 func isUnderWay(p *Placement) bool { return p.State() != StateResting }
-
-// ofResults reports whether the command has a field of a dataset or an output from level 34.
-func (c *Command) ofResults() bool {
-	inVersion := func(d Dataset) bool {
-		o := cmp.Or(d.Output, &Output{})
-		return d.AddedTo != 0 || o.TakesStopped || o.LeftOut.Count+o.Lacking.Count > 0
-	}
-
-	switch {
-	case c.AddDataset != nil:
-		return c.AddDataset.AddedTo != 0 || c.AddDataset.LeftOut.Count+c.AddDataset.Lacking.Count > 0
-	case c.InheritDatasets != nil:
-		return slices.ContainsFunc(c.InheritDatasets.Versions, inVersion)
-	}
-	return c.RetryOutput != nil && c.RetryOutput.Stopped
-}

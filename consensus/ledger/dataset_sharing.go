@@ -114,25 +114,3 @@ func (l *Ledger) shareDataset(c *ShareDataset) Result {
 	l.changeVersions(versions, func(d *Dataset) { d.Sharing = c.Sharing() })
 	return Result{}
 }
-
-// ofDatasetRights reports whether the command has something of datasets that only level 32 can store.
-func (c *Command) ofDatasetRights() bool {
-	inContainer := func(job *Job, data []DataMount) bool {
-		isPrivate := job.output() != nil && job.Output.Private
-		return isPrivate || slices.ContainsFunc(data, func(m DataMount) bool { return m.Foreign })
-	}
-	inVersion := func(d Dataset) bool {
-		hasOmitted := d.Output != nil && d.Output.Omitted.Count > 0
-		return d.Store != "" || d.Sharing != protocol.DatasetDefault || d.HadNamesake || hasOmitted
-	}
-
-	switch {
-	case c.AddDataset != nil:
-		return c.AddDataset.Store != "" || c.AddDataset.Privacy != Privacy{} || c.AddDataset.Omitted.Count > 0
-	case c.InheritDatasets != nil:
-		return len(c.InheritDatasets.Retired) > 0 || slices.ContainsFunc(c.InheritDatasets.Versions, inVersion)
-	case c.Inherit != nil:
-		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return inContainer(lost.Placement.Job, lost.Placement.Data) })
-	}
-	return c.Reserve != nil && inContainer(c.Reserve.Job, c.Reserve.Data)
-}

@@ -215,18 +215,3 @@ func TestTheNetworksOfAContainerThatWasGivenUpFollowTheirOwner(t *testing.T) {
 		t.Errorf("they are %+v", networks)
 	}
 }
-
-func TestOlderHostsInheritNothingThatTheyWouldDrop(t *testing.T) {
-	for steps, want := range map[string]bool{
-		"reserve p web on=n1 vol=data; confirm p c; made volume data data on=n1": false,
-		copiedWeb: true,
-		"reserve p web on=n1; confirm p c; stop p owed": true,
-		"reserve p web on=n1 vol=data owner=kim; confirm p c; made volume data data on=n1; displace p; giveup data owner=kim present":  true,
-		"define network front home=n1; reserve p db on=n1 net=front; confirm p c; backup p 60; entrust p to=n2; deposit p; displace p": true,
-	} {
-		c := Command{Inherit: &Inherit{Things: playFailover(t, steps).ledger.AllAsLost()}}
-		if (c.Inherit.ofLevel20() && c.Since() >= level20) != want {
-			t.Errorf("%s: its snapshot needs level %d", steps, c.Since())
-		}
-	}
-}

@@ -2,7 +2,6 @@ package ledger
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -73,15 +72,6 @@ func (l *Ledger) outgrow(c *Outgrow) Result {
 		p.Excess = &now
 	}
 	return l.replace(&p)
-}
-
-// reportsOveruse reports whether the command sets [UnavailableGPU.OverusedSince].
-func (c *Command) reportsOveruse() bool {
-	isOverused := func(g UnavailableGPU) bool { return g.OverusedSince != 0 }
-	if c.Amend != nil {
-		return slices.ContainsFunc(slices.Collect(maps.Values(c.Amend.GPUs.Put)), isOverused)
-	}
-	return c.Observe != nil && slices.ContainsFunc(c.Observe.GPUs, isOverused)
 }
 
 // Outgrown returns the excesses whose stops have removed their containers, oldest first.

@@ -29,7 +29,7 @@ func TestAnExcessClosesItsGPUAndALateReportChangesNothing(t *testing.T) {
 		must(t, l, c)
 		l = restored(t, l)
 		why := l.Host("n1").GPUs[0].Unavailable
-		if why.IsZero() == step.closed || l.Placement("big").Excess.IsStop() != step.hasEnded || c.Since() != level23 {
+		if why.IsZero() == step.closed || l.Placement("big").Excess.IsStop() != step.hasEnded {
 			t.Errorf("step %d: the GPU is %q, and the excess %+v", i, why, l.Placement("big").Excess)
 		}
 		if step.closed && why.Nameless().String() != "somebody uses more than its share" {

@@ -92,44 +92,5 @@ func (p *Placement) askForLast(r sched.Request) sched.Request {
 	return r
 }
 
-// ofLevel23 reports whether the placement asks for a share or counts for an account.
-func (p *Placement) ofLevel23() bool {
-	return p.Request.Share() > 0 || p.Account != "" || p.Excess != nil || p.HasOutgrown()
-}
-
-// ofLevel23 reports whether the command has something of shares or accounts. All else that concerns them needs a
-// placement that has one.
-func (c *Command) ofLevel23() bool {
-	switch {
-	case c.Reserve != nil:
-		return c.Reserve.Draft().ofLevel23()
-	case c.Move != nil:
-		return c.Move.Beside != nil && c.Move.Beside.Draft().ofLevel23()
-	case c.Migrate != nil:
-		return c.Migrate.Request.Share() > 0
-	case c.Wake != nil:
-		return c.Wake.Relocation != nil && c.Wake.Relocation.Request.Share() > 0
-	case c.Enlist != nil:
-		return c.Enlist.Request.Share() > 0
-	case c.Inherit != nil:
-		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return lost.Placement.ofLevel23() })
-	case c.Observe != nil:
-		return slices.ContainsFunc(c.Observe.Containers, func(o UnmanagedContainer) bool { return !o.Grant.Share.IsZero() })
-	case c.Rest != nil:
-		return c.Rest.End != nil && c.Rest.End.Cause == CauseShare
-	case c.Arrange != nil:
-		return len(c.Arrange.GPUs) > 0
-	case c.Register != nil:
-		return slices.ContainsFunc(c.Register.Capacity.GPUs, func(gpu sched.GPU) bool { return gpu.Sharing != "" })
-	}
-	return c.Configure != nil && c.Configure.SetsShares()
-}
-
 // KeepsGPUSizes reports whether all nodes read [sched.GPU.Nominal] and [sched.GPU.Overhead].
 func (l *Ledger) KeepsGPUSizes() bool { return l.level >= level26 }
-
-// hasGPUSizes reports whether the command registers a GPU with a nominal size or an overhead.
-func (c *Command) hasGPUSizes() bool {
-	hasSizes := func(gpu sched.GPU) bool { return gpu.Nominal != 0 || gpu.Overhead != 0 }
-	return c.Register != nil && slices.ContainsFunc(c.Register.Capacity.GPUs, hasSizes)
-}

@@ -161,20 +161,6 @@ func TestSharesCountForTheirAccountsUntilTheyAreGivenAway(t *testing.T) {
 	}
 }
 
-func TestSharesAndAccountsNeedLevel23(t *testing.T) {
-	r := share("nb", 2)
-	for _, c := range []Command{
-		{Reserve: r}, {Reserve: &Reserve{Account: "kim"}}, {Move: &Move{Beside: r}}, {Migrate: &Migrate{Request: r.Request}},
-		{Wake: &Wake{Relocation: &Relocation{Request: r.Request}}}, {Enlist: &Enlist{Request: r.Request}}, {Arrange: &Arrange{GPUs: []string{"GPU-a"}}},
-		registerSharing("n1", 1), {Inherit: &Inherit{Things: Things{Containers: []LostEntry{{Placement: *r.Draft()}}}}},
-		{Configure: &settings.Settings{Limits: settings.Limits{"kim": {GPUs: new(0.5)}}}},
-	} {
-		if c.Since() != level23 {
-			t.Errorf("%v is of version %d", verbsOf(&c), c.Since())
-		}
-	}
-}
-
 // findOverbooked returns a GPU whose containers could use more than it has, or "". Of a pair, only one runs.
 func findOverbooked(l *Ledger) string {
 	const all = 24*gib - 512<<20

@@ -1,9 +1,6 @@
 package ledger
 
-import (
-	"path"
-	"slices"
-)
+import "path"
 
 // ImageMount records which image a mount meant when its container was created. Every later container of the placement mounts that
 // image, whatever has become of the name.
@@ -16,17 +13,6 @@ type ImageMount struct {
 
 // KeepsImageMounts reports whether the ledger is at level 24.
 func (l *Ledger) KeepsImageMounts() bool { return l.level >= level24 }
-
-// ofImageMounts reports whether the command has an [ImageMount].
-func (c *Command) ofImageMounts() bool {
-	switch {
-	case c.Inherit != nil:
-		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return len(lost.Placement.ImageMounts) > 0 })
-	case c.Move != nil && c.Move.Beside != nil:
-		return len(c.Move.Beside.ImageMounts) > 0
-	}
-	return c.Reserve != nil && len(c.Reserve.ImageMounts) > 0
-}
 
 // ImageAt returns the ID of the image that a placement, which may be nil, mounts at a path. It returns "" if that is not recorded.
 func (p *Placement) ImageAt(target string) string {

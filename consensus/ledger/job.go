@@ -78,9 +78,6 @@ type Peak struct {
 	GPUMemory int64 `json:"gpuMemory,omitempty"`
 }
 
-// hasFigures reports whether an end, which may be nil, says more about memory than its cause does.
-func (e *End) hasFigures() bool { return e != nil && (e.Starved || e.Peak != Peak{}) }
-
 // Cause is why a run has failed, beyond its exit code.
 type Cause string
 

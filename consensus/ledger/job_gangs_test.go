@@ -127,17 +127,6 @@ func TestTheOutcomeOfARoundIsTheFirstThingThatEndsIt(t *testing.T) {
 	}
 }
 
-func TestAGangThatEndsWithRank0NeedsLevel22(t *testing.T) {
-	job := &Job{Name: "g", Index: 1, Gang: &Gang{Size: 2, EndsWithRank0: true}}
-	restored := &Inherit{}
-	restored.Containers = []LostEntry{{Placement: Placement{Job: job}}}
-	for _, c := range []Command{{Reserve: &Reserve{Job: job}}, {Inherit: restored}} {
-		if c.Since() != level22 {
-			t.Errorf("%+v is of version %d", c, c.Since())
-		}
-	}
-}
-
 func TestAJobAfterAGangNeedsOneRoundInWhichAllFinish(t *testing.T) {
 	const again = `wait 1; call a on=n1,n2;` + gangStarts
 	playJobs(t, gangWaits("/retries=2")+`reserve r report on=n2 job=report after=g wait; confirm r cr;`+gangDispatched+gangStarts+

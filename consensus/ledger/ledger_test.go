@@ -199,7 +199,7 @@ func TestEntriesThatAreNoCommandsAreRefusedAndPassed(t *testing.T) {
 }
 
 func TestAnEntryOfANewerVersionIsNotPassed(t *testing.T) {
-	for _, entry := range []string{`{"v":36,"release":{"placement":"p1"}}`, `{"v":36,"reserve":"in another way"}`, `{"v":99}`} {
+	for _, entry := range []string{`{"v":37,"release":{"placement":"p1"}}`, `{"v":37,"reserve":"in another way"}`, `{"v":99}`} {
 		l := twoHosts(t)
 		before := saved(t, l)
 		r := l.Apply(l.Index()+1, start(), []byte(entry))
@@ -213,7 +213,7 @@ func TestAnEntryOfANewerVersionIsNotPassed(t *testing.T) {
 }
 
 func TestASnapshotOfANewerVersionIsToldFromADamagedOne(t *testing.T) {
-	err := New().Restore(strings.NewReader(`{"v":36}`))
+	err := New().Restore(strings.NewReader(`{"v":37}`))
 	if refusal := (*Refusal)(nil); !errors.As(err, &refusal) || refusal.Code != Newer {
 		t.Errorf("newer: %v", err)
 	}

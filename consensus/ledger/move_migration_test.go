@@ -157,21 +157,6 @@ func TestTheFirstIDOfAContainerOutlastsAnyNumberOfMoves(t *testing.T) {
 	consistentContainers(t, s.ledger)
 }
 
-func TestMigrationsNeedLevel15(t *testing.T) {
-	l := twoHosts(t)
-	l.raise(&Raise{level15 - 1})
-	for _, c := range []Command{
-		{Migrate: &Migrate{}}, {Proceed: &Proceed{Node: "n1"}}, {Abort: &Abort{}}, {Sweep: &Sweep{Node: "n1"}}, {Wake: &Wake{Wait: true, Relocation: &Relocation{}}},
-	} {
-		if c.Since() != level15 || l.MayPropose("n1", &c) == nil {
-			t.Errorf("%v has version %d, and is refused: %v", verbsOf(&c), c.Since(), l.MayPropose("n1", &c))
-		}
-	}
-	if c := (Command{Wake: &Wake{Wait: true}}); c.Since() != level8 || l.KeepsMigrations() {
-		t.Errorf("a plain wait has version %d", c.Since())
-	}
-}
-
 // The other cluster may have hosts that would drop these fields, and has none of the nodes that they name.
 func TestAnotherClusterInheritsNothingOfMigrations(t *testing.T) {
 	s := played(t, "reserve p web on=n1 cpu=4000; confirm p c; migrate p to=n2; abort p; migrate p to=n2;"+

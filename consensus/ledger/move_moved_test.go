@@ -79,9 +79,6 @@ func TestWhatFilesAreCopiedIntoStays(t *testing.T) {
 	must(t, l, place("p1", "web", sched.Request{}))
 	must(t, l, Command{Confirm: &Confirm{Placement: "p1", Container: "c1"}})
 	copied := Command{Confirm: &Confirm{Placement: "p1", Node: "n1", Container: "c1", Written: true}}
-	if copied.Since() != 7 {
-		t.Errorf("of version %d", copied.Since())
-	}
 	move := Command{Move: &Move{Placements: []string{"p1"}, Candidates: []string{"n2"}}}
 	moved := restored(t, l)
 	must(t, moved, move)

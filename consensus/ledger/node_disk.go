@@ -48,19 +48,6 @@ func (l *Ledger) reportDisk(c *ReportDisk) Result {
 	return Result{}
 }
 
-// ofDisks reports whether the command has a field that only level 27 can store.
-func (c *Command) ofDisks() bool {
-	switch {
-	case c.NameImage != nil:
-		return c.NameImage.Renew
-	case c.Unname != nil:
-		return !c.Unname.Created.IsZero()
-	case c.Inherit != nil:
-		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return lost.Placement.HasFailedOnFullDisk() })
-	}
-	return c.Configure != nil && c.Configure.Buffer.Disk != nil
-}
-
 // HasFullDisk reports whether the disk of the node with this ID is full.
 func (l *Ledger) HasFullDisk(node string) bool { return l.nodes[node].DiskShortage() != "" }
 

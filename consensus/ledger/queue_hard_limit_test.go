@@ -110,12 +110,7 @@ func TestARecreateCountsOnceAlsoBeyondALoweredHardLimit(t *testing.T) {
 	}
 }
 
-func TestHardLimitsAndJobsWithComposesLabelNeedLevel16(t *testing.T) {
-	for _, limit := range []settings.Limit{{HardGPUs: new(0.0)}, {MaxGrace: 1}} {
-		if c := (Command{Configure: &settings.Settings{Limits: settings.Limits{"bob": limit}}}); c.Since() != level16 {
-			t.Errorf("%+v has version %d", limit, c.Since())
-		}
-	}
+func TestAJobWithComposesLabelIsExemptBelowLevel16(t *testing.T) {
 	l, job := New(), &Placement{Job: &Job{Name: "j"}, Labels: map[string]string{labelProject: "x"}}
 	for _, level := range []int{level15, level16} {
 		if l.raise(&Raise{level}); l.NeverPreempted(job) != (level == level15) {

@@ -82,9 +82,6 @@ func replayLog(t *testing.T, recorded string, effective map[string]bool) string 
 		if err := errors.Join(badIndex, badTime, json.Unmarshal([]byte(command), &c)); err != nil {
 			t.Fatal(err)
 		}
-		if c.Since() != c.Version {
-			t.Errorf("this entry would now get version %d: %s", c.Since(), line)
-		}
 
 		before := l.Snapshot()
 		code := Code("ok")

@@ -15,29 +15,6 @@ type Things struct {
 	Given map[string]string `json:"given,omitempty"`
 }
 
-// hasSpans reports whether the records have something that only level 13 can store.
-func (t *Things) hasSpans() bool {
-	return slices.ContainsFunc(t.Containers, func(c LostEntry) bool {
-		return len(c.Placement.Endpoints) > 0 || c.Placement.Muted || c.Placement.Gang() != nil
-	}) ||
-		slices.ContainsFunc(t.Objects, func(o LostObject) bool { return o.Object.Span != nil || o.Object.Confined != "" })
-}
-
-// ofLevel20 reports whether the records have something that only level 20 can store.
-func (t *Things) ofLevel20() bool {
-	return slices.ContainsFunc(t.Containers, func(c LostEntry) bool {
-		p := &c.Placement
-		wasGivenUp := p.StopOwed || len(c.Networks) > 0 || p.Job != nil && len(p.Job.GivenUp) > 0
-		return wasGivenUp || p.Failover != 0 || len(p.Avoids) > 0 || p.Recreates != ""
-	}) ||
-		slices.ContainsFunc(t.Objects, func(o LostObject) bool { return o.Object.IsLeft() || o.Object.Public })
-}
-
-// ofTransfers reports whether the records have something of volumes that move by themselves.
-func (t *Things) ofTransfers() bool {
-	return slices.ContainsFunc(t.Objects, func(o LostObject) bool { return o.Object.Filled })
-}
-
 // forgetMigrations takes from the copy of a placement what only its own cluster can use.
 func (p *Placement) forgetMigrations() {
 	p.Bare, p.Seen = nil, StateReport{} // its host may join again long after its standby

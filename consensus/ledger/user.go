@@ -22,9 +22,6 @@ const rootName = "root"
 // plainUser matches the names of users that nodes accept below level 12.
 var plainUser = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9._-]{0,63}$`)
 
-// needsLevel12 reports whether a user can have the name only from level 12 on.
-func needsLevel12(name string) bool { return settings.ValidUser(name) && !plainUser.MatchString(name) }
-
 func invalidUser(name string) Result {
 	return refuse(Invalid, "invalid user name %q: %s; %q is reserved", name, settings.UserNameRule, unnamedUser)
 }

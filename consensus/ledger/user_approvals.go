@@ -3,7 +3,6 @@ package ledger
 import (
 	"cmp"
 	"maps"
-	"slices"
 	"time"
 )
 
@@ -38,20 +37,6 @@ type Approve struct {
 	Key    string     `json:"key"`
 	Paths  Approval   `json:"paths,omitempty"`
 	Shared []Borrowed `json:"shared,omitempty"`
-}
-
-func (c *Command) hasApprovals() bool {
-	switch {
-	case c.Chown != nil:
-		return len(c.Chown.Approved) > 0
-	case c.Reserve != nil:
-		return c.Reserve.Privileges.Approved != nil
-	case c.Inherit != nil:
-		inContainer := func(lost LostEntry) bool { return lost.Placement.Privileges.Approved != nil }
-		inVolume := func(lost LostObject) bool { return lost.Object.Approved != nil }
-		return slices.ContainsFunc(c.Inherit.Containers, inContainer) || slices.ContainsFunc(c.Inherit.Objects, inVolume)
-	}
-	return false
 }
 
 // IsRestricted reports whether the settings "allow" and "bind_roots" hold for an owner.

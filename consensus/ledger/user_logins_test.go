@@ -76,10 +76,10 @@ func TestALoginHasItsUsersRoleUntilItEnds(t *testing.T) {
 	is("d", "")
 }
 
-func TestLoginsNeedLevel12(t *testing.T) {
+func TestLoginsNeedARequestID(t *testing.T) {
 	for _, c := range []Command{{AddLogin: &AddLogin{}}, {RevokeKey: &RevokeKey{}}} {
-		if c.Since() != level12 || !c.Overrides() {
-			t.Errorf("%+v has level %d; needs a request ID: %t", c, c.Since(), c.Overrides())
+		if !c.Overrides() {
+			t.Errorf("%v needs none", verbsOf(&c))
 		}
 	}
 }

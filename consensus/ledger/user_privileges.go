@@ -28,18 +28,6 @@ func (p Privileges) IsZero() bool {
 // KeepsPrivileges reports whether all nodes read Privileges.
 func (l *Ledger) KeepsPrivileges() bool { return l.level >= level24 }
 
-func (c *Command) hasPrivileges() bool {
-	switch {
-	case c.Reserve != nil:
-		return !c.Reserve.Privileges.IsZero()
-	case c.Move != nil:
-		return c.Move.Beside != nil && !c.Move.Beside.Privileges.IsZero()
-	case c.Inherit != nil:
-		return slices.ContainsFunc(c.Inherit.Containers, func(lost LostEntry) bool { return !lost.Placement.Privileges.IsZero() })
-	}
-	return false
-}
-
 // RulesUser returns the user whose "allow" and "bind_roots" hold for the placement.
 func (p *Placement) RulesUser() string { return cmp.Or(p.Privileges.User, p.Owner) }
 

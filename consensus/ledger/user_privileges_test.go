@@ -19,8 +19,5 @@ func TestPrivilegesAreCheckedAgainstThePresentSettings(t *testing.T) {
 		if err := l.CheckOwner(&Placement{Owner: c.owner, Privileges: c.has}, OnStart); (err != nil) != c.forbidden {
 			t.Errorf("%+v: %v", c, err)
 		}
-		if got := (&Command{Reserve: &Reserve{Privileges: c.has}}).Since(); got != level24 {
-			t.Errorf("%+v needs level %d", c.has, got)
-		}
 	}
 }

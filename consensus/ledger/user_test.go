@@ -2,12 +2,7 @@ package ledger
 
 import "testing"
 
-func TestNamesThatOlderNodesRefuseNeedLevel12(t *testing.T) {
-	for name, want := range map[string]int{"alice": 5, "a/b": 5, "kim@lab.example": 12, `LAB\lee`: 12} {
-		if c := (Command{AddUser: &AddUser{Name: name, Role: Member}}); c.Since() != want {
-			t.Errorf("%s needs level %d, want %d", name, c.Since(), want)
-		}
-	}
+func TestBelowLevel12AUserNameIsRefusedInTheStoredWords(t *testing.T) {
 	l := New()
 	l.level = level11
 	const stored = `invalid user name "a/b": use 1 to 64 letters, digits, dots, dashes and underscores, and not "root"`

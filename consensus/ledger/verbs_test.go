@@ -23,9 +23,6 @@ func TestEachVerbOfACommandHasOneRow(t *testing.T) {
 			t.Errorf("%s has %d rows", field.Name, len(actions))
 			continue
 		}
-		if since := actions[0].since; since < firstLevel || since > Version {
-			t.Errorf("%s has the level %d", field.Name, since)
-		}
 		// These panic if the row is incomplete, or uses itsNode for a verb without that field.
 		actions[0].proposers(New())
 		actions[0].apply(New())

@@ -112,30 +112,6 @@ type AbortTransfer struct {
 // KeepsTransfers reports whether all nodes read the commands that move volumes.
 func (l *Ledger) KeepsTransfers() bool { return l.level >= level21 }
 
-// ofTransfers reports whether the command needs [Ledger.KeepsTransfers].
-func (c *Command) ofTransfers() bool {
-	if c.Inherit != nil {
-		return c.Inherit.ofTransfers()
-	}
-	if c.Reserve != nil {
-		return len(c.Reserve.Follow)+len(c.Reserve.Filled) > 0
-	}
-	if c.Move != nil {
-		return len(c.Move.Follow) > 0
-	}
-	if c.Detain != nil {
-		return c.Detain.Volume != ""
-	}
-	stays := func(v MountedVolume) bool { return v.Stays }
-	if c.Migrate != nil {
-		return slices.ContainsFunc(c.Migrate.Volumes, stays)
-	}
-	if c.Wake != nil && c.Wake.Relocation != nil {
-		return slices.ContainsFunc(c.Wake.Relocation.Volumes, stays)
-	}
-	return false
-}
-
 // Turn returns the node that has to do the present stage.
 func (t *Transfer) Turn() string {
 	if t.Stage == TransferSealing {
