@@ -73,8 +73,7 @@ func (a *agent) buildFiles(disks files.Disks) {
 const pathLeader = "/rpc/leader"
 
 func (a *agent) hasLeader(ctx context.Context, node string) bool {
-	err := link.Post(ctx, link.NodeTransport{Transport: a.Transport, ID: node}, "http://node"+pathLeader, struct{}{}, &struct{}{})
-	return err == nil || errors.Is(err, link.ErrNoRoute)
+	return link.Post(ctx, link.NodeTransport{Transport: a.Transport, ID: node}, "http://node"+pathLeader, struct{}{}, &struct{}{}) == nil
 }
 
 func (a *agent) serveLeader(ctx context.Context, _ struct{}) (struct{}, error) {

@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -49,15 +48,10 @@ func (a *agent) buildRelay() *relay.Relay {
 	return relay.New(relay.Config{Network: a.Cfg.RelayNet, Address: a.HolderAddress, Loopback: a.dialLoopback, Gate: a.relayGate, Logger: a.Cfg.Logger})
 }
 
-// askFirewall returns the firewall of another node. An older agent cannot tell, and its ports are relayed
-// as they were.
+// askFirewall returns the firewall of another node.
 func (a *agent) askFirewall(ctx context.Context, node string) (*firewall.Host, error) {
 	h := new(firewall.Host)
 	err := link.Post(ctx, link.NodeTransport{Transport: a.Transport, ID: node}, "http://node"+pathFirewall, struct{}{}, h)
-	older := func(l *ledger.Ledger) bool { return l.Node(node) != nil && !l.TellsFirewall(l.Node(node)) }
-	if errors.Is(err, link.ErrNoRoute) || err != nil && ledger.See(a.Log, older) {
-		return &firewall.Host{Blind: "its ddocker is older"}, nil
-	}
 	return h, err
 }
 

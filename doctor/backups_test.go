@@ -9,7 +9,6 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/sched"
-	"ddocker/settings"
 )
 
 // backedUp is a ledger in which kim has containers on gpu1, whose backups go to gpu2.
@@ -19,9 +18,9 @@ type backedUp struct {
 	now time.Time
 }
 
-func newBackedUp(t *testing.T, level int) *backedUp {
+func newBackedUp(t *testing.T) *backedUp {
 	l := &backedUp{ledger.New(), t, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
-	l.do(ledger.Command{Raise: &ledger.Raise{To: level}})
+	l.do(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 	for _, name := range []string{"gpu1", "gpu2"} {
 		l.do(ledger.Command{Register: &ledger.Register{Node: name, Name: name, Capacity: ledger.Capacity{Cores: sched.CPUs(0, 1, 2, 3), Memory: 64 << 30}}})
 	}
@@ -53,14 +52,9 @@ func (l *backedUp) deposit(name, why string) { l.depositAs(name, why, "") }
 
 func (l *backedUp) depositAs(name, why string, is protocol.Consistency) {
 	d := ledger.Deposit{Placement: name, BackupHost: l.NextStage(l.Placement(name).Backup), Why: why}
-	volumes := []ledger.MountedVolume{{Name: name + "-data", At: "/data"}}
-	switch {
-	case why != "":
-	case l.KeepsPoints():
-		d.Copy = &ledger.Copy{Named: volumes, Consistency: is}
+	if why == "" {
+		d.Copy = &ledger.Copy{Named: []ledger.MountedVolume{{Name: name + "-data", At: "/data"}}, Consistency: is}
 		d.With = []ledger.MemberDeposit{{Volume: name + "-data", Directory: ledger.Directory{Node: "gpu1", ID: name}, Copy: &ledger.Copy{Consistency: is}}}
-	default:
-		d.Copy = &ledger.Copy{Volumes: volumes}
 	}
 	l.do(ledger.Command{Deposit: &d})
 }
@@ -69,11 +63,11 @@ func (l *backedUp) judge() []complaint { return l.check().Complaints }
 
 func (l *backedUp) check() protocol.Checks {
 	h := &Host{ID: "gpu1", Name: "gpu1", Alive: true, Missing: FindMissing(l.Ledger)["gpu1"], Backups: status.FindBackupFaults(l.Ledger, l.now)["gpu1"]}
-	return JudgeCluster(&Cluster{Self: h, Hosts: []*Host{h}, Leader: true, Settings: settings.Settings{AdminPrune: settings.PruneOwn}})
+	return JudgeCluster(&Cluster{Self: h, Hosts: []*Host{h}, Leader: true})
 }
 
 func TestBackupsThatFailOrAreOverdueAreComplaints(t *testing.T) {
-	l := newBackedUp(t, ledger.Version)
+	l := newBackedUp(t)
 	l.add("db")
 	l.add("nb")
 	l.now = l.now.Add(24 * time.Hour)
@@ -93,7 +87,7 @@ func TestBackupsThatFailOrAreOverdueAreComplaints(t *testing.T) {
 }
 
 func TestBackupsThatStayInconsistentAreNotes(t *testing.T) {
-	l := newBackedUp(t, ledger.Version)
+	l := newBackedUp(t)
 	l.add("db")
 	l.begin("db")
 	copyAfter := func(wait time.Duration, is protocol.Consistency) {
@@ -125,7 +119,7 @@ func TestTheAdviceAfterADeadDiskRunsNoFinishedJobAgain(t *testing.T) {
 }
 
 func TestTheAdviceAfterADeadDiskGivesUpOnlyWhatHasNoBackup(t *testing.T) {
-	l, miss := newBackedUp(t, ledger.Version), ledger.Miss{Node: "gpu1"}
+	l, miss := newBackedUp(t), ledger.Miss{Node: "gpu1"}
 	for _, name := range []string{"db", "web"} {
 		l.add(name)
 		miss.Containers = append(miss.Containers, ledger.ContainerRef{Placement: name, Container: "id-" + name})
@@ -141,18 +135,23 @@ func TestTheAdviceAfterADeadDiskGivesUpOnlyWhatHasNoBackup(t *testing.T) {
 }
 
 func TestABackupThatWaitsForItsVolumeIsANote(t *testing.T) {
-	l := newBackedUp(t, 28)
-	l.add("db")
+	// Only a volume with an anonymous name is in its container's own copy.
+	l, volume := newBackedUp(t), strings.Repeat("a", 64)
+	l.do(ledger.Command{Reserve: &ledger.Reserve{Placement: "db", Name: "db", Owner: "kim", Candidates: []string{"gpu1"}, Volumes: []string{volume}}})
+	l.do(ledger.Command{Confirm: &ledger.Confirm{Placement: "db", Container: "id-db"}})
+	l.do(ledger.Command{Made: &ledger.Made{Kind: ledger.Volume, Name: volume, Node: "gpu1", ID: volume}})
 	l.begin("db")
-	l.deposit("db", "")
+	made := &ledger.Copy{Volumes: []ledger.MountedVolume{{Name: volume, At: "/data"}}}
+	l.do(ledger.Command{Deposit: &ledger.Deposit{Placement: "db", BackupHost: l.NextStage(l.Placement("db").Backup), Copy: made}})
+
 	l.do(ledger.Command{Rest: &ledger.Rest{Placement: "db", Node: "gpu1", Container: "id-db"}})
-	l.do(ledger.Command{StartTransfer: &ledger.StartTransfer{Volumes: []string{"db-data"}, To: "gpu2"}})
+	l.do(ledger.Command{StartTransfer: &ledger.StartTransfer{Volumes: []string{volume}, To: "gpu2"}})
 	expect(t, "complaints", l.judge(), "")
-	expect(t, "notes", l.check().Notes, "gpu1 backups: db (kim) gets no new backups, because its volume db-data has moved to another host $")
+	expect(t, "notes", l.check().Notes, "gpu1 backups: db (kim) gets no new backups, because its volume aaaaaaaaaaaa* has moved to another host $")
 }
 
 func TestAVolumesFaultIsReportedOnlyIfItsContainerHasNone(t *testing.T) {
-	l := newBackedUp(t, ledger.Version)
+	l := newBackedUp(t)
 	l.add("db")
 	l.begin("db")
 	l.do(ledger.Command{Entrust: &ledger.Entrust{Volume: "db-data", Node: "gpu1", Why: "no room"}})

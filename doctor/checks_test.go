@@ -17,7 +17,6 @@ import (
 	"ddocker/protocol"
 	"ddocker/protocol/advice"
 	"ddocker/sched"
-	"ddocker/settings"
 )
 
 // expect compares complaints with a pattern that has a line "HOST CHECK: PROBLEM $ COMMAND" for each. In
@@ -168,7 +167,7 @@ func TestNoRemedyDoesNeedlessHarm(t *testing.T) {
 
 // healthy returns a cluster of h0 to h3. Path i of a host leads to host i.
 func healthy() *Cluster {
-	c := &Cluster{Leader: true, Settings: settings.Settings{AdminPrune: settings.PruneOwn}}
+	c := &Cluster{Leader: true}
 	for i := range 4 {
 		name, r := fmt.Sprint("h", i), &Report{Uptime: time.Hour, Age: time.Minute}
 		r.Traits = Traits{Users: map[string]int{"bob": 1000}, Mounts: nfs("/home", "nas:/home"), Interface: "eth0", MTU: 1500}
@@ -209,7 +208,6 @@ func TestHostsCompared(t *testing.T) {
 		"other server":    {func(h []*Host) { h[0].Mounts[0].Source = "old:/home" }, "h0 mounts: /home is old:/home here*"},
 		"other name":      {func(h []*Host) { h[0].Mounts[0].Address, h[3].Mounts[0].Source = "10.1.1.1:/home", "10.1.1.1:/home" }, ""},
 		"one is newer":    {func(h []*Host) { h[2].Version = "v1.10.0" }, "h0 versions: *\nh1 versions: *\nh3 versions: *"},
-		"without doctor":  {func(h []*Host) { h[2].Report, h[2].Old = nil, true }, "h2 versions: the host was not checked*"},
 		"two zones":       {func(h []*Host) { h[0].Zone, h[1].Zone, h[2].Zone, h[3].Zone = "a", "a", "b", "b" }, ""},
 		"three zones":     {func(h []*Host) { h[0].Zone, h[1].Zone, h[3].Zone, h[1].Vote = "a", "a", "c", ledger.Always }, "h0 zones: * $ ddocker raft demote --auto -y h1"},
 	} {

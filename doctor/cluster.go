@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -90,7 +89,7 @@ func compareVersions(a, b *Host) int {
 		}
 		return n
 	}
-	return cmp.Or(a.Speaks-b.Speaks, slices.Compare(numbers(a), numbers(b)))
+	return slices.Compare(numbers(a), numbers(b))
 }
 
 func mixedVersions(c *Cluster) (found []complaint) {
@@ -107,8 +106,6 @@ func mixedVersions(c *Cluster) (found []complaint) {
 			Advice: `run "ddocker setup --upgrade info.json" with the newest ddocker`,
 		}
 		switch {
-		case h.Old:
-			x.Problem = "the host was not checked: its ddocker, version " + h.Version + ", has no doctor yet"
 		case h.Report == nil || h.Version == version:
 			continue
 		case h.Replaced:

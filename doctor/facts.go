@@ -91,8 +91,6 @@ type Traits struct {
 	MTU       int
 	Firewall  string // ufw, firewalld, or empty
 	Replaced  bool   // the agent's program file was replaced since it started
-	// GuardsRelays says that its agent follows and tells DOCKER-USER rules.
-	GuardsRelays bool
 	// DataDirs are the directories in which its engine and its agent keep their data.
 	DataDirs []string `json:",omitempty"`
 }
@@ -181,7 +179,6 @@ type Report struct {
 type Host struct {
 	ID, Name, Version, Zone string
 	Address                 netip.AddrPort
-	Speaks                  int  // the newest version of the log that it knows
 	Alive                   bool // according to gossip
 	Voter                   bool
 	Vote                    ledger.Suffrage
@@ -191,7 +188,6 @@ type Host struct {
 	Ended                   EndedContainers
 
 	*Report        // nil if it gave none
-	Old     bool   // it answers, but has no checks
 	Silence string // why it does not answer
 }
 
@@ -200,8 +196,6 @@ type Cluster struct {
 	Self   *Host
 	Hosts  []*Host // by name, with Self
 	Leader bool    // Self knows one
-	// Publishes says that a container has a port on which other hosts answer.
-	Publishes bool
 	// SpreadPort is the UDP port of networks that spread. It and the next two are zero while none can.
 	SpreadPort uint16
 	Plain      bool // they are not encrypted

@@ -79,8 +79,7 @@ func nearLimits(c *Cluster) (found []complaint) {
 type endedCause int
 
 const (
-	causeOldCluster endedCause = iota
-	causeNoJob
+	causeNoJob endedCause = iota
 	causeBackup
 	causeOnHost // the ledger does not know more
 )
@@ -97,8 +96,6 @@ func CountEnded(l *ledger.Ledger, node string) (ended EndedContainers) {
 		case p.State() != ledger.StateResting && !mayHaveEnded, p.Archive != nil:
 		case p.Job == nil:
 			ended[causeNoJob]++
-		case !l.Archives():
-			ended[causeOldCluster]++
 		case p.Backup != nil:
 			ended[causeBackup]++
 		default:
@@ -110,8 +107,6 @@ func CountEnded(l *ledger.Ledger, node string) (ended EndedContainers) {
 
 func (c endedCause) explain() string {
 	switch c {
-	case causeOldCluster:
-		return `will be archived when all hosts are upgraded: see "ddocker nodes"`
 	case causeNoJob:
 		// Without the filter, the prune would take the results of all archived jobs, too.
 		return `belong to no job: "ddocker container prune --all-users --filter 'label!=` + protocol.LabelJob + `' --dry-run" lists those that have ended`

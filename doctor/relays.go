@@ -214,16 +214,3 @@ func barredRelays(r Relays) []complaint {
 	return one(fmt.Sprintf("its firewall rules for published ports block %s, so its containers' ports %s do not answer there", some(names), some(slices.Compact(ports))),
 		strings.Join(commands, " && "), "this lets in the users and containers of these hosts; the rules still apply to other clients. Save it for the next boot; "+switchOff)
 }
-
-// olderRelays complains of hosts whose relays ask no firewall.
-func olderRelays(c *Cluster) (found []complaint) {
-	for _, h := range c.Hosts {
-		if c.Publishes && (h.Old || h.Report != nil && !h.GuardsRelays) {
-			found = append(found, complaint{
-				Host: h.Name, Problem: "its ddocker is too old to apply DOCKER-USER rules: this host relays for every client, and other hosts relay every client to its containers",
-				Advice: `run "ddocker setup --upgrade info.json" with the newest ddocker`,
-			})
-		}
-	}
-	return found
-}

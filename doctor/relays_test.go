@@ -64,12 +64,3 @@ func TestRelaysAndFirewalls(t *testing.T) {
 		}
 	}
 }
-
-func TestAnOlderAgentFollowsNoRules(t *testing.T) {
-	c := healthy()
-	for _, h := range c.Hosts[1:] {
-		h.GuardsRelays = true
-	}
-	c.Publishes = true
-	expect(t, "with ports", JudgeCluster(c).Complaints, "h0 relay-rules: its ddocker is too old *")
-}

@@ -97,7 +97,7 @@ func TestTheNetworksOfHostsCompared(t *testing.T) {
 		"a black hole":  {func(_ *Cluster, h []*Host) { h[0].Paths[1].TunnelLoses = 1500 }, "h0 network-mtu: * this host and h1, * $ ip link set eth0 mtu 1280", ""},
 		"a smaller MTU": {func(_ *Cluster, h []*Host) { h[0].Paths[1].TunnelLoses, h[1].MTU = 1500, 1400 }, "h0 network-mtu: * $ ip link set eth0 mtu 1400", ""},
 		"not yet used":  {func(_ *Cluster, h []*Host) { h[1].MTU = 1400 }, "", "h1 network-mtu: the MTU of eth0 is 1400, and 1500 on h0 *"},
-		"older hosts":   {func(c *Cluster, h []*Host) { h[1].MTU, c.SpreadPort = 1400, 0 }, "", ""},
+		"none spreads":  {func(c *Cluster, h []*Host) { h[1].MTU, c.SpreadPort = 1400, 0 }, "", ""},
 
 		"the default pool is used up": {pool(Pool{UsedUp: true, Routes: routes}), "", "h0 network-subnets: * routes to 172.24.0.0/14 (h1, h2) $"},
 		"a chosen pool is used up":    {pool(Pool{UsedUp: true, Set: true}), "h0 network-subnets: * all subnets of 172.24.0.0/13 $", ""},

@@ -27,22 +27,11 @@ func (n *Node) Register(ctx context.Context) error {
 	}
 	capacity, err := n.Cfg.Engine.Capacity(ctx)
 	known := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *ledger.Node { return l.Node(n.Cfg.ID) })
-	if known == nil { // then this replica may not know the cluster's level either
-		if err := n.Cfg.Log.Read(ctx); err != nil {
-			return err
-		}
-	}
 	if err != nil && known == nil {
 		return fmt.Errorf("ask the Docker Engine for its capacity: %w", err)
 	}
-	start := uint16(0)
-	now := ledger.Register{Node: n.Cfg.ID, Name: n.Cfg.Name, Address: n.Cfg.Address, Version: n.Cfg.Version, Speaks: ledger.Version}
-	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		if l.Level() >= 5 { // ledgers below this level do not store the key
-			now.Key = n.Cfg.Key
-		}
-		start = l.Settings().StartPort
-	})
+	now := ledger.Register{Node: n.Cfg.ID, Name: n.Cfg.Name, Address: n.Cfg.Address, Key: n.Cfg.Key, Version: n.Cfg.Version, Speaks: ledger.Version}
+	start := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) uint16 { return l.Settings().StartPort })
 	n.Ports.WarnOfOutgoing("start_port_num", start)
 	if known != nil {
 		now.Engine, now.Capacity, now.About = known.Engine, known.Capacity, known.About
@@ -54,7 +43,7 @@ func (n *Node) Register(ctx context.Context) error {
 		now.Engine = capacity.EngineVersion
 		now.Capacity.Cores, now.Capacity.Memory = sched.CPUs(capacity.Cores...), capacity.Memory
 		now.Capacity.Topology = n.Cfg.Machine.Topology()
-		if n.Cfg.About != nil && ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsAbout) {
+		if n.Cfg.About != nil {
 			now.About = cmp.Or(n.Cfg.About(ctx), now.About)
 		}
 	}
@@ -70,12 +59,11 @@ func (n *Node) Register(ctx context.Context) error {
 	return nil
 }
 
-// unknown reports whether the ledger lacks this node, as a restored one may, or lacks its key
-// although it can store one.
+// unknown reports whether the ledger lacks this node, as a restored one may, or lacks its key.
 func (n *Node) unknown() (unknown bool) {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		known := l.Node(n.Cfg.ID)
-		unknown = known == nil || l.Level() >= 5 && known.Key != n.Cfg.Key
+		unknown = known == nil || known.Key != n.Cfg.Key
 	})
 	return unknown
 }

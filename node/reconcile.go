@@ -102,7 +102,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 		absent = n.planAbsent(l, list)
 		lost := objects.FindLost(l, n.Cfg.Name)
 		list = slices.DeleteFunc(list, func(c engine.Container) bool {
-			if l.RemembersLost() && lost(&c) != nil { // it is no leftover, and counts as made outside until it is adopted
+			if lost(&c) != nil { // it is no leftover, and counts as made outside until it is adopted
 				n.Objects.DoubtInventory()
 				lostErr = cmp.Or(lostErr, objects.ErrInventoryDue)
 				c.Placement = ""

@@ -159,7 +159,7 @@ func (c *Checkup) gather(ctx context.Context, others []*doctor.Host, isRequested
 			f.Leaks = append(f.Leaks, doctor.Leak{GPU: g, IsOverused: c.gpus.IsOverused(g.UUID)})
 		}
 	}
-	f.GuardsRelays, f.Webhooks, f.Uncopied = true, c.Webhooks(), c.Uncopied()
+	f.Webhooks, f.Uncopied = c.Webhooks(), c.Uncopied()
 	var all sync.WaitGroup
 	all.Go(func() { f.UnknownBackups = c.UnknownBackups() })
 	all.Go(func() { f.UnknownDatasets = c.UnknownDatasets(ctx) })

@@ -62,8 +62,6 @@ func (c *Checkup) All(ctx context.Context, now bool) protocol.Checks {
 	for _, h := range cluster.Hosts {
 		all.Go(func() error {
 			switch r, err := c.ask(ctx, h, Question{now}); {
-			case errors.Is(err, link.ErrNoRoute):
-				h.Old = true
 			case err != nil:
 				h.Silence = explainSilence(h, err)
 			case !r.Looked.IsZero():
@@ -108,7 +106,7 @@ func explainSilence(h *doctor.Host, err error) string {
 // cluster returns the hosts as this node knows them, without reports.
 func (c *Checkup) cluster() *doctor.Cluster {
 	raft := c.links.Log.Status()
-	self := &doctor.Host{ID: raft.ID, Name: c.links.Cfg.Name, Speaks: ledger.Version}
+	self := &doctor.Host{ID: raft.ID, Name: c.links.Cfg.Name}
 	hosts := []*doctor.Host{self} // after a start without a quorum, the ledger may know no node
 	view := status.View{Alive: c.links.Alive, Machines: silence.Unwatched{}, Voters: raft.Voters, Now: time.Now()}
 	c.links.Log.View(func(l *ledger.Ledger) {
@@ -116,7 +114,7 @@ func (c *Checkup) cluster() *doctor.Cluster {
 		for _, n := range l.Nodes() {
 			h := self
 			if n.Node != self.ID {
-				h = &doctor.Host{ID: n.Node, Name: n.Name, Version: n.Version, Speaks: n.Speaks}
+				h = &doctor.Host{ID: n.Node, Name: n.Name, Version: n.Version}
 				hosts = append(hosts, h)
 			}
 			h.Ended = doctor.CountEnded(l, n.Node)
@@ -142,7 +140,7 @@ func (c *Checkup) cluster() *doctor.Cluster {
 		h.Alive, h.Voter = c.links.Alive(h.ID), slices.Contains(raft.Voters, h.ID)
 	}
 	slices.SortFunc(hosts, func(a, b *doctor.Host) int { return cmp.Compare(a.Name, b.Name) })
-	cluster := &doctor.Cluster{Now: view.Now, Self: self, Hosts: hosts, Leader: raft.Leader != "", Publishes: ledger.See(c.links.Log, hasRelayedPorts)}
+	cluster := &doctor.Cluster{Now: view.Now, Self: self, Hosts: hosts, Leader: raft.Leader != ""}
 	cluster.Settings = ledger.See(c.links.Log, (*ledger.Ledger).Settings)
 	cluster.AuthorityEnd = identity.AuthorityEnd(c.links.ID.Trust().Roots)
 	c.links.Log.View(func(l *ledger.Ledger) {

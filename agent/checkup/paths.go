@@ -80,7 +80,7 @@ func (c *Checkup) try(ctx context.Context, h *doctor.Host) (p doctor.Path, r *do
 // tryTCP fills in what p says of TCP and clocks. Connects tries a bare connection, and ping a small packet.
 func tryTCP(ctx context.Context, p *doctor.Path, to http.RoundTripper, connects, ping func() bool) *doctor.Report {
 	traits, ahead, err := echo(ctx, to)
-	p.TCP = err == nil || errors.Is(err, link.ErrNoRoute) || connects()
+	p.TCP = err == nil || connects()
 	if p.TCP && timedOut(err) { // the host may have been busy
 		answered := pingMeanwhile(ctx, ping, func() { traits, ahead, err = echo(ctx, to) })
 		// If either host has stalled, pings are missing, too. One or two may be lost, or come too late to count.

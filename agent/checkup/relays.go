@@ -61,13 +61,3 @@ func isRelayed(b sched.Binding) bool { return sched.IsAllAddresses(b.IP) && b.Pr
 func comparePorts(a, b sched.Port) int {
 	return cmp.Or(cmp.Compare(a.Number, b.Number), cmp.Compare(a.Proto, b.Proto))
 }
-
-// hasRelayedPorts reports whether a container has a port on which other hosts answer.
-func hasRelayedPorts(l *ledger.Ledger) bool {
-	for _, p := range l.Publishers() {
-		if slices.ContainsFunc(p.Grant.Ports, isRelayed) {
-			return !l.Settings().RelaysOff()
-		}
-	}
-	return false
-}

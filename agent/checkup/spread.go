@@ -22,7 +22,7 @@ const (
 )
 
 // canSpread reports whether networks may spread in the cluster.
-func canSpread(l *ledger.Ledger) bool { return l.NodeCount() > 1 && l.MaySurvey() }
+func canSpread(l *ledger.Ledger) bool { return l.NodeCount() > 1 }
 
 // gatherSpread returns the facts about networks that spread, but for the firewall's rules, and the paths through
 // the tunnel to those of the others that should answer there.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 
@@ -14,9 +13,6 @@ import (
 
 // MaxMessage limits the size of a message and of its reply, in bytes. See [Post].
 const MaxMessage = 1 << 20
-
-// ErrNoRoute is in the error of [Post] if the other end does not know the path.
-var ErrNoRoute = errors.New("the host may have an older ddocker")
 
 // Post sends a message to a node and decodes its reply, both in JSON. If the node answers with
 // status 403, the error is a [*RefusedError].
@@ -46,9 +42,6 @@ func Post(ctx context.Context, to http.RoundTripper, url string, message, reply 
 		}
 		if resp.StatusCode == http.StatusForbidden {
 			return &m
-		}
-		if resp.StatusCode == http.StatusNotFound {
-			return fmt.Errorf("%s: %w", m.Message, ErrNoRoute)
 		}
 		return errors.New(m.Message)
 	}

@@ -53,8 +53,7 @@ func (e *DamageError) Error() string {
 func (e *DamageError) Unwrap() error { return ErrDamaged }
 
 // Check makes a node compare an excerpt of its stages with their checksums: without a path, the whole stage but for its log. It may
-// return a [*DamageError], and [Store.Verify] there then reports each stage with that damage. Files without checksums pass, and so
-// do all on a node of an older release.
+// return a [*DamageError], and [Store.Verify] there then reports each stage with that damage. Files without checksums pass.
 func (s *Store) Check(ctx context.Context, node string, x Excerpt) error {
 	var answer io.ReadCloser
 	var err error
@@ -63,9 +62,7 @@ func (s *Store) Check(ctx context.Context, node string, x Excerpt) error {
 	} else {
 		answer, err = s.download(ctx, node, pathCheck, x)
 	}
-	if errors.Is(err, errOldNode) {
-		return nil
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	defer answer.Close()

@@ -17,10 +17,7 @@ const (
 	stallTimeout   = 30 * time.Second
 )
 
-var (
-	errStalled = fmt.Errorf("nothing has arrived for %v", stallTimeout)
-	errOldNode = &kindError{"the other host's ddocker is too old to do this with a container's files: upgrade it", ErrUnsupported}
-)
+var errStalled = fmt.Errorf("nothing has arrived for %v", stallTimeout)
 
 func (s *Store) call(ctx context.Context, node, path string, timeout time.Duration, message, reply any) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -52,10 +49,7 @@ func (s *Store) call(ctx context.Context, node, path string, timeout time.Durati
 func readFailure(resp *http.Response) error {
 	var f failure
 	json.NewDecoder(io.LimitReader(resp.Body, maxMessage)).Decode(&f)
-	switch {
-	case f.Kind == "" && resp.StatusCode == http.StatusNotFound:
-		return errOldNode
-	case f.Message == "":
+	if f.Message == "" {
 		return fmt.Errorf("the other host answers %s", resp.Status)
 	}
 	return &kindError{f.Message, kinds[f.Kind]}

@@ -33,7 +33,7 @@ type Size struct {
 	Layer   int64 `json:"layer"`   // bytes of the writable layer and the log
 	Volumes int64 `json:"volumes"` // bytes
 	Files   int64 `json:"files"`
-	// These are the parts of the three sums that may go to other disks than the rest. Older hosts know only the sums.
+	// These are the parts of the three sums that may go to other disks than the rest.
 	Log        int64 `json:"log,omitempty"`        // of Layer
 	Datasets   int64 `json:"datasets,omitempty"`   // of Volumes, in the plan of a move
 	LayerFiles int64 `json:"layerFiles,omitempty"` // of Files

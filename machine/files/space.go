@@ -94,7 +94,7 @@ func (s *Store) reservePieces(ctx context.Context, a Assembly, point *record) (r
 	var sizes []Size
 	for _, piece := range whole {
 		var size Size
-		// An older host does not tell the size. Its files are still watched as they arrive.
+		// If the host does not tell the size, its files are still watched as they arrive.
 		if piece.Node != s.cfg.Self && s.call(ctx, piece.Node, pathPointSize, measureTimeout, piece.Stage, &size) == nil {
 			sizes = append(sizes, size)
 		}
@@ -140,9 +140,6 @@ func (s *Store) request(ctx context.Context, size Size) (disk.Request, error) {
 		return disk.Request{}, s.classify(err)
 	}
 
-	if size.Volumes == 0 && size.Layer > 0 { // an older host does not divide the files
-		size.LayerFiles = size.Files
-	}
 	request := disk.Request{Purpose: purposeOf(size.IsLocal)}
 	add := func(dir string, bytes, files int64) {
 		if bytes > 0 || files > 0 {

@@ -140,7 +140,7 @@ func chooseBackupHost(hosts copyplan.Hosts, s ledger.Subject, crowding func(node
 			continue
 		}
 		hasLost := slices.ContainsFunc(b.Recorded(), func(c *ledger.Copy) bool { return c.Node == n.Node && c.Loss != "" })
-		isNear := l.KeepsPoints() && slices.ContainsFunc(volumesOf(l, s), func(name string) bool { return near[name] == n.Node })
+		isNear := slices.ContainsFunc(volumesOf(l, s), func(name string) bool { return near[name] == n.Node })
 		cost := []int{unless(!hasLost), unless(isNear), unless(l.CopyOn(s, n.Node) != nil)}
 		if isContainer {
 			cost = rateBackupHost(l, p, crowd, n, cost)
@@ -193,13 +193,10 @@ func (n *Backups) entrust() error {
 		return PlanBackupHosts(n.CopyHosts(l), l.Subjects(), n.Cfg.ID, n.Cfg.Peers.Load)
 	})
 	for i := range list {
-		command := ledger.Command{Entrust: &list[i]}
-		if volume := list[i].Volume; n.isMountedElsewhere(volume) {
-			if list[i].Mounted = true; !ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsPoints) {
-				command = ledger.Command{SetBackup: &ledger.SetBackup{Volume: volume, Off: true}}
-			}
+		if n.isMountedElsewhere(list[i].Volume) {
+			list[i].Mounted = true
 		}
-		if _, err := n.Record(command); err != nil {
+		if _, err := n.Record(ledger.Command{Entrust: &list[i]}); err != nil {
 			return err
 		}
 	}

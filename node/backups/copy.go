@@ -157,7 +157,7 @@ func (n *Backups) copyContainer(ctx context.Context, p *ledger.Placement, leader
 	}
 	keepNames := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []ledger.MountedVolume { // a restore gives the others private names
 		return slices.DeleteFunc(slices.Clone(made.Volumes), func(v ledger.MountedVolume) bool {
-			return l.MayGiveUp() && l.NameOldUser(n.Cfg.ID, v.Name) != "" || l.Object(ledger.Volume, v.Name).IsAwayFrom(n.Cfg.ID)
+			return l.NameOldUser(n.Cfg.ID, v.Name) != "" || l.Object(ledger.Volume, v.Name).IsAwayFrom(n.Cfg.ID)
 		})
 	})
 	if _, err := n.Objects.CheckNoNamesakes(keepNames); err != nil { // the start of the copy asks again

@@ -21,7 +21,7 @@ type handover struct {
 }
 
 func listEvacuated(l *ledger.Ledger) []*ledger.Node {
-	return slices.DeleteFunc(l.Nodes(), func(n *ledger.Node) bool { return n.Evacuation == nil || !l.ProtectsPoints() })
+	return slices.DeleteFunc(l.Nodes(), func(n *ledger.Node) bool { return n.Evacuation == nil })
 }
 
 // planHandovers returns the handovers that a node should carry out now, and whether any evacuated host still has points.

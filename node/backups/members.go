@@ -175,10 +175,7 @@ func (m *member) nameOther(other *member) string {
 func (n *Backups) noteResult(m *member, size files.Size, pulled files.Pulled) error {
 	n.Log.Info("backup made", logSubject(m.of), "bytes", size.Bytes(), "received", pulled.Bytes, "consistent", pulled.Change == nil)
 	made := m.Copy
-	if made.Bytes = size.Bytes(); m.pull.Stage == m.of.Copying().BackupHost.Stage { // the ledger keeps no verdict yet
-		made.Omitted = nil
-		return nil
-	}
+	made.Bytes = size.Bytes()
 	for _, at := range size.Mounts {
 		made.Omitted = append(made.Omitted, protocol.Omission{Path: at, Why: protocol.OmitMounted})
 	}
@@ -186,9 +183,7 @@ func (n *Backups) noteResult(m *member, size files.Size, pulled files.Pulled) er
 	if made.Consistency = protocol.Consistent; pulled.Change != nil {
 		made.Consistency, made.Changed, made.NoPause = protocol.Inconsistent, pulled.Change.String(), pulled.Pause.Failure
 	}
-	if ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsPoints) {
-		made.Written, made.Empty = made.Written+pulled.Unshared, pulled.Empty && m.Volume != ""
-	}
+	made.Written, made.Empty = made.Written+pulled.Unshared, pulled.Empty && m.Volume != ""
 	copied, err := n.Cfg.Files.Staged(m.pull.Stage)
 	if copied.Volume != nil {
 		m.Directory.ID = copied.Volume.Identity

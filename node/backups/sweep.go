@@ -97,20 +97,13 @@ func (n *Backups) writeLabels(listed []keptCopy) {
 	was := n.labelled
 	n.labelled = make(map[string]gist, len(listed))
 
-	// Below level 16, each pass writes to the same stage again.
-	if !ledger.See(n.Cfg.Log, (*ledger.Ledger).ChecksCopies) {
-		return
-	}
 	for _, c := range listed {
 		if c.Node != n.Cfg.ID || c.Loss == ledger.CopyMissing {
 			continue
 		}
 
-		var wanted *label
-		n.Cfg.Log.View(func(l *ledger.Ledger) {
-			wanted = newLabel(l, n.Cfg.ID, c.of, *c.Copy)
-			wanted.NeedsOrder = l.ProtectsPoints()
-		})
+		wanted := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) *label { return newLabel(l, n.Cfg.ID, c.of, *c.Copy) })
+		wanted.NeedsOrder = true
 		gist := wanted.gist()
 		if was[c.Stage] != gist {
 			if err := n.writeLabel(c.Stage, wanted); err != nil { // a later sweep tries again

@@ -60,7 +60,7 @@ func planSweep(l *ledger.Ledger, node string, stages []stored, writing []string)
 		case isAmong(expected, s.stage) && !s.isForgotten(l):
 		case reason != "":
 			plan.drops = append(plan.drops, drop{s.stage, reason})
-		case found == nil, isElsewhere, !l.ProtectsPoints():
+		case found == nil, isElsewhere:
 			plan.unknown = append(plan.unknown, s)
 		default:
 			found.Point.Stage = s.stage

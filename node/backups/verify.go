@@ -90,18 +90,12 @@ func (n *Backups) recordLoss(c keptCopy, found error) error {
 	if loss == c.Loss || !ledger.See(n.Cfg.Log, isKept) { // the copy may have been deleted during its check
 		return nil
 	}
-	placement, volume := c.of.Keys()
-	command := ledger.Command{Verify: &ledger.Verify{Placement: placement, Volume: volume, BackupHost: c.BackupHost, Loss: loss}}
-	if !ledger.See(n.Cfg.Log, (*ledger.Ledger).ChecksCopies) { // all that can be done is a new copy
-		if b := c.of.Copying(); n.Placement(placement) == nil || b.Asked != 0 || b.Failure != nil {
-			return nil
-		}
-		command = ledger.Command{SetBackup: &ledger.SetBackup{Placement: placement, Now: true}}
-	}
 	if loss != "" {
 		n.Log.Warn("this host has lost files of a backup", logSubject(c.of), "err", found)
 	}
-	_, err := n.Record(command)
+
+	placement, volume := c.of.Keys()
+	_, err := n.Record(ledger.Command{Verify: &ledger.Verify{Placement: placement, Volume: volume, BackupHost: c.BackupHost, Loss: loss}})
 	return err
 }
 
@@ -110,7 +104,7 @@ func (n *Backups) recordLoss(c keptCopy, found error) error {
 func (n *Backups) AdoptCopies(stages []string) {
 	var found []string
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		if len(stages) > 0 && l.KeepsLastCopies() {
+		if len(stages) > 0 {
 			found = slices.DeleteFunc(l.StrayCopies(), func(stage string) bool { return !slices.Contains(stages, stage) })
 		}
 	})

@@ -20,17 +20,17 @@ type confirmations struct {
 
 // proposeConfirm has the effect of proposing c, but simultaneous creates share entries of the log.
 func (n *Creator) proposeConfirm(ctx context.Context, c ledger.Confirm) error {
-	if ledger.See(n.Cfg.Log, (*ledger.Ledger).ConfirmsTogether) {
-		all := n.joinConfirmations(c)
-		select {
-		case <-all.done:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-		if ledger.RefusalIn(all.err) == nil || len(all.list) == 1 {
-			return all.err
-		} // otherwise the refusal may be that of another
+	all := n.joinConfirmations(c)
+	select {
+	case <-all.done:
+	case <-ctx.Done():
+		return ctx.Err()
 	}
+	if ledger.RefusalIn(all.err) == nil || len(all.list) == 1 {
+		return all.err
+	}
+
+	// The refusal may be that of another confirmation in the entry.
 	_, _, err := n.Cfg.Log.Propose(ctx, ledger.Command{Confirm: &c})
 	return err
 }

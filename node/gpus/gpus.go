@@ -211,7 +211,6 @@ func (v *gpuView) taken(uuid string) string {
 // ledger stores. A GPU is unavailable at once, and is available again when there has been no reason for a while.
 func (n *Inventory) Unavailable() []ledger.UnavailableGPU {
 	v, now := n.viewGPUs(), time.Now()
-	storesOveruse := ledger.See(n.Cfg.Log, (*ledger.Ledger).StoresRights)
 
 	n.gpus.mu.Lock()
 	defer n.gpus.mu.Unlock()
@@ -219,7 +218,7 @@ func (n *Inventory) Unavailable() []ledger.UnavailableGPU {
 	list := n.gpus.settle(n.reasons(v, now), n.gpus.knows(v.state), now)
 
 	for i := range list {
-		if is := n.gpus.unavailable[list[i].UUID]; storesOveruse && is.why == sched.BusyWithOveruse() {
+		if is := n.gpus.unavailable[list[i].UUID]; is.why == sched.BusyWithOveruse() {
 			list[i].OverusedSince = is.told.Unix()
 		}
 	}
@@ -414,9 +413,8 @@ func (n *Inventory) ToRegister(known []sched.GPU) []sched.GPU {
 	if !state.Known {
 		return known
 	}
-	held, keepsTraits, keepsShares, keepsSizes := map[string]bool{}, false, false, false
+	held := map[string]bool{}
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		keepsTraits, keepsShares, keepsSizes = l.KeepsTraits(), l.KeepsShares(), l.KeepsGPUSizes()
 		for _, g := range known {
 			held[g.UUID] = l.Host(n.Cfg.ID).Held.HasGPU(g.UUID)
 		}
@@ -426,20 +424,16 @@ func (n *Inventory) ToRegister(known []sched.GPU) []sched.GPU {
 	n.gpus.watchMemory(v, time.Now())
 	given := n.gpus.trial.way != engine.NoWay
 	out := gpus(state.GPUs, t, func(g *gpu.GPU) bool { return given || hasGPU(known, g.UUID) })
-	if keepsTraits {
-		addTraits(out, &state)
-	}
+	addTraits(out, &state)
 	for _, g := range state.GPUs {
 		at := slices.IndexFunc(out, func(s sched.GPU) bool { return s.UUID == g.UUID })
 		if at < 0 {
 			continue
 		}
-		if keepsShares && g.Profile == "" {
+		if g.Profile == "" {
 			out[at].Sharing = n.gpus.sharingOf(&g)
 		}
-		if keepsSizes {
-			n.gpus.addSizes(&out[at], &g)
-		}
+		n.gpus.addSizes(&out[at], &g)
 	}
 	for _, g := range known {
 		switch since, missing := n.gpus.gone[g.UUID]; {

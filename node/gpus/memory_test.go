@@ -115,42 +115,39 @@ func TestSharesGetOnlyMemoryThatIsThere(t *testing.T) {
 }
 
 func TestManagedMemoryCountsAgainstTheSumOfTheShares(t *testing.T) {
-	for level, isStored := range map[int]bool{31: false, ledger.Version: true} {
-		nodetest.WithGPUsAt(t, level, func(h *nodetest.Host) {
-			plugL40S(h, 0, settled)
-			var sharers []gpu.Process
-			for i, name := range []string{"rapids", "nb"} {
-				_, id := h.Create(name, sched.Request{GPUs: []sched.GPURequest{{Share: 8 << 30}}})
-				sharers = append(sharers, gpu.Process{PID: 7 + i, Container: id, Memory: 300 << 20})
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
+		plugL40S(h, 0, settled)
+		var sharers []gpu.Process
+		for i, name := range []string{"rapids", "nb"} {
+			_, id := h.Create(name, sched.Request{GPUs: []sched.GPURequest{{Share: 8 << 30}}})
+			sharers = append(sharers, gpu.Process{PID: 7 + i, Container: id, Memory: 300 << 20})
+		}
+		plugL40S(h, 16000, time.Minute, sharers...)
+		h.WantUnavailable(0)
+		plugL40S(h, 16000, gpus.SettleFor/2, sharers[1]) // the driver cleans up after a process
+		h.WantUnavailable(0)
+
+		plugL40S(h, 30000, settled, sharers...)
+		h.WantUnavailable(0, overused)
+		h.W.Log.Replica().View(func(l *ledger.Ledger) {
+			if got := l.Node(h.ID).Observed.GPUs[0]; got.OverusedSince == 0 {
+				t.Errorf("the ledger has %+v", got)
 			}
-			plugL40S(h, 16000, time.Minute, sharers...)
-			h.WantUnavailable(0)
-			plugL40S(h, 16000, gpus.SettleFor/2, sharers[1]) // the driver cleans up after a process
-			h.WantUnavailable(0)
+		})
 
-			plugL40S(h, 30000, settled, sharers...)
-			h.WantUnavailable(0, overused)
-			h.W.Log.Replica().View(func(l *ledger.Ledger) {
-				if got := l.Node(h.ID).Observed.GPUs[0]; (got.OverusedSince != 0) != isStored {
-					t.Errorf("at level %d, the ledger has %+v", level, got)
-				}
-			})
-
-			plugL40S(h, 16000, time.Minute, sharers...)
-			h.WantUnavailable(0)
-			plugL40S(h, 16000, settled)
-			h.WantUnavailable(0, leaked)
-		}, "GPU-a")
-	}
+		plugL40S(h, 16000, time.Minute, sharers...)
+		h.WantUnavailable(0)
+		plugL40S(h, 16000, settled)
+		h.WantUnavailable(0, leaked)
+	}, "GPU-a")
 }
 
-func TestNominalSizeCountsOnceAllHostsReadIt(t *testing.T) {
-	for level, largest := range map[int]int64{25: 46068 << 20, ledger.Version: 48 << 30} {
-		nodetest.WithGPUsAt(t, level, func(h *nodetest.Host) {
-			plugL40S(h, 0, settled)
-			if !fits(h, sched.GPURequest{Memory: largest}) || fits(h, sched.GPURequest{Memory: largest + 1}) {
-				t.Errorf("at level %d, an L40S does not count as %s", level, sched.Bytes(largest))
-			}
-		}, "GPU-a")
-	}
+func TestNominalSizeCounts(t *testing.T) {
+	const largest = 48 << 30
+	nodetest.WithGPUs(t, func(h *nodetest.Host) {
+		plugL40S(h, 0, settled)
+		if !fits(h, sched.GPURequest{Memory: largest}) || fits(h, sched.GPURequest{Memory: largest + 1}) {
+			t.Errorf("an L40S does not count as %s", sched.Bytes(largest))
+		}
+	}, "GPU-a")
 }

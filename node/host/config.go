@@ -175,7 +175,7 @@ type Config struct {
 	TellHalt func(ctx context.Context, node string, halt ledger.Halt) error
 	// Machines tells whether the machines of other nodes answer, with or without their agents. Tests may leave it nil.
 	Machines silence.Machines
-	// HasLeader reports whether another node can read the ledger, or is too old to tell. Tests may leave it nil.
+	// HasLeader reports whether another node can read the ledger. Tests may leave it nil.
 	HasLeader func(ctx context.Context, node string) bool
 	// Activities asks a node, also this one, about its running containers of the cluster, by their IDs. Preempted
 	// writes to the audit log that a container is stopped by a preemption. Both are needed only with limits.

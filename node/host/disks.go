@@ -58,13 +58,12 @@ func (n *Host) ReportDisks(ctx context.Context) protocol.DiskShortage {
 	}
 	var self *ledger.Node
 	var rule disk.Rule
-	var mayReport bool
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		self, rule, mayReport = l.Node(n.Cfg.ID), disk.Rule{Buffer: l.Settings().Buffer.Disk}, l.KeepsDisks()
+		self, rule = l.Node(n.Cfg.ID), disk.Rule{Buffer: l.Settings().Buffer.Disk}
 	})
 	full := rule.Fullest(n.Cfg.Disks.Read(), self.DiskShortage())
 	now := rule.Shortage(full.Space, self.DiskShortage())
-	if self == nil || !mayReport || now == self.DiskShortage() {
+	if self == nil || now == self.DiskShortage() {
 		return now
 	}
 	ctx, cancel := context.WithTimeout(ctx, ProposeTimeout)

@@ -108,7 +108,7 @@ func (n *Host) FindSeeds(volumes ...ledger.MountedVolume) files.Pieces {
 	seeds := files.Pieces{}
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, v := range volumes {
-			if c := l.CopyOn(l.Object(ledger.Volume, v.Name), n.Cfg.ID); c != nil && l.KeepsPoints() {
+			if c := l.CopyOn(l.Object(ledger.Volume, v.Name), n.Cfg.ID); c != nil {
 				seeds[v.At] = files.Piece{Node: c.Node, Stage: c.Stage}
 			}
 		}

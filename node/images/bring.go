@@ -35,7 +35,7 @@ func (n *Images) Bring(ctx context.Context, id, name string, purpose disk.Purpos
 	var missing int64
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		missing = l.Missing(id)(n.Cfg.ID)
-		purpose = n.refinePurpose(l, l.Image(name), purpose, missing)
+		purpose = refinePurpose(l.Image(name), purpose, missing)
 	})
 	if purpose == disk.ForReplica || purpose == disk.ForUnused { // the source asks again and again, so a refusal must be cheap
 		if err := n.Cfg.Images.CheckSpace(ctx, id, missing, purpose); err != nil {
@@ -68,18 +68,11 @@ func (n *Images) Bring(ctx context.Context, id, name string, purpose disk.Purpos
 }
 
 // refinePurpose returns the purpose by which this host judges a copy of which it lacks some bytes. The image may be nil.
-//
-// An older host states no purpose. Its request counts as unasked if the image lacks a copy, but never as that of an unused
-// image, because a user may be waiting for it.
-func (n *Images) refinePurpose(l *ledger.Ledger, i *ledger.Image, stated disk.Purpose, missing int64) disk.Purpose {
-	switch {
-	case i == nil:
-	case stated == "" && !l.HasCopies(i.ID, l.Settings().ImageReplicas, n.Cfg.Peers.Alive):
-		return disk.ForReplica
-	case stated == disk.ForImage && ledger.IsCodeName(i.Name) && missing <= codeSize(i):
+func refinePurpose(i *ledger.Image, stated disk.Purpose, missing int64) disk.Purpose {
+	if i != nil && stated == disk.ForImage && ledger.IsCodeName(i.Name) && missing <= codeSize(i) {
 		return disk.ForCode
 	}
-	return cmp.Or(stated, disk.ForImage)
+	return stated
 }
 
 // catchUp reads the newest state of the ledger if no host is known to have the image: the node that

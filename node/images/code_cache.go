@@ -89,20 +89,16 @@ func (c *CodeCache) findIdle(l *ledger.Ledger, now time.Time) (idle []*ledger.Im
 	return idle
 }
 
-// plan returns the removals that are due. Older hosts do not renew the code that they promise to a submit, so only age counts
-// until all hosts are upgraded.
+// plan returns the removals that are due.
 func (c *CodeCache) plan(l *ledger.Ledger, now time.Time) (due []ledger.Unname) {
 	var bytes, count int64
 	for _, i := range c.findIdle(l, now) {
 		isOld := now.Sub(c.seen[i.Name].idleSince) >= CodeLife
 		isOnFullHost := slices.ContainsFunc(l.ImageHolders(i.ID), l.HasFullDisk)
 		fits := ledger.IsCodeName(i.Name) && count < cachedCodeImages && bytes+codeSize(i) <= cachedCodeBytes
-		switch {
-		case l.KeepsDisks() && (isOld || isOnFullHost || !fits):
+		if isOld || isOnFullHost || !fits {
 			due = append(due, ledger.Unname{Name: i.Name, ID: i.ID, Created: i.Created})
-		case isOld:
-			due = append(due, ledger.Unname{Name: i.Name, ID: i.ID})
-		default:
+		} else {
 			bytes, count = bytes+codeSize(i), count+1
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"ddocker/node/images"
 	"ddocker/node/nodetest"
 	"ddocker/sched"
-	"ddocker/settings"
 )
 
 func TestCodeIsRemovedAfterAWeekWithoutContainers(t *testing.T) {
@@ -122,16 +121,4 @@ func TestABacklogOfCodeWaitsForTheEngine(t *testing.T) {
 		wantPending(time.Second, 4)
 		wantPending(time.Minute, 6) // removals that are stuck do not stop the others for good
 	})
-}
-
-func TestFieldsAboutDisksNeedLevel27(t *testing.T) {
-	for i, c := range []ledger.Command{
-		{NameImage: &ledger.NameImage{Renew: true}},
-		{Unname: &ledger.Unname{Created: time.Unix(1, 0)}},
-		{Configure: &settings.Settings{Buffer: settings.Buffer{Disk: new(int64(0))}}},
-	} {
-		if got := c.Since(); got != 27 {
-			t.Errorf("command %d needs level %d", i, got)
-		}
-	}
 }

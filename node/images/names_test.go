@@ -1,7 +1,6 @@
 package images_test
 
 import (
-	"cmp"
 	"testing"
 	"time"
 
@@ -13,14 +12,14 @@ import (
 // here is the node for which names are planned, there is another one.
 const here, there = "id-here", "id-there"
 
-// history returns a ledger of the level that has carried out these commands.
-func history(t *testing.T, level int, commands ...ledger.Command) *ledger.Ledger {
+// history returns a ledger that has carried out these commands.
+func history(t *testing.T, commands ...ledger.Command) *ledger.Ledger {
 	t.Helper()
 	l := ledger.New()
 	register := func(node string) ledger.Command {
 		return ledger.Command{Register: &ledger.Register{Node: node, Name: node[len("id-"):]}}
 	}
-	for i, c := range append([]ledger.Command{{Raise: &ledger.Raise{To: level}}, register(here), register(there)}, commands...) {
+	for i, c := range append([]ledger.Command{{Raise: &ledger.Raise{To: ledger.Version}}, register(here), register(there)}, commands...) {
 		data, err := ledger.Encode(c)
 		if err != nil {
 			t.Fatal(err)
@@ -79,7 +78,6 @@ func said(steps []images.NameStep) []string {
 // plan is a case: the ledger, the images here and the steps that PlanNames must return.
 type plan struct {
 	name                  string
-	level                 int // of the ledger; 0 for the newest
 	ledger                []ledger.Command
 	images                []ledger.Holding // here
 	used, making, overdue map[string]bool
@@ -89,7 +87,7 @@ type plan struct {
 func judgePlans(t *testing.T, plans []plan) {
 	for _, c := range plans {
 		t.Run(c.name, func(t *testing.T) {
-			l := history(t, cmp.Or(c.level, ledger.Version), c.ledger...)
+			l := history(t, c.ledger...)
 			steps := images.PlanNames(l, images.LocalNames{Node: here, Images: c.images, Used: c.used, Making: c.making, Overdue: c.overdue})
 			nodetest.WantList(t, "steps", said(steps), c.want...)
 		})
@@ -201,13 +199,6 @@ func TestWhatLostItsNameToAnotherImageStays(t *testing.T) {
 			ledger: []ledger.Command{calls("web:1", "a"), calls("web:2", "a"), has(here, img("a", "web:1", "web:2")), moved, uncalls("web:2", "a")},
 			images: []ledger.Holding{img("a", "web:1", "web:2")},
 			want:   []string{"untag web:1=a", "untag web:2=a", "drop=a"},
-		},
-		{
-			name:   "but not while nodes with an older ddocker take part",
-			level:  6,
-			ledger: []ledger.Command{calls("web:1", "a"), has(here, img("a", "web:1")), moved},
-			images: []ledger.Holding{img("a", "web:1")},
-			want:   []string{"untag web:1=a", "drop=a"},
 		},
 	})
 }

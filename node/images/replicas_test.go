@@ -163,8 +163,8 @@ func TestUnusedImagesAreCopiedOnlyWhileThereIsPlenty(t *testing.T) {
 		w.Asking = func(context.Context, string) error { asked.Add(1); return nil }
 		a, b, c := from.Publish("a:1", "a"), from.Publish("b:1", "b"), from.Publish("c:1", "c")
 		to.Disk.Set(10<<30, 100<<30)
-		if err := to.Images.Bring(w.Context(), a, "a:1", "", nil); !image.IsNoSpace(err) {
-			t.Errorf("an older host's copy above the limit: %v", err)
+		if err := to.Images.Bring(w.Context(), a, "a:1", disk.ForReplica, nil); !image.IsNoSpace(err) {
+			t.Errorf("an unasked copy above the limit: %v", err)
 		}
 		to.Disk.Set(300<<10, 1000<<10)
 		from.Run()

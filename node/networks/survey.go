@@ -23,12 +23,12 @@ func (n *Networks) NoteEngine(c engine.Capacity) {
 // lacksSurvey reports whether the ledger could have this node's first survey, and has not.
 func (n *Networks) lacksSurvey(l *ledger.Ledger) bool {
 	self := l.Node(n.Cfg.ID)
-	return self != nil && self.Survey == nil && self.Observed.Unschedulable != ledger.EngineSilent && l.MaySurvey()
+	return self != nil && self.Survey == nil && self.Observed.Unschedulable != ledger.EngineSilent
 }
 
 // Survey tells the cluster whether this host can take part, and which addresses it uses, if that has changed.
 func (n *Networks) Survey(ctx context.Context) error {
-	if n.Cfg.Mesh == nil || !ledger.See(n.Cfg.Log, (*ledger.Ledger).MaySurvey) {
+	if n.Cfg.Mesh == nil {
 		return nil
 	}
 	now, known, err := n.takeSurvey(ctx)

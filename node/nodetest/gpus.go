@@ -23,12 +23,7 @@ func GPUs(n int) sched.Request { return sched.Request{GPUs: make([]sched.GPURequ
 
 // WithGPUs runs play with one host, which runs and has registered these GPUs.
 func WithGPUs(t *testing.T, play func(h *Host), uuids ...string) {
-	WithGPUsAt(t, ledger.Version, play, uuids...)
-}
-
-// WithGPUsAt is WithGPUs with a ledger at the level.
-func WithGPUsAt(t *testing.T, level int, play func(h *Host), uuids ...string) {
-	InWorldAt(t, level, 1, func(w *World) {
+	InWorld(t, 1, func(w *World) {
 		h := w.Hosts[0]
 		h.Twin.SetGPUs(uuids...)
 		h.Plug(uuids...)

@@ -125,7 +125,6 @@ func (r *Replica) Before(do func(ledger.Command)) {
 }
 
 // Propose carries out the command. It fails if the replica is cut off or the ledger refuses.
-// Like the real log, it drops the optional parts that are above the level, and refuses a command that needs a higher level.
 func (r *Replica) Propose(_ context.Context, c ledger.Command) (ledger.Result, uint64, error) {
 	r.log.mu.Lock()
 	hook := r.hook
@@ -139,13 +138,7 @@ func (r *Replica) Propose(_ context.Context, c ledger.Command) (ledger.Result, u
 		return ledger.Result{}, 0, ErrCut
 	}
 	l := r.log
-	level := l.newest.Level()
-	reduced := c.At(level)
-	if c.Raise == nil && reduced.Since() > level {
-		refusal := &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("this needs a newer ddocker on all hosts (log version %d)", c.Since())}
-		return ledger.Result{Refusal: refusal}, 0, refusal
-	}
-	data, err := ledger.Encode(reduced)
+	data, err := ledger.Encode(c)
 	if err != nil {
 		return ledger.Result{}, 0, err
 	}

@@ -42,14 +42,8 @@ type World struct {
 // each. Their agents do nothing by themselves until Run is called.
 func InWorld(t *testing.T, n int, play func(w *World)) {
 	t.Helper()
-	InWorldAt(t, ledger.Version, n, play)
-}
-
-// InWorldAt is InWorld for tests of upgrades: the ledger starts at the level, as in [NewLogAt].
-func InWorldAt(t *testing.T, level, n int, play func(w *World)) {
-	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := &World{T: t, Log: NewLogAt(level), net: vnet.New(1), Down: map[string]bool{}, Loads: map[string]sched.Load{}}
+		w := &World{T: t, Log: NewLog(), net: vnet.New(1), Down: map[string]bool{}, Loads: map[string]sched.Load{}}
 		w.Machines = NewMachines(Peers{w}.Alive)
 		w.desk = w.net.Boot("10.2.0.1")
 		for i := range n {

@@ -27,10 +27,10 @@ func (n *Objects) ReconcileLost(ctx context.Context) (ledger.Storage, error) {
 }
 
 // settleLost makes the ledger and the engine agree on what is lost, unless the engine is in the
-// same run as at the last inventory and no other is due. It returns the engine's storage, which is zero if the ledger does not remember what is lost.
+// same run as at the last inventory and no other is due. It returns the engine's storage, which is zero if the ledger lacks this node.
 func (n *Objects) settleLost(ctx context.Context) (ledger.Storage, error) {
-	known, remembers := n.knownStorage()
-	if !remembers {
+	known, isRegistered := n.knownStorage()
+	if !isRegistered {
 		return ledger.Storage{}, nil
 	}
 	look, cancel := context.WithTimeout(ctx, host.ObserveEvery)
@@ -51,14 +51,14 @@ func (n *Objects) settleLost(ctx context.Context) (ledger.Storage, error) {
 	return now, err
 }
 
-// knownStorage returns this node's storage in the ledger, and whether the ledger can have one.
-func (n *Objects) knownStorage() (s ledger.Storage, remembers bool) {
+// knownStorage returns this node's storage in the ledger, and whether the ledger has the node.
+func (n *Objects) knownStorage() (s ledger.Storage, isRegistered bool) {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		if m := l.Node(n.Cfg.ID); m != nil {
-			s, remembers = m.Storage, l.RemembersLost()
+			s, isRegistered = m.Storage, true
 		}
 	})
-	return s, remembers
+	return s, isRegistered
 }
 
 // storageOf returns the storage of the engine that has these networks, without its driver. If the engine
@@ -236,8 +236,8 @@ func (n *Objects) renameReturned(ctx context.Context, c ledger.Returned) bool {
 // CheckSameData returns an error if missing containers must not be released, because an inventory should report them as lost. If
 // inventories fail, it is enough that the engine has the same data directory: names must still become free.
 func (n *Objects) CheckSameData(ctx context.Context, failing bool) error {
-	known, remembers := n.knownStorage()
-	if !remembers {
+	known, isRegistered := n.knownStorage()
+	if !isRegistered {
 		return nil
 	}
 	networks, err := n.Cfg.Engine.Networks(ctx)

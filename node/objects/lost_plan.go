@@ -3,6 +3,7 @@ package objects
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
@@ -117,13 +118,13 @@ func PlanAdopt(l *ledger.Ledger, n *ledger.Node, inv *Inventory) (adopt ledger.A
 		if name == host.AsideName(p, c.ID) || p.IsOwedName() { // its runner renames it
 			name = p.Name
 		}
-		replaced := l.KeepsLastCopies() && lost.Quiet && p.IsMade() && l.Has(name, ledger.Lost) // by one that is lost in turn
+		replaced := lost.Quiet && p.IsMade() && l.Has(name, ledger.Lost) // by one that is lost in turn
 		if l.NameHeld(name) || replaced {
 			name = host.SpareName(name, c.ID)
 			renames[c.ID] = name
 		}
 		ref := ledger.ContainerRef{Placement: p.ID, Container: c.ID}
-		adopt.Containers = append(adopt.Containers, ledger.Returned{ContainerRef: ref, Name: name, Running: c.Running, Fresh: c.Fresh || inv.awaitsStart(l, p, c)})
+		adopt.Containers = append(adopt.Containers, ledger.Returned{ContainerRef: ref, Name: name, Running: c.Running, Fresh: c.Fresh || inv.awaitsStart(p, c)})
 		for _, volume := range p.Volumes {
 			mounted[[3]string{lost.Host, volume, p.Owner}] = true
 		}
@@ -151,7 +152,7 @@ func PlanAdopt(l *ledger.Ledger, n *ledger.Node, inv *Inventory) (adopt ledger.A
 
 // awaitsStart reports whether a container that has run before was lost between its dispatch and its start: it has not got its name
 // or its restart policy back, or a move has paused it and its last start is still the one before the move.
-func (inv *Inventory) awaitsStart(l *ledger.Ledger, p *ledger.Placement, c *engine.Container) bool {
+func (inv *Inventory) awaitsStart(p *ledger.Placement, c *engine.Container) bool {
 	switch {
 	case !p.Dispatched():
 		return false
@@ -162,8 +163,11 @@ func (inv *Inventory) awaitsStart(l *ledger.Ledger, p *ledger.Placement, c *engi
 	if !isPaused || p.Migrated == nil {
 		return false
 	}
-	if !l.KeepsRuns() {
-		return isBeforeDispatch16(started, p)
+
+	// A stored move from below level 17 has not noted the last start, so only the clocks of two hosts can tell.
+	if p.Run == 0 && p.Migrated.Started == "" {
+		at, _ := time.Parse(time.RFC3339Nano, started) // zero if the container has never run
+		return at.Before(p.Woke)
 	}
 	return started == p.Migrated.Started
 }

@@ -178,7 +178,7 @@ func (n *Objects) SettleObjects(ctx context.Context) error {
 		_, here := o.Instance(n.Cfg.ID)
 		return here && o.Kind == ledger.Volume && volumes[o.Name] == ""
 	}
-	if known, remembers := n.knownStorage(); remembers && (!n.runsWith(known, networks) || !complete && slices.ContainsFunc(mine, unlisted)) {
+	if known, isRegistered := n.knownStorage(); isRegistered && (!n.runsWith(known, networks) || !complete && slices.ContainsFunc(mine, unlisted)) {
 		n.inventoried.Store(false)
 		return ErrInventoryDue
 	}

@@ -56,7 +56,6 @@ func (n *Ports) Outside(theirs []ledger.UnmanagedContainer) (o ledger.Observe, e
 			return granted.owns(s) || n.Cfg.OutgoingPorts.Has(s.Number) && !wanted[s.Port()]
 		}), addresses
 		o.Mounts = mounts
-		o = o.At(l.Level())
 	})
 	return o, nil
 }

@@ -81,9 +81,6 @@ func TestHostsFetchInputs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { newLab(t).play("data d a;" + story) })
 	}
-	t.Run("level 27", func(t *testing.T) {
-		newLabAt(t, 27).play("image i a 100;" + sweep(3, "image=i") + "want s3=runs; fetching")
-	})
 }
 
 // BenchmarkPlanFetches has 2,000 queued members beside 1,000 free hosts that lack their dataset.

@@ -31,11 +31,9 @@ type lab struct {
 
 const usualLimits = `{"*": {"gpus": 2, "time": "72h", "idle": "2h"}, "hog": {"gpus": 1}, "rich": {"gpus": "none"}, "richer": {"gpus": "none"}}`
 
-func newLab(t testing.TB) *lab { return newLabAt(t, ledger.Version) }
-
-func newLabAt(t testing.TB, level int) *lab {
+func newLab(t testing.TB) *lab {
 	w := &lab{t: t, l: ledger.New(), now: noon, idle: map[string]time.Duration{}, removed: map[string]bool{}, failing: map[string]bool{}, down: map[string]bool{}, silent: map[string]bool{}}
-	w.must(ledger.Command{Raise: &ledger.Raise{To: level}})
+	w.must(ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
 	w.limit(usualLimits)
 	w.fetches = map[queue.Fetch]queue.FetchState{}
 	w.addHosts("a", "b")

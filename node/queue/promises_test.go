@@ -33,7 +33,6 @@ func TestVictimsAreChosenByWhatTheRequestNeeds(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { newLab(t).play(story) })
 	}
-	t.Run("not until level 29", func(t *testing.T) { newLabAt(t, 29).play(overByOne + "add w alice a 1; none") })
 }
 
 func TestLaterWorkKeepsNoRequestFromAFreeGPU(t *testing.T) {

@@ -82,9 +82,6 @@ func (s *reserver) reserve(w *ledger.Placement, ahead []*ledger.Placement, reser
 	}
 	r := s.chooseHosts(w)
 	r.soft = !isFirst || w.Job != nil && s.order().IsRepeat(w)
-	if !s.l.KeepsQueuePromises() {
-		return s.lowerToLevel(r, w)
-	}
 	return r
 }
 
@@ -98,17 +95,6 @@ func (s *reserver) couldUse(w *ledger.Placement) func(node string) bool {
 		allows := func(e *ledger.Eligibility) bool { return e.Allows(node) }
 		return slices.ContainsFunc(eligible, allows) && s.l.CouldHold(node, &ledger.Reserve{Request: w.Request})
 	}
-}
-
-// lowerToLevel adapts a reservation to a ledger below level 30, where one that is not soft binds the entries ahead of it, too.
-func (s *reserver) lowerToLevel(r reservation, w *ledger.Placement) reservation {
-	if r.until.IsZero() && !s.hasWaitedLong(w) {
-		r.soft = true
-	}
-	if r.soft && (!s.l.KeepsJobRepairs() || !s.quotas.Covers(w)) {
-		return reservation{}
-	}
-	return r
 }
 
 func (s *reserver) hasWaitedLong(w *ledger.Placement) bool {

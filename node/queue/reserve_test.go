@@ -86,9 +86,4 @@ func TestARequestOverQuotaKeepsNothingFromOneWithin(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { newLab(t).play(story) })
 	}
-	t.Run("until level 21 it does", func(t *testing.T) { newLabAt(t, 21).play(reserved + "add nb carol a 1 now refused") })
-}
-
-func TestUntilLevel21NoHostIsReservedAtOnce(t *testing.T) {
-	newLabAt(t, 21).play(sixGPUs + addSweep(12, "") + "add big bob any 4 job; kept big; none; end s1; want s7=runs")
 }

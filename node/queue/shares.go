@@ -13,7 +13,7 @@ import (
 // has waited longest, because the order of the queue changes with every container that starts or ends. FitsOn is as
 // Ledger.Next returns it.
 func (s *reserver) planGPUs(queue []*ledger.Placement, fitsOn []string) (entry string, uuids []string) {
-	if len(queue) == 0 || !s.l.KeepsShares() {
+	if len(queue) == 0 {
 		return "", nil
 	}
 	hasShares, jobs := s.surveyGrants()

@@ -57,7 +57,7 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 	case ReportState:
 		return n.reportState(l)
 	case ConfirmStop:
-		return n.proposeStop(ledger.Stop{Placement: p.ID, Run: p.Run, Done: true})
+		return n.proposeBriefly(ledger.Command{Stop: &ledger.Stop{Placement: p.ID, Run: p.Run, Done: true}})
 	case Inspect:
 		return n.inspectAgain(p)
 

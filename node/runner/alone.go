@@ -138,11 +138,6 @@ func (n *Runners) adopt(r *runner, p *ledger.Placement, has *engine.Details) err
 	if grant != nil && !hasGPUs(*has, grant) {
 		return taken
 	}
-	if grant != nil {
-		if err := n.returnPolicyBeforeWake(p); err != nil {
-			return err
-		}
-	}
 	now, err := n.regain(p, true)
 	if err != nil {
 		return err

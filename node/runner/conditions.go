@@ -125,10 +125,6 @@ func (l *Look) mustLosePolicy() bool {
 	return l.isFreezing() || l.isHeldForRemount() || (l.hasEnded() && l.Placement.Rests())
 }
 
-func (l *Look) ledgerHasPolicy() bool {
-	return l.Placement.Restart == l.Container.Restart || l.keepsFirstPolicy()
-}
-
 func (l *Look) isRestDue() bool {
 	if l.hasEnded() && l.Placement.LacksEnd() && !l.Placement.IsFrozen() {
 		return l.Container.Started != "" // the job has ended while its host was out of the cluster
@@ -176,8 +172,7 @@ func (l *Look) restsEarly() bool {
 		return true
 	}
 	p := l.Placement
-	isDue := p.Job != nil || l.HasQueue || l.Memory.Starved || (p.Stopped && p.Spare)
-	return (isDue || l.hasOutgrown()) && l.KeepsJobs // older hosts would think that the container has left the queue without a start
+	return p.Job != nil || l.HasQueue || l.Memory.Starved || (p.Stopped && p.Spare) || l.hasOutgrown()
 }
 
 func (l *Look) restsEarlyAt() time.Time {
@@ -214,7 +209,7 @@ func (l *Look) isOver() bool {
 // runsInSpiteOfStop reports whether the container runs although the ledger has its stop. The stop may have broken off before
 // its signal, or the engine may have started the container again.
 func (l *Look) runsInSpiteOfStop() bool {
-	if !l.KeepsRuns || !l.MayUndoStop {
+	if !l.MayUndoStop {
 		return false
 	}
 	isBeingStopped := l.Memory.Stops > 0 || l.Placement.IsFrozen()
@@ -280,7 +275,7 @@ func (l *Look) lacksPolicy() bool {
 }
 
 func (l *Look) hasPolicyBack() bool {
-	return l.KeepsRuns && l.isOwedPolicy() && !l.Placement.Dispatched() && l.Container.Restart == l.Placement.Restart
+	return l.isOwedPolicy() && !l.Placement.Dispatched() && l.Container.Restart == l.Placement.Restart
 }
 
 // isSourceStage reports whether the present stage of a move is the work of its source.

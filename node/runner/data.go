@@ -152,7 +152,7 @@ func listStrayData(l *ledger.Ledger, has *engine.Details) (mounts []ledger.DataM
 		link, _ := engine.ParseDataLink(has.Data[target])
 		unknown := &ledger.Dataset{ID: link.Version, Name: ledger.Short(link.Version)}
 		m := cmp.Or(l.Dataset(link.Version), unknown).MountAt(target)
-		m.Scratch = link.IsScratch() && l.KeepsResults()
+		m.Scratch = link.IsScratch()
 		mounts = append(mounts, m)
 	}
 	return mounts

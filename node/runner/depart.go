@@ -99,8 +99,7 @@ func (n *Runners) KeepHere(ctx context.Context, container string) error {
 		n.InBackground("note a copy into "+container, func() error { return n.recordLater(keep) })
 	}
 	if err != nil {
-		// Without a leader nothing can move. And if older nodes cannot read this command, a move
-		// still looks for files in the container first.
+		// Without a leader nothing can move, and a later move still looks for files in the container first.
 		n.Log.Debug("could not record that files are copied into a container", "container", p.Name, "err", err)
 	}
 	return nil

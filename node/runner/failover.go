@@ -65,7 +65,7 @@ func (n *Runners) preventFailover(container string, force bool) error {
 	if has, err := n.Cfg.Engine.Details(n.Life, container); err == nil && has.Running && !force {
 		return nil // the engine refuses the removal
 	}
-	err := n.proposeStop(ledger.Stop{Placement: p.ID, Run: p.Run})
+	err := n.proposeBriefly(ledger.Command{Stop: &ledger.Stop{Placement: p.ID, Run: p.Run}})
 	if err == nil {
 		return n.checkUnmoved(container)
 	}

@@ -11,8 +11,7 @@ import (
 
 // recordFullDisk measures the disks now. It returns an error if one is full and the ledger does not show that yet.
 func (n *Runners) recordFullDisk() error {
-	isOpen := func(l *ledger.Ledger) bool { return l.KeepsDisks() && !l.HasFullDisk(n.Cfg.ID) }
-	if n.ReportDisks(n.Life) != "" && ledger.See(n.Cfg.Log, isOpen) {
+	if n.ReportDisks(n.Life) != "" && !n.IsDiskFull() {
 		return fmt.Errorf("the full disk of host %s is not recorded yet", n.Cfg.Name)
 	}
 	return nil

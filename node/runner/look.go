@@ -38,7 +38,7 @@ type Look struct {
 	// DrainDue is when a drain may stop the container for its move.
 	DrainDue time.Time
 	// These are the answers of the ledger's methods of the same names.
-	MayRest, MayUndoStop, KeepsJobs, KeepsRuns, HasQueue bool
+	MayRest, MayUndoStop, HasQueue bool
 	// LacksFiles says that the container has only a placeholder of a volume or dataset, and FilesCome that a transfer is under way
 	// for it.
 	LacksFiles, FilesCome bool
@@ -146,8 +146,7 @@ func (n *Runners) look(ctx context.Context, r *runner) *Look {
 func (l *Look) read(lg *ledger.Ledger, key string) {
 	p := lg.Placement(key)
 	l.Placement, l.Displaced, l.Remnants, l.DrainDue = p, nil, nil, time.Time{}
-	l.MayRest, l.MayUndoStop = lg.MayRest(p), lg.MayUndoStop(p)
-	l.KeepsJobs, l.KeepsRuns, l.HasQueue = lg.KeepsJobs(), lg.KeepsRuns(), lg.HasQueue()
+	l.MayRest, l.MayUndoStop, l.HasQueue = lg.MayRest(p), lg.MayUndoStop(p), lg.HasQueue()
 	l.LacksFiles = lacksVolumes(lg, p)
 	l.FilesCome = slices.ContainsFunc(lg.VolumesAway(p), func(o *ledger.Object) bool { return o.Transfer != nil && o.Transfer.For == key })
 	for _, remnant := range lg.Remnants(l.Node) {

@@ -308,10 +308,8 @@ func (n *Runners) finishMigration(p *ledger.Placement, m *migration) error {
 		return err
 	}
 	done := ledger.Proceed{To: ledger.MigrationDone}
-	if ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsPoints) {
-		if done.Linked, err = n.Cfg.Files.IsLinked(StageName(m.id)); err != nil {
-			return err
-		}
+	if done.Linked, err = n.Cfg.Files.IsLinked(StageName(m.id)); err != nil {
+		return err
 	}
 	if err := n.proceed(p, done); err != nil {
 		return err

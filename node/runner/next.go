@@ -129,7 +129,7 @@ func findDue(l *Look) Action {
 		return Adopt
 	case l.isPreempted():
 		return StopPreempted
-	case l.mustLosePolicy() && !l.ledgerHasPolicy():
+	case l.mustLosePolicy() && l.Placement.Restart != l.Container.Restart:
 		return RecordPolicy
 	case l.mustLosePolicy():
 		return TakePolicy

@@ -43,7 +43,6 @@ var stages = []ledger.MigrationStage{
 // placementChoices make every state of a placement on the host "here". Each sets all fields that it is about.
 func placementChoices() []choice {
 	return []choice{
-		flag(func(l *Look, on bool) { l.KeepsRuns = on }),
 		{4, func(l *Look, way int) bool { // holding, resting, dispatched, waiting
 			l.Placement.Last, l.Placement.QueueEntry = orNil(way%2 == 1, &sched.Grant{}), orNil(way >= 2, &ledger.QueueEntry{Stays: true})
 			return true
@@ -171,8 +170,7 @@ func findBreach(l *Look, action Action) string {
 			return "a container is started twice for one call"
 		}
 	case TakePolicy:
-		isLost := p.Restart != c.Restart && (l.KeepsRuns || (p.Restart == "" && !p.IsFrozen())) // below level 17, the freeze has recorded it
-		if isLost || (!p.Rests() && !p.IsFrozen()) {
+		if p.Restart != c.Restart || (!p.Rests() && !p.IsFrozen()) {
 			return "a restart policy is taken that the ledger does not have, or that the container needs"
 		}
 	case ReturnPolicy:
@@ -246,7 +244,7 @@ func isWaitedFor(l *Look) bool {
 func TestNoCombinationOfStatesBreaksAPromise(t *testing.T) {
 	var counts [Arrive + 1]int
 	breaches := map[string]bool{}
-	l := &Look{Node: "here", Now: noon, KeepsJobs: true, Placement: &ledger.Placement{ID: "p", Name: "nb"}}
+	l := &Look{Node: "here", Now: noon, Placement: &ledger.Placement{ID: "p", Name: "nb"}}
 	walk(l, slices.Concat(placementChoices(), hostChoices()), func(l *Look) {
 		action := Next(l)
 		counts[action]++
@@ -288,11 +286,11 @@ func TestNoCombinationOfStatesBreaksAPromise(t *testing.T) {
 // walkRemounts adds the looks of a container that still mounts an old volume.
 func walkRemounts(t *testing.T, counts []int) {
 	p := &ledger.Placement{ID: "p", Name: "nb", Remount: &ledger.Remount{}}
-	l := &Look{Node: "here", Now: noon, KeepsJobs: true, Current: true, Placement: p}
+	l := &Look{Node: "here", Now: noon, Current: true, Placement: p}
 	started := flag(func(l *Look, on bool) { l.Memory.Dispatch = orNil(on, &Dispatch{}) })
 	restarts := choice{2, func(l *Look, way int) bool {
 		p.Remounted = orNil(way == 1, &ledger.Remounted{})
-		return l.KeepsRuns && !p.IsMigrating() && (way == 0 || p.Dispatched() && p.Gang() == nil)
+		return !p.IsMigrating() && (way == 0 || p.Dispatched() && p.Gang() == nil)
 	}}
 	walk(l, slices.Concat(placementChoices(), []choice{restarts, started}, hostChoices()[:3]), func(l *Look) {
 		action, c := Next(l), l.Container
@@ -322,9 +320,9 @@ func walkShares(t *testing.T, counts []int) {
 
 // walkFailovers adds the looks of the holder and the standby of a container that fails over.
 func walkFailovers(t *testing.T, counts []int) {
-	l := &Look{Node: "here", Now: noon, KeepsJobs: true, Placement: &ledger.Placement{ID: "p", Name: "nb", Failover: time.Minute, Backup: &ledger.Backup{}}}
+	l := &Look{Node: "here", Now: noon, Placement: &ledger.Placement{ID: "p", Name: "nb", Failover: time.Minute, Backup: &ledger.Backup{}}}
 	seen := flag(func(l *Look, on bool) { l.Placement.Seen.Runs = on })
-	mayFailOver := choice{1, func(l *Look, _ int) bool { return l.KeepsRuns && l.Placement.Gang() == nil }}
+	mayFailOver := choice{1, func(l *Look, _ int) bool { return l.Placement.Gang() == nil }}
 	walk(l, slices.Concat(placementChoices(), []choice{mayFailOver, seen}, hostChoices()[:3]), func(l *Look) {
 		l.Current, l.Memory.Dispatch = true, &Dispatch{}
 		if l.Container == nil || l.Placement.IsFrozen() {

@@ -27,7 +27,7 @@ func (n *Runners) returnPolicy(p *ledger.Placement) error {
 
 // recordPolicy makes the ledger owe a container this restart policy.
 func (n *Runners) recordPolicy(p *ledger.Placement, policy string) error {
-	_, err := n.Record(ledger.See(n.Cfg.Log, func(l *ledger.Ledger) ledger.Command { return l.PolicyCommand(p, policy) }))
+	_, err := n.Record(ledger.Command{Policy: &ledger.Policy{Placement: p.ID, Node: p.Node, Container: p.Container, Restart: policy}})
 	return err
 }
 
@@ -51,11 +51,6 @@ func (n *Runners) updateWithPolicy(container, version string, body []byte) (stat
 	}
 	p := n.PlacementOf(container)
 	replaces := p != nil && p.Restart != "" && p.Restart != policy
-	if replaces {
-		if err := n.checkPolicyReplaceable(p); err != nil {
-			return 0, nil, err
-		}
-	}
 	status, reply, err = n.updateInTurn(container, version, body)
 	if err != nil || status/100 != 2 || !replaces {
 		return status, reply, err

@@ -12,7 +12,6 @@ import (
 	"ddocker/node/nodetest"
 	"ddocker/node/runner"
 	"ddocker/sched"
-	"ddocker/settings"
 )
 
 // runningJob returns a job with one retry that runs.
@@ -196,29 +195,6 @@ func TestAnUpdateReplacesTheRestartPolicyOfARestingContainer(t *testing.T) {
 			}
 		}, "GPU-a")
 	}
-}
-
-func TestBelowLevel17ARestartPolicyIsKeptAndItsUpdateRefused(t *testing.T) {
-	nodetest.WithGPUsAt(t, 16, func(h *nodetest.Host) {
-		h.W.Propose(ledger.Command{Configure: &settings.Settings{Stopped: settings.StoppedRests}})
-		p, id := createWithPolicy(h, `{"Name":"always"}`)
-		entries := h.W.Log.Len()
-		for _, start := range []func(){func() { begun(h, id) }, func() { begun(h, id) }, func() { h.Start(id) }} {
-			start()
-			h.W.Within(time.Minute, "it has its place and policy", func() bool { return !h.W.Placement(p.ID).Rests() && policy(h, id) == "always" })
-			if err := stopAsUser(h, id, nil); err != nil {
-				t.Fatal(err)
-			}
-			rests(h, p)
-			_, _, err := h.Update(h.W.Context(), id, "", []byte(`{"RestartPolicy":{"Name":"no"}}`))
-			nodetest.WantRefusal(t, err, ledger.Conflict, "once all hosts are upgraded")
-		}
-		for _, c := range h.W.Log.Since(entries) {
-			if c.Version > 16 {
-				t.Errorf("older hosts cannot read %+v", c)
-			}
-		}
-	}, "GPU-a")
 }
 
 func TestWithoutALeaderAPausedContainerIsNotRemoved(t *testing.T) {

@@ -27,8 +27,7 @@ func (n *Runners) NoteDestroyed(container string) {
 	n.Go(func() {
 		ctx, cancel := context.WithTimeout(n.Life, host.ProposeTimeout)
 		defer cancel()
-		release := ledger.Release{Unasked: ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsLastCopies)}
-		if err := n.releaseContainer(ctx, container, release); err != nil {
+		if err := n.releaseContainer(ctx, container, ledger.Release{Unasked: true}); err != nil {
 			n.Log.Debug("removed container not released yet", "container", container, "err", err)
 		}
 	})

@@ -141,3 +141,21 @@ func (n *Runners) actUntilRest(ctx context.Context, r *runner, wanted bool) *Loo
 	}
 	return l
 }
+
+// nameRun makes a Rest mean the placement's present run.
+func nameRun(rest *ledger.Rest, p *ledger.Placement) *ledger.Rest {
+	rest.Run = p.Run
+	if p.Run == 0 { // see isSameRun
+		rest.Woke = p.Woke
+	}
+	return rest
+}
+
+// isSameRun reports whether two states of a placement have the same run. Now may be nil. A stored run that began below
+// level 17 has no number, and is named by the time of its grant.
+func isSameRun(was, now *ledger.Placement) bool {
+	if now == nil || was.Run != now.Run {
+		return false
+	}
+	return now.Run != 0 || was.Woke.Equal(now.Woke)
+}

@@ -106,7 +106,7 @@ func (n *Runners) refuseUnrecorded(name string) error {
 func (n *Runners) awaitsGPUs(c *engine.Container) bool {
 	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
 		lost := objects.FindLost(l, n.Cfg.Name)(c)
-		return l.RemembersLost() && lost != nil && lost.Placement.WantsGPUs()
+		return lost != nil && lost.Placement.WantsGPUs()
 	})
 }
 
@@ -179,9 +179,6 @@ func (n *Runners) resumeAndEquip(r *runner, p *ledger.Placement) (id string, err
 
 // wakeAndEquip gets a resting container a place, and prepares it.
 func (n *Runners) wakeAndEquip(r *runner, p *ledger.Placement) (id string, err error) {
-	if err := n.returnPolicyBeforeWake(p); err != nil {
-		return "", err
-	}
 	n.Cfg.Crash.At(crash.WakeAsked)
 	now, err := n.regain(p, false)
 	switch {

@@ -122,7 +122,7 @@ func (n *Runners) keepStopped(r *runner, p *ledger.Placement, asked *uint64) err
 		return err
 	}
 	stop := ledger.Stop{Placement: p.ID, Run: run}
-	switch err := n.proposeStop(stop); {
+	switch err := n.proposeBriefly(ledger.Command{Stop: &stop}); {
 	case err == nil:
 		return n.checkUnmoved(p.Container) // the replica may only now show the end of a move
 	case ledger.RefusalIn(err) != nil:
@@ -167,10 +167,6 @@ func (n *Runners) proposeBriefly(c ledger.Command) error {
 	return n.Cfg.Log.Wait(ctx, index)
 }
 
-func (n *Runners) proposeStop(stop ledger.Stop) error {
-	return n.proposeBriefly(ledger.See(n.Cfg.Log, func(l *ledger.Ledger) ledger.Command { return l.StopCommand(stop) }))
-}
-
 // recordStop proposes the noted stop, or the signal that has turned out to be one. A refusal means that its run is over.
 func (n *Runners) recordStop(r *runner) error {
 	notes := n.recall(r).Notes
@@ -178,7 +174,7 @@ func (n *Runners) recordStop(r *runner) error {
 		notes.Stop = &ledger.Stop{Placement: r.key, Run: notes.Signal.Run}
 		n.remember(r, func(m *Memory) { m.StoppedAt = time.Now() })
 	}
-	if err := ledger.ExceptRefusal(n.proposeStop(*notes.Stop)); err != nil {
+	if err := ledger.ExceptRefusal(n.proposeBriefly(ledger.Command{Stop: notes.Stop})); err != nil {
 		return err
 	}
 	n.forgetStop(r)

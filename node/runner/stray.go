@@ -96,9 +96,7 @@ func (n *Runners) describeStray(container string) (*ledger.Enlist, error) {
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		successor := l.PlacementOrLost(c.Placement)
 		e.Request, e.Place = planStray(c, &has, successor)
-		if l.KeepsDatasets() {
-			e.Data = listStrayData(l, &has)
-		}
+		e.Data = listStrayData(l, &has)
 		if h := l.Host(n.Cfg.ID); h != nil {
 			e.Place.Of = sched.ParentGPUs(h.GPUs, e.Place.GPUs)
 			restoreShare(e, c.Share(), h.GPUs)
@@ -200,5 +198,5 @@ func (n *Runners) placeStray(container string) (*ledger.Placement, error) {
 
 // refuseUnplaced refuses what a stray can only do with a placement.
 func (n *Runners) refuseUnplaced(name string) error {
-	return host.Busy(`the resources of container %s on host %s are not recorded yet: try again in a moment, or when "ddocker nodes" shows that all hosts are upgraded`, name, n.Cfg.Name)
+	return host.Busy(`the resources of container %s on host %s are not recorded yet: try again in a moment`, name, n.Cfg.Name)
 }

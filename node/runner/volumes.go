@@ -47,9 +47,6 @@ func (n *Runners) ListVolumes(ctx context.Context, container string) ([]string, 
 	if p != nil && !p.Request.FollowsCompanion() && !p.Displaced {
 		return p.Volumes, nil
 	}
-	if !ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsTransfers) {
-		return nil, nil
-	}
 	inspection, err := n.Cfg.Engine.Inspect(ctx, container)
 	if engine.IsNotFound(err) {
 		return nil, nil // the engine says so
@@ -171,7 +168,7 @@ func (n *Runners) checkArriving(names []string) (arriving bool, err error) {
 
 // listPlaceholders returns those of the volumes whose files this host does not have.
 func (n *Runners) listPlaceholders(ctx context.Context, names []string) (list []string, err error) {
-	if n.Cfg.Files == nil || !ledger.See(n.Cfg.Log, (*ledger.Ledger).KeepsTransfers) {
+	if n.Cfg.Files == nil {
 		return nil, nil
 	}
 	for _, name := range names {

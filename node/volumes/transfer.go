@@ -118,7 +118,7 @@ func (n *Volumes) doStage(j *job, o *ledger.Object) error {
 		if isHopeless && o.Extraction() != "" {
 			return err
 		}
-		if t.Restore != nil { // below level 29 its abort gives the backup up
+		if t.Restore != nil { // it is stored from below level 29, and its abort would give the backup up
 			isHopeless = errors.Is(err, files.ErrIncomplete)
 			j.full.Store(errors.Is(err, files.ErrNoSpace) || engine.LacksSpace(err.Error()))
 		}
