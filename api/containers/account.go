@@ -34,7 +34,7 @@ func (a *Containers) takeAccount(c *fleet.Call, top map[string]json.RawMessage, 
 		return "", wire.Invalid(`the label ddocker.account needs a name other than "*", not %.300q: %s`, account, settings.AccountNameRule)
 	}
 	top["Labels"] = wire.Raw(wire.WithAccount(labels, ""))
-	return account, a.CheckKeeps("containers with the label ddocker.account", (*ledger.Ledger).KeepsShares)
+	return account, nil
 }
 
 // checkAccountWrites refuses a container with an account that would write to another user's volume. A hub derives a volume's

@@ -17,9 +17,6 @@ func (a *Containers) unblock(w http.ResponseWriter, c *fleet.Call) error {
 	if t.Placement == nil || t.Placement.Job == nil {
 		return wire.Refusef(http.StatusConflict, `container %s is not a member of a job: see "ddocker jobs"`, t.Name)
 	}
-	if err := a.CheckKeeps("jobs that are unblocked", (*ledger.Ledger).KeepsJobRepairs); err != nil {
-		return err
-	}
 	unblock := &ledger.Unblock{Placement: t.Placement.ID, All: wire.ParseBool(c.URL.Query().Get("all"))}
 	return a.DecideAndAcknowledge(w, c, ledger.Command{Unblock: unblock})
 }
@@ -32,11 +29,6 @@ func (a *Containers) retryOutput(w http.ResponseWriter, c *fleet.Call) error {
 	}
 
 	retry := &ledger.RetryOutput{Placement: p.ID, Stopped: wire.ParseBool(c.URL.Query().Get("stopped"))}
-	if retry.Stopped {
-		if err := a.CheckKeeps("outputs of stopped jobs", (*ledger.Ledger).KeepsResults); err != nil {
-			return err
-		}
-	}
 	return a.DecideAndAcknowledge(w, c, ledger.Command{RetryOutput: retry})
 }
 

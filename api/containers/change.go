@@ -96,7 +96,7 @@ func (a *Containers) adviseMove(c *fleet.Call, p *ledger.Placement, err error) e
 	refused, ok := errors.AsType[*wire.StatusError](err)
 	lacksCapacity := ok && refused.Status == http.StatusServiceUnavailable && (refused.Kind == protocol.KindFull || refused.Kind == protocol.KindUnfit)
 	mayLeave := func(l *ledger.Ledger) bool {
-		return l.KeepsTransfers() && l.NodeCount() > 1 && !l.IsTiedBesideVolumes(p)
+		return l.NodeCount() > 1 && !l.IsTiedBesideVolumes(p)
 	}
 	if !lacksCapacity || c.IsFromDdocker() || p.State() != ledger.StateResting || !ledger.See(a.Cfg.Log, mayLeave) {
 		return err

@@ -19,11 +19,8 @@ import (
 	"ddocker/sched"
 )
 
-// addAvoids gives the reservation the anti-affinities against containers, if the log can decide them.
+// addAvoids gives the reservation the anti-affinities against containers.
 func (a *Containers) addAvoids(ctx context.Context, rules []request.Rule, spec *request.Spec, r *ledger.Reserve) {
-	if !ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsApart) {
-		return
-	}
 	draft := r.Draft()
 	for _, one := range rules {
 		if one.Kind != request.Affinity || !one.Not || one.Key == "image" {

@@ -242,7 +242,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	_, typed := said.Labels[protocol.LabelType]
 	_, ported := said.Labels[protocol.LabelPorts]
 	getsOptions := typed || ported
-	if !getsOptions && s.RunGetsOptions() && c.HasVariables() {
+	if !getsOptions && c.HasVariables() {
 		getsOptions, overlay = true, overlay.WithoutStreams()
 	}
 	if getsOptions {
@@ -304,7 +304,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	}
 	o.Reserve.UsualDelay = o.Reserve.Failover != 0 && spec.NamesNoDelay()
 	if _, hasChosen := spec.Labels[protocol.LabelBackupPause]; !hasChosen && o.Reserve.Failover != 0 && o.Reserve.Backup != 0 {
-		o.Reserve.Pause = ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsTransfers) // older hosts cannot pause
+		o.Reserve.Pause = true
 	}
 	volumesHost, err := a.checkRecreate(c, spec, o.Reserve.Name)
 	if err != nil {
@@ -322,9 +322,6 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 		return nil, wire.Invalid("%s", err)
 	}
 	o.Reserve.Maintenance = isMaintenance(&o.Reserve, len(typedMounts)+len(spec.HostConfig.VolumesFrom) > 0)
-	if err := a.CheckShare(&o.Reserve.Request); err != nil {
-		return nil, err
-	}
 	if o.Reserve.Replaces == "" {
 		o.Reserve.Replaces = a.former(c.Context(), spec, &o.Reserve)
 	}
@@ -353,10 +350,12 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 	if err := a.orderData(c, spec, o); err != nil {
 		return o, err
 	}
-	if err := a.checkScratch(o.Reserve.Data, o.Reserve.Job, spec.WorkingDir); err != nil || !o.Reserve.Wait {
+	if err := checkScratch(o.Reserve.Data, o.Reserve.Job, spec.WorkingDir); err != nil {
 		return o, err
 	}
-	o.Reserve.Start = expectStart(c, spec)
+	if o.Reserve.Wait && c.Header.Get(protocol.HeaderStarts) != "false" {
+		o.Reserve.Start = ledger.StartDue
+	}
 	return o, nil
 }
 
@@ -409,7 +408,7 @@ func (a *Containers) createOnce(c *fleet.Call, o *Order) (*wire.Recorder, error)
 			answer.Headers.Set(protocol.HeaderAwaitsCopy, "true")
 		}
 		ofVersions := a.TellChosenData(answer.Headers, c, p.Data, p.Job)
-		a.addWarnings(c, answer, p, slices.Concat(o.warnings, ofVersions, a.warnOfVolumes(c, o, p), a.warnOfSweep(o, p), a.warnOfPartialData(p.Data, p.Job), a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfStandby(p), a.warnOfConditions(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
+		a.addWarnings(answer, p, slices.Concat(o.warnings, ofVersions, a.warnOfVolumes(c, o, p), a.warnOfSweep(o, p), a.warnOfPartialData(p.Data, p.Job), a.warnOfNetwork(o, p), a.warnOfGateway(o, p), a.warnOfConfined(p), a.warnOfStandby(p), a.warnOfConditions(p), a.warnOfCreated(context.WithoutCancel(ctx), answer, p, index)))
 	}
 	return answer, err
 }
@@ -430,14 +429,14 @@ const maxPortWarnings = 4
 // addWarnings passes the warnings on, and tells the client that the container waits for capacity. It also adds a warning for each port
 // that the client chose, if that port of this host already belongs to another container. The new
 // container then answers only at the address of its own host, as it does if relays are off.
-func (a *Containers) addWarnings(c *fleet.Call, answer *wire.Recorder, p *ledger.Placement, warnings []string) {
+func (a *Containers) addWarnings(answer *wire.Recorder, p *ledger.Placement, warnings []string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		on, here := l.Node(p.Node), l.Host(a.Cfg.Self)
 		if p.Gang() != nil {
 			return // it always waits for its peers
 		}
 		if p.Waits() {
-			warnings = append(warnings, protocol.QueuedWarning(p.Name, protocol.Ordinal(l.Position(p, time.Now())), c.UserAgent()))
+			warnings = append(warnings, fmt.Sprintf(`%s is %s in the queue: see "ddocker queue"`, p.Name, protocol.Ordinal(l.Position(p, time.Now()))))
 			return
 		}
 		if on == nil || here == nil || p.Node == a.Cfg.Self {

@@ -25,9 +25,6 @@ func (a *Containers) orderData(c *fleet.Call, spec *request.Spec, o *Order) erro
 		if err := a.Cfg.Log.Read(c.Context()); err != nil { // an outdated replica would choose an older version
 			return err
 		}
-		if err := a.CheckKeeps("datasets", (*ledger.Ledger).KeepsDatasets); err != nil {
-			return err
-		}
 	}
 	caller, taken := a.Who(c), spec.Targets()
 	for _, asked := range spec.Data {

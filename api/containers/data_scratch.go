@@ -8,17 +8,14 @@ import (
 	"ddocker/consensus/ledger"
 )
 
-// checkScratch refuses scratch mounts if some host would not understand them, or if they would throw the output of a job away.
-// The job may be nil.
-func (a *Containers) checkScratch(mounts []ledger.DataMount, job *ledger.Job, workingDir string) error {
+// checkScratch refuses scratch mounts that would throw the output of a job away. The job may be nil.
+func checkScratch(mounts []ledger.DataMount, job *ledger.Job, workingDir string) error {
+	if job == nil || job.Output == nil {
+		return nil
+	}
+
 	for _, m := range mounts {
 		if !m.Scratch {
-			continue
-		}
-		if err := a.CheckKeeps("datasets with :scratch", (*ledger.Ledger).KeepsResults); err != nil {
-			return err
-		}
-		if job == nil || job.Output == nil {
 			continue
 		}
 

@@ -41,9 +41,6 @@ func (a *Containers) orderNewData(c *fleet.Call, p *ledger.Placement, update *le
 	if err != nil {
 		return nil, wire.Invalid("%s", err)
 	}
-	if err := a.CheckKeeps("updates with --data", (*ledger.Ledger).KeepsResults); err != nil {
-		return nil, err
-	}
 
 	a.freeCovered(c.Context(), update)
 	if err := a.Cfg.Log.Read(c.Context()); err != nil { // an outdated replica would choose an older version
@@ -104,7 +101,7 @@ func (a *Containers) checkNewScratch(ctx context.Context, update *ledger.UpdateJ
 	}
 	for _, p := range covered {
 		_, meant := update.SwitchData(p.Data)
-		if err := a.checkScratch(meant, p.Job, in.Config.WorkingDir); err != nil {
+		if err := checkScratch(meant, p.Job, in.Config.WorkingDir); err != nil {
 			return err
 		}
 	}

@@ -78,10 +78,6 @@ func (a *Containers) cleanUpCopy(ctx context.Context, c *fleet.Call, t ledger.Ta
 // saveFiles returns the ID of a new image with a container's files: see [local.PathSaveFiles].
 func (a *Containers) saveFiles(ctx context.Context, t ledger.Target) (image string, err error) {
 	answer, err := a.Hosts.Do(ctx, wire.Post, t.Node, local.PathSaveFiles, url.Values{"container": {t.Container}})
-	if refused, is := errors.AsType[*wire.StatusError](err); is && refused.Status == http.StatusNotFound {
-		return "", &wire.StatusError{Status: http.StatusConflict, Message: fmt.Sprintf(
-			`host %s runs an older ddocker, which cannot copy a container: an admin can upgrade it with "ddocker setup --upgrade"`, a.Hosts.Name(t.Node))}
-	}
 	if err != nil {
 		return "", fmt.Errorf("copy the files of container %s on host %s: %w", t.Name, a.Hosts.Name(t.Node), err)
 	}
@@ -143,10 +139,7 @@ func (a *Containers) inheritRules(r *ledger.Reserve, original ledger.Target) {
 			r.Privileges.Approved = l.ApprovalOf(ledger.KindContainer, original.Container)
 		}
 		if owner := original.Owner(); owner != r.Owner && !fleet.Common(l, owner) {
-			if l.KeepsShares() {
-				r.Account = r.Owner
-			}
-			r.Owner = owner
+			r.Account, r.Owner = r.Owner, owner
 		}
 	})
 }

@@ -95,13 +95,9 @@ func (list *obstacles) addTie(tie Tie, r *sched.Request) {
 func judgeVolume(l *ledger.Ledger, v request.VolumeRequest, r *ledger.Reserve) string {
 	const usePlain = " (use a plain volume with a backup, or a network file system)"
 	o, isAnonymous := l.Object(ledger.Volume, v.Name), v.Name == "" || engine.AnonymousName.MatchString(v.Name)
-	var others []*ledger.Placement
-	if o != nil {
-		if len(o.Spec) > 0 {
-			spec := request.SpecOf(o.Spec)
-			v.Driver, v.Options = spec.Driver, spec.DriverOpts
-		}
-		others = slices.DeleteFunc(l.LastingUsers(o), func(p *ledger.Placement) bool { return p.ID == r.Replaces })
+	if o != nil && len(o.Spec) > 0 {
+		spec := request.SpecOf(o.Spec)
+		v.Driver, v.Options = spec.Driver, spec.DriverOpts
 	}
 	switch backing := ledger.BackingOf(v.Driver, v.Options); {
 	case slices.Contains(r.Caches, v.Name):
@@ -114,10 +110,8 @@ func judgeVolume(l *ledger.Ledger, v request.VolumeRequest, r *ledger.Reserve) s
 		return ""
 	case !isAnonymous && !slices.Contains(r.Volumes, v.Name):
 		return `was created with plain docker, so no backup has it (an admin can give it an owner with "ddocker chown USER volume HOST/NAME")`
-	case l.KeepsPoints() && o != nil && !l.MayBackUp(r.Owner, o):
+	case o != nil && !l.MayBackUp(r.Owner, o):
 		return "belongs to another user, so the container's backup would not cover it (use a volume of your own, a dataset, or a network file system)"
-	case len(others) > 0 && !l.KeepsPoints():
-		return "is used by another container too, so no backup has it (give each container its own volume, or use a network file system)"
 	case r.Backup == 0:
 		return "would be empty on another host (add --backup 1h, which is the label ddocker.backup=1h; if its files do not matter, mount a tmpfs there instead)"
 	}

@@ -45,7 +45,7 @@ func (a *Containers) letFollow(ctx context.Context, o *Order) bool {
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
 			if len(l.Nodes()) > 1 {
 				names = namesOf(l.VolumesWithFiles(r))
-				mayHelp = l.KeepsTransfers() && (len(names) > 0 || hasVolumes(l, r.Project))
+				mayHelp = len(names) > 0 || hasVolumes(l, r.Project)
 			}
 		})
 		f.isJudged, f.prefer, f.verdicts = true, r.Request.Prefer, a.judge(ctx, names, r, nil)
@@ -273,7 +273,7 @@ func (o *Order) adviseProject(l *ledger.Ledger) string {
 	var ways []string
 	if o.hasOldVolumes {
 		old := l.Placement(o.Reserve.Replaces)
-		if old == nil || old.Displaced || !l.KeepsTransfers() || l.NodeCount() == 1 {
+		if old == nil || old.Displaced || l.NodeCount() == 1 {
 			return ""
 		}
 		why, host, tied = "anonymous volumes move only with their container", "", append(tied, old)

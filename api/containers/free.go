@@ -38,7 +38,7 @@ func (a *Containers) freeOn(ctx context.Context, nodes []string) {
 	for _, node := range slices.DeleteFunc(nodes, func(node string) bool { return !a.Hosts.Answers(node) }) {
 		asking.Go(func() {
 			defer a.Hosts.AwaitConnecting(ctx, node)()
-			a.Hosts.Do(ctx, wire.Post, node, local.PathFree, nil) // an older host frees them some seconds later
+			_, _ = a.Hosts.Do(ctx, wire.Post, node, local.PathFree, nil) // a host that fails frees them some seconds later
 		})
 	}
 	asking.Wait()

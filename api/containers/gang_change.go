@@ -55,7 +55,7 @@ func (a *Containers) stopGang(c *fleet.Call, p *ledger.Placement, wait bool) err
 	if seconds, err := strconv.ParseInt(c.URL.Query().Get("t"), 10, 32); err == nil {
 		grace, patience = new(int(seconds)), time.Duration(max(seconds, 0))*time.Second
 	}
-	if isRestart := strings.HasSuffix(c.Row.Path, "/restart"); isRestart && ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsJobRepairs) {
+	if strings.HasSuffix(c.Row.Path, "/restart") {
 		if _, err := a.Decide(c.Context(), ledger.Command{ExpectStart: &ledger.ExpectStart{Placement: p.ID}}); err != nil {
 			return err
 		}

@@ -30,14 +30,6 @@ func nameMember(top map[string]json.RawMessage, labels map[string]string) {
 // orderGang completes the order of a gang's member. It refuses a gang that could never run.
 func (a *Containers) orderGang(c *fleet.Call, spec *request.Spec, job *ledger.Job, o *Order) error {
 	g, r := job.Gang, &o.Reserve
-	if err := a.CheckKeeps("jobs with --nodes", (*ledger.Ledger).KeepsGangs); err != nil {
-		return err
-	}
-	if g.EndsWithRank0 {
-		if err := a.CheckKeeps("jobs with --end-with-rank0", (*ledger.Ledger).KeepsJobRepairs); err != nil {
-			return err
-		}
-	}
 	if g.RDMA && !a.Who(c).Admin() && !ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Allows(settings.AllowRDMA) {
 		return admission.Refused("--rdma", "", settings.AllowRDMA)
 	}

@@ -84,7 +84,7 @@ func (a *Containers) giveUp(w http.ResponseWriter, c *fleet.Call) error {
 // giveUpRecreate gives up the container that compose had begun to put in place of old, which may be nil, if it is lost or its machine
 // is silent. Compose does not see it while old is there, see [hideEmptyLeftovers], and would stumble over it afterwards.
 func (a *Containers) giveUpRecreate(ctx context.Context, old *ledger.Placement) error {
-	if !old.IsMade() || ledger.ServiceOf(old.Labels) == "" || !ledger.See(a.Cfg.Log, (*ledger.Ledger).MayGiveUp) {
+	if !old.IsMade() || ledger.ServiceOf(old.Labels) == "" {
 		return nil
 	}
 	found := a.FindRecord(nameRecreate(old.Container, old.Name), ledger.Present|ledger.Lost)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -78,10 +77,6 @@ func (a *Containers) CheckAgain() {
 // GuardRunning checks the containers whose starts the agent has not seen, until ctx ends: those that the engine
 // started before the agent, or while its events did not arrive.
 func (a *Containers) GuardRunning(ctx context.Context) {
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	watching.Go(func() { a.checkAfterUpgrade(ctx) })
-
 	for retry := guardRetry; ctx.Err() == nil; {
 		pause := guardEvery
 		if err := a.checkAllRuns(ctx); err != nil {
@@ -93,22 +88,6 @@ func (a *Containers) GuardRunning(ctx context.Context) {
 		select {
 		case <-a.guard.again:
 		case <-time.After(pause):
-		case <-ctx.Done():
-		}
-	}
-}
-
-// checkAfterUpgrade has the paths of earlier adoptions recorded as soon as the ledger can keep them. Until then, their
-// owners could choose what is approved.
-func (a *Containers) checkAfterUpgrade(ctx context.Context) {
-	for ctx.Err() == nil {
-		changed := a.Cfg.Log.Changed()
-		if ledger.See(a.Cfg.Log, (*ledger.Ledger).StoresRights) {
-			a.CheckAgain()
-			return
-		}
-		select {
-		case <-changed:
 		case <-ctx.Done():
 		}
 	}

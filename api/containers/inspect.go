@@ -67,10 +67,6 @@ func (a *Containers) showInspection(c *fleet.Call, s status.Status, text []byte)
 	if !a.ReadsEnv(c, t) {
 		text = hideValues(text)
 	}
-	if p := t.Placement; p != nil && p.Job != nil && p.Owner != a.Who(c).Name && c.IsFromDdocker() {
-		// An older submit takes any job for its own whose members have the hash of its command.
-		text = wire.Set(text, "Config/Labels/"+protocol.LabelSubmit, "")
-	}
 	return text
 }
 

@@ -56,11 +56,6 @@ func (a *Containers) orderJob(c *fleet.Call, spec *request.Spec, o *Order) error
 	if job.Index > 1 {
 		o.retry = "" // submit pulls only for the first member; the hosts of the others fetch the image themselves
 	}
-	if slices.ContainsFunc(job.After, func(d ledger.Dependency) bool { return d.Any }) {
-		if err := a.CheckKeeps("jobs with --after-any", (*ledger.Ledger).KeepsJobRepairs); err != nil {
-			return err
-		}
-	}
 	if job.Index > 1 && job.Gang == nil && spec.Labels[protocol.LabelSubmit] != "" {
 		o.previous = protocol.MemberName(job.Name, job.Index-1)
 	}
@@ -77,36 +72,12 @@ func (a *Containers) orderJob(c *fleet.Call, spec *request.Spec, o *Order) error
 		job.Body = string(o.body)
 	}
 	o.Reserve.Job, o.Reserve.Wait = job, true
-	if !ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsHardLimits) { // older nodes would take the job for a part of a compose project
-		o.Reserve.Project = ""
-		delete(o.Reserve.Labels, wire.LabelProject)
+	if job.Output == nil {
+		return nil
 	}
-	if job.Output != nil {
-		if err := a.checkOutput(c, spec, job.Output); err != nil {
-			return err
-		}
-		if spec.Labels[protocol.LabelJobOmitCredentials] == "true" && !ledger.See(a.Cfg.Log, (*ledger.Ledger).StoresRights) {
-			o.warnings = append(o.warnings, protocol.WarnOfOutputCredentials)
-		}
-	}
-	if job.TimeLimit > 0 {
-		if err := a.CheckKeeps("time limits", (*ledger.Ledger).KeepsJobRepairs); err != nil {
-			return err
-		}
-	}
-	return a.CheckKeeps("jobs", (*ledger.Ledger).KeepsJobs)
-}
 
-// checkOutput refuses an output in another user's dataset, or one that some host would not understand.
-func (a *Containers) checkOutput(c *fleet.Call, spec *request.Spec, output *ledger.JobOutput) error {
 	ref, _, _ := protocol.ParseOutput(spec.Labels[protocol.LabelJobOutput]) // the output was read from it
-	if err := fleet.CheckOwnDataset(c.Caller, ref); err != nil {
-		return err
-	}
-	if output.Private {
-		return a.CheckKeeps("private datasets", (*ledger.Ledger).StoresRights)
-	}
-	return a.CheckKeeps("jobs with --output", (*ledger.Ledger).KeepsDatasets)
+	return fleet.CheckOwnDataset(c.Caller, ref)
 }
 
 // awaitPrevious delays a member until the member before it has a placement. Submit creates several at once, and they are to
@@ -157,14 +128,4 @@ func (a *Containers) CheckKeeps(what string, keeps func(*ledger.Ledger) bool) (e
 		err = &wire.StatusError{Status: http.StatusConflict, Message: what + " need this version of ddocker on all hosts: " + advice}
 	})
 	return err
-}
-
-// expectStart returns whether the client of a create goes on with a start, as Docker's clients do. The commands create
-// and submit and the page do not. In every release they send both variables and the number of ports.
-func expectStart(c *fleet.Call, spec *request.Spec) ledger.ClientStart {
-	said := c.Header.Get(protocol.HeaderStarts)
-	if _, ported := spec.Labels[protocol.LabelPorts]; said == "false" || said == "" && ported && c.HasVariables() {
-		return ""
-	}
-	return ledger.StartDue
 }

@@ -79,9 +79,6 @@ func (a *Containers) readRename(c *fleet.Call) (*ledger.RenameJob, error) {
 	if !wire.Reference.MatchString(job) {
 		return nil, wire.Invalid("the query %s must have the name of the job", protocol.QueryJob)
 	}
-	if err := a.CheckKeeps("reruns of jobs", (*ledger.Ledger).KeepsResults); err != nil {
-		return nil, err
-	}
 	return &ledger.RenameJob{Job: job, Owner: a.Who(c).Name, Placement: p.ID}, nil
 }
 

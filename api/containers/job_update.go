@@ -23,9 +23,6 @@ func (a *Containers) updateJob(w http.ResponseWriter, c *fleet.Call) error {
 	if p == nil || p.Job == nil {
 		return wire.Refusef(http.StatusConflict, `container %s is not a member of a job: see "ddocker jobs"`, c.Container.Name)
 	}
-	if err := a.CheckKeeps("updates of jobs", (*ledger.Ledger).KeepsQueuePromises); err != nil {
-		return err
-	}
 	update, err := a.readUpdate(w, c, p)
 	if err != nil {
 		return err

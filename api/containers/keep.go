@@ -97,7 +97,7 @@ func isOwnerOverQuota(l *ledger.Ledger, p *ledger.Placement) bool {
 	if quotas.IsScattered(p) {
 		return true
 	}
-	return quotas != nil && l.KeepsQueuePromises() && p.WantsGPUs() && quotas.Held(p.CountsFor()) > quotas.GPUs(p.CountsFor())
+	return quotas != nil && p.WantsGPUs() && quotas.Held(p.CountsFor()) > quotas.GPUs(p.CountsFor())
 }
 
 func mayBeKept(p *ledger.Placement) bool { return !p.Rests() && !p.IsStopping() }

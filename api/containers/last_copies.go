@@ -15,18 +15,10 @@ import (
 // sends it.
 func (a *Containers) forgetLost(w http.ResponseWriter, c *fleet.Call, lost ledger.Record) error {
 	p, query := lost.Placement, c.URL.Query()
-	var ref, restore string
-	var keeps, mayGiveUp bool
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		ref, restore, keeps, mayGiveUp = l.CopyRef(p), l.AdviseRestore(p), l.KeepsLastCopies(), l.MayGiveUp()
-	})
 	err := a.giveUpRecreate(c.Context(), p)
 	switch isOnLeaver := lost.Loss == ledger.HostLeft && !wire.ParseBool(query.Get("force")); {
 	case err != nil:
-	case restore != "" && !keeps:
-		return wire.Refusef(http.StatusConflict, `container %s is lost and has a backup: %s. Until all hosts are upgraded, removing the container would also delete the backup: `+
-			`see "ddocker nodes". To delete both, run "ddocker backup %s off --force"`, ref, restore, ref)
-	case !mayGiveUp, !p.IsMade(), lost.Loss == ledger.MissingFromEngine, isOnLeaver: // nothing stops it if it comes back
+	case !p.IsMade(), lost.Loss == ledger.MissingFromEngine, isOnLeaver: // nothing stops it if it comes back
 		_, err = a.Decide(c.Context(), ledger.Command{Forget: &ledger.Forget{Placement: p.ID}})
 	default:
 		_, err = a.GiveUp(c.Context(), p, wire.ParseBool(query.Get("v")))

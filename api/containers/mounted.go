@@ -29,7 +29,6 @@ func (a *Containers) mountImages(c *fleet.Call, spec *request.Spec, o *Order) er
 		return nil
 	}
 	job := ledger.JobKey{Name: spec.Labels[protocol.LabelJob], Owner: o.Reserve.Owner}
-	isRecorded := ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsImageMounts)
 	for _, ref := range refs {
 		submitted := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.ImageMountedByJob(job, ref) })
 		found, err := a.images.FindPublished(c.Context(), cmp.Or(submitted, ref))
@@ -41,7 +40,7 @@ func (a *Containers) mountImages(c *fleet.Call, spec *request.Spec, o *Order) er
 		}
 		o.Reserve.Mounted = append(o.Reserve.Mounted, found.ID)
 		for _, m := range spec.HostConfig.Mounts {
-			if isRecorded && m.Type == wire.UsageImages && m.Source == ref {
+			if m.Type == wire.UsageImages && m.Source == ref {
 				o.Reserve.ImageMounts = append(o.Reserve.ImageMounts, ledger.ImageMount{Source: ref, Target: m.Target, ID: found.ID})
 			}
 		}

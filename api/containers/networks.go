@@ -94,7 +94,7 @@ func (a *Containers) warnOfConfined(p *ledger.Placement) (warnings []string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, name := range p.Networks {
 			o := l.Object(ledger.Network, name)
-			if o == nil || o.Span != nil || o.Confined == ledger.ConfinedLabel || !l.KeepsSpans() {
+			if o == nil || o.Span != nil || o.Confined == ledger.ConfinedLabel {
 				continue
 			}
 			if slices.ContainsFunc(l.HostsOf(o), func(node string) bool { return node != p.Node }) {

@@ -38,8 +38,8 @@ func addOrigin(inspection []byte, host string) []byte {
 }
 
 // takeOrigin removes labelOrigin from the body of a create, and returns the name of the host of the
-// container from whose inspection the body is made, or "". An inspection by an engine or by an older
-// node lacks that label, but has the placement's.
+// container from whose inspection the body is made, or "". An inspection by an engine lacks that label,
+// but has the placement's.
 func (a *Containers) takeOrigin(top map[string]json.RawMessage) (host string) {
 	var labels map[string]string
 	if request.DecodeField(top, "Labels", &labels) != nil {

@@ -231,7 +231,7 @@ func (a *Containers) loopback(w *sched.PortRequest, replaces string) (carried bo
 	}
 	at := sched.Socket{Number: w.Host, Proto: w.Proto, IP: w.IP}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if h := l.Host(a.Cfg.Self); h == nil || !l.CarriesLoopbacks() || w.Host != 0 && h.Held.HasSocket(at) {
+		if h := l.Host(a.Cfg.Self); h == nil || (w.Host != 0 && h.Held.HasSocket(at)) {
 			return
 		}
 		carried = true

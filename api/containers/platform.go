@@ -75,7 +75,7 @@ func (a *Containers) chooseVariant(ctx context.Context, o *Order, wanted platfor
 }
 
 // separate makes a variant an image of its own, without a name, which any host can fetch. It reports whether
-// that worked: it does not on the hosts of older releases.
+// that worked.
 func (a *Containers) separate(ctx context.Context, v images.Variant) bool {
 	if slices.Contains(a.Holders(v.ID), v.Node) {
 		return true

@@ -50,9 +50,7 @@ func (a *Containers) recordPrivileges(c *fleet.Call, o *Order, body map[string]j
 	if len(wire.Raw(asked)) > maxPrivileges {
 		return wire.Invalid("the container's host paths, devices and other privileges take more than %d KiB: name fewer, or mount a parent directory", maxPrivileges>>10)
 	}
-	if ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsPrivileges) {
-		r.Privileges = asked
-	}
+	r.Privileges = asked
 	return nil
 }
 
@@ -84,7 +82,7 @@ func (a *Containers) approveBorrowed(c *fleet.Call, name string, body map[string
 		maps.Copy(approved, held)
 	}
 
-	if len(approved) == 0 || !ledger.See(a.Cfg.Log, (*ledger.Ledger).StoresRights) {
+	if len(approved) == 0 {
 		return nil, nil
 	}
 	return approved, nil

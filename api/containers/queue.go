@@ -66,14 +66,12 @@ func (a *Containers) giveCode(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
-	err, image := a.CheckKeeps("retries with new code", (*ledger.Ledger).KeepsJobRepairs), c.URL.Query().Get("image")
-	if err == nil && (t.Placement == nil || image == "") {
-		err = wire.Invalid("new code needs a member of a job, and the name of an image")
+	image := c.URL.Query().Get("image")
+	if t.Placement == nil || image == "" {
+		return wire.Invalid("new code needs a member of a job, and the name of an image")
 	}
-	if err == nil {
-		_, err = a.Decide(c.Context(), ledger.Command{Recode: &ledger.Recode{Placement: t.Placement.ID, Image: image}})
-	}
-	if err != nil {
+
+	if _, err := a.Decide(c.Context(), ledger.Command{Recode: &ledger.Recode{Placement: t.Placement.ID, Image: image}}); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)

@@ -38,7 +38,7 @@ func (a *Containers) stopLost(w http.ResponseWriter, c *fleet.Call, lost ledger.
 	if lost.Loss != ledger.HostRemoved && !isOfCompose {
 		return a.RefuseLost(lost, c.Ref)
 	}
-	if lost.Loss != ledger.MissingFromEngine && ledger.See(a.Cfg.Log, (*ledger.Ledger).MayGiveUp) {
+	if lost.Loss != ledger.MissingFromEngine {
 		return a.stopAbsent(w, c, lost.Placement, http.StatusNotModified)
 	}
 	w.WriteHeader(http.StatusNotModified)
@@ -49,7 +49,7 @@ func (a *Containers) stopLost(w http.ResponseWriter, c *fleet.Call, lost ledger.
 // change. The holder records any other stop.
 func (a *Containers) stopTarget(w http.ResponseWriter, c *fleet.Call, t ledger.Target) error {
 	p := t.Placement
-	if a.isMereSignal(c, p) {
+	if isMereSignal(c, p) {
 		return a.signal(w, c, t)
 	}
 
@@ -92,11 +92,11 @@ func (a *Containers) stopTarget(w http.ResponseWriter, c *fleet.Call, t ledger.T
 
 // isMereSignal reports whether a request sends a signal to a program that may outlive it. Only the holder finds out if that is
 // a stop. A container in the queue has no program yet, so there Ctrl-C is a stop.
-func (a *Containers) isMereSignal(c *fleet.Call, p *ledger.Placement) bool {
-	if p == nil || local.SignalOf(c.Request) == "KILL" || (p.HasQueueEntry() && !isAboutToRun(p)) {
+func isMereSignal(c *fleet.Call, p *ledger.Placement) bool {
+	if p == nil || local.SignalOf(c.Request) == "KILL" {
 		return false
 	}
-	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.KnowsSignals(l.Node(p.Node)) })
+	return !p.HasQueueEntry() || isAboutToRun(p)
 }
 
 // isAboutToRun reports whether a move has paused a container, or its holder is starting it. It may run already.
@@ -180,7 +180,7 @@ func (a *Containers) sendToRun(w http.ResponseWriter, c *fleet.Call, t ledger.Ta
 func (a *Containers) askRun(c *fleet.Call, t ledger.Target) *wire.Recorder {
 	query := c.URL.Query()
 	query.Del(local.QueryRun)
-	if t.Placement != nil && ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsRuns) {
+	if t.Placement != nil {
 		query.Set(local.QueryRun, strconv.FormatUint(t.Placement.Run, 10))
 	}
 	answer := &wire.Recorder{Headers: http.Header{}}

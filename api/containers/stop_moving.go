@@ -14,9 +14,6 @@ import (
 // with the request, the container is stopped like any other.
 func (a *Containers) stopMoving(w http.ResponseWriter, c *fleet.Call, t ledger.Target) (done bool, err error) {
 	ctx, p := c.Context(), t.Placement
-	if isOutlived16(c) && !p.IsFrozen() && !p.HasQueueEntry() {
-		return false, nil
-	}
 	briefly, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	_, err = a.RecordStop(briefly, p, nil)

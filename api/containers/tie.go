@@ -130,7 +130,7 @@ func (a *Containers) holdFilled(ctx context.Context, o *Order) error {
 		for _, name := range o.Reserve.Volumes {
 			if v := l.Object(ledger.Volume, name); v != nil && !slices.Contains(o.Reserve.Caches, name) && len(v.On) > 0 && l.Anchor(v) == "" && len(l.Nodes()) > 1 {
 				fresh[v.Home] = append(fresh[v.Home], name)
-				stays[v.Home] = stays[v.Home] || !l.KeepsTransfers() || v.Backing() != ledger.BackingDisk
+				stays[v.Home] = stays[v.Home] || v.Backing() != ledger.BackingDisk
 			}
 		}
 	})

@@ -24,11 +24,7 @@ func (a *Containers) resolveVolumes(c *fleet.Call, top map[string]json.RawMessag
 	}
 	ctx, who := c.Context(), a.Who(c)
 	a.ReadSoon(ctx) // a name may just have passed to a restored volume
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if l.KeepsPoints() {
-			o.Reserve.Resolved = l.Index()
-		}
-	})
+	o.Reserve.Resolved = ledger.See(a.Cfg.Log, (*ledger.Ledger).Index)
 	var refused error
 	resolve := func(m request.Mount) (volume string) {
 		name := ledger.VolumeName(m.Source)

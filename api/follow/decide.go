@@ -61,7 +61,7 @@ type round struct {
 // decide finds what to examine and to propose for the containers that wait on the node, the most urgent first. It does no I/O.
 func (r *round) decide(node string) {
 	r.needed, r.busy = map[subject]bool{}, map[subject]bool{}
-	if !r.l.KeepsTransfers() || !r.l.HasQueue() {
+	if !r.l.HasQueue() {
 		return
 	}
 	waiters := r.l.SelectOn(node, func(p *ledger.Placement) bool {

@@ -24,7 +24,7 @@ func copyTime(bytes int64) time.Duration {
 func ResumeAt(l *ledger.Ledger, p *ledger.Placement, move *moves.PlannedMove) (time.Time, bool) {
 	takesVolume := slices.ContainsFunc(p.Volumes, func(name string) bool { return slices.Contains(move.Volumes, name) })
 	switch {
-	case !l.KeepsTransfers(), !p.MayRelocateUnasked(), move.NamesHost, takesVolume && l.Settings().FollowLimit() == 0:
+	case !p.MayRelocateUnasked(), move.NamesHost, takesVolume && l.Settings().FollowLimit() == 0:
 		return time.Time{}, false
 	case !suitsOwnHost(l, p):
 		return time.Time{}, true

@@ -42,7 +42,7 @@ func gpusOf(l *ledger.Ledger, node string) *knownGPUs {
 	}
 	for uuid, shares := range k.shares {
 		SortShares(shares)
-		k.holders[uuid] = new(shares[0].CardHolder) // older clients know no other field
+		k.holders[uuid] = new(shares[0].CardHolder) // see [protocol.GPU.Container]
 	}
 	return k
 }

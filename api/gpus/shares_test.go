@@ -22,10 +22,8 @@ func asksShare(size string) string {
 }
 
 func TestAWrongRequestForAShareNeverGetsWholeGPUs(t *testing.T) {
-	apitest.InWorldAt(t, 22, 2, func(w *apitest.World) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
 		h := w.Hosts[0]
-		h.Want(http.StatusConflict, "shares of a GPU need this version of ddocker on all hosts", wire.Post, "/containers/create", asksShare("2g"))
-		w.Raise()
 		w.SetLimits(settings.Limit{})
 		h.Create("whole", asksGPUs(`"Count":1`, onN1))
 		for device, words := range map[string]string{

@@ -98,7 +98,7 @@ func (a *Images) findBuilders(ctx context.Context) map[string]string {
 	return users
 }
 
-// askBuilt returns the hosts' notes by their IDs. What builds have left on an older or silent host has no owner.
+// askBuilt returns the hosts' notes by their IDs. What builds have left on a silent host has no owner.
 func (a *Images) askBuilt(ctx context.Context) map[string]local.Built {
 	all := map[string]local.Built{}
 	for _, one := range a.Hosts.Each(ctx, local.PathBuilt, nil) {

@@ -24,8 +24,6 @@ import (
 const (
 	// MaxCodeLayer is the largest layer of a submitted directory, in bytes: 2 GB of files, and their headers.
 	MaxCodeLayer = 3 * units.GB
-	// firstWithCode is the version of the log that the first hosts read which serve [protocol.PathCode].
-	firstWithCode = 12
 
 	// labelCodeUser makes the images of two users differ, although they have the same files.
 	labelCodeUser = "ddocker.code.user"
@@ -88,7 +86,7 @@ func (a *Images) findCode(w http.ResponseWriter, c *fleet.Call) error {
 	code, err := a.readCodeImage(c)
 	if err == nil && !a.hasCode(c, code.Name) {
 		code.Name = ""
-		_, err = a.listCodeHosts(c, code.base) // refuse before the upload
+		_, err = a.Copies(c.Context(), code.base, c.URL.Query().Get("fromImage")) // refuse before the upload
 	}
 	if err != nil {
 		return err
@@ -109,7 +107,7 @@ func (a *Images) hasCode(c *fleet.Call, name string) bool {
 		return false
 	}
 	_, err := a.copyOf(c.Context(), ledger.FoundImage{ID: i.ID, Name: name}, name)
-	if err == nil && ledger.See(a.Cfg.Log, (*ledger.Ledger).KeepsDisks) {
+	if err == nil {
 		_, err = a.Decide(c.Context(), ledger.Command{NameImage: &ledger.NameImage{Image: ledger.Image{Name: name, ID: i.ID}, Renew: true}})
 	}
 	return err == nil
@@ -136,27 +134,9 @@ func (a *Images) restoreCode(ctx context.Context, members []*ledger.Placement) e
 	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("the image with the code of the job is not available: %v", err)}
 }
 
-// listCodeHosts returns at least one host that has the base and can add a layer to it, this host first.
-func (a *Images) listCodeHosts(c *fleet.Call, base ledger.FoundImage) ([]imageCopy, error) {
-	ref := c.URL.Query().Get("fromImage")
-	list, err := a.Copies(c.Context(), base, ref)
-	if err != nil {
-		return nil, err
-	}
-	able := slices.DeleteFunc(slices.Clone(list), func(one imageCopy) bool {
-		n := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Node { return l.Node(one.ID) })
-		return one.ID != a.Cfg.Self && (n == nil || n.Speaks < firstWithCode)
-	})
-	if len(able) == 0 {
-		return nil, &wire.StatusError{Status: http.StatusConflict, Message: fmt.Sprintf(
-			`image %s is on host %s, whose ddocker is too old to add a directory to it: an admin can upgrade it with "ddocker setup --upgrade"`, ref, list[0].Name)}
-	}
-	return able, nil
-}
-
 // chooseCodeHost returns the node that makes the image. It prefers open hosts, and of these a host with room.
 func (a *Images) chooseCodeHost(c *fleet.Call, code *codeImage) (string, error) {
-	able, err := a.listCodeHosts(c, code.base)
+	able, err := a.Copies(c.Context(), code.base, c.URL.Query().Get("fromImage"))
 	if err != nil {
 		return "", err
 	}
@@ -201,7 +181,7 @@ func (a *Images) addCode(w http.ResponseWriter, c *fleet.Call) error {
 
 // makeCode loads the image into this node's engine, and only then gives it its name.
 func (a *Images) makeCode(c *fleet.Call, code *codeImage) error {
-	// A base that was committed from a job names that job's image. An older client would not overwrite the labels.
+	// A base that was committed from a job names that job's image. A script that uses this route does not overwrite the labels.
 	if a.ImageConfig(c.Context(), code.base.ID).Labels[protocol.LabelCodeBase] != "" {
 		code.extension.Labels[protocol.LabelCodeBase], code.extension.Labels[protocol.LabelCodeBaseID] = "", ""
 	}

@@ -46,9 +46,6 @@ func (a *Images) commit(w http.ResponseWriter, c *fleet.Call) error {
 	if fields != nil {
 		body = wire.Raw(fields)
 	}
-	if err := a.checkKeepsSecrets(c, t, body); err != nil {
-		return err
-	}
 	a.Cfg.Crash.At(crash.CommitAsked)
 	var claim ledger.Claim // stays empty without a name
 	var index uint64

@@ -31,7 +31,7 @@ func (a *Images) FindImage(ctx context.Context, ref string) (ledger.FoundImage, 
 }
 
 // ResolveHostPrefix turns HOST/NAME into NAME@HOST if that host has such an image, the caller may see it, and no image is
-// really called HOST/NAME. It returns other references unchanged. The ledger and older hosts know only NAME@HOST.
+// really called HOST/NAME. It returns other references unchanged. The ledger knows only NAME@HOST.
 func (a *Images) ResolveHostPrefix(c *fleet.Call, ref string) string {
 	host, name := a.CutNode(ref)
 	if host == nil {

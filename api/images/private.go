@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -87,31 +86,6 @@ func dropStatements(attestations []byte) ([]byte, error) {
 		delete(one, "Statement")
 	}
 	return wire.Raw(list), nil
-}
-
-// firstWithSecrets is the version of the log that the first hosts read which know protocol.LabelSecrets.
-const firstWithSecrets = 12
-
-// checkKeepsSecrets refuses a commit with secrets on a host that would write them into the image.
-func (a *Images) checkKeepsSecrets(c *fleet.Call, t ledger.Target, body []byte) error {
-	knows := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
-		n := l.Node(t.Node)
-		return n != nil && n.Speaks >= firstWithSecrets
-	})
-	if knows {
-		return nil
-	}
-	text, err := a.Hosts.GetOf(c.Context(), t.Node, "/containers/"+t.Container+"/json", 0)
-	var made imageFacts // a container's configuration has the same form
-	if err == nil {
-		err = json.Unmarshal(text, &made)
-	}
-	asked := string(body) + strings.Join(c.URL.Query()["changes"], "\n")
-	if err != nil || made.Config.Labels[protocol.LabelSecrets] == "" && !strings.Contains(asked, protocol.LabelSecrets) {
-		return err
-	}
-	return &wire.StatusError{Status: http.StatusConflict, Message: fmt.Sprintf(
-		`host %s runs an older ddocker, which would write the container's secrets into the image: an admin can upgrade it with "ddocker setup --upgrade"`, a.Hosts.Name(t.Node))}
 }
 
 // maxWarned is the most names in the warning of a commit.

@@ -35,8 +35,6 @@ func (v View) AdviseGiveUp(l *ledger.Ledger, t ledger.Target) string {
 		return ""
 	case machine == silence.AgentAway && !isHung:
 		return fmt.Sprintf("; only its agent is away, so the container may be running: try again when the agent is back, or has been away for %.0f minutes", HungAfter.Minutes())
-	case !l.MayGiveUp():
-		return "; it can only be stopped or removed without its host when all hosts are upgraded"
 	case v.WhyNoQuorum(p) != "":
 		return "; it can only be stopped or removed without its host while most voters are up"
 	}
@@ -46,7 +44,7 @@ func (v View) AdviseGiveUp(l *ledger.Ledger, t ledger.Target) string {
 	words := "; "
 	if machine != silence.Silent {
 		words += "its machine still answers, so the container may be running. If the machine hangs, "
-		if l.KeepsPoints() && l.EstimateProtection(p, v.Now).Blocker == ledger.FailoverBlockerNone {
+		if l.EstimateProtection(p, v.Now).Blocker == ledger.FailoverBlockerNone {
 			words += fmt.Sprintf(`"ddocker start --failover %s" starts it on its standby host, or `, p.Name)
 		}
 	}
@@ -95,7 +93,7 @@ func adviseLost(l *ledger.Ledger, lost ledger.Record, ref string) string {
 }
 
 // AdviseVolume says how a container gets on without a volume whose host does not answer, or returns "". Only the owner's containers
-// get the restored volume, from level 29 on.
+// get the restored volume.
 func AdviseVolume(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object) string {
 	again := "create the container again under a new name"
 	if p.Job != nil {
@@ -105,7 +103,7 @@ func AdviseVolume(l *ledger.Ledger, p *ledger.Placement, o *ledger.Object) strin
 		return ". To use the volume that has replaced it, " + again
 	}
 	restore := l.AdviseVolumeRestore(o.Name)
-	if restore == "" || p.Name == "" || l.KeepsPoints() && p.Owner == o.Owner && l.CopyOf(o) != nil {
+	if restore == "" || p.Name == "" || (p.Owner == o.Owner && l.CopyOf(o) != nil) {
 		return restore
 	}
 	return restore + ". After that, " + again

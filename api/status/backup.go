@@ -52,9 +52,6 @@ func InspectBackup(l *ledger.Ledger, s ledger.Subject) *protocol.Backup {
 	if b.Failure != nil {
 		is.Why = b.Failure.Why
 	}
-	if !l.KeepsPoints() {
-		return is
-	}
 	for _, c := range b.Points() {
 		if l.HasStage(s, c.Stage) {
 			is.Points = append(is.Points, DescribeCopy(l, s, c))

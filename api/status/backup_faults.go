@@ -63,7 +63,7 @@ func FindBackupFaults(l *ledger.Ledger, now time.Time) map[string][]BackupFault 
 // IsCopiedWith reports whether a subject is a volume that is copied in the pass of a matching container, and so shares its faults.
 func IsCopiedWith(l *ledger.Ledger, s ledger.Subject, matches func(*ledger.Placement) bool) bool {
 	o, isVolume := s.(*ledger.Object)
-	return isVolume && l.KeepsPoints() && slices.ContainsFunc(l.LiveUsersOf(o), func(p *ledger.Placement) bool {
+	return isVolume && slices.ContainsFunc(l.LiveUsersOf(o), func(p *ledger.Placement) bool {
 		return p.Node == o.Home && p.Owner == o.Owner && matches(p)
 	})
 }

@@ -69,7 +69,7 @@ func (e *explainer) moving(protocol.Condition) string {
 	if from == to {
 		what = "It is being resized on host " + to
 	}
-	if m := e.Move; m.Bytes > 0 && e.ledger.KeepsTransfers() {
+	if m := e.Move; m.Bytes > 0 {
 		what += fmt.Sprintf(" (%d%%)", min(100, 100*m.Received/m.Bytes))
 	}
 	how := "its files are being copied"

@@ -91,8 +91,5 @@ func (s *Stream) openWay(ctx context.Context, id string) (io.ReadWriteCloser, er
 		return far, nil
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusNotFound { // it has passed the unknown path to its engine
-		return nil, local.ErrTooOld
-	}
 	return nil, wire.ReadError(resp)
 }

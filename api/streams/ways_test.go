@@ -60,16 +60,6 @@ func TestAWayThatCannotOpenSaysWhy(t *testing.T) {
 		refused("accept?connection=x", http.StatusConflict, "no such connection")
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/web/start", "")
 		refused("sftp", http.StatusConflict, "the agent does not reach its Docker Engine by a unix socket")
-
-		// An older agent passes what it does not know to its engine.
-		holder := w.Hosts[1]
-		holder.Peers.RegisterProtocol("http", apitest.RoundTripFunc(func(r *http.Request) (*http.Response, error) {
-			if !strings.HasSuffix(r.URL.Path, "/way") {
-				return nil, http.ErrSkipAltProtocol
-			}
-			return holder.Docker.RoundTripper().RoundTrip(r)
-		}))
-		refused("ports", http.StatusServiceUnavailable, "the agent there is too old for this")
 	})
 }
 

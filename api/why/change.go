@@ -45,12 +45,10 @@ func (a *Explainer) change(l *ledger.Ledger, r *ledger.Reserve, p *ledger.Placem
 		}
 		if p != nil && verb != "" {
 			next = fmt.Sprintf("ddocker %s %s %s", verb, flag, p.Name)
-		} else if p != nil && p.Job == nil && l.KeepsMigrations() {
+		} else if p != nil && p.Job == nil {
 			next = fmt.Sprintf("ddocker move --start --gpus %s %s %s", strings.TrimPrefix(flag, "--gpus "), p.Name, l.Node(on).Name)
-		} else if p != nil && l.KeepsQueuePromises() {
-			next = fmt.Sprintf("ddocker jobs update --gpus %s %s", strings.TrimPrefix(flag, "--gpus "), p.Name)
 		} else if p != nil {
-			next = "recreate it with " + flag
+			next = fmt.Sprintf("ddocker jobs update --gpus %s %s", strings.TrimPrefix(flag, "--gpus "), p.Name)
 		}
 		return fmt.Sprintf("It would run now on host %s %s: %s", l.Node(on).Name, words, next)
 	}

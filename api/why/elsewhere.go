@@ -37,7 +37,7 @@ func (a *Explainer) findWayOut(c *fleet.Call, p *ledger.Placement) (way wayOut) 
 	var volumes []*ledger.Object
 	var matters, isTied bool
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		matters = l.KeepsTransfers() && l.NodeCount() > 1 && p.Gang() == nil && !c.Container.Is(ledger.Old)
+		matters = l.NodeCount() > 1 && p.Gang() == nil && !c.Container.Is(ledger.Old)
 		if p.Waits() {
 			volumes = follow.ListVolumes(l, p)
 		}
@@ -174,7 +174,7 @@ func (a *Explainer) findNewWayOut(c *fleet.Call, r *ledger.Reserve) (wayOut, *le
 	var volumes []*ledger.Object
 	var follows bool
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if l.KeepsTransfers() && l.NodeCount() > 1 && l.FindHostFor(r, time.Now(), l.NodeIDs()) == "" {
+		if l.NodeCount() > 1 && l.FindHostFor(r, time.Now(), l.NodeIDs()) == "" {
 			volumes, follows = l.VolumesWithFiles(r), l.Settings().FollowLimit() > 0
 		}
 	})
@@ -211,7 +211,7 @@ func markMoves(l *ledger.Ledger, hosts []protocol.HostReason, takes func(node st
 func explainLastMove(l *ledger.Ledger, p *ledger.Placement) string {
 	was, failover := p.Migrated, status.LastFailover(p)
 	switch {
-	case was == nil || was.From == was.To || p.Job == nil || !l.KeepsTransfers():
+	case was == nil || was.From == was.To || p.Job == nil:
 		return ""
 	case was.Why == "" && failover != nil && failover.From == was.From: // that has left its files behind
 		return ""

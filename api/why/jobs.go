@@ -20,10 +20,7 @@ const createGap = 3 * time.Second
 
 // inspectJob answers with one job and its members.
 func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
-	isCurrent, err := a.readJobs(c)
-	if err != nil {
-		return err
-	}
+	isCurrent := a.ReadSoon(c.Context())
 	sees, running := a.Visibility(c), status.Runs(nil)
 	if wire.ParseBool(c.URL.Query().Get("standing")) {
 		members := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Members(c.Ref) })
@@ -66,11 +63,6 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 func describeRun(l *ledger.Ledger, p *ledger.Placement) *protocol.MemberRun {
 	setup := l.SetupOf(p)
 	return &protocol.MemberRun{Submitted: p.Created, Image: p.Image, ImageID: p.ImageID, Host: setup.Host, GPUs: setup.GPUs, Inputs: setup.Inputs}
-}
-
-// readJobs makes this replica show what the caller may just have done. Without a leader, what it knows must do.
-func (a *Explainer) readJobs(c *fleet.Call) (isCurrent bool, err error) {
-	return a.ReadSoon(c.Context()), a.containers.CheckKeeps("jobs", (*ledger.Ledger).KeepsJobs)
 }
 
 // jobsView is the jobs as one reader sees them. It is valid as long as its ledger does not change.

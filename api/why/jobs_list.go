@@ -32,9 +32,7 @@ func (a *Explainer) listJobs(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return wire.Invalid("%s", err)
 	}
-	if _, err := a.readJobs(c); err != nil {
-		return err
-	}
+	a.ReadSoon(c.Context()) // the caller may just have submitted a job
 
 	reader := JobReader{a.Who(c).Name, a.Visibility(c)}
 	notes := a.explainInputs(c.Context(), reader.selectMembers(q))

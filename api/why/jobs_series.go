@@ -15,9 +15,7 @@ import (
 
 // nameNextJob answers with a name for an unnamed submit. It reserves nothing: the create of the first member does that.
 func (a *Explainer) nameNextJob(w http.ResponseWriter, c *fleet.Call) error {
-	if _, err := a.readJobs(c); err != nil {
-		return err
-	}
+	a.ReadSoon(c.Context()) // the caller may just have submitted a job
 	query, caller := c.URL.Query(), a.Who(c).Name
 	size, _ := strconv.Atoi(query.Get("size")) // without it, no job lacks members
 

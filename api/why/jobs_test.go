@@ -3,7 +3,6 @@ package why_test
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -84,16 +83,11 @@ func TestTheJobOfAnotherUserIsNeverTheCallersOwn(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
 		w.As("bob", "member")
-		h.Create("eval", member("eval", `,"`+protocol.LabelSubmit+`":"cafe1234"`, ""))
+		h.Create("eval", member("eval", "", ""))
 		for user, own := range map[string]bool{"bob": true, "boss": false} {
 			w.As(user, map[bool]ledger.Role{true: ledger.Member, false: ledger.Admin}[own])
 			for _, path := range []string{protocol.PathJobs, protocol.PathJobs + "/eval"} {
 				h.Want(http.StatusOK, fmt.Sprint(`"Own":`, own), wire.Get, path, "")
-			}
-			r, got := httptest.NewRequest(wire.Get, "http://docker/containers/eval/json", nil), httptest.NewRecorder()
-			r.Header.Set("User-Agent", "ddocker/1")
-			if h.API.ServeHTTP(got, r); got.Code != http.StatusOK || strings.Contains(got.Body.String(), "cafe1234") != own {
-				t.Errorf("an older submit of %s gets %s", user, got.Body)
 			}
 		}
 	})

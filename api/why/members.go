@@ -64,7 +64,7 @@ func (a *Explainer) addDetails(ctx context.Context, members []protocol.Member, w
 	asking.Wait()
 }
 
-// askHolder is addDetails for the members on one node. A node that is late or too old adds nothing.
+// askHolder is addDetails for the members on one node. A node that is late adds nothing.
 func (a *Explainer) askHolder(ctx context.Context, node string, members []askedMember, wantsResults bool) {
 	var questions, told []local.MemberDetails
 	for _, m := range members {
@@ -78,7 +78,6 @@ func (a *Explainer) askHolder(ctx context.Context, node string, members []askedM
 
 	for i, details := range told {
 		m := members[i]
-		details.Complete()
 		m.LastLine = details.LastLine
 		if m.State == protocol.JobRuns {
 			m.PeakMemory, m.PeakGPUMemory = details.Peak.Memory, details.Peak.GPUMemory

@@ -155,44 +155,6 @@ func TestAHostReadsTheLogsOfTheLargestSweep(t *testing.T) {
 	})
 }
 
-func TestAnOlderHostGivesWhatItCan(t *testing.T) {
-	apitest.InWorld(t, 2, func(w *apitest.World) {
-		lines := map[string]string{}
-		for i, line := range []string{`{"loss": 1}`, "saved", `{"loss": 1, "no...`, ""} {
-			id := runMember(w, i+1, "n2", "")
-			w.Hosts[1].Twin.Exit(id, 0)
-			lines[id] = line
-		}
-		w.Settle()
-		rest := w.Hosts[1].Peers
-		older := apitest.RoundTripFunc(func(r *http.Request) (*http.Response, error) {
-			if r.URL.Path != local.PathMembers {
-				return rest.RoundTrip(r)
-			}
-			var list []struct {
-				Container, LastLine string
-				Failed              bool
-			}
-			_ = json.NewDecoder(r.Body).Decode(&list) // an empty result fails the test
-			for i, m := range list {
-				if m.Failed {
-					list[i].LastLine = lines[m.Container]
-				}
-			}
-			answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
-			answer.Body.Write(wire.Raw(list))
-			return answer.Response(r), nil
-		})
-		w.Hosts[0].API.Cfg.Peer = func(string) http.RoundTripper { return older }
-
-		var got []string
-		for _, m := range askMembers(w, protocol.QueryResults) {
-			got = append(got, describeResult(m))
-		}
-		apitest.WantList(t, "results", got, `{"loss": 1} [{loss 1}] false`, "saved [] false", `{"loss": 1, "no... [] true`, " [] true")
-	})
-}
-
 func TestAFailureOnAReadOnlyDatasetIsNamed(t *testing.T) {
 	complaint := "!OSError: [Errno 30] Read-only file system: '/data/tmp'\n" + strings.Repeat("!  a line of torchrun\n", 150)
 	cases := []struct {

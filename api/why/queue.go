@@ -265,7 +265,7 @@ func (a *Explainer) whyWaiting(l *ledger.Ledger, p *ledger.Placement, lacks stri
 // explainOwnSweep returns a sentence about a sweep of the same owner that holds GPUs for which a queue entry waits, and would go on
 // taking them. It returns "" if there is no such sweep.
 func explainOwnSweep(l *ledger.Ledger, p *ledger.Placement, queued []*ledger.Placement) string {
-	if !p.WantsGPUs() || !l.KeepsQueuePromises() || l.Gate().Blocker(p) != ledger.QueueBlockerNone {
+	if !p.WantsGPUs() || l.Gate().Blocker(p) != ledger.QueueBlockerNone {
 		return ""
 	}
 	goesOn := map[string]bool{} // by job
@@ -301,7 +301,7 @@ const relocationWords = "it moves with its files to the first host that has free
 // findAwaitedVolume returns a volume that keeps a container in the queue from hosts with capacity, or nil. IsDown says that the volume's
 // host does not answer, so that no host can take the container.
 func findAwaitedVolume(l *ledger.Ledger, p *ledger.Placement, answers func(node string) bool) (awaited *ledger.Object, isDown bool) {
-	if !p.Waits() || !l.KeepsTransfers() || l.NodeCount() == 1 {
+	if !p.Waits() || l.NodeCount() == 1 {
 		return nil, false
 	}
 	for _, o := range follow.ListVolumes(l, p) {

@@ -9,7 +9,7 @@ import (
 // describeBound says against which containers the hosts of an entry are reserved, in words that follow "reserved for it".
 // It returns "" for an entry within its quota.
 func describeBound(l *ledger.Ledger, w *ledger.Placement) string {
-	if l.KeepsJobRepairs() && w.QueueEntry.First == 0 && !l.Quotas().Covers(w) {
+	if w.QueueEntry.First == 0 && !l.Quotas().Covers(w) {
 		return " only against spare and over-quota containers"
 	}
 	return ""

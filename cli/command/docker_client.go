@@ -34,6 +34,8 @@ func (a *App) DockerClientOver(transport http.RoundTripper, more ...client.Opt) 
 		client.WithHTTPRequestHook(func(r *http.Request) error {
 			if IsCreate(r) {
 				r.Header.Set(protocol.HeaderVariables, a.Variables().Encode())
+				// Only Docker's own commands go on with a start, and their hook has said so.
+				r.Header.Set(protocol.HeaderStarts, cmp.Or(r.Header.Get(protocol.HeaderStarts), "false"))
 			}
 			return nil
 		}),

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -225,25 +224,6 @@ func TestAnUnconfirmedRowOfASilentMachineIsRemovedByItsID(t *testing.T) {
 		far.Fail()
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/"+h.Ps("all=1")[0].ID+"?force=1", "")
 		apitest.WantList(t, "containers", apitest.FormatContainers(h.Ps("all=1")))
-	})
-}
-
-func TestFailoverAndGivingUpNeedAllHostsUpgraded(t *testing.T) {
-	apitest.InWorldAt(t, 19, 2, func(w *apitest.World) {
-		h := w.Hosts[0]
-		h.Start("web", "n2")
-		var needs atomic.Int64 // a real log refuses a command that some host cannot read
-		h.Replica.Before(func(c ledger.Command) { needs.Store(max(needs.Load(), int64(c.Since()))) })
-		w.Hosts[1].FailAndSettle()
-		const upgrade = "when all hosts are upgraded"
-		h.Want(http.StatusServiceUnavailable, upgrade, wire.Post, "/containers/web/stop", "")
-		h.Want(http.StatusServiceUnavailable, upgrade, wire.Del, "/containers/web?force=1", "")
-		if p := w.Placement("web"); p == nil || p.Stopped || needs.Load() > 19 {
-			t.Errorf("it is placed as %+v, after a command of version %d", p, needs.Load())
-		}
-		if h.Ask(wire.Post, "/containers/create", failingOver("", "")); needs.Load() != 20 {
-			t.Errorf("a create with failover has version %d", needs.Load())
-		}
 	})
 }
 

@@ -26,11 +26,9 @@ func byLabel(label string) string {
 }
 
 func TestOnlyAdministratorsSetAccounts(t *testing.T) {
-	apitest.InWorldAt(t, 22, 1, func(w *apitest.World) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
 		w.As("alice", ledger.Admin)
-		h.Want(http.StatusConflict, "need this version of ddocker on all hosts", wire.Post, "/containers/create", forAccount("kim"))
-		w.Raise()
 		for _, name := range []string{"", "*", " kim", "a\nb", "a\u202eb", strings.Repeat("a", 256)} {
 			h.Want(http.StatusBadRequest, "needs a name", wire.Post, "/containers/create", forAccount(name))
 		}

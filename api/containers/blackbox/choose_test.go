@@ -45,16 +45,14 @@ func TestAffinitiesKnowOnlyWhatTheCallerSees(t *testing.T) {
 }
 
 func TestAnAntiAffinityCountsContainersThatTheLogCannotMatch(t *testing.T) {
-	for _, level := range []int{19, ledger.Version} {
-		apitest.InWorldAt(t, level, 2, func(w *apitest.World) {
-			h := w.Hosts[0]
-			h.CreateOutside("outside")
-			w.Hosts[1].Create("db", `{"Image":"busybox","Labels":{"ddocker.node":"n2","role":"db1"}}`)
-			w.Settle()
-			h.Want(http.StatusServiceUnavailable, "n1 does not meet affinity:container!=outside, n2 does not meet affinity:role!=/db/", wire.Post,
-				"/containers/create", `{"Image":"busybox","Env":["affinity:container!=outside","affinity:role!=/db/"]}`)
-		})
-	}
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		h := w.Hosts[0]
+		h.CreateOutside("outside")
+		w.Hosts[1].Create("db", `{"Image":"busybox","Labels":{"ddocker.node":"n2","role":"db1"}}`)
+		w.Settle()
+		h.Want(http.StatusServiceUnavailable, "n1 does not meet affinity:container!=outside, n2 does not meet affinity:role!=/db/", wire.Post,
+			"/containers/create", `{"Image":"busybox","Env":["affinity:container!=outside","affinity:role!=/db/"]}`)
+	})
 }
 
 func TestAQueuedContainerNamesTheAntiAffinityThatItWaitsFor(t *testing.T) {

@@ -37,16 +37,15 @@ func createFrom(w *apitest.World, h *apitest.Host, machine, name, fields string)
 	return string(text)
 }
 
-func TestOnlyDdockersRunGetsTheOptionsAndOnlyByTheSetting(t *testing.T) {
+func TestOnlyDdockersRunGetsTheOptions(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
 		for name, c := range map[string]struct {
-			setting *bool
 			machine string
 			gets    bool
-		}{"unset": {nil, "pc", false}, "off": {new(false), "pc", false}, "on": {new(true), "pc", true}, "docker": {new(true), "", false}} {
+		}{"ddocker": {"pc", true}, "docker": {"", false}} {
 			s := settings.Default()
-			s.Options, s.OptionsForRun = []string{"-it -e LAB=1 -e OWN=lab"}, c.setting
+			s.Options = []string{"-it -e LAB=1 -e OWN=lab"}
 			w.Configure(s)
 			createFrom(w, h, c.machine, name, `"AttachStdout":true,"Env":["OWN=mine"]`)
 			got := apitest.Read[container.InspectResponse](w, h.Want(http.StatusOK, "", wire.Get, "/containers/"+name+"/json", ""))

@@ -73,13 +73,6 @@ func TestAnUpdateBeyondTheQuotaWarnsLikeASubmit(t *testing.T) {
 	})
 }
 
-func TestAnUpdateNeedsLevel30(t *testing.T) {
-	apitest.InWorldAt(t, 29, 1, func(w *apitest.World) {
-		w.Hosts[0].Create("fit", `{"Image":"busybox","Labels":{"ddocker.job":"fit"}}`)
-		updateJob(w.Hosts[0], http.StatusConflict, "need this version of ddocker on all hosts", "fit", "parallel=2", "")
-	})
-}
-
 func TestAKeepWarnsEvenTheOldestContainerOfAUserOverQuota(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.SetLimits(settings.Limit{GPUs: new(1.0)})

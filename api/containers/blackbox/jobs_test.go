@@ -20,10 +20,8 @@ func member(job, labels, fields string) string {
 }
 
 func TestAJobThatCannotBeIsRefusedWithTheReason(t *testing.T) {
-	apitest.InWorldAt(t, 11, 1, func(w *apitest.World) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
-		h.Want(http.StatusConflict, "jobs need this version", wire.Post, "/containers/create", member("a", "", ""))
-		w.Raise()
 		for body, reason := range map[string]string{
 			member("a b", "", ""):                                                "is not a name for a job",
 			member("a", `,"ddocker.job.retries":"many"`, ""):                     "takes a number from 0 to 100",
@@ -93,13 +91,9 @@ func rank(job, labels, fields string) string {
 	return member(job, `,"ddocker.job.index":"1","ddocker.job.nodes":"1"`+labels, fields)
 }
 
-func TestAGangNeedsLevel13AndItsUsersRights(t *testing.T) {
-	apitest.InWorldAt(t, 12, 1, func(w *apitest.World) {
+func TestAGangNeedsItsUsersRights(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
-		h.Want(http.StatusConflict, "jobs with --nodes need this version", wire.Post, "/containers/create", rank("g", "", ""))
-		w.Propose(ledger.Command{Raise: &ledger.Raise{To: 21}})
-		h.Want(http.StatusConflict, "jobs with --end-with-rank0 need this version", wire.Post, "/containers/create", rank("g", `,"ddocker.job.rank0":""`, ""))
-		w.Raise()
 		w.As("bob", "member")
 		h.Want(http.StatusForbidden, "rdma", wire.Post, "/containers/create", rank("g", `,"ddocker.job.rdma":""`, ""))
 		h.Want(http.StatusForbidden, "host-network", wire.Post, "/containers/create", rank("g", "", `,"HostConfig":{"NetworkMode":"host"}`))

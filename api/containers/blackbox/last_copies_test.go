@@ -39,18 +39,6 @@ func TestRefusalsAboutWhatIsLostNameTheBackupFirst(t *testing.T) {
 	})
 }
 
-func TestBesideOlderHostsALostContainerWithACopyIsNotRemoved(t *testing.T) {
-	apitest.InWorldAt(t, 15, 2, func(w *apitest.World) {
-		loseWithCopy(w)
-		h := w.Hosts[0]
-		h.Want(http.StatusNoContent, "", wire.Del, "/containers/web?force=1", "")
-		h.Want(http.StatusConflict, "would also delete the backup", wire.Del, "/containers/db?force=1", "")
-		h.Want(http.StatusOK, `"State":"lost"`, wire.Get, protocol.PathBackups, "")
-		h.Want(http.StatusNoContent, "", wire.Del, protocol.FillPath(protocol.PathBackup, "db")+"?force=1", "")
-		h.Want(http.StatusNotFound, "", wire.Get, protocol.FillPath(protocol.PathBackup, "db"), "")
-	})
-}
-
 func TestTheStartOfAContainerWithoutItsVolumeNamesTheBackup(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		h := w.Hosts[0]

@@ -50,22 +50,6 @@ func TestADryRunSaysWhichHostsCannotRunTheImage(t *testing.T) {
 	})
 }
 
-func TestUpgradedHostsAreRuledOutBeforeTheLogCanKeepRequirements(t *testing.T) {
-	apitest.InWorldAt(t, 11, 2, func(w *apitest.World) {
-		installDrivers(w)
-		const on = `{"Image":"busybox","Labels":{"ddocker.node":"n1"},` + needsCUDA + `,"HostConfig":{` + oneGPU + `}}`
-		w.Hosts[0].Want(http.StatusServiceUnavailable, tooOld, wire.Post, "/containers/create?name=here", on)
-		w.Hosts[0].Create("train", `{"Image":"busybox",`+needsCUDA+`,"HostConfig":{`+oneGPU+`}}`)
-		if p := w.Placement("train"); p.Node != "id-n2" || p.Request.Requires != nil || ledger.See(w.Hosts[0].Replica, (*ledger.Ledger).KeepsTraits) {
-			t.Errorf("placed as %+v", p)
-		}
-		older := ledger.See(w.Hosts[0].Replica, func(l *ledger.Ledger) ledger.Register { return l.Node("id-n1").Register })
-		older.Speaks = 11
-		w.Propose(ledger.Command{Register: &older})
-		w.Hosts[0].Create("here", on) // such a host does not say whether its toolkit checks
-	})
-}
-
 func TestADryRunAnswersForAHiddenImageAsForOneThatDoesNotExist(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		installDrivers(w)

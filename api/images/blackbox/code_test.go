@@ -169,16 +169,6 @@ func TestCodeIsRefusedBeforeItsUpload(t *testing.T) {
 	})
 }
 
-func TestCodeIsNotSentToAnOldHost(t *testing.T) {
-	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.Hosts[1].Load(w.Archive(map[string]string{"base:1": "base"}))
-		old := ledger.See(w.Log.Replica(), func(l *ledger.Ledger) ledger.Register { return l.Node("id-n2").Register })
-		old.Speaks = 11
-		w.Propose(ledger.Command{Register: &old})
-		w.Hosts[0].Want(http.StatusConflict, "host n2, whose ddocker is too old", wire.Get, codePath("base:1", "files"), "")
-	})
-}
-
 func TestCodeHasItsCommitInALabel(t *testing.T) {
 	withBase(t, func(w *apitest.World) {
 		commit := strings.Repeat("a", 40) + "-dirty"

@@ -111,16 +111,3 @@ func TestTheOwnerSharesAndUnsharesAnImage(t *testing.T) {
 		wantSeen(t, w, false, "bobs:1", "second")
 	})
 }
-
-func TestAnUpgradeKeepsWhoSeesAnImage(t *testing.T) {
-	apitest.InWorldAt(t, 31, 1, func(w *apitest.World) {
-		w.SetVisibility("own")
-		commitAs(w, "bob", ledger.Member, "bobs", "busybox")
-		commitAs(w, "root", ledger.Admin, "roots", "busybox")
-		wantSeen(t, w, true, "roots:1")
-
-		w.Raise()
-		wantSeen(t, w, true, "roots:1", "busybox")
-		wantSeen(t, w, false, "bobs:1")
-	})
-}
