@@ -10,10 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
-	"time"
-
-	"github.com/coreos/go-systemd/v22/daemon"
-	"golang.org/x/sync/errgroup"
 
 	"ddocker/agent/checkup"
 	"ddocker/agent/link"
@@ -21,14 +17,11 @@ import (
 	"ddocker/api"
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/metrics"
-	"ddocker/api/notices/webhook"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
 	"ddocker/doctor/selftest"
 	"ddocker/gossip"
 	"ddocker/gossip/silence"
-	"ddocker/internal/clock"
 	"ddocker/internal/durable"
 	"ddocker/machine/accounts"
 	"ddocker/machine/dataset"
@@ -71,6 +64,7 @@ type agent struct {
 	api     *api.API
 	audit   *audit.Log
 	gate    upgradeGate
+	waiting waiting
 	ready   chan struct{} // closed by becomeReady
 
 	machines  *silence.Watch
@@ -149,7 +143,7 @@ func newAgent(ctx context.Context, cfg link.Config) (*agent, error) {
 		return nil, errors.Join(err, cfg.Stores.Close())
 	}
 	links := &link.Links{Cfg: cfg, ID: id, Peers: link.LoadPeers(cfg.DataDir)}
-	a := &agent{Links: links, members: membership.New(links), ready: make(chan struct{})}
+	a := &agent{Links: links, members: membership.New(links), ready: make(chan struct{}), waiting: newWaiting()}
 	if err := a.build(ctx); err != nil {
 		return nil, errors.Join(err, cfg.Stores.Close())
 	}
@@ -229,7 +223,7 @@ func (a *agent) buildLog() (err error) {
 			return a.Dial(ctx, identity.ProtoRaft, id)
 		},
 		Resolve: a.AddressOf, Forward: a.forward, Members: a.Members, CheckHeirs: a.members.CheckHeirs,
-		Logger: a.Cfg.Logger, Crash: a.Cfg.Crash,
+		Logger: a.Cfg.Logger, Crash: a.Cfg.Crash, Level: a.Cfg.Level,
 	})
 	if err == nil {
 		a.ID.Refuse(a.members.CheckPeer)
@@ -303,7 +297,7 @@ func (a *agent) buildNode() {
 		Peer:  func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
 		Alive: a.Alive, Machines: a.machines, Caller: a.caller, NoticesFile: filepath.Join(a.Cfg.DataDir, membership.FileNotices),
 		PlanPreemption: a.node.PlanPreemption, Files: a.files, ExecsDir: filepath.Join(a.Cfg.DataDir, membership.DirExecs),
-		TestGPUs: a.testGPUs, HostReport: a.reportHost, Contents: contents, Load: a.Gossip.Load,
+		TestGPUs: a.testGPUs, HostReport: a.reportHost, Contents: contents, Load: a.Gossip.Load, Wait: a.describeWait,
 	})
 }
 
@@ -328,136 +322,4 @@ func (p clusterPeers) HasImage(ctx context.Context, id, ref string) bool {
 // Bring makes a node copy an image to itself.
 func (p clusterPeers) Bring(ctx context.Context, id, imageID, name string, purpose disk.Purpose) error {
 	return p.api.Images.CopyImageFor(ctx, id, imageID, name, purpose)
-}
-
-// run runs all parts of the agent until ctx ends or one of them fails.
-func (a *agent) run(ctx context.Context) error {
-	if err := a.plainHost().Undo(); err != nil {
-		return errors.Join(err, a.Cfg.Stores.Close())
-	}
-	sockets := []net.Listener{a.Cfg.Listener}
-	if a.Cfg.Listener == nil {
-		a.gate.dir = upgradeDir
-		var err error
-		if sockets, err = listenSockets(a.Cfg.Socket, a.accounts); err != nil {
-			return errors.Join(err, a.Cfg.Stores.Close())
-		}
-	}
-	stop := ctx
-	all, ctx := errgroup.WithContext(a.gate.outlast(stop))
-	accepting, stopAccepting := context.WithCancel(ctx)
-	defer stopAccepting()
-	defer context.AfterFunc(stop, stopAccepting)()
-	all.Go(func() error { return a.Gossip.Run(ctx) })
-	all.Go(func() error { a.machines.Run(ctx); return nil })
-	all.Go(func() error { return a.Log.Run(ctx) })
-	all.Go(func() error { return a.mover.Run(ctx) })
-	all.Go(func() error { return a.node.Run(ctx) })
-	all.Go(func() error { return a.api.Run(ctx) })
-	if a.gpus != nil {
-		all.Go(func() error { return a.gpus.Run(ctx) })
-		all.Go(func() error { a.sweepGPUTests(ctx); return nil })
-	}
-	serve := func(ctx context.Context, way server) { all.Go(func() error { return a.serve(ctx, way) }) }
-	public, capacity := a.Port.Listener(identity.ProtoHTTP), limitsOf(a.Cfg.MaxFiles)
-	serve(ctx, server{link.RPCListener{Listener: a.Port.Listener(identity.ProtoRPC)}, a.rpcHandler(), a.WithCaller, a.newConnLimiter(capacity.forNodes()), true})
-	all.Go(func() error { return a.Port.Run(ctx) }) // after the calls of Listener: it must know them all
-	a.catchUp(ctx)
-	clients := a.newConnLimiter(capacity)
-	for _, socket := range sockets {
-		serve(accepting, server{readListener{socket}, a.gate.handler(http.HandlerFunc(a.serveClient)), a.withLocalUser, clients, true})
-	}
-	all.Go(func() error { metrics.Count(ctx, a.api.Fleet); return nil })
-	serve(ctx, server{readListener{public}, a.gate.handler(a.publicHandler()), a.WithCaller, clients, false})
-	all.Go(func() error { return a.members.FinishFounding(ctx) })
-	all.Go(func() error { return a.members.AwaitRemoval(ctx) })
-	all.Go(func() error { a.members.KeepCertificate(ctx); return nil })
-	all.Go(func() error { a.members.FollowRotations(ctx); return nil })
-	all.Go(func() error { a.members.LeadRotations(ctx); return nil })
-	all.Go(func() error { a.members.UndoFailedLeaves(ctx); return nil })
-	all.Go(func() error { a.members.CloseRemoved(ctx); return nil })
-	all.Go(func() error { a.members.CloseDead(ctx); return nil })
-	all.Go(func() error { return a.members.AwaitRefusal(ctx) })
-	all.Go(func() error { a.checkup.Run(ctx); return nil })
-	all.Go(func() error { a.api.Notices.Run(ctx, webhook.NewTransport(a.Cfg.Net.Dial)); return nil })
-	all.Go(func() error { a.relayGate.Run(ctx); return nil })
-	all.Go(func() error { a.rememberPeers(ctx); return nil })
-	all.Go(func() error { a.learnAccounts(ctx); return nil })
-	if a.Cfg.AddressFinder != nil {
-		own := netip.MustParseAddrPort(a.Cfg.Advertise).Addr()
-		all.Go(func() error { return a.Cfg.AddressFinder.Watch(ctx, own, a.Cfg.KnownPeers) })
-	}
-	if a.Cfg.Listener == nil { // the agent has a process of its own
-		all.Go(func() error { a.renewSocket(ctx); return nil })
-	}
-	a.becomeReady(ctx)
-	a.Cfg.Logger.Info("agent started", "node", a.Cfg.Name, "address", a.Cfg.Advertise, "version", a.Cfg.Version)
-	daemon.SdNotify(false, daemon.SdNotifyReady)
-	<-ctx.Done()
-	daemon.SdNotify(false, daemon.SdNotifyStopping)
-	err := all.Wait()
-	a.Transport.CloseIdleConnections()
-	defer a.engine.Close()
-	if membership.AsDeparture(err) != nil {
-		if err := dismantle(a.node.Cfg.Spreading); err != nil {
-			a.Cfg.Logger.Warn("the devices of multi-host networks stay until the agent starts again", "err", err)
-		}
-	}
-	err = errors.Join(err, a.audit.Close(), a.endMesh())
-	if p := membership.AsDeparture(err); p != nil {
-		return a.depart(context.WithoutCancel(ctx), p)
-	}
-	if errors.Is(err, context.Canceled) {
-		return nil
-	}
-	return err
-}
-
-// catchUp waits until this node knows everything that the cluster had committed when the agent
-// started, and until the ledger has this host. Otherwise the first clients might hear that nothing
-// exists. Without a quorum, clients get what this node knows.
-func (a *agent) catchUp(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
-	defer cancel()
-	if err := a.node.ReadLedgerOnce(ctx); err != nil {
-		a.Cfg.Logger.Info("serving clients with data that may be out of date", "err", err)
-	}
-	for ledger.See(a.Log, func(l *ledger.Ledger) bool { return l.Node(a.ID.NodeID()) == nil }) && clock.Sleep(ctx, catchUpTimeout/300) {
-	}
-}
-
-const (
-	// catchUpTimeout is how long clients wait for the log after the start of the agent, at most.
-	catchUpTimeout = 3 * time.Second
-	// peersPause is how often the ledger is checked for removed nodes.
-	peersPause = time.Second
-)
-
-// rememberPeers saves the addresses of the other nodes for the next start, and forgets removed
-// nodes.
-func (a *agent) rememberPeers(ctx context.Context) {
-	for ctx.Err() == nil {
-		changed, removed := a.Gossip.Changed(), ledger.See(a.Log, (*ledger.Ledger).LastDeparted)
-		addrs := a.Addresses()
-		delete(addrs, a.ID.NodeID())
-		for id := range addrs {
-			if a.members.IsRemoved(id) {
-				a.Gossip.Forget(id)
-				delete(addrs, id)
-			}
-		}
-		if err := a.Peers.Update(addrs, a.members.IsRemoved); err != nil {
-			a.Cfg.Logger.Warn("cannot save the addresses of the other nodes", "err", err)
-		}
-		for same := true; same; {
-			select {
-			case <-changed:
-				same = false
-			case <-time.After(clock.Until(peersPause)):
-				same = removed == ledger.See(a.Log, (*ledger.Ledger).LastDeparted)
-			case <-ctx.Done():
-				return
-			}
-		}
-	}
 }

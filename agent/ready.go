@@ -21,6 +21,10 @@ const (
 
 // serveClient serves the API. Requests that would get a wrong answer from a starting agent wait until it is ready.
 func (a *agent) serveClient(w http.ResponseWriter, r *http.Request) {
+	if !a.waiting.isOver() && a.serveWhileWaiting(w, r) {
+		return
+	}
+
 	if a.gpus != nil && needsReadyAgent(r.URL.Path, a.Cfg.IsFirstStart) {
 		select {
 		case <-a.ready:

@@ -32,11 +32,9 @@ func (a *agent) rpcHandler() http.Handler {
 		}
 		w.Write(body)
 	})
-	mux.HandleFunc("POST /rpc/join", serveJSON(a.members.AdmitHere))
 	mux.HandleFunc("POST /rpc/renew", serveJSON(a.members.SignRenewal))
 	mux.HandleFunc("POST /rpc/ca-key", serveJSON(a.members.SendKey))
 	mux.HandleFunc("POST /rpc/ca-key/keep", serveJSON(a.members.StoreKey))
-	mux.HandleFunc("POST /rpc/rotate-ca", serveJSON(a.members.RotateCA))
 	mux.HandleFunc("POST /rpc/next-key", serveJSON(a.members.StoreNextKey))
 	mux.HandleFunc("POST /rpc/standing", serveJSON(a.members.KeyStatus))
 	mux.HandleFunc("POST /rpc/boot", serveJSON(a.members.SendRunID))
@@ -44,6 +42,15 @@ func (a *agent) rpcHandler() http.Handler {
 	mux.HandleFunc("POST "+pathFirewall, serveJSON(a.serveFirewall))
 	mux.HandleFunc("POST "+pathFirewallChanged, serveJSON(a.hearFirewall))
 	mux.HandleFunc("POST "+pathNetworks, serveJSON(a.serveNetworks))
+	mux.Handle("/", a.onlyAtWork(a.workHandler()))
+	return mux
+}
+
+// workHandler has the routes for other nodes that a waiting agent does not serve.
+func (a *agent) workHandler() http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /rpc/join", serveJSON(a.members.AdmitHere))
+	mux.HandleFunc("POST /rpc/rotate-ca", serveJSON(a.members.RotateCA))
 	mux.HandleFunc("POST "+pathLeader, serveJSON(a.serveLeader))
 	mux.HandleFunc("POST "+pathHalt, serveJSON(a.hearHalt))
 	mux.HandleFunc("POST "+checkup.PathReport, serveJSON(a.checkup.Report))

@@ -4,78 +4,44 @@ import (
 	"context"
 	"net/http"
 	"os"
-	"path"
-	"path/filepath"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
-
-	"ddocker/internal/clock"
-	"ddocker/protocol"
 )
 
-// "ddocker setup --upgrade" tells the agents of a restart by files in this directory.
-const (
-	upgradeDir = "/run/ddocker-setup"
-	filePaused = "paused" // an agent of the cluster restarts
-	fileHeld   = "held"   // it is not this one
-)
+// "ddocker setup --upgrade" writes this file on each host while it restarts the agents.
+const filePaused = "/run/ddocker-setup/paused"
 
 const (
-	// noticeLife is the age at which such a file counts no more: its setup hangs.
-	noticeLife = time.Minute
+	// pauseLife is the age at which that file counts no more: its setup hangs.
+	pauseLife = time.Minute
 	// finishTime is how long the requests under way may take before the restart.
 	finishTime = 5 * time.Second
-	// sequelTime is how long after fileHeld a command that has begun may still start its process.
-	sequelTime = 2 * time.Second
 )
 
-// upgradeGate keeps clients' requests from failing while an upgrade restarts an agent.
+// upgradeGate keeps clients' requests from failing while an upgrade restarts the agents.
 type upgradeGate struct {
-	dir    string // empty: there are no upgrades
+	file   string // empty: there are no upgrades
 	active atomic.Int64
 }
 
-// notice reports whether a file counts, and its age.
-func (g *upgradeGate) notice(name string) (age time.Duration, counts bool) {
-	if g.dir == "" {
-		return 0, false
-	}
-	file, err := os.Stat(filepath.Join(g.dir, name))
-	if err != nil {
-		return 0, false
-	}
-	age = time.Since(file.ModTime()).Abs()
-	return age, age < noticeLife
+// isPaused reports whether setup is restarting the agents.
+func (g *upgradeGate) isPaused() bool {
+	file, err := os.Stat(g.file)
+	return err == nil && time.Since(file.ModTime()).Abs() < pauseLife
 }
 
-// handler lets requests wait while another agent restarts, which they may need.
+// handler counts the requests under way.
 func (g *upgradeGate) handler(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		for g.holds(r.URL.Path) {
-			if !clock.Sleep(r.Context(), 50*time.Millisecond) {
-				return
-			}
-		}
 		g.active.Add(1)
 		defer g.active.Add(-1)
 		h.ServeHTTP(w, r)
 	})
 }
 
-func (g *upgradeGate) holds(route string) bool {
-	age, held := g.notice(fileHeld)
-	if !held || path.Base(route) == "_ping" || route == protocol.PathNodes { // setup watches the nodes
-		return false
-	}
-	sequel := strings.Contains(route, "/exec/") || slices.Contains([]string{"attach", "wait", "start", "resize"}, path.Base(route))
-	return !sequel || age > sequelTime
-}
-
 // grace returns how long a stopping agent serves the requests under way.
 func (g *upgradeGate) grace() time.Duration {
-	if _, paused := g.notice(filePaused); paused {
+	if g.isPaused() {
 		return finishTime
 	}
 	return stopTimeout
@@ -84,13 +50,13 @@ func (g *upgradeGate) grace() time.Duration {
 // outlast returns a context that ends with stop, but during an upgrade only after the requests under
 // way: they need the log and the other nodes.
 func (g *upgradeGate) outlast(stop context.Context) context.Context {
-	if g.dir == "" {
+	if g.file == "" {
 		return stop
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(stop))
 	context.AfterFunc(stop, func() {
 		defer cancel()
-		_, busy := g.notice(filePaused)
+		busy := g.isPaused()
 		for end := time.Now().Add(finishTime); busy && time.Now().Before(end); busy = g.active.Load() > 0 {
 			time.Sleep(2 * requestTimeout) // new connections have sent their requests by then
 		}

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -56,7 +55,7 @@ func inCluster(t *testing.T, n int, test func(t *testing.T, c *cluster)) {
 	inMixedCluster(t, n, nil, test)
 }
 
-// inMixedCluster is inCluster with old nodes, given by index, that read only version 4 of the log.
+// inMixedCluster is inCluster with old nodes, given by index, whose program has the previous level.
 func inMixedCluster(t *testing.T, n int, old []int, test func(t *testing.T, c *cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{t: t, net: vnet.New(1)}
@@ -64,7 +63,7 @@ func inMixedCluster(t *testing.T, n int, old []int, test func(t *testing.T, c *c
 			c.add(fmt.Sprintf("n%d", i+1), fmt.Sprintf("10.0.0.%d", i+1))
 		}
 		for _, i := range old {
-			c.nodes[i].reads = 4
+			c.nodes[i].reads = ledger.Version - 1
 		}
 		c.nodes[0].open()
 		if err := c.nodes[0].Found(t.Context()); err != nil {
@@ -240,13 +239,11 @@ func (nd *node) open() {
 			return answer, err
 		},
 		Members: nd.of.members,
+		Level:   nd.reads,
 		Logger:  slog.New(slog.NewTextHandler(nd.of.t.Output(), &slog.HandlerOptions{Level: slog.LevelInfo})).With("on", nd.id),
 	})
 	if err != nil {
 		nd.of.t.Fatal(err)
-	}
-	if nd.reads != 0 {
-		nd.readsUpTo = nd.reads
 	}
 	nd.of.mu.Lock()
 	nd.host = host
@@ -261,7 +258,7 @@ func (nd *node) run() {
 }
 
 func (nd *node) register() {
-	nd.propose(ledger.Command{Register: &ledger.Register{Node: nd.id, Name: "h" + nd.id[1:], Speaks: nd.readsUpTo}})
+	nd.propose(ledger.Command{Register: &ledger.Register{Node: nd.id, Name: "h" + nd.id[1:], Speaks: nd.cfg.Level}})
 }
 
 // halt stops the node as SIGTERM does.
@@ -343,9 +340,6 @@ func (nd *node) answerCalls(ln net.Listener, c *Consensus) {
 			body, err := receive(conn)
 			if err != nil {
 				return
-			}
-			if c.readsUpTo < 5 && strings.Contains(string(body), `"op":"raise"`) {
-				body = []byte(`{"op":"what older ddockers do not know"}`)
 			}
 			if body, err = c.Serve(context.Background(), nd.of.idAt(conn.RemoteAddr()), body); err == nil {
 				send(conn, body)

@@ -1,12 +1,14 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"net"
 	"time"
 
+	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 )
 
@@ -61,6 +63,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Crash is called at each step at which tests can crash the node. Nil in production.
 	Crash crash.Point
+	// Level is that of this program. Zero means [ledger.Version]; tests set it to play an earlier release.
+	Level int
 }
 
 // Member is a node as gossip sees it.
@@ -88,6 +92,7 @@ func (cfg *Config) check() error {
 	case cfg.Address == nil || cfg.Resolve == nil || cfg.Members == nil:
 		return errors.New("open consensus: no address or membership functions")
 	}
+	cfg.Level = cmp.Or(cfg.Level, ledger.Version)
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}

@@ -38,7 +38,6 @@ type Consensus struct {
 	// configuration holds it.
 	memberLock chan struct{}
 	nudge      *nudge // set before raft
-	readsUpTo  int    // the highest version of log entries that this node reads
 	remote     remoteView
 	snapshots  snapshotCache
 	saved      savedState
@@ -64,7 +63,6 @@ func Open(cfg Config) (*Consensus, error) {
 		stores:       cfg.Stores,
 		patientStore: newPatientStore(cfg.Stores, cfg.Logger, streams.isolate),
 		stopped:      make(chan struct{}),
-		readsUpTo:    ledger.Version,
 		leaderReads:  make(chan struct{}, maxLeaderCalls),
 		leaderCalls:  make(chan struct{}, maxLeaderCalls), memberLock: make(chan struct{}, 1),
 	}

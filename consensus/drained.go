@@ -79,25 +79,22 @@ func yieldIfDrained(s scene, want choice) (change, bool) {
 	return change{}, false
 }
 
-// heirs returns the other live voters, the best leader first. An older release would leave drained hosts their votes.
+// heirs returns the other live voters, the best leader first.
 func (s scene) heirs() []string {
-	var upgraded, older, others []string
+	var active, others []string
 	for _, id := range s.voters() {
 		switch {
 		case id == s.Self || !s.alive(id):
-		case !s.active(id):
-			others = append(others, id)
-		case s.Traits[id].Relieves:
-			upgraded = append(upgraded, id)
+		case s.active(id):
+			active = append(active, id)
 		default:
-			older = append(older, id)
+			others = append(others, id)
 		}
 	}
-	return slices.Concat(upgraded, older, others)
+	return slices.Concat(active, others)
 }
 
-// checkHandOver returns an error if a change takes the vote or the leadership of a drained node too early. The leadership counts,
-// because the next leader may be too old to check.
+// checkHandOver returns an error if a change takes the vote or the leadership of a drained node too early.
 func (c *Consensus) checkHandOver(ctx context.Context, s scene, next change) error {
 	from := next.ID
 	if next.Kind == changeYield {

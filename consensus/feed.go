@@ -36,7 +36,7 @@ type feedRequest struct {
 	Leader string `json:"leader,omitempty"` // the leader that it knows
 	Conf   uint64 `json:"conf,omitempty"`   // log index of the raft configuration that it knows
 	Wait   bool   `json:"wait,omitempty"`   // hold the request until there is something new
-	Packed bool   `json:"packed,omitempty"` // the answer may be a packed message; older servers ignore it
+	Packed bool   `json:"packed,omitempty"` // the answer may be a packed message; not so for release 0.1, which a waiting host still feeds
 	// Snapshot and Offset ask for the next part of the snapshot at that index.
 	Snapshot uint64 `json:"snapshot,omitempty"`
 	Offset   int    `json:"offset,omitempty"`

@@ -59,7 +59,7 @@ func TestALateCopyOverridesNothing(t *testing.T) {
 			inCluster(t, 3, func(t *testing.T, cl *cluster) {
 				n := cl.leader()
 				n.propose(ledger.Command{Register: &ledger.Register{
-					Node: n.id, Name: "h1", Speaks: n.readsUpTo, Capacity: ledger.Capacity{Cores: cores(0, 1, 2, 3), Memory: 1 << 34},
+					Node: n.id, Name: "h1", Speaks: n.cfg.Level, Capacity: ledger.Capacity{Cores: cores(0, 1, 2, 3), Memory: 1 << 34},
 				}})
 				n.propose(ledger.Command{ID: "r", Reserve: &ledger.Reserve{
 					Placement: "p1", Name: "web", Image: "busybox", Request: sched.Request{MilliCPU: 500}, Candidates: []string{n.id},
@@ -92,7 +92,7 @@ func TestACopyOfWhatGaveAMoveUpExpiresNothing(t *testing.T) {
 		n := cl.leader()
 		for _, node := range []string{n.id, "other"} {
 			n.propose(ledger.Command{Register: &ledger.Register{
-				Node: node, Name: "h-" + node, Speaks: n.readsUpTo, Capacity: ledger.Capacity{Cores: sched.CPUs(0, 1), Memory: 1 << 34},
+				Node: node, Name: "h-" + node, Speaks: n.cfg.Level, Capacity: ledger.Capacity{Cores: sched.CPUs(0, 1), Memory: 1 << 34},
 			}})
 		}
 		n.propose(ledger.Command{Reserve: &ledger.Reserve{

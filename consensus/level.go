@@ -3,120 +3,151 @@ package consensus
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strings"
-	"sync"
 	"time"
 
-	"github.com/hashicorp/raft"
+	"golang.org/x/sync/errgroup"
 
 	"ddocker/consensus/ledger"
 	"ddocker/internal/clock"
 )
 
-// The ledger's level is the highest version that entries of the log may have. A node stops
-// applying entries at the first one whose version it cannot read. A cluster is upgraded node by
-// node. Until the last node is upgraded, commands that it could not read are refused by the node
-// that proposes them. Afterwards the leader raises the level, at once if a command needs it.
-//
-// A replica that lags behind shows a level that is too low, never one that is too high. So every
-// node may rely on the level of its own replica.
+// The ledger's level is the highest version that entries of the log may have, and a node stops at the first entry that it
+// cannot read. So a node proposes nothing until the ledger has its own level. The leader raises the level when no node with an
+// older program is left. A replica that lags shows a level that is too low, never one that is too high.
 
-// raiseEvery is how often the leader checks whether all nodes can read a higher level.
-const raiseEvery = 10 * time.Second
+const (
+	// raiseEvery is how often the leader asks the nodes for their levels while the ledger's is lower than its own.
+	raiseEvery = 500 * time.Millisecond
+	// ignoreAfter is how long a node may be away before the level rises without it. It covers the restart of an agent.
+	ignoreAfter = 10 * time.Second
+	// maxLevelQuestions is how many nodes are asked at a time.
+	maxLevelQuestions = 64
+)
 
-// level returns the level of this replica's ledger.
-func (c *Consensus) level() int {
-	return ledger.See(c, (*ledger.Ledger).Level)
-}
+// errNotUpgraded is the error of a proposal that some nodes could not read.
+var errNotUpgraded = errors.New(`the cluster is not upgraded yet: see "ddocker nodes"`)
 
-// ensureLevel makes sure that the level permits cmd, and asks the leader to raise it if needed. It
-// returns a refusal if some node cannot read the command yet.
-func (c *Consensus) ensureLevel(ctx context.Context, cmd *ledger.Command) (*ledger.Refusal, error) {
-	need := cmd.Since()
-	if need <= c.level() {
-		return nil, nil
-	}
-	req := request{Op: opRaise, To: need}
-	if cmd.Remove != nil {
-		req.Node = cmd.Remove.Node
-	}
-	ans, err := c.atLeader(ctx, req)
-	var said refusal
-	if errors.As(err, &said) { // the leader is an older ddocker, which cannot raise the level
-		leader, _ := c.Leader()
-		return upgradeFirst(need, []string{c.nameInLedger(leader)}), nil
-	}
-	return ans.Result.Refusal, err
-}
+func (c *Consensus) level() int { return ledger.See(c, (*ledger.Ledger).Level) }
 
-func upgradeFirst(level int, hosts []string) *ledger.Refusal {
-	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-		"this needs a newer ddocker on all hosts (log version %d): upgrade it on %s", level, strings.Join(hosts, ", "))}
-}
+// IsUpgraded reports whether this replica's ledger has the level of this program. That never ends.
+func (c *Consensus) IsUpgraded() bool { return c.level() >= c.cfg.Level }
 
-// raise raises the level to the version to, if all nodes read it. It runs on the leader. Removed
-// is the node that the waiting command removes, or empty. That node is not asked, and in this case
-// neither are nodes that gossip considers dead: otherwise, of two nodes that are gone for good,
-// neither could be removed.
-func (c *Consensus) raise(ctx context.Context, r *raft.Raft, to int, removed string) (answer, error) {
-	if _, err := c.lead(ctx); err != nil {
-		return answer{}, err
-	}
-	if to <= c.level() {
-		return answer{}, nil
-	}
-	if behind := c.behind(ctx, to, removed); len(behind) > 0 {
-		return answer{Result: ledger.Result{Refusal: upgradeFirst(to, behind)}}, nil
-	}
-	data, err := ledger.Encode(ledger.Command{Raise: &ledger.Raise{To: to}})
-	if err != nil {
-		return answer{}, err
-	}
-	c.log.Info("log version raised: hosts with an older ddocker can no longer take part", "version", to)
-	return c.apply(ctx, r, data)
-}
-
-// behind returns the names of the nodes that neither the ledger nor their own answer shows to read
-// the version. Removed is as in raise.
-func (c *Consensus) behind(ctx context.Context, version int, removed string) (names []string) {
-	nodes := ledger.See(c, func(l *ledger.Ledger) []*ledger.Node { return l.Behind(version) })
-	alive := map[string]bool{c.cfg.ID: true}
-	for _, m := range c.cfg.Members() {
-		alive[m.ID] = alive[m.ID] || m.Alive
-	}
-	reads := make([]bool, len(nodes))
-	var asked sync.WaitGroup
-	for i, n := range nodes {
-		if removed != "" && (n.Node == removed || !alive[n.Node]) {
-			reads[i] = true
-			continue
+// AwaitUpgrade waits until [Consensus.IsUpgraded], and reports whether that was before the end of ctx.
+func (c *Consensus) AwaitUpgrade(ctx context.Context) bool {
+	for {
+		changed := c.Changed()
+		if c.IsUpgraded() {
+			return true
 		}
-		asked.Go(func() {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// checkUpgraded waits for the level as long as for a leader, because the first leader of a new cluster raises it.
+func (c *Consensus) checkUpgraded(ctx context.Context) error {
+	if c.IsUpgraded() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, holdLeaderless)
+	defer cancel()
+	if !c.AwaitUpgrade(ctx) {
+		return errNotUpgraded
+	}
+	return nil
+}
+
+// Laggards are the nodes that are not known to read this program's level, sorted by name.
+type Laggards struct {
+	Old    []Member // they say that they have an older program
+	Silent []Member // they do not answer
+}
+
+// FindLaggards asks all nodes of the ledger for their levels. The ledger cannot tell, because a node that waits reports nothing.
+func (c *Consensus) FindLaggards(ctx context.Context) (found Laggards) {
+	alive := map[string]bool{}
+	for _, m := range c.cfg.Members() {
+		alive[m.ID] = m.Alive
+	}
+
+	nodes := ledger.See(c, (*ledger.Ledger).Nodes)
+	levels := make([]int, len(nodes))
+	var asked errgroup.Group
+	asked.SetLimit(maxLevelQuestions)
+	for i, n := range nodes {
+		asked.Go(func() error {
 			ans, err := c.ask(ctx, n.Node, helloTimeout, request{Op: opHello})
-			reads[i] = err == nil && ans.Speaks >= version
+			levels[i] = ans.Speaks
+			return err
 		})
 	}
-	asked.Wait()
+	_ = asked.Wait() // a node that has not answered has no level
+
 	for i, n := range nodes {
-		if !reads[i] {
-			names = append(names, n.Name)
+		m := Member{ID: n.Node, Name: n.Name, Alive: alive[n.Node]}
+		if levels[i] == 0 {
+			found.Silent = append(found.Silent, m)
+		} else if levels[i] < c.cfg.Level {
+			found.Old = append(found.Old, m)
 		}
 	}
-	return names
+	return found
 }
 
-// raiseWhenReady raises the level on the leader as soon as all nodes read a higher one. It returns
-// when ctx ends.
+// raiseWhenReady raises the level while this node leads. It returns when the ledger is upgraded, or ctx has ended.
 func (c *Consensus) raiseWhenReady(ctx context.Context) {
-	for clock.Tick(ctx, raiseEvery) {
-		if !c.IsLeader() || c.level() >= c.readsUpTo {
+	began, wasOld := time.Now(), map[string]time.Time{}
+	for ctx.Err() == nil && !c.IsUpgraded() {
+		elected := c.elected.next()
+		if !c.IsLeader() {
+			// Only the leader asks, so it cannot know for how long a node had been away before.
+			wait(ctx, elected, time.Minute)
+			began = time.Now()
 			continue
 		}
-		attempt, end := context.WithTimeout(ctx, attemptTimeout)
-		ans, err := c.raise(attempt, c.raft.Load(), c.readsUpTo, "")
-		if end(); err != nil || ans.Result.Refusal != nil {
-			c.log.Debug("log version not raised", "refusal", ans.Result.Refusal, "err", err)
+
+		if err := c.raise(ctx, began, wasOld); err != nil {
+			c.log.Debug("level not raised", "err", err)
+			clock.Sleep(ctx, raiseEvery)
 		}
 	}
+}
+
+// raise raises the level unless a node holds it back. This node has led since began. wasOld has when nodes last said that they
+// have an older program, and raise updates it.
+func (c *Consensus) raise(ctx context.Context, began time.Time, wasOld map[string]time.Time) error {
+	if _, err := c.lead(ctx); err != nil {
+		return err // the ledger may lack nodes
+	}
+	if c.IsUpgraded() {
+		return nil
+	}
+
+	laggards := c.FindLaggards(ctx)
+	for _, m := range laggards.Old {
+		wasOld[m.ID] = time.Now()
+	}
+	if len(laggards.Old) > 0 {
+		return errNotUpgraded
+	}
+	for _, m := range laggards.Silent {
+		if m.Alive || time.Since(began) < ignoreAfter || time.Since(wasOld[m.ID]) < ignoreAfter {
+			return errNotUpgraded
+		}
+	}
+
+	data, err := ledger.Encode(ledger.Command{Version: c.cfg.Level, Raise: &ledger.Raise{To: c.cfg.Level}})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	ans, err := c.apply(ctx, c.raft.Load(), data)
+	if err == nil && ans.Result.Refusal != nil {
+		return ans.Result.Refusal
+	}
+	return err
 }

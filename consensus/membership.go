@@ -22,10 +22,6 @@ const (
 	maxLag        = 64                     // how many commands a node may lack and still count as up to date
 )
 
-// feedsSince is the first log version whose ddocker can be fed. Nodes that read only older
-// versions must be raft servers.
-const feedsSince = 5
-
 // registry is what the leader remembers about its peers from one check to the next.
 type registry struct {
 	peers    map[string]peer
@@ -94,10 +90,7 @@ func (c *Consensus) scene(ctx context.Context, conf raft.Configuration, known *r
 	c.View(func(l *ledger.Ledger) {
 		s.Nodes = l.NodeIDs()
 		for _, n := range l.Nodes() {
-			s.Traits[n.Node] = trait{
-				Zone: n.Zone(), Want: n.Vote, NeedsLog: n.Speaks < feedsSince,
-				Drained: n.Drained != "" && !n.IsLeaving(), Relieves: n.RelievesDrained(),
-			}
+			s.Traits[n.Node] = trait{Zone: n.Zone(), Want: n.Vote, Drained: n.Drained != "" && !n.IsLeaving()}
 		}
 	})
 	for _, srv := range conf.Servers {

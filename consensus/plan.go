@@ -40,11 +40,9 @@ type peer struct {
 
 // trait is what the ledger says about a node that affects its place among the servers.
 type trait struct {
-	Zone     string          // nodes of one zone are expected to fail together
-	Want     ledger.Suffrage // the administrator's setting
-	NeedsLog bool            // its ddocker is too old to be fed, so it must be a server
-	Drained  bool            // by an administrator; a node that leaves gives up its vote by itself
-	Relieves bool            // as a leader, its ddocker takes the votes of drained nodes
+	Zone    string          // nodes of one zone are expected to fail together
+	Want    ledger.Suffrage // the administrator's setting
+	Drained bool            // by an administrator; a node that leaves gives up its vote by itself
 }
 
 // scene is the complete input of plan.
@@ -95,7 +93,7 @@ func votersFor(n int) int {
 // addMissing adds nodes that should be servers and are not.
 func addMissing(s scene, want choice) (change, bool) {
 	for _, id := range s.Nodes {
-		if _, known := s.Servers[id]; !known && s.Peers[id].Reachable && (want.server(id) || s.Traits[id].NeedsLog) {
+		if _, known := s.Servers[id]; !known && s.Peers[id].Reachable && want.server(id) {
 			return change{changeAdd, id}, true
 		}
 	}
@@ -184,7 +182,7 @@ func demoteSurplus(s scene, want choice) (change, bool) {
 // nodes that return together could consider themselves a quorum.
 func removeSurplus(s scene, want choice) (change, bool) {
 	for _, id := range s.servers() {
-		if !s.Servers[id] && !want.server(id) && !s.Traits[id].NeedsLog && s.fit(id) {
+		if !s.Servers[id] && !want.server(id) && s.fit(id) {
 			return change{changeRemove, id}, true
 		}
 	}

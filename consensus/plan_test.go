@@ -17,8 +17,8 @@ import (
 //	V votes   F follows without a vote   (neither: it is no raft server)
 //	- dead for a minute   = dead for an hour   f fit for a minute   ' fit for an hour
 //	x left the ledger     ? has no known address
-//	A B C its zone   n must not vote   + should always vote   o has an old ddocker
-//	D is drained   R would relieve drained nodes as a leader
+//	A B C its zone   n must not vote   + should always vote
+//	D is drained
 func parse(words string) scene {
 	now := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
 	ago := func(d time.Duration) time.Time { return now.Add(-d) }
@@ -64,7 +64,7 @@ func traits(has func(string) bool) (t trait) {
 	case has("+"):
 		t.Want = ledger.Always
 	}
-	t.NeedsLog, t.Drained, t.Relieves = has("o"), has("D"), has("R")
+	t.Drained = has("D")
 	return t
 }
 
@@ -105,8 +105,6 @@ func TestPlan(t *testing.T) {
 		{"nor while it is away", "aV bV cV dF' eF' fF=", ""},
 		{"a follower away for a minute goes on following", "aV bV cV dF- eF' f", ""},
 		{"one that is dead is replaced", "aV bV cV dF= eF' f", "add f"},
-		{"an old ddocker follows", "aV bV cV dF' eF' fo", "add f"},
-		{"and goes on following", "aV bV cV dF' eF' fFfo", ""},
 		{"zones: the vote goes where there is none", "aVA bVA cVA dFfB", "promote d"},
 		{"then one is taken where there are most", "aVA bVA cVA dVB", "demote c"},
 		{"two zones are as good as it gets", "aVA bVA cVB dFfB eFfA", ""},
@@ -135,7 +133,6 @@ func TestPlan(t *testing.T) {
 		{"drained followers make way", "aV bVD cV dFfD eFfD f", "add f"},
 		{"a drained leader hands over, and keeps its vote", "aVD bVD cV", "yield c"},
 		{"but not to another drained host", "aVD bVD cV-", ""},
-		{"an upgraded heir is preferred", "aVD bV cVR dV", "yield c"},
 		{"the only vote moves too", "aVD bFf", "promote b"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -186,7 +183,7 @@ func TestPlanComesToAnEndAndKeepsTheQuorum(t *testing.T) {
 		if len(sound) < s.seats() && len(ready) > 1 && quorate(len(s.voters())+1, s.living("")+1) {
 			t.Fatalf("%q: voters are missing though %v are fit", words, ready)
 		}
-		if follow := slices.DeleteFunc(s.candidates(), func(id string) bool { return s.Traits[id].NeedsLog }); len(follow) > maxFollowers && len(s.voters()) >= s.seats() {
+		if follow := s.candidates(); len(follow) > maxFollowers && len(s.voters()) >= s.seats() {
 			t.Fatalf("%q: %v follow", words, follow)
 		}
 		if slices.ContainsFunc(s.servers(), func(id string) bool { return !s.Servers[id] && !s.registered(id) }) {

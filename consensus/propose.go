@@ -23,22 +23,16 @@ import (
 // Command.Overrides). A caller that may itself propose the command again must set the ID.
 //
 // While there is no leader, Propose waits for five seconds and then returns a *NoLeaderError. If
-// the ledger refuses the command, or some node cannot read it yet, the error is a *ledger.Refusal.
+// the ledger refuses the command, the error is a *ledger.Refusal.
 func (c *Consensus) Propose(ctx context.Context, cmd ledger.Command) (ledger.Result, uint64, error) {
-	no, err := c.ensureLevel(ctx, &cmd)
-	if less := cmd.At(c.level()); no != nil && less.Since() <= c.level() {
-		no = nil // the command also works without the parts that some nodes cannot read
-	}
-	if err != nil {
+	if err := c.checkUpgraded(ctx); err != nil {
 		return ledger.Result{}, 0, err
 	}
-	if no != nil {
-		return ledger.Result{Refusal: no}, 0, no
-	}
+	cmd.Version = c.cfg.Level
 	if cmd.ID == "" && cmd.Overrides() {
 		cmd.ID = crypto.Text()
 	}
-	data, err := ledger.Encode(cmd.At(c.level()))
+	data, err := ledger.Encode(cmd)
 	if err != nil {
 		return ledger.Result{}, 0, err
 	}

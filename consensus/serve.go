@@ -21,15 +21,13 @@ const (
 	opPropose  = "propose"
 	opRead     = "read"
 	opTransfer = "transfer"
-	opRaise    = "raise"
 )
 
 // request is the body of a forwarded call.
 type request struct {
 	Op   string       `json:"op"`
 	Data []byte       `json:"data,omitempty"` // propose: the encoded command
-	Node string       `json:"node,omitempty"` // transfer: the new leader, empty for any; raise: the node that is being removed
-	To   int          `json:"to,omitempty"`   // raise: the new level
+	Node string       `json:"node,omitempty"` // transfer: the new leader, empty for any
 	Want *feedRequest `json:"want,omitempty"` // feed
 }
 
@@ -123,8 +121,6 @@ func (c *Consensus) carryOut(ctx context.Context, from string, req request) answ
 		ans.Index, err = c.readIndex(ctx)
 	case opTransfer:
 		err = c.transfer(ctx, r, req.Node)
-	case opRaise:
-		ans, err = c.raise(ctx, r, req.To, req.Node)
 	default:
 		return answer{Error: fmt.Sprintf("the node does not know the call %q: upgrade ddocker on it", req.Op)}
 	}
@@ -141,7 +137,7 @@ func (c *Consensus) carryOut(ctx context.Context, from string, req request) answ
 
 func (c *Consensus) hello(r *raft.Raft) answer {
 	_, leader := r.LeaderWithID()
-	return answer{Leader: string(leader), Term: r.CurrentTerm(), Applied: c.Applied(), Speaks: c.readsUpTo, Vacancy: c.vacancy(r)}
+	return answer{Leader: string(leader), Term: r.CurrentTerm(), Applied: c.Applied(), Speaks: c.cfg.Level, Vacancy: c.vacancy(r)}
 }
 
 // accept applies a command that node from proposed. It refuses a command that from may not

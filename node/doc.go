@@ -4,7 +4,7 @@
 // create, change or remove containers:
 //
 //	n := node.New(host.Config{ID: id, Log: consensus, Engine: engine, …})
-//	go n.Run(ctx)
+//	go n.Run(ctx, log.AwaitUpgrade)
 //	p, index, err := n.Place(ctx, ledger.Reserve{Name: "web", Image: "nginx", …}) // on any node
 //	status, reply, err := n.Realize(ctx, p.ID, index, version, body)              // on the node p.Node
 //	err = n.Removed(ctx, container)                                               // on the same node

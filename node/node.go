@@ -70,11 +70,18 @@ func New(cfg host.Config) *Node {
 const cleanupWithin = 4 * time.Second
 
 // Run does the node's background work until ctx ends, and returns when everything that it started
-// has ended. Containers keep running.
-func (n *Node) Run(ctx context.Context) error {
+// has ended. Containers keep running. Until mayWork has returned true, the node only carries their traffic.
+func (n *Node) Run(ctx context.Context, mayWork func(context.Context) bool) error {
 	defer n.Stop()
 	var running sync.WaitGroup
 	defer running.Wait()
+	running.Go(func() { n.Ports.RelayLoop(ctx) })
+	running.Go(func() { n.Networks.Run(ctx) })
+	if !mayWork(ctx) {
+		n.Stop()
+		return nil
+	}
+
 	running.Go(func() { n.watch(ctx) })
 	running.Go(func() { n.reportLoad(ctx) })
 	running.Go(func() { n.RelieveDisks(ctx) })
@@ -89,8 +96,6 @@ func (n *Node) Run(ctx context.Context) error {
 	running.Go(func() { n.Images.ExpireCodeLoop(ctx) })
 	running.Go(func() { n.Replicator.Run(ctx) })
 	running.Go(func() { n.Datasets.Run(ctx) })
-	running.Go(func() { n.Ports.RelayLoop(ctx) })
-	running.Go(func() { n.Networks.Run(ctx) })
 	running.Go(func() { n.Volumes.EndLoans(ctx) })
 	running.Go(func() { n.GPUs.SweepTrials(ctx) })
 	<-ctx.Done()

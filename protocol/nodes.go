@@ -17,6 +17,8 @@ type Node struct {
 	Store              string // how images are read from its engine
 	Labels             map[string]string
 	Order              *DrainOrder `json:",omitempty"` // to move its containers
+	// ClusterLevel is the same for all nodes. Below [Level], upgraded hosts wait for the others.
+	ClusterLevel int `json:",omitempty"`
 }
 
 // NodeGPU is one device of a node.

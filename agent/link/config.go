@@ -44,6 +44,7 @@ type Config struct {
 	PeerUser        func(net.Conn) (uid uint32, err error) // returns the user at the other end of the unix socket
 	Directory       *accounts.Directory                    // has the machine's users and groups
 	Crash           crash.Point
+	Level           int  // plays an earlier release
 	ArchivesAll     bool // no ended member stays in the engine
 	ReadFirewall    func(context.Context) (*firewall.Host, error)
 	Spreading       host.Spreading // counts only with Machine

@@ -30,6 +30,7 @@ type JoinRequest struct {
 	CSR     []byte
 	Name    string
 	Address string // the advertised address
+	Level   int    // of its program
 }
 
 // JoinReply has what a new node needs. As the reply to a [CertificateRequest] it only has Cert.
@@ -112,7 +113,7 @@ func join(ctx context.Context, cfg *link.Config) (*identity.Identity, error) {
 	var reply JoinReply
 	var refused error
 	id, err := identity.Create(filepath.Join(cfg.DataDir, link.TLSDir), func(csr []byte) (cert []byte, t identity.Trust, err error) {
-		request := JoinRequest{Token: cfg.Token, CSR: csr, Name: cfg.Name, Address: cfg.Advertise}
+		request := JoinRequest{Token: cfg.Token, CSR: csr, Name: cfg.Name, Address: cfg.Advertise, Level: ledger.Version}
 		cfg.Crash.At(crash.JoinAsking)
 		if refused = askToJoin(ctx, cfg.Net, addr, token.Client(), request, &reply); refused == nil {
 			refused = reply.checkClock(cfg.Join)
@@ -184,23 +185,19 @@ func askToJoin(ctx context.Context, n link.Network, addr string, config *tls.Con
 	return link.Post(ctx, transport, "https://node.ddocker.internal/ddocker/join", request, reply)
 }
 
-// FinishFounding writes the first entries of a new cluster's log: the log's version, the settings and,
+// FinishFounding writes the first entries of a new cluster's log: the settings and,
 // without root, the administrator. It does nothing if the cluster is founded already.
 func (a *Membership) FinishFounding(ctx context.Context) error {
 	marker := filepath.Join(a.Cfg.DataDir, fileFounding)
 	if _, err := os.Stat(marker); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	_, _, err := a.Log.Propose(ctx, ledger.Command{Raise: &ledger.Raise{To: ledger.Version}})
-	if err := ledger.ExceptRefusal(err); err != nil {
-		return fmt.Errorf("start the cluster's log: %w", err)
-	}
 	first := settings.Initial()
 	if a.Cfg.Settings != nil {
 		first = a.Cfg.Settings.Settings
 	}
 	first.Stopped = cmp.Or(first.Stopped, settings.StoppedRests)
-	_, _, err = a.Log.Propose(ctx, ledger.Command{ID: "founding", Configure: &first})
+	_, _, err := a.Log.Propose(ctx, ledger.Command{ID: "founding", Configure: &first})
 	if err := ledger.ExceptRefusal(err); err != nil {
 		return fmt.Errorf("save the cluster's first settings: %w", err)
 	}
@@ -240,6 +237,9 @@ func (a *Membership) Admit(ctx context.Context, request JoinRequest) (*JoinReply
 	}
 	if err := a.tokenKnown(ctx, token.Hash()); err != nil {
 		return nil, err
+	}
+	if request.Level != ledger.Version {
+		return nil, fmt.Errorf("%s has another release of ddocker than the cluster: install %s there, and join again", request.Name, a.Cfg.Version)
 	}
 	if a.CA() == nil {
 		return AskVoters[JoinReply](ctx, a, "/rpc/join", request)

@@ -134,16 +134,14 @@ func gossipKeyUsedUp(l *ledger.Ledger, began time.Time) bool {
 }
 
 // LeadRotations does the leader's part while this node leads: it takes rotations to their next stage, and
-// starts one of the gossip key if the key is used up or a removed node knows it. It also raises the
-// version of the log as soon as all nodes can read the newest one: older versions have no place for
-// the keys of nodes. It returns when ctx ends.
+// starts one of the gossip key if the key is used up or a removed node knows it. It returns when ctx ends.
 func (a *Membership) LeadRotations(ctx context.Context) {
 	for began := time.Now(); clock.Tick(ctx, rotateEvery); {
 		if !a.Log.IsLeader() {
 			continue
 		}
 		var open []ledger.Rotation
-		replace, old := false, false
+		replace := false
 		a.Log.View(func(l *ledger.Ledger) {
 			for _, kind := range []ledger.Secret{ledger.AuthorityKey, ledger.GossipKey} {
 				if r := l.Rotating(kind); r != nil {
@@ -151,13 +149,7 @@ func (a *Membership) LeadRotations(ctx context.Context) {
 				}
 			}
 			replace = (l.GossipKeyExposed() || gossipKeyUsedUp(l, began)) && l.Rotating(ledger.GossipKey) == nil
-			old = l.Level() < ledger.Version && len(l.Nodes()) > 0 && len(l.Behind(ledger.Version)) == 0
 		})
-		if old {
-			if _, _, err := a.Log.Propose(ctx, ledger.Command{Raise: &ledger.Raise{To: ledger.Version}}); err != nil {
-				a.Cfg.Logger.Debug("log version not raised yet", "err", err)
-			}
-		}
 		if replace {
 			if err := a.rotateGossip(ctx, "ddocker"); err != nil {
 				a.Cfg.Logger.Warn("cannot replace the gossip key yet; trying again", "err", err)

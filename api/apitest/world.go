@@ -220,7 +220,7 @@ func (w *World) Add(name string) {
 		},
 	})
 	running.Go(func() { mover.Run(ctx) })
-	running.Go(func() { h.Node.Run(ctx) })
+	running.Go(func() { h.Node.Run(ctx, func(context.Context) bool { return true }) })
 	running.Go(func() { h.API.Run(ctx) })
 	h.Client = serve(ctx, &running, h.API)
 	local := http.NewServeMux()

@@ -29,8 +29,16 @@ type nodeRow struct {
 }
 
 func (a *Cluster) listNodes(w http.ResponseWriter, c *fleet.Call) error {
+	var wait *fleet.Wait
+	if a.Cfg.Wait != nil {
+		wait = a.Cfg.Wait(c.Context())
+	}
+	var can map[string]request.Abilities
+	if wait == nil { // hosts that wait would not answer
+		can = a.Hosts.Abilities(c.Context(), []request.Need{{Met: func(can *request.Abilities) bool { return can.MissingLimits == engine.MissingLimits{} }}})
+	}
+
 	roles := a.roles()
-	can := a.Hosts.Abilities(c.Context(), []request.Need{{Met: func(can *request.Abilities) bool { return can.MissingLimits == engine.MissingLimits{} }}})
 	rows := []nodeRow{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		lost := l.MissingByHost()
@@ -38,6 +46,9 @@ func (a *Cluster) listNodes(w http.ResponseWriter, c *fleet.Call) error {
 			r := a.nodeRow(l, n, roles)
 			missing := joinReasons(can[n.Node].MissingLimits.String(), missingWords(lost[n.Name]))
 			r.Reason, r.nameless = joinReasons(r.Reason, missing), joinReasons(r.nameless, missing)
+			if wait != nil && r.State != "down" {
+				r.showWait(wait, n.Node == a.Cfg.Self)
+			}
 			rows = append(rows, r)
 		}
 	})
@@ -48,6 +59,20 @@ func (a *Cluster) listNodes(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	wire.Reply(w, http.StatusOK, rows)
 	return nil
+}
+
+// showWait adds the node's part in the upgrade for which the asked node waits.
+func (r *nodeRow) showWait(wait *fleet.Wait, isAsked bool) {
+	why := ""
+	switch {
+	case slices.Contains(wait.Old, r.ID):
+		why = "must be upgraded"
+	case isAsked || len(wait.Old) > 0:
+		why = wait.Reason
+	}
+
+	r.Version = cmp.Or(wait.Versions[r.ID], r.Version)
+	r.Reason, r.nameless = joinReasons(why, r.Reason), joinReasons(why, r.nameless)
 }
 
 // missingWords says how many containers and volumes a host lacks, or returns "".
@@ -84,7 +109,7 @@ func (a *Cluster) nodeRow(l *ledger.Ledger, n *ledger.Node, roles map[string]str
 		ID: n.Node, Name: n.Name, Address: n.Address, State: "alive", Role: cmp.Or(roles[n.Node], string(consensus.Reading)),
 		Version: n.Version, Engine: n.Engine, Cores: h.Cores.Count(), FreeMilliCPU: h.FreeMilliCPU(),
 		Memory: h.Memory, FreeMemory: h.FreeMemory(), GPUs: []protocol.NodeGPU{}, Containers: h.Held.Containers, Reason: h.Unschedulable,
-		Store: n.Observed.Store, Labels: map[string]string{}, Order: status.DescribeOrder(n.Evacuation), Disk: a.describeDisk(n),
+		Store: n.Observed.Store, Labels: map[string]string{}, Order: status.DescribeOrder(n.Evacuation), Disk: a.describeDisk(n), ClusterLevel: l.Level(),
 	}}
 	maps.Copy(r.Labels, n.Labels)
 	switch {

@@ -67,6 +67,8 @@ type Config struct {
 	Alive func(node string) bool
 	// Load returns what gossip knows of a node. Tests may leave it nil.
 	Load func(node string) (gossip.Load, bool)
+	// Wait returns nil unless the agent waits for the upgrade of the cluster. Tests may leave it nil.
+	Wait func(context.Context) *Wait
 	// Contents has this host's disks and what fills them.
 	Contents *survey.Contents
 	// Machines tells whether the machines of other nodes answer, with or without their agents. Tests may leave it nil.

@@ -72,7 +72,7 @@ func (h *Host) RunBackground() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { h.Mover.Run(ctx) })
-	running.Go(func() { h.Node.Run(ctx) })
+	running.Go(func() { h.Node.Run(ctx, func(context.Context) bool { return true }) })
 	h.End = func() { cancel(); running.Wait() }
 	synctest.Wait()
 }

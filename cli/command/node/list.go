@@ -41,6 +41,7 @@ type Row struct {
 	Version    string
 
 	IsAlive                           bool
+	ClusterLevel                      int `json:",omitempty"`
 	ContainerCount                    int
 	CoresFree                         float64
 	CoresTotal, GPUsFree, GPUsTotal   int
@@ -167,7 +168,7 @@ func NewRow(n protocol.Node, w queuetext.Words) Row {
 
 		IsAlive: n.State == "alive", ContainerCount: n.Containers, CoresFree: table.Cores(n.FreeMilliCPU), CoresTotal: n.Cores,
 		GPUsTotal: len(n.GPUs), MemoryFreeBytes: n.FreeMemory, MemoryTotalBytes: n.Memory, Labels: n.Labels,
-		DiskFreeBytes: n.Disk.Free, DiskTotalBytes: n.Disk.Total, IsDiskFull: n.Disk.Full != "",
+		DiskFreeBytes: n.Disk.Free, DiskTotalBytes: n.Disk.Total, IsDiskFull: n.Disk.Full != "", ClusterLevel: n.ClusterLevel,
 	}
 	for _, gpu := range n.GPUs {
 		if gpu.Free {
