@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"ddocker/protocol"
 )
 
 const defaultPort = "7722"
@@ -90,7 +92,13 @@ type facts struct {
 }
 
 // node is a line of "ddocker nodes".
-type node struct{ ID, Name, Address, State, Role, Version, Reason string }
+type node struct {
+	ID, Name, Address, State, Role, Version, Reason string
+	ClusterLevel                                    int
+}
+
+// isInUpgradedCluster reports whether agents of this release serve the node's cluster.
+func (n node) isInUpgradedCluster() bool { return n.ClusterLevel >= protocol.Level }
 
 func parseFacts(text string) (facts, error) {
 	m := map[string]string{}

@@ -277,7 +277,7 @@ func (s *site) step(h *fakeHost, step string, args []string) (said string, err e
 		if h.enabled = true; h.running == "" || args[0] == "restart" {
 			h.running = h.installed
 		}
-	case "streams", "hold":
+	case "streams":
 	case "pause", "resume":
 		h.paused = step == "pause"
 	case "restart":
@@ -357,13 +357,19 @@ func (s *site) facts(h *fakeHost) string {
 }
 
 func (s *site) nodes() string {
+	// The fake release v0 has an earlier level.
+	level := protocol.Level
+	if slices.ContainsFunc(s.members, func(m *fakeHost) bool { return m.running == "v0" && !m.off }) {
+		level--
+	}
+
 	var lines []string
 	for _, m := range s.members {
-		n := node{ID: m.id, Name: m.name, Address: m.name + ":" + defaultPort, State: "alive", Role: "voter", Version: m.running}
+		n := node{ClusterLevel: level, ID: m.id, Name: m.name, Address: m.name + ":" + defaultPort, State: "alive", Role: "voter", Version: m.running}
 		if m.off || m.running == "" || time.Now().Before(m.unseenUntil) {
 			n.State = "down"
 		}
-		line, _ := json.Marshal(n) // only strings
+		line, _ := json.Marshal(n) // only strings and a number
 		lines = append(lines, string(line))
 	}
 	return strings.Join(lines, " ")

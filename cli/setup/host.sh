@@ -50,9 +50,7 @@ at_boot() { systemctl -q --root=/ --no-reload "$1" ddocker.service; } # enable o
 
 step_ddocker() { timeout 60 "$program" -H "unix://$socket" "$@"; }
 step_doctor() { # its exit code says only that it has complaints
-  local notes
-  notes=$(step_ddocker doctor --help 2>&1 | grep -o -e --notes | tail -1) || true # older programs have none
-  step_ddocker doctor $notes --format 'finding={{json .}}' 2>&1 || true
+  step_ddocker doctor --notes --format 'finding={{json .}}' 2>&1 || true
 }
 
 step_look() { # NAME_IN_THE_FILE PORT
@@ -313,13 +311,9 @@ settle() { # wait until the commands under way have ended, for ten seconds at mo
   done
 }
 
-# The command ddocker waits while "paused" exists. For all other clients the agent obeys "held".
-step_pause() { rm -f $run/held; echo $$ >$run/paused; settle; }
-step_hold() {
-  touch $run/held
-  if clients | grep -q .; then sleep 4; else sleep 1; fi # for the requests under way
-}
-step_resume() { [ "$(cat $run/paused 2>/dev/null)" != $$ ] || rm -f $run/paused $run/held; }
+# The command ddocker waits while "paused" exists. Other clients wait in systemd's socket, and then in the new agent.
+step_pause() { echo $$ >$run/paused; settle; }
+step_resume() { [ "$(cat $run/paused 2>/dev/null)" != $$ ] || rm -f $run/paused; }
 
 step_restart() {
   trap 'umount -l /run/ddocker/ddocker.sock 2>/dev/null || true' EXIT

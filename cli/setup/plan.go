@@ -165,6 +165,8 @@ func (t *target) planEntry(r *release, sponsor *target) {
 		t.plan(refuse, "stay out: %s", obstacle)
 	case sponsor != nil && slices.ContainsFunc(sponsor.nodes, func(n node) bool { return n.Name == t.name }):
 		t.plan(refuse, "stay out: the cluster has a host %s. If that was this machine, run setup with --remove %[1]s first; if not, rename it: %s", t.name, renameCommand)
+	case sponsor != nil && len(sponsor.nodes) > 0 && !slices.ContainsFunc(sponsor.nodes, node.isInUpgradedCluster):
+		t.plan(refuse, "stay out: the cluster has an earlier release. Run setup with --upgrade first")
 	case t.parted:
 		t.plan(join, "join again")
 	default:

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"ddocker/protocol"
 )
 
 func testRelease() *release {
@@ -23,7 +25,7 @@ func bare(name string) *target {
 func member(name, cluster string) *target {
 	t := bare(name)
 	t.cluster, t.id, t.installed, t.running, t.enabled, t.listening = cluster, name, "old", "old", true, true
-	t.nodes = []node{{ID: name, Name: name, State: "alive", Version: "v1"}}
+	t.nodes = []node{{ID: name, Name: name, State: "alive", Version: "v1", ClusterLevel: protocol.Level}}
 	return t
 }
 

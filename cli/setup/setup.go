@@ -89,6 +89,9 @@ func (r *run) perform(ctx context.Context) (err error) {
 		return r.uninstall(ctx)
 	}
 	r.sponsor, err = decide(r.all, r.release, r.Upgrade)
+	if err == nil && r.Upgrade {
+		err = r.checkLeftOut()
+	}
 	if err == nil {
 		for _, warning := range r.planClients() {
 			fmt.Fprintln(r.Progress, warning)

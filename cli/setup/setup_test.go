@@ -183,7 +183,7 @@ func TestSudoIsAnsweredOnceForAllHosts(t *testing.T) {
 	})
 }
 
-func TestAnUpgradeRestartsOneAgentAtATimeWhileAllPause(t *testing.T) {
+func TestAnUpgradeRestartsAllAgentsTogetherWhileAllPause(t *testing.T) {
 	inCluster(t, func(t *testing.T, s *site) {
 		s.succeeds(Options{Version: "v2"}, "--upgrade installs v2")
 		s.wantNoSteps()
@@ -195,25 +195,59 @@ func TestAnUpgradeRestartsOneAgentAtATimeWhileAllPause(t *testing.T) {
 				phases = append(phases, step)
 			}
 		}
-		want := "install install install" + strings.Repeat(" streams streams streams pause pause pause hold hold restart resume resume resume", 3)
+		want := "install install install streams streams streams pause pause pause restart restart restart resume resume resume"
 		if got := strings.Join(phases, " "); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	})
 }
 
-func TestAnUpgradeStopsAtAnAgentThatDoesNotComeBack(t *testing.T) {
+func TestAnUpgradeNamesAnAgentThatDoesNotComeBack(t *testing.T) {
 	inCluster(t, func(t *testing.T, s *site) {
 		s.host("b").broken = true
-		s.refuses(Options{Version: "v2", Upgrade: true}, "a upgraded to v2 b failed", "c got the program; its agent is still the old one")
-		s.wantMembers("a=v2 b= c=v1")
+		s.refuses(Options{Version: "v2", Upgrade: true}, "a upgraded to v2 b failed", "c upgraded to v2")
+		s.wantMembers("a=v2 b= c=v2")
 	})
 }
 
-func TestAnUpgradeKeepsTheQuorum(t *testing.T) {
+func (s *site) installEarlierLevel() {
+	for _, h := range s.hosts {
+		h.installed, h.running = "v0", "v0"
+	}
+}
+
+func TestADeadHostIsUpgradedLater(t *testing.T) {
 	inCluster(t, func(t *testing.T, s *site) {
+		s.installEarlierLevel()
 		s.host("c").off = true
-		s.refuses(Options{Version: "v2", Upgrade: true}, "the cluster needs the vote of a while c is down")
+		s.refuses(Options{Version: "v2", Upgrade: true}, "a upgraded to v2 b upgraded to v2", "c still has v0", "not done on c")
+
+		s.host("c").off = false
+		s.succeeds(Options{Version: "v2", Upgrade: true}, "c upgraded to v2")
+		s.wantMembers("a=v2 b=v2 c=v2")
+	})
+}
+
+func TestNoUpgradeBeginsThatCannotFinish(t *testing.T) {
+	inCluster(t, func(t *testing.T, s *site) {
+		s.installEarlierLevel()
+		all := s.hosts
+		s.hosts = all[:2]
+		s.refuses(Options{Version: "v2", Upgrade: true}, "all other hosts would wait for c")
+		s.wantNoSteps()
+
+		s.hosts = all
+		s.host("b").off, s.host("c").off = true, true
+		s.refuses(Options{Version: "v2", Upgrade: true}, "the cluster has no quorum")
+		s.wantNoSteps()
+	})
+}
+
+func TestNoHostJoinsAClusterOfAnEarlierLevel(t *testing.T) {
+	inCluster(t, func(t *testing.T, s *site) {
+		s.installEarlierLevel()
+		s.hosts = append(s.hosts, &fakeHost{name: "d"})
+		s.refuses(Options{Version: "v2"}, "Run setup with --upgrade first")
 		s.wantNoSteps()
 	})
 }

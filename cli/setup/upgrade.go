@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// PauseFile exists on every host while the agent of one of them restarts. host.sh writes it.
+// PauseFile exists on every host while the agents restart. host.sh writes it.
 const PauseFile = "/run/ddocker-setup/paused"
 
 // longestPause ends a pause whose setup hangs, or has lost its network.
@@ -28,8 +28,7 @@ func AwaitResume(ctx context.Context, path string) {
 	}
 }
 
-// upgrade restarts the agents one by one, and stops at the first that does not come back. All hosts
-// get the program first, because it is their client, too, and an older one knows no pause.
+// upgrade gives all hosts the program, and then restarts their agents together: an upgraded agent waits for the others.
 func (r *run) upgrade(ctx context.Context) error {
 	if first(r.all, func(t *target) bool { return t.failed }) != nil {
 		return r.outcome()
@@ -38,17 +37,21 @@ func (r *run) upgrade(ctx context.Context) error {
 		return t.cluster != r.sponsor.cluster || len(t.nodes) == 0 && t.action != start
 	})
 
-	// An agent that has just started answers before the others know of it. If they never do, maySpare decides.
+	// An agent that has just started answers before the others know of it. If they never do, checkQuorum decides.
 	for _, t := range members {
 		if _, err := r.sponsor.await(ctx, t, isUp); err != nil && t.action == start {
 			return err
 		}
 	}
-
-	hosts := those(r.all, upgrade)
-	if _, err := r.maySpare(ctx, hosts...); err != nil {
+	nodes, err := r.sponsor.listNodes(ctx)
+	if err == nil {
+		err = checkQuorum(nodes)
+	}
+	if err != nil {
 		return err
 	}
+
+	hosts := those(r.all, upgrade)
 	if each(hosts, func(t *target) error {
 		if err := r.install(ctx, t); err != nil {
 			return r.finish(ctx, t, "", err)
@@ -58,61 +61,82 @@ func (r *run) upgrade(ctx context.Context) error {
 	}) != nil {
 		return r.outcome()
 	}
-	for i, t := range hosts {
-		if i > 0 {
-			sleep(ctx, 2*time.Second) // for the commands that have waited
-		}
-		if r.finish(ctx, t, "upgraded to "+r.release.version, r.restart(ctx, t, members)) != nil {
-			return r.outcome()
-		}
+	if err := r.restart(ctx, hosts, members, nodes); err != nil {
+		return err
 	}
-	for _, n := range r.sponsor.nodes {
-		if n.Version != r.release.version && first(r.all, func(t *target) bool { return t.is(n) }) == nil {
-			fmt.Fprintf(r.Progress, "%s still has %s: add it to %s\n", plain(n.Name), plain(n.Version), r.File)
+
+	for _, n := range r.findLeftOut(nodes) {
+		fmt.Fprintf(r.Progress, "%s still has %s: run the same command again when it is up, and in %s\n", plain(n.Name), plain(n.Version), r.File)
+	}
+	return nil
+}
+
+// findLeftOut returns the nodes that keep another release after this run.
+func (r *run) findLeftOut(nodes []node) []node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n node) bool {
+		t := first(r.all, func(t *target) bool { return t.is(n) })
+		return n.Version == r.release.version || t != nil && t.action != refuse
+	})
+}
+
+// checkLeftOut refuses an upgrade after which all other hosts would wait for one that setup cannot upgrade.
+func (r *run) checkLeftOut() error {
+	for _, n := range r.findLeftOut(r.sponsor.nodes) {
+		if isUp(n) && !n.isInUpgradedCluster() {
+			return fmt.Errorf(`nothing was changed, because all other hosts would wait for %s, which setup cannot upgrade: add it to %s, `+
+				`or fix what the table shows. To upgrade it later, first run "sudo systemctl stop 'ddocker.*'" there`, plain(n.Name), r.File)
 		}
 	}
 	return nil
 }
 
-// maySpare returns the nodes, or an error if the cluster would lose its quorum without one of the
-// hosts because others are down.
-func (r *run) maySpare(ctx context.Context, hosts ...*target) ([]node, error) {
-	nodes, err := r.sponsor.listNodes(ctx)
+// checkQuorum refuses an upgrade that could not finish, because too many voters are down.
+func checkQuorum(nodes []node) error {
 	voters := slices.DeleteFunc(slices.Clone(nodes), func(n node) bool { return n.Role != "leader" && n.Role != "voter" })
 	down := slices.DeleteFunc(slices.Clone(voters), isUp)
-	needed := first(hosts, func(t *target) bool { return slices.ContainsFunc(voters, t.is) })
-	if needed != nil && len(down) > 0 && 2*(len(down)+1) >= len(voters) {
-		err = fmt.Errorf("the cluster needs the vote of %s while %s is down: bring %[2]s back, or run setup with --remove %[2]s", needed, plain(down[0].Name))
+	if len(down) > 0 && 2*len(down) >= len(voters) {
+		return fmt.Errorf("no agent was restarted, because the cluster has no quorum: bring %s back first", plain(down[0].Name))
 	}
-	return nodes, err
+	return nil
 }
 
-// restart restarts one agent while new commands wait on all members. A drain would not do: it
-// refuses what fits nowhere else, and does nothing for the containers that the host has.
-func (r *run) restart(ctx context.Context, t *target, members []*target) error {
-	before, err := r.maySpare(ctx, t)
-	if err != nil {
-		return err
-	}
-	worked := slices.ContainsFunc(before, func(n node) bool { return t.is(n) && works(n) })
-	r.say(t, "waiting for running commands to finish")
-	defer onAll(ctx, members, "resume") // a session that has ended has resumed, too
-	for _, step := range []string{"streams", "pause"} {
-		if err := onAll(ctx, members, step); err != nil {
-			return err
+// restart restarts the agents of hosts while new commands wait on all members, and returns when these serve again. before is
+// the list of nodes until then.
+func (r *run) restart(ctx context.Context, hosts, members []*target, before []node) error {
+	if len(hosts) > 0 {
+		fmt.Fprintln(r.Progress, "Waiting for running commands to finish")
+		defer onAll(ctx, members, "resume") // a session that has ended has resumed, too
+		for _, step := range []string{"streams", "pause"} {
+			if err := onAll(ctx, members, step); err != nil {
+				return err
+			}
 		}
+		fmt.Fprintf(r.Progress, "Restarting the agents of %s\n", names(hosts))
 	}
-	if err := onAll(ctx, slices.DeleteFunc(slices.Clone(members), func(m *target) bool { return m.id == t.id }), "hold"); err != nil {
-		return err
+
+	// Unlike each, this has no limit, because the first host waits for the last.
+	var group errgroup.Group
+	for _, t := range members {
+		group.Go(func() error {
+			worked := slices.ContainsFunc(before, func(n node) bool { return t.is(n) && works(n) })
+			serves := func(n node) bool { return n.isInUpgradedCluster() && (works(n) || isUp(n) && !worked) }
+			if t.action != upgrade {
+				_, err := t.await(ctx, t, serves)
+				return err
+			}
+
+			_, err := t.do(ctx, "restart")
+			if err == nil {
+				_, err = t.await(ctx, t, func(n node) bool { return n.Version == r.release.version && serves(n) })
+			}
+			return r.finish(ctx, t, "upgraded to "+r.release.version, err)
+		})
 	}
-	r.say(t, "restarting its agent")
-	if _, err := t.do(ctx, "restart"); err != nil {
-		return err
+	err := group.Wait()
+	if first(hosts, func(t *target) bool { return t.failed }) != nil {
+		return r.outcome()
 	}
-	return each(members, func(m *target) error {
-		_, err := m.await(ctx, t, func(n node) bool { return n.Version == r.release.version && (works(n) || isUp(n) && !worked) })
-		return err
-	})
+	return err
 }
 
 // onAll runs a step on all hosts at the same time.

@@ -58,7 +58,7 @@ func NewSetup(a *command.App) *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	f.BoolVar(&o.Upgrade, "upgrade", false, "Upgrade the hosts to this program's version, one at a time")
+	f.BoolVar(&o.Upgrade, "upgrade", false, "Upgrade the hosts to this program's version, and restart their agents together")
 	f.StringVar(&o.Remove, "remove", "", "Remove this `host` from the cluster")
 	f.BoolVar(&o.Uninstall, "uninstall", false, "Take ddocker off all hosts. Containers keep running")
 	f.BoolVarP(&o.Force, "force", "f", false, "Remove a host even with containers; uninstall even if hosts are missing")
@@ -129,7 +129,7 @@ func NewSetupListen(a *command.App) *cobra.Command {
 	}
 }
 
-// AwaitUpgrade holds a command back while "setup --upgrade" restarts an agent of the cluster.
+// AwaitUpgrade holds a command back while "setup --upgrade" restarts the agents.
 func AwaitUpgrade(ctx context.Context, a *command.App, root *cobra.Command) {
 	if a.PauseFile == "" || !setup.Paused(a.PauseFile) || a.Getenv("DDOCKER_SETUP") != "" {
 		return
@@ -138,7 +138,7 @@ func AwaitUpgrade(ctx context.Context, a *command.App, root *cobra.Command) {
 		return
 	}
 	if console.IsTerminal(a.Stderr) {
-		fmt.Fprintln(a.Stderr, "Waiting a moment: a host is being upgraded")
+		fmt.Fprintln(a.Stderr, "Waiting a moment: the cluster is being upgraded")
 	}
 	setup.AwaitResume(ctx, a.PauseFile)
 }
