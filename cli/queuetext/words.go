@@ -13,27 +13,33 @@ import (
 // shownLeavers is the largest number of containers that are named as being preempted for one in the queue.
 const shownLeavers = 3
 
-// Words is a vocabulary for the short phrases of tables. Whole sentences are always plain.
+// Words says for whom the short phrases of a row are written. Whole sentences are always plain.
 type Words int
 
-// The vocabularies.
+// The readers of a row.
 const (
 	Plain  Words = iota // for people at a terminal
-	Stable              // for pipes, --format and --no-trunc: scripts match on these phrases, so they never change
+	Piped               // for pipes and --no-trunc: a terminal's phrases, but the units and states that scripts parse
+	Stable              // for JSON and templates, whose values never change
 )
 
 // olderUnits are the names that scripts know for binary units.
 var olderUnits = strings.NewReplacer(" KiB", " kB", " MiB", " MB", " GiB", " GB", " TiB", " TB")
 
 // Resources returns an agent's list of resources, such as "2 cores, 8 GiB".
-func (w Words) Resources(text string) string { return w.Choose(text, olderUnits.Replace(text)) }
+func (w Words) Resources(text string) string {
+	if w == Plain {
+		return text
+	}
+	return olderUnits.Replace(text)
+}
 
 // typeMemory matches the memory in a container's type, "2 cpus,8g mem".
 var typeMemory = regexp.MustCompile(`([0-9.]+)([kmgt]) mem\b`)
 
 // Type returns a container's type.
 func (w Words) Type(text string) string {
-	if w == Stable {
+	if w != Plain {
 		return text
 	}
 	return typeMemory.ReplaceAllStringFunc(text, func(memory string) string {
@@ -42,7 +48,7 @@ func (w Words) Type(text string) string {
 	})
 }
 
-// Choose returns the one of two phrases that belongs to the vocabulary.
+// Choose returns the phrase for tables, or else the value that JSON and templates have for it.
 func (w Words) Choose(plain, stable string) string {
 	if w == Stable {
 		return stable
@@ -50,13 +56,13 @@ func (w Words) Choose(plain, stable string) string {
 	return plain
 }
 
-// DescribeState returns the state of a job's member.
+// DescribeState returns the state of a job's member. Scripts compare this cell, so a pipe has the value of JSON.
 func (w Words) DescribeState(s protocol.JobState) string {
-	switch s {
-	case protocol.JobWaits:
-		return w.Choose("queued", string(s))
-	case protocol.JobRuns:
-		return w.Choose("running", string(s))
+	switch {
+	case w == Plain && s == protocol.JobWaits:
+		return "queued"
+	case w == Plain && s == protocol.JobRuns:
+		return "running"
 	}
 	return string(s)
 }

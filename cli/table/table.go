@@ -72,10 +72,13 @@ func (l Listing) IsForPerson(w io.Writer) bool {
 	return l.Format == "" && !l.Quiet && console.TerminalWidth(w) > 0
 }
 
-// Words returns the vocabulary of the phrases that are printed on w.
+// Words says for whom the rows on w are written.
 func (l Listing) Words(w io.Writer) queuetext.Words {
-	if l.FitsTo(w) > 0 {
+	switch {
+	case l.FitsTo(w) > 0:
 		return queuetext.Plain
+	case l.IsPlain():
+		return queuetext.Piped
 	}
 	return queuetext.Stable
 }

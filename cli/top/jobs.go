@@ -43,7 +43,7 @@ func (p *Picture) jobRow(j *protocol.Job, note string) []cell {
 	case j.Runs > 0:
 		state = "running"
 	case j.Waits > 0:
-		state = p.words.Choose("queued", "waiting")
+		state = "queued"
 	case j.Failed > 0:
 		state = "failed"
 	case j.Stopped > 0:
@@ -61,7 +61,7 @@ func (p *Picture) describeProgress(j *protocol.Job) string {
 	var parts []string
 	for i, n := range []int{j.Waits, j.Runs, j.Done, j.Failed, j.Stopped} {
 		if n > 0 {
-			parts = append(parts, fmt.Sprint(n, " ", []string{p.words.Choose("queued", "waiting"), "running", "done", "failed", "stopped"}[i]))
+			parts = append(parts, fmt.Sprint(n, " ", []string{"queued", "running", "done", "failed", "stopped"}[i]))
 		}
 	}
 	text := strings.Join(parts, ", ")

@@ -51,7 +51,7 @@ func (p *Picture) stateOn(g *protocol.NowGPU, h *protocol.NowHost) string {
 		return h.State
 	}
 	if g.State == protocol.GPUFree && h.Disk.Full != "" {
-		return p.words.Choose("disk full", "unready")
+		return "disk full"
 	}
 	if g.State == protocol.GPUHeld && len(g.Shares) > 0 {
 		return "shared"
@@ -65,7 +65,7 @@ func shortModel(g *protocol.NowGPU) string {
 
 // summary answers what people ask first.
 func (p *Picture) summary() []string {
-	lines := []string{"Free now  " + p.free(), p.words.Choose("Queued    ", "In line   ") + p.turn(), "Yours     " + p.own(), "Hosts     " + p.health()}
+	lines := []string{"Free now  " + p.free(), "Queued    " + p.turn(), "Yours     " + p.own(), "Hosts     " + p.health()}
 	if warning := p.warnOfStops(); warning != "" {
 		lines = append(lines, "NOTICE    "+warning)
 	}
@@ -103,7 +103,7 @@ func (p *Picture) free() string {
 
 func (p *Picture) turn() string {
 	if len(p.Queue) == 0 {
-		return p.words.Choose("nothing", "nobody")
+		return "nothing"
 	}
 	all := 0
 	for _, w := range p.Queue {
@@ -113,7 +113,7 @@ func (p *Picture) turn() string {
 	if at := slices.IndexFunc(p.Queue, func(w protocol.Waiting) bool { return w.User == p.User }); at >= 0 {
 		text += fmt.Sprintf("; your %s is number %d", p.Queue[at].Name, cmp.Or(p.Queue[at].Place, at+1))
 		if fitsAt := p.Queue[at].FitsAt; fitsAt != nil {
-			text += p.words.Choose(", starts ", ", room ") + p.fitsAt(fitsAt).text
+			text += ", starts " + p.fitsAt(fitsAt).text
 		}
 	}
 	return text

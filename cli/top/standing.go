@@ -85,7 +85,7 @@ func (p *Picture) warnOfStops() string {
 		text += fmt.Sprintf(`; "ddocker keep %s" keeps it`, name)
 	}
 	if len(stops) > 1 {
-		text += fmt.Sprint("; ", len(stops)-1, " more of yours ", p.words.Choose("will be preempted", "must make way"))
+		text += fmt.Sprint("; ", len(stops)-1, " more of yours will be preempted")
 	}
 	return text
 }

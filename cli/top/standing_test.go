@@ -33,7 +33,7 @@ func TestEveryListShowsWhoIsPreempted(t *testing.T) {
 		}},
 	}}
 	var out strings.Builder
-	if err := (&Screen{Out: &out, Words: queuetext.Stable}).Print(p); err != nil {
+	if err := (&Screen{Out: &out, Words: queuetext.Piped}).Print(p); err != nil {
 		t.Fatal(err)
 	}
 	v := &view{picture: p.after(Picture{}), open: &openJob{name: "lr", members: []protocol.Member{{Name: "lr-2"}, {Name: "lr-3", Standing: &protocol.Standing{Stop: stopped}}}}}
@@ -42,15 +42,15 @@ func TestEveryListShowsWhoIsPreempted(t *testing.T) {
 		lines[strings.Join(strings.Fields(strings.ReplaceAll(line, " - ", " ")), " ")] = true
 	}
 	for _, want := range []string{
-		`NOTICE nb stops at 12:15 for ?[2J (bob): asleep; "ddocker keep nb" keeps it`,
-		"h nb stops at 12:15 for ?[2J (bob): asleep since 09:30",
+		`NOTICE nb will be preempted at 12:15 for ?[2J (bob): idle; "ddocker keep nb" keeps it`,
+		"h nb will be preempted at 12:15 for ?[2J (bob): idle since 09:30",
 		"h long 20:00 kept 2 times",
-		"1 train bob 3 hours nb (alice) makes way at 12:15",
-		"2 more bob 3 hours it is beyond its owner's share, so none makes way for it; full",
-		"nb alice h stops at 12:15 for ?[2J (bob): asleep since 09:30; Up",
-		"old alice h made way at 11:00 for another user: beyond share",
-		"lr (2) running 0% lr-2 over its time; 2 running",
-		"once (1) waiting 0% made way at 11:00 for another user: beyond share; 1 waiting",
+		"1 train bob 3 hours nb (alice) will be preempted at 12:15",
+		"2 more bob 3 hours it would put its owner over quota, so nothing is preempted for it; full",
+		"nb alice h will be preempted at 12:15 for ?[2J (bob): idle since 09:30; Up",
+		"old alice h was preempted at 11:00 for another user: over quota",
+		"lr (2) running 0% lr-2 past its time limit; 2 running",
+		"once (1) queued 0% was preempted at 11:00 for another user: over quota; 1 queued",
 		"lr-2 past its time limit", // the live screen has the plain words
 		"lr-3 was preempted at 11:00 for another user: over quota",
 	} {

@@ -30,11 +30,16 @@ type cell struct {
 
 func tables(w queuetext.Words) [4]table {
 	titles := func(text string) []string { return strings.Split(text, ",") }
+	starts, disk := "STARTS", "FREE DISK,"
+	if w == queuetext.Piped {
+		starts, disk = "ROOM", ""
+	}
+
 	return [...]table{
 		{"GPUs", titles("HOST,GPU,MODEL,STATE,USER,CONTAINER,UTIL,MEMORY,LAST HOUR,TEMP,POWER,UNTIL,NOTE"), gpuRows},
-		{"Queue", titles("#,NAME,USER,WANTS,WAITED," + w.Choose("STARTS", "ROOM") + ",WHY IT WAITS"), queueRows},
+		{"Queue", titles("#,NAME,USER,WANTS,WAITED," + starts + ",WHY IT WAITS"), queueRows},
 		{"Containers", titles("NAME,USER,HOST,STATE,TYPE,IMAGE,PORTS,STATUS"), containerRows},
-		{"Hosts", titles("HOST,STATE,ROLE,FREE GPUS,FREE CORES,FREE MEMORY," + w.Choose("FREE DISK,", "") + "VERSION,NOTE"), hostRows},
+		{"Hosts", titles("HOST,STATE,ROLE,FREE GPUS,FREE CORES,FREE MEMORY," + disk + "VERSION,NOTE"), hostRows},
 	}
 }
 
@@ -106,7 +111,6 @@ func containerRows(p *Picture, _ []rune) (rows [][]cell) {
 
 func (p *Picture) containerRow(c protocol.NowContainer, host string) []cell {
 	switch {
-	case p.words == queuetext.Stable:
 	case c.State == "waiting":
 		c.State, c.Status = "queued", ""
 	case c.State == "starting" && !c.Moving: // its status only repeats that
@@ -127,7 +131,7 @@ func hostRows(p *Picture, _ []rune) (rows [][]cell) {
 				free++
 			}
 		}
-		if p.words == queuetext.Plain && h.State == "alive" && h.Disk.Full != "" {
+		if h.State == "alive" && h.Disk.Full != "" {
 			h.State = "disk full"
 		}
 		row := []cell{
@@ -160,8 +164,11 @@ func reading(n *int, per float64, unit string) cell {
 }
 
 func (p *Picture) gigabytes(part, all int64) cell {
-	text := fmt.Sprintf("%.1f/%.0f", float64(part)/units.GiB, float64(all)/units.GiB)
-	return cell{text: text + p.words.Choose(" GiB", "G"), rank: -float64(part)}
+	unit := " GiB"
+	if p.words == queuetext.Piped {
+		unit = "G"
+	}
+	return cell{text: fmt.Sprintf("%.1f/%.0f%s", float64(part)/units.GiB, float64(all)/units.GiB, unit), rank: -float64(part)}
 }
 
 // lastHour draws a character for each five minutes. The lowest level is for no work at all.

@@ -27,7 +27,7 @@ var releasedWords = map[string][]string{
 	},
 	"api/containers/list.go":  {"made way"},                     // in Status and NOTE
 	"api/cluster/now_host.go": {"In line", "Its turn has come"}, // in Status
-	"cli/queuetext/words.go":  {"makes way", "make way"},        // in NOTE
+	"cli/queuetext/words.go":  {"makes way", "make way"},        // in JSON
 }
 
 // releasedNames matches the names of columns and of templates' fields, which help texts explain.
@@ -38,7 +38,7 @@ func hasInnerWords(text string) bool {
 	return strings.Contains(text, " ") && innerWords.MatchString(releasedNames.ReplaceAllString(text, "X"))
 }
 
-// listGoTexts returns the string literals of a file, except the phrases for scripts in calls of queuetext.Words.Choose.
+// listGoTexts returns the string literals of a file, except the values for JSON in calls of queuetext.Words.Choose.
 func listGoTexts(file *ast.File) (texts []string) {
 	var forScripts ast.Node
 	ast.Inspect(file, func(n ast.Node) bool {

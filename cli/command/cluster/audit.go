@@ -181,7 +181,7 @@ func writeDeed(w io.Writer, d *protocol.AuditEntry, width int) error {
 		return err
 	}
 	_, err := fmt.Fprintf(w, auditColumns, d.Time.Local().Format(time.DateTime), d.Node, cmp.Or(d.User, "-"), d.From,
-		auditResult(d), (time.Duration(d.Millis) * time.Millisecond).String(), console.OneLine(auditRequest(d, queuetext.Stable)))
+		auditResult(d), (time.Duration(d.Millis) * time.Millisecond).String(), console.OneLine(auditRequest(d, queuetext.Piped)))
 	return err
 }
 

@@ -52,18 +52,32 @@ func TestCommandsSayWhoIsPreempted(t *testing.T) {
 		g.Answers(route, http.StatusOK, clitest.AsJSON(answer))
 	}
 	const stops, leave = "stops at 4 Mar 14:20 for train (alice): asleep", "nb (bob) and a container of somebody make way at 4 Mar 14:20"
+	const idle = "will be preempted at 4 Mar 14:20 for train (alice): idle"
 	const preempted = "nb (bob) and a container of somebody will be preempted at 4 Mar 14:20"
 	screen := strings.Join(strings.Fields(g.ShowsOnTerminal(t, "ps")), " ")
 	clitest.WantWords(t, screen, "will be preempted at 4 Mar 14:20 for train (alice): idle since", "was preempted at 4 Mar 12:00 for another user: over quota", "Queued, 1st", preempted)
 	for command, words := range map[string][]string{
-		"ps --format {{.Note}}":    {stops + " since 4 Mar 12:00\nmade way at 4 Mar 12:00 for another user: beyond share\nkept 2 times until 4 Mar 14:20\nwaits, 1st, " + leave + "\n"},
-		"queue":                    {leave, "it is beyond its owner's share, so none makes way for it; no room"},
+		// JSON and templates keep their values.
+		"ps --format json":                       {stops, "made way", "beyond share", "waits, 1st, " + leave},
+		"queue --format json":                    {leave, "it is beyond its owner's share, so none makes way for it; no room"},
+		"why --format json train":                {"db, never makes way (compose)"},
+		"jobs --format json":                     {"lr-3 " + stops},
+		"jobs --format json lr":                  {`"State":"waits"`, "for another user: beyond share"},
+		"audit --format json":                    {"stop nb (bob) for train (alice): over its time"},
+		"config apply --dry-run --format json -": {stops, "over its time", "runs on"},
+		"ps --format {{.Note}}":                  {stops + " since 4 Mar 12:00\nmade way at 4 Mar 12:00 for another user: beyond share\nkept 2 times until 4 Mar 14:20\nwaits, 1st, " + leave + "\n"},
+
+		// A pipe has the phrases of a terminal.
+		"ps":                       {idle + " since", "was preempted at 4 Mar 12:00 for another user: over quota", "queued, 1st, " + preempted},
+		"ps --no-trunc":            {idle},
+		"ps --format table":        {idle},
+		"queue":                    {"ROOM", preempted, "it would put its owner over quota, so nothing is preempted for it; no room"},
 		"why nb":                   {"nb has been idle since 4 Mar 12:00. nb will be preempted at 4 Mar 14:20 for train (alice)", `"ddocker keep nb"`},
-		"why train":                {"To free resources for train, " + preempted, "db, never makes way (compose)"},
-		"jobs":                     {"lr-3 " + stops},
-		"jobs lr":                  {"for another user: beyond share, retried 1 time"},
-		"config apply --dry-run -": {"make 2 containers preemptible. For the containers that are queued now, 1 would be preempted", stops, "over its time", "runs on"},
-		"audit":                    {"stop nb (bob) for train (alice): over its time"},
+		"why train":                {"To free resources for train, " + preempted, "db, never preempted (a compose service)"},
+		"jobs":                     {"lr-3 " + idle},
+		"jobs lr":                  {" waits ", "for another user: over quota, retried 1 time"},
+		"config apply --dry-run -": {"make 2 containers preemptible. For the containers that are queued now, 1 would be preempted", idle, "past its time limit", "keeps running"},
+		"audit":                    {"preempt nb (bob) for train (alice): past its time limit"},
 	} {
 		got := g.Runs(t, "{}", strings.Fields(command)...)
 		clitest.WantWords(t, got.Stdout+got.Stderr, words...)

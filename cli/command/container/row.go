@@ -243,8 +243,8 @@ func describeNote(c *apiclient.ContainerSummary, w queuetext.Words, now time.Tim
 	for _, v := range c.Ddocker.Away {
 		words = append(words, v.String())
 	}
-	if c.Ddocker.Waits > 0 && w == queuetext.Stable {
-		words = append(words, "waits, "+protocol.Ordinal(c.Ddocker.Waits))
+	if c.Ddocker.Waits > 0 && w != queuetext.Plain {
+		words = append(words, w.Choose("queued, ", "waits, ")+protocol.Ordinal(c.Ddocker.Waits))
 	}
 	words = append(words, w.ListTerms(c.Ddocker.Until, c.Ddocker.Spare, c.Ddocker.Standing, now)...)
 	if is := c.Ddocker.Prospect; is != nil && len(is.Leaving) > 0 {
@@ -258,7 +258,7 @@ func describeNote(c *apiclient.ContainerSummary, w queuetext.Words, now time.Tim
 		words = append(words, "not started: "+c.Ddocker.Why)
 	}
 	code := 0
-	if c.ExitCode() != nil && w == queuetext.Stable && !table.NewPreemptionFields(c.Ddocker.Standing, nil).IsPreempted { // that is no failure
+	if c.ExitCode() != nil && w != queuetext.Plain && !table.NewPreemptionFields(c.Ddocker.Standing, nil).IsPreempted { // that is no failure
 		code = *c.ExitCode()
 	}
 	if stopped := code == 128+9 || code == 128+15; code != 0 && (!stopped || c.Ddocker.Failure != "") {

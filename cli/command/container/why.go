@@ -196,8 +196,8 @@ func writeWhy(a *command.App, x *protocol.Explanation, job *protocol.Job, l tabl
 	for i, h := range x.Hosts {
 		rows[i] = whyRow{Host: h.Host, Free: words.Resources(h.Free), Lacks: words.Resources(h.Lacks), InTheWay: describeObstacles(&h, words, now), Room: FitTimeWords(h.FitsAt, now),
 			HostVerdict: findHostVerdict(&h), StartTime: h.FitsAt, HeldBy: []string{}, whyAnswer: answer}
-		if words == queuetext.Plain {
-			rows[i].Free, rows[i].Lacks = cmp.Or(plainCells[h.Free], h.Free), cmp.Or(plainCells[h.Lacks], h.Lacks)
+		if words != queuetext.Stable {
+			rows[i].Free, rows[i].Lacks = cmp.Or(plainCells[h.Free], rows[i].Free), cmp.Or(plainCells[h.Lacks], rows[i].Lacks)
 		}
 		for _, holder := range h.InWay {
 			rows[i].HeldBy = append(rows[i].HeldBy, table.Dash(holder.Name))
@@ -284,12 +284,12 @@ func findHostVerdict(h *protocol.HostReason) protocol.Verdict {
 	return protocol.VerdictLater
 }
 
-// plainCells has a terminal's words for released values of the table's cells.
+// plainCells has the table's words for values of JSON.
 var plainCells = map[string]string{
 	"room": "-", "a core to share": "1 core (one must stay shared)", "it is too small, even when it is empty": "the host's hardware",
 }
 
-// plainExemptions has a terminal's words for why a container is never preempted.
+// plainExemptions has the table's words for why a container is never preempted.
 var plainExemptions = map[protocol.Exemption]string{
 	protocol.ExemptAutoRemove: "it has --rm", protocol.ExemptCompose: "a compose service",
 	protocol.ExemptOutside: "made outside the cluster", protocol.ExemptNoLimits: "the lab has no limits",

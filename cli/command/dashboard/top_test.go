@@ -28,7 +28,7 @@ func TestTopWithoutATerminalPrintsOnePicture(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("GET /ddocker/now", http.StatusOK, topPicture)
 	g.Runs(t, "", "top").Wants(t, 0, `Free now  0 T4, 6 cores
-In line   1 container; your sweep is number 1, room now
+Queued    1 container; your sweep is number 1, starts now
 Yours     1 running container, 1 GPU (alice)
 Hosts     1 alive, gpu2 drained
 
@@ -123,7 +123,7 @@ func TestTopPrintsASweepAsOneRow(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("GET /ddocker/now", http.StatusOK, topJobs)
 	g.Runs(t, "", "top").Wants(t, 0, `Free now  0 cores
-In line   532 containers; your lr-9 is number 41
+Queued    532 containers; your lr-9 is number 41
 Yours     1 running container, 0 GPUs (alice)
 Hosts     1 alive
 
