@@ -34,7 +34,9 @@ func NewCreate(a *command.App) *cobra.Command {
 			"terminal, so a shell stays alive in it. Enter the container with \"ddocker exec NAME\".\n\n" +
 			"The command asks for the size, number of ports, image and name, unless flags give them. In scripts, pass an image and " +
 			"--detach to skip the questions. They are also skipped when stdin is not a terminal and you pass an image plus a " +
-			"command, --type or resources. The defaults are type 0 and one port.",
+			"command, --type or resources. The defaults are type 0 and one port.\n\n" +
+			"If the cluster has no types, the command asks for the number of GPUs in place of the size, and a script needs only an image. " +
+			"The container then gets only the resources that you ask for, as with \"ddocker run\".",
 		Example: "  ddocker create\n" +
 			"  ddocker create --type 1 --ports 2 --name abc IMAGE\n" +
 			"  ddocker create -d --cpus 4 --memory 16g --gpus 1 --code . IMAGE",

@@ -148,11 +148,71 @@ func TestCreateRefusesWithOneSentence(t *testing.T) {
 	}
 }
 
+// clusterWithoutTypes answers the requests of create for a cluster with these hosts.
+func clusterWithoutTypes(t *testing.T, nodes string) *clitest.Agent {
+	g := clitest.NewAgent(t)
+	g.Answers("GET /ddocker/settings", http.StatusOK, `{}`)
+	g.Answers("GET /ddocker/nodes", http.StatusOK, nodes)
+	g.Answers("GET /images/json", http.StatusOK, `[{"RepoTags":["ubuntu:latest"]}]`)
+	g.Answers("GET /images/{name}/json", http.StatusOK, `{"Config":{"Cmd":["sh"]}}`)
+	g.Answers("POST /containers/create", http.StatusCreated, `{"Id":"0123"}`)
+	g.Answers("POST /containers/0123/start", http.StatusNoContent, "")
+	return g
+}
+
+// wantCreatedWithoutType checks that the cluster was asked for a container with one port and so many GPUs.
+func wantCreatedWithoutType(t *testing.T, g *clitest.Agent, gpus int) {
+	t.Helper()
+	var body container.CreateRequest
+	g.Body(t, "POST /containers/create", &body)
+
+	var want []container.DeviceRequest
+	if gpus > 0 {
+		want = []container.DeviceRequest{{Count: gpus, Capabilities: [][]string{{"gpu"}}}}
+	}
+	if got := body.HostConfig.DeviceRequests; !reflect.DeepEqual(got, want) {
+		t.Errorf("GPUs: %+v, want %+v", got, want)
+	}
+	if !reflect.DeepEqual(body.Labels, map[string]string{"ddocker.ports": "1"}) {
+		t.Errorf("labels: %v", body.Labels)
+	}
+}
+
+const hostsWithGPUs = `[{"Name":"h1","GPUs":[{},{}]},{"Name":"h2","GPUs":[{}]}]`
+
+func TestWithoutTypesAScriptNeedsOnlyAnImage(t *testing.T) {
+	for _, args := range []string{"create --name abc ubuntu", "create -d --name abc ubuntu", "create --name abc ubuntu sh"} {
+		g := clusterWithoutTypes(t, hostsWithGPUs)
+		clitest.Execute(t, clitest.Unread{T: t}, map[string]string{"DDOCKER_HOST": g.Socket}, strings.Fields(args)...).Wants(t, 0, "abc\n", "Successfully created!")
+		wantCreatedWithoutType(t, g, 0)
+	}
+}
+
+func TestWithoutTypesAPersonIsAskedForGPUs(t *testing.T) {
+	g := clusterWithoutTypes(t, hostsWithGPUs)
+	u := g.SitsDown(t, "create", "ubuntu")
+	u.WaitsFor("number of GPUs (default: 0): ")
+	u.Types("3\n")
+	u.WaitsFor("is not a number from 0 to 2")
+	u.Types("2\n\nabc\n")
+	u.WaitsFor("Successfully created!")
+	u.LeavesWith(0)
+	wantCreatedWithoutType(t, g, 2)
+}
+
+func TestWithoutTypesABareCreateAsksWhatTheClusterOffers(t *testing.T) {
+	for nodes, answers := range map[string]string{hostsWithGPUs: "\n\n\nabc\n", `[{"Name":"h1"}]`: "\n\nabc\n"} {
+		g := clusterWithoutTypes(t, nodes)
+		g.Runs(t, answers, "create").Wants(t, 0, "abc\n", "pass --cpus and --memory", "0 : ubuntu:latest")
+		wantCreatedWithoutType(t, g, 0)
+	}
+}
+
 func TestCreateWithoutTypesOrImagesSaysWhatToDo(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("GET /ddocker/settings", http.StatusOK, `{}`)
 	g.Answers("GET /images/json", http.StatusOK, `[]`)
-	g.Runs(t, "", "create").Wants(t, 125, "", "Error: the cluster has no service types", "ddocker config apply")
+	g.Runs(t, "", "create", "--type", "0").Wants(t, 125, "", "Error: the cluster has no types", "--cpus", "ddocker config edit")
 	g.Runs(t, "", "create", "--cpus", "1", "--ports", "0").Wants(t, 125, "", "Error: no host has an image")
 }
 

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/moby/moby/api/types/container"
+
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/command/completion"
@@ -24,15 +26,38 @@ import (
 // what to run may stand in a loop, whose input is not meant for it: unless a person waits for it, it takes the defaults.
 func completeOptions(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *CreateOptions, out io.Writer) error {
 	p := &console.Prompt{In: bufio.NewReader(byteReader{a.Stdin}), Out: out, Typed: console.IsTerminal(a.Stdin)}
-	bare := !o.Sized && o.ServiceType == "" && len(o.Command) == 0
-	if o.Image != "" && (!p.Typed && !bare || o.Detach) {
-		p = &console.Prompt{In: bufio.NewReader(strings.NewReader("\n\n\n\n")), Out: io.Discard}
-	}
-	steps := []func(context.Context, *apiclient.Connection, *CreateOptions, *console.Prompt) error{AskType, askPorts, askImage}
-	for _, step := range steps {
-		if err := step(ctx, cluster, o, p); err != nil {
+	var menu []string
+	var err error
+	if !o.Sized {
+		if menu, err = completion.TypeNames(ctx, cluster); err != nil {
 			return err
 		}
+	}
+
+	// A script that gives only an image answers the menu of types, and the other questions, through a pipe.
+	pipesAnswers := len(menu) > 0 && o.ServiceType == "" && len(o.Command) == 0
+	readsAnswers := p.Typed || pipesAnswers
+	takesDefaults := o.Image != "" && (o.Detach || !readsAnswers)
+	if takesDefaults {
+		p = &console.Prompt{In: bufio.NewReader(strings.NewReader("\n\n\n\n")), Out: io.Discard}
+	}
+
+	switch {
+	case o.Sized:
+	case len(menu) > 0, o.ServiceType != "":
+		err = chooseType(ctx, menu, o, p)
+	case !takesDefaults:
+		err = askGPUs(ctx, cluster, o, p)
+	}
+	if err != nil {
+		return err
+	}
+
+	if err := askPorts(ctx, o, p); err != nil {
+		return err
+	}
+	if err := askImage(ctx, cluster, o, p); err != nil {
+		return err
 	}
 	return askName(ctx, a, o, p)
 }
@@ -47,14 +72,18 @@ func AskType(ctx context.Context, cluster *apiclient.Connection, o *CreateOption
 	if o.Sized {
 		return nil
 	}
-	chosen, err := strconv.Atoi(o.ServiceType)
-	named := o.ServiceType != "" && err != nil
 	menu, err := completion.TypeNames(ctx, cluster)
 	if err != nil {
 		return err
 	}
+	return chooseType(ctx, menu, o, p)
+}
+
+func chooseType(ctx context.Context, menu []string, o *CreateOptions, p *console.Prompt) error {
+	chosen, err := strconv.Atoi(o.ServiceType)
+	named := o.ServiceType != "" && err != nil
 	if len(menu) == 0 {
-		return errors.New(`the cluster has no service types: give --cpus and --memory, or ask an admin to add types with "ddocker config apply FILE"`)
+		return errors.New(`the cluster has no types: give --cpus, --memory and --gpus in place of --type, or ask an admin to add types with "ddocker config edit"`)
 	}
 	switch {
 	case o.ServiceType == "":
@@ -74,7 +103,32 @@ func AskType(ctx context.Context, cluster *apiclient.Connection, o *CreateOption
 	return nil
 }
 
-func askPorts(ctx context.Context, _ *apiclient.Connection, o *CreateOptions, p *console.Prompt) error {
+// askGPUs takes the place of the menu in a cluster without types.
+func askGPUs(ctx context.Context, cluster *apiclient.Connection, o *CreateOptions, p *console.Prompt) error {
+	nodes, err := cluster.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	most := 0
+	for _, n := range nodes {
+		most = max(most, len(n.GPUs))
+	}
+
+	fmt.Fprintln(p.Out, "The container shares its host's cores and memory. To reserve some for it,\n"+
+		"pass --cpus and --memory.")
+	if most == 0 {
+		return nil
+	}
+
+	q := console.Question{Text: "Input the number of GPUs (default: 0): ", Flag: "--gpus"}
+	count, err := console.Ask(ctx, p, q, console.NumberBelow(most+1, 0))
+	if count > 0 {
+		o.Request.HostConfig.DeviceRequests = []container.DeviceRequest{{Count: count, Capabilities: [][]string{{"gpu"}}}}
+	}
+	return err
+}
+
+func askPorts(ctx context.Context, o *CreateOptions, p *console.Prompt) error {
 	if o.Ports != "" {
 		return nil
 	}
