@@ -10,8 +10,8 @@ import (
 	"strings"
 	"unicode"
 
-	"ddocker/cli/textfile"
 	"ddocker/protocol"
+	"ddocker/protocol/textfile"
 )
 
 // MaxRunsFile is the size of the largest file of runs, in bytes.
@@ -31,10 +31,8 @@ var (
 	workbook = [][]byte{[]byte("PK\x03\x04"), []byte("\xd0\xcf\x11\xe0")}
 	// wordMarks removes what may stand between the words of a name.
 	wordMarks = strings.NewReplacer(" ", "", "_", "", "-", "")
-	// jsonStart matches a file with JSON objects, also after comments.
+	// jsonStart matches a file with JSON objects, also after comments, so that these are refused by their name.
 	jsonStart = regexp.MustCompile(`^(\s*(#|//).*\n)*[\s\[]*\{\s*["'}]`)
-	// markdown matches the lines around a text that was copied from a chat, and the line below the header of a table.
-	markdown = regexp.MustCompile("(?m)^(```\\w*|[-: ]*\\|[-:| ]*---[-:| ]*)[ \t]*$")
 )
 
 // ReadRuns returns a point for each row of a CSV file, or for each object of a file with JSON lines. Wanted has the
@@ -50,7 +48,11 @@ func ReadRuns(file []byte, wanted []string) (runs []Point, warnings []string, er
 	if err != nil {
 		return nil, nil, err
 	}
-	text = markdown.ReplaceAllString(strings.TrimPrefix(text, "\ufeff"), "")
+	// In a table with one column, the end of a code block would be a run.
+	if at := strings.Index("\n"+text, "\n```"); at >= 0 {
+		return nil, nil, fmt.Errorf("line %d begins with ```, as in Markdown: remove such lines", 1+strings.Count(text[:at], "\n"))
+	}
+
 	var rows []row
 	isJSON := jsonStart.MatchString(text)
 	if isJSON {

@@ -5,14 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"ddocker/protocol"
 )
 
-// betweenObjects matches what may stand around the objects of a file: spaces, comments, and the marks of one array.
-var betweenObjects = regexp.MustCompile(`^(?:[\s,\[\]]|(?:#|//).*)*`)
+// betweenObjects has what may stand around the objects of a file: spaces, and the marks of one array.
+const betweenObjects = " \t\n,[]"
 
 // readObjects returns the keys of the first JSON object as a row, and then the values of each object in that order.
 func readObjects(text string) (rows []row, err error) {
@@ -22,9 +21,14 @@ func readObjects(text string) (rows []row, err error) {
 		text = text[length:]
 	}
 	for len(rows) <= 1+protocol.MaxMembers {
-		if skip(len(betweenObjects.FindString(text))); text == "" {
+		skip(len(text) - len(strings.TrimLeft(text, betweenObjects)))
+		if text == "" {
 			break
 		}
+		if text[0] == '#' || text[0] == '/' {
+			return nil, fmt.Errorf("line %d has a comment, which JSON does not allow: remove it", line)
+		}
+
 		in := json.NewDecoder(strings.NewReader(text))
 		keys, values, err := readObject(in)
 		if err != nil {

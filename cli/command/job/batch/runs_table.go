@@ -44,7 +44,7 @@ type table struct {
 
 // readTable returns the header of a CSV file and its runs, each with a cell for each column.
 func readTable(text string, wanted []string) (rows []row, warnings []string, err error) {
-	separators := ",;\t|"
+	separators := ",;\t"
 	if m := separatorLine.FindStringSubmatch(text); m != nil {
 		separators, text = m[1], text[len(m[0])-1:]
 	}
@@ -56,6 +56,9 @@ func readTable(text string, wanted []string) (rows []row, warnings []string, err
 	}
 	if best.broken != nil || len(best.rows) == 0 {
 		return nil, nil, best.broken
+	}
+	if header := best.rows[0]; strings.Contains(strings.Join(header.cells, ""), "|") {
+		return nil, nil, fmt.Errorf("line %d has | between its columns, as in Markdown: separate them with commas, semicolons or tabs", header.line)
 	}
 	if len(best.title) > 0 {
 		warnings = append(warnings, fmt.Sprintf("the text above line %d is taken for a title, and left out", best.rows[0].line))

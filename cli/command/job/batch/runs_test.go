@@ -32,10 +32,8 @@ func TestRunsReadTheSameHoweverTheyAreSaved(t *testing.T) {
 		"empty cells":     ",,,\nmodel,lr,amp,\n\nresnet,0.001,--amp,\n  \n\"wide, deep\",3e-4,,\n,,,\n",
 		"spaces and case": "Model , LR, AMP\n resnet, 0.001 ,--amp\n \"wide, deep\", 3e-4, \n",
 		"pandas":          ",model,lr,amp\n0,resnet,0.001,--amp\n1,\"wide, deep\",3e-4,\n",
-		"a chat":          "```csv\n" + cleanRuns + "```\n",
-		"a chat's table":  "| model | lr | amp |\n|:---|---:| --- |\n| resnet | 0.001 | --amp |\n| wide, deep | 3e-4 | |\n",
 		"JSON lines":      cleanJSON,
-		"a JSON array":    "\ufeff// runs\n[\n" + strings.ReplaceAll(cleanJSON, "}", "},") + "]",
+		"a JSON array":    "\ufeff[\n" + strings.ReplaceAll(cleanJSON, "}", "},") + "]",
 	} {
 		runs, warnings, err := ReadRuns([]byte(file), wantedNames)
 		if got := fmt.Sprint(runs); got != want || warnings != nil || err != nil {
@@ -105,6 +103,34 @@ func TestAmbiguousRunsAreRefused(t *testing.T) {
 		if _, _, err := ReadRuns([]byte(file), wantedNames); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40q: %v, want %q", file, err, want)
 		}
+	}
+}
+
+func TestOtherNotationsAreRefusedByName(t *testing.T) {
+	for file, want := range map[string]string{
+		"```csv\n" + cleanRuns + "```\n":                       "line 1 begins with ```",
+		"```json\n" + cleanJSON + "```\n":                      "line 1 begins with ```",
+		"model\nresnet\n```\n":                                 "line 3 begins with ```",
+		"model|lr\nresnet|0.001\n":                             "line 1 has | between its columns",
+		"| lr |\n|---|\n| 1 |\n":                               "line 1 has | between its columns",
+		"| model | lr |\n|:---|---:|\n| wide, deep | 3e-4 |\n": "has | between its columns",
+		"// runs\n" + cleanJSON:                                "line 1 has a comment",
+		cleanJSON + "# {\"lr\": 1}\n":                          "line 3 has a comment",
+		`{"lr": 1} // the best`:                                "line 1 has a comment",
+		"l\x00r\x00\n\x001\x00":                                "UTF-16 without a byte-order mark",
+	} {
+		for _, wanted := range [][]string{nil, wantedNames} {
+			if _, _, err := ReadRuns([]byte(file), wanted); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%q for %q: %v, want %q", file, wanted, err, want)
+			}
+		}
+	}
+}
+
+func TestAValueMayHaveAPipe(t *testing.T) {
+	runs, _, err := ReadRuns([]byte("Sweep | March\nmodel\nresnet|vit\n"), wantedNames)
+	if err != nil || len(runs) != 1 || runs[0].Values[0] != "resnet|vit" {
+		t.Errorf("got %v, %v", runs, err)
 	}
 }
 
