@@ -12,6 +12,7 @@ import (
 
 	"ddocker/protocol"
 	"ddocker/protocol/bytesize"
+	"ddocker/protocol/textfile"
 )
 
 // maxText is the largest accepted info.json, in bytes.
@@ -53,10 +54,12 @@ func Parse(name string, text []byte) (*File, error) {
 	if len(text) > maxText {
 		return nil, fmt.Errorf("%s: %d bytes is more than the limit of %d for a settings file", name, len(text), maxText)
 	}
-	text, err := plainText(text)
+	decoded, err := textfile.Decode(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
+	text = []byte(decoded)
+
 	r := newReader(name, text)
 	if !r.shallow() {
 		return nil, r.failed()

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"ddocker/cli/platform"
-	"ddocker/cli/textfile"
+	"ddocker/protocol/textfile"
 )
 
 // IgnoreFile has patterns like those of .gitignore, which take precedence over git's.
@@ -127,6 +127,7 @@ func parsePattern(line string, depth int) (pattern, bool) {
 
 // tidyLine returns a line of [IgnoreFile] as git would need it.
 func tidyLine(line string) string {
+	line = strings.TrimLeft(line, "\ufeff") // joined files have marks in their middle
 	line = windowsSlash.ReplaceAllString(strings.TrimSpace(trailingComment.ReplaceAllString(line, "")), "/$1")
 	if strings.HasPrefix(strings.TrimPrefix(line, "!"), "./") {
 		return strings.Replace(line, "./", "/", 1)
@@ -150,15 +151,20 @@ func (list patterns) withFile(file string, depth int, own bool, system platform.
 	if err != nil {
 		return nil, err
 	}
-	text, err := textfile.Decode(data)
-	if err != nil && own {
-		return nil, fmt.Errorf("read %q: %w", file, err)
-	} else if err != nil {
-		text = strings.ReplaceAll(string(data), "\r\n", "\n") // git compares bytes
+
+	var text string
+	if own {
+		if text, err = textfile.Decode(data); err != nil {
+			return nil, fmt.Errorf("read %q: %w", file, err)
+		}
+	} else {
+		// Git compares bytes. It only skips UTF-8's mark, and the \r of a line's end.
+		text = strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n")
 	}
+
 	list = slices.Clip(list)
 	for line := range strings.SplitSeq(text, "\n") {
-		if line = strings.TrimLeft(line, "\ufeff"); own {
+		if own {
 			line = tidyLine(line)
 		}
 		if p, ok := parsePattern(line, depth); ok {

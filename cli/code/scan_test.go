@@ -206,6 +206,12 @@ func TestIgnoreFileIsReadAsPeopleSaveIt(t *testing.T) {
 	}
 }
 
+func TestGitsIgnoreFileIsReadAsBytes(t *testing.T) {
+	for _, text := range []string{"\ufeffold\r\n", "# donn\xe9es\nold\n"} {
+		newProject(t, ".gitignore="+text, "old/a", "new").wantFiles(".", ".gitignore", "new")
+	}
+}
+
 func TestEnvFilesStayHomeAndThatIsSaid(t *testing.T) {
 	p := newProject(t, ".gitignore=/.env\nvenv", ".env", "app/.env.local", ".env.example", "venv/.env")
 	p.commit(".")

@@ -17,7 +17,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"ddocker/cli/textfile"
+	"ddocker/protocol/textfile"
 )
 
 const (
@@ -127,7 +127,7 @@ func (r *reader) readText(file string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", file, err)
 	}
-	return strings.TrimPrefix(text, "\ufeff"), nil
+	return text, nil
 }
 
 // readOptional is readText for a file that need not exist.

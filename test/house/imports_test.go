@@ -63,7 +63,12 @@ var importRules = []rule{
 		why: "every client has this package, and only its hash is too slow in the standard library",
 	},
 	{
-		packages: []string{"protocol"}, except: []string{"protocol/filestream"},
+		packages: []string{"protocol/textfile"},
+		never:    []string{"..."}, but: []string{"std", "golang.org/x/text"},
+		why: "every client has this package, and it only turns bytes into text",
+	},
+	{
+		packages: []string{"protocol"}, except: []string{"protocol/filestream", "protocol/textfile"},
 		never: []string{"..."}, but: []string{"std", "ddocker/protocol/bytesize"},
 		why: "what agent and clients agree on must bring nothing of the agent into a client",
 	},

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"ddocker/cli/textfile"
+	"ddocker/protocol/textfile"
 )
 
 var (
@@ -28,7 +28,7 @@ func parseEnvFile(file []byte) (map[string]string, error) {
 	}
 	values := map[string]string{}
 	for rest := text; ; {
-		if rest = strings.TrimLeft(rest, " \t\n\u00a0\ufeff"); rest == "" {
+		if rest = strings.TrimLeft(rest, " \t\n\u00a0"); rest == "" {
 			return values, nil
 		}
 		line, after, _ := strings.Cut(rest, "\n")
