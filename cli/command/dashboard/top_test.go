@@ -129,11 +129,11 @@ Hosts     1 alive
 
 #   NAME           USER      WANTS  WAITED   ROOM  WHY IT WAITS
 1   40 containers  somebody  -      3 hours  -     full
-41  lr (492)       alice     -      3 hours  -     492 waiting, 1 running, 6 done, 1 failed (lr-4: out of memory); full
+41  lr (492)       alice     -      3 hours  -     492 queued, 1 running, 6 done, 1 failed (lr-4: out of memory); full
 
 NAME      USER   HOST  STATE       TYPE  IMAGE  PORTS  STATUS
 book      alice  h     exited      -     -      -      -
-lr (500)  alice  -     running 1%  -     -      -      492 waiting, 1 running, 6 done, 1 failed (lr-4: out of memory)
+lr (500)  alice  -     running 1%  -     -      -      492 queued, 1 running, 6 done, 1 failed (lr-4: out of memory)
 old (2)   alice  -     done        -     -      -      2 done
 
 HOST  STATE  ROLE  FREE GPUS  FREE CORES  FREE MEMORY  VERSION  NOTE
