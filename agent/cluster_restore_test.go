@@ -26,7 +26,7 @@ import (
 
 // snapshot sends a request about snapshots to the agent's socket, and returns the answer.
 func (h *member) snapshot(ctx context.Context, method string, body []byte) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+net.JoinHostPort(h.ip, socketPort)+"/ddocker/raft/snapshot?report=1&usage=1", bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+net.JoinHostPort(h.ip, socketPort)+"/ddocker/raft/snapshot?report=1", bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -290,10 +290,10 @@ func TestWhatIsNoSnapshotChangesNothing(t *testing.T) {
 				t.Errorf("%v, want %q", err, want)
 			}
 		}
-		plain, err := (&http.Client{Transport: w.web}).Get("http://" + net.JoinHostPort(h.ip, socketPort) + "/ddocker/raft/snapshot")
+		plain, err := (&http.Client{Transport: w.web}).Get("http://" + net.JoinHostPort(h.ip, socketPort) + "/ddocker/raft/snapshot?usage=0")
 		w.must(nil, err)
 		defer plain.Body.Close()
-		w.must(nil, ledger.New().Restore(plain.Body))                        // older clients get the ledger alone
+		w.must(nil, ledger.New().Restore(plain.Body))                        // it is the ledger alone
 		h.restore(append(bytes.Repeat([]byte(" "), wire.MaxBody), saved...)) // it may be larger than other bodies
 	})
 }

@@ -88,7 +88,7 @@ func (s *stage) passOn(answer func(w http.ResponseWriter)) apitest.Answer {
 	return s.n1.Ask(wire.Get, "/containers/mine/top", "")
 }
 
-// passOnText is passOn for an engine or a host of release 533faef, which send only the text.
+// passOnText is passOn for an engine, which sends only the text.
 func (s *stage) passOnText(message string) string {
 	return messageOf(s.passOn(func(w http.ResponseWriter) { wire.Fail(w, http.StatusConflict, "%s", message) }))
 }
@@ -326,7 +326,7 @@ var plays = map[string]func(s *stage) refusal{
 }
 
 // Each play is refused twice: with the names, and under "visibility": "own" without them. The first refusal also
-// comes once more as an older host sends it.
+// comes once more as plain text, as the log stores it.
 func TestNoRefusalNamesWhatIsAnotherUsers(t *testing.T) {
 	var played []string
 	for name, play := range plays {
@@ -345,8 +345,8 @@ func TestNoRefusalNamesWhatIsAnotherUsers(t *testing.T) {
 					s.Errorf("bob gets no reason: %+v", got)
 				}
 				// The asked host adds these holders, so they never come from another one.
-				older, _, _ := strings.Cut(whole, "; GPUs are held by ")
-				s.wantNoSecrets("the refusal of an older host", s.passOnText(older))
+				plain, _, _ := strings.Cut(whole, "; GPUs are held by ")
+				s.wantNoSecrets("the refusal as plain text", s.passOnText(plain))
 			})
 		})
 	}

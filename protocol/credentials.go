@@ -6,16 +6,13 @@ import (
 	"strings"
 )
 
-// A client must ask for credentials to be left out of a dataset, because an older client would not tell its user about them.
+// Datasets and outputs leave out credentials and name them, unless a request asks to keep them.
 const (
-	// QueryOmitCredentials is a flag of [PathContainerDataset] and [PathVolumeDataset].
-	QueryOmitCredentials = "omit-credentials"
-	// LabelJobOmitCredentials is "true" for the same effect on [LabelJobOutput].
-	LabelJobOmitCredentials = "ddocker.job.omit-credentials"
+	// QueryKeepCredentials is a flag of [PathDatasetDraft], [PathContainerDataset] and [PathVolumeDataset].
+	QueryKeepCredentials = "keep-credentials"
+	// LabelJobKeepCredentials is "true" for the same effect on [LabelJobOutput].
+	LabelJobKeepCredentials = "ddocker.job.keep-credentials"
 )
-
-// WarnOfOutputCredentials is the warning of a submit whose [LabelJobOmitCredentials] has no effect yet.
-const WarnOfOutputCredentials = "until all hosts are upgraded, the output also includes credentials in its directory, such as .env and .ssh"
 
 // maxOmittedPaths is how many paths an [Omitted] names.
 const maxOmittedPaths = 10

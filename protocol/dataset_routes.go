@@ -36,10 +36,6 @@ const QueryPrivate = "private"
 // QueryAdd makes a new version have the files of the newest one, too. It needs [FeatureResults].
 const QueryAdd = "add"
 
-// QueryLeaveOut lets [PathContainerDataset] and [PathVolumeDataset] leave out what a dataset cannot have. Without it they refuse
-// such a source, because an older client would not tell its user.
-const QueryLeaveOut = "leave-out"
-
 // QueryExactTimes gives the archive of a container's path the fractions of seconds that engines cut off, as far as the host can
 // read them.
 const QueryExactTimes = "ddocker.exact-times"
@@ -64,9 +60,6 @@ type DatasetSharingChange struct {
 
 // HeaderDraftHost is the name of the host that receives an upload.
 const HeaderDraftHost = "Ddocker-Draft-Host"
-
-// HeaderDraftTimes is "true" if that host takes a timed stream.
-const HeaderDraftTimes = "Ddocker-Draft-Times"
 
 // DatasetEvent reports on a version that is being made. Only the last event has Created or Error.
 type DatasetEvent struct {

@@ -25,7 +25,7 @@ const (
 	FeatureDatasets    Feature = "datasets"       // LabelData and LabelJobOutput
 	FeatureDataPrune   Feature = "dataset-prune"  // PathPruneDatasets
 	FeaturePrivateData Feature = "private-data"   // QueryPrivate and LabelJobPrivateOutput
-	FeatureCredentials Feature = "credentials"    // LabelJobOmitCredentials
+	FeatureCredentials Feature = "credentials"    // LabelJobKeepCredentials
 	FeaturePoints      Feature = "restore-points" // LabelBackupKeep, QueryKeep and QueryAt
 	FeatureResults     Feature = "results"        // QueryResults, and what datasets and jobs have got with level 34
 	FeatureHostPlan    Feature = "host-plan"      // the plan of a DELETE of PathNode

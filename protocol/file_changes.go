@@ -27,7 +27,7 @@ type KnownFile struct {
 	Size int64  `json:"size"`
 	Sum  uint64 `json:"sum,string"` // by [NewFileSum]
 	// Time is that of the last change, in nanoseconds since 1970, and Mode has the permissions. If only these differ, the archive
-	// has an entry with [RecordOffset] and no content. An older client sends neither.
+	// has an entry with [RecordOffset] and no content.
 	Time int64 `json:"time,string,omitempty"`
 	Mode int64 `json:"mode,omitempty"`
 }

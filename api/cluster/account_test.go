@@ -49,7 +49,7 @@ func TestTheListOfUsersHasAllWhoUseTheCluster(t *testing.T) {
 
 		admin, carol := fleet.Caller{Name: "root", Role: ledger.Admin}, fleet.Caller{Name: "carol", Role: ledger.Member}
 		if dave := ask(admin, ""); dave != nil {
-			t.Errorf("an older client gets %+v", dave)
+			t.Errorf("without the query, the list has %+v", dave)
 		}
 		if dave := ask(carol, "?use=1"); dave == nil || !dave.IsUnadded || dave.Use.Exact.Held != 1 || *dave.Use.Exact.Quota != 3 {
 			t.Errorf("dave is %+v", dave)

@@ -210,7 +210,7 @@ func TestAFullDiskStopsNobody(t *testing.T) {
 	})
 }
 
-// Fields that a newer ddocker writes into an entry pass through an older one unchanged.
+// An entry is stored data, and may have fields that this release does not write.
 func TestEntriesPassAsTheyWereWritten(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		dir := t.TempDir()

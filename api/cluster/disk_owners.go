@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -21,8 +20,6 @@ import (
 
 // factsTimeout is how long a host may take for what its engine's answer lacks, such as the sizes of logs.
 const factsTimeout = 15 * time.Second
-
-var errOlderHost = errors.New("the host runs an older ddocker")
 
 // hostDisk is what one engine keeps. Sizes are in bytes; -1 means that the engine does not know one.
 type hostDisk struct {
@@ -107,9 +104,6 @@ func (a *Cluster) readDisk(ctx context.Context, one fleet.Answer) (d hostDisk, m
 		missing = "could not measure its scratch mounts: try again"
 	}
 	err = a.readFromHost(ctx, one.ID, local.PathLogSizes, &d.logs)
-	if errors.Is(err, errOlderHost) {
-		return d, "runs an older ddocker, which does not count logs: upgrade it"
-	}
 	if err != nil {
 		a.Log.Warn("disk usage leaves out the logs of a host", "host", one.Name, "err", err)
 		return d, `could not measure its logs: run "journalctl -u ddocker" on host ` + a.Cfg.Name + " to see why"
@@ -122,9 +116,6 @@ func (a *Cluster) readFromHost(ctx context.Context, node, path string, into any)
 	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
 	defer cancel()
 	body, err := a.Hosts.Do(ctx, wire.Get, node, path, nil)
-	if refusal, answered := errors.AsType[*wire.StatusError](err); answered && refusal.Status == http.StatusNotFound {
-		return errOlderHost
-	}
 	if err != nil {
 		return err
 	}

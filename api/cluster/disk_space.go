@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -34,8 +33,6 @@ func (a *Cluster) readSpace(ctx context.Context, host fleet.Host) (list []protoc
 		err = a.readFromHost(ctx, host.ID, local.PathDiskSpace, &list)
 	}
 	switch {
-	case errors.Is(err, errOlderHost):
-		list = []protocol.DiskSpace{{Missing: "runs an older ddocker, which does not report free space: upgrade it"}}
 	case err != nil:
 		list = []protocol.DiskSpace{{Missing: "does not answer"}}
 	case len(list) == 0:

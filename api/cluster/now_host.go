@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +14,6 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/request"
 	"ddocker/api/status"
-	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/sched"
@@ -48,34 +45,18 @@ type hostAnswer struct {
 	silent bool
 	at     time.Time
 	placed []*ledger.Placement // of the host, when it was asked
-	// tooOld is the node if it lacks the route of readings. An upgrade replaces the node in the ledger.
-	tooOld *ledger.Node
 }
 
-// askHost gets a host's readings. An old host is asked for its list of containers instead, which comes with
-// the utilization of its GPUs.
-func (a *Cluster) askHost(ctx context.Context, n *ledger.Node, old bool) (said hostAnswer) {
+// askHost gets a host's readings.
+func (a *Cluster) askHost(ctx context.Context, n *ledger.Node) (said hostAnswer) {
 	defer a.Hosts.AwaitConnecting(ctx, n.Node)()
 	ctx, cancel := context.WithTimeout(ctx, fleet.BusyLateness)
 	defer cancel()
-	path, query, into := local.PathReadings, url.Values(nil), any(&said.Readings)
-	if old {
-		path, query, into = wire.PathContainers, url.Values{"all": {"1"}}, &said.Containers
-	}
-	header, body, err := a.Hosts.Exchange(ctx, http.MethodGet, n.Node, path, query)
-	if refused, ok := errors.AsType[*wire.StatusError](err); ok && refused.Status == http.StatusNotFound && !old {
-		return a.askHost(ctx, n, true)
-	}
-	switch said.at = time.Now(); {
-	case err != nil || json.Unmarshal(body, into) != nil:
+	body, err := a.Hosts.Do(ctx, http.MethodGet, n.Node, local.PathReadings, nil)
+	said.at = time.Now()
+	switch {
+	case err != nil || json.Unmarshal(body, &said.Readings) != nil:
 		return silentHost()
-	case old:
-		said.tooOld, said.note = n, "its ddocker is too old to report GPU memory and the last hour's load: upgrade it"
-		for uuid, percent := range local.ReadLoads(header) {
-			if slices.ContainsFunc(n.Capacity.GPUs, func(g sched.GPU) bool { return g.UUID == uuid }) {
-				said.GPUs = append(said.GPUs, protocol.GPUReading{UUID: uuid, Utilization: &percent})
-			}
-		}
 	case said.Containers == nil:
 		said.note = "its Docker Engine does not answer"
 	}

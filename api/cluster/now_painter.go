@@ -199,16 +199,16 @@ func (p *painter) askHosts(ctx context.Context, all bool) {
 			h.take(<-h.answer)
 		}
 		if all { // what it said before the pause is out of date
-			h.said, h.running, h.changed = hostAnswer{note: "it has not answered yet", tooOld: h.said.tooOld}, nil, true
+			h.said, h.running, h.changed = hostAnswer{note: "it has not answered yet"}, nil, true
 		}
 		if h.gone || h.answer != nil || turns <= 0 && h.urgent == 0 {
 			continue
 		}
 		turns--
-		answer, node, old, placed := make(chan hostAnswer, 1), h.node, h.said.tooOld == h.node, h.placed
+		answer, node, placed := make(chan hostAnswer, 1), h.node, h.placed
 		h.asked, h.urgent, h.answer = now, max(0, h.urgent-1), answer
 		go func() {
-			said := p.askHost(ctx, node, old)
+			said := p.askHost(ctx, node)
 			said.placed = placed
 			answer <- said
 		}()

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -150,19 +149,12 @@ func TestNowAsksOnceForAllAndLargeClustersInTurns(t *testing.T) {
 	})
 }
 
-func TestNowNamesHostsThatAreOldHungOrDown(t *testing.T) {
+func TestNowNamesHostsThatAreHungOrDown(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
-		intercept(w, func(node string, r *http.Request) *http.Response {
-			if node == "id-n2" && r.URL.Path == local.PathReadings {
-				return &http.Response{StatusCode: http.StatusNotFound, Body: io.NopCloser(strings.NewReader(`{"message":"page not found"}`))}
-			}
-			return nil
-		})
 		runOnA100(w)
 		loadA100(w, 70)
-		old := lookAt(w, "").Hosts[1]
-		if !strings.Contains(old.Note, "too old") || *old.GPUs[0].Utilization != 70 || old.Containers[0].State != "running" {
-			w.Errorf("the old host: %+v", old)
+		if up := lookAt(w, "").Hosts[1]; *up.GPUs[0].Utilization != 70 || up.Containers[0].State != "running" {
+			w.Errorf("the host before its failure: %+v", up)
 		}
 		w.Hosts[1].Fail()
 		w.Hosts[2].Twin.Hang()

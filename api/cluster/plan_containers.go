@@ -65,7 +65,7 @@ func (a *Cluster) addBlocked(ctx context.Context, plan *protocol.Plan, change fl
 	}
 	answers, unanswered := a.ForecastStarts(ctx, change, ids)
 	if len(unanswered) > 0 {
-		plan.Warn(fmt.Sprintf(`the mounts, privileges and secrets of containers on hosts that are down or older (%s) were not checked: see "ddocker nodes"`, nameFirst(unanswered)))
+		plan.Warn(fmt.Sprintf(`the mounts, privileges and secrets of containers on hosts that do not answer (%s) were not checked: see "ddocker nodes"`, nameFirst(unanswered)))
 	}
 
 	forecasts := map[string]fleet.Forecast{}

@@ -69,7 +69,7 @@ func (a *Cluster) addUser(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
 	add := ledger.AddUser{Name: query.Get("name"), Role: ledger.Role(query.Get("role")), By: a.Who(c).Name}
 	_, err := a.Decide(c.Context(), ledger.Command{AddUser: &add})
-	// Clients take a conflict for a user who exists. But hosts may also be too old for the name.
+	// Clients take a conflict for a user who exists. But the cluster may also have too many users.
 	if wire.IsRefused(err, ledger.Conflict) && a.Cfg.Log.Read(c.Context()) == nil &&
 		ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.User(add.Name) == nil }) {
 		err = &ledger.Refusal{Code: ledger.Invalid, Message: ledger.RefusalIn(err).Message}

@@ -178,11 +178,11 @@ func TestStreamsEndWithTheirUsersRights(t *testing.T) {
 	}
 }
 
-// olderHosts is the log of a cluster with hosts that cannot follow any command.
-type olderHosts struct{ local.Log }
+// fullLog is the log of a cluster that can take no further user.
+type fullLog struct{ local.Log }
 
-func (olderHosts) Propose(context.Context, ledger.Command) (ledger.Result, uint64, error) {
-	return ledger.Result{}, 0, &ledger.Refusal{Code: ledger.Conflict, Message: "upgrade it on n2"}
+func (fullLog) Propose(context.Context, ledger.Command) (ledger.Result, uint64, error) {
+	return ledger.Result{}, 0, &ledger.Refusal{Code: ledger.Conflict, Message: "which is the maximum"}
 }
 
 func TestOnlyAUserWhoExistsIsAConflict(t *testing.T) {
@@ -190,7 +190,7 @@ func TestOnlyAUserWhoExistsIsAConflict(t *testing.T) {
 		h := w.Hosts[0]
 		h.Want(http.StatusCreated, "", wire.Post, "/ddocker/users?name=kim&role=user", "")
 		h.Want(http.StatusConflict, "kim", wire.Post, "/ddocker/users?name=kim&role=user", "")
-		h.API.Cfg.Log = olderHosts{h.API.Cfg.Log}
-		h.Want(http.StatusBadRequest, "upgrade it on n2", wire.Post, "/ddocker/users?name=kim@lab.example&role=user", "")
+		h.API.Cfg.Log = fullLog{h.API.Cfg.Log}
+		h.Want(http.StatusBadRequest, "which is the maximum", wire.Post, "/ddocker/users?name=kim@lab.example&role=user", "")
 	})
 }

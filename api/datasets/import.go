@@ -79,8 +79,7 @@ func (a *Datasets) importVolume(w http.ResponseWriter, c *fleet.Call) error {
 // importSource measures a source, chooses a host with room for it, and copies it there.
 func (a *Datasets) importSource(w http.ResponseWriter, c *fleet.Call, v newVersion, from source) error {
 	ctx := c.Context()
-	v.isArchive, v.omitsCredentials = true, wire.ParseBool(c.URL.Query().Get(protocol.QueryOmitCredentials))
-	v.leavesOut = wire.ParseBool(c.URL.Query().Get(protocol.QueryLeaveOut))
+	v.isArchive = true
 	checkRoom := func(soFar disk.Mark) error {
 		v.size = soFar
 		_, err := a.chooseHost(ctx, v, nil)

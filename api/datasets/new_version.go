@@ -22,10 +22,8 @@ type newVersion struct {
 	// isArchive says that the files come as a tar archive, which cannot be resumed.
 	isArchive bool
 	origin    string // of an archive: the path in the container
-	// omitsCredentials applies to an archive. The client of an upload leaves them out itself.
-	omitsCredentials bool
-	// leavesOut says that the client names what an archive has and a dataset cannot have.
-	leavesOut bool
+	// keepsCredentials says that the caller has asked for files such as .env.
+	keepsCredentials bool
 	// base is the ID of the version to which the files are added, or "".
 	base string
 }
@@ -35,8 +33,7 @@ func (v newVersion) query() url.Values {
 		"name": {v.name}, "owner": {v.owner}, "archive": {strconv.FormatBool(v.isArchive)}, "origin": {v.origin},
 		"store": {v.store}, "private": {strconv.FormatBool(v.privacy.Private)}, "foreign": {strconv.FormatBool(v.privacy.Foreign)},
 		"bytes": {strconv.FormatInt(v.size.Bytes, 10)}, "files": {strconv.FormatInt(v.size.Files, 10)},
-		protocol.QueryOmitCredentials: {strconv.FormatBool(v.omitsCredentials)},
-		protocol.QueryLeaveOut:        {strconv.FormatBool(v.leavesOut)}, "base": {v.base},
+		protocol.QueryKeepCredentials: {strconv.FormatBool(v.keepsCredentials)}, "base": {v.base},
 	}
 }
 
@@ -45,8 +42,7 @@ func parseVersion(query url.Values) newVersion {
 		name: query.Get("name"), owner: query.Get("owner"), size: parseSize(query),
 		store: query.Get("store"), privacy: ledger.Privacy{Private: wire.ParseBool(query.Get("private")), Foreign: wire.ParseBool(query.Get("foreign"))},
 		isArchive: wire.ParseBool(query.Get("archive")), origin: query.Get("origin"),
-		omitsCredentials: wire.ParseBool(query.Get(protocol.QueryOmitCredentials)),
-		leavesOut:        wire.ParseBool(query.Get(protocol.QueryLeaveOut)), base: query.Get("base"),
+		keepsCredentials: wire.ParseBool(query.Get(protocol.QueryKeepCredentials)), base: query.Get("base"),
 	}
 }
 
@@ -79,6 +75,7 @@ func (a *Datasets) admit(c *fleet.Call, name string, sourceOwners ...string) (ne
 	}
 
 	v := newVersion{name: ref.Name, owner: c.Caller.Name, size: parseSize(c.URL.Query())}
+	v.keepsCredentials = wire.ParseBool(c.URL.Query().Get(protocol.QueryKeepCredentials))
 	if err := a.Cfg.Log.Read(c.Context()); err != nil {
 		return v, err
 	}

@@ -158,7 +158,7 @@ func makeVolume(w *apitest.World) string {
 	return volume.Dir
 }
 
-func TestCredentialsAreLeftOutForAClientThatNamesThem(t *testing.T) {
+func TestCredentialsAreLeftOutAndNamedUnlessTheyAreAskedFor(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		h, dir := w.Hosts[0], makeVolume(w)
 		must(w, os.WriteFile(filepath.Join(dir, "a"), []byte("content"), 0o600))
@@ -168,13 +168,13 @@ func TestCredentialsAreLeftOutForAClientThatNamesThem(t *testing.T) {
 		w.Hosts[1].DockerCopy("writer", "/out", ".netrc")
 		w.Hosts[1].Disks.SetFull(true) // so that another host stores the files
 
-		h.Want(http.StatusOK, `"paths":[".netrc"]`, wire.Post, "/ddocker/containers/writer/dataset?name=out&path=/out&omit-credentials=true", "")
-		h.Want(http.StatusOK, `"paths":[".env","copy"]`, wire.Post, "/ddocker/volumes/work/dataset?name=rows&omit-credentials=true", "")
+		h.Want(http.StatusOK, `"paths":[".netrc"]`, wire.Post, "/ddocker/containers/writer/dataset?name=out&path=/out", "")
+		h.Want(http.StatusOK, `"paths":[".env","copy"]`, wire.Post, "/ddocker/volumes/work/dataset?name=rows", "")
 		if strings.Contains(h.Want(http.StatusOK, "content", wire.Get, pathRows+"/archive", "").Body, "marker") {
 			t.Error("the dataset has the credentials")
 		}
 
-		h.Want(http.StatusOK, `"files":3`, wire.Post, "/ddocker/volumes/work/dataset?name=rows", "")
+		h.Want(http.StatusOK, `"files":3`, wire.Post, "/ddocker/volumes/work/dataset?name=rows&keep-credentials=1", "")
 	})
 }
 
@@ -187,5 +187,42 @@ func TestMeasuringEndsWhenNoHostHasRoom(t *testing.T) {
 			h.Disks.SetFull(true)
 		}
 		w.Hosts[0].Want(http.StatusOK, "no host can store dataset rows", wire.Post, "/ddocker/volumes/work/dataset?name=rows", "")
+	})
+}
+
+func TestAnUploadLosesCredentialsUnlessItAsksToKeepThem(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		h, dir := w.Hosts[0], w.TempDir()
+		must(w, os.Mkdir(filepath.Join(dir, ".ssh"), 0o700))
+		for name, content := range map[string]string{"a": "content", ".env": "marker", ".ssh/id": "marker of a key"} {
+			must(w, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+		}
+		source, err := filestream.Scan(w.Context(), dir, filestream.Options{KeepsCredentials: true})
+		must(w, err)
+		defer source.Close()
+
+		send := func(query, answer string) (archive string) {
+			w.Helper()
+			known := h.Want(http.StatusOK, "", wire.Get, pathDraft+query, "")
+			var stream strings.Builder
+			must(w, filestream.Send(w.Context(), &stream, source, strings.NewReader(known.Body), nil))
+			h.Want(http.StatusOK, answer, wire.Put, pathDraft+query+"&host="+known.Header.Get(protocol.HeaderDraftHost), stream.String())
+			return h.Want(http.StatusOK, "content", wire.Get, pathRows+"/archive", "").Body
+		}
+		if !strings.Contains(send("&keep-credentials=1", `"files":3`), "marker") {
+			t.Error("the version lacks the credentials that were asked for")
+		}
+		if strings.Contains(send("", `"paths":[".env",".ssh"]`), "marker") {
+			t.Error("the next version has the credentials")
+		}
+	})
+}
+
+func TestWhatADatasetCannotHaveIsLeftOutAndNamed(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		dir := makeVolume(w)
+		must(w, os.WriteFile(filepath.Join(dir, "a"), []byte("content"), 0o600))
+		must(w, os.Symlink("../../elsewhere", filepath.Join(dir, "away")))
+		w.Hosts[0].Want(http.StatusOK, `"paths":["away"]`, wire.Post, "/ddocker/volumes/work/dataset?name=rows", "")
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"strconv"
 	"time"
 
 	"ddocker/api/fleet"
@@ -48,7 +47,6 @@ func (a *Datasets) prepareUpload(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	defer draft.Close()
 	w.Header().Set(protocol.HeaderDraftHost, a.Hosts.Name(a.Cfg.Self))
-	w.Header().Set(protocol.HeaderDraftTimes, strconv.FormatBool(draft.KeepsTimes))
 	if err := draft.WriteKnown(c.Context(), watchedAnswer{w}); err != nil {
 		a.Log.Warn("cannot list the known files of a dataset", "dataset", v.name, "err", err)
 		panic(http.ErrAbortHandler) // the client must not take a part for the whole
@@ -123,7 +121,7 @@ func (a *Datasets) receive(ctx context.Context, v newVersion, content io.Reader)
 
 	created := a.describe(d, nil)
 	created.LeftOut = draft.LeftOut
-	if v.omitsCredentials {
+	if !v.keepsCredentials {
 		created.Omitted = &draft.Omitted
 	}
 	return created, nil
@@ -134,16 +132,14 @@ func (a *Datasets) fill(ctx context.Context, v newVersion, draft *dataset.Draft,
 	if err := draft.MakeRoom(ctx, a.wholeSize(v)); err != nil {
 		return err
 	}
+
+	draft.OmitsCredentials = !v.keepsCredentials
 	if !v.isArchive {
 		return draft.Receive(ctx, content)
 	}
 
-	draft.OmitsCredentials = v.omitsCredentials
 	if err := draft.AddArchive(ctx, "", v.origin, content); err != nil {
 		return err
-	}
-	if draft.LeftOut.Count > 0 && !v.leavesOut {
-		return filestream.Invalidf("a dataset cannot have %s, and the source has %s: a newer ddocker on this machine leaves them out", protocol.WhatIsLeftOut, draft.LeftOut)
 	}
 	_, err := io.Copy(io.Discard, content) // only the end of the stream says that the source has not changed
 	return err

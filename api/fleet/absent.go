@@ -27,7 +27,7 @@ type Absence struct {
 }
 
 // AcceptsAbsence reports whether the client takes the cluster's answer in place of an engine's. Most of ddocker's own
-// commands would draw wrong conclusions from that, and released ones know nothing of it.
+// commands would draw wrong conclusions from that.
 func (c *Call) AcceptsAbsence() bool {
 	return !c.IsFromDdocker() || c.URL.Query().Has(protocol.QueryUnreachable)
 }

@@ -21,8 +21,8 @@ func (a *Fleet) Activities(ctx context.Context, node string) (running map[string
 	return running, err
 }
 
-// AskRunning asks some of the nodes for their activities, all at once. It leaves out those that hold nothing, are late
-// or too old, and asks none in a cluster without limits.
+// AskRunning asks some of the nodes for their activities, all at once. It leaves out those that hold nothing or are late,
+// and asks none in a cluster without limits.
 func (a *Fleet) AskRunning(ctx context.Context, wanted func(node string) bool) status.Runs {
 	running := status.Runs{}
 	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits != nil {

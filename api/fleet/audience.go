@@ -17,7 +17,7 @@ func (a *Fleet) Tell(c *Call, s ledger.Sentence) string {
 	for _, p := range s {
 		if p.Instead != "" {
 			whole = append(whole, p)
-		} else { // it may come from an engine, an older host or the log
+		} else { // it may come from an engine or the log
 			whole = append(whole, ledger.See(a.Cfg.Log, splitMessage(p.Words).lookUpOwners)...)
 		}
 	}

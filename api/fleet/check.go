@@ -33,14 +33,6 @@ type Forecast = local.Forecast
 // CheckUse returns the holder's error for a use of its container, or else the real paths that a user could redirect.
 func (a *Fleet) CheckUse(ctx context.Context, t ledger.Target, use ledger.Occasion) (held ledger.Approval, err error) {
 	answer, err := a.Request(ctx, wire.Get, t.Node, local.PathCheck, url.Values{"container": {t.Container}, "use": {string(use)}}, nil)
-	if err == nil && answer.Status == http.StatusNotFound {
-		// An older host checks the mounts for a copy, and its engine does nothing for a copy without a path.
-		answer, err = a.Request(ctx, wire.Get, t.Node, "/containers/"+t.Container+"/archive", nil, nil)
-		if err == nil && answer.Status != http.StatusForbidden {
-			return nil, nil
-		}
-	}
-
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +59,7 @@ func (a *Fleet) FindRefusal(ctx context.Context, t ledger.Target, cause ledger.O
 }
 
 // ForecastStarts asks the holders whether containers could start after a change. Unanswered has the names of the hosts that
-// are down or too old. A container that no host has gets no forecast.
+// do not answer. A container that no host has gets no forecast.
 func (a *Fleet) ForecastStarts(ctx context.Context, change Supposed, containerIDs []string) (forecasts []Forecast, unanswered []string) {
 	byNode := map[string][]string{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {

@@ -117,7 +117,7 @@ func (a *Fleet) reachOf(ctx context.Context, source string, trace local.Trace, m
 	return reach
 }
 
-// traceOn returns where a path of the node leads. An older agent does not know the question.
+// traceOn returns where a path of the node leads.
 func (a *Fleet) traceOn(ctx context.Context, id, source string) (t local.Trace, err error) {
 	if id == a.Cfg.Self {
 		return a.Local.Trace(ctx, source)

@@ -132,7 +132,7 @@ func (a *Fleet) claimVolumes(ctx context.Context, t ledger.Target, wait bool, st
 		}
 		advice += fmt.Sprintf(`; "ddocker start --wait %s" waits for the volume in the queue`, p.Name)
 	}
-	// With this kind, the commands of earlier releases try a move, too.
+	// With this kind, "ddocker start" offers a move.
 	return t, &wire.StatusError{Status: http.StatusConflict, Kind: protocol.KindUnfit, Message: fmt.Sprintf(
 		"container %s cannot start on host %s without its volume: %s: %s", p.Name, a.Hosts.Name(p.Node), v.Why, advice)}
 }

@@ -31,7 +31,7 @@ func (a *Fleet) RequirePaths(ctx context.Context, r *sched.Request, files []stri
 	for _, one := range all {
 		var told struct{ Lacks []string }
 		if one.Err != nil || json.Unmarshal(one.Body, &told) != nil {
-			continue // an older agent does not know the question, and may have the files
+			continue // a host that does not answer may have the files
 		}
 		for _, file := range told.Lacks {
 			lacks[file] = append(lacks[file], one.ID)

@@ -35,8 +35,8 @@ var naming = regexp.MustCompile(`(?s)` + strings.Join([]string{
 	`is still being made by (?P<user>[\w.-]+) on host`,
 }, "|"))
 
-// ParseSentence finds the things of users in a message that comes as plain text: from an engine, from a host of
-// release 533faef or before, or from the log, which stores text. No other function reads such messages for
+// ParseSentence finds the things of users in a message that comes as plain text: from an engine,
+// or from the log, which stores text. No other function reads such messages for
 // names. Containers and images are looked up in l; if that is nil, they have no owner.
 func ParseSentence(l *ledger.Ledger, message string) ledger.Sentence {
 	return splitMessage(message).lookUpOwners(l)

@@ -48,7 +48,7 @@ func (a *Fleet) ReadPrune(w http.ResponseWriter, c *Call) (*PruneScope, error) {
 	var asked protocol.Prune
 	if !c.Row.IgnoresBody() {
 		body := json.NewDecoder(http.MaxBytesReader(w, c.Body, wire.MaxBody))
-		body.DisallowUnknownFields() // a field of a newer client may narrow the prune
+		body.DisallowUnknownFields() // a misspelt field may be meant to narrow the prune
 		if err := body.Decode(&asked); err != nil && c.ContentLength != 0 {
 			return nil, wire.Invalid("read the request: %s", err)
 		}

@@ -122,8 +122,7 @@ func (s *changeWriter) sendFile(h *tar.Header, content io.Reader) error {
 		if err := s.readStart(sum, content, has.Size); err != nil {
 			return err
 		}
-		isOlderClient := has.Mode == 0
-		looksSame := isOlderClient || has.Time == now.Time && has.Mode == now.Mode
+		looksSame := has.Time == now.Time && has.Mode == now.Mode
 		seeker, canSeek := content.(io.Seeker)
 		switch isPrefix := sum.Sum64() == has.Sum; {
 		case isPrefix && has.Size == size && looksSame:

@@ -61,10 +61,9 @@ func TestANewTimeOrModeIsSentWithoutTheContent(t *testing.T) {
 		time, mode int64
 		sent       string // OFFSET+SIZE
 	}{
-		"the same":        {at.UnixNano(), 0o644, ""},
-		"touched":         {at.UnixNano() - 1, 0o644, "3+0"},
-		"another mode":    {at.UnixNano(), 0o755, "3+0"},
-		"an older client": {0, 0, ""},
+		"the same":     {at.UnixNano(), 0o644, ""},
+		"touched":      {at.UnixNano() - 1, 0o644, "3+0"},
+		"another mode": {at.UnixNano(), 0o755, "3+0"},
 	} {
 		answer, sent := httptest.NewRecorder(), ""
 		s := newChangeWriter(answer, "")

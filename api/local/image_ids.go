@@ -172,8 +172,7 @@ func (l *Local) enginesImages(ctx context.Context) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// QueryNamesOnly asks a host for only the IDs and tags of all its images, which costs its engine no list. An older host ignores
-// the parameter, and answers with whole rows.
+// QueryNamesOnly asks a host for only the IDs and tags of all its images, which costs its engine no list.
 const QueryNamesOnly = "ddocker.names"
 
 func (l *Local) listImageNames(w http.ResponseWriter, r *http.Request) {

@@ -127,7 +127,7 @@ func (l *Local) commit(w http.ResponseWriter, r *http.Request, version string) {
 func (l *Local) saveFiles(w http.ResponseWriter, r *http.Request) {
 	id, err := l.Cfg.Images.CommitFiles(r.URL.Query().Get("container"))
 	if err != nil {
-		wire.Fail(w, http.StatusInternalServerError, "%s", err) // only an older node answers with 404
+		wire.Fail(w, http.StatusInternalServerError, "%s", err)
 		return
 	}
 	io.WriteString(w, id)

@@ -51,8 +51,8 @@ var readOnlyComplaint = regexp.MustCompile(`(?i:read-only file ?system|readonly 
 // MemberDetails is what only its host knows about a member of a job.
 type MemberDetails struct {
 	Container string // ID
-	// ReadsLog asks for all that follows Peak. Hosts before release 1.8 know it by another name, and tell only LastLine.
-	ReadsLog bool `json:"Failed"`
+	// ReadsLog asks for all that follows Peak.
+	ReadsLog bool
 	// PrefersObject makes the last line of stdout count if it is a JSON object, whatever stderr has after it.
 	PrefersObject bool `json:",omitempty"`
 	// SeeksComplaint asks for HasComplaint.

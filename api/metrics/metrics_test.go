@@ -91,7 +91,7 @@ func TestHoursAndMetricOfIdlenessAreThoseOfTheContainer(t *testing.T) {
 	})
 }
 
-func TestUsageNamesOldAndUnpluggedHosts(t *testing.T) {
+func TestUsageNamesFailingAndUnpluggedHosts(t *testing.T) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
 		w.Hosts[2].API.Cfg.Peer = func(id string) http.RoundTripper {
 			if id == w.Hosts[0].ID {
@@ -102,7 +102,7 @@ func TestUsageNamesOldAndUnpluggedHosts(t *testing.T) {
 				return w.Peer(id).RoundTrip(r)
 			})
 		}
-		wantUsage(w, "", "n1 does not answer", "n2 runs an older ddocker, which counts no usage: upgrade it")
+		wantUsage(w, "", "n1 does not answer", "n2 cannot report its usage: page not found")
 	})
 }
 

@@ -144,11 +144,8 @@ func missingUsage(host string, err error) protocol.Usage {
 
 func whyMissing(err error) string {
 	refusal, answered := errors.AsType[*wire.StatusError](err)
-	switch {
-	case !answered:
+	if !answered {
 		return "does not answer"
-	case refusal.Status == http.StatusNotFound:
-		return "runs an older ddocker, which counts no usage: upgrade it"
 	}
 	return "cannot report its usage: " + refusal.Message
 }

@@ -16,7 +16,6 @@ import (
 	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/machine/files"
 	"ddocker/protocol"
 	"ddocker/protocol/advice"
 )
@@ -237,9 +236,6 @@ func (a *Moves) checkRestoredRights(c *fleet.Call, plan *ledger.ContainerRestore
 	}
 	name := plan.Before.Placement.Name
 	described, err := a.Cfg.Files.StagedOn(c.Context(), plan.Copy.Node, plan.Copy.Stage)
-	if errors.Is(err, files.ErrUnsupported) { // the backup host is older, and checks no rights anyway
-		return nil
-	}
 	var in struct{ HostConfig map[string]json.RawMessage }
 	if err == nil {
 		err = json.Unmarshal(described.Inspection, &in)

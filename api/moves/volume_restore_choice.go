@@ -42,7 +42,7 @@ func (p *restorePlan) findMeant(named backedUpVolume) backedUpVolume {
 // choose a point.
 func (p *restorePlan) checkEmptied(l *ledger.Ledger, v backedUpVolume, group []ledger.Point) error {
 	hasFiles := slices.ContainsFunc(group, func(part ledger.Point) bool { return !part.Copy.Empty })
-	canChoose := !p.namesPoint() && p.call.Row.Path != protocol.PathVolumeRestore // an older client has no --at
+	canChoose := !p.namesPoint() && p.call.Row.Path != protocol.PathVolumeRestore // the offer of that route has no choice of points
 	restore := advice.RestoreVolume(v.name)
 
 	for _, part := range group {

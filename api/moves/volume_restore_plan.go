@@ -180,7 +180,7 @@ func (p *restorePlan) selectPoint(v backedUpVolume) (point *ledger.Copy, group [
 		var refusal *ledger.Refusal
 		of := l.WithFormerPoints(v.Object)
 		point, refusal = l.SelectPoint(of, v.name, p.at)
-		if refusal != nil && !p.namesPoint() && p.call.Row.Path == protocol.PathVolumeRestore { // an older client has no --at, and asks by itself
+		if refusal != nil && !p.namesPoint() && p.call.Row.Path == protocol.PathVolumeRestore { // its offer is for the last backup
 			point, refusal = l.SelectPoint(of, v.name, protocol.At{Latest: true, Consistent: p.at.Consistent})
 		}
 		if refusal != nil {

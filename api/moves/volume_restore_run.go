@@ -79,8 +79,6 @@ func (p *restorePlan) awaitExtractions(index uint64) error {
 				why = cmp.Or(o.Transfer.Restore.Why, "a volume has got another owner")
 			case p.a.Gone(o.Home):
 				why = "host " + l.NodeName(o.Home) + " does not answer"
-			case o.Transfer.Restore.Linked && !p.extract.Discard: // an older release offers to use the points up
-				why = "host " + l.NodeName(o.Home) + " lacks the disk space beside the restore points"
 			case o.Extraction() == ledger.ExtractionReady:
 				p.choose.Choices[i].Volume = o.Name
 				missing--

@@ -177,7 +177,7 @@ func TestAVolumeWithFilesIsNotRemovedWhereItIsOfNoUse(t *testing.T) {
 		w.Hosts[0].Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"data"}`)
 		home := w.HostsWithObject("data")[0]
 		other := map[bool]string{true: "n2", false: "n1"}[home == "id-n1"]
-		// This is how an older node reserves: it does not look for files.
+		// The files come after the reservation.
 		w.Propose(ledger.Command{Reserve: &ledger.Reserve{Placement: "p1", Name: "db", Image: "busybox", Volumes: []string{"data"}, Candidates: []string{"id-" + other}}})
 		w.Host(home).FillVolume("data")
 		time.Sleep(5 * time.Minute)

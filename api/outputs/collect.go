@@ -68,9 +68,20 @@ func (a *Collector) collect(ctx context.Context, t task) error {
 // fill adds each member's output to the draft.
 func (a *Collector) fill(ctx context.Context, t task, draft *dataset.Draft) (findings, error) {
 	return a.readSources(ctx, t, func(o memberOutput) error {
-		draft.OmitsCredentials = o.config.Labels[protocol.LabelJobOmitCredentials] == "true"
+		draft.OmitsCredentials = !keepsCredentials(o.config.Labels)
 		return draft.AddArchive(ctx, o.below, o.origin, o.archive, o.inputs...)
 	})
+}
+
+// storedLabelOmitCredentials is "false" on the containers of jobs that a release before 2.0 has submitted with --keep-credentials.
+const storedLabelOmitCredentials = "ddocker.job.omit-credentials"
+
+// keepsCredentials reports whether a member's labels ask for credentials in the output.
+func keepsCredentials(labels map[string]string) bool {
+	if value, isSet := labels[protocol.LabelJobKeepCredentials]; isSet {
+		return value == "true"
+	}
+	return labels[storedLabelOmitCredentials] == "false"
 }
 
 // makeRoom empties the draft of an output that needs the space of spare copies. Only its size tells whether evicting them helps, and

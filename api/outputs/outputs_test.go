@@ -293,7 +293,7 @@ func TestAnOutputLeavesOutCredentialsAndNamesThem(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		p := pipeline{w, w.Hosts[0]}
 		for _, member := range []string{"fit-1", "fit-2"} {
-			p.submit(member, "job.output=models:out", "job.size=2", "job.omit-credentials=true")
+			p.submit(member, "job.output=models:out", "job.size=2")
 			p.end(member, 0, "a", ".env")
 		}
 		p.wantFiles("models", "fit-1/a", "fit-2/a")
@@ -301,8 +301,19 @@ func TestAnOutputLeavesOutCredentialsAndNamesThem(t *testing.T) {
 		p.wantJob("fit", named)
 		p.h.Want(http.StatusOK, named, wire.Get, protocol.PathDatasets, "")
 
-		p.submit("kept", "job.output=kept:out", "job.omit-credentials=false")
-		p.end("kept", 0, "a", ".env")
-		p.wantFiles("kept", ".env", "a")
+		for name, labels := range map[string][]string{
+			"kept":           {"job.keep-credentials=true"},
+			"kept-before":    {"job.omit-credentials=false"},
+			"omitted":        {"job.keep-credentials=false", "job.omit-credentials=false"},
+			"omitted-before": {"job.omit-credentials=true"},
+		} {
+			p.submit(name, append(labels, "job.output="+name+":out")...)
+			p.end(name, 0, "a", ".env")
+			if strings.HasPrefix(name, "kept") {
+				p.wantFiles(name, ".env", "a")
+			} else {
+				p.wantFiles(name, "a")
+			}
+		}
 	})
 }

@@ -48,7 +48,7 @@ func Read(r io.Reader) (*ledger.Ledger, []usage.Record, error) {
 	return saved, days, nil
 }
 
-// save sends the present ledger. With the parameter usage the GPU-hours follow.
+// save sends the present ledger, and then the GPU-hours. usage=0 leaves them out, so that no other host is asked.
 func (a snapshots) save(w http.ResponseWriter, c *fleet.Call) error {
 	var text bytes.Buffer
 	err := a.Cfg.Log.Read(c.Context())
@@ -60,7 +60,7 @@ func (a snapshots) save(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	var days []usage.Record
 	var missing []protocol.MissingUsage
-	if wire.ParseBool(c.URL.Query().Get("usage")) {
+	if query := c.URL.Query(); !query.Has("usage") || wire.ParseBool(query.Get("usage")) {
 		days, missing = metrics.Collect(c.Context(), a.Fleet, MaxSize-text.Len())
 	}
 	for _, m := range slices.Compact(missing) {

@@ -11,7 +11,7 @@ import (
 )
 
 // HeaderNameless comes with a refusal that names things of users. It has the message for a reader who sees
-// none of them, escaped like a query. It has no names itself: hosts of older releases pass it on to clients.
+// none of them, escaped like a query.
 const HeaderNameless = "Ddocker-Nameless"
 
 // Audience is a ResponseWriter whose client may not see everything.

@@ -24,7 +24,7 @@ const (
 // Draft is a version that is being made, either by one Receive or from archives. It is for one goroutine.
 // Its errors match [filestream.ErrInvalid] if the files themselves are at fault.
 type Draft struct {
-	// OmitsCredentials is for the caller to set, and applies to the next archives. Omitted has what they have lost.
+	// OmitsCredentials is for the caller to set, and applies to the next stream or archives. Omitted has what they have lost.
 	OmitsCredentials bool
 	Omitted          protocol.Omitted
 	// LeftOut has the other members of archives that a dataset cannot have: see [filestream.Admit].

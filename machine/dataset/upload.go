@@ -73,10 +73,32 @@ func (d *Draft) Receive(ctx context.Context, stream io.Reader) (err error) {
 	if err == nil {
 		err = d.checkReceivedLinks(ctx)
 	}
-	if d.state = received; err != nil {
+
+	d.state = received
+	if err == nil && d.OmitsCredentials {
+		err = d.removeReceivedCredentials(ctx)
+	}
+	if err != nil {
 		d.state, d.hasLeftovers = incomplete, true
 	}
 	return d.note(err)
+}
+
+// removeReceivedCredentials is for senders that have not left them out themselves. The manifest is then made anew.
+func (d *Draft) removeReceivedCredentials(ctx context.Context) error {
+	found, err := filestream.FindCredentials(ctx, d.files.dir, "")
+	if err != nil {
+		return err
+	}
+
+	for _, at := range found {
+		if err := d.files.remove(at); err != nil {
+			return err
+		}
+		d.Omitted.Add(at)
+		d.state = unpacked
+	}
+	return nil
 }
 
 func (d *Draft) receiveEntries(ctx context.Context, in *filestream.Reader, add func(filestream.Entry) error) error {

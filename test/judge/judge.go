@@ -185,7 +185,7 @@ func (j *Judge) Agree(ctx context.Context) error {
 		}
 		var rows []listed
 		var ledger []byte
-		if err := errors.Join(agent.get(ctx, "/containers/json?all=1", &rows), agent.get(ctx, "/ddocker/raft/snapshot", &ledger)); err != nil {
+		if err := errors.Join(agent.get(ctx, "/containers/json?all=1", &rows), agent.get(ctx, "/ddocker/raft/snapshot?usage=0", &ledger)); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		if saw := briefly(rows); !slices.Equal(saw, have) {

@@ -69,7 +69,7 @@ type Placement struct {
 func (j *Judge) Ledger(ctx context.Context, i int) (Ledger, error) {
 	var text []byte
 	b := Ledger{nodes: map[string]string{}}
-	if err := j.Agent(i).get(ctx, "/ddocker/raft/snapshot", &text); err != nil {
+	if err := j.Agent(i).get(ctx, "/ddocker/raft/snapshot?usage=0", &text); err != nil {
 		return b, err
 	}
 	lines := bufio.NewScanner(bytes.NewReader(text))

@@ -63,7 +63,7 @@ func saveSnapshot(ctx context.Context, a *command.App, path string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, apiclient.ChangeTimeout)
 	defer cancel()
-	answer, err := cluster.Send(ctx, http.MethodGet, protocol.PathSnapshot, url.Values{"usage": {"1"}}, nil)
+	answer, err := cluster.Send(ctx, http.MethodGet, protocol.PathSnapshot, nil, nil)
 	if err != nil {
 		return err
 	}

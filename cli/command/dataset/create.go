@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -121,8 +120,6 @@ func (o *creation) importFrom(ctx context.Context, route, name string, query url
 		return nil, errors.New(`-L is for files on this machine: in a container, first copy them with "cp -rL"`)
 	}
 	o.setOptions(query)
-	query.Set(protocol.QueryLeaveOut, "true")
-	query.Set(protocol.QueryOmitCredentials, strconv.FormatBool(!o.KeepsCredentials))
 	d, err := o.request(ctx, http.MethodPost, protocol.FillPath(route, name), query, nil, func(e protocol.DatasetEvent) {
 		if e.Total == 0 {
 			o.progress.show("Measuring", e.Done, 0)
@@ -139,12 +136,7 @@ func (o *creation) importFrom(ctx context.Context, route, name string, query url
 		o.app.Warn(fmt.Sprintf("left out %s, because a dataset cannot have %s", d.LeftOut, protocol.WhatIsLeftOut))
 	}
 
-	switch {
-	case d == nil || o.KeepsCredentials:
-	case d.Omitted == nil:
-		o.progress.clear()
-		o.app.Warn(fmt.Sprintf("a host with an older ddocker has copied the files, so %s includes any credentials among them, such as .env and .ssh", refOf(d)))
-	default:
+	if d != nil && d.Omitted != nil {
 		o.warnOfOmitted(*d.Omitted)
 	}
 	return d, explainBreak(err, "the copy", `see "ddocker dataset ls", and run the same command again`)
@@ -155,6 +147,9 @@ func (o *creation) setOptions(query url.Values) {
 	setPrivate(query, o.private)
 	if o.add {
 		query.Set(protocol.QueryAdd, "true")
+	}
+	if o.KeepsCredentials {
+		query.Set(protocol.QueryKeepCredentials, "true")
 	}
 }
 

@@ -124,12 +124,11 @@ func TestCommandsSayWhoReadsADatasetAndWhoseItIs(t *testing.T) {
 func TestCreateNamesCredentialsAlsoWhenQuiet(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("POST /ddocker/volumes/home/dataset", http.StatusOK, `{"created":{`+rows+`,"omitted":{"count":1,"paths":[".ssh"]}}}`)
-	g.Answers("POST /ddocker/volumes/old/dataset", http.StatusOK, `{"created":{`+rows+`}}`)
+	g.Answers("POST /ddocker/volumes/all/dataset", http.StatusOK, `{"created":{`+rows+`}}`)
 	g.Types(t, "dataset create -q rows -v home").Wants(t, 0, "rows@2\n", `".ssh"`, "--keep-credentials")
-	g.Types(t, "dataset create -q rows -v old").Wants(t, 0, "rows@2\n", "older ddocker", "includes any credentials")
-	g.Types(t, "dataset create -q rows -v old --keep-credentials").Wants(t, 0, "rows@2\n")
-	for _, omits := range []string{"true", "false"} {
-		if !g.Received("POST /ddocker/volumes/old/dataset?leave-out=true&name=rows&omit-credentials=" + omits) {
+	g.Types(t, "dataset create -q rows -v all --keep-credentials").Wants(t, 0, "rows@2\n")
+	for _, request := range []string{"home/dataset?name=rows", "all/dataset?keep-credentials=true&name=rows"} {
+		if !g.Received("POST /ddocker/volumes/" + request) {
 			t.Errorf("it did %q", g.Changes())
 		}
 	}

@@ -75,7 +75,7 @@ func (o *creation) tryUpload(ctx context.Context, source *filestream.Source, que
 		return nil, err
 	}
 	host := receiver.Get(protocol.HeaderDraftHost)
-	source.SendsTimes = receiver.Get(protocol.HeaderDraftTimes) == "true"
+	source.SendsTimes = true
 	query.Set("host", host)
 
 	var done, sent atomic.Int64
@@ -98,6 +98,9 @@ func (o *creation) tryUpload(ctx context.Context, source *filestream.Source, que
 	case err := <-unreadable: // the host only knows that the stream broke off
 		return nil, err
 	default:
+	}
+	if d != nil && d.Omitted != nil { // the host searches the files, too
+		o.warnOfOmitted(*d.Omitted)
 	}
 	if err == nil && sent.Load() < source.Bytes {
 		o.progress.say("Sent %s; %s had the rest.", table.DiskSize(sent.Load()), host)

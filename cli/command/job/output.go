@@ -37,13 +37,6 @@ func (o *submitOptions) checkOutput() error {
 	return filestream.CheckNoCredential(path, true)
 }
 
-// warnOfOlderAgent gives the warning that a newer agent gives itself while other hosts are older.
-func (o *submitOptions) warnOfOlderAgent(ctx context.Context, a *command.App, cluster *apiclient.Connection) {
-	if has, err := apiclient.HasFeature(ctx, cluster.Creator, protocol.FeatureCredentials); err == nil && !has && !o.keepCredentials {
-		a.Warn(protocol.WarnOfOutputCredentials)
-	}
-}
-
 // tellReaders says who can read the output of a job that has just been submitted.
 func tellReaders(ctx context.Context, a *command.App, cluster *apiclient.Connection, output string) {
 	ref, _, _ := protocol.ParseOutput(output) // see checkOutput

@@ -223,7 +223,6 @@ func runSubmit(ctx context.Context, a *command.App, o *submitOptions) error {
 
 	if len(o.outputs) > 0 {
 		tellReaders(ctx, a, cluster, o.outputs[0])
-		o.warnOfOlderAgent(ctx, a, cluster)
 	}
 	if !o.follow {
 		if len(o.after) > 0 {
@@ -272,8 +271,10 @@ func (o *submitOptions) completeRequest() {
 	}
 	config.Labels[protocol.LabelSubmit] = hashShort(submitted...)
 
-	if len(o.outputs) > 0 { // not in the hash, so that the same command continues an older client's job
-		config.Labels[protocol.LabelJobOmitCredentials] = strconv.FormatBool(!o.keepCredentials)
+	// The label is not in the hash, which the containers of stored jobs have without it. Its "false" overrides the label of an
+	// image that was committed from a member.
+	if len(o.outputs) > 0 {
+		config.Labels[protocol.LabelJobKeepCredentials] = strconv.FormatBool(o.keepCredentials)
 	}
 }
 

@@ -218,14 +218,11 @@ func TestSubmitAsksForAnOutputWithoutCredentials(t *testing.T) {
 	g.Submits(t, "--name kept --no-code --output m:.ssh img true").Wants(t, 125, "", "add --keep-credentials")
 	g.Submits(t, "--name kept --no-code --output m:.ssh --keep-credentials img true").Wants(t, 0, "kept\n", "Job kept")
 	g.Submits(t, "--keep-credentials img true").Wants(t, 125, "", "needs --output")
-	for name, want := range map[string]string{"plain": "true", "kept": "false"} {
-		if got := g.Members("")[name].Labels[protocol.LabelJobOmitCredentials]; got != want {
+	for name, want := range map[string]string{"plain": "false", "kept": "true"} {
+		if got := g.Members("")[name].Labels[protocol.LabelJobKeepCredentials]; got != want {
 			t.Errorf("%s has the label %q", name, got)
 		}
 	}
-
-	g.Features = string(protocol.FeatureDatasets)
-	g.Submits(t, "--name old --no-code --output m:out img true").Wants(t, 0, "old\n", protocol.WarnOfOutputCredentials)
 }
 
 func TestAJobNamesTheCredentialsThatItsOutputLacks(t *testing.T) {
