@@ -13,7 +13,6 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/volume"
-	"github.com/docker/docker/client"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine/enginetest"
@@ -117,8 +116,9 @@ func (s storeroom) removeDataForGood() {
 func TestAGivenUpContainerKeepsTheVolumeThatWasRemovedWhileItsHostWasDown(t *testing.T) {
 	withStoreroom(t, func(t *testing.T, s storeroom) {
 		s.must(s.readThrough(s.giveUpLeftBehind(func() {
-			for _, docker := range []*client.Client{s.entry.dockerOf("kim"), s.entry.docker()} {
-				docker.VolumesPrune(s.soon(), filters.NewArgs(filters.Arg("all", "true"))) // a host is missing
+			for _, user := range []string{"kim", ""} {
+				docker := s.entry.dockerOf(user)
+				_, _ = docker.VolumesPrune(s.soon(), pruneFilters(user, filters.Arg("all", "true"))) // a host is missing
 				if s.object("data") == nil {
 					t.Fatal("a prune has removed the volume")
 				}
@@ -137,8 +137,9 @@ func TestAContainerOfARemovedHostKeepsTheVolumeThatHadLeftIt(t *testing.T) {
 		s.eventually("the host is removed", func() bool {
 			return s.entry.ask(http.MethodDelete, "/ddocker/nodes/"+s.far.name+"?force=1", nil) == nil
 		})
-		for _, docker := range []*client.Client{s.entry.dockerOf("kim"), s.entry.docker()} {
-			_, err := docker.VolumesPrune(s.soon(), filters.NewArgs(filters.Arg("all", "true")))
+		for _, user := range []string{"kim", ""} {
+			docker := s.entry.dockerOf(user)
+			_, err := docker.VolumesPrune(s.soon(), pruneFilters(user, filters.Arg("all", "true")))
 			s.must(err)
 			s.wantError(docker.VolumeRemove(s.soon(), "data", false), "a container that is missing on host "+s.far.name)
 		}

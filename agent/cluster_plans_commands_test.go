@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -184,8 +185,18 @@ func (c *colleagues) drawRemoval(kind protocol.ItemKind) plannedCommand {
 
 // drawPrune prunes by Docker's route, which the dry run does not limit.
 func (c *colleagues) drawPrune(kind protocol.ItemKind) plannedCommand {
-	filters := map[protocol.ItemKind]string{protocol.ItemVolume: `{"all":["true"]}`, protocol.ItemImage: `{"dangling":["false"],"label":["marked"]}`}
-	user, route := c.drawCaller(oneOf(c.rng, "kim", "bob")), fmt.Sprintf("/%ss/prune?filters=%s", kind, url.QueryEscape(filters[kind]))
+	user := c.drawCaller(oneOf(c.rng, "kim", "bob"))
+	filters := map[string][]string{}
+	switch kind {
+	case protocol.ItemVolume:
+		filters["all"] = []string{"true"}
+	case protocol.ItemImage:
+		filters["dangling"], filters["label"] = []string{"false"}, []string{"marked"}
+	}
+	if user == administrator && c.rng.IntN(2) == 0 {
+		filters["label"] = append(filters["label"], protocol.LabelAllUsers)
+	}
+	route := fmt.Sprintf("/%ss/prune?filters=%s", kind, url.QueryEscape(string(must(json.Marshal(filters)))))
 
 	prune := c.newCommand(user, "prune", http.MethodPost, route)
 	prune.plan = func() (protocol.Plan, error) {

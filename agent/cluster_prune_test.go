@@ -2,6 +2,7 @@ package agent
 
 import (
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -12,13 +13,26 @@ import (
 	"ddocker/protocol"
 )
 
+// pruneFilters returns the filters of a prune that takes all that the user may take. Without a name, that is root.
+func pruneFilters(user string, more ...filters.KeyValuePair) filters.Args {
+	if user == "" || user == administrator {
+		more = append(more, filters.Arg("label", protocol.LabelAllUsers))
+	}
+	return filters.NewArgs(more...)
+}
+
+// pruneQuery is pruneFilters as the query of a route.
+func pruneQuery(user string, more ...filters.KeyValuePair) string {
+	return "?filters=" + url.QueryEscape(must(filters.ToJSON(pruneFilters(user, more...))))
+}
+
 // pruneAll is an administrator's prune of all containers, networks and volumes.
 func (s *saved) pruneAll() {
 	s.t.Helper()
 	admin := s.entry.dockerOf("")
-	s.world.must(admin.ContainersPrune(s.soon(), filters.NewArgs()))
-	s.world.must(admin.NetworksPrune(s.soon(), filters.NewArgs()))
-	s.world.must(admin.VolumesPrune(s.soon(), filters.NewArgs(filters.Arg("all", "true"))))
+	s.world.must(admin.ContainersPrune(s.soon(), pruneFilters("")))
+	s.world.must(admin.NetworksPrune(s.soon(), pruneFilters("")))
+	s.world.must(admin.VolumesPrune(s.soon(), pruneFilters("", filters.Arg("all", "true"))))
 	time.Sleep(sweptWithin)
 }
 

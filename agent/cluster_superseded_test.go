@@ -107,7 +107,7 @@ func TestARemovedServiceThatComesBackIsSafeFromComposeAndPrunes(t *testing.T) {
 
 		s.far.twin.SwapDisk(disk)
 		s.eventually("kim has a notice", func() bool { return strings.Contains(s.notices("kim", protocol.NoticeBoth), "db-"+old[:12]) })
-		s.must(s.entry.ask(http.MethodPost, `/volumes/prune?filters={"all":["true"]}`, nil))
+		s.must(s.entry.ask(http.MethodPost, "/volumes/prune"+pruneQuery("", filters.Arg("all", "true")), nil))
 		project := filters.NewArgs(filters.Arg("label", wire.LabelProject+"=shop"))
 		if seen, err := kim.ContainerList(s.soon(), container.ListOptions{All: true, Filters: project}); len(seen) != 1 || seen[0].ID != newer {
 			t.Errorf("compose sees %+v: %v", seen, err)

@@ -88,7 +88,7 @@ func (s storeroom) wantInUse(name, refusal string) {
 				s.t.Errorf("dangling=%s lists %d volumes: %v", dangling, len(list.Volumes), err)
 			}
 		}
-		if pruned, err := docker.VolumesPrune(s.soon(), filters.NewArgs(filters.Arg("all", "true"))); err != nil || len(pruned.VolumesDeleted) > 0 {
+		if pruned, err := docker.VolumesPrune(s.soon(), pruneFilters(user, filters.Arg("all", "true"))); err != nil || len(pruned.VolumesDeleted) > 0 {
 			s.t.Errorf("pruned %q: %v", pruned.VolumesDeleted, err)
 		}
 		s.wantError(docker.VolumeRemove(s.soon(), name, true), refusal)

@@ -17,14 +17,10 @@ import (
 )
 
 func withDisplaced(t *testing.T, play func(t *testing.T, o *owned)) {
-	for _, level := range []int{15, ledger.Version} {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
-			withOwned(t, level, "carol", func(o *owned) {
-				o.displace()
-				play(t, o)
-			})
-		})
-	}
+	withOwned(t, "carol", func(o *owned) {
+		o.displace()
+		play(t, o)
+	})
 }
 
 // wantFiles checks that a new container of the caller finds the file of CopyFile in a volume.
@@ -121,7 +117,7 @@ func TestADisplacedContainerGetsOtherLimitsOnlyFromTheLedger(t *testing.T) {
 }
 
 func TestOnlyAContainerOfPlainDockerKeepsItsMountsWhenItIsGivenAway(t *testing.T) {
-	withOwned(t, ledger.Version, "carol", func(o *owned) {
+	withOwned(t, "carol", func(o *owned) {
 		o.must(os.Remove(o.dir))
 		o.must(os.Symlink("/", o.dir))
 		image := apitest.Read[struct{ ID string }](o.World, o.do(wire.Post, "/commit?container=diary", "")).ID
@@ -161,9 +157,12 @@ func withAnonymous(t *testing.T, play func(o *owned, volume string)) {
 
 func TestAnAnonymousVolumeStaysItsOwnersAndIsNeverEmpty(t *testing.T) {
 	for name, remove := range map[string]func(o *owned){
-		"rm":                func(o *owned) { o.do(wire.Del, "/containers/db", "") },
-		"her prune":         func(o *owned) { o.do(wire.Post, "/containers/prune", "") },
-		"an admin's prune":  func(o *owned) { o.As("alice", ledger.Admin); o.do(wire.Post, "/containers/prune", "") },
+		"rm":        func(o *owned) { o.do(wire.Del, "/containers/db", "") },
+		"her prune": func(o *owned) { o.do(wire.Post, "/containers/prune", "") },
+		"an admin's prune": func(o *owned) {
+			o.As("alice", ledger.Admin)
+			o.do(wire.Post, apitest.OfAllUsers("/containers/prune"), "")
+		},
 		"no removal at all": func(*owned) {},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -221,7 +220,7 @@ func TestAMoveDoesNotCarryAnAnonymousVolumeThatWasGivenAway(t *testing.T) {
 }
 
 func TestAPruneSparesTheOriginalVolumeOfAContainerThatWasLostAndRestored(t *testing.T) {
-	withOwned(t, ledger.Version, "carol", func(o *owned) {
+	withOwned(t, "carol", func(o *owned) {
 		o.do(wire.Post, "/ddocker/containers/diary/backup?every=24h&now=1", "")
 		comeBack := o.lose()
 		offer := apitest.Read[struct{ Copy uint64 }](o.World, o.do(wire.Get, "/ddocker/containers/diary/revive", ""))

@@ -44,17 +44,20 @@ func (s *scene) adoptVolume(to, name, dir string) {
 	s.chown(to, "volume", "n2/"+name)
 }
 
+// forgetApprovals leaves the adopted things as a release before level 32 has stored them.
+func (s *scene) forgetApprovals() { s.DropStored("adoptions", "approved") }
+
 func TestAdoptedThingsKeepTheirRealPaths(t *testing.T) {
-	for name, level := range map[string]int{"earlier": 31, "now": ledger.Version} {
+	for name, isEarlier := range map[string]bool{"earlier": true, "now": false} {
 		t.Run(name, func(t *testing.T) {
-			inScene(t, level, func(s *scene) {
+			inScene(t, func(s *scene) {
 				link := s.root + "/bob/link"
 				point(t, link, "../alice/keys")
 				s.adopt(link + ":/w")
 				s.adoptVolume("bob", "old", link)
-				if level < ledger.Version {
+				if isEarlier {
+					s.forgetApprovals()
 					s.restartByEngine()
-					s.Raise()
 					s.Settle()
 					point(t, link, "../alice")
 					time.Sleep(6 * time.Minute)
@@ -85,10 +88,10 @@ func TestAdoptedThingsKeepTheirRealPaths(t *testing.T) {
 }
 
 func TestAnEarlierAdoptionKeepsAColleaguesVolumeUntilThatIsGivenAway(t *testing.T) {
-	inScene(t, 31, func(s *scene) {
+	inScene(t, func(s *scene) {
 		s.adoptVolume("carol", "old", s.root+"/alice")
 		s.adopt("old:/w")
-		s.Raise()
+		s.forgetApprovals()
 		s.n1.Want(204, "", wire.Post, boxStart, "")
 		s.chown("alice", "volume", "old")
 		s.n1.Want(403, "belongs to alice", wire.Post, boxRestart, "")
@@ -96,7 +99,7 @@ func TestAnEarlierAdoptionKeepsAColleaguesVolumeUntilThatIsGivenAway(t *testing.
 }
 
 func TestAnAdminDoesNotFollowAUsersLink(t *testing.T) {
-	inScene(t, ledger.Version, func(s *scene) {
+	inScene(t, func(s *scene) {
 		const borrows = `{"Image":"busybox","HostConfig":{"VolumesFrom":["lender"]}}`
 		s.n1.Create("box", s.body("", ""))
 		s.n1.Create("lender", s.body("", ""))
@@ -114,7 +117,7 @@ func TestAnAdminDoesNotFollowAUsersLink(t *testing.T) {
 }
 
 func TestADemotedAdminLosesAVolumeOutsideHisRoots(t *testing.T) {
-	inScene(t, ledger.Version, func(s *scene) {
+	inScene(t, func(s *scene) {
 		s.Propose(ledger.Command{AddUser: &ledger.AddUser{Name: "bob", Role: ledger.Admin}})
 		s.As("bob", ledger.Admin)
 		s.n1.Want(201, "", wire.Post, "/volumes/create", bindVolume("all", s.root))
@@ -134,7 +137,7 @@ func TestAForecastSaysWhatTheStartSaysAfterTheChown(t *testing.T) {
 		kind    ledger.Kind
 		refusal string
 	}{{"alice", ledger.KindContainer, ""}, {"carol", ledger.Volume, "belongs to carol"}, {"carol", "", "bind_roots"}, {"carol", ledger.KindDataset, "may not read"}} {
-		inScene(t, ledger.Version, func(s *scene) {
+		inScene(t, func(s *scene) {
 			s.SetVisibility("own")
 			s.n2.AddDataset("scans", "bob", map[string]string{"a": "1"})
 			ids := []string{s.n1.Create("box", s.body(`,"ddocker.data":"scans:/in"`, `,"Mounts":[{"Type":"volume","Source":"data","Target":"/d"}]`))}
@@ -160,7 +163,7 @@ func TestAForecastSaysWhatTheStartSaysAfterTheChown(t *testing.T) {
 }
 
 func TestARemovedUsersFilesCanBeRescuedAndHeCanReturn(t *testing.T) {
-	inScene(t, ledger.Version, func(s *scene) {
+	inScene(t, func(s *scene) {
 		remove := func() { s.n1.Want(204, "", wire.Del, protocol.FillPath(protocol.PathUser, "bob"), "") }
 		s.run(`,"ddocker.backup":"24h"`, `,"RestartPolicy":{"Name":"always"}`)
 		s.As("alice", ledger.Admin)
@@ -193,7 +196,7 @@ func TestARemovedUsersFilesCanBeRescuedAndHeCanReturn(t *testing.T) {
 }
 
 func TestAUsersMoveLeavesTheLabsVolume(t *testing.T) {
-	inScene(t, ledger.Version, func(s *scene) {
+	inScene(t, func(s *scene) {
 		s.edit(func(s *settings.Settings) { s.Options = []string{"-v lab:/lab:ro"} })
 		s.run(`,"ddocker.ports":"0"`, "")
 		s.n1.Want(204, "", wire.Post, "/containers/box/stop", "")
@@ -207,7 +210,7 @@ func TestAUsersMoveLeavesTheLabsVolume(t *testing.T) {
 }
 
 func TestAnOptionsPathInsideAUsersOwnRootCannotBeRedirected(t *testing.T) {
-	inScene(t, ledger.Version, func(s *scene) {
+	inScene(t, func(s *scene) {
 		s.AllowBinds(s.root, "-v "+s.root+"/$USER/work:/w")
 		s.RunAs("bob", "box", `{"Image":"busybox","Labels":{"ddocker.ports":"0"}}`)
 		s.swapLink()
@@ -218,7 +221,7 @@ func TestAnOptionsPathInsideAUsersOwnRootCannotBeRedirected(t *testing.T) {
 const withOptions = `{"Image":"busybox","Labels":{"ddocker.ports":"0"}}`
 
 func TestTheLabsVolumeOutlastsItsMakersRole(t *testing.T) {
-	inScene(t, ledger.Version, func(s *scene) {
+	inScene(t, func(s *scene) {
 		s.Propose(ledger.Command{AddUser: &ledger.AddUser{Name: "prof", Role: ledger.Admin}})
 		s.As("prof", ledger.Admin)
 		s.n1.Want(201, "", wire.Post, "/volumes/create", bindVolume("lab", s.root+"/bob/work"))
@@ -237,7 +240,7 @@ func TestTheLabsVolumeOutlastsItsMakersRole(t *testing.T) {
 }
 
 func TestAnOwnerlessVolumeOfTheOptionsIsNoBorrowedPath(t *testing.T) {
-	inScene(t, ledger.Version, func(s *scene) {
+	inScene(t, func(s *scene) {
 		s.createOutside("lab", s.root+"/alice")
 		s.n1.Create("lender", s.body("", ""))
 		s.edit(func(s *settings.Settings) { s.Options = []string{"-v lab:/lab"} })
@@ -264,7 +267,7 @@ func (e linkingEngine) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestAnUnsharedDatasetStopsStartsButLeavesResults(t *testing.T) {
-	inScene(t, ledger.Version, func(s *scene) {
+	inScene(t, func(s *scene) {
 		const unreadable = "may not read any more"
 		s.n2.API.Local.Engine = linkingEngine{s.n2.API.Local.Engine}
 		s.n2.AddDataset("scans", "carol", map[string]string{"a": "1"})
@@ -292,7 +295,7 @@ func TestAnUnsharedDatasetStopsStartsButLeavesResults(t *testing.T) {
 }
 
 func TestAChownWarnsOfPathsThatItCannotSee(t *testing.T) {
-	inScene(t, ledger.Version, func(s *scene) {
+	inScene(t, func(s *scene) {
 		const warning = "paths on n2 could not be examined"
 		s.adoptVolume("bob", "old", s.root+"/alice")
 		chown := string(wire.Raw([]protocol.PlannedRequest{{Method: wire.Post, URL: protocol.PathChown + "?to=carol&kind=volume&names=old"}}))

@@ -8,13 +8,14 @@ import (
 )
 
 func TestAContainerOfAnOlderReleaseFailsOverOnlyWithRightsThatItsOwnerHas(t *testing.T) {
-	apitest.InWorldAt(t, 23, 2, func(w *apitest.World) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.Led.Store(true)
 		w.Allow("cap-add=SYS_PTRACE", "cap-add=SYS_NICE")
 		for name, right := range map[string]string{"tracer": "SYS_PTRACE", "nice": "SYS_NICE"} {
 			w.RunAs("kim", name, `{"Image":"busybox","Labels":{"ddocker.node":"n2","ddocker.failover":"10s"},"HostConfig":{"CapAdd":["`+right+`"]}}`)
 		}
 		time.Sleep(time.Minute)
+		w.DropStored("privileges")
 		w.Allow("cap-add=SYS_NICE")
 		w.Hosts[1].Fail()
 		time.Sleep(5 * time.Minute)

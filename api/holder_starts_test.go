@@ -25,9 +25,9 @@ type scene struct {
 	root   string
 }
 
-func inScene(t *testing.T, level int, play func(s *scene)) {
+func inScene(t *testing.T, play func(s *scene)) {
 	root := home(t)
-	apitest.InWorldAt(t, level, 2, func(w *apitest.World) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
 		s := &scene{World: w, n1: w.Hosts[0], n2: w.Hosts[1], root: root}
 		for _, h := range w.Hosts {
 			h.Machine.Mount(ledger.Mount{Path: root, Source: "nas:/home"})
@@ -214,7 +214,7 @@ func TestEveryStartObeysItsOwnersRules(t *testing.T) {
 			for name, change := range changes {
 				mayRun := name == "nothing" || name == "withdrawn right" && story.isAdopted
 				t.Run(fmt.Sprintf("%s/%s/%s", cause, story.name, name), func(t *testing.T) {
-					inScene(t, ledger.Version, func(s *scene) { s.playStart(cause, story, change, mayRun) })
+					inScene(t, func(s *scene) { s.playStart(cause, story, change, mayRun) })
 				})
 			}
 		}
@@ -259,7 +259,7 @@ func (s *scene) playStart(cause ledger.Occasion, story startStory, change func(*
 }
 
 func TestAMoveDoesNotRestartAContainerWhoseOwnerIsRemovedDuringTheCopy(t *testing.T) {
-	inScene(t, ledger.Version, func(s *scene) {
+	inScene(t, func(s *scene) {
 		s.run("", "")
 		before := s.Placement("box")
 		resume := s.n1.PauseAt(crash.MigrateCopied)

@@ -104,15 +104,14 @@ func TestABackupFromBeforeAMoveIsRestoredAsTheVolumeThatHasMoved(t *testing.T) {
 	})
 }
 
-func TestAContainerThatAnOlderReleaseHasRestoredIsBackedUpToItsOldHostAndMovesBack(t *testing.T) {
-	apitest.InWorldAt(t, 19, 2, func(w *apitest.World) {
+func TestARestoredContainerIsBackedUpToItsOldHostAndMovesBack(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
 		o := &owned{World: w}
 		s := &shop{owned: o, h: w.Hosts[0]}
 		w.Led.Store(true)
 		w.RunAs("carol", "diary", `{"Image":"busybox","Env":["constraint:node==n2"],"HostConfig":{"Binds":["pages:/data"]}}`)
 		w.CopyFile("diary", "/data")
 		o.displace()
-		w.Raise()
 		time.Sleep(time.Minute)
 		s.h.Want(http.StatusOK, `"Host":"n2"`, wire.Post, "/ddocker/containers/diary/backup?now=1", "")
 		s.wantMove("diary", "n2")

@@ -115,9 +115,9 @@ func onN2(host string) string {
 	return `{"Image":"busybox","Labels":{"ddocker.node":"n2","com.docker.compose.project":"shop"},"HostConfig":{` + host + `}}`
 }
 
-func withOwned(t *testing.T, level int, maker string, play func(o *owned)) {
+func withOwned(t *testing.T, maker string, play func(o *owned)) {
 	root := t.TempDir()
-	apitest.InWorldAt(t, level, 2, func(w *apitest.World) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
 		o := &owned{World: w, name: "diary", dir: filepath.Join(root, "d")}
 		o.must(os.Mkdir(o.dir, 0o755))
 		s := settings.Default()
@@ -236,16 +236,13 @@ func (o *owned) displace() {
 // lasts, a route may also wait or refuse for the state's sake.
 type ownedKind struct {
 	name, maker string
-	level       int
 	become      func(o *owned) (end func())
 }
 
 func ownedKinds() []ownedKind {
-	const released = 15 // the highest level at which a displaced container has no placement
-	displace := func(o *owned) func() { o.displace(); return nil }
 	return []ownedKind{
-		{"placed", "carol", ledger.Version, func(*owned) func() { return nil }},
-		{"queued", "carol", ledger.Version, func(o *owned) func() {
+		{"placed", "carol", func(*owned) func() { return nil }},
+		{"queued", "carol", func(o *owned) func() {
 			if o.Led.Store(false); o.Placement("rival") == nil {
 				o.RunAs("carol", "ahead", onN2(gpuOnN2))
 				defer o.do(wire.Del, "/containers/ahead?force=1", "")
@@ -255,7 +252,7 @@ func ownedKinds() []ownedKind {
 			}
 			return func() { o.Led.Store(true) }
 		}},
-		{"moving", "carol", ledger.Version, func(o *owned) func() {
+		{"moving", "carol", func(o *owned) func() {
 			resume := o.Hosts[1].PauseAt(crash.MigrateCopied)
 			o.do(wire.Post, "/ddocker/containers/diary/move", `{"host":"n2","memory":9663676416}`)
 			return func() {
@@ -265,15 +262,14 @@ func ownedKinds() []ownedKind {
 				}
 			}
 		}},
-		{"displaced", "carol", ledger.Version, displace},
-		{"displaced before an upgrade", "carol", released, func(o *owned) func() { o.displace(); o.Raise(); return nil }},
-		{"displaced, lost and back", "carol", ledger.Version, func(o *owned) func() {
+		{"displaced", "carol", func(o *owned) func() { o.displace(); return nil }},
+		{"displaced, lost and back", "carol", func(o *owned) func() {
 			o.displace()
 			o.lose()()
 			return nil
 		}},
-		{"lost", "carol", ledger.Version, (*owned).lose},
-		{"given", "dave", ledger.Version, func(o *owned) func() { o.Accounts = []string{"carol"}; o.chown("to=carol&from=dave"); return nil }},
+		{"lost", "carol", (*owned).lose},
+		{"given", "dave", func(o *owned) func() { o.Accounts = []string{"carol"}; o.chown("to=carol&from=dave"); return nil }},
 	}
 }
 
@@ -298,7 +294,7 @@ func forEachKind(t *testing.T, play func(t *testing.T, kind ownedKind)) {
 
 func TestNoRouteGivesAContainerToAnotherUser(t *testing.T) {
 	forEachKind(t, func(t *testing.T, kind ownedKind) {
-		withOwned(t, kind.level, kind.maker, func(o *owned) {
+		withOwned(t, kind.maker, func(o *owned) {
 			end := kind.become(o)
 			for _, visibility := range []string{"all", "own"} {
 				s := ledger.See(o.Hosts[0].Replica, (*ledger.Ledger).Settings)
@@ -367,7 +363,7 @@ func TestNoRouteLetsAnOwnerPastTheRules(t *testing.T) {
 	forEachKind(t, func(t *testing.T, kind ownedKind) {
 		for _, change := range changes {
 			t.Run(change.name, func(t *testing.T) {
-				withOwned(t, kind.level, kind.maker, func(o *owned) {
+				withOwned(t, kind.maker, func(o *owned) {
 					var end func()
 					refusal := change.refusal
 					switch {

@@ -2,7 +2,6 @@ package api_test
 
 import (
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -124,20 +123,20 @@ func TestAChownAndARoleSayWhoReadsAndWhatCannotStart(t *testing.T) {
 }
 
 func TestAPruneTellsOfNetworksImagesAndStrandedContainers(t *testing.T) {
-	withPrunables(t, "", func(w *apitest.World, h *apitest.Host) {
+	withPrunables(t, func(w *apitest.World, h *apitest.Host) {
 		w.As("bob", ledger.Member)
 		h.Create("db", `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{"NetworkMode":"bob"}}`)
 		w.As("alice", ledger.Admin)
 
-		h.Want(http.StatusOK, "needs network bob", wire.Post, protocol.PathPruneNetworks, `{"DryRun":true}`)
-		h.Want(http.StatusOK, "", wire.Post, "/networks/prune", "")
-		h.Want(http.StatusOK, "", wire.Post, "/images/prune?filters="+url.QueryEscape(`{"dangling":["false"]}`), "")
+		h.Want(http.StatusOK, "needs network bob", wire.Post, protocol.PathPruneNetworks, `{"AllUsers":true,"DryRun":true}`)
+		h.Want(http.StatusOK, "", wire.Post, apitest.OfAllUsers("/networks/prune"), "")
+		h.Want(http.StatusOK, "", wire.Post, apitest.OfAllUsers("/images/prune", "dangling=false"), "")
 		wantNotices(w, "bob", "alice has removed your network bob, image bob:latest", "your container db (needs network bob) cannot start again")
 	})
 }
 
 func TestAChownApprovesOnlyThePathsOfItsPlan(t *testing.T) {
-	inScene(t, ledger.Version, func(s *scene) {
+	inScene(t, func(s *scene) {
 		const again = "/ddocker/chown?to=bob&kind=container&names=box"
 		link := s.root + "/bob/link"
 		point(t, link, "../alice/keys")
@@ -156,7 +155,7 @@ func TestAChownApprovesOnlyThePathsOfItsPlan(t *testing.T) {
 }
 
 func TestAChownNamesWhatAContainerBringsAlong(t *testing.T) {
-	inScene(t, ledger.Version, func(s *scene) {
+	inScene(t, func(s *scene) {
 		const giveVolume = "/ddocker/chown?to=alice&kind=volume&names=n2/plain"
 		link := s.root + "/bob/link"
 		point(t, link, "../alice/keys")
@@ -196,7 +195,7 @@ func TestAnotherVisibilityNamesTheDatasetsThatItOpensOrCloses(t *testing.T) {
 }
 
 func TestAChownNamesWhatARunningContainerKeepsMounted(t *testing.T) {
-	inScene(t, ledger.Version, func(s *scene) {
+	inScene(t, func(s *scene) {
 		const chown = "/ddocker/chown?to=carol&kind=container&names=box"
 		s.n2.AddDataset("scans", "bob", map[string]string{"f": "1"})
 		s.Propose(ledger.Command{ID: "hide", ShareDataset: &ledger.ShareDataset{Owner: "bob", Name: "scans", Private: true}})
@@ -216,7 +215,7 @@ func TestAChownNamesWhatARunningContainerKeepsMounted(t *testing.T) {
 }
 
 func TestAChownNamesWhatCanThenBePreempted(t *testing.T) {
-	inScene(t, ledger.Version, func(s *scene) {
+	inScene(t, func(s *scene) {
 		s.RunAs("carol", "older", apitest.BodyWithGPUs(1, "", ""))
 		s.Settle()
 		s.RunAs("bob", "his", apitest.BodyWithGPUs(1, "", ""))

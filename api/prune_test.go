@@ -12,15 +12,11 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
-	"ddocker/settings"
 )
 
 // withPrunables runs a test as the administrator alice, who has things on n1. Bob has his on n2.
-func withPrunables(t *testing.T, adminPrune string, test func(w *apitest.World, h *apitest.Host)) {
+func withPrunables(t *testing.T, test func(w *apitest.World, h *apitest.Host)) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		s := ledger.See(w.Hosts[0].API.Cfg.Log, (*ledger.Ledger).Settings)
-		s.AdminPrune = adminPrune
-		w.Configure(s)
 		w.CreateBelongings("bob", "n2")
 		w.CreateBelongings("alice", "n1")
 		w.As("alice", ledger.Admin)
@@ -50,12 +46,12 @@ func readRemovals(w *apitest.World, user string) (texts []string) {
 	return texts
 }
 
-func TestTheSettingConfinesAnAdministratorsPrune(t *testing.T) {
+func TestAnAdministratorPrunesOtherUsersThingsOnlyOnRequest(t *testing.T) {
 	for _, c := range []struct {
-		setting, label string
-		left           int
-	}{{"", "of", 0}, {settings.PruneOwn, "of", 4}, {settings.PruneOwn, protocol.LabelAllUsers, 0}, {settings.PruneOwn, protocol.LabelAllUsers + "=false", 4}} {
-		withPrunables(t, c.setting, func(w *apitest.World, h *apitest.Host) {
+		label string
+		left  int
+	}{{"of", 4}, {protocol.LabelAllUsers, 0}, {protocol.LabelAllUsers + "=false", 4}} {
+		withPrunables(t, func(w *apitest.World, h *apitest.Host) {
 			f := wire.Filters{"label": {c.label}}
 			for _, kind := range []string{"containers", "networks", "volumes", "images"} {
 				if kind == "images" {
@@ -72,23 +68,23 @@ func TestTheSettingConfinesAnAdministratorsPrune(t *testing.T) {
 }
 
 func TestAPruneRemovesNoMoreThanItsDryRunHasShown(t *testing.T) {
-	withPrunables(t, "", func(w *apitest.World, h *apitest.Host) {
+	withPrunables(t, func(w *apitest.World, h *apitest.Host) {
 		const containers, volumes = protocol.PathPruneContainers, "/v1.41" + protocol.PathPruneVolumes
 		_, mine := planPrune(w, containers, protocol.Prune{Mine: true})
 		apitest.WantList(t, "mine", mine, "alice of alice")
-		_, there := planPrune(w, containers, protocol.Prune{Nodes: []string{"n2"}})
+		_, there := planPrune(w, containers, protocol.Prune{AllUsers: true, Nodes: []string{"n2"}})
 		apitest.WantList(t, "on n2", there, "bob of bob")
 		_, images := planPrune(w, protocol.PathPruneImages+"?filters="+url.QueryEscape(`{"dangling":["false"]}`), protocol.Prune{Mine: true})
 		apitest.WantList(t, "images", images, "alice:latest of alice")
 		h.Want(http.StatusBadRequest, "there is no host", wire.Post, containers, `{"Nodes":[""]}`)
 		h.Want(http.StatusBadRequest, "unknown field", wire.Post, containers, `{"Older":"1h"}`)
-		h.Want(http.StatusOK, `"ContainersDeleted":null`, wire.Post, containers, `{}`)
+		h.Want(http.StatusOK, `"ContainersDeleted":null`, wire.Post, containers, `{"AllUsers":true}`)
 
 		h.Create("user", `{"Image":"busybox","HostConfig":{"Binds":["alice:/d"]}}`)
-		_, unused := planPrune(w, volumes, protocol.Prune{})
+		_, unused := planPrune(w, volumes, protocol.Prune{AllUsers: true})
 		apitest.WantList(t, "unused now", unused, "bob of bob")
-		stopped, _ := planPrune(w, containers, protocol.Prune{})
-		shown, unused := planPrune(w, volumes, protocol.Prune{Without: stopped})
+		stopped, _ := planPrune(w, containers, protocol.Prune{AllUsers: true})
+		shown, unused := planPrune(w, volumes, protocol.Prune{AllUsers: true, Without: stopped})
 		apitest.WantList(t, "unused then", unused, "alice of alice", "bob of bob")
 
 		w.As("bob", ledger.Member)
@@ -101,8 +97,8 @@ func TestAPruneRemovesNoMoreThanItsDryRunHasShown(t *testing.T) {
 		h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"bob"}`)
 
 		w.As("alice", ledger.Admin)
-		h.Want(http.StatusOK, "", wire.Post, containers, string(wire.Raw(protocol.Prune{Only: stopped})))
-		h.Want(http.StatusOK, `"VolumesDeleted":["alice"]`, wire.Post, volumes, string(wire.Raw(protocol.Prune{Only: shown})))
+		h.Want(http.StatusOK, "", wire.Post, containers, string(wire.Raw(protocol.Prune{AllUsers: true, Only: stopped})))
+		h.Want(http.StatusOK, `"VolumesDeleted":["alice"]`, wire.Post, volumes, string(wire.Raw(protocol.Prune{AllUsers: true, Only: shown})))
 		if left := w.Remaining("bob"); len(left) != 4 {
 			t.Errorf("bob has only %q", left)
 		}
@@ -112,14 +108,14 @@ func TestAPruneRemovesNoMoreThanItsDryRunHasShown(t *testing.T) {
 }
 
 func TestAnOwnerIsToldOfWhatIsLostWithAHost(t *testing.T) {
-	withPrunables(t, "", func(w *apitest.World, _ *apitest.Host) {
+	withPrunables(t, func(w *apitest.World, _ *apitest.Host) {
 		w.Propose(ledger.Command{Remove: &ledger.Remove{Node: "id-n2"}})
 		w.WantWords(strings.Join(readRemovals(w, "bob"), "\n"), "container bob on n2 was lost with the host")
 	})
 }
 
 func TestAnOwnerIsToldOfAnAdministratorsRemovals(t *testing.T) {
-	withPrunables(t, "", func(w *apitest.World, h *apitest.Host) {
+	withPrunables(t, func(w *apitest.World, h *apitest.Host) {
 		w.As("bob", ledger.Member)
 		for _, name := range strings.Fields("c1 c2 c3 c4 c5 c6 runs") {
 			h.Create(name, apitest.BodyOn("n2"))
@@ -128,7 +124,7 @@ func TestAnOwnerIsToldOfAnAdministratorsRemovals(t *testing.T) {
 		w.As("alice", ledger.Admin)
 		h.Want(http.StatusConflict, "", wire.Del, "/containers/runs", "")
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/bob", "")
-		h.Want(http.StatusOK, "", wire.Post, "/containers/prune", "")
+		h.Want(http.StatusOK, "", wire.Post, apitest.OfAllUsers("/containers/prune"), "")
 		h.Want(http.StatusNoContent, "", wire.Del, "/volumes/bob", "")
 		w.As("bob", ledger.Member)
 		h.Want(http.StatusNoContent, "", wire.Del, "/containers/runs?force=1", "")
@@ -143,7 +139,7 @@ func TestAnOwnerIsToldOfAnAdministratorsRemovals(t *testing.T) {
 
 func TestAPruneSparesALabVolumeThatIsNoLongerACache(t *testing.T) {
 	for listed, want := range map[string]int{"editor": http.StatusNotFound, "other": http.StatusOK} {
-		withPrunables(t, "all", func(w *apitest.World, h *apitest.Host) {
+		withPrunables(t, func(w *apitest.World, h *apitest.Host) {
 			s := ledger.See(h.Replica, (*ledger.Ledger).Settings)
 			s.Options, s.Caches = []string{"-v editor:/editor"}, []string{"editor"}
 			w.Configure(s)
@@ -151,7 +147,7 @@ func TestAPruneSparesALabVolumeThatIsNoLongerACache(t *testing.T) {
 			h.Want(http.StatusNoContent, "", wire.Del, "/containers/once", "")
 			s.Caches = []string{listed}
 			w.Configure(s)
-			h.Want(http.StatusOK, "", wire.Post, "/volumes/prune?filters="+url.QueryEscape(`{"all":["true"]}`), "")
+			h.Want(http.StatusOK, "", wire.Post, apitest.OfAllUsers("/volumes/prune", "all=true"), "")
 			h.Want(want, "", wire.Get, "/volumes/editor", "")
 		})
 	}

@@ -16,7 +16,7 @@ const LabelAllUsers = "ddocker.all-users"
 // Prune says what a prune may remove.
 type Prune struct {
 	DryRun bool `json:",omitempty"`
-	// Mine selects only the caller's things. AllUsers selects everybody's, whatever the setting admin_prune says.
+	// Mine selects only the caller's things. AllUsers selects everybody's. With neither, an administrator also takes things without an owner.
 	Mine, AllUsers bool `json:",omitempty"`
 	// Nodes are names of hosts. Without any, all hosts are pruned.
 	Nodes []string `json:",omitempty"`
@@ -31,7 +31,7 @@ type PrunePlan struct {
 	Things []Prunable
 	// Blocked are the containers that cannot start without the things.
 	Blocked []Effect `json:",omitempty"`
-	// Spared counts the things of other users that the setting admin_prune keeps.
+	// Spared counts the things of other users that an administrator takes only with AllUsers.
 	Spared int `json:",omitempty"`
 	// Warnings say what else the prune skips.
 	Warnings []string `json:",omitempty"`

@@ -14,10 +14,15 @@ func (w *World) Propose(c ledger.Command) {
 	}
 }
 
-// Raise ends the upgrade of a world from [InWorldAt]: the ledger goes to the newest level.
-func (w *World) Raise() {
+// DropStored removes fields from the records of the ledger's snapshot, as if a release without them had stored it.
+func (w *World) DropStored(fields ...string) {
 	w.Helper()
-	if _, _, err := w.Log.Replica().Propose(w.Context(), ledger.Command{Raise: &ledger.Raise{To: ledger.Version}}); err != nil {
+	err := w.Log.Rewrite(func(record map[string]any) {
+		for _, field := range fields {
+			delete(record, field)
+		}
+	})
+	if err != nil {
 		w.Fatal(err)
 	}
 }

@@ -3,6 +3,7 @@ package apitest
 import (
 	"encoding/json"
 	"net/http"
+	"net/url"
 	"os/user"
 	"slices"
 	"strconv"
@@ -70,6 +71,16 @@ func (w *World) CreateBelongings(who, host string) {
 	h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"`+who+`","Labels":{"of":"`+who+`"}}`)
 	h.Want(http.StatusCreated, "", wire.Post, "/commit?container="+who+"&repo="+who, "")
 	w.Settle()
+}
+
+// OfAllUsers returns the path and query of an administrator's prune that reaches everybody's things. Further filters are KEY=VALUE.
+func OfAllUsers(path string, filters ...string) string {
+	f := wire.Filters{"label": {protocol.LabelAllUsers}}
+	for _, filter := range filters {
+		key, value, _ := strings.Cut(filter, "=")
+		f[key] = append(f[key], value)
+	}
+	return path + "?filters=" + url.QueryEscape(f.String())
 }
 
 // Remaining returns which of these users' belongings are left: the containers on the engines, and all

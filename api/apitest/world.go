@@ -87,26 +87,15 @@ type Host struct {
 // each. When play starts, they all run and know one another.
 func InWorld(t *testing.T, n int, play func(w *World)) {
 	t.Helper()
-	inWorld(t, ledger.Version, n, nil, play)
-}
-
-// InWorldAt is InWorld for tests of upgrades: the ledger stays at the level until [World.Raise].
-func InWorldAt(t *testing.T, level, n int, play func(w *World)) {
-	t.Helper()
-	inWorld(t, level, n, nil, play)
+	InWorldOf(t, n, nil, play)
 }
 
 // InWorldOf is InWorld with engines that speak other versions of the API. speaks has the oldest
 // and the newest version by the host's name.
 func InWorldOf(t *testing.T, n int, speaks map[string][2]string, play func(w *World)) {
 	t.Helper()
-	inWorld(t, ledger.Version, n, speaks, play)
-}
-
-func inWorld(t *testing.T, level, n int, speaks map[string][2]string, play func(w *World)) {
-	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := &World{T: t, Log: nodetest.NewLogAt(level), Raft: &fakeRaft{Voters: []string{"id-n1"}}, net: vnet.New(1), Down: map[string]bool{}, speaks: speaks, Caller: &fleet.Caller{Name: "alice", Role: ledger.Admin}}
+		w := &World{T: t, Log: nodetest.NewLog(), Raft: &fakeRaft{Voters: []string{"id-n1"}}, net: vnet.New(1), Down: map[string]bool{}, speaks: speaks, Caller: &fleet.Caller{Name: "alice", Role: ledger.Admin}}
 		w.Machines = nodetest.NewMachines(gossiped{w}.Alive)
 		t.Cleanup(func() { time.Sleep(images.PublishTimeout + time.Second) }) // a build may try that long to name its image, and a save may wait half as long for its reader
 		alone := settings.Default()                                           // hosts copy no images unless a test asks for it

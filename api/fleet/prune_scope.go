@@ -9,9 +9,7 @@ import (
 	"strings"
 
 	"ddocker/api/wire"
-	"ddocker/consensus/ledger"
 	"ddocker/protocol"
-	"ddocker/settings"
 )
 
 // PruneScope decides whose things a prune takes, and on which hosts. It is not safe for concurrent use.
@@ -73,7 +71,7 @@ func (a *Fleet) ReadPrune(w http.ResponseWriter, c *Call) (*PruneScope, error) {
 		return nil, wire.Forbidden("only administrators can prune the things of all users")
 	case asked.Mine, !isAdmin:
 		s.reach = reachOwn
-	case !asked.AllUsers && ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).AdminPrune == settings.PruneOwn:
+	case !asked.AllUsers:
 		s.reach = reachOwnAndOwnerless
 	default:
 		s.reach = reachAll
@@ -162,7 +160,7 @@ func (s *PruneScope) ReplyPlan(w http.ResponseWriter) { wire.Reply(w, http.Statu
 // WarnOfUnpruned says what the prune has left out, unless a dry run has said so.
 func (s *PruneScope) WarnOfUnpruned(w http.ResponseWriter) {
 	if s.plan.Spared > 0 {
-		wire.Warn(w.Header(), "the setting admin_prune has kept what belongs to other users: to list that, add --all-users --dry-run")
+		wire.Warn(w.Header(), "what belongs to other users was kept: to list that, add --all-users --dry-run")
 	}
 	if len(s.plan.Warnings) > 0 && s.only == nil {
 		wire.Warn(w.Header(), strings.Join(s.plan.Warnings, "; "))

@@ -42,9 +42,6 @@ func (a *Fleet) StandIns() (ids []string) {
 	return ids
 }
 
-// CanStandIn reports whether the node takes requests from [Fleet.HandOver].
-func (a *Fleet) CanStandIn(string) bool { return true }
-
 // WorkingHost returns this node if its engine works, otherwise a host whose engine has just answered. If there
 // is none, it returns this node all the same.
 func (a *Fleet) WorkingHost(ctx context.Context) string {

@@ -117,7 +117,7 @@ func (a *Images) origin(ctx context.Context, ref named.Named, found ledger.Found
 			continue
 		}
 		isIndex := is.Descriptor != nil && (is.Descriptor.MediaType == typeIndex || is.Descriptor.MediaType == typeList)
-		if isIndex && from.index != a.Cfg.Self && a.CanStandIn(one.ID) {
+		if isIndex && from.index != a.Cfg.Self {
 			from.index = one.ID
 		}
 		for _, text := range is.RepoDigests {

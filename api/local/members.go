@@ -67,18 +67,6 @@ type MemberDetails struct {
 	HasComplaint bool `json:",omitempty"`
 }
 
-// Complete derives from the LastLine of an older host what a newer host tells itself.
-func (m *MemberDetails) Complete() {
-	if m.IsRead || m.LastLine == "" {
-		return
-	}
-
-	isCutObject := strings.HasPrefix(m.LastLine, "{") && strings.HasSuffix(m.LastLine, cutMark)
-	m.IsRead = !isCutObject
-	m.Metrics, _ = parseMetrics(m.LastLine)
-	m.HasComplaint = readOnlyComplaint.MatchString(m.LastLine)
-}
-
 func (l *Local) members(w http.ResponseWriter, r *http.Request) {
 	var list []MemberDetails
 	if err := json.NewDecoder(io.LimitReader(r.Body, wire.MaxBody)).Decode(&list); err != nil {

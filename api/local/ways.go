@@ -22,9 +22,6 @@ import (
 // client's parameters.
 const PathWay = "/ddocker/local/way"
 
-// ErrTooOld is the error of a holder that does not know a way.
-var ErrTooOld = errors.New("the agent there is too old for this: upgrade ddocker on that host")
-
 func (l *Local) way(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	far, err := l.OpenWay(r.Context(), query.Get("way"), query.Get("id"), query)
@@ -134,7 +131,7 @@ func (l *Local) service(c *inside.Container, way string, query url.Values, port 
 		}
 		return func(conn io.ReadWriteCloser) { l.announce(whileOpen(conn), c.ID, ln, json.NewEncoder(conn)) }, err
 	}
-	return nil, ErrTooOld
+	return nil, wire.Invalid("there is no way %q into a container", way)
 }
 
 // whileOpen returns a context that ends with a connection on which the client has nothing to say.

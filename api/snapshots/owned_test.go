@@ -87,7 +87,7 @@ func TestThingsAreRememberedAsTheirEnginesHaveThem(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			now := found(t, c.cluster, "h1")
 			for range 2 {
-				saved, _, err := Read(strings.NewReader(oldSnapshot))
+				saved, _, err := readRaised(strings.NewReader(oldSnapshot))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -106,7 +106,7 @@ func TestThingsAreRememberedAsTheirEnginesHaveThem(t *testing.T) {
 }
 
 func TestARepeatedRestoreReservesTheNamesThatTheFirstDidNotReach(t *testing.T) {
-	saved, _, err := Read(strings.NewReader(oldSnapshot))
+	saved, _, err := readRaised(strings.NewReader(oldSnapshot))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,7 +139,7 @@ func TestTheReportPromisesOnlyTheOwnersThatAreRemembered(t *testing.T) {
 
 func TestARestoreKeepsRemovalsAndNamesAdoptions(t *testing.T) {
 	const rights = `"v":32,"removedUsers":["ann"],"given":{"c7":"bob"},"adoptions":{"c7":{"paths":{"/a":"/b"}}}`
-	saved, _, err := Read(strings.NewReader(strings.Replace(oldSnapshot, `"v":8`, rights, 1)))
+	saved, _, err := readRaised(strings.NewReader(strings.Replace(oldSnapshot, `"v":8`, rights, 1)))
 	if err != nil {
 		t.Fatal(err)
 	}

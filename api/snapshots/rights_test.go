@@ -48,7 +48,7 @@ func (c cluster) save() *ledger.Ledger {
 	c.Helper()
 	var text bytes.Buffer
 	c.Snapshot().WriteTo(&text)
-	saved, _, err := Read(&text)
+	saved, _, err := readRaised(&text)
 	if err != nil {
 		c.Fatal(err)
 	}
@@ -240,16 +240,5 @@ func TestARestoreKeepsNetworksEncrypted(t *testing.T) {
 	c.restore(saved)
 	if s := c.Settings(); s.NetworkPlain || s.NetworkPort != 4000 {
 		t.Errorf("plain: %t, port %d", s.NetworkPlain, s.NetworkPort)
-	}
-}
-
-func TestARestoreIntoANewClusterSaysThatPrunesStayConfined(t *testing.T) {
-	saved := found(t, "one", "h1").save()
-	fresh := found(t, "two", "h1")
-	fresh.configure(func(s *settings.Settings) { *s = settings.Initial() })
-
-	warnings := fresh.restore(saved)
-	if s := fresh.Settings(); s.AdminPrune != settings.PruneOwn || s.RunGetsOptions() || !strings.Contains(warnings, `"all" in admin_prune`) {
-		t.Errorf("the settings are %s, with the warnings %q", s.Format(), warnings)
 	}
 }

@@ -34,7 +34,7 @@ func Routes(f *fleet.Fleet) []fleet.Route {
 	}
 }
 
-// Read reads and checks a snapshot file: the ledger, and the usage if it has any.
+// Read reads and checks a snapshot file: the ledger, and the usage if it has any. The ledger has the level of the file.
 func Read(r io.Reader) (*ledger.Ledger, []usage.Record, error) {
 	in := json.NewDecoder(r)
 	saved, err := ledger.Read(in)
@@ -46,6 +46,16 @@ func Read(r io.Reader) (*ledger.Ledger, []usage.Record, error) {
 		return nil, nil, fmt.Errorf("read ledger snapshot: %w", err)
 	}
 	return saved, days, nil
+}
+
+// readRaised is [Read] for a restore. Queries misread a ledger of an earlier level: only the rise stores, for example, that
+// the images and datasets of administrators are shared.
+func readRaised(r io.Reader) (*ledger.Ledger, []usage.Record, error) {
+	saved, days, err := Read(r)
+	if err == nil {
+		saved.RaiseInMemory(time.Now())
+	}
+	return saved, days, err
 }
 
 // save sends the present ledger, and then the GPU-hours. usage=0 leaves them out, so that no other host is asked.
@@ -82,7 +92,7 @@ func (a snapshots) restore(w http.ResponseWriter, c *fleet.Call) error {
 	var days []usage.Record
 	var err error = &http.MaxBytesError{}
 	if c.ContentLength <= MaxSize {
-		saved, days, err = Read(http.MaxBytesReader(w, c.Body, MaxSize))
+		saved, days, err = readRaised(http.MaxBytesReader(w, c.Body, MaxSize))
 	}
 	switch _, large := errors.AsType[*http.MaxBytesError](err); {
 	case large:
@@ -92,10 +102,6 @@ func (a snapshots) restore(w http.ResponseWriter, c *fleet.Call) error {
 	case len(saved.NodeIDs()) == 0:
 		return wire.Refusef(http.StatusBadRequest, "restore snapshot: it has no nodes")
 	}
-
-	// The snapshot may be of any earlier release, and only the rise says which of its images and datasets are shared.
-	saved.RaiseInMemory(time.Now())
-
 	done, err := a.bringBack(c.Context(), saved, days)
 	switch {
 	case err != nil:

@@ -61,10 +61,6 @@ func (p *plan) restoreSettings() {
 	}
 	next.VolumeBackup = cmp.Or(saved.VolumeBackup, now.VolumeBackup) // turning it off would delete backups
 	next.BackupKeep = max(saved.BackupKeep, now.BackupKeep)
-	next.AdminPrune = cmp.Or(now.AdminPrune, saved.AdminPrune)
-	if next.AdminPrune == settings.PruneOwn && saved.AdminPrune != settings.PruneOwn {
-		note("admin_prune", []string{settings.PruneAll})
-	}
 	next.Notify = p.restoreWebhooks(saved.Notify, had.Notify, now.Notify)
 	p.add(ledger.Command{Configure: &next})
 	if len(taken) == 0 {

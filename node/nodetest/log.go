@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -83,6 +84,37 @@ func (l *Log) Replica() *Replica {
 // Unread returns a new replica that knows nothing until it is read, as after the start of an agent.
 func (l *Log) Unread() *Replica {
 	return &Replica{log: l, ledger: ledger.New(), changed: make(chan struct{})}
+}
+
+// Rewrite changes each record of the ledger's snapshot, and loads the result into the present replicas. It is for states that
+// only the stored data of an earlier release has. The entries stay as they are.
+func (l *Log) Rewrite(edit func(record map[string]any)) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	var text, edited bytes.Buffer
+	if _, err := l.newest.Snapshot().WriteTo(&text); err != nil {
+		return err
+	}
+	in, out := json.NewDecoder(&text), json.NewEncoder(&edited)
+	in.UseNumber()
+	for in.More() {
+		var record map[string]any
+		if err := in.Decode(&record); err != nil {
+			return err
+		}
+		edit(record)
+		if err := out.Encode(record); err != nil {
+			return err
+		}
+	}
+
+	err := l.newest.Restore(bytes.NewReader(edited.Bytes()))
+	for _, r := range l.all {
+		r.apply(len(l.entries))
+		err = errors.Join(err, r.ledger.Restore(bytes.NewReader(edited.Bytes())))
+	}
+	return err
 }
 
 // Skew lets the leader's clock be ahead by d.

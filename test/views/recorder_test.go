@@ -55,12 +55,9 @@ type recorder struct {
 }
 
 // record plays a story, and compares the result with the test's file in testdata.
-func record(t *testing.T, story func(r *recorder)) { recordAt(t, ledger.Version, story) }
-
-// recordAt is record for a cluster at a level.
-func recordAt(t *testing.T, level int, story func(r *recorder)) {
+func record(t *testing.T, story func(r *recorder)) {
 	r := &recorder{watched: []string{"web"}, last: map[reader]answers{}}
-	apitest.InWorldAt(t, level, 3, func(w *apitest.World) {
+	apitest.InWorld(t, 3, func(w *apitest.World) {
 		r.World, r.n1, r.n2, r.n3 = w, w.Hosts[0], w.Hosts[1], w.Hosts[2]
 		w.Raft.Voters = []string{r.n1.ID, r.n2.ID, r.n3.ID}
 		w.Led.Store(true)

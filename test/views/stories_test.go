@@ -452,14 +452,15 @@ func TestInconsistentBackup(t *testing.T) {
 	})
 }
 
-// Up to level 28, the backup of a container includes its named volumes.
+// The backup of a container includes the volumes whose names are those of anonymous ones.
 func TestSuspendedBackup(t *testing.T) {
-	recordAt(t, 28, func(r *recorder) {
-		r.run(owner, "web", onN2, gpu+volume)
+	record(t, func(r *recorder) {
+		name := strings.Repeat("a", 64)
+		r.run(owner, "web", onN2, gpu+`,"Binds":["`+name+`:/data"]`)
 		r.backUp("web")
 		r.do(owner, "POST /containers/web/stop", "")
 		r.Settle()
-		r.do(owner, "POST /ddocker/volumes/pages/move", `{"host":"n3"}`)
+		r.do(owner, "POST /ddocker/volumes/"+name+"/move", `{"host":"n3"}`)
 		r.step("its volume has left")
 	})
 }
