@@ -163,9 +163,9 @@ func (c *Command) Overrides() bool {
 	return len(c.Impacts) > 0 || slices.ContainsFunc(c.actions(), func(a *action) bool { return a.needsID })
 }
 
-// Encode encodes a command for the log, with the present version.
+// Encode encodes a command for the log, with the present version unless it names one.
 func Encode(c Command) ([]byte, error) {
-	c.Version = Version
+	c.Version = cmp.Or(c.Version, Version)
 	data, err := json.Marshal(c)
 	if err != nil {
 		return nil, fmt.Errorf("encode command: %w", err)
