@@ -1,5 +1,5 @@
 # shellcheck shell=bash
 # The commands around an upgrade. test/release upgrades hosts by hand, and test/systemd with setup.
 # Without encryption, doctor says the same whether or not this machine's kernel has WireGuard.
-settings <<<'{"options_for_run": true, "network_encryption": "off"}'
+settings <<<'{"network_encryption": "off"}'
 cluster
