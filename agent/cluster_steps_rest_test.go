@@ -130,24 +130,29 @@ func (h *member) configure(ctx context.Context, settings string) error {
 	return h.send(ctx, "", http.MethodPost, protocol.PathSettings, strings.NewReader(settings), nil)
 }
 
-// readyPreempt leaves a container that waits for the port of a spare one, in a cluster without limits.
+// readyPreempt leaves a container that waits for the port of another one, which is not spare yet.
 func (m *matrix) readyPreempt(p passage) {
 	if m.doomed != "" { // it would wait in the queue for ever
 		p.by.mustPost("/containers/" + m.doomed + "/stop")
 	}
-	m.must(nil, p.by.configure(m.soon(), `{}`))
+	m.must(nil, p.by.configure(m.soon(), `{"limits": {"*": {"grace": "1s"}}}`))
 	port := strconv.Itoa(9200 + len(m.made))
-	m.doomed = p.by.mustRun(wanted{name: p.name + "-spare", port: port, on: p.on.name, labels: protocol.LabelSpare})
+	m.doomed = p.by.mustRun(wanted{name: p.name + "-spare", port: port, on: p.on.name})
 	id, err := p.by.create(m.soon(), wanted{name: p.name, port: port, on: p.on.name, wait: true})
 	m.must(nil, err)
 	m.made[p.name+"-spare"], m.made[p.name] = m.doomed, id
 }
 
-// preempt sets limits, and waits until the two have changed places.
+// preempt makes the holder of the port spare, and waits until the two have changed places.
 func (m *matrix) preempt(p passage) error {
-	if err := p.by.configure(m.soon(), `{"limits": {"*": {"grace": "1s"}}}`); err != nil {
+	agent, holder := p.by.inside(), p.by.placement(p.name+"-spare")
+	if agent == nil || holder == nil {
+		return errors.New("the agent is down, or does not know the holder yet")
+	}
+	if _, _, err := agent.Log.Propose(m.soon(), ledger.Command{Terms: &ledger.Terms{Placement: holder.ID, Spare: true}}); err != nil {
 		return err
 	}
+
 	for range 90 {
 		if spare := p.by.placement(p.name + "-spare"); m.since(p.on, p.name) != "" && spare.WasPreempted() && spare.Waits() {
 			if !slices.ContainsFunc(p.on.preemptions(), func(e protocol.AuditEntry) bool { return e.Object == spare.Name }) {

@@ -12,6 +12,7 @@ import (
 
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
+	"ddocker/settings"
 	"ddocker/test/promises"
 )
 
@@ -26,10 +27,14 @@ const (
 // judge waits until all is quiet, lets all programs end, and reports what is wrong.
 func (r *rivalry) judge() {
 	r.countLies()
-	unsettled := r.await(quietWithin, r.listUnsettled)
+	within := quietWithin
+	if slices.ContainsFunc(r.plan.Rules, func(rules rules) bool { return rules.None }) {
+		within += 2 * settings.DefaultGrace // a spare container may ignore its signal, and so may the next one
+	}
+	unsettled := r.await(within, r.listUnsettled)
 	if revenge := r.findRevenge(); len(unsettled) == 0 && revenge > 0 {
 		time.Sleep(revenge)
-		unsettled = r.await(quietWithin, r.listUnsettled)
+		unsettled = r.await(within, r.listUnsettled)
 	}
 	for _, wrong := range unsettled {
 		r.wrong("when all is quiet, %s", wrong)
@@ -112,7 +117,7 @@ func (r *rivalry) listUnsettled() (open []string) {
 func (r *rivalry) isNeglected(w *tenant) bool {
 	c := r.describeCluster()
 	request := findWork(c.Waiting, w)
-	if request == nil || r.plan.Rules[r.version()].None || !r.isWithinShare(w, nil) || !r.isReady(w) {
+	if request == nil || !r.isWithinShare(w, nil) || !r.isReady(w) {
 		return false
 	}
 	if c.FitsOnlyByOvertaking(request) {
@@ -124,7 +129,7 @@ func (r *rivalry) isNeglected(w *tenant) bool {
 
 // mustBePreempted reports whether a container must be preempted for a waiter, now or as soon as it has been idle long enough.
 func (r *rivalry) mustBePreempted(c *promises.Cluster, t, w *tenant) bool {
-	rules, kept, idles, over := r.plan.Rules[r.version()], false, true, true
+	rules, kept, idles, over := r.plan.Rules[r.version()].inForce(), false, true, true
 	for _, m := range t.gang {
 		p := r.placeOf(m)
 		if kept = kept || len(m.keeps) > 0 && (m.keeps[len(m.keeps)-1].to > p.since || p.Placement != nil && p.Kept != nil); !holds(p.Placement) {
@@ -352,7 +357,7 @@ func (r *rivalry) whyOutdated(t *tenant, run *stay, v *verdict, s term) string {
 	}
 	looked, idle := s.from-lookWithin, rules.Idle
 	for version, request := range r.applied {
-		if later := r.plan.Rules[version]; version > v.version && later.None && request.to < looked {
+		if later := r.plan.Rules[version]; version > v.version && later.None && v.reason != ledger.ReasonSpare && request.to < looked {
 			return "the limits were gone"
 		} else if version > v.version && later.Idle > 0 {
 			idle = min(idle, later.Idle)

@@ -190,7 +190,7 @@ func (r *rivalry) trackMemberStop(data []byte) {
 
 // track records a change of a placement.
 func (r *rivalry) track(t *tenant, was, now *ledger.Placement) {
-	p, rules := r.placeOf(t), r.plan.Rules[r.version()]
+	p, rules := r.placeOf(t), r.plan.Rules[r.version()].inForce()
 	if p.Placement = now; was == nil {
 		p.created = r.log.stamp
 	}
@@ -277,7 +277,7 @@ func (r *rivalry) listBarred() map[*tenant]map[string]*tenant {
 	barred := map[*tenant]map[string]*tenant{}
 	for _, w := range r.tenants {
 		p := r.placeOf(w)
-		if !p.Waits() || p.QueueEntry.Host == "" || r.plan.Rules[r.version()].None || !r.isWithinShare(w, nil) {
+		if !p.Waits() || p.QueueEntry.Host == "" || !r.isWithinShare(w, nil) {
 			continue
 		}
 		r.count("entries of the log with a kept host")
@@ -344,11 +344,11 @@ func (r *rivalry) isWithinShare(w *tenant, victims []*tenant) bool {
 
 // whyUnjust says why the last entry should not have stopped a container, or returns "".
 func (r *rivalry) whyUnjust(t *tenant, victims []*tenant) string {
-	p, rules := r.placeOf(t), r.plan.Rules[r.version()]
+	p, rules := r.placeOf(t), r.plan.Rules[r.version()].inForce()
 	v := p.verdicts[len(p.verdicts)-1]
 	w := v.waiter
 	switch {
-	case rules.None:
+	case rules.None && v.reason != ledger.ReasonSpare:
 		return "although there are no limits"
 	case t.exempt != "":
 		return "although it " + t.exempt

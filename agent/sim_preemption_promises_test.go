@@ -80,7 +80,7 @@ func (r *rivalry) describeWork(t *tenant) *promises.Work {
 func (r *rivalry) describeRunning(t *tenant) *promises.Work {
 	w, p := r.describeWork(t), r.placeOf(t)
 	w.Host, w.Held, w.Since = p.Node, p.Grant.GPUs, p.since
-	w.Lasting = t.exempt == composed || t.job == "" && r.plan.Rules[r.version()].None
+	w.Lasting = t.exempt == composed || t.job == "" && !t.spare && r.plan.Rules[r.version()].None
 	return w
 }
 
@@ -155,7 +155,11 @@ func (r *rivalry) hasClaim(c *promises.Cluster, w *promises.Work) bool {
 // judgeClaims reports the waiters that have had a claim for longer than notice and grace, and records who has one now.
 func (r *rivalry) judgeClaims(c *promises.Cluster) {
 	var within time.Duration
-	for _, rules := range r.plan.Rules {
+	for version, drawn := range r.plan.Rules {
+		if drawn.None && version > r.version() {
+			break // its long grace excuses nothing yet
+		}
+		rules := drawn.inForce()
 		within = max(within, rules.Notice+max(rules.Grace, longStopTimeout)+reactWithin)
 	}
 	for _, t := range r.tenants {

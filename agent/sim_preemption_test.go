@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
 	"ddocker/machine/engine/enginetest"
+	"ddocker/settings"
 )
 
 // The second family of schedules: users compete for a few GPUs under limits of some seconds.
@@ -43,7 +45,18 @@ func (r rules) format(version int) string {
 		firstPort+version, r.Share, hard, orNone(r.Time), orNone(r.Idle), r.Notice, r.Grace, r.Carols)
 }
 
+// inForce returns the rules without the drawn values that a cluster without limits does not get.
+func (r rules) inForce() rules {
+	if r.None {
+		return rules{At: r.At, None: true, Grace: settings.DefaultGrace}
+	}
+	return r
+}
+
 func (r rules) shareOf(user string) float64 {
+	if r.None {
+		return math.Inf(1)
+	}
 	if user == "carol" {
 		return float64(r.Carols)
 	}

@@ -40,7 +40,7 @@ type Waiting struct {
 	// Blocked is set for a job that cannot start without a user's help, if the caller may see it.
 	Blocked   *Blocked `json:",omitempty"`
 	NeedsHelp bool     `json:",omitempty"` // it is blocked by what Why says, and starts when that is gone
-	// Prospect is only set in a cluster with limits.
+	// Prospect is only set in a cluster with limits or spare containers.
 	Prospect *Prospect `json:",omitempty"`
 	// Nodes is the number of members if the row stands for a job whose members run together. Name is then the job's,
 	// and ID that of rank 0.

@@ -60,13 +60,13 @@ func sumHeld(l *ledger.Ledger) map[string]heldResources {
 	return all
 }
 
-// describeAccount returns what a user holds, and the limits. Quotas is nil if the cluster has no limits.
+// describeAccount returns what a user holds, and the limits.
 func describeAccount(l *ledger.Ledger, quotas *ledger.Quotas, name string, held heldResources) protocol.Account {
 	is := protocol.Account{
 		User: name, Role: string(l.RoleOf(name)), Exact: &protocol.ExactGPUs{Held: held.gpus.Float()},
 		Held: protocol.Resources{MilliCPU: held.milliCPU, Memory: held.memory, GPUs: held.gpus.RoundUp()},
 	}
-	if quotas == nil {
+	if !quotas.HasLimits() {
 		return is
 	}
 

@@ -36,8 +36,9 @@ func (a *Containers) keep(w http.ResponseWriter, c *fleet.Call) error {
 	a.ReadSoon(c.Context())
 	kept := a.listKept(c, cmp.Or(a.Refresh(t).Placement, t.Placement))
 	limit := status.NextLimit(kept...)
+	isSpare := slices.ContainsFunc(kept, func(p *ledger.Placement) bool { return p != nil && p.Spare })
 	switch {
-	case ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits == nil:
+	case !isSpare && ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits == nil:
 		wire.Reply(w, http.StatusOK, protocol.Standing{Exempt: protocol.ExemptNoLimits, RunLimit: limit})
 		return nil
 	case t.Placement == nil:
@@ -97,7 +98,7 @@ func isOwnerOverQuota(l *ledger.Ledger, p *ledger.Placement) bool {
 	if quotas.IsScattered(p) {
 		return true
 	}
-	return quotas != nil && p.WantsGPUs() && quotas.Held(p.CountsFor()) > quotas.GPUs(p.CountsFor())
+	return p.WantsGPUs() && quotas.Held(p.CountsFor()) > quotas.GPUs(p.CountsFor())
 }
 
 func mayBeKept(p *ledger.Placement) bool { return !p.Rests() && !p.IsStopping() }

@@ -26,7 +26,7 @@ type preemptionFigures struct {
 }
 
 // askFigures begins to ask the hosts, if the client is ddocker's own: others would not read the answer. Without
-// limits there is seldom anything to say. The returned function waits for the figures of all placements.
+// limits and spare containers there is seldom anything to say. The returned function waits for the figures of all placements.
 func (a *Containers) askFigures(c *fleet.Call) (await func() *preemptionFigures) {
 	if !c.IsFromDdocker() {
 		return func() *preemptionFigures { return nil }
@@ -39,7 +39,7 @@ func (a *Containers) askFigures(c *fleet.Call) (await func() *preemptionFigures)
 		}
 		impasses <- found
 	}()
-	if !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Settings().Limits != nil || l.HasPreemptions() }) {
+	if !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.UsesPreemption() || l.HasPreemptions() }) {
 		return func() *preemptionFigures { return &preemptionFigures{view: a.View(), impasses: <-impasses} }
 	}
 	answer := make(chan status.Runs, 1)
@@ -101,8 +101,7 @@ func AsWaiter(r *ledger.Reserve) *ledger.Placement {
 func (a *Containers) adviseWaiting(ctx context.Context, r *ledger.Reserve, err error) error {
 	w := AsWaiter(r)
 	if !LacksCapacity(err) || !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
-		quotas := l.Quotas()
-		return quotas != nil && quotas.Covers(w) && l.Gate().CheckHardLimit(w) == nil
+		return l.UsesPreemption() && l.Quotas().Covers(w) && l.Gate().CheckHardLimit(w) == nil
 	}) {
 		return err
 	}
@@ -120,8 +119,8 @@ func (a *Containers) adviseWaiting(ctx context.Context, r *ledger.Reserve, err e
 // also sets it as a header. It is empty if there is nothing to say.
 func (a *Containers) warnOfQuota(h http.Header, p *ledger.Placement) (warning string) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if l.Settings().Limits != nil && l.Placement(p.ID) != nil {
-			warning = describeQuota(l, l.Placement(p.ID))
+		if now := l.Placement(p.ID); now != nil && (now.Spare || l.Settings().Limits != nil) {
+			warning = describeQuota(l, now)
 		}
 	})
 	if warning != "" {
@@ -181,7 +180,7 @@ func describeQuota(l *ledger.Ledger, p *ledger.Placement) string {
 // warnOfCreated warns of the impasse or else the quota of a new container, whose reservation is at this index of the log.
 func (a *Containers) warnOfCreated(ctx context.Context, answer *wire.Recorder, p *ledger.Placement, index uint64) []string {
 	mayBeBlocked := p.Waits() && (p.Job == nil || p.Job.Index <= 1) // the first member speaks for a sweep
-	if !mayBeBlocked && ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits == nil {
+	if !mayBeBlocked && !p.Spare && ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, fleet.Patience)

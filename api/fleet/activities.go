@@ -22,16 +22,16 @@ func (a *Fleet) Activities(ctx context.Context, node string) (running map[string
 }
 
 // AskRunning asks some of the nodes for their activities, all at once. It leaves out those that hold nothing or are late,
-// and asks none in a cluster without limits.
+// and asks none if nothing can be preempted.
 func (a *Fleet) AskRunning(ctx context.Context, wanted func(node string) bool) status.Runs {
 	running := status.Runs{}
-	if ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits != nil {
+	if ledger.See(a.Cfg.Log, (*ledger.Ledger).UsesPreemption) {
 		a.AskActivities(ctx, wanted, func(_ string, activities map[string]protocol.Activity) { running.Add(activities, time.Now()) })
 	}
 	return running
 }
 
-// AskActivities is [Fleet.AskRunning] also without limits. It calls take for one answer at a time.
+// AskActivities is [Fleet.AskRunning] also if nothing can be preempted. It calls take for one answer at a time.
 func (a *Fleet) AskActivities(ctx context.Context, wanted func(node string) bool, take func(node string, activities map[string]protocol.Activity)) {
 	var nodes []string
 	a.Cfg.Log.View(func(l *ledger.Ledger) {

@@ -199,7 +199,7 @@ func (l *Local) stopIfNeeded(restart *http.Request, version, container string) e
 func (l *Local) mayOutlastGrace(restart *http.Request, container string) bool {
 	var grace time.Duration
 	l.Cfg.Log.View(func(lg *ledger.Ledger) {
-		if p := lg.PlacementOf(container); p != nil && !p.AutoRemove && lg.Settings().Limits != nil {
+		if p := lg.PlacementOf(container); p != nil && !p.AutoRemove && (p.Spare || lg.Settings().Limits != nil) {
 			grace = lg.Settings().Limits.Of(p.CountsFor()).Grace
 		}
 	})

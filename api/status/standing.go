@@ -62,16 +62,17 @@ func (v *Standings) All() map[string]*protocol.Standing {
 // Of returns the standing of a placement, or nil if there is nothing to say.
 func (v *Standings) Of(p *ledger.Placement) *protocol.Standing {
 	eviction := v.evictionOf(p)
-	if (v.quotas == nil || p.Rests()) && p.Preemption == nil && eviction == nil {
+	isSubject := p.Spare || v.quotas.HasLimits()
+	if (!isSubject || p.Rests()) && p.Preemption == nil && eviction == nil {
 		return nil
 	}
 	s := &protocol.Standing{Stop: v.stopOf(p), Eviction: eviction}
-	if p.Kept != nil && v.quotas != nil {
+	if p.Kept != nil && isSubject {
 		if s.Kept = p.Kept.Count; p.Kept.Until.After(v.now) {
 			s.KeptUntil = p.Kept.Until
 		}
 	}
-	if v.quotas != nil && p.State() == ledger.StateHolding && !p.IsStopping() {
+	if isSubject && p.State() == ledger.StateHolding && !p.IsStopping() {
 		v.addClocks(s, p)
 	}
 	EndAtDeadline(s, p.Deadline())

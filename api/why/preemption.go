@@ -44,7 +44,7 @@ func (a *Explainer) explainPreemption(c *fleet.Call, x *protocol.Explanation, w 
 					x.Hosts[i].FitsAt = chooseFitTime(x.Hosts[i].FitsAt, is)
 				}
 			}
-		} else if quotas := l.Quotas(); quotas != nil && quotas.Covers(w) && len(nodes) > 0 && !w.IsEarmarked() {
+		} else if l.UsesPreemption() && l.Quotas().Covers(w) && len(nodes) > 0 && !w.IsEarmarked() {
 			fitsByPreemption := view.FitsByPreemption(w, slices.DeleteFunc(nodes, func(node string) bool { return w.HasFailedOn(node, time.Now()) }))
 			x.Says += explainNoPreemption(l, w, fitsByPreemption && (w.ID == "" || !w.HasFailedAfterStop(time.Now())))
 		}
@@ -62,7 +62,12 @@ func chooseFitTime(fitsAt *time.Time, is *protocol.Prospect) *time.Time {
 	return fitsAt
 }
 
-const tooFewToPreempt = "too few containers are idle, past their time limit, spare or over quota"
+func sayTooFew(l *ledger.Ledger) string {
+	if l.Settings().Limits == nil {
+		return "too few containers are spare"
+	}
+	return "too few containers are idle, past their time limit, spare or over quota"
+}
 
 // explainNoPreemption returns a sentence about a container within its owner's quota for which none is being preempted.
 func explainNoPreemption(l *ledger.Ledger, w *ledger.Placement, fitsByPreemption bool) string {
@@ -72,7 +77,7 @@ func explainNoPreemption(l *ledger.Ledger, w *ledger.Placement, fitsByPreemption
 	case fitsByPreemption:
 		return " Other containers can be preempted for it, unless those ahead of it in the queue need the same resources."
 	}
-	return " Nothing can be preempted for it now: " + cmp.Or(findHindrance(l, w, time.Now()), tooFewToPreempt) + "."
+	return " Nothing can be preempted for it now: " + cmp.Or(findHindrance(l, w, time.Now()), sayTooFew(l)) + "."
 }
 
 // findHindrance returns why fewer containers are preempted for this one than for others within their quotas, or "".
@@ -96,9 +101,9 @@ func findHindrance(l *ledger.Ledger, w *ledger.Placement, now time.Time) string 
 
 // noteUnaided adds to a row of the queue why none is preempted for an entry within its owner's quota that lacks capacity.
 func noteUnaided(l *ledger.Ledger, w *ledger.Placement, row *Waiter, now time.Time) {
-	if is := row.Prospect; l.Settings().Limits == nil || w.IsEarmarked() || w.QueueEntry.Away || is != nil && (is.OverQuota || is.Spare) {
+	if is := row.Prospect; !l.UsesPreemption() || w.IsEarmarked() || w.QueueEntry.Away || is != nil && (is.OverQuota || is.Spare) {
 		return
 	}
-	more := "; nothing can be preempted for it: " + cmp.Or(findHindrance(l, w, now), tooFewToPreempt)
+	more := "; nothing can be preempted for it: " + cmp.Or(findHindrance(l, w, now), sayTooFew(l))
 	row.Why, row.why.owner = row.Why+more, row.why.owner+more
 }

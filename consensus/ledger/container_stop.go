@@ -118,5 +118,8 @@ func (l *Ledger) MayRequeue(p *Placement) bool {
 	case p.Job != nil, p.IsStopping(), p.WasPreempted(), p.FailsOver() && !p.Rests():
 		return true
 	}
-	return p.Spare && p.State() != StateResting && l.settings.Limits != nil
+
+	// Without limits, spare containers were not preempted.
+	wasExempt := l.settings.Limits == nil && l.level < level36
+	return p.Spare && p.State() != StateResting && !wasExempt
 }

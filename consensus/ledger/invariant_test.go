@@ -160,6 +160,9 @@ func consistent(t fataler, l *Ledger) {
 		if l.waiting[id] != (p.QueueEntry != nil && p.Last != nil && p.Migration == nil && (p.Gang() == nil || p.Rank() == 0)) {
 			t.Fatalf("placement %s is in the index of those in the queue: %t", id, l.waiting[id])
 		}
+		if l.spares[id] != (p.Spare && p.State() != StateResting) {
+			t.Fatalf("placement %s is %v; in the index of spare ones: %t", id, p.State(), l.spares[id])
+		}
 		if l.earmarks[id] != p.IsEarmarked() || l.leaving[id] != (p.IsNoticed() || p.IsStopping()) || l.leaving[id] && p.State() != StateHolding ||
 			p.WasPreempted() && p.State() == StateHolding {
 			t.Fatalf("placement %s is %v with %+v; in the indexes it is earmarked %t, leaving %t", id, p.State(), p.Preemption, l.earmarks[id], l.leaving[id])

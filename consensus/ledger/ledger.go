@@ -57,6 +57,7 @@ type Ledger struct {
 	spilled    bool              // see Spilled
 	waiting    map[string]bool   // IDs of the placements that are queue entries
 	earmarks   map[string]bool   // IDs of those for which capacity is being freed
+	spares     map[string]bool   // IDs of the spare placements that have their place or are queued
 	leaving    map[string]bool   // IDs of the placements that are noticed or stopping
 	migrating  map[string]bool   // IDs of the placements that have a Migration
 	transfers  map[string]bool   // names of the volumes that have a Transfer, or had one when they were lost
@@ -298,6 +299,7 @@ func New() *Ledger {
 		keys:       map[string]string{},
 		waiting:    map[string]bool{},
 		earmarks:   map[string]bool{},
+		spares:     map[string]bool{},
 		leaving:    map[string]bool{},
 		migrating:  map[string]bool{},
 		transfers:  map[string]bool{},

@@ -136,6 +136,9 @@ func (l *Ledger) KeepsResults() bool { return l.level >= level34 }
 // level35 is the first level at which a volume without a period can be backed up once.
 const level35 = 35
 
+// level36 is the first level at which spare containers are preempted in a cluster without limits.
+const level36 = 36
+
 // KeepsDisks reports whether the ledger is at level 27.
 func (l *Ledger) KeepsDisks() bool { return l.level >= level27 }
 

@@ -211,7 +211,7 @@ func (s *Impasses) hasNoEnd(p *Placement) bool {
 func (s *Impasses) holdsForGood(p *Placement) bool {
 	l, account := s.ledger, p.CountsFor()
 	isOver := s.quotas.Held(account) > s.quotas.GPUs(account)
-	mayBePreempted := s.quotas != nil && (p.Spare || isOver || s.quotas.Of(account).Idle > 0 || !s.quotas.OverAt(p).IsZero())
+	mayBePreempted := p.Spare || isOver || s.quotas.Of(account).Idle > 0 || !s.quotas.OverAt(p).IsZero()
 	isService := l.IsComposed(p) && p.Labels[protocol.LabelOneOff] != "True" || p.Failover != 0 && !mayBePreempted
 	return s.hasNoEnd(p) && (isService || l.IsBeyondHardLimit(p) || !l.Rests() && p.Occupies() && s.isSeen(p, false))
 }

@@ -34,7 +34,7 @@ func countTrue(is bool) int {
 }
 
 // Queue returns the containers in the queue, the next one first: those of the owner whose containers hold
-// the fewest GPUs, and among equals the one that has waited longest. With limits, what is over a quota comes last.
+// the fewest GPUs, and among equals the one that has waited longest. What is spare or over a quota comes last.
 // The jobs of one account take turns in that account's places.
 func (l *Ledger) Queue(now time.Time) []*Placement {
 	if len(l.waiting) == 0 {
@@ -214,6 +214,8 @@ func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 	switch {
 	case a.first > b.first:
 		return "was put first by an administrator"
+	case a.extra != b.extra && !order.quotas.HasLimits():
+		return "is not spare"
 	case a.extra != b.extra:
 		return "is within its owner's GPU quota"
 	case a.long && !order.ownRankOf(first).long:

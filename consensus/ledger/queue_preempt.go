@@ -113,6 +113,10 @@ func (p *Placement) WasPreempted() bool { return p.isAt(StageStopped) }
 // Leaving returns the placements that are noticed or stopping, sorted by ID.
 func (l *Ledger) Leaving() []*Placement { return l.listIndexed(l.leaving) }
 
+// UsesPreemption reports whether the settings have limits, or a spare container has its place or is queued. Otherwise nothing
+// can be preempted, and no host need be asked what runs on it.
+func (l *Ledger) UsesPreemption() bool { return l.settings.Limits != nil || len(l.spares) > 0 }
+
 // HasPreemptions reports whether any container must be preempted, or has been and was not started since.
 func (l *Ledger) HasPreemptions() bool {
 	for _, p := range l.placements {
@@ -152,6 +156,7 @@ func (l *Ledger) DueAt(entry string) (due time.Time) {
 func (l *Ledger) notePreemption(id string) {
 	delete(l.earmarks, id)
 	delete(l.leaving, id)
+	delete(l.spares, id)
 	l.keptOn.set(id)
 	l.earmarkedOn.set(id)
 	l.leavingFor.set(id)
@@ -163,6 +168,9 @@ func (l *Ledger) notePreemption(id string) {
 	case p.IsNoticed(), p.IsStopping():
 		l.leaving[id] = true
 		l.leavingFor.set(id, p.Preemption.For)
+	}
+	if p != nil && p.Spare && p.State() != StateResting {
+		l.spares[id] = true
 	}
 	if p.isInQueue() {
 		l.keptOn.set(id, p.QueueEntry.ReservedNodes()...)

@@ -76,8 +76,8 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// Quotas applies limits to the containers. It is valid as long as its ledger does not change. All its methods
-// may be called on nil, which stands for a cluster without limits.
+// Quotas applies limits to the containers. It is valid as long as its ledger does not change. Without limits only spare
+// containers are preempted. All its methods may be called on nil, with which nothing is: see [Ledger.Quotas].
 type Quotas struct {
 	ledger *Ledger
 	limits settings.Limits
@@ -90,11 +90,16 @@ type Quotas struct {
 	overQuota map[string]bool           // by placement; nil until it is needed
 }
 
-// Quotas returns the Quotas of the present state, or nil if the settings have no limits.
+// Quotas returns the Quotas of the present state. It is nil only while an old log is replayed.
 func (l *Ledger) Quotas() *Quotas {
 	if l.settings.Limits == nil {
-		return nil
+		// Without limits, spare containers were neither preempted nor put last in the queue.
+		if l.level < level36 {
+			return nil
+		}
+		return &Quotas{ledger: l}
 	}
+
 	s := &Quotas{ledger: l, limits: l.settings.Limits, held: map[string]sched.GPUCount{}, holders: map[string][]*Placement{}, earmarked: map[string]sched.GPUCount{}}
 	s.noticed, s.sharing = map[string][]*Placement{}, map[string]bool{}
 	for _, p := range l.placements {
@@ -110,6 +115,9 @@ func (l *Ledger) Quotas() *Quotas {
 	}
 	return s
 }
+
+// HasLimits reports whether the settings have limits.
+func (s *Quotas) HasLimits() bool { return s != nil && s.limits != nil }
 
 func (s *Quotas) addHolder(p *Placement) {
 	account := p.CountsFor()
@@ -248,7 +256,7 @@ func (s *Quotas) Holders(user string) []*Placement {
 }
 
 // Covers reports whether a queue entry would be within its owner's quota, when those have gone that have a
-// notice for it. Only for such an entry are others preempted. Without limits all are.
+// notice for it. Only for such an entry are others preempted. Without limits all are that are not spare.
 func (s *Quotas) Covers(w *Placement) bool {
 	if s != nil && w.IsEarmarked() {
 		return s.CoversAfter(w, s.ledger.NoticedFor(w.ID))
@@ -258,7 +266,10 @@ func (s *Quotas) Covers(w *Placement) bool {
 
 // CoversAfter is [Quotas.Covers] if these containers go for the entry instead.
 func (s *Quotas) CoversAfter(w *Placement, gone []*Placement) bool {
-	return s == nil || s.CoversGPUs(w, s.ledger.countWanted(w), gone)
+	if !s.HasLimits() {
+		return s == nil || !w.Spare
+	}
+	return s.CoversGPUs(w, s.ledger.countWanted(w), gone)
 }
 
 // CoversGPUs is [Quotas.CoversAfter] if the entry gets this many GPUs.
@@ -309,7 +320,7 @@ func (s *Quotas) markOverQuota(holders []*Placement, quota sched.GPUCount) {
 
 // OverAt returns from when a container is over its time, or zero for never.
 func (s *Quotas) OverAt(p *Placement) time.Time {
-	if s == nil {
+	if !s.HasLimits() {
 		return time.Time{}
 	}
 	limit := s.Of(p.CountsFor()).Time

@@ -178,14 +178,14 @@ type Config struct {
 	// HasLeader reports whether another node can read the ledger. Tests may leave it nil.
 	HasLeader func(ctx context.Context, node string) bool
 	// Activities asks a node, also this one, about its running containers of the cluster, by their IDs. Preempted
-	// writes to the audit log that a container is stopped by a preemption. Both are needed only with limits.
+	// writes to the audit log that a container is stopped by a preemption. Both are needed only for preemption.
 	Activities func(ctx context.Context, node string) (map[string]protocol.Activity, error)
 	Preempted  func(*ledger.Placement)
 	// Expired writes to the audit log that a member is stopped at its time limit.
 	Expired func(*ledger.Placement)
 	// FailedOver writes to the audit log that this host takes a container over. Tests may leave it nil.
 	FailedOver func(*ledger.Placement)
-	// WhyUnstartable returns why the start of a queued container is bound to fail, or "". Only a leader with limits needs it.
+	// WhyUnstartable returns why the start of a queued container is bound to fail, or "". Only a leader that preempts needs it.
 	WhyUnstartable func(context.Context, *ledger.Placement) string
 	// StopsFile keeps the runners' notes on stops and starts.
 	StopsFile string

@@ -27,7 +27,7 @@ type Activities map[string]map[string]protocol.Activity
 // NeedsActivities reports whether [PlanPreemption] has any use for them.
 func NeedsActivities(l *ledger.Ledger, now time.Time) bool {
 	quotas, gate := l.Quotas(), l.GateAt(now)
-	return quotas != nil && slices.ContainsFunc(l.Queue(now), func(w *ledger.Placement) bool {
+	return l.UsesPreemption() && slices.ContainsFunc(l.Queue(now), func(w *ledger.Placement) bool {
 		return (quotas.Covers(w) || quotas.Of(w.CountsFor()).Idle > 0 && quotas.CoversAfter(w, quotas.Holders(w.CountsFor()))) && gate.Blocker(w) == ledger.QueueBlockerNone
 	})
 }
@@ -148,7 +148,7 @@ func (p *planner) findHopeful(w *ledger.Placement) map[string]bool {
 
 // mayGetCapacity reports whether others should be preempted for a queue entry.
 func (p *planner) mayGetCapacity(w *ledger.Placement) bool {
-	return p.quotas != nil && (p.quotas.Covers(w) || p.quotas.CoversAfter(w, p.findIdle(w.CountsFor()))) && p.gate.Blocker(w) == ledger.QueueBlockerNone && w.IsMade() && !p.isServed(w) &&
+	return p.l.UsesPreemption() && (p.quotas.Covers(w) || p.quotas.CoversAfter(w, p.findIdle(w.CountsFor()))) && p.gate.Blocker(w) == ledger.QueueBlockerNone && w.IsMade() && !p.isServed(w) &&
 		!w.HasFailedAfterStop(p.now)
 }
 

@@ -31,7 +31,7 @@ const (
 // LeadPreemptions does the leader's part in the background, if there is anything to do.
 func (n *Leader) LeadPreemptions() {
 	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
-		return l.HasQueue() && l.Settings().Limits != nil || len(l.Leaving())+len(l.Earmarked()) > 0
+		return l.HasQueue() && l.UsesPreemption() || len(l.Leaving())+len(l.Earmarked()) > 0
 	}) {
 		n.InBackground("lead preemptions", n.planPreemptions)
 	}

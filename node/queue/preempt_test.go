@@ -21,7 +21,9 @@ func TestWhoIsPreempted(t *testing.T) {
 	)
 	for name, story := range map[string]string{
 		"nothing while no container waits":                     idler + "pass 100h; none",
-		"nothing without limits":                               oneLeft + "add s bob a 1 spare; limits; pass 100h; add w alice any 1; none",
+		"without limits nothing that is not spare":             oneLeft + "add nb bob a 1 time=1h; limits; sleep nb 100h; pass 100h; add w alice any 1; none",
+		"without limits a spare container":                     oneLeft + "limits; add s bob a 1 spare; add w alice any 1; want s=spare/w/0; yield w a; end s; want s=waits w=runs; none",
+		"without limits nothing for a spare request":           oneLeft + "limits; add s bob a 1 spare; add w alice any 1 spare; none",
 		"nothing that works within its time":                   oneLeft + "add nb bob a 1; sleep nb 119m; add w alice any 1; none",
 		"a sleeper, and then it rests":                         noticed + "want nb=asleep/w/15; pass 15m; yield w a; want nb=stopping; end nb; want nb=rests w=runs; none",
 		"work answers a notice":                                noticed + "sleep nb 0; none",

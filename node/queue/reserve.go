@@ -216,7 +216,7 @@ func (s *reserver) judgeDrain(w *ledger.Placement, h *sched.Host) (drain, bool) 
 	switch {
 	case s.hasWaitedLong(w):
 		bearable = stayLasts
-	case hasGPUs, s.quotas != nil && isWithinQuota: // within a quota, a forgotten container can be preempted
+	case hasGPUs, s.quotas.HasLimits() && isWithinQuota: // within a quota, a forgotten container can be preempted
 		bearable = stayUnknown
 	}
 	leaves := func(p *ledger.Placement) bool {

@@ -124,8 +124,9 @@ func (n *Runners) isStillDue(p *ledger.Placement) (due bool) {
 	running, err := n.Cfg.Activities(n.Life, n.Cfg.ID)
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		quotas, reason := l.Quotas(), p.Preemption.Reason
-		due = err == nil && quotas != nil && l.WaiterOf(p) != nil &&
-			(reason == ledger.ReasonQuota || quotas.Applies(reason, p, running[p.Container].Idle, later(time.Now(), p.Preemption.At)))
+		isForQuota := reason == ledger.ReasonQuota && quotas.HasLimits()
+		due = err == nil && l.WaiterOf(p) != nil &&
+			(isForQuota || quotas.Applies(reason, p, running[p.Container].Idle, later(time.Now(), p.Preemption.At)))
 	})
 	return due
 }

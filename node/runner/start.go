@@ -31,7 +31,8 @@ func (n *Runners) findForStart(ctx context.Context, r *runner, container string)
 	p = n.PlacementOf(container)
 	mayLosePlace := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
 		isTooOld := l.Node(n.Cfg.ID) == nil // to have the settings
-		return l.Rests() || l.Settings().Limits != nil || isTooOld
+		isSpare := p != nil && p.Spare
+		return l.Rests() || l.Settings().Limits != nil || isSpare || isTooOld
 	})
 	restsAlways := p != nil && (p.Job != nil || len(p.Data) > 0)
 	if mayLosePlace || restsAlways {

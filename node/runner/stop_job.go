@@ -75,11 +75,12 @@ func (n *Runners) cutShort(container string, e *Ending, grace time.Duration) {
 }
 
 // graceOfMember returns how long a member has to end: the seconds that were asked for, or else its own stop timeout, or else
-// its owner's grace. A member that is ending is not preempted, so with limits it must end within the owner's longest grace.
+// its owner's grace. A member that is ending is not preempted, so with limits, or if it is spare, it must end within the
+// owner's longest grace.
 func (n *Runners) graceOfMember(p *ledger.Placement, has *engine.Details, seconds *int) time.Duration {
 	limits := ledger.See(n.Cfg.Log, (*ledger.Ledger).Settings).Limits
 	allowance := limits.Of(p.CountsFor())
-	if limits == nil {
+	if limits == nil && !p.Spare {
 		allowance.MaxGrace = math.MaxInt32 * time.Second
 	}
 	switch {

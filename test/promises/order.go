@@ -62,7 +62,7 @@ func (c *Cluster) ownRank(w *Work) []float64 {
 	repeats := w.Job && w.Nodes <= 1 && slices.ContainsFunc(own, func(r *Work) bool { return r.Job && r.Request == w.Request })
 	starves := !repeats && c.Now-max(w.Since, w.Requeued) >= day
 	yields := w.GPUs == 0 && (repeats || w.Sweeps) && !starves
-	isCovered := (c.Limits == nil || c.IsWithinQuota(w)) && !yields
+	isCovered := c.IsWithinQuota(w) && !yields
 	keepsPlace := !repeats && !w.Behind && w.GPUs > 0 && slices.ContainsFunc(c.Hosts, func(h Host) bool {
 		return slices.Contains(w.Reserved, h.Name) && c.findRoom(w, h, nil).gpus > 0
 	})

@@ -40,7 +40,7 @@ func (c *Cluster) listGang(w *Work) []*Work {
 //
 // A container without GPUs is preemptible only if it is spare.
 func (c *Cluster) FindVictims(w *Work) []*Work {
-	if c.Limits == nil || w.GPUs == 0 || !c.IsWithinQuota(w) || c.Fits(w) {
+	if w.GPUs == 0 || !c.IsWithinQuota(w) || c.Fits(w) {
 		return nil
 	}
 	c = c.SeenBy(w)

@@ -70,7 +70,7 @@ func (l *lab) describeRunning(t *task) (containers []*promises.Work) {
 	for rank, node := range t.nodes {
 		w := t.describe(rank)
 		w.Host, w.Since, w.Leaving = node, t.started, t.state == stopping
-		w.Lasting = l.now-t.started >= day || !l.Limits && !t.isJob()
+		w.Lasting = l.now-t.started >= day || !l.Limits && !t.isJob() && !t.spare
 		for _, g := range t.held[rank*t.gpus:][:t.gpus] {
 			w.Held = append(w.Held, g.UUID)
 		}

@@ -114,10 +114,7 @@ func (l *lab) checkQueue() {
 	for _, t := range l.tasks {
 		t.onQuota.holds, t.onIdle.holds = false, false
 	}
-	if !l.Limits {
-		return
-	}
-	idlers := l.selectRunning(c, func(t *task) bool { return l.now >= l.idleAt(t) })
+	idlers := l.selectRunning(c, func(t *task) bool { return l.Limits && l.now >= l.idleAt(t) })
 	for _, w := range c.Waiting {
 		if w.GPUs == 0 || !c.IsWithinQuota(w) {
 			continue
@@ -125,7 +122,7 @@ func (l *lab) checkQueue() {
 		t := l.named[w.Name]
 		t.onQuota.holds = c.FindVictims(w) != nil
 		// A job that was idle itself would only take turns with other idle containers.
-		t.onIdle.holds = t.after != ledger.ReasonIdle && !c.Fits(w) && fitsBesideEarmarks(c, w, idlers)
+		t.onIdle.holds = l.Limits && t.after != ledger.ReasonIdle && !c.Fits(w) && fitsBesideEarmarks(c, w, idlers)
 	}
 }
 

@@ -246,7 +246,7 @@ func (l *lab) settle() {
 		if l.accepted != before {
 			continue
 		}
-		if l.HasQueue() && l.Limits || len(l.Leaving()) > 0 {
+		if l.HasQueue() && l.UsesPreemption() || len(l.Leaving()) > 0 {
 			l.preemptNext()
 		}
 		l.yield()

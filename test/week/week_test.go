@@ -34,8 +34,8 @@ func TestQueueKeepsItsPromises(t *testing.T) {
 	}
 }
 
-func TestWithoutLimitsNothingIsPreempted(t *testing.T) {
-	if r := play(t, Config{}); len(r.Stops) > 0 {
+func TestWithoutLimitsOnlySpareContainersArePreempted(t *testing.T) {
+	if r := play(t, Config{}); len(r.Stops) != 1 || r.Stops[ledger.ReasonSpare] == 0 {
 		t.Errorf("the stops are %v", r.Stops)
 	}
 }

@@ -226,7 +226,7 @@ func writeTrial(a *command.App, file string, answer []byte, changes []protocol.S
 	}
 	says := fmt.Sprintf("These limits make %s preemptible. For the containers that are queued now, %d would be preempted.", console.Count(len(rows), "container"), preempted)
 	if !trial.Limited {
-		says = "The file sets no limits, so no container would be preempted."
+		says = "The file sets no limits, so only spare containers can be preempted."
 	} else if len(rows) == 0 {
 		says = "With these limits, no container could be preempted now."
 	}

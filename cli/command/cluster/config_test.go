@@ -54,7 +54,7 @@ func TestConfigNamesTheFieldsThatChange(t *testing.T) {
 	for args, want := range map[string]struct{ stdout, stderr string }{
 		"edit":              {"", line},
 		"apply -":           {"", line},
-		"apply --dry-run -": {"Nothing was changed; - has no mistakes. The file sets no limits, so no container would be preempted.\n", line},
+		"apply --dry-run -": {"Nothing was changed; - has no mistakes. The file sets no limits, so only spare containers can be preempted.\n", line},
 		"apply --dry-run --format json -": {
 			`{"HasLimits":false,"Containers":[],"Changes":[{"Field":"visibility","Old":"\"own\"","New":"\"all\""}]}` + "\n", "",
 		},

@@ -48,8 +48,8 @@ func NewQueue(a *command.App) *cobra.Command {
 		Short: "List the queued containers in order",
 		Long: "List the containers that wait for free resources. Each starts by itself when it can.\n\n" +
 			"The user whose containers have the fewest GPUs goes first, and among equals the container\n" +
-			"that has waited longest. After a day in the queue, only the waiting time counts. In a\n" +
-			"cluster with limits, spare containers and those over their owner's quota come last.\n\n" +
+			"that has waited longest. After a day in the queue, only the waiting time counts.\n" +
+			"Spare containers and those over their owner's quota come last.\n\n" +
 			"STARTS (ROOM in a pipe) is the estimated start: when other containers are preempted, or\n" +
 			"when they reach their --time. \"ddocker why NAME\" explains more.\n\n" +
 			"On a terminal the table is fitted to the width. --no-trunc shows all columns in full.\n\n" +

@@ -29,7 +29,7 @@ type userSummary struct {
 	GPUsUsed    int
 	CoresUsed   *float64
 	MemoryBytes *int64
-	// Without HasLimits, no container is preempted.
+	// Without HasLimits, only spare containers are preempted.
 	HasLimits                          bool
 	GPUQuota, GPUHardLimit             *int
 	GPUQuotaUsed, GPUHardLimitUsed     int
@@ -213,7 +213,7 @@ func (me *userSummary) describe() string {
 	}
 	switch {
 	case !me.HasLimits:
-		line("GPU quota", "unlimited (this cluster has no limits, and preempts nothing)")
+		line("GPU quota", "unlimited (this cluster has no limits, and preempts only spare containers)")
 	case me.GPUQuota == nil:
 		line("GPU quota", "unlimited")
 	case me.IsOverQuota:
