@@ -116,7 +116,7 @@ func (a *Fleet) LeaveQueue(ctx context.Context, t ledger.Target) (left bool, err
 func (a *Fleet) RecordStop(ctx context.Context, p *ledger.Placement, grace *int) (left bool, err error) {
 	for {
 		stop := ledger.Stop{Placement: p.ID, Run: p.Run, Grace: grace}
-		result, index, err := a.Cfg.Log.Propose(ctx, ledger.See(a.Cfg.Log, func(l *ledger.Ledger) ledger.Command { return l.StopCommand(stop) }))
+		result, index, err := a.Cfg.Log.Propose(ctx, ledger.Command{Stop: &stop})
 		if ledger.ExceptRefusal(err) != nil {
 			return false, err
 		}

@@ -143,17 +143,7 @@ func (h Hosts) asker(p Plan) string {
 	if p.Due == 0 {
 		return ""
 	}
-
-	// An older agent counts the images of drained hosts, so a drain would wait for ever. Any host can ask in its place.
-	first := p.Sources[0]
-	if p.Kind == UsedImage && p.IsStranded() && !h.Ledger.Node(first).RelievesDrained() {
-		for _, n := range h.Ledger.Nodes() {
-			if n.RelievesDrained() && h.Serves(n.Node) {
-				return n.Node
-			}
-		}
-	}
-	return first
+	return p.Sources[0]
 }
 
 func filter(nodes []string, keeps func(node string) bool) []string {

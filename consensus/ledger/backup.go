@@ -186,7 +186,7 @@ func (l *Ledger) IsBackupDue(s Subject, now time.Time) bool {
 		return c == nil || c.Node != b.BackupHost.Node || now.Sub(c.At) >= periodAfter(s, c)
 	case p.Backup == nil:
 		return l.isBareCopyDue(p, now)
-	case l.ChecksCopies() && p.isRecreated(l.Placement(p.Replaces)):
+	case p.isRecreated(l.Placement(p.Replaces)):
 		return now.Sub(p.Created) >= recreateWithin
 	case c == nil:
 		return !p.Waits() || p.QueueEntry.Stays // otherwise it has no files yet, and may be made elsewhere
@@ -203,7 +203,8 @@ func (l *Ledger) IsBackupDue(s Subject, now time.Time) bool {
 
 // HasIdleBackup reports whether a placement, which may be nil, is an ended member whose copies become rarer.
 func (l *Ledger) HasIdleBackup(p *Placement) bool {
-	return l.Archives() && p != nil && p.Job != nil && p.Backup != nil && p.Rests() && p.End != nil
+	// In old logs, ended members were copied in each period.
+	return !l.replaysBelow(33) && p != nil && p.Job != nil && p.Backup != nil && p.Rests() && p.End != nil
 }
 
 // idleFactor leaves an hourly backup with four more copies in the year after its member's end.
@@ -271,7 +272,8 @@ func (l *Ledger) setBackup(c *SetBackup) Result {
 		return refuse(Conflict, `container %s has no backup: begin one with "ddocker backup %s 24h"`, old.Name, old.Name)
 	}
 	p, b := old.withBackup()
-	if old.Backup == nil && l.level >= level16 {
+	// In old logs, the beginning of a backup was not recorded.
+	if old.Backup == nil && !l.replaysBelow(16) {
 		b.Began = l.at.UTC()
 	}
 	l.adjustHolds(b, c)
@@ -282,7 +284,8 @@ func (l *Ledger) setBackup(c *SetBackup) Result {
 		b.Pause = *c.Pause
 	}
 	if b.Keep = cmp.Or(c.Keep, b.Keep); c.Now {
-		b.Asked, b.Manual = l.index, l.KeepsPoints()
+		// In old logs, a copy that was asked for was a copy like any other.
+		b.Asked, b.Manual = l.index, !l.replaysBelow(29)
 	}
 	if c.Off {
 		l.discard(DiscardRemoved, b.Points()...)
@@ -323,7 +326,8 @@ func (l *Ledger) entrust(c *Entrust) Result {
 		case c.BackupHost == "":
 			b.BackupHost, b.Unfit, b.Asked, b.Manual = BackupHost{}, nil, 0, false
 			b.noteFailure(c.Why, l.at)
-		case has != nil && has.Node == c.BackupHost && !l.ChecksCopies():
+		// In old logs, a backup had one stage on its host, and each copy replaced the last one there.
+		case has != nil && has.Node == c.BackupHost && l.replaysBelow(16):
 			b.BackupHost = has.BackupHost
 		case c.BackupHost != b.BackupHost.Node:
 			b.BackupHost = l.newBackupHost(c.BackupHost, s)
@@ -333,7 +337,8 @@ func (l *Ledger) entrust(c *Entrust) Result {
 
 func (l *Ledger) newBackupHost(node string, s Subject) BackupHost {
 	placement, volume := s.Keys()
-	if volume != "" && l.ProtectsPoints() { // a disk may have the points of an earlier cluster, with the same names and indexes
+	// In old logs, a stage's name had only the index.
+	if volume != "" && !l.replaysBelow(31) { // a disk may have the points of an earlier cluster, with the same names and indexes
 		return BackupHost{node, fmt.Sprintf("%s-%dt%x", volumeBackupStage(volume), l.index, uint32(l.at.Unix()))}
 	}
 	if volume != "" {

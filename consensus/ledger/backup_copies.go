@@ -81,9 +81,6 @@ type Verify struct {
 	Loss Loss `json:"loss,omitempty"`
 }
 
-// ChecksCopies reports whether the ledger keeps the consistency, the omissions and the losses of copies.
-func (l *Ledger) ChecksCopies() bool { return l.level >= level16 }
-
 // Recorded returns the copies that the backup names, newest first, also those that are missing. The backup may be nil.
 func (b *Backup) Recorded() []*Copy {
 	if b == nil {
@@ -113,7 +110,8 @@ func (l *Ledger) CopiesOf(s Subject) []*Copy {
 // KeptCopies is [Ledger.CopiesOf] with a bare copy.
 func (l *Ledger) KeptCopies(s Subject) []*Copy {
 	kept := slices.DeleteFunc(s.Copying().Recorded(), l.isAbsent)
-	if len(kept) > 0 || !l.ProtectsPoints() {
+	// In old logs, an older point did not stand for a backup whose newest ones were absent.
+	if len(kept) > 0 || l.replaysBelow(31) {
 		return kept
 	}
 
@@ -143,7 +141,8 @@ func (l *Ledger) CopyOn(s Subject, node string) *Copy {
 // NextStage returns where the next copy of a backup goes. It is zero if the backup has no backup host.
 func (l *Ledger) NextStage(b *Backup) BackupHost {
 	next := b.BackupHost
-	if next.Node != "" && l.ChecksCopies() {
+	// In old logs, all copies of a backup had one stage.
+	if next.Node != "" && !l.replaysBelow(16) {
 		var last uint64
 		if b.Copy != nil {
 			last = b.Copy.Index
@@ -213,7 +212,8 @@ func (l *Ledger) changeVolumeCopy(volume, stage string, change func(*Backup, *Co
 func (l *Ledger) verify(c *Verify) Result {
 	s := l.Subject(c.Placement, c.Volume)
 	mark := func(b *Backup, has *Copy) {
-		if l.ProtectsPoints() && c.Loss != "" {
+		// In old logs, a loss had no time, and points did not move.
+		if !l.replaysBelow(31) && c.Loss != "" {
 			if has.Node != c.Node { // the point has moved since the check
 				return
 			}
@@ -313,7 +313,7 @@ func (l *Ledger) WhyOmitted(p *Placement, volume string) protocol.OmissionReason
 		return protocol.OmitMoved
 	case !l.MayBackUp(p.Owner, o):
 		return protocol.OmitOthers
-	case l.Archives() && l.countDormantUsers(o) > 1, len(l.LastingUsers(o)) > 1: // the first test decodes nothing
+	case l.countDormantUsers(o) > 1, len(l.LastingUsers(o)) > 1: // the first test decodes nothing
 		return protocol.OmitShared
 	}
 	return ""
@@ -345,7 +345,8 @@ func (p *Placement) isRecreated(old *Placement) bool {
 // the service is never without a copy, and keeps its last consistent one.
 func (l *Ledger) passBackupOn(old *Placement) {
 	next := l.Successor(old)
-	if !l.ChecksCopies() || next == nil || !next.isRecreated(old) || old.IsMigrating() {
+	// In old logs, a copy went with its container, also when compose recreated that.
+	if l.replaysBelow(16) || next == nil || !next.isRecreated(old) || old.IsMigrating() {
 		return
 	}
 	p, b := next.withBackup()

@@ -50,7 +50,8 @@ func (c *Copy) pass() string { return cmp.Or(LeadingStage(c.Stage), c.Stage) }
 
 // MayCopyWith reports whether the pass of a subject may copy a volume, which may be nil, too.
 func (l *Ledger) MayCopyWith(s Subject, o *Object) bool {
-	if !l.KeepsPoints() || o.BackupRecord() == nil || o.Backup.IsTurnedOff() {
+	// In old logs, one pass made only the container's own copy.
+	if l.replaysBelow(29) || o.BackupRecord() == nil || o.Backup.IsTurnedOff() {
 		return false
 	}
 	isRelated := o.Owner == s.Thing().Owner
@@ -87,7 +88,8 @@ func (l *Ledger) deposit(c *Deposit) Result {
 	hasNumber := func(d *Deposit) bool {
 		return slices.ContainsFunc(l.Subject(d.Placement, d.Volume).Copying().Points(), func(c *Copy) bool { return c.Index == l.index })
 	}
-	if l.ProtectsPoints() && slices.ContainsFunc(all, hasNumber) {
+	// In old logs, a backup could have a number twice.
+	if !l.replaysBelow(31) && slices.ContainsFunc(all, hasNumber) {
 		return Result{}
 	}
 
@@ -95,7 +97,8 @@ func (l *Ledger) deposit(c *Deposit) Result {
 	for _, d := range all {
 		l.recordDeposit(d, occasion)
 	}
-	if l.KeepsPoints() && s.BackupRecord() != nil && c.Copy != nil {
+	// In old logs, backups had no restore points.
+	if !l.replaysBelow(29) && s.BackupRecord() != nil && c.Copy != nil {
 		l.expirePoints(all)
 		l.backUpVolumesOf(p)
 	}
@@ -126,7 +129,8 @@ func (l *Ledger) recordDeposit(c *Deposit, occasion occasion) {
 		}
 		made := *c.Copy
 		made.BackupHost, made.At, made.Index = c.BackupHost, l.at.UTC().Add(-made.Took), l.index
-		if l.KeepsPoints() && s.BackupRecord() != nil {
+		// In old logs, a copy had no cause, and was not kept as a restore point.
+		if !l.replaysBelow(29) && s.BackupRecord() != nil {
 			made.Cause = occasion.causeFor(s, b, made.At)
 			b.KeepsWeek = l.keepsWeek(b)
 			b.setPoints(append([]*Copy{&made}, b.Points()...))

@@ -32,7 +32,8 @@ type ConfirmDiscards struct {
 
 // discard orders the deletion of restore points. The caller takes them out of their backup.
 func (l *Ledger) discard(reason DiscardReason, points ...*Copy) {
-	if !l.ProtectsPoints() {
+	// In old logs, hosts needed no order: they deleted what the log had ceased to list.
+	if l.replaysBelow(31) {
 		return
 	}
 	for _, c := range points {

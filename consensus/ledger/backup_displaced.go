@@ -184,7 +184,8 @@ func (l *Ledger) UsersInService(o *Object) []*Placement {
 // take a service's volume out of its backup or failover.
 func (l *Ledger) LastingUsers(o *Object) []*Placement {
 	return slices.DeleteFunc(l.UsersInService(o), func(p *Placement) bool {
-		return l.level >= level24 && p.Labels[protocol.LabelOneOff] == "True" && p.Backup == nil
+		// In old logs, a container of "compose run" made a volume a shared one.
+		return !l.replaysBelow(24) && p.Labels[protocol.LabelOneOff] == "True" && p.Backup == nil
 	})
 }
 
@@ -222,11 +223,13 @@ func (l *Ledger) displace(p *Placement) {
 	for _, v := range moved {
 		l.settleBackup(v.Name)
 	}
-	if l.MayGiveUp() { // it also mounts those that the copy lacks
+	// In old logs, only the volumes of the copy were recorded.
+	if !l.replaysBelow(20) { // it also mounts those that the copy lacks
 		d.Volumes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(d.Volumes, before.Placement.mountedVolumes()))))
 	}
 	l.addDisplaced(d)
-	if m.Other.Holds && l.MayGiveUp() {
+	// In old logs, a displaced container's resources were free at once.
+	if m.Other.Holds && !l.replaysBelow(20) {
 		l.holdPlace(d.Container, m.Other.Node, m.Other.Place)
 	}
 	l.give(d.Container, p.Owner)
@@ -239,7 +242,8 @@ func (l *Ledger) displace(p *Placement) {
 	} else if p.Backup != nil {
 		p.Backup = &Backup{Every: p.Backup.Every, Pause: p.Backup.Pause, Began: p.Backup.Began}
 	}
-	if twin := l.FindComposeTwin(p); twin != nil && m.Restore.Lost && l.KeepsLastCopies() { // compose would remove either of the two
+	// In old logs, the twin was not displaced.
+	if twin := l.FindComposeTwin(p); twin != nil && m.Restore.Lost && !l.replaysBelow(16) { // compose would remove either of the two
 		aside := *twin
 		aside.Displaced = true
 		l.replace(&aside)
@@ -262,7 +266,8 @@ func (p *Placement) mountedVolumes() []string {
 
 // addDisplaced records a container as the newest. One that was given up may have a record already.
 func (l *Ledger) addDisplaced(d Displaced) {
-	if earlier := l.DisplacedAs(d.Container); earlier != nil && l.MayGiveUp() {
+	// In old logs, containers were not given up, so records were only added.
+	if earlier := l.DisplacedAs(d.Container); earlier != nil && !l.replaysBelow(20) {
 		d.Node, d.Holds = earlier.Node, earlier.Holds
 		l.displaced = except(l.displaced, func(other *Displaced) bool { return other.Container == d.Container })
 	}

@@ -50,8 +50,6 @@ func (l *Ledger) PointsToEvacuate(node string) (list []StrandedBackup) {
 		stranded := StrandedBackup{Of: s, Points: points}
 		if is := l.StrandingOf(s, node, time.Time{}); is.Blocked {
 			stranded.Why = is.Why
-		} else if !l.ProtectsPoints() {
-			stranded.Why = `restore points can move when all hosts are upgraded: see "ddocker nodes"`
 		}
 		list = append(list, stranded)
 	}

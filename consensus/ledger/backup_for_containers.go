@@ -7,7 +7,8 @@ import (
 
 // isBackedUpApart reports whether the copies of containers leave a volume's files to that volume's own backup.
 func (l *Ledger) isBackedUpApart(volume string) bool {
-	return l.KeepsPoints() && !anonymous.MatchString(volume)
+	// In old logs, named volumes were a part of their container's copy.
+	return !l.replaysBelow(29) && !anonymous.MatchString(volume)
 }
 
 // MayBackUp reports whether the backups of a user's containers may include a volume. Its points stay its owner's.
@@ -93,7 +94,8 @@ func (l *Ledger) endVolumeBackups(was *Placement) {
 		l.settleBackup(name)
 
 		now := *l.Object(Volume, name)
-		isHeld := l.ProtectsPoints() && len(now.Backup.Points()) > 0
+		// In old logs, the points of a backup that had ended were not held.
+		isHeld := !l.replaysBelow(31) && len(now.Backup.Points()) > 0
 		if now.Backup != nil && now.Backup.IsTurnedOff() && now.Home == was.Node && !isHeld {
 			now.Backup = nil
 			l.putVolume(&now)

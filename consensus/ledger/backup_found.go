@@ -171,7 +171,8 @@ func (l *Ledger) addFound(of Provenance, points []*Copy) {
 // settleInheritedPoints keeps a snapshot from giving a restore point a second record. Found points of the snapshot's own volumes and
 // containers lose their records: their hosts report them again, and then they join their backups.
 func (l *Ledger) settleInheritedPoints(t *Things) {
-	if !l.ProtectsPoints() {
+	// In old logs, inherited points were taken as they came.
+	if l.replaysBelow(31) {
 		return
 	}
 

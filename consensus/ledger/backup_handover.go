@@ -8,7 +8,8 @@ const handoverSuffix = "-left"
 // swapBackupHost makes the former holder the backup host of a subject that has moved to its backup's host.
 func (l *Ledger) swapBackupHost(s Subject, from string) {
 	b, former := s.BackupRecord(), l.nodes[from]
-	if !l.KeepsPoints() || b == nil || former == nil || from == s.Holder() {
+	// In old logs, the former holder did not become the backup host.
+	if l.replaysBelow(29) || b == nil || former == nil || from == s.Holder() {
 		return
 	}
 	needsHost := b.BackupHost.Node == s.Holder() || b.BackupHost.Node == "" && b.Failure == nil
@@ -22,7 +23,7 @@ func (l *Ledger) swapBackupHost(s Subject, from string) {
 func (l *Ledger) HandoverStage(volume, node string) string {
 	o := l.Object(Volume, volume)
 	b := o.BackupRecord()
-	if !l.KeepsPoints() || b == nil || b.IsTurnedOff() || b.BackupHost.Node != node || b.Directory != (Directory{}) {
+	if b == nil || b.IsTurnedOff() || b.BackupHost.Node != node || b.Directory != (Directory{}) {
 		return ""
 	}
 	if c := l.CopyOn(o, node); c != nil && c.Bytes > b.Copy.Bytes/2 { // the node would store these files twice

@@ -28,12 +28,14 @@ func (l *Ledger) reachOf(b *Backup) time.Duration { return b.Every * time.Durati
 
 // holdPoints gives all points of a backup its whole reach, from now. The backup must not be the ledger's own.
 func (l *Ledger) holdPoints(b *Backup) {
-	if !l.ProtectsPoints() {
+	// In old logs, no point was held for a fixed time.
+	if l.replaysBelow(31) {
 		return
 	}
 
 	reach := l.reachOf(b)
-	if l.level >= level35 && b.IsTurnedOff() { // its volume may be removed an hour before the points expire
+	// In old logs, the points of a backup that was turned off got no extra week.
+	if !l.replaysBelow(35) && b.IsTurnedOff() { // its volume may be removed an hour before the points expire
 		reach = singleDays * singlePeriod
 	}
 	for _, c := range b.Points() {
@@ -77,7 +79,8 @@ func (b *Backup) Expires() time.Time {
 
 // keepRemoved keeps the points of a volume that its owner has removed, until they expire.
 func (l *Ledger) keepRemoved(o *Object) {
-	if !l.ProtectsPoints() || o.Backup == nil {
+	// In old logs, a backup went with its volume.
+	if l.replaysBelow(31) || o.Backup == nil {
 		return
 	}
 
@@ -112,7 +115,8 @@ func (l *Ledger) expireBackups(*ExpireBackups) Result {
 // holdLastFiles holds the last point with files if the newest has none, and the last consistent one too. The backup must not be the
 // ledger's own.
 func (l *Ledger) holdLastFiles(b *Backup) {
-	if !l.ProtectsPoints() || !b.Copy.Empty {
+	// In old logs, an empty point counted like any other.
+	if l.replaysBelow(31) || !b.Copy.Empty {
 		return
 	}
 

@@ -29,10 +29,10 @@ func (l backedUpCluster) wantOrders(want ...DiscardReason) {
 }
 
 func TestOnlyNewDailyBackupsKeepSeven(t *testing.T) {
-	l := newBackedUpClusterAt(t, level30)
+	l := newBackedUpClusterAt(t, 30)
 	l.create("old", labelledDaily)
 	l.passAt(0, "", "old", protocol.Consistent)
-	l.do(Command{Raise: &Raise{To: level31}})
+	l.do(Command{Raise: &Raise{To: 31}})
 	l.create("new", labelledDaily)
 	l.create("hourly", `{"Labels": {"ddocker.backup": "1h"}}`)
 

@@ -10,13 +10,11 @@ import (
 // The copy of a lost container may be all that is left of its files. So it outlives the container's removal, in a [LostEntry]
 // record that is not listed, until its owner starts it or removes it.
 
-// KeepsLastCopies reports whether a copy outlives the removal of its lost container.
-func (l *Ledger) KeepsLastCopies() bool { return l.level >= level16 }
-
 // keepsCopy reports whether the record must stay because of its copy, whose backup host may be out of the cluster for now.
 func (l *Ledger) keepsCopy(lost *LostEntry) bool {
 	b := lost.Placement.Backup
-	return l.KeepsLastCopies() && b != nil && b.Copy != nil
+	// In old logs, a copy went with its container.
+	return !l.replaysBelow(16) && b != nil && b.Copy != nil
 }
 
 // LastCopies returns the lost and removed containers that have a copy, newest first. No host may have the copy now.

@@ -8,7 +8,7 @@ import (
 
 func TestTheLimitOnLostContainersForgetsNoCopy(t *testing.T) {
 	l := New()
-	l.level = level16
+	l.level = 16
 	l.addLost(LostEntry{Placement: Placement{ID: "copied", Backup: &Backup{Copy: &Copy{}}}, Quiet: true})
 	others := make([]LostEntry, maxLost+1)
 	for i := range others {

@@ -10,9 +10,6 @@ import (
 
 // From level 29 on, a backup keeps several copies, its restore points. Copies that one pass has made share their Index.
 
-// KeepsPoints reports whether the ledger is at level 29.
-func (l *Ledger) KeepsPoints() bool { return l.level >= level29 }
-
 // PointsOf returns the restore points of a subject that hosts of the cluster have, newest first. The subject may be lost.
 func (l *Ledger) PointsOf(s Subject) []*Copy {
 	return slices.DeleteFunc(s.BackupRecord().Points(), l.isAbsent)
@@ -66,7 +63,8 @@ func (l *Ledger) KeepUnder(b *Backup, setting int) int {
 
 // keepsWeek reports whether a backup is new enough for the longer default. An upgrade must not make the older ones fill the disks.
 func (l *Ledger) keepsWeek(b *Backup) bool {
-	isNew := b.Copy == nil && l.ProtectsPoints()
+	// In old logs, every backup had the shorter default.
+	isNew := b.Copy == nil && !l.replaysBelow(31)
 	return isNew || b.KeepsWeek
 }
 
@@ -90,7 +88,8 @@ func (l *Ledger) GroupOf(p Point) []Point {
 		}
 		for _, c := range o.Backup.Points() {
 			// A point from an earlier cluster may have the same number.
-			isSamePass := c.Index == p.Copy.Index && (c.pass() == p.Copy.pass() || !l.ProtectsPoints())
+			// In old logs, points with equal numbers were of one moment.
+			isSamePass := c.Index == p.Copy.Index && (c.pass() == p.Copy.pass() || l.replaysBelow(31))
 			if isSamePass && c.Group == p.Copy.Group && c.Stage != p.Copy.Stage {
 				group = append(group, Point{o, c})
 			}

@@ -96,7 +96,7 @@ func TestAGroupKeepsWholeMomentsAndFallsIntoStep(t *testing.T) {
 
 func TestContainersGiveTheirVolumesBackups(t *testing.T) {
 	l := backedUpCluster{New(), t}
-	l.do(Command{Raise: &Raise{To: level28}})
+	l.do(Command{Raise: &Raise{To: 28}})
 	for _, name := range []string{"a", "b"} {
 		l.do(Command{Register: &Register{Node: name, Name: name, Capacity: Capacity{Cores: sched.CPUs(0, 1), Memory: 64 << 30}}})
 	}
@@ -118,7 +118,7 @@ func TestContainersGiveTheirVolumesBackups(t *testing.T) {
 	want("own=24")
 	old := &Copy{Volumes: []MountedVolume{{Name: "data", At: "/data"}}}
 	l.do(Command{Deposit: &Deposit{Placement: "db", BackupHost: l.NextStage(l.Placement("db").Backup), Copy: old}})
-	l.do(Command{Raise: &Raise{To: level29}})
+	l.do(Command{Raise: &Raise{To: 29}})
 	want("data=6 own=24")
 	l.passAt(6, "db", "", protocol.Consistent)
 	l.passAt(12, "db", "", protocol.Consistent)

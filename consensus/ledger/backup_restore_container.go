@@ -86,8 +86,7 @@ type ContainerRestorePlan struct {
 	place            sched.Grant
 }
 
-// PlanContainerRestore returns what a RestoreContainer of the placement would do now, or its refusal. It also refuses what
-// the ledger must let pass below level 16, where replicas of an older release apply the same entries. An unknown Copy
+// PlanContainerRestore returns what a RestoreContainer of the placement would do now, or its refusal. An unknown Copy
 // means the newest.
 func (l *Ledger) PlanContainerRestore(c *RestoreContainer) (*ContainerRestorePlan, *Refusal) {
 	plan, refusal := l.planContainerRestore(c, l.PointsOf, false)
@@ -98,12 +97,6 @@ func (l *Ledger) PlanContainerRestore(c *RestoreContainer) (*ContainerRestorePla
 	if plan.Point != nil && len(plan.Empty) > 0 && !c.AllowEmpty {
 		return nil, refuse(Conflict, `container %s was not restored, because no reachable host has its volume at %s, and its owner has no backup of that volume: `+
 			`wait for the volume's host (see "ddocker volume ls"), or go on with an empty volume with %s`, p.Name, plan.Empty[0].At, advice.Restore(l.CopyRef(p))+" --empty-volumes").Refusal
-	}
-	for _, v := range plan.Unnamed {
-		if o := l.VolumeNamed(v.Name); o != nil && o != l.copiedVolume(p, plan.Copy, v.Name) {
-			return nil, refuse(Conflict, `another volume has the name %s by now, so the restore of container %s needs the newest ddocker on all hosts: `+
-				`see "ddocker nodes", and upgrade or remove the older ones. The copy stays`, v.Name, p.Name).Refusal
-		}
 	}
 	if refusal := cmp.Or(l.checkCopyOwner(p, plan.Copy), l.checkRestoreHost(p, l.nodes[plan.Node])); refusal != nil {
 		return nil, refusal
@@ -158,7 +151,8 @@ func (l *Ledger) planContainerRestore(c *RestoreContainer, copiesOf func(Subject
 			plan.Copy = has
 		}
 	}
-	if plan.Lost && l.KeepsLastCopies() && l.NameTaken(p.Name) != nil {
+	// In old logs, a lost container was not restored beside a namesake.
+	if plan.Lost && !l.replaysBelow(16) && l.NameTaken(p.Name) != nil {
 		if newer := l.placementNamed(p.Name); newer != nil && newer.Owner == p.Owner {
 			plan.Newer = newer
 		} else {
@@ -170,7 +164,8 @@ func (l *Ledger) planContainerRestore(c *RestoreContainer, copiesOf func(Subject
 		return nil, l.RefuseMigrating(p)
 	case plan.Copy == nil:
 		return nil, refuse(Conflict, noBackupWords, p.Name).Refusal
-	case !l.KeepsPoints() || p.Backup == nil:
+	// In old logs, a restore used the container's copy up, which had its named volumes.
+	case l.replaysBelow(29) || p.Backup == nil:
 		plan.Node = plan.Copy.Node
 		l.planCopiedVolumes(&plan, c.Live, isEstimate)
 	default:
@@ -207,7 +202,8 @@ func (l *Ledger) planCopiedVolumes(plan *ContainerRestorePlan, live []string, is
 	for _, v := range except(plan.Copy.Volumes, isLive) {
 		switch {
 		case isEstimate && !plan.Lost && l.isStillOwn(plan, v.Name): // it keeps the name by which its owner knows it
-		case l.KeepsLastCopies() && (slices.Contains(p.Volumes, v.Name) || !anonymous.MatchString(v.Name)):
+		// In old logs, a restore did not rename volumes whose names were in use.
+		case !l.replaysBelow(16) && (slices.Contains(p.Volumes, v.Name) || !anonymous.MatchString(v.Name)):
 			l.planVolume(plan, v)
 		case !slices.Contains(p.Volumes, v.Name):
 		case l.isStillOwn(plan, v.Name):
@@ -287,7 +283,8 @@ func (l *Ledger) restoreContainer(c *RestoreContainer) Result {
 		return l.failOver(c)
 	}
 	plan, refusal := l.PlanContainerRestore(c)
-	if !l.KeepsLastCopies() {
+	// In old logs, the further checks were the proposer's, so the log has restores that they would refuse.
+	if l.replaysBelow(16) {
 		plan, refusal = l.planContainerRestore(c, l.CopiesOf, false)
 	}
 	if refusal != nil {
@@ -328,7 +325,8 @@ func (l *Ledger) beginContainerRestore(plan *ContainerRestorePlan, c *RestoreCon
 			p.Apart = true // it gets an instance of its own
 		}
 	}
-	if l.KeepsLastCopies() {
+	// In old logs, the addresses were not renewed.
+	if !l.replaysBelow(16) {
 		p.Endpoints = l.renewEndpoints(p)
 	}
 	p.Migration = &Migration{
@@ -426,7 +424,8 @@ func (l *Ledger) abortContainerRestore(now *Placement, why string) {
 		p.QueueEntry = &QueueEntry{Since: p.QueueEntry.Since, Rank: p.QueueEntry.Rank, Stays: true}
 	}
 	if !m.Restore.Lost {
-		if l.lift(now); l.KeepsLastCopies() {
+		// In old logs, the objects of an aborted restore stayed.
+		if l.lift(now); !l.replaysBelow(16) {
 			l.dropUnused(m.Restore.Objects)
 		}
 		l.settleDown(p, now.Node)

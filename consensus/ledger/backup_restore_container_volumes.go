@@ -56,11 +56,13 @@ func (l *Ledger) planVolume(plan *ContainerRestorePlan, v MountedVolume) {
 	case rival.Index > plan.Copy.Index, p.isUnusedCopy():
 		plan.Aliases[o.Name], plan.Aliases[rival.Name] = called, l.findAlias(called+"-replaced", names)
 		plan.Replaced[string(called)] = string(plan.Aliases[rival.Name])
-		if l.level >= level24 {
+		// In old logs, the restored volume did not inherit the name by which administrators knew its rival.
+		if !l.replaysBelow(24) {
 			o.Public = rival.isPublic(called)
 		}
 	case o.Name == v.Name:
-	case l.level >= level24: // or the next container of a compose service would go back to the original
+	// In old logs, the restored volume did not get the name of an original that was in use.
+	case !l.replaysBelow(24): // or the next container of a compose service would go back to the original
 		o.Public, plan.Left[rival.Name] = rival.isPublic(called), called
 		plan.Replaced[string(called)] = string(l.NameOnceLeft(rival, called))
 	default:
@@ -80,7 +82,8 @@ func (l *Ledger) planVolume(plan *ContainerRestorePlan, v MountedVolume) {
 func (l *Ledger) staysBehind(plan *ContainerRestorePlan, was *Object) bool {
 	p, users := &plan.Before.Placement, len(l.LastingUsers(was))
 	switch {
-	case !l.MayGiveUp(), was.Home != p.Node, plan.Before.Missing, p.isUnusedCopy():
+	// In old logs, a volume did not give up its name on a host that was away.
+	case l.replaysBelow(20), was.Home != p.Node, plan.Before.Missing, p.isUnusedCopy():
 		return false
 	case plan.Lost:
 		return users == 0 && (l.VolumeNamed(was.Name) == was || was.IsLeft())
@@ -124,7 +127,8 @@ func (l *Ledger) findAlias(wanted VolumeName, names VolumeNames) VolumeName {
 
 // isAdminsNameTaken reports whether no further volume may become [Object.Public] under the name.
 func (l *Ledger) isAdminsNameTaken(name VolumeName) bool {
-	return l.level >= level24 && l.isAdminAlias(name)
+	// In old logs, two volumes could have one name for administrators.
+	return !l.replaysBelow(24) && l.isAdminAlias(name)
 }
 
 // findVolumeCalled returns the owner's volume, which may be lost, that the owner calls by a name, or nil.
@@ -171,7 +175,8 @@ func (l *Ledger) addRestoredVolumes(plan *ContainerRestorePlan) {
 // setAliases changes what owners call volumes, also lost ones. Aliases has the new names by the engines' names.
 func (l *Ledger) setAliases(aliases VolumeNames) {
 	set := func(o *Object, alias VolumeName) {
-		if l.level >= level24 {
+		// In old logs, a new alias did not change whether a name was public.
+		if !l.replaysBelow(24) {
 			o.Public = o.isPublic(o.Called())
 		}
 		o.Alias = alias

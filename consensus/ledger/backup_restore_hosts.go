@@ -28,7 +28,7 @@ func (l *Ledger) ListRestoreHosts(c RestoreContainer, answers func(node string) 
 	}
 
 	usual := planOn("")
-	if usual == nil || usual.Point == nil || c.Discard || !l.ProtectsPoints() {
+	if usual == nil || usual.Point == nil || c.Discard {
 		return hosts
 	}
 	hosts = RestoreHosts{Nodes: []string{usual.Node}, Source: usual.Copy.Node, Bytes: usual.Copy.Bytes}

@@ -52,8 +52,8 @@ type RestorePlan struct {
 	Containers, Kept []*Placement
 }
 
-// PlanRestore returns what the restore of the copy in a stage would do now, or its refusal.
-func (l *Ledger) PlanRestore(stage string) (*RestorePlan, *Refusal) {
+// planRestore returns what the restore of the copy in a stage would do now, or its refusal.
+func (l *Ledger) planRestore(stage string) (*RestorePlan, *Refusal) {
 	var plan RestorePlan
 	present := l.BackedUpVolumes()
 	if at := slices.IndexFunc(present, func(o *Object) bool { return o.Backup.inStage(stage) != nil }); at >= 0 {
@@ -116,10 +116,11 @@ func (p *Placement) outlastsRestore(old []*Object) bool {
 }
 
 func (l *Ledger) restoreVolume(c *RestoreVolume) Result {
-	if l.KeepsPoints() { // it would write to the files of other restore points
+	// In old logs, this verb restored volumes until backups had restore points.
+	if !l.replaysBelow(29) { // it would write to the files of other restore points
 		return refuse(Conflict, "the last host was upgraded meanwhile: repeat the restore")
 	}
-	plan, refusal := l.PlanRestore(c.Stage)
+	plan, refusal := l.planRestore(c.Stage)
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
@@ -175,7 +176,8 @@ func (l *Ledger) AdviseOwnBackup(o *Object) string {
 	usual, _ := l.SelectPoint(o, o.Name, protocol.At{}) // the restore explains a refusal
 	c = cmp.Or(usual, c)
 	restore := advice.RestoreVolume(o.Name)
-	if last := l.LastWithFiles(o, c); last != nil && l.ProtectsPoints() {
+	// In old logs, an empty point counted like any other.
+	if last := l.LastWithFiles(o, c); last != nil && !l.replaysBelow(31) {
 		c, restore = last, restore.At(last.Index)
 	}
 	return fmt.Sprintf("%s restores its backup of %s UTC on host %s", restore, c.At.Format("2006-01-02 15:04"), l.NodeName(c.Node)) + l.AdviseHostRestore(o)
@@ -186,7 +188,8 @@ func (l *Ledger) AdviseHostRestore(o *Object) string {
 	isNeighbour := func(other *Object) bool {
 		return other.Name != o.Name && other.Home == o.Home && l.CopyOf(other) != nil
 	}
-	if !l.KeepsPoints() || !slices.ContainsFunc(l.volumesOf(o.Owner), isNeighbour) {
+	// In old logs, the volumes of a host were not restored together.
+	if l.replaysBelow(29) || !slices.ContainsFunc(l.volumesOf(o.Owner), isNeighbour) {
 		return ""
 	}
 	return fmt.Sprintf(" (%s restores all your volumes of that host)", advice.RestoreVolume("--node "+l.VolumeRecord(o.Name).Host))

@@ -11,9 +11,11 @@ import (
 // keptExtra returns how many extra points of a cause a backup keeps beside its periodic ones.
 func (l *Ledger) keptExtra(cause protocol.CopyCause, keep int) int {
 	switch {
-	case l.ProtectsPoints() && cause == protocol.CauseEarly:
+	// In old logs, two early points were kept.
+	case !l.replaysBelow(31) && cause == protocol.CauseEarly:
 		return max(keep, 2)
-	case l.ProtectsPoints(), cause == protocol.CauseManual:
+	// In old logs, of the other extra points, only manual ones were kept.
+	case !l.replaysBelow(31), cause == protocol.CauseManual:
 		return keep
 	case cause == protocol.CauseEarly:
 		return 2
@@ -74,7 +76,8 @@ func (l *Ledger) wantedPoints(s Subject) []*Copy {
 	for _, c := range b.Points() {
 		cause, age := cmp.Or(c.Cause, protocol.CausePeriod), b.Copy.At.Sub(c.At)
 		counts := usable
-		if c.Loss != "" && l.ProtectsPoints() { // it must not take the place of a sound point
+		// In old logs, a damaged point counted like a sound one.
+		if c.Loss != "" && !l.replaysBelow(31) { // it must not take the place of a sound point
 			counts = spoiled
 		}
 		counts[cause]++
@@ -87,7 +90,8 @@ func (l *Ledger) wantedPoints(s Subject) []*Copy {
 			stays = age/time.Duration(keep) < b.Every && counts[cause] <= l.keptExtra(cause, keep)
 		}
 
-		if c.Loss != "" && l.ProtectsPoints() && usable[cause] >= keep { // enough sound points have followed
+		// In old logs, a damaged point counted like a sound one.
+		if c.Loss != "" && !l.replaysBelow(31) && usable[cause] >= keep { // enough sound points have followed
 			stays = stays && age < l.reachOf(b)
 		}
 
@@ -114,8 +118,8 @@ func (l *Ledger) expirePoints(pass []*Deposit) {
 	moments := map[uint64]bool{}
 	for _, d := range pass {
 		for _, c := range l.Subject(d.Placement, d.Volume).Copying().Older {
-			// Below level 31, a point from another cluster may also stay because a container's point has the same number.
-			if c.Group != 0 || LeadingStage(c.Stage) != "" || !l.ProtectsPoints() {
+			// In old logs, a point from another cluster could also stay because a container's point had the same number.
+			if c.Group != 0 || LeadingStage(c.Stage) != "" || l.replaysBelow(31) {
 				moments[c.Index] = true
 			}
 		}

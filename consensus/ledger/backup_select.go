@@ -41,7 +41,8 @@ func (l *Ledger) MatchPoints(s Subject, name string, at protocol.At) ([]*Copy, *
 // ExplainAbsent returns words for the end of a refusal that name a host that has left with points of a subject, or "".
 func (l *Ledger) ExplainAbsent(s Subject) string {
 	for _, c := range s.BackupRecord().Points() {
-		if gone := l.GoneNode(c.Node); gone != nil && l.ProtectsPoints() {
+		// In old logs, points did not return with a host that had left.
+		if gone := l.GoneNode(c.Node); gone != nil && !l.replaysBelow(31) {
 			return "; host " + gone.Name + " is out of the cluster with restore points, which return if an administrator joins it again"
 		}
 	}
@@ -55,7 +56,8 @@ func (l *Ledger) SelectPoint(s Subject, name string, at protocol.At) (*Copy, *Re
 		return nil, refusal
 	}
 	i := slices.IndexFunc(points, func(c *Copy) bool { return c.Consistency != protocol.Inconsistent })
-	if i <= 0 || at.Latest || !l.KeepsPoints() {
+	// In old logs, the newest copy was taken without a question.
+	if i <= 0 || at.Latest || l.replaysBelow(29) {
 		return points[0], nil
 	}
 	isFilledSince := func(part Point) bool {

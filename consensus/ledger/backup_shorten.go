@@ -33,7 +33,8 @@ func (l *Ledger) sparePoints(node string) []uint64 {
 }
 
 func (l *Ledger) shorten(c *Shorten) Result {
-	if l.ProtectsPoints() || !slices.Contains(l.sparePoints(c.Node), c.Point) {
+	// In old logs, points gave way on a short disk.
+	if !l.replaysBelow(31) || !slices.Contains(l.sparePoints(c.Node), c.Point) {
 		return Result{}
 	}
 	for _, s := range slices.Collect(l.SubjectsOrLost()) { // the order does not matter

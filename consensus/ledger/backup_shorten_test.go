@@ -8,7 +8,7 @@ import (
 )
 
 func TestOldPointsGiveWayAsWholeMoments(t *testing.T) {
-	l := newBackedUpClusterAt(t, level30)
+	l := newBackedUpClusterAt(t, 30)
 	for _, name := range []string{"data", "wal"} {
 		l.create(name, `{"Labels": {"ddocker.backup": "24h", "ddocker.backup.keep": "9"}}`)
 	}
@@ -32,7 +32,7 @@ func TestOldPointsGiveWayAsWholeMoments(t *testing.T) {
 
 func TestAVolumeAndItsBackupSwapHosts(t *testing.T) {
 	for isLinked, points := range map[bool]string{false: "0/period", true: ""} {
-		l := newBackedUpClusterAt(t, level30)
+		l := newBackedUpClusterAt(t, 30)
 		l.create("home", labelledDaily)
 		l.passAt(0, "", "home", protocol.Consistent)
 		l.do(Command{StartTransfer: &StartTransfer{Volumes: []string{"home"}, To: "b"}})

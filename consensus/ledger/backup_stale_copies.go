@@ -29,7 +29,8 @@ type CountLag struct {
 
 // keepsLag reports whether the copies of a placement, which may be nil, have a Lag.
 func (l *Ledger) keepsLag(p *Placement) bool {
-	return l.level >= level24 && p.FailsOver() && p.Backup != nil
+	// In old logs, a copy of any age failed over.
+	return !l.replaysBelow(24) && p.FailsOver() && p.Backup != nil
 }
 
 // lagInterval returns the time between two CountLag commands.
@@ -69,7 +70,8 @@ func (l *Ledger) blockerOfLag(p *Placement, c *Copy) FailoverBlocker {
 		return FailoverBlockerNone
 	}
 	b := p.Backup
-	if c != b.Copy && l.KeepsPoints() {
+	// In old logs, a newer copy did not block the failover from an older one.
+	if c != b.Copy && !l.replaysBelow(29) {
 		if _, undecided := l.SelectPoint(p, p.Name, protocol.At{}); undecided != nil { // only its owner can choose
 			return FailoverBlockerOvertaken
 		}

@@ -44,7 +44,7 @@ func TestAStaleCopyDoesNotFailOver(t *testing.T) {
 
 func TestAnOlderLogFailsOverFromAStaleCopy(t *testing.T) {
 	s := playFailover(t, copiedDB+consistentCopy+tornCopy+tornCopy)
-	s.ledger.level = level23
+	s.ledger.level = 23
 	if !s.all("failover p").IsFailingOver() {
 		t.Error("the entry has another effect than it had")
 	}

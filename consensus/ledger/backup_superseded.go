@@ -23,14 +23,16 @@ func (o *Object) Called() VolumeName { return o.wantedName(volumeSuffix(o.Owner)
 // aliasReturned returns the alias of a lost volume that comes back on the node, and whose engines' name is free.
 func (l *Ledger) aliasReturned(lost *LostObject, node string) VolumeName {
 	o := &lost.Object
-	if l.level < level16 || o.Kind != Volume || !lost.Quiet {
+	// In old logs, a volume that returned took its name back.
+	if l.replaysBelow(16) || o.Kind != Volume || !lost.Quiet {
 		return o.Alias
 	}
 	names := l.VolumeNames(o.Owner)
 	if l.findVolumeCalled(o.Called(), o.Owner, names) == nil {
 		return o.Alias
 	}
-	if newer := l.LeftVolume(o.Name); newer != nil && l.KeepsPoints() {
+	// In old logs, the name of a newer volume that was left behind was not kept free.
+	if newer := l.LeftVolume(o.Name); newer != nil && !l.replaysBelow(29) {
 		names[o.Name] = newer.Alias // its owner was told this name, and may still remove it
 	}
 	return l.findAlias(NameWithHost(o.Called(), l.NodeName(node)), names)
@@ -64,7 +66,8 @@ func (l *Ledger) SupersededVolumes(node string) (list []*LostObject) {
 func (l *Ledger) findReplacement(p *Placement) *Placement {
 	recreates := func(next, old *Placement) bool { return strings.HasPrefix(next.Name, Short(old.Container)+"_") }
 	twin := l.FindComposeTwin(p)
-	if twin != nil && l.MayGiveUp() && (recreates(twin, p) || recreates(p, twin)) {
+	// In old logs, the other container of a recreate counted as a replacement.
+	if twin != nil && !l.replaysBelow(20) && (recreates(twin, p) || recreates(p, twin)) {
 		return nil
 	}
 	return twin
@@ -76,7 +79,8 @@ func (l *Ledger) wouldRunTwice(lost *LostEntry, r Returned) bool {
 	p := &lost.Placement
 	mayStart := p.HasQueueEntry() || p.Job != nil && !p.Rests() // a job that has failed meanwhile may be retried
 	mayRun := r.Running || mayStart && p.Gang() == nil          // a member that was replaced has left its gang
-	if !l.MayGiveUp() || !mayRun || p.Displaced {
+	// In old logs, a lost container that returned was not given up for its replacement.
+	if l.replaysBelow(20) || !mayRun || p.Displaced {
 		return false
 	}
 	namesake := l.placementNamed(p.Name)
@@ -87,7 +91,8 @@ func (l *Ledger) wouldRunTwice(lost *LostEntry, r Returned) bool {
 // and has lost its name, or if compose has created its service again: compose would remove either of the two.
 func (l *Ledger) displaceReturned(lost *LostEntry, node string, r Returned) *Placement {
 	p := lost.Placement
-	if l.level < level16 || p.Displaced || !p.IsMade() {
+	// In old logs, a container that returned was an ordinary one, even if its place was taken.
+	if l.replaysBelow(16) || p.Displaced || !p.IsMade() {
 		return &p
 	}
 	if lostName := lost.Quiet && r.Name != p.Name; !lostName && l.findReplacement(&p) == nil {

@@ -95,7 +95,8 @@ func (b *Backup) IsOver(now time.Time) bool {
 // settleBackup gives a volume the backup that its label, the settings or its containers ask for, unless its owner has chosen since.
 func (l *Ledger) settleBackup(name string) {
 	o := l.Object(Volume, name)
-	if o == nil || !l.KeepsTransfers() {
+	// In old logs, volumes had no backups of their own.
+	if o == nil || l.replaysBelow(21) {
 		return
 	}
 	defer l.backUpForContainers(name)
@@ -106,14 +107,16 @@ func (l *Ledger) settleBackup(name string) {
 	json.Unmarshal(o.Spec, &spec) // as in WhyNoBackup
 	label, usual := spec.Labels[protocol.LabelBackup], l.settings.VolumeBackup
 	every, isPeriod := settings.ParseBackupLabel(label)
-	isRetired := o.IsLeft() && (l.level < level24 || o.Backup == nil || len(l.UsersInService(o)) == 0)
+	// In old logs, a volume that was left behind lost its backup, even while it was in use.
+	isRetired := o.IsLeft() && (l.replaysBelow(24) || o.Backup == nil || len(l.UsersInService(o)) == 0)
 	if o.WhyNoBackup() != "" || isRetired {
 		isPeriod, usual = false, 0
 	} else if anonymous.MatchString(o.Name) {
 		usual = 0
 	}
 	switch {
-	case label == "off" && l.ProtectsPoints() && len(o.Backup.Points()) > 0: // the points are from a container's backup, and expire
+	// In old logs, the label deleted these points at once.
+	case label == "off" && !l.replaysBelow(31) && len(o.Backup.Points()) > 0: // the points are from a container's backup, and expire
 	case isPeriod || label == "off":
 		pause, _ := strconv.ParseBool(spec.Labels[protocol.LabelBackupPause]) // false without the label
 		l.chooseBackup(o, every, &pause)
@@ -134,7 +137,8 @@ func (l *Ledger) settleBackup(name string) {
 
 // keepByLabel sets how many periods a volume's backup keeps, unless its owner has done so.
 func (l *Ledger) keepByLabel(name string, keep int) {
-	if o := l.Object(Volume, name); o.Backup != nil && keep > 0 && l.KeepsPoints() {
+	// In old logs, a backup had no number of points to keep.
+	if o := l.Object(Volume, name); o.Backup != nil && keep > 0 && !l.replaysBelow(29) {
 		l.changeBackup(o, func(b *Backup) { b.Keep = cmp.Or(b.Keep, keep) })
 	}
 }
@@ -204,7 +208,8 @@ func (l *Ledger) setVolumeBackup(c *SetBackup) Result {
 		return refuse(Invalid, "volume %s can have no backup: %s", o.Name, o.WhyNoBackup())
 	case c.Every > 0:
 		o = l.chooseBackup(o, c.Every, c.Pause)
-	case o.lacksPeriod() && c.Now && l.level >= level35:
+	// In old logs, a volume without a period could not be backed up once.
+	case o.lacksPeriod() && c.Now && !l.replaysBelow(35):
 		o = l.beginSingleBackup(o, c.Pause)
 	case o.lacksPeriod() && c.Now:
 		return refuse(Conflict, `volume %s has no backup: turn backups on with "ddocker volume backup %s 24h", or upgrade all hosts for a single backup`, o.Name, o.Name)
@@ -215,7 +220,8 @@ func (l *Ledger) setVolumeBackup(c *SetBackup) Result {
 	}
 	return l.changeBackup(o, func(b *Backup) {
 		if b.Keep = cmp.Or(c.Keep, b.Keep); c.Now {
-			b.Asked, b.Manual = l.index, l.KeepsPoints()
+			// In old logs, a copy that was asked for was a copy like any other.
+			b.Asked, b.Manual = l.index, !l.replaysBelow(29)
 		}
 	})
 }

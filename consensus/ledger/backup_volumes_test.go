@@ -126,7 +126,7 @@ func TestACopyOutlivesItsVolume(t *testing.T) {
 		for _, command := range c.commands {
 			l.do(command)
 		}
-		if plan, _ := l.PlanRestore(stage); plan == nil || plan.Called != "home" || plan.Of.Backup.Expires().IsZero() != c.staysForGood {
+		if plan, _ := l.planRestore(stage); plan == nil || plan.Called != "home" || plan.Of.Backup.Expires().IsZero() != c.staysForGood {
 			t.Errorf("after %s the restore is %+v", name, plan)
 		}
 		if l.do(Command{SetBackup: &SetBackup{Volume: "home", Last: stage, Off: true}}); len(l.LastVolumeCopies()) > 0 {
@@ -151,7 +151,7 @@ func TestAGoodCopyIsNotReplacedByOneOfOtherFiles(t *testing.T) {
 
 func TestARestoredVolumeTakesTheNameAndKeepsTheBackup(t *testing.T) {
 	for _, isRemoved := range []bool{false, true} {
-		l := newBackedUpClusterAt(t, level28)
+		l := newBackedUpClusterAt(t, 28)
 		l.create("home", labelledDaily)
 		l.do(Command{Reserve: &Reserve{Placement: "p", Name: "nb", Owner: "kim", Candidates: []string{"a"}, Volumes: []string{"home"}}})
 		l.do(Command{Confirm: &Confirm{Placement: "p", Container: "c1"}})
@@ -187,13 +187,13 @@ func TestAnotherClusterInheritsTheCopiesOfVolumes(t *testing.T) {
 	heir.do(Command{Remove: &Remove{Node: "b"}})
 	heir.do(Command{Inherit: &Inherit{Things: saved.AllAsLost()}})
 	heir.do(Command{Adopt: &Adopt{Node: "c", Copies: heir.StrayCopies()}})
-	if plan, refusal := heir.PlanRestore(stage); refusal != nil || plan.Copy.Node != "c" {
+	if plan, refusal := heir.planRestore(stage); refusal != nil || plan.Copy.Node != "c" {
 		t.Errorf("the restore is %+v, %v", plan, refusal)
 	}
 }
 
 func TestARestoreOnlyStopsJobsOnOtherHostsAndQueuedContainers(t *testing.T) {
-	l := newBackedUpClusterAt(t, level28)
+	l := newBackedUpClusterAt(t, 28)
 	l.create("home", labelledDaily)
 	home, stage := []string{"home"}, l.copy("home", "1", protocol.Consistent)
 	for _, c := range []Reserve{
@@ -222,7 +222,7 @@ func TestARestoreOnlyStopsJobsOnOtherHostsAndQueuedContainers(t *testing.T) {
 }
 
 func TestARestoreGivesUpTheContainersOfANewerVolumeOfTheName(t *testing.T) {
-	l := newBackedUpClusterAt(t, level28)
+	l := newBackedUpClusterAt(t, 28)
 	l.create("home", labelledDaily)
 	stage := l.copy("home", "1", protocol.Consistent)
 	l.copy("home", "2", protocol.Consistent) // the engine has created the volume again

@@ -93,9 +93,6 @@ func (p *Placement) Handles() []string {
 // predecessor returns the ID of the placement that p was made to replace, on any host, or "".
 func (p *Placement) predecessor() string { return cmp.Or(p.Replaces, p.Recreates) }
 
-// KeepsApart reports whether all nodes read anti-affinities.
-func (l *Ledger) KeepsApart() bool { return l.level >= level20 }
-
 // StaysApart reports whether the placement itself asks to be away from others.
 func (p *Placement) StaysApart() bool { return len(p.Avoids) > 0 || p.isReplica() }
 

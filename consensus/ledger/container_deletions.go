@@ -53,9 +53,6 @@ func (d *Deletion) IsVolumeIn(c *Copy) bool {
 	return d.Kind == Volume && existed && slices.ContainsFunc(c.Volumes, func(v MountedVolume) bool { return v.Name == d.Key })
 }
 
-// KeepsDeletions reports whether all nodes read [Announce].
-func (l *Ledger) KeepsDeletions() bool { return l.level >= level24 }
-
 // Deletions returns the remembered deletions, oldest first.
 func (l *Ledger) Deletions() []Deletion { return l.deletions }
 
@@ -137,7 +134,8 @@ func hasRemovalByOther(list []Deletion, kind Kind, key string) bool {
 // listEndangered returns the records of what a command may take away: first the announced removals, newest first, and then
 // what a host reports as gone. It must be called before the command is applied.
 func (l *Ledger) listEndangered(c *Command) (list []*Deletion) {
-	if !l.KeepsDeletions() {
+	// In old logs, removals caused no notices.
+	if l.replaysBelow(24) {
 		return nil
 	}
 	add := func(kind Kind, key, by string) {

@@ -30,8 +30,8 @@ func TestADeletionIsRecordedUnlessTheOwnerHasAskedForIt(t *testing.T) {
 		"one of two is refused": {commands: []Command{announce, announce, withdraw, asked}, by: []string{"root"}},
 	} {
 		l, r := sharing(t, settings.Limit{}, 1), share("nb", 2, "n1")
-		if l.level = level24; c.isOld {
-			l.level = level23
+		if l.level = 24; c.isOld {
+			l.level = 23
 		}
 		r.Owner, r.AutoRemove = "kim", c.autoRemove
 		must(t, l, Command{Reserve: r})
@@ -52,7 +52,7 @@ func TestADeletionIsRecordedUnlessTheOwnerHasAskedForIt(t *testing.T) {
 
 func TestTheDeletionOfAGivenContainerIsRecordedUnlessItsOwnerHasAnnouncedIt(t *testing.T) {
 	l := sharing(t, settings.Limit{}, 1)
-	l.level = level24
+	l.level = 24
 	must(t, l, Command{Observe: &Observe{Node: "n1", Containers: []UnmanagedContainer{{ID: "a", Name: "own"}, {ID: "b", Name: "taken"}, {ID: "c", Name: "nobodys"}}}})
 	l.give("a", "kim")
 	l.give("b", "kim")

@@ -39,7 +39,8 @@ func (l *Ledger) MayEnlist(container string) bool {
 		return false
 	}
 	isLost := slices.ContainsFunc(l.lost, func(p LostEntry) bool { return p.Placement.Container == container })
-	return l.level >= level16 && l.given[container] != "" && !isLost
+	// In old logs, a displaced container got no placement.
+	return !l.replaysBelow(16) && l.given[container] != "" && !isLost
 }
 
 func (l *Ledger) enlist(c *Enlist) Result {

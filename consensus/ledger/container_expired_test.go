@@ -29,7 +29,7 @@ func TestAPlacementWithAContainerDoesNotExpire(t *testing.T) {
 }
 
 func TestOnlyTheFormerContainersOfARemovedHostsPlacementExpire(t *testing.T) {
-	l := onTheMove(t, level9)
+	l := onTheMove(t, 9)
 	must(t, l, Command{Confirm: &Confirm{Placement: "p1", Container: "c2"}})
 	must(t, l, Command{Remove: &Remove{Node: "n2"}})
 	if l = restored(t, l); l.Expired("p1") || l.Expired("c2") || !l.Expired("c1") {

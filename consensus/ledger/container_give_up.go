@@ -24,9 +24,6 @@ type Displace struct {
 	Container string `json:"container,omitempty"`
 }
 
-// MayGiveUp reports whether all nodes read [Displace], [Stop.Owed] and [ForgetVolume.Present].
-func (l *Ledger) MayGiveUp() bool { return l.level >= level20 }
-
 func (l *Ledger) giveUp(c *Displace) Result {
 	if c.Placement == "" {
 		l.changeDisplaced(c.Container, func(d *Displaced) { d.Service = "" })
@@ -95,7 +92,8 @@ func (l *Ledger) leaveContainer(lost LostEntry, volumes bool) {
 	d := Displaced{Container: p.Container, Name: p.Name, Host: lost.Host, Volumes: p.mountedVolumes(), GivenUp: true}
 	if earlier := l.DisplacedEntry(Target{Container: p.Container, Placement: p}); earlier != nil {
 		d.Name, d.Volumes = earlier.Name, earlier.Volumes // it keeps the name that it has got
-		if l.KeepsTransfers() {
+		// In old logs, the record lacked the volumes that the placement had.
+		if !l.replaysBelow(21) {
 			d.Volumes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(d.Volumes, p.Volumes))))
 		}
 	} else if !volumes && !p.Displaced {

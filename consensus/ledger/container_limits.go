@@ -72,7 +72,8 @@ func (l *Ledger) held(n *Node, but string) sched.Held {
 
 // heldOutside returns the sum of what is held on a node outside the cluster.
 func (l *Ledger) heldOutside(n *Node) sched.Held {
-	held := sched.Held{Whole: l.level < level7}
+	// In old logs, a port counted as taken on all addresses of its host.
+	held := sched.Held{Whole: l.replaysBelow(7)}
 	for i := range l.displaced {
 		if d := &l.displaced[i]; d.Node == n.Node {
 			held.Add(d.Holds)

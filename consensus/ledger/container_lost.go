@@ -6,9 +6,6 @@ import (
 	"ddocker/sched"
 )
 
-// RemembersLost reports whether the ledger remembers what vanishes from an engine: see [Miss].
-func (l *Ledger) RemembersLost() bool { return l.level >= level12 }
-
 // missingWords says why the migration of a lost container has ended.
 const missingWords = "its host's Docker Engine did not have it"
 
@@ -38,7 +35,8 @@ func (l *Ledger) miss(c *Miss) Result {
 func (l *Ledger) releaseLost(p *Placement) {
 	expired := l.expired
 	l.release(&Release{Placement: p.ID})
-	if l.level >= level9 && p.Container != "" {
+	// In old logs, a container that had moved expired with its host.
+	if !l.replaysBelow(9) && p.Container != "" {
 		for _, was := range p.Was {
 			expired = append(slices.Clip(expired), was.ID)
 		}
@@ -54,7 +52,8 @@ func (l *Ledger) releaseReported(c *Release) Result {
 	}
 
 	switch {
-	case l.level < level12:
+	// In old logs, a container that had vanished from its engine was not remembered.
+	case l.replaysBelow(12):
 	case c.Unseen && p.IsMade() && p.Node == c.Node:
 		if l.fallBack(p) {
 			return Result{}
@@ -76,7 +75,8 @@ func (l *Ledger) releaseReported(c *Release) Result {
 	case !p.HasReached(MigrationSwitched) && l.outlivesRemoval(p, c):
 		removed := LostEntry{Placement: *p, Host: l.NodeName(p.Node), At: l.at.UTC(), Missing: true, Quiet: true}
 		removed.Placement.QueueEntry, removed.Placement.Migration = nil, nil
-		if l.KeepsDeletions() { // a prune takes them next
+		// In old logs, the networks of a removed container were not kept.
+		if !l.replaysBelow(24) { // a prune takes them next
 			removed.Networks = l.copyNetworks(p)
 		}
 		defer l.addLost(removed)
@@ -88,7 +88,8 @@ func (l *Ledger) releaseReported(c *Release) Result {
 
 // outlivesRemoval reports whether the copy of a container stays although its engine has removed the container.
 func (l *Ledger) outlivesRemoval(p *Placement, c *Release) bool {
-	if !l.KeepsLastCopies() {
+	// In old logs, a copy went with its container.
+	if l.replaysBelow(16) {
 		return false
 	}
 	next := l.Successor(p)

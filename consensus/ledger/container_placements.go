@@ -17,7 +17,8 @@ func (l *Ledger) reserve(c *Reserve) Result {
 		return Result{Refusal: refusal}
 	}
 	n, job, entry, replaces := l.nodes[p.Node], p.Job, p.QueueEntry, p.Replaces
-	if l.KeepsApart() && replaces == "" && l.HasPlacement(c.Replaces) {
+	// In old logs, the recreated container was not recorded.
+	if !l.replaysBelow(20) && replaces == "" && l.HasPlacement(c.Replaces) {
 		p.Recreates = c.Replaces
 	}
 	if job != nil && entry == nil {
@@ -196,7 +197,8 @@ func (l *Ledger) allocate(c *Reserve, nodes []*Node, noFit *sched.NoFit, now tim
 // allocateAsBefore computes the grant of a reservation on a host. From a range of ports it gets the one that the
 // replaced container has, if that is free there.
 func (l *Ledger) allocateAsBefore(h *sched.Host, c *Reserve) (*sched.Grant, sched.Shortage, bool) {
-	if old := l.Placement(c.Replaces); old != nil && l.KeepsApart() {
+	// In old logs, a recreated container could get other ports of its ranges.
+	if old := l.Placement(c.Replaces); old != nil && !l.replaysBelow(20) {
 		r := c.Request
 		r.Ports = slices.Clone(r.Ports)
 		for i, w := range r.Ports {
@@ -223,7 +225,8 @@ func (l *Ledger) vacated(n *Node, c *Reserve) (h *sched.Host, replaces string) {
 	h = l.without(n, old.ID)
 	h.Unschedulable = n.host.Unschedulable
 	for _, p := range n.held {
-		if other := l.Placement(p.Replaces); l.level >= level7 && other != nil && other.ID != old.ID && other.Node == n.Node {
+		// In old logs, a container and its replacement both counted in full.
+		if other := l.Placement(p.Replaces); !l.replaysBelow(7) && other != nil && other.ID != old.ID && other.Node == n.Node {
 			h.Held.MilliCPU -= min(other.Grant.MilliCPU, p.Grant.MilliCPU)
 			h.Held.Memory -= min(other.Grant.Memory, p.Grant.Memory)
 			h.Held.CountOnce(&other.Grant, &p.Grant)
@@ -364,8 +367,10 @@ func (l *Ledger) confirm(c *Confirm) Result {
 	if p.Container != old.Container {
 		p.Archive = nil
 	}
-	if l.level >= level8 && old.Container != "" && old.Container != c.Container { // it was recreated
-		if p.Was = append(slices.Clone(old.Was), Instance{Node: old.Node, ID: old.Container}); l.KeepsMigrations() {
+	// In old logs, a recreated container's former ID was forgotten.
+	if !l.replaysBelow(8) && old.Container != "" && old.Container != c.Container { // it was recreated
+		// In old logs, the first ID was forgotten like any other.
+		if p.Was = append(slices.Clone(old.Was), Instance{Node: old.Node, ID: old.Container}); !l.replaysBelow(15) {
 			l.forgetOldest(&p)
 		}
 		p.Was = p.Was[max(0, len(p.Was)-maxWas):]
@@ -413,7 +418,8 @@ func (l *Ledger) release(c *Release) Result {
 		}
 		moved = len(p.Was) > 0 // its old container on another host is no late arrival
 		// But if the new one was removed, an old one that still exists must go as well.
-		copies = moved && p.Container != "" && l.level >= level8
+		// In old logs, the old container on the other host stayed.
+		copies = moved && p.Container != "" && !l.replaysBelow(8)
 		l.unpack(p.ID)
 		l.noteRemoved(p)
 		l.markUsed(p.ImageID)

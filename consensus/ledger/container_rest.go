@@ -73,7 +73,8 @@ const maxWas = 16
 // Rests reports whether containers rest that have ended: see Rest. If not, they hold everything until
 // they are removed.
 func (l *Ledger) Rests() bool {
-	return l.level >= level8 && l.settings.Stopped == settings.StoppedRests
+	// In old logs, a stopped container held everything.
+	return !l.replaysBelow(8) && l.settings.Stopped == settings.StoppedRests
 }
 
 // MayRest reports whether a placement, which may be nil, gives back what it holds when its container has ended.
@@ -113,7 +114,8 @@ func (p *Placement) addTo(h *sched.Held) {
 
 func (l *Ledger) rest(c *Rest) Result {
 	old := l.Placement(c.Placement)
-	if c.Quit && old == nil && l.level >= level12 {
+	// In old logs, a lost container kept its queue entry.
+	if c.Quit && old == nil && !l.replaysBelow(12) {
 		l.changeLost(c.Placement, func(p *LostEntry) { p.Placement.QueueEntry, p.Placement.Stopped = nil, p.Placement.Stopped || c.Stop })
 	}
 	if l.restMigrating(old, c) {
@@ -122,7 +124,8 @@ func (l *Ledger) rest(c *Rest) Result {
 	if c.Quit && c.Stop && old.Gang() != nil {
 		return l.halt(&Halt{Placement: old.ID, Kind: OutcomeStopped})
 	}
-	failed := l.SupportsPreemption() && c.Why != "" && !c.Again
+	// In old logs, a failed start neither brought victims back, nor counted as a turn.
+	failed := !l.replaysBelow(14) && c.Why != "" && !c.Again
 	if failed && (old == nil || c.Quit && old.Waits()) {
 		l.returnVictims(c.Placement)
 	}
@@ -213,7 +216,8 @@ func (l *Ledger) mayReturn(p *Placement) bool {
 func (l *Ledger) sendBack(old *Placement, c *Rest) Result {
 	l.publish(old)
 	p, was := old.resting(), old.former()
-	if l.level >= level11 && !l.GaveUp(old.ID, old.Node) {
+	// In old logs, the copy of a container that was never confirmed stayed on its host.
+	if !l.replaysBelow(11) && !l.GaveUp(old.ID, old.Node) {
 		l.expired = newest(append(l.expired, old.ID+"@"+old.Node))
 	}
 	if c.Again {
@@ -260,7 +264,8 @@ func (l *Ledger) wake(c *Wake) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	if l.SupportsPreemption() && l.MayUndoStop(old) && !c.Wait && !c.Runs {
+	// In old logs, a start did not take a stop back.
+	if !l.replaysBelow(14) && l.MayUndoStop(old) && !c.Wait && !c.Runs {
 		p := *old
 		p.Stopped = false
 		l.beginRun(&p)
@@ -297,8 +302,9 @@ func (l *Ledger) wake(c *Wake) Result {
 	if refusal := l.checkCouldWait(old, old.Node, old.Last); c.Wait && refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	mayLeave := c.Relocation != nil || c.Fresh && old.WasResized()       // the new size may fit only other hosts
-	if c.Wait && (mayLeave || l.CouldWake(old) || ok && l.KeepsJobs()) { // also on a drained host: its holder starts it only if it has a queue entry
+	mayLeave := c.Relocation != nil || c.Fresh && old.WasResized() // the new size may fit only other hosts
+	// In old logs, a container on a drained host could not join the queue.
+	if c.Wait && (mayLeave || l.CouldWake(old) || ok && !l.replaysBelow(12)) { // also on a drained host: its holder starts it only if it has a queue entry
 		p.QueueEntry = &QueueEntry{Since: l.at.UTC(), Rank: l.at.UTC(), Stays: !c.Fresh, Relocation: c.Relocation}
 		return l.replace(&p)
 	}
@@ -401,7 +407,8 @@ func (l *Ledger) grantOn(n *Node, p *Placement, before *ahead) (*sched.Grant, sc
 		return grant, shortage, true
 	}
 	same.Cores = r.Cores // other cores cost nothing, other GPUs may cost a new container
-	if grant, shortage, ok := sched.Allocate(host, &same, l.settings.StartPort, nextPort); ok && l.level >= level9 {
+	// In old logs, the same GPUs were granted only with the same cores.
+	if grant, shortage, ok := sched.Allocate(host, &same, l.settings.StartPort, nextPort); ok && !l.replaysBelow(9) {
 		return grant, shortage, true
 	}
 	return sched.Allocate(host, &r, l.settings.StartPort, nextPort)

@@ -1,5 +1,7 @@
 package ledger
 
+import "cmp"
+
 // An engine must not start a container that has no place. So the holder takes the restart policy from a container that
 // rests or moves, and the ledger owes it to the container: see [Placement.Restart].
 
@@ -14,14 +16,6 @@ type Policy struct {
 	// Returned says instead that the engine has the policy Restart again in this Run, so nothing is owed any more.
 	Returned bool   `json:"returned,omitempty"`
 	Run      uint64 `json:"run,omitempty"`
-}
-
-// PolicyCommand returns the command that makes the ledger owe a resting container this restart policy, at the ledger's level.
-func (l *Ledger) PolicyCommand(p *Placement, restart string) Command {
-	if !l.KeepsRuns() {
-		return policyCommand16(p, restart)
-	}
-	return Command{Policy: &Policy{Placement: p.ID, Node: p.Node, Container: p.Container, Restart: restart}}
 }
 
 func (l *Ledger) setPolicy(c *Policy) Result {
@@ -39,4 +33,18 @@ func (l *Ledger) setPolicy(c *Policy) Result {
 		p.Restart = ""
 	}
 	return l.replace(&p)
+}
+
+// policyAfterGrant returns the restart policy that is still owed when a placement has got its place.
+func (l *Ledger) policyAfterGrant(p *Placement) string {
+	// In old logs, a grant erased the policy: the holder had to give it back before.
+	if l.replaysBelow(17) {
+		return ""
+	}
+	return p.Restart
+}
+
+// policyAfterRest returns the restart policy that is owed when a placement rests. Below level 17 an empty Rest erases it.
+func (l *Ledger) policyAfterRest(old *Placement, c *Rest) string {
+	return cmp.Or(c.Restart, l.policyAfterGrant(old))
 }

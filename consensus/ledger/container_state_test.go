@@ -194,7 +194,7 @@ func TestATransitionThatIsNotListedFails(t *testing.T) {
 func TestRandomLivesKeepToTheListedTransitions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := New()
-		l.raise(&Raise{min(Version, rapid.IntRange(level8, Version+4).Draw(t, "level"))})
+		l.raise(&Raise{min(Version, rapid.IntRange(8, Version+4).Draw(t, "level"))})
 		apply := func(c Command) {
 			data, err := Encode(c)
 			if err != nil {
@@ -204,7 +204,7 @@ func TestRandomLivesKeepToTheListedTransitions(t *testing.T) {
 			consistent(t, l)
 		}
 		set := withBuffer(0)
-		if l.SupportsPreemption() {
+		if !l.replaysBelow(14) {
 			set.Limits = settings.Limits{}
 		}
 		apply(Command{Configure: set})
@@ -225,20 +225,20 @@ func drawStep(t *rapid.T, l *Ledger) Command {
 	p := l.Placement(id)
 	if p == nil {
 		c := &Reserve{Placement: id, Name: id, Image: "debian", Request: sched.Request{Memory: 5}, Candidates: []string{node}, Wait: flag("wait"), Spare: flag("spare")}
-		if l.KeepsJobs() && flag("job") {
+		if !l.replaysBelow(12) && flag("job") {
 			c.Job, c.Wait = &Job{Name: "j", Index: 1 + int(id[1]), Retries: 1, Parallel: 1}, true
 		}
 		return Command{Reserve: c}
 	}
-	if l.SupportsPreemption() && flag("preemption") {
+	if !l.replaysBelow(14) && flag("preemption") {
 		if c, ok := drawPreemption(t, l, p); ok {
 			return c
 		}
 	}
-	if l.KeepsMigrations() && flag("migration") {
+	if !l.replaysBelow(15) && flag("migration") {
 		return drawMigration(t, l, p)
 	}
-	if l.KeepsMigrations() && flag("backup") && flag("indeed") {
+	if !l.replaysBelow(15) && flag("backup") && flag("indeed") {
 		return drawBackup(t, l, p, node)
 	}
 	switch rapid.IntRange(0, 13).Draw(t, "step") {
@@ -251,7 +251,7 @@ func drawStep(t *rapid.T, l *Ledger) Command {
 		if c.Stop = c.Quit && flag("stop"); p.State() == StateHolding && flag("ran") {
 			c.End, c.Woke = &End{Code: rapid.IntRange(0, 1).Draw(t, "code")}, p.Woke
 		}
-		if l.level < level12 { // such logs have none of these fields
+		if l.replaysBelow(12) { // such logs have none of these fields
 			c.End, c.Woke, c.Stop = nil, time.Time{}, false
 		}
 		return Command{Rest: c}

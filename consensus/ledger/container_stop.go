@@ -1,5 +1,7 @@
 package ledger
 
+import "time"
+
 // A run is one life of a container that the cluster has granted or ordered. Commands and requests to holders name the
 // run that they mean, so a message that arrives late does nothing to the next run.
 
@@ -17,17 +19,6 @@ type Stop struct {
 	Done bool `json:"done,omitempty"`
 }
 
-// KeepsRuns reports whether all nodes read [Stop], [Policy] and [Placement.Run].
-func (l *Ledger) KeepsRuns() bool { return l.level >= level17 }
-
-// StopCommand returns the command that records a user's stop at the ledger's level.
-func (l *Ledger) StopCommand(c Stop) Command {
-	if !l.KeepsRuns() {
-		return l.stopCommand16(c)
-	}
-	return Command{Stop: &c}
-}
-
 // ShouldRun reports whether the cluster may start the container, or start it again after a move. It may unless a user has
 // stopped the container. P may be nil.
 func (p *Placement) ShouldRun() bool {
@@ -39,7 +30,8 @@ func (p *Placement) ShouldRun() bool {
 
 // beginRun gives the copy of a placement the number of its next run.
 func (l *Ledger) beginRun(p *Placement) {
-	if l.KeepsRuns() {
+	// In old logs, runs had no numbers.
+	if !l.replaysBelow(17) {
 		p.Run++
 		p.StopOwed = false
 		l.setSettling(p, 0)
@@ -106,7 +98,8 @@ func (l *Ledger) MayUndoStop(p *Placement) bool {
 	if p.State() != StateHolding || !p.Stopped {
 		return false
 	}
-	return p.Job == nil || (p.Gang() == nil && l.level >= level18)
+	// In old logs, the stop of a job could not be taken back.
+	return p.Job == nil || (p.Gang() == nil && !l.replaysBelow(18))
 }
 
 // MayRequeue reports whether the cluster may put a placement in the queue again when its container has ended or its machine
@@ -119,7 +112,21 @@ func (l *Ledger) MayRequeue(p *Placement) bool {
 		return true
 	}
 
-	// Without limits, spare containers were not preempted.
-	wasExempt := l.settings.Limits == nil && l.level < level36
+	// In old logs, without limits, spare containers were not preempted.
+	wasExempt := l.settings.Limits == nil && l.replaysBelow(36)
 	return p.Spare && p.State() != StateResting && !wasExempt
+}
+
+// RecordsStopOf reports whether a user's stop of the placement's container would change the ledger.
+func (l *Ledger) RecordsStopOf(p *Placement) bool {
+	return p.HasQueueEntry() || p.IsMigrating() || l.MayRequeue(p) || p.State() == StateHolding
+}
+
+// isRun reports whether a command means the placement's present run. A run that began below level 17 has no number, and is
+// named by the leader's time of its grant.
+func (p *Placement) isRun(run uint64, woke time.Time) bool {
+	if run == 0 {
+		return p.Woke.Equal(woke)
+	}
+	return p.Run == run
 }

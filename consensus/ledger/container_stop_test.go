@@ -38,7 +38,7 @@ const (
 
 func TestAStopEndsOnlyTheRunThatItNames(t *testing.T) {
 	describe := func(p *Placement) string { return fmt.Sprintf("%v, run %d, stopped %v", p.State(), p.Run, p.Stopped) }
-	lives(t, level17, describe, map[string][2]string{
+	lives(t, 17, describe, map[string][2]string{
 		"any container":               {plainLife + "stop p", "holding, run 0, stopped true"},
 		"a start begins a run":        {plainLife + "stop p; wake p on=n1; refused stop p", "holding, run 1, stopped false"},
 		"also after a rest":           {plainLife + "stop p; rest p c on=n1; wake p on=n1; refused stop p", "holding, run 1, stopped false"},
@@ -58,7 +58,7 @@ func TestAStopEndsOnlyTheRunThatItNames(t *testing.T) {
 		"a move that starts":          {plainLife + "stop p; migrate p to=n2 start; refused stop p; advanceto p done", "called, run 1, stopped false"},
 		"a job stays stopped":         {jobLife + "stop p run=1; wake p on=n1", "holding, run 1, stopped true"},
 	})
-	lives(t, level18, describe, map[string][2]string{
+	lives(t, 18, describe, map[string][2]string{
 		"a job's stop is taken back": {jobLife + "stop p run=1; wake p on=n1; refused stop p run=1", "holding, run 2, stopped false"},
 		"then a move starts it":      {jobLife + "stop p run=1; migrate p to=n2; wake p on=n1; advanceto p done ran", "called, run 2, stopped false"},
 	})
@@ -71,7 +71,7 @@ func TestARestartPolicyIsOwedUntilTheHolderHasGivenItBack(t *testing.T) {
 		back   = "policy p c on=n1 restart=always returned run=1;"
 	)
 	owed := func(p *Placement) string { return p.Restart }
-	lives(t, level17, owed, map[string][2]string{
+	lives(t, 17, owed, map[string][2]string{
 		"a grant":                     {woken, "always"},
 		"a start from the queue":      {rested + "wake p on=n1 wait; call p on=n1; begin p on=n1", "always"},
 		"a start with plain docker":   {rested + "wake p on=n1 runs", "always"},
@@ -85,19 +85,19 @@ func TestARestartPolicyIsOwedUntilTheHolderHasGivenItBack(t *testing.T) {
 		"an update to none":           {rested + "policy p c on=n1", ""},
 		"that of a former container":  {rested + "policy p b on=n1", "always"},
 	})
-	lives(t, level16, owed, map[string][2]string{"a grant below level 17": {woken, ""}})
+	lives(t, 16, owed, map[string][2]string{"a grant below level 17": {woken, ""}})
 }
 
 func TestBelowLevel17NothingHasANumberAndAnArrivalStays(t *testing.T) {
 	describe := func(p *Placement) string { return fmt.Sprintf("%v, run %d", p.State(), p.Run) }
-	lives(t, level16, describe, map[string][2]string{
+	lives(t, 16, describe, map[string][2]string{
 		"a job":      {jobLife + "migrate p to=n2 start; advanceto p done ran", "called, run 0"},
 		"an arrival": {plainLife + "migrate p to=n2; advanceto p arrived ran; refused abort p", "holding, run 0"},
 	})
 }
 
 func TestAStopDuringAPreemptionKeepsAJobOutOfTheQueue(t *testing.T) {
-	for _, level := range []int{level16, Version} {
+	for _, level := range []int{16, Version} {
 		s := &script{t: t, ledger: New(), at: start()}
 		s.ledger.raise(&Raise{level})
 		for step := range strings.SplitSeq("register n1 gpu1 cores=0-3 memory=8; configure buffer=0:0; observe n1;"+strings.TrimSuffix(jobLife, ";"), ";") {
@@ -107,7 +107,11 @@ func TestAStopDuringAPreemptionKeepsAJobOutOfTheQueue(t *testing.T) {
 		l.setPreemption("p", &Preemption{Stage: StageStopping, For: "other", At: s.at})
 		run := l.Placement("p").Run
 		rest := Command{Rest: &Rest{Placement: "p", Node: "n1", Container: "c", Run: run}}
-		for _, c := range []Command{l.StopCommand(Stop{Placement: "p", Run: run}), rest} {
+		stop := Command{Stop: &Stop{Placement: "p", Run: run}}
+		if level == 16 {
+			stop = Command{Rest: &Rest{Placement: "p", Quit: true, Stop: true}}
+		}
+		for _, c := range []Command{stop, rest} {
 			data, _ := Encode(c)
 			if result := l.Apply(l.Index()+1, s.at, data); result.Refusal != nil {
 				t.Fatal(result.Refusal)

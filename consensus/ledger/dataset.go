@@ -69,9 +69,6 @@ func (d *Dataset) IsOn(node string) bool {
 	return has
 }
 
-// KeepsDatasets reports whether the ledger is at level 28.
-func (l *Ledger) KeepsDatasets() bool { return l.level >= level28 }
-
 // Dataset returns the version with an ID, or nil if it is unknown or removed.
 func (l *Ledger) Dataset(id string) *Dataset {
 	if d := l.datasets[id]; d != nil && !d.Removed {
@@ -220,7 +217,8 @@ func (l *Ledger) CheckNewVersion(name, owner string, privacy Privacy) *Refusal {
 	if err := protocol.CheckDatasetName(name); err != nil {
 		return refuse(Invalid, "%v", err).Refusal
 	}
-	if named := l.versions.byName[name]; !l.StoresRights() && len(named) > 0 && named[0].Owner != owner {
+	// In old logs, a dataset's name belonged to one user.
+	if named := l.versions.byName[name]; l.replaysBelow(32) && len(named) > 0 && named[0].Owner != owner {
 		return refuse(Conflict, "dataset %s belongs to another user: choose another name", name).Refusal
 	}
 	if l.versions.count >= maxDatasets {

@@ -115,7 +115,8 @@ func (l *Ledger) noteMounts(p *Placement) {
 
 // noteUseEnded records that a placement has used its datasets until now, if it holds a grant. A run may take weeks.
 func (l *Ledger) noteUseEnded(p *Placement) {
-	if l.level < level33 || p.Rests() {
+	// In old logs, only the start of a run counted as a use.
+	if l.replaysBelow(33) || p.Rests() {
 		return
 	}
 

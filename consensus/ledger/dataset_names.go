@@ -81,7 +81,8 @@ func (l *Ledger) retireNumber(r RetiredNumber) {
 		return
 	}
 
-	if l.StoresRights() && r.Number > l.HighestNumber(r.Name) {
+	// In old logs, numbers began again at 1.
+	if !l.replaysBelow(32) && r.Number > l.HighestNumber(r.Name) {
 		kept := slices.DeleteFunc(slices.Clone(l.retiredNumbers), func(old RetiredNumber) bool { return old.Name == r.Name })
 		l.retiredNumbers = append(kept[max(0, len(kept)+1-maxDatasets):], r)
 	}
@@ -96,7 +97,8 @@ func (l *Ledger) ChooseStore(name, owner string) string {
 	if own := NewestVersion(l.VersionsOf(owner, name)); own != nil {
 		return own.Store
 	}
-	if !l.StoresRights() {
+	// In old logs, a dataset was stored under its name.
+	if l.replaysBelow(32) {
 		return ""
 	}
 

@@ -26,7 +26,8 @@ func (l *Ledger) IsReadByAll(d *Dataset) bool {
 
 // SharingOf returns the sharing of a version. Below level 32, that follows from its owner's role.
 func (l *Ledger) SharingOf(d *Dataset) protocol.DatasetSharing {
-	if !l.StoresRights() && l.RoleOf(d.Owner) == Admin {
+	// In old logs, everybody read what an administrator owned.
+	if l.replaysBelow(32) && l.RoleOf(d.Owner) == Admin {
 		return protocol.DatasetShared
 	}
 	return d.Sharing
@@ -56,7 +57,8 @@ func (l *Ledger) chooseSharing(owner string, privacy Privacy) protocol.DatasetSh
 	switch {
 	case privacy.Private:
 		return protocol.DatasetPrivate
-	case l.StoresRights() && l.RoleOf(owner) == Admin && !privacy.Foreign:
+	// In old logs, sharing was not stored, but followed from the owner's role.
+	case !l.replaysBelow(32) && l.RoleOf(owner) == Admin && !privacy.Foreign:
 		return protocol.DatasetShared
 	}
 	return protocol.DatasetDefault

@@ -162,7 +162,8 @@ func (e *Eligibility) applies(f *filter) bool {
 	switch {
 	case e.isFor(f.except), f.rule&e.ignored != 0, f.severity < e.least:
 		return false
-	case e.ledger.level < f.since:
+	// In old logs, the filter did not exist yet, or had fewer purposes: see filters.
+	case e.ledger.replaysBelow(f.since):
 		return e.isFor(f.earlier)
 	}
 	return true

@@ -24,7 +24,7 @@ type filter struct {
 	// onArrival exempts the host that already has the container.
 	onArrival bool
 	except    Purpose
-	// Replicas must agree, so a new rule needs a new level. Below since, the rule holds only for the purposes in earlier.
+	// Old logs must replay, so a new rule needs a new level. Below since, the rule held only for the purposes in earlier.
 	since   int
 	earlier Purpose
 }
@@ -41,24 +41,24 @@ var filters = []filter{
 	{prepare: filterRequest, severity: Lasting, rule: RuleRequest, onArrival: true, except: ForMove | forQueuedMove | ForBackup | ForRestore},
 	// The other purposes allocate resources at once, and so find out more exactly.
 	{prepare: filterSize, severity: Lasting, except: ^(ForBackup | ForStandby)},
-	{prepare: filterNamesakes, severity: Lasting, onArrival: true, except: ForRestore, since: level25, earlier: ^(ForQueue | forRegroup)},
+	{prepare: filterNamesakes, severity: Lasting, onArrival: true, except: ForRestore, since: 25, earlier: ^(ForQueue | forRegroup)},
 	{prepare: filterGang, severity: Lasting, rule: ruleGang, except: ^(forCreate | queuePurposes)},
 	{prepare: filterNetworks, severity: Lasting, onArrival: true, except: ForBackup | ForRestore},
 	{prepare: filterVolumeTargets, severity: Lasting, except: ^forCreate},
 
 	// A container that moves or is restored may stay stopped. [Ledger.grantOn] checks its ports when it gets resources.
-	{prepare: filterForwardedPorts, severity: Temporary, rule: RulePorts, except: ForMove | copyPurposes, since: level25, earlier: ^forRegroup},
+	{prepare: filterForwardedPorts, severity: Temporary, rule: RulePorts, except: ForMove | copyPurposes, since: 25, earlier: ^forRegroup},
 
 	// A backup is refused by its size instead. A host keeps the copies that it has, which may be the only way to start a container.
-	{prepare: filterDisk, severity: Queueable, rule: RuleDisk, except: copyPurposes, since: level27},
+	{prepare: filterDisk, severity: Queueable, rule: RuleDisk, except: copyPurposes, since: 27},
 	{prepare: filterAddress, severity: Queueable, rule: RuleAddress, except: ^queuePurposes},
 	// After a move or a restore, the volumes follow when the container starts.
 	{prepare: filterVolumes, severity: Queueable, rule: RuleVolumes, except: ForMove | copyPurposes},
 	{prepare: filterAntiAffinity, severity: Queueable, rule: RuleAntiAffinity, except: ForBackup},
 	{prepare: filterServices, severity: Queueable, except: ^ForMove},
-	{prepare: filterHardLimit, severity: Queueable, except: ^queuePurposes, since: level30},
+	{prepare: filterHardLimit, severity: Queueable, except: ^queuePurposes, since: 30},
 	// This is last, so a host that it excludes lacks nothing else. Moves, restores and failovers fetch their inputs themselves.
-	{prepare: filterData, severity: Queueable, rule: RuleData, except: ^(forCreate | queuePurposes), since: level28},
+	{prepare: filterData, severity: Queueable, rule: RuleData, except: ^(forCreate | queuePurposes), since: 28},
 }
 
 // Rule names filters. Rules are bits, so that a caller can name several.

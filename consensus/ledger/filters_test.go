@@ -24,13 +24,13 @@ func TestFromLevel25NoContainerGetsAHostThatACreateRefuses(t *testing.T) {
 		"group and namesake": {namesake, "net=front", "move q to=n2", "of the same name"},
 		"group and port":     {forwarded, "port=81:81/tcp", "move q to=n2", "forwards that port"},
 	} {
-		for _, level := range []int{level24, level25} {
+		for _, level := range []int{24, 25} {
 			t.Run(fmt.Sprint(name, " at level ", level), func(t *testing.T) {
 				s := withThings(t)
 				s.play(fmt.Sprintf("raise %d; %s", level, c.setup))
 				s.wantRefused("reserve q app on=n2 owner=bob "+c.wants, c.reason)
 				s.play("reserve q app on=n1 owner=bob " + c.wants + "; confirm q cq")
-				if level == level24 {
+				if level == 24 {
 					s.play(c.step)
 					return
 				}

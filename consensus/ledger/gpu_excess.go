@@ -91,7 +91,7 @@ func (p *Placement) IsAboveShare() bool { return p.PresentExcess() != nil && !p.
 // MustReturnGPU reports whether a container above its share must stop even without a neighbour: its account is beyond the hard limit,
 // and another account waits for the GPU. A stop may delete files, so only one container of an account must stop at a time.
 func (l *Ledger) MustReturnGPU(p *Placement, now time.Time) bool {
-	if !l.KeepsQueuePromises() || !l.HasQueue() || !l.IsBeyondHardLimit(p) {
+	if !l.HasQueue() || !l.IsBeyondHardLimit(p) {
 		return false
 	}
 	queue, nodes := l.Next(now, func(*Placement, string) bool { return true })

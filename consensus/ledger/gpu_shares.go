@@ -91,6 +91,3 @@ func (p *Placement) askForLast(r sched.Request) sched.Request {
 	}
 	return r
 }
-
-// KeepsGPUSizes reports whether all nodes read [sched.GPU.Nominal] and [sched.GPU.Overhead].
-func (l *Ledger) KeepsGPUSizes() bool { return l.level >= level26 }

@@ -200,7 +200,7 @@ func (l *Ledger) CodeUses() map[string]time.Time {
 		if p.IsMade() {
 			made = p.Created
 		}
-		if m := p.Migrated; l.Archives() && m != nil && m.Why == "" { // code that was restored for a move awaits nothing else
+		if m := p.Migrated; m != nil && m.Why == "" { // code that was restored for a move awaits nothing else
 			made = m.At
 		}
 		use(p.ImageID, made)

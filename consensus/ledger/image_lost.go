@@ -29,7 +29,8 @@ func (l *Ledger) HasUnsettledImages(node string) bool {
 
 // rememberImages records the users' names of the images that the node has and that are not in now.
 func (l *Ledger) rememberImages(n *Node, now []Holding, unsettled uint64) {
-	if l.level < level12 {
+	// In old logs, images that vanished were not remembered.
+	if l.replaysBelow(12) {
 		return
 	}
 	var lost []LostImage

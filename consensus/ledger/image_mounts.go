@@ -11,9 +11,6 @@ type ImageMount struct {
 	ID     string `json:"id"`
 }
 
-// KeepsImageMounts reports whether the ledger is at level 24.
-func (l *Ledger) KeepsImageMounts() bool { return l.level >= level24 }
-
 // ImageAt returns the ID of the image that a placement, which may be nil, mounts at a path. It returns "" if that is not recorded.
 func (p *Placement) ImageAt(target string) string {
 	if p == nil {

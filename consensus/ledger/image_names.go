@@ -38,7 +38,8 @@ func (l *Ledger) nameImage(c *NameImage) Result {
 		l.images[i.Name] = &mine
 	}
 	if moves {
-		l.removeName(old, Removal{Moved: l.level >= level7})
+		// In old logs, an image that lost its name to another one was removed.
+		l.removeName(old, Removal{Moved: !l.replaysBelow(7)})
 	}
 	named := l.setImage(i, l.at)
 	l.noteHolding(i.Node, i.ID, i.Name, named.Size())
@@ -132,7 +133,8 @@ func (l *Ledger) unname(c *Unname) Result {
 	isUsed := l.ImageUser(c.ID) != "" || l.isKeptForArchived(i, !c.Created.IsZero())
 	if len(l.named[c.ID]) == 1 && !force && isUsed {
 		var ignored map[string]bool
-		if force = l.MayGiveUp(); force { // displaced containers keep the image, but not its name
+		// In old logs, a displaced container held the name of its image.
+		if force = !l.replaysBelow(20); force { // displaced containers keep the image, but not its name
 			ignored = l.DisplacedIDs()
 		}
 		if user := l.nameImageUser(c.ID, ignored); user.Words != "" {
@@ -152,7 +154,8 @@ func RefuseUsedName(name, id string, user Phrase) *Refusal {
 // removeName deletes a name, and completes and records its removal from the nodes.
 func (l *Ledger) removeName(i *Image, r Removal) {
 	r.Name, r.ID, r.Index, r.Nodes = i.Name, i.ID, l.index, l.mayHave(i.ID)
-	if l.level >= level12 && i.Owner != "" {
+	// In old logs, a removal did not record the owner.
+	if !l.replaysBelow(12) && i.Owner != "" {
 		r.Owner, r.Registry = i.Owner, i.Registry
 	}
 	l.addRemoval(r)

@@ -13,12 +13,14 @@ type ShareImage struct {
 // IsImageShared reports whether all users may use the image by this name, whatever the setting "visibility" says.
 // A name without an owner is always shared, except that of an archive's base, which may have the layers of a private image.
 func (l *Ledger) IsImageShared(i *Image) bool {
-	isBase := l.Archives() && IsBaseName(i.Name)
+	// In old logs, the bases of archived members were shared like other names without an owner.
+	isBase := !l.replaysBelow(33) && IsBaseName(i.Name)
 	return !isBase && l.sharesImageOf(i.Owner, i.Shared)
 }
 
 func (l *Ledger) sharesImageOf(owner string, stored bool) bool {
-	if !l.StoresRights() {
+	// In old logs, a name was shared while its owner was an administrator.
+	if l.replaysBelow(32) {
 		return owner == "" || l.RoleOf(owner) == Admin
 	}
 	return owner == "" || stored
@@ -31,7 +33,8 @@ func (l *Ledger) SharedImageNames(id string) []string {
 
 // sharesByDefault reports whether the owner's new images are stored as shared. Administrators provide images for everybody.
 func (l *Ledger) sharesByDefault(owner string) bool {
-	return l.StoresRights() && l.RoleOf(owner) == Admin
+	// In old logs, sharing was not stored, but followed from the owner's role.
+	return !l.replaysBelow(32) && l.RoleOf(owner) == Admin
 }
 
 // sharesNewName decides Image.Shared for a name that an image gets. Old has the name now, or is its claim, or nil.

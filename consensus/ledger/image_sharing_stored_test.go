@@ -7,7 +7,7 @@ import (
 
 func TestAnUpgradeKeepsWhoSeesAnImage(t *testing.T) {
 	l := twoHosts(t)
-	l.level = level31
+	l.level = 31
 	must(t, l, Command{AddUser: &AddUser{Name: "bob", Role: Member}})
 	images := map[string]Image{
 		"root": {Name: "roots:1", ID: "sha256:aa"},

@@ -7,7 +7,7 @@ func TestSharingOfImagesOutlivesTheCluster(t *testing.T) {
 		saved, heir  int
 		unshare      bool
 		wantedStored bool
-	}{{level31, level32, false, true}, {level32, level32, false, true}, {level32, level32, true, false}, {level32, level31, false, false}} {
+	}{{31, 32, false, true}, {32, 32, false, true}, {32, 32, true, false}, {32, 31, false, false}} {
 		image := Image{Name: "env:1", ID: "sha256:aa"}
 		old, heir := twoHosts(t), twoHosts(t)
 		old.level, heir.level = c.saved, c.heir

@@ -32,7 +32,8 @@ func (l *Ledger) isMarkedUsed(id string) bool {
 
 // markUsed sets [Image.Used] for all names of these images.
 func (l *Ledger) markUsed(ids ...string) {
-	if l.level < level31 {
+	// In old logs, only an image with an owner or a container counted as used.
+	if l.replaysBelow(31) {
 		return
 	}
 

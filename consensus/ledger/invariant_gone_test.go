@@ -22,7 +22,7 @@ func consistentGone(t fataler, l *Ledger) {
 		}
 	}
 	for _, f := range l.leftovers {
-		if f.Kind != Network || l.GoneNode(f.Node) == nil || !l.MayGiveUp() {
+		if f.Kind != Network || l.GoneNode(f.Node) == nil || l.replaysBelow(20) {
 			known("a leftover of "+f.Name, f.Node)
 		}
 	}
@@ -57,7 +57,7 @@ func consistentGone(t fataler, l *Ledger) {
 func tolds(l *Ledger) map[string]*Placement {
 	told := map[string]*Placement{}
 	for id, p := range l.placements {
-		if p.Container != "" || l.level >= level6 && len(p.Was) == 0 {
+		if p.Container != "" || !l.replaysBelow(6) && len(p.Was) == 0 {
 			told[id] = p
 		}
 	}
@@ -77,7 +77,7 @@ func notDropped(t fataler, l *Ledger, told map[string]*Placement, c *Remove) {
 // leftBehind fails if a moving container no longer holds its resources on its old host.
 func leftBehind(t fataler, l *Ledger, before map[string]*Placement, c *Move) {
 	t.Helper()
-	if l.level < level6 {
+	if l.replaysBelow(6) {
 		return
 	}
 	held := heldOf(l)

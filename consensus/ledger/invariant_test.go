@@ -73,7 +73,7 @@ func addresses() []string { return []string{"127.0.0.1", "10.0.0.9"} }
 // bound names the port at each IP address at which the socket excludes others.
 func bound(l *Ledger, s sched.Socket) (list []string) {
 	for _, ip := range addresses() {
-		if l.level < level7 || s.IP == ip || sched.IsAllAddresses(s.IP) {
+		if l.replaysBelow(7) || s.IP == ip || sched.IsAllAddresses(s.IP) {
 			list = append(list, fmt.Sprint(" port ", s.Port(), " at ", ip))
 		}
 	}
@@ -187,7 +187,7 @@ func summed(t fataler, l *Ledger) {
 	var hosts []*sched.Host
 	for _, n := range l.Nodes() {
 		hosts = append(hosts, n.host)
-		want := sched.Held{Whole: l.level < level7}
+		want := sched.Held{Whole: l.replaysBelow(7)}
 		var resting []*Placement
 		for _, p := range n.held {
 			if p.Last != nil { // it keeps some ports

@@ -95,9 +95,6 @@ const (
 	CauseShare Cause = "share"
 )
 
-// KeepsJobs reports whether all nodes read Job, End and ClientStart.
-func (l *Ledger) KeepsJobs() bool { return l.level >= level12 }
-
 // Succeeded reports whether the container has ended by itself with the code 0, and is not to run again. The
 // members of a gang succeed together.
 func (p *Placement) Succeeded() bool {
@@ -198,7 +195,8 @@ func (l *Ledger) rankMember(job *Job, rank time.Time) time.Time {
 		if p.Job.Index > job.Index {
 			return beside
 		}
-		if beside.After(rank) && l.level >= level28 { // raft gives all entries of a batch the same time
+		// In old logs, the members of one batch were queued in any order.
+		if beside.After(rank) && !l.replaysBelow(28) { // raft gives all entries of a batch the same time
 			rank = beside
 		}
 	}
@@ -218,7 +216,8 @@ func (l *Ledger) withLost(job, owner string, members []*Placement) []*Placement 
 
 // findJobTwin returns the member that has taken the index of one that is back, or nil. A job has each index only once.
 func (l *Ledger) findJobTwin(p *Placement) *Placement {
-	if p.Job == nil || p.Gang() != nil || !l.KeepsJobRepairs() {
+	// In old logs, a job could have an index twice.
+	if p.Job == nil || p.Gang() != nil || l.replaysBelow(22) {
 		return nil
 	}
 	for _, m := range l.Members(p.Job.Name) {
@@ -271,7 +270,8 @@ func (l *Ledger) noteGivenUp(gone *Placement) {
 
 // noteLostGivenUp is noteGivenUp for a lost placement that is still listed, if there is one.
 func (l *Ledger) noteLostGivenUp(placement string) {
-	if lost := l.findLost(placement); lost != nil && !lost.Quiet && l.MayGiveUp() {
+	// In old logs, a sweep forgot its lost members.
+	if lost := l.findLost(placement); lost != nil && !lost.Quiet && !l.replaysBelow(20) {
 		l.noteGivenUp(&lost.Placement)
 	}
 }

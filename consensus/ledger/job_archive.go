@@ -27,7 +27,8 @@ type Archived struct {
 
 // archive also accepts a member that has been queued again meanwhile, because its container is in the archive all the same.
 func (l *Ledger) archive(c *Archive) Result {
-	if !l.Archives() {
+	// In old logs, members were not archived.
+	if l.replaysBelow(33) {
 		return refuse(Invalid, "members of jobs are archived only when all hosts have been upgraded")
 	}
 	old := l.Placement(c.Placement)
@@ -47,7 +48,7 @@ func (l *Ledger) archive(c *Archive) Result {
 
 // MayArchive reports whether the holder may put a container into its archive. P may be nil, or archived already.
 func (l *Ledger) MayArchive(p *Placement) bool {
-	if !l.Archives() || !p.isOver() || l.at.Before(p.Job.Settles) {
+	if !p.isOver() || l.at.Before(p.Job.Settles) {
 		return false
 	}
 

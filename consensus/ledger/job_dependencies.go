@@ -29,13 +29,14 @@ func (l *Ledger) admitAfter(job *Job, requests []Dependency, owner string) *Refu
 		if one := l.placementNamed(wanted.Job); len(members) > 0 {
 			members = l.withLost(wanted.Job, owner, members)
 			open.Indexes = ListGivenUp(members)
-		} else if l.KeepsJobRepairs() && one != nil && one.Job != nil && one.Owner == owner {
+		} else if !l.replaysBelow(22) && one != nil && one.Job != nil && one.Owner == owner { // in old logs, a job could not run after a single member
 			members, open.Job = []*Placement{one}, one.Job.Name
 		}
 		if len(members) == 0 || open.Job == job.Name {
 			return refuse(Invalid, `job %s cannot run after %s: you have no other job of that name, see "ddocker jobs"`, job.Name, wanted.Job).Refusal
 		}
-		if l.KeepsJobRepairs() {
+		// In old logs, circles were not looked for, and dependencies were not kept as needs.
+		if !l.replaysBelow(22) {
 			if l.runsAfter(open.Job, job.Name, owner, map[string]bool{}) {
 				return refuse(Invalid, `job %s cannot run after %s, which waits for a job named %[1]s: choose another name`, job.Name, wanted.Job).Refusal
 			}

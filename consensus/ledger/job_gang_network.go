@@ -21,7 +21,8 @@ func IsJobNetwork(name string) bool { return strings.HasPrefix(name, jobNetworkP
 
 // isOfJob reports whether the ledger itself makes and removes the object of this kind and name.
 func (l *Ledger) isOfJob(kind Kind, name string) bool {
-	return kind == Network && l.KeepsGangs() && IsJobNetwork(name)
+	// In old logs, these names were not reserved for gangs.
+	return kind == Network && !l.replaysBelow(13) && IsJobNetwork(name)
 }
 
 func refuseJobNetwork(name string) Result {

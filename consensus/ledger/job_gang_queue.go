@@ -130,7 +130,8 @@ func (l *Ledger) MatchHosts(members []*Placement, fits func(p *Placement, node s
 		assign(func(i int) []*sched.Host { return may[i][:min(1, len(may[i]))] }, slow)
 		assign(func(i int) []*sched.Host { return may[i][min(1, len(may[i])):] }, slow)
 	}
-	if l.level >= level23 {
+	// In old logs, a member did not give its host to a member that no other host suited.
+	if !l.replaysBelow(23) {
 		completeMatch(nodes, may, suits, func(node string) bool { return l.IsSlowFor(members[0].Gang(), node) })
 	}
 	return nodes

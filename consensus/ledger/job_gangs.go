@@ -100,9 +100,6 @@ type Halt struct {
 // IsOf reports whether the halt means the present round of the member that it names.
 func (c *Halt) IsOf(p *Placement) bool { return p != nil && p.isRun(c.Run, c.Woke) }
 
-// KeepsGangs reports whether all nodes read Gang.
-func (l *Ledger) KeepsGangs() bool { return l.level >= level13 }
-
 // Gang returns the placement's Gang, or nil. P may be nil.
 func (p *Placement) Gang() *Gang {
 	if p == nil || p.Job == nil {
@@ -386,7 +383,8 @@ func (l *Ledger) settleDispatched(job string, members []*Placement) {
 	if outcome == nil && MissingRank(members) < 0 && !slices.ContainsFunc(members, func(p *Placement) bool { return !p.Dispatched() }) {
 		if !slices.ContainsFunc(members, func(p *Placement) bool { return p.Gang().Phase != PhaseReady }) {
 			l.changeGang(job, func(p *Placement, g *Gang) {
-				if g.Phase, g.Bound = PhaseLaunched, true; l.KeepsJobRepairs() {
+				// In old logs, starts were not counted.
+				if g.Phase, g.Bound = PhaseLaunched, true; !l.replaysBelow(22) {
 					p.Job.Starts++
 				}
 			})

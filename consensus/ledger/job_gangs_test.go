@@ -172,7 +172,7 @@ func TestTheNetworkOfAGangHasAnAddressAndABlockForEachMember(t *testing.T) {
 }
 
 func TestMembersYieldForOneThatFewerHostsMayTake(t *testing.T) {
-	for level, wantStart := range map[int]bool{level22: false, level23: true} {
+	for level, wantStart := range map[int]bool{22: false, 23: true} {
 		l, g := manyHosts(4), Gang{Size: 3}
 		l.survey(&Survey{Node: "n2", Userspace: true})
 		l.level = level

@@ -40,7 +40,7 @@ func indexProducer(upstream []Producer, dataset string) int {
 // version that the owner may read.
 func (l *Ledger) FindMount(c *Reserve, role Role, asked protocol.DataRequest) DataMount {
 	ref := asked.Ref
-	isForeign := l.StoresRights() && ref.Owner != "" && ref.Owner != c.Owner
+	isForeign := ref.Owner != "" && ref.Owner != c.Owner
 	d := l.findDatasetFor(c, role, ref, isForeign)
 	if !l.MayReadDataset(c.Owner, role, d) || !ref.Allows(d.Owner, d.Number) {
 		return DataMount{}

@@ -27,7 +27,8 @@ func (l *Ledger) SetupOf(p *Placement) *RunSetup {
 
 // noteSetup records in the copy of a placement that a run has the grant.
 func (l *Ledger) noteSetup(p *Placement, grant *sched.Grant) {
-	if l.KeepsResults() {
+	// In old logs, the setup of a run was not recorded.
+	if !l.replaysBelow(34) {
 		p.changeJob(func(job *Job) { job.Setup = l.describeSetup(p, grant) })
 	}
 }

@@ -38,7 +38,7 @@ func TestAMemberKeepsTheSetupOfItsLastRun(t *testing.T) {
 
 func TestNoSetupIsStoredBelowLevel34(t *testing.T) {
 	l := playJobs(t, `reserve a a on=n1 job=a wait; confirm a ca`)
-	l.level = level33
+	l.level = 33
 	l.begin(&Begin{Placement: "a", Node: "n1"})
 	if p := l.Placement("a"); !p.Job.Ran || p.Job.Setup != nil || l.SetupOf(p).Host != "gpu1" {
 		t.Errorf("the job is %+v", p.Job)

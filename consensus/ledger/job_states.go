@@ -114,14 +114,16 @@ func (o *Outcome) IsFailure() bool {
 
 // runs reports whether a member has its place, unless it was stopped on a silent machine. That may never report the end.
 func (g *Progress) runs(p *Placement) bool {
-	isSilent := p.StopOwed || g.isSilent != nil && g.ledger.MayGiveUp() && g.isSilent(p.Node)
+	// In old logs, a member on a silent machine counted as running.
+	isSilent := p.StopOwed || g.isSilent != nil && !g.ledger.replaysBelow(20) && g.isSilent(p.Node)
 	return !p.Rests() && !(p.Stopped && isSilent)
 }
 
 // AwaitsFiles reports whether a container has got a place, and cannot start there before its files or volumes have arrived.
 func (l *Ledger) AwaitsFiles(p *Placement) bool {
 	if p.IsMigrating() {
-		return l.KeepsTransfers() && p.WillRun() && p.State() != StateHolding
+		// In old logs, volumes did not follow containers.
+		return !l.replaysBelow(21) && p.WillRun() && p.State() != StateHolding
 	}
 	return !p.Rests() && slices.ContainsFunc(l.VolumesAway(p), func(o *Object) bool { return p.Dispatched() || o.Destination() == p.Node })
 }
@@ -134,7 +136,8 @@ func (p *Placement) HasRun() bool {
 
 // noteRun records in the copy of a placement that its container has been started. Its job waits for no other job from then on.
 func (l *Ledger) noteRun(p *Placement) {
-	if l.KeepsJobRepairs() {
+	// In old logs, a run left no mark on its job.
+	if !l.replaysBelow(22) {
 		p.changeJob(func(job *Job) { job.Ran, job.After, job.Needs, job.Blocked = true, nil, nil, time.Time{} })
 	}
 }
@@ -154,7 +157,8 @@ func (l *Ledger) expectStart(c *ExpectStart) Result {
 // setSettling sets Job.Settles in the copy of a placement. A length of 0 clears it.
 func (l *Ledger) setSettling(p *Placement, length time.Duration) {
 	var until time.Time
-	if length > 0 && l.KeepsJobRepairs() {
+	// In old logs, an end counted at once.
+	if length > 0 && !l.replaysBelow(22) {
 		until = l.at.UTC().Add(length)
 	}
 	if p.Job != nil && !p.Job.Settles.Equal(until) {

@@ -340,10 +340,12 @@ func (l *Ledger) Apply(index uint64, at time.Time, data []byte) Result {
 	}
 	l.settleGangs(&result)
 	l.settlePipelines(&c, &result)
-	if l.jobsChanged && l.KeepsJobRepairs() {
+	// In old logs, blocked jobs were not marked.
+	if l.jobsChanged && !l.replaysBelow(22) {
 		l.settleBlocked(&result)
 	}
-	if l.jobsChanged && l.Archives() {
+	// In old logs, members were not packed.
+	if l.jobsChanged && !l.replaysBelow(33) {
 		l.settlePacked()
 	}
 	if c.ID != "" {

@@ -26,7 +26,8 @@ func (k *ReservedHosts) count() {
 
 // bindsUntil29 is [ReservedHosts.Binds] below level 30.
 func (k *ReservedHosts) bindsUntil29(w, p *Placement, node string) bool {
-	if w.ID == p.ID || !k.ledger.KeepsJobRepairs() {
+	// In old logs, a reserved host bound all other containers.
+	if w.ID == p.ID || k.ledger.replaysBelow(22) {
 		return w.ID != p.ID
 	}
 	k.count()

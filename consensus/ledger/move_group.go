@@ -155,7 +155,8 @@ func (l *Ledger) relocate(old *Placement, to *Node, g sched.Grant) {
 	n := *l.nodes[old.Node]
 	delete(n.held, old.ID)
 	delete(l.containers, old.Container)
-	if l.level >= level6 {
+	// In old logs, a moving container gave its old grant back at once.
+	if !l.replaysBelow(6) {
 		n.Observed.Containers = append(slices.Clip(n.Observed.Containers), UnmanagedContainer{
 			ID: old.Container, Name: old.Name, Image: old.Image, ImageID: old.ImageID, Created: old.Created, Grant: old.Grant,
 		})
@@ -185,7 +186,8 @@ func (l *Ledger) moveHomes(p *Placement, from string) {
 // (said), and those that are moving away and do not exist elsewhere yet. The node may have looked
 // before the move, when the latter still belonged to the cluster.
 func (l *Ledger) withMoving(old *Node, said []UnmanagedContainer) []UnmanagedContainer {
-	if l.level < level6 {
+	// In old logs, a moving container gave its old grant back at once.
+	if l.replaysBelow(6) {
 		return said
 	}
 	for _, o := range old.Observed.Containers {

@@ -134,9 +134,6 @@ type Relocation struct {
 	Unasked bool `json:"unasked,omitempty"`
 }
 
-// KeepsMigrations reports whether all nodes read the commands of migration.
-func (l *Ledger) KeepsMigrations() bool { return l.level >= level15 }
-
 // IsMigrating reports whether the placement, which may be nil, has a Migration.
 func (p *Placement) IsMigrating() bool { return p != nil && p.Migration != nil }
 
@@ -487,7 +484,8 @@ func (l *Ledger) beginMigration(old *Placement, m Migration) Result {
 	if m.Start && (old.Rests() || old.Stopped) {
 		l.beginRun(&p)
 	}
-	m.Halted = l.KeepsRuns() && old.Stopped && !m.Start // the container may still be on its way to its end
+	// In old logs, a move did not know of a stop.
+	m.Halted = !l.replaysBelow(17) && old.Stopped && !m.Start // the container may still be on its way to its end
 	if p.Migration = &m; old.IsNoticed() {
 		p.Preemption = nil
 	}

@@ -73,7 +73,8 @@ func (l *Ledger) proceed(c *Proceed) Result {
 	switch m.Stage = c.To; c.To {
 	case MigrationStopping:
 		m.Ran, p.Restart = c.Ran, cmp.Or(c.Restart, p.Restart)
-		if l.KeepsRuns() {
+		// In old logs, the last start before a move was not recorded.
+		if !l.replaysBelow(17) {
 			m.Started = c.Started
 		}
 	case MigrationStopped:
@@ -211,7 +212,8 @@ func (l *Ledger) abortAsked(c *Abort) Result {
 			l.noteCancelled(p.ID)
 		}
 		if c.Cancel { // otherwise it would be dispatched away again
-			l.changeQueueEntry(p.ID, func(t *QueueEntry) { t.Relocation, t.Declined = nil, l.KeepsTransfers() })
+			// In old logs, no job moved unasked, so there was nothing to decline.
+			l.changeQueueEntry(p.ID, func(t *QueueEntry) { t.Relocation, t.Declined = nil, !l.replaysBelow(21) })
 		}
 	}
 	return Result{}
@@ -251,7 +253,8 @@ func (l *Ledger) abort(old *Placement, why string) {
 func (l *Ledger) endMigration(p *Placement, start bool, why string) {
 	m, frozen, now := p.Migration, p.IsFrozen(), l.at.UTC()
 	p.Migrated = &Migrated{ID: m.ID, From: l.NodeName(p.Source()), To: l.NodeName(p.Target()), By: m.By, At: now, End: p.EndBeforeMove(), Why: why}
-	if l.KeepsRuns() {
+	// In old logs, the last start before a move was not recorded.
+	if !l.replaysBelow(17) {
 		p.Migrated.Started = m.Started
 	}
 	if why == "" {
@@ -285,7 +288,8 @@ func (l *Ledger) IsCommitted(p *Placement) bool {
 	if !p.HasReached(MigrationArrived) {
 		return false
 	}
-	return !l.KeepsRuns() || p.IsRestoring() || !l.mayGoBack(p)
+	// In old logs, a move that had arrived could not be aborted.
+	return l.replaysBelow(17) || p.IsRestoring() || !l.mayGoBack(p)
 }
 
 // mayGoBack reports whether the old container of a migration can still be the placement's.

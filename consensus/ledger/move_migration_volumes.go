@@ -9,7 +9,8 @@ import (
 // Travels reports whether a volume goes along in the placement's migration. Any other stays, and follows at the container's start.
 func (l *Ledger) Travels(p *Placement, volume string) bool {
 	o := l.Object(Volume, volume)
-	if !l.KeepsTransfers() || o == nil || !slices.Contains(p.Volumes, volume) {
+	// In old logs, every volume moved with its container.
+	if l.replaysBelow(21) || o == nil || !slices.Contains(p.Volumes, volume) {
 		return true
 	}
 	hasOwnInstance := o.Home != p.Node && !o.Filled
@@ -26,7 +27,8 @@ func (l *Ledger) SplitVolumes(p *Placement, volumes []MountedVolume) (travelling
 // Only the engine knows whether one without limits runs.
 func (l *Ledger) mayLeaveVolume(p *Placement, o *Object) bool {
 	isTravelling := p.IsMigrating() && hasVolume(p.Migration.Volumes, o.Name)
-	if !l.KeepsTransfers() || l.NeverMoves(o) || isTravelling {
+	// In old logs, a volume tied its containers to its host.
+	if l.replaysBelow(21) || l.NeverMoves(o) || isTravelling {
 		return false
 	}
 	if o.IsAwayFrom(p.Node) {
@@ -92,7 +94,8 @@ func (l *Ledger) rankForMeeting(m meeting) func(a, b string) int {
 func (l *Ledger) planRenames(p *Placement, m *Migration) (renamed map[string]string) {
 	for _, v := range m.Volumes {
 		o := l.Object(Volume, v.Name)
-		if !l.MayGiveUp() || o == nil || !slices.Contains(p.Volumes, v.Name) || l.findKeepingHost(o, p.Node, m.Other.Node) == "" {
+		// In old logs, a volume was not renamed for a displaced container that mounted it.
+		if l.replaysBelow(20) || o == nil || !slices.Contains(p.Volumes, v.Name) || l.findKeepingHost(o, p.Node, m.Other.Node) == "" {
 			continue
 		}
 		if renamed == nil {
@@ -162,7 +165,8 @@ func (l *Ledger) leaveOriginals(p *Placement) {
 		if was := l.Object(Volume, name); was != nil {
 			o := *was
 			o.Home = cmp.Or(l.findKeepingHost(was, p.Source(), p.Target()), o.Home)
-			if successor := l.Object(Volume, renamed[name]); successor != nil && l.KeepsPoints() {
+			// In old logs, the backup stayed with the original.
+			if successor := l.Object(Volume, renamed[name]); successor != nil && !l.replaysBelow(29) {
 				heir := *successor
 				heir.Backup, o.Backup = o.Backup.moved(), nil
 				l.putVolume(&heir)

@@ -97,7 +97,8 @@ func (p *Placement) hasAddress(network string, a netip.Addr) bool {
 // findDonor returns the placement of the same compose service that passes its addresses on to the reservation, on any host, or nil.
 func (l *Ledger) findDonor(c *Reserve) *Placement {
 	old := l.Placement(c.Replaces)
-	if old == nil || !l.KeepsApart() || c.Project == "" {
+	// In old logs, a recreated container could get other addresses on another host.
+	if old == nil || l.replaysBelow(20) || c.Project == "" {
 		return nil
 	}
 	if old.Project != c.Project || old.Labels[labelService] != c.Labels[labelService] {

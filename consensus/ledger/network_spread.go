@@ -39,18 +39,11 @@ func (o *Object) WhyConfined() string {
 	return "it was created before the cluster had multi-host networks: create a new one"
 }
 
-// KeepsSpans reports whether all nodes read what networks need to spread.
-func (l *Ledger) KeepsSpans() bool { return l.level >= level13 }
-
-// MaySurvey reports whether all nodes read a Survey, even if the level is not raised yet.
-func (l *Ledger) MaySurvey() bool {
-	return l.KeepsSpans() || len(l.nodes) > 0 && len(l.Behind(level13)) == 0
-}
-
 // explainHome says on which host an object is and, for a network that cannot spread, why.
 func (l *Ledger) explainHome(o *Object, node string) string {
 	where := fmt.Sprintf("%s %s is on host %s", o.Kind, o.Name, l.NodeName(node))
-	if why := o.WhyConfined(); why != "" && l.KeepsSpans() {
+	// In old logs, no network could spread, so none had a reason of its own.
+	if why := o.WhyConfined(); why != "" && !l.replaysBelow(13) {
 		return where + " (" + why + ")"
 	}
 	return where
@@ -82,7 +75,8 @@ func (l *Ledger) ties(o *Object, c *Reserve) bool {
 	case Network:
 		return !c.Apart && (!c.Spread || o.Span == nil)
 	case Project:
-		spread := l.KeepsSpans() && len(l.uses[o.key()]) > 1 && c.Request.FollowsCompanion()
+		// In old logs, a project was on one host.
+		spread := !l.replaysBelow(13) && len(l.uses[o.key()]) > 1 && c.Request.FollowsCompanion()
 		return !c.Apart && !spread && (!c.Spread || !l.CanSpread(c.Networks))
 	}
 	return true

@@ -52,7 +52,7 @@ func (l *Ledger) observe(c *Observe) Result {
 	n := *old
 	if c.Unschedulable != EngineSilent {
 		n.EngineDown = time.Time{}
-	} else if n.EngineDown.IsZero() && l.level >= level29 {
+	} else if n.EngineDown.IsZero() && !l.replaysBelow(29) { // in old logs, the time was not recorded
 		n.EngineDown = l.at.UTC()
 	}
 	n.Observed = *c
@@ -125,9 +125,6 @@ func (n *Node) Unschedulable() string {
 	}
 	return n.Observed.Unschedulable
 }
-
-// RelievesDrained reports whether the node's release replaces the images and the votes of drained hosts.
-func (n *Node) RelievesDrained() bool { return n.Speaks >= level31 }
 
 // IsLeaving reports whether the node is drained because it leaves the cluster.
 func (n *Node) IsLeaving() bool { return strings.HasSuffix(n.Drained, LeaveSuffix) }

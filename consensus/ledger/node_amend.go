@@ -62,7 +62,8 @@ func (l *Ledger) amend(c *Amend) Result {
 
 // revise notes that the present command changes n.Observed. Every such command must call it.
 func (l *Ledger) revise(n *Node) {
-	if l.level >= level10 {
+	// In old logs, hosts always reported everything, so reports had no revisions.
+	if !l.replaysBelow(10) {
 		n.revision = l.index
 	}
 }

@@ -83,7 +83,7 @@ func TestAnAmendOfAnOlderObservationIsRefused(t *testing.T) {
 func TestOlderNodesGetWholeObservations(t *testing.T) {
 	l := twoHosts(t)
 	o := Observe{Node: l.NodeIDs()[0]}
-	must(t, l, Command{Raise: &Raise{To: level9}})
+	must(t, l, Command{Raise: &Raise{To: 9}})
 	must(t, l, Command{Observe: &o})
 	if l.Report(o).Observe == nil || bytes.Contains(saved(t, l), []byte("revision")) {
 		t.Errorf("%+v\n%s", l.Report(o), saved(t, l))

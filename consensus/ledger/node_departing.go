@@ -15,7 +15,8 @@ func (l *Ledger) SoleObjects(node string) []*Object {
 // container that uses it. A volume that was ever used ends with its home, because its data is
 // there, unless it is a cache.
 func (l *Ledger) heir(o *Object, node string) (heir string) {
-	if o.mayHaveFiles() && (!o.Cache || l.level < level12) {
+	// In old logs, a cache went with its home.
+	if o.mayHaveFiles() && (!o.Cache || l.replaysBelow(12)) {
 		return ""
 	}
 	for _, i := range o.On {

@@ -27,7 +27,8 @@ func (l *Ledger) remove(c *Remove) Result {
 	l.abortTransfersAround(n)
 	for _, id := range slices.Sorted(maps.Keys(l.placements)) {
 		if p := l.Placement(id); l.mayReturn(p) && p.former().Node == c.Node {
-			l.sendBack(p, &Rest{Again: l.KeepsJobs()}) // its container is still on the removed node, and may come back
+			// In old logs, the container left the queue.
+			l.sendBack(p, &Rest{Again: !l.replaysBelow(12)}) // its container is still on the removed node, and may come back
 		}
 	}
 	var lost []LostEntry
@@ -48,7 +49,8 @@ func (l *Ledger) remove(c *Remove) Result {
 // to a user: without a quorum, a reservation is enough to create it. A placement that was moving
 // does not count while its old host is in the cluster, because the old container is still there.
 func (l *Ledger) maybeMade(p *Placement) bool {
-	if l.level < level6 || p.Container != "" {
+	// In old logs, a reservation on a removed host did not count as lost.
+	if l.replaysBelow(6) || p.Container != "" {
 		return false
 	}
 	return p.Presence() == PresenceReserved || l.nodes[p.former().Node] == nil
@@ -63,7 +65,8 @@ func (l *Ledger) deleteNode(n *Node) {
 	l.settleRemovals(n.Node, func(Removal) bool { return true })
 	l.leftovers = slices.DeleteFunc(slices.Clone(l.leftovers), func(f Leftover) bool {
 		if f.Node == n.Node {
-			return f.Kind != Network || !l.MayGiveUp() // see inheritLeftovers
+			// In old logs, a removed host's leftover networks were forgotten.
+			return f.Kind != Network || l.replaysBelow(20) // see inheritLeftovers
 		}
 		return l.nodes[f.Node] == nil && l.GoneNode(f.Node) == nil
 	})
@@ -116,7 +119,8 @@ func (l *Ledger) mayRemove(c *Remove) *Refusal {
 	}
 	var names []string
 	for _, p := range l.Live(n.Node) {
-		if isLeftover := l.MayGiveUp() && p.Displaced && p.Rests(); !isLeftover { // no drain would move it
+		// In old logs, a displaced container held a host that left.
+		if isLeftover := !l.replaysBelow(20) && p.Displaced && p.Rests(); !isLeftover { // no drain would move it
 			names = append(names, p.Name)
 		}
 	}
@@ -189,7 +193,8 @@ func (l *Ledger) forgetFound(c *Observe) {
 			return o.ID == p.Placement.Container
 		})
 	}
-	if l.level < level12 && slices.ContainsFunc(l.lost, back) {
+	// In old logs, what came back was not adopted, but only taken off the list.
+	if l.replaysBelow(12) && slices.ContainsFunc(l.lost, back) {
 		l.lost = slices.DeleteFunc(slices.Clone(l.lost), back)
 	}
 }
@@ -201,7 +206,8 @@ func (l *Ledger) forget(c *Forget) Result {
 			l.discard(DiscardRemoved, p.Placement.Backup.Points()...)
 			p.Placement.Backup = nil
 		})
-	case l.level >= level12: // if it comes back, it has its owner, and does not start
+	// In old logs, a lost container was forgotten wholly.
+	case !l.replaysBelow(12): // if it comes back, it has its owner, and does not start
 		l.noteLostGivenUp(c.Placement)
 		l.changeLost(c.Placement, func(p *LostEntry) {
 			if p.Quiet, p.Placement.QueueEntry = true, nil; !l.keepsCopy(p) {

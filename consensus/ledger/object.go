@@ -166,7 +166,8 @@ func (l *Ledger) define(c *Define) Result {
 		return refuse(Conflict, "the cluster already has %d networks and volumes, which is the maximum: remove some", maxObjects)
 	}
 	o := &Object{Kind: c.Kind, Name: c.Name, Owner: c.Owner, Home: c.Home, Spec: c.Spec, Created: l.at.UTC(), Index: l.index}
-	if driver, options := o.driver(); l.StoresRights() && BackingOf(driver, options) == BackingDirectory {
+	// In old logs, the directories of volumes were not approved.
+	if driver, options := o.driver(); !l.replaysBelow(32) && BackingOf(driver, options) == BackingDirectory {
 		o.Approved = Approval{options["device"]: ""} // its maker keeps it only as long as she could make it again
 	}
 	o.Span, o.Confined = l.defineSpan(c)
@@ -190,7 +191,8 @@ func (l *Ledger) made(c *Made) Result {
 	// A node that inspects its engine may see an object that is just being created there, and
 	// report it as found after the report of its creation. Keep it as created. A volume away from
 	// home is found on purpose: it has files, and stays.
-	if i, ok := o.Instance(c.Node); ok && i.ID == c.ID && l.level >= level7 && (c.Kind == Network || c.Node == o.Home) {
+	// In old logs, such an object was taken for one that the node had found.
+	if i, ok := o.Instance(c.Node); ok && i.ID == c.ID && !l.replaysBelow(7) && (c.Kind == Network || c.Node == o.Home) {
 		found = found && i.Found
 	}
 	o = o.with(Instance{c.Node, c.ID, found, c.Block})
@@ -219,7 +221,8 @@ func (l *Ledger) unmade(c *Unmade) Result {
 	if len(o.On) == 0 && c.Node == o.Home && l.uses.count(key) == 0 {
 		// The host may report an owner's removal before the request has ended.
 		isByOwner := slices.ContainsFunc(l.announced, func(d Deletion) bool { return d.isOf(o.Kind, o.Name) && d.By == d.Owner })
-		if isByOwner && l.ProtectsPoints() {
+		// In old logs, a backup went with its volume.
+		if isByOwner && !l.replaysBelow(31) {
 			l.keepRemoved(o)
 		} else {
 			l.keepLastCopy(o)
@@ -248,7 +251,8 @@ func (l *Ledger) undefine(c *Undefine) Result {
 	}
 	l.addLeftovers(o, c.Done)
 	delete(l.objects, key)
-	if o.Kind == Volume && l.KeepsTransfers() {
+	// In old logs, a container that was being created got no new volume.
+	if o.Kind == Volume && !l.replaysBelow(21) {
 		l.renewVolume(o)
 	}
 	return Result{}
@@ -333,7 +337,8 @@ func (l *Ledger) CheckAttach(p *Placement, network string) *Refusal {
 		return nil
 	}
 	why := "a network does not reach from one host to another"
-	if l.KeepsSpans() {
+	// In old logs, no network could spread, so none had a reason of its own.
+	if !l.replaysBelow(13) {
 		why = o.WhyConfined()
 	}
 	return refuse(Conflict, "container %s is on host %s, and network %s on host %s: %s", p.Name, l.NodeName(p.Node), network, l.NodeName(at), why).Refusal
@@ -488,7 +493,8 @@ func (l *Ledger) addUse(key objectKey, node, owner string, cache bool) {
 			return // a network that a user created on the host itself
 		}
 		o = &Object{Kind: key.kind, Name: key.name, ID: key.name, Home: node, Index: l.index}
-		if key.kind == Volume && l.level >= level5 {
+		// In old logs, volumes had no owners.
+		if key.kind == Volume && !l.replaysBelow(5) {
 			o.Owner = owner
 			if lost := l.LostVolume(key.name); lost != nil {
 				o.Owner, o.Alias = lost.Object.Owner, lost.Object.Alias

@@ -128,7 +128,8 @@ func (o *LostObject) isOf(now *Object) bool {
 // lost: the object was never made there, or is a volume whose data is on another host.
 func (l *Ledger) lostInstance(o *Object, n *Node) (LostObject, bool) {
 	record, ok := l.instanceRecord(o, n)
-	return record, ok && l.level >= level12
+	// In old logs, objects that vanished were not remembered.
+	return record, ok && !l.replaysBelow(12)
 }
 
 // instanceRecord is lostInstance at any level.
@@ -244,7 +245,8 @@ func (l *Ledger) adoptObjects(node string, refs []LostRef) {
 		}
 		// An instance that counts as found stays on its engine, also after the object's removal. That saves a volume's files.
 		// A network would only block its name there.
-		stays := o.Home != node && (o.Kind == Volume || l.level < level16)
+		// In old logs, a network that came back away from its home stayed there for good.
+		stays := o.Home != node && (o.Kind == Volume || l.replaysBelow(16))
 		found := stays || slices.ContainsFunc(lost.Object.On, func(i Instance) bool { return i.Found })
 		l.objects[o.key()] = o
 		block := l.adoptInstance(o, lost, node)

@@ -33,7 +33,8 @@ func (l *Ledger) reportNamesake(c *ReportNamesake) Result {
 
 // IsAdoptedVolume reports whether the object is a named volume from outside the cluster that moves like the cluster's own.
 func (l *Ledger) IsAdoptedVolume(o *Object) bool {
-	return o.Stays && o.Kind == Volume && l.level >= level26 && !anonymous.MatchString(o.Name)
+	// In old logs, a volume from outside the cluster stayed on its host.
+	return o.Stays && o.Kind == Volume && !l.replaysBelow(26) && !anonymous.MatchString(o.Name)
 }
 
 // NeverMoves reports whether an object from outside the cluster is tied to the host on which it was found.

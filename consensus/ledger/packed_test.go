@@ -312,7 +312,7 @@ func TestOnlyThePresentContainerIsArchivedAndOnlyFromLevel33(t *testing.T) {
 		t.Error("a running member, or an earlier container, may be archived")
 	}
 
-	l.level = level32
+	l.level = 32
 	if l.archive(&Archive{Node: "n1", Placement: "a", Container: "ca"}).Refusal == nil {
 		t.Error("level 32 takes the command")
 	}
@@ -326,7 +326,7 @@ func TestALedgerOfLevel32InheritsNoNewerField(t *testing.T) {
 		t.Fatalf("the snapshot has %+v", p)
 	}
 
-	heir.level = level32
+	heir.level = 32
 	heir.inheritContainers(members, nil)
 	if p := heir.lost[0].Placement; p.Archive != nil || p.Job.PortsReleased {
 		t.Errorf("older replicas would differ from %+v", p)

@@ -483,7 +483,8 @@ func (l *Ledger) grantDispatched(p *Placement, n *Node, grant *sched.Grant) Resu
 	entry.Soft, entry.GPUs = false, nil
 	now := *p
 	l.beginRun(&now)
-	if now.QueueEntry, now.Woke = &entry, l.at.UTC(); l.SupportsPreemption() {
+	// In old logs, the length of the wait was not recorded.
+	if now.QueueEntry, now.Woke = &entry, l.at.UTC(); !l.replaysBelow(14) {
 		now.Waited = now.Woke.Sub(entry.Since)
 	}
 	if n.Node == p.Node {
@@ -516,7 +517,8 @@ func (l *Ledger) begin(c *Begin) Result {
 	p := *old
 	p.QueueEntry, p.Restart, p.End, p.Preemption = nil, l.policyAfterGrant(old), nil, nil
 	p.changeJob(func(job *Job) {
-		if job.Body = ""; l.KeepsJobRepairs() && job.Gang == nil {
+		// In old logs, starts were not counted.
+		if job.Body = ""; !l.replaysBelow(22) && job.Gang == nil {
 			job.Starts++
 		}
 	})
@@ -571,10 +573,12 @@ func (l *Ledger) putFirst(c *First) Result {
 	for i, old := range own {
 		p, entry := *old, *old.QueueEntry
 		entry.Rank = ranks[i]
-		if l.KeepsQueuePromises() && old != chosen && entry.Host != "" {
+		// In old logs, an entry that was passed kept its place for its reserved host.
+		if !l.replaysBelow(30) && old != chosen && entry.Host != "" {
 			entry.Soft = true
 		}
-		if l.KeepsResults() && old == chosen {
+		// In old logs, jobs took no turns, so the choice was not recorded.
+		if !l.replaysBelow(34) && old == chosen {
 			entry.Chosen = true
 		}
 		p.QueueEntry = &entry

@@ -45,9 +45,6 @@ type CountClient struct {
 	Gone bool `json:"gone,omitempty"`
 }
 
-// CountsClients reports whether all nodes read CountClient.
-func (l *Ledger) CountsClients() bool { return l.level >= level24 }
-
 func (l *Ledger) countClient(c *CountClient) Result {
 	old := l.Placement(c.Placement)
 	if old == nil {

@@ -130,7 +130,8 @@ func (l *Ledger) Vacancy(node string, w *Placement) Vacancy {
 				kept.GPUs = append(kept.GPUs, g.UUID)
 			}
 		}
-		if l.KeepsQueuePromises() {
+		// In old logs, the kept GPUs counted as taken, and not as closed.
+		if !l.replaysBelow(30) {
 			v.end.closed, v.sure.closed = &kept, &kept
 		} else {
 			v.end.took, v.sure.took = append(v.end.took, kept), append(v.sure.took, kept)
@@ -190,7 +191,8 @@ func (l *Ledger) Trim(w *Placement, nodes []string, victims []*Placement) []*Pla
 	for _, p := range slices.Backward(victims) {
 		together := l.Together(p)
 		others := slices.DeleteFunc(slices.Clone(victims), func(v *Placement) bool { return slices.Contains(together, v) })
-		makesRoomInQuota := l.KeepsQueuePromises() && p.CountsFor() == w.CountsFor() && !l.Quotas().CoversAfter(w, others)
+		// In old logs, the waiter's own containers were not stopped only to make room in its quota.
+		makesRoomInQuota := !l.replaysBelow(30) && p.CountsFor() == w.CountsFor() && !l.Quotas().CoversAfter(w, others)
 		if !makesRoomInQuota && l.fitsWithout(w, nodes, others) {
 			victims = others
 		}

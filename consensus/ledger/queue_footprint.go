@@ -77,7 +77,8 @@ func (l *Ledger) checkFootprint(p *Placement, group []*Placement, node string, g
 // checkFootprintAhead is checkFootprint for a placement that has no grant yet, and wants so many GPUs.
 func (l *Ledger) checkFootprintAhead(p *Placement, wanted sched.GPUCount) *Refusal {
 	f := l.findFootprint(p, p)
-	if !l.KeepsQueuePromises() || f.mayGrowBy(wanted.RoundUp()) {
+	// In old logs, a hard limit counted shares by their sizes.
+	if l.replaysBelow(30) || f.mayGrowBy(wanted.RoundUp()) {
 		return nil
 	}
 	for part := range f.gpus {
@@ -115,7 +116,8 @@ func (l *Ledger) refuseFootprint(p *Placement, f *footprint) *Refusal {
 // Steer returns the host with only the GPUs that the hard limit lets p's share join. It returns the host itself if the
 // share may take any GPU, or does not fit there. P may be a [Reserve.Draft].
 func (l *Ledger) Steer(h *sched.Host, p *Placement, r *sched.Request) *sched.Host {
-	if r.Share() == 0 || !l.KeepsQueuePromises() || !l.hasHardLimit(p) || l.findFootprint(p, p).mayGrowBy(1) {
+	// In old logs, a hard limit counted shares by their sizes.
+	if r.Share() == 0 || l.replaysBelow(30) || !l.hasHardLimit(p) || l.findFootprint(p, p).mayGrowBy(1) {
 		return h
 	}
 	narrowed := l.findFootprint(p).narrow(h)

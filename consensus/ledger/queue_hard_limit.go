@@ -12,9 +12,6 @@ import (
 // Preemption cannot bring a user back within the quota if the containers are exempt from it. So the GPUs of a user's
 // exempt containers have a hard limit, and every grant is checked against it. Only settings of level 16 have one.
 
-// KeepsHardLimits reports whether all nodes read hard limits, and preempt a job whatever its labels say.
-func (l *Ledger) KeepsHardLimits() bool { return l.level >= level16 }
-
 // Draft returns the placement that a reservation would make, as far as limits, the queue and its [Crowd] look at it.
 func (c *Reserve) Draft() *Placement {
 	return &Placement{Name: c.Name, Owner: c.Owner, Account: c.Account, Request: c.Request, Spare: c.Spare, Time: c.Time, Job: c.Job,
@@ -108,7 +105,8 @@ func (l *Ledger) checkHardLimitOfAll(group []*Placement, node string, grants []s
 		if after.sum() > before.sum() && after.sum()+beside > l.findHardLimit(p) {
 			return l.refuseOverLimit(p, wanted.sum(), others.held.sum()+beside)
 		}
-		if refusal := l.checkFootprint(p, group, node, grants, evacuated); refusal != nil && l.KeepsQueuePromises() {
+		// In old logs, a hard limit counted shares by their sizes.
+		if refusal := l.checkFootprint(p, group, node, grants, evacuated); refusal != nil && !l.replaysBelow(30) {
 			return refusal
 		}
 		added[p.CountsFor()] += max(0, after.sum()-before.sum())

@@ -29,7 +29,7 @@ func TestExemptSharesSpreadToNoMoreGPUsThanTheHardLimit(t *testing.T) {
 	wantOverLimit(t, l, Later, Command{Reserve: exemptShare("third", 1, "GPU-n2-0")})
 	wantOverLimit(t, l, Later, Command{Reserve: exemptShare("whole", 0, "")})
 	wantOverLimit(t, l, Later, Command{Wake: &Wake{Placement: "stopped", Node: "n2"}})
-	l.level = level29
+	l.level = 29
 	create(t, l, exemptShare("third", 1, "GPU-n2-0"))
 }
 

@@ -112,8 +112,8 @@ func TestARecreateCountsOnceAlsoBeyondALoweredHardLimit(t *testing.T) {
 
 func TestAJobWithComposesLabelIsExemptBelowLevel16(t *testing.T) {
 	l, job := New(), &Placement{Job: &Job{Name: "j"}, Labels: map[string]string{labelProject: "x"}}
-	for _, level := range []int{level15, level16} {
-		if l.raise(&Raise{level}); l.NeverPreempted(job) != (level == level15) {
+	for _, level := range []int{15, 16} {
+		if l.raise(&Raise{level}); l.NeverPreempted(job) != (level == 15) {
 			t.Errorf("at level %d it is exempt: %t", level, l.NeverPreempted(job))
 		}
 	}

@@ -74,7 +74,8 @@ func (inputs Inputs) Need(r *sched.Request) Need {
 
 // InputsOf returns the inputs of a container in the queue.
 func (l *Ledger) InputsOf(p *Placement) (inputs Inputs) {
-	if !l.KeepsDatasets() {
+	// In old logs, a queued container held its grant while its data arrived.
+	if l.replaysBelow(28) {
 		return nil
 	}
 	for _, m := range p.Data {

@@ -139,7 +139,8 @@ func (o *Order) ownRankOf(p *Placement) rank {
 // leads reports whether a queue entry keeps its place. Otherwise the user who has just given GPUs back for the entry
 // would come first, and take them again.
 func (o *Order) leads(w *Placement) bool {
-	if !o.ledger.KeepsQueuePromises() || w.QueueEntry.Soft {
+	// In old logs, free GPUs on a reserved host did not keep an entry's place.
+	if o.ledger.replaysBelow(30) || w.QueueEntry.Soft {
 		return false
 	}
 	return slices.ContainsFunc(w.QueueEntry.ReservedNodes(), func(node string) bool {
@@ -161,7 +162,8 @@ func countFreeFor(h *sched.Host, r *sched.Request) (free int) {
 // IsRepeat reports whether a container is a job, and its account already runs a job of the same size, as in a sweep.
 // Such a job is not starving, however long it has been queued.
 func (o *Order) IsRepeat(p *Placement) bool {
-	if !o.ledger.KeepsQueuePromises() || p.Job == nil || p.Gang() != nil {
+	// In old logs, a day's wait moved the members of a running sweep ahead, too.
+	if o.ledger.replaysBelow(30) || p.Job == nil || p.Gang() != nil {
 		return false
 	}
 	if o.runs == nil {
@@ -232,7 +234,7 @@ func (l *Ledger) WhyBefore(first, second *Placement, now time.Time) string {
 		return "belongs to a user who holds fewer GPUs"
 	case first.WasPreempted() && isNewer:
 		return preemptedWords
-	case l.KeepsResults() && isNewer && !first.QueueEntry.Chosen:
+	case isNewer && !first.QueueEntry.Chosen:
 		return exchangedWords
 	case first.CountsFor() == second.CountsFor() && isNewer:
 		return chosenWords
@@ -270,7 +272,8 @@ func (o *Order) describeTurns(first, second *Placement) string {
 // YieldsToGPUs reports whether a container must leave room even for the requests for GPUs behind it. No quota bounds a sweep
 // without GPUs, which could otherwise idle all GPUs while requests over quota wait.
 func (o *Order) YieldsToGPUs(p *Placement) bool {
-	if !o.ledger.KeepsQueuePromises() || p.WantsGPUs() || p.Job == nil || p.Gang() != nil {
+	// In old logs, a sweep without GPUs left no room for requests behind it.
+	if o.ledger.replaysBelow(30) || p.WantsGPUs() || p.Job == nil || p.Gang() != nil {
 		return false
 	}
 	r := o.ownRankOf(p)

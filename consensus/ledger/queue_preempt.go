@@ -94,9 +94,6 @@ type Keep struct {
 	For       time.Duration `json:"for,omitempty"`
 }
 
-// SupportsPreemption reports whether all nodes read limits and the commands of preemption.
-func (l *Ledger) SupportsPreemption() bool { return l.level >= level14 }
-
 func (p *Placement) isAt(stage StopStage) bool {
 	return p != nil && p.Preemption != nil && p.Preemption.Stage == stage
 }

@@ -30,7 +30,8 @@ const labelProject = "com.docker.compose.project"
 // IsComposed reports whether the container is a part of a compose project. Those are never preempted. Compose
 // makes no jobs, so the label of a job was added by hand.
 func (l *Ledger) IsComposed(p *Placement) bool {
-	if p.Job != nil && l.KeepsHardLimits() {
+	// In old logs, a job with compose's label was exempt.
+	if p.Job != nil && !l.replaysBelow(16) {
 		return false
 	}
 	return p.Project != "" || p.Labels[labelProject] != ""
@@ -93,8 +94,8 @@ type Quotas struct {
 // Quotas returns the Quotas of the present state. It is nil only while an old log is replayed.
 func (l *Ledger) Quotas() *Quotas {
 	if l.settings.Limits == nil {
-		// Without limits, spare containers were neither preempted nor put last in the queue.
-		if l.level < level36 {
+		// In old logs, without limits, spare containers were neither preempted nor put last in the queue.
+		if l.replaysBelow(36) {
 			return nil
 		}
 		return &Quotas{ledger: l}

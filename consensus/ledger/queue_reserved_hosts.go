@@ -66,7 +66,8 @@ func (k *ReservedHosts) For(node string, p *Placement, r *sched.Request, now tim
 // Binds reports whether p is behind the entry w, and so must leave w what is reserved for w on the node. P may be a draft, or
 // may move or resize.
 func (k *ReservedHosts) Binds(w, p *Placement, node string, now time.Time) bool {
-	if !k.ledger.KeepsQueuePromises() {
+	// In old logs, a reserved host bound containers by their quotas, and not by their places in the queue.
+	if k.ledger.replaysBelow(30) {
 		return k.bindsUntil29(w, p, node)
 	}
 	wanted, gone := k.countOn(p, node), k.listReplaced(p)
@@ -97,7 +98,8 @@ func (k *ReservedHosts) orderAt(now time.Time) *Order {
 
 // findCrowdedOut returns the queue entry that is next for a GPU of the node, if p would take the cores or memory that the entry needs.
 func (k *ReservedHosts) findCrowdedOut(n *Node, p *Placement, r *sched.Request, now time.Time) *Placement {
-	if !k.ledger.KeepsQueuePromises() || !k.ledger.HasQueue() || len(n.host.GPUs) == 0 {
+	// In old logs, work without GPUs could take the cores and memory beside a free GPU.
+	if k.ledger.replaysBelow(30) || !k.ledger.HasQueue() || len(n.host.GPUs) == 0 {
 		return nil
 	}
 	withoutGPUs := sched.Request{MilliCPU: r.MilliCPU, Cores: r.Cores, Memory: r.Memory}
@@ -185,7 +187,8 @@ func (k *ReservedHosts) wouldDelay(n *Node, w *Placement, r *sched.Request) bool
 	if l.isHarmless(n, w, r) {
 		return false
 	}
-	if !l.KeepsQueuePromises() {
+	// In old logs, all that was not harmless counted as a delay.
+	if l.replaysBelow(30) {
 		return true
 	}
 	if len(r.Ports) > 0 { // a demand leaves them out
@@ -259,7 +262,8 @@ func (l *Ledger) isHarmless(n *Node, w *Placement, r *sched.Request) bool {
 
 // isKeptFromFailover is [Ledger.isKept] for a failover. A service that was running is no later work, so only an earmark counts.
 func (l *Ledger) isKeptFromFailover(n *Node, p *Placement, r *sched.Request, now time.Time) bool {
-	if l.KeepsQueuePromises() {
+	// In old logs, a reserved host also kept failovers off.
+	if !l.replaysBelow(30) {
 		return l.findEarmark(n, p, r) != nil
 	}
 	return l.isKept(n.Node, p, r, now)
@@ -267,7 +271,8 @@ func (l *Ledger) isKeptFromFailover(n *Node, p *Placement, r *sched.Request, now
 
 // reservedLast puts the hosts last that are reserved for other entries than w, unless w's files would have to move for that.
 func (l *Ledger) reservedLast(w *Placement, hosts []*sched.Host) []*sched.Host {
-	if !l.KeepsQueuePromises() || w.QueueEntry.Host != "" || w.QueueEntry.Relocation != nil || w.QueueEntry.Follows {
+	// In old logs, the hosts kept their order.
+	if l.replaysBelow(30) || w.QueueEntry.Host != "" || w.QueueEntry.Relocation != nil || w.QueueEntry.Follows {
 		return hosts
 	}
 	var reserved []*sched.Host

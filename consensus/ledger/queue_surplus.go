@@ -25,7 +25,8 @@ func (s *Quotas) Allows(w, p *Placement, r Reason, idle time.Duration, now time.
 
 // IsSurplus reports whether a container may be preempted for the queue entry w because its owner keeps the quota without it.
 func (s *Quotas) IsSurplus(w, p *Placement) bool {
-	if s == nil || !s.ledger.KeepsQueuePromises() || !s.mayHaveSurplus(p.CountsFor()) {
+	// In old logs, only a user's newest containers were preempted for a quota.
+	if s == nil || s.ledger.replaysBelow(30) || !s.mayHaveSurplus(p.CountsFor()) {
 		return false
 	}
 	if !w.WantsGPUs() || w.CountsFor() == p.CountsFor() || len(p.Grant.GPUs) == 0 {
@@ -37,7 +38,8 @@ func (s *Quotas) IsSurplus(w, p *Placement) bool {
 // IsScattered reports whether a container is surplus only because its owner's shares leave most of their GPUs unused.
 func (s *Quotas) IsScattered(p *Placement) bool {
 	account := p.CountsFor()
-	if s == nil || !s.ledger.KeepsQueuePromises() || !s.sharing[account] || s.GPUs(account) == NoLimit || s.held[account] > s.GPUs(account) {
+	// In old logs, scattered shares were not preempted.
+	if s == nil || s.ledger.replaysBelow(30) || !s.sharing[account] || s.GPUs(account) == NoLimit || s.held[account] > s.GPUs(account) {
 		return false
 	}
 	return len(p.Grant.GPUs) > 0 && !s.ledger.NeverPreempted(p) && s.countOccupied(account, s.ledger.Together(p)) >= sched.WholeGPUs(s.GPUs(account).RoundUp())
@@ -51,7 +53,8 @@ func (s *Quotas) mayHaveSurplus(account string) bool {
 // LeavesQuotas reports whether each account that loses a surplus container keeps its quota, when these victims have gone for
 // the queue entry w, and those of the other entries too.
 func (s *Quotas) LeavesQuotas(w *Placement, victims []Victim) bool {
-	if s == nil || !s.ledger.KeepsQueuePromises() {
+	// In old logs, only a user's newest containers were preempted for a quota, so there was nothing to check.
+	if s == nil || s.ledger.replaysBelow(30) {
 		return true
 	}
 	gone := map[string][]*Placement{} // by account

@@ -33,7 +33,8 @@ func (a *turn) compare(b *turn) int {
 
 // turnOf returns the turn of a queue entry, or nil if the entry takes no turns.
 func (o *Order) turnOf(p *Placement) *turn {
-	if p.Job == nil || p.QueueEntry == nil || !o.ledger.KeepsResults() {
+	// In old logs, jobs started in the order of their submits.
+	if p.Job == nil || p.QueueEntry == nil || o.ledger.replaysBelow(34) {
 		return nil
 	}
 	return o.turnsOf(p.CountsFor())[p.ID]
@@ -144,7 +145,8 @@ type turnTaken struct {
 
 // planTurn returns what changes if a queue entry is dispatched now.
 func (l *Ledger) planTurn(p *Placement) (taken turnTaken) {
-	if p.Job == nil || !l.KeepsResults() {
+	// In old logs, jobs started in the order of their submits.
+	if p.Job == nil || l.replaysBelow(34) {
 		return taken
 	}
 	order := l.OrderAt(l.at)

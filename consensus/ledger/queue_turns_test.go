@@ -114,7 +114,7 @@ func TestTheLedgerRefusesAMemberTheGPUOfATrial(t *testing.T) {
 }
 
 func TestJobsTakeNoTurnsBelowLevel34(t *testing.T) {
-	w := newTurnsLab(t, level33, 2)
+	w := newTurnsLab(t, 33, 2)
 	w.sweep("alice", "s", 4)
 	w.submit("alice", "try", "")
 	w.do("first s4")

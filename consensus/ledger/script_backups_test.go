@@ -97,7 +97,7 @@ func backupState(b *strings.Builder, l *Ledger) {
 		b.WriteString("\n")
 	}
 	for _, o := range l.Objects(Volume) {
-		if called := l.volumeNamesFor(o.Owner)[o.Name]; called != "" && l.KeepsLastCopies() {
+		if called := l.volumeNamesFor(o.Owner)[o.Name]; called != "" && !l.replaysBelow(16) {
 			fmt.Fprintf(b, "%s calls volume %s %s\n", o.Owner, o.Name, called)
 		}
 	}
@@ -114,7 +114,7 @@ func drawBackup(t *rapid.T, l *Ledger, p *Placement, node string) Command {
 	switch {
 	case len(l.displaced) > 0 && rapid.Bool().Draw(t, "shelve"):
 		return Command{Retire: &Retire{Node: node, Container: l.displaced[len(l.displaced)-1].Container}}
-	case l.MayGiveUp() && rapid.IntRange(0, 3).Draw(t, "give up") == 3:
+	case !l.replaysBelow(20) && rapid.IntRange(0, 3).Draw(t, "give up") == 3:
 		return Command{Displace: &Displace{Placement: p.ID, Node: p.Node, Run: p.Run}}
 	case p.Backup == nil:
 		return Command{SetBackup: &SetBackup{Placement: p.ID, Every: time.Hour}}

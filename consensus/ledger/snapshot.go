@@ -98,7 +98,7 @@ func (l *Ledger) Snapshot() Snapshot {
 		s.memos = append(s.memos, l.memos.byID[id])
 	}
 	s.head = head{
-		Version: l.level, Index: l.index, Settings: l.settings, Tokens: l.Tokens(), Expired: slices.Clone(l.expired),
+		Version: l.Level(), Index: l.index, Settings: l.settings, Tokens: l.Tokens(), Expired: slices.Clone(l.expired),
 		Nodes: len(s.nodes), Placements: len(s.placements), Memos: len(s.memos),
 		Images: len(s.images), Removals: l.removals,
 		Origins: l.origins, Expected: l.expected,

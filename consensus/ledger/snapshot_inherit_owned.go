@@ -96,10 +96,12 @@ func (l *Ledger) inheritContainers(list []LostEntry, given map[string]string) {
 	}
 	for _, lost := range list {
 		p := &lost.Placement
-		if !l.Archives() {
+		// In old logs, replicas dropped the fields of the archive.
+		if l.replaysBelow(33) {
 			p.dropLevel33()
 		}
-		if !l.KeepsResults() {
+		// In old logs, replicas dropped the fields of renamed jobs and their setups.
+		if l.replaysBelow(34) {
 			p.dropLevel34()
 		}
 		switch i, remembered := at[p.ID]; {
@@ -171,7 +173,8 @@ func (l *Ledger) inheritImages(list []LostImage) {
 		known[[3]string{lost.Name, lost.ID, lost.Host}] = true
 	}
 	for _, lost := range list {
-		lost.Shared = lost.Shared && l.StoresRights() // older replicas drop the field
+		// In old logs, replicas dropped the field.
+		lost.Shared = lost.Shared && !l.replaysBelow(32)
 		switch now, key := l.images[lost.Name], [3]string{lost.Name, lost.ID, lost.Host}; {
 		case now == nil && !known[key]:
 			lost.Unsettled, known[key] = 0, true

@@ -7,7 +7,7 @@ func TestInheritChangesNoOwner(t *testing.T) {
 	cluster := func(node, owner string) *Ledger {
 		l := New()
 		for _, c := range []Command{
-			{Raise: &Raise{To: level12}},
+			{Raise: &Raise{To: 12}},
 			{Register: &Register{Node: node, Name: "gpu1"}},
 			{Define: &Define{Kind: Volume, Name: "data", Owner: owner, Home: node}},
 			{Made: &Made{Kind: Volume, Name: "data", Node: node, ID: "data"}},

@@ -30,7 +30,8 @@ func (r Role) known() bool { return r == Admin || r == Member }
 
 func (l *Ledger) addUser(c *AddUser) Result {
 	switch {
-	case l.level < level12 && (!plainUser.MatchString(c.Name) || c.Name == rootName || c.Name == unnamedUser):
+	// In old logs, fewer names were valid, and the refusal had these words.
+	case l.replaysBelow(12) && (!plainUser.MatchString(c.Name) || c.Name == rootName || c.Name == unnamedUser):
 		return refuse(Invalid, "invalid user name %q: use 1 to 64 letters, digits, dots, dashes and underscores, and not %q", c.Name, rootName)
 	case !settings.ValidUser(c.Name) || c.Name == unnamedUser:
 		return invalidUser(c.Name)
@@ -75,7 +76,8 @@ func (l *Ledger) removeUser(c *RemoveUser) Result {
 	}
 
 	// A local account is a user without being added, so the removal is remembered. Those who own nothing are forgotten.
-	if l.StoresRights() && c.Name != rootName {
+	// In old logs, a removal was not remembered.
+	if !l.replaysBelow(32) && c.Name != rootName {
 		var removed []string
 		for _, name := range l.KnownUsers() {
 			if name == c.Name || l.IsRemoved(name) {

@@ -50,7 +50,8 @@ func (l *Ledger) ApprovalOf(kind Kind, key string) Approval {
 	var paths Approval
 	isNeeded := false
 	switch o := l.Object(kind, key); {
-	case !l.StoresRights():
+	// In old logs, nothing needed an approval.
+	case l.replaysBelow(32):
 	case kind == Volume && o != nil:
 		paths, isNeeded = o.Approved, l.IsRestricted(o.Owner)
 	case kind != KindContainer:
@@ -131,7 +132,8 @@ func (a Approval) orPending() Approval {
 
 // approveGift records what a chown has approved. A thing whose host has not answered keeps its earlier Approval.
 func (l *Ledger) approveGift(c *Chown, g gift) {
-	if !l.StoresRights() {
+	// In old logs, nothing needed an approval.
+	if l.replaysBelow(32) {
 		return
 	}
 

@@ -175,7 +175,8 @@ func (l *Ledger) keepVolumeNames(c *Chown, g gift) *Refusal {
 				name = VolumeName(PrivateVolume(base, cmp.Or(b.Owner, "found"), try))
 			}
 		}
-		staysPublic := o.Public && l.level >= level24 // admins know only aliases
+		// In old logs, a volume that was given away lost its public name.
+		staysPublic := o.Public && !l.replaysBelow(24) // admins know only aliases
 		if taken[name] = o.Name; name != plain || staysPublic {
 			o.Alias = name
 		}
@@ -206,7 +207,8 @@ func (l *Ledger) chown(c *Chown) Result {
 		switch {
 		case b.Kind == KindImage:
 			i := *l.images[b.Key]
-			i.Shared = l.StoresRights() && l.IsImageShared(&i) // also if it had no owner
+			// In old logs, sharing was not stored, but followed from the owner's role.
+			i.Shared = !l.replaysBelow(32) && l.IsImageShared(&i) // also if it had no owner
 			i.Owner = c.To
 			l.images[b.Key] = &i
 		case b.Kind == KindDataset:

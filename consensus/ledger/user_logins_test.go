@@ -9,7 +9,7 @@ import (
 
 func TestALoginHasItsUsersRoleUntilItEnds(t *testing.T) {
 	l, now := New(), start()
-	l.level = level12
+	l.level = 12
 	do := func(refusal string, c Command) {
 		t.Helper()
 		data, err := Encode(c)

@@ -25,9 +25,6 @@ func (p Privileges) IsZero() bool {
 	return len(p.Words)+len(p.Paths) == 0 && p.User == "" && p.Approved == nil
 }
 
-// KeepsPrivileges reports whether all nodes read Privileges.
-func (l *Ledger) KeepsPrivileges() bool { return l.level >= level24 }
-
 // RulesUser returns the user whose "allow" and "bind_roots" hold for the placement.
 func (p *Placement) RulesUser() string { return cmp.Or(p.Privileges.User, p.Owner) }
 
@@ -63,7 +60,8 @@ func (l *Ledger) WhyForbidden(p *Placement, use Occasion) string {
 
 // UnreadableData returns where a placement, which may be nil, mounts datasets that its owner may not read any more.
 func (l *Ledger) UnreadableData(p *Placement) (targets []string) {
-	if p == nil || !l.StoresRights() || !l.IsRestricted(p.Owner) {
+	// In old logs, a container kept a dataset that its owner could no longer read.
+	if p == nil || l.replaysBelow(32) || !l.IsRestricted(p.Owner) {
 		return nil
 	}
 	for _, m := range p.Data {
@@ -101,7 +99,8 @@ func (l *Ledger) CheckOwner(p *Placement, use Occasion) error {
 func (l *Ledger) privilegesAfterChown(p *Placement, to string) Privileges {
 	after := Privileges{Paths: p.Privileges.Paths}
 	isFromUser := l.IsRestricted(p.RulesUser()) || p.Privileges.Approved != nil
-	if l.StoresRights() && isFromUser && !l.IsRestricted(to) {
+	// In old logs, nothing needed an approval.
+	if !l.replaysBelow(32) && isFromUser && !l.IsRestricted(to) {
 		after.Approved = p.Privileges.Approved.orPending()
 	}
 

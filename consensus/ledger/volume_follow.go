@@ -207,7 +207,7 @@ func (l *Ledger) isAnchoredFor(o *Object, c *Reserve) bool {
 // MovesOnlyWithFiles reports whether the object, which may be nil, is a volume that no other host can recreate for its
 // containers, even if these have never run.
 func (l *Ledger) MovesOnlyWithFiles(o *Object) bool {
-	if o == nil || o.Cache || !l.KeepsTransfers() {
+	if o == nil || o.Cache {
 		return false
 	}
 	return o.Filled || l.IsAdoptedVolume(o) || o.Users > l.uses.count(o.key())

@@ -30,7 +30,8 @@ func (l *Ledger) mayBecomeCache(o *Object) bool {
 	if !o.Filled {
 		return true
 	}
-	return l.level >= level25 && !l.mayHavePlaceholder(o)
+	// In old logs, a volume that had moved stayed an ordinary one.
+	return !l.replaysBelow(25) && !l.mayHavePlaceholder(o)
 }
 
 // mayHavePlaceholder reports whether any host but its home may still have something under the name of a volume that has moved.
@@ -61,7 +62,8 @@ func (l *Ledger) usesAsCache(c *Reserve, o *Object) bool {
 	if !c.caches(o.key()) {
 		return false
 	}
-	return l.level < level25 || l.mayBecomeCache(o)
+	// In old logs, only the proposer checked this.
+	return l.replaysBelow(25) || l.mayBecomeCache(o)
 }
 
 // Backing says where the files of a volume are stored.

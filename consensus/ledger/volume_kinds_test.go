@@ -6,7 +6,7 @@ import (
 )
 
 func TestAMovedVolumeBecomesACacheWhenItsPlaceholdersAreGone(t *testing.T) {
-	for _, level := range []int{level24, level25} {
+	for _, level := range []int{24, 25} {
 		s := &script{t: t, ledger: twoHosts(t), at: start()}
 		s.play(fmt.Sprintf("raise %d; reserve p first on=n1 owner=alice vol=vscode; made volume vscode vscode on=n1; release p", level))
 		l := s.ledger
@@ -20,7 +20,7 @@ func TestAMovedVolumeBecomesACacheWhenItsPlaceholdersAreGone(t *testing.T) {
 		}
 		create := mountData("second", "n1")
 		create.Volumes, create.Caches = []string{"vscode"}, []string{"vscode"}
-		if refusal := l.CheckReserve(create, start()); (refusal != nil) != (level == level25) {
+		if refusal := l.CheckReserve(create, start()); (refusal != nil) != (level == 25) {
 			t.Errorf("level %d: a create on the placeholder gets the refusal %v", level, refusal)
 		}
 
@@ -28,7 +28,7 @@ func TestAMovedVolumeBecomesACacheWhenItsPlaceholdersAreGone(t *testing.T) {
 		promised := l.IsCache("vscode")
 		p := must(t, l, Command{Reserve: create})
 		isCache := l.Object(Volume, "vscode").Cache && len(l.VolumesAway(p)) == 0
-		if want := level == level25; promised != want || isCache != want {
+		if want := level == 25; promised != want || isCache != want {
 			t.Errorf("level %d: IsCache was %v, and the volume is %+v", level, promised, l.Object(Volume, "vscode"))
 		}
 		consistent(t, l)

@@ -47,7 +47,8 @@ func (l *Ledger) NameOnceLeft(o *Object, called VolumeName) VolumeName {
 	names := l.volumeNamesFor(o.Owner)
 	for i := range l.lostObjects {
 		// A kept volume of a removed host is on no list, but returns with its name.
-		if kept := &l.lostObjects[i]; l.level >= level31 && kept.Host != "" && kept.Object.IsLeft() && kept.Object.Owner == o.Owner {
+		// In old logs, the names of kept volumes on removed hosts were not avoided.
+		if kept := &l.lostObjects[i]; !l.replaysBelow(31) && kept.Host != "" && kept.Object.IsLeft() && kept.Object.Owner == o.Owner {
 			names[kept.Object.Identity()] = kept.Object.Alias
 		}
 	}
@@ -59,7 +60,8 @@ func (l *Ledger) leaveVolume(name string, called VolumeName) {
 	leave := func(o *Object) {
 		if o.Formerly != called {
 			o.Public, o.Formerly, o.Alias = o.isPublic(called), called, l.NameOnceLeft(o, called)
-			if l.KeepsPoints() {
+			// In old logs, the entry in which a volume gave up its name was not recorded.
+			if !l.replaysBelow(29) {
 				o.Naming = Naming{Index: l.index, At: l.at.UTC()}
 			}
 		}
@@ -80,7 +82,8 @@ func (l *Ledger) leaveVolume(name string, called VolumeName) {
 func (l *Ledger) giveUpVolume(c *ForgetVolume) *Refusal {
 	o := l.VolumeNamed(c.Name)
 	isOwn := o != nil && o.Owner == c.Owner
-	if !l.MayGiveUp() || !isOwn || o.Cache || o.IsLeft() {
+	// In old logs, a volume could not be given up while its host was away.
+	if l.replaysBelow(20) || !isOwn || o.Cache || o.IsLeft() {
 		return nil
 	}
 	isMounted := slices.ContainsFunc(l.displaced, func(d Displaced) bool { return d.Retired.IsZero() && slices.Contains(d.Volumes, c.Name) })

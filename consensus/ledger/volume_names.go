@@ -123,11 +123,13 @@ func (l *Ledger) VolumeNames(owner string) VolumeNames {
 	suffix, taken, names := volumeSuffix(owner), map[VolumeName]bool{}, VolumeNames{}
 	for _, o := range volumes {
 		plain := VolumeName(o.Name)
-		taken[plain] = o.wantedName(suffix) == plain || l.level < level24 && !o.hasAlias()
+		// In old logs, a volume without an alias always took its plain name.
+		taken[plain] = o.wantedName(suffix) == plain || l.replaysBelow(24) && !o.hasAlias()
 	}
 	for _, o := range volumes {
 		name, plain := o.wantedName(suffix), VolumeName(o.Name)
-		if name == plain || taken[name] && l.level < level24 {
+		// In old logs, a volume whose wanted name was taken got no other one.
+		if name == plain || taken[name] && l.replaysBelow(24) {
 			continue
 		}
 		if taken[name] {

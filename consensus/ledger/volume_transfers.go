@@ -109,9 +109,6 @@ type AbortTransfer struct {
 	Node     string      `json:"node,omitempty"`
 }
 
-// KeepsTransfers reports whether all nodes read the commands that move volumes.
-func (l *Ledger) KeepsTransfers() bool { return l.level >= level21 }
-
 // Turn returns the node that has to do the present stage.
 func (t *Transfer) Turn() string {
 	if t.Stage == TransferSealing {
