@@ -116,7 +116,6 @@ func TestEndedMembersAddNoWorkForTheEngine(t *testing.T) {
 		w.engineAPI, w.mixed = "1.48", true // older engines do not report all changes of images
 		h := w.add()
 		w.found()
-		w.awaitNewestLevel()
 
 		h.endMembers("early", 200)
 		young := h.tallyDay("first")
@@ -159,7 +158,6 @@ func TestTheArchivesOwnEventsCauseNoListOfImages(t *testing.T) {
 		w.engineAPI, w.mixed = "1.48", true
 		h := w.add()
 		w.found()
-		w.awaitNewestLevel()
 		h.endSweep("sweep", busybox, "json-file", runner.KeptMembers+1)
 		w.eventually("a member is archived", func() bool { return h.placement("sweep-1").IsDormant() })
 		time.Sleep(2 * host.ReconcileEvery)

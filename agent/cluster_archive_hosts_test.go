@@ -53,7 +53,6 @@ func TestADrainLeavesAnArchivedMemberUntilItIsRetried(t *testing.T) {
 func TestAHostIsRetiredWithItsArchivedMembers(t *testing.T) {
 	inCluster(t, 2, func(t *testing.T, w *world) {
 		to, from := w.hosts[0], w.hosts[1]
-		w.awaitNewestLevel()
 		const jobs, size = 8, 8
 		for i := range jobs {
 			from.endSweep(fmt.Sprint("sweep", i), from.sendCode("", busybox, fmt.Sprint(i)), "json-file", size)
@@ -89,7 +88,6 @@ func TestAHostIsRetiredWithItsArchivedMembers(t *testing.T) {
 func TestADrainLeavesABacklogOfEndedMembers(t *testing.T) {
 	inCluster(t, 2, func(t *testing.T, w *world) {
 		to, from := w.hosts[0], w.hosts[1]
-		w.awaitNewestLevel()
 		from.endSweep("sweep", busybox, "journald", 51) // with that log, the backlog lasts
 		time.Sleep(time.Minute)
 
@@ -119,7 +117,6 @@ func TestArchivedMembersReturnWithTheirHost(t *testing.T) {
 		w.hosts = []*member{h}
 		h.start(archivesAll)
 		w.whole()
-		w.awaitNewestLevel()
 	}
 
 	for name, bringBack := range map[string]func(w *world, h *member){

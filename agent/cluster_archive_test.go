@@ -28,7 +28,6 @@ func withTraining(t *testing.T, hosts int, test func(w *world, holder *member, i
 			h.start(archivesAll)
 		}
 		w.whole()
-		w.awaitNewestLevel()
 
 		id, _ := w.runTraining("")
 		test(w, w.holderOf("train"), id)

@@ -143,7 +143,6 @@ func TestADamagedMemberOfAnEarlierClusterDoesNotCloseItsHost(t *testing.T) {
 		w.must(nil, os.WriteFile(filepath.Join(h.disks.ArchiveDir(), "members", id, "inspections.json.gz"), nil, 0o600))
 		h.start(archivesAll)
 		w.whole()
-		w.awaitNewestLevel()
 		h.archiveWithVolumes()
 	})
 }

@@ -35,7 +35,6 @@ func withArchivedCode(t *testing.T, test func(s *archivedCode)) {
 			h.start(archivesAll)
 		}
 		w.whole()
-		w.awaitNewestLevel()
 
 		h := w.hosts[0]
 		w.must(nil, h.configure(w.soon(), `{"visibility": "own"}`))

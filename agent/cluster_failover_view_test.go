@@ -16,7 +16,6 @@ func withProtected(t *testing.T, labels map[string]string, binds []string, test 
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		w.admitUsers("kim", "bob")
 		w.found()
-		w.awaitNewestLevel()
 		s := &saved{world: w, entry: w.hosts[0], far: w.hosts[2]}
 		labels[protocol.LabelNode] = "=~" + s.far.name
 		made, err := s.entry.dockerOf("kim").ContainerCreate(w.soon(), &container.Config{Image: busybox, Labels: labels}, &container.HostConfig{Binds: binds}, nil, nil, "nb")
@@ -103,7 +102,6 @@ func TestACreateWarnsIfNoOtherHostCouldTakeOver(t *testing.T) {
 	inWorld(t, 2, func(t *testing.T, w *world) {
 		w.hosts[1].plug()
 		w.found()
-		w.awaitNewestLevel()
 		gpu := []container.DeviceRequest{{Count: 1, Capabilities: [][]string{{"gpu"}}}}
 		for _, c := range []struct {
 			label, value string

@@ -26,7 +26,6 @@ type slip struct {
 // afterSlip runs a test on three hosts with small disks. The thesis takes 100 units.
 func afterSlip(t *testing.T, test func(h slip)) {
 	withCountedDisks(t, 3, func(s *saved) {
-		s.awaitNewestLevel()
 		h := slip{saved: s, store: s.hosts[1], text: string(randomUnits(100))}
 		h.drain(s.entry, "root")
 		s.must(s.runAtHome("nb", s.far.name, "10m"))
@@ -284,7 +283,6 @@ func TestPointsThatARecoveredLedgerLacksAreFound(t *testing.T) {
 
 func TestPointsStayWhenAFailoverDoesNotFitBesideThem(t *testing.T) {
 	withCountedDisks(t, 3, func(s *saved) {
-		s.awaitNewestLevel()
 		labels := map[string]string{protocol.LabelFailover: "30s", protocol.LabelBackup: "1h", protocol.LabelNode: "=~" + s.far.name}
 		made := must(s.entry.dockerOf("kim").ContainerCreate(s.soon(), &container.Config{Image: busybox, Labels: labels}, &container.HostConfig{Binds: []string{"data:/data"}}, nil, nil, "nb"))
 		s.must(s.start())

@@ -106,7 +106,6 @@ func withColleagues(t *testing.T, seed uint64, occurred *sync.Map, test func(c *
 		w.admitUsers("kim", "bob")
 		w.desks[administrator] = w.desk
 		w.found()
-		w.awaitNewestLevel()
 
 		test(&colleagues{
 			saved: &saved{world: w, entry: w.hosts[0], far: w.hosts[1]}, rng: rand.New(rand.NewPCG(seed, 0)),

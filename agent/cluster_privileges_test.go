@@ -17,7 +17,6 @@ func TestAFailoverWaitsWhileTheOwnerLacksARight(t *testing.T) {
 		const allowed = `{"allow": ["cap-add=SYS_PTRACE"]}`
 		w.admitUsers("kim")
 		w.found()
-		w.awaitNewestLevel()
 		o := &mortal{world: w, entry: w.hosts[0], doomed: w.hosts[2]}
 		o.check(o.entry.configure(o.soon(), allowed))
 		config := &container.Config{Image: busybox, Labels: map[string]string{protocol.LabelFailover: "10s", protocol.LabelNode: o.doomed.name}}

@@ -39,7 +39,6 @@ func (h *member) listByLabel(job string) string {
 
 func TestARerunTakesTheNamesAndLabelsOfItsJobAlsoWhileAHostIsDown(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, w *world) {
-		w.awaitNewestLevel()
 		h, away := w.hosts[0], w.hosts[1]
 		away.endSweep("lr", busybox, "", 2)
 		h.wantJob(time.Minute, "lr", "done", "done")
@@ -105,7 +104,6 @@ func TestAnArchivedMemberLeavesItsNameToARerunAndKeepsItsFiles(t *testing.T) {
 
 func TestTheEarlierRunOfAGangIsRetriedOnANetworkOfItsOwn(t *testing.T) {
 	inCluster(t, 2, func(t *testing.T, w *world) {
-		w.awaitNewestLevel()
 		h := w.hosts[0]
 		_, second := w.runningGang("g")
 		w.exit("g-1", 0)

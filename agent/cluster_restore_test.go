@@ -138,16 +138,9 @@ func (h *member) loseData() {
 	h.stores = consensus.NewStores()
 }
 
-func (w *world) awaitNewestLevel() {
-	w.eventually("the log has the newest version", func() bool {
-		return !slices.ContainsFunc(w.hosts, func(h *member) bool { return ledger.See(h.inside().Log, (*ledger.Ledger).Level) < ledger.Version })
-	})
-}
-
 func TestARestoreKeepsWhatCameSinceAndBringsNothingBack(t *testing.T) {
 	inCluster(t, 2, func(t *testing.T, w *world) {
 		h := w.hosts[0]
-		w.awaitNewestLevel()
 		h.equip("ann")
 		w.must(nil, h.post("/ddocker/users?name=eve&role=admin", nil))
 		w.hosts[1].runWithVolume("removed", "removed", 0)
@@ -182,7 +175,6 @@ func TestARestoreKeepsWhatCameSinceAndBringsNothingBack(t *testing.T) {
 func TestABackupBringsALostClusterBack(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, w *world) {
 		n1, n2, n3 := w.hosts[0], w.hosts[1], w.hosts[2]
-		w.awaitNewestLevel()
 		n2.equip("ann")
 		n3.equip("bob")
 		w.must(nil, n1.post("/ddocker/users?name=ann&role=admin", nil))
@@ -232,7 +224,6 @@ func TestABackupBringsALostClusterBack(t *testing.T) {
 func TestARunOfALostClusterGoesOnAfterARestore(t *testing.T) {
 	inCluster(t, 1, func(t *testing.T, w *world) {
 		h := w.hosts[0]
-		w.awaitNewestLevel()
 		h.equip("ann")
 		_, _, err := h.inside().Log.Propose(w.soon(), ledger.Command{Chown: &ledger.Chown{From: "ann", Kind: ledger.Volume, To: "kim"}})
 		w.must(nil, err)

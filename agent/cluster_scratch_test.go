@@ -19,7 +19,6 @@ func TestAnArchivedMemberWithAScratchMountIsReadLentAndRetried(t *testing.T) {
 		h.stop()
 		h.start(archivesAll)
 		w.whole()
-		w.awaitNewestLevel()
 
 		w.must(nil, (&saved{world: w}).tryUploadUnits(h, "set", 1))
 		layerFiles := func(pattern string) []string {

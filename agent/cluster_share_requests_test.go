@@ -15,7 +15,6 @@ import (
 func TestAShareStaysAShareUntilItsUserAsksForSomethingElse(t *testing.T) {
 	inCluster(t, 2, func(t *testing.T, w *world) {
 		h := w.hosts[0]
-		w.awaitNewestLevel()
 		for _, o := range w.hosts {
 			o.plug("GPU-" + o.name)
 		}

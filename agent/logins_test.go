@@ -39,7 +39,6 @@ func TestAKeyOfALoginEndsWithAllItsRequests(t *testing.T) {
 			c.Directory = &accounts.Directory{ByID: find, ByName: find}
 		})
 		w.whole()
-		w.awaitNewestLevel()
 		public, private, _ := ed25519.GenerateKey(nil)
 		hash := fmt.Sprintf("%x", sha256.Sum256(must(x509.MarshalPKIXPublicKey(public))))
 		logIn := func(as uint32, want string) {

@@ -64,17 +64,14 @@ func TestComposeAndPrunesLeaveADisplacedContainerAlone(t *testing.T) {
 
 func TestTheVolumeOfADisplacedContainerGetsANameOfItsOwn(t *testing.T) {
 	withDisplaced(t, func(t *testing.T, o *owned) {
-		h, backup, onEngines := o.Hosts[0], `"Host":"n2"`, "pages"
-		if !ledger.See(h.Replica, (*ledger.Ledger).MayGiveUp) {
-			backup, onEngines = `\"ddocker rm diary-on-n2\", which keeps the volume as pages-on-n2`, "pages-on-n2"
-		}
-		h.Want(http.StatusOK, backup, wire.Post, "/ddocker/containers/diary/backup?now=1", "")
+		h := o.Hosts[0]
+		h.Want(http.StatusOK, `"Host":"n2"`, wire.Post, "/ddocker/containers/diary/backup?now=1", "")
 		o.do(wire.Del, "/containers/diary-on-n2", "")
 		o.wantFiles("pages-on-n2")
 		o.wantFiles("pages")
 		h.Want(http.StatusOK, `"Host":"n2"`, wire.Post, "/ddocker/containers/diary/backup?now=1", "")
 		o.As("bob", ledger.Member)
-		if got := h.Ask(wire.Del, "/volumes/"+onEngines, ""); got.Status != http.StatusForbidden && got.Status != http.StatusNotFound {
+		if got := h.Ask(wire.Del, "/volumes/pages", ""); got.Status != http.StatusForbidden && got.Status != http.StatusNotFound {
 			t.Errorf("bob's removal is answered with %d %s", got.Status, got.Body)
 		}
 		o.As("carol", ledger.Member)

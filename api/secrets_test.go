@@ -209,19 +209,6 @@ func TestMistakesAndHealthChecksShowNoValue(t *testing.T) {
 	})
 }
 
-func TestAnOlderHostCommitsNoContainerWithSecrets(t *testing.T) {
-	apitest.InWorld(t, 2, func(w *apitest.World) {
-		h := w.Hosts[0]
-		h.Create("job", withTokens(`,"ddocker.node":"n2"`, ""))
-		h.Create("plain", apitest.BodyOn("n2"))
-		older := ledger.See(h.Replica, func(l *ledger.Ledger) ledger.Register { return l.Node("id-n2").Register })
-		older.Speaks = 11
-		w.Propose(ledger.Command{Register: &older})
-		h.Want(http.StatusConflict, "host n2 runs an older ddocker", wire.Post, "/commit?container=job&repo=leak", "")
-		h.Want(http.StatusCreated, "", wire.Post, "/commit?container=plain&repo=fine", "")
-	})
-}
-
 func TestOnlyTheOwnerLetsPsShowTheEnvironment(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]

@@ -75,14 +75,6 @@ func (a *Containers) FindGPUs(r *sched.Request) (err error) {
 	return err
 }
 
-// CheckShare refuses a request for a share while a host is too old for shares.
-func (a *Containers) CheckShare(r *sched.Request) error {
-	if r.Share() == 0 {
-		return nil
-	}
-	return a.CheckKeeps("shares of a GPU", (*ledger.Ledger).KeepsShares)
-}
-
 // addModels adds the models to choose from to the refusal of a request for a model that no host has.
 func (a *Containers) addModels(r *sched.Request, err error) error {
 	advice := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return request.AdviseOnModels(l.Hosts(), r) })

@@ -3,7 +3,6 @@ package containers
 import (
 	"context"
 	"encoding/json"
-	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -104,28 +103,4 @@ func (a *Containers) adviseOtherName(o *Order, err error) error {
 		return err
 	}
 	return ledger.RefusalIn(err).WithAdvice(" To keep that container's results, choose another --name instead, or leave the name out.")
-}
-
-// CheckKeeps returns an error unless the ledger keeps something.
-func (a *Containers) CheckKeeps(what string, keeps func(*ledger.Ledger) bool) (err error) {
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		if keeps(l) {
-			return
-		}
-		if l.NodeCount() == 0 {
-			err = wire.Refusef(http.StatusConflict, "host %s is still reading the cluster's state: try again in a moment", a.Cfg.Name)
-			return
-		}
-
-		var names []string
-		for _, n := range l.Behind(ledger.Version) {
-			names = append(names, n.Name)
-		}
-		advice := "try again in a moment"
-		if len(names) > 0 {
-			advice = "upgrade " + strings.Join(names, ", ")
-		}
-		err = &wire.StatusError{Status: http.StatusConflict, Message: what + " need this version of ddocker on all hosts: " + advice}
-	})
-	return err
 }

@@ -221,7 +221,7 @@ func (m *planner) resize() (resized bool, err error) {
 	if now.Ports = nil; resized {
 		m.Size = describeSize(&now)
 	}
-	return resized, m.containers.CheckShare(&now)
+	return resized, nil
 }
 
 func describeSize(r *sched.Request) string {

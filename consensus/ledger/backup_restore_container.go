@@ -55,7 +55,7 @@ type ContainerRestore struct {
 	Point   *Copy            `json:"point,omitempty"`
 	Volumes []RestoredVolume `json:"volumes,omitempty"`
 	Discard bool             `json:"discard,omitempty"`
-	// SkipsNewer says that there are newer restore points. Only releases up to level 30 read it.
+	// SkipsNewer says that there are newer restore points. Nothing reads it, but old logs replay to a state that has it.
 	SkipsNewer bool `json:"skipsNewer,omitempty"`
 }
 

@@ -38,8 +38,8 @@ type Restore struct {
 	Linked bool `json:"linked,omitempty"`
 }
 
-// RestorePlan is what a RestoreVolume would do.
-type RestorePlan struct {
+// volumeRestorePlan is what a RestoreVolume would do.
+type volumeRestorePlan struct {
 	// Of has the copy. Lost is its record if it is lost or removed.
 	Of   *Object
 	Lost *LostObject
@@ -53,8 +53,8 @@ type RestorePlan struct {
 }
 
 // planRestore returns what the restore of the copy in a stage would do now, or its refusal.
-func (l *Ledger) planRestore(stage string) (*RestorePlan, *Refusal) {
-	var plan RestorePlan
+func (l *Ledger) planRestore(stage string) (*volumeRestorePlan, *Refusal) {
+	var plan volumeRestorePlan
 	present := l.BackedUpVolumes()
 	if at := slices.IndexFunc(present, func(o *Object) bool { return o.Backup.inStage(stage) != nil }); at >= 0 {
 		plan.Of = present[at]

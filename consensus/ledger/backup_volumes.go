@@ -17,7 +17,7 @@ import (
 // A volume's backup is part of its [Object], so it moves with the volume and outlives it among the lost ones. A copy whose
 // volume cannot come back gets a [LostObject] without a host.
 
-// VolumeBackupStages begins the names of the stages with backups of volumes. Older releases leave such stages alone.
+// VolumeBackupStages begins the names of the stages with backups of volumes.
 const VolumeBackupStages = "kept-volume-"
 
 // volumeBackupStage returns what the names of the stages with a volume's backups begin with.

@@ -29,8 +29,7 @@ type Enlist struct {
 	Displaced  bool   `json:"displaced,omitempty"`
 }
 
-// MayEnlist reports whether a stray can get a placement now. It cannot before all nodes read Enlist, nor while it is about to
-// be retired or adopted.
+// MayEnlist reports whether a stray can get a placement now. It cannot while it is about to be retired or adopted.
 func (l *Ledger) MayEnlist(container string) bool {
 	if d := l.DisplacedAs(container); d != nil && d.Retired.IsZero() {
 		return false

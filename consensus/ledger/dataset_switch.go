@@ -9,7 +9,7 @@ import (
 // A container gets other datasets as a member gets new code: the ledger notes them, and the holder recreates the container before the
 // next start. The paths stay, so the checks of the create still hold.
 
-// NewData is the part of an [UpdateJob] that changes datasets. It needs level 34.
+// NewData is the part of an [UpdateJob] that changes datasets.
 type NewData struct {
 	// Data replace the mounts at their paths. Without a Target, a mount replaces the versions of all mounts with its Name.
 	Data []DataMount `json:"data,omitempty"`

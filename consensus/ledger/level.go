@@ -15,19 +15,9 @@ const firstLevel = 4
 // call because no recorded log notices: the recordings reach only some of them.
 func (l *Ledger) replaysBelow(level int) bool { return l.level < level }
 
-// Level returns the highest version that entries of the log may have. It never falls.
+// Level returns the highest version that entries of the log may have. Only what waits for the level, raises it, or shows
+// it may ask.
 func (l *Ledger) Level() int { return l.level }
-
-// Behind returns the nodes that are not known to read the version, sorted by name. Some of them
-// may read it: a replica that ran an older ddocker has forgotten what the nodes said about it.
-func (l *Ledger) Behind(version int) (nodes []*Node) {
-	for _, h := range l.hosts {
-		if n := l.nodes[h.ID]; max(n.Speaks, firstLevel) < version {
-			nodes = append(nodes, n)
-		}
-	}
-	return nodes
-}
 
 // RaiseInMemory brings a ledger that was read from a file to [Version], as a [Raise] at the time now would. Queries answer by
 // the present rules, and misread a ledger of a lower level. It must not be called on a replica, which rises only by its log.
@@ -36,8 +26,7 @@ func (l *Ledger) RaiseInMemory(now time.Time) {
 	l.raise(&Raise{To: Version})
 }
 
-// raise does not check which versions the nodes read. The proposer does that, because replicas may
-// disagree about it: see Behind.
+// raise does not check which versions the nodes read. The leader asks them before it proposes.
 func (l *Ledger) raise(c *Raise) Result {
 	if c.To > Version {
 		return refuse(Invalid, "cannot raise the log version to %d: this ddocker reads only versions up to %d", c.To, Version)

@@ -36,7 +36,7 @@ func TestSnapshotsAreOfTheLevel(t *testing.T) {
 
 func TestEntriesHaveThePresentVersion(t *testing.T) {
 	var entry struct{ V int }
-	data, err := Encode(Command{Version: 4, Revoke: &Revoke{}})
+	data, err := Encode(Command{Revoke: &Revoke{}})
 	if err != nil || json.Unmarshal(data, &entry) != nil || entry.V != Version {
 		t.Errorf("written as %s, %v", data, err)
 	}

@@ -13,7 +13,7 @@ type Define struct {
 	// Subnets gives a network a Span: see AnySubnet. Without them, Confined says why.
 	Subnets  []Subnet    `json:"subnets,omitempty"`
 	Confined Confinement `json:"confined,omitempty"`
-	// BackedUp says that a label in Spec asks for a backup, which older nodes would not make.
+	// BackedUp says that a label in Spec asks for a backup.
 	BackedUp bool `json:"backedUp,omitempty"`
 }
 

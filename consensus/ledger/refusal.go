@@ -10,7 +10,7 @@ import (
 
 // Refusal is the reason why the ledger does not carry out a command. Message is for readers who see
 // everything. Replicas store Code and Message of the refusals of commands with a request ID. The other fields are
-// missing from these, and from the refusals of a leader of an older release.
+// missing from these.
 type Refusal struct {
 	Code    Code   `json:"code"`
 	Message string `json:"message"`

@@ -44,10 +44,7 @@ func (w *lab) addHosts(nodes ...string) {
 	for _, node := range nodes {
 		has := ledger.Capacity{Cores: sched.CPUs(0, 1), Memory: 8}
 		for i := range 4 {
-			has.GPUs = append(has.GPUs, sched.GPU{UUID: fmt.Sprint("GPU-", node, i), Model: "A10", Memory: 24 << 30})
-			if w.l.KeepsShares() {
-				has.GPUs[i].Sharing = sched.SharingWatched
-			}
+			has.GPUs = append(has.GPUs, sched.GPU{UUID: fmt.Sprint("GPU-", node, i), Model: "A10", Memory: 24 << 30, Sharing: sched.SharingWatched})
 		}
 		w.must(ledger.Command{Register: &ledger.Register{Node: node, Name: node, Speaks: ledger.Version, Capacity: has}})
 		w.must(ledger.Command{Observe: &ledger.Observe{Node: node}})

@@ -35,7 +35,7 @@ func TestQueueKeepsItsPromises(t *testing.T) {
 }
 
 func TestWithoutLimitsOnlySpareContainersArePreempted(t *testing.T) {
-	if r := play(t, Config{}); len(r.Stops) != 1 || r.Stops[ledger.ReasonSpare] == 0 {
+	if r := play(t, Config{Seed: 1}); len(r.Stops) != 1 || r.Stops[ledger.ReasonSpare] == 0 {
 		t.Errorf("the stops are %v", r.Stops)
 	}
 }
