@@ -15,11 +15,12 @@ import (
 	"ddocker/agent/membership"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
+	"ddocker/settings"
 )
 
 func withoutSettingsFile(cfg *link.Config) { cfg.Settings = nil }
 
-func TestOnlyAClusterFoundedWithoutAFileGetsTheSafeSettings(t *testing.T) {
+func TestAClusterIsAsSafeWithAFileAsWithout(t *testing.T) {
 	for _, hasFile := range []bool{false, true} {
 		t.Run(fmt.Sprint("a file: ", hasFile), func(t *testing.T) {
 			inWorld(t, 1, func(t *testing.T, w *world) {
@@ -35,10 +36,10 @@ func TestOnlyAClusterFoundedWithoutAFileGetsTheSafeSettings(t *testing.T) {
 
 				w.must(h.dockerOf("kim").ContainerCreate(w.soon(), &container.Config{Image: busybox}, nil, nil, nil, "nb"))
 				pruned, err := h.docker().ContainersPrune(w.soon(), filters.Args{})
-				if err != nil || (len(pruned.ContainersDeleted) > 0) != hasFile {
+				if err != nil || len(pruned.ContainersDeleted) > 0 {
 					t.Errorf("root has pruned %q: %v", pruned.ContainersDeleted, err)
 				}
-				if s := ledger.See(h.inside().Log, (*ledger.Ledger).Settings); s.RunGetsOptions() == hasFile {
+				if s := ledger.See(h.inside().Log, (*ledger.Ledger).Settings); s.Stopped != settings.StoppedRests {
 					t.Errorf("the settings are %s", s.Format())
 				}
 			})

@@ -64,7 +64,7 @@ func (c *colleagues) writeMarker(file string, m marker) {
 func (c *colleagues) replenish() {
 	visibility := oneOf(c.rng, "own", "all")
 	c.t.Log("visibility", visibility)
-	c.must(c.entry.configure(c.soon(), fmt.Sprintf(`{"visibility": %q, "admin_prune": %q}`, visibility, oneOf(c.rng, "own", "all"))))
+	c.must(c.entry.configure(c.soon(), fmt.Sprintf(`{"visibility": %q}`, visibility)))
 
 	present := c.listReadable(false)
 	for _, kind := range []protocol.ItemKind{protocol.ItemVolume, protocol.ItemDataset, protocol.ItemImage, protocol.ItemContainer} {

@@ -264,7 +264,7 @@ func (h *member) start(change ...func(*link.Config)) {
 		DialEngine: func(ctx context.Context) (net.Conn, error) { return life.Dial(ctx, h.engineAddr) },
 		Crash:      func(s crash.Step) { h.atStep(life, s) },
 		Spreading:  spreading,
-		Settings:   &settings.File{Settings: settings.Default()},
+		Settings:   &settings.File{Settings: settings.Initial()},
 	}
 	if len(h.of.users) > 0 {
 		h.of.tellUsers(&cfg)

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -94,24 +95,10 @@ func (s Settings) Roots(user string) (roots []string) {
 	return roots
 }
 
-// The values of [Settings.AdminPrune].
-const (
-	PruneOwn = "own" // also things without an owner
-	PruneAll = "all"
-)
-
-func (r *reader) adminPrune(c cursor) string {
-	v := c.string()
-	if v != PruneOwn && v != PruneAll {
-		c.fail("must be %q or %q", PruneOwn, PruneAll)
-	}
-	return v
-}
-
 func (r *reader) visibility(c cursor) string {
 	switch v := c.string(); v {
 	case VisibleAll, "":
-		return "" // the default is stored as "", which older versions can read
+		return "" // equal settings have equal JSON
 	case VisibleOwn:
 		return v
 	default:
@@ -121,8 +108,8 @@ func (r *reader) visibility(c cursor) string {
 }
 
 func (r *reader) stopped(c cursor) string {
-	v := strings.ToLower(c.string())
-	if v != "" && v != StoppedRests && v != StoppedHolds {
+	v := cmp.Or(strings.ToLower(c.string()), StoppedRests)
+	if v != StoppedRests && v != StoppedHolds {
 		c.fail("must be %q or %q", StoppedRests, StoppedHolds)
 	}
 	return v
@@ -161,8 +148,8 @@ func (r *reader) allowance(c cursor) string {
 	return text
 }
 
-// allow reads the list of additional rights. It returns the default list as nil, which older
-// versions can read.
+// allow reads the list of additional rights. It returns the default list as nil, so that equal
+// settings have equal JSON.
 func (r *reader) allow(c cursor) []string {
 	list := []string{}
 	c.elements(func(_ int, c cursor) { list = append(list, r.allowance(c)) })

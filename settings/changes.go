@@ -16,7 +16,7 @@ import (
 const notSet = "not set"
 
 // Compare lists the fields that change if a cluster gets the settings of file, sorted by name. Shown is the
-// cluster's [Settings.Format], of any release. With an error, the list is incomplete.
+// cluster's [Settings.Format].
 func Compare(shown, file []byte) ([]protocol.SettingChange, error) {
 	before, err := Parse("the cluster's settings", shown)
 	if err != nil {
@@ -26,7 +26,6 @@ func Compare(shown, file []byte) ([]protocol.SettingChange, error) {
 	if err != nil {
 		return nil, err
 	}
-	after.Stopped = cmp.Or(after.Stopped, before.Stopped) // the only field that a file can leave as it is
 
 	old, next := before.values(), after.values()
 	// Users also choose a type by its number in the menu.
@@ -45,27 +44,16 @@ func Compare(shown, file []byte) ([]protocol.SettingChange, error) {
 		}
 		changes = append(changes, change)
 	}
-
-	stored := map[string]string{}
-	flatten(stored, "", shown)
-	for _, field := range slices.Sorted(maps.Keys(stored)) {
-		if old[field] == "" {
-			return changes, fmt.Errorf("this ddocker is too old to know the setting %s: upgrade it", field)
-		}
-	}
 	return changes, nil
 }
 
 // values returns the JSON of each field by its path, with the defaults that Format leaves out.
 func (s Settings) values() map[string]string {
 	values := map[string]string{
-		"admin_prune":        quote(PruneAll),
 		"caches":             formatList(s.CacheVolumes()),
 		"network_encryption": quote("on"),
 		"network_port":       strconv.Itoa(DefaultNetworkPort),
-		"options_for_run":    "false",
 		"relays":             quote(relaysOn),
-		"stopped":            quote(StoppedHolds),
 		"volume_backup":      quote("off"),
 		"volume_follow":      quote(formatSize(defaultVolumeFollow)),
 	}

@@ -11,9 +11,8 @@ import (
 func TestCompareNamesEachFieldThatChanges(t *testing.T) {
 	for name, c := range map[string]struct{ before, file, want string }{
 		"another spelling": {`{"volume_backup": "24h"}`, `{"Volume_Backup": "1d", "admin_prune": "all", "master": {"host": "a"},}`, ""},
-		"stopped stays":    {`{"stopped": "rest"}`, `{}`, ""},
-		"missing fields": {`{"admin_prune": "own", "options_for_run": true, "visibility": "own", "relays": "off"}`, `{"visibility": ""}`,
-			`admin_prune: "own" -> "all"; options_for_run: true -> false; relays: "off" -> "on"; visibility: "own" -> "all"`},
+		"missing fields": {`{"stopped": "hold", "visibility": "own", "relays": "off"}`, `{"visibility": ""}`,
+			`relays: "off" -> "on"; stopped: "hold" -> "rest"; visibility: "own" -> "all"`},
 		"nested fields": {`{"buffer": {"cpu": 1, "disk": 5}, "limits": {"*": {"gpus": 2, "idle": "2h"}}}`,
 			`{"buffer": {"cpu": 1}, "limits": {"*": {"gpus": 3, "idle": "2h"}, "kim": {"gpus": "none"}}}`,
 			`buffer/disk: 5 -> not set; limits/*/gpus: 2 -> 3; limits/kim/gpus: not set -> "none"`},

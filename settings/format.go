@@ -13,7 +13,7 @@ import (
 )
 
 // Format returns the settings in the format of info.json, indented for people, without hosts. Parse
-// reads them back to an equal value.
+// reads them back to a value with the same effect.
 func (s Settings) Format() []byte {
 	var b bytes.Buffer
 	b.WriteString("{\n")
@@ -40,9 +40,8 @@ func (s Settings) Format() []byte {
 	if s.VolumeBackup != 0 {
 		fmt.Fprintf(&b, "  \"volume_backup\": %s,\n\n", quote(formatDuration(s.VolumeBackup)))
 	}
-	if s.Stopped != "" {
-		fmt.Fprintf(&b, "  \"stopped\": %s,\n\n", quote(s.Stopped))
-	}
+	// Stored settings without a value hold. A file without the field would rest, so the rule is always written.
+	fmt.Fprintf(&b, "  \"stopped\": %s,\n\n", quote(cmp.Or(s.Stopped, StoppedHolds)))
 	if s.Relays != nil {
 		fmt.Fprintf(&b, "  \"relays\": %s,\n\n", formatRelays(s.Relays))
 	}
@@ -60,12 +59,6 @@ func (s Settings) Format() []byte {
 	}
 	if len(s.Notify) > 0 {
 		block(&b, `"notify": [`, "]", quoteAll(s.Notify))
-	}
-	if s.AdminPrune != "" {
-		fmt.Fprintf(&b, "  \"admin_prune\": %q,\n\n", s.AdminPrune)
-	}
-	if s.OptionsForRun != nil {
-		fmt.Fprintf(&b, "  \"options_for_run\": %t,\n\n", *s.OptionsForRun)
 	}
 	block(&b, `"additional_options": [`, "]", quoteAll(s.Options))
 	return append(bytes.TrimSuffix(b.Bytes(), []byte(",\n\n")), "\n}\n"...)

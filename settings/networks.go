@@ -37,7 +37,7 @@ func (r *reader) networkPort(c cursor) uint16 {
 	if port := c.whole(1, 65535); port != DefaultNetworkPort {
 		return uint16(port)
 	}
-	return 0 // hosts of older releases can read the default
+	return 0 // equal settings have equal JSON
 }
 
 func (r *reader) plain(c cursor) bool {

@@ -48,7 +48,7 @@ type Host struct {
 //
 // Only a syntax error stops the parser at once. Text above 1 MiB is refused.
 //
-// Fields that are missing in the file have the values of [Default]. Unknown fields are ignored with
+// Fields that are missing in the file have the values of [Initial]. Unknown fields are ignored with
 // a warning. If a field appears twice, the last one counts.
 func Parse(name string, text []byte) (*File, error) {
 	if len(text) > maxText {
@@ -68,7 +68,7 @@ func Parse(name string, text []byte) (*File, error) {
 	if err != nil {
 		return nil, syntaxError(name, err)
 	}
-	f := &File{Settings: Default()}
+	f := &File{Settings: Initial()}
 	r.file(r.cursor(root, ""), f)
 	if err := r.failed(); err != nil {
 		return nil, err
@@ -118,10 +118,8 @@ func (r *reader) file(c cursor, f *File) {
 				f.options = append(f.options, c.place())
 			})
 		}},
-		field{"options_for_run", func(c cursor) { f.OptionsForRun = new(c.bool()) }},
 		field{"image_replicas", func(c cursor) { f.ImageReplicas = int(c.whole(1, maxReplicas)) }},
 		field{"image_disk_percent", func(c cursor) { f.ImageDisk = int(c.whole(1, 100)) }},
-		field{"admin_prune", func(c cursor) { f.AdminPrune = r.adminPrune(c) }},
 		field{"visibility", func(c cursor) { f.Visibility = r.visibility(c) }},
 		field{"bind_roots", func(c cursor) {
 			c.elements(func(_ int, c cursor) { f.BindRoots = append(f.BindRoots, r.root(c)) })

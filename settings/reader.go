@@ -155,14 +155,6 @@ func (c cursor) string() string {
 	return lit.String()
 }
 
-func (c cursor) bool() bool {
-	kind := c.value.Value.Kind()
-	if kind != 't' && kind != 'f' {
-		c.mismatch("true or false")
-	}
-	return kind == 't'
-}
-
 // number returns the digits as they stand in the file.
 func (c cursor) number() (string, bool) {
 	lit, ok := c.value.Value.(hujson.Literal)

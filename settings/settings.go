@@ -31,8 +31,8 @@ type Settings struct {
 	StartPort uint16
 	// Options are the flags of docker run that the cluster adds to containers, as they stand in the file.
 	Options []string
-	// OptionsForRun says whether every container of "ddocker run" gets Options. Nil means that the file does
-	// not say, which counts as no.
+	// OptionsForRun and AdminPrune have no effect, and no file sets them. They are for stored data: a host that has been
+	// upgraded must keep the log's state whole for the hosts that have not.
 	OptionsForRun *bool `json:",omitempty"`
 	// ImageReplicas is the number of hosts on which the cluster keeps each named image, 1 to 100.
 	ImageReplicas int
@@ -41,8 +41,7 @@ type Settings struct {
 	ImageDisk int
 	// Visibility says whether users see other users' objects: "all" or "own"; empty: all.
 	Visibility string `json:",omitempty"`
-	// AdminPrune says whose things an administrator's prune takes unless it asks for all: PruneOwn or PruneAll. Empty means
-	// that the file does not say, which counts as PruneAll.
+	// AdminPrune is only for stored data: see OptionsForRun.
 	AdminPrune string `json:",omitempty"`
 	// BindRoots are the directories of the hosts below which users may mount. "{user}" stands for
 	// the user's name.
@@ -58,8 +57,8 @@ type Settings struct {
 	VolumeBackup time.Duration `json:",omitempty"`
 	// BackupKeep is how many periods a backup keeps unless its owner says otherwise; 0: [protocol.DefaultKeep].
 	BackupKeep int `json:",omitempty"`
-	// Stopped says what a container holds after it has ended: StoppedRests or StoppedHolds. Empty
-	// means that the file does not say; the cluster then keeps its rule.
+	// Stopped says what a container holds after it has ended: StoppedRests or StoppedHolds. It is empty
+	// only in stored data from before the setting, when all containers held their resources.
 	Stopped string `json:",omitempty"`
 	// Relays are the networks from which a published port may be reached on other hosts than its
 	// container's. Nil means all; an empty list means that there are no relays.
@@ -94,9 +93,6 @@ func (s Settings) CacheVolumes() []string {
 	return s.Caches
 }
 
-// RunGetsOptions reports whether every container of "ddocker run" gets Options.
-func (s Settings) RunGetsOptions() bool { return s.OptionsForRun != nil && *s.OptionsForRun }
-
 // NeedsLevel5 reports whether the settings have fields that only hosts with version 5 of the log or
 // later can read.
 func (s *Settings) NeedsLevel5() bool {
@@ -127,22 +123,21 @@ type Buffer struct {
 	Disk *int64 `json:",omitempty"`
 }
 
-// Default returns the settings of an empty settings file: no types, no buffer, no
-// options, ports from 25000 up, two copies of each image, and disks filled up to 85 percent.
+// Default returns the settings with which every log begins: no types, no buffer, no options, ports from 25000 up, two
+// copies of each image, and disks filled up to 85 percent. They cannot change, because stored logs replay from them.
 func Default() Settings {
 	return Settings{StartPort: defaultStartPort, ImageReplicas: defaultReplicas, ImageDisk: defaultImageDisk}
 }
 
-// Initial returns the settings of a cluster that is founded without a file. They add the template's safe values to
-// [Default], which cannot change because existing files rely on it.
+// Initial returns the settings of an empty file, which are also those of a cluster that is founded without a file.
 func Initial() Settings {
 	s := Default()
-	s.AdminPrune, s.OptionsForRun = PruneOwn, new(true)
+	s.Stopped = StoppedRests
 	return s
 }
 
 // WithDefaults returns the settings with the defaults for images if these fields are missing. That is
-// the case for settings that an older version wrote.
+// the case for stored settings from before these fields.
 func (s Settings) WithDefaults() Settings {
 	s.ImageReplicas = cmp.Or(s.ImageReplicas, defaultReplicas)
 	s.ImageDisk = cmp.Or(s.ImageDisk, defaultImageDisk)

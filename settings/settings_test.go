@@ -38,8 +38,6 @@ func TestTemplateIsAValidFile(t *testing.T) {
 		StartPort:     25000,
 		ImageReplicas: 2,
 		ImageDisk:     85,
-		OptionsForRun: new(true),
-		AdminPrune:    settings.PruneOwn,
 		Stopped:       settings.StoppedRests,
 		Limits:        settings.Limits{settings.Everybody: {GPUs: new(2.0), HardGPUs: new(2.0), Time: 72 * time.Hour, Idle: 2 * time.Hour, MaxGrace: time.Hour}},
 	}
@@ -52,13 +50,44 @@ func TestTemplateIsAValidFile(t *testing.T) {
 	}
 }
 
-func TestAnEmptyFileIsTheDefault(t *testing.T) {
+func TestAnEmptyFileIsLikeNoFile(t *testing.T) {
 	f, err := settings.Parse("info.json", []byte("{}"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !reflect.DeepEqual(f.Settings, settings.Default()) {
-		t.Errorf("settings are %+v, want %+v", f.Settings, settings.Default())
+	if !reflect.DeepEqual(f.Settings, settings.Initial()) || f.Stopped != settings.StoppedRests {
+		t.Errorf("settings are %+v, want %+v", f.Settings, settings.Initial())
+	}
+}
+
+func TestFieldsThatAreGoneAreIgnoredWithAWarning(t *testing.T) {
+	for _, field := range []string{`"admin_prune": "own"`, `"admin_prune": "all"`, `"options_for_run": true`, `"options_for_run": false`} {
+		f, err := settings.Parse("i", []byte("{"+field+"}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !reflect.DeepEqual(f.Settings, settings.Initial()) || len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0], "ignored") {
+			t.Errorf("%s gives %+v", field, f)
+		}
+	}
+}
+
+// "config edit" applies what Format shows, and must change only what was edited.
+func TestStoredSettingsAreShownWithTheirEffect(t *testing.T) {
+	for stored, want := range map[string]string{
+		`{"StartPort": 25000}`:                    settings.StoppedHolds,
+		`{"StartPort": 25000, "Stopped": "hold"}`: settings.StoppedHolds,
+		`{"StartPort": 25000, "Stopped": "rest", "AdminPrune": "all", "OptionsForRun": false}`: settings.StoppedRests,
+	} {
+		var s settings.Settings
+		if err := json.Unmarshal([]byte(stored), &s); err != nil {
+			t.Fatal(err)
+		}
+
+		f, err := settings.Parse("i", s.WithDefaults().Format())
+		if err != nil || f.Stopped != want || len(f.Warnings) > 0 {
+			t.Errorf("%s is read back as %+v, %v", stored, f, err)
+		}
 	}
 }
 
@@ -87,7 +116,6 @@ func TestMistakesAreReportedWithTheirPlace(t *testing.T) {
 		{"port 0", `{"start_port_num":0}`, "i:1:19: /start_port_num: must be from 1 to 65535"},
 		{"port too high", `{"start_port_num":65536}`, "i:1:19: /start_port_num: must be from 1 to 65535"},
 		{"option as list", `{"additional_options":["-t",[]]}`, "i:1:29: /additional_options/1: must be a string, not a list"},
-		{"truth as text", `{"options_for_run":"yes"}`, "i:1:20: /options_for_run: must be true or false, not a string"},
 		{"no copy at all", `{"image_replicas":0}`, "i:1:19: /image_replicas: must be from 1 to 100"},
 		{"copies without end", `{"image_replicas":101}`, "i:1:19: /image_replicas: must be from 1 to 100"},
 		{"half a copy", `{"image_replicas":1.5}`, "i:1:19: /image_replicas: must be a whole number"},
@@ -254,6 +282,8 @@ func TestFormatReadsWell(t *testing.T) {
   "bind_roots": ["/home/{user}", "/data"],
   "allow": ["build", "cap-add=SYS_PTRACE"],
 
+  "stopped": "hold",
+
   "additional_options": [
     "-v /a:/a"
   ]
@@ -308,7 +338,7 @@ func drawSettings(t *rapid.T) settings.Settings {
 		StartPort: rapid.Uint16Range(1, 65535).Draw(t, "port"),
 		Options:   none(rapid.SliceOfN(rapid.String(), 0, 4).Draw(t, "options")),
 
-		OptionsForRun: rapid.Ptr(rapid.Bool(), true).Draw(t, "for run"),
+		Stopped:       rapid.SampledFrom([]string{settings.StoppedRests, settings.StoppedHolds}).Draw(t, "stopped"),
 		ImageReplicas: rapid.IntRange(1, 100).Draw(t, "replicas"),
 		ImageDisk:     rapid.IntRange(1, 100).Draw(t, "disk"),
 

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -196,7 +195,6 @@ func (a *Membership) FinishFounding(ctx context.Context) error {
 	if a.Cfg.Settings != nil {
 		first = a.Cfg.Settings.Settings
 	}
-	first.Stopped = cmp.Or(first.Stopped, settings.StoppedRests)
 	_, _, err := a.Log.Propose(ctx, ledger.Command{ID: "founding", Configure: &first})
 	if err := ledger.ExceptRefusal(err); err != nil {
 		return fmt.Errorf("save the cluster's first settings: %w", err)

@@ -103,7 +103,7 @@ func (a *Cluster) warnOfSettings(s *request.SettingsFile) []string {
 			}
 		}
 	}
-	if stopped := cmp.Or(s.Stopped, ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Stopped); s.Limits != nil && stopped != settings.StoppedRests {
+	if s.Limits != nil && s.Stopped != settings.StoppedRests {
 		warnings = append(warnings, `stopped containers keep their GPUs and are never preempted, whatever "limits" says: set "stopped": "rest" to make them release their resources`)
 	}
 	if was, keep := a.findShorterKeep(s.BackupKeep); keep < was {

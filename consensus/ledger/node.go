@@ -76,7 +76,7 @@ func (l *Ledger) configure(s *settings.Settings) Result {
 	if whole.ImageReplicas < 1 || whole.ImageDisk < 1 || whole.ImageDisk > 100 {
 		return refuse(Invalid, "image_replicas must be at least 1, and image_disk_percent from 1 to 100")
 	}
-	whole.Stopped = cmp.Or(s.Stopped, l.settings.Stopped) // a file without it changes nothing
+	whole.Stopped = cmp.Or(s.Stopped, l.settings.Stopped) // only stored logs and snapshots lack it
 	before := l.settings.VolumeBackup
 	if l.settings = whole; whole.VolumeBackup != before {
 		l.settleBackups()

@@ -266,46 +266,6 @@ func TestExamplesOfInfoJSONAreValid(t *testing.T) {
 	}
 }
 
-// An example with hosts is a whole file. The others show fields to add.
-func TestWholeSettingsFilesAreAsSafeAsNoFile(t *testing.T) {
-	r := open(t)
-	read := func(name string) string {
-		text, err := fs.ReadFile(r.files, name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
-	}
-
-	_, demo, _ := strings.Cut(read("test/lab/lab.sh"), `info.json" <<'JSON'`)
-	demo, _, _ = strings.Cut(demo, "\nJSON")
-	files := map[string]string{"the template": read("info_template.json"), "the demo": demo}
-	for name, p := range r.pages {
-		for _, b := range p.blocks {
-			if strings.Contains(b.text, `"master":`) || strings.Contains(b.text, `"workers":`) {
-				files[name+":"+strconv.Itoa(b.line)] = b.text
-			}
-		}
-	}
-
-	initial := settings.Initial().Format()
-	safe, err := settings.Compare(initial, []byte("{}"))
-	if err != nil || len(safe) == 0 {
-		t.Fatalf("the safe values are %v: %v", safe, err)
-	}
-	for name, text := range files {
-		changes, err := settings.Compare(initial, []byte(text))
-		if err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
-		for _, lost := range safe {
-			if slices.Contains(changes, lost) {
-				t.Errorf("%s lacks %q: %s", name, lost.Field, lost.Old)
-			}
-		}
-	}
-}
-
 func TestHeadingsGetTheAnchorsOfGitHub(t *testing.T) {
 	p := parse("# Settings: info.json\n```\n# a comment\n```\n## `make` it, now\n## Steps\n### Steps\n#no heading\n")
 	want := map[string]bool{"settings-infojson": true, "make-it-now": true, "steps": true, "steps-1": true}

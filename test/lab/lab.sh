@@ -242,8 +242,6 @@ write_info() {
   },
   "buffer": {"cpu": 0, "mem": 0},
   "start_port_num": 25000,
-  "admin_prune": "own",
-  "options_for_run": true,
   "additional_options": []
 }
 JSON

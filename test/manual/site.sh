@@ -50,7 +50,7 @@ run_script() {
   hold
   rm -rf "$site"
   mkdir -p "$site"/{shells,gpus,image/{bin,tmp}}
-  settings <<<'{"buffer": {"cpu": 0, "mem": 0}, "admin_prune": "own", "options_for_run": true}'
+  settings <<<'{"buffer": {"cpu": 0, "mem": 0}}'
   gpus gpu1 'gpu model=NVIDIA GeForce RTX 3090' 'gpu model=NVIDIA GeForce RTX 3090'
   gpus gpu2 'gpu mem=81920 model=NVIDIA A100-SXM4-80GB' 'gpu mem=81920 model=NVIDIA A100-SXM4-80GB'
   gpus gpu3 'gpu model=NVIDIA GeForce RTX 3090' 'gpu model=NVIDIA GeForce RTX 3090'

@@ -45,7 +45,7 @@ func TestConfigShowsAppliesAndExplains(t *testing.T) {
 
 func TestConfigNamesTheFieldsThatChange(t *testing.T) {
 	g := clitest.NewAgent(t)
-	g.Answers("GET "+protocol.PathSettings, http.StatusOK, `{"visibility": "own", "of_a_later_release": 1}`)
+	g.Answers("GET "+protocol.PathSettings, http.StatusOK, `{"visibility": "own"}`)
 	g.Answers("POST "+protocol.PathSettings, http.StatusOK, "{}")
 	g.Answers("POST "+protocol.PathTrial, http.StatusOK, "{}")
 	environment := map[string]string{"DDOCKER_HOST": g.Socket, "EDITOR": "sed -i s/own/all/"}
@@ -65,6 +65,6 @@ func TestConfigNamesTheFieldsThatChange(t *testing.T) {
 			Getenv: func(name string) string { return environment[name] }, CompareSettings: settings.Compare,
 		})
 		got := clitest.Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
-		got.Wants(t, 0, want.stdout, want.stderr, "too old to know the setting of_a_later_release")
+		got.Wants(t, 0, want.stdout, want.stderr)
 	}
 }

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 healthy='gpu mem=81920 model=NVIDIA A100-SXM4-80GB'
 # Without encryption, doctor says the same whether or not this machine's kernel has WireGuard.
-settings <<<'{"admin_prune": "own", "options_for_run": true, "network_encryption": "off"}'
+settings <<<'{"network_encryption": "off"}'
 cluster
 lab gpus 2 "$healthy" "gpu fault=15 ${healthy#gpu }"
 await root@gpu1 'ddocker nvidia-smi' lost
