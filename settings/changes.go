@@ -65,7 +65,7 @@ func (s Settings) values() map[string]string {
 func flatten(values map[string]string, path string, text []byte) {
 	var members map[string]json.RawMessage
 	isObject := json.Unmarshal(text, &members) == nil
-	// Even limits without a value let spare containers be preempted.
+	// Limits without a value are not the same as no limits.
 	isEmptyLimit := len(members) == 0 && strings.HasPrefix(path, "limits")
 	if !isObject || isEmptyLimit {
 		var line strings.Builder

@@ -37,7 +37,7 @@ const (
 	maxGPUs   = 1 << 20
 )
 
-// Limits has what users can count on, by their names and for [Everybody]. While it is nil, the cluster stops nothing.
+// Limits has what users can count on, by their names and for [Everybody]. While it is nil, only spare containers are preempted.
 type Limits map[string]Limit
 
 // Limit is one line of [Limits]. What is nil or 0 is left to the line for [Everybody].
@@ -87,30 +87,6 @@ func (a Allowance) CapStopTimeout(seconds int) time.Duration {
 	}
 	return time.Duration(seconds) * time.Second
 }
-
-// SetsHardLimits reports whether the settings have fields that only hosts with version 16 of the log can read.
-func (s *Settings) SetsHardLimits() bool {
-	for _, l := range s.Limits {
-		if l.HardGPUs != nil || l.MaxGrace != 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// SetsShares reports whether the settings have values that only hosts with version 23 of the log can read.
-func (s *Settings) SetsShares() bool {
-	hasFraction := func(n *float64) bool { return n != nil && *n != math.Trunc(*n) }
-	for name, l := range s.Limits {
-		if hasFraction(l.GPUs) || hasFraction(l.HardGPUs) || ValidAccount(name) && !ValidUser(name) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(s.Types, func(t Type) bool { return t.Share > 0 })
-}
-
-// SetsPreemption reports whether the settings have fields that only hosts with version 14 of the log can read.
-func (s *Settings) SetsPreemption() bool { return s.Limits != nil || len(s.Notify) > 0 }
 
 func (r *reader) limits(c cursor) Limits {
 	if c.saysNone() {

@@ -36,7 +36,7 @@ func TestEmptyLimitsAreNotTheSameAsNone(t *testing.T) {
 		if err == nil {
 			f, err = settings.Parse("i", f.Format())
 		}
-		if err != nil || f.SetsPreemption() != has {
+		if err != nil || (f.Limits != nil) != has {
 			t.Errorf("%s: %+v, %v", text, f, err)
 		}
 	}

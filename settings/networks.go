@@ -15,11 +15,6 @@ const smallestPool = 22
 // MeshPort returns the UDP port on which hosts carry the packets of networks that spread.
 func (s Settings) MeshPort() uint16 { return cmp.Or(s.NetworkPort, DefaultNetworkPort) }
 
-// SetsNetworks reports whether the settings have fields that only hosts with version 13 of the log can read.
-func (s *Settings) SetsNetworks() bool {
-	return s.NetworkPool.IsValid() || s.NetworkPort != 0 || s.NetworkPlain
-}
-
 func (r *reader) pool(c cursor) netip.Prefix {
 	mistakes := r.mistakes
 	pool, err := netip.ParsePrefix(r.network(c))

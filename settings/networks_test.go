@@ -17,8 +17,8 @@ func TestTheSettingsOfNetworksReadBackAndNameTheirMistakes(t *testing.T) {
 	if again, err := settings.Parse("i", f.Format()); err != nil || !reflect.DeepEqual(again.Format(), f.Format()) || !again.NetworkPlain {
 		t.Errorf("%s is read back as %+v, %v", f.Format(), again, err)
 	}
-	if f, err := settings.Parse("i", []byte(`{"network_port":7723,"network_encryption":"on"}`)); err != nil || f.SetsNetworks() {
-		t.Errorf("older hosts cannot take the defaults: %v", err)
+	if f, err := settings.Parse("i", []byte(`{"network_port":7723,"network_encryption":"on"}`)); err != nil || !reflect.DeepEqual(f.Settings, settings.Initial()) {
+		t.Errorf("the defaults are read as %+v, %v", f, err)
 	}
 	for field, want := range map[string]string{
 		`"network_pool":"10.200.0.1/14"`: `write "10.200.0.0/14" for the network`,

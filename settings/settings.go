@@ -93,12 +93,6 @@ func (s Settings) CacheVolumes() []string {
 	return s.Caches
 }
 
-// NeedsLevel5 reports whether the settings have fields that only hosts with version 5 of the log or
-// later can read.
-func (s *Settings) NeedsLevel5() bool {
-	return s.Visibility != "" || len(s.BindRoots) > 0 || s.Allow != nil
-}
-
 // Type is one service type: a size of container.
 type Type struct {
 	// Name is the entry in the menu. It is unique within Settings.

@@ -376,8 +376,8 @@ func FuzzParseFormatsBack(f *testing.F) {
 func TestUsersMayBuildUnlessTheSettingsSayWhatTheyMay(t *testing.T) {
 	for text, want := range map[string]bool{`{}`: true, `{"allow":["build"]}`: true, `{"allow":[]}`: false, `{"allow":["swap"]}`: false} {
 		f, err := settings.Parse("i", []byte(text))
-		if err != nil || f.Allows(settings.AllowBuild) != want || want == f.NeedsLevel5() {
-			t.Errorf("%s: %v, %v, new to an older version: %v", text, f.Allowed(), err, f.NeedsLevel5())
+		if err != nil || f.Allows(settings.AllowBuild) != want {
+			t.Errorf("%s: %v, %v", text, f.Allowed(), err)
 		}
 	}
 }

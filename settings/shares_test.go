@@ -23,7 +23,7 @@ func TestATypeCanAskForAShare(t *testing.T) {
 			continue
 		}
 		typ := f.Types[0]
-		if got := fmt.Sprintf("%q %d", typ.GPUs, typ.Share>>20); got != want || f.SetsShares() != (typ.Share > 0) {
+		if got := fmt.Sprintf("%q %d", typ.GPUs, typ.Share>>20); got != want {
 			t.Errorf("%q is %s, want %s", gpus, got, want)
 		}
 		if again, err := Parse("info.json", f.Format()); err != nil || !reflect.DeepEqual(again.Types, f.Types) {

@@ -29,9 +29,6 @@ func (s Settings) FollowLimit() int64 {
 	return *s.VolumeFollow
 }
 
-// SetsVolumes reports whether the settings say anything about moves or backups of volumes.
-func (s *Settings) SetsVolumes() bool { return s.VolumeFollow != nil || s.VolumeBackup != 0 }
-
 // word returns a string, a number or a truth value as text in lower case. It is empty for a list or an object.
 func (c cursor) word() string {
 	literal, _ := c.value.Value.(hujson.Literal)

@@ -34,7 +34,7 @@ func TestSizesAreReadAsPeopleTypeThem(t *testing.T) {
 	if text := string(reread(t, "volume_follow", `"20GiB"`).Format()); !strings.Contains(text, `"volume_follow": "20GiB"`) {
 		t.Error(text)
 	}
-	if s := settings.Default(); s.FollowLimit() != 20e9 || s.SetsVolumes() {
+	if s := settings.Default(); s.FollowLimit() != 20e9 {
 		t.Errorf("the default is %+v", s)
 	}
 }
