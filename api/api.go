@@ -115,7 +115,11 @@ func (a *API) routes() []fleet.Route {
 }
 
 // ServeHTTP finds the row for a client's request, checks the caller's right, and calls the verb.
-func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.serve(w, r, a.Cfg.Caller, false) }
+func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if checkLevel(w, r) {
+		a.serve(w, r, a.Cfg.Caller, false)
+	}
+}
 
 // As returns a handler for the requests that the agent itself makes for a caller.
 func (a *API) As(caller fleet.Caller) http.Handler {

@@ -133,7 +133,7 @@ func TestContextInstallLooksBeforeItChangesAnything(t *testing.T) {
 	clitest.Execute(t, clitest.Unread{T: t}, map[string]string{"DDOCKER_HOST": "/nosuch", "DOCKER_CONFIG": dir}, "context", "install").
 		Wants(t, 1, "", "Error: cannot reach the ddocker agent at unix:///nosuch")
 	g := clitest.NewAgent(t)
-	g.Answers("/", http.StatusNotFound, `{"message":"page not found"}`)
+	g.IsPlainEngine()
 	clitest.Execute(t, clitest.Unread{T: t}, map[string]string{"DDOCKER_HOST": g.Socket, "DOCKER_CONFIG": dir}, "context", "install").
 		Wants(t, 1, "", "Error: unix://"+g.Socket+" is a Docker Engine, not a ddocker agent")
 	if files, _ := os.ReadDir(dir); len(files) > 0 {

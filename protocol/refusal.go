@@ -1,7 +1,6 @@
 package protocol
 
-// HeaderRefusal has the [Kind] of a refusal. It is missing if the kind is not known, as for the refusals of engines
-// and of older hosts.
+// HeaderRefusal has the [Kind] of a refusal. It is missing if the kind is not known, as for the refusals of engines.
 const HeaderRefusal = "Ddocker-Refusal"
 
 // Kind says what a refusal means, so that no client has to read its sentence. A client treats a kind that it does not
@@ -20,6 +19,7 @@ const (
 	KindNewer    Kind = "newer"     // the host does not read this version of the log
 	KindTied     Kind = "tied"      // something in the container forbids its move
 	KindNoRoute  Kind = "no-route"  // the agent does not serve the path
+	KindLevel    Kind = "level"     // the client is a ddocker of another [Level] than the agent
 	KindLastCopy Kind = "last-copy" // it would remove what may be the last copy of a container's files
 	KindNoFiles  Kind = "no-files"  // the path leads into a mount whose files are gone for good
 )

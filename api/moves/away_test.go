@@ -266,7 +266,7 @@ func TestAStartOnAFullHostNamesTheMoveToOtherClients(t *testing.T) {
 		cores := ledger.See(h.Replica, func(l *ledger.Ledger) int { return l.Host(h.ID).Cores.Count() })
 		h.Create("fill", onN1(fmt.Sprintf(`"NanoCpus":%d000000000`, cores)))
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/fill/start", "")
-		for client, isAdvised := range map[string]bool{"compose/v2": true, "ddocker/1": false} {
+		for client, isAdvised := range map[string]bool{"compose/v2": true, protocol.UserAgent("1"): false} {
 			err := h.CLI(client).ContainerStart(w.Context(), "nb", container.StartOptions{})
 			if err == nil || strings.Contains(err.Error(), `"ddocker start --move nb"`) != isAdvised {
 				t.Errorf("%s: %v", client, err)

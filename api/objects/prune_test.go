@@ -14,6 +14,7 @@ import (
 	"ddocker/api/images"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 func TestUsersPruneWhatIsTheirOwn(t *testing.T) {
@@ -63,9 +64,9 @@ func TestAPruneOfVolumesKeepsThePromiseOfItsClientsPrompt(t *testing.T) {
 		all        bool
 		takesNamed bool
 	}{
-		{client: "ddocker/1"},
+		{client: protocol.UserAgent("1")},
 		{client: "Docker-Client/29.9.0 (linux)"},
-		{client: "ddocker/1", all: true, takesNamed: true},
+		{client: protocol.UserAgent("1"), all: true, takesNamed: true},
 		{client: apitest.DockerCLI, takesNamed: true},
 		{client: apitest.DockerPy, takesNamed: true},
 	} {

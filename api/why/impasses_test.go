@@ -77,7 +77,7 @@ func TestOnlyAdministratorsGetTheNameOfAHiddenBlocker(t *testing.T) {
 		wantBlocker := func(name string) {
 			for _, path := range []string{protocol.PathJobs, protocol.PathQueue, "/ddocker/why/fit", "/containers/json?all=1"} {
 				r, got := httptest.NewRequest(wire.Get, path, nil), httptest.NewRecorder()
-				r.Header.Set("User-Agent", "ddocker/1")
+				r.Header.Set("User-Agent", protocol.UserAgent("1"))
 				h.API.ServeHTTP(got, r)
 				w.WantWords(got.Body.String(), "because of "+name)
 			}

@@ -47,16 +47,6 @@ type Connection struct {
 	Variables string
 }
 
-// UserAgent returns "ddocker/" and a version that always starts with a digit. The cluster
-// recognizes this command line by it, which pulls missing images itself.
-func UserAgent(version string) string {
-	version = strings.TrimPrefix(version, "v")
-	if version == "" || version[0] < '0' || version[0] > '9' {
-		version = strings.TrimSuffix("0+"+version, "+") // a build without a version tag
-	}
-	return "ddocker/" + version
-}
-
 // Send sends a request and returns the response, whose body the caller must close. Statuses of 400
 // and above become an *APIError.
 func (c *Connection) Send(ctx context.Context, method, path string, query url.Values, body []byte) (*http.Response, error) {

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -28,6 +29,7 @@ type Agent struct {
 	http.ServeMux
 	Socket   string
 	Features string
+	Level    string // the value of protocol.HeaderLevel; empty: an agent before 2.0
 
 	Mu     sync.Mutex
 	Asked  []string          // received requests in order: method, path and query
@@ -42,7 +44,7 @@ func NewAgent(t *testing.T) *Agent {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	g := &Agent{Socket: filepath.Join(dir, "s"), Features: protocol.Features, Bodies: map[string][]byte{}}
+	g := &Agent{Socket: filepath.Join(dir, "s"), Features: protocol.Features, Level: strconv.Itoa(protocol.Level), Bodies: map[string][]byte{}}
 	listener, err := net.Listen("unix", g.Socket)
 	if err != nil {
 		t.Fatal(err)
@@ -59,10 +61,22 @@ func NewAgent(t *testing.T) *Agent {
 	return g
 }
 
+// IsPlainEngine makes it a Docker Engine without ddocker.
+func (g *Agent) IsPlainEngine() {
+	g.Level = ""
+	g.HandleFunc("GET /_ping", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Api-Version", "1.47")
+		w.Header().Set("Server", "Docker/27.5.1 (linux)")
+	})
+}
+
 func (g *Agent) record(next http.Handler) http.Handler {
 	version := regexp.MustCompile(`^/v1\.\d+`)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.URL.Path = version.ReplaceAllString(r.URL.Path, "")
+		if g.Level != "" {
+			w.Header().Set(protocol.HeaderLevel, g.Level)
+		}
 		if r.URL.Path != "/_ping" {
 			body, _ := io.ReadAll(r.Body)
 			r.Body = io.NopCloser(bytes.NewReader(body))

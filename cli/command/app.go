@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ddocker/cli/apiclient"
 	"ddocker/cli/platform"
 	"ddocker/cli/setup"
 	"ddocker/protocol"
@@ -35,8 +36,7 @@ type Env struct {
 	Version string
 	// Template is the text of info_template.json.
 	Template string
-	// CompareSettings is optional. It lists what a file changes in the settings that "config show" prints, so
-	// that this works with agents of every release.
+	// CompareSettings is optional. It lists what a file changes in the settings that "config show" prints.
 	CompareSettings func(shown, file []byte) ([]protocol.SettingChange, error)
 	// Extra are additional top-level commands, such as the agent.
 	Extra []*cobra.Command
@@ -76,6 +76,7 @@ type App struct {
 
 	dialed   *atomic.Bool                  // the command has turned to an agent
 	Lingers  *atomic.Bool                  // the command has work to do after a signal: see exitIfStuck
+	Level    *apiclient.LevelCheck         // for all connections to agents
 	Router   *router                       // for a login through ssh
 	Warnings io.Writer                     // takes warnings instead of Stderr, unless it is nil
 	reached  *atomic.Pointer[reachedAgent] // the last one
@@ -85,6 +86,7 @@ type App struct {
 // NewApp returns the state for one invocation. The caller must call [App.Close].
 func NewApp(env Env) *App {
 	return &App{
+		Level:   newLevelCheck(env),
 		Env:     env,
 		dialed:  new(atomic.Bool),
 		Lingers: new(atomic.Bool),
@@ -92,6 +94,15 @@ func NewApp(env Env) *App {
 		reached: new(atomic.Pointer[reachedAgent]),
 		Joined:  new(atomic.Pointer[string]),
 	}
+}
+
+// newLevelCheck returns the check of a command. It is off for those that setup runs: between an installation and the restart,
+// a host's program is newer than its agent.
+func newLevelCheck(env Env) *apiclient.LevelCheck {
+	if env.Getenv != nil && env.Getenv("DDOCKER_SETUP") != "" {
+		return &apiclient.LevelCheck{UserAgent: protocol.UserAgentOfSetup(env.Version), IsOff: true}
+	}
+	return &apiclient.LevelCheck{UserAgent: protocol.UserAgent(env.Version)}
 }
 
 // Close ends the tunnel of a login through ssh, if one is open.

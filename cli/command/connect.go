@@ -19,7 +19,7 @@ func (a *App) Connect() (*apiclient.Connection, error) {
 		return nil, err
 	}
 	transport := a.Transport()
-	name := apiclient.UserAgent(a.Version)
+	name := a.Level.UserAgent
 	forDocker := &http.Client{Transport: transport, CheckRedirect: client.CheckRedirect}
 	docker, err := client.NewClientWithOpts(
 		client.WithHost("tcp://"+apiclient.AgentName),
@@ -30,16 +30,17 @@ func (a *App) Connect() (*apiclient.Connection, error) {
 	if err != nil {
 		return nil, fmt.Errorf("prepare the connection: %w", err)
 	}
-	forDocker.Transport = apiclient.HeadRecorder{RoundTripper: forDocker.Transport} // only now: the client has taken its dialer from the transport
+	// Only now, when the client has taken its dialer from the transport.
+	forDocker.Transport = apiclient.HeadRecorder{RoundTripper: a.Level.Over(forDocker.Transport)}
 	creator, err := a.DockerClientOver(transport)
 	if err != nil {
 		return nil, fmt.Errorf("prepare the connection: %w", err)
 	}
-	return &apiclient.Connection{Docker: docker, Creator: creator, HTTP: &http.Client{Transport: transport}, UserAgent: name}, nil
+	return &apiclient.Connection{Docker: docker, Creator: creator, HTTP: &http.Client{Transport: a.Level.Over(transport)}, UserAgent: name}, nil
 }
 
 // Transport returns a transport that dials the agents. It looks them up on first use, when the
-// flags have been parsed.
+// flags have been parsed. Requests over it must pass a.Level.
 func (a *App) Transport() *http.Transport {
 	hosts := func() ([]Endpoint, error) {
 		a.dialed.Store(true)
@@ -65,12 +66,30 @@ func (a *App) Transport() *http.Transport {
 	way.transport = &http.Transport{DisableCompression: true, IdleConnTimeout: apiclient.ReadTimeout, MaxIdleConnsPerHost: apiclient.AtOnce}
 	way.transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
-		if err == nil {
-			a.reached.Store(way)
+		if err != nil {
+			return nil, err
 		}
-		return conn, err
+
+		agent := a.nameAgent(d)
+		if err := a.Level.Dialed(agent, func() (*http.Response, error) { return greet(ctx, conn) }); err != nil {
+			conn.Close()
+			return nil, err
+		}
+		a.reached.Store(way)
+		return conn, nil
 	}
 	return way.transport
+}
+
+// nameAgent returns the address of the agent that d, or else the login's route, has reached last.
+func (a *App) nameAgent(d *dialer) string {
+	if up, _ := d.remembered(); up != (Endpoint{}) {
+		return up.String()
+	}
+	if up := a.Router.up.Load(); up != nil {
+		return Endpoint{"tcp", up.Agent}.String()
+	}
+	return ""
 }
 
 // reachedAgent is a transport that has had a connection.
@@ -96,5 +115,5 @@ func (a *App) ConnectAgain() (*apiclient.Connection, bool) {
 		return nil, false
 	}
 	reached.endLogins.Store(true)
-	return &apiclient.Connection{HTTP: &http.Client{Transport: reached.transport}, UserAgent: apiclient.UserAgent(a.Version)}, true
+	return &apiclient.Connection{HTTP: &http.Client{Transport: a.Level.Over(reached.transport)}, UserAgent: a.Level.UserAgent}, true
 }

@@ -24,13 +24,15 @@ func (a *App) DockerDir() string {
 	return cmp.Or(a.Getenv("DOCKER_CONFIG"), filepath.Join(a.Home(), ".docker"))
 }
 
-// DockerClientOver returns a client of Docker's API on transport, which checks creates and prints the cluster's warnings.
+// DockerClientOver returns a client of Docker's API on transport, which checks the agent's level and creates, and prints the cluster's warnings.
 func (a *App) DockerClientOver(transport http.RoundTripper, more ...client.Opt) (checkedClient, error) {
 	var created atomic.Value // the warning of the last create, which its body has, too, and its start repeats
 	docker, err := client.New(append(more,
 		client.WithHost("tcp://"+apiclient.AgentName),
 		client.WithHTTPClient(&http.Client{Transport: transport, CheckRedirect: client.CheckRedirect}),
-		client.WithUserAgent(apiclient.UserAgent(a.Version)),
+		client.WithUserAgent(a.Level.UserAgent),
+		client.WithHTTPRequestHook(func(r *http.Request) error { return a.Level.Allow(r, transport) }),
+		client.WithHTTPResponseHook(a.Level.Learn),
 		client.WithHTTPRequestHook(func(r *http.Request) error {
 			if IsCreate(r) {
 				r.Header.Set(protocol.HeaderVariables, a.Variables().Encode())

@@ -45,7 +45,7 @@ func (a *App) Complain(err error) {
 	if errors.Is(err, io.ErrUnexpectedEOF) && !a.dialed.Load() {
 		err = errors.New(err.Error()) // what has ended early is no answer of an agent
 	}
-	text := Describe(err)
+	text := Describe(cmp.Or(a.Level.Refusal(), err)) // docker's commands may have kept only the text of that refusal, or none of it
 	fmt.Fprintln(a.Stderr, "Error: "+text+a.hintAtJob(text))
 }
 
@@ -57,6 +57,12 @@ func Describe(err error) string {
 	var unreachable *unreachableError
 	if errors.As(err, &unreachable) {
 		return unreachable.Error()
+	}
+	// The check of the level refuses from within a transport, whose errors otherwise mean a broken connection.
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		if refusal, ok := errors.AsType[*apiclient.APIError](failed); ok {
+			return refusal.Message
+		}
 	}
 	var broken *url.Error // only for requests to the agent: the errors of extra commands describe themselves
 	if errors.As(err, &broken) && strings.Contains(broken.URL, "//"+apiclient.AgentName+"/") {
@@ -76,7 +82,7 @@ func Describe(err error) string {
 }
 
 // Each calls do for every name. It reports a failure at once and continues with the next name,
-// unless the agent is unreachable or the user interrupts the command.
+// unless the agent is unreachable or has another level, or the user interrupts the command.
 func (a *App) Each(ctx context.Context, names []string, do func(name string) error) error {
 	var failed error
 	for _, name := range names {
@@ -85,7 +91,7 @@ func (a *App) Each(ctx context.Context, names []string, do func(name string) err
 			continue
 		}
 		var unreachable *unreachableError
-		if ctx.Err() != nil || errors.As(err, &unreachable) {
+		if ctx.Err() != nil || errors.As(err, &unreachable) || a.Level.Refusal() != nil {
 			return err
 		}
 		a.Complain(err)

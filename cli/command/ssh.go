@@ -43,7 +43,7 @@ func dialSSH(ctx context.Context, e Endpoint) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := greet(ctx, conn); err != nil {
+	if _, err := greet(ctx, conn); err != nil {
 		conn.Close()
 		return nil, err
 	}
@@ -60,20 +60,25 @@ func SocketOf(host *ssh.Spec) string {
 
 // greet waits until an agent answers at the other end. A started ssh does not yet mean that there
 // is one.
-func greet(ctx context.Context, conn net.Conn) error {
+func greet(ctx context.Context, conn net.Conn) (*http.Response, error) {
+	var pong *http.Response
 	done := make(chan error, 1)
-	go func() { done <- ping(conn) }()
+	go func() {
+		var err error
+		pong, err = ping(conn)
+		done <- err
+	}()
 	select {
 	case <-ctx.Done():
-		return ctx.Err()
+		return nil, ctx.Err()
 	case err := <-done:
 		if err != nil {
 			// commandconn adds much text of its own; ssh's own message is at the end.
 			if _, said, ok := strings.Cut(err.Error(), "stderr="); ok && strings.TrimSpace(said) != "" {
-				return errors.New(strings.TrimPrefix(strings.TrimSpace(said), "Error: "))
+				return nil, errors.New(strings.TrimPrefix(strings.TrimSpace(said), "Error: "))
 			}
 		}
-		return err
+		return pong, err
 	}
 }
 
@@ -84,22 +89,18 @@ const (
 )
 
 // ping skips what the host's login scripts print before the answer.
-func ping(conn net.Conn) error {
+func ping(conn net.Conn) (*http.Response, error) {
 	if _, err := io.WriteString(conn, PingRequest); err != nil {
-		return err
+		return nil, err
 	}
 	from := bufio.NewReader(conn)
 	if err := tunnel.SkipNoise(from, HTTPMark); err != nil {
-		return err
+		return nil, err
 	}
 	return ReadPong(from)
 }
 
-// ReadPong reads the answer to PingRequest.
-func ReadPong(from io.Reader) error {
-	answer, err := http.ReadResponse(bufio.NewReader(from), &http.Request{Method: http.MethodHead})
-	if err != nil {
-		return err
-	}
-	return answer.Body.Close()
+// ReadPong reads the answer to PingRequest, which has no body.
+func ReadPong(from io.Reader) (*http.Response, error) {
+	return http.ReadResponse(bufio.NewReader(from), &http.Request{Method: http.MethodHead})
 }

@@ -27,7 +27,7 @@ func TestSSHMayAskForAPassphrase(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), e.timeout())
 			defer cancel()
 			got := ""
-			if err := greet(ctx, here); err != nil {
+			if _, err := greet(ctx, here); err != nil {
 				got = e.explain(err)
 			}
 			here.Close()

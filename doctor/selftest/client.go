@@ -42,7 +42,7 @@ func (c *client) send(ctx context.Context, method, target string, body []byte) (
 		return nil, err
 	}
 	request.Header.Set("Content-Type", wire.TypeJSON)
-	request.Header.Set("User-Agent", "ddocker/0+doctor") // for ddocker itself, the cluster pulls nothing and lists conditions
+	request.Header.Set("User-Agent", protocol.UserAgent("doctor")) // for ddocker itself, the cluster pulls nothing and lists conditions
 	answer := &wire.Recorder{Headers: http.Header{}}
 	c.api.ServeHTTP(answer, request)
 	if answer.Status < http.StatusBadRequest {

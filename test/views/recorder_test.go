@@ -36,9 +36,9 @@ type reader struct {
 }
 
 var (
-	owner  = reader{"owner", "carol", ledger.Member, "ddocker/1"}
-	admin  = reader{"admin", "alice", ledger.Admin, "ddocker/1"}
-	other  = reader{"other", "bob", ledger.Member, "ddocker/1"}
+	owner  = reader{"owner", "carol", ledger.Member, protocol.UserAgent("1")}
+	admin  = reader{"admin", "alice", ledger.Admin, protocol.UserAgent("1")}
+	other  = reader{"other", "bob", ledger.Member, protocol.UserAgent("1")}
 	docker = reader{"docker", "carol", ledger.Member, apitest.DockerCLI}
 )
 

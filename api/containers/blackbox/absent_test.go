@@ -67,9 +67,9 @@ func TestTheClusterAnswersForASilentHost(t *testing.T) {
 		h.Want(http.StatusServiceUnavailable, noAnswer, wire.Post, "/containers/web/wait", "")
 		getAs(w, composeUA, pathOfLogs+"&follow=1", http.StatusNotImplemented, noAnswer)
 		getAs(w, composeUA, "/containers/web/top", http.StatusOK, noAnswer)
-		getAs(w, "ddocker/1", pathOfLogs, http.StatusServiceUnavailable, noAnswer)
-		getAs(w, "ddocker/1", pathOfWeb, http.StatusServiceUnavailable, noAnswer)
-		getAs(w, "ddocker/1", pathOfWeb+"?"+protocol.QueryUnreachable+"=1", http.StatusOK, noAnswer)
+		getAs(w, protocol.UserAgent("1"), pathOfLogs, http.StatusServiceUnavailable, noAnswer)
+		getAs(w, protocol.UserAgent("1"), pathOfWeb, http.StatusServiceUnavailable, noAnswer)
+		getAs(w, protocol.UserAgent("1"), pathOfWeb+"?"+protocol.QueryUnreachable+"=1", http.StatusOK, noAnswer)
 		if took := time.Since(began); took > 0 {
 			t.Errorf("the answers took %v", took)
 		}

@@ -61,14 +61,14 @@ func TestAllAnswersShowTheSameStopFromTheNoticeToTheEnd(t *testing.T) {
 		why, queue := get[protocol.Explanation](w, "/ddocker/why/train"), get[[]protocol.Waiting](w, protocol.PathQueue)
 		shown := get[protocol.Now](w, protocol.PathNow).Hosts[0].Containers
 		for where, s := range map[string]*protocol.Standing{
-			"ps": listExtras(w, "ddocker/1")["nb"].Standing, "why": get[protocol.Explanation](w, "/ddocker/why/nb").Standing,
+			"ps": listExtras(w, protocol.UserAgent("1"))["nb"].Standing, "why": get[protocol.Explanation](w, "/ddocker/why/nb").Standing,
 			"in the way": why.Hosts[0].InWay[0].Standing, "now": shown[0].Standing,
 		} {
 			if s == nil || s.Stop == nil || *s.Stop != want || !slices.Equal(s.Reasons, []protocol.Reason{protocol.ReasonTime}) {
 				t.Errorf("%s has %s, want %+v", where, wire.Raw(s), want)
 			}
 		}
-		for where, is := range map[string]*protocol.Prospect{"ps": listExtras(w, "ddocker/1")["train"].Prospect, "why": why.Prospect, "queue": queue[0].Prospect} {
+		for where, is := range map[string]*protocol.Prospect{"ps": listExtras(w, protocol.UserAgent("1"))["train"].Prospect, "why": why.Prospect, "queue": queue[0].Prospect} {
 			if is == nil || !is.At.Equal(want.At) || !slices.Equal(is.Leaving, []protocol.Leaver{{Name: "nb", User: "bob", Reason: protocol.ReasonTime}}) {
 				t.Errorf("%s has %s", where, wire.Raw(is))
 			}
@@ -84,7 +84,7 @@ func TestAllAnswersShowTheSameStopFromTheNoticeToTheEnd(t *testing.T) {
 		hides := func(user string, words ...string) {
 			w.As(user, ledger.Member)
 			own := map[string]string{"bob": "nb", "carol": "train"}[user]
-			answers := string(wire.Raw(listExtras(w, "ddocker/1")))
+			answers := string(wire.Raw(listExtras(w, protocol.UserAgent("1"))))
 			for _, path := range []string{protocol.PathQueue, protocol.PathNow, "/ddocker/why/" + own} {
 				answers += h.Want(http.StatusOK, "", wire.Get, path, "").Body
 			}
@@ -97,7 +97,7 @@ func TestAllAnswersShowTheSameStopFromTheNoticeToTheEnd(t *testing.T) {
 
 		time.Sleep(settings.DefaultNotice + time.Minute)
 		hides("bob", "carol", "train")
-		x, why := listExtras(w, "ddocker/1")["nb"], get[protocol.Explanation](w, "/ddocker/why/nb")
+		x, why := listExtras(w, protocol.UserAgent("1"))["nb"], get[protocol.Explanation](w, "/ddocker/why/nb")
 		if x.Failure != "" || x.Standing.Stop.Stage != protocol.StopStopped || strings.Contains(why.Says, "exit code") || !strings.Contains(why.Says, "ddocker start --wait nb") {
 			t.Errorf("after its stop, ps has %s, and why says %q", wire.Raw(x), why.Says)
 		}

@@ -22,8 +22,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/console"
+	"ddocker/protocol"
 )
 
 // buildxGrace is how long an interrupted buildx has to cancel its build.
@@ -93,7 +95,7 @@ func bringBases(ctx context.Context, docker client.APIClient, flags *pflag.FlagS
 	tags := flags.Lookup("tag").Value.(*opts.ListOpts).GetSlice()
 	answer, err := docker.ImageBuild(ctx, &archive, client.ImageBuildOptions{Target: "ddocker-no-stage", BuildArgs: arguments, Tags: tags})
 	switch {
-	case errdefs.IsPermissionDenied(err), errdefs.IsConflict(err), command.IsUnreachable(err):
+	case errdefs.IsPermissionDenied(err), errdefs.IsConflict(err), command.IsUnreachable(err), apiclient.RefusalKind(err) == protocol.KindLevel:
 		return err
 	case err == nil:
 		_, _ = io.Copy(io.Discard, answer.Body) // the real build reports any fault

@@ -73,9 +73,7 @@ func installContext(ctx context.Context, a *command.App) error {
 	if err != nil {
 		return err
 	}
-	if _, err := cluster.Nodes(ctx); errdefs.IsNotFound(err) {
-		return fmt.Errorf("%v is a Docker Engine, not a ddocker agent: name an agent with -H", endpoints[0])
-	} else if err != nil {
+	if _, err := cluster.Nodes(ctx); err != nil {
 		return err
 	}
 	if login := a.RoutedLogin(); login != nil {

@@ -1,6 +1,7 @@
 package login
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/containerd/errdefs"
 	dockerssh "github.com/docker/cli/cli/connhelper/ssh"
 	"github.com/spf13/cobra"
 	"golang.org/x/crypto/ssh"
@@ -126,8 +128,9 @@ func askForLogin(ctx context.Context, a *command.App, e command.Endpoint, query 
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { session.Close() })()
 	io.WriteString(session, command.PingRequest) // if ssh has ended, SkipTo says how
+	var pong *http.Response
 	if err = session.SkipTo(command.HTTPMark); err == nil {
-		err = command.ReadPong(session)
+		pong, err = command.ReadPong(session)
 	}
 	if ctx.Err() != nil {
 		return granted, fmt.Errorf("no answer from %v: %w", e, ctx.Err())
@@ -135,10 +138,10 @@ func askForLogin(ctx context.Context, a *command.App, e command.Endpoint, query 
 		return granted, fmt.Errorf("no agent has answered at %v (%v): after ssh to that host, \"ddocker ps\" must work there", e, err)
 	}
 	transport := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return session.Conn(), nil }, DisableKeepAlives: true}
-	cluster := &apiclient.Connection{HTTP: &http.Client{Transport: transport}, UserAgent: apiclient.UserAgent(a.Version)}
+	cluster := &apiclient.Connection{HTTP: &http.Client{Transport: transport}, UserAgent: a.Level.UserAgent}
 	err = cluster.Decode(ctx, http.MethodPost, protocol.PathLogin, query, &granted)
-	if apiclient.RefusalKind(err) == protocol.KindNoRoute {
-		err = fmt.Errorf("the ddocker at %v is too old for this: ask an administrator to upgrade it, or for a login file (\"ddocker user add\")", e)
+	if errdefs.IsNotFound(err) { // the route serves any level, and this connection allows no second request
+		err = cmp.Or(apiclient.CompareLevel(e.String(), pong.Header), err)
 	}
 	return granted, err
 }

@@ -5,8 +5,9 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"path"
+	"net/http"
 	"runtime"
+	"slices"
 
 	dockertypes "github.com/docker/docker/api/types"
 	"github.com/spf13/cobra"
@@ -15,7 +16,6 @@ import (
 	"ddocker/cli/command"
 	"ddocker/cli/syntax"
 	"ddocker/cli/table"
-	"ddocker/protocol"
 )
 
 // versions is the value that templates of "version" see.
@@ -50,10 +50,11 @@ func runVersion(ctx context.Context, a *command.App, format table.AnswerFormat) 
 	var v versions
 	v.Client.Version, v.Client.GoVersion = a.Version, runtime.Version()
 	v.Client.OS, v.Client.Arch = runtime.GOOS, runtime.GOARCH
-	failed := askVersion(ctx, a, &v)
+	var head apiclient.AnswerHead
+	failed := askVersion(head.Record(ctx), a, &v)
 	if format == "" {
 		v.print(a.Stdout)
-		v.printDifference(a.Stderr)
+		v.printDifference(a.Stderr, head.Header)
 		return failed
 	}
 	return cmp.Or(print(v), failed)
@@ -94,19 +95,20 @@ func (v versions) print(w io.Writer) {
 	}
 }
 
-// printDifference says where the cluster's own client is, if the agent has another version than this program.
-func (v versions) printDifference(w io.Writer) {
+// printDifference says if the agent has another version than this program, and what to do if they cannot work together.
+func (v versions) printDifference(w io.Writer, answer http.Header) {
 	if v.Server == nil {
 		return
 	}
-	program := path.Join(protocol.ClientsDir, v.Client.OS+"-"+v.Client.Arch, "ddocker")
-	if v.Client.OS == "windows" {
-		program += ".exe"
+	at := slices.IndexFunc(v.Server.Components, func(part dockertypes.ComponentVersion) bool { return part.Name == "ddocker" })
+	if at < 0 {
+		return
 	}
-	for _, part := range v.Server.Components {
-		if part.Name == "ddocker" && part.Version != v.Client.Version {
-			fmt.Fprintf(w, "\nThis program is ddocker %s, and the agent on %s is %s. They work together, but only with the features that both have.\n"+
-				"If this program is the older one, copy %s from a host.\n", v.Client.Version, part.Details["Node"], part.Version, program)
-		}
+
+	agent := v.Server.Components[at]
+	if err := apiclient.CompareLevel("", answer); err != nil {
+		fmt.Fprintf(w, "\nWARNING: %v\n", err)
+	} else if agent.Version != v.Client.Version {
+		fmt.Fprintf(w, "\nThis program is ddocker %s, and the agent on %s is %s. They work together.\n", v.Client.Version, agent.Details["Node"], agent.Version)
 	}
 }

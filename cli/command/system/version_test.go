@@ -2,33 +2,12 @@ package system_test
 
 import (
 	"net/http"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"ddocker/cli/clitest"
 	"ddocker/protocol"
 )
-
-func TestAnOlderAgentIsNotAskedForWhatItWouldIgnore(t *testing.T) {
-	g := clitest.SeedCluster(t)
-	g.Features = ""
-	environment := map[string]string{"DDOCKER_HOST": g.Socket, "KEY": "value"}
-	for line, code := range map[string]int{
-		"run --secret KEY ubuntu": 125, "create --type 0 -l ddocker.secrets=KEY ubuntu": 125, "commit --secret KEY abc image:1": 1,
-	} {
-		clitest.Execute(t, strings.NewReader(""), environment, strings.Fields(line)...).Wants(t, code, "", "too old for --secret", "setup --upgrade")
-	}
-	if len(g.Changes()) > 0 {
-		t.Errorf("it did %v", g.Changes())
-	}
-	g.Answers("GET "+protocol.PathSnapshot, http.StatusOK, "the ledger")
-	if r := g.Runs(t, "", "raft", "snapshot", "save", filepath.Join(t.TempDir(), "saved")); r.Code != 0 || !strings.Contains(r.Stderr, "no GPU-hours") {
-		t.Errorf("%+v", r)
-	}
-	g.Answers("POST "+protocol.PathChown, http.StatusNotFound, `{"message":"page not found"}`)
-	g.Runs(t, "", "chown", "bob", "--from", "ann").Wants(t, 1, "", "older than this program", "setup --upgrade")
-}
 
 func TestWhatANewerAgentAddsIsNoObstacle(t *testing.T) {
 	g := clitest.SeedCluster(t)
@@ -40,7 +19,7 @@ func TestWhatANewerAgentAddsIsNoObstacle(t *testing.T) {
 	})
 	g.Runs(t, "", "node", "drain", "h1").Wants(t, 1, "", "Error: h1 sleeps\n")
 	g.Answers("GET /version", http.StatusOK, `{"Components":[{"Name":"ddocker","Version":"2.0","Details":{"Node":"h1"}}]}`)
-	if r := g.Runs(t, "", "version"); r.Code != 0 || !strings.Contains(r.Stderr, "ddocker 1.2.3, and the agent on h1 is 2.0") || !strings.Contains(r.Stderr, protocol.ClientsDir+"/linux-") {
+	if r := g.Runs(t, "", "version"); r.Code != 0 || !strings.Contains(r.Stderr, "ddocker 1.2.3, and the agent on h1 is 2.0") || !strings.Contains(r.Stderr, "They work together") {
 		t.Errorf("%+v", r)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"ddocker/cli/apiclient"
 	"ddocker/cli/clitest"
 	"ddocker/cli/command"
+	"ddocker/protocol"
 )
 
 func TestImagesTellsOnHowManyHostsAnImageIs(t *testing.T) {
@@ -250,12 +251,12 @@ func TestEveryRequestSaysThatACommandLineAsks(t *testing.T) {
 	g.Runs(t, "", "images") // ddocker's own client
 	g.Runs(t, "", "logs", "a")
 	for range 2 {
-		if got := <-agents; got != "ddocker/1.2.3" {
+		if got := <-agents; got != protocol.UserAgent("1.2.3") {
 			t.Errorf("User-Agent %q", got)
 		}
 	}
 	for version, want := range map[string]string{"1.2.3": "ddocker/1.2.3", "v1.2.3-dirty": "ddocker/1.2.3-dirty", "dev": "ddocker/0+dev", "": "ddocker/0"} {
-		if got := apiclient.UserAgent(version); got != want {
+		if got := protocol.UserAgent(version); !strings.HasPrefix(got, want+" ") {
 			t.Errorf("version %q: %q, want %q", version, got, want)
 		}
 	}
