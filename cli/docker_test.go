@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"ddocker/cli/clitest"
+	"ddocker/protocol"
 )
 
 func TestRunAsksWhatDockersRunAsks(t *testing.T) {
@@ -60,11 +61,10 @@ func TestWhatTheEnginesAreTooOldForIsRefused(t *testing.T) {
 
 func TestAQuestionThatIsAnsweredWithNoIsNoFailure(t *testing.T) {
 	g := clitest.NewAgent(t)
-	g.LacksDryRuns()
-	g.Runs(t, "n\n", "volume", "prune").Wants(t, 0, "WARNING! This will remove anonymous local volumes not used by at least one container.\n"+
-		"Are you sure you want to continue? [y/N] ", "too old to list")
-	if changes := g.Changes(); len(changes) > 0 {
-		t.Errorf("it did %q", changes)
+	g.Answers("POST "+protocol.PathPruneVolumes, http.StatusOK, `{"Things":[{"Key":"1","Name":"v"}]}`)
+	g.Runs(t, "n\n", "volume", "prune").Wants(t, 0, "", "[y/N] ")
+	if changes := g.Changes(); len(changes) != 1 {
+		t.Errorf("it did %q, want only the dry run", changes)
 	}
 }
 
@@ -86,6 +86,7 @@ func TestDockersContextsAndHostHaveNoSay(t *testing.T) {
 func TestDockersCommandsCompleteNamesOfTheCluster(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("GET /containers/json", http.StatusOK, `[{"Id":"0123","Names":["/abc"],"State":"running"}]`)
+	g.Answers("GET "+protocol.PathNow, http.StatusOK, `{"Admin":true}`)
 	g.Answers("GET /networks", http.StatusOK, `[{"Name":"lab","Id":"1"}]`)
 	g.Runs(t, "", "__complete", "logs", "").Wants(t, 0, "abc\n:4\n", "Completion ended")
 	g.Runs(t, "", "-H", g.Socket, "__completeNoDesc", "run", "--network", "").Wants(t, 0, "lab\n:4\n", "Completion ended")

@@ -88,7 +88,8 @@ func twoOfEach(t *testing.T) *clitest.Agent {
 	answer := func(route string, value any) { g.Answers("GET "+route, http.StatusOK, clitest.AsJSON(value)) }
 	answer(protocol.PathAccount, protocol.Account{User: "ann"})
 	answer(protocol.PathNodes, []protocol.Node{{Name: "h1", Disk: protocol.HostDisk{Free: 5e9, Total: 9e9}}, {Name: "h2"}})
-	answer(protocol.PathJobs, []protocol.Job{
+	answer(protocol.PathNow, protocol.Now{User: "ann", Admin: true})
+	g.ListsJobs([]protocol.Job{
 		{Name: "ant", User: "ann", Done: 1, Members: []protocol.Member{{Name: "ant", Host: "h1", State: protocol.JobDone}}},
 		{Name: "bee", User: "bob", Done: 1, Members: []protocol.Member{{Name: "bee", Host: "h2", State: protocol.JobDone}}},
 	})
@@ -257,7 +258,7 @@ func TestEveryFlagReadsTimesAndSizesAlike(t *testing.T) {
 	}
 }
 
-func TestOlderAgentsGetTimesThatTheyRead(t *testing.T) {
+func TestTimesAreRespelledForTheAgent(t *testing.T) {
 	for line, want := range map[string]string{
 		"audit --since 7d": "since=168h", "token --life 1d12h": "life=36h0m0s", "usage --since 1d12h": "since=36h", "stop -t 2m nb": "t=120",
 		"keep nb 1w": "for=7d", "backup nb 2w": "every=14d", "container prune --filter until=2w": "336h",

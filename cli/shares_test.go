@@ -8,21 +8,6 @@ import (
 	"ddocker/protocol"
 )
 
-func TestAnOldAgentGetsNoShare(t *testing.T) {
-	g := clitest.NewJobCluster(t)
-	g.Features = string(protocol.FeatureSecrets)
-	const tooOld = "the agent is too old for shares of a GPU"
-	g.Submits(t, "--gpus 1,share=8g img true").Wants(t, 125, "", tooOld)
-	for _, args := range [][]string{{"run", "-d", "--gpus", "share = 8g", "img"}, {"why", "--gpus", "1,share=8g"}, {"move", "--dry-run", "--format", "json", "--gpus", "1,share=8g", "nb"}} {
-		clitest.WantWords(t, g.Runs(t, "", args...).Stderr, tooOld)
-	}
-	for _, text := range []string{`{"type": {"a": [1, 2, "TITAN Xp, share=8g"]}}`, `{"limits": {"*": {"gpus": 0.25}}}`} {
-		clitest.WantWords(t, g.Runs(t, text, "config", "apply", "-").Stderr, "the agent is too old for types with a share")
-	}
-	g.Answers("POST "+protocol.PathSettings, http.StatusOK, "{}")
-	g.Runs(t, `{"type": {"share=8g": [1, 2, ""]} /* "b": [1, 2, "share=8g"] */}`, "config", "apply", "-").Wants(t, 0, "", "Applied")
-}
-
 func TestListsShowShares(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("GET /ddocker/gpus", http.StatusOK, `[{"Host":"h1","State":"held","Container":{"ID":"1","Name":"nb"},

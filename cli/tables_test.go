@@ -88,9 +88,6 @@ func TestScriptsGetNumbersAndWholeAnswers(t *testing.T) {
 		clitest.WantWords(t, g.Runs(t, "", strings.Fields(command+" --format json")...).Stdout, words...)
 	}
 	g.Runs(t, "", "why", "nb", "--format", "{{.Verdict}}").Wants(t, 0, "later\n")
-	g.Answers("GET /ddocker/why/old", http.StatusOK, `{"Name":"old"}`)
-	g.Answers("GET /containers/old/json", http.StatusOK, `{"State":{"Running":true}}`)
-	g.Runs(t, "", "why", "old", "--format", "{{.Verdict}}").Wants(t, 0, "now\n")
 	g.Runs(t, "", "why", "nb", "--format", "{{.Host}}").Wants(t, 0, "gpu-server-01\ncpu\n")
 	g.Runs(t, "", "why", "up", "--format", "{{.Host}}").Wants(t, 0, "")
 	g.Runs(t, "", "nodes", "--format", "table {{.CoresFree}}").Wants(t, 0, "CORESFREE\n1.5\n")
@@ -129,7 +126,8 @@ func TestWhoamiShowsQuotaAndUse(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers(protocol.PathNow, http.StatusOK, clitest.AsJSON(now))
 	g.Answers(protocol.PathAccount, http.StatusOK, clitest.AsJSON(protocol.Account{User: "ann", Role: "user", Held: protocol.Resources{MilliCPU: 2500, Memory: 3 << 30, GPUs: 2},
-		Limits: &protocol.UserLimits{GPUs: new(1), GPUsUsed: 2, HardGPUs: new(4), Idle: 90 * time.Minute}}))
+		Limits: &protocol.UserLimits{GPUs: new(1), GPUsUsed: 2, HardGPUs: new(4), Idle: 90 * time.Minute},
+		Exact:  &protocol.ExactGPUs{Held: 2, Quota: new(1.0), QuotaUsed: 2, HardLimit: new(4.0)}}))
 	g.Runs(t, "", "whoami").Wants(t, 0, `User:       ann
 Role:       user
 Containers: 2 running, 2 queued
@@ -138,15 +136,8 @@ GPU quota:  2 of 1 used: over quota
 Hard limit: 0 of 4 GPUs used by --rm and compose containers, which must fit on 4 GPUs
 Idle limit: a container can be preempted after being idle for 1h30m
 `)
-	old := clitest.NewAgent(t)
-	old.Answers(protocol.PathNow, http.StatusOK, clitest.AsJSON(now))
-	old.Answers(protocol.PathSettings, http.StatusOK, `{"Limits":{"*":{"GPUs":1,"HardGPUs":2,"Time":60000000000},"ann":{"GPUs":3,"HardGPUs":-1}}}`)
-	old.Answers(protocol.PathQueue, http.StatusOK, `[{"Name":"his","User":"bob"},{"Name":"hers","User":"ann"}]`)
-	old.Answers("/", http.StatusNotFound, `{"message":"page not found"}`)
-	old.Runs(t, "", "whoami", "--format", "json").Wants(t, 0, `{"User":"ann","Role":"user","IsAdmin":false,"ContainersRunning":2,"ContainersQueued":2,"GPUsUsed":2,"CoresUsed":null,`+
-		`"MemoryBytes":null,"HasLimits":true,"GPUQuota":3,"GPUHardLimit":null,"GPUQuotaUsed":1,"GPUHardLimitUsed":0,"IsOverQuota":false,"TimeLimitSeconds":60,"IdleLimitSeconds":null,`+
-		`"ExactGPUs":{"Held":2,"Quota":3,"HardLimit":null,"QuotaUsed":1,"HardLimitUsed":0}}`+"\n")
-	old.Runs(t, "", "queue", "-q", "--mine").Wants(t, 0, "hers\n")
+	g.Answers(protocol.PathQueue, http.StatusOK, `[{"Name":"his","User":"bob"},{"Name":"hers","User":"ann"}]`)
+	g.Runs(t, "", "queue", "-q", "--mine").Wants(t, 0, "hers\n")
 }
 
 func TestWhoamiCallsPreemptibleOnlyWhatTheAgentDoes(t *testing.T) {
@@ -160,7 +151,7 @@ func TestWhoamiCallsPreemptibleOnlyWhatTheAgentDoes(t *testing.T) {
 	for count, want := range map[int]string{2: "", 3: ", so nb can be preempted", 4: `, so 2 containers can be preempted: see "ddocker ps --mine"`} {
 		g := clitest.NewAgent(t)
 		g.Answers(protocol.PathNow, http.StatusOK, clitest.AsJSON(protocol.Now{User: "ann", Hosts: []protocol.NowHost{{Containers: containers[:count]}}}))
-		g.Answers(protocol.PathAccount, http.StatusOK, `{"Role":"user","Held":{"GPUs":3},"Limits":{"GPUs":1,"GPUsUsed":3}}`)
+		g.Answers(protocol.PathAccount, http.StatusOK, `{"Role":"user","Held":{"GPUs":3},"Limits":{"GPUs":1,"GPUsUsed":3},"Exact":{"Held":3,"Quota":1,"QuotaUsed":3}}`)
 		g.Runs(t, "", "whoami").Wants(t, 0, `User:       ann
 Role:       user
 Containers: 0 running, 0 queued

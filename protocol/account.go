@@ -9,8 +9,7 @@ type Account struct {
 	Held Resources
 	// Limits is nil if the cluster has none.
 	Limits *UserLimits `json:",omitempty"`
-	// Exact is nil from an older agent.
-	Exact *ExactGPUs `json:",omitempty"`
+	Exact  *ExactGPUs  `json:",omitempty"`
 	// ExpiringLogins has a sentence for each login that ends soon.
 	ExpiringLogins []string `json:",omitempty"`
 }

@@ -27,7 +27,7 @@ type ContainerExtra struct {
 	Account           string `json:",omitempty"` // see [LabelAccount]
 	Ports             []string
 	GPUs              []GrantedGPU `json:",omitempty"`
-	// Size is Type in numbers. Older agents leave it out.
+	// Size is Type in numbers.
 	Size *Resources `json:",omitempty"`
 	// Waits is the container's position in the queue, if it waits for capacity. Until is when it ends, as its
 	// owner says. Why says why it could not start when its turn had come.

@@ -10,7 +10,7 @@ const (
 	// PathContainerData gives a container that does not run other datasets. It takes a POST with [QueryData], and answers with a
 	// [JobUpdated].
 	PathContainerData = "/ddocker/containers/{}/data"
-	// QueryData has what [ParseDataChanges] reads. With [FeatureResults], [PathJobUpdate] takes it too.
+	// QueryData has what [ParseDataChanges] reads. [PathJobUpdate] takes it too.
 	QueryData = "data"
 )
 

@@ -33,7 +33,7 @@ const (
 // QueryPrivate makes a new dataset private. It refuses a new version of a dataset that is not private.
 const QueryPrivate = "private"
 
-// QueryAdd makes a new version have the files of the newest one, too. It needs [FeatureResults].
+// QueryAdd makes a new version have the files of the newest one, too.
 const QueryAdd = "add"
 
 // QueryExactTimes gives the archive of a container's path the fractions of seconds that engines cut off, as far as the host can

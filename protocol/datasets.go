@@ -37,7 +37,7 @@ const (
 	DatasetPrivate DatasetSharing = "private"
 )
 
-// DatasetReaders says who reads a dataset under the present settings. Older agents leave it empty.
+// DatasetReaders says who reads a dataset under the present settings.
 type DatasetReaders string
 
 // The readers.

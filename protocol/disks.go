@@ -14,7 +14,7 @@ type Disks struct {
 	Logs []LogRow  // largest first
 	// Missing are the hosts whose bytes are not in the rows, or not all of them.
 	Missing []MissingUsage
-	// Space has at least one entry for each host. An older agent sends neither Space nor Items.
+	// Space has at least one entry for each host.
 	Space []DiskSpace `json:",omitempty"`
 	Items []DiskItem  `json:",omitempty"` // largest first
 }

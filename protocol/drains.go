@@ -54,7 +54,7 @@ type EvacuatedBackup struct {
 
 // DrainedVote is the vote that a drained host still has.
 type DrainedVote struct {
-	// MayPass says that another host could take the vote. That takes seconds, unless zones or an older leader prevent it.
+	// MayPass says that another host could take the vote. That takes seconds, unless zones prevent it.
 	MayPass bool `json:",omitempty"`
 	// IsNeeded says that the live voters that are not drained are no majority.
 	IsNeeded bool `json:",omitempty"`

@@ -42,7 +42,7 @@ func ParseDuration(text string) (time.Duration, bool) {
 	return whole, whole >= 0
 }
 
-// HasWeeksOrYears reports whether a length of time has a unit that older releases do not read.
+// HasWeeksOrYears reports whether a length of time has one of those units.
 func HasWeeksOrYears(text string) bool { return strings.ContainsAny(text, "wWyY") }
 
 // FormatDuration writes a length of time without the parts that are zero.

@@ -7,14 +7,11 @@ import (
 
 // PathFileChanges takes a POST with a [KnownFile] for each name, and answers with a tar archive of what differs below the container's
 // "path". Its first entry is the directory "./". [QueryMatch] applies. With "follow", changes keep coming while the container runs,
-// and the path need not exist yet. It needs [FeatureDatasets].
+// and the path need not exist yet.
 const PathFileChanges = "/ddocker/containers/{}/file-changes"
 
 // MaxKnownFiles bounds the body of that request, in bytes.
 const MaxKnownFiles = 64 << 20
-
-// HeaderComparesTimes is in the answer of a host that heeds the Time and Mode of a [KnownFile].
-const HeaderComparesTimes = "Ddocker-Compares-Times"
 
 // The PAX records of that archive. Global headers also come without a record that matters, to show that the host is at work.
 const (

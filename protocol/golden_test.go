@@ -221,7 +221,7 @@ func compare(t *testing.T, name, got string) {
 		}
 	}
 	if want, _ := os.ReadFile(file); got != string(want) {
-		t.Errorf("%s has changed. Other releases rely on all that it had; after an addition, run \"go test ./protocol -update\".\ngot  %swant %s", file, got, want)
+		t.Errorf("%s has changed. Scripts and stored data may rely on what it had; if the change is meant, run \"go test ./protocol -update\".\ngot  %swant %s", file, got, want)
 	}
 }
 

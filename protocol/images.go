@@ -47,13 +47,13 @@ const SuffixDirty = "-dirty"
 // The client puts these labels on a container of a [CodeImage]. They describe the image to which the directory was added.
 const (
 	LabelCodeBase   = "ddocker.code.base"    // its name, as the user has given it
-	LabelCodeBaseID = "ddocker.code.base-id" // its ID at that time; empty with an older agent
+	LabelCodeBaseID = "ddocker.code.base-id" // its ID at that time; a stored image may lack it
 )
 
 // CodeImage is the image that has a user's directory. It has no name if it must be sent first.
 type CodeImage struct {
 	Name string `json:",omitempty"`
-	// BaseID is the ID of the image below the directory. An older agent leaves it out.
+	// BaseID is the ID of the image below the directory.
 	BaseID string `json:",omitempty"`
 }
 

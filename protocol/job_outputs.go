@@ -9,7 +9,7 @@ import (
 )
 
 // PathRetryOutput collects a job's output again, if that has failed or was removed. It takes a POST for any member.
-// With "stopped", the output also gets the members that were stopped or have timed out; that needs [FeatureResults].
+// With "stopped", the output also gets the members that were stopped or have timed out.
 const PathRetryOutput = "/ddocker/queue/{}/output"
 
 // FromOutput is the From of the audit log's entries for the reads that collect an output.

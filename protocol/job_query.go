@@ -18,7 +18,7 @@ const (
 // HeaderOlderJobs counts the jobs that [JobQuery.Last] has left out. A query with Names or Since has no count.
 const HeaderOlderJobs = "Ddocker-Older-Jobs"
 
-// JobQuery is the parameters of [PathJobs]. The zero value asks for all jobs. An older agent ignores the parameters.
+// JobQuery is the parameters of [PathJobs]. The zero value asks for all jobs.
 type JobQuery struct {
 	Names []string // or patterns of [MatchName]; a job must match one
 	Owner string

@@ -66,7 +66,7 @@ const MPIWrapper = "ddocker-mpi"
 const hiddenValue = "***"
 
 // NewRecord returns the record of a member of a job that was asked with [QueryRuns]. Config is nil if the member's host does
-// not answer. What is unknown then, or with an older agent, stays empty.
+// not answer. What is unknown then stays empty.
 //
 // Secrets in the command are found by their values. If the config hides those, the whole command is hidden.
 func NewRecord(job *Job, m *Member, config *MemberConfig) Record {

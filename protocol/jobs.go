@@ -72,7 +72,7 @@ type Job struct {
 	Name, User string
 	Account    string `json:",omitempty"` // see [LabelAccount]
 	Created    time.Time
-	// Own says whether User is the caller. Only [PathJobs] and [PathJob] have it, and not those of older agents.
+	// Own says whether User is the caller. Only [PathJobs] and [PathJob] have it.
 	Own *bool `json:",omitempty"`
 	// How many members are in each state. One that was given up counts as failed, and is not among Members.
 	Waits, Runs, Done, Failed, Stopped int
@@ -89,7 +89,7 @@ type Job struct {
 	// Ended is when the last member ended. It is zero while one waits or runs.
 	Ended   time.Time `json:",omitzero"`
 	Members []Member  `json:",omitempty"` // by Index
-	// Code is the name of the [CodeImage] that members have got last. Only [PathJob] has it, with [FeatureNewCode].
+	// Code is the name of the [CodeImage] that members have got last. Only [PathJob] has it.
 	Code string `json:",omitempty"`
 	// Stop is that of the first member that must be preempted, or else of the first that has done so and waits. StopOf is
 	// that member's name, unless the members run together.
@@ -167,11 +167,10 @@ const QueryResults = "results"
 const QueryDetails = "details"
 
 // QueryLive, with "timestamps", asks for a container's log in frames, also if it has a terminal. With "follow", a line
-// comes in pieces while it grows. The time of a piece that the engine's log lacks so far is zero. An older agent ignores it.
+// comes in pieces while it grows. The time of a piece that the engine's log lacks so far is zero.
 const QueryLive = "ddocker.live"
 
-// QueryDetach makes the stop of a member return as soon as it has begun. A later stop without "t" waits for its end. An older
-// agent ignores it, and waits at once.
+// QueryDetach makes the stop of a member return as soon as it has begun. A later stop without "t" waits for its end.
 const QueryDetach = "ddocker.detach"
 
 // FromTimeLimit is the From of the audit log's entry for a member that has reached its time limit. Its Args have the "limit".

@@ -6,7 +6,7 @@ import "time"
 type Keys struct {
 	Rotations []Rotation
 	Nodes     []NodeKeys
-	// AuthorityExpires is the end of the authority that signs now. It is zero from an older agent.
+	// AuthorityExpires is the end of the authority that signs now.
 	AuthorityExpires time.Time `json:",omitzero"`
 }
 

@@ -28,7 +28,7 @@ type NodeGPU struct {
 	Memory             int64  // bytes
 	Free               bool
 	Closed             string // why no new container gets it, even if it is free
-	// Sharing is "enforced" or "watched" if the GPU takes shares. Otherwise WhyUnshared is set. Older agents leave both out.
+	// Sharing is "enforced" or "watched" if the GPU takes shares. Otherwise WhyUnshared is set.
 	Sharing, WhyUnshared string `json:",omitempty"`
 	// Shared is how many bytes its shares have, and FreeForShares how many are left for more.
 	Shared, FreeForShares int64 `json:",omitempty"`
@@ -67,7 +67,7 @@ type Departure struct {
 	// CopiedVolumes is Copied for Volumes.
 	CopiedVolumes []string `json:",omitempty"`
 	Warnings      []string `json:",omitempty"`
-	// HandsBack says that the host makes its containers work with plain docker when it leaves. Older releases do not.
+	// HandsBack says that the host makes its containers work with plain docker when it leaves. It is always set.
 	HandsBack bool `json:",omitempty"`
 	// Moving is how many of the cluster's containers and volumes are on their way to another host.
 	Moving int `json:",omitempty"`

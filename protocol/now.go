@@ -32,7 +32,7 @@ type Waiting struct {
 	Account        string `json:",omitempty"` // see [LabelAccount]
 	Wants          string
 	Since          time.Time
-	// Size is Wants in numbers, for each member if there are Nodes. Older agents leave it out.
+	// Size is Wants in numbers, for each member if there are Nodes.
 	Size *Resources `json:",omitempty"`
 	// FitsAt is when there should be capacity, if that is known.
 	FitsAt *time.Time `json:"Room,omitempty"`
@@ -57,7 +57,7 @@ type NowHost struct {
 	State                  string      // alive, drained, unready or down
 	Reason                 string      // why it takes no new containers, or does not offer its GPUs
 	NamelessReason         string      `json:"-"` // Reason without who has unavailable GPUs
-	Note                   string      // why readings are missing: it does not answer, or is too old
+	Note                   string      // why readings are missing, such as that it does not answer
 	Drained                bool        // also while it is unready or down
 	Order                  *DrainOrder `json:",omitempty"`
 	Role                   string      // leader, voter, nonvoter or reader

@@ -12,8 +12,7 @@ type Things struct {
 type Thing struct {
 	Kind       string
 	Name, Host string
-	// Ref stands for it in Docker's routes: a container's ID, or the name. Older agents give the engines' name of a volume,
-	// which may mean another volume in a route.
+	// Ref stands for it in Docker's routes: a container's ID, or the name.
 	Ref string
 	// Identity tells a volume or network from all others that have or get its name.
 	Identity string `json:",omitempty"`

@@ -40,7 +40,7 @@ func IsGeneratedImage(name string) bool {
 
 // SubmittedImage is the image that a user has named for a container, without code and packages.
 type SubmittedImage struct {
-	Name, ID    string // both are empty if an older client has sent the code
+	Name, ID    string // both are empty for stored code without those labels
 	HasPackages bool
 }
 

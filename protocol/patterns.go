@@ -7,7 +7,7 @@ import (
 )
 
 // QueryMatch is a pattern of [MatchPath] in a GET of a directory's archive. The container's host may then leave out the entries
-// that do not match. An older one sends all, so the client must match them, too.
+// that do not match. It need not, so the client must match them, too.
 const QueryMatch = "ddocker.match"
 
 // IsPattern reports whether a text has a wildcard of [MatchName].

@@ -1,23 +1,11 @@
 package protocol
 
-import (
-	"regexp"
-	"strings"
-)
+import "strings"
 
-// QueuedWarning returns the warning of a create whose container is at a position in the queue, such as "2nd". Released
-// commands of ddocker recognize this warning by its words, so they get it in those words.
-func QueuedWarning(name, position, userAgent string) string {
-	released := name + " waits for room, " + position + ` in line: see "ddocker queue"`
-	if strings.HasPrefix(userAgent, "ddocker/") {
-		return released
-	}
-	return RewordQueued(released)
-}
+// QueuedWarning returns the warning of a create whose container is at a position in the queue, such as "2nd".
+func QueuedWarning(name, position string) string { return name + " is " + position + queuedEnding }
 
-var releasedQueued = regexp.MustCompile(` waits for room, (\w+) in line`)
+// IsQueuedWarning reports whether a warning is a [QueuedWarning].
+func IsQueuedWarning(warning string) bool { return strings.HasSuffix(warning, queuedEnding) }
 
-// RewordQueued returns a [QueuedWarning] in the words that users read. It leaves other warnings as they are.
-func RewordQueued(warning string) string {
-	return releasedQueued.ReplaceAllString(warning, " is $1 in the queue")
-}
+const queuedEnding = ` in the queue: see "ddocker queue"`

@@ -27,7 +27,7 @@ type Trial struct {
 	// Touched are the containers that would have a reason to be preempted, by owner and name. Those with a Stop would be
 	// asked at once.
 	Touched []Touched
-	// Silent are the hosts whose containers are left out, because they do not answer or are too old.
+	// Silent are the hosts whose containers are left out, because they do not answer.
 	Silent, Warnings []string `json:",omitempty"`
 }
 

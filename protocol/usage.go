@@ -26,6 +26,6 @@ type UsageRow struct {
 	Measured, Worked float64
 	Waited           float64 // by containers in the queue, each counted by itself
 	Free             float64
-	// Idle is the part of Held in which the container was idle: see [Activity]. Older hosts count none.
+	// Idle is the part of Held in which the container was idle: see [Activity]. Stored days may have none.
 	Idle float64 `json:"Asleep"`
 }

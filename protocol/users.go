@@ -12,7 +12,7 @@ type User struct {
 	Created        time.Time
 	// IsUnadded marks somebody who only has an account on the hosts, or counts as an account of containers: see [QueryUse].
 	IsUnadded bool `json:",omitempty"`
-	// Use is nil without [QueryUse], from an older agent, and if the caller may not see the user's things.
+	// Use is nil without [QueryUse], and if the caller may not see the user's things.
 	Use *Account `json:",omitempty"`
 }
 

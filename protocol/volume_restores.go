@@ -5,9 +5,6 @@ package protocol
 // With "yes", the plan stays the same when containers start or stop.
 const PathVolumeRestores = "/ddocker/volume-restores"
 
-// KindNoPoints is its refusal until all hosts are upgraded. [PathVolumeRestore] works meanwhile.
-const KindNoPoints Kind = "no-restore-points"
-
 // VolumeRestore says what a restore of volumes would do, or has done.
 type VolumeRestore struct {
 	Plan    string

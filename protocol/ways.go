@@ -11,7 +11,7 @@ const (
 	PathSignals      = "/ddocker/exec/{}/signals"
 )
 
-// SessionLogin is what a session of a user needs to know about a container. Older agents leave out Env and KeepsPath.
+// SessionLogin is what a session of a user needs to know about a container.
 type SessionLogin struct {
 	ID    string // of the container
 	Name  string // of the user, or ""

@@ -6,7 +6,7 @@ import "time"
 type Explanation struct {
 	Name  string `json:",omitempty"`
 	Wants string
-	// Size is Wants in numbers. Host is where it runs or would run, if the Verdict is now. Older agents leave all three out.
+	// Size is Wants in numbers. Host is where it runs or would run, if the Verdict is now.
 	Size    *Resources `json:",omitempty"`
 	Verdict Verdict    `json:",omitempty"`
 	Host    string     `json:",omitempty"`

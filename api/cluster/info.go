@@ -17,7 +17,6 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/protocol"
 )
 
 // ping answers that the cluster is there, and which newest API version all of its engines speak.
@@ -40,7 +39,6 @@ func (a *Cluster) ping(w http.ResponseWriter, c *fleet.Call) error {
 	if own.Swarm {
 		h.Set("Swarm", "inactive") // see refuseSwarm
 	}
-	h.Set(protocol.HeaderFeatures, protocol.Features)
 	h.Set("Ostype", "linux")
 	h.Set("Cache-Control", "no-cache, no-store, must-revalidate")
 	h.Set("Pragma", "no-cache")

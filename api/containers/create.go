@@ -436,7 +436,7 @@ func (a *Containers) addWarnings(answer *wire.Recorder, p *ledger.Placement, war
 			return // it always waits for its peers
 		}
 		if p.Waits() {
-			warnings = append(warnings, fmt.Sprintf(`%s is %s in the queue: see "ddocker queue"`, p.Name, protocol.Ordinal(l.Position(p, time.Now()))))
+			warnings = append(warnings, protocol.QueuedWarning(p.Name, protocol.Ordinal(l.Position(p, time.Now()))))
 			return
 		}
 		if on == nil || here == nil || p.Node == a.Cfg.Self {

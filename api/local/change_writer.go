@@ -47,7 +47,6 @@ func (s *changeWriter) hasBegun() bool { return !s.beaten.IsZero() }
 func (s *changeWriter) beat() error {
 	if !s.hasBegun() {
 		s.w.Header().Set("Content-Type", "application/x-tar")
-		s.w.Header().Set(protocol.HeaderComparesTimes, "true")
 		_ = s.out.WriteHeader(&tar.Header{Format: tar.FormatPAX, Typeflag: tar.TypeDir, Name: "./", Mode: 0o755, ModTime: s.topTime}) // the next write repeats an error
 	}
 	h := &tar.Header{Typeflag: tar.TypeXGlobalHeader, PAXRecords: map[string]string{protocol.RecordUnchanged: strconv.Itoa(s.unchanged)}}

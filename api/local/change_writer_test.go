@@ -85,7 +85,7 @@ func TestANewTimeOrModeIsSentWithoutTheContent(t *testing.T) {
 			}
 			return nil
 		}))
-		if sent != c.sent || answer.Header().Get(protocol.HeaderComparesTimes) == "" {
+		if sent != c.sent {
 			t.Errorf("%s: sent %q with %v", what, sent, answer.Header())
 		}
 	}

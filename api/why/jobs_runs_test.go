@@ -45,8 +45,8 @@ func TestTheChangesOfAMembersFilesComeThroughAnotherHost(t *testing.T) {
 		time.Sleep(time.Minute)
 		time.AfterFunc(time.Second, func() { w.Hosts[1].Twin.Exit("fit", 0) })
 		got := h.Want(http.StatusOK, "", wire.Post, protocol.FillPath(protocol.PathFileChanges, "fit")+"?path=/out&follow=1", "{}")
-		if got.Header.Get(protocol.HeaderComparesTimes) == "" {
-			t.Errorf("the headers are %v", got.Header)
+		if got.Header.Get("Content-Type") != "application/x-tar" {
+			t.Errorf("the answer has %v", got.Header)
 		}
 	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/docker/docker/client"
 	"github.com/docker/go-units"
+	moby "github.com/moby/moby/client"
 
 	"ddocker/cli/access"
 	"ddocker/protocol"
@@ -36,6 +37,13 @@ const (
 	// address.
 	AgentName = "ddocker"
 )
+
+// Creator is a client of Docker's API that checks each create before it sends it.
+type Creator interface {
+	moby.APIClient
+	// Check returns the error with which ContainerCreate would refuse to send the request.
+	Check(request moby.ContainerCreateOptions) error
+}
 
 // Connection is one command's connection to the agents. It dials on first use.
 type Connection struct {
@@ -85,12 +93,7 @@ func readRefusal(answer *http.Response) error {
 	if json.Unmarshal(text, &refusal) != nil || refusal.Message == "" {
 		refusal.Message = cmp.Or(strings.TrimSpace(string(text)), answer.Status)
 	}
-	message := strings.TrimSpace(refusal.Message)
-	kind := KindOf(answer.StatusCode, answer.Header, message)
-	if kind == protocol.KindNoRoute {
-		message += `. The agent is older than this program, or is a plain Docker Engine (see "ddocker version"): ` + AdviseUpgrade
-	}
-	return &APIError{answer.StatusCode, kind, message}
+	return &APIError{answer.StatusCode, protocol.Kind(answer.Header.Get(protocol.HeaderRefusal)), strings.TrimSpace(refusal.Message)}
 }
 
 // Read sends a request and returns the body of the response.
@@ -159,10 +162,7 @@ func (c *Connection) OpenRaw(ctx context.Context, path string, query url.Values)
 		return stream, nil
 	}
 	defer answer.Body.Close()
-	if err = readRefusal(answer); RefusalKind(err) == protocol.KindNoRoute {
-		err = ErrOldAgent
-	}
-	return nil, err
+	return nil, readRefusal(answer)
 }
 
 // AwaitAnswer posts a request that may take long, and decodes the answer.

@@ -40,7 +40,7 @@ func (c *Connection) JobsAndOlder(ctx context.Context, q protocol.JobQuery) (job
 }
 
 // EachJob visits the selected jobs as they arrive. [ReadTimeout] and [AnswerLimit] hold for each job, so the list may have any
-// length. With an older agent, the query's Last and Members have no effect.
+// length.
 func (c *Connection) EachJob(ctx context.Context, q protocol.JobQuery, visit func(*protocol.Job) error) (older int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -50,7 +50,7 @@ func (c *Connection) EachJob(ctx context.Context, q protocol.JobQuery, visit fun
 	q.ByName = true
 	answer, err := c.Send(ctx, http.MethodGet, protocol.PathJobs, q.Values(), nil)
 	if err != nil {
-		return 0, explainNoJobs(err)
+		return 0, err
 	}
 	defer answer.Body.Close()
 	older, _ = strconv.Atoi(answer.Header.Get(protocol.HeaderOlderJobs))
@@ -60,7 +60,7 @@ func (c *Connection) EachJob(ctx context.Context, q protocol.JobQuery, visit fun
 	opening, err := list.Token()
 	for err == nil && list.More() {
 		var job protocol.Job
-		if err = list.Decode(&job); err == nil && q.Selects(&job) {
+		if err = list.Decode(&job); err == nil {
 			if err := visit(&job); err != nil {
 				return 0, err
 			}

@@ -39,7 +39,7 @@ func ChangeMembersBy(together int, names []string, change func(name string) erro
 	var first error
 	failed := 0
 	for i, err := range errs {
-		if err == nil || errdefs.IsNotFound(err) && RefusalKind(err) != protocol.KindNoRoute {
+		if err == nil || errdefs.IsNotFound(err) {
 			continue
 		}
 		if failed++; first == nil {
@@ -78,21 +78,6 @@ func (c *Connection) RemoveJob(ctx context.Context, job *protocol.Job, o *RmOpti
 	return errors.Join(endMembers(job, remove), ChangeMembers(job.ListMembers(protocol.JobDone, protocol.JobFailed, protocol.JobStopped), remove))
 }
 
-// MarkOwn sets Own of the jobs that an older agent has described. It asks who the caller is only then.
-func (c *Connection) MarkOwn(ctx context.Context, jobs []protocol.Job) error {
-	if !slices.ContainsFunc(jobs, func(j protocol.Job) bool { return j.Own == nil && j.User != "" }) {
-		return nil
-	}
-	var now protocol.Now
-	if err := c.Get(ctx, protocol.PathNow, nil, &now); err != nil {
-		return err
-	}
-	for i := range jobs {
-		jobs[i].Own = new(jobs[i].User == now.User)
-	}
-	return nil
-}
-
 // Job returns the job with this name.
 func (c *Connection) Job(ctx context.Context, name string) (protocol.Job, error) {
 	return c.AskJob(ctx, name, nil)
@@ -104,14 +89,7 @@ func (c *Connection) AskJob(ctx context.Context, name string, query url.Values) 
 		return job, fmt.Errorf(`%q is not the name of a job: "ddocker jobs" lists them`, name)
 	}
 	err = c.Get(ctx, protocol.FillPath(protocol.PathJob, name), query, &job)
-	return job, explainNoJobs(err)
-}
-
-func explainNoJobs(err error) error {
-	if RefusalKind(err) == protocol.KindNoRoute {
-		return errors.New("the agent is too old for jobs: " + AdviseUpgrade)
-	}
-	return err
+	return job, err
 }
 
 // shortHex matches a name that an agent would also take for the start of some container's ID.

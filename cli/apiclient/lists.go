@@ -46,7 +46,7 @@ func (c *Connection) GPUs(ctx context.Context) ([]protocol.GPU, error) {
 	return list, err
 }
 
-// Users returns all who use the cluster. An older agent has only the added users, without their use.
+// Users returns all who use the cluster.
 func (c *Connection) Users(ctx context.Context) (users []protocol.User, err error) {
 	err = c.Get(ctx, protocol.PathUsers, url.Values{protocol.QueryUse: {"1"}}, &users)
 	return users, err

@@ -33,8 +33,7 @@ func (t PruneLimiter) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.RoundTripper.RoundTrip(r)
 }
 
-// limitPrune turns Docker's request for a prune into one for what was approved, if its context says so. An older agent
-// refuses the path.
+// limitPrune turns Docker's request for a prune into one for what was approved, if its context says so.
 func limitPrune(r *http.Request) {
 	approved, ok := r.Context().Value(pruneKey{}).(approvedPrune)
 	if !ok || !strings.HasSuffix(r.URL.Path, "/prune") {

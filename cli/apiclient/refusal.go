@@ -4,47 +4,11 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"regexp"
-	"strings"
 
 	"github.com/containerd/errdefs"
 
 	"ddocker/protocol"
 )
-
-// KindWaits is no refusal: it is the kind of the answer to a create whose container waits in the queue.
-const KindWaits protocol.Kind = "waits"
-
-// AdviseUpgrade ends the sentences about an agent that lacks something.
-const AdviseUpgrade = `an admin can upgrade it with "ddocker setup --upgrade"`
-
-// KindOf returns the kind of an answer. Text is its message, or the warnings of a create.
-func KindOf(status int, h http.Header, text string) protocol.Kind {
-	switch {
-	case h.Get(protocol.HeaderWaits) == "true":
-		return KindWaits
-	case h.Get(protocol.HeaderWaits) != "", h.Get(protocol.HeaderRefusal) != "":
-		return protocol.Kind(h.Get(protocol.HeaderRefusal))
-	}
-	return parseKind(status, text)
-}
-
-// passingShortage matches a refusal for lack of capacity in which some host lacks only what containers give back.
-var passingShortage = regexp.MustCompile(`(?s)(no host (has .*? free|can take a container): | cannot start on host .*?, and )` +
-	`.*( has [^;]*free| in use| no core left| has no port from| that stands in line)`)
-
-// parseKind tells the kind from the text, for a host of release 533faef or before, which sends no header.
-func parseKind(status int, text string) protocol.Kind {
-	switch {
-	case status == http.StatusServiceUnavailable && passingShortage.MatchString(text):
-		return protocol.KindFull
-	case status == http.StatusNotFound && strings.HasPrefix(text, "page not found"): // also a plain engine's words
-		return protocol.KindNoRoute
-	case status == http.StatusCreated && strings.Contains(text, " waits for room"):
-		return KindWaits
-	}
-	return ""
-}
 
 // APIError is an error response of a route, with the agent's own message.
 type APIError struct {
@@ -93,7 +57,7 @@ func (h *AnswerHead) WithKind(err error) error {
 	if err == nil {
 		return nil
 	}
-	if kind := KindOf(h.Status, h.Header, err.Error()); kind == protocol.KindFull || kind == protocol.KindUnfit {
+	if kind := protocol.Kind(h.Header.Get(protocol.HeaderRefusal)); kind == protocol.KindFull || kind == protocol.KindUnfit {
 		return &APIError{h.Status, kind, err.Error()}
 	}
 	return err
@@ -118,10 +82,5 @@ func RecordHead(answer *http.Response) {
 	}
 }
 
-// ErrOldAgent stands for a route that the agent does not know.
-var ErrOldAgent = errors.New(`the agent that you use is too old for this, or is a plain Docker Engine: see "ddocker version", or name another agent with -H HOST`)
-
 // Waits reports whether the answer to a create says that the container waits in the queue.
-func (h *AnswerHead) Waits(warnings []string) bool {
-	return KindOf(h.Status, h.Header, strings.Join(warnings, "\n")) == KindWaits
-}
+func (h *AnswerHead) Waits() bool { return h.Header.Get(protocol.HeaderWaits) == "true" }

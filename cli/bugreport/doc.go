@@ -1,3 +1,2 @@
-// Package bugreport is the file of "ddocker doctor --report". It alone decides what is too secret for that file, so the
-// answers of older agents are covered too.
+// Package bugreport is the file of "ddocker doctor --report". It alone decides what is too secret for that file.
 package bugreport

@@ -27,9 +27,8 @@ import (
 // API.
 type Agent struct {
 	http.ServeMux
-	Socket   string
-	Features string
-	Level    string // the value of protocol.HeaderLevel; empty: an agent before 2.0
+	Socket string
+	Level  string // the value of protocol.HeaderLevel; empty: an agent before 2.0
 
 	Mu     sync.Mutex
 	Asked  []string          // received requests in order: method, path and query
@@ -44,21 +43,28 @@ func NewAgent(t *testing.T) *Agent {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	g := &Agent{Socket: filepath.Join(dir, "s"), Features: protocol.Features, Level: strconv.Itoa(protocol.Level), Bodies: map[string][]byte{}}
+	g := &Agent{Socket: filepath.Join(dir, "s"), Level: strconv.Itoa(protocol.Level), Bodies: map[string][]byte{}}
 	listener, err := net.Listen("unix", g.Socket)
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewUnstartedServer(g.record(&g.ServeMux))
+	server := httptest.NewUnstartedServer(g.record(g))
 	server.Listener.Close()
 	server.Listener = listener
 	server.Start()
 	t.Cleanup(server.Close)
 	g.HandleFunc("/_ping", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Api-Version", "1.47")
-		w.Header().Set(protocol.HeaderFeatures, g.Features)
 	})
 	return g
+}
+
+// ServeHTTP names the agent's level, and serves the registered routes.
+func (g *Agent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if g.Level != "" {
+		w.Header().Set(protocol.HeaderLevel, g.Level)
+	}
+	g.ServeMux.ServeHTTP(w, r)
 }
 
 // IsPlainEngine makes it a Docker Engine without ddocker.
@@ -74,9 +80,6 @@ func (g *Agent) record(next http.Handler) http.Handler {
 	version := regexp.MustCompile(`^/v1\.\d+`)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.URL.Path = version.ReplaceAllString(r.URL.Path, "")
-		if g.Level != "" {
-			w.Header().Set(protocol.HeaderLevel, g.Level)
-		}
 		if r.URL.Path != "/_ping" {
 			body, _ := io.ReadAll(r.Body)
 			r.Body = io.NopCloser(bytes.NewReader(body))
@@ -97,6 +100,19 @@ func (g *Agent) Answers(route string, status int, text string) {
 		}
 		w.WriteHeader(status)
 		io.WriteString(w, text)
+	})
+}
+
+// ListsJobs lets the list of jobs answer with those that the query selects.
+func (g *Agent) ListsJobs(all []protocol.Job) {
+	g.HandleFunc("GET "+protocol.PathJobs, func(w http.ResponseWriter, r *http.Request) {
+		q, err := protocol.ParseJobQuery(r.URL.Query())
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		selected := slices.DeleteFunc(slices.Clone(all), func(j protocol.Job) bool { return !q.Selects(&j) })
+		_ = json.NewEncoder(w).Encode(selected) // the client judges the answer
 	})
 }
 
@@ -185,12 +201,10 @@ func (r Result) Wants(t *testing.T, code int, stdout string, stderr ...string) {
 	}
 }
 
-// Refuses lets a route refuse for lack of capacity. An empty kind stands for a host of release 533faef.
+// Refuses lets a route refuse for lack of capacity.
 func (g *Agent) Refuses(route string, kind protocol.Kind, message string) {
 	g.HandleFunc(route, func(w http.ResponseWriter, _ *http.Request) {
-		if kind != "" {
-			w.Header().Set(protocol.HeaderRefusal, string(kind))
-		}
+		w.Header().Set(protocol.HeaderRefusal, string(kind))
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		w.Write([]byte(`{"message":"` + message + `"}`))

@@ -15,9 +15,12 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"ddocker/protocol"
 )
 
 // Authority signs the certificates of one cluster.
@@ -70,6 +73,7 @@ func (a *Authority) Serves(uri string) string {
 	clients := x509.NewCertPool()
 	clients.AddCert(a.Cert)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(protocol.HeaderLevel, strconv.Itoa(protocol.Level))
 		io.WriteString(w, `[{"Name":"h1"}]`)
 	}))
 	server.TLS = &tls.Config{

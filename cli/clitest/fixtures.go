@@ -35,7 +35,7 @@ func SweepCluster(t *testing.T) *Agent {
 	for _, job := range all {
 		answer(protocol.PathJobs+"/"+job.Name, job)
 	}
-	answer(protocol.PathJobs, all)
+	g.ListsJobs(all)
 	answer("/ddocker/now", protocol.Now{Time: now, User: "ann", Admin: true})
 	g.Answers("GET /ddocker/jobs/{name}", http.StatusNotFound, `{"message":"No such job"}`)
 	for _, route := range []string{"POST /containers/{name}/stop", "DELETE /containers/{name}", "POST /ddocker/queue/{name}/join"} {
@@ -177,17 +177,6 @@ func HomeWithSecrets(t *testing.T, g *Agent) map[string]string {
 		t.Fatal(err)
 	}
 	return map[string]string{"DDOCKER_HOST": g.Socket, "HOME": home, "A": "from the shell"}
-}
-
-// LacksDryRuns makes it an agent of a release that only has Docker's prunes.
-func (g *Agent) LacksDryRuns() {
-	g.HandleFunc("POST /ddocker/{kind}/prune", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set(protocol.HeaderRefusal, string(protocol.KindNoRoute))
-		w.WriteHeader(http.StatusNotFound)
-		g.Mu.Lock()
-		defer g.Mu.Unlock()
-		g.Asked = g.Asked[:len(g.Asked)-1] // it is no change
-	})
 }
 
 // WriteCode returns a directory with files of these sizes, which take no space.

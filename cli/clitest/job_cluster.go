@@ -67,7 +67,14 @@ func NewJobCluster(t *testing.T) *JobCluster {
 	handle("GET /containers/{name}/json", func(_ http.ResponseWriter, r *http.Request) any {
 		return map[string]any{"Config": g.Made[r.PathValue("name")].Config}
 	})
-	handle("GET "+protocol.PathJobs, func(http.ResponseWriter, *http.Request) any { return slices.Collect(maps.Values(g.jobs())) })
+	handle("GET "+protocol.PathJobs, func(_ http.ResponseWriter, r *http.Request) any {
+		q := protocol.JobQuery{Names: r.URL.Query()["name"]}
+		return slices.DeleteFunc(slices.Collect(maps.Values(g.jobs())), func(j protocol.Job) bool { return !q.SelectsName(j.Name) })
+	})
+	handle("GET "+protocol.PathJobs+"/{name}/next", func(_ http.ResponseWriter, r *http.Request) any {
+		size, _ := strconv.Atoi(r.FormValue("size")) // the client writes a number
+		return g.chooseNext(r.PathValue("name"), size, r.Form["skip"])
+	})
 	handle("GET "+protocol.PathJobs+"/{name}", func(_ http.ResponseWriter, r *http.Request) any { return g.jobs()[r.PathValue("name")] })
 	return g
 }
@@ -82,6 +89,19 @@ func (g *JobCluster) jobs() map[string]protocol.Job {
 		all[job.Name] = job
 	}
 	return all
+}
+
+// chooseNext returns the first job of a series that is missing, or is the caller's and lacks members.
+func (g *JobCluster) chooseNext(base string, size int, skipped []string) protocol.NextJob {
+	known, name := g.jobs(), base
+	for n := 2; ; n++ {
+		job, exists := known[name]
+		isTaken := job.IsForeign() || job.Size() >= size
+		if !isTaken && !slices.Contains(skipped, name) {
+			return protocol.NextJob{Name: name, Exists: exists}
+		}
+		name = protocol.SeriesName(base, n)
+	}
 }
 
 // SetBaseID sets the ID of the image below the code of later submits.

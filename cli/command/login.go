@@ -19,7 +19,7 @@ import (
 
 // SSHLogin is what a login through ssh stores besides the files of any login.
 type SSHLogin struct {
-	Key     string    `json:"key"` // its hash; an older client's login replaces the key and leaves this file
+	Key     string    `json:"key"` // its hash; a stored file may be left over from a login before the present key
 	SSH     string    `json:"ssh"` // the ssh:// that the user has logged in at
 	Expires time.Time `json:"expires"`
 	Spares  []Spare   `json:"spares,omitempty"`

@@ -15,7 +15,7 @@ import (
 	"ddocker/protocol/bytesize"
 )
 
-// respeller returns a flag's value in a spelling that the flag's own parser reads, and so do older agents.
+// respeller returns a flag's value in a spelling that the flag's own parser reads.
 type respeller func(text string) (string, error)
 
 // commonValue is a flag that takes the durations or sizes that all other flags take.
@@ -99,7 +99,7 @@ func respellAge(text string) (string, error) {
 	return SpellInHours(length), nil
 }
 
-// SpellInHours writes a length of time for docker's commands and for older agents, which know no days.
+// SpellInHours writes a length of time for docker's commands, which know no days.
 func SpellInHours(length time.Duration) string {
 	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(length.String())
 }
@@ -134,7 +134,7 @@ func respellSeconds(text string) (string, error) {
 }
 
 // RespellTime is for a value that agents read, and that may also be a word such as "off". It becomes a label as it was typed,
-// unless older agents lack its unit.
+// but weeks and years become days: the hash of a stored job, by which the same submit finds it again, has them so.
 func RespellTime(text string) (string, error) {
 	length, isDuration, err := readDuration(text)
 	if isDuration && protocol.HasWeeksOrYears(text) {

@@ -59,7 +59,7 @@ func KnownTime(at time.Time) *time.Time {
 	return &at
 }
 
-// SizeFields are the resources of a container as numbers. They are null if the agent is too old to tell.
+// SizeFields are the resources of a container as numbers. They are null if the agent does not tell them.
 type SizeFields struct {
 	Cores       *float64
 	MemoryBytes *int64

@@ -128,9 +128,6 @@ func (s *Selection) Resolve(ctx context.Context, cluster *apiclient.Connection) 
 
 	var me struct{ User string }
 	err := cluster.Get(ctx, protocol.PathAccount, nil, &me)
-	if apiclient.RefusalKind(err) == protocol.KindNoRoute {
-		err = cluster.Get(ctx, protocol.PathNow, nil, &me)
-	}
 	if err == nil && me.User == "" {
 		err = errors.New("the agent does not say who you are: write --user NAME instead of --mine")
 	}

@@ -5,15 +5,13 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"ddocker/protocol"
 )
 
-// results is the table of a sweep. IsAgentOld says that the agent reads no last lines for it.
+// results is the table of a sweep.
 type results struct {
-	Rows       []resultRow
-	IsAgentOld bool
+	Rows []resultRow
 }
 
 type resultRow struct {
@@ -43,13 +41,7 @@ func (s *Server) results(w http.ResponseWriter, r *http.Request) {
 		table.Rows = append(table.Rows, row)
 	}
 
-	// An older agent ignores the query, so that the members would seem to have printed nothing.
-	ping, err := s.Send(ctx, http.MethodGet, "/_ping", nil)
-	if err == nil {
-		ping.Body.Close()
-		table.IsAgentOld = !slices.Contains(strings.Split(ping.Header.Get(protocol.HeaderFeatures), ","), string(protocol.FeatureResults))
-	}
-	s.answer(w, table, err)
+	s.answer(w, table, nil)
 }
 
 // records has what is known of a job's records. Problem says why some are incomplete.

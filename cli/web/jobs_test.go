@@ -12,15 +12,15 @@ import (
 	"ddocker/protocol"
 )
 
-// serverWith returns a server whose agent has these features, and these answers by path and query.
-func serverWith(t *testing.T, features string, answers map[string]string) *Server {
+// serverWith returns a server whose agent has these answers by path and query.
+func serverWith(t *testing.T, answers map[string]string) *Server {
 	s := echoServer(t)
 	s.Send = func(_ context.Context, _, path string, query url.Values) (*http.Response, error) {
 		text, ok := answers[path+"?"+query.Encode()]
-		if !ok && path != "/_ping" {
+		if !ok {
 			return nil, errors.New("no such job")
 		}
-		return &http.Response{Header: http.Header{protocol.HeaderFeatures: {features}}, Body: io.NopCloser(strings.NewReader(text))}, nil
+		return &http.Response{Body: io.NopCloser(strings.NewReader(text))}, nil
 	}
 	return s
 }
@@ -40,15 +40,14 @@ func TestResultsHaveValuesAndMetricsInTheirOrder(t *testing.T) {
 	answers := map[string]string{"/ddocker/jobs/lr?results=1": `{"Members":[
 		{"Name":"lr-1","Values":"tag=\"a b=c\" lr=1e-3","Metrics":[{"Name":"loss","Value":"NaN"},{"Name":"acc","Value":"0.50"}]},
 		{"Name":"lr-2","IsUnread":true}]}`}
-	s := serverWith(t, protocol.Features, answers)
+	s := serverWith(t, answers)
 	wantAnswer(t, s, "/results/lr", `"Values":[{"Name":"tag","Value":"a b=c"},{"Name":"lr","Value":"1e-3"}]`,
-		`"Metrics":[{"Name":"loss","Value":"NaN"},{"Name":"acc","Value":"0.50"}]`, `"IsUnread":true`, `"IsAgentOld":false`)
+		`"Metrics":[{"Name":"loss","Value":"NaN"},{"Name":"acc","Value":"0.50"}]`, `"IsUnread":true`)
 	wantAnswer(t, s, "/results/gone", "no such job")
-	wantAnswer(t, serverWith(t, "datasets", answers), "/results/lr", `"IsAgentOld":true`)
 }
 
 func TestRecordsAreShownAsFarAsTheyAreKnown(t *testing.T) {
-	s := serverWith(t, "", map[string]string{"/ddocker/jobs/lr?runs=1": `{"Members":[{"Name":"lr-1"},{"Name":"lr-2"}]}`})
+	s := serverWith(t, map[string]string{"/ddocker/jobs/lr?runs=1": `{"Members":[{"Name":"lr-1"},{"Name":"lr-2"}]}`})
 	s.Records = func(_ context.Context, job *protocol.Job) (known []protocol.Record, err error) {
 		for _, m := range job.Members {
 			known = append(known, protocol.Record{Name: m.Name})
@@ -66,7 +65,7 @@ func TestRecordsAreShownAsFarAsTheyAreKnown(t *testing.T) {
 }
 
 func TestDetailsNameDatasetsInPlaceOfTheirHostPaths(t *testing.T) {
-	s := serverWith(t, "", map[string]string{"/containers/nb/json?": `{"Config":{"Labels":{"ddocker.data":"mnist@3:/data,pets@1:/pets:scratch"}},
+	s := serverWith(t, map[string]string{"/containers/nb/json?": `{"Config":{"Labels":{"ddocker.data":"mnist@3:/data,pets@1:/pets:scratch"}},
 		"Mounts":[{"Source":"/var/0f3a","Destination":"/data"},{"Name":"work","Destination":"/work"},{"Source":"/var/0f3a","Destination":"/pets"}]}`})
 	got := wantAnswer(t, s, "/details/nb", `"Name":"work"`,
 		`"Datasets":[{"Dataset":"mnist@3","Target":"/data","Scratch":false},{"Dataset":"pets@1","Target":"/pets","Scratch":true}]`)

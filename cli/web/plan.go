@@ -26,9 +26,5 @@ func (s *Server) planRemovals(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), readTimeout)
 	defer cancel()
 	plan, err := s.Plan(ctx, requests)
-	if err != nil && s.Kind(err) == protocol.KindNoRoute {
-		plan.Warn("Its files are deleted. The agent is too old to say what else is lost.")
-		err = nil
-	}
 	s.answer(w, append(append([]string{}, plan.Lines()...), plan.Warnings...), err)
 }

@@ -29,7 +29,7 @@ type Writer struct {
 	isTimed bool
 }
 
-// NewWriter begins a list or a stream. Releases before 1.8.0 cannot read a timed one.
+// NewWriter begins a list or a stream.
 func NewWriter(w io.Writer, isTimed bool) *Writer {
 	out := bufio.NewWriterSize(w, BufferSize)
 	if isTimed {

@@ -362,7 +362,7 @@ const plays = {
     limit({ alice: { gpus: 0 } }); // nb makes way during the next play
   },
 
-  async 'notices fold, stay text, and stay dismissed; an older agent has none'(alice) {
+  async 'notices fold, stay text, and stay dismissed; an error shows nothing'(alice) {
     const news = newsOf(alice);
     const answer = async response => {
       await alice.route('**/api/ddocker/notices', route => route.fulfill(response));
@@ -389,9 +389,9 @@ const plays = {
     await see(alice, 'h2', 'Host h3');
     assert.deepEqual(await alice.locator('tbody b').allInnerTexts(), ['h3']);
     await click(alice, 'Overview');
-    await answer({ status: 502, json: { message: 'the agent is an older ddocker' } });
+    await answer({ status: 502, json: { message: 'the notices are unavailable' } });
     await see(alice, '#free');
-    assert.doesNotMatch(await alice.innerText('body'), /older ddocker|has failed/);
+    assert.doesNotMatch(await alice.innerText('body'), /are unavailable|has failed/);
     await alice.unrouteAll();
   },
 
@@ -594,7 +594,7 @@ const plays = {
     await click(alice, 'All members of fit');
   },
 
-  async 'the results of 500 members can be read; an older agent has none'(alice) {
+  async 'the results of 500 members can be read, also without metrics'(alice) {
     const named = (...pairs) => pairs.map(([Name, value]) => ({ Name, Value: String(value) }));
     const Rows = Array.from({ length: 500 }, (_, i) => ({ Name: `fit-${i + 1}`, State: i % 50 ? 'done' : 'stopped',
       Values: named(['seed', i + 1], ['net', `a-family-of-networks/${i % 25}b`], ['decay', [0, 1e-5, 1e-4, 1e-2][i % 4]]),
@@ -621,15 +621,15 @@ const plays = {
     const order = await column(alice, 1);
     assert.deepEqual([order.length, order[0], order.at(-1)], [500, 'fit-4', 'fit-8']);
 
-    await alice.route('**/api/results/*', route => route.fulfill({ json: { IsAgentOld: true, Rows: Rows.map(({ Name, State, Values }) => ({ Name, State, Values })) } }));
-    await alice.route('**/api/ddocker/datasets', route => route.fulfill({ status: 502, json: { message: 'the agent is an older ddocker' } }));
+    await alice.route('**/api/results/*', route => route.fulfill({ json: { Rows: Rows.map(({ Name, State, Values }) => ({ Name, State, Values })) } }));
+    await alice.route('**/api/ddocker/datasets', route => route.fulfill({ status: 502, json: { message: 'the agent does not answer' } }));
     await load(alice);
-    await see(alice, '#results', 'older ddocker');
+    await see(alice, '#results', 'If members print a JSON object');
     await see(alice, '#record', 'model@1');
     assert.equal(await alice.locator('#plot').count(), 0);
     await click(alice, 'New container');
     await see(alice, 'form', 'Add a volume');
-    assert.doesNotMatch(await alice.innerText('main'), /Add a dataset|older ddocker/);
+    assert.doesNotMatch(await alice.innerText('main'), /Add a dataset|does not answer/);
     await alice.unrouteAll();
     await click(alice, 'Overview');
     member('jobs', 'rm', 'fit');

@@ -35,7 +35,7 @@ func AddFlags(c *cobra.Command) *Options {
 // Verdict says whether a command goes on.
 type Verdict struct {
 	IsApproved bool
-	// Plan is what the user was shown. An older agent gives none.
+	// Plan is what the user was shown. A script goes on without one if the agent gives none.
 	Plan    protocol.Plan
 	HasPlan bool
 }
@@ -51,20 +51,14 @@ func (o *Options) Review(ctx context.Context, a *command.App, cluster *apiclient
 	requests := []protocol.PlannedRequest{request}
 	plan, err := cluster.Plan(ctx, requests)
 
-	switch isOld := apiclient.RefusalKind(err) == protocol.KindNoRoute; {
+	switch {
 	case !o.DryRun && !o.Asks(a):
-		// The request itself repeats a refusal, and an older agent sends its warnings afterwards.
+		// The request itself repeats a refusal.
 		if errors.Is(err, context.DeadlineExceeded) {
 			a.Warn("the agent has not said in time who loses what by this command")
 		}
 		Show(a, &plan)
 		return Verdict{IsApproved: true, Plan: plan, HasPlan: err == nil}, nil
-	case isOld && o.DryRun:
-		return Verdict{}, errTooOld
-	case isOld:
-		a.Warn("the agent is too old to say who loses what by this command")
-		yes, err := a.AskToContinue(ctx, "--yes")
-		return Verdict{IsApproved: yes}, err
 	case err != nil:
 		return Verdict{}, err
 	case o.DryRun:

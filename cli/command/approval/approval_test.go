@@ -50,11 +50,11 @@ func TestATerminalAsksADryRunListsAndAScriptGoesOn(t *testing.T) {
 	}
 }
 
-func TestADryRunDoesNothingOnAnOlderAgent(t *testing.T) {
+func TestADryRunDoesNothingWithoutAPlan(t *testing.T) {
 	g := obligingAgent(t)
-	g.Answers(protocol.PathPlan, http.StatusNotFound, `{"message":"page not found"}`)
+	g.Answers(protocol.PathPlan, http.StatusServiceUnavailable, `{"message":"no leader"}`)
 	for _, line := range commandsWithPlans() {
-		g.Types(t, line+" --dry-run").Wants(t, 1, "", "too old for --dry-run")
+		g.Types(t, line+" --dry-run").Wants(t, 1, "", "no leader")
 	}
 	g.Types(t, "backup nb 1h --keep 1 --dry-run").Wants(t, 1, "", "nothing was done")
 	if changes := g.Changes(); len(changes) > 0 {

@@ -18,9 +18,6 @@ import (
 	"ddocker/protocol"
 )
 
-// errTooOld is the answer to --dry-run of an agent that has no plans.
-var errTooOld = errors.New("the agent is too old for --dry-run, so nothing was done: " + apiclient.AdviseUpgrade)
-
 // Planner returns what the removal of one argument would do.
 type Planner func(ctx context.Context, cluster *apiclient.Connection, name string) (protocol.Plan, error)
 
@@ -53,9 +50,6 @@ func AddPreview(a *command.App, c *cobra.Command, plan Planner) *cobra.Command {
 		var whole protocol.Plan
 		failed := a.Each(c.Context(), names, func(name string) error {
 			one, err := plan(c.Context(), cluster, name)
-			if apiclient.RefusalKind(err) == protocol.KindNoRoute {
-				return errTooOld
-			}
 			whole.Merge(one)
 			return err
 		})

@@ -97,7 +97,7 @@ func (o *options) run(a *command.App, c *cobra.Command, kind Kind, args []string
 		return err
 	}
 
-	query, err := readChanges(c, cluster, args)
+	query, err := readChanges(c, args)
 	switch {
 	case err != nil:
 	case len(args) > 0 && slices.ContainsFunc(listFlags, c.Flags().Changed):
@@ -111,33 +111,21 @@ func (o *options) run(a *command.App, c *cobra.Command, kind Kind, args []string
 	default:
 		err = backUp(c.Context(), a, cluster, kind, args[0], strings.Join(args[1:], ""), query, o.Listing)
 	}
-	return kind.ExplainOldAgent(err)
+	return err
 }
 
 // readChanges returns the query for the flags that change a backup. Each flag has the name of its query.
-func readChanges(c *cobra.Command, cluster *apiclient.Connection, args []string) (query url.Values, err error) {
-	query = url.Values{}
-	for name, feature := range map[string]protocol.Feature{protocol.QueryPause: protocol.FeaturePause, protocol.QueryKeep: protocol.FeaturePoints} {
-		if flag := c.Flag(name); flag.Changed && err == nil {
+func readChanges(c *cobra.Command, args []string) (url.Values, error) {
+	query := url.Values{}
+	for _, name := range []string{protocol.QueryPause, protocol.QueryKeep} {
+		if flag := c.Flag(name); flag.Changed {
 			query.Set(name, flag.Value.String())
-			err = apiclient.RequireFeature(c.Context(), cluster.Creator, feature, "--"+name)
 		}
 	}
 	if len(query) > 0 && (len(args) == 0 || len(args) == 2 && args[1] == "off") {
 		return nil, errors.New(`--keep and --pause need a NAME, and do not go with "off": to end only the pauses, use --pause=false`)
 	}
-	return query, err
-}
-
-// ExplainOldAgent rewords the refusal of an agent that lacks such backups. Other errors stay as they are.
-func (k Kind) ExplainOldAgent(err error) error {
-	switch {
-	case apiclient.RefusalKind(err) != protocol.KindNoRoute:
-		return err
-	case k == OfVolumes():
-		return errors.New("the agent is too old for backups of volumes: " + apiclient.AdviseUpgrade)
-	}
-	return errors.New("the agent is too old for backups: " + apiclient.AdviseUpgrade)
+	return query, nil
 }
 
 func backUp(ctx context.Context, a *command.App, cluster *apiclient.Connection, kind Kind, name, what string, query url.Values, l table.Listing) (err error) {
@@ -172,7 +160,7 @@ func backUp(ctx context.Context, a *command.App, cluster *apiclient.Connection, 
 		return writePoints(a.Stdout, kind, name, &is)
 	}
 	list, listed := []protocol.ListedBackup{}, protocol.ListedBackup{Name: name}
-	cluster.Get(ctx, kind.listPath, nil, &list) // an older agent has no such list
+	_ = cluster.Get(ctx, kind.listPath, nil, &list) // the list only adds the owner and the state to a request that has succeeded
 	if i := findBackup(list, name, &is); i >= 0 {
 		listed = list[i]
 	}
@@ -214,7 +202,7 @@ func writeBackup(w io.Writer, kind Kind, name string, is *protocol.Backup, now t
 	for _, line := range judgeCopy(kind, name, is, now) {
 		fmt.Fprintln(w, console.OneLine(line))
 	}
-	if len(is.Omitted) == 0 && len(is.Lacks) > 0 { // the agent is older
+	if len(is.Omitted) == 0 && len(is.Lacks) > 0 { // a stored copy may have no list of omissions
 		fmt.Fprintln(w, console.OneLine("Not in the backup, because these paths are shared or belong to the host: "+strings.Join(is.Lacks, ", ")))
 	}
 	for _, o := range is.Omitted {
@@ -228,7 +216,7 @@ func writeBackup(w io.Writer, kind Kind, name string, is *protocol.Backup, now t
 	}
 }
 
-// describeExpiry returns " on" with a date and time, or "" if an older agent has named none.
+// describeExpiry returns " on" with a date and time, or "" if there is none.
 func describeExpiry(at time.Time) string {
 	if at.IsZero() {
 		return ""

@@ -26,13 +26,6 @@ func TestBackupShowsChangesAndEnds(t *testing.T) {
 	}
 	g.Runs(t, "", "backup", "full").Wants(t, 0, "full is backed up every 24h. There is no backup yet.\nBackups have been failing since 4 Mar 12:00: no room\n")
 	g.Runs(t, "", "backup", "full", "now").Wants(t, 1, "", "the backup of full failed: no room")
-
-	g.Features = ""
-	if got := g.Runs(t, "", "run", "-d", "--backup", "24h", "busybox"); got.Code == 0 {
-		t.Error("an older agent got --backup")
-	} else {
-		clitest.WantWords(t, got.Stderr, "the agent is too old for --backup")
-	}
 }
 
 // withDeadHost returns an agent that starts nb only after its copy has been restored.
@@ -182,17 +175,14 @@ func TestBackupSaysThatAVolumeHasLeftItsContainer(t *testing.T) {
 
 func TestAVolumeRestoreGivesContainersUpOnlyOnAYes(t *testing.T) {
 	g := clitest.NewAgent(t)
-	g.HandleFunc(protocol.PathVolumeRestores, func(w http.ResponseWriter, _ *http.Request) { // an older agent
-		w.Header().Set(protocol.HeaderRefusal, string(protocol.KindNoRoute))
-		w.WriteHeader(http.StatusNotFound)
-	})
-	g.Answers("/ddocker/volumes/home/restore", http.StatusOK, clitest.AsJSON(protocol.RestoreOffer{Name: "home", Copy: 7, To: "gpu3", At: clitest.LongAgo, GivenUp: []string{"nb"}}))
+	home := protocol.RestoredVolume{Name: "home", Host: "gpu3", Copy: protocol.Copy{Point: 7, At: clitest.LongAgo}}
+	g.Answers(protocol.PathVolumeRestores, http.StatusOK, clitest.AsJSON(protocol.VolumeRestore{Volumes: []protocol.RestoredVolume{home}, GivenUp: []string{"nb"}}))
 	g.Runs(t, "", "volume", "restore", "home").Wants(t, 1, "", "give --yes")
 	g.Runs(t, "n\n", "volume", "restore", "home").Wants(t, 1, "", "nothing was restored")
 	if changes := g.Changes(); len(changes) > 0 {
 		t.Errorf("the agent got %q", changes)
 	}
-	g.Runs(t, "", "volume", "restore", "--yes", "home").Wants(t, 0, "home is on gpu3 now.\n", "given up: nb", "on gpu3, 0B.")
+	g.Runs(t, "", "volume", "restore", "--yes", "home").Wants(t, 0, "home is on gpu3 now.\n", "given up: nb")
 }
 
 func TestAVolumeRestoreAsksBeforeARestartAndNamesItsUndo(t *testing.T) {

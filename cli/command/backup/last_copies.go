@@ -20,7 +20,7 @@ import (
 // would hide them.
 func TellLastCopies(ctx context.Context, a *command.App, cluster *apiclient.Connection, kind Kind, ref string) {
 	var list []protocol.ListedBackup
-	cluster.Get(ctx, kind.listPath, nil, &list) // an older agent has no such list
+	_ = cluster.Get(ctx, kind.listPath, nil, &list) // this is only a hint
 	for _, b := range list {
 		isNamed := b.Name == ref || (len(ref) >= 12 && strings.HasPrefix(b.ID, ref))
 		if kind == OfVolumes() && strings.HasPrefix(b.Name, ref+"-on-") {

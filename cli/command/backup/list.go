@@ -118,11 +118,10 @@ func findHandle(b *protocol.ListedBackup, name string) string {
 
 // askBackups returns the backups that the caller manages, by kind and name.
 func askBackups(ctx context.Context, cluster *apiclient.Connection, kinds []Kind) (all []listedBackup, err error) {
-	for i, kind := range kinds {
+	for _, kind := range kinds {
 		var list []protocol.ListedBackup
-		err := cluster.Get(ctx, kind.listPath, nil, &list)
-		if isYoungerKind := i > 0 && apiclient.RefusalKind(err) == protocol.KindNoRoute; err != nil && !isYoungerKind {
-			return nil, kind.ExplainOldAgent(err)
+		if err := cluster.Get(ctx, kind.listPath, nil, &list); err != nil {
+			return nil, err
 		}
 		for _, b := range list {
 			all = append(all, listedBackup{b, kind})

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"net/url"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ddocker/cli/apiclient"
 	"ddocker/cli/console"
 	"ddocker/cli/queuetext"
 	"ddocker/cli/table"
@@ -35,12 +33,10 @@ func (a *At) AddFlag(c *cobra.Command) {
 func (a *At) IsSet() bool { return !a.point.IsZero() }
 
 // AddTo puts the flag into a query, if it is set. It fails if the agent would ignore that.
-func (a *At) AddTo(ctx context.Context, cluster *apiclient.Connection, query url.Values) error {
-	if !a.IsSet() {
-		return nil
+func (a *At) AddTo(query url.Values) {
+	if a.IsSet() {
+		query.Set(protocol.QueryAt, a.point.String())
 	}
-	query.Set(protocol.QueryAt, a.point.String())
-	return apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeaturePoints, "--at")
 }
 
 // pointRow is a restore point, as templates and --format json see it.

@@ -24,11 +24,6 @@ func TestBackupListsItsPointsAndTheCommandsThatUseThem(t *testing.T) {
 	}
 	g.Runs(t, "", "backup", "db", "--format", "{{range .Points}}{{.Point}} {{.Host}} {{.Consistent}} {{.Cause}};{{end}}").Wants(t, 0, "9 gpu3 no manual;7 gpu2 yes period;\n")
 	g.Runs(t, "", "backup", "db", "off", "--keep", "5").Wants(t, 1, "", `do not go with "off"`)
-
-	g.Features = string(protocol.FeatureBackup)
-	g.Runs(t, "", "backup", "db", "--keep", "5").Wants(t, 1, "", "too old for --keep")
-	g.Runs(t, "", "cp", "--from-backup", "--at", "7", "db:/file", "-").Wants(t, 1, "", "too old for --at")
-	clitest.WantWords(t, g.Runs(t, "", "run", "-d", "--backup", "24h", "--keep", "5", "busybox").Stderr, "too old for --keep")
 }
 
 func TestACopyThatLacksDamagedFilesFailsAfterTheSoundOnes(t *testing.T) {

@@ -21,11 +21,3 @@ func TestListsShowAccountsInTheLastColumn(t *testing.T) {
 	g.Runs(t, "", "queue", "--user", "kim", "--format", "{{.Name}} {{.User}} {{.Account}}").Wants(t, 0, "hers kim \nfor-her root kim\n")
 	g.Runs(t, "", "queue", "--mine", "-q").Wants(t, 0, "hers\n")
 }
-
-func TestAnOlderAgentGetsNoAccount(t *testing.T) {
-	for _, start := range clitest.Starts {
-		g := clitest.NewStartCluster(t)
-		g.Features = string(protocol.FeatureBackup)
-		g.Types(t, start+" --no-code --label ddocker.account=kim img cmd").Wants(t, 125, "", "too old for the label ddocker.account")
-	}
-}

@@ -140,7 +140,7 @@ func TestALoginThroughSSHNeedsSSHOnce(t *testing.T) {
 	s.want(0, 0, "mac (this one)\n(a file)\n", "user", "keys", "--format", "{{.Machine}}")
 	s.want(1, 0, "Could not resolve hostname gpu9", "login", "ssh://gpu9")
 	s.want(1, 0, "shell would read", "login", "ssh://gpu1/a;b")
-	s.want(1, 1, "is too old for this", "login", "ssh://gpu1"+oldAgent(t).Socket)
+	s.want(1, 1, "the agent is older", "login", "ssh://gpu1"+oldAgent(t).Socket)
 	s.want(0, 0, "h1\n", "nodes", "-q")
 
 	s.expires.Store(time.Now().Add(-time.Minute))
@@ -164,7 +164,7 @@ func TestALogoutNamesTheKeyThatStays(t *testing.T) {
 
 func oldAgent(t *testing.T) *clitest.Agent {
 	g := clitest.NewAgent(t)
-	g.Answers("/", http.StatusNotFound, `{"message":"page not found"}`)
+	g.Level = ""
 	return g
 }
 

@@ -27,8 +27,6 @@ import (
 const (
 	// auditTail is how many entries a person is shown by default.
 	auditTail = 100
-	// oldAuditTail is the most entries that an agent without --tail all gives.
-	oldAuditTail = 10_000
 )
 
 type auditOptions struct {
@@ -115,7 +113,6 @@ func runAudit(ctx context.Context, a *command.App, o *auditOptions) error {
 			return cmp.Or(lines.Err(), err)
 		}
 		switch {
-		case o.user != "" && o.user != entry.User && o.user != entry.Owner: // older agents ignore the filter of an ordinary user
 		case o.format != "":
 			err = print(auditRow{entry, auditRequest(&entry, queuetext.Stable), auditRequest(&entry, queuetext.Plain), missing})
 		case o.json:
@@ -130,12 +127,8 @@ func runAudit(ctx context.Context, a *command.App, o *auditOptions) error {
 	if err := lines.Err(); err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		return fmt.Errorf("the audit log was cut short (%v): run the command again", err)
 	}
-	switch {
-	case received < limit, o.follow:
-	case limit == auditTail:
+	if limit > 0 && received >= limit && !o.follow {
 		fmt.Fprintf(a.Stderr, "These are the newest %d entries. Add --tail all to see older ones.\n", limit)
-	case limit == oldAuditTail:
-		return fmt.Errorf("older entries are missing, because the agent is too old to send more than %d: %s", limit, apiclient.AdviseUpgrade)
 	}
 	return nil
 }
@@ -160,11 +153,6 @@ func askAudit(ctx context.Context, a *command.App, o *auditOptions) (answer *htt
 		query.Set("follow", "1")
 	}
 	answer, err = cluster.Send(ctx, http.MethodGet, protocol.PathAudit, query, nil)
-	if refusal, ok := errors.AsType[*apiclient.APIError](err); ok && refusal.Status == http.StatusBadRequest && o.tail == "all" {
-		limit = oldAuditTail
-		query.Set("tail", strconv.Itoa(limit))
-		answer, err = cluster.Send(ctx, http.MethodGet, protocol.PathAudit, query, nil)
-	}
 	return answer, limit, err
 }
 

@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -16,22 +15,14 @@ func TestAuditLeavesOutNothingInSilence(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers(protocol.PathAudit, http.StatusOK, strings.Repeat(entry("bob"), cluster.AuditTail-1)+entry(protocol.ClusterUser))
 	clitest.WantWords(t, g.Runs(t, "", "audit").Stderr, "newest 100 entries", "--tail all")
-	g.Runs(t, "", "audit", "-n", "100", "--user", "carol", "--json").Wants(t, 0, "")
-	g.Runs(t, "", "audit", "--user", protocol.ClusterUser, "--format", "{{.User}}").Wants(t, 0, "(cluster)\n")
+	if r := g.Runs(t, "", "audit", "-n", "100", "--user", "carol", "--json"); r.Stderr != "" || !g.Received("GET /ddocker/audit?tail=100&user=carol") {
+		t.Errorf("it says %q, and has asked %q", r.Stderr, g.Asked)
+	}
+	g.Runs(t, "", "audit", "--user", protocol.ClusterUser, "--format", "{{.User}}").Wants(t, 0, strings.Repeat("bob\n", cluster.AuditTail-1)+"(cluster)\n")
 	if !g.Received("GET /ddocker/audit?tail=all&user=%28cluster%29") {
 		t.Errorf("--format did not ask for all entries: %q", g.Asked)
 	}
 	g.Runs(t, "", "audit", "-n", "x").Wants(t, 125, "", "invalid --tail")
-
-	old := clitest.NewAgent(t)
-	old.HandleFunc(protocol.PathAudit, func(w http.ResponseWriter, r *http.Request) {
-		if r.FormValue("tail") == "all" {
-			w.WriteHeader(http.StatusBadRequest)
-			return
-		}
-		fmt.Fprint(w, strings.Repeat(entry("bob"), cluster.OldAuditTail))
-	})
-	old.Runs(t, "", "audit", "--format", "{{.User}}").Wants(t, 1, strings.Repeat("bob\n", cluster.OldAuditTail), "older entries are missing")
 }
 
 func TestAuditShowsActionsOnATerminalAndRequestsInAPipe(t *testing.T) {

@@ -8,13 +8,10 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"regexp"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/tailscale/hujson"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
@@ -26,9 +23,6 @@ import (
 
 // configLimit is the largest accepted settings file, in bytes.
 const configLimit = 1 << 20
-
-// sharesInSettings matches a type with a share, which an older agent would take for a GPU model, and a quota with a fraction.
-var sharesInSettings = regexp.MustCompile(`:\[[0-9.]+,[0-9.]+,"([^"]|\\")*\bshare *=|gpus":[0-9]+\.[0-9]*[1-9]`)
 
 // NewConfig returns the command "ddocker config".
 func NewConfig(a *command.App) *cobra.Command {
@@ -108,9 +102,6 @@ func applyConfig(ctx context.Context, a *command.App, file string, dryRun bool, 
 	if err != nil {
 		return err
 	}
-	if err := checkShares(ctx, cluster, text); err != nil {
-		return err
-	}
 
 	// The agent judges the file, so a failed comparison stops nothing.
 	changes, incomplete := findChanges(ctx, a, cluster, text)
@@ -122,9 +113,6 @@ func applyConfig(ctx context.Context, a *command.App, file string, dryRun bool, 
 	answer, err := cluster.Read(ctx, http.MethodPost, path, url.Values{"name": {file}}, text)
 	if hasStatus(err, http.StatusBadRequest) {
 		return fmt.Errorf("nothing was changed, because %s has mistakes:\n%w", file, err)
-	}
-	if dryRun && apiclient.RefusalKind(err) == protocol.KindNoRoute {
-		return errors.New("nothing was changed: the agent is too old for --dry-run, and for limits: " + apiclient.AdviseUpgrade)
 	}
 	if err != nil {
 		return err
@@ -171,17 +159,6 @@ func hasStatus(err error, status int) bool {
 	return ok && refusal.Status == status
 }
 
-// checkShares refuses settings with shares if the agent is too old for them. Only then does the client parse the file.
-func checkShares(ctx context.Context, cluster *apiclient.Connection, text []byte) error {
-	if has, err := apiclient.HasFeature(ctx, cluster.Creator, protocol.FeatureShares); has || err != nil {
-		return err
-	}
-	if bare, _ := hujson.Minimize(slices.Clone(text)); !sharesInSettings.Match(bare) { // the agent names mistakes of syntax
-		return nil
-	}
-	return apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureShares, "types with a share of a GPU, and quotas with fractions")
-}
-
 // trialAnswer is what settings would do, as --format sees it.
 type trialAnswer struct {
 	HasLimits              bool
@@ -208,7 +185,7 @@ func writeTrial(a *command.App, file string, answer []byte, changes []protocol.S
 		a.Warn(warning)
 	}
 	if len(trial.Silent) > 0 {
-		a.Warn("containers on these hosts were not checked, because the hosts do not answer or run an older ddocker: " + strings.Join(trial.Silent, ", "))
+		a.Warn("containers on these hosts were not checked, because the hosts do not answer: " + strings.Join(trial.Silent, ", "))
 	}
 	words := table.Listing{Format: string(format)}.Words(a.Stdout)
 	rows, now, preempted := []trialRow{}, time.Now(), 0

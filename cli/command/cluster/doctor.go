@@ -119,9 +119,6 @@ func askChecks(ctx context.Context, a *command.App) (text []byte, alone bool, er
 		}
 	}
 	text, err = cluster.Read(ctx, http.MethodGet, protocol.PathChecks, url.Values{"now": {"1"}}, nil)
-	if refusal, ok := errors.AsType[*apiclient.APIError](err); ok && refusal.Status == http.StatusNotFound {
-		err = errors.New("the agent is an older ddocker without doctor, or is a plain Docker Engine: upgrade it, or name another agent with -H HOST")
-	}
 	return text, false, err
 }
 

@@ -63,7 +63,7 @@ func testGPUs(ctx context.Context, cluster *apiclient.Connection, nodes []protoc
 			continue
 		case refused && refusal.Status == http.StatusForbidden:
 			return nil, err
-		case errors.Is(err, errHostDown), errors.Is(err, errHostOld):
+		case errors.Is(err, errHostDown):
 			result = protocol.StepSkipped
 		}
 		steps = append(steps, protocol.GPUStep{Host: nodes[i].Name, Step: protocol.StepStart, Result: result, Detail: err.Error()})

@@ -11,10 +11,7 @@ import (
 	"ddocker/protocol"
 )
 
-var (
-	errHostDown = errors.New(`the host is down: see "ddocker nodes"`)
-	errHostOld  = errors.New(`the host, or the agent that you use, has an older ddocker: ` + apiclient.AdviseUpgrade)
-)
+var errHostDown = errors.New(`the host is down: see "ddocker nodes"`)
 
 // selectNodes returns the nodes with these names, or all nodes if there are no names.
 func selectNodes(all []protocol.Node, names []string) ([]protocol.Node, error) {
@@ -37,9 +34,7 @@ func askHosts[T any](nodes []protocol.Node, ask func(host string, answer *T) err
 			continue
 		}
 		all.Go(func() error {
-			if errs[i] = ask(n.Name, &answers[i]); apiclient.RefusalKind(errs[i]) == protocol.KindNoRoute {
-				errs[i] = errHostOld
-			}
+			errs[i] = ask(n.Name, &answers[i])
 			return nil
 		})
 	}

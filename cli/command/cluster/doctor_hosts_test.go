@@ -13,11 +13,10 @@ import (
 	"ddocker/protocol"
 )
 
-// mixedHosts has h1, whose routes the test adds, an older host, and a host that is down.
+// mixedHosts has h1, whose routes the test adds, and a host that is down.
 func mixedHosts(t *testing.T) *clitest.Agent {
 	g := clitest.NewAgent(t)
-	g.Answers("/ddocker/nodes", http.StatusOK, `[{"Name":"h1","Labels":{"zone":"a","bmc":"planted0"}},{"Name":"old"},{"Name":"off","State":"down"}]`)
-	g.Answers("/ddocker/checks/old/", http.StatusNotFound, `{"message":"page not found"}`)
+	g.Answers("/ddocker/nodes", http.StatusOK, `[{"Name":"h1","Labels":{"zone":"a","bmc":"planted0"}},{"Name":"off","State":"down"}]`)
 	return g
 }
 
@@ -29,9 +28,9 @@ func TestDoctorTestsGPUs(t *testing.T) {
 		return g
 	}
 	g := answering(http.StatusOK, `[{"Host":"h1","GPU":"0","Step":"kernel","Result":"ok"}]`)
-	g.Types(t, "doctor --gpus"+format).Wants(t, 0, "h1:ok\nold:skipped\noff:skipped\n")
-	clitest.WantWords(t, g.Types(t, "doctor --gpus").Stdout, "RESULT", "has an older ddocker", "the host is down")
-	g.Types(t, "doctor --gpus --node old"+format).Wants(t, 1, "old:skipped\n", "no GPU was tested")
+	g.Types(t, "doctor --gpus"+format).Wants(t, 0, "h1:ok\noff:skipped\n")
+	clitest.WantWords(t, g.Types(t, "doctor --gpus").Stdout, "RESULT", "the host is down")
+	g.Types(t, "doctor --gpus --node off"+format).Wants(t, 1, "off:skipped\n", "no GPU was tested")
 	g.Types(t, "doctor --gpus --node h9").Wants(t, 1, "", `no host "h9"`)
 	g.Types(t, "doctor --node h1").Wants(t, 1, "", "needs --gpus")
 	g.Types(t, "doctor --report --gpus").Wants(t, 1, "", "name a file")
@@ -71,7 +70,7 @@ func TestAReportHasNoSecrets(t *testing.T) {
 		Name: "h1", Log: strings.Split(log.String(), "\n"), Files: map[string][]string{"nvidia.yaml": {"- NGC_API_KEY=planted26"}},
 	}))
 	file := t.TempDir() + "/report.json"
-	g.Runs(t, "", "doctor", "--report", file).Wants(t, 0, "", "Wrote", "host old: ", "host off: ")
+	g.Runs(t, "", "doctor", "--report", file).Wants(t, 0, "", "Wrote", "host off: ")
 	text, err := os.ReadFile(file)
 	if err != nil || !json.Valid(text) {
 		t.Fatalf("%v: %s", err, text)

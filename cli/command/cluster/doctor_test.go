@@ -42,7 +42,6 @@ h1     note: slow      wait
 1 check on 3 hosts, 0 complaints, 1 note
 `)
 	g.Runs(t, "", "doctor", "--notes", "--format", "{{.Host}} {{.Note}}").Wants(t, 0, "h1 true\n")
-	answering(http.StatusNotFound, `{"message":"page not found"}`).Runs(t, "", "doctor").Wants(t, 1, "", "older ddocker")
 
 	for socket, want := range map[string]string{
 		t.TempDir() + "/none": "does not answer at unix://",

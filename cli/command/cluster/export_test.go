@@ -3,6 +3,5 @@ package cluster
 const (
 	AuditTail     = auditTail
 	ConfigLimit   = configLimit
-	OldAuditTail  = oldAuditTail
 	SnapshotLimit = snapshotLimit
 )

@@ -78,9 +78,6 @@ func saveSnapshot(ctx context.Context, a *command.App, path string) error {
 	if err != nil {
 		return fmt.Errorf("save the snapshot: %w", err)
 	}
-	if has, err := apiclient.HasFeature(ctx, cluster.Creator, protocol.FeatureUsageBackup); err == nil && !has {
-		a.Warn("the file has no GPU-hours, because the agent is too old to save them: " + apiclient.AdviseUpgrade)
-	}
 	for _, missing := range answer.Header.Values(protocol.HeaderMissing) {
 		a.Warn("GPU-hours may be missing: host " + console.OneLine(missing))
 	}
@@ -133,9 +130,6 @@ func restoreSnapshot(ctx context.Context, a *command.App, path string, yes bool)
 		return err
 	}
 	defer answer.Body.Close()
-	if answer.StatusCode == http.StatusNoContent { // an older agent
-		return nil
-	}
 	var report protocol.Restore
 	if text, err = io.ReadAll(io.LimitReader(answer.Body, apiclient.AnswerLimit)); err == nil {
 		err = apiclient.Understand(protocol.PathSnapshot, text, &report)

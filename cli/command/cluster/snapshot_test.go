@@ -89,7 +89,7 @@ func TestARestoreFromAPipeSaysWhatItDid(t *testing.T) {
 func TestALedgerIsSavedToAFileAndRestoredFromIt(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("GET /ddocker/raft/snapshot", http.StatusOK, "the ledger")
-	g.Answers("PUT /ddocker/raft/snapshot", http.StatusNoContent, "")
+	g.Answers("PUT /ddocker/raft/snapshot", http.StatusOK, "{}")
 	file := filepath.Join(t.TempDir(), "saved")
 	g.Runs(t, "", "raft", "snapshot", "save", file).Wants(t, 0, "Saved the cluster's state to "+file+` (10 bytes). To see a summary, run "ddocker raft snapshot inspect `+file+"\"\n")
 	if text, err := os.ReadFile(file); err != nil || string(text) != "the ledger" {

@@ -48,6 +48,7 @@ echo "${COMPREPLY[*]}"`
 func TestCompletionAsksTheCluster(t *testing.T) {
 	g := clitest.SeedCluster(t)
 	g.Answers("GET /containers/json", http.StatusOK, clitest.ThreeContainers)
+	g.Answers("GET /ddocker/now", http.StatusOK, `{"Admin":true}`)
 	g.Answers("GET /ddocker/nodes", http.StatusOK, `[{"Name":"h1"},{"Name":"h2"}]`)
 	for _, c := range []struct{ line, want string }{
 		{"stop|", "abc\nghi\n:4\n"},

@@ -55,8 +55,9 @@ func StoppableNames(ctx context.Context, c *apiclient.Connection) ([]string, err
 // namesWhere returns the names of containers. Only an administrator gets those of other users.
 func namesWhere(ctx context.Context, c *apiclient.Connection, want func(candidate) bool) (names []string, err error) {
 	var now protocol.Now
-	err = c.Get(ctx, protocol.PathNow, url.Values{"jobs": {"1"}, "recent": {"1"}}, &now)
-	all := err != nil || now.Admin // an older agent does not say who asks
+	if err := c.Get(ctx, protocol.PathNow, url.Values{"jobs": {"1"}, "recent": {"1"}}, &now); err != nil {
+		return nil, err
+	}
 
 	var found []candidate
 	if now.OlderJobs > 0 {
@@ -65,7 +66,7 @@ func namesWhere(ctx context.Context, c *apiclient.Connection, want func(candidat
 		found, err = listAll(ctx, c)
 	}
 	for _, one := range found {
-		if want(one) && (all || one.owner == now.User) {
+		if want(one) && (now.Admin || one.owner == now.User) {
 			names = append(names, one.name)
 		}
 	}

@@ -93,7 +93,7 @@ func points(a *command.App) cobra.CompletionFunc {
 	}
 }
 
-// Both returns the names of two sources. The second may fail, because an older agent lacks it.
+// Both returns the names of two sources. If the second fails, those of the first still help.
 func Both(first, second NameSource) NameSource {
 	return func(ctx context.Context, c *apiclient.Connection) ([]string, error) {
 		names, err := first(ctx, c)

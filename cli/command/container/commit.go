@@ -50,7 +50,7 @@ func NewCommit(a *command.App) *cobra.Command {
 				o.Changes = append(o.Changes, "LABEL "+protocol.LabelSecrets+"="+strings.Join(names, ","))
 			}
 			o.Reference = args[1]
-			return runCommit(c.Context(), a, args[0], *o, len(names) > 0)
+			return runCommit(c.Context(), a, args[0], *o)
 		},
 	}
 	c.Flags().StringVarP(&o.Author, "author", "a", "", `Author (e.g., "John Hannibal Smith <hannibal@a-team.com>")`)
@@ -61,7 +61,7 @@ func NewCommit(a *command.App) *cobra.Command {
 	return c
 }
 
-func runCommit(ctx context.Context, a *command.App, name string, o container.CommitOptions, hasSecrets bool) error {
+func runCommit(ctx context.Context, a *command.App, name string, o container.CommitOptions) error {
 	typed := o.Reference
 	if _, tag := image.SplitTag(typed); tag == "" {
 		o.Reference += ":" + time.Now().Format(stamp)
@@ -71,9 +71,6 @@ func runCommit(ctx context.Context, a *command.App, name string, o container.Com
 		fmt.Fprintln(a.Stderr, "Committing to "+o.Reference)
 	}
 	cluster, err := a.Connect()
-	if err == nil && hasSecrets {
-		err = apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureSecrets, "--secret")
-	}
 	if err != nil {
 		return err
 	}

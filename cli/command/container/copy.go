@@ -40,7 +40,7 @@ func ExtendCopy(a *command.App, docker dockercommand.Cli, c *cobra.Command) {
 		if fromBackup.kind = backup.OfContainers(); c.Parent().Name() == "volume" { // see newVolumeCopy
 			fromBackup.kind = backup.OfVolumes()
 		}
-		reading, err := fromBackup.reading(c.Context(), a, from.container)
+		reading, err := fromBackup.reading(c.Context(), from.container)
 		if err != nil {
 			return err
 		}

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"ddocker/cli/apiclient"
-	"ddocker/cli/command"
 	"ddocker/cli/command/backup"
 	"ddocker/protocol"
 )
@@ -40,7 +39,7 @@ func (b *backupSource) addFlags(c *cobra.Command) {
 }
 
 // reading returns the context for the requests that read the source. Container is empty for a path on this machine.
-func (b *backupSource) reading(ctx context.Context, a *command.App, container string) (context.Context, error) {
+func (b *backupSource) reading(ctx context.Context, container string) (context.Context, error) {
 	switch {
 	case (b.at.IsSet() || b.consistent) && !b.fromBackup:
 		return nil, errors.New("--at or --consistent needs --from-backup")
@@ -50,11 +49,8 @@ func (b *backupSource) reading(ctx context.Context, a *command.App, container st
 		return nil, errors.New("--from-backup reads a backup: write the source as CONTAINER:PATH")
 	}
 	b.container, b.query = container, url.Values{protocol.QueryConsistent: {strconv.FormatBool(b.consistent)}}
-	cluster, err := a.Connect()
-	if err == nil {
-		err = b.at.AddTo(ctx, cluster, b.query)
-	}
-	return context.WithValue(b.head.Record(ctx), backupKey{}, b), err
+	b.at.AddTo(b.query)
+	return context.WithValue(b.head.Record(ctx), backupKey{}, b), nil
 }
 
 // redirectToBackup sends a request for a container's archive to its backup, if its context says so. Docker's cp then does
@@ -71,17 +67,10 @@ func redirectToBackup(r *http.Request) {
 	}
 }
 
-// explain words the refusal of an agent that cannot read backups, and fails a copy that lacks damaged files.
+// explain fails a copy that lacks damaged files.
 func (b *backupSource) explain(err error) error {
 	if err == nil && b.head.Header.Get(protocol.HeaderDamaged) != "" {
 		return errors.New("the restore point is damaged, so only its sound files were copied")
-	}
-	if err != nil && b.head.Header != nil && apiclient.KindOf(b.head.Status, b.head.Header, err.Error()) == protocol.KindNoRoute {
-		command := "cp --from-backup"
-		if !b.fromBackup {
-			command = "volume cp without --from-backup"
-		}
-		return errors.New("the agent is too old for " + command + ": " + apiclient.AdviseUpgrade)
 	}
 	return err
 }

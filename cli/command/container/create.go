@@ -189,7 +189,7 @@ func Launch(ctx context.Context, a *command.App, cluster *apiclient.Connection, 
 // also leaves out those of a [VersionTeller].
 func PassWarnings(a *command.App, created Creation) {
 	for _, warning := range withoutDataWarnings(created.Warnings, created.Header) {
-		if apiclient.KindOf(http.StatusCreated, nil, warning) != apiclient.KindWaits {
+		if !protocol.IsQueuedWarning(warning) {
 			a.Warn(warning)
 		}
 	}
@@ -211,5 +211,5 @@ func Create(ctx context.Context, c *apiclient.Connection, request client.Contain
 	defer cancel()
 	var head apiclient.AnswerHead
 	created, err := c.Creator.ContainerCreate(head.Record(whole), request)
-	return Creation{created, head.Waits(created.Warnings), head.Header}, head.WithKind(err)
+	return Creation{created, head.Waits(), head.Header}, head.WithKind(err)
 }

@@ -146,8 +146,6 @@ func TestFailoverTakesItsDelayAfterAnEqualsSign(t *testing.T) {
 		}
 		g.Types(t, start+" --failover= img").Wants(t, 125, "", "--failover= is empty")
 		g.Types(t, start+" --failover= --backup 24h --pause img").Wants(t, 125, "", "--failover= is empty")
-		g.Features = string(protocol.FeatureBackup)
-		g.Types(t, start+" --no-code --failover img cmd").Wants(t, 125, "", "the agent is too old for --failover")
 		if asked := strings.Join(g.Asked, "\n"); strings.Contains(asked, "/create") {
 			t.Errorf("%s asked:\n%s", start, asked)
 		}

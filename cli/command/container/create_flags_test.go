@@ -108,7 +108,7 @@ func fullCluster(t *testing.T) *clitest.Agent {
 		}
 		w.Header().Set(protocol.HeaderWaits, "true")
 		w.WriteHeader(http.StatusCreated)
-		io.WriteString(w, `{"Id":"0123","Warnings":["mind the step","abc waits for room, 1st in line"]}`)
+		io.WriteString(w, `{"Id":"0123","Warnings":["mind the step","abc is 1st in the queue: see \"ddocker queue\""]}`)
 	})
 	g.Answers("GET /ddocker/queue", http.StatusOK, `[{"Name":"abc","ID":"0123"}]`)
 	g.Answers("POST /containers/0123/start", http.StatusNoContent, "")

@@ -44,10 +44,10 @@ func TestSubmitWarnsOfPythonThatIgnoresTheCopy(t *testing.T) {
 
 func TestPackagesAreRefusedBeforeAnythingIsMade(t *testing.T) {
 	g := clitest.NewJobCluster(t)
-	g.Refuses("GET "+protocol.PathEnvironment, protocol.KindNoRoute, "page not found")
+	g.Refuses("GET "+protocol.PathEnvironment, protocol.KindBusy, "no host answers")
 	require.NoError(t, os.WriteFile("requirements.txt", []byte("numpy"), 0o666))
 
-	g.Submits(t, "--packages requirements.txt img true").Wants(t, 125, "", "too old for --packages")
+	g.Submits(t, "--packages requirements.txt img true").Wants(t, 125, "", "no host answers")
 	g.Submits(t, "--packages none.txt img true").Wants(t, 125, "", "cannot read none.txt")
 	g.Submits(t, "--packages= img true").Wants(t, 125, "", "name a file")
 	g.Submits(t, "--packages a --packages b img true").Wants(t, 125, "", "name only one file")

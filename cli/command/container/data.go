@@ -142,15 +142,10 @@ func findFetch(all []protocol.Dataset, wanted []protocol.DataRequest) *protocol.
 
 // prepareRestore makes the backup's host fetch datasets and check the backup, before the restore stops a newer container.
 func prepareRestore(ctx context.Context, a *command.App, cluster *apiclient.Connection, path string, query url.Values, offer *protocol.RestoreOffer) error {
-	switch {
-	case offer.Data != "":
+	if offer.Data != "" {
 		defer watchData(ctx, a, offer.Data)()
-	case offer.Newer == "":
+	} else if offer.Newer == "" {
 		return nil
-	default: // an older agent would ignore the query, and restore at once
-		if knowsQuery, err := apiclient.HasFeature(ctx, cluster.Creator, protocol.FeatureDatasets); err != nil || !knowsQuery {
-			return err
-		}
 	}
 
 	query = maps.Clone(query)

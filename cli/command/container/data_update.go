@@ -3,7 +3,6 @@ package container
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 
@@ -60,9 +59,7 @@ func ExtendUpdate(a *command.App, c *cobra.Command) {
 func updateData(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string, data []string) error {
 	var done protocol.JobUpdated
 	err := cluster.AwaitAnswer(ctx, protocol.FillPath(protocol.PathContainerData, name), url.Values{protocol.QueryData: data}, nil, &done)
-	if apiclient.RefusalKind(err) == protocol.KindNoRoute {
-		return errors.New("the agent is too old for --data, so nothing was done: " + apiclient.AdviseUpgrade)
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -120,16 +119,11 @@ func findDebugged(ctx context.Context, c *apiclient.Connection, name string) (st
 func createCopy(ctx context.Context, a *command.App, c *apiclient.Connection, name, copyName string, size protocol.Size) (id string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, apiclient.ChangeTimeout)
 	defer cancel()
-	if err := apiclient.CheckShare(ctx, c.Creator, size.GPUs, apiclient.GPUOptions); err != nil {
-		return "", err
-	}
 	body, _ := json.Marshal(size) // numbers and strings always encode
 	stop := inBackground(ctx, func(ctx context.Context) { showFetchesOf(ctx, a, c, name) })
 	answer, err := c.Send(ctx, http.MethodPost, protocol.FillPath(protocol.PathDebug, name), url.Values{"name": {copyName}}, body)
 	stop()
 	switch apiclient.RefusalKind(err) {
-	case protocol.KindNoRoute:
-		return "", errors.New("the agent is too old for debug: " + apiclient.AdviseUpgrade)
 	case protocol.KindFull, protocol.KindUnfit:
 		return "", fmt.Errorf(`%w. The copy runs on the host of %s. To look at its files without reserving anything, run "ddocker debug --gpus 0 --cpus 0 -m 0 %[2]s"`, err, name)
 	}

@@ -48,7 +48,6 @@ func TestDebugAndExecSayWhatToType(t *testing.T) {
 	g.Answers("GET /containers/lr/json", http.StatusNotFound, `{"message":"No such container: lr"}`)
 	g.Answers("GET /containers/{name}/json", http.StatusOK, `{"State":{},"Config":{"Labels":{"ddocker.job":"lr"}}}`)
 	g.Answers("POST /containers/lr-1/exec", http.StatusConflict, `{"message":"container 3821fc is not running"}`)
-	g.Answers("POST /ddocker/containers/lr-2/debug", http.StatusNotFound, `{"message":"page not found"}`)
 	g.HandleFunc("POST /ddocker/containers/lr-1/debug", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set(protocol.HeaderRefusal, string(protocol.KindFull))
 		http.Error(w, "h1 has no free GPU", http.StatusServiceUnavailable)
@@ -56,7 +55,6 @@ func TestDebugAndExecSayWhatToType(t *testing.T) {
 	g.Runs(t, "", "exec", "lr-1", "ls").Wants(t, 1, "", `"ddocker debug lr-1"`)
 	g.Runs(t, "", "debug", "lr").Wants(t, 125, "", "job lr has 2 failed members")
 	g.Runs(t, "", "debug", "lr-1").Wants(t, 125, "", "h1 has no free GPU", "ddocker debug --gpus 0")
-	g.Runs(t, "", "debug", "lr-2").Wants(t, 125, "", "too old for debug")
 }
 
 // lineOf reads one line that the other side of a hijacked stream sends.

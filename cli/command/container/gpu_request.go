@@ -81,7 +81,7 @@ func (r *GpuRequest) set(key, value, field string) (err error) {
 		if n, err := bytesize.ParseMemory(value); err != nil || n <= 0 {
 			return fmt.Errorf("invalid memory (%s): write a size such as mem>=20g", value)
 		}
-		r.Options[key] = strings.TrimRight(value, "iI") // older agents do not read 20Gi
+		r.Options[key] = strings.TrimRight(value, "iI") // the hash of a stored job has 20Gi as 20G
 	case "device":
 		r.Devices = strings.FieldsFunc(value, func(c rune) bool { return c == ',' || c == ';' })
 	case "driver":

@@ -2,7 +2,6 @@ package container
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -83,9 +82,7 @@ func cutKeepTime(args []string) (names []string, query url.Values, err error) {
 func runKeep(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string, query url.Values, l table.Listing) error {
 	var s protocol.Standing
 	err := cluster.Decode(ctx, http.MethodPost, protocol.FillPath(protocol.PathKeep, name), query, &s)
-	if apiclient.RefusalKind(err) == protocol.KindNoRoute {
-		return errors.New("the agent is too old for keep, and a cluster with such a host preempts no container: " + apiclient.AdviseUpgrade)
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	now := time.Now()
@@ -107,7 +104,7 @@ func runKeep(ctx context.Context, a *command.App, cluster *apiclient.Connection,
 // keepableNames returns the names of the containers and jobs that run.
 func keepableNames(ctx context.Context, c *apiclient.Connection) ([]string, error) {
 	names, err := completion.RunningNames(ctx, c)
-	all, _ := c.Jobs(ctx, protocol.JobQuery{Live: true}) // an older agent has none
+	all, _ := c.Jobs(ctx, protocol.JobQuery{Live: true}) // the containers alone still help
 	for _, j := range all {
 		if j.Runs > 0 && j.Size()+j.Nodes > 1 {
 			names = append(names, j.Name)

@@ -188,29 +188,16 @@ func (m *Mover) look(ctx context.Context, known protocol.MoveStage) (now protoco
 		query.Set("stage", string(known))
 	}
 	err = m.Cluster.Get(ctx, m.path(), query, &now)
-	return now, m.explainOldAgent(err)
-}
-
-func (m *Mover) explainOldAgent(err error) error {
-	if apiclient.RefusalKind(err) == protocol.KindNoRoute && m.OfVolume {
-		return errors.New("the agent is too old to move volumes, or is a plain Docker Engine: " + apiclient.AdviseUpgrade)
-	}
-	if apiclient.RefusalKind(err) == protocol.KindNoRoute {
-		return errors.New("the agent is too old to move containers, or is a plain Docker Engine: " + apiclient.AdviseUpgrade)
-	}
-	return err
+	return now, err
 }
 
 // Ask sends a request for a move. Terms are those of a start.
 func (m *Mover) Ask(ctx context.Context, r protocol.MoveRequest, terms url.Values) (plan protocol.MovePlan, err error) {
 	ctx, cancel := context.WithTimeout(ctx, apiclient.ChangeTimeout) // the source counts the files
 	defer cancel()
-	if err := apiclient.CheckShare(ctx, m.Cluster.Creator, r.GPUs, apiclient.GPUOptions); err != nil {
-		return plan, err
-	}
 	body, _ := json.Marshal(r) // it always encodes
 	err = m.Cluster.AwaitAnswer(ctx, m.path(), terms, body, &plan)
-	return plan, m.explainOldAgent(err)
+	return plan, err
 }
 
 // planRow is what a move would do, as --format sees it.

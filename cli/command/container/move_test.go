@@ -148,12 +148,6 @@ func TestAnInterruptCancelsAMove(t *testing.T) {
 	}
 }
 
-func TestMoveTellsAnOlderAgent(t *testing.T) {
-	g := clitest.NewAgent(t)
-	g.Answers("/ddocker/", http.StatusNotFound, `{"message":"page not found"}`)
-	g.Runs(t, "", "move", "nb").Wants(t, 1, "", "too old to move containers", "setup --upgrade")
-}
-
 func TestTheProgressOfAMove(t *testing.T) {
 	var screen, lines bytes.Buffer
 	bar, plain := moves.NewProgress(&screen, true, "nb", 1200e6, true), moves.NewProgress(&lines, false, "nb", 1200e6, true)

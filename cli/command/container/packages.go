@@ -93,9 +93,6 @@ func (o *CreateOptions) digestPackages() string {
 // findEnvironment returns the user's image with the packages on top of o's image, which may be missing.
 func (o *CreateOptions) findEnvironment(ctx context.Context, cluster *apiclient.Connection) (found protocol.Environment, err error) {
 	err = cluster.Get(ctx, protocol.PathEnvironment, url.Values{"fromImage": {o.Image}, "digest": {o.digestPackages()}}, &found)
-	if apiclient.RefusalKind(err) == protocol.KindNoRoute {
-		err = errors.New("the agent is too old for --packages, so nothing was done: " + apiclient.AdviseUpgrade)
-	}
 	return found, err
 }
 

@@ -9,8 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -26,7 +24,6 @@ import (
 	"ddocker/cli/command/image"
 	"ddocker/cli/console"
 	"ddocker/cli/packages"
-	"ddocker/cli/table"
 	"ddocker/protocol"
 )
 
@@ -66,9 +63,6 @@ func (o *CreateOptions) buildEnvironment(ctx context.Context, a *command.App, cl
 		return made, err
 	}
 	defer end()
-	if err := i.checkHost(ctx); err != nil {
-		return made, err
-	}
 
 	versions, err := i.install(ctx)
 	if err != nil {
@@ -141,21 +135,6 @@ func (i *installation) start(ctx context.Context) (end func(), err error) {
 		case <-failed: // it is gone already, or goes later
 		}
 	}, nil
-}
-
-// checkHost refuses a host that could not save the environment, before minutes are spent on it.
-func (i *installation) checkHost(ctx context.Context) error {
-	_, err := i.cluster.Read(ctx, http.MethodPost, protocol.FillPath(protocol.PathNewEnvironment, i.id), url.Values{"check": {"1"}}, nil)
-	if !errdefs.IsNotFound(err) {
-		return err
-	}
-
-	query, _ := table.FilterQuery([]string{"id=" + i.id}) // fails only without "="
-	found, err := i.cluster.Containers(ctx, query)
-	if err != nil || len(found.Rows) != 1 {
-		return errors.New(`--packages: the installer's container is gone: see "ddocker nodes", and repeat the command`)
-	}
-	return fmt.Errorf(`the ddocker of host %s is too old to install packages: run the command once with --node and another host, after which any host can use them`, found.Rows[0].Host())
 }
 
 // install runs the installer, and returns the value of [protocol.VariablePackages].

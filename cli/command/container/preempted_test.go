@@ -13,19 +13,6 @@ import (
 	"ddocker/protocol"
 )
 
-func TestAnOlderAgentGetsNoSettingsFromADryRun(t *testing.T) {
-	g := clitest.NewAgent(t)
-	g.Answers("/ddocker/", http.StatusNotFound, `{"message":"page not found"}`)
-	for _, args := range [][]string{{"config", "apply", "--dry-run", "-"}, {"keep", "nb"}} {
-		if got := g.Runs(t, "{}", args...); got.Code != 1 || !strings.Contains(got.Stderr, "the agent is too old for") {
-			t.Errorf("%q: %+v", args, got)
-		}
-	}
-	if g.Received("POST /ddocker/settings?name=-") {
-		t.Error("the settings were applied")
-	}
-}
-
 func TestCommandsSayWhoIsPreempted(t *testing.T) {
 	g := clitest.NewAgent(t)
 	stop := &protocol.Stop{Stage: protocol.StopNoticed, Reason: protocol.ReasonIdle, At: clitest.FarAhead, For: "train", User: "alice"}

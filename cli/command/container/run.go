@@ -119,13 +119,13 @@ func (c *lineClient) create(ctx context.Context, request client.ContainerCreateO
 	if apiclient.IsFull(head.WithKind(err)) {
 		return created, AdviseWait{err}
 	}
-	c.left = c.a.LeavesInQueue && head.Waits(created.Warnings)
+	c.left = c.a.LeavesInQueue && head.Waits()
 
 	isQuiet, _ := ctx.Value(quietKey{}).(bool)
 	(&VersionTeller{Quiet: isQuiet}).Tell(c.a, head.Header)
 	created.Warnings = withoutDataWarnings(created.Warnings, head.Header)
 	for i, warning := range created.Warnings { // docker's code prints them on the raw stream
-		created.Warnings[i] = console.EscapeFor(c.a.Stderr, protocol.RewordQueued(warning))
+		created.Warnings[i] = console.EscapeFor(c.a.Stderr, warning)
 	}
 	return created, err
 }

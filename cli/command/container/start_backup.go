@@ -46,9 +46,7 @@ func orFromBackup(ctx context.Context, a *command.App, o *startOptions, start fu
 		if o.emptyVolumes {
 			query.Set(protocol.QueryEmptyVolumes, "true")
 		}
-		if err := o.at.AddTo(ctx, cluster, query); err != nil {
-			return err
-		}
+		o.at.AddTo(query)
 		if o.discard {
 			query.Set(protocol.QueryDiscard, "true")
 		}
@@ -59,7 +57,7 @@ func orFromBackup(ctx context.Context, a *command.App, o *startOptions, start fu
 			return cmp.Or(failed, err)
 		}
 		p := &console.Prompt{In: bufio.NewReader(a.Stdin), Out: a.Stderr, Typed: true}
-		if older, err := PrefersConsistent(ctx, a, p, &offer); err != nil {
+		if older, err := prefersConsistent(ctx, a, p, &offer); err != nil {
 			return err
 		} else if older {
 			query.Set(protocol.QueryConsistent, "true")
@@ -114,8 +112,8 @@ func setAside(ctx context.Context, c *apiclient.Connection, id, name string) err
 	return c.Docker.ContainerRename(ctx, id, name)
 }
 
-// PrefersConsistent tells of the choice between an inconsistent copy and an older one, and on a terminal asks.
-func PrefersConsistent(ctx context.Context, a *command.App, p *console.Prompt, offer *protocol.RestoreOffer) (bool, error) {
+// prefersConsistent tells of the choice between an inconsistent copy and an older one, and on a terminal asks.
+func prefersConsistent(ctx context.Context, a *command.App, p *console.Prompt, offer *protocol.RestoreOffer) (bool, error) {
 	older := offer.Other
 	if offer.Consistency != protocol.Inconsistent || older == nil {
 		return false, nil

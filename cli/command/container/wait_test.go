@@ -1,11 +1,9 @@
 package container_test
 
 import (
-	"net/http"
 	"strings"
 	"testing"
 
-	"ddocker/cli/apiclient"
 	"ddocker/cli/clitest"
 	"ddocker/protocol"
 )
@@ -31,18 +29,6 @@ func TestWaitingIsAdvisedOnlyWhereItHelps(t *testing.T) {
 		}
 		for line, code := range map[string]int{"create --cpus 2 --ports 0 --name abc ubuntu sh": 125, "run ubuntu": 125, "start abc": 1, "start --time 2h abc": 1} {
 			g.Runs(t, "", strings.Fields(line)...).Wants(t, code, "", want)
-		}
-	}
-}
-
-func TestTheHeaderSaysWhetherANewContainerWaits(t *testing.T) {
-	const warning = `abc waits for room, 1st in line: see "ddocker queue"`
-	for _, c := range []struct {
-		header, warnings string
-		waits            bool
-	}{{"true", "", true}, {"false", warning, false}, {"", warning, true}, {"", "", false}} {
-		if got := apiclient.KindOf(http.StatusCreated, http.Header{protocol.HeaderWaits: {c.header}}, c.warnings); (got == apiclient.KindWaits) != c.waits {
-			t.Errorf("%+v: got %q", c, got)
 		}
 	}
 }

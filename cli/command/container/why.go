@@ -45,8 +45,7 @@ type whyRow struct {
 // whyAnswer is the part of the answer that is not about one host.
 type whyAnswer struct {
 	Name, Wants string
-	// Verdict is "unknown" if an older agent's answer does not tell.
-	Verdict protocol.Verdict
+	Verdict     protocol.Verdict
 	// RunsOn is the host on which it runs, or would run now.
 	RunsOn, Explanation, Suggestion string
 	// Job is set if the name was a job's. The rest is then about one of its members.
@@ -121,12 +120,6 @@ func runWhy(ctx context.Context, a *command.App, o *CreateOptions, l table.Listi
 	if err != nil {
 		return err
 	}
-	if x.Verdict == "" && x.Name != "" && l.Format != "" { // an older agent does not say that it runs
-		var found struct{ State struct{ Running bool } }
-		if cluster.Get(ctx, "/containers/"+x.Name+"/json", nil, &found) == nil && found.State.Running {
-			x.Verdict = protocol.VerdictNow
-		}
-	}
 	return writeWhy(a, &x, job, l)
 }
 
@@ -156,14 +149,6 @@ func WhyNew(ctx context.Context, a *command.App, cluster *apiclient.Connection, 
 
 // TryCreate asks what would become of a create. Nothing is created.
 func TryCreate(ctx context.Context, c *apiclient.Connection, request client.ContainerCreateOptions, query url.Values, x *protocol.Explanation) error {
-	if err := apiclient.CheckShare(ctx, c.Creator, request.HostConfig.DeviceRequests, apiclient.DeviceOptions); err != nil {
-		return err
-	}
-	if request.Config.Labels[protocol.LabelData] != "" {
-		if err := apiclient.RequireFeature(ctx, c.Creator, protocol.FeatureDatasets, "--data"); err != nil {
-			return err
-		}
-	}
 	body, err := json.Marshal(container.CreateRequest{Config: request.Config, HostConfig: request.HostConfig, NetworkingConfig: request.NetworkingConfig})
 	if err != nil {
 		return fmt.Errorf("write the request: %w", err)
@@ -179,7 +164,7 @@ func TryCreate(ctx context.Context, c *apiclient.Connection, request client.Cont
 func writeWhy(a *command.App, x *protocol.Explanation, job *protocol.Job, l table.Listing) error {
 	now, name := time.Now(), cmp.Or(x.Name, "the new container")
 	var says []string
-	answer := whyAnswer{Name: x.Name, Wants: l.Words(a.Stdout).Resources(x.Wants), Verdict: findVerdict(x), RunsOn: x.Host, Suggestion: x.Change, Failover: x.Failover, Blocked: x.Blocked,
+	answer := whyAnswer{Name: x.Name, Wants: l.Words(a.Stdout).Resources(x.Wants), Verdict: x.Verdict, RunsOn: x.Host, Suggestion: x.Change, Failover: x.Failover, Blocked: x.Blocked,
 		SizeFields: table.NewSizeFields(x.Size), PreemptionFields: table.NewPreemptionFields(x.Standing, x.Prospect)}
 	if job != nil {
 		answer.Job, says = job.Name, []string{console.OneLine(describeMembers(job))}
@@ -259,19 +244,6 @@ func describeMembers(job *protocol.Job) string {
 		counts = append(counts, fmt.Sprint(job.Size()-len(job.Members), " given up"))
 	}
 	return fmt.Sprintf(`Job %s has %s: %s. "ddocker jobs %[1]s" lists them.`, job.Name, console.Count(job.Size(), "member"), strings.Join(counts, ", "))
-}
-
-// findVerdict returns the agent's verdict. For an older agent it is that of the best host.
-func findVerdict(x *protocol.Explanation) protocol.Verdict {
-	if x.Verdict != "" {
-		return x.Verdict
-	}
-	for _, verdict := range []protocol.Verdict{protocol.VerdictNow, protocol.VerdictLater, protocol.VerdictNever} {
-		if slices.ContainsFunc(x.Hosts, func(h protocol.HostReason) bool { return findHostVerdict(&h) == verdict }) {
-			return verdict
-		}
-	}
-	return "unknown"
 }
 
 func findHostVerdict(h *protocol.HostReason) protocol.Verdict {

@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
 	"ddocker/cli/command"
@@ -111,9 +110,7 @@ func runTop(ctx context.Context, a *command.App) error {
 			err = door.knock(func() error {
 				return cluster.Get(ctx, protocol.PathNow, url.Values{"since": {since}, "jobs": {"1"}, "recent": {"1"}}, &p)
 			})
-			if errdefs.IsNotFound(err) {
-				err = errors.New("the agent is an older ddocker, which cannot show the whole cluster: upgrade it, or ask another host with -H")
-			} else if err != nil && since != "" { // for the screen's status line
+			if err != nil && since != "" { // for the screen's status line
 				err = errors.New(command.Describe(err))
 			}
 			return p, err

@@ -47,9 +47,6 @@ HOST   STATE    ROLE  FREE GPUS  FREE CORES  FREE MEMORY  VERSION  NOTE
 gpu2   drained  -     0/2        8/8         0.0/0G       -        drained by root
 gpu10  alive    -     0/1        6/8         0.0/0G       -        -
 `)
-	old := clitest.NewAgent(t)
-	old.Answers("GET /ddocker/now", http.StatusNotFound, `{"message":"page not found"}`)
-	old.Runs(t, "", "top").Wants(t, 1, "", "older ddocker")
 }
 
 var drawnLine = regexp.MustCompile("\033\\[([0-9]+)H\033\\[K([^\033]*)")

@@ -111,9 +111,6 @@ func webConfig(a *command.App) (web.Config, error) {
 				answer, err = cluster.Send(ctx, method, path, query, nil)
 				return err
 			})
-			if apiclient.RefusalKind(err) == protocol.KindNoRoute {
-				err = apiclient.ErrOldAgent
-			}
 			return answer, err
 		},
 		Status: func(err error) int {

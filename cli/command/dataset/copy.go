@@ -71,7 +71,7 @@ func (o *download) run(ctx context.Context, watch func(io.Reader) io.Reader) err
 	if o.destination == "-" && console.IsTerminal(o.app.Stdout) {
 		return errors.New("a tar archive cannot be shown on a terminal: redirect the output, or name a destination")
 	}
-	cluster, err := connect(ctx, o.app)
+	cluster, err := o.app.Connect()
 	if err != nil {
 		return err
 	}

@@ -74,18 +74,8 @@ func (o *creation) run(ctx context.Context) (err error) {
 	if _, err := protocol.ParseDatasetName(o.name); err != nil {
 		return err
 	}
-	if o.cluster, err = connect(ctx, o.app); err != nil {
+	if o.cluster, err = o.app.Connect(); err != nil {
 		return err
-	}
-	if o.private {
-		if err := apiclient.RequireFeature(ctx, o.cluster.Creator, protocol.FeaturePrivateData, "--private"); err != nil {
-			return err
-		}
-	}
-	if o.add {
-		if err := apiclient.RequireFeature(ctx, o.cluster.Creator, protocol.FeatureResults, "--add"); err != nil {
-			return err
-		}
 	}
 
 	o.progress = newProgress(o.app.Stderr, o.quiet)
@@ -127,7 +117,7 @@ func (o *creation) importFrom(ctx context.Context, route, name string, query url
 			o.progress.show("Copying", e.Done, e.Total)
 		}
 	})
-	if apiclient.RefusalKind(err) == protocol.KindNoRoute { // the agent has the route, so the name does not fit into it
+	if apiclient.RefusalKind(err) == protocol.KindNoRoute { // the name does not fit into the route
 		return nil, fmt.Errorf("%q is no name of a container or volume: write a path on this machine as ./PATH, without --volume", name)
 	}
 

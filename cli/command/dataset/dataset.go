@@ -22,15 +22,6 @@ func NewCommand(a *command.App) *cobra.Command {
 	return group
 }
 
-// connect refuses an agent that knows no datasets.
-func connect(ctx context.Context, a *command.App) (*apiclient.Connection, error) {
-	cluster, err := a.Connect()
-	if err != nil {
-		return nil, err
-	}
-	return cluster, apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureDatasets, "datasets")
-}
-
 // listVersions returns the versions that NAME or NAME@VERSION means, or all versions without such an argument.
 func listVersions(ctx context.Context, cluster *apiclient.Connection, ref ...string) (list []protocol.Dataset, err error) {
 	err = cluster.Get(ctx, protocol.PathDatasets, url.Values{"name": ref}, &list)

@@ -38,8 +38,6 @@ func TestCreateExplainsItsFailures(t *testing.T) {
 	g.Types(t, "dataset create rows --volume full").Wants(t, 1, "", "Error: no room on n1")
 	g.Types(t, "dataset create rows --volume cut").Wants(t, 1, "", "broke off", "same command")
 	g.Types(t, "dataset create rows").Wants(t, 1, "", "one source")
-	g.Features = ""
-	g.Types(t, "dataset create rows .").Wants(t, 1, "", "too old for datasets")
 }
 
 func TestListShowsTheStateOfCopies(t *testing.T) {
@@ -116,9 +114,6 @@ func TestCommandsSayWhoReadsADatasetAndWhoseItIs(t *testing.T) {
 	if got := fmt.Sprint(g.Changes()); strings.Count(got, "private=1") != 2 {
 		t.Errorf("the agent got %s", got)
 	}
-
-	g.Features = string(protocol.FeatureDatasets)
-	g.Types(t, "dataset create --private rows .").Wants(t, 1, "", "too old for --private")
 }
 
 func TestCreateNamesCredentialsAlsoWhenQuiet(t *testing.T) {
@@ -170,7 +165,4 @@ func TestPruneRemovesOnlyWhatWasClearlyAskedAndApproved(t *testing.T) {
 	if fmt.Sprint(approved.Owners) != "map[a:ann b:ann]" {
 		t.Errorf("approved %v", approved.Owners)
 	}
-
-	g.Features = string(protocol.FeatureDatasets)
-	g.Types(t, "dataset prune --older 3d").Wants(t, 1, "", "too old")
 }

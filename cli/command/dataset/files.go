@@ -66,9 +66,6 @@ func listFiles(ctx context.Context, a *command.App, cluster *apiclient.Connectio
 	if _, err := protocol.ParseDatasetRef(o.ref); err != nil {
 		return err
 	}
-	if err := apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureResults, "lists of files"); err != nil {
-		return err
-	}
 
 	var rows []fileRow
 	query := url.Values{"path": {o.path}, "recursive": {strconv.FormatBool(o.recursive)}}

@@ -44,7 +44,4 @@ func TestCreateNamesItsBaseAndWhatItLeavesOut(t *testing.T) {
 		`{"created":{`+rows+`,"hosts":["n1","n2"],"addedTo":1,"omitted":{},"leftOut":{"count":1,"paths":["debug.log"]}}}`)
 	g.Answers("GET /ddocker/datasets", http.StatusOK, `[{`+rows+`,"hosts":["n1","n2"]}]`)
 	g.Types(t, "dataset create --add rows prep:/out").Wants(t, 0, "rows@2\n", `left out "debug.log"`, "to those of rows@1")
-
-	g.Features = string(protocol.FeatureDatasets)
-	g.Types(t, "dataset create --add rows prep:/out").Wants(t, 1, "", "too old for --add")
 }

@@ -42,9 +42,6 @@ func newInspect(a *command.App) *cobra.Command {
 }
 
 func inspect(ctx context.Context, a *command.App, cluster *apiclient.Connection, ref string) (inspection, error) {
-	if err := apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureResults, `"dataset inspect"`); err != nil {
-		return inspection{}, err
-	}
 	versions, err := listVersions(ctx, cluster, ref)
 	if err != nil {
 		return inspection{}, err

@@ -46,7 +46,7 @@ func newList(a *command.App) *cobra.Command {
 		Args:              syntax.Arguments(0, 1),
 		ValidArgsFunction: completion.Names(a, 1, completion.DatasetNames),
 		RunE: func(c *cobra.Command, args []string) error {
-			cluster, err := connect(c.Context(), a)
+			cluster, err := a.Connect()
 			if err != nil {
 				return err
 			}

@@ -76,9 +76,6 @@ func (o *pruneOptions) run(ctx context.Context, a *command.App, names []string) 
 	if err != nil {
 		return err
 	}
-	if err := apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureDataPrune, "dataset prune"); err != nil {
-		return err
-	}
 
 	query := url.Values{"name": names, "keep": {fmt.Sprint(o.keep)}, "all-users": {strconv.FormatBool(o.allUsers)}}
 	if o.older.IsSet {

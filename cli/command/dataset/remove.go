@@ -30,7 +30,7 @@ func newRemove(a *command.App) *cobra.Command {
 		Args:              syntax.Arguments(1, -1),
 		ValidArgsFunction: completion.Names(a, 0, completion.DatasetNames),
 		RunE: func(c *cobra.Command, args []string) error {
-			cluster, err := connect(c.Context(), a)
+			cluster, err := a.Connect()
 			if err != nil {
 				return err
 			}

@@ -40,7 +40,7 @@ func newUnshare(a *command.App) *cobra.Command {
 }
 
 func setSharing(ctx context.Context, a *command.App, names []string, isPrivate bool) error {
-	cluster, err := connect(ctx, a)
+	cluster, err := a.Connect()
 	if err != nil {
 		return err
 	}

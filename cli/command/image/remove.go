@@ -85,8 +85,8 @@ func writeRemoved(w io.Writer, gone []image.DeleteResponse, untagged, deleted st
 }
 
 type pruneOptions struct {
-	all, force bool
-	filters    []string
+	all     bool
+	filters []string
 }
 
 func newPrune(a *command.App) *cobra.Command {
@@ -101,7 +101,7 @@ func newPrune(a *command.App) *cobra.Command {
 		RunE:              func(c *cobra.Command, _ []string) error { return runPrune(c.Context(), a, o) },
 	}
 	c.Flags().BoolVarP(&o.all, "all", "a", false, "Remove all unused images, not just dangling ones")
-	c.Flags().BoolVarP(&o.force, "force", "f", false, "Do not prompt for confirmation")
+	c.Flags().BoolP("force", "f", false, "Do not prompt for confirmation") // system.ExtendPrune asks
 	c.Flags().StringArrayVar(&o.filters, "filter", nil, "Provide filter values (e.g. \"until=24h\", \"label=KEY\")")
 	return c
 }
@@ -112,9 +112,6 @@ func runPrune(ctx context.Context, a *command.App, o *pruneOptions) error {
 		return err
 	}
 	conditions.Add("dangling", strconv.FormatBool(!o.all))
-	if sure, err := confirmPrune(ctx, a, o); !sure {
-		return err
-	}
 	cluster, err := a.Connect()
 	if err != nil {
 		return err
@@ -134,19 +131,6 @@ func runPrune(ctx context.Context, a *command.App, o *pruneOptions) error {
 		fmt.Fprintf(a.Stderr, "WARNING: host %s does not answer and was skipped: see \"ddocker nodes\"\n", away)
 	}
 	return nil
-}
-
-// confirmPrune asks docker's question. Every answer except "y" means no.
-func confirmPrune(ctx context.Context, a *command.App, o *pruneOptions) (bool, error) {
-	if o.force {
-		return true, nil
-	}
-	what := "dangling images"
-	if o.all {
-		what = "images without at least one container associated to them"
-	}
-	fmt.Fprintf(a.Stderr, "WARNING! This will remove all %s.\n", what)
-	return a.AskToContinue(ctx, "--force")
 }
 
 // pruneReport is docker's report, plus the hosts that were skipped.

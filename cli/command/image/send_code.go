@@ -2,7 +2,6 @@ package image
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -51,9 +50,6 @@ func SendCode(ctx context.Context, a *command.App, cluster *apiclient.Connection
 	err = WithImage(ctx, a, cluster, baseImage, terms, func() error { return cluster.Get(ctx, protocol.PathCode, query, &image) })
 	if err == nil && image.Name == "" {
 		image, err = uploadCode(ctx, a, cluster, query, layer)
-	}
-	if apiclient.RefusalKind(err) == protocol.KindNoRoute {
-		return image, errors.New("the agent is too old to receive a directory: " + apiclient.AdviseUpgrade)
 	}
 	if err != nil {
 		return image, err

@@ -2,7 +2,6 @@ package job
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -38,9 +37,7 @@ func unblockJob(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 		name, query = names[0], nil
 	}
 	_, err := cluster.Read(ctx, http.MethodPost, protocol.FillPath(protocol.PathUnblock, names[0]), query, nil)
-	if apiclient.RefusalKind(err) == protocol.KindNoRoute {
-		return errors.New(`the agent is too old for "jobs unblock": ` + apiclient.AdviseUpgrade)
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	switch now, err := jobOrMember(ctx, cluster, name); {
@@ -103,11 +100,6 @@ func noteBlocked(note string, b *protocol.Blocked) string {
 
 // checkAfter refuses the names of --after and --after-any that are neither jobs of the caller nor their members.
 func checkAfter(ctx context.Context, c *apiclient.Connection, o *submitOptions, known []protocol.Job) error {
-	if len(o.afterAny) > 0 {
-		if err := apiclient.RequireFeature(ctx, c.Creator, protocol.FeatureAfterAny, "--after-any"); err != nil {
-			return err
-		}
-	}
 	for i, name := range slices.Concat(o.after, o.afterAny) {
 		flag := "--after"
 		if i >= len(o.after) {

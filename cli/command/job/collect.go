@@ -24,9 +24,6 @@ func newJobsCollect(a *command.App) *cobra.Command {
 }
 
 func collectOutput(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string) error {
-	if err := apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureResults, `"jobs collect"`); err != nil {
-		return err
-	}
 	job, err := cluster.Job(ctx, name) // an output is of the whole job, also if a member was named
 	if err != nil {
 		return err

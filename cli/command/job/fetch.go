@@ -199,7 +199,7 @@ func (f *fetcher) warnOfOtherRuns(jobs []protocol.Job) {
 }
 
 func hasRun(m protocol.Member) bool {
-	return m.HasRun || m.State == protocol.JobDone || !m.Started.IsZero() // older agents lack HasRun
+	return m.HasRun || m.State == protocol.JobDone || !m.Started.IsZero() // a stored member may have run before the ledger counted runs
 }
 
 func refuseUnstarted(name, job string) error {
@@ -219,7 +219,7 @@ func matchMembers(ctx context.Context, c *apiclient.Connection, pattern string) 
 	for end := 1; end < len(start); end++ {
 		names = append(names, start[:end])
 	}
-	known, err := findMarked(ctx, c, names...)
+	known, err := c.Jobs(ctx, protocol.JobQuery{Names: names})
 	if err != nil {
 		return nil, err
 	}

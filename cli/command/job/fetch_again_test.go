@@ -28,7 +28,6 @@ type changingCluster struct {
 	job   protocol.Job
 	files map[string]string
 	time  time.Time // of all files
-	age   int       // of the host: 1 does not compare times, and 2 lacks the route for changes
 	sent  int       // bytes of content
 }
 
@@ -50,15 +49,7 @@ func newChangingCluster(t *testing.T) *changingCluster {
 	handle("POST /ddocker/containers/{name}/file-changes", func(w http.ResponseWriter, r *http.Request) {
 		var known map[string]protocol.KnownFile
 		_ = json.NewDecoder(r.Body).Decode(&known) // an empty result fails the test
-		switch g.age {
-		case 2:
-			http.NotFound(w, r)
-		case 1:
-			_ = tar.NewWriter(w).Close() // the client judges the answer
-		default:
-			w.Header().Set(protocol.HeaderComparesTimes, "true")
-			g.serve(w, r, known)
-		}
+		g.serve(w, r, known)
 	})
 	return g
 }
@@ -144,7 +135,7 @@ func TestARepeatedFetchCopiesOnlyChangesAndEndsLikeAFirstOne(t *testing.T) {
 			for _, step := range []struct {
 				what   string
 				change func()
-				sent   int // or -1 for all
+				sent   int
 			}{
 				{"nothing", func() {}, 0},
 				{"touched", func() { g.time = g.time.Add(time.Millisecond) }, 0},
@@ -153,15 +144,10 @@ func TestARepeatedFetchCopiesOnlyChangesAndEndsLikeAFirstOne(t *testing.T) {
 				{"shortened here", func() { require.NoError(t, os.Truncate(local, 6)) }, 4},
 				{"protected here", func() { require.NoError(t, os.Chmod(local, 0o400)) }, 0},
 				{"deleted here", func() { require.NoError(t, os.Remove(local)) }, 10},
-				{"a host that ignores times", func() { g.age, g.time = 1, g.time.Add(time.Hour) }, -1},
-				{"a host without the route", func() { g.age, g.time = 2, g.time.Add(time.Hour) }, -1},
 			} {
 				g.change(step.change)
 				got, sent := g.fetch(t, c.from, dir)
-				want, all := g.fetch(t, c.from, t.TempDir())
-				if step.sent < 0 {
-					step.sent = all
-				}
+				want, _ := g.fetch(t, c.from, t.TempDir())
 				if got != want || sent != step.sent {
 					t.Errorf("%s: after %d bytes there is\n%swant\n%s", step.what, sent, got, want)
 				}

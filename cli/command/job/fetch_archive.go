@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	containertypes "github.com/docker/docker/api/types/container"
 
 	"ddocker/cli/apiclient"
@@ -78,14 +77,8 @@ func (r archiveRequest) open(ctx context.Context, c *apiclient.Connection) (io.R
 	known, _ := json.Marshal(r.known) // cannot fail: it has names and numbers
 	query := url.Values{"path": {r.from}, protocol.QueryMatch: {r.pattern}, "follow": {strconv.FormatBool(r.isLive)}}
 	answer, err := c.Send(ctx, http.MethodPost, protocol.FillPath(protocol.PathFileChanges, r.member), query, known)
-	switch {
-	case errdefs.IsNotFound(err) && !r.isLive: // the member's host may be too old for the route
-		return r.openWhole(ctx, c)
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case answer.Header.Get(protocol.HeaderComparesTimes) == "" && !r.follows: // with --follow, programs have the files open
-		answer.Body.Close()
-		return r.openWhole(ctx, c)
 	}
 	return answer.Body, nil
 }

@@ -74,9 +74,6 @@ type fetchFollower struct {
 
 // followAll keeps the directory current until the members that a name means have ended.
 func (f *fetcher) followAll(ctx context.Context, name string) error {
-	if err := apiclient.RequireFeature(ctx, f.cluster.Creator, protocol.FeatureDatasets, "--follow"); err != nil {
-		return err
-	}
 	jobs, err := matchMembers(ctx, f.cluster, name)
 	if err != nil {
 		return err
@@ -217,9 +214,7 @@ func (f *fetchFollower) try(ctx context.Context, m *fetchedMember) error {
 	if protocol.IsPattern(f.from) {
 		dir, pattern = batch.SplitPattern(f.from)
 	}
-	if _, err = f.unpack(ctx, m, m.resolve(dir), batch.Selection{Pattern: pattern}, root); errdefs.IsNotFound(err) {
-		return fmt.Errorf("%w. If host %s has an older ddocker, the files come when the member has ended", err, m.Host)
-	}
+	_, err = f.unpack(ctx, m, m.resolve(dir), batch.Selection{Pattern: pattern}, root)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("the changes from host %s broke off", m.Host)
 	}

@@ -21,7 +21,7 @@ import (
 )
 
 // resultsCluster has the sweep lr. lr-1 is done, lr-2 has failed without results, lr-3 is queued again, and lr-4 has never run.
-// Like an older agent, it ignores patterns. It also has the job ddp on two hosts, and the job far on a host that is down.
+// It ignores patterns of files. It also has the job ddp on two hosts, and the job far on a host that is down.
 func resultsCluster(t *testing.T) *clitest.Agent {
 	g := clitest.NewAgent(t)
 	all := []protocol.Job{
@@ -35,7 +35,7 @@ func resultsCluster(t *testing.T) *clitest.Agent {
 		{Name: "ddp", Nodes: 2, Done: 2, Members: []protocol.Member{{Name: "ddp-0", State: protocol.JobDone}, {Name: "ddp-1", State: protocol.JobDone}}},
 		{Name: "far", Done: 2, Members: []protocol.Member{{Name: "far-1", State: protocol.JobDone}, {Name: "lr-1", State: protocol.JobDone}}},
 	}
-	g.Answers("GET "+protocol.PathJobs, http.StatusOK, clitest.AsJSON(all))
+	g.ListsJobs(all)
 	for _, job := range all {
 		g.Answers("GET "+protocol.PathJobs+"/"+job.Name, http.StatusOK, clitest.AsJSON(job))
 	}

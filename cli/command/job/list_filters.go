@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
 	"ddocker/cli/apiclient"
@@ -121,11 +120,6 @@ func (o *jobsOptions) findJobs(ctx context.Context, cluster *apiclient.Connectio
 		if !o.HasOwner(j.User, j.Account) || !o.selectsStateOf(&j) {
 			continue
 		}
-		if q.Members {
-			if err := addMembers(ctx, cluster, &j); err != nil {
-				return nil, 0, err
-			}
-		}
 		if !q.Members || slices.ContainsFunc(j.Members, o.selectsHostOf) {
 			jobs = append(jobs, j)
 		}
@@ -136,17 +130,4 @@ func (o *jobsOptions) findJobs(ctx context.Context, cluster *apiclient.Connectio
 
 	recent := protocol.KeepRecent(jobs, protocol.RecentJobs, func(j *protocol.Job) (time.Time, bool) { return j.Ended, !j.IsForeign() })
 	return recent, older + len(jobs) - len(recent), nil
-}
-
-// addMembers asks for the members that an older agent has left out of a list. A job that has just been removed gets none.
-func addMembers(ctx context.Context, cluster *apiclient.Connection, listed *protocol.Job) error {
-	if listed.Members != nil {
-		return nil
-	}
-	whole, err := cluster.Job(ctx, listed.Name)
-	if errdefs.IsNotFound(err) {
-		return nil
-	}
-	listed.Members = whole.Members
-	return err
 }

@@ -119,7 +119,7 @@ func TestAListOfJobsMayExceed64MiB(t *testing.T) {
 		}
 		fmt.Fprint(w, `{"Name":"last"}]`)
 	})
-	g.Types(t, "jobs -q -f name=last").Wants(t, 0, "last\n")
+	g.Types(t, "jobs -q").Wants(t, 0, strings.Repeat("fit\n", 65)+"last\n")
 }
 
 func TestAListOfJobsThatBreaksOffIsAnError(t *testing.T) {
@@ -131,6 +131,6 @@ func TestAListOfJobsThatBreaksOffIsAnError(t *testing.T) {
 func TestTabFindsAnOldMemberWithoutListingAllContainers(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("GET "+protocol.PathNow, http.StatusOK, `{"Admin":true,"OlderJobs":9,"Hosts":[{"Containers":[{"Name":"lr-notes"}]}]}`)
-	g.Answers("GET "+protocol.PathJobs, http.StatusOK, `[{"Name":"lr","Members":[{"Name":"lr-1"}]},{"Name":"fit","Members":[{"Name":"fit"}]}]`)
+	g.ListsJobs([]protocol.Job{{Name: "lr", Members: []protocol.Member{{Name: "lr-1"}}}, {Name: "fit", Members: []protocol.Member{{Name: "fit"}}}})
 	g.Types(t, "__completeNoDesc logs lr-").Wants(t, 0, "lr-notes\nlr-1\n:4\n", "")
 }

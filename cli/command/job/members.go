@@ -198,9 +198,6 @@ func findListed(ctx context.Context, cluster *apiclient.Connection, names []stri
 	}
 	query := url.Values{"standing": {"1"}, protocol.QueryDetails: {strconv.FormatBool(!o.Quiet)}}
 	if o.wantsResults() {
-		if err := apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureResults, "--results, --sort and --format csv"); err != nil {
-			return nil, err
-		}
 		query.Set(protocol.QueryResults, "1")
 	}
 

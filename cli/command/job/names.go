@@ -12,15 +12,6 @@ import (
 	"ddocker/protocol"
 )
 
-// findMarked returns the jobs with these names or patterns, each with its Own.
-func findMarked(ctx context.Context, c *apiclient.Connection, names ...string) ([]protocol.Job, error) {
-	jobs, err := c.Jobs(ctx, protocol.JobQuery{Names: names})
-	if err != nil {
-		return nil, err
-	}
-	return jobs, c.MarkOwn(ctx, jobs)
-}
-
 // jobOrMember returns the job with this name, or the job of the member with this name: people give either to commands for jobs.
 func jobOrMember(ctx context.Context, c *apiclient.Connection, name string) (protocol.Job, error) {
 	return askJobOrMember(ctx, c, name, nil)

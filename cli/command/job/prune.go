@@ -103,7 +103,7 @@ func (p *pruner) run(ctx context.Context) (err error) {
 		}
 	}
 	losses, err := p.cluster.Plan(ctx, removals)
-	if err != nil { // the agent is older, or a member has just gone; each removal is checked again
+	if err != nil { // a member may have just gone; each removal is checked again
 		for _, j := range plan {
 			losses.Add(protocol.Effect{Change: protocol.ChangeRemoved, Kind: protocol.ItemJob, Name: j.Name, Owner: j.Owner, Hosts: p.nodes, Detail: "with files, logs and backups"})
 		}
@@ -129,7 +129,7 @@ func (p *pruner) plan(ctx context.Context) (plan []prunedJob, err error) {
 	if err := p.cluster.Get(ctx, protocol.PathNow, nil, &p.now); err != nil {
 		return nil, err
 	}
-	if err := p.checkScope(ctx); err != nil {
+	if err := p.checkScope(); err != nil {
 		return nil, err
 	}
 
@@ -145,9 +145,6 @@ func (p *pruner) plan(ctx context.Context) (plan []prunedJob, err error) {
 		case j.HasUncollectedOutput():
 			fmt.Fprintf(p.Stderr, "Job %s is kept, because its %s.\n", j.Name, console.OneLine(j.Output.String()))
 		default:
-			if err := addMembers(ctx, p.cluster, j); err != nil {
-				return err
-			}
 			if row := p.chooseMembers(j); row.Members > 0 {
 				plan = append(plan, row)
 			}
@@ -158,19 +155,16 @@ func (p *pruner) plan(ctx context.Context) (plan []prunedJob, err error) {
 	return plan, err
 }
 
-func (p *pruner) checkScope(ctx context.Context) error {
+func (p *pruner) checkScope() error {
 	for _, name := range p.nodes {
 		if p.hostState(name) == "" {
 			return fmt.Errorf(`there is no host %q: see "ddocker nodes"`, name)
 		}
 	}
-	switch {
-	case !p.allUsers:
-		return nil
-	case !p.now.Admin:
+	if p.allUsers && !p.now.Admin {
 		return errors.New("only administrators can prune the jobs of all users: without --all-users, you prune your own")
 	}
-	return apiclient.RequireFeature(ctx, p.cluster.Creator, protocol.FeatureExpectOwner, "--all-users")
+	return nil
 }
 
 // hostState returns "" for a host that is not in the cluster.

@@ -39,7 +39,7 @@ func checkRetryCode(ctx context.Context, a *command.App, dir string, names []str
 			return command.ExitError{Code: 125, Err: fmt.Errorf("%q is a directory, and no job: write --code=%[1]q", names[0])}
 		}
 	}
-	return apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureNewCode, "--code")
+	return nil
 }
 
 // resendCode sends a directory in place of the one that a job has. The image below it stays the same.

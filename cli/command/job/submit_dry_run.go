@@ -49,7 +49,7 @@ func tryMembers(ctx context.Context, a *command.App, cluster apiclient.Connectio
 	if o.earlier != nil { // it still has the job's name, and the one that it will get is free
 		o.Name = o.earlier.plan.Name
 	}
-	if err := cluster.Creator.Check(ctx, o.memberRequest(missing[0])); err != nil {
+	if err := cluster.Creator.Check(o.memberRequest(missing[0])); err != nil {
 		return err
 	}
 	cluster.Variables = a.Variables().Encode()

@@ -23,12 +23,7 @@ func TestSubmitRefusesWhatDoesNotGoWithNodes(t *testing.T) {
 	} {
 		g.Submits(t, flags+" img true").Wants(t, 125, "", words)
 	}
-	old := clitest.NewJobCluster(t)
-	old.Features = string(protocol.FeatureSecrets)
-	old.Submits(t, "--nodes 2 img true").Wants(t, 125, "", "the agent is too old for --nodes")
-	old.Features = string(protocol.FeatureNodes)
-	old.Submits(t, "--nodes 2 --end-with-rank0 img true").Wants(t, 125, "", "the agent is too old for --end-with-rank0")
-	if changes := slices.Concat(g.Changes(), old.Changes()); len(changes) > 0 {
+	if changes := g.Changes(); len(changes) > 0 {
 		t.Errorf("it has sent %q", changes)
 	}
 }

@@ -17,22 +17,7 @@ import (
 
 // checkJob refuses a job that does not go with the cluster or with its other jobs, and returns those that the command names.
 func checkJob(ctx context.Context, cluster *apiclient.Connection, o *submitOptions) (known []protocol.Job, err error) {
-	known, err = findMarked(ctx, cluster, slices.Concat([]string{o.Name}, o.after, o.afterAny)...)
-	if err == nil && o.timeLimit != "" {
-		err = apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureTimeLimit, "--time-limit")
-	}
-	if err == nil && o.nodes > 0 {
-		err = apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureNodes, "--nodes")
-	}
-	if err == nil && len(o.outputs) > 0 {
-		err = apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureDatasets, "--output")
-	}
-	if err == nil && o.Request.Config.Labels[protocol.LabelJobPrivateOutput] != "" {
-		err = apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeaturePrivateData, "--private-output")
-	}
-	if err == nil && o.rank0 {
-		err = apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureRank0, "--end-with-rank0")
-	}
+	known, err = cluster.Jobs(ctx, protocol.JobQuery{Names: slices.Concat([]string{o.Name}, o.after, o.afterAny)})
 	if err != nil {
 		return nil, err
 	}

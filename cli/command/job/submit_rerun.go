@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -106,8 +105,6 @@ func (e *earlierRun) ask(ctx context.Context, cluster *apiclient.Connection, met
 	path := protocol.FillPath(protocol.PathRenameJob, e.member)
 	text, err := cluster.Read(ctx, method, path, url.Values{protocol.QueryJob: {job}}, nil)
 	switch {
-	case apiclient.RefusalKind(err) == protocol.KindNoRoute:
-		return renamed, errors.New("the agent is too old for --rerun: choose another --name, or " + apiclient.AdviseUpgrade)
 	case errdefs.IsNotFound(err):
 		return renamed, fmt.Errorf("a member of job %s has just been removed: repeat the command", job)
 	case err != nil:

@@ -104,11 +104,6 @@ func TestARerunThatIsRefusedRenamesNothing(t *testing.T) {
 			g.Answers("POST "+protocol.PathWhyNew, http.StatusNotFound, `{"message":"no such network"}`)
 			return g, ""
 		},
-		"too old for --rerun": func() (*clitest.JobCluster, string) {
-			g := endedSweep(t, nil)
-			g.Refuses(renameRoute, protocol.KindNoRoute, "page not found")
-			return g, ""
-		},
 	} {
 		g, flags := prepare()
 		g.Submits(t, "--rerun "+flags+sweepLine).Wants(t, 125, "", words)

@@ -54,14 +54,7 @@ func (o *submitOptions) takeNextName(ctx context.Context, cluster *apiclient.Con
 
 func (s *series) askNext(ctx context.Context, cluster *apiclient.Connection, size int) (next protocol.NextJob, err error) {
 	err = cluster.Get(ctx, protocol.FillPath(protocol.PathNextJob, s.base), url.Values{"size": {strconv.Itoa(size)}, "skip": s.tried}, &next)
-	if !errdefs.IsNotFound(err) {
-		return next, err
-	}
-
-	// An older agent lacks the route.
-	known, err := findMarked(ctx, cluster, s.base, s.base+".*")
-	name := batch.ChooseName(s.base, size, known, s.tried)
-	return protocol.NextJob{Name: name, Exists: hasJob(known, name)}, err
+	return next, err
 }
 
 // isOvertaken reports whether a member of an unnamed job was refused because another submit has created it.

@@ -92,29 +92,24 @@ func TestAJobWithoutANameIsNewUnlessItWasInterrupted(t *testing.T) {
 }
 
 func TestSubmitNeverTakesTheJobOfAnotherUser(t *testing.T) {
-	for name, own := range map[string]*bool{"a new agent": new(false), "an older agent": nil} {
-		t.Run(name, func(t *testing.T) {
-			g := clitest.NewJobCluster(t)
-			g.Answers("GET "+protocol.PathNow, http.StatusOK, `{"User":"bob","Admin":true}`)
-			lines := []string{"--name one img train", "--name lr --each n=1..3 img train {n}"}
-			for _, line := range lines {
-				g.Submits(t, line)
-			}
-			const unnamed = "--each n=1..2 img train {n}"
-			first := strings.TrimSpace(g.Submits(t, unnamed).Stdout)
-			g.Mu.Lock()
-			g.Owner = protocol.Job{User: "ann", Own: own}
-			delete(g.Made, "lr-3")
-			delete(g.Made, first+"-2")
-			g.Mu.Unlock()
-			for _, line := range append(lines, "--after one img report") {
-				g.Submits(t, line).Wants(t, 125, "", "belongs to ann")
-			}
-			g.Submits(t, unnamed).Wants(t, 0, first+".2\n", "has 2 members")
-			if got := g.Runs(t, "", "jobs").Stdout; own != nil && !strings.Contains(got, "ann") {
-				t.Errorf("jobs prints %s", got)
-			}
-		})
+	g := clitest.NewJobCluster(t)
+	lines := []string{"--name one img train", "--name lr --each n=1..3 img train {n}"}
+	for _, line := range lines {
+		g.Submits(t, line)
+	}
+	const unnamed = "--each n=1..2 img train {n}"
+	first := strings.TrimSpace(g.Submits(t, unnamed).Stdout)
+	g.Mu.Lock()
+	g.Owner = protocol.Job{User: "ann", Own: new(false)}
+	delete(g.Made, "lr-3")
+	delete(g.Made, first+"-2")
+	g.Mu.Unlock()
+	for _, line := range append(lines, "--after one img report") {
+		g.Submits(t, line).Wants(t, 125, "", "belongs to ann")
+	}
+	g.Submits(t, unnamed).Wants(t, 0, first+".2\n", "has 2 members")
+	if got := g.Runs(t, "", "jobs").Stdout; !strings.Contains(got, "ann") {
+		t.Errorf("jobs prints %s", got)
 	}
 }
 
@@ -142,9 +137,6 @@ It would send 1 file, 3 B:
 	if made := g.Members(""); len(made) > 0 {
 		t.Errorf("the dry run has made %v", made)
 	}
-	old := clitest.NewAgent(t)
-	old.Answers("/", http.StatusNotFound, `{"message":"page not found"}`)
-	old.Runs(t, "", "submit", "img").Wants(t, 125, "", "too old for jobs")
 }
 
 func TestCreateSendsADirectoryOnlyIfItIsNamed(t *testing.T) {
@@ -207,8 +199,6 @@ func TestSubmitSaysWhoReadsTheOutput(t *testing.T) {
 	}
 
 	g.Submits(t, "--private-output img true").Wants(t, 125, "", "needs --output")
-	g.Features = string(protocol.FeatureDatasets)
-	g.Submits(t, "--output model:out --private-output img true").Wants(t, 125, "", "too old for --private-output")
 }
 
 func TestSubmitAsksForAnOutputWithoutCredentials(t *testing.T) {

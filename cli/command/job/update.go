@@ -3,7 +3,6 @@ package job
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/url"
 
@@ -62,17 +61,10 @@ func updateJob(ctx context.Context, a *command.App, cluster *apiclient.Connectio
 	if job.Done == job.Size() && job.Nodes == 0 {
 		return fmt.Errorf("%s is done, so there is nothing to change", name)
 	}
-	if query.Has(protocol.QueryData) {
-		if err := apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureResults, "--data"); err != nil {
-			return err
-		}
-	}
 	body, _ := json.Marshal(size) // numbers and strings always encode
 	var done protocol.JobUpdated
 	err := cluster.AwaitAnswer(ctx, protocol.FillPath(protocol.PathJobUpdate, name), query, body, &done)
-	if apiclient.RefusalKind(err) == protocol.KindNoRoute {
-		return errors.New(`the agent is too old for "jobs update": ` + apiclient.AdviseUpgrade)
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	for _, warning := range done.Warnings {

@@ -102,22 +102,18 @@ func TestAnUpdateOfAJobsDatasetsNamesEachOutcome(t *testing.T) {
 	g.Types(t, "jobs update --data other lr").Wants(t, 1, "", "the datasets of lr were not changed")
 	g.Types(t, "jobs update --data= lr").Wants(t, 125, "", "--data is empty")
 	g.Types(t, "jobs update --data set:d lr").Wants(t, 125, "", "absolute path")
-
-	old := clusterWithOldData(t)
-	old.Features = string(protocol.FeatureDatasets)
-	old.Types(t, "jobs update --data set lr").Wants(t, 1, "", "too old for --data")
 }
 
 func TestAnUpdateOfAContainerTakesDataAloneOrWithDockersFlags(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("POST /ddocker/containers/nb/data", http.StatusOK, `{"Data":{"Mounts":"set@2:/d","Switched":["nb"]}}`)
 	g.Answers("POST /ddocker/containers/web/data", http.StatusOK, `{"Data":{"Started":["web"]}}`)
-	g.Answers("POST /ddocker/containers/old/data", http.StatusNotFound, `{"message":"page not found"}`)
+	g.Answers("POST /ddocker/containers/old/data", http.StatusNotFound, `{"message":"No such container: old"}`)
 	g.Answers("POST /containers/{name}/update", http.StatusOK, `{}`)
 
 	g.Types(t, "update --data set nb").Wants(t, 0, "nb\n", "Using dataset set@2 at /d.")
 	g.Types(t, "container update --data set --cpus 2 web nb").Wants(t, 1, "nb\n", `"ddocker stop web"`)
-	g.Types(t, "update --data set --cpus 2 old").Wants(t, 1, "", "too old for --data")
+	g.Types(t, "update --data set --cpus 2 old").Wants(t, 1, "", "No such container")
 	g.Types(t, "update --cpus 2 plain").Wants(t, 0, "plain\n")
 
 	want := "POST /ddocker/containers/nb/data?data=set POST /ddocker/containers/web/data?data=set POST /ddocker/containers/nb/data?data=set " +

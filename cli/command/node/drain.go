@@ -100,7 +100,7 @@ func awaitNeededVotes(ctx context.Context, a *command.App, hosts []string) error
 
 	for len(hosts) > 0 {
 		var e protocol.Evacuation
-		_ = cluster.Get(ctx, evacuationPath(hosts[0]), nil, &e) // the drain is done, and an older agent cannot tell
+		_ = cluster.Get(ctx, evacuationPath(hosts[0]), nil, &e) // the drain is done, and only this wait is lost
 		if e.Vote == nil || !e.Vote.IsNeeded || !e.Vote.MayPass {
 			hosts = hosts[1:]
 			continue
@@ -443,7 +443,7 @@ func concludeDrains(a *command.App, all []protocol.Evacuation) error {
 		addStaying("dataset", e.Datasets)
 		addStaying("image", e.Images)
 
-		// An older cluster moves no restore points, and only names the backups.
+		// Backups whose restore points have no row are named below.
 		unmoved := slices.Clone(e.Backups)
 		for _, b := range e.RestorePoints {
 			rows = append(rows, row{"backup of " + b.Name, table.Dash(b.User), e.Host, b.Why})

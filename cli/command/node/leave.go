@@ -64,9 +64,6 @@ func runLeave(ctx context.Context, a *command.App, o leaveOptions) error {
 	if err := cluster.Get(ctx, protocol.PathLeave, nil, &d); err != nil {
 		return err
 	}
-	if !d.HandsBack && len(d.Containers) > 0 {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("host %s has an older release, so its containers may lose their GPUs and restart policies: upgrade it first", d.Node))
-	}
 	if o.format != "" {
 		return o.format.Print(a.Stdout, d)
 	}
@@ -110,9 +107,6 @@ func newNodeRm(a *command.App) *cobra.Command {
 	c.Flags().BoolVarP(&force, "force", "f", false, "Also remove running hosts; their containers continue outside the cluster")
 
 	return approval.AddPreview(a, c, func(ctx context.Context, cluster *apiclient.Connection, name string) (protocol.Plan, error) {
-		if err := apiclient.RequireFeature(ctx, cluster.Creator, protocol.FeatureHostPlan, "--dry-run"); err != nil {
-			return protocol.Plan{}, err
-		}
 		path := protocol.FillPath(protocol.PathNode, name)
 		return cluster.Plan(ctx, []protocol.PlannedRequest{apiclient.Planned(http.MethodDelete, path, removalQuery(name, c.Flags().Args(), force))})
 	})

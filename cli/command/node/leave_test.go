@@ -11,8 +11,7 @@ import (
 const departureOfGPU2 = `{"Node":"gpu2","Role":"leader","Containers":[{"Name":"web","ID":"1"},{"Name":"db","ID":"2"}],"Networks":["net"],"Volumes":[],"Images":["a:latest"],"Backups":["nb"]}`
 
 func TestLeaveListsWhatLeavesBeforeItAsks(t *testing.T) {
-	const list = "Containers on gpu2 only: web, db\nNetworks on gpu2 only: net\nImages on gpu2 only: a:latest\nBackups on gpu2 only: nb\n" +
-		"WARNING: host gpu2 has an older release, so its containers may lose their GPUs and restart policies: upgrade it first\n"
+	const list = "Containers on gpu2 only: web, db\nNetworks on gpu2 only: net\nImages on gpu2 only: a:latest\nBackups on gpu2 only: nb\n"
 	g := clitest.NewAgent(t)
 	g.Answers("GET /ddocker/leave", http.StatusOK, departureOfGPU2)
 	g.HandleFunc("POST /ddocker/leave", func(w http.ResponseWriter, r *http.Request) {

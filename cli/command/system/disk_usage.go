@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -65,22 +66,11 @@ func diskUsage(ctx context.Context, a *command.App, verbose bool, l table.Listin
 	if err != nil {
 		return err
 	}
-	const older = "the agent is an older ddocker or a plain Docker Engine, which does not report disk usage by owner: upgrade it, or ask another host with -H"
-	switch {
-	case owned != nil:
-		for _, m := range owned.Missing {
-			fmt.Fprintf(a.Stderr, "WARNING: sums may be too small: host %s %s\n", console.OneLine(m.Host), console.OneLine(m.Why))
-		}
-	case len(by) > 0:
-		return fmt.Errorf("--by: %s", older)
-	case format == "":
-		fmt.Fprintln(a.Stderr, "WARNING: "+older)
+	for _, m := range owned.Missing {
+		fmt.Fprintf(a.Stderr, "WARNING: sums may be too small: host %s %s\n", console.OneLine(m.Host), console.OneLine(m.Why))
 	}
-	const noSpace = "the agent is an older ddocker, which reports neither free space nor single items: upgrade it, or ask another host with -H"
-	hasSpace := owned != nil && owned.Space != nil
+
 	switch {
-	case (byDisk || byItem) && !hasSpace:
-		return fmt.Errorf("--by: %s", noSpace)
 	case byDisk:
 		return writeSpace(a, owned.Space, l)
 	case byItem:
@@ -90,12 +80,12 @@ func diskUsage(ctx context.Context, a *command.App, verbose bool, l table.Listin
 	}
 	// Docker's lists are too wide for a terminal, where the items replace them.
 	width := table.Listing{Format: format}.FitsTo(a.Stdout)
-	showsLists := verbose && (width == 0 || !hasSpace)
+	showsLists := verbose && width == 0
 	sums := formatter.DiskUsageContext{
 		Context: formatter.Context{Output: a.Stdout, Format: formatter.NewDiskUsageFormat(cmp.Or(format, formatter.TableFormatKey), showsLists)},
 		Verbose: showsLists, ImageDiskUsage: used.Images, BuildCacheDiskUsage: used.BuildCache, ContainerDiskUsage: used.Containers, VolumeDiskUsage: used.Volumes,
 	}
-	if err := sums.Write(); err != nil || format != "" || owned == nil {
+	if err := sums.Write(); err != nil || format != "" {
 		return err
 	}
 	if verbose {
@@ -107,10 +97,6 @@ func diskUsage(ctx context.Context, a *command.App, verbose bool, l table.Listin
 	fmt.Fprintln(a.Stdout)
 	if err := writeDisks(a, owned, []string{"host", "owner"}, l); err != nil {
 		return err
-	}
-	if !hasSpace {
-		fmt.Fprintln(a.Stderr, "WARNING: "+noSpace)
-		return nil
 	}
 	fmt.Fprintln(a.Stdout)
 	if err := writeSpace(a, owned.Space, l); err != nil {
@@ -128,7 +114,6 @@ func diskUsage(ctx context.Context, a *command.App, verbose bool, l table.Listin
 }
 
 // askDiskUsage gets both answers with one request, because engines read all their directories for each.
-// Owned is nil if the agent does not count by owner.
 func askDiskUsage(ctx context.Context, a *command.App, verbose, wantsItems bool) (used client.DiskUsageResult, owned *protocol.Disks, err error) {
 	tap := &diskTap{RoundTripper: a.Transport(), wantsItems: wantsItems}
 	docker, err := a.DockerClientOver(tap, client.WithAPIVersion(a.Getenv("DOCKER_API_VERSION")))
@@ -137,6 +122,9 @@ func askDiskUsage(ctx context.Context, a *command.App, verbose, wantsItems bool)
 	}
 	defer docker.Close()
 	used, err = docker.DiskUsage(ctx, client.DiskUsageOptions{Verbose: verbose})
+	if err == nil && tap.Ddocker == nil {
+		err = errors.New("the agent's answer lacks the disk usage by owner")
+	}
 	return used, tap.Ddocker, err
 }
 

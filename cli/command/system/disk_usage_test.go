@@ -30,6 +30,8 @@ HOST   OWNER   CONTAINERS   LOGS   VOLUMES   IMAGES   BUILD CACHE   TOTAL
 h1     bob     10B          5MB    0B        0B       0B            5MB
 h1     -       0B           0B     0B        2kB      1kB           3kB
 h2     bob     0B           0B     1MB       0B       0B            1MB
+
+HOST   PATH   SIZE   FREE   STATUS
 `, warning)
 	g.Runs(t, "", "system", "df", "--format", "table").Wants(t, 0, dockersSums, warning)
 	g.Runs(t, "", "system", "df", "--by", "owner", "--format", "{{.Owner}}={{.TotalBytes}}").Wants(t, 0, "bob=6000010\n=3000\n", warning)
@@ -38,13 +40,6 @@ h2     bob     0B           0B     1MB       0B       0B            1MB
 	if got := g.Runs(t, "", "system", "df", "-v").Stdout; !strings.Contains(got, "chatty      h1     bob     5MB\n") {
 		t.Errorf("got %s", got)
 	}
-}
-
-func TestDiskUsageOfAnOlderAgent(t *testing.T) {
-	g := clitest.NewAgent(t)
-	g.Answers("GET /system/df", http.StatusOK, `{}`)
-	g.Runs(t, "", "system", "df").Wants(t, 0, dockersSums, "older ddocker")
-	g.Runs(t, "", "system", "df", "--by", "owner").Wants(t, 1, "", "older ddocker")
 }
 
 func TestDiskUsageListsSpaceAndItems(t *testing.T) {

@@ -3,7 +3,6 @@ package system
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -72,13 +71,7 @@ func ExtendPrune(a *command.App, docker *dockercommand.DockerCli, c *cobra.Comma
 			return run(c, args)
 		}
 		steps, err := planPrune(a, docker, c, o)
-		switch isOld := apiclient.RefusalKind(err) == protocol.KindNoRoute; {
-		case isOld && hasOwnFlags:
-			return errors.New("the agent is too old for --dry-run, --mine, --node and --all-users, so nothing was done: " + apiclient.AdviseUpgrade)
-		case isOld:
-			a.Warn("the agent is too old to list what would be removed: an administrator's prune takes the things of all users, on all hosts")
-			return run(c, args)
-		case err != nil:
+		if err != nil {
 			return err
 		}
 		warnOfUnpruned(a, steps)

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"reflect"
-	"strings"
 	"testing"
 
 	"ddocker/cli/clitest"
@@ -58,16 +57,5 @@ func TestAPruneAsksWithOwnersAndHostsAndRemovesOnlyThat(t *testing.T) {
 	want := []protocol.Prune{{AllUsers: true, Only: []string{"1", "2"}}, {AllUsers: true, Only: []string{"3"}}, {Mine: true, Nodes: []string{"h2"}, Only: []string{"3"}}}
 	if got := []protocol.Prune{<-containers, <-images, <-images}; !reflect.DeepEqual(got, want) {
 		t.Errorf("it has asked for %+v", got)
-	}
-}
-
-func TestTheFlagsOfAPruneDoNothingOnAnOlderAgent(t *testing.T) {
-	g := clitest.NewAgent(t)
-	g.LacksDryRuns()
-	for _, line := range []string{"system prune --dry-run", "container prune --mine", "volume prune --node h1", "network prune --all-users", "image prune --dry-run", "builder prune --node h1"} {
-		g.Runs(t, "", strings.Fields(line+" -f")...).Wants(t, 1, "", "the agent is too old", "nothing was done")
-	}
-	if changes := g.Changes(); len(changes) > 0 {
-		t.Errorf("it did %q", changes)
 	}
 }

@@ -3,13 +3,11 @@ package usage
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
 	"ddocker/cli/command"
@@ -64,9 +62,7 @@ func gpuHours(ctx context.Context, a *command.App, r *request, o table.Listing) 
 		return err
 	}
 	var answer protocol.Usage
-	if err := cluster.Get(ctx, protocol.PathUsage, query, &answer); errdefs.IsNotFound(err) {
-		return errors.New("the agent is an older ddocker that does not record usage: upgrade it, or ask another host with -H")
-	} else if err != nil {
+	if err := cluster.Get(ctx, protocol.PathUsage, query, &answer); err != nil {
 		return err
 	}
 	for _, m := range answer.Missing {

@@ -34,8 +34,6 @@ A100,(free),0.0000,0.0000,0.0000,0.0000,121.0000,0.0000
 
 func TestUsageSaysWhatIsWrong(t *testing.T) {
 	g := clitest.NewAgent(t)
-	g.Answers("GET /ddocker/usage", http.StatusNotFound, `{"message":"page not found"}`)
-	g.Runs(t, "", "usage").Wants(t, 1, "", "older ddocker")
 	g.Runs(t, "", "usage", "--by", "week").Wants(t, 1, "", `invalid --by "week"`)
 	g.Runs(t, "", "usage", "--since", "7").Wants(t, 1, "", `invalid --since "7"`)
 	g.Runs(t, "", "usage", "--format", "xlsx").Wants(t, 1, "", `invalid --format "xlsx"`)

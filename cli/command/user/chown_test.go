@@ -27,10 +27,10 @@ func TestUserRmSaysWhatIsLeftBehind(t *testing.T) {
 		"Removed from the queue: next on gpu2\n", "2 containers: job on gpu1, next on gpu2\n", "1 image: lab/app:1\n",
 		`ddocker chown USER --from 'LAB\lee'`, `gpasswd -d 'LAB\lee' ddocker`)
 
-	older := clitest.NewAgent(t)
-	older.Answers("DELETE /ddocker/users/kim", http.StatusNoContent, "")
-	older.Answers("GET /ddocker/users/kim/things", http.StatusNotFound, `{"message":"page not found"}`)
-	older.Runs(t, "", "user", "rm", "kim").Wants(t, 0, "kim\n", "cannot list what kim leaves behind")
+	failing := clitest.NewAgent(t)
+	failing.Answers("DELETE /ddocker/users/kim", http.StatusNoContent, "")
+	failing.Answers("GET /ddocker/users/kim/things", http.StatusServiceUnavailable, `{"message":"no leader"}`)
+	failing.Runs(t, "", "user", "rm", "kim").Wants(t, 0, "kim\n", "cannot list what kim leaves behind")
 }
 
 func TestUserRmChangesNothingIfItCannotHandOver(t *testing.T) {
@@ -60,7 +60,7 @@ func TestUserRmPurgesAllButWhatEverybodyUses(t *testing.T) {
 	}
 }
 
-func TestAPurgeThroughAnOlderAgentUsesListedNamesAndSparesADownHost(t *testing.T) {
+func TestAPurgeWithoutAPlanUsesListedNamesAndSparesADownHost(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("GET /ddocker/users/kim/things", http.StatusOK, `{"Things":[
 		{"Kind":"volume","Name":"data-on-gpu1","Host":"gpu1","Ref":"data"},{"Kind":"volume","Name":"away","Host":"gpu2","Ref":"away"},

@@ -56,9 +56,7 @@ func listUserKeys(ctx context.Context, a *command.App, query url.Values, l table
 		return err
 	}
 	var keys []protocol.UserKey
-	if err := cluster.Get(ctx, protocol.PathUserKeys, query, &keys); apiclient.RefusalKind(err) == protocol.KindNoRoute {
-		return apiclient.ErrOldAgent
-	} else if err != nil {
+	if err := cluster.Get(ctx, protocol.PathUserKeys, query, &keys); err != nil {
 		return err
 	}
 	own := command.ReadSSHLogin(a.OwnDir())

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/console"
 	"ddocker/cli/syntax"
@@ -61,9 +59,7 @@ func listNotices(ctx context.Context, a *command.App, l table.Listing) error {
 		return err
 	}
 	var list []protocol.Notice
-	if err := cluster.Get(ctx, protocol.PathNotices, nil, &list); apiclient.RefusalKind(err) == protocol.KindNoRoute {
-		return errors.New("the agent is too old for notices: " + apiclient.AdviseUpgrade)
-	} else if err != nil {
+	if err := cluster.Get(ctx, protocol.PathNotices, nil, &list); err != nil {
 		return err
 	}
 	rows := make([]noticeRow, len(list))

@@ -40,10 +40,10 @@ func TestNoticesAreNotAskedForElsewhere(t *testing.T) {
 	}
 }
 
-func TestAnOlderOrStuckAgentHasNoNotices(t *testing.T) {
-	older, stuck := clitest.NewAgent(t), clitest.NewAgent(t)
+func TestAFailingOrStuckAgentHasNoNotices(t *testing.T) {
+	failing, stuck := clitest.NewAgent(t), clitest.NewAgent(t)
 	stuck.HandleFunc(protocol.PathUnseen, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	for _, g := range []*clitest.Agent{older, stuck} {
+	for _, g := range []*clitest.Agent{failing, stuck} {
 		g.Answers("GET /ddocker/nodes", http.StatusOK, `[{"Name":"h1"}]`)
 		u := g.SitsDown(t, "nodes", "-q")
 		u.LeavesWith(0)

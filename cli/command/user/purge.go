@@ -16,7 +16,7 @@ import (
 )
 
 // purgeThings deletes a user's things, and returns those that are left. It keeps what the plan keeps.
-// An older agent has no plan, so it also checks for what all users' containers get, and for hosts that are down.
+// A script may have got no plan, so it also checks for what all users' containers get, and for hosts that are down.
 func purgeThings(ctx context.Context, a *command.App, cluster *apiclient.Connection, user string, all []protocol.Thing, plan *protocol.Plan) (left []protocol.Thing, failed error) {
 	whyKept := map[[2]string]string{}
 	for _, e := range plan.Effects {
@@ -44,7 +44,7 @@ func purgeThings(ctx context.Context, a *command.App, cluster *apiclient.Connect
 			err = fmt.Errorf(`%s %s was not deleted, because host %s is down: see "ddocker nodes"`, t.Kind, t.Name, t.Host)
 		case why != "":
 			err = fmt.Errorf("%s %s was not deleted, because %s", t.Kind, t.Name, why)
-		case t.Lost && t.Backup: // an older cluster refuses the removal otherwise
+		case t.Lost && t.Backup: // the removal would leave its backup
 			if err = purgeBackup(ctx, cluster, user, protocol.PathBackup, t.Ref); err == nil {
 				backups = append(backups, t)
 			}
@@ -101,7 +101,7 @@ func purgeBackups(ctx context.Context, a *command.App, cluster *apiclient.Connec
 		{"volume", protocol.PathVolumeBackups, protocol.PathVolumeBackup},
 	} {
 		var list []protocol.ListedBackup
-		if err := cluster.Get(ctx, route.list, nil, &list); err != nil && apiclient.RefusalKind(err) != protocol.KindNoRoute {
+		if err := cluster.Get(ctx, route.list, nil, &list); err != nil {
 			failed = fmt.Errorf("list the backups of %ss: %w", route.kind, err)
 		}
 		for _, b := range list {

@@ -80,7 +80,7 @@ func removeUser(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 	if err != nil && (o.to != "" || o.purge) {
 		return err
 	}
-	unlisted := err // an older agent cannot tell, which must not keep the user in
+	unlisted := err // a failed list must not keep the user in
 	if _, err := cluster.Read(ctx, http.MethodDelete, protocol.FillPath(protocol.PathUser, name), nil, nil); err != nil {
 		return err
 	}

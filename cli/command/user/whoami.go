@@ -20,15 +20,14 @@ import (
 	"ddocker/protocol"
 )
 
-// userSummary is the answer of whoami, as templates and --format json see it. What is null has no limit, or is unknown.
+// userSummary is the answer of whoami, as templates and --format json see it. What is null has no limit.
 type userSummary struct {
 	User, Role                          string
 	IsAdmin                             bool
 	ContainersRunning, ContainersQueued int
-	// CoresUsed and MemoryBytes are unknown to an older agent.
-	GPUsUsed    int
-	CoresUsed   *float64
-	MemoryBytes *int64
+	GPUsUsed                            int
+	CoresUsed                           float64
+	MemoryBytes                         int64
 	// Without HasLimits, only spare containers are preempted.
 	HasLimits                          bool
 	GPUQuota, GPUHardLimit             *int
@@ -94,11 +93,11 @@ func askWhoami(ctx context.Context, c *apiclient.Connection, name string) (userS
 		account, err = askAccountOf(ctx, c, name)
 		me.User, me.IsAdmin = name, account.Role == "admin"
 	}
-	if apiclient.RefusalKind(err) == protocol.KindNoRoute {
-		account, err = guessAccount(ctx, c, &now)
-	} else {
-		me.CoresUsed, me.MemoryBytes = new(table.Cores(account.Held.MilliCPU)), &account.Held.Memory
+	if err != nil {
+		return me, err
 	}
+
+	me.CoresUsed, me.MemoryBytes = table.Cores(account.Held.MilliCPU), account.Held.Memory
 	me.Role, me.GPUsUsed = account.Role, account.Held.GPUs
 	me.ExpiringLogins = account.ExpiringLogins
 	for _, h := range now.Hosts {
@@ -122,28 +121,18 @@ func askWhoami(ctx context.Context, c *apiclient.Connection, name string) (userS
 		me.GPUQuota, me.GPUQuotaUsed, me.GPUHardLimit, me.GPUHardLimitUsed = l.GPUs, l.GPUsUsed, l.HardGPUs, l.HardGPUsUsed
 		me.TimeLimitSeconds, me.IdleLimitSeconds = toSeconds(l.Time), toSeconds(l.Idle)
 	}
-	me.ExactGPUs = *cmp.Or(account.Exact, &protocol.ExactGPUs{
-		Held: float64(me.GPUsUsed), Quota: toFloat(me.GPUQuota), QuotaUsed: float64(me.GPUQuotaUsed),
-		HardLimit: toFloat(me.GPUHardLimit), HardLimitUsed: float64(me.GPUHardLimitUsed),
-	})
-	me.IsOverQuota = me.GPUQuota != nil && me.ExactGPUs.QuotaUsed > *me.ExactGPUs.Quota
-	return me, err
+	me.ExactGPUs = *cmp.Or(account.Exact, &protocol.ExactGPUs{})
+	me.IsOverQuota = me.ExactGPUs.Quota != nil && me.ExactGPUs.QuotaUsed > *me.ExactGPUs.Quota
+	return me, nil
 }
 
 // askAccountOf returns the account of another user than the caller.
 func askAccountOf(ctx context.Context, c *apiclient.Connection, name string) (protocol.Account, error) {
 	u, err := findUser(ctx, c, name)
 	if err == nil && u.Use == nil {
-		err = fmt.Errorf(`the agent does not show what %s uses: it is older, or the setting visibility is "own"`, u.Name)
+		err = fmt.Errorf(`the agent does not show what %s uses, because the setting visibility is "own"`, u.Name)
 	}
 	return *cmp.Or(u.Use, &protocol.Account{}), err
-}
-
-func toFloat(n *int) *float64 {
-	if n == nil {
-		return nil
-	}
-	return new(float64(*n))
 }
 
 func countGPUs(n float64) string {
@@ -151,46 +140,6 @@ func countGPUs(n float64) string {
 		return "1 GPU"
 	}
 	return fmt.Sprintf("%g GPUs", n)
-}
-
-// guessAccount puts an account together, without cores and memory, from what an agent tells that lacks the route.
-func guessAccount(ctx context.Context, c *apiclient.Connection, now *protocol.Now) (protocol.Account, error) {
-	var stored struct {
-		Limits map[string]protocol.UserLimits // a negative value means no limit
-	}
-	err := c.Get(ctx, protocol.PathSettings, nil, &stored)
-	own, all := stored.Limits[now.User], stored.Limits["*"]
-	choose := func(own, all *int) *int {
-		if n := cmp.Or(own, all); n != nil && *n >= 0 {
-			return n
-		}
-		return nil
-	}
-	limits := protocol.UserLimits{GPUs: choose(own.GPUs, all.GPUs), HardGPUs: choose(own.HardGPUs, all.HardGPUs), Time: cmp.Or(own.Time, all.Time), Idle: cmp.Or(own.Idle, all.Idle)}
-	account := protocol.Account{User: now.User, Role: "user"}
-	for _, h := range now.Hosts {
-		for _, gpu := range h.GPUs {
-			at := slices.IndexFunc(h.Containers, func(c protocol.NowContainer) bool { return c.Name == gpu.Container })
-			if gpu.Owner != now.User || at < 0 {
-				continue
-			}
-			account.Held.GPUs++
-			s := cmp.Or(h.Containers[at].Standing, &protocol.Standing{})
-			if !slices.Contains(s.Reasons, protocol.ReasonSpare) {
-				limits.GPUsUsed++
-			}
-			if s.Exempt != "" {
-				limits.HardGPUsUsed++
-			}
-		}
-	}
-	if now.Admin {
-		account.Role = "admin"
-	}
-	if stored.Limits != nil {
-		account.Limits = &limits
-	}
-	return account, err
 }
 
 func (me *userSummary) describe() string {
@@ -202,19 +151,15 @@ func (me *userSummary) describe() string {
 	line("User", "%s", me.User)
 	line("Role", "%s", me.Role)
 	line("Containers", "%d running, %d queued", me.ContainersRunning, me.ContainersQueued)
-	if me.CoresUsed == nil {
-		line("In use", "%s (this agent is too old to count cores and memory)", countGPUs(gpus.Held))
-	} else {
-		noun := "cores"
-		if *me.CoresUsed == 1 {
-			noun = "core"
-		}
-		line("In use", "%s, %g %s, %s of memory", countGPUs(gpus.Held), *me.CoresUsed, noun, units.BytesSize(float64(*me.MemoryBytes)))
+	noun := "cores"
+	if me.CoresUsed == 1 {
+		noun = "core"
 	}
+	line("In use", "%s, %g %s, %s of memory", countGPUs(gpus.Held), me.CoresUsed, noun, units.BytesSize(float64(me.MemoryBytes)))
 	switch {
 	case !me.HasLimits:
 		line("GPU quota", "unlimited (this cluster has no limits, and preempts only spare containers)")
-	case me.GPUQuota == nil:
+	case gpus.Quota == nil:
 		line("GPU quota", "unlimited")
 	case me.IsOverQuota:
 		line("GPU quota", "%g of %g used: %s", gpus.QuotaUsed, *gpus.Quota, me.describeOverQuota())
@@ -223,7 +168,7 @@ func (me *userSummary) describe() string {
 	default:
 		line("GPU quota", "%g of %g used", gpus.QuotaUsed, *gpus.Quota)
 	}
-	if me.GPUHardLimit != nil {
+	if me.GPUHardLimit != nil && gpus.HardLimit != nil {
 		line("Hard limit", "%g of %s used by --rm and compose containers, which must fit on %s", gpus.HardLimitUsed, countGPUs(*gpus.HardLimit), countGPUs(float64(*me.GPUHardLimit)))
 	}
 	if s := me.TimeLimitSeconds; s != nil {

@@ -61,12 +61,7 @@ func newVolumeRestore(a *command.App) *cobra.Command {
 			for _, name := range names {
 				defer backup.TellLastCopies(c.Context(), a, cluster, backup.OfVolumes(), name)
 			}
-			err = restoreVolumes(c.Context(), a, cluster, names, o)
-			isOlder := slices.Contains([]protocol.Kind{protocol.KindNoRoute, protocol.KindNoPoints}, apiclient.RefusalKind(err))
-			if isOlder && len(names) == 1 && !o.at.IsSet() && o.from == "" {
-				return backup.OfVolumes().ExplainOldAgent(restoreVolume(c.Context(), a, cluster, names[0], o))
-			}
-			return err
+			return restoreVolumes(c.Context(), a, cluster, names, o)
 		},
 	}
 	o.at.AddFlag(c)
@@ -84,9 +79,7 @@ func restoreVolumes(ctx context.Context, a *command.App, cluster *apiclient.Conn
 		"name": names, "from": {o.from}, "node": {o.host}, "only": {strconv.FormatBool(o.only)}, "yes": {strconv.FormatBool(o.yes)},
 		protocol.QueryConsistent: {strconv.FormatBool(o.consistent)}, protocol.QueryDiscard: {strconv.FormatBool(o.discard)},
 	}
-	if err := o.at.AddTo(ctx, cluster, query); err != nil {
-		return err
-	}
+	o.at.AddTo(query)
 	var offer, done protocol.VolumeRestore
 	if err := cluster.Decode(ctx, http.MethodGet, protocol.PathVolumeRestores, query, &offer); err != nil {
 		return err
@@ -147,49 +140,4 @@ func describeOffer(offer *protocol.VolumeRestore, now time.Time) (lines []string
 	list(`These containers are lost or on a dead host, so they are given up: %s. If their host comes back, they are stopped and kept as NAME-on-HOST. `+
 		`Create them again, for example with "docker compose up -d".`, offer.GivenUp)
 	return append(lines, offer.Notes...)
-}
-
-// restoreVolume restores a backup in a cluster that has no restore points yet.
-func restoreVolume(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string, o restoreOptions) error {
-	path, offer := protocol.FillPath(protocol.PathVolumeRestore, name), protocol.RestoreOffer{}
-	query := url.Values{protocol.QueryConsistent: {strconv.FormatBool(o.consistent)}, protocol.QueryDiscard: {strconv.FormatBool(o.discard)}}
-	p := &console.Prompt{In: bufio.NewReader(a.Stdin), Out: a.Stderr, Typed: console.IsTerminal(a.Stdin)}
-	if err := cluster.Decode(ctx, http.MethodGet, path, query, &offer); err != nil {
-		return err
-	}
-	if older, err := container.PrefersConsistent(ctx, a, p, &offer); err != nil {
-		return err
-	} else if older {
-		o.consistent = true
-		return restoreVolume(ctx, a, cluster, name, o)
-	}
-	gaps := container.ListGaps(&protocol.RestoreOffer{Consistency: offer.Consistency, Damaged: offer.Damaged, Omitted: offer.Omitted, To: offer.To})
-	if old := offer.Replaced[offer.Name]; old != "" {
-		gaps = append(gaps, fmt.Sprintf(`The present volume %s is not deleted, but renamed to %s. When its host has it, "ddocker run --rm -v %[2]s:/old busybox ls /old" lists its files.`, offer.Name, old))
-	}
-	if len(offer.GivenUp) > 0 {
-		gaps = append(gaps, "These containers would not see the restored files, so they are given up: "+strings.Join(offer.GivenUp, ", ")+
-			`. They are stopped and renamed to NAME-on-HOST, and "ddocker cp" reads their files when that host is up. `+
-			`Queued compose services that have never run are removed. Create them again, for example with "docker compose up -d".`)
-	}
-	if len(offer.Kept) > 0 {
-		gaps = append(gaps, "These jobs and queued containers keep their files and the old volume, and leave the queue: "+
-			strings.Join(offer.Kept, ", ")+". To run them with the restored volume, submit them again under new names.")
-	}
-	for _, gap := range gaps {
-		fmt.Fprintln(a.Stderr, console.OneLine(gap))
-	}
-	what := console.OneLine(backup.DescribeCopy(offer.At, time.Now()) + " on " + offer.To + ", " + table.DiskSize(offer.Bytes))
-	isHarmless := len(offer.GivenUp) == 0 && (!offer.Removed || len(offer.Replaced) == 0)
-	if isHarmless || o.yes {
-		fmt.Fprintf(a.Stderr, "Restoring %s.\n", what)
-	} else if yes, err := console.Ask(ctx, p, console.Question{Text: "Restore " + what + "? (default: no): ", Flag: "--yes"}, console.YesOr(false)); err != nil || !yes {
-		return cmp.Or(err, errors.New("nothing was restored"))
-	}
-	query.Set("copy", strconv.FormatUint(offer.Copy, 10))
-	if err := cluster.AwaitAnswer(ctx, path, query, nil, &offer); err != nil {
-		return err
-	}
-	fmt.Fprintf(a.Stdout, "%s is on %s now.\n", offer.Name, offer.To)
-	return nil
 }

@@ -12,7 +12,7 @@ function users(visit) {
   const bytesOf = row => row.Containers + row.Logs + row.Volumes + row.Images + row.BuildCache + (row.Backups ?? 0) + (row.Datasets ?? 0);
   const diskOf = name => (disks.value ? size(sum(disks.value.Rows.filter(row => row.Owner === name), bytesOf)) : disks.error ? '–' : 'measuring…');
 
-  // An older agent does not tell the use.
+  // Use is missing if the viewer may not see the user's things.
   const row = ({ Name, Role, Use }) => [Name, person(Name), Role, `${Use?.Exact.Held ?? '–'}`, Use ? `${Use.Exact.Quota ?? 'unlimited'}` : '–', diskOf(Name)];
   const missing = disks.value?.Missing.map(host => host.Host).join(', ');
   return section('users', 'Users', missing && h('span.soft', `Without the disks of ${missing}`), problem(error),

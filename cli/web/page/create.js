@@ -118,7 +118,7 @@ export function createPage() {
   return { title: 'New container', view, leave: () => { left = true; } };
 }
 
-// askDatasets returns the versions that the user may read. An older agent has none.
+// askDatasets returns the versions that the user may read.
 const askDatasets = () => recent('/ddocker/datasets', 30).value;
 
 // listDatasets offers each dataset that has files, the user's own first.

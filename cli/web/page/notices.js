@@ -35,9 +35,7 @@ function findSubject({ Container, Job, Host, Event }) {
   if (Host) return [Host, (Event === 'disk-full' ? '#/storage/' : '#/hosts/') + Host];
   const container = !Job && state.mine.find(c => c.Name === Container);
   if (container) return [Container, addressOf(container)];
-  const job = Job ?? Container; // an older agent sends no Job
-  const exists = Job ? mayExist(Job) : state.jobs.has(job);
-  return exists ? [Container, job === Container ? '#/job/' + job : addressOf({ Job, Name: Container })] : [];
+  return Job && mayExist(Job) ? [Container, Job === Container ? '#/job/' + Job : addressOf({ Job, Name: Container })] : [];
 }
 
 function row(n) {
@@ -55,8 +53,8 @@ export function foldNotices() {
   isOpen = false;
 }
 
-// notices puts those first that Keep answers, and then the newest. An error shows nothing: an older agent has no
-// notices, and the page says elsewhere that an agent does not answer.
+// notices puts those first that Keep answers, and then the newest. An error shows nothing, because the page says
+// elsewhere that an agent does not answer.
 export function notices() {
   const version = state.mine.map(c => c.Standing?.Stop?.Stage ?? c.Standing?.Eviction?.Due ?? '').join(''); // a stop brings its notice at once
   const hidden = readDismissed();

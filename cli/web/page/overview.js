@@ -29,18 +29,17 @@ function free() {
 function line(fold) {
   const { Line, User } = state.now;
   const first = Line.findIndex(w => w.User === User);
-  const place = i => Line[i].Place ?? i + 1; // an older agent has a row for each container
   const title = w => (state.jobs.has(w.Job) ? h('a.name', { href: '#/job/' + w.Job }, w.Job)
     : w.User === User ? h('a.name', { href: '#/container/' + w.Name }, w.Name) : w.Name !== '-' && h('b', w.Name));
   const row = (w, i) => h('li', { key: w.Job ? ' ' + w.Job : w.ID || i, class: w.User === User && 'mine' },
-    h('span.place', place(i)),
+    h('span.place', w.Place),
     h('div.grow', title(w), ' ', person(w.Account ?? w.User),
       h('p.soft', { title: w.Why }, facts(w.Count > 1 && !w.Job && count(w.Count, 'container'), w.Wants, 'queued for ' + since(w.Since))),
       w.Prospect && h('p.note', { class: w.Prospect.Leaving ? 'good' : 'soft' }, describeProspect(w.Prospect)),
       (i === 0 || i === first) && !w.Prospect?.Leaving && w.Why !== state.jobs.get(w.Job)?.Note && h('p.soft', w.Why.split(/[:;] /)[0]),
       state.jobs.has(w.Job) && progress(state.jobs.get(w.Job))),
     h('span.when', room(w.Room)));
-  return section('line', 'Queue', first >= 0 && h('span.soft', first ? `${place(first) - 1} ahead of you` : 'you are next'),
+  return section('line', 'Queue', first >= 0 && h('span.soft', first ? `${Line[first].Place - 1} ahead of you` : 'you are next'),
     Line.length ? fold(Line, row, w => w === Line[first]) : empty('The queue is empty.'));
 }
 

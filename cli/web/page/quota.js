@@ -8,14 +8,13 @@ function describeLength(nanoseconds) {
   return minutes < 1 ? `${rounded(minutes * 60)} s` : minutes < 120 ? `${rounded(minutes)} min` : `${+(minutes / 60).toFixed(1)} h`;
 }
 
-// quota shows nothing after an error: an older agent lacks the route, and the page says elsewhere that an agent does not answer.
+// quota shows nothing after an error, because the page says elsewhere that an agent does not answer.
 export function quota() {
   const { value } = recent('/ddocker/account', 5, state.mine.map(c => c.State).join());
   if (!value) return null;
-  const { GPUs: whole = 0, MilliCPU = 0, Memory = 0 } = value.Held;
-  const limits = value.Limits ?? {}, { Time, Idle } = limits;
-  const { Held: held = whole, Quota: most = limits.GPUs, QuotaUsed: used = limits.GPUsUsed,
-    HardLimit: HardGPUs = limits.HardGPUs, HardLimitUsed: HardGPUsUsed = limits.HardGPUsUsed } = value.Exact ?? {}; // an older agent has no fractions
+  const { MilliCPU = 0, Memory = 0 } = value.Held;
+  const { Time, Idle } = value.Limits ?? {};
+  const { Held: held, Quota: most, QuotaUsed: used, HardLimit: HardGPUs, HardLimitUsed: HardGPUsUsed } = value.Exact;
   const limited = Number.isFinite(most), over = limited && used > most;
   const preemptible = state.managed.filter(c => (c.Account || c.Owner) === value.User && c.Standing?.Reasons?.includes('share')).length;
   const triggers = [Time && 'running for ' + describeLength(Time), Idle && 'being idle for ' + describeLength(Idle)].filter(Boolean);

@@ -34,8 +34,7 @@ function shorten(text) {
 const classOf = column => [column.isNumeric && 'number', column.isFirstMetric && 'first-metric'].filter(Boolean).join(' ');
 
 // explainLack says why the table has no numbers.
-function explainLack({ IsAgentOld, Rows }) {
-  if (IsAgentOld) return 'The agent is an older ddocker, which does not read the last lines: upgrade it.';
+function explainLack({ Rows }) {
   return !Rows.some(row => row.IsUnread) && 'If members print a JSON object as their last line, such as {"loss": 0.31}, its numbers become columns and a plot.';
 }
 

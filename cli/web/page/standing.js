@@ -1,5 +1,5 @@
 // Words for how close a container is to preemption, and for who is preempted for one in the queue. They are those of
-// package cli/queuetext. A standing is undefined if there is nothing to say, and with an older agent.
+// package cli/queuetext. A standing is undefined if there is nothing to say.
 import { clock, facts, minutesSince, until } from './parts.js';
 import { state } from './state.js';
 

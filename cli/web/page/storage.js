@@ -94,7 +94,6 @@ export function storagePage(firstHost = '') {
     isMeasuring = true;
     try {
       const next = await ask('GET', '/storage', { signal: leaving.signal });
-      if (!next.Space) throw new Error('the agent is an older ddocker, which does not list what is stored: upgrade it');
       [answer, measuredAt, error] = [next, new Date(), ''];
     } catch (refusal) {
       error = refusal.message;

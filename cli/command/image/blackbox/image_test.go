@@ -128,19 +128,18 @@ func TestRmiIsPlainAboutWhatIsMissing(t *testing.T) {
 
 func TestPruneAsksFirst(t *testing.T) {
 	g := clitest.NewAgent(t)
-	g.LacksDryRuns()
+	g.Answers("POST "+protocol.PathPruneImages, http.StatusOK, `{"Things":[{"Key":"1","Name":"a:1"}]}`)
 	g.Answers("POST /images/prune", http.StatusOK,
 		`{"ImagesDeleted":[{"Untagged":"a:1"},{"Deleted":"sha256:01"}],"SpaceReclaimed":1500}`)
 	const question = "Are you sure you want to continue? [y/N] "
-	g.Runs(t, "n\n", "image", "prune").Wants(t, 0, "", "WARNING! This will remove all dangling images.\n"+question)
-	g.Runs(t, "", "image", "prune", "-a").Wants(t, 1, "",
-		"WARNING! This will remove all images without at least one container associated to them.\n"+question, "the input has ended: give --force")
+	g.Runs(t, "n\n", "image", "prune").Wants(t, 0, "", "a:1", question)
+	g.Runs(t, "", "image", "prune", "-a").Wants(t, 1, "", question, "the input has ended: give --force")
 	g.Runs(t, "", "image", "prune", "-f", "--filter", "until").Wants(t, 125, "", `Error: invalid filter "until"`)
-	if changes := g.Changes(); len(changes) > 0 {
-		t.Fatalf("it did %q", changes)
+	if changes := g.Changes(); len(changes) != 2 {
+		t.Fatalf("it did %q, want only two dry runs", changes)
 	}
 	const report = "Deleted Images:\nuntagged: a:1\ndeleted: sha256:01\n\nTotal reclaimed space: 1.5kB\n"
-	g.Runs(t, "Y\n", "image", "prune", "-a").Wants(t, 0, report, question)
+	g.Runs(t, "", "image", "prune", "-a", "-f").Wants(t, 0, report)
 	g.Runs(t, "", "image", "prune", "--force", "--filter", "until=24h").Wants(t, 0, report)
 	for _, filters := range []string{`{"dangling":{"false":true}}`, `{"dangling":{"true":true},"until":{"24h":true}}`} {
 		if !g.Received("POST /images/prune?" + url.Values{"filters": {filters}}.Encode()) {
@@ -265,12 +264,12 @@ func TestEveryRequestSaysThatACommandLineAsks(t *testing.T) {
 func TestAnInterruptedPruneDidNothing(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	g := clitest.NewAgent(t)
-	g.LacksDryRuns()
+	g.Answers("POST "+protocol.PathPruneImages, http.StatusOK, `{"Things":[{"Key":"1","Name":"a:1"}]}`)
 	question := &clitest.Watcher{Text: "[y/N]", Found: interrupt}
 	code := cli.Execute(ctx, command.Env{Args: []string{"image", "prune"}, Stdin: never{}, Stdout: question, Stderr: question,
 		Getenv: func(string) string { return g.Socket }})
-	if changes := g.Changes(); code != 130 || len(changes) > 0 {
-		t.Errorf("exit code %d, want 130; it did %q", code, changes)
+	if changes := g.Changes(); code != 130 || len(changes) != 1 {
+		t.Errorf("exit code %d, want 130 after only the dry run; it did %q", code, changes)
 	}
 }
 

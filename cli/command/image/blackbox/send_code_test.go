@@ -70,10 +70,10 @@ func TestLargeCodeIsNamedBeforeAnythingIsSent(t *testing.T) {
 	}
 }
 
-func TestConfirmedCodeGoesToTheAgentWhichMayBeTooOld(t *testing.T) {
+func TestConfirmedCodeGoesToTheAgent(t *testing.T) {
 	g := clitest.NewAgent(t)
-	g.Answers("GET "+protocol.PathCode, http.StatusNotFound, `{"message":"page not found: the cluster does not serve GET /ddocker/code"}`)
-	g.Runs(t, "", createWithCode(clitest.WriteCode(t, map[string]int64{"a": image.LargeCode + 1}), "--yes")...).Wants(t, 125, "", "ddocker setup --upgrade")
+	g.Answers("GET "+protocol.PathCode, http.StatusServiceUnavailable, `{"message":"no host answers"}`)
+	g.Runs(t, "", createWithCode(clitest.WriteCode(t, map[string]int64{"a": image.LargeCode + 1}), "--yes")...).Wants(t, 125, "", "no host answers")
 }
 
 func TestTheMenuLeavesOutImagesOfCode(t *testing.T) {

@@ -2,7 +2,6 @@ package batch
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"ddocker/protocol"
@@ -43,21 +42,4 @@ func DescribeEnd(j *protocol.Job) string {
 		text += "; " + o.String()
 	}
 	return text
-}
-
-// ChooseName returns the name for a job of this size that its user has not named: base, base.2 and so on. Base must
-// stand for all that is submitted, so a job of such a name that lacks members was interrupted, and is continued,
-// unless it is another user's.
-func ChooseName(base string, size int, known []protocol.Job, skipped []string) string {
-	sizes := make(map[string]int, len(known))
-	for i := range known {
-		if sizes[known[i].Name] = known[i].Size(); known[i].IsForeign() {
-			sizes[known[i].Name] = size
-		}
-	}
-	name := base
-	for n := 2; sizes[name] >= size || slices.Contains(skipped, name); n++ {
-		name = protocol.SeriesName(base, n)
-	}
-	return name
 }

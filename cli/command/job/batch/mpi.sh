@@ -4,7 +4,7 @@ dir=/ddocker/mpi/files/$(id -u)
 fail() { echo "ddocker: --mpi $*" >&2; exit 127; }
 sshd=$(PATH=$PATH:/usr/sbin:/sbin:/usr/local/sbin command -v sshd) || fail "needs sshd in the image: install openssh-server"
 command -v ssh >/dev/null || fail "needs ssh in the image: install openssh-client"
-# The agent has added an entry, unless it could not or is too old.
+# The agent has added an entry, unless it could not.
 id -un >/dev/null 2>&1 || fail "needs a user that the image's /etc/passwd has, and $(id -u) could not be added: leave out --read-only and any mount of that file, or name one of the image's users with --user"
 ! grep -Eq "^$(id -un):.*/(nologin|false)$" /etc/passwd || fail "needs a user with a shell: $(id -un) has none in the image's /etc/passwd. Name another with --user"
 pam=
