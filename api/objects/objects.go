@@ -168,8 +168,7 @@ func (a *Objects) createObject(c *fleet.Call, kind ledger.Kind, name string, bod
 	}
 	define := ledger.Define{Kind: kind, Name: name, Owner: a.Who(c).Name, Spec: body}
 	if kind == ledger.Volume {
-		var err error
-		if define.BackedUp, err = asksForBackup(name, body); err != nil {
+		if err := checkBackupLabels(name, body); err != nil {
 			return nil, err
 		}
 	} else {

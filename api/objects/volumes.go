@@ -67,18 +67,18 @@ func (a *Objects) createVolume(w http.ResponseWriter, c *fleet.Call) error {
 	return a.answerVolume(w, c, answer, err)
 }
 
-// asksForBackup reports whether the body of a volume's create has the label for a backup. It refuses one that cannot be made.
-func asksForBackup(name string, body []byte) (bool, error) {
+// checkBackupLabels refuses the body of a volume's create if its labels ask for a backup that is invalid or impossible.
+func checkBackupLabels(name string, body []byte) error {
 	var spec struct{ Labels map[string]string }
 	json.Unmarshal(body, &spec) // the engine refuses other labels
 	every, _, _, err := request.VolumeBackup(spec.Labels)
 	if err != nil {
-		return false, wire.Invalid("%s", err)
+		return wire.Invalid("%s", err)
 	}
 	if why := (&ledger.Object{Spec: body}).WhyNoBackup(); every > 0 && why != "" {
-		return false, wire.Invalid("volume %s can have no backup: %s", name, why)
+		return wire.Invalid("volume %s can have no backup: %s", name, why)
 	}
-	return every > 0, nil
+	return nil
 }
 
 // markAnonymous adds the label that engines give to volumes without a name. An engine's prune

@@ -13,8 +13,6 @@ type Define struct {
 	// Subnets gives a network a Span: see AnySubnet. Without them, Confined says why.
 	Subnets  []Subnet    `json:"subnets,omitempty"`
 	Confined Confinement `json:"confined,omitempty"`
-	// BackedUp says that a label in Spec asks for a backup.
-	BackedUp bool `json:"backedUp,omitempty"`
 }
 
 // Made records that a node's engine has the object, with the engine's ID for it.
