@@ -55,8 +55,8 @@ func New(cfg fleet.Config) *API {
 	a.Images = images.New(f, a.Objects)
 	a.Containers = containers.New(f, a.GPUs, a.Images, a.Objects)
 	a.Moves = moves.New(f, a.Containers, a.Objects, a.Images)
-	a.Volumes = &volumes.Volumes{Fleet: f, Objects: a.Objects, Containers: a.Containers}
-	a.Datasets = &datasets.Datasets{Fleet: f, Containers: a.Containers, Objects: a.Objects}
+	a.Volumes = &volumes.Volumes{Fleet: f, Objects: a.Objects}
+	a.Datasets = &datasets.Datasets{Fleet: f, Objects: a.Objects}
 	a.Follow = &follow.Guide{Fleet: f, Moves: a.Moves}
 	a.Why = why.New(f, a.GPUs, a.Containers, a.Images, a.Follow)
 	a.Streams.Prepare = a.Containers.Prepare

@@ -4,7 +4,6 @@ import (
 	"io"
 	"net/http"
 
-	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/objects"
 	"ddocker/api/wire"
@@ -24,8 +23,7 @@ const (
 // Datasets serves the routes of datasets.
 type Datasets struct {
 	*fleet.Fleet
-	Containers *containers.Containers
-	Objects    *objects.Objects
+	Objects *objects.Objects
 }
 
 // Routes returns the rows of the API's table that this package serves.

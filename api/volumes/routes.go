@@ -1,7 +1,6 @@
 package volumes
 
 import (
-	"ddocker/api/containers"
 	"ddocker/api/fleet"
 	"ddocker/api/objects"
 	"ddocker/api/wire"
@@ -11,8 +10,7 @@ import (
 // Volumes serves the routes that move volumes.
 type Volumes struct {
 	*fleet.Fleet
-	Objects    *objects.Objects
-	Containers *containers.Containers
+	Objects *objects.Objects
 }
 
 // Routes returns the rows of the API's table that this package serves.
