@@ -52,8 +52,8 @@ func TestComposeAndPrunesLeaveADisplacedContainerAlone(t *testing.T) {
 		o.do(wire.Del, "/containers/diary?v=1", "") // compose down -v
 		o.do(wire.Del, "/volumes/pages", "")
 		o.As("alice", ledger.Admin)
-		o.do(wire.Post, "/containers/prune", "")
-		o.do(wire.Post, "/volumes/prune", "")
+		o.do(wire.Post, apitest.OfAllUsers("/containers/prune"), "")
+		o.do(wire.Post, apitest.OfAllUsers("/volumes/prune"), "")
 		o.As("carol", ledger.Member)
 		o.do(wire.Post, "/containers/prune", "")
 		h.Want(http.StatusOK, "mine", wire.Get, "/containers/diary-on-n2/archive?path=/data", "")

@@ -56,8 +56,9 @@ func TestAdoptedThingsKeepTheirRealPaths(t *testing.T) {
 				s.adopt(link + ":/w")
 				s.adoptVolume("bob", "old", link)
 				if isEarlier {
-					s.forgetApprovals()
 					s.restartByEngine()
+					s.forgetApprovals()
+					s.n2.API.Containers.CheckAgain() // as at the start of the upgraded agent
 					s.Settle()
 					point(t, link, "../alice")
 					time.Sleep(6 * time.Minute)

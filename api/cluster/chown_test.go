@@ -101,7 +101,7 @@ func TestEventsAndPrunesGoByThePresentOwner(t *testing.T) {
 		bobs, carols := n1.Watch(ofOwner("bob")), n1.Watch(ofOwner("carol"))
 		prune := func(owner string) {
 			for _, kind := range []string{"containers", "networks", "volumes"} {
-				n1.Want(http.StatusOK, "", wire.Post, "/v1.41/"+kind+"/prune?"+ofOwner(owner), "")
+				n1.Want(http.StatusOK, "", wire.Post, apitest.OfAllUsers("/v1.41/"+kind+"/prune", "label=ddocker.owner="+owner), "")
 			}
 		}
 		prune("carol")

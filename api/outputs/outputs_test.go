@@ -302,10 +302,10 @@ func TestAnOutputLeavesOutCredentialsAndNamesThem(t *testing.T) {
 		p.h.Want(http.StatusOK, named, wire.Get, protocol.PathDatasets, "")
 
 		for name, labels := range map[string][]string{
-			"kept":           {"job.keep-credentials=true"},
-			"kept-before":    {"job.omit-credentials=false"},
-			"omitted":        {"job.keep-credentials=false", "job.omit-credentials=false"},
-			"omitted-before": {"job.omit-credentials=true"},
+			"kept":          {"job.keep-credentials=true"},
+			"keptbefore":    {"job.omit-credentials=false"},
+			"omitted":       {"job.keep-credentials=false", "job.omit-credentials=false"},
+			"omittedbefore": {"job.omit-credentials=true"},
 		} {
 			p.submit(name, append(labels, "job.output="+name+":out")...)
 			p.end(name, 0, "a", ".env")

@@ -101,7 +101,7 @@ func TestListsFindAnAccountUntilItsContainerIsGivenAway(t *testing.T) {
 		w.As("alice", ledger.Admin)
 		h.Create("gone", forAccount("kim"))
 		w.Settle()
-		pruned := h.Want(http.StatusOK, "", wire.Post, "/containers/prune?"+byLabel("ddocker.account=kim"), "")
+		pruned := h.Want(http.StatusOK, "", wire.Post, apitest.OfAllUsers("/containers/prune", "label=ddocker.account=kim"), "")
 		if deleted := apitest.Read[struct{ ContainersDeleted []string }](w, pruned).ContainersDeleted; len(deleted) != 1 {
 			t.Errorf("the prune has removed %q", deleted)
 		}
