@@ -222,7 +222,7 @@ func TestAPruneSparesAnAnonymousVolumeThatWasGivenUp(t *testing.T) {
 		s.comeBack()
 		s.do(wire.Del, "/containers/db-on-n2", "")
 		s.As("alice", ledger.Admin)
-		report, err := s.h.CLI(protocol.UserAgent("1")).VolumesPrune(s.Context(), filters.NewArgs())
+		report, err := s.h.CLI(protocol.UserAgent("1")).VolumesPrune(s.Context(), filters.NewArgs(filters.Arg("label", protocol.LabelAllUsers)))
 		if err != nil || len(report.VolumesDeleted) > 0 {
 			t.Errorf("the prune has removed %q: %v", report.VolumesDeleted, err)
 		}

@@ -116,7 +116,7 @@ func (a *Cluster) carryOutChown(ctx context.Context, plan *chownPlan) (warnings 
 	for _, r := range plan.renames {
 		host := a.Hosts.Name(r.node)
 		if _, err = a.Hosts.Do(renaming, wire.Post, r.node, local.PathRenameVolume, url.Values{"name": {r.from}, "to": {r.to}}); err != nil {
-			err = fmt.Errorf(`rename volume %s/%s to %s: %v: see "ddocker volume ls", and upgrade the host if its ddocker is older`, host, r.from, r.to, err)
+			err = fmt.Errorf(`rename volume %s/%s to %s: %v: see "ddocker volume ls"`, host, r.from, r.to, err)
 			break
 		}
 		warnings = append(warnings, fmt.Sprintf("volume %s/%s was renamed to %s", host, r.from, r.to))

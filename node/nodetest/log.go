@@ -25,8 +25,9 @@ type Log struct {
 }
 
 type entry struct {
-	at   time.Time
-	data []byte
+	at       time.Time
+	data     []byte
+	snapshot []byte // see [Log.Rewrite]
 }
 
 // NewLog returns the Log of a new cluster, which is at the newest level.
@@ -86,8 +87,8 @@ func (l *Log) Unread() *Replica {
 	return &Replica{log: l, ledger: ledger.New(), changed: make(chan struct{})}
 }
 
-// Rewrite changes each record of the ledger's snapshot, and loads the result into the present replicas. It is for states that
-// only the stored data of an earlier release has. The entries stay as they are.
+// Rewrite changes each record of the ledger's snapshot, and replicas load the result after the last entry. It is for states
+// that only the stored data of an earlier release has.
 func (l *Log) Rewrite(edit func(record map[string]any)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,10 +110,12 @@ func (l *Log) Rewrite(edit func(record map[string]any)) error {
 		}
 	}
 
+	l.entries[len(l.entries)-1].snapshot = edited.Bytes()
 	err := l.newest.Restore(bytes.NewReader(edited.Bytes()))
 	for _, r := range l.all {
-		r.apply(len(l.entries))
-		err = errors.Join(err, r.ledger.Restore(bytes.NewReader(edited.Bytes())))
+		if r.applied == len(l.entries) {
+			err = errors.Join(err, r.ledger.Restore(bytes.NewReader(edited.Bytes())))
+		}
 	}
 	return err
 }
@@ -174,7 +177,7 @@ func (r *Replica) Propose(_ context.Context, c ledger.Command) (ledger.Result, u
 	if err != nil {
 		return ledger.Result{}, 0, err
 	}
-	l.entries = append(l.entries, entry{time.Now().Add(l.skew), data})
+	l.entries = append(l.entries, entry{at: time.Now().Add(l.skew), data: data})
 	index := len(l.entries)
 	result := l.newest.Apply(uint64(index), l.entries[index-1].at, data)
 	for _, one := range l.all {
@@ -233,5 +236,8 @@ func (r *Replica) apply(upTo int) {
 	for ; r.applied < upTo; r.applied++ {
 		e := r.log.entries[r.applied]
 		r.ledger.Apply(uint64(r.applied+1), e.at, e.data)
+		if e.snapshot != nil {
+			_ = r.ledger.Restore(bytes.NewReader(e.snapshot)) // Rewrite has reported the error
+		}
 	}
 }
