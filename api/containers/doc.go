@@ -2,8 +2,8 @@
 // limits, rename and remove.
 //
 // The largest part is the create. It checks what the caller may use, turns the body into a
-// reservation, asks the ledger for a host, and asks that host to make the container. If a Compose
-// project does not fit on its host, the create moves the whole project to another one.
+// reservation, asks the ledger for a host, and asks that host to make the container. If that
+// fails, it goes through a list of remedies, such as the move of a whole Compose project. Begin with create.go.
 //
 // Package api puts Routes into its table. Package cluster uses the lists for its sums, and the
 // agent calls Started for every container that starts on its host. Packages moves and why build on

@@ -2,6 +2,8 @@ package containers
 
 import (
 	"context"
+	"errors"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -42,4 +44,32 @@ func (a *Containers) freeOn(ctx context.Context, nodes []string) {
 		})
 	}
 	asking.Wait()
+}
+
+// goneOutside reports whether the name belonged to a container that was made outside the cluster
+// and is free again. The container's host has removed it a moment ago and has not reported that
+// yet, so goneOutside makes it do so.
+func (a *Containers) goneOutside(ctx context.Context, name string) bool {
+	node, id := "", ""
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, n := range l.Nodes() {
+			for _, o := range n.Observed.Containers {
+				if o.Name == name {
+					node, id = n.Node, o.ID
+				}
+			}
+		}
+	})
+	if node == "" {
+		return false
+	}
+	_, err := a.Hosts.Get(ctx, node, "/containers/"+id+"/json", nil)
+	var refused *wire.StatusError
+	if !errors.As(err, &refused) || refused.Status != http.StatusNotFound {
+		return false
+	}
+	// The request to remove a missing container makes its host report that it is gone. IDs are
+	// never used again.
+	answer, err := a.Request(ctx, wire.Del, node, "/containers/"+id, nil, nil)
+	return err == nil && answer.Status == http.StatusNotFound
 }

@@ -59,3 +59,15 @@ func (a *Containers) isWrongAnywhere(o *Order, answer *wire.Recorder) bool {
 func (a *Containers) released(ctx context.Context, placement string) bool {
 	return a.Cfg.Log.Read(ctx) == nil && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.Placement(placement) == nil })
 }
+
+// preferOthers makes the next try prefer hosts that were not asked yet.
+func (a *Containers) preferOthers(o *Order) {
+	fresh := sched.Rule{Words: "a host that was not tried yet"}
+	for _, h := range a.Hosts.All() {
+		if !slices.Contains(o.tried, h.ID) {
+			fresh.Hosts = append(fresh.Hosts, h.ID)
+		}
+	}
+	slices.Sort(fresh.Hosts)
+	o.Reserve.Request.Prefer = append(o.Reserve.Request.Prefer, fresh)
+}

@@ -41,10 +41,9 @@ func isFull(err error) bool {
 	return errors.As(err, &refusal) && !refusal.OverLimit && (refusal.Code == ledger.Full || refusal.Code == ledger.Invalid)
 }
 
-// relocate moves the containers that tie an order to a host without capacity, or to several hosts. It
-// returns nil if the order is worth another try, and otherwise the error for the client. That is
-// full, the original refusal, unless it is unknown whether the containers move.
-func (a *Containers) relocate(ctx context.Context, o *Order, full error) error {
+// relocate moves the containers that tie an order to a host without capacity, or to several hosts. An
+// error means that it is unknown whether they move.
+func (a *Containers) relocate(ctx context.Context, o *Order) (moved bool, err error) {
 	life := context.WithoutCancel(ctx)
 	ctx, cancel := context.WithTimeout(life, decideTimeout)
 	defer cancel()
@@ -53,7 +52,7 @@ func (a *Containers) relocate(ctx context.Context, o *Order, full error) error {
 	case a.Relocating <- struct{}{}:
 		defer func() { <-a.Relocating }()
 	case <-ctx.Done():
-		return full
+		return false, nil
 	}
 	for i, h := range holds {
 		if len(h.Group) == 0 {
@@ -62,10 +61,10 @@ func (a *Containers) relocate(ctx context.Context, o *Order, full error) error {
 		others := slices.Delete(slices.Clone(holds), i, i+1)
 		moved, err := a.shift(ctx, life, h.Group, others, o)
 		if moved || err != nil {
-			return err
+			return moved, err
 		}
 	}
-	return full
+	return false, nil
 }
 
 // shift moves a group to one of the other hosts that the order is tied to. If there are none, it
