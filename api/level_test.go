@@ -42,6 +42,11 @@ func TestOnlyDdockerOfAnotherLevelIsRefused(t *testing.T) {
 				t.Errorf("%q, %s: %d %s", client, route, w.Code, w.Body)
 			}
 
+			looksForFeatures := path == "/_ping" && client == "ddocker/1.10.0+437d41ec"
+			if strings.Contains(w.Header().Get("Ddocker-Features"), "secrets") != looksForFeatures {
+				t.Errorf("%q, %s: headers %v", client, route, w.Header())
+			}
+
 			isTold := w.Header().Get(protocol.HeaderLevel) == strconv.Itoa(protocol.Level)
 			if isTold != (path == "/_ping" || strings.HasPrefix(client, "ddocker/")) {
 				t.Errorf("%q, %s: headers %v", client, route, w.Header())

@@ -17,7 +17,7 @@ func TestWaitingIsAdvisedOnlyWhereItHelps(t *testing.T) {
 	}{
 		{protocol.KindFull, small, true}, // the kind decides
 		{"unfit", full, false},
-		{"", full, true},
+		{"", full, false},
 		{"", small, false},
 	} {
 		g := clitest.NewAgent(t)
