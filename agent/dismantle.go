@@ -168,6 +168,9 @@ func readStoredLedger(cfg *link.Config) (l *ledger.Ledger, node string, err erro
 	if err != nil {
 		return nil, "", err
 	}
+
+	// The agent that wrote it may have been of an earlier release.
+	stored.Ledger.RaiseInMemory(time.Now())
 	return stored.Ledger, id.NodeID(), nil
 }
 

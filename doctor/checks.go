@@ -46,7 +46,7 @@ var checks = []check{
 	{"docker-group", dockerGroup, nil},
 	{"engine-tcp", openEngine, nil},
 	{"user-rights", nil, riskySettings},
-	{"settings", nil, unmetSettings},
+	{"settings", unappliedSettings, unmetSettings},
 	{"python-options", nil, optionsThatBreakPython},
 	{"leader", nil, noLeader},
 	{"versions", nil, mixedVersions},

@@ -33,6 +33,8 @@ type Facts struct {
 	UnknownDatasets []string
 	// UnknownBackups are the directories of the restore points on this host that the cluster cannot use.
 	UnknownBackups []string
+	// SettingsEdit is nil unless the agent's settings file has an edit that the cluster lacks.
+	SettingsEdit *SettingsEdit `json:",omitempty"`
 
 	AgentDown    string // why the command line got no answer from the agent
 	NonMember    string `json:"Outsider"` // with AgentDown: why this machine does not count as a host of a cluster

@@ -53,6 +53,8 @@ type Checkup struct {
 	machine    *probe.Machine
 	born       time.Time
 
+	settingsFile sync.Mutex // held while [link.SeenSettingsFile] is compared and replaced
+
 	looking host.Mutex // held during a look; guards round
 	round   int
 	last    atomic.Pointer[result] // never nil
@@ -74,6 +76,10 @@ func New(links *link.Links, inventory *gpus.Inventory, networks *networks.Networ
 
 // Run looks at the host from time to time, until ctx ends.
 func (c *Checkup) Run(ctx context.Context) {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { c.watchSettingsFile(ctx) })
+
 	pause := firstLook
 	if ledger.See(c.links.Log, (*ledger.Ledger).NodeCount) > maxNeighbours {
 		pause += rand.N(lookEvery) // many hosts that start together must not all try the network at once
@@ -161,6 +167,7 @@ func (c *Checkup) gather(ctx context.Context, others []*doctor.Host, isRequested
 	}
 	f.Webhooks, f.Uncopied = c.Webhooks(), c.Uncopied()
 	var all sync.WaitGroup
+	all.Go(func() { f.SettingsEdit = c.findSettingsEdit() })
 	all.Go(func() { f.UnknownBackups = c.UnknownBackups() })
 	all.Go(func() { f.UnknownDatasets = c.UnknownDatasets(ctx) })
 	var unread error

@@ -90,24 +90,43 @@ func (cfg *Config) Complete(ctx context.Context) (err error) {
 	if cfg.InfoFile == "" {
 		return nil
 	}
-	file, err := os.Open(cfg.InfoFile)
-	if err != nil {
+
+	text, err := cfg.ReadInfoFile()
+	if err == nil {
+		cfg.Settings, err = cfg.ParseInfoFile(text)
+	}
+	// A member gets its settings from the cluster, so a broken file must not keep it down.
+	isMember := !cfg.IsFirstStart && !FileExists(cfg.DataDir, FoundingFile)
+	if err != nil && isMember {
+		cfg.Logger.Warn("the agent starts without its settings file", "file", cfg.InfoFile, "err", err)
+		return nil
+	} else if err != nil {
 		return err
 	}
-	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, 4<<20)) // ReadSettings refuses less
-	if err != nil {
-		return err
-	}
-	checked, err := request.ReadSettings(filepath.Base(cfg.InfoFile), text)
-	if err != nil {
-		return err
-	}
-	cfg.Settings = checked.File
+
 	for _, warning := range cfg.Settings.Warnings {
 		cfg.Logger.Warn(warning)
 	}
 	return nil
+}
+
+// ReadInfoFile returns the present text of InfoFile.
+func (cfg *Config) ReadInfoFile() ([]byte, error) {
+	file, err := os.Open(cfg.InfoFile)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return io.ReadAll(io.LimitReader(file, 4<<20)) // ParseInfoFile refuses less
+}
+
+// ParseInfoFile checks a text of InfoFile as "ddocker config apply" would.
+func (cfg *Config) ParseInfoFile(text []byte) (*settings.File, error) {
+	checked, err := request.ReadSettings(filepath.Base(cfg.InfoFile), text)
+	if err != nil {
+		return nil, err
+	}
+	return checked.File, nil
 }
 
 // KnownPeers returns the addresses at which other nodes may be: that of --join first, then those

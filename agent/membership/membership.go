@@ -40,7 +40,7 @@ const (
 	FileLeaving = "leaving"
 
 	fileKey      = "gossip.key" // the cluster's first gossip key, 32 bytes
-	fileFounding = "founding"   // exists until the cluster is founded completely
+	fileFounding = link.FoundingFile
 )
 
 // Membership is this node's place in the cluster: how the others recognise it, which of the

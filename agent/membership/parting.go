@@ -184,7 +184,7 @@ func wipe(dir string, point crash.Point) error {
 	for _, path := range next {
 		failed = errors.Join(failed, os.Remove(path))
 	}
-	for _, name := range []string{link.TLSDir, fileKey, FileCAKey, fileSecrets, FileJoined, FileLeaving, fileFounding, link.PeersFile, DirNoRules, DirExecs, FileMeshKey, FileNetworks, FileStops, FileNotices, FileBuilt, filePlaces, FileImageCache, DirRaft} {
+	for _, name := range []string{link.TLSDir, fileKey, FileCAKey, fileSecrets, FileJoined, FileLeaving, fileFounding, link.PeersFile, link.SeenSettingsFile, DirNoRules, DirExecs, FileMeshKey, FileNetworks, FileStops, FileNotices, FileBuilt, filePlaces, FileImageCache, DirRaft} {
 		failed = errors.Join(failed, os.RemoveAll(filepath.Join(dir, name)))
 		point.At(crash.LeaveWiping)
 	}
