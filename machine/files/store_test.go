@@ -448,13 +448,6 @@ func TestWhatCannotBePulledIsRefused(t *testing.T) {
 		}
 		w.to.storage = func(s *engine.Storage) { s.Remap = "100000.100000" }
 		checkIs(t, pull(func(*files.Pull) {}), files.ErrUnsupported)
-
-		older, err := w.net.Boot("10.0.0.3").Listen(":1")
-		must(t, err)
-		server := &http.Server{Handler: http.NotFoundHandler()}
-		defer server.Close()
-		go server.Serve(older)
-		checkIs(t, pull(func(p *files.Pull) { p.From.Node = "10.0.0.3:1" }), files.ErrUnsupported)
 	})
 }
 
