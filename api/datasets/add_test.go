@@ -22,7 +22,7 @@ func TestAnAdditionHasTheFilesOfTheNewestVersion(t *testing.T) {
 		first := w.Hosts[1].AddDataset("rows", "bob", map[string]string{"old": "123"})
 		h.Want(http.StatusOK, `"addedTo":1`, wire.Post, add, "")
 		listed := h.Want(http.StatusOK, `{"path":"new","bytes":1,"modified":`, wire.Get, pathRows+"/files", "")
-		w.WantWords(listed.Body, `{"path":"old","bytes":3}`)
+		w.WantWords(listed.Body, `{"path":"old","bytes":3,"modified":`)
 		w.WantWords(listed.Header.Get(protocol.HeaderDatasetVersion), "rows@2")
 		h.Want(http.StatusNotFound, "rows@1 has no file new", wire.Get, pathRows+"@1/files?path=new", "")
 

@@ -78,9 +78,6 @@ func (a *Datasets) upload(w http.ResponseWriter, c *fleet.Call) error {
 func (a *Datasets) openDraft(ctx context.Context, v newVersion) (*dataset.Draft, error) {
 	for began := time.Now(); ; {
 		draft, err := a.Cfg.DatasetStore.OpenDraft(ctx, v.storeName(), v.draftKey())
-		if err == nil {
-			draft.KeepsTimes = true
-		}
 		if !errors.Is(err, dataset.ErrBusy) {
 			return draft, err
 		}

@@ -43,7 +43,6 @@ func (a *Collector) collect(ctx context.Context, t task) error {
 	}
 	defer draft.Close()
 
-	draft.KeepsTimes = true
 	found, err := a.fill(ctx, t, draft)
 	if errors.Is(err, dataset.ErrNoSpace) {
 		if err = a.makeRoom(ctx, t, draft); err == nil {

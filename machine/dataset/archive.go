@@ -37,7 +37,7 @@ func (d *Draft) AddArchive(ctx context.Context, below, origin string, archive io
 		}
 	}
 	d.state = unpacked
-	u := &unpacker{builder: d.builder, below: below, origin: origin, omit: omit, omitsCredentials: d.OmitsCredentials, keepsTimes: d.KeepsTimes, leftOut: d.LeftOut}
+	u := &unpacker{builder: d.builder, below: below, origin: origin, omit: omit, omitsCredentials: d.OmitsCredentials, leftOut: d.LeftOut}
 	err := u.unpack(ctx, archive)
 	if err != nil && (below == "" || d.files.remove(below) != nil) {
 		d.state = incomplete
@@ -62,7 +62,6 @@ type unpacker struct {
 	top     string // the first member with a slash, if it is a directory with a name
 	leftOut protocol.Omitted
 
-	keepsTimes  bool
 	directories []filestream.Entry // they get their times last, because each new entry changes those
 
 	omitsCredentials bool
@@ -94,7 +93,7 @@ func (u *unpacker) unpack(ctx context.Context, archive io.Reader) (err error) {
 			return unread
 		case isFirst && header.Typeflag == tar.TypeDir:
 			u.top = strings.TrimPrefix(cleanName(header.Name)+"/", "./")
-			u.directories = append(u.directories, filestream.Entry{Path: cmp.Or(u.below, "."), Modified: u.stamp(header)})
+			u.directories = append(u.directories, filestream.Entry{Path: cmp.Or(u.below, "."), Modified: filestream.Stamp(header.ModTime)})
 		default:
 			err = cmp.Or(u.add(ctx, header, in), ctx.Err())
 		}
@@ -116,17 +115,10 @@ func (u *unpacker) locate(name string) (string, error) {
 	return inside, nil
 }
 
-func (u *unpacker) stamp(header *tar.Header) int64 {
-	if !u.keepsTimes {
-		return 0
-	}
-	return filestream.Stamp(header.ModTime)
-}
-
 // describe returns the entry of a member, with a path below the first one. For a hard link, it also returns the file's first path.
 // The kind is 0 if a dataset has no such files.
 func (u *unpacker) describe(header *tar.Header) (e filestream.Entry, original string, err error) {
-	e.Modified = u.stamp(header)
+	e.Modified = filestream.Stamp(header.ModTime)
 	if e.Path, err = u.locate(header.Name); err != nil {
 		return e, "", err
 	}

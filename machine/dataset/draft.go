@@ -29,10 +29,8 @@ type Draft struct {
 	Omitted          protocol.Omitted
 	// LeftOut has the other members of archives that a dataset cannot have: see [filestream.Admit].
 	LeftOut protocol.Omitted
-	// KeepsTimes is for the caller to set before the first file, if all hosts read timed manifests. Only then may it set Records,
-	// which say what has made the files.
-	KeepsTimes bool
-	Records    [][]byte
+	// Records is for the caller to set before the first file. They say what has made the files.
+	Records [][]byte
 
 	*builder
 	name      string

@@ -3,6 +3,7 @@ package dataset
 import (
 	"archive/tar"
 	"bytes"
+	"encoding/json"
 	"io"
 	"maps"
 	"os"
@@ -15,24 +16,53 @@ import (
 	"ddocker/protocol/filestream"
 )
 
-// Other releases read these files, and the ledger has their digests.
-func TestTheStoredFormatStays(t *testing.T) {
+// untimedFiles are the files of the version that storeUntimed stores.
+func untimedFiles() contents {
+	return contents{"d/f": "", "l": "->d/f", "x": "#!" + strings.Repeat("x", 3000)}
+}
+
+// storeUntimed puts a version on the disk as releases before 1.8.0 did: its manifest has format 1, which has no times.
+func (h *host) storeUntimed() Version {
+	const manifest = "ddocker files 1\nd\x01df\x03d/f\x00\x00\x99\xaa\x06\xd3\x01G\x98\xd8`\x01\xc3$F\x8dI\x7f" +
+		"l\x01l\x03d/fx\x01x\xba\x17\x00\ts/ \u03c86S\v\xd6#\u5ad1\b\xe0e"
+	const record = `{"id":"old","name":"data","content":{"digest":"sha256:3e77d1339a7de9f4cf8769acb229eb76610c26c3fa14ed019b852c526763cf45",` +
+		`"bytes":3002,"files":2},"arrived":"2000-01-01T00:00:00Z"}`
+	var v Version
+	h.must(json.Unmarshal([]byte(record), &v))
+
+	at := h.data + "/ddocker-datasets/versions/old"
+	h.must(os.MkdirAll(at, 0o700))
+	h.must(os.WriteFile(at+"/manifest", []byte(manifest), 0o600))
+	h.must(os.WriteFile(at+"/version.json", []byte(record), 0o600))
+	h.must(os.Rename(h.makeSource(untimedFiles()), at+"/files"))
+	h.must(os.Symlink(".", at+"/whole"))
+	for name, mode := range map[string]os.FileMode{".": 0o755, "d": 0o755, "d/f": 0o644, "x": 0o755} {
+		h.must(os.Chmod(h.path(v, name), mode))
+	}
+
+	// A file's time follows from the first bytes of its hash.
+	for name, hash := range map[string]int64{".": 0, "d": 0, "l": 0, "d/f": 0x99aa06d3, "x": 0x09732f20} {
+		h.setTime(h.path(v, name), time.Unix(946684800+hash>>3, 0))
+	}
+	return v
+}
+
+func TestAVersionOfFormat1IsReadCopiedAndExtended(t *testing.T) {
 	inWorld(t, func(w *world) {
-		h := w.addHost()
-		v, _ := h.create("v1", contents{"d/f": "", "l": "->d/f", "x": "#!" + strings.Repeat("x", 3000)})
-		for name, want := range map[string]string{
-			"manifest": "ddocker files 1\nd\x01df\x03d/f\x00\x00\x99\xaa\x06\xd3\x01G\x98\xd8`\x01\xc3$F\x8dI\x7f" +
-				"l\x01l\x03d/fx\x01x\xba\x17\x00\ts/ \u03c86S\v\xd6#\u5ad1\b\xe0e",
-			"version.json": `{"id":"v1","name":"data","content":{"digest":"sha256:3e77d1339a7de9f4cf8769acb229eb76610c26c3fa14ed019b852c526763cf45",` +
-				`"bytes":3002,"files":2},"arrived":"2000-01-01T00:00:00Z"}`,
-		} {
-			if got, _ := os.ReadFile(h.data + "/ddocker-datasets/versions/v1/whole/" + name); string(got) != want {
-				w.Errorf("%s is %+q", name, got)
-			}
-		}
-		if got := h.stat(v, "d/f").ModTime().Unix(); got != 946684800+0x99aa06d3>>3 {
-			w.Errorf("the time is %d", got)
-		}
+		a, b, has := w.addHost(), w.addHost(), untimedFiles()
+		old := a.storeUntimed()
+		a.mustHave(old, has)
+		w.must(a.Verify(w.Context(), old))
+
+		w.must(b.fetch(old, a))
+		b.mustHave(old, has)
+		b.mustHaveTime(old, "x", a.stat(old, "x").ModTime())
+
+		has["added"] = "new"
+		extended, _, err := b.uploadDirectory("v2", w.makeSource(contents{"added": "new"}), 1<<20, &old)
+		w.must(err)
+		b.mustHave(extended, has)
+		b.mustHave(old, untimedFiles())
 	})
 }
 
@@ -151,7 +181,7 @@ func TestBadStreamsAreRefused(t *testing.T) {
 			"damaged or gone":       {{Kind: filestream.File, Path: "a", Size: 1, Offset: 1}},
 		} {
 			var stream bytes.Buffer
-			out, d := filestream.NewWriter(&stream, false), h.openDraft()
+			out, d := filestream.NewWriter(&stream), h.openDraft()
 			for _, e := range entries {
 				out.Add(e)
 			}
@@ -201,8 +231,14 @@ func TestArchivesMakeTheSameVersionAsADirectory(t *testing.T) {
 		w.mustFail(d.AddArchive(ctx, "cut", "", io.LimitReader(makeArchive("0 a 1", "0 b 2"), 1024)), io.ErrUnexpectedEOF, "")
 		v2, err := d.Commit(ctx, "v2")
 		w.must(err)
-		if h.mustHave(v2, has); v2.Content != v1.Content || !os.SameFile(h.stat(v1, "v/f"), h.stat(v2, "v/f")) {
-			w.Errorf("%v differs from %v, or shares nothing", v2, v1)
+		h.mustHave(v2, has)
+
+		// The archive of m-10 has no member that tells the directory's time.
+		source := w.makeSource(has)
+		w.setTime(source+"/m-10", h.stat(v2, "m-10").ModTime())
+		uploaded, _ := w.addHost().createFrom("v3", source)
+		if v2.Content != uploaded.Content || !os.SameFile(h.stat(v1, "v/f"), h.stat(v2, "v/f")) {
+			w.Errorf("%v differs from %v, or shares nothing", v2, uploaded)
 		}
 	})
 }
@@ -232,7 +268,6 @@ func TestFilesAreAddedToAVersionWithoutItsSource(t *testing.T) {
 	inWorld(t, func(w *world) {
 		h, has := w.addHost(), sample()
 		v1, _ := h.create("v1", has)
-		h.keepsTimes = true
 
 		added := contents{"0": "first", "a/b": "replaced", "a/c": "new", "z/z": "last"}
 		v2, sent, err := h.uploadDirectory("v2", h.makeSource(added), 1<<20, &v1)

@@ -242,8 +242,7 @@ func (f *fetcher) receiveManifest(ctx context.Context, from source) error {
 
 func (f *fetcher) newRequest(from source, files []*wanted) request {
 	var list bytes.Buffer
-	// A source that checks a file must know its time. Only hosts that read times have such versions.
-	out := filestream.NewWriter(&list, slices.ContainsFunc(files, func(w *wanted) bool { return w.Modified != 0 }))
+	out := filestream.NewWriter(&list)
 	for _, w := range files {
 		out.Add(w.Entry)
 	}

@@ -99,7 +99,7 @@ func (d *Draft) writeManifest(list func(add func(filestream.Entry) error) error)
 		return content, err
 	}
 	digest := sha256.New()
-	out := filestream.NewWriter(io.MultiWriter(file, digest), d.KeepsTimes)
+	out := filestream.NewWriter(io.MultiWriter(file, digest))
 	for _, record := range d.Records {
 		err = cmp.Or(err, out.AddRecord(record))
 	}

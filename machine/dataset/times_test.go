@@ -38,7 +38,6 @@ func (h *host) createFrom(id, dir string) (Version, int64) {
 func TestTheTimedFormatStays(t *testing.T) {
 	inWorld(t, func(w *world) {
 		h := w.addHost()
-		h.keepsTimes = true
 		d := h.openDraft()
 		defer d.Close()
 		d.Records = [][]byte{[]byte("{}")}
@@ -59,7 +58,6 @@ func TestTheTimedFormatStays(t *testing.T) {
 func TestTheTimesOfAnArchiveReachAllCopiesAndDownloads(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a, b, ctx := w.addHost(), w.addHost(), w.Context()
-		a.keepsTimes = true
 		times := map[string]time.Time{"m": timeAt(9), "m/run": timeAt(5), "m/run/1": timeAt(2), "m/run/2": timeAt(1)}
 		var archive bytes.Buffer
 		out := tar.NewWriter(&archive)
@@ -97,7 +95,6 @@ func TestTheTimesOfAnArchiveReachAllCopiesAndDownloads(t *testing.T) {
 func TestAFileWithANewTimeIsNotSentAgain(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a, b := w.addHost(), w.addHost()
-		a.keepsTimes = true
 		dir := w.makeSource(contents{"same": noise(1, 9000), "touched": noise(2, 9000), "edited": "1"})
 		w.touch(dir, "touched", timeAt(1))
 		w.touch(dir, "edited", timeAt(1))
@@ -129,12 +126,11 @@ func TestAFileWithANewTimeIsNotSentAgain(t *testing.T) {
 func TestVersionsWithAndWithoutTimesShareFiles(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a, b, ctx := w.addHost(), w.addHost(), w.Context()
-		dir := w.makeSource(contents{"f": "content"})
-		old, _ := a.createFrom("old", dir)
-		a.keepsTimes = true
-		w.touch(dir, "f", timeAt(1))
+		dir := w.makeSource(untimedFiles())
+		old := a.storeUntimed()
+		w.touch(dir, "x", timeAt(1))
 		first, _ := a.createFrom("first", dir)
-		w.touch(dir, "f", timeAt(2))
+		w.touch(dir, "x", timeAt(2))
 		second, _ := a.createFrom("second", dir)
 		w.must(b.fetch(first, a))
 		w.must(b.fetch(old, a))
@@ -142,14 +138,14 @@ func TestVersionsWithAndWithoutTimesShareFiles(t *testing.T) {
 
 		for _, h := range []*host{a, b} {
 			w.must(h.Verify(ctx, old))
-			h.mustHaveTime(first, "f", timeAt(1))
-			h.mustHaveTime(second, "f", timeAt(2))
-			if !os.SameFile(h.stat(old, "f"), h.stat(first, "f")) {
+			h.mustHaveTime(first, "x", timeAt(1))
+			h.mustHaveTime(second, "x", timeAt(2))
+			if !os.SameFile(h.stat(old, "x"), h.stat(first, "x")) {
 				w.Errorf("%s shares nothing", h.id)
 			}
 
-			w.must(os.WriteFile(h.path(first, "f"), []byte("CONTENT"), 0))
-			w.mustFail(h.Check(ctx, old), ErrDamaged, `"f"`)
+			w.must(os.WriteFile(h.path(first, "x"), []byte(noise(1, 3002)), 0))
+			w.mustFail(h.Check(ctx, old), ErrDamaged, `"x"`)
 		}
 	})
 }
@@ -157,7 +153,6 @@ func TestVersionsWithAndWithoutTimesShareFiles(t *testing.T) {
 func TestAResumedUploadLeavesTheTimeOfASharedFile(t *testing.T) {
 	inWorld(t, func(w *world) {
 		h := w.addHost()
-		h.keepsTimes = true
 		dir := w.makeSource(contents{"a": "1"})
 		w.touch(dir, "a", timeAt(1))
 		v1, _ := h.createFrom("v1", dir)

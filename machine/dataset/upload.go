@@ -14,7 +14,7 @@ import (
 // WriteKnown lists the files that a sender need not send: see [filestream.Send]. They are those of an interrupted try, and
 // at other paths those of the latest version on this host.
 func (d *Draft) WriteKnown(ctx context.Context, w io.Writer) error {
-	out := filestream.NewWriter(w, false)
+	out := filestream.NewWriter(w)
 	shareable := filestream.NewCursor(d.listShareable(ctx))
 	defer shareable.Close()
 	keepAlive := writerFunc(func([]byte) error { return out.KeepAlive() })
@@ -104,10 +104,6 @@ func (d *Draft) removeReceivedCredentials(ctx context.Context) error {
 func (d *Draft) receiveEntries(ctx context.Context, in *filestream.Reader, add func(filestream.Entry) error) error {
 	lastDir := ""
 	for e, err := range in.Headers() {
-		if !d.KeepsTimes {
-			e.Modified = 0
-		}
-
 		switch parent, _ := path.Split(e.Path); {
 		case err != nil:
 		case !strings.HasPrefix(lastDir, parent):

@@ -18,6 +18,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"ddocker/machine/disk"
 	"ddocker/machine/files"
 	"ddocker/protocol/filestream"
@@ -57,7 +59,6 @@ type host struct {
 	machine              *vnet.Host
 	link                 chan struct{}
 	sent, usable, inodes atomic.Int64
-	keepsTimes           bool
 }
 
 func (h *host) DataDirs(context.Context) ([]disk.Dir, error) { return []disk.Dir{{Path: h.data}}, nil }
@@ -133,13 +134,24 @@ func (w *world) makeSource(has contents) string {
 			w.must(os.WriteFile(path, []byte(text), 0o600))
 		}
 	}
+
+	// Equal contents make equal versions, and have the time of makeArchive's members.
+	w.must(filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		w.setTime(path, time.Unix(0, 0))
+		return err
+	}))
 	return dir
+}
+
+// setTime does not follow a link.
+func (w *world) setTime(path string, to time.Time) {
+	at := unix.NsecToTimespec(to.UnixNano())
+	w.must(unix.UtimesNanoAt(unix.AT_FDCWD, path, []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW))
 }
 
 func (h *host) openDraft() *Draft {
 	d, err := h.OpenDraft(h.Context(), "data", "user")
 	h.must(err)
-	d.KeepsTimes = h.keepsTimes
 	return d
 }
 
@@ -154,7 +166,6 @@ func (h *host) uploadDirectory(id, dir string, limit int64, base *Version) (v Ve
 	defer d.Close()
 	source, err := filestream.Scan(ctx, dir, filestream.Options{})
 	h.must(err)
-	source.SendsTimes = h.keepsTimes
 	var known, stream bytes.Buffer
 	h.must(d.WriteKnown(ctx, &known))
 	h.must(filestream.Send(ctx, &stream, source, &known, func(p filestream.Progress) { sent = p.Sent }))

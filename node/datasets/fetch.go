@@ -40,7 +40,7 @@ type fetch struct {
 // Provide returns when this host has a whole copy of a version, and its replica of the ledger says so. Simultaneous calls share one
 // fetch, which goes on for a while if ctx ends.
 //
-// Hosts of all releases ask for a second copy with [disk.ForFiles]. Such a copy evicts nothing, unless a drain waits for it.
+// A second copy is asked for with [disk.ForFiles]. Such a copy evicts nothing, unless a drain waits for it.
 func (n *Datasets) Provide(ctx context.Context, id string, purpose disk.Purpose) error {
 	hasDrainedHolder := func(l *ledger.Ledger) bool {
 		d := l.Dataset(id)

@@ -51,7 +51,7 @@ type Peers interface {
 	Bring(ctx context.Context, node, id, name string, purpose disk.Purpose) error
 }
 
-// Formers asks the former host of a container that has never run, in ways that every supported release answers.
+// Formers asks the former host of a container that has never run.
 type Formers interface {
 	// Answers reports whether the node and its engine are expected to answer.
 	Answers(node string) bool

@@ -31,13 +31,9 @@ type entry struct {
 }
 
 // NewLog returns the Log of a new cluster, which is at the newest level.
-func NewLog() *Log { return NewLogAt(ledger.Version) }
-
-// NewLogAt returns the Log of a cluster in which an older host reads only entries up to the level.
-// A test ends that upgrade by proposing [ledger.Raise].
-func NewLogAt(level int) *Log {
+func NewLog() *Log {
 	l := &Log{newest: ledger.New()}
-	if _, _, err := l.Unread().Propose(context.Background(), ledger.Command{Raise: &ledger.Raise{To: level}}); err != nil {
+	if _, _, err := l.Unread().Propose(context.Background(), ledger.Command{Raise: &ledger.Raise{To: ledger.Version}}); err != nil {
 		panic(err)
 	}
 	return l

@@ -55,7 +55,6 @@ func TestPlanOfCopies(t *testing.T) {
 	base := ledger.Command{NameImage: &ledger.NameImage{Image: ledger.Image{Name: "base:1", ID: "b", Node: here, Layers: []ledger.Layer{{Chain: "x", Size: 1}}}}}
 	only := []ledger.Command{third, has(here, img("a", "web:1")), {Merge: &ledger.Merge{Node: here, Images: []ledger.Image{{Name: "web:1", ID: "a", Layers: []ledger.Layer{{Chain: "x", Size: 7}, {Chain: "y", Size: 9}}}}}}}
 	silent := ledger.Command{Observe: &ledger.Observe{Node: "id-third", Unschedulable: ledger.EngineSilent}}
-	upgraded := ledger.Command{Register: &ledger.Register{Node: "id-third", Name: "a-third", Speaks: ledger.Version}}
 	owned := calls("web:2", "a")
 	owned.NameImage.Image.Owner = "kim"
 	code := calls("code.ddocker/kim:0123456789abcdef", "b")
@@ -89,7 +88,6 @@ func TestPlanOfCopies(t *testing.T) {
 		{name: "the base of a submitted directory is used", ledger: after(code, drains(there)), want: "web:1 to id-third"},
 		{name: "a drained host is a source", ledger: after(owned, drains(here), drains(there)), want: "web:1 to id-third"},
 		{name: "and no target", ledger: after(owned, drains(there), drains("id-third"))},
-		{name: "an upgraded host asks for older holders", ledger: after(owned, upgraded, drains(here), drains(there)), node: "id-third", want: "web:1 to id-third"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			now, silent := time.Now(), map[string]time.Time{}

@@ -5,7 +5,7 @@
 // length. A '.' between entries means nothing, and keeps a connection busy.
 //
 // A timed list begins with "ddocker files 2", and each entry has its [Entry.Modified] after its path. A manifest in that format may
-// have records before its entries: the byte 'r' and a text each.
+// have records before its entries: the byte 'r' and a text each. Only timed lists are written: the others are stored manifests.
 //
 // A stream is a list that has the content of each file, from the offset on, before the hash.
 package filestream

@@ -34,7 +34,7 @@ func TestAMangledListGivesOnlySafeAndSortedEntries(t *testing.T) {
 		{Kind: Executable, Path: "b./\xff"},
 	}
 	var list bytes.Buffer
-	out := NewWriter(&list, true)
+	out := NewWriter(&list)
 	for _, e := range want {
 		out.flushed = time.Time{}
 		out.KeepAlive()
@@ -130,7 +130,7 @@ func TestALinkedFileIsSentUnderTheNameOfTheLink(t *testing.T) {
 	if err == nil {
 		err = Send(t.Context(), &stream, source, nil, nil)
 	}
-	if err != nil || !strings.HasPrefix(stream.String(), firstLine+"f\x05model\x01\x001") {
+	if err != nil || !strings.HasPrefix(stream.String(), firstLineTimed+"f\x05model\x80\x94\xeb\xdc\x03\x01\x001") {
 		t.Errorf("got %q, %v", &stream, err)
 	}
 }

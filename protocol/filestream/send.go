@@ -23,7 +23,7 @@ func Send(ctx context.Context, w io.Writer, source *Source, known io.Reader, rep
 	}
 	has := NewCursor(ReadList(known))
 	defer has.Close()
-	s := &sender{Writer: NewWriter(w, source.SendsTimes), report: report, buffer: make([]byte, BufferSize)}
+	s := &sender{Writer: NewWriter(w), report: report, buffer: make([]byte, BufferSize)}
 	for e, err := range source.scanned() {
 		theirs := has.Find(e.Path)
 		switch {

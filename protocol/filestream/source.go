@@ -19,8 +19,6 @@ type Source struct {
 	Bytes, Files int64
 	// Omitted is the result of [FindCredentials].
 	Omitted []string
-	// SendsTimes is for the caller to set if the receiver reads timed streams.
-	SendsTimes bool
 
 	options  Options
 	root     string // without links
@@ -64,7 +62,7 @@ func Scan(ctx context.Context, path string, options Options) (*Source, error) {
 	}
 
 	compressed, _ := flate.NewWriter(&s.list, flate.BestSpeed) // the level is valid
-	list := NewWriter(compressed, true)
+	list := NewWriter(compressed)
 	err = s.walk(ctx, func(e Entry, info fs.FileInfo) error {
 		if isOmitted, err := s.omitLinkedCredentials(ctx, e.Path, info.IsDir()); isOmitted || err != nil {
 			return cmp.Or(err, fs.SkipDir)

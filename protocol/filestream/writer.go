@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	firstLine      = "ddocker files 1\n"
+	firstLine      = "ddocker files 1\n" // only in stored manifests
 	firstLineTimed = "ddocker files 2\n"
 	markEnd        = 'e'
 	markAlive      = '.'
@@ -26,21 +26,16 @@ const (
 type Writer struct {
 	out     *bufio.Writer
 	flushed time.Time
-	isTimed bool
 }
 
 // NewWriter begins a list or a stream.
-func NewWriter(w io.Writer, isTimed bool) *Writer {
+func NewWriter(w io.Writer) *Writer {
 	out := bufio.NewWriterSize(w, BufferSize)
-	if isTimed {
-		out.WriteString(firstLineTimed)
-	} else {
-		out.WriteString(firstLine)
-	}
-	return &Writer{out: out, flushed: time.Now(), isTimed: isTimed}
+	out.WriteString(firstLineTimed)
+	return &Writer{out: out, flushed: time.Now()}
 }
 
-// AddRecord writes a text that says what has made the files. The list must be timed, and have no entry yet.
+// AddRecord writes a text that says what has made the files. The list must have no entry yet.
 func (w *Writer) AddRecord(text []byte) error {
 	if len(text) > MaxRecord {
 		return Invalidf("a record has %d bytes, and may have %d", len(text), MaxRecord)
@@ -60,9 +55,7 @@ func (w *Writer) Add(e Entry) error {
 
 func (w *Writer) writeHeader(e Entry) error {
 	header := appendText(append(w.out.AvailableBuffer(), byte(e.Kind)), e.Path)
-	if w.isTimed {
-		header = binary.AppendUvarint(header, uint64(e.Modified))
-	}
+	header = binary.AppendUvarint(header, uint64(e.Modified))
 	if e.IsFile() {
 		header = binary.AppendUvarint(header, uint64(e.Size))
 		header = binary.AppendUvarint(header, uint64(e.Offset))

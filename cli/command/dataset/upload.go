@@ -75,7 +75,6 @@ func (o *creation) tryUpload(ctx context.Context, source *filestream.Source, que
 		return nil, err
 	}
 	host := receiver.Get(protocol.HeaderDraftHost)
-	source.SendsTimes = true
 	query.Set("host", host)
 
 	var done, sent atomic.Int64
