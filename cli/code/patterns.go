@@ -157,6 +157,9 @@ func (list patterns) withFile(file string, depth int, own bool, system platform.
 		if text, err = textfile.Decode(data); err != nil {
 			return nil, fmt.Errorf("read %q: %w", file, err)
 		}
+	} else if slices.Contains(data, 0) {
+		// Git would ignore the file in silence, and we would send what its author has excluded.
+		return nil, fmt.Errorf("%q is in UTF-16, which git does not read: save it as UTF-8", file)
 	} else {
 		// Git compares bytes. It only skips UTF-8's mark, and the \r of a line's end.
 		text = strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n")

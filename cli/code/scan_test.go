@@ -210,6 +210,11 @@ func TestGitsIgnoreFileIsReadAsBytes(t *testing.T) {
 	for _, text := range []string{"\ufeffold\r\n", "# donn\xe9es\nold\n"} {
 		newProject(t, ".gitignore="+text, "old/a", "new").wantFiles(".", ".gitignore", "new")
 	}
+
+	p := newProject(t, ".gitignore=\xff\xfeo\x00l\x00d\x00", "old/a")
+	if _, err := Scan(t.Context(), p.dir, p.system); err == nil || !strings.Contains(err.Error(), "save it as UTF-8") {
+		t.Errorf("a file in UTF-16 gives the error %v", err)
+	}
 }
 
 func TestEnvFilesStayHomeAndThatIsSaid(t *testing.T) {
