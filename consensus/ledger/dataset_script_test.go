@@ -16,7 +16,8 @@ func (s *script) runDataset(verb string, a args) string {
 	switch verb {
 	case "dataset":
 		content := protocol.DatasetContent{Digest: cmp.Or(a.key("digest"), a.word(0))}
-		c.AddDataset = &AddDataset{ID: a.word(0), Name: a.word(1), Node: a.key("on"), Owner: a.key("owner"), Content: content}
+		store := cmp.Or(a.key("store"), s.ledger.ChooseStore(a.word(1), a.key("owner")))
+		c.AddDataset = &AddDataset{ID: a.word(0), Name: a.word(1), Node: a.key("on"), Owner: a.key("owner"), Store: store, Content: content}
 	case "undataset":
 		c.RemoveDataset = &RemoveDataset{IDs: a.words}
 	case "hascopy":

@@ -11,13 +11,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ddocker/settings"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/*.txt with what the ledger says now")
 
 // Each file in testdata is a history: one command per line. Below it, indented, are its result and
 // the lines of the state that it removed (-) and added (+). Lines that begin with # are comments.
-// See script_test.go for the commands.
+// See script_test.go for the commands. Histories run at the present level: the rules of lower ones are in testdata/logs.
 func TestGoldenHistories(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -43,7 +45,7 @@ func TestGoldenHistories(t *testing.T) {
 
 // play carries out the commands of a history and returns it with the present results.
 func play(t *testing.T, history []byte) []byte {
-	s := &script{t: t, ledger: New(), at: start(), sealed: map[string]uint64{}}
+	s := &script{t: t, ledger: newAtPresentLevel(), at: start(), sealed: map[string]uint64{}}
 	var out bytes.Buffer
 	for lines := bufio.NewScanner(bytes.NewReader(history)); lines.Scan(); {
 		line := lines.Text()
@@ -62,6 +64,14 @@ func play(t *testing.T, history []byte) []byte {
 		}
 	}
 	return out.Bytes()
+}
+
+// newAtPresentLevel returns the empty ledger of a cluster that is founded today.
+func newAtPresentLevel() *Ledger {
+	l := New()
+	l.raise(&Raise{To: Version})
+	l.settings.Stopped = settings.StoppedRests
+	return l
 }
 
 // difference lists the lines that only one of two texts has.

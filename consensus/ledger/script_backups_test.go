@@ -36,11 +36,14 @@ func (s *script) runBackup(verb string, a args) string {
 	case "deposit":
 		c.Deposit = &Deposit{Placement: p.ID, BackupHost: s.ledger.NextStage(p.Copying()), Asked: p.Copying().Asked, Why: a.key("why"), Unfit: a.has("unfit")}
 		if c.Deposit.Why == "" {
-			c.Deposit.Copy = &Copy{Image: imageID(a.key("image")), Volumes: mounted("vol"), Shared: mounted("shared"), Setup: p.Seen.Setup}
+			c.Deposit.Copy = &Copy{Image: imageID(a.key("image")), Named: mounted("named"), Volumes: mounted("vol"), Shared: mounted("shared"), Setup: p.Seen.Setup}
 			c.Deposit.Copy.Consistency = protocol.Consistency(a.key("is"))
 		}
+		for _, name := range a.keys["with"] {
+			c.Deposit.With = append(c.Deposit.With, MemberDeposit{Volume: name, Directory: Directory{p.Node, name}, Copy: &Copy{}})
+		}
 	case "revive":
-		c.RestoreContainer = &RestoreContainer{Placement: p.ID, Copy: cmp.Or(s.ledger.CopyOf(p), &Copy{}).Index}
+		c.RestoreContainer = &RestoreContainer{Placement: p.ID, Copy: cmp.Or(s.ledger.CopyOf(p), &Copy{}).Index, AllowEmpty: a.has("empty")}
 	case "sight":
 		c.ReportState = &ReportState{Placement: p.ID, Node: p.Node, Container: p.Container, StateReport: StateReport{!a.has("ended"), a.has("paused"), cmp.Or(a.key("setup"), "first")}}
 		c.ReportState.Interrupted = a.has("interrupted")
@@ -97,7 +100,10 @@ func backupState(b *strings.Builder, l *Ledger) {
 		b.WriteString("\n")
 	}
 	for _, o := range l.Objects(Volume) {
-		if called := l.volumeNamesFor(o.Owner)[o.Name]; called != "" && !l.replaysBelow(16) {
+		for _, c := range l.PointsOf(o) {
+			fmt.Fprintf(b, "%s has a point of volume %s of %s\n", l.NodeName(c.Node), o.Name, c.At.Format(time.TimeOnly))
+		}
+		if called := l.volumeNamesFor(o.Owner)[o.Name]; called != "" {
 			fmt.Fprintf(b, "%s calls volume %s %s\n", o.Owner, o.Name, called)
 		}
 	}

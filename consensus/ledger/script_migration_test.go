@@ -65,7 +65,7 @@ func (s *script) runMigration(verb string, a args) string {
 		if id == 0 {
 			id = p.Migration.ID
 		}
-		return apply(Command{Abort: &Abort{Placement: p.ID, Migration: id, Why: a.key("why")}})
+		return apply(Command{Abort: &Abort{Placement: p.ID, Migration: id, Why: a.key("why"), Cancel: a.has("cancel")}})
 	}
 	return apply(Command{Sweep: &Sweep{Node: a.word(0), Migration: s.ledger.Remnants(a.word(0))[0].Migration, Kept: a.has("kept")}})
 }

@@ -6,6 +6,7 @@ func (a args) objectCommand(verb string, c *Command) {
 	switch verb {
 	case "define":
 		c.Define = &Define{Kind: Kind(a.word(0)), Name: a.word(1), Home: a.key("home"), Owner: a.key("owner"), Subnets: a.subnets()}
+		c.Define.Confined = Confinement(a.key("confined"))
 	case "made":
 		c.Made = &Made{Kind: Kind(a.word(0)), Name: a.word(1), Node: a.key("on"), ID: a.word(2), Found: a.has("found")}
 	case "namesake":

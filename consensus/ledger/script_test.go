@@ -41,7 +41,7 @@ import (
 //	revoke HASH
 //	drain NODE [by=WORD] [open]
 //	disk NODE [lacks=SHORTAGE]
-//	dataset ID NAME on=NODE [owner=WORD] [digest=WORD]   reserve mounts it with data=ID
+//	dataset ID NAME on=NODE [owner=WORD] [digest=WORD] [store=NAME]   reserve mounts it with data=ID
 //	undataset ID…
 //	hascopy NODE ID [gone] [damaged]
 //	evictcopy NODE ID [other=NODE]…
@@ -61,7 +61,7 @@ import (
 //	merge NODE has=IMAGE[,NAME…]… [layers=CHAIN:SIZE[,…]]
 //	unname NAME IMAGE [force]
 //	evict NODE IMAGE
-//	define KIND NAME home=NODE [owner=WORD] [subnet=PREFIX[@GATEWAY]]…
+//	define KIND NAME home=NODE [owner=WORD] [subnet=PREFIX[@GATEWAY]]… [confined=REASON]
 //	survey NODE [unable=WORD] [taken=PREFIX[@NETWORK]]… [pool=PREFIX@BITS]…
 //	mute PLACEMENT… on=NODE
 //	made KIND NAME ID on=NODE [found]
@@ -72,14 +72,14 @@ import (
 //	migrate PLACEMENT to=NODE[,NODE…] [start] [vol=NAME]… [cpu=… and the others of a size, as in reserve]
 //	proceed PLACEMENT STAGE [on=NODE] [ran] [restart=POLICY] [new=CONTAINER] [migration=ID]   by default from the node whose turn it is
 //	advanceto PLACEMENT STAGE [ran] [restart=POLICY] [new=CONTAINER]   proceeds through all stages up to this one
-//	abort PLACEMENT [why=WORD] [migration=ID]
+//	abort PLACEMENT [why=WORD] [migration=ID] [cancel]
 //	sweep NODE [kept]    the node's oldest remnant
 //	backup PLACEMENT [MINUTES] [now] [off]
 //	entrust PLACEMENT [to=NODE] [why=WORD]
-//	deposit PLACEMENT [vol=NAME]… [shared=NAME]… [image=IMAGE] [why=WORD] [unfit] [is=CONSISTENCY]   from its keeper
+//	deposit PLACEMENT [named=NAME]… [with=NAME]… [vol=NAME]… [shared=NAME]… [image=IMAGE] [why=WORD] [unfit] [is=CONSISTENCY]   from its keeper
 //	sight PLACEMENT [ended] [setup=WORD]
 //	failover PLACEMENT [run=N]   from its standby
-//	revive PLACEMENT
+//	revive PLACEMENT [empty]
 //	shelve CONTAINER on=NODE
 //	enlist NAME CONTAINER on=NODE [after=PLACEMENT] [vol=NAME]... [running]
 //	chown USER [from=USER] [kind=KIND] [key=KEY]… [found=NODE:ID] [rename]
@@ -142,7 +142,7 @@ func (s *script) run(words []string) string {
 	case "dataset", "undataset", "hascopy", "evictcopy", "inheritdata":
 		return s.runDataset(words[0], a)
 	case "found":
-		s.former, s.ledger = s.restarted(), New()
+		s.former, s.ledger = s.restarted(), newAtPresentLevel()
 		return "ok"
 	case "raw":
 		return s.apply([]byte(strings.Join(a.words, " ")))
@@ -179,6 +179,9 @@ func (s *script) run(words []string) string {
 	}
 	if a.key("roam") != "" {
 		c.Wake.Relocation = &Relocation{Nodes: strings.Split(a.key("roam"), ","), Request: a.sizeOf(s.ledger.Placement(c.Wake.Placement))}
+	}
+	if c.Configure != nil {
+		c.Configure.Stopped = s.ledger.Settings().Stopped
 	}
 	if c.Ready != nil {
 		c.Ready.Woke = s.ledger.Placement(c.Ready.Placement).Woke
