@@ -11,7 +11,8 @@
 #   --status     run nothing, print each suite's last pass, and fail unless all are on the present files
 #   --commit     print the commit of one suite's last pass, if it has one
 #
-# The manual does not count among a suite's files, except for the pages that PAGES names: "SUITE:PATH,PATH …".
+# A suite's files are the program, the tests that its recipe runs, and the test tools that those use. The manual does
+# not count, except for the pages that PAGES names: "SUITE:PATH,PATH …".
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 die() { echo "suites: $*" >&2; exit 2; }
@@ -37,15 +38,73 @@ if [ "$mode" != plain ]; then
   passes=$(git rev-parse --git-common-dir)/suite-passes || die "passes are recorded in git's directory, so this needs a clone"
 fi
 
+list_files() { git ls-files -z --cached --others --exclude-standard -- "$@"; }
+
+list_all() { list_files ':!docs/' ':(exclude,glob)*.md' "$@"; }
+
+# list_program: print the files that count for every suite, which are all but pages, tests and test tools.
+list_program() {
+  list_all ':!*_test.go' ':(exclude,glob)**/testdata/**' ':(exclude,glob)test/*/**' \
+    ':(exclude,glob)**/'{api,cli,node,image,engine,files}'test/**'
+}
+
+# find_tools: print the directories that its input may mean as test tools. It sees imports and the paths of scripts alike.
+find_tools() {
+  grep -vE '^\s*(//|#)' | sed -E 's|(\.\./){2,}||g; s|\.\./|test/|g' |
+    grep -oE '\btest/[a-z0-9]+|\bddocker/[a-z/]*[a-z]test\b' | sed 's|^ddocker/||' | sort -u
+}
+
+# list_used tests|tool DIRECTORY: print the directory's files and those of the tools that they use, unless the caller's
+# array "seen" has it. A tool's own tests do not count for its users.
+list_used() {
+  [ -d "$2" ] && [ -z "${seen[$*]-}" ] || return 0
+  seen[$*]=1
+
+  local tool paths=("$2")
+  if [ "$1" = tool ]; then
+    paths+=(':!*_test.go')
+    git grep -q --untracked testdata -- "${paths[@]}" ':!*/testdata/*' || paths+=(':!*/testdata/*')
+  fi
+  list_files "${paths[@]}"
+
+  # These build or read the tests of other packages, which no recipe shows.
+  case $* in
+    *' test/sim') list_used tests agent ;;
+    *' test/bench') list_used tests test/bench; list_used tests machine/gpu ;;
+    *' test/mutants' | 'tests test/house' | 'tests test/docs') list_all ;;
+  esac
+
+  for tool in $(git grep -hIE --untracked 'test|\.\./' -- "${paths[@]}" | find_tools); do list_used tool "$tool"; done
+}
+
+# list_tests SUITE: print the files of the tests and tools that its recipe names. If that is unclear, print all files.
+list_tests() {
+  local recipe packages tools directory
+  local -A seen=()
+  # Even a dry run carries out the lines with $(MAKE), so those must do nothing else.
+  recipe=$(make -n --no-print-directory "$1" 2>/dev/null | sed 's|go run \./|go run |g') || { list_all; return; }
+  packages=$(grep -oE '(^|\s)(\./|ddocker/)[a-z0-9/]+' <<<"$recipe" | sed -E 's#^\s*(\./|ddocker/)##')
+  tools=$(find_tools <<<"$recipe")
+
+  if [[ $recipe = */...* || -z $packages$tools ]] || [[ $recipe = *'go test'* && -z $packages ]]; then
+    list_all
+    return
+  fi
+
+  for directory in $packages; do list_used tests "$directory"; done
+  for directory in $tools; do list_used tool "$directory"; done
+}
+
 # hash_files SUITE: print a hash of the names and contents of the suite's files.
 hash_files() {
-  local entry pages=() list=(git ls-files -z --cached --others --exclude-standard --)
+  local entry pages=()
   for entry in ${PAGES-}; do
     [ "${entry%%:*}" != "$1" ] || IFS=, read -ra pages <<<"${entry#*:}"
   done
   {
-    "${list[@]}" ':!docs/' ':(exclude,glob)*.md'
-    [ ${#pages[@]} = 0 ] || "${list[@]}" "${pages[@]}"
+    list_program
+    list_tests "$1"
+    [ ${#pages[@]} = 0 ] || list_files "${pages[@]}"
   } | LC_ALL=C sort -zu | xargs -0 sha1sum -- 2>/dev/null | sha1sum | cut -d' ' -f1 # a deleted file may still be listed
 }
 
@@ -118,7 +177,7 @@ run() {
 
 # Unlike commands in the background, those of xargs end with Ctrl-C.
 run_lanes() {
-  export -f run count read_pass hash_files
+  export -f run count read_pass hash_files list_files list_all list_program find_tools list_used list_tests
   export logs passes deadline oldest
   printf '%s\n' "$@" | xargs -r -P "$at_once" -L 1 bash -o pipefail -c 'run "$@"' lane
 }

@@ -2,6 +2,7 @@ package house
 
 import (
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -67,6 +68,50 @@ func TestSuitesGoOnWhereTheyStoppedOnTheSameFiles(t *testing.T) {
 	}
 	if got := run("test/suites.sh --status a"); !strings.Contains(got, " a passed "+commit+"+edits ") {
 		t.Errorf("the status is %q", got)
+	}
+}
+
+func TestARepairedTestRepeatsOnlyTheSuitesThatUseIt(t *testing.T) {
+	run, made := withSuites(t)
+	run(`cat >Makefile <<'END'
+a: RUNS = go test ./test/a | go run ./test/progress
+b: RUNS = test/web/build.sh; go test ./test/b
+c: RUNS = go run ./test/sim
+d: RUNS = go test ./...
+e: RUNS = go test .
+a b c d e:
+	@echo $@ >>bin/made; : '$(RUNS)'
+END
+		mkdir -p agent api/apitest selftest test/{a,b,lab,stored}/testdata test/{progress,web,sim,vnet,new}
+		echo '"ddocker/test/lab"' >test/a/a_test.go; echo '../web/build.sh' >test/lab/lab.sh
+		printf '// See test/lab.\n"ddocker/test/stored"' >test/b/b_test.go; echo testdata >test/stored/stored.go
+		echo '"ddocker/api/apitest"' >agent/agent_test.go; echo '"ddocker/test/vnet"' >api/apitest/world.go
+		touch test/{progress,sim}/main.go; commit`)
+	made("", "--resume a b -- c d e")
+
+	for _, c := range []struct{ what, file, want string }{
+		{"a suite's test", "test/a/a_test.go", "a"},
+		{"its data", "test/b/testdata/new", "b"},
+		{"an imported tool", "test/lab/lab.go", "a"},
+		{"that tool's test", "test/lab/lab_test.go", ""},
+		{"the data of that test", "test/lab/testdata/new", ""},
+		{"data that a tool reads", "test/stored/testdata/new", "b"},
+		{"a script that a recipe and a tool run", "test/web/build.sh", "a b"},
+		{"a tool that a recipe runs", "test/progress/main.go", "a"},
+		{"a test that the simulator builds", "agent/agent_test.go", "c"},
+		{"a tool of that test's tool", "test/vnet/vnet.go", "c"},
+		{"a test of another package", "api/api_test.go", ""},
+		{"a directory that no recipe names", "test/new/new.go", ""},
+		{"the program", "api/api.go", "a b c"},
+		{"a package that only sounds like a test", "selftest/run.go", "a b c"},
+		{"the recipes", "Makefile", "a b c"},
+	} {
+		// d runs all tests, and it is unclear which e runs. The order is another test's subject.
+		got := strings.Fields(made("echo >>"+c.file, "--resume a b -- c d e"))
+		slices.Sort(got)
+		if want := strings.Fields(c.want + " d e"); !slices.Equal(got, want) {
+			t.Errorf("after an edit of %s: got %q, want %q\n%s", c.what, got, want, run("cat bin/out"))
+		}
 	}
 }
 
