@@ -28,7 +28,7 @@ does. On a host, ask the agent's socket:
 
 The caller is the account that has connected. Answers are JSON unless a row says otherwise, and each type links to an example with
 all its fields. A refusal has Docker's form, ` + "`{\"message\": …}`" + `. Routes and fields are only added, so ignore those that you do not know.
-[The API](../dev/api.md) explains rights, plans, parameters and older agents, and ` + "`go doc -all ddocker/protocol`" + ` each field.
+[The API](../dev/api.md) explains rights, plans and parameters, and ` + "`go doc -all ddocker/protocol`" + ` each field.
 
 In a path, ` + "`{}`" + ` stands for a name or an ID. Administrators may use every route. For users, a route may still leave out or refuse
 what belongs to others. For a method with \*, ` + "`/ddocker/plan`" + ` tells beforehand what it would remove or give away.

@@ -54,7 +54,7 @@ for ARCH; do
   DESTDIR=$at/root PREFIX=/usr UNITS=/units NATIVE=bin/ddocker packaging/install.sh "$at/stripped"
   gzip -9n "$at"/root/usr/share/man/man1/*
   documents "$at/doc" "$program"
-  cp -r README.md docs info_template.json "$at/doc"
+  cp -r README.md CHANGELOG.md docs info_template.json "$at/doc"
   chmod -R u=rwX,go=rX "$at/doc"
   for kind in deb rpm; do
     for script in "$at/$kind"/p*; do sed -i '1r packaging/scripts.sh' "$script"; done
