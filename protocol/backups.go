@@ -208,8 +208,8 @@ type RestoreOffer struct {
 	Done bool `json:",omitempty"`
 	// Bytes is the size of a volume's copy.
 	Bytes int64 `json:",omitempty"`
-	// GivenUp are the containers that the restore of a volume gives up. Kept keep the old volume, and leave the queue.
-	GivenUp, Kept []string `json:",omitempty"`
+	// GivenUp are the containers that the restore of a volume gives up.
+	GivenUp []string `json:",omitempty"`
 }
 
 // EveryOnce is the period of a volume's single backup until its copy is made. After that, the period is "off".

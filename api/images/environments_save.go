@@ -23,8 +23,6 @@ import (
 
 // saveEnvironment makes an environment of a directory in a container, on the container's host. A commit would be simpler, but with
 // containerd's store it compresses the layer on one core, which takes several times as long.
-//
-// With "check" in the query it only confirms that the host can do this.
 func (a *Images) saveEnvironment(w http.ResponseWriter, c *fleet.Call) error {
 	t, err := a.Reach(w, c, c.Container.Target)
 	switch {
@@ -35,9 +33,6 @@ func (a *Images) saveEnvironment(w http.ResponseWriter, c *fleet.Call) error {
 		return nil
 	case t.Node != a.Cfg.Self, t.Placement == nil:
 		return wire.Refusef(http.StatusConflict, "container %s has moved, or was created outside the cluster", t.Name)
-	case wire.ParseBool(c.URL.Query().Get("check")):
-		wire.Reply(w, http.StatusOK, protocol.Environment{})
-		return nil
 	}
 
 	var asked protocol.NewEnvironment

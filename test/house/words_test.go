@@ -21,10 +21,6 @@ var innerWords = regexp.MustCompile(`(?i)\b(` + strings.Join([]string{
 
 // releasedWords has, by file, the texts that scripts or other releases read, and that therefore stay.
 var releasedWords = map[string][]string{
-	"protocol/queued.go": {" waits for room, ", ` in line: see "ddocker queue"`, ` waits for room, (\w+) in line`}, // older clients match it
-	"cli/apiclient/refusal.go": { // what older hosts say
-		" waits for room", `.*( has [^;]*free| in use| no core left| has no port from| that stands in line)`,
-	},
 	"api/containers/list.go":  {"made way"},                     // in Status and NOTE
 	"api/cluster/now_host.go": {"In line", "Its turn has come"}, // in Status
 	"cli/queuetext/words.go":  {"makes way", "make way"},        // in JSON
