@@ -190,7 +190,8 @@ func TestNoVolumeOfAMissingContainerIsPruned(t *testing.T) {
 		l.eventually("the host misses her container", func() bool { return l.complaints() != "" })
 		l.alike()
 		for h, want := range map[*member][]string{l.alice: nil, l.root: {"data"}} {
-			if pruned, err := h.docker().VolumesPrune(l.soon(), pruneFilters("", filters.Arg("all", "1"))); err != nil || len(pruned.VolumesDeleted) > len(want) {
+			user := map[*member]string{l.alice: "alice", l.root: administrator}[h]
+			if pruned, err := h.docker().VolumesPrune(l.soon(), pruneFilters(user, filters.Arg("all", "1"))); err != nil || len(pruned.VolumesDeleted) > len(want) {
 				t.Errorf("%s prunes %q, %v", h.name, pruned.VolumesDeleted, err)
 			}
 		}

@@ -193,7 +193,7 @@ func (c *colleagues) drawPrune(kind protocol.ItemKind) plannedCommand {
 	case protocol.ItemImage:
 		filters["dangling"], filters["label"] = []string{"false"}, []string{"marked"}
 	}
-	if user == administrator && c.rng.IntN(2) == 0 {
+	if user == administrator && c.prunesAll {
 		filters["label"] = append(filters["label"], protocol.LabelAllUsers)
 	}
 	route := fmt.Sprintf("/%ss/prune?filters=%s", kind, url.QueryEscape(string(must(json.Marshal(filters)))))

@@ -29,6 +29,8 @@ type colleagues struct {
 	versions map[string]marker // by the route of NAME@VERSION
 	last     accessSurvey
 	occurred *sync.Map // the keys are as in requiredOutcomes
+
+	prunesAll bool // the administrator asks for the things of all users
 }
 
 func allColleagues() []string { return []string{administrator, "kim", "bob"} }

@@ -63,6 +63,7 @@ func (c *colleagues) writeMarker(file string, m marker) {
 // replenish replaces what the commands have taken from the users, and changes who shares what.
 func (c *colleagues) replenish() {
 	visibility := oneOf(c.rng, "own", "all")
+	c.prunesAll = oneOf(c.rng, false, true)
 	c.t.Log("visibility", visibility)
 	c.must(c.entry.configure(c.soon(), fmt.Sprintf(`{"visibility": %q}`, visibility)))
 
