@@ -19,8 +19,7 @@ type Load struct {
 	CPUPercent    uint8  // use of all cores, 0 to 100
 	MemoryPercent uint8  // use of memory, 0 to 100
 	Containers    uint16 // containers that the host holds
-	// DiskMiB and FreeDiskMiB describe the fullest disk. Older releases ignore these eight bytes, and send
-	// an index of the log in them, which leaves DiskMiB at 0.
+	// DiskMiB and FreeDiskMiB describe the fullest disk. DiskMiB is 0 if it is unknown.
 	DiskMiB, FreeDiskMiB uint32
 }
 

@@ -220,8 +220,7 @@ func (a *Containers) RemoveUnused(ctx context.Context, c ledger.Instance) error 
 }
 
 // carry makes the container of a placement that a [ledger.Move] has moved, and then removes the old one. If it
-// does not get that far, the old host removes it. The new holder may be of a release that does nothing after a Move,
-// so the asked node drives this.
+// does not get that far, the old host removes it.
 func (a *Containers) carry(ctx context.Context, old *ledger.Placement, index uint64, body []byte) error {
 	now := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return l.Placement(old.ID) })
 	if now == nil {

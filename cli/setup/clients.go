@@ -85,7 +85,7 @@ func (r *run) planClients() (warnings []string) {
 		}
 	}
 	for _, obstacle := range slices.Compact(slices.Sorted(slices.Values(obstacles))) {
-		warnings = append(warnings, fmt.Sprintf("No clients for laptops of version %s are available for %s. The cluster works without them. To put them into %s: %s.",
+		warnings = append(warnings, fmt.Sprintf("No clients for laptops of version %s are available for %s. The hosts work without them, but a laptop needs the client of the cluster's release. To put them into %s: %s.",
 			r.release.version, names(without[obstacle]), protocol.ClientsDir, obstacle))
 	}
 	return warnings
