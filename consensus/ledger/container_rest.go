@@ -31,7 +31,7 @@ type Rest struct {
 	// End is how the run has ended. It is nil if the container has not run on this place.
 	End *End `json:"end,omitempty"`
 	// Run is the run that is over. If the placement has begun another one, the command changes nothing. Woke names a run
-	// without a number, and comes only with End or for a gang.
+	// without a number; in stored entries it may be missing unless there is an End or a gang.
 	Run  uint64    `json:"run,omitempty"`
 	Woke time.Time `json:"woke,omitzero"`
 }
