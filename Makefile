@@ -69,7 +69,7 @@ COMPUTING := check test-plain test-race sim test-moves mutants
 INSTALLED := test-demo test-manual test-web test-metrics test-doctor test-editors test-training test-services test-sshd \
   test-jupyterhub test-systemd
 # These mostly wait. Each takes the next free lane, so the long ones come first.
-WAITING   := test-faults test-lab-race test-docker test-release test-engines test-soak test-first-day test-first-release \
+WAITING   := test-faults test-lab-race test-old-releases test-docker test-release test-engines test-soak test-first-day \
   test-wine test-shares
 SUITES    := $(ALONE) -- $(COMPUTING) -- $(INSTALLED) $(addprefix -- ,$(WAITING))
 LANES     ?= 4
@@ -101,7 +101,7 @@ endif
 endif
 
 .PHONY: build clients tools engines quick test-packages test-all test-status ci test-lab $(filter-out --,$(SUITES) $(CI_SUITES)) \
-  fuzz soak record-log bench demo demo-down install uninstall packages release man clean
+  fuzz soak record-log record-release bench demo demo-down install uninstall packages release man clean
 
 build:
 	CGO_ENABLED=1 go build -ldflags '$(GO_LDFLAGS)' -o bin/ddocker .
@@ -253,10 +253,14 @@ test-manual: engines build
 	@$(call gotest,-count=1 -tags manual,./test/manual)
 
 test-release: engines
-	@$(call gotest,-count=1 -tags release -skip FirstRelease,./test/release)
+	@$(call gotest,-count=1 -tags release -run '^TestTheLastRelease',./test/release)
 
-test-first-release: engines
-	@$(call gotest,-count=1 -tags release -run FirstRelease,./test/release)
+test-old-releases: engines
+	@$(call gotest,-count=1 -tags release -run '^TestOldReleases' -timeout 90m,./test/release)
+
+# Adds the data of a release to test/stored, once the list in test/release/release_test.go has it.
+record-release: engines
+	go test -v -vet=off -count=1 -tags release -run '^TestRecord$$' -timeout 90m ./test/release
 
 # This test uses Debian's own engine, started by systemd.
 test-systemd: tools build
