@@ -63,7 +63,8 @@ func saveSnapshot(ctx context.Context, a *command.App, path string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, apiclient.ChangeTimeout)
 	defer cancel()
-	answer, err := cluster.Send(ctx, http.MethodGet, protocol.PathSnapshot, nil, nil)
+	// Before an upgrade this meets an agent of any release, and those before 2.0 send the GPU-hours only on request.
+	answer, err := cluster.Send(ctx, http.MethodGet, protocol.PathSnapshot, url.Values{"usage": {"1"}}, nil)
 	if err != nil {
 		return err
 	}

@@ -56,6 +56,20 @@ func TestAnInputPastItsLimitIsNotRead(t *testing.T) {
 	}
 }
 
+// The snapshot before an upgrade comes from an agent that sends the GPU-hours only on request.
+func TestASaveAsksForTheGPUHours(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.HandleFunc("GET /ddocker/raft/snapshot", func(w http.ResponseWriter, r *http.Request) {
+		_, _ = w.Write([]byte(r.URL.RawQuery)) // the file shows a failure
+	})
+	file := filepath.Join(t.TempDir(), "saved")
+
+	g.Runs(t, "", "raft", "snapshot", "save", file)
+	if saved, err := os.ReadFile(file); string(saved) != "usage=1" {
+		t.Errorf("the query was %q (%v)", saved, err)
+	}
+}
+
 // A ledger that is cut off would be no backup. What was saved before stays.
 func TestASnapshotThatIsTooLargeIsNotSaved(t *testing.T) {
 	g := clitest.NewAgent(t)
