@@ -53,17 +53,25 @@ func (a *agent) run(ctx context.Context) error {
 		}
 		serve(ctx, server{readListener{public}, a.gate.handler(a.publicHandler()), a.WithCaller, clients, false})
 	}
-	if a.awaitUpgrade(ctx, catchUpTimeout) {
+	patience := catchUpTimeout
+	if a.Cfg.IsFirstStart { // it has nothing to tell clients yet
+		patience = readyTimeout
+	}
+	if a.awaitUpgrade(ctx, patience) {
 		a.startWork(ctx, all)
+		close(a.waiting.over)
+		a.catchUp(ctx)
 		serveClients()
-		a.finishStart(ctx)
+		a.finishStart(ctx, all)
 	} else {
 		// Whoever has restarted this agent must go on to the next host, so the start is complete for systemd.
 		serveClients()
 		daemon.SdNotify(false, daemon.SdNotifyReady)
 		if a.reportUntilUpgraded(ctx) {
 			a.startWork(ctx, all)
-			a.finishStart(ctx)
+			a.catchUp(ctx) // before the clients that wait, because much of the log may follow the rise
+			close(a.waiting.over)
+			a.finishStart(ctx, all)
 		}
 	}
 
@@ -112,7 +120,7 @@ func (a *agent) startUpkeep(ctx context.Context, all *errgroup.Group) {
 	all.Go(func() error { a.relayGate.Run(ctx); return nil })
 }
 
-// startWork starts the parts that need a ledger at this program's level, and ends the wait.
+// startWork starts the parts that need a ledger at this program's level.
 func (a *agent) startWork(ctx context.Context, all *errgroup.Group) {
 	all.Go(func() error { return a.members.FinishFounding(ctx) })
 	all.Go(func() error { return a.mover.Run(ctx) })
@@ -121,18 +129,17 @@ func (a *agent) startWork(ctx context.Context, all *errgroup.Group) {
 		all.Go(func() error { return a.gpus.Run(ctx) })
 		all.Go(func() error { a.sweepGPUTests(ctx); return nil })
 	}
-	close(a.waiting.over)
+}
 
-	a.catchUp(ctx)
+// finishStart starts the parts that need a replica that has caught up, and tells systemd when the agent is ready.
+func (a *agent) finishStart(ctx context.Context, all *errgroup.Group) {
 	all.Go(func() error { metrics.Count(ctx, a.api.Fleet); return nil })
 	all.Go(func() error { a.members.LeadRotations(ctx); return nil })
 	all.Go(func() error { a.members.UndoFailedLeaves(ctx); return nil })
 	all.Go(func() error { a.checkup.Run(ctx); return nil })
 	all.Go(func() error { a.api.Notices.Run(ctx, webhook.NewTransport(a.Cfg.Net.Dial)); return nil })
 	all.Go(func() error { a.learnAccounts(ctx); return nil })
-}
 
-func (a *agent) finishStart(ctx context.Context) {
 	a.becomeReady(ctx)
 	a.Cfg.Logger.Info("agent started", "node", a.Cfg.Name, "address", a.Cfg.Advertise, "version", a.Cfg.Version)
 	daemon.SdNotify(false, daemon.SdNotifyReady)

@@ -24,7 +24,7 @@ import (
 const (
 	// upgradePatience is how long a request waits for an upgrade that needs nobody's help.
 	upgradePatience = 30 * time.Second
-	// laggardsLife is how long the hosts' answers about their levels count.
+	// laggardsLife is how long the answers of a small cluster's hosts about their levels count.
 	laggardsLife = time.Second
 	// reportWaitEvery is how often a small cluster's agent looks whether its log still gives the right reason.
 	reportWaitEvery = 10 * time.Second
@@ -66,9 +66,7 @@ func (a *agent) reportUntilUpgraded(ctx context.Context) bool {
 			a.Cfg.Logger.Warn("this host " + wait.Reason)
 		}
 
-		// Every waiting host asks all others.
-		pause := reportWaitEvery * time.Duration(1+ledger.See(a.Log, (*ledger.Ledger).NodeCount)/20)
-		if a.awaitUpgrade(ctx, pause) {
+		if a.awaitUpgrade(ctx, a.scaleToCluster(reportWaitEvery)) {
 			return true
 		}
 	}
@@ -112,11 +110,16 @@ func (a *agent) findLaggards(ctx context.Context) consensus.Laggards {
 	w.asking <- struct{}{}
 	defer func() { <-w.asking }()
 
-	if time.Since(w.asked) >= laggardsLife {
+	if time.Since(w.asked) >= a.scaleToCluster(laggardsLife) {
 		w.laggards = a.Log.FindLaggards(context.WithoutCancel(ctx)) // other clients get the same answer
 		w.asked = time.Now()
 	}
 	return w.laggards
+}
+
+// scaleToCluster lengthens a pause between questions in a large cluster, because every waiting host asks all others.
+func (a *agent) scaleToCluster(pause time.Duration) time.Duration {
+	return pause * time.Duration(1+ledger.See(a.Log, (*ledger.Ledger).NodeCount)/20)
 }
 
 func joinNames(hosts []consensus.Member) string {
