@@ -79,6 +79,9 @@ func (c *Checkup) findSettingsEdit() *doctor.SettingsEdit {
 	seen, err := os.ReadFile(filepath.Join(cfg.DataDir, link.SeenSettingsFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist): // as after an upgrade: nothing tells an edit from a stale file
+		if _, err := cfg.ParseInfoFile(text); err != nil {
+			edit.Mistake = err.Error()
+		}
 	case err != nil:
 		cfg.Logger.Warn("cannot tell whether the settings file was edited", "err", err)
 		return nil
