@@ -146,9 +146,6 @@ func (l *Ledger) ExplainPin(o *Object, pin *Pin) string {
 	case PinCache:
 		return fmt.Sprintf("volume %s is a cache, and each host has its own", o.Name)
 	case PinOutside:
-		if !anonymous.MatchString(o.Name) {
-			return fmt.Sprintf("volume %s stays on host %s until all hosts are upgraded: it was made outside the cluster", o.Name, host)
-		}
 		return fmt.Sprintf("volume %s stays on host %s: it was made outside the cluster", o.Name, host)
 	case PinUser:
 		return fmt.Sprintf("volume %s is in use on host %s", o.Name, host)

@@ -32,7 +32,7 @@ func (a *At) AddFlag(c *cobra.Command) {
 // IsSet reports whether the user has given the flag.
 func (a *At) IsSet() bool { return !a.point.IsZero() }
 
-// AddTo puts the flag into a query, if it is set. It fails if the agent would ignore that.
+// AddTo puts the flag into a query, if it is set.
 func (a *At) AddTo(query url.Values) {
 	if a.IsSet() {
 		query.Set(protocol.QueryAt, a.point.String())
