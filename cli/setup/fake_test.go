@@ -278,8 +278,8 @@ func (s *site) step(h *fakeHost, step string, args []string) (said string, err e
 			h.running = h.installed
 		}
 	case "streams":
-	case "pause", "resume":
-		h.paused = step == "pause"
+	case "pause", "pause_level", "resume":
+		h.paused = step != "resume"
 	case "restart":
 		if h.running = h.installed; h.broken {
 			h.running = ""

@@ -313,7 +313,13 @@ settle() { # wait until the commands under way have ended, for ten seconds at mo
 
 # The command ddocker waits while "paused" exists. Other clients wait in systemd's socket, and then in the new agent.
 step_pause() { echo $$ >$run/paused; settle; }
-step_resume() { [ "$(cat $run/paused 2>/dev/null)" != $$ ] || rm -f $run/paused; }
+step_pause_level() { echo $$ >"$run/paused-$1"; } # LEVEL: only a ddocker of this level waits
+step_resume() {
+  local file
+  for file in "$run"/paused*; do
+    [ "$(cat "$file" 2>/dev/null)" != $$ ] || rm -f "$file"
+  done
+}
 
 step_restart() {
   trap 'umount -l /run/ddocker/ddocker.sock 2>/dev/null || true' EXIT

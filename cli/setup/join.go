@@ -41,6 +41,14 @@ func (r *run) install(ctx context.Context, t *target) error {
 
 // deliver copies an archive to the host, and installs it as this kind. The user knows it as what.
 func (r *run) deliver(ctx context.Context, t *target, what, kind string, archive func() ([]byte, error)) error {
+	if err := r.stage(ctx, t, what, archive); err != nil {
+		return err
+	}
+	return r.installStaged(ctx, t, kind)
+}
+
+// stage copies an archive to the host, and changes nothing else there.
+func (r *run) stage(ctx context.Context, t *target, what string, archive func() ([]byte, error)) error {
 	packed, err := archive()
 	if err != nil {
 		return err
@@ -49,6 +57,10 @@ func (r *run) deliver(ctx context.Context, t *target, what, kind string, archive
 	if _, err := t.send(ctx, packed, "receive", strconv.Itoa(len(packed))); err != nil {
 		return fmt.Errorf("copy ddocker to /var/cache: %w", err)
 	}
+	return nil
+}
+
+func (r *run) installStaged(ctx context.Context, t *target, kind string) error {
 	r.say(t, "installing")
 	said, err := r.doWhenUnlocked(ctx, t, "install", kind)
 	for line := range strings.Lines(said) {

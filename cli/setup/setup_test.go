@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"ddocker/protocol"
 )
 
 // onSite runs a test in virtual time, with the bare hosts a, b and c.
@@ -189,17 +193,47 @@ func TestAnUpgradeRestartsAllAgentsTogetherWhileAllPause(t *testing.T) {
 		s.wantNoSteps()
 		s.succeeds(Options{Version: "v2", Upgrade: true}, "a upgraded to v2 b upgraded to v2 c upgraded to v2")
 		s.wantMembers("a=v2 b=v2 c=v2")
-		var phases []string // of all hosts together
-		for _, entry := range s.log {
-			if _, step, _ := strings.Cut(entry, " "); !slices.Contains([]string{"look", "nodes", "receive", "doctor"}, step) {
-				phases = append(phases, step)
-			}
-		}
-		want := "install install install streams streams streams pause pause pause restart restart restart resume resume resume"
-		if got := strings.Join(phases, " "); got != want {
-			t.Errorf("got  %s\nwant %s", got, want)
-		}
+		s.wantPhases("receive", "streams", "install", "pause", "restart", "resume")
 	})
+}
+
+func TestTheNewClientWaitsFromItsInstallationIfTheLevelRises(t *testing.T) {
+	inCluster(t, func(t *testing.T, s *site) {
+		s.installEarlierLevel()
+		s.succeeds(Options{Version: "v2", Upgrade: true}, "a upgraded to v2 b upgraded to v2 c upgraded to v2")
+		s.wantMembers("a=v2 b=v2 c=v2")
+		s.wantPhases("receive", "streams", "pause_level", "install", "pause", "restart", "resume")
+	})
+}
+
+func TestCommandsWaitOnlyForThePauseOfTheirOwnLevel(t *testing.T) {
+	for level, waits := range map[int]bool{protocol.Level: true, protocol.Level + 1: false} {
+		path := filepath.Join(t.TempDir(), "paused")
+		if err := os.WriteFile(fmt.Sprint(path, "-", level), nil, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		if Paused(path) != waits {
+			t.Errorf("during a pause for level %d, commands wait: %t", level, !waits)
+		}
+	}
+}
+
+// wantPhases wants all hosts to finish each of these steps before one begins the next.
+func (s *site) wantPhases(steps ...string) {
+	s.t.Helper()
+	var got, want []string
+	for _, entry := range s.log {
+		if _, step, _ := strings.Cut(entry, " "); !slices.Contains([]string{"look", "nodes", "doctor"}, step) {
+			got = append(got, step)
+		}
+	}
+	for _, step := range steps {
+		want = append(want, slices.Repeat([]string{step}, len(s.hosts))...)
+	}
+
+	if !slices.Equal(got, want) {
+		s.t.Errorf("got  %s\nwant %s", got, want)
+	}
 }
 
 func TestAnUpgradeNamesAnAgentThatDoesNotComeBack(t *testing.T) {

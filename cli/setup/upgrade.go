@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"ddocker/protocol"
 )
 
 // PauseFile exists on every host while the agents restart. host.sh writes it.
@@ -16,10 +19,12 @@ const PauseFile = "/run/ddocker-setup/paused"
 // longestPause ends a pause whose setup hangs, or has lost its network.
 const longestPause = time.Minute
 
-// Paused reports whether new commands should wait, because of the file at path.
+// Paused reports whether new commands should wait, because of the file at path or the one for this program's level.
 func Paused(path string) bool {
-	file, err := os.Stat(path)
-	return err == nil && time.Since(file.ModTime()).Abs() < longestPause
+	return slices.ContainsFunc([]string{path, fmt.Sprint(path, "-", protocol.Level)}, func(name string) bool {
+		file, err := os.Stat(name)
+		return err == nil && time.Since(file.ModTime()).Abs() < longestPause
+	})
 }
 
 // AwaitResume returns when the pause or ctx has ended.
@@ -52,14 +57,11 @@ func (r *run) upgrade(ctx context.Context) error {
 	}
 
 	hosts := those(r.all, upgrade)
-	if each(hosts, func(t *target) error {
-		if err := r.install(ctx, t); err != nil {
-			return r.finish(ctx, t, "", err)
+	if len(hosts) > 0 {
+		defer onAll(ctx, members, "resume") // a session that has ended has resumed, too
+		if err := r.prepareRestart(ctx, hosts, members, nodes); err != nil {
+			return err
 		}
-		t.did = "got the program; its agent is still the old one"
-		return nil
-	}) != nil {
-		return r.outcome()
 	}
 	if err := r.restart(ctx, hosts, members, nodes); err != nil {
 		return err
@@ -100,17 +102,53 @@ func checkQuorum(nodes []node) error {
 	return nil
 }
 
-// restart restarts the agents of hosts while new commands wait on all members, and returns when these serve again. before is
-// the list of nodes until then.
+// prepareRestart installs the program on hosts, and lets new commands wait on all members.
+func (r *run) prepareRestart(ctx context.Context, hosts, members []*target, nodes []node) error {
+	// Commands may wait from the first installation on, so no host installs while another still gets its copy.
+	if err := r.eachThatLacks(ctx, hosts, func(t *target) error {
+		return r.stage(ctx, t, t.kind, r.release.archives[t.arch+"."+t.kind])
+	}); err != nil {
+		return err
+	}
+	if err := onAll(ctx, members, "streams"); err != nil {
+		return err
+	}
+
+	// The new program is the hosts' client, too, and cannot work with agents of a lower level. So it waits as soon as it
+	// is there. The old client must not: it would meet the new agent afterwards.
+	if !slices.ContainsFunc(nodes, node.isInUpgradedCluster) {
+		if err := onAll(ctx, hosts, "pause_level", strconv.Itoa(protocol.Level)); err != nil {
+			return err
+		}
+	}
+	if err := r.eachThatLacks(ctx, hosts, func(t *target) error {
+		t.did = "got the program; its agent is still the old one"
+		return r.installStaged(ctx, t, t.kind)
+	}); err != nil {
+		return err
+	}
+
+	fmt.Fprintln(r.Progress, "Waiting for running commands to finish")
+	return onAll(ctx, members, "pause")
+}
+
+// eachThatLacks calls do for the hosts that lack the program, and records their failures.
+func (r *run) eachThatLacks(ctx context.Context, hosts []*target, do func(*target) error) error {
+	lacking := slices.DeleteFunc(slices.Clone(hosts), func(t *target) bool { return t.kind == "" })
+	if each(lacking, func(t *target) error {
+		if err := do(t); err != nil {
+			return r.finish(ctx, t, "", err)
+		}
+		return nil
+	}) != nil {
+		return r.outcome()
+	}
+	return nil
+}
+
+// restart restarts the agents of hosts, and returns when all members serve again. before is the list of nodes until then.
 func (r *run) restart(ctx context.Context, hosts, members []*target, before []node) error {
 	if len(hosts) > 0 {
-		fmt.Fprintln(r.Progress, "Waiting for running commands to finish")
-		defer onAll(ctx, members, "resume") // a session that has ended has resumed, too
-		for _, step := range []string{"streams", "pause"} {
-			if err := onAll(ctx, members, step); err != nil {
-				return err
-			}
-		}
 		fmt.Fprintf(r.Progress, "Restarting the agents of %s\n", names(hosts))
 	}
 
