@@ -88,8 +88,9 @@ func TestTheLastReleaseIsUpgradedByHandUnderWork(t *testing.T) {
 	c.awaitService(c.Hosts()...)
 	c.awaitOutput(h1, "ddocker logs first; ddocker logs second", "^first second$")
 
+	// An agent that restarts during a move's stop repeats the signal.
 	c.sh(h2, "docker exec -d nb touch /go")
-	c.awaitOutput(h1, "ddocker ps --filter name=nb --format '{{.Host}}'; ddocker exec nb cat /notes", "^h3 started signalled started$")
+	c.awaitOutput(h1, "ddocker ps --filter name=nb --format '{{.Host}}'; ddocker exec nb cat /notes", "^h3 started (signalled )+started$")
 	c.awaitOutput(h1, "ddocker inspect -f '{{.HostConfig.RestartPolicy.Name}}' nb", "^always$")
 	c.wantRuns(runs, h1, h2)
 

@@ -3,7 +3,7 @@
 package vm
 
 // lastRelease is the commit from which the suite upgrades.
-const lastRelease = "a3245096"
+const lastRelease = "437d41ec"
 
 // buildPackages puts a program and its .deb into bin/vm/today, and once into the release's directory.
 func buildPackages(s site) {
