@@ -62,6 +62,8 @@ type unpacker struct {
 	top     string // the first member with a slash, if it is a directory with a name
 	leftOut protocol.Omitted
 
+	isDirectory bool // and not a single file
+
 	directories []filestream.Entry // they get their times last, because each new entry changes those
 
 	omitsCredentials bool
@@ -92,6 +94,7 @@ func (u *unpacker) unpack(ctx context.Context, archive io.Reader) (err error) {
 		case unread != nil:
 			return unread
 		case isFirst && header.Typeflag == tar.TypeDir:
+			u.isDirectory = true
 			u.top = strings.TrimPrefix(cleanName(header.Name)+"/", "./")
 			u.directories = append(u.directories, filestream.Entry{Path: cmp.Or(u.below, "."), Modified: filestream.Stamp(header.ModTime)})
 		default:
@@ -222,17 +225,33 @@ func (u *unpacker) removeCredentials(ctx context.Context) error {
 		return err
 	}
 
-	found, err := filestream.FindCredentials(ctx, u.written.dir, "")
-	if err != nil {
-		return err
-	}
-	for _, inside := range found {
-		if err := u.files.remove(path.Join(u.below, inside)); err != nil {
+	for _, source := range u.nameSource() {
+		found, err := filestream.FindCredentials(ctx, u.written.dir, source)
+		if err != nil {
 			return err
 		}
+		for _, inside := range found {
+			if err := u.files.remove(path.Join(u.below, inside)); err != nil {
+				return err
+			}
+		}
+		u.credentials = append(u.credentials, found...)
 	}
-	u.credentials = append(u.credentials, found...)
 	return nil
+}
+
+// nameSource returns the paths of the directory that the members have come from, because some credentials are known only by that.
+func (u *unpacker) nameSource() []string {
+	switch {
+	case u.origin == "":
+		// A volume has no path, and people mount one as Hugging Face's directory.
+		return []string{"/huggingface"}
+	case !u.isDirectory:
+		return []string{path.Dir(u.origin)}
+	case u.top == "":
+		return []string{u.origin}
+	}
+	return slices.Compact([]string{u.origin, path.Join(path.Dir(u.origin), u.top)})
 }
 
 func (u *unpacker) setDirectoryTimes() error {

@@ -311,3 +311,25 @@ func TestArchivesLoseTheirCredentials(t *testing.T) {
 		}
 	})
 }
+
+func TestACredentialIsKnownByTheDirectoryOfItsSource(t *testing.T) {
+	inWorld(t, func(w *world) {
+		h, ctx := w.addHost(), w.Context()
+		d := h.openDraft()
+		defer d.Close()
+		d.OmitsCredentials = true
+
+		w.must(d.AddArchive(ctx, "dir", "/root/.cache/huggingface", makeArchive("5 huggingface/", "0 huggingface/token s", "0 huggingface/a 1")))
+		w.must(d.AddArchive(ctx, "file", "/root/.docker/config.json", makeArchive("0 config.json s")))
+		w.must(d.AddArchive(ctx, "link", "/link", makeArchive("5 .git/", "0 .git/config s", "0 .git/HEAD 2")))
+		w.must(d.AddArchive(ctx, "model", "/w/model", makeArchive("5 model/", "0 model/config.json 3", "0 model/token 4")))
+		w.must(d.AddArchive(ctx, "volume", "", makeArchive("5 ./", "0 ./stored_tokens s", "0 ./config.json 5")))
+		v, err := d.Commit(ctx, "v1")
+		w.must(err)
+
+		h.mustHave(v, contents{"dir/a": "1", "file": "/", "link/HEAD": "2", "model/config.json": "3", "model/token": "4", "volume/config.json": "5"})
+		if got := d.Omitted.String(); got != `"dir/token", "file/config.json", "link/config", "volume/stored_tokens"` {
+			t.Errorf("left out %s", got)
+		}
+	})
+}
