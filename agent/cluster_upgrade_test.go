@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -57,7 +58,7 @@ func TestAnUpgradedHostWaitsForTheOthers(t *testing.T) {
 		if err := n3.docker().ContainerStop(o.soon(), "web", container.StopOptions{}); err == nil || !strings.Contains(err.Error(), "host n3 "+reason) {
 			t.Errorf("a stop on the waiting host ends with %v", err)
 		}
-		if err := n1.docker().ContainerStop(o.soon(), "once", container.StopOptions{}); err == nil || !strings.Contains(err.Error(), "host n3 "+reason) {
+		if err := n1.docker().ContainerStop(o.soon(), "once", container.StopOptions{}); err == nil || !strings.Contains(err.Error(), "n3") {
 			t.Errorf("a stop through an old host ends with %v", err)
 		}
 		if !strings.Contains(o.logs.all(), "this host "+reason) {
@@ -87,6 +88,30 @@ func TestAnUpgradedHostWaitsForTheOthers(t *testing.T) {
 			t.Errorf("web runs on %q", o.runsOn("web"))
 		}
 		n3.twin.Watch(nil)
+	})
+}
+
+func TestOldHostsPlaceNothingOnAHostThatWaits(t *testing.T) {
+	inEarlierRelease(t, func(t *testing.T, o *mortal) {
+		n1, n3 := o.hosts[0], o.hosts[2]
+		n3.upgrade()
+		time.Sleep(neverAfter)
+
+		// A list has asked every host just before each create.
+		n1.list()
+		if _, err := n1.create(o.soon(), wanted{name: "there", on: "n3", gpus: 1}); err == nil {
+			t.Error("the waiting host has made a container")
+		}
+		for i := range 6 {
+			n1.list()
+			n1.mustRun(wanted{name: fmt.Sprint("c", i)})
+		}
+
+		for _, p := range n1.placements() {
+			if p.Container == "" {
+				t.Errorf("the reservation of %s stays", p.Name)
+			}
+		}
 	})
 }
 

@@ -130,34 +130,34 @@ func joinNames(hosts []consensus.Member) string {
 	return strings.Join(names, ", ")
 }
 
-// awaitWork holds a request until the agent works, and reports whether it does. Otherwise the request has been refused: at once if
-// somebody must upgrade a host first.
-func (a *agent) awaitWork(w http.ResponseWriter, r *http.Request) bool {
+// awaitWork returns nil when the agent works. Otherwise it says why not: at once if somebody must upgrade a host first.
+func (a *agent) awaitWork(ctx context.Context) error {
 	for end := time.Now().Add(upgradePatience); !a.waiting.isOver(); {
-		if wait := a.describeWait(r.Context()); wait != nil {
+		if wait := a.describeWait(ctx); wait != nil {
 			needsHelp := len(wait.Old) > 0 && !a.gate.isPaused()
 			if needsHelp || time.Now().After(end) {
-				wire.Fail(w, http.StatusServiceUnavailable, "host %s %s", a.Cfg.Name, wait.Reason)
-				return false
+				return fmt.Errorf("host %s %s", a.Cfg.Name, wait.Reason)
 			}
 		}
 
 		select {
 		case <-a.waiting.over:
 		case <-time.After(clock.Until(laggardsLife)):
-		case <-r.Context().Done():
-			return false
+		case <-ctx.Done():
+			return ctx.Err()
 		}
 	}
-	return true
+	return nil
 }
 
-// onlyAtWork is [agent.awaitWork] in front of a handler.
+// onlyAtWork hangs up on other nodes while this agent waits, so that it counts as stopped. They would take any answer for a
+// sign of life, go on choosing this host, and leave their reservations to it.
 func (a *agent) onlyAtWork(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if a.awaitWork(w, r) {
-			next.ServeHTTP(w, r)
+		if a.awaitWork(r.Context()) != nil {
+			panic(http.ErrAbortHandler)
 		}
+		next.ServeHTTP(w, r)
 	})
 }
 
@@ -175,5 +175,9 @@ func (a *agent) serveWhileWaiting(w http.ResponseWriter, r *http.Request) bool {
 		wire.Fail(w, http.StatusUnauthorized, "%s", err)
 		return true
 	}
-	return !a.awaitWork(w, r)
+	if err := a.awaitWork(r.Context()); err != nil {
+		wire.Fail(w, http.StatusServiceUnavailable, "%s", err)
+		return true
+	}
+	return false
 }
