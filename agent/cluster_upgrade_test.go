@@ -67,6 +67,9 @@ func TestAnUpgradedHostWaitsForTheOthers(t *testing.T) {
 		if n := n3.listNodes(); n[2].State != "alive" || n[2].Version != "dev" || !strings.HasPrefix(n[2].Reason, reason) || n[0].Reason != "must be upgraded" {
 			t.Errorf("the waiting host lists %+v", n)
 		}
+		if err := n3.ask(http.MethodGet, protocol.PathSnapshot, nil); err != nil {
+			t.Errorf("the waiting host saves no snapshot: %v", err)
+		}
 		if n := n1.listNodes(); n[2].State != "alive" {
 			t.Errorf("an old host lists %+v", n)
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -161,11 +160,11 @@ func (a *agent) onlyAtWork(next http.Handler) http.Handler {
 	})
 }
 
-// serveWhileWaiting answers what shows how far the upgrade is, and holds other requests like [agent.awaitWork]. It reports
+// serveWhileWaiting answers what an upgrade needs, and holds other requests like [agent.awaitWork]. It reports
 // whether the request has been answered.
 func (a *agent) serveWhileWaiting(w http.ResponseWriter, r *http.Request) bool {
 	_, path := wire.SplitVersion(r.URL.Path)
-	if slices.Contains([]string{"/_ping", "/version", protocol.PathNodes}, path) {
+	if protocol.ServesAnyLevel(r.Method, path) {
 		a.api.ServeHTTP(w, r)
 		return true
 	}
@@ -176,6 +175,7 @@ func (a *agent) serveWhileWaiting(w http.ResponseWriter, r *http.Request) bool {
 		return true
 	}
 	if err := a.awaitWork(r.Context()); err != nil {
+		w.Header().Set(protocol.HeaderRefusal, string(protocol.KindLevel))
 		wire.Fail(w, http.StatusServiceUnavailable, "%s", err)
 		return true
 	}

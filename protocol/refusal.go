@@ -19,7 +19,7 @@ const (
 	KindNewer    Kind = "newer"     // the host does not read this version of the log
 	KindTied     Kind = "tied"      // something in the container forbids its move
 	KindNoRoute  Kind = "no-route"  // the agent does not serve the path
-	KindLevel    Kind = "level"     // the client is a ddocker of another [Level] than the agent
+	KindLevel    Kind = "level"     // the client is a ddocker of another [Level] than the agent, or the agent waits for an upgrade
 	KindLastCopy Kind = "last-copy" // it would remove what may be the last copy of a container's files
 	KindNoFiles  Kind = "no-files"  // the path leads into a mount whose files are gone for good
 )

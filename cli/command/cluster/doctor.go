@@ -130,6 +130,8 @@ func agentDown(ctx context.Context, cluster *apiclient.Connection, at command.En
 	_, err := cluster.Read(soon, http.MethodGet, protocol.PathRaft, nil, nil) // this needs neither engine nor leader
 	refusal, refused := errors.AsType[*apiclient.APIError](err)
 	switch {
+	case refused && refusal.Kind == protocol.KindLevel: // it runs, and waits for an upgrade
+		return ""
 	case refused && refusal.Status == http.StatusServiceUnavailable: // it says why it does not start
 		return refusal.Message
 	case err == nil, refused, ctx.Err() != nil, command.IsSocketDenied(err):

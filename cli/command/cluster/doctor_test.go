@@ -10,6 +10,7 @@ import (
 	"ddocker/cli"
 	"ddocker/cli/clitest"
 	"ddocker/cli/command"
+	"ddocker/protocol"
 )
 
 func TestDoctor(t *testing.T) {
@@ -57,5 +58,27 @@ h1     note: slow      wait
 		if code != 1 || !strings.HasPrefix(out.String(), "{") || !strings.Contains(out.String(), want) {
 			t.Errorf("without an agent: exit code %d: %s", code, &out)
 		}
+	}
+}
+
+// The checks of a machine without an agent would advise to set it up.
+func TestDoctorPassesOnWhyAnAgentWaits(t *testing.T) {
+	g := clitest.NewAgent(t)
+	for _, path := range []string{protocol.PathRaft, protocol.PathChecks} {
+		g.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set(protocol.HeaderRefusal, string(protocol.KindLevel))
+			http.Error(w, "host h1 waits", http.StatusServiceUnavailable)
+		})
+	}
+
+	var out strings.Builder
+	code := cli.Execute(t.Context(), command.Env{
+		Args: []string{"-H", g.Socket, "doctor"}, Stdout: &out, Stderr: &out, Getenv: func(string) string { return "" },
+		CheckAlone: func(context.Context, string) ([]byte, error) {
+			return []byte(`{"Complaints":[{"Problem":"alone"}]}`), nil
+		},
+	})
+	if code == 0 || !strings.Contains(out.String(), "host h1 waits") {
+		t.Errorf("exit code %d: %s", code, &out)
 	}
 }
