@@ -86,7 +86,12 @@ work() {
   if since 15; then fill_backups; fi
   if since 30; then fill_datasets; fi
   fill_gpus
+
+  # The container "stopped" gives its half core back some seconds after its end.
+  if since 11; then soon says 0 free_fraction h3; fi
 }
+
+free_fraction() { echo $(($(ddocker node inspect "$1" --format '{{json .FreeMilliCPU}}') % 1000)); }
 
 count_absent() { ddocker nodes --format '{{.State}}' | { grep -cvx alive || true; }; }
 
