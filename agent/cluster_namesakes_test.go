@@ -86,7 +86,7 @@ func (n *namesakes) step() {
 		reported, _ = n.purge(member)
 	case "prune":
 		var answer struct{ VolumesDeleted []string }
-		n.request(user, http.MethodPost, "/v1.41/volumes/prune"+pruneQuery(user), &answer) // after an error nothing may be gone
+		_ = n.request(user, http.MethodPost, "/v1.41/volumes/prune"+pruneQuery(user), &answer) // after an error nothing may be gone
 		reported = answer.VolumesDeleted
 	}
 	time.Sleep(2 * time.Second)

@@ -66,7 +66,7 @@ func (a *agent) run(ctx context.Context) error {
 	} else {
 		// Whoever has restarted this agent must go on to the next host, so the start is complete for systemd.
 		serveClients()
-		daemon.SdNotify(false, daemon.SdNotifyReady)
+		tellSystemd(daemon.SdNotifyReady)
 		if a.reportUntilUpgraded(ctx) {
 			a.startWork(ctx, all)
 			a.catchUp(ctx) // before the clients that wait, because much of the log may follow the rise
@@ -76,7 +76,7 @@ func (a *agent) run(ctx context.Context) error {
 	}
 
 	<-ctx.Done()
-	daemon.SdNotify(false, daemon.SdNotifyStopping)
+	tellSystemd(daemon.SdNotifyStopping)
 	err := all.Wait()
 	a.Transport.CloseIdleConnections()
 	defer a.engine.Close()
@@ -116,7 +116,7 @@ func (a *agent) startUpkeep(ctx context.Context, all *errgroup.Group) {
 		all.Go(func() error { a.renewSocket(ctx); return nil })
 	}
 
-	all.Go(func() error { return a.node.Run(ctx, a.Log.AwaitUpgrade) })
+	all.Go(func() error { a.node.Run(ctx, a.Log.AwaitUpgrade); return nil })
 	all.Go(func() error { a.relayGate.Run(ctx); return nil })
 }
 
@@ -142,7 +142,11 @@ func (a *agent) finishStart(ctx context.Context, all *errgroup.Group) {
 
 	a.becomeReady(ctx)
 	a.Cfg.Logger.Info("agent started", "node", a.Cfg.Name, "address", a.Cfg.Advertise, "version", a.Cfg.Version)
-	daemon.SdNotify(false, daemon.SdNotifyReady)
+	tellSystemd(daemon.SdNotifyReady)
+}
+
+func tellSystemd(state string) {
+	_, _ = daemon.SdNotify(false, state) // a systemd that has not heard it restarts or kills the agent by itself
 }
 
 // catchUp waits until this node knows everything that the cluster had committed when the agent

@@ -71,7 +71,7 @@ const cleanupWithin = 4 * time.Second
 
 // Run does the node's background work until ctx ends, and returns when everything that it started
 // has ended. Containers keep running. Until mayWork has returned true, the node only carries their traffic.
-func (n *Node) Run(ctx context.Context, mayWork func(context.Context) bool) error {
+func (n *Node) Run(ctx context.Context, mayWork func(context.Context) bool) {
 	defer n.Stop()
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -79,7 +79,7 @@ func (n *Node) Run(ctx context.Context, mayWork func(context.Context) bool) erro
 	running.Go(func() { n.Networks.Run(ctx) })
 	if !mayWork(ctx) {
 		n.Stop()
-		return nil
+		return
 	}
 
 	running.Go(func() { n.watch(ctx) })
@@ -109,7 +109,6 @@ func (n *Node) Run(ctx context.Context, mayWork func(context.Context) bool) erro
 	n.Mu.Unlock()
 	n.Calls.Wait()
 	n.Cfg.Engine.RemoveTrialImage(cleanup)
-	return nil
 }
 
 // watch reconciles after events of the engine that the ledger may not know of: changes made outside

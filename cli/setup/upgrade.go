@@ -58,7 +58,7 @@ func (r *run) upgrade(ctx context.Context) error {
 
 	hosts := those(r.all, upgrade)
 	if len(hosts) > 0 {
-		defer onAll(ctx, members, "resume") // a session that has ended has resumed, too
+		defer func() { _ = onAll(ctx, members, "resume") }() // a session that has ended has resumed, too
 		if err := r.prepareRestart(ctx, hosts, members, nodes); err != nil {
 			return err
 		}
