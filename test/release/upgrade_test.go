@@ -52,6 +52,28 @@ func upgradeAfterKill(t *testing.T, r release, hosts int) {
 const slowToStop = `rm -f /go; echo started >>/notes; trap "echo signalled >>/notes; until rm /go; do sleep 0.1; done 2>/dev/null; exit" TERM
 	while true; do sleep 0.1; done`
 
+// Level 36 has other rules for spare containers, and must finish what the old ones have begun.
+func TestOldReleasesLeaveAPreemptionHalfDone(t *testing.T) {
+	c := found(t, release{lastRelease, lastLevel}, 3)
+	h1 := c.Host(1)
+	c.sh(h1, `ddocker config show | sed '1s/{/{"limits": {"*": {"gpus": 2, "grace": "10m"}},/' | ddocker config apply /dev/stdin
+		ddocker submit --no-code --name spare --spare --gpus 2 busybox sh -c '`+slowToStop+`'`)
+	c.awaitOutput(h1, "docker exec spare cat /notes", "^started$")
+	c.sh(h1, "ddocker run -d --wait --name urgent --gpus 1 busybox sleep 1d")
+	c.awaitOutput(h1, "docker exec spare cat /notes", "^started signalled$")
+	runs := c.listRuns(h1)
+
+	c.kill(c.Hosts()...)
+	c.startUpgraded(c.Hosts()...)
+	c.awaitService(c.Hosts()...)
+	c.wantRuns(runs, h1)
+
+	c.sh(h1, "docker exec -d spare touch /go")
+	c.awaitOutput(h1, "ddocker inspect -f '{{.State.Status}}' urgent", "^running$")
+	c.sh(h1, "ddocker rm -f urgent")
+	c.awaitOutput(h1, "docker exec spare cat /notes", "^started signalled started$")
+}
+
 // The hosts are upgraded as docs/admin/upgrades.md says: one at a time, each after the one before is alive.
 func TestTheLastReleaseIsUpgradedByHandUnderWork(t *testing.T) {
 	c := found(t, release{lastRelease, lastLevel}, 3)
