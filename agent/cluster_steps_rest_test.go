@@ -145,9 +145,17 @@ func (m *matrix) readyPreempt(p passage) {
 
 // preempt makes the holder of the port spare, and waits until the two have changed places.
 func (m *matrix) preempt(p passage) error {
-	agent, holder := p.by.inside(), p.by.placement(p.name+"-spare")
-	if agent == nil || holder == nil {
-		return errors.New("the agent is down, or does not know the holder yet")
+	agent := p.by.inside()
+	if agent == nil {
+		return errors.New("the agent is down")
+	}
+	// An agent that has just started serves no client before it has caught up either.
+	if err := agent.Log.Read(m.soon()); err != nil {
+		return err
+	}
+	holder := p.by.placement(p.name + "-spare")
+	if holder == nil {
+		return errors.New("the agent has died, or does not know the holder")
 	}
 	if _, _, err := agent.Log.Propose(m.soon(), ledger.Command{Terms: &ledger.Terms{Placement: holder.ID, Spare: true}}); err != nil {
 		return err

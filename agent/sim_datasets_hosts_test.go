@@ -207,11 +207,13 @@ func readFileSet(dir string) fileSet {
 	return files
 }
 
-// write gives the files a fixed time, so that a seed replays.
+// write gives files and directories a fixed time, so that a seed replays.
 func (s fileSet) write(dir string) (err error) {
 	for name, content := range s {
 		file := filepath.Join(dir, name)
-		err = cmp.Or(err, os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(content), 0o644), os.Chtimes(file, time.Time{}, time.Unix(1e8, 0)))
+		err = cmp.Or(err, os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(content), 0o644))
 	}
-	return err
+	return cmp.Or(err, filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
+		return cmp.Or(err, os.Chtimes(path, time.Time{}, time.Unix(1e8, 0)))
+	}))
 }
