@@ -64,7 +64,7 @@ func (a *agent) run(ctx context.Context) error {
 		serveClients()
 		a.finishStart(ctx, all)
 	} else {
-		// Whoever has restarted this agent must go on to the next host, so the start is complete for systemd.
+		// Tell systemd that the start is complete, so that a script can go on to the next host.
 		serveClients()
 		tellSystemd(daemon.SdNotifyReady)
 		if a.reportUntilUpgraded(ctx) {

@@ -21,7 +21,7 @@ import (
 // nothing. This also covers the empty replica of a host that founds or joins a cluster.
 
 const (
-	// upgradePatience is how long a request waits for an upgrade that needs nobody's help.
+	// upgradePatience is how long a request waits for an upgrade that will finish by itself.
 	upgradePatience = 30 * time.Second
 	// laggardsLife is how long the answers of a small cluster's hosts about their levels count.
 	laggardsLife = time.Second
