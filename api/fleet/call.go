@@ -39,12 +39,16 @@ func (c Caller) Admin() bool { return c.Role == ledger.Admin }
 // Manages reports whether the caller is that owner, or an administrator.
 func (c Caller) Manages(owner string) bool { return c.Admin() || owner != "" && owner == c.Name }
 
+// Reads reports whether the caller may read the contents.
+func (c Caller) Reads(contents ledger.Contents) bool { return contents.IsReadBy(c.Name, c.Role) }
+
 // Thing is what a request is about, as far as it matters for the caller's rights.
 type Thing struct {
 	Name     string   // for people: "container web"
 	Owners   []string // if there is none, or one is empty, only admins may touch it
 	Identity string   // see [ledger.Object.Identity]
-	Shared   bool     // every user sees it, whatever the settings say
+	Shared   bool     // every user sees and reads it, whatever the settings say
+	Share    string   // the command with which its owner shares it, if there is one
 	Free     bool     // every user may use it, such as the network "bridge"
 	Unknown  error    // the answer to users who may not see it
 }

@@ -27,8 +27,9 @@ const (
 
 // How a route touches it.
 const (
-	Sees Right = (iota + 1) << 4 // for users who may see it; to others it does not exist
-	Owns                         // for its owner and admins
+	Sees  Right = (iota + 1) << 4 // for users who may see it; to others it does not exist
+	Owns                          // for its owner and admins
+	Reads                         // for those who may read its contents: see [ledger.Contents]
 
 	HowFar = 3 << 4 // the mask of these values
 )
@@ -42,18 +43,19 @@ const (
 
 // Rights that combine what a route touches with how.
 const (
-	SeeContainer = Sees | OfContainer
-	OwnContainer = Owns | OfContainer
-	SeeSession   = Sees | OfSession
-	OwnSession   = Owns | OfSession
-	SeeImage     = Sees | OfImage
-	OwnImage     = Owns | OfImage
-	SeeNetwork   = Sees | OfNetwork
-	OwnNetwork   = Owns | OfNetwork
-	SeeVolume    = Sees | OfVolume
-	OwnVolume    = Owns | OfVolume
-	SeeDataset   = Sees | OfDataset
-	OwnDataset   = Owns | OfDataset
+	SeeContainer  = Sees | OfContainer
+	ReadContainer = Reads | OfContainer
+	OwnContainer  = Owns | OfContainer
+	SeeSession    = Sees | OfSession
+	OwnSession    = Owns | OfSession
+	SeeImage      = Sees | OfImage
+	OwnImage      = Owns | OfImage
+	SeeNetwork    = Sees | OfNetwork
+	OwnNetwork    = Owns | OfNetwork
+	SeeVolume     = Sees | OfVolume
+	OwnVolume     = Owns | OfVolume
+	SeeDataset    = Sees | OfDataset
+	OwnDataset    = Owns | OfDataset
 )
 
 // Who returns the caller of a call.
@@ -97,11 +99,35 @@ func (a *Fleet) May(c *Call, how Right, t *Thing) error {
 		return t.Unknown
 	case how == Sees:
 		return nil
+	case how == Reads:
+		return t.checkReader(who)
 	case len(theirs) == 0 || theirs[0] == "":
 		return wire.Forbidden("%s belongs to no user: only admins may do that", t.Name)
 	}
 	owner := ledger.NameUser(theirs[0])
 	return wire.Forbid(ledger.Sentencef("%s belongs to %s: only %s and admins may do that", t.Name, owner, owner))
+}
+
+// checkReader returns an error if the caller may not read the thing. An image with several names has several owners, and
+// each of them reads it.
+func (t *Thing) checkReader(who Caller) error {
+	contents := ledger.Contents{Shared: t.Shared}
+	if slices.Contains(t.Owners, who.Name) {
+		contents.Owner = who.Name
+	} else if len(t.Owners) > 0 {
+		contents.Owner = t.Owners[0]
+	}
+
+	owner := ledger.NameUser(contents.Owner)
+	switch {
+	case who.Reads(contents):
+		return nil
+	case contents.Owner == "":
+		return wire.Forbidden("%s belongs to no user: only admins may read it", t.Name)
+	case t.Share == "":
+		return wire.Forbid(ledger.Sentencef("%s belongs to %s: only %s and admins may read it", t.Name, owner, owner))
+	}
+	return wire.Forbid(ledger.Sentencef(`%s belongs to %s and is private: %s can share it with "%s"`, t.Name, owner, owner, t.Share))
 }
 
 // GivenAway reports whether a container of a call that was allowed has gone to another user since, so that the
