@@ -5,7 +5,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"strings"
+	"io"
 	"sync"
 	"time"
 
@@ -93,15 +93,30 @@ func (a *App) FollowSize(ctx context.Context, resize func(ctx context.Context, h
 	}
 }
 
-// AskToContinue asks docker's question before a removal. Flag answers it in advance.
-func (a *App) AskToContinue(ctx context.Context, flag string) (bool, error) {
-	p := &console.Prompt{In: bufio.NewReader(a.Stdin), Out: a.Stderr, Typed: console.IsTerminal(a.Stdin)}
-	q := console.Question{Text: "Are you sure you want to continue? [y/N] ", Flag: flag}
-	return console.Ask(ctx, p, q, func(answer string) (bool, error) { return strings.EqualFold(answer, "y"), nil })
+// Prompt returns a prompt that reads the standard input, and writes to out.
+func (a *App) Prompt(out io.Writer) *console.Prompt {
+	return &console.Prompt{In: bufio.NewReader(byteReader{a.Stdin}), Out: out, Typed: console.IsTerminal(a.Stdin)}
 }
 
-// Confirm says what is about to happen and asks whether to continue. Every answer except "y" means
-// no.
+// byteReader reads byte by byte, so that what follows an answer is left for the next question or command.
+type byteReader struct{ io.Reader }
+
+func (r byteReader) Read(p []byte) (int, error) { return r.Reader.Read(p[:min(1, len(p))]) }
+
+// AskToContinue asks docker's question before a removal. Flag answers it in advance.
+func (a *App) AskToContinue(ctx context.Context, flag string) (bool, error) {
+	p, q := a.Prompt(a.Stderr), console.Question{Text: "Are you sure you want to continue? [y/N] ", Flag: flag}
+	return console.Ask(ctx, p, q, func(answer string) (bool, error) {
+		yes, err := console.YesOr(false)(answer)
+		if err != nil && !p.Typed {
+			// The line was meant for something else, such as a shell's loop, so the script must not think that all went well.
+			return false, fmt.Errorf("the input is neither y nor n: give %s", flag)
+		}
+		return yes, nil
+	})
+}
+
+// Confirm says what is about to happen and asks whether to continue.
 func (a *App) Confirm(ctx context.Context, yes bool, what string) (bool, error) {
 	fmt.Fprintln(a.Stderr, what)
 	if yes {

@@ -306,7 +306,7 @@ func (w wayIn) removedUser(t *testing.T) {
 	forward, shell := w.alice.Start(t, "ddocker forward Box 0:7"), w.alice.Start(t, "ssh locked.ddocker 'echo 42; sleep 777'")
 	conn := awaitEcho(t, forward.Expect(t, localPort)[1])
 	shell.Expect(t, "42")
-	w.Host(3).DDocker(t, "user", "rm", "alice")
+	w.Host(3).DDocker(t, "user", "rm", "-y", "alice")
 	wantEnd(t, conn)
 	for _, j := range []*lab.Job{forward, shell} {
 		if j.Wait(t) == 0 {

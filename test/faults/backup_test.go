@@ -65,7 +65,7 @@ func (v *traveller) backUp() int {
 func (v *traveller) crashBackupHost(backupHost int, step crash.Step, word string) {
 	v.arm(backupHost, step)
 	os.Remove(v.flag(backupHost))
-	client := v.Host(v.at).Command(v.t.Context(), "ddocker", "backup", "nb", word)
+	client := v.Host(v.at).Command(v.t.Context(), "ddocker", "backup", "nb", word, "--yes")
 	if err := client.Start(); err != nil {
 		v.t.Fatal(err)
 	}

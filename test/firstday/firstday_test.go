@@ -186,9 +186,9 @@ func TestFirstDay(t *testing.T) {
 	})
 	step("no more than the account", func(t *testing.T) {
 		s.want(t, "! ./ddocker token", "alice is not an admin")
-		s.Host(1).DDocker(t, "user", "role", "alice", "admin")
+		s.Host(1).DDocker(t, "user", "role", "-y", "alice", "admin")
 		s.want(t, "./ddocker token", "Valid for")
-		s.Host(1).DDocker(t, "user", "role", "alice", "user")
+		s.Host(1).DDocker(t, "user", "role", "-y", "alice", "user")
 		s.want(t, "! ./ddocker token", "alice is not an admin")
 		s.want(t, "! ./ddocker login ssh://bob@gpu1", "(?s)join its group.*no agent has answered")
 		s.want(t, "./ddocker audit | grep socket", `alice .*/ddocker/login`)

@@ -111,9 +111,9 @@ fill_settings_and_users() {
   ddocker user add alice -o alice.tar
   HOME=$PWD/alice "$DDOCKER_BIN" login alice.tar
   ddocker user add bob -o bob.tar
-  ddocker user role bob admin
+  ddocker user role bob admin <<<y
   ddocker user add carol -o carol.tar
-  ddocker user rm carol
+  ddocker user rm carol <<<y
 
   ddocker token >/dev/null
   ddocker token >/dev/null
@@ -149,7 +149,7 @@ fill_containers() {
   if since 15; then
     start client h3 --network shop
     TOKEN=never-in-the-log start bot h2 --secret TOKEN
-    ddocker chown bob container bot
+    ddocker chown bob container bot <<<y
     start moved h2 -v luggage:/luggage
     ddocker exec moved sh -c 'echo coat >/file; echo socks >/luggage/file'
     ddocker move moved h3

@@ -171,7 +171,7 @@ func (s *shop) remove(t *testing.T) {
 	s.alice.want(t, "docker compose up -d", "")
 	s.wantOrder(t, "second")
 	s.wantReplicas(t)
-	s.alice.follow(t, "ddocker backup shop-redis-1 off")
+	s.alice.follow(t, "ddocker backup shop-redis-1 off", " off", " off --yes")
 	s.alice.want(t, "docker compose down -v; docker ps -aq | wc -l", `(?m)^0$`)
 	s.alice.want(t, "ddocker volume backup", `(?m)^shop_data .* removed .*expires on `)
 }

@@ -27,7 +27,7 @@ type Options struct {
 func AddFlags(c *cobra.Command) *Options {
 	o := &Options{}
 	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "Only list who would lose or gain what")
-	c.Flags().BoolVarP(&o.Yes, "yes", "y", false, "Do not ask on a terminal")
+	c.Flags().BoolVarP(&o.Yes, "yes", "y", false, "Do not ask")
 	o.Listing.FormatFlag(c)
 	return o
 }
@@ -35,24 +35,26 @@ func AddFlags(c *cobra.Command) *Options {
 // Verdict says whether a command goes on.
 type Verdict struct {
 	IsApproved bool
-	// Plan is what the user was shown. A script goes on without one if the agent gives none.
+	// Plan is what the user was shown. With --yes, the command goes on without one if the agent gives none.
 	Plan    protocol.Plan
 	HasPlan bool
 }
 
-// Asks reports whether a person gets the question.
-func (o *Options) Asks(a *command.App) bool { return !o.Yes && console.IsTerminal(a.Stdin) }
-
-// Review shows the plan of a request. A dry run ends there, a terminal asks, and a script goes on.
+// Review is [Options.Approve] for the plan of one request.
 func (o *Options) Review(ctx context.Context, a *command.App, cluster *apiclient.Connection, request protocol.PlannedRequest) (Verdict, error) {
+	return o.Approve(ctx, a, func() (protocol.Plan, error) { return cluster.Plan(ctx, []protocol.PlannedRequest{request}) })
+}
+
+// Approve shows a plan, and asks if it changes anything. A dry run ends with the plan, and --yes answers in advance.
+// The answer may come from a pipe. An input that ends without one is an error.
+func (o *Options) Approve(ctx context.Context, a *command.App, fetch func() (protocol.Plan, error)) (Verdict, error) {
 	if o.Listing.Format != "" && !o.DryRun {
 		return Verdict{}, errors.New("--format needs --dry-run")
 	}
-	requests := []protocol.PlannedRequest{request}
-	plan, err := cluster.Plan(ctx, requests)
+	plan, err := fetch()
 
 	switch {
-	case !o.DryRun && !o.Asks(a):
+	case !o.DryRun && o.Yes:
 		// The request itself repeats a refusal.
 		if errors.Is(err, context.DeadlineExceeded) {
 			a.Warn("the agent has not said in time who loses what by this command")
@@ -76,7 +78,7 @@ func (o *Options) Review(ctx context.Context, a *command.App, cluster *apiclient
 		}
 
 		// The question may have stood for hours.
-		now, err := cluster.Plan(ctx, requests)
+		now, err := fetch()
 		if err != nil {
 			return Verdict{}, err
 		}

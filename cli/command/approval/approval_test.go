@@ -24,7 +24,7 @@ func obligingAgent(t *testing.T) *clitest.Agent {
 	return g
 }
 
-func TestATerminalAsksADryRunListsAndAScriptGoesOn(t *testing.T) {
+func TestADryRunListsAndOnlyAYesGoesOn(t *testing.T) {
 	const warning = "WARNING! This will remove:\n  - 1 volume of kim on h1: thesis\n"
 	for _, line := range commandsWithPlans() {
 		t.Run(line, func(t *testing.T) {
@@ -36,17 +36,30 @@ func TestATerminalAsksADryRunListsAndAScriptGoesOn(t *testing.T) {
 			person.WaitsFor("1 volume of kim on h1: thesis")
 			person.Types("n\n")
 			person.LeavesWith(0)
+			g.Runs(t, "n\n", strings.Fields(line)...).Wants(t, 0, "", warning, "Nothing was changed.")
+			g.Types(t, line).Wants(t, 1, "", warning, "--yes")
+			g.Runs(t, "thesis\n", strings.Fields(line)...).Wants(t, 1, "", warning, "--yes")
 			if changes := g.Changes(); len(changes) > 0 {
 				t.Fatalf("without a yes, the command has sent %q", changes)
 			}
 
-			clitest.WantWords(t, g.Types(t, line).Stderr, warning)
+			clitest.WantWords(t, g.Runs(t, "y\n", strings.Fields(line)...).Stderr, warning)
 			byScript := len(g.Changes())
 			g.SitsDown(t, strings.Fields(line+" --yes")...).LeavesWith(0)
 			if byScript == 0 || len(g.Changes()) != 2*byScript {
-				t.Errorf("a script and --yes have sent %q", g.Changes())
+				t.Errorf("a pipe and --yes have sent %q", g.Changes())
 			}
 		})
+	}
+}
+
+func TestEachQuestionGetsItsOwnLineOfAPipe(t *testing.T) {
+	g := obligingAgent(t)
+	g.Answers(protocol.PathPlan, http.StatusOK, `{"Effects":[`+thesis+`]}`)
+
+	g.Runs(t, "n\ny\n", "dataset", "rm", "rows", "columns").Wants(t, 0, "", "Nothing was changed.")
+	if changes := g.Changes(); len(changes) != 1 || !strings.Contains(changes[0], "/columns") {
+		t.Errorf("the command has sent %q", changes)
 	}
 }
 
@@ -89,7 +102,7 @@ func TestAPurgeSparesWhatItsPlanKeeps(t *testing.T) {
 	g.Answers(protocol.PathPlan, http.StatusOK, `{"Effects":[{"Change":"kept","Kind":"network","ID":"net@7","Detail":"container nb of bob uses it"}]}`)
 	g.Answers("GET /ddocker/users/kim/things", http.StatusOK, `{"Things":[{"Kind":"network","Name":"net","Ref":"net","Identity":"net@7"}]}`)
 
-	g.Types(t, "user rm kim --purge").Wants(t, 1, "kim\n", "network net was not deleted, because container nb of bob uses it")
+	g.Types(t, "user rm kim --purge --yes").Wants(t, 1, "kim\n", "network net was not deleted, because container nb of bob uses it")
 	if changes := g.Changes(); len(changes) != 1 {
 		t.Errorf("the purge has sent %q", changes)
 	}

@@ -18,7 +18,7 @@ func TestBackupShowsChangesAndEnds(t *testing.T) {
 	for _, args := range [][]string{{"backup", "nb"}, {"backup", "nb", "24h"}, {"backup", "nb", "now"}} {
 		clitest.WantWords(t, g.Runs(t, "", args...).Stdout, "nb is backed up every 24h. gpu3 has the backup from 4 Mar 12:00 (", "years old), 1.2GB.", "belong to the host: /sets")
 	}
-	g.Runs(t, "", "backup", "nb", "off").Wants(t, 0, "nb has no backup now.\n")
+	g.Runs(t, "", "backup", "nb", "off", "-y").Wants(t, 0, "nb has no backup now.\n")
 	for _, request := range []string{"POST /ddocker/containers/nb/backup?every=24h", "POST /ddocker/containers/nb/backup?now=1", "DELETE /ddocker/containers/nb/backup"} {
 		if !g.Received(request) {
 			t.Errorf("%s is not among %q", request, g.Changes())
@@ -82,7 +82,7 @@ func TestBackupListsTheCopiesOfRemovedContainersAndRemovesALastOneOnlyOnRequest(
 		Wants(t, 0, "111111111111 present - -:\n222222222222 removed gpu3 1.2GB:a volume is not in the copy\n")
 	clitest.WantWords(t, g.Runs(t, "", "backup", "nb").Stderr, "The removed container nb (222222222222) has the backup from", `"ddocker start --from-backup 222222222222"`)
 
-	if g.Runs(t, "y\n", "backup", "nb", "off").Wants(t, 1, "", "it may be the last copy"); g.Received("DELETE /ddocker/containers/nb/backup?force=1") {
+	if g.Runs(t, "", "backup", "nb", "off", "-y").Wants(t, 1, "", "it may be the last copy"); g.Received("DELETE /ddocker/containers/nb/backup?force=1") {
 		t.Error("the last copy was removed without a terminal")
 	}
 	g.Answers(protocol.PathPlan, http.StatusOK, `{"Effects":[{"Change":"removed","Kind":"backup","Name":"nb","IsLastCopy":true}]}`)
@@ -101,7 +101,11 @@ func TestStartFromBackupSetsANewerContainerAside(t *testing.T) {
 	for _, path := range []string{"/containers/abcdef0123/stop", "/containers/abcdef0123/rename", "/containers/nb/start"} {
 		g.Answers(path, http.StatusNoContent, "")
 	}
-	g.Runs(t, "", "start", "--from-backup", "nb").Wants(t, 0, "nb\n", "will be stopped and renamed to nb-replaced-abcdef", "will be kept as data-replaced")
+	g.Runs(t, "", "start", "--from-backup", "nb").Wants(t, 1, "", "--yes")
+	if g.Runs(t, "n\n", "start", "--from-backup", "nb").Wants(t, 1, "", "nothing was started"); len(g.Changes()) > 0 {
+		t.Fatalf("without a yes, the command has sent %q", g.Changes())
+	}
+	g.Runs(t, "", "start", "--from-backup", "--yes", "nb").Wants(t, 0, "nb\n", "will be stopped and renamed to nb-replaced-abcdef", "will be kept as data-replaced")
 	want := []string{
 		"POST /ddocker/containers/nb/revive?copy=7&data-only=true&earlier=true",
 		"POST /containers/abcdef0123/stop", "POST /containers/abcdef0123/rename?name=nb-replaced-abcdef",

@@ -39,7 +39,7 @@ func TellLastCopies(ctx context.Context, a *command.App, cluster *apiclient.Conn
 	}
 }
 
-// endBackup ends a backup. What may be the last copy needs --force, or a person who has read that in the plan.
+// endBackup ends a backup. What may be the last copy needs --force, or a yes to a plan that says so.
 func endBackup(ctx context.Context, a *command.App, cluster *apiclient.Connection, kind Kind, name string, force bool, review approval.Options) error {
 	path, isPlain := protocol.FillPath(kind.path, name), review.Listing.IsPlain()
 	review.Yes = review.Yes || force
@@ -47,11 +47,11 @@ func endBackup(ctx context.Context, a *command.App, cluster *apiclient.Connectio
 		review.Listing.Format = "" // here it only silences the last line
 	}
 
-	mayForce := force || review.DryRun || review.Asks(a)
+	mayForce := force || review.DryRun || !review.Yes
 	verdict, err := review.Review(ctx, a, cluster, apiclient.Planned(http.MethodDelete, path, apiclient.Forced(mayForce)))
 	isLastCopy := slices.ContainsFunc(verdict.Plan.Effects, func(e protocol.Effect) bool { return e.IsLastCopy })
 	if !verdict.IsApproved && isLastCopy {
-		return fmt.Errorf(`the backup of %s is kept, and may be the last copy of its files: see "%s %[1]s"`, name, kind.command)
+		return fmt.Errorf(`the backup of %s is kept, and may be the last copy of its files, which --force deletes and --yes does not: see "%s %[1]s"`, name, kind.command)
 	} else if !verdict.IsApproved {
 		return err
 	}

@@ -25,7 +25,7 @@ import (
 // completeOptions asks for the options that no flag has set. It reads nothing if all are set. A command that says
 // what to run may stand in a loop, whose input is not meant for it: unless a person waits for it, it takes the defaults.
 func completeOptions(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *CreateOptions, out io.Writer) error {
-	p := &console.Prompt{In: bufio.NewReader(byteReader{a.Stdin}), Out: out, Typed: console.IsTerminal(a.Stdin)}
+	p := a.Prompt(out)
 	var menu []string
 	var err error
 	if !o.Sized {
@@ -61,11 +61,6 @@ func completeOptions(ctx context.Context, a *command.App, cluster *apiclient.Con
 	}
 	return askName(ctx, a, o, p)
 }
-
-// byteReader reads byte by byte, so that what follows the last answer is left for the next command.
-type byteReader struct{ io.Reader }
-
-func (r byteReader) Read(p []byte) (int, error) { return r.Reader.Read(p[:min(1, len(p))]) }
 
 // AskType settles the type of a container whose flags give no size, and asks the user if necessary.
 func AskType(ctx context.Context, cluster *apiclient.Connection, o *CreateOptions, p *console.Prompt) error {

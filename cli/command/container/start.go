@@ -18,7 +18,7 @@ import (
 
 type startOptions struct {
 	attach, interactive bool
-	fromBackup          bool
+	fromBackup, yes     bool
 	consistent, discard bool // which copy of a backup is started, and whether the other one goes
 	at                  backup.At
 	emptyVolumes        bool
@@ -44,6 +44,9 @@ func NewStart(a *command.App) *cobra.Command {
 			if (o.consistent || o.discard || o.at.IsSet() || o.emptyVolumes) && !o.fromBackup {
 				return errors.New("--at, --empty-volumes, --consistent and --discard-other-copy need --from-backup")
 			}
+			if o.yes && !o.fromBackup {
+				return errors.New("--yes needs --from-backup")
+			}
 			if o.failover {
 				return failOver(c.Context(), a, args)
 			}
@@ -63,6 +66,7 @@ func NewStart(a *command.App) *cobra.Command {
 	c.Flags().BoolVar(&o.move, "move", false, "Move the container if its host is full, drained or lacks its volume. With --wait, take the first host that frees up")
 	o.patienceFlags(c)
 	c.Flags().BoolVar(&o.fromBackup, "from-backup", false, fromBackupUsage)
+	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "With --from-backup: do not ask before a container is replaced, or a finished job runs again")
 	c.Flags().BoolVar(&o.consistent, "consistent", false, consistentUsage)
 	c.Flags().BoolVar(&o.discard, "discard-other-copy", false, "With --from-backup: save time and disk space by using up the restore points on the new host")
 	c.Flags().BoolVar(&o.emptyVolumes, "empty-volumes", false, "With --from-backup: accept empty volumes where no backup exists")

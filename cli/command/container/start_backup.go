@@ -1,7 +1,6 @@
 package container
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -56,8 +55,8 @@ func orFromBackup(ctx context.Context, a *command.App, o *startOptions, start fu
 			}
 			return cmp.Or(failed, err)
 		}
-		p := &console.Prompt{In: bufio.NewReader(a.Stdin), Out: a.Stderr, Typed: true}
-		if older, err := prefersConsistent(ctx, a, p, &offer); err != nil {
+		p := a.Prompt(a.Stderr)
+		if older, err := prefersConsistent(ctx, a, p, o, &offer); err != nil {
 			return err
 		} else if older {
 			query.Set(protocol.QueryConsistent, "true")
@@ -113,7 +112,7 @@ func setAside(ctx context.Context, c *apiclient.Connection, id, name string) err
 }
 
 // prefersConsistent tells of the choice between an inconsistent copy and an older one, and on a terminal asks.
-func prefersConsistent(ctx context.Context, a *command.App, p *console.Prompt, offer *protocol.RestoreOffer) (bool, error) {
+func prefersConsistent(ctx context.Context, a *command.App, p *console.Prompt, o *startOptions, offer *protocol.RestoreOffer) (bool, error) {
 	older := offer.Other
 	if offer.Consistency != protocol.Inconsistent || older == nil {
 		return false, nil
@@ -122,7 +121,7 @@ func prefersConsistent(ctx context.Context, a *command.App, p *console.Prompt, o
 	fmt.Fprintf(a.Stderr, "The backup of %s has two versions:\n", offer.Name)
 	fmt.Fprintf(a.Stderr, "  %s on %s is inconsistent\n", backup.DescribeCopy(offer.At, now), offer.To)
 	fmt.Fprintf(a.Stderr, "  %s on %s is %s, %s; --consistent restores it\n", backup.DescribeCopy(older.At, now), older.Host, backup.RateCopy(older.Consistency, older.Damaged), table.DiskSize(older.Bytes))
-	if !console.IsTerminal(a.Stdin) {
+	if o.yes || !p.Typed {
 		return false, nil
 	}
 	return console.Ask(ctx, p, console.Question{Text: "Use the older backup? (default: no): ", Flag: "--consistent"}, console.YesOr(false))
@@ -145,11 +144,11 @@ func agreeToCopy(ctx context.Context, a *command.App, p *console.Prompt, o *star
 		fmt.Fprintln(a.Stderr, console.OneLine("Container "+name+` shares a restored volume and has no backup, so it is given up: create it again, as "docker compose up -d" does.`))
 	}
 	isHarmless := offer.Newer == "" && !offer.Done && !offer.Present
-	if o.fromBackup && (isHarmless || !console.IsTerminal(a.Stdin)) {
+	if o.fromBackup && (isHarmless || o.yes) {
 		fmt.Fprintf(a.Stderr, "%s. Restoring %s.\n", fate, what)
 		return nil
 	}
-	yes, err := console.Ask(ctx, p, console.Question{Text: fate + ". Restore " + what + "? (default: no): ", Flag: "--from-backup"}, console.YesOr(false))
+	yes, err := console.Ask(ctx, p, console.Question{Text: fate + ". Restore " + what + "? (default: no): ", Flag: "--from-backup --yes"}, console.YesOr(false))
 	if err == nil && !yes {
 		err = errors.New("nothing was started")
 	}

@@ -61,7 +61,7 @@ func remove(ctx context.Context, a *command.App, cluster *apiclient.Connection, 
 
 	query := url.Values{}
 	for _, e := range verdict.Plan.Effects {
-		if e.Change == protocol.ChangeRemoved && review.Asks(a) { // a version that is added after the answer stays
+		if e.Change == protocol.ChangeRemoved && !review.Yes { // a version that is added after the answer stays
 			query.Add("id", e.ID)
 		}
 	}

@@ -110,8 +110,8 @@ func TestUserVerbsAskForWhatTheySay(t *testing.T) {
 	g.Answers("POST /ddocker/users/bob/role", http.StatusNoContent, "")
 	g.Runs(t, "", "user", "ls").Wants(t, 0, "NAME    ROLE    CERTIFICATES   ADDED BY\nalice   admin   2              root\nbob     user    0              -\n")
 	g.Runs(t, "", "user", "ls", "-q").Wants(t, 0, "alice\nbob\n")
-	g.Runs(t, "", "user", "rm", "nobody", "bob").Wants(t, 1, "bob\n", "Error: No such user: nobody\n")
-	g.Runs(t, "", "user", "role", "bob", "admin").Wants(t, 0, "")
+	g.Runs(t, "", "user", "rm", "-y", "nobody", "bob").Wants(t, 1, "bob\n", "Error: No such user: nobody\n")
+	g.Runs(t, "", "user", "role", "-y", "bob", "admin").Wants(t, 0, "")
 	if !g.Received("POST /ddocker/users/bob/role?role=admin") {
 		t.Errorf("it did %q", g.Changes())
 	}

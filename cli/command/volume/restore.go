@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -87,8 +86,7 @@ func restoreVolumes(ctx context.Context, a *command.App, cluster *apiclient.Conn
 	writeLines(a.Stderr, describeOffer(&offer, time.Now()))
 	isRisky := slices.ContainsFunc(offer.Volumes, func(v protocol.RestoredVolume) bool { return v.IsRisky })
 	if !o.yes && (isRisky || len(offer.Restarted)+len(offer.GivenUp) > 0) {
-		p := &console.Prompt{In: bufio.NewReader(a.Stdin), Out: a.Stderr, Typed: console.IsTerminal(a.Stdin)}
-		if yes, err := console.Ask(ctx, p, console.Question{Text: "Restore? (default: no): ", Flag: "--yes"}, console.YesOr(false)); err != nil || !yes {
+		if yes, err := console.Ask(ctx, a.Prompt(a.Stderr), console.Question{Text: "Restore? (default: no): ", Flag: "--yes"}, console.YesOr(false)); err != nil || !yes {
 			return cmp.Or(err, errors.New("nothing was restored"))
 		}
 	}

@@ -21,4 +21,4 @@ join gpu3
 
 # Where restore points are is a matter of timing.
 upto 'ddocker node drain gpu2'
-as alice@gpu1 'ddocker backup nb off; ddocker volume backup work off'
+as alice@gpu1 'ddocker backup nb off -y; ddocker volume backup work off -y'
