@@ -161,6 +161,7 @@ var all = []any{
 	protocol.RecordInput{},
 	protocol.MemberConfig{},
 	protocol.RenamedJob{},
+	protocol.JobSharing{},
 	protocol.Metric{},
 	protocol.JobQuery{},
 	protocol.NextJob{},

@@ -12,4 +12,6 @@ type RenamedJob struct {
 	Name string // the new one
 	// AwaitedBy is as in [Job]. These jobs stay with the renamed run.
 	AwaitedBy []string `json:",omitempty"`
+	// Shared is as in [Job]. The client then shares the new run too.
+	Shared bool `json:",omitempty"`
 }

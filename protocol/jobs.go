@@ -74,6 +74,9 @@ type Job struct {
 	Created    time.Time
 	// Own says whether User is the caller. Only [PathJobs] and [PathJob] have it.
 	Own *bool `json:",omitempty"`
+	// Shared says that all users can read its logs, records and files: see [PathJobShare]. Otherwise only User and administrators
+	// get the members' Values and LastLine, and the paths in Output. Others are refused [QueryResults] and [QueryRuns].
+	Shared bool `json:",omitempty"`
 	// How many members are in each state. One that was given up counts as failed, and is not among Members.
 	Waits, Runs, Done, Failed, Stopped int
 	// Note says why the first failed member has failed, such as "lr-4: out of memory". Without a failure it says

@@ -61,7 +61,10 @@ func (a *Fleet) RefuseLost(lost ledger.Record, ref string) *ledger.Refusal {
 // IdentifyContainer returns what [Fleet.May] needs to know about the container that was found for a name or ID.
 func (c *Call) IdentifyContainer(ref string, r ledger.Record) Thing {
 	c.checked = append(c.checked, r.Container)
-	return Thing{Name: "container " + r.Name, Owners: []string{r.Owner()}, Identity: ContainerIdentity(r.Placement), Unknown: cannotKill(c, ref, ledger.NoSuchContainer(ref))}
+	return Thing{
+		Name: "container " + r.Name, Owners: []string{r.Owner()}, Identity: ContainerIdentity(r.Placement),
+		Shared: r.Placement.IsShared(), Share: r.Placement.ShareCommand(), Unknown: cannotKill(c, ref, ledger.NoSuchContainer(ref)),
+	}
 }
 
 // FindOwn returns a further container that a request names, or an error if the caller may not use it.

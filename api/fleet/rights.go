@@ -130,13 +130,18 @@ func (t *Thing) checkReader(who Caller) error {
 	return wire.Forbid(ledger.Sentencef(`%s belongs to %s and is private: %s can share it with "%s"`, t.Name, owner, owner, t.Share))
 }
 
-// GivenAway reports whether a container of a call that was allowed has gone to another user since, so that the
-// call would be refused now.
+// GivenAway reports whether a container of a call that was allowed has gone to another user since, or its job was made
+// private, so that the call would be refused now.
 func (a *Fleet) GivenAway(c *Call) bool {
 	return slices.ContainsFunc(c.checked, func(container string) bool {
-		owner, given := "", false
-		a.Cfg.Log.View(func(l *ledger.Ledger) { owner, given = l.GivenOwner(container) })
-		return given && a.May(c, c.Row.May&HowFar, &Thing{Owners: []string{owner}, Unknown: &ledger.Refusal{Code: ledger.Unknown}}) != nil
+		now, mayDiffer := Thing{Unknown: &ledger.Refusal{Code: ledger.Unknown}}, false
+		a.Cfg.Log.View(func(l *ledger.Ledger) {
+			owner, isGiven := l.GivenOwner(container)
+			p := l.PlacementOf(container)
+			now.Owners, now.Shared = []string{owner}, p.IsShared()
+			mayDiffer = isGiven || container != "" && p != nil && p.Job != nil
+		})
+		return mayDiffer && a.May(c, c.Row.May&HowFar, &now) != nil
 	})
 }
 

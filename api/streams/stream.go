@@ -205,7 +205,7 @@ func (s *Stream) sentence() string {
 func (s *Stream) cause() string {
 	name := s.api.Hosts.Name(s.node)
 	if s.lapsed.Load() && s.api.GivenAway(s.Call) {
-		return "the container belongs to another user now"
+		return "the container belongs to another user now, or is no longer shared"
 	}
 	if s.lapsed.Load() {
 		return s.Call.Caller.Name + " was removed from the cluster's users, or has another role now, or the key was revoked or has expired"

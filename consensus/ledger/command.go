@@ -112,6 +112,7 @@ type Command struct {
 
 	RenameJob   *RenameJob   `json:"renameJob,omitempty"`
 	ConfirmName *ConfirmName `json:"confirmName,omitempty"`
+	ShareJob    *ShareJob    `json:"shareJob,omitempty"`
 
 	SetBackup        *SetBackup        `json:"setBackup,omitempty"`
 	Entrust          *Entrust          `json:"entrust,omitempty"`

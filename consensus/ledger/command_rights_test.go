@@ -88,6 +88,7 @@ var rights = []struct {
 	{"a has a stray", Command{Enlist: &Enlist{Node: "a"}}, true, false},
 	{"it cannot be called", Command{Arrange: &Arrange{Placement: "p"}}, true, true},
 	{"it ends soon", Command{Terms: &Terms{Placement: "p", Time: 1}}, true, true},
+	{"its job is shared", Command{ShareJob: &ShareJob{Placement: "p"}}, true, true},
 	{"its job is renamed", Command{RenameJob: &RenameJob{Placement: "p"}}, true, true},
 	{"a has renamed it", Command{ConfirmName: &ConfirmName{Node: "a", Placement: "p"}}, true, false},
 	{"it is unblocked", Command{Unblock: &Unblock{Placement: "p"}}, true, true},

@@ -17,5 +17,5 @@ func (c Contents) IsReadBy(user string, role Role) bool {
 
 // ContentsOf returns who may read the logs, processes and records of a container.
 func (l *Ledger) ContentsOf(t Target) Contents {
-	return Contents{Owner: t.Owner()}
+	return Contents{Owner: t.Owner(), Shared: t.Placement.IsShared()}
 }

@@ -17,6 +17,8 @@ type Job struct {
 	Values string `json:"values,omitempty"`
 	// SubmittedAs is set once the job has left that name to a later run: see [RenameJob].
 	SubmittedAs string `json:"submittedAs,omitempty"`
+	// Shared says that all users may read it: see [ShareJob].
+	Shared bool `json:"shared,omitempty"`
 	// After has the members of other jobs that must succeed before this one starts, and have not yet.
 	After []Dependency `json:"after,omitempty"`
 	// Needs has the names of all jobs that it runs after, also of those that have succeeded, until it has run.
@@ -163,7 +165,8 @@ func (l *Ledger) admitJob(c *Reserve) (*Job, *Refusal) {
 	if c.Job == nil {
 		return nil, nil
 	}
-	for _, p := range l.Members(c.Job.Name) {
+	members := l.Members(c.Job.Name)
+	for _, p := range members {
 		if p.Owner != c.Owner || p.Job.Index == c.Job.Index || (p.Job.Index == 0) != (c.Job.Index == 0) || p.Gang().terms() != c.Job.Gang.terms() {
 			return nil, refuse(Conflict, "the name of job %s is in use: choose another one", c.Job.Name).Refusal
 		}
@@ -175,6 +178,7 @@ func (l *Ledger) admitJob(c *Reserve) (*Job, *Refusal) {
 		}
 	}
 	job.After, job.GivenUp = nil, nil
+	job.Shared = cmp.Or(l.withLost(job.Name, c.Owner, members)...).IsShared()
 	if refusal := l.admitAfter(&job, c.Job.After, c.Owner); refusal != nil {
 		return nil, refusal
 	}

@@ -107,6 +107,7 @@ const (
 	termMovedEnd          // the node of a member that has a [Placement.EndBeforeMove]
 
 	termEarlierJob // a job that the member runs after or reads from
+	termShared     // has no value
 )
 
 func (t term) key() uint32 { return crc32.Update(uint32(t.kind), crc32.IEEETable, []byte(t.value)) }
@@ -118,6 +119,9 @@ func (p *Placement) terms() []term {
 		terms = append(terms, term{termGang, p.Job.Name})
 	}
 
+	if p.Job.Shared {
+		terms = append(terms, term{kind: termShared})
+	}
 	if len(p.Job.GivenUp) > 0 {
 		terms = append(terms, term{termAwaited, p.Job.Name})
 	}

@@ -308,6 +308,8 @@ func (a args) command(verb string) Command {
 		c.Unblock = &Unblock{Placement: a.word(0), All: a.has("all")}
 	case "rerun":
 		c.RenameJob = &RenameJob{Job: a.word(0), Placement: a.word(1), Owner: a.key("owner")}
+	case "sharejob", "unsharejob":
+		c.ShareJob = &ShareJob{Job: a.word(0), Placement: a.word(1), Owner: a.key("owner"), Private: verb == "unsharejob"}
 	case "named":
 		c.ConfirmName = &ConfirmName{Placement: a.word(0), Name: a.word(1), Node: a.key("on")}
 	case "expect":

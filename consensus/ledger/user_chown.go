@@ -222,6 +222,7 @@ func (l *Ledger) chown(c *Chown) Result {
 			given[b.Key] = c.To
 		default:
 			p := *l.Placement(b.Key)
+			p.endSharing()
 			p.Privileges = l.privilegesAfterChown(&p, c.To)
 			p.Owner, p.Account, p.Given = c.To, "", l.at.UTC()
 			l.replace(&p)
@@ -247,6 +248,7 @@ func (l *Ledger) chownLost(c *Chown, g gift, at time.Time) {
 	l.lost, l.lostObjects, l.lostImages = slices.Clone(l.lost), slices.Clone(l.lostObjects), slices.Clone(l.lostImages)
 	for i := range l.lost {
 		if p := &l.lost[i].Placement; given(KindContainer, p.ID, p.Owner) {
+			p.endSharing()
 			p.Privileges = l.privilegesAfterChown(p, c.To)
 			p.Owner, p.Account, p.Given = c.To, "", at.UTC()
 		}

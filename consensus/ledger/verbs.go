@@ -109,6 +109,7 @@ var verbs = []verbRow{
 	verb[Archive]{apply: (*Ledger).archive, from: itsNode[Archive]},
 	verb[RenameJob]{apply: (*Ledger).renameJob, from: anyNode[RenameJob], needsID: true},
 	verb[ConfirmName]{apply: (*Ledger).confirmName, from: itsNode[ConfirmName]},
+	verb[ShareJob]{apply: (*Ledger).shareJob, from: anyNode[ShareJob], needsID: true},
 	verb[AllowRelocation]{apply: (*Ledger).allowRelocation, from: anyNode[AllowRelocation], needsID: true},
 	verb[Survey]{apply: (*Ledger).survey, from: itsNode[Survey], needsID: true},
 	verb[Mute]{apply: (*Ledger).mute, from: itsNode[Mute], needsID: true},
