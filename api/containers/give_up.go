@@ -57,17 +57,16 @@ func (a *Containers) giveUp(w http.ResponseWriter, c *fleet.Call) error {
 	if err := a.confirmPresent(ctx, p); err != nil {
 		return err
 	}
-	if p.FailsOver() && mayRun(p) { // from then on it stays where it is
-		if err := a.OweStop(ctx, p); err != nil {
-			return err
-		}
-		p = a.Refresh(t).Placement
-	}
 	for a.MayGiveUpOn(ctx, p.Node) {
 		if err := a.giveUpRecreate(ctx, p); err != nil {
 			return err
 		}
 		elsewhere, err := a.GiveUp(ctx, p, wire.ParseBool(c.URL.Query().Get("v")))
+		if ledger.RefusalIn(err) != nil && p.FailsOver() && a.Cfg.Log.Read(ctx) == nil {
+			if now := a.Refresh(t).Placement; now.Run != p.Run { // its standby was faster, and the user means that run
+				elsewhere, err = now, nil
+			}
+		}
 		if err != nil {
 			return err
 		}
@@ -78,7 +77,7 @@ func (a *Containers) giveUp(w http.ResponseWriter, c *fleet.Call) error {
 		}
 		p = elsewhere
 	}
-	return a.removeFromHost(w, c, a.Refresh(t)) // the machine is back, or the container's move was called off
+	return a.removeFromHost(w, c, a.Refresh(t)) // the machine is back, or the container has another host
 }
 
 // giveUpRecreate gives up the container that compose had begun to put in place of old, which may be nil, if it is lost or its machine

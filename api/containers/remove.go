@@ -86,11 +86,17 @@ func (a *Containers) removeContainer(w http.ResponseWriter, c *fleet.Call) error
 
 // removeFromHost asks the holder to remove a container.
 func (a *Containers) removeFromHost(w http.ResponseWriter, c *fleet.Call, t ledger.Target) error {
+	if t.Placement.IsFailingOver() {
+		var err error
+		if t, err = a.Reach(w, c, t); err != nil { // waits for the standby's create
+			return err
+		}
+	}
 	if err := a.leaveQueue(c, t); err != nil {
 		return err
 	}
 	wasQueued := t.Placement.HasQueueEntry()
-	if wasQueued || t.Placement.IsFailingOver() { // it may have changed its host until now
+	if wasQueued { // it may have changed its host until now
 		t = a.Refresh(t)
 	}
 	was := a.Record(t)
@@ -169,17 +175,27 @@ const leaveTimeout = 3 * time.Second
 
 // leaveQueue takes a container out of the queue before it is removed. Otherwise it could be dispatched to another
 // host at that moment, and live on there. One that a move has paused needs force. Its host may not know that yet.
+//
+// That counts as a user's stop, so whatever would refuse the removal comes first.
 func (a *Containers) leaveQueue(c *fleet.Call, t ledger.Target) error {
-	if t.Placement.IsFailingOver() && wire.ParseBool(c.URL.Query().Get("force")) {
-		_, err := a.RecordStop(c.Context(), t.Placement, nil)
-		return err
-	}
-	if t.Placement == nil || t.Placement.QueueEntry == nil || t.Placement.IsFrozen() {
+	if !t.Placement.HasQueueEntry() || t.Placement.IsFrozen() {
 		return nil
 	}
+	if err := a.CheckHolder(c.Context(), t); err != nil {
+		return err
+	}
+	if t.Placement.Presence() == ledger.PresenceReserved {
+		return a.RefuseUnmade(t)
+	}
+
+	force := wire.ParseBool(c.URL.Query().Get("force"))
+	if !force && isAboutToRun(t.Placement) && a.StateOf(c.Context(), t.Placement) == "running" {
+		return nil // the engine refuses the removal
+	}
+
 	ctx, cancel := context.WithTimeout(c.Context(), leaveTimeout)
 	defer cancel()
-	if t.Placement.IsPausedByMove() && !wire.ParseBool(c.URL.Query().Get("force")) {
+	if t.Placement.IsPausedByMove() && !force {
 		a.Cfg.Log.Read(ctx) // it may have been stopped through another node; after an error the replica must do
 		return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) error { return l.CheckUnpaused(t.Container) })
 	}

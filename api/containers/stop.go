@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/moby/sys/signal"
+
 	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/wire"
@@ -64,6 +66,9 @@ func (a *Containers) stopTarget(w http.ResponseWriter, c *fleet.Call, t ledger.T
 		}
 	}
 
+	if err := a.checkStop(c, t); err != nil {
+		return err
+	}
 	if p.IsMigrating() {
 		if done, err := a.stopMoving(w, c, t); done {
 			return err
@@ -88,6 +93,25 @@ func (a *Containers) stopTarget(w http.ResponseWriter, c *fleet.Call, t ledger.T
 		return a.forwardStop(w, c, a.Refresh(t))
 	}
 	return nil
+}
+
+// checkStop refuses beforehand what the holder would refuse after the stop is recorded. The container would then run on, and
+// count as stopped. One that is queued or frozen needs no holder for its stop.
+func (a *Containers) checkStop(c *fleet.Call, t ledger.Target) error {
+	query := c.URL.Query()
+	if _, err := strconv.Atoi(cmp.Or(query.Get("t"), "0")); err != nil && c.Row.Path == fleet.PathStop {
+		return wire.Invalid("%s", err) // Docker's own words, as is the next
+	}
+	if _, err := signal.ParseSignal(cmp.Or(query.Get("signal"), "TERM")); err != nil {
+		return wire.Invalid("%s", err)
+	}
+
+	p := t.Placement
+	isRecordedHere := p.HasQueueEntry() || p.IsMigrating() || ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.MayRequeue(p) })
+	if !isRecordedHere || p.Waits() || p.IsFrozen() {
+		return nil
+	}
+	return a.CheckHolder(c.Context(), t)
 }
 
 // isMereSignal reports whether a request sends a signal to a program that may outlive it. Only the holder finds out if that is

@@ -34,7 +34,7 @@ func (a *Containers) stopMoving(w http.ResponseWriter, c *fleet.Call, t ledger.T
 		return true, err
 	}
 	if now.IsFrozen() {
-		return true, wire.Refusef(http.StatusServiceUnavailable, `container %s is moving to host %s, which does not answer: see "ddocker nodes". The move will not start it again`, p.Name, a.Hosts.Name(now.Target()))
+		wire.Warn(w.Header(), fmt.Sprintf("host %s does not answer, so the move of %s cannot end yet: it will not start the container again", a.Hosts.Name(now.Target()), p.Name))
 	}
 	w.WriteHeader(http.StatusNoContent)
 	return true, nil

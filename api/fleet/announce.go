@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -59,7 +60,11 @@ func (a *Fleet) WhileAnnounced(c *Call, kind ledger.Kind, key string, remove fun
 	if err != nil {
 		status = wire.StatusFor(err)
 	}
-	if status/100 == 4 || status == http.StatusNotModified {
+
+	// After other errors of servers, the removal may still be under way.
+	_, isRefusal := errors.AsType[*wire.StatusError](err)
+	isHostAway := isRefusal && status == http.StatusServiceUnavailable
+	if status/100 == 4 || status == http.StatusNotModified || isHostAway {
 		withdraw()
 	}
 	return err

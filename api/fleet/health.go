@@ -105,6 +105,21 @@ func (a *Fleet) NoEngine(node string) error {
 	return fmt.Errorf("the Docker Engine of host %s does not answer: see \"ddocker nodes\"", a.Hosts.Name(node))
 }
 
+// CheckHolder refuses a request whose container's host or engine does not answer now. Unlike [Fleet.Reach] it always asks, because
+// it precedes an entry in the log that a later refusal would leave behind.
+func (a *Fleet) CheckHolder(ctx context.Context, t ledger.Target) error {
+	if a.Gone(t.Node) || a.IsMachineSilent(t.Node) || a.Silent(ctx, t.Node, PingLateness) {
+		return a.refuseSilent(ctx, t)
+	}
+
+	soon, cancel := context.WithTimeout(ctx, PingLateness)
+	defer cancel()
+	if _, err := a.Hosts.Do(soon, http.MethodGet, t.Node, "/_ping", nil); err != nil {
+		return a.refuseSilent(ctx, t)
+	}
+	return nil
+}
+
 // refuseSilent returns the refusal of a request for a container whose host or engine does not answer.
 func (a *Fleet) refuseSilent(ctx context.Context, t ledger.Target) error {
 	host := a.Hosts.Name(t.Node)
