@@ -25,7 +25,7 @@ func TestSharingLastsAsLongAsItsJobAndItsOwner(t *testing.T) {
 		`rerun a a;` + third + `sharejob a a ! submitted again`:  "",
 		`sharejob a a owner=eve ! given away by another command`: "",
 	} {
-		l := playJobs(t, sweepRuns+sweepEnds+steps)
+		l := playJobs(t, strings.TrimSuffix(sweepRuns+sweepEnds+steps, ";"))
 		var shared []string
 		for _, id := range []string{"a", "b", "c"} {
 			if l.ContentsOf(l.FindPlacement(id).Target).IsReadBy("bob", "") {
