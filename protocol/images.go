@@ -22,8 +22,10 @@ const PathImageShare = "/ddocker/images/{}/share"
 // ImageSharing says why users other than its owner can use an image.
 type ImageSharing struct {
 	SharedNames []string `json:"sharedNames,omitempty"`
-	// AllVisible says that the settings let all users use every image.
+	// AllVisible says that the image is everybody's under any name: it was pulled without a login, or has no owner.
 	AllVisible bool `json:"allVisible,omitempty"`
+	// Secrets are the names of the image's variables that look like secrets and have a value. Only a POST tells them.
+	Secrets []string `json:"secrets,omitempty"`
 }
 
 // PruneExtra is what the cluster adds to the result of a prune of images, under the key "Ddocker".

@@ -95,16 +95,10 @@ func (a *Containers) usable(c *fleet.Call, body map[string]json.RawMessage) erro
 	if err := json.Unmarshal(wire.Raw(body), &spec); err != nil {
 		return wire.Invalid("read the request: %s", err)
 	}
-	image, err := a.images.IdentifyImage(c.Context(), spec.Image)
-	if err == nil {
-		if err = a.May(c, fleet.Sees, &image); err == nil {
-			err = a.images.CheckFiles(c, spec.Image)
+	if spec.Image != "" {
+		if err := a.images.CheckImage(c, spec.Image); err != nil {
+			return err
 		}
-	} else if wire.IsUnknown(err) || spec.Image == "" { // the hosts are asked for it later, and refuse it
-		err = nil
-	}
-	if err != nil {
-		return err
 	}
 	if err := a.usesMounted(c, &spec); err != nil {
 		return err

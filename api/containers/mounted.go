@@ -80,17 +80,10 @@ func (a *Containers) FindMounters(ctx context.Context, ref string) sched.Rule {
 	return sched.Rule{Words: "the mount of image " + ref + ", which needs Docker Engine 28 or later", Hosts: a.Hosts.Speaking(ctx, mountsImages)}
 }
 
-// usesMounted returns an error if the container mounts an image that the caller may not see.
+// usesMounted returns an error if the container mounts an image that the caller may not read.
 func (a *Containers) usesMounted(c *fleet.Call, spec *request.Spec) error {
 	for _, ref := range spec.MountedImages() {
-		t, err := a.images.IdentifyImage(c.Context(), ref)
-		if err == nil {
-			err = a.May(c, fleet.Sees, &t)
-		}
-		if err == nil {
-			err = a.images.CheckFiles(c, ref)
-		}
-		if err != nil {
+		if err := a.images.CheckImage(c, ref); err != nil {
 			return noMount(ref, err)
 		}
 	}

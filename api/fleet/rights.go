@@ -48,7 +48,7 @@ const (
 	OwnContainer  = Owns | OfContainer
 	SeeSession    = Sees | OfSession
 	OwnSession    = Owns | OfSession
-	SeeImage      = Sees | OfImage
+	ReadImage     = Reads | OfImage
 	OwnImage      = Owns | OfImage
 	SeeNetwork    = Sees | OfNetwork
 	OwnNetwork    = Owns | OfNetwork
@@ -166,12 +166,9 @@ func (a *Fleet) Admits(c *Call, rules map[string]admission.Admission, body map[s
 	return g.AdmitFields(rules, "", wire.Raw(body))
 }
 
-// SeesImage reports whether a caller may list, run and save an image by this name. The image may be nil.
+// SeesImage reports whether this name lets a caller list, run and save its image. The image may be nil.
 func SeesImage(l *ledger.Ledger, caller Caller, image *ledger.Image) bool {
-	if image == nil {
-		return false
-	}
-	return l.Settings().Visibility != "own" || caller.Manages(image.Owner) || l.IsImageShared(image)
+	return image != nil && caller.Reads(ledger.Contents{Owner: image.Owner, Shared: l.IsImageShared(image)})
 }
 
 // Common reports whether the owner is an administrator or is empty. It does not say who may read the owner's things.

@@ -54,7 +54,7 @@ func (a *Images) readCodeImage(c *fleet.Call) (*codeImage, error) {
 	ref = a.ResolveHostPrefix(c, ref)
 	base, err := a.FindPublished(c.Context(), ref)
 	if err == nil && !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasMemberWithCode(user, base.ID) }) {
-		err = a.checkRuns(c, ref)
+		err = a.CheckImage(c, ref)
 	}
 	if err != nil {
 		return nil, err
@@ -67,18 +67,6 @@ func (a *Images) readCodeImage(c *fleet.Call) (*codeImage, error) {
 			Base: base.ID, DiffID: diffID, Size: size, Step: "ddocker submit", Labels: map[string]string{labelCodeUser: user, protocol.LabelCodeCommit: commit},
 		},
 	}, nil
-}
-
-// checkRuns returns an error unless the caller may make containers of the image.
-func (a *Images) checkRuns(c *fleet.Call, ref string) error {
-	t, err := a.IdentifyImage(c.Context(), ref)
-	if err == nil {
-		err = a.May(c, fleet.Sees, &t)
-	}
-	if err == nil {
-		err = a.CheckFiles(c, ref)
-	}
-	return err
 }
 
 // findCode answers with the name of the image if a host that answers has it, and without one if the layer is needed.

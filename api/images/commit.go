@@ -20,7 +20,6 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
-	"ddocker/protocol"
 )
 
 // commit makes an image of a container on the container's node. If the image gets a name, the name
@@ -54,8 +53,7 @@ func (a *Images) commit(w http.ResponseWriter, c *fleet.Call) error {
 		if err != nil {
 			return wire.Refusef(http.StatusBadRequest, "%s", err)
 		}
-		isPrivate := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return commitsPrivate(l, a.Who(c).Name, t) })
-		if claim, index, err = a.claim(c, ledger.Claim{Name: name, Node: t.Node, Commit: true, Private: isPrivate}); err != nil {
+		if claim, index, err = a.claim(c, ledger.Claim{Name: name, Node: t.Node, Commit: true}); err != nil {
 			return err
 		}
 		a.Cfg.Crash.At(crash.CommitClaimed)
@@ -78,11 +76,15 @@ func (a *Images) commit(w http.ResponseWriter, c *fleet.Call) error {
 	if err := wire.CopyAnswer(answer, resp); err != nil {
 		return err
 	}
-	if answer.Status == http.StatusCreated {
-		if warning := a.warnOfSecrets(c.Context(), t.Node, answer.Body.Bytes()); warning != "" {
-			w.Header().Set(protocol.HeaderWarning, url.PathEscape(warning))
+	if answer.Status == http.StatusCreated && claim.Name == "" {
+		var made struct{ ID string }
+		if err = json.Unmarshal(answer.Body.Bytes(), &made); err == nil {
+			err = a.recordImage(c.Context(), t.Node, made.ID, c.Caller.Name)
 		}
-		a.warnOfUnshared(w, c, claim.Name)
+		if err != nil {
+			w.Header().Del("Content-Length")
+			return err
+		}
 	}
 	w.WriteHeader(answer.Status)
 	w.Write(answer.Body.Bytes())

@@ -28,10 +28,10 @@ func (a *Images) findEnvironment(w http.ResponseWriter, c *fleet.Call) error {
 	}
 
 	ref = a.ResolveHostPrefix(c, ref)
-	base, err := a.FindPublished(c.Context(), ref)
-	if err == nil {
-		err = a.checkRuns(c, ref)
+	if err := a.CheckImage(c, ref); err != nil {
+		return err
 	}
+	base, err := a.FindPublished(c.Context(), ref)
 	if err != nil {
 		return err
 	}

@@ -85,10 +85,10 @@ func (a *Images) makeEnvironment(c *fleet.Call, t ledger.Target, name string, as
 		Step: "environment " + name, Labels: labels, Env: asked.Env, Created: time.Now(),
 	})
 
-	// The claim keeps an administrator's environment from being shared, whose base may be private.
+	// The claim keeps the image of a command that was faster from losing the name.
 	var claim ledger.Claim
 	if err == nil {
-		claim, _, err = a.claim(c, ledger.Claim{Name: name, Node: a.Cfg.Self, Commit: true, Private: true})
+		claim, _, err = a.claim(c, ledger.Claim{Name: name, Node: a.Cfg.Self, Commit: true})
 	}
 	if err == nil {
 		err = a.fulfil(ctx, claim, ledger.Image{ID: id}, nil)

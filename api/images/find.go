@@ -38,7 +38,7 @@ func (a *Images) ResolveHostPrefix(c *fleet.Call, ref string) string {
 		return ref
 	}
 	local := name + "@" + host.Name
-	if image, err := a.IdentifyImage(c.Context(), local); err != nil || a.May(c, fleet.Sees, &image) != nil {
+	if _, err := a.IdentifyImage(c.Context(), local); err != nil || wire.IsUnknown(a.CheckImage(c, local)) {
 		return ref
 	}
 	if _, err := a.IdentifyImage(c.Context(), ref); !wire.IsUnknown(err) {

@@ -18,7 +18,7 @@ import (
 )
 
 // describeImage passes the request to an engine that has the image. It removes from the answer what depends on
-// that engine's store, and the names and variables that the caller may not see.
+// that engine's store, and the names that the caller may not see.
 func (a *Images) describeImage(w http.ResponseWriter, c *fleet.Call) error {
 	var at imageCopy
 	found, err := a.FindImage(c.Context(), c.Ref)
@@ -31,11 +31,6 @@ func (a *Images) describeImage(w http.ResponseWriter, c *fleet.Call) error {
 	answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
 	if a.Send(answer, c, at.ID, at.Ref); answer.Status == http.StatusOK {
 		told := withoutManifests(answer.Body.Bytes())
-		if !a.Who(c).Admin() {
-			if told, err = a.hideValues(c, found.ID, at, told); err != nil {
-				return err
-			}
-		}
 		if a.OnlyOwn(c) {
 			told = a.ownImage(c, told)
 		}
@@ -125,7 +120,7 @@ func (a *Images) askImage(ctx context.Context, ref string) (body []byte, err err
 // copied to this host first.
 func (a *Images) save(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
-	query["names"] = a.savedNames(query["names"])
+	query["names"] = a.savedNames(c, query["names"])
 	var found []ledger.FoundImage
 	for _, ref := range query["names"] {
 		f, err := a.FindPublished(c.Context(), ref)
@@ -164,12 +159,12 @@ func (a *Images) saveOne(w http.ResponseWriter, c *fleet.Call) error {
 }
 
 // savedNames returns the images that a save includes. A name without a tag stands for all images of
-// its repository.
-func (a *Images) savedNames(refs []string) (names []string) {
+// its repository that the caller may read.
+func (a *Images) savedNames(c *fleet.Call, refs []string) (names []string) {
 	for _, ref := range refs {
 		var all []ledger.FoundImage
 		if name, err := named.ParseNormalizedNamed(ref); err == nil && named.IsNameOnly(name) {
-			all = a.repository(named.FamiliarName(name))
+			all = slices.DeleteFunc(a.repository(named.FamiliarName(name)), func(f ledger.FoundImage) bool { return !a.readsID(c, f.ID) })
 		}
 		for _, f := range all {
 			names = append(names, f.Name)
@@ -312,25 +307,15 @@ func (a *Images) tag(w http.ResponseWriter, c *fleet.Call) error {
 	if len(a.Holders(found.ID)) == 0 {
 		return ledger.NoImage(c.Ref)
 	}
-	isPrivate, err := a.tagsPrivate(c, found.ID)
-	if err != nil {
-		return err
-	}
 
-	if err = a.CheckFiles(c, c.Ref); err == nil {
-		err = a.Cfg.Log.Read(c.Context()) // another image may have got the name a moment ago
-	}
-	if err == nil {
-		image := ledger.Image{Name: name, ID: found.ID, Owner: a.Who(c).Name}
-		naming := &ledger.NameImage{Image: image, Was: a.imageToReplace(name, image.Owner), Private: isPrivate}
-		_, err = a.Decide(c.Context(), ledger.Command{NameImage: naming})
+	if err = a.Cfg.Log.Read(c.Context()); err == nil { // another image may have got the name a moment ago
+		err = a.giveName(c, name, found.ID, a.imageToReplace(name, c.Caller.Name))
 	}
 	if err != nil {
 		return a.explainTaken(c, name, err)
 	}
 
 	a.follow(c.Context())
-	a.warnOfUnshared(w, c, name)
 	w.WriteHeader(http.StatusCreated)
 	return nil
 }

@@ -45,13 +45,12 @@ func (a *Images) listImages(w http.ResponseWriter, c *fleet.Call) error {
 		return err
 	}
 
-	images = append(images, archived...)
+	images = append(a.VisibleImages(c, images), archived...)
 	slices.SortStableFunc(images, newestFirst)
 	images = slices.DeleteFunc(images, func(i *ListedImage) bool {
 		has := slices.Concat(i.extra.Hosts, i.extra.Away)
 		return len(hosts) > 0 && !slices.ContainsFunc(hosts, func(host string) bool { return slices.Contains(has, host) })
 	})
-	images = a.VisibleImages(c, images)
 	rows, users := make([]wire.Row, len(images)), a.ImageUsers(c)
 	for n, i := range images {
 		if i.counted {
@@ -150,6 +149,9 @@ func (a *Images) between(c *fleet.Call, f wire.Filters) (within func(created int
 	after, before := int64(math.MinInt64), int64(math.MaxInt64)
 	for key, bound := range map[string]*int64{"since": &after, "before": &before} {
 		for _, ref := range f[key] {
+			if err := a.CheckImage(c, ref); err != nil {
+				return nil, err
+			}
 			found, err := a.FindImage(c.Context(), ref)
 			var at imageCopy
 			if err == nil {

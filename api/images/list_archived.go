@@ -27,10 +27,9 @@ func (a *Images) listArchivedCode(c *fleet.Call, query url.Values) (list []*List
 	var all []*ledger.ArchivedCode
 	ledger.ViewHistory(a.Cfg.Log, func(l *ledger.Ledger) { all = l.ListArchivedCode() })
 
-	sees := a.Visibility(c)
 	for _, code := range all {
 		isWanted := len(patterns) == 0 || matches(code.Name, patterns)
-		if isWanted && sees(code.Owner) {
+		if isWanted && c.Caller.Reads(ledger.Contents{Owner: code.Owner}) {
 			list = append(list, a.describeArchived(code))
 		}
 	}

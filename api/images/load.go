@@ -17,18 +17,19 @@ import (
 	"ddocker/machine/image/store"
 )
 
-// importImage makes an image of a tar archive of files. Its name is claimed first.
-func (a *Images) importImage(w http.ResponseWriter, c *fleet.Call) error {
-	query := c.URL.Query()
-	name, err := imageName(query.Get("repo"), query.Get("tag"))
-	if err != nil {
+// importImage makes an image of a tar archive of files. If it gets a name, that is claimed first.
+func (a *Images) importImage(w http.ResponseWriter, c *fleet.Call) (err error) {
+	query, name := c.URL.Query(), ""
+	if query.Get("repo") == "" {
+		defer a.Builds.beginLoad()()
+	} else if name, err = imageName(query.Get("repo"), query.Get("tag")); err != nil {
 		return wire.Refusef(http.StatusBadRequest, "%s", err)
 	}
 	if err := a.awaitEngine(c.Context(), a.Cfg.Self); err != nil {
 		return err
 	}
 	claim := ledger.Claim{Name: name, Owner: a.Who(c).Name}
-	if a.imageToReplace(name, claim.Owner) == "" { // else the name moves from the caller's older image at the end
+	if name != "" && a.imageToReplace(name, claim.Owner) == "" { // else the name moves from the caller's older image at the end
 		if claim, _, err = a.claim(c, ledger.Claim{Name: name, Node: a.Cfg.Self}); err != nil {
 			return err
 		}
@@ -46,7 +47,12 @@ func (a *Images) importImage(w http.ResponseWriter, c *fleet.Call) error {
 	if err == nil && id == "" {
 		err = errors.New("the Docker Engine did not report the ID of the imported image")
 	}
-	if err = a.fulfil(c.Context(), claim, ledger.Image{ID: id}, err); err != nil {
+	if name != "" {
+		err = a.fulfil(c.Context(), claim, ledger.Image{ID: id}, err)
+	} else if err == nil {
+		err = a.recordImage(c.Context(), a.Cfg.Self, id, claim.Owner)
+	}
+	if err != nil {
 		a.dropUnnamed(c.Context(), id)
 		out.Fail(err)
 		return nil
@@ -176,9 +182,14 @@ func (a *Images) nameLoaded(c *fleet.Call, names []store.NamedImage, loaded []st
 	}
 	for _, text := range loaded {
 		_, id, _ := strings.Cut(strings.TrimSpace(text), ": ") // the engine's own ID
-		if !slices.ContainsFunc(names, func(n store.NamedImage) bool { return id == n.ID || id == a.Cfg.EngineImage(c.Context(), n.ID) }) {
-			out.Stream(text)
+		if slices.ContainsFunc(names, func(n store.NamedImage) bool { return id == n.ID || id == a.Cfg.EngineImage(c.Context(), n.ID) }) {
+			continue
 		}
+		if err := a.recordImage(c.Context(), a.Cfg.Self, id, owner); err != nil {
+			failed = append(failed, err)
+			continue
+		}
+		out.Stream(text)
 	}
 	if moved {
 		a.follow(c.Context())

@@ -28,10 +28,9 @@ func (a *Images) createImage(w http.ResponseWriter, c *fleet.Call) error {
 	switch {
 	case query.Get("fromImage") != "":
 		return a.pull(w, c)
-	case query.Get("fromSrc") != "" && query.Get("repo") != "":
+	case query.Get("fromSrc") != "":
 		return a.importImage(w, c)
 	default:
-		defer a.Builds.beginLoad()()
 		return a.hereAwake(w, c)
 	}
 }
@@ -92,9 +91,10 @@ func (a *Images) pullName(c *fleet.Call, ref named.NamedTagged, out *wire.Messag
 		found, err := a.FindPublished(c.Context(), name)
 		var taken *ledger.Refusal
 		switch {
-		case err == nil && found.Name != "" && !a.seesImage(c, name):
-			return takenByStranger(name)
 		case err == nil && found.Name != "":
+			if err := a.proveAccess(c, ref, found); err != nil {
+				return err
+			}
 			return a.notePulled(name, a.pullKnown(c, ref, found, out))
 		case err != nil && (!errors.As(err, &taken) || taken.Code != ledger.Unknown):
 			return err
@@ -191,5 +191,5 @@ func (a *Images) pullUpstream(c *fleet.Call, name string, out *wire.Messages) (c
 	}
 	defer a.Cfg.Images.HoldClaim(claim.Claim)()
 	before, _ := a.engineImageOf(c.Context(), name) // an image whose name the engine must still remove
-	return true, a.endPull(c.Context(), claim, before, a.relay(c, c.URL.Query(), http.NoBody, out, nil))
+	return true, a.endPull(c, claim, before, a.relay(c, c.URL.Query(), http.NoBody, out, nil))
 }

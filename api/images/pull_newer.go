@@ -14,6 +14,7 @@ import (
 	"time"
 
 	named "github.com/distribution/reference"
+	"github.com/docker/docker/api/types/registry"
 	"github.com/docker/docker/pkg/jsonmessage"
 	"github.com/opencontainers/go-digest"
 
@@ -43,7 +44,7 @@ func (a *Images) pullNewer(c *fleet.Call, ref named.NamedTagged, found ledger.Fo
 	case !mine:
 		return false, a.Tell(c, ledger.Sentencef("it belongs to %s, and only %s and admins may replace it", ledger.NameUser(owner), ledger.NameUser(owner))), nil
 	}
-	newest, err := a.askRegistry(c, found.Name)
+	newest, err := a.askRegistry(c.Context(), found.Name, c.Header.Get(registry.AuthHeader))
 	var refused *wire.StatusError
 	switch {
 	case c.Context().Err() != nil:
@@ -151,19 +152,19 @@ func (a *Images) notePushed(ctx context.Context, repo named.Named, images []ledg
 	}
 }
 
-// askRegistry returns the digest that the name has in its registry. This node's engine asks for it.
-func (a *Images) askRegistry(c *fleet.Call, name string) (string, error) {
-	ctx, cancel := context.WithTimeoutCause(c.Context(), registryPatience, fmt.Errorf("no answer within %s", registryPatience))
+// askRegistry returns the digest that the name has in its registry. This node's engine asks for it, with a client's login or with "".
+func (a *Images) askRegistry(ctx context.Context, name, login string) (string, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, registryPatience, fmt.Errorf("no answer within %s", registryPatience))
 	defer cancel()
 	u := url.URL{Scheme: "http", Host: "ddocker", Path: "/distribution/" + name + "/json"}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		return "", err
 	}
-	if auth := c.Header["X-Registry-Auth"]; auth != nil {
-		req.Header["X-Registry-Auth"] = auth
+	if login != "" {
+		req.Header.Set(registry.AuthHeader, login)
 	}
-	resp, err := a.Local.Open(req, c.Version)
+	resp, err := a.Local.Open(req, "")
 	if err != nil {
 		return "", cmp.Or(context.Cause(ctx), err)
 	}
@@ -203,6 +204,7 @@ func (a *Images) pullOver(c *fleet.Call, found ledger.FoundImage, owner string, 
 	if err != nil {
 		return err
 	}
+	a.notePublic(ctx, c, found.Name, a.Cfg.ClusterImage(ctx, now))
 	a.follow(ctx)
 	means, _ := a.imageInLedger(found.Name)
 	if had && means.ID == found.ID {

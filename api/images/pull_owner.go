@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -38,8 +37,8 @@ func (a *Images) engineImageOf(ctx context.Context, name string) (string, error)
 
 // endPull settles the claim of a pull and returns the pull's result. Before is the engine's image that had
 // the name before, and pulled the error of the request to the engine.
-func (a *Images) endPull(ctx context.Context, claim ledger.Claim, before string, pulled error) error {
-	ctx, cancel := publishing(ctx)
+func (a *Images) endPull(c *fleet.Call, claim ledger.Claim, before string, pulled error) error {
+	ctx, cancel := publishing(c.Context())
 	defer cancel()
 	now, err := a.engineImageOf(ctx, claim.Name)
 	if err == nil && now == before && pulled != nil && !fromEngine(pulled) && clock.Sleep(ctx, lateTag) {
@@ -54,6 +53,7 @@ func (a *Images) endPull(ctx context.Context, claim ledger.Claim, before string,
 	}
 	switch {
 	case err == nil:
+		a.notePublic(ctx, c, claim.Name, a.Cfg.ClusterImage(ctx, now))
 	case ledger.RefusalIn(err) != nil && a.untagHere(ctx, claim.Name, now) == nil:
 		a.giveUp(ctx, claim)
 	default:
@@ -109,7 +109,7 @@ func (a *Images) pullTags(c *fleet.Call, repo named.Named, out *wire.Messages) e
 	var failed []error
 	end := func(pulled error) {
 		if open != nil {
-			pulled, open = a.endPull(c.Context(), *open, "", pulled), nil
+			pulled, open = a.endPull(c, *open, "", pulled), nil
 		}
 		failed = append(failed, pulled)
 	}
@@ -147,7 +147,7 @@ func (a *Images) claimMissed(c *fleet.Call, repo named.Named, before map[string]
 		}
 		claim, _, err := a.claim(&detached, ledger.Claim{Name: name, Node: a.Cfg.Self})
 		if err == nil {
-			err = a.endPull(ctx, claim, "", nil)
+			err = a.endPull(&detached, claim, "", nil)
 		}
 		failed = cmp.Or(failed, ledger.ExceptRefusal(err))
 	}
@@ -165,7 +165,7 @@ func (a *Images) claimBases(c *fleet.Call, node string, bases, targets []string)
 	find := func(name string) *ledger.Image {
 		return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Image { return l.Image(name) })
 	}
-	if !a.OnlyOwn(c) || c.URL.Query().Get("version") == "2" {
+	if c.URL.Query().Get("version") == "2" {
 		bases = nil
 	}
 	for _, ref := range bases {
@@ -187,7 +187,7 @@ func (a *Images) claimBases(c *fleet.Call, node string, bases, targets []string)
 	return func() {
 		for _, claim := range claims {
 			if i := find(claim.Name); i == nil || i.Claim == claim.Claim {
-				a.endPull(c.Context(), claim, "", c.Context().Err()) // the builder has reported a base that it did not get
+				a.endPull(c, claim, "", c.Context().Err()) // the builder has reported a base that it did not get
 			}
 		}
 	}
@@ -210,51 +210,18 @@ func (a *Images) endClaimsOn(ctx context.Context, node string, claims []ledger.C
 	}
 }
 
-// notInTag matches the characters of a user's name that a tag may not have.
-var notInTag = regexp.MustCompile(`[^\w.-]`)
-
-// pullDigest lets this node's engine pull an image by its digest. Only tags have owners, so a user who
-// sees only their own images gets one for it.
+// pullDigest lets this node's engine pull an image by its digest.
 func (a *Images) pullDigest(w http.ResponseWriter, c *fleet.Call, ref named.Canonical) error {
-	if !a.OnlyOwn(c) {
-		return a.hereAwake(w, c)
-	}
-	out := &wire.Messages{W: w}
+	out, digested := &wire.Messages{W: w}, named.FamiliarString(ref)
 	err := a.awaitEngine(c.Context(), a.Cfg.Self)
 	if err == nil {
 		err = a.relay(c, c.URL.Query(), http.NoBody, out, nil)
 	}
 	if err == nil {
-		err = a.tagDigest(c, ref, out)
+		err = a.record(c.Context(), a.Cfg.Self, digested, ledger.RecordImage{User: c.Caller.Name, Public: a.needsNoLogin(c.Context(), c, digested)})
 	}
 	if err != nil {
 		out.Fail(err)
 	}
-	return nil
-}
-
-// tagDigest gives the caller a name for the image with the digest, unless the caller sees one already.
-func (a *Images) tagDigest(c *fleet.Call, ref named.Canonical, out *wire.Messages) error {
-	id, err := a.imageOn(c.Context(), a.Cfg.Self, named.FamiliarString(ref))
-	if err != nil {
-		return err
-	}
-	a.SettleOn(c.Context(), a.Cfg.Self) // so that the ledger knows the image and its digest
-	if err := a.Cfg.Log.Read(c.Context()); err != nil {
-		return err
-	}
-	for _, name := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string { return l.ImageNames(id) }) {
-		if a.seesImage(c, name) {
-			return nil
-		}
-	}
-	owner := a.Who(c).Name
-	tag := notInTag.ReplaceAllString(owner, "-")
-	name := named.FamiliarName(ref) + ":" + ledger.Short(ref.Digest().String()) + "-" + tag[:min(len(tag), 64)]
-	if err := a.giveName(c, name, id, a.imageToReplace(name, owner)); err != nil {
-		return a.explainTaken(c, name, err)
-	}
-	a.follow(c.Context())
-	out.Status("", "Tagged as %s, so that it is yours", name)
 	return nil
 }

@@ -1,8 +1,10 @@
 package images
 
 import (
+	"context"
 	"encoding/json"
-	"regexp"
+
+	named "github.com/distribution/reference"
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
@@ -10,49 +12,30 @@ import (
 	"ddocker/machine/engine"
 )
 
-// CheckFiles refuses to let a user run, mount or name an image that the cluster made of another user's container
-// for its own work. Such an image has no name, unless the container's owner gave it one. An unknown image passes.
-func (a *Images) CheckFiles(c *fleet.Call, ref string) error {
-	if a.Who(c).Admin() {
-		return nil
-	}
-	found, err := a.FindImage(c.Context(), ref)
-	if wire.IsUnknown(err) {
-		return nil
-	}
-	if err != nil || found.Name != "" || ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.ImageNames(found.ID)) > 0 }) {
-		return err
-	}
-	var facts imageFacts
-	text, err := a.inspectImage(c.Context(), ref)
+// imageFacts are the parts of an image's inspection that say whose files it has.
+type imageFacts struct {
+	Config struct{ Labels map[string]string }
+}
+
+// readFacts returns the facts of an image on a node.
+func (a *Images) readFacts(ctx context.Context, node, ref string) (facts imageFacts, err error) {
+	text, err := a.Hosts.GetOf(ctx, node, "/images/"+ref+"/json", 0)
 	if err == nil {
 		err = json.Unmarshal(text, &facts)
 	}
-	if err != nil {
-		return err
-	}
-	return a.checkFilesOwner(c, facts)
+	return facts, err
 }
 
-// idPrefix matches what an engine may take for an image's ID, or for the start of one.
-var idPrefix = regexp.MustCompile(`^(?:sha256:)?[0-9a-f]{1,64}$`)
-
-// checkBase is CheckFiles for a base of a build on the node. A builder finds an ID only on its own engine.
-func (a *Images) checkBase(c *fleet.Call, node, ref string) error {
-	if a.Who(c).Admin() || !idPrefix.MatchString(ref) {
-		return nil
+// checkBase is [Images.CheckImage] for a base of a build. The builder cannot pull an image in the place of one that is hidden.
+func (a *Images) checkBase(c *fleet.Call, _, ref string) error {
+	if _, err := named.ParseAnyReference(ref); err != nil {
+		return nil // the builder reports it
 	}
-	facts, err := a.readFacts(c.Context(), node, ref)
-	switch {
-	case err == nil && facts.Config.Labels[engine.LabelFiles] != "":
-		return a.CheckFiles(c, ref)
-	case wire.IsEngineError(err): // the builder gets the same error, or pulls an image of that name
-		return nil
-	}
-	return err
+	return a.CheckImage(c, ref)
 }
 
-// checkExport refuses to give a user such an image, also by a name: a draft has the container's secrets.
+// checkExport refuses to give a user an image that the cluster made of another user's container for its own work, even if it is
+// shared: a draft has the container's secrets.
 func (a *Images) checkExport(c *fleet.Call, node string, images []ledger.FoundImage) error {
 	if a.Who(c).Admin() {
 		return nil
@@ -71,12 +54,15 @@ func (a *Images) checkExport(c *fleet.Call, node string, images []ledger.FoundIm
 
 // checkFilesOwner returns an error if an image has the files of a container that is not the caller's.
 func (a *Images) checkFilesOwner(c *fleet.Call, facts imageFacts) error {
-	of := facts.Config.Labels[engine.LabelFiles]
-	t := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) ledger.Target {
-		return ledger.Target{Placement: l.Placement(of), GivenTo: l.UnmanagedOwners()[of]}
-	})
-	if of != "" && !a.ReadsEnv(c, t) {
+	if of := facts.Config.Labels[engine.LabelFiles]; of != "" && !c.Caller.Manages(a.findFilesOwner(of)) {
 		return wire.Forbidden("this image contains the files of a container, so only the container's owner and admins may use it")
 	}
 	return nil
+}
+
+// findFilesOwner returns the owner of the container that a label [engine.LabelFiles] names, or "".
+func (a *Images) findFilesOwner(of string) string {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string {
+		return ledger.Target{Placement: l.Placement(of), GivenTo: l.UnmanagedOwners()[of]}.Owner()
+	})
 }

@@ -1,15 +1,13 @@
 package images
 
 import (
-	"encoding/json"
-	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
-	"ddocker/machine/engine"
 	"ddocker/protocol"
 )
 
@@ -28,72 +26,47 @@ func (a *Images) share(w http.ResponseWriter, c *fleet.Call) error {
 	}
 
 	change := &ledger.ShareImage{Names: names, ID: found.ID, Shared: c.Method == wire.Post}
+	if change.Shared {
+		if err := a.checkSharer(c, found.ID); err != nil {
+			return err
+		}
+	}
 	if _, err := a.Decide(c.Context(), ledger.Command{ShareImage: change}); err != nil {
 		return err
 	}
 
 	var answer protocol.ImageSharing
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		answer = protocol.ImageSharing{SharedNames: l.SharedImageNames(found.ID), AllVisible: l.Settings().Visibility != "own"}
+		answer = protocol.ImageSharing{SharedNames: l.SharedImageNames(found.ID), AllVisible: l.IsImagePublic(found.ID)}
 	})
+	if change.Shared && !answer.AllVisible {
+		answer.Secrets = listSecrets(a.ImageConfig(c.Context(), found.ID).Env)
+	}
 	wire.Reply(w, http.StatusOK, answer)
 	return nil
 }
 
-// commitsPrivate reports whether a user's commit of the container must not be shared unasked: the container is or was
-// another user's, or its image is not shared.
-func commitsPrivate(l *ledger.Ledger, user string, t ledger.Target) bool {
-	p := t.Placement
-	switch {
-	case p == nil:
-		return t.GivenTo != ""
-	case p.Owner != "" && p.Owner != user, !p.Given.IsZero():
-		return true
-	case len(l.ImageNames(p.ImageID)) > 0:
-		return len(l.SharedImageNames(p.ImageID)) == 0
-	}
-
-	// The image has lost its name to a newer one, or never had any, like that of a copy for "ddocker debug".
-	if name, _ := ledger.ImageName(p.Image); l.Image(name) != nil {
-		return !l.IsImageShared(l.Image(name))
-	}
-	isPulledByDigest := strings.Contains(p.Image, "@sha256:")
-	return !isPulledByDigest
-}
-
-// tagsPrivate is the same for a new name of an image. Only administrators share unasked, or can name what is hidden from others.
-func (a *Images) tagsPrivate(c *fleet.Call, id string) (bool, error) {
-	if !a.Who(c).Admin() {
-		return false, nil
-	}
-	var names, shared []string
-	a.Cfg.Log.View(func(l *ledger.Ledger) { names, shared = l.ImageNames(id), l.SharedImageNames(id) })
-	if len(names) > 0 {
-		return len(shared) == 0, nil
-	}
-
-	// A commit without a name has the labels of its container.
-	var facts imageFacts
-	text, err := a.inspectImage(c.Context(), c.Ref)
-	if err == nil {
-		err = json.Unmarshal(text, &facts)
-	}
-	labels := facts.Config.Labels
-	if labels[engine.LabelPlacement] == "" {
-		return labels[engine.LabelFiles] != "" || labels[protocol.LabelOwner] != "", err
-	}
-	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
-		p := l.Placement(labels[engine.LabelPlacement])
-		return p == nil || commitsPrivate(l, a.Who(c).Name, ledger.Target{Placement: p})
-	}), err
-}
-
-// warnOfUnshared tells an administrator that users do not see a new name, unlike the administrator's other images.
-func (a *Images) warnOfUnshared(w http.ResponseWriter, c *fleet.Call, name string) {
-	isHidden := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
-		return l.Image(name) != nil && !fleet.SeesImage(l, fleet.Caller{Role: ledger.Member}, l.Image(name))
+// checkSharer refuses to let a user share a tag of another user's image.
+func (a *Images) checkSharer(c *fleet.Call, id string) error {
+	t := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) fleet.Thing {
+		contents := l.ImageContents(id, c.Caller.Name)
+		return fleet.Thing{Name: "the image with the tag " + c.Ref, Owners: []string{contents.Owner}, Shared: true, Free: l.IsImagePublic(id)}
 	})
-	if isHidden && a.Who(c).Admin() {
-		wire.Warn(w.Header(), fmt.Sprintf(`image %[1]s may have private files, so it is not shared: "ddocker image share %[1]s" lets all users use it`, name))
+	return a.May(c, fleet.Owns, &t)
+}
+
+// secretName matches the names of variables that usually hold a secret.
+var secretName = regexp.MustCompile(`(?i:TOKEN|KEY|SECRET|PASSWORD|PASSWD)`)
+
+// LooksSecret reports whether a variable with this name usually holds a secret.
+func LooksSecret(name string) bool { return secretName.MatchString(name) }
+
+// listSecrets returns the names of the variables that have a value and look like secrets.
+func listSecrets(env []string) (names []string) {
+	for _, variable := range env {
+		if name, value, _ := strings.Cut(variable, "="); value != "" && LooksSecret(name) {
+			names = append(names, name)
+		}
 	}
+	return names
 }

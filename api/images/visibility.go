@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	named "github.com/distribution/reference"
 
@@ -15,20 +16,27 @@ import (
 )
 
 // IdentifyImages returns the images that a request names, so that the caller's right to them can be
-// checked.
+// checked. The right to read them has a check of its own, which it makes at once.
 func (a *Images) IdentifyImages(c *fleet.Call) (things []fleet.Thing, err error) {
 	refs := []string{c.Ref}
 	switch query := c.URL.Query(); c.Row.Path {
 	case fleet.PathSave:
-		refs = a.savedNames(query["names"])
+		refs = a.savedNames(c, query["names"])
 	case fleet.PathSaveOne:
-		refs = a.savedNames(refs)
+		refs = a.savedNames(c, refs)
 	case fleet.PathPush:
 		if refs, err = a.pushedNames(c.Ref, query.Get("tag")); err != nil {
 			return nil, err
 		}
 	}
 	for _, ref := range refs {
+		if c.Row.May == fleet.ReadImage {
+			if err := a.checkNamed(c, ref); err != nil {
+				return nil, err
+			}
+			continue
+		}
+
 		t, err := a.IdentifyImage(c.Context(), ref)
 		if err != nil {
 			return nil, err
@@ -39,6 +47,15 @@ func (a *Images) IdentifyImages(c *fleet.Call) (things []fleet.Thing, err error)
 		things = append(things, t)
 	}
 	return things, nil
+}
+
+// checkNamed is [Images.CheckImage] for a request that is about the image. One that is missing gets the answer of one that is hidden.
+func (a *Images) checkNamed(c *fleet.Call, ref string) error {
+	err := a.CheckImage(c, ref)
+	if err == nil && a.OnlyOwn(c) {
+		_, err = a.FindImage(c.Context(), ref)
+	}
+	return err
 }
 
 // pushedNames returns the names that a push includes: one, or all of a repository.
@@ -58,8 +75,8 @@ func (a *Images) pushedNames(repo, tag string) (names []string, err error) {
 }
 
 // IdentifyImage returns the image that a reference means, with its owners. By name, that is the owner of
-// the name; by ID, the owners of all its names. An image without names is visible to everybody who
-// gives its full ID.
+// the name; by ID, the owners of all its names. An image without names belongs to those who have
+// made it.
 func (a *Images) IdentifyImage(ctx context.Context, ref string) (fleet.Thing, error) {
 	t := fleet.Thing{Name: "image " + ref, Unknown: ledger.NoImage(ref)}
 	if name, ok := ledger.ImageName(ref); ok {
@@ -82,7 +99,9 @@ func (a *Images) IdentifyImage(ctx context.Context, ref string) (fleet.Thing, er
 			names = []string{found.Name}
 		}
 		t.Identity = fleet.ImageIdentity(found.ID, names...)
-		t.Shared = len(names) == 0 && strings.TrimPrefix(ref, "sha256:") == strings.TrimPrefix(found.ID, "sha256:")
+		if len(names) == 0 {
+			t.Owners, t.Shared = l.ImageOwners(found.ID), l.IsImagePublic(found.ID)
+		}
 		for _, name := range names {
 			if i := l.Image(name); i != nil {
 				t.Owners = append(t.Owners, i.Owner)
@@ -93,12 +112,10 @@ func (a *Images) IdentifyImage(ctx context.Context, ref string) (fleet.Thing, er
 	return t, nil
 }
 
-// seesImage reports whether the caller may see the image with the name.
+// seesImage reports whether the caller may know of the image with the name.
 func (a *Images) seesImage(c *fleet.Call, name string) bool {
-	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
-		i := l.Image(name)
-		return i == nil || fleet.SeesImage(l, a.Who(c), i)
-	})
+	sees := a.Visibility(c)
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return seesName(l, sees, name) })
 }
 
 // nameFree refuses to move a name without an owner, unless the caller is an admin. Such names are those of images
@@ -111,25 +128,36 @@ func (a *Images) nameFree(c *fleet.Call, name string) error {
 	return &ledger.Refusal{Code: ledger.Conflict, Message: "the name of image " + name + " is taken, and only admins may reuse it: choose another name"}
 }
 
-// VisibleImages removes from the list the names that the caller may not see, and images without any
-// remaining name.
+// VisibleImages removes from the list the images that the caller may not read, and the names that the caller may not see. The
+// caller's tags of an image that is no longer shared stay, without its labels, so that they can be removed.
 func (a *Images) VisibleImages(c *fleet.Call, list []*ListedImage) []*ListedImage {
-	if !a.OnlyOwn(c) {
+	if c.Caller.Admin() {
 		return list
 	}
-	sees := a.Visibility(c)
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		list = slices.DeleteFunc(list, func(i *ListedImage) bool {
-			all := len(i.tags)
-			i.tags = visibleTags(l, sees, i.tags)
-			maps.DeleteFunc(i.extra.Owners, func(name, _ string) bool { return !slices.Contains(i.tags, name) })
-			if len(i.tags) < all {
-				i.Row["RepoDigests"] = wire.Raw([]string{}) // digests contain names, too
+
+	builders := sync.OnceValue(func() map[string]string { return a.findBuilders(c.Context()) })
+	onlyOwn, sees := a.OnlyOwn(c), a.Visibility(c)
+	return slices.DeleteFunc(list, func(i *ListedImage) bool {
+		all := len(i.tags)
+		isUnowned := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return hasNoOwner(l, i.ID) })
+		reads := isUnowned && all == 0 && builders()[i.ID] == c.Caller.Name
+		a.Cfg.Log.View(func(l *ledger.Ledger) {
+			isNew := isUnowned && slices.ContainsFunc(i.tags, func(tag string) bool { return isUnpublished(l, tag) })
+			reads = reads || isNew || c.Caller.Reads(l.ImageContents(i.ID, c.Caller.Name))
+			if !reads {
+				i.tags = slices.DeleteFunc(i.tags, func(tag string) bool { return i.extra.Owners[tag] != c.Caller.Name })
+				i.Row["Labels"] = wire.Raw(nil)
+			} else if onlyOwn {
+				i.tags = visibleTags(l, sees, i.tags)
 			}
-			return len(i.tags) == 0
 		})
+
+		maps.DeleteFunc(i.extra.Owners, func(name, _ string) bool { return !slices.Contains(i.tags, name) })
+		if len(i.tags) < all {
+			i.Row["RepoDigests"] = wire.Raw([]string{}) // digests contain names, too
+		}
+		return len(i.tags) == 0 && (all > 0 || !reads)
 	})
-	return list
 }
 
 // visibleTags returns those of an image's RepoTags that a user may see. An engine with containerd's
@@ -149,7 +177,10 @@ func visibleTags(l *ledger.Ledger, sees func(owner string) bool, all []string) [
 func seesName(l *ledger.Ledger, sees func(owner string) bool, tag string) bool {
 	name, _, _ := ledger.CutHost(tag)
 	is := l.Image(name)
-	return is == nil || l.IsImageShared(is) || sees(is.Owner)
+	if is == nil || sees(is.Owner) || l.IsImageShared(is) {
+		return true
+	}
+	return is.Registry && slices.ContainsFunc(l.ImageOwners(is.ID), sees) // the user has pulled it, too
 }
 
 // VisibleNames returns those tags and digests of one image that a user sees in the list of images. Digests

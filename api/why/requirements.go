@@ -55,7 +55,7 @@ func (a *Explainer) takeHiddenImage(c *fleet.Call, body map[string]json.RawMessa
 	if json.Unmarshal(body["Image"], &ref) != nil {
 		return ""
 	}
-	if image, err := a.images.IdentifyImage(c.Context(), ref); err != nil || a.May(c, fleet.Sees, &image) == nil {
+	if !wire.IsUnknown(a.images.CheckImage(c, ref)) {
 		return ""
 	}
 	body["Image"] = wire.Raw(anyImage)

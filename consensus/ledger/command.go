@@ -136,6 +136,7 @@ type Command struct {
 	Adopt            *Adopt            `json:"adopt,omitempty"`
 	SettleLostImages *SettleLostImages `json:"settleLostImages,omitempty"`
 	ShareImage       *ShareImage       `json:"shareImage,omitempty"`
+	RecordImage      *RecordImage      `json:"recordImage,omitempty"`
 	ForgetVolume     *ForgetVolume     `json:"forgetVolume,omitempty"`
 
 	Raise       *Raise       `json:"raise,omitempty"`

@@ -114,6 +114,7 @@ var rights = []struct {
 	{"a name for what was seen", Command{NameImage: &NameImage{}}, true, true},
 	{"a merges", Command{Merge: &Merge{Node: "a"}}, true, false},
 	{"an image shared", Command{ShareImage: &ShareImage{}}, true, true},
+	{"an image recorded", Command{RecordImage: &RecordImage{}}, true, true},
 	{"a name taken", Command{Unname: &Unname{}}, true, true},
 	{"a evicts", Command{Evict: &Evict{Node: "a"}}, true, false},
 	{"an object on a", Command{Define: &Define{Home: "a"}}, true, true},

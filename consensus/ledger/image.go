@@ -35,6 +35,10 @@ type Image struct {
 	Used bool `json:"used,omitempty"`
 	// Shared is stored from level 32 on, and only the ledger sets it. Readers ask [Ledger.IsImageShared].
 	Shared bool `json:"shared,omitempty"`
+	// Borrowed says that the name is a tag of another user's image. Its owner cannot share the image, and can read it only while
+	// it is shared, or the name has a Lender. That is the shared name from which the tag was made, until it is unshared.
+	Borrowed bool   `json:"borrowed,omitempty"`
+	Lender   string `json:"lender,omitempty"`
 }
 
 // Layer is one layer of an image.

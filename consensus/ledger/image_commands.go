@@ -34,7 +34,7 @@ type NameImage struct {
 	Was string `json:"was,omitempty"`
 	// Renew sets Created anew for a name that the image must already have. A submit protects its code with that.
 	Renew bool `json:"renew,omitempty"`
-	// Private keeps the name from being shared, even if its owner is an administrator. It has no effect below level 32.
+	// Private occurs only in logs of levels 32 to 35, where it kept an administrator's name from being shared.
 	Private bool `json:"private,omitempty"`
 }
 

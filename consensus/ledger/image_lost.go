@@ -13,9 +13,27 @@ type LostImage struct {
 	Owner    string `json:"owner"`
 	Registry bool   `json:"registry,omitempty"` // as in Image
 	Shared   bool   `json:"shared,omitempty"`   // likewise
+	Borrowed bool   `json:"borrowed,omitempty"` // likewise
+	Public   bool   `json:"public,omitempty"`   // as in ImageRecord
 	Host     string `json:"host"`               // name of the node
 	// Unsettled is the log index of the loss, until the node has said why: see [SettleLostImages].
 	Unsettled uint64 `json:"unsettled,omitempty"`
+}
+
+// describeLost returns what is remembered of a name on a host.
+func (l *Ledger) describeLost(i *Image, host string) LostImage {
+	return LostImage{
+		Name: i.Name, ID: i.ID, Owner: i.Owner, Registry: i.Registry, Shared: i.Shared, Borrowed: i.Borrowed,
+		Public: l.imageRecords[i.ID].Public, Host: host,
+	}
+}
+
+// regainImage gives a name what was remembered of it.
+func (l *Ledger) regainImage(i *Image, lost *LostImage) {
+	i.Owner, i.Registry, i.Shared, i.Borrowed = lost.Owner, lost.Registry, lost.Shared, lost.Borrowed
+	if lost.Public {
+		l.markPublic(i.ID)
+	}
 }
 
 // LostImages returns the remembered names of images, oldest first.
@@ -40,7 +58,9 @@ func (l *Ledger) rememberImages(n *Node, now []Holding, unsettled uint64) {
 		}
 		for _, name := range l.named[h.ID] {
 			if i := l.images[name]; i.Owner != "" {
-				lost = append(lost, LostImage{name, i.ID, i.Owner, i.Registry, i.Shared, n.Name, unsettled})
+				one := l.describeLost(i, n.Name)
+				one.Unsettled = unsettled
+				lost = append(lost, one)
 			}
 		}
 	}
@@ -51,7 +71,9 @@ func (l *Ledger) rememberImages(n *Node, now []Holding, unsettled uint64) {
 func (l *Ledger) unremovedImages(n *Node) (list []LostImage) {
 	for _, r := range l.removals {
 		if h := n.Holding(r.ID); r.Owner != "" && r.has(n.Node) && h != nil && slices.Contains(h.Names, r.Name) {
-			list = append(list, LostImage{Name: r.Name, ID: r.ID, Owner: r.Owner, Registry: r.Registry, Host: n.Name})
+			// In old logs, no name was borrowed.
+			isBorrowed := !l.replaysBelow(36) && l.isOthersImage(r.ID, r.Owner)
+			list = append(list, l.describeLost(&Image{Name: r.Name, ID: r.ID, Owner: r.Owner, Registry: r.Registry, Borrowed: isBorrowed}, n.Name))
 		}
 	}
 	return list
@@ -81,7 +103,7 @@ func (l *Ledger) dropReturnedImages(n *Node) {
 func (l *Ledger) reclaim(n *Node, i *Image) {
 	for at := len(l.lostImages) - 1; at >= 0; at-- {
 		if lost := &l.lostImages[at]; lost.Name == i.Name && lost.ID == i.ID && (lost.Host == n.Name || l.NodeNamed(lost.Host) == nil) {
-			i.Owner, i.Registry, i.Shared = lost.Owner, lost.Registry, lost.Shared
+			l.regainImage(i, lost)
 			return
 		}
 	}

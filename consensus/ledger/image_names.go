@@ -31,7 +31,14 @@ func (l *Ledger) nameImage(c *NameImage) Result {
 		return Result{Image: &renewed}
 	}
 
-	i.Shared = l.sharesNewName(c, old)
+	isTag := i.Node == ""
+	if owner := l.findRemovedOwner(&i); owner != "" {
+		i.Owner, isTag = owner, true
+	}
+	i.Shared, i.Borrowed, i.Lender = l.sharesNewName(c, old), false, ""
+	if isTag {
+		l.weighTag(&i)
+	}
 	if old != nil && old.ID == i.ID && c.Was == i.ID && old.Owner == "" { // the node published the name before it knew who built the image
 		mine := *old
 		mine.Owner, mine.Shared = i.Owner, i.Shared
@@ -44,7 +51,25 @@ func (l *Ledger) nameImage(c *NameImage) Result {
 	named := l.setImage(i, l.at)
 	l.noteHolding(i.Node, i.ID, i.Name, named.Size())
 	l.markBaseUsed(named)
+	if !isTag && l.isOthersImage(i.ID, i.Owner) { // the owner has made an image that had the name already
+		l.addImageOwner(i.ID, i.Owner)
+	}
 	return Result{Image: named}
+}
+
+// findRemovedOwner returns the former owner of a name that a node keeps for a container after its removal, or "". Without an
+// owner, the name would open the image to all.
+func (l *Ledger) findRemovedOwner(i *Image) string {
+	// In old logs, the name came back without an owner.
+	if l.replaysBelow(36) || i.Owner != "" || l.images[i.Name] != nil {
+		return ""
+	}
+	for _, r := range l.removals {
+		if r.Name == i.Name && r.ID == i.ID {
+			return r.Owner
+		}
+	}
+	return ""
 }
 
 func (l *Ledger) merge(c *Merge) Result {
@@ -53,7 +78,7 @@ func (l *Ledger) merge(c *Merge) Result {
 		return refuse(Unknown, "node %s is not in the cluster", c.Node)
 	}
 	for _, i := range c.Images[:min(MaxMerge, len(c.Images))] {
-		i.Node, i.Shared = c.Node, false
+		i.Node, i.Shared, i.Borrowed, i.Lender = c.Node, false, false, ""
 		if l.mergeable(n, &i) {
 			l.reclaim(n, &i)
 			l.setImage(i, l.at)
@@ -160,6 +185,7 @@ func (l *Ledger) removeName(i *Image, r Removal) {
 	}
 	l.addRemoval(r)
 	l.dropName(i)
+	l.keepReaders(i)
 }
 
 // forgetLost deletes the names of those of the given images that no node has any more.
@@ -171,6 +197,7 @@ func (l *Ledger) forgetLost(had []Holding) {
 		for _, name := range l.named[h.ID] {
 			l.dropName(l.images[name])
 		}
+		delete(l.imageRecords, h.ID)
 	}
 }
 

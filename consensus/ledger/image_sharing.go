@@ -11,19 +11,13 @@ type ShareImage struct {
 }
 
 // IsImageShared reports whether all users may use the image by this name, whatever the setting "visibility" says.
-// A name without an owner is always shared, except that of an archive's base, which may have the layers of a private image.
 func (l *Ledger) IsImageShared(i *Image) bool {
-	// In old logs, the bases of archived members were shared like other names without an owner.
-	isBase := !l.replaysBelow(33) && IsBaseName(i.Name)
-	return !isBase && l.sharesImageOf(i.Owner, i.Shared)
+	return i.opens() || !IsBaseName(i.Name) && l.IsImagePublic(i.ID)
 }
 
-func (l *Ledger) sharesImageOf(owner string, stored bool) bool {
-	// In old logs, a name was shared while its owner was an administrator.
-	if l.replaysBelow(32) {
-		return owner == "" || l.RoleOf(owner) == Admin
-	}
-	return owner == "" || stored
+// opens reports whether the name lets all users read its image.
+func (i *Image) opens() bool {
+	return !IsBaseName(i.Name) && (i.Owner == "" || i.Shared && !i.Borrowed)
 }
 
 // SharedImageNames returns the shared names of the image with the ID, sorted.
@@ -31,10 +25,10 @@ func (l *Ledger) SharedImageNames(id string) []string {
 	return slices.DeleteFunc(slices.Clone(l.named[id]), func(name string) bool { return !l.IsImageShared(l.images[name]) })
 }
 
-// sharesByDefault reports whether the owner's new images are stored as shared. Administrators provide images for everybody.
+// sharesByDefault reports whether the owner's new images are stored as shared.
 func (l *Ledger) sharesByDefault(owner string) bool {
-	// In old logs, sharing was not stored, but followed from the owner's role.
-	return !l.replaysBelow(32) && l.RoleOf(owner) == Admin
+	// In old logs, an administrator's images were shared. At first that was not stored, but followed from the role.
+	return !l.replaysBelow(32) && l.replaysBelow(36) && l.RoleOf(owner) == Admin
 }
 
 // sharesNewName decides Image.Shared for a name that an image gets. Old has the name now, or is its claim, or nil.
@@ -44,10 +38,42 @@ func (l *Ledger) sharesNewName(c *NameImage, old *Image) bool {
 		return false
 	case old != nil && old.Owner != "": // the owner's choice outlasts a rebuild
 		return old.Shared
+	case old != nil && old.ID != "" && old.ID != c.Image.ID && !l.replaysBelow(36): // in old logs, the default decided
+		return l.RoleOf(c.Image.Owner) == Admin // a new version of an image that the hosts had for everybody
 	case c.Claim != "" && !c.Image.Registry: // the claim is gone, and may have been private
 		return false
 	}
 	return l.sharesByDefault(c.Image.Owner)
+}
+
+// weighTag decides what a name gives its owner that is new for an image of the cluster. Reading an image does not make it one's own.
+func (l *Ledger) weighTag(i *Image) {
+	isSharedByAdmin := i.Shared && l.RoleOf(i.Owner) == Admin
+	switch {
+	case l.replaysBelow(36), i.Owner == "": // in old logs, all names were alike
+	case l.IsImagePublic(i.ID): // it stays so without its present names
+		l.markPublic(i.ID)
+	case l.isOthersImage(i.ID, i.Owner) && !isSharedByAdmin:
+		i.Borrowed = true
+		for _, name := range l.named[i.ID] {
+			if other := l.images[name]; other.opens() {
+				i.Lender = name
+			} else if other.Owner == i.Owner && i.Lender == "" {
+				i.Lender = other.Lender
+			}
+		}
+	}
+}
+
+// endLoans closes the tags that other users have made of any version of a name, whose present image has the ID.
+func (l *Ledger) endLoans(lender, id string) {
+	for name, old := range l.images {
+		if old.Lender != "" && (old.ID == id || old.Lender == lender) {
+			i := *old
+			i.Lender = ""
+			l.images[name] = &i
+		}
+	}
 }
 
 func (l *Ledger) shareImage(c *ShareImage) Result {
@@ -62,7 +88,15 @@ func (l *Ledger) shareImage(c *ShareImage) Result {
 
 	for _, name := range c.Names {
 		i := *l.images[name]
+		if !c.Shared && !i.Borrowed {
+			l.endLoans(name, c.ID)
+		}
+
+		// The API lets only the image's owners and administrators share a borrowed name.
 		i.Shared = c.Shared
+		if c.Shared {
+			i.Borrowed, i.Lender = false, ""
+		}
 		l.images[name] = &i
 	}
 
@@ -74,18 +108,4 @@ func (l *Ledger) shareImage(c *ShareImage) Result {
 		}
 	}
 	return Result{}
-}
-
-// shareAdminImages stores what followed from the owner's role below level 32.
-func (l *Ledger) shareAdminImages() {
-	for name, old := range l.images {
-		i := *old
-		i.Shared = l.sharesByDefault(i.Owner)
-		l.images[name] = &i
-	}
-
-	l.lostImages = slices.Clone(l.lostImages)
-	for at, lost := range l.lostImages {
-		l.lostImages[at].Shared = l.sharesByDefault(lost.Owner)
-	}
 }

@@ -1,6 +1,9 @@
 package ledger
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestSharingOfImagesOutlivesTheCluster(t *testing.T) {
 	for _, c := range []struct {
@@ -16,6 +19,7 @@ func TestSharingOfImagesOutlivesTheCluster(t *testing.T) {
 			must(t, old, Command{ShareImage: &ShareImage{Names: []string{image.Name}, ID: image.ID}})
 		}
 
+		old.RaiseInMemory(time.Time{})
 		heir.inheritImages(old.AllAsLost().Images)
 		must(t, heir, Command{Observe: &Observe{Node: "n1", Images: []Holding{{ID: image.ID, Names: []string{image.Name}}}}})
 		must(t, heir, Command{Merge: &Merge{Node: "n1", Images: []Image{image}}})

@@ -42,30 +42,33 @@ type Ledger struct {
 	holders    map[string]map[string]bool // nodes that have the image, by image ID
 	layerUses  map[string]map[string]int  // how many images have a layer, by chain ID and node
 	removals   []Removal                  // oldest first; appended to or replaced, never modified
-	objects    map[objectKey]*Object
-	uses       uses       // of the objects
-	leftovers  []Leftover // oldest first; replaced, never modified
-	expired    []string   // see Expired; oldest first
-	level      int        // see Level
-	users      map[string]*User
-	keys       map[string]string // name of the user by hash of the key
-	lost       []LostEntry       // oldest first; replaced, never modified
-	gone       []Departed        // oldest first; replaced, never modified
-	rotations  []Rotation        // oldest first; replaced, never modified
-	origins    []Origin          // oldest first; replaced, never modified
-	expected   []Expected        // likewise
-	spilled    bool              // see Spilled
-	waiting    map[string]bool   // IDs of the placements that are queue entries
-	earmarks   map[string]bool   // IDs of those for which capacity is being freed
-	spares     map[string]bool   // IDs of the spare placements that have their place or are queued
-	leaving    map[string]bool   // IDs of the placements that are noticed or stopping
-	migrating  map[string]bool   // IDs of the placements that have a Migration
-	transfers  map[string]bool   // names of the volumes that have a Transfer, or had one when they were lost
-	outgrown   []Excess          // oldest first; replaced, never modified
-	remnants   []Remnant         // oldest first; replaced, never modified
-	backedUp   map[string]bool   // IDs of the placements that have a Backup or a bare copy
-	urged      uint64            // see Urged; not part of the replicated state
-	displaced  []Displaced       // oldest first; replaced, never modified
+
+	imageRecords map[string]ImageRecord // by image ID; their lists are replaced, never modified
+
+	objects   map[objectKey]*Object
+	uses      uses       // of the objects
+	leftovers []Leftover // oldest first; replaced, never modified
+	expired   []string   // see Expired; oldest first
+	level     int        // see Level
+	users     map[string]*User
+	keys      map[string]string // name of the user by hash of the key
+	lost      []LostEntry       // oldest first; replaced, never modified
+	gone      []Departed        // oldest first; replaced, never modified
+	rotations []Rotation        // oldest first; replaced, never modified
+	origins   []Origin          // oldest first; replaced, never modified
+	expected  []Expected        // likewise
+	spilled   bool              // see Spilled
+	waiting   map[string]bool   // IDs of the placements that are queue entries
+	earmarks  map[string]bool   // IDs of those for which capacity is being freed
+	spares    map[string]bool   // IDs of the spare placements that have their place or are queued
+	leaving   map[string]bool   // IDs of the placements that are noticed or stopping
+	migrating map[string]bool   // IDs of the placements that have a Migration
+	transfers map[string]bool   // names of the volumes that have a Transfer, or had one when they were lost
+	outgrown  []Excess          // oldest first; replaced, never modified
+	remnants  []Remnant         // oldest first; replaced, never modified
+	backedUp  map[string]bool   // IDs of the placements that have a Backup or a bare copy
+	urged     uint64            // see Urged; not part of the replicated state
+	displaced []Displaced       // oldest first; replaced, never modified
 
 	discards []Discard // oldest first; appended to or replaced, never modified
 
@@ -306,6 +309,8 @@ func New() *Ledger {
 		backedUp:   map[string]bool{},
 		datasets:   map[string]*Dataset{},
 		gangs:      map[string]map[string]bool{},
+
+		imageRecords: map[string]ImageRecord{},
 	}
 }
 

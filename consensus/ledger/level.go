@@ -46,5 +46,8 @@ func (l *Ledger) raise(c *Raise) Result {
 		l.upgradeDatasets()
 		l.shareAdminImages()
 	}
+	if crosses(36) {
+		l.closeImages()
+	}
 	return Result{}
 }

@@ -65,6 +65,8 @@ type head struct {
 	Discards    []Discard    `json:"discards,omitempty"`
 
 	RetiredNumbers []RetiredNumber `json:"retiredNumbers,omitempty"`
+
+	ImageRecords map[string]ImageRecord `json:"imageRecords,omitempty"`
 }
 
 type nodeRecord struct {
@@ -100,7 +102,7 @@ func (l *Ledger) Snapshot() Snapshot {
 	s.head = head{
 		Version: l.Level(), Index: l.index, Settings: l.settings, Tokens: l.Tokens(), Expired: slices.Clone(l.expired),
 		Nodes: len(s.nodes), Placements: len(s.placements), Memos: len(s.memos),
-		Images: len(s.images), Removals: l.removals,
+		Images: len(s.images), Removals: l.removals, ImageRecords: maps.Clone(l.imageRecords),
 		Origins: l.origins, Expected: l.expected,
 		Objects: len(s.objects), Leftovers: l.leftovers,
 		Users: l.Users(), Lost: l.lost, Gone: l.gone, Rotations: l.rotations, Spilled: l.spilled,

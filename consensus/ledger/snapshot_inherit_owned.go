@@ -66,12 +66,9 @@ func (l *Ledger) AllAsLostFor(heir *Ledger) Things {
 	for _, i := range l.Images() {
 		for _, node := range l.ImageHolders(i.ID) {
 			if i.Owner != "" {
-				t.Images = append(t.Images, LostImage{Name: i.Name, ID: i.ID, Owner: i.Owner, Registry: i.Registry, Shared: i.Shared, Host: l.NodeName(node)})
+				t.Images = append(t.Images, l.describeLost(i, l.NodeName(node)))
 			}
 		}
-	}
-	for at, lost := range t.Images { // the snapshot may be from below level 32
-		t.Images[at].Shared = l.sharesImageOf(lost.Owner, lost.Shared)
 	}
 	return t
 }
@@ -181,7 +178,8 @@ func (l *Ledger) inheritImages(list []LostImage) {
 			all = append(all, lost)
 		case now != nil && now.ID == lost.ID && now.ID != "" && now.Owner == "":
 			owned := *now
-			owned.Owner, owned.Shared, owned.Registry = lost.Owner, lost.Shared, owned.Registry || lost.Registry
+			lost.Registry = lost.Registry || now.Registry
+			l.regainImage(&owned, &lost)
 			l.images[lost.Name] = &owned
 		}
 	}

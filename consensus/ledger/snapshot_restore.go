@@ -77,6 +77,7 @@ func (l *Ledger) readHead(h *head) error {
 		return errors.New("two rotations of one secret are in progress")
 	}
 	l.announced, l.deletions, l.impacts = h.Announced, h.Deletions, h.Impacts
+	maps.Copy(l.imageRecords, h.ImageRecords)
 	maps.Copy(l.adoptions, h.Adoptions)
 	l.removedUsers = h.RemovedUsers
 	l.given, l.remnants, l.displaced, l.outgrown = h.Given, h.Remnants, h.Displaced, h.Outgrown

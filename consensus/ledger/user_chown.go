@@ -206,11 +206,7 @@ func (l *Ledger) chown(c *Chown) Result {
 	for _, b := range g.things {
 		switch {
 		case b.Kind == KindImage:
-			i := *l.images[b.Key]
-			// In old logs, sharing was not stored, but followed from the owner's role.
-			i.Shared = !l.replaysBelow(32) && l.IsImageShared(&i) // also if it had no owner
-			i.Owner = c.To
-			l.images[b.Key] = &i
+			l.giveImage(b.Key, c.To)
 		case b.Kind == KindDataset:
 			l.giveDataset(b.Key, c.To, cmp.Or(b.NewName, b.Name))
 		case b.Kind != KindContainer, b.Lost:
@@ -230,6 +226,7 @@ func (l *Ledger) chown(c *Chown) Result {
 		}
 	}
 	l.given = given
+	l.giveUnnamedImages(c)
 	l.approveGift(c, g)
 	return Result{}
 }

@@ -88,6 +88,7 @@ var verbs = []verbRow{
 	verb[Merge]{apply: (*Ledger).merge, from: itsNode[Merge]},
 	verb[Unname]{apply: (*Ledger).unname, from: anyNode[Unname], needsID: true},
 	verb[ShareImage]{apply: (*Ledger).shareImage, from: anyNode[ShareImage], needsID: true},
+	verb[RecordImage]{apply: (*Ledger).recordImage, from: anyNode[RecordImage]},
 	verb[Evict]{apply: (*Ledger).evict, from: itsNode[Evict]},
 
 	// Networks and volumes.

@@ -18,8 +18,8 @@ func newShare(a *command.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "share IMAGE",
 		Short: "Share an image",
-		Long: "Let all users see, run and save an image, even if the setting \"visibility\" is \"own\". " +
-			"They can read all of its files and variables. The name stays shared when you build or pull it again.",
+		Long: "Let all users see, run and save an image. They can read all of its files and variables, and its history. " +
+			"The name stays shared when you give it to a new version of the image.",
 		Example:           "  ddocker image share myenv:1",
 		Args:              syntax.Named(1, 1, 1),
 		ValidArgsFunction: completion.Names(a, 1, completion.ImageNames),
@@ -31,8 +31,8 @@ func newUnshare(a *command.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "unshare IMAGE",
 		Short: "Stop sharing an image",
-		Long: "Stop sharing an image. That hides it from other users only if the setting \"visibility\" is \"own\". " +
-			"They keep the containers and tags that they have made of it.",
+		Long: "Make an image private again. Other users keep the containers and images that they have made of it, " +
+			"but can no longer use their tags of it.",
 		Example:           "  ddocker image unshare myenv:1",
 		Args:              syntax.Named(1, 1, 1),
 		ValidArgsFunction: completion.Names(a, 1, completion.ImageNames),
@@ -54,13 +54,16 @@ func runShare(ctx context.Context, a *command.App, method, image string) error {
 
 	switch {
 	case method == http.MethodPost:
-		fmt.Fprintf(a.Stderr, "All users can use %s, and read its files and variables.\n", image)
+		fmt.Fprintf(a.Stderr, "All users can use %s, and read its files, variables and history, also in later versions.\n", image)
+		if len(now.Secrets) > 0 {
+			a.Warn(fmt.Sprintf(`that includes the value of %s: "ddocker image unshare %s" ends it`, strings.Join(now.Secrets, ", "), image))
+		}
 	case now.AllVisible:
-		a.Warn(fmt.Sprintf(`all users can still use %s, because the cluster's setting "visibility" is "all"`, image))
+		a.Warn(fmt.Sprintf("all users can still use %s, because it was pulled without a login or has no owner", image))
 	case len(now.SharedNames) > 0:
 		a.Warn("all users can still use the same image as " + strings.Join(now.SharedNames, ", "))
 	default:
-		fmt.Fprintf(a.Stderr, "Only its owner and administrators can use %s. Other users keep the containers and tags that they have made of it.\n", image)
+		fmt.Fprintf(a.Stderr, "Only its owner and administrators can use %s. Other users keep the containers that they have made of it.\n", image)
 	}
 	fmt.Fprintln(a.Stdout, image)
 	return nil
