@@ -61,6 +61,7 @@ func containerRoutes() map[string]reach {
 		"POST " + protocol.PathQueueAwait: nothing, "POST " + protocol.PathQueueJoin: nothing, "POST " + protocol.PathQueueFirst: nothing,
 		"GET " + protocol.PathQueueCode: nothing, "POST " + protocol.PathQueueCode: nothing, "POST " + protocol.PathKeep: nothing, "POST " + protocol.PathUnblock: nothing, "GET " + protocol.PathWhy: nothing,
 		"POST " + protocol.PathRetryOutput: nothing, "POST " + protocol.PathJobUpdate: nothing, "POST " + protocol.PathContainerData: nothing,
+		"POST " + protocol.PathJobShare: nothing, "DELETE " + protocol.PathJobShare: nothing,
 		"GET " + protocol.PathRenameJob: nothing, "POST " + protocol.PathRenameJob: nothing,
 		"GET " + protocol.PathMove: nothing, "POST " + protocol.PathMove: nothing, "DELETE " + protocol.PathMove: nothing,
 		"GET " + protocol.PathBackup: nothing, "POST " + protocol.PathBackup: nothing, "DELETE " + protocol.PathBackup: nothing,

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"time"
 
+	"ddocker/api/fleet"
 	"ddocker/api/why"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -41,7 +42,7 @@ func (p *painter) listJobs(a audience) *jobList {
 	maps.DeleteFunc(p.jobs, func(_ audience, w watchedJobs) bool { return time.Since(w.asked) >= longPause })
 	list := p.jobs[a].list
 	if list == nil || list.index != p.index {
-		jobs, older := p.why.Jobs(protocol.JobQuery{Last: a.last}, why.JobReader{Name: a.user, Sees: a.sees})
+		jobs, older := p.why.Jobs(protocol.JobQuery{Last: a.last}, why.JobReader{Caller: fleet.Caller{Name: a.user}, Sees: a.sees})
 		list = list.compare(jobs, p.last.number)
 		list.index, list.older = p.index, older
 	}

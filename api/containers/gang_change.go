@@ -38,7 +38,7 @@ func (a *Containers) NameMember(c *fleet.Call) string {
 		return c.Ref
 	}
 	member := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Placement { return find(l, c.Ref) })
-	if member == nil || !a.Visibility(c)(member.Owner) {
+	if member == nil || !member.IsShared() && !a.Visibility(c)(member.Owner) {
 		return c.Ref
 	}
 	return member.Name

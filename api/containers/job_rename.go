@@ -25,7 +25,7 @@ func (a *Containers) planRenameJob(w http.ResponseWriter, c *fleet.Call) error {
 		return err
 	}
 
-	var renamed protocol.RenamedJob
+	renamed := protocol.RenamedJob{Shared: c.Container.Placement.IsShared()}
 	var refusal *ledger.Refusal
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		renamed.Name, refusal = l.PlanRenameJob(rename, time.Now())
@@ -52,7 +52,7 @@ func (a *Containers) renameJob(w http.ResponseWriter, c *fleet.Call) error {
 	var renamed protocol.RenamedJob
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if p := l.FindPlacement(rename.Placement).Placement; p.IsRenamed() {
-			renamed = protocol.RenamedJob{Name: p.Job.Name, AwaitedBy: l.Awaiting()[ledger.JobKey{Name: p.Job.Name, Owner: p.Owner}]}
+			renamed = protocol.RenamedJob{Name: p.Job.Name, Shared: p.IsShared(), AwaitedBy: l.Awaiting()[ledger.JobKey{Name: p.Job.Name, Owner: p.Owner}]}
 		}
 	})
 	if renamed.Name == "" {

@@ -18,8 +18,6 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Get, Path: "/containers/{}/stats", May: fleet.SeeContainer, Verb: a.holder},
 		{Method: wire.Get, Path: "/containers/{}/changes", May: fleet.SeeContainer, Verb: a.holder},
 		{Method: wire.Get, Path: "/containers/{}/export", May: fleet.OwnContainer, Verb: a.holder},
-		{Method: wire.Head, Path: "/containers/{}/archive", May: fleet.OwnContainer, Verb: a.holder},
-		{Method: wire.Get, Path: "/containers/{}/archive", May: fleet.OwnContainer, Verb: a.holder},
 		{Method: wire.Put, Path: "/containers/{}/archive", May: fleet.OwnContainer, Verb: a.upload},
 		{Method: wire.Post, Path: fleet.PathStart, May: fleet.OwnContainer, Verb: a.start},
 		{Method: wire.Post, Path: fleet.PathStop, May: fleet.OwnContainer, Find: a.FindListed, Verb: a.stop},

@@ -35,7 +35,7 @@ func (l *Local) copyFiles(w http.ResponseWriter, r *http.Request, container stri
 	if err != nil {
 		return err
 	}
-	if len(names) == 0 && len(links) == 0 {
+	if len(names) == 0 && len(links) == 0 && !isForColleague(ctx) {
 		pass(w)
 		return nil
 	}
@@ -78,6 +78,9 @@ func (l *Local) copyWithVolumes(w http.ResponseWriter, r *http.Request, containe
 		return nil, err
 	}
 	asked := r.URL.Query().Get("path")
+	if isForColleague(r.Context()) {
+		return nil, t.downloadShared(w, r, asked, inspection)
+	}
 	if err := t.checkDataReadable(asked, r.Method, links); err != nil {
 		return nil, err
 	}
@@ -106,11 +109,15 @@ func (l *Local) copyWithVolumes(w http.ResponseWriter, r *http.Request, containe
 		pass(w)
 		return nil, nil
 	case err != nil:
-		return nil, &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf("Could not find the file %s in container %s", asked, container)} // Docker's own words
+		return nil, t.refuseMissing(asked)
 	case isPut:
 		return slices.Sorted(maps.Keys(t.crossed)), nil
 	}
 	return nil, t.download(w, r, asked, at)
+}
+
+func (t *tree) refuseMissing(asked string) error {
+	return &wire.StatusError{Status: http.StatusNotFound, Message: fmt.Sprintf("Could not find the file %s in container %s", asked, t.container)} // Docker's own words
 }
 
 // uploadOutside passes an archive to the engine. A link below its destination may still lead a member into a volume that is away.

@@ -80,16 +80,18 @@ func (l *Local) followFiles(ctx context.Context, s *changeWriter, container, at 
 }
 
 // walkRunning looks at a container's files from inside, where unchanged files need not be read. If the agent cannot enter containers,
-// the engine must read everything.
+// the engine must read everything. So it must for a colleague, who would otherwise get all mounts and /proc.
 func (l *Local) walkRunning(ctx context.Context, s *changeWriter, container, at string) error {
 	done, err := l.admitWay(ctx, container, false)
 	if err != nil {
 		return err
 	}
 	defer done()
-	if c, err := l.Cfg.Engine.Enter(ctx, container); err == nil {
-		defer c.Close()
-		return c.Walk(at, s.visit)
+	if !isForColleague(ctx) {
+		if c, err := l.Cfg.Engine.Enter(ctx, container); err == nil {
+			defer c.Close()
+			return c.Walk(at, s.visit)
+		}
 	}
 	err = l.walkArchive(ctx, s, container, at)
 	if refusal, is := errors.AsType[*wire.StatusError](err); is && refusal.Status == http.StatusNotFound {

@@ -259,6 +259,7 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		wire.FailWith(w, err)
 		return
 	}
+	r = withSharing(r)
 	switch {
 	case l.serveLife(w, r, version, path):
 	case r.Method == http.MethodPost && path == "/containers/create":

@@ -35,6 +35,7 @@ type tree struct {
 	container string
 	mounts    []*mounted      // sorted by path; the first one is the container's root
 	crossed   map[string]bool // the volumes on other hosts that a path has led into
+	shared    *sharedFiles    // nil unless the reader is a colleague
 }
 
 // mounted is a mount of a container. Volume and subpath are set only for a volume that is away.
@@ -126,6 +127,9 @@ func (t *tree) resolve(asked string, followLast bool) (at string, err error) {
 
 // stat describes the file at a path without links before its last name.
 func (t *tree) stat(at string) (is container.PathStat, err error) {
+	if t.shared.isClosed(at) {
+		return is, t.shared.refuse(at)
+	}
 	m := t.mountOf(at)
 	if m.volume == "" {
 		answer, err := t.askEngine(http.MethodHead, at)
@@ -235,7 +239,7 @@ func (t *tree) download(w http.ResponseWriter, r *http.Request, asked, at string
 	}
 	w.Header().Set("Content-Type", "application/x-tar")
 	if err := t.writeArchive(w, at, is.Name); err != nil {
-		t.Cfg.Logger.Warn("a copy from a volume on another host broke off", "container", t.container, "err", err)
+		t.Cfg.Logger.Warn("a copy from a container broke off", "container", t.container, "err", err)
 		panic(http.ErrAbortHandler) // the client must not take a part for the whole
 	}
 	return nil
@@ -254,11 +258,12 @@ func (t *tree) writeArchive(w io.Writer, top, name string) error {
 		from := m.at
 		if m == first {
 			from = top
-		} else if !request.BelowAny(m.at, []string{top}) {
+		} else if !request.BelowAny(m.at, []string{top}) || t.shared.isClosed(m.at) {
 			continue
 		}
 		err := t.walk(m, from, func(at string, h *tar.Header, content io.Reader) error {
-			if t.mountOf(at) != m {
+			linksToHidden := h.Typeflag == tar.TypeLink && !t.shared.opens(h.Linkname, false)
+			if t.mountOf(at) != m || !t.shared.opens(at, h.Typeflag == tar.TypeDir) || linksToHidden {
 				return nil
 			}
 			if h.Name, h.Format = rename(at), tar.FormatPAX; h.Typeflag == tar.TypeDir {

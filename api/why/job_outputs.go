@@ -84,7 +84,10 @@ func (v *jobsView) describeOutput(member *ledger.Placement) *protocol.JobOutput 
 	switch {
 	case !d.IsPending():
 		o.State, o.Members = protocol.OutputReady, o.Size-d.MissingMembers()
-		o.Omitted, o.LeftOut, o.Lacking = d.Output.Omitted, d.Output.LeftOut, d.Output.Lacking
+		o.Lacking = d.Output.Lacking
+		if v.reads(member) { // these name its files
+			o.Omitted, o.LeftOut = d.Output.Omitted, d.Output.LeftOut
+		}
 	case o.Failure != "":
 		o.State, o.Failed = protocol.OutputFailed, d.Output.Failed
 	default:

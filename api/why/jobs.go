@@ -21,7 +21,7 @@ const createGap = 3 * time.Second
 // inspectJob answers with one job and its members.
 func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 	isCurrent := a.ReadSoon(c.Context())
-	sees, running := a.Visibility(c), status.Runs(nil)
+	reader, running := a.readerOf(c), status.Runs(nil)
 	if wire.ParseBool(c.URL.Query().Get("standing")) {
 		members := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Members(c.Ref) })
 		running = a.containers.AskHolders(c.Context(), members)
@@ -29,17 +29,19 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 	var notes inputNotes
 	wantsDetails := wire.ParseBool(c.URL.Query().Get(protocol.QueryDetails))
 	if wantsDetails {
-		notes = a.explainInputs(c.Context(), func(p *ledger.Placement) bool { return p.Job != nil && p.Job.Name == c.Ref && sees(p.Owner) })
+		notes = a.explainInputs(c.Context(), func(p *ledger.Placement) bool { return p.Job != nil && p.Job.Name == c.Ref && reader.sees(p) })
 	}
 	impasses := a.FindImpasses(c.Context(), func(p *ledger.Placement) bool { return p.Job != nil && p.Job.Name == c.Ref })
-	caller := a.Who(c)
+	wantsRuns, wantsResults := wire.ParseBool(c.URL.Query().Get(protocol.QueryRuns)), wire.ParseBool(c.URL.Query().Get(protocol.QueryResults))
+	var placements []*ledger.Placement
 	job := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) protocol.Job {
-		view := a.viewJobs(l, sees)
+		view := a.viewJobsAs(l, reader)
+		placements = view.membersOf(c.Ref)
 		view.standings, view.inputs, view.impasses = status.NewStandings(l, running, time.Now()), notes, impasses
 		job, members := view.describe(c.Ref)
 		job.Members, job.Outdated, job.Code = members, !isCurrent, ledger.NewestCode(view.membersOf(c.Ref))
-		view.describeDatasets(&job, caller)
-		if wire.ParseBool(c.URL.Query().Get(protocol.QueryRuns)) {
+		view.describeDatasets(&job, reader.Caller)
+		if wantsRuns {
 			for i, p := range view.membersOf(c.Ref) {
 				members[i].Run = describeRun(l, p)
 			}
@@ -50,10 +52,15 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 		return job
 	})
 	if len(job.Members) == 0 {
-		return wire.Refusef(http.StatusNotFound, `No such job: %s: see "ddocker jobs"`, c.Ref)
+		return refuseUnknownJob(c.Ref)
 	}
-	if wantsResults := wire.ParseBool(c.URL.Query().Get(protocol.QueryResults)); wantsDetails || wantsResults {
-		a.addDetails(c.Context(), job.Members, wantsResults)
+	if wantsRuns || wantsResults {
+		if err := a.checkReadable(c, placements); err != nil {
+			return err
+		}
+	}
+	if wantsDetails || wantsResults {
+		a.addDetails(c, job.Members, wantsResults)
 	}
 	job.Own = new(job.User == a.Who(c).Name)
 	wire.Reply(w, http.StatusOK, job)
@@ -70,6 +77,7 @@ type jobsView struct {
 	ledger    *ledger.Ledger
 	gate      *ledger.Gate
 	sees      func(owner string) bool
+	reader    *fleet.Caller // see viewJobsAs
 	answers   func(node string) bool
 	progress  *ledger.Progress
 	awaiting  map[ledger.JobKey][]string     // see [ledger.Ledger.Awaiting]
@@ -96,6 +104,13 @@ func (a *Explainer) viewJobs(l *ledger.Ledger, sees func(owner string) bool) *jo
 	return v
 }
 
+// viewJobsAs is viewJobs for an answer that has whole jobs. It adds the shared ones, and leaves out what the reader may not read.
+func (a *Explainer) viewJobsAs(l *ledger.Ledger, reader JobReader) *jobsView {
+	v := a.viewJobs(l, reader.Sees)
+	v.reader = &reader.Caller
+	return v
+}
+
 // membersOf returns the members of a job that the reader sees, also lost ones, sorted by index. It reads each job only once.
 func (v *jobsView) membersOf(name string) []*ledger.Placement {
 	if members, isRead := v.members[name]; isRead {
@@ -109,7 +124,7 @@ func (v *jobsView) membersOf(name string) []*ledger.Placement {
 			members = slices.Insert(members, at, p)
 		}
 	}
-	v.members[name] = slices.DeleteFunc(members, func(p *ledger.Placement) bool { return !v.sees(p.Owner) })
+	v.members[name] = slices.DeleteFunc(members, func(p *ledger.Placement) bool { return !v.shows(p) })
 	return v.members[name]
 }
 
@@ -147,6 +162,7 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 		if job.Created.IsZero() || p.Created.Before(job.Created) {
 			job.Created, job.User, job.Account, job.TimeLimit = p.Created, p.Owner, p.Account, int64(p.TimeLimit()/time.Second)
 		}
+		job.Shared = job.Shared || p.IsShared()
 		job.Ended = slices.MaxFunc([]time.Time{job.Ended, m.Ended, p.Created}, time.Time.Compare)
 	}
 	if !job.HasEnded() {
@@ -169,7 +185,9 @@ func (v *jobsView) describe(name string) (job protocol.Job, members []protocol.M
 	if at := slices.IndexFunc(members, func(m protocol.Member) bool { return m.NeedsHelp }); at >= 0 {
 		job.NeedsHelp, job.Note = true, joinNotes(strings.TrimSuffix(job.Note, members[at].Why), members[at].Why)
 	}
-	job.AwaitedBy = v.awaiting[ledger.JobKey{Name: name, Owner: job.User}]
+	if v.sees(job.User) { // those jobs are not shared with this one
+		job.AwaitedBy = v.awaiting[ledger.JobKey{Name: name, Owner: job.User}]
+	}
 	job.Note = cmp.Or(job.Note, starved, data, unreachable)
 	v.describePipeline(&job)
 	if job.Waits+job.Runs > 0 {
@@ -201,8 +219,11 @@ func (v *jobsView) statusOf(p *ledger.Placement) status.Status {
 func (v *jobsView) describeMember(s *status.Status) protocol.Member {
 	p := s.Placement
 	m := protocol.Member{
-		Name: p.Name, ID: p.Container, Host: s.Host, Index: p.Job.Index, Values: p.Job.Values, Retried: p.Job.Retried,
+		Name: p.Name, ID: p.Container, Host: s.Host, Index: p.Job.Index, Retried: p.Job.Retried,
 		State: v.progress.StateOf(p), Blocked: v.progress.Blocked(p), HasRun: p.HasRun(), FailedOver: status.LastFailover(p),
+	}
+	if v.reads(p) { // they are the member's variables
+		m.Values = p.Job.Values
 	}
 	m.TimedOut = m.State == protocol.JobFailed && p.HasTimedOut()
 	if s.Phase != status.Lost {

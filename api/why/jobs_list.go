@@ -22,9 +22,13 @@ const membersPerView = 500
 
 // JobReader is somebody who asks for jobs.
 type JobReader struct {
-	Name string
+	fleet.Caller
 	Sees func(owner string) bool
 }
+
+func (a *Explainer) readerOf(c *fleet.Call) JobReader { return JobReader{a.Who(c), a.Visibility(c)} }
+
+func (r JobReader) sees(p *ledger.Placement) bool { return r.Sees(p.Owner) || p.IsShared() }
 
 // listJobs lists the jobs that the caller sees and asks for.
 func (a *Explainer) listJobs(w http.ResponseWriter, c *fleet.Call) error {
@@ -34,7 +38,7 @@ func (a *Explainer) listJobs(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	a.ReadSoon(c.Context()) // the caller may just have submitted a job
 
-	reader := JobReader{a.Who(c).Name, a.Visibility(c)}
+	reader := a.readerOf(c)
 	notes := a.explainInputs(c.Context(), reader.selectMembers(q))
 	jobs, older := a.findJobs(c.Context(), q, reader, notes)
 	if !q.ByName {
@@ -74,7 +78,7 @@ func oldestFirst(x, y *protocol.Job) int {
 }
 
 func (r JobReader) selectMembers(q protocol.JobQuery) func(*ledger.Placement) bool {
-	return func(p *ledger.Placement) bool { return p.Job != nil && r.Sees(p.Owner) && q.SelectsName(p.Job.Name) }
+	return func(p *ledger.Placement) bool { return p.Job != nil && r.sees(p) && q.SelectsName(p.Job.Name) }
 }
 
 // findJobs returns the selected jobs by name. It describes them a few at a time, so a long list is not of one moment.
@@ -83,7 +87,7 @@ func (a *Explainer) findJobs(ctx context.Context, q protocol.JobQuery, reader Jo
 	impasses := a.FindImpasses(ctx, reader.selectMembers(q))
 
 	describeNext := func(l *ledger.Ledger) (batch []*protocol.Job) {
-		view := a.viewJobs(l, reader.Sees)
+		view := a.viewJobsAs(l, reader)
 		view.inputs, view.impasses = notes, impasses
 		for read := 0; len(names) > 0 && read < membersPerView; names = names[1:] {
 			job, members := view.describe(names[0])
@@ -132,8 +136,7 @@ func (a *Explainer) findNames(q protocol.JobQuery, reader JobReader) (names []st
 
 	var parts []jobHead
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		selects := func(owner string) bool { return cmp.Or(q.Owner, owner) == owner && reader.Sees(owner) }
-		parts, older = a.viewJobs(l, selects).listHeads(q, reader.Name)
+		parts, older = a.viewJobsAs(l, reader).listHeads(q, reader.Name)
 	})
 
 	slices.SortFunc(parts, func(x, y jobHead) int { return cmp.Compare(x.name, y.name) })
@@ -167,11 +170,12 @@ func (a *Explainer) findNames(q protocol.JobQuery, reader JobReader) (names []st
 
 // listHeads returns enough heads to answer a query, some jobs more than once, and counts the other jobs.
 func (v *jobsView) listHeads(q protocol.JobQuery, reader string) (heads []jobHead, others int) {
-	unread := map[string]int{} // jobs, by owner
-	maps.Copy(unread, v.ledger.CountJobs())
-	maps.DeleteFunc(unread, func(owner string, _ int) bool { return !v.sees(owner) })
+	unread, shared := v.countShown()
+	isOfOwner := func(owner string) bool { return cmp.Or(q.Owner, owner) == owner }
+	maps.DeleteFunc(unread, func(owner string, _ int) bool { return !isOfOwner(owner) })
 
 	live := v.surveyLive()
+	maps.DeleteFunc(live, func(key ledger.JobKey, _ jobHead) bool { return !isOfOwner(key.Owner) })
 	for key, head := range live {
 		if v.ledger.HasJob(key.Name) { // otherwise its members are all lost, and the ledger has not counted it
 			unread[key.Owner]--
@@ -192,7 +196,7 @@ func (v *jobsView) listHeads(q protocol.JobQuery, reader string) (heads []jobHea
 	hasEnough := func() bool { return q.Last > 0 && (ended >= q.Last || others <= 0) }
 	isNeeded := func(job ledger.JobKey) bool {
 		isSurplus := hasEnough() && job.Owner != reader
-		return !isSurplus && q.SelectsName(job.Name) && v.sees(job.Owner)
+		return !isSurplus && q.SelectsName(job.Name) && isOfOwner(job.Owner) && (v.sees(job.Owner) || shared[job])
 	}
 	if hasEnough() && ownMissing <= 0 {
 		return heads, others
@@ -215,6 +219,23 @@ func (v *jobsView) listHeads(q protocol.JobQuery, reader string) (heads []jobHea
 	return heads, others
 }
 
+// countShown returns how many jobs of each owner the view has, and those that it has only because they are shared.
+func (v *jobsView) countShown() (counts map[string]int, shared map[ledger.JobKey]bool) {
+	counts = v.ledger.CountJobs()
+	owners := len(counts)
+	maps.DeleteFunc(counts, func(owner string, _ int) bool { return !v.sees(owner) })
+	if len(counts) == owners {
+		return counts, nil
+	}
+
+	shared = v.ledger.SharedJobs()
+	maps.DeleteFunc(shared, func(job ledger.JobKey, _ bool) bool { return v.sees(job.Owner) || !v.ledger.HasJob(job.Name) })
+	for job := range shared {
+		counts[job.Owner]++
+	}
+	return counts, shared
+}
+
 // surveyLive returns the heads of the jobs with members that are not dormant. Lost members are among those.
 func (v *jobsView) surveyLive() map[ledger.JobKey]jobHead {
 	placements := slices.Collect(maps.Keys(v.lost))
@@ -224,7 +245,7 @@ func (v *jobsView) surveyLive() map[ledger.JobKey]jobHead {
 
 	heads := map[ledger.JobKey]jobHead{}
 	for _, p := range placements {
-		if p.Job == nil || !v.sees(p.Owner) {
+		if p.Job == nil || !v.shows(p) {
 			continue
 		}
 		state := v.progress.StateOf(p)

@@ -25,21 +25,22 @@ type askedMember struct {
 }
 
 // addDetails asks the hosts for the peaks of the members that run, and for the last lines of those that have failed. With
-// wantsResults, it asks for the last lines and metrics of all that have run, and marks those that it does not get. The caller
-// sees these members, and so may read their logs.
-func (a *Explainer) addDetails(ctx context.Context, members []protocol.Member, wantsResults bool) {
+// wantsResults, it asks for the last lines and metrics of all that have run, and marks those that it does not get. No log is
+// read that the caller may not read.
+func (a *Explainer) addDetails(c *fleet.Call, members []protocol.Member, wantsResults bool) {
 	byNode := map[string][]askedMember{}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for i := range members {
 			m := &members[i]
 			m.IsUnread = wantsResults && m.HasRun // until its host has answered
 			hasFailedRun := m.State == protocol.JobFailed && m.ExitCode != nil
-			readsLog := m.IsUnread || hasFailedRun
-			if !readsLog && m.State != protocol.JobRuns {
+			wantsLog := m.IsUnread || hasFailedRun
+			if !wantsLog && m.State != protocol.JobRuns {
 				continue
 			}
 			t, refusal := l.Resolve(m.ID)
-			if m.ID == "" || refusal != nil {
+			readsLog := wantsLog && c.Caller.Reads(l.ContentsOf(t))
+			if m.ID == "" || refusal != nil || !readsLog && m.State != protocol.JobRuns {
 				continue
 			}
 
@@ -53,7 +54,7 @@ func (a *Explainer) addDetails(ctx context.Context, members []protocol.Member, w
 		}
 	})
 
-	ctx, cancel := context.WithTimeout(ctx, local.MembersPatience(wantsResults)+fleet.Patience)
+	ctx, cancel := context.WithTimeout(c.Context(), local.MembersPatience(wantsResults)+fleet.Patience)
 	defer cancel()
 	var asking sync.WaitGroup
 	for node, asked := range byNode {
@@ -99,7 +100,7 @@ func (a *Explainer) explainReadOnlyData(c *fleet.Call, s *status.Status) string 
 	}
 
 	member := []protocol.Member{{ID: p.Container, State: protocol.JobFailed, ExitCode: &s.End.Code}}
-	a.addDetails(c.Context(), member, false)
+	a.addDetails(c, member, false)
 	if member[0].ReadOnlyData == "" {
 		return ""
 	}

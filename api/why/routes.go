@@ -30,6 +30,8 @@ func (a *Explainer) Routes() []fleet.Route {
 		{Method: wire.Get, Path: protocol.PathQueue, May: fleet.Lists, Verb: a.listQueue},
 		{Method: wire.Get, Path: protocol.PathJobs, May: fleet.Lists, Verb: a.listJobs},
 		{Method: wire.Get, Path: protocol.PathNextJob, May: fleet.Lists, Verb: a.nameNextJob},
+		{Method: wire.Post, Path: protocol.PathJobShare, May: fleet.OwnContainer, Find: a.findMember, Verb: a.shareJob},
+		{Method: wire.Del, Path: protocol.PathJobShare, May: fleet.OwnContainer, Find: a.findMember, Verb: a.shareJob},
 		{Method: wire.Get, Path: protocol.PathJob, May: fleet.Lists, Verb: a.inspectJob},
 		{Method: wire.Get, Path: protocol.PathWhy, May: fleet.SeeContainer, Find: a.FindListed, Verb: a.explainContainer},
 		{Method: wire.Post, Path: protocol.PathWhyNew, May: fleet.Lists, Verb: a.explainCreate},

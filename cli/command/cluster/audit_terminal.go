@@ -46,6 +46,7 @@ var auditActions = map[string]string{
 	"POST " + protocol.PathTokens:           "token create",
 	"PUT " + protocol.PathSnapshot:          "snapshot restore",
 	"POST " + protocol.PathRestoreContainer: "restore",
+	"DELETE " + protocol.PathJobShare:       "jobs unshare",
 	"POST " + protocol.PathDial:             "connect to",
 	"POST " + protocol.PathSessionLogin:     "ssh",
 }

@@ -206,7 +206,8 @@ func refuseUnstarted(name, job string) error {
 	return fmt.Errorf(`no member of job %s has started: see "ddocker jobs %s"`, name, job)
 }
 
-// matchMembers is jobOrMember, but also takes a pattern for the names of the caller's members. It returns at least one job.
+// matchMembers is jobOrMember, but also takes a pattern for the names of the caller's members, or for those of a shared
+// job whose name it spells out. It returns at least one job.
 func matchMembers(ctx context.Context, c *apiclient.Connection, pattern string) (matching []protocol.Job, err error) {
 	if !protocol.IsPattern(pattern) {
 		job, err := askJobOrMember(ctx, c, pattern, askRuns())
@@ -225,7 +226,7 @@ func matchMembers(ctx context.Context, c *apiclient.Connection, pattern string) 
 	}
 
 	for _, listed := range known {
-		if listed.IsForeign() {
+		if isNamed := strings.HasPrefix(pattern, listed.Name+"-"); listed.IsForeign() && !(listed.Shared && isNamed) {
 			continue
 		}
 		job, err := c.AskJob(ctx, listed.Name, askRuns())

@@ -37,6 +37,7 @@ type Row struct {
 	HostList               []string
 	Blocked                *protocol.Blocked `json:",omitempty"`
 	NeedsHelp              bool              `json:",omitempty"`
+	IsShared               bool              `json:",omitempty"`
 }
 
 // NewJobs returns the command "ddocker jobs".
@@ -79,7 +80,7 @@ func NewJobs(a *command.App) *cobra.Command {
 		}
 		return c.Root().FlagErrorFunc()(failed, err)
 	})
-	c.AddCommand(ls, newJobsWait(a), newJobsStop(a), newJobsRetry(a), newJobsUpdate(a), newJobsUnblock(a), newJobsCollect(a), newJobsFetch(a), newJobsInspect(a), newJobsRm(a), newJobsPrune(a))
+	c.AddCommand(ls, newJobsWait(a), newJobsStop(a), newJobsRetry(a), newJobsUpdate(a), newJobsUnblock(a), newJobsCollect(a), newJobsFetch(a), newJobsInspect(a), newJobsShare(a), newJobsUnshare(a), newJobsRm(a), newJobsPrune(a))
 	return c
 }
 
@@ -126,7 +127,7 @@ func runJobs(a *command.App, c *cobra.Command, o *jobsOptions, args []string) er
 	if _, err := jobOrMember(ctx, cluster, args[0]); !errdefs.IsNotFound(err) {
 		return listMembers(ctx, a, cluster, args, o)
 	}
-	return syntax.UsageError{Command: c, Code: 1, Message: fmt.Sprintf("unknown command: ddocker jobs %s\nNo job has that name either. Use collect, fetch, inspect, prune, retry, rm, stop, unblock, update or wait, or show one job with \"ddocker jobs %s\"", args[0], args[1])}
+	return syntax.UsageError{Command: c, Code: 1, Message: fmt.Sprintf("unknown command: ddocker jobs %s\nNo job has that name either. Use collect, fetch, inspect, prune, retry, rm, share, stop, unblock, unshare, update or wait, or show one job with \"ddocker jobs %s\"", args[0], args[1])}
 }
 
 // hasOwnFlags reports whether the command line has a flag of this command, and not only global ones.
@@ -140,10 +141,18 @@ func NewRow(j *protocol.Job, w queuetext.Words) Row {
 	return Row{
 		Name: j.Name, User: table.Dash(j.User), Account: j.Account, Waits: j.Waits, Runs: j.Runs, Done: j.Done, Failed: j.Failed, Stopped: j.Stopped,
 		Created: units.HumanDuration(time.Since(j.Created)) + " ago", CreatedAt: j.Created.Format(time.RFC3339),
-		Note: joinNotes(noteBlocked(j.Note, j.Blocked), w.DescribeJob(j, time.Now())), Blocked: j.Blocked, NeedsHelp: j.NeedsHelp, Hosts: strings.Join(j.Hosts, ","),
+		Note: noteJob(j, w), IsShared: j.Shared, Blocked: j.Blocked, NeedsHelp: j.NeedsHelp, Hosts: strings.Join(j.Hosts, ","),
 		MemberCount: j.Size(), Nodes: j.Nodes, HasEnded: j.HasEnded(), HasSucceeded: j.Done == j.Size() && j.FailedFirst == "",
 		CreatedTime: table.KnownTime(j.Created), EndedTime: table.KnownTime(j.Ended), HostList: append([]string{}, j.Hosts...),
 	}
+}
+
+func noteJob(j *protocol.Job, w queuetext.Words, more ...string) string {
+	notes := append([]string{noteBlocked(j.Note, j.Blocked), w.DescribeJob(j, time.Now())}, more...)
+	if j.Shared {
+		notes = append(notes, "shared")
+	}
+	return joinNotes(notes...)
 }
 
 func listJobs(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *jobsOptions) error {
@@ -164,7 +173,7 @@ func listJobs(ctx context.Context, a *command.App, cluster *apiclient.Connection
 		if words == queuetext.Plain {
 			rows[i].Created = table.BriefAges(rows[i].Created)
 		} else if !severalOwners && j.IsForeign() && o.Format == "" { // no column says so
-			rows[i].Note = joinNotes(noteBlocked(j.Note, j.Blocked), words.DescribeJob(&j, time.Now()), "belongs to "+j.User)
+			rows[i].Note = noteJob(&j, words, "belongs to "+j.User)
 		}
 	}
 	t := table.Layout{Columns: "{{.Name}}", Quiet: "{{.Name}}", Titles: table.Titles{"Name": "NAME", "User": "USER", "Account": "ACCOUNT", "Waits": "WAITS", "Runs": "RUNS",

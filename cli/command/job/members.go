@@ -164,6 +164,9 @@ func listMembers(ctx context.Context, a *command.App, cluster *apiclient.Connect
 		if job.IsForeign() && o.Format == "" && !o.Quiet {
 			fmt.Fprintf(a.Stderr, "Job %s belongs to %s.\n", job.Name, job.User)
 		}
+		if job.Shared && o.Format == "" && !o.Quiet {
+			fmt.Fprintf(a.Stderr, "Job %s is shared with all users.\n", job.Name)
+		}
 		rows = append(rows, newMemberRows(job, o.Words(a.Stdout))...)
 	}
 

@@ -2,6 +2,8 @@ package job
 
 import (
 	"context"
+	"errors"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -33,6 +35,9 @@ func askJobOrMember(ctx context.Context, c *apiclient.Connection, name string, q
 	}
 
 	whole, err := c.AskJob(ctx, jobName, query)
+	if refusal, is := errors.AsType[*apiclient.APIError](err); is && refusal.Status == http.StatusForbidden {
+		return job, err
+	}
 	if part, has := pickMember(&whole, name); err == nil && has {
 		return part, nil
 	}
@@ -54,7 +59,7 @@ func pickMember(whole *protocol.Job, name string) (job protocol.Job, has bool) {
 
 // narrowJob returns a job with only some of its members, and their counts.
 func narrowJob(whole *protocol.Job, keeps func(protocol.Member) bool) protocol.Job {
-	job := protocol.Job{Name: whole.Name, User: whole.User, Account: whole.Account, Own: whole.Own, Created: whole.Created, Nodes: whole.Nodes, Code: whole.Code, Inputs: whole.Inputs}
+	job := protocol.Job{Name: whole.Name, User: whole.User, Account: whole.Account, Own: whole.Own, Shared: whole.Shared, Created: whole.Created, Nodes: whole.Nodes, Code: whole.Code, Inputs: whole.Inputs}
 	job.Members = slices.DeleteFunc(slices.Clone(whole.Members), func(m protocol.Member) bool { return !keeps(m) })
 	in := func(state protocol.JobState) int { return len(job.ListMembers(state)) }
 	job.Waits, job.Runs, job.Done, job.Failed, job.Stopped = in(protocol.JobWaits), in(protocol.JobRuns), in(protocol.JobDone), in(protocol.JobFailed), in(protocol.JobStopped)

@@ -69,6 +69,7 @@ func createMembers(ctx context.Context, a *command.App, cluster *apiclient.Conne
 	if err := image.WithImage(ctx, a, cluster, o.Image, o.Pull, func() error { return create(ctx, points[0]) }); err != nil {
 		return err
 	}
+	shareNewRun(ctx, a, cluster, o)
 
 	// The last member of an unnamed job goes alone too: it decides which submit gets the job.
 	together := points[1:]

@@ -131,6 +131,7 @@ func renameEarlierRun(ctx context.Context, a *command.App, cluster *apiclient.Co
 		return err
 	}
 
+	o.earlier.plan = renamed
 	fmt.Fprintf(a.Stderr, "The earlier run of %s is now job %s, with its logs and files.\n", o.Name, renamed.Name)
 	for _, name := range renamed.AwaitedBy {
 		fmt.Fprintf(a.Stderr, "The queued job %s still runs after %s. To run it after the new run, type \"ddocker jobs stop %[1]s\", and repeat its submit with --rerun.\n",

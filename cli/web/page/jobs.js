@@ -34,7 +34,7 @@ export function jobRow(job, { opens = true } = {}) {
   const closest = findClosest(job);
   return h('li', { key: ' ' + job.Name, 'data-job': job.Name },
     h('div.grow', h('b', job.Name), ' ', badge(word), ' ', (job.User !== state.now.User || job.Account) && person(job.Account ?? job.User),
-      h('p.soft', facts(describe(job, members), 'submitted ' + clock(job.Created), job.Ended && 'ended ' + clock(job.Ended))), progress(job)),
+      h('p.soft', facts(describe(job, members), job.Shared && 'shared', 'submitted ' + clock(job.Created), job.Ended && 'ended ' + clock(job.Ended))), progress(job)),
     h('div.buttons', opens && h('a.button', { href: '#/job/' + job.Name, 'aria-label': 'Open ' + job.Name }, 'Open'), jobButtons(job)),
     standingLine(closest.Standing, job.Name, job.User, { subject: !job.Nodes && members > 1 && closest.Name }));
 }

@@ -40,7 +40,7 @@ export function jobPage(name = 'without a name', memberName, tab) {
     const job = state.jobs.get(name) ?? value;
     const isSweep = value.Members[0].Index > 0; // or it runs on several hosts
     const one = manages(job.User) && (memberName ?? (!isSweep && value.Members[0].Name));
-    if (!one) return [problem(error), h('ul.rows.panel', jobRow(job, { opens: false })), manages(job.User) && outcome(value), list(job, value.Members)];
+    if (!one) return [problem(error), h('ul.rows.panel', jobRow(job, { opens: false })), (manages(job.User) || job.Shared) && outcome(value), list(job, value.Members)];
     shown ??= showContainer(one, tab, () => findMember(name, one));
     return [problem(error), isSweep && h('p', h('a', { href: '#/job/' + name }, 'All members of ' + name)), shown.view()];
   }

@@ -5,10 +5,17 @@ import (
 	"net/http"
 
 	"ddocker/api/fleet"
+	"ddocker/api/local"
 )
 
-// fileChanges passes on the changes of a container's files. The stream gets no explanation when it breaks off, which would end up in a file.
-func (a *Streams) fileChanges(w http.ResponseWriter, c *fleet.Call) error {
+// sendFiles passes on a container's files, or their changes. The stream gets no explanation when it breaks off, which would end up in a file.
+func (a *Streams) sendFiles(w http.ResponseWriter, c *fleet.Call) error {
+	if !c.Caller.Manages(c.Container.Owner()) {
+		query := c.URL.Query()
+		query.Set(local.QueryShared, "1")
+		c = c.WithQuery(query)
+	}
+
 	t, err := a.Reach(w, c, c.Container.Target)
 	if err != nil {
 		return err
