@@ -101,6 +101,8 @@ func describeRight(may fleet.Right) string {
 		return "users who see it"
 	case may&fleet.HowFar == fleet.Owns:
 		return "its owner"
+	case may&fleet.HowFar == fleet.Reads:
+		return "its owner, or all users if it is shared"
 	}
 	panic(fmt.Sprint("the reference has no words for the right ", may))
 }

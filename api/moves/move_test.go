@@ -582,7 +582,10 @@ func TestAMoveWhoseHostsAreBothDeadSaysWhatItWaitsFor(t *testing.T) {
 		w.Hosts[1].Fail()
 		apitest.WantList(t, "silent", finishMove(w).Silent, "n1", "n2")
 		w.Hosts[1].StopAgent()
-		h.Want(http.StatusServiceUnavailable, "is moving to host n2, which does not answer", wire.Post, "/containers/nb/stop", "")
+		stop := h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/stop", "")
+		if !strings.Contains(stop.Header.Get(protocol.HeaderWarning), "n2") || w.Placement("nb").ShouldRun() {
+			t.Errorf("the stop is answered with %v, and leaves %+v", stop.Header, w.Placement("nb"))
+		}
 		w.Hosts[1].Fail()
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/stop", "")
 		h.Want(http.StatusConflict, "will be backed up after the move", wire.Post, "/ddocker/containers/nb/backup?now=1", "")
