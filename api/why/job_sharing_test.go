@@ -147,7 +147,7 @@ func listContents(archive string) (contents []string) {
 // runSharedJob runs and shares the job lr on n2, with code, mounts and files of every kind.
 func runSharedJob(w *apitest.World) {
 	h, holder := w.Hosts[0], w.Hosts[1]
-	code := protocol.CodePrefix + "alice/app:0123456789abcdef"
+	code := protocol.CodePrefix + "app:0123456789abcdef"
 	holder.Twin.AddImage(code)
 	holder.AddDataset("scans", "alice", map[string]string{"x": "x"})
 	time.Sleep(2 * time.Minute)
