@@ -30,6 +30,11 @@ func TestSharingAJobSaysWhatItOpensAndWhatItDoesNot(t *testing.T) {
 	}
 	jobs("share", "lr").Wants(t, 0, "lr\n", "All users can read job lr: its logs", "secrets and image stay private", `"ddocker dataset share model"`)
 	jobs("unshare", "lr").Wants(t, 0, "lr\n", "earlier runs are private too: lr.1", `"ddocker dataset unshare model"`)
+
+	g.HandleFunc("GET "+protocol.PathJobs+"/lr-1", http.NotFound)
+	g.HandleFunc("GET /containers/lr-1/json", func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `{"Config":{"Labels":{"ddocker.job":"lr"}}}`)
+	})
 	jobs("share", "lr-1").Wants(t, 1, "", "only a whole job")
 }
 
