@@ -113,6 +113,7 @@ func (u *dataUser) addVersion() {
 	last, err := u.upload(by, v)
 	if u.note(u.id, "upload %s of %s by %s: %+v %s %v", v.files["edition"], v.name, by.name, last.Created, last.Error, err); last.Created != nil {
 		u.count("versions of datasets uploaded")
+		u.request(http.MethodPost, protocol.FillPath(protocol.PathDatasetSharing, v.name), nil, nil) // after a failure, others are refused
 		u.change(func() { v.id, v.number = last.Created.ID, last.Created.Version })
 	}
 }
@@ -171,7 +172,7 @@ func (u *dataUser) create(w *workload, members int, more map[string]string) bool
 		w.name, w.owner = u.nextName("work"), u.name
 		u.library.workloads = append(u.library.workloads, w)
 	})
-	labels := map[string]string{protocol.LabelData: ref + ":" + dataTarget}
+	labels := map[string]string{protocol.LabelData: w.version.owner + "/" + ref + ":" + dataTarget}
 	maps.Copy(labels, more)
 	u.note(u.id, "%s has %d containers with %v", w.name, members, labels)
 	for i := 1; i <= members; i++ {

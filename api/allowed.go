@@ -50,8 +50,8 @@ func (a *API) subjects(c *fleet.Call, what fleet.Right) ([]fleet.Thing, error) {
 	case fleet.OfSession:
 		t, err := a.Streams.IdentifySession(c)
 		return []fleet.Thing{t}, err
-	case fleet.OfDataset: // resolve finds only what the caller sees
-		return []fleet.Thing{{Name: "dataset " + c.Ref, Owners: []string{c.Datasets[0].Owner}, Shared: true}}, nil
+	case fleet.OfDataset:
+		return []fleet.Thing{fleet.IdentifyDataset(c.Datasets[0])}, nil
 	case fleet.OfNetwork:
 		t, err := a.Objects.IdentifyObject(c.Context(), ledger.Network, c.Ref)
 		return []fleet.Thing{t}, err

@@ -14,6 +14,7 @@ func TestAnAttachPrecedesNoRecreateForMovedDatasets(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
 		h.AddDataset("scans", "root", map[string]string{"f": "1"})
+		w.ShareDataset("scans", "root")
 		h.Create("fit", `{"Image":"busybox","Labels":{"`+protocol.LabelData+`":"scans:/data"}}`)
 		former := w.Placement("fit").Container
 		if err := h.Disks.MoveDataRoot(); err != nil {

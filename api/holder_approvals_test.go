@@ -272,7 +272,8 @@ func TestAnUnsharedDatasetStopsStartsButLeavesResults(t *testing.T) {
 		const unreadable = "may not read any more"
 		s.n2.API.Local.Engine = linkingEngine{s.n2.API.Local.Engine}
 		s.n2.AddDataset("scans", "carol", map[string]string{"a": "1"})
-		s.run(`,"ddocker.data":"scans:/in","ddocker.failover":"10s"`, "")
+		s.ShareDataset("scans", "carol")
+		s.run(`,"ddocker.data":"carol/scans:/in","ddocker.failover":"10s"`, "")
 		time.Sleep(time.Minute)
 		s.Propose(ledger.Command{ShareDataset: &ledger.ShareDataset{Owner: "carol", Name: "scans", Private: true}})
 		s.Settle()

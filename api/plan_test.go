@@ -42,8 +42,8 @@ func wantNotices(w *apitest.World, user string, words ...string) {
 func mountScans(w *apitest.World) {
 	h := w.Hosts[0]
 	h.AddDataset("scans", "carol", map[string]string{"f": "1"})
-	w.Propose(ledger.Command{ID: "share", ShareDataset: &ledger.ShareDataset{Owner: "carol", Name: "scans"}})
-	w.RunAs("bob", "nb", `{"Image":"busybox","Labels":{"`+protocol.LabelData+`":"scans:/d"}}`)
+	w.ShareDataset("scans", "carol")
+	w.RunAs("bob", "nb", `{"Image":"busybox","Labels":{"`+protocol.LabelData+`":"carol/scans:/d"}}`)
 	h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/stop", "")
 	w.Settle()
 }
@@ -176,21 +176,6 @@ func TestAChownNamesWhatAContainerBringsAlong(t *testing.T) {
 		if text := describe(giveVolume); strings.Contains(text, "cannot start") {
 			t.Errorf("the plan is blamed for a container that was blocked before: %s", text)
 		}
-	})
-}
-
-func TestAnotherVisibilityNamesTheDatasetsThatItOpensOrCloses(t *testing.T) {
-	apitest.InWorld(t, 1, func(w *apitest.World) {
-		h := w.Hosts[0]
-		h.AddDataset("scans", "carol", map[string]string{"f": "1"})
-		w.RunAs("bob", "nb", `{"Image":"busybox","Labels":{"`+protocol.LabelData+`":"scans:/d"}}`)
-		w.As("alice", ledger.Admin)
-
-		h.Want(http.StatusOK, "cannot start again: 1 container of bob on n1: nb", wire.Post, protocol.PathSettings, `{"visibility":"own"}`)
-		for _, path := range []string{protocol.PathTrial, protocol.PathSettings} {
-			h.Want(http.StatusOK, "All users can then read: 1 dataset of carol: scans", wire.Post, path, "{}")
-		}
-		wantNotices(w, "carol", "every user can read your dataset scans")
 	})
 }
 

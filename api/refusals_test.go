@@ -155,7 +155,7 @@ var plays = map[string]func(s *stage) refusal{
 	"remove a dataset that is in use": func(s *stage) refusal {
 		s.n1.AddDataset("images", "bob", map[string]string{"a": "text"})
 		s.as("alice")
-		s.n1.Create("diary", `{"Image":"busybox","Labels":{"ddocker.data":"images:/data"}}`)
+		s.n1.Create("diary", `{"Image":"busybox","Labels":{"ddocker.data":"bob/images:/data"}}`)
 		s.n1.Want(http.StatusNoContent, "", wire.Post, "/containers/diary/start", "")
 		return s.asks(wire.Del, protocol.PathDatasets+"/images", "")
 	},

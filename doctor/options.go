@@ -6,13 +6,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"ddocker/api/request"
 )
 
 // optionsThatBreakPython names what additional_options lack if they set the user or the home of containers.
 func optionsThatBreakPython(c *Cluster) (found []complaint) {
 	var user string
 	var env []string
-	body := applyOptions(c.Settings.Options)
+	body := request.ApplyOptions(c.Settings.Options)
 	_ = json.Unmarshal(body["User"], &user) // each is missing unless an option sets it
 	_ = json.Unmarshal(body["Env"], &env)
 
@@ -31,8 +33,8 @@ func optionsThatBreakPython(c *Cluster) (found []complaint) {
 
 	id, _, _ := strings.Cut(user, ":")
 	number, _ := strconv.Atoi(id) // 0 for a name, which the image must know
-	given := readOptions(c.Settings.Options)
-	hasAccounts := slices.ContainsFunc(given.listMounts(), func(m hostMount) bool { return m.source == "/etc/passwd" })
+	given := request.ReadHostOptions(c.Settings.Options)
+	hasAccounts := slices.ContainsFunc(request.ListRisks(c.Settings), func(r request.Risk) bool { return r.Field == "additional_options" && r.Entry == "/etc/passwd" })
 	if number > 0 && !hasAccounts && !sets("USER", "LOGNAME") {
 		report("containers run as a user without a name, so PyTorch fails when it makes an optimizer", "-e USER=$USER")
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"ddocker/api/request"
 	"ddocker/settings"
 )
 
@@ -75,7 +76,7 @@ func TestTheTemplateAndTheManualGiveUsersNothingOfTheHosts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if given := readOptions(f.Options); len(given.listMounts())+len(given.listRights())+len(f.BindRoots)+len(f.Allow) > 0 {
+			if given := request.ListRisks(settings.Settings{Options: f.Options, Allow: []string{}}); len(given)+len(f.BindRoots)+len(f.Allow) > 0 {
 				t.Errorf("%s has the options %q, the roots %q and the rights %q", file, f.Options, f.BindRoots, f.Allow)
 			}
 		}

@@ -30,7 +30,7 @@ const (
 	PathVolumeDataset    = "/ddocker/volumes/{}/dataset"
 )
 
-// QueryPrivate makes a new dataset private. It refuses a new version of a dataset that is not private.
+// QueryPrivate refuses a new version of a dataset that is shared.
 const QueryPrivate = "private"
 
 // QueryAdd makes a new version have the files of the newest one, too.
@@ -54,7 +54,9 @@ const HeaderDatasetOwner = "Ddocker-Dataset-Owner"
 
 // DatasetSharingChange has the newest version of a dataset whose sharing was set.
 type DatasetSharingChange struct {
-	Dataset  Dataset  `json:"dataset"`
+	Dataset Dataset `json:"dataset"`
+	// Opens is a sentence that says what a share lets all users read.
+	Opens    string   `json:"opens,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
 }
 

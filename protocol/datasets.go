@@ -32,12 +32,11 @@ type DatasetSharing string
 
 // The kinds of sharing.
 const (
-	DatasetDefault DatasetSharing = "" // unless the setting "visibility" is "own"
 	DatasetShared  DatasetSharing = "shared"
 	DatasetPrivate DatasetSharing = "private"
 )
 
-// DatasetReaders says who reads a dataset under the present settings.
+// DatasetReaders says who reads a dataset.
 type DatasetReaders string
 
 // The readers.
@@ -85,16 +84,10 @@ const WhatIsLeftOut = "links that lead outside or in a circle, pipes, devices an
 
 // DescribeReaders returns a sentence that says who can read the dataset.
 func (d *Dataset) DescribeReaders() string {
-	switch d.Readers {
-	case ReadByAll:
+	if d.Readers == ReadByAll {
 		return fmt.Sprintf("Dataset %s is readable by all users.", d.Name)
-	case ReadByOwner:
-		if d.Sharing != DatasetPrivate {
-			return fmt.Sprintf(`Dataset %s is readable only by %s and administrators, as long as the setting "visibility" is "own".`, d.Name, d.Owner)
-		}
-		return fmt.Sprintf("Dataset %s is readable only by %s and administrators.", d.Name, d.Owner)
 	}
-	return fmt.Sprintf("Dataset %s may be readable by all users.", d.Name)
+	return fmt.Sprintf("Dataset %s is readable only by %s and administrators.", d.Name, d.Owner)
 }
 
 // Fetch is a copy of a dataset or an image that is on its way to a host, or that has recently failed there.

@@ -62,6 +62,10 @@ const (
 	ChangeReadable   Change = "readable"
 	ChangeUnreadable Change = "unreadable"
 	ChangeKept       Change = "kept" // although the caller might expect it to go
+
+	ChangeFewerPoints Change = "fewer-points" // of a backup
+	ChangeWeakened    Change = "weakened"     // a setting that has protected files or privacy
+	ChangeStillShared Change = "still-shared" // after an upgrade
 )
 
 // The kinds that only plans have.
@@ -71,6 +75,7 @@ const (
 	ItemHost       ItemKind = "host"
 	ItemHostPath   ItemKind = "host path"
 	ItemSecret     ItemKind = "secret"
+	ItemSetting    ItemKind = "setting"
 	ItemUser       ItemKind = "user"
 )
 

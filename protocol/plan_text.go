@@ -45,7 +45,10 @@ func (p *Plan) Sentences() (sentences []string) {
 
 // sections yields each heading, with a line for each kind of thing and each owner.
 func (p *Plan) sections(yield func(heading string, lines []string) bool) {
-	order := []Change{ChangeRemoved, ChangeGiven, ChangeRole, ChangeDequeued, ChangeNoBackups, ChangeBlocked, ChangeReadable, ChangeUnreadable, ChangeKept}
+	order := []Change{
+		ChangeRemoved, ChangeGiven, ChangeRole, ChangeDequeued, ChangeNoBackups, ChangeFewerPoints,
+		ChangeBlocked, ChangeWeakened, ChangeReadable, ChangeUnreadable, ChangeKept,
+	}
 	sorted := slices.SortedStableFunc(slices.Values(p.Effects), func(a, b Effect) int {
 		return slices.Index(order, a.Change) - slices.Index(order, b.Change)
 	})
@@ -90,6 +93,10 @@ func (e Effect) heading() string {
 		return "These leave the queue"
 	case ChangeNoBackups:
 		return "These get no more backups"
+	case ChangeFewerPoints:
+		return "These keep fewer restore points"
+	case ChangeWeakened:
+		return "This will weaken"
 	case ChangeBlocked:
 		return "These cannot start again"
 	case ChangeReadable:
@@ -128,7 +135,7 @@ func describeAlike(effects []Effect) string {
 		line += "s"
 	}
 	switch {
-	case first.Kind == ItemUser, first.Kind == ItemHostPath:
+	case first.Kind == ItemUser, first.Kind == ItemHostPath, first.Kind == ItemSetting:
 	case first.Owner == "":
 		line += " without an owner"
 	default:

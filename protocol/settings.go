@@ -1,5 +1,10 @@
 package protocol
 
+import (
+	"crypto/sha256"
+	"fmt"
+)
+
 // Settings is what clients read of the cluster's settings. The answer has all of them, as the log stores them.
 type Settings struct {
 	Types    []ServiceType // in the order of the menu
@@ -29,7 +34,19 @@ type Trial struct {
 	Touched []Touched
 	// Silent are the hosts whose containers are left out, because they do not answer.
 	Silent, Warnings []string `json:",omitempty"`
+	// Plan says who loses files or privacy. Warnings have it in words.
+	Plan Plan `json:",omitzero"`
 }
+
+const (
+	// QueryPlanOnly makes a [Trial] end with its Plan, so that no other host is asked.
+	QueryPlanOnly = "plan"
+	// QueryReplaces makes a POST of [PathSettings] fail unless the cluster's settings have this [SettingsDigest].
+	QueryReplaces = "expect-settings"
+)
+
+// SettingsDigest stands for the settings, as an administrator gets them in the form of a file.
+func SettingsDigest(file []byte) string { return fmt.Sprintf("%x", sha256.Sum256(file)) }
 
 // Touched is a container of a [Trial].
 type Touched struct {

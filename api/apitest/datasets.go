@@ -32,6 +32,12 @@ func (h *Host) AddDataset(name, owner string, files map[string]string) *ledger.D
 	return d
 }
 
+// ShareDataset lets all users read an owner's dataset.
+func (w *World) ShareDataset(name, owner string) {
+	w.Helper()
+	w.Propose(ledger.Command{ID: objects.NewID(), ShareDataset: &ledger.ShareDataset{Owner: owner, Name: name}})
+}
+
 // archiveDirectory returns Docker's archive of a directory with these files. A mistake shows when the archive is read.
 func archiveDirectory(files map[string]string) io.Reader {
 	var archive bytes.Buffer

@@ -113,7 +113,7 @@ func (a *Cluster) keysOf(c *fleet.Call, command *chownPlan, from, ref string) ([
 		_, _ = a.images.FindInLedger(c.Context(), ref) // restores archived code; imageKeys says what is wrong
 		return a.imageKeys(a.images.ResolveHostPrefix(c, ref))
 	case ledger.KindDataset:
-		return a.datasetKeys(cmp.Or(from, c.Caller.Name), ref)
+		return a.datasetKeys(c, cmp.Or(from, c.Caller.Name), ref)
 	case ledger.Volume:
 		name := ledger.VolumeName(ref)
 		if o := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Object { return l.OwnVolume(from, name) }); o != nil && from != "" {

@@ -24,13 +24,13 @@ func TestADatasetChangesOwnerWithAllItsVersions(t *testing.T) {
 			return owners
 		}
 		chown(w, http.StatusBadRequest, "without a version", "to=bob&kind=dataset&names=mnist@1")
-		chown(w, http.StatusNotFound, "No such dataset", "to=bob&kind=dataset&names=words&names=none")
-		chown(w, http.StatusOK, "mnist", "to=bob&kind=dataset&names=mnist")
+		chown(w, http.StatusNotFound, "No such dataset", "to=bob&kind=dataset&names=carol/words&names=none")
+		chown(w, http.StatusOK, "mnist", "to=bob&kind=dataset&names=carol/mnist")
 		apitest.WantList(t, "after one", ledger.See(w.Log.Replica(), listOwners), "bob", "bob", "carol")
 		n1.Want(http.StatusOK, "words", wire.Get, protocol.FillPath(protocol.PathUserThings, "carol"), "")
 		chown(w, http.StatusOK, "words", "to=bob&from=carol")
 		apitest.WantList(t, "after all", ledger.See(w.Log.Replica(), listOwners), "bob", "bob", "bob")
-		n1.Want(http.StatusConflict, "", wire.Del, "/ddocker/datasets/words?expect-owner=carol", "")
+		n1.Want(http.StatusNotFound, "bob/words", wire.Del, "/ddocker/datasets/words?expect-owner=carol", "")
 	})
 }
 

@@ -43,7 +43,7 @@ func (a *Cluster) addScratchSizes(ctx context.Context, node string, d *hostDisk)
 // addDatasets adds one item for all versions of a dataset, because they share files. Disks are in the order of the answers.
 func (s *itemList) addDatasets(who fleet.Caller, answers []fleet.Answer, disks []hostDisk) {
 	for _, d := range s.ledger.Datasets() {
-		if !fleet.SeesDataset(s.ledger, who, d) {
+		if !who.Reads(d.Contents()) {
 			continue
 		}
 

@@ -91,7 +91,7 @@ func compareAccess(l *ledger.Ledger, h *holding, isShared sharedByOptions, befor
 			case protocol.ItemDataset:
 				version := *l.Versions(h.thing.Key)[0]
 				version.Owner = at.owner
-				return fleet.SeesDataset(l, at.reader, &version)
+				return at.reader.Reads(version.Contents())
 			default:
 				return at.reader.Manages(at.owner)
 			}

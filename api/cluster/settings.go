@@ -11,6 +11,7 @@ import (
 	"ddocker/api/request"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -61,16 +62,36 @@ func readSettings(w http.ResponseWriter, c *fleet.Call) (*request.SettingsFile, 
 	return s, nil
 }
 
+// checkReplaced refuses to replace other settings than those that the client has seen.
+func (a *Cluster) checkReplaced(c *fleet.Call) error {
+	if err := a.Cfg.Log.Read(c.Context()); err != nil {
+		return err
+	}
+
+	expected := c.URL.Query().Get(protocol.QueryReplaces)
+	if expected != "" && expected != protocol.SettingsDigest(ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Format()) {
+		return wire.Refusef(http.StatusConflict, `nothing was changed, because somebody else has changed the settings meanwhile: see "ddocker config show", and repeat the command`)
+	}
+	return nil
+}
+
 func (a *Cluster) applySettings(w http.ResponseWriter, c *fleet.Call) error {
 	s, err := readSettings(w, c)
 	if err != nil {
 		return err
 	}
-	plan := a.planVisibility(s.Visibility)
+	if err := a.checkReplaced(c); err != nil {
+		return err
+	}
+	plan, err := a.planSettings(s.Settings)
+	if err != nil {
+		return err
+	}
+
 	if _, err := a.Decide(c.Context(), ledger.Command{Configure: &s.Settings, Impacts: plans.Impacts(c.Caller.Name, plan.Effects...)}); err != nil {
 		return err
 	}
-	s.Warnings = slices.Concat(a.warnOfSettings(s), plan.Sentences(), a.warnOfSkipped(c.Context(), &s.Settings), ledger.See(a.Cfg.Log, warnOfHardLimits))
+	s.Warnings = slices.Concat(a.warnOfSettings(s), plan.Sentences(), plan.Warnings, a.warnOfSkipped(c.Context(), &s.Settings), ledger.See(a.Cfg.Log, warnOfHardLimits))
 	wire.Reply(w, http.StatusOK, struct {
 		settings.Settings
 		Warnings []string `json:",omitempty"`

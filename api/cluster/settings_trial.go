@@ -32,9 +32,16 @@ func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) error {
 		return err
 	}
 	a.ReadSoon(c.Context())
-	trial := protocol.Trial{Limited: s.Limits != nil, Touched: []protocol.Touched{}, Warnings: a.warnOfSettings(s)}
-	plan := a.planVisibility(s.Visibility)
-	trial.Warnings = slices.Concat(trial.Warnings, plan.Sentences(), a.warnOfSkipped(c.Context(), &s.Settings))
+	trial := protocol.Trial{Limited: s.Limits != nil, Touched: []protocol.Touched{}}
+	if trial.Plan, err = a.planSettings(s.Settings); err != nil {
+		return err
+	}
+	if wire.ParseBool(c.URL.Query().Get(protocol.QueryPlanOnly)) {
+		wire.Reply(w, http.StatusOK, trial)
+		return nil
+	}
+
+	trial.Warnings = slices.Concat(a.warnOfSettings(s), trial.Plan.Sentences(), trial.Plan.Warnings, a.warnOfSkipped(c.Context(), &s.Settings))
 	l, err := ledger.See(a.Cfg.Log, (*ledger.Ledger).Fork).Open()
 	if err != nil {
 		return err
@@ -106,17 +113,6 @@ func (a *Cluster) warnOfSettings(s *request.SettingsFile) []string {
 	if s.Limits != nil && s.Stopped != settings.StoppedRests {
 		warnings = append(warnings, `stopped containers keep their GPUs and are never preempted, whatever "limits" says: set "stopped": "rest" to make them release their resources`)
 	}
-	if was, keep := a.findShorterKeep(s.BackupKeep); keep < was {
-		warnings = append(warnings, fmt.Sprintf(`"backup_keep" falls from %d to %d, so the next backups delete older restore points`, was, keep))
-	}
-	isRegular := func(c *ledger.Copy) bool { return c.Cause != protocol.CauseManual }
-	isFromSettings := func(o *ledger.Object) bool {
-		return o.Backup.Usual && slices.ContainsFunc(o.Backup.Points(), isRegular)
-	}
-	if s.VolumeBackup == 0 && slices.ContainsFunc(ledger.See(a.Cfg.Log, (*ledger.Ledger).BackedUpVolumes), isFromSettings) {
-		warnings = append(warnings, `"volume_backup" is off or missing, so all backups that this setting has made get no new restore points, and are deleted when their points expire: `+
-			`to keep them, apply a file with a period, such as "volume_backup": "24h"`)
-	}
 	return append(warnings, a.warnOfUsersVolumes(s.Shared.Volumes())...)
 }
 
@@ -146,18 +142,4 @@ func warnOfHardLimits(l *ledger.Ledger) (warnings []string) {
 			account, strings.Join(slices.Sorted(slices.Values(names[account])), ", ")))
 	}
 	return warnings
-}
-
-// findShorterKeep returns how many periods backups keep now and with another value of backup_keep, for some that would keep fewer if
-// there are any.
-func (a *Cluster) findShorterKeep(setting int) (was, keep int) {
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		was, keep = l.Settings().BackupKeep, cmp.Or(setting, protocol.DefaultKeep)
-		for _, s := range l.AllBackedUp() {
-			if b := s.BackupRecord(); l.KeepUnder(b, setting) < l.KeepOf(b) {
-				was, keep = l.KeepOf(b), l.KeepUnder(b, setting)
-			}
-		}
-	})
-	return was, keep
 }

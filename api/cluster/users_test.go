@@ -31,6 +31,9 @@ func askedAs(row *fleet.Route, session string) string {
 	case fleet.SeeSession, fleet.OwnSession:
 		ref = session
 	}
+	if row.May&fleet.OfWhat == fleet.OfDataset {
+		ref = "carol/diary"
+	}
 	path := strings.Replace(row.Path, "{}", ref, 1)
 	switch row.Path {
 	case fleet.PathCommit:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -34,11 +35,10 @@ func (a *Containers) orderData(c *fleet.Call, spec *request.Spec, o *Order) erro
 			mount = l.FindMount(r, caller.Role, asked)
 			d = l.Dataset(mount.ID)
 		})
-		if err := checkData(d, r.Wait, asked.Ref); err != nil {
+		if err := a.checkData(c, d, r.Wait, asked.Ref); err != nil {
 			return err
 		}
 
-		o.warnings = append(o.warnings, warnOfOtherOwner(asked.Ref, d, r.Owner)...)
 		r.Data, taken = append(r.Data, mount), append(taken, asked.Target)
 	}
 	// The engine would pass on the other container's binds, whose data nothing would fetch or keep for this one.
@@ -53,14 +53,6 @@ func (a *Containers) orderData(c *fleet.Call, spec *request.Spec, o *Order) erro
 		}
 	}
 	return checkDataTargets(r.Data, taken)
-}
-
-// warnOfOtherOwner says whose version a reference without an owner has led to, unless it is the user's own.
-func warnOfOtherOwner(ref protocol.DatasetRef, d *ledger.Dataset, user string) []string {
-	if ref.Owner != "" || d.Owner == "" || d.Owner == user {
-		return nil
-	}
-	return []string{fmt.Sprintf("dataset %s belongs to %s: write %[2]s/%[1]s if that is the one you mean", ref, d.Owner)}
 }
 
 // warnOfPartialData names the mounted outputs of sweeps that lack members, or may come to lack them. The reader's job may be nil.
@@ -93,7 +85,13 @@ func dataOf(p *ledger.Placement) []ledger.DataMount {
 
 // checkData refuses the version that a reference means for a container, which may be nil. No refusal is a 404, which docker
 // would answer by pulling the image.
-func checkData(d *ledger.Dataset, mayWait bool, ref protocol.DatasetRef) error {
+func (a *Containers) checkData(c *fleet.Call, d *ledger.Dataset, mayWait bool, ref protocol.DatasetRef) error {
+	if d == nil {
+		if refusal := a.RefuseDataset(c, ref, http.StatusBadRequest); refusal != nil {
+			return refusal
+		}
+	}
+
 	switch {
 	case d == nil && ref.Owner != "":
 		return wire.Invalid(`No such dataset: %s: see "ddocker dataset ls". If that is a directory, first run "ddocker dataset create NAME DIR"`, ref)
@@ -180,20 +178,28 @@ func (f *fetching) explain(err error) error {
 
 // withDataLabel returns the labels, a JSON object or nil, with the datasets of a placement, which may be nil, in place of any others.
 func withDataLabel(labels []byte, p *ledger.Placement) []byte {
-	mounts := dataOf(p)
-	if len(mounts) == 0 && !bytes.Contains(labels, []byte(protocol.LabelData)) {
+	return setDataLabel(labels, ledger.FormatData(dataOf(p)))
+}
+
+func setDataLabel(labels []byte, mounts string) []byte {
+	if mounts == "" && !bytes.Contains(labels, []byte(protocol.LabelData)) {
 		return labels
 	}
 	var all map[string]string
 	json.Unmarshal(labels, &all) // none, if it fails
-	return wire.Raw(wire.WithData(all, ledger.FormatData(mounts)))
+	return wire.Raw(wire.WithData(all, mounts))
 }
 
 // showData makes an inspection ask for datasets as a client does, so that a container can be made from it.
-func showData(inspection []byte, p *ledger.Placement) []byte {
+func (a *Containers) showData(inspection []byte, p *ledger.Placement) []byte {
 	if len(dataOf(p)) == 0 && !bytes.Contains(inspection, []byte(protocol.LabelData)) {
 		return inspection
 	}
+
+	mounts := ""
+	if p != nil {
+		mounts = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.FormatRequests(p) })
+	}
 	inspection = wire.Edit(inspection, "HostConfig/Mounts", engine.WithoutDataBinds)
-	return wire.Edit(inspection, "Config/Labels", func(labels []byte) []byte { return withDataLabel(labels, p) })
+	return wire.Edit(inspection, "Config/Labels", func(labels []byte) []byte { return setDataLabel(labels, mounts) })
 }

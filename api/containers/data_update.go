@@ -53,7 +53,7 @@ func (a *Containers) orderNewData(c *fleet.Call, p *ledger.Placement, update *le
 
 	var chosen []ledger.DataMount
 	for _, asked := range requests {
-		mount, d, err := a.findNewMount(c, p, asked)
+		mount, err := a.findNewMount(c, p, asked)
 		if err != nil {
 			return nil, err
 		}
@@ -63,7 +63,6 @@ func (a *Containers) orderNewData(c *fleet.Call, p *ledger.Placement, update *le
 		}
 
 		update.Data = append(update.Data, mount)
-		warnings = append(warnings, warnOfOtherOwner(asked.Ref, d, p.Owner)...)
 		if asked.Ref.Version == 0 {
 			chosen = append(chosen, mount)
 		}
@@ -72,7 +71,7 @@ func (a *Containers) orderNewData(c *fleet.Call, p *ledger.Placement, update *le
 	if err := a.checkNewScratch(c.Context(), update, covered); err != nil {
 		return nil, err
 	}
-	return slices.Concat(warnings, a.WarnOfChosenData(c, chosen, p.Job), a.warnOfPartialData(update.Data, p.Job), a.warnOfSilentHosts(covered)), nil
+	return slices.Concat(a.WarnOfChosenData(c, chosen, p.Job), a.warnOfPartialData(update.Data, p.Job), a.warnOfSilentHosts(covered)), nil
 }
 
 // warnOfSilentHosts names the hosts on which not even a stop lets an update reach a container.
@@ -140,7 +139,8 @@ func (a *Containers) hasEndedWithGrant(ctx context.Context, p *ledger.Placement)
 }
 
 // findNewMount returns what a request means for a placement.
-func (a *Containers) findNewMount(c *fleet.Call, p *ledger.Placement, asked protocol.DataRequest) (mount ledger.DataMount, d *ledger.Dataset, err error) {
+func (a *Containers) findNewMount(c *fleet.Call, p *ledger.Placement, asked protocol.DataRequest) (mount ledger.DataMount, err error) {
+	var d *ledger.Dataset
 	caller, isOnlyCallers, mayBeNamesake := a.Who(c), false, false
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		mount = l.FindNewMount(p, asked)
@@ -153,15 +153,15 @@ func (a *Containers) findNewMount(c *fleet.Call, p *ledger.Placement, asked prot
 		mayBeNamesake = isNameAlone && d != nil && d.HadNamesake && slices.ContainsFunc(p.Data, isRemoved)
 	})
 	if mayBeNamesake {
-		return mount, nil, wire.Invalid(`several users have used the name %s, and the version of container %s has been removed: write OWNER/%[1]s, with an owner from "ddocker dataset ls"`,
+		return mount, wire.Invalid(`several users have used the name %s, and the version of container %s has been removed: write OWNER/%[1]s, with an owner from "ddocker dataset ls"`,
 			asked.Ref, p.Name)
 	}
 	if isOnlyCallers {
-		return mount, nil, wire.Forbidden(`the owner of container %s may not read dataset %s: its owner can run "ddocker dataset share %s"`, p.Name, asked.Ref, asked.Ref.Name)
+		return mount, wire.Forbidden(`the owner of container %s may not read dataset %s: its owner can run "ddocker dataset share %s"`, p.Name, asked.Ref, asked.Ref.Name)
 	}
 
 	const mayWait = true // a start before the version is ready is refused, or queued
-	return mount, d, checkData(d, mayWait, asked.Ref)
+	return mount, a.checkData(c, d, mayWait, asked.Ref)
 }
 
 func refuseNewPath(p *ledger.Placement, asked protocol.DataRequest) error {

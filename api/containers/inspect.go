@@ -52,7 +52,7 @@ func (a *Containers) showInspection(c *fleet.Call, s status.Status, text []byte)
 		text = showBackup(text, p)
 	}
 	text = showAccount(text, t.Placement)
-	text = showData(text, t.Placement)
+	text = a.showData(text, t.Placement)
 	text = showFailover(text, a.DescribeFailover(c, t.Placement))
 	text = addAwayVolumes(text, a.describeAway(c, map[string]status.Status{t.Container: s})[t.Container])
 	if s.Is(ledger.Old) {

@@ -18,7 +18,7 @@ import (
 
 // importContainer makes a version from a path in a container. The container's host does the work.
 func (a *Datasets) importContainer(w http.ResponseWriter, c *fleet.Call) error {
-	v, err := a.admit(c, c.URL.Query().Get("name"), c.Container.Owner())
+	v, err := a.admit(c, c.URL.Query().Get("name"))
 	if err != nil {
 		return err
 	}
@@ -49,11 +49,7 @@ func (a *Datasets) importContainer(w http.ResponseWriter, c *fleet.Call) error {
 
 // importVolume makes a version from a whole volume. The volume's host does the work.
 func (a *Datasets) importVolume(w http.ResponseWriter, c *fleet.Call) error {
-	thing, err := a.Objects.IdentifyVolume(c.Context(), c.Ref, c.Volume)
-	if err != nil {
-		return err
-	}
-	v, err := a.admit(c, c.URL.Query().Get("name"), thing.Owners...)
+	v, err := a.admit(c, c.URL.Query().Get("name"))
 	if err != nil {
 		return err
 	}

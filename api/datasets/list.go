@@ -25,9 +25,18 @@ func (a *Datasets) FindVersions(c *fleet.Call, text string) ([]*ledger.Dataset, 
 	if c.Caller.Admin() { // the page and a purge say whose dataset they mean
 		user = cmp.Or(c.Expects.Owner, user)
 	}
-	versions := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Dataset { return l.FindVersions(user, c.Caller.Role, ref) })
+	versions := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Dataset {
+		// Lists, records and messages name a version without its owner, so that is enough to look it up or to remove it. Whoever
+		// takes the files must know whose they are.
+		exact := ref
+		if matches := l.MatchVersions(ref); ref.Version != 0 && len(matches) > 0 && c.Row.Path != protocol.PathDatasetArchive {
+			exact.Owner = matches[0].Owner
+		}
+		return l.FindVersions(user, c.Caller.Role, exact)
+	})
 	if len(versions) == 0 {
-		return nil, wire.Refusef(http.StatusNotFound, `No such dataset: %s: see "ddocker dataset ls"`, ref)
+		missing := wire.Refusef(http.StatusNotFound, `No such dataset: %s: see "ddocker dataset ls"`, ref)
+		return nil, cmp.Or(a.RefuseDataset(c, ref, http.StatusNotFound), missing)
 	}
 
 	if c.Method != wire.Get && c.Caller.Admin() { // other users can change only their own datasets
@@ -44,7 +53,7 @@ func (a *Datasets) findListed(c *fleet.Call) ([]*ledger.Dataset, error) {
 	}
 	a.ReadSoon(c.Context())
 	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Dataset {
-		return slices.DeleteFunc(l.Datasets(), func(d *ledger.Dataset) bool { return !fleet.SeesDataset(l, c.Caller, d) })
+		return slices.DeleteFunc(l.Datasets(), func(d *ledger.Dataset) bool { return !c.Caller.Reads(d.Contents()) })
 	}), nil
 }
 
@@ -78,14 +87,11 @@ func (a *Datasets) list(w http.ResponseWriter, c *fleet.Call) error {
 func (a *Datasets) describe(d *ledger.Dataset, fetches []protocol.Fetch) *protocol.Dataset {
 	row := &protocol.Dataset{
 		ID: d.ID, Name: d.Name, Version: d.Number, Owner: d.Owner, DatasetContent: d.Content, Created: d.Created, Used: d.Used, Hosts: []string{},
-		AddedTo: d.AddedTo,
+		AddedTo: d.AddedTo, Sharing: d.Sharing, Readers: protocol.ReadByOwner,
 	}
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		row.Sharing, row.Readers = l.SharingOf(d), protocol.ReadByOwner
-		if l.IsReadByAll(d) {
-			row.Readers = protocol.ReadByAll
-		}
-	})
+	if d.Contents().Shared {
+		row.Readers = protocol.ReadByAll
+	}
 
 	for _, node := range d.Nodes {
 		row.Hosts = append(row.Hosts, a.Hosts.Name(node))

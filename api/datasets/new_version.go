@@ -3,7 +3,6 @@ package datasets
 import (
 	"cmp"
 	"net/url"
-	"slices"
 	"strconv"
 
 	"ddocker/api/fleet"
@@ -31,7 +30,7 @@ type newVersion struct {
 func (v newVersion) query() url.Values {
 	return url.Values{
 		"name": {v.name}, "owner": {v.owner}, "archive": {strconv.FormatBool(v.isArchive)}, "origin": {v.origin},
-		"store": {v.store}, "private": {strconv.FormatBool(v.privacy.Private)}, "foreign": {strconv.FormatBool(v.privacy.Foreign)},
+		"store": {v.store}, "private": {strconv.FormatBool(v.privacy.Private)},
 		"bytes": {strconv.FormatInt(v.size.Bytes, 10)}, "files": {strconv.FormatInt(v.size.Files, 10)},
 		protocol.QueryKeepCredentials: {strconv.FormatBool(v.keepsCredentials)}, "base": {v.base},
 	}
@@ -40,7 +39,7 @@ func (v newVersion) query() url.Values {
 func parseVersion(query url.Values) newVersion {
 	return newVersion{
 		name: query.Get("name"), owner: query.Get("owner"), size: parseSize(query),
-		store: query.Get("store"), privacy: ledger.Privacy{Private: wire.ParseBool(query.Get("private")), Foreign: wire.ParseBool(query.Get("foreign"))},
+		store: query.Get("store"), privacy: ledger.Privacy{Private: wire.ParseBool(query.Get("private"))},
 		isArchive: wire.ParseBool(query.Get("archive")), origin: query.Get("origin"),
 		keepsCredentials: wire.ParseBool(query.Get(protocol.QueryKeepCredentials)), base: query.Get("base"),
 	}
@@ -64,8 +63,7 @@ func (v newVersion) draftKey() string {
 }
 
 // admit returns the version that a call asks for, or the refusal that the ledger would give after the upload.
-// SourceOwners are those of the container or volume that has the files.
-func (a *Datasets) admit(c *fleet.Call, name string, sourceOwners ...string) (newVersion, error) {
+func (a *Datasets) admit(c *fleet.Call, name string) (newVersion, error) {
 	ref, err := protocol.ParseDatasetName(name)
 	if err != nil {
 		return newVersion{}, wire.Invalid("%s", err)
@@ -74,18 +72,13 @@ func (a *Datasets) admit(c *fleet.Call, name string, sourceOwners ...string) (ne
 		return newVersion{}, err
 	}
 
-	v := newVersion{name: ref.Name, owner: c.Caller.Name, size: parseSize(c.URL.Query())}
+	v := newVersion{name: ref.Name, owner: c.Caller.Name, privacy: ledger.Privacy{Private: asksForPrivate(c)}, size: parseSize(c.URL.Query())}
 	v.keepsCredentials = wire.ParseBool(c.URL.Query().Get(protocol.QueryKeepCredentials))
 	if err := a.Cfg.Log.Read(c.Context()); err != nil {
 		return v, err
 	}
 
-	isForeign := slices.ContainsFunc(sourceOwners, func(owner string) bool { return owner != "" && owner != v.owner })
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		// The version stays private even if its dataset is removed during the upload.
-		previous := ledger.NewestVersion(l.VersionsOf(v.owner, v.name))
-		wasPrivate := previous != nil && previous.Sharing == protocol.DatasetPrivate
-		v.privacy = ledger.Privacy{Private: asksForPrivate(c) || wasPrivate, Foreign: isForeign}
 		v.store = l.ChooseStore(v.name, v.owner)
 		if refusal := l.CheckNewVersion(v.name, v.owner, v.privacy); refusal != nil {
 			err = refusal

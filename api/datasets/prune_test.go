@@ -70,7 +70,8 @@ func TestAPruneSparesWhatHasChangedSinceItsPlan(t *testing.T) {
 
 		l.add("rows", "ann", "b")
 		l.Propose(ledger.Command{ID: "give", Chown: &ledger.Chown{Kind: ledger.KindDataset, Keys: []string{"gift"}, To: "bob"}})
-		l.as("bob").Create("nb", mounting("rows@1"))
+		l.ShareDataset("rows", "ann")
+		l.as("bob").Create("nb", mounting("ann/rows@1"))
 		l.as("root").Want(http.StatusOK, `["rows@2"]`, wire.Post, protocol.PathPruneDatasets+"?"+query, approved)
 
 		l.plans("ann", "keep=0", "rows@1 mounted by container nb", "rows@3")

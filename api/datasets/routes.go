@@ -30,9 +30,9 @@ type Datasets struct {
 func (a *Datasets) Routes() []fleet.Route {
 	return []fleet.Route{
 		{Method: wire.Get, Path: protocol.PathDatasets, May: fleet.Lists, Verb: a.list},
-		{Method: wire.Get, Path: protocol.PathDatasetArchive, May: fleet.SeeDataset, Verb: a.read},
-		{Method: wire.Get, Path: protocol.PathDatasetFiles, May: fleet.SeeDataset, Verb: a.listFiles},
-		{Method: wire.Get, Path: protocol.PathDatasetRecords, May: fleet.SeeDataset, Verb: a.listRecords},
+		{Method: wire.Get, Path: protocol.PathDatasetArchive, May: fleet.ReadDataset, Verb: a.read},
+		{Method: wire.Get, Path: protocol.PathDatasetFiles, May: fleet.ReadDataset, Verb: a.listFiles},
+		{Method: wire.Get, Path: protocol.PathDatasetRecords, May: fleet.ReadDataset, Verb: a.listRecords},
 		{Method: wire.Del, Path: protocol.PathDataset, May: fleet.OwnDataset, Plan: a.planRemoval, Verb: a.remove},
 		{Method: wire.Post, Path: protocol.PathDatasetSharing, May: fleet.OwnDataset, Verb: a.share},
 		{Method: wire.Post, Path: protocol.PathPruneDatasets, May: fleet.Lists, Plan: a.planPrune, Verb: a.prune},

@@ -119,13 +119,15 @@ func TestOtherUsersReadADatasetButDoNotChangeIt(t *testing.T) {
 		h := w.Hosts[0]
 		first := w.Hosts[1].AddDataset("rows", "carol", map[string]string{"a": "first"})
 		w.Hosts[1].AddDataset("rows", "carol", map[string]string{"a": "second"})
+		w.ShareDataset("rows", "carol")
+		const pathHers = "/ddocker/datasets/carol/rows"
 		w.As("bob", ledger.Member)
-		h.Want(http.StatusOK, "second", wire.Get, pathRows+"/archive", "")
-		h.Want(http.StatusOK, "first", wire.Get, pathRows+"@1/archive?path=a", "")
-		h.Want(http.StatusNotFound, "rows@2 has no file b", wire.Get, pathRows+"/archive?path=b", "")
-		h.Want(http.StatusBadRequest, "only its owner", wire.Get, "/ddocker/datasets/carol/rows/draft", "")
-		h.Want(http.StatusForbidden, "belongs to carol", wire.Del, pathRows, "")
-		w.SetVisibility("own")
+		h.Want(http.StatusOK, "second", wire.Get, pathHers+"/archive", "")
+		h.Want(http.StatusOK, "first", wire.Get, pathHers+"@1/archive?path=a", "")
+		h.Want(http.StatusNotFound, "rows@2 has no file b", wire.Get, pathHers+"/archive?path=b", "")
+		h.Want(http.StatusBadRequest, "only its owner", wire.Get, pathHers+"/draft", "")
+		h.Want(http.StatusForbidden, "belongs to carol", wire.Del, pathHers, "")
+		w.Propose(ledger.Command{ID: "hide", ShareDataset: &ledger.ShareDataset{Owner: "carol", Name: "rows", Private: true}})
 		h.AddDataset("restored", "", map[string]string{"a": "private"})
 		h.Want(http.StatusOK, "[]\n", wire.Get, protocol.PathDatasets, "")
 

@@ -32,6 +32,10 @@ func (a *Datasets) share(w http.ResponseWriter, c *fleet.Call) error {
 
 	d.Sharing = command.Sharing()
 	result := protocol.DatasetSharingChange{Dataset: *a.describe(&d, nil)}
+	if !command.Private {
+		result.Opens = a.describeOpened(&d, c.Datasets)
+		result.Warnings = a.warnOfSecrets(c.Context(), c.Datasets)
+	}
 	if d.Owner != c.Caller.Name && d.Owner != "" {
 		result.Warnings = append(result.Warnings, "dataset "+d.Name+" belongs to "+d.Owner)
 	}
@@ -45,7 +49,7 @@ func (a *Datasets) share(w http.ResponseWriter, c *fleet.Call) error {
 func planSharing(l *ledger.Ledger, d ledger.Dataset, command *ledger.ShareDataset) (plan protocol.Plan) {
 	before := d
 	d.Sharing = command.Sharing()
-	if !command.Private && !l.MayReadDataset("", ledger.Member, &before) {
+	if !command.Private && !before.Contents().Shared {
 		plan.Add(protocol.Effect{Change: protocol.ChangeReadable, Kind: protocol.ItemDataset, ID: d.Key(), Name: d.Name, Owner: d.Owner})
 	}
 

@@ -54,7 +54,7 @@ const (
 	OwnNetwork    = Owns | OfNetwork
 	SeeVolume     = Sees | OfVolume
 	OwnVolume     = Owns | OfVolume
-	SeeDataset    = Sees | OfDataset
+	ReadDataset   = Reads | OfDataset
 	OwnDataset    = Owns | OfDataset
 )
 
@@ -174,11 +174,6 @@ func SeesImage(l *ledger.Ledger, caller Caller, image *ledger.Image) bool {
 // Common reports whether the owner is an administrator or is empty. It does not say who may read the owner's things.
 func Common(l *ledger.Ledger, owner string) bool {
 	return owner == "" || l.RoleOf(owner) == ledger.Admin
-}
-
-// SeesDataset is [ledger.Ledger.MayReadDataset] for a caller.
-func SeesDataset(l *ledger.Ledger, caller Caller, d *ledger.Dataset) bool {
-	return l.MayReadDataset(caller.Name, caller.Role, d)
 }
 
 // OwnerOfObject returns the owner of a network or a volume, or "" if it has none.

@@ -110,11 +110,12 @@ func (t *tree) checkOutsideData(asked string, empty []string, links dataLinks) e
 		}
 		why, kind := "a dataset that has been removed", protocol.KindConflict
 		if d := ledger.See(t.Cfg.Log, func(l *ledger.Ledger) *ledger.Dataset { return l.Dataset(links[target].Version) }); d != nil {
+			whole := protocol.DatasetRef{Owner: d.Owner, Name: d.Name, Version: d.Number}
 			if links[target].IsScratch() {
-				why = fmt.Sprintf(`the scratch mount of dataset %s, which exists only while the container runs: read the dataset with "ddocker dataset cp %[1]s:PATH ."`, d.Ref())
+				why = fmt.Sprintf(`the scratch mount of dataset %s, which exists only while the container runs: read the dataset with "ddocker dataset cp %s:PATH ."`, d.Ref(), whole)
 				kind = protocol.KindNoFiles
 			} else {
-				why = fmt.Sprintf(`the read-only dataset %s, which is not on host %s: read it with "ddocker dataset cp %[1]s:PATH ."`, d.Ref(), t.Cfg.Name)
+				why = fmt.Sprintf(`the read-only dataset %s, which is not on host %s: read it with "ddocker dataset cp %s:PATH ."`, d.Ref(), t.Cfg.Name, whole)
 			}
 		}
 		return &wire.StatusError{Status: http.StatusConflict, Kind: kind, Message: asked + " belongs to " + why}

@@ -16,7 +16,7 @@ import (
 	"ddocker/protocol"
 )
 
-// dataWorld is a cluster of three hosts, in which bob mounts carol's dataset "set". The hosts n1 and second have it, and spare does not.
+// dataWorld is a cluster of three hosts, in which bob mounts root's shared dataset "set". The hosts n1 and second have it, and spare does not.
 type dataWorld struct {
 	*apitest.World
 	n1, second, spare *apitest.Host
@@ -28,7 +28,8 @@ func withData(t *testing.T, play func(w dataWorld)) {
 	apitest.InWorld(t, 3, func(world *apitest.World) {
 		w := dataWorld{World: world, n1: world.Hosts[0], second: world.Hosts[1], spare: world.Hosts[2]}
 		w.Led.Store(true)
-		w.id = w.n1.AddDataset("set", "carol", map[string]string{"f": "first"}).ID
+		w.id = w.n1.AddDataset("set", "root", map[string]string{"f": "first"}).ID
+		w.ShareDataset("set", "root")
 		w.Settle()
 		if w.has(w.spare) {
 			w.second, w.spare = w.spare, w.second
@@ -103,7 +104,7 @@ func TestWrongDatasetsAreRefused(t *testing.T) {
 		if got := w.Placement("borrower").Data; !slices.Equal(got, w.Placement("nb").Data) {
 			t.Errorf("with --volumes-from: %v", got)
 		}
-		w.SetVisibility("own")
+		w.Propose(ledger.Command{ID: "hide", ShareDataset: &ledger.ShareDataset{Owner: "root", Name: "set", Private: true}})
 		refuse("set:/data", "", "No such dataset: set:")
 	})
 }
@@ -116,7 +117,7 @@ func TestAnEndedContainerOutlivesItsDataset(t *testing.T) {
 		w.stop()
 		w.evict()
 		w.n1.Want(http.StatusOK, "mine", wire.Get, "/containers/nb/archive?path=/out/.", "")
-		w.n1.Want(http.StatusConflict, "ddocker dataset cp set@1", wire.Get, "/containers/nb/archive?path=/data/f", "")
+		w.n1.Want(http.StatusConflict, "ddocker dataset cp root/set@1", wire.Get, "/containers/nb/archive?path=/data/f", "")
 		if w.spare.Docker.Start(w.Context(), w.Placement("nb").Container) == nil {
 			t.Error("plain docker has started the container without its dataset")
 		}
@@ -169,7 +170,7 @@ func TestAMoveKeepsTheVersionOfADataset(t *testing.T) {
 	withData(t, func(w dataWorld) {
 		w.run(w.n1, "")
 		before := w.wantRunning(w.n1)
-		w.n1.AddDataset("set", "carol", map[string]string{"f": "second"})
+		w.n1.AddDataset("set", "root", map[string]string{"f": "second"})
 		if plan := askMove(w.World, `{"host":"`+w.spare.API.Cfg.Name+`"}`); plan.DataBytes != int64(len("first")) || len(plan.Warnings) > 0 {
 			t.Errorf("the plan: %+v", plan)
 		}

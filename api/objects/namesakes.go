@@ -71,7 +71,12 @@ func describeDataset(l *ledger.Ledger, who fleet.Caller, name ledger.VolumeName,
 
 	ref := protocol.DatasetRef{Name: cmp.Or(inCompose, string(name))}
 	if len(l.FindVersions(who.Name, who.Role, ref)) == 0 {
-		return ""
+		matches := l.MatchVersions(ref)
+		readable := slices.IndexFunc(matches, func(d *ledger.Dataset) bool { return who.Reads(d.Contents()) })
+		if readable < 0 {
+			return ""
+		}
+		ref.Owner = matches[readable].Owner
 	}
 	return fmt.Sprintf("to mount the dataset %s, write --data %[1]s:/PATH, or the label %s=%[1]s:/PATH", ref, protocol.LabelData)
 }

@@ -152,8 +152,9 @@ func TestEachPipelineReadsItsOwnOutputs(t *testing.T) {
 		p.end("fit-1", 1)
 		p.wantInput("fit-1", "set@4")
 
+		p.ShareDataset("set", "bob")
 		p.As("eve", "member")
-		p.submit("other", "data=set:/in")
+		p.submit("other", "data=bob/set:/in")
 		p.wantInput("other", "set@3")
 		p.h.Want(http.StatusBadRequest, "only its owner", wire.Post, "/containers/create", memberBody("thief", "job.output=bob/set:out"))
 	})
@@ -241,6 +242,7 @@ func TestTwoUsersGiveTheirOutputsOneName(t *testing.T) {
 	inPipeline(t, 1, func(p pipeline) {
 		p.submit("first", "job.output=model:out")
 		p.end("first", 0, "bobs")
+		p.ShareDataset("model", "bob")
 		p.As("eve", ledger.Member)
 		p.submit("second", "job.output=model:out")
 		p.submit("both-1", "job.after=second", "data=bob/model:/old,model:/new")
@@ -276,6 +278,8 @@ func TestAPrivateOutputStaysPrivateWhenItIsCollectedAgain(t *testing.T) {
 		p.submit("early", "job.output=early:out", "job.private-output=true")
 		wantHidden()
 		p.submit("late", "job.output=late:out")
+		wantHidden()
+		p.ShareDataset("late", "bob")
 		p.h.Want(http.StatusConflict, "not private", wire.Post, "/containers/create", memberBody("more", "job.output=late:out", "job.private-output=true"))
 		p.h.Want(http.StatusOK, "", wire.Post, "/ddocker/datasets/late/sharing?private=1", "")
 

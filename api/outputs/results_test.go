@@ -122,7 +122,7 @@ func TestRecordsAreHiddenWithTheirOwnersJobs(t *testing.T) {
 		p.As("eve", ledger.Member)
 		p.submit("report", "data=bob/model:/in")
 		p.h.Want(http.StatusOK, `"Records":[]`, wire.Get, "/containers/report/archive?path="+path.Dir(protocol.InputsFile), "")
-		if records := p.records("model"); len(records) > 0 {
+		if records := p.records("bob/model"); len(records) > 0 {
 			t.Errorf("eve reads %+v", records)
 		}
 	})
@@ -143,5 +143,25 @@ func TestCommandsNameTheHostThatIsDown(t *testing.T) {
 			t.Errorf("the note is %q", job.Note)
 		}
 		p.update(http.StatusOK, "on host n3, which does not answer", protocol.PathContainerData, "serve", "set")
+	})
+}
+
+func TestOnlyReadersLearnTheFilesThatAFailureNames(t *testing.T) {
+	inPipeline(t, 1, func(p pipeline) {
+		const file = "patient-17.env"
+		p.submit("prep", "job.output=set:out")
+		p.submit("fit", "job.after=prep", "data=set:/in")
+		p.end("prep", 0, file)
+		p.wantJob("prep", file)
+
+		p.As("eve", ledger.Member)
+		for _, path := range []string{
+			protocol.FillPath(protocol.PathJob, "prep"), protocol.FillPath(protocol.PathJob, "fit"), protocol.PathJobs,
+			protocol.FillPath(protocol.PathWhy, "fit"), "/containers/json?all=1", protocol.PathDatasets,
+		} {
+			if body := p.h.Want(http.StatusOK, "", wire.Get, path, "").Body; strings.Contains(body, file) {
+				t.Errorf("%s tells eve %s", path, body)
+			}
+		}
 	})
 }

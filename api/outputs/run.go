@@ -2,6 +2,7 @@ package outputs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -100,6 +101,7 @@ func (a *Collector) carryOut(ctx context.Context, t task) {
 		a.Log.Warn("cannot collect a job's output", "dataset", t.version.Ref(), "err", err)
 		if !isFaultOfHost(err) || t.isLastHost {
 			failed.Failure = fmt.Sprintf("%.*s", maxFailure, err)
+			failed.NamesFiles = !errors.Is(err, errNoPath) // the output's own path is no secret
 		}
 	}
 	if _, err := a.Decide(ctx, command); err != nil {

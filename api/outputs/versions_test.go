@@ -80,7 +80,7 @@ func TestACreateNamesItsVersionAndWarnsOfALaterOne(t *testing.T) {
 		p.Propose(ledger.Command{ID: "share", ShareDataset: &ledger.ShareDataset{Owner: "bob", Name: "model"}})
 		p.SetVisibility("own")
 		p.As("carol", ledger.Member)
-		p.wantChosen("hers", mountingBody("model:/m"), "model@1:/m", stale+"another user's job, has failed")
+		p.wantChosen("hers", mountingBody("bob/model:/m"), "model@1:/m", stale+"another user's job, has failed")
 	})
 }
 
@@ -102,13 +102,13 @@ func TestAnOutputThatOvertakesThatOfALaterJobWarns(t *testing.T) {
 
 func TestAVolumeWithTheNameOfADatasetWarns(t *testing.T) {
 	inPipeline(t, 1, func(p pipeline) {
-		const advice = "is new and empty: to mount the dataset set, write --data set:/PATH"
+		const advice = "is new and empty: to mount the dataset carol/set, write --data carol/set:/PATH"
 		mount := func(volume string) string {
 			return p.h.Want(http.StatusCreated, "", wire.Post, "/containers/create", `{"Image":"busybox","HostConfig":{"Binds":["`+volume+`:/data"]}}`).Body
 		}
 		p.addVersion("set", "carol", "x")
 		p.addVersion("secret", "carol", "x")
-		p.Propose(ledger.Command{ID: "hide", ShareDataset: &ledger.ShareDataset{Owner: "carol", Name: "secret", Private: true}})
+		p.ShareDataset("set", "carol")
 
 		p.WantWords(mount("set"), "volume set "+advice)
 		p.h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"app_set","Labels":{"com.docker.compose.volume":"set"}}`)
@@ -124,7 +124,8 @@ func TestAnUpdateKeepsTheDatasetsOwnerAndTheOutput(t *testing.T) {
 		p.addVersion("set", "carol", "old")
 		p.addVersion("set", "carol", "new")
 		p.addVersion("set", "bob", "a namesake")
-		p.submit("fit", "data=set@1:/w/d", "job.output=clean:d/out")
+		p.ShareDataset("set", "carol")
+		p.submit("fit", "data=carol/set@1:/w/d", "job.output=clean:d/out")
 		p.end("fit", 1)
 
 		p.update(http.StatusBadRequest, "is in the scratch mount", protocol.PathJobUpdate, "fit", "set@1:/w/d:scratch")
@@ -137,6 +138,7 @@ func TestAnUpdateDoesNotGuessWhoseRemovedDatasetWasMounted(t *testing.T) {
 		p.addVersion("set", "carol", "old")
 		p.addVersion("set", "carol", "new")
 		p.addVersion("set", "bob", "a namesake")
+		p.ShareDataset("set", "carol")
 		p.submit("fit", "data=carol/set@1:/d")
 		p.end("fit", 1)
 		p.As("carol", ledger.Member)
@@ -341,13 +343,14 @@ func TestAnUpdateGivesNoDatasetThatTheOwnerMayNotRead(t *testing.T) {
 	inPipeline(t, 1, func(p pipeline) {
 		p.addVersion("set", "carol", "hers")
 		p.addVersion("own", "bob", "his")
-		p.RunAs("bob", "nb", mountingBody("set:/d"))
+		p.ShareDataset("set", "carol")
+		p.RunAs("bob", "nb", mountingBody("carol/set:/d"))
 		p.change("nb", "stop")
 		p.addVersion("set", "carol", "hers too")
 		p.Propose(ledger.Command{ID: "hide", ShareDataset: &ledger.ShareDataset{Owner: "carol", Name: "set", Private: true}})
 		p.update(http.StatusBadRequest, "No such dataset", protocol.PathContainerData, "nb", "set@2")
 		p.As("alice", ledger.Admin)
-		p.update(http.StatusForbidden, "may not read dataset set@2", protocol.PathContainerData, "nb", "set@2")
+		p.update(http.StatusForbidden, "may not read dataset carol/set@2", protocol.PathContainerData, "nb", "carol/set@2")
 		p.As("carol", ledger.Member)
 		p.update(http.StatusForbidden, "", protocol.PathContainerData, "nb", "own:/d")
 

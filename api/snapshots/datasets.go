@@ -100,7 +100,6 @@ func (p *plan) numberNewer(now *ledger.Ledger, copies map[string]dataset.Copy) (
 		}
 		highest[d.Name]++
 		d.Number = highest[d.Name]
-		d.First = d.Number // the datasets in the snapshot had the name earlier
 		versions, refs = append(versions, d), append(refs, d.Ref().String())
 	}
 	p.warn(`these datasets are newer than the snapshot, so they may have had other numbers, owners and readers: %s; see "ddocker dataset ls", "ddocker chown" and "ddocker dataset unshare"`, refs)

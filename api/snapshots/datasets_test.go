@@ -53,7 +53,7 @@ func TestADatasetThatIsNewerThanTheSnapshotComesBackPrivate(t *testing.T) {
 
 	versions := planRestore(now.Ledger, old.save(), nil).planDatasets(now.Ledger, disks)
 	now.do(ledger.Command{InheritDatasets: &ledger.InheritDatasets{Versions: versions}})
-	if d := now.Dataset("newer"); d == nil || d.Ref().String() != "images@2" || d.Owner != "bob" || now.IsReadByAll(d) {
+	if d := now.Dataset("newer"); d == nil || d.Ref().String() != "images@2" || d.Owner != "bob" || d.Contents().Shared {
 		t.Errorf("got %+v", d)
 	}
 }

@@ -36,7 +36,7 @@ func DescribeAbsence(p *ledger.Placement, in *ledger.Input) (text, advice string
 	}
 	job, advice, cause := "another user's job", list, ""
 	if d.Owner == p.Owner {
-		job, advice, cause = "job "+d.Output.Job, `see "ddocker jobs `+d.Output.Job+`"`, " ("+d.Output.Failure+")"
+		job, advice, cause = "job "+d.Output.Job, `see "ddocker jobs `+d.Output.Job+`"`, " ("+d.Output.PublicFailure()+")"
 	}
 	if d.Output.Failure != "" {
 		return name + ", the output of " + job + ", could not be made" + cause, advice

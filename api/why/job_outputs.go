@@ -80,7 +80,11 @@ func (v *jobsView) describeOutput(member *ledger.Placement) *protocol.JobOutput 
 		return o
 	}
 
-	o.Dataset, o.Failure, o.StoppedMembers = d.Ref().String(), d.Output.Failure, d.StoppedMembers()
+	o.Dataset, o.Failure, o.StoppedMembers = d.Ref().String(), d.Output.PublicFailure(), d.StoppedMembers()
+	if v.reads(member) {
+		o.Failure = d.Output.Failure
+	}
+
 	switch {
 	case !d.IsPending():
 		o.State, o.Members = protocol.OutputReady, o.Size-d.MissingMembers()

@@ -23,10 +23,8 @@ type Dataset struct {
 	Number  int       `json:"number"`
 	Owner   string    `json:"owner,omitempty"`
 	Created time.Time `json:"created"`
-	// Sharing, First and HadNamesake are the same for all versions of a dataset.
+	// Sharing and HadNamesake are the same for all versions of a dataset. Sharing is empty only below level 36.
 	Sharing protocol.DatasetSharing `json:"sharing,omitempty"`
-	// First is the number with which the dataset began, or 0 if no other dataset had the name then.
-	First int `json:"first,omitempty"`
 	// HadNamesake says that another user has or had a dataset of this name at the same time.
 	HadNamesake bool `json:"hadNamesake,omitempty"`
 	// Store is empty for a dataset from before level 32: see [Dataset.StoreName].
@@ -229,18 +227,14 @@ func (l *Ledger) CheckNewVersion(name, owner string, privacy Privacy) *Refusal {
 
 // nextVersion returns a pending version with the name's next number, for [Ledger.addVersion].
 func (l *Ledger) nextVersion(id, name, owner string, privacy Privacy) Dataset {
-	next := Dataset{ID: id, Name: name, Number: l.HighestNumber(name) + 1, Owner: owner, Created: l.at.UTC(), Sharing: l.chooseSharing(owner, privacy)}
-	if len(l.versions.byName[name]) > 0 {
-		next.First = next.Number
-	}
-	return next
+	return Dataset{ID: id, Name: name, Number: l.HighestNumber(name) + 1, Owner: owner, Created: l.at.UTC(), Sharing: l.chooseSharing(owner, privacy)}
 }
 
 // addVersion records a version. If its dataset exists, the version gets what all of that dataset's versions have in common.
 func (l *Ledger) addVersion(d Dataset) {
 	own := NewestVersion(l.VersionsOf(d.Owner, d.Name))
 	if own != nil {
-		d.Sharing, d.First, d.HadNamesake = own.Sharing, own.First, own.HadNamesake
+		d.Sharing, d.HadNamesake = own.Sharing, own.HadNamesake
 	}
 	l.putDataset(&d)
 

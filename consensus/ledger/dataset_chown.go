@@ -48,7 +48,7 @@ func (l *Ledger) giveDataset(key, owner, name string) {
 			producers[d.producer()] = true
 		}
 		d.Store = d.StoreName()
-		d.Owner, d.Name, d.First, d.HadNamesake = owner, name, 0, false
+		d.Owner, d.Name, d.HadNamesake = owner, name, false
 	})
 	l.retireNumber(former)
 

@@ -36,6 +36,19 @@ func FormatData(mounts []DataMount) string {
 	return strings.Join(entries, ",")
 }
 
+// FormatRequests is [FormatData] for a create that is to give a placement's owner the same mounts.
+func (l *Ledger) FormatRequests(p *Placement) string {
+	var entries []string
+	for _, m := range p.Data {
+		ref := m.Ref()
+		if d := l.Dataset(m.ID); d != nil && d.Owner != p.Owner && !l.IsOfLab(d) {
+			ref.Owner = d.Owner
+		}
+		entries = append(entries, protocol.DataRequest{Ref: ref, Target: m.Target, Scratch: m.Scratch}.String())
+	}
+	return strings.Join(entries, ",")
+}
+
 // MountAt returns the mount of the version at a path.
 func (d *Dataset) MountAt(target string) DataMount {
 	return DataMount{ID: d.ID, Name: d.Name, Number: d.Number, Target: target}

@@ -10,7 +10,7 @@ import (
 )
 
 // Each user has their own names for datasets, but all datasets of a name draw their numbers from one sequence. So NAME@VERSION
-// needs no owner, and keeps its meaning when datasets are created, removed or given away.
+// identifies a version, and keeps its meaning when datasets are created, removed or given away.
 
 // Key identifies the version's dataset among those of all users. It is OWNER/NAME if the name alone could be mistaken.
 func (d *Dataset) Key() string {
@@ -25,21 +25,32 @@ func (l *Ledger) VersionsOf(owner, name string) []*Dataset {
 	return slices.DeleteFunc(l.Versions(name), func(d *Dataset) bool { return d.Owner != owner })
 }
 
-// FindVersions returns what a reference means to a user: one version, or all versions of one dataset, oldest first. A name alone
-// means the user's own dataset, or else the readable dataset that had the name first.
+// FindVersions returns what a reference means to a user: one version, or all versions of one dataset, oldest first. Without an
+// owner, it means the user's own dataset, or else the only one that [Ledger.IsOfLab].
 func (l *Ledger) FindVersions(user string, role Role, ref protocol.DatasetRef) []*Dataset {
-	versions := slices.DeleteFunc(l.Versions(ref.Name), func(d *Dataset) bool {
-		return !ref.Allows(d.Owner, d.Number) || !l.MayReadDataset(user, role, d)
-	})
-	if len(versions) == 0 {
-		return nil
+	versions := slices.DeleteFunc(l.MatchVersions(ref), func(d *Dataset) bool { return !l.MayReadDataset(user, role, d) })
+	if ref.Owner != "" {
+		return versions
 	}
 
-	owner := user
-	if !slices.ContainsFunc(versions, func(d *Dataset) bool { return d.Owner == user }) {
-		owner = slices.MinFunc(versions, func(a, b *Dataset) int { return cmp.Compare(a.First, b.First) }).Owner
+	if own := slices.DeleteFunc(slices.Clone(versions), func(d *Dataset) bool { return d.Owner != user }); len(own) > 0 {
+		return own
 	}
-	return slices.DeleteFunc(versions, func(d *Dataset) bool { return d.Owner != owner })
+	versions = slices.DeleteFunc(versions, func(d *Dataset) bool { return !l.IsOfLab(d) })
+	if slices.ContainsFunc(versions, func(d *Dataset) bool { return d.Owner != versions[0].Owner }) {
+		return nil // a guess would let a job succeed on the wrong files
+	}
+	return versions
+}
+
+// MatchVersions returns the versions of all users that fit a reference, whoever may read them, oldest first.
+func (l *Ledger) MatchVersions(ref protocol.DatasetRef) []*Dataset {
+	return slices.DeleteFunc(l.Versions(ref.Name), func(d *Dataset) bool { return !ref.Allows(d.Owner, d.Number) })
+}
+
+// IsOfLab reports whether other users can name a version without its owner: it has none, or is an administrator's and shared.
+func (l *Ledger) IsOfLab(d *Dataset) bool {
+	return d.Owner == "" || l.RoleOf(d.Owner) == Admin && d.Contents().Shared
 }
 
 // CheckUnmistakable refuses a change to another user's version if the user may have meant a namesake. Otherwise an administrator
@@ -115,12 +126,11 @@ func (l *Ledger) ChooseStore(name, owner string) string {
 	return store
 }
 
-// DatasetOfStore returns what a [Dataset.StoreName] tells about a dataset whose record is lost. The dataset is private if it may
-// have been.
+// DatasetOfStore returns what a [Dataset.StoreName] tells about a dataset whose record is lost.
 func DatasetOfStore(store string) Dataset {
 	owner, rest, hasOwner := strings.Cut(store, "/")
 	if !hasOwner {
-		return Dataset{Name: store}
+		return Dataset{Name: store, Sharing: protocol.DatasetPrivate}
 	}
 	name, _, _ := strings.Cut(rest, "#")
 	return Dataset{Name: name, Owner: owner, Store: store, Sharing: protocol.DatasetPrivate}

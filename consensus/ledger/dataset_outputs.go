@@ -57,11 +57,23 @@ type Output struct {
 	// Failure says why the version cannot be made, since the leader's time Failed.
 	Failure string    `json:"failure,omitempty"`
 	Failed  time.Time `json:"failed,omitzero"`
+	// NamesFiles says that Failure may quote the names of the job's files.
+	NamesFiles bool `json:"namesFiles,omitempty"`
 	// Unable are the nodes that could not store the files.
 	Unable []string `json:"unable,omitempty"`
 }
 
-func (o *Output) forgetFailure() { o.Basis, o.Failure, o.Failed, o.Unable = "", "", time.Time{}, nil }
+func (o *Output) forgetFailure() {
+	o.Basis, o.Failure, o.Failed, o.NamesFiles, o.Unable = "", "", time.Time{}, false, nil
+}
+
+// PublicFailure is Failure for texts that users get who may not read the job's files.
+func (o *Output) PublicFailure() string {
+	if o.NamesFiles {
+		return "its files could not be stored"
+	}
+	return o.Failure
+}
 
 // takes reports whether a member's files belong in the output.
 func (o *Output) takes(p *Placement) bool { return p.Succeeded() || o.TakesStopped && p.WasCutShort() }
@@ -277,6 +289,8 @@ type FailOutput struct {
 	Basis string `json:"basis"`
 	// Failure is empty if another node is to try.
 	Failure string `json:"failure,omitempty"`
+	// NamesFiles is as in [Output].
+	NamesFiles bool `json:"namesFiles,omitempty"`
 }
 
 func (l *Ledger) failOutput(c *FailOutput) Result {
@@ -287,7 +301,7 @@ func (l *Ledger) failOutput(c *FailOutput) Result {
 	l.changeOutput(*d, func(o *Output) {
 		o.Basis = c.Basis
 		if c.Failure != "" {
-			o.Failure, o.Failed = c.Failure, l.at.UTC()
+			o.Failure, o.Failed, o.NamesFiles = c.Failure, l.at.UTC(), c.NamesFiles
 		} else if !slices.Contains(o.Unable, c.Node) {
 			o.Unable = append(slices.Clip(o.Unable), c.Node)
 		}

@@ -6,31 +6,63 @@ import (
 	"ddocker/protocol"
 )
 
-// MayReadDataset reports whether a user may list, read and mount a version, which may be nil. A version has no owner only
-// after the restore of an older snapshot, and may then be any user's.
+// Contents returns who may read a version. It has no owner only after the restore of an older snapshot.
+func (d *Dataset) Contents() Contents {
+	return Contents{Owner: d.Owner, Shared: d.Sharing == protocol.DatasetShared}
+}
+
+// MayReadDataset reports whether a user may list, read and mount a version, which may be nil.
 func (l *Ledger) MayReadDataset(user string, role Role, d *Dataset) bool {
 	if d == nil {
 		return false
 	}
-	isOwner := user != "" && user == d.Owner
-	return isOwner || role == Admin || l.IsReadByAll(d)
-}
 
-// IsReadByAll reports whether every user may read a version.
-func (l *Ledger) IsReadByAll(d *Dataset) bool {
-	if sharing := l.SharingOf(d); sharing != protocol.DatasetDefault {
-		return sharing == protocol.DatasetShared
-	}
-	return l.Settings().Visibility != "own"
-}
-
-// SharingOf returns the sharing of a version. Below level 32, that follows from its owner's role.
-func (l *Ledger) SharingOf(d *Dataset) protocol.DatasetSharing {
+	contents := d.Contents()
 	// In old logs, everybody read what an administrator owned.
 	if l.replaysBelow(32) && l.RoleOf(d.Owner) == Admin {
-		return protocol.DatasetShared
+		contents.Shared = true
 	}
-	return d.Sharing
+	// In old logs, the setting "visibility" decided about a dataset without a stored sharing.
+	if l.replaysBelow(36) && l.isOpenBySetting(d) {
+		contents.Shared = true
+	}
+	return contents.IsReadBy(user, role)
+}
+
+// isOpenBySetting reports whether all users read a version from before level 36 although nobody has shared it.
+func (l *Ledger) isOpenBySetting(d *Dataset) bool {
+	return d.Sharing == "" && l.settings.Visibility != "own"
+}
+
+// closeDatasets runs when the level rises to 36, and stores the sharing of each dataset that has none. The dataset becomes
+// private, unless that would take it from another user's container.
+func (l *Ledger) closeDatasets() {
+	isNeeded := map[protocol.DatasetRef]bool{}
+	noteUse := func(p *Placement, id string) {
+		// An administrator's container reads a private dataset too.
+		if d := l.Dataset(id); d != nil && l.isOpenBySetting(d) && p.Owner != d.Owner && l.IsRestricted(p.Owner) {
+			isNeeded[protocol.DatasetRef{Owner: d.Owner, Name: d.Name}] = true
+		}
+	}
+
+	undecided := l.SelectDatasets(func(d *Dataset) bool { return d.Sharing == "" })
+	for _, d := range undecided {
+		for _, p := range l.Mounting(d.ID) {
+			noteUse(p, d.ID)
+		}
+	}
+	for _, gone := range slices.Concat(l.Records(Lost), l.LastCopies()) {
+		for _, m := range gone.Placement.Data {
+			noteUse(gone.Placement, m.ID)
+		}
+	}
+
+	l.changeVersions(undecided, func(d *Dataset) {
+		d.Sharing = protocol.DatasetPrivate
+		if isNeeded[protocol.DatasetRef{Owner: d.Owner, Name: d.Name}] {
+			d.Sharing = protocol.DatasetShared
+		}
+	})
 }
 
 // upgradeDatasets runs when the level rises to 32. What was readable stays so, and the numbers that are still known stay used.
@@ -47,31 +79,34 @@ func (l *Ledger) upgradeDatasets() {
 
 // Privacy limits who may read a new version.
 type Privacy struct {
+	// Private refuses a version of a shared dataset.
 	Private bool `json:"private,omitempty"`
-	// Foreign says that the files are another user's, so that an administrator does not share them unasked.
+	// Foreign counts only in logs from before level 36. It says that the files are another user's.
 	Foreign bool `json:"foreign,omitempty"`
 }
 
 // chooseSharing returns the sharing of a new dataset.
 func (l *Ledger) chooseSharing(owner string, privacy Privacy) protocol.DatasetSharing {
 	switch {
-	case privacy.Private:
+	// In old logs, a dataset was private only on request.
+	case privacy.Private, !l.replaysBelow(36):
 		return protocol.DatasetPrivate
-	// In old logs, sharing was not stored, but followed from the owner's role.
+	// In old logs, an administrator's own files were shared. Before that, sharing followed from the owner's role.
 	case !l.replaysBelow(32) && l.RoleOf(owner) == Admin && !privacy.Foreign:
 		return protocol.DatasetShared
 	}
-	return protocol.DatasetDefault
+	return ""
 }
 
-// checkPrivacy refuses a version that would have more readers in the existing dataset than in a new one.
+// checkPrivacy refuses a version that is to be private if its dataset is shared.
 func (l *Ledger) checkPrivacy(name, owner string, privacy Privacy) *Refusal {
 	const advice = `choose another name, or first make all its versions private with "ddocker dataset unshare %[1]s"`
 	switch d := NewestVersion(l.VersionsOf(owner, name)); {
 	case d == nil:
 	case privacy.Private && d.Sharing != protocol.DatasetPrivate:
 		return refuse(Conflict, "dataset %s exists and is not private: "+advice, name).Refusal
-	case privacy.Foreign && d.Sharing == protocol.DatasetShared && l.Settings().Visibility == "own":
+	// In old logs, a shared dataset did not take another user's files.
+	case l.replaysBelow(36) && privacy.Foreign && d.Sharing == protocol.DatasetShared && l.Settings().Visibility == "own":
 		return refuse(Conflict, "dataset %s is shared, so all users could read these files of another user: "+advice, name).Refusal
 	}
 	return nil
@@ -79,7 +114,8 @@ func (l *Ledger) checkPrivacy(name, owner string, privacy Privacy) *Refusal {
 
 // keepOutputPrivate makes the job of a removed version remember that the version was private, because a retry creates it again.
 func (l *Ledger) keepOutputPrivate(d *Dataset) {
-	if d.Output == nil || d.Sharing != protocol.DatasetPrivate {
+	// In old logs, the dataset that a retry created was readable by default.
+	if !l.replaysBelow(36) || d.Output == nil || d.Sharing != protocol.DatasetPrivate {
 		return
 	}
 	for _, member := range l.listProducing(d) {

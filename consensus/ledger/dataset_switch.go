@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"slices"
 
 	"ddocker/protocol"
@@ -46,11 +47,7 @@ func (c NewData) SwitchData(mounts []DataMount) (all, meant []DataMount) {
 // FindNewMount is [Ledger.FindMount] for an update of a placement. Names mean what they mean to the placement's owner.
 func (l *Ledger) FindNewMount(p *Placement, asked protocol.DataRequest) DataMount {
 	ref := asked.Ref
-	for _, m := range p.Data { // a name alone means the mounted dataset, also if the owner has one of that name
-		if mounted := l.Dataset(m.ID); mounted != nil && asked.Target == "" && ref == (protocol.DatasetRef{Name: m.Name}) {
-			ref.Owner = mounted.Owner
-		}
-	}
+	ref.Owner = cmp.Or(ref.Owner, l.findMountedOwner(p, asked))
 
 	isForeign := ref.Owner != "" && ref.Owner != p.Owner
 	isPinned := ref.Version != 0
@@ -73,6 +70,23 @@ func (l *Ledger) FindNewMount(p *Placement, asked protocol.DataRequest) DataMoun
 	m := d.MountAt(asked.Target)
 	m.Pinned, m.Foreign, m.Scratch = isPinned, isForeign, asked.Scratch
 	return m
+}
+
+// findMountedOwner returns the owner of the mounted dataset of which an update asks for a version, or "". A name alone means that
+// dataset, also if the placement's owner has one of that name.
+func (l *Ledger) findMountedOwner(p *Placement, asked protocol.DataRequest) string {
+	if asked.Target != "" && asked.Ref.Version == 0 {
+		return ""
+	}
+
+	matches := l.MatchVersions(asked.Ref)
+	for _, m := range p.Data {
+		mounted := l.Dataset(m.ID)
+		if mounted != nil && m.Name == asked.Ref.Name && slices.ContainsFunc(matches, func(d *Dataset) bool { return d.Owner == mounted.Owner }) {
+			return mounted.Owner
+		}
+	}
+	return ""
 }
 
 // roleOfOwner returns the role by which a placement reads datasets, as in [Ledger.UnreadableData].

@@ -195,7 +195,7 @@ func (g *Progress) judgeOutput(d *Dataset) *protocol.Blocked {
 	}
 	job := d.Output.Job
 	if d.Output.Failure != "" {
-		b := &protocol.Blocked{Cause: job, Fate: protocol.FateNoOutput, Dataset: d.Ref().String(), Failure: d.Output.Failure}
+		b := &protocol.Blocked{Cause: job, Fate: protocol.FateNoOutput, Dataset: d.Ref().String(), Failure: d.Output.PublicFailure()}
 		if g.ledger.HasJob(job) {
 			b.Job, b.HasUncollected = job, g.mayCollectStopped(d)
 		}

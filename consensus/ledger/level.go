@@ -48,6 +48,8 @@ func (l *Ledger) raise(c *Raise) Result {
 	}
 	if crosses(36) {
 		l.closeImages()
+		l.closeDatasets()
+		l.noteStillShared()
 	}
 	return Result{}
 }

@@ -17,7 +17,7 @@ func networks(w ward) {
 		ping     = "ddocker exec on-h2 busybox ping -c 1 -W 2 on-h3"
 	)
 	setEncryption := func(word string) {
-		w.sh(1, `ddocker config show | sed '/network_encryption/d; 1s/{/{"network_encryption": "`+word+`",/' | ddocker config apply -`)
+		w.sh(1, `ddocker config show | sed '/network_encryption/d; 1s/{/{"network_encryption": "`+word+`",/' | ddocker config apply --yes -`)
 	}
 	w.sh(2, stateful)
 	w.sh(3, stateful)

@@ -70,7 +70,7 @@ func TestGPUTestAndReport(t *testing.T) {
 	w.prints("ddocker doctor --gpus --node h2", 1, `h2 +0 +start +failed +libcuda.so.1 has no function cuInit`)
 	w.sh(2, nothingLeft)
 
-	w.sh(1, `echo '{"additional_options": ["-e LAB=planted3"]}' | ddocker config apply -; ! ddocker run busybox 'planted4 --flag'`)
+	w.sh(1, `echo '{"additional_options": ["-e LAB=planted3"]}' | ddocker config apply --yes -; ! ddocker run busybox 'planted4 --flag'`)
 	w.prints("ddocker doctor --report $H/report.json; cat $H/report.json; ! grep planted $H/report.json", 0,
 		`LAB=\*\*\*`, `agent started.* node=h2`, `"Engine"`, `nvidia.com/gpu`)
 	w.sh(1, "ddocker rm -f mine")

@@ -162,7 +162,7 @@ func newImageWorld(t *testing.T) *imageWorld {
 	})
 	w.lab.Cluster(t)
 	// Copies are made by the schedule alone.
-	if r := w.lab.Host(1).Run("sh", "-c", `echo '{"visibility": "own", "image_replicas": 1, "buffer": {"cpu": 0, "mem": 0}}' | ddocker config apply -`); r.Code != 0 {
+	if r := w.lab.Host(1).Run("sh", "-c", `echo '{"visibility": "own", "image_replicas": 1, "buffer": {"cpu": 0, "mem": 0}}' | ddocker config apply --yes -`); r.Code != 0 {
 		t.Fatal(r.Stderr)
 	}
 	for _, h := range w.lab.Hosts() {

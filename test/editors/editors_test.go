@@ -79,7 +79,7 @@ func TestEditors(t *testing.T) {
 	// alice works on files that her host has. bob's are in a volume, and his image is built.
 	t.Run("dev containers", func(t *testing.T) {
 		alice.Want(t, `echo '{"type": {"1": [1, 1, ""]}, "buffer": {"cpu": 0, "mem": 0}, "bind_roots": ["'$HOME'"]}' >info.json`, "")
-		l.Host(1).DDocker(t, "config", "apply", alice.Home+"/info.json")
+		l.Host(1).DDocker(t, "config", "apply", "--yes", alice.Home+"/info.json")
 		for who, config := range map[*lab.Laptop]string{
 			alice: `"image": "debian", "runArgs": ["--name=hers", "--network=none"]`,
 			bob: `"build": {"dockerfile": "Dockerfile"}, "runArgs": ["--name=his", "--network=none", "--label=ddocker.node=h3"],

@@ -31,7 +31,7 @@ func TestAnAfternoonWithAPipeline(t *testing.T) {
 	desk.DDocker(t, "import", packPython(t), "python3-sh")
 	alice, bob := desk.NewLaptop(t, "alice"), others[1].NewLaptop(t, "bob")
 	alice.Want(t, `sed 's/^{/{"limits": {"*": {"gpus": 2, "notice": "1s", "grace": "30s"}},/' `+w.shareDirectory(results)+` >info.json`, "")
-	desk.DDocker(t, "config", "apply", alice.Home+"/info.json")
+	desk.DDocker(t, "config", "apply", "--yes", alice.Home+"/info.json")
 	types := func(script, pattern string) []string {
 		t.Helper()
 		return alice.Want(t, "cd project; "+script, pattern)

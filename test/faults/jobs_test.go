@@ -55,7 +55,7 @@ func TestASweepOfPythonEndsWithoutItsClientAndItsLeader(t *testing.T) {
 	if r := desk.Run("docker", "-H", desk.Agent(), "import", packPython(t), "python"); r.Code != 0 {
 		t.Fatal(r.Stderr)
 	}
-	if r := desk.Run("ddocker", "config", "apply", w.shareDirectory(results)); r.Code != 0 {
+	if r := desk.Run("ddocker", "config", "apply", "--yes", w.shareDirectory(results)); r.Code != 0 {
 		t.Fatal(r.Stderr)
 	}
 

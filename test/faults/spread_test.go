@@ -227,7 +227,7 @@ func TestANetworkOutlivesItsAgentsAndEnginesAndEndsWithItsHost(t *testing.T) {
 	if err := os.WriteFile(file, []byte(`{"network_encryption": "off"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	w.Host(1).DDocker(t, "config", "apply", file)
+	w.Host(1).DDocker(t, "config", "apply", "--yes", file)
 	w.docker("restart", "c1") // it returns when all hosts have followed the ledger
 	for _, h := range w.Hosts() {
 		h.KillAgent(t)

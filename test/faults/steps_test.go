@@ -318,7 +318,7 @@ func (r *rounds) preempting(name string) []string {
 	if err := os.WriteFile(file, []byte(`{"limits": {"*": {"grace": "1s"}}}`), 0o644); err != nil {
 		r.t.Fatal(err)
 	}
-	r.Host(asked).DDocker(r.t, "config", "apply", file)
+	r.Host(asked).DDocker(r.t, "config", "apply", "--yes", file)
 	rest := []string{"--label", "ddocker.node=h2", "-p", fmt.Sprint(9200+len(r.made), ":80"), "busybox", "sleep", "100000"}
 	r.docker(asked, append([]string{"run", "-d", "--name", name + "-spare", "--label", "ddocker.spare"}, rest...)...)
 	r.made = append(r.made, name+"-spare")

@@ -108,7 +108,7 @@ func prepareClass(t *testing.T) *class {
 	c.Host(1).GPUs(t, gpu, gpu, gpu)
 	c.Host(2).GPUs(t, gpu, gpu, gpu)
 	c.Cluster(t)
-	c.want(t, `ddocker config apply info.json; mkdir -p .docker/cli-plugins base; ln -s $TOOLS/bin/docker-compose .docker/cli-plugins/
+	c.want(t, `ddocker config apply --yes info.json; mkdir -p .docker/cli-plugins base; ln -s $TOOLS/bin/docker-compose .docker/cli-plugins/
 		openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem -subj /CN=hub -addext subjectAltName=DNS:`+hubName+` 2>/dev/null
 		cp `+here+`/testdata/Dockerfile $TOOLS/../libc.tar base; cp -r `+cmp.Or(os.Getenv("HUB_PYTHON"), here+"/testdata/python")+` base/python
 		ddocker build -q --build-arg TOOLS -t jupyterhub/jupyterhub:5 -t notebook base`, "")

@@ -64,7 +64,7 @@ func (s *Site) Apply(t testing.TB, extras Extras) {
 	if err := os.WriteFile(file, text, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	s.lab.Host(1).DDocker(t, "config", "apply", file)
+	s.lab.Host(1).DDocker(t, "config", "apply", "--yes", file)
 }
 
 // NewUser adds an ordinary user, who asks the agent of host h. Users get the UIDs 6701, 6702 …,

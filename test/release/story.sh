@@ -105,7 +105,7 @@ fill_settings_and_users() {
   if since 23 && ! since 36; then fields+=('"options_for_run": false'); fi
   if since 30 && ! since 36; then fields+=('"admin_prune": "all"'); fi
   settings "${fields[@]}" >settings.json
-  ddocker config apply settings.json
+  if since 36; then ddocker config apply --yes settings.json; else ddocker config apply settings.json; fi
 
   mkdir -p alice
   ddocker user add alice -o alice.tar

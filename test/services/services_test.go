@@ -38,7 +38,7 @@ func openShop(t *testing.T) *shop {
 	l := lab.StartForTest(t, 3, "h2=installed")
 	l.Cluster(t)
 	// Without WireGuard in the kernel, encrypted packets need the agent, which the story stops.
-	if r := l.Host(1).Run("sh", "-c", `ddocker config show | sed '1s/{/{"network_encryption": "off",/' | ddocker config apply -`); r.Code != 0 {
+	if r := l.Host(1).Run("sh", "-c", `ddocker config show | sed '1s/{/{"network_encryption": "off",/' | ddocker config apply --yes -`); r.Code != 0 {
 		t.Fatal(r.Stderr)
 	}
 	proxy, alice := l.Host(1).Address(t), newUser(t, l)

@@ -1,7 +1,6 @@
 package stored
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -167,7 +166,7 @@ func (s *listing) datasets() {
 		version := fmt.Sprint(d.Name, "@", d.Number)
 		s.add("dataset", version, d.Owner, d.ID)
 		if s.level >= 35 {
-			s.add("sharing", version, cmp.Or(d.Sharing, "default"))
+			s.add("sharing", version, d.Sharing)
 		}
 	}
 }

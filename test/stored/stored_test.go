@@ -11,10 +11,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"ddocker/api/notices/notice"
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
 )
@@ -90,6 +92,49 @@ func TestAllReplicasComeToTheSameState(t *testing.T) {
 			l := r.examine(host)
 			r.catchUp(l, voter.Index())
 			r.wantSame(host, r.snapshot(voter), r.snapshot(l))
+		}
+	})
+}
+
+func TestTheUpgradeTellsEachOwnerOnceWhatStaysShared(t *testing.T) {
+	forEachRelease(t, func(r recording) {
+		l := r.examine("voter")
+		r.upgrade(l)
+
+		// The story has hidden users' things, and only its last release could share a user's dataset.
+		want := map[string][]string{}
+		for _, d := range l.Datasets() {
+			isShared := d.Owner == "root" || strings.Contains(r.listed(), "sharing "+d.Ref().String()+" shared")
+			if d.Sharing == "" || l.MayReadDataset("eve", ledger.Member, d) != isShared {
+				r.Errorf("dataset %s of %s has the sharing %q", d.Ref(), d.Owner, d.Sharing)
+			}
+			if isShared && !slices.Contains(want[d.Owner], "dataset unshare "+d.Name) {
+				want[d.Owner] = append(want[d.Owner], "dataset unshare "+d.Name)
+			}
+		}
+		for _, i := range l.Images() {
+			if l.IsImageShared(i) && !l.IsImagePublic(i.ID) {
+				want[i.Owner] = append(want[i.Owner], "image unshare "+i.Name)
+			}
+		}
+
+		for _, user := range []string{"root", "alice", "bob", "dave"} {
+			isUser := func(owner string) bool { return owner == user }
+			var told []string
+			for _, n := range notice.List(l, nil, notice.Reader{Gets: isUser, Sees: isUser}, time.Time{}) {
+				if text := n.Text.String(); strings.Contains(text, "can still read") {
+					told = append(told, text)
+				}
+			}
+			r.Log(user, told)
+			if len(told) != min(1, len(want[user])) || strings.Count(strings.Join(told, ""), " unshare ") != len(want[user]) {
+				r.Fatalf("%s is told %q, want %q", user, told, want[user])
+			}
+			for _, command := range want[user] {
+				if !strings.Contains(told[0], `"ddocker `+command+`"`) {
+					r.Errorf("%s is told %q, without %q", user, told, command)
+				}
+			}
 		}
 	})
 }

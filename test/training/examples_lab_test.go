@@ -132,7 +132,7 @@ func (l *exampleLab) apply(t *testing.T, settings map[string]any) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.Host(1).DDocker(t, "config", "apply", file)
+	l.Host(1).DDocker(t, "config", "apply", "--yes", file)
 }
 
 // exampleUser is an ordinary user with a copy of the examples.

@@ -39,13 +39,14 @@ func TestPipelinesOverDatasets(t *testing.T) {
 	submit := "ddocker submit --code " + code + "/pipeline "
 	alice.Want(t, "mkdir raw; echo 2 -3 0.5 >raw/weights; ddocker dataset create raw ./raw", "raw@1")
 	alice.Want(t, submit+"--name prep --data raw:/raw --output samples:out torch python prepare.py", "")
+	alice.Want(t, "ddocker dataset share samples", "readable by all")
 	alice.Want(t, submit+"--name fit --after prep --data samples:/data --output models:out --gpus 1 --each lr=0.1,0.2,0.3,0.4 torch python train.py {lr} --stay", "")
 	alice.Want(t, submit+"--name report --after fit --data models:/in torch python report.py", "")
 	following := alice.Start(t, "ddocker jobs fetch --follow fit out runs")
 	serving := alice.Start(t, tools+"/torch/bin/tensorboard --logdir runs --host 127.0.0.1 --port 0 --reload_interval 1 --load_fast false")
 
 	awaitCopy(t, l)
-	bob.Want(t, submit+"--name tune --data samples:/data --output tuned:out --gpus 1 --each lr=0.15,0.25 torch python train.py {lr}", "")
+	bob.Want(t, submit+"--name tune --data alice/samples:/data --output tuned:out --gpus 1 --each lr=0.15,0.25 torch python train.py {lr}", "")
 	bob.Want(t, submit+"--name summary --after tune --data tuned:/in torch python report.py", "")
 	for _, role := range []string{"sender", "receiver", "leader"} {
 		victim := awaitCopy(t, l)[role]
@@ -113,7 +114,7 @@ func awaitOutput(t *testing.T, h *lab.Host, pattern string, args ...string) (gro
 // awaitCopy waits until the only holder of the samples is in the middle of a copy, and returns the hosts by their roles.
 func awaitCopy(t *testing.T, l *lab.Lab) map[string]*lab.Host {
 	t.Helper()
-	copying := awaitOutput(t, l.Host(1), `^h(\d) .*copying to h(\d) \([1-8]\d%\).*`, "dataset", "ls", "--format", "{{.Hosts}} {{.Status}}", "samples")
+	copying := awaitOutput(t, l.Host(1), `^h(\d) .*copying to h(\d) \([1-8]\d%\).*`, "dataset", "ls", "--format", "{{.Hosts}} {{.Status}}", "alice/samples")
 	leading := awaitOutput(t, l.Host(1), `h(\d) leader`, "nodes", "--format", "{{.Name}} {{.Role}}")
 	t.Log("samples:", copying[0])
 	host := func(digit string) *lab.Host { return l.Host(int(digit[0] - '0')) }

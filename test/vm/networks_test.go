@@ -42,7 +42,7 @@ func pingFrom(g guest) string {
 
 // setEncryption returns the command that applies the settings with this network_encryption.
 func setEncryption(word string) string {
-	return fmt.Sprintf(`echo '{"network_encryption": "%s", %s' | ddocker config apply -`, word, settings[1:])
+	return fmt.Sprintf(`echo '{"network_encryption": "%s", %s' | ddocker config apply --yes -`, word, settings[1:])
 }
 
 // spreadBehindUFW begins without encryption, because ufw drops only those packets: WireGuard's are answers to each other.

@@ -532,6 +532,7 @@ const plays = {
   async 'the form mounts a dataset of a colleague'(alice) {
     ddocker('run', '--name', 'source', 'busybox', 'sh', '-c', 'mkdir /set; echo cat >/set/labels');
     ddocker('dataset', 'create', 'pets', 'source:/set');
+    ddocker('dataset', 'share', 'pets');
     member('dataset', 'create', 'digits', '.');
     await click(alice, 'New container');
     await alice.getByLabel('Another size').check();

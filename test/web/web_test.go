@@ -26,7 +26,7 @@ func TestPage(t *testing.T) {
 	l.Cluster(t)
 	alice, bob, carol := l.Host(1).NewLaptop(t, "alice"), l.Host(1).NewLaptop(t, "bob"), l.Host(1).NewLaptop(t, "carol")
 	l.Host(1).DDocker(t, "user", "role", "-y", "carol", "admin")
-	carol.Want(t, `echo '{"type": {"<b>small</b>": [1, 1, ""], "1 A100": [1, 1, "A100-SXM4-80GB"]}, "buffer": {"cpu": 0, "mem": 0}, "stopped": "rest"}' | ddocker config apply -`, "")
+	carol.Want(t, `echo '{"type": {"<b>small</b>": [1, 1, ""], "1 A100": [1, 1, "A100-SXM4-80GB"]}, "buffer": {"cpu": 0, "mem": 0}, "stopped": "rest"}' | ddocker config apply --yes -`, "")
 	for _, name := range []string{"train", "evaluate_a_model_with_a_very_long_name_and_no_space_in_it"} {
 		lab.Eventually(t, time.Minute, func() error { // until the GPUs are offered
 			return bob.Command(t.Context(), "ddocker create --gpus 1:A100-SXM4-80GB --ports 0 --time 5h --name "+name+" busybox sleep 9999").Run()

@@ -41,6 +41,12 @@ func tellImpact(impact *ledger.Impact) Text {
 	case protocol.ChangeNoBackups:
 		resume := advice.Command(ledger.BackupCommand(ledger.Kind(first.Kind)) + " " + first.Name + " 24h")
 		return say("%s has ended the backups of your %s. To get new ones: %s", by, things, resume)
+	case protocol.ChangeFewerPoints:
+		return say("%s has lowered the setting backup_keep, so the next backups delete older restore points of your %s", by, things)
+	case protocol.ChangeWeakened:
+		return say("%s has changed the settings for your %s", by, things)
+	case protocol.ChangeStillShared:
+		return tellStillShared(impact)
 	case protocol.ChangeBlocked:
 		text := say("after a change by %s, your %s cannot start again", by, things)
 		if first.Kind == protocol.ItemContainer {
@@ -52,6 +58,21 @@ func tellImpact(impact *ledger.Impact) Text {
 	default:
 		return say("%s has removed your %s", by, things)
 	}
+}
+
+// tellStillShared names what an upgrade has left readable, with the command that closes each thing.
+func tellStillShared(impact *ledger.Impact) Text {
+	text := say("datasets and images are now private until their owner shares them. All users can still read your %s. To end that:", sayThings(impact))
+	for i, thing := range impact.Things {
+		if i > 0 {
+			text = text.then(",")
+		}
+		text = text.then(" %s", advice.Command(fmt.Sprintf("ddocker %s unshare %s", thing.Kind, thing.Name)))
+	}
+	if impact.More > 0 {
+		text = text.then(". For the others, see %s and %s", advice.Command("ddocker dataset ls --mine"), advice.Command("ddocker images"))
+	}
+	return text
 }
 
 // sayThings returns "container nb (mounts dataset scans@1), container fit and 3 more".

@@ -8,13 +8,16 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
+	"ddocker/cli/command/approval"
 	"ddocker/cli/console"
 	"ddocker/cli/syntax"
 	"ddocker/cli/table"
@@ -23,6 +26,8 @@ import (
 
 // configLimit is the largest accepted settings file, in bytes.
 const configLimit = 1 << 20
+
+const yesHelp = "Do not ask, even if somebody loses files or privacy"
 
 // NewConfig returns the command "ddocker config".
 func NewConfig(a *command.App) *cobra.Command {
@@ -36,21 +41,25 @@ func NewConfig(a *command.App) *cobra.Command {
 		RunE:              func(c *cobra.Command, _ []string) error { return showConfig(c.Context(), a, format) },
 	}
 	format.Flag(show)
-	dryRun := false
+	var review approval.Options
 	apply := &cobra.Command{
 		Use:     "apply [OPTIONS] FILE",
 		Short:   "Apply settings from a file or standard input (-)",
 		Example: "  ddocker config apply --dry-run info.json\n  ddocker config apply info.json",
 		Args:    syntax.Arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
-			if format != "" && !dryRun {
+			if format != "" && !review.DryRun {
 				return syntax.UsageError{Command: c, Code: 125, Message: "--format needs --dry-run"}
 			}
-			return applyConfig(c.Context(), a, args[0], dryRun, format)
+			if review.DryRun {
+				return tryConfig(c.Context(), a, args[0], format)
+			}
+			return applyConfig(c.Context(), a, args[0], &review)
 		},
 	}
 	format.Flag(apply)
-	apply.Flags().BoolVar(&dryRun, "dry-run", false, "Only check the file, and list what it would change and preempt")
+	apply.Flags().BoolVar(&review.DryRun, "dry-run", false, "Only check the file, and list what it would change and preempt")
+	apply.Flags().BoolVarP(&review.Yes, "yes", "y", false, yesHelp)
 	template := &cobra.Command{
 		Use:               "template",
 		Short:             "Print an example info.json with explanations",
@@ -93,64 +102,117 @@ func showConfig(ctx context.Context, a *command.App, format table.AnswerFormat) 
 	return format.Print(a.Stdout, settings)
 }
 
-func applyConfig(ctx context.Context, a *command.App, file string, dryRun bool, format table.AnswerFormat) error {
-	text, err := readConfig(a, file)
-	if err != nil {
-		return err
-	}
-	cluster, err := a.Connect()
-	if err != nil {
-		return err
-	}
+// proposal is a file of settings on its way to the cluster.
+type proposal struct {
+	app     *command.App
+	cluster *apiclient.Connection
+	file    string
+	text    []byte
+	base    []byte // the cluster's settings, which it is to replace
+}
 
-	// The agent judges the file, so a failed comparison stops nothing.
-	changes, incomplete := findChanges(ctx, a, cluster, text)
-
-	path := protocol.PathSettings
-	if dryRun {
-		path = protocol.PathTrial
+func readProposal(ctx context.Context, a *command.App, file string) (p proposal, err error) {
+	p.app, p.file = a, file
+	if p.text, err = readConfig(a, file); err != nil {
+		return p, err
 	}
-	answer, err := cluster.Read(ctx, http.MethodPost, path, url.Values{"name": {file}}, text)
+	if p.cluster, err = a.Connect(); err != nil {
+		return p, err
+	}
+	p.base, err = fetchConfig(ctx, p.cluster)
+	return p, err
+}
+
+func (p *proposal) post(ctx context.Context, path string, query url.Values) ([]byte, error) {
+	query.Set("name", p.file)
+	answer, err := p.cluster.Read(ctx, http.MethodPost, path, query, p.text)
 	if hasStatus(err, http.StatusBadRequest) {
-		return fmt.Errorf("nothing was changed, because %s has mistakes:\n%w", file, err)
+		return nil, fmt.Errorf("nothing was changed, because %s has mistakes:\n%w", p.file, err)
 	}
+	return answer, err
+}
+
+// findChanges compares the file with the cluster's settings. The agent judges the file, so a failed comparison stops nothing.
+func (p *proposal) findChanges() []protocol.SettingChange {
+	if p.app.CompareSettings == nil {
+		return nil
+	}
+
+	changes, err := p.app.CompareSettings(p.base, p.text)
+	if err != nil {
+		p.app.Warn("cannot list all fields that change: " + command.Describe(err))
+	}
+	return changes
+}
+
+func printChanges(a *command.App, changes []protocol.SettingChange) {
+	for _, c := range changes {
+		fmt.Fprintf(a.Stderr, "%s: %s -> %s\n", c.Field, c.Old, c.New)
+	}
+}
+
+func tryConfig(ctx context.Context, a *command.App, file string, format table.AnswerFormat) error {
+	p, err := readProposal(ctx, a, file)
+	if err != nil {
+		return err
+	}
+	answer, err := p.post(ctx, protocol.PathTrial, url.Values{})
 	if err != nil {
 		return err
 	}
 
+	changes := p.findChanges()
 	if format == "" {
-		for _, c := range changes {
-			fmt.Fprintf(a.Stderr, "%s: %s -> %s\n", c.Field, c.Old, c.New)
+		printChanges(a, changes)
+	}
+	return writeTrial(a, file, answer, changes, format)
+}
+
+func applyConfig(ctx context.Context, a *command.App, file string, review *approval.Options) error {
+	p, err := readProposal(ctx, a, file)
+	if err != nil {
+		return err
+	}
+	_, err = p.apply(ctx, review)
+	return err
+}
+
+// apply replaces the settings, and asks first if somebody loses files or privacy.
+func (p *proposal) apply(ctx context.Context, review *approval.Options) (isApplied bool, err error) {
+	// The changes come before the question, and only once the agent has accepted the file.
+	showChanges := sync.OnceFunc(func() { printChanges(p.app, p.findChanges()) })
+	verdict, err := review.Approve(ctx, p.app, func() (protocol.Plan, error) {
+		var trial protocol.Trial
+		answer, err := p.post(ctx, protocol.PathTrial, url.Values{protocol.QueryPlanOnly: {"1"}})
+		if err == nil {
+			err = apiclient.Understand(protocol.PathTrial, answer, &trial)
 		}
+		if trial.Plan.ChangesAnything() {
+			showChanges()
+		}
+		return trial.Plan, err
+	})
+	if !verdict.IsApproved {
+		return false, err
 	}
-	if incomplete != nil {
-		a.Warn("cannot list all fields that change: " + command.Describe(incomplete))
+
+	answer, err := p.post(ctx, protocol.PathSettings, url.Values{protocol.QueryReplaces: {protocol.SettingsDigest(p.base)}})
+	if err != nil {
+		return false, err
 	}
-	if dryRun {
-		return writeTrial(a, file, answer, changes, format)
-	}
+	showChanges()
 
 	var applied protocol.Settings
 	if json.Unmarshal(answer, &applied) == nil {
+		shown := append(verdict.Plan.Sentences(), verdict.Plan.Warnings...)
 		for _, warning := range applied.Warnings {
-			fmt.Fprintln(a.Stderr, "WARNING: "+warning)
+			if !slices.Contains(shown, warning) {
+				fmt.Fprintln(p.app.Stderr, "WARNING: "+warning)
+			}
 		}
 	}
-	fmt.Fprintln(a.Stderr, `Applied the settings to the whole cluster. "ddocker config show" prints them.`)
-	return nil
-}
-
-// findChanges compares the text of a file with the cluster's settings.
-func findChanges(ctx context.Context, a *command.App, cluster *apiclient.Connection, text []byte) ([]protocol.SettingChange, error) {
-	if a.CompareSettings == nil {
-		return nil, nil
-	}
-
-	shown, err := fetchConfig(ctx, cluster)
-	if err != nil {
-		return nil, err
-	}
-	return a.CompareSettings(shown, text)
+	fmt.Fprintln(p.app.Stderr, `Applied the settings to the whole cluster. "ddocker config show" prints them.`)
+	return true, nil
 }
 
 // hasStatus reports whether err is the agent's refusal with this HTTP status.

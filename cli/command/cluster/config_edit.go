@@ -16,6 +16,7 @@ import (
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
+	"ddocker/cli/command/approval"
 	"ddocker/cli/console"
 	"ddocker/cli/syntax"
 	"ddocker/protocol"
@@ -26,27 +27,31 @@ const editHeader = `// Save and quit to apply these settings to the whole cluste
 `
 
 func newConfigEdit(a *command.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "edit",
+	var review approval.Options
+	c := &cobra.Command{
+		Use:   "edit [OPTIONS]",
 		Short: "Change the cluster's settings in an editor",
 		Long: "Open the cluster's settings in VISUAL or EDITOR, and apply the result.\n" +
 			"Your info.json, with its list of hosts, stays as it is.",
 		Example:           "  ddocker config edit",
 		Args:              syntax.Arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(c *cobra.Command, _ []string) error { return editConfig(c.Context(), a) },
+		RunE:              func(c *cobra.Command, _ []string) error { return editConfig(c.Context(), a, &review) },
 	}
+	c.Flags().BoolVarP(&review.Yes, "yes", "y", false, yesHelp)
+	return c
 }
 
 // configDraft is a copy of the settings in a temporary file.
 type configDraft struct {
 	app     *command.App
 	cluster *apiclient.Connection
+	review  *approval.Options
 	file    string
 	base    []byte // the cluster's settings when the copy was made
 }
 
-func editConfig(ctx context.Context, a *command.App) error {
+func editConfig(ctx context.Context, a *command.App, review *approval.Options) error {
 	cluster, err := a.Connect()
 	if err != nil {
 		return err
@@ -68,7 +73,7 @@ func editConfig(ctx context.Context, a *command.App) error {
 		return errors.Join(err, os.Remove(file.Name()))
 	}
 	a.Lingers.Store(true) // Ctrl-C must not leave the editor behind on the terminal
-	draft := configDraft{a, cluster, file.Name(), base}
+	draft := configDraft{a, cluster, review, file.Name(), base}
 	err = draft.editAndApply(ctx)
 	if err != nil && draft.hasEdits() {
 		fmt.Fprintf(a.Stderr, "Your edits are saved in %s\n", draft.file)
@@ -118,7 +123,17 @@ func (d configDraft) apply(ctx context.Context) error {
 	if !bytes.Equal(current, d.base) {
 		return errors.New(`your edits were not applied, because somebody else has changed the settings meanwhile: run "ddocker config edit" again, and copy your changes over`)
 	}
-	return applyConfig(ctx, d.app, d.file, false, "")
+
+	text, err := readConfig(d.app, d.file)
+	if err != nil {
+		return err
+	}
+	edited := proposal{d.app, d.cluster, d.file, text, d.base}
+	isApplied, err := edited.apply(ctx, d.review)
+	if err == nil && !isApplied { // an error keeps the draft
+		return errors.New("your edits were not applied")
+	}
+	return err
 }
 
 func runEditor(a *command.App, file string) error {

@@ -49,6 +49,8 @@ func TestConfigEditLosesNothing(t *testing.T) {
 			})
 			if c.forbidden {
 				g.Answers("POST "+protocol.PathTrial, http.StatusForbidden, "only admins")
+			} else {
+				g.Answers("POST "+protocol.PathTrial, http.StatusOK, "{}")
 			}
 			r := clitest.Execute(t, strings.NewReader(""), map[string]string{"DDOCKER_HOST": g.Socket, "EDITOR": c.editor}, "config", "edit")
 			left, _ := filepath.Glob(drafts + "/ddocker-settings-*")

@@ -1,10 +1,12 @@
 package cluster_test
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"ddocker/cli"
@@ -27,10 +29,13 @@ func TestConfigShowsAppliesAndExplains(t *testing.T) {
 	if err := os.WriteFile(file, []byte(`{"start_port_num": 1}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	g.HandleFunc("POST /ddocker/settings", func(w http.ResponseWriter, r *http.Request) {
+	g.Answers("POST "+protocol.PathSettings, http.StatusOK, "{}")
+	g.HandleFunc("POST "+protocol.PathTrial, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("name") == "-" {
 			http.Error(w, "-:1:2: /x: unknown field\n-:1:5: /y: unknown field", http.StatusBadRequest)
+			return
 		}
+		fmt.Fprint(w, "{}")
 	})
 	g.Runs(t, "", "config", "apply", file).Wants(t, 0, "", "Applied the settings")
 	var sent map[string]int
@@ -66,5 +71,45 @@ func TestConfigNamesTheFieldsThatChange(t *testing.T) {
 		})
 		got := clitest.Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
 		got.Wants(t, 0, want.stdout, want.stderr)
+	}
+}
+
+func TestConfigAsksWhenSomebodyLosesPrivacy(t *testing.T) {
+	const present = `{"visibility": "own"}`
+	file := filepath.Join(t.TempDir(), "info.json")
+	if err := os.WriteFile(file, []byte("{}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("TMPDIR", t.TempDir())
+
+	for _, c := range []struct {
+		args, input string
+		isApplied   bool
+	}{
+		{"apply " + file, "n\n", false},
+		{"apply " + file, "", false},
+		{"apply -", "{}", false},
+		{"edit", "n\n", false},
+		{"apply " + file, "y\n", true},
+		{"apply --yes -", "{}", true},
+		{"edit --yes", "", true},
+	} {
+		g := clitest.NewAgent(t)
+		g.HandleFunc("GET "+protocol.PathSettings, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, present) })
+		g.Answers("POST "+protocol.PathTrial, http.StatusOK, `{"Plan":{"Effects":[{"Change":"weakened","Kind":"setting","Name":"visibility"}]}}`)
+		var isApplied atomic.Bool
+		g.HandleFunc("POST "+protocol.PathSettings, func(_ http.ResponseWriter, r *http.Request) {
+			isApplied.Store(true)
+			if got := r.URL.Query().Get(protocol.QueryReplaces); got != protocol.SettingsDigest([]byte(present)) {
+				t.Errorf("%s replaces the settings %q", c.args, got)
+			}
+		})
+
+		environment := map[string]string{"DDOCKER_HOST": g.Socket, "EDITOR": "sed -i s/own/all/"}
+		r := clitest.Execute(t, strings.NewReader(c.input), environment, strings.Fields("config "+c.args)...)
+		clitest.WantWords(t, r.Stderr, "This will weaken:", "1 setting: visibility")
+		if isApplied.Load() != c.isApplied {
+			t.Errorf("%s with the input %q is applied: %t", c.args, c.input, isApplied.Load())
+		}
 	}
 }

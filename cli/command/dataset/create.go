@@ -62,7 +62,7 @@ func newCreate(a *command.App) *cobra.Command {
 	c.Flags().StringVarP(&o.volume, "volume", "v", "", "Take the files of this `volume`")
 	c.Flags().BoolVar(&o.add, "add", false, "Keep the newest version's other files")
 	c.Flags().BoolVarP(&o.FollowsLinks, "follow-link", "L", false, "Upload the targets of links that lead outside")
-	c.Flags().BoolVar(&o.private, "private", false, "Hide it from other users")
+	c.Flags().BoolVar(&o.private, "private", false, "Refuse if the dataset is shared")
 	c.Flags().BoolVar(&o.KeepsCredentials, "keep-credentials", false, "Include .env, .ssh, etc.")
 	c.Flags().BoolVar(&o.wait, "wait", false, "Wait for a second copy")
 	c.Flags().BoolVarP(&o.quiet, "quiet", "q", false, "Only print NAME@VERSION")

@@ -113,7 +113,7 @@ func newRow(d *protocol.Dataset) row {
 	r := row{
 		Name: d.Name, Version: d.Version, Size: "-", Files: "-", Owner: table.Dash(d.Owner), LastUsed: "never", Status: describeStatus(d),
 		ID: d.ID, Digest: d.Digest, Job: d.Job, SizeBytes: d.Bytes, FileCount: d.Files, Copies: len(hosts),
-		Sharing: cmp.Or(string(d.Sharing), "default"), Readers: table.Dash(string(d.Readers)),
+		Sharing: string(d.Sharing), Readers: table.Dash(string(d.Readers)),
 		CreatedTime: table.KnownTime(d.Created), LastUsedTime: table.KnownTime(d.Used),
 	}
 	for _, host := range d.Down {

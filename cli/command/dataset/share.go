@@ -10,6 +10,7 @@ import (
 
 	"ddocker/cli/command"
 	"ddocker/cli/command/completion"
+	"ddocker/cli/console"
 	"ddocker/cli/syntax"
 	"ddocker/protocol"
 )
@@ -18,7 +19,7 @@ func newShare(a *command.App) *cobra.Command {
 	return &cobra.Command{
 		Use:               "share [OWNER/]NAME...",
 		Short:             "Let all users read datasets",
-		Long:              `Let all users read and mount a dataset, with its present and future versions, even if the setting "visibility" is "own".`,
+		Long:              "Let all users read and mount a dataset, with its present and future versions. The sharing ends when its last version is removed.",
 		Example:           "  ddocker dataset share imagenet",
 		Args:              syntax.Arguments(1, -1),
 		ValidArgsFunction: completion.Names(a, 0, completion.DatasetNames),
@@ -31,7 +32,7 @@ func newUnshare(a *command.App) *cobra.Command {
 		Use:   "unshare [OWNER/]NAME...",
 		Short: "Make datasets private",
 		Long: "Let only the owner and administrators see and read a dataset, with its present and future versions. " +
-			"Other users' containers that mount it keep running, but cannot start again.",
+			"Other users' containers that mount it go on reading it until they stop, and cannot start again.",
 		Example:           "  ddocker dataset unshare scans",
 		Args:              syntax.Arguments(1, -1),
 		ValidArgsFunction: completion.Names(a, 0, completion.DatasetNames),
@@ -57,8 +58,11 @@ func setSharing(ctx context.Context, a *command.App, names []string, isPrivate b
 		}
 
 		fmt.Fprintln(a.Stdout, result.Dataset.DescribeReaders())
+		if result.Opens != "" {
+			fmt.Fprintln(a.Stderr, result.Opens)
+		}
 		for _, warning := range result.Warnings {
-			a.Warn(warning)
+			a.Warn(console.OneLine(warning))
 		}
 		return nil
 	})

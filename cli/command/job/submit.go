@@ -84,7 +84,7 @@ func NewSubmit(a *command.App) *cobra.Command {
 	f.StringSliceVar(&o.after, "after", nil, "Start only after this `JOB` has succeeded")
 	f.StringSliceVar(&o.afterAny, "after-any", nil, "Start after this `JOB` has ended, even unsuccessfully")
 	f.StringArrayVar(&o.outputs, "output", nil, "Keep a directory as a dataset: `NAME:PATH`")
-	f.BoolVar(&o.privateOutput, "private-output", false, "Make the output private")
+	f.BoolVar(&o.privateOutput, "private-output", false, "Refuse if the output is shared")
 	f.BoolVar(&o.keepCredentials, "keep-credentials", false, "Keep credentials in the output")
 	f.UintVar(&o.retries, "retries", 0, "Restart a failed member up to `N` times")
 	f.UintVar(&o.parallel, "parallel", 0, "Run at most `N` members at once")
