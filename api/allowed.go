@@ -70,7 +70,7 @@ func (a *API) allowed(c *fleet.Call) error {
 	switch {
 	case c.Row.May == 0:
 		return wire.Forbidden("%s %s is refused: the route has no rule for who may use it", c.Row.Method, c.Row.Path)
-	case how == fleet.Owns && c.Expects.IsSet():
+	case how == fleet.Owns && (c.Expects.IsSet() || c.IsRemovalByCompose()):
 	case a.Who(c).Admin(), c.Row.May == fleet.Open, c.Row.May == fleet.Lists, how == fleet.Sees && !a.OnlyOwn(c):
 		return nil
 	case c.Row.May == fleet.Admins:
@@ -81,6 +81,9 @@ func (a *API) allowed(c *fleet.Call) error {
 		return err // what cannot be checked is refused
 	}
 	for i := range things {
+		if c.IsRemovalByCompose() && c.IsForeignToCompose(things[i].Owners...) {
+			return things[i].Unknown
+		}
 		if err := a.May(c, how, &things[i]); err != nil {
 			return err
 		}

@@ -122,5 +122,5 @@ func adviseProjectName(err error, ref, project string) error {
 	if !is || refused.Status != http.StatusForbidden || project == "" || !strings.HasPrefix(ref, project+"_") {
 		return err
 	}
-	return wire.Forbid(ledger.Sentencef(`%s: the name of a compose project is unique in the cluster, so choose another one with "docker compose -p NAME"`, wire.SentenceOf(err)))
+	return wire.Forbid(ledger.Sentencef("%s: %s", wire.SentenceOf(err), adviceProjectName))
 }

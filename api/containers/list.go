@@ -98,13 +98,15 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 	if len(ages) == 0 && q.all {
 		rows = append(rows, a.lostRows(q)...)
 	}
+	isProjects := f.NamesCompose()
 	rows = slices.DeleteFunc(rows, func(r containerRow) bool {
 		isOfUser := owners.Matches(r.Owner) || query.Has(protocol.QueryAccounts) && owners.Matches(r.account)
 		isOfJob := len(jobs) == 0 || jobs.Matches(wire.Label(wire.Field(r.Data, "Labels"), protocol.LabelJob))
-		return !isOfUser || !isOfJob || !accounts.Matches(r.account)
+		isOfOtherProject := isProjects && c.IsForeignToCompose(r.Owner)
+		return !isOfUser || !isOfJob || !accounts.Matches(r.account) || isOfOtherProject
 	})
 	rows = hideEmptyLeftovers(a.hideFromCompose(rows, f), f)
-	if f.NamesCompose() {
+	if isProjects {
 		a.listings.note(rows)
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) { showComposeImages(l, rows) })

@@ -41,6 +41,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 		r.resolveVolumes,
 		r.readSpec,
 		r.checkSpec,
+		r.checkProject,
 		r.askImage,
 
 		// What the ledger is asked for.

@@ -35,9 +35,6 @@ func (c *Call) AcceptsAbsence() bool {
 // IsFromDdocker reports whether the client is ddocker's own command line.
 func (c *Call) IsFromDdocker() bool { return strings.HasPrefix(c.UserAgent(), "ddocker/") }
 
-// IsFromCompose reports whether the client is Docker Compose.
-func (c *Call) IsFromCompose() bool { return strings.HasPrefix(c.UserAgent(), "compose/") }
-
 // Reading is the result of a request that only reads.
 type Reading struct {
 	status.Facts          // of the container that serves the request, which a move may have changed

@@ -129,7 +129,7 @@ func (a *Objects) lostVolumeRows(c *fleet.Call, owners wire.OwnerFilter) (rows [
 		is := wire.Facts{ID: lost.Object.ID, Name: lost.Object.Name, Used: true}
 		json.Unmarshal(r["Labels"], &is.Labels) // cannot fail: rowOf wrote them
 		json.Unmarshal(r["Driver"], &is.Driver)
-		isSeen := sees(lost.Object.Owner) && !a.isUnlistedForCompose(c, lost.Object.Name, lost.Object, names)
+		isSeen := sees(lost.Object.Owner) && !c.IsForeignToCompose(lost.Object.Owner)
 		if !isSeen || !owners.Matches(lost.Object.Owner) || !f.MayMatch(&is) {
 			continue
 		}

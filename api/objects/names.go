@@ -21,7 +21,8 @@ func (a *Objects) ResolveVolume(c *fleet.Call, name ledger.VolumeName) (string, 
 	} else if c.Method != wire.Get || c.IsFromCompose() {
 		a.ReadSoon(c.Context())
 	}
-	if volume := a.FindAnyVolume(c, name); volume != "" && !a.isForeignToCompose(c, volume) {
+	// An administrator's compose file can name any volume as external.
+	if volume := a.FindAnyVolume(c, name); volume != "" && (a.Who(c).Admin() || !a.isForeignToCompose(c, volume)) {
 		return volume, nil
 	}
 	return "", &ledger.Refusal{Code: ledger.Unknown, Message: noSuch(ledger.Volume, string(name))}

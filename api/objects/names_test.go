@@ -127,10 +127,10 @@ func TestComposeDoesNotTakeAnotherUsersVolumeForItsProjects(t *testing.T) {
 			h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"shop_db"}`)
 		}
 		w.As("root", ledger.Admin)
-		if list, err := compose.VolumeList(w.Context(), volume.ListOptions{}); err != nil || len(list.Volumes) != 1 {
+		if list, err := compose.VolumeList(w.Context(), volume.ListOptions{}); err != nil || len(list.Volumes) > 0 {
 			t.Errorf("an administrator's compose lists %v: %v", list.Volumes, err)
 		}
-		if err := compose.VolumeRemove(w.Context(), "shop_db", true); err == nil || !strings.Contains(err.Error(), "another volume to lee") {
+		if err := compose.VolumeRemove(w.Context(), "shop_db", true); err != nil {
 			t.Errorf("an administrator's compose removes with %v", err)
 		}
 		apitest.WantList(t, "volumes of the engine", h.ObjectNames(), "shop_db", "shop_db--lee")

@@ -133,7 +133,6 @@ func NewID() string {
 // listVolumes merges the volumes of all hosts. The cluster's volumes are listed as their home shows
 // them.
 func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) error {
-	names := a.CallVolumes(c)
 	c, owners := takeOwnerFilter(c)
 	c, hasName := takeNameFilter(c)
 	c, isOnHost := takeHostFilter(c)
@@ -143,7 +142,7 @@ func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	rows = slices.DeleteFunc(a.correctDangling(c, rows), func(r wire.Row) bool {
 		volume, _ := wire.StringField(r, "Name")
-		isSeen := a.MaySeeObject(c, ledger.Volume, r) && !a.isUnlistedForCompose(c, volume, a.RowObject(ledger.Volume, r), names)
+		isSeen := a.MaySeeObject(c, ledger.Volume, r) && !a.isForeignToCompose(c, volume)
 		return !isSeen || a.hideFromCompose(c, r) || !a.labelOwner(ledger.Volume, r, owners)
 	})
 	a.DescribeVolumes(c, rows)
@@ -265,9 +264,6 @@ func (a *Objects) planVolumeRemoval(c *fleet.Call) (plan protocol.Plan, err erro
 }
 
 func (a *Objects) removeVolume(w http.ResponseWriter, c *fleet.Call) error {
-	if err := a.checkComposeRemoval(c); err != nil {
-		return err
-	}
 	f := a.locate(c.Ref, c.Volume)
 	if err := a.CheckVolumeMeant(c); err != nil {
 		return err
