@@ -152,7 +152,7 @@ func (l *Ledger) mayUseNewerPoints(p *Placement, c *Copy) bool {
 // planNewVolume adds the successor of a volume to a plan, and returns its name on the engines.
 func (l *Ledger) planNewVolume(plan *ContainerRestorePlan, old *Object, called VolumeName) string {
 	owner := cmp.Or(old.Owner, plan.Before.Placement.Owner)
-	o := Object{Kind: Volume, Spec: old.Spec, Users: 1, Created: l.at.UTC(), Index: l.index}
+	o := Object{Kind: Volume, Account: old.Account, Spec: old.Spec, Users: 1, Created: l.at.UTC(), Index: l.index}
 	o.rename(l.findPrivateName(called, owner), owner)
 	o.Alias = VolumeName(o.Name) // until the restore is done
 	plan.volumes = append(plan.volumes, o)

@@ -156,7 +156,7 @@ func (l *Ledger) restoreVolume(c *RestoreVolume) Result {
 	}
 	name := l.findPrivateName(plan.Called, was.Owner)
 	o := &Object{
-		Kind: Volume, Name: name, ID: name, Owner: was.Owner, Home: backupHost, Spec: renameSpec(was.Spec, name),
+		Kind: Volume, Name: name, ID: name, Owner: was.Owner, Account: was.Account, Home: backupHost, Spec: renameSpec(was.Spec, name),
 		Alias: plan.Called, Public: isPublic, Restored: true, Filled: true, Users: 1, Created: l.at.UTC(), Index: l.index,
 		Transfer: &Transfer{ID: l.index, Stage: TransferSwitched, To: backupHost, Began: l.at.UTC(), By: c.By, Restore: &restore},
 		Backup:   was.Backup.withoutCopies(l.at),

@@ -251,7 +251,7 @@ func (b *Backup) moved() *Backup {
 // asLastCopy returns the record of copies whose volume is gone. It has no host and a name of its own, so no engine's volume
 // is taken for it.
 func (l *Ledger) asLastCopy(o *Object, newest, consistent *Copy) LostObject {
-	kept := Object{Kind: Volume, Name: newest.ID(), Owner: o.Owner, Spec: o.Spec, Alias: cmp.Or(o.Formerly, o.Called())}
+	kept := Object{Kind: Volume, Name: newest.ID(), Owner: o.Owner, Account: o.Account, Spec: o.Spec, Alias: cmp.Or(o.Formerly, o.Called())}
 	kept.Public, kept.Backup = o.isPublic(kept.Alias), o.Backup.withoutCopies(o.Backup.Began)
 	kept.Backup.Copy, kept.Backup.LastConsistent, kept.Backup.Older = newest, consistent, o.Backup.Older
 	return LostObject{Object: kept, At: l.at.UTC(), Quiet: true}

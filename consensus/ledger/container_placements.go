@@ -40,6 +40,7 @@ func (l *Ledger) reserve(c *Reserve) Result {
 		}
 		l.addUse(key, n.Node, owner, c.caches(key))
 	}
+	l.noteAccount(p)
 	l.settleMountedBackups(c)
 	l.giveBlocks(p)
 	l.addPlacement(n, p)

@@ -50,6 +50,7 @@ func (l *Ledger) raise(c *Raise) Result {
 		l.closeImages()
 		l.closeDatasets()
 		l.noteStillShared()
+		l.markPossibleHomes()
 	}
 	return Result{}
 }

@@ -34,6 +34,9 @@ type Object struct {
 	Owner string          `json:"owner,omitempty"`
 	Home  string          `json:"home"` // node ID
 	Spec  json.RawMessage `json:"spec,omitempty"`
+	// Account is the first [Placement.Account] that has mounted an administrator's volume, or [SomeAccount]. The owner's prune
+	// spares such a volume.
+	Account string `json:"account,omitempty"`
 	// On are its instances, sorted by node.
 	On []Instance `json:"on,omitempty"`
 	// Span is set if it is a network that can spread. Otherwise Confined says why.

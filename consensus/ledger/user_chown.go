@@ -157,7 +157,8 @@ func (l *Ledger) keepVolumeNames(c *Chown, g gift) *Refusal {
 		if o == nil {
 			continue
 		}
-		if o.Owner = c.To; o.Kind != Volume {
+		o.Owner, o.Account = c.To, ""
+		if o.Kind != Volume {
 			continue
 		}
 		if _, known := byOwner[b.Owner]; !known {
@@ -264,7 +265,8 @@ func (l *Ledger) chownLost(c *Chown, g gift, at time.Time) {
 		if !given(o.Kind, o.Name, o.Owner) || l.lostObjects[i].Quiet && c.From == "" {
 			continue
 		}
-		if o.Owner = c.To; now != nil {
+		o.Owner, o.Account = c.To, ""
+		if now != nil {
 			o.Alias = now.Alias
 		}
 	}
