@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/volume"
 
@@ -225,8 +226,8 @@ func TestACopyOutlivesARemovalOnTheHostsOwnEngine(t *testing.T) {
 		s.wantInBackup("nb", "/work", "first")
 		s.remove("kim", "nb")
 		time.Sleep(sweptWithin)
-		if rows := s.listBackups("kim"); len(rows) > 0 {
-			t.Errorf("after kim's own removal she has the backups %q", rows)
+		if s.backup().Expires.IsZero() {
+			t.Error("after kim's own removal the backup does not expire")
 		}
 		s.wantInVolume("data", s.far, "newer")
 	})
@@ -269,5 +270,28 @@ func TestAnEndedMemberIsCopiedEverMoreRarelyUntilFilesAreCopiedIntoIt(t *testing
 		_ = s.entry.dockerOf("kim").CopyToContainer(s.soon(), id, "/", http.NoBody, container.CopyToContainerOptions{}) // only its effect is judged
 		time.Sleep(20 * time.Second)
 		s.wantInBackup("train", "/work", "corrected")
+	})
+}
+
+func TestAPrunedContainerCanBeRestoredAndItsBackupGoesOn(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *saved) {
+		kim := s.entry.dockerOf("kim")
+		s.must(kim.ContainerStop(s.soon(), "nb", container.StopOptions{}))
+		_, err := kim.ContainersPrune(s.soon(), filters.Args{})
+		s.must(err)
+
+		time.Sleep(sweptWithin)
+		if rows, is := s.listBackups("kim"), s.backup(); !slices.Equal(rows, []string{"nb removed"}) || is.Expires.IsZero() {
+			t.Fatalf("kim sees %q, which expires at %v", rows, is.Expires)
+		}
+
+		_, err = s.restore()
+		s.must(err)
+		s.must(s.start())
+		s.copyNow()
+		s.wantInBackup("nb", "/work", "first")
+		if is := s.backup(); !is.Expires.IsZero() {
+			t.Errorf("the backup of the restored container expires at %v", is.Expires)
+		}
 	})
 }

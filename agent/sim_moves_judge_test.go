@@ -192,6 +192,7 @@ func (c *caravan) judge() {
 	for _, wrong := range c.await(func() (wrong []string) {
 		if wrong = c.listUnderWay(); len(wrong) == 0 {
 			c.removeAbandoned()
+			c.removeExpiringBackups(protocol.PathBackups, protocol.PathBackup)
 			c.fetchVolumes()
 			all = c.listCopies(nil)
 			wrong = slices.Concat(c.listLeftovers(all), c.left(), c.idle(), c.listUnderWay())
@@ -573,7 +574,8 @@ func (c *caravan) clear(keeps func(*traveller) bool) {
 				c.note(-1, "rm volume %s: %v", v.Name, c.removeVolume(v.Name))
 			}
 		}
-		c.removeExpiringBackups()
+		c.removeExpiringBackups(protocol.PathBackups, protocol.PathBackup)
+		c.removeExpiringBackups(protocol.PathVolumeBackups, protocol.PathVolumeBackup)
 		for _, e := range all {
 			if !stays(e.Name) {
 				wrong = append(wrong, fmt.Sprint(e, " is left"))
@@ -596,15 +598,15 @@ func (c *caravan) removeVolume(name string) error {
 	return by.docker().VolumeRemove(c.soon(), name, false)
 }
 
-// removeExpiringBackups deletes the backups of the volumes that their owners have removed, instead of waiting until they expire.
-func (c *caravan) removeExpiringBackups() {
+// removeExpiringBackups deletes the backups of what its owners have removed, instead of waiting until they expire.
+func (c *caravan) removeExpiringBackups(pathOfAll, pathOfOne string) {
 	var list []protocol.ListedBackup
 	by := c.machines[0]
-	_ = by.ask(http.MethodGet, protocol.PathVolumeBackups, &list) // the caller repeats this while stages are left
+	_ = by.ask(http.MethodGet, pathOfAll, &list) // the caller repeats this while stages are left
 
 	for _, b := range list {
 		if b.State == protocol.BackupRemoved && !b.Expires.IsZero() {
-			c.note(-1, "end the backup of %s: %v", b.Name, by.ask(http.MethodDelete, protocol.FillPath(protocol.PathVolumeBackup, b.ID)+"?force=1", nil))
+			c.note(-1, "end the backup of %s: %v", b.Name, by.ask(http.MethodDelete, protocol.FillPath(pathOfOne, b.ID)+"?force=1", nil))
 		}
 	}
 }

@@ -47,7 +47,7 @@ type Backup struct {
 	Keep  int     `json:"keep,omitempty"`
 	// KeepsWeek says that the first point was made at level 31 or later: see [Ledger.KeepOf].
 	KeepsWeek bool `json:"keepsWeek,omitempty"`
-	// Removed says that the owner has removed the volume: see [Backup.Expires].
+	// Removed says that the owner has removed the volume or container: see [Backup.Expires].
 	Removed bool `json:"removed,omitempty"`
 	// FoundOf is set if hosts have found the points, and the ledger lacks their subject: see [HistoryOf].
 	FoundOf string `json:"foundOf,omitempty"`

@@ -13,7 +13,7 @@ import (
 // keepEmptied is how long the last files of an emptied volume stay at least.
 const keepEmptied = 7 * 24 * time.Hour
 
-// ExpireBackups deletes the backups of removed volumes whose time is over. Any node may propose it.
+// ExpireBackups deletes the backups of removed volumes and containers whose time is over. Any node may propose it.
 type ExpireBackups struct{}
 
 // holdUntil makes a point stay until a time at least. The point must not be the ledger's own.
@@ -91,23 +91,54 @@ func (l *Ledger) keepRemoved(o *Object) {
 	l.keepLastCopy(&removed)
 }
 
-// ExpiredBackups returns the backups that an [ExpireBackups] would delete at a time.
-func (l *Ledger) ExpiredBackups(now time.Time) (list []*Backup) {
+// holdRemoved lets the points of a container that its owner has removed expire, if they have outlived it.
+func (l *Ledger) holdRemoved(removed *Placement) {
+	// In old logs, what had outlived a container stayed until a user deleted it.
+	if l.replaysBelow(36) {
+		return
+	}
+
+	l.changeLost(removed.ID, func(lost *LostEntry) {
+		p := &lost.Placement
+		if !lost.Quiet || !l.keepsCopy(lost) || p.Backup.Removed || l.HasLastCopyOfVolume(p) {
+			return
+		}
+		p.Backup = new(*p.Backup)
+		p.Backup.Removed = true
+		l.holdPoints(p.Backup)
+	})
+}
+
+// ExpiredBackups returns the volumes and containers whose backups an [ExpireBackups] would delete at a time.
+func (l *Ledger) ExpiredBackups(now time.Time) (list []Subject) {
 	restoring := l.StagesInRestores()
 	isRestoring := func(c *Copy) bool { return slices.Contains(restoring, c.Stage) }
+	hasExpired := func(b *Backup) bool {
+		return b.Removed && !now.Before(b.Expires()) && !slices.ContainsFunc(b.Points(), isRestoring)
+	}
 
 	for _, gone := range l.LastVolumeCopies() {
-		b := gone.Backup
-		if b.Removed && !now.Before(b.Expires()) && !slices.ContainsFunc(b.Points(), isRestoring) {
-			list = append(list, b)
+		if hasExpired(gone.Backup) {
+			list = append(list, gone.Object)
+		}
+	}
+	for _, gone := range l.LastCopies() {
+		if p := gone.Placement; hasExpired(p.Backup) && !l.HasLastCopyOfVolume(p) {
+			list = append(list, p)
 		}
 	}
 	return list
 }
 
 func (l *Ledger) expireBackups(*ExpireBackups) Result {
-	for _, b := range l.ExpiredBackups(l.at) {
-		l.dropLastCopy(b.Copy.Stage, DiscardExpired)
+	for _, s := range l.ExpiredBackups(l.at) {
+		b := s.BackupRecord()
+		if placement, _ := s.Keys(); placement == "" {
+			l.dropLastCopy(b.Copy.Stage, DiscardExpired)
+		} else {
+			l.discard(DiscardExpired, b.Points()...)
+			l.dropLost(func(lost *LostEntry) bool { return lost.Placement.ID == placement })
+		}
 	}
 	return Result{}
 }

@@ -121,6 +121,8 @@ func TestOnlyARemovalOfThatBackupOrdersItsDeletion(t *testing.T) {
 	l.wantOrders()
 
 	l.do(Command{Release: &Release{Placement: "nb", Node: "a"}})
+	l.wantOrders()
+	l.do(Command{Forget: &Forget{Placement: "nb", Backup: true}})
 	l.wantOrders(DiscardRemoved, DiscardRemoved)
 	l.wantHours(l.Object(Volume, "home"), "1/period 0/period")
 
@@ -131,6 +133,37 @@ func TestOnlyARemovalOfThatBackupOrdersItsDeletion(t *testing.T) {
 		t.Error("the removed point is back")
 	}
 	l.wantOrders(DiscardRemoved, DiscardRemoved)
+}
+
+func TestThePointsOfARemovedContainerExpire(t *testing.T) {
+	asked, unasked, unseen := Release{}, Release{Unasked: true}, Release{Unseen: true}
+	for name, releases := range map[string][]Release{
+		"the request is first":         {asked, unasked},
+		"the engine's report is first": {unasked, asked},
+		"after a look has missed it":   {unseen, asked},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newBackedUpCluster(t)
+			l.mount("nb", 24*time.Hour)
+			l.passAt(0, "nb", "", protocol.Consistent)
+			for _, release := range releases {
+				release.Placement, release.Node = "nb", "a"
+				l.do(Command{Release: &release})
+			}
+
+			l.doAt(167, Command{ExpireBackups: &ExpireBackups{}})
+			if len(l.LastCopies()) != 1 || len(l.Records(Lost)) > 0 {
+				t.Fatalf("%d copies stay, and %d containers are listed as lost", len(l.LastCopies()), len(l.Records(Lost)))
+			}
+			l.wantOrders()
+
+			l.doAt(168, Command{ExpireBackups: &ExpireBackups{}})
+			if len(l.LastCopies()) > 0 {
+				t.Error("the copy has not expired")
+			}
+			l.wantOrders(DiscardExpired)
+		})
+	}
 }
 
 func TestAShorterPeriodKeepsTheHistoryUntilTheOwnerLowersKeep(t *testing.T) {

@@ -49,6 +49,7 @@ func (l *Ledger) releaseReported(c *Release) Result {
 	p := l.Placement(c.Placement)
 	if removed := l.FindPlacement(c.Placement).Placement; removed != nil && !c.Unseen && !c.Unasked && !l.isTakenFromOwner(removed) {
 		defer l.discardRemoved(removed.Backup.Points())
+		defer l.holdRemoved(removed)
 	}
 
 	switch {
@@ -67,7 +68,9 @@ func (l *Ledger) releaseReported(c *Release) Result {
 			return p.Placement.ID == c.Placement && p.Placement.Node == c.Node && p.Placement.IsMade() && !l.outlivesRemoval(&p.Placement, c)
 		})
 		l.changeLost(c.Placement, func(p *LostEntry) {
-			if c.Unasked && p.Placement.Node == c.Node && p.Placement.IsMade() { // only its copy is left
+			// In old logs, a container that stayed for a volume's sake after its owner's removal was still listed.
+			isUnlisted := c.Unasked || !l.replaysBelow(36)
+			if isUnlisted && p.Placement.Node == c.Node && p.Placement.IsMade() { // only its copy is left
 				p.Quiet, p.Placement.QueueEntry = true, nil
 			}
 		})
@@ -94,8 +97,9 @@ func (l *Ledger) outlivesRemoval(p *Placement, c *Release) bool {
 	}
 	next := l.Successor(p)
 	isPassedOn := next != nil && next.isRecreated(p)
-	isUnwanted := c.Unasked || l.isTakenFromOwner(p)
-	return l.HasLastCopyOfVolume(p) || (isUnwanted && l.CopyOf(p) != nil && !isPassedOn)
+	// In old logs, a copy went with its container if the owner had removed that.
+	isKept := !l.replaysBelow(36) || c.Unasked || l.isTakenFromOwner(p)
+	return l.HasLastCopyOfVolume(p) || (isKept && l.CopyOf(p) != nil && !isPassedOn)
 }
 
 // addLost remembers placements. Those with a copy do not count for the limit, and are never forgotten. Nor do archived

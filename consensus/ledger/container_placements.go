@@ -261,6 +261,11 @@ func (l *Ledger) imageChanged(c *Reserve) *Refusal {
 
 // addPlacement adds a new placement to the ledger.
 func (l *Ledger) addPlacement(n *Node, p *Placement) {
+	if p.Backup != nil && p.Backup.Removed { // it is back, so its backup goes on
+		p.Backup = new(*p.Backup)
+		p.Backup.Removed = false
+	}
+
 	for _, b := range p.Grant.Ports {
 		if !n.host.Held.HasPort(b.Port()) {
 			l.ports.add(b.Port(), 1)
