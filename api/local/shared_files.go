@@ -67,9 +67,8 @@ func (s *sharedFiles) opens(at string, isDir bool) bool {
 }
 
 func (s *sharedFiles) refuse(at string) error {
-	owner := ledger.NameUser(s.owner)
-	return wire.Forbid(ledger.Sentencef("%s is private to %s: a shared job opens only its code and the files that it has written, "+
-		"and not its image, credentials, or the directories, named volumes and datasets that it mounts", at, owner))
+	return wire.Forbidden("%s is private to %s: a shared job opens only its code and the files that it has written, "+
+		"and not its image, credentials, or the directories, named volumes and datasets that it mounts", at, s.owner)
 }
 
 // downloadShared is [tree.download] for a colleague.

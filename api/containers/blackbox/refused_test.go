@@ -9,6 +9,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
+	"ddocker/settings"
 )
 
 func TestARefusedRemovalLetsAFailoverGoOn(t *testing.T) {
@@ -88,6 +89,24 @@ func TestARefusedRemovalLeavesAJobQueuedAndAnnouncesNothing(t *testing.T) {
 		asked.Want(http.StatusNoContent, "", wire.Del, "/containers/next", "")
 		if told := ledger.See(asked.Replica, (*ledger.Ledger).Deletions); len(told) > 0 {
 			t.Errorf("the owner's own removal counts as another user's: %+v", told)
+		}
+	})
+}
+
+func TestARefusedStartDoesNotMakeAContainerSpare(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		h := w.Hosts[0]
+		w.SetLimits(settings.Limit{}) // stopped containers rest
+		h.Create("nb", apitest.BodyWithGPUs(2, "", ""))
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/start", "")
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/stop", "")
+		time.Sleep(time.Minute)
+		h.Create("other", apitest.BodyWithGPUs(2, "", ""))
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/other/start", "")
+
+		h.Want(http.StatusServiceUnavailable, "", wire.Post, "/containers/nb/start?ddocker.spare=true", "")
+		if w.Placement("nb").Spare {
+			t.Error("it is spare")
 		}
 	})
 }
