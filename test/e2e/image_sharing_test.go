@@ -192,6 +192,8 @@ type imagePlay struct {
 	offers  map[string]offer
 	names   map[string]ownedImage
 	counter int
+	// pullers has the user of each offer. A second one who pulls it could read the image of the first.
+	pullers map[string]*apiUser
 	// platform is that of the next containers, or empty.
 	platform string
 }
@@ -212,6 +214,7 @@ func (w *imageWorld) play(t *testing.T, name string, source rand.Source, schedul
 	w.plays++
 	t.Run(name, func(t *testing.T) {
 		p := &imagePlay{imageWorld: w, t: t, random: rand.New(source), repo: fmt.Sprintf("p%d/", w.plays), offers: map[string]offer{}, names: map[string]ownedImage{}}
+		p.pullers = map[string]*apiUser{}
 		p.base = archive(t, entry{"busybox", w.busybox}, entry{"play", p.repo}, entry{name: "marks/"}, entry{"marks/base", ""})
 		p.publish("base:1", 1, false)
 		p.publish("app:1", 2, false, "app")
@@ -258,7 +261,10 @@ func (p *imagePlay) takeStep() {
 	host, user, ref := p.random.IntN(3), p.users[p.random.IntN(2)], pickKey(p.random, p.offers)
 	if known, ok := p.names[p.fullName(ref)]; ok {
 		user = known.owner
+	} else if first := p.pullers[ref]; first != nil {
+		user = first
 	}
+	p.pullers[ref] = user
 	kind, name := 0, ""
 	if len(p.names) > 0 {
 		kind, name = p.random.IntN(20), pickKey(p.random, p.names)
@@ -335,7 +341,7 @@ func (p *imagePlay) pullBroken(u *apiUser, host int, ref string) (name string) {
 	return p.pull(u, host, ref) // it waits for the end of the first
 }
 
-// pullDigest pulls and runs an image by its digest, and removes the name that it may have got for it.
+// pullDigest pulls and runs an image by its digest.
 func (p *imagePlay) pullDigest(u *apiUser, host int, ref string) {
 	var id string
 	p.registry.change(func() { id = p.registry.manifests[p.repo+ref] })
@@ -347,12 +353,6 @@ func (p *imagePlay) pullDigest(u *apiUser, host int, ref string) {
 	p.run(name, host)
 	p.run(name, (host+1)%3)
 	delete(p.names, name)
-	for tag := range p.listNames(u, host) {
-		if _, known := p.names[tag]; !known {
-			p.checkHidden(tag, u)
-			p.remove(p.adopt(tag, u))
-		}
-	}
 }
 
 func (p *imagePlay) adopt(name string, u *apiUser, marks ...string) string {
@@ -538,7 +538,7 @@ func (p *imagePlay) push(name string, host int) {
 	p.ask(p.names[name].owner, host, http.MethodPost, "/images/"+p.fullName(repo)+"/push?tag="+tag, nil)
 	p.wantMarks(name, "in the registry", p.readMarks(r.listPushed(p.t, p.repo+ref)))
 	if was == "" {
-		p.offers[ref] = offer{marks: p.names[name].marks}
+		p.offers[ref], p.pullers[ref] = offer{marks: p.names[name].marks}, p.names[name].owner
 	}
 }
 

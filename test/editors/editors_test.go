@@ -28,6 +28,7 @@ func TestEditors(t *testing.T) {
 	l.Cluster(t)
 	alice, bob := l.Host(1).NewLaptop(t, "alice"), l.Host(2).NewLaptop(t, "bob")
 	l.Host(3).DDocker(t, "import", tools+"/debian.tar", "debian")
+	l.Host(3).DDocker(t, "image", "share", "debian")
 	alice.Want(t, "docker run -d --name nb -h nb -l ddocker.node=h3 --network none --init -w /root debian jupyter-notebook --allow-root --no-browser --ip 127.0.0.1", "")
 
 	t.Run("Jupyter", func(t *testing.T) {

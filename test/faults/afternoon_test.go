@@ -29,6 +29,7 @@ func TestAnAfternoonWithAPipeline(t *testing.T) {
 		t.Fatal(err)
 	}
 	desk.DDocker(t, "import", packPython(t), "python3-sh")
+	desk.DDocker(t, "image", "share", "python3-sh")
 	alice, bob := desk.NewLaptop(t, "alice"), others[1].NewLaptop(t, "bob")
 	alice.Want(t, `sed 's/^{/{"limits": {"*": {"gpus": 2, "notice": "1s", "grace": "30s"}},/' `+w.shareDirectory(results)+` >info.json`, "")
 	desk.DDocker(t, "config", "apply", "--yes", alice.Home+"/info.json")

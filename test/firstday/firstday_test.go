@@ -87,7 +87,7 @@ func newSite(t *testing.T) *site {
 	s.wall(t, "-A")
 	s.root(t, s.Host(2), `cd "$(mktemp -d -p /run)"; mkdir bin; cp "$(command -v busybox)" bin/; bin/busybox --install -s bin
 		for f in $(find bin -type l); do ln -sf busybox $f; done
-		tar -c . | ddocker import -c 'CMD ["nc","-ll","-p","8888","-e","echo","notebook"]' - notebook`)
+		tar -c . | ddocker import -c 'CMD ["nc","-ll","-p","8888","-e","echo","notebook"]' - notebook; ddocker image share notebook`)
 	lab.Eventually(t, time.Minute, func() error {
 		if out := s.Host(1).DDocker(t, "raft", "status"); !regexp.MustCompile(`Voters: +3`).MatchString(out) {
 			return fmt.Errorf("not all hosts vote:\n%s", out)

@@ -20,3 +20,4 @@ wait
 END
 chmod +x bin/start-notebook
 tar -c . | ddocker import -c 'ENV JUPYTER_RUNTIME_DIR=/' -c 'CMD ["/bin/start-notebook"]' - notebook
+ddocker image share notebook

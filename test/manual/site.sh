@@ -8,7 +8,7 @@
 #   agent HOST [FLAG…]   start a host's agent
 #   crash HOST           unplug a host, and kill its agent and its engine
 #   boot HOST            undo crash
-#   image NAME [FLAG…]   import a stand-in image, with flags of "import". It also gets the files in $extra, if that is set
+#   image NAME [FLAG…]   import and share a stand-in image, with flags of "import". It also gets the files in $extra, if that is set
 #   hold | release       the command "gate" of those images waits from hold until release. So a job runs as long as a page needs
 #   notebook             import the stand-in for Jupyter's image
 #   login USER           log a user in on the laptop, with a file
@@ -161,7 +161,7 @@ image() {
     chmod +x "$bin"/{python,bash,gate}
     chmod 1777 "$site/image/tmp"
   fi
-  tar -c -C "$site/image" . ${extra:+-C "$extra" .} | as root@gpu1 "ddocker import -c 'ENV PATH=/bin:/usr/bin' ${2:+$(printf '%q ' "${@:2}")} - $1"
+  tar -c -C "$site/image" . ${extra:+-C "$extra" .} | as root@gpu1 "ddocker import -c 'ENV PATH=/bin:/usr/bin' ${2:+$(printf '%q ' "${@:2}")} - $1 && ddocker image share $1"
 }
 
 release() { lab run 4 gate busybox nc -ll -p 9 -e true 3>&- 4<&-; }

@@ -62,6 +62,7 @@ func TestSSH(t *testing.T) {
 	l := lab.StartForTest(t, 2, "h1=overlay2", "h2=overlay2") // this store imports faster
 	l.Cluster(t)
 	l.Host(2).DDocker(t, "import", "../../bin/sshd/debian.tar", "debian")
+	l.Host(2).DDocker(t, "image", "share", "debian")
 	alice := l.Host(1).NewLaptop(t, "alice")
 	alice.Want(t, setUp, "")
 	theirs := alice.Start(t, "ddocker forward box 0:22").Expect(t, `127.0.0.1:(\d+)`)[1]

@@ -65,6 +65,7 @@ func startExampleLab(t *testing.T) *exampleLab {
 		t.Fatalf("pack the image: %v\n%s", err, said)
 	}
 	l.Host(1).DDocker(t, "import", "-c", "ENV PATH="+l.environment+"/bin:/usr/bin:/usr/sbin "+exampleVariables, archive, "python:3.12")
+	l.Host(1).DDocker(t, "image", "share", "python:3.12")
 
 	// An example that names another image than the manual does fails, because the lab can pull none.
 	recommended := regexp.MustCompile("`(pytorch/pytorch:[^`]+)`").FindStringSubmatch(l.read(t, "docs/use/data.md"))

@@ -17,6 +17,7 @@ func TestWorkersHaveTheWholeGrace(t *testing.T) {
 	l.Cluster(t)
 	alice := l.Recommended(t, lab.Extras{Mounts: []string{tools}}).NewUser(t, l.Host(1), "alice")
 	l.Host(1).DDocker(t, "import", tools+"/debian.tar", "debian")
+	l.Host(1).DDocker(t, "image", "share", "debian")
 	path := func(dir string) string { return "-e PATH=" + tools + "/" + dir + "/bin:/usr/bin:/usr/sbin " }
 
 	const stop, stopped, mpi = "ddocker jobs stop $job", "stopped", "--nodes 2 --mpi "

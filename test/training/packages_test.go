@@ -153,6 +153,10 @@ func addInstallers(t *testing.T, admin *lab.Host, tools string) {
 		admin.DDocker(t, "commit", "adding", installer+":1")
 		admin.DDocker(t, "rm", "adding")
 	}
+
+	for _, image := range []string{"python:3", "uv:1", "micromamba:1", "miniforge:1", "mamba:1", "conda:1"} {
+		admin.DDocker(t, "image", "share", image)
+	}
 }
 
 // pruneBuildCache lets two users of one host build. A prune then takes only the cache of its own user.
@@ -179,6 +183,7 @@ func buildWithBuildKit(t *testing.T, l *lab.Lab, user, other *lab.Laptop, tools 
 		printf 'FROM far:1\nRUN --mount=type=secret,id=token --mount=type=cache,target=/c <<END\nbusybox wc -c </run/secrets/token >/made\nEND\n' >Dockerfile`, "")
 	l.Host(2).Docker(t, "run", "--name", "far", "busybox", "touch", "/far")
 	l.Host(2).DDocker(t, "commit", "far", "far:1")
+	l.Host(2).DDocker(t, "image", "share", "far:1")
 
 	const build = "ddocker build --secret id=token,src=$HOME/token "
 	user.Want(t, "! "+build+"-t never build", "the here-document in line 2 of the Dockerfile needs BuildKit")

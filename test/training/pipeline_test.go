@@ -96,6 +96,7 @@ func installTorch(t *testing.T, admin *lab.Host, laptop *lab.Laptop, image, env 
 
 	change := "ENV PATH=" + env + "/bin:/bin OMP_NUM_THREADS=1 " + strings.Join(variables, " ")
 	admin.DDocker(t, "import", "-c", change, filepath.Join(laptop.Home, "image.tar"), image)
+	admin.DDocker(t, "image", "share", image)
 }
 
 // awaitOutput repeats a command of ddocker until its output matches, and returns the groups.

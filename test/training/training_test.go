@@ -37,6 +37,7 @@ func TestTraining(t *testing.T) {
 	site := l.Recommended(t, lab.Extras{Mounts: []string{tools}})
 	alice := site.NewUser(t, l.Host(1), "alice")
 	l.Host(1).DDocker(t, "import", tools+"/debian.tar", "debian")
+	l.Host(1).DDocker(t, "image", "share", "debian")
 
 	submit, torchrun := "ddocker submit --nodes 2 --code "+code+" ", " debian "+tools+"/torch/bin/torchrun allreduce.py"
 	const both = `(?s)(-\d \(h\d\) \| sum 3\n.*){2}`
