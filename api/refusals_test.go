@@ -139,6 +139,7 @@ func (s *stage) commit(user, name string) string {
 // carolUses gives bob an image from which carol has made a container, and returns its ID.
 func (s *stage) carolUses() string {
 	id := s.commit("bob", "tools")
+	s.ShareImage("tools:latest")
 	s.as("carol")
 	s.keepSecret(s.n1.Create("diary", `{"Image":"tools","Labels":{"ddocker.node":"n1"}}`))
 	s.Settle()
@@ -290,6 +291,17 @@ var plays = map[string]func(s *stage) refusal{
 		s.n1.Pull("reg:5000/app:1", "")
 		return s.asks(wire.Post, "/images/create?fromImage=reg:5000/app&tag=1", "")
 	},
+	"run a private image": func(s *stage) refusal {
+		s.commit("carol", "tools")
+		return s.asks(wire.Post, "/containers/create", `{"Image":"tools"}`)
+	},
+	"run an image that needs a login": func(s *stage) refusal {
+		s.as("carol")
+		s.Registry.RequireAuth("hers")
+		s.Registry.Publish("reg:5000/app:1")
+		s.n1.Pull("reg:5000/app:1", "hers")
+		return s.asks(wire.Post, "/containers/create", `{"Image":"reg:5000/app:1"}`)
+	},
 	"rmi of a name in use": func(s *stage) refusal {
 		s.carolUses()
 		return s.asks(wire.Del, "/images/tools", "")
@@ -306,6 +318,7 @@ var plays = map[string]func(s *stage) refusal{
 	},
 	"rmi of an ID that has a name of another user": func(s *stage) refusal {
 		id := s.commit("bob", "tools")
+		s.ShareImage("tools:latest")
 		s.as("carol")
 		s.n1.Want(http.StatusCreated, "", wire.Post, "/images/tools/tag?repo=diary", "")
 		return s.asks(wire.Del, "/images/"+id+"?force=1", "")

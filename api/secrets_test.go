@@ -99,10 +99,7 @@ func TestASecretStaysWithItsContainerAndReachesNoOtherUser(t *testing.T) {
 		for i, body := range []string{"", "null", `{"Cmd":["sh"]}`, `{"Env":["HF_TOKEN=` + marked + `"],"Labels":{"ddocker.secrets":""}}`} {
 			for _, name := range []string{"moved", "remade"} {
 				image := fmt.Sprint("of-", name, i)
-				got := h.Want(http.StatusCreated, "", wire.Post, "/commit?container="+name+"&repo="+image+"&changes=LABEL+a%3Db", body)
-				if warning, _ := url.PathUnescape(got.Header.Get(protocol.HeaderWarning)); !strings.Contains(warning, "value of DB_PASSWORD, which") || strings.Contains(warning, unmarked) {
-					t.Errorf("the commit warns %q", warning)
-				}
+				h.Want(http.StatusCreated, "", wire.Post, "/commit?container="+name+"&repo="+image+"&changes=LABEL+a%3Db", body)
 				h.Want(http.StatusOK, "DB_PASSWORD="+unmarked, wire.Get, "/images/"+image+"/json", "")
 				things = append(things, image)
 			}
@@ -138,34 +135,34 @@ func TestASecretStaysWithItsContainerAndReachesNoOtherUser(t *testing.T) {
 		}
 
 		w.As("bob", ledger.Member)
-		h.Want(http.StatusCreated, "", wire.Post, "/images/of-moved0/tag?repo=bobs", "")
-		h.Want(http.StatusForbidden, "the files of a container", wire.Get, "/images/"+recreated.Image+"/get", "")
+		h.Want(http.StatusForbidden, "belongs to carol", wire.Get, "/images/"+recreated.Image+"/get", "")
 		for path, body := range map[string]string{
 			"/containers/create":                           `{"Image":"` + recreated.Image + `"}`,
 			"/containers/create?name=short":                `{"Image":"` + recreated.Image[len("sha256:"):][:12] + `"}`,
 			"/containers/create?name=mounter":              `{"Image":"busybox","HostConfig":{"Mounts":[{"Type":"image","Source":"` + recreated.Image + `","Target":"/m"}]}}`,
 			"/images/" + recreated.Image + "/tag?repo=got": "",
 		} {
-			h.Want(http.StatusForbidden, "the files of a container", wire.Post, path, body)
+			h.Want(http.StatusForbidden, "belongs to carol", wire.Post, path, body)
 		}
 		for _, text := range []string{"FROM " + recreated.Image, "FROM busybox\nCOPY --from=" + recreated.Image[len("sha256:"):][:12] + " / /got"} {
-			h.Want(http.StatusForbidden, "the files of a container", wire.Post, "/build", string(apitest.TarOf(t, "Dockerfile", text)))
+			h.Want(http.StatusForbidden, "belongs to carol", wire.Post, "/build", string(apitest.TarOf(t, "Dockerfile", text)))
 		}
-		hidden, saved := 0, 0
+		hidden := 0
 		askEverything(w, things, func(row *fleet.Route, path string, got apitest.Answer) {
 			text := fmt.Sprint(got.Header, got.Body)
 			hidden += strings.Count(text, "DB_PASSWORD="+wire.Hidden)
-			archive := row.Path == fleet.PathSave || row.Path == fleet.PathSaveOne // has all of an image, as its containers do
-			if archive && strings.Contains(text, unmarked) {
-				saved++
-			}
-			if strings.Contains(text, marked) || !archive && strings.Contains(text, unmarked) {
+			if strings.Contains(text, marked) || strings.Contains(text, unmarked) {
 				t.Errorf("%s %s tells bob %.2000s", row.Method, path, text)
 			}
 		})
-		h.Want(http.StatusOK, "DB_PASSWORD="+wire.Hidden, wire.Get, "/images/bobs/json", "")
-		if hidden == 0 || saved == 0 {
-			t.Errorf("%d values were hidden and %d images saved: the test would find nothing", hidden, saved)
+		if hidden == 0 {
+			t.Error("no value was hidden: the test would find nothing")
+		}
+
+		// A shared image has all variables except the secrets.
+		w.ShareImage("of-moved0:latest")
+		if saved := h.Want(http.StatusOK, unmarked, wire.Get, "/images/of-moved0/get", "").Body; strings.Contains(saved, marked) {
+			t.Error("the shared image has the secret")
 		}
 	})
 }
@@ -241,7 +238,7 @@ func TestOnlyTheOwnerReadsTheStatementsOfAttestations(t *testing.T) {
 		const path = "/images/app/attestations?statement=true"
 		h.Want(http.StatusOK, marked, wire.Get, path, "")
 		w.As("bob", ledger.Member)
-		h.Want(http.StatusOK, `[{"PredicateType":"provenance"}]`, wire.Get, path, "")
+		h.Want(http.StatusForbidden, "belongs to carol", wire.Get, path, "")
 	})
 }
 

@@ -111,6 +111,14 @@ func (w *World) HostsWithImage(ref string) []string {
 	return names
 }
 
+// ShareImage shares a name with all users.
+func (w *World) ShareImage(name string) {
+	w.Helper()
+	w.Settle()
+	w.Propose(ledger.Command{ShareImage: &ledger.ShareImage{Names: []string{name}, ID: w.LedgerImage(name).ID, Shared: true}})
+	w.Settle()
+}
+
 // Pull pulls an image through the host's API and returns the messages.
 func (h *Host) Pull(name, auth string) string {
 	h.w.Helper()

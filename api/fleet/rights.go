@@ -168,7 +168,7 @@ func (a *Fleet) Admits(c *Call, rules map[string]admission.Admission, body map[s
 
 // SeesImage reports whether this name lets a caller list, run and save its image. The image may be nil.
 func SeesImage(l *ledger.Ledger, caller Caller, image *ledger.Image) bool {
-	return image != nil && caller.Reads(ledger.Contents{Owner: image.Owner, Shared: l.IsImageShared(image)})
+	return image != nil && caller.Reads(ledger.Contents{Owner: image.Owner, Shared: l.IsImageShared(image) || l.IsImagePublic(image.ID)})
 }
 
 // Common reports whether the owner is an administrator or is empty. It does not say who may read the owner's things.

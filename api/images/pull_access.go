@@ -69,7 +69,7 @@ func (a *Images) markPublic(ctx context.Context, id string) bool {
 
 // proveAccess lets the caller pull a name that the cluster has. If the image is another user's, the registry must give it to the caller too.
 func (a *Images) proveAccess(c *fleet.Call, ref named.NamedTagged, found ledger.FoundImage) error {
-	isSeen := a.seesImage(c, found.Name)
+	isSeen := !a.hidesName(c, found)
 	if isSeen && a.readsID(c, found.ID) {
 		return nil
 	}

@@ -40,7 +40,7 @@ func (a *Images) CheckImage(c *fleet.Call, ref string) error {
 		return nil
 	case err != nil:
 		return err
-	case found.Name != "" && found.Node == "" && !a.seesImage(c, found.Name) && !a.ownsID(c, found.ID):
+	case found.Name != "" && found.Node == "" && a.hidesName(c, found):
 		return a.refusePrivate(c, ref, found, ledger.NoImage(ref))
 	case a.readsID(c, found.ID):
 		return nil
@@ -55,8 +55,11 @@ func (a *Images) readsID(c *fleet.Call, id string) bool {
 	return c.Caller.Reads(ledger.See(a.Cfg.Log, func(l *ledger.Ledger) ledger.Contents { return l.ImageContents(id, c.Caller.Name) }))
 }
 
-func (a *Images) ownsID(c *fleet.Call, id string) bool {
-	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return slices.Contains(l.ImageOwners(id), c.Caller.Name) })
+// hidesName reports whether the setting "visibility" keeps the caller from using a name, even if the image has a shared one too.
+func (a *Images) hidesName(c *fleet.Call, found ledger.FoundImage) bool {
+	return !a.seesImage(c, found.Name) && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
+		return !l.IsImagePublic(found.ID) && !slices.Contains(l.ImageOwners(found.ID), c.Caller.Name)
+	})
 }
 
 // idPrefix matches what an engine may take for an image's ID, or for the start of one.

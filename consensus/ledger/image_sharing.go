@@ -10,9 +10,11 @@ type ShareImage struct {
 	Shared bool   `json:"shared,omitempty"`
 }
 
-// IsImageShared reports whether all users may use the image by this name, whatever the setting "visibility" says.
+// IsImageShared reports whether all users see this name and may use it, whatever the setting "visibility" says. They may also use
+// a member's tag of a public image, but that name is the member's own business.
 func (l *Ledger) IsImageShared(i *Image) bool {
-	return i.opens() || !IsBaseName(i.Name) && l.IsImagePublic(i.ID)
+	isMeantForAll := i.Registry || l.RoleOf(i.Owner) == Admin
+	return i.opens() || isMeantForAll && !IsBaseName(i.Name) && l.IsImagePublic(i.ID)
 }
 
 // opens reports whether the name lets all users read its image.

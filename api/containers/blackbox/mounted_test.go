@@ -51,7 +51,7 @@ func TestAnImageThatCannotBeMountedIsNamed(t *testing.T) {
 		h.Want(http.StatusBadRequest, "No such image: nope", wire.Post, "/containers/create", mounting("nope", ""))
 		w.SetVisibility("own")
 		w.As("carol", ledger.Member)
-		h.Want(http.StatusCreated, "", wire.Post, "/images/busybox/tag?repo=diary", "")
+		h.Load(w.Archive(map[string]string{"diary:latest": "files"}))
 		h.Create("hers", mounting("diary", ""))
 		w.As("bob", ledger.Member)
 		if got := h.Ask(wire.Post, "/containers/create", mounting("diary", "")); got.Status != http.StatusBadRequest || !strings.Contains(got.Body, "No such image: diary") {

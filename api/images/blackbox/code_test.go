@@ -35,11 +35,11 @@ func addCode(w *apitest.World, h *apitest.Host, base, layer string) string {
 	return apitest.Read[struct{ Name string }](w, h.Want(http.StatusCreated, "code.ddocker/", wire.Post, codePath(base, layer), layer)).Name
 }
 
-// withBase plays as the user bob, with an image base:1 of an admin that only n2 has.
+// withBase plays as the user bob, with a shared image base:1 of an admin that only n2 has.
 func withBase(t *testing.T, play func(w *apitest.World)) {
 	apitest.InWorld(t, 3, func(w *apitest.World) {
 		w.Hosts[1].Load(w.Archive(map[string]string{"base:1": "base"}))
-		w.Settle()
+		w.ShareImage("base:1")
 		w.As("bob", ledger.Member)
 		play(w)
 	})

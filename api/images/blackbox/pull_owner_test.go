@@ -154,20 +154,20 @@ func TestImagePulledByItsDigestIsThePullersAlone(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		h := w.Hosts[0]
 		w.Registry.Publish("private:1")
-		w.SetVisibility("own")
+		w.Registry.RequireAuth(login)
 		w.As("kim@lab.example", ledger.Member)
-		_, rest, _ := strings.Cut(h.Pull("private:1", ""), "Digest: ")
+		_, rest, _ := strings.Cut(h.Pull("private:1", login), "Digest: ")
 		digest := rest[:len("sha256:")+64]
 		h.Want(http.StatusOK, "", wire.Del, "/images/private:1", "")
-		body, name := `{"Image":"private@`+digest+`"}`, "private:"+ledger.Short(digest)+"-kim-lab.example"
-		w.WantWords(h.Pull("private@"+digest, ""), "Tagged as "+name)
+		body := `{"Image":"private@` + digest + `"}`
+		h.Pull("private@"+digest, login)
 		h.Create("web", body)
 		w.As("bob", ledger.Member)
 		h.Want(http.StatusNotFound, "No such image", wire.Post, "/containers/create", body)
 		if list := h.Want(http.StatusOK, "", wire.Get, "/images/json", "").Body; strings.Contains(list, "private") {
 			t.Errorf("bob lists %s", list)
 		}
-		h.Pull("private@"+digest, "")
+		h.Pull("private@"+digest, login)
 		h.Create("his", body)
 	})
 }

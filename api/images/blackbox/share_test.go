@@ -69,7 +69,7 @@ func TestWhatAUserMakesIsPrivateInEveryRole(t *testing.T) {
 			replaced := w.LedgerImage("loaded:1").ID
 			h.Load(w.Archive(map[string]string{"loaded:1": "newer"}))
 			h.Want(http.StatusCreated, "", wire.Post, "/images/bobs:1/tag?repo=alias", "")
-			imported := imageID.FindString(h.PostBody(wire.TypeTar, false, "/images/create?fromSrc=-", string(apitest.TarOf(t, "file"))).Body)
+			imported := imageID.FindString(h.PostBody(wire.TypeTar, false, "/images/create?fromSrc=-", string(apitest.TarOf(t, "file", "content"))).Body)
 			w.Registry.RequireAuth(login)
 			w.Registry.Publish("pulled:1")
 			h.Pull("pulled:1", login)
