@@ -32,6 +32,9 @@ func (a *Containers) planRemoval(c *fleet.Call) (plan protocol.Plan, err error) 
 		}
 	})
 
+	if r.Is(ledger.Present) && !a.MayGiveUpOn(c.Context(), r.Node) {
+		return plan, a.CheckHolder(c.Context(), r.Target)
+	}
 	if !r.Is(ledger.Lost) && a.IsMachineSilent(r.Node) {
 		plan.Warn(fmt.Sprintf("host %s does not answer, so its containers can only be given up: their files stay there, as NAME-on-%[1]s", r.Host))
 	}

@@ -9,6 +9,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/internal/crash"
+	"ddocker/protocol"
 	"ddocker/settings"
 )
 
@@ -79,6 +80,7 @@ func TestARefusedRemovalLeavesAJobQueuedAndAnnouncesNothing(t *testing.T) {
 		holder.StopAgent()
 		w.As("alice", ledger.Admin)
 		asked.Want(http.StatusServiceUnavailable, "does not answer", wire.Del, "/containers/next?force=1", "")
+		asked.Want(http.StatusServiceUnavailable, "does not answer", wire.Post, protocol.PathPlan, `[{"Method":"DELETE","URL":"/containers/next"}]`)
 		if p := w.Placement("next"); !p.Waits() || p.Stopped {
 			t.Errorf("it has left the queue: %+v", p)
 		}

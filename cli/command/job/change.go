@@ -102,7 +102,7 @@ func checkRemoval(ctx context.Context, cluster *apiclient.Connection, job *proto
 	case !force && job.HasUncollectedOutput():
 		return fmt.Errorf(`the output of job %[1]s has not been collected, so only --force removes the job: see "ddocker jobs %[1]s"`, job.Name)
 	}
-	return nil
+	return checkHosts(ctx, cluster, job)
 }
 
 // orJobOfThatName is for a subcommand that is younger than jobs, so that a job may have its name. Without arguments, the

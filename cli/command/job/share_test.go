@@ -25,17 +25,14 @@ func letShare(g *clitest.JobCluster) *clitest.JobCluster {
 
 func TestSharingAJobSaysWhatItOpensAndWhatItDoesNot(t *testing.T) {
 	g := letShare(endedSweep(t, func(job *protocol.Job) { job.Shared = true }))
-	jobs := func(verb, name string) clitest.Result {
-		return clitest.Execute(t, nil, map[string]string{"DDOCKER_HOST": g.Socket}, "jobs", verb, name)
-	}
-	jobs("share", "lr").Wants(t, 0, "lr\n", "All users can read job lr: its logs", "secrets and image stay private", `"ddocker dataset share model"`)
-	jobs("unshare", "lr").Wants(t, 0, "lr\n", "earlier runs are private too: lr.1", `"ddocker dataset unshare model"`)
+	g.Runs(t, "", "jobs", "share", "lr").Wants(t, 0, "lr\n", "All users can read job lr: its logs", "secrets and image stay private", `"ddocker dataset share model"`)
+	g.Runs(t, "", "jobs", "unshare", "lr").Wants(t, 0, "lr\n", "earlier runs are private too: lr.1", `"ddocker dataset unshare model"`)
 
 	g.HandleFunc("GET "+protocol.PathJobs+"/lr-1", http.NotFound)
 	g.HandleFunc("GET /containers/lr-1/json", func(w http.ResponseWriter, _ *http.Request) {
 		io.WriteString(w, `{"Config":{"Labels":{"ddocker.job":"lr"}}}`)
 	})
-	jobs("share", "lr-1").Wants(t, 1, "", "only a whole job")
+	g.Runs(t, "", "jobs", "share", "lr-1").Wants(t, 1, "", "only a whole job")
 }
 
 func TestARerunIsSharedIfItsEarlierRunIs(t *testing.T) {
