@@ -158,9 +158,15 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, identify func(*http.
 
 // handle finds what a call is about, checks the caller's right to that, and calls the verb.
 func (a *API) handle(w http.ResponseWriter, c *fleet.Call) error {
+	if c.Expects.Plan != "" {
+		a.ReadSoon(c.Context()) // an outdated replica would still show what was approved
+	}
 	err := a.resolve(c)
 	if err == nil {
 		err = a.allowed(c)
+	}
+	if err == nil {
+		err = a.checkApproved(c)
 	}
 	if wire.IsUnknown(err) && c.Row.May == fleet.OwnVolume && wire.ParseBool(c.URL.Query().Get("force")) {
 		w.WriteHeader(http.StatusNoContent) // by force, the removal of a missing volume succeeds

@@ -406,6 +406,7 @@ func TestNoRouteLetsAnOwnerPastTheRules(t *testing.T) {
 							t.Fatalf("the container runs after %s", keyOf(&row))
 						}
 					}
+					o.ask(wire.Del, "/containers/"+o.name+"?force=1", "", time.Minute) // this ends the requests that still wait in the queue
 				})
 			})
 		}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"net/url"
@@ -31,6 +32,25 @@ func (a *API) showPlan(w http.ResponseWriter, c *fleet.Call) error {
 		whole.Merge(plan)
 	}
 	wire.Reply(w, http.StatusOK, plans.Redact(whole, a.Visibility(c)))
+	return nil
+}
+
+// checkApproved refuses a call that would no longer do what its user has approved.
+func (a *API) checkApproved(c *fleet.Call) error {
+	if c.Expects.Plan == "" {
+		return nil
+	}
+	if c.Row.Plan == nil {
+		return wire.Invalid("%s %s has no plan: leave out %s", c.Row.Method, c.Row.Path, protocol.QueryPlan)
+	}
+
+	plan, err := c.Row.Plan(c)
+	if err != nil {
+		return err
+	}
+	if shown := plans.Redact(plan, a.Visibility(c)); shown.ChangesAnything() && shown.Seal() != c.Expects.Plan {
+		return fleet.RefuseChanged(cmp.Or(c.Container.Name, c.Ref, "what it concerns"))
+	}
 	return nil
 }
 

@@ -84,7 +84,7 @@ func TestAPlanNeedsTheRightOfItsRequest(t *testing.T) {
 				t.Errorf("%s %s answers %s, and its plan %s", row.Method, path, refusal.Body, got.Body)
 			}
 		}
-		askPlan(w, http.StatusBadRequest, wire.Post, "/containers/diary/stop")
+		askPlan(w, http.StatusBadRequest, wire.Post, "/containers/diary/pause")
 	})
 }
 

@@ -111,6 +111,7 @@ func addDocker(a *command.App, root *cobra.Command) {
 	if df, _, err := all["system"].Find([]string{"df"}); err == nil {
 		system.ExtendDiskUsage(a, df)
 	}
+	container.GuardStop(a, all["kill"], "kill")
 	all["pull"].Args = cobra.MatchAll(all["pull"].Args, image.CheckRegistryName)
 	all["push"].Args = cobra.MatchAll(all["push"].Args, image.CheckRegistryName)
 	all["pull"].Short = "Download an image from another host or a registry"
@@ -127,7 +128,9 @@ func extend(a *command.App, docker dockercommand.Cli, cp, containerGroup, imageG
 		case "ls":
 			table.AddOwnerFilter(a, c, "containers")
 		case "rm":
-			container.AddRemovalPreview(a, c)
+			container.ExtendRm(a, c)
+		case "stop", "kill":
+			container.GuardStop(a, c, c.Name())
 		case "stats":
 			containerGroup.RemoveCommand(c)
 			containerGroup.AddCommand(container.NewStats(a))

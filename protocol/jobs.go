@@ -1,6 +1,8 @@
 package protocol
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -211,6 +213,29 @@ func (j *Job) ListMembers(states ...JobState) (names []string) {
 	}
 	return names
 }
+
+// CheckShown returns an error unless an answer about the job as it was shown still applies. Its members may have gone on, but
+// it must be the same run, without further members or retries by a user.
+func (j *Job) CheckShown(shown *Job) error {
+	var news string
+	switch {
+	case !j.Created.Equal(shown.Created), j.User != shown.User:
+		news = "another run has taken its name"
+	case j.Size() > shown.Size():
+		news = "it has got more members"
+	case j.Done < shown.Done, j.Failed < shown.Failed, j.Stopped < shown.Stopped, shown.HasEnded() && !j.Ended.Equal(shown.Ended):
+		news = "members were retried or removed"
+	default:
+		return nil
+	}
+	return fmt.Errorf(`job %[1]s was left as it is, because %[2]s meanwhile: see "ddocker jobs %[1]s"`, j.Name, news)
+}
+
+// NeedsForce reports whether a removal takes more than the files of members that have ended.
+func (j *Job) NeedsForce() bool { return !j.HasEnded() || j.HasUncollectedOutput() }
+
+// Ref returns what finds the member's container in a request. A name may pass to a newer run at any time.
+func (m *Member) Ref() string { return cmp.Or(m.ID, m.Name) }
 
 // IsForeign reports whether the job is known to be another user's than the caller's.
 func (j *Job) IsForeign() bool { return j.Own != nil && !*j.Own }

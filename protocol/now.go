@@ -118,6 +118,8 @@ type NowContainer struct {
 	Why           string    `json:",omitempty"` // why it could not start when its turn had come
 	Job           string    `json:",omitempty"` // of which it is a member
 	Standing      *Standing `json:",omitempty"`
+	// AutoRemove says that it has --rm. It is unset for a container that was made outside the cluster.
+	AutoRemove bool `json:",omitempty"`
 	// Moving says that it is stopped for a move. Its State is then starting if it will run afterwards, or else exited.
 	Moving     bool        `json:",omitempty"`
 	Conditions []Condition `json:",omitempty"`

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -38,6 +39,8 @@ type Effect struct {
 	User string `json:",omitempty"`
 	// Detail is a phrase for people, such as the reason.
 	Detail string `json:",omitempty"`
+	// State is opaque. It tells a container from its namesakes on whatever host, and if the change ends it, one run from the next.
+	State string `json:",omitempty"`
 	// IsLastCopy marks a backup that may have the last copy of its files.
 	IsLastCopy bool `json:",omitempty"`
 
@@ -56,6 +59,8 @@ const (
 	ChangeLost       Change = "lost" // it stays on a host that is out of the cluster
 	ChangeGiven      Change = "given"
 	ChangeRole       Change = "role" // Detail is the new role
+	ChangeStopped    Change = "stopped"
+	ChangeMoved      Change = "moved"
 	ChangeDequeued   Change = "dequeued"
 	ChangeNoBackups  Change = "no-more-backups"
 	ChangeBlocked    Change = "cannot-start"
@@ -140,6 +145,32 @@ func (p *Plan) Select(keep func(Effect) bool) *Plan {
 // ChangesAnything reports whether there is anything to approve.
 func (p *Plan) ChangesAnything() bool {
 	return slices.ContainsFunc(p.Effects, func(e Effect) bool { return e.Change != ChangeKept })
+}
+
+// QueryPlan makes a request fail unless its plan still has this [Plan.Seal], or changes nothing. So an answer applies to what the
+// question has shown.
+const QueryPlan = "expect-plan"
+
+// Stamp is equal for effects that one answer covers: the same change to the same thing in the same state, on whatever host.
+func (e Effect) Stamp() string {
+	return fmt.Sprintf("%q %v", []string{string(e.Change), string(e.Kind), cmp.Or(e.State, e.ID), e.Name, e.Owner, e.User, e.Detail}, e.IsLastCopy)
+}
+
+// Seal stands for all that the plan of one request changes.
+func (p *Plan) Seal() string {
+	var keys []string
+	for _, e := range p.Effects {
+		if e.Change != ChangeKept {
+			keys = append(keys, e.Stamp())
+		}
+	}
+	slices.Sort(keys)
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, keys)))
+}
+
+// Has reports whether the plan has an effect with this change.
+func (p *Plan) Has(change Change) bool {
+	return slices.ContainsFunc(p.Effects, func(e Effect) bool { return e.Change == change })
 }
 
 // QueryPaths makes a chown fail unless its plan has this [Plan.PathsDigest], because a user can change a link at any moment.

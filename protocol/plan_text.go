@@ -46,7 +46,7 @@ func (p *Plan) Sentences() (sentences []string) {
 // sections yields each heading, with a line for each kind of thing and each owner.
 func (p *Plan) sections(yield func(heading string, lines []string) bool) {
 	order := []Change{
-		ChangeRemoved, ChangeGiven, ChangeRole, ChangeDequeued, ChangeNoBackups, ChangeFewerPoints,
+		ChangeStopped, ChangeMoved, ChangeRemoved, ChangeGiven, ChangeRole, ChangeDequeued, ChangeNoBackups, ChangeFewerPoints,
 		ChangeBlocked, ChangeWeakened, ChangeReadable, ChangeUnreadable, ChangeKept,
 	}
 	sorted := slices.SortedStableFunc(slices.Values(p.Effects), func(a, b Effect) int {
@@ -85,6 +85,10 @@ func (e Effect) heading() string {
 	switch e.Change {
 	case ChangeRemoved:
 		return "This will remove"
+	case ChangeStopped:
+		return "This will stop"
+	case ChangeMoved:
+		return "This will move"
 	case ChangeGiven:
 		return "This will give to " + e.User
 	case ChangeRole:
@@ -123,8 +127,16 @@ func (e Effect) noun() string {
 func describeAlike(effects []Effect) string {
 	first := effects[0]
 	names, hosts := map[string]bool{}, map[string]bool{}
+	members := map[string]int{}
 	for _, e := range effects {
-		names[cmp.Or(e.Job, e.Name)] = true
+		members[e.Job]++
+	}
+	for _, e := range effects {
+		if e.Job != "" && members[e.Job] > 1 {
+			names[e.Job] = true
+		} else {
+			names[e.Name] = true
+		}
 		for _, host := range e.Hosts {
 			hosts[host] = true
 		}

@@ -182,7 +182,7 @@ func formatForPage(s *status.Status) protocol.NowContainer {
 	p := s.Placement
 	c := protocol.NowContainer{
 		ID: p.Container, Name: p.Name, Image: p.Image, Owner: p.Owner, Account: p.Account,
-		Type: request.TypeWords(p.Place(), p.Request.GPUs), Conditions: s.Conditions,
+		Type: request.TypeWords(p.Place(), p.Request.GPUs), Conditions: s.Conditions, AutoRemove: p.AutoRemove,
 	}
 	if p.Job != nil {
 		c.Job = p.Job.Name

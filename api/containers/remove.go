@@ -21,11 +21,11 @@ import (
 func (a *Containers) planRemoval(c *fleet.Call) (plan protocol.Plan, err error) {
 	r := c.Container
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		container := protocol.Effect{Kind: protocol.ItemContainer, ID: r.Container, Name: r.Name, Owner: r.Owner(), Hosts: plans.On(r.Host)}
-		if r.Placement != nil {
-			container = plans.Container(l, r.Placement)
-		}
+		container := plans.Run(l, r)
 		plan.Add(plans.Removal(c.Caller.Name, container, r.Placement.BackupRecord())...)
+		if l.HasUncollectedOutput(l.PlacementOf(r.Container)) {
+			plan.Effects[0].Detail += ", and with output that has not been collected"
+		}
 
 		for _, job := range l.ListBlockedWithout(r.Placement) {
 			plan.Warn(fmt.Sprintf(`job %s runs after %s, and will be blocked until "ddocker jobs unblock %[1]s"`, job, container.Job))
@@ -192,6 +192,9 @@ func (a *Containers) leaveQueue(c *fleet.Call, t ledger.Target) error {
 	}
 
 	force := wire.ParseBool(c.URL.Query().Get("force"))
+	if !force && t.Placement.Waits() && t.Placement.QueueEntry.Stays { // Docker calls it exited, so the usual clean-ups would take it
+		return wire.Refusef(http.StatusConflict, "cannot remove container %s: it is queued to go on with its files: stop it first, or add --force", t.Name)
+	}
 	if !force && isAboutToRun(t.Placement) && a.StateOf(c.Context(), t.Placement) == "running" {
 		return nil // the engine refuses the removal
 	}

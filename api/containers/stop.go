@@ -69,6 +69,9 @@ func (a *Containers) stopTarget(w http.ResponseWriter, c *fleet.Call, t ledger.T
 	if err := a.checkStop(c, t); err != nil {
 		return err
 	}
+	if c.Expects.Plan != "" && p.Waits() && !p.IsMigrating() {
+		return a.dequeueAsApproved(w, c, t)
+	}
 	if p.IsMigrating() {
 		if done, err := a.stopMoving(w, c, t); done {
 			return err

@@ -13,6 +13,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/moves"
+	"ddocker/api/plans"
 	"ddocker/api/status"
 	"ddocker/api/volumes"
 	"ddocker/api/wire"
@@ -40,7 +41,7 @@ type Drains struct {
 func (a *Drains) Routes() []fleet.Route {
 	return []fleet.Route{
 		{Method: wire.Get, Path: protocol.PathEvacuation, May: fleet.Admins, Verb: a.show},
-		{Method: wire.Post, Path: protocol.PathEvacuation, May: fleet.Admins, Verb: a.order},
+		{Method: wire.Post, Path: protocol.PathEvacuation, May: fleet.Admins, Plan: a.planOrder, Verb: a.order},
 		{Method: wire.Del, Path: protocol.PathEvacuation, May: fleet.Admins, Verb: a.callOff},
 	}
 }
@@ -65,6 +66,26 @@ func (a *Drains) order(w http.ResponseWriter, c *fleet.Call) error {
 		return err
 	}
 	return a.show(w, c)
+}
+
+// planOrder lists the running containers, which a deadline stops. The others lose nothing by a move.
+func (a *Drains) planOrder(c *fleet.Call) (plan protocol.Plan, err error) {
+	n, err := a.FindNode(c)
+	if err != nil {
+		return plan, err
+	}
+
+	running := a.listRunning(c.Context(), n.Node)
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, p := range l.SelectOn(n.Node, func(p *ledger.Placement) bool { return running[p.Container] }) {
+			if container := plans.Container(l, p); p.AutoRemove {
+				plan.Add(container.As(protocol.ChangeKept, "until its end, because with --rm a stop would delete it"))
+			} else {
+				plan.Add(container.As(protocol.ChangeMoved, "running now"))
+			}
+		}
+	})
+	return plan, nil
 }
 
 func (a *Drains) callOff(w http.ResponseWriter, c *fleet.Call) error {

@@ -11,20 +11,35 @@ import (
 	"ddocker/protocol"
 )
 
-// Expectation guards a DELETE that was planned from a list: see [protocol.QueryOwner].
-type Expectation struct{ Owner, Identity string }
+// Expectation is what a client has seen before it sent a request.
+type Expectation struct {
+	// Owner and Identity guard a DELETE that was planned from a list: see [protocol.QueryOwner].
+	Owner, Identity string
+	// Plan guards a request that a user has approved: see [protocol.QueryPlan].
+	Plan string
+}
 
 // ReadExpectation returns that of a request.
 func ReadExpectation(r *http.Request) Expectation {
-	if r.Method != wire.Del {
+	if r.Method == wire.Get {
 		return Expectation{}
 	}
+
 	query := r.URL.Query()
-	return Expectation{query.Get(protocol.QueryOwner), query.Get(protocol.QueryIdentity)}
+	e := Expectation{Plan: query.Get(protocol.QueryPlan)}
+	if r.Method == wire.Del {
+		e.Owner, e.Identity = query.Get(protocol.QueryOwner), query.Get(protocol.QueryIdentity)
+	}
+	return e
 }
 
-// IsSet reports whether the request expects anything.
-func (e Expectation) IsSet() bool { return e != Expectation{} }
+// IsSet reports whether the request comes from a list.
+func (e Expectation) IsSet() bool { return e.Owner != "" || e.Identity != "" }
+
+// RefuseChanged returns the refusal of a request whose plan is no longer the one that was approved.
+func RefuseChanged(subject string) error {
+	return wire.Refusef(http.StatusConflict, "nothing was done, because %s has started, changed or been replaced since the question: look again, and repeat this if you still mean it", subject)
+}
 
 func (e Expectation) check(t *Thing) error {
 	isOthers := len(t.Owners) == 0 || slices.ContainsFunc(t.Owners, func(owner string) bool { return owner != e.Owner })

@@ -12,6 +12,7 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/objects"
+	"ddocker/api/plans"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -51,6 +52,12 @@ func (a *Moves) moveContainer(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	wire.Reply(w, http.StatusOK, plan.MovePlan)
 	return nil
+}
+
+// planMoveOffer ties the offer of a move to the container and its run. What the move would copy is in [protocol.MovePlan].
+func (a *Moves) planMoveOffer(c *fleet.Call) (plan protocol.Plan, err error) {
+	a.Cfg.Log.View(func(l *ledger.Ledger) { plan.Add(plans.Run(l, c.Container).As(protocol.ChangeMoved, "")) })
+	return plan, nil
 }
 
 func (a *Moves) carryOutMove(c *fleet.Call, t ledger.Target, r protocol.MoveRequest) (*PlannedMove, error) {

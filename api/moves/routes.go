@@ -25,7 +25,7 @@ func New(f *fleet.Fleet, c *containers.Containers, o *objects.Objects, i *images
 // Routes returns the routes of moves and backups.
 func (a *Moves) Routes() []fleet.Route {
 	return []fleet.Route{
-		{Method: wire.Post, Path: protocol.PathMove, May: fleet.OwnContainer, Verb: a.containers.RevertingTerms(a.moveContainer)},
+		{Method: wire.Post, Path: protocol.PathMove, May: fleet.OwnContainer, Plan: a.planMoveOffer, Verb: a.containers.RevertingTerms(a.moveContainer)},
 		{Method: wire.Get, Path: protocol.PathMove, May: fleet.SeeContainer, Verb: a.showMove},
 		{Method: wire.Del, Path: protocol.PathMove, May: fleet.OwnContainer, Verb: a.cancelMove},
 		{Method: wire.Post, Path: protocol.PathFailOver, May: fleet.OwnContainer, Verb: a.failOver},

@@ -14,9 +14,25 @@ const KeepsRunning = "a container that cannot start again is not stopped, and ke
 
 // Container describes a placement's container, which may be lost.
 func Container(l *ledger.Ledger, p *ledger.Placement) protocol.Effect {
-	e := protocol.Effect{Kind: protocol.ItemContainer, ID: cmp.Or(p.Container, p.Name), Name: p.Name, Owner: p.Owner, Hosts: On(l.NodeName(p.Node))}
+	e := protocol.Effect{Kind: protocol.ItemContainer, ID: cmp.Or(p.Container, p.Name), State: p.ID, Name: p.Name, Owner: p.Owner, Hosts: On(l.NodeName(p.Node))}
 	if p.Job != nil {
 		e.Job = p.Job.Name
+	}
+	return e
+}
+
+// Run describes a container for a change that ends it. What was approved for one run, or for a queued container, does not apply
+// to the next run.
+func Run(l *ledger.Ledger, r ledger.Record) protocol.Effect {
+	p := r.Placement
+	if p == nil {
+		return protocol.Effect{Kind: protocol.ItemContainer, ID: r.Container, Name: r.Name, Owner: r.Owner(), Hosts: On(r.Host)}
+	}
+
+	e := Container(l, p)
+	e.State = fmt.Sprintf("%s@%d", p.ID, p.Run)
+	if p.Waits() {
+		e.State += " queued"
 	}
 	return e
 }

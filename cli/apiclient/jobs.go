@@ -52,9 +52,18 @@ func ChangeMembersBy(together int, names []string, change func(name string) erro
 	return first
 }
 
+// changeMembersIn calls change with the [protocol.Member.Ref] of each member that is in one of the states.
+func changeMembersIn(job *protocol.Job, change func(ref string) error, states ...protocol.JobState) error {
+	refs := map[string]string{}
+	for _, m := range job.Members {
+		refs[m.Name] = m.Ref()
+	}
+	return ChangeMembers(job.ListMembers(states...), func(name string) error { return change(refs[name]) })
+}
+
 // endMembers calls end for the members that wait, and then for those that run, whose places the others would get.
-func endMembers(job *protocol.Job, end func(name string) error) error {
-	return errors.Join(ChangeMembers(job.ListMembers(protocol.JobWaits), end), ChangeMembers(job.ListMembers(protocol.JobRuns), end))
+func endMembers(job *protocol.Job, end func(ref string) error) error {
+	return errors.Join(changeMembersIn(job, end, protocol.JobWaits), changeMembersIn(job, end, protocol.JobRuns))
 }
 
 // StopJob returns when all members have ended. Those of a sweep are all signalled first, so that they share one grace.
@@ -69,13 +78,13 @@ func (c *Connection) StopJob(ctx context.Context, job *protocol.Job, grace *int)
 	begun := endMembers(job, func(name string) error {
 		return c.SendPatiently(ctx, "/containers/"+name+"/stop", query)
 	})
-	return cmp.Or(begun, ChangeMembers(job.ListMembers(protocol.JobRuns), func(name string) error { return c.Stop(ctx, name, nil) }))
+	return cmp.Or(begun, changeMembersIn(job, func(ref string) error { return c.Stop(ctx, ref, nil) }, protocol.JobRuns))
 }
 
 // RemoveJob removes all members of a job, the queued ones first.
 func (c *Connection) RemoveJob(ctx context.Context, job *protocol.Job, o *RmOptions) error {
 	remove := func(name string) error { return c.Remove(ctx, name, o) }
-	return errors.Join(endMembers(job, remove), ChangeMembers(job.ListMembers(protocol.JobDone, protocol.JobFailed, protocol.JobStopped), remove))
+	return errors.Join(endMembers(job, remove), changeMembersIn(job, remove, protocol.JobDone, protocol.JobFailed, protocol.JobStopped))
 }
 
 // Job returns the job with this name.

@@ -143,7 +143,7 @@ type checkedTransport struct {
 
 // RoundTrip checks before a request that changes something. A request that only reads is checked by its own answer.
 func (t checkedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Method != http.MethodGet {
+	if r.Method != http.MethodGet && r.URL.Path != protocol.PathPlan {
 		if err := t.check.Allow(r, t.base); err != nil {
 			if r.Body != nil {
 				r.Body.Close()

@@ -3,6 +3,7 @@ package apiclient
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -13,6 +14,18 @@ import (
 // Planned describes a request for [Connection.Plan].
 func Planned(method, path string, query url.Values) protocol.PlannedRequest {
 	return protocol.PlannedRequest{Method: method, URL: (&url.URL{Path: path, RawQuery: query.Encode()}).String()}
+}
+
+// Sealed returns a copy of a request's query, with which the agent carries out only this plan of it.
+func Sealed(query url.Values, plan *protocol.Plan) url.Values {
+	sealed := url.Values{protocol.QueryPlan: {plan.Seal()}}
+	maps.Copy(sealed, query)
+	return sealed
+}
+
+// PlanOne returns what one request would do.
+func (c *Connection) PlanOne(ctx context.Context, method, path string, query url.Values) (protocol.Plan, error) {
+	return c.Plan(ctx, []protocol.PlannedRequest{Planned(method, path, query)})
 }
 
 // Plan returns what the requests would do.
@@ -40,7 +53,7 @@ func (c *Connection) Plan(ctx context.Context, requests []protocol.PlannedReques
 func (c *Connection) PlanJobRemoval(ctx context.Context, job *protocol.Job) (protocol.Plan, error) {
 	var requests []protocol.PlannedRequest
 	for _, m := range job.Members {
-		requests = append(requests, Planned(http.MethodDelete, "/containers/"+m.Name, nil))
+		requests = append(requests, Planned(http.MethodDelete, "/containers/"+m.Ref(), nil))
 	}
 	return c.Plan(ctx, requests)
 }

@@ -4,27 +4,38 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"slices"
 
 	"ddocker/protocol"
 )
 
-// maxRemovals bounds the paths of one question, in bytes. A sweep has a path for each member.
-const maxRemovals = 8 << 20
+// maxRequests bounds the requests of one question, in bytes. A sweep has one for each member.
+const maxRequests = 8 << 20
 
-// planRemovals answers with the lines that say what DELETE requests for the paths in the body would do.
-func (s *Server) planRemovals(w http.ResponseWriter, r *http.Request) {
-	var paths []string
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRemovals)).Decode(&paths); err != nil {
-		refuse(w, http.StatusBadRequest, "cannot read the paths: "+err.Error())
+// question is what the page needs to ask about some requests.
+type question struct {
+	Lines   []string
+	Changes []protocol.Change
+	Seal    string // holds only for a single request
+}
+
+// plan answers with what the requests in the body would do.
+func (s *Server) plan(w http.ResponseWriter, r *http.Request) {
+	var requests []protocol.PlannedRequest
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequests)).Decode(&requests); err != nil {
+		refuse(w, http.StatusBadRequest, "cannot read the requests: "+err.Error())
 		return
-	}
-	requests := make([]protocol.PlannedRequest, len(paths))
-	for i, path := range paths {
-		requests[i] = protocol.PlannedRequest{Method: http.MethodDelete, URL: path}
 	}
 
 	ctx, cancel := context.WithTimeout(r.Context(), readTimeout)
 	defer cancel()
 	plan, err := s.Plan(ctx, requests)
-	s.answer(w, append(append([]string{}, plan.Lines()...), plan.Warnings...), err)
+
+	q := question{Lines: append(append([]string{}, plan.Lines()...), plan.Warnings...), Changes: []protocol.Change{}, Seal: plan.Seal()}
+	for _, e := range plan.Effects {
+		if !slices.Contains(q.Changes, e.Change) {
+			q.Changes = append(q.Changes, e.Change)
+		}
+	}
+	s.answer(w, q, err)
 }

@@ -53,12 +53,15 @@ type Variable struct{ Name, Value string }
 type MoveForm struct {
 	Host, Type, CPUs, Memory, GPUs string
 	Start, DryRun                  bool
+	Seal                           string // of the plan that a question has shown, if there was one
 }
 
 // JobForm is a subcommand of "ddocker jobs" with its flags.
 type JobForm struct {
-	Command        string // stop, retry or rm
-	Stopped, Force bool
+	Command string // stop, retry or rm
+	Stopped bool
+	// Shown is the job as the question of a stop or a removal has shown it. It needs no Members.
+	Shown protocol.Job
 }
 
 // api returns all that the page can ask for.
@@ -102,7 +105,7 @@ func (s *Server) api() map[string]http.HandlerFunc {
 		"GET /api/records/{name}":              s.records,
 		"POST /api/download/log/{name}":        s.offer(s.openWholeLog),
 		"POST /api/download/dataset/{name...}": s.offer(s.openDataset),
-		"POST /api/plan":                       s.planRemovals,
+		"POST /api/plan":                       s.plan,
 		"POST /api/why":                        s.why,
 		"POST /api/create":                     s.create,
 		"POST /api/move/{name}":                s.move,
@@ -167,6 +170,7 @@ type details struct {
 	Datasets         []mountedDataset       `json:",omitempty"`
 	CpusetCpus       string
 	NanoCPUs, Memory int64
+	AutoRemove       bool `json:",omitempty"`
 }
 
 type mountedDataset struct {
@@ -185,7 +189,10 @@ func (s *Server) details(w http.ResponseWriter, r *http.Request) {
 			WorkingDir string
 			Labels     map[string]string
 		}
-		HostConfig container.Resources
+		HostConfig struct {
+			container.Resources
+			AutoRemove bool
+		}
 	}
 	if err := s.get(ctx, "/containers/"+r.PathValue("name")+"/json", nil, &is); err != nil {
 		s.answer(w, nil, err)
@@ -196,7 +203,7 @@ func (s *Server) details(w http.ResponseWriter, r *http.Request) {
 	if limits.CPUQuota > 0 {
 		limits.NanoCPUs = limits.CPUQuota * (1e9 / cmp.Or(limits.CPUPeriod, 100_000))
 	}
-	shown := details{append([]string{is.Path}, is.Args...), is.Config.WorkingDir, is.Mounts, nil, limits.CpusetCpus, limits.NanoCPUs, limits.Memory}
+	shown := details{append([]string{is.Path}, is.Args...), is.Config.WorkingDir, is.Mounts, nil, limits.CpusetCpus, limits.NanoCPUs, limits.Memory, limits.AutoRemove}
 
 	// The engine knows a dataset only as a path of its host.
 	datasets, _ := protocol.ParseDataLabel(is.Config.Labels[protocol.LabelData]) // the agent has written the label

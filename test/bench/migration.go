@@ -78,7 +78,7 @@ func (b *bench) moveBytes(ctx context.Context, m *mover) error {
 			return err
 		}
 	}
-	if err := errors.Join(m.ddocker(ctx, "rm", "nb"), create(mb)); err != nil {
+	if err := errors.Join(m.ddocker(ctx, "rm", "--force", "nb"), create(mb)); err != nil {
 		return err
 	}
 	for range b.few() {
@@ -92,7 +92,7 @@ func (b *bench) moveBytes(ctx context.Context, m *mover) error {
 			}
 		}
 	}
-	if err := errors.Join(m.ddocker(ctx, "rm", "nb"), m.moveByHand(ctx, &byHand, work, script)); err != nil {
+	if err := errors.Join(m.ddocker(ctx, "rm", "--force", "nb"), m.moveByHand(ctx, &byHand, work, script)); err != nil {
 		return err
 	}
 	b.ratio(fmt.Sprintf("link of 1 Gbit/s: move of a stopped container with %d MB ÷ tar", mb), stopped, tarred, 1.3)

@@ -36,7 +36,7 @@ func memory(w ward) {
 	w.cure("h4 memory a process of kernel")
 	w.sh(1, "ddocker exec kernel "+eat+"; ddocker kill kernel")
 	w.healthy()
-	w.sh(1, "ddocker rm train kernel")
+	w.sh(1, "ddocker rm -y train kernel")
 }
 
 func ports(w ward) {

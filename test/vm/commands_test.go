@@ -20,6 +20,6 @@ func typeCommands(s site) {
 	afar.must("ddocker run --rm --label ddocker.node=g1 mine:v1 cat /mine", "^notes$")
 	alice.must("docker -H unix:///run/ddocker/ddocker.sock ps --format '{{.Names}}'", "abc$")
 	alice.must("ddocker nvidia-smi", "^g1 +1 +NVIDIA TITAN Xp", "^g2 +1 +NVIDIA TITAN Xp")
-	alice.must("ddocker rm abc; ddocker rmi mine:v1")
+	alice.must("ddocker rm -y abc; ddocker rmi mine:v1")
 	s.laptop("alice").must("ddocker ps -a; ddocker images", "!abc", "!mine")
 }

@@ -16,6 +16,14 @@ const click = (page, name) => page.getByRole('button', { name }).or(page.getByRo
 const newsOf = page => page.getByRole('log', { name: 'Notices' });
 const unfold = page => newsOf(page).getByRole('button', { name: /^\d+ (more )?notices?/, expanded: false }).click();
 const complaints = [];
+let duringQuestion; // runs once, before the next question gets its OK
+
+// agree presses a button, calls meanwhile while its question is open, and returns the question.
+async function agree(page, button, meanwhile) {
+  duringQuestion = meanwhile;
+  const [question] = await Promise.all([page.waitForEvent('dialog'), click(page, button)]);
+  return question.message();
+}
 
 // look saves a page light and dark, wide and narrow, and checks that it fits and can be read.
 async function look(page, name) {
@@ -154,6 +162,9 @@ const plays = {
       return ask(...request).then(() => 'allowed', error => error.message);
     }, [method, path]);
     assert.match(await refusal('POST', '/containers/train/stop'), /bob/);
+    await alice.evaluate(() => { location.hash = '#/container/train@h3'; });
+    await see(alice, 'main', 'are private: only bob and administrators');
+    await click(alice, 'Back to the overview');
     const settings = JSON.parse(ddocker('config', 'show'));
     configure({ ...settings, visibility: 'own' });
     await see(alice, '.tile.held', 'somebody');
@@ -181,7 +192,7 @@ const plays = {
     await see(carol, '#details', '/work');
     await click(carol, 'Overview');
     const [question] = await Promise.all([carol.waitForEvent('dialog'), click(carol, 'Stop day')]);
-    assert.equal(question.message(), 'Stop day? It belongs to alice.');
+    assert.equal(question.message(), 'Stop day? It belongs to alice.\n\nThis will stop:\n  - 1 container of alice on h1: day');
     await see(carol, '[data-name=day]', 'exited');
     assert.deepEqual(await carol.locator('[data-name=day] .buttons > *').allInnerTexts(), ['Logs']);
     await carol.close();
@@ -282,6 +293,102 @@ const plays = {
     await click(alice, 'Remove sweep');
     await alice.locator('[data-name=sweep]').waitFor({ state: 'detached' });
     assert.equal(await alice.innerText('#notices'), '');
+  },
+
+  async 'an answer spares a newer run of the job'(alice) {
+    const submit = (...words) => member('submit', '--name', 'rr', '--no-code', '-l', 'ddocker.node=h2', ...words);
+    const sleeper = ['busybox', 'sh', '-c', 'trap exit TERM; sleep 999 & wait', '{i}'];
+    const members = () => member('ps', '-aq', '--filter', 'name=^rr').toString().trim().split('\n').length;
+    submit('--each', 'i=1,2', 'busybox', 'echo', '{i}');
+    member('jobs', 'wait', 'rr');
+    await see(alice, '[data-job=rr]', '2 done');
+    assert.match(await agree(alice, 'Remove job rr', () => submit('--rerun', '--each', 'i=1,2,3', ...sleeper)), /2 job members/);
+    await see(alice, '#notices', 'another run has taken its name');
+    assert.equal(members(), 5);
+
+    await see(alice, '[data-job=rr]', '3 running');
+    await agree(alice, /^Stop job rr$/, () => {
+      member('jobs', 'stop', 'rr');
+      submit('--rerun', '--each', 'i=1,2', ...sleeper);
+    });
+    await see(alice, '#notices', 'another run has taken its name');
+    await see(alice, '[data-job=rr]', '2 running');
+    member('jobs', 'rm', '-f', ...member('jobs', '-q').toString().match(/^rr.*/gm));
+    await click(alice, 'Close');
+  },
+
+  async 'an answer removes one member with its uncollected output'(alice) {
+    member('submit', '--name', 'part', '--no-code', '--each', 'i=0,999', '--output', 'parts:/out', '-l', 'ddocker.node=h2', 'busybox',
+      'sh', '-c', 'trap exit TERM; mkdir /out; sleep $0 & wait', '{i}');
+    await click(alice, 'Open part');
+    assert.match(await agree(alice, 'Remove part-1'), /1 job member of alice on h2: part-1 .*not been collected/);
+    await alice.locator('[data-name=part-1]').waitFor({ state: 'detached' });
+    member('jobs', 'rm', '-f', 'part');
+    await click(alice, 'Overview');
+  },
+
+  async 'an answer to a stop is informed of --rm'(alice) {
+    member('run', '-d', '--rm', '--init', '--name', 'fleeting', 'busybox', 'sleep', '999');
+    await see(alice, '[data-name=fleeting]', 'deleted when it stops');
+    await click(alice, 'Logs of fleeting');
+    await see(alice, '#details', 'It has --rm');
+    assert.match(await agree(alice, 'Stop fleeting'), /^Stop and delete fleeting\?.*This will remove.*because it has --rm/s);
+    await click(alice, 'Back to the overview');
+  },
+
+  async 'an answer to "Leave the queue" spares what has started'(alice) {
+    const run = name => member('run', '-d', '--init', '--wait', '--gpus', '3:TITAN Xp', '--name', name, 'busybox', 'sleep', '999');
+    run('ahead');
+    run('behind');
+    await agree(alice, 'Leave the queue behind', () => {
+      member('rm', '-f', 'ahead');
+      for (const end = Date.now() + 60_000; !ddocker('inspect', 'behind').includes('"Running": true');) assert(Date.now() < end, 'it has not started');
+    });
+    await see(alice, '#notices', 'behind has started');
+    await see(alice, '[data-name=behind]', 'running');
+    member('rm', '-f', 'behind');
+    await click(alice, 'Close');
+  },
+
+  async 'an answer spares a new version of a dataset'(alice) {
+    const create = text => {
+      member('run', '--name', 'writer', 'busybox', 'sh', '-c', `mkdir /set; echo ${text} >/set/f`);
+      member('dataset', 'create', 'notes', 'writer:/set');
+      member('rm', 'writer');
+    };
+    ['one', 'two'].forEach(create);
+    await click(alice, 'Storage');
+    assert.match(await agree(alice, 'Remove dataset notes', () => create('three')), /notes@1, notes@2 *$/m);
+    await see(alice, '[data-item="dataset notes"] .problem', 'since the question');
+
+    await alice.getByLabel('Version of notes').selectOption('1');
+    await look(alice, 'versions');
+    assert.match(await agree(alice, 'Remove dataset notes'), /1 dataset version of alice: notes@1/);
+    await see(alice, '[data-item="dataset notes"]', /version 2/);
+    assert.match(await agree(alice, 'Remove dataset notes'), /notes@2, notes@3/);
+    await alice.locator('[data-item="dataset notes"]').waitFor({ state: 'detached' });
+    await click(alice, 'Close');
+    await click(alice, 'Overview');
+  },
+
+  async 'the job of a colleague is private until it is shared'(alice) {
+    ddocker('submit', '--name', 'theirs', '--no-code', '--each', 'i=1,2', '-l', 'ddocker.node=h2', 'busybox', 'sh', '-c', 'echo loss is $((6 * 7))', '{i}');
+    ddocker('jobs', 'wait', 'theirs');
+    const refused = [], note = r => r.status() === 403 && refused.push(r.url());
+    alice.on('response', note);
+    await alice.evaluate(() => { location.hash = '#/job/theirs'; });
+    await see(alice, 'main', 'are private. root can share them');
+    ddocker('jobs', 'share', 'theirs');
+    await see(alice, '#results', 'loss is 42');
+    await click(alice, 'Logs of theirs-1');
+    await see(alice, 'pre', 'loss is 42');
+    assert.equal(await alice.getByRole('button', { name: /^(Stop|Remove)/ }).count(), 0);
+    alice.off('response', note);
+    assert.deepEqual(refused, []);
+    ddocker('jobs', 'unshare', 'theirs');
+    await see(alice, 'main', 'are private');
+    ddocker('jobs', 'rm', 'theirs');
+    await click(alice, 'Back to the overview');
   },
 
   async 'a sweep is one row, which opens'(alice) {
@@ -433,13 +540,14 @@ const plays = {
     const carol = await open(adminAddress);
     await click(carol, 'Hosts');
     await click(carol, 'Moves from h3');
+    await see(carol, '#evacuees li', /evaluate.*running.*bob/);
     await carol.getByLabel('At a time').check();
     await carol.fill('[name=Time]', new Date(Date.now() + 2 * 86400_000).toISOString().slice(0, 16));
-    await click(carol, 'Drain and move');
+    assert.match(await agree(carol, 'Drain and move'), /^Drain h3, and stop and move.*1 container of bob on h3: evaluate/s);
     await see(carol, '#evacuees li', /evaluate.*cannot move.*bob.*A100/);
     await look(carol, 'drain');
     await click(carol, 'Stop moving');
-    await see(carol, '#evacuees', 'stay where they are');
+    await see(carol, '#evacuees', 'No move has been ordered');
     ddocker('node', 'activate', 'h3');
     await carol.close();
   },
@@ -692,7 +800,11 @@ const plays = {
     const page = await (await browser.newContext()).newPage();
     pages.push(page);
     page.context().setDefaultTimeout(60_000);
-    page.on('dialog', dialog => dialog.accept(dialog.defaultValue()));
+    page.on('dialog', dialog => {
+      duringQuestion?.();
+      duringQuestion = null;
+      return dialog.accept(dialog.defaultValue());
+    });
     page.on('pageerror', error => complaints.push(error.stack));
     page.on('console', m => m.type() === 'error' && !m.text().startsWith('Failed to load resource') && complaints.push(m.text()));
     page.on('request', r => new URL(r.url()).origin === new URL(address).origin || complaints.push('loaded ' + r.url()));

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -38,6 +39,16 @@ type Verdict struct {
 	// Plan is what the user was shown. With --yes, the command goes on without one if the agent gives none.
 	Plan    protocol.Plan
 	HasPlan bool
+	// IsAnswer says that the user has seen Plan before the command was approved, which is not so with --yes.
+	IsAnswer bool
+}
+
+// Expect returns the query of the request that was planned, with what makes the agent refuse anything but the approved plan.
+func (v *Verdict) Expect(query url.Values) url.Values {
+	if !v.IsAnswer {
+		return query
+	}
+	return apiclient.Sealed(query, &v.Plan)
 }
 
 // Review is [Options.Approve] for the plan of one request.
@@ -70,7 +81,7 @@ func (o *Options) Approve(ctx context.Context, a *command.App, fetch func() (pro
 	for {
 		Show(a, &plan)
 		if !plan.ChangesAnything() {
-			return Verdict{IsApproved: true, Plan: plan, HasPlan: true}, nil
+			return Verdict{IsApproved: true, Plan: plan, HasPlan: true, IsAnswer: true}, nil
 		}
 		if yes, err := a.AskToContinue(ctx, "--yes"); !yes {
 			fmt.Fprintln(a.Stderr, "Nothing was changed.")
@@ -83,31 +94,22 @@ func (o *Options) Approve(ctx context.Context, a *command.App, fetch func() (pro
 			return Verdict{}, err
 		}
 		if isWithin(&now, &plan) {
-			return Verdict{IsApproved: true, Plan: now, HasPlan: true}, nil
+			return Verdict{IsApproved: true, Plan: now, HasPlan: true, IsAnswer: true}, nil
 		}
-		fmt.Fprintln(a.Stderr, "The cluster has changed meanwhile, and the command would now do more.")
+		fmt.Fprintln(a.Stderr, "The cluster has changed meanwhile, and the command would not do what you have approved.")
 		plan = now
 	}
 }
 
 // isWithin reports whether a plan changes only what was approved.
 func isWithin(plan, approved *protocol.Plan) bool {
-	type key struct {
-		change            protocol.Change
-		kind              protocol.ItemKind
-		name, owner, user string
-		isLastCopy        bool
-	}
-	// Not by ID: the members of a running sweep get new containers all the time.
-	keyOf := func(e protocol.Effect) key { return key{e.Change, e.Kind, e.Name, e.Owner, e.User, e.IsLastCopy} }
-
-	left := map[key]int{}
+	left := map[string]int{}
 	for _, e := range approved.Effects {
-		left[keyOf(e)]++
+		left[e.Stamp()]++
 	}
 	for _, e := range plan.Effects {
-		left[keyOf(e)]--
-		if left[keyOf(e)] < 0 && e.Change != protocol.ChangeKept {
+		left[e.Stamp()]--
+		if left[e.Stamp()] < 0 && e.Change != protocol.ChangeKept {
 			return false
 		}
 	}

@@ -28,10 +28,10 @@ func PlanDelete(path string) Planner {
 	}
 }
 
-// AddPreview gives --dry-run to a removal that, like docker's, asks no question.
+// AddPreview gives --dry-run to a removal that, like docker's, usually asks no question.
 func AddPreview(a *command.App, c *cobra.Command, plan Planner) *cobra.Command {
 	o, remove := AddFlags(c), c.RunE
-	c.Flags().Lookup("yes").Usage = "Changes nothing, because this command asks no question"
+	c.Flags().Lookup("yes").Usage = "Do not ask. This overrides no refusal"
 	c.Flags().Lookup("yes").Hidden = true
 
 	c.RunE = func(c *cobra.Command, names []string) error {

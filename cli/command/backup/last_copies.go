@@ -58,7 +58,7 @@ func endBackup(ctx context.Context, a *command.App, cluster *apiclient.Connectio
 
 	var head apiclient.AnswerHead
 	isConfirmed := isLastCopy && mayForce
-	if err := cluster.Delete(head.Record(ctx), path, apiclient.Forced(force || isConfirmed)); err != nil {
+	if err := cluster.Delete(head.Record(ctx), path, verdict.Expect(apiclient.Forced(force || isConfirmed))); err != nil {
 		return err
 	}
 	goesOn, _ := url.PathUnescape(head.Header.Get(protocol.HeaderWarning)) // the agent has escaped it

@@ -41,6 +41,7 @@ func showsMoves(g *clitest.Agent, all ...protocol.Move) {
 }
 
 func plansMoves(g *clitest.Agent) {
+	g.Answers(protocol.PathPlan, http.StatusOK, `{"Effects":[{"Change":"moved","Kind":"container","Name":"nb"}]}`)
 	g.HandleFunc("POST "+nbMove, func(w http.ResponseWriter, r *http.Request) {
 		var asked protocol.MoveRequest
 		plan := nbPlan

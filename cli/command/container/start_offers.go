@@ -87,7 +87,8 @@ func (s *starter) awaitAnyHost(ctx context.Context) error {
 // nil if that was not asked.
 func (s *starter) offerMove(ctx context.Context, refusal error) error {
 	r := protocol.MoveRequest{Start: true, DryRun: s.startsNext || !s.o.move}
-	plan, err := s.begin(ctx, r, s.o.query())
+	terms := s.o.query()
+	plan, err := s.begin(ctx, r, terms)
 	switch {
 	case ctx.Err() != nil && err != nil:
 		return err
@@ -110,6 +111,12 @@ func (s *starter) offerMove(ctx context.Context, refusal error) error {
 		}
 		return err
 	case !s.o.move:
+		// During the question, the container may start, or a namesake may take its place.
+		shown, err := s.Cluster.PlanOne(ctx, http.MethodPost, s.path(), nil)
+		if err != nil {
+			return err
+		}
+		terms = apiclient.Sealed(terms, &shown)
 		if yes, err := s.askToMove(ctx, refusal, &plan); err != nil {
 			return err
 		} else if !yes {
@@ -117,7 +124,7 @@ func (s *starter) offerMove(ctx context.Context, refusal error) error {
 		}
 	}
 	if r.DryRun {
-		if plan, err = s.begin(ctx, protocol.MoveRequest{Host: plan.To, Start: !s.startsNext}, s.o.query()); err != nil {
+		if plan, err = s.begin(ctx, protocol.MoveRequest{Host: plan.To, Start: !s.startsNext}, terms); err != nil {
 			return err
 		}
 	}

@@ -1,11 +1,15 @@
 package container
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
 
-	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
@@ -21,7 +25,7 @@ func NewStop(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:               "stop [OPTIONS] CONTAINER [CONTAINER...]",
 		Short:             "Stop one or more running containers",
-		Long:              "Stop one or more running containers. A queued container is removed from the queue.\nWith the name of a job, stop all its members.",
+		Long:              "Stop one or more running containers. A queued container is removed from the queue.\nWith the name of a job, stop all its members.\n\nA container with --rm is deleted by its stop. If it is another user's, the command asks first.",
 		Example:           "  ddocker stop NAME\n  ddocker stop -t 60 NAME",
 		Args:              syntax.Named(1, -1, -1),
 		ValidArgsFunction: completion.Names(a, 0, completion.StoppableNames),
@@ -34,7 +38,7 @@ func NewStop(a *command.App) *cobra.Command {
 		}
 		return runStop(c.Context(), a, grace, args)
 	}
-	return c
+	return GuardStop(a, c, "stop")
 }
 
 func runStop(ctx context.Context, a *command.App, grace *int, names []string) error {
@@ -56,74 +60,112 @@ func runStop(ctx context.Context, a *command.App, grace *int, names []string) er
 	})
 }
 
-// NewRm returns the command "ddocker rm".
-func NewRm(a *command.App) *cobra.Command {
-	o := &apiclient.RmOptions{}
-	c := &cobra.Command{
-		Use:   "rm [OPTIONS] CONTAINER [CONTAINER...]",
-		Short: "Remove one or more containers",
-		Long: "Remove one or more containers.\n\n" +
-			"A running container is stopped first; with --force it is killed. Its backup is removed\n" +
-			"too, unless the container is lost: then \"ddocker backup\" still lists the backup.\n\n" +
-			"If its machine is down, the container is given up: its name and ports are free at once,\n" +
-			"and its backup is kept. When the host is back, the container is there as NAME-on-HOST,\n" +
-			"stopped and with its files.\n\n" +
-			"To remove a sweep with all its members, use \"ddocker jobs rm\".",
-		Example:           "  ddocker rm NAME\n  ddocker rm -f NAME",
-		Args:              syntax.Named(1, -1, -1),
-		ValidArgsFunction: completion.Names(a, 0, completion.ContainerNames),
-		RunE:              func(c *cobra.Command, args []string) error { return runRm(c.Context(), a, o, args) },
-	}
-	c.Flags().BoolVarP(&o.Force, "force", "f", false, "Kill a running container instead of stopping it")
-	c.Flags().BoolVarP(&o.Volumes, "volumes", "v", false, "Remove anonymous volumes associated with the container")
-	return AddRemovalPreview(a, c)
-}
+// GuardStop makes a command that stops containers say which of them this deletes. It asks first if one is another user's. Verb is
+// "stop" or "kill".
+func GuardStop(a *command.App, c *cobra.Command, verb string) *cobra.Command {
+	var review approval.Options
+	c.Flags().BoolVarP(&review.Yes, "yes", "y", false, "Do not ask before another user's container with --rm is deleted")
 
-// AddRemovalPreview gives --dry-run to a command that removes containers.
-func AddRemovalPreview(a *command.App, c *cobra.Command) *cobra.Command {
-	return approval.AddPreview(a, c, func(ctx context.Context, cluster *apiclient.Connection, name string) (protocol.Plan, error) {
-		plan, err := approval.PlanDelete("/containers/{}")(ctx, cluster, name)
-		if job := cluster.GangNamed(ctx, name, err); job != nil {
-			plan, err = cluster.PlanJobRemoval(ctx, job)
+	stop := c.RunE
+	c.RunE = func(c *cobra.Command, names []string) error {
+		cluster, err := a.Connect()
+		if err != nil {
+			return err
 		}
-		WarnOfVolumes(c, &plan)
-		return plan, err
-	})
-}
+		ctx, query := c.Context(), readStopFlags(c)
+		stops := planStops(ctx, cluster, names, verb, query)
 
-// WarnOfVolumes adds to the plan of a removal what --volumes takes.
-func WarnOfVolumes(c *cobra.Command, plan *protocol.Plan) {
-	if c.Flag("volumes").Value.String() == "true" && len(plan.Effects) > 0 {
-		plan.Warn("--volumes also removes the anonymous volumes of these containers")
-	}
-}
-
-func runRm(ctx context.Context, a *command.App, o *apiclient.RmOptions, names []string) error {
-	cluster, err := a.Connect()
-	if err != nil {
-		return err
-	}
-	return a.Each(ctx, names, func(name string) error {
-		if !o.Force {
-			// A container that is not found may be listed as lost with its host: removing it then
-			// clears it from the list.
-			if err := cluster.Stop(ctx, name, nil); err != nil && !errdefs.IsNotFound(err) {
-				return err
+		deleted := stops.merge().Select(func(e protocol.Effect) bool { return e.Change == protocol.ChangeRemoved })
+		if review.Yes || isOwn(ctx, cluster, deleted) {
+			for _, e := range deleted.Effects {
+				a.Warn(fmt.Sprintf("container %s has --rm, so its end deletes its files and logs", e.Name))
 			}
+			return stop(c, names)
 		}
-		var head apiclient.AnswerHead
-		err := cluster.Remove(head.Record(ctx), name, o)
-		a.PassWarning(head.Header)
-		if job := cluster.GangNamed(ctx, name, err); job != nil {
-			err = cluster.RemoveJob(ctx, job, o)
+
+		verdict, err := review.Approve(ctx, a, func() (protocol.Plan, error) {
+			stops = planStops(ctx, cluster, names, verb, query)
+			return *stops.merge(), nil
+		})
+		if !verdict.IsApproved {
+			return err
 		}
-		if o.Force && errdefs.IsNotFound(err) {
-			a.Complain(err) // not a failure: the container is gone
+		return a.Each(ctx, names, func(name string) error {
+			err := stops[name].send(ctx, cluster)
+			if err == nil {
+				fmt.Fprintln(a.Stdout, name)
+			}
+			return err
+		})
+	}
+	return c
+}
+
+// readStopFlags returns the query for the flags of a stop or a kill.
+func readStopFlags(c *cobra.Command) url.Values {
+	query := url.Values{}
+	for name, parameter := range map[string]string{"signal": "signal", "timeout": "t", "time": "t"} {
+		if c.Flags().Changed(name) {
+			query.Set(parameter, c.Flag(name).Value.String())
+		}
+	}
+	return query
+}
+
+// isOwn reports whether a plan is known to change only the caller's things.
+func isOwn(ctx context.Context, cluster *apiclient.Connection, plan *protocol.Plan) bool {
+	if len(plan.Effects) == 0 {
+		return true
+	}
+	var me protocol.Account
+	err := cluster.Get(ctx, protocol.PathAccount, nil, &me)
+	return err == nil && !slices.ContainsFunc(plan.Effects, func(e protocol.Effect) bool { return e.Owner != me.User })
+}
+
+// plannedStop is a request that stops a container, with its plan or the refusal of that.
+type plannedStop struct {
+	path  string
+	query url.Values
+	plan  protocol.Plan
+	err   error
+}
+
+// plannedStops are by the name that the user has typed.
+type plannedStops map[string]*plannedStop
+
+func planStops(ctx context.Context, cluster *apiclient.Connection, names []string, verb string, query url.Values) plannedStops {
+	stops := plannedStops{}
+	for _, name := range names {
+		stops[name] = &plannedStop{path: "/containers/" + name + "/" + verb, query: query}
+	}
+
+	var asking errgroup.Group
+	asking.SetLimit(apiclient.AtOnce)
+	for _, s := range stops {
+		asking.Go(func() error {
+			s.plan, s.err = cluster.PlanOne(ctx, http.MethodPost, s.path, query)
 			return nil
-		}
-		if err == nil {
-			fmt.Fprintln(a.Stdout, name)
-		}
-		return err
-	})
+		})
+	}
+	_ = asking.Wait() // each stop has its own error
+	return stops
+}
+
+// merge returns one plan for all. Several names may stop the same containers.
+func (stops plannedStops) merge() *protocol.Plan {
+	var whole protocol.Plan
+	for _, s := range stops {
+		whole.Merge(s.plan)
+	}
+	slices.SortFunc(whole.Effects, func(a, b protocol.Effect) int { return cmp.Compare(a.Stamp(), b.Stamp()) })
+	whole.Effects = slices.CompactFunc(whole.Effects, func(a, b protocol.Effect) bool { return a.Stamp() == b.Stamp() })
+	return &whole
+}
+
+// send carries out the plan, and nothing else.
+func (s *plannedStop) send(ctx context.Context, cluster *apiclient.Connection) error {
+	if s.err != nil {
+		return s.err
+	}
+	return cluster.SendPatiently(ctx, s.path, apiclient.Sealed(s.query, &s.plan))
 }

@@ -1,11 +1,16 @@
 package container_test
 
 import (
+	"encoding/json"
+	"io"
 	"net/http"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"ddocker/cli/clitest"
+	"ddocker/protocol"
 )
 
 func TestManyNamesGoOnPastAFailure(t *testing.T) {
@@ -42,20 +47,97 @@ func TestManyNamesGoOnPastAFailure(t *testing.T) {
 `)
 }
 
-func TestRmStopsARunningContainerAndForceKillsIt(t *testing.T) {
+// plannedAgent has the containers of kim in the states "running", "queued", "brief", which runs with --rm, and "exited". Each is
+// named after its state. The caller is user.
+func plannedAgent(t *testing.T, user string) *clitest.Agent {
 	g := clitest.NewAgent(t)
-	g.Answers("POST /containers/a/stop", http.StatusNoContent, "")
-	g.Answers("DELETE /containers/a", http.StatusNoContent, "")
-	g.Runs(t, "", "rm", "-v", "a").Wants(t, 0, "a\n")
-	if got := strings.Join(g.Changes(), ", "); got != "POST /containers/a/stop, DELETE /containers/a?v=1" {
-		t.Errorf("rm did %s", got)
+	g.Answers("/containers/", http.StatusNoContent, "")
+	g.Answers(protocol.PathAccount, http.StatusOK, `{"User":"`+user+`"}`)
+	stops := map[string][]protocol.Change{
+		"running": {protocol.ChangeStopped}, "queued": {protocol.ChangeDequeued}, "brief": {protocol.ChangeStopped, protocol.ChangeRemoved},
+	}
+	g.HandleFunc(protocol.PathPlan, func(w http.ResponseWriter, r *http.Request) {
+		var requests []protocol.PlannedRequest
+		if err := json.NewDecoder(r.Body).Decode(&requests); err != nil {
+			t.Error(err)
+		}
+		name, _, _ := strings.Cut(strings.Split(requests[0].URL, "/")[2], "?")
+		changes := stops[name]
+		if requests[0].Method == http.MethodDelete {
+			changes = []protocol.Change{protocol.ChangeRemoved}
+		}
+
+		var plan protocol.Plan
+		for _, change := range changes {
+			plan.Add(protocol.Effect{Change: change, Kind: protocol.ItemContainer, ID: "id-" + name, Name: name, Owner: "kim"})
+		}
+		_, _ = io.WriteString(w, clitest.AsJSON(plan)) // the client judges the answer
+	})
+	return g
+}
+
+// wantChanges compares the requests since the last call, with SEAL for each seal.
+func wantChanges(t *testing.T, g *clitest.Agent, want ...string) {
+	t.Helper()
+	changes := slices.DeleteFunc(g.Changes(), func(request string) bool { return strings.HasPrefix(request, "HEAD ") })
+	if got := regexp.MustCompile(`expect-plan=\w+`).ReplaceAllString(strings.Join(changes, ", "), "SEAL"); got != strings.Join(want, ", ") {
+		t.Errorf("the command has sent %s, want %q", got, want)
 	}
 	g.Asked = nil
-	g.Runs(t, "", "rm", "-f", "a").Wants(t, 0, "a\n")
-	if got := strings.Join(g.Changes(), ", "); got != "DELETE /containers/a?force=1" {
-		t.Errorf("rm -f did %s", got)
+}
+
+func TestAScriptRemovesWhatRunsOrIsQueuedOnlyByForce(t *testing.T) {
+	for _, rm := range []string{"rm", "container rm"} {
+		g := plannedAgent(t, "root")
+		g.Runs(t, "y\n", strings.Fields(rm+" running exited queued")...).Wants(t, 1, "exited\n", "running: it is running", "queued: it is queued", "--force")
+		wantChanges(t, g, "DELETE /containers/exited")
+
+		g.Types(t, rm+" -f running").Wants(t, 0, "running\n")
+		wantChanges(t, g, "DELETE /containers/running?force=1")
+		g.Types(t, rm+" -yv running").Wants(t, 0, "running\n", "This will stop")
+		wantChanges(t, g, "POST /containers/running/stop?SEAL", "DELETE /containers/id-running?v=1")
 	}
-	if g.Runs(t, "", "stop", "-t", "3", "a"); !g.Received("POST /containers/a/stop?t=3") {
-		t.Errorf("stop -t 3 did %q", g.Changes())
+}
+
+func TestATerminalAsksOnceBeforeItRemovesWhatRuns(t *testing.T) {
+	g := plannedAgent(t, "kim")
+	g.SitsDown(t, "rm", "exited").LeavesWith(0)
+	wantChanges(t, g, "DELETE /containers/exited")
+
+	for answer, want := range map[string][]string{"n\n": nil, "y\n": {
+		"POST /containers/running/stop?SEAL", "DELETE /containers/id-running", "DELETE /containers/exited?SEAL",
+		"POST /containers/queued/stop?SEAL", "DELETE /containers/id-queued",
+	}} {
+		person := g.SitsDown(t, "rm", "running", "exited", "queued")
+		person.WaitsFor("3 containers of kim: exited, queued, running")
+		person.WaitsFor("[y/N] ")
+		person.Types(answer)
+		person.LeavesWith(0)
+		wantChanges(t, g, want...)
 	}
+}
+
+func TestAStopThatDeletesTellsTheOwnerAndAsksAnybodyElse(t *testing.T) {
+	for _, line := range []string{"stop", "container stop", "kill", "container kill"} {
+		request := "POST /containers/brief/" + strings.TrimPrefix(line, "container ")
+		owner := plannedAgent(t, "kim")
+		owner.Types(t, line+" brief").Wants(t, 0, "brief\n", "container brief has --rm")
+		wantChanges(t, owner, request)
+
+		admin := plannedAgent(t, "root")
+		admin.Types(t, line+" brief").Wants(t, 1, "", "This will remove:\n  - 1 container of kim: brief", "--yes")
+		admin.Runs(t, "n\n", strings.Fields(line+" brief")...).Wants(t, 0, "", "Nothing was changed.")
+		wantChanges(t, admin)
+		admin.Runs(t, "y\n", strings.Fields(line+" brief")...).Wants(t, 0, "brief\n", "This will remove")
+		admin.Types(t, line+" --yes brief").Wants(t, 0, "brief\n", "container brief has --rm")
+		wantChanges(t, admin, request+"?SEAL", request)
+		admin.Types(t, line+" running").Wants(t, 0, "running\n")
+	}
+}
+
+func TestAStopPassesItsTimeoutOn(t *testing.T) {
+	g := plannedAgent(t, "root")
+	g.Types(t, "stop -t 3 running").Wants(t, 0, "running\n")
+	g.Runs(t, "y\n", "stop", "-t", "3", "brief")
+	wantChanges(t, g, "POST /containers/running/stop?t=3", "POST /containers/brief/stop?SEAL&t=3")
 }

@@ -127,7 +127,11 @@ func webConfig(a *command.App) (web.Config, error) {
 			if err != nil {
 				return protocol.MovePlan{}, err
 			}
-			return (&container.Mover{Cluster: cluster, Name: name}).Ask(ctx, r, nil)
+			var terms url.Values
+			if f.Seal != "" {
+				terms = url.Values{protocol.QueryPlan: {f.Seal}}
+			}
+			return (&container.Mover{Cluster: cluster, Name: name}).Ask(ctx, r, terms)
 		},
 		ChangeJob: func(ctx context.Context, name string, f web.JobForm) error {
 			return changeJobByForm(ctx, cluster, name, f)

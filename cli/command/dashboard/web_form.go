@@ -219,16 +219,19 @@ func changeJobByForm(ctx context.Context, c *apiclient.Connection, name string, 
 	found, err := c.Job(ctx, name)
 	switch {
 	case err != nil:
-	case f.Command == "stop":
-		err = c.StopJob(ctx, &found, nil)
+		return err
 	case f.Command == "retry":
 		_, err = job.RetryMembers(ctx, c, &found, job.ListRetried(&found, f.Stopped))
-	case f.Command != "rm":
-		err = fmt.Errorf("%q is not a command for jobs", f.Command)
-	case !f.Force && !found.HasEnded():
-		err = fmt.Errorf("job %s was not removed, because it has been retried meanwhile", name)
-	default:
-		err = c.RemoveJob(ctx, &found, &apiclient.RmOptions{Force: f.Force})
+		return err
+	case f.Command != "stop" && f.Command != "rm":
+		return fmt.Errorf("%q is not a command for jobs", f.Command)
 	}
-	return err
+
+	if err := found.CheckShown(&f.Shown); err != nil {
+		return err
+	}
+	if f.Command == "stop" {
+		return c.StopJob(ctx, &found, nil)
+	}
+	return c.RemoveJob(ctx, &found, &apiclient.RmOptions{Force: f.Shown.NeedsForce()})
 }

@@ -90,7 +90,7 @@ func TestRemoveAsksAboutSeveralVersions(t *testing.T) {
 		user.WaitsFor("2 dataset versions")
 		user.Types(answer + "\n")
 		user.LeavesWith(0)
-		if g.Received("DELETE /ddocker/datasets/rows?id=a&id=b") != (answer == "y") {
+		if strings.HasPrefix(strings.Join(g.Changes(), ""), "DELETE /ddocker/datasets/rows?expect-plan=") != (answer == "y") {
 			t.Errorf("after %q: %v", answer, g.Changes())
 		}
 	}

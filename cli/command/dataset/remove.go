@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/url"
 
 	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
@@ -59,14 +58,8 @@ func remove(ctx context.Context, a *command.App, cluster *apiclient.Connection, 
 		return err
 	}
 
-	query := url.Values{}
-	for _, e := range verdict.Plan.Effects {
-		if e.Change == protocol.ChangeRemoved && !review.Yes { // a version that is added after the answer stays
-			query.Add("id", e.ID)
-		}
-	}
 	var result protocol.DatasetRemoval
-	if err := cluster.Decode(ctx, http.MethodDelete, path, query, &result); err != nil {
+	if err := cluster.Decode(ctx, http.MethodDelete, path, verdict.Expect(nil), &result); err != nil {
 		return err
 	}
 	for _, removed := range result.Removed {

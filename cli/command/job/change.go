@@ -3,6 +3,7 @@ package job
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"ddocker/cli/command/approval"
 	"ddocker/cli/command/completion"
 	"ddocker/cli/command/container"
+	"ddocker/cli/console"
 	"ddocker/cli/syntax"
 	"ddocker/protocol"
 )
@@ -69,13 +71,36 @@ func newJobsStop(a *command.App) *cobra.Command {
 
 func newJobsRm(a *command.App) *cobra.Command {
 	o, told := &apiclient.RmOptions{}, map[string]bool{}
-	c := newJobsChange(a, "rm [OPTIONS]", "Remove jobs with their logs and files", func(ctx context.Context, cluster *apiclient.Connection, job *protocol.Job) error {
-		if err := checkRemoval(ctx, cluster, job, o.Force); err != nil {
-			return err
+	c := newJobsChange(a, "rm [OPTIONS]", "Remove jobs with their logs and files", nil)
+	c.RunE = func(c *cobra.Command, names []string) error {
+		var shown map[string]*protocol.Job
+		if yes, _ := c.Flags().GetBool("yes"); !o.Force && !yes && console.IsTerminal(a.Stdin) {
+			var goesOn bool
+			var err error
+			if shown, goesOn, err = askAboutUnfinished(a, c, names); !goesOn {
+				return err
+			}
 		}
-		defer tellBlockedBy(ctx, a, cluster, job, told)
-		return cluster.RemoveJob(ctx, job, o)
-	})
+
+		return changeJobs(c.Context(), a, names, func(ctx context.Context, cluster *apiclient.Connection, job *protocol.Job) error {
+			how := *o
+			if shown != nil {
+				was := shown[job.Name]
+				if was == nil {
+					return fmt.Errorf("job %s was not removed, because the question has not shown it", job.Name)
+				}
+				if err := job.CheckShown(was); err != nil {
+					return err
+				}
+				how.Force = was.NeedsForce()
+			}
+			if err := checkRemoval(ctx, cluster, job, how.Force); err != nil {
+				return err
+			}
+			defer tellBlockedBy(ctx, a, cluster, job, told)
+			return cluster.RemoveJob(ctx, job, &how)
+		})
+	}
 	c.Flags().BoolVarP(&o.Force, "force", "f", false, "Also remove queued and running members, and uncollected output")
 	c.Flags().BoolVarP(&o.Volumes, "volumes", "v", false, "Remove the members' anonymous volumes")
 
@@ -90,6 +115,47 @@ func newJobsRm(a *command.App) *cobra.Command {
 		container.WarnOfVolumes(c, &plan)
 		return plan, err
 	})
+}
+
+// askAboutUnfinished asks one question if any of the jobs has queued or running members. It returns the jobs that it has shown, by
+// name, or nil if there was no question.
+func askAboutUnfinished(a *command.App, c *cobra.Command, names []string) (shown map[string]*protocol.Job, goesOn bool, err error) {
+	cluster, err := a.Connect()
+	if err != nil {
+		return nil, false, err
+	}
+	ctx := c.Context()
+
+	var jobs []*protocol.Job
+	for _, name := range names {
+		if job, err := cluster.Job(ctx, name); err == nil { // the removal repeats an error
+			jobs = append(jobs, &job)
+		}
+	}
+	if !slices.ContainsFunc(jobs, func(j *protocol.Job) bool { return !j.HasEnded() }) {
+		return nil, true, nil
+	}
+
+	var whole protocol.Plan
+	shown = map[string]*protocol.Job{}
+	for _, job := range jobs {
+		plan, err := cluster.PlanJobRemoval(ctx, job)
+		if err != nil {
+			return nil, false, err
+		}
+		if !job.HasEnded() {
+			plan.Warn(fmt.Sprintf("job %s has not ended: this kills %d running and %d queued members", job.Name, job.Runs, job.Waits))
+		}
+		whole.Merge(plan)
+		shown[job.Name] = job
+	}
+	container.WarnOfVolumes(c, &whole)
+	approval.Show(a, &whole)
+
+	if goesOn, err = a.AskToContinue(ctx, "--force"); !goesOn {
+		fmt.Fprintln(a.Stderr, "Nothing was changed.")
+	}
+	return shown, goesOn, err
 }
 
 // checkRemoval returns why "jobs rm" refuses a job, or nil.

@@ -74,7 +74,7 @@ func NewChown(a *command.App) *cobra.Command {
 				return err
 			}
 
-			given, err := runChown(c.Context(), a, cluster, query, &verdict)
+			given, err := runChown(c.Context(), a, cluster, verdict.Expect(query), &verdict)
 			for _, t := range given {
 				fmt.Fprintln(a.Stdout, t.Kind, console.OneLine(t.Name))
 			}

@@ -65,7 +65,7 @@ func newUserRole(a *command.App) *cobra.Command {
 		path, query := protocol.FillPath(protocol.PathUserRole, args[0]), url.Values{"role": {args[1]}}
 		verdict, err := review.Review(c.Context(), a, cluster, apiclient.Planned(http.MethodPost, path, query))
 		if verdict.IsApproved {
-			_, err = cluster.Read(c.Context(), http.MethodPost, path, query, nil)
+			_, err = cluster.Read(c.Context(), http.MethodPost, path, verdict.Expect(query), nil)
 		}
 		return err
 	}

@@ -4,15 +4,15 @@ import { h } from './dom.js';
 import { findMember } from './jobs.js';
 import { standingLine } from './keep.js';
 import { addressOf, badge, count, facts, person, problem, size } from './parts.js';
-import { approveRemoval } from './plan.js';
+import { approve, askPlan, sealed } from './plan.js';
 import { services } from './services.js';
 import { describeTime } from './standing.js';
-import { manages, redraw, state, tell, watch } from './state.js';
+import { manages, readsJob, redraw, state, tell, watch } from './state.js';
 
 const pending = new Map(); // by name: the action whose outcome the picture does not show yet
 
-async function act(c, word, question, request) {
-  if (pending.has(c.Name) || question && !confirm(question)) return;
+async function act(c, word, request) {
+  if (pending.has(c.Name)) return;
   const action = { word, from: c.State, waiting: new AbortController() };
   const forget = () => pending.get(c.Name) === action && pending.delete(c.Name) && redraw();
   pending.set(c.Name, action);
@@ -36,33 +36,55 @@ async function act(c, word, question, request) {
 
 // offerMove reports whether a container that cannot start on its host moves to another one, and starts there.
 async function offerMove(c, refusal, signal) {
+  const { Seal } = await askPlan('POST', [`/ddocker/containers/${c.ID}/move`]);
   const plan = await ask('POST', '/move/' + c.ID, { body: { Start: true, DryRun: true }, signal }).catch(() => null); // the refusal of the start says more
   if (!plan || !confirm(`${refusal}\n\n${plan.to} has enough free resources. Move ${c.Name} there (${size(plan.bytes + (plan.imageBytes ?? 0))})?`)) return false;
-  await ask('POST', '/move/' + c.ID, { body: { Host: plan.to, Start: true } });
+  await ask('POST', '/move/' + c.ID, { body: { Host: plan.to, Start: true, Seal } });
   location.hash = '#/move/' + c.Name;
   return true;
 }
 
-const start = c => act(c, 'Starting…', '', signal => ask('POST', `/containers/${c.ID}/start`, { signal }).catch(async error => {
+const start = c => act(c, 'Starting…', signal => ask('POST', `/containers/${c.ID}/start`, { signal }).catch(async error => {
   if (!['full', 'unfit'].includes(error.kind)) throw error;
   if (await offerMove(c, error.message, signal)) return;
   if (error.kind !== 'full') throw error;
   return confirm(`${error.message}\n\nWait in the queue?`) && ask('POST', `/containers/${c.ID}/start?ddocker.wait=`, { signal });
 }));
 
-function stop(c, question) {
-  if (c.Owner !== state.now.User) question += c.Owner ? ` It belongs to ${c.Owner}.` : ` It was created on ${c.host.Name}, outside the cluster.`;
-  act(c, 'Stopping…', question, () => ask('POST', `/containers/${c.ID || c.Name}/stop`)); // no ID while it is carried
+const asking = new Set(); // the names about which a question is being prepared, so that a double click asks once
+
+// actAsApproved asks about the plan of a request, and then sends it. word(plan) returns the question, or throws why there is none.
+async function actAsApproved(c, doing, method, path, word) {
+  if (asking.has(c.Name)) return;
+  asking.add(c.Name);
+  try {
+    const plan = await askPlan(method, [path]);
+    if (approve(await word(plan), plan)) act(c, doing, () => ask(method, sealed(path, plan)));
+  } catch (error) {
+    tell(error.message);
+  }
+  asking.delete(c.Name);
 }
+
+const stop = c => actAsApproved(c, 'Stopping…', 'POST', `/containers/${c.ID || c.Name}/stop`, ({ Changes }) => { // no ID while it is carried
+  const [stops, deletes] = [Changes.includes('stopped'), Changes.includes('removed')];
+  if (!Changes.length) throw new Error(`${c.Name} neither runs nor is queued any more`);
+  if (stops && c.State === 'waiting') throw new Error(`${c.Name} has started meanwhile, so it was not stopped`);
+
+  const question = stops ? `Stop ${deletes ? 'and delete ' : ''}${c.Name}?` : `Take ${c.Name} out of the queue${deletes ? ', and delete it' : ''}?`;
+  if (c.Owner === state.now.User) return question;
+  return question + (c.Owner ? ` It belongs to ${c.Owner}.` : ` It was created on ${c.host.Name}, outside the cluster.`);
+});
 
 // Unlike a start, this changes nothing if the member waits or runs by now.
-const retry = c => act(c, 'Queuing…', '', () => ask('POST', `/ddocker/queue/${c.ID}/join`));
+const retry = c => act(c, 'Queuing…', () => ask('POST', `/ddocker/queue/${c.ID}/join`));
 
-async function remove(c) {
-  const path = `/containers/${c.ID}`;
-  const isApproved = await approveRemoval(`Remove ${c.Name}?`, [path]).catch(error => void tell(error.message));
-  if (isApproved) await act(c, 'Removing…', '', () => ask('DELETE', path));
-}
+// Output that has not been collected needs force. The plan tells of that output, and is only for the run that has ended.
+const remove = c => actAsApproved(c, 'Removing…', 'DELETE', `/containers/${c.ID}${c.member ? '?force=1' : ''}`, async () => {
+  const { Changes } = await askPlan('POST', [`/containers/${c.ID}/stop`]);
+  if (Changes.length) throw new Error(`${c.Name} was not removed, because it is running or queued by now`);
+  return `Remove ${c.Name}?`;
+});
 
 const buttonOf = (c, text, onclick) => h('button', { onclick, 'aria-label': `${text} ${c.Name}`, 'aria-disabled': !onclick }, text);
 
@@ -72,8 +94,8 @@ function buttons(c) {
   const button = (text, onclick) => buttonOf(c, text, onclick);
   if (pending.has(c.Name)) return button(pending.get(c.Name).word);
   switch (c.State) {
-    case 'waiting': return button('Leave the queue', () => stop(c, `Take ${c.Name} out of the queue?`));
-    case 'starting': case 'running': case 'paused': case 'restarting': return button('Stop', () => stop(c, `Stop ${c.Name}?`));
+    case 'waiting': return button('Leave the queue', () => stop(c));
+    case 'starting': case 'running': case 'paused': case 'restarting': return button('Stop', () => stop(c));
   }
   if (c.Moving || c.Owner !== state.now.User) return null;
   switch (c.State) {
@@ -101,14 +123,15 @@ export function containerRow(c, { ports = true } = {}) {
   const link = (text, to) => h('a.button', { href: to, 'aria-label': text === 'Move' ? 'Move ' + c.Name : `${text} of ${c.Name}`, 'aria-current': location.hash === to && 'page' }, text);
   const type = c.Type.replace(/, ?/g, ', ').replace(/([\d.]+) ([cg])pus?\b/g, (_, n, kind) => count(+n, kind === 'c' ? 'core' : 'GPU'))
     .replace(/([\d.]+)([kmgt]) mem\b/, (_, n, unit) => `${n} ${unit.toUpperCase()}iB`);
+  const reads = manages(c.Owner) || readsJob(c.job);
   const [waits, lost] = [c.State === 'waiting', c.State === 'lost'];
   return h('li', { key: href, 'data-name': c.Name },
-    h('div.grow', manages(c.Owner) ? h('a.name', { href }, c.Name) : h('b', c.Name), ' ', badge(c.Moving ? 'moving' : c.member?.Blocked || c.member?.NeedsHelp ? 'blocked' : c.State), ' ',
+    h('div.grow', reads ? h('a.name', { href }, c.Name) : h('b', c.Name), ' ', badge(c.Moving ? 'moving' : c.member?.Blocked || c.member?.NeedsHelp ? 'blocked' : c.State), ' ',
       (!own || c.Account) && !c.member && person(c.Account || c.Owner || 'outside the cluster'), c.member?.Values && h('p', c.member.Values),
-      h('p.soft', facts(!waits && c.host.Name, type, c.Image, describeStatus(c), describeTime(c.Standing, c.Until), ...listNotes(c))), problem(c.Why),
+      h('p.soft', facts(!waits && c.host.Name, type, c.Image, describeStatus(c), describeTime(c.Standing, c.Until), c.AutoRemove && 'deleted when it stops (--rm)', ...listNotes(c))), problem(c.Why),
       c.LastLine && h('p.soft', 'Last line: ', h('samp', c.LastLine))),
-    manages(c.Owner) && h('div.buttons', link(waits || lost ? 'Reasons' : 'Logs', href), own && c.State === 'running' && link('Terminal', href + '/terminal'),
-      own && c.ID && !lost && link('Move', '#/move/' + c.Name), buttons(c)),
+    reads && h('div.buttons', link(waits || lost ? 'Reasons' : 'Logs', href), own && c.State === 'running' && link('Terminal', href + '/terminal'),
+      own && c.ID && !lost && link('Move', '#/move/' + c.Name), manages(c.Owner) && buttons(c)),
     standingLine(c.Standing, c.Name, c.Owner),
     own && ports && c.State === 'running' && services(c));
 }

@@ -17,6 +17,12 @@ export function containerPage(address = 'without a name', tab) {
   });
 }
 
+function explainAbsence(name) {
+  if (state.now.Admin) return `There is no container ${name}. `;
+  const other = state.now.Hosts.flatMap(host => host.Containers).find(c => c.Name === name && c.Owner !== state.now.User);
+  return other ? `The logs and files of ${name} are private: only ${other.Owner ? other.Owner + ' and ' : ''}administrators can read them. ` : `You have no container ${name}. `;
+}
+
 // showContainer returns the page of the container that find returns.
 export function showContainer(name, tab, find) {
   const [title, show, theEnd] = tab === 'terminal' ? ['Terminal', showTerminal, 'the shell has ended'] : ['Logs', showLog, 'the log ends here'];
@@ -81,7 +87,7 @@ export function showContainer(name, tab, find) {
 
   function view() {
     const c = find();
-    if (!c) return empty(state.now.Admin ? `There is no container ${name}. ` : `You have no container ${name}. `, h('a', { href: '#/' }, 'Back to the overview.'));
+    if (!c) return empty(explainAbsence(name), h('a', { href: '#/' }, 'Back to the overview.'));
     watch(c.host.Name);
     const isAlone = tab === 'terminal' || c.State === 'lost' && !c.member;
     return [h('ul.rows.panel', containerRow(c)), spans(c), backup(c), failover(c),

@@ -39,6 +39,7 @@ function setup(c, is, record) {
   return section('details', 'Details', null, h('dl.panel',
     !record?.Command && entry('Command', copyable(is.Command.map(quote).join(' '))),
     entry('Resources', facts(describeCores(is), describeMemory(is.Memory)), gpus.map(gpu => h('p', gpu))),
+    is.AutoRemove && entry('At its end', 'It has --rm, so it is deleted with its files, logs and anonymous volumes. A stop deletes it too.'),
     is.Datasets && entry('Datasets', is.Datasets.map(d => h('p', describeDataset(d)))),
     entry('Mounts', mounts.length ? mounts.map(m => h('p', describeMount(m))) : `No ${is.Datasets ? 'others' : 'mounts'}: the container's files are lost when it is removed.`)));
 }

@@ -1,7 +1,8 @@
 // For administrators: "ddocker node drain --move", and how far it has come.
 import { ask } from './api.js';
 import { h } from './dom.js';
-import { badge, count, empty, facts, folder, problem, section, sentence } from './parts.js';
+import { badge, clock, count, empty, facts, folder, problem, section, sentence } from './parts.js';
+import { approve, askPlan } from './plan.js';
 import { describeEviction, describeOrder } from './standing.js';
 import { recent, redraw, state } from './state.js';
 
@@ -19,19 +20,30 @@ export function drainPage(name = 'without a name') {
     redraw();
   }
 
+  // order asks first. A deadline stops the running containers, so it holds only for those that the question has listed.
+  async function order(question, query) {
+    const plan = await askPlan('POST', [path]);
+    if (approve(question, plan)) await change('POST', query.by === 'never' ? query : { ...query, 'expect-plan': plan.Seal });
+  }
+
+  async function submit() {
+    const at = new Date(form.Time), loss = 'Anything that is only in memory is lost.';
+    const others = 'Its stopped and queued containers move at once.';
+    switch (form.By) {
+      case 'now': return order(`Stop and move all running containers of ${name} now? ${loss}`, { by: state.now.Time, typed: 'now' });
+      case 'never': return order(`Drain ${name}, and move its running containers when they have stopped? ${others}`, { by: 'never' });
+      case '': return change('POST', { by: '' });
+    }
+    if (!(at > new Date(state.now.Time))) throw new Error('that time has passed: choose a later one, or Now');
+    return order(`Drain ${name}, and stop and move its running containers at ${clock(at)}? ${loss} ${others}`, { by: at.toISOString() });
+  }
+
   function onsubmit(event) {
     event.preventDefault();
-    const at = new Date(form.Time);
-    if (form.By === 'time' && !(at > new Date(state.now.Time))) {
-      failure = 'that time has passed: choose a later one, or Now';
+    submit().catch(error => {
+      failure = error.message;
       redraw();
-    } else if (form.By === 'time') {
-      change('POST', { by: at.toISOString() });
-    } else if (form.By !== 'now') {
-      change('POST', { by: form.By });
-    } else if (confirm(`Stop and move all running containers of ${name} now? Anything that is only in memory is lost.`)) {
-      change('POST', { by: state.now.Time, typed: 'now' });
-    }
+    });
   }
 
   function oninput({ target }) {
@@ -41,8 +53,16 @@ export function drainPage(name = 'without a name') {
 
   const choice = (value, text) => h('label.choice', { key: value }, h('input', { type: 'radio', name: 'By', value, checked: form.By === value }), text);
 
+  // residents lists what an order would be about.
+  function residents() {
+    const all = state.managed.filter(c => c.host.Name === name && c.State !== 'lost');
+    const row = c => h('li', { key: c.Name, 'data-name': c.Name }, h('div.grow', h('b', c.Name), ' ', badge(c.State),
+      h('p.soft', facts(c.Owner || 'outside the cluster, so it stays', c.AutoRemove && 'has --rm, so it is not stopped'))));
+    return [h('p', 'No move has been ordered. An order also moves the members of jobs that are queued or have ended.'), all.length > 0 && fold(all, row)];
+  }
+
   function progress(e) {
-    if (!e.Order) return empty(`The containers of ${name} stay where they are.`);
+    if (!e.Order) return residents();
     const having = state => e.Containers.filter(c => c.State === state).length;
     const row = c => h('li', { key: c.Name, 'data-name': c.Name }, h('div.grow', h('b', c.Name), ' ', badge(c.State),
       h('p.soft', facts(c.User, c.State === 'runs' ? describeEviction(e.Order) : c.To && 'to ' + c.To)), c.Why && (c.State === 'moved' ? problem('the container did not restart: ' + c.Why) : h('p', sentence(c.Why)))));

@@ -1,37 +1,59 @@
 // The buttons for a whole job. "ddocker web" goes through the members, as the commands do.
 import { ask } from './api.js';
 import { h } from './dom.js';
-import { approveRemoval } from './plan.js';
+import { approve, askPlan } from './plan.js';
 import { manages, redraw, state, tell } from './state.js';
 
-const pending = new Map(); // by the job's name: what is being done to it
+const pending = new Map(); // by the job's name: what is being done to it, or nothing during the question
 
-async function change(job, word, question, body) {
-  if (question && !confirm(question)) return;
-  pending.set(job.Name, word);
+// change sends the form that prepare returns, unless there is none.
+async function change(job, word, prepare) {
+  if (pending.has(job.Name)) return;
+  pending.set(job.Name, '');
   tell('');
-  await ask('POST', '/job/' + job.Name, { body }).catch(error => tell(error.message));
+  try {
+    const body = await prepare();
+    pending.set(job.Name, body && word);
+    redraw();
+    if (body) await ask('POST', '/job/' + job.Name, { body });
+  } catch (error) {
+    tell(error.message);
+  }
   pending.delete(job.Name);
   redraw();
 }
 
-// removeJob needs a sentence about the members that have not ended, if there are any.
-async function removeJob(job, unfinished) {
-  const { Members } = await ask('GET', '/ddocker/jobs/' + job.Name);
-  const isApproved = await approveRemoval(`Remove job ${job.Name}?${unfinished}`, Members.map(member => '/containers/' + member.Name));
-  if (isApproved) await change(job, 'Removing…', '', { Command: 'rm', Force: unfinished !== '' });
+const countUnfinished = job => `${job.Runs} running and ${job.Waits} queued`;
+
+// askAgain returns the present state of a job for a question. Its row may be some seconds old.
+async function askAgain(row) {
+  const job = await ask('GET', '/ddocker/jobs/' + row.Name);
+  if (+new Date(job.Created) !== +new Date(row.Created)) throw new Error(`job ${row.Name} has changed meanwhile: look at it again`);
+  return job;
+}
+
+async function prepareStop(row) {
+  const { Members, ...Shown } = await askAgain(row);
+  const whose = Shown.User === state.now.User ? '' : ` It belongs to ${Shown.User}.`;
+  return confirm(`Stop job ${Shown.Name} (${countUnfinished(Shown)})?${whose}`) && { Command: 'stop', Shown };
+}
+
+async function prepareRemoval(row) {
+  const { Members, ...Shown } = await askAgain(row);
+  const plan = await askPlan('DELETE', Members.map(member => '/containers/' + (member.ID || member.Name)));
+  const ends = Shown.Waits + Shown.Runs > 0 ? ` This ends ${countUnfinished(Shown)}.` : '';
+  return approve(`Remove job ${Shown.Name}?${ends}`, plan) && { Command: 'rm', Shown };
 }
 
 // jobButtons offers what the buttons of the members do. An administrator can only stop the job of another user.
 export function jobButtons(job) {
   const button = (text, onclick, joint = 'job') => h('button', { onclick, 'aria-label': `${text} ${joint} ${job.Name}`, 'aria-disabled': !onclick }, text);
-  if (pending.has(job.Name)) return button(pending.get(job.Name));
+  if (pending.get(job.Name)) return button(pending.get(job.Name));
   const own = job.User === state.now.User;
   const active = job.Waits + job.Runs;
-  const unfinished = `${job.Runs} running and ${job.Waits} queued`;
-  const retry = (text, Stopped) => button(text, () => change(job, 'Queuing…', '', { Command: 'retry', Stopped }), 'of job');
-  const stop = () => change(job, 'Stopping…', `Stop job ${job.Name} (${unfinished})?` + (own ? '' : ` It belongs to ${job.User}.`), { Command: 'stop' });
-  const remove = () => removeJob(job, active ? ` This ends ${unfinished}.` : '').catch(error => tell(error.message));
+  const retry = (text, Stopped) => button(text, () => change(job, 'Queuing…', () => ({ Command: 'retry', Stopped })), 'of job');
+  const stop = () => change(job, 'Stopping…', () => prepareStop(job));
+  const remove = () => change(job, 'Removing…', () => prepareRemoval(job));
   return [
     manages(job.User) && active > 0 && button('Stop', stop),
     own && job.Failed > 0 && !job.Nodes && retry(`Retry ${job.Failed} failed`, false),

@@ -6,7 +6,7 @@ import { asContainer, askMembers, findMember, jobRow, mayExist } from './jobs.js
 import { empty, facts, folder, nameState, problem, section } from './parts.js';
 import { askRecords, recordSection } from './record.js';
 import { showResults } from './results.js';
-import { manages, redraw, state } from './state.js';
+import { readsJob, redraw, state } from './state.js';
 
 const shortList = 50; // rows before "Show all"
 
@@ -39,8 +39,9 @@ export function jobPage(name = 'without a name', memberName, tab) {
 
     const job = state.jobs.get(name) ?? value;
     const isSweep = value.Members[0].Index > 0; // or it runs on several hosts
-    const one = manages(job.User) && (memberName ?? (!isSweep && value.Members[0].Name));
-    if (!one) return [problem(error), h('ul.rows.panel', jobRow(job, { opens: false })), (manages(job.User) || job.Shared) && outcome(value), list(job, value.Members)];
+    const one = readsJob(value) && (memberName ?? (!isSweep && value.Members[0].Name));
+    const privacy = empty(`The logs, results and files of ${name} are private. ${job.User} can share them with "ddocker jobs share ${name}".`);
+    if (!one) return [problem(error), h('ul.rows.panel', jobRow(job, { opens: false })), readsJob(value) ? outcome(value) : privacy, list(job, value.Members)];
     shown ??= showContainer(one, tab, () => findMember(name, one));
     return [problem(error), isSweep && h('p', h('a', { href: '#/job/' + name }, 'All members of ' + name)), shown.view()];
   }

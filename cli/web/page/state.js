@@ -14,6 +14,9 @@ export const state = {
 // manages reports whether the user may read the logs of what belongs to owner, and stop it. The agent checks that, too.
 export const manages = owner => owner === state.now.User || state.now.Admin;
 
+// readsJob reports whether the user may read the logs, results and files of a job, which may be missing.
+export const readsJob = job => job && (manages(job.User) || job.Shared);
+
 export const redraw = () => dispatchEvent(new Event('redraw'));
 
 export function tell(notice, { good = false } = {}) {

@@ -3,7 +3,7 @@ import { ask } from './api.js';
 import { diskRow } from './disks.js';
 import { h } from './dom.js';
 import { badge, clock, count, empty, facts, person, problem, section, since, size, sum } from './parts.js';
-import { approveRemoval } from './plan.js';
+import { approve, askPlan, sealed } from './plan.js';
 import { manages, redraw, state, tell } from './state.js';
 
 const pageLength = 50; // rows before "Show more"
@@ -19,6 +19,7 @@ async function checkJob(item) {
   const job = await ask('GET', '/ddocker/jobs/' + item.Name);
   const endedLater = job.Members.filter(member => new Date(member.Ended) > new Date(item.LastUsed ?? 0));
   const isListed = member => item.Removals.some(path => path.includes(member.ID)); // a lost member is not
+  if (!job.Members.some(isListed)) throw new Error(`job ${item.Name} was not removed, because another run has taken its name meanwhile`);
   if (job.Waits + job.Runs > 0 || endedLater.some(isListed)) {
     throw new Error(`job ${item.Name} was not removed, because it has been started again meanwhile`);
   }
@@ -36,15 +37,35 @@ async function sendRemovals(item) {
   }
 }
 
+const datasetPath = (item, suffix) => `/ddocker/datasets/${item.Name.split('/').at(-1)}${suffix}?expect-owner=${encodeURIComponent(item.Owner)}`;
+
+// removeDataset removes the chosen version, or all that the question shows. The row stays as long as any is left.
+async function removeDataset(item) {
+  const version = item.chosen ? '@' + item.chosen : '';
+  const path = datasetPath(item, version), plan = await askPlan('DELETE', [path]);
+  if (!approve(`Remove dataset ${item.Name}${version}?`, plan)) return;
+  await ask('DELETE', sealed(path, plan));
+
+  item.Versions = item.Versions.filter(number => item.chosen && number !== item.chosen);
+  item.chosen = 0;
+  item.isRemoved = !version;
+  tell(`Removed dataset ${item.Name}${version}. Refresh to measure the disks again.`, { good: true });
+}
+
 async function remove(item) {
   if (item.isPending) return;
   Object.assign(item, { isPending: true, refusal: '' });
   tell('');
   try {
+    if (item.Kind === 'dataset') return await removeDataset(item);
     if (item.Kind === 'job') await checkJob(item);
-    if (!await approveRemoval(`Remove ${item.Kind} ${item.Name}?`, item.Removals)) return;
+    const plan = await askPlan('DELETE', item.Removals);
+    if (!approve(`Remove ${item.Kind} ${item.Name}?`, plan)) return;
     if (item.Kind === 'job') await checkJob(item); // the question may have stood for long
-    await sendRemovals(item);
+
+    // Each of several requests has the identity of its own subject.
+    if (item.Removals.length === 1) await ask('DELETE', sealed(item.Removals[0], plan));
+    else await sendRemovals(item);
     item.isRemoved = true;
     tell(`Removed ${item.Kind} ${item.Name}. Refresh to measure the disks again.`, { good: true });
   } catch (error) {
@@ -66,13 +87,24 @@ function describeAge(item) {
   return facts(created, item.LastUsed ? `last used ${since(item.LastUsed)} ago` : 'last use unknown');
 }
 
+// chooseVersion offers the single versions of a dataset, also while others of them are in use.
+function chooseVersion(item) {
+  const oninput = event => {
+    item.chosen = +event.target.value;
+    redraw();
+  };
+  return item.Versions?.length > 1 && h('select', { 'aria-label': 'Version of ' + item.Name, oninput },
+    [0, ...item.Versions].map(value => h('option', { key: value, value, selected: value === (item.chosen ?? 0) }, value ? 'Version ' + value : 'All versions')));
+}
+
 function itemRow({ item, bytes }) {
   const label = `Remove ${item.Kind} ${item.Name}`;
   return h('li', { key: item.Kind + item.ID, 'data-item': `${item.Kind} ${item.Name}` },
     h('div.grow', h('b', item.Name), ' ', badge(item.Kind), ' ', state.now.Admin && (item.Owner ? person(item.Owner) : badge('no owner')),
       h('p.soft', facts(describeVersions(item), hostsOf(item), describeAge(item), item.Shared && `shares another ${size(item.Shared)}`, item.NeededBy && 'needed by ' + item.NeededBy))),
     h('span.when', bytes < 0 ? 'size unknown' : size(bytes)),
-    h('div.action', item.Removals
+    chooseVersion(item),
+    h('div.action', item.Removals || item.chosen
       ? h('button', { onclick: () => remove(item), 'aria-label': label, 'aria-disabled': item.isPending }, item.isPending ? 'Removing…' : 'Remove')
       : h('span.soft', item.InUse ? 'in use' : 'needed')),
     problem(item.refusal));

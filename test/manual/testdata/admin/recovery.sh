@@ -23,7 +23,7 @@ await root@gpu1 'ddocker nodes' 'gpu1 .* leader'
 
 # The lab starts an engine in the directory "moved", if that exists.
 upto 'ddocker doctor'
-as bob@gpu1 'ddocker rm train'
+as bob@gpu1 'ddocker rm -y train'
 mkdir "$DDOCKER_LAB/h1/moved"
 lab restart 1
 await root@gpu1 'ddocker ps -a' 'nb .*[Ll]ost'
