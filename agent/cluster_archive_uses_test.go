@@ -69,8 +69,8 @@ func TestAnArchivedMemberStillUsesItsVolumesAndImage(t *testing.T) {
 	withTraining(t, 1, func(w *world, h *member, _ string) {
 		h.archiveWithVolumes()
 		docker := h.docker()
-		w.must(docker.VolumesPrune(w.soon(), filters.NewArgs(filters.Arg("all", "true"))))
-		w.must(docker.ImagesPrune(w.soon(), filters.NewArgs(filters.Arg("dangling", "false"))))
+		w.must(docker.VolumesPrune(w.soon(), pruneFilters("", filters.Arg("all", "true"))))
+		w.must(docker.ImagesPrune(w.soon(), pruneFilters("", filters.Arg("dangling", "false"))))
 
 		volumes := must(docker.DiskUsage(w.soon(), types.DiskUsageOptions{})).Volumes
 		for _, v := range volumes {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/image"
 	"github.com/docker/docker/api/types/network"
 
@@ -285,7 +286,7 @@ func TestAnEngineWithoutItsDataTakesNoCopy(t *testing.T) {
 		disk := s.far.twin.SwapDisk(nil)
 		s.call(http.MethodPost, protocol.PathBackup, "now=1", nil) // it fails, or the container is lost already
 		s.eventually("nb is lost", func() bool { return s.entry.placement("nb") == nil })
-		s.must(s.entry.ask(http.MethodPost, `/images/prune?filters={"dangling":["false"]}`, nil))
+		s.must(s.entry.ask(http.MethodPost, "/images/prune"+pruneQuery("", filters.Arg("dangling", "false")), nil))
 		s.entry.docker().ImageRemove(s.soon(), busybox, image.RemoveOptions{Force: true}) // the prune may have taken the name
 		time.Sleep(sweptWithin)
 		_, err := s.restore()

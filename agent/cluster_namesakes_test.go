@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/filters"
 
 	"ddocker/protocol"
 )
@@ -86,7 +87,7 @@ func (n *namesakes) step() {
 		reported, _ = n.purge(member)
 	case "prune":
 		var answer struct{ VolumesDeleted []string }
-		_ = n.request(user, http.MethodPost, "/v1.41/volumes/prune"+pruneQuery(user), &answer) // after an error nothing may be gone
+		_ = n.request(user, http.MethodPost, "/volumes/prune"+pruneQuery(user, filters.Arg("all", "true")), &answer) // after an error nothing may be gone
 		reported = answer.VolumesDeleted
 	}
 	time.Sleep(2 * time.Second)

@@ -51,6 +51,7 @@ func TestABlockedPipelineSaysSoEverywhereAndGoesOnWhenItIsUnblocked(t *testing.T
 			t.Errorf("the notices are %s", told)
 		}
 		w.must(h.docker().ContainersPrune(w.soon(), filters.Args{}))
+		h.prune("", protocol.PathPruneJobs+"?name=lr")
 		h.wantJob(time.Second, "lr", "failed: exit code 1", "failed: exit code 1")
 		h.mustPost("/ddocker/queue/lr-1/join")
 		w.must(nil, h.docker().ContainerRemove(w.soon(), "lr-2", container.RemoveOptions{}))

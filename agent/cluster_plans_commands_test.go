@@ -77,7 +77,7 @@ func (c *colleagues) drawHeir(owner string) string {
 
 func (c *colleagues) drawMostlyTrue() string { return fmt.Sprint(c.rng.IntN(5) > 0) }
 
-// newUserRemoval runs the real command, because the client does the chown or the purge. Its flags are also the query of its plan.
+// newUserRemoval runs the real command, because the client asks for the chown or the purge. Its flags are also the query of its plan.
 func (c *colleagues) newUserRemoval(name, leaver string, flags url.Values) plannedCommand {
 	args := []string{"rm", leaver}
 	for flag := range flags {
@@ -198,16 +198,5 @@ func (c *colleagues) drawPrune(kind protocol.ItemKind) plannedCommand {
 	}
 	route := fmt.Sprintf("/%ss/prune?filters=%s", kind, url.QueryEscape(string(must(json.Marshal(filters)))))
 
-	prune := c.newCommand(user, "prune", http.MethodPost, route)
-	prune.plan = func() (protocol.Plan, error) {
-		var dryRun protocol.PrunePlan
-		err := c.postJSON(user, "/ddocker"+route, protocol.Prune{DryRun: true}, &dryRun)
-		for i, thing := range dryRun.Things { // a volume's key is opaque, so the caller knows it by name
-			if t := c.last.volumes[[2]string{user, thing.Name}]; t != nil {
-				dryRun.Things[i].Key = t.id
-			}
-		}
-		return dryRun.Plan(kind), err
-	}
-	return prune
+	return c.newCommand(user, "prune", http.MethodPost, route)
 }

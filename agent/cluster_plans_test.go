@@ -44,7 +44,7 @@ func requiredOutcomes() []string {
 		"user role: readable backup", "user role: unreadable dataset", "user role: cannot-start container",
 		"chown: readable volume", "chown: readable dataset", "chown: readable image", "chown: unreadable backup", "chown: cannot-start container",
 		"backup off: removed backup", "backup off: removed volume backup",
-		"rm: removed backup", "rm: kept volume backup", "prune: removed container", "prune: removed volume",
+		"rm: kept backup", "rm: kept volume backup", "prune: removed container", "prune: removed volume",
 	}
 }
 

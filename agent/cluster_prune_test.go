@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"bytes"
+	"encoding/json"
 	"net/http"
 	"net/url"
 	"strings"
@@ -24,6 +26,18 @@ func pruneFilters(user string, more ...filters.KeyValuePair) filters.Args {
 // pruneQuery is pruneFilters as the query of a route.
 func pruneQuery(user string, more ...filters.KeyValuePair) string {
 	return "?filters=" + url.QueryEscape(must(filters.ToJSON(pruneFilters(user, more...))))
+}
+
+func (h *member) postJSON(user, path string, body, into any) error {
+	return h.send(h.of.soon(), user, http.MethodPost, path, bytes.NewReader(must(json.Marshal(body))), into)
+}
+
+// prune asks for the plan of a prune, has all of it carried out, and returns it.
+func (h *member) prune(user, route string) (plan protocol.Plan) {
+	h.of.t.Helper()
+	h.of.must(nil, h.postJSON(user, protocol.PathPlan, []protocol.PlannedRequest{{Method: http.MethodPost, URL: route}}, &plan))
+	h.of.must(nil, h.postJSON(user, route, protocol.Prune{Only: plan.Keys()}, nil))
+	return plan
 }
 
 // pruneAll is an administrator's prune of all containers, networks and volumes.

@@ -71,8 +71,8 @@ func TestARerunTakesTheNamesAndLabelsOfItsJobAlsoWhileAHostIsDown(t *testing.T) 
 		w.want("the second run", h.listByLabel("lr.2"), "lr.2-1 lr.2-2")
 		w.want("the ledger's name", h.placement(second).Name+h.placement(second).FormerName, "lr.2-1")
 
-		if pruned := must(h.docker().ContainersPrune(w.soon(), jobFilter("lr"))); len(pruned.ContainersDeleted) != 2 {
-			t.Errorf("the prune has removed %v", pruned.ContainersDeleted)
+		if pruned := h.prune("", protocol.PathPruneJobs+"?name=lr"); len(pruned.Keys()) != 2 {
+			t.Errorf("the prune has removed %v", pruned.Effects)
 		}
 		h.wantJob(time.Second, "lr.1", "done", "done")
 		h.mustPost("/ddocker/queue/lr.2-2/join")

@@ -3,7 +3,6 @@ package agent
 import (
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -15,17 +14,21 @@ import (
 	"ddocker/protocol"
 )
 
-// purge sends the requests of "user rm --purge", and returns the names of the deleted volumes and of all things that are refused.
+// purge deletes a user's things as "user rm --purge" does, and returns the names of the deleted volumes and of all things that are kept.
 func (s *saved) purge(user string) (deleted, refused []string) {
 	s.t.Helper()
-	var has protocol.Things
-	s.must(s.entry.ask(http.MethodGet, protocol.FillPath(protocol.PathUserThings, user), &has))
-	for _, t := range has.Things {
-		query := url.Values{protocol.QueryOwner: {user}, protocol.QueryIdentity: {t.Identity}, "force": {fmt.Sprint(t.Kind == "container")}}
-		if err := s.entry.ask(http.MethodDelete, "/"+t.Kind+"s/"+t.Ref+"?"+query.Encode(), nil); err != nil {
-			refused = append(refused, t.Name)
-		} else if t.Kind == "volume" && !t.Lost {
-			deleted = append(deleted, t.Name)
+	var plan, done protocol.Plan
+	removal := protocol.PlannedRequest{Method: http.MethodDelete, URL: protocol.FillPath(protocol.PathUser, user) + "?purge=1"}
+	if err := s.entry.postJSON("", protocol.PathPlan, []protocol.PlannedRequest{removal}, &plan); err != nil && !strings.Contains(err.Error(), "No such user") {
+		s.t.Fatal(err)
+	}
+	s.must(s.entry.postJSON("", protocol.FillPath(protocol.PathUserPurge, user), protocol.Prune{Only: plan.Keys()}, &done))
+
+	for _, e := range done.Effects {
+		if e.Change == protocol.ChangeKept {
+			refused = append(refused, e.Name)
+		} else if e.Change == protocol.ChangeRemoved && e.Kind == protocol.ItemVolume {
+			deleted = append(deleted, e.Name)
 		}
 	}
 	return deleted, refused
@@ -62,7 +65,7 @@ func TestAHostThatIsCutOffDeletesNoVolumeUnderItsFormerName(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		s.restoreHome()
 		s.wantError(s.far.dockerOf("kim").VolumeRemove(s.soon(), "home", true), "leader")
-		s.must(s.far.send(s.soon(), "kim", http.MethodPost, "/v1.41/volumes/prune", nil, nil))
+		s.must(s.far.send(s.soon(), "kim", http.MethodPost, "/volumes/prune"+pruneQuery("kim", filters.Arg("all", "true")), nil, nil))
 		s.wantThesis(old, "first")
 	})
 }

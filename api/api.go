@@ -52,6 +52,7 @@ type API struct {
 func New(cfg fleet.Config) *API {
 	f := fleet.New(cfg)
 	a := &API{Fleet: f, GPUs: &gpus.GPUs{Fleet: f}, Streams: &streams.Streams{Fleet: f}, Objects: &objects.Objects{Fleet: f}}
+	f.As = a.As
 	a.Images = images.New(f, a.Objects)
 	a.Containers = containers.New(f, a.GPUs, a.Images, a.Objects)
 	a.Moves = moves.New(f, a.Containers, a.Objects, a.Images)
@@ -64,7 +65,7 @@ func New(cfg fleet.Config) *API {
 	a.Cluster = cluster.New(f, a.GPUs, a.Containers, a.Images, a.Objects, a.Streams, a.Why)
 	a.Drains = &drain.Drains{Fleet: f, Moves: a.Moves, Volumes: a.Volumes}
 	a.Notices = notices.New(f, a.Why, a.Cluster.SumByOwner)
-	a.Outputs = &outputs.Collector{Fleet: f, As: a.As}
+	a.Outputs = &outputs.Collector{Fleet: f}
 	a.Table = a.routes()
 	return a
 }

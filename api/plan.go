@@ -25,7 +25,7 @@ func (a *API) showPlan(w http.ResponseWriter, c *fleet.Call) error {
 	a.ReadSoon(c.Context())
 	var whole protocol.Plan
 	for _, request := range requests {
-		plan, err := a.planRequest(c, request)
+		plan, err := a.planRequest(c, request, whole.Effects)
 		if err != nil {
 			return err
 		}
@@ -55,18 +55,20 @@ func (a *API) checkApproved(c *fleet.Call) error {
 }
 
 // planRequest returns the plan of one request. The caller needs the same right as for the request itself.
-func (a *API) planRequest(asking *fleet.Call, request protocol.PlannedRequest) (protocol.Plan, error) {
+func (a *API) planRequest(asking *fleet.Call, request protocol.PlannedRequest, earlier []protocol.Effect) (protocol.Plan, error) {
 	target, err := url.ParseRequestURI(request.URL)
 	if err != nil {
 		return protocol.Plan{}, wire.Invalid("read the request: %s", err)
 	}
-	row, ref, isServed := fleet.Find(a.Table, request.Method, target.Path)
+	version, path := wire.SplitVersion(target.Path)
+	row, ref, isServed := fleet.Find(a.Table, request.Method, path)
 	if !isServed || row.Plan == nil {
 		return protocol.Plan{}, wire.Invalid("the cluster has no plan for %.20q of %.200q: check the name", request.Method, target.Path)
 	}
 
 	c := asking.WithBody(nil)
 	c.Method, c.URL, c.Row, c.Ref = request.Method, target, row, ref
+	c.Version, c.Earlier = version, earlier
 	c.Expects = fleet.ReadExpectation(c.Request)
 	if err := a.resolve(c); err != nil {
 		return protocol.Plan{}, err

@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -77,9 +78,13 @@ func TestAPlanNeedsTheRightOfItsRequest(t *testing.T) {
 			}
 			path := protocol.FillPath(row.Path, "diary")
 			if path == row.Path { // a prune names its things in the query
-				path += "?name=carol/diary"
+				path += "?name=carol/diary&filters=" + url.QueryEscape(`{"label":["ddocker.all-users"]}`)
 			}
-			refusal := w.Hosts[0].Ask(row.Method, path, "")
+			body := ""
+			if strings.HasSuffix(row.Path, "/prune") {
+				body = "{}"
+			}
+			refusal := w.Hosts[0].Ask(row.Method, path, body)
 			if got := askPlan(w, refusal.Status, row.Method, path); refusal.Status < http.StatusBadRequest || got.Body != refusal.Body {
 				t.Errorf("%s %s answers %s, and its plan %s", row.Method, path, refusal.Body, got.Body)
 			}

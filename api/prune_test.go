@@ -27,7 +27,7 @@ func withPrunables(t *testing.T, test func(w *apitest.World, h *apitest.Host)) {
 func planPrune(w *apitest.World, path string, asked protocol.Prune) (keys, things []string) {
 	w.Helper()
 	asked.DryRun = true
-	for _, t := range apitest.Read[protocol.PrunePlan](w, w.Hosts[0].Want(http.StatusOK, "", wire.Post, path, string(wire.Raw(asked)))).Things {
+	for _, t := range apitest.Read[protocol.PrunePreview](w, w.Hosts[0].Want(http.StatusOK, "", wire.Post, path, string(wire.Raw(asked)))).Things {
 		keys, things = append(keys, t.Key), append(things, t.Name+" of "+t.Owner)
 	}
 	slices.Sort(things)
@@ -54,6 +54,10 @@ func TestAnAdministratorPrunesOtherUsersThingsOnlyOnRequest(t *testing.T) {
 		withPrunables(t, func(w *apitest.World, h *apitest.Host) {
 			f := wire.Filters{"label": {c.label}}
 			for _, kind := range []string{"containers", "networks", "volumes", "images"} {
+				delete(f, "all")
+				if kind == "volumes" {
+					f["all"] = []string{"true"}
+				}
 				if kind == "images" {
 					f.TakeLabel("of")
 					f["dangling"] = []string{"false"}
@@ -69,7 +73,7 @@ func TestAnAdministratorPrunesOtherUsersThingsOnlyOnRequest(t *testing.T) {
 
 func TestAPruneRemovesNoMoreThanItsDryRunHasShown(t *testing.T) {
 	withPrunables(t, func(w *apitest.World, h *apitest.Host) {
-		const containers, volumes = protocol.PathPruneContainers, "/v1.41" + protocol.PathPruneVolumes
+		const containers, volumes = protocol.PathPruneContainers, protocol.PathPruneVolumes + allVolumes
 		_, mine := planPrune(w, containers, protocol.Prune{Mine: true})
 		apitest.WantList(t, "mine", mine, "alice of alice")
 		_, there := planPrune(w, containers, protocol.Prune{AllUsers: true, Nodes: []string{"n2"}})

@@ -61,10 +61,10 @@ func TestWhatTheEnginesAreTooOldForIsRefused(t *testing.T) {
 
 func TestAQuestionThatIsAnsweredWithNoIsNoFailure(t *testing.T) {
 	g := clitest.NewAgent(t)
-	g.Answers("POST "+protocol.PathPruneVolumes, http.StatusOK, `{"Things":[{"Key":"1","Name":"v"}]}`)
+	g.Answers("POST "+protocol.PathPlan, http.StatusOK, `{"Effects":[{"Change":"removed","Kind":"volume","Name":"v"}]}`)
 	g.Runs(t, "n\n", "volume", "prune").Wants(t, 0, "", "[y/N] ")
-	if changes := g.Changes(); len(changes) != 1 {
-		t.Errorf("it did %q, want only the dry run", changes)
+	if changes := g.Changes(); len(changes) > 0 {
+		t.Errorf("it did %q", changes)
 	}
 }
 

@@ -261,7 +261,7 @@ func TestEveryFlagReadsTimesAndSizesAlike(t *testing.T) {
 func TestTimesAreRespelledForTheAgent(t *testing.T) {
 	for line, want := range map[string]string{
 		"audit --since 7d": "since=168h", "token --life 1d12h": "life=36h0m0s", "usage --since 1d12h": "since=36h", "stop -t 2m nb": "t=120",
-		"keep nb 1w": "for=7d", "backup nb 2w": "every=14d", "container prune --filter until=2w": "336h",
+		"keep nb 1w": "for=7d", "backup nb 2w": "every=14d", "container prune -f --filter until=2w": "336h",
 	} {
 		g := clitest.NewAgent(t)
 		if g.Types(t, line); !slices.ContainsFunc(g.Asked, func(request string) bool { return strings.Contains(request, want) }) {

@@ -108,8 +108,7 @@ func CountEnded(l *ledger.Ledger, node string) (ended EndedContainers) {
 func (c endedCause) explain() string {
 	switch c {
 	case causeNoJob:
-		// Without the filter, the prune would take the results of all archived jobs, too.
-		return `belong to no job: "ddocker container prune --all-users --filter 'label!=` + protocol.LabelJob + `' --dry-run" lists those that have ended`
+		return `belong to no job: "ddocker container prune --all-users --dry-run" lists those that have ended`
 	case causeBackup:
 		return `have backups, which their owners can turn off: see "ddocker backup"`
 	}

@@ -65,7 +65,7 @@ func TestALimitIsAnnouncedAtFourFifths(t *testing.T) {
 		{8, "8 of at most 10 host ports", func(c agingCluster, name string) {
 			c.addStopped(name, sched.Request{Ports: []sched.PortRequest{{Proto: "tcp"}}})
 		}},
-		{1000, `1000 belong to no job: "ddocker container prune --all-users --filter 'label!=ddocker.job'`, func(c agingCluster, name string) { c.addStopped(name, sched.Request{}) }},
+		{1000, `1000 belong to no job: "ddocker container prune --all-users --dry-run"`, func(c agingCluster, name string) { c.addStopped(name, sched.Request{}) }},
 	} {
 		c := newAgingCluster(t)
 		for i := range row.count - 1 {

@@ -106,4 +106,6 @@ const MaxPrunedVersions = 500
 type DatasetPrune struct {
 	// Owners has the expected owner of each version, by ID.
 	Owners map[string]string `json:"owners"`
+	// States may have the expected [Effect.State] of each version, by ID.
+	States map[string]string `json:"states,omitempty"`
 }

@@ -132,7 +132,7 @@ var all = []any{
 	protocol.Notice{},
 	protocol.Prunable{},
 	protocol.Prune{},
-	protocol.PrunePlan{},
+	protocol.PrunePreview{},
 	protocol.PlannedRequest{},
 	protocol.Plan{},
 	protocol.Effect{},

@@ -1,7 +1,5 @@
 package protocol
 
-import "cmp"
-
 // Things is the answer of the routes about owners.
 type Things struct {
 	Things   []Thing
@@ -23,9 +21,6 @@ type Thing struct {
 	Lost          bool // a removal only gives it up
 	Backup        bool `json:",omitempty"` // it has a copy, which a removal may leave
 }
-
-// PlanID returns the thing's [Effect.ID].
-func (t *Thing) PlanID() string { return cmp.Or(t.Identity, t.Ref) }
 
 // QueryOwner and QueryIdentity make a DELETE fail unless its subject has that owner and that [Thing.Identity]. Such a request
 // gives nothing up on a host that is down.

@@ -39,7 +39,7 @@ type Effect struct {
 	User string `json:",omitempty"`
 	// Detail is a phrase for people, such as the reason.
 	Detail string `json:",omitempty"`
-	// State is opaque. It tells a container from its namesakes on whatever host, and if the change ends it, one run from the next.
+	// State is opaque. It tells a thing from its namesakes on whatever host, and if the change ends it, one run or use from the next.
 	State string `json:",omitempty"`
 	// IsLastCopy marks a backup that may have the last copy of its files.
 	IsLastCopy bool `json:",omitempty"`
@@ -106,18 +106,8 @@ func (e Effect) Backup() Effect {
 	return e
 }
 
-// Removal returns the removal of the thing that e describes, and what becomes of its backup.
-func (e Effect) Removal(losesBackup, keepsBackup bool) []Effect {
-	details := map[ItemKind]string{ItemContainer: "with files and logs", ItemVolume: "with all files"}
-	effects := []Effect{e.As(ChangeRemoved, details[e.Kind])}
-	if losesBackup {
-		effects = append(effects, e.Backup().As(ChangeRemoved, ""))
-	}
-	if keepsBackup {
-		effects = append(effects, e.Backup().As(ChangeKept, ""))
-	}
-	return effects
-}
+// IsOfBackup reports whether the effect is on the backup of a container or volume.
+func (e Effect) IsOfBackup() bool { return e.Kind == ItemBackup || e.Kind == ItemVolumeBackup }
 
 // Add appends effects.
 func (p *Plan) Add(effects ...Effect) { p.Effects = append(p.Effects, effects...) }

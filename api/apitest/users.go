@@ -73,6 +73,9 @@ func (w *World) CreateBelongings(who, host string) {
 	w.Settle()
 }
 
+// PruneNamedVolumes is the path and query of "volume prune --all".
+const PruneNamedVolumes = "/volumes/prune?filters=%7B%22all%22%3A%5B%22true%22%5D%7D"
+
 // OfAllUsers returns the path and query of an administrator's prune that reaches everybody's things. Further filters are KEY=VALUE.
 func OfAllUsers(path string, filters ...string) string {
 	f := wire.Filters{"label": {protocol.LabelAllUsers}}

@@ -100,8 +100,9 @@ func TestEventsAndPrunesGoByThePresentOwner(t *testing.T) {
 		chown(w, http.StatusOK, "", "to=bob&from=carol")
 		bobs, carols := n1.Watch(ofOwner("bob")), n1.Watch(ofOwner("carol"))
 		prune := func(owner string) {
-			for _, kind := range []string{"containers", "networks", "volumes"} {
-				n1.Want(http.StatusOK, "", wire.Post, apitest.OfAllUsers("/v1.41/"+kind+"/prune", "label=ddocker.owner="+owner), "")
+			label := "label=ddocker.owner=" + owner
+			for _, route := range []string{apitest.OfAllUsers("/containers/prune", label), apitest.OfAllUsers("/networks/prune", label), apitest.OfAllUsers("/volumes/prune", label, "all=true")} {
+				n1.Want(http.StatusOK, "", wire.Post, route, "")
 			}
 		}
 		prune("carol")

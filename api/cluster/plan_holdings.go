@@ -31,7 +31,7 @@ func (h *holding) parts() (parts []protocol.Effect) {
 	return parts
 }
 
-// describeHoldings uses the administrators' names, and the IDs of [protocol.Thing.PlanID].
+// describeHoldings uses the administrators' names.
 func describeHoldings(l *ledger.Ledger, things []ledger.Belonging) (list []holding) {
 	names, lastCopies := l.AdminVolumeNames(), map[string]ledger.Record{}
 	for _, lost := range l.LastCopies() {

@@ -60,7 +60,7 @@ func compareRoles(l *ledger.Ledger, user string, role ledger.Role, isShared shar
 	return effects
 }
 
-// planUserRemoval includes what the client does next: a chown with the query "to" and "rename", or removals with "purge".
+// planUserRemoval includes what the client does next: a chown with the query "to" and "rename", or a purge with "purge".
 func (a *Cluster) planUserRemoval(c *fleet.Call) (plan protocol.Plan, err error) {
 	user, query := c.Ref, c.URL.Query()
 	if user == rootName {
@@ -72,13 +72,14 @@ func (a *Cluster) planUserRemoval(c *fleet.Call) (plan protocol.Plan, err error)
 	to, purges := query.Get("to"), wire.ParseBool(query.Get("purge"))
 	plan.Add(protocol.Effect{Change: protocol.ChangeRemoved, Kind: protocol.ItemUser, Name: user, Detail: "with all keys and logins"})
 
-	p := purge{isShared: a.findShared(user), down: map[string]bool{}, removed: map[string]bool{}, unnamed: map[string]int{}}
-	for _, host := range a.Hosts.All() {
-		p.down[host.Name] = a.Gone(host.ID)
+	p := a.newPurge(user)
+	var runs map[string]string
+	if purges {
+		runs = a.askRuns(c.Context(), user)
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		plan.Add(compareRoles(l, user, ledger.Member, p.isShared)...)
-		holdings := append(describeHoldings(l, l.Belongings(user)), listRemovedVolumes(l, func(owner string) bool { return owner == user })...)
+		holdings := listHoldings(l, user, runs)
 		for i := range holdings {
 			if purges {
 				plan.Add(p.take(l, &holdings[i])...)

@@ -48,6 +48,7 @@ func (a *Cluster) Routes() []fleet.Route {
 		{Method: wire.Get, Path: protocol.PathUsers, May: fleet.Lists, Verb: a.listUsers},
 		{Method: wire.Post, Path: protocol.PathUsers, May: fleet.Admins, Verb: a.addUser},
 		{Method: wire.Del, Path: protocol.PathUser, May: fleet.Admins, Plan: a.planUserRemoval, Verb: a.removeUser},
+		{Method: wire.Post, Path: protocol.PathUserPurge, May: fleet.Admins, Verb: a.purgeUser},
 		{Method: wire.Post, Path: protocol.PathUserRole, May: fleet.Admins, Plan: a.planRole, Verb: a.changeUser},
 		{Method: wire.Post, Path: protocol.PathAddKey, May: fleet.Admins, Verb: a.addKey},
 		{Method: wire.Post, Path: protocol.PathLogin, May: fleet.Open, Verb: a.logIn},

@@ -131,9 +131,11 @@ func (a *Cluster) changeUser(w http.ResponseWriter, c *fleet.Call) error {
 	return nil
 }
 
-// hasUsed reports whether the user was added or owns something.
+// hasUsed reports whether the user was added or owns something, if only the backup of a removed volume.
 func (a *Cluster) hasUsed(name string) bool {
-	return slices.Contains(ledger.See(a.Cfg.Log, (*ledger.Ledger).KnownUsers), name)
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
+		return slices.Contains(l.KnownUsers(), name) || len(listRemovedVolumes(l, func(owner string) bool { return owner == name })) > 0
+	})
 }
 
 // checkKnown returns an error if a user's name is probably mistyped: the cluster does not know it, and this host has

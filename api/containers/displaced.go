@@ -8,16 +8,20 @@ import (
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // A displaced container has the labels of its successor, and the only copy of what was written after the backup. Only a
 // command that names it removes it: compose does not see it, and a prune spares it.
 
-// hideFromCompose returns the rows of a list as if displaced containers had none of compose's labels.
+// hideFromCompose returns the rows of a list as if displaced containers had none of compose's labels. A project has no
+// members of jobs either: those have such labels only from their images.
 func (a *Containers) hideFromCompose(rows []containerRow, f wire.Filters) []containerRow {
 	displaced := ledger.See(a.Cfg.Log, (*ledger.Ledger).DisplacedIDs)
 	if f.NamesCompose() {
-		return slices.DeleteFunc(rows, func(r containerRow) bool { return displaced[r.id] })
+		return slices.DeleteFunc(rows, func(r containerRow) bool {
+			return displaced[r.id] || wire.Label(wire.Field(r.Data, "Labels"), protocol.LabelJob) != ""
+		})
 	}
 	for i := range rows {
 		if displaced[rows[i].id] {

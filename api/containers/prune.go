@@ -3,13 +3,13 @@ package containers
 import (
 	"context"
 	"encoding/json"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"ddocker/api/fleet"
+	"ddocker/api/plans"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
@@ -17,12 +17,9 @@ import (
 )
 
 // pruneContainers removes the stopped containers of all hosts that answer. Those that move, are queued or were preempted
-// stay, and so do displaced ones, and the jobs that others wait for.
-func (a *Containers) pruneContainers(w http.ResponseWriter, c *fleet.Call) error {
-	return a.Prune(w, c, fleet.Pruner{
-		Kind: protocol.ItemContainer, Deleted: fleet.ContainersDeleted, Filters: []string{"label", "label!", "until"},
-		List: func(s *fleet.PruneScope) []fleet.Unused { return a.listStopped(c, s) },
-	})
+// stay, and so do displaced ones, and the members of jobs.
+func (a *Containers) pruneContainers() fleet.Pruner {
+	return a.PruneUnused(fleet.UnusedPruner{Deleted: fleet.ContainersDeleted, Filters: []string{"label", "label!", "until"}, List: a.listStopped})
 }
 
 func (a *Containers) listStopped(c *fleet.Call, s *fleet.PruneScope) (unused []fleet.Unused) {
@@ -31,6 +28,7 @@ func (a *Containers) listStopped(c *fleet.Call, s *fleet.PruneScope) (unused []f
 	for _, p := range ledger.See(a.Cfg.Log, (*ledger.Ledger).Unfinished) {
 		unfinished[p.ID] = true
 	}
+	askRun := a.AskRuns(c.Context())
 	for _, one := range answers {
 		var list []struct {
 			ID, State string
@@ -54,21 +52,26 @@ func (a *Containers) listStopped(c *fleet.Call, s *fleet.PruneScope) (unused []f
 			if !isStopped || engine.IsTrial(r.Labels, r.Names, r.State) || ledger.See(a.Cfg.Log, isNeeded) {
 				continue
 			}
-			name, key := ledger.Short(r.ID), r.ID
+
+			thing := protocol.Effect{Kind: protocol.ItemContainer, ID: r.ID, Name: ledger.Short(r.ID), Owner: owner, Hosts: plans.On(one.Name), State: r.ID}
+			key := r.ID
 			if p != nil {
-				name, key = p.Name, p.ID
+				thing.Name, key = p.Name, p.ID
 			} else if len(r.Names) > 0 {
-				name = strings.TrimPrefix(r.Names[0], "/")
+				thing.Name = strings.TrimPrefix(r.Names[0], "/")
 			}
-			if p.IsRenamed() {
-				r.Labels = wire.WithJob(r.Labels, p.Job.Name)
+			if p != nil && p.Job != nil {
+				thing.Job = p.Job.Name
+			} else if s.Reaches(owner) {
+				thing.State += " " + askRun(one.ID, r.ID)
 			}
+
 			unused = append(unused, fleet.Unused{
-				Host: one.Host, Key: r.ID, Name: name, Owner: owner, Reported: r.ID, Created: time.Unix(r.Created, 0),
-				Labels: wire.WithAccount(r.Labels, p.AccountName()), HasBackup: p != nil && len(p.Backup.Recorded()) > 0,
+				Thing: thing, Node: one.ID, Reported: r.ID, Created: time.Unix(r.Created, 0),
+				Labels: wire.WithAccount(r.Labels, p.AccountName()), Account: p.AccountName(), Backup: p.BackupRecord(),
 				Remove: func(ctx context.Context) (int64, error) {
 					if ledger.See(a.Cfg.Log, isNeeded) {
-						return 0, &ledger.Refusal{Code: ledger.Conflict, Message: "container " + name + " is queued or moving by now"}
+						return 0, &ledger.Refusal{Code: ledger.Conflict, Message: "container " + thing.Name + " is queued or moving by now"}
 					}
 					return a.pruneContainer(ctx, c, one.ID, r.ID, key)
 				},

@@ -11,8 +11,8 @@ func (a *Containers) Routes() []fleet.Route {
 	return []fleet.Route{
 		{Method: wire.Get, Path: wire.PathContainers, May: fleet.Lists, Verb: a.ListContainers},
 		{Method: wire.Post, Path: "/containers/create", May: fleet.Open, Verb: a.create},
-		{Method: wire.Post, Path: "/containers/prune", May: fleet.Lists, Verb: a.pruneContainers},
-		{Method: wire.Post, Path: protocol.PathPruneContainers, May: fleet.Lists, Verb: a.pruneContainers},
+		a.PruneRoute("/containers/prune", a.pruneContainers()),
+		a.PruneRoute(protocol.PathPruneContainers, a.pruneContainers()),
 		{Method: wire.Get, Path: fleet.PathInspect, May: fleet.SeeContainer, Find: a.FindListed, Verb: a.inspectContainer},
 		{Method: wire.Get, Path: fleet.PathTop, May: fleet.SeeContainer, Find: a.FindListed, Verb: a.listProcesses},
 		{Method: wire.Get, Path: "/containers/{}/stats", May: fleet.SeeContainer, Verb: a.holder},

@@ -3,6 +3,7 @@ package datasets
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -95,6 +96,7 @@ func (r *pruneRule) plan(l *ledger.Ledger, isCandidate func(*ledger.Dataset) boo
 		}
 
 		effect := removalOf(d)
+		effect.State = identifyVersion(d)
 		if isNewest {
 			effect = effect.As(protocol.ChangeKept, "newest, see --keep")
 		} else if need := explainNeed(d); need != "" {
@@ -105,6 +107,9 @@ func (r *pruneRule) plan(l *ledger.Ledger, isCandidate func(*ledger.Dataset) boo
 	slices.Reverse(plan.Effects)
 	return plan
 }
+
+// identifyVersion returns a version's [protocol.Effect.State].
+func identifyVersion(d *ledger.Dataset) string { return fmt.Sprint(d.ID, " ", d.Used.UnixNano()) }
 
 // findNeeds returns a function that says what needs a version, or "" if the version is unused.
 func (r *pruneRule) findNeeds(l *ledger.Ledger) func(*ledger.Dataset) string {
@@ -171,7 +176,8 @@ func (a *Datasets) prune(w http.ResponseWriter, c *fleet.Call) error {
 	plan := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) protocol.Plan {
 		return rule.plan(l, func(d *ledger.Dataset) bool {
 			owner, isApproved := approved.Owners[d.ID]
-			return isApproved && owner == d.Owner
+			isUnchanged := approved.States == nil || approved.States[d.ID] == identifyVersion(d)
+			return isApproved && owner == d.Owner && isUnchanged
 		})
 	})
 	return a.removePlanned(w, c, plan)

@@ -10,6 +10,7 @@ import (
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 )
 
 // Caller is the user who sent a request.
@@ -73,6 +74,8 @@ type Call struct {
 
 	// Expects is what a DELETE says about its subject.
 	Expects Expectation
+	// Earlier has, in a plan, the effects of the requests that come before this one.
+	Earlier []protocol.Effect
 
 	BodyUnread bool // the connection still has a body that was dropped: see DropIgnoredBody
 	// HandedOver says that the client has asked another node: see [Fleet.HandOver].

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"log/slog"
+	"net/http"
 
 	"ddocker/api/local"
 	"ddocker/gossip/silence"
@@ -15,6 +16,8 @@ type Fleet struct {
 	Local    *local.Local
 	Hosts    *Hosts
 	overlays overlays
+	// As returns a handler for the requests that the agent itself makes for a caller.
+	As func(Caller) http.Handler
 }
 
 // New returns a Fleet. It starts nothing in the background: see Hosts.Run.

@@ -29,6 +29,9 @@ const (
 	VolumesDeleted    = "VolumesDeleted"
 )
 
+// stepTimeout limits the removal of one thing, which may have to stop, or have many files.
+const stepTimeout = 10 * time.Minute
+
 // Take sends the call to each of the hosts that answers, and returns one answer for each host, in their
 // order. It is for calls that may take their time on a host.
 func (h *Hosts) Take(c *Call, query url.Values, list []Host) []Answer {
@@ -84,76 +87,134 @@ func PruneUntil(wanted []string) (int64, error) {
 	return until, nil
 }
 
-// Pruner prunes containers, networks or volumes. An engine's own prune knows neither owners nor the queue, so
+// UnusedPruner prunes containers, networks or volumes. An engine's own prune knows neither owners nor the queue, so
 // things are removed one by one.
-type Pruner struct {
-	Kind    protocol.ItemKind
+type UnusedPruner struct {
 	Deleted string   // Docker's key for the list of what was removed
 	Filters []string // the keys of filters that engines accept here
 	// List returns the unused things of all users.
-	List func(s *PruneScope) []Unused
+	List func(c *Call, s *PruneScope) []Unused
 }
 
 // Unused is a container, network or volume that a prune may remove.
 type Unused struct {
-	Host             Host
-	Key, Name, Owner string // as in protocol.Prunable
-	Reported         string // what stands for it in Docker's answer
-	Labels           map[string]string
-	Created          time.Time
-	HasBackup        bool
-	Blocked          []protocol.Effect // as in protocol.PrunePlan
+	Thing    protocol.Effect
+	Node     string
+	Reported string // what stands for it in Docker's answer
+	Labels   map[string]string
+	Created  time.Time
+	// Account is set if the owner has made it for somebody else: see [protocol.LabelAccount].
+	Account string
+	Backup  *ledger.Backup
+	Blocked []protocol.Effect // the containers that cannot start without it
 	// Remove returns a refusal if something uses the thing by then. Freed is in bytes.
 	Remove func(ctx context.Context) (freed int64, err error)
 }
 
-// Prune carries out a prune, or answers with its plan.
-func (a *Fleet) Prune(w http.ResponseWriter, c *Call, p Pruner) error {
-	s, err := a.ReadPrune(w, c)
-	if err != nil {
-		return err
-	}
-	s.TakeNodeLabel()
-	for key := range s.Filters {
-		if !slices.Contains(p.Filters, key) {
-			if c.Version != "" && versions.LessThan(c.Version, "1.42") { // as Docker 20.10 spells it
-				return wire.Refusef(http.StatusBadRequest, "Invalid filter '%s'", key)
+// PruneUnused returns the [Pruner] for one kind of thing.
+func (a *Fleet) PruneUnused(p UnusedPruner) Pruner {
+	return func(c *Call, s *PruneScope) (CarryOut, error) {
+		s.TakeNodeLabel()
+		for key := range s.Filters {
+			if !slices.Contains(p.Filters, key) {
+				if c.Version != "" && versions.LessThan(c.Version, "1.42") { // as Docker 20.10 spells it
+					return nil, wire.Refusef(http.StatusBadRequest, "Invalid filter '%s'", key)
+				}
+				return nil, wire.Refusef(http.StatusBadRequest, "invalid filter '%s'", key)
 			}
-			return wire.Refusef(http.StatusBadRequest, "invalid filter '%s'", key)
 		}
+		until, err := PruneUntil(s.Filters["until"])
+		if err != nil {
+			return nil, err
+		}
+
+		chosen := map[string][]Unused{}
+		for _, one := range p.List(c, s) {
+			isMeant := one.Created.Unix() < until && s.Filters.Prunes(wire.WithOwner(one.Labels, one.Thing.Owner))
+			if isMeant && a.chooseUnused(c, s, one) {
+				chosen[one.Node] = append(chosen[one.Node], one)
+			}
+		}
+
+		return func(w http.ResponseWriter) (any, error) {
+			gone, freed := a.removeUnused(w, c, chosen)
+			if p.Deleted == NetworksDeleted { // networks take no space
+				return map[string]any{p.Deleted: gone}, nil
+			}
+			return map[string]any{p.Deleted: gone, "SpaceReclaimed": freed}, nil
+		}, nil
 	}
-	until, err := PruneUntil(s.Filters["until"])
-	if err != nil {
-		return err
-	}
-	chosen := map[string][]Unused{}
-	for _, one := range p.List(s) {
-		thing := protocol.Prunable{Key: one.Key, Name: one.Name, Owner: one.Owner, Hosts: []string{one.Host.Name}}
-		takesBackup := plans.TakesBackup(c.Caller.Name, p.Kind, one.Owner)
-		thing.KeepsBackup, thing.LosesBackup = one.HasBackup && !takesBackup, one.HasBackup && takesBackup
-		switch {
-		case one.Created.Unix() >= until, !s.Filters.Prunes(wire.WithOwner(one.Labels, one.Owner)):
-		case s.Choose(thing):
-			chosen[one.Host.ID] = append(chosen[one.Host.ID], one)
-			s.plan.Blocked = append(s.plan.Blocked, plans.Redact(protocol.Plan{Effects: one.Blocked}, a.Visibility(c)).Effects...)
-		case one.Owner == "" && !a.Who(c).Admin() && a.SeesOf(c, "") && !engine.AnonymousName.MatchString(one.Name):
+}
+
+func (a *Fleet) chooseUnused(c *Call, s *PruneScope, one Unused) bool {
+	thing := one.Thing
+	isForAccount := c.Caller.Admin() && one.Account != "" && one.Account != c.Caller.Name
+
+	switch {
+	case slices.ContainsFunc(thing.Hosts, s.Excludes):
+	case isForAccount && !s.AllUsers:
+		s.Spare()
+	case thing.Job != "":
+		// Without its finished members, a job would seem complete with a part of its results.
+		if s.Reaches(thing.Owner) {
+			s.Warn(`the members of jobs are kept: "ddocker jobs prune" removes ended jobs`)
+		}
+	case thing.Owner == "" && !c.Caller.Admin():
+		if a.SeesOf(c, "") && !engine.AnonymousName.MatchString(thing.Name) {
 			s.Warn(`what was created outside the cluster is skipped while it has no owner: an admin can give it to you with "ddocker chown"`)
 		}
+	default:
+		return s.Choose(append(plans.Removal(thing, one.Backup), one.Blocked...)...)
 	}
-	if s.DryRun {
-		s.ReplyPlan(w)
-		return nil
+	return false
+}
+
+// AskRuns returns a function that tells a container's runs apart, for its [protocol.Effect.State]. The ledger numbers only the runs
+// for which it has granted something. A host that has failed to answer is not asked again.
+func (a *Fleet) AskRuns(ctx context.Context) func(node, container string) string {
+	isSilent := map[string]bool{}
+	return func(node, container string) string {
+		if isSilent[node] || !a.Hosts.Answers(node) {
+			return "unknown"
+		}
+
+		var in struct {
+			State struct {
+				Running   bool
+				StartedAt string
+			}
+		}
+		if err := a.ReadInspection(ctx, node, container, &in); err != nil {
+			isSilent[node] = !wire.IsEngineError(err)
+			return "unknown"
+		}
+		if in.State.Running { // a restart policy may start it again all the time
+			return "running"
+		}
+		return in.State.StartedAt
 	}
-	gone, freed := a.removeUnused(w, c, chosen)
-	s.WarnOfUnpruned(w)
-	s.WarnOfLosses(w, p.Kind)
-	answer := map[string]any{p.Deleted: gone, "SpaceReclaimed": freed}
-	if p.Deleted == NetworksDeleted {
-		delete(answer, "SpaceReclaimed") // networks take no space
+}
+
+// DeleteFor sends a DELETE with the caller's rights, as a step of a plan. It goes on if the client leaves.
+func (a *Fleet) DeleteFor(c *Call, path string, query url.Values) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), stepTimeout)
+	defer cancel()
+	target := url.URL{Scheme: "http", Host: "ddocker", Path: path, RawQuery: query.Encode()}
+	request, err := http.NewRequestWithContext(ctx, wire.Del, target.String(), http.NoBody)
+	if err != nil {
+		return err
 	}
-	wire.Reply(w, http.StatusOK, answer)
+
+	answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
+	a.As(c.Caller).ServeHTTP(answer, request)
+	if answer.Status >= http.StatusBadRequest {
+		return wire.ReadError(answer.Response(nil))
+	}
 	return nil
 }
+
+// IsAbsent reports whether [Fleet.DeleteFor] has found nothing to delete.
+func IsAbsent(err error) bool { return err != nil && wire.StatusFor(err) == http.StatusNotFound }
 
 // removeUnused works on all hosts at once, until the client leaves. It warns of each host's last failure.
 func (a *Fleet) removeUnused(w http.ResponseWriter, c *Call, byHost map[string][]Unused) (gone []string, freed int64) {
@@ -172,7 +233,7 @@ func (a *Fleet) removeUnused(w http.ResponseWriter, c *Call, byHost map[string][
 					gone, freed = append(gone, one.Reported), freed+size
 					mu.Unlock()
 				} else if isStuck || !IsDeclined(err) {
-					failure = fmt.Errorf("%s: %w", one.Name, err)
+					failure = fmt.Errorf("%s: %w", one.Thing.Name, err)
 				}
 				if isStuck || c.Context().Err() != nil {
 					break

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
-	"slices"
 	"strings"
 
 	"ddocker/api/fleet"
@@ -70,16 +69,4 @@ func (a *Images) chooseEnvironment(ctx context.Context, user, baseID, digest str
 			return protocol.Environment{Name: name, Exists: true}
 		}
 	}
-}
-
-// isUsedEnvironment reports whether a name is that of an environment on which the image of a container is built.
-// A job uses the image with its code, not the environment itself.
-func isUsedEnvironment(l *ledger.Ledger, name string, ignored map[string]bool) bool {
-	layers := l.Image(name).Layers
-	if !strings.HasPrefix(name, protocol.PackagesPrefix) || len(layers) == 0 {
-		return false
-	}
-
-	above := l.ImagesWithLayer(layers[len(layers)-1].Chain)
-	return slices.ContainsFunc(above, func(id string) bool { return l.IsImageUsed(id, ignored) })
 }

@@ -2,9 +2,11 @@ package images
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
@@ -29,41 +31,43 @@ type prunable struct {
 	named   bool            // also images with names
 	// references are patterns, one of which a name must match. With them, images without names stay.
 	references []string
-	// built has the IDs of the images that the caller's builds have made. It is nil if the prune takes images without an owner.
-	built map[string]bool
+	// builders has the users whose builds have left images without names, by ID.
+	builders map[string]string
 }
 
 // pruneImages removes images without names from all hosts that answer. If the client asks for all
-// unused images, it also removes the names of images that no container uses. Users who are not admins
-// remove only names that belong to them, and what their own builds have left.
-func (a *Images) pruneImages(w http.ResponseWriter, c *fleet.Call) error {
-	which, err := a.prunable(w, c)
-	done := Pruned{ImagesDeleted: fleet.Steps{}}
-	if err == nil && which.named {
-		err = a.pruneNames(c, which, &done)
-	}
-	if err == nil && which.DryRun {
-		a.planDangling(c, which)
-		which.ReplyPlan(w)
-		return nil
-	}
-	if err == nil && which.takesUnnamed() {
-		err = a.pruneDangling(c.Context(), which, &done)
-	}
+// unused images, it also removes the names of images that no container uses.
+func (a *Images) pruneImages(c *fleet.Call, s *fleet.PruneScope) (fleet.CarryOut, error) {
+	which, err := a.prunable(c, s)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	which.WarnOfUnpruned(w)
-	which.WarnOfLosses(w, protocol.ItemImage)
-	wire.Reply(w, http.StatusOK, done)
-	return nil
+	var named []namedImage
+	if which.named {
+		if named, err = a.chooseNames(c, which); err != nil {
+			return nil, err
+		}
+	}
+	if s.DryRun && which.takesUnnamed() {
+		a.planDangling(c, which)
+	}
+
+	return func(http.ResponseWriter) (any, error) {
+		done := &Pruned{ImagesDeleted: fleet.Steps{}}
+		sizes, users := a.layerSizes(), ledger.See(a.Cfg.Log, findLayerUsers)
+		for _, i := range named {
+			a.pruneImage(c, i.id, i.names, sizes, users, done)
+		}
+		if !which.takesUnnamed() {
+			return done, nil
+		}
+		return done, a.pruneDangling(c.Context(), which, done)
+	}, nil
 }
 
 // prunable reads the request's filters.
-func (a *Images) prunable(w http.ResponseWriter, c *fleet.Call) (which prunable, err error) {
-	if which.PruneScope, err = a.ReadPrune(w, c); err != nil {
-		return which, err
-	}
+func (a *Images) prunable(c *fleet.Call, s *fleet.PruneScope) (which prunable, err error) {
+	which.PruneScope = s
 	f := which.Filters
 	for key := range f {
 		if !slices.Contains([]string{"dangling", "label", "label!", "reference", "until"}, key) {
@@ -77,13 +81,8 @@ func (a *Images) prunable(w http.ResponseWriter, c *fleet.Call) (which prunable,
 	if len(which.references) > 0 && !which.named {
 		return which, wire.Invalid("the filter reference selects images with names: add --all")
 	}
-	if !which.TakesOwnerless() {
-		which.built = map[string]bool{}
-		for id, user := range a.findBuilders(c.Context()) {
-			if user == a.Who(c).Name {
-				which.built[id] = true
-			}
-		}
+	if which.takesUnnamed() {
+		which.builders = a.findBuilders(c.Context())
 	}
 
 	which.labels = wire.Filters{}
@@ -100,25 +99,40 @@ func (a *Images) prunable(w http.ResponseWriter, c *fleet.Call) (which prunable,
 func (p *prunable) has(id string, created int64) bool { return created < p.until && !p.without[id] }
 
 // takesUnnamed reports whether the prune may include any image without a name.
-func (p *prunable) takesUnnamed() bool {
-	return len(p.references) == 0 && (p.built == nil || len(p.built) > 0)
+func (p *prunable) takesUnnamed() bool { return len(p.references) == 0 }
+
+// chooseUnnamed reports whether the prune takes a host's copy of an image without a name.
+func (a *Images) chooseUnnamed(which prunable, on fleet.Host, i danglingImage) bool {
+	owners := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string { return l.ImageOwners(i.ID) })
+	owner := which.builders[i.ID]
+	for _, user := range owners { // an image that a colleague has, too, is not the caller's alone
+		if owner == "" || which.Reaches(owner) {
+			owner = user
+		}
+	}
+
+	return which.has(i.ID, i.Created) && which.Choose(protocol.Effect{
+		Change: protocol.ChangeRemoved, Kind: protocol.ItemImage, ID: i.ID, Name: ledger.Short(strings.TrimPrefix(i.ID, "sha256:")),
+		Owner: owner, Hosts: []string{on.Name}, State: on.ID + " " + i.ID,
+	})
 }
 
-// hasUnnamed reports whether the prune includes an image without a name.
-func (p *prunable) hasUnnamed(i danglingImage) bool {
-	return p.takesUnnamed() && p.has(i.ID, i.Created) && (p.built == nil || p.built[i.ID])
+// namedImage is an image, with those of its names that a prune takes.
+type namedImage struct {
+	id    string
+	names []string
 }
 
-// pruneNames removes the names of images that no container uses.
-func (a *Images) pruneNames(c *fleet.Call, which prunable, done *Pruned) error {
+// chooseNames returns the names of images that no container uses.
+func (a *Images) chooseNames(c *fleet.Call, which prunable) (chosen []namedImage, err error) {
 	if err := a.Cfg.Log.Read(c.Context()); err != nil { // without a quorum nothing is proposed: see unname
-		return err
+		return nil, err
 	}
 	images, err := a.ListAll(c, url.Values{"filters": {which.labels.String()}})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	sizes, users := a.layerSizes(), ledger.See(a.Cfg.Log, findLayerUsers)
+
 	for _, i := range images {
 		var names, hosts []string
 		for _, node := range a.Holders(i.ID) { // a name goes from all hosts at once
@@ -130,19 +144,37 @@ func (a *Images) pruneNames(c *fleet.Call, which prunable, done *Pruned) error {
 			}
 			for _, name := range l.ImageNames(i.ID) {
 				isMeant := len(which.references) == 0 || matches(name, which.references)
-				if !isMeant || isUsedEnvironment(l, name, which.Without) {
+				if !isMeant || isUsedBase(l, name, which.Without) {
 					continue
 				}
-				if which.Choose(protocol.Prunable{Key: name + " " + i.ID, Name: name, Owner: l.Image(name).Owner, Hosts: hosts}) {
+				image := l.Image(name)
+				state := fmt.Sprint(i.ID, " ", image.Index)
+				if which.Choose(protocol.Effect{Change: protocol.ChangeRemoved, Kind: protocol.ItemImage, ID: name, Name: name, Owner: image.Owner, Hosts: hosts, State: state}) {
 					names = append(names, name)
 				}
 			}
 		})
-		if len(names) > 0 && !which.DryRun {
-			a.pruneImage(c, i.ID, names, sizes, users, done)
+		if len(names) > 0 {
+			chosen = append(chosen, namedImage{i.ID, names})
 		}
 	}
-	return nil
+	return chosen, nil
+}
+
+// isUsedBase reports whether a name is that of an environment below an image in use, or of the base of code or an environment in use.
+// Engines do not see that, because those are loaded without a parent.
+func isUsedBase(l *ledger.Ledger, name string, ignored map[string]bool) bool {
+	layers := l.Image(name).Layers
+	if len(layers) == 0 {
+		return false
+	}
+
+	isEnvironment := func(name string) bool { return strings.HasPrefix(name, protocol.PackagesPrefix) }
+	isLayered := func(name string) bool { return isEnvironment(name) || strings.HasPrefix(name, protocol.CodePrefix) }
+	return slices.ContainsFunc(l.ImagesWithLayer(layers[len(layers)-1].Chain), func(above string) bool {
+		needsIt := isEnvironment(name) || slices.ContainsFunc(l.ImageNames(above), isLayered)
+		return needsIt && l.IsImageUsed(above, ignored)
+	})
 }
 
 // pruneImage removes all names of an image. If a container has started to use the image in the

@@ -1,6 +1,7 @@
 package images
 
 import (
+	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -28,13 +29,8 @@ type cachePrune struct {
 	filters wire.Filters
 }
 
-// pruneBuilds prunes the build caches of all hosts that answer. An administrator prunes all entries, and a user
-// only those of their own builds.
-func (a *Images) pruneBuilds(w http.ResponseWriter, c *fleet.Call) error {
-	s, err := a.ReadPrune(w, c)
-	if err != nil {
-		return err
-	}
+// pruneBuilds prunes the entries of the caller's own builds from the caches of all hosts that answer, or all entries for all users.
+func (a *Images) pruneBuilds(c *fleet.Call, s *fleet.PruneScope) (fleet.CarryOut, error) {
 	s.TakeNodeLabel()
 	for _, h := range a.Hosts.All() {
 		if !a.Hosts.Answers(h.ID) {
@@ -42,14 +38,27 @@ func (a *Images) pruneBuilds(w http.ResponseWriter, c *fleet.Call) error {
 		}
 	}
 
-	prunes := slices.DeleteFunc(a.listCachePrunes(c, s), func(p cachePrune) bool {
-		return !s.Choose(protocol.Prunable{Key: p.host.ID, Name: "unused entries", Owner: p.owner, Hosts: []string{p.host.Name}})
+	built := a.askBuilt(c.Context())
+	prunes := slices.DeleteFunc(a.listCachePrunes(c, s, built), func(p cachePrune) bool {
+		return !s.Choose(protocol.Effect{
+			Change: protocol.ChangeRemoved, Kind: protocol.ItemBuildCache, ID: p.host.ID, Name: "unused entries", Owner: p.owner,
+			Hosts: []string{p.host.Name}, State: fmt.Sprint(p.host.ID, " ", findLastBuild(built[p.host.ID], p.owner).UnixNano()),
+		})
 	})
-	if s.DryRun {
-		s.ReplyPlan(w)
-		return nil
-	}
+	return func(http.ResponseWriter) (any, error) { return a.pruneCaches(c, s, prunes) }, nil
+}
 
+// findLastBuild returns when a user has last begun to build on a host. Without a name, that is any user.
+func findLastBuild(built local.Built, user string) time.Time {
+	for _, b := range slices.Backward(built.Builders) {
+		if slices.ContainsFunc(b.Users, func(builder string) bool { return user == "" || builder == user }) {
+			return b.Since
+		}
+	}
+	return time.Time{}
+}
+
+func (a *Images) pruneCaches(c *fleet.Call, s *fleet.PruneScope, prunes []cachePrune) (all prunedCache, err error) {
 	toEngines := *c
 	toEngines.Row = &fleet.Route{Path: "/build/prune"}
 	answers := make([]fleet.Answer, len(prunes))
@@ -61,10 +70,9 @@ func (a *Images) pruneBuilds(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	pruning.Wait()
 
-	var all prunedCache
 	for _, one := range answers {
 		if wire.IsEngineError(one.Err) {
-			return one.Err // all engines judge the filters alike
+			return all, one.Err // all engines judge the filters alike
 		}
 		var done prunedCache
 		if !s.Read(one, &done) {
@@ -73,15 +81,13 @@ func (a *Images) pruneBuilds(w http.ResponseWriter, c *fleet.Call) error {
 		all = prunedCache{append(all.CachesDeleted, done.CachesDeleted...), all.SpaceReclaimed + done.SpaceReclaimed}
 	}
 	slices.Sort(all.CachesDeleted)
-	s.WarnOfUnpruned(w)
-	wire.Reply(w, http.StatusOK, all)
-	return nil
+	return all, nil
 }
 
 // listCachePrunes returns a prune for each host where the caller may remove something.
-func (a *Images) listCachePrunes(c *fleet.Call, s *fleet.PruneScope) (prunes []cachePrune) {
-	if !s.TakesOwnerless() {
-		return a.listOwnCachePrunes(c, s)
+func (a *Images) listCachePrunes(c *fleet.Call, s *fleet.PruneScope, built map[string]local.Built) (prunes []cachePrune) {
+	if !s.AllUsers {
+		return a.listOwnCachePrunes(c, s, built)
 	}
 
 	for _, h := range a.Hosts.All() {
@@ -93,14 +99,19 @@ func (a *Images) listCachePrunes(c *fleet.Call, s *fleet.PruneScope) (prunes []c
 }
 
 // listOwnCachePrunes selects the entries that were made while the caller was building. BuildKit itself knows no owners.
-func (a *Images) listOwnCachePrunes(c *fleet.Call, s *fleet.PruneScope) (prunes []cachePrune) {
+func (a *Images) listOwnCachePrunes(c *fleet.Call, s *fleet.PruneScope, built map[string]local.Built) (prunes []cachePrune) {
 	user := a.Who(c).Name
 
+	for _, h := range a.Hosts.All() {
+		hasOthers := slices.ContainsFunc(built[h.ID].Builders, func(b local.Builders) bool { return len(b.Users) > 0 && !slices.Contains(b.Users, user) })
+		if hasOthers && !s.Excludes(h.Name) {
+			s.Spare()
+		}
+	}
+
 	// An old engine measures all its volumes for this answer, so only those are asked on which the user has built.
-	built := a.askBuilt(c.Context())
 	hosts := slices.DeleteFunc(a.Hosts.All(), func(h fleet.Host) bool {
-		hasBuilt := slices.ContainsFunc(built[h.ID].Builders, func(b local.Builders) bool { return slices.Contains(b.Users, user) })
-		return !hasBuilt || s.Excludes(h.Name)
+		return findLastBuild(built[h.ID], user).IsZero() || s.Excludes(h.Name)
 	})
 	ask := c.WithBody(nil)
 	ask.Method, ask.Version, ask.Row = http.MethodGet, wire.OwnVersion, &fleet.Route{Path: local.PathDiskUsage}

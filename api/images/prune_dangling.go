@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,7 +15,6 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/machine/image"
-	"ddocker/protocol"
 )
 
 // ClaimSlack is how much the clocks of a host and the leader may differ when an image's age is
@@ -71,20 +69,13 @@ func (a *Images) pruneDangling(ctx context.Context, which prunable, done *Pruned
 
 // planDangling is the dry run of pruneDangling.
 func (a *Images) planDangling(c *fleet.Call, which prunable) {
-	owner := ""
-	if which.built != nil {
-		owner = a.Who(c).Name
-	}
-
 	for _, one := range a.Hosts.Each(c.Context(), "/images/json", url.Values{"filters": {which.labels.String()}}) {
 		var list []danglingImage
 		if !which.Read(one, &list) {
 			continue
 		}
 		for _, i := range a.dangling(one.Host, list, which.Without) {
-			if which.hasUnnamed(i) {
-				which.Choose(protocol.Prunable{Key: one.ID + " " + i.ID, Name: ledger.Short(strings.TrimPrefix(i.ID, "sha256:")), Owner: owner, Hosts: []string{one.Name}})
-			}
+			a.chooseUnnamed(which, one.Host, i)
 		}
 	}
 }
@@ -112,7 +103,7 @@ func (a *Images) pruneLeaves(ctx context.Context, on fleet.Host, which prunable,
 		return err
 	}
 	for _, i := range a.dangling(on, list, nil) {
-		if !which.hasUnnamed(i) || !which.Approves(on.ID+" "+i.ID) {
+		if !a.chooseUnnamed(which, on, i) {
 			continue
 		}
 		space, err := a.pruneCopy(ctx, on, i, sizes, &done.ImagesDeleted)

@@ -134,10 +134,10 @@ func (l *Local) findMakers(ctx context.Context, names []string) (map[string]stri
 }
 
 // watchAnonymous is called before containers are removed, with names as for findMakers. The caller must call keep after the
-// removal: the volumes then stay with their owners. Administrators reach all volumes without that.
+// removal: the volumes then stay with their owners.
 func (l *Local) watchAnonymous(ctx context.Context, names []string) (keep func() error) {
 	before, err := l.findMakers(ctx, names)
-	maps.DeleteFunc(before, func(_, owner string) bool { return l.gateFor(owner) == nil })
+	maps.DeleteFunc(before, func(_, owner string) bool { return owner == "" })
 	return func() error {
 		if len(before) == 0 {
 			return err
@@ -151,19 +151,28 @@ func (l *Local) watchAnonymous(ctx context.Context, names []string) (keep func()
 	}
 }
 
+// FindHeir returns who gets the anonymous volumes that a removed container leaves. Those of a container that an administrator has
+// made for an account get no owner, or the administrator's prune would take them.
+func FindHeir(l *ledger.Ledger, t ledger.Target) string {
+	if t.Placement.AccountName() != "" && l.RoleOf(t.Owner()) == ledger.Admin {
+		return ""
+	}
+	return t.Owner()
+}
+
 // watchVolumes is watchAnonymous for all volumes that only one container leads to. Request is the container's removal. If one
 // of its anonymous volumes was given to another user, the request is changed to keep them.
 func (l *Local) watchVolumes(ctx context.Context, container string, request *url.URL) (keep func() error) {
 	query := request.Query()
 	remove := wire.ParseBool(query.Get("v"))
 	var t ledger.Target
-	displaced := false
+	displaced, hasHeir := false, false
 	l.Cfg.Log.View(func(lg *ledger.Ledger) {
 		t, _ = lg.Resolve(container)
-		displaced = lg.IsDisplaced(container)
+		displaced, hasHeir = lg.IsDisplaced(container), FindHeir(lg, t) != ""
 	})
 	var has mounts
-	if displaced || remove || l.gateFor(t.Owner()) != nil {
+	if displaced || remove || hasHeir {
 		if err := l.Inspect(ctx, container, &has); err != nil {
 			return func() error { return err }
 		}

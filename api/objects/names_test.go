@@ -37,7 +37,7 @@ func TestNamesOfVolumesAreTheirOwners(t *testing.T) {
 		h.Want(http.StatusForbidden, "volume ollama belongs to kim", wire.Del, "/volumes/ollama", "")
 		w.As("lee", ledger.Member)
 		h.Want(http.StatusCreated, `"Name":"ollama"`, wire.Post, "/volumes/create", `{"Name":"ollama"}`)
-		h.Want(http.StatusOK, `"VolumesDeleted":["ollama"]`, wire.Post, "/v1.41/volumes/prune", "")
+		h.Want(http.StatusOK, `"VolumesDeleted":["ollama"]`, wire.Post, apitest.PruneNamedVolumes, "")
 		apitest.WantList(t, "volumes of the engine", h.ObjectNames(), "ollama")
 		w.As("root", ledger.Admin)
 		h.Create("backup", apitest.BodyWithVolume("ollama"))
@@ -144,7 +144,7 @@ func TestAPruneSparesTheLabsVolume(t *testing.T) {
 		for _, name := range []string{"lab", "other"} {
 			h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"`+name+`"}`)
 		}
-		h.Want(http.StatusOK, `"VolumesDeleted":["other"]`, wire.Post, "/v1.41/volumes/prune", "")
+		h.Want(http.StatusOK, `"VolumesDeleted":["other"]`, wire.Post, apitest.PruneNamedVolumes, "")
 	})
 }
 

@@ -331,7 +331,7 @@ func TestAPruneTakesWhatNoContainerUsesOnAllHosts(t *testing.T) {
 		if !strings.Contains(got.Body, `["idle"]`) {
 			t.Errorf("pruned %s", got.Body)
 		}
-		if got := w.Hosts[1].Want(http.StatusOK, "", wire.Post, "/v1.41/volumes/prune", ""); !strings.Contains(got.Body, `["spare"]`) {
+		if got := w.Hosts[1].Want(http.StatusOK, "", wire.Post, apitest.PruneNamedVolumes, ""); !strings.Contains(got.Body, `["spare"]`) {
 			t.Errorf("pruned %s", got.Body)
 		}
 		apitest.WantList(t, "networks", w.Hosts[2].Networks(), "bridge", "host", "none", "used")

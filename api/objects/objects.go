@@ -363,7 +363,7 @@ func (a *Objects) undefine(ctx context.Context, c *fleet.Call, f Found) error {
 	command := ledger.Command{Undefine: &gone}
 	if gone.Kind == ledger.Network {
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
-			removal := plans.Removal(c.Caller.Name, plans.Object(l, f.Object, gone.Name), nil)
+			removal := plans.Removal(plans.Object(l, f.Object, gone.Name), nil)
 			command.Impacts = plans.Impacts(c.Caller.Name, append(removal, plans.WithoutNetwork(l, f.Object, nil)...)...)
 		})
 	}

@@ -3,13 +3,10 @@ package objects
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,6 +14,7 @@ import (
 	"github.com/docker/docker/api/types/volume"
 
 	"ddocker/api/fleet"
+	"ddocker/api/local"
 	"ddocker/api/plans"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -25,19 +23,13 @@ import (
 )
 
 // pruneNetworks removes unused networks from all hosts that answer.
-func (a *Objects) pruneNetworks(w http.ResponseWriter, c *fleet.Call) error {
-	return a.Prune(w, c, fleet.Pruner{
-		Kind: protocol.ItemNetwork, Deleted: fleet.NetworksDeleted, Filters: []string{"label", "label!", "until"},
-		List: func(s *fleet.PruneScope) []fleet.Unused { return a.listUnusedNetworks(c, s) },
-	})
+func (a *Objects) pruneNetworks() fleet.Pruner {
+	return a.PruneUnused(fleet.UnusedPruner{Deleted: fleet.NetworksDeleted, Filters: []string{"label", "label!", "until"}, List: a.listUnusedNetworks})
 }
 
 // pruneVolumes does the same for volumes.
-func (a *Objects) pruneVolumes(w http.ResponseWriter, c *fleet.Call) error {
-	return a.Prune(w, c, fleet.Pruner{
-		Kind: protocol.ItemVolume, Deleted: fleet.VolumesDeleted, Filters: []string{"label", "label!", "all"},
-		List: func(s *fleet.PruneScope) []fleet.Unused { return a.listUnusedVolumes(c, s) },
-	})
+func (a *Objects) pruneVolumes() fleet.Pruner {
+	return a.PruneUnused(fleet.UnusedPruner{Deleted: fleet.VolumesDeleted, Filters: []string{"label", "label!", "all"}, List: a.listUnusedVolumes})
 }
 
 // hostUse is what the containers of a host use, by name.
@@ -69,10 +61,8 @@ func (a *Objects) findUse(ctx context.Context, s *fleet.PruneScope) map[string]*
 					use.volumes[m.Name] = true
 				} else if engine.AnonymousName.MatchString(m.Name) {
 					use.heirs[m.Name] = ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string {
-						if t, _ := l.Resolve(r.ID); l.RoleOf(t.Owner()) != ledger.Admin {
-							return t.Owner()
-						}
-						return ""
+						t, _ := l.Resolve(r.ID)
+						return local.FindHeir(l, t)
 					})
 				}
 			}
@@ -103,7 +93,7 @@ func (a *Objects) findListed(kind ledger.Kind, name, id, node string) (f Found, 
 	return f, owner
 }
 
-// listUnusedNetworks leaves out the networks of queued containers, although engines see no use.
+// listUnusedNetworks leaves out the networks of queued containers and of jobs, although engines see no use.
 func (a *Objects) listUnusedNetworks(c *fleet.Call, s *fleet.PruneScope) (unused []fleet.Unused) {
 	needed := map[string]bool{}
 	for _, p := range ledger.See(a.Cfg.Log, (*ledger.Ledger).Unfinished) {
@@ -132,10 +122,18 @@ func (a *Objects) listUnusedNetworks(c *fleet.Call, s *fleet.PruneScope) (unused
 			if isPermanent || isUsed || a.hidden(ledger.Network, n.Name, one.ID) {
 				continue
 			}
+
+			blocked := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []protocol.Effect { return plans.WithoutNetwork(l, f.Object, s.Without) })
+			if slices.ContainsFunc(blocked, func(e protocol.Effect) bool { return e.Job != "" }) { // a retry needs it
+				continue
+			}
+			thing := protocol.Effect{Kind: protocol.ItemNetwork, ID: n.ID, Name: n.Name, Owner: owner, Hosts: plans.On(one.Name), State: n.ID}
+			if f.Object != nil {
+				thing.ID, thing.State = f.Object.Identity(), plans.IdentifyUse(f.Object)
+			}
 			unused = append(unused, fleet.Unused{
-				Host: one.Host, Key: n.ID, Name: n.Name, Owner: owner, Reported: n.Name, Labels: n.Labels, Created: n.Created,
-				Blocked: ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []protocol.Effect { return plans.WithoutNetwork(l, f.Object, s.Without) }),
-				Remove:  func(ctx context.Context) (int64, error) { return 0, a.pruneObject(ctx, c, ledger.Network, n.Name, f) },
+				Thing: thing, Node: one.ID, Reported: n.Name, Labels: n.Labels, Created: n.Created, Blocked: blocked,
+				Remove: func(ctx context.Context) (int64, error) { return 0, a.pruneObject(ctx, c, ledger.Network, n.Name, f) },
 			})
 		}
 	}
@@ -146,7 +144,7 @@ func (a *Objects) listUnusedNetworks(c *fleet.Call, s *fleet.PruneScope) (unused
 func (a *Objects) listUnusedVolumes(c *fleet.Call, s *fleet.PruneScope) (unused []fleet.Unused) {
 	outdated := a.Cfg.Log.Read(c.Context()) // as in ResolveVolume
 	labs := a.findLabVolumes(c)
-	uses, takes, old, names := a.findUse(c.Context(), s), selectPrunable(c), a.findOldVolumes(), a.CallVolumes(c)
+	uses, takes, old, names := a.findUse(c.Context(), s), a.selectPrunable(c, s), a.findOldVolumes(), a.CallVolumes(c)
 	for _, one := range a.Hosts.Each(c.Context(), "/volumes", nil) {
 		var list volume.ListResponse
 		if uses[one.ID] == nil || !s.Read(one, &list) {
@@ -156,23 +154,31 @@ func (a *Objects) listUnusedVolumes(c *fleet.Call, s *fleet.PruneScope) (unused 
 		sizes := sync.OnceValue(func() map[string]int64 { return a.volumeSizes(c.Context(), one.ID) })
 		for _, v := range list.Volumes {
 			f, owner := a.findListed(ledger.Volume, v.Name, v.Name, one.ID)
-			if takes(v.Name, v.Labels) && !uses[one.ID].volumes[v.Name] {
+			if takes(one.ID, v) && !uses[one.ID].volumes[v.Name] {
 				a.warnOfSpared(s, ledger.Volume, v.Name, one.Host)
 			}
 			switch {
-			case !takes(v.Name, v.Labels), v.Driver != "local", len(v.Options) > 0:
+			case v.Driver != "local", len(v.Options) > 0:
 			case uses[one.ID].volumes[v.Name], labs[v.Name], a.isNeededElsewhere(f.Object, s):
 			case isUnsure && a.Who(c).Admin(), a.checkLostUsers(ledger.Volume, f) != nil:
 			case slices.Contains(old[one.ID], v.Name), a.hidden(ledger.Volume, v.Name, one.ID):
 			case ledger.IsNameWithHost(v.Name, one.Name): // an old volume that its host has renamed has no other mark
+			case !takes(one.ID, v):
+				if expectsNamed(c) && s.Reaches(owner) {
+					s.Warn("volumes with names are kept: to prune them, add the filter all=true")
+				}
 			default:
 				if f.Object == nil {
 					owner = uses[one.ID].heirs[v.Name]
 				}
-				name := names.Of(v.Name)
+				thing := protocol.Effect{Kind: protocol.ItemVolume, ID: v.Name, Name: names.Of(v.Name), Owner: owner, Hosts: plans.On(one.Name), State: identifyVolume(f, v)}
+				var backup *ledger.Backup
+				var account string
+				if f.Object != nil {
+					thing.ID, backup, account = f.Object.Identity(), f.Object.Backup, f.Object.Account
+				}
 				unused = append(unused, fleet.Unused{
-					Host: one.Host, Key: identifyVolume(f, v), Name: name, Owner: owner, Reported: name, Labels: v.Labels,
-					HasBackup: f.Object != nil && len(f.Object.Backup.Recorded()) > 0,
+					Thing: thing, Node: one.ID, Reported: thing.Name, Labels: v.Labels, Backup: backup, Account: account,
 					Remove: func(ctx context.Context) (int64, error) {
 						if outdated != nil && f.Object != nil {
 							return 0, outdated
@@ -189,7 +195,7 @@ func (a *Objects) listUnusedVolumes(c *fleet.Call, s *fleet.PruneScope) (unused 
 
 // warnOfSpared says that a prune skips an unused network or volume if that is a namesake.
 func (a *Objects) warnOfSpared(s *fleet.PruneScope, kind ledger.Kind, name string, on fleet.Host) {
-	if s.TakesOwnerless() && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsNamesake(kind, name, on.ID) }) {
+	if s.AllUsers && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsNamesake(kind, name, on.ID) }) {
 		s.Warn(fmt.Sprintf(`%s %s/%s is skipped, because the cluster has another %[1]s of that name: see "ddocker %[1]s inspect %s/%s"`, kind, on.Name, name))
 	}
 }
@@ -206,15 +212,15 @@ func (a *Objects) findLabVolumes(c *fleet.Call) map[string]bool {
 	return volumes
 }
 
-// identifyVolume returns a key that no later volume of the name has. The name of an anonymous volume is enough.
+// identifyVolume returns a volume's [protocol.Effect.State].
 func identifyVolume(f Found, v *volume.Volume) string {
-	birth := v.CreatedAt
-	if engine.AnonymousName.MatchString(v.Name) {
-		birth = ""
-	} else if f.Object != nil {
-		birth = fmt.Sprint(f.Object.Index, " ", f.Object.Owner)
+	switch {
+	case engine.AnonymousName.MatchString(v.Name): // it enters the ledger with the removal of its container, in the same command
+		return fmt.Sprint(f.Node, " ", max(1, cmp.Or(f.Object, &ledger.Object{}).Users))
+	case f.Object != nil:
+		return plans.IdentifyUse(f.Object)
 	}
-	return fmt.Sprintf("%.16x", sha256.Sum256([]byte(f.Node+" "+v.Name+" "+birth)))
+	return f.Node + " " + v.CreatedAt
 }
 
 // pruneObject removes a network or volume if it is still the listed one, and is not in use.
@@ -263,25 +269,22 @@ func (a *Objects) findOldVolumes() map[string][]string {
 // labelAnonymous is the label by which engines mark volumes that were created without a name.
 const labelAnonymous = "com.docker.volume.anonymous"
 
-// hasOldPrune reports whether the call's API version is from before engines told anonymous volumes from named ones.
-func hasOldPrune(c *fleet.Call) bool { return c.Version != "" && versions.LessThan(c.Version, "1.42") }
+// labelsAnonymous is the first version of the API in which engines tell anonymous volumes from named ones.
+const labelsAnonymous = "1.42"
 
-// hasNewerPrompt reports whether the client tells its user that a prune spares named volumes, although an engine would
-// delete them at this API version. Docker's command does that from version 29 on, and ddocker contains that command.
-// One host with Docker 20.10 lowers the version for the whole cluster.
-func hasNewerPrompt(c *fleet.Call) bool {
-	release, isDocker := strings.CutPrefix(c.UserAgent(), "Docker-Client/")
-	return hasOldPrune(c) && (c.IsFromDdocker() || isDocker && versions.GreaterThanOrEqualTo(release, "29"))
+// expectsNamed reports whether an engine would prune named volumes for this call, and its client may count on that.
+func expectsNamed(c *fleet.Call) bool {
+	return c.Version != "" && versions.LessThan(c.Version, labelsAnonymous) && !c.IsFromDdocker()
 }
 
-// selectPrunable returns a function that reports whether the prune takes an unused volume. Old engines do not label
-// anonymous volumes.
-func selectPrunable(c *fleet.Call) func(name string, labels map[string]string) bool {
-	f, _ := wire.ParseFilters(c.URL.Query().Get("filters")) // the prune refuses filters that cannot be read
-	all := hasOldPrune(c) && !hasNewerPrompt(c) || slices.ContainsFunc(f["all"], wire.ParseBool)
-	return func(name string, labels map[string]string) bool {
-		_, isAnonymous := labels[labelAnonymous]
-		return all || isAnonymous || hasOldPrune(c) && engine.AnonymousName.MatchString(name)
+// selectPrunable returns a function that reports whether the prune takes an unused volume. A named volume needs the filter
+// "all" at every version of the API, because one old host lowers that version for all clients.
+func (a *Objects) selectPrunable(c *fleet.Call, s *fleet.PruneScope) func(node string, v *volume.Volume) bool {
+	all, labelling := slices.ContainsFunc(s.Filters["all"], wire.ParseBool), a.Hosts.Speaking(c.Context(), labelsAnonymous)
+	return func(node string, v *volume.Volume) bool {
+		_, isLabelled := v.Labels[labelAnonymous]
+		looksAnonymous := !slices.Contains(labelling, node) && engine.AnonymousName.MatchString(v.Name)
+		return all || isLabelled || looksAnonymous
 	}
 }
 

@@ -24,7 +24,7 @@ func TestUsersPruneWhatIsTheirOwn(t *testing.T) {
 		"/v1.41/containers/prune": "container bob",
 		"/networks/prune":         "network bob",
 		"/volumes/prune" + named:  "volume bob",
-		"/v1.41/volumes/prune":    "volume bob",
+		"/v1.41/volumes/prune":    "",
 		"/v1.44/volumes/prune":    "", // the volume has a name
 		"/volumes/prune":          "",
 		"/images/prune":           "",
@@ -58,17 +58,17 @@ func TestUsersPruneWhatIsTheirOwn(t *testing.T) {
 	}
 }
 
-func TestAPruneOfVolumesKeepsThePromiseOfItsClientsPrompt(t *testing.T) {
+func TestAnOldHostMakesNoClientPruneNamedVolumes(t *testing.T) {
 	for _, c := range []struct {
-		client     string
-		all        bool
-		takesNamed bool
+		client string
+		all    bool
 	}{
 		{client: protocol.UserAgent("1")},
 		{client: "Docker-Client/29.9.0 (linux)"},
-		{client: protocol.UserAgent("1"), all: true, takesNamed: true},
-		{client: apitest.DockerCLI, takesNamed: true},
-		{client: apitest.DockerPy, takesNamed: true},
+		{client: protocol.UserAgent("1"), all: true},
+		{client: apitest.DockerCLI},
+		{client: apitest.DockerPy},
+		{client: apitest.DockerPy, all: true},
 	} {
 		for _, role := range []ledger.Role{ledger.Member, ledger.Admin} {
 			t.Run(fmt.Sprint(c, role), func(t *testing.T) {
@@ -79,7 +79,7 @@ func TestAPruneOfVolumesKeepsThePromiseOfItsClientsPrompt(t *testing.T) {
 					for _, name := range []string{unlabelled, "home"} {
 						h.Want(http.StatusCreated, "", wire.Post, "/volumes/create", `{"Name":"`+name+`"}`)
 					}
-					if c.takesNamed {
+					if c.all {
 						want = append(want, "home")
 					}
 					wanted := filters.NewArgs()
@@ -91,7 +91,7 @@ func TestAPruneOfVolumesKeepsThePromiseOfItsClientsPrompt(t *testing.T) {
 						t.Fatal(err)
 					}
 					apitest.WantList(t, "pruned", report.VolumesDeleted, want...)
-					if !c.takesNamed {
+					if !c.all {
 						h.Want(http.StatusOK, "", wire.Get, "/volumes/home", "")
 					}
 				})
@@ -134,7 +134,7 @@ func TestUsersPruneNothingThatRunsOrIsUsed(t *testing.T) {
 		h.Want(http.StatusNoContent, "", wire.Post, "/containers/bob/start", "")
 		h.Want(http.StatusOK, `{"ContainersDeleted":null,"SpaceReclaimed":0}`, wire.Post, "/containers/prune", "")
 		h.Want(http.StatusOK, `{"NetworksDeleted":null}`, wire.Post, "/networks/prune", "")
-		h.Want(http.StatusOK, `{"SpaceReclaimed":0,"VolumesDeleted":null}`, wire.Post, "/v1.41/volumes/prune", "")
+		h.Want(http.StatusOK, `{"SpaceReclaimed":0,"VolumesDeleted":null}`, wire.Post, "/volumes/prune?filters="+url.QueryEscape(`{"all":["1"]}`), "")
 		apitest.WantList(t, "left", w.Remaining("bob"), "container bob", "network bob", "volume bob")
 		w.As("bob", ledger.Member)
 		h.Want(http.StatusBadRequest, "invalid filter 'name'", wire.Post, "/containers/prune?filters="+url.QueryEscape(`{"name":["bob"]}`), "")

@@ -14,8 +14,8 @@ func (a *Objects) Routes() []fleet.Route {
 	return []fleet.Route{
 		{Method: wire.Get, Path: "/networks", May: fleet.Lists, Verb: a.listNetworks},
 		{Method: wire.Post, Path: "/networks/create", May: fleet.Open, Verb: a.createNetwork},
-		{Method: wire.Post, Path: "/networks/prune", May: fleet.Lists, Verb: a.pruneNetworks},
-		{Method: wire.Post, Path: protocol.PathPruneNetworks, May: fleet.Lists, Verb: a.pruneNetworks},
+		a.PruneRoute("/networks/prune", a.pruneNetworks()),
+		a.PruneRoute(protocol.PathPruneNetworks, a.pruneNetworks()),
 		{Method: wire.Get, Path: fleet.PathNetwork, May: fleet.SeeNetwork, Verb: a.inspectNetwork},
 		{Method: wire.Del, Path: fleet.PathNetwork, May: fleet.OwnNetwork, Verb: a.removeNetwork},
 		{Method: wire.Post, Path: "/networks/{}/connect", May: fleet.OwnNetwork, Verb: a.connect},
@@ -23,8 +23,8 @@ func (a *Objects) Routes() []fleet.Route {
 
 		{Method: wire.Get, Path: "/volumes", May: fleet.Lists, Verb: a.listVolumes},
 		{Method: wire.Post, Path: "/volumes/create", May: fleet.Open, Verb: a.createVolume},
-		{Method: wire.Post, Path: "/volumes/prune", May: fleet.Lists, Verb: a.pruneVolumes},
-		{Method: wire.Post, Path: protocol.PathPruneVolumes, May: fleet.Lists, Verb: a.pruneVolumes},
+		a.PruneRoute("/volumes/prune", a.pruneVolumes()),
+		a.PruneRoute(protocol.PathPruneVolumes, a.pruneVolumes()),
 		{Method: wire.Get, Path: "/volumes/{}", May: fleet.SeeVolume, Verb: a.inspectVolume},
 		{Method: wire.Del, Path: "/volumes/{}", May: fleet.OwnVolume, Plan: a.planVolumeRemoval, Verb: a.removeVolume},
 	}

@@ -251,7 +251,7 @@ func (a *Objects) planVolumeRemoval(c *fleet.Call) (plan protocol.Plan, err erro
 
 	host := a.Hosts.Name(f.Node)
 	volume := protocol.Effect{Kind: protocol.ItemVolume, ID: thing.Identity, Name: a.CallVolumes(c).Of(c.Ref), Owner: cmp.Or(thing.Owners...), Hosts: plans.On(host)}
-	plan.Add(plans.Removal(c.Caller.Name, volume, c.Volume.BackupRecord())...)
+	plan.Add(plans.Removal(volume, c.Volume.BackupRecord())...)
 
 	switch o := c.Volume.Object; {
 	case c.Volume.Is(ledger.Lost):

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -31,8 +30,6 @@ const (
 // Collector makes the versions for which this host is the best.
 type Collector struct {
 	*fleet.Fleet
-	// As returns the cluster's API for a caller.
-	As func(fleet.Caller) http.Handler
 }
 
 // work is a task that has begun.

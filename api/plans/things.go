@@ -37,6 +37,9 @@ func Run(l *ledger.Ledger, r ledger.Record) protocol.Effect {
 	return e
 }
 
+// IdentifyUse returns the [protocol.Effect.State] of a network or volume. It changes with each container that is made with it.
+func IdentifyUse(o *ledger.Object) string { return fmt.Sprint(o.Identity(), " ", o.Users) }
+
 // Object describes a network or volume that the caller knows by name.
 func Object(l *ledger.Ledger, o *ledger.Object, name string) protocol.Effect {
 	return protocol.Effect{Kind: protocol.ItemKind(o.Kind), ID: o.Identity(), Name: name, OwnersName: o.Thing().Name, Owner: o.Owner, Hosts: On(l.NodeName(o.Home))}
@@ -50,16 +53,14 @@ func On(host string) []string {
 	return []string{host}
 }
 
-// TakesBackup reports whether a user's removal of a container or volume also deletes its backup.
-func TakesBackup(by string, kind protocol.ItemKind, owner string) bool {
-	isOwn := owner == "" || owner == by
-	return isOwn && kind == protocol.ItemContainer
-}
-
-// Removal returns the effects of a user's removal of a thing. Backup is nil if the thing has none.
-func Removal(by string, thing protocol.Effect, backup *ledger.Backup) []protocol.Effect {
-	hasBackup, takesBackup := len(backup.Recorded()) > 0, TakesBackup(by, thing.Kind, thing.Owner)
-	return thing.Removal(hasBackup && takesBackup, hasBackup && !takesBackup)
+// Removal returns the effects of a thing's removal. Backup is nil if the thing has none, and otherwise outlives it.
+func Removal(thing protocol.Effect, backup *ledger.Backup) []protocol.Effect {
+	details := map[protocol.ItemKind]string{protocol.ItemContainer: "with files and logs", protocol.ItemVolume: "with all files"}
+	effects := []protocol.Effect{thing.As(protocol.ChangeRemoved, details[thing.Kind])}
+	if len(backup.Recorded()) > 0 {
+		effects = append(effects, thing.Backup().As(protocol.ChangeKept, ""))
+	}
+	return effects
 }
 
 // DeletePoints returns the deletion of a container's or volume's restore points, if it has any.

@@ -33,6 +33,7 @@ func (a *Explainer) Routes() []fleet.Route {
 		{Method: wire.Post, Path: protocol.PathJobShare, May: fleet.OwnContainer, Find: a.findMember, Verb: a.shareJob},
 		{Method: wire.Del, Path: protocol.PathJobShare, May: fleet.OwnContainer, Find: a.findMember, Verb: a.shareJob},
 		{Method: wire.Get, Path: protocol.PathJob, May: fleet.Lists, Verb: a.inspectJob},
+		a.PruneRoute(protocol.PathPruneJobs, a.pruneJobs),
 		{Method: wire.Get, Path: protocol.PathWhy, May: fleet.SeeContainer, Find: a.FindListed, Verb: a.explainContainer},
 		{Method: wire.Post, Path: protocol.PathWhyNew, May: fleet.Lists, Verb: a.explainCreate},
 	}

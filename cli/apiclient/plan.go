@@ -49,6 +49,15 @@ func (c *Connection) Plan(ctx context.Context, requests []protocol.PlannedReques
 	return whole, nil
 }
 
+// PlanPatiently is [Connection.Plan] for a few requests, whose plans may have to go through the jobs of years.
+func (c *Connection) PlanPatiently(ctx context.Context, requests ...protocol.PlannedRequest) (plan protocol.Plan, err error) {
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
+	defer cancel()
+	body, _ := json.Marshal(requests) // it always encodes
+	err = c.AwaitAnswer(ctx, protocol.PathPlan, nil, body, &plan)
+	return plan, err
+}
+
 // PlanJobRemoval returns what [Connection.RemoveJob] would do.
 func (c *Connection) PlanJobRemoval(ctx context.Context, job *protocol.Job) (protocol.Plan, error) {
 	var requests []protocol.PlannedRequest

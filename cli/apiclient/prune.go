@@ -6,21 +6,38 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
+
+	moby "github.com/moby/moby/client"
 
 	"ddocker/protocol"
 )
 
 type pruneKey struct{}
 
-type approvedPrune struct {
-	request protocol.Prune
-	keys    map[string][]string
+// PruneQuery returns the query for the plan of a prune. A planned request has no body, so filters stand for its scope.
+func PruneQuery(filters moby.Filters, scope protocol.Prune) url.Values {
+	if len(scope.Nodes) > 0 {
+		filters.Add("node", scope.Nodes...)
+	}
+	if scope.AllUsers {
+		filters.Add("label", protocol.LabelAllUsers)
+	}
+	text, _ := json.Marshal(filters) // it always encodes
+	return url.Values{"filters": {string(text)}}
 }
 
-// WithApprovedPrune returns a context in which a prune removes only what the user has approved: the keys, by the path of each prune.
-func WithApprovedPrune(ctx context.Context, request protocol.Prune, keys map[string][]string) context.Context {
-	return context.WithValue(ctx, pruneKey{}, approvedPrune{request, keys})
+// CarryOut has the agent remove what the user has approved of a plan, and returns what it has done.
+func (c *Connection) CarryOut(ctx context.Context, path string, query url.Values, approved *protocol.Plan) (done protocol.Plan, err error) {
+	body, _ := json.Marshal(protocol.Prune{Only: approved.Keys()}) // it always encodes
+	err = c.AwaitAnswer(ctx, path, query, body, &done)
+	return done, err
+}
+
+// WithApprovedPrune returns a context in which Docker's prunes remove only what the user has approved.
+func WithApprovedPrune(ctx context.Context, approved protocol.Prune) context.Context {
+	return context.WithValue(ctx, pruneKey{}, approved)
 }
 
 // PruneLimiter is for docker's client, whose hooks cannot change a body.
@@ -35,16 +52,13 @@ func (t PruneLimiter) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // limitPrune turns Docker's request for a prune into one for what was approved, if its context says so.
 func limitPrune(r *http.Request) {
-	approved, ok := r.Context().Value(pruneKey{}).(approvedPrune)
+	approved, ok := r.Context().Value(pruneKey{}).(protocol.Prune)
 	if !ok || !strings.HasSuffix(r.URL.Path, "/prune") {
 		return
 	}
 	at := strings.LastIndexByte(strings.TrimSuffix(r.URL.Path, "/prune"), '/')
 	version, path := r.URL.Path[:at], "/ddocker"+r.URL.Path[at:]
-	if keys, ok := approved.keys[path]; ok {
-		approved.request.Only = keys
-	}
-	body, _ := json.Marshal(approved.request) // it always encodes
+	body, _ := json.Marshal(approved) // it always encodes
 	r.URL.Path, r.URL.RawPath = version+path, ""
 	r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
 	r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))

@@ -69,7 +69,7 @@ func TestAPruneLeavesWhatAJobUnderWayNeeds(t *testing.T) {
 		time.Sleep(time.Second)
 		h.Want(http.StatusOK, "", wire.Post, "/containers/prune", "")
 		apitest.WantList(t, "containers", slices.Sorted(slices.Values(h.ContainerNames())), "done", "failed", "report", "runs")
-		h.Want(http.StatusOK, `"NetworksDeleted":["byhand","unused"]`, wire.Post, "/networks/prune", "")
+		h.Want(http.StatusOK, `"NetworksDeleted":["byhand","unused"]`, wire.Post, apitest.OfAllUsers("/networks/prune"), "")
 	})
 }
 

@@ -197,12 +197,11 @@ func TestPruneOfAllTakesTheNamesThatNoContainerUses(t *testing.T) {
 		w.Hosts[1].Twin.AddLayered("mine:1", []byte("mine"))
 		w.Hosts[2].Twin.AddLayered("mine:2", []byte("other"))
 		w.Settle()
-		all := url.QueryEscape(`{"dangling":{"false":true}}`)
-		early := url.QueryEscape(`{"dangling":["false"],"until":["10h"]}`)
-		if done := apitest.Read[images.Pruned](w, h.Want(http.StatusOK, "", wire.Post, "/images/prune?filters="+early, "")); len(done.ImagesDeleted) > 0 {
+		early := apitest.OfAllUsers("/images/prune", "dangling=false", "until=10h")
+		if done := apitest.Read[images.Pruned](w, h.Want(http.StatusOK, "", wire.Post, early, "")); len(done.ImagesDeleted) > 0 {
 			t.Errorf("images of the last ten hours are pruned: %+v", done)
 		}
-		done := apitest.Read[images.Pruned](w, h.Want(http.StatusOK, `"Untagged":"mine:1"`, wire.Post, "/images/prune?filters="+all, ""))
+		done := apitest.Read[images.Pruned](w, h.Want(http.StatusOK, `"Untagged":"mine:1"`, wire.Post, apitest.OfAllUsers("/images/prune", "dangling=false"), ""))
 		apitest.WantList(t, "rows", apitest.FormatImages(h.Images("")), "busybox:latest on n1,n2,n3")
 		if done.SpaceReclaimed == 0 {
 			t.Errorf("got %s", fmt.Sprintf("%+v", done))

@@ -75,7 +75,8 @@ func TestUsersPruneWhatTheirOwnBuildsHaveCached(t *testing.T) {
 			{"alice", ledger.Member, `{"id":["2"]}`, `{"id":{"^(similar2)":true}}`},
 			{"alice", ledger.Member, `{"id":["similar1"]}`, ""},
 			{"carol", ledger.Member, `{}`, ""},
-			{"dora", ledger.Admin, `{"until":["1h"]}`, `{"until":{"1h":true}}`},
+			{"dora", ledger.Admin, `{}`, ""},
+			{"dora", ledger.Admin, `{"until":["1h"],"label":["ddocker.all-users"]}`, `{"until":{"1h":true}}`},
 		} {
 			cache.prunes = nil
 			w.As(c.user, c.role)

@@ -96,14 +96,3 @@ func TestAYesDoesNotCoverWhatHasComeDuringTheQuestion(t *testing.T) {
 		t.Errorf("the command has sent %q", changes)
 	}
 }
-
-func TestAPurgeSparesWhatItsPlanKeeps(t *testing.T) {
-	g := obligingAgent(t)
-	g.Answers(protocol.PathPlan, http.StatusOK, `{"Effects":[{"Change":"kept","Kind":"network","ID":"net@7","Detail":"container nb of bob uses it"}]}`)
-	g.Answers("GET /ddocker/users/kim/things", http.StatusOK, `{"Things":[{"Kind":"network","Name":"net","Ref":"net","Identity":"net@7"}]}`)
-
-	g.Types(t, "user rm kim --purge --yes").Wants(t, 1, "kim\n", "network net was not deleted, because container nb of bob uses it")
-	if changes := g.Changes(); len(changes) != 1 {
-		t.Errorf("the purge has sent %q", changes)
-	}
-}

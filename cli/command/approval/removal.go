@@ -75,6 +75,12 @@ func AddPruneFlags(c *cobra.Command) *Options {
 	return o
 }
 
+// ApprovePrune is [Options.Approve] for a prune. That asks only once, because the agent skips what has changed since the plan.
+func (o *Options) ApprovePrune(ctx context.Context, a *command.App, plan protocol.Plan) (bool, error) {
+	verdict, err := o.Approve(ctx, a, func() (protocol.Plan, error) { return plan, nil })
+	return verdict.IsApproved, err
+}
+
 // Check refuses --format without --dry-run.
 func (o *Options) Check(c *cobra.Command) error {
 	if o.Listing.Format != "" && !o.DryRun {

@@ -85,20 +85,14 @@ func (o *pruneOptions) run(ctx context.Context, a *command.App, names []string) 
 	if err != nil {
 		return err
 	}
-	if o.DryRun {
-		return o.List(a, &plan)
+	if !o.DryRun {
+		o.older.Tell(a)
 	}
-
-	o.older.Tell(a)
-	approval.Show(a, &plan)
+	if isApproved, err := o.ApprovePrune(ctx, a, plan); !isApproved {
+		return err
+	}
 	if !plan.ChangesAnything() {
 		fmt.Fprintln(a.Stderr, "There are no versions to remove.")
-		return nil
-	}
-	if !o.Yes {
-		if yes, err := a.AskToContinue(ctx, "--force"); !yes {
-			return err
-		}
 	}
 
 	removals := plan.Select(func(e protocol.Effect) bool { return e.Change == protocol.ChangeRemoved })
@@ -111,9 +105,9 @@ func (o *pruneOptions) run(ctx context.Context, a *command.App, names []string) 
 }
 
 func pruneBatch(ctx context.Context, a *command.App, cluster *apiclient.Connection, query url.Values, batch []protocol.Effect) error {
-	approved := protocol.DatasetPrune{Owners: map[string]string{}}
+	approved := protocol.DatasetPrune{Owners: map[string]string{}, States: map[string]string{}}
 	for _, e := range batch {
-		approved.Owners[e.ID] = e.Owner
+		approved.Owners[e.ID], approved.States[e.ID] = e.Owner, e.State
 	}
 	body, _ := json.Marshal(approved) // it always encodes
 

@@ -49,9 +49,8 @@ func TestCommandsNameTheWaysOutOfABlock(t *testing.T) {
 	}
 }
 
-func TestJobsPruneKeepsAnAwaitedJobAndUnblockTakesAWholeJob(t *testing.T) {
+func TestUnblockTakesAWholeJob(t *testing.T) {
 	g := blockedCluster(t)
-	g.Runs(t, "", "jobs", "prune", "-f").Wants(t, 0, "", "Job prep is kept, because it is needed by fit")
 	g.Runs(t, "", "jobs", "unblock", "prep").Wants(t, 1, "", "nothing to unblock")
 	g.Runs(t, "", "jobs", "unblock", "fit").Wants(t, 0, "fit\n", "fit is still queued")
 	if got := g.Changes(); !slices.Equal(got, []string{"POST /ddocker/queue/fit/unblock?all=1"}) {

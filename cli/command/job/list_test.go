@@ -61,13 +61,7 @@ func TestJobsChangesTheRightMembersInTheRightOrder(t *testing.T) {
 		{"rm lr none old", "", 1, []string{"DELETE /containers/old"}, nil},
 		{"rm -f lr", "", 0, []string{"DELETE /containers/lr-4?force=1", "DELETE /containers/lr-3?force=1"},
 			[]string{"DELETE /containers/lr-1?force=1", "DELETE /containers/lr-2?force=1", "DELETE /containers/lr-5?force=1"}},
-		{"prune -f --dry-run", "y\n", 0, nil, nil},
-		{"prune", "n\n", 0, nil, nil},
-		{"prune", "y\n", 0, []string{"DELETE /containers/old?expect-owner=ann", "DELETE /containers/new?expect-owner=ann"}, nil},
-		{"prune -f --older 14d", "", 0, []string{"DELETE /containers/old?expect-owner=ann"}, nil},
-		{"prune -f --older 14d --all-users", "", 0, []string{"DELETE /containers/old?expect-owner=ann", "DELETE /containers/his?expect-owner=bob"}, nil},
 		{"prune -f --all-users", "", 125, nil, nil},
-		{"prune -f --node none", "", 1, nil, nil},
 		{"prune -f --older 14", "", 125, nil, nil},
 		{"prune -f --older=", "", 125, nil, nil},
 	} {

@@ -1,37 +1,42 @@
 package job_test
 
 import (
-	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"testing"
 
 	"ddocker/cli/clitest"
+	"ddocker/protocol"
 )
 
-func TestAPruneForAllNeedsAnAdministratorAndSkipsHostsThatAreDown(t *testing.T) {
-	const job = `{"Name":"lr","User":"bob","Done":3,"Ended":"2026-01-01T00:00:00Z","Members":[{"Name":"lr-1","Host":"h1"},{"Name":"lr-2","Host":"h2"},{"Name":"lr-3","Host":"h3"}]}`
-	const now = `{"Time":"2026-03-01T00:00:00Z","User":"ann","Admin":%t,"Hosts":[{"Name":"h1","State":"alive"},{"Name":"h2","State":"down"},{"Name":"h3","State":"alive"}]}`
-	for _, c := range []struct {
-		isAdmin        bool
-		flags          string
-		code           int
-		stdout, stderr string
-		changes        []string
-	}{
-		{false, "-f", 1, "", "only administrators", nil},
-		{true, "--dry-run", 0, "NAME   OWNER   MEMBERS   HOST\nlr     bob     2         h1,h3\n", "host h2 is down", nil},
-		{true, "-f --node h1 --node h2", 0, "lr\n", "keeps 1 member", []string{"DELETE /containers/lr-1?expect-owner=bob"}},
-	} {
-		g := clitest.NewAgent(t)
-		g.Answers("GET /ddocker/jobs", http.StatusOK, "["+job+"]")
-		g.Answers("GET /ddocker/jobs/lr", http.StatusOK, job)
-		g.Answers("GET /ddocker/now", http.StatusOK, fmt.Sprintf(now, c.isAdmin))
-		g.Answers("DELETE /containers/{name}", http.StatusNoContent, "")
-		g.Runs(t, "", strings.Fields("jobs prune --all-users --older 30d "+c.flags)...).Wants(t, c.code, c.stdout, c.stderr)
-		if got := g.Changes(); !slices.Equal(got, c.changes) {
-			t.Errorf("%s did %q", c.flags, got)
-		}
+func TestJobsPruneShowsTheAgentsPlanAndApprovesOnlyThat(t *testing.T) {
+	member := func(name, host string) protocol.Effect {
+		return protocol.Effect{Change: protocol.ChangeRemoved, Kind: protocol.ItemContainer, Name: name, Owner: "bob", Hosts: []string{host}, Job: "lr", State: name}
 	}
+	plan := protocol.Plan{Effects: []protocol.Effect{member("lr-1", "h1"), member("lr-2", "h2").As(protocol.ChangeKept, "host h2 is down"), member("lr-3", "h3")}}
+	const prune = "POST " + protocol.PathPruneJobs
+	newAgent := func(done string) *clitest.Agent {
+		g := clitest.NewAgent(t)
+		g.Answers(protocol.PathPlan, http.StatusOK, clitest.AsJSON(plan))
+		g.Answers(prune, http.StatusOK, `{"Effects":[`+done+`]}`)
+		return g
+	}
+
+	g := newAgent(`{"Change":"removed"}`)
+	g.Types(t, "jobs prune --all-users --older 30d --dry-run").Wants(t, 0, "NAME   OWNER   MEMBERS   HOST\nlr     bob     2         h1,h3\n", "host h2 is down")
+	g.Types(t, "jobs prune -f --dry-run --format json").Wants(t, 0, `{"Name":"lr","Owner":"bob","Host":"h1,h3","Members":2}`+"\n", "host h2 is down")
+	g.Runs(t, "n\n", "jobs", "prune").Wants(t, 0, "", "2 job members of bob on h1, h3: lr")
+	g.Types(t, "jobs prune").Wants(t, 1, "", "--yes")
+	if changes := g.Changes(); len(changes) > 0 {
+		t.Fatalf("without a yes, it did %q", changes)
+	}
+
+	g.Runs(t, "y\n", "jobs", "prune", "--older", "14d").Wants(t, 0, "lr\n", "host h2 is down")
+	var asked protocol.Prune
+	g.Body(t, prune, &asked)
+	if !slices.Equal(asked.Only, plan.Keys()) || !g.Received(prune+"?filters=%7B%7D&name=lr&older=14d") {
+		t.Errorf("it has approved %q with %q", asked.Only, g.Changes())
+	}
+
+	newAgent(`{"Change":"kept","Detail":"it has been retried"}`).Types(t, "jobs prune -f").Wants(t, 1, "", "job lr was not removed, because it has been retried")
 }

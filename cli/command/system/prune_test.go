@@ -5,21 +5,19 @@ import (
 	"io"
 	"net/http"
 	"reflect"
+	"strings"
 	"testing"
 
 	"ddocker/cli/clitest"
 	"ddocker/protocol"
 )
 
-// prunes lets a route answer dry runs with things, and real prunes with a report. It returns where those are collected.
-func prunes(g *clitest.Agent, path, report string, things ...protocol.Prunable) (done chan protocol.Prune) {
+// prunes lets a route answer with a report. It returns where the requests are collected.
+func prunes(g *clitest.Agent, path, report string) (done chan protocol.Prune) {
 	done = make(chan protocol.Prune, 8)
 	g.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 		var asked protocol.Prune
-		if json.NewDecoder(r.Body).Decode(&asked); asked.DryRun {
-			io.WriteString(w, clitest.AsJSON(protocol.PrunePlan{Things: things}))
-			return
-		}
+		json.NewDecoder(r.Body).Decode(&asked)
 		done <- asked
 		io.WriteString(w, report)
 	})
@@ -27,21 +25,34 @@ func prunes(g *clitest.Agent, path, report string, things ...protocol.Prunable) 
 }
 
 func TestAPruneAsksWithOwnersAndHostsAndRemovesOnlyThat(t *testing.T) {
+	nb := protocol.Effect{Kind: protocol.ItemContainer, ID: "1", Name: "nb", Owner: "kim", Hosts: []string{"h2"}}
+	fit := protocol.Effect{Kind: protocol.ItemContainer, ID: "2", Name: "fit", Owner: "kim", Hosts: []string{"h3"}}
+	abc := protocol.Effect{Change: protocol.ChangeRemoved, Kind: protocol.ItemImage, ID: "3", Name: "abc", Hosts: []string{"h2"}}
+	removed := func(e protocol.Effect) protocol.Effect { return e.As(protocol.ChangeRemoved, "with files and logs") }
+	effects := map[string][]protocol.Effect{
+		protocol.PathPruneContainers: {removed(nb), nb.Backup().As(protocol.ChangeKept, ""), removed(fit)},
+		protocol.PathPruneImages:     {abc},
+	}
+
 	g := clitest.NewAgent(t)
-	containers := prunes(g, protocol.PathPruneContainers, `{"ContainersDeleted":["1"]}`,
-		protocol.Prunable{Key: "1", Name: "nb", Owner: "kim", Hosts: []string{"h2"}, KeepsBackup: true},
-		protocol.Prunable{Key: "2", Name: "fit", Owner: "kim", Hosts: []string{"h3"}})
-	images := prunes(g, protocol.PathPruneImages, `{}`, protocol.Prunable{Key: "3", Name: "abc", Hosts: []string{"h2"}})
+	g.HandleFunc("POST "+protocol.PathPlan, func(w http.ResponseWriter, r *http.Request) {
+		var requests []protocol.PlannedRequest
+		json.NewDecoder(r.Body).Decode(&requests)
+		var plan protocol.Plan
+		for _, request := range requests {
+			path, _, _ := strings.Cut(request.URL, "?")
+			plan.Add(effects[path]...)
+		}
+		io.WriteString(w, clitest.AsJSON(plan))
+	})
+	containers := prunes(g, protocol.PathPruneContainers, `{"ContainersDeleted":["1"]}`)
+	images := prunes(g, protocol.PathPruneImages, `{}`)
 	prunes(g, protocol.PathPruneNetworks, `{}`)
 	prunes(g, protocol.PathPruneBuilds, `{}`)
 	const question = "  - 2 containers of kim on h2, h3: fit, nb (with files and logs)\n  - 1 image without an owner on h2: abc\n" +
 		"These are kept:\n  - 1 backup of kim: nb\n"
 	for _, answer := range []string{"n\n", ""} {
 		g.Runs(t, answer, "system", "prune").Wants(t, 0, "", question)
-	}
-	var plan protocol.Prune
-	if g.Body(t, "POST "+protocol.PathPruneImages, &plan); len(plan.Without) != 2 {
-		t.Errorf("the dry run of images is %+v", plan)
 	}
 	g.Runs(t, "y\n", "image", "prune", "-f", "--dry-run").Wants(t, 0, "KIND    NAME   OWNER   HOST   BACKUP\nimage   abc    -       h2     -\n")
 	g.Runs(t, "", "container", "prune", "--dry-run", "--format", "{{.Name}} {{.Backup}}").Wants(t, 0, "nb kept\nfit -\n")
@@ -54,7 +65,8 @@ func TestAPruneAsksWithOwnersAndHostsAndRemovesOnlyThat(t *testing.T) {
 	if len(containers) != 1 || len(images) != 2 {
 		t.Fatalf("it did %q", g.Changes())
 	}
-	want := []protocol.Prune{{AllUsers: true, Only: []string{"1", "2"}}, {AllUsers: true, Only: []string{"3"}}, {Mine: true, Nodes: []string{"h2"}, Only: []string{"3"}}}
+	all := []string{nb.RemovalKey(), fit.RemovalKey(), abc.RemovalKey()}
+	want := []protocol.Prune{{AllUsers: true, Only: all}, {AllUsers: true, Only: all}, {Mine: true, Nodes: []string{"h2"}, Only: all[2:]}}
 	if got := []protocol.Prune{<-containers, <-images, <-images}; !reflect.DeepEqual(got, want) {
 		t.Errorf("it has asked for %+v", got)
 	}

@@ -3,10 +3,10 @@ package user_test
 import (
 	"net/http"
 	"slices"
-	"strings"
 	"testing"
 
 	"ddocker/cli/clitest"
+	"ddocker/protocol"
 )
 
 const leesThings = `{"Things":[
@@ -47,53 +47,44 @@ func TestUserRmChangesNothingIfItCannotHandOver(t *testing.T) {
 	g.Runs(t, "", "user", "rm", "-y", `LAB\lee`, "--to", "bob").Wants(t, 0, "LAB\\lee\n", "bob now has:\n  2 containers")
 }
 
-func TestUserRmPurgesAllButWhatEverybodyUses(t *testing.T) {
+func TestUserRmHasTheAgentPurgeWhatThePlanHasShown(t *testing.T) {
+	job := protocol.Effect{Change: protocol.ChangeRemoved, Kind: protocol.ItemContainer, Name: "job", Owner: "kim", Hosts: []string{"gpu1"}, State: "1"}
+	next := protocol.Effect{Change: protocol.ChangeKept, Kind: protocol.ItemContainer, Name: "next", Hosts: []string{"gpu2"}, Detail: "host gpu2 is down"}
+	lost := protocol.Effect{Change: protocol.ChangeLost, Kind: protocol.ItemVolume, Name: "data", Hosts: []string{"gpu1"}}
+	forAll := protocol.Effect{Change: protocol.ChangeKept, Kind: protocol.ItemVolume, Name: "sets"}
+	const purge = "POST /ddocker/users/kim/purge"
+
+	for _, c := range []struct {
+		done  []protocol.Effect
+		code  int
+		words []string
+	}{
+		{[]protocol.Effect{job, job.Backup(), lost, forAll}, 0, []string{
+			"Deleted:\n  1 container: job on gpu1\n", "backups of kim:\n  1 container: job\n", "again:\n  1 volume: data on gpu1\n", "leaves behind:\n  1 volume: sets",
+		}},
+		{[]protocol.Effect{job, next}, 1, []string{"next was not deleted, because host gpu2 is down", "leaves behind:\n  1 container: next on gpu2\n"}},
+	} {
+		g := clitest.NewAgent(t)
+		g.Answers(protocol.PathPlan, http.StatusOK, clitest.AsJSON(protocol.Plan{Effects: []protocol.Effect{job, next}}))
+		g.Answers("GET /ddocker/users/kim/things", http.StatusOK, "{}")
+		g.Answers("DELETE /ddocker/users/kim", http.StatusNoContent, "")
+		g.Answers(purge, http.StatusOK, clitest.AsJSON(protocol.Plan{Effects: c.done}))
+		g.Runs(t, "y\n", "user", "rm", "--purge", "kim").Wants(t, c.code, "kim\n", c.words...)
+
+		var asked protocol.Prune
+		g.Body(t, purge, &asked)
+		if !slices.Equal(asked.Only, []string{job.RemovalKey()}) {
+			t.Errorf("it has approved %q", asked.Only)
+		}
+	}
+}
+
+func TestAPurgeWithoutAPlanChangesNothing(t *testing.T) {
 	g := clusterWithLee(t)
-	g.Answers("DELETE /containers/c1", http.StatusNoContent, "")
-	g.Answers("DELETE /containers/c2", http.StatusServiceUnavailable, `{"message":"host gpu2 is down"}`)
-	g.Answers("DELETE /volumes/data--lee", http.StatusNoContent, "")
-	g.Answers("DELETE /images/lab/app:1", http.StatusOK, "[]")
-	g.Runs(t, "", "user", "rm", "-y", "--purge", `LAB\lee`).Wants(t, 1, "LAB\\lee\n", "host gpu2 is down",
-		"Deleted:\n  1 container: job on gpu1\n  1 volume: data--lee on gpu1\n  1 image", "leaves behind:\n  1 container: next on gpu2\n  1 volume: sets on gpu1\n")
-	if slices.ContainsFunc(g.Changes(), func(r string) bool { return strings.Contains(r, "sets") }) {
-		t.Errorf("it has asked for %v", g.Changes())
-	}
-}
-
-func TestAPurgeWithoutAPlanUsesListedNamesAndSparesADownHost(t *testing.T) {
-	g := clitest.NewAgent(t)
-	g.Answers("GET /ddocker/users/kim/things", http.StatusOK, `{"Things":[
-		{"Kind":"volume","Name":"data-on-gpu1","Host":"gpu1","Ref":"data"},{"Kind":"volume","Name":"away","Host":"gpu2","Ref":"away"},
-		{"Kind":"container","Name":"given-up","Host":"gpu2","Ref":"c1","Lost":true,"Backup":true}]}`)
-	g.Answers("GET /ddocker/nodes", http.StatusOK, `[{"Name":"gpu2","State":"down"}]`)
-	g.Answers("DELETE /ddocker/users/kim", http.StatusNoContent, "")
-	g.Answers("DELETE /volumes/data-on-gpu1", http.StatusNotFound, `{"message":"no such volume"}`)
-	g.Runs(t, "", "user", "rm", "-y", "--purge", "kim").Wants(t, 1, "kim\n", "with their containers:\n  1 volume: data-on-gpu1", "leaves behind:\n  1 container: given-up on gpu2\n  1 volume: away")
-	if len(g.Changes()) != 2 || !g.Received("DELETE /volumes/data-on-gpu1?expect-identity=&expect-owner=kim") {
-		t.Errorf("it has asked for %v", g.Changes())
-	}
-}
-
-func TestUserRmDoesNotCallDeletedWhatIsLost(t *testing.T) {
-	g := clitest.NewAgent(t)
-	g.Answers("GET /ddocker/users/kim/things", http.StatusOK, `{"Things":[{"Kind":"volume","Name":"data","Host":"gpu1","Ref":"data","Lost":true}]}`)
-	g.Answers("DELETE /ddocker/users/kim", http.StatusNoContent, "")
-	g.Answers("DELETE /volumes/data", http.StatusNoContent, "")
-	g.Answers("GET /ddocker/volume-backups", http.StatusOK, "[]")
-	g.Answers("GET /ddocker/backups", http.StatusOK, "[]")
-	g.Runs(t, "", "user", "rm", "-y", "--purge", "kim").Wants(t, 0, "kim\n", "Not deleted, because", "again:\n  1 volume: data on gpu1\n")
-}
-
-func TestUserRmPurgesTheCopyOfALostContainer(t *testing.T) {
-	g := clitest.NewAgent(t)
-	g.Answers("GET /ddocker/users/kim/things", http.StatusOK, `{"Things":[{"Kind":"container","Name":"nb","Ref":"c1","Lost":true,"Backup":true}]}`)
-	g.Answers("DELETE /ddocker/users/kim", http.StatusNoContent, "")
-	g.Answers("DELETE /ddocker/containers/c1/backup", http.StatusNoContent, "")
-	if g.Runs(t, "", "user", "rm", "-y", "kim").Wants(t, 0, "kim\n", "1 container: nb"); len(g.Changes()) > 1 {
-		t.Errorf("without --purge it has asked for %v", g.Changes())
-	}
-	if g.Runs(t, "", "user", "rm", "-y", "--purge", "kim"); !g.Received("DELETE /ddocker/containers/c1/backup?expect-owner=kim&force=1") {
-		t.Errorf("it has asked for %v", g.Changes())
+	g.Answers(protocol.PathPlan, http.StatusServiceUnavailable, `{"message":"no leader"}`)
+	g.Types(t, `user rm --purge --yes LAB\lee`).Wants(t, 1, "", "no leader")
+	if changes := g.Changes(); len(changes) > 0 {
+		t.Errorf("it has asked for %v", changes)
 	}
 }
 

@@ -67,7 +67,8 @@ func newUserRemove(a *command.App) *cobra.Command {
 // removeUser removes one user. Standard output gets only the name.
 func removeUser(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string, o userRemoval) error {
 	next := url.Values{"to": {o.to}, "rename": {strconv.FormatBool(o.rename)}, "purge": {strconv.FormatBool(o.purge)}}
-	verdict, err := o.review.Review(ctx, a, cluster, apiclient.Planned(http.MethodDelete, protocol.FillPath(protocol.PathUser, name), next))
+	request := apiclient.Planned(http.MethodDelete, protocol.FillPath(protocol.PathUser, name), next)
+	verdict, err := o.review.Review(ctx, a, cluster, request)
 	if !verdict.IsApproved {
 		return err
 	}
@@ -77,11 +78,18 @@ func removeUser(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 	if err == nil && o.to != "" && !verdict.HasPlan { // first, so that a refusal changes nothing
 		err = cluster.Get(ctx, protocol.PathChown, chownQuery(o.to, name, o.rename), &protocol.Things{})
 	}
+	if err == nil && o.purge && !verdict.HasPlan { // a purge takes only what a plan has
+		verdict.Plan, err = cluster.PlanPatiently(ctx, request)
+	}
 	if err != nil && (o.to != "" || o.purge) {
 		return err
 	}
 	unlisted := err // a failed list must not keep the user in
-	if _, err := cluster.Read(ctx, http.MethodDelete, protocol.FillPath(protocol.PathUser, name), nil, nil); err != nil {
+	var expected url.Values
+	if verdict.IsAnswer && !o.purge { // a purge checks each thing by itself
+		expected = verdict.Expect(next)
+	}
+	if _, err := cluster.Read(ctx, http.MethodDelete, protocol.FillPath(protocol.PathUser, name), expected, nil); err != nil {
 		return err
 	}
 	fmt.Fprintln(a.Stdout, name)
@@ -104,7 +112,7 @@ func removeUser(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 			left = nil
 		}
 	case o.purge:
-		left, failed = purgeThings(ctx, a, cluster, name, left, &verdict.Plan)
+		left, failed = purgeThings(ctx, a, cluster, name, &verdict.Plan)
 	}
 	if printThings(a, name+" leaves behind:", left); len(left) > 0 {
 		other := `To delete them instead, see --purge in "ddocker user rm --help".`

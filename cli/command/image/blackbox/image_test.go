@@ -128,15 +128,15 @@ func TestRmiIsPlainAboutWhatIsMissing(t *testing.T) {
 
 func TestPruneAsksFirst(t *testing.T) {
 	g := clitest.NewAgent(t)
-	g.Answers("POST "+protocol.PathPruneImages, http.StatusOK, `{"Things":[{"Key":"1","Name":"a:1"}]}`)
+	g.Answers("POST "+protocol.PathPlan, http.StatusOK, `{"Effects":[{"Change":"removed","Kind":"image","Name":"a:1"}]}`)
 	g.Answers("POST /images/prune", http.StatusOK,
 		`{"ImagesDeleted":[{"Untagged":"a:1"},{"Deleted":"sha256:01"}],"SpaceReclaimed":1500}`)
 	const question = "Are you sure you want to continue? [y/N] "
 	g.Runs(t, "n\n", "image", "prune").Wants(t, 0, "", "a:1", question)
-	g.Runs(t, "", "image", "prune", "-a").Wants(t, 1, "", question, "the input has ended: give --force")
+	g.Runs(t, "", "image", "prune", "-a").Wants(t, 1, "", question, "the input has ended: give --yes")
 	g.Runs(t, "", "image", "prune", "-f", "--filter", "until").Wants(t, 125, "", `Error: invalid filter "until"`)
-	if changes := g.Changes(); len(changes) != 2 {
-		t.Fatalf("it did %q, want only two dry runs", changes)
+	if changes := g.Changes(); len(changes) > 0 {
+		t.Fatalf("it did %q", changes)
 	}
 	const report = "Deleted Images:\nuntagged: a:1\ndeleted: sha256:01\n\nTotal reclaimed space: 1.5kB\n"
 	g.Runs(t, "", "image", "prune", "-a", "-f").Wants(t, 0, report)
@@ -264,12 +264,12 @@ func TestEveryRequestSaysThatACommandLineAsks(t *testing.T) {
 func TestAnInterruptedPruneDidNothing(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	g := clitest.NewAgent(t)
-	g.Answers("POST "+protocol.PathPruneImages, http.StatusOK, `{"Things":[{"Key":"1","Name":"a:1"}]}`)
+	g.Answers("POST "+protocol.PathPlan, http.StatusOK, `{"Effects":[{"Change":"removed","Kind":"image","Name":"a:1"}]}`)
 	question := &clitest.Watcher{Text: "[y/N]", Found: interrupt}
 	code := cli.Execute(ctx, command.Env{Args: []string{"image", "prune"}, Stdin: never{}, Stdout: question, Stderr: question,
 		Getenv: func(string) string { return g.Socket }})
-	if changes := g.Changes(); code != 130 || len(changes) != 1 {
-		t.Errorf("exit code %d, want 130 after only the dry run; it did %q", code, changes)
+	if changes := g.Changes(); code != 130 || len(changes) > 0 {
+		t.Errorf("exit code %d, want 130 after only the plan; it did %q", code, changes)
 	}
 }
 
