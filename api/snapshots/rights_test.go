@@ -242,3 +242,15 @@ func TestARestoreKeepsNetworksEncrypted(t *testing.T) {
 		t.Errorf("plain: %t, port %d", s.NetworkPlain, s.NetworkPort)
 	}
 }
+
+func TestARestoreDoesNotMakeAVolumeACacheAgain(t *testing.T) {
+	c := generous(t)
+	c.configure(func(s *settings.Settings) { s.Caches = []string{"models"} })
+	saved := c.save()
+	c.configure(func(s *settings.Settings) { s.Caches = []string{} })
+
+	c.wantWords(c.restore(saved), "the additional volumes in caches")
+	if c.IsDisposable("models") {
+		t.Error("a prune would remove the volume")
+	}
+}

@@ -61,6 +61,17 @@ func (p *plan) restoreSettings() {
 	}
 	next.VolumeBackup = cmp.Or(saved.VolumeBackup, now.VolumeBackup) // turning it off would delete backups
 	next.BackupKeep = max(saved.BackupKeep, now.BackupKeep)
+	keepsFewer := func(s ledger.Subject) bool {
+		return p.now.KeepUnder(s.BackupRecord(), next.BackupKeep) < p.now.KeepOf(s.BackupRecord())
+	}
+	if slices.ContainsFunc(p.now.AllBackedUp(), keepsFewer) { // the default may be longer than the snapshot's value
+		next.BackupKeep = now.BackupKeep
+	}
+	isUnlisted := func(name string) bool { return !slices.Contains(now.CacheVolumes(), name) }
+	if p.past() && slices.ContainsFunc(saved.CacheVolumes(), isUnlisted) { // prunes would remove a volume that was taken off the list
+		next.Caches = now.Caches
+		taken = append(taken, "the additional volumes in caches")
+	}
 	next.Notify = p.restoreWebhooks(saved.Notify, had.Notify, now.Notify)
 	p.add(ledger.Command{Configure: &next})
 	if len(taken) == 0 {

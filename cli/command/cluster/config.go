@@ -27,8 +27,6 @@ import (
 // configLimit is the largest accepted settings file, in bytes.
 const configLimit = 1 << 20
 
-const yesHelp = "Do not ask, even if somebody loses files or privacy"
-
 // NewConfig returns the command "ddocker config".
 func NewConfig(a *command.App) *cobra.Command {
 	var format table.AnswerFormat
@@ -48,18 +46,18 @@ func NewConfig(a *command.App) *cobra.Command {
 		Example: "  ddocker config apply --dry-run info.json\n  ddocker config apply info.json",
 		Args:    syntax.Arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
-			if format != "" && !review.DryRun {
+			if review.Listing.Format != "" && !review.DryRun {
 				return syntax.UsageError{Command: c, Code: 125, Message: "--format needs --dry-run"}
 			}
-			if review.DryRun {
-				return tryConfig(c.Context(), a, args[0], format)
+
+			p, err := readProposal(c.Context(), a, args[0])
+			if err == nil {
+				_, err = p.submit(c.Context(), &review)
 			}
-			return applyConfig(c.Context(), a, args[0], &review)
+			return err
 		},
 	}
-	format.Flag(apply)
-	apply.Flags().BoolVar(&review.DryRun, "dry-run", false, "Only check the file, and list what it would change and preempt")
-	apply.Flags().BoolVarP(&review.Yes, "yes", "y", false, yesHelp)
+	addReviewFlags(apply, &review)
 	template := &cobra.Command{
 		Use:               "template",
 		Short:             "Print an example info.json with explanations",
@@ -72,6 +70,12 @@ func NewConfig(a *command.App) *cobra.Command {
 		},
 	}
 	return syntax.NewGroup("config", "Show or change the cluster's settings", show, newConfigEdit(a), apply, template)
+}
+
+func addReviewFlags(c *cobra.Command, review *approval.Options) {
+	c.Flags().BoolVar(&review.DryRun, "dry-run", false, "Only check the file, and list what it would change and preempt")
+	c.Flags().BoolVarP(&review.Yes, "yes", "y", false, "Do not ask, even if somebody loses files or privacy")
+	(*table.AnswerFormat)(&review.Listing.Format).Flag(c)
 }
 
 // fetchConfig returns the cluster's settings as the text of an info.json without hosts.
@@ -151,30 +155,21 @@ func printChanges(a *command.App, changes []protocol.SettingChange) {
 	}
 }
 
-func tryConfig(ctx context.Context, a *command.App, file string, format table.AnswerFormat) error {
-	p, err := readProposal(ctx, a, file)
-	if err != nil {
-		return err
+// submit applies the file, or tries it in a dry run.
+func (p *proposal) submit(ctx context.Context, review *approval.Options) (isApplied bool, err error) {
+	if !review.DryRun {
+		return p.apply(ctx, review)
 	}
+
 	answer, err := p.post(ctx, protocol.PathTrial, url.Values{})
 	if err != nil {
-		return err
+		return false, err
 	}
-
-	changes := p.findChanges()
+	changes, format := p.findChanges(), table.AnswerFormat(review.Listing.Format)
 	if format == "" {
-		printChanges(a, changes)
+		printChanges(p.app, changes)
 	}
-	return writeTrial(a, file, answer, changes, format)
-}
-
-func applyConfig(ctx context.Context, a *command.App, file string, review *approval.Options) error {
-	p, err := readProposal(ctx, a, file)
-	if err != nil {
-		return err
-	}
-	_, err = p.apply(ctx, review)
-	return err
+	return false, writeTrial(p.app, p.file, answer, changes, format)
 }
 
 // apply replaces the settings, and asks first if somebody loses files or privacy.

@@ -38,7 +38,7 @@ func newConfigEdit(a *command.App) *cobra.Command {
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(c *cobra.Command, _ []string) error { return editConfig(c.Context(), a, &review) },
 	}
-	c.Flags().BoolVarP(&review.Yes, "yes", "y", false, yesHelp)
+	addReviewFlags(c, &review)
 	return c
 }
 
@@ -49,6 +49,8 @@ type configDraft struct {
 	review  *approval.Options
 	file    string
 	base    []byte // the cluster's settings when the copy was made
+
+	isApplied bool
 }
 
 func editConfig(ctx context.Context, a *command.App, review *approval.Options) error {
@@ -73,9 +75,9 @@ func editConfig(ctx context.Context, a *command.App, review *approval.Options) e
 		return errors.Join(err, os.Remove(file.Name()))
 	}
 	a.Lingers.Store(true) // Ctrl-C must not leave the editor behind on the terminal
-	draft := configDraft{a, cluster, review, file.Name(), base}
+	draft := configDraft{app: a, cluster: cluster, review: review, file: file.Name(), base: base}
 	err = draft.editAndApply(ctx)
-	if err != nil && draft.hasEdits() {
+	if !draft.isApplied && draft.hasEdits() {
 		fmt.Fprintf(a.Stderr, "Your edits are saved in %s\n", draft.file)
 		return err
 	}
@@ -83,7 +85,7 @@ func editConfig(ctx context.Context, a *command.App, review *approval.Options) e
 }
 
 // editAndApply opens the editor until the cluster accepts the draft or the user gives up.
-func (d configDraft) editAndApply(ctx context.Context) error {
+func (d *configDraft) editAndApply(ctx context.Context) error {
 	prompt := &console.Prompt{In: bufio.NewReader(d.app.Stdin), Out: d.app.Stderr, Typed: console.IsTerminal(d.app.Stdin)}
 	for {
 		if err := runEditor(d.app, d.file); err != nil {
@@ -106,7 +108,7 @@ func (d configDraft) editAndApply(ctx context.Context) error {
 }
 
 // hasEdits reports whether the file may have something that the user wants to keep.
-func (d configDraft) hasEdits() bool {
+func (d *configDraft) hasEdits() bool {
 	text, err := readConfig(d.app, d.file)
 	if err != nil {
 		return true
@@ -115,7 +117,7 @@ func (d configDraft) hasEdits() bool {
 }
 
 // apply applies the draft, unless that would undo a change that was made while the editor was open.
-func (d configDraft) apply(ctx context.Context) error {
+func (d *configDraft) apply(ctx context.Context) error {
 	current, err := fetchConfig(ctx, d.cluster)
 	if err != nil {
 		return err
@@ -129,10 +131,7 @@ func (d configDraft) apply(ctx context.Context) error {
 		return err
 	}
 	edited := proposal{d.app, d.cluster, d.file, text, d.base}
-	isApplied, err := edited.apply(ctx, d.review)
-	if err == nil && !isApplied { // an error keeps the draft
-		return errors.New("your edits were not applied")
-	}
+	d.isApplied, err = edited.submit(ctx, d.review)
 	return err
 }
 
