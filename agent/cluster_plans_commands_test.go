@@ -79,7 +79,7 @@ func (c *colleagues) drawMostlyTrue() string { return fmt.Sprint(c.rng.IntN(5) >
 
 // newUserRemoval runs the real command, because the client asks for the chown or the purge. Its flags are also the query of its plan.
 func (c *colleagues) newUserRemoval(name, leaver string, flags url.Values) plannedCommand {
-	args := []string{"rm", leaver}
+	args := []string{"rm", "--yes", leaver}
 	for flag := range flags {
 		args = append(args, "--"+flag+"="+flags.Get(flag))
 	}

@@ -35,6 +35,8 @@ func TestCommandsSayWhoIsPreempted(t *testing.T) {
 		"/ddocker/jobs/lr":   protocol.Job{Members: []protocol.Member{{Name: "lr-1", State: protocol.JobWaits, Retried: 1, Standing: stopped}}},
 		protocol.PathTrial:   protocol.Trial{Limited: true, Touched: []protocol.Touched{{Name: "nb", Standing: noticed}, {Name: "hog", Standing: protocol.Standing{Reasons: []protocol.Reason{protocol.ReasonTime}}}}},
 		protocol.PathAudit:   protocol.AuditEntry{User: protocol.ClusterUser, Owner: "bob", Object: "nb", Args: "for=train&reason=time&user=alice"},
+
+		protocol.PathSettings: protocol.Settings{},
 	} {
 		g.Answers(route, http.StatusOK, clitest.AsJSON(answer))
 	}
