@@ -152,9 +152,9 @@ func give(l *ledger.Ledger, h *holding, command *chownPlan, isShared sharedByOpt
 
 // markShared says which given things all users go on reading, because the new owner may add files to them.
 func markShared(l *ledger.Ledger, plan *protocol.Plan) {
-	anybody := fleet.Caller{Role: ledger.Member}
 	for i, e := range plan.Effects {
-		isSharedImage := e.Kind == protocol.ItemImage && fleet.SeesImage(l, anybody, l.Image(e.ID))
+		image := l.Image(e.ID)
+		isSharedImage := e.Kind == protocol.ItemImage && image != nil && (image.Shared || image.Owner == "")
 		isSharedDataset := e.Kind == protocol.ItemDataset && ledger.NewestVersion(l.Versions(e.ID)).Contents().Shared
 		if isSharedImage || isSharedDataset {
 			plan.Effects[i].Detail = fmt.Sprintf(`shared with all users, also in later versions, until "ddocker %s unshare"`, e.Kind)

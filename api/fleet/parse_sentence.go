@@ -30,6 +30,7 @@ var naming = regexp.MustCompile(`(?s)` + strings.Join([]string{
 	`already exists (?:on host [^:]+|\(on no known host\)), as (?P<image>\w+): choose`,
 	// Owners.
 	`belongs to (?P<user>[\w.-]+)(?:: only|, and only) (?P<user>[\w.-]+) and admins`,
+	`belongs to (?P<user>[\w.-]+) and is private: (?P<user>[\w.-]+) can share`,
 	`belongs to (?P<user>[\w.-]+): choose another name, or ask (?P<user>[\w.-]+) to run`,
 	`(?P<object>(?:network|volume) \S+) belongs to (?P<user>[\w.-]+)$`,
 	`is still being made by (?P<user>[\w.-]+) on host`,

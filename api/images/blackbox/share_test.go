@@ -75,7 +75,7 @@ func TestWhatAUserMakesIsPrivateInEveryRole(t *testing.T) {
 			h.Pull("pulled:1", login)
 
 			id := w.LedgerImage("bobs:1").ID
-			refs := []string{"bobs:1", "bobs:1@n1", id, ledger.Short(id), "alias", "built", "loaded:1", "pulled:1", unnamed, replaced, imported, addCode(w, h, "busybox", "files")}
+			refs := []string{"bobs:1", "bobs:1@" + w.HostsWithImage("bobs:1")[0], id, ledger.Short(id), "alias", "built", "loaded:1", "pulled:1", unnamed, replaced, imported, addCode(w, h, "busybox", "files")}
 			w.Settle()
 			for _, ref := range refs {
 				h.Want(http.StatusCreated, "", wire.Post, "/containers/create", fmt.Sprintf(`{"Image":%q,"Cmd":["true"]}`, ref))
