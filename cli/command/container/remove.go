@@ -27,7 +27,7 @@ func NewRm(a *command.App) *cobra.Command {
 		Short: "Remove one or more containers",
 		Long: "Remove one or more containers.\n\n" +
 			"If a container runs or is queued, a terminal asks whether to stop and remove it. A script\n" +
-			"needs --force, which kills it.\n\nIts backup is removed too, unless the container is lost: then \"ddocker backup\" still lists the backup.\n\n" +
+			"needs --force, which kills it.\n\nIts backup stays until it expires: see \"ddocker backup ls\".\n\n" +
 			"If its machine is down, the container is given up: its name and ports are free at once,\n" +
 			"and its backup is kept. When the host is back, the container is there as NAME-on-HOST,\n" +
 			"stopped and with its files.\n\n" +
