@@ -111,8 +111,8 @@ func (a *agent) userCaller(key, from string) (who fleet.Caller, err error) {
 	a.Log.View(func(l *ledger.Ledger) {
 		if u := l.UserByKey(key, time.Now()); u != nil {
 			who, err = fleet.Caller{Name: u.Name, Role: u.Role, From: from, Key: key}, nil
-		} else if k := l.LoginByKey(key); k != nil {
-			err = fmt.Errorf("your login has expired: run \"ddocker login ssh://%s\"", k.Host)
+		} else if why := l.WhyLoginEnded(key); why != "" {
+			err = errors.New(why)
 		}
 	})
 	return who, err

@@ -9,12 +9,15 @@ import (
 	"crypto/x509"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"net/http"
 	"os/user"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"ddocker/agent/link"
@@ -92,5 +95,109 @@ func TestAKeyOfALoginEndsWithAllItsRequests(t *testing.T) {
 			t.Errorf("%d of 2 requests have ended after a second", len(ended))
 		}
 		w.wantSaid(ask(http.MethodGet, "/containers/json", nil), "expired or revoked", "ddocker login ssh://")
+	})
+}
+
+// laptops is a cluster whose hosts all have the local account lea, and the accounts mira and kim of a directory service.
+type laptops struct {
+	*world
+	t        *testing.T
+	uid      atomic.Uint32
+	accounts sync.Map // UIDs by name
+}
+
+// Open gives each host its /etc.
+func (l *laptops) Open(name string) (fs.File, error) {
+	passwd := "root:x:0:0::/:\n"
+	if uid, has := l.accounts.Load("lea"); has {
+		passwd += fmt.Sprintf("lea:x:%s:1::/:\n", uid)
+	}
+	return fstest.MapFS{"passwd": {Data: []byte(passwd)}, "group": {Data: []byte("root:x:0:\n")}}.Open(name)
+}
+
+func (l *laptops) find(key string) (*user.User, error) {
+	for name, uid := range l.accounts.Range {
+		if key == name || key == uid {
+			return &user.User{Username: name.(string), Uid: uid.(string)}, nil
+		}
+	}
+	return nil, user.UnknownUserError(key)
+}
+
+func withLaptops(t *testing.T, test func(*testing.T, *laptops)) {
+	inCluster(t, 3, func(t *testing.T, w *world) {
+		l := &laptops{world: w, t: t}
+		for name, uid := range map[string]string{"lea": "1", "mira": "2", "kim": "3"} {
+			l.accounts.Store(name, uid)
+		}
+		for _, h := range w.hosts {
+			h.stop()
+			h.start(func(c *link.Config) {
+				c.PeerUser = func(net.Conn) (uint32, error) { return l.uid.Load(), nil }
+				c.Directory = &accounts.Directory{ByID: l.find, ByName: l.find, Etc: l}
+			})
+			w.whole()
+		}
+		test(t, l)
+	})
+}
+
+// logIn returns the key of a new login through the last host.
+func (l *laptops) logIn(uid uint32) (hash string) {
+	hash = fmt.Sprintf("%x", sha256.Sum256([]byte(rand.Text())))
+	l.uid.Store(uid)
+	defer l.uid.Store(0)
+	l.web.CloseIdleConnections() // the user is that of the connection
+	defer l.web.CloseIdleConnections()
+	if err := l.hosts[2].post(protocol.PathLogin+"?hash="+hash, new(protocol.Login)); err != nil {
+		l.t.Fatal(err)
+	}
+	return hash
+}
+
+// after waits, and checks what the first host then says to the key.
+func (l *laptops) after(pause time.Duration, hash, want string) {
+	l.t.Helper()
+	time.Sleep(pause)
+	if _, err := l.hosts[0].inside().userCaller(hash, ""); !strings.Contains(fmt.Sprint(err), want) {
+		l.t.Errorf("after %v: %v, want %s", pause, err, want)
+	}
+}
+
+func TestALoginEndsWithItsAccountButOutlastsItsDirectory(t *testing.T) {
+	withLaptops(t, func(t *testing.T, l *laptops) {
+		lea, mira, kim := l.logIn(1), l.logIn(2), l.logIn(3)
+		l.accounts.Clear()
+		l.after(time.Minute, lea, "your login has ended, because the account lea on host "+l.hosts[2].name+" was deleted")
+		l.after(hearsayTime, mira, "<nil>")
+
+		l.accounts.Store("kim", "3")
+		l.after(hearsayTime-time.Minute, mira, "<nil>")
+		l.after(2*time.Minute, mira, "the account mira")
+		l.after(0, kim, "<nil>")
+
+		l.accounts.Store("kim", "4")
+		l.after(time.Minute, kim, "has another user ID now")
+	})
+}
+
+func TestOtherHostsWatchTheLoginsOfOneThatIsDownOrGone(t *testing.T) {
+	withLaptops(t, func(t *testing.T, l *laptops) {
+		lea, mira, kim := l.logIn(1), l.logIn(2), l.logIn(3)
+		l.after(2*loginsPause, lea, "<nil>")
+		gone := l.hosts[2]
+		gone.stop()
+		l.after(time.Minute, lea, "<nil>")
+		l.accounts.Delete("lea")
+		l.after(time.Minute, lea, "was deleted")
+
+		l.accounts.Delete("kim")
+		if err := l.hosts[0].ask(http.MethodDelete, protocol.FillPath(protocol.PathNode, gone.name)+"?force=1", nil); err != nil {
+			t.Fatal(err)
+		}
+		l.after(orphanTime+time.Minute, kim, "your login has ended")
+		l.after(0, mira, "<nil>")
+		l.accounts.Store("mira", "5")
+		l.after(time.Minute, mira, "has another user ID now")
 	})
 }

@@ -139,6 +139,7 @@ func (a *agent) finishStart(ctx context.Context, all *errgroup.Group) {
 	all.Go(func() error { a.checkup.Run(ctx); return nil })
 	all.Go(func() error { a.api.Notices.Run(ctx, webhook.NewTransport(a.Cfg.Net.Dial)); return nil })
 	all.Go(func() error { a.learnAccounts(ctx); return nil })
+	all.Go(func() error { a.watchLogins(ctx); return nil })
 
 	a.becomeReady(ctx)
 	a.Cfg.Logger.Info("agent started", "node", a.Cfg.Name, "address", a.Cfg.Advertise, "version", a.Cfg.Version)

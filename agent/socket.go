@@ -19,9 +19,6 @@ import (
 	"ddocker/machine/accounts"
 )
 
-// socketGroup is the group whose members may use the cluster from this machine without being root.
-const socketGroup = "ddocker"
-
 // renewSocket replaces the socket in containers that mount the one of an earlier agent. It waits
 // until the engine answers.
 func (a *agent) renewSocket(ctx context.Context) {
@@ -141,7 +138,7 @@ func allowGroup(path string, book *accounts.Book) error {
 	if err := os.Chmod(path, 0o660); err != nil {
 		return err
 	}
-	number, err := book.Group(socketGroup)
+	number, err := book.Group(accounts.SocketGroup)
 	if err != nil {
 		return nil
 	}
@@ -153,7 +150,7 @@ func allowGroup(path string, book *accounts.Book) error {
 		return os.Chmod(path, 0o600) // the agent's user is not in the group
 	}
 	if err != nil {
-		return fmt.Errorf("give %s to group %s: %w", path, socketGroup, err)
+		return fmt.Errorf("give %s to group %s: %w", path, accounts.SocketGroup, err)
 	}
 	return nil
 }

@@ -23,7 +23,8 @@ const keyIDLength = 12
 // machineName matches what a user's machine may call itself.
 var machineName = regexp.MustCompile(`^[\w.-]{0,64}$`)
 
-func keyID(hash string) string { return hash[:min(len(hash), keyIDLength)] }
+// KeyID returns the ID by which users name a key.
+func KeyID(hash string) string { return hash[:min(len(hash), keyIDLength)] }
 
 // logIn lets a key act for the caller.
 func (a *Cluster) logIn(w http.ResponseWriter, c *fleet.Call) error {
@@ -32,11 +33,19 @@ func (a *Cluster) logIn(w http.ResponseWriter, c *fleet.Call) error {
 	if err := checkLogin(who, &add); err != nil {
 		return err
 	}
+
+	// A session keeps its groups, so the socket still admits a user who has been taken out of the group.
+	found := a.Cfg.Accounts.Inquire(a.Cfg.Socket).Examine(who.Name, ledger.LoginAccount{})
+	if found.Loss == ledger.MembershipGone && !found.IsHearsay {
+		return wire.Forbidden("you cannot log in: %s", found.Loss.Explain(who.Name, add.Host))
+	}
+	add.Account = found.Account
+
 	spares := a.findSpares(c.Context()) // first, so that the answer follows the end of the replaced key at once
 	if _, err := a.Decide(c.Context(), ledger.Command{AddLogin: &add}); err != nil {
 		return err
 	}
-	login := protocol.Login{ID: keyID(add.Hash), User: who.Name, CA: string(a.Cfg.Members.RootCerts()), Addresses: a.addresses(), Spares: spares}
+	login := protocol.Login{ID: KeyID(add.Hash), User: who.Name, CA: string(a.Cfg.Members.RootCerts()), Addresses: a.addresses(), Spares: spares}
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if k := l.LoginByKey(add.Hash); k != nil { // it may have been revoked already
 			login.Expires = k.Expires
@@ -47,7 +56,7 @@ func (a *Cluster) logIn(w http.ResponseWriter, c *fleet.Call) error {
 }
 
 // checkLogin returns an error unless the caller may have that login. Only an account can, so that access ends
-// at the latest one life of a key after the account.
+// with the account.
 func checkLogin(who fleet.Caller, add *ledger.AddLogin) error {
 	switch {
 	case who.Proof == fleet.ByCertificate:
@@ -99,7 +108,7 @@ func (a *Cluster) visibleKeys(who fleet.Caller) (keys []heldKey) {
 			}
 			add := func(k ledger.UserKey, host, machine string) {
 				if k.Expires.After(now) {
-					keys = append(keys, heldKey{protocol.UserKey{ID: keyID(k.Hash), User: u.Name, Expires: k.Expires, Host: host, Machine: machine}, k.Hash})
+					keys = append(keys, heldKey{protocol.UserKey{ID: KeyID(k.Hash), User: u.Name, Expires: k.Expires, Host: host, Machine: machine}, k.Hash})
 				}
 			}
 			for _, k := range u.Keys {

@@ -147,6 +147,7 @@ type Command struct {
 	Approve     *Approve     `json:"approve,omitempty"`
 	AddKey      *AddKey      `json:"addKey,omitempty"`
 	AddLogin    *AddLogin    `json:"addLogin,omitempty"`
+	ChangeLogin *ChangeLogin `json:"changeLogin,omitempty"`
 	RevokeKey   *RevokeKey   `json:"revokeKey,omitempty"`
 	Vote        *Vote        `json:"vote,omitempty"`
 	Remove      *Remove      `json:"remove,omitempty"`

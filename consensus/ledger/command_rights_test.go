@@ -137,6 +137,7 @@ var rights = []struct {
 	{"another owner", Command{Chown: &Chown{}}, true, true},
 	{"a key", Command{AddKey: &AddKey{}}, true, true},
 	{"a login", Command{AddLogin: &AddLogin{}}, true, true},
+	{"a login's change", Command{ChangeLogin: &ChangeLogin{}}, true, true},
 	{"a key's end", Command{RevokeKey: &RevokeKey{}}, true, true},
 	{"a's vote", Command{Vote: &Vote{Node: "a"}}, true, true},
 	{"a leaves", Command{Remove: &Remove{Node: "a", Left: true}}, true, false},

@@ -344,6 +344,10 @@ func drawTrust(t *rapid.T) Command {
 	case 2:
 		return Command{RemoveUser: &RemoveUser{Name: user}}
 	case 3:
+		if rapid.IntRange(0, 3).Draw(t, "change") == 0 {
+			loss := rapid.SampledFrom([]LoginLoss{"", AccountGone}).Draw(t, "loss")
+			return Command{ChangeLogin: &ChangeLogin{Hash: pool(t, "key", "k", 4), From: node, Host: node, Account: LoginAccount{UID: "1"}, Loss: loss}}
+		}
 		if rapid.Bool().Draw(t, "revoke") {
 			return Command{RevokeKey: &RevokeKey{User: user, Hash: pool(t, "key", "k", 4)}}
 		}

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"fmt"
 	"slices"
 	"time"
 )
@@ -20,6 +21,41 @@ type Login struct {
 	UserKey
 	Host    string `json:"host"`              // the name of the node that has vouched for the account
 	Machine string `json:"machine,omitempty"` // the name that the user's machine has given itself
+	// Account is what Host has last seen. It is zero until Host has looked.
+	Account LoginAccount `json:"account,omitzero"`
+	// Loss says why Host has ended the login. Expires is zero then.
+	Loss LoginLoss `json:"loss,omitempty"`
+}
+
+// LoginAccount is what tells an account that is gone from one whose directory service is down, and from a later one of its name.
+type LoginAccount struct {
+	UID           string `json:"uid"`
+	IsLocal       bool   `json:"local,omitempty"`       // it is in the host's own files
+	IsLocalMember bool   `json:"localMember,omitempty"` // so is its membership of the group that admits it
+}
+
+// LoginLoss is why a login has ended early.
+type LoginLoss string
+
+// The reasons for which a login ends early.
+const (
+	AccountGone     LoginLoss = "account-gone"
+	AccountReplaced LoginLoss = "account-replaced"
+	MembershipGone  LoginLoss = "membership-gone"
+	HostGone        LoginLoss = "host-gone"
+)
+
+// Explain tells a user what has happened on a host, and what to do.
+func (loss LoginLoss) Explain(user, host string) string {
+	switch loss {
+	case AccountReplaced:
+		return fmt.Sprintf(`the account %s on host %s has another user ID now: if it is yours, run "ddocker login ssh://%[2]s"`, user, host)
+	case MembershipGone:
+		return fmt.Sprintf(`the account %s is not in the group ddocker on host %s: ask an administrator to add it, and run "ddocker login ssh://%[2]s"`, user, host)
+	case HostGone:
+		return fmt.Sprintf(`host %s has left the cluster, and no other host has confirmed the account %s: run "ddocker login ssh://HOST" with a host that admits you`, host, user)
+	}
+	return fmt.Sprintf(`the account %s on host %s was deleted or renamed: if you have another, run "ddocker login ssh://USER@%[2]s"`, user, host)
 }
 
 // AddLogin gives a user a [Login]. A user who was never added becomes a [Member].
@@ -29,7 +65,17 @@ type AddLogin struct {
 	Host    string `json:"host"`
 	Machine string `json:"machine,omitempty"`
 	// Replaces is the hash of a login that ends with this one. It is ignored if the user has no such login.
-	Replaces string `json:"replaces,omitempty"`
+	Replaces string       `json:"replaces,omitempty"`
+	Account  LoginAccount `json:"account,omitzero"`
+}
+
+// ChangeLogin lets a host vouch for a [Login] anew, or with Loss end it. It is refused unless From still vouches for it.
+type ChangeLogin struct {
+	Hash    string       `json:"hash"`
+	From    string       `json:"from"`
+	Host    string       `json:"host"`
+	Account LoginAccount `json:"account,omitzero"`
+	Loss    LoginLoss    `json:"loss,omitempty"`
 }
 
 // RevokeKey removes one of a user's keys or logins.
@@ -54,9 +100,43 @@ func (l *Ledger) addLogin(c *AddLogin) Result {
 		return refuse(Conflict, "%s has %d logins, which is the maximum: on host %s, see \"ddocker user keys\", and end one with \"ddocker user keys revoke ID\"",
 			c.User, maxLogins, c.Host)
 	}
-	u.Logins = append(u.Logins, Login{UserKey{c.Hash, l.at.Add(loginLife).UTC().Truncate(time.Second)}, c.Host, c.Machine})
+	key := UserKey{c.Hash, l.at.Add(loginLife).UTC().Truncate(time.Second)}
+	u.Logins = append(u.Logins, Login{UserKey: key, Host: c.Host, Machine: c.Machine, Account: c.Account})
 	l.setUser(old, &u)
 	return Result{}
+}
+
+// changeLogin keeps a login that has ended, like one that has expired, so that its user can be told why.
+func (l *Ledger) changeLogin(c *ChangeLogin) Result {
+	k := l.LoginByKey(c.Hash)
+	if k == nil || k.Loss != "" || k.Host != c.From || c.Host == "" {
+		return refuse(Conflict, "the login has ended, or another host vouches for it")
+	}
+
+	now := *k
+	now.Host, now.Account, now.Loss = c.Host, c.Account, c.Loss
+	if c.Loss != "" {
+		now.Expires = time.Time{} // which is over by every host's clock
+	}
+
+	old := l.users[l.keys[c.Hash]]
+	u := *old
+	u.Logins = slices.Clone(old.Logins)
+	u.Logins[slices.Index(u.Logins, *k)] = now
+	l.setUser(old, &u)
+	return Result{}
+}
+
+// WhyLoginEnded explains why the key of a login is not accepted any more. It returns "" for any other key.
+func (l *Ledger) WhyLoginEnded(hash string) string {
+	switch k := l.LoginByKey(hash); {
+	case k == nil:
+		return ""
+	case k.Loss != "":
+		return "your login has ended, because " + k.Loss.Explain(l.keys[hash], k.Host)
+	default:
+		return fmt.Sprintf(`your login has expired: run "ddocker login ssh://%s"`, k.Host)
+	}
 }
 
 func (l *Ledger) revokeKey(c *RevokeKey) Result {

@@ -51,6 +51,16 @@ func TestALoginHasItsUsersRoleUntilItEnds(t *testing.T) {
 	do("No such key", Command{RevokeKey: &RevokeKey{"bob", "b"}})
 	is("b", "alice user")
 
+	do("", Command{ChangeLogin: &ChangeLogin{Hash: "c", From: "gpu1", Host: "gpu2"}})
+	do("another host vouches", Command{ChangeLogin: &ChangeLogin{Hash: "c", From: "gpu1", Host: "gpu1", Loss: HostGone}})
+	is("c", "bob user")
+	do("", Command{ChangeLogin: &ChangeLogin{Hash: "c", From: "gpu2", Host: "gpu2", Loss: AccountGone}})
+	do("has ended", Command{ChangeLogin: &ChangeLogin{Hash: "c", From: "gpu2", Host: "gpu2"}})
+	is("c", "")
+	if why := restored(t, l).WhyLoginEnded("c"); !strings.Contains(why, "the account bob on host gpu2 was deleted") {
+		t.Errorf("the login has ended with %q", why)
+	}
+
 	do("", Command{AddKey: &AddKey{"alice", UserKey{"file", now.Add(2 * loginLife)}}})
 	for i := range maxLogins - 1 {
 		do("", login("alice", fmt.Sprint(i), "file"))
@@ -77,7 +87,7 @@ func TestALoginHasItsUsersRoleUntilItEnds(t *testing.T) {
 }
 
 func TestLoginsNeedARequestID(t *testing.T) {
-	for _, c := range []Command{{AddLogin: &AddLogin{}}, {RevokeKey: &RevokeKey{}}} {
+	for _, c := range []Command{{AddLogin: &AddLogin{}}, {ChangeLogin: &ChangeLogin{}}, {RevokeKey: &RevokeKey{}}} {
 		if !c.Overrides() {
 			t.Errorf("%v needs none", verbsOf(&c))
 		}

@@ -147,6 +147,7 @@ var verbs = []verbRow{
 	verb[Chown]{apply: (*Ledger).chown, from: anyNode[Chown], needsID: true},
 	verb[AddKey]{apply: (*Ledger).addKey, from: anyNode[AddKey], needsID: true},
 	verb[AddLogin]{apply: (*Ledger).addLogin, from: anyNode[AddLogin], needsID: true},
+	verb[ChangeLogin]{apply: (*Ledger).changeLogin, from: anyNode[ChangeLogin], needsID: true},
 	verb[RevokeKey]{apply: (*Ledger).revokeKey, from: anyNode[RevokeKey], needsID: true},
 	verb[Vote]{apply: (*Ledger).vote, from: anyNode[Vote], needsID: true},
 	verb[Remove]{apply: (*Ledger).remove, from: proposersOfRemove},

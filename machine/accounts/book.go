@@ -41,10 +41,15 @@ type Account struct {
 type Directory struct {
 	ByID, ByName func(string) (*user.User, error)
 	Group        func(string) (*user.Group, error)
+	Groups       func(*user.User) ([]string, error)
+	// Etc has the machine's own accounts. Without it, an [Inquiry] is never certain.
+	Etc fs.FS
 }
 
 // System returns this machine's directory.
-func System() *Directory { return &Directory{user.LookupId, user.Lookup, user.LookupGroup} }
+func System() *Directory {
+	return &Directory{user.LookupId, user.Lookup, user.LookupGroup, (*user.User).GroupIds, os.DirFS("/etc")}
+}
 
 // memory is the content of the file.
 type memory struct {
@@ -94,7 +99,7 @@ func Open(path string, directory *Directory, log *slog.Logger) *Book {
 
 // ByID returns the account with the number. Any error but [ErrUnknown] leaves open whether there is one.
 func (b *Book) ByID(uid string) (Account, error) {
-	a, err := b.ask("uid "+uid, func() (Account, error) { return b.learn(b.directory.ByID, uid, true) })
+	a, err := b.confirmID(uid)
 	if err == nil {
 		return a, nil
 	}
@@ -105,13 +110,22 @@ func (b *Book) ByID(uid string) (Account, error) {
 
 // ByName is ByID for a name. The account's name may be spelled in another way: many directories ignore case.
 func (b *Book) ByName(name string) (Account, error) {
-	a, err := b.ask("user "+name, func() (Account, error) { return b.learn(b.directory.ByName, name, false) })
+	a, err := b.confirm(name)
 	if err == nil {
 		return a, nil
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.recall(name, err)
+}
+
+// confirmID and confirm return only what the directory says now.
+func (b *Book) confirmID(uid string) (Account, error) {
+	return b.ask("uid "+uid, func() (Account, error) { return b.learn(b.directory.ByID, uid, true) })
+}
+
+func (b *Book) confirm(name string) (Account, error) {
+	return b.ask("user "+name, func() (Account, error) { return b.learn(b.directory.ByName, name, false) })
 }
 
 // Group returns the number of a group. Errors are as for ByID.
