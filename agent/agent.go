@@ -257,7 +257,10 @@ func (a *agent) buildNode() {
 		Formers:  formerHosts{a},
 		Admit:    a.admit,
 		CheckStart: func(ctx context.Context, container string, cause ledger.Occasion) error {
-			return a.api.Containers.CheckStart(ctx, container, cause)
+			if err := a.api.Containers.CheckStart(ctx, container, cause); err != nil {
+				return err
+			}
+			return a.node.Networks.CheckExposure(ctx, container)
 		},
 		PrepareStart: func(ctx context.Context, container string) (func(), error) {
 			return a.api.Containers.PrepareStart(ctx, container)

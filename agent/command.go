@@ -44,7 +44,7 @@ const agentExamples = `  # the first machine
 
 // Commands returns the commands that run the agent and its parts. Version is that of ddocker.
 func Commands(version string) []*cobra.Command {
-	return []*cobra.Command{agentCommand(version), nvmlCommand(), freezeCommand(), deviceCommand(), cudaCommand(), recordCommand(), dismantleCommand()}
+	return []*cobra.Command{agentCommand(version), nvmlCommand(), freezeCommand(), deviceCommand(), cudaCommand(), recordCommand(), isolateCommand(), dismantleCommand()}
 }
 
 // nvmlCommand returns the hidden command that the agent runs to read GPUs. NVIDIA's library may

@@ -30,7 +30,8 @@ const dismantleHelp = `Hand this machine's containers back to plain docker, afte
 
 Plain docker can then start them with their GPUs and restart policies, also after a
 reboot. They may use all cores again, within their --cpus, unless their user has chosen
-cores with --cpuset-cpus. The devices of multi-host networks are removed. No container is
+cores with --cpuset-cpus. The devices of multi-host networks are removed, and so are the
+rules that keep users' containers apart on the default network. No container is
 stopped, and no file of a user is deleted, except copies of datasets that two other hosts
 keep. To undo this, start the agent again.
 

@@ -28,6 +28,7 @@ func (a *agent) buildMesh() (parts host.Spreading, end func() error) {
 		devices := newMesh(&a.Cfg)
 		server := names.New(names.Config{Find: a.findResolver, Alive: a.carriesPackets, Logger: a.Cfg.Logger})
 		parts = host.Spreading{Mesh: devices, Names: server, CheckNames: sync.OnceValue(names.Check), Routes: mesh.Routes, Ping: devices.ProbeAgain}
+		parts.Guard = newGuard(a.Cfg.DataDir, a.Cfg.Logger)
 		parts.HasRDMA = func() bool { return hasActiveRDMA(os.DirFS("/")) }
 		a.mesh, end = devices, func() error { return errors.Join(server.Close(), devices.Close()) }
 	}
@@ -44,14 +45,17 @@ func (a *agent) findResolver(ctx context.Context, container string) (c names.Con
 	return c, err
 }
 
-// dismantle removes the devices and sockets of a host that is not in its cluster any more.
-func dismantle(parts host.Spreading) error {
+// dismantle removes the devices, sockets and firewall rules of a host that is not in its cluster any more.
+func dismantle(parts host.Spreading) (err error) {
+	if parts.Guard != nil {
+		err = parts.Guard.Remove()
+	}
 	if parts.Mesh == nil {
-		return nil
+		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), dismantleTimeout)
 	defer cancel()
-	return errors.Join(parts.Names.Set(ctx, names.Table{}), parts.Mesh.Apply(ctx, mesh.Plan{}))
+	return errors.Join(err, parts.Names.Set(ctx, names.Table{}), parts.Mesh.Apply(ctx, mesh.Plan{}))
 }
 
 // dismantleLeft is dismantle for an agent that cannot be built, because its host has left or was removed.
@@ -60,7 +64,7 @@ func dismantleLeft(cfg *link.Config) error {
 		return dismantle(cfg.Spreading)
 	}
 	devices, server := newMesh(cfg), names.New(names.Config{Logger: cfg.Logger})
-	return errors.Join(dismantle(host.Spreading{Mesh: devices, Names: server}), server.Close(), devices.Close())
+	return errors.Join(dismantle(host.Spreading{Mesh: devices, Names: server, Guard: newGuard(cfg.DataDir, cfg.Logger)}), server.Close(), devices.Close())
 }
 
 type networksMessage struct {

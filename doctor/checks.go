@@ -41,6 +41,7 @@ var checks = []check{
 	{checkSpreadPort, spreadPort, silentTunnels},
 	{"network-mtu", nil, spreadPacketSizes},
 	{"network-subnets", overlaps, poolFaults},
+	{"isolation", exposedContainers, nil},
 	{"user-ids", nil, userNumbers},
 	{"mounts", brokenMounts, differentMounts},
 	{"docker-group", dockerGroup, nil},

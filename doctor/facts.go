@@ -72,6 +72,9 @@ type Facts struct {
 	ZonePorts     []PortRange // those that firewalld opens; nil if it does not run
 	ForwardTables []string    // the administrator's tables of nftables that filter forwarded packets
 
+	// Exposure says why the host cannot keep users' containers apart on the default network.
+	Exposure string `json:",omitempty"`
+
 	Spread Spread
 	// FiltersBridges says that br_netfilter is on, and that ufw's settings let nothing pass from bridge to bridge.
 	FiltersBridges bool

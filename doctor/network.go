@@ -40,6 +40,14 @@ func wrongClock(f *Facts) []complaint {
 		`if that is on already, "timedatectl timesync-status" shows whether a time server answers`)
 }
 
+func exposedContainers(f *Facts) []complaint {
+	if f.Exposure == "" {
+		return nil
+	}
+	return one("the host cannot keep users' containers apart on the default network: "+f.Exposure, "",
+		"until that is fixed, it starts no container there beside another user's; networks that users create are not affected")
+}
+
 // route is a Path with both its ends.
 type route struct {
 	Path

@@ -77,6 +77,7 @@ func (n *Node) Run(ctx context.Context, mayWork func(context.Context) bool) {
 	defer running.Wait()
 	running.Go(func() { n.Ports.RelayLoop(ctx) })
 	running.Go(func() { n.Networks.Run(ctx) })
+	running.Go(func() { n.Networks.Isolate(ctx) })
 	if !mayWork(ctx) {
 		n.Stop()
 		return

@@ -27,7 +27,7 @@ fi
 repoint="/^\\s*Exec/s#([-=+!\" ])${former:-$program}([\" ]|\$)#\\1$program\\2#g"
 
 edits() { # edits UNIT
-  lines "$old/$1" | sed -E "$repoint" | STOCK="$retired
+  lines "$old/$1" | sed -E -e "$repoint" -e '\#^ExecStartPost=-/[^ ]*/ddocker isolate$#d' | STOCK="$retired
 ExecStart=$program agent
 $(lines "$new/$1")" awk -F= '
     BEGIN {

@@ -192,6 +192,7 @@ func (c *Checkup) gather(ctx context.Context, others []*doctor.Host, isRequested
 			rules, _ = c.readFirewall(ctx) // without them, the tunnel's pings still show a closed port
 		}
 	})
+	f.Exposure = c.networks.Exposure()
 	all.Go(func() { f.Spread, tunnels = c.gatherSpread(ctx, others) })
 	for i, h := range others {
 		all.Go(func() { f.Paths[i], h.Report = c.try(ctx, h) })

@@ -112,7 +112,7 @@ look_at_units() {
   systemctl -q is-active ddocker.socket && fact socket yes
   stale && fact stale yes
   fact units "$(systemctl show -p FragmentPath --value ddocker.service ddocker.socket | xargs -r cat |
-    sed "/^ExecStart=/s|=$program |=/usr/local/bin/ddocker |" | sum /dev/stdin)"
+    sed "/^ExecStart=/s|=$program |=/usr/local/bin/ddocker |; /^ExecStartPost=/s|=-$program |=-/usr/local/bin/ddocker |" | sum /dev/stdin)"
   # The triggers of some distributions reload for every package with a unit, as the scripts of older rpms do.
   if has apt-get; then
     grep -q '/lib/systemd/system ' /var/lib/dpkg/triggers/File && fact manager-reloads yes

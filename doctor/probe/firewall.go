@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"ddocker/doctor"
+	"ddocker/network/isolation"
 )
 
 // zonePorts reads the ports that firewalld opens. Its rules are not among those of iptables.
@@ -116,7 +117,8 @@ func parseForwardTables(ruleset string) (tables []string) {
 	}
 	for _, x := range all.Nftables {
 		c := x.Chain
-		if c.Hook == "forward" && c.Table != "docker-bridges" && c.Table != "firewalld" && (c.Policy == "drop" || filled[place{c.Family, c.Table, c.Name}]) {
+		isAdmins := !slices.Contains([]string{"docker-bridges", "firewalld", isolation.TableName}, c.Table)
+		if c.Hook == "forward" && isAdmins && (c.Policy == "drop" || filled[place{c.Family, c.Table, c.Name}]) {
 			tables = append(tables, "table "+c.Family+" "+c.Table)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"ddocker/machine/gpu"
 	"ddocker/machine/image"
 	"ddocker/machine/image/store"
+	"ddocker/network/isolation"
 	"ddocker/network/mesh"
 	"ddocker/network/mesh/names"
 	"ddocker/network/relay"
@@ -91,8 +92,19 @@ type Names interface {
 	Notice(ctx context.Context, container string)
 }
 
-// Spreading is what a host needs for networks that spread. Tests may leave it empty.
+// Guard keeps containers apart on the default network: see [isolation.Guard].
+type Guard interface {
+	Restore() error
+	Protect(isolation.Bridge, isolation.Senders) error
+	Remove() error
+	Ports(bridge string, isKnown func(index int) bool) ([]isolation.Port, error)
+	Assign(index int, group isolation.Group) error
+	Watch(ctx context.Context, changed func())
+}
+
+// Spreading is what a host needs for networks that spread, and for the default network. Tests may leave it empty.
 type Spreading struct {
+	Guard Guard
 	Mesh  Mesh
 	Names Names
 	// CheckNames says why Names cannot work on this machine, and Routes returns the machine's routes.

@@ -35,13 +35,17 @@ type Networks struct {
 	stale   atomic.Bool          // the engine may have recreated its bridges
 	wake    chan struct{}
 	resync  chan struct{}
+	// portsChanged wakes [Networks.Isolate].
+	portsChanged chan struct{}
+	bridgeStale  atomic.Bool // the engine may have another default bridge
 	// attachmentsStale says that the engine may have other attachments than the stored ones.
 	attachmentsStale atomic.Bool
 
-	mu     sync.Mutex           // guards the fields below
-	awake  map[string]bool      // containers that were started and have not ended, although they may rest
-	idle   map[string]time.Time // see muteEnded
-	engine engine.Capacity      // see NoteEngine
+	mu       sync.Mutex           // guards the fields below
+	awake    map[string]bool      // containers that were started and have not ended, although they may rest
+	idle     map[string]time.Time // see muteEnded
+	engine   engine.Capacity      // see NoteEngine
+	exposure string               // see Exposure
 }
 
 // stored is the plan on disk. A replica that starts without a quorum may be older than it.
@@ -56,7 +60,7 @@ type stored struct {
 // New returns a Networks that does nothing in the background until [Networks.Run] is called.
 func New(h *host.Host) *Networks {
 	n := &Networks{Host: h, syncing: make(host.Mutex, 1), wake: make(chan struct{}, 1), awake: map[string]bool{}, idle: map[string]time.Time{}}
-	n.resync = make(chan struct{}, 1)
+	n.resync, n.portsChanged = make(chan struct{}, 1), make(chan struct{}, 1)
 	n.attachmentsStale.Store(true)
 	n.current.Store(&plan{})
 	return n
@@ -219,6 +223,8 @@ func (n *Networks) Notice(e engine.Event) {
 
 // NoticeGap looks at devices and clients again, because events of the engine may have been missed. It does not block.
 func (n *Networks) NoticeGap() {
+	n.bridgeStale.Store(true)
+	n.lookAtPorts()
 	n.lookAtAttachments()
 	if n.Cfg.Mesh == nil || len(n.current.Load().Mesh.Networks) == 0 {
 		return

@@ -15,6 +15,7 @@ has go || die "Go is missing: see https://go.dev/doc/install"
 need dockerd docker.io
 need ip iproute2
 need iptables iptables
+need nft nftables
 need nsenter util-linux
 need gcc gcc
 need git git

@@ -414,6 +414,7 @@ bare() { # reset host I to its state after up and image
     awk '$1 != "busybox:latest" {print $1 ~ /<none>/ ? $2 : $1}' | xargs -r $d rmi -f >/dev/null
   $d image inspect busybox:latest >/dev/null 2>&1 || $d load -qi "$lab/busybox.tar" >/dev/null
   in_net "h$1" iptables -F INPUT
+  in_net "h$1" nft 'delete table bridge ddocker-isolation; delete table inet ddocker-isolation' 2>/dev/null || true # no agent may have run
   mend "$1"
   [ "$(address "$1")" = "$net.$1" ] || move "$1" "$1"
   remove_gpus "$1"
